@@ -163,3 +163,31 @@ func TestAPrimaryThatBeginsItsViewLateHasNoMoreTime(t *testing.T) {
 		t.Errorf("two mute primaries cost %d ms, want %d at most", took/millisecond, most/millisecond)
 	}
 }
+
+// Replicas that have waited long for the others to want a view give its primary a whole timeout. With short turns, f of them left each view
+// of a correct primary with a slow disk, and the others followed after timeouts that doubled (seed 11571).
+func TestATurnAfterALongWaitIsNotShort(t *testing.T) {
+	c := newCluster(t, 2, nil, alice)
+	c.bench = true
+	timeout := c.cfg.ViewChangeTimeout
+	healed := c.now + 4*timeout
+	c.route = func(e envelope) []int64 {
+		if e.to.Role == wire.RoleReplica && e.to.ID == 0 {
+			return nil
+		}
+		switch e.msg.(type) {
+		case *wire.ViewChange:
+			return []int64{max(100*microsecond, healed-c.now)}
+		case *wire.PrePrepare:
+			return []int64{timeout / 4}
+		}
+		return []int64{100 * microsecond}
+	}
+	c.request(c.keys.Request(alice, 0, 1, wire.FlagFullReply, 0, []byte("a call")), c.all()...)
+	c.awaitResult(1)
+	for _, n := range c.nodes[1:] {
+		if n.core.view != 1 {
+			t.Errorf("replica %d is in view %d: it has left a correct primary that needed a quarter of the timeout", n.core.me, n.core.view)
+		}
+	}
+}

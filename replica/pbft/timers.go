@@ -262,9 +262,10 @@ func (c *Core) endTurn(why Reason) {
 
 // turnEnds is when the next view change is due. f primaries may be mute, and a faulty client can spoil the turn of one between them. So the
 // first waiting request has one timeout for the first f+1, and each has a short turn at least: a correct one that needs more costs a view.
+// Haste is useless after a long wait for the view: the others have longer timeouts then, and each short turn would cost one of these.
 func (c *Core) turnEnds() int64 {
 	least := c.timer.timeout
-	if c.cfg.F > 1 && c.timer.failed <= c.cfg.F && len(c.timer.waiting) > 0 {
+	if c.cfg.F > 1 && c.timer.failed <= c.cfg.F && len(c.timer.waiting) > 0 && c.timer.turn < c.timer.since+2*c.timer.timeout {
 		least = c.slack()
 	}
 	return max(c.timer.since+c.timer.timeout, c.timer.turn+least)
