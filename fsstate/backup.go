@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"slices"
 
-	"bfsd/fsstate/tree"
+	"bfsd/internal/tree"
 )
 
 // A backup holds a state in two parts: the contents of regular files, page by page, and the skeleton, which is everything else.

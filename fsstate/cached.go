@@ -3,7 +3,7 @@ package fsstate
 import (
 	"bytes"
 
-	"bfsd/fsstate/tree"
+	"bfsd/internal/tree"
 )
 
 // PageStore has the pairs that Diff emitted, where the caller has stored them.

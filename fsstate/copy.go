@@ -1,6 +1,6 @@
 package fsstate
 
-import "bfsd/fsstate/tree"
+import "bfsd/internal/tree"
 
 // Copy is a part of another process's file system: names, attributes, and the contents of small files. It answers queries by the
 // same code as the whole one, and says when it lacks something. Its owner decides what is up to date (package promise).

@@ -1,6 +1,6 @@
 package fsstate
 
-import "bfsd/fsstate/tree"
+import "bfsd/internal/tree"
 
 // A regular file consists of pages of 4096 bytes. Pages that were never written are holes and read as zeros. A page's value ends
 // with the last byte ever written to it, never beyond the file's size, so a file that grows again reads zeros there. Each

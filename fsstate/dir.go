@@ -3,7 +3,7 @@ package fsstate
 import (
 	"encoding/binary"
 
-	"bfsd/fsstate/tree"
+	"bfsd/internal/tree"
 )
 
 const entryHead = 8 // bytes of an entry's value before the name: the inode number

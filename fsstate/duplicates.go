@@ -7,7 +7,7 @@ import (
 	"hash/crc32"
 	"net/netip"
 
-	"bfsd/fsstate/tree"
+	"bfsd/internal/tree"
 )
 
 // The duplicate-request cache. An NFS client that loses its connection retransmits its calls with the same transaction ids,

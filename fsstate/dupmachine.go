@@ -3,7 +3,7 @@ package fsstate
 import (
 	"encoding/binary"
 
-	"bfsd/fsstate/tree"
+	"bfsd/internal/tree"
 )
 
 // The duplicate-request cache holds a machine's answers in two generations. When the newer one is full, the older one is evicted

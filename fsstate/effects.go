@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"bfsd/fsstate/tree"
+	"bfsd/internal/tree"
 )
 
 // A Copy (copy.go) of a part of the file system stays up to date because each operation says which pairs of names and

@@ -5,7 +5,7 @@ import (
 	"iter"
 	"sync/atomic"
 
-	"bfsd/fsstate/tree"
+	"bfsd/internal/tree"
 )
 
 // Default limits of a file system.

@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"bfsd/fsstate/tree"
+	"bfsd/internal/tree"
 )
 
 // findingsMax limits what Check reports about a badly corrupted state.

@@ -3,7 +3,7 @@ package fsstate
 import (
 	"encoding/binary"
 
-	"bfsd/fsstate/tree"
+	"bfsd/internal/tree"
 )
 
 // inode is a decoded inode. Its record is big-endian:

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"bfsd/fsstate/tree"
+	"bfsd/internal/tree"
 
 	"github.com/google/go-cmp/cmp"
 )

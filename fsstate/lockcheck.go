@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"bfsd/fsstate/tree"
+	"bfsd/internal/tree"
 )
 
 // locks verifies the lock table: its counters, indexes and records agree, no two locks conflict, and every waiting request is

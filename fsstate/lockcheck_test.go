@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"bfsd/fsstate/tree"
+	"bfsd/internal/tree"
 )
 
 // fill gives the locker n locks of one byte on a file. It skips the search for conflicts, which would take long.

@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"bfsd/fsstate/tree"
+	"bfsd/internal/tree"
 )
 
 const (

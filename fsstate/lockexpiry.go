@@ -3,7 +3,7 @@ package fsstate
 import (
 	"slices"
 
-	"bfsd/fsstate/tree"
+	"bfsd/internal/tree"
 )
 
 // When a client has been silent for long, its locks give way to whoever asks for them. Until somebody does, the client keeps

@@ -4,7 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 
-	"bfsd/fsstate/tree"
+	"bfsd/internal/tree"
 )
 
 // The lock table is stored as these pairs of the tree. Numbers in records are big-endian.

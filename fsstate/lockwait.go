@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"bfsd/fsstate/tree"
+	"bfsd/internal/tree"
 )
 
 const (

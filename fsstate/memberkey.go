@@ -7,7 +7,7 @@ import (
 	"errors"
 	"slices"
 
-	"bfsd/fsstate/tree"
+	"bfsd/internal/tree"
 )
 
 // Limits of the table of members' keys.

@@ -3,7 +3,7 @@ package fsstate
 import (
 	"encoding/binary"
 
-	"bfsd/fsstate/tree"
+	"bfsd/internal/tree"
 )
 
 // Every inode records the directories that its names are in. So its export is known, whatever handle is used. Most inodes have

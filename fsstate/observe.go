@@ -1,6 +1,6 @@
 package fsstate
 
-import "bfsd/fsstate/tree"
+import "bfsd/internal/tree"
 
 // Observe reads an object for a Copy (copy.go): its attributes, and those of the directories above it that decide its
 // export. Of a directory it also reads all entries and their attributes, if these take at most Entries bytes.

@@ -3,7 +3,7 @@ package fsstate
 import (
 	"bytes"
 
-	"bfsd/fsstate/tree"
+	"bfsd/internal/tree"
 )
 
 // Pages are the whole pages of a file that end an encoded operation. The tree's digest of a page covers a label and the page. A

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"bfsd/fsstate/tree"
+	"bfsd/internal/tree"
 )
 
 // Limits of an export policy.

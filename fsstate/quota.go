@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 
-	"bfsd/fsstate/tree"
+	"bfsd/internal/tree"
 )
 
 // A quota limits how many bytes and files a user may own, whoever writes them. Directories and everything else with an inode count as files.

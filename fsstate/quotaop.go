@@ -3,7 +3,7 @@ package fsstate
 import (
 	"slices"
 
-	"bfsd/fsstate/tree"
+	"bfsd/internal/tree"
 )
 
 // SetQuota changes quotas. It takes effect with the operations that are ordered after it.

@@ -1,6 +1,6 @@
 package fsstate
 
-import "bfsd/fsstate/tree"
+import "bfsd/internal/tree"
 
 // Cookies of "." and "..", which are not stored. The cookie of any other entry is its slot, from slotEntry on.
 const (

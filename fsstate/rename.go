@@ -3,7 +3,7 @@ package fsstate
 import (
 	"encoding/binary"
 
-	"bfsd/fsstate/tree"
+	"bfsd/internal/tree"
 )
 
 // move is a Rename in progress. If both directories are the same, to points at from, so that there is only one copy to change.

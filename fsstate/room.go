@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"bfsd/fsstate/tree"
+	"bfsd/internal/tree"
 )
 
 // VoteRoom says how many charged bytes the disk of a replica has room for. Only the replica's own front end may send it; the vote counts

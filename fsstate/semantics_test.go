@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"bfsd/fsstate/tree"
 	"bfsd/internal/test/race"
+	"bfsd/internal/tree"
 )
 
 // TestOwnerMayReadAndWriteWhateverTheMode: RFC 1813 §4.4; open(2) was permitted when the client called it.

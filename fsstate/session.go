@@ -3,7 +3,7 @@ package fsstate
 import (
 	"encoding/binary"
 
-	"bfsd/fsstate/tree"
+	"bfsd/internal/tree"
 )
 
 // The reply table holds the last reply to each slot of each client, for exactly-once execution (TOCS §4.2). It is under the root,

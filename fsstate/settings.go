@@ -7,7 +7,7 @@ import (
 	"errors"
 	"slices"
 
-	"bfsd/fsstate/tree"
+	"bfsd/internal/tree"
 )
 
 // rulesSettings is the version from which the state has Settings, which decide whose orders are valid.

@@ -3,7 +3,7 @@ package fsstate
 import (
 	"sync"
 
-	"bfsd/fsstate/tree"
+	"bfsd/internal/tree"
 )
 
 // Snapshot is a frozen state. Its methods are safe on any goroutine, concurrently with the FS it was taken from.

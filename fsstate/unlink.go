@@ -1,6 +1,6 @@
 package fsstate
 
-import "bfsd/fsstate/tree"
+import "bfsd/internal/tree"
 
 // victim is an entry to be removed or moved, with its inode.
 type victim struct {

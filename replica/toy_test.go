@@ -87,14 +87,14 @@ func (s *toyService) Rollback(to Snapshot) {
 }
 
 func (s *toyService) Restore(root wire.Digest, fetch transfer.Fetch, _ func(uint64), each func(key, value []byte) error) error {
-	nodes, err := fetch.All([]wire.Digest{root})
+	nodes, err := fetch([]wire.Digest{root})
 	if err != nil {
 		return err
 	}
-	if wire.ResultDigest(nodes[0]) != root {
+	if len(nodes) != 1 || wire.ResultDigest(nodes[0].Encoding) != root {
 		return errors.New("the node does not match the root")
 	}
-	if err := s.decode(nodes[0]); err != nil || each == nil {
+	if err := s.decode(bytes.Clone(nodes[0].Encoding)); err != nil || each == nil {
 		return err
 	}
 	return s.Snapshot().Diff(nil, each)

@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"bfsd/fsstate"
-	"bfsd/fsstate/tree"
 	"bfsd/internal/spill"
+	"bfsd/internal/tree"
 )
 
 // Backup is the contents of an archive. Its state has the root in the manifest, and a sound file system. The caller has

@@ -10,7 +10,7 @@ import (
 	"os"
 	"sort"
 
-	"bfsd/fsstate/tree"
+	"bfsd/internal/tree"
 )
 
 // Pages is an fsstate.PageStore. It takes some 50 bytes of memory for each file, and 32 for each further piece of one with holes. Only one

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"testing"
 
-	"bfsd/fsstate/tree"
+	"bfsd/internal/tree"
 )
 
 // value makes a page that nobody else has.

@@ -1,7 +1,9 @@
 package sim
 
 import (
+	"encoding/binary"
 	"hash/fnv"
+	"slices"
 
 	"bfsd/replica/promise"
 	"bfsd/replica/wire"
@@ -10,7 +12,7 @@ import (
 // Some clients of the key-value store follow the group: they answer reads from a copy (package promise). The checkers
 // treat these answers like those of replicas.
 
-// Effects implements replica.FollowedService: a list of keys and values, encoded like a leaf.
+// Effects implements replica.FollowedService: the changed keys with their values.
 func (s *kvService) Effects(describe bool) (extent promise.Extent, description []byte) {
 	switch {
 	case s.raised:
@@ -22,13 +24,29 @@ func (s *kvService) Effects(describe bool) (extent promise.Extent, description [
 	if !describe {
 		return extent, nil
 	}
-	l := &kvLeaf{}
+	description = []byte{0}
 	for i, key := range s.changed {
 		if i == 0 || key != s.changed[i-1] {
-			l.pairs = append(l.pairs, kvPair{key, s.get(valueLeaf(key), key)})
+			description = appendField(appendField(description, []byte(key)), s.get(key))
 		}
 	}
-	return extent, l.encode()
+	return extent, description
+}
+
+func appendField(b, field []byte) []byte {
+	return append(binary.BigEndian.AppendUint32(b, uint32(len(field))), field...)
+}
+
+// parseEffects returns the fields of a description: a key, its value, and so on.
+func parseEffects(b []byte) (fields [][]byte, ok bool) {
+	if len(b) == 0 {
+		return nil, false
+	}
+	for b = b[1:]; len(b) >= 4 && uint64(binary.BigEndian.Uint32(b)) <= uint64(len(b)-4); {
+		end := 4 + binary.BigEndian.Uint32(b)
+		fields, b = append(fields, b[4:end]), b[end:]
+	}
+	return fields, len(b) == 0 && len(fields)%2 == 0
 }
 
 // breaksPromises reports whether a traitor shows a change that it promised to hold back.
@@ -109,14 +127,14 @@ func (f *follower) result(s *session) {
 			clear(f.values)
 			return
 		}
-		l, err := parseLeaf(s.out.Effects)
-		if err != nil {
-			f.u.w.fail("client %d: the effects %x are invalid: %v", f.u.id, s.out.Effects, err)
+		fields, ok := parseEffects(s.out.Effects)
+		if !ok {
+			f.u.w.fail("client %d: the effects %x are invalid", f.u.id, s.out.Effects)
 			return
 		}
-		for _, p := range l.pairs {
-			if f.ledger.Changed(object(p.key), s.out.At) == promise.Apply {
-				f.values[p.key] = p.value
+		for pair := range slices.Chunk(fields, 2) {
+			if key := string(pair[0]); f.ledger.Changed(object(key), s.out.At) == promise.Apply {
+				f.values[key] = pair[1]
 			}
 		}
 	}

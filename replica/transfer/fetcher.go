@@ -1,7 +1,6 @@
 package transfer
 
 import (
-	"bytes"
 	"context"
 	"sync"
 	"time"
@@ -12,29 +11,6 @@ import (
 // Fetch requests the nodes with the given digests and returns at least one of all nodes requested so far, each once, in
 // any order. So the service can process some nodes while others are in flight.
 type Fetch func(more []wire.Digest) ([]Node, error)
-
-// All fetches all nodes with the given digests and returns them in that order, for services that cannot process them
-// one by one.
-func (f Fetch) All(digests []wire.Digest) ([][]byte, error) {
-	nodes := make(map[wire.Digest][]byte, len(digests))
-	for more := digests; len(nodes) < len(digests); more = nil {
-		some, err := f(more)
-		if err == nil && len(some) == 0 {
-			err = ErrGone
-		}
-		if err != nil {
-			return nil, err
-		}
-		for _, n := range some {
-			nodes[n.Digest] = bytes.Clone(n.Encoding)
-		}
-	}
-	out := make([][]byte, len(digests))
-	for i, d := range digests {
-		out[i] = nodes[d]
-	}
-	return out, nil
-}
 
 // Fetcher runs a Download with the process's links, clock and disk.
 type Fetcher struct {

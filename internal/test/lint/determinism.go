@@ -12,7 +12,7 @@ import (
 // access to a clock, randomness, IO or the scheduler.
 var deterministic = map[string][]string{
 	"bfsd/fsstate":       impure,
-	"bfsd/fsstate/tree":  impure,
+	"bfsd/internal/tree": impure,
 	"bfsd/replica/peers": impure,
 	"bfsd/replica/pbft":  append([]string{"sync", "sync/atomic", "unsafe"}, impure...),
 }

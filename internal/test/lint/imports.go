@@ -16,7 +16,8 @@ type importRule struct {
 // importRules is the section "Packages" of ARCHITECTURE.md as a table. The first row whose From is a prefix of a package
 // applies.
 var importRules = []importRule{
-	{"fsstate", nil, "the file system knows neither NFS nor PBFT"},
+	{"internal/tree", nil, "the tree knows no meaning of its pairs"},
+	{"fsstate", []string{"internal/tree"}, "the file system knows neither NFS nor PBFT"},
 	{"replica/wire", nil, "messages know no behaviour"},
 	{"replica/auth", []string{"replica/wire", "internal/terminal"}, "keys know messages, not the protocol"},
 	{"replica/peers", nil, "the table knows no questions"},
@@ -24,6 +25,7 @@ var importRules = []importRule{
 	{"replica/config", []string{"replica/wire", "replica/auth"}, "the configuration knows principals and keys"},
 	{"replica/transport", []string{"replica/wire", "replica/auth", "replica/config"}, "links know no message's meaning"},
 	{"replica/store", []string{"replica/wire", "replica/auth/atomicfile"}, "the log knows no protocol"},
+	{"replica/sim", []string{"replica", "internal/tree"}, "the simulator knows no file system"},
 	{"replica", []string{"replica"}, "the protocol knows no file system"},
 	{"nfs/xdr", nil, "XDR knows no program"},
 	{"nfs/rpc", []string{"nfs/xdr", "nfs/internal"}, "RPC knows no program"},

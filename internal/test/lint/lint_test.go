@@ -43,7 +43,7 @@ func TestPackagesImportOnlyWhatTheirRoomAllows(t *testing.T) {
 
 func TestTheImportRuleSeesAViolation(t *testing.T) {
 	for pkg, imp := range map[string]string{
-		"fsstate/tree": "bfsd/replica/wire", "fsstate": "bfsd/nfs", "replica/pbft": "bfsd/replica/transport",
+		"internal/tree": "bfsd/replica/wire", "fsstate": "bfsd/nfs", "replica/pbft": "bfsd/replica/transport",
 		"replica": "bfsd/fsstate", "replica/client": "bfsd/nfs", "nfs/gonfs": "bfsd/replica", "nfs/xdr": "bfsd/fsstate",
 	} {
 		if v := checkImports(pkg, []string{"fmt", imp}); len(v) != 1 {
