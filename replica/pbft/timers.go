@@ -63,11 +63,11 @@ func (c *Core) onTick(ev Tick, out *Effects) {
 }
 
 // tickViewChange leaves the view when the timer has run out, unless the fault is this replica's: it was stopped and has
-// not yet read the messages that arrived meanwhile, or it lags. A replica that leaves a view alone cannot come back to it.
+// not yet read the messages that arrived meanwhile, it fetches a state, or it lags. A replica that leaves a view alone cannot come back to it.
 func (c *Core) tickViewChange(out *Effects) {
 	gap := c.now - c.timer.ticked
 	c.timer.ticked = c.now
-	if gap > c.cfg.ViewChangeTimeout/4 {
+	if gap > c.cfg.ViewChangeTimeout/4 || c.active && c.fetch.active {
 		c.timer.stalledSince, c.timer.since, c.timer.turn = min(c.now, c.timer.stalledSince+gap), min(c.now, c.timer.since+gap), min(c.now, c.timer.turn+gap)
 		c.pace.since = c.now
 		if c.timer.deadline != 0 {

@@ -73,3 +73,28 @@ func TestAReplicaWithoutItsStateKeepsItsVotes(t *testing.T) {
 	c.order(10, 11)
 	c.mustAgree(0, 1, 2)
 }
+
+// A replica that fetches a state cannot see whether the primary serves a request. It has left the view of a correct one right after the
+// transfer, because the request had waited all the time (seed 34696).
+func TestTheTimeOfAStateTransferIsNotThePrimarys(t *testing.T) {
+	c := newCluster(t, 1, nil, alice)
+	c.route = func(e envelope) []int64 {
+		if _, proposal := e.msg.(*wire.PrePrepare); proposal {
+			return nil
+		}
+		return []int64{0}
+	}
+	core, timeout := c.nodes[1].core, c.cfg.ViewChangeTimeout
+	c.request(c.keys.Request(alice, 0, 1, wire.FlagFullReply, 0, []byte("a call")), c.all()...)
+	c.pass(timeout / 10)
+	deadline := core.timer.deadline
+	if deadline == 0 {
+		t.Fatal("no timer runs for the request")
+	}
+	core.fetch.active = true
+	c.pass(timeout / 2)
+	core.fetch.active = false
+	if later := core.timer.deadline - deadline; later < timeout*4/10 || later > timeout*6/10 {
+		t.Errorf("after a transfer of %d ms the primary has %d ms more", timeout/2/millisecond, later/millisecond)
+	}
+}

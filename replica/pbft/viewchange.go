@@ -134,8 +134,7 @@ func (c *Core) considerNewView(out *Effects) {
 }
 
 // reachedView counts the replicas that left all views below the current one.
-func (c *Core) reachedView() int {
-	n := 0
+func (c *Core) reachedView() (n int) {
 	for _, m := range c.vc.received {
 		if m != nil && m.View >= c.view {
 			n++
@@ -145,8 +144,7 @@ func (c *Core) reachedView() int {
 }
 
 // viewChanges lists the VIEW-CHANGEs for the current view, ascending by replica.
-func (c *Core) viewChanges() []*wire.ViewChange {
-	var vcs []*wire.ViewChange
+func (c *Core) viewChanges() (vcs []*wire.ViewChange) {
 	for _, m := range c.vc.received {
 		if m != nil && m.View == c.view && !c.active {
 			vcs = append(vcs, m)
