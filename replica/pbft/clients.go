@@ -57,6 +57,7 @@ type clientSlot struct {
 	reminded bool     // the others were reminded of that
 	high     wire.Seq // the high water mark at that time
 	waiting  vouch    // the request that a quorum vouched for; not final while the slot is in timerState.waiting
+	entered  uint64   // the number with which the slot has entered the queue of the timer
 }
 
 // told is what a replica has sent of a reply. The rest it sends when it is asked.

@@ -156,8 +156,8 @@ func (c *Core) lagIsLocal() bool {
 	return c.peers(func(p peerStatus) bool { return p.executed > c.exec.committed }) >= c.cfg.quorum()
 }
 
-// startWaiting puts a slot at the end of the FIFO queue if a quorum vouches for one of its requests. The slot keeps
-// waiting for that request until it is final, even if other requests of its client get VOUCHes meanwhile.
+// startWaiting puts a slot at the end of the FIFO queue if a quorum vouches for one of its requests. The slot keeps its
+// place until that request is final, even if later ones get a quorum meanwhile, as they do at a replica that lags behind a busy client.
 func (c *Core) startWaiting(cs *clientSlot) {
 	number := cs.last
 	if number > 0 && !cs.isFinal(number, c.exec.committed) {
@@ -175,7 +175,7 @@ func (c *Core) startWaiting(cs *clientSlot) {
 	if slices.Contains(c.timer.waiting, cs) {
 		return // it keeps its place: no progress was made
 	}
-	c.timer.waiting = append(c.timer.waiting, cs)
+	c.timer.waiting, cs.entered = append(c.timer.waiting, cs), v.number
 	if len(c.timer.waiting) == 1 {
 		c.timer.since = c.now
 		if c.active {
@@ -208,7 +208,7 @@ func (c *Core) progressed() {
 	}
 	first, final := c.timer.waiting[0], []*clientSlot(nil)
 	c.timer.waiting = slices.DeleteFunc(c.timer.waiting, func(cs *clientSlot) bool {
-		done := cs.isFinal(cs.waiting.number, c.exec.committed)
+		done := cs.isFinal(min(cs.entered, cs.waiting.number), c.exec.committed)
 		if done {
 			final = append(final, cs)
 		}
