@@ -176,3 +176,34 @@ func TestASlowFirstBatchDelaysNoViewChange(t *testing.T) {
 		t.Errorf("the call took %d ms with a timeout of %d ms", took/millisecond, c.cfg.ViewChangeTimeout/millisecond)
 	}
 }
+
+// A backup is always a little behind a client whose calls go to all replicas, so the client's next request has its quorum before the backup
+// has executed the last one. That is progress nevertheless. The backup has left the view, because the slot's newest request was never
+// final (seed 132299).
+func TestABackupThatLagsBehindABusyClientKeepsItsPrimary(t *testing.T) {
+	c := newCluster(t, 2, func(cfg *Config) { cfg.CheckpointInterval, cfg.NoPiggyback = 64, true }, alice)
+	c.bench = true
+	timeout := c.cfg.ViewChangeTimeout
+	c.route = func(e envelope) []int64 {
+		switch e.msg.(type) {
+		case *wire.Request, *wire.Vouch:
+		case *wire.Status: // they would say that it lags
+			return nil
+		default:
+			if e.to.Role == wire.RoleReplica && e.to.ID == 3 {
+				return []int64{timeout / 10}
+			}
+		}
+		return []int64{100 * microsecond}
+	}
+	for number := uint64(1); number <= 50; number++ {
+		c.request(c.keys.Request(alice, 0, number, wire.FlagFullReply, 0, []byte("a call")), c.all()...)
+		c.pass(timeout / 25)
+		if timer := &c.nodes[3].core.timer; timer.deadline != 0 && timer.deadline-c.now < timeout/2 {
+			t.Fatalf("after %d calls, of which each took a tenth of the timeout, the primary has %d ms left", number, (timer.deadline-c.now)/millisecond)
+		}
+	}
+	if core := c.nodes[3].core; core.view != 0 || core.exec.committed < 45 {
+		t.Errorf("the backup is in view %d, and has committed %d batches", core.view, core.exec.committed)
+	}
+}
