@@ -73,6 +73,11 @@ func (v view) access(c *Cred, a *Access) *AccessResult {
 	if s := v.load(a.Object, &n); s != OK {
 		return &AccessResult{Head: Head{s}}
 	}
+	return &AccessResult{Attr: n.attr(), Granted: n.grants(c) & a.Mask}
+}
+
+// grants returns the bits of Access that a credential has.
+func (n *inode) grants(c *Cred) uint32 {
 	read, write, exec := n.permits(c, mayRead), n.permits(c, mayWrite), n.permits(c, mayExec)
 	granted := uint32(0)
 	grant := func(ok bool, bits uint32) {
@@ -88,5 +93,5 @@ func (v view) access(c *Cred, a *Access) *AccessResult {
 		grant(write, AccessModify|AccessExtend)
 		grant(exec, AccessExecute)
 	}
-	return &AccessResult{Attr: n.attr(), Granted: granted & a.Mask}
+	return granted
 }

@@ -13,30 +13,37 @@ func (v view) statFS(a *StatFS) *StatFSResult {
 	if s := v.load(a.Object, &n); s != OK {
 		return &StatFSResult{Head: Head{s}}
 	}
-	return &StatFSResult{
-		Attr:       n.attr(),
-		TotalBytes: v.super.total(), FreeBytes: v.super.available(),
-		TotalFiles: v.super.inodesMax, FreeFiles: v.super.inodesMax - min(v.super.inodes, v.super.inodesMax),
-	}
+	r, o := &StatFSResult{Attr: n.attr()}, v.exportOwnership(n.ino)
+	r.TotalBytes, r.FreeBytes = withinQuota(v.super.total(), v.super.available(), o.bytes, o.bytesMax)
+	r.TotalFiles, r.FreeFiles = withinQuota(v.super.inodesMax, v.super.inodesMax-min(v.super.inodes, v.super.inodesMax), o.files, o.filesMax)
+	return r
 }
 
-// setAttr checks everything before it changes anything, so a refused call has no effect.
 func (fs *FS) setAttr(c *Cred, a *SetAttr, now Time) *SetAttrResult {
 	var n inode
 	if s := fs.view().load(a.Object, &n); s != OK {
 		return &SetAttrResult{Head: Head{s}}
 	}
 	wcc := n.wccBefore()
-	if s := n.maySet(c, a); s != OK {
-		return &SetAttrResult{Head: Head{s}, Wcc: wcc}
-	}
-	if a.Set == (SetAttrs{}) {
-		return &SetAttrResult{Wcc: wcc}
-	}
-	fs.set(c, &n, &a.Set, now)
-	fs.put(&n)
+	s := fs.checkAndSet(c, &n, a, now)
 	wcc.After = n.attr()
-	return &SetAttrResult{Wcc: wcc}
+	return &SetAttrResult{Head: Head{s}, Wcc: wcc}
+}
+
+// checkAndSet checks everything before it changes anything, so a refused call has no effect. EAGAIN is no refusal: see shrinkStep.
+func (fs *FS) checkAndSet(c *Cred, n *inode, a *SetAttr, now Time) Status {
+	if s := n.maySet(c, a); s != OK || a.Set == (SetAttrs{}) {
+		return s
+	}
+	if !fs.roomToPreserve(n.ino) {
+		return ENOSPC
+	}
+	if fs.shrinkStep(c, n, a, now) {
+		return EAGAIN
+	}
+	fs.set(c, n, &a.Set, now)
+	fs.put(n)
+	return OK
 }
 
 // maySet checks a SetAttr: first the guard, whose mismatch always gives NOT_SYNC (RFC 1813 §3.3.2), then the mode bits, then

@@ -23,8 +23,8 @@ var (
 	clientKeys = tree.Key{Hi: sessionTag}
 )
 
-// Usage returns how many bytes of the quota and how many inodes are in use.
-func (s *Snapshot) Usage() (bytes, inodes uint64) { return s.super.bytes, s.super.inodes }
+// Usage returns how many bytes of the quota are in use, by files and snapshots, and how many inodes.
+func (s *Snapshot) Usage() (bytes, inodes uint64) { return s.super.used(), s.super.inodes }
 
 // Limits returns the maximum number of bytes and inodes.
 func (s *Snapshot) Limits() (bytes, inodes uint64) { return s.super.bytesMax, s.super.inodesMax }
@@ -46,7 +46,7 @@ func (s *Snapshot) Skeleton(emit func(key, value []byte) error) error {
 	}
 	s.sealed().Reader().ScanBut(tree.Key{}, lastKey, unchanged, func(k tree.Key, value []byte) bool {
 		switch {
-		case k.Hi == 0 || k.Hi > inoMax:
+		case k.Hi == 0 || k.Hi > inoLast:
 		case k.Lo == 0:
 			if !file.decode(k.Hi, value) {
 				file = inode{}
@@ -263,24 +263,41 @@ func (fs *FS) PutPage(ino, offset uint64, data []byte) error {
 }
 
 // Refound makes a state the first one of another cluster. The files stay, with their inode numbers and the seed. So does the
-// export policy, so nothing that was closed becomes open, and so do quotas. The data of the old cluster's clients are removed, the limits are
+// export policy, so nothing that was closed becomes open, and so do quotas and snapshots. The data of the old cluster's clients are removed, the limits are
 // cfg's, and the rules are at least cfg's. The policy refers to front ends by their numbers in the old cluster: called returns the number in the new one,
 // NoFrontEnd if there is none.
 func (fs *FS) Refound(cfg Config, called func(FrontEnd) FrontEnd) error {
 	cfg.setDefaults()
-	if fs.super.bytes > cfg.MaxBytes || fs.super.inodes > cfg.MaxInodes {
+	if fs.super.used() > cfg.MaxBytes || fs.super.inodes > cfg.MaxInodes {
 		return fmt.Errorf("fsstate: the files take %d bytes and %d inodes; there is room for %d and %d only",
-			fs.super.bytes, fs.super.inodes, cfg.MaxBytes, cfg.MaxInodes)
+			fs.super.used(), fs.super.inodes, cfg.MaxBytes, cfg.MaxInodes)
 	}
-	before, limited := fs.super, fs.view().quotaList()
-	fs.tree.DeleteRange(clientKeys, lastKey)
-	fs.super = New(cfg).super
-	fs.super.policy, fs.super.keys, fs.super.settings = nil, nil, nil
-	fs.super.seed, fs.super.last, fs.super.nextIno = before.seed, before.last, before.nextIno
-	fs.super.bytes, fs.super.inodes, fs.super.rules = before.bytes, before.inodes, max(before.rules, cfg.Rules)
-	fs.super.wall, fs.super.ahead, fs.super.secret = before.wall, before.ahead, before.secret
-	if before.policy != nil {
-		p := Policy{Version: before.policy.Version, Exports: slices.Clone(before.policy.Exports)}
+	before, rights := fs.super, fs.view().rights()
+	fs.tree.DeleteRange(clientKeys, tree.Key{Hi: snapshotTag - 1, Lo: ^uint64(0)})
+	fs.tree.DeleteRange(tree.Key{Hi: snapshotTag + 1}, lastKey)
+	fs.super = before.alone()
+	fs.super.snapshots, fs.super.held = before.snapshots, before.held
+	fs.super.dupMax, fs.super.rules = uint64(max(0, cfg.Duplicates)), max(before.rules, cfg.Rules)
+	fs.limit(cfg.MaxBytes, cfg.MaxInodes)
+	return fs.adopt(rights, called)
+}
+
+// rights is what another state takes over beside the files.
+type rights struct {
+	policy       *policy
+	quotaVersion uint64
+	users        []UserQuota
+	exports      []ExportUse
+}
+
+func (v view) rights() rights {
+	return rights{v.super.policy, v.super.quotas.version, v.quotaList(), v.exportUse()}
+}
+
+// adopt puts another state's rights in force. called is as for Refound.
+func (fs *FS) adopt(r rights, called func(FrontEnd) FrontEnd) error {
+	if r.policy != nil {
+		p := Policy{Version: r.policy.Version, Exports: slices.Clone(r.policy.Exports)}
 		for i := range p.Exports {
 			e := &p.Exports[i]
 			e.FrontEnds = slices.Clone(e.FrontEnds)
@@ -292,9 +309,11 @@ func (fs *FS) Refound(cfg Config, called func(FrontEnd) FrontEnd) error {
 			return fmt.Errorf("fsstate: keep the export policy: status %d", s)
 		}
 	}
-	if len(limited) > 0 {
-		fs.limitUsers(quotas{version: before.quotas.version}, limited)
+	if len(r.users) > 0 {
+		fs.limitUsers(quotas{version: r.quotaVersion}, r.users)
 	}
+	fs.restartExportQuotas(r.exports)
+	fs.countFiles(countedByOrder)
 	fs.flush()
 	return nil
 }

@@ -77,7 +77,8 @@ func (s *Snapshot) Fetch(op []byte) {
 	}
 }
 
-// needs returns the ranges of pages whose content an operation needs: all that it reads, and those that it changes in part.
+// needs returns the ranges of pages whose content an operation needs: all that it reads, those that it changes in part, and those
+// that it moves to a layer.
 func (v view) needs(op []byte, whole bool) (ranges [][2]tree.Key) {
 	_, op = v.arrived(op)
 	o, err := DecodeOp(op)
@@ -90,8 +91,24 @@ func (v view) needs(op []byte, whole bool) (ranges [][2]tree.Key) {
 			ranges = append(ranges, [2]tree.Key{key, key})
 		}
 	}
+	shared := func(n *inode, first, end uint64) {
+		s := v.sharing(n.ino)
+		if end = min(end, s.bound(n)); first < end && (end-first > 2*stepLong || v.sharedPages(n, first, end-1) > 0) {
+			ranges = append(ranges, [2]tree.Key{pageKey(n.ino, first), pageKey(n.ino, end-1)})
+		}
+	}
+	shrink := func(n *inode, size *uint64) {
+		if size != nil && *size < n.size {
+			shared(n, pagesOf(v.shrinkTo(n, *size, stepLong)), pageMax)
+			part(n.ino, *size)
+		}
+	}
+	var n inode
 	switch a := o.Args.(type) {
 	case *Read:
+		if v.inPast(a) {
+			return v.needsPast(a)
+		}
 		if _, count := v.beginRead(&o.Cred, a); count > 0 && (whole || a.Offset%pageSize != 0 || v.readPaged(&o.Cred, a, false, nil) == nil) {
 			last := a.Offset + uint64(count) - 1
 			ranges = append(ranges, [2]tree.Key{pageKey(a.Object.Ino, a.Offset/pageSize), pageKey(a.Object.Ino, last/pageSize)})
@@ -99,12 +116,44 @@ func (v view) needs(op []byte, whole bool) (ranges [][2]tree.Key) {
 	case *Write:
 		part(a.Object.Ino, a.Offset)
 		part(a.Object.Ino, a.Offset+uint64(len(a.Data)))
+		if v.load(a.Object, &n) == OK && a.Offset <= sizeMax {
+			shared(&n, a.Offset/pageSize, pagesOf(a.Offset+uint64(len(a.Data))))
+		}
 	case *SetAttr:
-		if a.Set.Size != nil {
-			part(a.Object.Ino, *a.Set.Size)
+		if v.load(a.Object, &n) == OK {
+			shrink(&n, a.Set.Size)
+		}
+	case *Create:
+		var dir inode
+		if a.Set.Size != nil && v.loadDir(a.Dir, &dir) == OK && v.search(&o.Cred, &dir, a.Name, &n) == OK {
+			shrink(&n, a.Set.Size)
+		}
+	case *Upkeep:
+		if deleted, older := v.super.snapshots.merging(); older != nil {
+			lo, hi := layerKeys(deleted.ID)
+			if keys := v.firstKeys(lo, hi, stepLong+1); keys != nil {
+				ranges = append(ranges, [2]tree.Key{lo, keys[len(keys)-1]})
+			}
 		}
 	default:
 	}
+	return ranges
+}
+
+// needsPast is needs for a Read in a snapshot, whose pages may lie in several layers.
+func (v view) needsPast(a *Read) (ranges [][2]tree.Key) {
+	in, h, s := v.enter(a.Object)
+	if s != OK || in.past == nil || a.Count == 0 || a.Offset > sizeMax {
+		return nil
+	}
+	in.locate(pageKey(h.Ino, a.Offset/pageSize), pageKey(h.Ino, (a.Offset+uint64(a.Count)-1)/pageSize), func(_ uint64, at tree.Key) bool {
+		if last := len(ranges) - 1; last >= 0 && ranges[last][1] == (tree.Key{Hi: at.Hi, Lo: at.Lo - 1}) {
+			ranges[last][1] = at
+		} else {
+			ranges = append(ranges, [2]tree.Key{at, at})
+		}
+		return true
+	})
 	return ranges
 }
 

@@ -54,7 +54,8 @@ func sampleOps() []*Op {
 		&SetKey{Order: []byte("order"), Signature: []byte("signature")}, &GetKeys{},
 		&SetSettings{Order: []byte("order"), Signature: []byte("signature")}, &GetSettings{}, &VoteSettings{Configuration: sampleConfiguration}, &VoteRoom{Bytes: 1 << 33},
 		&Observe{Object: h, Entries: 4096, Begin: true},
-		&SetQuota{Order: []byte("order"), Signature: []byte("signature")}, &GetQuota{From: 1000})
+		&SetQuota{Order: []byte("order"), Signature: []byte("signature")}, &GetQuota{From: 1000},
+		&SetSnapshots{Order: []byte("order"), Signature: []byte("signature")}, &GetSnapshots{}, &Upkeep{})
 	ops := make([]*Op, len(all))
 	for i, a := range all {
 		ops[i] = &Op{Cred: Cred{UID: 1000, GID: 100, GIDs: []uint32{4, 24, 100000}}, Machine: "192.0.2.1", Caller: 0xbee, XID: 0xcafe, Args: a}
@@ -110,7 +111,13 @@ func sampleResults() map[Kind]Result {
 		KindSetQuota:     &SetQuotaResult{Head: Head{ENOTSYNC}, Version: 3},
 		KindGetQuota: &GetQuotaResult{
 			Version: 3, On: true, Counted: 7, Last: 9, MaxBytes: 1 << 30, MaxFiles: 1000, More: true, Users: []Owner{{UserQuota{1000, Unlimited, 5}, 300, 4}},
+			Exports: []ExportUse{{ExportQuota{"/a", 1 << 30, 0}, 300, 4}},
 		},
+		KindSetSnapshots: &SetSnapshotsResult{Head: Head{ENOTSYNC}, Version: 3},
+		KindGetSnapshots: &GetSnapshotsResult{
+			Version: 3, Schedule: Schedule{3600, 24, 14, 8}, Due: 9, Snapshots: []SnapshotInfo{{"monday", 7, true, 4096}}, Bytes: 8192, Freeing: 1,
+		},
+		KindUpkeep:      &UpkeepResult{More: true},
 		KindGetKeys:     &GetKeysResult{Version: 3, Keys: []MemberKey{{Member: 100, Number: 2, Version: 3, Key: []byte("key")}}},
 		KindListExports: &ListExportsResult{Exports: []ExportEntry{{Path: "/a", Machines: []string{"10.0.0.0/8"}}}},
 	})

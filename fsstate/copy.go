@@ -77,7 +77,7 @@ const entriesForLookup = 64 << 10
 // Answer answers a front end's operation, and returns the objects that the result depends on. If the result is nil, the copy cannot
 // answer; if learn is not nil then, that operation's result may help. The caller must not change the result.
 func (c *Copy) Answer(via FrontEnd, op *Op) (result Result, on []Relative, learn *Observe) {
-	if op.Arrival != nil || op.check() != nil {
+	if op.Arrival != nil || op.check() != nil || pastHandle(op.Args) != nil {
 		return nil, nil, nil
 	}
 	ask := &Observe{Begin: !c.begun}
@@ -88,6 +88,9 @@ func (c *Copy) Answer(via FrontEnd, op *Op) (result Result, on []Relative, learn
 			return nil, nil, nil // the result of the read itself will help: see LearnContents
 		}
 	case *Lookup:
+		if a.Name == SnapshotDir {
+			return nil, nil, nil // the copy knows nothing of snapshots
+		}
 		ask.Entries = entriesForLookup
 	case *ReadDir:
 		ask.Entries = ObserveMax

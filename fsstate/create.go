@@ -29,7 +29,9 @@ func (fs *FS) open(c *Cred, h Handle, name string, p *place) (ino uint64, s Stat
 	if !p.dir.permits(c, mayExec) {
 		return 0, EACCES
 	}
-	p.slot, ino, _ = fs.view().find(p.dir.ino, name)
+	if p.slot, ino, _ = fs.view().find(p.dir.ino, name); ino == 0 && fs.view().isSnapshotDir(name) {
+		return 0, EEXIST
+	}
 	return ino, OK
 }
 
@@ -94,12 +96,9 @@ func (fs *FS) createExisting(c *Cred, a *Create, ino uint64, p *place, now Time)
 		return p.failed(EEXIST)
 	}
 	if a.Set.Size != nil {
-		set := &SetAttr{Set: SetAttrs{Size: a.Set.Size}}
-		if s := n.maySet(c, set); s != OK {
+		if s := fs.checkAndSet(c, &n, &SetAttr{Set: SetAttrs{Size: a.Set.Size}}, now); s != OK {
 			return p.failed(s)
 		}
-		fs.set(c, &n, &set.Set, now)
-		fs.put(&n)
 	}
 	return &CreateResult{Object: n.handle(), Attr: n.attr(), Dir: p.wcc}
 }
@@ -181,7 +180,7 @@ func (fs *FS) make(c *Cred, p *place, n *inode, set *SetAttrs, target []byte, no
 	if s := n.initialize(c, &p.dir, set, now); s != OK {
 		return p.failed(s)
 	}
-	if p.slot == 0 || fs.super.inodes >= fs.super.inodesMax || !fs.super.fits(entryCharge(p.name)+uint64(len(target))) {
+	if p.slot == 0 || fs.super.inodes >= fs.super.inodesMax || fs.super.nextIno > inoLast || !fs.super.fits(entryCharge(p.name)+uint64(len(target))) {
 		return p.failed(ENOSPC)
 	}
 	if s := fs.mayMake(c, &p.dir, n, entryCharge(p.name), uint64(len(target))); s != OK {

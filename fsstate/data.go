@@ -1,6 +1,10 @@
 package fsstate
 
-import "bfsd/internal/tree"
+import (
+	"cmp"
+
+	"bfsd/internal/tree"
+)
 
 // A regular file consists of pages of 4096 bytes. Pages that were never written are holes and read as zeros. A page's value ends
 // with the last byte ever written to it, never beyond the file's size, so a file that grows again reads zeros there. Each
@@ -97,6 +101,7 @@ func (fs *FS) write(op *Op, a *Write, now Time) *WriteResult {
 	if len(a.Data) == 0 {
 		return &WriteResult{Wcc: wcc} // POSIX write(2) of zero bytes has no other effect
 	}
+	fs.preservePages(&n, a.Offset/pageSize, (a.Offset+uint64(len(a.Data))-1)/pageSize)
 	pages := fs.tree.Reader().Len()
 	if op.digests != nil {
 		fs.putWholePages(n.ino, a.Offset/pageSize, a.Data, op.digests)
@@ -131,25 +136,25 @@ func (fs *FS) mayWrite(c *Cred, n *inode, a *Write) Status {
 	}
 	first, last := a.Offset/pageSize, (a.Offset+size-1)/pageSize
 	missing := last - first + 1
-	if fs.mayStore(c, n, missing) == OK {
-		return OK // even if every page were new
+	if fs.mayStore(c, n, missing, 0) == OK {
+		return OK // even if every page were new; a page that is not may have to be kept for a snapshot
 	}
 	fs.tree.Reader().Keys(pageKey(n.ino, first), pageKey(n.ino, last), func(tree.Key) bool {
 		missing--
 		return true
 	})
-	if missing == 0 {
-		return OK
+	if shared := fs.view().sharedPages(n, first, last); missing+shared > 0 {
+		return fs.mayStore(c, n, missing, shared)
 	}
-	return fs.mayStore(c, n, missing)
+	return OK
 }
 
-// mayStore checks whether there is room for so many more pages of a file.
-func (fs *FS) mayStore(c *Cred, n *inode, pages uint64) Status {
-	if !fs.super.fits(pages * pageSize) {
+// mayStore checks whether there is room for so many more pages of a file, and of snapshots, which count for no quota.
+func (fs *FS) mayStore(c *Cred, n *inode, pages, kept uint64) Status {
+	if !fs.super.fits((pages + kept) * pageSize) {
 		return ENOSPC
 	}
-	return fs.mayOwn(c, n.uid, pages*pageSize, 0)
+	return cmp.Or(fs.mayGrow(n.ino, pages*pageSize, 0), fs.mayOwn(c, n.uid, pages*pageSize, 0))
 }
 
 // charge counts bytes of storage to a file and to the file system.
@@ -193,11 +198,14 @@ func (fs *FS) putWholePages(ino, first uint64, data []byte, digests [][32]byte) 
 // resize truncates a file, or extends it by a hole.
 func (fs *FS) resize(n *inode, size uint64) {
 	if size < n.size {
-		first := (size + pageSize - 1) / pageSize
+		first := pagesOf(size)
+		fs.preserveEnd(n, first)
 		gone := fs.tree.DeleteRange(pageKey(n.ino, first), pageKey(n.ino, pageMax))
 		fs.discharge(n, gone*pageSize)
 		key, end := pageKey(n.ino, size/pageSize), int(size%pageSize)
 		if page, ok := fs.tree.Get(key); ok && len(page) > end {
+			fs.preservePages(n, size/pageSize, size/pageSize)
+			page, _ = fs.tree.Get(key) // that may have moved it
 			fs.tree.Put(key, append(fs.page[:0], page[:end]...))
 		}
 	}

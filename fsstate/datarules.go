@@ -30,14 +30,14 @@ func (s *super) available() uint64 {
 	if s.room > 0 {
 		limit = min(limit, s.room)
 	}
-	return limit - min(s.bytes, limit)
+	return limit - min(s.used(), limit)
 }
 
 // total returns the size that users see: what is used plus what is free, apart from the reserve. Programs like df show the difference between
 // size and free space as used.
 func (s *super) total() uint64 {
 	if s.room > 0 && s.room < s.bytesMax {
-		return min(max(s.room, s.bytes), s.bytesMax)
+		return min(max(s.room, s.used()), s.bytesMax)
 	}
 	return s.bytesMax
 }

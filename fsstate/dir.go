@@ -72,7 +72,9 @@ func (v view) lookup(c *Cred, a *Lookup) *LookupResult {
 	if s := v.loadDir(a.Dir, &dir); s != OK {
 		return &LookupResult{Head: Head{s}, Dir: dir.attrIf(s == ENOTDIR)}
 	}
-	if s := v.search(c, &dir, a.Name, &n); s != OK {
+	if s := v.search(c, &dir, a.Name, &n); s == ENOENT && v.isSnapshotDir(a.Name) {
+		n = *v.snapshotDir(&dir)
+	} else if s != OK {
 		return &LookupResult{Head: Head{s}, Dir: dir.attr()}
 	}
 	return &LookupResult{Object: n.handle(), Attr: n.attr(), Dir: dir.attr()}
@@ -129,14 +131,14 @@ func cutPath(path string) (name, rest string) {
 // addEntry adds an entry at a slot that find returned, and charges it.
 func (fs *FS) addEntry(dir *inode, slot uint64, name string, ino uint64) {
 	var buf [entryHead + NameMax]byte
-	fs.tree.Put(entryKey(dir.ino, slot), append(binary.BigEndian.AppendUint64(buf[:0], ino), name...))
+	fs.putPair(entryKey(dir.ino, slot), append(binary.BigEndian.AppendUint64(buf[:0], ino), name...))
 	fs.note(entryKey(dir.ino, slot))
 	fs.charge(dir, entryCharge(name))
 	dir.size = dir.used
 }
 
 func (fs *FS) removeEntry(dir *inode, slot uint64, name string) {
-	fs.tree.Delete(entryKey(dir.ino, slot))
+	fs.deletePair(entryKey(dir.ino, slot))
 	fs.note(entryKey(dir.ino, slot))
 	fs.discharge(dir, entryCharge(name))
 	dir.size = dir.used

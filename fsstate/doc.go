@@ -1,4 +1,4 @@
-// Package fsstate is the replicated file system: inodes, directories, pages, permissions, locks and limits, as a deterministic
+// Package fsstate is the replicated file system: inodes, directories, pages, permissions, locks, limits and snapshots, as a deterministic
 // function from operations to results. Replicas that execute the same operations at the same agreed times hold the same bytes,
 // and equal 32-byte roots prove it (TOCS §6.2: hierarchical state partitions and their digests).
 //

@@ -28,6 +28,9 @@ type Config struct {
 	// Rules are the initial rules. 0 means RulesFirst, which every replica of a new group knows.
 	Rules Rules
 
+	// Schedule is the initial schedule of snapshots, which must be valid. Rules must know snapshots, unless it is the zero value.
+	Schedule Schedule
+
 	// Exports is the initial policy, which must be valid; its directories are created. Nil exports everything to
 	// everybody.
 	Exports []Export
@@ -75,11 +78,12 @@ type FS struct {
 	judge    Judge
 	replicas int
 
-	page     [pageSize]byte
-	encoding []byte // of the last operation that was not encoded: see Invoke
-	effects  effects
-	arrival  *Arrival // of the current operation, if it came with one
-	late     bool     // the last operation was refused: see Answer
+	page         [pageSize]byte
+	encoding     []byte // of the last operation that was not encoded: see Invoke
+	effects      effects
+	arrival      *Arrival // of the current operation, if it came with one
+	firstOfBatch bool     // no change before the current one had the same agreed time
+	late         bool     // the last operation was refused: see Answer
 
 	lockFiles map[uint64]*fileLocks // by inode number: a cache of what the tree says about files' locks
 }
@@ -97,6 +101,11 @@ func New(cfg Config) *FS {
 	})
 	if cfg.Exports != nil {
 		fs.export(cfg.Exports)
+	}
+	if cfg.Schedule.Every > 0 {
+		s := fs.changeSnapshots()
+		s.Schedule = cfg.Schedule
+		fs.putSnapshotsHead(s)
 	}
 	fs.flush()
 	return fs
@@ -179,11 +188,14 @@ func (fs *FS) Apply(op *Op, now Time) Result {
 func (fs *FS) change(via FrontEnd, op *Op, now Time) Result {
 	fs.effects.pairs = fs.effects.pairs[:0]
 	before := fs.super.wallTime()
+	fs.firstOfBatch = now != before-fs.super.ahead
 	if now = fs.super.tick(now); now < before {
 		fs.clocksCorrected()
 	}
-	if fs.super.quotas.counting() {
-		fs.countOwners(countedAtOnce)
+	fs.beginSchedule()
+	fs.countFiles(countedAtOnce)
+	if fs.view().inPast(op.Args) {
+		return fs.view().changePast(op)
 	}
 	does := op.Args.Kind().operation()
 	if does.effect != changesFiles {
@@ -229,7 +241,7 @@ func (v view) result(who caller, op *Op) Result { return v.withdraw(who, op.Args
 
 // encoded is EncodeResult of result.
 func (v view) encoded(who caller, op *Op) []byte {
-	if a, ok := op.Args.(*Read); ok {
+	if a, ok := op.Args.(*Read); ok && !v.inPast(a) {
 		return v.readEncoded(&op.Cred, a)
 	}
 	return EncodeResult(v.result(who, op))
@@ -237,6 +249,9 @@ func (v view) encoded(who caller, op *Op) []byte {
 
 // query runs a read-only operation that has been checked.
 func (v view) query(who caller, op *Op) Result {
+	if v.inPast(op.Args) {
+		return v.queryPast(who, op)
+	}
 	return op.Args.Kind().operation().query(v, who, op)
 }
 
@@ -257,6 +272,7 @@ func (fs *FS) flush() {
 }
 
 func (fs *FS) put(n *inode) {
+	fs.preserveInode(n.ino)
 	fs.recount(n.ino, n)
 	var buf [inodeExtraLen]byte
 	fs.tree.Put(inodeKey(n.ino), n.encode(&buf))
@@ -281,7 +297,10 @@ func (fs *FS) reload() error {
 	if s.settings, err = fs.loadSettings(); err != nil {
 		return err
 	}
-	s.quotas, s.room = fs.loadQuotas(), fs.countRoom()
+	if s.snapshots, s.held, err = fs.loadSnapshots(); err != nil {
+		return err
+	}
+	s.quotas, s.exportQuotas, s.room = fs.loadQuotas(), fs.loadExportQuotas(), fs.countRoom()
 	fs.super, fs.stored = s, s
 	return nil
 }

@@ -11,12 +11,12 @@ import (
 const findingsMax = 100
 
 // Check verifies every invariant of the state that the tree itself does not guarantee: link counts, parents and reachability,
-// orphan pages and entries, sizes, quotas and counters, the reply table, the lock table. It returns its findings in key order,
+// orphan pages and entries, sizes, quotas and counters, the reply table, the lock table, snapshots. It returns its findings in key order,
 // none for a sound state. Time and memory are proportional to the number of inodes and names. It reads no contents of files.
 func Check(s *Snapshot) []error {
-	c := checker{view: view{Reader: s.sealed().Reader(), super: &s.super}, at: map[uint64]int{}, several: map[checkedName]uint32{}, owners: map[uint32]ownership{}}
+	c := checker{view: view{Reader: s.sealed().Reader(), super: &s.super}, at: map[uint64]int{}, several: map[checkedName]uint32{}, owners: map[tree.Key]ownership{}}
 	c.superblock()
-	c.ScanBut(tree.Key{Lo: 1}, tree.Key{Hi: inoMax, Lo: ^uint64(0)}, c.unread, c.pair)
+	c.ScanBut(tree.Key{Lo: 1}, tree.Key{Hi: inoLast, Lo: ^uint64(0)}, c.unread, c.pair)
 	c.closeInode()
 	c.links()
 	c.parents()
@@ -25,6 +25,7 @@ func Check(s *Snapshot) []error {
 	c.duplicates()
 	c.locks()
 	c.quotas()
+	c.layers()
 	c.elsewhere()
 	return c.findings
 }
@@ -43,8 +44,9 @@ type checker struct {
 	charge   uint64 // of its entries
 	previous uint64 // slot of its last entry
 	run      []string
-	bytes    uint64 // of all inodes
-	owners   map[uint32]ownership
+	bytes    uint64                 // of all inodes
+	owners   map[tree.Key]ownership // of users and exports
+	removed  uint64                 // the last inode that has left pages for a snapshot
 }
 
 // checked is what is kept of an inode.
@@ -71,7 +73,11 @@ func (c *checker) superblock() {
 	var s super
 	if err := s.decode(b); err != nil {
 		c.report("superblock: %v", err)
-	} else if s.policy, s.keys, s.settings, s.quotas, s.room = c.super.policy, c.super.keys, c.super.settings, c.super.quotas, c.super.room; s != *c.super {
+		return
+	}
+	s.policy, s.keys, s.settings, s.room = c.super.policy, c.super.keys, c.super.settings, c.super.room
+	s.quotas, s.exportQuotas, s.snapshots, s.held = c.super.quotas, c.super.exportQuotas, c.super.snapshots, c.super.held
+	if s != *c.super {
 		c.report("superblock: the tree has %+v, in memory is %+v", s, *c.super)
 	}
 }
@@ -85,7 +91,9 @@ func (c *checker) pair(k tree.Key, b []byte) bool {
 	}
 	n, ok := c.current()
 	if !ok || n.ino != k.Hi {
-		c.report("inode %d: missing, but has a pair at %#x", k.Hi, k.Lo)
+		if !c.leftBehind(k) {
+			c.report("inode %d: missing, but has a pair at %#x", k.Hi, k.Lo)
+		}
 		return true
 	}
 	switch {
@@ -142,10 +150,17 @@ func (c *checker) openInode(ino uint64, b []byte) {
 	c.inodes = append(c.inodes, checked{ino: ino, parent: n.parent, typ: n.typ, nlink: n.nlink})
 	c.bytes += n.used
 	if q := c.super.quotas; q.on && ino <= q.counted {
-		o := c.owners[n.uid]
-		o.bytes, o.files = o.bytes+n.used, o.files+1
-		c.owners[n.uid] = o
+		c.own(ownerKey(n.uid), &n)
 	}
+	if dir, ok := c.number(accountKey(ino)); ok {
+		c.own(exportKey(dir), &n)
+	}
+}
+
+func (c *checker) own(k tree.Key, n *inode) {
+	o := c.owners[k]
+	o.bytes, o.files = o.bytes+n.used, o.files+1
+	c.owners[k] = o
 }
 
 // closeInode compares an inode with its pairs, after the last of them.
@@ -184,7 +199,10 @@ func (c *checker) closeInode() {
 // unread checks a page if its length is enough for that.
 func (c *checker) unread(k tree.Key, size int) bool {
 	n, ok := c.current()
-	if !ok || n.ino != k.Hi || n.typ != TypeRegular || k.Lo < slotPage || k.Lo >= slotEntry {
+	if !ok || n.ino != k.Hi {
+		return c.leftBehind(k)
+	}
+	if n.typ != TypeRegular || k.Lo < slotPage || k.Lo >= slotEntry {
 		return false
 	}
 	c.page(n.ino, k.Lo-slotPage, size)
@@ -392,19 +410,22 @@ func (c *checker) duplicates() {
 	}
 }
 
-// quotas verifies how much each user owns.
+// quotas verifies how much belongs to each user and export.
 func (c *checker) quotas() {
-	c.Scan(ownerKey(0), ownerKey(EveryUser), func(k tree.Key, b []byte) bool {
-		uid := uint32(k.Lo) //nolint:gosec // of the range
-		o, ok := parseOwner(b)
-		if has := c.owners[uid]; !ok || o.bytes != has.bytes || o.files != has.files {
-			c.report("user %d: counted with %d bytes in %d files, but owns %d in %d", uid, o.bytes, o.files, has.bytes, has.files)
-		}
-		delete(c.owners, uid)
-		return true
-	})
+	compare := func(what string, lo, hi tree.Key) {
+		c.Scan(lo, hi, func(k tree.Key, b []byte) bool {
+			o, ok := parseOwner(b)
+			if has := c.owners[k]; !ok || o.bytes != has.bytes || o.files != has.files {
+				c.report("%s %d: counted with %d bytes in %d files, but owns %d in %d", what, k.Lo-lo.Lo, o.bytes, o.files, has.bytes, has.files)
+			}
+			delete(c.owners, k)
+			return true
+		})
+	}
+	compare("user", ownerKey(0), ownerKey(EveryUser))
+	compare("exported directory", exportKey(0), exportKey(inoMax))
 	if len(c.owners) > 0 {
-		c.report("%d users own files that are not counted", len(c.owners))
+		c.report("%d users or exports own files that are not counted", len(c.owners))
 	}
 }
 
@@ -415,7 +436,7 @@ func (c *checker) elsewhere() {
 		{{Hi: dupAnswerTag + 1<<61}, {Hi: lockTag - 1, Lo: ^uint64(0)}},
 		{{Hi: lockTag, Lo: 1}, {Hi: lockClients - 1, Lo: ^uint64(0)}},
 		{{Hi: lockClients | 1}, {Hi: lockNames - 1, Lo: ^uint64(0)}},
-		{{Hi: lockEnd}, {Hi: quotaTag - 1, Lo: ^uint64(0)}},
+		{{Hi: lockEnd}, {Hi: accountTag - 1, Lo: ^uint64(0)}},
 		{{Hi: quotaTag, Lo: quotasKey.Lo + 1}, {Hi: quotaTag, Lo: ^uint64(0)}},
 		{roomKey(FirstGateway), {Hi: roomTag, Lo: ^uint64(0)}},
 		{{Hi: settingsTag, Lo: settingsParts}, {Hi: settingsTag, Lo: settingsVotes - 1}},

@@ -110,13 +110,14 @@ func (n *inode) wccBefore() Wcc { return Wcc{Before: n.pre(), After: n.attr()} }
 type view struct {
 	tree.Reader
 	super  *super
+	past   *layer           // nil unless the view is of a snapshot (pastview.go)
 	needed *needed          // nil unless the state is a Copy, which may lack something
 	known  map[uint64]above // by inode number; nil unless the view is remembering
 }
 
 // inode reads inode ino into n; false if there is none.
 func (v view) inode(ino uint64, n *inode) bool {
-	if ino == 0 || ino > inoMax {
+	if ino == 0 || ino > inoLast {
 		return false
 	}
 	b, ok := v.Get(inodeKey(ino))

@@ -16,9 +16,12 @@ import (
 //	inode number        1                                        a symbolic link's target
 //	inode number        1<<62 | hash of the name<<8 | collision  a directory entry: inode number, name
 //	inode number        1<<62 | inode number of a directory      how many names a hard-linked file has in that directory
+//	from 1<<48          …                                        what snapshots hold (see layer.go)
 //	1<<63 | client      slot<<32 | part                          a part of the last reply to a client's slot
 //	5<<61 | machine     0                                        the duplicate-request cache's record of a machine
 //	6<<61 | machine     generation<<63 | xid<<31 | hash          the cached answer to a call of the machine
+//	1<<64 - 7           …                                        the quotas of exports (see exportquota.go)
+//	1<<64 - 6           …                                        the list of snapshots, and their schedule (see snapshots.go)
 //	1<<64 - 5           user                                     how much the user owns and may own (see quota.go)
 //	1<<64 - 5           1<<32                                    what other users may own, and how far files are counted
 //	1<<64 - 4           replica                                  how many bytes of files its disk has room for
@@ -29,7 +32,7 @@ import (
 //	15<<60 | …          …                                        the lock table (see lockrecord.go)
 //
 // Keys from 1<<63 on belong to the clients of one cluster, not to the files. A backup that seeds another cluster omits them,
-// except the export policy (backup.go).
+// except the export policy, quotas and snapshots (backup.go).
 //
 // So an inode is stored next to its first page and a directory's entries next to each other, and small files share leaves with
 // their neighbors. A directory entry's Lo is also its cookie: it does not change while the entry exists, whatever else is added
@@ -38,7 +41,8 @@ import (
 const (
 	pageSize = tree.ValueMax
 
-	inoMax   = 1<<63 - 1
+	inoLast  = 1<<layerShift - 1 // the highest inode number
+	inoMax   = 1<<63 - 1         // the highest Hi of files and snapshots
 	rootIno  = 1
 	pageMax  = (sizeMax + pageSize - 1) / pageSize // pages of the largest file
 	sizeMax  = 1<<63 - 1                           // bytes: the largest off_t
@@ -58,6 +62,9 @@ const (
 	settingsTag    = 1<<64 - 3
 	roomTag        = 1<<64 - 4
 	quotaTag       = 1<<64 - 5
+	snapshotTag    = 1<<64 - 6
+	accountTag     = 1<<64 - 7
+	versionTag     = 1 << 62
 	settingsVotes  = 1 << 32
 	sessionPartMax = 1<<32 - 1
 )

@@ -24,12 +24,12 @@ func (v view) namesIn(ino, dir uint64) uint32 {
 
 func (fs *FS) putNamesIn(ino, dir uint64, count uint32) {
 	if count == 0 {
-		fs.tree.Delete(namesKey(ino, dir))
+		fs.deletePair(namesKey(ino, dir))
 		return
 	}
 	var b [4]byte
 	binary.BigEndian.PutUint32(b[:], count)
-	fs.tree.Put(namesKey(ino, dir), b[:])
+	fs.putPair(namesKey(ino, dir), b[:])
 }
 
 // firstParent returns a directory that has a name of n, 0 if none is known.

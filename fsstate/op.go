@@ -49,6 +49,9 @@ const (
 	KindObserve
 	KindSetQuota
 	KindGetQuota
+	KindSetSnapshots
+	KindGetSnapshots
+	KindUpkeep
 	kindEnd
 )
 

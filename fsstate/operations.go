@@ -177,4 +177,18 @@ var operations = [kindEnd]operation{
 		func(*GetQuota) objects { return objects{} },
 		nil,
 		func(v view, who caller, _ *Op, a *GetQuota) *GetQuotaResult { return v.tellQuota(who.via, a) })),
+	KindSetSnapshots: from(rulesSnapshots, changing("SetSnapshots", changesRights,
+		func(*SetSnapshots) objects { return objects{} },
+		(*SetSnapshots).check,
+		func(fs *FS, _ FrontEnd, _ *Op, a *SetSnapshots, _ Time) *SetSnapshotsResult {
+			return fs.setSnapshots(a)
+		})),
+	KindGetSnapshots: from(rulesSnapshots, reading("GetSnapshots",
+		func(*GetSnapshots) objects { return objects{} },
+		nil,
+		func(v view, _ caller, _ *Op, _ *GetSnapshots) *GetSnapshotsResult { return v.getSnapshots() })),
+	KindUpkeep: from(rulesSnapshots, changing("Upkeep", changesRights,
+		func(*Upkeep) objects { return objects{} },
+		nil,
+		func(fs *FS, _ FrontEnd, _ *Op, _ *Upkeep, _ Time) *UpkeepResult { return fs.upkeep() })),
 }

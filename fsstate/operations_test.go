@@ -70,6 +70,9 @@ func TestRightsAreChangedBySignedOrdersAlone(t *testing.T) {
 		if k == KindVoteSettings || k == KindVoteRoom {
 			continue // only replicas may: see TestAQuorumOfReplicasMakesTheSettings, TestReplicasAloneVoteForRoom
 		}
+		if k == KindUpkeep {
+			continue // it does only what is due: see TestOnlyAnOperatorDeletesASnapshot
+		}
 		if signed != (k.operation().effect == changesRights) {
 			t.Errorf("%v: signed: %v, effect %d", k, signed, k.operation().effect)
 		}

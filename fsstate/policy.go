@@ -185,7 +185,11 @@ func (fs *FS) storePolicy(p Policy) Status {
 		fs.tree.Put(policyKey(part), b[:n])
 		b = b[n:]
 	}
+	dirs, limited := fs.view().exportedDirs(), fs.view().exportUse()
 	fs.super.policy = u
+	if limited != nil && !slices.EqualFunc(dirs, fs.view().exportedDirs(), func(a, b Export) bool { return a.Dir == b.Dir }) {
+		fs.restartExportQuotas(limited)
+	}
 	fs.effects.rules = true
 	return OK
 }

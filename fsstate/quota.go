@@ -64,22 +64,24 @@ func parseOwner(b []byte) (o ownership, ok bool) {
 	return ownership{u(b), u(b[8:]), u(b[16:]), u(b[24:])}, true
 }
 
-func (v view) owner(uid uint32) ownership {
-	b, _ := v.Get(ownerKey(uid))
+func (v view) owner(uid uint32) ownership { return v.ownership(ownerKey(uid)) }
+
+func (v view) ownership(k tree.Key) ownership {
+	b, _ := v.Get(k)
 	o, _ := parseOwner(b)
 	return o
 }
 
-func (fs *FS) putOwner(uid uint32, o ownership) {
+func (fs *FS) putOwnership(k tree.Key, o ownership) {
 	if o == (ownership{}) {
-		fs.tree.Delete(ownerKey(uid))
+		fs.tree.Delete(k)
 		return
 	}
 	var b [ownerLen]byte
 	for i, n := range [...]uint64{o.bytes, o.files, o.bytesMax, o.filesMax} {
 		binary.BigEndian.PutUint64(b[8*i:], n)
 	}
-	fs.tree.Put(ownerKey(uid), b[:])
+	fs.tree.Put(k, b[:])
 }
 
 func (fs *FS) putQuotas(q quotas) {
@@ -104,53 +106,62 @@ func (fs *FS) loadQuotas() (q quotas) {
 	return quotas{u(b), u(b[8:]) == 1, u(b[16:]), u(b[24:]), u(b[32:])}
 }
 
-// recount updates the owners of an inode that is about to get a new record; nil: it goes.
+// recount updates the owners and the export of an inode that is about to get a new record; nil: it goes.
 func (fs *FS) recount(ino uint64, after *inode) {
+	if !fs.super.quotas.on && !fs.super.exportQuotas.on {
+		return
+	}
+	before := new(inode)
+	if !fs.view().inode(ino, before) {
+		before = nil
+	} else if after != nil && before.uid == after.uid && before.used == after.used {
+		return
+	}
+	fs.recountExport(ino, before, after)
 	if q := &fs.super.quotas; !q.on || ino > q.counted {
 		return
 	}
-	var before inode
-	was := fs.view().inode(ino, &before)
-	if was && after != nil && before.uid == after.uid && before.used == after.used {
-		return
-	}
-	if was {
+	if before != nil {
 		o := fs.view().owner(before.uid)
 		o.bytes, o.files = o.bytes-before.used, o.files-1
-		fs.putOwner(before.uid, o)
+		fs.putOwnership(ownerKey(before.uid), o)
 	}
 	if after != nil {
-		fs.own(after)
+		fs.own(ownerKey(after.uid), after)
 	}
 }
 
-// own counts an inode to its owner.
-func (fs *FS) own(n *inode) {
-	o := fs.view().owner(n.uid)
+// own counts an inode to a user or an export.
+func (fs *FS) own(k tree.Key, n *inode) {
+	o := fs.view().ownership(k)
 	o.bytes, o.files = o.bytes+n.used, o.files+1
-	fs.putOwner(n.uid, o)
+	fs.putOwnership(k, o)
 }
 
-// countOwners counts some more of the inodes that existed before the first quota.
-func (fs *FS) countOwners(most int) {
-	q := fs.super.quotas
+// countFiles counts some more of the inodes that existed before the first quota, if that is not done.
+func (fs *FS) countFiles(most int) {
+	if q := fs.super.quotas; q.counting() {
+		q.counted = fs.eachInode(q.counted, most, func(n *inode) { fs.own(ownerKey(n.uid), n) })
+		fs.putQuotas(q)
+	}
+	if fs.super.exportQuotas.counting() {
+		fs.countExports(most)
+	}
+}
+
+// eachInode calls visit for at most so many inodes after a number. It returns how far it has come: inoMax if there are no more.
+func (fs *FS) eachInode(ino uint64, most int, visit func(*inode)) uint64 {
 	for range most {
-		next := uint64(0)
-		fs.tree.Reader().Keys(inodeKey(q.counted+1), tree.Key{Hi: inoMax, Lo: ^uint64(0)}, func(k tree.Key) bool {
-			next = k.Hi
-			return false
-		})
-		if next == 0 {
-			q.counted = inoMax
-			break
+		next := fs.view().firstKeys(inodeKey(ino+1), tree.Key{Hi: inoLast, Lo: ^uint64(0)}, 1)
+		if next == nil {
+			return inoMax
 		}
 		var n inode
-		if fs.view().inode(next, &n) {
-			fs.own(&n)
+		if ino = next[0].Hi; fs.view().inode(ino, &n) {
+			visit(&n)
 		}
-		q.counted = next
 	}
-	fs.putQuotas(q)
+	return ino
 }
 
 // mayOwn checks whether a user may own so much more. The superuser may exceed quotas.
@@ -169,8 +180,11 @@ func (fs *FS) mayOwn(c *Cred, uid uint32, bytes, files uint64) Status {
 	return OK
 }
 
-// mayMake checks whether a new inode may have its owner, and its name a place in a directory.
+// mayMake checks whether a new inode may have its owner and export, and its name a place in a directory.
 func (fs *FS) mayMake(c *Cred, dir, n *inode, name, bytes uint64) Status {
+	if s := fs.mayGrow(dir.ino, name+bytes, 1); s != OK {
+		return s
+	}
 	if n.uid == dir.uid {
 		return fs.mayOwn(c, n.uid, name+bytes, 1)
 	}

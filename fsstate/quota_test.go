@@ -176,7 +176,7 @@ func TestEarlierRulesKnowNoQuotas(t *testing.T) {
 	const removed = 999
 	fs := withSettings(t, configured)
 	before := fs.Snapshot().Root()
-	for _, args := range []Args{&SetQuota{Order: []byte("order"), Signature: []byte("signature")}, &SetQuota{Signature: make([]byte, signatureMax+1)}, &GetQuota{}} {
+	for _, args := range []Args{&SetQuota{Order: []byte("order"), Signature: []byte("signature")}, &SetQuota{Signature: make([]byte, signatureMax+1)}, &GetQuota{}, &SetSnapshots{}, &GetSnapshots{}, &Upkeep{}} {
 		for _, via := range []FrontEnd{0, operator.ID, removed} {
 			op := EncodeOp(&Op{Machine: "10.0.0.1", XID: 7, Args: args})
 			unknown := bytes.Clone(op)

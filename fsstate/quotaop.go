@@ -12,17 +12,24 @@ type SetQuota struct {
 	Signature []byte // of an operator, on QuotaOrderDomain and then Order
 }
 
-// QuotaOrder is what an operator signs. Like a PolicyOrder it cannot be executed twice. One without users only counts more of the files that
-// exist, if that is not done.
+// QuotaOrder is what an operator signs. Like a PolicyOrder it cannot be executed twice.
 type QuotaOrder struct {
 	Replaces uint64 // the version before
-	Off      bool   // there are no quotas any more, and nothing is counted; Users must be empty
+	Off      bool   // there are no quotas any more, and nothing is counted; the lists must be empty
 	Users    []UserQuota
+	Exports  []ExportQuota
 }
 
 // UserQuota is what a user may own. 0 means as much as EveryUser, and no limit for that one.
 type UserQuota struct {
 	UID      uint32
+	MaxBytes uint64
+	MaxFiles uint64
+}
+
+// ExportQuota is what may belong to an exported directory. 0 means no limit.
+type ExportQuota struct {
+	Path     string // as in the policy
 	MaxBytes uint64
 	MaxFiles uint64
 }
@@ -34,7 +41,7 @@ const QuotaOrderDomain = "bfsd/quota/1 "
 func EncodeQuotaOrder(o *QuotaOrder) []byte { return appendValue(nil, o) }
 
 // SetQuotaResult answers SetQuota: EPERM if no operator signed the order, ENOTSYNC if it does not replace the version in force, EFBIG if it
-// has too many users, EINVAL if it has any and ends quotas.
+// has too many quotas, EINVAL if it has any and ends quotas, ENOENT if a path is not exported.
 type SetQuotaResult struct {
 	Head
 	Version uint64 // always the one in force
@@ -47,13 +54,21 @@ type GetQuota struct{ From uint32 }
 type GetQuotaResult struct {
 	Head
 	Version  uint64
-	On       bool   // there are quotas
+	On       bool   // there are quotas of users
 	Counted  uint64 // how far the count of files has come, up to Last; quotas apply from then on
 	Last     uint64
 	MaxBytes uint64 // for EveryUser; 0: no limit
 	MaxFiles uint64
-	Users    []Owner // by number
-	More     bool    // there are others after these
+	Users    []Owner     // by number
+	More     bool        // there are others after these
+	Exports  []ExportUse // all exported directories, if one has a quota
+}
+
+// ExportUse is how much belongs to an exported directory.
+type ExportUse struct {
+	Quota ExportQuota
+	Bytes uint64
+	Files uint64
 }
 
 // Owner is a user who owns files or has a quota.
@@ -86,10 +101,12 @@ func (fs *FS) setQuota(a *SetQuota) *SetQuotaResult {
 	switch {
 	case o.Replaces != q.version:
 		r.Status = ENOTSYNC
-	case len(o.Users) > quotaUsersMax:
+	case len(o.Users) > quotaUsersMax, len(o.Exports) > exportsMax:
 		r.Status = EFBIG
-	case o.Off && len(o.Users) > 0:
+	case o.Off && len(o.Users)+len(o.Exports) > 0:
 		r.Status = EINVAL
+	case slices.ContainsFunc(o.Exports, func(e ExportQuota) bool { return fs.view().exportedAt(e.Path) == 0 }):
+		r.Status = ENOENT
 	}
 	if r.Status != OK {
 		return r
@@ -97,10 +114,15 @@ func (fs *FS) setQuota(a *SetQuota) *SetQuotaResult {
 	if o.Off {
 		fs.tree.DeleteRange(ownerKey(0), quotasKey)
 		q = quotas{}
+		fs.restartExportQuotas(nil)
+	}
+	for _, e := range o.Exports {
+		fs.limitExport(e)
 	}
 	r.Version = o.Replaces + 1
 	q.version = r.Version
 	fs.limitUsers(q, o.Users)
+	fs.countFiles(countedByOrder)
 	return r
 }
 
@@ -114,12 +136,9 @@ func (fs *FS) limitUsers(q quotas, users []UserQuota) {
 		}
 		o := fs.view().owner(u.UID)
 		o.bytesMax, o.filesMax = u.MaxBytes, u.MaxFiles
-		fs.putOwner(u.UID, o)
+		fs.putOwnership(ownerKey(u.UID), o)
 	}
 	fs.putQuotas(q)
-	if q.counting() {
-		fs.countOwners(countedByOrder)
-	}
 }
 
 // quotaList returns all quotas in force, for another cluster.
@@ -149,7 +168,13 @@ func (v view) tellQuota(via FrontEnd, a *GetQuota) *GetQuotaResult {
 func (v view) getQuota(a *GetQuota) *GetQuotaResult {
 	q := v.super.quotas
 	r := &GetQuotaResult{Version: q.version, On: q.on, Last: v.super.nextIno - 1, MaxBytes: q.bytes, MaxFiles: q.files}
-	r.Counted = min(q.counted, r.Last)
+	r.Counted, r.Exports = r.Last, v.exportUse()
+	if q.on {
+		r.Counted = min(r.Counted, q.counted)
+	}
+	if e := v.super.exportQuotas; e.on {
+		r.Counted = min(r.Counted, e.counted)
+	}
 	v.Scan(ownerKey(a.From), ownerKey(EveryUser), func(k tree.Key, b []byte) bool {
 		if r.More = len(r.Users) == quotaUsersMax; r.More {
 			return false

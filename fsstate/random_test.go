@@ -428,6 +428,8 @@ func TestRandomHistories(t *testing.T) {
 			continue
 		case KindSetSettings, KindGetSettings, KindVoteSettings, KindVoteRoom, KindObserve, KindSetQuota, KindGetQuota: // nor these: see settings_test.go, room_test.go, copy_test.go, quota_test.go
 			continue
+		case KindSetSnapshots, KindGetSnapshots, KindUpkeep: // see TestRandomSnapshots
+			continue
 		default:
 		}
 		if ok := fmt.Sprintf("%T 0", newArgs(k)); counts[ok] == 0 {

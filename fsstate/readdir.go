@@ -31,6 +31,11 @@ func (v view) readDir(c *Cred, a *ReadDir) *ReadDirResult {
 	if s := v.loadDir(a.Dir, &dir); s != OK {
 		return &ReadDirResult{Head: Head{s}, Dir: dir.attrIf(s == ENOTDIR)}
 	}
+	return v.list(c, &dir, a, func(l *listing) bool { return l.fill(&dir) })
+}
+
+// list lists a directory, whose entries fill adds.
+func (v view) list(c *Cred, dir *inode, a *ReadDir, fill func(*listing) (eof bool)) *ReadDirResult {
 	if !dir.permits(c, mayRead) {
 		return &ReadDirResult{Head: Head{EACCES}, Dir: dir.attr()}
 	}
@@ -38,7 +43,7 @@ func (v view) readDir(c *Cred, a *ReadDir) *ReadDirResult {
 		return &ReadDirResult{Head: Head{EBADCOOKIE}, Dir: dir.attr()}
 	}
 	l := listing{v: v, a: a, r: &ReadDirResult{Dir: dir.attr()}}
-	l.r.EOF = l.fill(&dir)
+	l.r.EOF = fill(&l)
 	if len(l.r.Entries) == 0 && !l.r.EOF {
 		l.r.Status = EINVAL
 	}

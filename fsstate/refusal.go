@@ -58,6 +58,9 @@ func (v view) notAdmitted(o *Op, s Status) Result {
 // failed is the result of an operation that fails before it starts. It has the same attributes as a later failure, because RFC
 // 1813 §3.1 wants "as much attribute data as possible upon failure". If an object is missing, ESTALE replaces the status.
 func (v view) failed(o *Op, s Status) Result {
+	if v.inPast(o.Args) {
+		return refused(o, s)
+	}
 	var objects [2]Wcc
 	for i, h := range objectsOf(o.Args) {
 		var n inode

@@ -101,6 +101,9 @@ func (v view) mayEnter(who caller, dir *inode) bool {
 
 // admit applies the policy to an operation: it squashes the credential, or returns why the operation is refused.
 func (v view) admit(who caller, o *Op) Status {
+	if v.inPast(o.Args) {
+		return v.admitPast(who, o)
+	}
 	if v.super.policy == nil {
 		return OK
 	}
@@ -233,7 +236,7 @@ func (v view) waysTo(exports []Export) map[uint64]bool {
 
 // withdraw removes from a result what leads out of the operation's export, unless the caller may use that too.
 func (v view) withdraw(who caller, args Args, r Result) Result {
-	if v.super.policy == nil || r.Code() != OK {
+	if v.super.policy == nil || r.Code() != OK || v.inPast(args) { // queryPast has done it
 		return r
 	}
 	switch a := args.(type) {

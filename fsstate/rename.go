@@ -1,6 +1,7 @@
 package fsstate
 
 import (
+	"cmp"
 	"encoding/binary"
 
 	"bfsd/internal/tree"
@@ -56,6 +57,9 @@ func (fs *FS) mayRename(c *Cred, a *Rename, m *move) Status {
 	case OK:
 		m.replaces = true
 	case ENOENT:
+		if fs.view().isSnapshotDir(a.ToName) {
+			return EEXIST
+		}
 	default:
 		return s
 	}
@@ -89,6 +93,10 @@ func (fs *FS) mayRename(c *Cred, a *Rename, m *move) Status {
 			return EMLINK
 		}
 	}
+	removes := silly(a.ToName) && !silly(a.FromName) // must work on a full file system
+	if !removes && !fs.roomToPreserve(m.src.n.ino, m.from.ino, m.to.ino) {
+		return ENOSPC
+	}
 	if m.replaces {
 		if isDir && m.dst.n.size != 0 {
 			return ENOTEMPTY // the file system checks this after everything that vfs_rename checks
@@ -99,13 +107,14 @@ func (fs *FS) mayRename(c *Cred, a *Rename, m *move) Status {
 	if m.dst.slot == 0 || more > less && !fs.super.roomToRename(more-less, a.ToName) {
 		return ENOSPC
 	}
-	if m.to.uid == m.from.uid {
-		more -= min(more, less)
-	}
 	if m.to == &m.from && len(a.ToName) <= sillyMax && silly(a.ToName) {
 		return OK
 	}
-	return fs.mayOwn(c, m.to.uid, more, 0)
+	grows := more - min(more, less)
+	if m.to.uid == m.from.uid {
+		more = grows
+	}
+	return cmp.Or(fs.mayGrow(m.to.ino, grows, 0), fs.mayOwn(c, m.to.uid, more, 0))
 }
 
 func (m *move) mayReplace(c *Cred, isDir bool) Status {
@@ -146,7 +155,7 @@ func (fs *FS) move(m *move, now Time) {
 	if m.replaces {
 		var buf [entryHead + NameMax]byte
 		value := append(binary.BigEndian.AppendUint64(buf[:0], src.ino), m.dst.name...)
-		fs.tree.Put(entryKey(m.to.ino, m.dst.slot), value)
+		fs.putPair(entryKey(m.to.ino, m.dst.slot), value)
 		fs.note(entryKey(m.to.ino, m.dst.slot))
 		if isDir {
 			fs.erase(&m.dst.n)
@@ -191,7 +200,7 @@ func (fs *FS) link(c *Cred, a *Link, now Time) *LinkResult {
 		case p.slot == 0 || !fs.super.fits(entryCharge(a.Name)):
 			s = ENOSPC
 		default:
-			s = fs.mayOwn(c, p.dir.uid, entryCharge(a.Name), 0)
+			s = cmp.Or(fs.mayGrow(p.dir.ino, entryCharge(a.Name), 0), fs.mayOwn(c, p.dir.uid, entryCharge(a.Name), 0))
 		}
 	}
 	if s != OK {

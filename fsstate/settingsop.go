@@ -132,7 +132,7 @@ func (fs *FS) setSettings(a *SetSettings) *SetSettingsResult {
 
 // limitsFit reports whether the files fit into new limits; 0 is no limit.
 func (fs *FS) limitsFit(maxBytes, maxInodes uint64) bool {
-	return (maxBytes == 0 || maxBytes >= fs.super.bytes) && (maxInodes == 0 || maxInodes >= fs.super.inodes)
+	return (maxBytes == 0 || maxBytes >= fs.super.used()) && (maxInodes == 0 || maxInodes >= fs.super.inodes)
 }
 
 // limit sets the limits that are not 0.
@@ -241,7 +241,7 @@ func (s *Snapshot) SettingsVotes(replicas int) (votes int) {
 }
 
 func (v view) getSettings() *GetSettingsResult {
-	r := &GetSettingsResult{MaxBytes: v.super.bytesMax, MaxInodes: v.super.inodesMax, Bytes: v.super.bytes, Inodes: v.super.inodes}
+	r := &GetSettingsResult{MaxBytes: v.super.bytesMax, MaxInodes: v.super.inodesMax, Bytes: v.super.used(), Inodes: v.super.inodes}
 	if v.super.settings != nil {
 		r.Settings = *v.super.settings
 	}

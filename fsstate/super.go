@@ -30,11 +30,14 @@ type super struct {
 	ahead     Time   // how far wall is ahead of the latest agreed time
 
 	// Not in the record, but in pairs of their own:
-	policy   *policy
-	keys     *memberKeys
-	settings *Settings
-	quotas   quotas
-	room     uint64 // how many bytes of files the replicas' disks have room for; 0: no limit (room.go)
+	policy       *policy
+	keys         *memberKeys
+	settings     *Settings
+	quotas       quotas
+	exportQuotas exportQuotas
+	snapshots    *snapshots
+	held         uint64 // bytes that snapshots hold beyond the live files
+	room         uint64 // how many bytes of files the replicas' disks have room for; 0: no limit (room.go)
 }
 
 const (
@@ -111,3 +114,14 @@ func (s *super) decode(b []byte) error {
 
 // fits reports whether n more bytes may be charged.
 func (s *super) fits(n uint64) bool { return s.bytes <= s.bytesMax && n <= s.available() }
+
+// alone returns the superblock without the parts that have pairs of their own, and without the duplicate-request cache's answers.
+func (s *super) alone() super {
+	return super{
+		last: s.last, nextIno: s.nextIno, bytes: s.bytes, inodes: s.inodes, bytesMax: s.bytesMax, inodesMax: s.inodesMax, seed: s.seed,
+		dupMax: s.dupMax, rules: s.rules, wall: s.wall, secret: s.secret, ahead: s.ahead,
+	}
+}
+
+// used returns how many bytes files and snapshots take.
+func (s *super) used() uint64 { return s.bytes + s.held }

@@ -102,7 +102,8 @@ func (fs *FS) unlink(n *inode, dir uint64, now Time) {
 func (fs *FS) erase(n *inode) {
 	fs.dropLocks(n.ino)
 	fs.recount(n.ino, nil)
-	fs.tree.DeleteRange(inodeKey(n.ino), tree.Key{Hi: n.ino, Lo: ^uint64(0)})
+	fs.tree.DeleteRange(fs.preserveErased(n), tree.Key{Hi: n.ino, Lo: ^uint64(0)})
+	fs.tree.Delete(inodeKey(n.ino))
 	fs.note(inodeKey(n.ino))
 	fs.super.bytes -= n.used
 	fs.super.inodes--

@@ -39,6 +39,14 @@ func (l *Local) Invoke(ctx context.Context, op *fsstate.Op) (fsstate.Result, *fs
 		result, answer := l.fs.Ask(fsstate.LocalFrontEnd, op)
 		return result, answer, nil
 	}
+	result, answer, err := l.change(ctx, op)
+	for err == nil && op.Unfinished(result) {
+		result, answer, err = l.change(ctx, op)
+	}
+	return result, answer, err
+}
+
+func (l *Local) change(ctx context.Context, op *fsstate.Op) (fsstate.Result, *fsstate.Answer, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, nil, fmt.Errorf("operation was not executed: %w", err)
 	}

@@ -26,6 +26,9 @@ func describe(cluster *config.Cluster, id wire.ReplicaID) func(replica.Snapshot,
 		s.Files.Bytes, s.Files.Files = state.Usage()
 		s.Files.BytesMax, s.Files.FilesMax = state.Limits()
 		s.Files.DiskRoom = state.Room()
+		if snapshots := state.Snapshots(); snapshots.Bytes > 0 || len(snapshots.Snapshots) > 0 {
+			s.Files.SnapshotBytes, s.Files.Snapshots = snapshots.Bytes, describeSnapshots(snapshots)
+		}
 		for _, r := range cluster.Replicas {
 			if vote := state.RoomVote(fsstate.FrontEnd(r.ID)); vote > 0 && vote <= s.Files.DiskRoom {
 				s.Files.FullDisks = append(s.Files.FullDisks, uint32(r.ID))
@@ -34,6 +37,15 @@ func describe(cluster *config.Cluster, id wire.ReplicaID) func(replica.Snapshot,
 		s.Overruled = fsservice.Overruled(cluster, state)
 		s.OpenNFS = slices.Contains(exports.OpenReplicas(cluster, state.Exports()), uint32(id))
 	}
+}
+
+// describeSnapshots returns the snapshots as status shows them; never nil.
+func describeSnapshots(r *fsstate.GetSnapshotsResult) []observe.Snapshot {
+	list := make([]observe.Snapshot, len(r.Snapshots))
+	for i, s := range r.Snapshots {
+		list[i] = observe.Snapshot{Name: s.Name, TakenMs: int64(s.Taken) / 1e6, Bytes: s.Bytes, Scheduled: s.Scheduled}
+	}
+	return list
 }
 
 // warnOfOpenDoor logs when the replica's NFS address becomes open to everybody, and when it is closed, until ctx ends.

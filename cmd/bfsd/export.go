@@ -18,6 +18,7 @@ import (
 	"bfsd/internal/doctor"
 	"bfsd/internal/exit"
 	"bfsd/internal/fsservice"
+	"bfsd/internal/operator"
 	"bfsd/internal/spill"
 	"bfsd/internal/terminal"
 	"bfsd/replica"
@@ -27,18 +28,19 @@ import (
 )
 
 type exportCmd struct {
-	Config  string        `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster and /etc/bfsd)."`
-	Output  string        `required:"" short:"o" placeholder:"FILE" help:"Write the backup here; - is standard output. The file appears once it is complete."`
-	Force   bool          `help:"Overwrite FILE if it exists."`
-	Newest  bool          `help:"Back up the newest checkpoint of any replica. This works without a quorum, but the changes of the last 15 seconds may be missing."`
-	Stopped *uint32       `placeholder:"I" help:"Back up the files on the disk of replica I, which must not be running. No other replica is asked."`
-	Dir     string        `placeholder:"DIR" help:"With --stopped: that replica's data directory (default: replica-I beside cluster.toml)."`
-	Timeout time.Duration `default:"1m" help:"Give up if the replicas have not agreed on a checkpoint after this time (${default}). The copy itself may take longer."`
+	Config   string        `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster and /etc/bfsd)."`
+	Output   string        `required:"" short:"o" placeholder:"FILE" help:"Write the backup here; - is standard output. The file appears once it is complete."`
+	Force    bool          `help:"Overwrite FILE if it exists."`
+	Newest   bool          `help:"Back up the newest checkpoint of any replica. This works without a quorum, but the changes of the last 15 seconds may be missing."`
+	Stopped  *uint32       `placeholder:"I" help:"Back up the files on the disk of replica I, which must not be running. No other replica is asked."`
+	Snapshot string        `placeholder:"NAME" help:"Back up only the files of this snapshot. Nobody has signed such a backup, so bfsd import accepts it only without --trust."`
+	Dir      string        `placeholder:"DIR" help:"With --stopped: that replica's data directory (default: replica-I beside cluster.toml)."`
+	Timeout  time.Duration `default:"1m" help:"Give up if the replicas have not agreed on a checkpoint after this time (${default}). The copy itself may take longer."`
 	keyFlags
 }
 
 func (exportCmd) Help() string {
-	return `Copies the state of a running cluster, while it serves, and writes it as a tar archive: GNU tar and others unpack it (tar -xpf FILE -C DIR --strip-components=2 bfsd-backup/files), bfsd import makes a new cluster of it. Everything that was acknowledged before the export began is in it.
+	return `Copies the state of a running cluster, while it serves, and writes it as a tar archive: GNU tar and others unpack it (tar -xpf FILE -C DIR --strip-components=2 bfsd-backup/files), bfsd import makes a new cluster of it. Everything that was acknowledged before the export began is in it, and so are the snapshots, which only bfsd import restores.
 
 No replica is trusted: every piece is checked against the digest of the whole, which f+1 replicas signed; the signatures go into the archive. The key is that of a client with backup = true in cluster.toml (backup-ID/key, which bfsd init made). Whoever has it, or the archive, can read every file: keep both like a root password.
 
@@ -57,6 +59,9 @@ func (c exportCmd) Run(p *process) (err error) {
 	if err != nil {
 		return fmt.Errorf("reading the cluster file: %w", err)
 	}
+	if err := fsstate.CheckSnapshotName(c.Snapshot); c.Snapshot != "" && err != nil {
+		return exit.With(exit.Usage, fmt.Errorf("--snapshot %q: %w", c.Snapshot, err))
+	}
 	if err := c.free(); err != nil {
 		return err
 	}
@@ -72,6 +77,14 @@ func (c exportCmd) Run(p *process) (err error) {
 	s := state.Snapshot()
 	defer s.Release()
 	manifest := backup.Manifest{Sequence: uint64(at.Seq), Root: at.Root, Certificate: proof, Taken: time.Now()}
+	if c.Snapshot != "" {
+		pages := spill.Beside(c.place())
+		defer pages.Close()
+		if s, err = c.past(s, pages); err != nil {
+			return err
+		}
+		manifest.Root, manifest.Certificate = s.Root(), nil
+	}
 	size, err := c.write(p, func(w io.Writer, progress func(done, total uint64)) (err error) {
 		defer lostPage(&err)
 		return backup.Write(w, manifest, clusterFile, s, progress)
@@ -83,6 +96,9 @@ func (c exportCmd) Run(p *process) (err error) {
 	if err != nil {
 		return err
 	}
+	if c.Snapshot != "" {
+		said = fmt.Sprintf("snapshot %s, root %x; bfsd import accepts it only without --trust; taken from %s", c.Snapshot, manifest.Root[:], said)
+	}
 	_, files := s.Usage()
 	fmt.Fprintf(p.report(c.Output), "%s: %s, %d inodes, %s\n", c.Output, terminal.Size(size), files, said)
 	if at.Missing != 0 {
@@ -92,6 +108,19 @@ func (c exportCmd) Run(p *process) (err error) {
 		return fmt.Errorf("the backup is written, but the file system that the replicas agreed on is not sound, and bfsd import will refuse it; the first of %d problems: %w", len(problems), problems[0])
 	}
 	return nil
+}
+
+// past returns a state whose files are those of the snapshot to back up. Their pages go to a temporary file.
+func (c exportCmd) past(whole *fsstate.Snapshot, pages *spill.Pages) (*fsstate.Snapshot, error) {
+	if _, err := operator.FindSnapshot(whole.Snapshots(), c.Snapshot); err != nil {
+		return nil, err
+	}
+	state := fsstate.New(fsstate.Config{})
+	state.CachePages(pages, pagesAtHand)
+	if err := whole.CopySnapshot(c.Snapshot, state, pages.Put); err != nil {
+		return nil, fmt.Errorf("reading snapshot %s: %w", c.Snapshot, err)
+	}
+	return state.Snapshot(), nil
 }
 
 // result says which state the backup has, what proves it, and what may be missing.

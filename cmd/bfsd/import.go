@@ -183,10 +183,10 @@ func (c importCmd) verify(p *process, b *backup.Backup) (*config.Cluster, error)
 // trusted configuration cannot prove is not called damaged.
 func (c importCmd) signers(old, trusted *config.Cluster, at wire.CheckpointRef, certificate [][]byte) (string, error) {
 	if len(certificate) == 0 && c.Trust != "" {
-		return "", fmt.Errorf("%s is whole, but nobody signed it: it has changes that only the disk of one replica had (bfsd export --stopped); if you trust that disk, leave out --trust", c.Archive)
+		return "", fmt.Errorf("%s is whole, but nobody signed it: it has a single snapshot (bfsd export --snapshot), or changes that only the disk of one replica had (--stopped); if you trust where it comes from, leave out --trust", c.Archive)
 	}
 	if len(certificate) == 0 {
-		return "signed by nobody: its last changes are as the disk of one replica had them", nil
+		return "signed by nobody: it has a single snapshot, or its last changes are as the disk of one replica had them", nil
 	}
 	proof, err := replica.VerifyCertificate(trusted, at, certificate)
 	if err == nil && c.Trust == "" {

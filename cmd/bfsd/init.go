@@ -88,6 +88,7 @@ func (c initCmd) Run(p *process) error {
 		return err
 	}
 	c.printMembers(p, cluster)
+	fmt.Fprintf(p.stdout, "  %s\n", firstScheduleText)
 	return nil
 }
 
@@ -222,6 +223,9 @@ func fileSystem(seed [32]byte, l config.Limits) fsstate.Config {
 func clusterFileSystem(cluster *config.Cluster) fsstate.Config {
 	c := fileSystem(cluster.Seed, cluster.Limits)
 	c.Rules = fsstate.Rules(cluster.Rules)
+	if c.Rules.KnowSnapshots() {
+		c.Schedule = firstSchedule
+	}
 	c.Exports = exports.State(cluster, cluster.Exports)
 	fsservice.Configure(cluster, &c)
 	return c

@@ -38,7 +38,8 @@ type cli struct {
 	ExportPolicy exportPolicyCmd `cmd:"" help:"Show or change the exported directories and their access rules."`
 	Key          keyCmd          `cmd:"" help:"Show or replace the keys of gateways, backups and operators."`
 	Resize       resizeCmd       `cmd:"" help:"Resize the file system of a running cluster."`
-	Quota        quotaCmd        `cmd:"" help:"Show or change how much each user may own."`
+	Snapshot     snapshotCmd     `cmd:"" help:"Take, list and delete snapshots of the files, or change their schedule."`
+	Quota        quotaCmd        `cmd:"" help:"Show or change how much users may own and exports may hold."`
 	Fsck         fsckCmd         `cmd:"" help:"Check the file system in a stopped replica's last checkpoint."`
 	Sim          simCmd          `cmd:"" help:"Test simulated clusters under faults, each reproducible from a seed."`
 	Version      versionCmd      `cmd:"" help:"Print the version and build."`

@@ -1,10 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
 	osuser "os/user"
+	"path"
 	"slices"
 	"strconv"
 	"text/tabwriter"
@@ -15,16 +17,17 @@ import (
 )
 
 type quotaCmd struct {
-	Show quotaShowCmd `cmd:"" help:"Print how much each user owns and may own."`
-	Set  quotaSetCmd  `cmd:"" help:"Limit how much a user may own."`
-	Off  quotaOffCmd  `cmd:"" help:"End all quotas, and the counting of users' files."`
+	Show quotaShowCmd `cmd:"" help:"Print how much each user and export has and may have."`
+	Set  quotaSetCmd  `cmd:"" help:"Limit how much a user may own, or an export may hold."`
+	Off  quotaOffCmd  `cmd:"" help:"End all quotas, and the counting of files."`
 }
 
 func (quotaCmd) Help() string {
-	return `A quota limits the files that a user owns, whoever writes them: their bytes, their number, or both. Beyond it, programs get the error "Disk quota exceeded". Root may exceed quotas, unless the export squashes it.
+	return `A quota limits the files that a user owns, whoever writes them: their bytes, their number, or both. Beyond it, programs get the error "Disk quota exceeded". Root may exceed quotas, unless the export squashes it. The quota of an exported directory limits all files in it, also those of root, and df shows it as the size.
 
   bfsd quota set --default --bytes 20GiB --files 500000
   bfsd quota set --user 1001 --bytes 100GiB
+  bfsd quota set --export /home --bytes 500GiB
   bfsd quota show
 
 Each change is an ordered operation signed with an operator's key, and takes effect on all replicas at once.`
@@ -42,15 +45,20 @@ func (c quotaShowCmd) Run(p *process) error {
 	if err != nil {
 		return err
 	}
-	if !now.On {
+	if !now.On && len(now.Exports) == 0 {
 		fmt.Fprintln(p.stdout, "there are no quotas, so nobody's files are counted; bfsd quota set makes one")
 		return nil
 	}
-	if err := printQuotas(p, now.Users, now); err != nil {
+	if now.On {
+		if err := printQuotas(p, now.Users, now); err != nil {
+			return err
+		}
+	}
+	if err := printExportQuotas(p, now.Exports); err != nil {
 		return err
 	}
 	if now.Counted < now.Last {
-		fmt.Fprintln(p.stderr, "the files that exist are still being counted: no quota applies yet; bfsd quota set waits for that")
+		fmt.Fprintln(p.stderr, "the files that exist are still being counted: new quotas apply after that")
 	}
 	return nil
 }
@@ -76,6 +84,19 @@ func printQuotas(p *process, users []fsstate.Owner, now *fsstate.GetQuotaResult)
 	return w.Flush()
 }
 
+// printExportQuotas prints what some exported directories hold and may hold.
+func printExportQuotas(p *process, list []fsstate.ExportUse) error {
+	w := tabwriter.NewWriter(p.stdout, 0, 0, 2, ' ', 0)
+	for i, e := range list {
+		if i == 0 {
+			fmt.Fprintln(w, "export\tbytes\tat most\tfiles\tat most")
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%s\n", e.Quota.Path, terminal.Size(e.Bytes), quotaText(cmp.Or(e.Quota.MaxBytes, fsstate.Unlimited), terminal.Size),
+			e.Files, quotaText(cmp.Or(e.Quota.MaxFiles, fsstate.Unlimited), countText))
+	}
+	return w.Flush()
+}
+
 func countText(n uint64) string { return strconv.FormatUint(n, 10) }
 
 func quotaText(most uint64, text func(uint64) string) string {
@@ -92,7 +113,8 @@ type quotaSetCmd struct {
 	operatorFlags
 	User    string `xor:"whose" placeholder:"USER" help:"The user: a number, or a name on this machine."`
 	Default bool   `xor:"whose" help:"All users without a quota of their own, except the superuser."`
-	Bytes   string `placeholder:"SIZE" help:"Bytes that the user may own, such as 20GiB; none: no limit; default: as users without a quota of their own."`
+	Export  string `xor:"whose" placeholder:"PATH" help:"An exported directory, as bfsd export-policy show prints it."`
+	Bytes   string `placeholder:"SIZE" help:"Bytes that the user or export may have, such as 20GiB; none: no limit; default: as users without a quota of their own."`
 	Files   string `placeholder:"N" help:"Files, directories and everything else with an inode; none or default as with --bytes."`
 }
 
@@ -112,14 +134,22 @@ func (c quotaSetCmd) Run(p *process) error {
 		return err
 	}
 	defer o.Close()
-	if err := o.SetQuota(uid, c.change, func(percent uint64) {
-		p.tell(fmt.Sprintf("counting the files that exist: %d %%", percent))
-	}); err != nil {
+	counting := func(percent uint64) { p.tell(fmt.Sprintf("counting the files that exist: %d %%", percent)) }
+	exported := path.Clean(c.Export)
+	if c.Export != "" {
+		err = o.SetExportQuota(exported, c.changeExport, counting)
+	} else {
+		err = o.SetQuota(uid, c.change, counting)
+	}
+	if err != nil {
 		return err
 	}
 	after, err := o.Quotas()
 	if err != nil {
 		return err
+	}
+	if c.Export != "" {
+		return printExportQuotas(p, slices.DeleteFunc(after.Exports, func(e fsstate.ExportUse) bool { return e.Quota.Path != exported }))
 	}
 	return printQuotas(p, slices.DeleteFunc(after.Users, func(u fsstate.Owner) bool { return u.UserQuota.UID != uid }), after)
 }
@@ -139,13 +169,21 @@ func (c quotaSetCmd) change(q *fsstate.UserQuota) error {
 	}))
 }
 
+// changeExport is change for an export, which has no default.
+func (c quotaSetCmd) changeExport(q *fsstate.ExportQuota) error {
+	u := fsstate.UserQuota{MaxBytes: q.MaxBytes, MaxFiles: q.MaxFiles}
+	err := c.change(&u)
+	q.MaxBytes, q.MaxFiles = u.MaxBytes%fsstate.Unlimited, u.MaxFiles%fsstate.Unlimited // no limit is 0
+	return err
+}
+
 // uid returns the user's number.
 func (c quotaSetCmd) uid() (uint32, error) {
-	if c.Default {
+	if c.Default || c.Export != "" {
 		return fsstate.EveryUser, nil
 	}
 	if c.User == "" {
-		return 0, errors.New("whose quota? Give --user USER or --default")
+		return 0, errors.New("whose quota? Give --user USER, --default or --export PATH")
 	}
 	text := c.User
 	if u, err := osuser.Lookup(text); err == nil {

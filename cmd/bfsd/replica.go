@@ -203,6 +203,10 @@ func (c replicaCmd) serve(ctx context.Context, p *process, cluster *config.Clust
 		takeNewRules(ctx, service, front)
 		return nil
 	})
+	group.Go(func() error {
+		keepUp(ctx, node.State, front)
+		return nil
+	})
 	oldLog := !service.KnowsSettings() // the checkpoint has been read, but not the log
 	group.Go(func() error {
 		voteForSettings(ctx, cluster, service, front, p.log)

@@ -23,7 +23,7 @@ type simCmd struct {
 	F        int           `placeholder:"F" help:"Faults that the groups tolerate, with 3F+1 replicas (default: from the seed, mostly 1)."`
 	Duration time.Duration `placeholder:"D" help:"Simulated time with faults (default: from the seed, under a second)."`
 	Within   time.Duration `placeholder:"D" help:"Start no seed after this much real time."`
-	Service  string        `enum:"fs,kv" default:"fs" help:"The replicated service: the file system (fs, the default) or a small key-value store (kv), several times faster."`
+	Service  string        `enum:"fs,kv,snapshots" default:"fs" help:"The replicated service: the file system (fs, the default), the same with snapshots, or a small key-value store (kv), several times faster."`
 	Siege    bool          `help:"Run only sieges: faulty replicas and clients react to their victims, who must hardly notice."`
 	Stop     int           `default:"10" placeholder:"N" help:"Stop after N failed seeds (10)."`
 	Trace    bool          `help:"Print one line per event; with --seed."`
@@ -36,8 +36,11 @@ func (simCmd) Help() string {
 func (c simCmd) Run(p *process) error {
 	allowGarbage(800) // simulated clusters live for milliseconds: with fewer collections, twice as many run in a second
 	o := sim.Options{F: c.F, Duration: c.Duration, Siege: c.Siege, Scenario: fssim.Scenario()}
-	if c.Service == "kv" {
+	switch c.Service {
+	case "kv":
 		o.Scenario = sim.KV()
+	case "snapshots":
+		o.Scenario = fssim.Snapshots()
 	}
 	if c.F < 0 || 3*c.F+1 > wire.MaxReplicas {
 		return exit.With(exit.Usage, fmt.Errorf("--f %d: 1 to %d are possible", c.F, (wire.MaxReplicas-1)/3))

@@ -198,7 +198,7 @@ func (x *examination) states(s Report) {
 		x.find(Warning, "disks", smallDisksAdvice, "%s", small)
 	}
 	if files := s.files(); files != nil && files.Full() {
-		x.find(Warning, "files", "Remove some files, or enlarge the file system: bfsd resize.", "the file system is nearly full: %v", files)
+		x.find(Warning, "files", makeRoom(files), "the file system is nearly full: %v", files)
 	}
 	if open := s.open(); len(open) > 0 {
 		x.find(Warning, numbered(open), fmt.Sprintf(closeAdvice, terminal.Quote(x.Config)), OpenDoor)

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
+
 	"bfsd/internal/terminal"
 	"bfsd/replica/config"
 	"bfsd/replica/observe"
@@ -53,7 +55,17 @@ func (s Report) files() *observe.FileUse {
 			said = append(said, r.Files)
 		}
 	}
-	return observe.MedianUse(said)
+	return observe.MedianUse(said, (len(s.Replicas)-1)/3)
+}
+
+// makeRoom says what to do about a file system that is nearly full.
+func makeRoom(files *observe.FileUse) string {
+	count, bytes := files.Expendable()
+	if count == 0 {
+		return "Remove some files, or enlarge the file system: bfsd resize."
+	}
+	return fmt.Sprintf("Enlarge the file system: bfsd resize. Or free %s by giving up the oldest %s for ever, if nobody misses a file: bfsd snapshot delete --up-to %s",
+		terminal.Size(bytes), english.Plural(count, "snapshot", ""), terminal.Quote(files.Snapshots[count-1].Name))
 }
 
 const smallDisksAdvice = "Free space on these disks or enlarge them, if the replicas have memory for that many files; the limit then rises by itself. Or make the file system smaller (bfsd resize)."

@@ -83,6 +83,9 @@ func (s Report) Print(w io.Writer, cluster *config.Cluster, path string) error {
 	if names := s.followers(cluster); len(names) > 0 {
 		fmt.Fprintf(w, "\nanswering reads from copies: %s\n", strings.Join(names, ", "))
 	}
+	if files := s.files(); files != nil && files.Full() {
+		fmt.Fprintf(w, "\nthe file system is nearly full\n  %s\n", makeRoom(files))
+	}
 	if small := s.smallDisks(); small != "" {
 		fmt.Fprintf(w, "\n%s\n  %s\n", small, smallDisksAdvice)
 	}

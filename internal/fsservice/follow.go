@@ -71,6 +71,9 @@ func (f *Follower) Stats() FollowerStats {
 func (f *Follower) Invoke(ctx context.Context, op *fsstate.Op) (fsstate.Result, *fsstate.Answer, error) {
 	if !op.Args.Kind().ReadOnly() {
 		r, err := f.change(ctx, op)
+		for err == nil && op.Unfinished(r.result) {
+			r, err = f.change(ctx, op)
+		}
 		return r.result, r.answer, err
 	}
 	read, reads := op.Args.(*fsstate.Read)

@@ -26,12 +26,14 @@ var fileMetrics = [...]struct {
 	desc  *prometheus.Desc
 	value func(*observe.FileUse) uint64
 }{
-	{prometheus.NewDesc("bfsd_files_bytes", "Bytes that the files take.", nil, nil), func(u *observe.FileUse) uint64 { return u.Bytes }},
+	{prometheus.NewDesc("bfsd_files_bytes", "Bytes that the files and their snapshots take.", nil, nil), func(u *observe.FileUse) uint64 { return u.Bytes }},
 	{prometheus.NewDesc("bfsd_files_limit_bytes", "Bytes that they can take.", nil, nil), func(u *observe.FileUse) uint64 { return u.BytesMax }},
 	{
 		prometheus.NewDesc("bfsd_files_disk_room_bytes", "Bytes of files that the replicas' disks have room for; 0 if the disks are no limit.", nil, nil),
 		func(u *observe.FileUse) uint64 { return u.DiskRoom },
 	},
+	{prometheus.NewDesc("bfsd_files_snapshot_bytes", "Bytes that only snapshots hold.", nil, nil), func(u *observe.FileUse) uint64 { return u.SnapshotBytes }},
+	{prometheus.NewDesc("bfsd_files_snapshots", "Snapshots.", nil, nil), func(u *observe.FileUse) uint64 { return uint64(len(u.Snapshots)) }},
 	{prometheus.NewDesc("bfsd_files", "Files, directories and links.", nil, nil), func(u *observe.FileUse) uint64 { return u.Files }},
 	{prometheus.NewDesc("bfsd_files_limit", "How many there can be.", nil, nil), func(u *observe.FileUse) uint64 { return u.FilesMax }},
 }

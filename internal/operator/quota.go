@@ -3,6 +3,7 @@ package operator
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"bfsd/fsstate"
 )
@@ -49,13 +50,35 @@ func (o *Operator) SetQuota(uid uint32, change func(*fsstate.UserQuota) error, c
 	}); err != nil {
 		return err
 	}
-	for {
+	return o.awaitCount(counting)
+}
+
+// SetExportQuota is SetQuota for an exported directory.
+func (o *Operator) SetExportQuota(path string, change func(*fsstate.ExportQuota) error, counting func(percent uint64)) error {
+	if err := o.orderQuotas(fsstate.EveryUser, func(now *fsstate.GetQuotaResult, order *fsstate.QuotaOrder) error {
+		order.Exports = []fsstate.ExportQuota{{Path: path}}
+		if i := slices.IndexFunc(now.Exports, func(e fsstate.ExportUse) bool { return e.Quota.Path == path }); i >= 0 {
+			order.Exports[0] = now.Exports[i].Quota
+		}
+		return change(&order.Exports[0])
+	}); err != nil {
+		return err
+	}
+	return o.awaitCount(counting)
+}
+
+// awaitCount helps the replicas to count the files that exist, until that is done.
+func (o *Operator) awaitCount(counting func(percent uint64)) error {
+	for told := uint64(0); ; {
 		now, err := o.quotas(fsstate.EveryUser)
-		if err != nil || !now.On || now.Counted == now.Last {
+		if err != nil || now.Counted == now.Last {
 			return err
 		}
-		counting(100 * now.Counted / now.Last)
-		if err := o.orderQuotas(fsstate.EveryUser, func(*fsstate.GetQuotaResult, *fsstate.QuotaOrder) error { return nil }); err != nil {
+		if percent := 100 * now.Counted / now.Last; percent/10 != told/10 {
+			told = percent
+			counting(percent)
+		}
+		if _, err := invoke[*fsstate.UpkeepResult](o, &fsstate.Upkeep{}); err != nil {
 			return err
 		}
 	}
@@ -88,6 +111,8 @@ func (o *Operator) orderQuotas(uid uint32, fill func(*fsstate.GetQuotaResult, *f
 		case r.Status == fsstate.ENOTSYNC:
 		case r.Status == fsstate.EPERM:
 			return fmt.Errorf("the replicas refuse orders from %v: it is not an operator", o.keys.Self())
+		case r.Status == fsstate.ENOENT:
+			return fmt.Errorf("%s is not exported, and only exported directories have quotas: bfsd export-policy show lists them", order.Exports[0].Path)
 		case r.Status != fsstate.OK:
 			return fmt.Errorf("the replicas refused the quotas with status %d", r.Status)
 		default:

@@ -11,20 +11,21 @@ import (
 
 // Picture is the state of the cluster, combined from all replicas' answers.
 type Picture struct {
-	Server   string       `json:"server"` // the process that made it
-	AtMs     int64        `json:"at_ms"`
-	N        int          `json:"n"`
-	F        int          `json:"f"`
-	Up       int          `json:"up"`
-	View     uint64       `json:"view"` // reached by at least f+1 replicas
-	Primary  uint64       `json:"primary"`
-	Health   string       `json:"health"` // good, degraded, stopped
-	Verdict  string       `json:"verdict"`
-	Room     string       `json:"room"` // how full the file system is; "" if unknown
-	Replicas []Replica    `json:"replicas"`
-	Request  *Request     `json:"request"` // the messages of one request; nil if none was seen
-	Timeline []Moment     `json:"timeline"`
-	Calls    []CallSample `json:"calls"` // of the front end that serves the page
+	Server    string             `json:"server"` // the process that made it
+	AtMs      int64              `json:"at_ms"`
+	N         int                `json:"n"`
+	F         int                `json:"f"`
+	Up        int                `json:"up"`
+	View      uint64             `json:"view"` // reached by at least f+1 replicas
+	Primary   uint64             `json:"primary"`
+	Health    string             `json:"health"` // good, degraded, stopped
+	Verdict   string             `json:"verdict"`
+	Room      string             `json:"room"`      // how full the file system is; "" if unknown
+	Snapshots []observe.Snapshot `json:"snapshots"` // as f+1 replicas report them
+	Replicas  []Replica          `json:"replicas"`
+	Request   *Request           `json:"request"` // the messages of one request; nil if none was seen
+	Timeline  []Moment           `json:"timeline"`
+	Calls     []CallSample       `json:"calls"` // of the front end that serves the page
 }
 
 // Replica combines a replica's own report with those of the others.
@@ -72,7 +73,14 @@ func draw(f int, answers []answer, now time.Time) Picture {
 	p.compare()
 	p.judge()
 	if files := p.files(); files != nil {
-		p.Room = files.String()
+		p.Room, p.Snapshots = files.String(), files.Snapshots
+	}
+	for i := range p.Replicas { // once is enough, and a faulty replica's list may be huge
+		if files := p.Replicas[i].Status.Files; files != nil {
+			short := *files
+			short.Snapshots = nil
+			p.Replicas[i].Status.Files = &short
+		}
 	}
 	p.Request = pick(f, answers)
 	p.Timeline = moments(answers)
@@ -113,7 +121,7 @@ func (p *Picture) files() *observe.FileUse {
 			said = append(said, r.Status.Files)
 		}
 	}
-	return observe.MedianUse(said)
+	return observe.MedianUse(said, p.F)
 }
 
 func (p *Picture) reached() uint64 {

@@ -70,6 +70,48 @@ func (r Reader) Keys(lo, hi Key, yield func(k Key) bool) {
 	})
 }
 
+// Has reports whether there is a pair with a key. It reads no page.
+func (r Reader) Has(k Key) bool {
+	n := r.root.leaf(k)
+	if n == nil || n.kind != bucket {
+		return n != nil && n.key == k
+	}
+	_, found := seek(n.data, k)
+	return found
+}
+
+// FromEnd returns the key from lo to hi, both included, after which the range has so many more; false if it has too few. It reads no pages.
+func (r Reader) FromEnd(lo, hi Key, more int) (k Key, ok bool) {
+	if r.root == nil {
+		return k, false
+	}
+	return r.root.fromEnd(lo, hi, &more)
+}
+
+func (n *node) fromEnd(lo, hi Key, more *int) (k Key, ok bool) {
+	if n.kind != inner {
+		var keys []Key
+		Reader{root: n}.Keys(lo, hi, func(k Key) bool {
+			keys = append(keys, k)
+			return true
+		})
+		if *more < len(keys) {
+			return keys[len(keys)-1-*more], true
+		}
+		*more -= len(keys)
+		return k, false
+	}
+	if n.key.last(int(n.depth)).Compare(lo) < 0 || n.key.Compare(hi) > 0 {
+		return k, false
+	}
+	for i := len(n.kids) - 1; i >= 0 && !ok; i-- {
+		if kid := n.kids[i]; kid != nil {
+			k, ok = kid.fromEnd(lo, hi, more)
+		}
+	}
+	return k, ok
+}
+
 // Away reports whether a page from lo to hi, both included, is not in memory.
 func (r Reader) Away(lo, hi Key) (away bool) {
 	r.leaves(lo, hi, func(n *node) bool {

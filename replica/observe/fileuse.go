@@ -6,17 +6,29 @@ import (
 	"slices"
 
 	"github.com/dustin/go-humanize"
+	"github.com/dustin/go-humanize/english"
 )
 
 // FileUse is how full the replicated file system is.
 type FileUse struct {
-	Bytes    uint64 `json:"bytes"`
+	Bytes    uint64 `json:"bytes"` // including SnapshotBytes
 	BytesMax uint64 `json:"bytes_max"`
 	Files    uint64 `json:"files"` // including directories and links
 	FilesMax uint64 `json:"files_max"`
 
 	DiskRoom  uint64   `json:"disk_room,omitempty"`  // bytes that the replicas' disks have room for; 0: no limit
 	FullDisks []uint32 `json:"full_disks,omitempty"` // the replicas whose disks set DiskRoom
+
+	SnapshotBytes uint64     `json:"snapshot_bytes,omitempty"` // that only snapshots hold
+	Snapshots     []Snapshot `json:"snapshots,omitempty"`      // the oldest first
+}
+
+// Snapshot is one of the users' snapshots.
+type Snapshot struct {
+	Name      string `json:"name"`
+	TakenMs   int64  `json:"taken_ms"`
+	Bytes     uint64 `json:"bytes"` // that it holds and no newer one needs
+	Scheduled bool   `json:"scheduled"`
 }
 
 // limit returns how many bytes the files may take.
@@ -28,8 +40,12 @@ func (u *FileUse) limit() uint64 {
 }
 
 func (u *FileUse) String() string {
-	return fmt.Sprintf("%s of %s used (%d %%), %s of %s files", humanize.IBytes(u.Bytes), humanize.IBytes(u.limit()),
+	text := fmt.Sprintf("%s of %s used (%d %%), %s of %s files", humanize.IBytes(u.Bytes), humanize.IBytes(u.limit()),
 		percent(u.Bytes, u.limit()), humanize.Comma(int64(min(u.Files, 1<<62))), humanize.Comma(int64(min(u.FilesMax, 1<<62)))) //nolint:gosec // bounded
+	if len(u.Snapshots) > 0 {
+		text += fmt.Sprintf("; %s of that in %s", humanize.IBytes(u.SnapshotBytes), english.Plural(len(u.Snapshots), "snapshot", ""))
+	}
+	return text
 }
 
 func percent(part, whole uint64) int { return int(100 * float64(part) / float64(max(1, whole))) }
@@ -42,11 +58,47 @@ func (u *FileUse) Full() bool {
 	return percent(u.Bytes, u.limit()) >= nearlyFull || percent(u.Files, u.FilesMax) >= nearlyFull
 }
 
-// MedianUse returns the median by bytes of what several replicas report; nil for none.
-func MedianUse(said []*FileUse) *FileUse {
+// Expendable returns how many of the oldest snapshots must go to end the warning of Full, and how many bytes that frees. If not even all are
+// enough, it returns as few as free as much as all.
+func (u *FileUse) Expendable() (count int, bytes uint64) {
+	for i, s := range u.Snapshots {
+		if percent(u.Bytes-min(bytes, u.Bytes), u.limit()) < nearlyFull {
+			break
+		}
+		if s.Bytes > 0 {
+			count, bytes = i+1, bytes+s.Bytes
+		}
+	}
+	return count, bytes
+}
+
+// MedianUse returns the median by bytes of what several replicas report, of which f may be faulty; nil for none.
+func MedianUse(said []*FileUse, f int) *FileUse {
 	if len(said) == 0 {
 		return nil
 	}
 	said = slices.SortedFunc(slices.Values(said), func(a, b *FileUse) int { return cmp.Compare(a.Bytes, b.Bytes) })
-	return said[len(said)/2]
+	median := *said[len(said)/2]
+	median.Snapshots = agreedSnapshots(said, f)
+	return &median
+}
+
+// agreedSnapshots returns the list of snapshots in which more than f reports have the same names; nil if there is none. A faulty replica
+// could otherwise have an operator delete more than is needed. The sizes are medians.
+func agreedSnapshots(said []*FileUse, f int) []Snapshot {
+	for _, u := range said {
+		alike := slices.DeleteFunc(slices.Clone(said), func(o *FileUse) bool {
+			return !slices.EqualFunc(u.Snapshots, o.Snapshots, func(a, b Snapshot) bool { return a.Name == b.Name && a.TakenMs == b.TakenMs })
+		})
+		if len(alike) <= f {
+			continue
+		}
+		list := slices.Clone(u.Snapshots)
+		for i := range list {
+			slices.SortFunc(alike, func(a, b *FileUse) int { return cmp.Compare(a.Snapshots[i].Bytes, b.Snapshots[i].Bytes) })
+			list[i] = alike[len(alike)/2].Snapshots[i]
+		}
+		return list
+	}
+	return nil
 }

@@ -46,6 +46,27 @@ function showReplicas(picture) {
   }
 }
 
+function size(bytes) {
+  const units = ["bytes", "KiB", "MiB", "GiB", "TiB"], unit = Math.min(units.length - 1, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
+  return `${(bytes / 2 ** (10 * unit)).toFixed(unit ? 1 : 0)} ${units[unit]}`;
+}
+
+function showSnapshots(picture) {
+  const snapshots = picture.snapshots || [], body = byId("snapshots");
+  byId("snapshots-section").hidden = !snapshots.length;
+  body.replaceChildren();
+  let sum = 0;
+  for (const s of snapshots) {
+    const row = el(body, "tr");
+    sum += s.bytes;
+    el(row, "td", {}, s.name);
+    el(row, "td", {}, new Date(s.taken_ms).toLocaleString());
+    el(row, "td", {}, s.scheduled ? "schedule" : "operator");
+    el(row, "td", { class: "number" }, size(s.bytes));
+    el(row, "td", { class: "number" }, size(sum));
+  }
+}
+
 function showTimeline(picture) {
   const moments = picture.timeline || [], ol = byId("timeline");
   ol.replaceChildren();
@@ -93,6 +114,7 @@ function show(picture) {
   showReplicas(picture);
   drawFlow(picture);
   showLoad(picture);
+  showSnapshots(picture);
   showTimeline(picture);
 }
 

@@ -1,0 +1,110 @@
+package fsstate
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+)
+
+func (w *world) orderQuotas(o QuotaOrder) Status {
+	w.Helper()
+	o.Replaces = w.fs.super.quotas.version
+	order := EncodeQuotaOrder(&o)
+	return w.do(superuser, &SetQuota{Order: order, Signature: hashSignature(QuotaOrderDomain, order)}).Code()
+}
+
+func (w *world) exportOnly(paths ...string) {
+	w.Helper()
+	o := PolicyOrder{Replaces: w.fs.view().policy().Version}
+	for _, path := range paths {
+		o.Exports = append(o.Exports, Export{Path: path})
+	}
+	order, err := EncodePolicyOrder(&o)
+	if err != nil {
+		w.Fatal(err)
+	}
+	must[*SetPolicyResult](w, superuser, &SetPolicy{Order: order, Signature: hashSignature(PolicyOrderDomain, order)})
+}
+
+// Random operations by root, while exports come and go and snapshots keep old files. The totals are those of a fresh walk.
+func TestNobodyExceedsTheQuotaOfAnExport(t *testing.T) {
+	const mostBytes, mostFiles = 30 * pageSize, 25
+	for seed := range uint64(10) {
+		r := rand.New(rand.NewPCG(seed, 4))
+		w := newSnapshotWorld(t, Config{Exports: []Export{{Path: "/"}, {Path: "/a"}, {Path: "/a/b"}}})
+		w.exportOnly("/", "/a")
+		root := w.root()
+		objects := []Handle{root, w.walkTo(superuser, root, "a"), w.walkTo(superuser, root, "a/b")}
+		if w.orderQuotas(QuotaOrder{Exports: []ExportQuota{{Path: "/a/b", MaxFiles: 1}}}) != ENOENT ||
+			w.orderQuotas(QuotaOrder{Exports: []ExportQuota{{"/a", mostBytes, mostFiles}}}) != OK {
+			t.Fatal("only exported directories have quotas")
+		}
+		refusals := 0
+		for step := range 3000 {
+			pick := func() Handle { return objects[r.IntN(min(len(objects), 3+r.IntN(2)*len(objects)))] }
+			name := func() string { return fmt.Sprint(r.IntN(15)) }
+			before := w.fs.view().exportUse()[1]
+			a := []Args{
+				&Create{Dir: pick(), Name: name()}, &Mkdir{Dir: pick(), Name: name()}, &Symlink{Dir: pick(), Name: name(), Target: "t"},
+				&Remove{pick(), name()}, &Rmdir{pick(), name()}, &Rename{pick(), name(), pick(), name()},
+				&Write{pick(), r.Uint64N(9 * pageSize), make([]byte, 1+r.IntN(4*pageSize))}, &Write{objects[len(objects)-1], 0, make([]byte, 5*pageSize)},
+				&SetAttr{Object: pick(), Set: SetAttrs{Size: ptr(r.Uint64N(2 * pageSize))}},
+			}[r.IntN(9)]
+			result := w.do(superuser, a)
+			if made, ok := result.(*CreateResult); ok && made.Status == OK {
+				objects = append(objects, made.Object)
+			} else if result.Code() == EDQUOT {
+				refusals++
+			}
+			if now := w.fs.view().exportUse()[1]; now.Bytes > max(mostBytes, before.Bytes) || now.Files > max(mostFiles, before.Files) {
+				t.Fatalf("seed %d: %T took the export from %+v to %+v", seed, a, before, now)
+			}
+			if step%100 != 0 {
+				continue
+			}
+			w.compareExportUse()
+			if df := must[*StatFSResult](w, alice, &StatFS{objects[1]}); df.TotalBytes-df.FreeBytes != w.fs.view().exportUse()[1].Bytes || df.TotalBytes < mostBytes || df.FreeBytes > mostBytes {
+				t.Fatalf("seed %d: df shows %+v", seed, df)
+			}
+			w.takeSnapshot(fmt.Sprint(step))
+			if _, s := w.fs.view().directoryAt("/a/b"); s == OK && r.IntN(3) == 0 {
+				w.exportOnly([]string{"/", "/a", "/a/b"}[:2+r.IntN(2)]...)
+				w.keepUp()
+			}
+		}
+		if refusals == 0 {
+			t.Errorf("seed %d: the quota was never reached", seed)
+		}
+		if err := w.fs.Refound(Config{}, func(id FrontEnd) FrontEnd { return id }); err != nil || w.fs.view().exportUse()[1].Quota.MaxFiles != mostFiles {
+			t.Errorf("seed %d: another cluster has %+v: %v", seed, w.fs.view().exportUse(), err)
+		}
+		w.compareExportUse()
+		w.walkTo(superuser, root, ".snapshot/0")
+		if w.exportOnly("/"); w.fs.super.exportQuotas.on {
+			t.Error("files are counted for a quota whose export is gone")
+		}
+	}
+}
+
+func (w *world) compareExportUse() {
+	w.Helper()
+	w.sound()
+	got := w.fs.view().exportUse()
+	want := slices.Clone(got)
+	var above []int // the export at each depth
+	for i := range want {
+		want[i].Bytes, want[i].Files = 0, 0
+	}
+	if err := w.fs.Snapshot().Walk(0, func(o *Object) error {
+		i := slices.IndexFunc(w.fs.view().exportedDirs(), func(e Export) bool { return e.Dir == o.Ino })
+		if i < 0 {
+			i = above[o.Depth-1]
+		}
+		above = append(above[:o.Depth], i)
+		want[i].Bytes, want[i].Files = want[i].Bytes+o.Used, want[i].Files+1
+		return nil
+	}); err != nil || !slices.Equal(got, want) {
+		w.Fatalf("the exports are counted with %+v, and have %+v: %v", got, want, err)
+	}
+}

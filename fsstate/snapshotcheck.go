@@ -1,0 +1,71 @@
+package fsstate
+
+import "bfsd/internal/tree"
+
+// layers verifies the snapshots' layers: each version has its layer, and is charged for exactly the pairs that it has.
+func (c *checker) layers() {
+	held := map[uint64]uint64{} // by layer
+	pairs := uint64(0)
+	c.Scan(versionKey(0, 0), tree.Key{Hi: inoMax, Lo: ^uint64(0)}, func(k tree.Key, b []byte) bool {
+		w, ok := parseVersion(k, b)
+		i, known := c.super.snapshots.layerOf(k.Lo)
+		if !ok || !known || k != versionKey(w.ino, w.layer) || !new(inode).decode(w.ino, w.record) || w.ino >= c.super.snapshots.layers[i].NextIno {
+			c.report("snapshots: a version at %x is invalid, or belongs to no snapshot", k.Append(nil))
+			return true
+		}
+		held[w.layer] += w.bytes
+		pairs += c.version(&w)
+		return true
+	})
+	c.Keys(tree.Key{Hi: inoLast + 1}, tree.Key{Hi: versionTag - 1, Lo: ^uint64(0)}, func(tree.Key) bool {
+		pairs--
+		return true
+	})
+	if pairs != 0 {
+		c.report("snapshots: %d pairs belong to no version", -pairs)
+	}
+	if s := c.super.snapshots; s != nil {
+		for _, l := range s.layers {
+			if c.heldBy(l.ID) != held[l.ID] {
+				c.report("snapshot %s: counted with %d bytes, but holds %d", l.Name, c.heldBy(l.ID), held[l.ID])
+			}
+		}
+	}
+}
+
+// version verifies one version, and returns the number of its pairs in the layer.
+func (c *checker) version(w *version) (pairs uint64) {
+	bytes := versionCharge + w.left*pageSize
+	count := func(k tree.Key, size int) bool {
+		if pairs++; k.Lo > 0 {
+			bytes += layerCharge(k.Lo, size)
+		}
+		return true
+	}
+	c.ScanBut(w.key(0), w.key(^uint64(0)), count, func(k tree.Key, b []byte) bool { return count(k, len(b)) })
+	if bytes != w.bytes || !c.Has(w.key(0)) {
+		c.report("inode %d in layer %d: charged %d bytes, has %d, or lacks its mark", w.ino, w.layer, w.bytes, bytes)
+	}
+	if w.left == 0 {
+		return pairs
+	}
+	left := uint64(0)
+	c.Keys(pageKey(w.ino, 0), pageKey(w.ino, pageMax), func(tree.Key) bool {
+		left++
+		return true
+	})
+	if left != w.left || c.Has(inodeKey(w.ino)) {
+		c.report("inode %d in layer %d: has left %d pages, but there are %d, or the inode exists", w.ino, w.layer, w.left, left)
+	}
+	return pairs
+}
+
+// leftBehind reports whether a pair is a page that a removed inode has left for a snapshot.
+func (c *checker) leftBehind(k tree.Key) bool {
+	if c.removed != k.Hi {
+		if all := c.versions(k.Hi, 0, ^uint64(0)); len(all) > 0 && all[len(all)-1].left > 0 {
+			c.removed = k.Hi
+		}
+	}
+	return c.removed == k.Hi && k.Lo <= slotPage+pageMax
+}

@@ -1,0 +1,62 @@
+package fsstate
+
+import (
+	"errors"
+
+	"bfsd/internal/tree"
+)
+
+// ErrNoSnapshot is the error of CopySnapshot for an unknown name.
+var ErrNoSnapshot = errors.New("there is no such snapshot")
+
+// CopySnapshot gives a new FS the files of one of the users' snapshots as its live ones. It also gets today's limits, export policy, quotas and
+// schedule, but no snapshots. keep is told each pair of the files first: with CachePages it must store them.
+func (s *Snapshot) CopySnapshot(name string, into *FS, keep func(key, value []byte) error) error {
+	l := s.super.snapshots.called(name)
+	if l == nil {
+		return ErrNoSnapshot
+	}
+	var err error
+	var key [tree.KeyLen]byte
+	put := func(k tree.Key, value []byte) bool {
+		if err = keep(k.Append(key[:0]), value); err == nil {
+			into.tree.PutStored(k, value)
+		}
+		return err == nil
+	}
+	into.tree = into.tree.Successor()
+	into.super, into.stored = s.super.alone(), super{}
+	into.super.bytes, into.super.inodes = 0, 0
+	for v, ino := s.view().of(l), uint64(0); err == nil; {
+		if ino = v.nextInode(ino); ino >= l.NextIno {
+			break
+		}
+		var n inode
+		if !v.inode(ino, &n) {
+			continue
+		}
+		into.super.bytes, into.super.inodes = into.super.bytes+n.used, into.super.inodes+1
+		if put(inodeKey(ino), n.encode(new([inodeExtraLen]byte))) {
+			v.Scan(pageKey(ino, 0), entryKey(ino, slotEntryMax), put)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	into.limit(max(into.super.bytes, into.super.bytesMax), max(into.super.inodes, into.super.inodesMax))
+	into.putSnapshotsHead(&snapshots{snapshotsHead: snapshotsHead{Schedule: s.super.snapshots.Schedule}})
+	into.super.snapshots, _, _ = into.loadSnapshots()
+	return into.adopt(s.view().rights(), func(id FrontEnd) FrontEnd { return id })
+}
+
+// nextInode returns the lowest number above ino that has a live pair or a version, inoMax if there is none.
+func (v view) nextInode(ino uint64) uint64 {
+	next := uint64(inoMax)
+	for _, tag := range [...]uint64{0, versionTag} {
+		v.Keys(tree.Key{Hi: tag + ino + 1}, tree.Key{Hi: tag | inoLast, Lo: ^uint64(0)}, func(k tree.Key) bool {
+			next = min(next, k.Hi-tag)
+			return false
+		})
+	}
+	return next
+}

@@ -1,0 +1,238 @@
+package fsstate
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+// The random histories of random_test.go, beside snapshots that come and go. The model of a snapshot is a copy of the model.
+func TestRandomSnapshots(t *testing.T) {
+	for seed := range uint64(4) {
+		c := randChooser{rand.New(rand.NewPCG(seed, 2)), t}
+		cfg := Config{Seed: testSeed, Mode: 0o777, Signed: hashSigned, MayHave: modelMayHave, MaxBytes: 1 << 30, MaxInodes: 40, Rules: rulesSnapshots}
+		h := &history{chooser: c, fs: New(cfg), model: newModel(cfg), counts: map[string]int{}, stored: new(shelf)}
+		h.fs.CachePages(h.stored, 0)
+		h.handles = []Handle{{Ino: 1, Gen: h.model.nodes[1].attr.Gen}}
+		aside := func(change func()) { // the model's clocks do not know it
+			before := h.fs.super
+			change()
+			h.fs.super.last, h.fs.super.wall, h.fs.super.ahead = before.last, before.wall, before.ahead
+		}
+		order := func(o SnapshotOrder) {
+			aside(func() {
+				if s := h.fs.Apply(&Op{Args: signedSnapshotOrder(h.fs, o)}, h.now).Code(); s != OK {
+					t.Fatalf("seed %d: %+v: status %d", seed, o, s)
+				}
+			})
+		}
+		models := map[string]*model{}
+		for i := range 4000 {
+			names := slices.Sorted(maps.Keys(models))
+			switch n := c.IntN(100); {
+			case n < 2 && len(names) < 6:
+				order(SnapshotOrder{Create: fmt.Sprint(i)})
+				models[fmt.Sprint(i)] = h.model.clone()
+			case n < 4 && len(names) > int(seed%4):
+				name := pick(c, "snapshot", names...)
+				order(SnapshotOrder{Delete: []string{name}})
+				delete(models, name)
+			case n < 20:
+				h.fs.merge(1 + c.IntN(6)) // small steps leave many layers half merged
+			case n < 22:
+				h.stored.store(h.fs.Snapshot())
+				for _, name := range names {
+					compareWithModel(t, h.fs, name, models[name])
+				}
+				for _, err := range Check(h.fs.Snapshot()) {
+					t.Fatalf("seed %d, step %d: %v", seed, i, err)
+				}
+			default:
+				if a := h.args(); a.Kind() != KindStatFS { // the model does not know how much snapshots hold
+					h.run(h.cred(), a)
+				}
+			}
+		}
+		h.auditBackup(h.fs.Snapshot())
+		for _, name := range slices.Sorted(maps.Keys(models)) {
+			compareWithModel(t, h.load(h.fs.Snapshot()), name, models[name])
+			alone := New(Config{})
+			if err := h.fs.Snapshot().CopySnapshot(name, alone, func(_, _ []byte) error { return nil }); err != nil {
+				t.Fatal(err)
+			}
+			(&history{chooser: c, fs: alone, model: models[name]}).auditBackup(alone.Snapshot())
+			for _, err := range Check(alone.Snapshot()) {
+				t.Fatalf("seed %d, the copy of snapshot %s: %v", seed, name, err)
+			}
+		}
+		order(SnapshotOrder{Delete: slices.Collect(maps.Keys(models))})
+		h.fs.merge(1 << 30)
+		if s := h.fs.Snapshot(); s.super.held != 0 || len(s.super.snapshots.layers) > 0 || Check(s) != nil {
+			t.Fatalf("seed %d: %d bytes are held without snapshots: %v", seed, s.super.held, Check(s))
+		}
+	}
+}
+
+// compareWithModel reads all of a snapshot as a client does.
+func compareWithModel(t *testing.T, fs *FS, name string, m *model) {
+	t.Helper()
+	w := &world{TB: t, fs: fs}
+	var visit func(path string, h Handle, n *mnode)
+	visit = func(path string, h Handle, n *mnode) {
+		want, got := *n.a(), w.attr(h)
+		if want.Ino, want.Gen = h.Ino, h.Gen; got != want || h.Ino&inoLast != n.attr.Ino {
+			t.Fatalf("%s: (-model +snapshot)\n%s", path, cmp.Diff(want, got))
+		}
+		switch n.attr.Type {
+		case TypeDirectory:
+			entries := must[*ReadDirResult](w, superuser, &ReadDir{Dir: h, Plus: true}).Entries[2:]
+			for _, e := range entries {
+				if n.entries[e.Name] == 0 || must[*LookupResult](w, superuser, &Lookup{h, e.Name}).Object != (Handle{e.Ino, e.Gen}) {
+					t.Fatalf("%s has the entry %+v", path, e)
+				}
+				visit(path+"/"+e.Name, Handle{e.Ino, e.Gen}, m.nodes[n.entries[e.Name]])
+			}
+			if len(entries) != len(n.entries) {
+				t.Fatalf("%s has %d entries, want %d", path, len(entries), len(n.entries))
+			}
+		case TypeSymlink:
+			if target := must[*ReadLinkResult](w, superuser, &ReadLink{h}).Target; target != n.target {
+				t.Fatalf("%s leads to %q", path, target)
+			}
+		case TypeRegular:
+			for _, first := range []uint64{0, 1 << 40 / pageSize} { // histories write near these
+				var want []byte
+				for page := first; page < first+16; page++ {
+					want = append(append(want, n.pages[page]...), make([]byte, pageSize-len(n.pages[page]))...)
+				}
+				want = want[:min(uint64(len(want)), n.attr.Size-min(n.attr.Size, first*pageSize))]
+				if w.read(h, first*pageSize, 16*pageSize) != string(want) {
+					t.Fatalf("%s has other bytes from page %d on", path, first)
+				}
+			}
+		default:
+		}
+	}
+	visit(name, w.walkTo(superuser, w.root(), SnapshotDir+"/"+name), m.nodes[rootIno])
+}
+
+// Files and a directory that are larger than any step change while layers are merged.
+func TestRandomSnapshotsOfLargeFiles(t *testing.T) {
+	const pages, names = 3 * stepLong, 3 * locateMax
+	type files struct {
+		data  [2][]byte
+		names map[string]bool
+	}
+	for seed := range uint64(4) {
+		r := rand.New(rand.NewPCG(seed, 3))
+		w := newSnapshotWorld(t, Config{})
+		root := w.root()
+		dir := w.mkdir(superuser, root, "d", 0o755)
+		handles := [2]Handle{w.create(superuser, root, "0", 0o644), w.create(superuser, root, "1", 0o644)}
+		live, past := files{names: map[string]bool{}}, map[string]files{}
+		for step := range 300 {
+			i, taken := r.IntN(2), slices.Sorted(maps.Keys(past))
+			resize := func(size int) {
+				live.data[i] = append(live.data[i][:min(size, len(live.data[i]))], make([]byte, max(0, size-len(live.data[i])))...)
+			}
+			switch n := r.IntN(20); {
+			case n < 2 && len(taken) < 5:
+				w.takeSnapshot(fmt.Sprint(step))
+				past[fmt.Sprint(step)] = files{[2][]byte{bytes.Clone(live.data[0]), bytes.Clone(live.data[1])}, maps.Clone(live.names)}
+			case n < 4 && len(taken) > 1:
+				name := taken[r.IntN(len(taken))]
+				must[*SetSnapshotsResult](w, superuser, signedSnapshotOrder(w.fs, SnapshotOrder{Delete: []string{name}}))
+				delete(past, name)
+			case n < 9:
+				must[*UpkeepResult](w, superuser, &Upkeep{})
+			case n < 11:
+				size := r.IntN(pages * pageSize)
+				for op := (&Op{Args: &Create{Dir: root, Name: fmt.Sprint(i), Set: SetAttrs{Size: ptr(uint64(size))}}}); op.Unfinished(w.fs.Apply(op, w.now)); {
+				}
+				resize(size)
+			case n < 12:
+				must[*RemoveResult](w, superuser, &Remove{root, fmt.Sprint(i)})
+				handles[i], live.data[i] = w.create(superuser, root, fmt.Sprint(i), 0o644), nil
+			case n < 14:
+				for range names / 2 {
+					name := fmt.Sprint(r.IntN(2 * names))
+					if live.names[name] {
+						must[*RemoveResult](w, superuser, &Remove{dir, name})
+						delete(live.names, name)
+					} else {
+						live.names[name] = w.create(superuser, dir, name, 0).Ino > 0
+					}
+				}
+			default:
+				at, data := r.IntN(pages*pageSize), bytes.Repeat([]byte{byte(step)}, 1+r.IntN(IOMax))
+				w.write(superuser, handles[i], uint64(at), string(data))
+				resize(max(len(live.data[i]), at+len(data)))
+				copy(live.data[i][at:], data)
+			}
+			if step%10 != 9 {
+				continue
+			}
+			w.sound()
+			for name, want := range past {
+				at := w.walkTo(superuser, root, SnapshotDir+"/"+name)
+				for i, data := range want.data {
+					for from := 0; from <= len(data); from += IOMax {
+						if w.read(w.walkTo(superuser, at, fmt.Sprint(i)), uint64(from), IOMax) != string(data[from:min(len(data), from+IOMax)]) {
+							t.Fatalf("seed %d, step %d: file %d of snapshot %s has other bytes from %d on", seed, step, i, name, from)
+						}
+					}
+				}
+				if got := slices.Sorted(slices.Values(w.names(superuser, w.walkTo(superuser, at, "d")))); !slices.Equal(got, slices.Sorted(maps.Keys(want.names))) {
+					t.Fatalf("seed %d, step %d: snapshot %s lists %d names, want %d", seed, step, name, len(got), len(want.names))
+				}
+			}
+		}
+	}
+}
+
+// A backup may hold any pairs. Whatever one of them is, the state is refused, or it can be checked, read and merged.
+func FuzzPairsOfSnapshots(f *testing.F) {
+	w := newSnapshotWorld(f, Config{})
+	root := w.root()
+	for i := range 3 {
+		w.write(alice, w.create(alice, root, fmt.Sprint(i), 0o644), pageSize, "words")
+		w.takeSnapshot(fmt.Sprint(i))
+		w.write(alice, w.walkTo(alice, root, "0"), 0, "other words")
+	}
+	must[*RemoveResult](w, alice, &Remove{root, "0"})
+	whole, count := w.fs.Snapshot(), uint(0)
+	for _, value := range pairsOf(f, whole, nil) {
+		f.Add(count, bytes.Clone(value[:len(value)-int(count%2)]))
+		count++
+	}
+	f.Fuzz(func(t *testing.T, which uint, value []byte) {
+		w := newSnapshotWorld(t, Config{})
+		if w.fs.Load(func(yield func(k, v []byte) bool) {
+			i := uint(0)
+			for k, v := range pairsOf(t, whole, nil) {
+				if i++; i-1 == which%count {
+					v = value
+				}
+				if !yield(k, v) {
+					return
+				}
+			}
+		}) != nil || Check(w.fs.Snapshot()) != nil {
+			return
+		}
+		for _, s := range w.fs.view().getSnapshots().Snapshots {
+			h := w.fs.super.snapshots.called(s.Name).handle(root)
+			for _, e := range w.do(superuser, &ReadDir{Dir: h, Plus: true}).(*ReadDirResult).Entries {
+				w.do(superuser, &Read{Object: Handle{e.Ino, e.Gen}, Count: IOMax})
+			}
+			_ = w.fs.Snapshot().CopySnapshot(s.Name, New(Config{}), func(_, _ []byte) error { return nil })
+		}
+		w.do(superuser, signedSnapshotOrder(w.fs, SnapshotOrder{Delete: []string{"1"}}))
+		w.do(superuser, &Upkeep{})
+	})
+}

@@ -1,0 +1,74 @@
+package fssim
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"bfsd/fsstate"
+	"bfsd/internal/fsservice"
+	"bfsd/replica"
+	"bfsd/replica/sim"
+	"bfsd/replica/wire"
+)
+
+// Snapshots is Scenario by the newest rules, in which the clients also take, read and delete snapshots, as operators. The replicas must agree
+// on these after every crash, rollback and transfer, like on everything else.
+func Snapshots() sim.Scenario {
+	s := Scenario()
+	files := s.Workload
+	s.Name = "snapshots"
+	s.New = func() replica.Service {
+		fs := fsstate.New(fsstate.Config{
+			MaxBytes: 128 << 10, MaxInodes: 64, Mode: 0o777, Duplicates: 16, Rules: fsstate.RulesNewest,
+			Signed: func(_ fsstate.MemberKeys, _, signature []byte) bool { return len(signature) > 0 },
+		})
+		return newOnDisk(fsservice.New(fs, time.Second))
+	}
+	s.Workload = func(rng *rand.Rand, c wire.ClientID, slot wire.Slot) sim.Workload {
+		return &snapshotLoad{fileLoad: files(rng, c, slot).(*fileLoad)}
+	}
+	return s
+}
+
+// snapshotLoad is a fileLoad that also gets handles in snapshots, which it then uses like the others.
+type snapshotLoad struct {
+	*fileLoad
+	version uint64 // of the snapshots, as last seen
+	inside  bool   // the last operation looked up the directory of the snapshots
+}
+
+// Next implements sim.Workload.
+func (l *snapshotLoad) Next(last []byte) (op []byte, readOnly bool) {
+	if r, err := fsstate.DecodeResult(l.asked, last); err == nil && l.asked == fsstate.KindSetSnapshots {
+		l.version = r.(*fsstate.SetSnapshotsResult).Version
+	}
+	if len(l.dirs) == 0 || !l.inside && l.rng.IntN(3) > 0 {
+		return l.fileLoad.Next(last)
+	}
+	l.learn(last)
+	args := l.snapshotArgs()
+	l.asked, l.sent = args.Kind(), nil
+	return fsstate.EncodeOp(&fsstate.Op{Cred: l.cred, Args: args}), l.asked.ReadOnly()
+}
+
+func (l *snapshotLoad) snapshotArgs() fsstate.Args {
+	name := fmt.Sprintf("s%d", l.rng.IntN(3))
+	if l.inside {
+		l.inside = false
+		return &fsstate.Lookup{Dir: l.dirs[len(l.dirs)-1], Name: name}
+	}
+	order := fsstate.SnapshotOrder{Replaces: l.version}
+	switch l.rng.IntN(6) {
+	case 0:
+		return &fsstate.Upkeep{}
+	case 1:
+		l.inside = true
+		return &fsstate.Lookup{Dir: l.dir(), Name: fsstate.SnapshotDir}
+	case 2:
+		order.Delete = []string{name}
+	default:
+		order.Create = name
+	}
+	return &fsstate.SetSnapshots{Order: fsstate.EncodeSnapshotOrder(&order), Signature: []byte("an operator")}
+}

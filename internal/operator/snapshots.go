@@ -1,0 +1,92 @@
+package operator
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"bfsd/fsstate"
+)
+
+// Snapshots returns the snapshots and their schedule.
+func (o *Operator) Snapshots() (*fsstate.GetSnapshotsResult, error) {
+	r, err := invoke[*fsstate.GetSnapshotsResult](o, &fsstate.GetSnapshots{})
+	switch {
+	case err != nil:
+		return nil, err
+	case r.Status == fsstate.EACCES:
+		return nil, fmt.Errorf("the replicas refuse %v: it is no member of the cluster", o.keys.Self())
+	case r.Status != fsstate.OK:
+		return nil, errors.New("not all replicas run release 0.3 yet, which has snapshots: upgrade the others first; bfsd status shows their versions")
+	}
+	return r, nil
+}
+
+// FindSnapshot returns the index of a snapshot in a list.
+func FindSnapshot(list *fsstate.GetSnapshotsResult, name string) (int, error) {
+	i := slices.IndexFunc(list.Snapshots, func(s fsstate.SnapshotInfo) bool { return s.Name == name })
+	if i < 0 {
+		return i, fmt.Errorf("there is no snapshot %q: bfsd snapshot list shows their names", name)
+	}
+	return i, nil
+}
+
+// OrderSnapshots has the cluster execute the order that fill makes from the snapshots that exist. If somebody else changes them meanwhile, it
+// begins again. It returns the snapshots after the order, once the room of deleted ones is free. freeing is told how many of these are left.
+func (o *Operator) OrderSnapshots(fill func(*fsstate.GetSnapshotsResult, *fsstate.SnapshotOrder) error, freeing func(left uint32)) (*fsstate.GetSnapshotsResult, error) {
+	for {
+		now, err := o.Snapshots()
+		if err != nil {
+			return nil, err
+		}
+		order := &fsstate.SnapshotOrder{Replaces: now.Version}
+		if err := fill(now, order); err != nil {
+			return nil, err
+		}
+		encoded := fsstate.EncodeSnapshotOrder(order)
+		r, err := invoke[*fsstate.SetSnapshotsResult](o, &fsstate.SetSnapshots{Order: encoded, Signature: o.sign(fsstate.SnapshotOrderDomain, encoded)})
+		if err != nil {
+			return nil, err
+		}
+		switch r.Status {
+		case fsstate.OK:
+			if len(order.Delete) > 0 {
+				return o.awaitRoom(freeing)
+			}
+			return o.Snapshots()
+		case fsstate.ENOTSYNC, fsstate.ENOENT: // the schedule deletes snapshots without a new version
+		case fsstate.EAGAIN:
+			if now.Freeing == 0 {
+				return nil, errors.New("the replicas have not agreed yet on who the operators are: try again when bfsd wait has ended")
+			}
+			if _, err := o.awaitRoom(freeing); err != nil {
+				return nil, err
+			}
+		case fsstate.EPERM:
+			return nil, fmt.Errorf("the replicas refuse orders from %v: it is not an operator", o.keys.Self())
+		case fsstate.EEXIST:
+			return nil, fmt.Errorf("there is a snapshot %q already: choose another name", order.Create)
+		case fsstate.EFBIG:
+			return nil, fmt.Errorf("there are %d snapshots beside those of the schedule, and no more are possible: delete one first", fsstate.SnapshotsByHandMax)
+		default:
+			return nil, fmt.Errorf("the replicas refused the order about snapshots with status %d", r.Status)
+		}
+	}
+}
+
+// awaitRoom helps the replicas to free the room of deleted snapshots, until that is done.
+func (o *Operator) awaitRoom(freeing func(left uint32)) (*fsstate.GetSnapshotsResult, error) {
+	for told := uint32(0); ; {
+		if _, err := invoke[*fsstate.UpkeepResult](o, &fsstate.Upkeep{}); err != nil {
+			return nil, err
+		}
+		now, err := o.Snapshots()
+		if err != nil || now.Freeing == 0 {
+			return now, err
+		}
+		if now.Freeing != told {
+			told = now.Freeing
+			freeing(told)
+		}
+	}
+}

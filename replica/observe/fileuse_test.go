@@ -1,0 +1,27 @@
+package observe
+
+import (
+	"slices"
+	"testing"
+)
+
+func TestAsFewSnapshotsAsPossibleAreExpendable(t *testing.T) {
+	snapshots := []Snapshot{{Bytes: 0}, {Bytes: 4}, {Bytes: 3}, {Bytes: 1}, {Bytes: 0}}
+	for used, want := range map[uint64][2]uint64{89: {0, 0}, 93: {2, 4}, 94: {3, 7}, 100: {4, 8}} {
+		u := FileUse{Bytes: used, BytesMax: 100, Snapshots: snapshots}
+		if count, bytes := u.Expendable(); uint64(count) != want[0] || bytes != want[1] {
+			t.Errorf("%d %% full: %d snapshots free %d bytes, want %d", used, count, bytes, want)
+		}
+	}
+}
+
+// The liar's report is the median, and would have an operator delete all snapshots.
+func TestALiarDoesNotSayWhichSnapshotsToDelete(t *testing.T) {
+	honest := []Snapshot{{Name: "old", Bytes: 20}, {Name: "new", Bytes: 1}}
+	for _, lie := range [][]Snapshot{{{Name: "new", Bytes: 20}}, {{Name: "old"}, {Name: "new", Bytes: 21}}} {
+		said := []*FileUse{{Bytes: 96, Snapshots: lie}, {Bytes: 95, Snapshots: honest}, {Bytes: 95, Snapshots: honest}, {Bytes: 97, Snapshots: honest}}
+		if got := MedianUse(said, 1).Snapshots; !slices.Equal(got, honest) {
+			t.Errorf("beside the lie %v the snapshots are %v", lie, got)
+		}
+	}
+}
