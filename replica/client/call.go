@@ -12,7 +12,7 @@ import (
 const waitMax = 8
 
 // tooLong is the time after which the client no longer relies on what it expected: it logs that a call lacks a result, sends others beside
-// it, and measures the path of large requests anew.
+// it, and measures the path of large requests anew. That is longer than a view change or a restart takes, and short enough for a user.
 const tooLong = 10 * time.Second
 
 // nobody is no replica.

@@ -23,8 +23,8 @@ func (a *call) carry(r *wire.Request) bool {
 	if far < 2 {
 		return false
 	}
-	// The primary carries only if nobody else can: it proposes a request when it has it, long before it has passed it on. The others
-	// would ask for it meanwhile, and so fill the primary's link with second copies.
+	// The primary carries only if nobody else can: it proposes a request once a quorum has it, before it has passed it on to all. The
+	// others would ask for it meanwhile, and so fill the primary's link with second copies.
 	primary := int(c.views.primary())
 	may := func(id int) bool { return c.cfg.Carries(c.replicas[id]) && c.heard(wire.ReplicaID(id)) }
 	id, ok := c.carriers.Choose(c.now(), len(a.Op), func(id int) bool { return id != primary && may(id) }, may)

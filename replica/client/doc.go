@@ -1,8 +1,8 @@
 // Package client invokes operations on the group of replicas. It authenticates and sends a request, collects a quorum of
 // matching replies, and retransmits until there is one (TOCS §4.2, §5). NFS front ends call Call (internal/fsservice).
 //
-// No single replica is trusted: a result needs 2f+1 replicas that vouch for its digest, a new view f+1. One replica, the replier, sends the
-// result, and the others its digest. Two examples, with the replicas 0 (the primary), 1, 2 and 3, of which one may be faulty:
+// No single replica is trusted: a result needs 2f+1 replicas that vouch for its digest, a new view f+1. Of a large result, one replica, the
+// replier, sends the bytes, and the others the digest. Two examples, with the replicas 0 (the primary), 1, 2 and 3, of which one may be faulty:
 //
 // A WRITE of 1 MiB:
 //
@@ -13,13 +13,13 @@
 //	pbft       0 proposes its digest once three replicas have it; all agree on its place, and execute it
 //	votes.go   client ◀── REPLY ── 0, 1, 2, 3: three that match are enough, if one has the result
 //
-// A smaller one (Config.LargeRequest) goes to the primary alone, which passes it on in its proposal. Only large ones have a carrier:
-// another replica than the primary, if possible.
+// A smaller one (Config.LargeRequest) goes to the primary alone, which passes it on in its proposal; the slower calls are, the more go to
+// all (pace.go). Only large ones have a carrier, if possible another replica than the primary. One that is late is avoided for a while.
 //
 // The client sends any request that lacks a quorum of replies to all replicas, and asks each for the result. It waits at least half of
-// Config.RequestTimeout if only the primary has the request, otherwise all of it. It repeats that, ever more rarely, until the caller's
-// context ends. Reads are ordered from the first timeout on. The replicas replace a primary that leaves such a request waiting (package
-// pbft). A silent primary gets no request alone until it answers.
+// Config.RequestTimeout if only the primary has the request, otherwise all of it. A broken link or a changed vote ends that wait. It
+// repeats the request, ever more rarely, until the caller's context ends. From the first timeout on, reads are ordered, or fail if they must
+// not be. The replicas replace a primary that leaves such a request waiting (package pbft). A silent primary gets no request alone until it answers.
 //
 // A read of a large file, to which replica 1, the replier, answers wrongly:
 //
@@ -28,7 +28,7 @@
 //	result.go  client ── REQUEST, 2 sends the result ──▶ 2
 //	           client ◀── the result with digest d ── 2
 //
-// Nothing is ordered for that. A replier that sends nothing costs a short wait more. Neither is chosen as replier for a while (package
+// Nothing is ordered for that. If 2 fails, too, all are asked. A replier that sends nothing costs a short wait more. Neither is chosen as replier for a while (package
 // peers), but both still get requests, and their votes count. Stats counts wrong answers; the client excludes no replica for them.
 // Answers may also differ because the file is changing: then the client reads again, or has the read ordered.
 //

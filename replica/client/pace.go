@@ -37,7 +37,7 @@ func (a *average) add(d time.Duration) {
 }
 
 // patience is from how many times its usual time on something is late: a request, a result, a carrier, or a read of states that differ each
-// time.
+// time. Busy machines often take twice as long as usual, but rarely four times. Questions without a usual time are asked as often.
 const patience = 4
 
 // usual is how long something usually takes. Timeouts follow it, so that a slow group (many calls, slow disks) is not flooded with

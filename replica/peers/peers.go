@@ -2,7 +2,7 @@
 // slower than the others, whatever they are slow at. It is deterministic, because its callers pass the time, in nanoseconds.
 //
 // Callers keep a table for each kind of work, so a peer that is avoided for one still gets the others. An avoided peer is chosen only if
-// nobody else is left. It is avoided for AvoidMin at first, and for AvoidMax at most if it keeps failing.
+// no other one is free to be asked. It is avoided for AvoidMin at first, and for AvoidMax at most if it keeps failing.
 package peers
 
 import "sync"

@@ -20,11 +20,11 @@ type Node struct {
 var ErrGone = errors.New("no replica sends that state any longer")
 
 const (
-	// Retry is how much longer than usual a source may take before others are asked.
+	// Retry is how much longer than usual a source may take before others are asked: more than TCP needs for a lost packet.
 	Retry = 500 * time.Millisecond
 	// giveUp is how long all sources may be silent before they are dropped: they may be busy, or restart.
 	giveUp = 20 * time.Second
-	// ahead is the number of FETCHes in flight to one source. All together name at most as many nodes as one could.
+	// ahead is the number of FETCHes in flight to one source, so that it never waits for the next. All together name at most as many nodes as one could.
 	ahead    = 4
 	chunkMax = wire.MaxDigests / ahead
 )
