@@ -23,6 +23,7 @@ func startBfsd(ctx context.Context, b *benchmark, l launcher, t trial) (*server,
 	if t.fault.byzantine != nil {
 		binary, env = b.byzantine, []string{"BFSD_BYZANTINE=" + t.fault.byzantine(b.options)}
 	}
+	s.binary = binary
 	switch t.target.name {
 	case targetBFS:
 		if err := b.makeDir(s); err != nil {

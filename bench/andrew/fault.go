@@ -140,6 +140,10 @@ var faults = []fault{
 		name: "view-change-storm", about: fmt.Sprintf("from the middle of the run on, each new primary is stopped %v after it came to lead, %d times at most", stormRespite, stormViews),
 		strike: storm,
 	},
+	{
+		name: "snapshots", about: fmt.Sprintf("no fault: there are %d snapshots, and in the middle of the run another one comes and the oldest goes", snapshotsKept),
+		begin: takeSnapshots, strike: turnTheHour,
+	},
 }
 
 // missState stops a backup and writes the state that it will have to fetch.

@@ -34,6 +34,7 @@ type server struct {
 	halt    func() error   // stops it
 	dir     string         // its data on disk; "" if there are none
 	keep    bool
+	binary  string // of bfsd, if the server is one
 }
 
 // newServer prepares a server at a free port of the launcher's host.
