@@ -268,7 +268,7 @@ func (fs *FS) PutPage(ino, offset uint64, data []byte) error {
 // NoFrontEnd if there is none.
 func (fs *FS) Refound(cfg Config, called func(FrontEnd) FrontEnd) error {
 	cfg.setDefaults()
-	if fs.super.used() > cfg.MaxBytes || fs.super.inodes > cfg.MaxInodes {
+	if min(fs.super.used(), fs.super.bytesMax) > cfg.MaxBytes || fs.super.inodes > cfg.MaxInodes { // removals take snapshots a little beyond the limit
 		return fmt.Errorf("fsstate: the files take %d bytes and %d inodes; there is room for %d and %d only",
 			fs.super.used(), fs.super.inodes, cfg.MaxBytes, cfg.MaxInodes)
 	}

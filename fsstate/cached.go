@@ -2,6 +2,7 @@ package fsstate
 
 import (
 	"bytes"
+	"math"
 
 	"bfsd/internal/tree"
 )
@@ -146,7 +147,7 @@ func (v view) needsPast(a *Read) (ranges [][2]tree.Key) {
 	if s != OK || in.past == nil || a.Count == 0 || a.Offset > sizeMax {
 		return nil
 	}
-	in.locate(pageKey(h.Ino, a.Offset/pageSize), pageKey(h.Ino, (a.Offset+uint64(a.Count)-1)/pageSize), func(_ uint64, at tree.Key) bool {
+	in.locate(pageKey(h.Ino, a.Offset/pageSize), pageKey(h.Ino, (a.Offset+uint64(a.Count)-1)/pageSize), math.MaxInt, func(_ uint64, at tree.Key) bool {
 		if last := len(ranges) - 1; last >= 0 && ranges[last][1] == (tree.Key{Hi: at.Hi, Lo: at.Lo - 1}) {
 			ranges[last][1] = at
 		} else {

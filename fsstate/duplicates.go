@@ -106,7 +106,7 @@ func (fs *FS) once(via FrontEnd, o *Op, op []byte, now Time) (r Result, encoded 
 		return refused(o, EIO), nil
 	}
 	r = fs.change(via, o, now)
-	if encoded = EncodeResult(r); len(encoded) <= dupResultMax && !o.Unfinished(r) {
+	if encoded = EncodeResult(r); len(encoded) <= dupResultMax && o.Rest(r) == nil {
 		fs.remember(call, &m, encoded)
 	}
 	return r, encoded

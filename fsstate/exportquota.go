@@ -78,21 +78,41 @@ func (fs *FS) account(n *inode, dir uint64) {
 	}
 }
 
-// countExports counts some more of the inodes that existed before. A hard-linked file counts where its first name is.
+// countExports counts some more of the inodes that existed before.
 func (fs *FS) countExports(most int) {
 	known := fs.view().remembering().known
 	q := &fs.super.exportQuotas
 	q.counted = fs.eachInode(q.counted, most, func(n *inode) {
-		v, at := fs.view(), *n
+		v := fs.view()
 		v.known = known
-		switch {
-		case v.super.policy == nil || v.super.policy.wholeTree():
-			fs.account(n, rootIno)
-		case n.typ == TypeDirectory || v.inode(v.firstParent(n), &at):
-			fs.account(n, v.regionAbove(&at))
-		}
+		fs.account(n, v.countsFor(n))
 	})
 	fs.putNumber(exportQuotasKey, q.counted)
+}
+
+// namesCounted bounds the directories of a hard-linked file that countsFor looks at.
+const namesCounted = 64
+
+// countsFor is region at a cost that is small for many inodes together, because the view remembers the ways up. It returns 0 for none.
+func (v view) countsFor(n *inode) (region uint64) {
+	p := v.super.policy
+	switch {
+	case p == nil || p.wholeTree():
+		return rootIno
+	case n.parent != 0:
+		region, _ = v.region(n)
+		return region
+	}
+	for _, k := range v.firstKeys(namesKey(n.ino, 0), tree.Key{Hi: n.ino, Lo: slotEntryMax}, namesCounted) {
+		var dir inode
+		if !v.inode(k.Lo&^slotEntry, &dir) {
+			continue
+		}
+		if r := v.regionAbove(&dir); r != 0 && (region == 0 || p.regions[r][0] < p.regions[region][0]) {
+			region = r
+		}
+	}
+	return region
 }
 
 // exportedDirs returns the exported directories, each once, with their first exports.

@@ -16,11 +16,16 @@ func (w *world) orderQuotas(o QuotaOrder) Status {
 
 func (w *world) exportOnly(paths ...string) {
 	w.Helper()
-	o := PolicyOrder{Replaces: w.fs.view().policy().Version}
+	var exports []Export
 	for _, path := range paths {
-		o.Exports = append(o.Exports, Export{Path: path})
+		exports = append(exports, Export{Path: path})
 	}
-	order, err := EncodePolicyOrder(&o)
+	w.setExports(exports)
+}
+
+func (w *world) setExports(exports []Export) {
+	w.Helper()
+	order, err := EncodePolicyOrder(&PolicyOrder{Replaces: w.fs.view().policy().Version, Exports: exports})
 	if err != nil {
 		w.Fatal(err)
 	}
@@ -106,5 +111,19 @@ func (w *world) compareExportUse() {
 		return nil
 	}); err != nil || !slices.Equal(got, want) {
 		w.Fatalf("the exports are counted with %+v, and have %+v: %v", got, want, err)
+	}
+}
+
+func TestAFileWithANameOutsideCountsForItsExport(t *testing.T) {
+	w := newSnapshotWorld(t, Config{})
+	root := w.root()
+	old, a := w.mkdir(alice, root, "old", 0o777), w.mkdir(alice, root, "a", 0o777)
+	f := w.create(alice, a, "f", 0o644)
+	must[*LinkResult](w, alice, &Link{Object: f, Dir: old, Name: "f"})
+	w.exportOnly("/a")
+	w.orderQuotas(QuotaOrder{Exports: []ExportQuota{{"/a", 10 * pageSize, 0}}})
+	w.keepUp()
+	if s := w.do(alice, &Write{f, 0, make([]byte, IOMax)}).Code(); s != EDQUOT {
+		t.Errorf("status %d, %+v", s, w.fs.view().exportUse())
 	}
 }

@@ -40,3 +40,20 @@ func (v view) reply(op *Op, r Result, late bool) (Result, *Answer) {
 	}
 	return r, &Answer{Position: v.super.dupNext, Late: late}
 }
+
+// Rest returns the operation that the front end must run next, if a result says that op has done only a part of its work; otherwise nil. Beside
+// snapshots, a truncation and a listing may be too much for one operation.
+func (op *Op) Rest(r Result) *Op {
+	if r.Code() != EAGAIN {
+		return nil
+	}
+	if a, ok := op.Args.(*ReadDir); ok {
+		rest, args := *op, *a
+		args.Cookie, rest.Args = r.(*ReadDirResult).Verf, &args
+		return &rest
+	}
+	if op.Args.Kind().operation().effect == changesFiles {
+		return op
+	}
+	return nil
+}

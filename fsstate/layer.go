@@ -125,11 +125,19 @@ func (fs *FS) keep(w *version, lo uint64, value []byte) {
 	w.bytes += layerCharge(lo, len(value))
 }
 
+// leftCharge is the charge for so many of the pages that a version has left: as much as they took while the inode existed.
+func (w *version) leftCharge(pages uint64) uint64 {
+	if n := new(inode); n.decode(w.ino, w.record) && n.typ == TypeSymlink {
+		return pages * n.used
+	}
+	return pages * pageSize
+}
+
 // cutLeft deletes the pages that a version has left at their live keys, from one on.
 func (fs *FS) cutLeft(w *version, first uint64) {
 	if w.left > 0 {
 		gone := fs.tree.DeleteRange(pageKey(w.ino, first), pageKey(w.ino, pageMax))
-		w.left, w.bytes = w.left-gone, w.bytes-gone*pageSize
+		w.left, w.bytes = w.left-gone, w.bytes-w.leftCharge(gone)
 	}
 }
 

@@ -85,7 +85,7 @@ func (fs *FS) mergeInode(from *version, older uint64, most int) int {
 	if len(keys) == most {
 		fs.putVersion(from)
 	} else {
-		to.bound, to.left, to.bytes = min(to.bound, from.bound), from.left, to.bytes+from.left*pageSize
+		to.bound, to.left, to.bytes = min(to.bound, from.bound), from.left, to.bytes+to.leftCharge(from.left)
 		fs.cutLeft(&to, to.bound)
 		fs.deleteVersion(from)
 	}

@@ -12,9 +12,12 @@ import (
 // inPast reports whether an operation names an object in a snapshot, or a directory .snapshot.
 func (v view) inPast(args Args) bool { return v.super.snapshots != nil && pastHandle(args) != nil }
 
+// InSnapshot reports whether a handle names an object in a snapshot, or a directory .snapshot.
+func (h Handle) InSnapshot() bool { return h.Ino > inoLast }
+
 func pastHandle(args Args) *Handle {
 	for _, h := range objectsOf(args) {
-		if h != nil && h.Ino > inoLast {
+		if h != nil && h.InSnapshot() {
 			return h
 		}
 	}
@@ -61,23 +64,53 @@ func (v view) enter(h Handle) (in view, plain Handle, s Status) {
 	return in, plain, in.load(plain, &n)
 }
 
-// admitPast is admit for an operation in a snapshot. The directories that were above the object decide its export, by today's policy.
+// admitPast is admit for an operation in a snapshot.
 func (v view) admitPast(who caller, o *Op) Status {
 	in, plain, s := v.enter(*pastHandle(o.Args))
 	if s != OK {
 		return s
 	}
 	if v.super.policy != nil {
-		export, s := in.exportOf(who, &GetAttr{Object: plain})
-		if s != OK {
+		var n inode
+		in.load(plain, &n)
+		if o.Cred, s = in.admitFormer(who, o.Cred, &n); s != OK {
 			return s
 		}
-		o.Cred = export.squash(o.Cred)
 	}
 	if o.Args.Kind().operation().effect == changesFiles {
 		return EROFS
 	}
 	return OK
+}
+
+// admitFormer applies today's policy to an object in a snapshot, and returns the squashed credential. Exported directories may have been moved or
+// replaced since, so the caller needs both exports: that of the directories which were above the object, and that of the path which it had.
+func (v view) admitFormer(who caller, c Cred, n *inode) (Cred, Status) {
+	for _, by := range [...]view{v, v.byPaths()} {
+		region, ok := by.region(n)
+		export, admitted := by.super.policy.find(region, who.via, who.machine)
+		if !ok || !admitted {
+			return c, EACCES
+		}
+		c = export.squash(c)
+	}
+	return c, OK
+}
+
+// byPaths returns the view with a policy that exports the directories which it has at the exports' paths.
+func (v view) byPaths() view {
+	if v.past == nil || v.super.policy.wholeTree() {
+		return v
+	}
+	s, p := *v.super, *v.super.policy
+	p.regions = make(map[uint64][]int, len(p.Exports))
+	for i := range p.Exports {
+		if dir, status := v.directoryAt(p.Exports[i].Path); status == OK {
+			p.regions[dir] = append(p.regions[dir], i)
+		}
+	}
+	s.policy, v.super = &p, &s
+	return v
 }
 
 // changePast answers an operation in a snapshot that is no query. Nobody can write there, so shared locks need no record: programs such as

@@ -2,6 +2,7 @@ package fsstate
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"bfsd/internal/tree"
@@ -26,7 +27,12 @@ func (v view) Scan(lo, hi tree.Key, yield func(k tree.Key, value []byte) bool) {
 		v.Reader.Scan(lo, hi, yield)
 		return
 	}
-	v.locate(lo, hi, func(lo uint64, at tree.Key) bool {
+	v.scanPast(lo, hi, math.MaxInt, yield)
+}
+
+// scanPast is locate for the pairs themselves.
+func (v view) scanPast(lo, hi tree.Key, most int, yield func(k tree.Key, value []byte) bool) (stopped uint64) {
+	return v.locate(lo, hi, most, func(lo uint64, at tree.Key) bool {
 		value, _ := v.Reader.Get(at)
 		return yield(tree.Key{Hi: at.Hi & inoLast, Lo: lo}, value)
 	})
@@ -37,7 +43,7 @@ func (v view) getPast(k tree.Key) (value []byte, ok bool) {
 		return nil, false
 	}
 	if k.Lo != 0 {
-		v.locate(k, k, func(_ uint64, at tree.Key) bool {
+		v.locate(k, k, 1, func(_ uint64, at tree.Key) bool {
 			value, ok = v.Reader.Get(at)
 			return false
 		})
@@ -59,10 +65,10 @@ func (v view) getPast(k tree.Key) (value []byte, ok bool) {
 const locateMax = 256
 
 // locate calls yield for each pair of an inode that the snapshot has from lo to hi, in order, with the key at which its value lies. It reads
-// no pages.
-func (v view) locate(lo, hi tree.Key, yield func(lo uint64, at tree.Key) bool) {
+// no pages. Once it has looked at most keys, it stops and returns the last Lo that it is done with; otherwise 0.
+func (v view) locate(lo, hi tree.Key, most int, yield func(lo uint64, at tree.Key) bool) (stopped uint64) {
 	if lo.Hi >= v.past.NextIno {
-		return
+		return 0
 	}
 	versions := v.versions(lo.Hi, v.past.ID, ^uint64(0))
 	var found []tree.Key // of each pair, in the order of the layers
@@ -90,9 +96,13 @@ func (v view) locate(lo, hi tree.Key, yield func(lo uint64, at tree.Key) bool) {
 		slices.SortStableFunc(found, func(a, b tree.Key) int { return cmp.Compare(a.Lo&^absentBit, b.Lo&^absentBit) })
 		for _, k := range slices.CompactFunc(found, func(a, b tree.Key) bool { return (a.Lo^b.Lo)&^absentBit == 0 }) {
 			if k.Lo <= to && !yield(k.Lo, k) { // the marks of absent pairs are beyond to
-				return
+				return 0
 			}
+		}
+		if most -= len(found); most <= 0 && to < last {
+			return to
 		}
 		from = to + 1
 	}
+	return 0
 }

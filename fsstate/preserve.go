@@ -166,7 +166,7 @@ func (v view) shrinkTo(n *inode, size uint64, pages int) uint64 {
 }
 
 // shrinkStep truncates a file part of the way, and returns true, if the whole way is too much for one operation: the pages that snapshots
-// share must move to their layer. The operation then fails with EAGAIN, and the front end repeats it (Op.Unfinished).
+// share must move to their layer. The operation then fails with EAGAIN, and the front end repeats it (Op.Rest).
 func (fs *FS) shrinkStep(c *Cred, n *inode, a *SetAttr, now Time) bool {
 	if a.Set.Size == nil {
 		return false
@@ -183,11 +183,6 @@ func (fs *FS) shrinkStep(c *Cred, n *inode, a *SetAttr, now Time) bool {
 	return true
 }
 
-// Unfinished reports whether a result says that the operation has done a part of its work. The front end must run it again.
-func (op *Op) Unfinished(r Result) bool {
-	return r.Code() == EAGAIN && op.Args.Kind().operation().effect == changesFiles
-}
-
 // preserveErased keeps an inode that is about to go, and returns the first key that may be deleted after its record.
 func (fs *FS) preserveErased(n *inode) tree.Key {
 	s := fs.preserveInode(n.ino)
@@ -196,7 +191,7 @@ func (fs *FS) preserveErased(n *inode) tree.Key {
 	}
 	w, bound := s.last(), s.bound(n)
 	w.left = pagesOf(n.used)
-	w.bytes += w.left * pageSize
+	w.bytes += w.leftCharge(w.left)
 	fs.cutLeft(w, bound)
 	fs.putVersion(w)
 	return pageKey(n.ino, bound)

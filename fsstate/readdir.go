@@ -11,6 +11,9 @@ const (
 // listMax bounds the encoded entries of one listing, whatever the caller's limits allow.
 const listMax = IOMax
 
+// listKeysMax bounds the keys that a listing in a snapshot looks at: it has to pass all entries that were made since.
+const listKeysMax = 1 << 14
+
 // The most bytes that an entry takes in an encoded ReadDirResult, without its name.
 const (
 	listEntryMax     = 40
@@ -24,6 +27,8 @@ type listing struct {
 	r     *ReadDirResult
 	spent [2]uint64 // of each limit
 	bytes uint64
+
+	skipped uint64 // the cookie at which it has given up looking for entries; 0: it has not
 }
 
 func (v view) readDir(c *Cred, a *ReadDir) *ReadDirResult {
@@ -46,6 +51,9 @@ func (v view) list(c *Cred, dir *inode, a *ReadDir, fill func(*listing) (eof boo
 	l.r.EOF = fill(&l)
 	if len(l.r.Entries) == 0 && !l.r.EOF {
 		l.r.Status = EINVAL
+		if l.skipped != 0 {
+			l.r.Status, l.r.Verf = EAGAIN, l.skipped // see Op.Rest
+		}
 	}
 	return l.r
 }
@@ -70,13 +78,18 @@ func (l *listing) fill(dir *inode) bool {
 	}
 	whole := true
 	lo, hi := entryRange(dir.ino, l.a.Cookie)
-	l.v.Scan(lo, hi, func(k tree.Key, b []byte) bool {
+	add := func(k tree.Key, b []byte) bool {
 		if ino, name, ok := parseEntry(b); ok {
 			whole = l.add(name, k.Lo, ino)
 		}
 		return whole
-	})
-	return whole
+	}
+	if l.v.past == nil {
+		l.v.Scan(lo, hi, add)
+	} else {
+		l.skipped = l.v.scanPast(lo, hi, listKeysMax, add)
+	}
+	return whole && l.skipped == 0
 }
 
 // add adds an entry if the limits allow.

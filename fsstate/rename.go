@@ -93,8 +93,10 @@ func (fs *FS) mayRename(c *Cred, a *Rename, m *move) Status {
 			return EMLINK
 		}
 	}
-	removes := silly(a.ToName) && !silly(a.FromName) // must work on a full file system
-	if !removes && !fs.roomToPreserve(m.src.n.ino, m.from.ino, m.to.ino) {
+	switch from, to := silly(a.FromName), silly(a.ToName); {
+	case to && !from: // it removes an open file, which must work on a full file system
+	case !fs.roomToPreserve(m.src.n.ino, m.from.ino, m.to.ino),
+		from && !to && fs.super.held > 0 && fs.super.available() == 0: // or that could be repeated after each snapshot
 		return ENOSPC
 	}
 	if m.replaces {

@@ -93,7 +93,7 @@ func (fs *FS) followSchedule() {
 // lets all of them expire.
 func (s Schedule) keeps(list []*layer) []bool {
 	stays := make([]bool, len(list))
-	for i := range min(Time(len(list)), max(1, hour/s.every())) {
+	for i := range min(Time(len(list)), (hour+s.every()-1)/s.every()) {
 		stays[i] = true
 	}
 	for _, rule := range []struct {

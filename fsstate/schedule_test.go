@@ -51,3 +51,10 @@ func TestTheScheduleKeepsHoursDaysAndWeeks(t *testing.T) {
 		t.Errorf("the newest snapshot is %s, and the next is due at %s", s.newest().Name, nameAt(s.Due))
 	}
 }
+
+func TestTheScheduleKeepsTheLastHour(t *testing.T) {
+	s := Schedule{Every: 40 * 60}
+	if stays := s.keeps([]*layer{{Taken: 80 * minute}, {Taken: 40 * minute}}); !stays[1] {
+		t.Error("a snapshot of 40 minutes ago goes")
+	}
+}

@@ -35,7 +35,7 @@ func (c *checker) layers() {
 
 // version verifies one version, and returns the number of its pairs in the layer.
 func (c *checker) version(w *version) (pairs uint64) {
-	bytes := versionCharge + w.left*pageSize
+	bytes := versionCharge + w.leftCharge(w.left)
 	count := func(k tree.Key, size int) bool {
 		if pairs++; k.Lo > 0 {
 			bytes += layerCharge(k.Lo, size)

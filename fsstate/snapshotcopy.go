@@ -2,6 +2,7 @@ package fsstate
 
 import (
 	"errors"
+	"slices"
 
 	"bfsd/internal/tree"
 )
@@ -11,12 +12,14 @@ var ErrNoSnapshot = errors.New("there is no such snapshot")
 
 // CopySnapshot gives a new FS the files of one of the users' snapshots as its live ones. It also gets today's limits, export policy, quotas and
 // schedule, but no snapshots. keep is told each pair of the files first: with CachePages it must store them.
-func (s *Snapshot) CopySnapshot(name string, into *FS, keep func(key, value []byte) error) error {
+//
+// If an exported directory was elsewhere in the snapshot, or missing, today's policy could open what was closed. Then the new FS has a policy
+// that admits nobody, and closed is true.
+func (s *Snapshot) CopySnapshot(name string, into *FS, keep func(key, value []byte) error) (closed bool, err error) {
 	l := s.super.snapshots.called(name)
 	if l == nil {
-		return ErrNoSnapshot
+		return false, ErrNoSnapshot
 	}
-	var err error
 	var key [tree.KeyLen]byte
 	put := func(k tree.Key, value []byte) bool {
 		if err = keep(k.Append(key[:0]), value); err == nil {
@@ -41,12 +44,16 @@ func (s *Snapshot) CopySnapshot(name string, into *FS, keep func(key, value []by
 		}
 	}
 	if err != nil {
-		return err
+		return false, err
 	}
 	into.limit(max(into.super.bytes, into.super.bytesMax), max(into.super.inodes, into.super.inodesMax))
 	into.putSnapshotsHead(&snapshots{snapshotsHead: snapshotsHead{Schedule: s.super.snapshots.Schedule}})
 	into.super.snapshots, _, _ = into.loadSnapshots()
-	return into.adopt(s.view().rights(), func(id FrontEnd) FrontEnd { return id })
+	rights := s.view().rights()
+	if closed = slices.ContainsFunc(s.Exports(), func(e Export) bool { dir, _ := into.view().directoryAt(e.Path); return dir != e.Dir }); closed {
+		rights.policy = &policy{Policy: Policy{Version: rights.policy.Version, Exports: []Export{{Path: "/", Dir: rootIno, FrontEnds: []FrontEnd{NoFrontEnd}}}}}
+	}
+	return closed, into.adopt(rights, func(id FrontEnd) FrontEnd { return id })
 }
 
 // nextInode returns the lowest number above ino that has a live pair or a version, inoMax if there is none.

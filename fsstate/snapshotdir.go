@@ -43,13 +43,27 @@ func (v view) querySnapshotDir(who caller, op *Op, in Handle) Result {
 	return refused(op, EINVAL)
 }
 
-// formerly returns a directory as a snapshot has it; nil if it does not, or if it was in an export that the caller may not use.
-func (v view) formerly(who caller, l *layer, dir *inode) *Attr {
-	var then inode
-	if in := v.of(l); !in.inode(dir.ino, &then) || v.super.policy != nil && !in.mayEnter(who, &then) {
-		return nil
+// formerly returns a directory as a snapshot has it: ENOENT if it does not, EACCES if the caller could not have gone there. The directory may
+// have been moved out of a closed one since. steps is how many directories were looked at.
+func (v view) formerly(who caller, c *Cred, l *layer, dir *inode) (then *Attr, steps int, s Status) {
+	var at inode
+	in, p, cred := v.of(l), v.super.policy, *c
+	if !in.inode(dir.ino, &at) {
+		return nil, 1, ENOENT
 	}
-	return l.attr(then.attr())
+	then = l.attr(at.attr())
+	if p != nil {
+		if cred, s = in.admitFormer(who, cred, &at); s != OK {
+			return nil, regionDepthMax, s
+		}
+		steps = len(p.Exports)
+	}
+	for ; at.ino != rootIno && (p == nil || p.regions[at.ino] == nil); steps++ {
+		if steps > regionDepthMax || !in.inode(at.parent, &at) || !at.permits(&cred, mayExec) {
+			return nil, regionDepthMax, EACCES
+		}
+	}
+	return then, steps, OK
 }
 
 func (v view) lookupSnapshot(who caller, c *Cred, dir *inode, name string) *LookupResult {
@@ -58,39 +72,46 @@ func (v view) lookupSnapshot(who caller, c *Cred, dir *inode, name string) *Look
 	switch l := v.super.snapshots.called(name); {
 	case !n.permits(c, mayExec):
 		r.Status = EACCES
-		return r
 	case name == ".":
 		r.Attr = n.attr()
 	case name == "..":
 		r.Attr = dir.attr()
 	case l != nil:
-		r.Attr = v.formerly(who, l, dir)
-	}
-	if r.Attr == nil {
+		r.Attr, _, r.Status = v.formerly(who, c, l, dir)
+	default:
 		r.Status = ENOENT
-		return r
 	}
-	r.Object = Handle{r.Attr.Ino, r.Attr.Gen}
+	if r.Status == OK {
+		r.Object = Handle{r.Attr.Ino, r.Attr.Gen}
+	}
 	return r
 }
 
+// listSnapshots lists the snapshots that have a directory. Of those that the caller may not enter it shows the names alone. Far down the tree it
+// lists few at a time.
 func (v view) listSnapshots(who caller, c *Cred, dir *inode, a *ReadDir) *ReadDirResult {
 	n := v.snapshotDir(dir)
 	return v.list(c, n, a, func(list *listing) bool {
-		add := func(name string, cookie uint64, attr *Attr) bool {
-			if a.Cookie >= cookie || attr == nil {
+		add := func(name string, cookie, ino uint64, attr *Attr) bool {
+			if a.Cookie >= cookie {
 				return true
 			}
-			if !list.add([]byte(name), cookie, attr.Ino) {
+			if !list.add([]byte(name), cookie, ino) {
 				return false
 			}
-			if e := &list.r.Entries[len(list.r.Entries)-1]; a.Plus && n.permits(c, mayExec) {
+			if e := &list.r.Entries[len(list.r.Entries)-1]; a.Plus && attr != nil && n.permits(c, mayExec) {
 				e.Gen, e.Attr = attr.Gen, attr
 			}
 			return true
 		}
-		return add(".", cookieDot, n.attr()) && add("..", cookieDotDot, dir.attr()) && v.super.snapshots.find(func(l *layer) bool {
-			return a.Cookie < slotEntry+l.ID && !add(l.Name, slotEntry+l.ID, v.formerly(who, l, dir))
+		cost := 0
+		return add(".", cookieDot, n.ino, n.attr()) && add("..", cookieDotDot, dir.ino, dir.attr()) && v.super.snapshots.find(func(l *layer) bool {
+			if a.Cookie >= slotEntry+l.ID {
+				return false
+			}
+			then, steps, s := v.formerly(who, c, l, dir)
+			cost += steps
+			return s != ENOENT && (cost > 8*regionDepthMax || !add(l.Name, slotEntry+l.ID, layerBits(l.ID)|dir.ino, then))
 		}) == nil
 	})
 }

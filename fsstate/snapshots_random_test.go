@@ -62,7 +62,7 @@ func TestRandomSnapshots(t *testing.T) {
 		for _, name := range slices.Sorted(maps.Keys(models)) {
 			compareWithModel(t, h.load(h.fs.Snapshot()), name, models[name])
 			alone := New(Config{})
-			if err := h.fs.Snapshot().CopySnapshot(name, alone, func(_, _ []byte) error { return nil }); err != nil {
+			if _, err := h.fs.Snapshot().CopySnapshot(name, alone, func(_, _ []byte) error { return nil }); err != nil {
 				t.Fatal(err)
 			}
 			(&history{chooser: c, fs: alone, model: models[name]}).auditBackup(alone.Snapshot())
@@ -152,7 +152,8 @@ func TestRandomSnapshotsOfLargeFiles(t *testing.T) {
 				must[*UpkeepResult](w, superuser, &Upkeep{})
 			case n < 11:
 				size := r.IntN(pages * pageSize)
-				for op := (&Op{Args: &Create{Dir: root, Name: fmt.Sprint(i), Set: SetAttrs{Size: ptr(uint64(size))}}}); op.Unfinished(w.fs.Apply(op, w.now)); {
+				for op := (&Op{Args: &Create{Dir: root, Name: fmt.Sprint(i), Set: SetAttrs{Size: ptr(uint64(size))}}}); op != nil; {
+					op = op.Rest(w.fs.Apply(op, w.now))
 				}
 				resize(size)
 			case n < 12:
@@ -230,7 +231,7 @@ func FuzzPairsOfSnapshots(f *testing.F) {
 			for _, e := range w.do(superuser, &ReadDir{Dir: h, Plus: true}).(*ReadDirResult).Entries {
 				w.do(superuser, &Read{Object: Handle{e.Ino, e.Gen}, Count: IOMax})
 			}
-			_ = w.fs.Snapshot().CopySnapshot(s.Name, New(Config{}), func(_, _ []byte) error { return nil })
+			_, _ = w.fs.Snapshot().CopySnapshot(s.Name, New(Config{}), func(_, _ []byte) error { return nil })
 		}
 		w.do(superuser, signedSnapshotOrder(w.fs, SnapshotOrder{Delete: []string{"1"}}))
 		w.do(superuser, &Upkeep{})

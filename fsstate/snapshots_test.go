@@ -186,7 +186,7 @@ func TestASnapshotOpensNoClosedExport(t *testing.T) {
 	dir := w.walkTo(alice, root, ".snapshot/s")
 	w.refuses(alice, EACCES, &Lookup{dir, "closed"})
 	w.refuses(superuser, EACCES, &Read{Object: w.walkTo(superuser, dir, "of-root"), Count: 1})
-	w.refuses(alice, ENOENT, &Lookup{w.walkTo(alice, moved, SnapshotDir), "s"})
+	w.refuses(alice, EACCES, &Lookup{w.walkTo(alice, moved, SnapshotDir), "s"})
 	w.refuses(alice, EACCES, &GetAttr{w.fs.super.snapshots.called("s").handle(moved)})
 	w.refuses(alice, EACCES, &ReadDir{Dir: Handle{snapshotDirBits | closed.Ino, closed.Gen}})
 	for _, e := range must[*ReadDirResult](w, alice, &ReadDir{Dir: dir, Plus: true}).Entries {
@@ -293,7 +293,7 @@ func TestLargeFilesMoveInSteps(t *testing.T) {
 		return count
 	}
 	truncate := &Op{Args: &SetAttr{Object: file, Set: SetAttrs{Size: ptr(uint64(5))}, Guard: ptr(w.attr(file).Ctime)}}
-	if count := steps(truncate.Args, truncate.Unfinished); count != 5 || w.attr(file).Size != 5 {
+	if count := steps(truncate.Args, func(r Result) bool { return truncate.Rest(r) != nil }); count != 5 || w.attr(file).Size != 5 {
 		t.Errorf("after %d steps the file has %d bytes", count, w.attr(file).Size)
 	}
 	must[*SetSnapshotsResult](w, superuser, signedSnapshotOrder(w.fs, SnapshotOrder{Delete: []string{"newer"}}))

@@ -30,7 +30,7 @@ const (
 	ENOTSUPP   // the operation is well-formed but not one this file system offers
 	EBADOP     // the operation's bytes do not decode; nothing was executed
 	EBADTYPE   // Mknod asked for a file type that it cannot make
-	EAGAIN     // another owner's lock conflicts; of a change to files: see Op.Unfinished
+	EAGAIN     // another owner's lock conflicts; of an operation on files: see Op.Rest
 	EDEADLK    // waiting for the lock would deadlock
 	ENOLCK     // the lock table is full
 )

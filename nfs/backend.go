@@ -11,7 +11,7 @@ import (
 type Backend interface {
 	// Invoke runs an operation, and returns its result, whatever its status: for a *fsstate.Lookup a *fsstate.LookupResult. It blocks
 	// until it has the result or ctx ends. An error means that the result is unknown (ctx ended, the backend is closed): the operation
-	// may or may not have been executed. An operation that takes several steps (fsstate.Op.Unfinished) is run to its end.
+	// may or may not have been executed. An operation that takes several steps (fsstate.Op.Rest) is run to its end.
 	//
 	// The answer says how the state took op.Arrival. It is nil if there is none, or if the rules in force know no arrivals.
 	//

@@ -30,6 +30,18 @@ func NewLocal(fs *fsstate.FS, clock func() time.Time) *Local {
 
 // Invoke implements Backend.
 func (l *Local) Invoke(ctx context.Context, op *fsstate.Op) (fsstate.Result, *fsstate.Answer, error) {
+	for {
+		result, answer, err := l.step(ctx, op)
+		if err != nil {
+			return nil, nil, err
+		}
+		if op = op.Rest(result); op == nil {
+			return result, answer, nil
+		}
+	}
+}
+
+func (l *Local) step(ctx context.Context, op *fsstate.Op) (fsstate.Result, *fsstate.Answer, error) {
 	if op.Args.Kind().ReadOnly() {
 		l.mu.RLock()
 		defer l.mu.RUnlock()
@@ -39,14 +51,6 @@ func (l *Local) Invoke(ctx context.Context, op *fsstate.Op) (fsstate.Result, *fs
 		result, answer := l.fs.Ask(fsstate.LocalFrontEnd, op)
 		return result, answer, nil
 	}
-	result, answer, err := l.change(ctx, op)
-	for err == nil && op.Unfinished(result) {
-		result, answer, err = l.change(ctx, op)
-	}
-	return result, answer, err
-}
-
-func (l *Local) change(ctx context.Context, op *fsstate.Op) (fsstate.Result, *fsstate.Answer, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, nil, fmt.Errorf("operation was not executed: %w", err)
 	}

@@ -80,7 +80,7 @@ func (c exportCmd) Run(p *process) (err error) {
 	if c.Snapshot != "" {
 		pages := spill.Beside(c.place())
 		defer pages.Close()
-		if s, err = c.past(s, pages); err != nil {
+		if s, err = c.past(p, s, pages); err != nil {
 			return err
 		}
 		manifest.Root, manifest.Certificate = s.Root(), nil
@@ -111,14 +111,18 @@ func (c exportCmd) Run(p *process) (err error) {
 }
 
 // past returns a state whose files are those of the snapshot to back up. Their pages go to a temporary file.
-func (c exportCmd) past(whole *fsstate.Snapshot, pages *spill.Pages) (*fsstate.Snapshot, error) {
+func (c exportCmd) past(p *process, whole *fsstate.Snapshot, pages *spill.Pages) (*fsstate.Snapshot, error) {
 	if _, err := operator.FindSnapshot(whole.Snapshots(), c.Snapshot); err != nil {
 		return nil, err
 	}
 	state := fsstate.New(fsstate.Config{})
 	state.CachePages(pages, pagesAtHand)
-	if err := whole.CopySnapshot(c.Snapshot, state, pages.Put); err != nil {
+	closed, err := whole.CopySnapshot(c.Snapshot, state, pages.Put)
+	if err != nil {
 		return nil, fmt.Errorf("reading snapshot %s: %w", c.Snapshot, err)
+	}
+	if closed {
+		p.tell("the snapshot does not have today's exported directories at their paths, so a cluster made from this backup admits nobody until bfsd export-policy set says whom")
 	}
 	return state.Snapshot(), nil
 }

@@ -69,11 +69,20 @@ func (f *Follower) Stats() FollowerStats {
 
 // Invoke implements nfs.Backend.
 func (f *Follower) Invoke(ctx context.Context, op *fsstate.Op) (fsstate.Result, *fsstate.Answer, error) {
+	for {
+		result, answer, err := f.step(ctx, op)
+		if err != nil {
+			return nil, nil, err
+		}
+		if op = op.Rest(result); op == nil {
+			return result, answer, nil
+		}
+	}
+}
+
+func (f *Follower) step(ctx context.Context, op *fsstate.Op) (fsstate.Result, *fsstate.Answer, error) {
 	if !op.Args.Kind().ReadOnly() {
 		r, err := f.change(ctx, op)
-		for err == nil && op.Unfinished(r.result) {
-			r, err = f.change(ctx, op)
-		}
 		return r.result, r.answer, err
 	}
 	read, reads := op.Args.(*fsstate.Read)

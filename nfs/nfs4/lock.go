@@ -233,7 +233,7 @@ func (c *compound) describe(h *fsstate.LockHolder) body {
 func (cs *clients) nameOf(h *fsstate.LockHolder, inode uint64) string {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	for _, f := range cs.opens.byFile[inode] {
+	for _, f := range cs.opens.on(inode) {
 		if l := f.locks[h.Owner.SVID]; l != nil && lockClient(f.client.id.life()) == h.Owner.Client.Name {
 			return l.name
 		}

@@ -12,7 +12,7 @@ const opensMax = 1 << 18
 
 // opens holds the files that clients have open through this front end. clients.mu guards it.
 type opens struct {
-	byFile map[uint64][]*openFile // by inode; client.opens has them by number
+	byFile map[uint64][]*openFile // by shortInode; client.opens has them by number
 	count  int
 	last   uint32 // number
 }
@@ -37,11 +37,11 @@ type lockOwner struct {
 	lost     bool // the client was silent, and others have taken its locks
 }
 
-// lockOwners calls yield for the owners that hold locks.
+// lockOwners calls yield for the owners that hold locks in the lock table, which has none for snapshots.
 func (cl *client) lockOwners(yield func(*lockOwner) bool) {
 	for _, f := range cl.opens {
 		for _, l := range f.locks {
-			if len(l.held) > 0 && !yield(l) {
+			if len(l.held) > 0 && !f.file.InSnapshot() && !yield(l) {
 				return
 			}
 		}
@@ -73,9 +73,18 @@ func (m modes) all() (v uint32) {
 	return v
 }
 
+// on returns the opens of a file.
+func (o *opens) on(inode uint64) []*openFile {
+	list, other := o.byFile[shortInode(inode)], func(f *openFile) bool { return f.file.Ino != inode }
+	if slices.ContainsFunc(list, other) {
+		return slices.DeleteFunc(slices.Clone(list), other)
+	}
+	return list
+}
+
 // of returns what an owner has open on a file; nil: nothing.
 func (o *opens) of(cl *client, owner string, inode uint64) *openFile {
-	for _, f := range o.byFile[inode] {
+	for _, f := range o.on(inode) {
 		if f.client == cl && f.owner == owner {
 			return f
 		}
@@ -87,7 +96,7 @@ func (o *opens) of(cl *client, owner string, inode uint64) *openFile {
 func (cs *clients) created(cl *client, inode, verifier uint64) bool {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	return slices.ContainsFunc(cs.opens.byFile[inode], func(f *openFile) bool {
+	return slices.ContainsFunc(cs.opens.on(inode), func(f *openFile) bool {
 		return f.client == cl && f.verifier != nil && *f.verifier == verifier
 	})
 }
@@ -95,7 +104,7 @@ func (cs *clients) created(cl *client, inode, verifier uint64) bool {
 // denied reports whether an open conflicts with what is open already, also of the same owner (RFC 8881 §9.7), except for one that it
 // replaces. Opens of clients that are no longer heard give way.
 func (o *opens) denied(replaced *openFile, inode uint64, access, deny uint32) bool {
-	for _, f := range o.byFile[inode] {
+	for _, f := range o.on(inode) {
 		if f == replaced || f.deny.all()&access == 0 && f.access.all()&deny == 0 {
 			continue
 		}
@@ -116,7 +125,7 @@ func (o *opens) open(life [4]byte, cl *client, owner string, file fsstate.Handle
 		f = &openFile{client: cl, owner: owner, file: file, id: openStateID([3]byte{}, o.last, owner)}
 		if o.count < opensMax {
 			f.id = openStateID([3]byte(life[:]), o.last, owner)
-			cl.opens[o.last], o.byFile[file.Ino] = f, append(o.byFile[file.Ino], f)
+			cl.opens[o.last], o.byFile[shortInode(file.Ino)] = f, append(o.byFile[shortInode(file.Ino)], f)
 			o.count++
 		}
 	}
@@ -132,9 +141,10 @@ func (o *opens) close(f *openFile) {
 	}
 	delete(f.client.opens, number)
 	o.count -= 1 + len(f.locks)
-	left := slices.DeleteFunc(o.byFile[f.file.Ino], func(other *openFile) bool { return other == f })
-	if o.byFile[f.file.Ino] = left; len(left) == 0 {
-		delete(o.byFile, f.file.Ino)
+	short := shortInode(f.file.Ino)
+	left := slices.DeleteFunc(o.byFile[short], func(other *openFile) bool { return other == f })
+	if o.byFile[short] = left; len(left) == 0 {
+		delete(o.byFile, short)
 	}
 }
 

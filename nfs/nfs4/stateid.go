@@ -74,14 +74,18 @@ func (id stateID) sharer() string { return string(id.other[8:]) }
 // lockStateID returns a stateid for the locks of an owner. life is empty if this front end does not know all of them.
 func lockStateID(life [2]byte, owner uint32, inode uint64, sequence uint32) stateID {
 	id := stateID{sequence: sequence}
-	binary.BigEndian.PutUint64(id.other[4:], inode)
-	binary.BigEndian.PutUint32(id.other[3:], owner) // inodes are numbered in turn: five bytes last for ever
+	binary.BigEndian.PutUint64(id.other[4:], shortInode(inode))
+	binary.BigEndian.PutUint32(id.other[3:], owner)
 	copy(id.other[1:], life[:])
 	id.other[0] = id.first(kindLock)
 	return id
 }
 
-// lockOwner returns the numbers of the owner and of the file.
+// shortInode returns the five bytes that stand for a file in a stateid. Inodes are numbered in turn, so these last for ever; the high bits
+// of a file in a snapshot go into bits that live files reach last.
+func shortInode(inode uint64) uint64 { return (inode ^ inode>>48<<26) & (1<<40 - 1) }
+
+// lockOwner returns the number of the owner, and the shortInode of the file.
 func (id stateID) lockOwner() (owner uint32, inode uint64) {
 	return binary.BigEndian.Uint32(id.other[3:]), binary.BigEndian.Uint64(id.other[4:]) & (1<<40 - 1)
 }
