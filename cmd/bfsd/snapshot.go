@@ -106,8 +106,8 @@ func scheduleWords(s fsstate.Schedule) string {
 }
 
 // orderSnapshots opens the cluster for one order.
-func (f operatorFlags) orderSnapshots(p *process, fill func(*fsstate.GetSnapshotsResult, *fsstate.SnapshotOrder) error) (*fsstate.GetSnapshotsResult, error) {
-	o, err := f.open(p)
+func (c operatorFlags) orderSnapshots(p *process, fill func(*fsstate.GetSnapshotsResult, *fsstate.SnapshotOrder) error) (*fsstate.GetSnapshotsResult, error) {
+	o, err := c.open(p)
 	if err != nil {
 		return nil, err
 	}
