@@ -109,12 +109,13 @@ func (c upCmd) newCluster(p *process, host string, port int) (*config.Cluster, e
 		return nil, err
 	}
 	c.announceNew(p)
+	fmt.Fprintln(p.stdout, firstScheduleText)
 	return cluster, nil
 }
 
 // announceNew says that the files are new, for users who expect to see those of another directory.
 func (c upCmd) announceNew(p *process) {
-	fmt.Fprintf(p.stdout, "There was no cluster in %s: a new, empty one has been made there.\n%s\n", c.Dir, firstScheduleText)
+	fmt.Fprintf(p.stdout, "There was no cluster in %s: a new, empty one has been made there.\n", c.Dir)
 	beside, _ := filepath.Glob(filepath.Join(filepath.Dir(c.Dir), "*", "cluster.toml")) // none if the path itself is no pattern, such as [a
 	usual, _ := filepath.Glob("bfsd-data/cluster.toml")
 	if _, err := os.Stat("cluster.toml"); err == nil { // the user is in the directory of a cluster

@@ -49,16 +49,16 @@ func TestAUserGetsOldFilesBack(t *testing.T) {
 cd /mnt/original
 echo words >papers/draft; chown 1234 papers/draft; chmod 640 papers/draft; touch -d @86400 papers/draft
 ln -s ../draft papers/deep/link
-head -c 5000000 /dev/urandom >large
+head -c 5M /dev/urandom >large
 cp -a . `+mounts[0]+"\ncp -a . "+mounts[1])
 	u.bfsd("snapshot create before")
 	for _, dir := range mounts {
 		runScript(t, guest, fmt.Sprintf(snapshotScript, dir))
 	}
-	if out := u.bfsd("status"); !strings.Contains(out, "9.6 MiB of that in 1 snapshot") {
+	if out := u.bfsd("status"); !strings.Contains(out, "10 MiB of that in 1 snapshot") {
 		t.Errorf("status says: %s", out)
 	}
-	if out := runScript(t, guest, "df --output=used -m "+mounts[0]+"/.snapshot"); !strings.HasSuffix(out, " 10\n") {
+	if out := runScript(t, guest, "df --output=used -m "+mounts[0]+"/.snapshot"); !strings.HasSuffix(out, " 11\n") {
 		t.Errorf("df says of the snapshots: %s", out)
 	}
 
@@ -76,7 +76,7 @@ cp -a . `+mounts[0]+"\ncp -a . "+mounts[1])
 	if out := u.bfsd("status"); !strings.Contains(out, "bfsd snapshot delete --up-to before") {
 		t.Errorf("a full file system does not say which snapshots to delete: %s", out)
 	}
-	if out := u.bfsd("snapshot delete --up-to before"); !strings.Contains(out, "1 deleted, 9.6 MiB freed; 0 left, which hold 0 bytes") {
+	if out := u.bfsd("snapshot delete --up-to before"); !strings.Contains(out, "1 deleted, 10.0 MiB freed; 0 left, which hold 0 bytes") {
 		t.Errorf("snapshot delete says: %s", out)
 	}
 	u.awaitEqualRoots(u.dir)

@@ -31,7 +31,7 @@ func TestUpSaysThatAClusterIsNew(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		return out.String()
+		return strings.TrimSuffix(out.String(), firstScheduleText+"\n")
 	}
 	if out := makes("bfsd-data"); out != "There was no cluster in "+home+"/bfsd-data: a new, empty one has been made there.\n" {
 		t.Errorf("for the first cluster it says: %s", out)
