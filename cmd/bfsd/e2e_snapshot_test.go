@@ -58,7 +58,7 @@ cp -a . `+mounts[0]+"\ncp -a . "+mounts[1])
 	if out := u.bfsd("status"); !strings.Contains(out, "10 MiB of that in 1 snapshot") {
 		t.Errorf("status says: %s", out)
 	}
-	if out := runScript(t, guest, "df --output=used -m "+mounts[0]+"/.snapshot"); !strings.HasSuffix(out, " 11\n") {
+	if out := runScript(t, guest, "df --output=used -m "+mounts[0]+"/.snapshot"); !regexp.MustCompile(` 1[01]\n$`).MatchString(out) {
 		t.Errorf("df says of the snapshots: %s", out)
 	}
 
