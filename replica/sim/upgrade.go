@@ -58,7 +58,7 @@ func (w *world) upgradeAll() {
 // raised reports whether all replicas follow the newer rules.
 func (w *world) raised() bool {
 	for _, n := range w.nodes {
-		if s, ruled := n.service.(replica.RuledService); ruled && s.Rules() != newRelease {
+		if s, ruled := n.service.(replica.RuledService); ruled && s.Rules() < newRelease {
 			return false
 		}
 	}
