@@ -298,6 +298,8 @@ func TestAnUpgradeGoesOnDespitePartialMACs(t *testing.T) {
 		}
 		during(fmt.Sprintf("%d old, %d new", 4-upgraded, upgraded), func() { load.goOn(steadyTime, 5, pauseMax) })
 	}
+	u.bfsd("snapshot create upgraded") // the files of the old release go into it, under load
+	load.goOn(steadyTime, 5, pauseMax)
 	load.stop()
 	for _, p := range phases {
 		calls, longest := load.during(p.from, p.to)

@@ -122,13 +122,18 @@ func TestRollingUpgrade(t *testing.T) {
 	u.startGateway(old)
 	guest := u.guest()
 	mnt := u.mount(guest, testPort)
+	runScript(t, guest, "echo old >"+mnt+"/note")
+	u.bfsd("snapshot create first")
 	load := u.startCopies(guest, mnt, "go/ast", "copy")
 
 	for i := range 4 {
 		u.running[i].stop()
 		u.running[i] = u.replica(next, i)
 		u.wait(strconv.Itoa(i))
+		u.bfsd("snapshot create meanwhile")
+		runScript(t, guest, fmt.Sprintf("echo %d >%s/note", i, mnt))
 		load.awaitMore()
+		u.bfsd("snapshot delete meanwhile")
 		if got := u.metrics(i); !strings.Contains(got, `version="v2.0-next"`) {
 			t.Errorf("replica %d does not run the new release", i)
 		}
@@ -138,6 +143,9 @@ func TestRollingUpgrade(t *testing.T) {
 	n := load.stop()
 	load.compare(u.mount(guest, testPort), n)
 	t.Logf("%d copies of %s during the upgrade, without an error", n, load.tree)
+	if out := runScript(t, guest, "cat "+mnt+"/.snapshot/first/note"); out != "old\n" {
+		t.Errorf("after the upgrade the snapshot has %q", out)
+	}
 	u.awaitEqualRoots(u.dir)
 
 	// A release that speaks only the new version gets no link to one that speaks only the old one.
