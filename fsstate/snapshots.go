@@ -166,7 +166,7 @@ func (fs *FS) loadSnapshots() (s *snapshots, held uint64, err error) {
 	ok = decodeAll(b, &s.snapshotsHead) == nil && s.Schedule.Check() == nil
 	fs.tree.Reader().Scan(layerKey(1), layerKey(1<<63-1), func(k tree.Key, b []byte) bool {
 		var l layer
-		ok = ok && decodeAll(b, &l) == nil && l.ID == k.Lo && l.ID <= s.LastID && CheckSnapshotName(l.Name) == nil && len(s.layers) < layersMax
+		ok = ok && decodeAll(b, &l) == nil && l.ID == k.Lo && l.ID <= s.LastID && l.NextIno <= inoLast+1 && CheckSnapshotName(l.Name) == nil && len(s.layers) < layersMax
 		s.layers, held = append(s.layers, l), held+fs.view().heldBy(l.ID)
 		return ok
 	})
