@@ -7,9 +7,6 @@ import (
 	"bfsd/internal/tree"
 )
 
-// ErrNoSnapshot is the error of CopySnapshot for an unknown name.
-var ErrNoSnapshot = errors.New("there is no such snapshot")
-
 // CopySnapshot gives a new FS the files of one of the users' snapshots as its live ones. It also gets today's limits, export policy, quotas and
 // schedule, but no snapshots. keep is told each pair of the files first: with CachePages it must store them.
 //
@@ -18,7 +15,7 @@ var ErrNoSnapshot = errors.New("there is no such snapshot")
 func (s *Snapshot) CopySnapshot(name string, into *FS, keep func(key, value []byte) error) (closed bool, err error) {
 	l := s.super.snapshots.called(name)
 	if l == nil {
-		return false, ErrNoSnapshot
+		return false, errors.New("there is no such snapshot")
 	}
 	var key [tree.KeyLen]byte
 	put := func(k tree.Key, value []byte) bool {

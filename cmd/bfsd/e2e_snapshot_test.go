@@ -106,7 +106,7 @@ func (u *upgradeSite) backUpSnapshot(name, path, content string) {
 // The replicas of an idle cluster take the snapshot that is due, also while one of them is gone, which then gets it, too.
 func TestReplicasFollowTheSchedule(t *testing.T) {
 	if testing.Short() {
-		t.Skip("it waits for the next minute")
+		t.Skip("takes up to a minute; run without -short")
 	}
 	t.Parallel()
 	u := newSettled(t)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -250,11 +251,7 @@ func (c snapshotScheduleCmd) change(s fsstate.Schedule) (fsstate.Schedule, error
 		}
 		s.Every = uint32(min(*c.Every/time.Second, math.MaxUint32))
 	}
-	for given, count := range map[**uint32]*uint32{&c.Hourly: &s.Hourly, &c.Daily: &s.Daily, &c.Weekly: &s.Weekly} {
-		if *given != nil {
-			*count = **given
-		}
-	}
+	s.Hourly, s.Daily, s.Weekly = *cmp.Or(c.Hourly, &s.Hourly), *cmp.Or(c.Daily, &s.Daily), *cmp.Or(c.Weekly, &s.Weekly)
 	if s.Every == 0 {
 		return s, exit.With(exit.Usage, errors.New("there is no schedule yet: say how often to take a snapshot, as with --every 1h"))
 	}

@@ -239,8 +239,7 @@ func (g *group) connectToLarge() *Client {
 	g.query = func([]byte, wire.ReplicaID) ([]byte, bool) { return large, true }
 	c := g.connect(nil)
 	mustInvoke(g.t, c, "learns the last number", true)
-	time.Sleep(10 * time.Millisecond) // of the fake clock: the slowest replica answers before the test changes the group
-	synctest.Wait()
+	g.change(func() {}) // the callers go on to change it
 	return c
 }
 
