@@ -49,7 +49,7 @@ func TestALargeResultComesOnceAlthoughOthersWrite(t *testing.T) {
 		large := make([]byte, 32<<10)
 		g.query = func([]byte, wire.ReplicaID) ([]byte, bool) { return large, true }
 		c := g.connect(nil)
-		mustInvoke(t, c, "learns the last number", true)
+		g.introduce(c)
 		g.changing(5 * time.Millisecond)
 		copies := g.copies(32 << 10)
 		const reads = 1000
@@ -108,7 +108,7 @@ func TestALiarCannotMakeOthersReadAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 4)
 		c := g.connect(nil)
-		mustInvoke(t, c, "learns the last number", true)
+		g.introduce(c)
 		answered := uint64(0)
 		g.change(func() {
 			for i := range wire.ReplicaID(3) {
@@ -145,7 +145,7 @@ func TestADifferentResultIsOrderedAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 4)
 		c := g.connect(nil)
-		mustInvoke(t, c, "learns the last number", true)
+		g.introduce(c)
 		g.change(func() {
 			g.query = func(_ []byte, at wire.ReplicaID) ([]byte, bool) { return fmt.Append(nil, at < 2), true }
 		})
@@ -233,13 +233,18 @@ func TestAReadBesideALiarAwaitsTheLargeResult(t *testing.T) {
 	}
 }
 
+// introduce lets a client learn its last number. The test may then change the group: no replica is still answering.
+func (g *group) introduce(c *Client) {
+	mustInvoke(g.t, c, "learns the last number", true)
+	g.change(func() {})
+}
+
 // connectToLarge makes a client, and the results of reads large.
 func (g *group) connectToLarge() *Client {
 	large := make([]byte, 32<<10)
 	g.query = func([]byte, wire.ReplicaID) ([]byte, bool) { return large, true }
 	c := g.connect(nil)
-	mustInvoke(g.t, c, "learns the last number", true)
-	g.change(func() {}) // the callers go on to change it
+	g.introduce(c)
 	return c
 }
 
@@ -266,7 +271,7 @@ func TestAReadWithASmallResultDoesNotAwaitItsReplier(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 4)
 		c := g.connect(nil)
-		mustInvoke(t, c, "learns the last number", true)
+		g.introduce(c)
 		for i := range wire.ReplicaID(4) {
 			g.lie[i] = func(r *wire.Reply) []*wire.Reply {
 				if r.ReadOnly {
