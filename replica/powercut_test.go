@@ -176,6 +176,42 @@ func TestAPowerCutOfAllReplicasLosesNothingAcknowledged(t *testing.T) {
 	t.Logf("%d power cuts, %d operations acknowledged", cuts, len(acknowledged))
 }
 
+// With durability os, a machine that loses its power may lose what was written last, and the replica fetches it from the others. Its disk is
+// sound, so it keeps its store however often the power fails.
+func TestAMachineWithDurabilityOSOutlivesPowerCuts(t *testing.T) {
+	const victim = 1
+	cuts := 30
+	if os.Getenv("BFSD_LONG_TESTS") != "" {
+		cuts = 1000
+	}
+	rng := rand.New(rand.NewPCG(1, 1))
+	g := stoppedGroup(t, config.OS, 8)
+	g.dir = "/"
+	disk := crashdisk.New()
+	for i := range g.nodes {
+		if g.disks[i] = disk; i != victim {
+			g.disks[i] = crashdisk.New()
+		}
+		g.start(i)
+	}
+	c := g.client()
+	for cut := range cuts {
+		for n := range 10 {
+			invoke(t, c, fmt.Sprintf("cut %d op %d %*s", cut, n, rng.IntN(3000), ""), false)
+		}
+		disk = disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: []int{0, 50, 90}[rng.IntN(3)], RNG: rng})
+		g.stop(victim)
+		invoke(t, c, fmt.Sprintf("cut %d meanwhile", cut), false)
+		g.disks[victim] = disk
+		g.start(victim)
+		if names, _ := disk.List("/"); len(names) != 1 {
+			t.Fatalf("after power cut %d a store was set aside: %q, %+v", cut+1, names, g.nodes[victim].node.damage)
+		}
+	}
+	g.awaitVoting(victim)
+	g.awaitEqual()
+}
+
 // writeUntilCut lets clients write until the power is cut, and returns the operations acknowledged before.
 func (g *group) writeUntilCut(t *testing.T, power *supply, cut int) (acknowledged []string) {
 	t.Helper()

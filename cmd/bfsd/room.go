@@ -20,6 +20,7 @@ import (
 	"bfsd/internal/terminal"
 	"bfsd/replica"
 	"bfsd/replica/config"
+	"bfsd/replica/store"
 )
 
 // Equal disks fill at the same time. With full disks the replicas can order no operation, not even a removal. So each replica estimates how
@@ -145,9 +146,13 @@ func sameDisk(a, b string) bool {
 	return unix.Stat(a, &first) == nil && unix.Stat(b, &second) == nil && first.Dev == second.Dev
 }
 
-// spaceTaken returns the disk space of the files in dir, which may be a symbolic link: hence the slash. It skips files that are removed meanwhile.
+// spaceTaken returns the disk space of the files in dir, which may be a symbolic link: hence the slash. It skips files that are removed meanwhile,
+// and stores that were set aside there: their space does not become free.
 func spaceTaken(dir string) (taken uint64) {
-	_ = filepath.WalkDir(dir+"/", func(path string, _ fs.DirEntry, _ error) error {
+	_ = filepath.WalkDir(dir+"/", func(path string, d fs.DirEntry, _ error) error {
+		if d != nil && d.IsDir() && store.Foreign(d.Name()) {
+			return fs.SkipDir
+		}
 		var s unix.Stat_t
 		if unix.Lstat(path, &s) == nil {
 			taken += uint64(s.Blocks) * 512 //nolint:gosec // a count

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
+	"syscall"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -14,6 +16,8 @@ import (
 //	DIR.unread-N    Reading it failed, so it may be whole. The replica has made no promise since, as a replica in doubt
 //	                makes none at first. It is therefore as if the machine had been off, and TakeBack is safe.
 //	DIR.damaged-N   Its content is wrong, or the replica has voted without it. It must never be used again.
+//
+// A store that has a disk of its own stays on it: its new name is DIR/store.unread-N or DIR/store.damaged-N (move.go).
 const (
 	asideUnread  = ".unread-"
 	asideDamaged = ".damaged-"
@@ -41,19 +45,29 @@ func SetAside(fs vfs.FS, dir string, damage *DamageError) (string, error) {
 		return "", err
 	}
 	if i > asideMax {
-		return "", fmt.Errorf("%s was damaged %d times before (%s%s*): replace the disk; when the other replicas are healthy, remove those directories",
-			dir, asideMax, dir, asideDamaged)
+		return "", fmt.Errorf("%s was damaged %d times before (store%s*, beside it or in it): replace the disk; when the other replicas are healthy, remove those directories",
+			dir, asideMax, asideDamaged)
 	}
-	aside := fmt.Sprint(dir, kind, i)
-	return aside, rename(fs, dir, aside)
+	return moveOut(fs, dir, fmt.Sprint(kind, i))
 }
 
-// unused returns the first number that no store beside dir has.
+// find returns the path of the store that was set aside with a kind and a number; "" if there is none.
+func find(fs vfs.FS, dir, kind string, i int) (string, error) {
+	for _, stem := range []string{dir, fs.PathJoin(dir, insideStem)} {
+		path := fmt.Sprint(stem, kind, i)
+		if there, err := exists(fs, path); there || err != nil {
+			return path, err
+		}
+	}
+	return "", nil
+}
+
+// unused returns the first number that no store set aside has.
 func unused(fs vfs.FS, dir string) (int, error) {
 	for i := 1; ; i++ {
-		damaged, err1 := exists(fs, fmt.Sprint(dir, asideDamaged, i))
-		unread, err2 := exists(fs, fmt.Sprint(dir, asideUnread, i))
-		if err := errors.Join(err1, err2); err != nil || !damaged && !unread {
+		damaged, err1 := find(fs, dir, asideDamaged, i)
+		unread, err2 := find(fs, dir, asideUnread, i)
+		if err := errors.Join(err1, err2); err != nil || damaged == "" && unread == "" {
 			return i, err
 		}
 	}
@@ -62,8 +76,7 @@ func unused(fs vfs.FS, dir string) (int, error) {
 // Spare returns the name of the store that TakeBack may put back; "" if there is none.
 func Spare(fs vfs.FS, dir string) (string, error) {
 	for i := 1; i <= asideMax; i++ {
-		path := fmt.Sprint(dir, asideUnread, i)
-		if there, err := exists(orDefault(fs), path); there || err != nil {
+		if path, err := find(orDefault(fs), dir, asideUnread, i); path != "" || err != nil {
 			return path, err
 		}
 	}
@@ -78,16 +91,11 @@ func GiveUpSpare(fs vfs.FS, dir string) error {
 	if err != nil || spare == "" {
 		return err
 	}
-	return condemn(fs, dir, spare)
-}
-
-// condemn gives a store, the current one of dir or its spare, the name of one that must never be used again.
-func condemn(fs vfs.FS, dir, path string) error {
 	i, err := unused(fs, dir)
 	if err != nil {
 		return err
 	}
-	return rename(fs, path, fmt.Sprint(dir, asideDamaged, i))
+	return rename(fs, spare, fmt.Sprint(spare[:strings.LastIndex(spare, asideUnread)], asideDamaged, i))
 }
 
 // TakeBack puts the spare in the place of the current store, which is set aside, if the spare can be read to its end.
@@ -98,7 +106,7 @@ func TakeBack(o Options) (taken bool, err error) {
 	if err != nil || spare == "" {
 		return false, err
 	}
-	there, err := exists(fs, o.Dir)
+	there, err := inPlace(fs, o.Dir, spare)
 	if err != nil {
 		return false, err
 	}
@@ -115,11 +123,15 @@ func TakeBack(o Options) (taken bool, err error) {
 		return false, err
 	}
 	if there {
-		if err := condemn(fs, o.Dir, o.Dir); err != nil {
+		i, err := unused(fs, o.Dir)
+		if err == nil {
+			_, err = moveOut(fs, o.Dir, fmt.Sprint(asideDamaged, i))
+		}
+		if err != nil {
 			return false, err
 		}
 	}
-	return true, rename(fs, spare, o.Dir)
+	return true, moveIn(fs, spare, o.Dir)
 }
 
 // Readable reads the store in a directory to its end, without changing it. The other options are those of Open.
@@ -137,7 +149,7 @@ func Readable(o Options, dir string) error {
 
 func exists(fs vfs.FS, path string) (bool, error) {
 	_, err := fs.Stat(path)
-	if errors.Is(err, os.ErrNotExist) {
+	if errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
 		return false, nil
 	}
 	if err != nil {

@@ -15,8 +15,8 @@ type Durability string
 const (
 	// Memory writes nothing: an operation is stable because 2f+1 replicas hold it in memory, as in the paper.
 	Memory Durability = "memory"
-	// OS writes the log before a message that depends on it is sent. It survives kill -9 of every replica, but no power
-	// cut.
+	// OS writes the log before a message that depends on it is sent. It survives kill -9 of every replica. After a power
+	// cut, a replica fetches its newest changes from the others.
 	OS Durability = "os"
 	// Disk syncs the log before a message that depends on it is sent. It survives a power cut of every replica.
 	Disk Durability = "disk"
@@ -56,38 +56,3 @@ func syncDir(fs vfs.FS, dir string) error {
 	}
 	return errors.Join(d.Sync(), d.Close())
 }
-
-// unsynced is a file system whose Sync does nothing. Pebble acknowledges an unsynced commit before its log writer has
-// passed the bytes to the operating system, so kill -9 would lose them. With durability os Pebble is therefore asked to
-// sync, which waits for the write, and the sync itself is skipped.
-type unsynced struct{ vfs.FS }
-
-func (u unsynced) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	return unsyncedResult(u.FS.Create(name, c))
-}
-
-func (u unsynced) OpenReadWrite(name string, c vfs.DiskWriteCategory, opts ...vfs.OpenOption) (vfs.File, error) {
-	return unsyncedResult(u.FS.OpenReadWrite(name, c, opts...))
-}
-
-func (u unsynced) OpenDir(name string) (vfs.File, error) { return unsyncedResult(u.FS.OpenDir(name)) }
-
-func (u unsynced) ReuseForWrite(old, name string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	return unsyncedResult(u.FS.ReuseForWrite(old, name, c))
-}
-
-// Unwrap implements vfs.FS.
-func (u unsynced) Unwrap() vfs.FS { return u.FS }
-
-func unsyncedResult(f vfs.File, err error) (vfs.File, error) {
-	if err != nil {
-		return nil, err
-	}
-	return unsyncedFile{f}, nil
-}
-
-type unsyncedFile struct{ vfs.File }
-
-func (unsyncedFile) Sync() error                { return nil }
-func (unsyncedFile) SyncData() error            { return nil }
-func (unsyncedFile) SyncTo(int64) (bool, error) { return true, nil }

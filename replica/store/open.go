@@ -30,10 +30,9 @@ func Open(o Options) (*Store, error) {
 	} else {
 		o.FS = private{o.FS}
 	}
+	o.FS = orderly{o.FS}
 	if o.Durability == OS {
 		o.FS = unsynced{o.FS}
-	} else {
-		o.FS = orderly{o.FS}
 	}
 	s := &Store{dir: o.Dir, fs: o.FS, kept: map[byte][]byte{}, spillAt: checkpointMemory, writing: make(chan struct{}, 1)}
 	s.blockSize = cmp.Or(o.blockSize, 32<<10) // pages have 4 KiB, and are read one after the other
@@ -67,6 +66,9 @@ func (s *Store) Serve() error {
 }
 
 func (s *Store) open(o Options) error {
+	if err := gather(s.fs, s.dir); err != nil {
+		return (&findings{}).unread(err)
+	}
 	found, err := s.inspect()
 	if err != nil {
 		return err
@@ -75,7 +77,7 @@ func (s *Store) open(o Options) error {
 	if o.ReadOnly && !found.database && !found.marked {
 		return errors.New("there is none")
 	}
-	if err := s.openDatabase(o.ReadOnly, found); err != nil {
+	if err := s.openDatabase(o, found); err != nil {
 		return err
 	}
 	for _, key := range []byte{prefixFormat, prefixOwner, prefixIdentity, prefixEnd, prefixDoubt} {
@@ -209,7 +211,7 @@ func (f *findings) unread(err error) error {
 }
 
 // openDatabase opens Pebble, which may panic on damaged files.
-func (s *Store) openDatabase(readOnly bool, found *findings) (err error) {
+func (s *Store) openDatabase(o Options, found *findings) (err error) {
 	defer func() {
 		switch r := recover().(type) {
 		case nil:
@@ -223,7 +225,7 @@ func (s *Store) openDatabase(readOnly bool, found *findings) (err error) {
 		FS:                 frugal{vital{s.fs, s.faults}},
 		FormatMajorVersion: databaseFormat,
 		Logger:             s.faults.log,
-		ReadOnly:           readOnly,
+		ReadOnly:           o.ReadOnly,
 		ErrorIfNotExists:   found.database,
 		EventListener: &pebble.EventListener{
 			BackgroundError: s.faults.background, DataCorruption: s.faults.corruption,
@@ -238,8 +240,18 @@ func (s *Store) openDatabase(readOnly bool, found *findings) (err error) {
 	s.options.EnsureDefaults()
 	// A checkpoint written as one batch makes its log file that much longer, and Pebble reuses log files.
 	s.spillAt = min(s.spillAt, int(s.options.MemTableSize/4)) //nolint:gosec // at most 16 MiB
-	if s.db, err = pebble.Open(s.dir, s.options); err == nil {
-		return nil
+	for torn := 1; ; torn++ {
+		if s.db, err = pebble.Open(s.dir, s.options); err == nil {
+			return nil
+		}
+		if o.Durability != OS || o.ReadOnly || !isTorn(err) {
+			break
+		}
+		if dropped, err := s.dropLastLog(torn); err != nil {
+			return err
+		} else if !dropped {
+			break
+		}
 	}
 	s.db = nil
 	if !found.database && !found.marked {

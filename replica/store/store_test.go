@@ -104,9 +104,11 @@ func TestTheOSSettingDoesNotSync(t *testing.T) {
 	lost := fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 0})
 	kept := fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 2))})
 	s.Close()
-	if _, err := lost.Stat("store/CURRENT"); err == nil {
-		t.Error("a power cut lost nothing; the os setting synced after all")
+	s = open(t, lost, OS)
+	if got := records(t, s); len(got) > 0 {
+		t.Errorf("after a power cut the log holds %q; the os setting synced after all", got)
 	}
+	s.Close()
 	// kill -9 keeps everything flushed, because the operating system has it.
 	s = open(t, kept, OS)
 	defer s.Close()

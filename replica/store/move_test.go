@@ -1,0 +1,144 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
+	"syscall"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+)
+
+// The store is a symbolic link to a larger disk. When it is damaged, the new one, which gets all files, must be on that disk, too.
+func TestAStoreBehindALinkStaysOnItsDisk(t *testing.T) {
+	large, dir := t.TempDir(), filepath.Join(t.TempDir(), "store")
+	if err := os.Symlink(large, dir); err != nil {
+		t.Fatal(err)
+	}
+	var damage *DamageError
+	for life := 1; ; life++ {
+		s, err := Open(Options{Dir: dir, Durability: Disk, Lost: damage})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := records(t, s); len(got) > 0 {
+			t.Fatalf("the new store has the records %q", got)
+		}
+		appendRecords(t, s, 1, 3)
+		if err := errors.Join(flush(s), s.Close()); err != nil {
+			t.Fatal(err)
+		}
+		damage = &DamageError{Kind: KindDatabase, What: "a test"}
+		aside, err := SetAside(nil, dir, damage)
+		if life > asideMax {
+			if err == nil {
+				t.Error("a disk that is damaged again and again is still trusted")
+			}
+			return
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if want := filepath.Join(dir, fmt.Sprint("store.damaged-", life)); aside != want {
+			t.Errorf("the store is set aside as %s, want %s", aside, want)
+		}
+		if to, err := os.Readlink(dir); to != large {
+			t.Fatalf("the store is no link to the large disk any more: %q, %v", to, err)
+		}
+		if s, err = Open(Options{Dir: aside, Durability: Disk, ReadOnly: true}); err != nil {
+			t.Fatal(err)
+		}
+		if got := records(t, s); len(got) != 3 {
+			t.Errorf("the store that was set aside has the records %q", got)
+		}
+		s.Close()
+	}
+}
+
+// mountPoint makes the directory "store" of a disk one that cannot be renamed. Its process dies before a change once left, if not
+// negative, has counted down to 0.
+func mountPoint(t *testing.T, disk vfs.FS, left *atomic.Int64) vfs.FS {
+	t.Helper()
+	if err := disk.MkdirAll("store/lost+found", 0o700); err != nil {
+		t.Fatal(err)
+	}
+	return errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		switch {
+		case op.Kind == errorfs.OpRename && op.Path == "store":
+			return &os.LinkError{Op: "rename", Old: op.Path, Err: syscall.EBUSY}
+		case op.Kind.ReadOrWrite() == errorfs.OpIsRead || left.Load() < 0:
+			return nil
+		case left.Load() == 0:
+			return errKilled
+		}
+		left.Add(-1)
+		return nil
+	}))
+}
+
+var errKilled = errors.New("the process was killed")
+
+// A store that is a mount point is set aside unread and taken back, and the process is killed at any step of either. The next start has
+// all its promises.
+func TestAMountPointIsSetAsideAndTakenBack(t *testing.T) {
+	for _, killed := range []string{"setting aside", "taking back"} {
+		for steps, done := int64(0), false; !done; steps++ {
+			mem, disk, away := awayDisk()
+			var left atomic.Int64
+			left.Store(-1)
+			disk = mountPoint(t, disk, &left)
+			o := Options{Dir: "store", Durability: Disk, FS: disk}
+			keepPromises(t, disk, 5)
+			var err error
+			if killed == "setting aside" {
+				left.Store(steps)
+				_, err = SetAside(disk, "store", &DamageError{Unread: true})
+			} else {
+				if err := setAside(t, disk, away).Close(); err != nil {
+					t.Fatal(err)
+				}
+				left.Store(steps)
+				_, err = TakeBack(o)
+			}
+			if done = err == nil; !done && !errors.Is(err, errKilled) || done && steps < 5 {
+				t.Fatalf("%s, %d steps: %v", killed, steps, err)
+			}
+			left.Store(-1)
+			if _, err := TakeBack(o); err != nil {
+				t.Fatalf("killed after %d steps of %s: %v", steps, killed, err)
+			}
+			s := open(t, disk, Disk)
+			if got := records(t, s); len(got) != 5 || s.Condition().Doubtful() {
+				t.Errorf("killed after %d steps of %s: the store has the records %q and the condition %+v", steps, killed, got, s.Condition())
+			}
+			s.Close()
+			expectStores(t, mem, "store")
+			if names, _ := mem.List("store"); !slices.Contains(names, "lost+found") || slices.Contains(names, movingName) {
+				t.Errorf("killed after %d steps of %s: the disk has %q", steps, killed, names)
+			}
+		}
+	}
+}
+
+func TestAMountPointsOutdatedStoreIsNotTakenBack(t *testing.T) {
+	mem, disk, away := awayDisk()
+	var left atomic.Int64
+	left.Store(-1)
+	disk = mountPoint(t, disk, &left)
+	keepPromises(t, disk, 5)
+	s := setAside(t, disk, away)
+	if err := errors.Join(GiveUpSpare(disk, "store"), s.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if taken, err := TakeBack(Options{Dir: "store", Durability: Disk, FS: disk}); taken || err != nil {
+		t.Errorf("taken back %t, %v", taken, err)
+	}
+	if _, err := mem.Stat("store/store.damaged-2/" + markName); err != nil {
+		t.Error(err)
+	}
+}
