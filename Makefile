@@ -74,9 +74,10 @@ test-race:
 	@$(TOOL) gotestsum tool slowest --threshold 15s --jsonfile bin/test-times-race.json
 
 # Of fsstate, several goroutines use the snapshots and the codec: two tests are for the race detector. Faulty replicas need a build tag.
-# Some tests read so much that the race detector would take minutes (package race).
+# Some tests read so much that the race detector would take minutes (package race). BFSD_EVICT takes every page out of memory after each operation.
 test-more:
 	$(GOTEST) --packages ./fsstate -- -race -count=1 -run 'SnapshotsAnswer|ConcurrentUse'
+	BFSD_EVICT=1 $(GOTEST) --packages ./fsstate -- -short -count=1
 	$(GOTEST) --packages ./replica -- -race -count=1 -tags byzantine -run 'Faulty|Corrupt|Misbehaviour'
 	$(GOTEST) --packages ./cmd/bfsd -- -count=1 -run 'TakeLittleMemory|ChangesOnItsDisk'
 

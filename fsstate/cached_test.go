@@ -45,6 +45,7 @@ func (*shelf) Mend([]byte, [32]byte, error) (node []byte, again bool) { return n
 
 // Whether a read needs pages from the store changes neither its result nor its digests. Only the replica that sends the pages reads them.
 func TestAReadOfStoredPagesIsTheSame(t *testing.T) {
+	keepPages(t)
 	fs, file := large(t, 40)
 	stored := new(shelf)
 	fs.CachePages(stored, 0)
@@ -67,6 +68,7 @@ func TestAReadOfStoredPagesIsTheSame(t *testing.T) {
 // Digests are enough only if the file has all the pages as wholes. A file with a hole is read in full by every replica, and Away must say
 // so: otherwise the read waits for the disk while it is answered.
 func TestAReadWithAHoleNeedsItsPages(t *testing.T) {
+	keepPages(t)
 	fs, file := large(t, 40)
 	size := uint64(60 * pageSize)
 	if r := fs.Apply(&Op{Args: &SetAttr{Object: file, Set: SetAttrs{Size: &size}}}, 3); r.Code() != OK {
@@ -86,6 +88,7 @@ func TestAReadWithAHoleNeedsItsPages(t *testing.T) {
 
 // A check and the skeleton of a backup need only the lengths of pages.
 func TestNoPageIsReadForItsLength(t *testing.T) {
+	keepPages(t)
 	fs, file := large(t, 40)
 	stored := new(shelf)
 	fs.CachePages(stored, 0)
@@ -118,6 +121,7 @@ func TestNoPageIsReadForItsLength(t *testing.T) {
 
 // Only pages of files leave memory. The last reply to a client's slot is needed for each of its requests, and nobody reads it ahead.
 func TestRepliesStayInMemory(t *testing.T) {
+	keepPages(t)
 	fs, stored := New(Config{}), new(shelf)
 	fs.CachePages(stored, 0)
 	fs.SetSession(1, 0, 1, make([]byte, 3000))

@@ -108,8 +108,12 @@ func New(cfg Config) *FS {
 		fs.putSnapshotsHead(s)
 	}
 	fs.flush()
+	betweenCalls(fs)
 	return fs
 }
+
+// betweenCalls lets tests move all pages out of memory before each operation.
+var betweenCalls = func(*FS) {}
 
 // Execute is ExecuteFrom for the server's own front end.
 func (fs *FS) Execute(op []byte, now Time) []byte { return fs.ExecuteFrom(LocalFrontEnd, op, now) }
@@ -122,6 +126,7 @@ func (fs *FS) ExecuteFrom(via FrontEnd, op []byte, now Time) []byte {
 
 // ExecutePaged is ExecuteFrom for an operation that ends in pages.
 func (fs *FS) ExecutePaged(via FrontEnd, op []byte, pages Pages, now Time) []byte {
+	defer betweenCalls(fs)
 	arrival, op := fs.view().arrived(op)
 	o, err := DecodeOp(op)
 	if err == nil && pages.areWritten(o, op) {
@@ -175,6 +180,7 @@ func (fs *FS) QueryFrom(via FrontEnd, op []byte) (result []byte, ok bool) {
 
 // Apply runs one of the server's own operations at the batch's agreed time. The export policy does not apply to it.
 func (fs *FS) Apply(op *Op, now Time) Result {
+	defer betweenCalls(fs)
 	if err := op.check(); err != nil {
 		return refused(op, err.Status)
 	}
@@ -318,6 +324,15 @@ type Node = tree.Node
 // as Diff would emit them; after an error they are invalid. With CachePages, it must have stored them before the state is
 // used. After an error the old state is kept.
 func (fs *FS) Restore(root [32]byte, fetch func(more [][32]byte) ([]Node, error), kept func(bytes uint64), each func(key, value []byte) error) error {
+	return fs.RestoreSince(nil, root, fetch, kept, each)
+}
+
+// RestoreSince is Restore for a caller that has stored an earlier state, whose Root is known: each is given the changes since then.
+func (fs *FS) RestoreSince(since *Snapshot, root [32]byte, fetch func(more [][32]byte) ([]Node, error), kept func(bytes uint64), each func(key, value []byte) error) error {
+	var stored *tree.Snapshot
+	if since != nil {
+		stored = since.sealed()
+	}
 	var tell func(k tree.Key, value []byte) error
 	if each != nil {
 		var key [tree.KeyLen]byte
@@ -325,7 +340,7 @@ func (fs *FS) Restore(root [32]byte, fetch func(more [][32]byte) ([]Node, error)
 	}
 	old := fs.Snapshot()
 	defer old.Release()
-	err := fs.tree.Restore(root, fetch, kept, tell)
+	err := fs.tree.RestoreSince(stored, root, fetch, kept, tell)
 	if err == nil {
 		err = fs.reload()
 	}

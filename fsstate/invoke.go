@@ -3,6 +3,7 @@ package fsstate
 // Invoke is ExecuteFrom for a front end in the same process: neither the operation nor its result is encoded. The answer is nil unless
 // the operation has an Arrival and the rules in force know these. The caller must not change the result.
 func (fs *FS) Invoke(via FrontEnd, op *Op, now Time) (Result, *Answer) {
+	defer betweenCalls(fs)
 	fs.encoding = AppendOp(fs.encoding[:0], op) // the duplicate-request cache recognizes it by that
 	r, encoded := fs.execute(via, fs.view().own(op), op.valid(), fs.encoding, now)
 	if r == nil {

@@ -62,7 +62,7 @@ func newHistory(c chooser) *history {
 		Rules: pick(c, "rules", RulesFirst, rulesData, RulesNewest),
 	}
 	h := &history{chooser: c, fs: New(cfg), model: newModel(cfg), counts: map[string]int{}}
-	if pick(c, "pages leave memory", true, false) {
+	if pick(c, "pages leave memory", true, false) && !evicting {
 		h.stored = new(shelf)
 		h.fs.CachePages(h.stored, 0)
 	}

@@ -468,6 +468,7 @@ func TestReadDirCookiesAndLimits(t *testing.T) {
 }
 
 func TestMillionEntries(t *testing.T) {
+	keepPages(t) // it has none
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}

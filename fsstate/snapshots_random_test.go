@@ -17,7 +17,9 @@ func TestRandomSnapshots(t *testing.T) {
 		c := randChooser{rand.New(rand.NewPCG(seed, 2)), t}
 		cfg := Config{Seed: testSeed, Mode: 0o777, Signed: hashSigned, MayHave: modelMayHave, MaxBytes: 1 << 30, MaxInodes: 40, Rules: rulesSnapshots}
 		h := &history{chooser: c, fs: New(cfg), model: newModel(cfg), counts: map[string]int{}, stored: new(shelf)}
-		h.fs.CachePages(h.stored, 0)
+		if !evicting {
+			h.fs.CachePages(h.stored, 0)
+		}
 		h.handles = []Handle{{Ino: 1, Gen: h.model.nodes[1].attr.Gen}}
 		aside := func(change func()) { // the model's clocks do not know it
 			before := h.fs.super
@@ -45,6 +47,7 @@ func TestRandomSnapshots(t *testing.T) {
 			case n < 20:
 				h.fs.merge(1 + c.IntN(6)) // small steps leave many layers half merged
 			case n < 22:
+				betweenCalls(h.fs) // merge is no call
 				h.stored.store(h.fs.Snapshot())
 				for _, name := range names {
 					compareWithModel(t, h.fs, name, models[name])

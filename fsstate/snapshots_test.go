@@ -259,6 +259,7 @@ func TestWhatASnapshotHolds(t *testing.T) {
 
 // No operation moves more than a step, whatever the size of the file; and each says beforehand which pages it needs from the disk.
 func TestLargeFilesMoveInSteps(t *testing.T) {
+	keepPages(t)
 	const pages = 4*stepLong + 7
 	w := newSnapshotWorld(t, Config{})
 	stored := new(shelf)

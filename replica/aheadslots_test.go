@@ -5,6 +5,7 @@ import (
 
 	"bfsd/replica/auth"
 	"bfsd/replica/auth/authtest"
+	"bfsd/replica/transfer"
 	"bfsd/replica/wire"
 )
 
@@ -31,6 +32,10 @@ func (*coldToy) KeyAt(Snapshot, uint64) []byte { return nil }
 func (*coldToy) Path(Snapshot, []byte) []wire.Digest { return nil }
 
 func (*coldToy) Between(_ Snapshot, _, _ []byte, _ func(key, value []byte) error) error { return nil }
+
+func (s *coldToy) RestoreSince(_ Snapshot, root wire.Digest, fetch transfer.Fetch, kept func(uint64), each func(key, value []byte) error) error {
+	return s.Restore(root, fetch, kept, each)
+}
 
 func (s *coldToy) LoadStored(_, pairs Pairs) error { return s.Load(pairs) }
 

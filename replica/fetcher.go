@@ -78,10 +78,10 @@ func (f *fetcher) restore(ctx context.Context, e pbft.FetchState, d *transfer.Fe
 	began := time.Now()
 	e.Proof = f.node.driver.Attest(e)
 	f.node.observer.Fetching(&d.Progress, e.Seq)
-	s, written, err := f.node.worker.restore(ctx, e, func(each func(key, value []byte) error) error {
+	s, written, err := f.node.worker.restore(ctx, e, func(since Snapshot, each func(key, value []byte) error) error {
 		return d.Restore(ctx, func(fetch transfer.Fetch, kept func(bytes uint64)) error {
-			if each == nil && f.node.cached != nil {
-				fetch = f.bounded(fetch, d)
+			if since != nil {
+				return f.node.cached.RestoreSince(since, e.Root, fetch, kept, each)
 			}
 			return f.node.service.Restore(e.Root, fetch, kept, each)
 		})
@@ -110,16 +110,6 @@ func (f *fetcher) restore(ctx context.Context, e pbft.FetchState, d *transfer.Fe
 		return nil
 	}
 	return pbft.StateFetched{Seq: e.Seq, Root: e.Root, Replies: ClientTable(f.node.service)}
-}
-
-// bounded ends a transfer whose pages must stay in memory when they take half of the room for pages.
-func (f *fetcher) bounded(fetch transfer.Fetch, d *transfer.Fetcher) transfer.Fetch {
-	return func(more []wire.Digest) ([]transfer.Node, error) {
-		if d.Bytes.Load() > f.node.pageMemory/2 {
-			return nil, errMuch
-		}
-		return fetch(more)
-	}
 }
 
 // deliver hands an answer to the current download, if any. It runs on the link's reader goroutine.

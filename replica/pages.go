@@ -2,6 +2,7 @@ package replica
 
 import (
 	"bfsd/replica/store"
+	"bfsd/replica/transfer"
 	"bfsd/replica/wire"
 )
 
@@ -24,6 +25,8 @@ type CachedService interface {
 	Summaries(s, since Snapshot, emit func(key, summary []byte) error) error
 	// LoadStored is Load for the summaries of a state, and for all its pairs that have none.
 	LoadStored(summaries, pairs Pairs) error
+	// RestoreSince is Restore that gives each the changes since a stored state, as Snapshot.Diff does.
+	RestoreSince(since Snapshot, root wire.Digest, fetch transfer.Fetch, kept func(bytes uint64), each func(key, value []byte) error) error
 	// KeyAt returns the key before which a state has so many bytes of pairs, or the last one.
 	KeyAt(s Snapshot, bytes uint64) []byte
 	// Path returns the digests of the tree nodes from a state's root to the pair with a key.

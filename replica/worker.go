@@ -2,7 +2,6 @@ package replica
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"time"
 
@@ -18,7 +17,6 @@ type worker struct {
 	writing   lock     // guards writes to the store except the log, and the two fields below
 	persisted Snapshot // the state stored as pages; nil: none
 	at        wire.Seq // its sequence number
-	anew      bool     // for restore alone: too much has changed for memory, so the next transfer writes the whole state
 
 	mu     sync.Mutex
 	wake   sync.Cond
@@ -102,22 +100,19 @@ func (w *worker) root(number uint64, s Snapshot) {
 	})
 }
 
-// errMuch ends a transfer that would take too much memory.
-var errMuch = errors.New("more has changed than memory has room for; the whole state is written to the disk instead")
-
-// restore runs the service's restore and returns the new state. If the store has no checkpoint yet, or too much has changed since, the
-// pages are written to it as they arrive. They become visible atomically, with the certificate, once the whole state has been
+// restore runs the service's restore and returns the new state. Pages are written to the store as they arrive, so that they need no
+// memory: all of them, or those that have changed since the stored state. They become visible atomically, with the certificate, once the whole state has been
 // checked; a crash before that leaves none of it (store.Checkpoint). It runs on the fetcher's goroutine, which has
 // exclusive use of the service. The loop waits for it after cancelling ctx, so it must not wait for a checkpoint that is being
 // written.
-func (w *worker) restore(ctx context.Context, e pbft.FetchState, restore func(each func(key, value []byte) error) error) (s Snapshot, written bool, err error) {
+func (w *worker) restore(ctx context.Context, e pbft.FetchState, restore func(since Snapshot, each func(key, value []byte) error) error) (s Snapshot, written bool, err error) {
 	if err := w.writing.lockUntil(ctx); err != nil {
 		return nil, false, err
 	}
-	if w.node.store == nil || w.persisted != nil && !w.anew {
+	since := w.persisted
+	if w.node.store == nil || since != nil && (w.node.cached == nil || e.Seq <= w.at) { // the last: a repair of the memory
 		w.writing.Unlock()
-		if err := restore(nil); err != nil {
-			w.anew = errors.Is(err, errMuch)
+		if err := restore(nil, nil); err != nil {
 			return nil, false, err
 		}
 		return w.node.service.Snapshot(), false, nil
@@ -125,8 +120,8 @@ func (w *worker) restore(ctx context.Context, e pbft.FetchState, restore func(ea
 	defer w.writing.Unlock()
 	var failed, unwritten error
 	meta := store.Meta{Seq: e.Seq, Root: e.Root, Certificate: encodeProof(e.Proof)}
-	err = w.node.store.Checkpoint(meta, true, func(emit func(key, value []byte) error) error {
-		failed = restore(func(key, value []byte) error {
+	err = w.node.store.Checkpoint(meta, since == nil, func(emit func(key, value []byte) error) error {
+		failed = restore(since, func(key, value []byte) error {
 			unwritten = emit(key, value)
 			return unwritten
 		})
@@ -134,7 +129,7 @@ func (w *worker) restore(ctx context.Context, e pbft.FetchState, restore func(ea
 			s = w.node.service.Snapshot()
 		}
 		return failed
-	}, w.node.summaries(&s, nil))
+	}, w.node.summaries(&s, since))
 	if failed != nil && unwritten == nil {
 		return nil, false, failed
 	}
@@ -142,7 +137,7 @@ func (w *worker) restore(ctx context.Context, e pbft.FetchState, restore func(ea
 		w.node.storeFailed(err)
 		return nil, false, err
 	}
-	w.persisted, w.at, w.anew = s, e.Seq, false
+	w.persisted, w.at = s, e.Seq
 	return s, true, nil
 }
 

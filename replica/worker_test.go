@@ -57,7 +57,7 @@ func TestAStateWrittenDuringItsTransferAppearsAtomically(t *testing.T) {
 	}
 	gone := errors.New("no source is left")
 	e := pbft.FetchState{Seq: 128, Root: wire.Digest{7}}
-	if _, _, err := w.restore(t.Context(), e, func(each func(key, value []byte) error) error {
+	if _, _, err := w.restore(t.Context(), e, func(_ Snapshot, each func(key, value []byte) error) error {
 		return errors.Join(pages(each), gone)
 	}); !errors.Is(err, gone) {
 		t.Errorf("a transfer that failed: %v", err)
@@ -65,7 +65,7 @@ func TestAStateWrittenDuringItsTransferAppearsAtomically(t *testing.T) {
 	holdsNothing("after a transfer that failed", n.store)
 
 	var cut vfs.FS
-	_, written, err := w.restore(t.Context(), e, func(each func(key, value []byte) error) error {
+	_, written, err := w.restore(t.Context(), e, func(_ Snapshot, each func(key, value []byte) error) error {
 		if err := pages(each); err != nil {
 			return err
 		}
@@ -93,21 +93,25 @@ func TestAStateWrittenDuringItsTransferAppearsAtomically(t *testing.T) {
 		t.Error(err)
 	}
 
-	// A later transfer brings only changes, unless these are too many for memory. Then the next one writes everything, too.
-	e.Seq = 256
-	for _, writes := range []bool{false, true, false} {
-		_, written, err := w.restore(t.Context(), e, func(each func(key, value []byte) error) error {
-			if (each != nil) != writes {
-				t.Errorf("pages are to be written: %t, want %t", each != nil, writes)
+	// A later transfer writes its changes alone, if pages may leave memory. One that repairs the same state writes nothing.
+	n.cached, e.Seq = &coldToy{toyService: service}, 256
+	for _, writes := range []bool{true, false} {
+		_, written, err := w.restore(t.Context(), e, func(since Snapshot, each func(key, value []byte) error) error {
+			if (each != nil) != writes || (since != nil) != writes {
+				t.Fatalf("changes are to be written: %t, since %v; want %t", each != nil, since, writes)
 			}
 			if each == nil {
-				return errMuch
+				return nil
 			}
 			return each([]byte("page"), []byte("new"))
 		})
-		if written != writes || errors.Is(err, errMuch) == writes {
+		if written != writes || err != nil {
 			t.Errorf("written %t, %v", written, err)
 		}
+	}
+	count = 0
+	if err := n.store.Pages(func(_, _ []byte) error { count++; return nil }); err != nil || count != size>>20+1 {
+		t.Errorf("after a change the store has %d pages (%v)", count, err)
 	}
 
 	// A queued older checkpoint must not replace the newer one.

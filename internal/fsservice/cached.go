@@ -4,7 +4,6 @@ import (
 	"errors"
 	"iter"
 
-	"bfsd/fsstate"
 	"bfsd/replica"
 	"bfsd/replica/wire"
 )
@@ -36,11 +35,7 @@ func (s *Service) Stored(state replica.Snapshot) { State(state).Stored() }
 
 // Summaries implements replica.CachedService.
 func (s *Service) Summaries(state, since replica.Snapshot, emit func(key, summary []byte) error) error {
-	var from *fsstate.Snapshot
-	if since != nil {
-		from = State(since)
-	}
-	return State(state).Summaries(from, emit)
+	return State(state).Summaries(stateOrNil(since), emit)
 }
 
 // LoadStored implements replica.CachedService.

@@ -83,7 +83,8 @@ func TestReplicasServeFilesLargerThanTheirMemory(t *testing.T) {
 	}
 }
 
-// A replica was away while most files changed. It has no room for the changes in memory, so it writes them to its disk as they come.
+// A replica was away while most files changed. It has no room for the changes in memory, so it writes them to its disk as they come. It
+// does not read the files that stay, and its next start finds the state whole.
 func TestAReplicaWithoutMemoryForTheChangesComesBack(t *testing.T) {
 	tunables := config.DefaultTunables()
 	tunables.CheckpointInterval = 16
@@ -107,6 +108,16 @@ func TestAReplicaWithoutMemoryForTheChangesComesBack(t *testing.T) {
 	stop()
 	if err := g.readable(3, dir); err != nil {
 		t.Error(err)
+	}
+	if reads := g.service[3].PageReads(); reads > 100 {
+		t.Errorf("the replica has read %d pages from its disk", reads)
+	}
+	again := g.open(3, dir, g.genesis)
+	defer again.Close()
+	state := g.service[3].Snapshot()
+	defer state.Release()
+	if errs := fsstate.Check(State(state)); len(errs) > 0 || state.Size() < 11<<20 {
+		t.Errorf("after a restart the state has %d bytes: %v", state.Size(), errs)
 	}
 }
 

@@ -100,10 +100,15 @@ func (s *Service) Rollback(to replica.Snapshot) {
 
 // Restore implements replica.Service.
 func (s *Service) Restore(root wire.Digest, fetch transfer.Fetch, kept func(bytes uint64), each func(key, value []byte) error) error {
+	return s.RestoreSince(nil, root, fetch, kept, each)
+}
+
+// RestoreSince implements replica.CachedService.
+func (s *Service) RestoreSince(since replica.Snapshot, root wire.Digest, fetch transfer.Fetch, kept func(bytes uint64), each func(key, value []byte) error) error {
 	var wanted []wire.Digest
 	var nodes []fsstate.Node
 	defer s.noteRules()
-	return rulesError(s.fs.Restore(root, func(more [][32]byte) ([]fsstate.Node, error) {
+	return rulesError(s.fs.RestoreSince(stateOrNil(since), root, func(more [][32]byte) ([]fsstate.Node, error) {
 		wanted, nodes = wanted[:0], nodes[:0]
 		for _, d := range more {
 			wanted = append(wanted, d)
@@ -122,14 +127,18 @@ type snapshot struct{ s *fsstate.Snapshot }
 // State returns the state in a Service's snapshot. It is valid until the snapshot is released.
 func State(of replica.Snapshot) *fsstate.Snapshot { return of.(snapshot).s }
 
+// stateOrNil is State for a snapshot that may be nil.
+func stateOrNil(of replica.Snapshot) *fsstate.Snapshot {
+	if of == nil {
+		return nil
+	}
+	return State(of)
+}
+
 func (s snapshot) Root() wire.Digest                 { return s.s.Root() }
 func (s snapshot) Node(d wire.Digest) ([]byte, bool) { return s.s.Node(d) }
 func (s snapshot) Size() uint64                      { return s.s.Size() }
 func (s snapshot) Release()                          { s.s.Release() }
 func (s snapshot) Diff(since replica.Snapshot, emit func(key, value []byte) error) error {
-	var from *fsstate.Snapshot
-	if since != nil {
-		from = since.(snapshot).s
-	}
-	return s.s.Diff(from, emit)
+	return s.s.Diff(stateOrNil(since), emit)
 }

@@ -33,19 +33,30 @@ type Node struct {
 // must be in the page store when Restore has returned. Restore verifies that the tree is canonical. After an error the
 // old content is kept. Snapshots of this tree stay valid.
 func (t *Tree) Restore(root Digest, fetch func(more []Digest) ([]Node, error), kept func(bytes uint64), each func(k Key, val []byte) error) error {
+	return t.RestoreSince(nil, root, fetch, kept, each)
+}
+
+// RestoreSince is Restore for a caller that has the pairs of an earlier snapshot, whose Root is known. each, which must not be nil, is given the changes since
+// then, as by Diff, and some small pairs beside them. So its cost is that of the changes.
+func (t *Tree) RestoreSince(since *Snapshot, root Digest, fetch func(more []Digest) ([]Node, error), kept func(bytes uint64), each func(k Key, val []byte) error) error {
 	t.epoch++ // so that finish recognizes the nodes made here
-	if root == emptyDigest() {
-		t.root = nil
-		return nil
-	}
 	local := larger(t.root, t.came)
-	r := restorer{epoch: t.epoch, old: Reader{local, t.pages}, fetch: fetch, kept: kept, each: each, asked: make(map[Digest]*wanted, askedMax), absent: new(node)}
-	r.root, r.path = r.absent, []place{{&r.root, 0}}
-	err := r.run(&wanted{digest: root, local: local, into: &r.root})
+	r := restorer{epoch: t.epoch, old: Reader{local, t.pages}, fetch: fetch, kept: kept, asked: make(map[Digest]*wanted, askedMax), absent: new(node)}
+	r.teller = teller{each: each}
+	if since != nil {
+		r.since = since.root.Load()
+	}
+	var err error
+	if root != emptyDigest() {
+		r.root, r.path = r.absent, []place{{&r.root, 0}}
+		if err = r.run(&wanted{digest: root, local: local, into: &r.root}); err == nil {
+			err = r.finish(r.root)
+		} else if t.resumes {
+			t.came = larger(t.came, r.salvage(r.root))
+		}
+	}
 	if err == nil {
-		err = r.finish(r.root)
-	} else if t.resumes {
-		t.came = larger(t.came, r.salvage(r.root))
+		err = r.removeBefore(nil)
 	}
 	if err != nil {
 		return fmt.Errorf("tree: restore %x: %w", root[:4], err)
@@ -142,24 +153,17 @@ type wanted struct {
 }
 
 type restorer struct {
+	teller
 	epoch  uint64
 	old    Reader // pages that stay may have left memory
 	fetch  func(more []Digest) ([]Node, error)
 	kept   func(bytes uint64)
-	each   func(k Key, val []byte) error
 	h      hasher
 	root   *node
 	absent *node              // placeholder for missing nodes
 	todo   lowestFirst        // not requested yet
 	asked  map[Digest]*wanted // requested but not received; no node occurs twice in a tree
 	more   []Digest
-	path   []place // to the first node whose pairs each has not been given; empty once it has them all
-}
-
-// place is a position in the new tree: a node, and how many of its children have been visited.
-type place struct {
-	of   **node
-	done int
 }
 
 // lowestFirst is a heap of missing nodes. Lower keys come first, so the beginning of the content is complete early, and few nodes
@@ -227,38 +231,6 @@ func (r *restorer) ask() error {
 		}
 		r.asked[w.digest] = w
 		r.more = append(r.more, w.digest)
-	}
-	return nil
-}
-
-// tell gives each the pairs that have become complete since the last call: those before the first missing node.
-func (r *restorer) tell() error {
-	for r.each != nil && len(r.path) > 0 {
-		at := &r.path[len(r.path)-1]
-		n := *at.of
-		switch {
-		case n == r.absent:
-			return nil
-		case n.kind != inner:
-			for _, p := range n.appendPairs(nil, r.old) {
-				if err := r.each(p.key, p.val); err != nil {
-					return err
-				}
-			}
-			if n.epoch == r.epoch && r.old.pages.covers(n) {
-				r.old.pages.sent.Store(true)
-				n.page.Store(nil)
-			}
-			fallthrough
-		case at.done == len(n.kids):
-			r.path = r.path[:len(r.path)-1]
-		default:
-			kid := &n.kids[at.done]
-			at.done++
-			if *kid != nil {
-				r.path = append(r.path, place{kid, 0})
-			}
-		}
 	}
 	return nil
 }

@@ -41,8 +41,12 @@ func (s *Store) Checkpoint(meta Meta, wholly bool, diff func(emit func(key, valu
 	if err == nil {
 		err = diff(p.add)
 	}
-	if wholly && meta.Size == 0 { // who writes pages as they come does not know before
-		meta.Size = p.total
+	if err == nil && meta.Size == 0 { // a transfer does not know the size before; a start only needs it to show its progress
+		var before Meta
+		if !wholly {
+			before, _, err = s.Meta()
+		}
+		meta.Size = before.Size + p.total
 	}
 	if err == nil && summaries != nil {
 		err = p.summarize(meta, summaries)
