@@ -77,7 +77,7 @@ func putRootFH(c *compound, _ *xdr.Decoder) action {
 func getFH(c *compound, _ *xdr.Decoder) action {
 	return func() (status, body) {
 		if c.current.pseudo == "" && c.current.attr == nil { // PUTFH has not looked at the object
-			if _, result := c.facts(bitmap{}); result != ok {
+			if _, result := c.facts(bitmap{}); result == errStale || result == errAccess { // GETFH has no status for other failures
 				return result, nil
 			}
 		}

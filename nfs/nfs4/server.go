@@ -94,11 +94,11 @@ func (s *Server) compound(ctx context.Context, call *rpc.Call, reply *xdr.Encode
 			reply.Fixed(c.replay)
 			return rpc.Success
 		}
-		if result == errOpIllegal {
+		if result = number.substitute(result); result == errOpIllegal {
 			number = opIllegal
 		}
 		encodeResult(reply, number, result, body)
-		if done++; c.session != nil && c.room(done) < 0 {
+		if done++; c.session != nil && (result == ok || body != nil) && c.room(done) < 0 { // a bare error has its room
 			reply.Truncate(at)
 			result = c.tooBig
 			encodeResult(reply, number, result, nil)
