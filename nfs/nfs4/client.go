@@ -245,6 +245,13 @@ func (s *Server) Heard(name string) (at time.Time, known bool) {
 	return at, true
 }
 
+// setSSV is SET_SSV (RFC 8881 §18.47), which is for clients that EXCHANGE_ID has given protection by keys. None has that.
+func setSSV(_ *compound, d *xdr.Decoder) action {
+	d.Opaque(anyLen)
+	d.Opaque(anyLen)
+	return func() (status, body) { return errInval, nil }
+}
+
 // destroyClientID is DESTROY_CLIENTID (RFC 8881 §18.50).
 func destroyClientID(c *compound, d *xdr.Decoder) action {
 	id := clientID(d.Uint64())

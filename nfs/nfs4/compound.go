@@ -111,6 +111,7 @@ var operations = [opLast + 1]operation{
 	opGetDirDelegation:  {decode: getDirDelegation, needs: anyCurrent},
 	opSecInfoNoName:     {decode: secInfoNoName, needs: anyCurrent},
 	opSequence:          {decode: sequence},
+	opSetSSV:            {decode: setSSV},
 	opTestStateID:       {decode: testStateID},
 	opDestroyClientID:   {decode: destroyClientID, alone: true},
 	opReclaimComplete:   {decode: reclaimComplete},

@@ -66,6 +66,7 @@ const (
 	opGetDirDelegation  op = 46
 	opSecInfoNoName     op = 52
 	opSequence          op = 53
+	opSetSSV            op = 54
 	opTestStateID       op = 55
 	opDestroyClientID   op = 57
 	opReclaimComplete   op = 58
@@ -84,7 +85,7 @@ var opNames = map[op]string{
 	opBindConnToSession: "BIND_CONN_TO_SESSION", opExchangeID: "EXCHANGE_ID", opCreateSession: "CREATE_SESSION",
 	opDestroySession: "DESTROY_SESSION", opFreeStateID: "FREE_STATEID", opGetDirDelegation: "GET_DIR_DELEGATION",
 	opSecInfoNoName: "SECINFO_NO_NAME", opSequence: "SEQUENCE", opTestStateID: "TEST_STATEID", opDestroyClientID: "DESTROY_CLIENTID",
-	opReclaimComplete: "RECLAIM_COMPLETE", opIllegal: "ILLEGAL",
+	opSetSSV: "SET_SSV", opReclaimComplete: "RECLAIM_COMPLETE", opIllegal: "ILLEGAL",
 }
 
 // String returns the RFC's name, and "OTHER" for operations that this server does not have.
@@ -141,6 +142,7 @@ const (
 	errSymlink           status = 10029
 	errAttrNotSupp       status = 10032
 	errNoGrace           status = 10033
+	errReclaimBad        status = 10034
 	errBadXDR            status = 10036
 	errLocksHeld         status = 10037
 	errOpenMode          status = 10038
@@ -178,7 +180,7 @@ var statusNames = map[status]string{
 	errOpNotInSession: "OP_NOT_IN_SESSION", errClientIDBusy: "CLIENTID_BUSY", errSeqFalseRetry: "SEQ_FALSE_RETRY", errNotOnlyOp: "NOT_ONLY_OP",
 	errWrongType: "WRONG_TYPE", errLocked: "LOCKED", errExpired: "EXPIRED", errGrace: "GRACE", errClientIDInUse: "CLID_INUSE", errCompleteAlready: "COMPLETE_ALREADY",
 	errReqTooBig: "REQ_TOO_BIG", errRepTooBig: "REP_TOO_BIG", errRepTooBigToCache: "REP_TOO_BIG_TO_CACHE",
-	errEncrAlgUnsupp: "ENCR_ALG_UNSUPP",
+	errEncrAlgUnsupp: "ENCR_ALG_UNSUPP", errReclaimBad: "RECLAIM_BAD",
 }
 
 // String returns the RFC's name without its prefix.

@@ -82,9 +82,11 @@ func createSession(c *compound, d *xdr.Decoder) action {
 	var fore, back channel
 	fore.decode(d)
 	back.decode(d)
-	decodeCallback(d)
+	callback := decodeCallback(d)
 	return func() (status, body) {
 		switch {
+		case callback != ok:
+			return callback, nil
 		case flags&^flagsKnown != 0:
 			return errInval, nil
 		case min(fore.request, fore.response, back.request, back.response) < recordMin:
@@ -161,8 +163,9 @@ func (cs *clients) confirm(cl *client, holds bool) {
 	cl.confirmed, cl.since, cl.reclaims, cl.holds = true, time.Now(), reclaimsFirst, holds
 }
 
-// decodeCallback skips the program and the credentials that a server would use to call the client.
-func decodeCallback(d *xdr.Decoder) {
+// decodeCallback skips the program and the credentials that a server would use to call the client. Those of RPCSEC_GSS name a context of
+// the server's, which has none.
+func decodeCallback(d *xdr.Decoder) (result status) {
 	const none, sys, gss = 0, 1, 6
 	d.Uint32()
 	for range d.ArrayLen(anyLen, 4) {
@@ -179,13 +182,15 @@ func decodeCallback(d *xdr.Decoder) {
 			d.Uint32()
 			d.Opaque(opaqueMax)
 			d.Opaque(opaqueMax)
+			result = errNoEnt
 		default:
 			d.Fail(xdr.ErrInvalid)
 		}
 		if d.Err() != nil {
-			return
+			break
 		}
 	}
+	return result
 }
 
 // newSession makes a session for a client.
@@ -291,6 +296,6 @@ func bindConnToSession(c *compound, d *xdr.Decoder) action {
 
 // backchannelCtl is BACKCHANNEL_CTL (RFC 8881 §18.33).
 func backchannelCtl(_ *compound, d *xdr.Decoder) action {
-	decodeCallback(d)
-	return func() (status, body) { return ok, nil }
+	result := decodeCallback(d)
+	return func() (status, body) { return result, nil }
 }

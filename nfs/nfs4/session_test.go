@@ -125,7 +125,7 @@ func TestCompoundsAreWellFormed(t *testing.T) {
 	c.do(nfsv4.NFS4ERR_OP_ILLEGAL, root, &nfsv4.NfsArgop4_OP_SEEK{}) // of version 4.2
 	for _, o := range []op{
 		&nfsv4.NfsArgop4_OP_OPEN_CONFIRM{}, &nfsv4.NfsArgop4_OP_RENEW{}, &nfsv4.NfsArgop4_OP_RELEASE_LOCKOWNER{}, &nfsv4.NfsArgop4_OP_OPENATTR{},
-		&nfsv4.NfsArgop4_OP_DELEGPURGE{}, &nfsv4.NfsArgop4_OP_DELEGRETURN{}, &nfsv4.NfsArgop4_OP_GETDEVICEINFO{}, &nfsv4.NfsArgop4_OP_SET_SSV{},
+		&nfsv4.NfsArgop4_OP_DELEGPURGE{}, &nfsv4.NfsArgop4_OP_DELEGRETURN{}, &nfsv4.NfsArgop4_OP_GETDEVICEINFO{},
 	} {
 		c.do(nfsv4.NFS4ERR_NOTSUPP, root, o)
 	}
