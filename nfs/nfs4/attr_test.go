@@ -192,11 +192,10 @@ func TestThereAreNoDelegations(t *testing.T) {
 			t.Errorf("a client that wants %#x gets no delegation because of %v, want %v", wants, got, reason)
 		}
 	}
-	for _, claim := range []nfsv4.OpenClaim4{
-		&nfsv4.OpenClaim4_CLAIM_DELEGATE_CUR{}, &nfsv4.OpenClaim4_CLAIM_DELEGATE_PREV{}, &nfsv4.OpenClaim4_CLAIM_DELEG_CUR_FH{}, &nfsv4.OpenClaim4_CLAIM_DELEG_PREV_FH{},
-	} {
-		o := opening("", forReading)
-		o.Opopen.Claim = claim
-		c.do(nfsv4.NFS4ERR_NOTSUPP, root, o)
-	}
+	const later = nfsv4.OPEN4_SHARE_ACCESS_WANT_SIGNAL_DELEG_WHEN_RESRC_AVAIL | nfsv4.OPEN4_SHARE_ACCESS_WANT_PUSH_DELEG_WHEN_UNCONTENDED
+	c.do(okay, root, opening("f", forReading|nfsv4.OPEN4_SHARE_ACCESS_WANT_READ_DELEG|later))
+	c.do(nfsv4.NFS4ERR_BAD_STATEID, root, claiming(&nfsv4.OpenClaim4_CLAIM_DELEGATE_CUR{}))
+	c.do(nfsv4.NFS4ERR_BAD_STATEID, root, claiming(&nfsv4.OpenClaim4_CLAIM_DELEG_CUR_FH{}))
+	c.do(nfsv4.NFS4ERR_RECLAIM_BAD, root, claiming(&nfsv4.OpenClaim4_CLAIM_DELEGATE_PREV{}))
+	c.do(nfsv4.NFS4ERR_RECLAIM_BAD, root, claiming(&nfsv4.OpenClaim4_CLAIM_DELEG_PREV_FH{}))
 }

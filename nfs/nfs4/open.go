@@ -12,10 +12,12 @@ const (
 	shareBoth  = shareRead | shareWrite
 )
 
-// The parts of share_access: the access itself, and which delegation the client would like.
+// The parts of share_access: the access itself, and which delegation the client would like, and when. Unknown bits count as access,
+// which is then refused.
 const (
-	accessMask = 0xff
 	wantMask   = 0xff00
+	wantLater  = 0x30000
+	accessMask = ^uint32(wantMask | wantLater)
 )
 
 // openArgs are the arguments of OPEN.
@@ -32,8 +34,8 @@ type openArgs struct {
 	byName       bool // in the current directory; otherwise the current file itself
 	reclaims     bool // what was open before what the client takes for a restart
 	name         name
-	delegated    bool // an open that depends on a delegation
-	looks        bool // the client opens a name that it does not know, and asks in the same call what it may do with the file
+	delegated    status // refuses an open that depends on a delegation, which nobody has
+	looks        bool   // the client opens a name that it does not know, and asks in the same call what it may do with the file
 }
 
 func (a *openArgs) decode(d *xdr.Decoder) {
@@ -74,15 +76,15 @@ func (a *openArgs) decode(d *xdr.Decoder) {
 	case claimDelegated:
 		decodeStateID(d)
 		decodeName(d)
-		a.delegated = true
+		a.delegated = errBadStateID
 	case claimDelegatedBefore:
 		decodeName(d)
-		a.delegated = true
+		a.delegated = errReclaimBad
 	case claimDelegatedHandle:
 		decodeStateID(d)
-		a.delegated = true
+		a.delegated = errBadStateID
 	case claimDelegatedHandleBefore:
-		a.delegated = true
+		a.delegated = errReclaimBad
 	}
 	next := *d
 	a.looks = a.byName && op(next.Uint32()) == opGetFH && op(next.Uint32()) == opAccess
@@ -156,8 +158,8 @@ func (a *openArgs) encodeDelegation(e *xdr.Encoder) {
 // check checks what does not depend on the file.
 func (c *compound) check(a *openArgs) status {
 	switch {
-	case a.delegated:
-		return errNotSupp // nobody has a delegation
+	case a.delegated != ok:
+		return a.delegated
 	case a.access == 0, (a.access|a.deny)&^shareBoth != 0, a.creates && !a.byName, a.unattributed && c.session.persists:
 		return errInval
 	case a.attrs.result != ok:

@@ -108,6 +108,12 @@ func opening(name string, access uint32) *nfsv4.NfsArgop4_OP_OPEN {
 	}}
 }
 
+func claiming(claim nfsv4.OpenClaim4) op {
+	o := opening("", forReading)
+	o.Opopen.Claim = claim
+	return o
+}
+
 func denying(o *nfsv4.NfsArgop4_OP_OPEN, deny uint32) *nfsv4.NfsArgop4_OP_OPEN {
 	o.Opopen.ShareDeny = deny
 	return o

@@ -43,7 +43,7 @@ func mayReturn(number nfsv4.NfsOpnum4, s code) bool {
 		nfsv4.OP_LOOKUP:               {handles, names, {noEnt, symlink}},
 		nfsv4.OP_LOOKUPP:              {handles, {access, noEnt, notDir, symlink}},
 		nfsv4.OP_NVERIFY:              {handles, {access, inval, nfsv4.NFS4ERR_ATTRNOTSUPP, nfsv4.NFS4ERR_SAME}},
-		nfsv4.OP_OPEN:                 {handles, names, changes, sets, files, {exist, noEnt, noGrace, nfsv4.NFS4ERR_FBIG, nfsv4.NFS4ERR_NOTSUPP, nfsv4.NFS4ERR_SHARE_DENIED}},
+		nfsv4.OP_OPEN:                 {handles, names, changes, sets, files, {exist, noEnt, noGrace, nfsv4.NFS4ERR_FBIG, badID, nfsv4.NFS4ERR_RECLAIM_BAD, nfsv4.NFS4ERR_SHARE_DENIED}},
 		nfsv4.OP_OPEN_DOWNGRADE:       {handles, {inval, badID, oldID, expired}},
 		nfsv4.OP_PUTFH:                {{nfsv4.NFS4ERR_BADHANDLE, nfsv4.NFS4ERR_STALE}},
 		nfsv4.OP_READ:                 {handles, files, {badID, oldID, expired, openMode, locked}},
