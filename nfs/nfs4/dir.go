@@ -34,8 +34,15 @@ func readDir(c *compound, d *xdr.Decoder) action {
 			return errNotSame, nil
 		}
 		set := asked.and(&supported)
+		room, short := int(most), errTooSmall
+		if left := c.room(c.index+1) - 8; left < room { // without the operation's number and status
+			room, short = left, c.tooBig
+		}
+		if room -= listSize; room < 0 {
+			return short, nil
+		}
 		if c.current.pseudo != "" {
-			return c.listPseudo(cookie, set)
+			return c.listPseudo(cookie, set, room, short)
 		}
 		var fs *fsstate.StatFSResult
 		if set.and(&ofFS) != (bitmap{}) {
@@ -45,28 +52,32 @@ func readDir(c *compound, d *xdr.Decoder) action {
 			}
 			fs = f.fs
 		}
-		perEntry := uint32(entrySize)
-		set.each(func(attribute) { perEntry += attrSizeMax })
-		if set.has(attrFH) {
-			perEntry += handleMax
-		}
-		if set.has(attrSupported) {
-			perEntry += 4 * bitmapMax
-		}
-		room := min(int(most), c.room(c.index+1)-8) - listSize // without the operation's number and status
 		op := &fsstate.ReadDir{
 			Dir: c.current.handle, Cookie: max(cookie, firstCookie-1), Verf: verifier, Plus: set.and(&ofListing) != set,
-			Limits: [2]fsstate.DirLimit{{Bytes: uint32(max(room, 0)), PerEntry: perEntry}}, //nolint:gosec // at most what was agreed
+			Limits: [2]fsstate.DirLimit{{Bytes: uint32(room), PerEntry: perEntry(set)}}, //nolint:gosec // at most what was agreed
 		}
 		res, result := invoke[*fsstate.ReadDirResult](c, op)
 		if result == errInval {
-			result = errTooSmall
+			result = short
 		}
 		if result != ok {
 			return result, nil
 		}
 		return ok, func(e *xdr.Encoder) { c.s.encodeListing(e, res, set, fs) }
 	}
+}
+
+// perEntry returns the most that an entry with some attributes takes beside its name.
+func perEntry(set bitmap) uint32 {
+	size := uint32(entrySize)
+	set.each(func(attribute) { size += attrSizeMax })
+	if set.has(attrFH) {
+		size += handleMax
+	}
+	if set.has(attrSupported) {
+		size += 4 * bitmapMax
+	}
+	return size
 }
 
 // firstCookie follows those of "." and "..", which version 4 does not list.

@@ -80,6 +80,7 @@ func TestListingsAreRefusedWithTheRightStatus(t *testing.T) {
 		{"with another's verifier", nfsv4.NFS4ERR_NOT_SAME, []op{root, later}},
 		{"with times to be set", nfsv4.NFS4ERR_INVAL, []op{root, listing(0, 4096, mask(nfsv4.FATTR4_TIME_ACCESS_SET))}},
 	})
+	c.do(nfsv4.NFS4ERR_TOOSMALL, root, lookup("closed"), listing(0, 15, nil)) // even without entries
 	c.as(1001, 1).refuses([]refusal{
 		{"another's closed directory", nfsv4.NFS4ERR_ACCESS, []op{root, lookup("closed"), listing(0, 4096, nil)}},
 	})

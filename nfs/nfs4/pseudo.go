@@ -52,7 +52,10 @@ func (c *compound) enter(to string) status {
 		return ok
 	case errAccess, errNoEnt:
 		below, listed := c.exportsBelow(to)
-		if listed == ok && len(below) > 0 {
+		if listed == errDelay {
+			return listed // clients remember NOENT
+		}
+		if len(below) > 0 {
 			c.current = object{pseudo: to, set: true}
 			return ok
 		}
@@ -114,24 +117,35 @@ func (c *compound) putPseudo(fh []byte) status {
 	return errStale
 }
 
-// listPseudo is READDIR of a directory that leads to exports.
-func (c *compound) listPseudo(cookie uint64, set bitmap) (status, body) {
+// listPseudo is READDIR of a directory that leads to exports. The entries have room for so many bytes; short is the status if none fits.
+func (c *compound) listPseudo(cookie uint64, set bitmap, room int, short status) (status, body) {
 	names, result := c.exportsBelow(c.current.pseudo)
 	if result != ok {
 		return result, nil
 	}
+	set = set.and(ptr(union(ofListing, bitmapOf(attrType, attrMode, attrLinks, attrOwner, attrGroup, attrChange, attrSize, attrFSID))))
 	dir := c.current
 	listing := &fsstate.ReadDirResult{EOF: true}
 	for i, n := range names {
 		if number := firstCookie + uint64(i); number > cookie { //nolint:gosec // not negative
 			result := c.enter(join(dir.pseudo, n))
 			f, known := c.facts(bitmap{})
-			if result == ok && known == ok {
-				listing.Entries = append(listing.Entries, fsstate.DirEntry{Name: n, Cookie: number, Ino: f.attr.Ino, Gen: f.attr.Gen, Attr: f.attr})
+			switch {
+			case result == errDelay, known == errDelay:
+				return errDelay, nil
+			case result != ok, known != ok:
+				continue
 			}
+			if room -= int(perEntry(set)) + (len(n)+3)&^3; room < 0 {
+				listing.EOF = false
+				break
+			}
+			listing.Entries = append(listing.Entries, fsstate.DirEntry{Name: n, Cookie: number, Ino: f.attr.Ino, Gen: f.attr.Gen, Attr: f.attr})
 		}
 	}
 	c.current = dir
-	set = set.and(ptr(union(ofListing, bitmapOf(attrType, attrMode, attrLinks, attrOwner, attrGroup, attrChange, attrSize, attrFSID))))
+	if !listing.EOF && len(listing.Entries) == 0 {
+		return short, nil
+	}
 	return ok, func(e *xdr.Encoder) { c.s.encodeListing(e, listing, set, nil) }
 }

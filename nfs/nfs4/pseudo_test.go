@@ -53,6 +53,10 @@ func TestDirectoriesAboveAnExportLeadThere(t *testing.T) {
 			t.Errorf("a directory has %q, want %q", got, tc.want)
 		}
 	}
+	if got := c.list(100, nil, a...); len(got) != 2 {
+		t.Errorf("short listings have %v", got)
+	}
+	c.do(nfsv4.NFS4ERR_TOOSMALL, append(a, listing(0, 20, nil))...)
 	fh := c.handle(a...)
 	for name, way := range map[string][]op{
 		"by handle": {putFH(fh)}, "up from the export": append(a, lookup("b"), up), "up from a directory above": append(a, lookup("c"), up),
