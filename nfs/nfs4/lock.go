@@ -212,6 +212,10 @@ func (c *compound) mustRecover() bool {
 // describe encodes a LOCK4denied.
 func (c *compound) describe(h *fsstate.LockHolder) body {
 	owner := c.s.clients.nameOf(h, c.current.handle.Ino)
+	var of clientID // another client's id stays secret: the ids of its sessions follow from it
+	if own := c.session.client.id; h.Owner.Client.Name == lockClient(own.life()) {
+		of = own
+	}
 	return func(e *xdr.Encoder) {
 		length := h.Range.Length
 		if length == 0 {
@@ -224,7 +228,7 @@ func (c *compound) describe(h *fsstate.LockHolder) body {
 		e.Uint64(h.Range.Offset)
 		e.Uint64(length)
 		e.Uint32(kind)
-		e.Uint64(0) // the owner's client is no business of others
+		e.Uint64(uint64(of))
 		e.String(owner)
 	}
 }

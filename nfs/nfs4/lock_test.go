@@ -29,7 +29,12 @@ func TestLocksExcludeOtherOwners(t *testing.T) {
 	}
 	other.do(okay, append(file, locking(theirs, "o", nfsv4.WRITE_LT, 20, toEnd))...)
 	c.do(okay, append(file, lockTest("o", nfsv4.WRITE_LT, 10, 10))...) // one's own
-	c.do(nfsv4.NFS4ERR_DENIED, append(file, lockTest("another", nfsv4.WRITE_LT, 10, 10))...)
+	own := c.do(nfsv4.NFS4ERR_DENIED, append(file, lockTest("another", nfsv4.WRITE_LT, 10, 10))...)[2].(*nfsv4.NfsResop4_OP_LOCKT)
+	for res, want := range map[*nfsv4.NfsResop4_OP_LOCKT]uint64{own: c.id, test: 0} {
+		if got := res.Oplockt.(*nfsv4.Lockt4res_NFS4ERR_DENIED).Denied.Owner.Clientid; got != want {
+			t.Errorf("LOCKT names client %#x, want %#x", got, want)
+		}
+	}
 
 	lock = c.state(append(file, lockingMore(lock, nfsv4.READ_LT, 10, 5))...)
 	other.do(okay, append(file, lockTest("o", nfsv4.READ_LT, 10, 5))...)
