@@ -25,9 +25,10 @@ type direct struct {
 	peer    netip.Addr
 }
 
-func newDirect() direct {
+func newDirect() direct { return directTo(timed(time.Now)) }
+
+func directTo(backend nfs.Backend) direct {
 	cluster := [8]byte{1}
-	backend := timed(time.Now)
 	d := direct{backend: backend, peer: netip.MustParseAddr("10.0.0.1")}
 	d.server = nfs4.NewServer(nfs4.Config{
 		Invoke: func(ctx context.Context, _ *rpc.Call, _ time.Time, o *fsstate.Op) (fsstate.Result, error) {

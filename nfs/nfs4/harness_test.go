@@ -164,9 +164,7 @@ func (c *client) send(args []byte) (*nfsv4.Compound4res, error) {
 		c.t.Fatalf("reply of %d bytes, of which %d are left: %v", len(reply), r.Len(), err)
 	}
 	c.t.Helper()
-	if n := len(res.Resarray); n > 0 && !mayReturn(res.Resarray[n-1].GetResop(), res.Status) {
-		c.t.Errorf("operation %d must not return %s", res.Resarray[n-1].GetResop(), nfsv4.Nfsstat4_name[res.Status])
-	}
+	checkStatus(c.t, res)
 	return res, nil
 }
 

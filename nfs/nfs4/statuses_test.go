@@ -1,83 +1,188 @@
 package nfs4_test
 
 import (
+	"maps"
 	"slices"
+	"strings"
+	"testing"
 
 	"github.com/buildbarn/go-xdr/pkg/protocols/nfsv4"
 )
 
-// mayReturn reports whether an operation may return a status, by RFC 8881 §15.2. EPERM, which the RFC does not list for all operations
-// that a sticky directory refuses, is allowed for those.
-func mayReturn(number nfsv4.NfsOpnum4, s code) bool {
-	const (
-		access, inval, noEnt, exist, isDir, notDir = nfsv4.NFS4ERR_ACCESS, nfsv4.NFS4ERR_INVAL, nfsv4.NFS4ERR_NOENT, nfsv4.NFS4ERR_EXIST,
-			nfsv4.NFS4ERR_ISDIR, nfsv4.NFS4ERR_NOTDIR
+// pair is an operation and an error, by the RFC's names without their prefixes.
+type pair struct{ op, status string }
 
-		symlink, wrongType = nfsv4.NFS4ERR_SYMLINK, nfsv4.NFS4ERR_WRONG_TYPE
+func opName(number nfsv4.NfsOpnum4) string {
+	return strings.TrimPrefix(nfsv4.NfsOpnum4_name[number], "OP_")
+}
+func statusName(s code) string { return strings.TrimPrefix(nfsv4.Nfsstat4_name[s], "NFS4ERR_") }
 
-		badID, oldID, expired = nfsv4.NFS4ERR_BAD_STATEID, nfsv4.NFS4ERR_OLD_STATEID, nfsv4.NFS4ERR_EXPIRED
+// groups are short for errors or operations that the tables name together.
+var groups = map[string]string{
+	"session": "BADXDR DEADSESSION DELAY REP_TOO_BIG REP_TOO_BIG_TO_CACHE REQ_TOO_BIG RETRY_UNCACHED_REP TOO_MANY_OPS",
+	"common":  "session SERVERFAULT OP_NOT_IN_SESSION",
+	"alone":   "session SERVERFAULT NOT_ONLY_OP",
+	"handle":  "FHEXPIRED MOVED NOFILEHANDLE STALE",
+	"name":    "ACCESS BADCHAR BADNAME INVAL NAMETOOLONG NOTDIR",
+	"type":    "ISDIR SYMLINK WRONG_TYPE",
+	"state":   "ADMIN_REVOKED BAD_STATEID EXPIRED OLD_STATEID",
+	"reclaim": "GRACE NO_GRACE RECLAIM_BAD RECLAIM_CONFLICT",
+	"room":    "DQUOT NOSPC ROFS",
+	"range":   "ACCESS BAD_RANGE INVAL LOCK_RANGE WRONG_CRED",
+	"data":    "ACCESS DELEG_REVOKED GRACE INVAL IO LOCKED OPENMODE",
+	"compare": "ACCESS ATTRNOTSUPP BADCHAR GRACE INVAL IO UNKNOWN_LAYOUTTYPE WRONG_TYPE",
+	"layout":  "ADMIN_REVOKED DELEG_REVOKED EXPIRED GRACE INVAL NOTSUPP UNKNOWN_LAYOUTTYPE",
 
-		openMode, locked, grace, noGrace = nfsv4.NFS4ERR_OPENMODE, nfsv4.NFS4ERR_LOCKED, nfsv4.NFS4ERR_GRACE, nfsv4.NFS4ERR_NO_GRACE
-	)
-	always := []code{
-		okay, nfsv4.NFS4ERR_BADXDR, nfsv4.NFS4ERR_DELAY, nfsv4.NFS4ERR_OP_NOT_IN_SESSION, nfsv4.NFS4ERR_REP_TOO_BIG,
-		nfsv4.NFS4ERR_REP_TOO_BIG_TO_CACHE, nfsv4.NFS4ERR_REQ_TOO_BIG, nfsv4.NFS4ERR_SERVERFAULT, nfsv4.NFS4ERR_TOO_MANY_OPS,
+	"obsolete": "OPEN_CONFIRM RELEASE_LOCKOWNER RENEW SETCLIENTID SETCLIENTID_CONFIRM",
+	"optional": "DELEGPURGE DELEGRETURN WANT_DELEGATION OPENATTR GETDEVICEINFO GETDEVICELIST LAYOUTCOMMIT LAYOUTGET LAYOUTRETURN",
+}
+
+// expand returns the names in a list. A group stands for its members, "*" for all, and "-NAME" takes a name out again.
+func expand(list string, all ...string) (names []string) {
+	for word := range strings.FieldsSeq(list) {
+		switch {
+		case word == "*":
+			names = append(names, all...)
+		case word[0] == '-':
+			out := expand(word[1:])
+			names = slices.DeleteFunc(names, func(n string) bool { return slices.Contains(out, n) })
+		case groups[word] != "":
+			names = append(names, expand(groups[word])...)
+		default:
+			names = append(names, word)
+		}
 	}
-	handles := []code{nfsv4.NFS4ERR_NOFILEHANDLE, nfsv4.NFS4ERR_STALE}
-	names := []code{access, inval, nfsv4.NFS4ERR_BADCHAR, nfsv4.NFS4ERR_BADNAME, nfsv4.NFS4ERR_NAMETOOLONG, notDir}
-	changes := []code{nfsv4.NFS4ERR_ROFS, nfsv4.NFS4ERR_NOSPC, nfsv4.NFS4ERR_DQUOT, nfsv4.NFS4ERR_PERM, grace}
-	sets := []code{access, inval, nfsv4.NFS4ERR_ATTRNOTSUPP, nfsv4.NFS4ERR_BADOWNER}
-	files := []code{access, inval, isDir, symlink, wrongType, grace}
-	alone := []code{nfsv4.NFS4ERR_NOT_ONLY_OP, nfsv4.NFS4ERR_INVAL}
-	lists := map[nfsv4.NfsOpnum4][][]code{
-		nfsv4.OP_ACCESS:               {handles, {access, inval}},
-		nfsv4.OP_CLOSE:                {handles, {badID, oldID, expired, nfsv4.NFS4ERR_LOCKS_HELD}},
-		nfsv4.OP_COMMIT:               {handles, {access, isDir, symlink, wrongType}},
-		nfsv4.OP_CREATE:               {handles, names, changes, sets, {exist, nfsv4.NFS4ERR_BADTYPE, nfsv4.NFS4ERR_MLINK}},
-		nfsv4.OP_GETATTR:              {handles, {access, inval, wrongType}},
-		nfsv4.OP_GETFH:                {handles},
-		nfsv4.OP_LINK:                 {handles, names, changes, {exist, isDir, noEnt, symlink, wrongType, nfsv4.NFS4ERR_MLINK, nfsv4.NFS4ERR_XDEV}},
-		nfsv4.OP_LOCK:                 {handles, files, {badID, oldID, expired, openMode, noGrace, nfsv4.NFS4ERR_DENIED, nfsv4.NFS4ERR_DEADLOCK, nfsv4.NFS4ERR_ROFS}},
-		nfsv4.OP_LOCKT:                {handles, files, {nfsv4.NFS4ERR_DENIED, nfsv4.NFS4ERR_ROFS}},
-		nfsv4.OP_LOCKU:                {handles, {access, inval, badID, oldID, expired}},
-		nfsv4.OP_LOOKUP:               {handles, names, {noEnt, symlink}},
-		nfsv4.OP_LOOKUPP:              {handles, {access, noEnt, notDir, symlink}},
-		nfsv4.OP_NVERIFY:              {handles, {access, inval, nfsv4.NFS4ERR_ATTRNOTSUPP, nfsv4.NFS4ERR_SAME}},
-		nfsv4.OP_OPEN:                 {handles, names, changes, sets, files, {exist, noEnt, noGrace, nfsv4.NFS4ERR_FBIG, badID, nfsv4.NFS4ERR_RECLAIM_BAD, nfsv4.NFS4ERR_SHARE_DENIED}},
-		nfsv4.OP_OPEN_DOWNGRADE:       {handles, {inval, badID, oldID, expired}},
-		nfsv4.OP_PUTFH:                {{nfsv4.NFS4ERR_BADHANDLE, nfsv4.NFS4ERR_STALE}},
-		nfsv4.OP_READ:                 {handles, files, {badID, oldID, expired, openMode, locked}},
-		nfsv4.OP_READDIR:              {handles, {access, inval, notDir, nfsv4.NFS4ERR_BAD_COOKIE, nfsv4.NFS4ERR_NOT_SAME, nfsv4.NFS4ERR_TOOSMALL}},
-		nfsv4.OP_READLINK:             {handles, {access, inval, wrongType}},
-		nfsv4.OP_REMOVE:               {handles, names, changes, {noEnt, nfsv4.NFS4ERR_NOTEMPTY}},
-		nfsv4.OP_RENAME:               {handles, names, changes, {noEnt, exist, nfsv4.NFS4ERR_NOTEMPTY, nfsv4.NFS4ERR_MLINK, nfsv4.NFS4ERR_XDEV}},
-		nfsv4.OP_RESTOREFH:            {handles},
-		nfsv4.OP_SAVEFH:               {handles},
-		nfsv4.OP_SECINFO:              {handles, names, {noEnt}},
-		nfsv4.OP_SETATTR:              {handles, changes, sets, files, {badID, oldID, expired, openMode, locked, nfsv4.NFS4ERR_FBIG}},
-		nfsv4.OP_VERIFY:               {handles, {access, inval, nfsv4.NFS4ERR_ATTRNOTSUPP, nfsv4.NFS4ERR_NOT_SAME}},
-		nfsv4.OP_WRITE:                {handles, changes, files, {badID, oldID, expired, openMode, locked, nfsv4.NFS4ERR_FBIG}},
-		nfsv4.OP_BIND_CONN_TO_SESSION: {alone, {nfsv4.NFS4ERR_BADSESSION}},
-		nfsv4.OP_EXCHANGE_ID: {alone, {
-			noEnt, nfsv4.NFS4ERR_CLID_INUSE, nfsv4.NFS4ERR_NOT_SAME, nfsv4.NFS4ERR_PERM, nfsv4.NFS4ERR_ENCR_ALG_UNSUPP,
-		}},
-		nfsv4.OP_CREATE_SESSION: {alone, {
-			nfsv4.NFS4ERR_CLID_INUSE, nfsv4.NFS4ERR_SEQ_MISORDERED, nfsv4.NFS4ERR_STALE_CLIENTID, nfsv4.NFS4ERR_TOOSMALL,
-		}},
-		nfsv4.OP_DESTROY_SESSION:    {alone, {nfsv4.NFS4ERR_BADSESSION}},
-		nfsv4.OP_FREE_STATEID:       {{badID, oldID, nfsv4.NFS4ERR_LOCKS_HELD}},
-		nfsv4.OP_GET_DIR_DELEGATION: {handles, {access, notDir}},
-		nfsv4.OP_SECINFO_NO_NAME:    {handles, {access, inval, noEnt, notDir}},
-		nfsv4.OP_SEQUENCE: {{
-			nfsv4.NFS4ERR_BADSESSION, nfsv4.NFS4ERR_BADSLOT, nfsv4.NFS4ERR_SEQUENCE_POS, nfsv4.NFS4ERR_SEQ_FALSE_RETRY, nfsv4.NFS4ERR_SEQ_MISORDERED,
-		}},
-		nfsv4.OP_DESTROY_CLIENTID: {alone, {nfsv4.NFS4ERR_CLIENTID_BUSY, nfsv4.NFS4ERR_STALE_CLIENTID}},
-		nfsv4.OP_RECLAIM_COMPLETE: {{nfsv4.NFS4ERR_COMPLETE_ALREADY, nfsv4.NFS4ERR_NOFILEHANDLE}},
-		nfsv4.OP_ILLEGAL:          {{nfsv4.NFS4ERR_OP_ILLEGAL}},
+	return names
+}
+
+// errorsOf has the errors of each operation (RFC 8881 §15.2, as the working group's draft of its successor has it).
+var errorsOf = map[string]string{
+	"ACCESS":               "common handle ACCESS INVAL IO",
+	"BACKCHANNEL_CTL":      "common -SERVERFAULT INVAL NOENT",
+	"BIND_CONN_TO_SESSION": "alone BADSESSION BAD_SESSION_DIGEST INVAL",
+	"CLOSE":                "common handle state LOCKS_HELD WRONG_CRED",
+	"COMMIT":               "common handle type ACCESS IO",
+	"CREATE":               "common handle name room ATTRNOTSUPP BADOWNER BADTYPE EXIST IO MLINK PERM UNSAFE_COMPOUND",
+	"CREATE_SESSION":       "alone CLID_INUSE INVAL NOENT NOSPC SEQ_MISORDERED STALE_CLIENTID TOOSMALL WRONG_CRED",
+	"DELEGPURGE":           "common NOTSUPP WRONG_CRED",
+	"DELEGRETURN":          "common handle state DELEG_REVOKED INVAL NOTSUPP WRONG_CRED",
+	"DESTROY_CLIENTID":     "alone CLIENTID_BUSY STALE_CLIENTID WRONG_CRED",
+	"DESTROY_SESSION":      "alone BACK_CHAN_BUSY BADSESSION CB_PATH_DOWN CONN_NOT_BOUND_TO_SESSION STALE_CLIENTID WRONG_CRED",
+	"EXCHANGE_ID":          "alone BADCHAR CLID_INUSE ENCR_ALG_UNSUPP HASH_ALG_UNSUPP INVAL NOENT NOT_SAME",
+	"FREE_STATEID":         "common BAD_STATEID LOCKS_HELD OLD_STATEID WRONG_CRED",
+	"GETATTR":              "common handle ACCESS GRACE INVAL IO WRONG_TYPE",
+	"GETDEVICEINFO":        "common INVAL NOENT NOTSUPP TOOSMALL UNKNOWN_LAYOUTTYPE",
+	"GETDEVICELIST":        "common BAD_COOKIE FHEXPIRED INVAL IO NOFILEHANDLE NOTSUPP NOT_SAME UNKNOWN_LAYOUTTYPE",
+	"GETFH":                "handle OP_NOT_IN_SESSION",
+	"GET_DIR_DELEGATION":   "common handle ACCESS DIRDELEG_UNAVAIL GRACE INVAL IO NOTDIR NOTSUPP",
+	"ILLEGAL":              "BADXDR OP_ILLEGAL",
+	"LAYOUTCOMMIT":         "common handle layout reclaim ACCESS ATTRNOTSUPP BADIOMODE BADLAYOUT FBIG IO ISDIR SYMLINK WRONG_CRED",
+	"LAYOUTGET": "common handle layout state data BADIOMODE BADLAYOUT DQUOT LAYOUTTRYLATER LAYOUTUNAVAILABLE NOSPC RECALLCONFLICT TOOSMALL " +
+		"WRONG_TYPE",
+	"LAYOUTRETURN": "common handle layout state ISDIR NO_GRACE WRONG_CRED WRONG_TYPE",
+	"LINK":         "common handle name room type EXIST FILE_OPEN GRACE IO MLINK NOTSUPP WRONGSEC XDEV",
+	"LOCK":         "common handle range state type reclaim DEADLOCK DENIED LOCK_NOTSUPP OPENMODE ROFS",
+	"LOCKT":        "common -SERVERFAULT handle range type DENIED GRACE ROFS",
+	"LOCKU":        "common handle range state",
+	"LOOKUP":       "common handle name IO NOENT SYMLINK WRONGSEC",
+	"LOOKUPP":      "common -BADXDR handle ACCESS IO NOENT NOTDIR SYMLINK WRONGSEC",
+	"NVERIFY":      "common handle compare SAME",
+	"OPEN": "common handle name room state type reclaim ATTRNOTSUPP BADOWNER DELEG_ALREADY_WANTED DELEG_REVOKED EXIST FBIG IO NOENT PERM " +
+		"SHARE_DENIED UNSAFE_COMPOUND WRONGSEC",
+	"OPENATTR":         "common handle room ACCESS IO NOENT NOTSUPP UNSAFE_COMPOUND WRONG_TYPE",
+	"OPEN_DOWNGRADE":   "common handle state INVAL ROFS WRONG_CRED",
+	"PUTFH":            "common BADHANDLE MOVED STALE WRONGSEC",
+	"PUTPUBFH":         "common -BADXDR WRONGSEC",
+	"PUTROOTFH":        "common -BADXDR WRONGSEC",
+	"READ":             "common handle state type data PNFS_IO_HOLE PNFS_NO_LAYOUT",
+	"READDIR":          "common handle ACCESS BAD_COOKIE INVAL IO NOTDIR NOT_SAME TOOSMALL",
+	"READLINK":         "common -BADXDR handle ACCESS INVAL IO WRONG_TYPE",
+	"RECLAIM_COMPLETE": "common handle COMPLETE_ALREADY INVAL WRONG_CRED WRONG_TYPE",
+	"REMOVE":           "common handle name FILE_OPEN GRACE IO NOENT NOTEMPTY ROFS",
+	"RENAME":           "common handle name room EXIST FILE_OPEN GRACE IO MLINK NOENT NOTEMPTY WRONGSEC XDEV",
+	"RESTOREFH":        "common -BADXDR -DELAY handle WRONGSEC",
+	"SAVEFH":           "common -BADXDR -DELAY handle",
+	"SECINFO":          "common handle name NOENT",
+	"SECINFO_NO_NAME":  "common handle ACCESS INVAL NOENT NOTDIR NOTSUPP",
+	"SEQUENCE":         "session BADSESSION BADSLOT BAD_HIGH_SLOT CONN_NOT_BOUND_TO_SESSION SEQUENCE_POS SEQ_FALSE_RETRY SEQ_MISORDERED",
+	"SETATTR":          "common handle state data room ATTRNOTSUPP BADCHAR BADOWNER FBIG PERM UNKNOWN_LAYOUTTYPE WRONG_TYPE",
+	"SET_SSV":          "common -SERVERFAULT BAD_SESSION_DIGEST INVAL",
+	"TEST_STATEID":     "common",
+	"VERIFY":           "common handle compare NOT_SAME",
+	"WANT_DELEGATION":  "common handle reclaim DELEG_ALREADY_WANTED INVAL IO NOTSUPP RECALLCONFLICT WRONG_TYPE",
+	"WRITE":            "common handle state type data room FBIG PNFS_IO_HOLE PNFS_NO_LAYOUT",
+	"obsolete":         "NOTSUPP",
+}
+
+// furtherErrorsOf has the errors that the server sends although §15.2 lacks them.
+var furtherErrorsOf = map[string]string{
+	// Other sections demand these.
+	"EXCHANGE_ID": "PERM",                             // §18.35.4, case 9
+	"GETFH":       "REP_TOO_BIG REP_TOO_BIG_TO_CACHE", // §2.10.6.4
+	"obsolete":    "OP_NOT_IN_SESSION",                // §18.46.3
+
+	// Programs get EPERM from a sticky directory on a local disk and by version 3.
+	"REMOVE RENAME": "PERM",
+	// mount has to tell a machine without exports that access is denied, and no listed error says that.
+	"PUTPUBFH PUTROOTFH": "ACCESS",
+}
+
+// allowed has the pairs of both tables.
+var allowed = func() map[pair]bool {
+	pairs := make(map[pair]bool)
+	for _, table := range []map[string]string{errorsOf, furtherErrorsOf} {
+		for ops, statuses := range table {
+			for _, o := range expand(ops) {
+				for _, s := range expand(statuses) {
+					pairs[pair{o, s}] = true
+				}
+			}
+		}
 	}
-	allowed, known := lists[number]
-	if !known && s == nfsv4.NFS4ERR_NOTSUPP {
-		return true
+	return pairs
+}()
+
+// opsWith returns the operations that may have an error; with "", all operations.
+func opsWith(status string) []string {
+	ops := make(map[string]bool)
+	for p := range allowed {
+		if status == "" || p.status == status {
+			ops[p.op] = true
+		}
 	}
-	return slices.Contains(always, s) || slices.ContainsFunc(allowed, func(list []code) bool { return slices.Contains(list, s) })
+	return slices.Sorted(maps.Keys(ops))
+}
+
+// checkStatus fails a test whose call ends with an error that the operation must not have, or that is listed as never sent.
+func checkStatus(t testing.TB, res *nfsv4.Compound4res) {
+	t.Helper()
+	if len(res.Resarray) == 0 || res.Status == okay {
+		return
+	}
+	p := pair{opName(res.Resarray[len(res.Resarray)-1].GetResop()), statusName(res.Status)}
+	if !allowed[p] {
+		t.Errorf("%s must not return %s (%d)", p.op, p.status, res.Status)
+	} else if reason := excused[p]; reason != "" {
+		t.Errorf("%s returned %s, although %s", p.op, p.status, reason)
+	}
+}
+
+func TestTheTablesHaveTheNamesOfTheCodec(t *testing.T) {
+	var ops, statuses []string
+	for number := range nfsv4.NfsOpnum4_name {
+		if number <= nfsv4.OP_RECLAIM_COMPLETE || number == nfsv4.OP_ILLEGAL { // the others are of version 4.2
+			ops = append(ops, opName(number))
+		}
+	}
+	if slices.Sort(ops); !slices.Equal(ops, opsWith("")) {
+		t.Errorf("the tables have operations %v, want %v", opsWith(""), ops)
+	}
+	for s := range nfsv4.Nfsstat4_name {
+		statuses = append(statuses, statusName(s))
+	}
+	for p := range allowed {
+		if !slices.Contains(statuses, p.status) {
+			t.Errorf("%s has an error %s, which the codec does not know", p.op, p.status)
+		}
+	}
 }
