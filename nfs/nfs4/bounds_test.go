@@ -3,7 +3,11 @@ package nfs4_test
 import (
 	"bytes"
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
+
+	"bfsd/fsstate"
 
 	"github.com/buildbarn/go-xdr/pkg/protocols/nfsv4"
 )
@@ -65,5 +69,23 @@ func TestHugeArraysAreRefusedOrIgnored(t *testing.T) {
 		"SETATTR": rewritten{setAttr(anonymous, nfsv4.Fattr4{}), -8, claimed}, "WRITE": rewritten{write(anonymous, 0, ""), -4, claimed},
 	} {
 		t.Run(name, func(*testing.T) { c.do(nfsv4.NFS4ERR_BADXDR, root, o) })
+	}
+}
+
+// The first operation refuses the call, so the others cost nothing.
+func TestACallPastALimitDoesNotReachTheFileSystem(t *testing.T) {
+	s := newScene(t)
+	s.fault = func(o *fsstate.Op) (res fsstate.Result, err error) {
+		t.Errorf("the file system gets %T", o.Args)
+		return res, err
+	}
+	s.c.sequence++
+	for want, ops := range map[code][]op{
+		nfsv4.NFS4ERR_TOO_MANY_OPS: slices.Repeat([]op{root}, 100_000),
+		nfsv4.NFS4ERR_REQ_TOO_BIG:  {root, lookup("f"), write(anonymous, 0, strings.Repeat("d", 1<<20))},
+	} {
+		if got := s.c.call(want, append([]op{s.c.next()}, ops...)...); len(got) != 1 {
+			t.Errorf("%s after %d operations", statusName(want), len(got))
+		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"bfsd/nfs/nfs4"
 	"bfsd/nfs/rpc"
 	"bfsd/nfs/xdr"
 
@@ -35,6 +36,10 @@ func FuzzCompound(f *testing.F) {
 	add(&nfsv4.NfsArgop4_OP_DESTROY_SESSION{})
 	add(&nfsv4.NfsArgop4_OP_BIND_CONN_TO_SESSION{})
 	add(&nfsv4.NfsArgop4_OP_BACKCHANNEL_CTL{}, &nfsv4.NfsArgop4_OP_RECLAIM_COMPLETE{}, &nfsv4.NfsArgop4_OP_DESTROY_CLIENTID{})
+	calls := newScene(f).calls()
+	for _, name := range opsWith("") {
+		add(calls[name]...)
+	}
 	f.Fuzz(func(t *testing.T, count uint8, inSession bool, ops []byte) {
 		c := newDirect().client(t)
 		c.introduce()
@@ -61,8 +66,31 @@ func FuzzCompound(f *testing.F) {
 		r := bytes.NewReader(reply)
 		if _, err := res.ReadFrom(r); err != nil && !strings.Contains(err.Error(), "UTF-8") || err == nil && r.Len() > 0 {
 			t.Errorf("reply of %d bytes, of which %d are left: %v", len(reply), r.Len(), err)
+		} else if err == nil {
+			checkStatus(t, &res)
 		}
 		if len(reply) > 2<<20 {
+			t.Errorf("reply of %d bytes", len(reply))
+		}
+	})
+}
+
+// FuzzCall sends arbitrary bytes, also in place of the tag and the count, to IntentOf and then to the server, as package nfs does.
+func FuzzCall(f *testing.F) {
+	s := newScene(f)
+	calls := s.calls()
+	for _, name := range opsWith("") {
+		f.Add(encode(f, append([]op{s.c.next()}, calls[name]...)...))
+	}
+	f.Fuzz(func(t *testing.T, args []byte) {
+		call := rpc.Call{Prog: 100003, Vers: 4, Proc: 1, Args: args}
+		intent := nfs4.IntentOf(&call)
+		if intent.Reply < 0 || intent.Reply > 2<<20 {
+			t.Errorf("the server would reserve %d bytes", intent.Reply)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond) // ends the wait for a lock
+		defer cancel()
+		if reply, _ := newDirect().Call(ctx, call, func(e *xdr.Encoder) { e.Fixed(args) }); len(reply) > 2<<20 {
 			t.Errorf("reply of %d bytes", len(reply))
 		}
 	})
