@@ -6,9 +6,12 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"bfsd/internal/nfsclient"
 	"bfsd/nfs/nfs3"
@@ -18,6 +21,8 @@ const (
 	pageSize = 4096
 	fileSize = 256 << 20
 	piece    = 8 << 20 // written or read at a time
+	// readsAtOnce is how many calls read a large file at a time, as with a kernel client.
+	readsAtOnce = 2
 )
 
 // files are large files whose content is a function of its place, and of the changes made since.
@@ -27,6 +32,7 @@ type files struct {
 	handles []nfs3.FH
 	count   int
 	random  int                 // bytes of each page; the rest are zeros
+	written map[int]uint64      // by file: how often
 	changed map[[2]int][]change // by file and page
 	buf     []byte
 }
@@ -42,6 +48,7 @@ func (f *files) page(b []byte, file, page int) []byte {
 	var seed [32]byte
 	binary.BigEndian.PutUint64(seed[:], uint64(file)) //nolint:gosec // a count
 	binary.BigEndian.PutUint64(seed[8:], uint64(page))
+	binary.BigEndian.PutUint64(seed[16:], f.written[file])
 	start := len(b)
 	b = append(b, make([]byte, pageSize)...)
 	_, _ = rand.NewChaCha8(seed).Read(b[start : start+f.random]) // never fails
@@ -60,14 +67,33 @@ func (f *files) pages(file, first, count int) []byte {
 	return f.buf
 }
 
-func (f *files) write(ctx context.Context) error {
-	f.changed = map[[2]int][]change{}
-	for i := range f.count {
-		made, err := f.nfs.Create(ctx, f.root, fmt.Sprint("file", i), nfs3.Unchecked, nfs3.Sattr{})
+// mount finds the files through a client. A cluster that was made from a backup has other handles.
+func (f *files) mount(ctx context.Context, client *nfsclient.Client) (err error) {
+	if f.root, err = client.Mount(ctx, "/"); err != nil {
+		return err
+	}
+	for i := range f.handles {
+		found, err := client.Lookup(ctx, f.root, fmt.Sprint("file", i))
 		if err != nil {
 			return err
 		}
-		f.handles = append(f.handles, made.Object)
+		f.handles[i] = found.Object
+	}
+	f.nfs = client
+	return nil
+}
+
+// write gives the first files a new content.
+func (f *files) write(ctx context.Context, count int) error {
+	maps.DeleteFunc(f.changed, func(at [2]int, _ []change) bool { return at[0] < count })
+	for i := range count {
+		if f.written[i]++; i == len(f.handles) {
+			made, err := f.nfs.Create(ctx, f.root, fmt.Sprint("file", i), nfs3.Unchecked, nfs3.Sattr{})
+			if err != nil {
+				return err
+			}
+			f.handles = append(f.handles, made.Object)
+		}
 		for at := 0; at < fileSize; at += piece {
 			if err := f.nfs.WriteAt(ctx, f.handles[i], uint64(at), f.pages(i, at/pageSize, piece/pageSize)); err != nil { //nolint:gosec // positive
 				return err
@@ -87,13 +113,36 @@ func (f *files) reads(ctx context.Context, calls int) (string, error) {
 
 func (f *files) verify(ctx context.Context, file, first, count int) error {
 	got := make([]byte, count*pageSize)
-	if _, err := f.nfs.ReadAt(ctx, f.handles[file], got, uint64(first)*pageSize); err != nil { //nolint:gosec // positive
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(readsAtOnce)
+	for at := 0; at < len(got); at += nfsclient.IOSize {
+		g.Go(func() error {
+			_, err := f.nfs.ReadAt(ctx, f.handles[file], got[at:min(at+nfsclient.IOSize, len(got))], uint64(first*pageSize+at)) //nolint:gosec // positive
+			return err
+		})
+	}
+	if err := g.Wait(); err != nil {
 		return err
 	}
 	if !bytes.Equal(got, f.pages(file, first, count)) {
 		return fmt.Errorf("file %d has wrong bytes between page %d and %d", file, first, first+count)
 	}
 	return nil
+}
+
+// verifyAll reads all files.
+func (f *files) verifyAll(ctx context.Context) (err error) {
+	for file := 0; file < f.count && err == nil; file++ {
+		err = f.verifyFile(ctx, file)
+	}
+	return err
+}
+
+func (f *files) verifyFile(ctx context.Context, file int) (err error) {
+	for at := 0; at < fileSize && err == nil; at += piece {
+		err = f.verify(ctx, file, at/pageSize, piece/pageSize)
+	}
+	return err
 }
 
 // changes writes into pages at random places, and reads them again.
@@ -124,13 +173,7 @@ func (f *files) besides(ctx context.Context, addr string) (string, error) {
 	defer other.Close()
 	read := make(chan error, 1)
 	began := time.Now()
-	go func() {
-		var err error
-		for at := 0; at < fileSize && err == nil; at += piece {
-			err = f.verify(ctx, 0, at/pageSize, piece/pageSize)
-		}
-		read <- err
-	}()
+	go func() { read <- f.verifyFile(ctx, 0) }()
 	var took []time.Duration
 	for n := 0; ; n++ {
 		select {

@@ -1,7 +1,7 @@
 // Command capacity measures a cluster whose files are larger than the memory of its replicas: how fast it writes and reads them, how much
 // memory and disk each process takes, and how long small calls take meanwhile. It checks every byte that it reads.
 //
-// Start reading at run. files.go says what the files contain, processes.go watches the cluster's processes.
+// Start reading at run. files.go says what the files contain, cluster.go runs bfsd, and processes.go watches it.
 package main
 
 import (
@@ -10,30 +10,24 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"os/signal"
 	"path/filepath"
-	"strconv"
 	"syscall"
 	"time"
 
 	"github.com/alecthomas/kong"
 	"github.com/dustin/go-humanize"
-
-	"bfsd/internal/child"
-	"bfsd/internal/nfsclient"
 )
 
 type options struct {
-	Bfsd   string  `help:"The program." required:"" type:"existingfile" placeholder:"FILE"`
-	Size   string  `help:"How much to write (${default})." default:"16GiB"`
-	Memory string  `help:"The memory of each process: a soft limit of its heap (GOMEMLIMIT), whose excess by a tenth is a failure (${default})." default:"2GiB"`
-	Random int     `help:"How much of each page is random, in percent; disks hold the rest in little room (${default})." default:"100"`
-	Calls  int     `help:"Random reads, and changes of parts of pages (${default})." default:"2000"`
-	Dir    string  `help:"A new directory for the cluster; it is removed afterwards." required:"" placeholder:"DIR"`
-	Backup bool    `help:"Also export the files, and check and import the backup."`
-	Addr   string  `help:"Where the gateway listens (${default})." default:"127.0.0.1:12049"`
-	memory float64 // bytes
+	Bfsd   string `help:"The program." required:"" type:"existingfile" placeholder:"FILE"`
+	Size   string `help:"How much to write (${default})." default:"16GiB"`
+	Memory string `help:"The memory of each process (${default}). Its heap gets the soft limit that bfsd chooses on such a machine; taking more than all of it is a failure." default:"2GiB"`
+	Random int    `help:"How much of each page is random, in percent; disks hold the rest in little room (${default})." default:"100"`
+	Calls  int    `help:"Random reads, and changes of parts of pages (${default})." default:"2000"`
+	Dir    string `help:"A new directory for the cluster; it is removed after a success." required:"" placeholder:"DIR"`
+	Backup bool   `help:"Also export the files, import them into a new cluster, and read all of them there."`
+	Addr   string `help:"Where the gateway listens (${default})." default:"127.0.0.1:12049"`
 }
 
 func main() {
@@ -48,6 +42,12 @@ func main() {
 	}
 }
 
+// step is a part of the benchmark. It returns what it has measured beside its time.
+type step struct {
+	name string
+	do   func(context.Context) (string, error)
+}
+
 func (o options) run(ctx context.Context, out io.Writer) (err error) {
 	size, err1 := humanize.ParseBytes(o.Size)
 	memory, err2 := humanize.ParseBytes(o.Memory)
@@ -57,100 +57,51 @@ func (o options) run(ctx context.Context, out io.Writer) (err error) {
 	if _, err := os.Stat(o.Dir); err == nil {
 		return fmt.Errorf("--dir %s exists: name a new directory", o.Dir)
 	}
-	o.memory = float64(memory)
-	defer func() { err = errors.Join(err, os.RemoveAll(o.Dir)) }()
-	f := files{count: int(max(1, size/fileSize)), random: o.Random * pageSize / 100} //nolint:gosec // a count
-	cluster := filepath.Join(o.Dir, "cluster")
-	w := &watch{out: out, limit: o.memory}
-	up, err := o.up(ctx, w, cluster, size)
-	if err != nil {
-		return err
+	f := &files{
+		count: int(max(1, size/fileSize)), random: o.Random * pageSize / 100, //nolint:gosec // a count
+		written: map[int]uint64{}, changed: map[[2]int][]change{},
 	}
-	defer func() { err = errors.Join(err, up.Stop(time.Minute)) }()
-	if f.nfs, err = nfsclient.Dial(ctx, o.Addr); err != nil {
-		return err
-	}
-	if f.root, err = f.nfs.Mount(ctx, "/"); err != nil {
-		return err
-	}
-	written := float64(f.count) * fileSize
-	for _, step := range []struct {
-		name string
-		do   func(context.Context) (string, error)
-	}{
-		{"write " + humanize.IBytes(uint64(written)), func(ctx context.Context) (string, error) { return rate(written, func() error { return f.write(ctx) }) }},
-		{"read at random", func(ctx context.Context) (string, error) { return f.reads(ctx, o.Calls) }},
+	c := &cluster{bfsd: o.Bfsd, dir: filepath.Join(o.Dir, "cluster"), addr: o.Addr, size: size + size/4 + 2*fileSize, memory: memory, files: f}
+	defer func() {
+		if err = errors.Join(err, c.stop()); err == nil {
+			err = os.RemoveAll(o.Dir)
+		}
+	}()
+	written, missed := float64(f.count)*fileSize, (f.count+15)/16
+	reads := func(ctx context.Context) (string, error) { return f.reads(ctx, o.Calls) }
+	steps := []step{
+		{"start", c.start},
+		{"write " + humanize.IBytes(uint64(written)), func(ctx context.Context) (string, error) {
+			return rate(written, func() error { return f.write(ctx, f.count) })
+		}},
+		{"read at random", reads},
 		{"change parts of pages", func(ctx context.Context) (string, error) { return f.changes(ctx, o.Calls) }},
 		{"read a large file", func(ctx context.Context) (string, error) { return f.besides(ctx, o.Addr) }},
-	} {
-		if err := w.step(up.Cmd.Process.Pid, cluster, step.name, func() (string, error) { return step.do(ctx) }); err != nil {
-			return err
-		}
+		{"rewrite " + humanize.IBytes(uint64(missed)*fileSize) + " without a replica", func(ctx context.Context) (string, error) { //nolint:gosec // a count
+			if err := c.stopReplica(ctx); err != nil {
+				return "", err
+			}
+			return "", f.write(ctx, missed)
+		}},
+		{"the replica returns", c.startReplica},
+		{"stop", func(context.Context) (string, error) { return "", c.stop() }},
+		{"start again", c.start},
+		{"read at random", reads},
 	}
 	if o.Backup {
-		if err := o.backup(ctx, w, cluster); err != nil {
-			return err
-		}
+		tar := filepath.Join(o.Dir, "backup.tar")
+		steps = append(steps,
+			step{"export", func(ctx context.Context) (string, error) { return c.export(ctx, tar) }},
+			step{"import into a new cluster", func(ctx context.Context) (string, error) { return c.restore(ctx, tar) }},
+			step{"start it", c.start},
+			step{"read everything", func(ctx context.Context) (string, error) {
+				return rate(written, func() error { return f.verifyAll(ctx) })
+			}})
 	}
-	if err := up.Stop(time.Minute); err != nil {
-		return err
-	}
-	if up, err = o.up(ctx, w, cluster, size); err != nil {
-		return err
-	}
-	return w.step(up.Cmd.Process.Pid, cluster, "read at random after a restart", func() (string, error) {
-		if f.nfs, err = nfsclient.Dial(ctx, o.Addr); err != nil {
-			return "", err
-		}
-		return f.reads(ctx, o.Calls)
-	})
-}
-
-// up starts the cluster, and waits until it answers.
-func (o options) up(ctx context.Context, w *watch, dir string, size uint64) (*child.Process, error) {
-	cmd := exec.Command(o.Bfsd, "up", "--dir", dir, "--nfs", o.Addr, "--max-bytes", strconv.FormatUint(size+size/4, 10)) //nolint:gosec,noctx // the user's program; Stop ends it
-	cmd.Env = append(os.Environ(), fmt.Sprintf("GOMEMLIMIT=%.0f", o.memory))
-	up, err := child.Start("bfsd up", cmd, nil)
-	if err != nil {
-		return nil, err
-	}
-	return up, w.step(cmd.Process.Pid, dir, "start", func() (string, error) {
-		for {
-			if c, err := nfsclient.Dial(ctx, o.Addr); err == nil {
-				_, err = c.Mount(ctx, "/")
-				if c.Close(); err == nil {
-					return "", nil
-				}
-			}
-			select {
-			case <-time.After(100 * time.Millisecond):
-			case <-up.Ended:
-				return "", up.Running()
-			case <-ctx.Done():
-				return "", errors.Join(ctx.Err(), up.Stop(time.Minute))
-			}
-		}
-	})
-}
-
-// backup exports the files, checks the backup, and makes a new cluster from it.
-func (o options) backup(ctx context.Context, w *watch, cluster string) error {
-	tar, copied := filepath.Join(o.Dir, "backup.tar"), filepath.Join(o.Dir, "imported")
-	for _, args := range [][]string{
-		{"export", "--config", filepath.Join(cluster, "cluster.toml"), "--output", tar},
-		{"import", "--check", tar},
-		{"import", tar, "--dir", copied, "--hosts", "127.0.0.1,127.0.0.1,127.0.0.1,127.0.0.1"},
-	} {
-		cmd := exec.CommandContext(ctx, o.Bfsd, args...) //nolint:gosec // the user's program
-		cmd.Env = append(os.Environ(), fmt.Sprintf("GOMEMLIMIT=%.0f", o.memory))
-		p, err := child.Start("bfsd "+args[0], cmd, nil)
-		if err != nil {
-			return err
-		}
-		if err := w.step(os.Getpid(), o.Dir, "bfsd "+args[0]+" "+filepath.Base(args[1]), func() (string, error) {
-			return "", p.Wait(24 * time.Hour)
-		}); err != nil {
-			return err
+	w := &watch{out: out, dir: o.Dir, store: filepath.Join(c.dir, "replica-0", "store"), limit: float64(memory)}
+	for _, s := range steps {
+		if err := w.step(s.name, func() (string, error) { return s.do(ctx) }); err != nil {
+			return fmt.Errorf("%w; %s has the replicas' logs", err, o.Dir)
 		}
 	}
 	return nil

@@ -13,19 +13,23 @@ import (
 	"github.com/dustin/go-humanize"
 )
 
+const gib = 1 << 30
+
 // watch reports each step with the memory and disk that it took.
 type watch struct {
 	out   io.Writer
+	dir   string  // has all files
+	store string  // of one replica
 	limit float64 // bytes of memory of each process
 }
 
-// step runs a step, while it looks at the children of a process and at a directory.
-func (w *watch) step(parent int, dir, name string, do func() (string, error)) error {
+// step runs a step, while it looks at the processes that the benchmark has started.
+func (w *watch) step(name string, do func() (string, error)) error {
 	peak, ended := make(chan float64), make(chan struct{})
 	go func() {
 		most := 0.0
 		for {
-			for _, m := range memory(parent) {
+			for _, m := range memory(os.Getpid()) {
 				most = max(most, m)
 			}
 			select {
@@ -44,26 +48,23 @@ func (w *watch) step(parent int, dir, name string, do func() (string, error)) er
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
-	fmt.Fprintf(w.out, "%-32s %8.1f s  %9s of memory, %9s of disk  %s\n", name, took.Seconds(), humanize.IBytes(uint64(most)), humanize.IBytes(uint64(size(dir))), said)
-	if most > 1.1*w.limit {
+	fmt.Fprintf(w.out, "%-36s %6.1f s  %5.2f GiB of memory, %5.2f GiB in a store, %5.2f in all  %s\n",
+		name, took.Seconds(), most/gib, float64(size(w.store))/gib, float64(size(w.dir))/gib, said)
+	if most > w.limit {
 		return fmt.Errorf("%s: a process took %s of memory, of %s", name, humanize.IBytes(uint64(most)), humanize.IBytes(uint64(w.limit)))
 	}
 	return nil
 }
 
-// memory is what the children of a process take, without files that the kernel has mapped.
+// memory is what the descendants of a process take, without files that the kernel has mapped.
 func memory(parent int) (bytes []float64) {
-	processes, err := filepath.Glob("/proc/[0-9]*/status")
-	if err != nil {
-		return nil
-	}
-	for _, path := range processes {
-		b, err := os.ReadFile(path)
-		if err != nil {
-			continue // it has ended
-		}
-		if status := string(b); field(status, "PPid:") == parent {
-			bytes = append(bytes, float64(field(status, "RssAnon:"))*1024)
+	lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", parent)) // the pattern is valid
+	for _, list := range lists {
+		children, _ := os.ReadFile(list) // none if it has ended
+		for _, word := range strings.Fields(string(children)) {
+			pid, _ := strconv.Atoi(word)
+			status, _ := os.ReadFile(filepath.Join("/proc", word, "status"))
+			bytes = append(append(bytes, float64(field(string(status), "RssAnon:"))*1024), memory(pid)...)
 		}
 	}
 	return bytes
