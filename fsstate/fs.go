@@ -352,7 +352,7 @@ func (fs *FS) RestoreSince(since *Snapshot, root [32]byte, fetch func(more [][32
 }
 
 // ResumeRestores makes a Restore go on where failed ones have stopped, also for another state. With CachePages, the pairs that each was
-// given must then stay where they are.
+// given must then stay where they are: each only gets pairs that were fetched.
 func (fs *FS) ResumeRestores() { fs.tree.ResumeRestores() }
 
 // Load replaces the state by the pairs that Diff emitted, in any order. The caller must compare Root with the expected one before

@@ -23,6 +23,8 @@ const (
 	piece    = 8 << 20 // written or read at a time
 	// readsAtOnce is how many calls read a large file at a time, as with a kernel client.
 	readsAtOnce = 2
+	// besidesFiles is how many files are read beside small calls.
+	besidesFiles = 4
 )
 
 // files are large files whose content is a function of its place, and of the changes made since.
@@ -130,17 +132,10 @@ func (f *files) verify(ctx context.Context, file, first, count int) error {
 	return nil
 }
 
-// verifyAll reads all files.
-func (f *files) verifyAll(ctx context.Context) (err error) {
-	for file := 0; file < f.count && err == nil; file++ {
-		err = f.verifyFile(ctx, file)
-	}
-	return err
-}
-
-func (f *files) verifyFile(ctx context.Context, file int) (err error) {
-	for at := 0; at < fileSize && err == nil; at += piece {
-		err = f.verify(ctx, file, at/pageSize, piece/pageSize)
+// verifyFiles reads the first files.
+func (f *files) verifyFiles(ctx context.Context, count int) (err error) {
+	for at := 0; at < count*fileSize && err == nil; at += piece {
+		err = f.verify(ctx, at/fileSize, at%fileSize/pageSize, piece/pageSize)
 	}
 	return err
 }
@@ -164,7 +159,7 @@ func (f *files) changes(ctx context.Context, calls int) (string, error) {
 	return said, err
 }
 
-// besides reads a whole file while another user makes small calls.
+// besides reads whole files while another user makes small calls.
 func (f *files) besides(ctx context.Context, addr string) (string, error) {
 	other, err := nfsclient.Dial(ctx, addr)
 	if err != nil {
@@ -173,12 +168,13 @@ func (f *files) besides(ctx context.Context, addr string) (string, error) {
 	defer other.Close()
 	read := make(chan error, 1)
 	began := time.Now()
-	go func() { read <- f.verifyFile(ctx, 0) }()
+	count := min(f.count, besidesFiles)
+	go func() { read <- f.verifyFiles(ctx, count) }()
 	var took []time.Duration
 	for n := 0; ; n++ {
 		select {
 		case err := <-read:
-			return fmt.Sprintf("%.0f MiB/s; small calls: %s", fileSize/(1<<20)/time.Since(began).Seconds(), percentiles(took)), err
+			return fmt.Sprintf("%.0f MiB/s; small calls: %s", float64(count*fileSize>>20)/time.Since(began).Seconds(), percentiles(took)), err
 		default:
 		}
 		call := time.Now()

@@ -76,7 +76,7 @@ func (o options) run(ctx context.Context, out io.Writer) (err error) {
 		}},
 		{"read at random", reads},
 		{"change parts of pages", func(ctx context.Context) (string, error) { return f.changes(ctx, o.Calls) }},
-		{"read a large file", func(ctx context.Context) (string, error) { return f.besides(ctx, o.Addr) }},
+		{"read large files", func(ctx context.Context) (string, error) { return f.besides(ctx, o.Addr) }},
 		{"rewrite " + humanize.IBytes(uint64(missed)*fileSize) + " without a replica", func(ctx context.Context) (string, error) { //nolint:gosec // a count
 			if err := c.stopReplica(ctx); err != nil {
 				return "", err
@@ -95,7 +95,7 @@ func (o options) run(ctx context.Context, out io.Writer) (err error) {
 			step{"import into a new cluster", func(ctx context.Context) (string, error) { return c.restore(ctx, tar) }},
 			step{"start it", c.start},
 			step{"read everything", func(ctx context.Context) (string, error) {
-				return rate(written, func() error { return f.verifyAll(ctx) })
+				return rate(written, func() error { return f.verifyFiles(ctx, f.count) })
 			}})
 	}
 	w := &watch{out: out, dir: o.Dir, store: filepath.Join(c.dir, "replica-0", "store"), limit: float64(memory)}

@@ -7,6 +7,7 @@ import (
 
 	"bfsd/internal/doctor"
 	"bfsd/internal/exit"
+	"bfsd/replica/config"
 )
 
 type doctorCmd struct {
@@ -26,9 +27,9 @@ Exit code 0: nothing is wrong, though there may be warnings; 6: something is wro
 func (c doctorCmd) Run(p *process) error {
 	findings, err := doctor.Examine(p.ctx, doctor.Options{
 		Config: c.Config, ID: c.ID, Dir: c.Dir, Key: c.Key, ReadKey: c.read, Timeout: c.Timeout, Build: buildName(),
-		Memory: func(size uint64) (total uint64, warning string, err error) {
+		Memory: func(size uint64, d config.Durability) (total uint64, warning string, err error) {
 			total, err = machineMemory()
-			return total, memoryWarning(size, total, 1), err
+			return total, memoryWarning(size, total, 1, d), err
 		},
 	})
 	if err != nil {

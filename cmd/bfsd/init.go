@@ -146,7 +146,7 @@ func (c clusterFlags) mostOnOneHost() (most int) {
 func (c clusterFlags) printMembers(p *process, cluster *config.Cluster) {
 	fmt.Fprintf(p.stdout, "%s: %d replicas (%d may be faulty), durability %s\n", filepath.Join(c.Dir, "cluster.toml"), cluster.N(), cluster.F(), cluster.Durability)
 	size, most := cluster.Limits.MaxBytes, c.mostOnOneHost()
-	fmt.Fprintf(p.stdout, "  %s for files; when full, each machine needs %s of memory to hold all of them (--max-bytes), and a gateway %s\n", terminal.Size(size), terminal.Size(memoryNeeded(size, most)), terminal.Size(gatewayMemory))
+	fmt.Fprintf(p.stdout, "  %s for files (--max-bytes); when full, each machine needs %s, and a gateway %s of memory\n", terminal.Size(size), needsOf(cluster, size, most), terminal.Size(gatewayMemory))
 	if most > 1 && !onlyHere(cluster) {
 		fmt.Fprintf(p.stdout, "  WARNING: %d replicas share a machine in --hosts, and fail together: give each its own\n", most)
 	}
@@ -192,7 +192,7 @@ func bareHost(host string) string {
 }
 
 type limitFlags struct {
-	MaxBytes byteSize `placeholder:"BYTES" help:"The file system's size, such as 8GiB. Replicas are fastest if all files fit into memory (default: 4 GiB, or less if this machine has too little memory)."`
+	MaxBytes byteSize `placeholder:"BYTES" help:"The file system's size, such as 100GiB. A replica needs 1.2 GiB of memory and a twentieth of that size, and is fastest if all files fit into memory (default: 4 GiB, or less if this machine has too little memory)."`
 	MaxFiles uint64   `default:"${maxfiles}" placeholder:"N" help:"The most files, directories and links it holds (4,000,000)."`
 }
 

@@ -56,13 +56,40 @@ type need struct {
 // size while there are few: pages that the last checkpoints still have, requests, and garbage. But that has limits of its own.
 var needs = [...]need{{3, 384 << 20}, {1.15, 1600 << 20}}
 
-// memoryNeeded is the memory of replicas on one machine with a full file system.
+// reading is the memory of a replica that reads files from its disk: the digests of their pages, and requests in flight. bench/capacity
+// checks it.
+var reading = need{1.0 / 20, 1228 << 20}
+
+func (n need) of(size uint64) uint64 { return uint64(n.perByte*float64(size)) + n.base }
+
+// memoryNeeded is the memory in which replicas on one machine hold a full file system.
 func memoryNeeded(size uint64, replicas int) uint64 {
 	least := uint64(math.MaxUint64)
 	for _, n := range needs {
-		least = min(least, uint64(n.perByte*float64(size))+n.base)
+		least = min(least, n.of(size))
 	}
 	return uint64(replicas) * least
+}
+
+// memoryLeast is the memory without which replicas on one machine cannot serve a full file system.
+func memoryLeast(size uint64, replicas int, d config.Durability) uint64 {
+	if d == config.Memory {
+		return memoryNeeded(size, replicas)
+	}
+	return min(memoryNeeded(size, replicas), uint64(replicas)*reading.of(size))
+}
+
+// needsOf says what replicas on one machine need for a full file system.
+func needsOf(cluster *config.Cluster, size uint64, replicas int) string {
+	least, all := memoryLeast(size, replicas, cluster.Durability), memoryNeeded(size, replicas)
+	says := terminal.Size(least) + " of memory"
+	if all > least {
+		says += " (" + terminal.Size(all) + " hold all files, which is faster)"
+	}
+	if cluster.Durability != config.Memory {
+		says += " and " + terminal.Size(uint64(replicas)*diskFor(size, logBytes(&cluster.Tunables))) + " of disk"
+	}
+	return says
 }
 
 // sizeFor is the largest file system, up to defaultSize, that replicas on one machine can hold in its memory.
@@ -92,14 +119,14 @@ func sizeHere(replicas int) uint64 {
 	return sizeFor(memory, replicas)
 }
 
-// memoryWarning warns that a machine has too little memory for all files of a full file system; "" if it has enough.
-func memoryWarning(size, memory uint64, replicas int) string {
-	need := memoryNeeded(size, replicas)
+// memoryWarning warns that a machine has too little memory for a full file system; "" if it has enough.
+func memoryWarning(size, memory uint64, replicas int, d config.Durability) string {
+	need := memoryLeast(size, replicas, d)
 	if memory == 0 || need <= memory {
 		return ""
 	}
-	return fmt.Sprintf("a full file system of %s needs %s of memory, but this machine has %s: beyond %s of files, replicas read those not in use from their disks, which is slower; with durability memory they run out of it",
-		terminal.Size(size), terminal.Size(need), terminal.Size(memory), terminal.Size(sizeFor(memory, replicas)))
+	return fmt.Sprintf("a full file system of %s needs %s of memory, but this machine has %s: add memory, or make the file system smaller (bfsd resize)",
+		terminal.Size(size), terminal.Size(need), terminal.Size(memory))
 }
 
 // replicasHere is how many replicas certainly share this machine's memory: all if they are on loopback, as with bfsd up.

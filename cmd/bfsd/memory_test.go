@@ -27,7 +27,7 @@ func TestTheDefaultSizeFitsIntoMemory(t *testing.T) {
 	for _, replicas := range []int{1, 4} {
 		for memory := uint64(2 << 30); memory <= 1<<40; memory *= 2 {
 			size := sizeFor(memory, replicas)
-			if warning := memoryWarning(size, memory, replicas); warning != "" {
+			if warning := memoryWarning(size, memory, replicas, config.Memory); warning != "" {
 				t.Errorf("%d replicas with %s: %s", replicas, terminal.Size(memory), warning)
 			}
 			if size > defaultSize || size < smallestSize {
@@ -35,8 +35,27 @@ func TestTheDefaultSizeFitsIntoMemory(t *testing.T) {
 			}
 		}
 	}
-	if memoryWarning(4<<30, 1<<30, 1) == "" {
-		t.Error("4 GiB of files fit into 1 GiB of memory")
+	if memoryWarning(4<<30, 1<<30, 1, config.Disk) == "" {
+		t.Error("1 GiB of memory serves 4 GiB of files")
+	}
+}
+
+func TestFilesOnDiskNeedLittleMemory(t *testing.T) {
+	if warning := memoryWarning(16<<30, 2<<30, 1, config.Disk); warning != "" {
+		t.Error(warning)
+	}
+	if memoryWarning(16<<30, 2<<30, 1, config.Memory) == "" {
+		t.Error("without a disk, 2 GiB of memory serve 16 GiB of files")
+	}
+}
+
+// A disk of the size that init names has room for a full file system, and not for much more.
+func TestTheDiskThatInitNamesIsEnough(t *testing.T) {
+	const log = 256 << 20
+	for size := uint64(smallestSize); size < 1<<42; size += size / 3 {
+		if room := roomFor(diskFor(size, log), log); room < size || room > size+size/100 {
+			t.Errorf("%d bytes of disk for %d of files have room for %d", diskFor(size, log), size, room)
+		}
 	}
 }
 

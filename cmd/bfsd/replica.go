@@ -93,7 +93,7 @@ func (c replicaCmd) Run(p *process) error {
 	}
 	limitMemory()
 	if memory, err := machineMemory(); err == nil && os.Getenv(lifelineEnv) == "" { // else bfsd up warns
-		if warning := memoryWarning(cluster.Limits.MaxBytes, memory, 1); warning != "" {
+		if warning := memoryWarning(cluster.Limits.MaxBytes, memory, 1, cluster.Durability); warning != "" {
 			p.log.Warn(warning)
 		}
 	}

@@ -33,9 +33,9 @@ func (c resizeCmd) Run(p *process) error {
 	}
 	fmt.Fprintf(p.stdout, "the file system has room for %s and %d files; %s and %d are in use\n", terminal.Size(now.MaxBytes), now.MaxInodes, terminal.Size(now.Bytes), now.Inodes)
 	if c.MaxBytes != 0 {
-		fmt.Fprintf(p.stdout, "when it is full, each replica needs %s of memory to hold all files\n", terminal.Size(memoryNeeded(now.MaxBytes, 1)))
+		fmt.Fprintf(p.stdout, "when it is full, each replica needs %s\n", needsOf(o.Cluster, now.MaxBytes, 1))
 		if memory, err := machineMemory(); err == nil {
-			if warning := memoryWarning(now.MaxBytes, memory, replicasHere(o.Cluster)); warning != "" {
+			if warning := memoryWarning(now.MaxBytes, memory, replicasHere(o.Cluster), o.Cluster.Durability); warning != "" {
 				fmt.Fprintf(p.stdout, "WARNING: %s\n", warning)
 			}
 		}

@@ -44,6 +44,12 @@ func roomFor(share, log uint64) uint64 {
 	return max(room, 1) // 0 means no limit
 }
 
+// diskFor is the inverse of roomFor.
+func diskFor(size, log uint64) uint64 {
+	files := min(size*rewriteFactor, (size+6)/7*8+rewriteMost)
+	return files + min(2*log, files)
+}
+
 // logBytes is the maximum size of the log: the records of two checkpoint intervals.
 func logBytes(t *config.Tunables) uint64 {
 	return 2 * t.CheckpointInterval * uint64(t.BatchBytes) //nolint:gosec // config.Validate checks it

@@ -229,7 +229,7 @@ func firstCall(ctx context.Context, addr string) error {
 func (c upCmd) printMap(p *process, cluster *config.Cluster, nfsAddr string) {
 	fmt.Fprintf(p.stdout, "%d replicas (%d may be faulty), durability %s, data in %s\n", cluster.N(), cluster.F(), cluster.Durability, c.Dir)
 	if memory, err := machineMemory(); err == nil {
-		if warning := memoryWarning(cluster.Limits.MaxBytes, memory, cluster.N()); warning != "" {
+		if warning := memoryWarning(cluster.Limits.MaxBytes, memory, cluster.N(), cluster.Durability); warning != "" {
 			fmt.Fprintf(p.stdout, "  WARNING: %s\n", warning)
 		}
 	}

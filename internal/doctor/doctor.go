@@ -46,7 +46,7 @@ type Options struct {
 	Timeout time.Duration // for each answer
 	Build   string        // of this program
 	// Memory returns this machine's memory in bytes, and a warning if a full file system of that size does not fit.
-	Memory func(size uint64) (total uint64, warning string, err error)
+	Memory func(size uint64, d config.Durability) (total uint64, warning string, err error)
 }
 
 // examination is an examination in progress.

@@ -73,7 +73,7 @@ func newPatient(t *testing.T) *patient {
 		ReadKey: func(path string) (auth.Identity, error) {
 			return auth.ReadKeyFile(path, func() ([]byte, error) { return nil, nil })
 		},
-		Memory: func(uint64) (uint64, string, error) { return 1 << 36, "", nil },
+		Memory: func(uint64, config.Durability) (uint64, string, error) { return 1 << 36, "", nil },
 	}, machine: machine{
 		openFiles: func() (uint64, error) { return 1 << 16, nil },
 		free:      func(string) (uint64, error) { return 1 << 36, nil },

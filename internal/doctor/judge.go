@@ -68,7 +68,7 @@ func makeRoom(files *observe.FileUse) string {
 		terminal.Size(bytes), english.Plural(count, "snapshot", ""), terminal.Quote(files.Snapshots[count-1].Name))
 }
 
-const smallDisksAdvice = "Free space on these disks or enlarge them, if the replicas have memory for that many files; the limit then rises by itself. Or make the file system smaller (bfsd resize)."
+const smallDisksAdvice = "Free space on these disks or enlarge them; the limit then rises by itself. Or make the file system smaller (bfsd resize)."
 
 // smallDisks says which replicas' disks limit the file system; "" if none do.
 func (s Report) smallDisks() string {

@@ -91,7 +91,7 @@ func (x *examination) openFiles() {
 // memory checks that the machine has enough memory for a full file system.
 func (x *examination) memory() {
 	size := x.cluster.Limits.MaxBytes
-	total, warning, err := x.Memory(size)
+	total, warning, err := x.Memory(size, x.cluster.Durability)
 	switch {
 	case err != nil:
 		x.find(Warning, "memory", "", "the amount cannot be read: %v", err)

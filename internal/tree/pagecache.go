@@ -15,9 +15,10 @@ import (
 // somebody needs it. A tree without a PageCache keeps all its pages in memory.
 type PageCache struct {
 	stored PageStore
-	last   Key         // no page after it leaves memory
-	limit  int         // pages
-	sent   atomic.Bool // pages have left memory
+	last   Key           // no page after it leaves memory
+	limit  int           // pages
+	size   atomic.Uint64 // bytes of the last snapshot
+	sent   atomic.Bool   // pages have left memory
 	reads  atomic.Uint64
 
 	mu    sync.Mutex
@@ -59,7 +60,14 @@ const readAhead = 64
 // damagedMost is how many pages after a lost one are not looked for in the store first: as many as share a block with it.
 const damagedMost = 8
 
-// NewPageCache makes a cache that keeps about so many bytes of stored pages in memory, and all pages after the key last.
+// nodeBytes is the memory that a page takes after it has left: its leaf, and a share of the nodes above.
+const nodeBytes = 150
+
+// roomLeast is how many pages may stay however much the nodes of the others take.
+const roomLeast = 64 << 20 / ValueMax
+
+// NewPageCache makes a cache that takes about so many bytes for stored pages and for the nodes of those that have left memory. All
+// pages after the key last stay.
 func NewPageCache(stored PageStore, last Key, bytes uint64) *PageCache {
 	return &PageCache{stored: stored, last: last, limit: int(min(bytes/ValueMax, 1<<40))} //nolint:gosec // bounded
 }
@@ -188,13 +196,20 @@ func (r Reader) Rescue(lo, hi Key, yield func(k Key, val []byte) bool) (lost *Lo
 	return lost
 }
 
+// room returns how many pages may stay in memory.
+func (c *PageCache) room() int {
+	away := max(0, int(c.size.Load()/ValueMax)-c.limit) //nolint:gosec // a count
+	return max(c.limit-away*nodeBytes/ValueMax, min(c.limit, roomLeast))
+}
+
 // admit adds pages that are in memory and stored, and moves older ones out of memory if there are too many.
 func (c *PageCache) admit(pages []*node) {
 	c.mu.Lock()
 	for _, n := range pages {
 		c.queue = append(c.queue, weak.Make(n))
 	}
-	if len(c.queue) <= c.limit {
+	room := c.room()
+	if len(c.queue) <= room {
 		c.mu.Unlock()
 		return
 	}
@@ -202,7 +217,7 @@ func (c *PageCache) admit(pages []*node) {
 	c.queue = nil
 	c.mu.Unlock() // others may go on meanwhile
 	c.sent.Store(true)
-	queue = shrink(queue, c.limit-c.limit/8)
+	queue = shrink(queue, room-room/8)
 	c.mu.Lock()
 	c.queue = append(queue, c.queue...)
 	c.mu.Unlock()

@@ -102,6 +102,17 @@ func TestStoredPagesLeaveMemory(t *testing.T) {
 	}
 }
 
+func TestTheNodesOfAbsentPagesCountAsMemory(t *testing.T) {
+	const gib = 1 << 30
+	for size, want := range map[uint64]int{gib / 2: 1024, gib: 1024, 11 * gib: 649, 1000 * gib: 64} {
+		c := NewPageCache(nil, Key{}, gib)
+		c.size.Store(size)
+		if got := c.room() * ValueMax >> 20; got != want {
+			t.Errorf("with a GiB of memory and %d MiB of files, %d MiB stay in memory, want %d", size>>20, got, want)
+		}
+	}
+}
+
 func TestPagesInUseStayInMemory(t *testing.T) {
 	const pages, cached = 1000, 100
 	tr, want, stored := pagesOf(pages, cached)
@@ -316,6 +327,9 @@ func TestARestoreGoesOnWhereAnotherStopped(t *testing.T) {
 	}
 	if tr.Root() != peer.Root() || !equal(contents(tr.Reader()), want) {
 		t.Error("the fetched tree differs")
+	}
+	if told := len(slices.Concat(slices.Collect(maps.Values(stored))...)); told > fetched+len(want)-pages {
+		t.Errorf("%d pairs were stored, although only %d nodes were fetched", told, fetched)
 	}
 	if attempts < 3 || fetched > pages+attempts*askedMax*5/4 {
 		t.Errorf("%d nodes were fetched for %d pages, in %d attempts", fetched, pages, attempts)

@@ -42,7 +42,7 @@ func (t *Tree) RestoreSince(since *Snapshot, root Digest, fetch func(more []Dige
 	t.epoch++ // so that finish recognizes the nodes made here
 	local := larger(t.root, t.came)
 	r := restorer{epoch: t.epoch, old: Reader{local, t.pages}, fetch: fetch, kept: kept, asked: make(map[Digest]*wanted, askedMax), absent: new(node)}
-	r.teller = teller{each: each}
+	r.teller = teller{each: each, resumes: t.resumes}
 	if since != nil {
 		r.since = since.root.Load()
 	}
@@ -66,7 +66,8 @@ func (t *Tree) RestoreSince(since *Snapshot, root Digest, fetch func(more []Dige
 	return nil
 }
 
-// ResumeRestores makes a Restore go on where failed ones have stopped. The pairs that each was given must stay in the page store, then.
+// ResumeRestores makes a Restore go on where failed ones have stopped. The pages that each was given must stay in the page store, then:
+// each only gets pairs that were fetched.
 func (t *Tree) ResumeRestores() { t.resumes = true }
 
 // larger returns the node with more content.

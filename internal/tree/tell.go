@@ -2,11 +2,12 @@ package tree
 
 // teller passes on the pairs of a tree that is being restored, in key order, while its nodes arrive in any order.
 type teller struct {
-	each  func(k Key, val []byte) error // nil: nobody wants them
-	since *node                         // the root of the pairs that the receiver has; may be nil
-	path  []place                       // to the first node whose pairs each has not been given; empty once it has them all
-	last  Key                           // the receiver is up to date as far as this key,
-	begun bool                          // if this is set
+	each    func(k Key, val []byte) error // nil: nobody wants them
+	since   *node                         // the root of the pairs that the receiver has; may be nil
+	resumes bool                          // see ResumeRestores
+	path    []place                       // to the first node whose pairs each has not been given; empty once it has them all
+	last    Key                           // the receiver is up to date as far as this key,
+	begun   bool                          // if this is set
 }
 
 // place is a position in the new tree: a node, and how many of its children have been visited.
@@ -24,6 +25,7 @@ func (r *restorer) tell() error {
 		switch {
 		case n == r.absent:
 			return nil
+		case r.resumes && n.epoch != r.epoch: // the page store has its pages
 		case at.done == 0 && r.has(n):
 			err = r.pass(n.bounds())
 		case n.kind != inner:

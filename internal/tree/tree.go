@@ -33,6 +33,9 @@ func (t *Tree) Get(k Key) ([]byte, bool) { return t.Reader().Get(k) }
 
 // Snapshot freezes the current state, in O(1).
 func (t *Tree) Snapshot() *Snapshot {
+	if t.pages != nil {
+		t.pages.size.Store(t.Reader().Size())
+	}
 	s := newSnapshot(t.root, t.pages)
 	t.epoch++
 	return s
