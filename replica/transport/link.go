@@ -165,6 +165,7 @@ func (l *link) write() error {
 			}
 		}
 		clear(frames)
+		giveWay(p.from, p.to)
 	}
 }
 
