@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"bfsd/internal/goruntime"
 	"bfsd/replica/store"
 	"bfsd/replica/wire"
 )
@@ -46,7 +45,6 @@ type mend struct {
 
 // Pairs implements PageStore.
 func (m *mends) Pairs(version uint64, from, to []byte, yield func(key, value []byte) bool) (older uint64, err error) {
-	defer goruntime.GiveWay()
 	return m.node.store.PagesOf(version, from, to, yield)
 }
 

@@ -17,7 +17,6 @@ import (
 	"bfsd/fsstate"
 	"bfsd/internal/exit"
 	"bfsd/internal/fsservice"
-	"bfsd/internal/goruntime"
 	"bfsd/internal/listen"
 	"bfsd/internal/metrics"
 	"bfsd/internal/statuspage"
@@ -42,7 +41,6 @@ func (gatewayCmd) Help() string {
 
 func (c gatewayCmd) Run(p *process) error {
 	defer headroom()()
-	goruntime.TakeTurns()
 	cluster, err := config.Load(c.Config)
 	if err != nil {
 		return err

@@ -14,7 +14,6 @@ import (
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/exit"
 	"bfsd/internal/fsservice"
-	"bfsd/internal/goruntime"
 	"bfsd/internal/listen"
 	"bfsd/internal/metrics"
 	"bfsd/internal/statuspage"
@@ -59,7 +58,6 @@ func (replicaCmd) Help() string {
 
 func (c replicaCmd) Run(p *process) error {
 	defer headroom()()
-	goruntime.TakeTurns()
 	cluster, err := config.Load(c.Config)
 	if err != nil {
 		return err

@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"io"
 	"sync/atomic"
-
-	"bfsd/internal/goruntime"
 )
 
 // A frame on a link is its length (4 bytes, big-endian) and its bytes. A frame of length zero is a keep-alive, which
@@ -95,23 +93,12 @@ func (f *frameReader) readPart(size uint32) ([]byte, error) {
 	if err := f.fill(part); err != nil {
 		return nil, err
 	}
-	giveWay(f.got, f.got+len(part))
 	if f.got += len(part); f.got < len(f.whole) {
 		return nil, nil
 	}
 	frame := f.whole
 	f.whole = nil
 	return frame, nil
-}
-
-// turnBytes is how much of a large frame a link moves before it lets small messages of other links pass.
-const turnBytes = 256 << 10
-
-// giveWay ends a link's turn after a part of a frame, if it is over.
-func giveWay(from, to int) {
-	if from/turnBytes != to/turnBytes {
-		goruntime.GiveWay()
-	}
 }
 
 // fill reads bytes of a frame.

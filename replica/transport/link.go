@@ -165,7 +165,6 @@ func (l *link) write() error {
 			}
 		}
 		clear(frames)
-		giveWay(p.from, p.to)
 	}
 }
 
