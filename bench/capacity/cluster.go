@@ -20,6 +20,7 @@ import (
 type cluster struct {
 	bfsd, dir, addr string
 	size, memory    uint64 // of the file system; of each process
+	threads         int    // of each process
 	files           *files
 	running         []*child.Process
 }
@@ -34,7 +35,7 @@ func (c *cluster) config() string { return filepath.Join(c.dir, "cluster.toml") 
 
 func (c *cluster) launch(args ...string) (*child.Process, error) {
 	cmd := exec.Command(c.bfsd, args...) //nolint:gosec,noctx // the user's program; Stop ends it
-	cmd.Env = append(os.Environ(), fmt.Sprintf("GOMEMLIMIT=%.0f", heapShare*float64(c.memory)))
+	cmd.Env = append(os.Environ(), fmt.Sprintf("GOMEMLIMIT=%.0f", heapShare*float64(c.memory)), fmt.Sprint("GOMAXPROCS=", c.threads))
 	return child.Start("bfsd "+args[0], cmd, nil)
 }
 

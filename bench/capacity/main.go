@@ -20,14 +20,15 @@ import (
 )
 
 type options struct {
-	Bfsd   string `help:"The program." required:"" type:"existingfile" placeholder:"FILE"`
-	Size   string `help:"How much to write (${default})." default:"16GiB"`
-	Memory string `help:"The memory of each process (${default}). Its heap gets the soft limit that bfsd chooses on such a machine; taking more than all of it is a failure." default:"2GiB"`
-	Random int    `help:"How much of each page is random, in percent; disks hold the rest in little room (${default})." default:"100"`
-	Calls  int    `help:"Random reads, and changes of parts of pages (${default})." default:"2000"`
-	Dir    string `help:"A new directory for the cluster; it is removed after a success." required:"" placeholder:"DIR"`
-	Backup bool   `help:"Also export the files, import them into a new cluster, and read all of them there."`
-	Addr   string `help:"Where the gateway listens (${default})." default:"127.0.0.1:12049"`
+	Bfsd    string `help:"The program." required:"" type:"existingfile" placeholder:"FILE"`
+	Size    string `help:"How much to write (${default})." default:"16GiB"`
+	Memory  string `help:"The memory of each process (${default}). Its heap gets the soft limit that bfsd chooses on such a machine; taking more than all of it is a failure." default:"2GiB"`
+	Threads int    `help:"How many threads of each process may compute at a time, as on a machine of its own with so many cores (${default}). With 1, which bfsd up chooses on two cores, small calls wait behind large ones." default:"4"`
+	Random  int    `help:"How much of each page is random, in percent; disks hold the rest in little room (${default})." default:"100"`
+	Calls   int    `help:"Random reads, and changes of parts of pages (${default})." default:"2000"`
+	Dir     string `help:"A new directory for the cluster; it is removed after a success." required:"" placeholder:"DIR"`
+	Backup  bool   `help:"Also export the files, import them into a new cluster, and read all of them there."`
+	Addr    string `help:"Where the gateway listens (${default})." default:"127.0.0.1:12049"`
 }
 
 func main() {
@@ -61,7 +62,7 @@ func (o options) run(ctx context.Context, out io.Writer) (err error) {
 		count: int(max(1, size/fileSize)), random: o.Random * pageSize / 100, //nolint:gosec // a count
 		written: map[int]uint64{}, changed: map[[2]int][]change{},
 	}
-	c := &cluster{bfsd: o.Bfsd, dir: filepath.Join(o.Dir, "cluster"), addr: o.Addr, size: size + size/4 + 2*fileSize, memory: memory, files: f}
+	c := &cluster{bfsd: o.Bfsd, dir: filepath.Join(o.Dir, "cluster"), addr: o.Addr, size: size + size/4 + 2*fileSize, memory: memory, threads: o.Threads, files: f}
 	defer func() {
 		if err = errors.Join(err, c.stop()); err == nil {
 			err = os.RemoveAll(o.Dir)
