@@ -25,15 +25,12 @@ type fetcher struct {
 	download atomic.Pointer[transfer.Fetcher] // the current one
 }
 
-// cacheName is the cache's file in the store's directory.
-const cacheName = "state-transfer"
-
 // newFetcher makes a fetcher whose cache is with the store, or in memory if there is none.
 func newFetcher(n *Node) *fetcher {
 	if n.store == nil {
 		return &fetcher{node: n, cache: transfer.NewCache(nil, "")}
 	}
-	return &fetcher{node: n, cache: transfer.NewCache(n.store.Beside(cacheName))}
+	return &fetcher{node: n, cache: transfer.NewCache(n.store.TransferCache())}
 }
 
 // cancel ends the current fetch, if any, and waits for it.

@@ -44,9 +44,6 @@ func (n *Node) openStore(o Options) (rec pbft.Recovered, stable *pinnedState, er
 		so.Lost = missingGenesis(o.Genesis)
 	}
 	n.spare.options = so
-	if err := n.takeBack(); err != nil {
-		return rec, nil, err
-	}
 	var damage *store.DamageError
 	for {
 		rec, stable, err = n.readPatiently(o)
@@ -66,7 +63,7 @@ func (n *Node) openStore(o Options) (rec pbft.Recovered, stable *pinnedState, er
 	}
 	n.damage = append(n.damage, *damage)
 	n.spare.kept.Store(n.spare.kept.Load() || damage.Unread)
-	n.spare.options.Lost = damage
+	n.spare.options.Lost, n.spare.sought = damage, true
 	return n.readPatiently(o)
 }
 

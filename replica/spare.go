@@ -25,6 +25,7 @@ type spare struct {
 	options  store.Options
 	patience time.Duration
 	kept     atomic.Bool // the store may still be taken back
+	sought   bool        // this start knows whether there is one
 }
 
 // Reopen returns a channel that is closed when the replica should be started anew: its disk can be read again, or has lost a page.
@@ -45,7 +46,9 @@ func (n *Node) readPatiently(o Options) (rec pbft.Recovered, stable *pinnedState
 	began, wait := time.Now(), n.spare.patience/600
 	defer n.loading.Waits(false)
 	for tries := 0; ; tries++ {
-		rec, stable, err = n.readStore(n.spare.options, o.Genesis)
+		if err = n.takeBack(); err == nil {
+			rec, stable, err = n.readStore(n.spare.options, o.Genesis)
+		}
 		var damage *store.DamageError
 		if !errors.As(err, &damage) {
 			if tries > 0 && err == nil {
@@ -72,19 +75,22 @@ func (n *Node) readPatiently(o Options) (rec pbft.Recovered, stable *pinnedState
 	}
 }
 
-// takeBack puts the store that was set aside back, if that is safe and it can be read now.
+// takeBack puts the store that was set aside back, if that is safe and it can be read now. It does so once for each start.
 func (n *Node) takeBack() error {
+	if n.spare.sought {
+		return nil
+	}
 	so := &n.spare.options
 	taken, err := store.TakeBack(*so)
 	if taken {
 		n.log.Warn("the store that was set aside can be read again, and is in use again", "replica", n.self, "dir", so.Dir)
 	}
-	if err != nil {
-		n.log.Error("the store that was set aside is not used", "replica", n.self, "dir", so.Dir, "err", err)
+	beside, unseen := store.Spare(so.FS, so.Dir)
+	if unseen != nil {
+		return fmt.Errorf("replica %d: %w", n.self, unseen)
 	}
-	beside, err := store.Spare(so.FS, so.Dir)
-	if err != nil {
-		return fmt.Errorf("replica %d: %w", n.self, err)
+	if n.spare.sought = true; err != nil {
+		n.log.Error("the store that was set aside is not used", "replica", n.self, "dir", so.Dir, "err", err)
 	}
 	if beside != "" {
 		n.spare.kept.Store(true)

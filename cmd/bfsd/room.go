@@ -153,10 +153,10 @@ func sameDisk(a, b string) bool {
 }
 
 // spaceTaken returns the disk space of the files in dir, which may be a symbolic link: hence the slash. It skips files that are removed meanwhile,
-// and stores that were set aside there: their space does not become free.
+// and other directories there, such as stores set aside: their space does not become free.
 func spaceTaken(dir string) (taken uint64) {
 	_ = filepath.WalkDir(dir+"/", func(path string, d fs.DirEntry, _ error) error {
-		if d != nil && d.IsDir() && store.Foreign(d.Name()) {
+		if d != nil && d.IsDir() && path != dir+"/" && store.Foreign(d.Name()) {
 			return fs.SkipDir
 		}
 		var s unix.Stat_t

@@ -33,7 +33,7 @@ func SetAside(fs vfs.FS, dir string, damage *DamageError) (string, error) {
 	if damage.Unread {
 		// With an unread store beside it, this one was made in its place, and holds no promise.
 		spare, err := Spare(fs, dir)
-		if err != nil {
+		if err != nil && !isUnread(err) { // see unused
 			return "", err
 		}
 		if spare == "" {
@@ -51,24 +51,38 @@ func SetAside(fs vfs.FS, dir string, damage *DamageError) (string, error) {
 	return moveOut(fs, dir, fmt.Sprint(kind, i))
 }
 
-// find returns the path of the store that was set aside with a kind and a number; "" if there is none.
+// find returns the path of the store that was set aside with a kind and a number; "" if there is none. If the disk
+// cannot be read, the error is a *DamageError.
 func find(fs vfs.FS, dir, kind string, i int) (string, error) {
 	for _, stem := range []string{dir, fs.PathJoin(dir, insideStem)} {
 		path := fmt.Sprint(stem, kind, i)
-		if there, err := exists(fs, path); there || err != nil {
-			return path, err
+		if there, err := exists(fs, path); err != nil {
+			return "", (&findings{}).unread(err)
+		} else if there {
+			return path, nil
 		}
 	}
 	return "", nil
 }
 
-// unused returns the first number that no store set aside has.
+func isUnread(err error) bool {
+	var damage *DamageError
+	return errors.As(err, &damage) && damage.Unread
+}
+
+// unused returns the first number that no store set aside has. A directory that cannot be read is renamed with all that is in it, or
+// not at all, so its content does not matter.
 func unused(fs vfs.FS, dir string) (int, error) {
 	for i := 1; ; i++ {
 		damaged, err1 := find(fs, dir, asideDamaged, i)
 		unread, err2 := find(fs, dir, asideUnread, i)
-		if err := errors.Join(err1, err2); err != nil || damaged == "" && unread == "" {
-			return i, err
+		for _, err := range []error{err1, err2} {
+			if err != nil && !isUnread(err) {
+				return 0, err
+			}
+		}
+		if damaged == "" && unread == "" {
+			return i, nil
 		}
 	}
 }

@@ -131,7 +131,13 @@ func (s *Store) adopt(o Options, found *findings, stable wire.Seq, checkpointed 
 	if s.high, err = createMark(s.fs, s.dir, m, s.faults.write); err != nil {
 		return err
 	}
-	return s.note(c, [2][]byte{{prefixFormat}, {format}}, [2][]byte{{prefixIdentity}, m.store[:]}, [2][]byte{{prefixOwner}, o.Owner})
+	err = s.note(c, [2][]byte{{prefixFormat}, {format}}, [2][]byte{{prefixIdentity}, m.store[:]}, [2][]byte{{prefixOwner}, o.Owner})
+	if err == nil && o.Durability == OS { // the log is not synced, and tables without an identity would count as damage
+		if err = s.db.Flush(); err != nil {
+			return fmt.Errorf("storing the store's identity: %w", err)
+		}
+	}
+	return err
 }
 
 // verify compares the database with its high-water mark.
@@ -171,6 +177,8 @@ func (s *Store) verify(o Options, found *findings, stable wire.Seq) error {
 		lost, kind = fmt.Sprintf("the log ends before record %d, but records before %d were synced", s.next, m.end), KindLog
 	case stable < m.stable:
 		lost, kind = fmt.Sprintf("the last checkpoint is %d, but %d was synced", stable, m.stable), KindCheckpoint
+	case found.torn:
+		lost, kind = "a log file was torn, as by a power cut", KindLog
 	case gap:
 		lost, kind = "the log has a gap: one of its files is gone, or has lost its end", KindLog
 	case m.doubt && !s.condition.Doubtful():

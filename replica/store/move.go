@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -18,13 +19,15 @@ import (
 // So a crash on the way leaves the store whole, once gather has run.
 const (
 	movingName = "moving"
-	insideStem = "store" // stores set aside begin with it and a dot
+	insideStem = "store" // of the names of stores set aside there
 )
 
+// ownNames are the files of a store: Pebble's, and ours. Its disk may have others, which must stay where they are.
+var ownNames = regexp.MustCompile(`^(\d+\.(sst|log|blob)|(MANIFEST|OPTIONS)-\d+|marker\..+|.+\.dbtmp|LOCK|` +
+	strings.Join([]string{markName + `(\.new)?`, condemnedName, spillName, cacheName, tornName + `\d+`}, "|") + `)$`)
+
 // Foreign reports whether a name in a store's directory is no part of the store.
-func Foreign(name string) bool {
-	return strings.HasPrefix(name, insideStem+".") || name == "lost+found"
-}
+func Foreign(name string) bool { return !ownNames.MatchString(name) }
 
 // moveOut makes room for another store in dir, and returns the new path of this one, which ends in suffix.
 func moveOut(fs vfs.FS, dir, suffix string) (string, error) {
@@ -108,7 +111,7 @@ func ownFiles(fs vfs.FS, dir string) ([]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listing %s: %w", dir, err)
 	}
-	return slices.DeleteFunc(names, func(name string) bool { return Foreign(name) || name == movingName }), nil
+	return slices.DeleteFunc(names, Foreign), nil
 }
 
 func isInside(fs vfs.FS, aside, dir string) bool { return fs.PathDir(aside) == fs.PathJoin(dir) }

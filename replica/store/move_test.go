@@ -20,6 +20,10 @@ func TestAStoreBehindALinkStaysOnItsDisk(t *testing.T) {
 	if err := os.Symlink(large, dir); err != nil {
 		t.Fatal(err)
 	}
+	other := filepath.Join(large, "backup.tar")
+	if err := os.WriteFile(other, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
 	var damage *DamageError
 	for life := 1; ; life++ {
 		s, err := Open(Options{Dir: dir, Durability: Disk, Lost: damage})
@@ -46,6 +50,9 @@ func TestAStoreBehindALinkStaysOnItsDisk(t *testing.T) {
 		}
 		if want := filepath.Join(dir, fmt.Sprint("store.damaged-", life)); aside != want {
 			t.Errorf("the store is set aside as %s, want %s", aside, want)
+		}
+		if left, err := os.ReadDir(large); len(left) != life+1 || left[0].Name() != filepath.Base(other) {
+			t.Errorf("the disk has %v, want the operator's file and the stores set aside: %v", left, err)
 		}
 		if to, err := os.Readlink(dir); to != large {
 			t.Fatalf("the store is no link to the large disk any more: %q, %v", to, err)

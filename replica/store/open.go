@@ -140,6 +140,7 @@ type findings struct {
 	markOK   bool // and it can be read
 	whole    bool // both its slots can
 	mark     mark
+	torn     bool // a log file was dropped (unsynced.go)
 }
 
 // viewKnown reports whether the mark's view is the highest that the replica ever sent anything in. A mark in doubt
@@ -252,6 +253,7 @@ func (s *Store) openDatabase(o Options, found *findings) (err error) {
 		} else if !dropped {
 			break
 		}
+		found.torn = true
 	}
 	s.db = nil
 	if !found.database && !found.marked {

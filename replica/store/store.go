@@ -283,9 +283,11 @@ func (s *Store) Records() ([][]byte, error) {
 	return out, nil
 }
 
-// Beside returns the path of a file in the store's directory that is none of the store's own, and the disk that has it.
-func (s *Store) Beside(name string) (disk vfs.FS, path string) {
-	return s.fs, s.fs.PathJoin(s.dir, name)
+const cacheName = "state-transfer"
+
+// TransferCache returns the path of the file in which a state transfer keeps what it has received, and the disk that has it.
+func (s *Store) TransferCache() (disk vfs.FS, path string) {
+	return s.fs, s.fs.PathJoin(s.dir, cacheName)
 }
 
 // Close closes the store. Uncommitted records are lost.

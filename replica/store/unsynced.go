@@ -43,14 +43,16 @@ func (unsyncedFile) Sync() error                { return nil }
 func (unsyncedFile) SyncData() error            { return nil }
 func (unsyncedFile) SyncTo(int64) (bool, error) { return true, nil }
 
+const tornName = "torn-" // and a number
+
 // isTorn reports whether Pebble has refused a log file with a hole. It believes that the file was synced, but a power cut
 // may leave any of its blocks.
 func isTorn(err error) bool {
 	return errors.Is(err, record.ErrInvalidChunk) || errors.Is(err, record.ErrZeroedChunk) || errors.Is(err, record.ErrUnexpectedEOF)
 }
 
-// dropLastLog hides the newest log file from Pebble, and reports whether there was one. The high-water mark then shows the
-// loss. The file stays as the nth torn one until the next power cut, because its other blocks may have the only copy of a change.
+// dropLastLog hides the newest log file from Pebble, and reports whether there was one. The replica is in doubt then.
+// The file stays as the nth torn one until the next power cut, because its other blocks may have the only copy of a change.
 func (s *Store) dropLastLog(n int) (dropped bool, err error) {
 	logs, err := wal.Scan(wal.Dir{FS: s.fs, Dirname: s.dir})
 	if err != nil {
@@ -60,5 +62,5 @@ func (s *Store) dropLastLog(n int) (dropped bool, err error) {
 		return false, nil
 	}
 	_, last := logs[len(logs)-1].SegmentLocation(0)
-	return true, rename(s.fs, last, s.fs.PathJoin(s.dir, fmt.Sprint("torn-", n)))
+	return true, rename(s.fs, last, s.fs.PathJoin(s.dir, fmt.Sprint(tornName, n)))
 }
