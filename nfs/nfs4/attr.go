@@ -300,9 +300,10 @@ func (a *newAttrs) time(d *xdr.Decoder) fsstate.SetTime {
 }
 
 // fromOpening reports whether open(2) with O_RDONLY|O_TRUNC makes Linux set the attributes. It truncates the file if the mode lets the caller
-// write. No other call sets the time with the size.
-func (a *newAttrs) fromOpening() bool {
-	return a.named == bitmapOf(attrSize, attrSetModify) && *a.set.Size == 0 && a.set.Mtime.How == fsstate.TimeServer
+// write. Linux sets the size alone and asks for the attributes in the same call, or it sets the time with the size.
+func (a *newAttrs) fromOpening(next op) bool {
+	return *a.set.Size == 0 && (a.named == bitmapOf(attrSize) && next == opGetAttr ||
+		a.named == bitmapOf(attrSize, attrSetModify) && a.set.Mtime.How == fsstate.TimeServer)
 }
 
 // facts returns what a set of attributes needs to know of the current object.
@@ -351,13 +352,15 @@ func getAttr(c *compound, d *xdr.Decoder) action {
 func setAttr(c *compound, d *xdr.Decoder) action {
 	id := decodeStateID(d)
 	a := decodeAttrs(d)
+	ahead := *d
+	next := op(ahead.Uint32())
 	return func() (status, body) {
 		if a.result != ok {
 			return a.result, nil
 		}
 		if a.set.Size != nil {
 			result := c.mayUse(id, shareWrite)
-			if result == errOpenMode && a.fromOpening() {
+			if result == errOpenMode && a.fromOpening(next) {
 				var granted uint32
 				if granted, result = c.grants(fsstate.AccessModify); result == ok && granted == 0 {
 					result = errAccess

@@ -159,7 +159,8 @@ func TestOpensOfOneOwnerAreOne(t *testing.T) {
 	opening := attrs{numbers: []int{nfsv4.FATTR4_SIZE, nfsv4.FATTR4_TIME_MODIFY_SET}}
 	opening.values.Uint64(0)
 	opening.values.Uint32(uint32(nfsv4.SET_TO_SERVER_TIME4))
-	c.do(okay, append(file, setAttr(less, opening.encode()))...) // as Linux for open(2) with O_RDONLY|O_TRUNC
+	c.do(okay, append(file, setAttr(less, opening.encode()))...)                           // as Linux for open(2) with O_RDONLY|O_TRUNC
+	c.do(okay, append(file, setAttr(less, sizeAttr(0)), &nfsv4.NfsArgop4_OP_GETATTR{})...) // and its other form
 	c.do(okay, append(file, setAttr(anonymous, modeAttr(0o552)))...)
 	c.do(nfsv4.NFS4ERR_ACCESS, append(file, setAttr(less, opening.encode()))...) // its own owner may not write it
 	if closed := c.state(append(file, closing(less))...); closed != invalid {
