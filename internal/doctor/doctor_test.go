@@ -132,7 +132,9 @@ func TestDoctorFindings(t *testing.T) {
 		{"little memory", func(p *patient) {
 			p.x.Memory = func(uint64, config.Durability) (uint64, string, error) { return 1 << 20, "too little", nil }
 		}, Warning, "memory", "too little"},
-		{"unknown memory", func(p *patient) { p.x.Memory = func(uint64, config.Durability) (uint64, string, error) { return 0, "", fail } }, Warning, "memory", "the amount cannot be read"},
+		{"unknown memory", func(p *patient) {
+			p.x.Memory = func(uint64, config.Durability) (uint64, string, error) { return 0, "", fail }
+		}, Warning, "memory", "the amount cannot be read"},
 		{"key lost", func(p *patient) { p.must(os.Remove(filepath.Join(p.dir(0), "key"))) }, Wrong, "key", "no such file"},
 		{"key seen", func(p *patient) { p.must(os.Chmod(filepath.Join(p.dir(0), "key"), 0o644)) }, Wrong, "key", "may be used by others"},
 		{"other key", func(p *patient) { p.must(os.Rename(filepath.Join(p.dir(1), "key"), filepath.Join(p.dir(0), "key"))) }, Wrong, "key", "is the key of replica 1, not of replica 0"},
