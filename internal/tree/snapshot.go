@@ -1,9 +1,6 @@
 package tree
 
 import (
-	"cmp"
-	"encoding/binary"
-	"slices"
 	"sync"
 	"sync/atomic"
 )
@@ -17,14 +14,8 @@ type Snapshot struct {
 
 	mu    sync.Mutex
 	given map[Digest]*node // the root, and the children of nodes that Node returned
-	all   []indexed        // every node; nil until a digest is not in given
+	all   *index           // every node; nil until a digest is not in given
 	h     *hasher          // for Node
-}
-
-// indexed is a node with the first bytes of its digest, by which all is sorted.
-type indexed struct {
-	digest uint64
-	node   *node
 }
 
 func newSnapshot(root *node, pages *PageCache) *Snapshot {
@@ -61,7 +52,7 @@ func (s *Snapshot) Release() {
 
 // Node returns the encoding of the node with digest d; false if the snapshot has none. A peer that restores asks from the root
 // downwards, so it is enough to remember the children of nodes that were returned. Only a peer that asks several servers for
-// different parts makes each of them index the whole snapshot, at 16 bytes a node.
+// different parts makes each of them index the whole snapshot, at 9 bytes a node.
 func (s *Snapshot) Node(d Digest) ([]byte, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -94,29 +85,7 @@ func (s *Snapshot) lookup(h *hasher, root *node, d Digest) *node {
 		return n
 	}
 	if s.all == nil {
-		s.all = h.index(nil, root)
-		slices.SortFunc(s.all, func(a, b indexed) int { return cmp.Compare(a.digest, b.digest) })
+		s.all = newIndex(h, root)
 	}
-	head := binary.BigEndian.Uint64(d[:])
-	i, _ := slices.BinarySearchFunc(s.all, head, func(a indexed, d uint64) int { return cmp.Compare(a.digest, d) })
-	for ; i < len(s.all) && s.all[i].digest == head; i++ {
-		if n := s.all[i].node; h.digest(n) == d {
-			return n
-		}
-	}
-	return nil
-}
-
-// index appends n and every node below it.
-func (h *hasher) index(all []indexed, n *node) []indexed {
-	d := h.digest(n)
-	all = append(all, indexed{binary.BigEndian.Uint64(d[:]), n})
-	if n.kind == inner {
-		for _, kid := range n.kids {
-			if kid != nil {
-				all = h.index(all, kid)
-			}
-		}
-	}
-	return all
+	return s.all.find(h, d)
 }

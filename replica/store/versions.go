@@ -40,7 +40,9 @@ func (v *versions) keep(s *Store) error {
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.kept = append(v.kept, &version{of: meta.Seq, pages: s.db.NewSnapshot()})
+	if last := len(v.kept) - 1; last < 0 || v.kept[last].of != meta.Seq { // a transfer that failed has kept it already
+		v.kept = append(v.kept, &version{of: meta.Seq, pages: s.db.NewSnapshot()})
+	}
 	return nil
 }
 

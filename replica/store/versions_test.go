@@ -2,6 +2,7 @@ package store
 
 import (
 	"fmt"
+	"io"
 	"testing"
 	"time"
 
@@ -40,6 +41,21 @@ func TestAPageIsFoundWhileNewerVersionsAreDropped(t *testing.T) {
 			t.Fatalf("version 1 is kept, but none comes before %d", version)
 		}
 		version = older
+	}
+}
+
+func TestCheckpointsThatFailKeepOneVersion(t *testing.T) {
+	s := open(t, crashdisk.New(), Disk)
+	defer s.Close()
+	s.KeepVersions()
+	if err := s.Checkpoint(Meta{Seq: 1}, true, emitAll("page", "1"), nil); err != nil {
+		t.Fatal(err)
+	}
+	for range 5 {
+		_ = s.Checkpoint(Meta{Seq: 2}, false, func(func(key, value []byte) error) error { return io.ErrUnexpectedEOF }, nil)
+	}
+	if n := len(s.versions.kept); n != 1 {
+		t.Errorf("%d versions are kept", n)
 	}
 }
 

@@ -1,0 +1,58 @@
+package tree
+
+import (
+	"encoding/binary"
+	"slices"
+)
+
+// index finds the nodes below a root by their digests. It has pointers to inner nodes alone: millions of pointers in the order of
+// digests would cost each garbage collection as many cache misses.
+type index struct {
+	parents []*node
+	kids    []uint64 // sorted: the first four bytes of a node's digest, then the place of its parent in parents
+}
+
+const placeBits = 32
+
+func headOf(d Digest) uint64 { return uint64(binary.BigEndian.Uint32(d[:])) << placeBits }
+
+func newIndex(h *hasher, root *node) *index {
+	x := new(index)
+	x.kids = make([]uint64, 0, x.collect(root))
+	for place, parent := range x.parents {
+		for _, kid := range parent.kids {
+			if kid != nil {
+				x.kids = append(x.kids, headOf(h.digest(kid))|uint64(place)) //nolint:gosec // an index
+			}
+		}
+	}
+	slices.Sort(x.kids)
+	return x
+}
+
+// collect adds the inner nodes from n on, and returns how many nodes are below n.
+func (x *index) collect(n *node) (below int) {
+	if n.kind != inner {
+		return 0
+	}
+	x.parents = append(x.parents, n)
+	for _, kid := range n.kids {
+		if kid != nil {
+			below += 1 + x.collect(kid)
+		}
+	}
+	return below
+}
+
+// find returns the node with a digest; nil if there is none.
+func (x *index) find(h *hasher, d Digest) *node {
+	head := headOf(d)
+	for i, _ := slices.BinarySearch(x.kids, head); i < len(x.kids) && x.kids[i]-head < 1<<placeBits; i++ {
+		for _, kid := range x.parents[x.kids[i]-head].kids {
+			if kid != nil && h.digest(kid) == d {
+				return kid
+			}
+		}
+	}
+	return nil
+}
