@@ -69,7 +69,7 @@ const unsolicitedMax = chunkMax / 2
 type source struct {
 	id wire.ReplicaID
 	*peers.Peer
-	asked       []sentFetch   // unanswered FETCHes, oldest first; sources answer in order
+	asked       []sentFetch   // unanswered FETCHes, oldest first
 	since       time.Time     // when it last sent something, or was asked while idle
 	silent      bool          // it has not answered since its last timeout
 	chunk       int           // nodes in its next FETCH
@@ -216,8 +216,8 @@ func (d *Download) use(s *source, answer [][]byte, now time.Time) []Node {
 			s.Due--
 			d.table.Took(slices.Index(d.sources, s), int64(s.took), int64(d.retry), d.at(now))
 		}
-		d.again(s, k) // it answers in order, so the answers to these are lost
-		s.asked = slices.Delete(s.asked, 0, k+1)
+		d.again(s, k) // it answers in order, so the answers to these are lost, or large ones that this one has overtaken on the link
+		s.asked = slices.Delete(s.asked, k, k+1)[max(0, k-chunkMax):]
 		s.silent = false
 	}
 	return d.nodes

@@ -164,3 +164,27 @@ func TestADownloadKeepsASourceThatSendsALostPage(t *testing.T) {
 		t.Error("it was dropped")
 	}
 }
+
+// On a link, small messages overtake large ones. So an honest source's answers may come in another order than it sent them.
+func TestAnAnswerThatWasOvertakenIsNoLie(t *testing.T) {
+	f := downloadOf(func(wire.ReplicaID, []wire.Digest) *wire.Data { return nil })
+	for _, s := range f.sources[1:] {
+		f.drop(s)
+	}
+	s, now := f.sources[0], f.now()
+	s.chunk = 1
+	f.Want(digestsOf("large", "small", "last"))
+	if err := f.Ask(now, f.request); err != nil {
+		t.Fatal(err)
+	}
+	for _, node := range []string{"small", "large", "last"} {
+		answer := dataOf(node)
+		answer.Root = f.root
+		if got := f.Receive(answer, now); len(got) != 1 || s.gone {
+			t.Fatalf("the answer %q brought %d nodes; its source was dropped: %t", node, len(got), s.gone)
+		}
+	}
+	if s.Due != 0 || len(s.asked) > 0 {
+		t.Errorf("%d answers are due, and %d questions remembered", s.Due, len(s.asked))
+	}
+}
