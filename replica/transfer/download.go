@@ -217,7 +217,8 @@ func (d *Download) use(s *source, answer [][]byte, now time.Time) []Node {
 			d.table.Took(slices.Index(d.sources, s), int64(s.took), int64(d.retry), d.at(now))
 		}
 		d.again(s, k) // it answers in order, so the answers to these are lost, or large ones that this one has overtaken on the link
-		s.asked = slices.Delete(s.asked, k, k+1)[max(0, k-chunkMax):]
+		recent := slices.IndexFunc(s.asked, func(a sentFetch) bool { return s.asked[k].at.Sub(a.at) < d.retry })
+		s.asked = slices.Delete(s.asked, k, k+1)[max(recent, k-chunkMax):]
 		s.silent = false
 	}
 	return d.nodes
