@@ -84,7 +84,7 @@ test-more:
 .PHONY: faults
 faults: deps ## The long tests with a kernel mount: faulty replicas, outages and partitions of 4 and 7, a million names, crowds of clients
 	BFSD_REQUIRE_KERNEL_CLIENT=1 BFSD_LONG_TESTS=1 go test -tags byzantine -timeout 30m -run 'FaultyReplica' -v ./cmd/bfsd
-	BFSD_REQUIRE_KERNEL_CLIENT=1 BFSD_LONG_TESTS=1 go test -timeout 30m -run 'Outage|Partition|HugeDirectory|FailsOver|MountWaits|StartLate|MountOfFourReplicas|DuringACopy|OutliveCrowds' -v ./cmd/bfsd
+	BFSD_REQUIRE_KERNEL_CLIENT=1 BFSD_LONG_TESTS=1 go test -timeout 30m -run 'Outage|Partition|HugeDirectory|FailsOver|MountWaits|StartLate|MountOfFourReplicas|DuringACopy|UpIsMounted|OutliveCrowds' -v ./cmd/bfsd
 
 .PHONY: race
 race: deps ## The race detector in the benchmarks' tests, and in all processes that those of cmd/bfsd start on loopback

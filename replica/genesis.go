@@ -12,6 +12,7 @@ import (
 
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
+	"bfsd/replica/observe"
 	"bfsd/replica/pbft"
 	"bfsd/replica/store"
 	"bfsd/replica/wire"
@@ -108,15 +109,18 @@ func (n *Node) begin(path string) (rec pbft.Recovered, stable *pinnedState, err 
 	defer f.Close()
 	at := wire.CheckpointRef{Seq: wire.Seq(n.cluster.Genesis.Sequence), Root: wire.Digest(n.cluster.Genesis.Root)}
 	g, proof, err := openGenesis(f, n.cluster, at)
+	if info, err := f.Stat(); err == nil { // bfsd up waits as long as this progress changes
+		n.loading.Begin(observe.RejoinLoading, uint64(info.Size())) //nolint:gosec // a size
+	}
 	var s Snapshot
 	if err == nil && n.store == nil {
-		s, err = g.load(n.service, at, nil)
+		s, err = loadGenesis(n.loading.Pages(g.pairs), n.service, at, nil)
 	} else if err == nil {
 		n.cachePages()
 		var unread error
 		meta := store.Meta{Seq: at.Seq, Root: at.Root, Certificate: encodeProof(proof)}
 		err = n.store.Checkpoint(meta, true, func(emit func(key, value []byte) error) error {
-			s, unread = g.load(n.service, at, emit)
+			s, unread = loadGenesis(n.loading.Pages(g.pairs), n.service, at, emit)
 			return unread
 		}, n.summaries(&s, nil))
 		if err != nil && unread == nil {
@@ -144,10 +148,10 @@ func openGenesis(r io.Reader, cluster *config.Cluster, at wire.CheckpointRef) (*
 	return g, proof, err
 }
 
-// load loads a service from the rest of the file, and checks the root. each, unless nil, is given the pairs as they come.
-func (g *genesisReader) load(service Service, at wire.CheckpointRef, each func(key, value []byte) error) (Snapshot, error) {
+// loadGenesis loads a service from the rest of the file, and checks the root. each, unless nil, is given the pairs as they come.
+func loadGenesis(pairs Pairs, service Service, at wire.CheckpointRef, each func(key, value []byte) error) (Snapshot, error) {
 	err := service.Load(func(yield func(key, value []byte) error) error {
-		return g.pairs(func(key, value []byte) error {
+		return pairs(func(key, value []byte) error {
 			if each != nil {
 				if err := each(key, value); err != nil {
 					return err

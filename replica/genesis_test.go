@@ -50,6 +50,9 @@ func TestAGroupBeginsWithAStateThatItWasGiven(t *testing.T) {
 			for i := range g.nodes {
 				g.start(i)
 			}
+			if s := g.awaitEqual(); s.Rejoin.LoadedBytes == 0 {
+				t.Error("the start reported no progress, so bfsd up would give up on a large state")
+			}
 			c := g.client()
 			if got := invoke(t, c, "?", true); got != "3" {
 				t.Errorf("a read finds %s operations, want the 3 of the initial state", got)
@@ -212,7 +215,7 @@ func FuzzReadGenesis(f *testing.F) {
 		s := newToyService()
 		file, proof, err := openGenesis(bytes.NewReader(b), g.cluster, at)
 		if err == nil {
-			_, err = file.load(s, at, nil)
+			_, err = loadGenesis(file.pairs, s, at, nil)
 		}
 		if err == nil && (s.Snapshot().Root() != at.Root || len(proof) <= g.cluster.F()) {
 			t.Errorf("a file was accepted that gives root %v with %d signatures", s.Snapshot().Root(), len(proof))

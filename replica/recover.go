@@ -121,7 +121,7 @@ func (n *Node) recoverState(genesis string) (rec pbft.Recovered, stable *pinnedS
 		return rec, nil, err
 	}
 	n.loading.Begin(observe.RejoinLoading, meta.Size)
-	if err := n.load(); errors.Is(err, ErrRules) || isUnread(err) {
+	if err := n.load(); errors.Is(err, ErrRules) || store.IsUnread(err) {
 		return rec, nil, err
 	} else if err != nil {
 		n.lacks(meta.Seq, err)

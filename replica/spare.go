@@ -34,11 +34,6 @@ func (n *Node) Reopen() <-chan struct{} { return n.reopen }
 // startAnew asks the owner to start the replica anew.
 func (n *Node) startAnew() { n.reopening.Do(func() { close(n.reopen) }) }
 
-func isUnread(err error) bool {
-	var damage *store.DamageError
-	return errors.As(err, &damage) && damage.Unread
-}
-
 // readPatiently is readStore that tries again while the disk cannot be read.
 func (n *Node) readPatiently(o Options) (rec pbft.Recovered, stable *pinnedState, err error) {
 	empty := n.service.Snapshot()

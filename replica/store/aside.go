@@ -33,7 +33,7 @@ func SetAside(fs vfs.FS, dir string, damage *DamageError) (string, error) {
 	if damage.Unread {
 		// With an unread store beside it, this one was made in its place, and holds no promise.
 		spare, err := Spare(fs, dir)
-		if err != nil && !isUnread(err) { // see unused
+		if err != nil && !IsUnread(err) { // see unused
 			return "", err
 		}
 		if spare == "" {
@@ -65,11 +65,6 @@ func find(fs vfs.FS, dir, kind string, i int) (string, error) {
 	return "", nil
 }
 
-func isUnread(err error) bool {
-	var damage *DamageError
-	return errors.As(err, &damage) && damage.Unread
-}
-
 // unused returns the first number that no store set aside has. A directory that cannot be read is renamed with all that is in it, or
 // not at all, so its content does not matter.
 func unused(fs vfs.FS, dir string) (int, error) {
@@ -77,7 +72,7 @@ func unused(fs vfs.FS, dir string) (int, error) {
 		damaged, err1 := find(fs, dir, asideDamaged, i)
 		unread, err2 := find(fs, dir, asideUnread, i)
 		for _, err := range []error{err1, err2} {
-			if err != nil && !isUnread(err) {
+			if err != nil && !IsUnread(err) {
 				return 0, err
 			}
 		}

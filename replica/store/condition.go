@@ -56,6 +56,12 @@ func (d *DamageError) Error() string {
 	return "damaged: " + d.What
 }
 
+// IsUnread reports whether an error says that a store cannot be read at the moment.
+func IsUnread(err error) bool {
+	var damage *DamageError
+	return errors.As(err, &damage) && damage.Unread
+}
+
 // Condition returns the store's condition at Open.
 func (s *Store) Condition() Condition { return s.condition }
 

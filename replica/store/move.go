@@ -15,7 +15,7 @@ import (
 // A large store often has a disk of its own: its directory is a mount point, or a symbolic link. The first cannot be renamed. Renaming
 // the second would put the next store on the small disk that has the link. So the files of such a store move into a directory inside it.
 //
-// That takes many steps. Files in the directory movingName still belong to the store, and one rename makes them a store set aside.
+// A move takes many steps. Files in the directory movingName still belong to the store, and one rename makes them a store set aside.
 // So a crash on the way leaves the store whole, once gather has run.
 const (
 	movingName = "moving"
