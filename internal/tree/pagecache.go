@@ -5,10 +5,8 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"sync/atomic"
-	"weak"
 )
 
 // PageCache bounds the memory for the pages of a tree. A page that is stored elsewhere may leave memory, and is read again when
@@ -21,8 +19,10 @@ type PageCache struct {
 	sent   atomic.Bool   // pages have left memory
 	reads  atomic.Uint64
 
-	mu    sync.Mutex
-	queue []weak.Pointer[node] // pages in memory that may leave it, the oldest first; some may have left it, or belong to no tree any more
+	mu       sync.Mutex
+	queue    []*node // pages in memory that may leave it, the oldest first
+	newest   uint64  // bytes of the newest stored state
+	replaced uint64  // bytes of leaves that stored states have lost since the queue was searched for them
 }
 
 // PageStore has the pairs of the trees whose snapshots are Stored, as long as somebody uses such a snapshot or a later state of its tree.
@@ -60,12 +60,6 @@ const readAhead = 64
 // damagedMost is how many pages after a lost one are not looked for in the store first: as many as share a block with it.
 const damagedMost = 8
 
-// nodeBytes is the memory that a page takes after it has left: its leaf, and a share of the nodes above.
-const nodeBytes = 150
-
-// roomLeast is how many pages may stay however much the nodes of the others take.
-const roomLeast = 64 << 20 / ValueMax
-
 // NewPageCache makes a cache that takes about so many bytes for stored pages and for the nodes of those that have left memory. All
 // pages after the key last stay.
 func NewPageCache(stored PageStore, last Key, bytes uint64) *PageCache {
@@ -77,7 +71,7 @@ func (c *PageCache) covers(n *node) bool {
 	return c != nil && n.kind == paged && n.key.Compare(c.last) <= 0
 }
 
-// AllPages reports that all pages are certainly in memory.
+// AllPages reports that all pages of the newest stored state, and of later ones, are certainly in memory.
 func (r Reader) AllPages() bool { return r.pages == nil || !r.pages.sent.Load() }
 
 // Reads returns how many pages have been read from the store. It is safe on any goroutine.
@@ -194,86 +188,6 @@ func (r Reader) Rescue(lo, hi Key, yield func(k Key, val []byte) bool) (lost *Lo
 		return more
 	})
 	return lost
-}
-
-// room returns how many pages may stay in memory.
-func (c *PageCache) room() int {
-	away := max(0, int(c.size.Load()/ValueMax)-c.limit) //nolint:gosec // a count
-	return max(c.limit-away*nodeBytes/ValueMax, min(c.limit, roomLeast))
-}
-
-// admit adds pages that are in memory and stored, and moves older ones out of memory if there are too many.
-func (c *PageCache) admit(pages []*node) {
-	c.mu.Lock()
-	for _, n := range pages {
-		c.queue = append(c.queue, weak.Make(n))
-	}
-	room := c.room()
-	if len(c.queue) <= room {
-		c.mu.Unlock()
-		return
-	}
-	queue := c.queue
-	c.queue = nil
-	c.mu.Unlock() // others may go on meanwhile
-	c.sent.Store(true)
-	queue = shrink(queue, room-room/8)
-	c.mu.Lock()
-	c.queue = append(queue, c.queue...)
-	c.mu.Unlock()
-}
-
-// shrink moves pages out of memory until so many are left. Those that were used since the last time stay if possible.
-func shrink(queue []weak.Pointer[node], left int) []weak.Pointer[node] {
-	queue = slices.DeleteFunc(queue, func(p weak.Pointer[node]) bool {
-		n := p.Value()
-		return n == nil || n.page.Load() == nil
-	})
-	excess := len(queue) - left
-	for _, spare := range []bool{true, false} {
-		queue = slices.DeleteFunc(queue, func(p weak.Pointer[node]) bool {
-			n := p.Value()
-			if n == nil || excess <= 0 || spare && n.used.Swap(false) || n.state.Load() != hashed { // another goroutine may be about to write the digest
-				return n == nil
-			}
-			n.page.Store(nil)
-			excess--
-			return true
-		})
-	}
-	return queue
-}
-
-// Stored says that the page store has the snapshot's pairs, so its pages may leave memory. The snapshot must have been hashed.
-func (s *Snapshot) Stored() {
-	root := s.root.Load()
-	if s.pages == nil || root == nil {
-		return
-	}
-	var pages []*node
-	s.pages.markStored(root, &pages)
-	s.pages.admit(pages)
-}
-
-// markStored collects the pages below a node that were not known to be stored. The content of a frozen node never changes, so
-// everything below a marked one is marked.
-func (c *PageCache) markStored(n *node, pages *[]*node) {
-	if n.stored.Swap(true) {
-		return
-	}
-	switch n.kind {
-	case paged:
-		if c.covers(n) && n.page.Load() != nil {
-			*pages = append(*pages, n)
-		}
-	case inner:
-		for _, kid := range n.kids {
-			if kid != nil {
-				c.markStored(kid, pages)
-			}
-		}
-	case single, bucket:
-	}
 }
 
 // PutStored is Put for a pair that the page store has.
