@@ -233,8 +233,8 @@ func (s *Store) openDatabase(o Options, found *findings) (err error) {
 			WALCreated: func(pebble.WALCreateInfo) { s.tally.began.Store(true) },
 		},
 		MemTableSize: s.memTableSize(),
-		CacheSize:    8 << 20, // reads happen at restart only
 	}
+	s.options.CacheSize = cacheSize(s.options.MemTableSize)
 	for i := range s.options.Levels {
 		s.options.Levels[i].BlockSize = s.blockSize
 	}
