@@ -60,6 +60,14 @@ func (d *needed) inode(n *inode, ok bool) {
 
 func (d *needed) entries(dir uint64) { d.lacking = d.lacking || !d.copy.whole[dir] }
 
+// lacks reports whether the copy lacks a byte of a file, and notes that. A read that begins there needs no room for its result.
+func (d *needed) lacks(ino, offset uint64) bool {
+	if !d.copy.filled[ino] && d.copy.pieceAt(ino, offset) < 0 {
+		d.lacking, d.unread = true, true
+	}
+	return d.unread
+}
+
 // contents copies what the copy has of a large file to data. The tree has the contents of small ones: done is false.
 func (d *needed) contents(ino, offset uint64, data []byte) (done bool) {
 	if d.copy.filled[ino] {

@@ -3,6 +3,7 @@ package fsstate
 import (
 	"bytes"
 	"math/rand/v2"
+	"runtime"
 	"testing"
 )
 
@@ -81,6 +82,21 @@ func TestACopyAnswersReadsFromPieces(t *testing.T) {
 	change(&Write{Object: file, Offset: piece, Data: []byte("new")})
 	if got, _, _ := c.Answer(FirstGateway, op); got != nil {
 		t.Error("after a write, the copy answers from old pieces")
+	}
+}
+
+// A front end asks its copy first for each piece of a large file. A miss must not make as much garbage as the read itself.
+func TestAMissTakesNoRoomForItsResult(t *testing.T) {
+	w, c, file := largeCopied(t, 2*IOMax)
+	first := &Read{file, 0, IOMax}
+	r, _ := w.fs.Ask(FirstGateway, &Op{Args: first})
+	c.LearnPiece(first, r.(*ReadResult), always)
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	got, _, _ := c.Answer(FirstGateway, &Op{Args: &Read{file, IOMax, IOMax}})
+	runtime.ReadMemStats(&after)
+	if taken := after.TotalAlloc - before.TotalAlloc; got != nil || taken > IOMax/2 {
+		t.Errorf("the copy answers: %t, and takes %d bytes", got != nil, taken)
 	}
 }
 

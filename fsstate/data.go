@@ -16,7 +16,7 @@ func (v view) read(c *Cred, a *Read) *ReadResult {
 		return r
 	}
 	if v.needed != nil {
-		if r.Data = v.needed.copy.piece(a.Object.Ino, a.Offset, uint64(count)); r.Data != nil {
+		if r.Data = v.needed.copy.piece(a.Object.Ino, a.Offset, uint64(count)); r.Data != nil || v.needed.lacks(a.Object.Ino, a.Offset) {
 			return r
 		}
 	}
