@@ -19,7 +19,7 @@ export GORACE ?= atexit_sleep_ms=20
 # In these packages no goroutines of ours share memory, or only in programs that the tests build as users do. The race detector would
 # make the tests up to ten times slower and find nothing. The benchmarks only run with it in make race.
 # In replica/world it makes goroutines wait so long for each other that simulated time seems to stand still.
-PLAIN := ./bench/andrew ./bench/null ./deploy ./fsstate ./internal/backup ./internal/fssim ./internal/test/conformance ./internal/test/lint ./replica/pbft ./replica/sim ./replica/world
+PLAIN := ./bench/andrew ./bench/capacity ./bench/null ./deploy ./fsstate ./internal/backup ./internal/fssim ./internal/test/conformance ./internal/test/lint ./replica/pbft ./replica/sim ./replica/world
 
 .DEFAULT_GOAL := help
 

@@ -19,7 +19,7 @@ import (
 
 const (
 	pageSize = 4096
-	fileSize = 256 << 20
+	fileMost = 256 << 20
 	piece    = 8 << 20 // written or read at a time
 	// readsAtOnce is how many calls read a large file at a time, as with a kernel client.
 	readsAtOnce = 2
@@ -33,6 +33,7 @@ type files struct {
 	root    nfs3.FH
 	handles []nfs3.FH
 	count   int
+	size    int                 // of each, in whole pieces
 	random  int                 // bytes of each page; the rest are zeros
 	written map[int]uint64      // by file: how often
 	changed map[[2]int][]change // by file and page
@@ -96,7 +97,7 @@ func (f *files) write(ctx context.Context, count int) error {
 			}
 			f.handles = append(f.handles, made.Object)
 		}
-		for at := 0; at < fileSize; at += piece {
+		for at := 0; at < f.size; at += piece {
 			if err := f.nfs.WriteAt(ctx, f.handles[i], uint64(at), f.pages(i, at/pageSize, piece/pageSize)); err != nil { //nolint:gosec // positive
 				return err
 			}
@@ -108,7 +109,7 @@ func (f *files) write(ctx context.Context, count int) error {
 // reads calls for some pages at random places.
 func (f *files) reads(ctx context.Context, calls int) (string, error) {
 	return latencies(calls, func() error {
-		file, first, count := rand.IntN(f.count), rand.IntN(fileSize/pageSize-16), 1+rand.IntN(16)
+		file, first, count := rand.IntN(f.count), rand.IntN(f.size/pageSize-16), 1+rand.IntN(16)
 		return f.verify(ctx, file, first, count)
 	})
 }
@@ -134,8 +135,8 @@ func (f *files) verify(ctx context.Context, file, first, count int) error {
 
 // verifyFiles reads the first files.
 func (f *files) verifyFiles(ctx context.Context, count int) (err error) {
-	for at := 0; at < count*fileSize && err == nil; at += piece {
-		err = f.verify(ctx, at/fileSize, at%fileSize/pageSize, piece/pageSize)
+	for at := 0; at < count*f.size && err == nil; at += piece {
+		err = f.verify(ctx, at/f.size, at%f.size/pageSize, piece/pageSize)
 	}
 	return err
 }
@@ -143,7 +144,7 @@ func (f *files) verifyFiles(ctx context.Context, count int) (err error) {
 // changes writes into pages at random places, and reads them again.
 func (f *files) changes(ctx context.Context, calls int) (string, error) {
 	said, err := latencies(calls, func() error {
-		file, page, c := rand.IntN(f.count), rand.IntN(fileSize/pageSize), change{at: rand.IntN(pageSize - 100), data: make([]byte, 1+rand.IntN(100))}
+		file, page, c := rand.IntN(f.count), rand.IntN(f.size/pageSize), change{at: rand.IntN(pageSize - 100), data: make([]byte, 1+rand.IntN(100))}
 		for i := range c.data {
 			c.data[i] = byte(rand.Uint32())
 		}
@@ -174,7 +175,7 @@ func (f *files) besides(ctx context.Context, addr string) (string, error) {
 	for n := 0; ; n++ {
 		select {
 		case err := <-read:
-			return fmt.Sprintf("%.0f MiB/s; small calls: %s", float64(count*fileSize>>20)/time.Since(began).Seconds(), percentiles(took)), err
+			return fmt.Sprintf("%.0f MiB/s; small calls: %s", float64(count*f.size>>20)/time.Since(began).Seconds(), percentiles(took)), err
 		default:
 		}
 		call := time.Now()

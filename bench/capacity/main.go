@@ -58,8 +58,9 @@ func (o options) run(ctx context.Context, out io.Writer) (err error) {
 	if _, err := os.Stat(o.Dir); err == nil {
 		return fmt.Errorf("--dir %s exists: name a new directory", o.Dir)
 	}
+	fileSize := min(max(size/besidesFiles/piece, 1)*piece, fileMost)
 	f := &files{
-		count: int(max(1, size/fileSize)), random: o.Random * pageSize / 100, //nolint:gosec // a count
+		count: int(max(1, size/fileSize)), size: int(fileSize), random: o.Random * pageSize / 100, //nolint:gosec // a count
 		written: map[int]uint64{}, changed: map[[2]int][]change{},
 	}
 	c := &cluster{bfsd: o.Bfsd, dir: filepath.Join(o.Dir, "cluster"), addr: o.Addr, size: size + size/4 + 2*fileSize, memory: memory, threads: o.Threads, files: f}
@@ -68,7 +69,7 @@ func (o options) run(ctx context.Context, out io.Writer) (err error) {
 			err = os.RemoveAll(o.Dir)
 		}
 	}()
-	written, missed := float64(f.count)*fileSize, (f.count+15)/16
+	written, missed := float64(f.count*f.size), (f.count+15)/16
 	reads := func(ctx context.Context) (string, error) { return f.reads(ctx, o.Calls) }
 	steps := []step{
 		{"start", c.start},
