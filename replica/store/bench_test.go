@@ -1,6 +1,7 @@
 package store
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -205,4 +206,49 @@ func BenchmarkPagesOf(b *testing.B) {
 			}
 		})
 	}
+}
+
+// appendRun stores the nth checkpoint of a large file that grows: a pair before all others, the file's record, a run of new pages, and a
+// pair after all others.
+func appendRun(s *Store, n, pages int) error {
+	noise, page := rand.NewChaCha8([32]byte{byte(n)}), make([]byte, 4096)
+	key := func(file, at uint64) []byte {
+		return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, file), at)
+	}
+	return s.Checkpoint(Meta{Seq: wire.Seq(n + 1)}, false, func(emit func(k, v []byte) error) error {
+		err := errors.Join(emit(key(0, 0), page[:100]), emit(key(7, 0), page[:100]))
+		for i := 0; i < pages && err == nil; i++ {
+			_, _ = noise.Read(page)
+			err = emit(key(7, uint64(1+n*pages+i)), page)
+		}
+		return errors.Join(err, emit(key(1<<63, 0), page))
+	}, nil)
+}
+
+// BenchmarkLargeFile writes the log and the checkpoints of a large file, 128 MiB at a time, and reports the bytes written to disk for each
+// of its bytes. The log and the checkpoints alone need 2.
+func BenchmarkLargeFile(b *testing.B) {
+	const batches, batchSize = 128, 1 << 20
+	var written atomic.Int64
+	s, err := Open(Options{Dir: b.TempDir(), Durability: Disk, FS: meter{vfs.Default, &written}})
+	if err != nil {
+		b.Fatal(err)
+	}
+	record, n := make([]byte, batchSize), 0
+	_, _ = rand.NewChaCha8([32]byte{}).Read(record)
+	b.SetBytes(batches * batchSize)
+	for ; b.Loop(); n++ {
+		for range batches {
+			if err := errors.Join(s.Append(wire.Seq(n+1), record), flush(s)); err != nil {
+				b.Fatal(err)
+			}
+		}
+		if err := appendRun(s, n, batches*batchSize/4096); err != nil {
+			b.Fatal(err)
+		}
+	}
+	if err := s.Close(); err != nil {
+		b.Fatal(err)
+	}
+	b.ReportMetric(float64(written.Load())/float64(n*batches*batchSize), "written/byte")
 }

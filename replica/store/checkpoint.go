@@ -24,6 +24,10 @@ const (
 	checkpointMemory = 16 << 20
 	tableSize        = 64 << 20     // bytes of pages in one table of a large one
 	spillName        = "checkpoint" // the directory
+	// runLeast is after how many bytes a run of consecutive keys, such as new pages of a large file, goes on in tables of its own. A
+	// table with other changes spans most of the state, so compactions write it again and again. A run overlaps nothing, and stays
+	// where it is put: BenchmarkLargeFile.
+	runLeast = 2 << 20
 )
 
 func (s *Store) spillDir() string { return s.fs.PathJoin(s.dir, spillName) }
@@ -109,6 +113,29 @@ type pageWriter struct {
 
 	tables []string // finished, or being written
 	writer *sstable.Writer
+	run    run
+}
+
+// run is the last keys that were written to tables, as far as they are consecutive.
+type run struct {
+	next []byte // the key that would continue it
+	size int    // bytes
+}
+
+// add notes a page, and reports whether a long run begins or ends before it.
+func (r *run) add(g page) (cut bool) {
+	long := r.size > runLeast
+	if !bytes.Equal(g.key, r.next) {
+		r.size = 0
+	}
+	r.size += len(g.value)
+	r.next = append(r.next[:0], g.key...)
+	for i := len(r.next) - 1; i >= 0; i-- {
+		if r.next[i]++; r.next[i] != 0 {
+			break
+		}
+	}
+	return long != (r.size > runLeast)
 }
 
 type page struct {
@@ -191,7 +218,7 @@ func (p *pageWriter) end() error {
 }
 
 func (p *pageWriter) write(g page) error {
-	if p.size >= tableSize {
+	if p.replaces != prefixState && p.run.add(g) || p.size >= tableSize {
 		if err := errors.Join(p.end(), p.begin()); err != nil {
 			return err
 		}

@@ -203,3 +203,27 @@ func TestALargeCheckpointTakesLittleMemory(t *testing.T) {
 		t.Errorf("%d pages are there, want %d (%v)", count, megabytes<<8, err)
 	}
 }
+
+// Every checkpoint changes pairs at both ends of the state. In one table with them, new pages would overlap all earlier ones.
+func TestNewPagesOfALargeFileNeedNoCompaction(t *testing.T) {
+	const checkpoints, pages = 4, 4 * runLeast / 4096
+	s, err := Open(Options{Dir: "/store", Durability: Disk, FS: vfs.NewMem()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	s.spillAt = runLeast / 2
+	for n := range checkpoints {
+		if err := appendRun(s, n, pages); err != nil {
+			t.Fatal(err)
+		}
+	}
+	levels := s.db.Metrics().Levels
+	if got, want := levels[len(levels)-1].TableBytesIngested, uint64(checkpoints*(pages*4096-runLeast)); got < want {
+		t.Errorf("%d bytes went straight to the last level, want %d", got, want)
+	}
+	found := 0
+	if err := s.Pages(func(_, _ []byte) error { found++; return nil }); err != nil || found != checkpoints*pages+3 {
+		t.Errorf("%d pairs, want %d: %v", found, checkpoints*pages+3, err)
+	}
+}
