@@ -1,10 +1,18 @@
 package tree
 
-import "slices"
+import (
+	"slices"
+	"weak"
+)
 
-// A PageCache has a queue of the stored pages that are in memory. Pages leave when the queue is too long, and when the newest stored state
-// has lost them. Weak pointers would spare it the second case, but the runtime keeps a record for as long as the node lives, and looks at
-// it in each collection: BenchmarkCollection.
+// resident is the stored pages that are in memory. The runtime keeps a record for a weak pointer as long as its node lives, and visits it in
+// each collection (BenchmarkCollection). So only pages that are about to die get one.
+type resident struct {
+	current  []*node              // the oldest first
+	replaced []weak.Pointer[node] // the newest stored state lacks them, but an earlier one may still be in use
+}
+
+func (r *resident) len() int { return len(r.current) + len(r.replaced) }
 
 // nodeBytes is the memory that a page takes after it has left: its leaf, and a share of the nodes above.
 const nodeBytes = 150
@@ -12,7 +20,7 @@ const nodeBytes = 150
 // roomLeast is how many pages may stay however much the nodes of the others take.
 const roomLeast = 64 << 20 / ValueMax
 
-// replacedPart is the fraction of the queue that replaced pages may take. Finding them costs a search of the tree for each page in the queue.
+// replacedPart is the fraction of the current pages that may be replaced unnoticed. Finding them costs a search of the tree for each current page.
 const replacedPart = 64
 
 // room returns how many pages may stay in memory.
@@ -25,40 +33,55 @@ func (c *PageCache) room() int {
 func (c *PageCache) admit(pages []*node) {
 	room := c.room()
 	c.mu.Lock()
-	c.queue = append(c.queue, pages...)
-	full := len(c.queue) > room
+	c.resident.current = append(c.resident.current, pages...)
+	full := c.resident.len() > room
 	c.mu.Unlock()
 	if full {
 		c.sent.Store(true)
-		c.thin(func(queue []*node) []*node { return shrink(queue, room-room/8) })
+		c.thin(func(r *resident) { r.shrink(room - room/8) })
 	}
 }
 
-// thin replaces the queue by the pages that keep returns. Others may add pages meanwhile.
-func (c *PageCache) thin(keep func(queue []*node) []*node) {
+// thin lets a function change the resident pages. Others may add pages meanwhile.
+func (c *PageCache) thin(change func(*resident)) {
+	c.thinning.Lock()
+	defer c.thinning.Unlock()
 	c.mu.Lock()
-	queue := c.queue
-	c.queue = nil
+	r := c.resident
+	c.resident = resident{}
 	c.mu.Unlock()
-	queue = keep(queue)
+	r.replaced = slices.DeleteFunc(r.replaced, func(p weak.Pointer[node]) bool { return p.Value() == nil })
+	change(&r)
 	c.mu.Lock()
-	c.queue = append(queue, c.queue...)
+	c.resident = resident{append(r.current, c.resident.current...), r.replaced}
 	c.mu.Unlock()
 }
 
-// shrink moves pages out of memory until so many are left. Those that were used since the last time stay if possible.
-func shrink(queue []*node, left int) []*node {
-	excess := len(queue) - left
+// shrink moves pages out of memory until so many are left: replaced ones first, then those that were not used since the last time.
+func (r *resident) shrink(left int) {
+	excess := r.len() - left
+	leaves := func(n *node, spare bool) bool {
+		if excess <= 0 || n != nil && (spare && n.used.Swap(false) || !n.evict()) {
+			return false
+		}
+		excess--
+		return true
+	}
+	r.replaced = slices.DeleteFunc(r.replaced, func(p weak.Pointer[node]) bool { return leaves(p.Value(), false) })
 	for _, spare := range []bool{true, false} {
-		queue = slices.DeleteFunc(queue, func(n *node) bool {
-			if excess <= 0 || spare && n.used.Swap(false) || !n.evict() {
-				return false
-			}
-			excess--
-			return true
-		})
+		r.current = slices.DeleteFunc(r.current, func(n *node) bool { return leaves(n, spare) })
 	}
-	return queue
+}
+
+// retire lets the pages that a state lacks die with the last earlier state that has them.
+func (r *resident) retire(root *node) {
+	r.current = slices.DeleteFunc(r.current, func(n *node) bool {
+		lacks := root.leaf(n.key) != n
+		if lacks {
+			r.replaced = append(r.replaced, weak.Make(n))
+		}
+		return lacks
+	})
 }
 
 // evict moves a stored page out of memory, unless another goroutine may be about to write its digest.
@@ -79,17 +102,16 @@ func (s *Snapshot) Stored() {
 	var pages []*node
 	fresh := c.markStored(root, &pages)
 	c.mu.Lock()
-	c.replaced += max(c.newest+fresh, root.size) - root.size // a loaded or fetched state has pages that were never fresh
+	unknown := c.newest == 0 || c.newest+fresh < root.size // a loaded or fetched state has pages that were never fresh
+	c.lost += max(c.newest+fresh, root.size) - root.size
 	c.newest = root.size
-	due := c.replaced/ValueMax*replacedPart > uint64(len(c.queue))
+	due := unknown || c.lost/ValueMax*replacedPart > uint64(c.resident.len()) //nolint:gosec // a count
 	if due {
-		c.replaced = 0
+		c.lost = 0
 	}
 	c.mu.Unlock()
-	if due { // only earlier states miss these pages, so AllPages stays true
-		c.thin(func(queue []*node) []*node {
-			return slices.DeleteFunc(queue, func(n *node) bool { return root.leaf(n.key) != n && n.evict() })
-		})
+	if due {
+		c.thin(func(r *resident) { r.retire(root) })
 	}
 	c.admit(pages)
 }

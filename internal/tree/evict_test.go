@@ -33,24 +33,63 @@ func TestReplacedPagesLeaveMemory(t *testing.T) {
 					stored.store(tr.Snapshot(), want)
 				}
 			}
-			runtime.GC()
-			kept := 0
-			for _, page := range old {
-				if page.Value() != nil {
-					kept++
-				}
+			reads := stored.reads
+			if !equal(contents(first.Reader()), then) || stored.reads != reads || !tr.Reader().AllPages() {
+				t.Error("pages of a state that is in use have left memory, although there is room")
 			}
-			if most := pages/replacedPart + 1; kept > most {
+			first.Release()
+			if kept, most := alive(old), pages/replacedPart+1; kept > most {
 				t.Errorf("%d of %d replaced pages are in memory, want %d at most", kept, len(old), most)
 			}
-			if n := tr.root.inMemory(); n != len(want) || !tr.Reader().AllPages() {
-				t.Errorf("%d of the newest state's %d pages are in memory, and AllPages is %t", n, len(want), tr.Reader().AllPages())
-			}
-			stored.states = stored.states[:1] // this store reads slowly
-			if !equal(contents(first.Reader()), then) {
-				t.Error("the first state has changed")
+			if n := tr.root.inMemory(); n != len(want) {
+				t.Errorf("%d of the newest state's %d pages are in memory", n, len(want))
 			}
 		})
+	}
+}
+
+// alive counts the pages that outlast a collection.
+func alive(pages []weak.Pointer[[ValueMax]byte]) (kept int) {
+	runtime.GC()
+	for _, page := range pages {
+		if page.Value() != nil {
+			kept++
+		}
+	}
+	return kept
+}
+
+// The first checkpoint after a start has no earlier one to compare its size with.
+func TestPagesRemovedAfterAStartLeaveMemory(t *testing.T) {
+	tr, _, stored := pagesOf(0, 1000)
+	var old []weak.Pointer[[ValueMax]byte]
+	for i := range uint64(100) {
+		k := Key{Hi: 7, Lo: i}
+		tr.PutStored(k, make([]byte, ValueMax))
+		old = append(old, weak.Make(tr.root.leaf(k).page.Load()))
+	}
+	tr.DeleteRange(Key{Hi: 7}, Key{Hi: 8})
+	tr.Put(Key{Hi: 1}, []byte{1})
+	stored.store(tr.Snapshot(), nil)
+	if kept := alive(old); kept > 0 {
+		t.Errorf("%d removed pages are in memory", kept)
+	}
+	runtime.KeepAlive(tr)
+}
+
+// An export may use a state for hours, while users overwrite all files.
+func TestReplacedPagesInUseCountAsMemory(t *testing.T) {
+	const pages, cached = 100, 150
+	tr, want, stored := pagesOf(pages, cached)
+	first := tr.Snapshot()
+	stored.store(first, want)
+	for k := range want {
+		want[k] = bytes.Repeat([]byte{0xee}, ValueMax)
+		tr.Put(k, want[k])
+	}
+	stored.store(tr.Snapshot(), want)
+	if old, current := first.root.Load().inMemory(), tr.root.inMemory(); current != pages || old+current > cached {
+		t.Errorf("%d current and %d replaced pages are in memory, want %d current ones and %d in all at most", current, old, pages, cached)
 	}
 }
 

@@ -19,10 +19,11 @@ type PageCache struct {
 	sent   atomic.Bool   // pages have left memory
 	reads  atomic.Uint64
 
+	thinning sync.Mutex // taken before mu
 	mu       sync.Mutex
-	queue    []*node // pages in memory that may leave it, the oldest first
-	newest   uint64  // bytes of the newest stored state
-	replaced uint64  // bytes of leaves that stored states have lost since the queue was searched for them
+	resident resident
+	newest   uint64 // bytes of the newest stored state
+	lost     uint64 // bytes of leaves that stored states have lost since the last search for replaced pages
 }
 
 // PageStore has the pairs of the trees whose snapshots are Stored, as long as somebody uses such a snapshot or a later state of its tree.
@@ -71,7 +72,7 @@ func (c *PageCache) covers(n *node) bool {
 	return c != nil && n.kind == paged && n.key.Compare(c.last) <= 0
 }
 
-// AllPages reports that all pages of the newest stored state, and of later ones, are certainly in memory.
+// AllPages reports that all pages are certainly in memory.
 func (r Reader) AllPages() bool { return r.pages == nil || !r.pages.sent.Load() }
 
 // Reads returns how many pages have been read from the store. It is safe on any goroutine.
