@@ -155,59 +155,6 @@ func BenchmarkRecord(b *testing.B) {
 	})
 }
 
-// grownStore returns a store with so many pages in tables, whose memtables have reached their full size.
-func grownStore(tb testing.TB, fs vfs.FS, pages int) *Store {
-	tb.Helper()
-	s, err := Open(Options{Dir: tb.TempDir(), Durability: OS, FS: fs})
-	if err != nil {
-		tb.Fatal(err)
-	}
-	tb.Cleanup(func() {
-		if err := s.Close(); err != nil {
-			tb.Error(err)
-		}
-	})
-	record := make([]byte, 64<<10)
-	for range 3 * int(s.options.MemTableSize) / len(record) {
-		if err := errors.Join(s.Append(1, record), flush(s)); err != nil {
-			tb.Fatal(err)
-		}
-	}
-	noise, page := rand.NewChaCha8([32]byte{1}), make([]byte, 4096)
-	err = s.Checkpoint(Meta{Seq: 1}, true, func(emit func(k, v []byte) error) (err error) {
-		for i := 0; i < pages && err == nil; i++ {
-			_, _ = noise.Read(page)
-			err = emit(fmt.Appendf(nil, "%012d", i), page)
-		}
-		return err
-	}, nil)
-	if err := errors.Join(err, s.db.Flush()); err != nil {
-		tb.Fatal(err)
-	}
-	return s
-}
-
-// BenchmarkPagesOf reads pages at random places of 256 MiB, which the operating system has in its cache.
-func BenchmarkPagesOf(b *testing.B) {
-	const pages = 1 << 16
-	s := grownStore(b, vfs.Default, pages)
-	for _, count := range []int{1, 64} {
-		b.Run(fmt.Sprint(count), func(b *testing.B) {
-			b.ReportAllocs()
-			for b.Loop() {
-				first, got := rand.IntN(pages-count), 0
-				_, err := s.PagesOf(0, fmt.Appendf(nil, "%012d", first), fmt.Appendf(nil, "%012d", first+count-1), func(_, _ []byte) bool {
-					got++
-					return true
-				})
-				if err != nil || got != count {
-					b.Fatalf("%d of %d pages: %v", got, count, err)
-				}
-			}
-		})
-	}
-}
-
 // appendRun stores the nth checkpoint of a large file that grows: a pair before all others, the file's record, a run of new pages, and a
 // pair after all others.
 func appendRun(s *Store, n, pages int) error {

@@ -17,7 +17,3 @@ func (s *Store) memTableSize() uint64 {
 	}
 	return memTableMost
 }
-
-// cacheSize returns the size of Pebble's cache. A page is read through the index of its table, which should stay there. Pebble takes the
-// memtable in use and a spare one out of this size.
-func cacheSize(memTable uint64) int64 { return 8<<20 + 2*int64(memTable) } //nolint:gosec // at most memTableMost

@@ -23,22 +23,3 @@ func TestMemtablesFitTheDisk(t *testing.T) {
 		}
 	}
 }
-
-// Memtables must leave room in the cache, or each read of a page would read the index of its table again.
-func TestTheCacheOutlastsTheMemtables(t *testing.T) {
-	disk := vfs.NewMem()
-	disk.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: 2 << 30, TotalBytes: 1 << 41})
-	s := grownStore(t, disk, 100)
-	key := []byte("000000000050")
-	read := func() (misses int64) {
-		before := s.db.Metrics().BlockCache.Misses
-		if _, err := s.PagesOf(0, key, key, func(_, _ []byte) bool { return true }); err != nil {
-			t.Fatal(err)
-		}
-		return s.db.Metrics().BlockCache.Misses - before
-	}
-	read()
-	if least := min(read(), read(), read()); least != 0 { // a compaction may replace the table meanwhile
-		t.Errorf("reading a page again takes %d blocks from the disk", least)
-	}
-}

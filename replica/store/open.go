@@ -233,8 +233,8 @@ func (s *Store) openDatabase(o Options, found *findings) (err error) {
 			WALCreated: func(pebble.WALCreateInfo) { s.tally.began.Store(true) },
 		},
 		MemTableSize: s.memTableSize(),
+		CacheSize:    1, // none: the service caches pages, and a cached block would hide a damaged sector from the scrub
 	}
-	s.options.CacheSize = cacheSize(s.options.MemTableSize)
 	for i := range s.options.Levels {
 		s.options.Levels[i].BlockSize = s.blockSize
 	}

@@ -230,3 +230,26 @@ func TestATableThatIsGoneNeedsNothing(t *testing.T) {
 		t.Errorf("%q to %q are to be written again", from, to)
 	}
 }
+
+// A sector may go bad after a scrub has read it.
+func TestEachScrubReadsTheDisk(t *testing.T) {
+	fs := vfs.NewMem()
+	s, err := Open(Options{Dir: "store", Durability: Disk, FS: fs, Damaged: func(error) {}, blockSize: 1 << 10})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	s.spillAt = 1
+	if err := errors.Join(s.Serve(), appendRun(s, 0, 20), s.db.Flush(), s.Scrub(nil, 1<<20)); err != nil {
+		t.Fatal(err)
+	}
+	spoil(t, fs, s, func(l *sstable.Layout) block.Handle {
+		if len(l.Data) < 20 {
+			return block.Handle{}
+		}
+		return l.Data[10].Handle
+	})
+	if s.Scrub(nil, 1<<20) == nil {
+		t.Error("the second scrub does not find the damaged block")
+	}
+}
