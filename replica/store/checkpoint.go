@@ -11,6 +11,8 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"bfsd/replica/wire"
 )
 
 // A checkpoint becomes visible atomically, whatever its size, and needs bounded memory. A small one, the common case,
@@ -26,8 +28,8 @@ const (
 	spillName        = "checkpoint" // the directory
 	// runLeast is after how many bytes a run of consecutive keys, such as new pages of a large file, goes on in tables of its own. A
 	// table with other changes spans most of the state, so compactions write it again and again. A run overlaps nothing, and stays
-	// where it is put: BenchmarkLargeFile.
-	runLeast = 2 << 20
+	// where it is put: BenchmarkLargeFile. Shorter runs would make many small tables, each with a sync.
+	runLeast = 8 << 20
 )
 
 func (s *Store) spillDir() string { return s.fs.PathJoin(s.dir, spillName) }
@@ -74,6 +76,9 @@ func (s *Store) Checkpoint(meta Meta, wholly bool, diff func(emit func(key, valu
 		if err == nil {
 			err = markStable(false)
 		}
+	}
+	if err == nil { // a repair stores the same checkpoint again, and the version that was kept of it is the damaged one
+		err = s.DropVersions(func(of wire.Seq) bool { return of != meta.Seq })
 	}
 	if err != nil {
 		return fmt.Errorf("writing the checkpoint of batch %d: %w", meta.Seq, err)

@@ -206,7 +206,7 @@ func TestALargeCheckpointTakesLittleMemory(t *testing.T) {
 
 // Every checkpoint changes pairs at both ends of the state. In one table with them, new pages would overlap all earlier ones.
 func TestNewPagesOfALargeFileNeedNoCompaction(t *testing.T) {
-	const checkpoints, pages = 4, 4 * runLeast / 4096
+	const checkpoints, pages = 4, 2 * runLeast / 4096
 	s, err := Open(Options{Dir: "/store", Durability: Disk, FS: vfs.NewMem()})
 	if err != nil {
 		t.Fatal(err)

@@ -100,3 +100,22 @@ func TestASearchDoesNotPassDeletedPages(t *testing.T) {
 		}
 	}
 }
+
+// A start that finds its checkpoint damaged may fetch the same one again. Peers must get its repaired pages, also after a newer checkpoint.
+func TestARepairedCheckpointIsKept(t *testing.T) {
+	s := open(t, crashdisk.New(), Disk)
+	defer s.Close()
+	s.KeepVersions()
+	for _, c := range []struct {
+		seq  wire.Seq
+		page string
+	}{{1, "damaged"}, {1, "repaired"}, {2, "newer"}} {
+		if err := s.Checkpoint(Meta{Seq: c.seq}, true, emitAll("page", c.page), nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var got string
+	if _, err := s.PagesOf(1, []byte("page"), []byte("page"), func(_, value []byte) bool { got = string(value); return false }); err != nil || got != "repaired" {
+		t.Errorf("checkpoint 1 has the page %q: %v", got, err)
+	}
+}
