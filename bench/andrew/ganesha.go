@@ -59,17 +59,17 @@ func notInstalled(debian string) error {
 	return fmt.Errorf("the Debian package %s is not installed (make bench-deps installs it)", debian)
 }
 
-func startGaneshaMem(ctx context.Context, b *benchmark, l launcher, _ trial) (*server, error) {
-	return b.startGanesha(ctx, l, targetGaneshaMem, "MEM")
+func startGaneshaMem(ctx context.Context, b *benchmark, l launcher, t trial) (*server, error) {
+	return b.startGanesha(ctx, l, t.target, "MEM")
 }
 
-func startGaneshaVFS(ctx context.Context, b *benchmark, l launcher, _ trial) (*server, error) {
-	return b.startGanesha(ctx, l, targetGaneshaVFS, "VFS")
+func startGaneshaVFS(ctx context.Context, b *benchmark, l launcher, t trial) (*server, error) {
+	return b.startGanesha(ctx, l, t.target, "VFS")
 }
 
 // startGanesha starts Ganesha with its own directory, which only the FSAL named VFS uses.
-func (b *benchmark) startGanesha(ctx context.Context, l launcher, name, fsal string) (*server, error) {
-	s, err := b.newServer(ctx, l, name)
+func (b *benchmark) startGanesha(ctx context.Context, l launcher, t target, fsal string) (*server, error) {
+	s, err := b.newServer(ctx, l, t.name)
 	if err != nil {
 		return nil, err
 	}
@@ -79,20 +79,20 @@ func (b *benchmark) startGanesha(ctx context.Context, l launcher, name, fsal str
 	}
 	s.export = filepath.Join(s.dir, "export")
 	config := filepath.Join(s.dir, "ganesha.conf")
-	if err := writeGaneshaConfig(config, s, fsal); err != nil {
+	if err := writeGaneshaConfig(config, s, fsal, t.version); err != nil {
 		return nil, errors.Join(err, s.clean())
 	}
 	cmd := l.command(context.WithoutCancel(ctx), "sh", "-euc", ganeshaScript, "ganesha", config)
 	cmd.SysProcAttr.Cloneflags |= syscall.CLONE_NEWNS | syscall.CLONE_NEWPID
 	cmd.SysProcAttr.Pdeathsig = syscall.SIGKILL // the death of its first process ends the whole process namespace
-	if s.process, err = child.Start(name, cmd, nil); err != nil {
+	if s.process, err = child.Start(t.name, cmd, nil); err != nil {
 		return nil, errors.Join(err, s.clean())
 	}
 	s.halt = func() error { return s.process.Stop(stopTimeout) }
 	return s, nil
 }
 
-func writeGaneshaConfig(file string, s *server, fsal string) error {
+func writeGaneshaConfig(file string, s *server, fsal string, version int) error {
 	if err := os.Mkdir(s.export, 0o755); err != nil {
 		return fmt.Errorf("make a directory for Ganesha to export: %w", err)
 	}
@@ -101,7 +101,7 @@ func writeGaneshaConfig(file string, s *server, fsal string) error {
 		return fmt.Errorf("write Ganesha's configuration: %w", err)
 	}
 	err = template.Must(template.New("").Parse(ganeshaConfig)).Execute(f, map[string]any{
-		"Port": s.port, "MountPort": s.mountPort, "Export": s.export, "FSAL": fsal, "InodeBytes": memInodeBytes,
+		"Port": s.port, "MountPort": s.mountPort, "Export": s.export, "FSAL": fsal, "InodeBytes": memInodeBytes, "Version": version,
 	})
 	if err = errors.Join(err, f.Close()); err != nil {
 		return fmt.Errorf("write Ganesha's configuration: %w", err)

@@ -36,6 +36,9 @@ func (c *kernelClient) session(ctx context.Context, s *server, version int) (ses
 	k := &kernelSession{guest: c.guest, options: kernelclient.MountOptions{
 		Server: s.host, Port: s.port, MountPort: s.mountPort, Export: s.export, Version: version,
 	}}
+	if version == 4 && s.export4 != "" {
+		k.options.Export = s.export4
+	}
 	var err error
 	k.dir, err = c.guest.Mount(ctx, k.options)
 	return k, err

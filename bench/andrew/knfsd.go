@@ -34,21 +34,22 @@ func missingKnfsd(options) error {
 	return kernelclient.UML.Available()
 }
 
-func startKnfsd(ctx context.Context, b *benchmark, l launcher, _ trial) (*server, error) {
-	return b.startKnfsd(ctx, l, targetKnfsd, "")
+func startKnfsd(ctx context.Context, b *benchmark, l launcher, t trial) (*server, error) {
+	return b.startKnfsd(ctx, l, t.target, "")
 }
 
-func startKnfsdExt4(ctx context.Context, b *benchmark, l launcher, _ trial) (*server, error) {
-	return b.startKnfsd(ctx, l, targetKnfsdExt4, "disk")
+func startKnfsdExt4(ctx context.Context, b *benchmark, l launcher, t trial) (*server, error) {
+	return b.startKnfsd(ctx, l, t.target, "disk")
 }
 
 // startKnfsd boots a guest that serves a tmpfs, or its disk if it has one, in the launcher's network.
-func (b *benchmark) startKnfsd(ctx context.Context, l launcher, name, disk string) (*server, error) {
-	s, err := b.newServer(ctx, l, name)
+func (b *benchmark) startKnfsd(ctx context.Context, l launcher, t target, disk string) (*server, error) {
+	s, err := b.newServer(ctx, l, t.name)
 	if err != nil {
 		return nil, err
 	}
 	s.mountPort, s.export = knfsdMountPort, knfsdExport
+	s.export4 = "/" // because of fsid=0
 	options := kernelclient.GuestOptions{Kind: kernelclient.UML, MemoryMiB: b.options.MemoryMiB, Modules: []string{"nfsd"}}
 	if disk != "" {
 		if err := b.makeDir(s); err != nil {
@@ -67,7 +68,7 @@ func (b *benchmark) startKnfsd(ctx context.Context, l launcher, name, disk strin
 	var out bytes.Buffer
 	exit, err := guest.Exec(ctx, kernelclient.Job{
 		Args: []string{"sh", "-euc", knfsdScript},
-		Env:  []string{"EXPORT=" + knfsdExport, fmt.Sprintf("MOUNT_PORT=%d", knfsdMountPort), "DISK=" + disk},
+		Env:  []string{"EXPORT=" + knfsdExport, fmt.Sprintf("MOUNT_PORT=%d", knfsdMountPort), "DISK=" + disk, fmt.Sprint("VERSION=", t.version)},
 	}, &out, &out)
 	if err == nil && exit != 0 {
 		err = fmt.Errorf("the server's set-up ended with %d: %s", exit, bytes.TrimSpace(out.Bytes()))

@@ -11,5 +11,11 @@ mount -t nfsd nfsd /proc/fs/nfsd
 echo 1048576 >/proc/fs/nfsd/max_block_size # as large as the other servers'; else the size of memory decides
 rpcbind
 exportfs -o rw,sync,insecure,no_root_squash,no_subtree_check,fsid=0 "10.99.0.0/24:$EXPORT"
-rpc.mountd --no-nfs-version 4 --port "$MOUNT_PORT"
-rpc.nfsd --no-nfs-version 4 --nfs-version 3 8
+if [ "$VERSION" = 4 ]; then
+	rpc.mountd --port "$MOUNT_PORT"
+	rpc.nfsd 8
+	echo Y >/proc/fs/nfsd/v4_end_grace # no client has anything to reclaim
+else
+	rpc.mountd --no-nfs-version 4 --port "$MOUNT_PORT"
+	rpc.nfsd --no-nfs-version 4 --nfs-version 3 8
+fi

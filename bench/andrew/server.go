@@ -29,6 +29,7 @@ type server struct {
 	// mountPort is the port of the MOUNT program, and export the directory to mount.
 	mountPort int
 	export    string
+	export4   string // the path by NFS version 4, if it is another
 
 	process *child.Process // nil if the server is a guest
 	halt    func() error   // stops it

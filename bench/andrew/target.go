@@ -82,9 +82,7 @@ func findTarget(name string) (target, error) {
 		return target{name: name, about: "a directory on anything mounted on this machine", durability: durabilityUnknown}, nil
 	}
 	server, version4 := strings.CutSuffix(name, version4Suffix)
-	i := slices.IndexFunc(targets, func(t target) bool {
-		return t.name == server && (!version4 || server == targetBFS || server == targetPlain)
-	})
+	i := slices.IndexFunc(targets, func(t target) bool { return t.name == server && (!version4 || server != targetGoNFS) })
 	if i < 0 {
 		return target{}, fmt.Errorf("no target is called %q; there are %s and %sDIR", name, strings.Join(targetNames(), ", "), targetPathPrefix)
 	}
@@ -108,7 +106,7 @@ func targetHelp() string {
 	for _, t := range targets {
 		list = append(list, fmt.Sprintf("%s (%s)", t.name, t.about))
 	}
-	list = append(list, fmt.Sprintf("%s%s and %s%[2]s (by NFS version 4.1)", targetBFS, version4Suffix, targetPlain))
+	list = append(list, fmt.Sprintf("NAME%s (any of them but %s, by NFS version 4.1)", version4Suffix, targetGoNFS))
 	return strings.Join(append(list, targetPathPrefix+"DIR (a directory on anything mounted on this machine)"), ", ")
 }
 
