@@ -223,6 +223,7 @@ func (p *pageWriter) end() error {
 }
 
 func (p *pageWriter) write(g page) error {
+	// Tables that replace the whole state overlap nothing, so their runs need none of their own.
 	if p.replaces != prefixState && p.run.add(g) || p.size >= tableSize {
 		if err := errors.Join(p.end(), p.begin()); err != nil {
 			return err
