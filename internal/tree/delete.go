@@ -46,7 +46,7 @@ func (t *Tree) cut(n *node, lo, hi Key) *node {
 	}
 	changed := false
 	for i := from; i <= to; i++ {
-		kid := n.kids[i]
+		kid := n.child(i)
 		if kid == nil {
 			continue
 		}
@@ -57,7 +57,7 @@ func (t *Tree) cut(n *node, lo, hi Key) *node {
 		}
 		n = t.ownInner(n)
 		changed = true
-		n.kids[i] = after
+		n.children()[i] = after
 		n.size, n.count = n.size-size, n.count-count
 		if after != nil {
 			n.size, n.count = n.size+after.size, n.count+after.count

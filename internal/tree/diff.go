@@ -78,7 +78,7 @@ func (d *differ) inners(a, b *node) error {
 		return d.nodes(a, nil)
 	case aEnds && bEnds:
 		for i := range 16 {
-			if err := d.nodes(a.kids[i], b.kids[i]); err != nil {
+			if err := d.nodes(a.child(i), b.child(i)); err != nil {
 				return err
 			}
 		}
@@ -88,7 +88,7 @@ func (d *differ) inners(a, b *node) error {
 			if i == b.key.nibble(shared) {
 				below = b
 			}
-			if err := d.nodes(a.kids[i], below); err != nil {
+			if err := d.nodes(a.child(i), below); err != nil {
 				return err
 			}
 		}
@@ -98,7 +98,7 @@ func (d *differ) inners(a, b *node) error {
 			if i == a.key.nibble(shared) {
 				below = a
 			}
-			if err := d.nodes(below, b.kids[i]); err != nil {
+			if err := d.nodes(below, b.child(i)); err != nil {
 				return err
 			}
 		}

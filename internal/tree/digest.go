@@ -49,7 +49,7 @@ func (h *hasher) digest(n *node) Digest {
 // compute returns the digest of n, which was not cached a moment ago.
 func (h *hasher) compute(n *node) Digest {
 	if n.kind == inner {
-		for _, kid := range n.kids {
+		for _, kid := range n.children() {
 			if kid != nil && kid.state.Load() != hashed {
 				h.digest(kid)
 			}
@@ -93,7 +93,7 @@ func (n *node) appendEncoding(b []byte, r Reader) []byte {
 	var present uint16
 	b = n.key.Append(append(b, tagInner, n.depth))
 	b = append(b, 0, 0)
-	for i, kid := range n.kids {
+	for i, kid := range n.children() {
 		if kid == nil {
 			continue
 		}

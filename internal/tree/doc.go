@@ -16,9 +16,10 @@
 // # Copy-on-write
 //
 // Every node records the epoch in which it was made. The writer changes nodes of its own epoch in place and copies all others.
-// Taking a snapshot hands out the root and begins an epoch. Nodes of past epochs never change except for their cached digest,
-// which is set atomically, so other goroutines may read and hash snapshots while the writer continues. The garbage collector
-// frees memory that no snapshot uses; leaves hold no pointers except to their bytes, which it does not scan.
+// Taking a snapshot hands out the root and begins an epoch. Nodes of past epochs never change except for their cached digest and
+// for what of them is in memory ([PageCache]). Both are set atomically, so other goroutines may read and hash snapshots while the
+// writer continues. The garbage collector frees memory that no snapshot uses; leaves hold no pointers except to their bytes, which
+// it does not scan.
 //
 // The package does not know what the pairs mean. Start reading at [Tree], then [node].
 package tree

@@ -14,7 +14,8 @@ type resident struct {
 
 func (r *resident) len() int { return len(r.current) + len(r.replaced) }
 
-// nodeBytes is the memory that a page takes after it has left: its leaf, and a share of the nodes above.
+// nodeBytes is the memory that a page takes after it has left: its leaf, and a share of the nodes above. A page of a folded
+// node takes less than a third of that, but small files have no such nodes.
 const nodeBytes = 150
 
 // roomLeast is how many pages may stay however much the nodes of the others take.
@@ -29,8 +30,9 @@ func (c *PageCache) room() int {
 	return max(c.limit-away*nodeBytes/ValueMax, min(c.limit, roomLeast))
 }
 
-// admit adds pages that are in memory and stored, and moves older ones out of memory if there are too many.
-func (c *PageCache) admit(pages []*node) {
+// admit adds pages that are in memory and stored, and moves older ones out of memory if there are too many. It folds their groups
+// below a root; states share most of their nodes, so any recent one will do.
+func (c *PageCache) admit(root *node, pages []*node) {
 	room := c.room()
 	c.mu.Lock()
 	c.resident.current = append(c.resident.current, pages...)
@@ -38,7 +40,13 @@ func (c *PageCache) admit(pages []*node) {
 	c.mu.Unlock()
 	if full {
 		c.sent.Store(true)
-		c.thin(func(r *resident) { r.shrink(room - room/8) })
+		c.thin(func(r *resident) {
+			r.shrink(room-room/8, func(k Key) {
+				if group := root.group(k); group != nil && group.stored.Load() {
+					c.fold(group)
+				}
+			})
+		})
 	}
 }
 
@@ -58,13 +66,15 @@ func (c *PageCache) thin(change func(*resident)) {
 }
 
 // shrink moves pages out of memory until so many are left: replaced ones first, then those that were not used since the last time.
-func (r *resident) shrink(left int) {
+func (r *resident) shrink(left int, evicted func(Key)) {
 	excess := r.len() - left
 	leaves := func(n *node, spare bool) bool {
 		if excess <= 0 || n != nil && (spare && n.used.Swap(false) || !n.evict()) {
 			return false
 		}
-		excess--
+		if excess--; n != nil {
+			evicted(n.key)
+		}
 		return true
 	}
 	r.replaced = slices.DeleteFunc(r.replaced, func(p weak.Pointer[node]) bool { return leaves(p.Value(), false) })
@@ -113,7 +123,7 @@ func (s *Snapshot) Stored() {
 	if due {
 		c.thin(func(r *resident) { r.retire(root) })
 	}
-	c.admit(pages)
+	c.admit(root, pages)
 }
 
 // markStored collects the pages below a node that were not known to be stored, and returns the bytes of all such leaves. The content of a
@@ -128,10 +138,11 @@ func (c *PageCache) markStored(n *node, pages *[]*node) (fresh uint64) {
 		}
 		return n.size
 	}
-	for _, kid := range n.kids {
+	for _, kid := range n.children() {
 		if kid != nil {
 			fresh += c.markStored(kid, pages)
 		}
 	}
+	c.fold(n)
 	return fresh
 }

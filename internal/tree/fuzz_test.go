@@ -15,7 +15,7 @@ func FuzzRestore(f *testing.F) {
 		if i == 3 || i == 20 || i == 99 {
 			s := tr.Snapshot()
 			b, _ := s.Node(s.Root())
-			leaf, _ := s.Node(s.root.Load().children()[0].digest)
+			leaf, _ := s.Node(s.root.Load().parts()[0].digest)
 			f.Add(b, leaf)
 		}
 	}
@@ -54,13 +54,13 @@ func FuzzRestore(f *testing.F) {
 	})
 }
 
-// children returns the children of an inner node, or the leaf itself.
-func (n *node) children() []*node {
+// parts returns the children of an inner node, or the leaf itself.
+func (n *node) parts() []*node {
 	if n.kind != inner {
 		return []*node{n}
 	}
 	var ks []*node
-	for _, k := range n.kids {
+	for _, k := range n.children() {
 		if k != nil {
 			ks = append(ks, k)
 		}

@@ -42,7 +42,7 @@ type node struct {
 	count  uint64 // pairs below
 	key    Key
 	data   []byte
-	kids   *[16]*node
+	kids   atomic.Pointer[[16]*node]      // nil: a leaf, or folded (fold.go)
 	page   atomic.Pointer[[ValueMax]byte] // nil: it left memory (PageCache), after it was stored and hashed
 	digest Digest
 	state  atomic.Uint32
@@ -110,7 +110,7 @@ func (n *node) appendPairs(ps []pair, r Reader) []pair {
 			ps = append(ps, p)
 		}
 	case inner:
-		for _, kid := range n.kids {
+		for _, kid := range n.children() {
 			if kid != nil {
 				ps = kid.appendPairs(ps, r)
 			}
@@ -156,21 +156,29 @@ func newPage(val []byte) *[ValueMax]byte {
 // leaf returns the only leaf that may have k; nil if there is none.
 func (n *node) leaf(k Key) *node {
 	for n != nil && n.kind == inner {
-		n = n.kids[k.nibble(int(n.depth))] // k may differ from n's prefix, but then it differs from every key below too
+		n = n.child(k.nibble(int(n.depth))) // k may differ from n's prefix, but then it differs from every key below too
 	}
 	return n
 }
 
 // newInner returns an inner node without children.
 func newInner(epoch uint64, k Key, depth int) *node {
-	in := &innerNode{node: node{kind: inner, epoch: epoch, key: k.first(depth), depth: uint8(depth)}}
-	in.kids = &in.array
-	return &in.node
+	var n *node
+	if depth == foldDepth { // folding must free the array, which points to the leaves
+		n = new(node)
+		n.kids.Store(new([16]*node))
+	} else {
+		in := new(innerNode)
+		n = &in.node
+		n.kids.Store(&in.array)
+	}
+	n.kind, n.epoch, n.key, n.depth = inner, epoch, k.first(depth), uint8(depth)
+	return n
 }
 
 // adopt makes kid the child at its digit, which must be free.
 func (n *node) adopt(kid *node) {
-	n.kids[kid.anyKey().nibble(int(n.depth))] = kid
+	n.children()[kid.anyKey().nibble(int(n.depth))] = kid
 	n.size += kid.size
 	n.count += kid.count
 }

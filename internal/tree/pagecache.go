@@ -83,7 +83,7 @@ func (r Reader) value(n *node, last Key) []byte {
 	if n.kind != paged {
 		return n.data
 	}
-	page := n.page.Load()
+	n, page := r.resolve(n)
 	if page == nil {
 		page = r.load(n, last)
 	} else if r.pages != nil && !n.used.Load() {
@@ -120,7 +120,7 @@ func (r Reader) mend(n *node, why error) (page *[ValueMax]byte, again bool) {
 	}
 	page = newPage(encoding[1+pairHead:])
 	n.page.Store(page)
-	r.pages.admit([]*node{n})
+	r.pages.admit(r.root, []*node{n})
 	return page, false
 }
 
@@ -132,7 +132,7 @@ func (r Reader) find(n *node, last Key) (page *[ValueMax]byte, err error) {
 		older, err := r.pages.stored.Pairs(version, n.key, last, func(k Key, value []byte) bool {
 			m := n
 			if k != n.key {
-				m = r.root.leaf(k)
+				m = r.root.home(k)
 			}
 			if m == n || m != nil && m.kind == paged && m.key == k && m.page.Load() == nil {
 				encoding = appendPair(append(encoding[:0], tagLeaf), k, value)
@@ -154,7 +154,7 @@ func (r Reader) find(n *node, last Key) (page *[ValueMax]byte, err error) {
 		version = older
 	}
 	r.pages.reads.Add(uint64(len(came)))
-	r.pages.admit(came)
+	r.pages.admit(r.root, came)
 	return page, nil
 }
 
@@ -164,7 +164,7 @@ func (r Reader) Rescue(lo, hi Key, yield func(k Key, val []byte) bool) (lost *Lo
 	after := 0
 	r.leaves(lo, hi, func(n *node) (more bool) {
 		if n.kind == paged {
-			page := n.page.Load()
+			n, page := r.resolve(n)
 			if page == nil && why != nil && after < damagedMost { // a damaged block can take seconds to read
 				page, _ = r.mend(n, why)
 				after++
@@ -195,10 +195,7 @@ func (r Reader) Rescue(lo, hi Key, yield func(k Key, val []byte) bool) (lost *Lo
 func (t *Tree) PutStored(k Key, val []byte) {
 	t.Put(k, val)
 	if n := t.root.leaf(k); t.pages.covers(n) {
-		var h hasher
-		h.digest(n)
-		n.epoch = nobodys // the writer must not change it in place
-		n.stored.Store(true)
-		t.pages.admit([]*node{n})
+		n.storedAs(rootDigest(n))
+		t.pages.admit(t.root, []*node{n})
 	}
 }

@@ -104,8 +104,8 @@ func (n *node) fromEnd(lo, hi Key, more *int) (k Key, ok bool) {
 	if n.key.last(int(n.depth)).Compare(lo) < 0 || n.key.Compare(hi) > 0 {
 		return k, false
 	}
-	for i := len(n.kids) - 1; i >= 0 && !ok; i-- {
-		if kid := n.kids[i]; kid != nil {
+	for i := 15; i >= 0 && !ok; i-- {
+		if kid := n.child(i); kid != nil {
 			k, ok = kid.fromEnd(lo, hi, more)
 		}
 	}
@@ -168,8 +168,8 @@ func (n *node) leaves(lo, hi Key, yield func(*node) bool) bool {
 	if hi.Compare(last) < 0 {
 		to = hi.nibble(depth)
 	}
-	for _, kid := range n.kids[from : to+1] {
-		if kid != nil && !kid.leaves(lo, hi, yield) {
+	for i := from; i <= to; i++ {
+		if kid := n.child(i); kid != nil && !kid.leaves(lo, hi, yield) {
 			return false
 		}
 	}

@@ -93,7 +93,7 @@ func (r *restorer) salvage(n *node) *node {
 		return n
 	}
 	whole := true
-	for i, kid := range n.kids {
+	for i, kid := range n.children() {
 		if kid == nil {
 			continue
 		}
@@ -101,7 +101,7 @@ func (r *restorer) salvage(n *node) *node {
 			n.size, n.count = n.size+kid.size, n.count+kid.count
 		}
 		whole = whole && kid != nil && kid.state.Load() == hashed
-		n.kids[i] = kid
+		n.children()[i] = kid
 	}
 	if n.count == 0 || whole && n.size <= leafMax { // finish would refuse it
 		return nil
@@ -136,10 +136,16 @@ func (n *node) withoutDigests() *node {
 		return m
 	}
 	m := newInner(nobodys, n.key, int(n.depth))
-	for i, kid := range n.kids {
-		m.kids[i] = kid.withoutDigests()
-	}
 	m.size, m.count = n.size, n.count
+	kids := n.kids.Load()
+	if kids == nil { // folded
+		m.data = n.data
+		m.kids.Store(nil)
+		return m
+	}
+	for i, kid := range kids {
+		m.children()[i] = kid.withoutDigests()
+	}
 	return m
 }
 
@@ -262,7 +268,7 @@ func (r *restorer) finish(n *node) error {
 	if n.kind != inner || n.epoch != r.epoch {
 		return nil
 	}
-	for _, kid := range n.kids {
+	for _, kid := range n.children() {
 		if kid == nil {
 			continue
 		}
@@ -317,8 +323,8 @@ func (r *restorer) parseInner(b []byte, w *wanted) (*node, error) {
 	n := newInner(r.epoch, k, depth)
 	for i := range 16 {
 		if present&(1<<i) != 0 {
-			n.kids[i] = r.absent
-			heap.Push(&r.todo, &wanted{Digest(b[:sha256.Size]), k.child(depth, i), depth + 1, w.local, &n.kids[i]})
+			n.children()[i] = r.absent
+			heap.Push(&r.todo, &wanted{Digest(b[:sha256.Size]), k.child(depth, i), depth + 1, w.local, &n.children()[i]})
 			b = b[sha256.Size:]
 		}
 	}
@@ -341,7 +347,7 @@ func (n *node) below(prefix Key, digits int) *node {
 			}
 			return n
 		}
-		n = n.kids[prefix.nibble(depth)]
+		n = n.child(prefix.nibble(depth))
 	}
 	return nil
 }

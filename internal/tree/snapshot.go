@@ -68,7 +68,7 @@ func (s *Snapshot) Node(d Digest) ([]byte, bool) {
 		return nil, false
 	}
 	if n.kind == inner && s.all == nil {
-		for _, kid := range n.kids {
+		for _, kid := range n.children() {
 			if kid != nil {
 				s.given[s.h.digest(kid)] = kid
 			}

@@ -55,11 +55,13 @@ func (t *Tree) PutSummary(k Key, summary []byte) error {
 		return errors.New("tree: the summary of a page that must stay in memory")
 	}
 	n.page.Store(nil)
-	n.digest = Digest(summary[2:])
-	n.state.Store(hashed)
-	n.stored.Store(true)
-	n.epoch = nobodys // the writer must not change it in place
+	n.storedAs(Digest(summary[2:]))
 	t.pages.sent.Store(true)
+	if group := t.root.group(k); group.foldable() != nil {
+		rootDigest(group) // while it has its leaves
+		group.epoch = nobodys
+		t.pages.fold(group)
+	}
 	return nil
 }
 
@@ -71,7 +73,7 @@ func (s *Snapshot) KeyAt(bytes uint64) Key {
 	}
 	for n.kind == inner {
 		var next *node
-		for _, kid := range n.kids {
+		for _, kid := range n.children() {
 			if kid == nil {
 				continue
 			}
@@ -96,7 +98,7 @@ func (s *Snapshot) Path(k Key) (path []Digest) {
 		if n.kind != inner {
 			break
 		}
-		n = n.kids[k.nibble(int(n.depth))]
+		n = n.child(k.nibble(int(n.depth)))
 	}
 	return path
 }

@@ -30,13 +30,15 @@ func (r *restorer) tell() error {
 			err = r.pass(n.bounds())
 		case n.kind != inner:
 			err = r.tellLeaf(n)
-		case at.done < len(n.kids):
-			kid := &n.kids[at.done]
+		case at.done < 16:
+			kid := &n.children()[at.done]
 			at.done++
 			if *kid != nil {
 				r.path = append(r.path, place{kid, 0})
 			}
 			continue
+		case n.epoch == r.epoch:
+			r.old.pages.fold(n)
 		}
 		if err != nil {
 			return err

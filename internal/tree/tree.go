@@ -100,14 +100,14 @@ func (t *Tree) put(n *node, k Key, val []byte) *node {
 	if k.common(n.key) < depth {
 		return t.join(n, newSingle(t.epoch, k, val))
 	}
-	old := n.kids[k.nibble(depth)]
+	old := n.child(k.nibble(depth))
 	size, count := n.size, n.count
 	if old != nil {
 		size, count = size-old.size, count-old.count
 	}
 	kid := t.put(old, k, val)
 	n = t.ownInner(n)
-	n.kids[k.nibble(depth)] = kid
+	n.children()[k.nibble(depth)] = kid
 	n.size, n.count = size+kid.size, count+kid.count
 	return t.canonical(n)
 }
@@ -135,12 +135,9 @@ func (t *Tree) ownInner(n *node) *node {
 	if t.own(n) {
 		return n
 	}
-	in := &innerNode{
-		node:  node{kind: inner, epoch: t.epoch, key: n.key, depth: n.depth, size: n.size, count: n.count},
-		array: *n.kids,
-	}
-	in.kids = &in.array
-	return &in.node
+	m := newInner(t.epoch, n.key, int(n.depth))
+	*m.children(), m.size, m.count = *n.children(), n.size, n.count
+	return m
 }
 
 func (t *Tree) replaceSingle(n *node, val []byte) *node {
@@ -227,7 +224,7 @@ func (t *Tree) canonical(n *node) *node {
 		}
 	}
 	var only *node
-	for _, kid := range n.kids {
+	for _, kid := range n.children() {
 		if kid != nil {
 			if only != nil {
 				return n

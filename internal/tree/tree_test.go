@@ -107,7 +107,7 @@ func audit(n *node, prefix Key, digits int) error {
 	if depth := ps[0].key.common(ps[len(ps)-1].key); depth != int(n.depth) || n.key != ps[0].key.first(depth) {
 		return fmt.Errorf("inner node at %x/%d, should be at depth %d", n.key, n.depth, depth)
 	}
-	for i, kid := range n.kids {
+	for i, kid := range n.children() {
 		if kid == nil {
 			continue
 		}
