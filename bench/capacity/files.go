@@ -38,6 +38,7 @@ type files struct {
 	written map[int]uint64      // by file: how often
 	changed map[[2]int][]change // by file and page
 	buf     []byte
+	got     []byte // reused, because the collections of this process would count as the cluster's time
 }
 
 // change is a write to a part of a page.
@@ -115,7 +116,9 @@ func (f *files) reads(ctx context.Context, calls int) (string, error) {
 }
 
 func (f *files) verify(ctx context.Context, file, first, count int) error {
-	got := make([]byte, count*pageSize)
+	f.got = slices.Grow(f.got[:0], count*pageSize)
+	got := f.got[:count*pageSize]
+	clear(got) // so that a short read cannot pass
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(readsAtOnce)
 	for at := 0; at < len(got); at += nfsclient.IOSize {
