@@ -31,7 +31,7 @@ func (c *PageCache) room() int {
 }
 
 // admit adds pages that are in memory and stored, and moves older ones out of memory if there are too many. It folds their groups
-// below a root; states share most of their nodes, so any recent one will do.
+// in the newest stored state and below the caller's root.
 func (c *PageCache) admit(root *node, pages []*node) {
 	room := c.room()
 	c.mu.Lock()
@@ -42,8 +42,10 @@ func (c *PageCache) admit(root *node, pages []*node) {
 		c.sent.Store(true)
 		c.thin(func(r *resident) {
 			r.shrink(room-room/8, func(k Key) {
-				if group := root.group(k); group != nil && group.stored.Load() {
-					c.fold(group)
+				for _, group := range [...]*node{root.group(k), c.root.Load().group(k)} {
+					if group != nil && group.stored.Load() { // the writer may change others in place
+						c.fold(group)
+					}
 				}
 			})
 		})
@@ -109,6 +111,7 @@ func (s *Snapshot) Stored() {
 	if c == nil || root == nil {
 		return
 	}
+	c.root.Store(root)
 	var pages []*node
 	fresh := c.markStored(root, &pages)
 	c.mu.Lock()
@@ -132,7 +135,7 @@ func (c *PageCache) markStored(n *node, pages *[]*node) (fresh uint64) {
 	if n.stored.Swap(true) {
 		return 0
 	}
-	if n.kind != inner {
+	if n.kids.Load() == nil { // a leaf, or folded
 		if c.covers(n) && n.page.Load() != nil {
 			*pages = append(*pages, n)
 		}

@@ -33,11 +33,35 @@ func (n *node) child(digit int) *node {
 
 func (n *node) makeLeaf(digit int) *node {
 	leaf := &node{kind: paged, key: n.key.child(foldDepth, digit), count: 1, size: pairHead + ValueMax}
-	leaf.storedAs(Digest(n.data[digit*len(Digest{}):]))
+	leaf.storedAs(n.foldedDigest(digit))
 	return leaf
 }
 
-// storedAs marks a new leaf whose page is in the page store.
+func (n *node) foldedDigest(digit int) Digest { return Digest(n.data[digit*len(Digest{}):]) }
+
+// childDigests calls yield for the digit and digest of each child of an inner node. It makes no leaves.
+func (n *node) childDigests(h *hasher, yield func(digit int, d Digest)) {
+	kids := n.kids.Load()
+	for i := range 16 {
+		if kids == nil {
+			yield(i, n.foldedDigest(i))
+		} else if kids[i] != nil {
+			yield(i, h.digest(kids[i]))
+		}
+	}
+}
+
+// childWith returns the child of an inner node that has a digest; nil if there is none.
+func (n *node) childWith(h *hasher, want Digest) (kid *node) {
+	n.childDigests(h, func(digit int, d Digest) {
+		if d == want {
+			kid = n.child(digit)
+		}
+	})
+	return kid
+}
+
+// storedAs marks a new node whose pages are in the page store.
 func (n *node) storedAs(d Digest) {
 	n.digest = d
 	n.state.Store(hashed)
@@ -91,8 +115,15 @@ func (c *PageCache) fold(n *node) {
 		}
 		n.data = digests
 	}
-	n.stored.Store(true)
 	n.kids.Store(nil)
+}
+
+// unfold returns the children of an inner node, which keeps them.
+func (n *node) unfold() *[16]*node {
+	if n.kids.Load() == nil {
+		n.kids.CompareAndSwap(nil, n.makeLeaves())
+	}
+	return n.children()
 }
 
 // home returns the leaf that keeps the page of a key in memory for the tree, for which it unfolds a node. Like leaf, it may return another
@@ -102,10 +133,7 @@ func (n *node) home(k Key) *node {
 	if group == nil {
 		return n.leaf(k)
 	}
-	if group.kids.Load() == nil {
-		group.kids.CompareAndSwap(nil, group.makeLeaves())
-	}
-	return group.child(k.nibble(foldDepth))
+	return group.unfold()[k.nibble(foldDepth)]
 }
 
 // resolve returns the home of a leaf's page, and the page if it is in memory. The leaf may be one that children made.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"maps"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"testing"
 )
@@ -157,4 +158,102 @@ func TestFoldingChangesNoResult(t *testing.T) {
 	if folded < rounds*pages/5 {
 		t.Errorf("only %d pages were in folded nodes: little is tested", folded)
 	}
+}
+
+// The event loop takes a snapshot for a reader in the background, and goes on with a write to the next page.
+func TestAPageThatASnapshotReadsIsInMemoryAfterItsNeighborChanged(t *testing.T) {
+	tr, want, stored := pagesOf(1024, 100)
+	s, k := tr.Snapshot(), Key{Hi: 7, Lo: 5}
+	stored.store(s, want)
+	tr.Put(Key{Hi: 7, Lo: 4}, make([]byte, ValueMax))
+	if !tr.Reader().Away(k, k) {
+		t.Fatal("the page is in memory: nothing is tested")
+	}
+	if s.Reader().Get(k); tr.Reader().Away(k, k) {
+		t.Error("the page is still away")
+	}
+}
+
+// An export reads an earlier state, which pushes out the pages of a newer file.
+func TestNodesFoldWhenAnotherStatesReaderEvictsTheirPages(t *testing.T) {
+	tr, want, stored := pagesOf(1024, 320)
+	old := tr.Snapshot()
+	stored.store(old, want)
+	for i := range uint64(256) {
+		k := Key{Hi: 8, Lo: i}
+		want[k] = make([]byte, ValueMax)
+		tr.Put(k, want[k])
+	}
+	stored.store(tr.Snapshot(), want)
+	contents(old.Reader())
+	if leaves, pages := tr.root.keptLeaves(), tr.root.inMemory(); leaves > pages+4*16 {
+		t.Errorf("%d leaves for %d pages in memory", leaves, pages)
+	}
+}
+
+func TestPagesThatARestoreReplacedLeaveTheCache(t *testing.T) {
+	tr, want, stored := pagesOf(512, 1024)
+	stored.store(tr.Snapshot(), want)
+	peer := New()
+	for k := range want {
+		want[k] = bytes.Repeat([]byte{0xee}, ValueMax)
+		peer.Put(k, want[k])
+	}
+	follow(t, tr, peer.Snapshot())
+	stored.store(tr.Snapshot(), want)
+	if n := len(tr.pages.resident.current); n > 0 {
+		t.Errorf("the cache holds %d pages that no state has", n)
+	}
+}
+
+// A tree that is being loaded has taken no snapshot yet, so its writer changes nodes in place.
+func TestAWriteBesideAbsentPagesIsKeptBeforeTheFirstSnapshot(t *testing.T) {
+	written, want, stored := pagesOf(64, 0)
+	s := written.Snapshot()
+	stored.store(s, want)
+	summarized, loaded := written.Successor(), written.Successor()
+	if err := s.Summaries(nil, summarized.PutSummary); err != nil {
+		t.Fatal(err)
+	}
+	for k, v := range want {
+		loaded.PutStored(k, v)
+	}
+	k := Key{Hi: 7, Lo: 20}
+	want[k] = bytes.Repeat([]byte{0xee}, ValueMax)
+	for name, tr := range map[string]*Tree{"summarized": summarized, "loaded": loaded} {
+		if tr.Put(k, want[k]); tr.Root() != rebuilt(want, 1) || !equal(contents(tr.Reader()), want) {
+			t.Errorf("%s: the write is lost", name)
+		}
+	}
+}
+
+// The heap itself is measured, because an array inside a folded node, or a peer's download, could keep leaves that the tree has dropped.
+func TestAnAbsentPageTakesLittleMemory(t *testing.T) {
+	const pages = 1 << 14
+	heap := func() int64 {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&m)
+		return int64(m.HeapAlloc) / pages
+	}
+	before, tr, page := heap(), New(), make([]byte, ValueMax)
+	tr.CachePages(NewPageCache(nil, Key{}.last(0), 0))
+	for i := range uint64(pages) {
+		if tr.Put(Key{Hi: 7, Lo: i}, page); i%256 == 255 {
+			tr.Root()
+			tr.Snapshot().Stored()
+		}
+	}
+	rest := heap()
+	s := tr.Snapshot()
+	for i := uint64(0); i < pages; i += 16 {
+		path := s.Path(Key{Hi: 7, Lo: i})
+		for _, d := range path[:len(path)-1] {
+			s.Node(d)
+		}
+	}
+	if served := heap(); rest-before > nodeBytes/3 || served-rest > 100 {
+		t.Errorf("a page takes %d bytes, and %d more after a peer has asked for its parent", rest-before, served-rest)
+	}
+	runtime.KeepAlive(s)
 }

@@ -20,11 +20,7 @@ func newIndex(h *hasher, root *node) *index {
 	x := new(index)
 	x.kids = make([]uint64, 0, x.collect(root))
 	for place, parent := range x.parents {
-		for _, kid := range parent.children() {
-			if kid != nil {
-				x.kids = append(x.kids, headOf(h.digest(kid))|uint64(place)) //nolint:gosec // an index
-			}
-		}
+		parent.childDigests(h, func(_ int, d Digest) { x.kids = append(x.kids, headOf(d)|uint64(place)) }) //nolint:gosec // an index
 	}
 	slices.Sort(x.kids)
 	return x
@@ -36,6 +32,9 @@ func (x *index) collect(n *node) (below int) {
 		return 0
 	}
 	x.parents = append(x.parents, n)
+	if n.depth == foldDepth {
+		return int(n.count) //nolint:gosec // each child is a leaf with one pair
+	}
 	for _, kid := range n.children() {
 		if kid != nil {
 			below += 1 + x.collect(kid)
@@ -48,10 +47,8 @@ func (x *index) collect(n *node) (below int) {
 func (x *index) find(h *hasher, d Digest) *node {
 	head := headOf(d)
 	for i, _ := slices.BinarySearch(x.kids, head); i < len(x.kids) && x.kids[i]-head < 1<<placeBits; i++ {
-		for _, kid := range x.parents[x.kids[i]-head].children() {
-			if kid != nil && h.digest(kid) == d {
-				return kid
-			}
+		if kid := x.parents[x.kids[i]-head].childWith(h, d); kid != nil {
+			return kid
 		}
 	}
 	return nil

@@ -18,6 +18,7 @@ type PageCache struct {
 	size   atomic.Uint64 // bytes of the last snapshot
 	sent   atomic.Bool   // pages have left memory
 	reads  atomic.Uint64
+	root   atomic.Pointer[node] // of the newest stored state
 
 	thinning sync.Mutex // taken before mu
 	mu       sync.Mutex

@@ -92,8 +92,8 @@ func (r *restorer) salvage(n *node) *node {
 		}
 		return n
 	}
-	whole := true
-	for i, kid := range n.children() {
+	whole, kids := true, n.children()
+	for i, kid := range kids {
 		if kid == nil {
 			continue
 		}
@@ -101,7 +101,7 @@ func (r *restorer) salvage(n *node) *node {
 			n.size, n.count = n.size+kid.size, n.count+kid.count
 		}
 		whole = whole && kid != nil && kid.state.Load() == hashed
-		n.children()[i] = kid
+		kids[i] = kid
 	}
 	if n.count == 0 || whole && n.size <= leafMax { // finish would refuse it
 		return nil

@@ -13,7 +13,7 @@ type Snapshot struct {
 	released atomic.Bool
 
 	mu    sync.Mutex
-	given map[Digest]*node // the root, and the children of nodes that Node returned
+	given map[Digest]*node // the parents that Node returned, by the digests of their children
 	all   *index           // every node; nil until a digest is not in given
 	h     *hasher          // for Node
 }
@@ -68,21 +68,20 @@ func (s *Snapshot) Node(d Digest) ([]byte, bool) {
 		return nil, false
 	}
 	if n.kind == inner && s.all == nil {
-		for _, kid := range n.children() {
-			if kid != nil {
-				s.given[s.h.digest(kid)] = kid
-			}
-		}
+		n.childDigests(s.h, func(_ int, d Digest) { s.given[d] = n })
 	}
 	return n.appendEncoding(make([]byte, 0, n.encodedLen()), Reader{root, s.pages}), true
 }
 
 func (s *Snapshot) lookup(h *hasher, root *node, d Digest) *node {
 	if s.given == nil {
-		s.given = map[Digest]*node{h.digest(root): root}
+		s.given = map[Digest]*node{}
 	}
-	if n, ok := s.given[d]; ok {
-		return n
+	if h.digest(root) == d {
+		return root
+	}
+	if parent, ok := s.given[d]; ok {
+		return parent.childWith(h, d)
 	}
 	if s.all == nil {
 		s.all = newIndex(h, root)

@@ -58,8 +58,7 @@ func (t *Tree) PutSummary(k Key, summary []byte) error {
 	n.storedAs(Digest(summary[2:]))
 	t.pages.sent.Store(true)
 	if group := t.root.group(k); group.foldable() != nil {
-		rootDigest(group) // while it has its leaves
-		group.epoch = nobodys
+		group.storedAs(rootDigest(group))
 		t.pages.fold(group)
 	}
 	return nil
