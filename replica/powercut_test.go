@@ -179,12 +179,19 @@ func TestAPowerCutOfAllReplicasLosesNothingAcknowledged(t *testing.T) {
 // With durability os, a machine that loses its power may lose what was written last, and the replica fetches it from the others. Its disk is
 // sound, so it keeps its store however often the power fails.
 func TestAMachineWithDurabilityOSOutlivesPowerCuts(t *testing.T) {
-	const victim = 1
-	cuts := 30
+	groups := uint64(1)
 	if os.Getenv("BFSD_LONG_TESTS") != "" {
-		cuts = 1000
+		groups = 34
 	}
-	rng := rand.New(rand.NewPCG(1, 1))
+	for seed := range groups {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { cutOneMachine(t, rand.New(rand.NewPCG(1, 1+seed))) })
+	}
+}
+
+func cutOneMachine(t *testing.T, rng *rand.Rand) {
+	t.Helper()
+	const victim = 1
+	const cuts = 30 // the toy service's state is a single node, and cannot be fetched once it exceeds wire.MaxNode
 	g := stoppedGroup(t, config.OS, 8)
 	g.dir = "/"
 	disk := crashdisk.New()
@@ -196,6 +203,16 @@ func TestAMachineWithDurabilityOSOutlivesPowerCuts(t *testing.T) {
 	}
 	c := g.client()
 	for cut := range cuts {
+		for n := 0; cut%5 == 4; n++ { // a victim that is restarted faster than it catches up would never write again
+			s, err := g.nodes[victim].node.Status(t.Context())
+			if err != nil || n == 10000 {
+				t.Fatalf("after power cut %d the replica does not vote again: %+v, %v", cut, s, err)
+			}
+			if !s.InDoubt && !s.Fetching {
+				break
+			}
+			invoke(t, c, "x", false) // its doubt ends at a checkpoint
+		}
 		for n := range 10 {
 			invoke(t, c, fmt.Sprintf("cut %d op %d %*s", cut, n, rng.IntN(3000), ""), false)
 		}
