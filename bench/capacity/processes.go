@@ -28,13 +28,9 @@ func (w *watch) step(name string, do func() (string, error)) error {
 	peak, ended := make(chan float64), make(chan struct{})
 	go func() {
 		most := 0.0
-		var pids []int
-		for look := 0; ; look++ {
-			if look%10 == 0 || look < 10 { // the search takes milliseconds from the cluster, and steps start their processes at once
-				pids = descendants(os.Getpid())
-			}
-			for _, pid := range pids {
-				most = max(most, memory(pid))
+		for {
+			for _, m := range memory(os.Getpid()) {
+				most = max(most, m)
 			}
 			select {
 			case <-time.After(100 * time.Millisecond):
@@ -60,22 +56,18 @@ func (w *watch) step(name string, do func() (string, error)) error {
 	return nil
 }
 
-func descendants(parent int) (pids []int) {
+// memory is what the descendants of a process take, without files that the kernel has mapped.
+func memory(parent int) (bytes []float64) {
 	lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", parent)) // the pattern is valid
 	for _, list := range lists {
 		children, _ := os.ReadFile(list) // none if it has ended
 		for _, word := range strings.Fields(string(children)) {
 			pid, _ := strconv.Atoi(word)
-			pids = append(append(pids, pid), descendants(pid)...)
+			status, _ := os.ReadFile(filepath.Join("/proc", word, "status"))
+			bytes = append(append(bytes, float64(field(string(status), "RssAnon:"))*1024), memory(pid)...)
 		}
 	}
-	return pids
-}
-
-// memory is how many bytes a process takes, without files that the kernel has mapped.
-func memory(pid int) float64 {
-	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid)) // empty if it has ended
-	return float64(field(string(status), "RssAnon:")) * 1024
+	return bytes
 }
 
 func field(status, name string) int {

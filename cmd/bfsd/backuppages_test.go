@@ -89,7 +89,7 @@ func inMemory(f func()) int64 {
 			case <-done:
 				return
 			case <-often.C:
-				most = max(most, min(live(), live())) // a collection counts all that is allocated while it runs, and one may be slow
+				most = max(most, live())
 			}
 		}
 	}()
