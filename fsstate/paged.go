@@ -22,11 +22,14 @@ const pagedMin = 64 << 10
 // PageLabels returns the labels of the pages that end the encoded operation, nil unless it writes many whole pages.
 func (op *Op) PageLabels() []byte {
 	w, ok := op.Args.(*Write)
-	if !ok || len(w.Data) < pagedMin || !w.wholePages() {
+	if !ok || !w.Large() || !w.wholePages() {
 		return nil
 	}
 	return w.labels()
 }
+
+// Large reports whether the operation writes many bytes.
+func (a *Write) Large() bool { return len(a.Data) >= pagedMin }
 
 func (a *Write) wholePages() bool {
 	return len(a.Data)%pageSize == 0 && a.Offset%pageSize == 0 && a.Offset <= sizeMax

@@ -16,7 +16,6 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/internal/exit"
-	"bfsd/internal/fsservice"
 	"bfsd/internal/listen"
 	"bfsd/internal/metrics"
 	"bfsd/internal/statuspage"
@@ -83,8 +82,7 @@ func (c gatewayCmd) Run(p *process) error {
 		locks.Private = func(netip.Addr) bool { return true }
 	}
 	load := &statuspage.Load{}
-	backend := fsservice.Follow(front, fsstate.FrontEnd(identity.Principal.ID))
-	registry.MustRegister(metrics.Follower(backend))
+	backend := newBackend(cluster, front, fsstate.FrontEnd(identity.Principal.ID), registry)
 	server, err := c.serving(backend, clusterIdentity(cluster), locks, p.log, registry, load)
 	if err != nil {
 		return err

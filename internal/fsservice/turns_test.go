@@ -1,0 +1,185 @@
+package fsservice
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"bfsd/fsstate"
+)
+
+func aPiece() *fsstate.Read { return &fsstate.Read{Offset: fsstate.IOMax, Count: fsstate.IOMax} }
+
+// entering is an operation that has called enter.
+type entering struct {
+	entered chan struct{}
+	leave   func()
+	err     error
+}
+
+// begin returns when the operation has entered, or waits.
+func begin(ctx context.Context, all *turns, args fsstate.Args) *entering {
+	op := &entering{entered: make(chan struct{})}
+	go func() {
+		op.leave, op.err = all.enter(ctx, args)
+		close(op.entered)
+	}()
+	synctest.Wait()
+	return op
+}
+
+func (op *entering) waits() bool {
+	synctest.Wait()
+	select {
+	case <-op.entered:
+		return false
+	default:
+		return true
+	}
+}
+
+// meet has an operation begin and end while a piece is in flight.
+func meet(ctx context.Context, all *turns, args fsstate.Args) {
+	piece := begin(ctx, all, aPiece())
+	begin(ctx, all, args).leave()
+	piece.leave()
+}
+
+// atOnce returns how many of eight equal operations enter without waiting. All have left when it returns.
+func atOnce(ctx context.Context, all *turns, args fsstate.Args) (entered int) {
+	var ops []*entering
+	for range 8 {
+		op := begin(ctx, all, args)
+		if ops = append(ops, op); !op.waits() {
+			entered++
+		}
+	}
+	for _, op := range ops {
+		<-op.entered
+		op.leave()
+	}
+	return entered
+}
+
+func TestPiecesLeaveACoreToSmallChanges(t *testing.T) {
+	create := &fsstate.Create{}
+	for _, tt := range []struct {
+		name      string
+		cores     int
+		met, then fsstate.Args
+		want      int
+	}{
+		{"one core", 1, create, aPiece(), 1},
+		{"two cores", 2, create, aPiece(), 1},
+		{"four cores", 4, create, aPiece(), 3},
+		{"pieces of half the size", 2, create, &fsstate.Read{Offset: 1, Count: fsstate.IOMax / 2}, 2},
+		{"a count beyond the limit", 2, create, &fsstate.Read{Offset: 1, Count: 1 << 31}, 1},
+		{"beside a small write", 2, &fsstate.Write{Data: make([]byte, 16)}, aPiece(), 1},
+		{"beside a large write", 2, &fsstate.Write{Data: make([]byte, fsstate.IOMax)}, aPiece(), 8},
+		{"beside a lookup", 2, &fsstate.Lookup{}, aPiece(), 8},
+		{"the beginning of a file", 2, create, &fsstate.Read{Count: fsstate.IOMax}, 8},
+		{"some pages", 2, create, &fsstate.Read{Offset: 1, Count: fsstate.ContentsMax}, 8},
+		{"changes", 2, create, create, 8},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				all := newTurns(tt.cores)
+				meet(t.Context(), all, tt.met)
+				if got := atOnce(t.Context(), all, tt.then); got != tt.want {
+					t.Errorf("%d operations are in flight at a time, want %d", got, tt.want)
+				}
+			})
+		})
+	}
+}
+
+func TestALoneReaderKeepsAllCores(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, all := t.Context(), newTurns(2)
+		check := func(when string, want int) {
+			t.Helper()
+			if got := atOnce(ctx, all, aPiece()); got != want {
+				t.Errorf("%s: %d pieces are in flight at a time, want %d", when, got, want)
+			}
+		}
+		check("at first", 8)
+		begin(ctx, all, &fsstate.Create{}).leave()
+		check("after a change that met no piece", 8)
+		meet(ctx, all, &fsstate.Create{})
+		time.Sleep(turnsLast - time.Millisecond)
+		check("soon after a change that met one", 1)
+		time.Sleep(time.Millisecond)
+		begin(ctx, all, &fsstate.Create{}).leave()
+		check("later", 8)
+	})
+}
+
+func TestASlowPieceLosesItsTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, all := t.Context(), newTurns(2)
+		meet(ctx, all, &fsstate.Create{})
+		slow, second, third := begin(ctx, all, aPiece()), begin(ctx, all, aPiece()), begin(ctx, all, aPiece())
+		time.Sleep(turnMost)
+		if second.waits() {
+			t.Fatalf("a piece waits for another after %v", turnMost)
+		}
+		if slow.leave(); !third.waits() {
+			t.Error("the end of a piece that had lost its turn let another in")
+		}
+		if second.leave(); third.waits() {
+			t.Fatal("a piece waits although no other is in flight")
+		}
+		third.leave()
+	})
+}
+
+func TestAPieceThatIsGivenUpLeavesNothingBehind(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, all := t.Context(), newTurns(2)
+		meet(ctx, all, &fsstate.Create{})
+		impatient, cancel := context.WithCancel(ctx)
+		first, second := begin(ctx, all, aPiece()), begin(impatient, all, aPiece())
+		cancel()
+		if second.waits() || !errors.Is(second.err, context.Canceled) {
+			t.Errorf("a piece that was given up ends with %v", second.err)
+		}
+		first.leave()
+		if pieces, free := all.pieces.Load(), all.bytes.TryAcquire(fsstate.IOMax); pieces != 0 || !free {
+			t.Errorf("%d pieces count as in flight; the turn is free: %t", pieces, free)
+		}
+	})
+}
+
+// Reads take turns on their way to real replicas, both the reader's own and those ahead of it.
+func TestAGatewayReadsInTurnsBesideChanges(t *testing.T) {
+	f := followed(t, "a")[0]
+	f.ShareCores(2)
+	const pieces = 2 * fsstate.AheadMax / fsstate.IOMax // so that none is in the copy from the time before
+	file := largeFile(t, f, "file", pieces*fsstate.IOMax)
+	other := largeFile(t, f, "other", 1)
+	readPieces(t, f, file, pieces, fsstate.IOMax)
+	if turns := f.Stats().Turns; turns != 0 {
+		t.Fatalf("%d pieces of a lone reader took turns", turns)
+	}
+	ctx, stop := context.WithCancel(t.Context())
+	var changer sync.WaitGroup
+	defer changer.Wait()
+	defer stop()
+	changer.Go(func() {
+		for ctx.Err() == nil {
+			if _, _, err := f.Invoke(ctx, &fsstate.Op{Args: &fsstate.Write{Object: other, Data: []byte{1}}}); err != nil && ctx.Err() == nil {
+				t.Error(err)
+			}
+		}
+	})
+	undisturbed(t, func() string {
+		before := f.Stats().Turns
+		if readPieces(t, f, file, pieces, fsstate.IOMax); f.Stats().Turns-before < pieces/2 {
+			return "most pieces take no turn beside small writes"
+		}
+		return ""
+	})
+}
