@@ -88,7 +88,8 @@ func TestAReplicaProcessWithADamagedStoreComesBack(t *testing.T) {
 	const table = `\.sst|table|checksum|corrupt`
 	cases := []damageCase{
 		{"a bit in its log", func() error { return flip("*.log", 0.5) }, "log|WAL"},
-		{"a bit in a table", func() error { makeTable(); return flip("*.sst", 0.3) }, table},
+		// A table ends with the state. It begins with records of the log, mostly outdated ones that nothing reads any more.
+		{"a bit in a table", func() error { makeTable(); return flip("*.sst", 0.9) }, table},
 		{"its high-water mark gone", func() error { return os.Remove(filepath.Join(store, "high-water")) }, "high-water|" + table},
 		{"its manifest cut", func() error { return os.Truncate(largest("MANIFEST-*"), 40) }, ""},
 		{"nothing left", func() error { return os.RemoveAll(store) }, ""},
