@@ -1,7 +1,13 @@
 package main
 
 import (
+	"context"
+	"net"
+	"regexp"
+	"runtime"
+	"strconv"
 	"strings"
+	"sync"
 	"testing"
 
 	"bfsd/replica/config"
@@ -27,4 +33,39 @@ func TestReadsTakeTurnsOnlyOnACrowdedMachine(t *testing.T) {
 			t.Errorf("replicas on %s, %d cores: %t, want %t", tt.hosts, tt.cores, got, tt.want)
 		}
 	}
+}
+
+func TestTheGatewayOfUpReadsInTurns(t *testing.T) {
+	if runtime.NumCPU() > 4 {
+		t.Skip("this machine has a core for each process")
+	}
+	t.Parallel()
+	s := local(t)
+	page := net.JoinHostPort(s.host(), strconv.Itoa(freePort(t)))
+	_, addr := startUp(s, t.TempDir(), "--durability", "memory", "--status", page)
+	root, c := mountLibrary(t, addr)
+	large, err := c.WriteFile(t.Context(), root, "large", make([]byte, 24<<20), 0o644) // more than the gateway keeps
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, stop := context.WithCancel(t.Context())
+	var changer sync.WaitGroup
+	defer changer.Wait()
+	defer stop()
+	changer.Go(func() {
+		for ctx.Err() == nil {
+			if _, err := c.WriteFile(t.Context(), root, "small", []byte{1}, 0o644); err != nil {
+				t.Error(err)
+				return
+			}
+		}
+	})
+	metrics := ""
+	awaitCondition(t, "a read that takes a turn", func() bool {
+		if _, err := c.ReadFile(t.Context(), large); err != nil {
+			t.Fatal(err)
+		}
+		metrics, _ = scrapePage(t, page)
+		return regexp.MustCompile(`(?m)^bfsd_read_turns_total [1-9]`).MatchString(metrics)
+	}, func() string { return metrics })
 }

@@ -118,10 +118,7 @@ var encodings = sync.Pool{New: func() any { return new([]byte) }}
 
 // call has the replicas run an operation. Unordered ones fail if they would have to be ordered.
 func (f *Follower) call(ctx context.Context, op *fsstate.Op, unordered bool) (r reply, err error) {
-	leave, err := f.turns.enter(ctx, op.Args)
-	if err != nil {
-		return r, err
-	}
+	leave := f.turns.enter(ctx, op.Args)
 	defer leave()
 	b := encodings.Get().(*[]byte)
 	defer encodings.Put(b)

@@ -2,7 +2,6 @@ package fsservice
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -17,14 +16,13 @@ func aPiece() *fsstate.Read { return &fsstate.Read{Offset: fsstate.IOMax, Count:
 type entering struct {
 	entered chan struct{}
 	leave   func()
-	err     error
 }
 
 // begin returns when the operation has entered, or waits.
 func begin(ctx context.Context, all *turns, args fsstate.Args) *entering {
 	op := &entering{entered: make(chan struct{})}
 	go func() {
-		op.leave, op.err = all.enter(ctx, args)
+		op.leave = all.enter(ctx, args)
 		close(op.entered)
 	}()
 	synctest.Wait()
@@ -111,46 +109,57 @@ func TestALoneReaderKeepsAllCores(t *testing.T) {
 		meet(ctx, all, &fsstate.Create{})
 		time.Sleep(turnsLast - time.Millisecond)
 		check("soon after a change that met one", 1)
-		time.Sleep(time.Millisecond)
+		time.Sleep(200*time.Millisecond - turnsLast) // a line in a log each second must not slow down readers for good
 		begin(ctx, all, &fsstate.Create{}).leave()
 		check("later", 8)
 	})
 }
 
-func TestASlowPieceLosesItsTurn(t *testing.T) {
+// However many pieces wait, and however long the one in flight takes, none waits so long that reading ahead would pause.
+func TestAPieceWaitsForALimitedTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, all := t.Context(), newTurns(2)
 		meet(ctx, all, &fsstate.Create{})
-		slow, second, third := begin(ctx, all, aPiece()), begin(ctx, all, aPiece()), begin(ctx, all, aPiece())
-		time.Sleep(turnMost)
-		if second.waits() {
-			t.Fatalf("a piece waits for another after %v", turnMost)
+		slow := begin(ctx, all, aPiece())
+		var others []*entering
+		for range 40 {
+			others = append(others, begin(ctx, all, aPiece()))
 		}
-		if slow.leave(); !third.waits() {
-			t.Error("the end of a piece that had lost its turn let another in")
+		time.Sleep(aheadLate / 2)
+		for i, op := range others {
+			if op.waits() {
+				t.Fatalf("piece %d still waits after %v", i, aheadLate/2)
+			}
+			op.leave()
 		}
-		if second.leave(); third.waits() {
-			t.Fatal("a piece waits although no other is in flight")
+		if all.bytes.TryAcquire(1) {
+			t.Error("pieces without a turn gave one back")
 		}
-		third.leave()
+		slow.leave()
+		wantIdle(t, all)
 	})
 }
 
-func TestAPieceThatIsGivenUpLeavesNothingBehind(t *testing.T) {
+func TestAPieceThatIsGivenUpStopsWaiting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, all := t.Context(), newTurns(2)
 		meet(ctx, all, &fsstate.Create{})
 		impatient, cancel := context.WithCancel(ctx)
 		first, second := begin(ctx, all, aPiece()), begin(impatient, all, aPiece())
-		cancel()
-		if second.waits() || !errors.Is(second.err, context.Canceled) {
-			t.Errorf("a piece that was given up ends with %v", second.err)
+		if cancel(); second.waits() {
+			t.Fatal("it still waits")
 		}
+		second.leave()
 		first.leave()
-		if pieces, free := all.pieces.Load(), all.bytes.TryAcquire(fsstate.IOMax); pieces != 0 || !free {
-			t.Errorf("%d pieces count as in flight; the turn is free: %t", pieces, free)
-		}
+		wantIdle(t, all)
 	})
+}
+
+func wantIdle(t *testing.T, all *turns) {
+	t.Helper()
+	if pieces, free := all.pieces.Load(), all.bytes.TryAcquire(fsstate.IOMax); pieces != 0 || !free {
+		t.Errorf("%d pieces count as in flight; the turn is free: %t", pieces, free)
+	}
 }
 
 // Reads take turns on their way to real replicas, both the reader's own and those ahead of it.
@@ -163,6 +172,10 @@ func TestAGatewayReadsInTurnsBesideChanges(t *testing.T) {
 	readPieces(t, f, file, pieces, fsstate.IOMax)
 	if turns := f.Stats().Turns; turns != 0 {
 		t.Fatalf("%d pieces of a lone reader took turns", turns)
+	}
+	f.readers.await(t.Context(), &fsstate.Read{Object: file, Count: pieces * fsstate.IOMax})
+	if left := f.turns.pieces.Load(); left != 0 {
+		t.Fatalf("%d pieces count as in flight after the file was read", left)
 	}
 	ctx, stop := context.WithCancel(t.Context())
 	var changer sync.WaitGroup
