@@ -193,9 +193,7 @@ func (d *Download) use(s *source, answer [][]byte, now time.Time) []Node {
 			d.Bytes.Add(uint64(len(encoding)))
 		}
 	}
-	if len(d.nodes) > 0 {
-		d.Nodes.Add(uint64(len(d.nodes)))
-	}
+	d.Nodes.Add(uint64(len(d.nodes)))
 	// A lost FETCH may have named the same nodes, and others.
 	k := slices.IndexFunc(s.asked, func(a sentFetch) bool {
 		return len(a.digests) == len(answer) && a.digests[0] == first && !slices.ContainsFunc(a.digests, d.lacks)
