@@ -35,11 +35,12 @@ func TestReadsTakeTurnsOnlyOnACrowdedMachine(t *testing.T) {
 	}
 }
 
-func TestTheGatewayOfUpReadsInTurns(t *testing.T) {
-	if runtime.NumCPU() > 4 {
-		t.Skip("this machine has a core for each process")
-	}
+func TestTheGatewayOfUpReadsInTurnsIfCoresAreFew(t *testing.T) {
 	t.Parallel()
+	want := `(?m)^bfsd_read_turns_total [1-9]`
+	if runtime.NumCPU() > 4 { // a core for each process
+		want = `(?m)^bfsd_read_turns_total 0$`
+	}
 	s := local(t)
 	page := net.JoinHostPort(s.host(), strconv.Itoa(freePort(t)))
 	_, addr := startUp(s, t.TempDir(), "--durability", "memory", "--status", page)
@@ -61,11 +62,11 @@ func TestTheGatewayOfUpReadsInTurns(t *testing.T) {
 		}
 	})
 	metrics := ""
-	awaitCondition(t, "a read that takes a turn", func() bool {
+	awaitCondition(t, "metrics that match "+want, func() bool {
 		if _, err := c.ReadFile(t.Context(), large); err != nil {
 			t.Fatal(err)
 		}
 		metrics, _ = scrapePage(t, page)
-		return regexp.MustCompile(`(?m)^bfsd_read_turns_total [1-9]`).MatchString(metrics)
+		return regexp.MustCompile(want).MatchString(metrics)
 	}, func() string { return metrics })
 }
