@@ -21,17 +21,15 @@ type benchmark struct {
 	targets  []target
 	skipped  []skipped
 	faults   []fault // for bfs; the other targets run without faults
-	bfsd     string
-	// byzantine is a bfsd binary whose replicas can misbehave on request.
-	byzantine string
-	machine   measure.Machine
-	settings  *settings // of the last cluster
-	record    *measure.Recorder[observation]
-	progress  *measure.Progress
-	network   *kernelclient.Network // nil until it is needed, and after a failure
-	apart     *apart                // the hosts in that network; nil without --network
-	kernel    *kernelClient         // the client in that network; nil likewise
-	out       io.Writer
+	binaries map[build]string
+	machine  measure.Machine
+	settings *settings // of the last cluster
+	record   *measure.Recorder[observation]
+	progress *measure.Progress
+	network  *kernelclient.Network // nil until it is needed, and after a failure
+	apart    *apart                // the hosts in that network; nil without --network
+	kernel   *kernelClient         // the client in that network; nil likewise
+	out      io.Writer
 }
 
 // errRunsFailed makes the program fail although it has finished the measurements.
@@ -65,11 +63,10 @@ func runBenchmark(ctx context.Context, o options, out io.Writer, progressOut *os
 		return err
 	}
 	defer func() { err = errors.Join(err, b.record.Close(), b.closeNetwork()) }()
-	round := b.round()
-	b.progress = measure.NewProgress(progressOut, len(round)*o.Runs*len(phases))
+	b.progress = measure.NewProgress(progressOut, len(b.round(1))*o.Runs*len(phases))
 	failed := false
 	for run := 1; run <= o.Runs && ctx.Err() == nil; run++ {
-		for _, t := range round {
+		for _, t := range b.round(run) {
 			if ctx.Err() != nil {
 				break
 			}
@@ -107,43 +104,17 @@ func (t trial) String() string {
 }
 
 // round lists the trials of one round; every round runs each once. Only bfs has replicas that can be faulty.
-func (b *benchmark) round() (list []trial) {
+func (b *benchmark) round(run int) (list []trial) {
 	for _, t := range b.targets {
 		if t.name != targetBFS {
-			list = append(list, trial{t, faults[0]})
+			list = append(list, b.twins(trial{t, faults[0]}, run)...)
 			continue
 		}
 		for _, f := range b.faults {
-			list = append(list, trial{t, f})
+			list = append(list, b.twins(trial{t, f}, run)...)
 		}
 	}
 	return list
-}
-
-// build builds the binaries for the trials. clean removes them.
-func (b *benchmark) build(ctx context.Context, log io.Writer) (clean func() error, err error) {
-	ordinary, byzantine := false, false
-	for _, t := range b.round() {
-		ordinary = ordinary || slices.Contains([]string{targetBFS, targetPlain, targetGoNFS}, t.target.name)
-		byzantine = byzantine || t.fault.byzantine != nil
-	}
-	if b.bfsd = b.options.Bfsd; b.bfsd != "" {
-		ordinary = false
-	}
-	dir, err := os.MkdirTemp(b.options.Scratch, "andrew-build-")
-	if err != nil {
-		return nil, fmt.Errorf("make a directory for the build: %w", err)
-	}
-	if ordinary {
-		b.bfsd, err = buildBfsd(ctx, dir, "", log)
-	}
-	if byzantine && err == nil {
-		b.byzantine, err = buildBfsd(ctx, dir, "byzantine", log)
-	}
-	if err != nil {
-		return nil, errors.Join(err, os.RemoveAll(dir))
-	}
-	return func() error { return os.RemoveAll(dir) }, nil
 }
 
 func newWorkload(ctx context.Context, o options, phases []phase) (workload, error) {

@@ -19,9 +19,9 @@ func startBfsd(ctx context.Context, b *benchmark, l launcher, t trial) (*server,
 	if err != nil {
 		return nil, err
 	}
-	binary, args, env := b.bfsd, []string{"plain", "--nfs", s.address()}, []string(nil)
+	binary, args, env := b.binaries[t.build()], []string{"plain", "--nfs", s.address()}, []string(nil)
 	if t.fault.byzantine != nil {
-		binary, env = b.byzantine, []string{"BFSD_BYZANTINE=" + t.fault.byzantine(b.options)}
+		env = []string{"BFSD_BYZANTINE=" + t.fault.byzantine(b.options)}
 	}
 	s.binary = binary
 	switch t.target.name {
@@ -51,13 +51,44 @@ func startBfsd(ctx context.Context, b *benchmark, l launcher, t trial) (*server,
 	return s, nil
 }
 
-// buildBfsd builds the server once for all runs, with these build tags.
-func buildBfsd(ctx context.Context, dir, tags string, log io.Writer) (string, error) {
-	binary := filepath.Join(dir, "bfsd"+tags)
-	cmd := exec.CommandContext(ctx, "go", "build", "-tags", tags, "-o", binary, "bfsd/cmd/bfsd")
-	cmd.Stderr = log
-	if err := cmd.Run(); err != nil {
-		return "", fmt.Errorf("build bfsd (or give a built one with --bfsd): %w", err)
+// build is one of the binaries of bfsd that trials need. The replicas of a byzantine one can misbehave on request.
+type build struct{ old, byzantine bool }
+
+func (t trial) build() build { return build{t.target.old, t.fault.byzantine != nil} }
+
+// build builds the binaries once for all runs. clean removes them.
+func (b *benchmark) build(ctx context.Context, log io.Writer) (clean func() error, err error) {
+	dir, err := os.MkdirTemp(b.options.Scratch, "andrew-build-")
+	if err == nil {
+		dir, err = filepath.Abs(dir) // the old version is built in its own directory
 	}
-	return binary, nil
+	if err != nil {
+		return nil, fmt.Errorf("make a directory for the build: %w", err)
+	}
+	b.binaries = map[build]string{{}: b.options.Bfsd}
+	for _, t := range b.round(1) {
+		if !t.target.isBfsd() || b.binaries[t.build()] != "" {
+			continue
+		}
+		binary, tags := filepath.Join(dir, "bfsd"), ""
+		if t.build().byzantine {
+			binary, tags = binary+"-byzantine", "byzantine"
+		}
+		source, advice := "", "or give a built one with --bfsd"
+		if t.target.old {
+			binary, source, advice = binary+"-old", b.options.Old, "--old must name a checkout of it"
+		}
+		if err := buildBfsd(ctx, source, tags, binary, log); err != nil {
+			return nil, errors.Join(fmt.Errorf("build bfsd (%s): %w", advice, err), os.RemoveAll(dir))
+		}
+		b.binaries[t.build()] = binary
+	}
+	return func() error { return os.RemoveAll(dir) }, nil
+}
+
+// buildBfsd builds the server of a checkout; "" is that of the working directory.
+func buildBfsd(ctx context.Context, checkout, tags, binary string, log io.Writer) error {
+	cmd := exec.CommandContext(ctx, "go", "build", "-tags", tags, "-o", binary, "bfsd/cmd/bfsd")
+	cmd.Dir, cmd.Stderr = checkout, log
+	return cmd.Run()
 }

@@ -205,7 +205,7 @@ func TestFaultsAreFoundByName(t *testing.T) {
 		t.Errorf("an unknown fault: %v", err)
 	}
 	b := &benchmark{targets: targets[:2], faults: faults[:3]}
-	if got := fmt.Sprint(b.round()); got != "[bfs bfs, crashed-backup bfs, crashed-primary plain]" {
+	if got := fmt.Sprint(b.round(1)); got != "[bfs bfs, crashed-backup bfs, crashed-primary plain]" {
 		t.Errorf("a round is %s", got)
 	}
 	for _, test := range []struct {

@@ -38,6 +38,7 @@ type options struct {
 	Quick      bool          `help:"Make one run at scale 1, as a test."`
 	Keep       bool          `help:"Keep the clusters' directories, and the files under path:DIR."`
 	Bfsd       string        `help:"A bfsd binary to measure, instead of building cmd/bfsd." placeholder:"FILE"`
+	Old        string        `help:"A checkout of another version of bfsd. Each run of bfs, plain and go-nfs gets a twin of that version, and a table compares the two." placeholder:"DIR" type:"existingdir"`
 	Scratch    string        `help:"Where to make the clusters' directories, and so the disk that durability disk measures. Default: the system's temporary directory." placeholder:"DIR"`
 	MemoryMiB  int           `name:"memory" help:"Memory of a user-mode Linux client, its cache included, in MiB (${default})." default:"1024" placeholder:"MIB"`
 	Timeout    time.Duration `help:"Longest time one run may take, servers' start and verification included." default:"20m"`

@@ -160,8 +160,8 @@ func shellProgram(t *testing.T, text string) string {
 
 func TestServerThatFailsIsReportedWithItsOutput(t *testing.T) {
 	b := &benchmark{
-		options: options{Replicas: 4, Durability: "memory", Scratch: t.TempDir()},
-		bfsd:    shellProgram(t, "echo \"arguments $*\"; echo port is taken >&2; exit 3\n"),
+		options:  options{Replicas: 4, Durability: "memory", Scratch: t.TempDir()},
+		binaries: map[build]string{{}: shellProgram(t, "echo \"arguments $*\"; echo port is taken >&2; exit 3\n")},
 	}
 	for target, arguments := range map[string]string{
 		targetBFS:   "--replicas 4 --durability memory",
@@ -188,7 +188,7 @@ func TestServerThatFailsIsReportedWithItsOutput(t *testing.T) {
 }
 
 func TestServerIsStoppedByContextAndSignal(t *testing.T) {
-	b := &benchmark{options: options{Scratch: t.TempDir()}, bfsd: shellProgram(t, "trap 'exit 0' TERM\nwhile :; do sleep 0.05; done\n")}
+	b := &benchmark{options: options{Scratch: t.TempDir()}, binaries: map[build]string{{}: shellProgram(t, "trap 'exit 0' TERM\nwhile :; do sleep 0.05; done\n")}}
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
 	// The script never listens; the end of the context must end both the wait and the server.
@@ -229,8 +229,8 @@ func TestBenchmarkOfAllServers(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds bfsd and starts clusters")
 	}
-	bfsd, err := buildBfsd(t.Context(), t.TempDir(), "", os.Stderr)
-	if err != nil {
+	bfsd := filepath.Join(t.TempDir(), "bfsd")
+	if err := buildBfsd(t.Context(), "", "", bfsd, os.Stderr); err != nil {
 		t.Fatal(err)
 	}
 	null, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0)

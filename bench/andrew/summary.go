@@ -27,6 +27,8 @@ type targetSummary struct {
 	ViewChanges      *measure.Statistic           `json:"view_changes,omitempty"` // of bfs
 	// ToNormal is the ratio of the total to that of the same target without a fault.
 	ToNormal *float64 `json:"to_normal,omitempty"`
+	// AgainstOld compares each phase, the total and the longest pause with the version that --old names.
+	AgainstOld map[string]*measure.Paired `json:"against_old,omitempty"`
 }
 
 // summary is DIR/summary.json.
@@ -67,7 +69,7 @@ type settings struct {
 // about describes what was run.
 func (b *benchmark) about() map[string]string {
 	list := map[string]string{}
-	for _, t := range b.round() {
+	for _, t := range b.round(1) {
 		list[t.target.label()] = t.target.about
 		if t.fault.name != faultNone {
 			list[t.fault.name] = t.fault.about
@@ -99,6 +101,7 @@ func summarize(observations []observation, baseline string) []targetSummary {
 		s := summarizeTarget(good)
 		s.Target, s.Fault, s.Replicas, s.Durability = k.target, k.fault, all[0].Replicas, all[0].Durability
 		s.Runs, s.Failed = len(all), len(all)-len(good)
+		s.AgainstOld = againstOld(observations, k.target, k.fault)
 		summaries = append(summaries, s)
 	}
 	find := func(target string) *targetSummary {

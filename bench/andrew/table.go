@@ -24,6 +24,9 @@ func (s *summary) print(w io.Writer) error {
 			return err
 		}
 	}
+	if err := s.printAgainstOld(w); err != nil {
+		return err
+	}
 	for _, t := range s.Skipped {
 		fmt.Fprintf(w, "%s: skipped, %s\n", t.Target, t.Reason)
 	}
@@ -142,7 +145,7 @@ func (s *summary) printFaults(w io.Writer) error {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprintln(table, "fault\ttotal\t××\tlongest pause\tviews\tback after\tverified\t")
 	for _, t := range s.Targets {
-		if t.Replicas == 0 {
+		if t.Replicas == 0 || strings.HasSuffix(t.Target, oldSuffix) {
 			continue
 		}
 		toNormal := "-"

@@ -28,7 +28,8 @@ const (
 // target is a server to measure.
 type target struct {
 	name    string
-	version int // of NFS: 4, or 0 for 3
+	version int  // of NFS: 4, or 0 for 3
+	old     bool // it runs the version of bfsd that --old names
 	about   string
 	// durability is that of an acknowledged write; "": as given by --durability.
 	durability string
@@ -62,12 +63,20 @@ var targets = []target{
 	},
 }
 
-// label is the target's name as given.
+// label is the target's name as given, or that of its twin.
 func (t target) label() string {
+	label := t.name
 	if t.version == 4 {
-		return t.name + version4Suffix
+		label += version4Suffix
 	}
-	return t.name
+	if t.old {
+		label += oldSuffix
+	}
+	return label
+}
+
+func (t target) isBfsd() bool {
+	return t.name == targetBFS || t.name == targetPlain || t.name == targetGoNFS
 }
 
 func isPath(name string) bool { return strings.HasPrefix(name, targetPathPrefix) }

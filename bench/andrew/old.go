@@ -1,0 +1,102 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"text/tabwriter"
+
+	"bfsd/bench/internal/measure"
+)
+
+// oldSuffix marks the runs of the version of bfsd that --old names.
+const oldSuffix = "@old"
+
+// twins returns the trials that stand for t in a round: t alone, or with --old also its twin of the old version. The two change places
+// from round to round, because the second finds memory that the first has used, which a virtual machine gives faster.
+func (b *benchmark) twins(t trial, run int) []trial {
+	if b.options.Old == "" || !t.target.isBfsd() {
+		return []trial{t}
+	}
+	old := t
+	old.target.old = true
+	if run%2 == 0 {
+		return []trial{old, t}
+	}
+	return []trial{t, old}
+}
+
+// againstOld compares each time of a trial with that of its twin in the same round. It returns nil if no round has two good runs.
+func againstOld(observations []observation, target, fault string) map[string]*measure.Paired {
+	ratios := map[string][]float64{}
+	for _, o := range observations {
+		if o.Target != target || o.Fault != fault || !o.Verified {
+			continue
+		}
+		twin := slices.IndexFunc(observations, func(old observation) bool {
+			return old.Target == target+oldSuffix && old.Fault == fault && old.Run == o.Run && old.Verified
+		})
+		if twin < 0 {
+			continue
+		}
+		old := observations[twin].times()
+		for name, seconds := range o.times() {
+			if old[name] > 0 {
+				ratios[name] = append(ratios[name], seconds/old[name])
+			}
+		}
+	}
+	if len(ratios) == 0 {
+		return nil
+	}
+	compared := map[string]*measure.Paired{}
+	for name, list := range ratios {
+		compared[name] = measure.NewPaired(list)
+	}
+	return compared
+}
+
+// Names of the compared times that are no phases.
+const (
+	timeTotal = "total"
+	timePause = "longest pause"
+)
+
+// times returns a run's times by name.
+func (o observation) times() map[string]float64 {
+	times := map[string]float64{timeTotal: o.Total, timePause: o.LongestPause}
+	for p, seconds := range o.Phases {
+		times[string(p)] = seconds
+	}
+	return times
+}
+
+// printAgainstOld prints nothing without --old.
+func (s *summary) printAgainstOld(w io.Writer) error {
+	compared := slices.DeleteFunc(slices.Clone(s.Targets), func(t targetSummary) bool { return t.AgainstOld == nil })
+	if len(compared) == 0 {
+		return nil
+	}
+	var names []string
+	for _, p := range (workload{Name: s.Workload}).kind().names() {
+		if compared[0].AgainstOld[string(p)] != nil {
+			names = append(names, string(p))
+		}
+	}
+	names = append(names, timeTotal, timePause)
+	fmt.Fprint(w, "\ntime relative to the old version: median of the pairs of runs (from six pairs on, its 95 % confidence interval)\n\n")
+	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
+	fmt.Fprintf(table, "\tpairs\t%s\t\n", strings.Join(names, "\t"))
+	for _, t := range compared {
+		fmt.Fprintf(table, "%s\t%d\t", t.name(), t.AgainstOld[timeTotal].Pairs)
+		for _, name := range names {
+			fmt.Fprintf(table, "%s\t", t.AgainstOld[name].Cell())
+		}
+		fmt.Fprintln(table)
+	}
+	if err := table.Flush(); err != nil {
+		return fmt.Errorf("print the comparison with the old version: %w", err)
+	}
+	return nil
+}

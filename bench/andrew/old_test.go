@@ -1,0 +1,83 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestTwinsChangePlaces(t *testing.T) {
+	knfsd, err := findTarget(targetKnfsd)
+	if err != nil {
+		t.Fatal(err)
+	}
+	b := &benchmark{options: options{Old: "before"}, targets: []target{targets[0], knfsd}, faults: faults[:2]}
+	for run, want := range map[int]string{
+		1: "[bfs bfs@old bfs, crashed-backup bfs@old, crashed-backup knfsd]",
+		2: "[bfs@old bfs bfs@old, crashed-backup bfs, crashed-backup knfsd]",
+	} {
+		if got := fmt.Sprint(b.round(run)); got != want {
+			t.Errorf("round %d is %s, want %s", run, got, want)
+		}
+	}
+}
+
+// The machine gets slower from round to round, by far more than the versions differ.
+func TestRunsAreComparedWithTheirTwins(t *testing.T) {
+	var observations []observation
+	for run := 1; run <= 8; run++ {
+		old, current := observed("bfs@old", run != 3, float64(run), 0), observed("bfs", run != 4, 0.9*float64(run), 0)
+		crashed := observed("bfs@old", true, 1000, 0)
+		old.Run, current.Run, crashed.Run, crashed.Fault = run, run, run, "crashed-backup"
+		observations = append(observations, crashed, old, current)
+	}
+	s := summary{Workload: workloadAndrew, Targets: summarize(observations, "")}
+	var table strings.Builder
+	if err := s.printAgainstOld(&table); err != nil {
+		t.Fatal(err)
+	}
+	lines := strings.Split(strings.TrimSpace(table.String()), "\n")
+	want := "bfs 6" + strings.Repeat(" ×0.90 (0.90–0.90)", len(andrewPhases)+2)
+	if got := strings.Join(strings.Fields(lines[len(lines)-1]), " "); got != want || len(lines) != 4 {
+		t.Errorf("want the single row %q in\n%s", want, &table)
+	}
+}
+
+func TestTheOldVersionIsBuiltFromItsCheckout(t *testing.T) {
+	checkout := t.TempDir()
+	for name, text := range map[string]string{
+		"go.mod":           "module bfsd\n",
+		"cmd/bfsd/main.go": "package main\n\nfunc main() { print(\"the old one\") }\n",
+	} {
+		name = filepath.Join(checkout, name)
+		if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	b := &benchmark{options: options{Old: checkout, Bfsd: "given", Scratch: t.TempDir()}, targets: targets[:1], faults: faults[:1]}
+	clean, err := b.build(t.Context(), os.Stderr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	round := b.round(1)
+	if out, err := exec.CommandContext(t.Context(), b.binaries[round[1].build()]).CombinedOutput(); err != nil || string(out) != "the old one" {
+		t.Errorf("the twin's binary prints %q, %v", out, err)
+	}
+	if got := b.binaries[round[0].build()]; got != "given" {
+		t.Errorf("the binary of this version is %q", got)
+	}
+	if err := clean(); err != nil {
+		t.Error(err)
+	}
+	b.options.Old = t.TempDir()
+	if _, err := b.build(t.Context(), io.Discard); err == nil || !strings.Contains(err.Error(), "--old") {
+		t.Errorf("a directory without a checkout: %v", err)
+	}
+}
