@@ -19,11 +19,12 @@ const (
 	partMark     = 1 << 31
 	partsVersion = 5
 
-	// partMax makes a part fill a link's buffer: half a millisecond on a gigabit link.
-	partMax = writeBuffer - 2*headerSize
+	// partMax makes a part fill four TLS records: half a millisecond on a gigabit link.
+	partMax = 4*recordSize - 2*headerSize
 )
 
-const readBuffer = 64 << 10
+// frameBuffer holds many small frames. It is shorter than a TLS record, so most bytes of a large frame pass it by.
+const frameBuffer = 4 << 10
 
 // frameReader splits a link's bytes into frames.
 type frameReader struct {
@@ -35,7 +36,7 @@ type frameReader struct {
 }
 
 func newFrameReader(r io.Reader, maxFrame int) *frameReader {
-	return &frameReader{r: bufio.NewReaderSize(r, readBuffer), max: maxFrame}
+	return &frameReader{r: bufio.NewReaderSize(r, frameBuffer), max: maxFrame}
 }
 
 // next returns the next frame, empty for a keep-alive. The caller may keep it. The error is io.EOF only between frames and parts.

@@ -7,14 +7,10 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"net"
 	"sync"
 	"sync/atomic"
 	"time"
 )
-
-// writeBuffer is the size up to which frames are collected before encryption.
-const writeBuffer = 64 << 10
 
 // link is one authenticated connection to a peer. It has a reader, on the goroutine that made the connection, and a
 // writer; the first to fail closes the connection, which ends both.
@@ -38,36 +34,6 @@ type link struct {
 // keeps its reader while the handler blocks, and the peer goes on dialing. Without a bound, each of its links would
 // leave a goroutine and a frame behind.
 const readersMax = 2
-
-// meteredConn counts the bytes below TLS, to detect dead links.
-type meteredConn struct {
-	net.Conn
-	received *bufio.Reader // read buffer; nil during the handshake
-	in, out  atomic.Uint64
-	writes   atomic.Uint64
-	foreign  string // versions offered by the other side if none is ours; set during the handshake
-}
-
-// buffer reads several TLS records with one system call; crypto/tls reads them one at a time. Unauthenticated
-// connections get no buffer.
-func (m *meteredConn) buffer() { m.received = bufio.NewReaderSize(m.Conn, readBuffer) }
-
-func (m *meteredConn) Read(b []byte) (int, error) {
-	from := io.Reader(m.Conn)
-	if m.received != nil {
-		from = m.received
-	}
-	n, err := from.Read(b)
-	m.in.Add(uint64(n))
-	return n, err
-}
-
-func (m *meteredConn) Write(b []byte) (int, error) {
-	n, err := m.Conn.Write(b)
-	m.out.Add(uint64(n))
-	m.writes.Add(1)
-	return n, err
-}
 
 var errReplaced = errors.New("the peer reconnected")
 
@@ -128,13 +94,11 @@ func (l *link) read(handler Handler) error {
 	}
 }
 
-// write drains the peer's queue into as few TLS records as possible.
+// write drains the peer's queue into as few TLS records as possible. Its buffer holds one record, so most bytes of a large frame pass it by.
 //
-// Two alternatives brought nothing (22 November and 17 December 2026, 2 cores, interleaved runs): writing on the
-// sender's goroutine when the queue is empty (BenchmarkCalls in cmd/bfsd), and collecting the records of a large frame
-// below TLS into one system call (BenchmarkThroughput). Reading several records at once gains a tenth: see meteredConn.
+// Writing on the sender's goroutine when the queue is empty brings nothing (BenchmarkCalls in cmd/bfsd).
 func (l *link) write() error {
-	w := bufio.NewWriterSize(l.conn, writeBuffer)
+	w := bufio.NewWriterSize(l.conn, recordSize)
 	most := partMax
 	if spoken(l.conn) < partsVersion {
 		most = math.MaxInt32
@@ -146,7 +110,12 @@ func (l *link) write() error {
 		if frames, p, ok = l.peer.queue.take(l, frames, most); !ok {
 			return errReplaced // or closed, with its reason already set
 		}
-		err := writeAll(w, frames, p)
+		var err error
+		if p.frame == nil {
+			err = writeAll(w, frames, p)
+		} else {
+			err = l.meter.gather(func() error { return writeAll(w, frames, p) })
+		}
 		if p.frame != nil && p.isLast() {
 			frames = append(frames, p.frame)
 		}

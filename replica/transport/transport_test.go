@@ -44,7 +44,7 @@ func TestFramesOfAllSizesArriveWholeAndInOrder(t *testing.T) {
 	g.start(t, replicaP(0), in.handle)
 	client := g.start(t, clientP(100), ignore)
 	var small, large []string
-	for i, size := range []int{1, 2, 100, writeBuffer - headerSize - 1, writeBuffer - headerSize, writeBuffer, writeBuffer + 1, readBuffer, 3, 1 << 20, 5, 4 << 20, 7} {
+	for i, size := range []int{1, 2, 100, frameBuffer - headerSize, frameBuffer, recordSize - headerSize - 1, recordSize - headerSize, recordSize, partMax, partMax + 1, writeBuffer + 1, readBuffer, 3, 1 << 20, 5, 4 << 20, 7} {
 		frame := bytes.Repeat([]byte{byte('a' + i)}, size)
 		if size > partMax {
 			large = append(large, string(frame))
