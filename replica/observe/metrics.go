@@ -21,10 +21,11 @@ import (
 type metrics struct {
 	executed    prometheus.Counter
 	queried     prometheus.Counter
-	refused     *prometheus.CounterVec // by sender and reason
-	events      *prometheus.CounterVec // by pbft.TraceEvent
-	viewChanges *prometheus.CounterVec // by pbft.Reason
-	suspicions  *prometheus.CounterVec // by replica and what
+	refused     *prometheus.CounterVec                 // by sender and reason
+	events      *prometheus.CounterVec                 // by pbft.TraceEvent
+	eventCounts map[pbft.TraceEvent]prometheus.Counter // those of events: finding one by its label would cost a hundredth of a call
+	viewChanges *prometheus.CounterVec                 // by pbft.Reason
+	suspicions  *prometheus.CounterVec                 // by replica and what
 	corruptions prometheus.Counter
 
 	batchRequests, batchBytes, batchCommit prometheus.Histogram
@@ -44,7 +45,7 @@ func newMetrics() *metrics {
 	histogram := func(name, help string, buckets []float64) prometheus.Histogram {
 		return prometheus.NewHistogram(prometheus.HistogramOpts{Name: name, Help: help, Buckets: buckets})
 	}
-	return &metrics{
+	m := &metrics{
 		executed:    counter("bfsd_operations_executed_total", "Ordered operations executed, tentatively or not."),
 		queried:     counter("bfsd_operations_queried_total", "Read-only operations answered without ordering."),
 		refused:     vector("bfsd_messages_refused_total", "Messages refused, by sender and reason.", "from", "reason"),
@@ -61,6 +62,11 @@ func newMetrics() *metrics {
 		syncs:       histogram("bfsd_store_sync_seconds", "How long it took to make a group of log records durable.", prometheus.ExponentialBuckets(50e-6, 2, 18)), // 50 µs to 6.5 s
 		checkpoints: histogram("bfsd_checkpoint_write_seconds", "How long it took to make a stable checkpoint durable.", prometheus.ExponentialBuckets(1e-3, 2, 16)),
 	}
+	m.eventCounts = map[pbft.TraceEvent]prometheus.Counter{}
+	for _, e := range pbft.TraceEvents() {
+		m.eventCounts[e] = m.events.WithLabelValues(label(e.String()))
+	}
+	return m
 }
 
 // Reasons for refusing a message.
@@ -77,9 +83,6 @@ func label(name string) string { return strings.ReplaceAll(name, " ", "_") }
 // prime creates the counters that alerts watch, because Prometheus sees no increase from a missing series to its first
 // value.
 func (m *metrics) prime(peers []wire.Principal) {
-	for _, e := range pbft.TraceEvents() {
-		m.events.WithLabelValues(label(e.String()))
-	}
 	for _, r := range pbft.Reasons() {
 		m.viewChanges.WithLabelValues(r.String())
 	}

@@ -92,7 +92,7 @@ func (o *Observer) Queried() {
 
 // Traced records an event of the protocol.
 func (o *Observer) Traced(e pbft.Trace) {
-	o.metrics.events.WithLabelValues(label(e.Event.String())).Inc()
+	o.metrics.eventCounts[e.Event].Inc()
 	o.chronicle.note(e, time.Now())
 	switch e.Event {
 	case pbft.TraceAdopted:
