@@ -29,6 +29,7 @@ type benchmark struct {
 	network  *kernelclient.Network // nil until it is needed, and after a failure
 	apart    *apart                // the hosts in that network; nil without --network
 	kernel   *kernelClient         // the client in that network; nil likewise
+	beside   *benchmark            // for the second of two twins that take turns: it has a network and a client of its own
 	out      io.Writer
 }
 
@@ -64,18 +65,16 @@ func runBenchmark(ctx context.Context, o options, out io.Writer, progressOut *os
 	}
 	defer func() { err = errors.Join(err, b.record.Close(), b.closeNetwork()) }()
 	b.progress = measure.NewProgress(progressOut, len(b.round(1))*o.Runs*len(phases))
+	beside := *b
+	b.beside = &beside
+	defer func() { err = errors.Join(err, beside.closeNetwork()) }()
 	failed := false
 	for run := 1; run <= o.Runs && ctx.Err() == nil; run++ {
-		for _, t := range b.round(run) {
-			if ctx.Err() != nil {
-				break
-			}
-			ok, err := b.observe(ctx, t, run)
-			if err != nil {
-				return err
-			}
-			failed = failed || !ok
+		ok, err := b.observeRound(ctx, run)
+		if err != nil {
+			return err
 		}
+		failed = failed || !ok
 	}
 	b.progress.Finish()
 	if err := b.report(); err != nil {
@@ -118,7 +117,7 @@ func (b *benchmark) round(run int) (list []trial) {
 }
 
 func newWorkload(ctx context.Context, o options, phases []phase) (workload, error) {
-	w := workload{Name: o.Workload, Seed: o.Seed, Scale: o.Scale, Phases: phases, Warm: o.Warm, Compiler: compiler{Language: langC}}
+	w := workload{Name: o.Workload, Seed: o.Seed, Scale: o.Scale, Phases: phases, Warm: o.Warm, Steps: o.Old != "", Compiler: compiler{Language: langC}}
 	if !slices.Contains(phases, phaseMake) {
 		return w, nil
 	}
@@ -130,8 +129,25 @@ func newWorkload(ctx context.Context, o options, phases []phase) (workload, erro
 	return w, err
 }
 
+// observeRound makes one run of each trial. all is false if one of them failed.
+func (b *benchmark) observeRound(ctx context.Context, run int) (all bool, err error) {
+	all = true
+	for left := b.round(run); len(left) > 0 && ctx.Err() == nil && err == nil; {
+		var ok bool
+		if b.hasTwin(left[0]) {
+			ok, err = b.observeTwins(ctx, left[0], left[1], run)
+			left = left[2:]
+		} else {
+			ok, err = b.observe(ctx, left[0], run, nil)
+			left = left[1:]
+		}
+		all = all && ok
+	}
+	return all, err
+}
+
 // observe makes one run of a trial and records it, even if it fails; ok is false then.
-func (b *benchmark) observe(ctx context.Context, t trial, run int) (ok bool, err error) {
+func (b *benchmark) observe(ctx context.Context, t trial, run int, turns *turns) (ok bool, err error) {
 	o := observation{
 		Date: time.Now().UTC().Truncate(time.Second), Network: b.options.Network, Latency: b.options.latency(), Run: run, Workload: b.workload.Name, Target: t.target.label(), Fault: t.fault.name, Client: b.options.Client,
 		Scale: b.options.Scale, Warm: b.options.Warm, Seed: b.options.Seed, Durability: t.target.promises(b.options), Compiler: b.workload.Compiler.Name, Load: measure.LoadAverage(), Machine: b.machine,
@@ -147,6 +163,9 @@ func (b *benchmark) observe(ctx context.Context, t trial, run int) (ok bool, err
 		if m.point == phaseDone {
 			phasesDone++
 			b.progress.StepsDone(1)
+		}
+		if m.point == phaseStep {
+			turns.pass()
 		}
 	})
 	b.progress.StepsDone(len(b.workload.Phases) - phasesDone)

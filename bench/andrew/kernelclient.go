@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -54,6 +55,7 @@ type kernelSession struct {
 // Names of the functions that run in the guest.
 const (
 	handlerRun    = "andrew-run"
+	handlerGoOn   = "andrew-go-on"
 	handlerVerify = "andrew-verify"
 	handlerWarm   = "andrew-warm"
 )
@@ -65,7 +67,12 @@ type guestArgument struct {
 }
 
 func guestHandlers() map[string]kernelclient.Handler {
+	goOn := make(chan struct{}, 1) // ends the wait at a step
 	return map[string]kernelclient.Handler{
+		handlerGoOn: func(context.Context, json.RawMessage, io.Writer) (any, error) {
+			goOn <- struct{}{}
+			return struct{}{}, nil
+		},
 		handlerRun: func(ctx context.Context, in json.RawMessage, stdout io.Writer) (any, error) {
 			var arg guestArgument
 			if err := json.Unmarshal(in, &arg); err != nil {
@@ -77,6 +84,12 @@ func guestHandlers() map[string]kernelclient.Handler {
 			}
 			return runPhases(ctx, fs, root, arg.Workload, func(m mark) {
 				_, _ = fmt.Fprintln(stdout, m.phase, m.point) // the result reveals a lost connection
+				if m.point == phaseStep {
+					select {
+					case <-goOn:
+					case <-ctx.Done():
+					}
+				}
 			})
 		},
 		handlerWarm: func(ctx context.Context, in json.RawMessage, _ io.Writer) (any, error) {
@@ -142,12 +155,22 @@ func touchMemory(name string, size int64) error {
 }
 
 func (s *kernelSession) Run(ctx context.Context, w workload, tell func(mark)) (*measurement, error) {
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
 	var m measurement
 	err := s.guest.Call(ctx, handlerRun, s.argument(w), &m, lineWriter(func(line string) {
 		p, at, _ := strings.Cut(line, " ")
 		tell(mark{phase(p), point(at)})
+		if point(at) == phaseStep {
+			if err := s.guest.Call(ctx, handlerGoOn, nil, nil, nil); err != nil {
+				fail(err)
+			}
+		}
 	}))
-	return &m, err
+	if err != nil {
+		return nil, cmp.Or(context.Cause(ctx), err)
+	}
+	return &m, nil
 }
 
 // Verify uses a new mount, so no data come from the client's caches.

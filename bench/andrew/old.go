@@ -13,10 +13,12 @@ import (
 // oldSuffix marks the runs of the version of bfsd that --old names.
 const oldSuffix = "@old"
 
+func (b *benchmark) hasTwin(t trial) bool { return b.options.Old != "" && t.target.isBfsd() }
+
 // twins returns the trials that stand for t in a round: t alone, or with --old also its twin of the old version. The two change places
 // from round to round, because the second finds memory that the first has used, which a virtual machine gives faster.
 func (b *benchmark) twins(t trial, run int) []trial {
-	if b.options.Old == "" || !t.target.isBfsd() {
+	if !b.hasTwin(t) {
 		return []trial{t}
 	}
 	old := t

@@ -69,16 +69,18 @@ type point string
 const (
 	phaseMiddle point = "middle"
 	phaseDone   point = "done"
+	// phaseStep is a point at which the run waits for its observer, without counting that time.
+	phaseStep point = "step"
 )
 
 // runPhases runs the workload's phases below root, an empty directory. It calls tell in the middle of every phase, and
 // at the end of measured ones.
 func runPhases(ctx context.Context, fs fileSystem, root string, w workload, tell func(mark)) (*measurement, error) {
-	if err := warm(ctx, fs, root, w); err != nil {
+	if err := warm(ctx, fs, root, w, tell); err != nil {
 		return nil, fmt.Errorf("run the workload before the measurement: %w", err)
 	}
 	r := &phaseRun{
-		fs: fs, root: root, tell: tell,
+		fs: fs, root: root, tell: tell, steps: w.Steps,
 		m: &measurement{Phases: map[phase]float64{}, PhaseRPCs: map[phase]uint64{}, Rates: map[phase]float64{}},
 	}
 	s := w.script()
@@ -90,6 +92,7 @@ func runPhases(ctx context.Context, fs fileSystem, root string, w workload, tell
 		if !w.needs(p) {
 			continue
 		}
+		r.step(p)
 		r.measuring, r.paused = measured[p], 0
 		before, counted := fs.RPCs()
 		start := time.Now()
@@ -128,8 +131,21 @@ type phaseRun struct {
 	root      string
 	tell      func(mark)
 	m         *measurement
+	steps     bool
 	measuring bool
 	paused    time.Duration // time in this phase that is not measured
+}
+
+// stepsMost is about how many steps a long phase has.
+const stepsMost = 20
+
+// step reports a step, if the workload asks for that.
+func (r *phaseRun) step(p phase) {
+	if r.steps {
+		start := time.Now()
+		r.tell(mark{p, phaseStep})
+		r.paused += time.Since(start)
+	}
 }
 
 // each runs step for 0 to n-1, and reports the middle.
@@ -137,6 +153,9 @@ func (r *phaseRun) each(ctx context.Context, p phase, n int, step func(i int) er
 	for i := range n {
 		if err := ctx.Err(); err != nil {
 			return err
+		}
+		if i > 0 && i%max(1, n/stepsMost) == 0 {
+			r.step(p)
 		}
 		if i == n/2 {
 			r.tell(mark{p, phaseMiddle})

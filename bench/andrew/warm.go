@@ -7,7 +7,12 @@ import (
 )
 
 // warm runs the workload before the measurement, as often as it says, beside root. The servers have then used their memory before.
-func warm(ctx context.Context, fs fileSystem, root string, w workload) error {
+func warm(ctx context.Context, fs fileSystem, root string, w workload, tell func(mark)) error {
+	steps := func(m mark) {
+		if m.point == phaseStep {
+			tell(m)
+		}
+	}
 	times := w.Warm
 	w.Warm = 0
 	for i := range times {
@@ -15,7 +20,7 @@ func warm(ctx context.Context, fs fileSystem, root string, w workload) error {
 		if err := fs.Mkdir(dir); err != nil {
 			return err
 		}
-		if _, err := runPhases(ctx, fs, dir, w, func(mark) {}); err != nil {
+		if _, err := runPhases(ctx, fs, dir, w, steps); err != nil {
 			return err
 		}
 		if err := removeFiles(fs, dir); err != nil {

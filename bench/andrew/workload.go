@@ -129,6 +129,7 @@ type workload struct {
 	Scale    int      `json:"scale"`
 	Phases   []phase  `json:"phases"`            // measured ones; required earlier ones run unmeasured
 	Warm     int      `json:"warm,omitempty"`    // times that it runs before the measurement
+	Steps    bool     `json:"steps,omitempty"`   // it reports steps, at which its observer may let it wait
 	Compiler compiler `json:"compiler"`          // of andrew
 	Outputs  []output `json:"outputs,omitempty"` // of one copy of andrew's tree
 }
