@@ -97,6 +97,8 @@ func (in *Inbox) Take(dst []auth.Verified, limit int) []auth.Verified {
 		q.bytes -= len(m.Raw())
 		if q.count > 0 {
 			in.turn = append(in.turn, q)
+		} else {
+			q.first = 0 // that place is in the processor's cache
 		}
 		if full && !q.full() {
 			in.space.Broadcast()
