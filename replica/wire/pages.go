@@ -5,6 +5,8 @@ import (
 	"crypto/sha512"
 	"encoding/binary"
 	"fmt"
+
+	"bfsd/replica/wire/pagehash"
 )
 
 // Pages are the whole pages of replicated state at the end of a large operation or result.
@@ -19,8 +21,8 @@ type Pages struct {
 
 // The sizes of a page and its label, in bytes.
 const (
-	PageSize  = 4096
-	LabelSize = 19
+	PageSize  = pagehash.PageSize
+	LabelSize = pagehash.LabelSize
 )
 
 // PagedDigest is the digest of bytes that end in pages; head is the part before them. It uses another hash function
@@ -48,13 +50,7 @@ func pagedDigest(b, labels []byte) (Digest, Pages) {
 	if len(labels) == 0 {
 		return sha256.Sum256(b), Pages{}
 	}
-	p := Pages{Labels: labels, Digests: make([][sha256.Size]byte, len(labels)/LabelSize)}
-	head := len(b) - len(p.Digests)*PageSize
-	var page [LabelSize + PageSize]byte
-	for i := range p.Digests {
-		copy(page[:], labels[i*LabelSize:][:LabelSize])
-		copy(page[LabelSize:], b[head+i*PageSize:])
-		p.Digests[i] = sha256.Sum256(page[:])
-	}
+	head := len(b) - len(labels)/LabelSize*PageSize
+	p := Pages{Labels: labels, Digests: pagehash.Sum(labels, b[head:])}
 	return PagedDigest(b[:head], p.Digests), p
 }

@@ -1,0 +1,85 @@
+//go:build !purego
+
+package pagehash
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"math"
+
+	"golang.org/x/sys/cpu"
+)
+
+const block = sha256.BlockSize
+
+// state has the eight words of a hash, a to h in FIPS 180-4, at the places in which the processor's instructions want them.
+type state [8]uint32
+
+var placeOfWord = [8]int{3, 2, 7, 6, 1, 0, 5, 4}
+
+var (
+	// Every processor with the SHA extensions has SSSE3, too. Asking for it lets GODEBUG=cpu.ssse3=off turn the pairs off.
+	hasPairs = cpu.X86.HasSSSE3 && hasSHA()
+
+	initial, roundConstants = constants()
+)
+
+// constants derives the constants of SHA-256: the first 32 bits after the point in the square and cube roots of the first primes.
+func constants() (s state, k [64]uint32) {
+	fraction := func(x float64) uint32 { return uint32((x - math.Floor(x)) * (1 << 32)) }
+	for n, found := 2, 0; found < len(k); n++ {
+		divisor := 2
+		for n%divisor != 0 {
+			divisor++
+		}
+		if divisor < n {
+			continue
+		}
+		if found < len(s) {
+			s[placeOfWord[found]] = fraction(math.Sqrt(float64(n)))
+		}
+		k[found] = fraction(math.Cbrt(float64(n)))
+		found++
+	}
+	return s, k
+}
+
+// sumPairs hashes an even number of pages, or none, and returns that number.
+func sumPairs(digests [][sha256.Size]byte, labels, pages []byte) (done int) {
+	// The first block of a message has the label, and the last one the padding. Those between are read in place.
+	const inFirst, between = block - LabelSize, PageSize/block - 1
+	var first, last [2][block]byte
+	for i := range last {
+		last[i][LabelSize] = 0x80
+		binary.BigEndian.PutUint64(last[i][block-8:], 8*(LabelSize+PageSize))
+	}
+	for ; hasPairs && done+2 <= len(digests); done += 2 {
+		var page [2]*[PageSize]byte
+		for i := range page {
+			page[i] = (*[PageSize]byte)(pages[(done+i)*PageSize:])
+			copy(first[i][:], labels[(done+i)*LabelSize:][:LabelSize])
+			copy(first[i][LabelSize:], page[i][:])
+		}
+		states := [2]state{initial, initial}
+		compress(&states, &roundConstants, &first[0][0], &first[1][0], 1)
+		compress(&states, &roundConstants, &page[0][inFirst], &page[1][inFirst], between)
+		for i := range page {
+			copy(last[i][:], page[i][PageSize-LabelSize:])
+		}
+		compress(&states, &roundConstants, &last[0][0], &last[1][0], 1)
+		for i := range states {
+			for word, place := range placeOfWord {
+				binary.BigEndian.PutUint32(digests[done+i][4*word:], states[i][place])
+			}
+		}
+	}
+	return done
+}
+
+// compress adds so many blocks, at least one, from a to the first state and from b to the second.
+//
+//go:noescape
+func compress(states *[2]state, k *[64]uint32, a, b *byte, blocks int)
+
+// hasSHA reports whether the processor has the SHA extensions, which package cpu does not tell.
+func hasSHA() bool
