@@ -13,7 +13,7 @@ import (
 // refuseState is what a replica knows of refusals.
 type refuseState struct {
 	at int64  // when this replica last sent REFUSE in the view; 0: never
-	by []vote // by replica: the last view in which it was stuck
+	by []vote // by replica: the last view in which it was stuck, and the batch that it lacked
 
 	next wire.View // the first view whose refusal begins a caution for all clients
 }
@@ -27,8 +27,8 @@ func (c *Core) refuses(s *slot) bool {
 	if !s.proposed || s.accepted || s.decided || s.backed != 0 || !c.mayVote(s.seq) {
 		return false
 	}
-	if b, _ := s.content(s.digest); (b == nil || b.missing > 0) && !c.acksCome() {
-		return false // its primary may be one that does not wait for the bodies
+	if b, _ := s.content(s.digest); (b == nil || b.missing > 0) && (!c.acksCome() || c.now-s.since < c.patience()) {
+		return false // the bodies may be on their way, or its primary may be one that does not wait for them
 	}
 	return c.now-s.since >= max(c.cfg.RefuseDelay, 3*c.usualReaction(c.cfg.F))
 }
@@ -42,11 +42,13 @@ func (c *Core) tickRefuse(out *Effects) {
 		if !c.refuses(s) {
 			continue
 		}
-		m.Stuck = true
+		if !m.Stuck {
+			m.Stuck, m.Lacks = true, s.digest
+		}
 		b, _ := s.content(s.digest)
 		for i := 0; b != nil && i < len(b.requests); i++ {
 			if r := b.requests[i]; r != nil && !b.authentic[i] && len(m.Clients) < wire.MaxRefused && !slices.Contains(m.Clients, r.Client) {
-				m.Clients = append(m.Clients, r.Client)
+				m.Clients, m.Lacks = append(m.Clients, r.Client), wire.NullDigest
 			}
 		}
 	}
@@ -68,11 +70,7 @@ func (c *Core) onRefuse(m *wire.Refuse, out *Effects) {
 			a.caution.begin(c.now, c.cfg.ViewChangeTimeout)
 		}
 	}
-	if !m.Stuck {
-		return
-	}
-	cast(c.refuse.by, m.Replica, m.View, wire.NullDigest)
-	if count(c.refuse.by, m.View, wire.NullDigest) < c.cfg.weak() {
+	if !m.Stuck || !c.countRefusal(m) {
 		return
 	}
 	if m.View >= c.refuse.next {
@@ -85,4 +83,16 @@ func (c *Core) onRefuse(m *wire.Refuse, out *Effects) {
 		c.trace(TraceAbandoned, 0, wire.NullDigest, c.primary(c.view), out)
 		c.startViewChange(c.view+1, ReasonRefused, out)
 	}
+}
+
+// countRefusal reports whether f+1 replicas are stuck in a view. A primary does not wait for the last f copies of a large request, so
+// each backup lacks one now and then: these refusals count only for their batch.
+func (c *Core) countRefusal(m *wire.Refuse) bool {
+	if own := &c.refuse.by[m.Replica]; own.view <= m.View {
+		*own = vote{set: true, view: m.View, digest: m.Lacks}
+	}
+	forAll := count(c.refuse.by, m.View, wire.NullDigest)
+	return forAll >= c.cfg.weak() || slices.ContainsFunc(c.refuse.by, func(v vote) bool {
+		return v.digest != wire.NullDigest && forAll+count(c.refuse.by, m.View, v.digest) >= c.cfg.weak()
+	})
 }

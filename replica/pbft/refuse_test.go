@@ -185,6 +185,56 @@ func TestAPrimaryThatWithholdsABodyIsReplaced(t *testing.T) {
 	}
 }
 
+// Large writes fill the links, so the votes of other backups are late, and so is one copy of each request, each time at another backup.
+func TestLateBodiesEndNoView(t *testing.T) {
+	for name, k := range map[string]struct {
+		lacking int // backups that lack a body of the same batch
+		late    int64
+	}{
+		"one backup after the other, for long": {1, 150 * millisecond},
+		"two backups at once, briefly":         {2, 30 * millisecond},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c, u := besideAFaultyClient(t)
+			u.calls(20)
+			usual := c.route
+			for number := 1; number <= 6; number++ {
+				lacks := func(p wire.Principal) bool {
+					return p.Role == wire.RoleReplica && p.ID > 0 && (int(p.ID)+number)%3 < k.lacking
+				}
+				c.route = func(e envelope) []int64 {
+					if kind := e.msg.Kind(); kind != wire.KindPrePrepare && kind != wire.KindRefuse && lacks(e.to) {
+						return []int64{k.late}
+					}
+					return usual(e)
+				}
+				r := c.keys.Request(bob, 0, uint64(number), 0, 0, large("big", 20_000))
+				c.request(r, c.all()...)
+				if k.lacking > 1 { // as in a batch of several requests, each of which other backups have acknowledged
+					var out Effects
+					c.nodes[0].core.proposeBatch([]*wire.Request{r}, []bool{false}, &out)
+					for _, e := range out {
+						c.nodes[0].apply(e)
+					}
+					c.nodes[0].cut()
+				}
+				c.pass(2 * k.late)
+				c.route = usual
+				c.pass(200 * millisecond)
+				if _, ok := c.accepted(bob, 0, uint64(number)); !ok {
+					t.Fatalf("write %d has no result", number)
+				}
+				u.calls(20)
+			}
+			for _, n := range c.nodes {
+				if n.core.view > 0 {
+					t.Errorf("replica %d is in view %d", n.id, n.core.view)
+				}
+			}
+		})
+	}
+}
+
 // A faulty client gives the primary requests that the backups cannot authenticate, and lets them do so just before they would refuse
 // the proposals.
 func TestAClientThatMakesUpForItsMACsDelaysOthersRarely(t *testing.T) {

@@ -159,7 +159,7 @@ func decode(k Kind, b []byte) (Message, error) {
 	case KindBlame:
 		return plain(b, new(Blame), 3)
 	case KindRefuse:
-		return plain(b, new(Refuse), 4)
+		return plain(b, new(Refuse), 5)
 	case KindRequestAck:
 		m := new(RequestAck)
 		return m, (*Vouch)(m).decode(&cursor{b: b})

@@ -9,6 +9,9 @@ type Refuse struct {
 	View    View
 	Stuck   bool       // it still cannot: f+1 such messages end the view
 	Clients []ClientID // whose requests it cannot authenticate
+	// Lacks is the first batch whose contents have not reached the sender; the message counts only with those about the same batch.
+	// It is null if Clients are the reason.
+	Lacks Digest
 }
 
 // MaxRefused bounds the clients that a REFUSE names.
