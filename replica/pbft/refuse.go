@@ -80,19 +80,25 @@ func (c *Core) onRefuse(m *wire.Refuse, out *Effects) {
 		c.caution.begin(c.now, c.cfg.ViewChangeTimeout)
 	}
 	if c.active && !c.rejoin.doubt && m.View == c.view {
+		if count(c.refuse.by, m.View, wire.NullDigest) == 0 { // at others, later refusals may have replaced those that count here
+			out.add(Broadcast{Msg: &wire.Refuse{View: c.view, Replica: c.me, Stuck: true}})
+		}
 		c.trace(TraceAbandoned, 0, wire.NullDigest, c.primary(c.view), out)
 		c.startViewChange(c.view+1, ReasonRefused, out)
 	}
 }
 
 // countRefusal reports whether f+1 replicas are stuck in a view. A primary does not wait for the last f copies of a large request, so
-// each backup lacks one now and then: these refusals count only for their batch.
+// each backup lacks one now and then: such refusals count only for their batch, until somebody sends one that names none.
 func (c *Core) countRefusal(m *wire.Refuse) bool {
-	if own := &c.refuse.by[m.Replica]; own.view <= m.View {
+	if own := &c.refuse.by[m.Replica]; !own.set || own.view < m.View || own.view == m.View && own.digest != wire.NullDigest {
 		*own = vote{set: true, view: m.View, digest: m.Lacks}
 	}
-	forAll := count(c.refuse.by, m.View, wire.NullDigest)
-	return forAll >= c.cfg.weak() || slices.ContainsFunc(c.refuse.by, func(v vote) bool {
-		return v.digest != wire.NullDigest && forAll+count(c.refuse.by, m.View, v.digest) >= c.cfg.weak()
-	})
+	stuck, forAll := 0, count(c.refuse.by, m.View, wire.NullDigest) > 0
+	for _, v := range c.refuse.by {
+		if v.set && v.view == m.View && (forAll || v.digest == m.Lacks) {
+			stuck++
+		}
+	}
+	return stuck >= c.cfg.weak()
 }

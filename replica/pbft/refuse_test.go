@@ -235,6 +235,32 @@ func TestLateBodiesEndNoView(t *testing.T) {
 	}
 }
 
+// Replica 1 refuses one batch after the other. Replica 2 refuses the first, and has not heard of the second refusal.
+func TestNoReplicaLeavesAloneForMissingBodies(t *testing.T) {
+	c, u := besideAFaultyClient(t)
+	u.calls(20)
+	refuse := func(from wire.ReplicaID, batch byte, to ...wire.ReplicaID) {
+		m := &wire.Refuse{Replica: from, Stuck: true, Lacks: wire.Digest{batch}}
+		for _, id := range to {
+			var out Effects
+			c.nodes[id].core.onRefuse(m, &out)
+			for _, e := range out {
+				c.nodes[id].apply(e)
+			}
+			c.nodes[id].cut()
+		}
+	}
+	refuse(1, 'X', 0, 1, 2, 3)
+	refuse(1, 'Y', 0, 1, 3)
+	refuse(2, 'X', 0, 1, 2, 3)
+	c.pass(50 * millisecond)
+	for _, n := range c.nodes {
+		if n.core.view != 1 {
+			t.Errorf("replica %d is in view %d, want all in view 1", n.id, n.core.view)
+		}
+	}
+}
+
 // A faulty client gives the primary requests that the backups cannot authenticate, and lets them do so just before they would refuse
 // the proposals.
 func TestAClientThatMakesUpForItsMACsDelaysOthersRarely(t *testing.T) {

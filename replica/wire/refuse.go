@@ -10,7 +10,7 @@ type Refuse struct {
 	Stuck   bool       // it still cannot: f+1 such messages end the view
 	Clients []ClientID // whose requests it cannot authenticate
 	// Lacks is the first batch whose contents have not reached the sender; the message counts only with those about the same batch.
-	// It is null if Clients are the reason.
+	// If it is null, all such messages of the view count together.
 	Lacks Digest
 }
 
