@@ -87,6 +87,11 @@ func (p *peer) yield(conn *tls.Conn) (gives, proven, first bool) {
 		p.queue.push(nil) // a keep-alive
 	}
 	first = !r.proven && heard != r.heard && sent > r.sent+uint64(unacknowledged(l.meter.Conn)) //nolint:gosec // not negative
+	select {
+	case <-l.closed: // its reader may still be busy, and a closed connection seems to have everything confirmed
+		return false, false, false
+	default:
+	}
 	r.proven = r.proven || first
 	r.Rival = Rival{Kept: l.conn.RemoteAddr().String(), Refused: conn.RemoteAddr().String(), At: time.Now()}
 	return true, r.proven, first
