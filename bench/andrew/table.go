@@ -111,6 +111,7 @@ func (s *summary) quantities() []quantity {
 	return append(list,
 		quantity{"longest pause", func(t targetSummary) *measure.Statistic { return t.LongestPause }, "%.4f"},
 		quantity{"prober's median", func(t targetSummary) *measure.Statistic { return t.Probe }, "%.4f"},
+		quantity{"view changes", func(t targetSummary) *measure.Statistic { return t.ViewChanges }, "%.0f"},
 		quantity{"RPCs", func(t targetSummary) *measure.Statistic { return t.RPCs }, "%.0f"})
 }
 
