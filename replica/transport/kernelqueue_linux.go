@@ -24,8 +24,9 @@ func kernelQueue(c net.Conn) (bytes int) {
 }
 
 // unsentMax is how much the kernel buffers of a connection beyond what is on its way. Without a limit it takes megabytes, behind which a
-// small message waits for tens of milliseconds on a gigabit link, and for seconds on a slow one. With 128 KiB, large writes are 4 % slower.
-const unsentMax = 256 << 10
+// small message waits for tens of milliseconds on a gigabit link, and for seconds on a slow one. Beside a large read on a gigabit link, a
+// small write takes a fifth longer with 256 KiB than with 64, but so little may leave a faster link idle.
+const unsentMax = 128 << 10
 
 // limitUnsent applies unsentMax. A connection that refuses it works as well, but less quickly.
 func limitUnsent(c net.Conn) {
