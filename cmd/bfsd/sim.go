@@ -23,7 +23,7 @@ type simCmd struct {
 	F        int           `placeholder:"F" help:"Faults that the groups tolerate, with 3F+1 replicas (default: from the seed, mostly 1)."`
 	Duration time.Duration `placeholder:"D" help:"Simulated time with faults (default: from the seed, under a second)."`
 	Within   time.Duration `placeholder:"D" help:"Start no seed after this much real time."`
-	Service  string        `enum:"fs,kv,snapshots" default:"fs" help:"The replicated service: the file system (fs, the default), the same with snapshots, or a small key-value store (kv), several times faster."`
+	Service  string        `enum:"fs,kv,snapshots" default:"fs" help:"The replicated service: the file system (fs, the default), the same with snapshots, or a small key-value store (kv)."`
 	Siege    bool          `help:"Run only sieges: faulty replicas and clients react to their victims, who must hardly notice."`
 	Stop     int           `default:"10" placeholder:"N" help:"Stop after N failed seeds (10)."`
 	Trace    bool          `help:"Print one line per event; with --seed."`
