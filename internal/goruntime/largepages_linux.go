@@ -18,11 +18,13 @@ func LargePages(heap int) {
 	if !plentyOfAddresses() {
 		return
 	}
-	const piece = 4 << 20 // one large allocation would leave out what the runtime has mapped already
-	pieces := make([][]byte, heap/piece)
-	for i := range pieces {
-		pieces[i] = make([]byte, piece)
-		_ = unix.Madvise(pieces[i], unix.MADV_HUGEPAGE) // an error means that this kernel has no large pages
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // each piece would start a collection, and delay the server's start
+	// The first pieces are small: one large allocation would leave out what the runtime has mapped already.
+	var pieces [][]byte
+	for done := 0; done < heap; {
+		piece := make([]byte, min(max(done, 4<<20), heap-done))
+		_ = unix.Madvise(piece, unix.MADV_HUGEPAGE) // an error means that this kernel has no large pages
+		pieces, done = append(pieces, piece), done+len(piece)
 	}
 	runtime.KeepAlive(pieces)
 	debug.FreeOSMemory()
