@@ -18,11 +18,13 @@ func LargePages(heap int) {
 	if !plentyOfAddresses() {
 		return
 	}
-	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // each piece would start a collection, and delay the server's start
-	// The first pieces are small: one large allocation would leave out what the runtime has mapped already.
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // collections of the growing heap would delay the server's start
+	// A small first piece covers what the runtime has mapped already. No piece is huge, because the runtime clears all of one that
+	// begins in used memory.
+	const first, largest = 4 << 20, 32 << 20
 	var pieces [][]byte
 	for done := 0; done < heap; {
-		piece := make([]byte, min(max(done, 4<<20), heap-done))
+		piece := make([]byte, min(max(done, first), largest, heap-done))
 		_ = unix.Madvise(piece, unix.MADV_HUGEPAGE) // an error means that this kernel has no large pages
 		pieces, done = append(pieces, piece), done+len(piece)
 	}

@@ -4,6 +4,7 @@ import (
 	"os"
 	"regexp"
 	"runtime"
+	"runtime/debug"
 	"strconv"
 	"testing"
 	"unsafe"
@@ -41,4 +42,21 @@ func TestTheHeapGetsLargePages(t *testing.T) {
 		}
 	}
 	t.Fatalf("no mapping has the address %#x", at)
+}
+
+// A server that starts beside others takes their processor time, so one collection must do. The collector's setting stays as it is.
+func TestLargePagesCostOneCollection(t *testing.T) {
+	const percent = 70
+	defer debug.SetGCPercent(debug.SetGCPercent(percent))
+	runtime.GC() // ends any collection that is under way
+	var before, after debug.GCStats
+	debug.ReadGCStats(&before)
+	LargePages(256 << 20)
+	debug.ReadGCStats(&after)
+	if n := after.NumGC - before.NumGC; n > 1 {
+		t.Errorf("%d collections, want one", n)
+	}
+	if got := debug.SetGCPercent(percent); got != percent {
+		t.Errorf("the collector's setting is %d afterwards, want %d", got, percent)
+	}
 }
