@@ -82,15 +82,23 @@ func (d *needed) contents(ino, offset uint64, data []byte) (done bool) {
 // entriesForLookup bounds what is read of a directory to look up one name in it, in bytes.
 const entriesForLookup = 64 << 10
 
+// CopyMayAnswer reports whether Answer answers operations like this one, given a copy that knows enough.
+func (op *Op) CopyMayAnswer() bool {
+	switch op.Args.(type) {
+	case *GetAttr, *Access, *ReadLink, *Read, *Lookup, *ReadDir:
+		return op.Arrival == nil
+	}
+	return false
+}
+
 // Answer answers a front end's operation, and returns the objects that the result depends on. If the result is nil, the copy cannot
 // answer; if learn is not nil then, that operation's result may help. The caller must not change the result.
 func (c *Copy) Answer(via FrontEnd, op *Op) (result Result, on []Relative, learn *Observe) {
-	if op.Arrival != nil || op.check() != nil || pastHandle(op.Args) != nil {
+	if !op.CopyMayAnswer() || op.check() != nil || pastHandle(op.Args) != nil {
 		return nil, nil, nil
 	}
 	ask := &Observe{Begin: !c.begun}
 	switch a := op.Args.(type) {
-	case *GetAttr, *Access, *ReadLink:
 	case *Read:
 		if !c.filled[a.Object.Ino] && !c.hasPieces(a.Object.Ino) {
 			return nil, nil, nil // the result of the read itself will help: see LearnContents
@@ -102,8 +110,6 @@ func (c *Copy) Answer(via FrontEnd, op *Op) (result Result, on []Relative, learn
 		ask.Entries = entriesForLookup
 	case *ReadDir:
 		ask.Entries = ObserveMax
-	default:
-		return nil, nil, nil
 	}
 	ask.Object = *objectsOf(op.Args)[0]
 	if c.begun {

@@ -156,6 +156,11 @@ func (f *Follower) learnContents(a *fsstate.Read, r *reply) {
 
 // answer answers a read from the copy. If result is nil, learn may help.
 func (f *Follower) answer(op *fsstate.Op) (result fsstate.Result, learn *fsstate.Observe) {
+	// Each front end reads something every second by itself. With promises for that, one that dies would hold up everybody's changes,
+	// although it has no user.
+	if !op.CopyMayAnswer() {
+		return nil, nil
+	}
 	epoch, since, holds := f.client.Follows()
 	if !holds {
 		return nil, nil

@@ -107,6 +107,28 @@ func TestAGatewayAnswersFromItsCopy(t *testing.T) {
 	}
 }
 
+// Others' changes wait for a front end that has promises, and for their whole term if it dies. So a front end without users, such as that
+// of most replicas, must not ask for any.
+func TestHousekeepingAsksForNoPromises(t *testing.T) {
+	idle := followed(t, "idle")[0]
+	ctx := t.Context()
+	call[*fsstate.LookupResult](ctx, t, idle, &fsstate.Resolve{Path: "/"})
+	for range 20 {
+		for _, op := range []*fsstate.Op{
+			{Args: new(fsstate.GetAttr), Arrival: new(fsstate.Arrival)}, // as in nfs/arrivals.go
+			{Args: &fsstate.LockGrants{Front: "idle"}},
+			{Args: new(fsstate.LockLives)},
+		} {
+			if _, _, err := idle.Invoke(ctx, op); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	if _, _, holds := idle.client.Follows(); holds { // this call asks, but does not wait for the answers
+		t.Error("a front end without users has promises")
+	}
+}
+
 // Replicas of another release may agree on a result that this one does not know. Asking again would not help.
 func TestAnUnknownResultIsAnError(t *testing.T) {
 	r := reply{Outcome: client.Outcome{Result: []byte("garbage")}}
