@@ -17,6 +17,7 @@ import (
 	"bfsd/internal/test/loopback"
 	"bfsd/replica/client"
 	"bfsd/replica/config"
+	"bfsd/replica/promise"
 )
 
 // followed runs four replicas and returns the backends of some gateways.
@@ -113,7 +114,7 @@ func TestHousekeepingAsksForNoPromises(t *testing.T) {
 	idle := followed(t, "idle")[0]
 	ctx := t.Context()
 	call[*fsstate.LookupResult](ctx, t, idle, &fsstate.Resolve{Path: "/"})
-	for range 20 {
+	for began := time.Now(); time.Since(began) < promise.Term; { // a follower asks several times in a term
 		for _, op := range []*fsstate.Op{
 			{Args: new(fsstate.GetAttr), Arrival: new(fsstate.Arrival)}, // as in nfs/arrivals.go
 			{Args: &fsstate.LockGrants{Front: "idle"}},
