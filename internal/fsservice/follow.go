@@ -29,6 +29,8 @@ type Follower struct {
 	client *client.Client
 	via    fsstate.FrontEnd
 
+	introduced sync.Once // to the replicas, as a follower
+
 	mu     sync.RWMutex
 	copy   *fsstate.Copy
 	ledger *promise.Ledger
@@ -100,6 +102,11 @@ func (f *Follower) step(ctx context.Context, op *fsstate.Op) (fsstate.Result, *f
 		return result, nil, nil
 	}
 	r, err := f.call(ctx, op, false)
+	if err == nil {
+		// Replicas tell this process from earlier ones by its request number at its first question, and answer that with a trial. Left to
+		// the first user, the number could be above those of a successor whose clock is set back, which would never get a promise.
+		f.introduced.Do(func() { f.client.Follows() })
+	}
 	if reads && err == nil && !r.Ordered {
 		f.learnContents(read, &r)
 	}
