@@ -43,7 +43,7 @@ type Driver struct {
 // Machine is what a Driver needs beneath it. Its methods return at once. They call no method of the Driver before they
 // return.
 type Machine interface {
-	// Now is a monotonic clock in nanoseconds.
+	// Now is a monotonic clock in nanoseconds. At time 0, all earlier processes of this replica have ended.
 	Now() int64
 	// Record adds to the log. Messages sent after it leave when the record is durable.
 	Record(r pbft.Persist)

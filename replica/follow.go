@@ -24,13 +24,13 @@ func (f *followers) init(d *Driver, term time.Duration, closed bool) {
 	f.service, _ = d.service.(FollowedService)
 }
 
-// begin is called before the log is executed. An earlier process with this replica's key may have made promises just
-// before this one started.
+// begin is called before the log is executed. An earlier process with this replica's key may have made promises until
+// the machine's time 0, so the time that opening the store took counts toward their end.
 func (f *followers) begin() {
 	if f.service == nil {
 		return
 	}
-	f.giver = promise.NewGiver(int64(f.term), f.driver.machine.Now(), false, func(to wire.ClientID, m *wire.Promise) {
+	f.giver = promise.NewGiver(int64(f.term), 0, false, func(to wire.ClientID, m *wire.Promise) {
 		m.Replica = f.driver.self
 		f.driver.machine.Send(clientPrincipal(to), m)
 	})
@@ -72,6 +72,9 @@ func (f *followers) hear(m *wire.Follow) {
 }
 
 func (f *followers) waits() bool { return f.giver != nil && f.giver.Waits() }
+
+// muted reports whether all replies wait, because an earlier process's promises may be in force.
+func (f *followers) muted() bool { return f.giver != nil && f.giver.Blind(f.driver.machine.Now()) }
 
 func (f *followers) tick() {
 	if f.giver == nil {

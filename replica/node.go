@@ -129,7 +129,7 @@ const messagesPerTurn = 128
 const worthFreeing = 16 << 20
 
 // Open restores a node from its store. Run replays the log and only then accepts connections, because the log may
-// replace clients' keys.
+// replace clients' keys. Earlier processes of the replica must have ended before the call.
 func Open(o Options) (*Node, error) {
 	self := o.Keys.Self()
 	if self.Role != wire.RoleReplica || int(self.ID) >= o.Cluster.N() {

@@ -26,7 +26,7 @@ func (n *Node) Status(ctx context.Context) (observe.Status, error) {
 			Executed: uint64(info.Executed), Committed: uint64(info.Committed), Stable: uint64(info.Stable.Seq),
 			Fetching: n.driver.fetching, Durability: string(n.cluster.Durability), UptimeMs: time.Since(n.started).Milliseconds(),
 			ClockMs: time.Now().UnixMilli(), Active: info.Active, Version: n.version,
-			InDoubt: info.Doubt, DoubtUntil: uint64(info.Until),
+			InDoubt: info.Doubt, DoubtUntil: uint64(info.Until), Muted: n.driver.followers.muted(),
 		}
 		for _, d := range n.damage {
 			s.Damage = append(s.Damage, d.What)

@@ -185,7 +185,7 @@ func (s Report) Committed(f int) (seq uint64, ok bool) {
 }
 
 // Unready says what the wanted replicas and the group lack before it is safe to restart another replica: all of these
-// have committed batch goal and vote, and a quorum is in one view.
+// have committed batch goal, vote and reply, and a quorum is in one view.
 func (s Report) Unready(wanted []uint32, goal uint64, f int) []string {
 	missing := notReady(s.Replicas, wanted, goal, 2*f)
 	if !inOneView(s.Replicas, 2*f+1) {
@@ -227,6 +227,8 @@ func notReady(all []Replica, wanted []uint32, goal uint64, links int) (missing [
 			lacks = "fetches the state"
 		case r.InDoubt:
 			lacks = "does not vote yet, because it may have forgotten what it said"
+		case r.Muted:
+			lacks = "holds back its replies for a moment, because it may have made promises before its start"
 		case !r.Active:
 			lacks = fmt.Sprintf("waits for view %d to begin", r.View)
 		case r.Committed < goal:

@@ -32,6 +32,7 @@ func TestNotReadySaysWhatIsMissing(t *testing.T) {
 		{"links to 1", func(r *Replica) { r.Peers = 1 }},
 		{"fetches", func(r *Replica) { r.Fetching = true }},
 		{"does not vote", func(r *Replica) { r.InDoubt = true }},
+		{"holds back its replies", func(r *Replica) { r.Muted = true }},
 		{"view 7 to begin", func(r *Replica) { r.View, r.Active = 7, false }},
 		{"batch 99", func(r *Replica) { r.Committed = 99 }},
 		{"opens its store", func(r *Replica) { r.Up, r.Rejoin.How = false, observe.RejoinOpening }},

@@ -37,6 +37,7 @@ type Status struct {
 	Suspicions []Suspicion `json:"suspicions"` // against other replicas
 
 	Followers []uint32 `json:"followers,omitempty"` // front ends that answer reads from copies
+	Muted     bool     `json:"muted,omitempty"`     // it holds back its replies until promises from before its start have ended
 
 	SharedKeys []SharedKey `json:"shared_keys,omitempty"` // clients whose key two processes used in the last minute
 

@@ -100,10 +100,13 @@ func NewGiver(term, now int64, first bool, send func(to wire.ClientID, m *wire.P
 
 // First says that this replica has made no promises in an earlier life.
 func (g *Giver) First(now int64) {
-	if g.blind > now {
+	if g.Blind(now) {
 		g.blind = now
 	}
 }
+
+// Blind reports whether an earlier process's promises may be in force, so that no reply leaves.
+func (g *Giver) Blind(now int64) bool { return now < g.blind }
 
 // Executed records what an operation did, before its result leaves. index is its place in the batch. effects returns a
 // description for followers' copies if it is asked for one, which need not stay valid.
@@ -261,7 +264,7 @@ func (g *Giver) Reply(r *wire.Reply, now int64) bool {
 
 // holds reports whether a client must wait for other followers to let go.
 func (g *Giver) holds(id wire.ClientID, now int64) bool {
-	if now < g.blind {
+	if g.Blind(now) {
 		return true
 	}
 	if g.recalled == 0 {
@@ -273,7 +276,7 @@ func (g *Giver) holds(id wire.ClientID, now int64) bool {
 
 // Released passes the replies to leave that wait for nobody any more, in order.
 func (g *Giver) Released(now int64, leave func(*wire.Reply)) {
-	if len(g.held) == 0 || now < g.blind {
+	if len(g.held) == 0 || g.Blind(now) {
 		return
 	}
 	kept := g.held[:0]

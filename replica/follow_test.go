@@ -1,0 +1,66 @@
+package replica
+
+import (
+	"log/slog"
+	"testing"
+	"time"
+
+	"bfsd/replica/auth/authtest"
+	"bfsd/replica/config"
+	"bfsd/replica/pbft"
+	"bfsd/replica/promise"
+	"bfsd/replica/wire"
+)
+
+// clockedMachine is an aheadMachine whose clock a test sets.
+type clockedMachine struct {
+	aheadMachine
+	now time.Duration
+}
+
+func (m *clockedMachine) Now() int64 { return int64(m.now) }
+
+// Promises from before a restart end 1.1 terms after the start, however long the store takes to open.
+func TestRepliesWaitForEarlierPromisesAndNoLonger(t *testing.T) {
+	const end = promise.Term + promise.Term/10
+	for _, opening := range []time.Duration{0, end / 2, end - 1} {
+		m := &clockedMachine{now: opening}
+		service := &followedToy{toyService: newToyService()}
+		d, err := NewDriver(DriverConfig{
+			Core:    pbft.Config{F: 1, Clients: []wire.ClientID{7}, Propose: service.Propose, Check: service.Check},
+			Service: service, Machine: m, Verifier: authtest.New(t, 4, 7).Verifier(authtest.Replica(0)), Term: promise.Term, Log: slog.New(slog.DiscardHandler),
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		d.Begin()
+		d.followers.reply(&wire.Reply{Client: 7, Number: 1})
+		for _, m.now = range []time.Duration{end - 1, end} {
+			d.Tick(0)
+			if waits, want := len(m.replies) == 0, m.now < end; waits != want || d.followers.muted() != want {
+				t.Errorf("%v after the start, of which opening took %v: the reply waits: %t, muted: %t; want %t", m.now, opening, waits, d.followers.muted(), want)
+			}
+		}
+	}
+}
+
+// bfsd wait relies on this: if another replica restarts while this one is muted, no call gets a quorum of replies.
+func TestARestartedReplicaReportsThatItsRepliesWait(t *testing.T) {
+	g := stoppedGroup(t, config.Memory, 16)
+	g.service = func() Service { return &followedToy{toyService: newToyService()} }
+	for i := range g.nodes {
+		g.start(i)
+	}
+	invoke(t, g.client(), "first", false)
+	g.awaitEqual()
+	g.stop(3)
+	stopped := time.Now()
+	g.start(3)
+	await(t, "replica 3 to reply again", func() bool {
+		s, err := g.nodes[3].node.Status(t.Context())
+		return err == nil && s.Active && !s.Muted
+	})
+	if took := time.Since(stopped); took < promise.Term {
+		t.Errorf("%v after its stop it claims to reply, but its promises last for %v", took, promise.Term)
+	}
+}
