@@ -15,13 +15,14 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/internal/test/loopback"
+	"bfsd/replica/auth"
 	"bfsd/replica/client"
 	"bfsd/replica/config"
 	"bfsd/replica/promise"
 )
 
-// followed runs four replicas and returns the backends of some gateways.
-func followed(t testing.TB, gateways ...string) []*Follower {
+// groupFor runs four replicas for some gateways.
+func groupFor(t testing.TB, gateways ...string) *group {
 	t.Helper()
 	port, err := loopback.Ports(4)
 	if err != nil {
@@ -40,20 +41,32 @@ func followed(t testing.TB, gateways ...string) []*Follower {
 		stop := g.run(g.open(i, "", ""))
 		t.Cleanup(stop)
 	}
-	var all []*Follower
-	for _, id := range ids[4:] {
-		keys, err := cluster.Keyring(id)
-		if err != nil {
-			t.Fatal(err)
-		}
-		c, err := client.Dial(cluster, keys, slog.New(slog.DiscardHandler))
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(c.Close)
-		f := Follow(c, fsstate.FrontEnd(id.Principal.ID))
-		f.readers.late = 0
-		all = append(all, f)
+	return g
+}
+
+// follower starts a gateway's backend.
+func (g *group) follower(t testing.TB, id auth.Identity) *Follower {
+	t.Helper()
+	keys, err := g.cluster.Keyring(id)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, err := client.Dial(g.cluster, keys, slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.Close)
+	f := Follow(c, fsstate.FrontEnd(id.Principal.ID))
+	f.readers.late = 0
+	return f
+}
+
+// followed runs four replicas and returns the backends of some gateways.
+func followed(t testing.TB, gateways ...string) (all []*Follower) {
+	t.Helper()
+	g := groupFor(t, gateways...)
+	for _, id := range g.ids[4:] {
+		all = append(all, g.follower(t, id))
 	}
 	return all
 }

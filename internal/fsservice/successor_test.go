@@ -1,0 +1,74 @@
+package fsservice
+
+import (
+	"context"
+	"log/slog"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"bfsd/fsstate"
+	"bfsd/replica/client"
+	"bfsd/replica/transport"
+	"bfsd/replica/wire"
+)
+
+// fastTime is the machine's time, plus an offset.
+type fastTime struct{ ahead atomic.Int64 }
+
+func (f *fastTime) Now() time.Time { return time.Now().Add(time.Duration(f.ahead.Load())) }
+func (*fastTime) Pause() bool      { return false }
+
+func (*fastTime) AfterFunc(d time.Duration, f func()) (stop func()) {
+	t := time.AfterFunc(d, f)
+	return func() { t.Stop() }
+}
+
+// A gateway has its first user an hour after its start, and that user only reads. Then the gateway restarts with an earlier clock. The new
+// process must still get promises.
+func TestAGatewayFollowsAfterItsClockWasSetBack(t *testing.T) {
+	g := groupFor(t, "a")
+	id := g.ids[4]
+	keys, err := g.cluster.Keyring(id)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var c *client.Client
+	quiet := slog.New(slog.DiscardHandler)
+	links, err := transport.New(transport.Config{
+		Self: id.Principal, Keys: keys, Peers: transport.Peers(g.cluster, id.Principal), Log: quiet,
+		Handler: func(from wire.Principal, frame []byte) { c.Receive(from, frame) },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer links.Close()
+	clock, began := new(fastTime), time.Now()
+	c, err = client.New(client.Config{
+		ID: wire.ClientID(id.Principal.ID), N: 4, Keys: keys, Send: links.Send, Connected: links.Connected, Log: quiet, Time: clock,
+		Clock: func() int64 { return int64(time.Since(began)) }, Follow: func(wire.Principal) bool { return true },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	links.Start()
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	defer cancel()
+
+	first := Follow(c, fsstate.FrontEnd(id.Principal.ID))
+	housekeeping := func() {
+		if _, _, err := first.Invoke(ctx, &fsstate.Op{Args: new(fsstate.LockLives)}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	housekeeping()
+	clock.ahead.Store(int64(time.Hour))
+	housekeeping()
+	root := call[*fsstate.LookupResult](ctx, t, first, &fsstate.Resolve{Path: "/"}).Object
+	first.follows(ctx, t, root)
+	c.Close()
+	links.Close()
+
+	g.follower(t, id).follows(ctx, t, root)
+}
