@@ -23,7 +23,7 @@ func (m *clockedMachine) Now() int64 { return int64(m.now) }
 // Promises from before a restart end 1.1 terms after the start, however long the store takes to open.
 func TestRepliesWaitForEarlierPromisesAndNoLonger(t *testing.T) {
 	const end = promise.Term + promise.Term/10
-	for _, opening := range []time.Duration{0, end / 2, end - 1} {
+	for _, opening := range []time.Duration{0, end / 2, end - 1, 2 * end} {
 		m := &clockedMachine{now: opening}
 		service := &followedToy{toyService: newToyService()}
 		d, err := NewDriver(DriverConfig{
@@ -35,8 +35,10 @@ func TestRepliesWaitForEarlierPromisesAndNoLonger(t *testing.T) {
 		}
 		d.Begin()
 		d.followers.reply(&wire.Reply{Client: 7, Number: 1})
-		for _, m.now = range []time.Duration{end - 1, end} {
-			d.Tick(0)
+		for _, m.now = range []time.Duration{opening, max(opening, end-1), max(opening, end)} {
+			if m.now > opening {
+				d.Tick(0)
+			}
 			if waits, want := len(m.replies) == 0, m.now < end; waits != want || d.followers.muted() != want {
 				t.Errorf("%v after the start, of which opening took %v: the reply waits: %t, muted: %t; want %t", m.now, opening, waits, d.followers.muted(), want)
 			}

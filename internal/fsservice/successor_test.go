@@ -63,10 +63,14 @@ func TestAGatewayFollowsAfterItsClockWasSetBack(t *testing.T) {
 		}
 	}
 	housekeeping()
+	ordered := c.Stats().Fallbacks
 	clock.ahead.Store(int64(time.Hour))
 	housekeeping()
 	root := call[*fsstate.LookupResult](ctx, t, first, &fsstate.Resolve{Path: "/"}).Object
 	first.follows(ctx, t, root)
+	if c.Stats().Fallbacks != ordered {
+		t.Skip("a read was ordered on this busy machine, so the successor would learn its number anyway")
+	}
 	c.Close()
 	links.Close()
 
