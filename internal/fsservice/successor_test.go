@@ -2,6 +2,7 @@ package fsservice
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"sync/atomic"
 	"testing"
@@ -57,19 +58,13 @@ func TestAGatewayFollowsAfterItsClockWasSetBack(t *testing.T) {
 	defer cancel()
 
 	first := Follow(c, fsstate.FrontEnd(id.Principal.ID))
-	housekeeping := func() {
-		if _, _, err := first.Invoke(ctx, &fsstate.Op{Args: new(fsstate.LockLives)}); err != nil {
+	root := call[*fsstate.LookupResult](ctx, t, first, &fsstate.Resolve{Path: "/"}).Object
+	clock.ahead.Store(int64(time.Hour))
+	// Nothing may be ordered from here on, or the successor would learn the later number from the replicas.
+	for holds := false; !holds; _, _, holds = c.Follows() {
+		if _, err := first.call(ctx, &fsstate.Op{Args: &fsstate.GetAttr{Object: root}}, true); err != nil && !errors.Is(err, client.ErrUnordered) {
 			t.Fatal(err)
 		}
-	}
-	housekeeping()
-	ordered := c.Stats().Fallbacks
-	clock.ahead.Store(int64(time.Hour))
-	housekeeping()
-	root := call[*fsstate.LookupResult](ctx, t, first, &fsstate.Resolve{Path: "/"}).Object
-	first.follows(ctx, t, root)
-	if c.Stats().Fallbacks != ordered {
-		t.Skip("a read was ordered on this busy machine, so the successor would learn its number anyway")
 	}
 	c.Close()
 	links.Close()
