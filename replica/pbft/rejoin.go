@@ -78,7 +78,13 @@ const (
 
 // mayVote reports whether this replica has certainly never voted for a number, nor asked to leave its current view.
 // Until it knows which views it may have asked for, it votes for nothing.
+//
+// The numbers up to the start of the view are decided, and its plan says nothing about them. The window alone does not
+// exclude them: a restart moves it back to the last durable checkpoint.
 func (c *Core) mayVote(seq wire.Seq) bool {
+	if nv := c.vc.newView; nv != nil && seq <= nv.Start.Seq {
+		return false
+	}
 	return seq > c.rejoin.until && (!c.rejoin.doubt || c.rejoin.estimated)
 }
 
