@@ -9,7 +9,7 @@ import (
 )
 
 // decidedNaively is the definition, by trying all subsets: some 2f+1 votes agree on the digest, and the tentative ones
-// among them also on view and sequence number.
+// among them also on view and sequence number. Beside tentative votes, final ones have that number and no later view.
 func decidedNaively(votes []vote, quorum int) map[wire.Digest]bool {
 	digests := map[wire.Digest]bool{}
 	for subset := range 1 << len(votes) {
@@ -30,6 +30,11 @@ func decidedNaively(votes []vote, quorum int) map[wire.Digest]bool {
 					firstTentative = v
 				}
 				agree = agree && v.View == firstTentative.View && v.Seq == firstTentative.Seq
+			}
+		}
+		for i := range votes {
+			if v := &votes[i]; subset>>i&1 != 0 && firstTentative != nil {
+				agree = agree && v.View <= firstTentative.View && v.Seq == firstTentative.Seq
 			}
 		}
 		if size == quorum && agree {
@@ -68,7 +73,8 @@ func TestWhatMakesAResultBelieved(t *testing.T) {
 		return vote{true, wire.Reply{Tentative: true, View: view, Digest: d}}
 	}
 	at := func(v vote, seq wire.Seq) vote { v.Seq = seq; return v }
-	committed := func(d wire.Digest) vote { return vote{true, wire.Reply{View: 9, Digest: d}} }
+	committed := func(d wire.Digest) vote { return vote{true, wire.Reply{View: 1, Digest: d}} }
+	in := func(v vote, view wire.View) vote { v.View = view; return v }
 	for _, tc := range []struct {
 		name          string
 		isRead        bool
@@ -85,7 +91,11 @@ func TestWhatMakesAResultBelieved(t *testing.T) {
 		{"unordered, one of another state committed", true, nil, []vote{at(tentative(x, 1), 5), {}, at(committed(x), 4), at(tentative(x, 1), 5)}, false},
 		{"unordered, committed, of three states", true, nil, []vote{at(committed(x), 6), {}, at(committed(x), 5), at(committed(x), 4)}, false},
 		{"unordered, committed, of one state", true, nil, []vote{at(committed(x), 5), {}, at(committed(x), 5), at(committed(x), 5)}, true},
-		{"committed ones match any view", false, []vote{tentative(x, 1), {}, committed(x), committed(x)}, nil, true},
+		{"committed in that view or earlier", false, []vote{tentative(x, 1), {}, committed(x), in(committed(x), 0)}, nil, true},
+		{"one committed in a later view", false, []vote{tentative(x, 1), {}, tentative(x, 1), in(committed(x), 2)}, nil, false},
+		{"one committed under another number", false, []vote{tentative(x, 1), {}, tentative(x, 1), at(committed(x), 1)}, nil, false},
+		{"unordered, one committed in a later view", true, nil, []vote{tentative(x, 1), {}, tentative(x, 1), in(committed(x), 2)}, false},
+		{"committed, of any views and numbers", false, []vote{committed(x), {}, at(committed(x), 7), in(committed(x), 2)}, nil, true},
 		{"two committed are not enough", false, []vote{committed(x), {}, {}, committed(x)}, nil, false},
 		{"two and one that differs", false, []vote{committed(x), committed(y), {}, committed(x)}, nil, false},
 		{"three unordered to a reading", true, nil, []vote{committed(x), committed(x), committed(x)}, true},

@@ -4,6 +4,10 @@ package pbft
 // down. Ordered operations are safe: the state at their place in the order judges them. But reads from the old state could disclose data
 // to clients that have lost access. So reads wait until the replica has heard the progress of 2f others and has reached what f+1 of them
 // report; that mostly takes one round of STATUS. Faulty replicas can end the wait too early, but could also disclose the state.
+//
+// Nor does a stored or fetched state say in which view its batches committed, while a final reply claims that it was no later than
+// its own (wire.Reply.SupportedBy). So those 2f others must have been in no later view after the state had committed. With this
+// replica they are a quorum, which shares a correct replica with the one that committed.
 
 // Readable reports whether the state shows everything that this replica has shown before, and is as new as the others'.
 func (c *Core) Readable() bool {
@@ -13,7 +17,7 @@ func (c *Core) Readable() bool {
 // caughtUp reports whether the state has been as new as the others' since the start.
 func (c *Core) caughtUp() bool {
 	if !c.exec.caughtUp {
-		heard := c.peers(func(p peerStatus) bool { return p.said })
+		heard := c.peers(func(p peerStatus) bool { return p.said && p.reached >= c.exec.base && p.view <= c.view })
 		c.exec.caughtUp = heard >= 2*c.cfg.F && !c.fetch.wanted && c.exec.committed >= c.Ahead()
 	}
 	return c.exec.caughtUp

@@ -6,6 +6,7 @@ import "bfsd/replica/wire"
 type execState struct {
 	last      wire.Seq // executed, possibly tentatively
 	committed wire.Seq // executed and committed
+	base      wire.Seq // of the stored or fetched state on which execution began
 	running   []execution
 	readFloor wire.Seq // reads need at least the state after this batch
 	shown     wire.Seq // the part of it that no NEW-VIEW lowers: the batches up to here have committed

@@ -346,9 +346,10 @@ func (c *Core) followCommits(from wire.ReplicaID, s *slot, v wire.View, d wire.D
 }
 
 // checkCommitted looks for 2f+1 matching COMMITs (TOCS §4.3). They prove that f+1 correct replicas prepared the batch
-// in that view, so it has committed, whatever this replica prepared and whatever view it is in.
+// in that view, so it has committed, whatever this replica prepared. A replica of an earlier view must get to that one
+// first, because clients take the view in a final reply for a bound on the view of the commit (wire.Reply.SupportedBy).
 func (c *Core) checkCommitted(s *slot, v wire.View, d wire.Digest, out *Effects) {
-	if !s.decided && count(s.commits, v, d) >= c.cfg.quorum() {
+	if !s.decided && v <= c.view && count(s.commits, v, d) >= c.cfg.quorum() {
 		c.decide(s, d, TraceCommitted, out)
 	}
 }

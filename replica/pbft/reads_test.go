@@ -116,7 +116,7 @@ func TestALateNewViewHidesNothingThatWasShown(t *testing.T) {
 	c := newCluster(t, 1, nil, alice)
 	only := wire.Kind(0) // the kind of message that replica 3 gets; 0: all but those of view changes
 	c.route = func(e envelope) []int64 {
-		if k := e.msg.Kind(); e.to == authtest.Replica(3) && (only == 0 && (k == wire.KindNewView || k == wire.KindViewChange) || only != 0 && k != only) {
+		if k := e.msg.Kind(); e.to == authtest.Replica(3) && (only == 0 && k == wire.KindNewView || only != 0 && k != only) {
 			return nil
 		}
 		return []int64{0}
@@ -131,11 +131,12 @@ func TestALateNewViewHidesNothingThatWasShown(t *testing.T) {
 	const shown = 6 // below the first checkpoint
 	for number := range uint64(shown) {
 		c.request(c.keys.Request(alice, 0, number+1, 0, 0, []byte("a")), 1)
-		c.pass(100 * millisecond)
+		c.pass(10 * millisecond)
 	}
+	c.pass(300 * millisecond)
 	n := c.nodes[3]
-	if n.core.view != 0 || n.core.exec.committed != shown {
-		t.Fatalf("replica 3 is in view %d and has committed %d, want 0 and %d", n.core.view, n.core.exec.committed, shown)
+	if n.core.view != 1 || n.core.active || n.core.exec.committed != shown {
+		t.Fatalf("replica 3 should wait for view 1 and have committed %d: %+v", shown, n.core.Info())
 	}
 	n.crash()
 	only = wire.KindNewView

@@ -170,9 +170,10 @@ func (c *Core) weigh(cs *clientSlot) {
 }
 
 // resendReply answers a request that executed before, or was overtaken: then the reply is that to the later one, and tells the
-// client to stop waiting (client/overtaken.go). If the service has not answered yet, onExecuted will.
+// client to stop waiting (client/overtaken.go). If the service has not answered yet, onExecuted will. A reply that came with a
+// stored or fetched state waits like a read (caughtup.go).
 func (c *Core) resendReply(cs *clientSlot, r *wire.Request, out *Effects) {
-	if cs.answered {
+	if cs.answered && (cs.lastSeq > c.exec.base || c.caughtUp()) {
 		c.reply(cs, cs.last, cs.lastSeq, cs.result, r.Number == cs.last && (r.Full() || r.Replier == c.me), out)
 	}
 }

@@ -14,7 +14,7 @@ import (
 func (c *Core) recover(rec Recovered) {
 	c.restarted = rec.Doubt == nil || rec.Stable.Seq > 0 || len(rec.Records) > 0
 	c.ckpt.stable, c.ckpt.low, c.ckpt.proof = rec.Stable, rec.Stable, rec.Proof
-	c.exec.last, c.exec.committed = rec.Stable.Seq, rec.Stable.Seq
+	c.exec.last, c.exec.committed, c.exec.base = rec.Stable.Seq, rec.Stable.Seq, rec.Stable.Seq
 	c.order.next, c.order.newest = rec.Stable.Seq+1, rec.Stable.Seq
 	c.clients.restore(rec.Replies, rec.Stable.Seq)
 	c.fetch = transferState{wanted: rec.Lacking, target: rec.Stable, proof: rec.Proof}

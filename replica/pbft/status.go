@@ -18,7 +18,8 @@ type statusState struct {
 type peerStatus struct {
 	said     bool
 	view     wire.View
-	executed wire.Seq
+	reached  wire.Seq // a batch that had committed when the peer was in that view
+	executed wire.Seq // also by its later CHECKPOINTs
 }
 
 // These bound the answer to one STATUS.
@@ -136,7 +137,7 @@ func (c *Core) sendStatus(out *Effects) {
 
 // onStatus sends a peer the messages that it lacks.
 func (c *Core) onStatus(m *wire.Status, out *Effects) {
-	c.status.heard[m.Replica] = peerStatus{said: true, view: m.View, executed: m.Executed}
+	c.status.heard[m.Replica] = peerStatus{said: true, view: m.View, reached: max(m.Executed, m.Stable), executed: m.Executed}
 	if len(c.reads) > 0 && !c.exec.caughtUp {
 		c.runEarlyReads(out)
 	}
@@ -218,7 +219,7 @@ func (c *Core) resendSlots(m *wire.Status, out *Effects) {
 			bytes += c.resendSlot(m, s, i, out)
 		}
 	}
-	if len(decided) > 0 {
+	if len(decided) > 0 && m.View >= c.view { // DECIDED names no view: a peer in an earlier one gets there first (checkCommitted)
 		c.send(m.Replica, &wire.Decided{Replica: c.me, Batches: decided}, out)
 	}
 }
@@ -256,7 +257,7 @@ func (c *Core) rebuildPrePrepare(s *slot, b *batch) (*wire.PrePrepare, int) {
 }
 
 // onDecided adopts a batch that f+1 replicas report as committed: one of them is correct. That lets a lagging replica
-// catch up in any view, which defeats the attack of arXiv 2107.11144.
+// catch up whatever the primary keeps from it, which defeats the attack of arXiv 2107.11144.
 func (c *Core) onDecided(m *wire.Decided, out *Effects) {
 	for _, sv := range m.Batches {
 		if !c.window.contains(sv.Seq) {

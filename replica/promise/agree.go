@@ -30,7 +30,7 @@ func Agreed(replies []*wire.Reply, f int) (at Place, effects []byte) {
 
 // executed reports whether o can be about the same execution as r.
 func executed(r, o *wire.Reply) bool {
-	return o.Seq == r.Seq && (!o.Tentative || r.Tentative && o.View == r.View)
+	return o.Seq == r.Seq && r.SupportedBy(o)
 }
 
 // stands reports whether no view change can undo the execution that r describes. Otherwise faulty replicas could repeat

@@ -90,8 +90,9 @@ func (r *RequestBody) check() error {
 	return nil
 }
 
-// Decided is DECIDED: these batches committed at the sender. A replica adopts a batch that f+1 replicas report, in any
-// view, so that a correct lagging replica always catches up (arXiv 2107.11144 shows the attack that this prevents).
+// Decided is DECIDED: these batches committed at the sender, in the view of the receiver's STATUS or an earlier one. A
+// replica adopts a batch that f+1 replicas report, so that a correct lagging replica always catches up (arXiv
+// 2107.11144 shows the attack that this prevents).
 type Decided struct {
 	Replica ReplicaID
 	Batches []SlotVote

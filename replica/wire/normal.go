@@ -164,8 +164,8 @@ func (v *Vouch) check() error { return nil }
 
 // Reply is REPLY. The client accepts a result when 2f+1 replicas support it (TOCS §4.2, §5; SupportedBy).
 type Reply struct {
-	View      View
-	Seq       Seq // the batch of the operation; of a read, the last batch executed before it
+	View      View // the sender's; unless the reply is tentative, Seq has committed in this view or an earlier one
+	Seq       Seq  // the batch of the operation; of a read, the last batch executed before it
 	Client    ClientID
 	Slot      Slot
 	Number    uint64
@@ -209,7 +209,7 @@ func (r *Reply) check() error {
 //	r, o                 supported when the results are equal and
 //	final, final         no other condition: the request has committed, at one place in the order
 //	tentative, tentative View and Seq are equal: the repliers have all prepared the batch there, so no view change can undo it (TOCS §5)
-//	tentative, final     no other condition
+//	tentative, final     Seq is equal and o.View is not later: the batch had committed by r's view, so no view change undoes r
 //	final, tentative     never
 //	two of a read        also, in every case: Seq is equal
 //
@@ -225,7 +225,7 @@ func (r *Reply) SupportedBy(o *Reply) bool {
 	case o.Tentative:
 		return r.View == o.View && r.Seq == o.Seq
 	}
-	return true
+	return o.View <= r.View && r.Seq == o.Seq
 }
 
 func checkVotes(v []SlotVote) error {
