@@ -67,9 +67,11 @@ func (a *call) run(ctx context.Context) (Outcome, error) {
 	a.begun, a.ordering, a.beside, a.only, a.without = now, now, c.inFlight(), nobody, c.avoided()
 	a.reading = a.ReadOnly && !c.cfg.NoReadOnly
 	a.choose()
-	a.slot.begin(a.reading, a.replier)
-	c.counters.count(&c.counters.Invoked)
 	defer func() { c.repliers.Done(int(a.replier), 1) }()
+	if err := a.slot.begin(a.reading, a.replier); err != nil {
+		return Outcome{}, err
+	}
+	c.counters.count(&c.counters.Invoked)
 	defer func() { a.slot.stop() }()
 	defer a.endCarrying(false)
 	err := a.sendFirst()

@@ -221,7 +221,7 @@ func (c *Client) Call(ctx context.Context, o Operation) (out Outcome, failure er
 		out, err = a.run(ctx)
 	}
 	if err != nil {
-		return Outcome{Sent: true, Slot: s.id}, fmt.Errorf("invoking an operation (number %d in slot %d): %w", s.number, s.id, err)
+		return Outcome{Sent: !errors.Is(err, ErrNumbersUsedUp), Slot: s.id}, fmt.Errorf("invoking an operation (number %d in slot %d): %w", s.number, s.id, err)
 	}
 	out.Sent, out.Slot = true, s.id
 	c.reached(out.At.Seq)

@@ -87,7 +87,7 @@ func (c *Client) beginFollowing() bool {
 	}
 	for _, s := range c.slots {
 		s.mu.Lock()
-		s.least = max(s.least, life)
+		s.passed = max(s.passed, life-1)
 		s.mu.Unlock()
 	}
 	c.following.holder = promise.NewHolder(c.cfg.ID, life, c.cfg.N, int64(c.cfg.Term))

@@ -69,7 +69,9 @@ func (c *Client) beginAbove(last uint64) (ahead bool) {
 // askNumber queries all replicas until the replies suffice.
 func (c *Client) askNumber(ctx context.Context, s *slot) (last uint64, err error) {
 	a := call{Operation: Operation{Op: wire.LastNumberQuestion()}, client: c, slot: s}
-	s.begin(true, 0)
+	if err := s.begin(true, 0); err != nil {
+		return 0, err
+	}
 	s.mu.Lock()
 	s.asks = true
 	s.mu.Unlock()

@@ -15,19 +15,25 @@ import (
 // with the later one's reply, and f+1 of them prove it. The slot then goes on above that number.
 var ErrOvertaken = errors.New("the result is unknown, because an earlier process with this client's key has made a later request")
 
-// later handles a reply to a higher number than the slot has used. The caller holds the slot's lock.
+// ErrNumbersUsedUp means that no request number is left under this client's key. Nothing was sent.
+var ErrNumbersUsedUp = errors.New("the request numbers of this client's key are used up, or the key has been replaced: use a new key")
+
+// later handles a reply to a higher number than the slot has used. It counts for the open call alone, so that lies of
+// different times do not add up to f+1. The caller holds the slot's lock.
 func (c *Client) later(s *slot, r *wire.Reply) {
 	if r.ReadOnly {
 		c.counters.count(&c.counters.LateReplies) // an earlier process's read, which was not ordered and overtakes nothing
 		return
 	}
-	s.later[r.Replica] = max(s.later[r.Replica], r.Number)
+	if s.open {
+		s.later[r.Replica] = r.Number
+	}
 	executed := proved(slices.Clone(s.later), c.f)
 	if executed <= s.number {
 		c.counters.count(&c.counters.Replicas[r.Replica].FaultyReplies) // the request never existed, as far as we know
 		return
 	}
-	s.least = max(s.least, executed+1)
+	s.passed = max(s.passed, executed)
 	if s.open && !s.asks {
 		s.overtaken = true
 		s.wake()

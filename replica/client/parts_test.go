@@ -1,6 +1,7 @@
 package client
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -15,21 +16,20 @@ func TestTheViewIsOneThatACorrectReplicaHasReached(t *testing.T) {
 		n := 3*f + 1
 		v := views{f: f, latest: make([]uint64, n)}
 		honest := make([]uint64, n)
-		before := wire.View(0)
 		for range rapid.IntRange(1, 40).Draw(t, "replies") {
 			r := rapid.IntRange(0, n-1).Draw(t, "replica")
 			view := rapid.Uint64Range(0, 20).Draw(t, "view")
 			if r < f { // a faulty replica
 				view = rapid.Uint64().Draw(t, "lie")
 			} else {
-				honest[r] = max(honest[r], view)
+				view = max(honest[r], view)
+				honest[r] = view
 			}
 			v.seen(wire.ReplicaID(r), wire.View(view))
 			now := v.current()
-			if now < before {
-				t.Fatalf("the view fell from %d to %d", before, now)
+			if least := proved(slices.Clone(honest), f); uint64(now) < least {
+				t.Fatalf("view %d, but f+1 correct replicas have reached %d", now, least)
 			}
-			before = now
 			reached := false
 			for i := f; i < n; i++ {
 				reached = reached || honest[i] >= uint64(now)

@@ -12,7 +12,7 @@ type slot struct {
 	id      wire.Slot
 	numbers wire.Numbers // of the client's key
 	number  uint64       // of the current or last call; only the owner changes it, holding mu
-	least   uint64       // all later calls have this number or a higher one
+	passed  uint64       // all later calls have higher numbers
 
 	mu      sync.Mutex
 	open    bool // a call awaits its result
@@ -26,7 +26,7 @@ type slot struct {
 	result    Outcome
 	complete  bool     // result is the call's
 	digested  bool     // some replicas sent only the digest of the last result
-	later     []uint64 // by replica: the highest number that it answered, if this slot has not used it
+	later     []uint64 // by replica: the number that it answered during this call, if this slot has not used it
 	overtaken bool     // the call will not be executed any more (overtaken.go)
 
 	nudge chan struct{} // tells the owner to look at the result, the votes or the time; capacity 1
@@ -45,18 +45,24 @@ func newSlot(id wire.Slot, n int, floor uint64, numbers wire.Numbers, t Time) *s
 // begin opens a call with the slot's next number.
 //
 // Numbers follow the clock and stay above those used before (numbers.go). Each of the client's keys has its own range
-// of numbers (wire.Numbers); later keys have higher ones.
-func (s *slot) begin(readOnly bool, replier wire.ReplicaID) {
+// of numbers (wire.Numbers); later keys have higher ones. No number serves twice: the replicas would answer the second
+// call with the result of the first.
+func (s *slot) begin(readOnly bool, replier wire.ReplicaID) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.number = min(max(s.number+1, s.least, s.numbers.At(s.time.Now().UnixNano())), s.numbers.Last())
+	if max(s.number, s.passed) >= s.numbers.Last() {
+		return ErrNumbersUsedUp
+	}
+	s.number = max(s.number+1, s.passed+1, s.numbers.At(s.time.Now().UnixNano()))
 	s.open, s.overtaken = true, false
+	clear(s.later)
 	s.replier, s.asked = replier, 0
 	s.votes.reset(readOnly)
 	select {
 	case <-s.nudge:
 	default:
 	}
+	return nil
 }
 
 // end closes the call. It returns a result that arrived at the last moment, otherwise false.

@@ -24,13 +24,13 @@ func (v *views) primary() wire.ReplicaID {
 	return wire.ReplicaID(v.view.Load() % uint64(len(v.latest)))
 }
 
-// seen records the view in a replica's reply.
+// seen records the view in a replica's reply. Its latest one counts, not its highest: a lie must not outlast the fault.
 func (v *views) seen(r wire.ReplicaID, view wire.View) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if uint64(view) > v.latest[r] {
+	if uint64(view) != v.latest[r] {
 		v.latest[r] = uint64(view)
-		v.view.Store(proved(slices.Clone(v.latest), v.f)) // never decreases, because no entry does
+		v.view.Store(proved(slices.Clone(v.latest), v.f))
 	}
 }
 

@@ -20,9 +20,15 @@ type checkpointState struct {
 	behindSince int64
 	behindAt    wire.Seq
 	// received holds, by replica, its newest CHECKPOINTs, ascending by sequence number and above the low water mark.
-	received [][]*wire.Checkpoint
+	received [][]announced
 	// diverged holds, by replica, the last checkpoint for which its diverging root was reported.
 	diverged []wire.Seq
+}
+
+// announced is a CHECKPOINT, and when it last came.
+type announced struct {
+	*wire.Checkpoint
+	at int64
 }
 
 // snapshot is this replica's state at a multiple of K.
@@ -38,7 +44,7 @@ type snapshot struct {
 const checkpointsKept = 4
 
 func newCheckpointState(n int) checkpointState {
-	return checkpointState{received: make([][]*wire.Checkpoint, n), diverged: make([]wire.Seq, n)}
+	return checkpointState{received: make([][]announced, n), diverged: make([]wire.Seq, n)}
 }
 
 func (c *Core) snapshot(seq wire.Seq, out *Effects) {
@@ -105,21 +111,25 @@ func (c *Core) onCheckpoint(m *wire.Checkpoint, out *Effects) {
 	if m.Seq <= c.ckpt.stable.Seq || m.Seq%wire.Seq(c.cfg.CheckpointInterval) != 0 {
 		return
 	}
-	c.status.heard[m.Replica].executed = max(c.status.heard[m.Replica].executed, m.Seq) // an idle replica sends STATUS rarely
+	if p := &c.status.heard[m.Replica]; p.executed < m.Seq { // an idle replica sends STATUS rarely
+		p.executed, p.at = m.Seq, c.now
+	}
 	list := c.ckpt.received[m.Replica]
-	at, known := slices.BinarySearchFunc(list, m.Seq, func(m *wire.Checkpoint, seq wire.Seq) int { return cmp.Compare(m.Seq, seq) })
+	at, known := slices.BinarySearchFunc(list, m.Seq, func(m announced, seq wire.Seq) int { return cmp.Compare(m.Seq, seq) })
 	if known {
 		// A replica's root can change: it repaired itself, or it is faulty and told others another root, whose
 		// certificate is now arriving here. The newest root counts, unless more of the other replicas share the
 		// previous one: so a replayed CHECKPOINT cannot break a certificate that is forming.
 		old := list[at]
-		if old.Root != m.Root && len(c.certificate(wire.CheckpointRef{Seq: m.Seq, Root: m.Root}))+1 >= len(c.certificate(wire.CheckpointRef{Seq: old.Seq, Root: old.Root})) {
-			list[at] = m
+		if old.Root == m.Root {
+			list[at].at = c.now
+		} else if len(c.certificate(wire.CheckpointRef{Seq: m.Seq, Root: m.Root}))+1 >= len(c.certificate(wire.CheckpointRef{Seq: old.Seq, Root: old.Root})) {
+			list[at] = announced{m, c.now}
 			c.checkStable(out)
 		}
 		return
 	}
-	list = slices.Insert(list, at, m)
+	list = slices.Insert(list, at, announced{m, c.now})
 	if len(list) > checkpointsKept {
 		list = list[1:] // drop the oldest: the newest ones show that this replica is behind
 	}
@@ -132,7 +142,7 @@ func (c *Core) certificate(ref wire.CheckpointRef) wire.Certificate {
 	for _, list := range c.ckpt.received {
 		for _, m := range list {
 			if m.Attests(ref) {
-				cert = append(cert, m)
+				cert = append(cert, m.Checkpoint)
 			}
 		}
 	}
@@ -192,7 +202,7 @@ func (c *Core) stabilise(sn snapshot, proof wire.Certificate, out *Effects) {
 	})
 	for _, list := range c.ckpt.received {
 		for _, m := range list {
-			c.compare(m, out)
+			c.compare(m.Checkpoint, out)
 		}
 	}
 	c.dropCheckpoints(sn.seq)
@@ -212,7 +222,7 @@ func (c *Core) compare(m *wire.Checkpoint, out *Effects) {
 
 func (c *Core) dropCheckpoints(seq wire.Seq) {
 	for i, list := range c.ckpt.received {
-		c.ckpt.received[i] = slices.DeleteFunc(list, func(m *wire.Checkpoint) bool { return m.Seq <= seq })
+		c.ckpt.received[i] = slices.DeleteFunc(list, func(m announced) bool { return m.Seq <= seq })
 	}
 }
 

@@ -52,6 +52,7 @@ type clientSlot struct {
 	queued   bool        // primary: in the queue
 
 	vouches  []vouch  // by replica: the latest VOUCH
+	heard    []int64  // by replica: when that last came; nil: none ever has
 	vouched  int64    // when this replica vouched
 	since    int64    // when a quorum began to wait
 	reminded bool     // the others were reminded of that

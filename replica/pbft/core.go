@@ -41,6 +41,7 @@ type Core struct {
 
 	rejoin rejoinState
 
+	swept     int64 // when claims last expired (expiry.go)
 	resumed   bool
 	restarted bool // the store is not new: this replica may have proposed a batch that its log lacks (early.go)
 	nextID    uint64
@@ -62,6 +63,7 @@ func New(cfg Config, rec Recovered) *Core {
 	c.bodies = newBodies()
 	c.ckpt = newCheckpointState(c.n)
 	c.vc.received = make([]*wire.ViewChange, c.n)
+	c.vc.heard = make([]int64, c.n)
 	c.vc.strays = make([]stray, c.n)
 	c.vc.shared = make([]int64, c.n)
 	c.status.answered = make([]answered, c.n)

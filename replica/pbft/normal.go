@@ -138,7 +138,7 @@ func (c *Core) onPrePrepare(m *wire.PrePrepare, v auth.Verified, out *Effects) {
 		c.order.newest = max(c.order.newest, m.Seq)
 	}
 	if c.proposalVotes() {
-		cast(s.prepares, m.Replica, m.View, d) // the pre-prepare counts as the primary's prepare
+		c.cast(s.prepares, m.Replica, m.View, d) // the pre-prepare counts as the primary's prepare
 	}
 	if !s.accepted {
 		b := c.addContent(s, d, m.Content(), m.Batch())
@@ -221,7 +221,7 @@ func (c *Core) accept(s *slot, b *batch, out *Effects) {
 	if s.enterQ(e) || b != nil && !b.logged { // otherwise votePlan recorded it with this replica's NEW-VIEW
 		c.persist(s.seq, func() []byte { return acceptRecord(e, b) }, out)
 	}
-	cast(s.prepares, c.me, c.view, s.digest)
+	c.cast(s.prepares, c.me, c.view, s.digest)
 	if s.unsure != nil && c.now-s.since > c.tolerance() {
 		m := &wire.Refuse{View: c.view, Replica: c.me, Clients: []wire.ClientID{s.unsure.Client}}
 		out.add(Broadcast{Msg: m})
@@ -240,7 +240,7 @@ func (c *Core) onPrepare(m *wire.Prepare, out *Effects) {
 		return // the PRE-PREPARE is the primary's vote
 	}
 	s := c.window.slot(m.Seq)
-	if !cast(s.prepares, m.Replica, m.View, m.Digest) || m.View != c.view || !c.active {
+	if !c.cast(s.prepares, m.Replica, m.View, m.Digest) || m.View != c.view || !c.active {
 		return
 	}
 	c.noteReaction(m.Replica, s)
@@ -278,7 +278,7 @@ func (c *Core) checkPrepared(s *slot, out *Effects) {
 	s.enterP(wire.PreparedEntry{Seq: s.seq, Digest: s.digest, View: c.view})
 	c.persist(s.seq, func() []byte { return entryRecord(recordPrepared, s.p) }, out)
 	c.trace(TracePrepared, s.seq, s.digest, c.me, out)
-	cast(s.commits, c.me, c.view, s.digest)
+	c.cast(s.commits, c.me, c.view, s.digest)
 	c.sendCommit(s, out)
 	if slices.ContainsFunc(s.prepares, func(v vote) bool { return v.set && v.view == c.view && v.digest != s.digest }) {
 		s.backed = max(s.backed, c.now-c.voteTime(s))
@@ -325,7 +325,7 @@ func (c *Core) onCommit(from wire.ReplicaID, v wire.View, seq wire.Seq, d wire.D
 		return
 	}
 	s := c.window.slot(seq)
-	cast(s.commits, from, v, d)
+	c.cast(s.commits, from, v, d)
 	c.followCommits(from, s, v, d, out) // also if it comes again: the view may have begun here since
 	c.checkCommitted(s, v, d, out)
 	c.tryExecute(out)

@@ -114,7 +114,7 @@ func TestOneClientDoesNotTakeAllRoomForReads(t *testing.T) {
 // has executed and shown. Its reads must not go back behind these.
 func TestALateNewViewHidesNothingThatWasShown(t *testing.T) {
 	c := newCluster(t, 1, nil, alice)
-	only := wire.Kind(0) // the kind of message that replica 3 gets; 0: all but those of view changes
+	only := wire.Kind(0) // the kind of message that replica 3 gets; 0: all but NEW-VIEW
 	c.route = func(e envelope) []int64 {
 		if k := e.msg.Kind(); e.to == authtest.Replica(3) && (only == 0 && k == wire.KindNewView || only != 0 && k != only) {
 			return nil

@@ -92,7 +92,7 @@ func (c *Core) onRefuse(m *wire.Refuse, out *Effects) {
 // each backup lacks one now and then: such refusals count only for their batch, until somebody sends one that names none.
 func (c *Core) countRefusal(m *wire.Refuse) bool {
 	if own := &c.refuse.by[m.Replica]; !own.set || own.view < m.View || own.view == m.View && own.digest != wire.NullDigest {
-		*own = vote{set: true, view: m.View, digest: m.Lacks}
+		*own = vote{set: true, view: m.View, digest: m.Lacks, at: c.now}
 	}
 	stuck, forAll := 0, count(c.refuse.by, m.View, wire.NullDigest) > 0
 	for _, v := range c.refuse.by {

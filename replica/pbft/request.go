@@ -215,7 +215,10 @@ func (c *Core) onVouch(m *wire.Vouch, out *Effects) {
 		return
 	}
 	repeated := cs.vouches[m.Replica] == vouch{m.Number, m.Digest}
-	cs.vouches[m.Replica] = vouch{m.Number, m.Digest}
+	if cs.heard == nil {
+		cs.heard = make([]int64, c.n)
+	}
+	cs.vouches[m.Replica], cs.heard[m.Replica] = vouch{m.Number, m.Digest}, c.now
 	if m.Number == cs.last {
 		c.flushCommits(out) // executed, and waiting for COMMITs alone
 	}

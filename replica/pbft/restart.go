@@ -216,9 +216,9 @@ func (c *Core) recoverAccepted(kind byte, f *acceptedFields) bool {
 	if f.View == c.view && c.active {
 		c.setProposal(s, f.Digest)
 		s.accepted = true
-		cast(s.prepares, c.me, f.View, f.Digest)
+		c.cast(s.prepares, c.me, f.View, f.Digest)
 		if c.proposalVotes() {
-			cast(s.prepares, c.primary(f.View), f.View, f.Digest)
+			c.cast(s.prepares, c.primary(f.View), f.View, f.Digest)
 		}
 		c.order.newest = max(c.order.newest, f.Seq)
 		c.order.next = max(c.order.next, f.Seq+1)
@@ -235,7 +235,7 @@ func (c *Core) recoverEntry(kind byte, e *wire.PreparedEntry) {
 	s.enterP(*e)
 	if e.View == c.view && c.active && !e.Void {
 		s.prepared = true
-		cast(s.commits, c.me, e.View, e.Digest)
+		c.cast(s.commits, c.me, e.View, e.Digest)
 	}
 }
 

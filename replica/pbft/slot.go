@@ -52,6 +52,7 @@ type vote struct {
 	set    bool
 	view   wire.View
 	digest wire.Digest
+	at     int64 // when it was last heard (expiry.go)
 }
 
 // maxQ bounds the digests that one slot remembers in Q. The entry of the lowest view goes first. That cannot hide a
@@ -65,12 +66,15 @@ func newSlot(seq wire.Seq, n int) *slot {
 }
 
 // cast records a vote and reports whether it is new.
-func cast(votes []vote, from wire.ReplicaID, v wire.View, d wire.Digest) bool {
+func (c *Core) cast(votes []vote, from wire.ReplicaID, v wire.View, d wire.Digest) bool {
 	w := &votes[from]
 	if w.set && w.view >= v {
+		if w.view == v && w.digest == d {
+			w.at = c.now
+		}
 		return false
 	}
-	*w = vote{set: true, view: v, digest: d}
+	*w = vote{set: true, view: v, digest: d, at: c.now}
 	return true
 }
 

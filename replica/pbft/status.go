@@ -17,6 +17,7 @@ type statusState struct {
 
 type peerStatus struct {
 	said     bool
+	at       int64
 	view     wire.View
 	reached  wire.Seq // a batch that had committed when the peer was in that view
 	executed wire.Seq // also by its later CHECKPOINTs
@@ -137,7 +138,7 @@ func (c *Core) sendStatus(out *Effects) {
 
 // onStatus sends a peer the messages that it lacks.
 func (c *Core) onStatus(m *wire.Status, out *Effects) {
-	c.status.heard[m.Replica] = peerStatus{said: true, view: m.View, reached: max(m.Executed, m.Stable), executed: m.Executed}
+	c.status.heard[m.Replica] = peerStatus{said: true, at: c.now, view: m.View, reached: max(m.Executed, m.Stable), executed: m.Executed}
 	if len(c.reads) > 0 && !c.exec.caughtUp {
 		c.runEarlyReads(out)
 	}
@@ -188,7 +189,7 @@ func (c *Core) resendCheckpoints(m *wire.Status, out *Effects) {
 	}
 	for _, cp := range c.ckpt.received[c.me] {
 		if cp.Seq > m.Stable {
-			c.send(m.Replica, cp, out)
+			c.send(m.Replica, cp.Checkpoint, out)
 		}
 	}
 }
@@ -264,7 +265,7 @@ func (c *Core) onDecided(m *wire.Decided, out *Effects) {
 			continue
 		}
 		s := c.window.slot(sv.Seq)
-		s.decideds[m.Replica] = vote{set: true, digest: sv.Digest} // a correct replica never changes this vote
+		s.decideds[m.Replica] = vote{set: true, digest: sv.Digest, at: c.now} // a correct replica never changes this vote
 		if count(s.decideds, 0, sv.Digest) < c.cfg.weak() {
 			continue
 		}

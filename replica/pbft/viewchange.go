@@ -10,6 +10,7 @@ import (
 // viewChangeState is the state of the view-change protocol (TOCS §4.5).
 type viewChangeState struct {
 	received []*wire.ViewChange // by replica: the one for the latest view
+	heard    []int64            // by replica: when that last came
 	newView  *wire.NewView      // the one that started the current view; nil in view 0 and while not active
 	latest   *wire.NewView      // of the latest view known to have begun; nil: view 0 (evidence.go)
 	shared   []int64            // by replica: when this replica last sent that peer the NEW-VIEW in latest
@@ -81,9 +82,12 @@ func (c *Core) onViewChange(m *wire.ViewChange, out *Effects) {
 	}
 	// A replica that has lost its log may have sent another one for this view before. The one with the later checkpoint counts.
 	if old := c.vc.received[m.Replica]; old != nil && (old.View > m.View || old.View == m.View && old.Stable >= m.Stable) {
+		if old.View == m.View && old.Stable == m.Stable {
+			c.vc.heard[m.Replica] = c.now
+		}
 		return
 	}
-	c.vc.received[m.Replica] = m
+	c.vc.received[m.Replica], c.vc.heard[m.Replica] = m, c.now
 	c.followStrays(out)
 	c.joinViewChange(out)
 	c.considerNewView(out)
@@ -265,7 +269,7 @@ func (c *Core) setPlan(m *wire.NewView, above wire.Seq) {
 		c.setProposal(s, d)
 		s.liftSizeLimit(d)
 		s.planned, s.backed, s.fetchAt = true, c.now, c.now // f+1 replicas have accepted it (A2); no peer sends the content unasked
-		cast(s.prepares, m.Replica, m.View, d)
+		c.cast(s.prepares, m.Replica, m.View, d)
 	}
 	end := m.Start.Seq + wire.Seq(len(m.Plan))
 	c.order.newest = max(c.order.newest, c.exec.committed, end)
