@@ -2,7 +2,7 @@ package pbft
 
 import "bfsd/replica/wire"
 
-// A primary proposes large requests, and those of doubtful clients, only when 2f+1 replicas have them, so that no client can make a proposal
+// A primary proposes large requests, those that a replica has relayed, and those of doubtful clients, only when 2f+1 replicas have them, so that no client can make a proposal
 // stall: see "Which requests are proposed" in PROTOCOL.md.
 
 // caution is a time in which a primary proposes assured requests only. Each one lasts twice as long as the one before.
@@ -21,11 +21,11 @@ func (a *caution) begin(now, timeout int64) {
 
 // assured reports whether this primary may propose a request.
 func (c *Core) assured(cs *clientSlot, r *wire.Request) bool {
-	until, large := c.clients.account(cs.client).caution.until, false
+	until, doubtful := c.clients.account(cs.client).caution.until, false
 	if c.acksCome() {
-		until, large = max(until, c.caution.until), r.Large(c.cfg.InlineBytes)
+		until, doubtful = max(until, c.caution.until), r.Large(c.cfg.InlineBytes) || cs.relayed
 	}
-	if !large && c.now >= until {
+	if !doubtful && c.now >= until {
 		return true
 	}
 	have, v := 1, vouch{r.Number, r.Digest()}
@@ -53,12 +53,16 @@ func (c *Core) askForAcks(cs *clientSlot, r *wire.Request, out *Effects) {
 // acknowledge tells the primary that this replica has authenticated a request.
 func (c *Core) acknowledge(r *wire.Request, out *Effects) {
 	if p := c.primary(c.view); c.active && p != c.me {
+		c.bodies.announce(r.Digest())
 		c.send(p, &wire.RequestAck{Replica: c.me, Client: r.Client, Slot: r.Slot, Number: r.Number, Digest: r.Digest()}, out)
 	}
 }
 
 func (c *Core) onRequestAck(m *wire.RequestAck, out *Effects) {
 	cs := c.clients.get(m.Client, m.Slot)
+	if cs != nil && m.Number == 0 {
+		cs.withdraw(m.Replica, m.Digest)
+	}
 	if cs == nil || m.Number <= cs.last || c.primary(c.view) != c.me {
 		return
 	}

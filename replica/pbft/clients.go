@@ -37,12 +37,14 @@ type clientSlot struct {
 	told     told // what this replica has sent of it
 
 	// pending is the first authentic request with a number above last. variant has the same number and another body: a
-	// retransmission (again), or an equivocating client. older is the previous request.
-	pending, variant, older *wire.Request
-	again                   bool
-	size                    int    // bytes of all three
-	full                    bool   // the client wants the result from every replica
-	arrival                 uint64 // when pending arrived, for FIFO fairness
+	// retransmission (again), or an equivocating client.
+	pending, variant *wire.Request
+	again            bool
+	relayed          bool   // pending came from a replica, which may have spoilt the others' MACs
+	came             int64  // when it arrived, or its client last repeated it
+	size             int    // bytes of both
+	full             bool   // the client wants the result from every replica
+	arrival          uint64 // when pending arrived, for FIFO fairness
 
 	carried uint64 // the last number passed on to the others
 
@@ -147,25 +149,6 @@ func (t *clientTable) get(c wire.ClientID, s wire.Slot) *clientSlot {
 	return &t.rows[row][s]
 }
 
-// heaviest returns the oldest slot with requests of the client that has most bytes waiting; newest, if that is one of its slots.
-func (t *clientTable) heaviest(newest *clientSlot) (oldest *clientSlot) {
-	most := 0
-	for i := range t.accounts {
-		if t.accounts[i].waiting > t.accounts[most].waiting {
-			most = i
-		}
-	}
-	if most == t.index[newest.client] {
-		return newest
-	}
-	for i := range t.rows[most] {
-		if cs := &t.rows[most][i]; cs.size > 0 && (oldest == nil || cs.arrival < oldest.arrival) {
-			oldest = cs
-		}
-	}
-	return oldest
-}
-
 // restore sets the executed requests and replies from a state's client table.
 func (t *clientTable) restore(replies []ClientReply, seq wire.Seq) {
 	for _, cs := range t.all {
@@ -178,8 +161,16 @@ func (t *clientTable) restore(replies []ClientReply, seq wire.Seq) {
 	}
 }
 
-func (cs *clientSlot) requests() [3]*wire.Request {
-	return [...]*wire.Request{cs.pending, cs.variant, cs.older}
+func (cs *clientSlot) requests() [2]*wire.Request { return [...]*wire.Request{cs.pending, cs.variant} }
+
+// bytes is the size of the requests in the slot.
+func (cs *clientSlot) bytes() (size int) {
+	for _, r := range cs.requests() {
+		if r != nil {
+			size += r.Size()
+		}
+	}
+	return size
 }
 
 // waits reports whether the slot has a request that has not executed.

@@ -9,54 +9,6 @@ import (
 	"bfsd/replica/wire"
 )
 
-// bodies finds requests by digest. It is bounded: it holds only requests that are pending in a client's slot or part of
-// a batch in the window.
-type bodies struct{ m map[wire.Digest]heldBody } // for look-up only
-
-type heldBody struct {
-	req       *wire.Request
-	authentic bool
-	inBatch   bool
-}
-
-func newBodies() bodies { return bodies{m: make(map[wire.Digest]heldBody)} }
-
-func (b *bodies) get(d wire.Digest) *wire.Request { return b.m[d].req }
-
-func (b *bodies) hold(r *wire.Request, authentic, inBatch bool) {
-	h := b.m[r.Digest()]
-	b.m[r.Digest()] = heldBody{req: r, authentic: h.authentic || authentic, inBatch: h.inBatch || inBatch}
-}
-
-// release drops a body that is no longer pending, unless a batch has it.
-func (b *bodies) release(d wire.Digest) {
-	if h, ok := b.m[d]; ok && !h.inBatch {
-		delete(b.m, d)
-	}
-}
-
-// reindexBodies drops the bodies of batches that left the window.
-func (c *Core) reindexBodies() {
-	old := c.bodies
-	c.bodies = newBodies()
-	for _, cs := range c.clients.all {
-		for _, r := range cs.requests() {
-			if r != nil {
-				c.bodies.hold(r, old.m[r.Digest()].authentic, false)
-			}
-		}
-	}
-	for _, s := range c.window.all() {
-		for _, b := range s.contents {
-			for i, r := range b.requests {
-				if r != nil {
-					c.bodies.hold(r, b.authentic[i], true)
-				}
-			}
-		}
-	}
-}
-
 // addContent adds a batch's content to a slot, with the bodies at hand.
 func (c *Core) addContent(s *slot, d wire.Digest, content []byte, w *wire.Batch) *batch {
 	if b, known := s.content(d); known {
@@ -78,10 +30,7 @@ func (c *Core) fill(b *batch) bool {
 			continue
 		}
 		if h, ok := c.bodies.m[d]; ok {
-			b.put(i, h.req, h.authentic)
-			if !h.inBatch {
-				c.bodies.hold(h.req, h.authentic, true)
-			}
+			c.put(b, i, h.req, h.authentic)
 		}
 	}
 	return b.missing == 0
@@ -93,8 +42,7 @@ func (c *Core) bodyArrived(r *wire.Request, authentic bool, out *Effects) (wante
 		for _, b := range s.contents {
 			for i, d := range b.digests {
 				if d == r.Digest() {
-					wanted = b.put(i, r, authentic) || wanted
-					c.bodies.hold(r, authentic, true)
+					wanted = c.put(b, i, r, authentic) || wanted
 				}
 			}
 		}
@@ -269,8 +217,8 @@ func (c *Core) onRequestBody(m *wire.RequestBody, v auth.Verified, out *Effects)
 		size += r.Size()
 		authentic := v.Authentic(i)
 		cs := c.clients.get(r.Client, r.Slot) // nil: the client is unknown here; others may have ordered its request
-		if cs != nil && r.Number > cs.last && (authentic || cs.vouchers(r.Number, r.Digest()) >= c.cfg.weak()) {
-			if peer := slices.Index(cs.vouches, vouch{r.Number, r.Digest()}); c.admit(cs, r) && peer >= 0 {
+		if cs != nil && r.Number > cs.last && (authentic && !c.isRead(r) || cs.vouchers(r.Number, r.Digest()) >= c.cfg.weak()) {
+			if peer := slices.Index(cs.vouches, vouch{r.Number, r.Digest()}); c.admit(cs, r, false, out) && peer >= 0 {
 				c.support(cs, wire.ReplicaID(peer), false, out)
 			}
 			c.enqueue(cs, out)

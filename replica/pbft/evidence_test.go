@@ -36,13 +36,14 @@ func forgottenQEntries(t *testing.T) *cluster {
 		}
 		return []int64{0}
 	}
-	c.request(c.keys.Request(alice, 0, 1, wire.FlagFullReply, 0, []byte("a")), 0, 1, 2, 3)
+	c.repeatA()
 	c.deliverAll()
 	if !c.nodes[1].core.window.slot(1).inP || c.nodes[0].core.window.slot(1).inP || c.nodes[3].core.window.slot(1).inP {
 		t.Fatal("want the batch prepared at replica 1 alone")
 	}
 	phase = 1
 	for c.nodes[0].core.view <= lastView || c.nodes[2].core.view <= lastView {
+		c.repeatA()
 		c.pass(100 * millisecond)
 		if c.now > 2000*1000*millisecond {
 			t.Fatalf("views %d %d %d %d", c.nodes[0].core.view, c.nodes[1].core.view, c.nodes[2].core.view, c.nodes[3].core.view)
@@ -54,11 +55,17 @@ func forgottenQEntries(t *testing.T) *cluster {
 	return c
 }
 
+// repeatA sends alice's request to all replicas, which forget it unless she keeps asking.
+func (c *cluster) repeatA() {
+	c.request(c.keys.Request(alice, 0, 1, wire.FlagFullReply, 0, []byte("a")), c.all()...)
+}
+
 // mustExecute checks that three correct replicas of four on a healthy network make progress.
 func (c *cluster) mustExecute() {
 	c.tb.Helper()
 	began := c.now
 	for i := 0; i < 60 && c.nodes[0].core.exec.committed == 0; i++ {
+		c.repeatA()
 		c.pass(10000 * millisecond)
 	}
 	if c.nodes[0].core.exec.committed == 0 {
@@ -93,6 +100,7 @@ func TestTwoPlansForOneViewDoNotBlockTheNext(t *testing.T) {
 		if c.nodes[0].core.view == 11 && c.nodes[1].core.view == 11 && c.nodes[2].core.view == 11 {
 			break
 		}
+		c.repeatA()
 		c.pass(100 * millisecond)
 	}
 	begin := func(with int, to ...int) (length int) {

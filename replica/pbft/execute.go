@@ -125,7 +125,7 @@ func (c *Core) advanceCommitted(out *Effects) {
 		}
 		c.exec.committed = s.seq
 		c.viewWorks(s)
-		c.finalise(s)
+		c.finalise(s, out)
 	}
 	if c.exec.committed == before {
 		return
@@ -137,12 +137,12 @@ func (c *Core) advanceCommitted(out *Effects) {
 }
 
 // finalise drops the undo data of a committed batch, and the requests that it answered.
-func (c *Core) finalise(s *slot) {
+func (c *Core) finalise(s *slot, out *Effects) {
 	for i := range s.undo {
 		s.undo[i].result = nil
 		cs := s.undo[i].cs
 		if cs.pending != nil && cs.pending.Number <= cs.last {
-			c.dropPending(cs)
+			c.dropPending(cs, out)
 		}
 	}
 	s.undo = nil

@@ -73,8 +73,16 @@ func (v *vote) expire(before int64) {
 	}
 }
 
-func (c *Core) expireClients(before int64, _ *Effects) {
+func (c *Core) expireClients(before int64, out *Effects) {
+	c.bodies.expire(before)
+	c.refuse.named = 0
+	for i := range c.clients.accounts {
+		c.clients.accounts[i].refusedBy = 0
+	}
 	for _, cs := range c.clients.all {
+		if cs.pending != nil && cs.came < before {
+			c.dropPending(cs, out)
+		}
 		for id, at := range cs.heard {
 			if at < before {
 				cs.vouches[id] = vouch{}

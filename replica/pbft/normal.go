@@ -64,8 +64,7 @@ func (c *Core) proposeBatch(reqs []*wire.Request, inline []bool, out *Effects) {
 	c.setProposal(s, pp.BatchDigest())
 	b := c.addContent(s, s.digest, pp.Content(), pp.Batch())
 	for i, r := range reqs {
-		b.put(i, r, true)
-		c.bodies.hold(r, true, true)
+		c.put(b, i, r, true)
 	}
 	if c.cfg.EarlyPropose {
 		out.add(Broadcast{Msg: pp})
@@ -144,8 +143,7 @@ func (c *Core) onPrePrepare(m *wire.PrePrepare, v auth.Verified, out *Effects) {
 		b := c.addContent(s, d, m.Content(), m.Batch())
 		for i, r := range m.Requests() {
 			if r != nil {
-				b.put(i, r, v.Authentic(i))
-				c.bodies.hold(r, v.Authentic(i), true)
+				c.put(b, i, r, v.Authentic(i))
 			}
 		}
 		c.tryAccept(s, out)

@@ -15,7 +15,8 @@ type refuseState struct {
 	at int64  // when this replica last sent REFUSE in the view; 0: never
 	by []vote // by replica: the last view in which it was stuck, and the batch that it lacked
 
-	next wire.View // the first view whose refusal begins a caution for all clients
+	named  uint64 // the set of replicas that have named any client since f+1 last did
+	warned int64  // until when that begins a caution for all clients
 }
 
 // calm is the time, in view-change timeouts, after which the next misbehaviour is taken for the first one.
@@ -64,21 +65,21 @@ func (c *Core) onRefuse(m *wire.Refuse, out *Effects) {
 		if _, known := c.clients.index[id]; !known {
 			continue
 		}
-		a := c.clients.account(id)
-		if a.refusedBy |= 1 << m.Replica; bits.OnesCount64(a.refusedBy) >= c.cfg.weak() {
-			a.refusedBy = 0
+		if a := c.clients.account(id); c.named(&a.refusedBy, m.Replica) {
 			a.caution.begin(c.now, c.cfg.ViewChangeTimeout)
 		}
+	}
+	// The next delay may come from another client. So all answer for the second one; a single one may be a replaced key.
+	if len(m.Clients) > 0 && c.named(&c.refuse.named, m.Replica) {
+		if c.now < c.refuse.warned {
+			c.beCautious()
+		}
+		c.refuse.warned = max(c.now, c.caution.until) + calm*c.cfg.ViewChangeTimeout
 	}
 	if !m.Stuck || !c.countRefusal(m) {
 		return
 	}
-	if m.View >= c.refuse.next {
-		if c.refuse.next = m.View + 1; c.now-c.caution.until >= calm*c.cfg.ViewChangeTimeout {
-			c.caution.times = 0
-		}
-		c.caution.begin(c.now, c.cfg.ViewChangeTimeout)
-	}
+	c.beCautious()
 	if c.active && !c.rejoin.doubt && m.View == c.view {
 		if count(c.refuse.by, m.View, wire.NullDigest) == 0 { // at others, later refusals may have replaced those that count here
 			out.add(Broadcast{Msg: &wire.Refuse{View: c.view, Replica: c.me, Stuck: true}})
@@ -86,6 +87,26 @@ func (c *Core) onRefuse(m *wire.Refuse, out *Effects) {
 		c.trace(TraceAbandoned, 0, wire.NullDigest, c.primary(c.view), out)
 		c.startViewChange(c.view+1, ReasonRefused, out)
 	}
+}
+
+// named adds a replica to a set, and reports whether that has reached f+1. Then the set begins anew.
+func (c *Core) named(by *uint64, id wire.ReplicaID) bool {
+	if *by |= 1 << id; bits.OnesCount64(*by) < c.cfg.weak() {
+		return false
+	}
+	*by = 0
+	return true
+}
+
+// beCautious begins a caution for all clients, unless one is in force.
+func (c *Core) beCautious() {
+	if c.now < c.caution.until {
+		return
+	}
+	if c.now-c.caution.until >= calm*c.cfg.ViewChangeTimeout {
+		c.caution.times = 0
+	}
+	c.caution.begin(c.now, c.cfg.ViewChangeTimeout)
 }
 
 // countRefusal reports whether f+1 replicas are stuck in a view. A primary does not wait for the last f copies of a large request, so

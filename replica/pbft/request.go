@@ -59,30 +59,40 @@ func (c *Core) onRequest(r *wire.Request, from wire.Principal, out *Effects) {
 	if cs == nil {
 		return
 	}
-	if r.ReadOnly() && !c.cfg.NoReadOnly {
+	// A MAC shows that a client has made a request, not that it still wants an answer: any replica can replay the request.
+	// So only the client itself gets a read run or a reply repeated.
+	switch direct := from.Role == wire.RoleClient; {
+	case !c.isRead(r):
+		c.orderRequest(cs, r, direct, out)
+	case direct:
 		c.query(r, out)
-		return
 	}
-	c.orderRequest(cs, r, from.Role == wire.RoleClient, out)
 }
+
+// isRead reports whether a request is to be answered without ordering. It is ordered only if the service says so here, or
+// if f+1 replicas vouch for it.
+func (c *Core) isRead(r *wire.Request) bool { return r.ReadOnly() && !c.cfg.NoReadOnly }
 
 // orderRequest makes a request pending in its client's slot, which has one pending number at most. direct: it came from the client itself.
 func (c *Core) orderRequest(cs *clientSlot, r *wire.Request, direct bool, out *Effects) {
 	if r.Number <= cs.last {
+		if !direct {
+			return
+		}
 		if r.Number == cs.last && !r.Full() && (cs.told == toldResult || cs.told == toldDigest && r.Replier != c.me) {
 			return // the client's own copy has arrived after the primary's: it does not ask again
 		}
-		if r.Number == cs.last || direct && r.Full() {
+		if r.Number == cs.last || r.Full() {
 			c.resendReply(cs, r, out)
 		}
-		if direct && !cs.isFinal(r.Number, c.exec.committed) {
+		if !cs.isFinal(r.Number, c.exec.committed) {
 			c.flushCommits(out) // the tentative replies were not enough
 			c.vouch(cs, vouch{r.Number, r.Digest()}, out)
 		}
 		return
 	}
 	again := cs.pending != nil && cs.pending.Number == r.Number
-	admitted := c.admit(cs, r)
+	admitted := c.admit(cs, r, direct, out)
 	c.bodyArrived(r, true, out)
 	if c.isPrimary() {
 		c.enqueue(cs, out)
@@ -97,75 +107,6 @@ func (c *Core) orderRequest(cs *clientSlot, r *wire.Request, direct bool, out *E
 		if again && c.now-c.status.last >= c.cfg.StatusInterval/4 {
 			c.sendStatus(out) // the others may have executed it
 		}
-	}
-}
-
-// admit makes a request its slot's pending one if it is the newest, or if the slot is reserved for it, and reports whether the slot has it.
-// A client's new process may begin with lower numbers than a request that its last one gave to some replicas: then it repeats its own.
-func (c *Core) admit(cs *clientSlot, r *wire.Request) bool {
-	v, reserved := c.reservedFor(cs)
-	old, free := cs.pending, max(cs.last, cs.proposed)
-	newer := old == nil || old.Number < r.Number || r.Full() && old.Number > r.Number && r.Number > free
-	switch {
-	case reserved && r.Number != v.number:
-		return false
-	case newer || old.Number != r.Number && (reserved || r.Number > free && cs.vouchers(r.Number, r.Digest()) >= c.cfg.weak()):
-		c.dropPending(cs)
-		c.arrival++
-		cs.pending, cs.full, cs.arrival = r, r.Full(), c.arrival
-		c.bodies.hold(r, true, false)
-		if old != nil && old.Number > free && old.Number != r.Number && !c.isPrimary() { // the primary may count on this replica to have it
-			cs.older = old
-			c.bodies.hold(old, true, false)
-		}
-		c.weigh(cs)
-		return cs.pending == r
-	case old.Number != r.Number:
-		return false
-	}
-	cs.full = cs.full || r.Full()
-	if cs.pending.Digest() == r.Digest() {
-		return true
-	}
-	if v := cs.variant; v != nil && v.Digest() != r.Digest() {
-		if cs.vouchers(v.Number, v.Digest()) >= c.cfg.weak() {
-			return false
-		}
-		c.bodies.release(v.Digest())
-	}
-	cs.variant, cs.again = r, string(r.Op) == string(cs.pending.Op)
-	c.bodies.hold(r, true, false)
-	c.weigh(cs)
-	return cs.variant == r
-}
-
-func (c *Core) dropPending(cs *clientSlot) {
-	for _, r := range cs.requests() {
-		if r != nil {
-			c.bodies.release(r.Digest())
-		}
-	}
-	cs.pending, cs.variant, cs.older, cs.full, cs.again = nil, nil, nil, false, false
-	c.weigh(cs)
-}
-
-// waitingMax bounds the requests that wait in clients' slots, in bytes. Beyond it the client that has most there loses the oldest
-// ones, or gets no new ones accepted, and sends them again if it still needs them. Otherwise clients that are gone could fill the memory.
-const waitingMax = 96 << 20
-
-// weigh accounts for the requests in a slot after a change.
-func (c *Core) weigh(cs *clientSlot) {
-	size := 0
-	for _, r := range cs.requests() {
-		if r != nil {
-			size += r.Size()
-		}
-	}
-	c.clients.account(cs.client).waiting += size - cs.size
-	c.clients.waiting += size - cs.size
-	cs.size = size
-	if c.clients.waiting > waitingMax {
-		c.dropPending(c.clients.heaviest(cs))
 	}
 }
 
@@ -204,6 +145,7 @@ func (c *Core) vouch(cs *clientSlot, v vouch, out *Effects) {
 	if mine != v {
 		cs.vouched = c.now
 	}
+	c.bodies.announce(v.digest)
 	m := &wire.Vouch{Replica: c.me, Client: cs.client, Slot: cs.slot, Number: v.number, Digest: v.digest}
 	out.add(Broadcast{Msg: m})
 	c.onVouch(m, out)
@@ -245,7 +187,7 @@ func (c *Core) support(cs *clientSlot, peer wire.ReplicaID, repeated bool, out *
 	case r == nil && peer != c.me && (supported && repeated || lead == c.me && (supported || newest)):
 		c.send(peer, &wire.FetchRequest{Replica: c.me, Digests: []wire.Digest{v.digest}}, out)
 	case r != nil && supported:
-		c.admit(cs, r)
+		c.admit(cs, r, false, out)
 		if cs.one(v) != cs.one(cs.vouches[c.me]) {
 			c.vouch(cs, v, out)
 		}

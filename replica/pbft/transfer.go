@@ -90,7 +90,7 @@ func (c *Core) onStateFetched(ev StateFetched, out *Effects) {
 	}
 	for _, cs := range c.clients.all {
 		if cs.pending != nil && cs.pending.Number <= cs.last {
-			c.dropPending(cs)
+			c.dropPending(cs, out)
 		}
 	}
 	c.checkRejoined(out)

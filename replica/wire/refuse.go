@@ -31,6 +31,7 @@ func (r *Refuse) check() error {
 }
 
 // RequestAck is REQUEST-ACK: the sender has this request and has authenticated it, so the primary may propose it.
+// With the Number 0, which no request has, it withdraws that word and a VOUCH for the Digest. Release 0.3 ignores a withdrawal.
 type RequestAck Vouch
 
 // Kind is KindRequestAck.
