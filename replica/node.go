@@ -366,10 +366,10 @@ func (n *Node) lostPeers() (lost uint64) {
 	return lost
 }
 
-// oldPeers returns the replicas that are not known to send REQUEST-ACK (pbft.Tick).
+// oldPeers returns the replicas whose links show that they send no REQUEST-ACK (pbft.Tick).
 func (n *Node) oldPeers() (old uint64) {
 	for _, p := range n.peers {
-		if n.links.Speaks(p) < wire.Since(wire.KindRequestAck) {
+		if version := n.links.Speaks(p); version > 0 && version < wire.Since(wire.KindRequestAck) {
 			old |= 1 << p.ID
 		}
 	}

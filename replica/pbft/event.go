@@ -12,7 +12,7 @@ type Event interface{ event() }
 // which resumes execution after a restart.
 type Tick struct {
 	Lost uint64 // bit i: the link to replica i is broken, as when its process has ended
-	Old  uint64 // bit i: replica i is not known to send REQUEST-ACK (legacy.go)
+	Old  uint64 // bit i: replica i runs a release that sends no REQUEST-ACK (legacy.go)
 }
 
 // Received is a verified message from a peer or client, or this replica's own signed message: the driver signs the

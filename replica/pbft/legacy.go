@@ -35,10 +35,9 @@ func (c *Core) onAbandon(m *wire.Abandon, out *Effects) {
 	c.onRefuse(refuse, out)
 }
 
-// acksCome reports whether 2f+1 replicas, this one and the primary among them, send REQUEST-ACK. Otherwise a primary would wait in vain.
-func (c *Core) acksCome() bool {
-	return bits.OnesCount64(c.old) <= c.cfg.F && c.old>>c.primary(c.view)&1 == 0
-}
+// acksCome reports whether all replicas that run send REQUEST-ACK. Otherwise a primary could wait in vain: the quorum that works may
+// need an old replica, as while a new one restarts.
+func (c *Core) acksCome() bool { return c.old == 0 }
 
 // voided reports whether the others have decided null for a batch that this primary proposed in its view. Its requests are free
 // again only in the next view.
