@@ -24,59 +24,65 @@ type read struct {
 // client had accepted the batches that it leaves out.
 func (c *Core) raiseReadFloor(seq wire.Seq) { c.exec.readFloor = max(c.exec.readFloor, seq) }
 
+const (
+	// readsMax bounds the requests and results of the reads that wait, in bytes.
+	readsMax = 64 << 20
+	// readsAtOnce bounds the reads that one event runs, and so the results that exist before readsMax can apply. A Tick runs more.
+	readsAtOnce = 64
+)
+
 // runEarlyReads runs the reads that waited for the floor.
 func (c *Core) runEarlyReads(out *Effects) {
 	if !c.Readable() {
 		return
 	}
-	for i := range c.reads {
+	for i, ran := 0, 0; i < len(c.reads) && ran < readsAtOnce; i++ {
 		if q := &c.reads[i]; q.early {
 			q.early, q.id, q.at = false, c.id(), c.exec.last
 			out.add(Query{ID: q.id, Request: q.req, Whole: c.wantsWhole(q.req)})
+			ran++
 		}
 	}
 }
 
-// query executes a read-only request at once. Past the bound the request is dropped, and the client retransmits.
+// query executes a read-only request at once. A slot has one read at a time, so a newer request replaces the previous one.
 func (c *Core) query(r *wire.Request, out *Effects) {
-	if !c.roomForRead(r) {
-		return
+	if i := slices.IndexFunc(c.reads, func(q read) bool { return q.req.Client == r.Client && q.req.Slot == r.Slot }); i >= 0 {
+		if c.reads[i].req.Number > r.Number {
+			return
+		}
+		c.reads = slices.Delete(c.reads, i, i+1)
 	}
 	c.reads = append(c.reads, read{req: r, early: true})
+	c.shedReads()
 	c.runEarlyReads(out)
 }
 
-// roomForRead makes room for a read. A slot has one read at a time, so a newer request replaces the previous one. When
-// all room is taken, the client that holds most of it loses a read: otherwise a faulty client could keep the others
-// from reading.
-func (c *Core) roomForRead(r *wire.Request) bool {
-	for i, q := range c.reads {
-		if q.req.Client == r.Client && q.req.Slot == r.Slot {
-			if q.req.Number > r.Number {
-				return false
+func (q *read) bytes() int { return q.req.Size() + len(q.result.Bytes) }
+
+func (c *Core) readBytes() (bytes int) {
+	for i := range c.reads {
+		bytes += c.reads[i].bytes()
+	}
+	return bytes
+}
+
+// shedReads keeps the reads within their bounds. The client that holds most of what is short loses its newest read, and retransmits:
+// otherwise a faulty client could keep the others from reading.
+func (c *Core) shedReads() {
+	for len(c.reads) > c.cfg.QueriesHeld || c.readBytes() > readsMax {
+		held, most, loser := make(map[wire.ClientID]int), 0, 0
+		for i := range c.reads {
+			q := &c.reads[i]
+			if held[q.req.Client]++; len(c.reads) <= c.cfg.QueriesHeld {
+				held[q.req.Client] += q.bytes()
 			}
-			c.reads = slices.Delete(c.reads, i, i+1)
-			return true
+			if held[q.req.Client] >= most {
+				most, loser = held[q.req.Client], i
+			}
 		}
+		c.reads = slices.Delete(c.reads, loser, loser+1)
 	}
-	if len(c.reads) < c.cfg.QueriesHeld {
-		return true
-	}
-	held, most := make(map[wire.ClientID]int), r.Client
-	for _, q := range c.reads {
-		if held[q.req.Client]++; held[q.req.Client] > held[most] {
-			most = q.req.Client
-		}
-	}
-	if held[most] <= held[r.Client]+1 {
-		return false
-	}
-	newest := len(c.reads) - 1
-	for c.reads[newest].req.Client != most {
-		newest--
-	}
-	c.reads = slices.Delete(c.reads, newest, newest+1)
-	return true
 }
 
 func (c *Core) onQueried(ev Queried, out *Effects) {
@@ -101,6 +107,7 @@ func (c *Core) onQueried(ev Queried, out *Effects) {
 		}
 		c.flushCommits(out) // reads wait for COMMITs at all replicas: do not hold this one's back
 		c.releaseReads(out)
+		c.shedReads()
 		return
 	}
 }

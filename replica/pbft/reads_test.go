@@ -146,3 +146,30 @@ func TestALateNewViewHidesNothingThatWasShown(t *testing.T) {
 		t.Errorf("replica 3 is in view %d, and reads need only the state after batch %d of %d", n.core.view, n.core.exec.readFloor, shown)
 	}
 }
+
+// Reads wait for a commit that does not come. Their results must not fill the memory, and a modest client's read must stay.
+func TestWaitingReadsAreBoundedInBytes(t *testing.T) {
+	c := newCluster(t, 1, func(cfg *Config) { cfg.Slots = 128 }, alice, bob)
+	result := string(make([]byte, 1<<20))
+	c.read = func(*counterState, string) string { return result }
+	c.route = func(e envelope) []int64 {
+		if e.msg.Kind() == wire.KindCommit {
+			return nil
+		}
+		return []int64{0}
+	}
+	c.request(c.keys.Request(alice, 0, 1, 0, 0, []byte("write")), 0)
+	c.deliverAll()
+	read := func(client wire.ClientID, slot wire.Slot) {
+		c.request(c.keys.Request(client, slot, 2, wire.FlagReadOnly|wire.FlagFullReply, 0, []byte("read")), 2)
+		c.deliverAll()
+	}
+	for slot := range wire.Slot(c.cfg.Slots) {
+		read(bob, slot)
+	}
+	read(alice, 1)
+	core := c.nodes[2].core
+	if held := core.readBytes(); held > readsMax || held < readsMax/2 || core.reads[len(core.reads)-1].req.Client != alice {
+		t.Errorf("%d reads hold %d MiB, and the last is of client %d", len(core.reads), held>>20, core.reads[len(core.reads)-1].req.Client)
+	}
+}
