@@ -19,7 +19,7 @@ type Giver struct {
 	order     []*follower // the same, in the order in which they came
 	recalled  int         // of these, those that have yet to let go
 	charged   int64       // earlier waits for followers count already
-	rests     [65]int64   // when rests end, by the length of the recall (a power of two)
+	rests     [65]int64   // by class of followers: when they get promises again
 
 	// The last changes that reads can show: the last one of all, and the last one by another client than that one's.
 	last    wire.ClientID
@@ -53,7 +53,7 @@ type follower struct {
 	recalled bool
 	told     int64  // when it was last asked to let go
 	began    int64  // when it was first asked to let go
-	again    int64  // it gets no promise before
+	class    int    // how long it last took to let go, as a power of two
 	proven   bool   // it has answered a recall, and has not ignored one since
 	trial    uint64 // the first recall that is to prove it
 }
@@ -81,8 +81,8 @@ const (
 	// heldMax and heldBytesMax bound the replies held back. Clients ask again for those beyond.
 	heldMax      = 1 << 14
 	heldBytesMax = 64 << 20
-	// respite bounds the share of time that followers may delay others: after one has taken some time to let go, it gets no
-	// promise for so many times as long, and those that take about as long rest one after the other.
+	// respite bounds the share of time that all followers together may delay others: each delay adds so many times its length to
+	// the rest of the followers that are as slow or slower. Faster ones go on, or one slow follower would end everybody's copy.
 	respite = 32
 	// remembered, in terms, is how long the replies to a silent client describe its changes.
 	remembered = 40
@@ -190,7 +190,7 @@ func (g *Giver) Hear(m *wire.Follow, executed wire.Seq, now int64) {
 		return // an earlier process, or one that must wait for the end of an earlier one's promise
 	case m.Life > f.life:
 		g.end(f, now)
-		*f = follower{id: m.Client, life: m.Life, since: executed, again: f.again}
+		*f = follower{id: m.Client, life: m.Life, since: executed, class: f.class}
 	}
 	if m.LetGo >= f.number && f.until > 0 {
 		g.end(f, now)
@@ -202,7 +202,7 @@ func (g *Giver) Hear(m *wire.Follow, executed wire.Seq, now int64) {
 	case m.Number <= f.number:
 	case f.recalled:
 		g.recall(f, now) // the first one may be lost
-	case now < f.again:
+	case now < g.rests[f.class]:
 	case !f.proven: // nobody waits for a client that would ignore recalls
 		f.number = m.Number
 		f.trial = cmp.Or(f.trial, f.number)
@@ -219,9 +219,11 @@ func (g *Giver) end(f *follower, now int64) {
 	if f.recalled {
 		f.recalled = false
 		g.recalled--
-		rest := &g.rests[bits.Len64(uint64(now-f.began))] //nolint:gosec // not negative
-		*rest = max(*rest, now) + respite*(now-max(f.began, g.charged))
-		f.again, g.charged = *rest, now
+		f.class = bits.Len64(uint64(now - f.began))
+		for class := f.class; class < len(g.rests); class++ {
+			g.rests[class] = max(g.rests[class], now) + respite*(now-max(f.began, g.charged))
+		}
+		g.charged = now
 	}
 }
 
