@@ -92,7 +92,11 @@ func (c *Core) noteReaction(from wire.ReplicaID, s *slot) {
 func (c *Core) usualReaction(without int) int64 {
 	var others []int64
 	for i := range c.pace.reactions {
-		if id := wire.ReplicaID(i); id != c.me && id != c.primary(c.view) {
+		switch id := wire.ReplicaID(i); {
+		case id == c.me || id == c.primary(c.view):
+		case c.active && c.hasLeft(id): // it answers no more, and counts as fast like one that blames the primary
+			others = append(others, 0)
+		default:
 			others = append(others, c.pace.reactions[i].usual)
 		}
 	}
@@ -211,16 +215,18 @@ func (c *Core) blames(by wire.ReplicaID) bool {
 }
 
 // onBlame joins f+1 replicas that blame the primary, and leaves the view when 2f+1 do. A faulty replica can send its BLAME to
-// one backup alone; of 2f+1, f+1 are correct and have told all others, so these follow.
+// one backup alone; of 2f+1, f+1 are correct and have told all others, so these follow. A replica that has left the view
+// counts, too: a faulty primary could otherwise lead one away, and the rest would be too few.
 func (c *Core) onBlame(m *wire.Blame, out *Effects) {
 	c.pace.blames[m.Replica] = blamed{view: m.View, at: c.now, lost: m.Lost}
 	all, slow := 0, 0
 	for i, b := range c.pace.blames {
-		if c.blames(wire.ReplicaID(i)) {
+		switch id := wire.ReplicaID(i); {
+		case c.blames(id) && !b.lost:
+			slow++
 			all++
-			if !b.lost {
-				slow++
-			}
+		case c.blames(id) || c.hasLeft(id):
+			all++
 		}
 	}
 	switch {

@@ -76,14 +76,29 @@ func (c *Core) onRefuse(m *wire.Refuse, out *Effects) {
 		}
 		c.refuse.warned = max(c.now, c.caution.until) + calm*c.cfg.ViewChangeTimeout
 	}
-	if !m.Stuck || !c.countRefusal(m) {
+	if m.Stuck {
+		c.onStuck(m, out)
+	}
+}
+
+// onStuck joins f+1 replicas that are stuck in a view, and leaves the view when 2f+1 have joined, as with BLAME: a faulty replica can
+// show its REFUSE to one replica alone, which must not leave alone. Replicas of release 0.2 cannot join.
+func (c *Core) onStuck(m *wire.Refuse, out *Effects) {
+	if own := &c.refuse.by[m.Replica]; !own.set || own.view < m.View || own.view == m.View && own.digest != wire.NullDigest {
+		*own = vote{set: true, view: m.View, digest: m.Lacks, at: c.now}
+	}
+	stuck := c.countRefusals(m)
+	if stuck < c.cfg.weak() {
 		return
 	}
 	c.beCautious()
-	if c.active && !c.rejoin.doubt && m.View == c.view {
-		if count(c.refuse.by, m.View, wire.NullDigest) == 0 { // at others, later refusals may have replaced those that count here
-			out.add(Broadcast{Msg: &wire.Refuse{View: c.view, Replica: c.me, Stuck: true}})
-		}
+	switch mine := c.refuse.by[c.me]; {
+	case !c.active || c.rejoin.doubt || m.View != c.view:
+	case !mine.set || mine.view != c.view || mine.digest != wire.NullDigest:
+		join := &wire.Refuse{View: c.view, Replica: c.me, Stuck: true}
+		out.add(Broadcast{Msg: join})
+		c.onStuck(join, out)
+	case stuck+bits.OnesCount64(c.old) >= c.cfg.quorum():
 		c.trace(TraceAbandoned, 0, wire.NullDigest, c.primary(c.view), out)
 		c.startViewChange(c.view+1, ReasonRefused, out)
 	}
@@ -109,17 +124,15 @@ func (c *Core) beCautious() {
 	c.caution.begin(c.now, c.cfg.ViewChangeTimeout)
 }
 
-// countRefusal reports whether f+1 replicas are stuck in a view. A primary does not wait for the last f copies of a large request, so
-// each backup lacks one now and then: such refusals count only for their batch, until somebody sends one that names none.
-func (c *Core) countRefusal(m *wire.Refuse) bool {
-	if own := &c.refuse.by[m.Replica]; !own.set || own.view < m.View || own.view == m.View && own.digest != wire.NullDigest {
-		*own = vote{set: true, view: m.View, digest: m.Lacks, at: c.now}
-	}
-	stuck, forAll := 0, count(c.refuse.by, m.View, wire.NullDigest) > 0
-	for _, v := range c.refuse.by {
-		if v.set && v.view == m.View && (forAll || v.digest == m.Lacks) {
+// countRefusals counts the replicas that are stuck like the sender of a REFUSE, or have left its view. A primary does not wait for the last
+// f copies of a large request, so each backup lacks one now and then: such refusals count only for their batch, until somebody sends one
+// that names none.
+func (c *Core) countRefusals(m *wire.Refuse) (stuck int) {
+	forAll := count(c.refuse.by, m.View, wire.NullDigest) > 0
+	for id, v := range c.refuse.by {
+		if v.set && v.view == m.View && (forAll || v.digest == m.Lacks) || m.View == c.view && c.hasLeft(wire.ReplicaID(id)) {
 			stuck++
 		}
 	}
-	return stuck >= c.cfg.weak()
+	return stuck
 }

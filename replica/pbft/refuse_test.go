@@ -283,3 +283,20 @@ func TestAClientThatMakesUpForItsMACsDelaysOthersRarely(t *testing.T) {
 		t.Errorf("a call takes %d µs; view %d", average/microsecond, view)
 	}
 }
+
+// One backup lacks a body, and a faulty replica shows its own REFUSE to that one alone. The backup must not leave the view alone.
+func TestARefusalShownToOneReplicaLeadsNobodyAway(t *testing.T) {
+	for _, stuck := range []wire.ReplicaID{1, 2} {
+		c := newCluster(t, 1, nil, alice)
+		c.silence(3)
+		own := &wire.Refuse{Replica: stuck, Stuck: true, Lacks: wire.Digest{'X'}}
+		c.nodes[stuck].broadcast(own)
+		c.nodes[stuck].core.onRefuse(own, new(Effects))
+		c.nodes[stuck].cut()
+		c.says(3, &wire.Refuse{Replica: 3, Stuck: true}, 2)
+		c.pass(50 * millisecond)
+		if a, b, alone := c.nodes[0].core.view, c.nodes[1].core.view, c.nodes[2].core.view; a != alone || b != alone {
+			t.Errorf("replica %d is stuck, and the correct replicas are in the views %d, %d and %d", stuck, a, b, alone)
+		}
+	}
+}

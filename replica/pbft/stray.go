@@ -17,10 +17,18 @@ type stray struct {
 	again   int64 // when it may be followed next
 }
 
-// followStrays follows a replica that is alone in the next view.
+// passTurn leaves a view for which a quorum waits and which this replica, its primary, may not begin: it may have sent a NEW-VIEW
+// that it has forgotten. The others follow at once. Only a Tick may call it, because the core's own NEW-VIEW comes back before that.
+func (c *Core) passTurn(out *Effects) {
+	if !c.active && c.awaitsPrimary() && c.primary(c.view) == c.me && c.vc.proposed >= c.view && !c.rejoin.doubt && !c.rejoin.owing {
+		c.startViewChange(c.view+1, ReasonRejoining, out)
+	}
+}
+
+// followStrays follows a replica that is alone in the next view, and a primary that leaves its view, even before that has begun.
 func (c *Core) followStrays(out *Effects) {
 	for i, m := range c.vc.received {
-		if m == nil || i == int(c.me) || m.View != c.view+1 || !c.active || c.rejoin.doubt {
+		if m == nil || i == int(c.me) || m.View != c.view+1 || c.rejoin.doubt || !c.active && (!c.awaitsPrimary() || m.Replica != c.primary(c.view)) {
 			continue
 		}
 		s, g := &c.vc.strays[i], &c.rejoin.rejoiners[i]

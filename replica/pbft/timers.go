@@ -50,6 +50,7 @@ func (c *Core) onTick(ev Tick, out *Effects) {
 	c.tickRefuse(out)
 	c.tickPace(ev, out)
 	c.tickViewChange(out)
+	c.passTurn(out)
 	c.followStrays(out)
 	c.fetchMissing(c.nextPeer(), out)
 	if c.now-c.timer.pursued >= c.cfg.FetchDelay {

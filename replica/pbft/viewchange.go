@@ -22,7 +22,7 @@ type viewChangeState struct {
 // startViewChange leaves the view: tentative executions are undone, and until the next view begins the replica only
 // takes part in view changes, checkpoints and catching up (TOCS §4.5.2).
 func (c *Core) startViewChange(v wire.View, why Reason, out *Effects) {
-	if c.isPrimary() {
+	if c.primary(c.view) == c.me {
 		c.handOver(c.primary(v), out)
 	}
 	c.endTurn(why)
@@ -135,6 +135,12 @@ func (c *Core) considerNewView(out *Effects) {
 	c.persistView(out)
 	c.votePlan(plan, out)
 	out.add(Broadcast{Msg: &wire.NewView{View: c.view, ViewChanges: vcs, Start: plan.start, Plan: plan.digests, Replica: c.me}})
+}
+
+// hasLeft reports whether a replica has asked for a later view than this one's.
+func (c *Core) hasLeft(id wire.ReplicaID) bool {
+	m := c.vc.received[id]
+	return m != nil && m.View > c.view
 }
 
 // reachedView counts the replicas that left all views below the current one.
@@ -303,5 +309,10 @@ func (c *Core) requeue(out *Effects) {
 	slices.SortFunc(pending, func(a, b *clientSlot) int { return cmp.Compare(a.arrival, b.arrival) })
 	for _, cs := range pending {
 		c.enqueue(cs, out)
+	}
+	for _, cs := range c.clients.all { // a client may have given its request to an earlier primary while the views changed
+		if peer := slices.IndexFunc(cs.vouches, func(v vouch) bool { return v.number > cs.last }); peer >= 0 && !cs.waits() {
+			c.support(cs, wire.ReplicaID(peer), false, out)
+		}
 	}
 }
