@@ -12,6 +12,16 @@ import (
 
 const sessionHead = 8 + 4
 
+// rulesReplies is the version from which the reply table has no large results.
+const rulesReplies Rules = 4
+
+// KeptReplyMax is the size in bytes of the largest result that the reply table must keep. Larger ones come from reads, which
+// a client can repeat. They count for no limit, so they must not stay: each client could add a MiB for each of its slots.
+const KeptReplyMax = 8 << 10
+
+// KeepsReply reports whether the reply table has a result of this size itself. Otherwise SetSession is to get a short stand-in.
+func (r Rules) KeepsReply(size int) bool { return r < rulesReplies || size <= KeptReplyMax }
+
 func sessionKeyMax() tree.Key { return sessionKey(^uint32(0), ^uint32(0), ^uint32(0)) }
 
 // SetSession replaces the last reply to a client's slot.

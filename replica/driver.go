@@ -103,6 +103,9 @@ type DriverConfig struct {
 // NewDriver makes a driver. Begin comes first.
 func NewDriver(c DriverConfig) (*Driver, error) {
 	c.Core.Defaults()
+	if s, ok := c.Service.(ElidingService); ok {
+		c.Core.KeptResultBytes = s.KeptResultBytes()
+	}
 	if err := c.Core.Validate(); err != nil { // pbft.New would panic, but the values come from cluster.toml
 		return nil, fmt.Errorf("the cluster file's tunables are inconsistent: %w", err)
 	}

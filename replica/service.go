@@ -65,6 +65,15 @@ type FollowedService interface {
 	Effects(describe bool) (promise.Extent, []byte)
 }
 
+// ElidingService is a Service whose SetReply may record wire.ElidedResult in place of a large result. A client that has missed
+// such a result is told to repeat its operation under a new number.
+type ElidingService interface {
+	Service
+	// KeptResultBytes is the size up to which results are always recorded. Only operations that change nothing have larger
+	// ones, and no result is itself a wire.ElidedResult.
+	KeptResultBytes() int
+}
+
 // Snapshot is a frozen state. Its methods are safe on any goroutine, concurrently with the service.
 type Snapshot interface {
 	// Root is the digest of everything replicated. It hashes only changes since the last snapshot whose Root was

@@ -25,10 +25,11 @@ type Service struct {
 }
 
 var (
-	_ replica.MemberService = (*Service)(nil)
-	_ replica.PagedService  = (*Service)(nil)
-	_ replica.CachedService = (*Service)(nil)
-	_ replica.RuledService  = (*Service)(nil)
+	_ replica.MemberService  = (*Service)(nil)
+	_ replica.PagedService   = (*Service)(nil)
+	_ replica.CachedService  = (*Service)(nil)
+	_ replica.RuledService   = (*Service)(nil)
+	_ replica.ElidingService = (*Service)(nil)
 )
 
 // New makes fs a replicated service, which then owns fs. maxSkew is the largest difference between the primary's
@@ -74,8 +75,14 @@ func (s *Service) Query(c wire.ClientID, op []byte) ([]byte, bool) {
 
 // SetReply implements replica.Service.
 func (s *Service) SetReply(c wire.ClientID, slot wire.Slot, number uint64, result []byte) {
+	if !s.fs.Rules().KeepsReply(len(result)) {
+		result = wire.ElidedResult(wire.ResultDigest(result))
+	}
 	s.fs.SetSession(uint32(c), uint32(slot), number, result)
 }
+
+// KeptResultBytes implements replica.ElidingService.
+func (*Service) KeptResultBytes() int { return fsstate.KeptReplyMax }
 
 // Replies implements replica.Service.
 func (s *Service) Replies(yield func(c wire.ClientID, slot wire.Slot, number uint64, result []byte) bool) {

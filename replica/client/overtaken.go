@@ -12,7 +12,8 @@ import (
 //
 // An earlier process used numbers ahead of the time if its clock was ahead, or behind the last number (numbers.go). Its last
 // requests may still be on their way when the next process asks for the last number. Replicas answer a call that was overtaken
-// with the later one's reply, and f+1 of them prove it. The slot then goes on above that number.
+// with the later one's reply, and f+1 of them prove it. The slot then goes on above that number. Replicas that have forgotten the large
+// result of an ordered read say the same, with the next number and no digest, so that Call repeats the read.
 var ErrOvertaken = errors.New("the result is unknown, because an earlier process with this client's key has made a later request")
 
 // ErrNumbersUsedUp means that no request number is left under this client's key. Nothing was sent.
@@ -30,7 +31,9 @@ func (c *Client) later(s *slot, r *wire.Reply) {
 	}
 	executed := proved(slices.Clone(s.later), c.f)
 	if executed <= s.number {
-		c.counters.count(&c.counters.Replicas[r.Replica].FaultyReplies) // the request never existed, as far as we know
+		if r.Digest != wire.NullDigest || r.Number != s.number+1 {
+			c.counters.count(&c.counters.Replicas[r.Replica].FaultyReplies) // the request never existed, as far as we know
+		}
 		return
 	}
 	s.passed = max(s.passed, executed)

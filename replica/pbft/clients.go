@@ -33,8 +33,9 @@ type clientSlot struct {
 	last     uint64
 	lastSeq  wire.Seq
 	result   []byte
-	answered bool // the service has answered: result is set
-	told     told // what this replica has sent of it
+	digest   wire.Digest // of result
+	answered bool        // the service has answered: result is set
+	told     told        // what this replica has sent of it
 
 	// pending is the first authentic request with a number above last. variant has the same number and another body: a
 	// retransmission (again), or an equivocating client.
@@ -83,6 +84,7 @@ type undoClient struct {
 	last     uint64
 	lastSeq  wire.Seq
 	result   []byte
+	digest   wire.Digest
 	answered bool
 }
 
@@ -147,18 +149,6 @@ func (t *clientTable) get(c wire.ClientID, s wire.Slot) *clientSlot {
 		return nil
 	}
 	return &t.rows[row][s]
-}
-
-// restore sets the executed requests and replies from a state's client table.
-func (t *clientTable) restore(replies []ClientReply, seq wire.Seq) {
-	for _, cs := range t.all {
-		cs.last, cs.lastSeq, cs.result, cs.answered, cs.told = 0, 0, nil, false, toldNothing
-	}
-	for _, r := range replies {
-		if cs := t.ordered(r.Client, r.Slot); cs != nil {
-			cs.last, cs.lastSeq, cs.result, cs.answered = r.Number, seq, r.Result, true
-		}
-	}
 }
 
 func (cs *clientSlot) requests() [2]*wire.Request { return [...]*wire.Request{cs.pending, cs.variant} }

@@ -23,6 +23,7 @@ type Config struct {
 	InlineBytes        int // requests with larger operations travel by digest in pre-prepares: wire.Request.Large
 	DigestReplyBytes   int // larger results come from the designated replier alone; the others send a digest
 	QueriesHeld        int // read-only replies waiting for the state they read to commit
+	KeptResultBytes    int // larger results come from reads, and may be forgotten (results.go); 0: none may
 
 	ViewChangeTimeout int64 // from a quorum's VOUCHes for a request to the first view change; doubles (TOCS §4.5)
 	StatusInterval    int64 // between STATUS messages while something is missing

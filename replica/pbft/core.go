@@ -18,6 +18,7 @@ type Core struct {
 
 	window  window
 	clients clientTable
+	results largeResults
 	bodies  bodies
 	arrival uint64 // stamps pending requests
 

@@ -84,7 +84,8 @@ func (c *Core) execute(s *slot, d wire.Digest, b *batch, out *Effects) {
 				continue
 			}
 			c.judge(cs, r, s)
-			s.undo = append(s.undo, undoClient{cs, cs.last, cs.lastSeq, cs.result, cs.answered})
+			c.elide(cs)
+			s.undo = append(s.undo, undoClient{cs, cs.last, cs.lastSeq, cs.result, cs.digest, cs.answered})
 			cs.last, cs.lastSeq, cs.result, cs.answered, cs.told = r.Number, s.seq, nil, false, toldNothing
 			run.requests, run.slots = append(run.requests, r), append(run.slots, cs)
 			urged = urged || cs.vouchedFor(r.Number)
@@ -159,7 +160,8 @@ func (c *Core) rollback(out *Effects) {
 		undone = undone || len(s.undo) > 0
 		for i := len(s.undo) - 1; i >= 0; i-- {
 			u := s.undo[i]
-			u.cs.last, u.cs.lastSeq, u.cs.result, u.cs.answered, u.cs.told = u.last, u.lastSeq, u.result, u.answered, toldNothing
+			u.cs.last, u.cs.lastSeq, u.cs.told = u.last, u.lastSeq, toldNothing
+			u.cs.result, u.cs.digest, u.cs.answered = u.result, u.digest, u.answered
 		}
 		s.undo, s.executed = nil, false
 	}
@@ -181,34 +183,17 @@ func (c *Core) onExecuted(ev Executed, out *Effects) {
 	run := c.exec.running[0]
 	c.exec.running = c.exec.running[1:]
 	for i, r := range run.requests {
-		cs := run.slots[i]
+		cs, result := run.slots[i], wire.NewResult(ev.Results[i])
 		full := r.Full() || r.Replier == c.me || cs.full && cs.pending != nil && cs.pending.Number == r.Number
 		if cs.last == r.Number && cs.lastSeq == run.seq {
-			cs.result, cs.answered, cs.told = ev.Results[i], true, toldDigest
-			if c.sendsResult(ev.Results[i], full) {
+			c.keepResult(cs, result.Bytes, result.Digest)
+			if cs.told = toldDigest; c.sendsResult(result.Bytes, full) {
 				cs.told = toldResult
 			}
 		}
-		c.reply(cs, r.Number, run.seq, ev.Results[i], full, out)
+		c.reply(cs, r.Number, run.seq, result, full, out)
 		for peer := range cs.vouches { // for the next request, which came while the slot was reserved
 			c.support(cs, wire.ReplicaID(peer), true, out)
 		}
 	}
-}
-
-// reply answers a client: the designated replier sends the result, the others its digest (TOCS §5, digest replies).
-func (c *Core) reply(cs *clientSlot, number uint64, seq wire.Seq, result []byte, full bool, out *Effects) {
-	r := &wire.Reply{
-		View: c.view, Seq: seq, Client: cs.client, Slot: cs.slot, Number: number, Replica: c.me,
-		Tentative: seq > c.exec.committed, Digest: wire.ResultDigest(result),
-	}
-	if c.sendsResult(result, full) {
-		r.Full, r.Result = true, result
-	}
-	out.add(Reply{Client: cs.client, Reply: r})
-}
-
-// sendsResult reports whether a reply has the result itself. full: the client wants it from this replica.
-func (c *Core) sendsResult(result []byte, full bool) bool {
-	return full || c.cfg.NoDigestReplies || len(result) <= c.cfg.DigestReplyBytes
 }

@@ -110,15 +110,6 @@ func (c *Core) orderRequest(cs *clientSlot, r *wire.Request, direct bool, out *E
 	}
 }
 
-// resendReply answers a request that executed before, or was overtaken: then the reply is that to the later one, and tells the
-// client to stop waiting (client/overtaken.go). If the service has not answered yet, onExecuted will. A reply that came with a
-// stored or fetched state waits like a read (caughtup.go).
-func (c *Core) resendReply(cs *clientSlot, r *wire.Request, out *Effects) {
-	if cs.answered && (cs.lastSeq > c.exec.base || c.caughtUp()) {
-		c.reply(cs, cs.last, cs.lastSeq, cs.result, r.Number == cs.last && (r.Full() || r.Replier == c.me), out)
-	}
-}
-
 // reservedFor returns the request for which a slot is reserved until it is proposed or executed: one that a quorum waits for, or for a while
 // the one that this replica vouched for. Otherwise a client that sends one request after another could show a quorum to some replicas and
 // not to others, or make the primary drop the request for which the backups' timers run.

@@ -16,7 +16,7 @@ func (c *Core) recover(rec Recovered) {
 	c.ckpt.stable, c.ckpt.low, c.ckpt.proof = rec.Stable, rec.Stable, rec.Proof
 	c.exec.last, c.exec.committed, c.exec.base = rec.Stable.Seq, rec.Stable.Seq, rec.Stable.Seq
 	c.order.next, c.order.newest = rec.Stable.Seq+1, rec.Stable.Seq
-	c.clients.restore(rec.Replies, rec.Stable.Seq)
+	c.restoreReplies(rec.Replies, rec.Stable.Seq)
 	c.fetch = transferState{wanted: rec.Lacking, target: rec.Stable, proof: rec.Proof}
 	c.exec.caughtUp = rec.Stable.Seq == 0 && len(rec.Records) == 0
 	records, unreadable := decodeRecords(c.recoverDoubt(rec))

@@ -83,7 +83,7 @@ func (c *Core) onStateFetched(ev StateFetched, out *Effects) {
 	c.fetch = transferState{}
 	c.dropCheckpoints(ref.Seq)
 	c.trace(TraceFetched, ref.Seq, ref.Root, c.me, out)
-	c.clients.restore(ev.Replies, ref.Seq)
+	c.restoreReplies(ev.Replies, ref.Seq)
 	c.exec = execState{last: ref.Seq, committed: ref.Seq, base: ref.Seq, readFloor: c.exec.readFloor, shown: c.exec.shown}
 	for s := range c.window.above(0) {
 		s.executed, s.undo = false, nil
