@@ -33,7 +33,8 @@ type Driver struct {
 	states    *transfer.States[Snapshot]
 	fetching  bool // a state transfer is replacing the service's state
 
-	Old uint64 // of the next Tick: see pbft.Tick
+	Old      uint64 // of the next Tick: see pbft.Tick
+	Unsynced int64  // the same
 
 	effects      pbft.Effects
 	pending      []pbft.Event
@@ -129,7 +130,7 @@ func (d *Driver) Begin() {
 
 // Tick lets time pass. lost is the set of replicas to which all links are broken.
 func (d *Driver) Tick(lost uint64) {
-	d.Step(pbft.Tick{Lost: lost, Old: d.Old})
+	d.Step(pbft.Tick{Lost: lost, Old: d.Old, Unsynced: d.Unsynced})
 	d.followers.tick()
 	d.rules.look(d)
 }

@@ -338,7 +338,7 @@ func (n *Node) Run(ctx context.Context) error {
 		case <-n.in.Ready:
 		case now := <-pulse.timer.C:
 			pulse.ticked(now)
-			n.driver.Old = n.oldPeers()
+			n.driver.Old, n.driver.Unsynced = n.oldPeers(), int64(n.out.unsynced())
 			n.driver.Tick(n.lostPeers())
 			n.observer.Tick(now, n.driver.core, n.links.Connected)
 		case f := <-n.calls:

@@ -4,6 +4,7 @@ import (
 	"runtime"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"bfsd/replica/pbft"
 	"bfsd/replica/store"
@@ -25,8 +26,9 @@ type outbox struct {
 	fail  func(error)           // called once if the log cannot be written; nothing is sent after that
 	watch func() (ended func()) // called before a commit; ended after it
 
-	current  departures   // gathered since the last flush
-	inFlight atomic.Int64 // flushes not sent yet
+	current  departures                // gathered since the last flush
+	inFlight atomic.Int64              // flushes not sent yet
+	oldest   atomic.Pointer[time.Time] // when the first of the records being committed was flushed; nil: none are
 
 	mu     sync.Mutex
 	wake   sync.Cond
@@ -38,10 +40,11 @@ type outbox struct {
 
 // departures are frames that leave together, after a group of records is durable.
 type departures struct {
-	group  *store.Group // nil: no records
-	frames []departure
-	then   []func() // run after the frames
-	bytes  int      // of the records and frames
+	group   *store.Group // nil: no records
+	frames  []departure
+	then    []func() // run after the frames
+	bytes   int      // of the records and frames
+	flushed time.Time
 }
 
 // outboxFlushes and outboxBytes bound what waits for the disk. At either limit the loop blocks, and its senders by
@@ -114,7 +117,7 @@ func (o *outbox) flush() {
 	}
 	o.inFlight.Add(1)
 	if d.group != nil {
-		d.bytes += d.group.Size()
+		d.bytes, d.flushed = d.bytes+d.group.Size(), time.Now()
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -149,7 +152,13 @@ func (o *outbox) run() {
 				groups = append(groups, d.group)
 			}
 		}
-		if err := o.commit(groups); err != nil {
+		if len(batch) > 0 {
+			flushed := batch[0].flushed
+			o.oldest.Store(&flushed)
+		}
+		err := o.commit(groups)
+		o.oldest.Store(nil)
+		if err != nil {
 			o.fail(err)
 			o.mu.Lock()
 			o.closed = true
@@ -166,6 +175,14 @@ func (o *outbox) run() {
 		o.wake.Broadcast()
 		o.mu.Unlock()
 	}
+}
+
+// unsynced is how long records have been waiting for the disk; 0: none are.
+func (o *outbox) unsynced() time.Duration {
+	if since := o.oldest.Load(); since != nil {
+		return time.Since(*since)
+	}
+	return 0
 }
 
 // next waits for departures and takes them all; none: the outbox is closed.

@@ -13,6 +13,8 @@ type Event interface{ event() }
 type Tick struct {
 	Lost uint64 // bit i: the link to replica i is broken, as when its process has ended
 	Old  uint64 // bit i: replica i runs a release that sends no REQUEST-ACK (legacy.go)
+	// Unsynced is how long the oldest record that is not yet durable has waited for the disk; 0: there is none.
+	Unsynced int64
 }
 
 // Received is a verified message from a peer or client, or this replica's own signed message: the driver signs the

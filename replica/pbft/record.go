@@ -14,7 +14,7 @@ const (
 	recordAbandon  = 3 // a promise not to prepare (legacy.go)
 	recordQ        = 4 // a Q entry without content: this replica's NEW-VIEW planned beyond the window
 	recordView     = 5 // the view, and the NEW-VIEW that started it
-	recordExecuted = 6 // a batch executed that had not prepared here: see readFloor
+	recordExecuted = 6 // a batch executed that had not prepared here: see readFloor. Of batch 0: see probeDisk
 	recordContent  = 7 // the content of a batch that was adopted, not accepted
 	recordDecided  = 8 // the decisions up to a checkpoint, recorded before its CHECKPOINT leaves
 	recordEstimate = 9 // like recordView, but the view is an estimate for which this replica has not asked (rejoin.go)

@@ -13,6 +13,7 @@ type timerState struct {
 	failed   int   // views in a row without progress
 	deadline int64 // 0: stopped
 	ticked   int64 // the last Tick
+	probed   wait  // for which the disk was last probed
 	pursued  int64 // when this replica last pursued the waiting requests
 
 	stalledAt    wire.Seq      // the committed point
@@ -47,6 +48,8 @@ func (c *Core) onTick(ev Tick, out *Effects) {
 	}
 	c.tickCommits(out)
 	c.old = ev.Old
+	c.excuse(ev.Unsynced)
+	c.probeDisk(ev.Unsynced, out)
 	c.tickRefuse(out)
 	c.tickPace(ev, out)
 	c.tickViewChange(out)
@@ -64,18 +67,9 @@ func (c *Core) onTick(ev Tick, out *Effects) {
 	c.proposeEmpty(out)
 }
 
-// tickViewChange leaves the view when the timer has run out, unless the fault is this replica's: it was stopped and has
-// not yet read the messages that arrived meanwhile, it fetches a state, or it lags. A replica that leaves a view alone cannot come back to it.
+// tickViewChange leaves the view when the timer has run out, unless the fault is this replica's: it lags or is cut off, or
+// the time does not count (excuse.go). A replica that leaves a view alone cannot come back to it.
 func (c *Core) tickViewChange(out *Effects) {
-	gap := c.now - c.timer.ticked
-	c.timer.ticked = c.now
-	if gap > c.cfg.ViewChangeTimeout/4 || c.active && c.fetch.active {
-		c.timer.stalledSince, c.timer.since, c.timer.turn = min(c.now, c.timer.stalledSince+gap), min(c.now, c.timer.since+gap), min(c.now, c.timer.turn+gap)
-		c.pace.since = c.now
-		if c.timer.deadline != 0 {
-			c.timer.deadline = c.turnEnds()
-		}
-	}
 	if c.rejoin.doubt {
 		// This replica has no vote, and may itself be the primary: requests get a full timeout once it has rejoined.
 		c.timer.stalledSince = c.now

@@ -1,0 +1,59 @@
+package pbft
+
+import "bfsd/replica/wire"
+
+// A view change cannot cure what all replicas suffer alike, such as a stalled storage system or an overloaded host. A replica cannot
+// see the primary's machine, but it can see its own. So time in which it was itself held up does not count against the primary.
+
+const (
+	// tickMost is how much of the time between two Ticks counts, in nanoseconds. In the rest this replica had no processor.
+	tickMost = int64(10e6)
+	// stoppedShare is the pause between two Ticks that also ends the measuring of the primary's speed, as a share of the
+	// view-change timeout. An idle replica ticks rarely.
+	stoppedShare = 4
+	// stalledMost is how long a slow disk may excuse the primary for one request, in timeouts. A faulty primary can keep the disks busy.
+	stalledMost = 32
+)
+
+// wait identifies a time without progress.
+type wait struct {
+	view      wire.View
+	committed wire.Seq
+	since     int64 // of the first waiting request; -1: there is none
+}
+
+// excuse stops the timers while this replica is not running, and so reads no messages, while it fetches a state, and while its disk
+// takes longer than a batch may.
+func (c *Core) excuse(unsynced int64) {
+	t, timeout := &c.timer, c.cfg.ViewChangeTimeout
+	gap := c.now - t.ticked
+	t.ticked = c.now
+	stalled := unsynced > timeout/slackShare && (len(t.waiting) == 0 || c.now-t.waiting[0].since < stalledMost*timeout)
+	if stalled || gap > timeout/stoppedShare || c.active && c.fetch.active {
+		c.pace.since = c.now
+	} else if gap -= tickMost; gap <= 0 {
+		return
+	}
+	for _, since := range []*int64{&t.stalledSince, &t.since, &t.turn} {
+		*since = min(c.now, *since+gap)
+	}
+	if t.deadline != 0 {
+		t.deadline = c.turnEnds()
+	}
+}
+
+// probeDisk writes a record without meaning when the primary is late. A backup that gets no proposal has nothing else to write,
+// and would not notice that the disks stall. Once is enough: otherwise disks that are always slow would excuse a mute primary.
+func (c *Core) probeDisk(unsynced int64, out *Effects) {
+	t, now := &c.timer, wait{view: c.view, committed: c.exec.committed, since: -1}
+	if len(t.waiting) > 0 {
+		now.since = t.waiting[0].since
+	}
+	late := c.now - min(c.slack(), t.timeout/2)
+	requested := t.deadline != 0 && t.since <= late
+	proposed := c.active && c.exec.committed < c.order.newest && t.stalledAt == c.exec.committed && t.stalledSince <= late
+	if unsynced == 0 && (requested || proposed) && t.probed != now {
+		t.probed = now
+		c.persist(c.window.high(), func() []byte { return executedRecord(0) }, out)
+	}
+}
