@@ -96,7 +96,7 @@ func (b *bodies) expire(before int64) {
 	}
 }
 
-// reindexBodies drops the bodies of batches that left the window.
+// reindexBodies drops the bodies of batches that left the window, or went with their view.
 func (c *Core) reindexBodies() {
 	old := c.bodies.m
 	c.bodies.m = make(map[wire.Digest]heldBody)

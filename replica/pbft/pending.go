@@ -84,12 +84,16 @@ func (c *Core) dropPending(cs *clientSlot, out *Effects) {
 func (c *Core) drop(cs *clientSlot, r *wire.Request, out *Effects) {
 	d := r.Digest()
 	if h := c.bodies.m[d]; h.announced && h.uses&inBatch == 0 && r.Number > cs.last {
-		m := &wire.RequestAck{Replica: c.me, Client: r.Client, Slot: r.Slot, Digest: d}
-		out.add(Broadcast{Msg: m})
-		cs.withdraw(c.me, d)
-		c.bodies.withdraw(r, c.now)
+		c.withdraw(cs, r, out)
 	}
 	c.bodies.release(d, inSlot)
+}
+
+// withdraw takes back this replica's word that it has a request, and keeps the body for a while.
+func (c *Core) withdraw(cs *clientSlot, r *wire.Request, out *Effects) {
+	out.add(Broadcast{Msg: &wire.RequestAck{Replica: c.me, Client: r.Client, Slot: r.Slot, Digest: r.Digest()}})
+	cs.withdraw(c.me, r.Digest())
+	c.bodies.withdraw(r, c.now)
 }
 
 // withdraw ends a replica's word that it has a request.

@@ -42,11 +42,15 @@ func (c *Core) leaveView(v wire.View, out *Effects) {
 	c.order.newest, c.order.next = c.exec.committed, c.window.low+1
 	c.order.queue = c.order.queue[:0]
 	for _, cs := range c.clients.all {
-		cs.proposed, cs.queued, cs.asked = 0, false, wire.NullDigest
+		cs.proposed, cs.queued, cs.asked, cs.acks = 0, false, wire.NullDigest, nil
+		if h := c.bodies.m[cs.vouches[c.me].digest]; h.uses == inBatch && h.req.Number > cs.last { // that batch may go now
+			c.withdraw(cs, h.req, out)
+		}
 	}
 	for s := range c.window.above(0) {
 		s.leaveView()
 	}
+	c.reindexBodies()
 }
 
 // sendViewChange reports the prepared and pre-prepared batches. The driver signs the message and hands it back.
