@@ -181,6 +181,9 @@ func (d *Driver) Attest(e pbft.FetchState) wire.Certificate {
 // Info is the core's summary.
 func (d *Driver) Info() pbft.Info { return d.core.Info() }
 
+// Core is the protocol core, for checks of its invariants. Only the Driver may step it.
+func (d *Driver) Core() *pbft.Core { return d.core }
+
 // Fetching reports whether a state transfer is replacing the service's state.
 func (d *Driver) Fetching() bool { return d.fetching }
 

@@ -65,6 +65,11 @@ func (c *Core) sendViewChange(out *Effects) {
 		c.rejoin.owing = false
 		c.persistView(out) // after this message the estimate can no longer be corrected
 	}
+	out.add(Broadcast{Msg: c.viewChange()})
+}
+
+// viewChange is this replica's VIEW-CHANGE for its view.
+func (c *Core) viewChange() *wire.ViewChange {
 	m := &wire.ViewChange{View: c.view, Stable: c.window.low, Replica: c.me, Checkpoints: []wire.CheckpointRef{c.ckpt.low}}
 	for _, sn := range c.ckpt.mine {
 		if sn.sent && sn.seq > c.window.low && len(m.Checkpoints) < wire.MaxCheckpoints {
@@ -75,7 +80,7 @@ func (c *Core) sendViewChange(out *Effects) {
 		c.report(m, s)
 	}
 	c.reportLate(m)
-	out.add(Broadcast{Msg: m})
+	return m
 }
 
 // onViewChange collects VIEW-CHANGEs, and joins when f+1 replicas ask for later views: one of them is correct (TOCS

@@ -6,6 +6,7 @@ import (
 
 	"bfsd/replica"
 	"bfsd/replica/client"
+	"bfsd/replica/internal/invariant"
 	"bfsd/replica/pbft"
 	"bfsd/replica/wire"
 )
@@ -14,6 +15,7 @@ import (
 // with one history: the batches that trusted replicas commit, in order, applied to a service of its own, the model. It
 // knows the paper's guarantees but shares no code with the protocol.
 type checker struct {
+	steps
 	w     *world
 	keys  *keys
 	nodes []watched
@@ -66,6 +68,7 @@ type outcome struct {
 // watched is the checker's state for one replica.
 type watched struct {
 	committed wire.Seq
+	shown     wire.Seq   // by its final replies
 	runs      []batchRun // executed, ascending
 	promises  promises
 }
@@ -77,7 +80,7 @@ type batchRun struct {
 
 func newChecker(w *world, stats *Stats) *checker {
 	c := &checker{
-		w: w, keys: &keys{world: w.plan.secret}, nodes: make([]watched, w.plan.n), model: w.scenario.New(), outcomes: make(map[requestID]outcome),
+		steps: newSteps(), w: w, keys: &keys{world: w.plan.secret}, nodes: make([]watched, w.plan.n), model: w.scenario.New(), outcomes: make(map[requestID]outcome),
 		last: make(map[slotID]uint64), decided: make(map[wire.Seq]wire.Digest), begun: make(map[wire.View][]*wire.NewView), places: make(map[requestID]int), stats: stats,
 	}
 	c.states = []replica.Snapshot{c.model.Snapshot()}
@@ -97,13 +100,16 @@ func (c *checker) executed(n *node, e pbft.Execute, results [][]byte) {
 	r := batchRun{seq: e.Seq, agreement: agreement{choice: e.Choice}}
 	for i, q := range e.Requests {
 		r.requests = append(r.requests, executedRequest{requestID{slotID{q.Client, q.Slot}, q.Number}, q.Op, results[i]})
+		if n.trusted {
+			c.runs(r.requests[i].id, ballot{n.driver.Info().View, e.Seq})
+		}
 	}
 	c.w.tracef("r%d executes n%d: %d requests, tentative %t", n.id, e.Seq, len(e.Requests), e.Tentative)
 	n.oncePersistent(func() {
 		c.reached = max(c.reached, r.seq)
 		v := &c.nodes[n.id]
 		if k := len(v.runs); n.trusted && k > 0 && v.runs[k-1].seq >= r.seq {
-			c.w.fail("r%d executes batch %d after batch %d", n.id, r.seq, v.runs[k-1].seq)
+			c.w.broken(invariant.OneHistory, "r%d executes batch %d after batch %d", n.id, r.seq, v.runs[k-1].seq)
 		}
 		v.runs = append(v.runs, r)
 	})
@@ -112,7 +118,7 @@ func (c *checker) executed(n *node, e pbft.Execute, results [][]byte) {
 func (c *checker) rolledBack(n *node, to wire.Seq) {
 	v := &c.nodes[n.id]
 	if n.trusted && to < v.committed {
-		c.w.fail("r%d rolls back to %d, although %d has committed", n.id, to, v.committed)
+		c.w.broken(invariant.Tentative, "r%d rolls back to %d, although %d has committed", n.id, to, v.committed)
 	}
 	v.runs = slices.DeleteFunc(v.runs, func(r batchRun) bool { return r.seq > to })
 	c.stats.Rollbacks++
@@ -136,7 +142,7 @@ func (c *checker) committed(n *node, seq wire.Seq) {
 func (c *checker) agree(n *node, r batchRun) {
 	switch next := wire.Seq(len(c.agreed)) + 1; {
 	case r.seq > next:
-		c.w.fail("r%d commits batch %d, but no trusted replica has committed %d", n.id, r.seq, next)
+		c.w.broken(invariant.OneHistory, "r%d commits batch %d, but no trusted replica has committed %d", n.id, r.seq, next)
 		return
 	case r.seq == next:
 		c.extend(n, r.agreement)
@@ -144,14 +150,14 @@ func (c *checker) agree(n *node, r batchRun) {
 	}
 	a := &c.agreed[r.seq-1]
 	if !bytes.Equal(a.choice, r.choice) && len(a.requests)+len(r.requests) > 0 || len(a.requests) != len(r.requests) {
-		c.w.fail("two histories: r%d commits batch %d with %d requests and choice %x, another replica with %d and %x",
+		c.w.broken(invariant.OneHistory, "two histories: r%d commits batch %d with %d requests and choice %x, another replica with %d and %x",
 			n.id, r.seq, len(r.requests), r.choice, len(a.requests), a.choice)
 		return
 	}
 	for i := range r.requests {
 		mine, theirs := &r.requests[i], &a.requests[i]
 		if mine.id != theirs.id || !bytes.Equal(mine.op, theirs.op) {
-			c.w.fail("two histories: r%d commits %v at position %d of batch %d, another replica %v", n.id, mine.id, i, r.seq, theirs.id)
+			c.w.broken(invariant.OneHistory, "two histories: r%d commits %v at position %d of batch %d, another replica %v", n.id, mine.id, i, r.seq, theirs.id)
 		}
 		if !bytes.Equal(mine.result, theirs.result) {
 			c.w.fail("r%d executed %v with result %q, the model has %q", n.id, mine.id, clip(mine.result), clip(theirs.result))
@@ -167,7 +173,7 @@ func (c *checker) extend(n *node, a agreement) {
 	}
 	for _, q := range a.requests {
 		if q.id.number <= c.last[q.id.slotID] {
-			c.w.fail("r%d executes request %v after number %d of that slot: not exactly once", n.id, q.id, c.last[q.id.slotID])
+			c.w.broken(invariant.Once, "r%d executes request %v after number %d of that slot: not exactly once", n.id, q.id, c.last[q.id.slotID])
 		}
 		c.last[q.id.slotID] = q.id.number
 		c.genuine(n, q)
@@ -202,7 +208,7 @@ func (c *checker) genuine(n *node, q executedRequest) {
 	}
 	at, made := c.places[q.id]
 	if !made || !bytes.Equal(c.history[at].Op, q.op) {
-		c.w.fail("r%d executes %v %q, which client %d never sent", n.id, q.id, clip(q.op), q.id.client)
+		c.w.broken(invariant.Once, "r%d executes %v %q, which client %d never sent", n.id, q.id, clip(q.op), q.id.client)
 	}
 }
 
@@ -225,9 +231,9 @@ func (c *checker) ofHistory(n *node, what string, seq wire.Seq, root wire.Digest
 	}
 	switch want, ok := c.rootAt(seq); {
 	case !ok:
-		c.w.fail("r%d %s %d, which no trusted replica has committed", n.id, what, seq)
+		c.w.broken(invariant.Checkpoints, "r%d %s %d, which no trusted replica has committed", n.id, what, seq)
 	case want != root:
-		c.w.fail("r%d %s %d with root %v, the agreed state's is %v", n.id, what, seq, root, want)
+		c.w.broken(invariant.Checkpoints, "r%d %s %d with root %v, the agreed state's is %v", n.id, what, seq, root, want)
 	}
 }
 
@@ -240,7 +246,7 @@ func (c *checker) stable(n *node, e pbft.StableCheckpoint) {
 	}
 	signers := c.signers(wire.CheckpointRef{Seq: e.Seq, Root: e.Root}, e.Proof)
 	if len(signers) < 2*c.w.plan.f+1 {
-		c.w.fail("r%d makes checkpoint %d stable with signatures of %v alone", n.id, e.Seq, signers)
+		c.w.broken(invariant.Checkpoints, "r%d makes checkpoint %d stable with signatures of %v alone", n.id, e.Seq, signers)
 	}
 }
 
@@ -260,7 +266,7 @@ func (c *checker) signers(at wire.CheckpointRef, proof wire.Certificate) []wire.
 // signed the checkpoint (replica/recover.go). Only forget damages disks here, and it leaves certificates intact.
 func (c *checker) loaded(n *node, at wire.CheckpointRef, proof wire.Certificate) {
 	if signers := c.signers(at, proof); len(signers) <= c.w.plan.f {
-		c.w.fail("r%d refuses its intact store: the certificate of checkpoint %d has signatures of %v, want %d",
+		c.w.broken(invariant.Checkpoints, "r%d refuses its intact store: the certificate of checkpoint %d has signatures of %v, want %d",
 			n.id, at.Seq, signers, c.w.plan.f+1)
 	}
 }
@@ -285,9 +291,12 @@ func (c *checker) traced(n *node, e pbft.Trace) {
 	case pbft.TraceNewView:
 		c.stats.NewViews++
 	case pbft.TraceViewChange:
+		if c.w.plan.blameless {
+			c.leaves(n, e)
+		}
 		ended := e.Reason == pbft.ReasonRefused || e.Reason == pbft.ReasonJoined || e.Reason == pbft.ReasonPrimaryLeft
 		if c.w.plan.harmless && !ended { // clients alone can end a view by requests that too few replicas can authenticate
-			c.w.fail("r%d leaves the view before %d (%v), although only clients are faulty", n.id, e.View, e.Reason)
+			c.w.broken(invariant.Blameless, "r%d leaves the view before %d (%v), although only clients are faulty", n.id, e.View, e.Reason)
 		}
 	case pbft.TraceAbandoned:
 		c.stats.Abandoned++
@@ -301,10 +310,14 @@ func (c *checker) traced(n *node, e pbft.Trace) {
 		return
 	}
 	switch e.Event {
+	case pbft.TraceNewView:
+		c.entered(n, n.newView)
+	case pbft.TracePrepared:
+		n.oncePersistent(func() { c.prepares(n, e.View, e.Seq, e.Digest) })
 	case pbft.TraceCommitted, pbft.TraceAdopted:
 		n.oncePersistent(func() { c.decides(n, e.Seq, e.Digest) })
 	case pbft.TraceEquivocation, pbft.TraceBadNewView, pbft.TraceBadProposal, pbft.TraceDivergence:
-		if c.w.nodes[e.Replica].trusted {
+		if !c.w.nodes[e.Replica].wasTraitor {
 			c.w.fail("r%d accuses the correct r%d of %v", n.id, e.Replica, e.Event)
 		}
 	case pbft.TraceCorrupt, pbft.TraceBadRecord:
@@ -315,7 +328,7 @@ func (c *checker) traced(n *node, e pbft.Trace) {
 
 func (c *checker) decides(n *node, seq wire.Seq, d wire.Digest) {
 	if other, known := c.decided[seq]; known && d != other {
-		c.w.fail("two histories: r%d decides %v for batch %d, another replica %v", n.id, d, seq, other)
+		c.w.broken(invariant.OneHistory, "two histories: r%d decides %v for batch %d, another replica %v", n.id, d, seq, other)
 	}
 	c.decided[seq] = d
 }
@@ -354,8 +367,9 @@ func (c *checker) accepted(at int, result []byte, ordered bool) {
 		c.stats.Reads++
 		return
 	}
+	c.stands(op)
 	if o, known := c.outcomes[op.id()]; known && !bytes.Equal(o.result, result) {
-		c.w.fail("client %d accepted %q for %q, the model has %q", op.Client, clip(result), clip(op.Op), clip(o.result))
+		c.w.broken(invariant.Linearizable, "client %d accepted %q for %q, the model has %q", op.Client, clip(result), clip(op.Op), clip(o.result))
 	}
 }
 
@@ -370,7 +384,7 @@ func (c *checker) described(at int, out client.Outcome) {
 // checkPlace checks that a client has taken the effects of the execution that counts, not of one that was undone.
 func (c *checker) checkPlace(op *Operation) {
 	if o, known := c.outcomes[op.id()]; known && op.placed != 0 && op.placed != o.seq {
-		c.w.fail("client %d has taken the effects of %q in batch %d into its copy, but it has executed in batch %d", op.Client, clip(op.Op), op.placed, o.seq)
+		c.w.broken(invariant.Linearizable, "client %d has taken the effects of %q in batch %d into its copy, but it has executed in batch %d", op.Client, clip(op.Op), op.placed, o.seq)
 	}
 }
 

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"math/rand/v2"
+	"slices"
 
 	"bfsd/replica/wire"
 )
@@ -27,6 +28,11 @@ const (
 	lagging                     // clients read while correct replicas are in different states
 	slowness                    // primaries propose as late as they dare
 	glancing                    // a client reads from its copy what another one changes
+	moving                      // the traitors recover, and other replicas take their place
+	undoing                     // a view change undoes a batch whose tentative replies have left
+	stalls                      // all disks stall together; this kind and the next ones occur in blameless runs
+	backups                     // the backups restart, and the primary does not
+	oldBackup                   // the quorum that works needs replicas of an old release
 	episodeKinds
 )
 
@@ -50,6 +56,11 @@ var episodes = [episodeKinds]struct {
 	lagging:      {"lagging", 1, (*world).lag},
 	slowness:     {"slowness", 6, (*world).dawdle},
 	glancing:     {"glancing", 1, (*world).glances},
+	moving:       {"moving", 4, (*world).moveFaults},
+	undoing:      {"undoing", 2, (*world).undo},
+	stalls:       {"stalls", 2, (*world).stallDisks},
+	backups:      {"backups", 3, (*world).restartBackups},
+	oldBackup:    {"old-backup", 1, (*world).workBesideOld},
 }
 
 // Episodes names the kinds of episode that Stats counts.
@@ -69,12 +80,19 @@ func (e episode) String() string { return episodes[e].name }
 
 // drawEpisodes makes the run a row of episodes of a few kinds.
 func (p *plan) drawEpisodes(rng *rand.Rand) {
-	kinds := rng.Perm(int(episodeKinds))[:1+rng.IntN(3)]
+	kinds := rng.Perm(int(stalls))[:1+rng.IntN(3)]
 	if rng.IntN(8) == 0 { // false read results do harm only while others lag
 		kinds = []int{int(lagging)}
 		p.traitors, p.habits = []wire.ReplicaID{wire.ReplicaID(rng.IntN(p.n))}, []habit{tipping}
 	}
-	if p.following && rng.IntN(4) == 0 {
+	switch rng.IntN(12) {
+	case 0:
+		kinds, p.traitors, p.habits = []int{int(undoing)}, p.someReplicas(rng), []habit{echoing}
+	case 1:
+		kinds, p.traitors, p.habits = append(kinds, int(moving)), p.someReplicas(rng), append(slices.Clone(p.habits), falseNumbers)
+		p.episodes = []episode{moving}
+	}
+	if p.following && p.episodes == nil && rng.IntN(4) == 0 {
 		kinds = []int{int(glancing)}
 		p.clients, p.traitors, p.habits = max(2, p.clients), nil, nil
 		if rng.IntN(2) == 0 {
@@ -90,6 +108,14 @@ func (p *plan) drawEpisodes(rng *rand.Rand) {
 	if p.volatile = rng.IntN(3) == 0; p.volatile {
 		p.core.Volatile, p.core.EarlyPropose, p.sync = true, false, 0
 	}
+}
+
+// someReplicas draws f replicas.
+func (p *plan) someReplicas(rng *rand.Rand) (list []wire.ReplicaID) {
+	for _, i := range rng.Perm(p.n)[:p.f] {
+		list = append(list, wire.ReplicaID(i))
+	}
+	return list
 }
 
 // calmDown removes the faults of a storm.

@@ -192,23 +192,6 @@ func (l *liar) sends(d departure) {
 	l.t.emit(d.to, frame, delay)
 }
 
-// echo repeats a correct replica's tentative reply as a final one: what that replica has executed may yet be undone. A faulty replica can
-// work out such a reply itself.
-func (w *world) echo(d departure) {
-	m, ok := d.msg.(*wire.Reply)
-	if !ok || !m.Tentative {
-		return
-	}
-	for _, id := range w.plan.traitors {
-		t := w.nodes[id].traitor
-		if l, ok := t.member.(*liar); ok && l.echoes && w.now < l.ends && !w.plan.siege.silent {
-			lie := *m
-			lie.Replica, lie.Tentative = id, false
-			t.emit(d.to, t.seal(&lie), 0)
-		}
-	}
-}
-
 // hides reports whether a receiver does not get a message.
 func (l *liar) hides(to wire.Principal, m wire.Message) bool {
 	if l.withheld {

@@ -109,6 +109,9 @@ func (n *node) Outdated() {
 
 // Watch implements replica.Machine.
 func (n *node) Watch(e pbft.Effect) {
+	if n.trusted {
+		n.w.check.watch(n, e)
+	}
 	switch e := e.(type) {
 	case pbft.Reply:
 		if n.breaksPromises() {

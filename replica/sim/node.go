@@ -13,18 +13,20 @@ import (
 // node is one replica: the driver of replica.Node, on a simulated machine (machine.go). A traitor's node runs the honest
 // driver too; its traitor changes the incoming and outgoing messages.
 type node struct {
-	w        *world
-	id       wire.ReplicaID
-	rng      *rand.Rand
-	keys     *keys
-	verifier *auth.Verifier
-	roster   []wire.ClientID // the clients it will know after its next start
-	late     int64           // if not 0, the longest time of a sync on its disk
-	traitor  *traitor        // nil: correct
-	sloth    *sloth          // not nil: it proposes late
-	trusted  bool            // the checkers treat it as correct
-	twin     *node           // another copy with the same keys (twins.go)
-	build    build
+	w          *world
+	id         wire.ReplicaID
+	rng        *rand.Rand
+	keys       *keys
+	verifier   *auth.Verifier
+	roster     []wire.ClientID // the clients it will know after its next start
+	late       int64           // if not 0, the longest time of a sync on its disk
+	traitor    *traitor        // nil: correct
+	sloth      *sloth          // not nil: it proposes late
+	trusted    bool            // the checkers treat it as correct
+	wasTraitor bool            // what it has signed then may still turn up
+	twin       *node           // another copy with the same keys (twins.go)
+	build      build
+	old        bool // it sends no REQUEST-ACK, like release 0.2
 
 	disk disk
 
@@ -37,9 +39,12 @@ type node struct {
 	driver      *replica.Driver
 	service     replica.Service
 	transfer    *restoring
-	waiting     []departure // frames waiting for the disk, oldest first
-	unchecked   []step      // steps waiting for the disk, oldest first
+	waiting     []departure   // frames waiting for the disk, oldest first
+	unchecked   []step        // steps waiting for the disk, oldest first
+	relayed     relayed       // during the event in which it arrives
+	newView     *wire.NewView // the last one that the core has got
 	syncing     bool
+	unsynced    int64        // when the oldest records that are not durable were flushed
 	writing     []checkpoint // checkpoints being written, in order
 	doubtEndsAt uint64       // the doubt ends when the records before this one and the checkpoints are durable; 0: it stays
 
@@ -63,7 +68,7 @@ func newNode(w *world, id wire.ReplicaID, seed uint64) *node {
 	}
 	if w.plan.isTraitor(id) {
 		n.traitor = newTraitor(n)
-		n.trusted = false
+		n.trusted, n.wasTraitor = false, true
 	}
 	return n
 }
@@ -75,7 +80,12 @@ func (n *node) Now() int64 {
 }
 
 // wall is the machine's time of day.
-func (n *node) wall() int64 { return epoch + n.w.now + n.skew }
+func (n *node) wall() int64 {
+	if n.w.plan.blameless { // proposals may wait for a disk as long as clock_skew_ms allows, ten times what the services here do
+		return epoch + (n.w.now+n.skew)/10
+	}
+	return epoch + n.w.now + n.skew
+}
 
 // epoch is the time of day at which every world begins.
 const epoch = 1_700_000_000 * second
@@ -244,6 +254,10 @@ func (n *node) tick(life int) {
 		n.rested++
 	default:
 		n.rested = 0
+		n.driver.Old, n.driver.Unsynced = n.oldPeers(), 0
+		if n.syncing {
+			n.driver.Unsynced = n.w.now - n.unsynced
+		}
 		n.driver.Tick(n.lostPeers())
 		n.flush()
 		if n.traitor != nil {
@@ -261,6 +275,16 @@ func (n *node) lostPeers() (lost uint64) {
 		}
 	}
 	return lost
+}
+
+// oldPeers returns the other replicas that run and send no REQUEST-ACK.
+func (n *node) oldPeers() (old uint64) {
+	for _, other := range n.w.nodes {
+		if other.old && other.up && other != n {
+			old |= 1 << other.id
+		}
+	}
+	return old
 }
 
 func (n *node) arrive(from wire.Principal, frame []byte) {
@@ -294,7 +318,14 @@ func (n *node) arrive(from wire.Principal, frame []byte) {
 		n.driver.HearRules(m)
 	case *wire.NewView:
 		n.w.check.noteNewView(m)
+		n.newView = m
 		n.driver.Receive(v)
+	case *wire.Request:
+		if from.Role == wire.RoleReplica {
+			n.relayed.request = m
+		}
+		n.driver.Receive(v)
+		n.relayed = relayed{}
 	default:
 		n.driver.Receive(v)
 	}

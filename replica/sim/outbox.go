@@ -38,8 +38,9 @@ func (n *node) frame(to wire.Principal, frame []byte, msg wire.Message) {
 	n.waiting = append(n.waiting, departure{to, frame, msg, n.disk.appended})
 }
 
-// flush sends the frames that wait for no records, and starts a sync for the others.
+// flush ends an event: it sends the frames that wait for no records, and starts a sync for the others.
 func (n *node) flush() {
+	n.w.check.stepped(n)
 	if n.syncTime() == 0 {
 		n.disk.synced(n.disk.appended)
 		n.endDoubt()
@@ -58,12 +59,12 @@ func (n *node) sync() {
 	if n.syncing || n.disk.appended == n.disk.durable {
 		return
 	}
-	n.syncing = true
+	n.syncing, n.unsynced = true, n.w.now
 	target := n.disk.appended
 	if n.w.plan.piecemeal {
 		target = n.disk.durable + 1 + n.rng.Uint64N(target-n.disk.durable)
 	}
-	took := 1 + n.rng.Int64N(1+n.syncTime())
+	took := 1 + n.rng.Int64N(1+n.syncTime()) + max(0, n.w.stalled-n.w.now)
 	if took > n.w.plan.core.ViewChangeTimeout {
 		n.w.stats.LateSyncs++
 	}
@@ -85,14 +86,15 @@ func (n *node) depart() {
 		if d.to.Role == wire.RoleClient && !n.keys.knows(wire.ClientID(d.to.ID)) {
 			continue // it has no link
 		}
+		if _, ack := d.msg.(*wire.RequestAck); ack && n.old {
+			continue
+		}
 		if n.traitor != nil {
 			n.traitor.sends(d)
 			continue
 		}
 		n.w.check.checkMessage(n, d)
-		if n.w.plan.siege != nil {
-			n.w.echo(d)
-		}
+		n.w.echo(d)
 		late := int64(0)
 		if n.sloth != nil {
 			late = n.sloth.delays(d.msg)

@@ -34,7 +34,10 @@ type plan struct {
 	term           int64 // of a promise
 	harmless       bool  // only clients are faulty: no replica may leave its view
 
-	traitors  []wire.ReplicaID // Byzantine during the whole run
+	blameless bool // nobody is faulty: no timer may end a view
+	crowd     bool // the faulty clients are hundreds
+
+	traitors  []wire.ReplicaID // Byzantine, until an episode moves the faults
 	habits    []habit          // the traitors' behaviours
 	forgetful []wire.ReplicaID // may lose their disks' contents; otherwise correct
 	stayDown  int              // replicas that are down for the whole liveness phase
@@ -91,6 +94,10 @@ func draw(rng *rand.Rand, o Options) plan {
 		p.drawEpisodes(rng)
 	case rng.IntN(8) == 0:
 		p.drawHarmless(rng)
+	case p.secret>>20%20 == 0:
+		p.drawBlameless(rng)
+	case p.secret>>30%40 == 0:
+		p.crowd, p.rogues, p.squeezing = true, 100+rng.IntN(200), false
 	}
 	p.core.Clients = make([]wire.ClientID, p.clients+p.rogues)
 	for i := range p.core.Clients {
@@ -225,6 +232,10 @@ func (p *plan) drawHabits(rng *rand.Rand) {
 		{impersonating},
 		{badCarrying},
 		{falsePromises},
+		{reopening, earlyViewChanges},
+		{echoing, selective},
+		{relaying},
+		{stuffing},
 	}
 	if i := rng.IntN(2 * len(campaigns)); i < len(campaigns) {
 		p.habits = campaigns[i]
@@ -293,6 +304,7 @@ func (p *plan) String() string {
 		{"piecemeal", p.piecemeal},
 		{"volatile", p.volatile},
 		{"harmless", p.harmless},
+		{"blameless", p.blameless},
 		{"carrying", p.carrying},
 		{"following", p.following},
 		{"linked", p.linked},

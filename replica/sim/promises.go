@@ -3,6 +3,7 @@ package sim
 import (
 	"slices"
 
+	"bfsd/replica/internal/invariant"
 	"bfsd/replica/wire"
 )
 
@@ -71,7 +72,7 @@ func (c *checker) checkMessage(n *node, d departure) {
 	case *wire.Decided:
 		for _, sv := range m.Batches {
 			if want, known := c.decided[sv.Seq]; !known || want != sv.Digest {
-				c.w.fail("r%d sends a false DECIDED %v for batch %d", n.id, sv.Digest, sv.Seq)
+				c.w.broken(invariant.OneHistory, "r%d sends a false DECIDED %v for batch %d", n.id, sv.Digest, sv.Seq)
 			}
 		}
 	case *wire.Reply:
@@ -97,14 +98,14 @@ func (c *checker) checkVote(n *node, kind wire.Kind, v wire.View, seq wire.Seq, 
 		case old.kind == kind && old.digest == d:
 			return
 		case old.digest != d && (kind != wire.KindCommit || old.kind == kind || c.committers(v, seq, d) == 0):
-			c.w.fail("r%d contradicts itself: %v for %v in batch %d, view %d, after %v for %v", n.id, kind, d, seq, v, old.kind, old.digest)
+			c.w.broken(invariant.OneVote, "r%d contradicts itself: %v for %v in batch %d, view %d, after %v for %v", n.id, kind, d, seq, v, old.kind, old.digest)
 		}
 	}
 	// A primary that lost power may have recorded a NEW-VIEW that no other replica had seen, and relay it later. Its
 	// VIEW-CHANGE reports those votes.
 	late := kind == wire.KindNewView && p.leaving != nil && (seq <= p.leaving.Stable || reported(p.leaving, seq, &vote))
 	if v < p.left && kind != wire.KindCommit && !late {
-		c.w.fail("r%d sends %v in view %d for batch %d, but has asked to leave all views before %d", n.id, kind, v, seq, p.left)
+		c.w.broken(invariant.OneVote, "r%d sends %v in view %d for batch %d, but has asked to leave all views before %d", n.id, kind, v, seq, p.left)
 	}
 	s.votes = append(s.votes, vote)
 	if kind == wire.KindCommit && c.committers(v, seq, d) > 2*c.w.plan.f {
@@ -139,7 +140,7 @@ func (c *checker) checkViewChange(n *node, m *wire.ViewChange) {
 				continue // not a vote
 			}
 			if v.view < m.View && !reported(m, seq, v) && !c.outdated(m.View, seq, v) {
-				c.w.fail("r%d omits from its VIEW-CHANGE for view %d its vote: %v for %v in batch %d, view %d", n.id, m.View, v.kind, v.digest, seq, v.view)
+				c.w.broken(invariant.Reported, "r%d omits from its VIEW-CHANGE for view %d its vote: %v for %v in batch %d, view %d", n.id, m.View, v.kind, v.digest, seq, v.view)
 				return
 			}
 		}
@@ -196,14 +197,17 @@ func reported(m *wire.ViewChange, seq wire.Seq, v *statement) bool {
 
 // checkReply checks a final reply against the agreed history.
 func (c *checker) checkReply(n *node, m *wire.Reply) {
-	if m.Tentative || m.ReadOnly {
+	if m.Tentative || m.ReadOnly || m.Digest == wire.NullDigest { // null: it has forgotten a large result
 		return
 	}
+	c.nodes[n.id].shown = max(c.nodes[n.id].shown, m.Seq)
 	id := requestID{slotID{m.Client, m.Slot}, m.Number}
 	switch o, known := c.outcomes[id]; {
 	case !known:
-		c.w.fail("r%d replies to %v, which no trusted replica has committed", n.id, id)
+		c.w.broken(invariant.FinalReplies, "r%d replies to %v, which no trusted replica has committed", n.id, id)
 	case o.digest != m.Digest:
-		c.w.fail("r%d replies to %v with digest %v, the model has %v", n.id, id, m.Digest, o.digest)
+		c.w.broken(invariant.FinalReplies, "r%d replies to %v with digest %v, the model has %v", n.id, id, m.Digest, o.digest)
+	case !c.mayHaveCommitted(m.Seq, m.View) && !n.driver.Info().Doubt:
+		c.w.broken(invariant.FinalReplies, "r%d replies in view %d for batch %d, which has committed only in a later one", n.id, m.View, m.Seq)
 	}
 }

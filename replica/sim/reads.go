@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"bfsd/replica/internal/invariant"
 	"bfsd/replica/wire"
 )
 
@@ -17,7 +18,7 @@ func (c *checker) finish() {
 			continue
 		}
 		if o := c.outcomes[op.id()]; !bytes.Equal(o.result, op.Result) {
-			c.w.fail("client %d accepted %q for %q, the model has %q", op.Client, clip(op.Result), clip(op.Op), clip(o.result))
+			c.w.broken(invariant.Linearizable, "client %d accepted %q for %q, the model has %q", op.Client, clip(op.Result), clip(op.Op), clip(o.result))
 		}
 	}
 	if c.w.failure == nil {
@@ -25,7 +26,7 @@ func (c *checker) finish() {
 	}
 	if c.w.failure == nil && c.w.scenario.Check != nil {
 		if wrong := c.w.scenario.Check(c.history); wrong != "" {
-			c.w.fail("%s", wrong)
+			c.w.broken(invariant.Linearizable, "%s", wrong)
 		}
 	}
 }
@@ -79,7 +80,7 @@ func (c *checker) placeReads() {
 				}
 			}
 			if !ok {
-				c.w.fail("client %d read %q with %q, which no state from batch %d to %d gives: not linearizable",
+				c.w.broken(invariant.Linearizable, "client %d read %q with %q, which no state from batch %d to %d gives: not linearizable",
 					m.op.Client, clip(m.op.Op), clip(m.op.Result), from[m.op], m.op.reached)
 				return
 			}

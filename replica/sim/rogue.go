@@ -2,6 +2,7 @@ package sim
 
 import (
 	"math/rand/v2"
+	"slices"
 
 	"bfsd/replica/auth"
 	"bfsd/replica/wire"
@@ -19,13 +20,17 @@ type rogue struct {
 	stopped bool
 }
 
-// rogueActs is the number of a rogue's actions.
+// rogueActs is the number of a rogue's actions. Each member of a crowd acts once, and is gone.
 const rogueActs = 60
 
 func newRogue(w *world, id wire.ClientID, seed uint64) *rogue {
 	r := &rogue{w: w, id: id, rng: stream(seed, streamClients+uint64(id))}
 	r.keys = &keys{self: clientPrincipal(id), world: w.plan.secret, replicas: w.plan.n, clients: w.plan.core.Clients}
-	r.live(rogueActs)
+	if w.plan.crowd {
+		w.after(r.rng.Int64N(w.plan.duration), func() { r.live(1) })
+	} else {
+		r.live(rogueActs)
+	}
 	return r
 }
 
@@ -46,11 +51,11 @@ func (r *rogue) act() {
 		r.squeeze()
 		return
 	}
-	kinds := 6
+	kinds := 7
 	if r.w.plan.harmless {
 		kinds = 1
 	}
-	switch 5 - r.rng.IntN(kinds) {
+	switch 6 - r.rng.IntN(kinds) {
 	case 0: // MACs that convince some replicas only (the "big MAC" attack)
 		r.send(r.request(r.next(), func(int) bool { return r.rng.IntN(2) == 0 }), r.all())
 	case 1: // two requests under one number, each to some replicas
@@ -73,8 +78,30 @@ func (r *rogue) act() {
 			r.number = max(r.number, number)
 		}
 		r.send(r.request(number, always), r.all())
+	case 5:
+		r.replace(1 + r.rng.IntN(4))
 	default: // a valid request
 		r.send(r.request(r.next(), always), r.all())
+	}
+}
+
+// replace gives the backups a large request, and then newer ones in its slot. The primary gets only the first, and late: it has the
+// backups' word for a request that they may have dropped.
+func (r *rogue) replace(times int) {
+	p, slot := &r.w.plan, wire.Slot(r.rng.IntN(r.w.plan.slots))
+	primary := wire.ReplicaID(r.w.view() % wire.View(p.n))
+	for i := range int64(1 + times) {
+		m := wire.NewRequest(r.id, slot, r.next(), 0, 0, slices.Repeat([]byte{'x'}, min(p.core.InlineBytes, 100)+1))
+		if err := auth.Authenticate(r.keys, m, p.n); err != nil {
+			r.w.fail("rogue %d: %v", r.id, err)
+		}
+		for to := range wire.ReplicaID(p.n) {
+			if to != primary {
+				r.w.net.send(r.keys.self, replicaPrincipal(to), wire.Encode(m), i*p.jitter)
+			} else if i == 0 {
+				r.w.net.send(r.keys.self, replicaPrincipal(to), wire.Encode(m), r.rng.Int64N(int64(2+times)*p.jitter))
+			}
+		}
 	}
 }
 

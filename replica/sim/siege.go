@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"strings"
 
+	"bfsd/replica/internal/invariant"
 	"bfsd/replica/pbft"
 	"bfsd/replica/wire"
 )
@@ -287,13 +288,13 @@ func (s *siege) traced(n *node, e pbft.Trace) {
 		*was = entry{view: e.View, at: n.Now()}
 	case pbft.TraceSlowPrimary:
 		if w.nodes[e.Replica].trusted {
-			w.fail("r%d reports the correct primary r%d as slow", n.id, e.Replica)
+			w.broken(invariant.Blameless, "r%d reports the correct primary r%d as slow", n.id, e.Replica)
 		}
 	case pbft.TraceViewChange:
 		primary := w.nodes[int(uint64(was.view)%uint64(w.plan.n))]
 		timer := e.Reason == pbft.ReasonStalled || e.Reason == pbft.ReasonTimeout
 		if lasted := n.Now() - was.at; !was.left && primary.trusted && timer && lasted < s.turn() {
-			w.fail("r%d leaves the view of the correct primary r%d after only %d ms (%v)", n.id, primary.id, lasted/millisecond, e.Reason)
+			w.broken(invariant.Blameless, "r%d leaves the view of the correct primary r%d after only %d ms (%v)", n.id, primary.id, lasted/millisecond, e.Reason)
 		}
 		was.left = true
 	default:

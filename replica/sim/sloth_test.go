@@ -7,7 +7,7 @@ func TestSlowPrimaries(t *testing.T) {
 	for seed := range uint64(60) {
 		p := draw(stream(seed, streamPlan), Options{F: 1 + int(seed%4)/3})
 		p.calmDown()
-		p.traitors, p.habits, p.rogues, p.harmless, p.episodes = nil, nil, 0, false, []episode{slowness}
+		p.traitors, p.habits, p.rogues, p.harmless, p.blameless, p.episodes = nil, nil, 0, false, false, []episode{slowness}
 		p.core.Clients = p.core.Clients[:p.clients]
 		if _, failure := run(Options{Seed: seed, Scenario: KV()}, p); failure != nil {
 			t.Error(failure)

@@ -41,6 +41,11 @@ const (
 	tipping
 	badCarrying
 	falsePromises
+	reopening
+	echoing
+	relaying
+	stuffing
+	falseNumbers
 )
 
 // habits names them all.
@@ -51,7 +56,7 @@ var habits = [...]string{
 	falseStatus: "false-status", falseDecisions: "false-decisions", falseVouchers: "false-vouchers", forgedRequests: "forged-requests",
 	badChoices: "bad-choices", replaying: "replaying", garbling: "garbling",
 	impersonating: "impersonating", plotting: "plotting", voiding: "voiding", tipping: "tipping", badCarrying: "bad-carrying",
-	falsePromises: "false-promises",
+	falsePromises: "false-promises", reopening: "reopening", echoing: "echoing", relaying: "relaying", stuffing: "stuffing", falseNumbers: "false-numbers",
 }
 
 // String implements fmt.Stringer.
@@ -65,7 +70,9 @@ type traitor struct {
 	has    [len(habits)]bool
 	member // of a conspiracy, instead of habits; nil: none
 
-	old     [][]byte // frames that it sent
+	old     [][]byte        // frames that it sent
+	heard   []*wire.Request // the last ones
+	began   *wire.NewView   // its last view as the primary
 	fakes   map[ballot][]byte
 	twisted map[ballot]bool // its proposals that were considered
 }
@@ -86,6 +93,7 @@ func (t *traitor) hears(v auth.Verified) bool {
 	if t.member != nil {
 		return t.member.hears(v)
 	}
+	t.remember(v.Message())
 	if !t.has[unfairPrimary] {
 		return true
 	}
@@ -113,6 +121,9 @@ func (t *traitor) sends(d departure) {
 	}
 	if d.to.Role == wire.RoleClient && t.has[starving] {
 		return // 2f+1 replies then need the starved replicas
+	}
+	if m, ok := d.msg.(*wire.Reply); ok && t.has[echoing] && !m.ReadOnly {
+		return // it would replace the echo
 	}
 	var delay int64
 	if _, proposal := d.msg.(*wire.PrePrepare); proposal && t.has[slowPrimary] {
@@ -210,6 +221,15 @@ func (t *traitor) tick() {
 	}
 	if t.does(voiding, 2) {
 		t.void(info)
+	}
+	if t.does(reopening, 2) {
+		t.reopen(info)
+	}
+	if t.does(relaying, 2) {
+		t.relay()
+	}
+	if t.does(stuffing, 20) {
+		t.stuff(info)
 	}
 }
 

@@ -31,6 +31,9 @@ func (t *traitor) twist(to wire.Principal, m wire.Message) wire.Message {
 			return t.twistViewChange(m)
 		}
 	case *wire.NewView:
+		if m.Replica == t.n.id {
+			t.began = m
+		}
 		if m.Replica == t.n.id && t.does(badNewViews, 2) {
 			return t.twistNewView(m)
 		}
@@ -50,6 +53,11 @@ func (t *traitor) twist(to wire.Principal, m wire.Message) wire.Message {
 			if lie.Recall = uint64(t.rng.IntN(3)); len(m.Effects) > 0 { //nolint:gosec // small
 				lie.Effects = append(slices.Clone(m.Effects), 0, 0, 0, 0, 0, 0, 0, 0)
 			}
+			return &lie
+		}
+		if t.does(falseNumbers, 4) {
+			lie := *m
+			lie.Number, lie.View, lie.ReadOnly = m.Number+1<<t.rng.IntN(60), m.View+1<<t.rng.IntN(40), false
 			return &lie
 		}
 		if m.ReadOnly && t.has[tipping] {

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 
 	"bfsd/replica/client"
+	"bfsd/replica/internal/invariant"
 	"bfsd/replica/wire"
 )
 
@@ -24,8 +25,9 @@ type user struct {
 	carries  uint64     // the replicas through which it may send large requests
 	own      *rand.Rand // draws what concerns processes
 
-	booted   int64 // when the process started
-	skew     int64 // of its clock
+	booted   int64    // when the process started
+	skew     int64    // of its clock
+	used     []uint64 // by slot: its last request number
 	calls    *client.Client
 	follower *follower // nil: it asks the replicas for everything
 	running  *session  // whose call runs at this moment
@@ -57,7 +59,7 @@ func newUser(w *world, id wire.ClientID, seed uint64) *user {
 
 // boot starts a process.
 func (u *user) boot() {
-	u.booted = u.w.now
+	u.booted, u.used = u.w.now, make([]uint64, u.w.plan.slots)
 	p := &u.w.plan
 	cfg := client.Config{
 		ID: u.id, N: p.n, Keys: u.keys, Send: u.send, Time: &userTime{u}, Draw: u.rng.Float64, Log: silence,
@@ -240,6 +242,7 @@ func (s *session) resume() {
 func (s *session) giveUp() {
 	s.u.w.tracef("c%d/%d #%d: %v", s.u.id, s.index, s.number, s.err)
 	s.u.w.stats.Overtaken++
+	s.u.w.check.overtaken(&s.u.w.check.history[s.at])
 	if f := s.u.follower; f != nil && !s.isRead {
 		f.ledger.Unclear(s.out.Slot, touches(s.op))
 	}
@@ -278,6 +281,10 @@ func (s *session) sends(to wire.Principal, frame []byte) {
 		return // a FOLLOW, or a question about earlier requests
 	}
 	if s.number != r.Number { // a read gets a new one if an earlier process's request has overtaken it
+		if r.Number <= s.u.used[r.Slot] {
+			s.u.w.broken(invariant.RequestNumbers, "client %d uses the number %d after %d", s.u.id, r.Number, s.u.used[r.Slot])
+		}
+		s.u.used[r.Slot] = r.Number
 		s.number, s.seen = r.Number, 0
 		s.u.slots[r.Slot] = s
 		s.u.w.check.sent(s.at, r.Slot, r.Number)

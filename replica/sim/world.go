@@ -30,6 +30,7 @@ type world struct {
 	prompt  bool  // service must return in time (patience.go)
 	faultAt int64 // when a fault last began or ended
 	faults  int   // how often faults began or ended
+	stalled int64 // until then no disk completes a sync that begins now
 	churned bool  // many views changed, so timeouts have doubled
 
 	calm     bool                                         // the liveness phase

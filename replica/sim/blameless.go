@@ -1,0 +1,107 @@
+package sim
+
+import (
+	"math/rand/v2"
+
+	"bfsd/replica/internal/invariant"
+	"bfsd/replica/pbft"
+)
+
+// In a blameless run nobody is faulty, and the primary keeps running. So no timer may end a view, whatever else happens.
+
+// stallMax is the longest time for which all disks stall.
+const stallMax = 5 * second
+
+// drawBlameless makes such a run. The timers are those that ship.
+func (p *plan) drawBlameless(rng *rand.Rand) {
+	p.calmDown()
+	p.blameless, p.traitors, p.habits, p.rogues, p.squeezing = true, nil, nil, 0, false
+	p.linked, p.hashing = true, 0
+	c := &p.core
+	c.ViewChangeTimeout, c.StatusInterval, c.FetchDelay, c.RefuseDelay, c.IdleStatusEvery = 0, 0, 0, 0, 0
+	c.Defaults()
+	p.requestTimeout = 150 * millisecond
+	switch rng.IntN(3) {
+	case 0:
+		p.episodes, p.sync = []episode{stalls, stalls}, max(p.sync, 100*microsecond)
+	case 1:
+		p.episodes = []episode{oldBackup}
+		p.carrying, p.following, p.core.InlineBytes = false, false, 1
+	default:
+		p.episodes = []episode{backups}
+		p.volatile, c.Volatile, c.EarlyPropose, p.sync = true, true, false, 0
+	}
+}
+
+// leaves checks why a replica leaves a view in a blameless run.
+func (c *checker) leaves(n *node, e pbft.Trace) {
+	switch e.Reason {
+	case pbft.ReasonRejoining, pbft.ReasonJoined, pbft.ReasonPrimaryLeft:
+		if c.w.plan.volatile {
+			return // the others follow a replica that has rejoined
+		}
+	default:
+	}
+	c.w.broken(invariant.Blameless, "r%d leaves the view before %d (%v), although nobody is faulty", n.id, e.View, e.Reason)
+}
+
+// stallDisks is an episode in which all disks stall together, as on shared storage, while the clients work or before they begin.
+func (w *world) stallDisks() {
+	w.noteFault()
+	w.prompt = false
+	w.addOperations(1 + w.faultRNG.IntN(6))
+	w.pass(w.faultRNG.Int64N(20 * millisecond))
+	w.stalled = w.now + w.faultRNG.Int64N(stallMax)
+	w.tracef("all disks stall until %.3f", float64(w.stalled)/1e9)
+	w.addOperations(1)
+	w.pass(w.stalled - w.now)
+	w.noteFault()
+	w.prompt = true
+	w.awaitRecovery()
+}
+
+// restartBackups is an episode in which the backups restart in turn, while the clients work.
+func (w *world) restartBackups() {
+	for _, i := range w.faultRNG.Perm(w.plan.n)[:3] {
+		if n := w.nodes[i]; n != w.primary() && w.failure == nil {
+			w.stop(n)
+			w.noteFault()
+			n.start()
+			for range 100 {
+				if w.addOperations(1); w.runUntil(w.now+w.plan.core.StatusInterval, w.whole) {
+					break
+				}
+			}
+			w.awaitRecovery()
+		}
+	}
+}
+
+// workBesideOld is an episode of an upgrade: f backups still send no REQUEST-ACK, and another one is being restarted. The quorum that works
+// needs the old ones, and no call may have to wait until its client repeats it.
+func (w *world) workBesideOld() {
+	var backups []*node
+	for _, i := range w.faultRNG.Perm(w.plan.n) {
+		if w.nodes[i] != w.primary() {
+			backups = append(backups, w.nodes[i])
+		}
+	}
+	away, old := backups[0], backups[1:][:w.plan.f]
+	for _, n := range old {
+		n.old = true
+	}
+	w.stop(away)
+	w.pass(w.plan.core.StatusInterval)
+	s := w.clients[0].sessions[0]
+	for range 8 {
+		s.goal++
+		s.begin()
+		if w.awaitResults(); !s.isRead && w.now-s.begun >= w.plan.requestTimeout {
+			w.broken(invariant.Blameless, "%q takes %d ms beside replicas that acknowledge no requests, although a quorum works", clip(s.op), (w.now-s.begun)/millisecond)
+		}
+	}
+	for _, n := range old {
+		n.old = false
+	}
+	w.resume(away)
+}

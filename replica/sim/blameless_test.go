@@ -1,0 +1,24 @@
+package sim
+
+import (
+	"slices"
+	"testing"
+)
+
+// However long all disks stall together, up to five seconds, nobody leaves view 0.
+func TestDisksThatStallTogetherEndNoView(t *testing.T) {
+	runs := 0
+	for seed := uint64(1); runs < 40; seed++ {
+		o := Options{Seed: seed, Scenario: KV()}
+		p := draw(stream(seed, streamPlan), o)
+		if !slices.Contains(p.episodes, stalls) {
+			continue
+		}
+		runs++
+		if stats, f := run(o, p); f != nil {
+			t.Error(f)
+		} else if stats.NewViews > 0 || stats.Episodes[stalls] == 0 {
+			t.Errorf("seed %d: %d stalls, and replicas have entered %d views", seed, stats.Episodes[stalls], stats.NewViews)
+		}
+	}
+}
