@@ -15,7 +15,18 @@ func TestOperationsHaveTheBytesOfTheSecondRules(t *testing.T) {
 	for seed, want := range []string{
 		"f849795ea88b97b6", "9b533a0b1db84256", "7a853ccab316fbfa", "dae5c252f06e7e9b", "72e74c6f47da6b13", "df732b43d55934d9",
 	} {
-		if got := releasedHistory(uint64(seed), 3000); got != want {
+		if got := releasedHistory(2, uint64(seed), 3000); got != want {
+			t.Errorf("history %d: %s, want %s", seed, got, want)
+		}
+	}
+}
+
+// The same for release 0.3 (commit 542be88) and the rules of version 3.
+func TestOperationsHaveTheBytesOfTheThirdRules(t *testing.T) {
+	for seed, want := range []string{
+		"aa7cb8d312f83eb3", "e398535fdda6df44", "864ba9b60e170c87", "f52151abf99ffd1e", "99256e49f26369dd", "cf83aa2bab80d6cf",
+	} {
+		if got := releasedHistory(3, uint64(seed), 3000); got != want {
 			t.Errorf("history %d: %s, want %s", seed, got, want)
 		}
 	}
@@ -23,14 +34,14 @@ func TestOperationsHaveTheBytesOfTheSecondRules(t *testing.T) {
 
 // releasedHistory runs random operations by several users, machines and front ends, while operators change the exports. It returns a
 // digest of all results and of their descriptions for copies, and of the state after every hundred operations.
-func releasedHistory(seed uint64, steps int) string {
+func releasedHistory(rules Rules, seed uint64, steps int) string {
 	const second = Time(1e9)
 	r, now, sum := rand.New(rand.NewPCG(seed, 2)), 1e9*second, sha256.New()
 	exports := []Export{
 		{Path: "/"}, {Path: "/a", FrontEnds: []FrontEnd{1}}, {Path: "/a", ReadOnly: true}, {Path: "/b", Squash: SquashRoot, AnonUID: 9, AnonGID: 9},
 	}
 	signed := func(MemberKeys, []byte, []byte) bool { return true }
-	fs := New(Config{Seed: Seed{1}, Mode: 0o777, Rules: 2, Duplicates: 64, MaxBytes: 1 << 22, Exports: exports, Signed: signed})
+	fs := New(Config{Seed: Seed{1}, Mode: 0o777, Rules: rules, Duplicates: 64, MaxBytes: 1 << 22, Exports: exports, Signed: signed})
 	one := func(n uint32) uint32 { return r.Uint32N(n) }
 	name := func() string { return string(rune('a' + r.IntN(6))) }
 	var dirs, files []Handle

@@ -18,6 +18,7 @@ import (
 var releases = map[string]string{
 	"ee8dc4c": "another build of bfsd wrote it",
 	"22e4d6d": "start the release that wrote it",
+	"542be88": "start the release that wrote it",
 }
 
 // buildCommit builds a release from the repository's history.

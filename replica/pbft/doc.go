@@ -7,7 +7,7 @@
 // only auth.Verified messages, and operations and results are bytes.
 //
 // Start reading at event.go and effect.go, the contract with the driver, then core.go, then the normal case in the
-// order of a request's life: request.go, normal.go, slot.go, execute.go, checkpoint.go. The rest repairs: status.go and
+// order of a request's life: request.go, pending.go, normal.go, slot.go, execute.go, checkpoint.go. The rest repairs: status.go and
 // contents.go (retransmission), viewchange.go, newview.go, timers.go, transfer.go, refuse.go, restart.go, rejoin.go.
-// PROTOCOL.md describes the protocol and its differences from the paper.
+// PROTOCOL.md describes the protocol, its differences from the paper, and the invariants that check.go tests.
 package pbft

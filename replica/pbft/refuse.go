@@ -7,7 +7,7 @@ import (
 	"bfsd/replica/wire"
 )
 
-// A proposal that too few replicas can accept leaves its view no other way out than a view change. f+1 REFUSEs begin it at once: see
+// A proposal that too few replicas can accept leaves its view no other way out than a view change. All join f+1 REFUSEs, and leave at once: see
 // "Which requests are proposed" in PROTOCOL.md.
 
 // refuseState is what a replica knows of refusals.

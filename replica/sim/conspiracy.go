@@ -22,6 +22,8 @@ func (w *world) conspire() {
 			}
 		case slandered:
 			slander(newCourtier(w, wire.ClientID(clientBase+w.plan.clients)))
+		case crowded:
+			w.crowdIn(0)
 		case clinged:
 			w.cling()
 		case hoarded:

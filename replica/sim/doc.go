@@ -19,8 +19,11 @@
 // On request a run is a siege instead (siege.go): faulty replicas and clients choose victims in a group that is otherwise well, and react
 // to them. Each call of a correct client then has a bound.
 //
-// The checkers (checker.go, promises.go, reads.go, kvcheck.go) observe replicas and clients from outside, and share no
-// code with the protocol.
+// In some rows of episodes the traitors recover and others take their place (moving.go). In blameless runs nobody is faulty, and
+// no timer may end a view (blameless.go).
+//
+// The checkers test the numbered invariants of PROTOCOL.md. After each event a core checks itself. The rest (steps.go, checker.go,
+// promises.go, reads.go, kvcheck.go) observe replicas and clients from outside, and share no code with the protocol.
 //
 // The package knows no file system: a Scenario has the service and the clients' operations. KV is a small one; `bfsd
 // sim` adds the file system.

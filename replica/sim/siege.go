@@ -49,10 +49,11 @@ const (
 	delayed                 // replicas that pass large requests on late: latecarrier.go
 	hoarded                 // a client that leaves large requests behind: hoarding.go
 	slandered               // a client that makes a correct primary look slow: courtier.go
+	crowded                 // hundreds of clients that take turns at that: crowd.go
 	schemes
 )
 
-var schemeNames = [schemes]string{liars: "liars", twins: "twins", courted: "courted", clinged: "clinging", delayed: "late-carriers", hoarded: "hoarding", slandered: "slander"}
+var schemeNames = [schemes]string{liars: "liars", twins: "twins", courted: "courted", clinged: "clinging", delayed: "late-carriers", hoarded: "hoarding", slandered: "slander", crowded: "crowd"}
 
 // String implements fmt.Stringer.
 func (s scheme) String() string { return schemeNames[s] }
@@ -74,7 +75,9 @@ func (p *plan) drawSiege(o Options) {
 	if rng.IntN(8) == 0 {
 		s.length *= 4
 	}
-	s.schemes = plots[rng.IntN(len(plots))]
+	if s.schemes = plots[rng.IntN(len(plots))]; p.secret>>40%16 == 0 {
+		s.schemes = []scheme{crowded}
+	}
 	p.calmDown()
 	if o.F == 0 && rng.IntN(4) > 0 {
 		p.f = 1 // larger groups take longer to simulate
@@ -87,6 +90,8 @@ func (p *plan) drawSiege(o Options) {
 	switch {
 	case s.has(clinged):
 		p.rogues = clinging
+	case s.has(crowded):
+		p.rogues, p.core.Slots = crowdSize, 1
 	case s.has(delayed):
 		p.carrying, p.following, p.core.InlineBytes, s.length = true, false, 1, 8*second
 	case s.has(hoarded):
@@ -94,7 +99,7 @@ func (p *plan) drawSiege(o Options) {
 	case s.has(slandered):
 		p.f, p.n, p.core.F, p.rogues, s.length = 1, 4, 1, 1, 40*second
 	}
-	if len(s.schemes) > 1 || !s.has(courted) && !s.has(clinged) && !s.has(slandered) {
+	if len(s.schemes) > 1 || !s.has(courted) && !s.has(clinged) && !s.has(slandered) && !s.has(crowded) {
 		for _, id := range rng.Perm(p.n)[:p.f] {
 			p.traitors = append(p.traitors, wire.ReplicaID(id))
 		}
