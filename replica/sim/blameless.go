@@ -36,7 +36,7 @@ func (p *plan) drawBlameless(rng *rand.Rand) {
 // leaves checks why a replica leaves a view in a blameless run.
 func (c *checker) leaves(n *node, e pbft.Trace) {
 	switch e.Reason {
-	case pbft.ReasonRejoining, pbft.ReasonJoined, pbft.ReasonPrimaryLeft:
+	case pbft.ReasonRejoining, pbft.ReasonStray, pbft.ReasonJoined, pbft.ReasonPrimaryLeft:
 		if c.w.plan.volatile {
 			return // the others follow a replica that has rejoined
 		}

@@ -367,7 +367,6 @@ func (c *checker) accepted(at int, result []byte, ordered bool) {
 		c.stats.Reads++
 		return
 	}
-	c.stands(op)
 	if o, known := c.outcomes[op.id()]; known && !bytes.Equal(o.result, result) {
 		c.w.broken(invariant.Linearizable, "client %d accepted %q for %q, the model has %q", op.Client, clip(result), clip(op.Op), clip(o.result))
 	}

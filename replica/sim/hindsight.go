@@ -91,8 +91,20 @@ func (w *world) undo() {
 	}
 	w.runUntil(w.now+8*w.plan.core.ViewChangeTimeout, func() bool { return w.view() > before || w.idle() })
 	clear(w.net.deaf)
+	missed := []wire.Kind{wire.KindPrePrepare, wire.KindPrepare, wire.KindCommit, wire.KindDecided, wire.KindRequest}
+	if w.faultRNG.IntN(3) == 0 { // they learn what the new view decides, but not that it has begun
+		missed = []wire.Kind{wire.KindViewChange, wire.KindNewView}
+		w.net.heal()
+	}
 	for _, i := range early {
-		w.net.deafen(w.nodes[i].keys.self, wire.KindPrePrepare, wire.KindPrepare, wire.KindCommit, wire.KindDecided, wire.KindRequest)
+		w.net.deafen(w.nodes[i].keys.self, missed...)
+	}
+	if w.faultRNG.IntN(2) == 0 { // the clients miss the tentative replies of the new view, and get final ones
+		for _, u := range w.clients {
+			w.net.deafen(u.keys.self, wire.KindReply)
+		}
+		w.pass(w.plan.core.ViewChangeTimeout / 2)
+		clear(w.net.deaf[w.plan.n:])
 	}
 	w.runUntil(w.now+4*w.plan.core.ViewChangeTimeout, w.idle)
 	w.net.heal()

@@ -131,19 +131,23 @@ func (c *checker) runs(id requestID, at ballot) {
 }
 
 // stands checks, at the moment when a client accepts the result of an ordered operation, that no quorum can answer a read without it.
-func (c *checker) stands(op *Operation) {
+// Only the set of replicas that have replied counts: the others may be holding back their replies for a client that follows.
+func (c *checker) stands(op *Operation, replied uint64) {
 	place := c.ran[op.id()].seq
 	if o, known := c.outcomes[op.id()]; known {
 		place = o.seq
 	}
 	standing := 0
 	for _, n := range c.w.nodes {
-		if n.trusted && (!n.up || n.driver.Info().Doubt || n.driver.Core().ReadsFrom() >= place) { // for one that is down, see compareWithLog
+		if !n.trusted || replied>>n.id&1 == 0 {
+			continue
+		}
+		if !n.up || n.driver.Info().Doubt || n.driver.Core().ReadsFrom() >= place { // for one that is down, see compareWithLog
 			standing++
 		}
 	}
 	if place == 0 || standing < c.w.trustedQuorum() {
-		c.w.broken(invariant.Standing, "client %d accepts a result for %q of batch %d, for which only %d correct replicas stand", op.Client, clip(op.Op), place, standing)
+		c.w.broken(invariant.Standing, "client %d accepts a result for %q of batch %d, for which only %d of the correct repliers stand", op.Client, clip(op.Op), place, standing)
 	}
 }
 

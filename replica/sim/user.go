@@ -127,8 +127,22 @@ func (u *user) arrive(from wire.Principal, frame []byte) {
 	if u.w.out != nil {
 		u.w.tracef("%v → c%d %s", short(from), u.id, traced{frame})
 	}
+	u.noteReply(from, frame)
 	u.calls.Receive(from, frame)
 	u.wake()
+}
+
+// noteReply keeps track of the replicas that have replied to each call.
+func (u *user) noteReply(from wire.Principal, frame []byte) {
+	if wire.Kind(frame[0]) != wire.KindReply {
+		return
+	}
+	m, _ := wire.Decode(frame) // traitors send garbage
+	if r, ok := m.(*wire.Reply); ok && !r.ReadOnly && int64(r.Slot) < int64(len(u.slots)) {
+		if s := u.slots[r.Slot]; s != nil && s.number == r.Number {
+			s.replied |= 1 << from.ID
+		}
+	}
 }
 
 // lost tells the client that a replica has stopped.
@@ -161,21 +175,22 @@ type session struct {
 	wished     []byte // the next operation, if it is not the workload's
 	wishedRead bool
 
-	open   bool // a call is in progress
-	op     []byte
-	isRead bool
-	at     int // the call's index in the history
-	begun  int64
-	number uint64 // 0: nothing was sent yet
-	frame  *byte  // the latest request
-	seen   uint64 // the replicas to which the request was sent
-	out    client.Outcome
-	err    error
-	next   func() (struct{}, bool) // continues the call until it waits
-	yield  func(struct{}) bool
-	stop   func()
-	cancel context.CancelFunc
-	over   bool // the call must not wait any more
+	open    bool // a call is in progress
+	op      []byte
+	isRead  bool
+	at      int // the call's index in the history
+	begun   int64
+	number  uint64 // 0: nothing was sent yet
+	frame   *byte  // the latest request
+	seen    uint64 // the replicas to which the request was sent
+	replied uint64 // those whose replies to it have arrived, as an ordered request
+	out     client.Outcome
+	err     error
+	next    func() (struct{}, bool) // continues the call until it waits
+	yield   func(struct{}) bool
+	stop    func()
+	cancel  context.CancelFunc
+	over    bool // the call must not wait any more
 }
 
 // begin makes the next call, unless one is in progress or the goal is reached.
@@ -285,7 +300,7 @@ func (s *session) sends(to wire.Principal, frame []byte) {
 			s.u.w.broken(invariant.RequestNumbers, "client %d uses the number %d after %d", s.u.id, r.Number, s.u.used[r.Slot])
 		}
 		s.u.used[r.Slot] = r.Number
-		s.number, s.seen = r.Number, 0
+		s.number, s.seen, s.replied = r.Number, 0, 0
 		s.u.slots[r.Slot] = s
 		s.u.w.check.sent(s.at, r.Slot, r.Number)
 	}
@@ -305,6 +320,9 @@ func (s *session) finish(result []byte, ordered bool) {
 	w.inTime(s)
 	s.last = result
 	w.tracef("c%d/%d #%d has its result %q after %d ms", u.id, s.index, s.number, clip(result), (w.now-s.begun)/millisecond)
+	if ordered {
+		w.check.stands(&w.check.history[s.at], s.replied)
+	}
 	w.check.accepted(s.at, result, ordered)
 	if w.onResult != nil {
 		w.onResult(u.id, s.isRead, w.now-s.begun)
