@@ -163,3 +163,30 @@ func TestAReplicaInDoubtFollowsNoOther(t *testing.T) {
 		}
 	}
 }
+
+// A new replica has estimated a view from the others' answers when its last voucher comes. Back in view 0, it must time the requests that wait.
+func TestANewReplicaThatReturnsToViewZeroRunsItsTimer(t *testing.T) {
+	c := newCluster(t, 1, nil, alice)
+	c.route = func(envelope) []int64 { return nil }
+	n := c.nodes[3]
+	n.crash()
+	n.log, n.doubt = nil, &Doubt{Nonce: 7, New: true}
+	n.start()
+	answer := func(from wire.ReplicaID, sound, vouched bool) {
+		c.arrive(envelope{from: authtest.Replica(from), to: authtest.Replica(3), frame: wire.Encode(&wire.ReplyStable{Replica: from, Nonce: 7, Sound: sound, Vouched: vouched})})
+	}
+	for id := range wire.ReplicaID(3) {
+		c.arrive(envelope{from: authtest.Replica(id), to: authtest.Replica(3), frame: wire.Encode(&wire.Vouch{Replica: id, Client: alice, Number: 1, Digest: wire.Digest{1}})})
+	}
+	answer(0, true, true)
+	answer(1, true, false)
+	answer(2, true, false)
+	if i := n.core.Info(); i.View != 1 || i.Waiting != 1 {
+		t.Fatalf("after three answers: %+v", i)
+	}
+	n.core.rejoin.answers[1] = nil // in larger groups further replicas answer
+	answer(1, true, true)
+	if i := n.core.Info(); i.View != 0 || !i.Active || n.core.timer.deadline == 0 {
+		t.Errorf("deadline %d: %+v", n.core.timer.deadline, i)
+	}
+}
