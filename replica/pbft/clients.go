@@ -58,6 +58,7 @@ type clientSlot struct {
 	heard    []int64  // by replica: when that last came; nil: none ever has
 	vouched  int64    // when this replica vouched
 	since    int64    // when a quorum began to wait
+	excused  int64    // how much of that time this replica was held up itself (excuse.go)
 	reminded bool     // the others were reminded of that
 	high     wire.Seq // the high water mark at that time
 	waiting  vouch    // the request that a quorum vouched for; not final while the slot is in timerState.waiting

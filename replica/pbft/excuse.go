@@ -29,10 +29,18 @@ func (c *Core) excuse(unsynced int64) {
 	gap := c.now - t.ticked
 	t.ticked = c.now
 	stalled := unsynced > timeout/slackShare && (len(t.waiting) == 0 || c.now-t.waiting[0].since < stalledMost*timeout)
-	if stalled || gap > timeout/stoppedShare || c.active && c.fetch.active {
-		c.pace.since = c.now
-	} else if gap -= tickMost; gap <= 0 {
+	counted := tickMost
+	if stalled {
+		counted = 0
+	}
+	if gap > timeout/stoppedShare || c.active && c.fetch.active {
+		c.pace.since, counted = c.now, 0
+	}
+	if gap -= counted; gap <= 0 {
 		return
+	}
+	for _, cs := range t.waiting {
+		cs.excused += max(0, min(gap, c.now-cs.since-counted))
 	}
 	for _, since := range []*int64{&t.stalledSince, &t.since, &t.turn} {
 		*since = min(c.now, *since+gap)
@@ -40,6 +48,11 @@ func (c *Core) excuse(unsynced int64) {
 	if t.deadline != 0 {
 		t.deadline = c.turnEnds()
 	}
+}
+
+// heldUp is how long this replica has been held up while a slot's request waited. After a pause, messages may come before the next Tick.
+func (c *Core) heldUp(cs *clientSlot) int64 {
+	return cs.excused + max(0, c.now-max(c.timer.ticked, cs.since)-tickMost)
 }
 
 // probeDisk writes a record without meaning when the primary is late. A backup that gets no proposal has nothing else to write,

@@ -1,10 +1,55 @@
 package pbft
 
 import (
+	"math/rand/v2"
 	"testing"
 
 	"bfsd/replica/wire"
 )
+
+// syncsTake tells the cores that their disks take some time for each sync. Messages do not wait for it.
+func (c *cluster) syncsTake(sync int64) {
+	began := make([]int64, len(c.nodes))
+	c.unsynced = func(n *node) int64 {
+		if waited := c.now - began[n.id]; began[n.id] != 0 && waited < sync {
+			return waited
+		}
+		return 0
+	}
+	c.trace = func(n *node, e Effect) {
+		if _, ok := e.(Persist); ok && c.unsynced(n) == 0 {
+			began[n.id] = c.now
+		}
+	}
+}
+
+// Disks that are always slow excuse a slow primary for their own time, not for all of its delay.
+func TestASlowPrimaryDoesNotHideBehindSlowDisks(t *testing.T) {
+	for _, sync := range []int64{10 * millisecond, 35 * millisecond, 50 * millisecond} {
+		c := newCluster(t, 1, func(cfg *Config) { cfg.CheckpointInterval, cfg.ViewChangeTimeout = 64, 400*millisecond }, alice)
+		c.syncsTake(sync)
+		var late int64
+		c.route = func(e envelope) []int64 {
+			switch e.msg.(type) {
+			case *wire.PrePrepare:
+				return []int64{100*microsecond + late}
+			case *wire.Prepare, *wire.Commit:
+				return []int64{100*microsecond + sync}
+			}
+			return []int64{100 * microsecond}
+		}
+		u := &caller{c: c, rng: rand.New(rand.NewPCG(3, 4))}
+		if u.calls(30); c.nodes[3].core.view != 0 {
+			t.Errorf("syncs of %d ms: a correct primary is replaced", sync/millisecond)
+		}
+		late = 350 * millisecond
+		for began := c.now; c.nodes[3].core.view == 0; u.call() {
+			if c.now-began > 3000*millisecond {
+				t.Fatalf("syncs of %d ms: the slow primary is still in office after 3 s", sync/millisecond)
+			}
+		}
+	}
+}
 
 // The primary is mute, and all backups have a request. They excuse it for the time in which their own machines hold them up, and no longer.
 func TestOwnDelaysExcuseThePrimaryForNoLonger(t *testing.T) {
@@ -26,18 +71,7 @@ func TestOwnDelaysExcuseThePrimaryForNoLonger(t *testing.T) {
 			c.order(1, 1)
 			c.pass(timeout)
 			c.silence(0)
-			var recorded [4]int64
-			c.trace = func(n *node, e Effect) {
-				if _, ok := e.(Persist); ok {
-					recorded[n.id] = c.now
-				}
-			}
-			c.unsynced = func(n *node) int64 {
-				if waited := c.now - recorded[n.id]; recorded[n.id] != 0 && waited < tc.sync {
-					return waited
-				}
-				return 0
-			}
+			c.syncsTake(tc.sync)
 			began := c.now
 			for ticks := 0; c.nodes[1].core.view == 0 && c.now-began <= tc.most; ticks++ {
 				if ticks%100 == 0 {

@@ -123,7 +123,7 @@ func (c *Core) judge(cs *clientSlot, r *wire.Request, s *slot) {
 		if excused {
 			return
 		}
-		late = max(0, c.pace.arrived-from)
+		late = max(0, c.pace.arrived-from-c.heldUp(cs))
 	}
 	limit := c.cfg.ViewChangeTimeout / paceShare
 	a := c.clients.account(cs.client)

@@ -164,7 +164,7 @@ func (c *Core) startWaiting(cs *clientSlot) {
 		return
 	}
 	if cs.one(cs.waiting) != cs.one(v) { // a retransmission begins no new wait, or a primary could always wait for it
-		cs.since, cs.high = c.now, c.window.high()
+		cs.since, cs.excused, cs.high = c.now, 0, c.window.high()
 	}
 	cs.reminded = cs.reminded && cs.waiting == v
 	cs.waiting = v

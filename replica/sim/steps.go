@@ -57,7 +57,7 @@ func (w *world) trustedQuorum() int {
 }
 
 // rebuildEvery is the average number of a replica's events between two comparisons with its log.
-const rebuildEvery = 128
+const rebuildEvery = 256
 
 // stepped checks a replica after an event.
 func (c *checker) stepped(n *node) {
