@@ -37,6 +37,7 @@ func (c *Core) tickExpiry(out *Effects) {
 			c.expirePeer(id, before)
 		}
 	}
+	c.refuse.by[c.me].expire(before)
 	c.expireClients(before, out)
 }
 

@@ -84,21 +84,24 @@ func (c *Core) onRefuse(m *wire.Refuse, out *Effects) {
 // onStuck joins f+1 replicas that are stuck in a view, and leaves the view when 2f+1 have joined, as with BLAME: a faulty replica can
 // show its REFUSE to one replica alone, which must not leave alone. Replicas of release 0.2 cannot join.
 func (c *Core) onStuck(m *wire.Refuse, out *Effects) {
-	if own := &c.refuse.by[m.Replica]; !own.set || own.view < m.View || own.view == m.View && own.digest != wire.NullDigest {
+	switch own := &c.refuse.by[m.Replica]; {
+	case own.set && own.view == m.View && own.digest == wire.NullDigest:
+		own.at = c.now
+	case !own.set || own.view <= m.View:
 		*own = vote{set: true, view: m.View, digest: m.Lacks, at: c.now}
 	}
-	stuck := c.countRefusals(m)
-	if stuck < c.cfg.weak() {
+	stuck := c.refusers(m)
+	if bits.OnesCount64(stuck) < c.cfg.weak() {
 		return
 	}
 	c.beCautious()
 	switch mine := c.refuse.by[c.me]; {
 	case !c.active || c.rejoin.doubt || m.View != c.view:
-	case !mine.set || mine.view != c.view || mine.digest != wire.NullDigest:
+	case !mine.set || mine.view != c.view || mine.digest != wire.NullDigest || c.now-mine.at > c.cfg.ViewChangeTimeout: // the others forget old ones
 		join := &wire.Refuse{View: c.view, Replica: c.me, Stuck: true}
 		out.add(Broadcast{Msg: join})
 		c.onStuck(join, out)
-	case stuck+bits.OnesCount64(c.old) >= c.cfg.quorum():
+	case bits.OnesCount64(stuck|c.old) >= c.cfg.quorum():
 		c.trace(TraceAbandoned, 0, wire.NullDigest, c.primary(c.view), out)
 		c.startViewChange(c.view+1, ReasonRefused, out)
 	}
@@ -124,14 +127,14 @@ func (c *Core) beCautious() {
 	c.caution.begin(c.now, c.cfg.ViewChangeTimeout)
 }
 
-// countRefusals counts the replicas that are stuck like the sender of a REFUSE, or have left its view. A primary does not wait for the last
+// refusers is the set of replicas that are stuck like the sender of a REFUSE, or have left its view. A primary does not wait for the last
 // f copies of a large request, so each backup lacks one now and then: such refusals count only for their batch, until somebody sends one
 // that names none.
-func (c *Core) countRefusals(m *wire.Refuse) (stuck int) {
+func (c *Core) refusers(m *wire.Refuse) (stuck uint64) {
 	forAll := count(c.refuse.by, m.View, wire.NullDigest) > 0
 	for id, v := range c.refuse.by {
 		if v.set && v.view == m.View && (forAll || v.digest == m.Lacks) || m.View == c.view && c.hasLeft(wire.ReplicaID(id)) {
-			stuck++
+			stuck |= 1 << id
 		}
 	}
 	return stuck

@@ -1,0 +1,45 @@
+package pbft
+
+import (
+	"testing"
+
+	"bfsd/replica/wire"
+)
+
+// refuses makes a correct replica refuse its view once.
+func (c *cluster) refuses(id wire.ReplicaID, lacks wire.Digest) {
+	own := &wire.Refuse{Replica: id, Stuck: true, Lacks: lacks}
+	c.nodes[id].broadcast(own)
+	c.nodes[id].core.onRefuse(own, new(Effects))
+	c.nodes[id].cut()
+	c.pass(5 * millisecond)
+}
+
+// The faulty replica 3 shows its REFUSE to replica 2 alone, which has refused the view itself.
+func TestNoRefusalCountsTwiceOrForOneReplicaAlone(t *testing.T) {
+	for name, before := range map[string]func(c *cluster){
+		"the others have forgotten that": func(c *cluster) {
+			c.refuses(2, wire.NullDigest)
+			c.pass(2 * c.nodes[0].core.cfg.ClaimLifetime())
+			c.refuses(1, wire.Digest{'X'})
+		},
+		"the liar poses as an old release": func(c *cluster) {
+			for _, n := range c.nodes[:3] {
+				n.old = 1 << 3
+			}
+			c.pass(10 * millisecond)
+			c.refuses(2, wire.NullDigest)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(t, 1, nil, alice)
+			c.silence(3)
+			before(c)
+			c.says(3, &wire.Refuse{Replica: 3, Stuck: true}, 2)
+			c.pass(1000 * millisecond)
+			if a, b, alone := c.nodes[0].core.view, c.nodes[1].core.view, c.nodes[2].core.view; a != alone || b != alone {
+				t.Errorf("a second later the correct replicas are in the views %d, %d and %d", a, b, alone)
+			}
+		})
+	}
+}
