@@ -130,7 +130,7 @@ func (d *Driver) Begin() {
 
 // Tick lets time pass. lost is the set of replicas to which all links are broken.
 func (d *Driver) Tick(lost uint64) {
-	d.Step(pbft.Tick{Lost: lost, Old: d.Old, Unsynced: d.Unsynced})
+	d.Step(pbft.Tick{Lost: lost, Old: d.rules.credible(d.Old), Unsynced: d.Unsynced})
 	d.followers.tick()
 	d.rules.look(d)
 }

@@ -92,6 +92,8 @@ const (
 	rulesRepeat = time.Second
 	// rulesLink is the first protocol version whose links carry RULES.
 	rulesLink = 3
+	// rulesAcks is the first version of the rules that only releases with REQUEST-ACK support.
+	rulesAcks = 3
 )
 
 func newRules(d *Driver, c DriverConfig) *rules {
@@ -101,6 +103,15 @@ func newRules(d *Driver, c DriverConfig) *rules {
 		r.own.Supported = cmp.Or(c.Supported, r.service.SupportedRules())
 	}
 	return r
+}
+
+// credible returns the replicas that claim to run a release without REQUEST-ACK, unless the rules in force exclude such a release. A faulty
+// replica could otherwise make primaries propose requests that are not assured.
+func (r *rules) credible(old uint64) uint64 {
+	if r.service != nil && r.service.Rules() >= rulesAcks {
+		return 0
+	}
+	return old
 }
 
 // hear stores another replica's stages. It runs on the link's reader goroutine.
