@@ -13,6 +13,9 @@ const (
 	stoppedShare = 4
 	// stalledMost is how long a slow disk may excuse the primary for one request, in timeouts. A faulty primary can keep the disks busy.
 	stalledMost = 32
+	// strainMost bounds timerState.strain, in timeouts. It fades by 1/strainFades of the time that passes.
+	strainMost  = 2
+	strainFades = 4
 )
 
 // wait identifies a time without progress.
@@ -27,7 +30,7 @@ type wait struct {
 func (c *Core) excuse(unsynced int64) {
 	t, timeout := &c.timer, c.cfg.ViewChangeTimeout
 	gap := c.now - t.ticked
-	t.ticked = c.now
+	t.ticked, t.strain = c.now, max(0, t.strain-gap/strainFades)
 	stalled := unsynced > timeout/slackShare && (len(t.waiting) == 0 || c.now-t.waiting[0].since < stalledMost*timeout)
 	counted := tickMost
 	if stalled {
@@ -39,8 +42,11 @@ func (c *Core) excuse(unsynced int64) {
 	if gap -= counted; gap <= 0 {
 		return
 	}
-	for _, cs := range t.waiting {
-		cs.excused += max(0, min(gap, c.now-cs.since-counted))
+	for i, cs := range t.waiting {
+		lost := max(0, min(gap, c.now-cs.since-counted))
+		if cs.excused += lost; i == 0 {
+			t.strain = min(t.strain+2*lost, strainMost*timeout)
+		}
 	}
 	for _, since := range []*int64{&t.stalledSince, &t.since, &t.turn} {
 		*since = min(c.now, *since+gap)
@@ -48,6 +54,15 @@ func (c *Core) excuse(unsynced int64) {
 	if t.deadline != 0 {
 		t.deadline = c.turnEnds()
 	}
+}
+
+// grace is the time that a primary gets beyond the timeout. A batch also waits twice for other replicas, whose machines hold them up at
+// other moments than this one, but probably as long. A primary that has said nothing since the first request began to wait gets none.
+func (c *Core) grace() int64 {
+	if lead := c.primary(c.view); len(c.timer.waiting) > 0 && lead != c.me && c.status.contact[lead] < c.timer.waiting[0].since {
+		return 0
+	}
+	return c.timer.strain
 }
 
 // heldUp is how long this replica has been held up while a slot's request waited. After a pause, messages may come before the next Tick.

@@ -87,3 +87,31 @@ func TestOwnDelaysExcuseThePrimaryForNoLonger(t *testing.T) {
 		})
 	}
 }
+
+// All machines are overloaded, but not at the same moments. Replica 3 is held up first, and then waits for the others for longer than a timeout.
+func TestAReplicaThatWasHeldUpExpectsTheSameOfOthers(t *testing.T) {
+	const timeout = 500 * millisecond
+	for held, want := range map[int64]wire.View{0: 1, 200 * millisecond: 0} {
+		c := newCluster(t, 1, nil, alice)
+		c.order(1, 1)
+		c.pass(timeout)
+		began := c.now
+		c.unsynced = func(*node) int64 { return (c.now - began) * min(1, max(0, began+held-c.now)) }
+		c.route = func(e envelope) []int64 {
+			if k := e.msg.Kind(); e.to.ID == 3 && (k == wire.KindPrepare || k == wire.KindCommit || k == wire.KindDecided) {
+				return []int64{max(0, began+held+timeout+100*millisecond-c.now)}
+			} else if e.to.ID == 3 && k == wire.KindStatus && e.from.ID != 0 {
+				return nil // or it would know that it lags
+			}
+			return []int64{millisecond}
+		}
+		c.request(c.keys.Request(alice, 0, 2, wire.FlagFullReply, 0, []byte("write")), c.all()...)
+		for range 10 {
+			c.says(0, &wire.FetchRequest{Replica: 0, Digests: []wire.Digest{{1}}}, 3) // the primary is alive
+			c.pass(100 * millisecond)
+		}
+		if got := c.nodes[3].core.view; got != want {
+			t.Errorf("held up for %d ms, replica 3 is in view %d, want %d", held/millisecond, got, want)
+		}
+	}
+}

@@ -13,6 +13,7 @@ type timerState struct {
 	failed   int   // views in a row without progress
 	deadline int64 // 0: stopped
 	ticked   int64 // the last Tick
+	strain   int64 // twice the time for which this replica was held up lately while a request waited (excuse.go)
 	probed   wait  // for which the disk was last probed
 	pursued  int64 // when this replica last pursued the waiting requests
 
@@ -78,7 +79,7 @@ func (c *Core) tickViewChange(out *Effects) {
 		}
 		return
 	}
-	expired := c.timer.deadline != 0 && c.now >= c.timer.deadline
+	expired := c.timer.deadline != 0 && c.now >= c.timer.deadline+c.grace()
 	if !expired && !c.stalled() {
 		return
 	}
@@ -126,7 +127,7 @@ func (c *Core) stalled() bool {
 		c.timer.stalledAt, c.timer.stalledSince = c.exec.committed, c.now
 		return false
 	}
-	return c.now-c.timer.stalledSince >= 2*c.timer.timeout
+	return c.now-c.timer.stalledSince >= 2*c.timer.timeout+c.grace()
 }
 
 // dropForsaken drops the requests for which no quorum vouches any more, or which are nowhere to be had, and reports whether the first one
