@@ -53,7 +53,7 @@ func appendFact(b []byte, r tree.Reader, k tree.Key) []byte {
 	if !ok {
 		return binary.BigEndian.AppendUint16(b, factGone)
 	}
-	return append(binary.BigEndian.AppendUint16(b, uint16(len(value))), value...) //nolint:gosec // a page at most
+	return append(binary.BigEndian.AppendUint16(b, uint16(len(value))), value...)
 }
 
 // facts calls yield for each fact, with a nil value for a pair that is gone. It returns false if b is malformed.

@@ -53,7 +53,7 @@ func (w *warehouse) evict(fs *FS) {
 	w.mu.Unlock()
 	_ = state.Diff(last, func(k tree.Key, value []byte) error { // the function returns no error
 		leaf := tree.AppendPageHead(nil, k)
-		binary.BigEndian.PutUint16(leaf[len(leaf)-2:], uint16(len(value))) //nolint:gosec // at most a page
+		binary.BigEndian.PutUint16(leaf[len(leaf)-2:], uint16(len(value)))
 		leaf = append(leaf, value...)
 		w.mu.Lock()
 		defer w.mu.Unlock()

@@ -116,7 +116,7 @@ func layerCharge(lo uint64, size int) uint64 {
 	if lo < slotEntry {
 		return pageSize
 	}
-	return pairCharge + uint64(size) //nolint:gosec // a length
+	return pairCharge + uint64(size)
 }
 
 // keep puts a pair into a version's layer. value may alias the tree.

@@ -17,7 +17,7 @@ func (v view) snapshotDir(dir *inode) *inode {
 	s := v.super.snapshots
 	return &inode{
 		ino: snapshotDirBits | dir.ino, gen: dir.gen, parent: dir.ino, typ: TypeDirectory, mode: dir.mode & 0o555, uid: dir.uid, gid: dir.gid,
-		nlink: 2 + uint32(len(s.layers)), atime: s.Changed, mtime: s.Changed, ctime: max(s.Changed, dir.ctime), //nolint:gosec // layersMax at most
+		nlink: 2 + uint32(len(s.layers)), atime: s.Changed, mtime: s.Changed, ctime: max(s.Changed, dir.ctime),
 	}
 }
 

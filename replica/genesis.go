@@ -110,7 +110,7 @@ func (n *Node) begin(path string) (rec pbft.Recovered, stable *pinnedState, err 
 	at := wire.CheckpointRef{Seq: wire.Seq(n.cluster.Genesis.Sequence), Root: wire.Digest(n.cluster.Genesis.Root)}
 	g, proof, err := openGenesis(f, n.cluster, at)
 	if info, err := f.Stat(); err == nil { // bfsd up waits as long as this progress changes
-		n.loading.Begin(observe.RejoinLoading, uint64(info.Size())) //nolint:gosec // a size
+		n.loading.Begin(observe.RejoinLoading, uint64(info.Size()))
 	}
 	var s Snapshot
 	if err == nil && n.store == nil {

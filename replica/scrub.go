@@ -21,7 +21,7 @@ func (n *Node) scrub(ctx context.Context) {
 		if stable, ok := n.driver.states.Newest(); ok {
 			steps += stable.State.Size() / scrubStep
 		}
-		each := scrubPeriod / time.Duration(steps) //nolint:gosec // a state is smaller
+		each := scrubPeriod / time.Duration(steps)
 		select {
 		case <-time.After(each):
 		case <-ctx.Done():
@@ -34,7 +34,7 @@ func (n *Node) scrub(ctx context.Context) {
 			continue
 		}
 		at := time.Duration(n.clock().UnixNano()) + scrubPeriod/time.Duration(n.cluster.N())*time.Duration(n.self)
-		key := n.cached.KeyAt(stable.State, uint64(at%scrubPeriod/each)*scrubStep) //nolint:gosec // not negative
+		key := n.cached.KeyAt(stable.State, uint64(at%scrubPeriod/each)*scrubStep)
 		if err := n.store.Scrub(key, scrubStep); err != nil {
 			n.mends.rewrite(key, err)
 		}

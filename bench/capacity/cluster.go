@@ -34,7 +34,7 @@ const (
 func (c *cluster) config() string { return filepath.Join(c.dir, "cluster.toml") }
 
 func (c *cluster) launch(args ...string) (*child.Process, error) {
-	cmd := exec.Command(c.bfsd, args...) //nolint:gosec,noctx // the user's program; Stop ends it
+	cmd := exec.Command(c.bfsd, args...) //nolint:noctx // the user's program; Stop ends it
 	cmd.Env = append(os.Environ(), fmt.Sprintf("GOMEMLIMIT=%.0f", heapShare*float64(c.memory)), fmt.Sprint("GOMAXPROCS=", c.threads))
 	return child.Start("bfsd "+args[0], cmd, nil)
 }

@@ -50,7 +50,7 @@ type change struct {
 // page appends the content of a page.
 func (f *files) page(b []byte, file, page int) []byte {
 	var seed [32]byte
-	binary.BigEndian.PutUint64(seed[:], uint64(file)) //nolint:gosec // a count
+	binary.BigEndian.PutUint64(seed[:], uint64(file))
 	binary.BigEndian.PutUint64(seed[8:], uint64(page))
 	binary.BigEndian.PutUint64(seed[16:], f.written[file])
 	start := len(b)
@@ -99,7 +99,7 @@ func (f *files) write(ctx context.Context, count int) error {
 			f.handles = append(f.handles, made.Object)
 		}
 		for at := 0; at < f.size; at += piece {
-			if err := f.nfs.WriteAt(ctx, f.handles[i], uint64(at), f.pages(i, at/pageSize, piece/pageSize)); err != nil { //nolint:gosec // positive
+			if err := f.nfs.WriteAt(ctx, f.handles[i], uint64(at), f.pages(i, at/pageSize, piece/pageSize)); err != nil {
 				return err
 			}
 		}
@@ -123,7 +123,7 @@ func (f *files) verify(ctx context.Context, file, first, count int) error {
 	g.SetLimit(readsAtOnce)
 	for at := 0; at < len(got); at += nfsclient.IOSize {
 		g.Go(func() error {
-			_, err := f.nfs.ReadAt(ctx, f.handles[file], got[at:min(at+nfsclient.IOSize, len(got))], uint64(first*pageSize+at)) //nolint:gosec // positive
+			_, err := f.nfs.ReadAt(ctx, f.handles[file], got[at:min(at+nfsclient.IOSize, len(got))], uint64(first*pageSize+at))
 			return err
 		})
 	}
@@ -153,7 +153,7 @@ func (f *files) changes(ctx context.Context, calls int) (string, error) {
 		}
 		key := [2]int{file, page}
 		f.changed[key] = append(f.changed[key], c)
-		return f.nfs.WriteAt(ctx, f.handles[file], uint64(page*pageSize+c.at), c.data) //nolint:gosec // positive
+		return f.nfs.WriteAt(ctx, f.handles[file], uint64(page*pageSize+c.at), c.data)
 	})
 	for key := range f.changed {
 		if err == nil {

@@ -60,7 +60,7 @@ func (o options) run(ctx context.Context, out io.Writer) (err error) {
 	}
 	fileSize := min(max(size/besidesFiles/piece, 1)*piece, fileMost)
 	f := &files{
-		count: int(max(1, size/fileSize)), size: int(fileSize), random: o.Random * pageSize / 100, //nolint:gosec // a count
+		count: int(max(1, size/fileSize)), size: int(fileSize), random: o.Random * pageSize / 100,
 		written: map[int]uint64{}, changed: map[[2]int][]change{},
 	}
 	c := &cluster{bfsd: o.Bfsd, dir: filepath.Join(o.Dir, "cluster"), addr: o.Addr, size: size + size/4 + 2*fileSize, memory: memory, threads: o.Threads, files: f}
@@ -79,7 +79,7 @@ func (o options) run(ctx context.Context, out io.Writer) (err error) {
 		{"read at random", reads},
 		{"change parts of pages", func(ctx context.Context) (string, error) { return f.changes(ctx, o.Calls) }},
 		{"read large files", func(ctx context.Context) (string, error) { return f.besides(ctx, o.Addr) }},
-		{"rewrite " + humanize.IBytes(uint64(missed)*fileSize) + " without a replica", func(ctx context.Context) (string, error) { //nolint:gosec // a count
+		{"rewrite " + humanize.IBytes(uint64(missed)*fileSize) + " without a replica", func(ctx context.Context) (string, error) {
 			if err := c.stopReplica(ctx); err != nil {
 				return "", err
 			}

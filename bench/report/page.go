@@ -107,7 +107,7 @@ func (s *section) draw(name string, c chart) error {
 	if i := strings.Index(string(text), "<svg"); i > 0 {
 		text = text[i:]
 	}
-	s.Parts = append(s.Parts, part{Plot: &figure{Name: name, SVG: template.HTML(text)}}) //nolint:gosec // drawn here, not read: names in it are escaped by the drawer
+	s.Parts = append(s.Parts, part{Plot: &figure{Name: name, SVG: template.HTML(text)}})
 	return nil
 }
 

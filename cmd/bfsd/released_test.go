@@ -42,7 +42,7 @@ func copyReleased(t testing.TB, released, dir, host string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(file, addressInConfig.ReplaceAll(toml, []byte("${1}"+host+":")), 0o600); err != nil { //nolint:gosec // a test's
+	if err := os.WriteFile(file, addressInConfig.ReplaceAll(toml, []byte("${1}"+host+":")), 0o600); err != nil {
 		t.Fatal(err)
 	}
 }

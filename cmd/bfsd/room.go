@@ -52,7 +52,7 @@ func diskFor(size, log uint64) uint64 {
 
 // logBytes is the maximum size of the log: the records of two checkpoint intervals.
 func logBytes(t *config.Tunables) uint64 {
-	return 2 * t.CheckpointInterval * uint64(t.BatchBytes) //nolint:gosec // config.Validate checks it
+	return 2 * t.CheckpointInterval * uint64(t.BatchBytes)
 }
 
 // shortestInterval is the smallest result of checkpointInterval, because checkpoints cost time.
@@ -67,7 +67,7 @@ func checkpointInterval(t *config.Tunables, dir string, replicas int) uint64 {
 	}
 	one := *t
 	one.CheckpointInterval = 1
-	return min(t.CheckpointInterval, max(shortestInterval, free/uint64(replicas)/(8*logBytes(&one)))) //nolint:gosec // a count
+	return min(t.CheckpointInterval, max(shortestInterval, free/uint64(replicas)/(8*logBytes(&one))))
 }
 
 // existing returns dir or its nearest existing ancestor.
@@ -161,7 +161,7 @@ func spaceTaken(dir string) (taken uint64) {
 		}
 		var s unix.Stat_t
 		if unix.Lstat(path, &s) == nil {
-			taken += uint64(s.Blocks) * 512 //nolint:gosec // a count
+			taken += uint64(s.Blocks) * 512
 		}
 		return nil
 	})

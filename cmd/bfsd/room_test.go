@@ -166,7 +166,7 @@ func TestVotesFollowTheDisk(t *testing.T) {
 func TestStoresOfOneDisk(t *testing.T) {
 	dir, cluster := t.TempDir(), &config.Cluster{}
 	for i := range 4 {
-		id := wire.ReplicaID(i) //nolint:gosec // a count
+		id := wire.ReplicaID(i)
 		cluster.Replicas = append(cluster.Replicas, config.Replica{ID: id})
 		home := clusterdir.Replica(dir, id)
 		elsewhere := filepath.Join(dir, "elsewhere", fmt.Sprint(i))

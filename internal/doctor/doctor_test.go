@@ -57,7 +57,7 @@ func newPatient(t *testing.T) *patient {
 		}))
 		t.Cleanup(page.Close)
 		p.peers, p.pages = append(p.peers, l), append(p.pages, page)
-		p.statuses = append(p.statuses, observe.Status{ID: uint32(i), Committed: 1000, Executed: 1000, Active: true, Peers: 3, Version: "v1", ClockMs: 0}) //nolint:gosec // an index
+		p.statuses = append(p.statuses, observe.Status{ID: uint32(i), Committed: 1000, Executed: 1000, Active: true, Peers: 3, Version: "v1", ClockMs: 0})
 		addrs[i] = config.Addresses{Peer: l.Addr().String(), NFS: net.JoinHostPort(loopback.Host(), strconv.Itoa(free+i)), Status: page.Listener.Addr().String()}
 	}
 	cluster, ids, err := config.Generate(config.Options{Replicas: addrs, Gateways: []string{"g"}, Durability: config.Disk, Limits: config.DefaultLimits()})
@@ -92,7 +92,7 @@ func (p *patient) examine(id int) {
 	p.t.Helper()
 	p.x.configuration()
 	p.x.openFiles()
-	p.x.key(filepath.Join(p.dir(id), "key"), &wire.Principal{Role: wire.RoleReplica, ID: uint32(id)}) //nolint:gosec // an index
+	p.x.key(filepath.Join(p.dir(id), "key"), &wire.Principal{Role: wire.RoleReplica, ID: uint32(id)})
 	p.x.disk(p.dir(id))
 	p.x.memory()
 	p.x.group(p.t.Context())
@@ -281,7 +281,7 @@ func TestDoctorMeasuresThisMachine(t *testing.T) {
 	m, dir := thisMachine(), t.TempDir()
 	for what, ask := range map[string]func() (uint64, error){
 		"open files": m.openFiles, "free": func() (uint64, error) { return m.free(dir) },
-		"sync": func() (uint64, error) { took, err := m.sync(dir); return uint64(took), err }, //nolint:gosec // it is positive
+		"sync": func() (uint64, error) { took, err := m.sync(dir); return uint64(took), err },
 	} {
 		if n, err := ask(); n == 0 || err != nil {
 			t.Errorf("%s: %d, %v", what, n, err)

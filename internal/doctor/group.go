@@ -40,7 +40,7 @@ func (x *examination) group(ctx context.Context) {
 	}
 	for i := range visits {
 		x.reach(i, &visits[i], startAll(x.Config, answering))
-		visits[i].report.ID = uint32(i) //nolint:gosec // an index
+		visits[i].report.ID = uint32(i)
 		all.Replicas = append(all.Replicas, visits[i].report)
 	}
 	if x.idle && all.Replicas[*x.ID].PID != 0 {

@@ -48,7 +48,7 @@ func FreeSpace(dir string) (uint64, error) {
 	if s.Blocks == 0 { // a tmpfs without a limit, ramfs, or a file system that does not know its size
 		return math.MaxInt64, err
 	}
-	return s.Bavail * uint64(s.Frsize), err //nolint:gosec // a block's size is not negative
+	return s.Bavail * uint64(s.Frsize), err
 }
 
 // syncTime writes and syncs a small file several times, and returns the median time.

@@ -56,7 +56,7 @@ const (
 // accused reports suspected replicas.
 func (x *examination) accused(s *Report) {
 	all := s.suspicions()
-	for id := range uint32(len(s.Replicas)) { //nolint:gosec // there are few
+	for id := range uint32(len(s.Replicas)) {
 		by := map[uint32]bool{}
 		var grave []string
 		mild := map[string][]string{}

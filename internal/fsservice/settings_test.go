@@ -84,9 +84,9 @@ func TestAStartingGroupHasNoWrongFile(t *testing.T) {
 			t.Errorf("after %d votes: %q", voted, told)
 		}
 		file := *cluster
-		file.Limits.MaxBytes += uint64(voted) //nolint:gosec // an index
+		file.Limits.MaxBytes += uint64(voted)
 		vote := &fsstate.VoteSettings{Configuration: Configuration(&file)}
-		s.Execute(wire.ClientID(voted), fsstate.EncodeOp(&fsstate.Op{Args: vote}), s.Propose(1)) //nolint:gosec // an index
+		s.Execute(wire.ClientID(voted), fsstate.EncodeOp(&fsstate.Op{Args: vote}), s.Propose(1))
 	}
 	if told := Overruled(cluster, fs.Snapshot()); len(told) != 1 || !strings.Contains(told[0], "takes no orders") {
 		t.Errorf("after three votes for different files: %q", told)

@@ -39,7 +39,7 @@ func Keep(log *slog.Logger, addrs ...string) *Keeper {
 		return slices.ContainsFunc(addrs, func(addr string) bool { return isAt(l, addr) })
 	}
 	for fd := firstKept; fd < firstKept+n; fd++ {
-		file := os.NewFile(uintptr(fd), keptName) //nolint:gosec // descriptors are small
+		file := os.NewFile(uintptr(fd), keptName)
 		l, listenErr := net.FileListener(file)
 		err = errors.Join(err, listenErr, file.Close())
 		if listenErr != nil {
@@ -100,7 +100,7 @@ func keep(l net.Listener) error {
 	}
 	var told error
 	err = raw.Control(func(fd uintptr) {
-		told = tellSystemd("FDSTORE=1\nFDNAME="+keptName, int(fd)) //nolint:gosec // descriptors are small
+		told = tellSystemd("FDSTORE=1\nFDNAME="+keptName, int(fd))
 	})
 	return errors.Join(err, told)
 }

@@ -34,7 +34,7 @@ const (
 func FilesWanted() uint64 {
 	sum := uint64(descriptorsKept)
 	for _, n := range wanted {
-		sum += uint64(n) //nolint:gosec // positive
+		sum += uint64(n)
 	}
 	return sum
 }

@@ -170,7 +170,7 @@ func (p *Pages) read(at int64, size int) ([]byte, error) {
 // Pairs implements fsstate.PageStore. A version is a group of the first key's file, and it yields pages of that file alone.
 func (p *Pages) Pairs(version uint64, from, to []byte, yield func(key, value []byte) bool) (older uint64, err error) {
 	k, last := tree.ParseKey(from), tree.ParseKey(to)
-	group := uint32(version) //nolint:gosec // it came from here
+	group := uint32(version)
 	if version == 0 {
 		group = p.newest[k.Hi]
 	}

@@ -29,7 +29,7 @@ func testCluster(n int) *config.Cluster {
 
 // healthy answers like a replica of a healthy group.
 func healthy(_ context.Context, id int) (observe.Report, error) {
-	return observe.Report{Status: observe.Status{ID: uint32(id), Executed: 10, Committed: 10, Root: "ab", Active: true, Peers: 3}}, nil //nolint:gosec // an index
+	return observe.Report{Status: observe.Status{ID: uint32(id), Executed: 10, Committed: 10, Root: "ab", Active: true, Peers: 3}}, nil
 }
 
 func ask(h http.Handler, method, host, path string) *httptest.ResponseRecorder {

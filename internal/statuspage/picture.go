@@ -96,7 +96,7 @@ func one(i int, a *answer) Replica {
 	}
 	r.Up, r.Status = true, a.report.Status
 	s := &r.Status
-	s.ID, s.Root, s.StableRoot, s.Durability, s.Version = uint32(i), clip(s.Root), clip(s.StableRoot), clip(s.Durability), clip(s.Version) //nolint:gosec // an index
+	s.ID, s.Root, s.StableRoot, s.Durability, s.Version = uint32(i), clip(s.Root), clip(s.StableRoot), clip(s.Durability), clip(s.Version)
 	s.Damage, s.Suspicions, s.Linked = atMost(s.Damage, 8), atMost(s.Suspicions, 64), atMost(s.Linked, 16)
 	for k := range s.Damage {
 		s.Damage[k] = clip(s.Damage[k])
@@ -149,7 +149,7 @@ func (p *Picture) compare() {
 	slices.Sort(committed)
 	for i := range p.Replicas {
 		r := &p.Replicas[i]
-		if uint64(r.ID) == p.Primary { //nolint:gosec // an index
+		if uint64(r.ID) == p.Primary {
 			r.Role = "primary"
 		}
 		for j := range p.Replicas {

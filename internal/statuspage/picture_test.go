@@ -131,7 +131,7 @@ func normalCase(n int, seq uint64, silent int, skew int64) []answer {
 		}
 		off := skew * int64(i)
 		primary := silent
-		f := observe.Flow{Seq: seq, View: uint64(silent), Client: 100, Number: 7, Requests: 2} //nolint:gosec // small
+		f := observe.Flow{Seq: seq, View: uint64(silent), Client: 100, Number: 7, Requests: 2}
 		add := func(what string, from int, at int64) {
 			f.Steps = append(f.Steps, observe.FlowStep{What: what, From: from, AtUs: 5e15 + at + off})
 		}

@@ -103,9 +103,9 @@ func assemble(seq uint64, answers []answer) *Request {
 		}
 	}
 	r.View = majority(flows, func(f *observe.Flow) uint64 { return f.View })
-	r.Client = uint32(majority(flows, func(f *observe.Flow) uint64 { return uint64(f.Client) })) //nolint:gosec // it was one
+	r.Client = uint32(majority(flows, func(f *observe.Flow) uint64 { return uint64(f.Client) }))
 	r.Requests = int(min(majority(flows, func(f *observe.Flow) uint64 { return uint64(max(f.Requests, 0)) }), 1<<20))
-	r.Primary = int(r.View % uint64(n)) //nolint:gosec // below n
+	r.Primary = int(r.View % uint64(n))
 	sent := func(from int, what string) (int64, bool) {
 		if flows[from] != nil {
 			for _, s := range atMost(flows[from].Steps, stepsMax) {

@@ -26,7 +26,7 @@ const replacedPart = 64
 
 // room returns how many pages may stay in memory.
 func (c *PageCache) room() int {
-	away := max(0, int(c.size.Load()/ValueMax)-c.limit) //nolint:gosec // a count
+	away := max(0, int(c.size.Load()/ValueMax)-c.limit)
 	return max(c.limit-away*nodeBytes/ValueMax, min(c.limit, roomLeast))
 }
 
@@ -118,7 +118,7 @@ func (s *Snapshot) Stored() {
 	unknown := c.newest == 0 || c.newest+fresh < root.size // a loaded or fetched state has pages that were never fresh
 	c.lost += max(c.newest+fresh, root.size) - root.size
 	c.newest = root.size
-	due := unknown || c.lost/ValueMax*replacedPart > uint64(c.resident.len()) //nolint:gosec // a count
+	due := unknown || c.lost/ValueMax*replacedPart > uint64(c.resident.len())
 	if due {
 		c.lost = 0
 	}

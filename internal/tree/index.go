@@ -20,7 +20,7 @@ func newIndex(h *hasher, root *node) *index {
 	x := new(index)
 	x.kids = make([]uint64, 0, x.collect(root))
 	for place, parent := range x.parents {
-		parent.childDigests(h, func(_ int, d Digest) { x.kids = append(x.kids, headOf(d)|uint64(place)) }) //nolint:gosec // an index
+		parent.childDigests(h, func(_ int, d Digest) { x.kids = append(x.kids, headOf(d)|uint64(place)) })
 	}
 	slices.Sort(x.kids)
 	return x
@@ -33,7 +33,7 @@ func (x *index) collect(n *node) (below int) {
 	}
 	x.parents = append(x.parents, n)
 	if n.depth == foldDepth {
-		return int(n.count) //nolint:gosec // each child is a leaf with one pair
+		return int(n.count)
 	}
 	for _, kid := range n.children() {
 		if kid != nil {

@@ -65,7 +65,7 @@ const damagedMost = 8
 // NewPageCache makes a cache that takes about so many bytes for stored pages and for the nodes of those that have left memory. All
 // pages after the key last stay.
 func NewPageCache(stored PageStore, last Key, bytes uint64) *PageCache {
-	return &PageCache{stored: stored, last: last, limit: int(min(bytes/ValueMax, 1<<40))} //nolint:gosec // bounded
+	return &PageCache{stored: stored, last: last, limit: int(min(bytes/ValueMax, 1<<40))}
 }
 
 // covers reports whether a leaf has a page that may leave memory once it is stored.

@@ -97,7 +97,7 @@ func (b bitmap) encode(e *xdr.Encoder) {
 	for words > 0 && b[words-1] == 0 {
 		words--
 	}
-	e.Uint32(uint32(words)) //nolint:gosec // at most bitmapMax
+	e.Uint32(uint32(words))
 	for _, word := range b[:words] {
 		e.Uint32(word)
 	}
@@ -107,7 +107,7 @@ func (b bitmap) encode(e *xdr.Encoder) {
 func (b *bitmap) each(f func(attribute)) {
 	for i, word := range b {
 		for ; word != 0; word &= word - 1 {
-			f(attribute(i*32 + bits.TrailingZeros32(word))) //nolint:gosec // not negative
+			f(attribute(i*32 + bits.TrailingZeros32(word)))
 		}
 	}
 }
@@ -150,8 +150,8 @@ func encodeTime(e *xdr.Encoder, t fsstate.Time) {
 	if rest < 0 {
 		seconds, rest = seconds-1, rest+nanoseconds
 	}
-	e.Uint64(uint64(seconds)) //nolint:gosec // two's complement, as the RFC has it
-	e.Uint32(uint32(rest))    //nolint:gosec // below a second
+	e.Uint64(uint64(seconds))
+	e.Uint32(uint32(rest))
 }
 
 // encode encodes a set of attributes and their values (fattr4).
@@ -171,7 +171,7 @@ func (f *facts) value(e *xdr.Encoder, s *Server, a attribute) {
 	case attrExpireType, attrReadDirError:
 		e.Uint32(0) // handles are valid for ever; no error
 	case attrChange:
-		e.Uint64(uint64(f.attr.Ctime)) //nolint:gosec // each change has another one
+		e.Uint64(uint64(f.attr.Ctime))
 	case attrSize:
 		e.Uint64(f.attr.Size)
 	case attrLinkSupport, attrSymlinks, attrUniqueFH, attrCanSetTime, attrKeepsCase, attrChownRoot, attrHomogeneous, attrNoTrunc:
@@ -291,7 +291,7 @@ func (a *newAttrs) time(d *xdr.Decoder) fsstate.SetTime {
 	if d.Enum(2) == 0 {
 		return fsstate.SetTime{How: fsstate.TimeServer}
 	}
-	seconds, rest := int64(d.Uint64()), fsstate.Time(d.Uint32()) //nolint:gosec // two's complement
+	seconds, rest := int64(d.Uint64()), fsstate.Time(d.Uint32())
 	if rest >= nanoseconds {
 		a.result = errInval
 	}

@@ -54,7 +54,7 @@ func readDir(c *compound, d *xdr.Decoder) action {
 		}
 		op := &fsstate.ReadDir{
 			Dir: c.current.handle, Cookie: max(cookie, firstCookie-1), Verf: verifier, Plus: set.and(&ofListing) != set,
-			Limits: [2]fsstate.DirLimit{{Bytes: uint32(room), PerEntry: perEntry(set)}}, //nolint:gosec // at most what was agreed
+			Limits: [2]fsstate.DirLimit{{Bytes: uint32(room), PerEntry: perEntry(set)}},
 		}
 		res, result := invoke[*fsstate.ReadDirResult](c, op)
 		if result == errInval {

@@ -51,7 +51,7 @@ func read(c *compound, d *xdr.Decoder) action {
 		if room <= 0 {
 			return c.tooBig, nil
 		}
-		count = min(count, uint32(room), fsstate.IOMax) //nolint:gosec // positive, and at most what was agreed
+		count = min(count, uint32(room), fsstate.IOMax)
 		res, result := invoke[*fsstate.ReadResult](c, &fsstate.Read{Object: c.current.handle, Offset: offset, Count: count})
 		if result != ok {
 			return c.notRegular(result), nil

@@ -177,7 +177,7 @@ func (c *compound) locked(has *claim, a *lockArgs) stateID {
 // await waits for a lock that others hold, if the client is willing to. Otherwise it describes what is in the way.
 func (c *compound) await(willing bool, op *fsstate.Lock) (status, body) {
 	if willing {
-		willing = c.session.waiting.Add(1) <= int32(c.session.agreed.requests/2) //nolint:gosec // others are needed to release locks
+		willing = c.session.waiting.Add(1) <= int32(c.session.agreed.requests/2)
 		defer c.session.waiting.Add(-1)
 	}
 	for until := time.Now().Add(lockWait); ; {

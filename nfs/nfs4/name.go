@@ -44,8 +44,8 @@ func encodeChange(e *xdr.Encoder, w *fsstate.Wcc) {
 		before = w.Before.Ctime
 	}
 	e.Bool(w.Before != nil && w.After != nil) // atomic
-	e.Uint64(uint64(before))                  //nolint:gosec // as attrChange
-	e.Uint64(uint64(after))                   //nolint:gosec // as attrChange
+	e.Uint64(uint64(before))
+	e.Uint64(uint64(after))
 }
 
 // putFH is PUTFH (RFC 8881 §18.19).

@@ -127,7 +127,7 @@ func (c *compound) listPseudo(cookie uint64, set bitmap, room int, short status)
 	dir := c.current
 	listing := &fsstate.ReadDirResult{EOF: true}
 	for i, n := range names {
-		if number := firstCookie + uint64(i); number > cookie { //nolint:gosec // not negative
+		if number := firstCookie + uint64(i); number > cookie {
 			result := c.enter(join(dir.pseudo, n))
 			f, known := c.facts(bitmap{})
 			switch {

@@ -108,7 +108,7 @@ func (s *Server) compound(ctx context.Context, call *rpc.Call, reply *xdr.Encode
 		}
 	}
 	reply.PutUint32(start, uint32(result))
-	reply.PutUint32(count, uint32(done)) //nolint:gosec // at most n, which came as a uint32
+	reply.PutUint32(count, uint32(done))
 	c.keep(reply, start)
 	return rpc.Success
 }

@@ -233,7 +233,7 @@ func decodeSessionID(d *xdr.Decoder) (id sessionID) {
 }
 
 // check is the checksum at the end of an id.
-func (id *sessionID) check() uint16 { return uint16(crc32.ChecksumIEEE(id[:14])) } //nolint:gosec // half of it suffices
+func (id *sessionID) check() uint16 { return uint16(crc32.ChecksumIEEE(id[:14])) }
 
 // session returns a session; nil if there is none. One that another front end made, or an earlier process of this one, is taken up.
 func (cs *clients) session(id sessionID) *session {

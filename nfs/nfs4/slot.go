@@ -24,7 +24,7 @@ type slot struct {
 // meanwhile.
 func (l *slot) follows(sequence uint32, by rpc.ConnID) bool {
 	unknown := l.conn == rpc.ConnID{}
-	return sequence == l.sequence+1 || by != l.conn && (unknown || int32(sequence-l.sequence) > 0) //nolint:gosec // numbers wrap around
+	return sequence == l.sequence+1 || by != l.conn && (unknown || int32(sequence-l.sequence) > 0)
 }
 
 const (
@@ -168,13 +168,13 @@ func (c *compound) bound(s *session, keeps bool) status {
 func (c *compound) summary(d *xdr.Decoder) uint32 {
 	rest := c.call.Args[len(c.call.Args)-d.Remaining():]
 	head := binary.BigEndian.AppendUint32(nil, c.call.Cred.UID)
-	head = binary.BigEndian.AppendUint32(head, uint32(len(rest))) //nolint:gosec // a record is short
+	head = binary.BigEndian.AppendUint32(head, uint32(len(rest)))
 	return crc32.ChecksumIEEE(append(head, rest[:min(len(rest), 512)]...))
 }
 
 // change returns the numbers by which the file system recognizes a change when it comes again.
 func (c *compound) change() (caller, transaction uint32) {
-	place := binary.BigEndian.AppendUint16([]byte{byte(c.slotNumber), byte(c.index)}, c.tries) //nolint:gosec // below slotsMax and opsMax
+	place := binary.BigEndian.AppendUint16([]byte{byte(c.slotNumber), byte(c.index)}, c.tries)
 	return crc32.ChecksumIEEE(append(c.session.id[:], place...)), max(c.sequence, 1)
 }
 

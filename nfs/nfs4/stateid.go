@@ -45,7 +45,7 @@ func (id stateID) versus(sequence uint32) status {
 	switch {
 	case id.sequence == 0 || id.sequence == sequence:
 		return ok
-	case int32(id.sequence-sequence) > 0: //nolint:gosec // numbers wrap around
+	case int32(id.sequence-sequence) > 0:
 		return errBadStateID
 	}
 	return errOldStateID
@@ -242,7 +242,7 @@ func testStateID(c *compound, d *xdr.Decoder) action {
 			cs.mu.Lock()
 			defer cs.mu.Unlock()
 			c.session.client.lost = false
-			e.Uint32(uint32(len(ids))) //nolint:gosec // it came as a uint32
+			e.Uint32(uint32(len(ids)))
 			for _, id := range ids {
 				_, _, result := cs.stateOf(c.session.client, id)
 				e.Uint32(uint32(result))

@@ -49,7 +49,7 @@ func (c *Cluster) Validate() error {
 	c.validateHead(v)
 	c.Limits.validate(v)
 	c.Tunables.validate(v)
-	if _, window := c.Batch(); uint64(window) > c.Tunables.CheckpointInterval { //nolint:gosec // inRange has refused a negative one
+	if _, window := c.Batch(); uint64(window) > c.Tunables.CheckpointInterval {
 		v.failf("tunables.batch_window is %d: it may be at most checkpoint_interval, %d", window, c.Tunables.CheckpointInterval)
 	}
 	c.validateRecovery(v)

@@ -41,7 +41,7 @@ func (u *FileUse) limit() uint64 {
 
 func (u *FileUse) String() string {
 	text := fmt.Sprintf("%s of %s used (%d %%), %s of %s files", humanize.IBytes(u.Bytes), humanize.IBytes(u.limit()),
-		percent(u.Bytes, u.limit()), humanize.Comma(int64(min(u.Files, 1<<62))), humanize.Comma(int64(min(u.FilesMax, 1<<62)))) //nolint:gosec // bounded
+		percent(u.Bytes, u.limit()), humanize.Comma(int64(min(u.Files, 1<<62))), humanize.Comma(int64(min(u.FilesMax, 1<<62))))
 	if len(u.Snapshots) > 0 {
 		text += fmt.Sprintf("; %s of that in %s", humanize.IBytes(u.SnapshotBytes), english.Plural(len(u.Snapshots), "snapshot", ""))
 	}

@@ -21,7 +21,7 @@ type crowd struct {
 func newCrowd(c *cluster, slots int, witnessed float64) *crowd {
 	c.bench = true
 	return &crowd{
-		c: c, rng: rand.New(rand.NewPCG(5, 6)), witnessed: witnessed, //nolint:gosec // a test wants to be repeatable
+		c: c, rng: rand.New(rand.NewPCG(5, 6)), witnessed: witnessed,
 		number: make([]uint64, slots), again: make([]int64, slots),
 	}
 }

@@ -43,7 +43,7 @@ func TestHalfAnUpgradedGroupEndsAViewThatIsStuck(t *testing.T) {
 		}
 		return []int64{100 * microsecond}
 	}
-	u := &caller{c: c, rng: rand.New(rand.NewPCG(3, 4))} //nolint:gosec // a test wants to be repeatable
+	u := &caller{c: c, rng: rand.New(rand.NewPCG(3, 4))}
 	u.calls(100)
 	for number := range uint64(50) {
 		p := c.nodes[0].core.primary(c.nodes[0].core.view)

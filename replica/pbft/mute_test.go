@@ -94,7 +94,7 @@ func TestTheTimeoutCoversAllMutePrimaries(t *testing.T) {
 			if e.from.Role == wire.RoleReplica && int(e.from.ID) < f {
 				return nil
 			}
-			if m, ok := e.msg.(*wire.PrePrepare); ok && f > 1 && m.View == wire.View(f) { //nolint:gosec // small
+			if m, ok := e.msg.(*wire.PrePrepare); ok && f > 1 && m.View == wire.View(f) {
 				return nil
 			}
 			return []int64{100 * microsecond}

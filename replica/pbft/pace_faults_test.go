@@ -19,7 +19,7 @@ func mustBecomeFast(t *testing.T, c *cluster, after int) {
 func mustTake(t *testing.T, c *cluster, after int, most int64) {
 	t.Helper()
 	const some = 100
-	u := &caller{c: c, rng: rand.New(rand.NewPCG(3, 4))} //nolint:gosec // a test wants to be repeatable
+	u := &caller{c: c, rng: rand.New(rand.NewPCG(3, 4))}
 	u.calls(after)
 	if took := u.calls(some) / some; took > most {
 		t.Errorf("after %d calls, a call still takes %d µs; view %d", after, took/microsecond, c.nodes[3].core.view)
@@ -161,7 +161,7 @@ func TestAPrimaryCannotLengthenTheTimeout(t *testing.T) {
 		}
 		return []int64{d}
 	}
-	u := &caller{c: c, rng: rand.New(rand.NewPCG(3, 4))} //nolint:gosec // a test wants to be repeatable
+	u := &caller{c: c, rng: rand.New(rand.NewPCG(3, 4))}
 	for round := range 30 {
 		u.calls(20)
 		if c.nodes[3].core.view > 0 {
@@ -320,7 +320,7 @@ func (c *cluster) endSlowView(core *Core) {
 func TestABlameLeadsNoBackupAwayAlone(t *testing.T) {
 	c := newCluster(t, 1, nil, alice)
 	c.lan(nil)
-	u := &caller{c: c, rng: rand.New(rand.NewPCG(3, 4))} //nolint:gosec // a test wants to be repeatable
+	u := &caller{c: c, rng: rand.New(rand.NewPCG(3, 4))}
 	u.calls(20)
 	c.nodes[3].byzantine = true
 	c.tamper = func(n *node, to wire.Principal, m wire.Message) []wire.Message { return nil } // mute, but for the BLAME

@@ -146,14 +146,14 @@ func testSlowPrimary(t *testing.T, f int, delay func(c *cluster, rng *rand.Rand,
 	)
 	c := newCluster(t, f, func(cfg *Config) { cfg.CheckpointInterval = 64 }, alice)
 	c.bench = true
-	rng := rand.New(rand.NewPCG(1, 2)) //nolint:gosec // a test wants to be repeatable
+	rng := rand.New(rand.NewPCG(1, 2))
 	c.lan(func(from wire.ReplicaID, pp *wire.PrePrepare) int64 {
 		if int(from) < f {
 			return delay(c, rng, pp)
 		}
 		return 0
 	})
-	u := &caller{c: c, rng: rand.New(rand.NewPCG(3, 4))} //nolint:gosec // as above
+	u := &caller{c: c, rng: rand.New(rand.NewPCG(3, 4))}
 	for u.number < 1500 && (u.calls(some)/some > usual*3/2 || int(c.nodes[3*f].core.view) < f) {
 		continue
 	}
@@ -184,7 +184,7 @@ func TestAPrimaryThatWaitsForVouches(t *testing.T) {
 			}
 		}
 	}
-	u := &caller{c: c, rng: rand.New(rand.NewPCG(3, 4))} //nolint:gosec // a test wants to be repeatable
+	u := &caller{c: c, rng: rand.New(rand.NewPCG(3, 4))}
 	u.calls(500)
 	if each := u.calls(1000) / 1000; each > 5*millisecond {
 		t.Errorf("a call takes %d µs; view %d", each/microsecond, c.nodes[3].core.view)
@@ -196,7 +196,7 @@ func TestAPrimaryWithoutALinkIsReplacedSoon(t *testing.T) {
 	for f := 1; f <= 3; f++ {
 		c := newCluster(t, f, nil, alice)
 		c.lan(nil)
-		u := &caller{c: c, rng: rand.New(rand.NewPCG(1, 2))} //nolint:gosec // a test wants to be repeatable
+		u := &caller{c: c, rng: rand.New(rand.NewPCG(1, 2))}
 		u.calls(10)
 		for id := range f {
 			c.nodes[id].crash()
@@ -245,7 +245,7 @@ func TestAPrimaryBehindTheBackupsLosesNoRequest(t *testing.T) {
 		}
 		return []int64{100 * microsecond}
 	}
-	u := &caller{c: c, rng: rand.New(rand.NewPCG(1, 2))} //nolint:gosec // a test wants to be repeatable
+	u := &caller{c: c, rng: rand.New(rand.NewPCG(1, 2))}
 	if u.calls(500); u.longest > 20*millisecond {
 		t.Errorf("a call took %d ms", u.longest/millisecond)
 	}

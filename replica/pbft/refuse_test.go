@@ -14,7 +14,7 @@ func besideAFaultyClient(t *testing.T) (*cluster, *caller) {
 	c := newCluster(t, 1, func(cfg *Config) { cfg.CheckpointInterval = 64 }, alice, bob)
 	c.bench = true
 	c.lan(nil)
-	return c, &caller{c: c, rng: rand.New(rand.NewPCG(3, 4))} //nolint:gosec // a test wants to be repeatable
+	return c, &caller{c: c, rng: rand.New(rand.NewPCG(3, 4))}
 }
 
 // partial makes a request whose MACs convince only some replicas.
@@ -67,7 +67,7 @@ func TestFaultyClientsCauseEverFewerPauses(t *testing.T) {
 		tr, ok := e.(Trace)
 		slow = slow || ok && tr.Event == TraceSlowPrimary
 	}
-	u := &caller{c: c, rng: rand.New(rand.NewPCG(3, 4))} //nolint:gosec // a test wants to be repeatable
+	u := &caller{c: c, rng: rand.New(rand.NewPCG(3, 4))}
 	numbers := map[wire.ClientID]uint64{}
 	for turn := 0; c.now < 31_000*millisecond; turn++ {
 		id := clients[1+turn%60]
@@ -152,7 +152,7 @@ func TestALargeRequestForThePrimaryAloneDelaysNobody(t *testing.T) {
 	c := newCluster(t, 1, func(cfg *Config) { cfg.CheckpointInterval = 64 }, alice, bob)
 	c.bench = true
 	c.lan(nil)
-	u := &caller{c: c, rng: rand.New(rand.NewPCG(3, 4))} //nolint:gosec // a test wants to be repeatable
+	u := &caller{c: c, rng: rand.New(rand.NewPCG(3, 4))}
 	for number := uint64(1); number <= 200; number++ {
 		c.request(c.keys.Request(bob, 0, number, 0, 0, large("big", 20_000)), 0)
 		u.call()

@@ -63,7 +63,7 @@ func TestAPrimaryThatSpendsAVoteForLargeRequests(t *testing.T) {
 	c.misleads(0, []wire.ReplicaID{3}, 100*millisecond, func(e envelope) bool {
 		return e.from == authtest.Replica(0) && e.msg.Kind() != wire.KindPrePrepare
 	})
-	u := &caller{c: c, rng: rand.New(rand.NewPCG(3, 4))} //nolint:gosec // a test wants to be repeatable
+	u := &caller{c: c, rng: rand.New(rand.NewPCG(3, 4))}
 	for number := range uint64(300) {
 		c.request(c.keys.Request(mallory, 0, number+1, 0, 0, large("large", 2000)), c.all()...)
 		u.call()
@@ -100,7 +100,7 @@ func TestAPrimaryThatSpendsAVoteInALateView(t *testing.T) {
 		}
 		return usual(e)
 	}
-	u := &caller{c: c, rng: rand.New(rand.NewPCG(3, 4))} //nolint:gosec // a test wants to be repeatable
+	u := &caller{c: c, rng: rand.New(rand.NewPCG(3, 4))}
 	if u.call(); c.nodes[2].core.view != 1 {
 		t.Fatalf("view %d, want 1", c.nodes[2].core.view)
 	}

@@ -85,7 +85,7 @@ func TestSlowBackupsDoNotEndOneViewAfterAnother(t *testing.T) {
 			return []int64{100 * microsecond}
 		}
 	}
-	u := &caller{c: c, rng: rand.New(rand.NewPCG(1, 2))} //nolint:gosec // a test wants to be repeatable
+	u := &caller{c: c, rng: rand.New(rand.NewPCG(1, 2))}
 	u.calls(100)
 	before := c.nodes[0].core.view
 	u.calls(100)

@@ -130,7 +130,7 @@ func (g *Giver) Executed(r *wire.Request, index int, seq wire.Seq, now int64, ef
 		g.done[r.Client] = of
 	}
 	d := &of[r.Slot]
-	if d.number, d.index = r.Number, uint32(index); extent == Rules || len(what) > wire.MaxEffects { //nolint:gosec // within a batch
+	if d.number, d.index = r.Number, uint32(index); extent == Rules || len(what) > wire.MaxEffects {
 		d.number = 0
 	}
 	d.effects = append(d.effects[:0], what...)

@@ -81,7 +81,7 @@ func draw(rng *rand.Rand, o Options) plan {
 	}
 	p.secret = rng.Uint64()
 	p.carrying = p.secret>>1%4 > 0
-	p.following, p.term = p.secret>>3%2 > 0, 10*millisecond+int64(p.secret>>4%60)*millisecond //nolint:gosec // small
+	p.following, p.term = p.secret>>3%2 > 0, 10*millisecond+int64(p.secret>>4%60)*millisecond
 	p.linked, p.restarting = p.secret>>11%2 > 0, p.secret>>12%2 > 0
 	p.drawCore(rng)
 	p.drawClients(rng)

@@ -50,7 +50,7 @@ func (t *traitor) twist(to wire.Principal, m wire.Message) wire.Message {
 	case *wire.Reply:
 		if t.does(falsePromises, 2) {
 			lie := *m
-			if lie.Recall = uint64(t.rng.IntN(3)); len(m.Effects) > 0 { //nolint:gosec // small
+			if lie.Recall = uint64(t.rng.IntN(3)); len(m.Effects) > 0 {
 				lie.Effects = append(slices.Clone(m.Effects), 0, 0, 0, 0, 0, 0, 0, 0)
 			}
 			return &lie

@@ -41,7 +41,7 @@ type world struct {
 
 // stream makes a separate generator for one purpose, so that one part of a run can change without changing the others.
 func stream(seed, purpose uint64) *rand.Rand {
-	return rand.New(rand.NewPCG(seed, purpose*0x9e3779b97f4a7c15+1)) //nolint:gosec // a simulation wants to be repeatable
+	return rand.New(rand.NewPCG(seed, purpose*0x9e3779b97f4a7c15+1))
 }
 
 // The purposes of generators. Those of nodes and clients start at the last two.

@@ -240,7 +240,7 @@ func (s *Store) openDatabase(o Options, found *findings) (err error) {
 	}
 	s.options.EnsureDefaults()
 	// A checkpoint written as one batch makes its log file that much longer, and Pebble reuses log files.
-	s.spillAt = min(s.spillAt, int(s.options.MemTableSize/4)) //nolint:gosec // at most 16 MiB
+	s.spillAt = min(s.spillAt, int(s.options.MemTableSize/4))
 	for torn := 1; ; torn++ {
 		if s.db, err = pebble.Open(s.dir, s.options); err == nil {
 			return nil

@@ -42,7 +42,7 @@ func spoil(t *testing.T, fs vfs.FS, s *Store, where func(*sstable.Layout) block.
 		}
 		f, err := fs.OpenReadWrite(fs.PathJoin("store", name), vfs.WriteCategoryUnspecified)
 		if err == nil {
-			_, err = f.WriteAt([]byte("bad"), int64(part.Offset+part.Length/2)) //nolint:gosec // of a small table
+			_, err = f.WriteAt([]byte("bad"), int64(part.Offset+part.Length/2))
 			err = errors.Join(err, f.Close())
 		}
 		if err != nil {
@@ -128,7 +128,7 @@ func TestNoVoteIsLostWithAPage(t *testing.T) {
 			for i := range votes {
 				vote := make([]byte, 20000)
 				_, _ = rand.NewChaCha8([32]byte{byte(i)}).Read(vote)
-				if err := s.Append(wire.Seq(2+i), vote); err != nil { //nolint:gosec // small
+				if err := s.Append(wire.Seq(2+i), vote); err != nil {
 					t.Fatal(err)
 				}
 			}

@@ -64,7 +64,7 @@ const (
 
 // leaseTime is how long an old state of the given size is kept for its requesters.
 func leaseTime(size uint64) time.Duration {
-	return leaseBase + time.Duration(min(size/leaseRate, uint64((leaseLongest-leaseBase)/time.Second)))*time.Second //nolint:gosec // bounded
+	return leaseBase + time.Duration(min(size/leaseRate, uint64((leaseLongest-leaseBase)/time.Second)))*time.Second
 }
 
 // lease is one requester's claim to the state that it fetches.

@@ -118,14 +118,14 @@ func writeFrame(w *bufio.Writer, frame []byte) error {
 
 // writePart appends a part of a frame, or the whole.
 func writePart(w *bufio.Writer, p part) error {
-	size := uint32(p.to - p.from) //nolint:gosec // a frame is shorter than 2 GiB
+	size := uint32(p.to - p.from)
 	header := w.AvailableBuffer()
 	switch {
 	case p.from == 0 && p.isLast():
 		header = binary.BigEndian.AppendUint32(header, size)
 	case p.from == 0:
 		header = binary.BigEndian.AppendUint32(header, partMark|(headerSize+size))
-		header = binary.BigEndian.AppendUint32(header, uint32(len(p.frame))) //nolint:gosec // see above
+		header = binary.BigEndian.AppendUint32(header, uint32(len(p.frame)))
 	default:
 		header = binary.BigEndian.AppendUint32(header, partMark|size)
 	}

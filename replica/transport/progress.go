@@ -15,13 +15,13 @@ func (t *Transport) Progress(to wire.Principal) (in, out, moved uint64) {
 	}
 	waiting := uint64(0)
 	if l := p.current(); l != nil {
-		moved = l.meter.out.Load()                                // it lacks the bytes of a write that has not returned
-		moved -= min(moved, uint64(unacknowledged(l.meter.Conn))) //nolint:gosec // not negative
+		moved = l.meter.out.Load() // it lacks the bytes of a write that has not returned
+		moved -= min(moved, uint64(unacknowledged(l.meter.Conn)))
 		waiting = l.bulkEnd.Load() - min(moved, l.bulkEnd.Load())
 	}
 	p.queue.mu.Lock()
 	defer p.queue.mu.Unlock()
-	waiting += uint64(p.queue.bulk) //nolint:gosec // not negative
+	waiting += uint64(p.queue.bulk)
 	return p.queue.total, p.queue.total - min(waiting, p.queue.total), moved
 }
 

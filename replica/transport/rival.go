@@ -25,7 +25,7 @@ import (
 // newSerial returns a process's serial number; a process that started earlier has a smaller one.
 func newSerial() *big.Int {
 	var b [12]byte
-	binary.BigEndian.PutUint64(b[:], uint64(time.Now().UnixNano())) //nolint:gosec // after 1970
+	binary.BigEndian.PutUint64(b[:], uint64(time.Now().UnixNano()))
 	rand.Read(b[8:])
 	return new(big.Int).SetBytes(b[:])
 }
@@ -86,7 +86,7 @@ func (p *peer) yield(conn *tls.Conn) (gives, proven, first bool) {
 		*r = rivalry{kept: l, heard: heard, sent: sent}
 		p.queue.push(nil) // a keep-alive
 	}
-	first = !r.proven && heard != r.heard && sent > r.sent+uint64(unacknowledged(l.meter.Conn)) //nolint:gosec // not negative
+	first = !r.proven && heard != r.heard && sent > r.sent+uint64(unacknowledged(l.meter.Conn))
 	select {
 	case <-l.closed: // its reader may still be busy, and a closed connection seems to have everything confirmed
 		return false, false, false

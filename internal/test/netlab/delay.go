@@ -81,7 +81,7 @@ func newSlowSwitch(delay time.Duration, ports, addresses []string) (_ *slowSwitc
 		if err != nil {
 			return nil, err
 		}
-		s.ports = append(s.ports, unix.PollFd{Fd: int32(fd), Events: unix.POLLIN}) //nolint:gosec // descriptors are small
+		s.ports = append(s.ports, unix.PollFd{Fd: int32(fd), Events: unix.POLLIN})
 		if address, err := net.ParseMAC(addresses[i]); err == nil {
 			s.toPort[[addressLength]byte(address)] = i
 		}
@@ -90,7 +90,7 @@ func newSlowSwitch(delay time.Duration, ports, addresses []string) (_ *slowSwitc
 	if err := unix.Pipe2(pipe[:], unix.O_CLOEXEC); err != nil {
 		return nil, fmt.Errorf("make a pipe: %w", err)
 	}
-	s.ports, s.stop = append(s.ports, unix.PollFd{Fd: int32(pipe[0])}), pipe[1] //nolint:gosec // as above
+	s.ports, s.stop = append(s.ports, unix.PollFd{Fd: int32(pipe[0])}), pipe[1]
 	return s, nil
 }
 
