@@ -134,8 +134,8 @@ func describeStats(s sim.Stats) string {
 
 func describeEpisodes(s sim.Stats) string {
 	var list []string
-	for i, name := range sim.Episodes() {
-		if count := s.Episodes[i]; count > 0 {
+	for name, count := range s.AllEpisodes() {
+		if count > 0 {
 			list = append(list, fmt.Sprintf("%d of %s", count, name))
 		}
 	}

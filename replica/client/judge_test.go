@@ -35,7 +35,9 @@ func TestRepliesAreJudged(t *testing.T) {
 			c := &Client{cfg: Config{N: 4, LargeRequest: 16 << 10}, f: 1}
 			c.counters.Replicas = make([]ReplicaStats, 4)
 			s := newSlot(0, 4, 0, wire.Numbers{}, machineTime{})
-			s.begin(tt.read, 0)
+			if err := s.begin(tt.read, 0); err != nil {
+				t.Fatal(err)
+			}
 			s.number = 7
 			if !late && tt.last.Number == 7 {
 				s.votes.add(tt.last)
@@ -45,7 +47,9 @@ func TestRepliesAreJudged(t *testing.T) {
 			}
 			c.judge(s, reply(0, 7, right, 2, !tt.read, tt.read))
 			if late {
-				s.begin(false, 0) // the slot's next call has begun
+				if err := s.begin(false, 0); err != nil { // the slot's next call has begun
+					t.Fatal(err)
+				}
 				c.judgeLate(s, tt.last)
 			}
 			k := c.counters.Replicas

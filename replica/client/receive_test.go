@@ -63,7 +63,9 @@ func FuzzReceive(f *testing.F) {
 	g := newGroup(f, 4)
 	c := g.connect(func(c *Config) { c.Send = func(wire.Principal, []byte) bool { return true } })
 	s := c.slots[0]
-	s.begin(true, 1)
+	if err := s.begin(true, 1); err != nil {
+		f.Fatal(err)
+	}
 	for _, r := range []*wire.Reply{
 		{Client: gateway, Number: s.number, Replica: 1, Full: true, Result: []byte("x"), Digest: wire.ResultDigest([]byte("x"))},
 		{Client: gateway, Number: s.number, Replica: 1, ReadOnly: true, View: 1 << 60},

@@ -62,7 +62,7 @@ func (c *Core) checkSlot(s *slot) error {
 		return invariant.Contents.Broken("it has accepted batch %d without all requests", s.seq)
 	case s.seq <= c.exec.committed && !c.fetch.wanted && (!s.decided || s.executedAs != s.decision):
 		return invariant.Tentative.Broken("batch %d counts as committed, but no decision is for what executed", s.seq)
-	case s.seq <= c.exec.last && !c.fetch.wanted && !(s.decided && s.executedAs == s.decision) && !(s.prepared && s.executedAs == s.digest):
+	case s.seq <= c.exec.last && !c.fetch.wanted && (!s.decided || s.executedAs != s.decision) && (!s.prepared || s.executedAs != s.digest):
 		return invariant.Tentative.Broken("batch %d has executed, but has neither committed nor prepared in view %d", s.seq, c.view)
 	case len(s.q) > maxQ:
 		return invariant.Bounded.Broken("Q has %d entries for batch %d", len(s.q), s.seq)

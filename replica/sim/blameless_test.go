@@ -17,8 +17,8 @@ func TestDisksThatStallTogetherEndNoView(t *testing.T) {
 		runs++
 		if stats, f := run(o, p); f != nil {
 			t.Error(f)
-		} else if stats.NewViews > 0 || stats.Episodes[stalls] == 0 {
-			t.Errorf("seed %d: %d stalls, and replicas have entered %d views", seed, stats.Episodes[stalls], stats.NewViews)
+		} else if stats.NewViews > 0 || *stats.episodes(stalls) == 0 {
+			t.Errorf("seed %d: %d stalls, and replicas have entered %d views", seed, *stats.episodes(stalls), stats.NewViews)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"iter"
 	"math/rand/v2"
 	"slices"
 
@@ -63,13 +64,35 @@ var episodes = [episodeKinds]struct {
 	oldBackup:    {"old-backup", 1, (*world).workBesideOld},
 }
 
-// Episodes names the kinds of episode that Stats counts.
+// firstKinds is the length of Stats.Episodes, which is a part of its exported type and so cannot grow.
+const firstKinds = moving
+
+// Episodes names the kinds of episode that Stats.Episodes counts.
 func Episodes() []string {
 	var names []string
-	for i := range episodes {
-		names = append(names, episodes[i].name)
+	for e := range firstKinds {
+		names = append(names, e.String())
 	}
 	return names
+}
+
+// AllEpisodes iterates over the names of all kinds of episode, with their counts.
+func (s *Stats) AllEpisodes() iter.Seq2[string, int64] {
+	return func(yield func(string, int64) bool) {
+		for e := range episodeKinds {
+			if !yield(e.String(), *s.episodes(e)) {
+				return
+			}
+		}
+	}
+}
+
+// episodes finds the count of a kind.
+func (s *Stats) episodes(e episode) *int64 {
+	if e < firstKinds {
+		return &s.Episodes[e]
+	}
+	return &s.later[e-firstKinds]
 }
 
 // episodesCost bounds the episodes of one run; the first may cost anything.
@@ -138,7 +161,7 @@ func (w *world) live() {
 		w.tracef("episode: %v", e)
 		before := w.faults
 		if episodes[e].happen(w); w.faults > before {
-			w.stats.Episodes[e]++
+			*w.stats.episodes(e)++
 		}
 		w.noteFault()
 		w.addOperations(1 + w.faultRNG.IntN(3))

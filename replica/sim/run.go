@@ -47,18 +47,19 @@ type Stats struct {
 	Crashes            int64
 	Rejoins            int64 // of replicas that had forgotten their votes
 	Refused            int64
-	Amnesias           int64               // crashes with durability memory, after which a replica has forgotten everything
-	LateSyncs          int64               // longer than the view-change timeout
-	Squeezes           int64               // requests of a faulty client whose size differs between receivers
-	Carried            int64               // requests that a replica passed on to others
-	Restarts           int64               // of clients
-	Overtaken          int64               // calls without a result, because an earlier process's request came late
-	Followed           int64               // reads that a client answered from its copy
-	Tips               int64               // false read results that agree with some correct replicas and not with others
-	Overflows          int64               // lies to a rejoining replica about numbers that overflow
-	Roster             int64               // restarts with another list of clients
-	Episodes           [episodeKinds]int64 // by kind: see Episodes
-	Simulated, Healing int64               // nanoseconds: in all, and from the end of the faults until all pending operations completed
+	Amnesias           int64             // crashes with durability memory, after which a replica has forgotten everything
+	LateSyncs          int64             // longer than the view-change timeout
+	Squeezes           int64             // requests of a faulty client whose size differs between receivers
+	Carried            int64             // requests that a replica passed on to others
+	Restarts           int64             // of clients
+	Overtaken          int64             // calls without a result, because an earlier process's request came late
+	Followed           int64             // reads that a client answered from its copy
+	Tips               int64             // false read results that agree with some correct replicas and not with others
+	Overflows          int64             // lies to a rejoining replica about numbers that overflow
+	Roster             int64             // restarts with another list of clients
+	Episodes           [firstKinds]int64 // by kind: see Episodes. AllEpisodes has further kinds
+	later              [episodeKinds - firstKinds]int64
+	Simulated, Healing int64 // nanoseconds: in all, and from the end of the faults until all pending operations completed
 }
 
 // Add adds another run's counts; Healing is the maximum.
@@ -86,8 +87,8 @@ func (s *Stats) Add(o Stats) {
 	s.Tips += o.Tips
 	s.Overflows += o.Overflows
 	s.Roster += o.Roster
-	for i := range o.Episodes {
-		s.Episodes[i] += o.Episodes[i]
+	for e := range episodeKinds {
+		*s.episodes(e) += *o.episodes(e)
 	}
 	s.Simulated += o.Simulated
 	s.Healing = max(s.Healing, o.Healing)

@@ -72,8 +72,8 @@ func TestSeeds(t *testing.T) {
 			t.Errorf("in %d runs there were no %s", seeds, what)
 		}
 	}
-	for i, name := range Episodes() {
-		if s.Episodes[i] == 0 && !testing.Short() {
+	for name, count := range s.AllEpisodes() {
+		if count == 0 && !testing.Short() {
 			t.Errorf("in %d runs there was no episode of %s", seeds, name)
 		}
 	}
