@@ -102,14 +102,12 @@ func TestTheStatusPageIsRightDuringACrashOfThePrimary(t *testing.T) {
 	front, status := net.JoinHostPort(s.host(), strconv.Itoa(freePort(t))), net.JoinHostPort(s.host(), strconv.Itoa(freePort(t)))
 	s.start("up", "--dir", dir, "--nfs", front, "--status", status, "--durability", "os")
 	work(t, front)
-	ctx, cancel := context.WithTimeout(b.ctx, time.Minute)
-	defer cancel()
 	logged := chromedp.Func(func(ctx context.Context, tab *chromedp.Target) error {
 		_, err := cdp.Call(ctx, tab, log.Enable, cdp.Empty{})
 		return err
 	})
 	for _, action := range []chromedp.Action[chromedp.Void]{logged, chromedp.Navigate("http://" + status + "/")} {
-		if _, err := chromedp.Run(ctx, action); err != nil {
+		if _, err := chromedp.Run(b.ctx, action); err != nil { // the browser lives as long as the first action's context
 			t.Fatal(err)
 		}
 	}
@@ -142,7 +140,7 @@ func TestTheStatusPageIsRightDuringACrashOfThePrimary(t *testing.T) {
 	b.await("its successor", fmt.Sprintf(`document.querySelector("#replicas tr.primary.up")?.dataset.replica !== "%d" && document.querySelectorAll("#replicas tr.primary").length === 1`, dead))
 	timeline := `document.querySelector("#timeline").innerText`
 	b.await("the timeline to tell of the new view", fmt.Sprintf(timeline+`.includes("view %d began, replica %d leads (says replicas %s)")`, after.View, after.Primary, others))
-	b.await("the timeline to tell why", fmt.Sprintf(`/left for view %d: (timeout|stalled)/.test(`+timeline+`)`, after.View))
+	b.await("the timeline to tell why", fmt.Sprintf(`/left for view %d: (lost_primary|timeout|stalled)/.test(`+timeline+`)`, after.View))
 	b.await("the timeline to tell of the lost links", fmt.Sprintf(timeline+`.includes("replicas %s lost the link to replica %d")`, others, dead))
 	b.await("a request's way without the dead replica", arrows+` === "1 2 4 6 3"`)
 	b.await("the dead replica's lane", `document.querySelectorAll("#flow .lane.down").length === 1`)

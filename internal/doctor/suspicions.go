@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"bfsd/internal/terminal"
+	"bfsd/replica/observe"
 )
 
 // suspicion is one replica's complaint about another.
@@ -63,7 +64,7 @@ func (x *examination) accused(s *Report) {
 		for _, said := range all {
 			switch {
 			case said.about != id:
-			case harmless[said.what] != "":
+			case !(observe.Suspicion{What: said.what}).Grave():
 				mild[said.what] = append(mild[said.what], said.text)
 			default:
 				by[said.by] = true

@@ -152,11 +152,15 @@ func (p *Picture) compare() {
 		if uint64(r.ID) == p.Primary {
 			r.Role = "primary"
 		}
+		accusers := 0
 		for j := range p.Replicas {
-			for _, s := range p.Replicas[j].Status.Suspicions {
-				if int64(s.Replica) == int64(i) && i != j && !slices.Contains(r.SuspectedBy, j) {
-					r.SuspectedBy = append(r.SuspectedBy, j)
-				}
+			said := p.Replicas[j].Status.Suspicions
+			about := func(s observe.Suspicion) bool { return int64(s.Replica) == int64(i) && i != j }
+			if slices.ContainsFunc(said, about) {
+				r.SuspectedBy = append(r.SuspectedBy, j)
+			}
+			if slices.ContainsFunc(said, func(s observe.Suspicion) bool { return about(s) && s.Grave() }) {
+				accusers++
 			}
 		}
 		if !r.Up {
@@ -172,7 +176,7 @@ func (p *Picture) compare() {
 			r.Health = cutOff
 		case p.contradicted(r):
 			r.Health = differs
-		case len(r.SuspectedBy) > p.F:
+		case accusers > p.F:
 			r.Health = suspected
 		case s.InDoubt:
 			r.Health = "in doubt"

@@ -69,6 +69,9 @@ func TestHealth(t *testing.T) {
 				a.report.Status.Suspicions = []observe.Suspicion{{Replica: 3, What: "equivocation"}}
 			}
 		}, []string{good, good, good, suspected}, degraded, "Replica 3 is suspected by f+1 others."},
+		{"one was a slow primary once", 4, func(_ int, a *answer) {
+			a.report.Status.Suspicions = []observe.Suspicion{{Replica: 3, What: "slow_primary"}}
+		}, []string{good, good, good, good}, good, "Good"},
 		{"two are changing the view", 4, func(i int, a *answer) { a.report.Status.Active = i > 1 }, []string{"changing view", "changing view", good, good}, degraded, "Replica 0 is changing view, replica 1 is changing view."},
 		{"one starts and one is in doubt, of seven", 7, func(i int, a *answer) {
 			switch i {

@@ -27,6 +27,9 @@ type Suspicion struct {
 	LastMs  int64  `json:"last_ms"` // Unix time
 }
 
+// Grave reports whether the suspicion shows a fault. A correct replica on a busy machine, or with a wrong clock, causes the others, too.
+func (s Suspicion) Grave() bool { return s.What != "slow_primary" && s.What != "bad_choice" }
+
 // chronicle keeps the latest occurrences and the suspicions against each replica. A faulty replica cannot make it grow:
 // repetitions are counted, and old entries are dropped.
 type chronicle struct {
