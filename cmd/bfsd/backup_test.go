@@ -12,7 +12,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -428,9 +427,8 @@ func TestOneKeyMakesOneBackupAtATime(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer release()
-	began := time.Now()
-	code, _, errs := cliRun(t, "export", "--config", dir+"/cluster.toml", "-o", filepath.Join(dir, "b"))
-	if code != exit.Failure || !strings.Contains(errs, "another bfsd export") || time.Since(began) > 10*time.Second {
+	code, _, errs := cliRun(t, "export", "--config", dir+"/cluster.toml", "-o", filepath.Join(dir, "b")) // one that waited would never end
+	if code != exit.Failure || !strings.Contains(errs, "another bfsd export") {
 		t.Errorf("exit code %d: %s", code, errs)
 	}
 }

@@ -44,10 +44,23 @@ func TestUpWaitsForNoFrontEndOfAnEndedReplica(t *testing.T) {
 		t.Fatal(err)
 	}
 	<-ended.Ended
-	cluster := &config.Cluster{Replicas: []config.Replica{{NFS: net.JoinHostPort("127.0.0.1", strconv.Itoa(freePort(t)))}}}
-	began := time.Now()
-	awaitFrontEnds(t.Context(), cluster, []*clusterProcess{{Process: ended}})
-	if took := time.Since(began); took >= frontEndGrace {
-		t.Errorf("it waited %v", took)
+	port, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer port.Close()
+	awaitFrontEnds(t.Context(), &config.Cluster{Replicas: []config.Replica{{NFS: port.Addr().String()}}}, []*clusterProcess{{Process: ended}})
+	mine, err := net.Dial("tcp", port.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer mine.Close()
+	first, err := port.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer first.Close()
+	if first.RemoteAddr().String() != mine.LocalAddr().String() {
+		t.Error("it has tried the port of the ended replica")
 	}
 }

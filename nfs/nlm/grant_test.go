@@ -38,12 +38,8 @@ func TestGranted(t *testing.T) {
 				a, b := s.client("2", "a").mounts(f), s.client("3", "b").mounts(g).listens(network)
 				a.want(Granted, ProcLock, a.lock(1, false))
 				b.want(Blocked, ProcLock, b.lock(2, true))
-				begin := time.Now()
 				a.want(Granted, ProcUnlock, a.unlock(1))
-				h := b.granted(2)
-				if took := time.Since(begin); took > time.Second {
-					t.Errorf("granted after %v", took)
-				}
+				h := b.granted(2) // b never asks again, so only a callback can tell it
 				if from := h.from.String(); from != "127.0.0.9" {
 					t.Errorf("called back from %s", from)
 				}

@@ -40,17 +40,14 @@ func TestQuestionsTakeLittleTime(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	every, least := core.cfg.StatusInterval, time.Hour
-	for range 5 { // this machine may be busy
-		c.pass(every)
-		began := time.Now()
-		for range 1000 {
-			core.Step(c.now, Received{v}, new(Effects))
-		}
-		least = min(least, time.Since(began))
+	answers := 0
+	for range 1000 {
+		var out Effects
+		core.Step(c.now, Received{v}, &out)
+		answers += len(out)
 	}
-	if least > time.Duration(every) {
-		t.Errorf("a peer's questions take %v of each %v", least, time.Duration(every))
+	if looked := answers * wire.MaxDigests; answers == 0 || looked > 10_000 { // each takes a few microseconds
+		t.Errorf("a peer has %d digests looked up in a status interval", looked)
 	}
 }
 
