@@ -56,3 +56,8 @@ func Since(k Kind) int {
 		return 0
 	}
 }
+
+// BlameVersion is the first version of the protocol with BLAME.
+//
+// Deprecated: use Since.
+const BlameVersion = 4
