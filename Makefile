@@ -31,6 +31,12 @@ help: ## List the targets
 build: ## Build bin/bfsd, without cgo: that saves a quarter of the first build
 	CGO_ENABLED=0 go build -o $(BIN) ./cmd/bfsd
 
+PREFIX ?= /usr/local
+
+.PHONY: install
+install: build ## Copy bin/bfsd to PREFIX/bin (/usr/local/bin). For services, see deploy/README.md
+	install -D -m 0755 $(BIN) "$(DESTDIR)$(PREFIX)/bin/bfsd"
+
 .PHONY: release
 release: ## Build bin/release/bfsd: static, without local paths, reproducible with the same commit and Go
 	CGO_ENABLED=0 go build -buildvcs=true -trimpath -ldflags '-s -w -buildid=' -o bin/release/bfsd ./cmd/bfsd
@@ -130,7 +136,8 @@ quick: ## The tests that need neither root nor a kernel mount
 	go test -short ./...
 
 .PHONY: lint
-lint: ## golangci-lint, staticcheck and gofumpt, at the versions of .ci/tools/go.mod
+lint: ## golangci-lint, staticcheck and gofumpt, at the versions of .ci/tools/go.mod; the Go API against the last release
+	.ci/api
 	$(TOOL) golangci-lint run ./...
 	$(TOOL) staticcheck ./...
 	@dirty=$$($(TOOL) gofumpt -l .); test -z "$$dirty" || { echo "not gofumpt-clean:"; echo "$$dirty"; exit 1; }
