@@ -190,3 +190,25 @@ func TestANewReplicaThatReturnsToViewZeroRunsItsTimer(t *testing.T) {
 		t.Errorf("deadline %d: %+v", n.core.timer.deadline, i)
 	}
 }
+
+// In its estimated view a replica is told of commits in all earlier views. Back in view 0, its final replies must not claim that one.
+func TestAReplicaThatGoesBackFromAnEstimateUnderstatesNoView(t *testing.T) {
+	c := newCluster(t, 1, nil, alice)
+	c.order(1, 1)
+	n := c.nodes[3]
+	n.core.leaveView(5, new(Effects))
+	n.core.rejoin.owing = true
+	n.core.startAsNew(new(Effects))
+	c.replies = nil
+	c.request(c.keys.Request(alice, 0, 1, wire.FlagFullReply, 0, []byte("op 1")), 3)
+	c.deliverAll()
+	if len(c.replies) != 1 || c.replies[0].View != 5 || n.core.view != 0 {
+		t.Fatalf("in view %d it replies %+v", n.core.view, c.replies)
+	}
+	c.order(2*c.cfg.CheckpointInterval, 2)
+	for _, r := range c.replies {
+		if r.Seq > wire.Seq(2*c.cfg.CheckpointInterval) && r.View != 0 {
+			t.Errorf("replica %d still names view %d for batch %d", r.Replica, r.View, r.Seq)
+		}
+	}
+}

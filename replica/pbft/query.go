@@ -137,7 +137,7 @@ func (c *Core) wantsWhole(r *wire.Request) bool {
 
 func (c *Core) answerRead(q *read, out *Effects) {
 	r := &wire.Reply{
-		View: c.view, Seq: q.at, Client: q.req.Client, Slot: q.req.Slot, Number: q.req.Number, Replica: c.me,
+		View: c.replyView(q.at), Seq: q.at, Client: q.req.Client, Slot: q.req.Slot, Number: q.req.Number, Replica: c.me,
 		Tentative: q.at > c.exec.committed, ReadOnly: true, Digest: q.result.Digest,
 	}
 	if small := q.result.Bytes != nil && len(q.result.Bytes) <= c.cfg.DigestReplyBytes; small || c.wantsWhole(q.req) {

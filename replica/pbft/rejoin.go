@@ -30,17 +30,19 @@ import (
 
 // rejoinState is the state of a rejoining replica and of its helpers.
 type rejoinState struct {
-	doubt     bool // this replica may have forgotten votes
-	isNew     bool // its store is new: it may never have voted
-	nonce     uint64
-	viewKnown bool
-	until     wire.Seq // no votes for numbers up to here
-	asking    bool     // it has sent QUERY-STABLE
-	estimated bool     // until and the view are known
-	owing     bool     // it went to an estimated view, and has not sent its VIEW-CHANGE for it
-	began     int64    // when it first asked
-	asked     int64    // when it last asked
-	answers   []*wire.ReplyStable
+	doubt       bool // this replica may have forgotten votes
+	isNew       bool // its store is new: it may never have voted
+	nonce       uint64
+	viewKnown   bool
+	until       wire.Seq // no votes for numbers up to here
+	asking      bool     // it has sent QUERY-STABLE
+	estimated   bool     // until and the view are known
+	owing       bool     // it went to an estimated view, and has not sent its VIEW-CHANGE for it
+	began       int64    // when it first asked
+	asked       int64    // when it last asked
+	answers     []*wire.ReplyStable
+	retracted   wire.View // the highest estimate from which it has gone back
+	retractedAt wire.Seq  // the high water mark then
 
 	births       []uint64   // by replica: the nonce of the incarnation that this replica vouched for; 0: none yet
 	birthsBefore []uint64   // births, as they were before the estimate
@@ -234,6 +236,15 @@ func (c *Core) correctView(v wire.View, out *Effects) {
 		c.vc.proposed, c.rejoin.owing = v, true
 		c.persistView(out)
 	}
+}
+
+// replyView is the view that a reply names. A final one must not be below the view of the commit (wire.Reply.SupportedBy), and a replica
+// that has gone back from an estimate may have learned of commits up to that view. Too high a view only supports fewer tentative replies.
+func (c *Core) replyView(seq wire.Seq) wire.View {
+	if seq > 0 && seq <= min(c.exec.committed, c.rejoin.retractedAt) {
+		return max(c.view, c.rejoin.retracted)
+	}
+	return c.view
 }
 
 // checkRejoined ends the doubt once the stable checkpoint covers all numbers that this replica may have voted for.

@@ -94,7 +94,7 @@ func (c *Core) reply(cs *clientSlot, number uint64, seq wire.Seq, result wire.Re
 
 func (c *Core) newReply(cs *clientSlot, number uint64, seq wire.Seq, d wire.Digest) *wire.Reply {
 	return &wire.Reply{
-		View: c.view, Seq: seq, Client: cs.client, Slot: cs.slot, Number: number, Replica: c.me,
+		View: c.replyView(seq), Seq: seq, Client: cs.client, Slot: cs.slot, Number: number, Replica: c.me,
 		Tentative: seq > c.exec.committed, Digest: d,
 	}
 }

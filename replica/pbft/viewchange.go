@@ -35,6 +35,9 @@ func (c *Core) startViewChange(v wire.View, why Reason, out *Effects) {
 func (c *Core) leaveView(v wire.View, out *Effects) {
 	c.flushCommits(out)
 	c.rollback(out)
+	if v < c.view {
+		c.rejoin.retracted, c.rejoin.retractedAt = max(c.rejoin.retracted, c.view), c.window.high()
+	}
 	c.view, c.active = v, false
 	c.vc.newView, c.rejoin.owing = nil, false
 	c.forgetPace()

@@ -3,6 +3,7 @@ package sim
 import (
 	"math/rand/v2"
 
+	"bfsd/replica"
 	"bfsd/replica/internal/invariant"
 	"bfsd/replica/pbft"
 )
@@ -80,6 +81,9 @@ func (w *world) restartBackups() {
 // workBesideOld is an episode of an upgrade: f backups still send no REQUEST-ACK, and another one is being restarted. The quorum that works
 // needs the old ones, and no call may have to wait until its client repeats it.
 func (w *world) workBesideOld() {
+	if s, ruled := w.nodes[0].service.(replica.RuledService); ruled && s.Rules() > newRelease {
+		return // these rules exclude such replicas
+	}
 	var backups []*node
 	for _, i := range w.faultRNG.Perm(w.plan.n) {
 		if w.nodes[i] != w.primary() {
