@@ -34,7 +34,8 @@ func TestRepliesAreJudged(t *testing.T) {
 		for _, late := range []bool{false, true} {
 			c := &Client{cfg: Config{N: 4, LargeRequest: 16 << 10}, f: 1}
 			c.counters.Replicas = make([]ReplicaStats, 4)
-			s := newSlot(0, 4, 0, wire.Numbers{}, machineTime{})
+			numbers, _ := wire.NumbersOf(0)
+			s := newSlot(0, 4, 0, numbers, machineTime{})
 			if err := s.begin(tt.read, 0); err != nil {
 				t.Fatal(err)
 			}
