@@ -106,7 +106,7 @@ const (
 	diskSpare = 1 << 30                // below it a warning: rewriting the store temporarily takes several times its size
 	diskNone  = 64 << 20               // below it the replica is about to stop
 	syncSlow  = 50 * time.Millisecond  // every write waits for a sync
-	syncAwful = 500 * time.Millisecond // beyond it replicas suspect the primary
+	syncAwful = 500 * time.Millisecond // beyond it the others replace this replica as the primary, unless their disks stall, too
 )
 
 // disk checks the disk that holds the replica's data.
