@@ -9,17 +9,30 @@ SOAKTIME ?= 5m
 OBS   ?= observations
 RUNS  ?= 5
 TOOL  := go tool -modfile=.ci/tools/go.mod
-# A failed test runs once more, alone, unless it found a data race or more than ten failed: on a busy machine real
-# processes can be too slow for a test. Both outcomes are printed. make test RERUNS=0 shows which tests depend on that.
-RERUNS ?= 1
-GOTEST := BFSD_REQUIRE_KERNEL_CLIENT=1 $(TOOL) gotestsum --format pkgname-and-test-fails --format-hide-empty-pkg --rerun-fails=$(RERUNS) --rerun-fails-max-failures=10 --rerun-fails-abort-on-data-race --rerun-fails-run-root-test
+GOTEST := $(TOOL) gotestsum --format pkgname-and-test-fails --format-hide-empty-pkg --hide-summary skipped
+SUITE := go run ./internal/test/suite
 
+# Go compiles everything once for each of these settings. Only the race detector needs cgo, so all else shares the build that users get.
+export CGO_ENABLED := 0
+RACE := CGO_ENABLED=1
 # The race detector would wait a second at the end of each process, in case another thread is about to report. The tests end hundreds.
 export GORACE ?= atexit_sleep_ms=20
-# In these packages no goroutines of ours share memory, or only in programs that the tests build as users do. The race detector would
-# make the tests up to ten times slower and find nothing. The benchmarks only run with it in make race.
+
+# In these packages no goroutines of ours share memory: the race detector would make the tests up to ten times slower and find nothing.
 # In replica/world it makes goroutines wait so long for each other that simulated time seems to stand still.
-PLAIN := ./bench/andrew ./bench/capacity ./bench/null ./deploy ./fsstate ./internal/backup ./internal/fssim ./internal/test/conformance ./internal/test/lint ./replica/pbft ./replica/sim ./replica/world
+PLAIN := ./fsstate ./internal/backup ./internal/fssim ./replica/pbft ./replica/sim ./replica/world
+# The tests of these packages build or run programs. Go does not know what those depend on, so it must not reuse results (-count=1).
+# They, too, run without the race detector, but for cmd/bfsd.
+PROGRAMS := ./bench/andrew ./bench/capacity ./bench/null ./deploy ./internal/test/conformance ./internal/test/e2e ./internal/test/lint
+RACED = $(filter-out $(PLAIN) $(PROGRAMS) ./cmd/bfsd,$(patsubst bfsd/%,./%,$(shell go list ./...)))
+
+# What the releases have stored, if it lies beside the source tree. Tests open it.
+RELEASED ?= $(abspath ../shared/released)
+ifneq ($(wildcard $(RELEASED)),)
+export BFSD_RELEASED_ee8dc4c ?= $(RELEASED)/data
+export BFSD_RELEASED_22e4d6d ?= $(RELEASED)/22e4d6d/data
+export BFSD_RELEASED_542be88 ?= $(RELEASED)/542be88/data
+endif
 
 .DEFAULT_GOAL := help
 
@@ -29,7 +42,7 @@ help: ## List the targets
 
 .PHONY: build
 build: ## Build bin/bfsd, without cgo: that saves a quarter of the first build
-	CGO_ENABLED=0 go build -o $(BIN) ./cmd/bfsd
+	go build -o $(BIN) ./cmd/bfsd
 
 PREFIX ?= /usr/local
 
@@ -39,7 +52,7 @@ install: build ## Copy bin/bfsd to PREFIX/bin (/usr/local/bin). For services, se
 
 .PHONY: release
 release: ## Build bin/release/bfsd: static, without local paths, reproducible with the same commit and Go
-	CGO_ENABLED=0 go build -buildvcs=true -trimpath -ldflags '-s -w -buildid=' -o bin/release/bfsd ./cmd/bfsd
+	go build -buildvcs=true -trimpath -ldflags '-s -w -buildid=' -o bin/release/bfsd ./cmd/bfsd
 	@install -d -m 0700 bin/release/data
 
 .PHONY: package
@@ -58,51 +71,81 @@ up: build ## Run four replicas and a gateway on this machine, and print how to m
 deps: ## Install what the tests need beyond Go and gcc (Debian packages; as root or with sudo)
 	@.ci/deps
 
+# tier runs the parts of a tier, three at a time, so that tests which wait leave the cores to others. A failure in one part does not
+# keep the others from running. As root on Debian it first installs what the tests need; elsewhere, tests skip themselves.
+define tier
+	@if [ "$$(id -u)" = 0 ] && command -v apt-get >/dev/null; then .ci/deps $(2) || echo "Going on without them."; fi
+	@rm -f bin/$@.*.json
+	@BFSD_BINARY=$(abspath $(BIN)) BFSD_TEST_RUN=$$(date +%s) $(MAKE) --no-print-directory --keep-going -j3 $(1); \
+		status=$$?; $(SUITE) report bin/$@.*.json && exit $$status
+endef
+
 .PHONY: test
-test: deps ## Install what the tests need and run them all: race detector on, real kernel mount included
-	go vet ./...
-	go vet -tags byzantine ./replica ./cmd/bfsd
-	@$(MAKE) --no-print-directory --keep-going -j2 test-plain test-race test-more
+test: build ## The tests of every package, with the race detector and, as root, kernel mounts: up to 8 minutes
+	$(call tier,test-race test-programs test-plain)
 
-# The parts of make test. Two run at a time, so that packages which wait leave the cores to others. A failure in one does not keep
-# the others from running. Some tests build programs while they run. Go does not know that these depend on them, so it must not
-# reuse old results (-count=1).
-.PHONY: test-plain test-race test-more
-test-plain:
-	@mkdir -p bin
-	$(GOTEST) --jsonfile-timing-events bin/test-times.json --packages "$(PLAIN)" -- -p 1 -count=1 -timeout 60m
-	@$(TOOL) gotestsum tool slowest --threshold 15s --jsonfile bin/test-times.json
+FIRST = $(GOTEST) --jsonfile bin/test.$(1).json -- -vet=off -exec $(CURDIR)/.ci/timed
 
+.PHONY: test-race test-programs test-plain
 test-race:
-	@mkdir -p bin
-	$(GOTEST) --jsonfile-timing-events bin/test-times-race.json \
-		--packages "$$(go list ./... | grep -vxF "$$(go list $(PLAIN))" | tr '\n' ' ')" -- -race -count=1 -timeout 60m
-	@$(TOOL) gotestsum tool slowest --threshold 15s --jsonfile bin/test-times-race.json
+	@$(RACE) $(call FIRST,race) -p 1 -race $(RACED)
 
-# Of fsstate, several goroutines use the snapshots and the codec: two tests are for the race detector. Faulty replicas need a build tag.
-# Some tests read so much that the race detector would take minutes (package race). BFSD_EVICT takes every page out of memory after each operation.
-test-more:
-	$(GOTEST) --packages ./fsstate -- -race -count=1 -run 'SnapshotsAnswer|ConcurrentUse'
-	BFSD_EVICT=1 $(GOTEST) --packages ./fsstate -- -short -count=1
-	$(GOTEST) --packages ./replica -- -race -count=1 -tags byzantine -run 'Faulty|Corrupt|Misbehaviour'
-	$(GOTEST) --packages ./cmd/bfsd -- -count=1 -run 'TakeLittleMemory|ChangesOnItsDisk'
+test-programs:
+	@$(call FIRST,programs) -p 1 -count=1 $(PROGRAMS)
+
+# Of fsstate, several goroutines use the snapshots and the codec: two tests are for the race detector.
+test-plain:
+	@$(RACE) $(call FIRST,commands) -count=1 -race ./cmd/bfsd; status=$$?; \
+		$(call FIRST,plain) -p 1 $(PLAIN) || status=1; \
+		$(RACE) $(call FIRST,shared) -race -run 'SnapshotsAnswer|ConcurrentUse' ./fsstate && exit $$status
+
+.PHONY: test-long
+test-long: build ## What make test leaves out (package tier), seeds from the commit, the benchmarks' short form and the fuzzers: 25 minutes
+	$(call tier,long-e2e long-race long-plain long-more,chromium)
+	$(BIN) sim --seeds 2000 --within 3m --from $$((16#$$(git rev-parse --short=7 HEAD)))
+	@$(MAKE) --no-print-directory bench-quick OBS=bin/observations
+	@$(MAKE) --no-print-directory fuzz FUZZTIME=3s
+
+# Here a failed test runs once more, alone, unless it found a data race or more than ten failed: on a busy machine real processes
+# can be too slow for a test. Both outcomes are printed. make test-long RERUNS=0 shows which tests depend on that.
+RERUNS ?= 1
+LONG = $(GOTEST) --rerun-fails=$(RERUNS) --rerun-fails-max-failures=10 --rerun-fails-abort-on-data-race --rerun-fails-run-root-test \
+	--jsonfile bin/test-long.$(1).json --packages "$(2)" -- -vet=off -count=1 -timeout 60m -p 1
+WITH_LONG = $(sort $(patsubst %/,%,$(dir $(shell grep -rl --include='*_test.go' '^\s"bfsd/internal/test/tier"' .))))
+
+.PHONY: long-e2e long-race long-plain long-more
+long-e2e:
+	@long=$$($(SUITE) long) && $(call LONG,e2e,./internal/test/e2e) -run "$$long"
+
+long-race:
+	@long=$$($(SUITE) long) && $(RACE) $(call LONG,race,$(filter-out $(PLAIN) $(PROGRAMS),$(WITH_LONG))) -race -run "$$long"
+
+long-plain:
+	@long=$$($(SUITE) long) && $(call LONG,plain,$(filter-out ./internal/test/e2e,$(filter $(PLAIN) $(PROGRAMS),$(WITH_LONG)))) -run "$$long"
+
+# BFSD_EVICT takes every page out of memory after each operation. Faulty replicas need a build tag. Two tests of cmd/bfsd read so much
+# that the race detector would take minutes.
+long-more:
+	@BFSD_EVICT=1 $(call LONG,evict,./fsstate) -short -run .
+	@$(RACE) $(call LONG,faulty,./replica) -race -tags byzantine -run 'Faulty|Corrupt|Misbehaviour'
+	@$(call LONG,large,./cmd/bfsd) -run 'TakeLittleMemory|ChangesOnItsDisk'
 
 .PHONY: faults
 faults: deps ## The long tests with a kernel mount: faulty replicas, outages and partitions of 4 and 7, a million names, crowds of clients
-	BFSD_REQUIRE_KERNEL_CLIENT=1 BFSD_LONG_TESTS=1 go test -tags byzantine -timeout 30m -run 'FaultyReplica' -v ./cmd/bfsd
-	BFSD_REQUIRE_KERNEL_CLIENT=1 BFSD_LONG_TESTS=1 go test -timeout 30m -run 'Outage|Partition|HugeDirectory|FailsOver|MountWaits|StartLate|MountOfFourReplicas|DuringACopy|UpIsMounted|OutliveCrowds' -v ./cmd/bfsd
+	BFSD_REQUIRE_KERNEL_CLIENT=1 BFSD_LONG_TESTS=1 go test -tags byzantine -timeout 30m -run 'FaultyReplica' -v ./internal/test/e2e
+	BFSD_REQUIRE_KERNEL_CLIENT=1 BFSD_LONG_TESTS=1 go test -timeout 30m -run 'Outage|Partition|HugeDirectory|FailsOver|MountWaits|StartLate|MountOfFourReplicas|DuringACopy|UpIsMounted|OutliveCrowds' -v ./cmd/bfsd ./internal/test/e2e
 
 .PHONY: race
-race: deps ## The race detector in the benchmarks' tests, and in all processes that those of cmd/bfsd start on loopback
-	BFSD_RACE=1 go test -race -timeout 60m ./cmd/bfsd ./bench/...
+race: deps ## The race detector in the benchmarks' tests, and in all processes that tests start on loopback
+	$(RACE) BFSD_RACE=1 go test -race -timeout 60m -run . ./cmd/bfsd ./internal/test/e2e ./bench/...
 
 CYCLES ?= 200
 
 .PHONY: crash
 crash: deps ## Kill random sets of replicas, up to all, under load on a kernel mount, CYCLES (200) times; damage every file of a store
-	BFSD_REQUIRE_KERNEL_CLIENT=1 BFSD_CRASH_CYCLES=$(CYCLES) go test -timeout 120m -run 'KillingReplicas' -v ./cmd/bfsd
+	BFSD_REQUIRE_KERNEL_CLIENT=1 BFSD_CRASH_CYCLES=$(CYCLES) go test -timeout 120m -run 'KillingReplicas' -v ./internal/test/e2e
 	BFSD_LONG_TESTS=1 go test -timeout 120m -run 'Damage|PowerCut|AnyByte' -v ./replica ./replica/store
-	BFSD_LONG_TESTS=1 go test -timeout 120m -run 'DamagedStore' -v ./cmd/bfsd
+	BFSD_LONG_TESTS=1 go test -timeout 120m -run 'DamagedStore' -v ./internal/test/e2e
 
 # A bare Debian 12. It stays until make clean.
 bin/debian.tar:
@@ -119,7 +162,7 @@ guide: deps bin/debian.tar ## Follow deploy/README.md word by word on seven Debi
 .PHONY: conformance
 conformance: ## The long form of the conformance tests, on kernel mounts with two kernels: every case, and many random ones (make programs has the rest)
 	@.ci/deps fio stress-ng
-	BFSD_REQUIRE_KERNEL_CLIENT=1 BFSD_LONG_TESTS=1 go test -count=1 -timeout 3h -skip '^TestPrograms$$' -v ./internal/test/conformance
+	BFSD_REQUIRE_KERNEL_CLIENT=1 BFSD_LONG_TESTS=1 go test -count=1 -timeout 3h -run . -skip '^TestPrograms$$' -v ./internal/test/conformance
 
 .PHONY: wirediff
 wirediff: ## Compare the answers of bfsd, Linux knfsd and nfs-ganesha to random NFS calls
@@ -132,11 +175,13 @@ programs: ## Compare a kernel mount of four replicas with a local file system: g
 	BFSD_REQUIRE_KERNEL_CLIENT=1 BFSD_LONG_TESTS=1 go test -count=1 -timeout 3h -run '^TestPrograms$$' -v ./internal/test/conformance
 
 .PHONY: quick
-quick: ## The tests that need neither root nor a kernel mount
-	go test -short ./...
+quick: ## The tests of make test that need no kernel mount, without the race detector: up to 3 minutes
+	go test -vet=off -short ./...
 
 .PHONY: lint
-lint: ## golangci-lint, staticcheck and gofumpt, at the versions of .ci/tools/go.mod; the Go API against the last release
+lint: ## go vet, golangci-lint, staticcheck and gofumpt, at the versions of .ci/tools/go.mod; the Go API against the last release
+	go vet ./...
+	go vet -tags byzantine ./replica ./cmd/bfsd ./internal/test/e2e
 	.ci/api
 	$(TOOL) golangci-lint run ./...
 	$(TOOL) staticcheck ./...
@@ -198,7 +243,7 @@ RECOVERY_MIB ?= 1024
 
 .PHONY: bench-recovery
 bench-recovery: ## Restart a replica with 1 GiB, and transfer 1 GiB to an empty one under load; measure the log's cost (RECOVERY_MIB=64: short)
-	BFSD_REJOIN_MIB=$(RECOVERY_MIB) go test -timeout 60m -run '^$$' -bench 'Recovery' -benchtime 3x ./cmd/bfsd
+	BFSD_REJOIN_MIB=$(RECOVERY_MIB) go test -timeout 60m -run '^$$' -bench 'Recovery' -benchtime 3x ./internal/test/e2e
 	BFSD_REJOIN_MIB=$(RECOVERY_MIB) go test -timeout 60m -run '^$$' -bench 'Load|StateTransfer' -benchtime 3x ./internal/fsservice
 	go test -timeout 60m -run '^$$' -bench 'Checkpoint' ./replica/store
 

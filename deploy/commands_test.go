@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"bfsd/internal/test/testbin"
 )
 
 var (
@@ -50,7 +52,7 @@ func documentedCommands(page string) (commands [][]string) {
 
 // bfsd has every command and flag that the documentation names. With --help it parses the rest of the line and does nothing.
 func TestDocumentedCommandsExist(t *testing.T) {
-	binary := build(t)
+	binary := testbin.Bfsd(t)
 	understands := func(args ...string) (string, bool) {
 		out, err := exec.CommandContext(t.Context(), binary, append(args, "--help")...).CombinedOutput()
 		namesFlag := strings.Contains(string(out), "needs a value") // which ends the line, without its value

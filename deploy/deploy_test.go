@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"os/exec"
@@ -14,37 +13,11 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
+
+	"bfsd/internal/test/prereq"
+	"bfsd/internal/test/testbin"
 )
-
-// builtDir holds the result of buildOnce, if a test has called it. TestMain removes it.
-var builtDir string
-
-var buildOnce = sync.OnceValues(func() (string, error) {
-	dir, err := os.MkdirTemp("", "bfsd-deploy-")
-	if err != nil {
-		return "", err
-	}
-	builtDir = dir
-	binary := filepath.Join(dir, "bfsd")
-	cmd := exec.Command("go", "build", "-trimpath", "-o", binary, "bfsd/cmd/bfsd")
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0") // like make release, with which it shares Go's cache
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("building bfsd without cgo: %w\n%s", err, out)
-	}
-	return binary, nil
-})
-
-// build returns the static binary that the image contains.
-func build(t *testing.T) string {
-	t.Helper()
-	binary, err := buildOnce()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return binary
-}
 
 var (
 	execStart = regexp.MustCompile(`(?m)^ExecStart=/usr/local/bin/bfsd (.*)$`)
@@ -92,9 +65,7 @@ func TestServicesAreApart(t *testing.T) {
 
 // systemd accepts the units.
 func TestUnitsVerify(t *testing.T) {
-	if _, err := exec.LookPath("systemd-analyze"); err != nil {
-		t.Skip("systemd-analyze is not installed")
-	}
+	prereq.Program(t, "systemd-analyze")
 	dir := t.TempDir()
 	binary := filepath.Join(dir, "bfsd") // the unit's program need not be installed here
 	if err := os.WriteFile(binary, []byte("#!/bin/sh\n"), 0o755); err != nil {
@@ -128,10 +99,8 @@ func TestUnitsVerify(t *testing.T) {
 // The image contains the binary and a data directory that its user owns. Equal binaries give equal images, and the manifest
 // matches the content.
 func TestImage(t *testing.T) {
-	if _, err := exec.LookPath("jq"); err != nil {
-		t.Skip("jq is not installed")
-	}
-	binary := build(t)
+	prereq.Program(t, "jq")
+	binary := testbin.Bfsd(t)
 	var images [2][]byte
 	for i := range images {
 		file := filepath.Join(t.TempDir(), "image.tar")

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"bfsd/internal/nfsclient"
+	"bfsd/internal/test/tier"
 )
 
 // guidePages contain the guide's commands, which follow a mark <!-- guide --> or <!-- guide: PART -->. Readers do not see it.
@@ -56,6 +57,7 @@ const copied = "/usr/include/linux/netfilter"
 // it; all are upgraded, and restarted with other settings; a backup replaces the cluster by a new one; one of the four stops and
 // comes back; another dies, and a spare machine replaces it; then a third dies, so the new one is needed.
 func TestGuide(t *testing.T) {
+	tier.Long(t)
 	l := newLab(t, "a.example", "b.example", "c.example", "d.example", "e.example", laptop)
 	parts := guide(t)
 	for part, blocks := range map[string]int{"": 7, "upgrade": 1, "rolling": 1, "together": 1, "backup": 1, "restore": 3, "replace": 4} {

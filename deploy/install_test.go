@@ -10,9 +10,11 @@ import (
 	"strings"
 	"testing"
 
-	"bfsd/internal/test/kernelclient/kerneltest"
 	"bfsd/internal/test/netlab"
 	"bfsd/internal/test/netns"
+	"bfsd/internal/test/prereq"
+	"bfsd/internal/test/testbin"
+	"bfsd/internal/test/tier"
 )
 
 // computer is one host of a lab whose files are on a disk of its own, so that a test can cut its power. It has the files that the guide
@@ -29,7 +31,7 @@ func newComputer(t *testing.T) *computer {
 	if testing.Short() {
 		t.Skip("needs root and a disk; run without -short")
 	}
-	kerneltest.Require(t, netns.Available())
+	prereq.Kernel(t, netns.Available())
 	net, err := netlab.New(t.Context(), netip.MustParsePrefix("10.99.0.254/24"))
 	if err != nil {
 		t.Fatal(err)
@@ -53,8 +55,8 @@ func newComputer(t *testing.T) *computer {
 	l.install(h, "10.99.0.1 a.example\n10.99.0.2 b.example\n10.99.0.3 c.example\n10.99.0.4 d.example\n")
 	l.boot(h)
 	c.here = filepath.Join(h.files, "root/bfsd")
-	l.mustRun(exec.CommandContext(t.Context(), build(t), "init", "--dir", c.cluster, "--hosts", "a.example,b.example,c.example,d.example", "--max-bytes", "64MiB", "--gateways", "desk,laptop"))
-	c.copy(build(t), "install", "bfsd-replica@.service", "bfsd-gateway.service", "mnt-bfsd.mount", filepath.Join(c.cluster, "cluster.toml"), filepath.Join(c.cluster, "replica-0"))
+	l.mustRun(exec.CommandContext(t.Context(), testbin.Bfsd(t), "init", "--dir", c.cluster, "--hosts", "a.example,b.example,c.example,d.example", "--max-bytes", "64MiB", "--gateways", "desk,laptop"))
+	c.copy(testbin.Bfsd(t), "install", "bfsd-replica@.service", "bfsd-gateway.service", "mnt-bfsd.mount", filepath.Join(c.cluster, "cluster.toml"), filepath.Join(c.cluster, "replica-0"))
 	return c
 }
 
@@ -100,6 +102,7 @@ func (c *computer) path(name string) string { return filepath.Join(c.hosts["a.ex
 // An upgrade as the first release described it copies the program alone. The cluster.toml that lies there since the installation is then
 // older than the one in use.
 func TestInstallKeepsANewerClusterFile(t *testing.T) {
+	tier.Long(t)
 	c := newComputer(t)
 	if out := c.installs(true, "replica 0"); !strings.Contains(out, "bfsd-replica@0 runs") || strings.Contains(out, "stays") {
 		t.Errorf("after the first installation it says:\n%s", out)
@@ -108,7 +111,7 @@ func TestInstallKeepsANewerClusterFile(t *testing.T) {
 	old := read(t, installed)
 	edited := old + "# edited\n"
 	c.write(installed, edited, 0o644)
-	c.copy(build(t))
+	c.copy(testbin.Bfsd(t))
 	if out := c.installs(true, "replica 0"); !strings.Contains(out, "/etc/bfsd/cluster.toml stays, as it is newer than /root/bfsd/cluster.toml") {
 		t.Errorf("it does not say that the file stays:\n%s", out)
 	}
@@ -124,6 +127,7 @@ func TestInstallKeepsANewerClusterFile(t *testing.T) {
 
 // An upgrade leaves a machine's mount as it is: that of an earlier release, or one that the administrator has changed.
 func TestInstallLeavesAnExistingMountUnit(t *testing.T) {
+	tier.Long(t)
 	c := newComputer(t)
 	unit := c.path("etc/systemd/system/mnt-bfsd.mount")
 	c.installs(true, "replica 0")
@@ -141,6 +145,7 @@ func TestInstallLeavesAnExistingMountUnit(t *testing.T) {
 
 // Files of another machine are refused before anything changes: its key may be in use there.
 func TestInstallRefusesWhatCannotRunHere(t *testing.T) {
+	tier.Long(t)
 	c := newComputer(t)
 	c.copy(filepath.Join(c.cluster, "replica-2"))
 	damaged := filepath.Join(c.dir, "other/cluster.toml")
@@ -176,6 +181,7 @@ func TestInstallRefusesWhatCannotRunHere(t *testing.T) {
 
 // A service that ends at every start is reported, and not started again at the next boot if it never ran.
 func TestInstallReportsAServiceThatDoesNotRun(t *testing.T) {
+	tier.Long(t)
 	c := newComputer(t)
 	c.copy(filepath.Join(c.cluster, "gateway-100"))
 	out, exit, err := c.run(t.Context(), "a.example", "bfsd/bfsd plain --nfs 127.0.0.1:12049 >plain.log 2>&1 & timeout 60 tail -n +1 -F plain.log 2>/dev/null | grep -m 1 ready", nil)
@@ -195,9 +201,10 @@ func TestInstallReportsAServiceThatDoesNotRun(t *testing.T) {
 
 // A program may fail long after its start, when it has read its files.
 func TestInstallWaitsUntilAReplicaAnswers(t *testing.T) {
+	tier.Long(t)
 	c := newComputer(t)
 	c.write(filepath.Join(c.here, "bfsd"), program("0.3", "sleep 4; exit 1"), 0o755)
-	c.write(c.path("usr/local/bfsd"), read(t, build(t)), 0o755)
+	c.write(c.path("usr/local/bfsd"), read(t, testbin.Bfsd(t)), 0o755)
 	if out := c.installs(false, "replica 0"); !strings.Contains(out, "bfsd-replica@0 does not run") {
 		t.Errorf("it says:\n%s", out)
 	}
@@ -217,8 +224,9 @@ exec /usr/local/bfsd "$@"
 // The files of an archive are older than their copies on the machine. The program of a later release replaces that of an earlier one all the
 // same, and an older program only if it was copied there later.
 func TestInstallTellsTheNewerProgram(t *testing.T) {
+	tier.Long(t)
 	c := newComputer(t)
-	c.write(c.path("usr/local/bfsd"), read(t, build(t)), 0o755)
+	c.write(c.path("usr/local/bfsd"), read(t, testbin.Bfsd(t)), 0o755)
 	for _, tt := range []struct {
 		release, copied string
 		replaces        bool
@@ -235,6 +243,7 @@ func TestInstallTellsTheNewerProgram(t *testing.T) {
 
 // A program that does not fit on the disk leaves the old one in place, and the running replica the space that there is.
 func TestInstallLeavesAFullDiskAsItWas(t *testing.T) {
+	tier.Long(t)
 	c := newComputer(t)
 	c.installs(true, "replica 0")
 	program := read(t, c.path("usr/local/bin/bfsd"))
@@ -268,6 +277,7 @@ func TestInstallRefusesAMachineWithoutSystemd(t *testing.T) {
 
 // An administrator may have moved a replica's data to another disk. An upgrade then finds the replica's ports in use by the replica.
 func TestInstallUpgradesAReplicaWhoseDataAreElsewhere(t *testing.T) {
+	tier.Long(t)
 	c := newComputer(t)
 	c.installs(true, "replica 0")
 	c.sh("a.example", `sed -i 's,--dir /var/lib/bfsd/,--dir /var/lib/bfsd/elsewhere-,' /etc/systemd/system/bfsd-replica@.service
@@ -280,8 +290,9 @@ install -d -o bfsd -g bfsd /var/lib/bfsd && systemctl restart bfsd-replica@0`)
 
 // A power cut at any moment leaves the old files or the new ones, whole, and the replica's key.
 func TestInstallSurvivesAPowerCut(t *testing.T) {
+	tier.Long(t)
 	c := newComputer(t)
-	key, program, config := read(t, filepath.Join(c.here, "replica-0/key")), read(t, build(t)), read(t, filepath.Join(c.here, "cluster.toml"))
+	key, program, config := read(t, filepath.Join(c.here, "replica-0/key")), read(t, testbin.Bfsd(t)), read(t, filepath.Join(c.here, "cluster.toml"))
 	// Each of these steps is followed by a copy of what the disk has at that moment.
 	cuts := filepath.Join(c.dir, "cuts")
 	if err := os.Mkdir(cuts, 0o755); err != nil {
@@ -340,13 +351,12 @@ func TestInstallSurvivesAPowerCut(t *testing.T) {
 
 // The Debian package replaces the program that install put on the machine: systemd and the shell prefer its place to that of the package.
 func TestThePackageUpgradesAnInstalledReplica(t *testing.T) {
+	tier.Long(t)
 	for _, tool := range []string{"help2man", "dpkg-deb"} {
-		if _, err := exec.LookPath(tool); err != nil {
-			t.Skip(tool + " is not installed")
-		}
+		prereq.Program(t, tool)
 	}
 	c := newComputer(t)
-	released := read(t, build(t))
+	released := read(t, testbin.Bfsd(t))
 	old := released + "the old release"
 	c.write(filepath.Join(c.here, "bfsd"), old, 0o755)
 	c.installs(true, "replica 0")

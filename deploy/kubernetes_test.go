@@ -13,6 +13,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"bfsd/internal/test/prereq"
+	"bfsd/internal/test/testbin"
+	"bfsd/internal/test/tier"
 )
 
 // manifests decodes kubernetes/*.yaml strictly into Kubernetes' own types, which are in a separate module (kubernetes/schema), and
@@ -50,7 +54,7 @@ func schemaProgram(t *testing.T) string {
 		download := exec.CommandContext(t.Context(), "go", "mod", "download")
 		download.Dir = cmd.Dir
 		if more, err := download.CombinedOutput(); err != nil {
-			t.Skipf("Kubernetes' types cannot be downloaded: %v\n%s", err, more)
+			prereq.Installed(t, "the Go modules of Kubernetes", fmt.Errorf("%w: %s", err, more))
 		}
 		t.Fatalf("building kubernetes/schema: %v\n%s", err, out)
 	}
@@ -91,6 +95,7 @@ func of(all []map[string]any, kind string) map[string]map[string]any {
 // The manifests decode. The replicas differ only in their number, run on separate nodes, and have only their own key. All references
 // lead to existing objects, and bfsd accepts the commands.
 func TestKubernetesManifests(t *testing.T) {
+	tier.Long(t)
 	all := manifests(t)
 	sets, gateways := of(all, "StatefulSet"), of(all, "Deployment")
 	if len(sets) != 4 || len(gateways) != 1 {
@@ -167,6 +172,7 @@ func TestKubernetesManifests(t *testing.T) {
 
 // The check can fail: a manifest with a field unknown to Kubernetes is refused.
 func TestKubernetesSchemaRefuses(t *testing.T) {
+	tier.Long(t)
 	schema := schemaProgram(t)
 	for name, change := range map[string][2]string{
 		"a misspelled field": {"clusterIP:", "clusterIp:"},
@@ -196,7 +202,7 @@ func args(pod any) []string {
 // understood runs bfsd with command lines whose cluster.toml is missing: it must fail because of that (1), not because of wrong usage (2).
 func understood(t *testing.T, commands [][]string) {
 	t.Helper()
-	binary := build(t)
+	binary := testbin.Bfsd(t)
 	for _, line := range commands {
 		line = slices.Clone(line)
 		for i := range line {

@@ -303,11 +303,7 @@ func TestMain(m *testing.M) {
 	if socket := os.Getenv(remoteVariable); socket != "" {
 		os.Exit(remote(socket))
 	}
-	code := m.Run()
-	if builtDir != "" {
-		os.RemoveAll(builtDir)
-	}
-	os.Exit(code)
+	os.Exit(m.Run())
 }
 
 // remote is ssh and scp in the lab.

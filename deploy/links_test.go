@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"bfsd/internal/test/prereq"
 )
 
 var (
@@ -20,9 +22,9 @@ var (
 // pages are the Markdown files of the source tree.
 func pages(t *testing.T) []string {
 	t.Helper()
-	out, err := exec.CommandContext(t.Context(), "git", "ls-files", "--cached", "--others", "--exclude-standard", "--deduplicate", "../*.md").Output()
+	out, err := exec.CommandContext(t.Context(), prereq.Program(t, "git"), "ls-files", "--cached", "--others", "--exclude-standard", "--deduplicate", "../*.md").Output()
 	if err != nil {
-		t.Skipf("listing the source tree's pages: %v", err)
+		prereq.Skip(t, "a git clone", err)
 	}
 	return slices.DeleteFunc(strings.Fields(string(out)), func(page string) bool {
 		_, err := os.Stat(page)

@@ -11,15 +11,17 @@ import (
 	"testing"
 
 	"bfsd/internal/nfsclient"
+	"bfsd/internal/test/prereq"
+	"bfsd/internal/test/testbin"
+	"bfsd/internal/test/tier"
 	"bfsd/nfs/nfs3"
 )
 
 // Each package contains everything that a working cluster needs.
 func TestPackagesHoldAWorkingProgram(t *testing.T) {
+	tier.Long(t)
 	for _, tool := range []string{"help2man", "dpkg-deb"} {
-		if _, err := exec.LookPath(tool); err != nil {
-			t.Skip(tool + " is not installed")
-		}
+		prereq.Program(t, tool)
 	}
 	out := buildPackages(t)
 	run := func(name string, args ...string) {
@@ -54,7 +56,7 @@ func TestPackagesHoldAWorkingProgram(t *testing.T) {
 func buildPackages(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
-	cmd := exec.CommandContext(t.Context(), "package/build", build(t), dir)
+	cmd := exec.CommandContext(t.Context(), "package/build", testbin.Bfsd(t), dir)
 	cmd.Env = append(os.Environ(), "DPKG_DEB_COMPRESSOR_LEVEL=0") // the default takes ten times as long
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("building the packages: %v\n%s", err, out)

@@ -7,14 +7,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"bfsd/internal/test/tier"
 )
 
 // make release builds the same bytes from the same sources in any directory. With BFSD_LONG_TESTS each build starts with an empty
 // cache and compiles everything again.
 func TestReleaseIsReproducible(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds bfsd twice; run without -short")
-	}
+	tier.Long(t)
 	var binaries [2][]byte
 	for i := range binaries {
 		tree := sourceTree(t)

@@ -10,17 +10,16 @@ import (
 	"testing"
 
 	"bfsd/internal/nfsclient"
-	"bfsd/internal/test/kernelclient/kerneltest"
 	"bfsd/internal/test/netns"
+	"bfsd/internal/test/prereq"
+	"bfsd/internal/test/tier"
 )
 
 // The README's first command leads from the address of a repository to a cluster that can be mounted, and its second one mounts it as the
 // first one says.
 func TestFirstCommandsOfTheReadme(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts a cluster; run without -short")
-	}
-	kerneltest.Require(t, netns.Available())
+	tier.Long(t)
+	prereq.Kernel(t, netns.Available())
 	commands := shellBlock.FindAllStringSubmatch(read(t, "../README.md"), 2)
 	if len(commands) != 2 || !strings.Contains(commands[0][1], " URL ") || !strings.HasPrefix(commands[1][1], "mount ") {
 		t.Fatalf("the README does not begin with a command that builds and runs, and one that mounts: %q", commands)

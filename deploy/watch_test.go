@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"bfsd/internal/test/prereq"
 )
 
 var metricName = regexp.MustCompile(`\bbfsd_[a-z0-9_]+`)
@@ -63,10 +65,7 @@ func TestRulesNameMetricsThatExist(t *testing.T) {
 
 // promtool accepts the alert rules, and their unit tests pass.
 func TestAlertRules(t *testing.T) {
-	promtool, err := exec.LookPath("promtool")
-	if err != nil {
-		t.Skip("promtool is not installed (Debian: prometheus); the rules are not tried")
-	}
+	promtool := prereq.Program(t, "promtool")
 	for _, args := range [][]string{
 		{"check", "rules", "alerts.yml"}, {"check", "config", "--syntax-only", "prometheus.yml"}, {"test", "rules", "alerts_test.yml"},
 	} {
@@ -128,10 +127,7 @@ func TestDashboard(t *testing.T) {
 
 // promtool accepts the dashboard's expressions.
 func TestDashboardExpressions(t *testing.T) {
-	promtool, err := exec.LookPath("promtool")
-	if err != nil {
-		t.Skip("promtool is not installed (Debian: prometheus); the expressions are not parsed")
-	}
+	promtool := prereq.Program(t, "promtool")
 	exprs := regexp.MustCompile(`"expr": (".*"),?`).FindAllStringSubmatch(readText(t, "grafana/bfsd.json"), -1)
 	if len(exprs) == 0 {
 		t.Fatal("no expressions were found")

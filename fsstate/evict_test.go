@@ -11,7 +11,7 @@ import (
 	"bfsd/internal/tree"
 )
 
-// evicting says that all tests run with every page evicted after each operation. make test does that, too.
+// evicting says that all tests run with every page evicted after each operation. make test-long does that, too.
 var evicting = os.Getenv("BFSD_EVICT") != ""
 
 func TestMain(m *testing.M) {

@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"bfsd/internal/test/tier"
 )
 
 func (w *world) orderQuotas(o QuotaOrder) Status {
@@ -34,6 +36,7 @@ func (w *world) setExports(exports []Export) {
 
 // Random operations by root, while exports come and go and snapshots keep old files. The totals are those of a fresh walk.
 func TestNobodyExceedsTheQuotaOfAnExport(t *testing.T) {
+	tier.Long(t)
 	const mostBytes, mostFiles = 30 * pageSize, 25
 	for seed := range uint64(10) {
 		r := rand.New(rand.NewPCG(seed, 4))

@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"bfsd/internal/test/tier"
+
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 )
@@ -25,6 +27,7 @@ func (h *history) twin() *FS {
 // A front end in the same process gets the results that others get, and leaves the same state: also for calls that are repeated, or
 // that an export policy restricts.
 func TestInvokeDoesWhatExecuteDoes(t *testing.T) {
+	tier.Long(t)
 	for seed := range uint64(12) {
 		h := newHistory(randChooser{rand.New(rand.NewPCG(seed, 10)), t})
 		for range 200 {

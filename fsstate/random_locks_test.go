@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 
+	"bfsd/internal/test/tier"
+
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"pgregory.net/rapid"
@@ -180,7 +182,7 @@ func (h *history) countLock(args Args, r *LockResult) {
 
 // TestRandomLocks is TestRandomHistories for locks on few files, so that more of them conflict.
 func TestRandomLocks(t *testing.T) {
-	steps := 60_000
+	steps := tier.Pick(10_000, 60_000)
 	if testing.Short() {
 		steps = 10_000
 	}

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"bfsd/internal/test/tier"
+
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"pgregory.net/rapid"
@@ -389,7 +391,7 @@ func (h *history) stepWhileExporting() {
 // TestRandomHistories runs a long random history against the model. It fails unless every operation has succeeded and there were
 // many different outcomes.
 func TestRandomHistories(t *testing.T) {
-	steps := 100_000
+	steps := tier.Pick(10_000, 100_000)
 	if testing.Short() {
 		steps = 10_000
 	}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+
+	"bfsd/internal/test/tier"
 )
 
 // descend makes directories below each other, and returns them.
@@ -45,6 +47,7 @@ func TestQueriesAboutManyFilesFarDownAreCheap(t *testing.T) {
 
 // A query about many files gets the same exports as one about each, also where the tree is too deep.
 func TestRememberedWaysLeadToTheSameExports(t *testing.T) {
+	tier.Long(t)
 	x := newExported(t, Export{Path: "/"})
 	dirs := append(x.descend(x.in, regionDepthMax+50), x.descend(x.b, 50)...)
 	for _, dir := range dirs {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"bfsd/internal/test/race"
+	"bfsd/internal/test/tier"
 	"bfsd/internal/tree"
 )
 
@@ -468,6 +469,7 @@ func TestReadDirCookiesAndLimits(t *testing.T) {
 }
 
 func TestMillionEntries(t *testing.T) {
+	tier.Long(t)
 	keepPages(t) // it has none
 	if testing.Short() {
 		t.Skip("takes seconds")

@@ -3,6 +3,8 @@ package fsstate
 import (
 	"fmt"
 	"testing"
+
+	"bfsd/internal/test/tier"
 )
 
 func TestARemovedLinkHoldsOnlyItsTarget(t *testing.T) {
@@ -41,6 +43,7 @@ func TestABackupOfAFullFileSystemFitsItsOwnLimits(t *testing.T) {
 }
 
 func TestRenamesOfOpenFilesDoNotGrowAFullFileSystemForEver(t *testing.T) {
+	tier.Long(t)
 	w := newSnapshotWorld(t, Config{MaxBytes: 1 << 20})
 	root := w.root()
 	name := func(i int) string { return fmt.Sprintf("file%05d", i) }

@@ -8,12 +8,14 @@ import (
 	"slices"
 	"testing"
 
+	"bfsd/internal/test/tier"
+
 	"github.com/google/go-cmp/cmp"
 )
 
 // The random histories of random_test.go, beside snapshots that come and go. The model of a snapshot is a copy of the model.
 func TestRandomSnapshots(t *testing.T) {
-	for seed := range uint64(4) {
+	for seed := range tier.Pick[uint64](1, 4) {
 		c := randChooser{rand.New(rand.NewPCG(seed, 2)), t}
 		cfg := Config{Seed: testSeed, Mode: 0o777, Signed: hashSigned, MayHave: modelMayHave, MaxBytes: 1 << 30, MaxInodes: 40, Rules: rulesSnapshots}
 		h := &history{chooser: c, fs: New(cfg), model: newModel(cfg), counts: map[string]int{}, stored: new(shelf)}
@@ -126,6 +128,7 @@ func compareWithModel(t *testing.T, fs *FS, name string, m *model) {
 
 // Files and a directory that are larger than any step change while layers are merged.
 func TestRandomSnapshotsOfLargeFiles(t *testing.T) {
+	tier.Long(t)
 	const pages, names = 3 * stepLong, 3 * locateMax
 	type files struct {
 		data  [2][]byte

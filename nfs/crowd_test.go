@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"bfsd/internal/nfsclient"
+	"bfsd/internal/test/tier"
 	"bfsd/nfs"
 	"bfsd/nfs/nfs3"
 	"bfsd/nfs/rpc"
@@ -18,6 +19,7 @@ import (
 // A thousand clients have large calls in flight, and some of them never read their replies. The server stays within its limits
 // and serves all the others.
 func TestThousandClients(t *testing.T) {
+	tier.Long(t)
 	const (
 		clients, slow = 1000, 20
 		total         = 64 << 20

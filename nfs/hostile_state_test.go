@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"bfsd/internal/nfsclient"
+	"bfsd/internal/test/tier"
 	"bfsd/nfs"
 	"bfsd/nfs/nfs3"
 	"bfsd/nfs/rpc"
@@ -119,6 +120,7 @@ func isStatus(err error, status nfs3.Status) bool {
 // Clients that request data without reading it, stop in the middle of a record, or only connect cannot push the server over its
 // limits or keep others from being served.
 func TestHostile_memoryAndDescriptors(t *testing.T) {
+	tier.Long(t)
 	const conns, total = 60, 16 << 20
 	e := start(t, func(cfg *nfs.Config, _ *spy) {
 		cfg.Limits = rpc.Limits{Conns: conns, Total: total, Stall: 50 * time.Millisecond, Evict: 50 * time.Millisecond, Linger: 10 * time.Millisecond}

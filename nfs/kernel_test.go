@@ -12,6 +12,7 @@ import (
 	"bfsd/fsstate"
 	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/kernelclient/kerneltest"
+	"bfsd/internal/test/tier"
 	"bfsd/nfs"
 )
 
@@ -20,6 +21,7 @@ var posixScript string
 
 // TestLinuxKernelClient mounts the server with the Linux kernel's NFS client and exercises it with a script.
 func TestLinuxKernelClient(t *testing.T) {
+	tier.Long(t)
 	for _, version := range []int{3, 4} {
 		t.Run(fmt.Sprint("version ", version), func(t *testing.T) { testKernelClient(t, version) })
 	}

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"bfsd/internal/test/simtime"
+	"bfsd/internal/test/tier"
 	"bfsd/replica/config"
 	"bfsd/replica/transfer"
 	"bfsd/replica/transport"
@@ -94,6 +96,7 @@ func TestACopyIsTakenWhileOthersWrite(t *testing.T) {
 }
 
 func TestAClientWithoutPermissionGetsNoCopy(t *testing.T) {
+	tier.Long(t)
 	g := newGroup(t, config.Memory, 4)
 	g.append(g.client(), "op", 40)
 	g.awaitEqual()
@@ -135,7 +138,7 @@ func (g *group) makeUpState(i int) {
 	states := transfer.NewStates(&pinnedState{At: wire.CheckpointRef{Seq: lie.Seq, Root: lie.Root}, State: state})
 	var links *transport.Transport
 	links, err = transport.New(transport.Config{
-		Self: self, Keys: keys, Peers: transport.Peers(g.cluster, self), Listener: listenLocal(g.t, g.cluster.Replicas[i].Peer), Log: slog.New(slog.DiscardHandler),
+		Self: self, Keys: keys, Peers: transport.Peers(g.cluster, self), Listener: simtime.Listen(g.t, g.cluster.Replicas[i].Peer), Log: slog.New(slog.DiscardHandler),
 		Handler: func(from wire.Principal, frame []byte) {
 			m, err := wire.Decode(frame)
 			if asked, ok := m.(*wire.ClientFetch); ok && err == nil {
@@ -173,6 +176,7 @@ func TestACopyEndsWhenNobodyCanStoreIt(t *testing.T) {
 }
 
 func TestWithoutAQuorumTheNewestCheckpointCanBeCopied(t *testing.T) {
+	tier.Long(t)
 	g := newGroup(t, config.Memory, 16)
 	g.append(g.client(), "op", 300)
 	g.awaitEqual()

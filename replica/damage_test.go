@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/config"
 )
 
@@ -82,6 +83,7 @@ func kinds(t testing.TB, dir string) map[string][]string {
 // Damage to any file of one stopped replica makes clients read nothing wrong. The replica recovers the others' state and votes
 // again.
 func TestAReplicaWhoseStoreIsDamagedComesBackOrSaysWhyNot(t *testing.T) {
+	tier.Long(t)
 	cases := 8
 	if os.Getenv("BFSD_LONG_TESTS") != "" {
 		cases = 1000

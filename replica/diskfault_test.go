@@ -18,6 +18,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"bfsd/internal/test/simtime"
+	"bfsd/internal/test/tier"
 	"bfsd/replica/config"
 	"bfsd/replica/store"
 )
@@ -165,6 +167,7 @@ var (
 // A replica that cannot write stops by itself and says why and what to do. The others go on, and once the disk works
 // again the replica returns with everything it had promised.
 func TestAReplicaThatCannotWriteStops(t *testing.T) {
+	tier.Long(t)
 	for _, tc := range []struct {
 		fault  string
 		err    error
@@ -214,6 +217,7 @@ func TestAReplicaThatCannotWriteStops(t *testing.T) {
 // Data that stay unreadable, as on a bad sector, are fetched from the others, and the replica does not vote before that
 // is safe. After that it never takes the old store back.
 func TestUnreadableDataAreFetched(t *testing.T) {
+	tier.Long(t)
 	for _, ext := range []string{".log", ".sst"} {
 		t.Run(ext, func(t *testing.T) {
 			d := newDiskGroup(t, 1)
@@ -282,7 +286,9 @@ func sharedStorage(t *testing.T) (d *diskGroup, away func(bool)) {
 		for i := range d.nodes {
 			d.start(i)
 		}
-		d.append(d.client(), "before", 40)
+		c := d.client()
+		d.append(c, "before", 40)
+		c.Close()
 		d.awaitEqual()
 		for i := range d.nodes {
 			d.stop(i)
@@ -300,80 +306,85 @@ func sharedStorage(t *testing.T) (d *diskGroup, away func(bool)) {
 
 // A storage network that is away for a moment, while all replicas start, costs that moment and nothing else.
 func TestReplicasWaitForADiskThatCannotBeRead(t *testing.T) {
-	d, away := sharedStorage(t)
-	away(true)
-	opened := make([]*Node, len(d.nodes))
-	var starts sync.WaitGroup
-	for i := range d.nodes {
-		starts.Go(func() {
-			node, err := d.open(i, d.storeDir(i))
-			if err != nil {
-				t.Errorf("replica %d: %v", i, err)
-			}
-			opened[i] = node
-		})
-	}
-	for strings.Count(d.log.String(), "the disk cannot be read at the moment") < len(d.nodes) { // poll: nothing else announces it
-		time.Sleep(time.Millisecond)
-	}
-	away(false)
-	starts.Wait()
-	if t.Failed() {
-		return
-	}
-	for i, node := range opened {
-		if len(node.damage) > 0 || node.info.Load().Doubt || faultCount(t, node, "unreadable") == 0 {
-			t.Errorf("replica %d: damage %+v, in doubt %t, %g faults counted", i, node.damage, node.info.Load().Doubt, faultCount(t, node, "unreadable"))
+	simtime.Test(t, func(t *testing.T) {
+		d, away := sharedStorage(t)
+		away(true)
+		opened := make([]*Node, len(d.nodes))
+		var starts sync.WaitGroup
+		for i := range d.nodes {
+			starts.Go(func() {
+				node, err := d.open(i, d.storeDir(i))
+				if err != nil {
+					t.Errorf("replica %d: %v", i, err)
+				}
+				opened[i] = node
+			})
 		}
-		d.run(i, node)
-	}
-	if got := invoke(t, d.client(), "?", true); got != "80" {
-		t.Errorf("the state has %s operations, want 80", got)
-	}
+		for strings.Count(d.log.String(), "the disk cannot be read at the moment") < len(d.nodes) { // poll: nothing else announces it
+			time.Sleep(time.Millisecond)
+		}
+		away(false)
+		starts.Wait()
+		if t.Failed() {
+			return
+		}
+		for i, node := range opened {
+			if len(node.damage) > 0 || node.info.Load().Doubt || faultCount(t, node, "unreadable") == 0 {
+				t.Errorf("replica %d: damage %+v, in doubt %t, %g faults counted", i, node.damage, node.info.Load().Doubt, faultCount(t, node, "unreadable"))
+			}
+			d.run(i, node)
+		}
+		if got := invoke(t, d.client(), "?", true); got != "80" {
+			t.Errorf("the state has %s operations, want 80", got)
+		}
+	})
 }
 
 // If the storage is away for longer than the replicas wait, more of them than the group tolerates begin anew, and cannot
 // help each other. They take their old stores back once these can be read.
 func TestSoundStoresThatWereSetAsideComeBack(t *testing.T) {
-	d, away := sharedStorage(t)
-	d.readPatience = 60 * time.Millisecond
-	for round := range 2 {
-		away(true)
-		d.disk.set(func(b *brokenDisk) { b.ext = ".sst" }) // what is new can be read
-		for i := range 3 {
-			d.start(i)
-			if names := d.stores(i); !slices.Contains(names, fmt.Sprintf("%d.unread-1", i)) {
-				t.Fatalf("round %d: replica %d has not set its store aside: %q", round, i, names)
+	tier.Long(t)
+	simtime.Test(t, func(t *testing.T) {
+		d, away := sharedStorage(t)
+		d.readPatience = 60 * time.Millisecond
+		for round := range 2 {
+			away(true)
+			d.disk.set(func(b *brokenDisk) { b.ext = ".sst" }) // what is new can be read
+			for i := range 3 {
+				d.start(i)
+				if names := d.stores(i); !slices.Contains(names, fmt.Sprintf("%d.unread-1", i)) {
+					t.Fatalf("round %d: replica %d has not set its store aside: %q", round, i, names)
+				}
+			}
+			away(false)
+			d.start(3)
+			for i := range 3 {
+				select {
+				case <-d.nodes[i].node.Reopen():
+				case <-time.After(30 * time.Second):
+					t.Fatalf("round %d: replica %d does not notice that its store can be read again; the log: %s", round, i, d.log)
+				}
+			}
+			for i := range 3 {
+				d.stop(i)
+			}
+			for i := range 3 {
+				d.start(i)
+				if node := d.nodes[i].node; len(node.damage) > 0 {
+					t.Errorf("round %d: replica %d has taken its store back with %+v", round, i, node.damage)
+				}
+			}
+			c := d.client()
+			d.append(c, "after", 10)
+			d.awaitEqual()
+			if got := invoke(t, c, "?", true); got != fmt.Sprint(90+10*round) {
+				t.Errorf("round %d: the state has %s operations, want %d", round, got, 90+10*round)
+			}
+			for i := range d.nodes {
+				d.stop(i)
 			}
 		}
-		away(false)
-		d.start(3)
-		for i := range 3 {
-			select {
-			case <-d.nodes[i].node.Reopen():
-			case <-time.After(30 * time.Second):
-				t.Fatalf("round %d: replica %d does not notice that its store can be read again; the log: %s", round, i, d.log)
-			}
-		}
-		for i := range 3 {
-			d.stop(i)
-		}
-		for i := range 3 {
-			d.start(i)
-			if node := d.nodes[i].node; len(node.damage) > 0 {
-				t.Errorf("round %d: replica %d has taken its store back with %+v", round, i, node.damage)
-			}
-		}
-		c := d.client()
-		d.append(c, "after", 10)
-		d.awaitEqual()
-		if got := invoke(t, c, "?", true); got != fmt.Sprint(90+10*round) {
-			t.Errorf("round %d: the state has %s operations, want %d", round, got, 90+10*round)
-		}
-		for i := range d.nodes {
-			d.stop(i)
-		}
-	}
+	})
 }
 
 // A replica whose disk is full or read-only at the start says so and leaves its store alone.
@@ -425,47 +436,51 @@ func TestAReplicaDoesNotStartWhereItCannotWrite(t *testing.T) {
 }
 
 func TestASlowDiskIsReportedAndDelaysNoOtherReplica(t *testing.T) {
-	d := newDiskGroup(t, 2)
-	c := d.client()
-	d.append(c, "before", 10)
-	d.disk.set(func(b *brokenDisk) { b.kinds, b.delay = syncs, store.SlowSync+store.SlowSync/5 })
-	began := time.Now()
-	d.append(c, "meanwhile", 30)
-	if took := time.Since(began); took > 20*store.SlowSync {
-		t.Errorf("30 operations took %v beside one slow disk", took)
-	}
-	node := d.nodes[2].node
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
-	defer cancel()
-	for faultCount(t, node, "slow_sync") == 0 { // poll: no event announces it
-		select {
-		case <-ctx.Done():
-			t.Fatalf("no slow sync is counted; the log: %s", d.log)
-		case <-time.After(5 * time.Millisecond):
+	simtime.Test(t, func(t *testing.T) {
+		d := newDiskGroup(t, 2)
+		c := d.client()
+		d.append(c, "before", 10)
+		d.disk.set(func(b *brokenDisk) { b.kinds, b.delay = syncs, store.SlowSync+store.SlowSync/5 })
+		began := time.Now()
+		d.append(c, "meanwhile", 30)
+		if took := time.Since(began); took > 20*store.SlowSync {
+			t.Errorf("30 operations took %v beside one slow disk", took)
 		}
-	}
-	d.disk.set(func(b *brokenDisk) { b.kinds = nil })
-	d.append(c, "after", 10)
-	d.awaitEqual()
-	if log := d.log.String(); !strings.Contains(log, "the disk is slow") {
-		t.Errorf("the log does not say so: %s", log)
-	}
+		node := d.nodes[2].node
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+		defer cancel()
+		for faultCount(t, node, "slow_sync") == 0 { // poll: no event announces it
+			select {
+			case <-ctx.Done():
+				t.Fatalf("no slow sync is counted; the log: %s", d.log)
+			case <-time.After(5 * time.Millisecond):
+			}
+		}
+		d.disk.set(func(b *brokenDisk) { b.kinds = nil })
+		d.append(c, "after", 10)
+		d.awaitEqual()
+		if log := d.log.String(); !strings.Contains(log, "the disk is slow") {
+			t.Errorf("the log does not say so: %s", log)
+		}
+	})
 }
 
 // A log torn by a power cut is normal, not damage.
 func TestATornLogIsNormal(t *testing.T) {
-	d := newDiskGroup(t, 3)
-	c := d.client()
-	for _, percent := range []int{0, 50, 100} {
-		d.append(c, "before", 17)
-		d.mend(percent) // what a power cut at this moment would leave
-		d.stop(3)
-		d.append(c, "meanwhile", 5)
-		d.start(3)
-		if n := d.nodes[3].node; len(n.damage) > 0 || n.info.Load().Doubt {
-			t.Errorf("with %d %% of the unsynced data left: damage %+v, in doubt %t", percent, n.damage, n.info.Load().Doubt)
+	simtime.Test(t, func(t *testing.T) {
+		d := newDiskGroup(t, 3)
+		c := d.client()
+		for _, percent := range []int{0, 50, 100} {
+			d.append(c, "before", 17)
+			d.mend(percent) // what a power cut at this moment would leave
+			d.stop(3)
+			d.append(c, "meanwhile", 5)
+			d.start(3)
+			if n := d.nodes[3].node; len(n.damage) > 0 || n.info.Load().Doubt {
+				t.Errorf("with %d %% of the unsynced data left: damage %+v, in doubt %t", percent, n.damage, n.info.Load().Doubt)
+			}
+			d.append(c, "after", 10)
+			d.awaitEqual()
 		}
-		d.append(c, "after", 10)
-		d.awaitEqual()
-	}
+	})
 }

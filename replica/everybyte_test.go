@@ -14,6 +14,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/config"
 	"bfsd/replica/pbft"
 	"bfsd/replica/wire"
@@ -39,6 +40,7 @@ func remembered(n *Node) memory {
 // everything, or know that it does not, be in doubt and say why, or refuse to start and say what to do. Its state is
 // then a checkpoint signed by f+1 replicas, or empty. BFSD_LONG_TESTS=1 tests every byte, otherwise some of each file.
 func TestAnyByteOfAStoreMayChange(t *testing.T) {
+	tier.Long(t)
 	const interval, victim = 8, 2
 	g := newGroup(t, config.OS, interval)
 	c := g.client()

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/config"
 	"bfsd/replica/wire"
 )
@@ -84,6 +85,7 @@ func TestAGroupBeginsWithAStateThatItWasGiven(t *testing.T) {
 }
 
 func TestAReplicaDoesNotBeginWithAnotherState(t *testing.T) {
+	tier.Long(t)
 	g := stoppedGroup(t, config.OS, 16)
 	file := g.found(someState())
 	write := func(b []byte) {

@@ -18,6 +18,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"bfsd/internal/test/loopback"
+	"bfsd/internal/test/simtime"
 	"bfsd/replica/auth"
 	"bfsd/replica/client"
 	"bfsd/replica/config"
@@ -98,16 +99,6 @@ func stoppedGroup(t testing.TB, durability config.Durability, checkpointInterval
 	return g
 }
 
-func listenLocal(t testing.TB, addr string) net.Listener {
-	t.Helper()
-	var lc net.ListenConfig
-	l, err := lc.Listen(t.Context(), "tcp", addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return l
-}
-
 func (g *group) open(i int, dir string) (*Node, error) {
 	g.t.Helper()
 	keys, err := g.cluster.Keyring(g.identities[i])
@@ -130,11 +121,11 @@ func (g *group) open(i int, dir string) (*Node, error) {
 	if g.changes != nil {
 		changes = g.changes(i)
 	}
-	l := listenLocal(g.t, g.cluster.Replicas[i].Peer)
+	l := simtime.Listen(g.t, g.cluster.Replicas[i].Peer)
 	g.ports[i] = l
 	n, err := Open(Options{
 		Cluster: g.cluster, Keys: keys, Service: service, StoreDir: dir, StoreFS: g.disks[i], Genesis: g.genesis,
-		Listener: l, Log: log, Fatal: fatal, Loading: g.loading, Changes: changes, ReadPatience: g.readPatience,
+		Listener: l, Dial: simtime.Dialer(g.t), Log: log, Fatal: fatal, Loading: g.loading, Changes: changes, ReadPatience: g.readPatience,
 	})
 	if err != nil {
 		l.Close()
@@ -182,7 +173,7 @@ func (g *group) clientOf(id auth.Identity) *client.Client {
 	if err != nil {
 		g.t.Fatal(err)
 	}
-	c, err := client.Dial(g.cluster, keys, slog.New(slog.DiscardHandler))
+	c, err := simtime.Client(g.t, g.cluster, keys)
 	if err != nil {
 		g.t.Fatal(err)
 	}

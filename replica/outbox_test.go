@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"bfsd/internal/test/crashdisk"
+	"bfsd/internal/test/tier"
 	"bfsd/replica/pbft"
 	"bfsd/replica/store"
 	"bfsd/replica/wire"
@@ -139,6 +140,7 @@ func TestNothingLeavesOnceTheLogCannotBeWritten(t *testing.T) {
 
 // Records and frames that wait for a slow disk are bounded in bytes, because a single flush may hold many large requests.
 func TestTheOutboxHoldsABoundedNumberOfBytes(t *testing.T) {
+	tier.Long(t)
 	const size = 8 << 20 // of each record, and of each frame
 	var slow errorfs.Toggle
 	hung := make(chan struct{})

@@ -12,6 +12,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"bfsd/internal/test/crashdisk"
+	"bfsd/internal/test/simtime"
+	"bfsd/internal/test/tier"
 	"bfsd/replica/config"
 )
 
@@ -136,55 +138,61 @@ const startOperations = 250
 // lost in part or completely. Every acknowledged operation must survive exactly once, and no replica may report a
 // damaged disk.
 func TestAPowerCutOfAllReplicasLosesNothingAcknowledged(t *testing.T) {
-	cuts := 12
-	if os.Getenv("BFSD_LONG_TESTS") != "" {
-		cuts = 400
-	}
-	rng := rand.New(rand.NewPCG(5, 6))
-	g := stoppedGroup(t, config.Disk, 4)
-	g.dir = "/"
-	var disks [4]*crashdisk.Disk
-	for i := range disks {
-		disks[i] = crashdisk.New()
-	}
-	var acknowledged []string
-	for cut := range cuts {
-		var left [4]*crashdisk.Disk
-		moment := 1 + rng.IntN(startOperations)
-		if rng.IntN(4) > 0 {
-			moment = startOperations + rng.IntN(100<<rng.IntN(6))
+	tier.Long(t)
+	simtime.Test(t, func(t *testing.T) {
+		cuts := 12
+		if os.Getenv("BFSD_LONG_TESTS") != "" {
+			cuts = 400
 		}
-		power := &supply{left: moment, blackout: func() {
-			for i := range disks {
-				left[i] = disks[i].CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: []int{0, 30, 100}[rng.IntN(3)], RNG: rng})
-			}
-		}}
+		rng := rand.New(rand.NewPCG(5, 6))
+		g := stoppedGroup(t, config.Disk, 4)
+		g.dir = "/"
+		var disks [4]*crashdisk.Disk
 		for i := range disks {
-			g.disks[i] = poweredFS{disks[i], power}
-			g.start(i)
-			if damage := g.nodes[i].node.damage; len(damage) > 0 {
-				t.Fatalf("after power cut %d replica %d reports a damaged disk: %+v", cut, i, damage)
+			disks[i] = crashdisk.New()
+		}
+		var acknowledged []string
+		for cut := range cuts {
+			var left [4]*crashdisk.Disk
+			moment := 1 + rng.IntN(startOperations)
+			if rng.IntN(4) > 0 {
+				moment = startOperations + rng.IntN(100<<rng.IntN(6))
 			}
+			power := &supply{left: moment, blackout: func() {
+				for i := range disks {
+					left[i] = disks[i].CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: []int{0, 30, 100}[rng.IntN(3)], RNG: rng})
+				}
+			}}
+			for i := range disks {
+				g.disks[i] = poweredFS{disks[i], power}
+				g.start(i)
+				if damage := g.nodes[i].node.damage; len(damage) > 0 {
+					t.Fatalf("after power cut %d replica %d reports a damaged disk: %+v", cut, i, damage)
+				}
+			}
+			acknowledged = append(acknowledged, g.writeUntilCut(t, power, cut)...)
+			for i := range g.nodes {
+				g.stop(i)
+			}
+			disks = left
+			g.mustRemember(t, disks, acknowledged, cut)
 		}
-		acknowledged = append(acknowledged, g.writeUntilCut(t, power, cut)...)
-		for i := range g.nodes {
-			g.stop(i)
-		}
-		disks = left
-		g.mustRemember(t, disks, acknowledged, cut)
-	}
-	t.Logf("%d power cuts, %d operations acknowledged", cuts, len(acknowledged))
+		t.Logf("%d power cuts, %d operations acknowledged", cuts, len(acknowledged))
+	})
 }
 
 // With durability os, a machine that loses its power may lose what was written last, and the replica fetches it from the others. Its disk is
 // sound, so it keeps its store however often the power fails.
 func TestAMachineWithDurabilityOSOutlivesPowerCuts(t *testing.T) {
+	tier.Long(t)
 	groups := uint64(1)
 	if os.Getenv("BFSD_LONG_TESTS") != "" {
 		groups = 34
 	}
 	for seed := range groups {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) { cutOneMachine(t, rand.New(rand.NewPCG(1, 1+seed))) })
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) { cutOneMachine(t, rand.New(rand.NewPCG(1, 1+seed))) })
+		})
 	}
 }
 

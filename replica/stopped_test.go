@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/config"
 	"bfsd/replica/store"
 	"bfsd/replica/wire"
@@ -30,6 +31,7 @@ func (g *group) read(i int) (*toyService, Stored, [][]byte) {
 
 // A group that is little used loses more replicas than it tolerates. Each disk that is left has all that was acknowledged.
 func TestTheDiskOfAStoppedReplicaHasEverythingAcknowledged(t *testing.T) {
+	tier.Long(t)
 	for _, tc := range []struct {
 		name       string
 		operations int

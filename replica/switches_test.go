@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/client"
 	"bfsd/replica/config"
 	"bfsd/replica/pbft"
@@ -58,6 +59,7 @@ func TestEverySwitchReachesTheCore(t *testing.T) {
 
 // With each optimisation off the group still works, and the batches or the client's traffic show the difference.
 func TestAGroupWorksWithEachOptimisationOff(t *testing.T) {
+	tier.Long(t)
 	for _, tc := range []struct {
 		name  string
 		off   func(*config.Optimisations)

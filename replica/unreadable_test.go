@@ -11,11 +11,13 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/config"
 )
 
 // The store's directory cannot be read (a mount point whose storage network is away, or a bad sector in the directory).
 func TestAStoreDirectoryThatCannotBeRead(t *testing.T) {
+	tier.Long(t)
 	for _, lasting := range []bool{false, true} {
 		t.Run(map[bool]string{false: "for a moment", true: "for good"}[lasting], func(t *testing.T) {
 			g := stoppedGroup(t, config.Disk, 8)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/observe"
 	"bfsd/replica/pbft"
 	"bfsd/replica/store"
@@ -18,6 +19,7 @@ import (
 // Pages are written while they arrive. Until the whole state has been checked, neither a failure nor a crash may leave
 // any of them in the store. Then all appear at once, with the certificate.
 func TestAStateWrittenDuringItsTransferAppearsAtomically(t *testing.T) {
+	tier.Long(t)
 	disk := vfs.NewCrashableMem()
 	open := func(fs vfs.FS) *store.Store {
 		t.Helper()

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"os"
-	"os/exec"
 	"path"
 	"path/filepath"
 	"slices"
@@ -11,6 +10,8 @@ import (
 	"testing"
 
 	"bfsd/internal/test/kernelclient"
+	"bfsd/internal/test/prereq"
+	"bfsd/internal/test/tier"
 )
 
 func TestMain(m *testing.M) {
@@ -84,11 +85,10 @@ func TestTreeIsLikeTheOriginals(t *testing.T) {
 }
 
 func TestEveryCompilerBuildsTheTreeAlike(t *testing.T) {
+	tier.Long(t)
 	for _, name := range []string{"tcc", "gcc", "go"} {
 		t.Run(name, func(t *testing.T) {
-			if _, err := exec.LookPath(name); err != nil {
-				t.Skip(err)
-			}
+			prereq.Program(t, name)
 			c, err := findCompiler(t.Context(), name)
 			if err != nil {
 				t.Fatal(err)

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"bfsd/internal/child"
+	"bfsd/internal/test/tier"
 )
 
 // fakeCluster is a cluster whose replicas report given states.
@@ -222,9 +223,7 @@ func TestFaultsAreFoundByName(t *testing.T) {
 
 // Every run under faults is verified, and the effects of the fault are reported. BFSD_LONG_TESTS tests all faults.
 func TestBenchmarkUnderFaults(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds bfsd and starts clusters")
-	}
+	tier.Long(t)
 	null, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0)
 	if err != nil {
 		t.Fatal(err)

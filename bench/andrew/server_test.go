@@ -18,6 +18,9 @@ import (
 	"bfsd/fsstate"
 	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/kernelclient/kerneltest"
+	"bfsd/internal/test/prereq"
+	"bfsd/internal/test/testbin"
+	"bfsd/internal/test/tier"
 	"bfsd/nfs"
 )
 
@@ -127,6 +130,7 @@ func TestLibraryClient(t *testing.T) {
 }
 
 func TestKernelClient(t *testing.T) {
+	tier.Long(t)
 	network := kerneltest.Network(t)
 	list := eachWorkload(t)
 	k, err := newKernelClient(t.Context(), network, 512, list[0])
@@ -226,13 +230,8 @@ func TestBenchmarkOfAPath(t *testing.T) {
 }
 
 func TestBenchmarkOfAllServers(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds bfsd and starts clusters")
-	}
-	bfsd := filepath.Join(t.TempDir(), "bfsd")
-	if err := buildBfsd(t.Context(), "", "", bfsd, os.Stderr); err != nil {
-		t.Fatal(err)
-	}
+	tier.Long(t)
+	bfsd := testbin.Bfsd(t)
 	null, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -241,7 +240,7 @@ func TestBenchmarkOfAllServers(t *testing.T) {
 	for _, client := range []string{clientLibrary, clientKernel} {
 		t.Run(client, func(t *testing.T) {
 			if client == clientKernel {
-				kerneltest.Require(t, kernelclient.Available())
+				prereq.Kernel(t, kernelclient.Available())
 			}
 			out := t.TempDir()
 			o := options{

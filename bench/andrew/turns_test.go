@@ -9,7 +9,8 @@ import (
 	"time"
 
 	"bfsd/internal/test/kernelclient"
-	"bfsd/internal/test/kernelclient/kerneltest"
+	"bfsd/internal/test/prereq"
+	"bfsd/internal/test/tier"
 )
 
 // The race detector would report the shared string if both runs executed at once.
@@ -32,9 +33,7 @@ func TestRunsTakeTurnsUntilOneEnds(t *testing.T) {
 }
 
 func TestTwinsAreBothMeasuredAndVerified(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds bfsd and starts servers")
-	}
+	tier.Long(t)
 	null, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -43,7 +42,7 @@ func TestTwinsAreBothMeasuredAndVerified(t *testing.T) {
 	for _, client := range []string{clientLibrary, clientKernel} {
 		t.Run(client, func(t *testing.T) {
 			if client == clientKernel {
-				kerneltest.Require(t, kernelclient.Available())
+				prereq.Kernel(t, kernelclient.Available())
 			}
 			o := options{
 				Workload: workloadPostmark, Targets: []string{targetPlain}, Client: client, Runs: 2, Scale: 1, Warm: 1, Durability: "memory", Replicas: 4,

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"bfsd/internal/test/netns"
+	"bfsd/internal/test/prereq"
+	"bfsd/internal/test/testbin"
 )
 
 // A real run takes half an hour, so a fault in its last step must show here. The namespace keeps the cluster's ports free.
@@ -15,12 +17,10 @@ func TestEveryStepRuns(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts two clusters")
 	}
-	if err := netns.Available(); err != nil {
-		t.Skip(err)
-	}
+	prereq.Kernel(t, netns.Available())
 	dir := t.TempDir()
-	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", dir, "bfsd/cmd/bfsd", "bfsd/bench/capacity").CombinedOutput(); err != nil {
-		t.Fatalf("building the programs: %v\n%s", err, out)
+	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", dir, "bfsd/bench/capacity").CombinedOutput(); err != nil {
+		t.Fatalf("building the benchmark: %v\n%s", err, out)
 	}
 	ns, err := netns.New(t.Context())
 	if err != nil {
@@ -29,7 +29,7 @@ func TestEveryStepRuns(t *testing.T) {
 	defer ns.Close()
 	data := filepath.Join(dir, "data")
 	out, err := ns.Command(t.Context(), filepath.Join(dir, "capacity"),
-		"--bfsd", filepath.Join(dir, "bfsd"), "--dir", data, "--size", "32MiB", "--calls", "20", "--threads", "1", "--backup").CombinedOutput()
+		"--bfsd", testbin.Bfsd(t), "--dir", data, "--size", "32MiB", "--calls", "20", "--threads", "1", "--backup").CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}

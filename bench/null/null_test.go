@@ -12,6 +12,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/config"
 )
 
@@ -44,6 +45,7 @@ func flags(t testing.TB, args ...string) options {
 // A short run of everything but the outage, with real processes, writes readable files. All of it is verified, and no
 // file names a directory of this machine.
 func TestAMeasurementWritesWhatItFound(t *testing.T) {
+	tier.Long(t)
 	out, scratch := t.TempDir(), t.TempDir()
 	o := flags(t,
 		"--parts", "groups,switches,checkpoint", "--ops", "0/0,4k/4k", "--clients", "1,3", "--replicas", "4", "--switches", "macs,everything",

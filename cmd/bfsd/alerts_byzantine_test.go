@@ -2,12 +2,16 @@
 
 package main
 
-import "testing"
+import (
+	"testing"
+
+	"bfsd/internal/test/prereq"
+)
 
 // A replica that sends clients wrong results and vouches for wrong state raises the alerts for that, which name it. No
 // alert names another replica.
 func TestALyingReplicaRaisesAlerts(t *testing.T) {
-	promtool := lookForPromtool(t)
+	promtool := prereq.Program(t, "promtool")
 	t.Setenv("BFSD_BYZANTINE", "2=lie")
 	o := observeAlerts(t)
 	for range 8 {
@@ -20,7 +24,7 @@ func TestALyingReplicaRaisesAlerts(t *testing.T) {
 }
 
 func TestCorrectReplicasRaiseNoAlert(t *testing.T) {
-	promtool := lookForPromtool(t)
+	promtool := prereq.Program(t, "promtool")
 	o := observeAlerts(t)
 	for range 8 {
 		o.scrape()

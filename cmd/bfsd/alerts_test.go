@@ -17,6 +17,9 @@ import (
 	"testing"
 
 	"bfsd/internal/nfsclient"
+	"bfsd/internal/test/harness"
+	"bfsd/internal/test/prereq"
+	"bfsd/internal/test/tier"
 	"bfsd/nfs/nfs3"
 	"bfsd/replica/config"
 )
@@ -41,10 +44,10 @@ const scrapeInterval = 30
 
 func observeAlerts(t *testing.T) *observed {
 	t.Helper()
-	s := raced(t)
+	s := harness.Raced(t)
 	o := &observed{t: t, dir: t.TempDir()}
-	front, metrics := net.JoinHostPort(s.host(), strconv.Itoa(freePort(t))), net.JoinHostPort(s.host(), strconv.Itoa(freePort(t)))
-	s.start("up", "--dir", o.dir, "--nfs", front, "--status", metrics, "--durability", "memory")
+	front, metrics := net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t))), net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t)))
+	s.Start("up", "--dir", o.dir, "--nfs", front, "--status", metrics, "--durability", "memory")
 	var err error
 	if o.cluster, err = config.Load(filepath.Join(o.dir, "cluster.toml")); err != nil {
 		t.Fatal(err)
@@ -173,19 +176,11 @@ func (o *observed) judge(promtool string, wanted ...expectation) {
 	}
 }
 
-func lookForPromtool(t *testing.T) string {
-	t.Helper()
-	path, err := exec.LookPath("promtool")
-	if err != nil {
-		t.Skip("promtool is not installed (Debian: prometheus); the alerts are not evaluated")
-	}
-	return path
-}
-
 // A replica that cannot reach the others while they work raises two alerts within two minutes: that it lags, and that
 // its own front end gets no results. No other alert fires, and none before.
 func TestALaggingReplicaRaisesAnAlert(t *testing.T) {
-	promtool := lookForPromtool(t)
+	tier.Long(t)
+	promtool := prereq.Program(t, "promtool")
 	o := observeAlerts(t)
 	for range 4 {
 		o.work(10)
@@ -208,17 +203,17 @@ func TestALaggingReplicaRaisesAnAlert(t *testing.T) {
 // cutOff replaces a replica with one that has wrong addresses for all others, as behind a firewall.
 func (o *observed) cutOff(id uint32) {
 	o.t.Helper()
-	signalReplica(o.t, o.dir, id, syscall.SIGKILL)
+	harness.SignalReplica(o.t, o.dir, id, syscall.SIGKILL)
 	status := o.cluster.Replicas[id].Status
-	awaitCondition(o.t, "the killed replica to be gone", func() bool { _, up := scrapePage(o.t, status); return !up }, func() string { return "up" })
-	s := raced(o.t)
+	harness.Await(o.t, "the killed replica to be gone", func() bool { _, up := scrapePage(o.t, status); return !up }, func() string { return "up" })
+	s := harness.Raced(o.t)
 	for i := range o.cluster.Replicas {
-		o.cluster.Replicas[i].Peer = net.JoinHostPort(s.host(), strconv.Itoa(freePort(o.t)))
+		o.cluster.Replicas[i].Peer = net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(o.t)))
 	}
 	path := filepath.Join(o.t.TempDir(), "cluster.toml")
 	if err := o.cluster.Save(path); err != nil {
 		o.t.Fatal(err)
 	}
-	s.launch(s.command(context.WithoutCancel(o.t.Context()), "replica", "--config", path, "--id", fmt.Sprint(id), "--dir", filepath.Join(o.dir, fmt.Sprint("replica-", id))))
-	awaitCondition(o.t, "the replica that is cut off to be up", func() bool { _, up := scrapePage(o.t, status); return up }, func() string { return "down" })
+	s.Launch(s.Command(context.WithoutCancel(o.t.Context()), "replica", "--config", path, "--id", fmt.Sprint(id), "--dir", filepath.Join(o.dir, fmt.Sprint("replica-", id))))
+	harness.Await(o.t, "the replica that is cut off to be up", func() bool { _, up := scrapePage(o.t, status); return up }, func() string { return "down" })
 }

@@ -5,10 +5,8 @@ import (
 	"context"
 	"crypto/ed25519"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -20,56 +18,11 @@ import (
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/exit"
 	"bfsd/internal/nfsclient"
+	"bfsd/internal/test/harness"
+	"bfsd/internal/test/tier"
 	"bfsd/nfs/nfs3"
-	"bfsd/replica/config"
 	"bfsd/replica/wire"
 )
-
-// startUp runs bfsd up on loopback with its data in dir, and returns the gateway's address.
-func startUp(s *site, dir string, more ...string) (up *server, addr string) {
-	s.t.Helper()
-	port := freePort(s.t)
-	addr = net.JoinHostPort(s.host(), strconv.Itoa(port))
-	page := net.JoinHostPort(s.host(), strconv.Itoa(port+49)) // another test may take the default one at the same moment
-	return s.start(append([]string{"up", "--dir", dir, "--nfs", addr, "--status", page}, more...)...), addr
-}
-
-// frequently is a checkpoint interval with which a test passes a checkpoint after some twenty writes.
-const frequently = 16
-
-// initFrequent makes a cluster of durability os for bfsd up, with frequent checkpoints.
-func initFrequent(t *testing.T, dir string) {
-	t.Helper()
-	if code, out, errs := cliRun(t, "init", "--dir", dir, "--hosts", hostsHere(), "--port", strconv.Itoa(freePort(t)), "--durability", "os"); code != exit.OK {
-		t.Fatalf("bfsd init exits with %d: %s%s", code, out, errs)
-	}
-	checkpointFrequently(t, dir)
-}
-
-// checkpointFrequently changes the cluster.toml of a cluster that has not started.
-func checkpointFrequently(t *testing.T, dir string) {
-	t.Helper()
-	file := filepath.Join(dir, "cluster.toml")
-	cluster, err := config.Load(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	cluster.Tunables.CheckpointInterval = frequently
-	if err := cluster.Save(file); err != nil {
-		t.Fatal(err)
-	}
-}
-
-// importCluster makes a cluster from a backup and returns its directory.
-func importCluster(t *testing.T, archive string, more ...string) string {
-	t.Helper()
-	dir := filepath.Join(t.TempDir(), "new")
-	args := append([]string{"import", archive, "--dir", dir, "--hosts", hostsHere()}, more...)
-	if code, out, errs := cliRun(t, args...); code != exit.OK {
-		t.Fatalf("bfsd import exits with %d:\n%s%s", code, out, errs)
-	}
-	return dir
-}
 
 func exportTo(t *testing.T, dir, archive string, more ...string) (out string) {
 	t.Helper()
@@ -149,17 +102,17 @@ func plant(t *testing.T, c *nfsclient.Client, root nfs3.FH) {
 			t.Fatal(err)
 		}
 	}
-	d := must(c.Mkdir(ctx, root, "planted", nfs3.Sattr{Mode: ptr(uint32(0o2751)), UID: ptr(uint32(12)), GID: ptr(uint32(34))}))
+	d := must(c.Mkdir(ctx, root, "planted", nfs3.Sattr{Mode: new(uint32(0o2751)), UID: new(uint32(12)), GID: new(uint32(34))}))
 	file, err := c.WriteFile(ctx, d, "file", bytes.Repeat([]byte("0123456789abcdef"), 10_000), 0o4711)
 	check(nil, err)
 	check(c.SetAttr(ctx, file, nfs3.Sattr{
-		UID: ptr(uint32(70_000)), GID: ptr(uint32(3_000_000_000)), Mtime: nfs3.SetTime{How: nfs3.SetToClientTime, Time: nfs3.Time{Sec: 1_234_567_890, Nsec: 987_654_321}},
+		UID: new(uint32(70_000)), GID: new(uint32(3_000_000_000)), Mtime: nfs3.SetTime{How: nfs3.SetToClientTime, Time: nfs3.Time{Sec: 1_234_567_890, Nsec: 987_654_321}},
 	}, nil))
 	check(c.Link(ctx, file, root, "hard link"))
 	check(c.Link(ctx, file, d, "another name"))
 	check(c.Symlink(ctx, d, "symbolic link", "../somewhere/else", nfs3.Sattr{}))
-	check(c.Mknod(ctx, d, "null", nfs3.TypeChar, nfs3.SpecData{Major: 1, Minor: 3}, nfs3.Sattr{Mode: ptr(uint32(0o666))}))
-	check(c.Mknod(ctx, d, "disk", nfs3.TypeBlock, nfs3.SpecData{Major: 8, Minor: 17}, nfs3.Sattr{Mode: ptr(uint32(0o660))}))
+	check(c.Mknod(ctx, d, "null", nfs3.TypeChar, nfs3.SpecData{Major: 1, Minor: 3}, nfs3.Sattr{Mode: new(uint32(0o666))}))
+	check(c.Mknod(ctx, d, "disk", nfs3.TypeBlock, nfs3.SpecData{Major: 8, Minor: 17}, nfs3.Sattr{Mode: new(uint32(0o660))}))
 	check(c.Mknod(ctx, d, "pipe", nfs3.TypeFIFO, nfs3.SpecData{}, nfs3.Sattr{}))
 	check(c.Mknod(ctx, d, "socket", nfs3.TypeSocket, nfs3.SpecData{}, nfs3.Sattr{}))
 	check(c.WriteFile(ctx, d, strings.Repeat("ü", 127), nil, 0o600))
@@ -167,7 +120,7 @@ func plant(t *testing.T, c *nfsclient.Client, root nfs3.FH) {
 	holes, err := c.WriteFile(ctx, d, "holes", []byte("begin"), 0o600)
 	check(nil, err)
 	check(nil, c.WriteAt(ctx, holes, 5_000_000, []byte("end")))
-	check(c.SetAttr(ctx, holes, nfs3.Sattr{Size: ptr(uint64(6_000_000))}, nil))
+	check(c.SetAttr(ctx, holes, nfs3.Sattr{Size: new(uint64(6_000_000))}, nil))
 	huge, err := c.WriteFile(ctx, d, "huge", nil, 0o600)
 	check(nil, err)
 	check(nil, c.WriteAt(ctx, huge, 1<<40, []byte("far away")))
@@ -189,13 +142,14 @@ func writeUntil(ctx context.Context, c *nfsclient.Client, dir nfs3.FH, stop <-ch
 
 // A backup taken during writes is restored as a new cluster with the same files, down to the nanosecond.
 func TestABackupUnderLoadComesBackAsACluster(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
-	s := raced(t)
+	s := harness.Raced(t)
 	dir, archive := t.TempDir(), filepath.Join(t.TempDir(), "backup.tar")
-	_, addr := startUp(s, dir, "--durability", "os")
-	root, c := mountLibrary(t, addr)
+	_, addr := harness.StartUp(s, dir, "--durability", "os")
+	root, c := harness.MountLibrary(t, addr)
 	plant(t, c, root)
-	load, err := c.Mkdir(t.Context(), root, "load", nfs3.Sattr{Mode: ptr(uint32(0o755))})
+	load, err := c.Mkdir(t.Context(), root, "load", nfs3.Sattr{Mode: new(uint32(0o755))})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -209,17 +163,17 @@ func TestABackupUnderLoadComesBackAsACluster(t *testing.T) {
 		written, err = writeUntil(t.Context(), c, load.Object, stop)
 		ended <- err
 	}()
-	awaitCondition(t, "the load to begin", func() bool {
+	harness.Await(t, "the load to begin", func() bool {
 		_, err := c.Lookup(t.Context(), load.Object, "20")
 		return err == nil
 	}, func() string { return "no file 20" })
 	if _, err := c.WriteFile(t.Context(), root, "last before the export", []byte("acknowledged"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	s.setExports(dir, "version = 0\n[[export]]\npath = \"/\"\nfront_ends = [\"gateway\"]\n[[export]]\npath = \"/closed\"\nread_only = true\n")
-	_, policy, _ := s.exportPolicy(dir, "show")
+	s.SetExports(dir, "version = 0\n[[export]]\npath = \"/\"\nfront_ends = [\"gateway\"]\n[[export]]\npath = \"/closed\"\nread_only = true\n")
+	_, policy, _ := s.ExportPolicy(dir, "show")
 	out := exportTo(t, dir, archive)
-	s.setExports(dir, "version = 1\n[[export]]\npath = \"/\"\n")
+	s.SetExports(dir, "version = 1\n[[export]]\npath = \"/\"\n")
 	close(stop)
 	if err := <-ended; err != nil {
 		t.Fatalf("after %d files: %v", written, err)
@@ -232,10 +186,10 @@ func TestABackupUnderLoadComesBackAsACluster(t *testing.T) {
 	if code, out, errs := cliRun(t, "import", archive, "--check", "--trust", dir+"/cluster.toml"); code != exit.OK || !strings.Contains(out, "sound") {
 		t.Errorf("bfsd import --check exits with %d: %s%s", code, out, errs)
 	}
-	fresh := importCluster(t, archive)
-	up, newAddr := startUp(s, fresh)
-	newRoot, n := mountLibrary(t, newAddr)
-	if _, kept, _ := s.exportPolicy(fresh, "show"); kept != policy || policy == "" {
+	fresh := harness.ImportCluster(t, archive)
+	up, newAddr := harness.StartUp(s, fresh)
+	newRoot, n := harness.MountLibrary(t, newAddr)
+	if _, kept, _ := s.ExportPolicy(fresh, "show"); kept != policy || policy == "" {
 		t.Errorf("the export policy was\n%s\nand is\n%s", policy, kept)
 	}
 	got := tree(t, n, newRoot, "", nil)
@@ -267,15 +221,15 @@ func TestABackupUnderLoadComesBackAsACluster(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	s.awaitEqualRoots(fresh)
-	up.stop()
+	s.AwaitEqualRoots(fresh)
+	up.Stop()
 	for _, id := range []string{"0", "3"} {
 		if code, out, errs := cliRun(t, "fsck", "--config", fresh+"/cluster.toml", "--id", id); code != exit.OK {
 			t.Errorf("fsck of replica %s exits with %d: %s%s", id, code, out, errs)
 		}
 	}
 	// The new cluster can be backed up as well.
-	startUp(s, fresh)
+	harness.StartUp(s, fresh)
 	exportTo(t, fresh, filepath.Join(t.TempDir(), "again.tar"))
 }
 
@@ -309,10 +263,10 @@ func forged(t *testing.T, archive []byte) []byte {
 }
 
 func TestABackupThatIsNotWhatWasSignedIsRefused(t *testing.T) {
-	s := local(t)
+	s := harness.Local(t)
 	dir, archive := t.TempDir(), filepath.Join(t.TempDir(), "backup.tar")
-	_, addr := startUp(s, dir, "--durability", "memory")
-	root, c := mountLibrary(t, addr)
+	_, addr := harness.StartUp(s, dir, "--durability", "memory")
+	root, c := harness.MountLibrary(t, addr)
 	if _, err := c.WriteFile(t.Context(), root, "file", []byte("transfer 100 to Alice"), 0o644); err != nil {
 		t.Fatal(err)
 	}
@@ -377,19 +331,20 @@ func TestABackupThatIsNotWhatWasSignedIsRefused(t *testing.T) {
 
 // With too few replicas left to order anything, their newest checkpoint can still be backed up.
 func TestABackupIsTakenOfWhatIsLeft(t *testing.T) {
-	s := local(t)
+	tier.Long(t)
+	s := harness.Local(t)
 	dir := t.TempDir()
-	initFrequent(t, dir)
-	up, addr := startUp(s, dir)
-	root, c := mountLibrary(t, addr)
+	harness.InitFrequent(t, dir)
+	up, addr := harness.StartUp(s, dir)
+	root, c := harness.MountLibrary(t, addr)
 	for i := range 60 {
 		if _, err := c.WriteFile(t.Context(), root, fmt.Sprint(i), []byte("x"), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
-	s.awaitEqualRoots(dir)
+	s.AwaitEqualRoots(dir)
 	for id := range uint32(2) {
-		if err := syscall.Kill(readPid(t, dir, id), syscall.SIGKILL); err != nil {
+		if err := syscall.Kill(harness.ReadPid(t, dir, id), syscall.SIGKILL); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -403,20 +358,20 @@ func TestABackupIsTakenOfWhatIsLeft(t *testing.T) {
 	if code, _, errs := cliRun(t, "export", "--config", dir+"/cluster.toml", "-o", out+"/none", "--stopped", "2"); code != exit.Failure || !strings.Contains(errs, "another bfsd process") {
 		t.Errorf("export from the disk of a running replica exits with %d: %s", code, errs)
 	}
-	up.stop()
+	up.Stop()
 	// Only the disk has the last changes, which nobody has signed.
 	if code, _, errs := cliRun(t, "import", "--check", out+"/stopped", "--trust", dir+"/cluster.toml"); code != exit.Failure || !strings.Contains(errs, "nobody signed it") {
 		t.Errorf("import of a state that nobody signed exits with %d: %s", code, errs)
 	}
 	for archive, more := range map[string][]string{"newest": {"--trust", dir + "/cluster.toml"}, "stopped": nil} {
-		fresh := importCluster(t, filepath.Join(out, archive), more...)
-		up, addr := startUp(s, fresh)
-		root, c := mountLibrary(t, addr)
+		fresh := harness.ImportCluster(t, filepath.Join(out, archive), more...)
+		up, addr := harness.StartUp(s, fresh)
+		root, c := harness.MountLibrary(t, addr)
 		last := map[string]string{"newest": "20", "stopped": "59"}[archive]
 		if _, err := c.Lookup(t.Context(), root, last); err != nil {
 			t.Errorf("%s: %v", archive, err)
 		}
-		up.stop()
+		up.Stop()
 	}
 }
 

@@ -22,7 +22,9 @@ import (
 	"bfsd/internal/backup"
 	"bfsd/internal/exit"
 	"bfsd/internal/fsservice"
+	"bfsd/internal/test/harness"
 	"bfsd/internal/test/race"
+	"bfsd/internal/test/tier"
 	"bfsd/replica/config"
 )
 
@@ -128,8 +130,9 @@ func throughPipe(t *testing.T, path string) (pipe string) {
 
 // A file system of any size can be checked, backed up and restored: its contents are not held in memory. Nor do they change on their way.
 func TestBackupsAndChecksTakeLittleMemory(t *testing.T) {
+	tier.Long(t)
 	if race.On {
-		t.Skip("it takes minutes then: make test runs it without the race detector, too")
+		t.Skip("it takes minutes then: make test-long runs it without the race detector, too")
 	}
 	archive := filepath.Join(t.TempDir(), "large")
 	root := largeBackup(t, archive)
@@ -153,16 +156,16 @@ func TestBackupsAndChecksTakeLittleMemory(t *testing.T) {
 	}
 	little("import", throughPipe(t, archive), "--check")
 	piped, dir := filepath.Join(t.TempDir(), "piped"), filepath.Join(t.TempDir(), "new")
-	little("import", throughPipe(t, archive), "--dir", piped, "--hosts", hostsHere())
-	little("import", archive, "--dir", dir, "--hosts", hostsHere())
+	little("import", throughPipe(t, archive), "--dir", piped, "--hosts", harness.HostsHere())
+	little("import", archive, "--dir", dir, "--hosts", harness.HostsHere())
 
-	s := local(t)
-	up, _ := startUp(s, dir)
-	s.awaitEqualRoots(dir)
+	s := harness.Local(t)
+	up, _ := harness.StartUp(s, dir)
+	s.AwaitEqualRoots(dir)
 	file, out := filepath.Join(dir, "cluster.toml"), t.TempDir()
 	little("export", "--config", file, "--output", out+"/running")
 	little("export", "--config", file, "--output", out+"/newest", "--newest")
-	up.stop()
+	up.Stop()
 	little("fsck", "--config", file, "--id", "1")
 	little("export", "--config", file, "--output", out+"/stopped", "--stopped", "2")
 	want := contents(t, archive)
@@ -175,8 +178,9 @@ func TestBackupsAndChecksTakeLittleMemory(t *testing.T) {
 
 // The disk changes a file between the check of a backup and its use. No other file may get into the new cluster, and no partial one stay.
 func TestAFileThatChangesOnItsDiskIsAnError(t *testing.T) {
+	tier.Long(t)
 	if race.On {
-		t.Skip("it takes minutes then: make test runs it without the race detector, too")
+		t.Skip("it takes minutes then: make test-long runs it without the race detector, too")
 	}
 	path := filepath.Join(t.TempDir(), "large")
 	largeBackup(t, path)

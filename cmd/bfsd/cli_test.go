@@ -16,17 +16,17 @@ import (
 
 	"bfsd/internal/exit"
 	"bfsd/internal/listen"
-	"bfsd/internal/nfsclient"
-	"bfsd/nfs/nfs3"
+	"bfsd/internal/test/harness"
+	"bfsd/internal/test/tier"
 	"bfsd/replica/config"
 )
 
 func cliRun(t testing.TB, args ...string) (code int, stdout, stderr string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), harness.Patience)
 	defer cancel()
 	var out bytes.Buffer
-	var errs syncBuffer // a command may also say why it waits
+	var errs harness.Buffer // a command may also say why it waits
 	code = run(ctx, args, &out, &errs)
 	return code, out.String(), errs.String()
 }
@@ -131,6 +131,7 @@ func TestInitWritesKeysThatOnlyTheirOwnerCanRead(t *testing.T) {
 }
 
 func TestASealedKeyNeedsItsPassphrase(t *testing.T) {
+	tier.Long(t)
 	dir := t.TempDir()
 	secret := filepath.Join(dir, "passphrase")
 	if err := os.WriteFile(secret, []byte("correct horse\n"), 0o600); err != nil {
@@ -159,33 +160,27 @@ func listenOn(t *testing.T) (addr string) {
 	return l.Addr().String()
 }
 
-// local is a site on loopback.
-func local(t testing.TB) *site { return &site{t: t, normal: os.Getenv("BFSD_RACE") == ""} }
-
-// raced is a site on loopback whose processes run with the race detector, if the test does.
-func raced(t testing.TB) *site { return &site{t: t} }
-
 func TestUpComesBackWithItsData(t *testing.T) {
 	t.Parallel()
-	s := raced(t)
+	s := harness.Raced(t)
 	dir := t.TempDir()
-	addr := net.JoinHostPort(s.host(), strconv.Itoa(freePort(t)))
-	up := s.start("up", "--dir", dir, "--nfs", addr)
-	root, c := mountLibrary(t, addr)
+	addr := net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t)))
+	up := s.Start("up", "--dir", dir, "--nfs", addr)
+	root, c := harness.MountLibrary(t, addr)
 	if _, err := c.WriteFile(t.Context(), root, "kept", []byte("across a restart"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	before := s.awaitEqualRoots(dir)
+	before := s.AwaitEqualRoots(dir)
 	if before.Replicas[0].Durability != "disk" {
 		t.Errorf("the durability of a new cluster is %q, want disk", before.Replicas[0].Durability)
 	}
-	up.stop()
+	up.Stop()
 	if _, err := os.Stat(filepath.Join(dir, "replica-0", "pid")); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("replica 0's pid file outlives it: %v", err)
 	}
 
-	s.start("up", "--dir", dir, "--nfs", addr)
-	again, c := mountLibrary(t, addr)
+	s.Start("up", "--dir", dir, "--nfs", addr)
+	again, c := harness.MountLibrary(t, addr)
 	if !bytes.Equal(again, root) {
 		t.Error("the root's handle changed with the restart")
 	}
@@ -200,16 +195,16 @@ func TestUpComesBackWithItsData(t *testing.T) {
 
 // With all optimisations off in cluster.toml, a cluster serves the same files.
 func TestAClusterServesItsFilesWithAllOptimisationsOff(t *testing.T) {
-	s := local(t)
+	s := harness.Local(t)
 	dir := t.TempDir()
-	addr := net.JoinHostPort(s.host(), strconv.Itoa(freePort(t)))
-	up := s.start("up", "--dir", dir, "--nfs", addr, "--durability", "os")
-	root, c := mountLibrary(t, addr)
+	addr := net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t)))
+	up := s.Start("up", "--dir", dir, "--nfs", addr, "--durability", "os")
+	root, c := harness.MountLibrary(t, addr)
 	large := bytes.Repeat([]byte("large"), 20_000) // beyond large_request_bytes, if that were on
 	if _, err := c.WriteFile(t.Context(), root, "before", large, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	up.stop()
+	up.Stop()
 
 	path := filepath.Join(dir, "cluster.toml")
 	text, err := os.ReadFile(path)
@@ -227,8 +222,8 @@ func TestAClusterServesItsFilesWithAllOptimisationsOff(t *testing.T) {
 	if err := os.WriteFile(path, off, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	s.start("up", "--dir", dir, "--nfs", addr)
-	root, c = mountLibrary(t, addr)
+	s.Start("up", "--dir", dir, "--nfs", addr)
+	root, c = harness.MountLibrary(t, addr)
 	if _, err := c.WriteFile(t.Context(), root, "after", large, 0o644); err != nil {
 		t.Fatal(err)
 	}
@@ -241,7 +236,7 @@ func TestAClusterServesItsFilesWithAllOptimisationsOff(t *testing.T) {
 			t.Errorf("%s holds %d bytes (%v), want the %d written", name, len(data), err, len(large))
 		}
 	}
-	s.awaitEqualRoots(dir)
+	s.AwaitEqualRoots(dir)
 }
 
 func TestAClusterWhoseFileWasLostKeepsItsKeys(t *testing.T) {
@@ -273,14 +268,14 @@ func TestAClusterWhoseFileWasLostKeepsItsKeys(t *testing.T) {
 }
 
 func TestAStartInMemoryMakesOtherHandles(t *testing.T) {
-	s := local(t)
+	s := harness.Local(t)
 	dir := t.TempDir()
-	addr := net.JoinHostPort(s.host(), strconv.Itoa(freePort(t)))
-	up := s.start("up", "--dir", dir, "--nfs", addr, "--durability", "memory")
-	before, _ := mountLibrary(t, addr)
-	up.stop()
-	s.start("up", "--dir", dir, "--nfs", addr)
-	after, c := mountLibrary(t, addr)
+	addr := net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t)))
+	up := s.Start("up", "--dir", dir, "--nfs", addr, "--durability", "memory")
+	before, _ := harness.MountLibrary(t, addr)
+	up.Stop()
+	s.Start("up", "--dir", dir, "--nfs", addr)
+	after, c := harness.MountLibrary(t, addr)
 	if bytes.Equal(before, after) {
 		t.Error("another file system has the same handles")
 	}
@@ -290,10 +285,10 @@ func TestAStartInMemoryMakesOtherHandles(t *testing.T) {
 }
 
 func TestDurabilityDoesNotHideFiles(t *testing.T) {
-	s := local(t)
+	s := harness.Local(t)
 	dir := t.TempDir()
-	up := s.start("up", "--dir", dir, "--nfs", net.JoinHostPort(s.host(), strconv.Itoa(freePort(t))), "--durability", "os")
-	up.stop()
+	up := s.Start("up", "--dir", dir, "--nfs", net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t))), "--durability", "os")
+	up.Stop()
 	code, _, errs := cliRun(t, "up", "--dir", dir, "--nfs", "127.0.0.1:0", "--durability", "memory")
 	if code != exit.Usage || !strings.Contains(errs, "kept on disk") {
 		t.Errorf("exit code %d: %s", code, errs)
@@ -301,43 +296,43 @@ func TestDurabilityDoesNotHideFiles(t *testing.T) {
 }
 
 func TestUpStartsWithoutAReplicaThatCannot(t *testing.T) {
-	s := local(t)
+	s := harness.Local(t)
 	dir := filepath.Join(t.TempDir(), "a dir with 'odd' name")
-	addr := net.JoinHostPort(s.host(), strconv.Itoa(freePort(t)))
-	s.start("up", "--dir", dir, "--nfs", addr).stop()
+	addr := net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t)))
+	s.Start("up", "--dir", dir, "--nfs", addr).Stop()
 	if err := os.Remove(filepath.Join(dir, "replica-2", "key")); err != nil {
 		t.Fatal(err)
 	}
-	up := s.start("up", "--dir", dir, "--nfs", addr)
-	awaitCondition(t, "up to say so", func() bool { return strings.Contains(up.output.String(), "replica 2 ended") }, up.output.String)
-	if report := s.status(dir); report.up() != 3 {
-		t.Errorf("%d replicas are up, want 3: %+v", report.up(), report)
+	up := s.Start("up", "--dir", dir, "--nfs", addr)
+	harness.Await(t, "up to say so", func() bool { return strings.Contains(up.Output.String(), "replica 2 ended") }, up.Output.String)
+	if report := s.Status(dir); report.Up() != 3 {
+		t.Errorf("%d replicas are up, want 3: %+v", report.Up(), report)
 	}
 }
 
 func TestTheProcessesOfAClusterEndWithUp(t *testing.T) {
-	s := local(t)
+	s := harness.Local(t)
 	dir := t.TempDir()
-	up := s.start("up", "--dir", dir, "--nfs", net.JoinHostPort(s.host(), strconv.Itoa(freePort(t))), "--durability", "memory")
+	up := s.Start("up", "--dir", dir, "--nfs", net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t))), "--durability", "memory")
 	pids := make([]int, 4)
 	for i := range pids {
-		pids[i] = readPid(t, dir, uint32(i))
+		pids[i] = harness.ReadPid(t, dir, uint32(i))
 	}
-	if err := up.cmd.Process.Kill(); err != nil { // kill -9: none of its own code runs afterwards
+	if err := up.Cmd.Process.Kill(); err != nil { // kill -9: none of its own code runs afterwards
 		t.Fatal(err)
 	}
-	<-up.ended
+	<-up.Ended
 	for i, pid := range pids {
-		awaitCondition(t, fmt.Sprintf("replica %d to end", i), func() bool {
+		harness.Await(t, fmt.Sprintf("replica %d to end", i), func() bool {
 			return errors.Is(syscall.Kill(pid, 0), syscall.ESRCH)
 		}, func() string { return fmt.Sprintf("process %d still runs", pid) })
 	}
 }
 
 func TestTwoUpsOnOneDirectoryAreRefused(t *testing.T) {
-	s := local(t)
+	s := harness.Local(t)
 	dir := t.TempDir()
-	s.start("up", "--dir", dir, "--nfs", net.JoinHostPort(s.host(), strconv.Itoa(freePort(t))), "--durability", "memory")
+	s.Start("up", "--dir", dir, "--nfs", net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t))), "--durability", "memory")
 	code, _, errs := cliRun(t, "up", "--dir", dir, "--nfs", "127.0.0.1:0")
 	if code != exit.Failure || !strings.Contains(errs, "another bfsd process is using it") {
 		t.Errorf("exit code %d: %s", code, errs)
@@ -345,11 +340,11 @@ func TestTwoUpsOnOneDirectoryAreRefused(t *testing.T) {
 }
 
 func TestAReplicaThatWasKilledCanBeStartedAgain(t *testing.T) {
-	s := local(t)
+	s := harness.Local(t)
 	dir := t.TempDir()
-	addr := net.JoinHostPort(s.host(), strconv.Itoa(freePort(t)))
-	up := s.start("up", "--dir", dir, "--nfs", addr)
-	root, c := mountLibrary(t, addr)
+	addr := net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t)))
+	up := s.Start("up", "--dir", dir, "--nfs", addr)
+	root, c := harness.MountLibrary(t, addr)
 	write := func(name string) {
 		t.Helper()
 		if _, err := c.WriteFile(t.Context(), root, name, []byte(name), 0o644); err != nil {
@@ -357,13 +352,13 @@ func TestAReplicaThatWasKilledCanBeStartedAgain(t *testing.T) {
 		}
 	}
 	write("before")
-	if err := syscall.Kill(readPid(t, dir, 2), syscall.SIGKILL); err != nil {
+	if err := syscall.Kill(harness.ReadPid(t, dir, 2), syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
 	write("meanwhile")
-	awaitCondition(t, "up to say so", func() bool { return strings.Contains(up.output.String(), "replica 2 ended") },
-		up.output.String)
-	restarted := s.command(context.WithoutCancel(t.Context()), "replica", "--config", filepath.Join(dir, "cluster.toml"), "--id", "2")
+	harness.Await(t, "up to say so", func() bool { return strings.Contains(up.Output.String(), "replica 2 ended") },
+		up.Output.String)
+	restarted := s.Command(context.WithoutCancel(t.Context()), "replica", "--config", filepath.Join(dir, "cluster.toml"), "--id", "2")
 	if err := restarted.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -372,46 +367,28 @@ func TestAReplicaThatWasKilledCanBeStartedAgain(t *testing.T) {
 		_ = restarted.Wait()
 	})
 	write("after")
-	s.awaitEqualRoots(dir)
+	s.AwaitEqualRoots(dir)
 }
 
 func TestFsckFindsACheckpointSound(t *testing.T) {
-	s := local(t)
+	s := harness.Local(t)
 	dir := t.TempDir()
-	addr := net.JoinHostPort(s.host(), strconv.Itoa(freePort(t)))
-	initFrequent(t, dir)
-	up := s.start("up", "--dir", dir, "--nfs", addr)
-	root, c := mountLibrary(t, addr)
+	addr := net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t)))
+	harness.InitFrequent(t, dir)
+	up := s.Start("up", "--dir", dir, "--nfs", addr)
+	root, c := harness.MountLibrary(t, addr)
 	for i := range 30 { // beyond a checkpoint
 		if _, err := c.WriteFile(t.Context(), root, fmt.Sprint(i), []byte("x"), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
-	awaitCondition(t, "a stable checkpoint", func() bool { return s.status(dir).Replicas[1].Stable > 0 }, func() string { return fmt.Sprint(s.status(dir)) })
+	harness.Await(t, "a stable checkpoint", func() bool { return s.Status(dir).Replicas[1].Stable > 0 }, func() string { return fmt.Sprint(s.Status(dir)) })
 	if code, _, errs := cliRun(t, "fsck", "--config", dir+"/cluster.toml", "--id", "1"); code != exit.Failure || !strings.Contains(errs, "another bfsd process") {
 		t.Errorf("fsck of a running replica exits with %d: %s", code, errs)
 	}
-	up.stop()
+	up.Stop()
 	code, out, errs := cliRun(t, "fsck", "--config", dir+"/cluster.toml", "--id", "1")
 	if code != exit.OK || !strings.Contains(out, "is sound") {
 		t.Errorf("fsck exits with %d: %s%s", code, out, errs)
 	}
-}
-
-// mountLibrary mounts the server at addr with the library client, as root.
-func mountLibrary(t testing.TB, addr string) (nfs3.FH, *nfsclient.Client) {
-	t.Helper()
-	var c *nfsclient.Client
-	var err error
-	awaitCondition(t, "NFS to be served at "+addr, func() bool { // its process may still be starting
-		c, err = nfsclient.Dial(t.Context(), addr)
-		return err == nil
-	}, func() string { return fmt.Sprint(err) })
-	t.Cleanup(func() { c.Close() })
-	c = c.As(0, 0)
-	root, err := c.Mount(t.Context(), "/")
-	if err != nil {
-		t.Fatal(err)
-	}
-	return root, c
 }

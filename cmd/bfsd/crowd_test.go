@@ -17,6 +17,8 @@ import (
 
 	"bfsd/internal/exit"
 	"bfsd/internal/nfsclient"
+	"bfsd/internal/test/harness"
+	"bfsd/internal/test/prereq"
 	"bfsd/nfs/nfs3"
 	"bfsd/replica/config"
 )
@@ -29,13 +31,13 @@ func memoryGroup(t *testing.T, limit uint64) (dir string) {
 		dir, limitFile = filepath.Join("/sys/fs/cgroup", filepath.Base(dir)), "memory.max"
 	}
 	if err := os.Mkdir(dir, 0o755); err != nil {
-		t.Skipf("no control groups for memory here: %v", err)
+		prereq.Skip(t, "control groups for memory", err)
 	}
 	t.Cleanup(func() {
-		awaitCondition(t, "the control group to be empty", func() bool { return os.Remove(dir) == nil }, func() string { return dir })
+		harness.Await(t, "the control group to be empty", func() bool { return os.Remove(dir) == nil }, func() string { return dir })
 	})
 	if err := os.WriteFile(filepath.Join(dir, limitFile), []byte(strconv.FormatUint(limit, 10)), 0); err != nil {
-		t.Skipf("control groups do not limit memory here: %v", err)
+		prereq.Skip(t, "control groups for memory", err)
 	}
 	return dir
 }
@@ -130,9 +132,9 @@ func TestServersOutliveCrowdsWithTheMemoryThatInitNames(t *testing.T) {
 func outliveCrowd(t *testing.T, gateway bool, w crowd) {
 	t.Helper()
 	const size = 64 << 20
-	s, dir := local(t), filepath.Join(t.TempDir(), "cluster")
-	host, file := s.host(), filepath.Join(dir, "cluster.toml")
-	if code, out, errs := cliRun(t, "init", "--dir", dir, "--hosts", strings.Repeat(host+",", 3)+host, "--port", strconv.Itoa(testPort),
+	s, dir := harness.Local(t), filepath.Join(t.TempDir(), "cluster")
+	host, file := s.Host(), filepath.Join(dir, "cluster.toml")
+	if code, out, errs := cliRun(t, "init", "--dir", dir, "--hosts", strings.Repeat(host+",", 3)+host, "--port", strconv.Itoa(harness.Port),
 		"--max-bytes", strconv.Itoa(size), "--durability", "os"); code != exit.OK {
 		t.Fatalf("bfsd init exits with %d:\n%s%s", code, out, errs)
 	}
@@ -145,25 +147,25 @@ func outliveCrowd(t *testing.T, gateway bool, w crowd) {
 		memory = gatewayMemory
 	}
 	group := memoryGroup(t, memory)
-	start := func(limited bool, args ...string) *server {
-		cmd := s.command(context.WithoutCancel(t.Context()), args...)
+	start := func(limited bool, args ...string) *harness.Server {
+		cmd := s.Command(context.WithoutCancel(t.Context()), args...)
 		if limited {
 			cmd.Args = append([]string{"sh", "-c", `echo $$ >"$0" && exec "$@"`, filepath.Join(group, "cgroup.procs"), cmd.Path}, args...)
 			cmd.Path = "/bin/sh"
 		}
-		return s.launch(cmd)
+		return s.Launch(cmd)
 	}
-	var replicas []*server
+	var replicas []*harness.Server
 	for i := range cluster.Replicas {
 		replicas = append(replicas, start(i == 0 && !gateway, "replica", "--config", file, "--id", strconv.Itoa(i)))
 	}
-	at := net.JoinHostPort(host, strconv.Itoa(testPort+50))
+	at := net.JoinHostPort(host, strconv.Itoa(harness.Port+50))
 	victim := start(gateway, "gateway", "--config", file, "--key", filepath.Join(dir, "gateway-100", "key"), "--nfs", at)
-	<-victim.ready
+	<-victim.Ready
 	if !gateway {
 		victim, at = replicas[0], cluster.Replicas[0].NFS
 	}
-	root, c := mountLibrary(t, at)
+	root, c := harness.MountLibrary(t, at)
 	if _, err := c.WriteFile(t.Context(), root, "most", make([]byte, size*3/4), 0o644); err != nil {
 		t.Fatal(err)
 	}
@@ -177,7 +179,7 @@ func outliveCrowd(t *testing.T, gateway bool, w crowd) {
 		}
 	}
 	for i := range w.halted {
-		p := replicas[2+i].cmd.Process
+		p := replicas[2+i].Cmd.Process
 		if err := p.Signal(syscall.SIGSTOP); err != nil {
 			t.Fatal(err)
 		}
@@ -186,8 +188,8 @@ func outliveCrowd(t *testing.T, gateway bool, w crowd) {
 	answered, lost := w.use(t, at, made.Object)
 	t.Logf("%s of %d MiB used; %d calls answered, %d lost", memoryPeak(group), memory>>20, answered, lost)
 	select {
-	case <-victim.ended:
-		t.Errorf("the server ended: %v", victim.err)
+	case <-victim.Ended:
+		t.Errorf("the server ended: %v", victim.Err)
 	default:
 	}
 	if answered == 0 && w.halted == 0 {

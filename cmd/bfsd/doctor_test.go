@@ -12,14 +12,15 @@ import (
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/doctor"
 	"bfsd/internal/exit"
+	"bfsd/internal/test/harness"
 )
 
 // doctor finds no fault in a healthy real cluster, then reports a stopped replica, in its exit code and in JSON too.
 func TestDoctorOnARealCluster(t *testing.T) {
-	s := local(t)
+	s := harness.Local(t)
 	dir := t.TempDir()
-	startUp(s, dir, "--durability", "os")
-	s.awaitEqualRoots(dir)
+	harness.StartUp(s, dir, "--durability", "os")
+	s.AwaitEqualRoots(dir)
 	conf := filepath.Join(dir, "cluster.toml")
 	if code, _, errs := cliRun(t, "wait", "--config", conf); code != exit.OK { // until all have their links
 		t.Fatal(errs)
@@ -28,8 +29,8 @@ func TestDoctorOnARealCluster(t *testing.T) {
 	if code != exit.OK || strings.Contains(out, "wrong  ") || !strings.Contains(out, "0 wrong") || !strings.Contains(out, "4 of 4 replicas work") || !strings.Contains(out, "replica 2 runs on this machine") {
 		t.Errorf("exit code %d:\n%s%s", code, out, errs)
 	}
-	signalReplica(t, dir, 2, syscall.SIGKILL)
-	awaitCondition(t, "replica 2 to be gone", func() bool { return !clusterdir.InUse(filepath.Join(dir, "replica-2")) }, func() string { return "there" })
+	harness.SignalReplica(t, dir, 2, syscall.SIGKILL)
+	harness.Await(t, "replica 2 to be gone", func() bool { return !clusterdir.InUse(filepath.Join(dir, "replica-2")) }, func() string { return "there" })
 	code, out, errs = cliRun(t, "doctor", "--config", conf, "--id", "2", "--json")
 	var report struct{ Findings []doctor.Finding }
 	if err := json.Unmarshal([]byte(out), &report); err != nil {

@@ -1,8 +1,6 @@
 package main
 
 import (
-	"bytes"
-	"fmt"
 	"net"
 	"os"
 	"path/filepath"
@@ -15,40 +13,19 @@ import (
 	"bfsd/fsstate"
 	"bfsd/internal/exit"
 	"bfsd/internal/nfsclient"
-	"bfsd/internal/test/kernelclient"
+	"bfsd/internal/test/harness"
+	"bfsd/internal/test/tier"
 	"bfsd/nfs/mount"
 	"bfsd/nfs/nfs3"
 	"bfsd/replica/config"
 )
 
-func (s *site) exportPolicy(dir, verb string, more ...string) (code int, stdout, stderr string) {
-	s.t.Helper()
-	var out, errs bytes.Buffer
-	cmd := s.command(s.t.Context(), append([]string{"export-policy", verb, "--config", filepath.Join(dir, "cluster.toml")}, more...)...)
-	cmd.Stdout, cmd.Stderr = &out, &errs
-	if err := cmd.Run(); err != nil && cmd.ProcessState == nil {
-		s.t.Fatal(err)
-	}
-	return cmd.ProcessState.ExitCode(), out.String(), errs.String()
-}
-
-// setExports sets a policy, which must be accepted.
-func (s *site) setExports(dir, policy string) {
-	s.t.Helper()
-	file := filepath.Join(s.t.TempDir(), "policy.toml")
-	if err := os.WriteFile(file, []byte(policy), 0o600); err != nil {
-		s.t.Fatal(err)
-	}
-	if code, out, errs := s.exportPolicy(dir, "set", file); code != exit.OK {
-		s.t.Fatalf("exit code %d: %s%s", code, out, errs)
-	}
-}
-
 func TestTheExportPolicyIsChangedAtRunTime(t *testing.T) {
-	s := raced(t)
+	tier.Long(t)
+	s := harness.Raced(t)
 	dir := t.TempDir()
-	gateway := net.JoinHostPort(s.host(), strconv.Itoa(freePort(t)))
-	s.start("up", "--dir", dir, "--nfs", gateway, "--durability", "memory")
+	gateway := net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t)))
+	s.Start("up", "--dir", dir, "--nfs", gateway, "--durability", "memory")
 	ctx := t.Context()
 	dial := func(addr string) *nfsclient.Client {
 		c, err := nfsclient.Dial(ctx, addr)
@@ -59,17 +36,17 @@ func TestTheExportPolicyIsChangedAtRunTime(t *testing.T) {
 		return c.As(0, 0)
 	}
 	through := dial(gateway)
-	replica := dial(net.JoinHostPort(s.host(), strconv.Itoa(clusterReplicaNFS(t, dir, 1))))
+	replica := dial(net.JoinHostPort(s.Host(), strconv.Itoa(harness.ReplicaNFSPort(t, dir, 1))))
 	root, err := through.Mount(ctx, "/")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, name := range []string{"home", "pub"} {
-		if _, err := through.Mkdir(ctx, root, name, nfs3.Sattr{Mode: ptr(uint32(0o755))}); err != nil {
+		if _, err := through.Mkdir(ctx, root, name, nfs3.Sattr{Mode: new(uint32(0o755))}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	code, shown, errs := s.exportPolicy(dir, "show")
+	code, shown, errs := s.ExportPolicy(dir, "show")
 	if want := "version = 0\n\n[[export]]\npath = '/'\n"; code != exit.OK || shown != want {
 		t.Fatalf("exit code %d, %s\n%s\nwant\n%s", code, errs, shown, want)
 	}
@@ -100,7 +77,7 @@ func TestTheExportPolicyIsChangedAtRunTime(t *testing.T) {
 		{"good", []string{first}, exit.OK, ""},
 		{"the same again", []string{first}, exit.Failure, "version 1 is in force"},
 	} {
-		code, out, errs := s.exportPolicy(dir, "set", tc.args...)
+		code, out, errs := s.ExportPolicy(dir, "set", tc.args...)
 		if code != tc.code || !strings.Contains(errs, tc.says) {
 			t.Errorf("%s: exit code %d, want %d, and this to say %q:\n%s%s", tc.name, code, tc.code, tc.says, out, errs)
 		}
@@ -144,16 +121,16 @@ func TestTheExportPolicyIsChangedAtRunTime(t *testing.T) {
 	}
 
 	// set accepts the output of show.
-	_, shown, _ = s.exportPolicy(dir, "show")
+	_, shown, _ = s.ExportPolicy(dir, "show")
 	again := write(shown)
-	if code, _, errs := s.exportPolicy(dir, "set", again); code != exit.OK {
+	if code, _, errs := s.ExportPolicy(dir, "set", again); code != exit.OK {
 		t.Errorf("what was shown is not taken: %s\n%s", errs, shown)
 	}
-	_, second, _ := s.exportPolicy(dir, "show")
+	_, second, _ := s.ExportPolicy(dir, "show")
 	if strings.Replace(shown, "version = 1", "version = 2", 1) != second {
 		t.Errorf("set from\n%s\nit is shown as\n%s", shown, second)
 	}
-	s.awaitEqualRoots(dir)
+	s.AwaitEqualRoots(dir)
 }
 
 func isStatus(err error, status nfs3.Status) bool {
@@ -213,64 +190,4 @@ func TestANewClusterHasTheExportsOfItsFile(t *testing.T) {
 			t.Errorf("%+v was taken", e)
 		}
 	}
-}
-
-// The export policy through a kernel mount.
-func TestAKernelMountOfExports(t *testing.T) {
-	s := newSite(t)
-	dir := t.TempDir()
-	s.start(upArgs(dir, s.host(), "--durability", "memory")...)
-	c := s.library(net.JoinHostPort(s.host(), strconv.Itoa(testPort)))
-	ctx := t.Context()
-	root, err := c.Mount(ctx, "/")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for name, mode := range map[string]uint32{"home": 0o1777, "pub": 0o777, "other": 0o777} {
-		made, err := c.Mkdir(ctx, root, name, nfs3.Sattr{Mode: &mode})
-		if err == nil {
-			_, err = c.WriteFile(ctx, made.Object, "file", []byte("data\n"), 0o600)
-		}
-		if err == nil {
-			_, err = c.WriteFile(ctx, made.Object, "second", []byte("data\n"), 0o600)
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	g := s.guest()
-	s.setExports(dir, fmt.Sprintf("version = 0\n[[export]]\npath = \"/home\"\nsquash = \"root\"\n[[export]]\npath = \"/pub\"\nread_only = true\nmachines = [%q]\n", g.Address()))
-	if _, err := g.Mount(ctx, kernelclient.MountOptions{Server: s.host(), Port: testPort}); err == nil {
-		t.Error("the root was mounted, which is not exported")
-	}
-	at := func(export string) string {
-		mnt, err := g.Mount(ctx, kernelclient.MountOptions{Server: s.host(), Port: testPort, Export: export})
-		if err != nil {
-			t.Fatal(err)
-		}
-		return mnt
-	}
-	home, pub := at("/home"), at("/pub")
-	out := runScript(t, g, fmt.Sprintf(`
-cat %[2]s/file
-if touch %[2]s/new; then echo made a file in a read-only export; fi
-if rm -f %[2]s/file; then echo removed a file from a read-only export; fi
-if cat %[1]s/file; then echo read what is mode 0600 and belongs to root, though root is squashed; fi
-echo made > %[1]s/made
-stat -c '%%u %%g' %[1]s/made
-ls -ld %[1]s/.. >/dev/null
-mkdir %[1]s/d; mv %[1]s/made %[1]s/d/; cat %[1]s/d/made
-`, home, pub))
-	for _, want := range []string{
-		"data\n", "touch: cannot touch '" + pub + "/new': Read-only file system", "rm: cannot remove '" + pub + "/file': Read-only file system",
-		"cat: " + home + "/file: Permission denied", "\n65534 65534\nmade\n",
-	} {
-		if !strings.Contains(out, want) {
-			t.Errorf("it printed\n%s\nand not\n%s", out, want)
-		}
-	}
-	// Change it while it is mounted. The client caches the first file's attributes for a while.
-	s.setExports(dir, "version = 1\n[[export]]\npath = \"/home\"\n[[export]]\npath = \"/pub\"\n")
-	runScript(t, g, fmt.Sprintf("echo now > %[2]s/new; cat %[1]s/second >/dev/null", home, pub))
-	s.awaitEqualRoots(dir)
 }

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"testing"
 
+	"bfsd/internal/test/harness"
 	"bfsd/replica/config"
 )
 
@@ -41,10 +42,10 @@ func TestTheGatewayOfUpReadsInTurnsIfCoresAreFew(t *testing.T) {
 	if runtime.NumCPU() > 4 { // a core for each process
 		want = `(?m)^bfsd_read_turns_total 0$`
 	}
-	s := local(t)
-	page := net.JoinHostPort(s.host(), strconv.Itoa(freePort(t)))
-	_, addr := startUp(s, t.TempDir(), "--durability", "memory", "--status", page)
-	root, c := mountLibrary(t, addr)
+	s := harness.Local(t)
+	page := net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t)))
+	_, addr := harness.StartUp(s, t.TempDir(), "--durability", "memory", "--status", page)
+	root, c := harness.MountLibrary(t, addr)
 	large, err := c.WriteFile(t.Context(), root, "large", make([]byte, 24<<20), 0o644) // more than the gateway keeps
 	if err != nil {
 		t.Fatal(err)
@@ -62,7 +63,7 @@ func TestTheGatewayOfUpReadsInTurnsIfCoresAreFew(t *testing.T) {
 		}
 	})
 	metrics := ""
-	awaitCondition(t, "metrics that match "+want, func() bool {
+	harness.Await(t, "metrics that match "+want, func() bool {
 		if _, err := c.ReadFile(t.Context(), large); err != nil {
 			t.Fatal(err)
 		}

@@ -14,6 +14,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"bfsd/internal/test/harness"
 )
 
 // maxGolden limits the unpacked size of a golden archive.
@@ -54,9 +56,9 @@ func TestEveryBackupEverMadeCanBeRestored(t *testing.T) {
 			if err := json.Unmarshal(text, &want); err != nil {
 				t.Fatal(err)
 			}
-			s := local(t)
-			_, addr := startUp(s, importCluster(t, unpacked(t, archive)))
-			root, c := mountLibrary(t, addr)
+			s := harness.Local(t)
+			_, addr := harness.StartUp(s, harness.ImportCluster(t, unpacked(t, archive)))
+			root, c := harness.MountLibrary(t, addr)
 			if diff := cmp.Diff(want, digestOf(tree(t, c, root, "", nil))); diff != "" || len(want) < 10 {
 				t.Errorf("of %d names (-backup +restored):\n%s", len(want), diff)
 			}
@@ -95,10 +97,10 @@ func makeGolden(t *testing.T, name string) {
 	if _, err := os.Stat(name + ".tar.gz"); err == nil {
 		t.Fatalf("%s.tar.gz is there, and stays as it is", name)
 	}
-	s := local(t)
+	s := harness.Local(t)
 	dir := t.TempDir()
-	_, addr := startUp(s, dir)
-	root, c := mountLibrary(t, addr)
+	_, addr := harness.StartUp(s, dir)
+	root, c := harness.MountLibrary(t, addr)
 	plant(t, c, root)
 	archive := filepath.Join(t.TempDir(), "backup.tar")
 	exportTo(t, dir, archive)

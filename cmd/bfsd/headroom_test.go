@@ -6,10 +6,13 @@ import (
 	"runtime/metrics"
 	"testing"
 	"time"
+
+	"bfsd/internal/test/tier"
 )
 
 // Nothing touches the large block, so it takes no memory.
 func TestGarbageTakesALimitedPartOfALargeHeap(t *testing.T) {
+	tier.Long(t)
 	t.Setenv("GOGC", "")
 	before := debug.SetGCPercent(garbagePercent)
 	defer debug.SetGCPercent(before)

@@ -8,6 +8,7 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/internal/exports"
+	"bfsd/internal/test/harness"
 	"bfsd/replica/config"
 )
 
@@ -21,7 +22,7 @@ func TestImportingALocalClusterOntoANetworkOpensNoReplica(t *testing.T) {
 	for _, tc := range []struct {
 		hosts  string
 		closed bool
-	}{{"a,b,c,d", true}, {hostsHere(), false}} {
+	}{{"a,b,c,d", true}, {harness.HostsHere(), false}} {
 		state := fsstate.New(clusterFileSystem(old))
 		c := importCmd{Dir: filepath.Join(t.TempDir(), "new"), Gateways: []string{"desk"}}
 		flags := clusterFlags{Dir: c.Dir, Hosts: strings.Split(tc.hosts, ","), Port: 12050, Gateways: c.Gateways, Operators: []string{"operator"}, Durability: "disk"}

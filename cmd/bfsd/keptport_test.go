@@ -14,36 +14,39 @@ import (
 	"time"
 
 	"bfsd/internal/nfsclient"
+	"bfsd/internal/test/harness"
 	"bfsd/internal/test/loopback"
+	"bfsd/internal/test/tier"
 )
 
 // While a gateway restarts, systemd keeps its port and the standard port open: clients can connect, and the next process answers their
 // calls. This test is systemd.
 func TestThePortsStayOpenWhileAGatewayRestarts(t *testing.T) {
+	tier.Long(t)
 	dir := initCluster(t)
 	notices, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: filepath.Join(t.TempDir(), "notify"), Net: "unixgram"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer notices.Close()
-	s := &site{t: t}
-	free := func() string { return net.JoinHostPort(loopback.Host(), strconv.Itoa(freePort(t))) }
+	s := harness.Raced(t)
+	free := func() string { return net.JoinHostPort(loopback.Host(), strconv.Itoa(harness.FreePort(t))) }
 	addr, standard := free(), net.JoinHostPort(loopback.Host(), standardPort)
 	// start runs a gateway as systemd does, with the sockets that it has kept.
-	start := func(addr string, kept ...*os.File) *server {
+	start := func(addr string, kept ...*os.File) *harness.Server {
 		t.Helper()
-		gateway := s.command(t.Context(), "gateway", "--config", filepath.Join(dir, "cluster.toml"), "--key", filepath.Join(dir, "gateway-100/key"), "--nfs", addr)
+		gateway := s.Command(t.Context(), "gateway", "--config", filepath.Join(dir, "cluster.toml"), "--key", filepath.Join(dir, "gateway-100/key"), "--nfs", addr)
 		cmd := exec.CommandContext(context.WithoutCancel(t.Context()), "sh", append([]string{"-c", `LISTEN_PID=$$ exec "$0" "$@"`}, gateway.Args...)...)
 		cmd.Env = slices.Concat(gateway.Env, []string{"NOTIFY_SOCKET=" + notices.LocalAddr().String()})
 		if kept != nil {
 			cmd.Env = append(cmd.Env, "LISTEN_FDS="+strconv.Itoa(len(kept)))
 			cmd.ExtraFiles = kept
 		}
-		g := s.launch(cmd)
+		g := s.Launch(cmd)
 		select {
-		case <-g.ready:
-		case <-g.ended:
-			t.Fatalf("the gateway ended: %v", g.err)
+		case <-g.Ready:
+		case <-g.Ended:
+			t.Fatalf("the gateway ended: %v", g.Err)
 		}
 		return g
 	}
@@ -90,7 +93,7 @@ func TestThePortsStayOpenWhileAGatewayRestarts(t *testing.T) {
 
 	first := start(addr)
 	kept := []*os.File{stored(addr), stored(standard)}
-	first.stop()
+	first.Stop()
 	var clients []*nfsclient.Client
 	for _, addr := range []string{addr, standard} {
 		c, err := nfsclient.Dial(t.Context(), addr)
@@ -106,7 +109,7 @@ func TestThePortsStayOpenWhileAGatewayRestarts(t *testing.T) {
 			t.Errorf("after the restart: %v", err)
 		}
 	}
-	second.stop()
+	second.Stop()
 
 	other := free()
 	start(other, kept...) // the unit has changed

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"bfsd/internal/exit"
+	"bfsd/internal/test/harness"
+	"bfsd/internal/test/tier"
 	"bfsd/nfs/nfs3"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
@@ -22,23 +24,23 @@ import (
 type thief struct{ dir string }
 
 func (m *machines) rob(member string) *thief {
-	m.t.Helper()
-	th := &thief{dir: m.t.TempDir()}
-	copyFile(m.t, filepath.Join(m.admin, "cluster.toml"), filepath.Join(th.dir, "cluster.toml"))
-	copyFile(m.t, filepath.Join(m.admin, member, "key"), filepath.Join(th.dir, "key"))
+	m.T.Helper()
+	th := &thief{dir: m.T.TempDir()}
+	copyFile(m.T, filepath.Join(m.admin, "cluster.toml"), filepath.Join(th.dir, "cluster.toml"))
+	copyFile(m.T, filepath.Join(m.admin, member, "key"), filepath.Join(th.dir, "key"))
 	return th
 }
 
 // refusedBy runs a gateway of the thief until each of the replicas has told it the reason for refusing it.
 func (m *machines) refusedBy(th *thief, ids ...int) {
-	m.t.Helper()
-	addr := net.JoinHostPort(m.host(), strconv.Itoa(freePort(m.t)))
-	ctx, cancel := context.WithCancel(context.WithoutCancel(m.t.Context()))
-	cmd := m.command(ctx, "gateway", "--config", filepath.Join(th.dir, "cluster.toml"), "--key", filepath.Join(th.dir, "key"), "--nfs", addr)
-	out := &syncBuffer{}
+	m.T.Helper()
+	addr := net.JoinHostPort(m.Host(), strconv.Itoa(harness.FreePort(m.T)))
+	ctx, cancel := context.WithCancel(context.WithoutCancel(m.T.Context()))
+	cmd := m.Command(ctx, "gateway", "--config", filepath.Join(th.dir, "cluster.toml"), "--key", filepath.Join(th.dir, "key"), "--nfs", addr)
+	out := &harness.Buffer{}
 	cmd.Stdout, cmd.Stderr = out, out
 	if err := cmd.Start(); err != nil {
-		m.t.Fatal(err)
+		m.T.Fatal(err)
 	}
 	defer func() {
 		cancel()
@@ -46,7 +48,7 @@ func (m *machines) refusedBy(th *thief, ids ...int) {
 	}()
 	for _, i := range ids {
 		says := fmt.Sprintf(`peer="replica %d"`, i)
-		awaitCondition(m.t, fmt.Sprintf("replica %d to refuse the thief", i), func() bool {
+		harness.Await(m.T, fmt.Sprintf("replica %d to refuse the thief", i), func() bool {
 			for line := range strings.Lines(out.String()) {
 				if strings.Contains(line, says) && strings.Contains(line, "does not accept this member") {
 					return true
@@ -56,25 +58,25 @@ func (m *machines) refusedBy(th *thief, ids ...int) {
 		}, out.String)
 	}
 	if strings.Contains(out.String(), "link up") {
-		m.t.Errorf("the thief got a link: %s", out)
+		m.T.Errorf("the thief got a link: %s", out)
 	}
 }
 
 func (m *machines) key(verb string, args ...string) (out string) {
-	m.t.Helper()
-	code, out, errs := cliRun(m.t, append([]string{"key", verb, "--config", filepath.Join(m.admin, "cluster.toml")}, args...)...)
+	m.T.Helper()
+	code, out, errs := cliRun(m.T, append([]string{"key", verb, "--config", filepath.Join(m.admin, "cluster.toml")}, args...)...)
 	if code != exit.OK {
-		m.t.Fatalf("bfsd key %s exits with %d: %s%s", verb, code, out, errs)
+		m.T.Fatalf("bfsd key %s exits with %d: %s%s", verb, code, out, errs)
 	}
 	return out
 }
 
 func (m *machines) gatewayWorks(name string) {
-	m.t.Helper()
-	awaitCondition(m.t, "the gateway", func() bool { return firstCall(m.t.Context(), m.nfs) == nil }, m.output[gatewayMachine].String)
-	root, c := mountLibrary(m.t, m.nfs)
-	if _, err := c.WriteFile(m.t.Context(), root, name, []byte("x"), 0o644); err != nil {
-		m.t.Fatal(err)
+	m.T.Helper()
+	harness.Await(m.T, "the gateway", func() bool { return firstCall(m.T.Context(), m.nfs) == nil }, m.output[gatewayMachine].String)
+	root, c := harness.MountLibrary(m.T, m.nfs)
+	if _, err := c.WriteFile(m.T.Context(), root, name, []byte("x"), 0o644); err != nil {
+		m.T.Fatal(err)
 	}
 }
 
@@ -82,10 +84,11 @@ func (m *machines) gatewayWorks(name string) {
 // refuse the thief at once, one that was down meanwhile too, and also after all were killed. The gateway needs only the
 // new key.
 func TestAKeyIsReplacedByAnOrder(t *testing.T) {
+	tier.Long(t)
 	m := deploy(t, "os")
 	m.awaitSettled(0, 1, 2, 3)
-	root, c := mountLibrary(t, m.nfs)
-	fill(t, c, root, 3)
+	root, c := harness.MountLibrary(t, m.nfs)
+	harness.Fill(t, c, root, 3)
 	th := m.rob("gateway-100")
 	m.stop("replica 3", syscall.SIGKILL)
 
@@ -101,7 +104,7 @@ func TestAKeyIsReplacedByAnOrder(t *testing.T) {
 		t.Error("a call through the old key was answered")
 	}
 	cancel()
-	awaitCondition(t, "the old key's links to end", func() bool {
+	harness.Await(t, "the old key's links to end", func() bool {
 		return strings.Count(m.output[gatewayMachine].String(), "does not accept this member") >= 3
 	}, m.output[gatewayMachine].String)
 	m.refusedBy(th, 0, 1, 2)
@@ -109,7 +112,7 @@ func TestAKeyIsReplacedByAnOrder(t *testing.T) {
 	m.stop(gatewayMachine, syscall.SIGTERM)
 	m.start(gatewayMachine)
 	m.gatewayWorks("with the new key")
-	root, c = mountLibrary(t, m.nfs)
+	root, c = harness.MountLibrary(t, m.nfs)
 	if _, err := c.Lookup(t.Context(), root, "with the old key"); !isStatus(err, nfs3.ErrNoEnt) {
 		t.Errorf("what the old key made after the order is there: %v", err)
 	}
@@ -138,7 +141,7 @@ func TestAKeyIsReplacedByAnOrder(t *testing.T) {
 		m.start(replicaMachine(i))
 	}
 	m.gatewayWorks("after the restart")
-	root, c = mountLibrary(t, m.nfs)
+	root, c = harness.MountLibrary(t, m.nfs)
 	for i := range 60 { // past everything that replica 2 can have voted for
 		if _, err := c.WriteFile(t.Context(), root, fmt.Sprint("file ", i%10), []byte("x"), 0o644); err != nil {
 			t.Fatal(err)
@@ -146,7 +149,7 @@ func TestAKeyIsReplacedByAnOrder(t *testing.T) {
 	}
 	m.awaitSettled(0, 1, 2, 3)
 	m.refusedBy(th, 0, 1, 2, 3)
-	m.awaitEqualRoots(m.admin)
+	m.AwaitEqualRoots(m.admin)
 
 	// Repeat it with a key made on the machine that uses it.
 	second := m.rob("gateway-100")
@@ -165,12 +168,13 @@ func TestAKeyIsReplacedByAnOrder(t *testing.T) {
 	m.start(gatewayMachine)
 	m.gatewayWorks("with its third key")
 	m.refusedBy(second, 0, 1, 2, 3)
-	m.awaitEqualRoots(m.admin)
+	m.AwaitEqualRoots(m.admin)
 }
 
 // An operator can replace its own key; afterwards only orders signed with the new one are valid. An interrupted
 // replacement can be resumed, and impossible ones are refused with the reason.
 func TestTheOperatorsOwnKeyIsReplaced(t *testing.T) {
+	tier.Long(t)
 	m := deploy(t, "memory")
 	m.awaitSettled(0, 1, 2, 3)
 	path := filepath.Join(m.admin, "cluster.toml")

@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
 
+	"bfsd/internal/test/harness"
 	"bfsd/replica/config"
 )
 
@@ -25,10 +26,10 @@ type metric struct {
 
 // Replicas and gateways export exactly the metrics in deploy/METRICS.md, with names that follow Prometheus's rules.
 func TestMetricsAreAsDocumented(t *testing.T) {
-	s := raced(t)
+	s := harness.Raced(t)
 	dir := t.TempDir()
-	front, metrics := net.JoinHostPort(s.host(), strconv.Itoa(freePort(t))), net.JoinHostPort(s.host(), strconv.Itoa(freePort(t)))
-	s.start("up", "--dir", dir, "--nfs", front, "--status", metrics, "--durability", "os")
+	front, metrics := net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t))), net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t)))
+	s.Start("up", "--dir", dir, "--nfs", front, "--status", metrics, "--durability", "os")
 	cluster, err := config.Load(filepath.Join(dir, "cluster.toml"))
 	if err != nil {
 		t.Fatal(err)
@@ -67,7 +68,7 @@ func TestMetricsAreAsDocumented(t *testing.T) {
 // useNFS makes some calls, as metrics with the label procedure appear only then.
 func useNFS(t *testing.T, addr string) {
 	t.Helper()
-	root, c := mountLibrary(t, addr)
+	root, c := harness.MountLibrary(t, addr)
 	if _, err := c.Lookup(t.Context(), root, "none"); err == nil {
 		t.Fatal("there is something in an empty file system")
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"bfsd/fsstate"
+	"bfsd/internal/test/harness"
 	"bfsd/replica/config"
 )
 
@@ -26,7 +27,7 @@ func TestANewClusterBeginsWithTheNewestRules(t *testing.T) {
 		t.Errorf("a cluster of an earlier release begins with version %d, want %d", state.Rules(), fsstate.RulesFirst)
 	}
 	c := importCmd{Dir: filepath.Join(t.TempDir(), "new"), Gateways: []string{"desk"}}
-	flags := clusterFlags{Dir: c.Dir, Hosts: strings.Split(hostsHere(), ","), Port: 12050, Gateways: c.Gateways, Operators: []string{"operator"}, Durability: "disk"}
+	flags := clusterFlags{Dir: c.Dir, Hosts: strings.Split(harness.HostsHere(), ","), Port: 12050, Gateways: c.Gateways, Operators: []string{"operator"}, Durability: "disk"}
 	if err := c.found(&process{ctx: t.Context(), stdout: io.Discard, stderr: io.Discard}, flags, cluster.Limits, cluster, state); err != nil {
 		t.Fatal(err)
 	}

@@ -10,16 +10,17 @@ import (
 	"strings"
 	"testing"
 
+	"bfsd/internal/test/harness"
 	"bfsd/nfs/rpc"
 	"bfsd/replica/config"
 )
 
 // Gateways and replicas count their NFS clients' calls, and the violations of hostile clients.
 func TestNFSMetrics(t *testing.T) {
-	s := raced(t)
+	s := harness.Raced(t)
 	dir := t.TempDir()
-	front, metrics := net.JoinHostPort(s.host(), strconv.Itoa(freePort(t))), net.JoinHostPort(s.host(), strconv.Itoa(freePort(t)))
-	s.start("up", "--dir", dir, "--nfs", front, "--status", metrics, "--durability", "memory")
+	front, metrics := net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t))), net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t)))
+	s.Start("up", "--dir", dir, "--nfs", front, "--status", metrics, "--durability", "memory")
 	cluster, err := config.Load(filepath.Join(dir, "cluster.toml"))
 	if err != nil {
 		t.Fatal(err)
@@ -37,7 +38,7 @@ func TestNFSMetrics(t *testing.T) {
 			t.Fatal(err)
 		}
 		var page string
-		awaitCondition(t, "the hostile client to be counted", func() bool {
+		harness.Await(t, "the hostile client to be counted", func() bool {
 			page = get(t, "http://"+at.metrics+"/metrics")
 			return strings.Contains(page, `bfsd_nfs_events_total{reason="record_too_long"} 1`)
 		}, func() string { return page })

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -22,6 +21,9 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"bfsd/internal/nfsclient"
+	"bfsd/internal/test/harness"
+	"bfsd/internal/test/prereq"
+	"bfsd/internal/test/tier"
 	"bfsd/nfs/nfs3"
 )
 
@@ -36,10 +38,7 @@ type browser struct {
 
 func openBrowser(t *testing.T) *browser {
 	t.Helper()
-	path, err := exec.LookPath("chromium")
-	if err != nil {
-		t.Skip("chromium is not installed (Debian: chromium); the status page is not looked at")
-	}
+	path := prereq.Program(t, "chromium")
 	options := append(slices.Clone(chromedp.DefaultExecAllocatorOptions[:]),
 		chromedp.ExecPath(path), chromedp.WindowSize(1280, 1180), chromedp.UserDataDir(t.TempDir()),
 		chromedp.Flag("disable-dev-shm-usage", true), chromedp.WSURLReadTimeout(time.Minute))
@@ -87,7 +86,7 @@ func evaluate[T any](b *browser, expr string) T {
 // await waits until a JavaScript expression is true on the page.
 func (b *browser) await(what, expr string) {
 	b.t.Helper()
-	awaitCondition(b.t, what, func() bool { return evaluate[bool](b, expr) }, func() string {
+	harness.Await(b.t, what, func() bool { return evaluate[bool](b, expr) }, func() string {
 		return evaluate[string](b, "document.body.innerText")
 	})
 }
@@ -96,11 +95,12 @@ func (b *browser) await(what, expr string) {
 // primary and view, the events, and a request's messages among the remaining replicas. It works under its own
 // Content-Security-Policy without errors.
 func TestTheStatusPageIsRightDuringACrashOfThePrimary(t *testing.T) {
+	tier.Long(t)
 	b := openBrowser(t)
-	s := raced(t)
+	s := harness.Raced(t)
 	dir := t.TempDir()
-	front, status := net.JoinHostPort(s.host(), strconv.Itoa(freePort(t))), net.JoinHostPort(s.host(), strconv.Itoa(freePort(t)))
-	s.start("up", "--dir", dir, "--nfs", front, "--status", status, "--durability", "os")
+	front, status := net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t))), net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t)))
+	s.Start("up", "--dir", dir, "--nfs", front, "--status", status, "--durability", "os")
 	work(t, front)
 	logged := chromedp.Func(func(ctx context.Context, tab *chromedp.Target) error {
 		_, err := cdp.Call(ctx, tab, log.Enable, cdp.Empty{})
@@ -115,15 +115,15 @@ func TestTheStatusPageIsRightDuringACrashOfThePrimary(t *testing.T) {
 	b.await("four good replicas", healths+` === Array(4).fill("good").join(" ")`)
 	b.await("the verdict", `document.querySelector("#verdict.good")?.innerText.startsWith("Good: all 4 replicas work, any 1 may fail. View ")`)
 	// As in the paper's figure 1, with four replicas: 1 message to the primary, 3 to backups, 3 × 3 prepares, 4 × 3
-	// commits, 4 replies.
+	// commits, 4 replies. A client whose calls are slow, as on a busy machine, sends its request to the backups, too.
 	const arrows = `["request", "pre-prepare", "prepare", "commit", "reply"].map(k => document.querySelectorAll("#flow line." + k + ":not(.lost)").length).join(" ")`
-	b.await("a request's messages as in the paper's figure 1", arrows+` === "1 3 9 12 4"`)
+	b.await("a request's messages as in the paper's figure 1", `/^[1-4] 3 9 12 4$/.test(`+arrows+`)`)
 	b.await("throughput and latency over time", `["throughput", "latency", "calls", "times"].every(id => document.querySelector("#" + id + " polyline")?.points.length > 3)`)
 
 	b.await("how full the file system is", `/^\d.* of .* used \(0 %\), .* files$/.test(document.querySelector("#room").innerText)`)
 
 	// On a busy machine the group may have left view 0 already, and may change views again.
-	before := s.status(dir)
+	before := s.Status(dir)
 	dead := before.Primary
 	var left []string
 	for i := range uint32(4) {
@@ -132,17 +132,17 @@ func TestTheStatusPageIsRightDuringACrashOfThePrimary(t *testing.T) {
 		}
 	}
 	others := left[0] + ", " + left[1] + " and " + left[2]
-	signalReplica(t, dir, dead, syscall.SIGKILL)
+	harness.SignalReplica(t, dir, dead, syscall.SIGKILL)
 	b.await("the dead primary", fmt.Sprintf(`document.querySelector('#replicas tr[data-replica="%d"] .health')?.innerText === "down"`, dead))
 	b.await("the verdict", fmt.Sprintf(`/^Working, with 3 of 4 replicas; 0 more may fail. Replica %d is down. View \d+, primary: replica [^%d]\.$/.test(document.querySelector("#verdict.degraded")?.innerText)`, dead, dead))
-	var after statusReport
-	awaitCondition(t, "another primary", func() bool { after = s.status(dir); return after.Primary != dead && after.View > before.View }, func() string { return fmt.Sprintf("%+v", after) })
+	var after harness.Status
+	harness.Await(t, "another primary", func() bool { after = s.Status(dir); return after.Primary != dead && after.View > before.View }, func() string { return fmt.Sprintf("%+v", after) })
 	b.await("its successor", fmt.Sprintf(`document.querySelector("#replicas tr.primary.up")?.dataset.replica !== "%d" && document.querySelectorAll("#replicas tr.primary").length === 1`, dead))
 	timeline := `document.querySelector("#timeline").innerText`
 	b.await("the timeline to tell of the new view", fmt.Sprintf(timeline+`.includes("view %d began, replica %d leads (says replicas %s)")`, after.View, after.Primary, others))
 	b.await("the timeline to tell why", fmt.Sprintf(`/left for view %d: (lost_primary|timeout|stalled)/.test(`+timeline+`)`, after.View))
 	b.await("the timeline to tell of the lost links", fmt.Sprintf(timeline+`.includes("replicas %s lost the link to replica %d")`, others, dead))
-	b.await("a request's way without the dead replica", arrows+` === "1 2 4 6 3"`)
+	b.await("a request's way without the dead replica", `/^[1-3] 2 4 6 3$/.test(`+arrows+`)`)
 	b.await("the dead replica's lane", `document.querySelectorAll("#flow .lane.down").length === 1`)
 	if path := os.Getenv("BFSD_SCREENSHOT"); path != "" {
 		b.screenshot(path)

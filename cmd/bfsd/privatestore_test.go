@@ -11,14 +11,15 @@ import (
 
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/exit"
+	"bfsd/internal/test/harness"
 )
 
 // Even in a data directory made with a plain mkdir, a replica protects users' files from other users of the machine. It
 // also closes stores that an earlier release left open, damaged ones included, and logs that once.
 func TestNobodyElseReadsAReplicasStore(t *testing.T) {
-	s := local(t)
+	s := harness.Local(t)
 	dir := filepath.Join(t.TempDir(), "cluster")
-	if code, _, errs := cliRun(t, "init", "--dir", dir, "--hosts", hostsHere(), "--port", strconv.Itoa(freePort(t))); code != exit.OK {
+	if code, _, errs := cliRun(t, "init", "--dir", dir, "--hosts", harness.HostsHere(), "--port", strconv.Itoa(harness.FreePort(t))); code != exit.OK {
 		t.Fatal(errs)
 	}
 	data := filepath.Join(t.TempDir(), "data")
@@ -37,9 +38,9 @@ func TestNobodyElseReadsAReplicasStore(t *testing.T) {
 	}
 	run := func(open string) {
 		t.Helper()
-		r := s.launch(s.command(context.WithoutCancel(t.Context()), "replica", "--config", dir+"/cluster.toml", "--id", "0", "--key", dir+"/replica-0/key", "--dir", data))
-		awaitCondition(t, "the replica is up", func() bool { return s.status(dir).Replicas[0].Up }, func() string { return r.output.String() })
-		r.stop()
+		r := s.Launch(s.Command(context.WithoutCancel(t.Context()), "replica", "--config", dir+"/cluster.toml", "--id", "0", "--key", dir+"/replica-0/key", "--dir", data))
+		harness.Await(t, "the replica is up", func() bool { return s.Status(dir).Replicas[0].Up }, func() string { return r.Output.String() })
+		r.Stop()
 		for _, path := range []string{store, aside} {
 			if mode(path) != fs.ModeDir|0o700 {
 				t.Errorf("%s has the mode %v", path, mode(path))
@@ -54,7 +55,7 @@ func TestNobodyElseReadsAReplicasStore(t *testing.T) {
 				t.Errorf("%s has the mode %v", path, mode(path))
 			}
 		}
-		if says := r.output.String(); strings.Count(says, "other users of this machine could read") != 1 || !strings.Contains(says, "store="+open) {
+		if says := r.Output.String(); strings.Count(says, "other users of this machine could read") != 1 || !strings.Contains(says, "store="+open) {
 			t.Errorf("it does not say that %s was open, alone: %s", open, says)
 		}
 	}

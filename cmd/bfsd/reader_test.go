@@ -11,15 +11,16 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/internal/clusterdir"
+	"bfsd/internal/test/harness"
 	"bfsd/replica/client"
 	"bfsd/replica/config"
 )
 
 // A backup key can read everything and change nothing, even with a program other than bfsd.
 func TestABackupKeyMakesNoDirectory(t *testing.T) {
-	s := local(t)
+	s := harness.Local(t)
 	dir := t.TempDir()
-	_, addr := startUp(s, dir, "--durability", "memory")
+	_, addr := harness.StartUp(s, dir, "--durability", "memory")
 	cluster, err := config.Load(filepath.Join(dir, "cluster.toml"))
 	if err != nil {
 		t.Fatal(err)
@@ -51,7 +52,7 @@ func TestABackupKeyMakesNoDirectory(t *testing.T) {
 		_, err := thief.Invoke(ctx, fsstate.EncodeOp(&fsstate.Op{Args: &fsstate.Mkdir{Dir: root.(*fsstate.LookupResult).Object, Name: "stolen"}}), false)
 		answered <- err
 	}()
-	awaitCondition(t, "refusal by every replica", func() bool {
+	harness.Await(t, "refusal by every replica", func() bool {
 		if len(answered) > 0 {
 			return true // it was not refused
 		}
@@ -67,7 +68,7 @@ func TestABackupKeyMakesNoDirectory(t *testing.T) {
 	if err := <-answered; !errors.Is(err, context.Canceled) {
 		t.Errorf("a directory was made: %v", err)
 	}
-	handle, c := mountLibrary(t, addr)
+	handle, c := harness.MountLibrary(t, addr)
 	if _, err := c.Lookup(t.Context(), handle, "stolen"); err == nil {
 		t.Error("the directory is there")
 	}

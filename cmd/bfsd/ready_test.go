@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"bfsd/internal/child"
+	"bfsd/internal/test/harness"
 	"bfsd/replica/config"
 	"bfsd/replica/observe"
 )
@@ -27,7 +28,7 @@ func TestUpWaitsWhileTheFilesAreLoaded(t *testing.T) {
 	defer page.Close()
 	cluster := &config.Cluster{Replicas: []config.Replica{{Status: page.Listener.Addr().String()}}}
 	var messages bytes.Buffer
-	nobody := net.JoinHostPort("127.0.0.1", strconv.Itoa(freePort(t)))
+	nobody := net.JoinHostPort("127.0.0.1", strconv.Itoa(harness.FreePort(t)))
 	err := waitReady(&process{ctx: t.Context(), stderr: &messages}, nobody, nil, cluster, 50*time.Millisecond)
 	if err == nil || !strings.Contains(err.Error(), "no answer within 50ms") {
 		t.Errorf("it ends with %v", err)

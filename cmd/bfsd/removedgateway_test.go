@@ -8,30 +8,33 @@ import (
 	"testing"
 
 	"bfsd/internal/exit"
+	"bfsd/internal/test/harness"
+	"bfsd/internal/test/tier"
 	"bfsd/nfs/nfs3"
 )
 
 // A directory that only one gateway may use stays closed to the others when that gateway is removed, because its laptop was stolen,
 // say. It also does when the operator then sets the policy that the command shows.
 func TestADirectoryStaysClosedWhenItsGatewayIsRemoved(t *testing.T) {
-	s := raced(t)
+	tier.Long(t)
+	s := harness.Raced(t)
 	dir := t.TempDir()
-	desk := net.JoinHostPort(s.host(), strconv.Itoa(freePort(t)))
-	s.start("up", "--dir", dir, "--nfs", desk, "--durability", "memory")
+	desk := net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t)))
+	s.Start("up", "--dir", dir, "--nfs", desk, "--durability", "memory")
 	ctx := t.Context()
-	root, c := mountLibrary(t, desk)
+	root, c := harness.MountLibrary(t, desk)
 	if _, err := c.Mkdir(ctx, root, "secret", nfs3.Sattr{}); err != nil {
 		t.Fatal(err)
 	}
 	gateway := func(verb string) {
 		t.Helper()
-		if out, err := s.command(ctx, "gateway", verb, "vault", "--config", filepath.Join(dir, "cluster.toml")).CombinedOutput(); err != nil {
+		if out, err := s.Command(ctx, "gateway", verb, "vault", "--config", filepath.Join(dir, "cluster.toml")).CombinedOutput(); err != nil {
 			t.Fatalf("bfsd gateway %s vault: %v: %s", verb, err, out)
 		}
 	}
 	show := func() string {
 		t.Helper()
-		code, shown, errs := s.exportPolicy(dir, "show")
+		code, shown, errs := s.ExportPolicy(dir, "show")
 		if code != exit.OK {
 			t.Fatalf("bfsd export-policy show: exit code %d: %s", code, errs)
 		}
@@ -47,12 +50,12 @@ func TestADirectoryStaysClosedWhenItsGatewayIsRemoved(t *testing.T) {
 		}
 	}
 	gateway("add")
-	s.setExports(dir, show()+"\n[[export]]\npath = \"/secret\"\nfront_ends = [\"vault\"]\n")
+	s.SetExports(dir, show()+"\n[[export]]\npath = \"/secret\"\nfront_ends = [\"vault\"]\n")
 	closed("exported to one gateway")
 	gateway("remove")
 	closed("after the removal")
 	after := show()
-	s.setExports(dir, after)
+	s.SetExports(dir, after)
 	closed("after setting the shown policy")
 	if strings.Contains(after, "vault") {
 		t.Errorf("the policy still names the removed gateway:\n%s", after)

@@ -9,7 +9,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -18,18 +17,19 @@ import (
 
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/exit"
-	"bfsd/internal/test/loopback"
+	"bfsd/internal/test/harness"
+	"bfsd/internal/test/tier"
 	"bfsd/replica/config"
 )
 
 // machines are hosts with nothing but a copy of cluster.toml and one member's directory each, as in the guide.
 type machines struct {
-	*site
+	*harness.Site
 
 	admin   string // the directory that bfsd init wrote
 	dirs    map[string]string
 	running map[string]*exec.Cmd
-	output  map[string]*syncBuffer
+	output  map[string]*harness.Buffer
 	nfs     string // address of the gateway
 }
 
@@ -37,21 +37,18 @@ const gatewayMachine = "gateway"
 
 func replicaMachine(id int) string { return fmt.Sprint("replica ", id) }
 
-// hostsHere is the value of --hosts for four replicas on this machine.
-func hostsHere() string { return strings.Join(slices.Repeat([]string{loopback.Host()}, 4), ",") }
-
 // deploy makes a cluster and starts it, with each member on its own machine.
 func deploy(t *testing.T, durability string) *machines {
 	t.Helper()
 	m := &machines{
-		site: local(t), admin: filepath.Join(t.TempDir(), "admin"), dirs: map[string]string{}, running: map[string]*exec.Cmd{}, output: map[string]*syncBuffer{},
+		Site: harness.Local(t), admin: filepath.Join(t.TempDir(), "admin"), dirs: map[string]string{}, running: map[string]*exec.Cmd{}, output: map[string]*harness.Buffer{},
 	}
-	port := freePort(t)
-	if code, out, errs := cliRun(t, "init", "--dir", m.admin, "--hosts", hostsHere(), "--port", strconv.Itoa(port), "--durability", durability); code != exit.OK {
+	port := harness.FreePort(t)
+	if code, out, errs := cliRun(t, "init", "--dir", m.admin, "--hosts", harness.HostsHere(), "--port", strconv.Itoa(port), "--durability", durability); code != exit.OK {
 		t.Fatalf("bfsd init exits with %d: %s%s", code, out, errs)
 	}
-	checkpointFrequently(t, m.admin)
-	m.nfs = net.JoinHostPort(m.host(), strconv.Itoa(freePort(t)))
+	harness.CheckpointFrequently(t, m.admin)
+	m.nfs = net.JoinHostPort(m.Host(), strconv.Itoa(harness.FreePort(t)))
 	for i := range 4 {
 		m.dirs[replicaMachine(i)] = t.TempDir()
 		m.copyConfig(replicaMachine(i))
@@ -76,18 +73,18 @@ func deploy(t *testing.T, durability string) *machines {
 }
 
 func (m *machines) copyConfig(machine string) {
-	m.t.Helper()
-	copyFile(m.t, filepath.Join(m.admin, "cluster.toml"), filepath.Join(m.dirs[machine], "cluster.toml"))
+	m.T.Helper()
+	copyFile(m.T, filepath.Join(m.admin, "cluster.toml"), filepath.Join(m.dirs[machine], "cluster.toml"))
 }
 
 // copyMember copies a member's directory from the administrator's machine.
 func (m *machines) copyMember(machine, member string) {
-	m.t.Helper()
+	m.T.Helper()
 	to := filepath.Join(m.dirs[machine], member)
 	if err := os.MkdirAll(to, 0o700); err != nil {
-		m.t.Fatal(err)
+		m.T.Fatal(err)
 	}
-	copyFile(m.t, filepath.Join(m.admin, member, "key"), filepath.Join(to, "key"))
+	copyFile(m.T, filepath.Join(m.admin, member, "key"), filepath.Join(to, "key"))
 }
 
 func copyFile(t testing.TB, from, to string) {
@@ -111,25 +108,25 @@ func copyFile(t testing.TB, from, to string) {
 
 // start starts a machine's member, in its directory.
 func (m *machines) start(machine string) {
-	m.t.Helper()
+	m.T.Helper()
 	args := []string{"gateway", "--config", "cluster.toml", "--key", "gateway-100/key", "--nfs", m.nfs}
 	if id, ok := strings.CutPrefix(machine, "replica "); ok {
 		args = []string{"replica", "--config", "cluster.toml", "--id", id}
 	}
-	cmd := m.command(context.WithoutCancel(m.t.Context()), args...)
+	cmd := m.Command(context.WithoutCancel(m.T.Context()), args...)
 	cmd.Dir = m.dirs[machine]
 	if m.output[machine] == nil {
-		m.output[machine] = &syncBuffer{}
+		m.output[machine] = &harness.Buffer{}
 	}
 	cmd.Stdout, cmd.Stderr = m.output[machine], m.output[machine]
 	if err := cmd.Start(); err != nil {
-		m.t.Fatalf("starting %s: %v", machine, err)
+		m.T.Fatalf("starting %s: %v", machine, err)
 	}
 	m.running[machine] = cmd
 }
 
 func (m *machines) stop(machine string, sig syscall.Signal) {
-	m.t.Helper()
+	m.T.Helper()
 	cmd := m.running[machine]
 	delete(m.running, machine)
 	_ = cmd.Process.Signal(sig) // it may have ended
@@ -138,10 +135,10 @@ func (m *machines) stop(machine string, sig syscall.Signal) {
 
 // awaitSettled waits until bfsd status shows these replicas up and up to date, as the printed instructions require.
 func (m *machines) awaitSettled(ids ...int) {
-	m.t.Helper()
+	m.T.Helper()
 	said := ""
-	awaitCondition(m.t, fmt.Sprintf("replicas %v to be up and up to date", ids), func() bool {
-		code, out, errs := cliRun(m.t, "status", "--config", filepath.Join(m.admin, "cluster.toml"))
+	harness.Await(m.T, fmt.Sprintf("replicas %v to be up and up to date", ids), func() bool {
+		code, out, errs := cliRun(m.T, "status", "--config", filepath.Join(m.admin, "cluster.toml"))
 		if said = out + errs; strings.Contains(said, "are agreeing on a primary") {
 			return false
 		}
@@ -157,10 +154,11 @@ func (m *machines) awaitSettled(ids ...int) {
 // A machine fails for good and another replaces it, by the instructions that bfsd init --replace prints, while users
 // work. Afterwards the group survives the loss of another replica, so the new one fully takes part.
 func TestANewMachineTakesThePlaceOfADeadOne(t *testing.T) {
+	tier.Long(t)
 	m := deploy(t, "os")
 	m.awaitSettled(0, 1, 2, 3)
-	root, c := mountLibrary(t, m.nfs)
-	fill(t, c, root, 8)
+	root, c := harness.MountLibrary(t, m.nfs)
+	harness.Fill(t, c, root, 8)
 	for i := range 30 { // past a checkpoint that the dead replica has signed
 		if _, err := c.WriteFile(t.Context(), root, fmt.Sprint("before ", i), []byte("x"), 0o644); err != nil {
 			t.Fatal(err)
@@ -170,7 +168,7 @@ func TestANewMachineTakesThePlaceOfADeadOne(t *testing.T) {
 	if err := os.RemoveAll(m.dirs["replica 2"]); err != nil {
 		t.Fatal(err)
 	}
-	calls, stop := m.load(m.nfs)
+	calls, stop := m.Load(m.nfs)
 	code, out, errs := cliRun(t, "init", "--replace", "2", "--dir", m.admin)
 	if code != exit.OK {
 		t.Fatalf("bfsd init --replace exits with %d: %s%s", code, out, errs)
@@ -203,8 +201,8 @@ func TestANewMachineTakesThePlaceOfADeadOne(t *testing.T) {
 	m.copyConfig(gatewayMachine)
 	m.stop(gatewayMachine, syscall.SIGTERM)
 	m.start(gatewayMachine)
-	awaitCondition(t, "the gateway", func() bool { return firstCall(t.Context(), m.nfs) == nil }, m.output[gatewayMachine].String)
-	root, c = mountLibrary(t, m.nfs)
+	harness.Await(t, "the gateway", func() bool { return firstCall(t.Context(), m.nfs) == nil }, m.output[gatewayMachine].String)
+	root, c = harness.MountLibrary(t, m.nfs)
 	if before < 3 {
 		t.Errorf("there were %d calls meanwhile: no load", before)
 	}
@@ -213,7 +211,7 @@ func TestANewMachineTakesThePlaceOfADeadOne(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	report := m.awaitEqualRoots(m.admin)
+	report := m.AwaitEqualRoots(m.admin)
 	if r := report.Replicas[2].Rejoin; r.Transfers == 0 {
 		t.Errorf("the new replica came up without fetching the state: %+v", r)
 	}
@@ -227,7 +225,7 @@ func TestANewMachineTakesThePlaceOfADeadOne(t *testing.T) {
 	}
 	t.Logf("%d calls during the replacement, the longest %v; 20 calls with the new replica in every quorum took %v",
 		before, longest.Round(time.Millisecond), time.Since(began).Round(time.Millisecond))
-	m.awaitEqualRoots(m.admin, 0)
+	m.AwaitEqualRoots(m.admin, 0)
 }
 
 func TestOnlyADeadReplicaIsReplaced(t *testing.T) {

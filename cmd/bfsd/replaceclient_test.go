@@ -13,16 +13,19 @@ import (
 
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/exit"
+	"bfsd/internal/test/harness"
+	"bfsd/internal/test/tier"
 	"bfsd/replica/config"
 )
 
 // A gateway's stolen key is replaced by the instructions that bfsd init --replace-client prints. A replica that was
 // down gets the file before it starts. Then the gateway works with its new key, and no replica accepts the thief.
 func TestAGatewayGetsANewKey(t *testing.T) {
+	tier.Long(t)
 	m := deploy(t, "os")
 	m.awaitSettled(0, 1, 2, 3)
-	root, c := mountLibrary(t, m.nfs)
-	fill(t, c, root, 3)
+	root, c := harness.MountLibrary(t, m.nfs)
+	harness.Fill(t, c, root, 3)
 	thief := t.TempDir()
 	copyFile(t, filepath.Join(m.admin, "cluster.toml"), filepath.Join(thief, "cluster.toml"))
 	copyFile(t, filepath.Join(m.admin, "gateway-100", "key"), filepath.Join(thief, "key"))
@@ -51,29 +54,29 @@ func TestAGatewayGetsANewKey(t *testing.T) {
 	m.copyMember(gatewayMachine, "gateway-100")
 	m.stop(gatewayMachine, syscall.SIGTERM)
 	m.start(gatewayMachine)
-	awaitCondition(t, "the gateway", func() bool { return firstCall(t.Context(), m.nfs) == nil }, m.output[gatewayMachine].String)
-	root, c = mountLibrary(t, m.nfs)
+	harness.Await(t, "the gateway", func() bool { return firstCall(t.Context(), m.nfs) == nil }, m.output[gatewayMachine].String)
+	root, c = harness.MountLibrary(t, m.nfs)
 	if _, err := c.WriteFile(t.Context(), root, "with the new key", []byte("x"), 0o644); err != nil {
 		t.Fatal(err)
 	}
 
-	addr := net.JoinHostPort(m.host(), strconv.Itoa(freePort(t)))
-	stolen := m.launch(m.command(context.WithoutCancel(t.Context()), "gateway", "--config", filepath.Join(thief, "cluster.toml"), "--key", filepath.Join(thief, "key"), "--nfs", addr))
+	addr := net.JoinHostPort(m.Host(), strconv.Itoa(harness.FreePort(t)))
+	stolen := m.Launch(m.Command(context.WithoutCancel(t.Context()), "gateway", "--config", filepath.Join(thief, "cluster.toml"), "--key", filepath.Join(thief, "key"), "--nfs", addr))
 	for i := range 4 {
 		says := fmt.Sprintf(`peer="replica %d"`, i)
-		awaitCondition(t, "the thief to be refused by replica "+strconv.Itoa(i), func() bool {
-			for line := range strings.Lines(stolen.output.String()) {
+		harness.Await(t, "the thief to be refused by replica "+strconv.Itoa(i), func() bool {
+			for line := range strings.Lines(stolen.Output.String()) {
 				if strings.Contains(line, "no link to peer") && strings.Contains(line, says) {
 					return true
 				}
 			}
 			return false
-		}, stolen.output.String)
+		}, stolen.Output.String)
 	}
-	if strings.Contains(stolen.output.String(), "connection refused") {
-		t.Errorf("the thief did not reach the replicas: %s", stolen.output)
+	if strings.Contains(stolen.Output.String(), "connection refused") {
+		t.Errorf("the thief did not reach the replicas: %s", stolen.Output)
 	}
-	m.awaitEqualRoots(m.admin)
+	m.AwaitEqualRoots(m.admin)
 }
 
 // Only existing clients get a new key; the old one is renamed, and no other key changes.

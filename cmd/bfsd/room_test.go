@@ -19,10 +19,13 @@ import (
 	"bfsd/fsstate"
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/doctor"
+	"bfsd/internal/exit"
 	"bfsd/internal/fsservice"
 	"bfsd/internal/nfsclient"
-	"bfsd/internal/test/kernelclient/kerneltest"
+	"bfsd/internal/test/harness"
 	"bfsd/internal/test/netns"
+	"bfsd/internal/test/prereq"
+	"bfsd/internal/test/tier"
 	"bfsd/nfs/nfs3"
 	"bfsd/replica"
 	"bfsd/replica/config"
@@ -32,33 +35,31 @@ import (
 // Four replicas share a disk that is far smaller than their file system. Users fill it, keep trying, remove files and write again. All
 // replicas stay up, and no file is lost.
 func TestReplicasDoNotFillTheirDisk(t *testing.T) {
-	if testing.Short() {
-		t.Skip("needs root; run without -short")
-	}
-	kerneltest.Require(t, netns.Available())
-	s, dir := local(t), t.TempDir()
-	addr := fmt.Sprintf("%s:%d", s.host(), freePort(t))
-	up := s.command(context.WithoutCancel(t.Context()), "up", "--dir", dir, "--nfs", addr, "--durability", "os", "--max-bytes", "1GiB")
+	tier.Long(t)
+	prereq.Kernel(t, netns.Available())
+	s, dir := harness.Local(t), t.TempDir()
+	addr := fmt.Sprintf("%s:%d", s.Host(), harness.FreePort(t))
+	up := s.Command(context.WithoutCancel(t.Context()), "up", "--dir", dir, "--nfs", addr, "--durability", "os", "--max-bytes", "1GiB")
 	small := exec.CommandContext(context.WithoutCancel(t.Context()), "unshare", append([]string{
 		"--mount", "sh", "-c", `mount -t tmpfs -o size=300m small "$0" && exec "$@"`, dir,
 	}, up.Args...)...)
 	small.Env = up.Env
-	server := s.launch(small)
+	server := s.Launch(small)
 	select {
-	case <-server.ready:
-	case <-server.ended:
-		t.Fatalf("bfsd up ended: %v", server.err)
+	case <-server.Ready:
+	case <-server.Ended:
+		t.Fatalf("bfsd up ended: %v", server.Err)
 	}
 	dir = fmt.Sprintf("/proc/%d/root%s", small.Process.Pid, dir) // only its processes see the disk
 	room := func() uint64 {
-		if files := s.status(dir).files(); files != nil {
+		if files := s.Status(dir).Files(); files != nil {
 			return files.DiskRoom
 		}
 		return 0
 	}
-	awaitCondition(t, "a limit", func() bool { return room() > 0 }, func() string { return fmt.Sprintf("%+v", s.status(dir)) })
+	harness.Await(t, "a limit", func() bool { return room() > 0 }, func() string { return fmt.Sprintf("%+v", s.Status(dir)) })
 
-	root, c := mountLibrary(t, addr)
+	root, c := harness.MountLibrary(t, addr)
 	const size = 1 << 20
 	write := func(i int) nfs3.Status {
 		_, err := c.WriteFile(t.Context(), root, fmt.Sprint(i), bytes.Repeat([]byte{byte(i)}, size), 0o644)
@@ -79,7 +80,7 @@ func TestReplicasDoNotFillTheirDisk(t *testing.T) {
 			t.Fatalf("try %d: %v", i, status)
 		}
 	}
-	if code, out, _ := cliRun(t, "status", "--config", dir+"/cluster.toml"); code != exitOK || !strings.Contains(out, "for lack of room on the disks of replica") {
+	if code, out, _ := cliRun(t, "status", "--config", dir+"/cluster.toml"); code != exit.OK || !strings.Contains(out, "for lack of room on the disks of replica") {
 		t.Errorf("status exits with %d and says:\n%s", code, out)
 	}
 	for i := range 2 {
@@ -100,7 +101,7 @@ func TestReplicasDoNotFillTheirDisk(t *testing.T) {
 		}
 	}
 	t.Logf("the disks had room for %d files of 1 MiB", held)
-	s.awaitEqualRoots(dir)
+	s.AwaitEqualRoots(dir)
 }
 
 // A replica votes at most every few seconds, when the room on its disk has changed considerably. It withdraws the vote when the disk is no limit.
@@ -213,12 +214,10 @@ func TestIdleStoresAreNotRead(t *testing.T) {
 
 // A file system that does not tell its size, like a tmpfs without a limit, is no limit.
 func TestUnknownDisksHaveRoom(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("mounts a tmpfs: run it as root")
-	}
+	prereq.Root(t)
 	dir := t.TempDir()
 	if err := unix.Mount("unlimited", dir, "tmpfs", 0, "size=0"); err != nil {
-		t.Skipf("mounting a tmpfs, which needs a privileged container: %v", err)
+		prereq.Skip(t, "a privileged container", err)
 	}
 	t.Cleanup(func() { _ = unix.Unmount(dir, 0) })
 	if err := os.Mkdir(filepath.Join(dir, "store"), 0o700); err != nil {

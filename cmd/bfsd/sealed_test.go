@@ -8,6 +8,7 @@ import (
 
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/exit"
+	"bfsd/internal/test/tier"
 	"bfsd/replica/auth"
 )
 
@@ -22,6 +23,7 @@ func passphraseFile(t *testing.T) string {
 
 // Without --passphrase-file the passphrase is missing, not wrong.
 func TestAMissingPassphraseIsNotCalledWrong(t *testing.T) {
+	tier.Long(t)
 	dir := filepath.Join(t.TempDir(), "c")
 	if code, _, errs := cliRun(t, "init", "--dir", dir, "--hosts", "127.0.0.1,127.0.0.1,127.0.0.1,127.0.0.1", "--max-bytes", "64MiB", "--passphrase-file", passphraseFile(t)); code != exit.OK {
 		t.Fatal(errs)
@@ -51,23 +53,24 @@ func TestServicesNeedNoPassphraseOfOperators(t *testing.T) {
 
 // sealKey puts the key of a member on the administrator's machine under a passphrase.
 func (m *machines) sealKey(member string) {
-	m.t.Helper()
+	m.T.Helper()
 	path := filepath.Join(m.admin, member, "key")
 	id, err := auth.ReadKeyFile(path, nil)
 	if err != nil {
-		m.t.Fatal(err)
+		m.T.Fatal(err)
 	}
 	if err := os.Remove(path); err != nil {
-		m.t.Fatal(err)
+		m.T.Fatal(err)
 	}
 	if err := auth.WriteKeyFile(path, id, []byte("correct horse")); err != nil {
-		m.t.Fatal(err)
+		m.T.Fatal(err)
 	}
 }
 
 // Where keys are sealed, new ones are sealed, too: those of operators and backups at once, and those of gateways once another
 // gateway's is.
 func TestAReplacedKeyStaysSealed(t *testing.T) {
+	tier.Long(t)
 	m := deploy(t, "os")
 	m.awaitSettled(0, 1, 2, 3)
 	m.sealKey("operator-102")

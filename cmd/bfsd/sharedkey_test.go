@@ -9,6 +9,8 @@ import (
 
 	"bfsd/internal/exit"
 	"bfsd/internal/nfsclient"
+	"bfsd/internal/test/harness"
+	"bfsd/internal/test/tier"
 	"bfsd/nfs/nfs3"
 	"bfsd/replica/config"
 )
@@ -16,19 +18,20 @@ import (
 // A machine with a gateway is cloned, key included. The first gateway works on. The clone ends with the reason, which
 // the first gateway's and the replicas' logs and doctor show too. It can start once the first is gone.
 func TestAClonedGatewayIsToldSo(t *testing.T) {
-	s := raced(t)
+	tier.Long(t)
+	s := harness.Raced(t)
 	dir := filepath.Join(t.TempDir(), "cluster")
-	if code, _, errs := cliRun(t, "init", "--dir", dir, "--hosts", hostsHere(), "--port", strconv.Itoa(freePort(t)), "--durability", "memory"); code != exit.OK {
+	if code, _, errs := cliRun(t, "init", "--dir", dir, "--hosts", harness.HostsHere(), "--port", strconv.Itoa(harness.FreePort(t)), "--durability", "memory"); code != exit.OK {
 		t.Fatal(errs)
 	}
 	file := filepath.Join(dir, "cluster.toml")
-	var replicas []*server
+	var replicas []*harness.Server
 	for i := range 4 {
-		replicas = append(replicas, s.launch(s.command(context.WithoutCancel(t.Context()), "replica", "--config", file, "--id", strconv.Itoa(i))))
+		replicas = append(replicas, s.Launch(s.Command(context.WithoutCancel(t.Context()), "replica", "--config", file, "--id", strconv.Itoa(i))))
 	}
-	gateway := func() (*server, string) {
-		addr := "127.0.0.1:" + strconv.Itoa(freePort(t))
-		return s.launch(s.command(context.WithoutCancel(t.Context()), "gateway", "--config", file, "--key", keyPath(dir, gatewayPrincipal(config.FirstGateway)), "--nfs", addr)), addr
+	gateway := func() (*harness.Server, string) {
+		addr := "127.0.0.1:" + strconv.Itoa(harness.FreePort(t))
+		return s.Launch(s.Command(context.WithoutCancel(t.Context()), "gateway", "--config", file, "--key", harness.KeyPath(dir, config.FirstGateway), "--nfs", addr)), addr
 	}
 	use := func(addr, name string) {
 		t.Helper()
@@ -46,32 +49,32 @@ func TestAClonedGatewayIsToldSo(t *testing.T) {
 		}
 	}
 	first, at := gateway()
-	<-first.ready
+	<-first.Ready
 	use(at, "before")
 	clone, _ := gateway()
-	<-clone.ended
-	if clone.err == nil || !strings.Contains(clone.output.String(), "another process uses the key") {
-		t.Errorf("the clone ended with %v and said:\n%s", clone.err, clone.output)
+	<-clone.Ended
+	if clone.Err == nil || !strings.Contains(clone.Output.String(), "another process uses the key") {
+		t.Errorf("the clone ended with %v and said:\n%s", clone.Err, clone.Output)
 	}
-	clone.err = nil // it should fail
+	clone.Err = nil // it should fail
 	use(at, "after")
 	if code, out, _ := cliRun(t, "doctor", "--config", file); code != exit.Unwell || !strings.Contains(out, "two processes use the key of client 100 (gateway)") {
 		t.Errorf("doctor exits with %d and says:\n%s", code, out)
 	}
 	told := 0
 	for _, r := range replicas {
-		if strings.Contains(r.output.String(), "two processes use the key of one member") {
+		if strings.Contains(r.Output.String(), "two processes use the key of one member") {
 			told++
 		}
 	}
 	if told < 2 { // f+1 refusals made the clone end
 		t.Errorf("%d replicas' logs say it", told)
 	}
-	first.stop()
-	if !strings.Contains(first.output.String(), "another process uses this member's key") {
-		t.Errorf("the first gateway's log does not name the clone:\n%s", first.output)
+	first.Stop()
+	if !strings.Contains(first.Output.String(), "another process uses this member's key") {
+		t.Errorf("the first gateway's log does not name the clone:\n%s", first.Output)
 	}
 	again, at := gateway()
-	<-again.ready
+	<-again.Ready
 	use(at, "taken over")
 }

@@ -7,9 +7,11 @@ import (
 	"testing"
 
 	"bfsd/internal/exit"
+	"bfsd/internal/test/tier"
 )
 
 func TestSimRunsTheFileSystem(t *testing.T) {
+	tier.Long(t)
 	var stdout, stderr bytes.Buffer
 	if code := run(t.Context(), []string{"sim", "--seeds", "20"}, &stdout, &stderr); code != exit.OK {
 		t.Fatalf("exit code %d: %s", code, stderr.String())
@@ -20,6 +22,7 @@ func TestSimRunsTheFileSystem(t *testing.T) {
 }
 
 func TestSimRepeatsASeed(t *testing.T) {
+	tier.Long(t)
 	trace := func() string {
 		var stdout, stderr bytes.Buffer
 		if code := run(t.Context(), []string{"sim", "--seed", "3", "--trace", "--f", "2"}, &stdout, &stderr); code != exit.OK {

@@ -11,22 +11,23 @@ import (
 	"testing"
 
 	"bfsd/internal/exit"
+	"bfsd/internal/test/harness"
 	"bfsd/replica/config"
 	"bfsd/replica/observe"
 )
 
 // bfsd status, its JSON and the metrics show a replica's disk usage and the duration of its syncs.
 func TestStatusTellsOfTheDisk(t *testing.T) {
-	s := local(t)
+	s := harness.Local(t)
 	dir := t.TempDir()
-	_, addr := startUp(s, dir, "--durability", "disk")
-	root, c := mountLibrary(t, addr)
+	_, addr := harness.StartUp(s, dir, "--durability", "disk")
+	root, c := harness.MountLibrary(t, addr)
 	for i := range 30 {
 		if _, err := c.WriteFile(t.Context(), root, fmt.Sprint(i), make([]byte, 64<<10), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
-	for _, r := range s.awaitEqualRoots(dir).Replicas {
+	for _, r := range s.AwaitEqualRoots(dir).Replicas {
 		d := r.Disk
 		if d == nil || d.Bytes < 1<<20 || d.LogBytes == 0 || d.FreeBytes == 0 || d.GivenBytes < 30*64<<10 || d.WrittenBytes < d.GivenBytes ||
 			d.SyncMs <= 0 || d.SyncLongestMs < d.SyncMs {

@@ -11,28 +11,29 @@ import (
 	"testing"
 
 	"bfsd/internal/exit"
+	"bfsd/internal/test/harness"
 )
 
 // Without a terminal, status --watch prints one line or JSON object each time, and reports a failed replica. Ending it
 // is a success.
 func TestStatusWatch(t *testing.T) {
-	s := local(t)
+	s := harness.Local(t)
 	dir := t.TempDir()
-	startUp(s, dir, "--durability", "memory")
+	harness.StartUp(s, dir, "--durability", "memory")
 	conf := filepath.Join(dir, "cluster.toml")
 	lines := watchStatus(t, "status", "--config", conf, "--watch", "--interval", "50ms")
 	objects := watchStatus(t, "status", "--config", conf, "--watch", "--interval", "50ms", "--json")
 	lines.await("working, 4 of 4 up, view 0, primary 0")
-	signalReplica(t, dir, 3, syscall.SIGKILL)
+	harness.SignalReplica(t, dir, 3, syscall.SIGKILL)
 	lines.await("working, 3 of 4 up, view 0, primary 0", "replica 3 down")
-	signalReplica(t, dir, 2, syscall.SIGKILL)
+	harness.SignalReplica(t, dir, 2, syscall.SIGKILL)
 	lines.await("stopped, 2 of 4 up", "replica 2 down; replica 3 down")
 	for {
-		var r statusReport
+		var r harness.Status
 		if err := json.Unmarshal([]byte(objects.next()), &r); err != nil {
 			t.Fatal(err)
 		}
-		if r.up() == 2 {
+		if r.Up() == 2 {
 			break
 		}
 	}

@@ -11,17 +11,18 @@ import (
 	"testing"
 
 	"bfsd/internal/exit"
+	"bfsd/internal/test/harness"
 )
 
 // A replica survives the loss of its terminal and of its log's reader. A single replica answers by itself, so one is
 // enough.
 func TestAReplicaOutlivesTheReaderOfItsLog(t *testing.T) {
-	s := raced(t)
+	s := harness.Raced(t)
 	dir := filepath.Join(t.TempDir(), "cluster")
-	if code, _, errs := cliRun(t, "init", "--dir", dir, "--hosts", hostsHere(), "--port", strconv.Itoa(freePort(t)), "--durability", "memory"); code != exit.OK {
+	if code, _, errs := cliRun(t, "init", "--dir", dir, "--hosts", harness.HostsHere(), "--port", strconv.Itoa(harness.FreePort(t)), "--durability", "memory"); code != exit.OK {
 		t.Fatal(errs)
 	}
-	cmd := s.command(t.Context(), "replica", "--config", filepath.Join(dir, "cluster.toml"), "--id", "0", "--log-level", "DEBUG")
+	cmd := s.Command(t.Context(), "replica", "--config", filepath.Join(dir, "cluster.toml"), "--id", "0", "--log-level", "DEBUG")
 	reader, writer, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
@@ -33,8 +34,8 @@ func TestAReplicaOutlivesTheReaderOfItsLog(t *testing.T) {
 	ended := make(chan error, 1)
 	go func() { ended <- cmd.Wait() }()
 	writer.Close()
-	up := func() bool { return s.status(dir).Replicas[0].Up }
-	awaitCondition(t, "the replica is up", up, func() string { return "it is not" })
+	up := func() bool { return s.Status(dir).Replicas[0].Up }
+	harness.Await(t, "the replica is up", up, func() string { return "it is not" })
 	reader.Close()
 	for _, sig := range []syscall.Signal{syscall.SIGHUP, syscall.SIGPIPE} {
 		if err := cmd.Process.Signal(sig); err != nil {

@@ -9,10 +9,13 @@ import (
 	"testing"
 
 	"bfsd/internal/exit"
+	"bfsd/internal/test/harness"
+	"bfsd/internal/test/tier"
 )
 
 // Commands that need a quorum say within seconds that no replica runs, and how to start them.
 func TestCommandsSayThatTheClusterIsStopped(t *testing.T) {
+	tier.Long(t)
 	file := filepath.Join(initCluster(t), "cluster.toml")
 	for _, command := range []string{"resize --max-bytes 8GiB", "gateway add desk", "key replace --member operator", "export --output " + filepath.Join(t.TempDir(), "backup")} {
 		t.Run(command, func(t *testing.T) {
@@ -27,18 +30,18 @@ func TestCommandsSayThatTheClusterIsStopped(t *testing.T) {
 // A script may start the cluster and give it an order at once.
 func TestACommandWaitsForAClusterThatStarts(t *testing.T) {
 	t.Parallel()
-	s := local(t)
+	s := harness.Local(t)
 	dir := t.TempDir()
-	port := freePort(t)
-	s.start("up", "--dir", dir, "--nfs", net.JoinHostPort(s.host(), strconv.Itoa(port)), "--status", net.JoinHostPort(s.host(), strconv.Itoa(port+49))).stop()
-	var errs syncBuffer
+	port := harness.FreePort(t)
+	s.Start("up", "--dir", dir, "--nfs", net.JoinHostPort(s.Host(), strconv.Itoa(port)), "--status", net.JoinHostPort(s.Host(), strconv.Itoa(port+49))).Stop()
+	var errs harness.Buffer
 	code := make(chan int, 1)
 	go func() {
 		code <- run(t.Context(), []string{"gateway", "add", "desk", "--config", filepath.Join(dir, "cluster.toml"), "--timeout", "1m"}, io.Discard, &errs)
 	}()
-	awaitCondition(t, "the command to find the cluster stopped", func() bool { return strings.Contains(errs.String(), "the cluster is stopped") }, errs.String)
+	harness.Await(t, "the command to find the cluster stopped", func() bool { return strings.Contains(errs.String(), "the cluster is stopped") }, errs.String)
 	for id := range uint32(4) {
-		s.startReplica(dir, id)
+		s.StartReplica(dir, id)
 	}
 	if c := <-code; c != exit.OK {
 		t.Errorf("exit code %d: %s", c, &errs)

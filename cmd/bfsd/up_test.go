@@ -12,19 +12,19 @@ import (
 	"testing"
 
 	"bfsd/internal/listen"
+	"bfsd/internal/test/harness"
+	"bfsd/internal/test/prereq"
 	"bfsd/replica/config"
 )
 
 // After root has run bfsd up once in a user's directory, that user can still run it: all files belong to the user.
 func TestRootLeavesAClusterToItsUser(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("only root can do that")
-	}
+	prereq.Root(t)
 	const user = 65534
-	s := local(t)
+	s := harness.Local(t)
 	dir := filepath.Join(t.TempDir(), "cluster")
-	args := []string{"up", "--dir", dir, "--nfs", net.JoinHostPort(s.host(), strconv.Itoa(freePort(t))), "--durability", "os"}
-	s.start(args...).stop()
+	args := []string{"up", "--dir", dir, "--nfs", net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t))), "--durability", "os"}
+	s.Start(args...).Stop()
 	everyFile := func(do func(path string, info fs.FileInfo) error) {
 		t.Helper()
 		err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
@@ -47,13 +47,13 @@ func TestRootLeavesAClusterToItsUser(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	up := s.start(args...)
-	s.awaitEqualRoots(dir)
-	command := s.command(t.Context(), "gateway", "add", "laptop", "--config", filepath.Join(dir, "cluster.toml"))
+	up := s.Start(args...)
+	s.AwaitEqualRoots(dir)
+	command := s.Command(t.Context(), "gateway", "add", "laptop", "--config", filepath.Join(dir, "cluster.toml"))
 	if out, err := command.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	up.stop()
+	up.Stop()
 	everyFile(func(path string, info fs.FileInfo) error {
 		if owner := info.Sys().(*syscall.Stat_t); owner.Uid != user || owner.Gid != user {
 			t.Errorf("%s belongs to user %d and group %d", path, owner.Uid, owner.Gid)
@@ -64,9 +64,9 @@ func TestRootLeavesAClusterToItsUser(t *testing.T) {
 
 // bfsd up does not outlive the processes that it runs.
 func TestUpEndsWithItsLastProcess(t *testing.T) {
-	s := local(t)
+	s := harness.Local(t)
 	dir := t.TempDir()
-	up := s.start("up", "--dir", dir, "--nfs", net.JoinHostPort(s.host(), strconv.Itoa(freePort(t))), "--durability", "memory")
+	up := s.Start("up", "--dir", dir, "--nfs", net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t))), "--durability", "memory")
 	for _, member := range []string{"replica-0", "replica-1", "replica-2", "replica-3", "gateway-100"} {
 		text, err := os.ReadFile(filepath.Join(dir, member, "pid"))
 		if err != nil {
@@ -80,33 +80,33 @@ func TestUpEndsWithItsLastProcess(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	awaitCondition(t, "bfsd up to end", func() bool {
+	harness.Await(t, "bfsd up to end", func() bool {
 		select {
-		case <-up.ended:
+		case <-up.Ended:
 			return true
 		default:
 			return false
 		}
-	}, up.output.String)
-	if up.err == nil || !strings.Contains(up.output.String(), "as all others have") {
-		t.Errorf("bfsd up ends with %v and says:\n%s", up.err, up.output)
+	}, up.Output.String)
+	if up.Err == nil || !strings.Contains(up.Output.String(), "as all others have") {
+		t.Errorf("bfsd up ends with %v and says:\n%s", up.Err, up.Output)
 	}
 }
 
 // The size of an existing file system changes by an order, not by a flag of bfsd up, which says so.
 func TestUpSaysThatAFlagDoesNotResize(t *testing.T) {
-	s := local(t)
-	args := []string{"up", "--dir", t.TempDir(), "--nfs", net.JoinHostPort(s.host(), strconv.Itoa(freePort(t))), "--durability", "os", "--max-bytes", "64MiB"}
-	s.start(args...).stop()
-	up := s.start(args...)
-	up.stop()
-	if strings.Contains(up.output.String(), "resize") {
-		t.Errorf("the size is the same, but bfsd up says:\n%s", up.output)
+	s := harness.Local(t)
+	args := []string{"up", "--dir", t.TempDir(), "--nfs", net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t))), "--durability", "os", "--max-bytes", "64MiB"}
+	s.Start(args...).Stop()
+	up := s.Start(args...)
+	up.Stop()
+	if strings.Contains(up.Output.String(), "resize") {
+		t.Errorf("the size is the same, but bfsd up says:\n%s", up.Output)
 	}
-	up = s.start(append(args, "--max-bytes", "8MiB")...)
-	up.stop()
-	if !strings.Contains(up.output.String(), "--max-bytes 8388608") {
-		t.Errorf("the size is another, but bfsd up says only:\n%s", up.output)
+	up = s.Start(append(args, "--max-bytes", "8MiB")...)
+	up.Stop()
+	if !strings.Contains(up.Output.String(), "--max-bytes 8388608") {
+		t.Errorf("the size is another, but bfsd up says only:\n%s", up.Output)
 	}
 }
 
@@ -123,20 +123,20 @@ func TestThePrintedMountCommandNamesAnAddress(t *testing.T) {
 
 // bfsd up runs any gateway that the cluster accepts, and without one the replicas, because only they can register another.
 func TestAClusterOutlivesItsGateway(t *testing.T) {
-	s := local(t)
+	s := harness.Local(t)
 	dir := t.TempDir()
 	config := filepath.Join(dir, "cluster.toml")
-	args := []string{"up", "--dir", dir, "--nfs", net.JoinHostPort(s.host(), strconv.Itoa(freePort(t))), "--durability", "os", "--max-bytes", "64MiB"}
-	up := s.start(args...)
-	s.run("gateway", "remove", "gateway", "--config", config)
-	up.stop()
-	up = s.launch(s.command(context.WithoutCancel(t.Context()), args...))
-	s.run("gateway", "add", "desk", "--config", config)
-	up.stop()
-	if !strings.Contains(up.output.String(), "gateway add") {
-		t.Errorf("the only gateway has been removed, and bfsd up says:\n%s", up.output)
+	args := []string{"up", "--dir", dir, "--nfs", net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t))), "--durability", "os", "--max-bytes", "64MiB"}
+	up := s.Start(args...)
+	s.Run("gateway", "remove", "gateway", "--config", config)
+	up.Stop()
+	up = s.Launch(s.Command(context.WithoutCancel(t.Context()), args...))
+	s.Run("gateway", "add", "desk", "--config", config)
+	up.Stop()
+	if !strings.Contains(up.Output.String(), "gateway add") {
+		t.Errorf("the only gateway has been removed, and bfsd up says:\n%s", up.Output)
 	}
-	s.start(args...).stop()
+	s.Start(args...).Stop()
 }
 
 // A replica that starts later than the gateway must find its port free.

@@ -13,18 +13,14 @@ import (
 	"golang.org/x/sys/unix"
 
 	"bfsd/fsstate"
+	"bfsd/internal/test/prereq"
 )
 
 // GNU tar unpacks an archive into exactly the original tree: names, types, contents, modes, owners, times, links,
 // devices and holes.
 func TestTarUnpacksTheArchive(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("needs root to unpack owners and devices")
-	}
-	tar, err := exec.LookPath("tar")
-	if err != nil {
-		t.Skip(err)
-	}
+	prereq.Root(t)
+	tar := prereq.Program(t, "tar")
 	b := everything(t)
 	// Remove entries that no local file system supports: a time before 1901 or after 2446, a file of 1 TiB.
 	b.do(&fsstate.Remove{Dir: b.at("/times"), Name: "6"})

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"bfsd/internal/test/prereq"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
 	"bfsd/replica/wire"
@@ -95,9 +96,7 @@ func TestAFailedReplacementKeepsTheKey(t *testing.T) {
 
 // A cluster made inside a git repository adds no secret to it.
 func TestGitIgnoresKeys(t *testing.T) {
-	if _, err := exec.LookPath("git"); err != nil {
-		t.Skip("git is not installed")
-	}
+	prereq.Program(t, "git")
 	repository := t.TempDir()
 	git := func(args ...string) string {
 		t.Helper()

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"bfsd/fsstate"
+	"bfsd/internal/test/tier"
 	"bfsd/replica/promise"
 )
 
@@ -84,6 +85,7 @@ func TestAFileThatChangesIsNotReadAhead(t *testing.T) {
 
 // While the group has the rules of an earlier release, the copy answers nothing, so no piece is read twice.
 func TestNothingIsReadAheadUnderEarlierRules(t *testing.T) {
+	tier.Long(t)
 	f := followed(t, "a")[0]
 	const piece = 128 << 10
 	const pieces = 2 * fsstate.AheadMax / piece // so that none is in the copy from the time before
@@ -116,6 +118,7 @@ func TestReadingAheadGoesOnAfterAnothersChange(t *testing.T) {
 
 // Many readers at a time do not push each other's pieces out of the copy before these are read.
 func TestManyReadersGetTheirPieces(t *testing.T) {
+	tier.Long(t)
 	f := followed(t, "a")[0]
 	ctx := t.Context()
 	const piece, pieces = fsstate.IOMax, 12

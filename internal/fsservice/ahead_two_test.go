@@ -8,11 +8,13 @@ import (
 	"testing"
 
 	"bfsd/fsstate"
+	"bfsd/internal/test/tier"
 )
 
 // Two gateways write rising numbers into each piece of a large file, while both read it from front to back. Each read must give a
 // number at least as high as the last one that anybody knew of when the read began.
 func TestNoReaderOfALargeFileIsBehind(t *testing.T) {
+	tier.Long(t)
 	both := followed(t, "a", "b")
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()

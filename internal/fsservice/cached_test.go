@@ -2,7 +2,6 @@ package fsservice
 
 import (
 	"bytes"
-	"log/slog"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -15,6 +14,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"bfsd/fsstate"
+	"bfsd/internal/test/simtime"
+	"bfsd/internal/test/tier"
 	"bfsd/replica"
 	"bfsd/replica/client"
 	"bfsd/replica/config"
@@ -25,6 +26,7 @@ import (
 // Four replicas keep a sixteenth of the files in memory. A user writes parts of pages and whole ones, for some checkpoints, while a
 // replica without any state fetches it, and reads everything in the end.
 func TestReplicasServeFilesLargerThanTheirMemory(t *testing.T) {
+	tier.Long(t)
 	const mib, interval = 16, 8
 	tunables := config.DefaultTunables()
 	tunables.CheckpointInterval = interval
@@ -86,44 +88,48 @@ func TestReplicasServeFilesLargerThanTheirMemory(t *testing.T) {
 // A replica was away while most files changed. It has no room for the changes in memory, so it writes them to its disk as they come. It
 // does not read the files that stay, and its next start finds the state whole.
 func TestAReplicaWithoutMemoryForTheChangesComesBack(t *testing.T) {
-	tunables := config.DefaultTunables()
-	tunables.CheckpointInterval = 16
-	g := tunedGroup(t, 8, tunables)
-	g.memory = 1 << 20
-	for i := range 3 {
-		defer g.run(g.open(i, filepath.Join(t.TempDir(), "store"), g.genesis))()
-	}
-	dir := filepath.Join(t.TempDir(), "store")
-	g.run(g.open(3, dir, g.genesis))()
-	call := g.user()
-	root := call(&fsstate.Resolve{Path: "/"}).(*fsstate.LookupResult).Object
-	file := call(&fsstate.Create{Dir: root, Name: "new"}).(*fsstate.CreateResult).Object
-	for at := range uint64(64) { // and some checkpoints
-		call(&fsstate.Write{Object: file, Offset: at << 16, Data: bytes.Repeat([]byte{byte(at), 1}, 1<<15)})
-	}
-	last := g.open(3, dir, g.genesis)
-	stop := g.run(last)
-	g.awaitTransfer(last)
-	call(&fsstate.Write{Object: file, Offset: 1, Data: []byte("x")})
-	stop()
-	if err := g.readable(3, dir); err != nil {
-		t.Error(err)
-	}
-	if reads := g.service[3].PageReads(); reads > 100 {
-		t.Errorf("the replica has read %d pages from its disk", reads)
-	}
-	again := g.open(3, dir, g.genesis)
-	defer again.Close()
-	state := g.service[3].Snapshot()
-	defer state.Release()
-	if errs := fsstate.Check(State(state)); len(errs) > 0 || state.Size() < 11<<20 {
-		t.Errorf("after a restart the state has %d bytes: %v", state.Size(), errs)
-	}
+	tier.Long(t)
+	simtime.Test(t, func(t *testing.T) {
+		tunables := config.DefaultTunables()
+		tunables.CheckpointInterval = 16
+		g := tunedGroup(t, 8, tunables)
+		g.memory = 1 << 20
+		for i := range 3 {
+			defer g.run(g.open(i, filepath.Join(t.TempDir(), "store"), g.genesis))()
+		}
+		dir := filepath.Join(t.TempDir(), "store")
+		g.run(g.open(3, dir, g.genesis))()
+		call := g.user()
+		root := call(&fsstate.Resolve{Path: "/"}).(*fsstate.LookupResult).Object
+		file := call(&fsstate.Create{Dir: root, Name: "new"}).(*fsstate.CreateResult).Object
+		for at := range uint64(64) { // and some checkpoints
+			call(&fsstate.Write{Object: file, Offset: at << 16, Data: bytes.Repeat([]byte{byte(at), 1}, 1<<15)})
+		}
+		last := g.open(3, dir, g.genesis)
+		stop := g.run(last)
+		g.awaitTransfer(last)
+		call(&fsstate.Write{Object: file, Offset: 1, Data: []byte("x")})
+		stop()
+		if err := g.readable(3, dir); err != nil {
+			t.Error(err)
+		}
+		if reads := g.service[3].PageReads(); reads > 100 {
+			t.Errorf("the replica has read %d pages from its disk", reads)
+		}
+		again := g.open(3, dir, g.genesis)
+		defer again.Close()
+		state := g.service[3].Snapshot()
+		defer state.Release()
+		if errs := fsstate.Check(State(state)); len(errs) > 0 || state.Size() < 11<<20 {
+			t.Errorf("after a restart the state has %d bytes: %v", state.Size(), errs)
+		}
+	})
 }
 
 // user returns a function that makes calls, which must succeed.
-func (g *group) user() (call func(args fsstate.Args) fsstate.Result) {
-	user := g.dial()
+func (g *group) user() (call func(args fsstate.Args) fsstate.Result) { return g.callsOf(g.dial()) }
+
+func (g *group) callsOf(user *client.Client) (call func(args fsstate.Args) fsstate.Result) {
 	return func(args fsstate.Args) fsstate.Result {
 		g.b.Helper()
 		kind := args.Kind()
@@ -146,7 +152,7 @@ func (g *group) dial() *client.Client {
 	if err != nil {
 		g.b.Fatal(err)
 	}
-	user, err := client.Dial(g.cluster, keys, slog.New(slog.DiscardHandler))
+	user, err := simtime.Client(g.b, g.cluster, keys)
 	if err != nil {
 		g.b.Fatal(err)
 	}
@@ -156,40 +162,43 @@ func (g *group) dial() *client.Client {
 
 // A sector of a replica's disk goes bad below its files. The replica fetches the pages that were there, and writes them elsewhere.
 func TestABadSectorCostsOnlyItsPages(t *testing.T) {
-	tunables := config.DefaultTunables()
-	tunables.CheckpointInterval = 512
-	g := tunedGroup(t, 24, tunables) // MiB, so that there is a table of pages
-	g.memory = 1 << 20
-	for i := range 3 {
-		defer g.run(g.open(i+1, filepath.Join(t.TempDir(), "store"), g.genesis))()
-	}
-	dir := filepath.Join(t.TempDir(), "store")
-	g.run(g.open(0, dir, g.genesis))()
-	tables, _ := filepath.Glob(filepath.Join(dir, "*.sst"))
-	tables = slices.DeleteFunc(tables, func(path string) bool { info, err := os.Stat(path); return err != nil || info.Size() < 1<<20 })
-	if len(tables) != 1 {
-		t.Fatalf("%d large tables, want one with all pages", len(tables))
-	}
-	g.disk = errorfs.Wrap(vfs.Default, &sector{tables[0], 4 << 20}) // in the first of three files
-	said := make(news, 100)
-	g.log = said
-	node := g.open(0, dir, g.genesis)
-	stop := g.run(node)
-	call := g.user()
-	for _, file := range g.files(call) {
-		for at := uint64(15<<18 + 1); at < 17<<18; at += 8192 { // all replicas need the rest of each page
-			call(&fsstate.Write{Object: file, Offset: at, Data: make([]byte, 4096)})
+	tier.Long(t)
+	simtime.Test(t, func(t *testing.T) {
+		tunables := config.DefaultTunables()
+		tunables.CheckpointInterval = 512
+		g := tunedGroup(t, 24, tunables) // MiB, so that there is a table of pages
+		g.memory = 1 << 20
+		for i := range 3 {
+			defer g.run(g.open(i+1, filepath.Join(t.TempDir(), "store"), g.genesis))()
 		}
-	}
-	said.await(t, "written elsewhere")
-	s, err := node.Status(t.Context())
-	if err != nil || s.InDoubt || len(s.Damage) > 0 || s.Rejoin.Transfers > 0 {
-		t.Errorf("its status is %+v, %v", s, err)
-	}
-	stop()
-	if err := g.readable(0, dir); err != nil {
-		t.Errorf("it still uses the sector: %v", err)
-	}
+		dir := filepath.Join(t.TempDir(), "store")
+		g.run(g.open(0, dir, g.genesis))()
+		tables, _ := filepath.Glob(filepath.Join(dir, "*.sst"))
+		tables = slices.DeleteFunc(tables, func(path string) bool { info, err := os.Stat(path); return err != nil || info.Size() < 1<<20 })
+		if len(tables) != 1 {
+			t.Fatalf("%d large tables, want one with all pages", len(tables))
+		}
+		g.disk = errorfs.Wrap(vfs.Default, &sector{tables[0], 4 << 20}) // in the first of three files
+		said := make(news, 100)
+		g.log = said
+		node := g.open(0, dir, g.genesis)
+		stop := g.run(node)
+		call := g.user()
+		for _, file := range g.files(call) {
+			for at := uint64(15<<18 + 1); at < 17<<18; at += 8192 { // all replicas need the rest of each page
+				call(&fsstate.Write{Object: file, Offset: at, Data: make([]byte, 4096)})
+			}
+		}
+		said.await(t, "written elsewhere")
+		s, err := node.Status(t.Context())
+		if err != nil || s.InDoubt || len(s.Damage) > 0 || s.Rejoin.Transfers > 0 {
+			t.Errorf("its status is %+v, %v", s, err)
+		}
+		stop()
+		if err := g.readable(0, dir); err != nil {
+			t.Errorf("it still uses the sector: %v", err)
+		}
+	})
 }
 
 // sector is a place in a file that cannot be read.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
-	"log/slog"
 	"net"
 	"slices"
 	"strconv"
@@ -15,6 +14,7 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/internal/test/loopback"
+	"bfsd/internal/test/simtime"
 	"bfsd/replica/auth"
 	"bfsd/replica/client"
 	"bfsd/replica/config"
@@ -51,7 +51,7 @@ func (g *group) follower(t testing.TB, id auth.Identity) *Follower {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, err := client.Dial(g.cluster, keys, slog.New(slog.DiscardHandler))
+	c, err := simtime.Client(g.b, g.cluster, keys)
 	if err != nil {
 		t.Fatal(err)
 	}

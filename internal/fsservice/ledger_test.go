@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"bfsd/fsstate"
+	"bfsd/internal/test/tier"
 	"bfsd/replica/client"
 	"bfsd/replica/promise"
 	"bfsd/replica/wire"
@@ -272,6 +273,7 @@ func (w *world) askFor(cred fsstate.Cred, args fsstate.Args) {
 
 // A gateway's changes overtake each other, and some lose their user. All answers of the copy meanwhile are right.
 func TestACopyIsRightInAnyOrderOfResults(t *testing.T) {
+	tier.Long(t)
 	answered, pieces := 0, 0
 	for seed := range uint64(30) {
 		var exports []fsstate.Export

@@ -13,6 +13,8 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/internal/spill"
+	"bfsd/internal/test/simtime"
+	"bfsd/internal/test/tier"
 	"bfsd/replica"
 	"bfsd/replica/transfer"
 	"bfsd/replica/wire"
@@ -74,65 +76,71 @@ func TestAStateTransferKeepsWhatItHas(t *testing.T) {
 // A backup over a slow line takes so long that the replicas drop the state. The next attempt goes on with a newer one, and has no files in
 // memory.
 func TestABackupKeepsWhatItHas(t *testing.T) {
-	config := fsstate.Config{Seed: fsstate.Seed{1}}
-	source, fs, pages := filled(t, config, 64), fsstate.New(config), spill.Beside(t.TempDir())
-	defer pages.Close()
-	fs.CachePages(pages, 0)
-	fs.ResumeRestores()
-	into, fetched := New(fs, time.Hour), uint64(0)
-	size := source.Snapshot().Size()
-	for attempt := uint64(1); ; attempt++ {
-		mkdir := &fsstate.Op{Args: &fsstate.Mkdir{Dir: rootOf(t, source), Name: fmt.Sprint(attempt)}}
-		source.Execute(1, fsstate.EncodeOp(mkdir), binary.BigEndian.AppendUint64(nil, 2e18))
-		state := source.Snapshot()
-		got, err := fetchEach(t, state, into, transfer.NoCache(), size/3, pages.Put)
-		if fetched += got; err != nil && attempt < 10 {
-			continue
+	tier.Long(t)
+	simtime.Test(t, func(t *testing.T) {
+		config := fsstate.Config{Seed: fsstate.Seed{1}}
+		source, fs, pages := filled(t, config, 64), fsstate.New(config), spill.Beside(t.TempDir())
+		defer pages.Close()
+		fs.CachePages(pages, 0)
+		fs.ResumeRestores()
+		into, fetched := New(fs, time.Hour), uint64(0)
+		size := source.Snapshot().Size()
+		for attempt := uint64(1); ; attempt++ {
+			mkdir := &fsstate.Op{Args: &fsstate.Mkdir{Dir: rootOf(t, source), Name: fmt.Sprint(attempt)}}
+			source.Execute(1, fsstate.EncodeOp(mkdir), binary.BigEndian.AppendUint64(nil, 2e18))
+			state := source.Snapshot()
+			got, err := fetchEach(t, state, into, transfer.NoCache(), size/3, pages.Put)
+			if fetched += got; err != nil && attempt < 10 {
+				continue
+			}
+			if err != nil || into.Snapshot().Root() != state.Root() || fetched > size*2 || attempt < 3 {
+				t.Errorf("of %d bytes %d were fetched in %d attempts: %v", size, fetched, attempt, err)
+			}
+			break
 		}
-		if err != nil || into.Snapshot().Root() != state.Root() || fetched > size*2 || attempt < 3 {
-			t.Errorf("of %d bytes %d were fetched in %d attempts: %v", size, fetched, attempt, err)
+		if problems := fsstate.Check(fs.Snapshot()); len(problems) > 0 {
+			t.Error(problems)
 		}
-		break
-	}
-	if problems := fsstate.Check(fs.Snapshot()); len(problems) > 0 {
-		t.Error(problems)
-	}
-	again, have := source.Snapshot(), map[string][]byte{}
-	if err := again.Diff(nil, func(key, value []byte) error { have[string(key)] = bytes.Clone(value); return nil }); err != nil {
-		t.Fatal(err)
-	}
-	if err := into.Snapshot().Diff(nil, func(key, value []byte) error {
-		if !bytes.Equal(have[string(key)], value) {
-			t.Errorf("the value of %x differs", key)
+		again, have := source.Snapshot(), map[string][]byte{}
+		if err := again.Diff(nil, func(key, value []byte) error { have[string(key)] = bytes.Clone(value); return nil }); err != nil {
+			t.Fatal(err)
 		}
-		delete(have, string(key))
-		return nil
-	}); err != nil || len(have) > 0 {
-		t.Errorf("%d pairs are missing: %v", len(have), err)
-	}
+		if err := into.Snapshot().Diff(nil, func(key, value []byte) error {
+			if !bytes.Equal(have[string(key)], value) {
+				t.Errorf("the value of %x differs", key)
+			}
+			delete(have, string(key))
+			return nil
+		}); err != nil || len(have) > 0 {
+			t.Errorf("%d pairs are missing: %v", len(have), err)
+		}
+	})
 }
 
 // A replica was killed when it had fetched nine tenths of the state.
 func TestARestartedReplicaGoesOnWithItsStateTransfer(t *testing.T) {
-	const mib = 16
-	g := newGroup(t, mib)
-	for i := range 3 {
-		defer g.run(g.open(i, filepath.Join(t.TempDir(), "store"), g.genesis))()
-	}
-	dir, none := filepath.Join(t.TempDir(), "store"), filepath.Join(t.TempDir(), "none")
-	g.open(3, dir, none).Close()
-	config := fsstate.Config{Seed: fsstate.Seed(g.cluster.Seed)}
-	state := filled(t, config, mib).Snapshot()
-	cache := transfer.NewCache(vfs.Default, filepath.Join(dir, "state-transfer"))
-	if _, err := fetch(t, state, New(fsstate.New(config), time.Hour), cache, state.Size()*9/10); err == nil {
-		t.Fatal("the transfer was not interrupted")
-	}
-	cache.Close()
-	n := g.open(3, dir, none)
-	defer g.run(n)()
-	if s := g.awaitTransfer(n); s.Rejoin.TransferredBytes > state.Size()/5 {
-		t.Errorf("of %d bytes it fetched %d again", state.Size(), s.Rejoin.TransferredBytes)
-	}
+	tier.Long(t)
+	simtime.Test(t, func(t *testing.T) {
+		const mib = 16
+		g := newGroup(t, mib)
+		for i := range 3 {
+			defer g.run(g.open(i, filepath.Join(t.TempDir(), "store"), g.genesis))()
+		}
+		dir, none := filepath.Join(t.TempDir(), "store"), filepath.Join(t.TempDir(), "none")
+		g.open(3, dir, none).Close()
+		config := fsstate.Config{Seed: fsstate.Seed(g.cluster.Seed)}
+		state := filled(t, config, mib).Snapshot()
+		cache := transfer.NewCache(vfs.Default, filepath.Join(dir, "state-transfer"))
+		if _, err := fetch(t, state, New(fsstate.New(config), time.Hour), cache, state.Size()*9/10); err == nil {
+			t.Fatal("the transfer was not interrupted")
+		}
+		cache.Close()
+		n := g.open(3, dir, none)
+		defer g.run(n)()
+		if s := g.awaitTransfer(n); s.Rejoin.TransferredBytes > state.Size()/5 {
+			t.Errorf("of %d bytes it fetched %d again", state.Size(), s.Rejoin.TransferredBytes)
+		}
+	})
 }
 
 func rootOf(t testing.TB, s *Service) fsstate.Handle {

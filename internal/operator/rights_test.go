@@ -16,6 +16,7 @@ import (
 	"bfsd/fsstate"
 	"bfsd/internal/exports"
 	"bfsd/internal/fsservice"
+	"bfsd/internal/test/tier"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
 	"bfsd/replica/wire"
@@ -289,6 +290,7 @@ func (w *town) take() (name string, err error) {
 // A command by which an operator takes something away gives nothing to anybody. A new gateway gets what all
 // others have, or what exports for any front end give. But a new policy may have another first export of a file with several names.
 func TestTakingRightsAwayGivesNobodyMore(t *testing.T) {
+	tier.Long(t)
 	rapid.Check(t, func(t *rapid.T) {
 		dir, err := os.MkdirTemp("", "rights")
 		if err != nil {

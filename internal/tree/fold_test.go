@@ -7,6 +7,8 @@ import (
 	"runtime"
 	"slices"
 	"testing"
+
+	"bfsd/internal/test/tier"
 )
 
 // keptLeaves counts the leaves that take memory.
@@ -26,6 +28,7 @@ func (n *node) keptLeaves() (leaves int) {
 }
 
 func TestPagesOutsideMemoryKeepNoLeaves(t *testing.T) {
+	tier.Long(t)
 	const pages, cached = 64 * 16, 100
 	all := Key{}.last(0)
 	for name, way := range map[string]func(t *testing.T, written *Tree, want map[Key][]byte) *Tree{
@@ -110,6 +113,7 @@ func TestPagesOfFoldedNodesStayOnceTheyAreRead(t *testing.T) {
 
 // TestFoldingChangesNoResult changes a tree whose nodes are folded all the time, beside one that has no cache.
 func TestFoldingChangesNoResult(t *testing.T) {
+	tier.Long(t)
 	const pages, rounds = 300, 60
 	rnd := rand.New(rand.NewPCG(3, 4))
 	tr, want, stored := pagesOf(pages, 80)

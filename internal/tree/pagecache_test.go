@@ -8,6 +8,8 @@ import (
 	"slices"
 	"sync"
 	"testing"
+
+	"bfsd/internal/test/tier"
 )
 
 // shelves is a PageStore in memory, the newest state last.
@@ -150,6 +152,7 @@ func TestLoadedPagesAreNotKept(t *testing.T) {
 
 // A tree can begin without reading pages. The summaries of one state and all changes since are those of the newest one.
 func TestATreeBeginsWithSummaries(t *testing.T) {
+	tier.Long(t)
 	rnd := rand.New(rand.NewPCG(1, 2))
 	_, _, stored := pagesOf(0, 0)
 	cache := NewPageCache(stored, Key{Hi: 8, Lo: ^uint64(0)}, 0)
@@ -285,6 +288,7 @@ func (everKept) Mend(Key, Digest, error) (encoding []byte, again bool) { return 
 // A state is fetched from peers that drop it again and again, and a page of it changes meanwhile. Nearly all that has come is of use, and
 // takes no memory.
 func TestARestoreGoesOnWhereAnotherStopped(t *testing.T) {
+	tier.Long(t)
 	const pages = 5 * askedMax
 	peer, want, _ := pagesOf(pages, pages)
 	for i := range uint64(500) {

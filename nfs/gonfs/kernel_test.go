@@ -9,6 +9,7 @@ import (
 
 	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/kernelclient/kerneltest"
+	"bfsd/internal/test/tier"
 	"bfsd/nfs"
 )
 
@@ -88,6 +89,7 @@ echo done
 
 // TestLinuxKernelClient mounts the server with the Linux kernel's NFS client.
 func TestLinuxKernelClient(t *testing.T) {
+	tier.Long(t)
 	network := kerneltest.Network(t)
 	l, err := network.Listen(t.Context(), kernelclient.Address+":2049")
 	if err != nil {

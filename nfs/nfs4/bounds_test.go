@@ -8,12 +8,14 @@ import (
 	"testing"
 
 	"bfsd/fsstate"
+	"bfsd/internal/test/tier"
 
 	"github.com/buildbarn/go-xdr/pkg/protocols/nfsv4"
 )
 
 // A client can have any number of everything. The server forgets what has been silent for longest, not what is in use.
 func TestManyClientsAndSessionsLeaveRoomForOthers(t *testing.T) {
+	tier.Long(t)
 	server := newDirect()
 	used := server.client(t)
 	used.introduce()

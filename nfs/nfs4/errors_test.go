@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 
 	"bfsd/fsstate"
+	"bfsd/internal/test/tier"
 
 	"github.com/buildbarn/go-xdr/pkg/protocols/nfsv4"
 )
@@ -277,6 +278,7 @@ func TestEveryOperationSucceedsInAnUnchangedScene(t *testing.T) {
 
 // Each provocation also meets the operations that it is not meant for. checkStatus judges their answers, and so puts unsent to the test.
 func TestNoProvocationDrawsAnUnlistedError(t *testing.T) {
+	tier.Long(t)
 	names := expand("* -obsolete -optional", opsWith("")...)
 	for _, p := range slices.Concat(ofObjects, ofAttributes, ofState, ofBackends) {
 		t.Run(p.status+"/"+p.cause, func(t *testing.T) {

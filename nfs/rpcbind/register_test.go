@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -16,6 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"bfsd/internal/test/netns"
+	"bfsd/internal/test/prereq"
 	"bfsd/nfs/rpc"
 	"bfsd/nfs/xdr"
 
@@ -164,13 +165,8 @@ func TestRegister_takesBackWhatItDidWhenRefused(t *testing.T) {
 
 // TestRegister_withRpcbind uses Debian's rpcbind in its own network and mount namespaces, as the machine may run one too.
 func TestRegister_withRpcbind(t *testing.T) {
-	program, err := exec.LookPath("rpcbind")
-	if err != nil || os.Geteuid() != 0 {
-		if os.Getenv("BFSD_REQUIRE_KERNEL_CLIENT") != "" {
-			t.Fatal("needs root and rpcbind: apt-get install rpcbind")
-		}
-		t.Skip("needs root and rpcbind")
-	}
+	prereq.Kernel(t, netns.Available())
+	program := prereq.Program(t, "rpcbind")
 	ctx, stop := context.WithCancel(context.Background())
 	cmd := exec.CommandContext(ctx, "unshare", "--net", "--mount", "sh", "-c", `ip link set lo up && mount -t tmpfs none /run; exec "$0" -f -w`, program)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
@@ -187,6 +183,7 @@ func TestRegister_withRpcbind(t *testing.T) {
 	socket := fmt.Sprintf("/proc/%d/root%s", cmd.Process.Pid, Socket)
 	call := within(t, 20*time.Second)
 	var r *Registration
+	var err error
 	again := time.NewTicker(10 * time.Millisecond)
 	defer again.Stop()
 	for r == nil { // until rpcbind listens

@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/wire"
 )
 
@@ -150,6 +151,7 @@ func TestLargeRequestsFillThePathAfterASmallerOne(t *testing.T) {
 
 // With requests of all sizes, and paths that change and pause, the limit soon matches the path.
 func TestLargeRequestsOfAllSizesFillAnyPath(t *testing.T) {
+	tier.Long(t)
 	const callers, settling, measured = 64, 12 * time.Second, 10 * time.Second
 	for seed := range uint64(4) {
 		synctest.Test(t, func(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/peers"
 	"bfsd/replica/wire"
 )
@@ -104,6 +105,7 @@ func TestReplicasOfAnEarlierReleaseGetRequestsDirectly(t *testing.T) {
 
 // A carrier that keeps requests back costs one of them a timeout. It gets no more for a while, then one at a time.
 func TestAFaultyCarrierDelaysFewRequests(t *testing.T) {
+	tier.Long(t)
 	synctest.Test(t, func(t *testing.T) {
 		u := &uplink{g: newGroup(t, 4)}
 		u.g.keeps[2] = true

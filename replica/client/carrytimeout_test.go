@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/wire"
 )
 
@@ -123,6 +124,7 @@ func lateOrders(t *testing.T, g *group, c *Client) (worst time.Duration) {
 
 // The network is slow for 20 requests, and then fast for 60.
 func TestANetworkThatWasSlowOnceEarnsNoPatience(t *testing.T) {
+	tier.Long(t)
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 4)
 		g.relays = true

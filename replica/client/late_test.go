@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/wire"
 )
 
@@ -38,6 +39,7 @@ func lateRepliers(t *testing.T, n int, faulty []wire.ReplicaID, calls int, check
 
 // However long that takes, the client waits no longer the next time.
 func TestLateRepliersCannotMakeTheClientEverMorePatient(t *testing.T) {
+	tier.Long(t)
 	lateRepliers(t, 7, []wire.ReplicaID{2, 5}, 5000, func(i int, took time.Duration, c *Client) bool {
 		if took > 2*time.Second {
 			t.Errorf("call %d took %v; average %v, missing results %d", i, took, c.results.get(), c.Stats().MissingResults)

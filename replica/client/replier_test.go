@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/wire"
 )
 
@@ -286,6 +287,7 @@ func TestNoReplierStaysDue(t *testing.T) {
 
 // One replier withholds its results, and the next sends them just before the client asks all.
 func TestTwoRepliersCannotMakeTheClientEverMorePatient(t *testing.T) {
+	tier.Long(t)
 	for _, pause := range []time.Duration{0, time.Second, time.Minute} {
 		synctest.Test(t, func(t *testing.T) {
 			g := newGroup(t, 7)

@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/auth/authtest"
 	"bfsd/replica/wire"
 )
@@ -41,6 +42,7 @@ func TestLiesDoNotFillTheLink(t *testing.T) {
 
 // The replicas' settings say that each sends the result, and the client's do not. One replica is down, so a read needs all others.
 func TestRepliesOfAllReplicasAreWelcome(t *testing.T) {
+	tier.Long(t)
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 4)
 		g.mute[3] = true

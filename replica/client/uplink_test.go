@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/wire"
 )
 
@@ -64,6 +65,7 @@ func (u *slowUplink) connect(carriers bool) *Client {
 // A gateway at home writes a file in calls of 1 MiB, as Linux does. However slow its uplink is, it sends hardly anything
 // twice.
 func TestLargeRequestsAreNotSentAgainWhileTheyLeave(t *testing.T) {
+	tier.Long(t)
 	const calls = 16
 	for _, k := range []struct {
 		mbit, callers int
@@ -176,6 +178,7 @@ func TestAPrimaryThatReadsSlowlyDoesNotHoldUpRetransmissions(t *testing.T) {
 
 // One replica has a slow link. The others suffice, so a program that writes one piece after the other hardly notices.
 func TestASlowCarrierDelaysFewRequests(t *testing.T) {
+	tier.Long(t)
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 4)
 		g.relays = true
@@ -241,6 +244,7 @@ func TestARequestThatIsLeavingForAnotherReplicaDelaysNoResult(t *testing.T) {
 // Replica 1 reads the client's first large request within some seconds. It then reads all others as slowly as it can. That must cost each
 // of them no more than if the first had been quick (TestASlowCarrierDelaysFewRequests).
 func TestACarrierThatWasSlowOnceEarnsNoPatience(t *testing.T) {
+	tier.Long(t)
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 4)
 		g.relays = true

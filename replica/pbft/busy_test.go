@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/auth/authtest"
 	"bfsd/replica/wire"
 )
@@ -31,6 +32,7 @@ func (u *crowd) work(d, usual int64) (calls uint64, longest int64) {
 
 // Messages take 125 ms, and 64 calls are under way. So some wait for a batch in flight to end before they can be proposed.
 func TestAWideAreaGroupKeepsItsPrimary(t *testing.T) {
+	tier.Long(t)
 	const slots, oneWay = 64, 125 * millisecond
 	c := newCluster(t, 1, func(cfg *Config) {
 		cfg.CheckpointInterval, cfg.Slots, cfg.BatchWindow, cfg.ViewChangeTimeout = 128, slots, 8, 400*millisecond
@@ -56,6 +58,7 @@ func (c *cluster) reasons() map[string]int {
 
 // The disks of a busy machine take 150 ms to record a batch, and 20 calls are under way.
 func TestABusyGroupKeepsItsPrimary(t *testing.T) {
+	tier.Long(t)
 	for _, f := range []int{1, 3} {
 		const slots, disk = 20, 150 * millisecond
 		c := newCluster(t, f, func(cfg *Config) {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/auth/authtest"
 	"bfsd/replica/wire"
 )
@@ -111,6 +112,7 @@ func TestAClientCannotMakeACarrierFloodOthers(t *testing.T) {
 
 // Requests that execute cost a client nothing.
 func TestACarrierServesACorrectClientForEver(t *testing.T) {
+	tier.Long(t)
 	c := newCluster(t, 1, largeRequests, alice)
 	passed := passing(c)
 	for i := range uint64(40) {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/wire"
 )
 
@@ -57,6 +58,7 @@ func TestAClientThatKeepsChangingItsRequestMakesNoPrimaryLookSlow(t *testing.T) 
 // A faulty client (bob) confuses the backups, and lets them agree on a large request just before their timers run out. The primary is
 // correct and serves alice all the time, so it must stay.
 func TestAClientThatChangesItsRequestAtTheLastMomentEndsNoView(t *testing.T) {
+	tier.Long(t)
 	c, u := besideAFaultyClient(t)
 	why := c.reasons()
 	c.route = func(e envelope) []int64 { return []int64{100*microsecond + int64(len(e.frame))*8} } // 1 Gbit/s
@@ -81,6 +83,7 @@ func TestAClientThatChangesItsRequestAtTheLastMomentEndsNoView(t *testing.T) {
 // Replica 0 is faulty: it proposes nothing. Once replaced, it must stay without office, or alice waits for a timeout again and again. A
 // faulty client (bob) confuses the backups to remove the correct primaries between.
 func TestAClientCannotBringAMutePrimaryBackAgainAndAgain(t *testing.T) {
+	tier.Long(t)
 	c, u := besideAFaultyClient(t)
 	u.calls(40)
 	c.route = func(e envelope) []int64 {

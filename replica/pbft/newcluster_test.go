@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/auth/authtest"
 	"bfsd/replica/wire"
 )
@@ -13,6 +14,7 @@ import (
 // The replicas of a new cluster, started one after another as a person does it, are active in one view once the last is
 // up, with no requests, or with one that has waited all the while.
 func TestANewClusterStartedOneByOneIsReady(t *testing.T) {
+	tier.Long(t)
 	for seed := range uint64(200) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 0))

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"testing"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/auth/authtest"
 	"bfsd/replica/wire"
 )
@@ -30,6 +31,7 @@ func (c *cluster) untilAnswered(number uint64, step, patience int64) int64 {
 
 // Checkpoints do not become durable for more than MaxWindow batches. Then all replicas lose power, and one stays down.
 func TestAPowerCutLongAfterTheLastCheckpointIsSurvived(t *testing.T) {
+	tier.Long(t)
 	for dead, early := range map[int]bool{0: true, 3: false} {
 		t.Run(fmt.Sprintf("early %v, replica %d dead", early, dead), func(t *testing.T) {
 			c := newCluster(t, 1, func(cfg *Config) { cfg.EarlyPropose = early }, alice)

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/auth/authtest"
 	"bfsd/replica/wire"
 )
@@ -211,6 +212,7 @@ func TestAPrimaryWithEmptyBatches(t *testing.T) {
 
 // More requests wait than fit into the batches in flight. That is not the primary's fault.
 func TestABusyPrimaryStays(t *testing.T) {
+	tier.Long(t)
 	for _, slots := range []int{8, 40} {
 		c := newCluster(t, 1, func(cfg *Config) {
 			cfg.CheckpointInterval, cfg.Slots, cfg.BatchRequests, cfg.BatchWindow = 64, slots, 4, 2

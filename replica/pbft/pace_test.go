@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/auth/authtest"
 	"bfsd/replica/wire"
 )
@@ -166,6 +167,7 @@ func testSlowPrimary(t *testing.T, f int, delay func(c *cluster, rng *rand.Rand,
 
 // A primary that proposes late unless a backup vouches for the request stays in office. Its clients ask for more VOUCHes.
 func TestAPrimaryThatWaitsForVouches(t *testing.T) {
+	tier.Long(t)
 	c := newCluster(t, 1, func(cfg *Config) { cfg.CheckpointInterval = 64 }, alice)
 	c.bench = true
 	c.lan(func(from wire.ReplicaID, _ *wire.PrePrepare) int64 {

@@ -4,12 +4,14 @@ import (
 	"slices"
 	"testing"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/wire"
 )
 
 // A client has a large result in each of many slots. A replica keeps the latest ones. For the others it sends the digest, and tells a
 // client that asks everybody to go on with another number.
 func TestOnlyTheLatestLargeResultsAreKept(t *testing.T) {
+	tier.Long(t)
 	const size = 1 << 20
 	c := newCluster(t, 1, func(cfg *Config) { cfg.Slots, cfg.KeptResultBytes, cfg.CheckpointInterval = 48, 1000, 64 }, alice)
 	c.bench = true

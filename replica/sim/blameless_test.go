@@ -3,10 +3,13 @@ package sim
 import (
 	"slices"
 	"testing"
+
+	"bfsd/internal/test/tier"
 )
 
 // However long all disks stall together, up to five seconds, nobody leaves view 0.
 func TestDisksThatStallTogetherEndNoView(t *testing.T) {
+	tier.Long(t)
 	runs := 0
 	for seed := uint64(1); runs < 40; seed++ {
 		o := Options{Seed: seed, Scenario: KV()}

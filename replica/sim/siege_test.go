@@ -4,10 +4,13 @@ import (
 	"runtime"
 	"testing"
 	"time"
+
+	"bfsd/internal/test/tier"
 )
 
 // Faulty replicas and clients that react to their victims delay the calls of others little. `bfsd sim --siege` runs more seeds.
 func TestSiegesDelayNobodyForLong(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for seed := uint64(1); seed <= 20; seed++ {
 		if _, f := Run(Options{Seed: seed, Siege: true, Scenario: KV()}); f != nil {
@@ -18,6 +21,7 @@ func TestSiegesDelayNobodyForLong(t *testing.T) {
 
 // Runs keep nothing alive, or thousands of them would fill the memory. These end during state transfers of twins.
 func TestRunsEndWhatTheyBegan(t *testing.T) {
+	tier.Long(t)
 	before := runtime.NumGoroutine()
 	for _, seed := range []uint64{36, 43, 58} {
 		if _, f := Run(Options{Seed: seed, F: 2, Siege: true, Scenario: KV()}); f != nil {

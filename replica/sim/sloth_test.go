@@ -1,9 +1,14 @@
 package sim
 
-import "testing"
+import (
+	"testing"
+
+	"bfsd/internal/test/tier"
+)
 
 // Primaries that adapt to the rule against slow ones cost little.
 func TestSlowPrimaries(t *testing.T) {
+	tier.Long(t)
 	for seed := range uint64(60) {
 		p := draw(stream(seed, streamPlan), Options{F: 1 + int(seed%4)/3})
 		p.calmDown()

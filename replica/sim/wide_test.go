@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"bfsd/internal/test/tier"
 )
 
 // somewhere has the delays between four places, all different.
@@ -103,6 +105,7 @@ func TestWideRunsAreRepeatable(t *testing.T) {
 
 // Timers that fire without a fault would falsify the measurements.
 func TestWideRefusesTimersThatAreTooShort(t *testing.T) {
+	tier.Long(t)
 	o := wideTest(0)
 	o.ViewChangeTimeout = 20 * time.Millisecond
 	if _, err := o.Run(); err == nil || !strings.Contains(err.Error(), "timers are too short") {

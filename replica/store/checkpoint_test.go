@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"bfsd/internal/test/crashdisk"
+	"bfsd/internal/test/tier"
 	"bfsd/replica/wire"
 )
 
@@ -159,6 +160,7 @@ func TestAnUnfinishedCheckpointIsRemoved(t *testing.T) {
 
 // A checkpoint's memory does not grow with its size.
 func TestALargeCheckpointTakesLittleMemory(t *testing.T) {
+	tier.Long(t)
 	megabytes := 96
 	if os.Getenv("BFSD_LONG_TESTS") != "" {
 		megabytes = 1024
@@ -206,6 +208,7 @@ func TestALargeCheckpointTakesLittleMemory(t *testing.T) {
 
 // Every checkpoint changes pairs at both ends of the state. In one table with them, new pages would overlap all earlier ones.
 func TestNewPagesOfALargeFileNeedNoCompaction(t *testing.T) {
+	tier.Long(t)
 	const checkpoints, pages = 4, 2 * runLeast / 4096
 	s, err := Open(Options{Dir: "/store", Durability: Disk, FS: vfs.NewMem()})
 	if err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"bfsd/internal/test/crashdisk"
+	"bfsd/internal/test/tier"
 	"bfsd/replica/wire"
 )
 
@@ -76,6 +77,7 @@ func (c *crasher) promise(change func(*promised)) {
 // After a power cut at any moment, all promised data are there, the pages belong to one checkpoint, and the store does
 // not report damage.
 func TestAPowerCutAtAnyMomentLosesNothingThatWasPromised(t *testing.T) {
+	tier.Long(t)
 	rounds := 6
 	if os.Getenv("BFSD_LONG_TESTS") != "" {
 		rounds = 200
@@ -129,6 +131,7 @@ func (c *markerCrasher) String() string { return "marker crasher" }
 // Open creates a new manifest and a marker that names it. After a power cut any subset of unsynced names may survive,
 // but the marker must not survive without the manifest.
 func TestAPowerCutAfterAMarkerLeavesWhatItNames(t *testing.T) {
+	tier.Long(t)
 	c := &markerCrasher{fs: crashdisk.New(), rng: rand.New(rand.NewPCG(1, 9))}
 	for life := range 5 {
 		s, err := Open(Options{Dir: "store", Durability: Disk, FS: errorfs.Wrap(c.fs, c)})

@@ -16,6 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"bfsd/internal/test/crashdisk"
+	"bfsd/internal/test/tier"
 	"bfsd/replica/wire"
 )
 
@@ -231,6 +232,7 @@ func TestTheViewOfADamagedStoreInDoubtIsNotKnown(t *testing.T) {
 // Damage to any file of a closed store, or of one whose process was killed, must be noticed or do no harm. A young store has
 // several log files whose content is in no table yet. BFSD_LONG_TESTS=1 tests 2,000 bytes of each file, not 16.
 func TestNoDamageGoesUnnoticed(t *testing.T) {
+	tier.Long(t)
 	for name, k := range map[string]struct {
 		fill   func(t *testing.T, s *Store, rng *rand.Rand)
 		killed bool

@@ -12,6 +12,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/wire"
 )
 
@@ -69,6 +70,7 @@ func lostFrom(t *testing.T, fs vfs.FS) string {
 
 // A log file that ends after a whole batch looks complete to Pebble.
 func TestAGapBetweenLogFilesIsNoticed(t *testing.T) {
+	tier.Long(t)
 	fs := vfs.NewMem()
 	s := open(t, fs, Disk)
 	whole, ends := fillLogs(t, s, rand.New(rand.NewPCG(1, 2)))

@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"bfsd/internal/test/crashdisk"
+	"bfsd/internal/test/tier"
 	"bfsd/replica/wire"
 )
 
@@ -41,6 +42,7 @@ func onePage(emit func(key, value []byte) error) error {
 // A full memtable may be on its way to a table while a large checkpoint replaces all pages. Pebble cancels such a flush if the
 // table's range of keys includes the pages, and reports that as an error, which is fatal.
 func TestALargeCheckpointLeavesAFlushAlone(t *testing.T) {
+	tier.Long(t)
 	fs, failed := newSlowFlush(), make(chan error, 100)
 	s, err := Open(Options{Dir: "store", Durability: Disk, FS: fs, Fatal: func(err error) { failed <- err }})
 	if err != nil {

@@ -17,12 +17,14 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"bfsd/internal/test/crashdisk"
+	"bfsd/internal/test/tier"
 	"bfsd/replica/wire"
 )
 
 // A start gets a summary or the value of each page, whatever checkpoints came before: small and large ones, and some of a release that knows
 // no summaries.
 func TestAStartReadsEachPageOrItsSummary(t *testing.T) {
+	tier.Long(t)
 	rng := rand.New(rand.NewPCG(1, 1))
 	fs := crashdisk.New()
 	s := open(t, fs, Disk)

@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"bfsd/internal/test/crashdisk"
+	"bfsd/internal/test/tier"
 	"bfsd/replica/wire"
 )
 
@@ -52,6 +53,7 @@ func TestANewStoreOutlivesAPowerCutAfterItsFirstLargeState(t *testing.T) {
 
 // The store itself drops a log with votes, so it knows of the loss, whatever the mark says.
 func TestADroppedLogLeavesADoubt(t *testing.T) {
+	tier.Long(t)
 	silent, dropped := 0, 0
 	for seed := range uint64(40) {
 		disk := crashdisk.New()

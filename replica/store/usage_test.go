@@ -7,12 +7,14 @@ import (
 	"os"
 	"testing"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/wire"
 )
 
 // However much is written, the store uses bounded disk space: Pebble's logs and tables that await a flush or
 // compaction, and a few copies of the state.
 func TestDiskUsageLevelsOff(t *testing.T) {
+	tier.Long(t)
 	rounds := 150 // of 4 MiB
 	if os.Getenv("BFSD_LONG_TESTS") != "" {
 		rounds = 2000

@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/wire"
 )
 
@@ -45,6 +46,7 @@ func (d *sourced) run(t *testing.T) (time.Duration, error) {
 
 // The network is away for some seconds, as while a switch starts again. The sources then still have the state, and none of them is to blame.
 func TestADownloadGoesOnAfterAnOutage(t *testing.T) {
+	tier.Long(t)
 	state := newPages(16384)
 	for _, outage := range []time.Duration{2 * time.Second, 10 * time.Second} {
 		for _, dead := range []wire.ReplicaID{0, wire.MaxReplicas} {
@@ -90,6 +92,7 @@ func TestTheLastSourceMayPause(t *testing.T) {
 
 // Two sources are far away. A third one was near and quick, and has gone on to a newer state. That makes the others no worse.
 func TestAQuickSourceThatIsGoneHarmsNoOthers(t *testing.T) {
+	tier.Long(t)
 	const trip = 700 * time.Millisecond
 	run := func(near wire.ReplicaID) (took time.Duration) {
 		synctest.Test(t, func(t *testing.T) {

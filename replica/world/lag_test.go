@@ -5,12 +5,14 @@ import (
 	"testing"
 	"time"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/client"
 )
 
 // A replica misses a second of large writes over a slow network. It comes back soon after the last write, and does not ask for the same
 // contents again and again, which would fill its link for ever.
 func TestALateReplicaDoesNotFloodItsLink(t *testing.T) {
+	tier.Long(t)
 	const late = 1
 	rate := gigabit / 10
 	overLinks(t, rate, func(ctx context.Context, w *world, c *client.Client) {

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/client"
 	"bfsd/replica/config"
 	"bfsd/replica/sim"
@@ -74,6 +75,7 @@ func setLarge(v int) sim.Operation {
 
 // A client writes about as much as fits through its link, and no byte takes a link twice.
 func TestLargeWritesFillTheLink(t *testing.T) {
+	tier.Long(t)
 	for _, k := range []struct{ rate, slower, share float64 }{
 		{gigabit, 1.5, 1.1},
 		{gigabit / 10, 1.5, 1.1},
@@ -97,6 +99,7 @@ func TestLargeWritesFillTheLink(t *testing.T) {
 
 // Large results that queue for the client's link come once.
 func TestLargeReadsFillTheLink(t *testing.T) {
+	tier.Long(t)
 	overLinks(t, gigabit, func(ctx context.Context, w *world, c *client.Client) {
 		w.all(ctx, c, setLarge)
 		before := c.Stats().MissingResults

@@ -17,6 +17,8 @@ import (
 
 	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/kernelclient/kerneltest"
+	"bfsd/internal/test/testbin"
+	"bfsd/internal/test/tier"
 	"bfsd/replica/config"
 
 	"golang.org/x/sync/errgroup"
@@ -34,10 +36,7 @@ func startGateways(t *testing.T, n *kernelclient.Network) (file string, own int)
 	file = filepath.Join(dir, "cluster.toml")
 	nfs := func(port int) string { return net.JoinHostPort(kernelclient.Address, strconv.Itoa(port)) }
 	startServer(t, n, "up", "--dir", dir, "--nfs", nfs(serverPort), "--durability", "memory")
-	binary, err := bfsdBinary()
-	if err != nil {
-		t.Fatal(err)
-	}
+	binary := testbin.Bfsd(t)
 	if out, err := n.Command(t.Context(), binary, "gateway", "add", "second", "--config", file).CombinedOutput(); err != nil {
 		t.Fatalf("add a gateway: %v\n%s", err, out)
 	}
@@ -60,6 +59,7 @@ func startGateways(t *testing.T, n *kernelclient.Network) (file string, own int)
 // TestTwoClients checks close-to-open consistency between two machines with different kernels, each with a gateway of its own: after
 // one has closed a file, the other sees its changes when it opens the file (RFC 1813 §4.11 and the Linux client's nfs(5)).
 func TestTwoClients(t *testing.T) {
+	tier.Long(t)
 	n := kerneltest.Network(t, kernelclient.VM.Available)
 	file, own := startGateways(t, n)
 	a, b := startClient(t, n, kernelclient.Auto), startClient(t, n, kernelclient.VM)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"bfsd/internal/test/kernelclient"
+	"bfsd/internal/test/tier"
 )
 
 // Without BFSD_LONG_TESTS only a random part of the matrices runs: a sixteenth of the cases, and a 64th if the client caches nothing or
@@ -31,6 +32,7 @@ func seed(t *testing.T) uint64 {
 // TestKernelMount runs all checks on a kernel mount of an unreplicated server. The file system is the same as behind replicas,
 // but faster. The short form runs some checks on the newest kernel only, and most only on the other.
 func TestKernelMount(t *testing.T) {
+	tier.Long(t)
 	t.Run("by this machine's kernel or Linux 6.1", func(t *testing.T) { checkMount(t, kernelclient.Auto) })
 	t.Run("by the newest kernel", func(t *testing.T) { checkMount(t, kernelclient.VM) })
 }

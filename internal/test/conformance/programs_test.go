@@ -13,6 +13,8 @@ import (
 
 	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/kernelclient/kerneltest"
+	"bfsd/internal/test/testbin"
+	"bfsd/internal/test/tier"
 	"bfsd/replica/config"
 )
 
@@ -40,6 +42,7 @@ var programs = []struct {
 
 // TestPrograms runs programs on a kernel mount of four replicas and on the client's own file system, and compares their output.
 func TestPrograms(t *testing.T) {
+	tier.Long(t)
 	n := kerneltest.Network(t)
 	durability, compiler := "memory", "tcc"
 	if long() {
@@ -91,10 +94,7 @@ func TestPrograms(t *testing.T) {
 // disk that stands still for longer than the view-change timeout is a fault.
 func checkView(t *testing.T, n *kernelclient.Network, clusterFile string) {
 	t.Helper()
-	binary, err := bfsdBinary()
-	if err != nil {
-		t.Fatal(err)
-	}
+	binary := testbin.Bfsd(t)
 	out, err := n.Command(t.Context(), binary, "status", "--json", "--config", clusterFile).Output()
 	if err != nil {
 		t.Fatalf("asking for the status: %v\n%s", err, out)

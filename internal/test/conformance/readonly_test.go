@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"bfsd/internal/test/kernelclient"
+	"bfsd/internal/test/testbin"
 )
 
 // shareReadOnly is the part of the cases that runs without BFSD_LONG_TESTS; see share.
@@ -39,10 +40,7 @@ func readOnlyOpens() []Case {
 // checkReadOnlyExport makes the files that a replica serves itself read-only, and compares opening them with a read-only mount of the
 // local file system.
 func (c *client) checkReadOnlyExport(t *testing.T, file string, own int) {
-	binary, err := bfsdBinary()
-	if err != nil {
-		t.Fatal(err)
-	}
+	binary := testbin.Bfsd(t)
 	run := func(args ...string) string {
 		t.Helper()
 		out, err := c.network.Command(t.Context(), binary, append([]string{"export-policy"}, args...)...).CombinedOutput()

@@ -8,18 +8,16 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
 
 	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/kernelclient/kerneltest"
+	"bfsd/internal/test/testbin"
 )
 
 func TestMain(m *testing.M) {
@@ -32,11 +30,7 @@ func TestMain(m *testing.M) {
 			panic(err) // rapid has removed this flag
 		}
 	}
-	code := m.Run()
-	if builtDir != "" {
-		os.RemoveAll(builtDir)
-	}
-	os.Exit(code)
+	os.Exit(m.Run())
 }
 
 // explicit reports whether a flag was set on the command line.
@@ -44,23 +38,6 @@ func explicit(name string) (given bool) {
 	flag.Visit(func(f *flag.Flag) { given = given || f.Name == name })
 	return given
 }
-
-// builtDir is the directory of bfsdBinary's binary, or "" if it was not built.
-var builtDir string
-
-// bfsdBinary builds bfsd once, as users do, and returns its path.
-var bfsdBinary = sync.OnceValues(func() (string, error) {
-	dir, err := os.MkdirTemp("", "bfsd-conformance-")
-	if err != nil {
-		return "", err
-	}
-	builtDir = dir
-	path := filepath.Join(dir, "bfsd")
-	if out, err := exec.Command("go", "build", "-o", path, "bfsd/cmd/bfsd").CombinedOutput(); err != nil {
-		return "", fmt.Errorf("build bfsd: %w: %s", err, out)
-	}
-	return path, nil
-})
 
 // serverPort is the NFS port of the tests' servers.
 const serverPort = 2049
@@ -79,10 +56,7 @@ func long() bool { return os.Getenv("BFSD_LONG_TESTS") != "" }
 // startServer runs bfsd in the network until the test ends. It returns when the server is ready.
 func startServer(t *testing.T, n *kernelclient.Network, args ...string) {
 	t.Helper()
-	binary, err := bfsdBinary()
-	if err != nil {
-		t.Fatal(err)
-	}
+	binary := testbin.Bfsd(t)
 	cmd := n.Command(context.WithoutCancel(t.Context()), binary, args...)
 	var errs bytes.Buffer
 	cmd.Stderr = &errs

@@ -38,6 +38,9 @@ func (k Kind) Available() error {
 	if len(missing) > 0 {
 		return fmt.Errorf("a kernel NFS client needs packages that are not installed: apt-get install %s", strings.Join(missing, " "))
 	}
+	if err := netns.Permitted(); err != nil {
+		return err
+	}
 	if k == VM {
 		return vmAvailable()
 	}

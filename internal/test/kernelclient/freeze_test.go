@@ -14,6 +14,9 @@ import (
 	"time"
 	"unsafe"
 
+	"bfsd/internal/test/prereq"
+	"bfsd/internal/test/tier"
+
 	"golang.org/x/sys/unix"
 )
 
@@ -21,9 +24,7 @@ import (
 func newUserModeNetwork(t *testing.T) *Network {
 	t.Helper()
 	n := newNetwork(t)
-	if err := UML.Available(); err != nil {
-		t.Skip(err)
-	}
+	prereq.Kernel(t, UML.Available())
 	return n
 }
 
@@ -42,6 +43,7 @@ func TestAGuestBootsWhileInterruptsAreRepeated(t *testing.T) {
 
 // A boot that takes too long is repeated a few times. Then the error shows what the guest's processes do.
 func TestABootThatHangsIsGivenUp(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	n := newUserModeNetwork(t)
 	_, err := n.StartGuest(t.Context(), GuestOptions{Kind: UML, MemoryMiB: 256, BootTimeout: 20 * time.Millisecond})
@@ -62,6 +64,7 @@ func TestABootThatHangsIsGivenUp(t *testing.T) {
 
 // A lost timer interrupt, which happens now and then, delays a guest only briefly.
 func TestAGuestThatLosesTimerInterruptsGoesOn(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	g := startUserModeLinux(t, GuestOptions{})
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
@@ -149,6 +152,7 @@ func signalCode(pid int) (int32, error) {
 }
 
 func TestAFrozenGuestIsReportedWithWhatItsProcessesDo(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	g := startUserModeLinux(t, GuestOptions{SilenceMax: 4 * time.Second, HangGrace: time.Second})
 	if err := unix.Kill(g.cmd.Process.Pid, unix.SIGSTOP); err != nil {

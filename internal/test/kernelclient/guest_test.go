@@ -16,6 +16,9 @@ import (
 	"testing"
 	"time"
 
+	"bfsd/internal/test/prereq"
+	"bfsd/internal/test/tier"
+
 	"github.com/go-git/go-billy/v5"
 	"github.com/go-git/go-billy/v5/memfs"
 	gonfs "github.com/willscott/go-nfs"
@@ -73,7 +76,7 @@ func newNetwork(t *testing.T) *Network {
 	if testing.Short() {
 		t.Skip("boots a guest")
 	}
-	require(t, Available())
+	prereq.Kernel(t, Available())
 	n, err := NewNetwork(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -84,18 +87,6 @@ func newNetwork(t *testing.T) *Network {
 		}
 	})
 	return n
-}
-
-// require skips the test if missing is not nil, or fails it with BFSD_REQUIRE_KERNEL_CLIENT.
-func require(t *testing.T, missing error) {
-	t.Helper()
-	if missing == nil {
-		return
-	}
-	if os.Getenv("BFSD_REQUIRE_KERNEL_CLIENT") != "" {
-		t.Fatal(missing)
-	}
-	t.Skip(missing)
 }
 
 func startGuest(t *testing.T, n *Network, options GuestOptions) *Guest {
@@ -205,7 +196,7 @@ func TestGuestMountsAndWritesThroughNFS(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			n := newNetwork(t)
-			require(t, kind.Available())
+			prereq.Kernel(t, kind.Available())
 			mountAndWrite(t, n, kind)
 		})
 	}
@@ -250,6 +241,7 @@ func mountAndWrite(t *testing.T, n *Network, kind Kind) {
 }
 
 func TestTwoGuestsSeeOneServer(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	n := newNetwork(t)
 	server := serve(t, n)
@@ -272,6 +264,7 @@ func TestTwoGuestsSeeOneServer(t *testing.T) {
 }
 
 func TestMountErrors(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	n := newNetwork(t)
 	g := startGuest(t, n, GuestOptions{MemoryMiB: 256})
@@ -290,6 +283,7 @@ func TestMountErrors(t *testing.T) {
 }
 
 func TestExec(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	n := newNetwork(t)
 	g := startGuest(t, n, GuestOptions{MemoryMiB: 256})
@@ -357,6 +351,7 @@ func (f writerFunc) Write(p []byte) (int, error) {
 }
 
 func TestHungGuestIsKilledAndReported(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	n := newNetwork(t)
 	g := startGuest(t, n, GuestOptions{MemoryMiB: 256, HangGrace: 500 * time.Millisecond})
@@ -377,6 +372,7 @@ func TestHungGuestIsKilledAndReported(t *testing.T) {
 }
 
 func TestCall(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	n := newNetwork(t)
 	g := startGuest(t, n, GuestOptions{MemoryMiB: 256})
@@ -431,6 +427,7 @@ func TestNativeGuestHasItsOwnMountsAndProcesses(t *testing.T) {
 
 // A guest's disk keeps its data for the next guest.
 func TestGuestHasTheDiskAndModulesThatItWasGiven(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	n := newUserModeNetwork(t)
 	disk := filepath.Join(t.TempDir(), "disk")
@@ -440,8 +437,8 @@ func TestGuestHasTheDiskAndModulesThatItWasGiven(t *testing.T) {
 	if err := os.Truncate(disk, 32<<20); err != nil {
 		t.Fatal(err)
 	}
-	if out, err := exec.CommandContext(t.Context(), "mkfs.ext4", "-q", "-F", disk).CombinedOutput(); err != nil {
-		t.Skipf("no ext4 to put on a disk: %v: %s", err, out)
+	if out, err := exec.CommandContext(t.Context(), prereq.Program(t, "mkfs.ext4"), "-q", "-F", disk).CombinedOutput(); err != nil {
+		t.Fatalf("mkfs.ext4: %v: %s", err, out)
 	}
 	const mount = "mkdir /mnt/disk; mount -t ext4 /dev/ubda /mnt/disk; "
 	g := startGuest(t, n, GuestOptions{Kind: UML, Modules: []string{"nfsd"}, Disk: disk})
@@ -523,6 +520,7 @@ func sacrifice() {
 }
 
 func TestGuestEndsWhenItsProgramIsKilled(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	newNetwork(t) // skips the test where no guest can be started
 	self, err := os.Executable()

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"bfsd/internal/test/tier"
 )
 
 func TestModuleOrder(t *testing.T) {
@@ -117,6 +119,7 @@ func TestAgentSettings(t *testing.T) {
 }
 
 func TestConsoleKeepsTheEnd(t *testing.T) {
+	tier.Long(t)
 	var c console
 	for i := range 20000 {
 		if _, err := c.Write([]byte("line " + strconv.Itoa(i) + "\n")); err != nil {

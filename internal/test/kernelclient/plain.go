@@ -42,7 +42,9 @@ func buildPlainAgent(ctx context.Context, path string) error {
 	if testing.Testing() { // the path of a command's tests is that of the command
 		args = []string{"test", "-c", "-o", path, strings.TrimSuffix(info.Path, ".test")}
 	}
-	if out, err := exec.CommandContext(ctx, "go", args...).CombinedOutput(); err != nil {
+	build := exec.CommandContext(ctx, "go", args...)
+	build.Env = append(os.Environ(), "CGO_ENABLED=0") // like make build, whose compiled packages it shares
+	if out, err := build.CombinedOutput(); err != nil {
 		return fmt.Errorf("build %s for the guest without the race detector: %w: %s", info.Path, err, bytes.TrimSpace(out))
 	}
 	var err error

@@ -6,12 +6,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"bfsd/internal/test/prereq"
 )
 
 func TestTheRepositoryHoldsTextOnly(t *testing.T) {
 	const root = "../../.."
 	if _, err := os.Stat(filepath.Join(root, ".git")); err != nil {
-		t.Skip("this is no clone:", err)
+		prereq.Skip(t, "a git clone", err)
 	}
 	out, err := exec.CommandContext(t.Context(), "git", "-C", root, "ls-files", "-z", "--cached", "--others", "--exclude-standard").Output()
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"bfsd/internal/test/netns"
+	"bfsd/internal/test/prereq"
 )
 
 // lost is the time after which a packet counts as lost. On one machine packets arrive at once.
@@ -24,12 +25,7 @@ func newLab(t *testing.T, hosts int) (*Lab, []*Host) {
 	if testing.Short() {
 		t.Skip("makes network namespaces; run without -short")
 	}
-	if err := netns.Available(); err != nil {
-		if os.Getenv("BFSD_REQUIRE_KERNEL_CLIENT") != "" {
-			t.Fatal(err)
-		}
-		t.Skip(err)
-	}
+	prereq.Kernel(t, netns.Available())
 	l, err := New(t.Context(), netip.MustParsePrefix("10.7.0.1/24"))
 	if err != nil {
 		t.Fatal(err)

@@ -5,16 +5,16 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"bfsd/internal/test/prereq"
 )
 
 func TestBridgedFramesBypassThePacketFilter(t *testing.T) {
-	if err := Available(); err != nil {
-		t.Skip(err)
-	}
+	prereq.Kernel(t, Available())
 	const setting = "/proc/sys/net/bridge/bridge-nf-call-iptables"
 	before, err := os.ReadFile(setting)
 	if errors.Is(err, os.ErrNotExist) {
-		t.Skip("this kernel has no packet filter for bridges")
+		prereq.Skip(t, "a packet filter for bridges", nil)
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -34,10 +34,20 @@ func Available() error {
 	if missing := MissingPackages(); len(missing) > 0 {
 		return fmt.Errorf("a network namespace needs packages that are not installed: apt-get install %s", strings.Join(missing, " "))
 	}
+	return Permitted()
+}
+
+// Permitted returns an error if this process may not make a namespace, like root in most containers.
+func Permitted() error {
+	probe := exec.CommandContext(context.Background(), "/bin/sh", "-c", ":")
+	probe.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET}
+	if err := probe.Run(); err != nil {
+		return fmt.Errorf("making a network namespace: %w", err)
+	}
 	return nil
 }
 
-// MissingPackages lists the Debian packages that this package needs and that are not installed.
+// MissingPackages lists the Debian packages that this package prereq and that are not installed.
 func MissingPackages() []string {
 	var missing []string
 	for _, need := range []struct{ program, debian string }{{"ip", "iproute2"}, {"nsenter", "util-linux"}} {

@@ -2,18 +2,14 @@ package netns
 
 import (
 	"bytes"
-	"os"
 	"testing"
+
+	"bfsd/internal/test/prereq"
 )
 
 func newNamespace(t *testing.T) *Namespace {
 	t.Helper()
-	if err := Available(); err != nil {
-		if os.Getenv("BFSD_REQUIRE_KERNEL_CLIENT") != "" {
-			t.Fatal(err)
-		}
-		t.Skip(err)
-	}
+	prereq.Kernel(t, Available())
 	n, err := New(t.Context())
 	if err != nil {
 		t.Fatal(err)

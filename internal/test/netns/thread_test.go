@@ -3,14 +3,14 @@ package netns
 import (
 	"syscall"
 	"testing"
+
+	"bfsd/internal/test/prereq"
 )
 
 // Closing a namespace must not end the thread that serves it: the kernel would terminate all processes that this thread started
 // before, also those of other tests.
 func TestClosingANamespaceEndsNoProcessesOfOthers(t *testing.T) {
-	if err := Available(); err != nil {
-		t.Skip(err)
-	}
+	prereq.Kernel(t, Available())
 	home, err := New(t.Context())
 	if err != nil {
 		t.Fatal(err)

@@ -2,22 +2,21 @@
 package kerneltest
 
 import (
-	"os"
 	"testing"
 
 	"bfsd/internal/test/kernelclient"
+	"bfsd/internal/test/prereq"
 )
 
-// Network returns a network that is closed at the end of the test. If a requirement is missing, the test is skipped with a
-// message that says what to install. With BFSD_REQUIRE_KERNEL_CLIENT, which make test sets, it fails instead. more lists further
-// requirements.
+// Network returns a network that is closed at the end of the test. If a requirement is missing, prereq.Kernel decides about
+// the test. more lists further requirements.
 func Network(t testing.TB, more ...func() error) *kernelclient.Network {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("needs a kernel mount; run without -short")
 	}
 	for _, available := range append([]func() error{kernelclient.Available}, more...) {
-		Require(t, available())
+		prereq.Kernel(t, available())
 	}
 	n, err := kernelclient.NewNetwork(t.Context())
 	if err != nil {
@@ -29,16 +28,4 @@ func Network(t testing.TB, more ...func() error) *kernelclient.Network {
 		}
 	})
 	return n
-}
-
-// Require skips the test if missing is not nil. With BFSD_REQUIRE_KERNEL_CLIENT it fails the test.
-func Require(t testing.TB, missing error) {
-	t.Helper()
-	if missing == nil {
-		return
-	}
-	if os.Getenv("BFSD_REQUIRE_KERNEL_CLIENT") != "" {
-		t.Fatal(missing)
-	}
-	t.Skip(missing)
 }

@@ -1,0 +1,212 @@
+package e2e
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"bfsd/internal/nfsclient"
+	"bfsd/internal/test/harness"
+	"bfsd/internal/test/tier"
+	"bfsd/nfs/nfs3"
+)
+
+// crashRun is a cluster of separate processes whose replicas are killed repeatedly while a kernel client writes.
+type crashRun struct {
+	*harness.Site
+	dir      string
+	replicas []*harness.Server
+	rng      *rand.Rand
+	journal  *crashJournal
+
+	library *nfsclient.Client
+	root    nfs3.FH
+
+	kills, massacres int
+	longest          time.Duration // of a cycle
+}
+
+func newCrashRun(t *testing.T, seed uint64) *crashRun {
+	t.Helper()
+	r := &crashRun{Site: harness.NewSite(t), rng: rand.New(rand.NewPCG(seed, 0)), journal: newCrashJournal(), replicas: make([]*harness.Server, 4)}
+	r.dir = filepath.Join(t.TempDir(), "cluster")
+	host := r.Host()
+	init := r.Command(t.Context(), "init", "--dir", r.dir, "--hosts", strings.Join([]string{host, host, host, host}, ","), "--durability", "disk")
+	if out, err := init.CombinedOutput(); err != nil {
+		t.Fatalf("bfsd init: %v: %s", err, out)
+	}
+	for i := range r.replicas {
+		r.run(i)
+	}
+	r.Gateway(r.dir, 100)
+	r.library = r.Library(net.JoinHostPort(host, strconv.Itoa(harness.Port)))
+	var err error
+	if r.root, err = r.library.Mount(t.Context(), "/"); err != nil {
+		t.Fatal(err)
+	}
+	return r
+}
+
+func (r *crashRun) run(i int) {
+	r.T.Helper()
+	r.replicas[i] = r.Launch(r.Command(context.WithoutCancel(r.T.Context()), "replica", "--config", filepath.Join(r.dir, "cluster.toml"), "--id", strconv.Itoa(i)))
+}
+
+// pause waits for a random time, so that kills come at random moments.
+func (r *crashRun) pause(most time.Duration) {
+	t := time.NewTimer(time.Duration(r.rng.Int64N(int64(most))))
+	defer t.Stop()
+	<-t.C
+}
+
+// strike kills a random set of replicas at once, half of the time all of them, and restarts them.
+func (r *crashRun) strike() string {
+	r.T.Helper()
+	victims := r.rng.Perm(4)[:1+r.rng.IntN(4)]
+	if r.rng.IntN(3) == 0 {
+		victims = []int{0, 1, 2, 3}
+	}
+	for _, i := range victims {
+		_ = r.replicas[i].Cmd.Process.Kill() // it may have ended by itself; kill, below, finds out
+	}
+	for _, i := range victims {
+		<-r.replicas[i].Ended
+		if state := r.replicas[i].Cmd.ProcessState; state.Exited() {
+			r.T.Errorf("replica %d ended by itself: %v\n%s", i, state, r.replicas[i].Output)
+		}
+		r.replicas[i].Err = nil
+	}
+	r.kills += len(victims)
+	if len(victims) == 4 {
+		r.massacres++
+	}
+	r.pause(300 * time.Millisecond)
+	for _, i := range victims {
+		r.run(i)
+	}
+	return fmt.Sprint(victims)
+}
+
+// Replicas are killed with kill -9, often all of them, while files are written through a kernel mount. Afterwards the
+// file system holds exactly the changes that it had acknowledged, byte for byte, according to a journal outside of it.
+// BFSD_CRASH_CYCLES sets the number of cycles (3), BFSD_CRASH_SEED their seed.
+func TestKillingReplicasLosesNothingThatWasAcknowledged(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	cycles, seed := number(t, "BFSD_CRASH_CYCLES", 3), number(t, "BFSD_CRASH_SEED", 1)
+	r := newCrashRun(t, uint64(seed))
+	g := r.Guest()
+	mnt := r.Mount(g, harness.Port)
+	began := time.Now()
+	for cycle := range cycles {
+		started := time.Now()
+		in, out := io.Pipe()
+		done := make(chan error, 1)
+		go func() {
+			err := g.Call(t.Context(), crashWriter, writing{Mount: mnt, Cycle: cycle, Workers: 4, Lasts: 1200 * time.Millisecond, Ops: 6}, nil, out)
+			out.Close()
+			done <- err
+		}()
+		taken := make(chan struct{})
+		go func() { r.journal.read(in); close(taken) }()
+		var struck []string
+		for range 1 + r.rng.IntN(2) {
+			r.pause(900 * time.Millisecond)
+			struck = append(struck, r.strike())
+		}
+		select {
+		case err := <-done:
+			<-taken
+			if err != nil {
+				t.Fatalf("cycle %d, killed %v: %v", cycle, struck, err)
+			}
+		case <-time.After(harness.Patience):
+			t.Fatalf("cycle %d, killed %v: the writers stand still; %+v", cycle, struck, r.Status(r.dir))
+		}
+		r.longest = max(r.longest, time.Since(started))
+		r.verify(cycle)
+		if cycle > 0 {
+			r.verify(r.rng.IntN(cycle))
+		}
+		r.mustBeSound(cycle)
+		if t.Failed() {
+			t.Fatalf("cycle %d, killed %v", cycle, struck)
+		}
+	}
+	for cycle := range cycles {
+		r.verify(cycle)
+	}
+	report := r.AwaitEqualRoots(r.dir)
+	t.Logf("%d cycles in %v: %d changes acknowledged, %d files; replicas killed %d times, all at once %d times; view %d; the longest cycle took %v",
+		cycles, time.Since(began).Round(time.Second), r.journal.lines, len(r.journal.files), r.kills, r.massacres, report.View, r.longest.Round(time.Millisecond))
+}
+
+func number(t *testing.T, variable string, otherwise int) int {
+	t.Helper()
+	text := os.Getenv(variable)
+	if text == "" {
+		return otherwise
+	}
+	n, err := strconv.Atoi(text)
+	if err != nil {
+		t.Fatalf("%s: %v", variable, err)
+	}
+	return n
+}
+
+// verify compares a cycle's files with the journal, through a client without a cache.
+func (r *crashRun) verify(cycle int) {
+	r.T.Helper()
+	if r.journal.err != nil {
+		r.T.Fatal(r.journal.err)
+	}
+	dir := fmt.Sprintf("cycle%d", cycle)
+	ctx, cancel := context.WithTimeout(r.T.Context(), harness.Patience)
+	defer cancel()
+	found, err := r.library.Lookup(ctx, r.root, dir)
+	if err != nil {
+		r.T.Fatalf("%s was acknowledged: %v", dir, err)
+	}
+	entries, err := r.library.ReadDirAll(ctx, found.Object)
+	if err != nil {
+		r.T.Fatalf("listing %s: %v", dir, err)
+	}
+	want := r.journal.in(dir)
+	for _, e := range entries {
+		if _, ok := want[e.Name]; !ok && e.Name != "." && e.Name != ".." {
+			r.T.Errorf("%s/%s is there, which was removed, or never made", dir, e.Name)
+		}
+	}
+	for name, f := range want {
+		file, err := r.library.Lookup(ctx, found.Object, name)
+		if err != nil {
+			r.T.Errorf("%s/%s was acknowledged: %v", dir, name, err)
+			continue
+		}
+		got, err := r.library.ReadFile(ctx, file.Object)
+		if err != nil {
+			r.T.Errorf("%s/%s: %v", dir, name, err)
+		} else if !bytes.Equal(got, f.content()) {
+			r.T.Errorf("%s/%s holds %d bytes, %d were acknowledged, or others", dir, name, len(got), len(f.content()))
+		}
+	}
+}
+
+// mustBeSound checks that kill -9 has damaged no store and made no replica forget its votes.
+func (r *crashRun) mustBeSound(cycle int) {
+	r.T.Helper()
+	for _, s := range r.Status(r.dir).Replicas {
+		if s.Up && (len(s.Damage) > 0 || s.InDoubt) {
+			r.T.Errorf("after cycle %d replica %d is in doubt %t: %q", cycle, s.ID, s.InDoubt, s.Damage)
+		}
+	}
+}

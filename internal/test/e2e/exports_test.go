@@ -1,0 +1,75 @@
+package e2e
+
+import (
+	"fmt"
+	"net"
+	"strconv"
+	"strings"
+	"testing"
+
+	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kernelclient"
+	"bfsd/internal/test/tier"
+	"bfsd/nfs/nfs3"
+)
+
+// The export policy through a kernel mount.
+func TestAKernelMountOfExports(t *testing.T) {
+	tier.Long(t)
+	s := harness.NewSite(t)
+	dir := t.TempDir()
+	s.Start(harness.UpArgs(dir, s.Host(), "--durability", "memory")...)
+	c := s.Library(net.JoinHostPort(s.Host(), strconv.Itoa(harness.Port)))
+	ctx := t.Context()
+	root, err := c.Mount(ctx, "/")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, mode := range map[string]uint32{"home": 0o1777, "pub": 0o777, "other": 0o777} {
+		made, err := c.Mkdir(ctx, root, name, nfs3.Sattr{Mode: &mode})
+		if err == nil {
+			_, err = c.WriteFile(ctx, made.Object, "file", []byte("data\n"), 0o600)
+		}
+		if err == nil {
+			_, err = c.WriteFile(ctx, made.Object, "second", []byte("data\n"), 0o600)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	g := s.Guest()
+	s.SetExports(dir, fmt.Sprintf("version = 0\n[[export]]\npath = \"/home\"\nsquash = \"root\"\n[[export]]\npath = \"/pub\"\nread_only = true\nmachines = [%q]\n", g.Address()))
+	if _, err := g.Mount(ctx, kernelclient.MountOptions{Server: s.Host(), Port: harness.Port}); err == nil {
+		t.Error("the root was mounted, which is not exported")
+	}
+	at := func(export string) string {
+		mnt, err := g.Mount(ctx, kernelclient.MountOptions{Server: s.Host(), Port: harness.Port, Export: export})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return mnt
+	}
+	home, pub := at("/home"), at("/pub")
+	out := harness.RunScript(t, g, fmt.Sprintf(`
+cat %[2]s/file
+if touch %[2]s/new; then echo made a file in a read-only export; fi
+if rm -f %[2]s/file; then echo removed a file from a read-only export; fi
+if cat %[1]s/file; then echo read what is mode 0600 and belongs to root, though root is squashed; fi
+echo made > %[1]s/made
+stat -c '%%u %%g' %[1]s/made
+ls -ld %[1]s/.. >/dev/null
+mkdir %[1]s/d; mv %[1]s/made %[1]s/d/; cat %[1]s/d/made
+`, home, pub))
+	for _, want := range []string{
+		"data\n", "touch: cannot touch '" + pub + "/new': Read-only file system", "rm: cannot remove '" + pub + "/file': Read-only file system",
+		"cat: " + home + "/file: Permission denied", "\n65534 65534\nmade\n",
+	} {
+		if !strings.Contains(out, want) {
+			t.Errorf("it printed\n%s\nand not\n%s", out, want)
+		}
+	}
+	// Change it while it is mounted. The client caches the first file's attributes for a while.
+	s.SetExports(dir, "version = 1\n[[export]]\npath = \"/home\"\n[[export]]\npath = \"/pub\"\n")
+	harness.RunScript(t, g, fmt.Sprintf("echo now > %[2]s/new; cat %[1]s/second >/dev/null", home, pub))
+	s.AwaitEqualRoots(dir)
+}

@@ -1,0 +1,106 @@
+package e2e
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kernelclient"
+	"bfsd/internal/test/prereq"
+	"bfsd/internal/test/testbin"
+	"bfsd/internal/test/tier"
+)
+
+// The printed command needs no options, and the client chooses version 4.1 by itself.
+func TestAMountNeedsNoOptions(t *testing.T) {
+	tier.Long(t)
+	s := harness.NewSite(t)
+	srv := s.Start("plain", "--nfs", net.JoinHostPort(s.Host(), "12049"))
+	command := regexp.MustCompile(`mount -t nfs .* /mnt\n`).FindString(srv.Output.String())
+	if command != "mount -t nfs "+s.Host()+":/ /mnt\n" {
+		t.Fatalf("it prints %q", command)
+	}
+	out := harness.RunScript(t, s.Guest(), "mkdir /mnt/plain\n"+strings.Replace(command, "/mnt", "/mnt/plain", 1)+`
+echo hello >/mnt/plain/file
+grep ' /mnt/plain ' /proc/mounts
+umount /mnt/plain`)
+	if !strings.Contains(out, "vers=4.1") {
+		t.Errorf("the mount is %s", out)
+	}
+}
+
+// inBackground is a script that starts a server in a guest, and waits until it is ready.
+func inBackground(command string) string {
+	return command + ` >/mnt/server.log 2>&1 &
+until grep -qx ready /mnt/server.log; do
+  kill -0 $! || { cat /mnt/server.log; exit 1; }
+  sleep 0.1
+done
+`
+}
+
+// plainMount is a script that mounts the server of the guest itself on /mnt/own.
+const plainMount = "mkdir /mnt/own; mount -t nfs 127.0.0.1:/ /mnt/own; grep ' /mnt/own .*vers=4.1' /proc/mounts\n"
+
+// machineOf boots a machine that runs bfsd itself, and neither rpcbind nor rpc.statd.
+func machineOf(t *testing.T, s *harness.Site, kind kernelclient.Kind) (g *kernelclient.Guest, binary string) {
+	t.Helper()
+	prereq.Kernel(t, kind.Available())
+	binary = testbin.Bfsd(t)
+	g, err := s.Network.StartGuest(t.Context(), kernelclient.GuestOptions{Kind: kind, Modules: []string{"nfsv4"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = g.Close() }) // with its servers
+	return g, binary
+}
+
+// The README's first mount works with Linux 6.1 and with the newest kernel.
+func TestUpIsMountedOnItsOwnMachine(t *testing.T) {
+	if os.Getenv("BFSD_LONG_TESTS") == "" {
+		t.Skip("runs a cluster on an emulated processor: set BFSD_LONG_TESTS")
+	}
+	for name, kind := range map[string]kernelclient.Kind{"Linux 6.1": kernelclient.UML, "the newest kernel": kernelclient.VM} {
+		t.Run(name, func(t *testing.T) {
+			g, binary := machineOf(t, harness.NewSite(t), kind)
+			t.Log(harness.RunScript(t, g, inBackground(binary+" up --dir /mnt/data")+plainMount+
+				"echo hello >/mnt/own/file; flock /mnt/own/file grep -x hello /mnt/own/file; umount /mnt/own; uname -r"))
+		})
+	}
+}
+
+// Two machines, with Linux 6.1 and with the newest kernel, mount their own gateways without options. Their locks exclude each other.
+func TestLocksThroughEachMachinesOwnGateway(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	c := initLabCluster(t, 4, []string{"--gateways", "site,a,b"})
+	var machines []*lockClient
+	for i, kind := range []kernelclient.Kind{kernelclient.UML, kernelclient.VM} {
+		g, binary := machineOf(t, c.Site, kind)
+		key := filepath.Join(c.dir, fmt.Sprint("gateway-", 101+i), "key")
+		harness.RunScript(t, g, "cp "+key+" /mnt/key\n"+inBackground(binary+" gateway --config "+filepath.Join(c.dir, "cluster.toml")+" --key /mnt/key")+plainMount)
+		machines = append(machines, &lockClient{Guest: g, t: t, version: 4, mnt: "/mnt/own"})
+	}
+	for _, kind := range []string{"fcntl", "flock"} {
+		ex := lockRequest{File: kind, Kind: kind, Type: unix.F_WRLCK}
+		for i, holder := range machines {
+			waiter := machines[1-i]
+			if !holder.ask(t, ex).Held || waiter.ask(t, ex).Held {
+				t.Fatalf("%s of machine %d: not granted, or granted to both", kind, i)
+			}
+			done := waiter.later(t, ex)
+			waits(t, done)
+			holder.free(t, kind, kind)
+			granted(t, done, time.Minute)
+			waiter.free(t, kind, kind)
+		}
+	}
+}

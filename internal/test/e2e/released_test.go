@@ -1,0 +1,226 @@
+package e2e
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"bfsd/internal/nfsclient"
+	"bfsd/internal/test/harness"
+	"bfsd/internal/test/loopback"
+	"bfsd/internal/test/prereq"
+	"bfsd/nfs/nfs3"
+)
+
+// BFSD_RELEASED_COMMIT names a directory of a cluster that a release has made, with the keys of all members. Beside it are backup.tar,
+// listing.txt and perhaps policy.toml: a backup of the cluster, its files as a mount showed them, and its export policy. A release with
+// snapshots adds snapshots.json, listing-NAME.txt for each, and quotas.txt.
+
+var addressInConfig = regexp.MustCompile(`(?m)^((?:peer|nfs|status) = ')[0-9.]+:`)
+
+// copyReleased copies a released cluster, whose replicas get another address.
+func copyReleased(t testing.TB, released, dir, host string) {
+	t.Helper()
+	if err := os.CopyFS(dir, os.DirFS(released)); err != nil {
+		t.Fatal(err)
+	}
+	err := filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
+		if err != nil || e.IsDir() {
+			return err
+		}
+		return os.Chmod(path, 0o600)
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	file := filepath.Join(dir, "cluster.toml")
+	toml, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(file, addressInConfig.ReplaceAll(toml, []byte("${1}"+host+":")), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// pythonBytes writes a string as Python writes bytes, without the b.
+func pythonBytes(s string) string {
+	quote := byte('\'')
+	if strings.Contains(s, "'") && !strings.Contains(s, `"`) {
+		quote = '"'
+	}
+	b := []byte{quote}
+	for _, c := range []byte(s) {
+		switch {
+		case c == quote || c == '\\':
+			b = append(b, '\\', c)
+		case c == '\n':
+			b = append(b, `\n`...)
+		case c == '\t':
+			b = append(b, `\t`...)
+		case c == '\r':
+			b = append(b, `\r`...)
+		case c < ' ' || c > '~':
+			b = fmt.Appendf(b, `\x%02x`, c)
+		default:
+			b = append(b, c)
+		}
+	}
+	return string(append(b, quote))
+}
+
+// list describes a file and everything below it, one line each: type, mode, owner, links, size, mtime, what it holds, path.
+func list(t *testing.T, c *nfsclient.Client, node nfs3.FH, a *nfs3.Fattr, path string) []string {
+	t.Helper()
+	size, content := "-", "-"
+	var below []string
+	switch a.Type {
+	case nfs3.TypeReg:
+		data, err := c.ReadFile(t.Context(), node)
+		if err != nil {
+			t.Fatalf("%s: %v", path, err)
+		}
+		size, content = fmt.Sprint(a.Size), fmt.Sprintf("%x", sha256.Sum256(data))
+	case nfs3.TypeSymlink:
+		link, err := c.ReadLink(t.Context(), node)
+		if err != nil {
+			t.Fatalf("%s: %v", path, err)
+		}
+		size, content = fmt.Sprint(a.Size), "->"+pythonBytes(link.Target)
+	case nfs3.TypeBlock, nfs3.TypeChar:
+		content = fmt.Sprintf("dev%d,%d", a.Rdev.Major, a.Rdev.Minor)
+	case nfs3.TypeDir:
+		entries, err := c.ReadDirAll(t.Context(), node)
+		if err != nil {
+			t.Fatalf("%s: %v", path, err)
+		}
+		for _, e := range entries {
+			if e.Name == "." || e.Name == ".." {
+				continue
+			}
+			found, err := c.Lookup(t.Context(), node, e.Name)
+			if err != nil {
+				t.Fatalf("%s/%s: %v", path, e.Name, err)
+			}
+			below = append(below, list(t, c, found.Object, found.Attr, strings.TrimPrefix(path+"/"+e.Name, "./"))...)
+		}
+	case nfs3.TypeSocket, nfs3.TypeFIFO: // the attributes are all there is
+	}
+	letter := map[nfs3.FileType]string{
+		nfs3.TypeReg: "-", nfs3.TypeDir: "d", nfs3.TypeBlock: "b", nfs3.TypeChar: "c", nfs3.TypeSymlink: "l", nfs3.TypeSocket: "s", nfs3.TypeFIFO: "p",
+	}[a.Type]
+	mtime := uint64(a.Mtime.Sec)*1e9 + uint64(a.Mtime.Nsec)
+	return append(below, fmt.Sprintf("%s %04o %d:%d %d %s %d %s %s", letter, a.Mode, a.UID, a.GID, a.Nlink, size, mtime, content, pythonBytes(path)))
+}
+
+// release is what a released version has stored and shown.
+type release struct{ dir string }
+
+// file returns the content of a file beside the cluster, or "" if the release has none.
+func (r release) file(t *testing.T, name string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(r.dir, "..", name))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		t.Fatal(err)
+	}
+	return strings.TrimSpace(string(text))
+}
+
+// compareFiles compares a directory and everything below it with one of the release's listings.
+func (r release) compareFiles(t *testing.T, c *nfsclient.Client, dir nfs3.FH, listing string) {
+	t.Helper()
+	attr, err := c.GetAttr(t.Context(), dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	want, got := strings.Split(r.file(t, listing), "\n"), list(t, c, dir, &attr.Attr, ".")
+	slices.Sort(want)
+	slices.Sort(got)
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("%s (-then +now):\n%s", listing, diff)
+	}
+}
+
+// snapshotList is the part of bfsd snapshot list --json that every later release must repeat.
+type snapshotList struct {
+	Bytes     uint64
+	Schedule  map[string]uint64
+	Snapshots []struct {
+		Name      string
+		TakenMs   uint64 `json:"taken_ms"`
+		Bytes     uint64
+		Scheduled bool
+	}
+}
+
+func (r release) compareSnapshots(t *testing.T, c *nfsclient.Client, root nfs3.FH, listed string) {
+	t.Helper()
+	var want, got snapshotList
+	if err := errors.Join(json.Unmarshal([]byte(r.file(t, "snapshots.json")), &want), json.Unmarshal([]byte(listed), &got)); err != nil {
+		t.Fatal(err)
+	}
+	if diff := cmp.Diff(want, got); diff != "" || len(want.Snapshots) == 0 {
+		t.Errorf("the list of %d snapshots (-then +now):\n%s", len(want.Snapshots), diff)
+	}
+	for _, snapshot := range want.Snapshots {
+		dir := root
+		for _, name := range []string{".snapshot", snapshot.Name} {
+			found, err := c.Lookup(t.Context(), dir, name)
+			if err != nil {
+				t.Fatalf("looking up %s: %v", name, err)
+			}
+			dir = found.Object
+		}
+		r.compareFiles(t, c, dir, "listing-"+snapshot.Name+".txt")
+	}
+}
+
+// compare starts the cluster in dir, and compares it with what the release has shown.
+func (r release) compare(t *testing.T, dir string) {
+	t.Helper()
+	s, file := harness.Local(t), filepath.Join(dir, "cluster.toml")
+	_, addr := harness.StartUp(s, dir)
+	root, c := harness.MountLibrary(t, addr)
+	r.compareFiles(t, c, root, "listing.txt")
+	if then, now := r.file(t, "policy.toml"), s.Run("export-policy", "show", "--config", file); !strings.Contains(now, then) {
+		t.Errorf("the exports are\n%s\nand were\n%s", now, then)
+	}
+	if r.file(t, "snapshots.json") == "" {
+		return
+	}
+	r.compareSnapshots(t, c, root, s.Run("snapshot", "list", "--json", "--config", file))
+	if then, now := r.file(t, "quotas.txt"), strings.TrimSpace(s.Run("quota", "show", "--config", file)); now != then {
+		t.Errorf("the quotas are\n%s\nand were\n%s", now, then)
+	}
+}
+
+// Every later release opens what an earlier one has stored, whole: a cluster's directory, and a backup.
+func TestWhatAReleaseStoredOpensWhole(t *testing.T) {
+	t.Parallel()
+	for commit := range releases {
+		t.Run(commit, func(t *testing.T) {
+			r := release{os.Getenv("BFSD_RELEASED_" + commit)}
+			if r.dir == "" {
+				prereq.Skip(t, "the data of the releases (../shared/released)", nil)
+			}
+			t.Run("cluster", func(t *testing.T) {
+				dir := filepath.Join(t.TempDir(), "cluster")
+				copyReleased(t, r.dir, dir, loopback.Host())
+				r.compare(t, dir)
+			})
+			t.Run("backup", func(t *testing.T) {
+				r.compare(t, harness.ImportCluster(t, filepath.Join(r.dir, "..", "backup.tar"), "--trust", filepath.Join(r.dir, "cluster.toml")))
+			})
+		})
+	}
+}

@@ -1,0 +1,321 @@
+package e2e
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"log/slog"
+	"net"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"bfsd/fsstate"
+	"bfsd/internal/nfsclient"
+	"bfsd/internal/test/harness"
+	"bfsd/internal/test/testbin"
+	"bfsd/internal/test/tier"
+	"bfsd/nfs/nfs3"
+	"bfsd/replica/auth"
+	"bfsd/replica/transport"
+	"bfsd/replica/wire"
+)
+
+// steadyTime is how long writes must go on without a stop of more than pauseMax in each phase of the upgrade. A stop on a busy machine
+// only makes the phase longer; stops that repeat never let it end.
+const steadyTime = 3 * time.Second
+
+// partialClient is a faulty client with a real key. It keeps sending requests whose MACs convince only some replicas (the "big MAC"
+// attack, Clement et al., NSDI '09).
+type partialClient struct {
+	id     wire.ClientID
+	keys   *auth.Keyring
+	links  *transport.Transport
+	n      int
+	number uint64
+}
+
+// startPartialClient lets the holder of a key attack until the test ends.
+func (u *upgradeSite) startPartialClient(keyFile string) {
+	u.T.Helper()
+	identity, err := auth.ReadKeyFile(keyFile, nil)
+	if err != nil {
+		u.T.Fatal(err)
+	}
+	keys, err := u.cluster.Keyring(identity)
+	if err != nil {
+		u.T.Fatal(err)
+	}
+	links, err := transport.New(transport.Config{
+		Self: identity.Principal, Keys: keys, Peers: transport.Peers(u.cluster, identity.Principal), Dial: u.Network.Dial,
+		Handler: func(wire.Principal, []byte) {}, Log: slog.New(slog.DiscardHandler),
+	})
+	if err != nil {
+		u.T.Fatal(err)
+	}
+	links.Start()
+	c := &partialClient{id: wire.ClientID(identity.Principal.ID), keys: keys, links: links, n: u.cluster.N()}
+	numbers, err := wire.NumbersOf(keys.KeyNumber(c.id))
+	if err != nil {
+		u.T.Fatal(err)
+	}
+	c.number = numbers.At(time.Now().UnixNano())
+	ctx, cancel := context.WithCancel(context.WithoutCancel(u.T.Context()))
+	var ended sync.WaitGroup
+	ended.Go(func() {
+		pace := time.NewTicker(20 * time.Millisecond)
+		defer pace.Stop()
+		for ctx.Err() == nil {
+			<-pace.C
+			if err := c.attack(); err != nil {
+				u.T.Error("authenticating a request:", err)
+				return
+			}
+		}
+	})
+	u.T.Cleanup(func() {
+		cancel()
+		ended.Wait()
+		links.Close()
+	})
+}
+
+// attack sends each replica, as if it were the primary, a request that convinces it and up to 2f others. Each has a slot for its own
+// requests, so whichever is the primary, or becomes it, has one to propose.
+func (c *partialClient) attack() error {
+	c.number++
+	friends := int(c.number % 3)
+	size := 100
+	if c.number/3%4 == 0 {
+		size = 20 << 10 // a large request, which its proposal does not contain
+	}
+	op := fsstate.EncodeOp(&fsstate.Op{Args: &fsstate.Write{Data: make([]byte, size)}}) // to no file
+	for target := range c.n {
+		r := wire.NewRequest(c.id, wire.Slot(target), c.number, 0, 0, op)
+		if err := auth.Authenticate(c.keys, r, c.n); err != nil {
+			return err
+		}
+		convinced := func(i int) bool { return (i-target+c.n)%c.n <= friends }
+		for i := range r.Auth {
+			if !convinced(i) {
+				r.Auth[i][0]++
+			}
+		}
+		frame := wire.Encode(r)
+		for i := range c.n {
+			if convinced(i) {
+				c.links.Send(wire.Principal{Role: wire.RoleReplica, ID: uint32(i)}, bytes.Clone(frame))
+			}
+		}
+	}
+	return nil
+}
+
+// steadyWriter appends records of one size to a file.
+type steadyWriter struct {
+	file  nfs3.FH
+	size  int
+	every time.Duration
+	calls []writeCall // acknowledged
+}
+
+type writeCall struct{ began, ended time.Time }
+
+func (w *steadyWriter) record(i int) []byte {
+	return bytes.Repeat(fmt.Appendf(nil, "%08d", i), w.size/8)
+}
+
+// steadyWrites is a load of small and large writes.
+type steadyWrites struct {
+	t       *testing.T
+	c       *nfsclient.Client
+	cancel  context.CancelFunc
+	ended   sync.WaitGroup
+	mu      sync.Mutex // for the writers' calls
+	writers []*steadyWriter
+}
+
+func (u *upgradeSite) startSteadyWrites(t *testing.T) *steadyWrites {
+	t.Helper()
+	l := &steadyWrites{t: t, c: u.Library(net.JoinHostPort(u.Host(), strconv.Itoa(harness.Port)))}
+	root, err := l.c.Mount(t.Context(), "/")
+	if err != nil {
+		t.Fatal(err)
+	}
+	const small, large = 64, 24 << 10 // large ones are not part of their proposals
+	for i, size := range []int{small, small, small, large} {
+		w := &steadyWriter{size: size, every: 10 * time.Millisecond}
+		if size == large {
+			w.every = 50 * time.Millisecond
+		}
+		if w.file, err = l.c.WriteFile(t.Context(), root, fmt.Sprint("steady-", i), nil, 0o644); err != nil {
+			t.Fatal(err)
+		}
+		l.writers = append(l.writers, w)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	l.cancel = cancel
+	for _, w := range l.writers {
+		l.ended.Go(func() { l.write(ctx, w) })
+	}
+	return l
+}
+
+func (l *steadyWrites) write(ctx context.Context, w *steadyWriter) {
+	pace := time.NewTicker(w.every)
+	defer pace.Stop()
+	for i := 0; ctx.Err() == nil; i++ {
+		<-pace.C
+		call := writeCall{began: time.Now()}
+		if _, err := l.c.Write(l.t.Context(), w.file, uint64(i*w.size), w.record(i), nfs3.FileSync); err != nil {
+			l.t.Errorf("write %d of %d bytes: %v", i, w.size, err)
+			return
+		}
+		call.ended = time.Now()
+		l.mu.Lock()
+		w.calls = append(w.calls, call)
+		l.mu.Unlock()
+	}
+}
+
+// during returns the number of calls that each writer began in an interval, and the longest one.
+func (l *steadyWrites) during(from, to time.Time) (calls []int, longest time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, w := range l.writers {
+		n := 0
+		for _, call := range w.calls {
+			if !call.began.Before(from) && call.began.Before(to) {
+				n++
+				longest = max(longest, call.ended.Sub(call.began))
+			}
+		}
+		calls = append(calls, n)
+	}
+	return calls, longest
+}
+
+func sum(calls []int) (n int) {
+	for _, c := range calls {
+		n += c
+	}
+	return n
+}
+
+// goOn waits until each writer has made at least this many calls in an interval, none of them longer than a limit.
+func (l *steadyWrites) goOn(interval time.Duration, least int, limit time.Duration) {
+	l.t.Helper()
+	began := time.Now()
+	var calls []int
+	var longest time.Duration
+	harness.Await(l.t, "steady writes", func() bool {
+		now := time.Now()
+		calls, longest = l.during(now.Add(-interval), now)
+		return now.Sub(began) >= interval && slices.Min(calls) >= least && longest <= limit
+	}, func() string {
+		return fmt.Sprintf("%v calls in the last %v, the longest of %v", calls, interval, longest)
+	})
+}
+
+// stop ends the load and compares the files with the acknowledged writes.
+func (l *steadyWrites) stop() {
+	l.t.Helper()
+	l.cancel()
+	l.ended.Wait()
+	for i, w := range l.writers {
+		got, err := l.c.ReadFile(l.t.Context(), w.file)
+		if err != nil {
+			l.t.Fatal(err)
+		}
+		var want []byte
+		for i := range w.calls {
+			want = append(want, w.record(i)...)
+		}
+		if !bytes.Equal(got, want) {
+			l.t.Errorf("file %d differs from its %d acknowledged writes", i, len(w.calls))
+		}
+	}
+}
+
+// accusation matches metrics of faults that no correct replica commits.
+var accusation = regexp.MustCompile(`(?m)^bfsd_suspicions_total\{.*what="(equivocation|bad_new_view|bad_proposal|bad_choice|diverging_checkpoint)"\} [1-9].*$`)
+
+// checkAccusations reports what a replica says against others, all of which are correct.
+func (u *upgradeSite) checkAccusations(id int) {
+	u.T.Helper()
+	for _, line := range accusation.FindAllString(u.metrics(id), -1) {
+		u.T.Errorf("replica %d accuses a correct one: %s", id, line)
+	}
+}
+
+// A cluster of release 0.2 is upgraded one replica at a time, while a faulty client makes every primary propose requests that too few
+// others can authenticate. The releases have different ways out of that, and mixed groups must find one, too.
+func TestAnUpgradeGoesOnDespitePartialMACs(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	const commit = "22e4d6d"
+	u := &upgradeSite{Site: harness.NewSite(t), dir: filepath.Join(t.TempDir(), "cluster")}
+	old := testbin.Commit(t, commit)
+	next := testbin.Bfsd(t)
+	u.releasedCluster(old, commit)
+	for i := range 4 {
+		u.running = append(u.running, u.replica(old, i))
+	}
+	all := slices.Clone(u.running)
+	u.wait()
+	u.startGateway(old)
+	load := u.startSteadyWrites(t)
+	u.startPartialClient(filepath.Join(u.dir, "operator-102", "key"))
+
+	type phase struct {
+		name     string
+		from, to time.Time
+	}
+	var phases []phase
+	during := func(name string, do func()) {
+		p := phase{name: name, from: time.Now()}
+		do()
+		p.to = time.Now()
+		phases = append(phases, p)
+	}
+	start := func(id int) {
+		u.checkAccusations(id)
+		u.running[id].Stop()
+		u.running[id] = u.replica(next, id)
+		all = append(all, u.running[id])
+		u.wait(strconv.Itoa(id))
+	}
+	for upgraded := range 5 {
+		if upgraded > 0 {
+			during(fmt.Sprint("upgrade of replica ", upgraded-1), func() { start(upgraded - 1) })
+		}
+		if upgraded == 2 {
+			during("restart of an upgraded replica", func() { start(0) })
+		}
+		during(fmt.Sprintf("%d old, %d new", 4-upgraded, upgraded), func() { load.goOn(steadyTime, 5, pauseMax) })
+	}
+	u.bfsd("snapshot create upgraded") // the files of the old release go into it, under load
+	load.goOn(steadyTime, 5, pauseMax)
+	load.stop()
+	for _, p := range phases {
+		calls, longest := load.during(p.from, p.to)
+		seconds := p.to.Sub(p.from).Seconds()
+		logFault(t, "partial MACs, "+p.name, 4, "longest_pause_ms", longest.Milliseconds(), "calls_per_s", int(float64(sum(calls))/seconds), "seconds", int(seconds))
+	}
+	u.AwaitEqualRoots(u.dir)
+	for i := range u.running {
+		u.checkAccusations(i)
+	}
+	for _, s := range all {
+		for _, bad := range []string{"bad log record", "panic", "equivocation", "state differs from stable checkpoint"} {
+			if strings.Contains(s.Output.String(), bad) {
+				t.Errorf("%v says %q:\n%s", s.Cmd.Args, bad, s.Output)
+			}
+		}
+	}
+}

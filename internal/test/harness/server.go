@@ -1,0 +1,131 @@
+package harness
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"os/exec"
+	"sync"
+	"syscall"
+	"time"
+)
+
+// Server is a running bfsd process.
+type Server struct {
+	site   *Site
+	Cmd    *exec.Cmd
+	Output *Buffer
+	Ready  chan struct{} // it has printed "ready"
+	Ended  chan struct{}
+	Err    error
+}
+
+// Launch runs a bfsd process until the test ends.
+func (s *Site) Launch(cmd *exec.Cmd) *Server {
+	s.T.Helper()
+	srv := &Server{site: s, Cmd: cmd, Output: &Buffer{}, Ready: make(chan struct{}), Ended: make(chan struct{})}
+	cmd.Stdout, cmd.Stderr = io.MultiWriter(srv.Output, &LineWatch{Line: "ready", Seen: srv.Ready}), srv.Output
+	if err := cmd.Start(); err != nil {
+		s.T.Fatalf("starting %v: %v", cmd.Args, err)
+	}
+	go func() {
+		srv.Err = cmd.Wait()
+		close(srv.Ended)
+	}()
+	s.T.Cleanup(func() {
+		srv.Stop()
+		if s.T.Failed() {
+			s.T.Logf("%v said:\n%s", cmd.Args, srv.Output)
+		}
+	})
+	return srv
+}
+
+// Start runs a bfsd process until the test ends, and returns once it is ready.
+func (s *Site) Start(args ...string) *Server {
+	s.T.Helper()
+	srv := s.Launch(s.Command(context.WithoutCancel(s.T.Context()), args...))
+	select {
+	case <-srv.Ready:
+	case <-srv.Ended:
+		s.T.Fatalf("bfsd %v ended before it was ready (%v):\n%s", args, srv.Err, srv.Output)
+	case <-time.After(Patience):
+		s.T.Fatalf("bfsd %v was not ready after %v:\n%s", args, Patience, srv.Output)
+	}
+	return srv
+}
+
+// LineWatch closes a channel when a given line is written.
+type LineWatch struct {
+	Line string
+	Seen chan struct{}
+	done bool
+	part []byte
+}
+
+func (w *LineWatch) Write(p []byte) (int, error) {
+	if w.done {
+		return len(p), nil
+	}
+	w.part = append(w.part, p...)
+	for {
+		line, rest, whole := bytes.Cut(w.part, []byte("\n"))
+		if !whole {
+			return len(p), nil
+		}
+		w.part = rest
+		if string(line) == w.Line {
+			w.done, w.part = true, nil
+			close(w.Seen)
+			return len(p), nil
+		}
+	}
+}
+
+// Stop sends SIGTERM and waits; the test fails if the process does not end cleanly.
+func (srv *Server) Stop() {
+	select {
+	case <-srv.Ended:
+		return
+	default:
+	}
+	_ = srv.Cmd.Process.Signal(syscall.SIGTERM) // the process may just have ended; ended tells
+	select {
+	case <-srv.Ended:
+		if srv.Err != nil {
+			srv.site.T.Errorf("bfsd ended with %v:\n%s", srv.Err, srv.Output)
+		}
+	case <-time.After(Patience):
+		_ = srv.Cmd.Process.Kill()
+		<-srv.Ended
+		srv.site.T.Errorf("bfsd did not end %v after SIGTERM:\n%s", Patience, srv.Output)
+	}
+}
+
+// Kill ends a process like a crash of its machine.
+func (srv *Server) Kill() {
+	srv.site.T.Helper()
+	if err := srv.Cmd.Process.Kill(); err != nil {
+		srv.site.T.Fatal(err)
+	}
+	<-srv.Ended
+	srv.Err = nil // as it was told to
+}
+
+// Buffer is a buffer that a process writes while the test reads.
+type Buffer struct {
+	mu  sync.Mutex
+	buf bytes.Buffer
+}
+
+func (b *Buffer) Write(p []byte) (int, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.buf.Write(p)
+}
+
+func (b *Buffer) String() string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.buf.String()
+}

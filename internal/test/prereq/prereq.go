@@ -1,0 +1,77 @@
+// Package prereq skips tests that cannot run on this machine, in a form that make test sums up in its last line.
+package prereq
+
+import (
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+)
+
+// Lacks begins the message of such a skip. The name of the missing thing follows, then perhaps ": " and details.
+const Lacks = "this machine lacks "
+
+// unpacked holds the programs that .ci/deps takes from packages which would start a service if it installed them.
+const unpacked = "/var/cache/bfsd-tests/bin"
+
+// Program returns the path of a program. If there is none, it skips the test; with CI=true it fails it.
+func Program(t testing.TB, name string) string {
+	t.Helper()
+	for _, candidate := range []string{name, filepath.Join(unpacked, name)} {
+		if path, err := exec.LookPath(candidate); err == nil {
+			return path
+		}
+	}
+	Installed(t, name, exec.ErrNotFound)
+	return ""
+}
+
+// Installed skips the test if err says that something is missing which make deps installs. With CI=true it fails it.
+func Installed(t testing.TB, what string, err error) {
+	t.Helper()
+	if err == nil {
+		return
+	}
+	if os.Getenv("CI") == "true" {
+		t.Fatalf("%s%s: %v. With CI=true no test may skip itself for that: run make deps", Lacks, what, err)
+	}
+	Skip(t, what, err)
+}
+
+// Root skips the test for other users.
+func Root(t testing.TB) {
+	t.Helper()
+	if os.Geteuid() != 0 {
+		Skip(t, "root", nil)
+	}
+}
+
+// Skip skips the test for lack of something that cannot be installed, such as a right. cause may be nil.
+func Skip(t testing.TB, what string, cause error) {
+	t.Helper()
+	// Go reuses a package's result while the variables that it has read stay the same. make changes this one each time, so that
+	// the test runs as soon as the machine can run it.
+	_ = os.Getenv("BFSD_TEST_RUN")
+	if cause == nil {
+		t.Skip(Lacks + what)
+	}
+	t.Skipf("%s%s: %v", Lacks, what, cause)
+}
+
+// Kernel skips the test if err says that this machine cannot make network namespaces or run kernel clients. With
+// BFSD_REQUIRE_KERNEL_CLIENT it fails the test.
+func Kernel(t testing.TB, err error) {
+	t.Helper()
+	switch {
+	case err == nil:
+	case os.Getenv("BFSD_REQUIRE_KERNEL_CLIENT") != "":
+		t.Fatal(err)
+	case os.Geteuid() != 0:
+		Skip(t, "root", err)
+	case errors.Is(err, os.ErrPermission):
+		Skip(t, "a privileged container", err)
+	default:
+		Installed(t, "the packages for kernel mounts", err)
+	}
+}

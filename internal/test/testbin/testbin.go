@@ -1,0 +1,139 @@
+// Package testbin builds bfsd for tests. Each variant has one place below bin/test, so all packages share one build, and Go links
+// it again only if the sources have changed.
+package testbin
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime/debug"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+
+	"bfsd/internal/test/prereq"
+)
+
+// Variant describes a build. The zero value is the program as users build it, plus the build tags of the running test.
+type Variant struct {
+	Race    bool   // with the race detector
+	Tag     string // a further build tag
+	Release string // what bfsd version prints
+}
+
+// Bfsd returns the path of the program as users build it.
+func Bfsd(t testing.TB) string {
+	t.Helper()
+	return Build(t, Variant{})
+}
+
+// Build returns the path of a variant. BFSD_BINARY stands in for the plain one: make test sets it, and so can a benchmark.
+func Build(t testing.TB, v Variant) string {
+	t.Helper()
+	tags := strings.Trim(ownTags()+","+v.Tag, ",")
+	if path := os.Getenv("BFSD_BINARY"); path != "" && v == (Variant{}) && tags == "" {
+		return path
+	}
+	name, cgo, args := cmp.Or(tags, "plain"), "CGO_ENABLED=0", []string{"build", "-tags", tags}
+	if v.Race {
+		name, cgo, args = name+"-race", "CGO_ENABLED=1", append(args, "-race")
+	}
+	if v.Release != "" {
+		name, args = name+"-"+v.Release, append(args, "-ldflags", "-X main.release="+v.Release)
+	}
+	return once(t, name, func(root, path string) error {
+		return run(root, cgo, append(args, "-o", path, "./cmd/bfsd")...)
+	})
+}
+
+// Commit returns the path of the program as of a commit. It skips the test in a clone that lacks the commit.
+func Commit(t testing.TB, commit string) string {
+	t.Helper()
+	git := prereq.Program(t, "git")
+	if exec.CommandContext(t.Context(), git, "cat-file", "-e", commit+"^{commit}").Run() != nil {
+		prereq.Skip(t, "the history (git fetch --unshallow)", nil)
+	}
+	return once(t, commit, func(root, path string) error {
+		source := t.TempDir()
+		unpack := exec.CommandContext(t.Context(), "sh", "-c", `git -C "$1" archive "$2" | tar -x -C "$3"`, "sh", root, commit, source)
+		if out, err := unpack.CombinedOutput(); err != nil {
+			return fmt.Errorf("%w: %s", err, out)
+		}
+		// Without -trimpath the results would depend on the directory, and Go would compile everything anew each time.
+		return run(source, "CGO_ENABLED=0", "build", "-trimpath", "-buildvcs=false", "-o", path, "./cmd/bfsd")
+	})
+}
+
+// built maps the name of a variant to the function that builds it once in this process.
+var built sync.Map
+
+func once(t testing.TB, name string, build func(root, path string) error) string {
+	t.Helper()
+	first, _ := built.LoadOrStore(name, sync.OnceValues(func() (string, error) { return buildAlone(name, build) }))
+	path, err := first.(func() (string, error))()
+	if err != nil {
+		t.Fatalf("building bfsd (%s): %v", name, err)
+	}
+	return path
+}
+
+// buildAlone locks the variant's directory, because the tests of several packages run at the same time.
+func buildAlone(name string, build func(root, path string) error) (string, error) {
+	root, err := moduleRoot()
+	if err != nil {
+		return "", err
+	}
+	dir := filepath.Join(root, "bin", "test", name)
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return "", err
+	}
+	lock, err := os.Open(dir)
+	if err != nil {
+		return "", err
+	}
+	defer lock.Close()
+	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
+		return "", err
+	}
+	path := filepath.Join(dir, "bfsd")
+	return path, build(root, path)
+}
+
+// started is the directory of the package under test. Tests may leave it later.
+var started, errStarted = os.Getwd()
+
+func moduleRoot() (string, error) {
+	if errStarted != nil {
+		return "", errStarted
+	}
+	for dir := started; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
+			return dir, nil
+		}
+	}
+	return "", fmt.Errorf("%s is not in the source tree", started)
+}
+
+func run(dir, env string, args ...string) error {
+	cmd := exec.Command("go", args...) //nolint:noctx // other tests share the result, so the end of one must not stop the build
+	cmd.Dir, cmd.Env = dir, append(os.Environ(), env)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("%w\n%s", err, out)
+	}
+	return nil
+}
+
+// ownTags returns the build tags of the running test.
+func ownTags() string {
+	if info, ok := debug.ReadBuildInfo(); ok {
+		for _, s := range info.Settings {
+			if s.Key == "-tags" {
+				return s.Value
+			}
+		}
+	}
+	return ""
+}
