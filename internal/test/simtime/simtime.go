@@ -1,18 +1,19 @@
 // Package simtime runs a test of several replicas in simulated time (testing/synctest). Timeouts then cost nothing, and a busy
 // machine makes no call late. Time stands still while a goroutine waits for a socket, so such a test gets a network in memory. It
-// has no faults and no delays: package replica/world has those.
+// has no faults: package replica/world has those.
 package simtime
 
 import (
 	"context"
-	"io"
 	"log/slog"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"syscall"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"bfsd/replica/auth"
 	"bfsd/replica/client"
@@ -29,7 +30,10 @@ func Test(t *testing.T, f func(*testing.T)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		networks.Store(t, &network{})
-		t.Cleanup(func() { networks.Delete(t) })
+		t.Cleanup(func() {
+			networks.Delete(t)
+			time.Sleep(time.Second) // for what is still on the lines: time stops when the test has ended
+		})
 		f(t)
 	})
 }
@@ -76,7 +80,6 @@ func (n *network) dial(ctx context.Context, addr string) (net.Conn, error) {
 		return nil, refused
 	}
 	l := found.(*listener)
-	// A pipe has no buffer, so two ends that both write first would wait for each other. The copies between two pipes hold some bytes.
 	caller, left := net.Pipe()
 	right, server := net.Pipe()
 	go relay(left, right)
@@ -93,10 +96,33 @@ func (n *network) dial(ctx context.Context, addr string) (net.Conn, error) {
 	}
 }
 
+// delay is how long bytes take. Without one, a test that calls again and again would keep all timers from firing.
+const delay = time.Millisecond
+
+// relay is one direction of the line between two pipes, which have no buffers of their own.
 func relay(to, from net.Conn) {
-	_, _ = io.Copy(to, from) // the ends learn of an error when their pipes close
-	to.Close()
-	from.Close()
+	type segment struct {
+		data []byte
+		due  time.Time
+	}
+	line := make(chan segment, 256)
+	go func() {
+		defer close(line)
+		for buf := make([]byte, 32<<10); ; {
+			n, err := from.Read(buf)
+			if err != nil {
+				return
+			}
+			line <- segment{slices.Clone(buf[:n]), time.Now().Add(delay)}
+		}
+	}()
+	defer to.Close()
+	for s := range line {
+		time.Sleep(time.Until(s.due))
+		if _, err := to.Write(s.data); err != nil {
+			from.Close() // its writer learns of the end, and the line runs empty
+		}
+	}
 }
 
 // conn gives a pipe a TCP address, by which the replicas count connections.
