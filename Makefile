@@ -27,11 +27,10 @@ PROGRAMS := ./bench/andrew ./bench/capacity ./bench/null ./deploy ./internal/tes
 RACED = $(filter-out $(PLAIN) $(PROGRAMS) ./cmd/bfsd,$(patsubst bfsd/%,./%,$(shell go list ./...)))
 
 # What the releases have stored, if it lies beside the source tree. Tests open it.
-RELEASED ?= $(abspath ../shared/released)
-ifneq ($(wildcard $(RELEASED)),)
-export BFSD_RELEASED_ee8dc4c ?= $(RELEASED)/data
-export BFSD_RELEASED_22e4d6d ?= $(RELEASED)/22e4d6d/data
-export BFSD_RELEASED_542be88 ?= $(RELEASED)/542be88/data
+ifneq ($(wildcard ../shared/released),)
+export BFSD_RELEASED_ee8dc4c ?= $(CURDIR)/../shared/released/data
+export BFSD_RELEASED_22e4d6d ?= $(CURDIR)/../shared/released/22e4d6d/data
+export BFSD_RELEASED_542be88 ?= $(CURDIR)/../shared/released/542be88/data
 endif
 
 .DEFAULT_GOAL := help
@@ -46,8 +45,9 @@ build: ## Build bin/bfsd, without cgo: that saves a quarter of the first build
 
 PREFIX ?= /usr/local
 
+# sudo make install may not find go. It then copies what make build has made.
 .PHONY: install
-install: build ## Copy bin/bfsd to PREFIX/bin (/usr/local/bin). For services, see deploy/README.md
+install: $(if $(shell command -v go),build) ## Copy bin/bfsd to PREFIX/bin (/usr/local/bin). For services, see deploy/README.md
 	install -D -m 0755 $(BIN) "$(DESTDIR)$(PREFIX)/bin/bfsd"
 
 .PHONY: release
@@ -76,7 +76,7 @@ deps: ## Install what the tests need beyond Go and gcc (Debian packages; as root
 define tier
 	@if [ "$$(id -u)" = 0 ] && command -v apt-get >/dev/null; then .ci/deps $(2) || echo "Going on without them."; fi
 	@rm -f bin/$@.*.json
-	@BFSD_BINARY=$(abspath $(BIN)) BFSD_TEST_RUN=$$(date +%s) $(MAKE) --no-print-directory --keep-going -j3 $(1); \
+	@BFSD_BINARY="$$(realpath $(BIN))" BFSD_TEST_RUN=$$(date +%s) $(MAKE) --no-print-directory --keep-going -j3 $(1); \
 		status=$$?; $(SUITE) report bin/$@.*.json && exit $$status
 endef
 
@@ -84,7 +84,8 @@ endef
 test: build ## The tests of every package, with the race detector and, as root, kernel mounts: up to 8 minutes
 	$(call tier,test-race test-programs test-plain)
 
-FIRST = $(GOTEST) --jsonfile bin/test.$(1).json -- -vet=off -exec $(CURDIR)/.ci/timed
+# The first tier has fixed seeds, also for the property tests.
+FIRST = RAPID_SEED=1 $(GOTEST) --jsonfile bin/test.$(1).json -- -vet=off -exec "'$(CURDIR)/.ci/timed'"
 
 .PHONY: test-race test-programs test-plain
 test-race:
@@ -102,7 +103,7 @@ test-plain:
 .PHONY: test-long
 test-long: build ## What make test leaves out (package tier), seeds from the commit, the benchmarks' short form and the fuzzers: 25 minutes
 	$(call tier,long-e2e long-race long-plain long-more,chromium)
-	$(BIN) sim --seeds 2000 --within 3m --from $$((16#$$(git rev-parse --short=7 HEAD)))
+	$(BIN) sim --seeds 2000 --within 3m --from $$((16#$$(git rev-parse --short=7 HEAD || echo 1)))
 	@$(MAKE) --no-print-directory bench-quick OBS=bin/observations
 	@$(MAKE) --no-print-directory fuzz FUZZTIME=3s
 
@@ -118,17 +119,18 @@ long-e2e:
 	@long=$$($(SUITE) long) && $(call LONG,e2e,./internal/test/e2e) -run "$$long"
 
 long-race:
-	@long=$$($(SUITE) long) && $(RACE) $(call LONG,race,$(filter-out $(PLAIN) $(PROGRAMS),$(WITH_LONG))) -race -run "$$long"
+	@long=$$($(SUITE) long) && $(RACE) $(call LONG,race,$(filter-out $(PLAIN) $(PROGRAMS),$(WITH_LONG))) -p 2 -race -run "$$long"
 
 long-plain:
 	@long=$$($(SUITE) long) && $(call LONG,plain,$(filter-out ./internal/test/e2e,$(filter $(PLAIN) $(PROGRAMS),$(WITH_LONG)))) -run "$$long"
 
 # BFSD_EVICT takes every page out of memory after each operation. Faulty replicas need a build tag. Two tests of cmd/bfsd read so much
-# that the race detector would take minutes.
+# that the race detector would take minutes. Two of internal/test/e2e need it in their replicas.
 long-more:
 	@BFSD_EVICT=1 $(call LONG,evict,./fsstate) -short -run .
 	@$(RACE) $(call LONG,faulty,./replica) -race -tags byzantine -run 'Faulty|Corrupt|Misbehaviour'
 	@$(call LONG,large,./cmd/bfsd) -run 'TakeLittleMemory|ChangesOnItsDisk'
+	@BFSD_RACE=1 $(call LONG,raced,./internal/test/e2e) -run 'SentAgainToAnotherReplica|OwnNamesAreLoopback'
 
 .PHONY: faults
 faults: deps ## The long tests with a kernel mount: faulty replicas, outages and partitions of 4 and 7, a million names, crowds of clients

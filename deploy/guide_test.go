@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"bfsd/internal/nfsclient"
+	"bfsd/internal/test/prereq"
 	"bfsd/internal/test/tier"
 )
 
@@ -288,6 +289,9 @@ func (l *lab) logs() string {
 // sourceTree returns a copy of the source tree to build in, with uncommitted work.
 func sourceTree(t *testing.T) string {
 	t.Helper()
+	if _, err := os.Stat("../.git"); err != nil {
+		prereq.Skip(t, "a git clone", err)
+	}
 	dir := filepath.Join(t.TempDir(), "bfsd")
 	script := `git clone -q --shared .. "$1" && cd .. && git ls-files -z --cached --others --exclude-standard --deduplicate |
   while IFS= read -r -d '' f; do if [ -e "$f" ]; then printf '%s\0' "$f"; else rm -f "$1/$f"; fi; done | xargs -0 cp -a --parents -t "$1"`

@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"bfsd/internal/test/tier"
+
 	"github.com/buildbarn/go-xdr/pkg/protocols/nfsv4"
 )
 
@@ -49,7 +51,7 @@ func (d *dice) operation() op {
 // Every call gets a reply that another codec understands, with a status that the RFC allows, which client.send checks. A repetition gets the
 // same.
 func TestRandomCallsGetStatusesOfTheRFC(t *testing.T) {
-	seed := rand.Uint64()
+	seed := tier.Pick(1, rand.Uint64())
 	t.Logf("seed %d", seed)
 	d := &dice{Rand: rand.New(rand.NewPCG(seed, 0))}
 	server := newDirect()

@@ -146,6 +146,7 @@ func createThrough(t *testing.T, addr, name string) error {
 		return err
 	}
 	defer c.Close()
+	c = c.As(0, 0) // the root directory belongs to root
 	root, err := c.Mount(ctx, "/")
 	if err != nil {
 		return err

@@ -47,7 +47,7 @@ func Permitted() error {
 	return nil
 }
 
-// MissingPackages lists the Debian packages that this package prereq and that are not installed.
+// MissingPackages lists the Debian packages that this package needs and that are not installed.
 func MissingPackages() []string {
 	var missing []string
 	for _, need := range []struct{ program, debian string }{{"ip", "iproute2"}, {"nsenter", "util-linux"}} {

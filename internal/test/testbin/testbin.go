@@ -5,6 +5,7 @@ package testbin
 import (
 	"cmp"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -86,6 +87,9 @@ func buildAlone(name string, build func(root, path string) error) (string, error
 	if err != nil {
 		return "", err
 	}
+	if err := dependOnSources(root); err != nil {
+		return "", err
+	}
 	dir := filepath.Join(root, "bin", "test", name)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return "", err
@@ -100,6 +104,18 @@ func buildAlone(name string, build func(root, path string) error) (string, error
 	}
 	path := filepath.Join(dir, "bfsd")
 	return path, build(root, path)
+}
+
+// dependOnSources lists the directories of the program. Go reuses a test's result while the directories that it has listed stay the
+// same, with the sizes and times of their files. It cannot know what a child process has read.
+func dependOnSources(root string) error {
+	for _, top := range []string{"cmd", "fsstate", "internal", "nfs", "replica"} {
+		if err := filepath.WalkDir(filepath.Join(root, top), func(_ string, _ fs.DirEntry, err error) error { return err }); err != nil {
+			return err
+		}
+	}
+	_, err := os.Stat(filepath.Join(root, "go.mod"))
+	return err
 }
 
 // started is the directory of the package under test. Tests may leave it later.
