@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"bfsd/fsstate"
+	"bfsd/internal/test/simtime"
 	"bfsd/internal/test/tier"
 )
 
@@ -166,6 +167,10 @@ func wantIdle(t *testing.T, all *turns) {
 // Reads take turns on their way to real replicas, both the reader's own and those ahead of it.
 func TestAGatewayReadsInTurnsBesideChanges(t *testing.T) {
 	tier.Long(t)
+	simtime.Test(t, readInTurns)
+}
+
+func readInTurns(t *testing.T) {
 	f := followed(t, "a")[0]
 	f.ShareCores(2)
 	const pieces = 2 * fsstate.AheadMax / fsstate.IOMax // so that none is in the copy from the time before
