@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"bfsd/fsstate"
+	"bfsd/internal/test/simtime"
 	"bfsd/internal/test/tier"
 	"bfsd/replica/promise"
 )
@@ -55,31 +56,35 @@ func wantReadAhead(t *testing.T, f *Follower, file fsstate.Handle, pieces uint64
 
 // A file with two names is read ahead like any other.
 func TestAGatewayReadsHardLinksAhead(t *testing.T) {
-	f := followed(t, "a")[0]
-	ctx := t.Context()
-	const piece, pieces = 128 << 10, 40
-	file := largeFile(t, f, "file", pieces*piece)
-	root := call[*fsstate.LookupResult](ctx, t, f, &fsstate.Resolve{Path: "/"}).Object
-	call[*fsstate.LinkResult](ctx, t, f, &fsstate.Link{Object: file, Dir: root, Name: "link"})
-	f.follows(ctx, t, file)
-	wantReadAhead(t, f, file, pieces, piece, pieces*3/4)
+	simtime.Test(t, func(t *testing.T) {
+		f := followed(t, "a")[0]
+		ctx := t.Context()
+		const piece, pieces = 128 << 10, 40
+		file := largeFile(t, f, "file", pieces*piece)
+		root := call[*fsstate.LookupResult](ctx, t, f, &fsstate.Resolve{Path: "/"}).Object
+		call[*fsstate.LinkResult](ctx, t, f, &fsstate.Link{Object: file, Dir: root, Name: "link"})
+		f.follows(ctx, t, file)
+		wantReadAhead(t, f, file, pieces, piece, pieces*3/4)
+	})
 }
 
 // While a gateway's own change to a file is in flight, the copy cannot take its pieces, so nobody asks for them.
 func TestAFileThatChangesIsNotReadAhead(t *testing.T) {
-	f := followed(t, "a")[0]
-	const piece, pieces = 128 << 10, 20
-	file := largeFile(t, f, "file", pieces*piece)
-	f.mu.Lock()
-	f.ledger.Begin([]promise.Object{promise.Object(file.Ino)})
-	f.mu.Unlock()
-	undisturbed(t, func() string {
-		before := f.client.Stats().Invoked
-		readPieces(t, f, file, pieces, piece)
-		if calls := f.client.Stats().Invoked - before; calls > pieces {
-			return fmt.Sprintf("%d reads take %d calls to the replicas", pieces, calls)
-		}
-		return ""
+	simtime.Test(t, func(t *testing.T) {
+		f := followed(t, "a")[0]
+		const piece, pieces = 128 << 10, 20
+		file := largeFile(t, f, "file", pieces*piece)
+		f.mu.Lock()
+		f.ledger.Begin([]promise.Object{promise.Object(file.Ino)})
+		f.mu.Unlock()
+		undisturbed(t, func() string {
+			before := f.client.Stats().Invoked
+			readPieces(t, f, file, pieces, piece)
+			if calls := f.client.Stats().Invoked - before; calls > pieces {
+				return fmt.Sprintf("%d reads take %d calls to the replicas", pieces, calls)
+			}
+			return ""
+		})
 	})
 }
 
@@ -105,15 +110,17 @@ func TestNothingIsReadAheadUnderEarlierRules(t *testing.T) {
 
 // Kernel clients learn a file's attributes from each READ, so they send no GETATTR while they read.
 func TestReadingAheadGoesOnAfterAnothersChange(t *testing.T) {
-	both := followed(t, "a", "b")
-	f := both[0]
-	ctx := t.Context()
-	const piece, pieces = 128 << 10, 40
-	file := largeFile(t, f, "file", pieces*piece)
-	root := call[*fsstate.LookupResult](ctx, t, f, &fsstate.Resolve{Path: "/"}).Object
-	call[*fsstate.CreateResult](ctx, t, both[1], &fsstate.Mkdir{Dir: root, Name: "dir"})
-	f.follows(ctx, t, root)
-	wantReadAhead(t, f, file, pieces, piece, pieces/2)
+	simtime.Test(t, func(t *testing.T) {
+		both := followed(t, "a", "b")
+		f := both[0]
+		ctx := t.Context()
+		const piece, pieces = 128 << 10, 40
+		file := largeFile(t, f, "file", pieces*piece)
+		root := call[*fsstate.LookupResult](ctx, t, f, &fsstate.Resolve{Path: "/"}).Object
+		call[*fsstate.CreateResult](ctx, t, both[1], &fsstate.Mkdir{Dir: root, Name: "dir"})
+		f.follows(ctx, t, root)
+		wantReadAhead(t, f, file, pieces, piece, pieces/2)
+	})
 }
 
 // Many readers at a time do not push each other's pieces out of the copy before these are read.
@@ -143,19 +150,21 @@ func TestManyReadersGetTheirPieces(t *testing.T) {
 
 // A second reader of a file gets what the copy has, without calls to the replicas.
 func TestAFileIsReadAheadOnce(t *testing.T) {
-	f := followed(t, "a")[0]
-	const piece, pieces = 128 << 10, 40
-	file := largeFile(t, f, "file", pieces*piece)
-	read := func() uint64 {
-		before := f.client.Stats().Invoked
-		readPieces(t, f, file, pieces, piece)
-		return f.client.Stats().Invoked - before
-	}
-	undisturbed(t, func() string {
-		read()
-		if again := read(); again > pieces/4 {
-			return fmt.Sprintf("%d reads of what the copy has take %d calls to the replicas", pieces, again)
+	simtime.Test(t, func(t *testing.T) {
+		f := followed(t, "a")[0]
+		const piece, pieces = 128 << 10, 40
+		file := largeFile(t, f, "file", pieces*piece)
+		read := func() uint64 {
+			before := f.client.Stats().Invoked
+			readPieces(t, f, file, pieces, piece)
+			return f.client.Stats().Invoked - before
 		}
-		return ""
+		undisturbed(t, func() string {
+			read()
+			if again := read(); again > pieces/4 {
+				return fmt.Sprintf("%d reads of what the copy has take %d calls to the replicas", pieces, again)
+			}
+			return ""
+		})
 	})
 }

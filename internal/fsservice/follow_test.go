@@ -94,53 +94,57 @@ func (f *Follower) follows(ctx context.Context, t testing.TB, dir fsstate.Handle
 }
 
 func TestAGatewayAnswersFromItsCopy(t *testing.T) {
-	f := followed(t, "a")[0]
-	ctx := t.Context()
-	root := call[*fsstate.LookupResult](ctx, t, f, &fsstate.Resolve{Path: "/"}).Object
-	f.follows(ctx, t, root)
-	dir := call[*fsstate.CreateResult](ctx, t, f, &fsstate.Mkdir{Dir: root, Name: "dir"}).Object
-	for i := range 20 {
-		call[*fsstate.CreateResult](ctx, t, f, &fsstate.Create{Dir: dir, Name: fmt.Sprint(i)})
-	}
-	f.follows(ctx, t, root)
-	before, asked := f.Stats(), f.client.Stats().Invoked
-	if list := call[*fsstate.ReadDirResult](ctx, t, f, &fsstate.ReadDir{Dir: dir, Plus: true}); len(list.Entries) != 22 {
-		t.Errorf("the listing has %d entries, want 22", len(list.Entries))
-	}
-	for i := range 20 {
-		found := call[*fsstate.LookupResult](ctx, t, f, &fsstate.Lookup{Dir: dir, Name: fmt.Sprint(i)})
-		call[*fsstate.AccessResult](ctx, t, f, &fsstate.Access{Object: found.Object, Mask: 63})
-	}
-	file := call[*fsstate.LookupResult](ctx, t, f, &fsstate.Lookup{Dir: dir, Name: "7"}).Object
-	call[*fsstate.WriteResult](ctx, t, f, &fsstate.Write{Object: file, Offset: 2, Data: []byte("text")})
-	if data := call[*fsstate.ReadResult](ctx, t, f, &fsstate.Read{Object: file, Count: 100}).Data; string(data) != "\x00\x00text" {
-		t.Errorf("the file has %q", data)
-	}
-	if answered := f.Stats().Answered - before.Answered; answered != 43 {
-		t.Errorf("%d of 43 calls were answered from the copy, and %d sent to the replicas", answered, f.client.Stats().Invoked-asked)
-	}
+	simtime.Test(t, func(t *testing.T) {
+		f := followed(t, "a")[0]
+		ctx := t.Context()
+		root := call[*fsstate.LookupResult](ctx, t, f, &fsstate.Resolve{Path: "/"}).Object
+		f.follows(ctx, t, root)
+		dir := call[*fsstate.CreateResult](ctx, t, f, &fsstate.Mkdir{Dir: root, Name: "dir"}).Object
+		for i := range 20 {
+			call[*fsstate.CreateResult](ctx, t, f, &fsstate.Create{Dir: dir, Name: fmt.Sprint(i)})
+		}
+		f.follows(ctx, t, root)
+		before, asked := f.Stats(), f.client.Stats().Invoked
+		if list := call[*fsstate.ReadDirResult](ctx, t, f, &fsstate.ReadDir{Dir: dir, Plus: true}); len(list.Entries) != 22 {
+			t.Errorf("the listing has %d entries, want 22", len(list.Entries))
+		}
+		for i := range 20 {
+			found := call[*fsstate.LookupResult](ctx, t, f, &fsstate.Lookup{Dir: dir, Name: fmt.Sprint(i)})
+			call[*fsstate.AccessResult](ctx, t, f, &fsstate.Access{Object: found.Object, Mask: 63})
+		}
+		file := call[*fsstate.LookupResult](ctx, t, f, &fsstate.Lookup{Dir: dir, Name: "7"}).Object
+		call[*fsstate.WriteResult](ctx, t, f, &fsstate.Write{Object: file, Offset: 2, Data: []byte("text")})
+		if data := call[*fsstate.ReadResult](ctx, t, f, &fsstate.Read{Object: file, Count: 100}).Data; string(data) != "\x00\x00text" {
+			t.Errorf("the file has %q", data)
+		}
+		if answered := f.Stats().Answered - before.Answered; answered != 43 {
+			t.Errorf("%d of 43 calls were answered from the copy, and %d sent to the replicas", answered, f.client.Stats().Invoked-asked)
+		}
+	})
 }
 
 // Others' changes wait for a front end that has promises, and for their whole term if it dies. So a front end without users, such as that
 // of most replicas, must not ask for any.
 func TestHousekeepingAsksForNoPromises(t *testing.T) {
-	idle := followed(t, "idle")[0]
-	ctx := t.Context()
-	call[*fsstate.LookupResult](ctx, t, idle, &fsstate.Resolve{Path: "/"})
-	for began := time.Now(); time.Since(began) < promise.Term; { // a follower asks several times in a term
-		for _, op := range []*fsstate.Op{
-			{Args: new(fsstate.GetAttr), Arrival: new(fsstate.Arrival)}, // as in nfs/arrivals.go
-			{Args: &fsstate.LockGrants{Front: "idle"}},
-			{Args: new(fsstate.LockLives)},
-		} {
-			if _, _, err := idle.Invoke(ctx, op); err != nil {
-				t.Fatal(err)
+	simtime.Test(t, func(t *testing.T) {
+		idle := followed(t, "idle")[0]
+		ctx := t.Context()
+		call[*fsstate.LookupResult](ctx, t, idle, &fsstate.Resolve{Path: "/"})
+		for began := time.Now(); time.Since(began) < promise.Term; { // a follower asks several times in a term
+			for _, op := range []*fsstate.Op{
+				{Args: new(fsstate.GetAttr), Arrival: new(fsstate.Arrival)}, // as in nfs/arrivals.go
+				{Args: &fsstate.LockGrants{Front: "idle"}},
+				{Args: new(fsstate.LockLives)},
+			} {
+				if _, _, err := idle.Invoke(ctx, op); err != nil {
+					t.Fatal(err)
+				}
 			}
 		}
-	}
-	if _, _, holds := idle.client.Follows(); holds { // this call asks, but does not wait for the answers
-		t.Error("a front end without users has promises")
-	}
+		if _, _, holds := idle.client.Follows(); holds { // this call asks, but does not wait for the answers
+			t.Error("a front end without users has promises")
+		}
+	})
 }
 
 // Replicas of another release may agree on a result that this one does not know. Asking again would not help.
@@ -154,25 +158,27 @@ func TestAnUnknownResultIsAnError(t *testing.T) {
 // Programs make and remove files all the time. A gateway must not remember those that are gone, or its memory would grow
 // for as long as it runs.
 func TestAGatewayForgetsRemovedFiles(t *testing.T) {
-	f := followed(t, "a")[0]
-	ctx := t.Context()
-	root := call[*fsstate.LookupResult](ctx, t, f, &fsstate.Resolve{Path: "/"}).Object
-	f.follows(ctx, t, root)
-	known := func() int {
-		f.mu.RLock()
-		defer f.mu.RUnlock()
-		return f.ledger.Known()
-	}
-	before := known()
-	for range 50 {
-		file := call[*fsstate.CreateResult](ctx, t, f, &fsstate.Create{Dir: root, Name: "file"}).Object
-		call[*fsstate.WriteResult](ctx, t, f, &fsstate.Write{Object: file, Data: []byte("text")})
-		call[*fsstate.GetAttrResult](ctx, t, f, &fsstate.GetAttr{Object: file})
-		call[*fsstate.RemoveResult](ctx, t, f, &fsstate.Remove{Dir: root, Name: "file"})
-	}
-	if after := known(); after > before+2 {
-		t.Errorf("the gateway knows %d objects after it made and removed 50 files, %d before", after, before)
-	}
+	simtime.Test(t, func(t *testing.T) {
+		f := followed(t, "a")[0]
+		ctx := t.Context()
+		root := call[*fsstate.LookupResult](ctx, t, f, &fsstate.Resolve{Path: "/"}).Object
+		f.follows(ctx, t, root)
+		known := func() int {
+			f.mu.RLock()
+			defer f.mu.RUnlock()
+			return f.ledger.Known()
+		}
+		before := known()
+		for range 50 {
+			file := call[*fsstate.CreateResult](ctx, t, f, &fsstate.Create{Dir: root, Name: "file"}).Object
+			call[*fsstate.WriteResult](ctx, t, f, &fsstate.Write{Object: file, Data: []byte("text")})
+			call[*fsstate.GetAttrResult](ctx, t, f, &fsstate.GetAttr{Object: file})
+			call[*fsstate.RemoveResult](ctx, t, f, &fsstate.Remove{Dir: root, Name: "file"})
+		}
+		if after := known(); after > before+2 {
+			t.Errorf("the gateway knows %d objects after it made and removed 50 files, %d before", after, before)
+		}
+	})
 }
 
 // Two gateways write a rising number into one file and its attributes. Each read must give a number at least as high as
