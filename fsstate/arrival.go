@@ -15,6 +15,13 @@ type Arrival struct {
 	First uint32
 	// Past says that the client had received the answer to that first call before it sent this one.
 	Past bool
+
+	// Client is the client with a lease that made the call, from rulesFences on; earlier rules refuse the operation. It stands for
+	// Op.Machine in the duplicate-request cache, because a session outlives an address. Its Name is "" for other calls.
+	Client LockClient
+	// Fenced refuses the operation with ENOTHELD unless the client's Owner (LockOwner.SVID) holds a lock on the file.
+	Fenced bool
+	Owner  uint32
 }
 
 // Conn names a connection: random bytes, which the front end chooses and keeps from clients, then the client's port. Handles of
@@ -31,8 +38,10 @@ type Answer struct {
 }
 
 // arrivalMark begins an arrival and an answer. msgpack never uses this byte, so rules without arrivals refuse the operation.
+// clientMark begins an arrival with a client instead. Fenced (1), Owner (4), Via and Name follow, each name after a byte with its length.
 const (
 	arrivalMark = 0xc1
+	clientMark  = 0xc2
 	arrivalLen  = 1 + 8 + len(Conn{}) + 4 + 1
 	answerLen   = 1 + 8 + 1
 )
@@ -42,19 +51,39 @@ func AppendArrival(b []byte, a *Arrival) []byte {
 	if a == nil {
 		return b
 	}
-	b = binary.BigEndian.AppendUint64(append(b, arrivalMark), a.Seen)
+	mark := byte(arrivalMark)
+	if a.Client.Name != "" {
+		mark = clientMark
+	}
+	b = binary.BigEndian.AppendUint64(append(b, mark), a.Seen)
 	b = binary.BigEndian.AppendUint32(append(b, a.Conn[:]...), a.First)
-	return append(b, flag(a.Past))
+	if b = append(b, flag(a.Past)); mark == arrivalMark {
+		return b
+	}
+	b = binary.BigEndian.AppendUint32(append(b, flag(a.Fenced)), a.Owner)
+	return appendShort(appendShort(b, a.Client.Via), a.Client.Name)
 }
 
 // CutArrival splits an operation from its arrival, nil if it has none.
 func CutArrival(op []byte) (a *Arrival, rest []byte) {
-	if len(op) < arrivalLen || op[0] != arrivalMark {
+	if len(op) < arrivalLen || op[0] != arrivalMark && op[0] != clientMark {
 		return nil, op
 	}
 	a = &Arrival{Seen: binary.BigEndian.Uint64(op[1:]), First: binary.BigEndian.Uint32(op[25:]), Past: op[29] != 0}
 	copy(a.Conn[:], op[9:])
-	return a, op[arrivalLen:]
+	if rest = op[arrivalLen:]; op[0] == arrivalMark {
+		return a, rest
+	}
+	if len(rest) < 5 {
+		return nil, op
+	}
+	var via, name bool
+	a.Fenced, a.Owner = rest[0] != 0, binary.BigEndian.Uint32(rest[1:])
+	a.Client.Via, rest, via = cutShort(rest[5:])
+	if a.Client.Name, rest, name = cutShort(rest); !via || !name || a.Client.Name == "" {
+		return nil, op
+	}
+	return a, rest
 }
 
 // CutAnswer splits a result from its answer, nil if it has none because the rules in force know no arrivals.
@@ -72,9 +101,9 @@ func flag(set bool) byte {
 	return 0
 }
 
-// arrived is CutArrival if the rules in force know arrivals.
+// arrived is CutArrival if the rules in force know this form of arrival.
 func (v view) arrived(op []byte) (a *Arrival, rest []byte) {
-	if v.super.rules < rulesData {
+	if v.super.rules < rulesData || v.super.rules < rulesFences && len(op) > 0 && op[0] == clientMark {
 		return nil, op
 	}
 	return CutArrival(op)

@@ -55,7 +55,9 @@ func sampleOps() []*Op {
 		&SetSettings{Order: []byte("order"), Signature: []byte("signature")}, &GetSettings{}, &VoteSettings{Configuration: sampleConfiguration}, &VoteRoom{Bytes: 1 << 33},
 		&Observe{Object: h, Entries: 4096, Begin: true},
 		&SetQuota{Order: []byte("order"), Signature: []byte("signature")}, &GetQuota{From: 1000},
-		&SetSnapshots{Order: []byte("order"), Signature: []byte("signature")}, &GetSnapshots{}, &Upkeep{})
+		&SetSnapshots{Order: []byte("order"), Signature: []byte("signature")}, &GetSnapshots{}, &Upkeep{},
+		&LockHeld{Client: LockClient{Name: "nfs4/a", Via: "gateway"}},
+		&LockForget{Client: LockClient{Name: "nfs4/a"}, Holdings: []Holding{{Ino: 2, SVID: 3, OH: "mark"}, {Ino: 2, OH: "owner", Share: true}}})
 	ops := make([]*Op, len(all))
 	for i, a := range all {
 		ops[i] = &Op{Cred: Cred{UID: 1000, GID: 100, GIDs: []uint32{4, 24, 100000}}, Machine: "192.0.2.1", Caller: 0xbee, XID: 0xcafe, Args: a}
@@ -118,6 +120,8 @@ func sampleResults() map[Kind]Result {
 			Version: 3, Schedule: Schedule{3600, 24, 14, 8}, Due: 9, Snapshots: []SnapshotInfo{{"monday", 7, true, 4096}}, Bytes: 8192, Freeing: 1,
 		},
 		KindUpkeep:      &UpkeepResult{More: true},
+		KindLockHeld:    &LockHeldResult{Holdings: []Holding{{Ino: 2, SVID: 3, OH: "mark"}}, Lapsed: []uint64{7}},
+		KindLockForget:  &LockResult{Wake: true},
 		KindGetKeys:     &GetKeysResult{Version: 3, Keys: []MemberKey{{Member: 100, Number: 2, Version: 3, Key: []byte("key")}}},
 		KindListExports: &ListExportsResult{Exports: []ExportEntry{{Path: "/a", Machines: []string{"10.0.0.0/8"}}}},
 	})

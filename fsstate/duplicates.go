@@ -18,7 +18,7 @@ import (
 // server (fs/nfsd: RC_REPLBUFF).
 //
 // A retransmission has the same encoded operation (machine, caller, transaction id, credential, arguments). The client's port is
-// not part of it, because it may change on reconnection.
+// not part of it, because it may change on reconnection. Nor is the address of a client with a session (Arrival.Client).
 //
 // Some programs start with the same transaction ids each time, so the same bytes may also be a new call. From rulesData on the
 // state distinguishes the two by how calls arrived (Arrival). Without that, an answer is valid for dupWindow.
@@ -69,6 +69,24 @@ func dupCallOf(via FrontEnd, o *Op, op []byte) dupCall {
 	return d
 }
 
+// dupCallOfClient identifies a call of a client with a session, without its address.
+func dupCallOfClient(via FrontEnd, c *LockClient, o *Op, op []byte) dupCall {
+	if via < FirstGateway || c.Via == "" {
+		via = LocalFrontEnd
+	}
+	var buf [dupWhole]byte
+	sum := sha256.Sum256(append(append(binary.BigEndian.AppendUint32(buf[:0], uint32(via)), clientMark), c.Name...))
+	args := cursor{b: op[1:]}
+	var env envelope
+	if args.envelope(&env) && len(args.b) >= len(o.digests)*pageSize {
+		op = args.b
+	}
+	head := appendEnvelope(buf[:0], &Op{Cred: env.Cred, Caller: o.Caller, XID: o.XID, Args: o.Args})
+	d := dupCall{machine: binary.BigEndian.Uint64(sum[:]) >> 3, hash: dupHash(dupHash(op, o.digests).Append(head), nil)}
+	d.index = uint64(o.XID)<<31 | d.hash.Lo>>33
+	return d
+}
+
 // dupHash hashes an encoded operation. The digests of the pages at its end, if known, stand for the pages.
 func dupHash(op []byte, pages [][32]byte) tree.Key {
 	var buf [dupWhole + 8]byte
@@ -94,22 +112,35 @@ func (fs *FS) once(via FrontEnd, o *Op, op []byte, now Time) (r Result, encoded 
 		defer func() { fs.arrival = nil }()
 	}
 	if fs.super.dupMax == 0 || o.Machine == "" || o.XID == 0 {
-		return fs.change(via, o, now), nil
+		return fs.changeFenced(via, o, now), nil
 	}
 	call := dupCallOf(via, o, op)
-	m := fs.view().dupMachine(call.machine)
-	if first, ok := fs.view().dupFind(call, &m); ok && first.retransmitted(o.XID, fs.arrival, fs.super.lastAt(now)) {
-		return nil, bytes.Clone(first.result)
+	first, m := fs.firstAnswer(call, o, now)
+	if first == nil && fs.arrival != nil && fs.arrival.Client.Name != "" { // the first copy may have come before an upgrade, by address
+		call = dupCallOfClient(via, &fs.arrival.Client, o, op)
+		first, m = fs.firstAnswer(call, o, now)
+	}
+	if first != nil {
+		return nil, bytes.Clone(first)
 	}
 	if fs.arrival != nil && fs.arrival.Seen < m.gone {
 		fs.late = true
 		return refused(o, EIO), nil
 	}
-	r = fs.change(via, o, now)
+	r = fs.changeFenced(via, o, now)
 	if encoded = EncodeResult(r); len(encoded) <= dupResultMax && o.Rest(r) == nil {
 		fs.remember(call, &m, encoded)
 	}
 	return r, encoded
+}
+
+// firstAnswer returns the cached result if a call is a retransmission, and the record of its machine.
+func (fs *FS) firstAnswer(call dupCall, o *Op, now Time) ([]byte, dupMachine) {
+	m := fs.view().dupMachine(call.machine)
+	if first, ok := fs.view().dupFind(call, &m); ok && first.retransmitted(o.XID, fs.arrival, fs.super.lastAt(now)) {
+		return first.result, m
+	}
+	return nil, m
 }
 
 type dupAnswer struct {

@@ -42,6 +42,7 @@ func (fs *FS) lock(via FrontEnd, op *Op, a *Lock, now Time) *LockResult {
 		if !l.file(n.ino).holds(&want) {
 			return l.result(EAGAIN)
 		}
+		l.mark(a.Owner.Client.Name, n.ino, &want)
 		l.dropAnswered(n.ino, &want)
 		return l.result(OK)
 	}
@@ -113,6 +114,7 @@ func (l *locking) take(machine string, a *Lock, ino uint64, want *heldLock) Stat
 			l.grantAll(ino)
 		}
 	}
+	l.mark(a.Owner.Client.Name, ino, want)
 	l.dropAnswered(ino, want)
 	return OK
 }

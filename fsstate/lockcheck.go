@@ -143,7 +143,7 @@ func (k *lockChecker) name(key tree.Key, b []byte) bool {
 	ok := len(b) > 0 && len(b)%8 == 0
 	for ; ok && len(b) > 0; b = b[8:] {
 		var c lockClient
-		ok = k.lockClient(binary.BigEndian.Uint64(b), &c) && lockNameKey(c.machine, &c.client) == key
+		ok = k.lockClient(binary.BigEndian.Uint64(b), &c) && k.super.nameKey(c.machine, &c.client) == key
 	}
 	if !ok {
 		k.report("lock table: name %x has an invalid list of clients", key.Append(nil))

@@ -125,12 +125,12 @@ func (l *locking) drop(number uint64, files []uint64) {
 }
 
 // servedFiles returns the files with a client's records that the front end serves. whole reports whether those are all.
-func (l *locking) servedFiles(number uint64) (files []uint64, whole bool) {
-	v := l.view().remembering()
+func (v view) servedFiles(via FrontEnd, number uint64) (files []uint64, whole bool) {
+	v = v.remembering()
 	whole = true
 	v.Scan(lockIndexKey(number, 0), lockIndexKey(number, ^uint64(0)), func(k tree.Key, _ []byte) bool {
 		var n inode
-		if v.inode(k.Lo, &n) && !v.servedBy(l.via, &n) {
+		if v.inode(k.Lo, &n) && !v.servedBy(via, &n) {
 			whole = false
 		} else {
 			files = append(files, k.Lo)

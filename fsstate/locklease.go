@@ -60,7 +60,7 @@ func (l *locking) lapse(number uint64) {
 	if c.state != hearer(l.via) && (c.client.Via == "" || silent <= LockLease) || silent <= lockLeaseFresh {
 		return
 	}
-	if _, whole := l.servedFiles(number); whole {
+	if _, whole := l.view().servedFiles(l.via, number); whole {
 		c.seen = 0
 		c.put(l.FS)
 		l.forgetLocks() // fileLocks.heard

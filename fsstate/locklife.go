@@ -18,10 +18,10 @@ const lockLivesMax = 8
 // lives returns the clients with a name, in the order in which they entered the table. By the first rules there is at most one.
 func (v view) lives(machine string, name *LockClient) []lockClient {
 	var all []lockClient
-	b, _ := v.Get(lockNameKey(machine, name))
+	b, _ := v.Get(v.super.nameKey(machine, name))
 	for ; len(b) >= 8; b = b[8:] {
 		var c lockClient
-		if v.lockClient(binary.BigEndian.Uint64(b), &c) && c.machine == machine && c.client == *name {
+		if v.lockClient(binary.BigEndian.Uint64(b), &c) && (c.machine == machine || v.super.roams(name.Name)) && c.client == *name {
 			all = append(all, c)
 		}
 	}
@@ -90,7 +90,7 @@ func (l *locking) endsFormerLife(c *lockClient, state uint32) bool {
 	if state == 0 || c.state == 0 || !newerState(state, c.state) {
 		return false
 	}
-	files, whole := l.servedFiles(c.number)
+	files, whole := l.view().servedFiles(l.via, c.number)
 	if whole {
 		l.drop(c.number, files)
 	}
@@ -156,16 +156,14 @@ func (l *locking) enroll(machine string, name *LockClient, state uint32) uint64 
 	t.nextClient++
 	l.putLockTotals(t)
 	c.put(l.FS)
-	key := lockNameKey(machine, name)
-	numbers, _ := l.tree.Get(key)
-	l.tree.Put(key, binary.BigEndian.AppendUint64(slices.Clone(numbers), c.number))
+	l.listName(&c)
 	return c.number
 }
 
 // forget removes a client without records from the table.
 func (l *locking) forget(c *lockClient) {
 	l.tree.Delete(lockClientKey(c.number))
-	key := lockNameKey(c.machine, &c.client)
+	key := l.super.nameKey(c.machine, &c.client)
 	numbers, _ := l.tree.Get(key)
 	var left []byte
 	for ; len(numbers) >= 8; numbers = numbers[8:] {
@@ -201,7 +199,7 @@ func (fs *FS) lockRelease(via FrontEnd, op *Op, a *LockRelease, now Time) *LockR
 
 // dropServed removes a client's records on files that the front end serves.
 func (l *locking) dropServed(client uint64) {
-	files, _ := l.servedFiles(client)
+	files, _ := l.view().servedFiles(l.via, client)
 	l.drop(client, files)
 }
 
@@ -238,6 +236,6 @@ func (v view) mayFree(who caller, op *Op) bool {
 	return v.super.rules >= rulesLocks && v.load(object, &n) == OK && v.servedBy(who.via, &n) &&
 		slices.ContainsFunc(v.lives(op.Machine, client), func(c lockClient) bool {
 			_, has := v.Get(lockIndexKey(c.number, n.ino))
-			return has
+			return has && c.machine == op.Machine
 		})
 }

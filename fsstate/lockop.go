@@ -14,7 +14,7 @@ const (
 )
 
 // LockClient identifies a client machine, together with Op.Machine. The name alone is not enough because anybody can claim it,
-// nor is the address, which several machines may share.
+// nor is the address, which several machines may share. A client with a lease keeps its name at a new address (rulesFences).
 type LockClient struct {
 	Name string // the machine's name for itself
 	Via  string // the front end, if the machine's address has a meaning only there, such as 127.0.0.1; else ""
@@ -167,7 +167,7 @@ type LockRenew struct {
 // LockResult answers the operations that change the lock table.
 type LockResult struct {
 	Head
-	Blocked bool // for a Lock with EAGAIN: it waits
+	Blocked bool // for a Lock with EAGAIN: it waits. For a fenced Unlock: the owner still blocks others on the file
 	Wake    bool // waiting requests were granted
 }
 

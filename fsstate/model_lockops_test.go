@@ -110,6 +110,9 @@ func (m *model) lock(c Cred, a *Lock) (s Status, blocked bool) {
 		if !f.covers(me, kind, first, last) {
 			return EAGAIN, false
 		}
+		if m.roams(a.Owner.Client) {
+			f.mark(me, a.Owner.OH, first, last)
+		}
 		f.dropAnswered(me, kind, first, last)
 		return OK, false
 	}
@@ -123,6 +126,9 @@ func (m *model) lock(c Cred, a *Lock) (s Status, blocked bool) {
 			f.take(me, a.Owner.OH, kind, first, last)
 		}
 		m.grantWaiting(f)
+		if m.roams(a.Owner.Client) {
+			f.mark(me, a.Owner.OH, first, last)
+		}
 		f.dropAnswered(me, kind, first, last)
 		return OK, false
 	}

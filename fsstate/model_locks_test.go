@@ -168,6 +168,18 @@ func (f *mlockFile) take(o mowner, oh string, kind byte, first, last int) {
 	})
 }
 
+// mark gives a handle to all of an owner's locks that overlap a range.
+func (f *mlockFile) mark(o mowner, oh string, first, last int) {
+	f.runs(o, func(_ byte, from, to int) {
+		for i := from; from <= last && first <= to && i <= to; i++ {
+			f.told[o][i] = oh
+		}
+	})
+}
+
+// roams reports whether a client is the same at every address.
+func (m *model) roams(name LockClient) bool { return m.rules >= rulesFences && m.leases(name) }
+
 // all reports whether an owner holds the whole range, with exactly this kind.
 func (f *mlockFile) all(o mowner, kind byte, first, last int) bool {
 	return f.held[o] != nil && !slices.ContainsFunc(f.held[o][first:last+1], func(c byte) bool { return c != kind })
@@ -225,7 +237,7 @@ func (f *mlockFile) anyServer(me mowner) mowner {
 // lives returns the clients with a name, the last one first. By the first rules there is at most one.
 func (m *model) lives(name LockClient) (all []*mclient) {
 	for _, c := range m.locks.clients {
-		if c.machine == m.machine && c.name == name {
+		if (c.machine == m.machine || m.roams(name)) && c.name == name {
 			all = append([]*mclient{c}, all...)
 		}
 	}

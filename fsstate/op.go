@@ -52,6 +52,8 @@ const (
 	KindSetSnapshots
 	KindGetSnapshots
 	KindUpkeep
+	KindLockHeld
+	KindLockForget
 	kindEnd
 )
 

@@ -292,7 +292,11 @@ func (h *history) list(cred Cred, a *ReadDir) {
 			}
 			left[e.Name] = e.Ino
 			a.Cookie = e.Cookie
-			if n := h.model.nodes[e.Ino]; a.Plus && (e.Gen != n.attr.Gen || cmp.Diff(n.a(), e.Attr) != "") {
+			if h.model.rules >= rulesFences && !may(cred, d, 'x') {
+				if e.Gen != 0 || e.Attr != nil {
+					h.fatalf("listing of %v: %q has a handle, but the user may not search the directory", a.Dir, e.Name)
+				}
+			} else if n := h.model.nodes[e.Ino]; a.Plus && (e.Gen != n.attr.Gen || cmp.Diff(n.a(), e.Attr) != "") {
 				h.fatalf("listing of %v: %q has gen %d attr %+v", a.Dir, e.Name, e.Gen, e.Attr)
 			}
 		}
@@ -425,6 +429,8 @@ func TestRandomHistories(t *testing.T) {
 		case KindLockAnswer: // counted by answer
 			continue
 		case KindLockLives: // unknown under the first rules: see TestRandomLocks
+			continue
+		case KindLockHeld, KindLockForget: // see lockfence_test.go
 			continue
 		case KindSetPolicy, KindGetPolicy, KindListExports: // the model has none: see TestExport_isThatOfThePath
 			continue

@@ -27,6 +27,7 @@ type listing struct {
 	r     *ReadDirResult
 	spent [2]uint64 // of each limit
 	bytes uint64
+	plus  bool // entries get their handles and attributes
 
 	skipped uint64 // the cookie at which it has given up looking for entries; 0: it has not
 }
@@ -48,6 +49,7 @@ func (v view) list(c *Cred, dir *inode, a *ReadDir, fill func(*listing) (eof boo
 		return &ReadDirResult{Head: Head{EBADCOOKIE}, Dir: dir.attr()}
 	}
 	l := listing{v: v, a: a, r: &ReadDirResult{Dir: dir.attr()}}
+	l.plus = a.Plus && (v.super.rules < rulesFences || dir.permits(c, mayExec)) // a handle leads past the permission to search
 	l.r.EOF = fill(&l)
 	if len(l.r.Entries) == 0 && !l.r.EOF {
 		l.r.Status = EINVAL
@@ -113,7 +115,7 @@ func (l *listing) add(name []byte, cookie, ino uint64) bool {
 	}
 	l.spent, l.bytes = spent, l.bytes+size
 	e := DirEntry{Name: string(name), Cookie: cookie, Ino: ino}
-	if l.a.Plus {
+	if l.plus {
 		var n inode
 		if l.v.inode(ino, &n) {
 			e.Gen, e.Attr = n.gen, n.attr()

@@ -36,6 +36,9 @@ func (fs *FS) Raise(to Rules) {
 	if to > RulesNewest {
 		panic(fmt.Sprintf("fsstate: raise the rules to version %d, the newest supported is %d", to, RulesNewest))
 	}
-	fs.super.rules = max(fs.super.rules, to)
+	before := fs.super.rules
+	if fs.super.rules = max(before, to); before < rulesFences && to >= rulesFences {
+		fs.unbindAddresses()
+	}
 	fs.effects.rules = true
 }

@@ -33,4 +33,5 @@ const (
 	EAGAIN     // another owner's lock conflicts; of an operation on files: see Op.Rest
 	EDEADLK    // waiting for the lock would deadlock
 	ENOLCK     // the lock table is full
+	ENOTHELD   // a fenced operation: its owner holds no lock on the file
 )

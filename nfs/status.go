@@ -35,9 +35,10 @@ var statuses = map[fsstate.Status]nfs3.Status{
 	fsstate.ENOTSUPP:     nfs3.ErrNotSupp,
 	fsstate.EBADOP:       nfs3.ErrServerFault, // encoded by this server, so not the client's fault
 	fsstate.EBADTYPE:     nfs3.ErrBadType,
-	fsstate.EAGAIN:       nfs3.ErrServerFault, // the last three come from lock operations only
+	fsstate.EAGAIN:       nfs3.ErrServerFault, // the last four come from lock operations only
 	fsstate.EDEADLK:      nfs3.ErrServerFault,
 	fsstate.ENOLCK:       nfs3.ErrServerFault,
+	fsstate.ENOTHELD:     nfs3.ErrServerFault,
 }
 
 // statusFor maps the status of an operation to that of the procedure behind it.

@@ -55,7 +55,7 @@ func TestStatuses_everyOneIsMapped(t *testing.T) {
 			posix = "NFS3ERR_BAD_COOKIE"
 		case fsstate.EACCES:
 			posix = "NFS3ERR_ACCES"
-		case fsstate.EBADOP, fsstate.EAGAIN, fsstate.EDEADLK, fsstate.ENOLCK:
+		case fsstate.EBADOP, fsstate.EAGAIN, fsstate.EDEADLK, fsstate.ENOLCK, fsstate.ENOTHELD:
 			posix = "NFS3ERR_SERVERFAULT"
 		default:
 		}

@@ -1,0 +1,110 @@
+package fsstate
+
+import (
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+// fencing is a file system with one file, and a client with a lease.
+type fencing struct {
+	t      *testing.T
+	fs     *FS
+	file   Handle
+	client LockClient
+	xid    uint32
+}
+
+func newFencing(t *testing.T, rules Rules) *fencing {
+	f := &fencing{t: t, fs: New(Config{Mode: 0o777, Rules: rules}), client: LockClient{Name: LockLeased + "a"}}
+	root := f.fs.Apply(&Op{Args: &Resolve{}}, 1).(*LookupResult).Object
+	f.file = f.fs.Apply(&Op{Args: &Create{Dir: root, Name: "f"}}, 1).(*CreateResult).Object
+	return f
+}
+
+// from executes the next call of a machine in its encoded form.
+func (f *fencing) from(machine string, a *Arrival, args Args) Result {
+	f.t.Helper()
+	f.xid++
+	_, b := CutAnswer(f.fs.ExecuteFrom(FirstGateway, AppendOp(AppendArrival(nil, a), &Op{Machine: machine, XID: f.xid, Args: args}), 2))
+	r, err := DecodeResult(args.Kind(), b)
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	return r
+}
+
+func (f *fencing) lock(machine string, svid uint32, mark string) {
+	f.t.Helper()
+	a := &Lock{Object: f.file, Owner: LockOwner{Client: f.client, SVID: svid, OH: mark}, Range: LockRange{Offset: 10 * uint64(svid), Length: 1}, Exclusive: true}
+	if s := f.from(machine, nil, a).Code(); s != OK {
+		f.t.Fatalf("Lock: status %d", s)
+	}
+}
+
+func (f *fencing) holds(want ...Holding) {
+	f.t.Helper()
+	if d := cmp.Diff(want, f.from("", nil, &LockHeld{Client: f.client}).(*LockHeldResult).Holdings); d != "" {
+		f.t.Errorf("the holdings (-want +got):\n%s", d)
+	}
+	if errs := Check(f.fs.Snapshot()); len(errs) > 0 {
+		f.t.Error(errs)
+	}
+}
+
+func (f *fencing) write(machine string, svid uint32) Status {
+	return f.from(machine, &Arrival{Client: f.client, Fenced: true, Owner: svid}, &Write{Object: f.file, Data: []byte("x")}).Code()
+}
+
+// By the rules of 0.3 one name at two addresses is two clients. Afterwards it is one, with the locks of both.
+func TestLocksOfEarlierRulesFollowTheirClientToANewAddress(t *testing.T) {
+	f := newFencing(t, rulesLease)
+	f.lock("10.0.0.1", 1, "")
+	f.lock("10.0.0.2", 2, "")
+	if s := f.write("10.0.0.1", 1); s != EBADOP {
+		t.Errorf("earlier rules answer a fenced write with status %d, and 0.3 with EBADOP", s)
+	}
+	f.fs.Raise(rulesFences)
+	f.holds(Holding{Ino: f.file.Ino, SVID: 1}, Holding{Ino: f.file.Ino, SVID: 2})
+	for svid := uint32(1); svid <= 2; svid++ {
+		before := f.write("10.0.0.9", svid)
+		f.from("10.0.0.9", nil, &Unlock{Object: f.file, Owner: LockOwner{Client: f.client, SVID: svid}})
+		if after := f.write("10.0.0.9", svid); before != OK || after != ENOTHELD {
+			t.Errorf("a fenced write of owner %d has status %d with its lock, and %d without", svid, before, after)
+		}
+	}
+	f.holds()
+}
+
+func TestALockThatWasReclaimedIsNotForgotten(t *testing.T) {
+	f := newFencing(t, rulesFences)
+	f.lock("10.0.0.1", 1, "old")
+	f.lock("10.0.0.1", 2, "old")
+	f.lock("10.0.0.1", 1, "new")
+	f.from("10.0.0.1", nil, &LockForget{Client: f.client, Holdings: []Holding{{Ino: f.file.Ino, SVID: 1, OH: "old"}, {Ino: f.file.Ino, SVID: 2, OH: "old"}}})
+	f.holds(Holding{Ino: f.file.Ino, SVID: 1, OH: "new"})
+}
+
+// A late copy of a refused write must not pass when its owner has the lock again.
+func TestARefusedWriteStaysRefused(t *testing.T) {
+	f := newFencing(t, rulesFences)
+	first := f.write("10.0.0.1", 1)
+	f.lock("10.0.0.1", 1, "")
+	f.xid -= 2
+	if again := f.write("10.0.0.9", 1); first != ENOTHELD || again != ENOTHELD {
+		t.Errorf("the write has status %d, and its copy %d", first, again)
+	}
+}
+
+func TestAnArrivalThatIsCutShortIsNone(t *testing.T) {
+	want := &Arrival{Seen: 1, First: 2, Past: true, Client: LockClient{Name: LockLeased + "a", Via: "gateway"}, Fenced: true, Owner: 3}
+	b := AppendArrival(nil, want)
+	if got, rest := CutArrival(append(b, 7)); got == nil || *got != *want || string(rest) != "\x07" {
+		t.Errorf("got %+v and %x, want %+v", got, rest, want)
+	}
+	for n := range b {
+		if got, rest := CutArrival(b[:n]); got != nil || len(rest) != n {
+			t.Errorf("%d of %d bytes are the arrival %+v", n, len(b), got)
+		}
+	}
+}
