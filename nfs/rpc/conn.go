@@ -56,6 +56,8 @@ type conn struct {
 	stopping bool                       // stop reading, finish the calls in flight, close
 	dead     bool                       // the socket is closed and replies are discarded
 	origins  origins
+	called   map[uint32]chan<- []byte // calls to the peer that wait for a reply (back.go); nil before the first
+	lastXID  uint32                   // of those
 
 	receiving bool     // a record has begun to arrive
 	waiting   bool     // waiting for memory to receive it
@@ -213,6 +215,11 @@ func (c *conn) read() error {
 		}
 		c.setReceiving(false)
 		c.giveBackExcess(len(record.B))
+		if c.answers(record.B) {
+			c.srv.pool.Put(record)
+			c.free(c.take())
+			continue
+		}
 		t = task{conn: c, record: record}
 		call := &t.call
 		if *call, t.deny, err = parseCall(record.B); err != nil {
