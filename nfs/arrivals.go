@@ -145,14 +145,17 @@ var errLate = errors.New("the call is too old: its client has retransmitted it e
 // invoke runs a modifying operation together with its arrival. came is when the call arrived.
 func (a *arrivals) invoke(ctx context.Context, op *fsstate.Op, origin *rpc.Origin, came time.Time) (fsstate.Result, error) {
 	arrival := &fsstate.Arrival{Seen: origin.Mark, Conn: fsstate.Conn(origin.Conn), First: origin.First, Past: origin.Past}
+	if session := op.Arrival; session != nil { // package nfs4 has said whose call it is
+		arrival.Client, arrival.Fenced, arrival.Owner = session.Client, session.Fenced, session.Owner
+	}
 	if arrival.Seen == 0 {
 		f, err := a.first(ctx)
 		if err != nil {
 			return nil, err
 		}
-		if f.answer == nil {
+		if f.answer == nil && op.Arrival == nil {
 			arrival = nil
-		} else if f.at.Sub(came) <= firstAnswerWait {
+		} else if f.answer != nil && f.at.Sub(came) <= firstAnswerWait {
 			arrival.Seen = f.answer.Position
 		}
 	}

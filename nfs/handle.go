@@ -2,6 +2,7 @@ package nfs
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"bfsd/fsstate"
 	"bfsd/nfs/nfs3"
@@ -18,7 +19,7 @@ func AppendHandle(b []byte, cluster [8]byte, h fsstate.Handle) nfs3.FH {
 	return binary.BigEndian.AppendUint64(b, h.Gen)
 }
 
-// ParseHandle decodes a file handle. It returns false if the handle is not from this cluster (NFS3ERR_BADHANDLE); the file system
+// ParseHandle decodes a file handle. It returns false if the handle is not from this cluster; the file system
 // checks whether the object still exists (ESTALE).
 func ParseHandle(fh nfs3.FH, cluster [8]byte) (fsstate.Handle, bool) {
 	if len(fh) != handleSize || [8]byte(fh[:8]) != cluster {
@@ -32,3 +33,12 @@ func (s *Server) fh(h fsstate.Handle) nfs3.FH {
 }
 
 func (s *Server) handle(fh nfs3.FH) (fsstate.Handle, bool) { return ParseHandle(fh, s.cfg.ClusterID) }
+
+// notOurs is the status for handles of which one is not from this cluster. Those of the right length are from another, such as the one
+// that was here before: programs know ESTALE, but Linux shows BADHANDLE as "Unknown error 521".
+func notOurs(handles ...nfs3.FH) nfs3.Status {
+	if slices.ContainsFunc(handles, func(fh nfs3.FH) bool { return len(fh) != handleSize }) {
+		return nfs3.ErrBadHandle
+	}
+	return nfs3.ErrStale
+}

@@ -9,7 +9,7 @@ import (
 func getAttr(c *call, a *nfs3.HandleArgs, r *nfs3.GetAttrRes) {
 	h, ok := c.s.handle(a.Object)
 	if !ok {
-		r.Status = nfs3.ErrBadHandle
+		r.Status = notOurs(a.Object)
 		return
 	}
 	res, status := invoke[*fsstate.GetAttrResult](c, &fsstate.GetAttr{Object: h})
@@ -23,7 +23,7 @@ func getAttr(c *call, a *nfs3.HandleArgs, r *nfs3.GetAttrRes) {
 func setAttr(c *call, a *nfs3.SetAttrArgs, r *nfs3.WccRes) {
 	h, ok := c.s.handle(a.Object)
 	if !ok {
-		r.Status = nfs3.ErrBadHandle
+		r.Status = notOurs(a.Object)
 		return
 	}
 	op := &fsstate.SetAttr{Object: h, Set: setAttrs(&a.Attr)}
@@ -39,7 +39,7 @@ func setAttr(c *call, a *nfs3.SetAttrArgs, r *nfs3.WccRes) {
 func access(c *call, a *nfs3.AccessArgs, r *nfs3.AccessRes) {
 	h, ok := c.s.handle(a.Object)
 	if !ok {
-		r.Status = nfs3.ErrBadHandle
+		r.Status = notOurs(a.Object)
 		return
 	}
 	res, status := invoke[*fsstate.AccessResult](c, &fsstate.Access{Object: h, Mask: a.Access})
@@ -50,7 +50,7 @@ func access(c *call, a *nfs3.AccessArgs, r *nfs3.AccessRes) {
 func fsStat(c *call, a *nfs3.HandleArgs, r *nfs3.FSStatRes) {
 	h, ok := c.s.handle(a.Object)
 	if !ok {
-		r.Status = nfs3.ErrBadHandle
+		r.Status = notOurs(a.Object)
 		return
 	}
 	res, status := invoke[*fsstate.StatFSResult](c, &fsstate.StatFS{Object: h})
@@ -98,7 +98,7 @@ func pathConf(c *call, a *nfs3.HandleArgs, r *nfs3.PathConfRes) {
 func (c *call) attrOf(fh nfs3.FH) (*nfs3.Fattr, nfs3.Status) {
 	h, ok := c.s.handle(fh)
 	if !ok {
-		return nil, nfs3.ErrBadHandle
+		return nil, notOurs(fh)
 	}
 	res, status := invoke[*fsstate.GetAttrResult](c, &fsstate.GetAttr{Object: h})
 	if status != nfs3.OK {

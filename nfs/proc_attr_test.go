@@ -49,7 +49,11 @@ func TestHandles(t *testing.T) {
 		t.Run(name+"/BADHANDLE", func(t *testing.T) {
 			for what, fh := range e.badHandles() {
 				before := e.spy.ops.Load()
-				t.Run(what, func(t *testing.T) { want(t, call(fh), nfs3.ErrBadHandle) })
+				status := nfs3.ErrBadHandle
+				if what == "foreign" {
+					status = nfs3.ErrStale
+				}
+				t.Run(what, func(t *testing.T) { want(t, call(fh), status) })
 				if n := e.spy.ops.Load() - before; n != 0 {
 					t.Errorf("%s handle: %d operations reached the backend", what, n)
 				}

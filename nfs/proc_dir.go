@@ -11,7 +11,7 @@ import (
 func readDir(c *call, a *nfs3.ReadDirArgs, r *nfs3.ReadDirRes) {
 	dir, ok := c.s.handle(a.Dir)
 	if !ok {
-		r.Status = nfs3.ErrBadHandle
+		r.Status = notOurs(a.Dir)
 		return
 	}
 	res, status := invoke[*fsstate.ReadDirResult](c, &fsstate.ReadDir{
@@ -37,7 +37,7 @@ const entryMax = nfs3.EntrySize + (fsstate.NameMax+3)&^3
 func readDirPlus(c *call, a *nfs3.ReadDirPlusArgs, r *nfs3.ReadDirPlusRes) {
 	dir, ok := c.s.handle(a.Dir)
 	if !ok {
-		r.Status = nfs3.ErrBadHandle
+		r.Status = notOurs(a.Dir)
 		return
 	}
 	res, status := invoke[*fsstate.ReadDirResult](c, &fsstate.ReadDir{

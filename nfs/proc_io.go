@@ -9,7 +9,7 @@ import (
 func read(c *call, a *nfs3.ReadArgs, r *nfs3.ReadRes) {
 	h, ok := c.s.handle(a.File)
 	if !ok {
-		r.Status = nfs3.ErrBadHandle
+		r.Status = notOurs(a.File)
 		return
 	}
 	op := &fsstate.Read{Object: h, Offset: a.Offset, Count: min(a.Count, fsstate.IOMax)}
@@ -28,7 +28,7 @@ func read(c *call, a *nfs3.ReadArgs, r *nfs3.ReadRes) {
 func write(c *call, a *nfs3.WriteArgs, r *nfs3.WriteRes) {
 	h, ok := c.s.handle(a.File)
 	if !ok {
-		r.Status = nfs3.ErrBadHandle
+		r.Status = notOurs(a.File)
 		return
 	}
 	op := &fsstate.Write{Object: h, Offset: a.Offset, Data: a.Data[:min(len(a.Data), fsstate.IOMax)]}

@@ -15,7 +15,7 @@ func clip(name string, limit int) string { return name[:min(len(name), limit+1)]
 func lookup(c *call, a *nfs3.DirOpArgs, r *nfs3.LookupRes) {
 	dir, ok := c.s.handle(a.Dir)
 	if !ok {
-		r.Status = nfs3.ErrBadHandle
+		r.Status = notOurs(a.Dir)
 		return
 	}
 	res, status := invoke[*fsstate.LookupResult](c, &fsstate.Lookup{Dir: dir, Name: clip(a.Name, fsstate.NameMax)})
@@ -26,7 +26,7 @@ func lookup(c *call, a *nfs3.DirOpArgs, r *nfs3.LookupRes) {
 func readLink(c *call, a *nfs3.HandleArgs, r *nfs3.ReadLinkRes) {
 	h, ok := c.s.handle(a.Object)
 	if !ok {
-		r.Status = nfs3.ErrBadHandle
+		r.Status = notOurs(a.Object)
 		return
 	}
 	res, status := invoke[*fsstate.ReadLinkResult](c, &fsstate.ReadLink{Object: h})
@@ -89,7 +89,7 @@ func mknod(c *call, a *nfs3.MknodArgs, r *nfs3.CreateRes) {
 func (c *call) make(where nfs3.FH, r *nfs3.CreateRes, op func(dir fsstate.Handle) fsstate.Args) {
 	dir, ok := c.s.handle(where)
 	if !ok {
-		r.Status = nfs3.ErrBadHandle
+		r.Status = notOurs(where)
 		return
 	}
 	res, status := invoke[*fsstate.CreateResult](c, op(dir))
@@ -114,7 +114,7 @@ func rmdir(c *call, a *nfs3.DirOpArgs, r *nfs3.WccRes) {
 func (c *call) unmake(where nfs3.FH, r *nfs3.WccRes, op func(dir fsstate.Handle) fsstate.Args) {
 	dir, ok := c.s.handle(where)
 	if !ok {
-		r.Status = nfs3.ErrBadHandle
+		r.Status = notOurs(where)
 		return
 	}
 	res, status := invoke[*fsstate.RemoveResult](c, op(dir))
@@ -126,7 +126,7 @@ func rename(c *call, a *nfs3.RenameArgs, r *nfs3.RenameRes) {
 	from, ok1 := c.s.handle(a.From.Dir)
 	to, ok2 := c.s.handle(a.To.Dir)
 	if !ok1 || !ok2 {
-		r.Status = nfs3.ErrBadHandle
+		r.Status = notOurs(a.From.Dir, a.To.Dir)
 		return
 	}
 	res, status := invoke[*fsstate.RenameResult](c, &fsstate.Rename{
@@ -141,7 +141,7 @@ func link(c *call, a *nfs3.LinkArgs, r *nfs3.LinkRes) {
 	h, ok1 := c.s.handle(a.File)
 	dir, ok2 := c.s.handle(a.Link.Dir)
 	if !ok1 || !ok2 {
-		r.Status = nfs3.ErrBadHandle
+		r.Status = notOurs(a.File, a.Link.Dir)
 		return
 	}
 	res, status := invoke[*fsstate.LinkResult](c, &fsstate.Link{Object: h, Dir: dir, Name: clip(a.Link.Name, fsstate.NameMax)})

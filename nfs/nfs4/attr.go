@@ -5,6 +5,7 @@ import (
 	"math"
 	"math/bits"
 	"strconv"
+	"strings"
 
 	"bfsd/fsstate"
 	"bfsd/nfs/xdr"
@@ -239,7 +240,7 @@ type newAttrs struct {
 	result status // of decoding them
 }
 
-// decodeAttrs decodes attributes to be set. Owners are numbers: this server knows no names.
+// decodeAttrs decodes attributes to be set.
 func decodeAttrs(d *xdr.Decoder) (a newAttrs) {
 	a.named = decodeBitmap(d)
 	values := xdr.NewDecoder(d.Opaque(anyLen))
@@ -279,8 +280,16 @@ func decodeAttrs(d *xdr.Decoder) (a newAttrs) {
 
 func ptr[T any](v T) *T { return &v }
 
+// id decodes an owner or a group. This server has no list of users: it knows numbers, root and nobody, each with any domain.
 func (a *newAttrs) id(d *xdr.Decoder) *uint32 {
-	n, err := strconv.ParseUint(d.String(opaqueMax), 10, 32)
+	name, _, _ := strings.Cut(d.String(opaqueMax), "@")
+	switch name {
+	case "root":
+		name = "0"
+	case "nobody", "nogroup":
+		name = "65534"
+	}
+	n, err := strconv.ParseUint(name, 10, 32)
 	if err != nil {
 		a.result = errBadOwner
 	}
@@ -295,7 +304,7 @@ func (a *newAttrs) time(d *xdr.Decoder) fsstate.SetTime {
 	if rest >= nanoseconds {
 		a.result = errInval
 	}
-	seconds = min(max(seconds, 0), math.MaxInt64/nanoseconds-1) // as far as the file system's times go
+	seconds = min(max(seconds, math.MinInt64/nanoseconds), math.MaxInt64/nanoseconds-1) // as far as the file system's times go
 	return fsstate.SetTime{How: fsstate.TimeClient, Time: fsstate.Time(seconds)*nanoseconds + rest}
 }
 
@@ -312,6 +321,9 @@ func (c *compound) facts(set bitmap) (*facts, status) {
 	if c.current.pseudo != "" {
 		names, result := c.exportsBelow(c.current.pseudo)
 		f.attr, f.fs = c.current.pseudoAttr(names), new(fsstate.StatFSResult)
+		if result == ok && set.and(&ofFS) != (bitmap{}) {
+			f.fs, result = c.spaceBelow(c.current.pseudo)
+		}
 		return f, result
 	}
 	if set.and(&ofFS) != (bitmap{}) {
@@ -358,8 +370,10 @@ func setAttr(c *compound, d *xdr.Decoder) action {
 		if a.result != ok {
 			return a.result, nil
 		}
+		var under fence
 		if a.set.Size != nil {
-			result := c.mayUse(id, shareWrite)
+			var result status
+			under, result = c.mayUse(id, shareWrite)
 			if result == errOpenMode && a.fromOpening(next) {
 				var granted uint32
 				if granted, result = c.grants(fsstate.AccessModify); result == ok && granted == 0 {
@@ -370,7 +384,7 @@ func setAttr(c *compound, d *xdr.Decoder) action {
 				return result, nil
 			}
 		}
-		res, result := invoke[*fsstate.SetAttrResult](c, &fsstate.SetAttr{Object: c.current.handle, Set: a.set})
+		res, result := invokeUnder[*fsstate.SetAttrResult](c, under, &fsstate.SetAttr{Object: c.current.handle, Set: a.set})
 		if a.set.Size != nil {
 			result = c.notRegular(result)
 		}

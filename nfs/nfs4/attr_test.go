@@ -115,7 +115,7 @@ func TestAttributesAreRefusedWithTheRightStatus(t *testing.T) {
 		return a.encode()
 	}
 	owner := attrs{numbers: []int{nfsv4.FATTR4_OWNER}}
-	owner.values.String("nobody@example.org")
+	owner.values.String("alice@example.org")
 	c.refuses([]refusal{
 		{"GETATTR of a time to be set", nfsv4.NFS4ERR_INVAL, append(file, getAttr(nfsv4.FATTR4_TIME_MODIFY_SET))},
 		{"SETATTR of what this server does not have", nfsv4.NFS4ERR_ATTRNOTSUPP, append(file, setAttr(anonymous, with(nfsv4.FATTR4_HIDDEN, 1)))},

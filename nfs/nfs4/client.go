@@ -1,12 +1,16 @@
 package nfs4
 
 import (
+	"cmp"
 	"crypto/rand"
+	"encoding/binary"
 	"fmt"
 	"hash/crc32"
 	"maps"
+	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"bfsd/fsstate"
@@ -15,8 +19,8 @@ import (
 )
 
 const (
-	// sessionsMax and clientsMax bound what a front end remembers. It forgets those first that have been silent for longest. They have to
-	// introduce themselves again.
+	// sessionsMax and clientsMax bound what a front end remembers. It forgets machines without an export first, then those that
+	// have been silent for longest. They have to introduce themselves again.
 	sessionsMax = 1024
 	clientsMax  = 1024
 	// leaseTime is how often a client has to call. Only its opens end with it, if others want the files: see package fsstate for when locks
@@ -29,16 +33,23 @@ const (
 // clients holds what this front end knows of its clients. It may lose all of that.
 type clients struct {
 	mu       sync.Mutex
-	life     [4]byte // of this process: begins the numbers that it gives
-	number   uint16  // of the last session
-	attempt  uint8   // of the last client to introduce itself
+	life     [4]byte // of this process: begins the stateids that it gives
+	front    front
+	number   uint16 // of the last session
+	attempt  uint8  // of the last client to introduce itself
 	byLife   map[clientLife]*client
 	sessions map[sessionID]*session
 	opens    opens
+	waiters  waiters
+	kept     int // bytes of the replies that all sessions keep
 }
 
-// clientID is the number by which a client goes: a checksum of its machine's address and its name for itself (32 bits), one of the
-// verifier that changes when it restarts (24), and a number that changes when it introduces itself again (8).
+// front is a checksum of a front end's name.
+type front [2]byte
+
+// clientID is the number by which a client goes: a checksum of its name for itself and of the address from which it first said that
+// (32 bits), one of the verifier that changes when it restarts (24), and a number that changes when it introduces itself again (8).
+// Its sessions carry the number to other addresses and other front ends.
 type clientID uint64
 
 // clientLife is a clientID without the last part. All front ends have the same for a client. Machines with one name coexist if their
@@ -56,8 +67,19 @@ func lifeOf(machine string, owner, verifier []byte) clientLife {
 
 // client is a life of a client machine, from one restart to the next.
 type client struct {
-	id        clientID
-	user      uint32 // that introduced it
+	id clientID
+	// name is who the client is to the file system: for locks, reservations, renewals and repeated calls. Its Via is the gateway, if that
+	// is on the client's own machine: machines made from one image have equal names and addresses there.
+	name      fsstate.LockClient
+	peer      netip.Addr       // from which it last called
+	moved     bool             // that may be another address than the one in id
+	served    atomic.Bool      // an export is open to it
+	life      [4]byte          // begins the stateids that this record knows
+	fronts    []front          // this front end, and those whose sessions it has taken up
+	checked   time.Time        // when its locks were compared with the table; zero: they must be
+	checking  chan struct{}    // is closed when that has ended; nil: it is not going on
+	foreign   map[lockKey]fate // what is known of the locks whose stateids others have made
+	user      uint32           // that introduced it
 	confirmed bool
 	since     time.Time // when it introduced itself, or was confirmed
 	heard     time.Time
@@ -80,8 +102,11 @@ const (
 	reclaimsAgain                    // as reclaimsUnknown: this front end has taken up its session, and does not know what it has
 )
 
-func (cs *clients) init() {
+func (cs *clients) init(name string) {
 	_, _ = rand.Read(cs.life[:]) // never fails
+	binary.BigEndian.PutUint16(cs.front[:], uint16(crc32.ChecksumIEEE([]byte(name))))
+	cs.waiters = waiters{all: make(map[waiterKey]*waiter), look: make(chan struct{}, 1)}
+	cs.opens.turns = make(map[uint64]chan struct{})
 	cs.byLife, cs.sessions = make(map[clientLife]*client), make(map[sessionID]*session)
 	cs.opens.byFile = make(map[uint64][]*openFile)
 }
@@ -125,12 +150,17 @@ func exchangeID(c *compound, d *xdr.Decoder) action {
 		case protection != protectNone, flags&^flagsKnown != 0:
 			return errInval, nil
 		}
+		served := c.hasExport()
 		cs := &c.s.clients
 		cs.mu.Lock()
 		defer cs.mu.Unlock()
-		cl, result := cs.introduce(lifeOf(opcall.Machine(c.call.Peer), owner, verifier), c.call.Cred.UID, flags&updatesRecord != 0)
+		life := cs.lifeAt(c.call.Peer, lifeOf(opcall.Machine(c.call.Peer), owner, verifier))
+		cl, result := cs.introduce(life, c.caller(), c.call.Cred.UID, flags&updatesRecord != 0)
 		if result != ok {
 			return result, nil
+		}
+		if served {
+			cl.served.Store(true)
 		}
 		about := uint32(useNonPNFS)
 		if cl.confirmed {
@@ -150,8 +180,35 @@ func exchangeID(c *compound, d *xdr.Decoder) action {
 	}
 }
 
+// caller is where a call comes from.
+type caller struct {
+	peer netip.Addr
+	via  string // fsstate.LockClient.Via
+}
+
+func (c *compound) caller() caller {
+	if c.s.cfg.Private(c.call.Peer) {
+		return caller{c.call.Peer, c.s.cfg.Via}
+	}
+	return caller{peer: c.call.Peer}
+}
+
+// lifeAt returns the life of a client that introduces itself from an address. One that has brought its session here from another address
+// is known by its verifier, and keeps its name.
+func (cs *clients) lifeAt(peer netip.Addr, life clientLife) clientLife {
+	if cs.byLife[life] != nil {
+		return life
+	}
+	for l, cl := range cs.byLife {
+		if cl.moved && cl.peer == peer && l&(1<<24-1) == life&(1<<24-1) {
+			return l
+		}
+	}
+	return life
+}
+
 // introduce returns the record of a client that introduces itself. The cases are those of RFC 8881 §18.35.4.
-func (cs *clients) introduce(life clientLife, user uint32, updates bool) (*client, status) {
+func (cs *clients) introduce(life clientLife, from caller, user uint32, updates bool) (*client, status) {
 	var known *client // confirmed, perhaps in an earlier life
 	for l, cl := range cs.byLife {
 		if cl.confirmed && l.sameMachine(life) && (known == nil || l == life) {
@@ -179,12 +236,13 @@ func (cs *clients) introduce(life clientLife, user uint32, updates bool) (*clien
 		return known, ok // cases 2 and 6
 	}
 	cs.attempt++
-	return cs.add(&client{id: clientID(life)<<8 | clientID(cs.attempt), user: user, sequence: 1}), ok // cases 1 and 5
+	return cs.add(&client{id: clientID(life)<<8 | clientID(cs.attempt), user: user, sequence: 1}, from), ok // cases 1 and 5
 }
 
+// hasState ignores sessions that were taken up: Linux makes a new one when it reclaims, and takes the old one for gone.
 func (cs *clients) hasState(cl *client) bool {
 	for _, s := range cs.sessions {
-		if s.client == cl {
+		if s.client == cl && !s.takenUp {
 			return true
 		}
 	}
@@ -192,29 +250,48 @@ func (cs *clients) hasState(cl *client) bool {
 }
 
 // add adds a client, in place of another if there are too many.
-func (cs *clients) add(cl *client) *client {
+func (cs *clients) add(cl *client, from caller) *client {
 	cl.since, cl.opens = time.Now(), make(map[uint32]*openFile)
-	cl.heard = cl.since
+	cl.heard, cl.peer, cl.life, cl.fronts = cl.since, from.peer, cs.life, []front{cs.front}
+	cl.name = fsstate.LockClient{Name: lockClient(cl.id.life()), Via: from.via}
 	if len(cs.byLife) >= clientsMax {
 		cs.forget(slices.MinFunc(slices.Collect(maps.Values(cs.byLife)), func(a, b *client) int {
-			switch {
-			case a.confirmed == b.confirmed:
-				return a.heard.Compare(b.heard)
-			case a.confirmed:
-				return 1
-			}
-			return -1
+			return cmp.Or(falseFirst(a.served.Load(), b.served.Load()), falseFirst(a.confirmed, b.confirmed), a.heard.Compare(b.heard))
 		}))
 	}
 	cs.byLife[cl.id.life()] = cl
 	return cl
 }
 
+func falseFirst(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return 1
+	}
+	return -1
+}
+
 func (cs *clients) forget(cl *client) {
 	delete(cs.byLife, cl.id.life())
-	maps.DeleteFunc(cs.sessions, func(_ sessionID, s *session) bool { return s.client == cl })
-	for _, f := range cl.opens {
-		cs.opens.close(f)
+	for _, s := range cs.sessions {
+		if s.client == cl {
+			cs.endSession(s)
+		}
+	}
+	cs.opens.closeAll(cl)
+}
+
+// cameBack forgets the opens and locks of a client that has used another front end since, and has it reclaim them.
+func (cs *clients) cameBack(cl *client) {
+	cs.opens.closeAll(cl)
+	for old := cl.life; cl.life[0] == old[0]; { // every kind of stateid has this byte
+		_, _ = rand.Read(cl.life[:]) // never fails
+	}
+	cl.reclaims, cl.lost = reclaimsAgain, false
+	for _, s := range cs.sessions {
+		s.takenUp = s.takenUp || s.client == cl
 	}
 }
 
@@ -271,22 +348,29 @@ func destroyClientID(c *compound, d *xdr.Decoder) action {
 	}
 }
 
-// reclaimComplete is RECLAIM_COMPLETE (RFC 8881 §18.51). Restarts lose nothing, so there is nothing to reclaim.
+// reclaimComplete is RECLAIM_COMPLETE (RFC 8881 §18.51). Restarts lose no locks, so those that the client has not reclaimed end here.
 func reclaimComplete(c *compound, d *xdr.Decoder) action {
 	oneFS := d.Bool()
 	return func() (status, body) {
-		cs := &c.s.clients
+		cs, cl := &c.s.clients, c.session.client
 		cs.mu.Lock()
-		defer cs.mu.Unlock()
-		cl := c.session.client
+		finished := cl.reclaims == reclaimsFinished
+		cs.mu.Unlock()
 		switch {
 		case oneFS && !c.current.set:
 			return errNoFileHandle, nil
-		case !oneFS && cl.reclaims == reclaimsFinished:
+		case !oneFS && finished:
 			return errCompleteAlready, nil
 		case !oneFS:
+			if result := c.releaseUnclaimed(); result != ok {
+				return result, nil
+			}
+		}
+		cs.mu.Lock()
+		defer cs.mu.Unlock()
+		if !oneFS {
 			cl.reclaims = reclaimsFinished
-		case cl.reclaims == reclaimsFirst: // some clients never say more
+		} else if cl.reclaims == reclaimsFirst { // some clients never say more
 			cl.reclaims = reclaimsUnknown
 		}
 		c.keeps = true

@@ -150,23 +150,47 @@ func (c *compound) run(number op, index int, d *xdr.Decoder) (status, body) {
 
 // invoke runs a file-system operation. The result is never nil.
 func invoke[R fsstate.Result](c *compound, args fsstate.Args) (R, status) {
+	return invokeUnder[R](c, fence{}, args)
+}
+
+// fence names the owner of a lock that a change depends on. The zero value names none.
+type fence struct {
+	set bool
+	key lockKey
+}
+
+// invokeUnder is invoke for a change that the file system refuses with EXPIRED if the owner has lost its locks on the file.
+func invokeUnder[R fsstate.Result](c *compound, f fence, args fsstate.Args) (R, status) {
+	failed := func(result status) (R, status) { return fsstate.NewResult(args.Kind(), fsstate.EIO).(R), result }
 	o := opcall.New(c.call, args)
 	o.XID = 0
 	reads := args.Kind().ReadOnly()
 	if !reads {
 		c.current.attr, c.saved.attr = nil, nil
-		if c.session != nil {
-			if c.room(c.index+1) < changeReply {
-				return fsstate.NewResult(args.Kind(), fsstate.EIO).(R), c.tooBig
-			}
-			c.keeps = true
-			o.Caller, o.XID = c.change()
+	}
+	if !reads && c.session != nil {
+		if c.room(c.index+1) < changeReply {
+			return failed(c.tooBig)
+		}
+		c.keeps = true
+		o.Caller, o.XID = c.change()
+		if knows, result := c.knowsFences(); result != ok {
+			c.drop = true // another copy of the call may have been executed
+			return failed(result)
+		} else if knows {
+			o.Arrival = &fsstate.Arrival{Client: c.session.client.name, Fenced: f.set, Owner: f.key.owner}
 		}
 	}
 	res, err := c.s.cfg.Invoke(c.ctx, c.call, c.came, &o)
 	if err != nil {
 		c.drop = c.drop || !reads || c.ctx.Err() != nil
-		return fsstate.NewResult(args.Kind(), fsstate.EIO).(R), errDelay
+		return failed(errDelay)
+	}
+	switch {
+	case res.Code() == fsstate.ENOTHELD && f.set:
+		c.refusedUnder(f)
+	case res.Code() == fsstate.OK && c.session != nil && c.current.set && !c.session.client.served.Load():
+		c.session.client.served.Store(c.current.pseudo == "" && args.Kind() <= fsstate.KindStatFS) // an operation on a file
 	}
 	return res.(R), statusOf(res.Code())
 }
@@ -195,6 +219,7 @@ var statuses = map[fsstate.Status]status{
 	fsstate.EBADTYPE:     errBadType,
 	fsstate.EAGAIN:       errDenied,
 	fsstate.EDEADLK:      errDeadlock,
+	fsstate.ENOTHELD:     errExpired,
 }
 
 func statusOf(s fsstate.Status) status {

@@ -121,7 +121,7 @@ func TestTimePasses(t *testing.T) {
 		c.do(okay, root, creating("f", guarded(modeAttr(0o666))), locking(current, "o", nfsv4.WRITE_LT, 0, 1))
 		began := time.Now()
 		c.do(nfsv4.NFS4ERR_DENIED, root, opening("f", forBoth), locking(current, "waiter", nfsv4.WRITEW_LT, 0, 1))
-		if waited := time.Since(began); waited < 10*time.Second || waited > 30*time.Second {
+		if waited := time.Since(began); waited > 0 {
 			t.Errorf("a client that waits for a lock gets its answer after %v", waited)
 		}
 	})

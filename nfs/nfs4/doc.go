@@ -18,5 +18,8 @@
 // deny something are in the lock table as well, where they exclude each other whatever front end they use. Permissions are checked at each
 // READ and WRITE, as in version 3.
 //
+// The table alone decides whether a lock is lost: changes under a lock are fenced there (fence.go), and this front end's memory of locks is a
+// cache (holdings.go). A client that waits for a lock is called back (waiters.go, callback.go).
+//
 // Start with Server.Serve (server.go), then compound.go, which has the table of operations.
 package nfs4

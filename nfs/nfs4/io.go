@@ -44,7 +44,7 @@ const readReply = 8 + 4 + 4 + 3
 func read(c *compound, d *xdr.Decoder) action {
 	id, offset, count := decodeStateID(d), d.Uint64(), d.Uint32()
 	return func() (status, body) {
-		if result := c.mayUse(id, shareRead); result != ok {
+		if _, result := c.mayUse(id, shareRead); result != ok {
 			return result, nil
 		}
 		room := c.room(c.index+1) - readReply
@@ -69,10 +69,11 @@ func write(c *compound, d *xdr.Decoder) action {
 	const fileSync = 2
 	id, offset, _, data := decodeStateID(d), d.Uint64(), d.Enum(fileSync+1), d.Opaque(anyLen)
 	return func() (status, body) {
-		if result := c.mayUse(id, shareWrite); result != ok {
+		under, result := c.mayUse(id, shareWrite)
+		if result != ok {
 			return result, nil
 		}
-		res, result := invoke[*fsstate.WriteResult](c, &fsstate.Write{Object: c.current.handle, Offset: offset, Data: data[:min(len(data), fsstate.IOMax)]})
+		res, result := invokeUnder[*fsstate.WriteResult](c, under, &fsstate.Write{Object: c.current.handle, Offset: offset, Data: data[:min(len(data), fsstate.IOMax)]})
 		if result != ok {
 			return c.notRegular(result), nil
 		}

@@ -1,22 +1,12 @@
 package nfs4
 
 import (
-	"fmt"
 	"hash/crc32"
 	"math"
 	"strings"
-	"time"
 
 	"bfsd/fsstate"
-	"bfsd/nfs/internal/opcall"
 	"bfsd/nfs/xdr"
-)
-
-const (
-	// A client that is willing to wait for a lock gets its answer when the lock is free, after lockWait at the latest. Without that it would
-	// ask again after one second, then two, up to half a minute.
-	lockWait = 20 * time.Second
-	lockPoll = 50 * time.Millisecond
 )
 
 // The types of locks (RFC 8881 §3.3.20).
@@ -29,11 +19,12 @@ const (
 
 // lockArgs says what is to be locked.
 type lockArgs struct {
-	kind  uint32
-	span  fsstate.LockRange
-	valid bool
-	owner uint32 // its number in the lock table
-	name  string // its name; "" if the client does not say it again
+	kind   uint32
+	span   fsstate.LockRange
+	valid  bool
+	owner  uint32   // its number in the lock table
+	name   string   // its name; "" if the client does not say it again
+	client clientID // as the client says it with the name
 }
 
 func decodeLockKind(d *xdr.Decoder) lockArgs {
@@ -65,19 +56,8 @@ func (a *lockArgs) needs() uint32 {
 	return shareRead
 }
 
-const lockClientFormat = fsstate.LockLeased + "%08x/%06x"
-
-// lockClient is the name of a client's life in the lock table.
-func lockClient(life clientLife) string {
-	return fmt.Sprintf(lockClientFormat, uint64(life>>24), uint64(life&(1<<24-1)))
-}
-
 func (c *compound) lockOwner(number uint32, handle string) fsstate.LockOwner {
-	o := fsstate.LockOwner{Client: fsstate.LockClient{Name: lockClient(c.session.client.id.life())}, SVID: number, OH: handle}
-	if c.s.cfg.Private(c.call.Peer) {
-		o.Client.Via = c.s.cfg.Via
-	}
-	return o
+	return fsstate.LockOwner{Client: c.session.client.name, SVID: number, OH: handle}
 }
 
 // lock is LOCK (RFC 8881 §18.10).
@@ -96,7 +76,7 @@ func lock(c *compound, d *xdr.Decoder) action {
 		id = decodeStateID(d)
 		d.Uint32()
 	}
-	return func() (status, body) {
+	return c.inTurn(func() (status, body) {
 		has, result := c.claimOf(kind, id)
 		switch {
 		case !a.valid:
@@ -106,42 +86,68 @@ func lock(c *compound, d *xdr.Decoder) action {
 		case has.open != nil && has.access&a.needs() == 0:
 			return errOpenMode, nil
 		}
-		if kind == kindLock {
-			a.owner, _ = has.id.lockOwner()
-		}
-		if result, holder := c.lock(&a, reclaim); result != ok {
+		if result, holder := c.lock(&a, c.ownerOf(&has, &a, reclaim), reclaim); result != ok {
 			return result, holder
 		}
 		c.current.stateID = c.locked(&has, &a)
 		return ok, c.current.stateID.encode
-	}
+	})
 }
 
-// lock takes a lock on the current file.
-func (c *compound) lock(a *lockArgs, reclaim bool) (status, body) {
+// ownerOf completes the owner of a wanted lock, and returns its fence. An owner that has lost locks gets no more before it knows that:
+// its writes would pass the fence again.
+func (c *compound) ownerOf(has *claim, a *lockArgs, reclaim bool) fence {
+	cs := &c.s.clients
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	if has.id.is(kindLock) {
+		if a.owner, _ = has.id.lockOwner(); has.lock != nil {
+			a.name = has.lock.name
+		}
+		return fence{has.fence.set && !reclaim, has.fence.key}
+	}
+	id := lockStateID([2]byte{}, a.owner, c.current.handle.Ino, 0)
+	_, l := cs.opens.lockOwner(c.session.client, id)
+	return fence{l != nil && len(l.held) > 0 && !l.releasing && !reclaim, id.lockKey()}
+}
+
+// lock takes a lock on the current file. The operation has nothing of this front end in it, so a copy through another is recognized.
+func (c *compound) lock(a *lockArgs, under fence, reclaim bool) (status, body) {
 	if result := c.mayClaim(reclaim); result != ok {
 		return result, nil
 	}
 	op := &fsstate.Lock{
-		Object: c.current.handle, Owner: c.lockOwner(a.owner, ""), Range: a.span, Exclusive: a.exclusive(), Reclaim: reclaim, Front: c.s.cfg.Front,
+		Object: c.current.handle, Owner: c.lockOwner(a.owner, c.session.id.mark()), Range: a.span, Exclusive: a.exclusive(), Reclaim: reclaim,
 	}
-	_, result := contend[*fsstate.LockResult](c, op)
-	switch {
+	switch _, result := contend[*fsstate.LockResult](c, under, op); {
 	case result == errDenied && reclaim:
 		return errNoGrace, nil
 	case result == errDenied:
-		return c.await(a.waits(), op)
+		return errDenied, c.deny(a, &fsstate.LockTest{Object: op.Object, Owner: op.Owner, Range: op.Range, Exclusive: op.Exclusive})
+	default:
+		return c.notRegular(result), nil
 	}
-	return c.notRegular(result), nil
+}
+
+// deny describes what is in the way of a lock. If that has gone meanwhile the lock stays denied, because a copy of the call through
+// another front end must have the same outcome.
+func (c *compound) deny(a *lockArgs, test *fsstate.LockTest) body {
+	if a.waits() {
+		c.wait(test, a)
+	}
+	if res, _ := invoke[*fsstate.LockTestResult](c, test); res.Holder != nil {
+		return c.describe(res.Holder)
+	}
+	return c.describe(&fsstate.LockHolder{Range: test.Range, Exclusive: true})
 }
 
 // contend is invoke for an operation that others' locks and reservations may forbid. Those of clients whose lease is over give way at once.
-func contend[R fsstate.Result](c *compound, args fsstate.Args) (R, status) {
-	res, result := invoke[R](c, args)
+func contend[R fsstate.Result](c *compound, under fence, args fsstate.Args) (R, status) {
+	res, result := invokeUnder[R](c, under, args)
 	if result == errDenied && c.s.clients.fallsSilent() {
 		c.s.cfg.CheckLeases(c.ctx)
 		c.tries++ // another change than the one that was refused
-		return invoke[R](c, args)
+		return invokeUnder[R](c, under, args)
 	}
 	return res, result
 }
@@ -151,70 +157,38 @@ func (c *compound) locked(has *claim, a *lockArgs) stateID {
 	cs := &c.s.clients
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	inode := c.current.handle.Ino
-	_, l := cs.opens.lockOwner(c.session.client, lockStateID([2]byte{}, a.owner, inode, 0))
+	cl, inode := c.session.client, c.current.handle.Ino
+	id := lockStateID([2]byte{}, a.owner, inode, 1)
+	_, l := cs.opens.lockOwner(cl, id)
 	switch {
-	case l == nil && (has.open == nil || cs.opens.count >= opensMax): // another front end knows the owner, or nobody
+	case l == nil && (!has.open.isOpen() || has.id.is(kindLock) || cs.opens.full()): // another front end knows the owner, or nobody
+		cs.opens.learn(cl, id.lockKey(), stillHeld)
 		if has.id.is(kindLock) {
 			has.id.sequence++
 			return has.id
 		}
-		return lockStateID([2]byte{}, a.owner, inode, 1)
+		return id
 	case l == nil:
 		if has.open.locks == nil {
 			has.open.locks = make(map[uint32]*lockOwner)
 		}
 		l = &lockOwner{name: a.name}
 		has.open.locks[a.owner] = l
-		cs.opens.count++
+		cs.opens.bytes += recordMemory + len(l.name)
+		cs.opens.learn(cl, id.lockKey(), unknown)
 	}
 	l.sequence++
 	l.held.add(a.span)
-	l.lost = false
-	return lockStateID([2]byte(cs.life[:]), a.owner, inode, l.sequence)
-}
-
-// await waits for a lock that others hold, if the client is willing to. Otherwise it describes what is in the way.
-func (c *compound) await(willing bool, op *fsstate.Lock) (status, body) {
-	if willing {
-		willing = c.session.waiting.Add(1) <= int32(c.session.agreed.requests/2)
-		defer c.session.waiting.Add(-1)
-	}
-	for until := time.Now().Add(lockWait); ; {
-		test, result := invoke[*fsstate.LockTestResult](c, &fsstate.LockTest{Object: op.Object, Owner: op.Owner, Range: op.Range, Exclusive: op.Exclusive})
-		switch {
-		case result == ok:
-			c.tries++ // another change than the one that was refused
-			if _, result = invoke[*fsstate.LockResult](c, op); result != errDenied {
-				return result, nil
-			}
-		case result != errDenied || test.Holder == nil:
-			return result, nil
-		case !willing || time.Now().After(until) || c.mustRecover():
-			return errDenied, c.describe(test.Holder)
-		}
-		select {
-		case <-time.After(lockPoll):
-		case <-c.ctx.Done():
-			c.drop = true
-			return errDenied, nil
-		}
-	}
-}
-
-// mustRecover reports whether the client has been told to recover something. Linux first waits for the replies to all of its calls.
-func (c *compound) mustRecover() bool {
-	c.s.clients.mu.Lock()
-	defer c.s.clients.mu.Unlock()
-	return c.session.client.flags() != 0
+	l.lost, l.releasing = false, false
+	return lockStateID([2]byte(cl.life[:]), a.owner, inode, l.sequence)
 }
 
 // describe encodes a LOCK4denied.
 func (c *compound) describe(h *fsstate.LockHolder) body {
 	owner := c.s.clients.nameOf(h, c.current.handle.Ino)
 	var of clientID // another client's id stays secret: the ids of its sessions follow from it
-	if own := c.session.client.id; h.Owner.Client.Name == lockClient(own.life()) {
-		of = own
+	if own := c.session.client; h.Owner.Client == own.name {
+		of = own.id
 	}
 	return func(e *xdr.Encoder) {
 		length := h.Range.Length
@@ -238,15 +212,18 @@ func (cs *clients) nameOf(h *fsstate.LockHolder, inode uint64) string {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	for _, f := range cs.opens.on(inode) {
-		if l := f.locks[h.Owner.SVID]; l != nil && lockClient(f.client.id.life()) == h.Owner.Client.Name {
+		if l := f.locks[h.Owner.SVID]; l != nil && f.client.name == h.Owner.Client {
 			return l.name
 		}
+	}
+	if strings.HasPrefix(h.Owner.Client.Name, fsstate.LockLeased) {
+		return "" // its OH is the mark of a session
 	}
 	return h.Owner.OH
 }
 
 func (a *lockArgs) decodeOwner(d *xdr.Decoder) {
-	d.Uint64()
+	a.client = clientID(d.Uint64())
 	a.name = d.String(opaqueMax)
 	a.owner = crc32.ChecksumIEEE([]byte(a.name))
 }
@@ -260,7 +237,7 @@ func lockTest(c *compound, d *xdr.Decoder) action {
 		if !a.valid {
 			return errInval, nil
 		}
-		test, result := contend[*fsstate.LockTestResult](c, &fsstate.LockTest{
+		test, result := contend[*fsstate.LockTestResult](c, fence{}, &fsstate.LockTest{
 			Object: c.current.handle, Owner: c.lockOwner(a.owner, ""), Range: a.span, Exclusive: a.exclusive(),
 		})
 		if result == errDenied && test.Holder != nil {
@@ -276,7 +253,7 @@ func lockUndo(c *compound, d *xdr.Decoder) action {
 	d.Uint32()
 	id := decodeStateID(d)
 	a.decodeRange(d)
-	return func() (status, body) {
+	return c.inTurn(func() (status, body) {
 		has, result := c.claimToEnd(kindLock, id)
 		switch {
 		case !a.valid:
@@ -284,27 +261,50 @@ func lockUndo(c *compound, d *xdr.Decoder) action {
 		case result != ok:
 			return result, nil
 		}
-		owner, _ := has.id.lockOwner()
-		if result := c.unlock(c.current.handle, owner, a.span); result != ok {
+		if result := c.unlockClaim(&has, a.span); result != ok {
 			return result, nil
-		}
-		has.id.sequence++
-		if has.lock != nil {
-			c.s.clients.mu.Lock()
-			defer c.s.clients.mu.Unlock()
-			has.lock.sequence++
-			has.id.sequence = has.lock.sequence
-			has.lock.held.remove(a.span)
 		}
 		c.current.stateID = has.id
 		return ok, has.id.encode
-	}
+	})
 }
 
-// unlock releases what an owner holds in a range of a file.
-func (c *compound) unlock(file fsstate.Handle, owner uint32, span fsstate.LockRange) status {
-	_, result := invoke[*fsstate.LockResult](c, &fsstate.Unlock{Object: file, Owner: c.lockOwner(owner, ""), Range: span})
-	return result
+// unlockClaim releases a range under the stateid of a lock, and raises its number. That also succeeds if the lock is lost.
+func (c *compound) unlockClaim(has *claim, span fsstate.LockRange) status {
+	cs, cl, l := &c.s.clients, c.session.client, has.lock
+	if l != nil {
+		cs.mu.Lock()
+		l.releasing = true
+		cs.mu.Unlock()
+	}
+	keeps, result := c.unlock(c.current.handle, fence{true, has.id.lockKey()}, span)
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	if l != nil {
+		l.releasing = c.drop // until the client has repeated the call
+	}
+	if result != ok && result != errExpired {
+		return result
+	}
+	has.id.sequence++
+	switch {
+	case l != nil:
+		l.sequence++
+		has.id.sequence = l.sequence
+		l.held.remove(span)
+	case result == ok && keeps:
+		cs.opens.learn(cl, has.id.lockKey(), stillHeld)
+	case result == ok:
+		cs.opens.learn(cl, has.id.lockKey(), released)
+	}
+	return ok
+}
+
+// unlock releases what the owner of a fence holds in a range of a file. keeps: it holds more there, as far as a set fence tells.
+func (c *compound) unlock(file fsstate.Handle, of fence, span fsstate.LockRange) (keeps bool, result status) {
+	res, result := invokeUnder[*fsstate.LockResult](c, of, &fsstate.Unlock{Object: file, Owner: c.lockOwner(of.key.owner, ""), Range: span})
+	c.s.clients.waiters.lookNow()
+	return res.Blocked, result
 }
 
 // share notes in the lock table what the owner of an open (stateID.sharer) denies others on a file.
@@ -313,64 +313,9 @@ func (c *compound) share(file fsstate.Handle, owner string, access, deny uint32)
 	if deny != 0 {
 		op = &fsstate.Share{Object: file, Owner: c.lockOwner(0, owner), Access: access, Deny: deny}
 	}
-	_, result := contend[*fsstate.LockResult](c, op)
+	_, result := contend[*fsstate.LockResult](c, fence{}, op)
 	if result == errDenied {
 		return errShareDenied
 	}
 	return result
-}
-
-// eachLife calls yield for the clients of the caller's machine that have locks, until it returns another status than ok.
-func (c *compound) eachLife(yield func(*fsstate.LockLife) status) status {
-	machine := opcall.Machine(c.call.Peer)
-	for after, more := uint64(0), true; more; {
-		list, result := invoke[*fsstate.LockLivesResult](c, &fsstate.LockLives{After: after})
-		if result == errDelay {
-			return result
-		}
-		more = list.More && len(list.Lives) > 0
-		for i := range list.Lives {
-			l := &list.Lives[i]
-			if after = l.Number; l.Machine != machine {
-				continue
-			}
-			if result := yield(l); result != ok {
-				return result
-			}
-		}
-	}
-	return ok
-}
-
-// endFormerLives releases what a client held before it restarted. holds: it has locks from this life.
-func (c *compound) endFormerLives(life clientLife) (holds bool, result status) {
-	name := lockClient(life)
-	result = c.eachLife(func(l *fsstate.LockLife) status {
-		holds = holds || l.Name == name
-		if l.Name == name || !strings.HasPrefix(l.Name, name[:len(name)-6]) {
-			return ok
-		}
-		_, result := invoke[*fsstate.LockResult](c, &fsstate.LockRelease{Client: fsstate.LockClient{Name: l.Name, Via: l.Via}, All: true})
-		return result
-	})
-	return holds, result
-}
-
-// keepsLocks reports whether a client still has its locks, after a silence longer than its lease. The lock table ends all of them when
-// somebody wants one, but not after this call.
-func (c *compound) keepsLocks(life clientLife) (keeps bool, result status) {
-	for range 2 { // the first time, others may be about to take them
-		keeps = false
-		if result = c.eachLife(func(l *fsstate.LockLife) status {
-			if l.Name != lockClient(life) {
-				return ok
-			}
-			keeps = true
-			_, result := invoke[*fsstate.LockResult](c, &fsstate.LockRenew{Clients: []uint64{l.Number}})
-			return result
-		}); result != ok || !keeps {
-			return false, result
-		}
-	}
-	return true, ok
 }

@@ -2,7 +2,6 @@ package nfs4_test
 
 import (
 	"testing"
-	"time"
 
 	"github.com/buildbarn/go-xdr/pkg/protocols/nfsv4"
 )
@@ -103,50 +102,4 @@ func TestLocksAreRefusedWithTheRightStatus(t *testing.T) {
 	lock = c.state(append(file, lockingMore(lock, nfsv4.WRITE_LT, last, toEnd))...) // the end of all files
 	lock = c.state(append(file, lockingMore(lock, nfsv4.WRITE_LT, 1<<62, 1<<63))...)
 	c.do(okay, append(file, read(lock, 0, 1), write(lock, 0, "x"), unlocking(lock, 0, toEnd))...)
-}
-
-// A call that waits for a lock must leave the client another one to release it with.
-func TestTheOnlyCallOfASessionDoesNotWaitForALock(t *testing.T) {
-	c := start(t)
-	c.furnish()
-	fore := channel(4096)
-	fore.CaMaxrequests = 1
-	c.session, c.sequence = created(c.call(okay, c.sessionArgs(2, fore))).CsrSessionid, 0
-	open := c.state(root, opening("f", forBoth))
-	c.do(okay, root, lookup("f"), locking(open, "o", nfsv4.WRITE_LT, 0, 1))
-	began := time.Now()
-	c.do(nfsv4.NFS4ERR_DENIED, root, lookup("f"), locking(open, "waiter", nfsv4.WRITEW_LT, 0, 1))
-	if waited := time.Since(began); waited > 10*time.Second {
-		t.Errorf("the answer took %v", waited)
-	}
-}
-
-// A client that is willing to wait gets its answer when the lock is free. Until then a copy of its call gets DELAY.
-func TestALockIsWaitedFor(t *testing.T) {
-	c := start(t)
-	c.furnish()
-	file := []op{root, lookup("f")}
-	open := c.state(root, opening("f", forBoth))
-	held := c.state(append(file, locking(open, "o", nfsv4.WRITE_LT, 0, 1))...)
-	waiter := c.as(1000, 1)
-	waiter.sequence++
-	call := encode(t, append([]op{waiter.next()}, append(file, locking(open, "waiter", nfsv4.WRITEW_LT, 0, 1))...)...)
-	got := make(chan code, 2)
-	for range cap(got) {
-		go func() {
-			res, err := waiter.send(call)
-			if err != nil {
-				t.Error(err)
-				res = new(nfsv4.Compound4res)
-			}
-			got <- res.Status
-		}()
-	}
-	if first := <-got; first != nfsv4.NFS4ERR_DELAY {
-		t.Errorf("the copy got %s", nfsv4.Nfsstat4_name[first])
-	}
-	c.do(okay, append(file, unlocking(held, 0, 1))...)
-	if second := <-got; second != okay {
-		t.Errorf("the waiting client got %s", nfsv4.Nfsstat4_name[second])
-	}
 }

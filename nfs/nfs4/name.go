@@ -56,6 +56,9 @@ func putFH(c *compound, d *xdr.Decoder) action {
 			return c.putPseudo(fh), nil
 		}
 		h, valid := c.s.cfg.Handle(fh)
+		if !valid && len(fh) == handleMax-4 {
+			return errStale, nil // of another cluster, such as the one that was here before
+		}
 		if !valid {
 			return errBadHandle, nil
 		}
@@ -125,6 +128,8 @@ func (c *compound) lookUp(n string) status {
 	switch {
 	case result == errNotDir && res.Dir != nil && res.Dir.Type == fsstate.TypeSymlink:
 		return errSymlink
+	case result == errAccess:
+		return c.passThrough(n)
 	case result != ok:
 		return result
 	}

@@ -131,9 +131,10 @@ func TestHandlesAreChecked(t *testing.T) {
 	fh := c.handle(root, lookup("f"))
 	foreign := append([]byte{}, fh...)
 	foreign[0] ^= 1
-	for name, bad := range map[string][]byte{"empty": {}, "short": fh[:23], "long": append(fh[:24:24], 0), "foreign": foreign} {
+	for name, bad := range map[string][]byte{"empty": {}, "short": fh[:23], "long": append(fh[:24:24], 0)} {
 		t.Run(name, func(*testing.T) { c.do(nfsv4.NFS4ERR_BADHANDLE, putFH(bad)) })
 	}
+	c.do(nfsv4.NFS4ERR_STALE, putFH(foreign)) // the cluster was made anew
 	c.do(okay, root, remove("f"))
 	c.do(nfsv4.NFS4ERR_STALE, putFH(fh))
 	c.do(nfsv4.NFS4ERR_STALE, putFH(fh), getAttr(nfsv4.FATTR4_SIZE))

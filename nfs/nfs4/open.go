@@ -96,7 +96,7 @@ func (a *openArgs) truncates() bool {
 
 // open is OPEN (RFC 8881 §18.16).
 func open(c *compound, d *xdr.Decoder) action {
-	const posixLocks = 4
+	const posixLocks, notifiesLocks = 4, 0x20
 	var a openArgs
 	a.decode(d)
 	return func() (status, body) {
@@ -107,24 +107,33 @@ func open(c *compound, d *xdr.Decoder) action {
 		if result == ok && exists {
 			result = c.mayOpen(&a)
 		}
-		if result == ok {
-			result = c.reserve(&a, exists && a.truncates())
-		}
 		if result != ok {
+			return result, nil
+		}
+		end, result := c.turn()
+		if result != ok {
+			return result, nil
+		}
+		defer end()
+		if result = c.reserve(&a, exists && a.truncates()); result != ok {
 			return result, nil
 		}
 		cs := &c.s.clients
 		cs.mu.Lock()
 		defer cs.mu.Unlock()
-		id := cs.opens.open(cs.life, c.session.client, a.owner, c.current.handle, a.access, a.deny)
+		id := cs.opens.open(c.session.client, a.owner, c.current.handle, a.access, a.deny)
 		if f := cs.opens.of(c.session.client, a.owner, c.current.handle.Ino); f != nil && a.verified {
 			f.verifier = &a.verifier
 		}
 		c.current.stateID, c.keeps = id, true
+		flags := uint32(posixLocks)
+		if c.session.back.wanted {
+			flags |= notifiesLocks
+		}
 		return ok, func(e *xdr.Encoder) {
 			id.encode(e)
 			encodeChange(e, dir)
-			e.Uint32(posixLocks)
+			e.Uint32(flags)
 			a.attrs.named.encode(e)
 			a.encodeDelegation(e)
 		}
@@ -291,7 +300,7 @@ func (c *compound) reserve(a *openArgs, truncates bool) status {
 func closeFile(c *compound, d *xdr.Decoder) action {
 	d.Uint32()
 	id := decodeStateID(d)
-	return func() (status, body) {
+	return c.inTurn(func() (status, body) {
 		has, result := c.claimToEnd(kindOpen, id)
 		if result != ok {
 			return result, nil
@@ -301,7 +310,7 @@ func closeFile(c *compound, d *xdr.Decoder) action {
 		}
 		c.current.stateID, c.keeps = closedID, true
 		return ok, closedID.encode
-	}
+	})
 }
 
 // release gives up the locks and reservations that belong to an open. A removed file has none.
@@ -309,9 +318,12 @@ func (c *compound) release(has *claim) status {
 	cs := &c.s.clients
 	cs.mu.Lock()
 	owners := has.open.holders()
+	for _, owner := range owners {
+		has.open.locks[owner].releasing = true
+	}
 	cs.mu.Unlock()
 	for _, owner := range owners {
-		if result := c.unlock(has.file, owner, fsstate.LockRange{}); result != ok && result != errStale {
+		if _, result := c.unlock(has.file, fence{key: lockKey{owner: owner}}, fsstate.LockRange{}); result != ok && result != errStale {
 			return result
 		}
 	}
@@ -333,7 +345,7 @@ func openDowngrade(c *compound, d *xdr.Decoder) action {
 	id := decodeStateID(d)
 	d.Uint32()
 	access, deny := d.Uint32()&accessMask, d.Uint32()
-	return func() (status, body) {
+	return c.inTurn(func() (status, body) {
 		has, result := c.claimOf(kindOpen, id)
 		switch {
 		case result != ok:
@@ -363,5 +375,5 @@ func openDowngrade(c *compound, d *xdr.Decoder) action {
 		f.id.sequence++
 		c.current.stateID, c.keeps = f.id, true
 		return ok, c.current.stateID.encode
-	}
+	})
 }

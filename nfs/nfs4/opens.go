@@ -7,14 +7,19 @@ import (
 	"bfsd/fsstate"
 )
 
-// opensMax bounds the opens and lock owners that a front end remembers. Further ones are as good, but not checked.
-const opensMax = 1 << 18
+const (
+	// opensMemory bounds the bytes of the opens and lock owners that a front end remembers. Further ones are as good, but not checked.
+	opensMemory = 32 << 20
+	// recordMemory is what one of them takes beside the name of its owner.
+	recordMemory = 256
+)
 
 // opens holds the files that clients have open through this front end. clients.mu guards it.
 type opens struct {
 	byFile map[uint64][]*openFile // by shortInode; client.opens has them by number
-	count  int
-	last   uint32 // number
+	bytes  int
+	turns  map[uint64]chan struct{} // by inode: see compound.turn
+	last   uint32                   // number
 }
 
 // openFile is what an owner has open on a file. Further opens of the owner extend it (RFC 8881 §9.8).
@@ -31,22 +36,57 @@ type openFile struct {
 
 // lockOwner is an owner of locks on a file.
 type lockOwner struct {
-	name     string // the client's own for it
-	sequence uint32 // of its stateid
-	held     ranges
-	lost     bool // the client was silent, and others have taken its locks
+	name      string // the client's own for it
+	sequence  uint32 // of its stateid
+	held      ranges
+	lost      bool // others have taken its locks
+	releasing bool // the table may already lack some of held, by the client's own wish
 }
 
-// lockOwners calls yield for the owners that hold locks in the lock table, which has none for snapshots.
-func (cl *client) lockOwners(yield func(*lockOwner) bool) {
-	for _, f := range cl.opens {
-		for _, l := range f.locks {
-			if len(l.held) > 0 && !f.file.InSnapshot() && !yield(l) {
-				return
-			}
+func (o *opens) full() bool { return o.bytes >= opensMemory }
+
+// turn makes the calls that change the opens and locks of the current file run one after the other: each checks this front end's
+// records, waits for the file system, and then changes the records. The caller must call end.
+func (c *compound) turn() (end func(), result status) {
+	cs, inode := &c.s.clients, c.current.handle.Ino
+	for {
+		cs.mu.Lock()
+		before := cs.opens.turns[inode]
+		if before == nil {
+			mine := make(chan struct{})
+			cs.opens.turns[inode] = mine
+			cs.mu.Unlock()
+			return func() {
+				cs.mu.Lock()
+				defer cs.mu.Unlock()
+				delete(cs.opens.turns, inode)
+				close(mine)
+			}, ok
+		}
+		cs.mu.Unlock()
+		select {
+		case <-before:
+		case <-c.ctx.Done():
+			c.drop = true
+			return nil, errDelay
 		}
 	}
 }
+
+// inTurn makes an action wait for its turn.
+func (c *compound) inTurn(act action) action {
+	return func() (status, body) {
+		end, result := c.turn()
+		if result != ok {
+			return result, nil
+		}
+		defer end()
+		return act()
+	}
+}
+
+// isOpen is false once the file is closed or forgotten, and if there was no room for it.
+func (f *openFile) isOpen() bool { return f != nil && f.client.opens[f.id.number()] == f }
 
 // modes is a set of values of share_access or share_deny: bit v stands for value v.
 type modes uint8
@@ -117,16 +157,16 @@ func (o *opens) denied(replaced *openFile, inode uint64, access, deny uint32) bo
 }
 
 // open records an open.
-func (o *opens) open(life [4]byte, cl *client, owner string, file fsstate.Handle, access, deny uint32) stateID {
+func (o *opens) open(cl *client, owner string, file fsstate.Handle, access, deny uint32) stateID {
 	f := o.of(cl, owner, file.Ino)
 	if f == nil {
 		for o.last++; cl.opens[o.last] != nil; o.last++ { // numbers wrap around
 		}
 		f = &openFile{client: cl, owner: owner, file: file, id: openStateID([3]byte{}, o.last, owner)}
-		if o.count < opensMax {
-			f.id = openStateID([3]byte(life[:]), o.last, owner)
+		if !o.full() {
+			f.id = openStateID([3]byte(cl.life[:]), o.last, owner)
 			cl.opens[o.last], o.byFile[shortInode(file.Ino)] = f, append(o.byFile[shortInode(file.Ino)], f)
-			o.count++
+			o.bytes += recordMemory + len(owner)
 		}
 	}
 	f.id.sequence++
@@ -135,17 +175,28 @@ func (o *opens) open(life [4]byte, cl *client, owner string, file fsstate.Handle
 }
 
 func (o *opens) close(f *openFile) {
-	number := f.id.number()
-	if f.client.opens[number] != f {
-		return // another call has closed it meanwhile, or there was no room for it
+	if !f.isOpen() {
+		return
 	}
-	delete(f.client.opens, number)
-	o.count -= 1 + len(f.locks)
+	delete(f.client.opens, f.id.number())
+	o.bytes -= recordMemory + len(f.owner)
+	for _, l := range f.locks {
+		o.bytes -= recordMemory + len(l.name)
+	}
 	short := shortInode(f.file.Ino)
 	left := slices.DeleteFunc(o.byFile[short], func(other *openFile) bool { return other == f })
 	if o.byFile[short] = left; len(left) == 0 {
 		delete(o.byFile, short)
 	}
+}
+
+// closeAll forgets the opens and locks of a client.
+func (o *opens) closeAll(cl *client) {
+	for _, f := range cl.opens {
+		o.close(f)
+	}
+	o.bytes -= recordMemory * len(cl.foreign)
+	cl.foreign = nil
 }
 
 // holders returns the numbers of the lock owners that may hold locks.

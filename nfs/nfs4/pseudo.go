@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"hash/crc32"
+	"net/netip"
 	"path"
 	"slices"
 	"strings"
@@ -38,7 +39,7 @@ func (o *object) fh(s *Server) []byte {
 // pseudoAttr returns the attributes of a directory that leads to exports. Its change attribute, which clients' caches depend on, is a
 // checksum of its names.
 func (o *object) pseudoAttr(names []string) *fsstate.Attr {
-	number := binary.BigEndian.Uint64(pseudoHandle(o.pseudo)[len(pseudoMark):]) | 1<<63 // no object has such a number
+	number := uint64(binary.BigEndian.Uint32(pseudoHandle(o.pseudo)[len(pseudoMark):]) | 15<<28) // fits 32-bit programs; objects reach these last
 	sum := fsstate.Time(crc32.ChecksumIEEE([]byte(strings.Join(names, "/"))))
 	return &fsstate.Attr{Type: fsstate.TypeDirectory, Mode: 0o555, Nlink: 2, Ino: number, Ctime: sum}
 }
@@ -82,6 +83,72 @@ func (c *compound) exportsBelow(dir string) (names []string, result status) {
 	}
 	slices.Sort(names)
 	return slices.Compact(names), ok
+}
+
+// ownExports returns the paths of the exports that are open to the caller's machine.
+func (c *compound) ownExports() (paths []string, result status) {
+	res, result := invoke[*fsstate.ListExportsResult](c, &fsstate.ListExports{})
+	machine := c.call.Peer.Unmap().WithZone("")
+	for _, export := range res.Exports {
+		if len(export.Machines) == 0 || slices.ContainsFunc(export.Machines, func(network string) bool {
+			p, err := netip.ParsePrefix(network)
+			return err == nil && p.Contains(machine) || network == machine.String()
+		}) {
+			paths = append(paths, path.Clean(export.Path))
+		}
+	}
+	return paths, result
+}
+
+// hasExport reports whether the caller's machine may use any export, as far as the file system says now.
+func (c *compound) hasExport() bool {
+	paths, _ := c.ownExports()
+	return len(paths) > 0
+}
+
+// spaceBelow returns the totals of the first export below a directory: df leaves out a file system that has no blocks.
+func (c *compound) spaceBelow(dir string) (*fsstate.StatFSResult, status) {
+	paths, result := c.ownExports()
+	for _, export := range paths {
+		if !strings.HasPrefix(export, strings.TrimSuffix(dir, "/")+"/") {
+			continue
+		}
+		found, result := invoke[*fsstate.LookupResult](c, &fsstate.Resolve{Path: export})
+		space := new(fsstate.StatFSResult)
+		if result == ok {
+			space, result = invoke[*fsstate.StatFSResult](c, &fsstate.StatFS{Object: found.Object})
+		}
+		if result == ok || result == errDelay {
+			return space, result
+		}
+	}
+	return new(fsstate.StatFSResult), result
+}
+
+// passThrough enters an entry of the current directory that is closed to the caller, if it lies on the way to one of its exports.
+// That way needs no permission, as for MOUNT.
+func (c *compound) passThrough(entry string) status {
+	paths, result := c.ownExports()
+	if result == errDelay {
+		return result
+	}
+	tried := make(map[string]bool)
+	for _, export := range paths {
+		for way := export; way != "/" && !tried[way]; way = path.Dir(way) {
+			if tried[way] = true; path.Base(way) != entry {
+				continue
+			}
+			switch above, result := invoke[*fsstate.LookupResult](c, &fsstate.Resolve{Path: path.Dir(way)}); {
+			case result == errDelay:
+				return result
+			case result == ok && above.Object == c.current.handle:
+				if result = c.enter(way); result != errNoEnt {
+					return result
+				}
+			}
+		}
+	}
+	return errAccess
 }
 
 // exportedAt returns the path of an exported directory; "/" if it is none.

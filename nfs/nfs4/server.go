@@ -2,7 +2,10 @@ package nfs4
 
 import (
 	"context"
+	"log/slog"
 	"net/netip"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"bfsd/fsstate"
@@ -29,6 +32,8 @@ type Config struct {
 	MaxFileSize uint64
 	// CheckLeases tells the lock table which clients have been silent for longer than their lease.
 	CheckLeases func(ctx context.Context)
+	// Log, if not nil, is told what clients do wrong.
+	Log *slog.Logger
 	// Observe, if not nil, is called after every operation, concurrently.
 	Observe func(operation, status string, duration time.Duration)
 }
@@ -37,12 +42,14 @@ type Config struct {
 type Server struct {
 	cfg     Config
 	clients clients
+	fences  atomic.Bool // knowsFences has found so
+	old     sync.Once   // logs a call of version 4.0
 }
 
 // NewServer returns a server.
 func NewServer(cfg Config) *Server {
 	s := &Server{cfg: cfg}
-	s.clients.init()
+	s.clients.init(cfg.Front)
 	return s
 }
 
@@ -75,6 +82,11 @@ func (s *Server) compound(ctx context.Context, call *rpc.Call, reply *xdr.Encode
 	reply.Opaque(tag)
 	count := reply.Len()
 	reply.Uint32(0)
+	if minor == 0 && s.cfg.Log != nil {
+		s.old.Do(func() {
+			s.cfg.Log.Warn("a client asks for NFS version 4.0, which bfsd does not serve: mount with vers=4.1 (Docker: nfsvers=4.1), or with vers=3", "peer", call.Peer)
+		})
+	}
 	if minor != minorVersion {
 		return rpc.Success
 	}

@@ -6,7 +6,6 @@ import (
 	"hash/crc32"
 	"maps"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"bfsd/fsstate"
@@ -24,9 +23,15 @@ const (
 	recordMin = 88
 )
 
-// sessionID is the client's id, the process that made the session, its number there, and a checksum. Any front end learns from it whose
-// session it is.
+// sessionID is the client's id (8 bytes), the front end (2) and the process (2) that made the session, its number there (2), and a checksum.
+// Any front end learns from it whose session it is.
 type sessionID [sessionSize]byte
+
+// mark is what the lock table keeps of a session with each of its locks. It begins with the front end.
+func (id *sessionID) mark() string { return string(id[8:14]) }
+
+// maker is the part of an id that stands for this process. Its stateids begin with the other half of life.
+func (cs *clients) maker() [4]byte { return [4]byte{cs.front[0], cs.front[1], cs.life[2], cs.life[3]} }
 
 type session struct {
 	id     sessionID
@@ -36,8 +41,12 @@ type session struct {
 	heard  time.Time
 	// persists: the client may rely on it that replies to changes survive a restart. Unknown if another front end made the session.
 	persists bool
+	// takenUp: the client has used it through another front end, and may have replaced it without a word.
+	takenUp bool
 
-	waiting atomic.Int32 // calls that wait for a lock
+	back    backChannel
+	waiters int // of its owners, for locks
+	kept    int // bytes of the replies in its slots
 }
 
 // channel holds the attributes of a session's connections (RFC 8881 §18.36).
@@ -72,30 +81,31 @@ func (a *channel) agree() channel {
 	}
 }
 
-// createSession is CREATE_SESSION (RFC 8881 §18.36). There is no back channel, as nothing is ever recalled.
+// createSession is CREATE_SESSION (RFC 8881 §18.36).
 func createSession(c *compound, d *xdr.Decoder) action {
 	const (
 		persists   = 1 // the results of changes survive a restart
+		callsBack  = 2 // this connection carries the back channel
 		flagsKnown = 7
 	)
 	id, sequence, flags := clientID(d.Uint64()), d.Uint32(), d.Uint32()
 	var fore, back channel
 	fore.decode(d)
 	back.decode(d)
-	callback := decodeCallback(d)
+	how, callable := decodeCallback(d)
 	return func() (status, body) {
 		switch {
-		case callback != ok:
-			return callback, nil
+		case callable != ok:
+			return callable, nil
 		case flags&^flagsKnown != 0:
 			return errInval, nil
 		case min(fore.request, fore.response, back.request, back.response) < recordMin:
 			return errTooSmall, nil
 		}
 		var holds bool
-		if c.confirms(id, sequence) {
+		if cl := c.confirms(id, sequence); cl != nil {
 			var result status
-			if holds, result = c.endFormerLives(id.life()); result != ok {
+			if holds, result = c.endFormerLives(cl.name, cl.served.Load()); result != ok {
 				return result, nil
 			}
 		}
@@ -110,7 +120,11 @@ func createSession(c *compound, d *xdr.Decoder) action {
 			cs.confirm(cl, holds)
 		}
 		s := cs.newSession(cl, fore.agree())
-		s.persists = flags&persists != 0
+		s.persists, s.back.callback = flags&persists != 0, how
+		granted := flags & persists
+		if flags&callsBack != 0 && back.requests > 0 && back.operations >= 2 && s.back.bind(c.call.Origin.Back()) {
+			granted |= callsBack
+		}
 		for i := range s.slots {
 			s.slots[i].conn = c.call.Origin.Conn
 		}
@@ -119,7 +133,7 @@ func createSession(c *compound, d *xdr.Decoder) action {
 		cl.created = func(e *xdr.Encoder) {
 			e.Fixed(s.id[:])
 			e.Uint32(sequence)
-			e.Uint32(flags & persists)
+			e.Uint32(granted)
 			s.agreed.encode(e)
 			back.encode(e)
 		}
@@ -145,12 +159,14 @@ func (c *compound) mayCreate(id clientID, sequence uint32) (cl *client, created 
 	return cl, nil, ok
 }
 
-// confirms reports whether a new session will be the client's first in this life.
-func (c *compound) confirms(id clientID, sequence uint32) bool {
+// confirms returns the client if a new session will be its first in this life.
+func (c *compound) confirms(id clientID, sequence uint32) *client {
 	c.s.clients.mu.Lock()
 	defer c.s.clients.mu.Unlock()
-	cl, created, result := c.mayCreate(id, sequence)
-	return result == ok && created == nil && !cl.confirmed
+	if cl, created, result := c.mayCreate(id, sequence); result == ok && created == nil && !cl.confirmed {
+		return cl
+	}
+	return nil
 }
 
 // confirm ends the other lives of a client. One that holds locks already takes a loss of this front end's memory for a restart.
@@ -163,41 +179,11 @@ func (cs *clients) confirm(cl *client, holds bool) {
 	cl.confirmed, cl.since, cl.reclaims, cl.holds = true, time.Now(), reclaimsFirst, holds
 }
 
-// decodeCallback skips the program and the credentials that a server would use to call the client. Those of RPCSEC_GSS name a context of
-// the server's, which has none.
-func decodeCallback(d *xdr.Decoder) (result status) {
-	const none, sys, gss = 0, 1, 6
-	d.Uint32()
-	for range d.ArrayLen(anyLen, 4) {
-		switch d.Uint32() {
-		case none:
-		case sys:
-			d.Uint32()
-			d.String(opaqueMax)
-			d.Uint64() // user and group
-			for range d.ArrayLen(16, 4) {
-				d.Uint32()
-			}
-		case gss:
-			d.Uint32()
-			d.Opaque(opaqueMax)
-			d.Opaque(opaqueMax)
-			result = errNoEnt
-		default:
-			d.Fail(xdr.ErrInvalid)
-		}
-		if d.Err() != nil {
-			break
-		}
-	}
-	return result
-}
-
 // newSession makes a session for a client.
 func (cs *clients) newSession(cl *client, agreed channel) *session {
 	var id sessionID
 	binary.BigEndian.PutUint64(id[:], uint64(cl.id))
-	copy(id[8:], cs.life[:])
+	*(*[4]byte)(id[8:]) = cs.maker()
 	for used := true; used; _, used = cs.sessions[id] {
 		cs.number++
 		binary.BigEndian.PutUint16(id[12:], cs.number)
@@ -215,16 +201,23 @@ func (cs *clients) addSession(id sessionID, cl *client, agreed channel) *session
 	return s
 }
 
-// dropSession forgets a session of the client that has most: the one that has been silent for longest.
+// dropSession forgets a session of a machine without an export, or of the client that has most: the one that has been silent for longest.
 func (cs *clients) dropSession() {
 	has := make(map[*client]int)
 	for _, s := range cs.sessions {
 		has[s.client]++
 	}
 	least := slices.MinFunc(slices.Collect(maps.Values(cs.sessions)), func(a, b *session) int {
-		return cmp.Or(cmp.Compare(has[b.client], has[a.client]), a.heard.Compare(b.heard))
+		return cmp.Or(falseFirst(a.client.served.Load(), b.client.served.Load()), cmp.Compare(has[b.client], has[a.client]), a.heard.Compare(b.heard))
 	})
-	delete(cs.sessions, least.id)
+	cs.endSession(least)
+}
+
+func (cs *clients) endSession(s *session) {
+	delete(cs.sessions, s.id)
+	for i := range s.slots {
+		cs.setReply(s, &s.slots[i], nil)
+	}
 }
 
 func decodeSessionID(d *xdr.Decoder) (id sessionID) {
@@ -235,18 +228,31 @@ func decodeSessionID(d *xdr.Decoder) (id sessionID) {
 // check is the checksum at the end of an id.
 func (id *sessionID) check() uint16 { return uint16(crc32.ChecksumIEEE(id[:14])) }
 
+// foreign reports whether another front end, or an earlier process of this one, has made an id.
+func (cs *clients) foreign(id sessionID) bool {
+	return [4]byte(id[8:12]) != cs.maker() && binary.BigEndian.Uint16(id[14:]) == id.check()
+}
+
 // session returns a session; nil if there is none. One that another front end made, or an earlier process of this one, is taken up.
-func (cs *clients) session(id sessionID) *session {
+func (cs *clients) session(id sessionID, from caller) *session {
+	const frontsMax = 16
 	s := cs.sessions[id]
-	if s != nil || [4]byte(id[8:12]) == cs.life || binary.BigEndian.Uint16(id[14:]) != id.check() {
+	if s != nil || !cs.foreign(id) {
 		return s
 	}
 	of := clientID(binary.BigEndian.Uint64(id[:]))
 	cl := cs.byLife[of.life()]
 	if cl == nil || !cl.confirmed {
-		cl = cs.add(&client{id: of, user: anybody, sequence: 1, confirmed: true, reclaims: reclaimsAgain})
+		cl = cs.add(&client{id: of, user: anybody, sequence: 1, confirmed: true, moved: true, reclaims: reclaimsAgain}, from)
+	} else {
+		cs.cameBack(cl)
 	}
-	return cs.addSession(id, cl, channelMax)
+	if maker := front(id[8:10]); !slices.Contains(cl.fronts, maker) && len(cl.fronts) < frontsMax {
+		cl.fronts = append(cl.fronts, maker)
+	}
+	s = cs.addSession(id, cl, channelMax)
+	s.takenUp = true
+	return s
 }
 
 // destroySession is DESTROY_SESSION (RFC 8881 §18.37).
@@ -259,17 +265,22 @@ func destroySession(c *compound, d *xdr.Decoder) action {
 		cs := &c.s.clients
 		cs.mu.Lock()
 		defer cs.mu.Unlock()
-		if cs.session(id) == nil {
+		s := cs.sessions[id]
+		if s == nil && !cs.foreign(id) {
 			return errBadSession, nil
 		}
-		delete(cs.sessions, id)
+		if s != nil {
+			cs.endSession(s)
+		}
 		return ok, nil
 	}
 }
 
-// bindConnToSession is BIND_CONN_TO_SESSION (RFC 8881 §18.34). Calls of a session may come by any connection, and none go back.
+// bindConnToSession is BIND_CONN_TO_SESSION (RFC 8881 §18.34). Calls of a session may come by any connection. Those to the client go
+// by the last one that was bound for them.
 func bindConnToSession(c *compound, d *xdr.Decoder) action {
-	directions := map[uint32]uint32{1: 1, 2: 2, 3: 1, 7: 2} // fore, back, fore or both, back or both
+	const fore, back, foreOrBoth, backOrBoth = 1, 2, 3, 7
+	directions := map[uint32]uint32{fore: fore, back: back, foreOrBoth: fore, backOrBoth: back}
 	id, asked := decodeSessionID(d), d.Uint32()
 	d.Bool()
 	return func() (status, body) {
@@ -283,8 +294,12 @@ func bindConnToSession(c *compound, d *xdr.Decoder) action {
 		cs := &c.s.clients
 		cs.mu.Lock()
 		defer cs.mu.Unlock()
-		if cs.session(id) == nil {
+		s := cs.session(id, c.caller())
+		if s == nil {
 			return errBadSession, nil
+		}
+		if asked != fore && s.back.bind(c.call.Origin.Back()) && asked != back {
+			granted = fore | back
 		}
 		return ok, func(e *xdr.Encoder) {
 			e.Fixed(id[:])
@@ -292,10 +307,4 @@ func bindConnToSession(c *compound, d *xdr.Decoder) action {
 			e.Bool(false)
 		}
 	}
-}
-
-// backchannelCtl is BACKCHANNEL_CTL (RFC 8881 §18.33).
-func backchannelCtl(_ *compound, d *xdr.Decoder) action {
-	result := decodeCallback(d)
-	return func() (status, body) { return result, nil }
 }

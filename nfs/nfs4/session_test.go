@@ -135,7 +135,7 @@ func TestConnectionsAreBoundToASession(t *testing.T) {
 	c := start(t)
 	bind := &nfsv4.NfsArgop4_OP_BIND_CONN_TO_SESSION{OpbindConnToSession: nfsv4.BindConnToSession4args{BctsaSessid: c.session}}
 	for asked, want := range map[nfsv4.ChannelDirFromClient4]nfsv4.ChannelDirFromServer4{
-		nfsv4.CDFC4_FORE: nfsv4.CDFS4_FORE, nfsv4.CDFC4_BACK: nfsv4.CDFS4_BACK, nfsv4.CDFC4_FORE_OR_BOTH: nfsv4.CDFS4_FORE, nfsv4.CDFC4_BACK_OR_BOTH: nfsv4.CDFS4_BACK,
+		nfsv4.CDFC4_FORE: nfsv4.CDFS4_FORE, nfsv4.CDFC4_BACK: nfsv4.CDFS4_BACK, nfsv4.CDFC4_FORE_OR_BOTH: nfsv4.CDFS4_BOTH, nfsv4.CDFC4_BACK_OR_BOTH: nfsv4.CDFS4_BOTH,
 	} {
 		bind.OpbindConnToSession.BctsaDir = asked
 		res := c.call(okay, bind)[0].(*nfsv4.NfsResop4_OP_BIND_CONN_TO_SESSION).OpbindConnToSession.(*nfsv4.BindConnToSession4res_NFS4_OK)

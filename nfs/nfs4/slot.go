@@ -3,6 +3,7 @@ package nfs4
 import (
 	"encoding/binary"
 	"hash/crc32"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -35,6 +36,9 @@ const (
 	changeReply = 96
 	// errorReply is the most that an error takes.
 	errorReply = 12
+	// Each session may keep replies of keptOwn bytes, and more while all have less than keptShared. Other replies are made again.
+	keptOwn    = 4 << 10
+	keptShared = 8 << 20
 )
 
 // room returns how many bytes the reply may still have after a number of operations, if the next one can fail.
@@ -56,12 +60,13 @@ func sequence(c *compound, d *xdr.Decoder) action {
 		cs := &c.s.clients
 		cs.mu.Lock()
 		defer cs.mu.Unlock()
-		s := cs.session(id)
-		if s != nil && time.Since(s.client.heard) > leaseTime {
-			if result := c.welcome(s.client); result != ok {
+		s := cs.session(id, c.caller())
+		if s != nil {
+			s.hear(c.call.Peer)
+			if result := c.checkLocks(s.client); result != ok {
 				return result, nil
 			}
-			s = cs.session(id)
+			s = cs.sessions[id]
 		}
 		if s == nil {
 			return errBadSession, nil
@@ -72,10 +77,9 @@ func sequence(c *compound, d *xdr.Decoder) action {
 		if number >= s.agreed.requests {
 			return errBadSlot, nil
 		}
-		s.heard = time.Now()
-		s.client.heard, s.client.silent = s.heard, false
 		l := &s.slots[number]
-		switch again := l.served && sequence == l.sequence; {
+		again := l.served && sequence == l.sequence
+		switch {
 		case !again && !l.follows(sequence, c.call.Origin.Conn):
 			return errSeqMisordered, nil
 		case l.busy:
@@ -87,10 +91,14 @@ func sequence(c *compound, d *xdr.Decoder) action {
 			return ok, nil
 		}
 		c.repeated = sequence != l.sequence+1 || l.conn == rpc.ConnID{}
+		if c.repeated && !again && l.conn != (rpc.ConnID{}) { // the calls in between went elsewhere
+			cs.cameBack(s.client)
+		}
+		cs.setReply(s, l, nil)
 		*l = slot{conn: c.call.Origin.Conn, sequence: sequence, served: true, busy: true, sum: sum}
 		c.session, c.slot, c.slotNumber, c.sequence, c.keeps = s, l, number, sequence, keeps
 		c.call.Origin.Past = false // the session distinguishes this call from those of a restarted client
-		highest, flags := s.agreed.requests-1, s.client.flags()
+		highest, flags := s.agreed.requests-1, s.flags()
 		return ok, func(e *xdr.Encoder) {
 			e.Fixed(id[:])
 			e.Uint32(sequence)
@@ -102,39 +110,26 @@ func sequence(c *compound, d *xdr.Decoder) action {
 	}
 }
 
-// welcome finds out whether a client that was silent for longer than its lease has lost its locks. clients.mu is locked.
-func (c *compound) welcome(cl *client) (result status) {
-	locked := false
-	cl.lockOwners(func(*lockOwner) bool {
-		locked = true
-		return false
-	})
-	if !locked {
-		return ok
-	}
-	c.s.clients.mu.Unlock()
-	keeps, result := c.keepsLocks(cl.id.life())
-	c.s.clients.mu.Lock()
-	switch {
-	case result != ok:
-		return errDelay
-	case keeps, time.Since(cl.heard) <= leaseTime: // another call was faster
-		return ok
-	}
-	for l := range cl.lockOwners {
-		l.held, l.lost, cl.lost = nil, true, true
-	}
-	return ok
+// hear records that the client of a session is alive.
+func (s *session) hear(peer netip.Addr) {
+	cl := s.client
+	s.heard = time.Now()
+	cl.heard, cl.silent, cl.peer, cl.moved = s.heard, false, peer, cl.moved || peer != cl.peer
 }
 
 // flags tells the client that it has lost its locks, or has to reclaim them (sr_status_flags). The RFC keeps the first flag until the client
 // has given up all that it has lost. Linux does not do that, and takes the flag for the loss of all its locks each time. So the client only
 // has to test or give up anything, and does not hear of lost opens before it uses them.
-func (cl *client) flags() (flags uint32) {
+func (s *session) flags() (flags uint32) {
 	const (
 		expiredSome   = 1 << 4
 		restartedHere = 1 << 8 // until RECLAIM_COMPLETE
+		noWayBack     = 1 << 9 // until BIND_CONN_TO_SESSION
 	)
+	cl := s.client
+	if s.back.wanted && !s.back.conn.Open() {
+		flags |= noWayBack
+	}
 	if cl.lost {
 		flags |= expiredSome
 	}
@@ -183,9 +178,17 @@ func (c *compound) keep(reply *xdr.Encoder, start int) {
 	if c.slot == nil || !c.keeps || reply.Len()-start > replyMax {
 		return
 	}
-	c.s.clients.mu.Lock()
-	defer c.s.clients.mu.Unlock()
-	c.slot.reply = slices.Clone(reply.Bytes()[start:])
+	cs, s, size := &c.s.clients, c.session, reply.Len()-start
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	if cs.sessions[s.id] == s && (s.kept+size <= keptOwn || cs.kept+size <= keptShared) {
+		cs.setReply(s, c.slot, slices.Clone(reply.Bytes()[start:]))
+	}
+}
+
+func (cs *clients) setReply(s *session, l *slot, reply []byte) {
+	more := len(reply) - len(l.reply)
+	l.reply, s.kept, cs.kept = reply, s.kept+more, cs.kept+more
 }
 
 // end lets the slot's next call begin.

@@ -94,7 +94,7 @@ func (id stateID) lockOwner() (owner uint32, inode uint64) {
 // it. clients.mu is locked.
 func (cs *clients) stateOf(cl *client, id stateID) (f *openFile, l *lockOwner, result status) {
 	switch {
-	case id.is(kindOpen) && [3]byte(id.other[1:4]) != [3]byte(cs.life[:]):
+	case id.is(kindOpen) && [3]byte(id.other[1:4]) != [3]byte(cl.life[:]):
 		return nil, nil, ok
 	case id.is(kindOpen):
 		if f = cl.opens[id.number()]; f == nil || f.id.other != id.other {
@@ -109,8 +109,10 @@ func (cs *clients) stateOf(cl *client, id stateID) (f *openFile, l *lockOwner, r
 				result = errExpired
 			}
 			return f, l, result
-		case [2]byte(id.other[1:3]) == [2]byte(cs.life[:]):
+		case [2]byte(id.other[1:3]) == [2]byte(cl.life[:]):
 			return nil, nil, errBadStateID // the file is closed
+		case cl.foreign[id.lockKey()] == taken:
+			return nil, nil, errExpired
 		}
 		return nil, nil, ok
 	}
@@ -143,6 +145,7 @@ type claim struct {
 	lock         *lockOwner
 	file         fsstate.Handle
 	access, deny uint32 // of the open
+	fence        fence  // for changes that rely on the id's locks
 }
 
 // claim returns what an id names, which must belong to the current file.
@@ -152,13 +155,17 @@ func (c *compound) claim(id stateID) (claim, status) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	f, l, result := cs.stateOf(c.session.client, id)
+	var under fence
+	if id.is(kindLock) {
+		under = c.fenceOf(id.lockKey(), l)
+	}
 	switch {
 	case f == nil:
-		return claim{id: id, file: c.current.handle}, result
+		return claim{id: id, file: c.current.handle, fence: under}, result
 	case f.file.Ino != c.current.handle.Ino:
 		return claim{}, errBadStateID
 	}
-	return claim{id: id, open: f, lock: l, file: f.file, access: f.access.all(), deny: f.deny.all()}, result
+	return claim{id: id, open: f, lock: l, file: f.file, access: f.access.all(), deny: f.deny.all(), fence: under}, result
 }
 
 // claimOf is claim for an operation that takes one kind of stateid alone.
@@ -179,9 +186,9 @@ func (c *compound) claimToEnd(kind byte, id stateID) (claim, status) {
 	return has, result
 }
 
-// mayUse checks whether an operation may read or write the current file with an id (RFC 8881 §9.1.2). With an open for writing alone,
-// clients may also read: they write whole pages.
-func (c *compound) mayUse(id stateID, need uint32) status {
+// mayUse checks whether an operation may read or write the current file with an id (RFC 8881 §9.1.2), and returns the fence for a change.
+// With an open for writing alone, clients may also read: they write whole pages.
+func (c *compound) mayUse(id stateID, need uint32) (fence, status) {
 	switch id {
 	case currentID: // whatever its number is: another call may have raised it
 		id = c.named(id)
@@ -191,15 +198,15 @@ func (c *compound) mayUse(id stateID, need uint32) status {
 		cs.mu.Lock()
 		defer cs.mu.Unlock()
 		if (id == anonymousID || need == shareWrite) && cs.opens.denied(nil, c.current.handle.Ino, need, 0) {
-			return errLocked
+			return fence{}, errLocked
 		}
-		return ok
+		return fence{}, ok
 	}
 	has, result := c.claim(id)
 	if result == ok && has.open != nil && need == shareWrite && has.access&shareWrite == 0 {
-		return errOpenMode
+		result = errOpenMode
 	}
-	return result
+	return has.fence, result
 }
 
 // freeStateID is FREE_STATEID (RFC 8881 §18.38). A client gives up with it what it has lost.
@@ -216,7 +223,10 @@ func freeStateID(c *compound, d *xdr.Decoder) action {
 		case l != nil && len(l.held) == 0:
 			owner, _ := id.lockOwner()
 			delete(f.locks, owner)
-			cs.opens.count--
+			cs.opens.bytes -= recordMemory + len(l.name)
+			result = ok
+		case f == nil && id.is(kindLock):
+			cs.opens.learn(c.session.client, id.lockKey(), unknown)
 			result = ok
 		case f != nil && (l != nil || f.access != 0 || len(f.holders()) > 0):
 			result = errLocksHeld

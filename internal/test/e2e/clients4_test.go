@@ -1,0 +1,251 @@
+package e2e
+
+import (
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kernelclient"
+	"bfsd/internal/test/tier"
+	"bfsd/replica/config"
+)
+
+// ownMachine runs a gateway of its own, and mounts it by version 4.1. All have the same host name, as if made from one image.
+type ownMachine struct {
+	*lockClient
+	t       *testing.T
+	c       *labCluster
+	gateway string // its command line
+}
+
+// kernels are those of the two machines.
+var kernels = [2]struct {
+	name string
+	kind kernelclient.Kind
+}{{"Linux 6.1", kernelclient.UML}, {"the newest kernel", kernelclient.VM}}
+
+// ownMachines starts a cluster with the default durability, and a machine of each kernel. The gateway "spare" has no process.
+func ownMachines(t *testing.T) (*labCluster, [2]*ownMachine) {
+	t.Helper()
+	c := initLabCluster(t, 4, []string{"--gateways", "site,a,b,spare", "--durability", "disk", "--nfs-clients", "0.0.0.0/0"})
+	var machines [2]*ownMachine
+	for i, kernel := range kernels {
+		g, binary := machineOf(t, c.Site, kernel.kind)
+		machines[i] = &ownMachine{
+			lockClient: &lockClient{Guest: g, t: t, version: 4, mnt: "/mnt/own"}, t: t, c: c,
+			gateway: binary + " gateway --config " + filepath.Join(c.dir, "cluster.toml") + " --key /mnt/key",
+		}
+		machines[i].run(fmt.Sprintf("hostname twin; mkdir /mnt/own; cp %s/gateway-%d/key /mnt/key", c.dir, 101+i))
+		machines[i].startGateway()
+	}
+	return c, machines
+}
+
+func (m *ownMachine) run(script string) string {
+	m.t.Helper()
+	return strings.TrimSpace(harness.RunScript(m.t, m.Guest, script))
+}
+
+func (m *ownMachine) startGateway() {
+	m.run("rm -f /mnt/server.log\n" + inBackground(m.gateway) + "echo $! >/mnt/gateway.pid")
+}
+
+func (m *ownMachine) killGateway() {
+	m.run("pid=$(cat /mnt/gateway.pid); kill -9 $pid; while grep -qs '^State:.[^Z]' /proc/$pid/task/*/status; do sleep 0.1; done")
+}
+
+func (m *ownMachine) mount() {
+	m.run("mount -t nfs -o timeo=50 127.0.0.1:/ /mnt/own; grep ' /mnt/own .*vers=4.1' /proc/mounts")
+}
+
+// hold starts a program that locks a file, and runs each line that tell gives it with the file open as 9.
+func (m *ownMachine) hold(file string) {
+	m.run(`rm -f /mnt/tell /mnt/told; mkfifo /mnt/tell /mnt/told
+(exec 9<>` + file + `; flock -x 9; while read -r line </mnt/tell; do if eval "$line"; then echo succeeds; else echo fails; fi >/mnt/told; done) >/mnt/holder.log 2>&1 &
+echo $! >/mnt/holder.pid`)
+	m.tell("true")
+}
+
+func (m *ownMachine) tell(line string) string {
+	return m.run("echo '" + line + "' >/mnt/tell; cat /mnt/told")
+}
+
+func (m *ownMachine) killHolder() {
+	m.run("pid=$(cat /mnt/holder.pid); kill -9 $pid; for i in $(seq 50); do grep -qs '^State:.[^Z]' /proc/$pid/status || break; sleep 0.1; done")
+}
+
+func (m *ownMachine) gets(file string) bool {
+	return m.run("if flock -xn /mnt/own/"+file+" true; then echo yes; fi") == "yes"
+}
+
+// seconds runs a command, and returns how long it took.
+func (m *ownMachine) seconds(command string) float64 {
+	m.t.Helper()
+	out := m.run("bash -c 'TIMEFORMAT=%R; time { " + command + "; } >/dev/null 2>&1'")
+	took, err := strconv.ParseFloat(out, 64)
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	return took
+}
+
+// Each case runs with each kernel as the machine that holds the lock.
+func TestLocksOfMachinesWithTheirOwnGateways(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	c, machines := ownMachines(t)
+	for i, kernel := range kernels {
+		m, other := machines[i], machines[1-i]
+		step := func(name string, test func(t *testing.T, file string)) {
+			if !t.Run(kernel.name+"/"+name, func(t *testing.T) {
+				m.t, other.t = t, t
+				test(t, fmt.Sprint(i, strings.ReplaceAll(name, " ", "-")))
+			}) {
+				t.FailNow() // the machines are in an unknown state
+			}
+		}
+		step("a namesake mounts", func(t *testing.T, file string) {
+			m.mount()
+			m.hold("/mnt/own/" + file)
+			other.mount()
+			if other.gets(file) || m.tell("echo first >&9 && sync /mnt/own/"+file) != "succeeds" {
+				t.Error("the second machine has freed the lock of the first")
+			}
+			took := other.seconds("! flock -w 2 /mnt/own/" + file + " true")
+			if t.Logf("flock -w 2 takes the other machine %.1f s", took); took > 10 { // it took 20 s when the server held the call
+				t.Error("flock -w does not give up")
+			}
+			m.killHolder()
+		})
+		step("a forced unmount", func(t *testing.T, file string) {
+			m.hold("/mnt/own/" + file)
+			m.killGateway()
+			m.killHolder()
+			m.run("for i in $(seq 30); do umount -f -c -i /mnt/own && break; sleep 1; done; ! grep /mnt/own /proc/mounts")
+			m.startGateway()
+			m.mount()
+			if !other.gets(file) {
+				t.Error("the lock of a dead program stays after a new mount")
+			}
+		})
+		step("the gateway restarts", func(t *testing.T, file string) {
+			m.hold("/mnt/own/" + file)
+			m.killGateway()
+			m.startGateway()
+			m.run("echo x >/mnt/own/x; echo y >/mnt/own/x")
+			if m.tell("echo first >&9 && sync /mnt/own/"+file) != "succeeds" || other.gets(file) {
+				t.Error("the lock is lost")
+			}
+			m.killHolder()
+			took := m.seconds("umount /mnt/own")
+			if t.Logf("umount takes %.1f s", took); took > 8 { // Linux tries DESTROY_CLIENTID for ten seconds
+				t.Error("umount waits for the server")
+			}
+		})
+		step("a new address", func(t *testing.T, file string) {
+			front := netip.MustParseAddrPort(c.cluster.Replicas[0].NFS)
+			move := func(last int) {
+				m.run(fmt.Sprintf(`device=$(ip -o route get %[1]s | sed 's/.* dev \([^ ]*\).*/\1/')
+ip addr del 10.99.0.%[2]d/32 dev $device 2>/dev/null || true
+ip addr add 10.99.0.%[3]d/32 dev $device; ip route replace %[1]s dev $device src 10.99.0.%[3]d`, front.Addr(), last-1, last))
+			}
+			move(150 + 10*i)
+			m.run(fmt.Sprintf("mount -t nfs -o timeo=20,port=%d %s:/ /mnt/own", front.Port(), front.Addr()))
+			m.hold("/mnt/own/" + file)
+			move(151 + 10*i)
+			if m.tell("echo first >&9 && sync /mnt/own/"+file+" && flock -u 9") != "succeeds" || !other.gets(file) {
+				t.Error("the lock stays after it was released from a new address")
+			}
+			m.killHolder()
+			m.run("umount /mnt/own")
+			other.run("umount /mnt/own")
+		})
+	}
+}
+
+// Both machines hold a lock and lose their network. A third takes the locks. When the two are back, their writes fail.
+func TestAMachineThatWasCutOffCannotWriteUnderItsLock(t *testing.T) {
+	if os.Getenv("BFSD_LONG_TESTS") == "" {
+		t.Skip("takes five minutes: set BFSD_LONG_TESTS")
+	}
+	t.Parallel()
+	c, machines := ownMachines(t)
+	desk := lockGuestOf(c.Site, 4).use(c, 0)
+	neighbours := func(m *ownMachine, command string) {
+		for _, host := range c.hosts {
+			m.run(fmt.Sprintf(`ip neigh `+command+` dev $(ip -o route get %[1]s | sed 's/.* dev \([^ ]*\).*/\1/')`, host.Address))
+		}
+	}
+	for i, m := range machines {
+		m.mount()
+		m.hold(fmt.Sprint("/mnt/own/f", i))
+		neighbours(m, "replace %[1]s lladdr 02:00:00:00:00:99 nud permanent") // no machine has this address
+	}
+	began := time.Now()
+	for i := range machines {
+		for !desk.ask(t, lockRequest{File: fmt.Sprint("f", i), Kind: "flock", Type: unix.F_WRLCK}).Held {
+			if time.Since(began) > 5*time.Minute {
+				t.Fatal("the lock stays with a machine that is cut off")
+			}
+			time.Sleep(2 * time.Second) // no event announces it
+		}
+		t.Logf("the lock of %s goes to another machine after %v", kernels[i].name, time.Since(began))
+		harness.RunScript(t, desk.Guest, fmt.Sprintf("echo desk >%s/f%d", desk.mnt, i))
+	}
+	for _, m := range machines {
+		neighbours(m, "del %[1]s")
+	}
+	for i, m := range machines {
+		write := m.tell(fmt.Sprintf("echo laptop >&9 && sync /mnt/own/f%d", i))
+		m.run("echo back >/mnt/own/back")
+		if file := harness.RunScript(t, desk.Guest, fmt.Sprintf("dd if=%s/f%d iflag=direct status=none", desk.mnt, i)); write != "fails" || file != "desk\n" {
+			t.Errorf("%s: the write under the lost lock %s, and the file holds %q", kernels[i].name, write, file)
+		}
+	}
+}
+
+// A waiting lock comes when it is released through another gateway, long before Linux would ask again.
+func TestAWaitingLockComesWhenItIsReleased(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	c := initLabCluster(t, 4, []string{"--gateways", "one,two", "--durability", "disk"})
+	c.Start("gateway", "--config", filepath.Join(c.dir, "cluster.toml"), "--key", harness.KeyPath(c.dir, config.FirstGateway+1),
+		"--nfs", net.JoinHostPort(c.Host(), strconv.Itoa(harness.Port+1)))
+	var machines [2]*lockClient
+	for i, kernel := range kernels {
+		g, _ := machineOf(t, c.Site, kernel.kind)
+		machines[i] = &lockClient{Guest: g, t: t, version: 4, mnt: c.MountBy(4, g, harness.Port+i)}
+	}
+	pauses := []time.Duration{8 * time.Second} // a client that polls asks after 7 s, then after 15
+	if os.Getenv("BFSD_LONG_TESTS") != "" {
+		pauses = append(pauses, 2*time.Minute+5*time.Second)
+	}
+	for _, pause := range pauses {
+		var done [2]<-chan lockAnswer
+		for i, holder := range machines {
+			ex := lockRequest{File: fmt.Sprint("f", i), Kind: "flock", Type: unix.F_WRLCK}
+			if !holder.ask(t, ex).Held {
+				t.Fatal("nobody has it")
+			}
+			done[i] = machines[1-i].later(t, ex)
+		}
+		time.Sleep(pause) // the wait under test
+		for i, holder := range machines {
+			if len(done[i]) > 0 {
+				t.Fatal("granted to both")
+			}
+			holder.free(t, "flock", fmt.Sprint("f", i))
+			t.Logf("after %v, %s gets the lock %v after its release", pause, kernels[1-i].name, granted(t, done[i], 5*time.Second))
+			machines[1-i].free(t, "flock", fmt.Sprint("f", i))
+		}
+	}
+}

@@ -1,0 +1,236 @@
+package nfs4
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"bfsd/fsstate"
+	"bfsd/nfs/internal/opcall"
+)
+
+// What a front end remembers of a client's locks is a cache of the lock table. This file reconciles the two: the client learns of
+// locks that the table has lost, and the table loses those that the client no longer has.
+
+// checkPause is how long a client with locks calls before the front end compares them with the table again. Fences (fsstate.Arrival)
+// protect the files meanwhile, so it does no harm that a machine's clock misses the time for which it was asleep.
+const checkPause = 10 * time.Second
+
+const lockClientFormat = fsstate.LockLeased + "%08x/%06x"
+
+// lockClient is the name of a client's life in the lock table.
+func lockClient(life clientLife) string {
+	return fmt.Sprintf(lockClientFormat, uint64(life>>24), uint64(life&(1<<24-1)))
+}
+
+// knowsFences reports whether the rules in force know sessions and fences. During an upgrade from 0.3 they do not.
+func (c *compound) knowsFences() (bool, status) {
+	if !c.s.fences.Load() {
+		res, result := invoke[*fsstate.LockHeldResult](c, &fsstate.LockHeld{})
+		if result == errDelay {
+			return false, result
+		}
+		if res.Status == fsstate.OK {
+			c.s.fences.Store(true)
+		}
+	}
+	return c.s.fences.Load(), ok
+}
+
+// checkLocks finds out whether a client has lost locks, if that is due. Its other calls wait for the result. clients.mu is locked,
+// but not all the time.
+func (c *compound) checkLocks(cl *client) status {
+	if time.Since(cl.checked) < checkPause {
+		return ok
+	}
+	cs := &c.s.clients
+	if running := cl.checking; running != nil {
+		cs.mu.Unlock()
+		select {
+		case <-running:
+		case <-c.ctx.Done():
+		}
+		cs.mu.Lock()
+		if time.Since(cl.checked) >= checkPause {
+			return errDelay
+		}
+		return ok
+	}
+	if believed := cl.believed(); len(believed) > 0 {
+		cl.checking = make(chan struct{})
+		cs.mu.Unlock()
+		missing, result := c.missing(cl, believed)
+		cs.mu.Lock()
+		close(cl.checking)
+		if cl.checking = nil; result != ok {
+			return errDelay
+		}
+		for _, b := range missing {
+			if l := b.lock; l.sequence == b.sequence && !l.releasing && b.open.isOpen() { // else the client has changed it meanwhile
+				l.held, l.lost = nil, !b.removed
+				cl.lost = cl.lost || l.lost
+			}
+		}
+	}
+	cl.checked = time.Now()
+	return ok
+}
+
+// belief says that an owner held locks on a file when its stateid had a number.
+type belief struct {
+	open     *openFile
+	owner    uint32
+	lock     *lockOwner
+	sequence uint32
+	removed  bool // the locks have gone with their file, and nobody has taken them
+}
+
+// believed returns the owners that should hold locks in the table, which has none for snapshots.
+func (cl *client) believed() (all []belief) {
+	for _, f := range cl.opens {
+		for owner, l := range f.locks {
+			if len(l.held) > 0 && !l.releasing && !f.file.InSnapshot() {
+				all = append(all, belief{open: f, owner: owner, lock: l, sequence: l.sequence})
+			}
+		}
+	}
+	return all
+}
+
+// missing returns the beliefs that the table does not share.
+func (c *compound) missing(cl *client, believed []belief) (missing []belief, result status) {
+	holds, result := c.renewed(cl)
+	if result != ok {
+		return nil, result
+	}
+	files := make(map[fsstate.Handle]status)
+	for _, b := range believed {
+		file := b.open.file
+		if holds(file.Ino, b.owner) {
+			continue
+		}
+		if _, known := files[file]; !known {
+			_, files[file] = invoke[*fsstate.GetAttrResult](c, &fsstate.GetAttr{Object: file})
+		}
+		switch files[file] {
+		case errDelay:
+			return nil, errDelay
+		case ok, errStale:
+			b.removed = files[file] == errStale
+			missing = append(missing, b)
+		default: // the export is closed, so the table does not say
+		}
+	}
+	return missing, ok
+}
+
+// renewed renews a client's lease if it is over, and returns whether an owner holds locks on a file after that. Before the renewal,
+// others may take them at any moment.
+func (c *compound) renewed(cl *client) (holds func(inode uint64, owner uint32) bool, result status) {
+	holds, lapsed, result := c.holdings(cl)
+	if result != ok || len(lapsed) == 0 {
+		return holds, result
+	}
+	if _, result = invoke[*fsstate.LockResult](c, &fsstate.LockRenew{Clients: lapsed[:min(len(lapsed), 64)]}); result != ok {
+		return nil, result
+	}
+	holds, _, result = c.holdings(cl)
+	return holds, result
+}
+
+// holdings asks the table about a client. The rules of 0.3 only say whether it holds anything.
+func (c *compound) holdings(cl *client) (holds func(inode uint64, owner uint32) bool, lapsed []uint64, result status) {
+	res, result := invoke[*fsstate.LockHeldResult](c, &fsstate.LockHeld{Client: cl.name})
+	if res.Status != fsstate.EBADOP {
+		held := make(map[fsstate.Holding]bool, len(res.Holdings))
+		for _, h := range res.Holdings {
+			held[fsstate.Holding{Ino: h.Ino, SVID: h.SVID, Share: h.Share}] = true
+		}
+		return func(inode uint64, owner uint32) bool { return held[fsstate.Holding{Ino: inode, SVID: owner}] }, res.Lapsed, result
+	}
+	some := false
+	result = c.eachLife(cl.name.Via, func(l *fsstate.LockLife) status {
+		if some = some || l.Name == cl.name.Name; l.Name == cl.name.Name && l.Seen == 0 {
+			lapsed = append(lapsed, l.Number)
+		}
+		return ok
+	})
+	return func(uint64, uint32) bool { return some }, lapsed, result
+}
+
+// eachLife calls yield for the clients of a realm that have locks, until it returns another status than ok.
+func (c *compound) eachLife(via string, yield func(*fsstate.LockLife) status) status {
+	for after, more := uint64(0), true; more; {
+		list, result := invoke[*fsstate.LockLivesResult](c, &fsstate.LockLives{After: after})
+		if result == errDelay {
+			return result
+		}
+		more = list.More && len(list.Lives) > 0
+		for i := range list.Lives {
+			l := &list.Lives[i]
+			if after = l.Number; l.Via != via {
+				continue
+			}
+			if result := yield(l); result != ok {
+				return result
+			}
+		}
+	}
+	return ok
+}
+
+// endFormerLives releases what a client held before it restarted. holds: it has locks from this life. A machine that may use no
+// export speaks only for its own address.
+func (c *compound) endFormerLives(name fsstate.LockClient, served bool) (holds bool, result status) {
+	machine := name.Name[:strings.LastIndexByte(name.Name, '/')+1]
+	result = c.eachLife(name.Via, func(l *fsstate.LockLife) status {
+		holds = holds || l.Name == name.Name
+		if l.Name == name.Name || !strings.HasPrefix(l.Name, machine) || !served && l.Machine != opcall.Machine(c.call.Peer) {
+			return ok
+		}
+		_, result := invoke[*fsstate.LockResult](c, &fsstate.LockRelease{Client: fsstate.LockClient{Name: l.Name, Via: l.Via}, All: true})
+		return result
+	})
+	return holds, result
+}
+
+// releaseUnclaimed releases what a client has not reclaimed (RFC 8881 §18.51.3).
+func (c *compound) releaseUnclaimed() status {
+	cl := c.session.client
+	res, result := invoke[*fsstate.LockHeldResult](c, &fsstate.LockHeld{Client: cl.name})
+	if result == errDelay {
+		return result
+	}
+	c.s.clients.mu.Lock()
+	unclaimed := slices.DeleteFunc(slices.Clone(res.Holdings), c.mayHave)
+	c.s.clients.mu.Unlock()
+	for some := range slices.Chunk(unclaimed, fsstate.LockForgetMax) {
+		if _, result := invoke[*fsstate.LockResult](c, &fsstate.LockForget{Client: cl.name, Holdings: some}); result != ok {
+			return result
+		}
+		c.s.clients.waiters.lookNow()
+	}
+	return ok
+}
+
+// mayHave reports whether a client that has finished reclaiming may still have a holding. clients.mu is locked.
+//
+// A machine that mounts two front ends has one name at both, and reclaims from one what it had there. So a lock has the mark of its
+// session, which names the front end that made it. Reservations, and locks from 0.3, have none; but a machine with a gateway of
+// its own has only that one.
+func (c *compound) mayHave(h fsstate.Holding) bool {
+	cs, cl := &c.s.clients, c.session.client
+	if h.Share {
+		return cl.name.Via == "" || c.session.takenUp || cs.opens.full() ||
+			slices.ContainsFunc(cs.opens.on(h.Ino), func(f *openFile) bool { return f.client == cl && f.shared && f.id.sharer() == h.OH })
+	}
+	id := lockStateID([2]byte{}, h.SVID, h.Ino, 0)
+	if _, l := cs.opens.lockOwner(cl, id); l != nil || cl.foreign[id.lockKey()] == stillHeld {
+		return true
+	}
+	if h.OH == c.session.id.mark() { // it may have reclaimed from another front end, and repeats only the last call here
+		return true
+	}
+	return cl.name.Via == "" && !slices.ContainsFunc(cl.fronts, func(f front) bool { return strings.HasPrefix(h.OH, string(f[:])) })
+}
