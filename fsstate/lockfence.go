@@ -23,11 +23,12 @@ type LockHeld struct {
 	Client LockClient
 }
 
-// Holding stands for the locks of one owner on a file that have one mark, or for a reservation.
+// Holding is a lock or a reservation.
 type Holding struct {
 	Ino   uint64
 	SVID  uint32
-	OH    string // the mark of locks; the owner of a reservation
+	OH    string // the mark of a lock; the owner of a reservation
+	Range LockRange
 	Share bool
 }
 
@@ -38,7 +39,7 @@ type LockHeldResult struct {
 	Lapsed   []uint64 // the client's numbers for LockRenew, if its lease is over
 }
 
-// LockForget releases holdings of a client with a lease. Locks that have got another mark meanwhile stay, so a late copy does no harm.
+// LockForget releases holdings of a client with a lease, or parts of them. Locks that have got another mark meanwhile stay, so a late copy does no harm.
 type LockForget struct {
 	Client   LockClient
 	Holdings []Holding // LockForgetMax at most
@@ -154,10 +155,9 @@ func (l *locking) mark(name string, ino uint64, want *heldLock) {
 
 func (v view) lockHeld(via FrontEnd, a *LockHeld) *LockHeldResult {
 	r := &LockHeldResult{}
-	listed := make(map[Holding]bool)
 	add := func(h Holding) {
-		if !listed[h] && len(h.OH) <= lockMarkMax && len(r.Holdings) < locksPerClientMax+2 { // a grant may exceed the limit by two
-			listed[h], r.Holdings = true, append(r.Holdings, h)
+		if len(h.OH) <= lockMarkMax && len(r.Holdings) < locksPerClientMax+2 { // a grant may exceed the limit by two
+			r.Holdings = append(r.Holdings, h)
 		}
 	}
 	for _, c := range v.roaming(&a.Client) {
@@ -168,7 +168,7 @@ func (v view) lockHeld(via FrontEnd, a *LockHeld) *LockHeldResult {
 		for _, ino := range files {
 			v.eachHeld(ino, 0, sizeMax, func(h *heldLock, record []byte) {
 				if h.owner.client == c.number && h.decode(h.id, record) {
-					add(Holding{Ino: ino, SVID: h.owner.svid, OH: h.oh})
+					add(Holding{Ino: ino, SVID: h.owner.svid, OH: h.oh, Range: rangeOf(h.first, h.last)})
 				}
 			})
 			for _, s := range v.sharesOn(ino) {
@@ -203,9 +203,14 @@ func (l *locking) dropHolding(client uint64, h Holding) {
 		}
 		return
 	}
-	for _, held := range slices.Clone(l.file(h.Ino).heldOf(lockOwner{client: client, svid: h.SVID})) {
-		if held.oh == h.OH {
-			l.dropHeld(h.Ino, held)
+	owner := lockOwner{client: client, svid: h.SVID}
+	first, last, s := h.Range.bounds()
+	if f := l.file(h.Ino); s != OK || f.splits(owner, first, last) && (len(f.held) >= locksPerFileMax || !l.room(client, 1)) {
+		return
+	}
+	for _, held := range slices.Clone(l.file(h.Ino).heldOf(owner)) {
+		if held.oh == h.OH && held.overlaps(first, last) {
+			l.subtract(h.Ino, held, first, last)
 		}
 	}
 	l.grantAll(h.Ino)

@@ -65,7 +65,7 @@ func TestLocksOfEarlierRulesFollowTheirClientToANewAddress(t *testing.T) {
 		t.Errorf("earlier rules answer a fenced write with status %d, and 0.3 with EBADOP", s)
 	}
 	f.fs.Raise(rulesFences)
-	f.holds(Holding{Ino: f.file.Ino, SVID: 1}, Holding{Ino: f.file.Ino, SVID: 2})
+	f.holds(Holding{Ino: f.file.Ino, SVID: 1, Range: LockRange{Offset: 10, Length: 1}}, Holding{Ino: f.file.Ino, SVID: 2, Range: LockRange{Offset: 20, Length: 1}})
 	for svid := uint32(1); svid <= 2; svid++ {
 		before := f.write("10.0.0.9", svid)
 		f.from("10.0.0.9", nil, &Unlock{Object: f.file, Owner: LockOwner{Client: f.client, SVID: svid}})
@@ -82,7 +82,7 @@ func TestALockThatWasReclaimedIsNotForgotten(t *testing.T) {
 	f.lock("10.0.0.1", 2, "old")
 	f.lock("10.0.0.1", 1, "new")
 	f.from("10.0.0.1", nil, &LockForget{Client: f.client, Holdings: []Holding{{Ino: f.file.Ino, SVID: 1, OH: "old"}, {Ino: f.file.Ino, SVID: 2, OH: "old"}}})
-	f.holds(Holding{Ino: f.file.Ino, SVID: 1, OH: "new"})
+	f.holds(Holding{Ino: f.file.Ino, SVID: 1, Range: LockRange{Offset: 10, Length: 1}, OH: "new"})
 }
 
 // A late copy of a refused write must not pass when its owner has the lock again.

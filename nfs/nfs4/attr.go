@@ -384,7 +384,11 @@ func setAttr(c *compound, d *xdr.Decoder) action {
 				return result, nil
 			}
 		}
-		res, result := invokeUnder[*fsstate.SetAttrResult](c, under, &fsstate.SetAttr{Object: c.current.handle, Set: a.set})
+		run := invokeUnder[*fsstate.SetAttrResult]
+		if a.set.Size != nil {
+			run = writeUnder[*fsstate.SetAttrResult]
+		}
+		res, result := run(c, under, &fsstate.SetAttr{Object: c.current.handle, Set: a.set})
 		if a.set.Size != nil {
 			result = c.notRegular(result)
 		}

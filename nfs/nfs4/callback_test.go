@@ -31,11 +31,11 @@ type listening struct {
 
 func (l *listening) Read(b []byte) (int, error) {
 	for l.rest.Len() == 0 {
-		record := make([]byte, 4)
-		if _, err := io.ReadFull(l.Conn, record); err != nil {
+		var mark [4]byte
+		if _, err := io.ReadFull(l.Conn, mark[:]); err != nil {
 			return 0, err
 		}
-		record = append(record, make([]byte, binary.BigEndian.Uint32(record)&^(1<<31))...)
+		record := append(mark[:], make([]byte, binary.BigEndian.Uint32(mark[:])&^(1<<31))...)
 		if _, err := io.ReadFull(l.Conn, record[4:]); err != nil {
 			return 0, err
 		}

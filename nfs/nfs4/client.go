@@ -78,6 +78,8 @@ type client struct {
 	fronts    []front          // this front end, and those whose sessions it has taken up
 	checked   time.Time        // when its locks were compared with the table; zero: they must be
 	checking  chan struct{}    // is closed when that has ended; nil: it is not going on
+	told      bool             // it has been shown the flags for what it has to recover
+	heldBack  time.Time        // when a write first had to wait for that
 	foreign   map[lockKey]fate // what is known of the locks whose stateids others have made
 	user      uint32           // that introduced it
 	confirmed bool
@@ -104,6 +106,7 @@ const (
 
 func (cs *clients) init(name string) {
 	_, _ = rand.Read(cs.life[:]) // never fails
+	cs.attempt = cs.life[0]      // so that two front ends hardly give one machine the same id
 	binary.BigEndian.PutUint16(cs.front[:], uint16(crc32.ChecksumIEEE([]byte(name))))
 	cs.waiters = waiters{all: make(map[waiterKey]*waiter), look: make(chan struct{}, 1)}
 	cs.opens.turns = make(map[uint64]chan struct{})
@@ -150,14 +153,19 @@ func exchangeID(c *compound, d *xdr.Decoder) action {
 		case protection != protectNone, flags&^flagsKnown != 0:
 			return errInval, nil
 		}
-		served := c.hasExport()
+		life := lifeOf(opcall.Machine(c.call.Peer), owner, verifier)
+		served, earlier := c.hasExport(), c.earlierID(life)
 		cs := &c.s.clients
 		cs.mu.Lock()
 		defer cs.mu.Unlock()
-		life := cs.lifeAt(c.call.Peer, lifeOf(opcall.Machine(c.call.Peer), owner, verifier))
+		life = cs.lifeAt(c.call.Peer, life)
+		unknown := cs.byLife[life] == nil
 		cl, result := cs.introduce(life, c.caller(), c.call.Cred.UID, flags&updatesRecord != 0)
 		if result != ok {
 			return result, nil
+		}
+		if unknown && earlier.life() == life {
+			cl.id = earlier
 		}
 		if served {
 			cl.served.Store(true)
@@ -207,11 +215,18 @@ func (cs *clients) lifeAt(peer netip.Addr, life clientLife) clientLife {
 	return life
 }
 
+// isFormerLife reports whether a client is, or was, the machine that introduces itself from an address. It is not if it has left that
+// address to a namesake, and calls from another.
+func (cl *client) isFormerLife(life clientLife, peer netip.Addr) bool {
+	own := cl.id.life()
+	return own == life || own.sameMachine(life) && (cl.peer == peer || time.Since(cl.heard) > leaseTime)
+}
+
 // introduce returns the record of a client that introduces itself. The cases are those of RFC 8881 §18.35.4.
 func (cs *clients) introduce(life clientLife, from caller, user uint32, updates bool) (*client, status) {
 	var known *client // confirmed, perhaps in an earlier life
 	for l, cl := range cs.byLife {
-		if cl.confirmed && l.sameMachine(life) && (known == nil || l == life) {
+		if cl.confirmed && cl.isFormerLife(life, from.peer) && (known == nil || l == life) {
 			known = cl
 		}
 	}
@@ -227,15 +242,21 @@ func (cs *clients) introduce(life clientLife, from caller, user uint32, updates 
 	case known != nil && !mine && cs.hasState(known) && time.Since(known.heard) <= leaseTime:
 		return nil, errClientIDInUse // case 3
 	}
+	var replaced clientID
 	for l, cl := range cs.byLife {
-		if l.sameMachine(life) && (!cl.confirmed || !mine) {
+		if l == life {
+			replaced = cl.id
+		}
+		if cl.isFormerLife(life, from.peer) && (!cl.confirmed || !mine) {
 			cs.forget(cl) // case 4
 		}
 	}
 	if mine && same {
 		return known, ok // cases 2 and 6
 	}
-	cs.attempt++
+	if cs.attempt++; cs.attempt == uint8(replaced) {
+		cs.attempt++
+	}
 	return cs.add(&client{id: clientID(life)<<8 | clientID(cs.attempt), user: user, sequence: 1}, from), ok // cases 1 and 5
 }
 
@@ -309,17 +330,23 @@ func (cs *clients) fallsSilent() (news bool) {
 
 // Heard returns when a client last called, by its name in the lock table. known: it is a client of this version.
 func (s *Server) Heard(name string) (at time.Time, known bool) {
-	var machine, boot clientLife
-	if n, _ := fmt.Sscanf(name, lockClientFormat, &machine, &boot); n < 2 {
-		return at, false
-	}
 	cs := &s.clients
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	if cl := cs.byLife[machine<<24|boot]; cl != nil {
+	cl, known := cs.named(name)
+	if cl != nil {
 		at = cl.heard
 	}
-	return at, true
+	return at, known
+}
+
+// named returns the client with a name in the lock table; nil if there is none. valid: the name is that of a client of this version.
+func (cs *clients) named(name string) (cl *client, valid bool) {
+	var machine, boot clientLife
+	if n, _ := fmt.Sscanf(name, lockClientFormat, &machine, &boot); n < 2 {
+		return nil, false
+	}
+	return cs.byLife[machine<<24|boot], true
 }
 
 // setSSV is SET_SSV (RFC 8881 §18.47), which is for clients that EXCHANGE_ID has given protection by keys. None has that.

@@ -33,6 +33,7 @@ type compound struct {
 	index                int    // of the operation in progress
 	tries                uint16 // of the same change: each is another one to the file system
 	repeated             bool   // the call may have been executed before
+	recovers             bool   // an earlier reply has told the client to recover its state, and it has not begun
 	keeps                bool   // a repetition gets the same reply: something may be different now, or the client wants it so
 	replay               []byte // the reply to the same call, which came before
 }
@@ -153,12 +154,6 @@ func invoke[R fsstate.Result](c *compound, args fsstate.Args) (R, status) {
 	return invokeUnder[R](c, fence{}, args)
 }
 
-// fence names the owner of a lock that a change depends on. The zero value names none.
-type fence struct {
-	set bool
-	key lockKey
-}
-
 // invokeUnder is invoke for a change that the file system refuses with EXPIRED if the owner has lost its locks on the file.
 func invokeUnder[R fsstate.Result](c *compound, f fence, args fsstate.Args) (R, status) {
 	failed := func(result status) (R, status) { return fsstate.NewResult(args.Kind(), fsstate.EIO).(R), result }
@@ -186,10 +181,7 @@ func invokeUnder[R fsstate.Result](c *compound, f fence, args fsstate.Args) (R, 
 		c.drop = c.drop || !reads || c.ctx.Err() != nil
 		return failed(errDelay)
 	}
-	switch {
-	case res.Code() == fsstate.ENOTHELD && f.set:
-		c.refusedUnder(f)
-	case res.Code() == fsstate.OK && c.session != nil && c.current.set && !c.session.client.served.Load():
+	if res.Code() == fsstate.OK && c.session != nil && c.current.set && !c.session.client.served.Load() {
 		c.session.client.served.Store(c.current.pseudo == "" && args.Kind() <= fsstate.KindStatFS) // an operation on a file
 	}
 	return res.(R), statusOf(res.Code())

@@ -1,9 +1,82 @@
 package nfs4
 
-import "time"
+import (
+	"time"
+
+	"bfsd/fsstate"
+)
 
 // A change under the stateid of a lock is fenced: the file system executes it only while the owner holds a lock on the file. The one
 // exception is an owner that has released all of them itself, and may go on using the stateid (RFC 8881 §9.1.1).
+
+// fence names the owner of a lock that a change depends on. The zero value names none.
+type fence struct {
+	set      bool
+	key      lockKey
+	owner    *lockOwner // nil: this front end has no record of it
+	releases uint32     // of that record, when the fence was chosen
+}
+
+// recoveryWait is how long writes without a fence wait for a client to begin its recovery. Some clients ignore the flags.
+const recoveryWait = 5 * time.Second
+
+// writeUnder is invoke for a WRITE or a truncation.
+func writeUnder[R fsstate.Result](c *compound, f fence, args fsstate.Args) (R, status) {
+	if !f.set && c.holdsBack() {
+		// No owner has this number, so the file system refuses the call, unless a copy of it was executed. A later copy is refused, too.
+		res, result := invokeUnder[R](c, fence{set: true}, args)
+		if result == errExpired {
+			result = errDelay
+		}
+		return res, result
+	}
+	res, result := invokeUnder[R](c, f, args)
+	if result != errExpired {
+		return res, result
+	}
+	if !f.set {
+		return res, errDelay // a copy of the call was held back
+	}
+	end, result := c.turn() // after a LOCKU that has overtaken the call
+	if result != ok {
+		return res, result
+	}
+	defer end()
+	if next, released := c.releasedSince(f); released {
+		c.tries++ // another change than the one that was refused
+		if res, result = invokeUnder[R](c, next, args); result != errExpired {
+			return res, result
+		}
+	}
+	c.refusedUnder(f)
+	return res, errExpired
+}
+
+// holdsBack reports whether a write without a fence must wait. From the moment that Linux sees a flag until its recovery begins, it sends
+// the writes of locked files with the stateid of the open, also one that was just refused.
+func (c *compound) holdsBack() bool {
+	if !c.recovers {
+		return false
+	}
+	c.s.clients.mu.Lock()
+	defer c.s.clients.mu.Unlock()
+	cl := c.session.client
+	if cl.heldBack.IsZero() {
+		cl.heldBack = time.Now()
+	}
+	return time.Since(cl.heldBack) < recoveryWait
+}
+
+// releasedSince reports whether the owner of a fence has itself released all its locks since, and returns its present fence.
+func (c *compound) releasedSince(f fence) (fence, bool) {
+	c.s.clients.mu.Lock()
+	defer c.s.clients.mu.Unlock()
+	next := c.fenceOf(f.key, f.owner)
+	if l := f.owner; l != nil {
+		return next, l.releases != f.releases && !l.lost
+	}
+	return next, !next.set
+}
 
 // lockKey names the locks of an owner on a file, by the file's shortInode.
 type lockKey struct {
@@ -20,10 +93,9 @@ func (id stateID) lockKey() lockKey {
 type fate uint8
 
 const (
-	unknown   fate = iota
-	stillHeld      // the owner has taken or kept some through this front end
-	released       // by the owner, all of them
-	taken          // by others
+	unknown  fate = iota
+	released      // by the owner, all of them
+	taken         // by others
 )
 
 // learn records a fate, if there is room. clients.mu is locked.
@@ -44,9 +116,9 @@ func (o *opens) learn(cl *client, key lockKey, f fate) {
 // fenceOf returns the fence for an owner on the current file. l is its record; nil: there is none. clients.mu is locked.
 func (c *compound) fenceOf(key lockKey, l *lockOwner) fence {
 	if l != nil {
-		return fence{len(l.held) > 0 || l.lost, key}
+		return fence{len(l.held) > 0 || l.lost, key, l, l.releases}
 	}
-	return fence{c.session.client.foreign[key] != released, key}
+	return fence{set: c.session.client.foreign[key] != released, key: key}
 }
 
 // refusedUnder notes that the file system has found no lock of an owner. The client's next call learns of all that it has lost.
@@ -55,7 +127,7 @@ func (c *compound) refusedUnder(f fence) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	cl.checked = time.Time{}
-	if _, l := cs.opens.lockOwner(cl, lockStateID([2]byte{}, f.key.owner, f.key.inode, 0)); l == nil && cl.foreign[f.key] != released {
+	if f.owner == nil {
 		cs.opens.learn(cl, f.key, taken)
 	}
 }

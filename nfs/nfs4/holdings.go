@@ -10,7 +10,7 @@ import (
 	"bfsd/nfs/internal/opcall"
 )
 
-// What a front end remembers of a client's locks is a cache of the lock table. This file reconciles the two: the client learns of
+// A front end's memory of a client's locks is a cache of the lock table. This file reconciles the two: the client learns of
 // locks that the table has lost, and the table loses those that the client no longer has.
 
 // checkPause is how long a client with locks calls before the front end compares them with the table again. Fences (fsstate.Arrival)
@@ -186,13 +186,34 @@ func (c *compound) endFormerLives(name fsstate.LockClient, served bool) (holds b
 	machine := name.Name[:strings.LastIndexByte(name.Name, '/')+1]
 	result = c.eachLife(name.Via, func(l *fsstate.LockLife) status {
 		holds = holds || l.Name == name.Name
-		if l.Name == name.Name || !strings.HasPrefix(l.Name, machine) || !served && l.Machine != opcall.Machine(c.call.Peer) {
+		if l.Name == name.Name || !strings.HasPrefix(l.Name, machine) || !served && l.Machine != opcall.Machine(c.call.Peer) || c.isNamesake(l.Name) {
 			return ok
 		}
 		_, result := invoke[*fsstate.LockResult](c, &fsstate.LockRelease{Client: fsstate.LockClient{Name: l.Name, Via: l.Via}, All: true})
 		return result
 	})
 	return holds, result
+}
+
+// isNamesake reports whether a client with a name in the lock table is alive at another address than the caller's.
+func (c *compound) isNamesake(name string) bool {
+	cs := &c.s.clients
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	cl, _ := cs.named(name)
+	return cl != nil && cl.peer != c.call.Peer && time.Since(cl.heard) <= leaseTime
+}
+
+// earlierID returns the id under which a client has taken locks from an earlier process of this front end; 0 if there is none. With that id,
+// Linux adds a new mount to the client that it has. With another it would make a second one, whose RECLAIM_COMPLETE would free those locks.
+func (c *compound) earlierID(life clientLife) clientID {
+	res, _ := invoke[*fsstate.LockHeldResult](c, &fsstate.LockHeld{Client: fsstate.LockClient{Name: lockClient(life), Via: c.caller().via}})
+	for _, h := range res.Holdings {
+		if attempt, maker, valid := parseMark(h.OH); valid && front(maker[:2]) == c.s.clients.front {
+			return clientID(life)<<8 | clientID(attempt)
+		}
+	}
+	return 0
 }
 
 // releaseUnclaimed releases what a client has not reclaimed (RFC 8881 §18.51.3).
@@ -203,7 +224,10 @@ func (c *compound) releaseUnclaimed() status {
 		return result
 	}
 	c.s.clients.mu.Lock()
-	unclaimed := slices.DeleteFunc(slices.Clone(res.Holdings), c.mayHave)
+	var unclaimed []fsstate.Holding
+	for _, h := range res.Holdings {
+		unclaimed = append(unclaimed, c.unclaimed(h)...)
+	}
 	c.s.clients.mu.Unlock()
 	for some := range slices.Chunk(unclaimed, fsstate.LockForgetMax) {
 		if _, result := invoke[*fsstate.LockResult](c, &fsstate.LockForget{Client: cl.name, Holdings: some}); result != ok {
@@ -214,7 +238,29 @@ func (c *compound) releaseUnclaimed() status {
 	return ok
 }
 
-// mayHave reports whether a client that has finished reclaiming may still have a holding. clients.mu is locked.
+// unclaimed returns the parts of a holding that a client no longer has when it has finished reclaiming. clients.mu is locked.
+func (c *compound) unclaimed(h fsstate.Holding) (parts []fsstate.Holding) {
+	_, l := c.s.clients.opens.lockOwner(c.session.client, lockStateID([2]byte{}, h.SVID, h.Ino, 0))
+	if h.Share || l == nil {
+		if c.mayHave(h) {
+			return nil
+		}
+		return []fsstate.Holding{h}
+	}
+	left := ranges{rangeOf(h.Range)}
+	for _, held := range l.held {
+		if held.first <= rangeOf(h.Range).last && rangeOf(h.Range).first <= held.last {
+			left.remove(held.span())
+		}
+	}
+	for _, r := range left {
+		h.Range = r.span()
+		parts = append(parts, h)
+	}
+	return parts
+}
+
+// mayHave reports whether a client may have a reservation, or a lock of whose owner this front end has no record.
 //
 // A machine that mounts two front ends has one name at both, and reclaims from one what it had there. So a lock has the mark of its
 // session, which names the front end that made it. Reservations, and locks from 0.3, have none; but a machine with a gateway of
@@ -225,12 +271,11 @@ func (c *compound) mayHave(h fsstate.Holding) bool {
 		return cl.name.Via == "" || c.session.takenUp || cs.opens.full() ||
 			slices.ContainsFunc(cs.opens.on(h.Ino), func(f *openFile) bool { return f.client == cl && f.shared && f.id.sharer() == h.OH })
 	}
-	id := lockStateID([2]byte{}, h.SVID, h.Ino, 0)
-	if _, l := cs.opens.lockOwner(cl, id); l != nil || cl.foreign[id.lockKey()] == stillHeld {
-		return true
-	}
 	if h.OH == c.session.id.mark() { // it may have reclaimed from another front end, and repeats only the last call here
 		return true
 	}
-	return cl.name.Via == "" && !slices.ContainsFunc(cl.fronts, func(f front) bool { return strings.HasPrefix(h.OH, string(f[:])) })
+	if _, maker, valid := parseMark(h.OH); valid {
+		return !slices.Contains(cl.fronts, front(maker[:2]))
+	}
+	return cl.name.Via == ""
 }

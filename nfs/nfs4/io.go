@@ -73,7 +73,7 @@ func write(c *compound, d *xdr.Decoder) action {
 		if result != ok {
 			return result, nil
 		}
-		res, result := invokeUnder[*fsstate.WriteResult](c, under, &fsstate.Write{Object: c.current.handle, Offset: offset, Data: data[:min(len(data), fsstate.IOMax)]})
+		res, result := writeUnder[*fsstate.WriteResult](c, under, &fsstate.Write{Object: c.current.handle, Offset: offset, Data: data[:min(len(data), fsstate.IOMax)]})
 		if result != ok {
 			return c.notRegular(result), nil
 		}

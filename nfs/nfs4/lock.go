@@ -4,6 +4,7 @@ import (
 	"hash/crc32"
 	"math"
 	"strings"
+	"time"
 
 	"bfsd/fsstate"
 	"bfsd/nfs/xdr"
@@ -104,11 +105,13 @@ func (c *compound) ownerOf(has *claim, a *lockArgs, reclaim bool) fence {
 		if a.owner, _ = has.id.lockOwner(); has.lock != nil {
 			a.name = has.lock.name
 		}
-		return fence{has.fence.set && !reclaim, has.fence.key}
+		under := has.fence
+		under.set = under.set && !reclaim
+		return under
 	}
 	id := lockStateID([2]byte{}, a.owner, c.current.handle.Ino, 0)
 	_, l := cs.opens.lockOwner(c.session.client, id)
-	return fence{l != nil && len(l.held) > 0 && !l.releasing && !reclaim, id.lockKey()}
+	return fence{set: l != nil && len(l.held) > 0 && !l.releasing && !reclaim, key: id.lockKey(), owner: l}
 }
 
 // lock takes a lock on the current file. The operation has nothing of this front end in it, so a copy through another is recognized.
@@ -124,6 +127,9 @@ func (c *compound) lock(a *lockArgs, under fence, reclaim bool) (status, body) {
 		return errNoGrace, nil
 	case result == errDenied:
 		return errDenied, c.deny(a, &fsstate.LockTest{Object: op.Object, Owner: op.Owner, Range: op.Range, Exclusive: op.Exclusive})
+	case result == errExpired:
+		c.refusedUnder(under)
+		return result, nil
 	default:
 		return c.notRegular(result), nil
 	}
@@ -162,7 +168,7 @@ func (c *compound) locked(has *claim, a *lockArgs) stateID {
 	_, l := cs.opens.lockOwner(cl, id)
 	switch {
 	case l == nil && (!has.open.isOpen() || has.id.is(kindLock) || cs.opens.full()): // another front end knows the owner, or nobody
-		cs.opens.learn(cl, id.lockKey(), stillHeld)
+		cs.opens.learn(cl, id.lockKey(), unknown)
 		if has.id.is(kindLock) {
 			has.id.sequence++
 			return has.id
@@ -277,7 +283,7 @@ func (c *compound) unlockClaim(has *claim, span fsstate.LockRange) status {
 		l.releasing = true
 		cs.mu.Unlock()
 	}
-	keeps, result := c.unlock(c.current.handle, fence{true, has.id.lockKey()}, span)
+	keeps, result := c.unlock(c.current.handle, fence{set: true, key: has.id.lockKey()}, span)
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	if l != nil {
@@ -288,14 +294,17 @@ func (c *compound) unlockClaim(has *claim, span fsstate.LockRange) status {
 	}
 	has.id.sequence++
 	switch {
-	case l != nil:
+	case result == errExpired && has.fence.set && l != nil: // its writes stay fenced, though it now believes in no lock
+		l.lost, cl.checked = true, time.Time{}
+	case result == ok && !keeps && l != nil:
+		l.releases++
+	case result == ok && !keeps:
+		cs.opens.learn(cl, has.id.lockKey(), released)
+	}
+	if l != nil {
 		l.sequence++
 		has.id.sequence = l.sequence
 		l.held.remove(span)
-	case result == ok && keeps:
-		cs.opens.learn(cl, has.id.lockKey(), stillHeld)
-	case result == ok:
-		cs.opens.learn(cl, has.id.lockKey(), released)
 	}
 	return ok
 }

@@ -30,7 +30,7 @@ var (
 //   - no write executes under a lock that has gone to another,
 //   - a lock without a living holder is granted within the time that docs/locks.md gives.
 func TestRandomLockHistories(t *testing.T) {
-	histories := max(*historiesFlag, tier.Pick[uint64](25, 500))
+	histories := max(*historiesFlag, tier.Pick[uint64](100, 500))
 	counts := map[string]int{}
 	for seed := *historyFlag; seed < *historyFlag+histories && !t.Failed(); seed++ {
 		synctest.Test(t, func(t *testing.T) {
@@ -136,7 +136,7 @@ func (h *history) step() {
 	}
 	switch dice := h.rng.IntN(20); {
 	case dice < 3:
-		h.pass([]time.Duration{3, 20, 110, 200, 250}[h.rng.IntN(5)] * time.Second)
+		h.pass(time.Duration([]int{3, 20, 110, 200, 250}[h.rng.IntN(5)]) * time.Second)
 	case dice < 4:
 		h.toggleOlder()
 	case dice < 5:
@@ -385,6 +385,11 @@ func (m *machine) write() {
 func (m *machine) wrote(status code, data string) {
 	switch {
 	case status == nfsv4.NFS4ERR_EXPIRED:
+		if m.flags() != 0 { // Linux then drops the stateid of the lock, and tries again before it recovers
+			if status, _ := m.call(write(m.open, 0, data)); status == okay {
+				m.t.Fatal("a refused write succeeds with the stateid of the open")
+			}
+		}
 		m.loses("write refused")
 	case status != okay:
 		m.t.Fatalf("WRITE: %s", statusName(status))

@@ -39,8 +39,9 @@ type lockOwner struct {
 	name      string // the client's own for it
 	sequence  uint32 // of its stateid
 	held      ranges
-	lost      bool // others have taken its locks
-	releasing bool // the table may already lack some of held, by the client's own wish
+	lost      bool   // others have taken its locks
+	releases  uint32 // how often it has released all its locks
+	releasing bool   // the table may already lack some of held, by the client's own wish
 }
 
 func (o *opens) full() bool { return o.bytes >= opensMemory }

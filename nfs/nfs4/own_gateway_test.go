@@ -142,6 +142,16 @@ func TestAMachineThatComesBackCannotUseALostLock(t *testing.T) {
 	}
 }
 
+func TestAMachineThatOnlyReadsLearnsOfALostLock(t *testing.T) {
+	withTwoMachines(t, func(p *twoMachines) {
+		p.own.cutOff.Store(true)
+		p.goesAfter(time.Minute, 4*time.Minute)
+		p.own.cutOff.Store(false)
+		time.Sleep(10 * time.Second)
+		p.wants("EXPIRED", "READ", read(p.lock, 0, 1))
+	})
+}
+
 func TestAMachineThatComesBackKeepsALockThatNobodyWanted(t *testing.T) {
 	withTwoMachines(t, func(p *twoMachines) {
 		p.own.cutOff.Store(true)
@@ -197,7 +207,9 @@ func TestAStateidOutlivesTheLocksThatItsOwnerReleases(t *testing.T) {
 				p.restartGateway(0)
 			}
 			p.lock = p.laptop.state(p.file, unlocking(p.lock, 0, toEnd))
-			p.wants("OK", "WRITE", write(p.lock, 0, "x"))
+			if !restarts { // then the write would wait for the reclaim
+				p.wants("OK", "WRITE", write(p.lock, 0, "x"))
+			}
 			p.wants("OK", "LOCK", lockingMore(p.lock, nfsv4.WRITE_LT, 0, 1))
 		})
 	}

@@ -19,6 +19,13 @@ func rangeOf(r fsstate.LockRange) byteRange {
 	return byteRange{r.Offset, r.Offset + r.Length - 1}
 }
 
+func (r byteRange) span() fsstate.LockRange {
+	if r.last == math.MaxInt64 {
+		return fsstate.LockRange{Offset: r.first}
+	}
+	return fsstate.LockRange{Offset: r.first, Length: r.last - r.first + 1}
+}
+
 func (r *ranges) add(span fsstate.LockRange) {
 	all := rangeOf(span)
 	apart := slices.DeleteFunc(*r, func(o byteRange) bool {

@@ -27,8 +27,17 @@ const (
 // Any front end learns from it whose session it is.
 type sessionID [sessionSize]byte
 
-// mark is what the lock table keeps of a session with each of its locks. It begins with the front end.
-func (id *sessionID) mark() string { return string(id[8:14]) }
+// mark is what the lock table keeps of a session with each of its locks. It has the last byte of the client's id, and all that follows
+// but the checksum.
+func (id *sessionID) mark() string { return string(id[7:14]) }
+
+// parseMark returns the parts of a mark. Locks from release 0.3 have none.
+func parseMark(mark string) (attempt uint8, maker [4]byte, valid bool) {
+	if len(mark) != len(new(sessionID).mark()) {
+		return 0, maker, false
+	}
+	return mark[0], [4]byte([]byte(mark[1:5])), true
+}
 
 // maker is the part of an id that stands for this process. Its stateids begin with the other half of life.
 func (cs *clients) maker() [4]byte { return [4]byte{cs.front[0], cs.front[1], cs.life[2], cs.life[3]} }
@@ -171,8 +180,8 @@ func (c *compound) confirms(id clientID, sequence uint32) *client {
 
 // confirm ends the other lives of a client. One that holds locks already takes a loss of this front end's memory for a restart.
 func (cs *clients) confirm(cl *client, holds bool) {
-	for life, other := range cs.byLife {
-		if other != cl && life.sameMachine(cl.id.life()) {
+	for _, other := range cs.byLife {
+		if other != cl && other.isFormerLife(cl.id.life(), cl.peer) {
 			cs.forget(other)
 		}
 	}
@@ -242,12 +251,13 @@ func (cs *clients) session(id sessionID, from caller) *session {
 	}
 	of := clientID(binary.BigEndian.Uint64(id[:]))
 	cl := cs.byLife[of.life()]
-	if cl == nil || !cl.confirmed {
+	switch {
+	case cl == nil || !cl.confirmed:
 		cl = cs.add(&client{id: of, user: anybody, sequence: 1, confirmed: true, moved: true, reclaims: reclaimsAgain}, from)
-	} else {
+	case cl.id == of: // with another id it is a second mount of the machine, which says nothing about the first
 		cs.cameBack(cl)
 	}
-	if maker := front(id[8:10]); !slices.Contains(cl.fronts, maker) && len(cl.fronts) < frontsMax {
+	if maker := front(id[8:10]); cl.id == of && !slices.Contains(cl.fronts, maker) && len(cl.fronts) < frontsMax {
 		cl.fronts = append(cl.fronts, maker)
 	}
 	s = cs.addSession(id, cl, channelMax)

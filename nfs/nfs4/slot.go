@@ -99,6 +99,10 @@ func sequence(c *compound, d *xdr.Decoder) action {
 		c.session, c.slot, c.slotNumber, c.sequence, c.keeps = s, l, number, sequence, keeps
 		c.call.Origin.Past = false // the session distinguishes this call from those of a restarted client
 		highest, flags := s.agreed.requests-1, s.flags()
+		c.recovers = s.client.told
+		if s.client.told = s.client.lost || s.client.reclaims == reclaimsAgain; !s.client.told {
+			c.recovers, s.client.heldBack = false, time.Time{}
+		}
 		return ok, func(e *xdr.Encoder) {
 			e.Fixed(id[:])
 			e.Uint32(sequence)

@@ -55,23 +55,33 @@ func TestARestartThatIsToldFromAnotherAddress(t *testing.T) {
 	waits.want(Granted, ProcLock, waits.lock(1, false))
 }
 
+// withEachFrontEnd runs a test with a front end on a network, and with a gateway on the clients' own machine.
+func withEachFrontEnd(t *testing.T, test func(*testing.T, *site, *frontEnd)) {
+	for name, via := range map[string]string{"on a network": "", "on the same machine": "A"} {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t)
+			test(t, s, s.frontEnd("A", func(c *Config) { c.Via, c.Private = via, func(netip.Addr) bool { return via != "" } }))
+		})
+	}
+}
+
 // After a restart without SM_NOTIFY, a program conflicts with its own old lock, until its machine has locked something else.
 func TestARestartThatNobodyWasToldOf(t *testing.T) {
-	s := newSite(t)
-	f := s.frontEnd("A")
-	desk := s.client("4", "desk").mounts(f)
-	desk.statd = true
-	desk.listens("tcp")
-	desk.want(Granted, ProcLock, desk.lock(1, false))
-	desk.begins(5)
-	elsewhere := desk.lock(2, false)
-	elsewhere.Lock.FH = s.other
-	desk.want(Granted, ProcLock, elsewhere)
-	desk.want(Denied, ProcLock, desk.lock(2, false))
-	if err := f.renew(time.Now()); err != nil {
-		t.Fatal(err)
-	}
-	desk.want(Granted, ProcLock, desk.lock(2, false))
+	withEachFrontEnd(t, func(t *testing.T, s *site, f *frontEnd) {
+		desk := s.client("4", "desk").mounts(f)
+		desk.statd = true
+		desk.listens("tcp")
+		desk.want(Granted, ProcLock, desk.lock(1, false))
+		desk.begins(5)
+		elsewhere := desk.lock(2, false)
+		elsewhere.Lock.FH = s.other
+		desk.want(Granted, ProcLock, elsewhere)
+		desk.want(Denied, ProcLock, desk.lock(2, false))
+		if err := f.renew(time.Now()); err != nil {
+			t.Fatal(err)
+		}
+		desk.want(Granted, ProcLock, desk.lock(2, false))
+	})
 }
 
 // A refused lock triggers a check of its holder, without waiting for the next round.
@@ -94,15 +104,15 @@ func TestARefusedLockHasItsHolderLookedAfter(t *testing.T) {
 
 // A machine behind a firewall holds a lock and does nothing else, such as a daemon that may run only once.
 func TestASilentHolderBehindAFirewall(t *testing.T) {
-	s := newSite(t)
-	f := s.frontEnd("A")
-	daemon, second := s.client("4", "firewalled").mounts(f), s.client("6", "second").mounts(f)
-	daemon.want(Granted, ProcLock, daemon.lock(1, false))
-	s.watches(f, silence/2)
-	second.want(Denied, ProcLock, second.lock(1, false))
-	daemon.want(Granted, ProcLock, daemon.lock(1, false)) // any call restarts the expiry time
-	s.watches(f, silence*3/4)
-	second.want(Denied, ProcLock, second.lock(1, false))
-	s.watches(f, silence)
-	second.want(Granted, ProcLock, second.lock(1, false))
+	withEachFrontEnd(t, func(_ *testing.T, s *site, f *frontEnd) {
+		daemon, second := s.client("4", "firewalled").mounts(f), s.client("6", "second").mounts(f)
+		daemon.want(Granted, ProcLock, daemon.lock(1, false))
+		s.watches(f, silence/2)
+		second.want(Denied, ProcLock, second.lock(1, false))
+		daemon.want(Granted, ProcLock, daemon.lock(1, false)) // any call restarts the expiry time
+		s.watches(f, silence*3/4)
+		second.want(Denied, ProcLock, second.lock(1, false))
+		s.watches(f, silence)
+		second.want(Granted, ProcLock, second.lock(1, false))
+	})
 }

@@ -151,7 +151,13 @@ func TestLocksOfMachinesWithTheirOwnGateways(t *testing.T) {
 				t.Error("umount waits for the server")
 			}
 		})
+		other.t = t
+		other.run("umount /mnt/own")
 		step("a new address", func(t *testing.T, file string) {
+			if os.Getenv("BFSD_LONG_TESTS") == "" {
+				t.Skip("Linux takes 90 s to give up the old connection: set BFSD_LONG_TESTS")
+			}
+			other.mount()
 			front := netip.MustParseAddrPort(c.cluster.Replicas[0].NFS)
 			move := func(last int) {
 				m.run(fmt.Sprintf(`device=$(ip -o route get %[1]s | sed 's/.* dev \([^ ]*\).*/\1/')
@@ -172,11 +178,17 @@ ip addr add 10.99.0.%[3]d/32 dev $device; ip route replace %[1]s dev $device src
 	}
 }
 
-// Both machines hold a lock and lose their network. A third takes the locks. When the two are back, their writes fail.
+// Both machines hold a lock, and lose their network or their gateways. A third takes the locks. When the two are back, their writes fail.
 func TestAMachineThatWasCutOffCannotWriteUnderItsLock(t *testing.T) {
 	if os.Getenv("BFSD_LONG_TESTS") == "" {
 		t.Skip("takes five minutes: set BFSD_LONG_TESTS")
 	}
+	t.Parallel()
+	t.Run("the network", func(t *testing.T) { writeUnderALostLock(t, false) })
+	t.Run("the gateway", func(t *testing.T) { writeUnderALostLock(t, true) })
+}
+
+func writeUnderALostLock(t *testing.T, restarts bool) {
 	t.Parallel()
 	c, machines := ownMachines(t)
 	desk := lockGuestOf(c.Site, 4).use(c, 0)
@@ -188,6 +200,10 @@ func TestAMachineThatWasCutOffCannotWriteUnderItsLock(t *testing.T) {
 	for i, m := range machines {
 		m.mount()
 		m.hold(fmt.Sprint("/mnt/own/f", i))
+		if restarts {
+			m.killGateway()
+			continue
+		}
 		neighbours(m, "replace %[1]s lladdr 02:00:00:00:00:99 nud permanent") // no machine has this address
 	}
 	began := time.Now()
@@ -201,11 +217,14 @@ func TestAMachineThatWasCutOffCannotWriteUnderItsLock(t *testing.T) {
 		t.Logf("the lock of %s goes to another machine after %v", kernels[i].name, time.Since(began))
 		harness.RunScript(t, desk.Guest, fmt.Sprintf("echo desk >%s/f%d", desk.mnt, i))
 	}
-	for _, m := range machines {
-		neighbours(m, "del %[1]s")
-	}
 	for i, m := range machines {
-		write := m.tell(fmt.Sprintf("echo laptop >&9 && sync /mnt/own/f%d", i))
+		m.run(fmt.Sprintf("echo 'echo laptop >&9 && sync /mnt/own/f%d' >/mnt/tell", i)) // the write is under way when the machine is back
+		if restarts {
+			m.startGateway()
+		} else {
+			neighbours(m, "del %[1]s")
+		}
+		write := m.run("cat /mnt/told")
 		m.run("echo back >/mnt/own/back")
 		if file := harness.RunScript(t, desk.Guest, fmt.Sprintf("dd if=%s/f%d iflag=direct status=none", desk.mnt, i)); write != "fails" || file != "desk\n" {
 			t.Errorf("%s: the write under the lost lock %s, and the file holds %q", kernels[i].name, write, file)
