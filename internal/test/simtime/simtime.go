@@ -23,7 +23,10 @@ import (
 // networks maps each running test to its *network.
 var networks sync.Map
 
-type network struct{ listeners sync.Map } // by address
+type network struct {
+	listeners sync.Map // by address
+	clients   sync.Map // the last one of each principal
+}
 
 // Test runs f in simulated time.
 func Test(t *testing.T, f func(*testing.T)) {
@@ -63,14 +66,23 @@ func Dialer(t testing.TB) func(ctx context.Context, addr string) (net.Conn, erro
 	return nil
 }
 
-// Client makes a client of a group, in a Test or in another test. In a Test, it keeps its links against a later client with the
-// same key until it is closed.
+// Client makes a client of a group, in a Test or in another test. In a Test, it closes an earlier one with the same key, which would
+// keep its links.
 func Client(t testing.TB, cluster *config.Cluster, keys *auth.Keyring) (*client.Client, error) {
 	quiet := slog.New(slog.DiscardHandler)
-	if dial := Dialer(t); dial != nil {
-		return client.DialToServe(cluster, keys, quiet, dial)
+	found, simulated := networks.Load(t)
+	if !simulated {
+		return client.Dial(cluster, keys, quiet)
 	}
-	return client.Dial(cluster, keys, quiet)
+	n := found.(*network)
+	if earlier, ok := n.clients.Load(keys.Self()); ok {
+		earlier.(*client.Client).Close()
+	}
+	c, err := client.DialToServe(cluster, keys, quiet, n.dial)
+	if err == nil {
+		n.clients.Store(keys.Self(), c)
+	}
+	return c, err
 }
 
 func (n *network) dial(ctx context.Context, addr string) (net.Conn, error) {
