@@ -15,6 +15,7 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/nfs/internal/opcall"
+	"bfsd/nfs/rpc"
 	"bfsd/nfs/xdr"
 )
 
@@ -72,6 +73,7 @@ type client struct {
 	// is on the client's own machine: machines made from one image have equal names and addresses there.
 	name      fsstate.LockClient
 	peer      netip.Addr       // from which it last called
+	mounted   string           // the address and port of this front end that it first called
 	moved     bool             // that may be another address than the one in id
 	served    atomic.Bool      // an export is open to it
 	life      [4]byte          // begins the stateids that this record knows
@@ -106,7 +108,6 @@ const (
 
 func (cs *clients) init(name string) {
 	_, _ = rand.Read(cs.life[:]) // never fails
-	cs.attempt = cs.life[0]      // so that two front ends hardly give one machine the same id
 	binary.BigEndian.PutUint16(cs.front[:], uint16(crc32.ChecksumIEEE([]byte(name))))
 	cs.waiters = waiters{all: make(map[waiterKey]*waiter), look: make(chan struct{}, 1)}
 	cs.opens.turns = make(map[uint64]chan struct{})
@@ -192,13 +193,15 @@ func exchangeID(c *compound, d *xdr.Decoder) action {
 type caller struct {
 	peer netip.Addr
 	via  string // fsstate.LockClient.Via
+	conn rpc.Back
 }
 
 func (c *compound) caller() caller {
+	from := caller{peer: c.call.Peer, conn: c.call.Origin.Back()}
 	if c.s.cfg.Private(c.call.Peer) {
-		return caller{c.call.Peer, c.s.cfg.Via}
+		from.via = c.s.cfg.Via
 	}
-	return caller{peer: c.call.Peer}
+	return from
 }
 
 // lifeAt returns the life of a client that introduces itself from an address. One that has brought its session here from another address
@@ -274,6 +277,7 @@ func (cs *clients) hasState(cl *client) bool {
 func (cs *clients) add(cl *client, from caller) *client {
 	cl.since, cl.opens = time.Now(), make(map[uint32]*openFile)
 	cl.heard, cl.peer, cl.life, cl.fronts = cl.since, from.peer, cs.life, []front{cs.front}
+	cl.mounted = from.conn.Local()
 	cl.name = fsstate.LockClient{Name: lockClient(cl.id.life()), Via: from.via}
 	if len(cs.byLife) >= clientsMax {
 		cs.forget(slices.MinFunc(slices.Collect(maps.Values(cs.byLife)), func(a, b *client) int {

@@ -1,6 +1,7 @@
 package nfs4_test
 
 import (
+	"net"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -55,6 +56,7 @@ func TestAFailoverLeavesTheLocksOfTheOtherMount(t *testing.T) {
 		first, second, desk := one.mount("10.0.0.1", "laptop", 1), two.mount("10.0.0.1", "laptop", 1), one.mount("10.0.0.2", "desk", 1)
 		file, _, lock := first.holding()
 		two.server.Close()
+		one.floating = &net.TCPAddr{IP: net.IPv4(10, 0, 0, 200), Port: 2049}
 		second.conn = one.connect("10.0.0.1")
 		if second.flags()&nfsv4.SEQ4_STATUS_RESTART_RECLAIM_NEEDED != 0 {
 			second.reclaim()

@@ -250,14 +250,16 @@ func (cs *clients) session(id sessionID, from caller) *session {
 		return s
 	}
 	of := clientID(binary.BigEndian.Uint64(id[:]))
-	cl := cs.byLife[of.life()]
+	cl, second := cs.byLife[of.life()], false
 	switch {
 	case cl == nil || !cl.confirmed:
 		cl = cs.add(&client{id: of, user: anybody, sequence: 1, confirmed: true, moved: true, reclaims: reclaimsAgain}, from)
-	case cl.id == of: // with another id it is a second mount of the machine, which says nothing about the first
+	case cl.mounted == from.conn.Local():
 		cs.cameBack(cl)
+	default: // a second mount of the machine, which says nothing about the first
+		second = true
 	}
-	if maker := front(id[8:10]); cl.id == of && !slices.Contains(cl.fronts, maker) && len(cl.fronts) < frontsMax {
+	if maker := front(id[8:10]); !second && !slices.Contains(cl.fronts, maker) && len(cl.fronts) < frontsMax {
 		cl.fronts = append(cl.fronts, maker)
 	}
 	s = cs.addSession(id, cl, channelMax)

@@ -23,6 +23,14 @@ func (o *Origin) Back() Back { return Back{o.conn} }
 // Open reports whether the connection can carry calls.
 func (b Back) Open() bool { return b.conn != nil && b.conn.ctx.Err() == nil }
 
+// Local returns the address and port that the peer has called; "" without a connection.
+func (b Back) Local() string {
+	if b.conn == nil {
+		return ""
+	}
+	return b.conn.nc.LocalAddr().String()
+}
+
 // Context ends with the connection, which must exist.
 func (b Back) Context() context.Context { return b.conn.ctx }
 
