@@ -2,11 +2,11 @@ package nfs4
 
 import (
 	"cmp"
-	"crypto/rand"
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
 	"maps"
+	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"sync"
@@ -36,7 +36,8 @@ type clients struct {
 	mu       sync.Mutex
 	life     [4]byte // of this process: begins the stateids that it gives
 	front    front
-	number   uint16 // of the last session
+	first    uint16 // the number before that of the first session: random
+	made     int    // sessions
 	attempt  uint8  // of the last client to introduce itself
 	byLife   map[clientLife]*client
 	sessions map[sessionID]*session
@@ -106,8 +107,15 @@ const (
 	reclaimsAgain                    // as reclaimsUnknown: this front end has taken up its session, and does not know what it has
 )
 
+// Each half of clients.life tells a server from the one before it. It begins at random, and counts the servers of one process.
+var (
+	firstLife = rand.Uint32()
+	lives     atomic.Uint32
+)
+
 func (cs *clients) init(name string) {
-	_, _ = rand.Read(cs.life[:]) // never fails
+	binary.BigEndian.PutUint32(cs.life[:], firstLife+lives.Add(1<<16|1))
+	cs.first = uint16(rand.Uint32())
 	binary.BigEndian.PutUint16(cs.front[:], uint16(crc32.ChecksumIEEE([]byte(name))))
 	cs.waiters = waiters{all: make(map[waiterKey]*waiter), look: make(chan struct{}, 1)}
 	cs.opens.turns = make(map[uint64]chan struct{})
@@ -311,8 +319,8 @@ func (cs *clients) forget(cl *client) {
 // cameBack forgets the opens and locks of a client that has used another front end since, and has it reclaim them.
 func (cs *clients) cameBack(cl *client) {
 	cs.opens.closeAll(cl)
-	for old := cl.life; cl.life[0] == old[0]; { // every kind of stateid has this byte
-		_, _ = rand.Read(cl.life[:]) // never fails
+	for old := cl.life; [2]byte(cl.life[:]) == [2]byte(old[:]); { // every kind of stateid has these bytes
+		binary.BigEndian.PutUint32(cl.life[:], firstLife+lives.Add(1<<16|1))
 	}
 	cl.reclaims, cl.lost = reclaimsAgain, false
 	for _, s := range cs.sessions {

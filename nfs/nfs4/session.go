@@ -194,8 +194,8 @@ func (cs *clients) newSession(cl *client, agreed channel) *session {
 	binary.BigEndian.PutUint64(id[:], uint64(cl.id))
 	*(*[4]byte)(id[8:]) = cs.maker()
 	for used := true; used; _, used = cs.sessions[id] {
-		cs.number++
-		binary.BigEndian.PutUint16(id[12:], cs.number)
+		cs.made++
+		binary.BigEndian.PutUint16(id[12:], cs.first+uint16(cs.made))
 		binary.BigEndian.PutUint16(id[14:], id.check())
 	}
 	return cs.addSession(id, cl, agreed)
@@ -239,7 +239,8 @@ func (id *sessionID) check() uint16 { return uint16(crc32.ChecksumIEEE(id[:14]))
 
 // foreign reports whether another front end, or an earlier process of this one, has made an id.
 func (cs *clients) foreign(id sessionID) bool {
-	return [4]byte(id[8:12]) != cs.maker() && binary.BigEndian.Uint16(id[14:]) == id.check()
+	own := [4]byte(id[8:12]) == cs.maker() && int(binary.BigEndian.Uint16(id[12:])-cs.first-1) < cs.made // two bytes alone could be chance
+	return !own && binary.BigEndian.Uint16(id[14:]) == id.check()
 }
 
 // session returns a session; nil if there is none. One that another front end made, or an earlier process of this one, is taken up.
