@@ -84,8 +84,9 @@ endef
 test: build ## The tests of every package, with the race detector and, as root, kernel mounts: up to 8 minutes
 	$(call tier,test-race test-programs test-plain)
 
-# The first tier has fixed seeds, also for the property tests.
-FIRST = RAPID_SEED=1 $(GOTEST) --jsonfile bin/test.$(1).json -- -vet=off -exec "'$(CURDIR)/.ci/timed'"
+# The first tier has fixed seeds, also for the property tests. Only CI=true measures the packages against their budgets, because
+# Go reuses no results with -exec.
+FIRST = RAPID_SEED=1 $(GOTEST) --jsonfile bin/test.$(1).json -- -vet=off $(if $(filter true,$(CI)),-exec "'$(CURDIR)/.ci/timed'")
 
 .PHONY: test-race test-programs test-plain
 test-race:
