@@ -73,7 +73,7 @@ func (s *server) library(ctx context.Context) (c *nfsclient.Client, root nfs3.FH
 	if err != nil {
 		return nil, nil, fmt.Errorf("connect to %s: %w", s.name, err)
 	}
-	c = nfsclient.New(conn)
+	c = nfsclient.New(conn).As(0, 0) // a new root directory belongs to root
 	mounter := c
 	if s.mountPort != s.port {
 		conn, err := s.launcher.dial(ctx, net.JoinHostPort(s.host, strconv.Itoa(s.mountPort)))
