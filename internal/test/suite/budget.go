@@ -14,7 +14,7 @@ var budgets = map[string]float64{
 	"internal/test/kernelclient": 16,
 	"internal/tree":              12,
 	"nfs":                        17,
-	"nfs/nfs4":                   28,
+	"nfs/nfs4":                   27,
 	"nfs/rpc":                    12,
 	"replica":                    42,
 	"replica/auth":               10,
