@@ -23,7 +23,8 @@ const recoveryWait = 5 * time.Second
 // writeUnder is invoke for a WRITE or a truncation.
 func writeUnder[R fsstate.Result](c *compound, f fence, args fsstate.Args) (R, status) {
 	if !f.set && c.holdsBack() {
-		// No owner has this number, so the file system refuses the call, unless a copy of it was executed. A later copy is refused, too.
+		// Only an owner without a name has the number 0, so the file system refuses the call, unless a copy of it was executed. A later
+		// copy is refused, too.
 		res, result := invokeUnder[R](c, fence{set: true}, args)
 		if result == errExpired {
 			result = errDelay

@@ -126,7 +126,7 @@ func (c *compound) spaceBelow(dir string) (*fsstate.StatFSResult, status) {
 }
 
 // passThrough enters an entry of the current directory that is closed to the caller, if it lies on the way to one of its exports.
-// That way needs no permission, as for MOUNT.
+// The path to an export needs no permission, as for MOUNT.
 func (c *compound) passThrough(entry string) status {
 	paths, result := c.ownExports()
 	if result == errDelay {
