@@ -30,15 +30,15 @@ func (fs *FS) setAttr(c *Cred, a *SetAttr, now Time) *SetAttrResult {
 	return &SetAttrResult{Head: Head{s}, Wcc: wcc}
 }
 
-// checkAndSet checks everything before it changes anything, so a refused call has no effect. EAGAIN is no refusal: see shrinkStep.
+// checkAndSet checks everything before it changes anything, so a refused call has no effect. EAGAIN is no refusal: see clearTails.
 func (fs *FS) checkAndSet(c *Cred, n *inode, a *SetAttr, now Time) Status {
 	if s := n.maySet(c, a); s != OK || a.Set == (SetAttrs{}) {
 		return s
 	}
-	if !fs.roomToPreserve(n.ino) {
+	if !fs.super.roomToTruncate(n, a.Set.Size) && !fs.roomToPreserve(n.ino) {
 		return ENOSPC
 	}
-	if fs.shrinkStep(c, n, a, now) {
+	if fs.super.rules < rulesRestore && fs.shrinkStep(c, n, a, now) || a.Set.Size != nil && !fs.clearTails(n, *a.Set.Size, fs.step()) {
 		return EAGAIN
 	}
 	fs.set(c, n, &a.Set, now)

@@ -187,7 +187,8 @@ func (s *Snapshot) Pages(ino uint64, yield func(offset uint64, data []byte) erro
 		return err
 	}
 	var buf [pageSize]byte
-	s.view().Scan(pageKey(ino, 0), pageKey(ino, pageMax), func(k tree.Key, data []byte) bool {
+	lo, hi := pageRange(ino, 0, pagesOf(n.size)) // further pages are snapshots', and in the skeleton
+	s.view().Scan(lo, hi, func(k tree.Key, data []byte) bool {
 		var offset, size uint64
 		if offset, size, err = n.stored(k, len(data)); err != nil {
 			return false
@@ -217,7 +218,8 @@ func (s *Snapshot) PageSizes(ino uint64, yield func(offset, size uint64)) error 
 		}
 		return true
 	}
-	s.view().ScanBut(pageKey(ino, 0), pageKey(ino, pageMax), note, func(k tree.Key, data []byte) bool { return note(k, len(data)) })
+	lo, hi := pageRange(ino, 0, pagesOf(n.size))
+	s.view().ScanBut(lo, hi, note, func(k tree.Key, data []byte) bool { return note(k, len(data)) })
 	return err
 }
 
@@ -279,7 +281,21 @@ func (fs *FS) Refound(cfg Config, called func(FrontEnd) FrontEnd) error {
 	fs.super.snapshots, fs.super.held = before.snapshots, before.held
 	fs.super.dupMax, fs.super.rules = uint64(max(0, cfg.Duplicates)), max(before.rules, cfg.Rules)
 	fs.limit(cfg.MaxBytes, cfg.MaxInodes)
+	fs.renumberFormerPolicies(called)
 	return fs.adopt(rights, called)
+}
+
+// renumbered returns a copy of a policy for another cluster. called is as for Refound.
+func (p *policy) renumbered(called func(FrontEnd) FrontEnd) Policy {
+	exports := slices.Clone(p.Exports)
+	for i := range exports {
+		e := &exports[i]
+		e.FrontEnds = slices.Clone(e.FrontEnds)
+		for j, id := range e.FrontEnds {
+			e.FrontEnds[j] = called(id)
+		}
+	}
+	return Policy{Version: p.Version, Exports: exports}
 }
 
 // rights is what another state takes over beside the files.
@@ -297,15 +313,7 @@ func (v view) rights() rights {
 // adopt puts another state's rights in force. called is as for Refound.
 func (fs *FS) adopt(r rights, called func(FrontEnd) FrontEnd) error {
 	if r.policy != nil {
-		p := Policy{Version: r.policy.Version, Exports: slices.Clone(r.policy.Exports)}
-		for i := range p.Exports {
-			e := &p.Exports[i]
-			e.FrontEnds = slices.Clone(e.FrontEnds)
-			for j, id := range e.FrontEnds {
-				e.FrontEnds[j] = called(id)
-			}
-		}
-		if s := fs.storePolicy(p); s != OK {
+		if s := fs.storePolicy(r.policy.renumbered(called)); s != OK {
 			return fmt.Errorf("fsstate: keep the export policy: status %d", s)
 		}
 	}

@@ -94,13 +94,27 @@ func (v view) needs(op []byte, whole bool) (ranges [][2]tree.Key) {
 	}
 	shared := func(n *inode, first, end uint64) {
 		s := v.sharing(n.ino)
-		if end = min(end, s.bound(n)); first < end && (end-first > 2*stepLong || v.sharedPages(n, first, end-1) > 0) {
+		if end = min(end, s.bound(n)); first < end && (end-first > 2*stepLong || v.sharedPages(n, first, end-1, nil) > 0) {
 			ranges = append(ranges, [2]tree.Key{pageKey(n.ino, first), pageKey(n.ino, end-1)})
 		}
 	}
-	shrink := func(n *inode, size *uint64) {
-		if size != nil && *size < n.size {
+	grow := func(n *inode, size uint64, most int) {
+		if size > n.size && size <= sizeMax && v.hasTail(n) {
+			lo, hi := pageRange(n.ino, pagesOf(n.size), pagesOf(size))
+			if keys := v.firstKeys(lo, hi, most); keys != nil {
+				ranges = append(ranges, [2]tree.Key{keys[0], keys[len(keys)-1]})
+			}
+		}
+	}
+	resize := func(n *inode, size *uint64) {
+		switch {
+		case size == nil:
+		case *size >= n.size:
+			grow(n, *size, stepLong)
+		case v.super.rules < rulesRestore:
 			shared(n, pagesOf(v.shrinkTo(n, *size, stepLong)), pageMax)
+			fallthrough
+		default:
 			part(n.ino, *size)
 		}
 	}
@@ -119,24 +133,41 @@ func (v view) needs(op []byte, whole bool) (ranges [][2]tree.Key) {
 		part(a.Object.Ino, a.Offset+uint64(len(a.Data)))
 		if v.load(a.Object, &n) == OK && a.Offset <= sizeMax {
 			shared(&n, a.Offset/pageSize, pagesOf(a.Offset+uint64(len(a.Data))))
+			grow(&n, a.Offset+uint64(len(a.Data)), 2*stepLong+1)
 		}
 	case *SetAttr:
 		if v.load(a.Object, &n) == OK {
-			shrink(&n, a.Set.Size)
+			resize(&n, a.Set.Size)
 		}
 	case *Create:
 		var dir inode
 		if a.Set.Size != nil && v.loadDir(a.Dir, &dir) == OK && v.search(&o.Cred, &dir, a.Name, &n) == OK {
-			shrink(&n, a.Set.Size)
+			resize(&n, a.Set.Size)
 		}
 	case *Upkeep:
-		if deleted, older := v.super.snapshots.merging(); older != nil {
-			lo, hi := layerKeys(deleted.ID)
-			if keys := v.firstKeys(lo, hi, stepLong+1); keys != nil {
-				ranges = append(ranges, [2]tree.Key{lo, keys[len(keys)-1]})
-			}
-		}
+		return v.needsForUpkeep()
 	default:
+	}
+	return ranges
+}
+
+// needsForUpkeep is needs for an Upkeep. Of a sweep and a restore it knows only the file that they are in.
+func (v view) needsForUpkeep() (ranges [][2]tree.Key) {
+	next := func(sources []uint64, page uint64) {
+		for _, hi := range sources {
+			ranges = append(ranges, [2]tree.Key{pageKey(hi, page), pageKey(hi, page+stepLong)})
+		}
+	}
+	if deleted, older := v.super.snapshots.merging(); older != nil {
+		lo, hi := layerKeys(deleted.ID)
+		if keys := v.firstKeys(lo, hi, stepLong+1); keys != nil {
+			ranges = append(ranges, [2]tree.Key{lo, keys[len(keys)-1]})
+		}
+	} else if k, job, ok := v.nextSweep(); ok && job.Compare {
+		next(v.sources(k.Lo&inoLast, job.Layer), job.From)
+	}
+	if r, ok := v.restore(); ok && r.File.Live != 0 {
+		next(v.sources(r.File.Source, r.Layer), r.File.Page)
 	}
 	return ranges
 }

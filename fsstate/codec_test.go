@@ -57,7 +57,10 @@ func sampleOps() []*Op {
 		&SetQuota{Order: []byte("order"), Signature: []byte("signature")}, &GetQuota{From: 1000},
 		&SetSnapshots{Order: []byte("order"), Signature: []byte("signature")}, &GetSnapshots{}, &Upkeep{},
 		&LockHeld{Client: LockClient{Name: "nfs4/a", Via: "gateway"}},
-		&LockForget{Client: LockClient{Name: "nfs4/a"}, Holdings: []Holding{{Ino: 2, SVID: 3, OH: "mark"}, {Ino: 2, OH: "owner", Share: true}}})
+		&LockForget{Client: LockClient{Name: "nfs4/a"}, Holdings: []Holding{{Ino: 2, SVID: 3, OH: "mark"}, {Ino: 2, OH: "owner", Share: true}}},
+		&CommandSnapshots{Command: EncodeSnapshotCommand(&SnapshotCommand{Replaces: 3, Restore: &RestoreOrder{"monday", "/a", "/b", "undo"}}), Signature: []byte("signature")},
+		&DescribeSnapshots{}, &DiffSnapshots{From: "monday", To: "friday", Cursor: Cursor{Ino: 2, Slot: 3}},
+		&ListNames{Snapshot: "monday", Ino: 2, Slot: 3}, &WeighSnapshots{Cursor{2, 3, 4}})
 	ops := make([]*Op, len(all))
 	for i, a := range all {
 		ops[i] = &Op{Cred: Cred{UID: 1000, GID: 100, GIDs: []uint32{4, 24, 100000}}, Machine: "192.0.2.1", Caller: 0xbee, XID: 0xcafe, Args: a}
@@ -119,11 +122,20 @@ func sampleResults() map[Kind]Result {
 		KindGetSnapshots: &GetSnapshotsResult{
 			Version: 3, Schedule: Schedule{3600, 24, 14, 8}, Due: 9, Snapshots: []SnapshotInfo{{"monday", 7, true, 4096}}, Bytes: 8192, Freeing: 1,
 		},
-		KindUpkeep:      &UpkeepResult{More: true},
-		KindLockHeld:    &LockHeldResult{Holdings: []Holding{{Ino: 2, SVID: 3, OH: "mark"}}, Lapsed: []uint64{7}},
-		KindLockForget:  &LockResult{Wake: true},
-		KindGetKeys:     &GetKeysResult{Version: 3, Keys: []MemberKey{{Member: 100, Number: 2, Version: 3, Key: []byte("key")}}},
-		KindListExports: &ListExportsResult{Exports: []ExportEntry{{Path: "/a", Machines: []string{"10.0.0.0/8"}}}},
+		KindCommandSnapshots: &CommandSnapshotsResult{Head: Head{ENOTDIR}, Failed: "/a", Live: true},
+		KindDescribeSnapshots: &DescribeSnapshotsResult{
+			Directory: ".old", Order: RestoreOrder{"monday", "/a", "/b", "undo"}, Progress: RestoreProgress{RestorePlacing, 1, 2, 3, 4, 5}, Waiting: true, Free: 6,
+		},
+		KindDiffSnapshots: &DiffSnapshotsResult{
+			Names: []ChangedName{{Dir: 1, Name: "a", After: FileRef{2, TypeRegular, 1}}}, Files: []ChangedFile{{FileRef{3, TypeRegular, 0}, true}}, Cursor: Cursor{Ino: 3}, Done: true,
+		},
+		KindListNames:      &ListNamesResult{Parent: 1, Names: []DirEntry{{Name: "a", Ino: 2}}, Slot: NoNames},
+		KindWeighSnapshots: &WeighSnapshotsResult{Names: []string{"monday"}, Weights: []Weight{{0, 0, -4096}}, Cursor: Cursor{2, 3, 4}, Done: true},
+		KindUpkeep:         &UpkeepResult{More: true},
+		KindLockHeld:       &LockHeldResult{Holdings: []Holding{{Ino: 2, SVID: 3, OH: "mark"}}, Lapsed: []uint64{7}},
+		KindLockForget:     &LockResult{Wake: true},
+		KindGetKeys:        &GetKeysResult{Version: 3, Keys: []MemberKey{{Member: 100, Number: 2, Version: 3, Key: []byte("key")}}},
+		KindListExports:    &ListExportsResult{Exports: []ExportEntry{{Path: "/a", Machines: []string{"10.0.0.0/8"}}}},
 	})
 	return samples
 }

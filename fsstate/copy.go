@@ -10,6 +10,7 @@ type Copy struct {
 	tree   *tree.Tree
 	super  super
 	begun  bool
+	hidden string            // the name that an operator has given to SnapshotDir
 	whole  map[uint64]bool   // directories of which it has all entries
 	filled map[uint64]bool   // files of which it has the contents
 	files  FS                // writes pages to the tree
@@ -104,7 +105,7 @@ func (c *Copy) Answer(via FrontEnd, op *Op) (result Result, on []Relative, learn
 			return nil, nil, nil // the result of the read itself will help: see LearnContents
 		}
 	case *Lookup:
-		if a.Name == SnapshotDir {
+		if a.Name == SnapshotDir || a.Name == c.hidden {
 			return nil, nil, nil // the copy knows nothing of snapshots
 		}
 		ask.Entries = entriesForLookup
@@ -200,7 +201,11 @@ func (c *Copy) begin(a *Observe, r *ObserveResult) bool {
 		}
 		c.super.policy = p
 	}
-	c.begun = true
+	c.begun = facts(r.Facts, func(k tree.Key, value []byte) {
+		if k == directoryKey {
+			c.hidden = string(value)
+		}
+	})
 	return true
 }
 

@@ -101,7 +101,7 @@ func (fs *FS) write(op *Op, a *Write, now Time) *WriteResult {
 	if len(a.Data) == 0 {
 		return &WriteResult{Wcc: wcc} // POSIX write(2) of zero bytes has no other effect
 	}
-	fs.preservePages(&n, a.Offset/pageSize, (a.Offset+uint64(len(a.Data))-1)/pageSize)
+	fs.preservePages(&n, a.Offset/pageSize, (a.Offset+uint64(len(a.Data))-1)/pageSize, a)
 	pages := fs.tree.Reader().Len()
 	if op.digests != nil {
 		fs.putWholePages(n.ino, a.Offset/pageSize, a.Data, op.digests)
@@ -120,6 +120,7 @@ func (fs *FS) write(op *Op, a *Write, now Time) *WriteResult {
 	return &WriteResult{Wcc: wcc, Count: uint32(len(a.Data))}
 }
 
+// mayWrite checks a write, and clears its way. EAGAIN is no refusal: see clearTails.
 func (fs *FS) mayWrite(c *Cred, n *inode, a *Write) Status {
 	if s := n.regular(); s != OK {
 		return s
@@ -136,6 +137,9 @@ func (fs *FS) mayWrite(c *Cred, n *inode, a *Write) Status {
 	}
 	first, last := a.Offset/pageSize, (a.Offset+size-1)/pageSize
 	missing := last - first + 1
+	if !fs.clearTails(n, a.Offset+size, int(missing)+fs.step()) {
+		return EAGAIN
+	}
 	if fs.mayStore(c, n, missing, 0) == OK {
 		return OK // even if every page were new; a page that is not may have to be kept for a snapshot
 	}
@@ -143,7 +147,7 @@ func (fs *FS) mayWrite(c *Cred, n *inode, a *Write) Status {
 		missing--
 		return true
 	})
-	if shared := fs.view().sharedPages(n, first, last); missing+shared > 0 {
+	if shared := fs.view().sharedPages(n, first, last, a); missing+shared > 0 {
 		return fs.mayStore(c, n, missing, shared)
 	}
 	return OK
@@ -195,16 +199,21 @@ func (fs *FS) putWholePages(ino, first uint64, data []byte, digests [][32]byte) 
 	}
 }
 
-// resize truncates a file, or extends it by a hole.
+// resize truncates a file, or extends it by a hole. No tail is in its way (clearTails).
 func (fs *FS) resize(n *inode, size uint64) {
-	if size < n.size {
-		first := pagesOf(size)
+	if size >= n.size {
+		n.size = size
+		return
+	}
+	if first := pagesOf(size); fs.super.rules >= rulesRestore {
+		fs.discharge(n, fs.cut(n, first)*pageSize)
+	} else {
 		fs.preserveEnd(n, first)
-		gone := fs.tree.DeleteRange(pageKey(n.ino, first), pageKey(n.ino, pageMax))
-		fs.discharge(n, gone*pageSize)
-		key, end := pageKey(n.ino, size/pageSize), int(size%pageSize)
-		if page, ok := fs.tree.Get(key); ok && len(page) > end {
-			fs.preservePages(n, size/pageSize, size/pageSize)
+		fs.discharge(n, fs.tree.DeleteRange(pageKey(n.ino, first), pageKey(n.ino, pageMax))*pageSize)
+	}
+	if key, end := pageKey(n.ino, size/pageSize), int(size%pageSize); end > 0 {
+		if page, _ := fs.tree.Get(key); len(page) > end {
+			fs.preservePages(n, size/pageSize, size/pageSize, nil)
 			page, _ = fs.tree.Get(key) // that may have moved it
 			fs.tree.Put(key, append(fs.page[:0], page[:end]...))
 		}

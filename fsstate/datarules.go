@@ -25,12 +25,14 @@ func (s *super) reserve() uint64 {
 }
 
 // available returns how many bytes all other operations may still use.
-func (s *super) available() uint64 {
-	limit := s.bytesMax - s.reserve()
+func (s *super) available() uint64 { return s.limit() - min(s.used(), s.limit()) }
+
+// limit returns how many bytes are in use when the file system is full.
+func (s *super) limit() uint64 {
 	if s.room > 0 {
-		limit = min(limit, s.room)
+		return min(s.bytesMax-s.reserve(), s.room)
 	}
-	return limit - min(s.used(), limit)
+	return s.bytesMax - s.reserve()
 }
 
 // total returns the size that users see: what is used plus what is free, apart from the reserve. Programs like df show the difference between

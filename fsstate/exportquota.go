@@ -78,6 +78,18 @@ func (fs *FS) account(n *inode, dir uint64) {
 	}
 }
 
+// reaccount counts a stored file for the export that it belongs to, after its names have changed.
+func (fs *FS) reaccount(n *inode) {
+	if q := &fs.super.exportQuotas; !q.on || n.ino > q.counted || fs.super.rules < rulesRestore {
+		return
+	}
+	was, _ := fs.view().number(accountKey(n.ino))
+	if dir := fs.view().remembering().countsFor(n); dir != was {
+		fs.recountExport(n.ino, n, nil)
+		fs.account(n, dir)
+	}
+}
+
 // countExports counts some more of the inodes that existed before.
 func (fs *FS) countExports(most int) {
 	known := fs.view().remembering().known

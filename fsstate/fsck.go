@@ -46,7 +46,8 @@ type checker struct {
 	run      []string
 	bytes    uint64                 // of all inodes
 	owners   map[tree.Key]ownership // of users and exports
-	removed  uint64                 // the last inode that has left pages for a snapshot
+	tailsOf  uint64                 // the inode that tails belongs to
+	tails    []version
 }
 
 // checked is what is kept of an inode.
@@ -150,16 +151,16 @@ func (c *checker) openInode(ino uint64, b []byte) {
 	c.inodes = append(c.inodes, checked{ino: ino, parent: n.parent, typ: n.typ, nlink: n.nlink})
 	c.bytes += n.used
 	if q := c.super.quotas; q.on && ino <= q.counted {
-		c.own(ownerKey(n.uid), &n)
+		c.own(ownerKey(n.uid), &n, c.super.links(&n))
 	}
 	if dir, ok := c.number(accountKey(ino)); ok {
-		c.own(exportKey(dir), &n)
+		c.own(exportKey(dir), &n, 0)
 	}
 }
 
-func (c *checker) own(k tree.Key, n *inode) {
+func (c *checker) own(k tree.Key, n *inode, links uint64) {
 	o := c.owners[k]
-	o.bytes, o.files = o.bytes+n.used, o.files+1
+	o.bytes, o.files, o.links = o.bytes+n.used, o.files+1, o.links+links
 	c.owners[k] = o
 }
 
@@ -213,6 +214,10 @@ func (c *checker) page(ino, page uint64, size int) {
 	c.pages++
 	var n inode
 	if !c.inode(ino, &n) {
+		return
+	}
+	if page >= pagesOf(n.size) && c.leftBehind(pageKey(ino, page)) {
+		c.pages--
 		return
 	}
 	if page > pageMax || size == 0 || page*pageSize+uint64(size) > n.size {
@@ -415,7 +420,7 @@ func (c *checker) quotas() {
 	compare := func(what string, lo, hi tree.Key) {
 		c.Scan(lo, hi, func(k tree.Key, b []byte) bool {
 			o, ok := parseOwner(b)
-			if has := c.owners[k]; !ok || o.bytes != has.bytes || o.files != has.files {
+			if has := c.owners[k]; !ok || o.bytes != has.bytes || o.files != has.files || o.links != has.links {
 				c.report("%s %d: counted with %d bytes in %d files, but owns %d in %d", what, k.Lo-lo.Lo, o.bytes, o.files, has.bytes, has.files)
 			}
 			delete(c.owners, k)

@@ -121,7 +121,7 @@ func (v view) inode(ino uint64, n *inode) bool {
 		return false
 	}
 	b, ok := v.Get(inodeKey(ino))
-	ok = ok && n.decode(ino, b)
+	ok = ok && n.decode(ino, b) && (v.past == nil || n.nlink > 0) // see version.record
 	if v.needed != nil {
 		v.needed.inode(n, ok)
 	}

@@ -43,7 +43,7 @@ func (v view) reply(op *Op, r Result, late bool) (Result, *Answer) {
 }
 
 // Rest returns the operation that the front end must run next, if a result says that op has done only a part of its work; otherwise nil. Beside
-// snapshots, a truncation and a listing may be too much for one operation.
+// snapshots, a listing, and a change that makes a truncated file grow, may be too much for one operation.
 func (op *Op) Rest(r Result) *Op {
 	if r.Code() != EAGAIN {
 		return nil

@@ -21,7 +21,7 @@ import (
 //	5<<61 | machine     0                                        the duplicate-request cache's record of a machine
 //	6<<61 | machine     generation<<63 | xid<<31 | hash          the cached answer to a call of the machine
 //	1<<64 - 7           …                                        the quotas of exports (see exportquota.go)
-//	1<<64 - 6           …                                        the list of snapshots, and their schedule (see snapshots.go)
+//	1<<64 - 6           …                                        the list of snapshots, their schedule and upkeep (see snapshots.go)
 //	1<<64 - 5           user                                     how much the user owns and may own (see quota.go)
 //	1<<64 - 5           1<<32                                    what other users may own, and how far files are counted
 //	1<<64 - 4           replica                                  how many bytes of files its disk has room for

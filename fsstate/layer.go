@@ -43,15 +43,23 @@ type version struct {
 	// bound is the first page from which the version has only the pages in its layer. So pages that are appended to a file, or written after
 	// a truncation, cost nothing.
 	bound uint64
-	// left is the number of pages that have stayed at their live keys although the inode is gone. So a removal copies nothing.
-	left   uint64
+	// left is the number of pages in its tail: the live keys of the pages from one up to end, which the live file no longer has (tail.go).
+	left, from, end uint64
+	// copied is the number of pages that a restore has copied back while this version was the newest, and lender the oldest layer that
+	// they came from. That layer needs its own only while there are snapshots in between (sweep.go).
+	copied, lender uint64
+
 	bytes  uint64 // charged for all of this
-	record []byte
+	record []byte // with a link count of 0: the inode did not exist, and a restore has brought it back since
 
 	charged uint64 // bytes, as the layer's sum has them
 }
 
-const versionHead = 3 * 8
+// A version is stored as bound, left and bytes; then from, end, copied and lender, unless these are all 0; then the record.
+const (
+	versionHead  = 3 * 8
+	versionExtra = 4 * 8
+)
 
 func versionKey(ino, layer uint64) tree.Key { return tree.Key{Hi: versionTag | ino, Lo: layer} }
 
@@ -67,13 +75,27 @@ func parseVersion(k tree.Key, b []byte) (w version, ok bool) {
 		return w, false
 	}
 	u := binary.BigEndian.Uint64
-	return version{ino: k.Hi & inoLast, layer: k.Lo, bound: min(u(b), pageMax), left: u(b[8:]), bytes: u(b[16:]), charged: u(b[16:]), record: b[versionHead:]}, true
+	w = version{ino: k.Hi & inoLast, layer: k.Lo, bound: min(u(b), pageMax), left: u(b[8:]), bytes: u(b[16:]), charged: u(b[16:]), record: b[versionHead:]}
+	if b = w.record; len(b) >= versionExtra+inodeLen {
+		w.from, w.end, w.copied, w.lender, w.record = min(u(b), pageMax), min(u(b[8:]), pageMax), u(b[16:]), u(b[24:]), b[versionExtra:]
+	}
+	return w, true
+}
+
+// withTail gives a tail to the version of an inode that was removed by the rules before rulesRestore. Its pages are all those below its bound.
+func (w *version) withTail() {
+	if w.left > 0 && w.end == 0 {
+		w.bound, w.end = 0, w.bound
+	}
 }
 
 // versions returns an inode's versions in the layers from one to another, the oldest first. They are valid after changes, too.
 func (v view) versions(ino, from, to uint64) (list []version) {
 	v.Reader.Scan(versionKey(ino, from), versionKey(ino, to), func(k tree.Key, b []byte) bool {
 		if w, ok := parseVersion(k, append([]byte(nil), b...)); ok {
+			if v.super.rules >= rulesRestore {
+				w.withTail()
+			}
 			list = append(list, w)
 		}
 		return true
@@ -89,9 +111,15 @@ func (fs *FS) newVersion(ino, layer, bound uint64, record []byte) version {
 }
 
 func (fs *FS) putVersion(w *version) {
-	var buf [versionHead + inodeExtraLen]byte
-	b := buf[:0]
-	for _, n := range [...]uint64{w.bound, w.left, w.bytes} {
+	if w.left == 0 {
+		w.from, w.end = 0, 0
+	}
+	var buf [versionHead + versionExtra + inodeExtraLen]byte
+	b, numbers := buf[:0], []uint64{w.bound, w.left, w.bytes, w.from, w.end, w.copied, w.lender}
+	if w.end == 0 && w.copied == 0 {
+		numbers = numbers[:3]
+	}
+	for _, n := range numbers {
 		b = binary.BigEndian.AppendUint64(b, n)
 	}
 	fs.tree.Put(versionKey(w.ino, w.layer), append(b, w.record...))
@@ -125,20 +153,23 @@ func (fs *FS) keep(w *version, lo uint64, value []byte) {
 	w.bytes += layerCharge(lo, len(value))
 }
 
+// forget deletes a pair or a mark from a version's layer, if it is there.
+func (fs *FS) forget(w *version, lo uint64) {
+	var value []byte
+	if lo >= slotEntry { // a page is charged without its length
+		value, _ = fs.tree.Get(w.key(lo))
+	}
+	if fs.tree.Delete(w.key(lo)) {
+		w.bytes -= layerCharge(lo, len(value))
+	}
+}
+
 // leftCharge is the charge for so many of the pages that a version has left: as much as they took while the inode existed.
 func (w *version) leftCharge(pages uint64) uint64 {
 	if n := new(inode); n.decode(w.ino, w.record) && n.typ == TypeSymlink {
 		return pages * n.used
 	}
 	return pages * pageSize
-}
-
-// cutLeft deletes the pages that a version has left at their live keys, from one on.
-func (fs *FS) cutLeft(w *version, first uint64) {
-	if w.left > 0 {
-		gone := fs.tree.DeleteRange(pageKey(w.ino, first), pageKey(w.ino, pageMax))
-		w.left, w.bytes = w.left-gone, w.bytes-w.leftCharge(gone)
-	}
 }
 
 // pagesOf returns the number of pages up to a size.

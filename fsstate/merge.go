@@ -1,6 +1,8 @@
 package fsstate
 
 import (
+	"bytes"
+	"cmp"
 	"slices"
 
 	"bfsd/internal/tree"
@@ -52,7 +54,10 @@ func (fs *FS) merge(pairs int) {
 			from = found[0]
 		}
 		if found == nil || older == nil || from.ino >= older.NextIno {
-			fs.cutLeft(&from, 0)
+			if fs.super.rules < rulesRestore {
+				fs.cutLeft(&from, 0)
+			}
+			fs.cutTail(&from, 0, pageMax)
 			fs.deleteVersion(&from)
 			continue
 		}
@@ -81,10 +86,17 @@ func (fs *FS) mergeInode(from *version, older uint64, most int) int {
 			fs.keep(&to, k.Lo, value)
 		}
 		fs.tree.Delete(k)
+		if lo := k.Lo &^ absentBit; lo >= slotEntry && fs.super.rules >= rulesRestore {
+			fs.forgetIfUndone(&to, lo, from.layer)
+		}
 	}
-	if len(keys) == most {
+	switch {
+	case len(keys) == most:
 		fs.putVersion(from)
-	} else {
+	case fs.super.rules >= rulesRestore:
+		fs.inherit(&to, from)
+		fs.deleteVersion(from)
+	default:
 		to.bound, to.left, to.bytes = min(to.bound, from.bound), from.left, to.bytes+to.leftCharge(from.left)
 		fs.cutLeft(&to, to.bound)
 		fs.deleteVersion(from)
@@ -93,9 +105,43 @@ func (fs *FS) mergeInode(from *version, older uint64, most int) int {
 	return len(keys)
 }
 
+// forgetIfUndone deletes an entry or its mark from a version if the layers after a later one show the same, such as a name that came and went.
+// There is no version in between, and the later one no longer has the entry.
+func (fs *FS) forgetIfUndone(w *version, lo, later uint64) {
+	mine, has := fs.tree.Get(w.key(lo))
+	if next, exists := fs.view().since(later + 1).Get(tree.Key{Hi: w.ino, Lo: lo}); has == exists && bytes.Equal(mine, next) {
+		fs.forget(w, lo)
+		fs.forget(w, absentBit|lo)
+	}
+}
+
+// inherit gives a version the bound and the tail of the next one, whose pairs it has taken.
+func (fs *FS) inherit(to, from *version) {
+	fs.cutTail(from, to.bound, pageMax)
+	to.extendTail(from.from, min(from.end, to.bound), from.left)
+	job := sweeping{From: from.bound, End: to.bound}
+	to.bound = min(to.bound, from.bound)
+	repaid := from.copied > 0 && to.layer <= from.lender
+	if pending, ok := fs.view().pendingSweep(from); repaid || ok && pending.Compare {
+		job = sweeping{End: pageMax, Compare: true}
+	}
+	if !repaid {
+		to.borrow(from.copied, from.lender)
+	}
+	fs.beginSweep(to, job, 0)
+}
+
+// borrow records that a restore has copied so many pages from an older layer.
+func (w *version) borrow(pages, lender uint64) {
+	if pages > 0 {
+		w.copied, w.lender = w.copied+pages, min(lender, cmp.Or(w.lender, lender))
+	}
+}
+
 // dropLayer removes an empty layer.
 func (fs *FS) dropLayer(id uint64) {
 	s := fs.changeSnapshots()
+	fs.passPolicyOn(s, id)
 	s.layers = slices.DeleteFunc(s.layers, func(l layer) bool { return l.ID == id })
 	fs.tree.Delete(layerKey(id))
 }

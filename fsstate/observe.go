@@ -49,6 +49,9 @@ func (v view) observe(via FrontEnd, a *Observe) *ObserveResult {
 		if v.super.policy != nil {
 			r.Policy = &v.super.policy.Policy
 		}
+		if v.Has(directoryKey) {
+			r.Facts = appendFact(r.Facts, v.Reader, directoryKey)
+		}
 	}
 	switch n.typ {
 	case TypeSymlink:

@@ -54,6 +54,11 @@ const (
 	KindUpkeep
 	KindLockHeld
 	KindLockForget
+	KindCommandSnapshots
+	KindDescribeSnapshots
+	KindDiffSnapshots
+	KindListNames
+	KindWeighSnapshots
 	kindEnd
 )
 

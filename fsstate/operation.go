@@ -98,6 +98,27 @@ func reading[A, R any, PA argsOf[A], PR resultOf[R]](
 	return o
 }
 
+// forOperators describes a read-only operation that tells about all files. It fails with EPERM for a gateway, which may not see them all.
+func forOperators[A, R any, PA argsOf[A], PR resultOf[R]](name string, query func(view, PA) PR) operation {
+	return reading(name, func(PA) objects { return objects{} }, nil, func(v view, who caller, _ *Op, a PA) PR {
+		if v.seesAll(who.via) {
+			return query(v, a)
+		}
+		r := PR(new(R))
+		r.fail(EPERM)
+		return r
+	})
+}
+
+// seesAll reports whether a front end is an operator's or a replica's.
+func (v view) seesAll(via FrontEnd) bool {
+	if s := v.super.settings; s != nil {
+		m := s.Member(via)
+		return m == nil || m.Operator
+	}
+	return true
+}
+
 // changing describes an operation that may change something. A nil check accepts all arguments.
 func changing[A, R any, PA argsOf[A], PR resultOf[R]](
 	name string, what effect, on func(PA) objects, check func(PA) *OpError, change func(*FS, FrontEnd, *Op, PA, Time) PR,

@@ -181,10 +181,7 @@ var operations = [kindEnd]operation{
 		func(*SetQuota) objects { return objects{} },
 		(*SetQuota).check,
 		func(fs *FS, _ FrontEnd, _ *Op, a *SetQuota, _ Time) *SetQuotaResult { return fs.setQuota(a) })),
-	KindGetQuota: from(rulesQuotas, reading("GetQuota",
-		func(*GetQuota) objects { return objects{} },
-		nil,
-		func(v view, who caller, _ *Op, a *GetQuota) *GetQuotaResult { return v.tellQuota(who.via, a) })),
+	KindGetQuota: from(rulesQuotas, forOperators("GetQuota", view.getQuota)),
 	KindSetSnapshots: from(rulesSnapshots, changing("SetSnapshots", changesRights,
 		func(*SetSnapshots) objects { return objects{} },
 		(*SetSnapshots).check,
@@ -199,4 +196,14 @@ var operations = [kindEnd]operation{
 		func(*Upkeep) objects { return objects{} },
 		nil,
 		func(fs *FS, _ FrontEnd, _ *Op, _ *Upkeep, _ Time) *UpkeepResult { return fs.upkeep() })),
+	KindCommandSnapshots: from(rulesRestore, changing("CommandSnapshots", changesRights,
+		func(*CommandSnapshots) objects { return objects{} },
+		(*CommandSnapshots).check,
+		func(fs *FS, _ FrontEnd, _ *Op, a *CommandSnapshots, _ Time) *CommandSnapshotsResult {
+			return fs.commandSnapshots(a)
+		})),
+	KindDescribeSnapshots: from(rulesRestore, forOperators("DescribeSnapshots", view.describeSnapshots)),
+	KindDiffSnapshots:     from(rulesRestore, forOperators("DiffSnapshots", view.diffSnapshots)),
+	KindListNames:         from(rulesRestore, forOperators("ListNames", view.listNames)),
+	KindWeighSnapshots:    from(rulesRestore, forOperators("WeighSnapshots", view.weighSnapshots)),
 }

@@ -8,9 +8,16 @@ import (
 // A handle in a snapshot has the layer's bits in its inode number, so programs take no two versions for one file, and front ends need not know
 // about snapshots. Its generation is mixed with the snapshot's salt: a live handle does not lead to old versions that were in closed
 // directories, and a handle goes stale with its snapshot. An operation on such a handle runs on the snapshot's view with the plain handle.
+//
+// A kernel keeps each directory in one place of its tree, and moves it when it meets the handle elsewhere. But a/.snapshot/s/b and
+// .snapshot/s/a/b are the same directory. So a directory's handle also has its level: 1 for an entry of .snapshot, 2 for the entries of that,
+// and so on. ".." then leads back the way that the client came. Level 0 is for files, and for handles from before rulesRestore.
 
 // inPast reports whether an operation names an object in a snapshot, or a directory .snapshot.
-func (v view) inPast(args Args) bool { return v.super.snapshots != nil && pastHandle(args) != nil }
+func (v view) inPast(args Args) bool {
+	h := pastHandle(args)
+	return h != nil && (v.super.snapshots != nil || v.hasSnapshotDirs() && h.Ino&^inoLast == snapshotDirBits)
+}
 
 // InSnapshot reports whether a handle names an object in a snapshot, or a directory .snapshot.
 func (h Handle) InSnapshot() bool { return h.Ino > inoLast }
@@ -24,93 +31,77 @@ func pastHandle(args Args) *Handle {
 	return nil
 }
 
-// mixed turns a plain generation into that of the snapshot's handle, and back.
-func (l *layer) mixed(ino, gen uint64) uint64 {
+// The level is in the highest bits of a generation.
+const (
+	levelShift = 48
+	levelMax   = 1<<(64-levelShift) - 1
+)
+
+// handle returns the snapshot's handle of level 0.
+func (l *layer) handle(plain Handle) Handle { return l.handleAt(plain, 0) }
+
+func (l *layer) handleAt(plain Handle, level uint64) Handle {
 	var buf [len(l.Salt) + 8]byte
-	sum := sha256.Sum256(binary.BigEndian.AppendUint64(append(buf[:0], l.Salt[:]...), ino))
-	return gen ^ binary.BigEndian.Uint64(sum[:])
+	sum := sha256.Sum256(binary.BigEndian.AppendUint64(append(buf[:0], l.Salt[:]...), level<<levelShift|plain.Ino))
+	gen := plain.Gen ^ binary.BigEndian.Uint64(sum[:])
+	if level > 0 {
+		gen = level<<levelShift | gen&(1<<levelShift-1)
+	}
+	return Handle{Ino: layerBits(l.ID) | plain.Ino, Gen: gen}
 }
 
-func (l *layer) handle(plain Handle) Handle {
-	return Handle{Ino: layerBits(l.ID) | plain.Ino, Gen: l.mixed(plain.Ino, plain.Gen)}
-}
-
-// attr returns the attributes of an object as the snapshot shows them.
-func (l *layer) attr(plain *Attr) *Attr {
+// attr returns the attributes of an object as the snapshot shows them, at a level if it is a directory.
+func (l *layer) attr(plain *Attr, level uint64) *Attr {
 	if plain == nil {
 		return nil
 	}
-	a, h := *plain, l.handle(Handle{plain.Ino, plain.Gen})
+	if plain.Type != TypeDirectory {
+		level = 0
+	}
+	a, h := *plain, l.handleAt(Handle{plain.Ino, plain.Gen}, level)
 	a.Ino, a.Gen = h.Ino, h.Gen
 	return &a
+}
+
+// entry returns the attributes of what a name leads to from a directory at a level; nil if there are none, or if it is too deep.
+func (v view) entry(dir Handle, level uint64, name string, plain *Attr) *Attr {
+	var live inode
+	switch {
+	case plain == nil || level == 0:
+	case name == ".." && level == 1 && v.present().load(dir, &live) == OK:
+		return v.snapshotDir(&live).attr()
+	case name == ".." && level == 1:
+		return nil
+	case plain.Ino == dir.Ino:
+	case name == "..":
+		level--
+	case level == levelMax && plain.Type == TypeDirectory:
+		return nil
+	default:
+		level++
+	}
+	return v.past.attr(plain, level)
 }
 
 // enter returns the view that a handle belongs to, and the plain handle. For a directory .snapshot these are the live view and the directory
 // that it is in.
 func (v view) enter(h Handle) (in view, plain Handle, s Status) {
-	in, plain = v, Handle{Ino: h.Ino & inoLast, Gen: h.Gen}
 	var n inode
 	if h.Ino&^inoLast == snapshotDirBits {
-		if !v.super.snapshots.visible() || v.loadDir(plain, &n) != OK {
-			return in, plain, ESTALE
+		if plain = (Handle{Ino: h.Ino & inoLast, Gen: h.Gen ^ v.snapshotDirSalt()}); !v.hasSnapshotDirs() || v.loadDir(plain, &n) != OK {
+			return v, plain, ESTALE
 		}
-		return in, plain, OK
+		return v, plain, OK
 	}
 	l := v.super.snapshots.find(func(l *layer) bool { return layerBits(l.ID) == h.Ino&^inoLast })
-	if l == nil {
-		return in, plain, ESTALE
+	if l == nil || !v.of(l).inode(h.Ino&inoLast, &n) {
+		return v, plain, ESTALE
 	}
-	in, plain.Gen = v.of(l), l.mixed(plain.Ino, h.Gen)
-	return in, plain, in.load(plain, &n)
-}
-
-// admitPast is admit for an operation in a snapshot.
-func (v view) admitPast(who caller, o *Op) Status {
-	in, plain, s := v.enter(*pastHandle(o.Args))
-	if s != OK {
-		return s
+	leveled := n.typ == TypeDirectory && v.super.rules >= rulesRestore
+	if plain = n.handle(); h != l.handle(plain) && (!leveled || h != l.handleAt(plain, h.Gen>>levelShift)) {
+		return v, plain, ESTALE
 	}
-	if v.super.policy != nil {
-		var n inode
-		in.load(plain, &n)
-		if o.Cred, s = in.admitFormer(who, o.Cred, &n); s != OK {
-			return s
-		}
-	}
-	if o.Args.Kind().operation().effect == changesFiles {
-		return EROFS
-	}
-	return OK
-}
-
-// admitFormer applies today's policy to an object in a snapshot, and returns the squashed credential. Exported directories may have been moved or
-// replaced since, so the caller needs both exports: that of the directories which were above the object, and that of the path which it had.
-func (v view) admitFormer(who caller, c Cred, n *inode) (Cred, Status) {
-	for _, by := range [...]view{v, v.byPaths()} {
-		region, ok := by.region(n)
-		export, admitted := by.super.policy.find(region, who.via, who.machine)
-		if !ok || !admitted {
-			return c, EACCES
-		}
-		c = export.squash(c)
-	}
-	return c, OK
-}
-
-// byPaths returns the view with a policy that exports the directories which it has at the exports' paths.
-func (v view) byPaths() view {
-	if v.past == nil || v.super.policy.wholeTree() {
-		return v
-	}
-	s, p := *v.super, *v.super.policy
-	p.regions = make(map[uint64][]int, len(p.Exports))
-	for i := range p.Exports {
-		if dir, status := v.directoryAt(p.Exports[i].Path); status == OK {
-			p.regions[dir] = append(p.regions[dir], i)
-		}
-	}
-	s.policy, v.super = &p, &s
-	return v
+	return v.of(l), plain, OK
 }
 
 // changePast answers an operation in a snapshot that is no query. Nobody can write there, so shared locks need no record: programs such as
@@ -144,49 +135,61 @@ func (v view) queryPast(who caller, op *Op) Result {
 	case in.past == nil:
 		return v.querySnapshotDir(who, op, h)
 	}
-	l := in.past
+	l, level := in.past, uint64(0)
+	if given := *pastHandle(op.Args); given != l.handle(h) {
+		level = given.Gen >> levelShift
+	}
 	ask := func(plain Args) Result { return in.result(who, &Op{Cred: op.Cred, Args: plain}) }
 	switch a := op.Args.(type) {
 	case *GetAttr:
-		return &GetAttrResult{Attr: *l.attr(&in.getAttr(&GetAttr{h}).Attr)}
+		return &GetAttrResult{Attr: *l.attr(&in.getAttr(&GetAttr{h}).Attr, level)}
 	case *Lookup:
 		r := ask(&Lookup{h, a.Name}).(*LookupResult)
-		if r.Attr, r.Dir = l.attr(r.Attr), l.attr(r.Dir); r.Status == OK {
-			r.Object = l.handle(r.Object)
+		switch r.Attr, r.Dir = in.entry(h, level, a.Name, r.Attr), l.attr(r.Dir, level); {
+		case r.Status != OK:
+		case r.Attr != nil:
+			r.Object = Handle{r.Attr.Ino, r.Attr.Gen}
+		case a.Name == "..":
+			r.Status, r.Object = ENOENT, Handle{} // as in a directory that was removed
+		default:
+			r.Status, r.Object = ENAMETOOLONG, Handle{}
 		}
 		return r
 	case *Access:
 		r := ask(&Access{h, a.Mask}).(*AccessResult)
-		if r.Attr = l.attr(r.Attr); !r.Attr.Type.special() {
-			r.Granted &^= AccessModify | AccessExtend | AccessDelete
-		}
+		r.Attr, r.Granted = l.attr(r.Attr, level), r.Granted&^v.withheld(r.Attr)
 		return r
 	case *ReadLink:
 		r := ask(&ReadLink{h}).(*ReadLinkResult)
-		r.Attr = l.attr(r.Attr)
+		r.Attr = l.attr(r.Attr, level)
 		return r
 	case *Read:
 		r := ask(&Read{h, a.Offset, a.Count}).(*ReadResult)
-		r.Attr = l.attr(r.Attr)
+		r.Attr = l.attr(r.Attr, level)
 		return r
 	case *ReadDir:
 		plain := *a
 		plain.Dir = h
-		return l.listing(ask(&plain).(*ReadDirResult))
+		return in.pastListing(h, level, ask(&plain).(*ReadDirResult))
 	case *StatFS:
-		return v.statSnapshots(l.attr(&in.getAttr(&GetAttr{h}).Attr))
+		return v.statSnapshots(l.attr(&in.getAttr(&GetAttr{h}).Attr, level))
 	case *LockTest:
 		return refused(op, in.lockable(&op.Cred, h, new(inode)))
 	}
 	return refused(op, ESTALE)
 }
 
-func (l *layer) listing(r *ReadDirResult) *ReadDirResult {
-	r.Dir = l.attr(r.Dir)
+// pastListing gives the snapshot's handles to the listing of a directory at a level.
+func (v view) pastListing(dir Handle, level uint64, r *ReadDirResult) *ReadDirResult {
+	r.Dir = v.past.attr(r.Dir, level)
 	for i := range r.Entries {
 		e := &r.Entries[i]
-		if e.Ino, e.Attr = layerBits(l.ID)|e.Ino, l.attr(e.Attr); e.Attr != nil {
+		e.Ino, e.Gen, e.Attr = layerBits(v.past.ID)|e.Ino, 0, v.entry(dir, level, e.Name, e.Attr)
+		if e.Attr != nil {
 			e.Gen = e.Attr.Gen
+		}
+		if e.Name == ".." && level == 1 {
+			e.Ino = snapshotDirBits | dir.Ino
 		}
 	}
 	return r

@@ -179,12 +179,7 @@ func (fs *FS) storePolicy(p Policy) Status {
 	if len(b) > policySizeMax {
 		return EFBIG
 	}
-	fs.tree.DeleteRange(policyKey(0), policyKey(^uint64(0)))
-	for part := uint64(0); len(b) > 0; part++ {
-		n := min(len(b), pageSize)
-		fs.tree.Put(policyKey(part), b[:n])
-		b = b[n:]
-	}
+	fs.putParts(policyKey(0), policyKey(^uint64(0)), b)
 	dirs, limited := fs.view().exportedDirs(), fs.view().exportUse()
 	fs.super.policy = u
 	if limited != nil && !slices.EqualFunc(dirs, fs.view().exportedDirs(), func(a, b Export) bool { return a.Dir == b.Dir }) {
@@ -192,6 +187,15 @@ func (fs *FS) storePolicy(p Policy) Status {
 	}
 	fs.effects.rules = true
 	return OK
+}
+
+// putParts replaces the pairs from one key to another by the parts of a value.
+func (fs *FS) putParts(first, last tree.Key, value []byte) {
+	fs.tree.DeleteRange(first, last)
+	for part := range slices.Chunk(value, pageSize) {
+		fs.tree.Put(first, part)
+		first.Lo++
+	}
 }
 
 // checkExports checks exports for a policy, as far as that does not depend on the state.

@@ -132,6 +132,7 @@ func (fs *FS) findAndStore(p Policy) (failed string, s Status) {
 			return e.Path, s
 		}
 	}
+	fs.preservePolicy()
 	return "", fs.storePolicy(p)
 }
 

@@ -1,6 +1,7 @@
 package fsstate
 
 import (
+	"bytes"
 	"slices"
 
 	"bfsd/internal/tree"
@@ -8,7 +9,7 @@ import (
 
 // Every change to an inode's pairs first lets the snapshots keep what they share with it (snapshots.go).
 
-// A step of a truncation, or of Upkeep, moves at most so many pairs. Only the first change of a batch takes a long step, so a batch makes
+// A step of a change, or of Upkeep, moves at most so many pairs. Only the first change of a batch takes a long step, so a batch makes
 // about as many new pages as one with large writes.
 const (
 	stepLong  = IOMax / pageSize
@@ -101,100 +102,49 @@ func (fs *FS) putPair(k tree.Key, value []byte) {
 func (fs *FS) deletePair(k tree.Key) {
 	if s := fs.preserveInode(k.Hi); s.newest != nil {
 		fs.preserve(&s, k)
-		if w := s.last(); fs.tree.Delete(w.key(absentBit | k.Lo)) {
-			w.bytes -= layerCharge(absentBit, len(layerMark))
-		}
+		fs.forget(s.last(), absentBit|k.Lo)
 		fs.putVersion(s.last())
 	}
 	fs.tree.Delete(k)
 }
 
-// preservePages keeps the pages of a file from one to another, both included, before they are written.
-func (fs *FS) preservePages(n *inode, first, last uint64) {
+// preservePages keeps the pages of a file from one to another, both included, before they change. by is the write that changes them, or nil.
+func (fs *FS) preservePages(n *inode, first, last uint64, by *Write) {
 	s := fs.preserveInode(n.ino)
 	kept := false
 	for page, end := first, min(last+1, s.bound(n)); page < end; page++ {
-		kept = fs.preserve(&s, pageKey(n.ino, page)) || kept
+		if k := pageKey(n.ino, page); fs.view().shares(&s, k.Lo) && !fs.view().repeats(by, k) {
+			kept = fs.preserve(&s, k)
+		}
 	}
 	if kept {
 		fs.putVersion(s.last())
 	}
 }
 
-// sharedPages returns how many pages preservePages would keep.
-func (v view) sharedPages(n *inode, first, last uint64) (count uint64) {
+// repeats reports whether a write, which may be nil, brings a page only the bytes that it has.
+func (v view) repeats(a *Write, page tree.Key) bool {
+	if a == nil || v.super.rules < rulesRestore {
+		return false
+	}
+	begin := (page.Lo - slotPage) * pageSize
+	from, to := max(begin, a.Offset), min(begin+pageSize, a.Offset+uint64(len(a.Data)))
+	old, _ := v.Get(page)
+	return uint64(len(old)) >= to-begin && bytes.Equal(old[from-begin:to-begin], a.Data[from-a.Offset:to-a.Offset])
+}
+
+// sharedPages returns how many pages preservePages would keep. Without a write it reads none.
+func (v view) sharedPages(n *inode, first, last uint64, by *Write) (count uint64) {
 	s := v.sharing(n.ino)
 	if end := min(last+1, s.bound(n)); first < end {
 		v.Keys(pageKey(n.ino, first), pageKey(n.ino, end-1), func(k tree.Key) bool {
-			if v.shares(&s, k.Lo) {
+			if v.shares(&s, k.Lo) && !v.repeats(by, k) {
 				count++
 			}
 			return true
 		})
 	}
 	return count
-}
-
-// preserveEnd keeps the pages of a file from one on, before they are cut off. shrinkStep has seen to it that these are few.
-func (fs *FS) preserveEnd(n *inode, first uint64) {
-	s := fs.preserveInode(n.ino)
-	end := s.bound(n)
-	if first >= end {
-		return
-	}
-	var pages []tree.Key
-	fs.tree.Reader().Keys(pageKey(n.ino, first), pageKey(n.ino, end-1), func(k tree.Key) bool {
-		pages = append(pages, k)
-		return true
-	})
-	for _, k := range pages {
-		fs.preserve(&s, k)
-	}
-	s.last().bound = first
-	fs.putVersion(s.last())
-}
-
-// shrinkTo returns the size that one step of a truncation reaches, which cuts off at most so many pages that snapshots may share.
-func (v view) shrinkTo(n *inode, size uint64, pages int) uint64 {
-	s := v.sharing(n.ino)
-	if end := s.bound(n); pagesOf(size) < end {
-		if stays, ok := v.FromEnd(pageKey(n.ino, pagesOf(size)), pageKey(n.ino, end-1), pages); ok {
-			return (stays.Lo - slotPage + 1) * pageSize
-		}
-	}
-	return size
-}
-
-// shrinkStep truncates a file part of the way, and returns true, if the whole way is too much for one operation: the pages that snapshots
-// share must move to their layer. The operation then fails with EAGAIN, and the front end repeats it (Op.Rest).
-func (fs *FS) shrinkStep(c *Cred, n *inode, a *SetAttr, now Time) bool {
-	if a.Set.Size == nil {
-		return false
-	}
-	size, ctime := fs.view().shrinkTo(n, *a.Set.Size, fs.step()), n.ctime
-	if size == *a.Set.Size {
-		return false
-	}
-	fs.set(c, n, &SetAttrs{Size: &size}, now)
-	if a.Guard != nil {
-		n.ctime = ctime // the next step must pass the guard, too
-	}
-	fs.put(n)
-	return true
-}
-
-// preserveErased keeps an inode that is about to go, and returns the first key that may be deleted after its record.
-func (fs *FS) preserveErased(n *inode) tree.Key {
-	s := fs.preserveInode(n.ino)
-	if s.newest == nil || n.typ == TypeDirectory {
-		return pageKey(n.ino, 0)
-	}
-	w, bound := s.last(), s.bound(n)
-	w.left = pagesOf(n.used)
-	w.bytes += w.leftCharge(w.left)
-	fs.cutLeft(w, bound)
-	fs.putVersion(w)
-	return pageKey(n.ino, bound)
 }
 
 // roomToPreserve reports whether inodes may change although the change asks for no room itself. On a full file system they may only if

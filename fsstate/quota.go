@@ -45,7 +45,19 @@ type quotas struct {
 func (q *quotas) counting() bool { return q.on && q.counted < inoMax }
 
 // ownership is how much a user owns, and may own. 0 means as much as EveryUser.
-type ownership struct{ bytes, files, bytesMax, filesMax uint64 }
+type ownership struct {
+	bytes, files, bytesMax, filesMax uint64
+
+	links uint64 // the names of a user's files beyond the first of each; stored unless 0
+}
+
+// links returns what an inode adds to its owner's links.
+func (s *super) links(n *inode) uint64 {
+	if s.rules < rulesRestore || n.typ == TypeDirectory {
+		return 0
+	}
+	return uint64(n.nlink) - 1
+}
 
 const (
 	quotasLen = 5 * 8
@@ -57,11 +69,13 @@ var quotasKey = tree.Key{Hi: quotaTag, Lo: 1 << 32}
 func ownerKey(uid uint32) tree.Key { return tree.Key{Hi: quotaTag, Lo: uint64(uid)} }
 
 func parseOwner(b []byte) (o ownership, ok bool) {
-	if len(b) != ownerLen {
+	u := binary.BigEndian.Uint64
+	if len(b) == ownerLen+8 {
+		o.links = u(b[ownerLen:])
+	} else if len(b) != ownerLen {
 		return o, false
 	}
-	u := binary.BigEndian.Uint64
-	return ownership{u(b), u(b[8:]), u(b[16:]), u(b[24:])}, true
+	return ownership{u(b), u(b[8:]), u(b[16:]), u(b[24:]), o.links}, true
 }
 
 func (v view) owner(uid uint32) ownership { return v.ownership(ownerKey(uid)) }
@@ -77,11 +91,11 @@ func (fs *FS) putOwnership(k tree.Key, o ownership) {
 		fs.tree.Delete(k)
 		return
 	}
-	var b [ownerLen]byte
-	for i, n := range [...]uint64{o.bytes, o.files, o.bytesMax, o.filesMax} {
+	var b [ownerLen + 8]byte
+	for i, n := range [...]uint64{o.bytes, o.files, o.bytesMax, o.filesMax, o.links} {
 		binary.BigEndian.PutUint64(b[8*i:], n)
 	}
-	fs.tree.Put(k, b[:])
+	fs.tree.Put(k, b[:ownerLen+8*min(o.links, 1)])
 }
 
 func (fs *FS) putQuotas(q quotas) {
@@ -114,7 +128,7 @@ func (fs *FS) recount(ino uint64, after *inode) {
 	before := new(inode)
 	if !fs.view().inode(ino, before) {
 		before = nil
-	} else if after != nil && before.uid == after.uid && before.used == after.used {
+	} else if after != nil && before.uid == after.uid && before.used == after.used && fs.super.links(before) == fs.super.links(after) {
 		return
 	}
 	fs.recountExport(ino, before, after)
@@ -123,7 +137,7 @@ func (fs *FS) recount(ino uint64, after *inode) {
 	}
 	if before != nil {
 		o := fs.view().owner(before.uid)
-		o.bytes, o.files = o.bytes-before.used, o.files-1
+		o.bytes, o.files, o.links = o.bytes-before.used, o.files-1, o.links-fs.super.links(before)
 		fs.putOwnership(ownerKey(before.uid), o)
 	}
 	if after != nil {
@@ -135,7 +149,23 @@ func (fs *FS) recount(ino uint64, after *inode) {
 func (fs *FS) own(k tree.Key, n *inode) {
 	o := fs.view().ownership(k)
 	o.bytes, o.files = o.bytes+n.used, o.files+1
+	if k.Hi == quotaTag {
+		o.links += fs.super.links(n)
+	}
 	fs.putOwnership(k, o)
+}
+
+// restartCounts counts all files anew, because rulesRestore have come into force.
+func (fs *FS) restartCounts() {
+	if q := fs.super.quotas; q.on {
+		users := fs.view().quotaList()
+		fs.tree.DeleteRange(ownerKey(0), quotasKey)
+		fs.limitUsers(quotas{version: q.version}, users)
+	}
+	if fs.super.exportQuotas.on {
+		fs.restartExportQuotas(fs.view().exportUse())
+	}
+	fs.countFiles(countedByOrder)
 }
 
 // countFiles counts some more of the inodes that existed before the first quota, if that is not done.
@@ -164,17 +194,22 @@ func (fs *FS) eachInode(ino uint64, most int, visit func(*inode)) uint64 {
 	return ino
 }
 
-// mayOwn checks whether a user may own so much more. The superuser may exceed quotas.
-func (fs *FS) mayOwn(c *Cred, uid uint32, bytes, files uint64) Status {
+// quotaOf returns how much a user owns, and the limits that apply to a caller. The superuser may exceed quotas.
+func (fs *FS) quotaOf(c *Cred, uid uint32) ownership {
 	q := fs.super.quotas
 	if !q.on || q.counting() || c.root() {
-		return OK
-	}
-	if uid == 0 {
-		q.bytes, q.files = 0, 0
+		return ownership{}
 	}
 	o := fs.view().owner(uid)
-	if exceeds(o.bytes, bytes, cmp.Or(o.bytesMax, q.bytes)) || exceeds(o.files, files, cmp.Or(o.filesMax, q.files)) {
+	if uid != 0 {
+		o.bytesMax, o.filesMax = cmp.Or(o.bytesMax, q.bytes), cmp.Or(o.filesMax, q.files)
+	}
+	return o
+}
+
+// mayOwn checks whether a user may own so much more.
+func (fs *FS) mayOwn(c *Cred, uid uint32, bytes, files uint64) Status {
+	if o := fs.quotaOf(c, uid); exceeds(o.bytes, bytes, o.bytesMax) || exceeds(o.files, files, o.filesMax) {
 		return EDQUOT
 	}
 	return OK
@@ -191,7 +226,22 @@ func (fs *FS) mayMake(c *Cred, dir, n *inode, name, bytes uint64) Status {
 	if s := fs.mayOwn(c, dir.uid, name, 0); s != OK {
 		return s
 	}
-	return fs.mayOwn(c, n.uid, bytes, 1)
+	return cmp.Or(fs.mayOwn(c, n.uid, bytes, 1), fs.mayName(c, dir, n, 1))
+}
+
+// nameChargeMax is the charge for an entry with the longest name.
+const nameChargeMax = 32 + NameMax
+
+// mayName checks whether an inode may get a name in a directory, while its owner gets so many more names. A name counts for the owner of its
+// directory, who may have no quota, as in /tmp. So all names of the inode's owner, were they the longest, must fit that user's quota.
+func (fs *FS) mayName(c *Cred, dir, n *inode, more uint64) Status {
+	if fs.super.rules < rulesRestore || dir.uid == n.uid {
+		return OK
+	}
+	if o := fs.quotaOf(c, n.uid); exceeds(0, (o.files+o.links+more)*nameChargeMax, o.bytesMax) {
+		return EDQUOT
+	}
+	return OK
 }
 
 func exceeds(used, more, most uint64) bool {

@@ -155,16 +155,6 @@ func (v view) quotaList() (list []UserQuota) {
 	return slices.Clip(list)
 }
 
-// tellQuota is getQuota for a front end. A gateway may not see all files, so it does not learn who owns them.
-func (v view) tellQuota(via FrontEnd, a *GetQuota) *GetQuotaResult {
-	if s := v.super.settings; s != nil {
-		if m := s.Member(via); m != nil && !m.Operator {
-			return &GetQuotaResult{Head: Head{EPERM}}
-		}
-	}
-	return v.getQuota(a)
-}
-
 func (v view) getQuota(a *GetQuota) *GetQuotaResult {
 	q := v.super.quotas
 	r := &GetQuotaResult{Version: q.version, On: q.on, Last: v.super.nextIno - 1, MaxBytes: q.bytes, MaxFiles: q.files}

@@ -438,6 +438,8 @@ func TestRandomHistories(t *testing.T) {
 			continue
 		case KindSetSnapshots, KindGetSnapshots, KindUpkeep: // see TestRandomSnapshots
 			continue
+		case KindCommandSnapshots, KindDescribeSnapshots, KindDiffSnapshots, KindListNames, KindWeighSnapshots: // see package snapshots
+			continue
 		default:
 		}
 		if ok := fmt.Sprintf("%T 0", newArgs(k)); counts[ok] == 0 {

@@ -57,7 +57,7 @@ func (fs *FS) mayRename(c *Cred, a *Rename, m *move) Status {
 	case OK:
 		m.replaces = true
 	case ENOENT:
-		if fs.view().isSnapshotDir(a.ToName) {
+		if fs.view().reserves(a.ToName) {
 			return EEXIST
 		}
 	default:
@@ -115,6 +115,8 @@ func (fs *FS) mayRename(c *Cred, a *Rename, m *move) Status {
 	grows := more - min(more, less)
 	if m.to.uid == m.from.uid {
 		more = grows
+	} else if s := fs.mayName(c, m.to, &m.src.n, 0); s != OK {
+		return s
 	}
 	return cmp.Or(fs.mayGrow(m.to.ino, grows, 0), fs.mayOwn(c, m.to.uid, more, 0))
 }
@@ -202,7 +204,7 @@ func (fs *FS) link(c *Cred, a *Link, now Time) *LinkResult {
 		case p.slot == 0 || !fs.super.fits(entryCharge(a.Name)):
 			s = ENOSPC
 		default:
-			s = cmp.Or(fs.mayGrow(p.dir.ino, entryCharge(a.Name), 0), fs.mayOwn(c, p.dir.uid, entryCharge(a.Name), 0))
+			s = cmp.Or(fs.mayGrow(p.dir.ino, entryCharge(a.Name), 0), fs.mayOwn(c, p.dir.uid, entryCharge(a.Name), 0), fs.mayName(c, &p.dir, &n, 1))
 		}
 	}
 	if s != OK {

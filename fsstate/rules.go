@@ -40,5 +40,8 @@ func (fs *FS) Raise(to Rules) {
 	if fs.super.rules = max(before, to); before < rulesFences && to >= rulesFences {
 		fs.unbindAddresses()
 	}
+	if before < rulesRestore && to >= rulesRestore {
+		fs.restartCounts()
+	}
 	fs.effects.rules = true
 }

@@ -49,8 +49,7 @@ func (s Schedule) after(t Time) Time {
 	return (period(t, s.every())+1)*s.every() - week + monday
 }
 
-// due reports whether the schedule wants a snapshot. It also does if clocks were more than an hour ahead and have been set right. A faulty
-// primary cannot move the time that far, so it cannot push old snapshots out with new ones.
+// due reports whether the schedule wants a snapshot. It also does if clocks were more than an hour ahead and have been set right.
 func (s *snapshots) due(now Time) bool {
 	return s != nil && s.Due != 0 && (now >= s.Due || now < s.Due-s.Schedule.every()-hour)
 }
@@ -67,11 +66,18 @@ func (fs *FS) beginSchedule() {
 // followSchedule takes the snapshot that is due, and deletes those that the schedule no longer keeps. After an outage it takes only one.
 func (fs *FS) followSchedule() {
 	now := fs.super.wallTime()
-	if !fs.super.snapshots.due(now) || len(fs.super.snapshots.layers) == layersMax { // then merge makes room first
+	if !fs.super.snapshots.due(now) {
 		return
 	}
-	s := fs.changeSnapshots()
-	if name := nameAt(now); s.called(name) == nil {
+	full := len(fs.super.snapshots.layers) == layersMax
+	if deleted, _ := fs.super.snapshots.merging(); full && (deleted != nil || fs.super.rules < rulesRestore) { // merge makes room first
+		return
+	}
+	s, name := fs.changeSnapshots(), nameAt(now)
+	for n := 2; s.called(name) != nil && fs.super.rules >= rulesRestore; n++ { // clocks were set back
+		name = fmt.Sprintf("%s-%d", nameAt(now), n)
+	}
+	if s.called(name) == nil && !full {
 		fs.takeSnapshot(s, name, true)
 	}
 	var scheduled []*layer // the newest first
@@ -80,34 +86,18 @@ func (fs *FS) followSchedule() {
 			scheduled = append(scheduled, l)
 		}
 	}
-	for i, stays := range s.Schedule.keeps(scheduled) {
-		if !stays {
-			fs.deleteSnapshot(s, scheduled[i])
+	stays := s.Schedule.keeps(scheduled)
+	if fs.super.rules >= rulesRestore {
+		stays = s.Schedule.retains(scheduled, now)
+	}
+	restore, restoring := fs.view().restore()
+	for i, l := range scheduled {
+		if !stays[i] && (!restoring || restore.Layer != l.ID) {
+			fs.deleteSnapshot(s, l)
 		}
 	}
 	s.Due = s.Schedule.after(now)
 	fs.putSnapshotsHead(s)
-}
-
-// keeps says which snapshots stay, of a list with the newest first. It counts snapshots, not their ages, so neither an outage nor a wrong clock
-// lets all of them expire.
-func (s Schedule) keeps(list []*layer) []bool {
-	stays := make([]bool, len(list))
-	for i := range min(Time(len(list)), (hour+s.every()-1)/s.every()) {
-		stays[i] = true
-	}
-	for _, rule := range []struct {
-		length Time
-		count  uint32
-	}{{hour, s.Hourly}, {day, s.Daily}, {week, s.Weekly}} {
-		for i := 0; i < len(list) && rule.count > 0; i++ {
-			if i == len(list)-1 || period(list[i+1].Taken, rule.length) != period(list[i].Taken, rule.length) {
-				stays[i] = true
-				rule.count--
-			}
-		}
-	}
-	return stays
 }
 
 // nameAt returns the name of a scheduled snapshot: date and time in UTC, such as 2026-12-21-1300. Package time is not for deterministic code.

@@ -18,14 +18,14 @@ func TestNamesOfScheduledSnapshotsAreTimesInUTC(t *testing.T) {
 }
 
 func TestTheScheduleKeepsHoursDaysAndWeeks(t *testing.T) {
-	w := newSnapshotWorld(t, Config{Schedule: Schedule{Every: 1800, Hourly: 3, Daily: 2, Weekly: 2}})
-	at := func(text string) Time {
-		when, err := time.Parse("2006-01-02 15:04", text)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return Time(when.UnixNano())
+	for _, rules := range []Rules{rulesSnapshots, RulesNewest} {
+		keepsHoursDaysAndWeeks(t, rules)
 	}
+}
+
+func keepsHoursDaysAndWeeks(t *testing.T, rules Rules) {
+	w := newSnapshotWorld(t, Config{Rules: rules, Schedule: Schedule{Every: 1800, Hourly: 3, Daily: 2, Weekly: 2}})
+	at := func(text string) Time { return utc(t, text) }
 	expect := func(want string) {
 		t.Helper()
 		if got := fmt.Sprint(w.names(alice, w.walkTo(alice, w.root(), SnapshotDir))); got != want {
@@ -44,7 +44,11 @@ func TestTheScheduleKeepsHoursDaysAndWeeks(t *testing.T) {
 
 	w.now = at("2031-01-01 08:17") // a long outage, or wrong clocks
 	w.keepUp()
-	expect("[2026-12-21-0000 2026-12-24-0000 2026-12-24-1200 2026-12-24-1300 2026-12-24-1330 2031-01-01-0817]")
+	if rules == rulesSnapshots {
+		expect("[2026-12-21-0000 2026-12-24-0000 2026-12-24-1200 2026-12-24-1300 2026-12-24-1330 2031-01-01-0817]")
+	} else {
+		expect("[2026-12-14-0000 2026-12-21-0000 2026-12-23-0000 2026-12-24-0000 2026-12-24-1100 2026-12-24-1200 2026-12-24-1300 2026-12-24-1330 2031-01-01-0817]")
+	}
 	w.now = at("2026-12-24 14:05") // they are set right
 	w.keepUp()
 	if s := w.fs.super.snapshots; s.newest().Name != "2026-12-24-1405" || s.Due != at("2026-12-24 14:30") {
@@ -56,5 +60,50 @@ func TestTheScheduleKeepsTheLastHour(t *testing.T) {
 	s := Schedule{Every: 40 * 60}
 	if stays := s.keeps([]*layer{{Taken: 80 * minute}, {Taken: 40 * minute}}); !stays[1] {
 		t.Error("a snapshot of 40 minutes ago goes")
+	}
+}
+
+// Whatever the clock showed for a moment, the schedule then has all that it would have had, and some days later nothing else.
+func TestAWrongClockLeavesNoTraceInTheSchedule(t *testing.T) {
+	for _, wrong := range []string{"2031-01-01 00:00", "2026-12-22 13:20", "2026-12-21 08:20", "2026-12-20 13:20", "2019-01-01 00:00"} {
+		cfg := Config{Schedule: Schedule{Every: 3600, Hourly: 6, Daily: 2}}
+		w, right := newSnapshotWorld(t, cfg), newSnapshotWorld(t, cfg)
+		both := func(until string) {
+			w.runUntil(utc(t, until))
+			right.runUntil(utc(t, until))
+		}
+		for _, w := range []*world{w, right} {
+			w.now = utc(t, "2026-12-19 09:30")
+			w.keepUp()
+		}
+		both("2026-12-21 13:20")
+		w.now = utc(t, wrong)
+		w.keepUp()
+		w.now = right.now
+		both("2026-12-21 17:20")
+		for _, name := range right.snapshotNames() {
+			if w.fs.super.snapshots.called(name) == nil {
+				t.Errorf("after %s, %s is not among %s", wrong, name, w.snapshotNames())
+			}
+		}
+		both("2026-12-24 01:20")
+		if got, want := fmt.Sprint(w.snapshotNames()), fmt.Sprint(right.snapshotNames()); got != want {
+			t.Errorf("days after %s the snapshots are %s, want %s", wrong, got, want)
+		}
+	}
+}
+
+func TestTheScheduleSparesWhatIsKeptOrBeingRestored(t *testing.T) {
+	w := newSnapshotWorld(t, Config{Schedule: Schedule{Every: 3600}, MaxInodes: 2})
+	w.now = utc(t, "2026-12-21 09:30")
+	root := w.root()
+	w.create(alice, root, "f", 0o644)
+	w.runUntil(utc(t, "2026-12-21 10:30"))
+	w.command(SnapshotCommand{Keep: "2026-12-21-1000"})
+	w.runUntil(utc(t, "2026-12-21 11:30"))
+	w.command(SnapshotCommand{Restore: &RestoreOrder{"2026-12-21-1100", "/f", "/g", "undo"}}) // it waits for an inode
+	w.runUntil(utc(t, "2026-12-21 14:30"))
+	if got := fmt.Sprint(w.snapshotNames()); got != "[2026-12-21-1000 2026-12-21-1100 undo 2026-12-21-1400]" {
+		t.Errorf("the snapshots are %s", got)
 	}
 }

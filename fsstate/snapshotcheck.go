@@ -1,6 +1,10 @@
 package fsstate
 
-import "bfsd/internal/tree"
+import (
+	"slices"
+
+	"bfsd/internal/tree"
+)
 
 // layers verifies the snapshots' layers: each version has its layer, and is charged for exactly the pairs that it has.
 func (c *checker) layers() {
@@ -49,23 +53,24 @@ func (c *checker) version(w *version) (pairs uint64) {
 	if w.left == 0 {
 		return pairs
 	}
-	left := uint64(0)
-	c.Keys(pageKey(w.ino, 0), pageKey(w.ino, pageMax), func(tree.Key) bool {
-		left++
-		return true
-	})
-	if left != w.left || c.Has(inodeKey(w.ino)) {
-		c.report("inode %d in layer %d: has left %d pages, but there are %d, or the inode exists", w.ino, w.layer, w.left, left)
+	w.withTail()
+	var n inode
+	if left := c.Count(pageRange(w.ino, w.from, w.end)); left != w.left || w.from < w.bound || c.inode(w.ino, &n) && w.from < pagesOf(n.size) {
+		c.report("inode %d in layer %d: has left %d pages, but there are %d, or they are still in use", w.ino, w.layer, w.left, left)
 	}
 	return pairs
 }
 
-// leftBehind reports whether a pair is a page that a removed inode has left for a snapshot.
+// leftBehind reports whether a pair is a page in the tail of exactly one version.
 func (c *checker) leftBehind(k tree.Key) bool {
-	if c.removed != k.Hi {
-		if all := c.versions(k.Hi, 0, ^uint64(0)); len(all) > 0 && all[len(all)-1].left > 0 {
-			c.removed = k.Hi
+	if c.tailsOf != k.Hi {
+		c.tailsOf, c.tails = k.Hi, slices.DeleteFunc(c.versions(k.Hi, 0, ^uint64(0)), func(w version) bool { return w.left == 0 })
+	}
+	owners := 0
+	for _, w := range c.tails {
+		if w.withTail(); w.inTail(k.Lo - slotPage) {
+			owners++
 		}
 	}
-	return c.removed == k.Hi && k.Lo <= slotPage+pageMax
+	return owners == 1
 }

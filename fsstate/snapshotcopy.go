@@ -37,7 +37,11 @@ func (s *Snapshot) CopySnapshot(name string, into *FS, keep func(key, value []by
 		}
 		into.super.bytes, into.super.inodes = into.super.bytes+n.used, into.super.inodes+1
 		if put(inodeKey(ino), n.encode(new([inodeExtraLen]byte))) {
-			v.Scan(pageKey(ino, 0), entryKey(ino, slotEntryMax), put)
+			lo, hi := pageRange(ino, 0, pagesOf(n.size))
+			v.Scan(lo, hi, put)
+		}
+		if lo, hi := entryRange(ino, 0); err == nil {
+			v.Scan(lo, hi, put)
 		}
 	}
 	if err != nil {
@@ -45,6 +49,9 @@ func (s *Snapshot) CopySnapshot(name string, into *FS, keep func(key, value []by
 	}
 	into.limit(max(into.super.bytes, into.super.bytesMax), max(into.super.inodes, into.super.inodesMax))
 	into.putSnapshotsHead(&snapshots{snapshotsHead: snapshotsHead{Schedule: s.super.snapshots.Schedule}})
+	if name := s.super.snapshots.directory; name != "" {
+		into.tree.Put(directoryKey, []byte(name))
+	}
 	into.super.snapshots, _, _ = into.loadSnapshots()
 	rights := s.view().rights()
 	if closed = slices.ContainsFunc(s.Exports(), func(e Export) bool { dir, _ := into.view().directoryAt(e.Path); return dir != e.Dir }); closed {

@@ -1,24 +1,70 @@
 package fsstate
 
-// SnapshotDir is the name of the directory with the snapshots of the directory that it is in. It is in every live directory and in no listing, so
-// programs that walk a tree do not find it. A real entry with the name wins, but no new one can be made.
+import (
+	"cmp"
+	"errors"
+	"strings"
+)
+
+// SnapshotDir is the name of the directory with the snapshots of the directory that it is in, unless an operator has chosen another. It is in
+// every live directory and in no listing, so programs that walk a tree do not find it. A real entry with the name wins.
 const SnapshotDir = ".snapshot"
+
+// CheckSnapshotDir says why that directory cannot have a name.
+func CheckSnapshotDir(name string) error {
+	if rest, hidden := strings.CutPrefix(name, "."); !hidden || CheckSnapshotName(rest) != nil || silly(name) {
+		return errors.New("the name of the snapshots' directory is a dot, then a letter or digit, then up to 63 of these and . - _; NFS clients use .nfs…")
+	}
+	return nil
+}
 
 // snapshotDirBits is what its handle adds to the inode number of the directory that it is in.
 const snapshotDirBits = 1 << 62
 
+// dirName returns the name of that directory.
+func (s *snapshots) dirName() string {
+	if s == nil {
+		return SnapshotDir
+	}
+	return cmp.Or(s.directory, SnapshotDir)
+}
+
+// snapshotDirSalt is what its handle adds to the generation, so that clients' handles go stale with a name.
+func (v view) snapshotDirSalt() uint64 {
+	if name := v.super.snapshots.dirName(); name != SnapshotDir {
+		return entrySlot(&v.super.seed, name)
+	}
+	return 0
+}
+
+// hasSnapshotDirs reports whether these directories exist. From rulesRestore on they always do: a client remembers that a name was missing
+// until its directory changes.
+func (v view) hasSnapshotDirs() bool {
+	s := v.super.snapshots
+	return v.super.rules >= rulesRestore || s != nil && (s.Schedule.Every > 0 || s.newest() != nil)
+}
+
 // isSnapshotDir reports whether a name that a directory does not have stands for its snapshots.
 func (v view) isSnapshotDir(name string) bool {
-	return name == SnapshotDir && v.past == nil && v.super.snapshots.visible()
+	return name == v.super.snapshots.dirName() && v.past == nil && v.hasSnapshotDirs()
+}
+
+// reserves reports whether nobody may make an entry with a name.
+func (v view) reserves(name string) bool {
+	return v.super.rules < rulesRestore && v.isSnapshotDir(name)
 }
 
 // snapshotDir returns the directory .snapshot of a live one. Users may list and search it if they may do so with that one.
 func (v view) snapshotDir(dir *inode) *inode {
-	s := v.super.snapshots
-	return &inode{
-		ino: snapshotDirBits | dir.ino, gen: dir.gen, parent: dir.ino, typ: TypeDirectory, mode: dir.mode & 0o555, uid: dir.uid, gid: dir.gid,
-		nlink: 2 + uint32(len(s.layers)), atime: s.Changed, mtime: s.Changed, ctime: max(s.Changed, dir.ctime),
+	s := cmp.Or(v.super.snapshots, new(snapshots))
+	n := &inode{
+		ino: snapshotDirBits | dir.ino, gen: dir.gen ^ v.snapshotDirSalt(), parent: dir.ino, typ: TypeDirectory, mode: dir.mode & 0o555,
+		uid: dir.uid, gid: dir.gid, nlink: 2 + uint32(len(s.layers)), atime: s.Changed, mtime: s.Changed, ctime: max(s.Changed, dir.ctime),
 	}
+	if v.super.rules >= rulesRestore { // a nanosecond for each snapshot that came or went, in case dir's ctime is from a wrong clock
+		n.ctime += Time(2*s.LastID) - Time(s.count(func(*layer) bool { return true }))
+	}
+	return n
 }
 
 // querySnapshotDir answers a read-only operation on the directory .snapshot of a live one, which exists.
@@ -51,19 +97,19 @@ func (v view) formerly(who caller, c *Cred, l *layer, dir *inode) (then *Attr, s
 	if !in.inode(dir.ino, &at) {
 		return nil, 1, ENOENT
 	}
-	then = l.attr(at.attr())
 	if p != nil {
 		if cred, s = in.admitFormer(who, cred, &at); s != OK {
 			return nil, regionDepthMax, s
 		}
 		steps = len(p.Exports)
 	}
-	for ; at.ino != rootIno && (p == nil || p.regions[at.ino] == nil); steps++ {
-		if steps > regionDepthMax || !in.inode(at.parent, &at) || !at.permits(&cred, mayExec) {
-			return nil, regionDepthMax, EACCES
-		}
+	if in.wayAbove(&cred, at, &steps) != wayOpen {
+		return nil, regionDepthMax, EACCES
 	}
-	return then, steps, OK
+	if v.super.rules < rulesRestore {
+		return l.attr(at.attr(), 0), steps, OK
+	}
+	return l.attr(at.attr(), 1), steps, OK
 }
 
 func (v view) lookupSnapshot(who caller, c *Cred, dir *inode, name string) *LookupResult {

@@ -52,7 +52,7 @@ type GetSnapshotsResult struct {
 	Due       Time           // of the schedule's next snapshot; 0: none
 	Snapshots []SnapshotInfo // the oldest first
 	Bytes     uint64         // that all hold beyond the live files, deleted ones included
-	Freeing   uint32         // deleted snapshots whose room is not free yet
+	Freeing   uint32         // deleted snapshots whose room is not free yet; at least 1 while other room is being freed
 }
 
 // SnapshotInfo describes a snapshot.
@@ -134,16 +134,10 @@ func (s *snapshots) mayOrder(o *SnapshotOrder, version uint64) Status {
 	if o.Create == "" || s == nil {
 		return OK
 	}
-	byHand := 0
-	for i := range s.layers {
-		if l := &s.layers[i]; !l.Scheduled && !l.Deleted {
-			byHand++
-		}
-	}
 	switch {
 	case s.called(o.Create) != nil:
 		return EEXIST
-	case byHand >= SnapshotsByHandMax:
+	case s.byHand() >= SnapshotsByHandMax:
 		return EFBIG
 	case len(s.layers) == layersMax:
 		return EAGAIN
@@ -163,6 +157,9 @@ func (v view) getSnapshots() *GetSnapshotsResult {
 		} else {
 			r.Snapshots = append(r.Snapshots, SnapshotInfo{l.Name, l.Taken, l.Scheduled, v.heldBy(l.ID)})
 		}
+	}
+	if _, _, sweeps := v.nextSweep(); sweeps {
+		r.Freeing = max(r.Freeing, 1)
 	}
 	return r
 }

@@ -17,11 +17,27 @@ import (
 // the newest layer (preserve.go). A snapshot reads a pair from the first layer that has it, from its own to the newest, or else from the live
 // files (pastview.go). A deleted snapshot's layer goes piece by piece, and the next older one takes what it needs (merge.go).
 //
+// Removal and truncation copy nothing: the pages stay at their keys, as a tail of the newest layer (tail.go).
+//
 // Users reach snapshots through the directory .snapshot (snapshotdir.go, pasthandle.go). Operators' orders (snapshotop.go) and the schedule
-// (schedule.go) take and delete them.
+// (schedule.go) take and delete them. Operators also restore (restore.go), compare (snapshotdiff.go) and weigh them (snapshotcost.go).
 
 // rulesSnapshots is the version from which there are snapshots.
 const rulesSnapshots Rules = 3
+
+// rulesRestore is the version from which
+//
+//   - operators can restore, compare and keep snapshots, and name their directory,
+//   - that directory exists without snapshots too, and entries with its name can be made,
+//   - a directory in a snapshot has other handles for each way in, and every read checks the directories above (pastaccess.go),
+//   - a snapshot remembers the export policy of its time, and gives no set-id privilege and no device,
+//   - a truncation is one operation that needs no space (tail.go), and layers drop what no snapshot needs (sweep.go),
+//   - the schedule withstands wrong clocks (retention.go),
+//   - names in other users' directories are bounded by a quota, and a file counts for the export that it belongs to.
+const rulesRestore Rules = 4
+
+// KnowRestore says whether states under these rules know CommandSnapshots.
+func (r Rules) KnowRestore() bool { return r >= rulesRestore }
 
 // KnowSnapshots says whether states under these rules know snapshots.
 func (r Rules) KnowSnapshots() bool { return r >= rulesSnapshots }
@@ -38,7 +54,8 @@ const (
 // snapshots is the part of the superblock about snapshots, nil until there is a schedule or an order. It is immutable.
 type snapshots struct {
 	snapshotsHead
-	layers []layer // the oldest first
+	layers    []layer // the oldest first
+	directory string  // the name that an operator has given to SnapshotDir; "": none
 }
 
 // snapshotsHead has a pair of its own, as has each layer.
@@ -58,17 +75,30 @@ type layer struct {
 	Salt      Seed   // of its handles; as secret as those of the live files
 	Scheduled bool
 	Deleted   bool
+
+	policy *policy // the one that was replaced while this layer was the newest; nil: none was (pastaccess.go)
 }
 
-var snapshotsKey = tree.Key{Hi: snapshotTag}
+// The pairs of snapshotTag, by Lo:
+//
+//	0                                 the head
+//	a layer's ID                      the layer
+//	1<<62                             the name of the hidden directory
+//	1<<62 | 1, 2, 3                   the last restore, and its two paths
+//	1<<62 | layer's bits | inode      what is left to sweep of a version
+//	2<<62 | a layer's ID              the bytes that it holds
+//	3<<62 | a layer's ID<<8 | part    a part of its policy
+//	13<<60 | depth                    a directory that the restore is in
+//	14<<60 | inode number             the live inode that the restore has for a hard-linked one
+var (
+	snapshotsKey = tree.Key{Hi: snapshotTag}
+	directoryKey = tree.Key{Hi: snapshotTag, Lo: 1 << 62}
+)
 
 func layerKey(id uint64) tree.Key { return tree.Key{Hi: snapshotTag, Lo: id} }
 
 // heldKey is the key of the number of bytes in a layer.
 func heldKey(id uint64) tree.Key { return tree.Key{Hi: snapshotTag, Lo: 1<<63 | id} }
-
-// visible reports whether there is a directory .snapshot. Otherwise users may have the name.
-func (s *snapshots) visible() bool { return s != nil && (s.Schedule.Every > 0 || s.newest() != nil) }
 
 // newest returns the newest snapshot, nil if there is none.
 func (s *snapshots) newest() *layer {
@@ -96,6 +126,19 @@ func (s *snapshots) find(is func(*layer) bool) *layer {
 	return nil
 }
 
+// count returns the number of snapshots for which is returns true.
+func (s *snapshots) count(is func(*layer) bool) (n int) {
+	s.find(func(l *layer) bool {
+		if is(l) {
+			n++
+		}
+		return false
+	})
+	return n
+}
+
+func (s *snapshots) byHand() int { return s.count(func(l *layer) bool { return !l.Scheduled }) }
+
 func (s *snapshots) called(name string) *layer {
 	return s.find(func(l *layer) bool { return l.Name == name })
 }
@@ -104,7 +147,8 @@ func (s *snapshots) called(name string) *layer {
 func (fs *FS) changeSnapshots() *snapshots {
 	s := new(snapshots)
 	if old := fs.super.snapshots; old != nil {
-		s.snapshotsHead, s.layers = old.snapshotsHead, slices.Clone(old.layers)
+		*s = *old
+		s.layers = slices.Clone(old.layers)
 	}
 	fs.super.snapshots = s
 	return s
@@ -164,13 +208,17 @@ func (fs *FS) loadSnapshots() (s *snapshots, held uint64, err error) {
 	}
 	s = new(snapshots)
 	ok = decodeAll(b, &s.snapshotsHead) == nil && s.Schedule.Check() == nil
-	fs.tree.Reader().Scan(layerKey(1), layerKey(1<<63-1), func(k tree.Key, b []byte) bool {
+	fs.tree.Reader().Scan(layerKey(1), layerKey(1<<62-1), func(k tree.Key, b []byte) bool {
 		var l layer
 		ok = ok && decodeAll(b, &l) == nil && l.ID == k.Lo && l.ID <= s.LastID && l.NextIno <= inoLast+1 && CheckSnapshotName(l.Name) == nil && len(s.layers) < layersMax
+		if ok {
+			l.policy, ok = fs.view().loadFormerPolicy(l.ID)
+		}
 		s.layers, held = append(s.layers, l), held+fs.view().heldBy(l.ID)
 		return ok
 	})
-	if !ok {
+	name, named := fs.tree.Get(directoryKey)
+	if s.directory = string(name); !ok || named && CheckSnapshotDir(s.directory) != nil {
 		return nil, 0, errSnapshots
 	}
 	return s, held, nil

@@ -1,6 +1,9 @@
 package fsstate
 
-import "testing"
+import (
+	"fmt"
+	"testing"
+)
 
 func TestAMovedDirectoryDoesNotShowWhatWasClosed(t *testing.T) {
 	w := newSnapshotWorld(t, Config{})
@@ -42,4 +45,60 @@ func TestAnOldFileNeedsTheExportsOfBothPlaces(t *testing.T) {
 		w.sound()
 		w.refuses(bob, EACCES, &GetAttr{staff})
 	}
+}
+
+func TestAnEndedExportDoesNotOpenItsPast(t *testing.T) {
+	w := newSnapshotWorld(t, Config{})
+	root := w.root()
+	w.create(alice, w.mkdir(alice, root, "staff", 0o755), "secret", 0o644)
+	w.setExports([]Export{{Path: "/"}, {Path: "/staff", FrontEnds: []FrontEnd{200}}})
+	w.takeSnapshot("older")
+	w.takeSnapshot("newer")
+	w.exportOnly("/")
+	w.deleteSnapshots("newer")
+	if err := w.fs.Refound(Config{}, func(id FrontEnd) FrontEnd { return id + 1 }); err != nil {
+		t.Fatal(err)
+	}
+	w.fs = (&history{}).load(w.fs.Snapshot())
+	top, staff := w.walkTo(bob, root, ".snapshot/older"), w.fs.Apply(&Op{Args: &Lookup{root, "staff"}}, w.now).(*LookupResult).Object
+	w.refuses(bob, EACCES, &Lookup{w.walkTo(bob, top, "staff"), "secret"})
+	for via, want := range map[FrontEnd]Status{200: EACCES, 201: OK} {
+		if r, _ := w.fs.Ask(via, &Op{Cred: bob, Args: &Lookup{w.walkTo(bob, staff, SnapshotDir), "older"}}); r.Code() != want {
+			t.Errorf("front end %d gets status %d, want %d", via, r.Code(), want)
+		}
+	}
+}
+
+func TestSnapshotsGiveNoPrivilege(t *testing.T) {
+	w := newSnapshotWorld(t, Config{})
+	root := w.root()
+	want := map[string]uint32{"4755": AccessRead, "2755": AccessRead, "755": AccessRead | AccessExecute, "device": 0}
+	for _, mode := range []uint32{0o4755, 0o2755, 0o755} {
+		w.create(superuser, root, fmt.Sprintf("%o", mode), mode)
+	}
+	must[*CreateResult](w, superuser, &Mknod{Dir: root, Name: "device", Type: TypeBlock, Set: SetAttrs{Mode: ptr(uint32(0o666))}})
+	w.takeSnapshot("s")
+	for name, bits := range want {
+		r := must[*AccessResult](w, bob, &Access{w.walkTo(bob, root, ".snapshot/s/"+name), 0x3f})
+		if r.Granted != bits || r.Attr.Mode != w.attr(w.walkTo(bob, root, name)).Mode {
+			t.Errorf("%s has mode %o, and grants %#x", name, r.Attr.Mode, r.Granted)
+		}
+	}
+}
+
+func TestDotDotLeadsBackTheWayIn(t *testing.T) {
+	w := newSnapshotWorld(t, Config{Rules: rulesSnapshots})
+	root := w.root()
+	w.mkdir(alice, w.mkdir(alice, root, "a", 0o755), "b", 0o755)
+	w.takeSnapshot("s")
+	early := w.walkTo(bob, root, "a/.snapshot/s")
+	w.fs.Raise(RulesNewest)
+	w.walkTo(bob, early, "b/..") // a client has it from before the upgrade
+	for path, want := range map[string]string{"a/.snapshot/s/b/..": "a/.snapshot/s", "a/.snapshot/s/b/../../..": "a", ".snapshot/s/a/b/./../..": ".snapshot/s"} {
+		if w.walkTo(bob, root, path) != w.walkTo(bob, root, want) {
+			t.Errorf("%s is not %s", path, want)
+		}
+	}
+	inner := w.walkTo(bob, root, "a/.snapshot/s/b")
+	w.refuses(bob, ESTALE, &GetAttr{Handle{inner.Ino, inner.Gen + 1<<levelShift}})
 }

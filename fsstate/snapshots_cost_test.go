@@ -2,6 +2,7 @@ package fsstate
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"bfsd/internal/test/tier"
@@ -107,5 +108,58 @@ func TestSnapshotsFarDownTheTreeAreListedInSteps(t *testing.T) {
 	}
 	if names, operations := w.listInSteps(w.walkTo(superuser, dir, SnapshotDir)); len(names) != 42 || operations != 5 {
 		t.Errorf("%d names in %d operations", len(names), operations)
+	}
+}
+
+func TestTruncationNeedsNoSpaceAndCopiesNothing(t *testing.T) {
+	w := newSnapshotWorld(t, Config{MaxBytes: 8 << 20})
+	root := w.root()
+	log, part, filler := w.create(alice, root, "log", 0o644), w.create(alice, root, "part", 0o644), w.create(alice, root, "filler", 0o644)
+	w.fillPages(log, 3*stepLong, "a")
+	w.fillPages(part, 3*stepLong, "a")
+	w.takeSnapshot("s")
+	for at := uint64(0); w.do(alice, &Write{filler, at, make([]byte, pageSize)}).Code() == OK; at += pageSize {
+	}
+	for i := 0; w.fs.super.available() > 0; i++ {
+		w.takeSnapshot(fmt.Sprint(i))
+		w.write(alice, log, 0, "a") // the same byte
+	}
+	w.takeSnapshot("full")
+	before := w.fs.super.used()
+	must[*CreateResult](w, alice, &Create{Dir: root, Name: "log", Set: SetAttrs{Size: ptr(uint64(0))}})
+	must[*SetAttrResult](w, alice, &SetAttr{Object: part, Set: SetAttrs{Size: ptr(uint64(5))}})
+	if more := w.fs.super.used() - before; more > pageSize+2*versionCharge || w.fs.view().Count(layerKeys(w.fs.super.snapshots.LastID)) > 3 {
+		t.Errorf("the truncations have taken %d bytes, or moved pages", more)
+	}
+	if w.sound(); w.read(w.walkTo(alice, root, ".snapshot/s/log"), 2*IOMax, 3) != "aaa" {
+		t.Error("the snapshot has lost the file's end")
+	}
+}
+
+func TestWritingTheSameBytesKeepsNoOldPage(t *testing.T) {
+	w := newSnapshotWorld(t, Config{})
+	file := w.create(alice, w.root(), "f", 0o644)
+	w.fillPages(file, 10, "a")
+	w.takeSnapshot("s")
+	w.write(alice, file, 7, strings.Repeat("a", 5*pageSize)+"b")
+	if held := w.fs.super.held; held != versionCharge+pageSize {
+		t.Errorf("the snapshot holds %d bytes for one changed page", held)
+	}
+}
+
+// More pages than one operation sweeps are written into holes, and the file is removed.
+func TestUpkeepFreesWhatNoSnapshotCanRead(t *testing.T) {
+	const pages = 2 * sweptAtOnce * stepLong
+	w := newSnapshotWorld(t, Config{})
+	root := w.root()
+	file := must[*CreateResult](w, alice, &Create{Dir: root, Name: "f", Set: SetAttrs{Size: ptr(uint64(pages * pageSize))}}).Object
+	w.takeSnapshot("s")
+	w.fillPages(file, pages, "a")
+	must[*RemoveResult](w, alice, &Remove{root, "f"})
+	if !w.fs.Snapshot().NeedsUpkeep(w.now) {
+		t.Error("the replicas see no work")
+	}
+	if w.keepUp(); w.fs.super.held > 3*versionCharge {
+		t.Errorf("the snapshot of a file without pages holds %d bytes", w.fs.super.held)
 	}
 }

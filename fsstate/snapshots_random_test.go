@@ -15,9 +15,12 @@ import (
 
 // The random histories of random_test.go, beside snapshots that come and go. The model of a snapshot is a copy of the model.
 func TestRandomSnapshots(t *testing.T) {
-	for seed := range tier.Pick[uint64](1, 4) {
+	for seed := range tier.Pick[uint64](2, 6) {
 		c := randChooser{rand.New(rand.NewPCG(seed, 2)), t}
-		cfg := Config{Seed: testSeed, Mode: 0o777, Signed: hashSigned, MayHave: modelMayHave, MaxBytes: 1 << 30, MaxInodes: 40, Rules: rulesSnapshots}
+		cfg := Config{Seed: testSeed, Mode: 0o777, Signed: hashSigned, MayHave: modelMayHave, MaxBytes: 1 << 30, MaxInodes: 40, Rules: RulesNewest}
+		if seed%3 == 1 {
+			cfg.Rules = rulesSnapshots
+		}
 		h := &history{chooser: c, fs: New(cfg), model: newModel(cfg), counts: map[string]int{}, stored: new(shelf)}
 		if !evicting {
 			h.fs.CachePages(h.stored, 0)
@@ -36,7 +39,7 @@ func TestRandomSnapshots(t *testing.T) {
 			})
 		}
 		models := map[string]*model{}
-		for i := range 4000 {
+		for i := range 3000 {
 			names := slices.Sorted(maps.Keys(models))
 			switch n := c.IntN(100); {
 			case n < 2 && len(names) < 6:
@@ -136,12 +139,15 @@ func TestRandomSnapshotsOfLargeFiles(t *testing.T) {
 	}
 	for seed := range uint64(4) {
 		r := rand.New(rand.NewPCG(seed, 3))
-		w := newSnapshotWorld(t, Config{})
+		w := newSnapshotWorld(t, Config{Rules: rulesSnapshots})
 		root := w.root()
 		dir := w.mkdir(superuser, root, "d", 0o755)
 		handles := [2]Handle{w.create(superuser, root, "0", 0o644), w.create(superuser, root, "1", 0o644)}
 		live, past := files{names: map[string]bool{}}, map[string]files{}
 		for step := range 300 {
+			if step == 100*int(seed) {
+				w.fs.Raise(RulesNewest)
+			}
 			i, taken := r.IntN(2), slices.Sorted(maps.Keys(past))
 			resize := func(size int) {
 				live.data[i] = append(live.data[i][:min(size, len(live.data[i]))], make([]byte, max(0, size-len(live.data[i])))...)
@@ -177,7 +183,9 @@ func TestRandomSnapshotsOfLargeFiles(t *testing.T) {
 				}
 			default:
 				at, data := r.IntN(pages*pageSize), bytes.Repeat([]byte{byte(step)}, 1+r.IntN(IOMax))
-				w.write(superuser, handles[i], uint64(at), string(data))
+				for op := (&Op{Args: &Write{handles[i], uint64(at), data}}); op != nil; {
+					op = op.Rest(w.fs.Apply(op, w.now))
+				}
 				resize(max(len(live.data[i]), at+len(data)))
 				copy(live.data[i][at:], data)
 			}
@@ -212,6 +220,8 @@ func FuzzPairsOfSnapshots(f *testing.F) {
 		w.write(alice, w.walkTo(alice, root, "0"), 0, "other words")
 	}
 	must[*RemoveResult](w, alice, &Remove{root, "0"})
+	w.setExports([]Export{{Path: "/"}})
+	must[*CommandSnapshotsResult](w, superuser, signedSnapshotCommand(w.fs, SnapshotCommand{Restore: &RestoreOrder{Snapshot: "2", Path: "/0", Undo: "3"}}))
 	whole, count := w.fs.Snapshot(), uint(0)
 	for _, value := range pairsOf(f, whole, nil) {
 		f.Add(count, bytes.Clone(value[:len(value)-int(count%2)]))
@@ -240,6 +250,9 @@ func FuzzPairsOfSnapshots(f *testing.F) {
 			_, _ = w.fs.Snapshot().CopySnapshot(s.Name, New(Config{}), func(_, _ []byte) error { return nil })
 		}
 		w.do(superuser, signedSnapshotOrder(w.fs, SnapshotOrder{Delete: []string{"1"}}))
+		w.do(superuser, &DiffSnapshots{From: "0"})
+		w.do(superuser, &WeighSnapshots{})
+		w.do(superuser, signedSnapshotCommand(w.fs, SnapshotCommand{Restore: &RestoreOrder{Snapshot: "0", Path: "/", Undo: "undo"}}))
 		w.do(superuser, &Upkeep{})
 	})
 }

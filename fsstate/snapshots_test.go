@@ -2,6 +2,7 @@ package fsstate
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"strings"
 	"testing"
@@ -9,7 +10,7 @@ import (
 )
 
 func newSnapshotWorld(t testing.TB, cfg Config) *world {
-	cfg.Rules, cfg.Signed = rulesSnapshots, hashSigned
+	cfg.Rules, cfg.Signed = cmp.Or(cfg.Rules, RulesNewest), hashSigned
 	return newWorld(t, cfg)
 }
 
@@ -17,6 +18,17 @@ func signedSnapshotOrder(fs *FS, o SnapshotOrder) *SetSnapshots {
 	o.Replaces = fs.view().getSnapshots().Version
 	order := EncodeSnapshotOrder(&o)
 	return &SetSnapshots{Order: order, Signature: hashSignature(SnapshotOrderDomain, order)}
+}
+
+func signedSnapshotCommand(fs *FS, c SnapshotCommand) *CommandSnapshots {
+	c.Replaces = fs.view().getSnapshots().Version
+	command := EncodeSnapshotCommand(&c)
+	return &CommandSnapshots{Command: command, Signature: hashSignature(SnapshotCommandDomain, command)}
+}
+
+func (w *world) command(c SnapshotCommand) {
+	w.Helper()
+	must[*CommandSnapshotsResult](w, superuser, signedSnapshotCommand(w.fs, c))
 }
 
 func (w *world) takeSnapshot(name string) {
@@ -65,7 +77,6 @@ func (w *world) fillPages(h Handle, pages int, with string) {
 func TestARemovedDirectoryStaysInItsSnapshot(t *testing.T) {
 	w := newSnapshotWorld(t, Config{})
 	root := w.root()
-	w.refuses(alice, ENOENT, &Lookup{root, SnapshotDir})
 	home := w.mkdir(alice, root, "home", 0o755)
 	papers := w.mkdir(alice, home, "papers", 0o755)
 	w.write(alice, w.create(alice, papers, "draft", 0o600), 0, "first words")
@@ -94,9 +105,33 @@ func TestARemovedDirectoryStaysInItsSnapshot(t *testing.T) {
 	w.refuses(alice, ESTALE, &GetAttr{old})
 }
 
-// The name is free on clusters without snapshots, and entries that have it keep it.
-func TestARealEntryNamedSnapshotWins(t *testing.T) {
+func TestTheHiddenDirectoryIsAlwaysThereAndYieldsItsName(t *testing.T) {
 	w := newSnapshotWorld(t, Config{})
+	root := w.root()
+	hidden := w.walkTo(alice, root, SnapshotDir)
+	w.takeSnapshot("s")
+	own := w.mkdir(alice, root, SnapshotDir, 0o755)
+	if w.walkTo(alice, root, SnapshotDir) != own || fmt.Sprint(w.names(alice, hidden)) != "[s]" {
+		t.Error("the snapshots hide a user's directory, or are gone")
+	}
+	for _, name := range []string{"visible", "..", ".a/b", ".nfs0001"} {
+		w.refuses(superuser, EINVAL, signedSnapshotCommand(w.fs, SnapshotCommand{Directory: name}))
+	}
+	w.command(SnapshotCommand{Directory: ".old"})
+	w.fs = (&history{}).load(w.fs.Snapshot())
+	w.walkTo(alice, root, ".old/s")
+	w.refuses(alice, ESTALE, &GetAttr{hidden})
+	w.refuses(alice, ENOENT, &Lookup{own, SnapshotDir})
+	c, observe := NewCopy(), &Observe{Object: root, Entries: ObserveMax, Begin: true}
+	c.Learn(observe, must[*ObserveResult](w, superuser, observe), func(uint64) bool { return true })
+	if r, _, _ := c.Answer(LocalFrontEnd, &Op{Args: &Lookup{root, ".old"}}); r != nil {
+		t.Errorf("a gateway's copy answers %+v", r)
+	}
+}
+
+// By the rules of release 0.3 the name is free on clusters without snapshots, and entries that have it keep it.
+func TestARealEntryNamedSnapshotWins(t *testing.T) {
+	w := newSnapshotWorld(t, Config{Rules: rulesSnapshots})
 	root := w.root()
 	own, other := w.mkdir(alice, root, SnapshotDir, 0o755), w.mkdir(alice, root, "other", 0o755)
 	w.takeSnapshot("s")
@@ -219,8 +254,8 @@ func TestDeletingSnapshotsFreesAFullFileSystem(t *testing.T) {
 	for _, name := range w.names(alice, root) {
 		must[*RemoveResult](w, alice, &Remove{root, name})
 	}
-	if free() > 16*pageSize {
-		t.Errorf("%d bytes are free although the snapshot has the file", free())
+	if w.keepUp(); free() > at+16*pageSize || free() < at-16*pageSize {
+		t.Errorf("%d bytes are free; the snapshot has the file, but not the %d bytes that were written since", free(), at)
 	}
 	w.takeSnapshot("t")
 	w.deleteSnapshots("s", "t")
@@ -260,8 +295,14 @@ func TestWhatASnapshotHolds(t *testing.T) {
 // No operation moves more than a step, whatever the size of the file; and each says beforehand which pages it needs from the disk.
 func TestLargeFilesMoveInSteps(t *testing.T) {
 	keepPages(t)
+	for _, rules := range []Rules{rulesSnapshots, RulesNewest} {
+		largeFilesMoveInSteps(t, rules)
+	}
+}
+
+func largeFilesMoveInSteps(t *testing.T, rules Rules) {
 	const pages = 4*stepLong + 7
-	w := newSnapshotWorld(t, Config{})
+	w := newSnapshotWorld(t, Config{Rules: rules})
 	stored := new(shelf)
 	w.fs.CachePages(stored, 0)
 	root := w.root()
@@ -294,11 +335,17 @@ func TestLargeFilesMoveInSteps(t *testing.T) {
 		return count
 	}
 	truncate := &Op{Args: &SetAttr{Object: file, Set: SetAttrs{Size: ptr(uint64(5))}, Guard: ptr(w.attr(file).Ctime)}}
-	if count := steps(truncate.Args, func(r Result) bool { return truncate.Rest(r) != nil }); count != 5 || w.attr(file).Size != 5 {
+	count := steps(truncate.Args, func(r Result) bool { return truncate.Rest(r) != nil })
+	if w.attr(file).Size != 5 || rules >= rulesRestore && count != 1 {
 		t.Errorf("after %d steps the file has %d bytes", count, w.attr(file).Size)
 	}
+	grow := &Op{Args: &SetAttr{Object: file, Set: SetAttrs{Size: ptr(uint64(pages * pageSize))}}}
+	count += steps(grow.Args, func(r Result) bool { return grow.Rest(r) != nil && w.attr(file).Size == 5 })
+	if got := w.read(file, 0, IOMax); count != 6 || got != "aaaaa"+strings.Repeat("\x00", IOMax-5) {
+		t.Errorf("after %d steps to shrink and grow, the file has %d bytes, or old ones", count, len(got))
+	}
 	must[*SetSnapshotsResult](w, superuser, signedSnapshotOrder(w.fs, SnapshotOrder{Delete: []string{"newer"}}))
-	if count := steps(&Upkeep{}, func(r Result) bool { return r.(*UpkeepResult).More }); count != 5 {
+	if count := steps(&Upkeep{}, func(r Result) bool { return r.(*UpkeepResult).More }); count < 5 || count > 7 {
 		t.Errorf("the layer went in %d steps", count)
 	}
 	old := w.walkTo(superuser, root, ".snapshot/older/f")

@@ -95,6 +95,7 @@ func (fs *FS) unlink(n *inode, dir uint64, now Time) {
 	n.ctime = now
 	fs.unname(n, dir)
 	fs.put(n)
+	fs.reaccount(n)
 }
 
 // erase removes an inode with everything it holds, even if a client has it open: NFSv3 clients rename open files instead of
@@ -102,7 +103,11 @@ func (fs *FS) unlink(n *inode, dir uint64, now Time) {
 func (fs *FS) erase(n *inode) {
 	fs.dropLocks(n.ino)
 	fs.recount(n.ino, nil)
-	fs.tree.DeleteRange(fs.preserveErased(n), tree.Key{Hi: n.ino, Lo: ^uint64(0)})
+	if fs.super.rules < rulesRestore {
+		fs.tree.DeleteRange(fs.preserveErased(n), tree.Key{Hi: n.ino, Lo: ^uint64(0)})
+	} else { // an inode with one name, or an empty directory, has no other pairs than pages
+		fs.cut(n, 0)
+	}
 	fs.tree.Delete(inodeKey(n.ino))
 	fs.note(inodeKey(n.ino))
 	fs.super.bytes -= n.used

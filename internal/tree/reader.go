@@ -199,3 +199,29 @@ func (r Reader) Size() uint64 {
 	}
 	return r.root.size
 }
+
+// Count returns the number of pairs from lo to hi, both included. Its cost depends on the edges of the range, not on what is inside.
+func (r Reader) Count(lo, hi Key) (count uint64) {
+	n := r.root
+	if n == nil || lo.Compare(hi) > 0 {
+		return 0
+	}
+	if n.kind != inner {
+		r.Keys(lo, hi, func(Key) bool {
+			count++
+			return true
+		})
+		return count
+	}
+	first, last := n.key, n.key.last(int(n.depth))
+	if last.Compare(lo) < 0 || first.Compare(hi) > 0 {
+		return 0
+	}
+	if lo.Compare(first) <= 0 && last.Compare(hi) <= 0 {
+		return n.count
+	}
+	for i := range 16 {
+		count += Reader{root: n.child(i)}.Count(lo, hi)
+	}
+	return count
+}

@@ -1,0 +1,163 @@
+package fsstate
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// Package snapshots has the model of restores.
+
+func (w *world) restore(snapshot, path, undo string) *DescribeSnapshotsResult {
+	w.Helper()
+	w.command(SnapshotCommand{Restore: &RestoreOrder{Snapshot: snapshot, Path: path, Undo: undo}})
+	w.keepUp()
+	return must[*DescribeSnapshotsResult](w, superuser, &DescribeSnapshots{})
+}
+
+func TestRestoringRemovedAndTruncatedFilesCopiesNothing(t *testing.T) {
+	w := newSnapshotWorld(t, Config{MaxBytes: 8 << 20})
+	root := w.root()
+	removed, cut := w.create(alice, root, "removed", 0o644), w.create(alice, root, "cut", 0o644)
+	w.fillPages(removed, 3*stepLong, "a")
+	w.fillPages(cut, 2*stepLong, "b")
+	w.takeSnapshot("s")
+	must[*RemoveResult](w, alice, &Remove{root, "removed"})
+	must[*SetAttrResult](w, alice, &SetAttr{Object: cut, Set: SetAttrs{Size: ptr(uint64(0))}})
+	w.takeSnapshot("between")
+	if p := w.restore("s", "/", "undo").Progress; p != (RestoreProgress{State: RestoreDone, Checked: 3, Restored: 2}) || w.fs.super.held > pageSize {
+		t.Errorf("%+v, and the snapshots hold %d bytes", p, w.fs.super.held)
+	}
+	if got := w.read(removed, 2*IOMax, 1) + w.read(cut, IOMax, 1); got != "ab" {
+		t.Errorf("the files' old handles read %q", got)
+	}
+	if names := w.names(alice, w.walkTo(alice, root, ".snapshot/between")); fmt.Sprint(names) != "[cut]" {
+		t.Errorf("the snapshot in between has %s", names)
+	}
+}
+
+// The file system is full of a file's old and new pages. Deleting the snapshots of the damage brings the use back to what it was.
+func TestARestoreOverdrawsAFullFileSystemUntilItsUndoIsDeleted(t *testing.T) {
+	const pages = 3 * stepLong
+	for _, truncated := range []bool{false, true} {
+		w := newSnapshotWorld(t, Config{MaxBytes: 2*pages*pageSize + 128<<10})
+		file := w.create(alice, w.root(), "f", 0o644)
+		w.fillPages(file, pages, "a")
+		w.takeSnapshot("s")
+		if truncated {
+			must[*SetAttrResult](w, alice, &SetAttr{Object: file, Set: SetAttrs{Size: ptr(uint64(0))}})
+		}
+		w.fillPages(file, pages, "x")
+		w.takeSnapshot("between")
+		if p := w.restore("s", "/f", "undo").Progress; p.State != RestoreDone || w.fs.super.used()/pageSize != 3*pages {
+			t.Errorf("%+v, with %d bytes in use", p, w.fs.super.used())
+		}
+		w.deleteSnapshots("undo", "between")
+		if w.fs.super.held > pageSize {
+			t.Errorf("a snapshot of the same bytes holds %d", w.fs.super.held)
+		}
+		w.fillPages(file, pages, "y")
+		if got := w.read(w.walkTo(alice, w.root(), ".snapshot/s/f"), 2*IOMax, IOMax); got != strings.Repeat("a", IOMax) {
+			t.Error("the snapshot has changed")
+		}
+	}
+}
+
+func TestARestoreWaitsForTheDisks(t *testing.T) {
+	const pages = 3 * stepLong
+	w := newSnapshotWorld(t, Config{})
+	file := w.create(alice, w.root(), "f", 0o4755)
+	w.fillPages(file, pages, "a")
+	w.takeSnapshot("s")
+	w.fillPages(file, pages, "x")
+	w.fs.super.room = w.fs.super.used() + IOMax
+	if r := w.restore("s", "/", "undo"); !r.Waiting || w.fs.Snapshot().NeedsUpkeep(w.now) || w.fs.super.used() > w.fs.super.room {
+		t.Fatalf("%+v, with %d of %d bytes in use", r, w.fs.super.used(), w.fs.super.room)
+	}
+	if a := w.attr(file); a.Mode != 0 || a.UID != 0 {
+		t.Errorf("a half restored program has %+v", a)
+	}
+	w.refuses(superuser, ENOTEMPTY, signedSnapshotCommand(w.fs, SnapshotCommand{Restore: &RestoreOrder{"s", "/", "", "other"}}))
+	w.deleteSnapshots("undo")
+	if a := w.attr(file); a.Mode != 0o4755 || w.read(file, pages*pageSize-1, 1) != "a" || w.fs.super.held > pageSize {
+		t.Errorf("with space the file has %+v, and the snapshot holds %d bytes", a, w.fs.super.held)
+	}
+}
+
+func TestARestoreLeavesExportsAndNewFiles(t *testing.T) {
+	w := newSnapshotWorld(t, Config{})
+	root := w.root()
+	w.create(alice, root, "taken", 0o644)
+	w.takeSnapshot("s")
+	must[*RemoveResult](w, alice, &Remove{root, "taken"})
+	exported := w.mkdir(alice, root, "exported", 0o755)
+	w.create(alice, exported, "later", 0o644)
+	w.exportOnly("/", "/exported")
+	w.command(SnapshotCommand{Restore: &RestoreOrder{Snapshot: "s", Path: "/", Undo: "undo"}})
+	mine := w.create(bob, root, "taken", 0o644)
+	w.keepUp()
+	if _, again, _ := w.fs.Effects(false); !again {
+		t.Error("gateways are not told")
+	}
+	if p := w.fs.view().describeSnapshots(nil).Progress; p.Skipped != 1 || w.walkTo(bob, root, "taken") != mine || w.names(alice, exported) != nil {
+		t.Errorf("%+v; the export has %s", p, w.names(alice, exported))
+	}
+}
+
+func TestRestoresAreRefusedWithAReason(t *testing.T) {
+	w := newSnapshotWorld(t, Config{})
+	root := w.root()
+	w.create(alice, w.mkdir(alice, root, "d", 0o755), "f", 0o644)
+	w.takeSnapshot("s")
+	must[*RenameResult](w, alice, &Rename{root, "d", root, "e"})
+	must[*CreateResult](w, alice, &Symlink{Dir: root, Name: "d", Target: "e"})
+	for o, want := range map[RestoreOrder]CommandSnapshotsResult{
+		{"none", "/", "", "u"}:      {Head{ENOENT}, "", false},
+		{"s", "/", "", "s"}:         {Head{EEXIST}, "", false},
+		{"s", "d", "", "u"}:         {Head{EINVAL}, "d", false},
+		{"s", "/d/..", "", "u"}:     {Head{EINVAL}, "/d/..", false},
+		{"s", "/e/f", "", "u"}:      {Head{ENOENT}, "/e", false},
+		{"s", "/d/f/g", "", "u"}:    {Head{ENOTDIR}, "/d/f", false},
+		{"s", "/d/f", "", "u"}:      {Head{ENOTDIR}, "/d", true},
+		{"s", "/d", "/", "u"}:       {Head{EEXIST}, "/", true},
+		{"s", "/d", "/e/f", "u"}:    {Head{EEXIST}, "/e/f", true},
+		{"s", "/d", "/no/dir", "u"}: {Head{ENOENT}, "/no", true},
+	} {
+		command := signedSnapshotCommand(w.fs, SnapshotCommand{Restore: &o})
+		if w.refuses(superuser, want.Status, command); *w.do(superuser, command).(*CommandSnapshotsResult) != want {
+			t.Errorf("%+v: %+v, want %+v", o, w.do(superuser, command), want)
+		}
+	}
+	once := signedSnapshotCommand(w.fs, SnapshotCommand{Restore: &RestoreOrder{"s", "/", "", "u"}})
+	w.refuses(superuser, EPERM, &CommandSnapshots{once.Command, hashSignature(SnapshotOrderDomain, once.Command)})
+	must[*CommandSnapshotsResult](w, superuser, once)
+	w.command(SnapshotCommand{Cancel: true})
+	w.refuses(superuser, ENOTSYNC, once)
+	if w.keepUp(); len(w.names(alice, root)) != 2 {
+		t.Error("a cancelled restore goes on")
+	}
+}
+
+func TestADiffLooksOnlyAtWhatChanged(t *testing.T) {
+	w := newSnapshotWorld(t, Config{})
+	root := w.root()
+	for i := range 3 * inspectedMax {
+		w.fs.Apply(&Op{Args: &Create{Dir: root, Name: fmt.Sprint(i)}}, w.now)
+	}
+	w.fillPages(w.walkTo(alice, root, "7"), 4*stepLong, "a")
+	w.takeSnapshot("s")
+	must[*RenameResult](w, alice, &Rename{root, "7", root, "large"})
+	if r := must[*DiffSnapshotsResult](w, superuser, &DiffSnapshots{From: "s"}); !r.Done || len(r.Names) != 2 || len(r.Files) != 0 {
+		t.Errorf("one operation gives %+v", r)
+	}
+}
+
+func TestGatewaysLearnNothingFromOperatorsQuestions(t *testing.T) {
+	fs, _ := withQuotas(t)
+	fs.Raise(RulesNewest)
+	for _, a := range []Args{&DescribeSnapshots{}, &DiffSnapshots{From: "s"}, &ListNames{Ino: rootIno}, &WeighSnapshots{}} {
+		if r, _ := fs.Ask(gateway.ID, &Op{Args: a}); r.Code() != EPERM {
+			t.Errorf("%T: %+v", a, r)
+		}
+	}
+}

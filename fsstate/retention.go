@@ -1,0 +1,107 @@
+package fsstate
+
+import (
+	"maps"
+	"slices"
+)
+
+// The schedule counts the periods that have a snapshot, not ages, so an outage lets none expire. Nobody can tell which of two clocks is the
+// wrong one, so after a jump it keeps what either would keep. A clock that is ahead for longer, such as a faulty primary's, makes snapshots
+// expire early by no more than it is ahead.
+
+// retention is how many periods of a length keep their first snapshot.
+type retention struct {
+	length Time
+	count  uint32
+}
+
+func (s Schedule) retentions() [3]retention {
+	return [...]retention{{hour, s.Hourly}, {day, s.Daily}, {week, s.Weekly}}
+}
+
+// recent says which of so many snapshots, the newest first, stay because they are of the last hour.
+func (s Schedule) recent(snapshots int) []bool {
+	stays := make([]bool, snapshots)
+	for i := range min(Time(snapshots), (hour+s.every()-1)/s.every()) {
+		stays[i] = true
+	}
+	return stays
+}
+
+// retains says which snapshots stay, of a list with the one that was taken last first.
+func (s Schedule) retains(list []*layer, now Time) []bool {
+	recent := s.recent(len(list))
+	stays := slices.Clone(recent)
+	complete := s.retainAt(list, now, stays)
+	latest := 0 // by its time
+	for i, l := range list {
+		if l.Taken > list[latest].Taken {
+			latest = i
+		}
+	}
+	// Snapshots from the future count until the present clock has made a whole history of its own.
+	if len(list) > 0 && (!complete || slices.Contains(stays[latest:], true)) {
+		s.retainAt(list, list[latest].Taken, stays)
+	}
+	for i := 0; i+1 < len(list) && recent[i]; i++ {
+		if list[i].Taken-list[i+1].Taken >= 2*s.every() {
+			s.retainAt(list, list[i+1].Taken, stays)
+		}
+	}
+	return stays
+}
+
+// retainAt marks the snapshots that stay by a clock that shows now, and reports whether there are as many as the schedule keeps. If the clock
+// has passed a period several times, the snapshots of the first and of the last pass stay.
+func (s Schedule) retainAt(list []*layer, now Time, stays []bool) (complete bool) {
+	complete = true
+	for _, rule := range s.retentions() {
+		passes, previous := map[Time][]int{}, Time(-1)
+		for i, l := range slices.Backward(list) {
+			if p := period(l.Taken, rule.length); l.Taken <= now && p != previous {
+				passes[p], previous = append(passes[p], i), p
+			}
+		}
+		periods := slices.Sorted(maps.Keys(passes))
+		complete = complete && len(periods) >= int(rule.count)
+		for _, p := range periods[max(0, len(periods)-int(rule.count)):] {
+			stays[passes[p][0]], stays[passes[p][len(passes[p])-1]] = true, true
+		}
+	}
+	return complete
+}
+
+// Drops returns the names of those snapshots that the schedule deletes once it has begun at a time. The list has the oldest first.
+func (s Schedule) Drops(snapshots []SnapshotInfo, now Time) (names []string) {
+	if s.Every == 0 {
+		return nil
+	}
+	list := []*layer{{Taken: s.after(now)}}
+	for _, info := range slices.Backward(snapshots) {
+		if info.Scheduled {
+			list = append(list, &layer{Name: info.Name, Taken: info.Taken})
+		}
+	}
+	stays := s.recent(len(list))
+	s.retainAt(list, agreedMax, stays)
+	for i, l := range slices.Backward(list) {
+		if !stays[i] {
+			names = append(names, l.Name)
+		}
+	}
+	return names
+}
+
+// keeps is retains by the rules before rulesRestore.
+func (s Schedule) keeps(list []*layer) []bool {
+	stays := s.recent(len(list))
+	for _, rule := range s.retentions() {
+		for i := 0; i < len(list) && rule.count > 0; i++ {
+			if i == len(list)-1 || period(list[i+1].Taken, rule.length) != period(list[i].Taken, rule.length) {
+				stays[i] = true
+				rule.count--
+			}
+		}
+	}
+	return stays
+}

@@ -1,0 +1,152 @@
+package fsstate
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"bfsd/internal/test/tier"
+)
+
+// Users of one machine walk about in a tree whose modes, names and exports change. By the rules of release 0.3 they find secrets.
+func TestNobodyReadsThroughASnapshotWhatWasAndIsClosed(t *testing.T) {
+	leaks := 0
+	for seed := range tier.Pick[uint64](12, 300) {
+		if leak := findLeak(t, seed, RulesNewest); leak != "" {
+			t.Fatalf("seed %d: %s", seed, leak)
+		}
+		if leaks == 0 && findLeak(t, seed, rulesSnapshots) != "" {
+			leaks++
+		}
+	}
+	if leaks == 0 {
+		t.Error("the model does not find the faults of release 0.3")
+	}
+}
+
+// kernel is a client as Linux is. All users share its lookups until their directory changes, but it asks for each user's rights. It has each
+// directory in one place, where it has looked it up last, and ".." leads up from there.
+type kernel struct {
+	*world
+	lookups map[cachedName]Handle
+	parents map[Handle]Handle
+}
+
+type cachedName struct {
+	dir   Handle
+	ctime Time
+	name  string
+}
+
+func (k *kernel) may(c Cred, h Handle, bit uint32) bool {
+	return k.do(c, &Access{h, bit}).(*AccessResult).Granted == bit
+}
+
+// enter is one step of a path.
+func (k *kernel) enter(c Cred, dir Handle, name string) (h Handle, ok bool) {
+	if !k.may(c, dir, AccessLookup) {
+		return h, false
+	}
+	if name == ".." {
+		h, ok = k.parents[dir]
+		return h, ok
+	}
+	key := cachedName{dir, k.do(c, &GetAttr{dir}).(*GetAttrResult).Attr.Ctime, name}
+	if h, ok = k.lookups[key]; !ok {
+		r := k.do(c, &Lookup{dir, name}).(*LookupResult)
+		if h, ok = r.Object, r.Status == OK; ok {
+			k.lookups[key], k.parents[h] = h, dir
+		}
+	}
+	return h, ok
+}
+
+// cat returns the contents of the file in a directory, "" if the user cannot read it.
+func (k *kernel) cat(c Cred, dir Handle) string {
+	if h, ok := k.enter(c, dir, "file"); ok && k.may(c, h, AccessRead) {
+		return string(k.do(c, &Read{Object: h, Count: 99}).(*ReadResult).Data)
+	}
+	return ""
+}
+
+// readable adds what a user can read of the live files below a directory.
+func (w *world) readable(c Cred, dir Handle, into map[string]bool) {
+	for _, name := range []string{"a", "b", "file"} {
+		if r := w.do(c, &Lookup{dir, name}).(*LookupResult); r.Status == OK {
+			into[string(w.do(c, &Read{Object: r.Object, Count: 99}).(*ReadResult).Data)] = true
+			w.readable(c, r.Object, into)
+		}
+	}
+}
+
+// findLeak runs a random history, and returns what somebody has read although it was closed in every snapshot, and is now.
+func findLeak(t *testing.T, seed uint64, rules Rules) string {
+	r := randChooser{rand.New(rand.NewPCG(seed, 5)), t}
+	w := newSnapshotWorld(t, Config{Rules: rules})
+	own := func(a Args) Result { return w.fs.Apply(&Op{Cred: alice, Args: a}, w.now) } // whatever the exports
+	dirs := []Handle{w.root()}
+	mounts := []Handle{dirs[0]}
+	k := &kernel{w, map[cachedName]Handle{}, map[Handle]Handle{}}
+	open := map[string]bool{"": true}
+	now := func(into map[string]bool) map[string]bool {
+		for _, m := range mounts {
+			w.readable(bob, m, into)
+		}
+		return into
+	}
+	for round := range 40 {
+		for range 3 {
+			dir, other, name, mode := pick(r, "", dirs...), pick(r, "", dirs...), pick(r, "", "a", "b"), pick(r, "", uint32(0o755), 0o700)
+			switch r.IntN(6) {
+			case 0, 1:
+				if made := own(&Mkdir{Dir: dir, Name: name, Set: SetAttrs{Mode: &mode}}).(*CreateResult); made.Status == OK && len(dirs) < 6 {
+					dirs = append(dirs, made.Object)
+				}
+			case 2:
+				own(&SetAttr{Object: dir, Set: SetAttrs{Mode: &mode}})
+			case 3:
+				if round < 10 || w.fs.super.policy == nil { // exported directories stay where they are
+					own(&Rename{dir, name, other, pick(r, "", "a", "b")})
+				}
+			default:
+				own(&Remove{dir, "file"})
+				made := own(&Create{Dir: dir, Name: "file", Set: SetAttrs{Mode: ptr(uint32(0o644))}}).(*CreateResult)
+				own(&Write{made.Object, 0, fmt.Append(nil, "secret ", made.Object.Ino)})
+				own(&Link{made.Object, other, "file"})
+			}
+		}
+		if round > 10 && r.IntN(6) == 0 {
+			exports, path := []Export{{Path: "/"}}, pick(r, "", "/a", "/b", "/a/a", "/a/b", "/b/a")
+			mounts = mounts[:1]
+			if ino, s := w.fs.view().directoryAt(path); s == OK && ino%3 == 0 { // opening an export to a machine opens its past, too
+				exports = append(exports, Export{Path: path, FrontEnds: []FrontEnd{NoFrontEnd}})
+			} else if s == OK {
+				exports, mounts = append(exports, Export{Path: path}), append(mounts, Handle{ino, generation(&testSeed, ino)})
+			}
+			w.setExports(exports)
+			clear(k.lookups)
+			clear(k.parents)
+		}
+		if r.IntN(4) == 0 {
+			w.takeSnapshot(fmt.Sprint(round))
+			now(open)
+		}
+		allowed, names := now(maps.Clone(open)), append(slices.Repeat([]string{"a", "b"}, 2), "..", "..", SnapshotDir)
+		users, at := []Cred{alice, bob}, []Handle{pick(r, "", mounts...), pick(r, "", mounts...)}
+		for range 150 {
+			i, name := r.IntN(2), pick(r, "", names...)
+			if s := w.fs.super.snapshots; at[i].Ino&snapshotDirBits != 0 && s != nil && name != ".." {
+				name = pick(r, "", s.layers...).Name
+			}
+			if h, ok := k.enter(users[i], at[i], name); ok && (name != ".." || !slices.Contains(mounts, at[i])) {
+				at[i] = h
+			}
+			if secret := k.cat(users[i], at[i]); i == 1 && !allowed[secret] {
+				return fmt.Sprintf("round %d: bob reads %q in %x", round, secret, at[i].Ino)
+			}
+		}
+	}
+	return ""
+}
