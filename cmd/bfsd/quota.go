@@ -33,7 +33,10 @@ func (quotaCmd) Help() string {
 Each change is an ordered operation signed with an operator's key, and takes effect on all replicas at once.`
 }
 
-type quotaShowCmd struct{ operatorFlags }
+type quotaShowCmd struct {
+	operatorFlags
+	JSON bool `name:"json" help:"Print one JSON object instead of tables."`
+}
 
 func (c quotaShowCmd) Run(p *process) error {
 	o, err := c.open(p)
@@ -44,6 +47,9 @@ func (c quotaShowCmd) Run(p *process) error {
 	now, err := o.Quotas()
 	if err != nil {
 		return err
+	}
+	if c.JSON {
+		return p.printJSON(describeQuotas(now))
 	}
 	if !now.On && len(now.Exports) == 0 {
 		fmt.Fprintln(p.stdout, "there are no quotas, so nobody's files are counted; bfsd quota set makes one")
@@ -61,6 +67,54 @@ func (c quotaShowCmd) Run(p *process) error {
 		fmt.Fprintln(p.stderr, "the files that exist are still being counted: new quotas apply after that")
 	}
 	return nil
+}
+
+// quotaReport is the output of bfsd quota show --json. Its lists are never nil.
+type quotaReport struct {
+	Counting bool          `json:"counting"` // the sums are too small yet
+	Default  quotaLimits   `json:"default"`
+	Users    []userQuota   `json:"users"`
+	Exports  []exportQuota `json:"exports"`
+}
+
+// quotaLimits are limits that apply; 0: none.
+type quotaLimits struct {
+	BytesMax uint64 `json:"bytes_max"`
+	FilesMax uint64 `json:"files_max"`
+}
+
+type userQuota struct {
+	UID   uint32 `json:"uid"`
+	Bytes uint64 `json:"bytes"`
+	Files uint64 `json:"files"`
+	quotaLimits
+	BytesByDefault bool `json:"bytes_by_default"` // BytesMax changes with the default
+	FilesByDefault bool `json:"files_by_default"`
+}
+
+type exportQuota struct {
+	Path  string `json:"path"`
+	Bytes uint64 `json:"bytes"`
+	Files uint64 `json:"files"`
+	quotaLimits
+}
+
+func describeQuotas(now *fsstate.GetQuotaResult) quotaReport {
+	limits := func(bytes, files uint64) quotaLimits {
+		return quotaLimits{bytes % fsstate.Unlimited, files % fsstate.Unlimited}
+	}
+	r := quotaReport{Counting: now.Counted < now.Last, Default: limits(now.MaxBytes, now.MaxFiles), Users: []userQuota{}, Exports: []exportQuota{}}
+	for _, u := range now.Users {
+		q := u.UserQuota
+		r.Users = append(r.Users, userQuota{
+			UID: q.UID, Bytes: u.Bytes, Files: u.Files, quotaLimits: limits(now.Limits(q)),
+			BytesByDefault: q.UID != 0 && q.MaxBytes == 0, FilesByDefault: q.UID != 0 && q.MaxFiles == 0,
+		})
+	}
+	for _, e := range now.Exports {
+		r.Exports = append(r.Exports, exportQuota{e.Quota.Path, e.Bytes, e.Files, limits(e.Quota.MaxBytes, e.Quota.MaxFiles)})
+	}
+	return r
 }
 
 // printQuotas prints what some users own and may own.
