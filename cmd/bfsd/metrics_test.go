@@ -34,6 +34,7 @@ func TestMetricsAreAsDocumented(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	useQuotasAndSnapshots(t, s, filepath.Join(dir, "cluster.toml"), cluster.Replicas[1].Status)
 	everywhere, fronts := documented(t, "Every process"), documented(t, "Front ends")
 	for name, at := range map[string]struct {
 		nfs, metrics string
@@ -63,6 +64,20 @@ func TestMetricsAreAsDocumented(t *testing.T) {
 			}
 		}
 	}
+}
+
+// useQuotasAndSnapshots sets quotas and takes a snapshot, as some metrics appear only then, and
+// waits until the replica with a status address has executed all that.
+func useQuotasAndSnapshots(t *testing.T, s *harness.Site, clusterFile, status string) {
+	t.Helper()
+	for _, command := range []string{"snapshot create first", "quota set --export / --bytes 1GiB --files 1000", "quota set --user 1000 --bytes 1MiB --files 10"} {
+		s.Run(append(strings.Fields(command), "--config", clusterFile)...)
+	}
+	var page string
+	harness.Await(t, "the replica exports the user's quota", func() bool {
+		page = get(t, "http://"+status+"/metrics")
+		return strings.Contains(page, `bfsd_quota_user_limit_files{uid="1000"} 10`+"\n")
+	}, func() string { return page })
 }
 
 // useNFS makes some calls, as metrics with the label procedure appear only then.

@@ -171,7 +171,7 @@ func (c replicaCmd) serve(ctx context.Context, p *process, cluster *config.Clust
 	}
 	defer node.Close()
 	asked.node.Store(node)
-	registry.MustRegister(metrics.Files(node), metrics.PageReads(service.PageReads))
+	registry.MustRegister(metrics.Files(node), metrics.State(node), metrics.PageReads(service.PageReads))
 	group.Go(func() error {
 		select {
 		case <-node.Reopen():

@@ -152,6 +152,24 @@ groups:
           summary: "the file system is {{ $value | humanizePercentage }} full"
           description: "Past its limit users get 'no space left on device'. bfsd status shows what is used."
 
+      - alert: BfsdExportNearQuota
+        # More than f replicas must say so, each counted once. A median would not do: a liar can invent an export that no other replica has.
+        expr: count by (export) (count by (export, instance) (bfsd_quota_export_bytes{job="bfsd-replica"} / bfsd_quota_export_limit_bytes > 0.9 or bfsd_quota_export_files{job="bfsd-replica"} / bfsd_quota_export_limit_files > 0.9)) > scalar((count(count by (instance) (up{job="bfsd-replica"})) - 1) / 3)
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "the export {{ $labels.export }} has used more than 90% of its quota"
+          description: "Past its quota users get 'Disk quota exceeded'. bfsd quota show prints what is used, and bfsd quota set --export raises the limit."
+
+      - alert: BfsdSnapshotOverdue
+        # More than f replicas must say so, because one that lags has not executed the newest snapshot yet.
+        expr: count(count by (instance) (bfsd_snapshot_overdue_seconds{job="bfsd-replica"} > 600)) > scalar((count(count by (instance) (up{job="bfsd-replica"})) - 1) / 3)
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "the scheduled snapshot is overdue, say {{ $value }} replicas"
+          description: "Files changed since the newest snapshot cannot be brought back. bfsd status shows whether the cluster executes operations, bfsd doctor whether its clocks agree."
+
       - alert: BfsdDiskFault
         expr: bfsd_store_faults_total{fault!="slow_sync"} > 0
         labels: {severity: ticket}

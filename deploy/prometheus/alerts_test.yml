@@ -139,3 +139,92 @@ tests:
         eval_time: 61m
         exp_samples:
           - {labels: '{alertname="BfsdVersionsDiffer"}', value: 1}
+
+  - name: a snapshot is overdue, although one replica denies it
+    interval: 1m
+    input_series:
+      - {series: 'up{job="bfsd-replica",instance="a"}', values: '1x60'}
+      - {series: 'up{job="bfsd-replica",instance="b"}', values: '1x60'}
+      - {series: 'up{job="bfsd-replica",instance="c"}', values: '1x60'}
+      - {series: 'up{job="bfsd-replica",instance="d"}', values: '1x60'}
+      - {series: 'bfsd_snapshot_overdue_seconds{job="bfsd-replica",instance="a"}', values: '0+60x60'}
+      - {series: 'bfsd_snapshot_overdue_seconds{job="bfsd-replica",instance="b"}', values: '0+60x60'}
+      - {series: 'bfsd_snapshot_overdue_seconds{job="bfsd-replica",instance="c"}', values: '0+60x60'}
+      - {series: 'bfsd_snapshot_overdue_seconds{job="bfsd-replica",instance="d"}', values: '0x60'}
+    promql_expr_test:
+      - expr: 'count by (alertname, export) (ALERTS{alertstate="firing"})'
+        eval_time: 14m
+        exp_samples: []
+      - expr: 'count by (alertname, export) (ALERTS{alertstate="firing"})'
+        eval_time: 17m
+        exp_samples:
+          - {labels: '{alertname="BfsdSnapshotOverdue"}', value: 1}
+
+  - name: no snapshot is due, as in a new cluster or without a schedule, and one replica lags or lies in two series
+    interval: 1m
+    input_series:
+      - {series: 'up{job="bfsd-replica",instance="a"}', values: '1x60'}
+      - {series: 'up{job="bfsd-replica",instance="b"}', values: '1x60'}
+      - {series: 'up{job="bfsd-replica",instance="c"}', values: '1x60'}
+      - {series: 'up{job="bfsd-replica",instance="d"}', values: '1x60'}
+      - {series: 'bfsd_snapshot_overdue_seconds{job="bfsd-replica",instance="a"}', values: '0x60'}
+      - {series: 'bfsd_snapshot_overdue_seconds{job="bfsd-replica",instance="b"}', values: '0x60'}
+      - {series: 'bfsd_snapshot_overdue_seconds{job="bfsd-replica",instance="c"}', values: '0x60'}
+      - {series: 'bfsd_snapshot_overdue_seconds{job="bfsd-replica",instance="d"}', values: '9000+60x60'}
+      - {series: 'bfsd_snapshot_overdue_seconds{job="bfsd-replica",instance="d",again="1"}', values: '9000x60'}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS)'
+        eval_time: 30m
+        exp_samples: []
+
+  - name: exports are near their quotas of bytes and of files, although one replica denies it
+    interval: 1m
+    input_series:
+      - {series: 'up{job="bfsd-replica",instance="a"}', values: '1x60'}
+      - {series: 'up{job="bfsd-replica",instance="b"}', values: '1x60'}
+      - {series: 'up{job="bfsd-replica",instance="c"}', values: '1x60'}
+      - {series: 'up{job="bfsd-replica",instance="d"}', values: '1x60'}
+      - {series: 'bfsd_quota_export_bytes{job="bfsd-replica",instance="a",export="/home"}', values: '80+1x60'}
+      - {series: 'bfsd_quota_export_limit_bytes{job="bfsd-replica",instance="a",export="/home"}', values: '100x60'}
+      - {series: 'bfsd_quota_export_files{job="bfsd-replica",instance="a",export="/mail"}', values: '95x60'}
+      - {series: 'bfsd_quota_export_limit_files{job="bfsd-replica",instance="a",export="/mail"}', values: '100x60'}
+      - {series: 'bfsd_quota_export_bytes{job="bfsd-replica",instance="b",export="/home"}', values: '80+1x60'}
+      - {series: 'bfsd_quota_export_limit_bytes{job="bfsd-replica",instance="b",export="/home"}', values: '100x60'}
+      - {series: 'bfsd_quota_export_files{job="bfsd-replica",instance="b",export="/mail"}', values: '95x60'}
+      - {series: 'bfsd_quota_export_limit_files{job="bfsd-replica",instance="b",export="/mail"}', values: '100x60'}
+      - {series: 'bfsd_quota_export_bytes{job="bfsd-replica",instance="d",export="/home"}', values: '0x60'}
+      - {series: 'bfsd_quota_export_limit_bytes{job="bfsd-replica",instance="d",export="/home"}', values: '100x60'}
+    promql_expr_test:
+      - expr: 'count by (alertname, export) (ALERTS{alertstate="firing"})'
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="BfsdExportNearQuota",export="/mail"}', value: 1}
+      - expr: 'count by (alertname, export) (ALERTS{alertstate="firing"})'
+        eval_time: 17m
+        exp_samples:
+          - {labels: '{alertname="BfsdExportNearQuota",export="/home"}', value: 1}
+          - {labels: '{alertname="BfsdExportNearQuota",export="/mail"}', value: 1}
+
+  - name: one replica alone says that an export is full, and invents another in two series
+    interval: 1m
+    input_series:
+      - {series: 'up{job="bfsd-replica",instance="a"}', values: '1x60'}
+      - {series: 'up{job="bfsd-replica",instance="b"}', values: '1x60'}
+      - {series: 'up{job="bfsd-replica",instance="c"}', values: '1x60'}
+      - {series: 'up{job="bfsd-replica",instance="d"}', values: '1x60'}
+      - {series: 'bfsd_quota_export_bytes{job="bfsd-replica",instance="a",export="/home"}', values: '50x60'}
+      - {series: 'bfsd_quota_export_limit_bytes{job="bfsd-replica",instance="a",export="/home"}', values: '100x60'}
+      - {series: 'bfsd_quota_export_files{job="bfsd-replica",instance="a",export="/home"}', values: '1000x60'}
+      - {series: 'bfsd_quota_export_bytes{job="bfsd-replica",instance="b",export="/home"}', values: '50x60'}
+      - {series: 'bfsd_quota_export_limit_bytes{job="bfsd-replica",instance="b",export="/home"}', values: '100x60'}
+      - {series: 'bfsd_quota_export_files{job="bfsd-replica",instance="b",export="/home"}', values: '1000x60'}
+      - {series: 'bfsd_quota_export_bytes{job="bfsd-replica",instance="d",export="/home"}', values: '100x60'}
+      - {series: 'bfsd_quota_export_limit_bytes{job="bfsd-replica",instance="d",export="/home"}', values: '100x60'}
+      - {series: 'bfsd_quota_export_files{job="bfsd-replica",instance="d",export="/none"}', values: '9x60'}
+      - {series: 'bfsd_quota_export_limit_files{job="bfsd-replica",instance="d",export="/none"}', values: '9x60'}
+      - {series: 'bfsd_quota_export_files{job="bfsd-replica",instance="d",export="/none",again="1"}', values: '9x60'}
+      - {series: 'bfsd_quota_export_limit_files{job="bfsd-replica",instance="d",export="/none",again="1"}', values: '9x60'}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS)'
+        eval_time: 30m
+        exp_samples: []

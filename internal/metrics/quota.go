@@ -1,0 +1,118 @@
+package metrics
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"unicode/utf8"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"bfsd/fsstate"
+)
+
+// Clients choose their user ids, so the series and the work of a scrape need bounds. The export
+// policy bounds the exports.
+const (
+	usersExportedMax = 1000    // those nearest to a limit
+	usersReadMax     = 100_000 // those with the lowest ids
+)
+
+var (
+	limitedUsers = prometheus.NewDesc("bfsd_quota_users", "Users to whom a limit applies, including those without series of their own.", nil, nil)
+	userQuotas   = newQuotaMetrics("user", "uid")
+	exportQuotas = newQuotaMetrics("export", "export")
+)
+
+// quotaMetrics are the metrics of users, or those of exports.
+type quotaMetrics struct{ bytes, bytesMax, files, filesMax *prometheus.Desc }
+
+func newQuotaMetrics(whose, label string) quotaMetrics {
+	desc := func(name, help string) *prometheus.Desc {
+		return prometheus.NewDesc("bfsd_quota_"+whose+"_"+name, help, []string{label}, nil)
+	}
+	return quotaMetrics{
+		bytes:    desc("bytes", "Bytes that count for the "+whose+"."),
+		bytesMax: desc("limit_bytes", "Bytes that the "+whose+" may have; absent if there is no limit."),
+		files:    desc("files", "Files, directories and links that count for the "+whose+"."),
+		filesMax: desc("limit_files", "Files that the "+whose+" may have; absent if there is no limit."),
+	}
+}
+
+func (m quotaMetrics) describe(out chan<- *prometheus.Desc) {
+	for _, d := range []*prometheus.Desc{m.bytes, m.bytesMax, m.files, m.filesMax} {
+		out <- d
+	}
+}
+
+func (m quotaMetrics) collect(out chan<- prometheus.Metric, u quotaUse) {
+	send := func(d *prometheus.Desc, n uint64) {
+		out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, float64(n), u.label)
+	}
+	send(m.bytes, u.bytes)
+	send(m.files, u.files)
+	if u.bytesMax > 0 {
+		send(m.bytesMax, u.bytesMax)
+	}
+	if u.filesMax > 0 {
+		send(m.filesMax, u.filesMax)
+	}
+}
+
+// quotaUse is how much a user or export has and may have. A limit of 0 is none.
+type quotaUse struct {
+	label                            string
+	bytes, bytesMax, files, filesMax uint64
+}
+
+func (u quotaUse) limited() bool { return u.bytesMax > 0 || u.filesMax > 0 }
+
+// share returns the used part of the nearer limit.
+func (u quotaUse) share() float64 {
+	part := func(used, most uint64) float64 {
+		if most == 0 {
+			return 0
+		}
+		return float64(used) / float64(most)
+	}
+	return max(part(u.bytes, u.bytesMax), part(u.files, u.filesMax))
+}
+
+// collectQuotas sends the metrics of the users and exports to which a limit applies. It sends none
+// while files are being counted, because the sums are too small until then.
+func collectQuotas(out chan<- prometheus.Metric, quotas func(from uint32) *fsstate.GetQuotaResult) {
+	first := quotas(0)
+	if first.Counted < first.Last {
+		return
+	}
+	for _, e := range first.Exports {
+		u := quotaUse{e.Quota.Path, e.Bytes, e.Quota.MaxBytes % fsstate.Unlimited, e.Files, e.Quota.MaxFiles % fsstate.Unlimited}
+		if !utf8.ValidString(u.label) { // Prometheus refuses such labels
+			u.label = strconv.Quote(u.label)
+		}
+		if u.limited() {
+			exportQuotas.collect(out, u)
+		}
+	}
+	users := usersWithLimits(first, quotas)
+	out <- prometheus.MustNewConstMetric(limitedUsers, prometheus.GaugeValue, float64(len(users)))
+	slices.SortStableFunc(users, func(a, b quotaUse) int { return cmp.Compare(b.share(), a.share()) })
+	for _, u := range users[:min(len(users), usersExportedMax)] {
+		userQuotas.collect(out, u)
+	}
+}
+
+// usersWithLimits returns the users to whom a limit applies, of a first answer and those after it.
+func usersWithLimits(r *fsstate.GetQuotaResult, quotas func(from uint32) *fsstate.GetQuotaResult) (users []quotaUse) {
+	for read := 0; ; r = quotas(r.Users[len(r.Users)-1].UserQuota.UID + 1) {
+		for _, o := range r.Users {
+			u := quotaUse{label: strconv.FormatUint(uint64(o.UserQuota.UID), 10), bytes: o.Bytes, files: o.Files}
+			if u.bytesMax, u.filesMax = r.Limits(o.UserQuota); u.limited() {
+				users = append(users, u)
+			}
+		}
+		if read += len(r.Users); !r.More || read >= usersReadMax {
+			return users
+		}
+	}
+}
