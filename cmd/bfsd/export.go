@@ -29,12 +29,12 @@ import (
 
 type exportCmd struct {
 	Config   string        `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster and /etc/bfsd)."`
-	Output   string        `required:"" short:"o" placeholder:"FILE" help:"Write the backup here; - is standard output. The file appears once it is complete."`
+	Output   string        `required:"" short:"o" placeholder:"FILE" nonempty:"" help:"Write the backup here; - is standard output. The file appears once it is complete."`
 	Force    bool          `help:"Overwrite FILE if it exists."`
 	Newest   bool          `help:"Back up the newest checkpoint of any replica. This works without a quorum, but the changes of the last 15 seconds may be missing."`
 	Stopped  *uint32       `placeholder:"I" help:"Back up the files on the disk of replica I, which must not be running. No other replica is asked."`
-	Snapshot string        `placeholder:"NAME" help:"Back up only the files of this snapshot. Nobody has signed such a backup, so bfsd import accepts it only without --trust."`
-	Dir      string        `placeholder:"DIR" help:"With --stopped: that replica's data directory (default: replica-I beside cluster.toml)."`
+	Snapshot string        `placeholder:"NAME" nonempty:"" help:"Back up only the files of this snapshot. Nobody has signed such a backup, so bfsd import accepts it only without --trust."`
+	Dir      string        `placeholder:"DIR" nonempty:"" help:"With --stopped: that replica's data directory (default: replica-I beside cluster.toml)."`
 	Timeout  time.Duration `default:"1m" help:"Give up if the replicas have not agreed on a checkpoint after this time (${default}). The copy itself may take longer."`
 	keyFlags
 }

@@ -14,7 +14,7 @@ import (
 type fsckCmd struct {
 	Config string `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster and /etc/bfsd)."`
 	ID     uint32 `required:"" name:"id" placeholder:"I" help:"The replica to check: 0 to n-1. It must not be running."`
-	Dir    string `placeholder:"DIR" help:"Its data directory (default: replica-I beside cluster.toml)."`
+	Dir    string `placeholder:"DIR" nonempty:"" help:"Its data directory (default: replica-I beside cluster.toml)."`
 }
 
 func (fsckCmd) Help() string {

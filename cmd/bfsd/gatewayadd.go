@@ -24,7 +24,7 @@ func (gatewayGroup) Help() string {
 
 type gatewayAddCmd struct {
 	operatorFlags
-	Name     string `arg:"" help:"Its name, such as that of its machine."`
+	Name     string `arg:"" nonempty:"" help:"Its name, such as that of its machine."`
 	Backup   bool   `xor:"role" help:"Make a client for backups (bfsd export) instead of a gateway."`
 	Operator bool   `xor:"role" help:"Make an operator instead of a gateway."`
 	Seal     string `type:"path" placeholder:"FILE" help:"Seal the new key file with the passphrase in this file's first line (default: as the old keys are, with that of --passphrase-file)."`
@@ -91,7 +91,7 @@ func openingFlag(key string) string {
 
 type gatewayRemoveCmd struct {
 	operatorFlags
-	Member string `arg:"" help:"Its id or name in a [[client]] entry of cluster.toml."`
+	Member string `arg:"" nonempty:"" help:"Its id or name in a [[client]] entry of cluster.toml."`
 }
 
 func (gatewayRemoveCmd) Help() string {

@@ -34,7 +34,7 @@ type initCmd struct {
 // clusterFlags describe a new cluster.
 type clusterFlags struct {
 	Dir            string        `required:"" placeholder:"DIR" help:"Write the cluster here; DIR must not hold one."`
-	Hosts          []string      `placeholder:"HOST" help:"The replicas' machines, one for each: 4, 7, 10 or 13 names or addresses."`
+	Hosts          []string      `placeholder:"HOST" nonempty:"" help:"The replicas' machines, one for each: 4, 7, 10 or 13 names or addresses."`
 	Port           int           `default:"12050" help:"Each replica listens for its peers on this port, and serves NFS and its status page on the next two (${default}). Replicas that share a host get the ports after those."`
 	Listen         string        `placeholder:"ADDRESS" help:"Each replica listens on this address of its machine, if others reach it at a different one (NAT, clouds); 0.0.0.0 means all (default: its HOST)."`
 	Gateways       []string      `default:"gateway" placeholder:"NAME" help:"Make a gateway key for each of these names (${default})."`

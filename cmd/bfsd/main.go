@@ -142,6 +142,9 @@ func parse(args []string, stdout, stderr io.Writer) (c *command, code int) {
 	if exited >= 0 { // --help was printed
 		return nil, exited
 	}
+	if err == nil {
+		err = refuseEmpty(c.Context)
+	}
 	if err != nil {
 		fmt.Fprintln(stderr, explainUsage(args, err))
 		return nil, exit.Usage

@@ -11,7 +11,7 @@ import (
 )
 
 type plainCmd struct {
-	NFS string `name:"nfs" default:"127.0.0.1:12049" placeholder:"HOST:PORT" help:"Serve NFS and MOUNT here (${default})."`
+	NFS string `name:"nfs" default:"127.0.0.1:12049" placeholder:"HOST:PORT" nonempty:"" help:"Serve NFS and MOUNT here (${default})."`
 	limitFlags
 	frontendFlags
 }

@@ -168,8 +168,8 @@ type quotaSetCmd struct {
 	User    string `xor:"whose" placeholder:"USER" help:"The user: a number, or a name on this machine."`
 	Default bool   `xor:"whose" help:"All users without a quota of their own, except the superuser."`
 	Export  string `xor:"whose" placeholder:"PATH" help:"An exported directory, as bfsd export-policy show prints it."`
-	Bytes   string `placeholder:"SIZE" help:"Bytes that the user or export may have, such as 20GiB; none: no limit; default: as users without a quota of their own."`
-	Files   string `placeholder:"N" help:"Files, directories and everything else with an inode; none or default as with --bytes."`
+	Bytes   string `placeholder:"SIZE" nonempty:"" help:"Bytes that the user or export may have, such as 20GiB; none: no limit; default: as users without a quota of their own."`
+	Files   string `placeholder:"N" nonempty:"" help:"Files, directories and everything else with an inode; none or default as with --bytes."`
 }
 
 func (c quotaSetCmd) Run(p *process) error {

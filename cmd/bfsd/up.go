@@ -23,7 +23,7 @@ import (
 )
 
 type upCmd struct {
-	Dir        string `default:"bfsd-data" placeholder:"DIR" help:"The cluster's directory (${default}); created if missing."`
+	Dir        string `default:"bfsd-data" placeholder:"DIR" nonempty:"" help:"The cluster's directory (${default}); created if missing."`
 	NFS        string `name:"nfs" default:"127.0.0.1:12049" placeholder:"HOST:PORT" help:"The gateway serves NFS and MOUNT here (${default}); the replicas listen on HOST too."`
 	Status     string `placeholder:"HOST:PORT" help:"The gateway serves the status page and its metrics here (default: 127.0.0.1:12080, or the next free port)."`
 	Replicas   int    `placeholder:"N" help:"How many replicas a new cluster gets: 3f+1 to tolerate f faulty ones (4)."`

@@ -63,6 +63,10 @@ func explainUsage(args []string, err error) string {
 	if len(args) > 0 && otherWords[args[0]] != "" {
 		return fmt.Sprintf("bfsd: there is no command %s: %s\nRun bfsd --help for all commands.", args[0], otherWords[args[0]])
 	}
+	var empty *emptyError
+	if errors.As(err, &empty) {
+		return fmt.Sprintf("bfsd %s: %v\nRun bfsd %[1]s --help for its usage.", empty.command, empty)
+	}
 	var parse *kong.ParseError
 	if !errors.As(err, &parse) {
 		return "bfsd: " + terminal.Visible(err.Error())

@@ -1,0 +1,30 @@
+package main
+
+import (
+	"fmt"
+
+	"github.com/alecthomas/kong"
+)
+
+// emptyError says that a flag or argument of a command was given an empty value.
+type emptyError struct{ command, name string }
+
+func (e *emptyError) Error() string {
+	return fmt.Sprintf("%s is empty; is a shell variable not set?", e.name)
+}
+
+// refuseEmpty fails if a command line gives an empty value to a flag or argument with the tag
+// nonempty. Commands cannot tell that from an absent flag, so an unset shell variable would select
+// the default. The tag is for strings and lists whose default does harm if it was not meant.
+func refuseEmpty(c *kong.Context) error {
+	for _, p := range c.Path {
+		given := p.Positional
+		if p.Flag != nil {
+			given = p.Flag.Value
+		}
+		if given != nil && given.Tag.Has("nonempty") && c.Value(p).Len() == 0 {
+			return &emptyError{commandName(c), given.ShortSummary()}
+		}
+	}
+	return nil
+}

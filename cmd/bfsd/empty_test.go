@@ -1,0 +1,43 @@
+package main
+
+import (
+	"io"
+	"strings"
+	"testing"
+
+	"bfsd/internal/exit"
+)
+
+// An unset shell variable must not select a default that does harm. Nothing is executed here.
+func TestEmptyValuesAreRefused(t *testing.T) {
+	for _, line := range []string{
+		"export --output backup --snapshot", "export --output backup --stopped 0 --dir", "export --output", "import backup --check --trust",
+		"replica --id 0 --dir", "fsck --id 0 --dir", "doctor --id 0 --dir", "up --dir", "init --dir cluster --replace 1 --hosts",
+		"gateway --nfs", "gateway --netns", "plain --nfs", "quota set --default --files 9 --bytes", "quota set --default --bytes 1GiB --files",
+		"gateway add", "gateway remove", "key replace --member", "key make --number 1 --out key --member",
+	} {
+		args := strings.Fields(line)
+		says, forms := "> is empty", [][]string{append(strings.Fields(line), "")}
+		if last := args[len(args)-1]; strings.HasPrefix(last, "--") {
+			says, forms = last+" is empty", append(forms, strings.Fields(line+"="))
+		}
+		for _, form := range forms {
+			var stderr strings.Builder
+			if c, code := parse(form, io.Discard, &stderr); c != nil || code != exit.Usage || !strings.Contains(stderr.String(), says) {
+				t.Errorf("bfsd %q exits with %d and says: %s", form, code, &stderr)
+			}
+		}
+		var stderr strings.Builder
+		if c, _ := parse(strings.Fields(line+" value"), io.Discard, &stderr); c == nil {
+			t.Errorf("bfsd %s value is refused: %s", line, &stderr)
+		}
+	}
+}
+
+// An empty list is the only way to ask for no such keys.
+func TestAnEmptyListOfBackupsIsAccepted(t *testing.T) {
+	var stderr strings.Builder
+	if c, _ := parse([]string{"init", "--dir", "cluster", "--hosts", "a,b,c,d", "--backups", ""}, io.Discard, &stderr); c == nil {
+		t.Error(&stderr)
+	}
+}
