@@ -101,7 +101,7 @@ func (fs *FS) newGeneration(ino uint64) uint64 {
 }
 
 // generation returns the generation of an inode number, which makes the handle impossible to guess. Inode numbers are never
-// reused, so it need only be secret, not fresh.
+// given to another file, so it need only be secret, not fresh.
 func generation(seed *Seed, ino uint64) uint64 {
 	var buf [len(seed) + 8]byte
 	sum := sha256.Sum256(binary.BigEndian.AppendUint64(append(buf[:0], seed[:]...), ino))

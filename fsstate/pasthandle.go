@@ -68,7 +68,7 @@ func (v view) entry(dir Handle, level uint64, name string, plain *Attr) *Attr {
 	var live inode
 	switch {
 	case plain == nil || level == 0:
-	case name == ".." && level == 1 && v.present().load(dir, &live) == OK:
+	case name == ".." && level == 1 && v.present().inode(dir.Ino, &live):
 		return v.snapshotDir(&live).attr()
 	case name == ".." && level == 1:
 		return nil

@@ -1,6 +1,7 @@
 package fsstate
 
 import (
+	"crypto/sha256"
 	"slices"
 	"strings"
 
@@ -145,6 +146,7 @@ func (fs *FS) beginRestore(o *RestoreOrder, r *CommandSnapshotsResult) {
 	job := restore{Snapshot: o.Snapshot, Undo: o.Undo, Layer: l.ID, Source: source, Born: fs.super.nextIno, At: visit{Live: rootIno, Source: rootIno}}
 	job.Progress.State = RestoreRemoving
 	fs.takeSnapshot(fs.changeSnapshots(), o.Undo, false)
+	fs.super.secret = sha256.Sum256(slices.Concat(fs.super.secret[:], fs.super.snapshots.newest().Salt[:])) // so inodes that return can get other generations
 	fs.putParts(restorePathKey, restorePathKey, []byte(o.Path))
 	fs.putParts(restoreToKey, restoreToKey, []byte(o.To))
 	fs.tree.Put(restoreKey, appendValue(nil, &job))

@@ -257,13 +257,18 @@ func (j *restoring) makeLike(n, old, dir *inode) {
 		n.nlink, dir.nlink = 2, dir.nlink+1
 	}
 	if j.tree.Reader().Has(inodeKey(old.ino)) {
-		n.ino, n.gen = j.super.nextIno, j.newGeneration(j.super.nextIno)
+		n.ino = j.super.nextIno
 		j.super.nextIno++
 	} else if s := j.view().sharing(n.ino); len(s.versions) == 0 { // the snapshots since its removal must not see it
 		gone := *old
 		gone.nlink, gone.size = 0, 0
 		w := j.newVersion(n.ino, s.newest.ID, 0, gone.encode(new([inodeExtraLen]byte)))
 		j.putVersion(&w)
+	}
+	// A file that returns to its place keeps its handle, for programs that have it open under another name. A directory cannot: Linux takes
+	// one that it has removed for dead, as long as any process is in it.
+	if n.ino != old.ino || n.typ == TypeDirectory || j.elsewhere {
+		n.gen = j.newGeneration(n.ino)
 	}
 	j.super.inodes++
 	j.put(n)

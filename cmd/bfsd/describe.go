@@ -19,16 +19,11 @@ import (
 
 // describe adds the state of the file system to replica id's status: how full it is, and whether anybody can use it
 // through the replica's own NFS address.
-func describe(cluster *config.Cluster, id wire.ReplicaID) func(replica.Snapshot, *observe.Status) {
+func describe(cluster *config.Cluster, id wire.ReplicaID, surplus *surplusFinder) func(replica.Snapshot, *observe.Status) {
 	return func(snapshot replica.Snapshot, s *observe.Status) {
 		state := fsservice.State(snapshot)
-		s.Files = &observe.FileUse{}
-		s.Files.Bytes, s.Files.Files = state.Usage()
-		s.Files.BytesMax, s.Files.FilesMax = state.Limits()
-		s.Files.DiskRoom = state.Room()
-		if snapshots := state.Snapshots(); snapshots.Bytes > 0 || len(snapshots.Snapshots) > 0 {
-			s.Files.SnapshotBytes, s.Files.Snapshots = snapshots.Bytes, describeSnapshots(snapshots)
-		}
+		s.Files = fileUse(state)
+		s.Files.Surplus = surplus.of(s.Files)
 		for _, r := range cluster.Replicas {
 			if vote := state.RoomVote(fsstate.FrontEnd(r.ID)); vote > 0 && vote <= s.Files.DiskRoom {
 				s.Files.FullDisks = append(s.Files.FullDisks, uint32(r.ID))
@@ -37,6 +32,19 @@ func describe(cluster *config.Cluster, id wire.ReplicaID) func(replica.Snapshot,
 		s.Overruled = fsservice.Overruled(cluster, state)
 		s.OpenNFS = slices.Contains(exports.OpenReplicas(cluster, state.Exports()), uint32(id))
 	}
+}
+
+// fileUse returns how full a file system is.
+func fileUse(state *fsstate.Snapshot) *observe.FileUse {
+	u := new(observe.FileUse)
+	u.Bytes, u.Files = state.Usage()
+	if u.BytesMax, u.FilesMax = state.Limits(); state.Room() < u.BytesMax { // more only limits restores
+		u.DiskRoom = state.Room()
+	}
+	if snapshots := state.Snapshots(); snapshots.Bytes > 0 || len(snapshots.Snapshots) > 0 {
+		u.SnapshotBytes, u.Snapshots = snapshots.Bytes, describeSnapshots(snapshots)
+	}
+	return u
 }
 
 // describeSnapshots returns the snapshots as status shows them; never nil.

@@ -155,11 +155,12 @@ func (c replicaCmd) serve(ctx context.Context, p *process, cluster *config.Clust
 		return err
 	}
 	service := fsservice.New(fsstate.New(clusterFileSystem(cluster)), cluster.Tunables.ClockSkew())
+	surplus := newSurplusFinder()
 	node, err := replica.Open(replica.Options{
 		Cluster: cluster, Keys: keys, Service: service, Clock: fsservice.Now,
 		StoreDir: filepath.Join(dir, "store"), PageMemory: pageMemory(), Genesis: c.genesisPath(),
 		Listener: peers, Log: p.log, Metrics: registry, Version: buildName(), Loading: &asked.loading,
-		Describe: describe(cluster, me.ID), Handshakes: listen.Connections(listen.Members), Changes: changes, Stop: ctx.Done(),
+		Describe: describe(cluster, me.ID, surplus), Handshakes: listen.Connections(listen.Members), Changes: changes, Stop: ctx.Done(),
 		Fatal: func(reason string) {
 			fmt.Fprintf(p.stderr, "bfsd: replica %d stops: %s\n", me.ID, reason)
 			flush(p.stderr)
@@ -205,6 +206,10 @@ func (c replicaCmd) serve(ctx context.Context, p *process, cluster *config.Clust
 	})
 	group.Go(func() error {
 		keepUp(ctx, node.State, front)
+		return nil
+	})
+	group.Go(func() error {
+		surplus.run(ctx, node.State)
 		return nil
 	})
 	oldLog := !service.KnowsSettings() // the checkpoint has been read, but not the log

@@ -226,6 +226,10 @@ func (v roomVoter) vote(ctx context.Context) bool {
 	state := fsservice.State(frozen)
 	known, last := state.Rules().KnowRoom(), state.RoomVote(v.id)
 	size, _ := state.Limits()
+	most := size
+	if state.Rules().KnowRestore() {
+		most = fsstate.RestoreOverdraft * min(size, math.MaxUint64/fsstate.RestoreOverdraft)
+	}
 	frozen.Release()
 	if !known {
 		return false
@@ -235,14 +239,17 @@ func (v roomVoter) vote(ctx context.Context) bool {
 		v.log.Debug("no estimate of the disk's room", "err", err)
 		return false
 	}
-	next := nextVote(last, room, size)
+	next := nextVote(last, room, most)
+	if next != 0 && next < size && room >= size { // the limit for users ends, however small the change
+		next = room
+	}
 	if next == last {
 		return false
 	}
 	if r, err := execute[*fsstate.VoteRoomResult](ctx, v.front, &fsstate.VoteRoom{Bytes: next}); err != nil || r.Status != fsstate.OK {
 		return true // no answer from the group: try again later
 	}
-	if next == 0 {
+	if next == 0 || next >= size {
 		v.log.Info("the disk has room for a full file system")
 	} else {
 		v.log.Warn("the disk has no room for a full file system, so the file system gets a lower limit", "room", terminal.Size(next), "size", terminal.Size(size))
@@ -250,7 +257,7 @@ func (v roomVoter) vote(ctx context.Context) bool {
 	return true
 }
 
-// nextVote returns the vote for a disk with the given room in a file system of the given size, after the vote last; 0 means no limit. It
+// nextVote returns the vote for a disk with the given room in a file system that can take size bytes, after the vote last; 0 means no limit. It
 // ignores small changes, which the estimate's reserve covers.
 func nextVote(last, room, size uint64) uint64 {
 	const part = 8

@@ -152,6 +152,15 @@ groups:
           summary: "the file system is {{ $value | humanizePercentage }} full"
           description: "Past its limit users get 'no space left on device'. bfsd status shows what is used."
 
+      - alert: BfsdSnapshotsFillFiles
+        # More than f replicas must name the same snapshots, or a liar could have an operator delete any.
+        expr: count by (snapshots) (count by (snapshots, instance) (bfsd_files_surplus_snapshot_bytes{job="bfsd-replica"} > 0)) > scalar((count(count by (instance) (up{job="bfsd-replica"})) - 1) / 3)
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "the file system is nearly full, and deleting these snapshots would help: {{ $labels.snapshots }}"
+          description: "If anybody misses files, restore them first. bfsd snapshot delete --dry-run {{ $labels.snapshots }} says what it frees."
+
       - alert: BfsdExportNearQuota
         # More than f replicas must say so, each counted once. A median would not do: a liar can invent an export that no other replica has.
         expr: count by (export) (count by (export, instance) (bfsd_quota_export_bytes{job="bfsd-replica"} / bfsd_quota_export_limit_bytes > 0.9 or bfsd_quota_export_files{job="bfsd-replica"} / bfsd_quota_export_limit_files > 0.9)) > scalar((count(count by (instance) (up{job="bfsd-replica"})) - 1) / 3)

@@ -140,6 +140,23 @@ tests:
         exp_samples:
           - {labels: '{alertname="BfsdVersionsDiffer"}', value: 1}
 
+  - name: snapshots fill the file system, and one replica names others
+    interval: 1m
+    input_series:
+      - {series: 'up{job="bfsd-replica",instance="a"}', values: '1x10'}
+      - {series: 'up{job="bfsd-replica",instance="b"}', values: '1x10'}
+      - {series: 'up{job="bfsd-replica",instance="c"}', values: '1x10'}
+      - {series: 'up{job="bfsd-replica",instance="d"}', values: '1x10'}
+      - {series: 'bfsd_files_surplus_snapshot_bytes{job="bfsd-replica",instance="a",snapshots="tuesday"}', values: '1000x10'}
+      - {series: 'bfsd_files_surplus_snapshot_bytes{job="bfsd-replica",instance="b",snapshots="tuesday"}', values: '1000x10'}
+      - {series: 'bfsd_files_surplus_snapshot_bytes{job="bfsd-replica",instance="c",snapshots=""}', values: '0x10'}
+      - {series: 'bfsd_files_surplus_snapshot_bytes{job="bfsd-replica",instance="d",snapshots="audit"}', values: '9000x10'}
+    promql_expr_test:
+      - expr: 'count by (alertname, snapshots) (ALERTS{alertstate="firing"})'
+        eval_time: 7m
+        exp_samples:
+          - {labels: '{alertname="BfsdSnapshotsFillFiles",snapshots="tuesday"}', value: 1}
+
   - name: a snapshot is overdue, although one replica denies it
     interval: 1m
     input_series:

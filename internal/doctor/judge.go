@@ -60,12 +60,20 @@ func (s Report) files() *observe.FileUse {
 
 // makeRoom says what to do about a file system that is nearly full.
 func makeRoom(files *observe.FileUse) string {
-	count, bytes := files.Expendable()
-	if count == 0 {
-		return "Remove some files, or enlarge the file system: bfsd resize."
+	const plain = "Remove some files, or enlarge the file system: bfsd resize."
+	switch s := files.Surplus; {
+	case s == nil && files.SnapshotBytes > 0:
+		return plain + " bfsd snapshot list shows what snapshots hold."
+	case s == nil || len(s.Snapshots) == 0:
+		return plain
 	}
-	return fmt.Sprintf("Enlarge the file system: bfsd resize. Or free %s by giving up the oldest %s for ever, if nobody misses a file: bfsd snapshot delete --up-to %s",
-		terminal.Size(bytes), english.Plural(count, "snapshot", ""), terminal.Quote(files.Snapshots[count-1].Name))
+	var names []string
+	for _, name := range files.Surplus.Snapshots {
+		names = append(names, terminal.Quote(name))
+	}
+	return fmt.Sprintf("Enlarge the file system: bfsd resize. If anybody misses files, bfsd snapshot restore brings them back even now. "+
+		"If not, free %s by giving up %s for ever: bfsd snapshot delete %s",
+		terminal.Size(files.Surplus.Bytes), english.Plural(len(names), "snapshot", ""), strings.Join(names, " "))
 }
 
 const smallDisksAdvice = "Free space on these disks or enlarge them; the limit then rises by itself. Or make the file system smaller (bfsd resize)."

@@ -1,7 +1,9 @@
 package metrics
 
 import (
+	"cmp"
 	"context"
+	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -38,11 +40,15 @@ var fileMetrics = [...]struct {
 	{prometheus.NewDesc("bfsd_files_limit", "How many there can be.", nil, nil), func(u *observe.FileUse) uint64 { return u.FilesMax }},
 }
 
+var surplusBytes = prometheus.NewDesc("bfsd_files_surplus_snapshot_bytes",
+	"Bytes that deleting the fewest snapshots frees, which help a nearly full file system; 0 and no names otherwise.", []string{"snapshots"}, nil)
+
 // Describe implements prometheus.Collector.
 func (fileCollector) Describe(out chan<- *prometheus.Desc) {
 	for _, m := range fileMetrics {
 		out <- m.desc
 	}
+	out <- surplusBytes
 }
 
 // Collect implements prometheus.Collector. It has no data while the state is being fetched.
@@ -56,4 +62,6 @@ func (c fileCollector) Collect(out chan<- prometheus.Metric) {
 	for _, m := range fileMetrics {
 		out <- prometheus.MustNewConstMetric(m.desc, prometheus.GaugeValue, float64(m.value(s.Files)))
 	}
+	surplus := cmp.Or(s.Files.Surplus, new(observe.Surplus))
+	out <- prometheus.MustNewConstMetric(surplusBytes, prometheus.GaugeValue, float64(surplus.Bytes), strings.Join(surplus.Snapshots, " "))
 }

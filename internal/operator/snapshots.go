@@ -1,11 +1,13 @@
 package operator
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
 
 	"bfsd/fsstate"
+	"bfsd/internal/snapshots"
 )
 
 // Snapshots returns the snapshots and their schedule.
@@ -62,14 +64,65 @@ func (o *Operator) OrderSnapshots(fill func(*fsstate.GetSnapshotsResult, *fsstat
 			if _, err := o.awaitRoom(freeing); err != nil {
 				return nil, err
 			}
-		case fsstate.EPERM:
-			return nil, fmt.Errorf("the replicas refuse orders from %v: it is not an operator", o.keys.Self())
-		case fsstate.EEXIST:
-			return nil, fmt.Errorf("there is a snapshot %q already: choose another name", order.Create)
-		case fsstate.EFBIG:
-			return nil, fmt.Errorf("there are %d snapshots beside those of the schedule, and no more are possible: delete one first", fsstate.SnapshotsByHandMax)
 		default:
-			return nil, fmt.Errorf("the replicas refused the order about snapshots with status %d", r.Status)
+			return nil, o.snapshotsRefused(r.Status, order.Create)
+		}
+	}
+}
+
+// snapshotsRefused explains the status of an order or command that was to add a snapshot with a name.
+func (o *Operator) snapshotsRefused(s fsstate.Status, name string) error {
+	switch s {
+	case fsstate.EPERM:
+		return fmt.Errorf("the replicas refuse orders from %v: it is not an operator", o.keys.Self())
+	case fsstate.EEXIST:
+		return fmt.Errorf("there is a snapshot %q already: choose another name", name)
+	case fsstate.EFBIG:
+		return fmt.Errorf("there are %d snapshots beside those of the schedule, and no more are possible: delete one first", fsstate.SnapshotsByHandMax)
+	case fsstate.EBADOP:
+		return snapshots.ErrOldRules
+	default:
+		return fmt.Errorf("the replicas refused the order about snapshots with status %d", s)
+	}
+}
+
+// Ask has the cluster answer a read-only operation, for package snapshots.
+func (o *Operator) Ask(args fsstate.Args) (fsstate.Result, error) {
+	return invoke[fsstate.Result](o, args)
+}
+
+// DescribeSnapshots returns the name of the snapshots' directory, and the last restore.
+func (o *Operator) DescribeSnapshots() (*fsstate.DescribeSnapshotsResult, error) {
+	r, err := invoke[*fsstate.DescribeSnapshotsResult](o, &fsstate.DescribeSnapshots{})
+	if err == nil && r.Status != fsstate.OK {
+		return nil, o.snapshotsRefused(r.Status, "")
+	}
+	return r, err
+}
+
+// CommandSnapshots has the cluster execute the command that fill makes from the snapshots that exist. If somebody else changes them meanwhile,
+// it begins again.
+func (o *Operator) CommandSnapshots(fill func(*fsstate.GetSnapshotsResult, *fsstate.SnapshotCommand) error) error {
+	for {
+		now, err := o.Snapshots()
+		if err != nil {
+			return err
+		}
+		c := &fsstate.SnapshotCommand{Replaces: now.Version}
+		if err := fill(now, c); err != nil {
+			return err
+		}
+		encoded := fsstate.EncodeSnapshotCommand(c)
+		r, err := invoke[*fsstate.CommandSnapshotsResult](o, &fsstate.CommandSnapshots{Command: encoded, Signature: o.sign(fsstate.SnapshotCommandDomain, encoded)})
+		switch {
+		case err != nil || r.Status == fsstate.OK:
+			return err
+		case r.Failed != "":
+			return pathRefused(r, c.Restore)
+		case r.Status == fsstate.ENOTEMPTY:
+			return errRestoring
+		case r.Status != fsstate.ENOTSYNC && r.Status != fsstate.ENOENT:
+			return o.snapshotsRefused(r.Status, cmp.Or(c.Restore, new(fsstate.RestoreOrder)).Undo)
 		}
 	}
 }

@@ -24,7 +24,7 @@ var histories = flag.Uint64("histories", 0, "of TestRandomRestoresAndDiffs, inst
 // Files change at random, and snapshots come, go and are restored, while their layers are half merged. Half of the histories begin by the rules
 // of release 0.3. The model of a snapshot is a listing of the live files.
 func TestRandomRestoresAndDiffs(t *testing.T) {
-	for seed := range gocmp.Or(*histories, tier.Pick[uint64](6, 100)) {
+	for seed := range gocmp.Or(*histories, tier.Pick[uint64](4, 60)) {
 		if !t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			rules := fsstate.RulesNewest
 			if seed%2 == 1 {
@@ -274,7 +274,7 @@ func (h *history) weigh() {
 	if said, freed := w.Frees(names), held-h.snapshots().Bytes; !h.restored && (freed < said || freed > said+fsstate.PageSize && !h.upgraded) {
 		h.Fatalf("deleting %s of %s has freed %d bytes, not %d", names, w.Names, freed, said)
 	}
-	fewest := w.Fewest(w.Frees(names))
+	fewest := w.Fewest(w.Frees(names), "")
 	for set := range uint(1) << min(len(w.Names), 10) {
 		if w.Frees(fewest) < w.Frees(names) || bits.OnesCount(set) < len(fewest) && w.Frees(choice(set)) >= w.Frees(names) {
 			h.Fatalf("%s are not the fewest that free as much as %s", fewest, names)

@@ -8,7 +8,8 @@ import (
 
 // Weights says what deleting any set of snapshots frees. A page is needed by a run of neighbors, and becomes free with the last of them.
 type Weights struct {
-	Names []string  // the oldest first
+	Names []string // the oldest first
+	total uint64
 	runs  [][]int64 // by the first and the last snapshot of a run: what deleting it frees
 }
 
@@ -49,6 +50,7 @@ func (w *Weights) sum() {
 				run[last] += w.runs[first+1][last]
 			}
 		}
+		w.total = w.run(first, len(run)-1)
 	}
 }
 
@@ -65,16 +67,13 @@ func (w *Weights) Frees(names []string) (bytes uint64) {
 			first = i + 1
 		}
 	}
-	if bytes == 0 {
-		return 0
-	}
-	return min(bytes, w.run(0, len(w.Names)-1)) // the copies of a restore can count twice
+	return min(bytes, w.total) // the copies of a restore can count twice
 }
 
 // Fewest returns the fewest snapshots whose deletion frees so many bytes; of several such sets, one that frees most. If all together free
-// less, nine tenths of that are enough.
-func (w *Weights) Fewest(wanted uint64) (names []string) {
-	if all := w.Frees(w.Names); all < wanted {
+// less, nine tenths of that are enough. The snapshot spare is not among them.
+func (w *Weights) Fewest(wanted uint64, spare string) (names []string) {
+	if all := w.Frees(slices.DeleteFunc(slices.Clone(w.Names), func(name string) bool { return name == spare })); all < wanted {
 		wanted = all - all/10
 	}
 	// best[count][end] is the best choice of at most count snapshots before end. Its last run begins at first, or is empty.
@@ -89,7 +88,7 @@ func (w *Weights) Fewest(wanted uint64) (names []string) {
 		best = append(best, make([]choice, n+1))
 		for end := 1; end <= n; end++ {
 			c := choice{best[count][end-1].bytes, end}
-			for first := end - 1; first >= max(0, end-count); first-- {
+			for first := end - 1; first >= max(0, end-count) && w.Names[first] != spare; first-- {
 				if bytes := before(count-(end-first), first) + w.run(first, end-1); bytes > c.bytes {
 					c = choice{bytes, first}
 				}

@@ -78,7 +78,7 @@ func draw(f int, answers []answer, now time.Time) Picture {
 	for i := range p.Replicas { // once is enough, and a faulty replica's list may be huge
 		if files := p.Replicas[i].Status.Files; files != nil {
 			short := *files
-			short.Snapshots = nil
+			short.Snapshots, short.Surplus = nil, nil
 			p.Replicas[i].Status.Files = &short
 		}
 	}

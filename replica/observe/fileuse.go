@@ -21,6 +21,13 @@ type FileUse struct {
 
 	SnapshotBytes uint64     `json:"snapshot_bytes,omitempty"` // that only snapshots hold
 	Snapshots     []Snapshot `json:"snapshots,omitempty"`      // the oldest first
+	Surplus       *Surplus   `json:"surplus,omitempty"`        // nil unless the bytes are nearly used up, and the replica has weighed its snapshots
+}
+
+// Surplus is the fewest snapshots whose deletion ends the warning of Full, or else comes near that. It has none if none help.
+type Surplus struct {
+	Snapshots []string `json:"snapshots"`
+	Bytes     uint64   `json:"bytes"` // that their deletion frees
 }
 
 // Snapshot is one of the users' snapshots.
@@ -29,6 +36,14 @@ type Snapshot struct {
 	TakenMs   int64  `json:"taken_ms"`
 	Bytes     uint64 `json:"bytes"` // that it holds and no newer one needs
 	Scheduled bool   `json:"scheduled"`
+}
+
+// Excess returns how many bytes must be freed to end the warning of Full, and of how many that the files may take.
+func (u *FileUse) Excess() (bytes, limit uint64) {
+	if percent(u.Bytes, u.limit()) < nearlyFull {
+		return 0, u.limit()
+	}
+	return u.Bytes - min(u.Bytes, u.limit()/100*nearlyFull) + 1, u.limit()
 }
 
 // limit returns how many bytes the files may take.
@@ -59,7 +74,7 @@ func (u *FileUse) Full() bool {
 }
 
 // Expendable returns how many of the oldest snapshots must go to end the warning of Full, and how many bytes that frees. If not even all are
-// enough, it returns as few as free as much as all.
+// enough, it returns as few as free as much as all. Surplus is the better advice: it is not limited to the oldest ones.
 func (u *FileUse) Expendable() (count int, bytes uint64) {
 	for i, s := range u.Snapshots {
 		if percent(u.Bytes-min(bytes, u.Bytes), u.limit()) < nearlyFull {
@@ -79,8 +94,25 @@ func MedianUse(said []*FileUse, f int) *FileUse {
 	}
 	said = slices.SortedFunc(slices.Values(said), func(a, b *FileUse) int { return cmp.Compare(a.Bytes, b.Bytes) })
 	median := *said[len(said)/2]
-	median.Snapshots = agreedSnapshots(said, f)
+	median.Snapshots, median.Surplus = agreedSnapshots(said, f), agreedSurplus(said, f)
 	return &median
+}
+
+// agreedSurplus returns the surplus in which more than f reports name the same snapshots, with the median of their bytes; nil if there is none.
+func agreedSurplus(said []*FileUse, f int) *Surplus {
+	for _, u := range said {
+		var alike []*Surplus
+		for _, o := range said {
+			if u.Surplus != nil && o.Surplus != nil && slices.Equal(u.Surplus.Snapshots, o.Surplus.Snapshots) {
+				alike = append(alike, o.Surplus)
+			}
+		}
+		if len(alike) > f {
+			slices.SortFunc(alike, func(a, b *Surplus) int { return cmp.Compare(a.Bytes, b.Bytes) })
+			return alike[len(alike)/2]
+		}
+	}
+	return nil
 }
 
 // agreedSnapshots returns the list of snapshots in which more than f reports have the same names; nil if there is none. A faulty replica

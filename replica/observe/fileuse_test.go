@@ -25,3 +25,14 @@ func TestALiarDoesNotSayWhichSnapshotsToDelete(t *testing.T) {
 		}
 	}
 }
+
+func TestALiarDoesNotNameTheSurplus(t *testing.T) {
+	honest, lie := &Surplus{[]string{"new"}, 20}, &Surplus{[]string{"old", "new"}, 90}
+	said := []*FileUse{{Bytes: 95}, {Bytes: 95, Surplus: honest}, {Bytes: 96, Surplus: lie}, {Bytes: 97}}
+	if got := MedianUse(said, 1).Surplus; got != nil {
+		t.Errorf("one replica's word counts: %+v", got)
+	}
+	if said[3].Surplus = honest; MedianUse(said, 1).Surplus != honest {
+		t.Errorf("the surplus is %+v", MedianUse(said, 1).Surplus)
+	}
+}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"bfsd/fsstate"
 	"bfsd/internal/nfsclient"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/loopback"
@@ -201,6 +202,14 @@ func (r release) compare(t *testing.T, dir string) {
 	r.compareSnapshots(t, c, root, s.Run("snapshot", "list", "--json", "--config", file))
 	if then, now := r.file(t, "quotas.txt"), strings.TrimSpace(s.Run("quota", "show", "--config", file)); now != then {
 		t.Errorf("the quotas are\n%s\nand were\n%s", now, then)
+	}
+	u := &upgradeSite{Site: s, dir: dir}
+	harness.Await(t, "the new rules", func() bool { return fsstate.Rules(u.inForce()[0]).KnowRestore() }, func() string { return fmt.Sprint(u.inForce()) })
+	undo := undoName.FindString(u.bfsd("snapshot restore first"))
+	r.compareFiles(t, c, root, "listing-first.txt")
+	for _, to := range [][2]string{{"second", "listing-second.txt"}, {undo, "listing.txt"}} {
+		u.bfsd("snapshot restore " + to[0])
+		r.compareFiles(t, c, root, to[1])
 	}
 }
 

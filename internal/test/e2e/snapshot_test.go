@@ -77,7 +77,7 @@ cp -a . `+mounts[0]+"\ncp -a . "+mounts[1])
 	if out := harness.RunScript(t, guest, "! dd if=/dev/zero of="+mounts[0]+" bs=1M count=64 conv=fsync 2>&1"); !strings.Contains(out, "No space left") {
 		t.Errorf("the snapshot takes no room: %s", out)
 	}
-	if out := u.bfsd("status"); !strings.Contains(out, "bfsd snapshot delete --up-to before") {
+	if out := u.bfsd("status"); !strings.Contains(out, "bfsd snapshot delete before") {
 		t.Errorf("a full file system does not say which snapshots to delete: %s", out)
 	}
 	if out := u.bfsd("snapshot delete --up-to before"); !strings.Contains(out, "1 deleted, 10.0 MiB freed; 0 left, which hold 0 bytes") {
@@ -123,5 +123,123 @@ func TestReplicasFollowTheSchedule(t *testing.T) {
 	u.restartWith(u.config(), 1)
 	if out := u.bfsd("snapshot list --json"); name == "" || !strings.Contains(out, name) {
 		t.Errorf("snapshot %q is not in %s", name, out)
+	}
+}
+
+// refused runs an administrator's command that must end with an exit code.
+func (u *upgradeSite) refused(code int, command string) string {
+	u.T.Helper()
+	cmd := u.Command(u.T.Context(), append(strings.Fields(command), "--config", u.config())...)
+	out, _ := cmd.CombinedOutput()
+	if cmd.ProcessState.ExitCode() != code {
+		u.T.Errorf("bfsd %s ends with %d, want %d: %s", command, cmd.ProcessState.ExitCode(), code, out)
+	}
+	return string(out)
+}
+
+func says(t testing.TB, out string, wanted ...string) {
+	t.Helper()
+	for _, want := range wanted {
+		if !strings.Contains(out, want) {
+			t.Errorf("%q is not in: %s", want, out)
+		}
+	}
+}
+
+// upWithoutSchedule starts a new cluster as users do, except that the turn of the hour takes no snapshot.
+func upWithoutSchedule(s *harness.Site, flags ...string) *upgradeSite {
+	u := &upgradeSite{Site: s, dir: filepath.Join(s.T.TempDir(), "cluster")}
+	s.Start(harness.UpArgs(u.dir, s.Host(), flags...)...)
+	u.bfsd("snapshot schedule --off")
+	u.bfsd("snapshot delete --all --yes")
+	return u
+}
+
+func TestCommandsDeleteNoSnapshotUnasked(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	u := upWithoutSchedule(harness.NewSite(t))
+	u.bfsd("snapshot schedule --every 1d --hourly 24 --daily 14 --weekly 8")
+	u.bfsd("snapshot schedule --off")
+	says(t, u.bfsd("snapshot schedule --every 1w"), "every 7 days, and 24 hourly, 14 daily and 8 weekly")
+	u.bfsd("snapshot create a")
+	u.bfsd("snapshot create b")
+	says(t, u.refused(2, "snapshot delete --all"), "2 snapshots: a b", "--yes")
+	says(t, u.refused(2, "snapshot delete --up-to b"), "2 snapshots: a b")
+	says(t, u.bfsd("snapshot delete --all --dry-run"), "would delete 2 snapshots: a b", "would free about 0 bytes")
+	says(t, u.refused(2, "snapshot restore a home"), "begins with /")
+	says(t, u.refused(1, "snapshot restore a /mnt/home"), `has no "/mnt"`)
+	says(t, u.refused(2, "snapshot diff b a"), "older")
+	says(t, u.refused(1, "snapshot keep c"), `no snapshot "c"`)
+	says(t, u.bfsd("snapshot restore --cancel"), "no restore was running")
+	says(t, u.bfsd("snapshot delete --all --yes"), "deleted 2 snapshots: a b")
+}
+
+// A file is rewritten between snapshots until the file system is full. It deletes none by itself, and names the one that helps.
+func TestAFullFileSystemNamesTheFewestSnapshots(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	u := upWithoutSchedule(harness.NewSite(t), "--max-bytes", "32MiB")
+	guest := u.Guest()
+	dirs := []string{u.MountBy(3, guest, harness.Port), u.MountBy(4, guest, harness.Port)}
+	for _, dir := range dirs {
+		run := func(script string) string { return harness.RunScript(t, guest, "cd "+dir+"\n"+script) }
+		run("echo contract >papers; head -c 8M /dev/urandom >/mnt/image")
+		u.bfsd("snapshot create audit")
+		run("rm papers")
+		for hour := range 3 {
+			run("cp /mnt/image image")
+			u.bfsd(fmt.Sprint("snapshot create hour", hour))
+		}
+		says(t, run("! cp /mnt/image image 2>&1; : >image; head -c 7M /mnt/image >rest"), "No space left")
+		advice := "by giving up 1 snapshot for ever: bfsd snapshot delete hour0\n"
+		says(t, u.bfsd("status"), advice, "bfsd snapshot restore")
+		doctor, _ := u.Command(t.Context(), "doctor", "--config", u.config()).CombinedOutput() // it warns
+		says(t, string(doctor), advice)
+		says(t, u.metrics(1), `bfsd_files_surplus_snapshot_bytes{snapshots="hour0"} 8.3`)
+		says(t, u.bfsd("snapshot delete --dry-run hour0"), "would free about 8.0 MiB")
+		says(t, u.bfsd("snapshot delete hour0"), "8.0 MiB freed; 3 left")
+		run("head -c 1M /mnt/image >small; rm small rest image")
+		u.bfsd("snapshot delete --all --yes")
+
+		// Copying these back would need their space twice.
+		run("mkdir papers; for i in 1 2 3 4 5; do head -c 4M /mnt/image >papers/$i; done")
+		u.bfsd("snapshot create before")
+		run("rm -r papers")
+		says(t, u.bfsd("snapshot restore before /papers"), "6 restored, 0 bytes copied")
+		run("ls; for i in 1 2 3 4 5; do head -c 4M /mnt/image | cmp - papers/$i; done; rm -r papers")
+		u.bfsd("snapshot delete --all --yes")
+	}
+}
+
+// The lines that begin with bin/bfsd run beside the cluster's directory, and the others on a machine that has mounted it.
+func TestTheSnapshotExampleOfTheReadmeWorksAtOnce(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	readme, err := os.ReadFile("../../../README.md")
+	example := regexp.MustCompile("(?s)## Yesterday's files.*?```sh\n(.*?)```").FindSubmatch(readme)
+	if example == nil {
+		t.Fatalf("the README has no example: %v", err)
+	}
+	s, source := harness.NewSite(t), t.TempDir()
+	guest := s.Guest()
+	s.Start(harness.UpArgs(filepath.Join(source, "bfsd-data"), s.Host())...)
+	mount := s.MountBy(4, guest, harness.Port)
+	for line := range strings.Lines(string(example[1])) {
+		command, comment, _ := strings.Cut(line, "#")
+		var out string
+		if args, ok := strings.CutPrefix(command, "bin/bfsd "); ok {
+			cmd := s.Command(t.Context(), strings.Fields(args)...)
+			cmd.Dir = source
+			printed, err := cmd.CombinedOutput()
+			if out = string(printed); err != nil {
+				t.Fatalf("%s: %v: %s", command, err, out)
+			}
+		} else {
+			out = harness.RunScript(t, guest, strings.ReplaceAll(command, "/mnt", mount))
+		}
+		if _, want, ok := strings.Cut(comment, "prints "); ok {
+			says(t, strings.Join(strings.Fields(out), " "), strings.TrimSpace(want))
+		}
 	}
 }

@@ -1,0 +1,122 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dustin/go-humanize/english"
+
+	"bfsd/fsstate"
+	"bfsd/internal/exit"
+	"bfsd/internal/operator"
+	"bfsd/internal/snapshots"
+	"bfsd/internal/terminal"
+)
+
+type snapshotDeleteCmd struct {
+	Names  []string `arg:"" optional:"" name:"name" placeholder:"NAME" help:"The snapshots to delete."`
+	UpTo   string   `xor:"which" placeholder:"NAME" help:"Delete this snapshot and all older ones."`
+	All    bool     `xor:"which" help:"Delete all snapshots. The schedule goes on."`
+	Yes    bool     `help:"Delete those that --up-to or --all selects."`
+	DryRun bool     `help:"Delete nothing, but say which snapshots would go, and what that would free."`
+	operatorFlags
+}
+
+func (c snapshotDeleteCmd) Run(p *process) error {
+	if named := len(c.Names) > 0; named == (c.UpTo != "" || c.All) {
+		return exit.With(exit.Usage, errors.New("which snapshots? Give either their names, --up-to NAME or --all; bfsd snapshot list shows them"))
+	}
+	o, err := c.open(p)
+	if err != nil {
+		return err
+	}
+	defer o.Close()
+	if c.DryRun {
+		return c.try(p, o)
+	}
+	var held uint64
+	var deleted []string
+	after, err := orderSnapshots(p, o, func(now *fsstate.GetSnapshotsResult, order *fsstate.SnapshotOrder) (err error) {
+		if order.Delete, err = c.choose(now); err != nil {
+			return err
+		}
+		held, deleted = now.Bytes, order.Delete
+		return c.confirm(o, order.Delete)
+	})
+	if err != nil {
+		return err
+	}
+	if len(c.Names) == 0 && len(deleted) > 0 {
+		fmt.Fprintf(p.stdout, "deleted %s\n", countedNames(deleted))
+	}
+	fmt.Fprintf(p.stdout, "%d deleted, %s freed; %d left, which hold %s\n",
+		len(deleted), terminal.Size(held-min(held, after.Bytes)), len(after.Snapshots), terminal.Size(after.Bytes))
+	return nil
+}
+
+// confirm fails if snapshots must not be deleted just like that.
+func (c snapshotDeleteCmd) confirm(o *operator.Operator, names []string) error {
+	now, err := describeOrDefault(o)
+	switch {
+	case err != nil:
+		return err
+	case now.Progress.State.Running() && slices.Contains(names, now.Order.Snapshot):
+		return fmt.Errorf("%s is being restored, so nothing was deleted: wait for that, or stop it with bfsd snapshot restore --cancel", now.Order.Snapshot)
+	case !c.Yes && len(c.Names) == 0 && slices.ContainsFunc(names, func(name string) bool { return name != c.UpTo }):
+		return exit.With(exit.Usage, fmt.Errorf("this would delete %s\nNothing was deleted. --dry-run says what it frees, and --yes does it", countedNames(names)))
+	}
+	return nil
+}
+
+// try says what the command would do.
+func (c snapshotDeleteCmd) try(p *process, o *operator.Operator) error {
+	now, err := o.Snapshots()
+	if err != nil {
+		return err
+	}
+	names, err := c.choose(now)
+	if err != nil {
+		return err
+	}
+	w, err := snapshots.Weigh(o.Ask)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(p.stdout, "would delete %s\nwould free about %s of the %s that all hold\n", countedNames(names), terminal.Size(w.Frees(names)), terminal.Size(now.Bytes))
+	return nil
+}
+
+// countedNames says how many snapshots there are, and which.
+func countedNames(names []string) string {
+	if len(names) == 0 {
+		return "no snapshot"
+	}
+	return english.Plural(len(names), "snapshot", "") + ": " + strings.Join(names, " ")
+}
+
+// choose returns the names to delete, each once.
+func (c snapshotDeleteCmd) choose(now *fsstate.GetSnapshotsResult) (names []string, err error) {
+	last, named := -1, map[int]bool{}
+	if c.All {
+		last = len(now.Snapshots)
+	} else if c.UpTo != "" {
+		if last, err = operator.FindSnapshot(now, c.UpTo); err != nil {
+			return nil, err
+		}
+	}
+	for _, name := range c.Names {
+		i, err := operator.FindSnapshot(now, name)
+		if err != nil {
+			return nil, fmt.Errorf("%w; nothing was deleted", err)
+		}
+		named[i] = true
+	}
+	for i, s := range now.Snapshots {
+		if i <= last || named[i] {
+			names = append(names, s.Name)
+		}
+	}
+	return names, nil
+}

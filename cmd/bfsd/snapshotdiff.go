@@ -1,0 +1,114 @@
+package main
+
+import (
+	"bufio"
+	"fmt"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"bfsd/fsstate"
+	"bfsd/internal/exit"
+	"bfsd/internal/operator"
+	"bfsd/internal/snapshots"
+	"bfsd/internal/terminal"
+)
+
+type snapshotDiffCmd struct {
+	From string `arg:"" placeholder:"FROM" help:"A snapshot."`
+	To   string `arg:"" optional:"" nonempty:"" placeholder:"TO" help:"A later one (default: the present files)."`
+	JSON bool   `name:"json" help:"Print one JSON object instead of a line for each change."`
+	operatorFlags
+}
+
+func (snapshotDiffCmd) Help() string {
+	return `Each line begins with added, removed, renamed, changed (the contents) or attributes (only the owner, group, mode or mtime). Directories end in a slash. What is in a renamed directory is not listed.`
+}
+
+// changeJSON is a change for programs. JSON cannot hold a path that is not UTF-8, so that comes in base64 too.
+type changeJSON struct {
+	Change     snapshots.Kind `json:"change"`
+	Type       string         `json:"type"`
+	Path       string         `json:"path"`
+	From       string         `json:"from,omitempty"`
+	PathBase64 []byte         `json:"path_base64,omitempty"`
+	FromBase64 []byte         `json:"from_base64,omitempty"`
+}
+
+var typeWords = map[fsstate.FileType]string{
+	fsstate.TypeRegular: "file", fsstate.TypeDirectory: "directory", fsstate.TypeSymlink: "symlink", fsstate.TypeBlock: "block",
+	fsstate.TypeChar: "character", fsstate.TypeSocket: "socket", fsstate.TypeFIFO: "fifo",
+}
+
+func (c snapshotDiffCmd) Run(p *process) error {
+	o, err := c.open(p)
+	if err != nil {
+		return err
+	}
+	defer o.Close()
+	if err := c.check(o); err != nil {
+		return err
+	}
+	changes, err := snapshots.Diff(o.Ask, c.From, c.To)
+	if err != nil {
+		return err
+	}
+	if c.JSON {
+		list := make([]changeJSON, len(changes))
+		for i, change := range changes {
+			list[i] = changeJSON{change.Kind, typeWords[change.Type], change.Path, change.From, unlessText(change.Path), unlessText(change.From)}
+		}
+		return p.printJSON(map[string]any{"from": c.From, "to": c.To, "changes": list})
+	}
+	w := bufio.NewWriter(p.stdout)
+	for _, change := range changes {
+		slash, from := "", ""
+		if change.Type == fsstate.TypeDirectory && change.Path != "/" {
+			slash = "/"
+		}
+		if change.From != "" {
+			from = shownPath(change.From+slash) + " -> "
+		}
+		fmt.Fprintf(w, "%-10s  %s%s\n", change.Kind, from, shownPath(change.Path+slash))
+	}
+	return w.Flush()
+}
+
+func (c snapshotDiffCmd) check(o *operator.Operator) error {
+	now, err := o.Snapshots()
+	if err != nil {
+		return err
+	}
+	from, err := operator.FindSnapshot(now, c.From)
+	if err != nil || c.To == "" {
+		return err
+	}
+	to, err := operator.FindSnapshot(now, c.To)
+	if err == nil && to < from {
+		return exit.With(exit.Usage, fmt.Errorf("%s is older than %s: name the older one first", c.To, c.From))
+	}
+	return err
+}
+
+func unlessText(path string) []byte {
+	if utf8.ValidString(path) {
+		return nil
+	}
+	return []byte(path)
+}
+
+// shownPath quotes a user's path so that it is one word on one line, which a terminal does not obey and bash reads back.
+func shownPath(path string) string {
+	if utf8.ValidString(path) && !strings.ContainsFunc(path, func(r rune) bool { return !unicode.IsPrint(r) }) {
+		return terminal.Quote(path)
+	}
+	quoted := []byte("$'")
+	for _, b := range []byte(path) {
+		if b < ' ' || b > '~' || b == '\'' || b == '\\' {
+			quoted = fmt.Appendf(quoted, `\x%02x`, b)
+		} else {
+			quoted = append(quoted, b)
+		}
+	}
+	return string(quoted) + "'"
+}

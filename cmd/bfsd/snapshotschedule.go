@@ -1,0 +1,128 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"regexp"
+	"slices"
+	"strconv"
+	"time"
+
+	"bfsd/fsstate"
+	"bfsd/internal/exit"
+	"bfsd/internal/terminal"
+)
+
+type snapshotScheduleCmd struct {
+	Every  *interval `placeholder:"TIME" help:"Take a snapshot so often, such as 15m, 1h or 1d. Those of the last hour stay."`
+	Hourly *uint32   `placeholder:"N" help:"Keep the first snapshot of each of the last N hours."`
+	Daily  *uint32   `placeholder:"N" help:"The same for days, which begin at midnight in UTC."`
+	Weekly *uint32   `placeholder:"N" help:"The same for weeks, which begin on Monday."`
+	Off    bool      `help:"Take no more snapshots. Those that exist stay until they are deleted."`
+	Yes    bool      `help:"Change the schedule although it then deletes snapshots that it would have kept."`
+	operatorFlags
+}
+
+// interval is a duration that may begin with weeks or days, such as 1w or 1d12h.
+type interval time.Duration
+
+var longUnit = regexp.MustCompile(`^(\d{1,4})([dw])(\d.*)?$`)
+
+func (i *interval) UnmarshalText(text []byte) error {
+	long, rest := time.Duration(0), string(text)
+	if m := longUnit.FindStringSubmatch(rest); m != nil {
+		count, _ := strconv.Atoi(m[1]) // four digits
+		long, rest = time.Duration(count)*map[string]time.Duration{"d": 24, "w": 7 * 24}[m[2]]*time.Hour, cmp.Or(m[3], "0")
+	}
+	d, err := time.ParseDuration(rest)
+	if err != nil {
+		return fmt.Errorf("%q is no time such as 15m, 1h, 1d or 1w", text)
+	}
+	*i = interval(long + d)
+	return nil
+}
+
+func (snapshotScheduleCmd) Help() string {
+	return `Flags that are not given keep their values, also after --off; without any, the command prints the schedule. Scheduled snapshots that the new schedule does not keep go when it takes its first.`
+}
+
+func (c snapshotScheduleCmd) Run(p *process) error {
+	changes := c.Every != nil || c.Hourly != nil || c.Daily != nil || c.Weekly != nil
+	if c.Off && changes {
+		return exit.With(exit.Usage, errors.New("--off ends the schedule: give no other flag of the schedule with it"))
+	}
+	if _, err := c.change(fsstate.Schedule{Every: 3600}); err != nil { // before anything is ordered
+		return err
+	}
+	o, err := c.open(p)
+	if err != nil {
+		return err
+	}
+	defer o.Close()
+	var after *fsstate.GetSnapshotsResult
+	var dropped []string
+	if changes || c.Off {
+		after, err = orderSnapshots(p, o, func(now *fsstate.GetSnapshotsResult, order *fsstate.SnapshotOrder) error {
+			s, err := c.change(now.Schedule)
+			if order.Schedule, dropped = &s, newlyDropped(now, s, time.Now()); err == nil && len(dropped) > 0 && !c.Yes {
+				return exit.With(exit.Usage, fmt.Errorf("with its next snapshot this schedule would delete %s\n"+
+					"Nothing was changed. Give higher numbers, save some with bfsd snapshot keep NAME, or add --yes", countedNames(dropped)))
+			}
+			return err
+		})
+	} else {
+		after, err = o.Snapshots()
+	}
+	if err != nil {
+		return err
+	}
+	if len(dropped) > 0 {
+		fmt.Fprintf(p.stdout, "the schedule will delete %s\n", countedNames(dropped))
+	}
+	fmt.Fprintln(p.stdout, scheduleText(after))
+	if c.Off && len(after.Snapshots) > 0 {
+		fmt.Fprintf(p.stdout, "the snapshots that exist stay, and hold %s; bfsd snapshot delete --all frees that\n", terminal.Size(after.Bytes))
+	}
+	return nil
+}
+
+// keepsNone reports whether a schedule is off and has no numbers, as in a cluster that never had one.
+func keepsNone(s fsstate.Schedule) bool { return s == fsstate.Schedule{} }
+
+// newlyDropped returns the snapshots that a new schedule deletes, although the numbers in force would keep them.
+func newlyDropped(now *fsstate.GetSnapshotsResult, next fsstate.Schedule, at time.Time) []string {
+	old, when := now.Schedule, fsstate.Time(at.UnixNano())
+	if !keepsNone(old) {
+		old.Every = next.Every
+	}
+	anyway := old.Drops(now.Snapshots, when)
+	return slices.DeleteFunc(next.Drops(now.Snapshots, when), func(name string) bool { return slices.Contains(anyway, name) })
+}
+
+// change returns a schedule with the flags that were given.
+func (c snapshotScheduleCmd) change(s fsstate.Schedule) (fsstate.Schedule, error) {
+	if c.Off {
+		s.Every = 0
+		return s, nil
+	}
+	if keepsNone(s) && c.Hourly == nil && c.Daily == nil && c.Weekly == nil {
+		s.Hourly, s.Daily, s.Weekly = firstSchedule.Hourly, firstSchedule.Daily, firstSchedule.Weekly
+	}
+	if c.Every != nil {
+		every := time.Duration(*c.Every)
+		if every < time.Minute || every%time.Minute != 0 {
+			return s, exit.With(exit.Usage, fmt.Errorf("--every %v: the interval must be whole minutes; --off ends the schedule", every))
+		}
+		s.Every = uint32(min(every/time.Second, math.MaxUint32))
+	}
+	s.Hourly, s.Daily, s.Weekly = *cmp.Or(c.Hourly, &s.Hourly), *cmp.Or(c.Daily, &s.Daily), *cmp.Or(c.Weekly, &s.Weekly)
+	if s.Every == 0 {
+		return s, exit.With(exit.Usage, errors.New("the schedule is off: say how often to take a snapshot, as with --every 1h"))
+	}
+	if err := s.Check(); err != nil {
+		return s, exit.With(exit.Usage, err)
+	}
+	return s, nil
+}

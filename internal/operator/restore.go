@@ -1,0 +1,73 @@
+package operator
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"bfsd/fsstate"
+)
+
+var errRestoring = errors.New("another restore has not ended: bfsd snapshot list shows it, and bfsd snapshot restore --cancel stops it")
+
+// BeginRestore begins a restore, and returns its order with the name of the snapshot that undoes it. If the same restore is running, it
+// returns that one.
+func (o *Operator) BeginRestore(order fsstate.RestoreOrder) (fsstate.RestoreOrder, error) {
+	last, err := o.DescribeSnapshots()
+	if err != nil {
+		return order, err
+	}
+	if order.Undo = last.Order.Undo; last.Progress.State.Running() && order == last.Order {
+		return order, nil
+	}
+	err = o.CommandSnapshots(func(now *fsstate.GetSnapshotsResult, c *fsstate.SnapshotCommand) error {
+		name := "before-restore-" + time.Now().UTC().Format("2006-01-02-150405")
+		order.Undo, c.Restore = name, &order
+		for n := 2; ; n++ {
+			if _, err := FindSnapshot(now, order.Undo); err != nil && order.Undo != last.Order.Undo {
+				break
+			}
+			order.Undo = fmt.Sprintf("%s-%d", name, n)
+		}
+		_, err := FindSnapshot(now, order.Snapshot)
+		return err
+	})
+	return order, err
+}
+
+// FinishRestore helps the replicas with a restore, until it has ended or waits for space. tell is given its progress after each step.
+func (o *Operator) FinishRestore(order fsstate.RestoreOrder, tell func(fsstate.RestoreProgress)) (*fsstate.DescribeSnapshotsResult, error) {
+	for {
+		step, err := invoke[*fsstate.UpkeepResult](o, &fsstate.Upkeep{})
+		if err != nil {
+			return nil, err
+		}
+		now, err := o.DescribeSnapshots()
+		switch {
+		case err != nil:
+			return nil, err
+		case now.Order != order:
+			return nil, errors.New("another operator has begun the next restore: bfsd snapshot list shows it")
+		case !now.Progress.State.Running(), now.Waiting && !step.More: // deleted snapshots may still free space
+			return now, nil
+		}
+		tell(now.Progress)
+	}
+}
+
+// pathRefused explains what is wrong with a path of a restore.
+func pathRefused(r *fsstate.CommandSnapshotsResult, order *fsstate.RestoreOrder) error {
+	switch {
+	case r.Status == fsstate.EINVAL:
+		return fmt.Errorf("%q is no valid path: it begins with /, and has no . or .. and no name of more than %d bytes", r.Failed, fsstate.NameMax)
+	case r.Status == fsstate.EEXIST:
+		return fmt.Errorf("%q exists: give --to a new name, or restore in place without it", r.Failed)
+	case r.Status == fsstate.ENOENT && r.Live:
+		return fmt.Errorf("there is no directory %q: make it first. Paths begin at the root of the file system, not of the client", r.Failed)
+	case r.Status == fsstate.ENOENT:
+		return fmt.Errorf("snapshot %s has no %q. Paths begin at the root of the file system, not of the client: leave the mount point out", order.Snapshot, r.Failed)
+	case r.Live:
+		return fmt.Errorf("%q is no directory now, and symbolic links are not followed: restore that path too, or choose another with --to", r.Failed)
+	}
+	return fmt.Errorf("%q is no directory in snapshot %s, and symbolic links are not followed", r.Failed, order.Snapshot)
+}
