@@ -82,6 +82,9 @@ func reportRestore(p *process, end *fsstate.DescribeSnapshotsResult) error {
 		return fmt.Errorf("the restore was cancelled, after %s", progressWords(done))
 	}
 	fmt.Fprintf(p.stdout, "%s; clients see that within a minute\n", progressWords(done))
+	if order.To == "" {
+		fmt.Fprintf(p.stdout, "to undo it, if the path existed: %s\n", restoreCommand(fsstate.RestoreOrder{Snapshot: order.Undo, Path: order.Path}))
+	}
 	fmt.Fprintf(p.stdout, "the snapshot stays until you delete it: bfsd snapshot delete %s\n", order.Undo)
 	if end.Free == 0 {
 		fmt.Fprintln(p.stdout, "the file system is full; once you have checked the files, bfsd status names the snapshots to delete")

@@ -12,7 +12,7 @@ import (
 	"bfsd/replica/wire"
 )
 
-// Snapshots is Scenario by the newest rules, in which the clients also take, read and delete snapshots, as operators. The replicas must agree
+// Snapshots is Scenario by the newest rules, in which the clients also take, read, restore and delete snapshots, as operators. The replicas must agree
 // on these after every crash, rollback and transfer, like on everything else.
 func Snapshots() sim.Scenario {
 	s := Scenario()
@@ -59,9 +59,13 @@ func (l *snapshotLoad) snapshotArgs() fsstate.Args {
 		return &fsstate.Lookup{Dir: l.dirs[len(l.dirs)-1], Name: name}
 	}
 	order := fsstate.SnapshotOrder{Replaces: l.version}
-	switch l.rng.IntN(6) {
-	case 0:
+	switch l.rng.IntN(8) {
+	case 0, 6:
 		return &fsstate.Upkeep{}
+	case 7:
+		restore := &fsstate.RestoreOrder{Snapshot: name, Path: "/", Undo: fmt.Sprintf("s%d", l.rng.IntN(3))}
+		command := fsstate.EncodeSnapshotCommand(&fsstate.SnapshotCommand{Replaces: l.version, Restore: restore})
+		return &fsstate.CommandSnapshots{Command: command, Signature: []byte("an operator")}
 	case 1:
 		l.inside = true
 		return &fsstate.Lookup{Dir: l.dir(), Name: fsstate.SnapshotDir}

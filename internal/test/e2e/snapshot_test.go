@@ -11,6 +11,7 @@ import (
 
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/tier"
+	"bfsd/replica/config"
 )
 
 // snapshotScript is what a user does after a mishap, and what programs that walk trees must not find.
@@ -150,6 +151,10 @@ func says(t testing.TB, out string, wanted ...string) {
 func upWithoutSchedule(s *harness.Site, flags ...string) *upgradeSite {
 	u := &upgradeSite{Site: s, dir: filepath.Join(s.T.TempDir(), "cluster")}
 	s.Start(harness.UpArgs(u.dir, s.Host(), flags...)...)
+	var err error
+	if u.cluster, err = config.Load(u.config()); err != nil {
+		s.T.Fatal(err)
+	}
 	u.bfsd("snapshot schedule --off")
 	u.bfsd("snapshot delete --all --yes")
 	return u
