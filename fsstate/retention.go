@@ -1,7 +1,6 @@
 package fsstate
 
 import (
-	"maps"
 	"slices"
 )
 
@@ -56,13 +55,15 @@ func (s Schedule) retains(list []*layer, now Time) []bool {
 func (s Schedule) retainAt(list []*layer, now Time, stays []bool) (complete bool) {
 	complete = true
 	for _, rule := range s.retentions() {
-		passes, previous := map[Time][]int{}, Time(-1)
+		var periods []Time
+		passes := map[Time][]int{} // by period: the first snapshot of each pass
 		for i, l := range slices.Backward(list) {
-			if p := period(l.Taken, rule.length); l.Taken <= now && p != previous {
-				passes[p], previous = append(passes[p], i), p
+			if p := period(l.Taken, rule.length); l.Taken <= now && (periods == nil || p != periods[len(periods)-1]) {
+				passes[p], periods = append(passes[p], i), append(periods, p)
 			}
 		}
-		periods := slices.Sorted(maps.Keys(passes))
+		slices.Sort(periods)
+		periods = slices.Compact(periods)
 		complete = complete && len(periods) >= int(rule.count)
 		for _, p := range periods[max(0, len(periods)-int(rule.count)):] {
 			stays[passes[p][0]], stays[passes[p][len(passes[p])-1]] = true, true

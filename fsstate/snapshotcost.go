@@ -1,9 +1,6 @@
 package fsstate
 
 import (
-	"cmp"
-	"maps"
-	"slices"
 	"sort"
 
 	"bfsd/internal/tree"
@@ -39,9 +36,10 @@ const weighedMax = 1 << 14
 // scale is a WeighSnapshots in progress.
 type scale struct {
 	view
-	layers []*layer // of the snapshots
-	bytes  map[[2]int]int64
-	budget int
+	layers  []*layer // of the snapshots
+	weights []Weight
+	index   map[[2]int]int // in weights, by First and Last
+	budget  int
 }
 
 func (v view) weighSnapshots(a *WeighSnapshots) *WeighSnapshotsResult {
@@ -49,7 +47,7 @@ func (v view) weighSnapshots(a *WeighSnapshots) *WeighSnapshotsResult {
 	if a.Cursor.Ino > inoLast || a.Cursor.Slot > slotEntryMax {
 		return &WeighSnapshotsResult{Head: Head{EINVAL}}
 	}
-	s := scale{view: v, bytes: map[[2]int]int64{}, budget: weighedMax}
+	s := scale{view: v, index: map[[2]int]int{}, budget: weighedMax}
 	v.super.snapshots.find(func(l *layer) bool {
 		s.layers, r.Names = append(s.layers, l), append(r.Names, l.Name)
 		return false
@@ -68,9 +66,7 @@ func (v view) weighSnapshots(a *WeighSnapshots) *WeighSnapshotsResult {
 			at.Layer++
 		}
 	}
-	for _, k := range slices.SortedFunc(maps.Keys(s.bytes), func(a, b [2]int) int { return cmp.Or(a[0]-b[0], a[1]-b[1]) }) {
-		r.Weights = append(r.Weights, Weight{uint32(k[0]), uint32(k[1]), s.bytes[k]})
-	}
+	r.Weights = s.weights
 	return r
 }
 
@@ -81,9 +77,16 @@ func (s *scale) after(layer, ino uint64) int {
 
 // add counts bytes of a version, which the snapshots after a layer need.
 func (s *scale) add(after uint64, w *version, bytes int64) {
-	if first, last := s.after(after, w.ino), s.after(w.layer, 0)-1; first <= last { // else they are being freed
-		s.bytes[[2]int{first, last}] += bytes
+	first, last := s.after(after, w.ino), s.after(w.layer, 0)-1
+	if first > last { // they are being freed
+		return
 	}
+	i, ok := s.index[[2]int{first, last}]
+	if !ok {
+		i, s.weights = len(s.weights), append(s.weights, Weight{First: uint32(first), Last: uint32(last)})
+		s.index[[2]int{first, last}] = i
+	}
+	s.weights[i].Bytes += bytes
 }
 
 // weigh counts the last of an inode's versions from a slot on. It returns the next slot, 0 after the last.

@@ -226,10 +226,7 @@ func (v roomVoter) vote(ctx context.Context) bool {
 	state := fsservice.State(frozen)
 	known, last := state.Rules().KnowRoom(), state.RoomVote(v.id)
 	size, _ := state.Limits()
-	most := size
-	if state.Rules().KnowRestore() {
-		most = fsstate.RestoreOverdraft * min(size, math.MaxUint64/fsstate.RestoreOverdraft)
-	}
+	restores := state.Rules().KnowRestore()
 	frozen.Release()
 	if !known {
 		return false
@@ -239,9 +236,13 @@ func (v roomVoter) vote(ctx context.Context) bool {
 		v.log.Debug("no estimate of the disk's room", "err", err)
 		return false
 	}
-	next := nextVote(last, room, most)
-	if next != 0 && next < size && room >= size { // the limit for users ends, however small the change
-		next = room
+	forUsers, forRestores := last, uint64(0)
+	if last >= size {
+		forUsers, forRestores = 0, last
+	}
+	next := nextVote(forUsers, room, size)
+	if next == 0 && restores { // a vote above the size limits only restores, which may exceed it
+		next = nextVote(forRestores, max(room, size), fsstate.RestoreOverdraft*min(size, math.MaxUint64/fsstate.RestoreOverdraft))
 	}
 	if next == last {
 		return false

@@ -133,17 +133,19 @@ func TestVotesFollowTheDisk(t *testing.T) {
 			voter.run(ctx)
 		}
 		for _, step := range []struct{ disk, limit, votes uint64 }{
-			{size, 0, 0},
 			{2 * size, 0, 0},
-			{size - size/16, 0, 0},
-			{size / 2, size / 2, 1},
-			{size/2 - size/32, size / 2, 1},
-			{size / 4, size / 4, 2},
-			{0, size / 4, 2},
-			{1, 1, 3},
-			{size / 2, size / 2, 4},
-			{size, 0, 5},
-			{size, 0, 5},
+			{size * 3 / 2, size * 3 / 2, 1}, // for restores
+			{size, size, 2},
+			{size - size/16, size, 2},
+			{size / 2, size / 2, 3},
+			{size/2 - size/32, size / 2, 3},
+			{size / 4, size / 4, 4},
+			{0, size / 4, 4},
+			{1, 1, 5},
+			{size / 2, size / 2, 6},
+			{size, size, 7},
+			{2 * size, 0, 8},
+			{2 * size, 0, 8},
 		} {
 			disk = step.disk
 			run(2 * roomPause)

@@ -16,7 +16,7 @@ type Kind string
 const (
 	Added      Kind = "added"
 	Removed    Kind = "removed"
-	Renamed    Kind = "renamed"    // what is in a renamed directory is not listed
+	Renamed    Kind = "renamed"    // the contents of a renamed directory are not listed
 	Changed    Kind = "changed"    // its contents, or another file has taken the name
 	Attributes Kind = "attributes" // only its owner, group, mode or mtime; a directory's mtime does not count
 )

@@ -208,7 +208,8 @@ var ofBackends = []provocation{
 		s.snapshot()
 		s.use(s.c.handle(root, lookup(".snapshot"), lookup("s"), lookup("f")))
 	}},
-	{"NOSPC", "*", "a full file system", (*scene).fill},
+	{"NOSPC", "* -SETATTR", "a full file system", (*scene).fill},
+	{"NOSPC", "SETATTR", "a chmod on a full file system", func(s *scene) { s.fill(); s.attrs = modeAttr(0o600) }},
 	{"DQUOT", "*", "a quota", func(s *scene) {
 		s.server.invoke(&fsstate.SetQuota{Order: fsstate.EncodeQuotaOrder(&fsstate.QuotaOrder{Users: []fsstate.UserQuota{{UID: 1000, MaxBytes: 1}}})})
 	}},
