@@ -58,7 +58,7 @@ func sampleOps() []*Op {
 		&SetSnapshots{Order: []byte("order"), Signature: []byte("signature")}, &GetSnapshots{}, &Upkeep{},
 		&LockHeld{Client: LockClient{Name: "nfs4/a", Via: "gateway"}},
 		&LockForget{Client: LockClient{Name: "nfs4/a"}, Holdings: []Holding{{Ino: 2, SVID: 3, OH: "mark"}, {Ino: 2, OH: "owner", Share: true}}},
-		&CommandSnapshots{Command: EncodeSnapshotCommand(&SnapshotCommand{Replaces: 3, Restore: &RestoreOrder{"monday", "/a", "/b", "undo"}}), Signature: []byte("signature")},
+		&CommandSnapshots{Command: EncodeSnapshotCommand(&SnapshotCommand{Replaces: 3, Restore: &RestoreOrder{"monday", "/a", "/b", "undo", false}}), Signature: []byte("signature")},
 		&DescribeSnapshots{}, &DiffSnapshots{From: "monday", To: "friday", Cursor: Cursor{Ino: 2, Slot: 3}},
 		&ListNames{Snapshot: "monday", Ino: 2, Slot: 3}, &WeighSnapshots{Cursor{2, 3, 4}})
 	ops := make([]*Op, len(all))
@@ -124,7 +124,7 @@ func sampleResults() map[Kind]Result {
 		},
 		KindCommandSnapshots: &CommandSnapshotsResult{Head: Head{ENOTDIR}, Failed: "/a", Live: true},
 		KindDescribeSnapshots: &DescribeSnapshotsResult{
-			Directory: ".old", Order: RestoreOrder{"monday", "/a", "/b", "undo"}, Progress: RestoreProgress{RestorePlacing, 1, 2, 3, 4, 5}, Waiting: true, Free: 6,
+			Directory: ".old", Order: RestoreOrder{"monday", "/a", "/b", "undo", false}, Progress: RestoreProgress{RestorePlacing, 1, 2, 3, 4, 5}, Waiting: true, Free: 6,
 		},
 		KindDiffSnapshots: &DiffSnapshotsResult{
 			Names: []ChangedName{{Dir: 1, Name: "a", After: FileRef{2, TypeRegular, 1}}}, Files: []ChangedFile{{FileRef{3, TypeRegular, 0}, true}}, Cursor: Cursor{Ino: 3}, Done: true,

@@ -29,7 +29,7 @@ func (fs *FS) open(c *Cred, h Handle, name string, p *place) (ino uint64, s Stat
 	if !p.dir.permits(c, mayExec) {
 		return 0, EACCES
 	}
-	if p.slot, ino, _ = fs.view().find(p.dir.ino, name); ino == 0 && fs.view().reserves(name) {
+	if p.slot, ino, _ = fs.view().find(p.dir.ino, name); ino == 0 && fs.view().reserves(c, &p.dir, name) {
 		return 0, EEXIST
 	}
 	return ino, OK

@@ -84,10 +84,28 @@ func (fs *FS) reaccount(n *inode) {
 		return
 	}
 	was, _ := fs.view().number(accountKey(n.ino))
-	if dir := fs.view().remembering().countsFor(n); dir != was {
+	if dir := fs.view().countsLikeItsDirectories(n); dir != was {
 		fs.recountExport(n.ino, n, nil)
 		fs.account(n, dir)
 	}
+}
+
+// countsLikeItsDirectories is countsFor of a file without a walk, once its directories have been counted.
+func (v view) countsLikeItsDirectories(n *inode) (region uint64) {
+	p, names := v.super.policy, []tree.Key{namesKey(n.ino, n.parent)}
+	if n.parent == 0 {
+		names = v.firstKeys(namesKey(n.ino, 0), namesKey(n.ino, inoLast), namesCounted)
+	}
+	for _, k := range names {
+		dir := k.Lo &^ slotEntry
+		if p == nil || dir > v.super.exportQuotas.counted {
+			return v.remembering().countsFor(n)
+		}
+		if r, _ := v.number(accountKey(dir)); p.regions[r] != nil && (region == 0 || p.regions[r][0] < p.regions[region][0]) {
+			region = r
+		}
+	}
+	return region
 }
 
 // countExports counts some more of the inodes that existed before.

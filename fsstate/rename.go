@@ -57,7 +57,7 @@ func (fs *FS) mayRename(c *Cred, a *Rename, m *move) Status {
 	case OK:
 		m.replaces = true
 	case ENOENT:
-		if fs.view().reserves(a.ToName) {
+		if fs.view().reserves(c, m.to, a.ToName) {
 			return EEXIST
 		}
 	default:

@@ -3,7 +3,6 @@ package fsstate
 import (
 	"crypto/sha256"
 	"slices"
-	"strings"
 
 	"bfsd/internal/tree"
 )
@@ -50,10 +49,11 @@ const RestoreOverdraft = 2
 // restore is the record of the last restore.
 type restore struct {
 	Snapshot, Undo string
+	Open           bool
 	Progress       RestoreProgress
 
 	Layer  uint64
-	Source uint64 // the inode at the path in the snapshot
+	Source uint64 // the inode at the path in the snapshot; 0: none, so the path goes
 	Born   uint64 // inodes from this number on were made after it began
 	Depth  uint64 // the number of directories above At, which have pairs of their own
 	At     visit
@@ -85,7 +85,7 @@ func (v view) restore() (r restore, running bool) {
 func (v view) restoreOrder(r *restore) RestoreOrder {
 	path, _ := v.Get(restorePathKey)
 	to, _ := v.Get(restoreToKey)
-	return RestoreOrder{Snapshot: r.Snapshot, Path: string(path), To: string(to), Undo: r.Undo}
+	return RestoreOrder{Snapshot: r.Snapshot, Path: string(path), To: string(to), Undo: r.Undo, Open: r.Open}
 }
 
 // roomToRestore reports whether a restore may take so much. The live files stay within the file system's limits.
@@ -95,31 +95,6 @@ func (s *super) roomToRestore(n need) bool {
 		most = min(most, s.room)
 	}
 	return !exceeds(s.used(), n.Used, most) && !exceeds(s.bytes, n.Live, s.bytesMax) && !exceeds(s.inodes, n.Inodes, s.inodesMax)
-}
-
-// pathNames returns the components of a path; ok is false unless it is absolute, and free of "." and "..".
-func pathNames(path string) (names []string, ok bool) {
-	names = strings.FieldsFunc(path, func(r rune) bool { return r == '/' })
-	invalid := func(name string) bool { return isDot(name) || checkName(name) != nil }
-	return names, strings.HasPrefix(path, "/") && len(path) <= PathMax && !slices.ContainsFunc(names, invalid)
-}
-
-// follow looks up names from the root. It returns the last inode that it has reached, and the path of the names that it has tried.
-func (v view) follow(names []string) (at inode, path string, s Status) {
-	if !v.inode(rootIno, &at) {
-		return at, "/", EIO
-	}
-	for _, name := range names {
-		if at.typ != TypeDirectory {
-			return at, path, ENOTDIR
-		}
-		path += "/" + name
-		dir := at
-		if s = v.search(&Cred{}, &dir, name, &at); s != OK {
-			return dir, path, s
-		}
-	}
-	return at, path, OK
 }
 
 // beginRestore checks an order, takes its snapshot and records the restore. The caller stores the snapshots' head.
@@ -143,7 +118,7 @@ func (fs *FS) beginRestore(o *RestoreOrder, r *CommandSnapshotsResult) {
 	if r.Status != OK {
 		return
 	}
-	job := restore{Snapshot: o.Snapshot, Undo: o.Undo, Layer: l.ID, Source: source, Born: fs.super.nextIno, At: visit{Live: rootIno, Source: rootIno}}
+	job := restore{Snapshot: o.Snapshot, Undo: o.Undo, Open: o.Open, Layer: l.ID, Source: source, Born: fs.super.nextIno, At: visit{Live: rootIno, Source: rootIno}}
 	job.Progress.State = RestoreRemoving
 	fs.takeSnapshot(fs.changeSnapshots(), o.Undo, false)
 	fs.super.secret = sha256.Sum256(slices.Concat(fs.super.secret[:], fs.super.snapshots.newest().Salt[:])) // so inodes that return can get other generations
@@ -152,37 +127,8 @@ func (fs *FS) beginRestore(o *RestoreOrder, r *CommandSnapshotsResult) {
 	fs.tree.Put(restoreKey, appendValue(nil, &job))
 }
 
-// checkPaths returns the inode to restore, or says in r what is wrong with a path.
-func (v view) checkPaths(l *layer, o *RestoreOrder, r *CommandSnapshotsResult) (source uint64) {
-	names, ok := pathNames(o.Path)
-	if !ok {
-		r.Status, r.Failed = EINVAL, clipped(o.Path)
-		return 0
-	}
-	n, path, s := v.of(l).follow(names)
-	if s != OK {
-		r.Status, r.Failed = s, path
-		return 0
-	}
-	if o.To != "" {
-		if names, ok = pathNames(o.To); !ok {
-			r.Status, r.Failed, r.Live = EINVAL, clipped(o.To), true
-			return 0
-		}
-	}
-	_, path, s = v.follow(names)
-	switch {
-	case o.To != "" && s == OK:
-		r.Status, r.Failed, r.Live = EEXIST, "/"+strings.Join(names, "/"), true
-	case s == OK, s == ENOENT && (o.To == "" || strings.Count(path, "/") == len(names)):
-	default:
-		r.Status, r.Failed, r.Live = s, path, true
-	}
-	return n.ino
-}
-
 func (fs *FS) endRestore(r *restore, state RestoreState) {
-	*r = restore{Snapshot: r.Snapshot, Undo: r.Undo, Progress: r.Progress}
+	*r = restore{Snapshot: r.Snapshot, Undo: r.Undo, Open: r.Open, Progress: r.Progress}
 	r.Progress.State = state
 	fs.tree.DeleteRange(visitKey(0), linkedKey(inoLast))
 	fs.tree.Put(restoreKey, appendValue(nil, r))

@@ -66,20 +66,20 @@ func TestARestoreOverdrawsAFullFileSystemUntilItsUndoIsDeleted(t *testing.T) {
 func TestARestoreWaitsForTheDisks(t *testing.T) {
 	const pages = 3 * stepLong
 	w := newSnapshotWorld(t, Config{})
-	file := w.create(alice, w.root(), "f", 0o4755)
+	file := w.create(alice, w.root(), "f", 0o644)
 	w.fillPages(file, pages, "a")
 	w.takeSnapshot("s")
 	w.fillPages(file, pages, "x")
 	w.fs.super.room = w.fs.super.used() + IOMax
-	if r := w.restore("s", "/", "undo"); !r.Waiting || w.fs.Snapshot().NeedsUpkeep(w.now) || w.fs.super.used() > w.fs.super.room {
+	if r := w.restore("s", "/", "undo"); !r.Waiting || r.TooLarge || w.fs.Snapshot().NeedsUpkeep(w.now) || w.fs.super.used() > w.fs.super.room {
 		t.Fatalf("%+v, with %d of %d bytes in use", r, w.fs.super.used(), w.fs.super.room)
 	}
 	if a := w.attr(file); a.Mode != 0 || a.UID != 0 {
-		t.Errorf("a half restored program has %+v", a)
+		t.Errorf("a half restored file has %+v", a)
 	}
-	w.refuses(superuser, ENOTEMPTY, signedSnapshotCommand(w.fs, SnapshotCommand{Restore: &RestoreOrder{"s", "/", "", "other"}}))
+	w.refuses(superuser, ENOTEMPTY, signedSnapshotCommand(w.fs, SnapshotCommand{Restore: &RestoreOrder{"s", "/", "", "other", false}}))
 	w.deleteSnapshots("undo")
-	if a := w.attr(file); a.Mode != 0o4755 || w.read(file, pages*pageSize-1, 1) != "a" || w.fs.super.held > pageSize {
+	if a := w.attr(file); a.Mode != 0o644 || w.read(file, pages*pageSize-1, 1) != "a" || w.fs.super.held > pageSize {
 		t.Errorf("with space the file has %+v, and the snapshot holds %d bytes", a, w.fs.super.held)
 	}
 }
@@ -112,23 +112,23 @@ func TestRestoresAreRefusedWithAReason(t *testing.T) {
 	must[*RenameResult](w, alice, &Rename{root, "d", root, "e"})
 	must[*CreateResult](w, alice, &Symlink{Dir: root, Name: "d", Target: "e"})
 	for o, want := range map[RestoreOrder]CommandSnapshotsResult{
-		{"none", "/", "", "u"}:      {Head{ENOENT}, "", false},
-		{"s", "/", "", "s"}:         {Head{EEXIST}, "", false},
-		{"s", "d", "", "u"}:         {Head{EINVAL}, "d", false},
-		{"s", "/d/..", "", "u"}:     {Head{EINVAL}, "/d/..", false},
-		{"s", "/e/f", "", "u"}:      {Head{ENOENT}, "/e", false},
-		{"s", "/d/f/g", "", "u"}:    {Head{ENOTDIR}, "/d/f", false},
-		{"s", "/d/f", "", "u"}:      {Head{ENOTDIR}, "/d", true},
-		{"s", "/d", "/", "u"}:       {Head{EEXIST}, "/", true},
-		{"s", "/d", "/e/f", "u"}:    {Head{EEXIST}, "/e/f", true},
-		{"s", "/d", "/no/dir", "u"}: {Head{ENOENT}, "/no", true},
+		{"none", "/", "", "u", false}:      {Head{ENOENT}, "", false},
+		{"s", "/", "", "s", false}:         {Head{EEXIST}, "", false},
+		{"s", "d", "", "u", false}:         {Head{EINVAL}, "d", false},
+		{"s", "/d/..", "", "u", false}:     {Head{EINVAL}, "/d/..", false},
+		{"s", "/e/f", "", "u", false}:      {Head{ENOENT}, "/e", false},
+		{"s", "/d/f/g", "", "u", false}:    {Head{ENOTDIR}, "/d/f", false},
+		{"s", "/d/f", "", "u", false}:      {Head{ENOTDIR}, "/d", true},
+		{"s", "/d", "/", "u", false}:       {Head{EEXIST}, "/", true},
+		{"s", "/d", "/e/f", "u", false}:    {Head{EEXIST}, "/e/f", true},
+		{"s", "/d", "/no/dir", "u", false}: {Head{ENOENT}, "/no", true},
 	} {
 		command := signedSnapshotCommand(w.fs, SnapshotCommand{Restore: &o})
 		if w.refuses(superuser, want.Status, command); *w.do(superuser, command).(*CommandSnapshotsResult) != want {
 			t.Errorf("%+v: %+v, want %+v", o, w.do(superuser, command), want)
 		}
 	}
-	once := signedSnapshotCommand(w.fs, SnapshotCommand{Restore: &RestoreOrder{"s", "/", "", "u"}})
+	once := signedSnapshotCommand(w.fs, SnapshotCommand{Restore: &RestoreOrder{"s", "/", "", "u", false}})
 	w.refuses(superuser, EPERM, &CommandSnapshots{once.Command, hashSignature(SnapshotOrderDomain, once.Command)})
 	must[*CommandSnapshotsResult](w, superuser, once)
 	w.command(SnapshotCommand{Cancel: true})
@@ -160,4 +160,66 @@ func TestGatewaysLearnNothingFromOperatorsQuestions(t *testing.T) {
 			t.Errorf("%T: %+v", a, r)
 		}
 	}
+}
+
+func TestACopyThatDoesNotFitSaysSoAndCanBeUndone(t *testing.T) {
+	w := newSnapshotWorld(t, Config{MaxBytes: 5 << 20})
+	root := w.root()
+	w.fillPages(w.create(alice, root, "f", 0o644), 3*stepLong, "a")
+	w.takeSnapshot("s")
+	w.command(SnapshotCommand{Restore: &RestoreOrder{Snapshot: "s", Path: "/", To: "/old", Undo: "undo"}})
+	if w.keepUp(); !w.fs.view().describeSnapshots(nil).TooLarge {
+		t.Errorf("%+v", w.fs.view().describeSnapshots(nil))
+	}
+	w.command(SnapshotCommand{Cancel: true})
+	w.refuses(superuser, ENOENT, signedSnapshotCommand(w.fs, SnapshotCommand{Restore: &RestoreOrder{Snapshot: "s", Path: "/old", Undo: "again"}}))
+	if p := w.restore("undo", "/old", "again").Progress; p.State != RestoreDone || p.Skipped > 0 || fmt.Sprint(w.names(alice, root)) != "[f]" {
+		t.Errorf("after %+v there are %s", p, w.names(alice, root))
+	}
+}
+
+func TestUndoingARestoreRemovesTheDirectoriesThatItMade(t *testing.T) {
+	w := newSnapshotWorld(t, Config{})
+	root := w.root()
+	dir := w.mkdir(alice, root, "d", 0o755)
+	w.create(alice, dir, "f", 0o644)
+	w.takeSnapshot("s")
+	must[*RemoveResult](w, alice, &Remove{dir, "f"})
+	must[*RemoveResult](w, alice, &Rmdir{root, "d"})
+	w.restore("s", "/d/f", "undo")
+	w.create(bob, root, "work", 0o644)
+	if w.restore("undo", "/d/f", "again"); fmt.Sprint(w.names(alice, root)) != "[work]" {
+		t.Errorf("there are %s", w.names(alice, root))
+	}
+}
+
+func TestARestoreOpensNoExportUnasked(t *testing.T) {
+	w := newSnapshotWorld(t, Config{})
+	root := w.root()
+	home := w.mkdir(alice, root, "home", 0o755)
+	hr := w.mkdir(alice, home, "hr", 0o755)
+	w.create(alice, hr, "salaries", 0o644)
+	w.exportOnly("/", "/home/hr")
+	w.takeSnapshot("s")
+	expect := func(path, to string, want Status) {
+		t.Helper()
+		before := w.fs.Snapshot()
+		for _, open := range []bool{false, true} {
+			r := w.do(superuser, signedSnapshotCommand(w.fs, SnapshotCommand{Restore: &RestoreOrder{"s", path, to, "undo", open}})).(*CommandSnapshotsResult)
+			if w.fs.Rollback(before); r.Status != want || want == EXDEV && r.Failed != "/home/hr" {
+				t.Errorf("%s to %q: %+v, want status %d", path, to, r, want)
+			}
+			want = OK
+		}
+	}
+	expect("/", "", OK)
+	expect("/home/hr", "/home/hr/old", OK)
+	expect("/home", "/old", EXDEV)
+	expect("/home/hr/salaries", "/old", EXDEV)
+	w.exportOnly("/")
+	expect("/", "", OK)
+	must[*RemoveResult](w, alice, &Remove{hr, "salaries"})
+	must[*RemoveResult](w, alice, &Rmdir{home, "hr"})
+	expect("/", "", EXDEV)
+	expect("/home/hr/salaries", "", EXDEV)
 }

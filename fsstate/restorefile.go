@@ -53,10 +53,7 @@ func (j *restoring) fill() {
 		}
 		*f = filling{}
 	case changed:
-		if !n.sameRights(&old) || setsID(n.mode) { // a mix of old and new bytes is for neither's readers, and no program
-			n.uid, n.gid, n.mode = 0, 0, 0
-		}
-		n.ctime = j.super.wallTime()
+		n.uid, n.gid, n.mode, n.ctime = 0, 0, 0, j.super.wallTime() // nobody must take a mix of old and new bytes for the file
 		j.put(&n)
 	}
 }

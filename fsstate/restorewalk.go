@@ -43,7 +43,7 @@ func (j *restoring) ascend() {
 		if b, _ := j.tree.Get(visitKey(r.Depth)); decodeAll(b, &r.At) != nil {
 			j.endRestore(r, RestoreCancelled)
 		}
-	case r.Progress.State == RestoreRemoving:
+	case r.Progress.State == RestoreRemoving && r.Source != 0:
 		r.Progress.State, r.At = RestorePlacing, visit{Live: rootIno, Source: rootIno, Own: !j.onPath()}
 	default:
 		j.endRestore(r, RestoreDone)
@@ -103,9 +103,9 @@ func (j *restoring) removeNext(dir *inode) {
 	switch {
 	case n.typ == TypeDirectory && old.typ == TypeDirectory && (old.ino == ino || j.aboveTop() || j.fixed(ino)):
 		j.descend(visit{Live: ino, Source: old.ino})
-	case j.aboveTop():
 	case n.typ == TypeDirectory:
 		j.descend(visit{Live: ino})
+	case j.aboveTop():
 	case old.ino != ino:
 		j.removeEntry(dir, slot, name)
 		j.unlink(&n, dir.ino, j.super.wallTime())
@@ -240,8 +240,12 @@ func (j *restoring) findLinked(dir, old, n *inode) bool {
 			return false
 		}
 	}
-	if v.super.policy == nil {
+	if v.super.policy == nil || v.super.policy.wholeTree() {
 		return true
+	}
+	j.budget -= regionDepthMax / costOfChange
+	if n.parent == 0 {
+		j.budget = 0 // see regionSearchMax
 	}
 	here, _ := v.region(dir)
 	there, _ := v.region(n)

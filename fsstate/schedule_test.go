@@ -101,7 +101,7 @@ func TestTheScheduleSparesWhatIsKeptOrBeingRestored(t *testing.T) {
 	w.runUntil(utc(t, "2026-12-21 10:30"))
 	w.command(SnapshotCommand{Keep: "2026-12-21-1000"})
 	w.runUntil(utc(t, "2026-12-21 11:30"))
-	w.command(SnapshotCommand{Restore: &RestoreOrder{"2026-12-21-1100", "/f", "/g", "undo"}}) // it waits for an inode
+	w.command(SnapshotCommand{Restore: &RestoreOrder{"2026-12-21-1100", "/f", "/g", "undo", false}}) // it waits for an inode
 	w.runUntil(utc(t, "2026-12-21 14:30"))
 	if got := fmt.Sprint(w.snapshotNames()); got != "[2026-12-21-1000 2026-12-21-1100 undo 2026-12-21-1400]" {
 		t.Errorf("the snapshots are %s", got)

@@ -18,9 +18,11 @@ type SnapshotCommand struct {
 // RestoreOrder makes the live files at a path what they were in a snapshot (restore.go).
 type RestoreOrder struct {
 	Snapshot string
-	Path     string // absolute, without "." and ".."; symbolic links are not followed
-	To       string // where they go instead; it must not exist, but its directory must. "": at Path
-	Undo     string // the name of the snapshot that is taken first
+	// Path is absolute, without "." and ".."; symbolic links are not followed. The snapshot must have it, unless the order undoes the last restore.
+	Path string
+	To   string // where they go instead; it must not exist, but its directory must. "": at Path
+	Undo string // the name of the snapshot that is taken first
+	Open bool   // files may come into an export that admits other machines than theirs did
 }
 
 // SnapshotCommandDomain precedes the command in the signed message, so that the signature is valid for nothing else.
@@ -33,7 +35,8 @@ func EncodeSnapshotCommand(c *SnapshotCommand) []byte { return appendValue(nil, 
 
 // CommandSnapshotsResult answers CommandSnapshots, with the statuses of SetSnapshotsResult and these:
 //   - ENOTEMPTY: another restore has not ended
-//   - ENOENT, ENOTDIR, EEXIST or EINVAL with Failed: that part of a path is missing, no directory, in the way or invalid.
+//   - ENOENT, ENOTDIR, EEXIST or EINVAL with Failed: that part of a path is missing, no directory, in the way or invalid
+//   - EXDEV: files of the export Failed would come into another.
 type CommandSnapshotsResult struct {
 	Head
 	Failed string
@@ -50,6 +53,7 @@ type DescribeSnapshotsResult struct {
 	Order     RestoreOrder // of the last restore; the zero value if there was none
 	Progress  RestoreProgress
 	Waiting   bool   // the restore goes on when there is more space
+	TooLarge  bool   // with Waiting: the live files alone would exceed the size, or the number of files
 	Free      uint64 // bytes
 }
 
@@ -124,5 +128,6 @@ func (v view) describeSnapshots(*DescribeSnapshots) *DescribeSnapshotsResult {
 	return &DescribeSnapshotsResult{
 		Directory: v.super.snapshots.dirName(), Order: v.restoreOrder(&job), Progress: job.Progress,
 		Waiting: running && !v.super.roomToRestore(job.Wants), Free: v.super.available(),
+		TooLarge: running && !v.super.roomToRestore(need{Live: job.Wants.Live, Inodes: job.Wants.Inodes}),
 	}
 }

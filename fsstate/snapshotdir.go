@@ -49,9 +49,10 @@ func (v view) isSnapshotDir(name string) bool {
 	return name == v.super.snapshots.dirName() && v.past == nil && v.hasSnapshotDirs()
 }
 
-// reserves reports whether nobody may make an entry with a name.
-func (v view) reserves(name string) bool {
-	return v.super.rules < rulesRestore && v.isSnapshotDir(name)
+// reserves reports whether a user may not make an entry with a name in a directory. Only its owner may hide its snapshots: others could forge
+// them for all who share the directory.
+func (v view) reserves(c *Cred, dir *inode, name string) bool {
+	return v.isSnapshotDir(name) && (v.super.rules < rulesRestore || !c.owns(dir))
 }
 
 // snapshotDir returns the directory .snapshot of a live one. Users may list and search it if they may do so with that one.

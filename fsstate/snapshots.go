@@ -28,7 +28,7 @@ const rulesSnapshots Rules = 3
 // rulesRestore is the version from which
 //
 //   - operators can restore, compare and keep snapshots, and name their directory,
-//   - that directory exists without snapshots too, and entries with its name can be made,
+//   - that directory exists without snapshots too, and a directory's owner can make an entry with its name,
 //   - a directory in a snapshot has other handles for each way in, and every read checks the directories above (pastaccess.go),
 //   - a snapshot remembers the export policy of its time, and gives no set-id privilege and no device,
 //   - a truncation is one operation that needs no space (tail.go), and layers drop what no snapshot needs (sweep.go),

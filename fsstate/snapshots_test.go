@@ -110,7 +110,8 @@ func TestTheHiddenDirectoryIsAlwaysThereAndYieldsItsName(t *testing.T) {
 	root := w.root()
 	hidden := w.walkTo(alice, root, SnapshotDir)
 	w.takeSnapshot("s")
-	own := w.mkdir(alice, root, SnapshotDir, 0o755)
+	w.refuses(alice, EEXIST, &Mkdir{Dir: root, Name: SnapshotDir})
+	own := w.mkdir(superuser, root, SnapshotDir, 0o755)
 	if w.walkTo(alice, root, SnapshotDir) != own || fmt.Sprint(w.names(alice, hidden)) != "[s]" {
 		t.Error("the snapshots hide a user's directory, or are gone")
 	}

@@ -17,14 +17,15 @@ type snapshotRestoreCmd struct {
 	Name   string `arg:"" optional:"" placeholder:"NAME" help:"The snapshot."`
 	Path   string `arg:"" optional:"" nonempty:"" placeholder:"PATH" help:"A file or directory, from the root of the file system: /home/alice (default: everything)."`
 	To     string `nonempty:"" placeholder:"PATH" help:"Put it at this new path, and leave the present one as it is."`
+	Yes    bool   `help:"Restore although files come into another export than they were in."`
 	Cancel bool   `help:"Stop the restore that is running, where it is."`
 	operatorFlags
 }
 
 func (snapshotRestoreCmd) Help() string {
-	return `Afterwards PATH is as it was in the snapshot: files that were made in it since are gone. A snapshot of the present is taken first, so a restore can be undone.
+	return `Afterwards PATH is as it was in the snapshot: files that were made in it or moved into it since are gone. A snapshot of the present is taken first, so a restore can be undone.
 
-The replicas do the work, also on a full file system and while users go on working. They finish it if this command ends; type it again to see the progress.`
+The replicas do the work, also on a full file system and while users go on working. They finish it if this command ends; bfsd snapshot list shows the progress.`
 }
 
 // progressEvery is the time between two lines about a restore's progress.
@@ -42,7 +43,7 @@ func (c snapshotRestoreCmd) Run(p *process) error {
 	if c.Cancel {
 		return cancelRestore(p, o)
 	}
-	order, err := o.BeginRestore(fsstate.RestoreOrder{Snapshot: c.Name, Path: cmp.Or(c.Path, "/"), To: c.To})
+	order, err := o.BeginRestore(fsstate.RestoreOrder{Snapshot: c.Name, Path: cmp.Or(c.Path, "/"), To: c.To, Open: c.Yes})
 	if err != nil {
 		return err
 	}
@@ -76,15 +77,13 @@ func reportRestore(p *process, end *fsstate.DescribeSnapshotsResult) error {
 	order, done := end.Order, end.Progress
 	switch {
 	case end.Waiting:
-		return fmt.Errorf("the restore waits for space, after %s\nIt goes on by itself when you enlarge the file system (bfsd resize) or, if bfsd status names them as "+
-			"the limit, the replicas' disks. Or give up the replaced files for ever: delete %s and the other snapshots after %s", progressWords(done), order.Undo, order.Snapshot)
+		return fmt.Errorf("the restore waits for space, after %s\nIt goes on by itself when you %s\nTo give up: bfsd snapshot restore --cancel, and then %s",
+			progressWords(done), spaceAdvice(end), undoCommand(order))
 	case done.State != fsstate.RestoreDone:
 		return fmt.Errorf("the restore was cancelled, after %s", progressWords(done))
 	}
 	fmt.Fprintf(p.stdout, "%s; clients see that within a minute\n", progressWords(done))
-	if order.To == "" {
-		fmt.Fprintf(p.stdout, "to undo it, if the path existed: %s\n", restoreCommand(fsstate.RestoreOrder{Snapshot: order.Undo, Path: order.Path}))
-	}
+	fmt.Fprintf(p.stdout, "to undo it: %s\n", undoCommand(order))
 	fmt.Fprintf(p.stdout, "the snapshot stays until you delete it: bfsd snapshot delete %s\n", order.Undo)
 	if end.Free == 0 {
 		fmt.Fprintln(p.stdout, "the file system is full; once you have checked the files, bfsd status names the snapshots to delete")
@@ -95,7 +94,27 @@ func reportRestore(p *process, end *fsstate.DescribeSnapshotsResult) error {
 	return nil
 }
 
+// spaceAdvice says what gives a waiting restore space. Deleting snapshots frees nothing for live files.
+func spaceAdvice(r *fsstate.DescribeSnapshotsResult) string {
+	if r.TooLarge {
+		return "remove other files, or enlarge the file system: bfsd resize."
+	}
+	advice := "make room on the replicas' disks, which must hold the copies too, or enlarge the file system if it is used twice over: bfsd resize."
+	if r.Order.To == "" {
+		advice += fmt.Sprintf(" Or give up the replaced files for ever: bfsd snapshot delete --dry-run %s says what that frees; add the other snapshots after %s.", r.Order.Undo, r.Order.Snapshot)
+	}
+	return advice
+}
+
+func undoCommand(o fsstate.RestoreOrder) string {
+	return restoreCommand(fsstate.RestoreOrder{Snapshot: o.Undo, Path: cmp.Or(o.To, o.Path)})
+}
+
 func cancelRestore(p *process, o *operator.Operator) error {
+	before, err := o.DescribeSnapshots()
+	if err != nil {
+		return err
+	}
 	if err := o.CommandSnapshots(func(_ *fsstate.GetSnapshotsResult, command *fsstate.SnapshotCommand) error {
 		command.Cancel = true
 		return nil
@@ -106,12 +125,12 @@ func cancelRestore(p *process, o *operator.Operator) error {
 	if err != nil {
 		return err
 	}
-	if last.Progress.State != fsstate.RestoreCancelled {
+	if !before.Progress.State.Running() || last.Progress.State != fsstate.RestoreCancelled {
 		fmt.Fprintln(p.stdout, "no restore was running")
 		return nil
 	}
-	fmt.Fprintf(p.stdout, "%s has stopped after %s\nfiles may be missing or half restored; those from before it are in the snapshot %s\n",
-		restoreCommand(last.Order), progressWords(last.Progress), last.Order.Undo)
+	fmt.Fprintf(p.stdout, "%s has stopped after %s\nfiles may be missing, and one half restored and closed to users; to undo it: %s\n",
+		restoreCommand(last.Order), progressWords(last.Progress), undoCommand(last.Order))
 	return nil
 }
 

@@ -3,8 +3,10 @@ package snapshots
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"bfsd/fsstate"
 )
@@ -189,9 +191,18 @@ func (s *side) directory(ino uint64) string {
 	if parent == ino {
 		s.dirs[ino] = ""
 	} else if names := s.namesIn(parent, ino); names != nil {
-		s.dirs[ino] = s.directory(parent) + "/" + names[0].name
+		s.dirs[ino] = shortened(s.directory(parent)+"/"+names[0].name, ino)
 	}
 	return s.dirs[ino]
+}
+
+// shortened cuts the path of a directory that is longer than programs can use. Otherwise a chain of directories would take memory and output
+// by the square of its length.
+func shortened(path string, ino uint64) string {
+	if len(path) <= fsstate.PathMax {
+		return path
+	}
+	return fmt.Sprintf("%s/…inode-%d", path[:strings.LastIndexByte(path[:fsstate.PathMax/2], '/')], ino)
 }
 
 // paths returns the sorted paths of some names.

@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"path"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -279,5 +280,18 @@ func (h *history) weigh() {
 		if w.Frees(fewest) < w.Frees(names) || bits.OnesCount(set) < len(fewest) && w.Frees(choice(set)) >= w.Frees(names) {
 			h.Fatalf("%s are not the fewest that free as much as %s", fewest, names)
 		}
+	}
+}
+
+func TestPathsOfAVeryDeepTreeAreShortened(t *testing.T) {
+	f := newFiles(t, fsstate.Config{Rules: fsstate.RulesNewest})
+	f.order(fsstate.SnapshotOrder{Create: "s"})
+	dir := f.lookup("/")
+	for range 1000 {
+		dir = must[*fsstate.CreateResult](f, &fsstate.Mkdir{Dir: dir, Name: strings.Repeat("n", fsstate.NameMax)}).Object
+	}
+	changes, err := Diff(Of(f.fs.Snapshot()), "s", "")
+	if len(slices.Compact(changes)) != 1000 || slices.ContainsFunc(changes, func(c Change) bool { return len(c.Path) > 2*fsstate.PathMax }) {
+		t.Errorf("%d different changes, or long paths: %v", len(changes), err)
 	}
 }
