@@ -3,9 +3,12 @@ package replica
 import (
 	"encoding/hex"
 	"errors"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
+	"bfsd/replica/peers"
 	"bfsd/replica/store"
 	"bfsd/replica/wire"
 )
@@ -26,13 +29,29 @@ type mends struct {
 	node *Node
 	stop <-chan struct{} // closed when the replica stops
 	turn lock            // one fetches at a time: answers do not say which question they are for
+	from *peers.Table    // by index in node.peers
 
 	mu      sync.Mutex
 	waiting map[wire.Digest]*mend
-	missing time.Time // since when no page could be had; zero: the last one came
-	queued  bool      // the worker will write damaged pages again, because of
-	key     []byte    // this one, if it is known
+	missing map[wire.Digest]absence // of the pages that could not be had lately
+	queued  bool                    // the worker will write damaged pages again, because of
+	key     []byte                  // this one, if it is known
 	why     error
+}
+
+// absence is the first and the last try to get a page that failed.
+type absence struct{ since, last time.Time }
+
+// patient notes that a page could not be had, and reports whether that has lasted less than mendPatience. Nobody says when the disk gives a
+// page again, so an outage is over once nobody has missed the page for that long. The caller holds mu.
+func (m *mends) patient(digest wire.Digest, now time.Time) bool {
+	maps.DeleteFunc(m.missing, func(_ wire.Digest, o absence) bool { return now.Sub(o.last) > mendPatience })
+	o, known := m.missing[digest]
+	if !known {
+		o.since = now
+	}
+	m.missing[digest] = absence{o.since, now}
+	return now.Sub(o.since) <= mendPatience
 }
 
 // mend is a tree node that is being fetched.
@@ -71,12 +90,9 @@ func (m *mends) Mend(key []byte, digest wire.Digest, why error) (node []byte, ag
 	w.node, w.again = m.fetch(key, digest, w.heard)
 	m.turn.Unlock()
 	m.mu.Lock()
-	switch {
-	case w.node != nil:
-		m.missing = time.Time{}
-	case m.missing.IsZero():
-		m.missing = time.Now()
-	case time.Since(m.missing) > mendPatience:
+	if w.node != nil {
+		delete(m.missing, digest)
+	} else if !m.patient(digest, time.Now()) {
 		w.again = false
 	}
 	delete(m.waiting, digest)
@@ -87,47 +103,70 @@ func (m *mends) Mend(key []byte, digest wire.Digest, why error) (node []byte, ag
 	return w.node, w.again
 }
 
-// fetch asks one replica after the other for a node. If one of them did not answer, it is worth another try.
+// fetch asks one replica after the other for a node, those last that have failed lately. If one of them did not answer, it is worth another try.
 func (m *mends) fetch(key []byte, digest wire.Digest, heard <-chan wire.Message) (node []byte, again bool) {
 	n := m.node
-	for _, to := range n.peers {
-		stable, whole := n.driver.states.Newest()
-		root, path := stable.At.Root, []wire.Digest{digest}
-		if whole { // else the answer names a state that the other one has
-			path = n.cached.Path(stable.State, key)
+	clock := func() int64 { return int64(time.Since(n.started)) }
+	for asked := make([]bool, len(n.peers)); slices.Contains(asked, false); {
+		began := clock()
+		i, _ := m.from.Choose(began, 0, func(i int) bool { return !asked[i] })
+		asked[i] = true
+		node, err := m.ask(n.peers[i], key, digest, heard)
+		switch {
+		case node != nil:
+			m.from.Took(i, clock()-began, int64(mendTry/10), clock())
+			return node, false
+		case errors.Is(err, errStopped):
+			return nil, false
 		}
-		n.send(to, wire.Encode(&wire.Fetch{Replica: n.self, Root: root, Digests: path}))
-		late := time.After(mendTry)
-		for asked := true; asked; {
-			select {
-			case answer := <-heard:
-				switch a := answer.(type) {
-				case *wire.Data:
-					for _, node := range a.Nodes {
-						if wire.ResultDigest(node) == digest {
-							return node, false
-						}
-					}
-					if a.Replica == wire.ReplicaID(to.ID) && a.Root == root && (len(a.Nodes) == 0 || wire.ResultDigest(a.Nodes[0]) == root) {
-						asked = false // else it answers a state transfer
-					}
-				case *wire.MetaData:
-					if a.Replica == wire.ReplicaID(to.ID) && a.Root == root && a.Stable.Root != root { // its state is newer, and may still have the node
-						root = a.Stable.Root
-						// The root tells the answer from one to a state transfer (transfer.Download).
-						n.send(to, wire.Encode(&wire.Fetch{Replica: n.self, Root: root, Digests: []wire.Digest{root, digest}}))
-					}
-				}
-			case <-late:
-				asked, again = false, true
-			case <-m.stop:
-				return nil, false
-			case <-n.done:
-				return nil, false
-			}
-		}
+		m.from.Strike(i, clock())
+		again = again || err != nil
 	}
 	return nil, again
+}
+
+var errLate, errStopped = errors.New("no answer in time"), errors.New("the replica stops")
+
+// ask asks one replica for a node. Both results are nil if it says that it has none.
+func (m *mends) ask(to wire.Principal, key []byte, digest wire.Digest, heard <-chan wire.Message) ([]byte, error) {
+	n := m.node
+	stable, whole := n.driver.states.Newest()
+	root, path := stable.At.Root, []wire.Digest{digest}
+	if whole { // else the answer names a state that the other one has
+		path = n.cached.Path(stable.State, key)
+	}
+	n.send(to, wire.Encode(&wire.Fetch{Replica: n.self, Root: root, Digests: path}))
+	for late := time.After(mendTry); ; {
+		select {
+		case answer := <-heard:
+			switch a := answer.(type) {
+			case *wire.Data:
+				ours := a.Replica == wire.ReplicaID(to.ID) && a.Root == root
+				for i, node := range a.Nodes {
+					d := wire.ResultDigest(node)
+					if d == digest {
+						return node, nil
+					}
+					ours = ours && slices.Contains(path, d) && (i > 0 || d == root) // else it is for another page, or for a state transfer
+				}
+				if ours {
+					return nil, nil
+				}
+			case *wire.MetaData:
+				if a.Replica == wire.ReplicaID(to.ID) && a.Root == root && a.Stable.Root != root { // its state is newer, and may still have the node
+					// The root tells the answer from one to a state transfer (transfer.Download).
+					root, path = a.Stable.Root, []wire.Digest{a.Stable.Root, digest}
+					n.send(to, wire.Encode(&wire.Fetch{Replica: n.self, Root: root, Digests: path}))
+				}
+			}
+		case <-late:
+			return nil, errLate
+		case <-m.stop:
+			return nil, errStopped
+		case <-n.done:
+			return nil, errStopped
+		}
+	}
 }
 
 // deliver passes an answer to those who wait for one. It runs on the link's reader goroutine.

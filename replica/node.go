@@ -21,6 +21,7 @@ import (
 	"bfsd/replica/inbox"
 	"bfsd/replica/observe"
 	"bfsd/replica/pbft"
+	"bfsd/replica/peers"
 	"bfsd/replica/promise"
 	"bfsd/replica/store"
 	"bfsd/replica/transfer"
@@ -144,7 +145,7 @@ func Open(o Options) (*Node, error) {
 	if n.clock == nil {
 		n.clock = time.Now
 	}
-	n.mends = mends{node: n, turn: make(lock, 1), waiting: map[wire.Digest]*mend{}}
+	n.mends = mends{node: n, turn: make(lock, 1), from: peers.New(o.Cluster.N() - 1), waiting: map[wire.Digest]*mend{}, missing: map[wire.Digest]absence{}}
 	n.spare.patience = cmp.Or(o.ReadPatience, readPatience)
 	n.keys.ring = o.Keys
 	n.keys.service, _ = o.Service.(KeyedService)
