@@ -60,12 +60,20 @@ func (s *kvService) Replies(yield func(c wire.ClientID, slot wire.Slot, number u
 
 // Load implements replica.Service.
 func (s *kvService) Load(pairs replica.Pairs) error {
+	return s.LoadStored(func(func(key, summary []byte) error) error { return nil }, pairs)
+}
+
+// LoadStored implements replica.CachedService.
+func (s *kvService) LoadStored(summaries, pairs replica.Pairs) error {
 	fresh := s.tree.Successor()
+	if err := summaries(func(key, summary []byte) error { return fresh.PutSummary(tree.ParseKey(key), summary) }); err != nil {
+		return err
+	}
 	err := pairs(func(key, value []byte) error {
 		if len(key) != tree.KeyLen || len(value) <= partPad || len(value) > tree.ValueMax {
 			return fmt.Errorf("loading a pair: a key of %d bytes with a value of %d", len(key), len(value))
 		}
-		fresh.Put(tree.ParseKey(key), value)
+		fresh.PutStored(tree.ParseKey(key), value)
 		return nil
 	})
 	if err == nil {
@@ -90,10 +98,14 @@ func (s *kvService) Rollback(to replica.Snapshot) {
 	s.reload()
 }
 
-// Restore implements replica.Service. It checks the nodes again, to catch a transfer that lets a forged one pass.
+// Restore implements replica.Service.
 func (s *kvService) Restore(root wire.Digest, fetch transfer.Fetch, kept func(uint64), each func(key, value []byte) error) error {
-	defer s.reload()
-	return s.tree.Restore(root, func(more []tree.Digest) (nodes []tree.Node, err error) {
+	return s.RestoreSince(nil, root, fetch, kept, each)
+}
+
+// checked checks the nodes again, to catch a transfer that lets a forged one pass.
+func checked(fetch transfer.Fetch) func(more []tree.Digest) ([]tree.Node, error) {
+	return func(more []tree.Digest) (nodes []tree.Node, err error) {
 		wanted := make([]wire.Digest, len(more))
 		for i, d := range more {
 			wanted[i] = d
@@ -106,7 +118,7 @@ func (s *kvService) Restore(root wire.Digest, fetch transfer.Fetch, kept func(ui
 			nodes = append(nodes, tree.Node{Digest: n.Digest, Encoding: n.Encoding})
 		}
 		return nodes, err
-	}, kept, encodingKeys(each))
+	}
 }
 
 func encodingKeys(emit func(key, value []byte) error) func(tree.Key, []byte) error {

@@ -99,7 +99,7 @@ func (h *host) run(ctx context.Context) {
 	node, err := replica.Open(replica.Options{
 		Cluster: h.w.cluster, Keys: h.keys, Service: h.w.service(), StoreDir: "/store", StoreFS: fs, Listener: door, Dial: h.dialer(p),
 		Log: h.w.log(p.ctx, h.keys.Self()), Metrics: metrics, Clock: func() time.Time { return time.Now().Add(time.Duration(h.skew.Load())) },
-		Stop: p.ctx.Done(), ReadPatience: h.wait,
+		Stop: p.ctx.Done(), ReadPatience: h.wait, PageMemory: 1, // every stored page leaves memory
 		Fatal: func(reason string) {
 			h.w.tracef("replica %d stops: %s", h.id, reason)
 			p.die(false, 100, rand.New(rand.NewPCG(0, 0)))
