@@ -18,6 +18,9 @@ type Snapshot struct {
 	h     *hasher          // for Node
 }
 
+// givenMax bounds Snapshot.given, whose entries take some 100 bytes.
+const givenMax = 1 << 16
+
 func newSnapshot(root *node, pages *PageCache) *Snapshot {
 	s := &Snapshot{pages: pages}
 	s.root.Store(root)
@@ -51,8 +54,8 @@ func (s *Snapshot) Release() {
 }
 
 // Node returns the encoding of the node with digest d; false if the snapshot has none. A peer that restores asks from the root
-// downwards, so it is enough to remember the children of nodes that were returned. Only a peer that asks several servers for
-// different parts makes each of them index the whole snapshot, at 9 bytes a node.
+// downwards, so for a few changes it is enough to remember the children of nodes that were returned. A peer that asks for more, or asks
+// several servers for different parts, makes each of them index the whole snapshot, at 9 bytes a node.
 func (s *Snapshot) Node(d Digest) ([]byte, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -67,7 +70,7 @@ func (s *Snapshot) Node(d Digest) ([]byte, bool) {
 	if n == nil {
 		return nil, false
 	}
-	if n.kind == inner && s.all == nil {
+	if n.kind == inner && s.all == nil && len(s.given) < givenMax {
 		n.childDigests(s.h, func(_ int, d Digest) { s.given[d] = n })
 	}
 	return n.appendEncoding(make([]byte, 0, n.encodedLen()), Reader{root, s.pages}), true
@@ -85,6 +88,7 @@ func (s *Snapshot) lookup(h *hasher, root *node, d Digest) *node {
 	}
 	if s.all == nil {
 		s.all = newIndex(h, root)
+		s.given = map[Digest]*node{}
 	}
 	return s.all.find(h, d)
 }
