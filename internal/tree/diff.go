@@ -29,12 +29,23 @@ func (c *PageCache) pairs(n *node, values bool, yield func(k Key, val []byte) bo
 	r.Keys(Key{}, Key{}.last(0), func(k Key) bool { return yield(k, nil) })
 }
 
-// changed emits the change of a pair. Nil stands for a missing pair, because no stored value is nil.
-func (d *differ) changed(k Key, before, after []byte) error {
-	if before != nil && after != nil && bytes.Equal(before, after) {
-		return nil
+// same reports whether a key that two subtrees have keeps its value. It reads an old page only if neither length nor digests tell.
+func (d *differ) same(a, b *node, k Key, after []byte) (same bool) {
+	old, fresh := a.leaf(k), b.leaf(k)
+	switch {
+	case old == fresh:
+		return true
+	case old.kind != paged && fresh.kind != paged:
+	case old.kind != fresh.kind || old.size != fresh.size:
+		return false
+	case old.state.Load() == hashed:
+		return old.digest == rootDigest(fresh)
 	}
-	return d.emit(k, after)
+	d.each(old, true, func(at Key, before []byte) bool {
+		same = at == k && bytes.Equal(before, after)
+		return at != k
+	})
+	return same
 }
 
 // nodes emits the difference between two subtrees, either of which may be nil.
@@ -46,12 +57,8 @@ func (d *differ) nodes(a, b *node) error {
 		return d.all(b, true, d.emit)
 	case b == nil:
 		return d.all(a, false, d.emit)
-	case a.kind == paged && b.kind == paged && a.key == b.key && a.state.Load() == hashed && b.state.Load() == hashed:
-		return d.all(b, true, d.emit) // they differ, so the old page need not be read
-	case a.kind != inner:
-		return d.leaf(a, b, func(k Key, leaf, other []byte) error { return d.changed(k, leaf, other) })
-	case b.kind != inner:
-		return d.leaf(b, a, func(k Key, leaf, other []byte) error { return d.changed(k, other, leaf) })
+	case a.kind != inner || b.kind != inner:
+		return d.merge(a, b)
 	}
 	return d.inners(a, b)
 }
@@ -106,32 +113,41 @@ func (d *differ) inners(a, b *node) error {
 	return nil
 }
 
-// leaf merges the pairs of a leaf with those of any other subtree.
-func (d *differ) leaf(leaf, other *node, emit func(k Key, leaf, other []byte) error) error {
-	var ps []pair
-	d.each(leaf, true, func(k Key, val []byte) bool {
+// merge emits the difference between two subtrees of which one at least is a leaf. Of the old one it needs only the keys: a large file that is
+// emptied becomes a leaf.
+func (d *differ) merge(a, b *node) error {
+	both := func(k Key, val []byte) error {
+		if d.same(a, b, k, val) {
+			return nil
+		}
+		return d.emit(k, val)
+	}
+	leaf, other, leafIsNew := a, b, a.kind == inner
+	if leafIsNew {
+		leaf, other = b, a
+	}
+	var ps []pair // old ones have no values, as removals do
+	d.each(leaf, leafIsNew, func(k Key, val []byte) bool {
 		ps = append(ps, pair{k, val})
 		return true
 	})
-	err := d.all(other, true, func(k Key, val []byte) error {
-		for len(ps) > 0 && ps[0].key.Compare(k) < 0 {
-			if err := emit(ps[0].key, ps[0].val, nil); err != nil {
+	err := d.all(other, !leafIsNew, func(k Key, val []byte) error {
+		for ; len(ps) > 0 && ps[0].key.Compare(k) < 0; ps = ps[1:] {
+			if err := d.emit(ps[0].key, ps[0].val); err != nil {
 				return err
 			}
-			ps = ps[1:]
 		}
-		if len(ps) > 0 && ps[0].key == k {
-			p := ps[0]
-			ps = ps[1:]
-			return emit(k, p.val, val)
+		if len(ps) == 0 || ps[0].key != k {
+			return d.emit(k, val)
 		}
-		return emit(k, nil, val)
+		if leafIsNew {
+			val = ps[0].val
+		}
+		ps = ps[1:]
+		return both(k, val)
 	})
-	for _, p := range ps {
-		if err != nil {
-			return err
-		}
-		err = emit(p.key, p.val, nil)
+	for ; len(ps) > 0 && err == nil; ps = ps[1:] {
+		err = d.emit(ps[0].key, ps[0].val)
 	}
 	return err
 }

@@ -35,7 +35,7 @@ const (
 func (s *Store) spillDir() string { return s.fs.PathJoin(s.dir, spillName) }
 
 // Checkpoint replaces the checkpoint atomically by a newer one. diff emits the pages that changed since the stored one,
-// in key order, with a nil value for a deleted page; if wholly is set, it emits all pages instead. summaries may be nil; it is called
+// in key order, with a nil value for a deleted page (all keys must then have one length); if wholly is set, it emits all pages instead. summaries may be nil; it is called
 // after diff. After an error or a crash the older checkpoint remains. Records of batches up to meta.Seq are deleted, and all but
 // the newest record of batch 0.
 func (s *Store) Checkpoint(meta Meta, wholly bool, diff func(emit func(key, value []byte) error) error, summaries Summaries) error {
@@ -56,6 +56,9 @@ func (s *Store) Checkpoint(meta Meta, wholly bool, diff func(emit func(key, valu
 	}
 	if err == nil && summaries != nil {
 		err = p.summarize(meta, summaries)
+	}
+	if err == nil {
+		err = p.closeGap()
 	}
 	markStable := func(synced bool) error {
 		return s.high.update(synced, func(m *mark) { m.stable = max(m.stable, meta.Seq) })
@@ -115,6 +118,7 @@ type pageWriter struct {
 	size  int    // of what is held; then of what is in the current table
 	total uint64 // of everything
 	last  []byte // key
+	gone  gap
 
 	tables []string // finished, or being written
 	writer *sstable.Writer
@@ -146,6 +150,7 @@ func (r *run) add(g page) (cut bool) {
 type page struct {
 	key   []byte // with its prefix
 	value []byte // nil: the page is gone
+	end   []byte // if set, so are all pages up to this key
 }
 
 func (p *pageWriter) large() bool { return len(p.tables) > 0 }
@@ -156,11 +161,54 @@ func (p *pageWriter) add(key, value []byte) error {
 		return fmt.Errorf("page %x comes after page %x", key, p.last[1:])
 	}
 	p.last, p.total = k, p.total+uint64(len(key)+len(value))
-	if p.large() {
-		return p.write(page{k, value})
+	if value == nil && bytes.Equal(k, p.gone.end) {
+		increment(p.gone.end)
+		p.gone.pages++
+		return nil
 	}
-	p.held = append(p.held, page{k, slices.Clone(value)})
-	if p.size += len(k) + len(value); p.size < p.store.spillAt {
+	if err := p.closeGap(); err != nil {
+		return err
+	}
+	if value == nil {
+		p.gone = gap{k, bytes.Clone(k), 1}
+		increment(p.gone.end)
+		return nil
+	}
+	return p.put(page{key: k, value: value})
+}
+
+// gap is the last deleted pages, whose keys are consecutive.
+type gap struct {
+	first, end []byte
+	pages      int
+}
+
+// gapLeast is how many consecutive pages are deleted as a range. So a large file needs no tombstone for each page, and Pebble drops its tables
+// unread. Many short ranges would slow every read.
+const gapLeast = 256
+
+// closeGap deletes the pages of the gap. It must come before the next page, and after the last.
+func (p *pageWriter) closeGap() error {
+	g := p.gone
+	if p.gone = (gap{}); g.pages >= gapLeast {
+		return p.put(page{key: g.first, end: g.end})
+	}
+	for range g.pages {
+		if err := p.put(page{key: bytes.Clone(g.first)}); err != nil {
+			return err
+		}
+		increment(g.first)
+	}
+	return nil
+}
+
+// put holds a page or writes it. Its value is valid during the call.
+func (p *pageWriter) put(g page) error {
+	if p.large() {
+		return p.write(g)
+	}
+	p.held = append(p.held, page{g.key, slices.Clone(g.value), g.end})
+	if p.size += len(g.key) + len(g.value); p.size < p.store.spillAt {
 		return nil
 	}
 	if err := p.begin(); err != nil {
@@ -230,7 +278,10 @@ func (p *pageWriter) write(g page) error {
 		}
 	}
 	p.size += len(g.key) + len(g.value)
-	if g.value == nil {
+	switch {
+	case g.end != nil:
+		return p.writer.DeleteRange(g.key, g.end)
+	case g.value == nil:
 		return p.writer.Delete(g.key)
 	}
 	return p.writer.Set(g.key, g.value)
@@ -245,9 +296,12 @@ func (p *pageWriter) fill(b *pebble.Batch, meta Meta) error {
 	}
 	for _, g := range p.held {
 		var err error
-		if g.value == nil {
+		switch {
+		case g.end != nil:
+			err = b.DeleteRange(g.key, g.end, nil)
+		case g.value == nil:
 			err = b.Delete(g.key, nil)
-		} else {
+		default:
 			err = b.Set(g.key, g.value, nil)
 		}
 		if err != nil {
@@ -268,10 +322,7 @@ func (p *pageWriter) ingest(meta Meta) error {
 		return errors.Join(err, p.abandon())
 	}
 	if p.replaces != 0 {
-		span := pebble.KeyRange{Start: []byte{p.replaces}, End: []byte{prefixSummary + 1}}
-		if err = p.store.readableBeside(span); err == nil {
-			_, err = p.store.db.IngestAndExcise(context.Background(), p.tables, nil, nil, span)
-		}
+		err = p.store.replace(pebble.KeyRange{Start: []byte{p.replaces}, End: []byte{prefixSummary + 1}}, p.tables)
 	} else {
 		err = p.store.db.Ingest(context.Background(), p.tables)
 	}

@@ -43,20 +43,53 @@ func (s *Store) Rewrite(key []byte, why error, pages func(from, to []byte, emit 
 	if err == nil {
 		err = p.end()
 	}
-	if err == nil {
-		err = s.readableBeside(span)
-	}
-	switch {
-	case err != nil:
-	case p.total == 0:
-		err = s.db.Excise(context.Background(), span)
-	default:
-		_, err = s.db.IngestAndExcise(context.Background(), p.tables, nil, nil, span)
+	if err == nil && p.total == 0 {
+		err = s.replace(span, nil)
+	} else if err == nil {
+		err = s.replace(span, p.tables)
 	}
 	if err = errors.Join(err, p.abandon()); err != nil {
 		return 0, fmt.Errorf("writing damaged pages again: %w", err)
 	}
 	return p.total, nil
+}
+
+// replace replaces the pages and summaries in a span by those of some tables. Pebble may drop other pairs with them (readableBeside), also if a
+// read fails only when it looks itself. A store that has lost votes so is condemned.
+func (s *Store) replace(span pebble.KeyRange, tables []string) error {
+	before, err := s.keysBeforePages()
+	if err == nil {
+		err = s.readableBeside(span)
+	}
+	switch {
+	case err != nil:
+		return err
+	case tables == nil:
+		err = s.db.Excise(context.Background(), span)
+	default:
+		_, err = s.db.IngestAndExcise(context.Background(), tables, nil, nil, span)
+	}
+	if err != nil {
+		return err
+	}
+	after, err := s.keysBeforePages()
+	if err == nil && slices.ContainsFunc(before, func(key string) bool { _, kept := slices.BinarySearch(after, key); return !kept }) {
+		err = errors.New("a read has failed while pages were replaced, and the database has dropped records of the log")
+		s.faults.condemn(err)
+	}
+	return err
+}
+
+// keysBeforePages returns the keys of the votes, and those that stand alone among them. Only a checkpoint deletes any.
+func (s *Store) keysBeforePages() (keys []string, err error) {
+	iter, err := s.db.NewIter(&pebble.IterOptions{LowerBound: []byte{prefixEnd}, UpperBound: []byte{prefixState}})
+	if err != nil {
+		return nil, err
+	}
+	for ok := iter.First(); ok; ok = iter.Next() {
+		keys = append(keys, string(iter.Key()))
+	}
+	return keys, iter.Close()
 }
 
 // damaged returns the first and last key of what is to be written again; nil if that has happened.
@@ -75,6 +108,9 @@ func (s *Store) damaged(key []byte, why error) (from, to []byte, err error) {
 				continue
 			}
 			first, last := s.unreadablePart(file, t.Smallest.UserKey, t.Largest.UserKey)
+			if first != nil && first[0] >= prefixSummary && bytes.Equal(from, to) && from != nil && from[0] == prefixState {
+				from, to = nil, nil // the page is not what is damaged
+			}
 			if first != nil && (from == nil || bytes.Compare(first, from) < 0) {
 				from = first
 			}
@@ -218,17 +254,33 @@ func (s *Store) Condemn(why error) {
 	}
 }
 
-// Scrub reads pages of the checkpoint from a key on, about so many bytes.
+// Scrub reads pages of the checkpoint from a key on, about so many bytes, and their summaries.
 func (s *Store) Scrub(from []byte, size int) error {
-	iter, err := s.db.NewIter(&pebble.IterOptions{LowerBound: append([]byte{prefixState}, from...), UpperBound: []byte{prefixState + 1}})
-	if err == nil {
-		for ok := iter.First(); ok && size > 0; ok = iter.Next() {
-			size -= len(iter.Key()) + len(iter.Value())
+	end := []byte{prefixSummary + 1}
+	err := s.readThrough(append([]byte{prefixState}, from...), []byte{prefixState + 1}, func(key, value []byte) bool {
+		if size <= 0 {
+			end = append([]byte{prefixSummary}, key[1:]...)
+			return false
 		}
-		err = iter.Close()
+		size -= len(key) + len(value)
+		return true
+	})
+	if err == nil {
+		err = s.readThrough(append([]byte{prefixSummary}, from...), end, func(_, _ []byte) bool { return true })
 	}
 	if err != nil {
 		return fmt.Errorf("reading pages of the state: %w", err)
 	}
 	return nil
+}
+
+// readThrough calls yield for the pairs from one key up to another, until it returns false.
+func (s *Store) readThrough(from, end []byte, yield func(key, value []byte) bool) error {
+	iter, err := s.db.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: end})
+	if err != nil {
+		return err
+	}
+	for ok := iter.First(); ok && yield(iter.Key(), iter.Value()); ok = iter.Next() {
+	}
+	return iter.Close()
 }
