@@ -64,6 +64,21 @@ func (c *Core) persist(seq wire.Seq, record func() []byte, out *Effects) {
 	}
 }
 
+// persistBatch is persist for a record that batchRecord makes. b may be nil.
+func (c *Core) persistBatch(seq wire.Seq, b *batch, record func() []byte, out *Effects) {
+	if c.cfg.Volatile {
+		return
+	}
+	p := Persist{Seq: seq}
+	for i := 0; b != nil && !b.logged && i < len(b.requests); i++ {
+		if r := b.requests[i]; len(r.Pages().Digests) > 0 {
+			p.Paged = append(p.Paged, r)
+		}
+	}
+	p.Record = record()
+	out.add(p)
+}
+
 func record(kind byte, v any, size int) []byte { return wire.MarshalKind(kind, v, size) }
 
 func acceptRecord(e wire.PreparedEntry, b *batch) []byte {

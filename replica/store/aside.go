@@ -150,7 +150,8 @@ func Readable(o Options, dir string) error {
 	if err != nil {
 		return err
 	}
-	for _, prefix := range []byte{prefixBeginning, prefixRecord, prefixState} {
+	err = s.Pages(func(_, _ []byte) error { return nil })
+	for _, prefix := range []byte{prefixBeginning, prefixRecord} {
 		err = errors.Join(err, s.scan(prefix, "the store in "+dir, func(_, _ []byte) error { return nil }))
 	}
 	return errors.Join(err, s.Serve(), s.Close())

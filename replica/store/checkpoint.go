@@ -1,16 +1,12 @@
 package store
 
 import (
-	"bufio"
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/sstable"
-	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"bfsd/replica/wire"
 )
@@ -39,54 +35,140 @@ func (s *Store) spillDir() string { return s.fs.PathJoin(s.dir, spillName) }
 // after diff. After an error or a crash the older checkpoint remains. Records of batches up to meta.Seq are deleted, and all but
 // the newest record of batch 0.
 func (s *Store) Checkpoint(meta Meta, wholly bool, diff func(emit func(key, value []byte) error) error, summaries Summaries) error {
-	p := &pageWriter{store: s, prefix: prefixState}
-	if wholly {
-		p.replaces = prefixState
+	if err := s.checkpoint(meta, wholly, diff, summaries); err != nil {
+		return fmt.Errorf("writing the checkpoint of batch %d: %w", meta.Seq, err)
 	}
-	err := s.versions.keep(s)
-	if err == nil {
-		err = diff(p.add)
-	}
-	if err == nil && meta.Size == 0 { // a transfer does not know the size before; a start only needs it to show its progress
-		var before Meta
-		if !wholly {
-			before, _, err = s.Meta()
+	// A repair stores the same checkpoint again, and the version that was kept of it is the damaged one.
+	return s.DropVersions(func(of wire.Seq) bool { return of != meta.Seq })
+}
+
+func (s *Store) checkpoint(meta Meta, wholly bool, diff func(emit func(key, value []byte) error) error, summaries Summaries) (err error) {
+	c := change{pages: &pageWriter{store: s, prefix: prefixState}, places: s.newPlacer()}
+	committing := false
+	defer func() {
+		if err == nil || !committing { // else nobody knows which blocks the database names, so all stay in use
+			c.places.close(err == nil)
 		}
-		meta.Size = before.Size + p.total
+		err = errors.Join(err, c.pages.abandon(), c.places.out.abandon())
+	}()
+	if err := s.versions.keep(s); err != nil {
+		return err
 	}
-	if err == nil && summaries != nil {
-		err = p.summarize(meta, summaries)
+	if err := c.gather(&meta, wholly, diff, summaries); err != nil {
+		return err
 	}
-	if err == nil {
-		err = p.closeGap()
-	}
-	markStable := func(synced bool) error {
-		return s.high.update(synced, func(m *mark) { m.stable = max(m.stable, meta.Seq) })
-	}
-	switch {
-	case err != nil:
-		err = errors.Join(err, p.abandon())
-	case p.large():
-		err = p.ingest(meta)
-		if err == nil { // Pebble may put the tables into a log file of their own, whose loss only the mark reveals
-			err = markStable(true)
+	committing = true
+	large, logged := c.pages.large() || c.places.out.large(), s.blocks.takeLogged(meta.Seq)
+	markStable := func() error { return s.high.update(large, func(m *mark) { m.stable = max(m.stable, meta.Seq) }) }
+	if large {
+		if err = c.ingest(meta); err == nil { // Pebble may put the tables into a log file of their own, whose loss only the mark reveals
+			err = markStable()
 		}
 		if err == nil {
 			err = s.dropRecords(meta, nil)
 		}
-	default:
-		err = s.dropRecords(meta, func(b *pebble.Batch) error { return p.fill(b, meta) })
-		if err == nil {
-			err = markStable(false)
+	} else if err = s.dropRecords(meta, func(b *pebble.Batch) error { return c.fill(b, meta) }); err == nil {
+		err = markStable()
+	}
+	if err == nil && c.places.freed { // a power cut must not bring back a checkpoint whose blocks have been used again
+		err = s.harden()
+	}
+	if err == nil {
+		s.blocks.mark(&s.blocks.logged, false, logged...)
+	}
+	return err
+}
+
+// change is a checkpoint that is being written.
+type change struct {
+	pages  *pageWriter // those in the database, and the summaries
+	places *placer
+}
+
+// gather takes the pages and summaries of a checkpoint, and sets its size if that is not known.
+func (c change) gather(meta *Meta, wholly bool, diff func(emit func(key, value []byte) error) error, summaries Summaries) (err error) {
+	s, emit := c.pages.store, c.pages.add
+	if wholly {
+		c.pages.replaces, c.places.after, c.places.freed = prefixState, nil, len(c.places.before) > 0
+	}
+	if s.blocks.on.Load() {
+		emit = func(key, value []byte) error {
+			rest, err := c.places.replace(key, value)
+			if err != nil || rest == nil && wholly {
+				return err
+			}
+			return c.pages.add(key, rest)
+		}
+		if !wholly {
+			if c.places.old, err = s.db.NewIter(&pebble.IterOptions{LowerBound: []byte{prefixPlace}, UpperBound: []byte{prefixPlace + 1}}); err != nil {
+				return err
+			}
+			c.places.old.First()
 		}
 	}
-	if err == nil { // a repair stores the same checkpoint again, and the version that was kept of it is the damaged one
-		err = s.DropVersions(func(of wire.Seq) bool { return of != meta.Seq })
+	if err := diff(emit); err != nil {
+		return err
+	}
+	if meta.Size == 0 { // a transfer does not know the size before; a start only needs it to show its progress
+		var before Meta
+		if !wholly {
+			if before, _, err = s.Meta(); err != nil {
+				return err
+			}
+		}
+		meta.Size = before.Size + c.pages.total + c.places.total
+	}
+	if summaries != nil {
+		if err := c.pages.summarize(*meta, summaries); err != nil {
+			return err
+		}
+	}
+	return errors.Join(c.pages.closeGap(), c.places.finish())
+}
+
+// replaced returns the keys of which the checkpoint replaces all. Its Start is nil if there are none.
+func (c change) replaced() pebble.KeyRange {
+	switch c.pages.replaces {
+	case prefixState:
+		return pebble.KeyRange{Start: []byte{prefixState}, End: []byte{prefixPlace + 1}}
+	case prefixSummary:
+		return pebble.KeyRange{Start: []byte{prefixSummary}, End: []byte{prefixSummary + 1}}
+	}
+	return pebble.KeyRange{}
+}
+
+// describe calls set for the checkpoint's bitmap and metadata, in key order.
+func (c change) describe(meta Meta, set func(key, value []byte) error) error {
+	return errors.Join(c.places.eachChunk(set), set([]byte{prefixMeta}, encodeMeta(meta)), set([]byte{prefixSize}, encodeSize(meta)))
+}
+
+// fill adds a small checkpoint to a batch.
+func (c change) fill(b *pebble.Batch, meta Meta) (err error) {
+	if span := c.replaced(); span.Start != nil {
+		err = b.DeleteRange(span.Start, span.End, nil)
+	}
+	return errors.Join(err, c.pages.fill(b), c.places.out.fill(b), c.describe(meta, func(key, value []byte) error { return b.Set(key, value, nil) }))
+}
+
+// ingest adds a large checkpoint's tables to the database. The metadata get a table of their own: a table spanning them and the pages
+// would overlap the log's records in the memtable and force a flush.
+func (c change) ingest(meta Meta) error {
+	p, places := c.pages, c.places.out
+	err := errors.Join(p.spill(), places.spill(), p.end(), places.end())
+	if err == nil {
+		err = p.begin()
+	}
+	if err == nil {
+		err = errors.Join(c.describe(meta, p.writer.Set), p.end())
 	}
 	if err != nil {
-		return fmt.Errorf("writing the checkpoint of batch %d: %w", meta.Seq, err)
+		return err
 	}
-	return nil
+	tables := slices.Concat(p.tables, places.tables)
+	if span := c.replaced(); span.Start != nil {
+		return p.store.replace(span, tables)
+	}
+	return p.store.db.Ingest(context.Background(), tables)
 }
 
 // dropRecords deletes the records that a checkpoint makes obsolete, in the same batch as the changes made by fill.
@@ -107,266 +189,3 @@ func (s *Store) dropRecords(meta Meta, fill func(*pebble.Batch) error) error {
 	}
 	return s.write(b, pebble.Sync)
 }
-
-// pageWriter collects the pages of a checkpoint in memory, and moves to tables when there are many.
-type pageWriter struct {
-	store    *Store
-	prefix   byte // of the keys that come
-	replaces byte // the first prefix of which the checkpoint replaces everything, with those after it; 0: none
-
-	held  []page
-	size  int    // of what is held; then of what is in the current table
-	total uint64 // of everything
-	last  []byte // key
-	gone  gap
-
-	tables []string // finished, or being written
-	writer *sstable.Writer
-	run    run
-}
-
-// run is the last keys that were written to tables, as far as they are consecutive.
-type run struct {
-	next []byte // the key that would continue it
-	size int    // bytes
-}
-
-// add notes a page, and reports whether a long run begins or ends before it.
-func (r *run) add(g page) (cut bool) {
-	long := r.size > runLeast
-	if !bytes.Equal(g.key, r.next) {
-		r.size = 0
-	}
-	r.size += len(g.value)
-	r.next = append(r.next[:0], g.key...)
-	for i := len(r.next) - 1; i >= 0; i-- {
-		if r.next[i]++; r.next[i] != 0 {
-			break
-		}
-	}
-	return long != (r.size > runLeast)
-}
-
-type page struct {
-	key   []byte // with its prefix
-	value []byte // nil: the page is gone
-	end   []byte // if set, so are all pages up to this key
-}
-
-func (p *pageWriter) large() bool { return len(p.tables) > 0 }
-
-func (p *pageWriter) add(key, value []byte) error {
-	k := append([]byte{p.prefix}, key...)
-	if bytes.Compare(k, p.last) <= 0 { // a table needs them in order; who breaks that must hear of it with few pages, too
-		return fmt.Errorf("page %x comes after page %x", key, p.last[1:])
-	}
-	p.last, p.total = k, p.total+uint64(len(key)+len(value))
-	if value == nil && bytes.Equal(k, p.gone.end) {
-		increment(p.gone.end)
-		p.gone.pages++
-		return nil
-	}
-	if err := p.closeGap(); err != nil {
-		return err
-	}
-	if value == nil {
-		p.gone = gap{k, bytes.Clone(k), 1}
-		increment(p.gone.end)
-		return nil
-	}
-	return p.put(page{key: k, value: value})
-}
-
-// gap is the last deleted pages, whose keys are consecutive.
-type gap struct {
-	first, end []byte
-	pages      int
-}
-
-// gapLeast is how many consecutive pages are deleted as a range. So a large file needs no tombstone for each page, and Pebble drops its tables
-// unread. Many short ranges would slow every read.
-const gapLeast = 256
-
-// closeGap deletes the pages of the gap. It must come before the next page, and after the last.
-func (p *pageWriter) closeGap() error {
-	g := p.gone
-	if p.gone = (gap{}); g.pages >= gapLeast {
-		return p.put(page{key: g.first, end: g.end})
-	}
-	for range g.pages {
-		if err := p.put(page{key: bytes.Clone(g.first)}); err != nil {
-			return err
-		}
-		increment(g.first)
-	}
-	return nil
-}
-
-// put holds a page or writes it. Its value is valid during the call.
-func (p *pageWriter) put(g page) error {
-	if p.large() {
-		return p.write(g)
-	}
-	p.held = append(p.held, page{g.key, slices.Clone(g.value), g.end})
-	if p.size += len(g.key) + len(g.value); p.size < p.store.spillAt {
-		return nil
-	}
-	if err := p.begin(); err != nil {
-		return err
-	}
-	for _, held := range p.held {
-		if err := p.write(held); err != nil {
-			return err
-		}
-	}
-	p.held = nil
-	return nil
-}
-
-// summarize adds the summaries of a checkpoint's pages.
-func (p *pageWriter) summarize(meta Meta, summaries Summaries) error {
-	before, _, err := p.store.Meta()
-	if err != nil {
-		return err
-	}
-	known, err := p.store.summarized(before)
-	if err != nil {
-		return err
-	}
-	all := p.replaces != 0 || !known
-	if all && p.replaces == 0 {
-		p.replaces = prefixSummary
-	}
-	p.prefix = prefixSummary
-	if err := p.add(nil, summariesOf(meta)); err != nil {
-		return err
-	}
-	return summaries(all, p.add)
-}
-
-func (p *pageWriter) begin() error {
-	if !p.large() {
-		if err := p.store.fs.MkdirAll(p.store.spillDir(), 0o700); err != nil {
-			return err
-		}
-	}
-	path := p.store.fs.PathJoin(p.store.spillDir(), fmt.Sprintf("%06d.sst", len(p.tables)))
-	f, err := p.store.fs.Create(path, vfs.WriteCategoryUnspecified)
-	if err != nil {
-		return err
-	}
-	p.tables, p.size = append(p.tables, path), 0
-	p.writer = sstable.NewWriter(newTableFile(f), p.store.options.MakeWriterOptions(0, p.store.db.TableFormat()))
-	return nil
-}
-
-// end finishes and syncs the current table.
-func (p *pageWriter) end() error {
-	if p.writer == nil {
-		return nil
-	}
-	w := p.writer
-	p.writer = nil
-	return w.Close()
-}
-
-func (p *pageWriter) write(g page) error {
-	// Tables that replace the whole state overlap nothing, so their runs need none of their own.
-	if p.replaces != prefixState && p.run.add(g) || p.size >= tableSize {
-		if err := errors.Join(p.end(), p.begin()); err != nil {
-			return err
-		}
-	}
-	p.size += len(g.key) + len(g.value)
-	switch {
-	case g.end != nil:
-		return p.writer.DeleteRange(g.key, g.end)
-	case g.value == nil:
-		return p.writer.Delete(g.key)
-	}
-	return p.writer.Set(g.key, g.value)
-}
-
-// fill adds a small checkpoint's pages to a batch.
-func (p *pageWriter) fill(b *pebble.Batch, meta Meta) error {
-	if p.replaces != 0 {
-		if err := b.DeleteRange([]byte{p.replaces}, []byte{prefixSummary + 1}, nil); err != nil {
-			return err
-		}
-	}
-	for _, g := range p.held {
-		var err error
-		switch {
-		case g.end != nil:
-			err = b.DeleteRange(g.key, g.end, nil)
-		case g.value == nil:
-			err = b.Delete(g.key, nil)
-		default:
-			err = b.Set(g.key, g.value, nil)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return errors.Join(b.Set([]byte{prefixMeta}, encodeMeta(meta), nil), b.Set([]byte{prefixSize}, encodeSize(meta), nil))
-}
-
-// ingest adds the tables to the database. The metadata get a table of their own: a table spanning them and the pages
-// would overlap the log's records in the memtable and force a flush.
-func (p *pageWriter) ingest(meta Meta) error {
-	err := errors.Join(p.end(), p.begin())
-	if err == nil {
-		err = errors.Join(p.writer.Set([]byte{prefixMeta}, encodeMeta(meta)), p.writer.Set([]byte{prefixSize}, encodeSize(meta)), p.end())
-	}
-	if err != nil {
-		return errors.Join(err, p.abandon())
-	}
-	if p.replaces != 0 {
-		err = p.store.replace(pebble.KeyRange{Start: []byte{p.replaces}, End: []byte{prefixSummary + 1}}, p.tables)
-	} else {
-		err = p.store.db.Ingest(context.Background(), p.tables)
-	}
-	return errors.Join(err, p.abandon())
-}
-
-// abandon removes the spill directory after a failure, or after the database has linked the tables into its own.
-func (p *pageWriter) abandon() error {
-	if !p.large() {
-		return nil
-	}
-	return errors.Join(p.end(), p.store.fs.RemoveAll(p.store.spillDir()))
-}
-
-// tableFile buffers writes to a table. Pebble's own writer (objstorageprovider.NewFileWritable) writes unaligned pieces
-// and leaves the whole table to the final sync, which took a third more time (BenchmarkCheckpoint).
-type tableFile struct {
-	file vfs.File
-	out  *bufio.Writer
-}
-
-const (
-	tableBuffer = 256 << 10 // bytes given to the operating system at a time
-	tableAhead  = 1 << 20   // bytes that it may hold before it is told to write them out
-)
-
-func newTableFile(f vfs.File) *tableFile {
-	f = vfs.NewSyncingFile(f, vfs.SyncingFileOptions{BytesPerSync: tableAhead, NoSyncOnClose: true})
-	return &tableFile{f, bufio.NewWriterSize(f, tableBuffer)}
-}
-
-func (t *tableFile) Write(b []byte) error {
-	_, err := t.out.Write(b)
-	return err
-}
-
-// Finish implements objstorage.Writable. It syncs the file.
-func (t *tableFile) Finish() error {
-	err := t.out.Flush()
-	if err == nil {
-		err = t.file.Sync()
-	}
-	return errors.Join(err, t.file.Close())
-}
-
-// Abort implements objstorage.Writable. The caller removes the file.
-func (t *tableFile) Abort() { _ = t.file.Close() }

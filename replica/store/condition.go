@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -171,6 +172,10 @@ func (s *Store) verify(o Options, found *findings, stable wire.Seq) error {
 	if err != nil {
 		return err
 	}
+	torn, err := s.takeLogsBlocks(stable)
+	if err != nil {
+		return err
+	}
 	lost, kind := "", KindMark
 	switch {
 	case !found.marked:
@@ -187,6 +192,8 @@ func (s *Store) verify(o Options, found *findings, stable wire.Seq) error {
 		lost, kind = "a log file was torn, as by a power cut", KindLog
 	case gap:
 		lost, kind = "the log has a gap: one of its files is gone, or has lost its end", KindLog
+	case torn != "":
+		lost, kind = torn, KindLog
 	case m.doubt && !s.condition.Doubtful():
 		lost, kind = "it was in doubt, and has forgotten why", KindLog
 	}
@@ -231,6 +238,9 @@ func (s *Store) note(c Condition, pairs ...[2][]byte) error {
 		return fmt.Errorf("noting the store's condition: %w", err)
 	}
 	s.condition = c
+	if c.Lost != "" {
+		s.blocks.mark(&s.blocks.logged, false, s.blocks.takeLogged(math.MaxUint64)...)
+	}
 	return nil
 }
 

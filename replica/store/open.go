@@ -35,6 +35,7 @@ func Open(o Options) (*Store, error) {
 		o.FS = unsynced{o.FS}
 	}
 	s := &Store{dir: o.Dir, fs: o.FS, kept: map[byte][]byte{}, spillAt: checkpointMemory, writing: make(chan struct{}, 1)}
+	s.durability, s.rules, s.blocks.log = o.Durability, o.Rules, newBlockLog()
 	s.blockSize = cmp.Or(o.blockSize, 32<<10) // pages have 4 KiB, and are read one after the other
 	s.faults = &faults{log: pebbleLog{log: o.Log}, fs: o.FS, dir: o.Dir, readOnly: o.ReadOnly, mend: o.Damaged}
 	if o.Fatal != nil {
@@ -108,6 +109,11 @@ func (s *Store) open(o Options) error {
 		return fmt.Errorf("%w: of version %d, this bfsd supports them up to version %d; start the release that wrote it", ErrRules, required, o.Rules)
 	}
 	s.required.Store(required)
+	if readable && s.kept[prefixFormat][0] == formatBlocks {
+		if err := s.openBlocks(o.ReadOnly); err != nil {
+			return err
+		}
+	}
 	if !o.ReadOnly {
 		if err := s.fs.RemoveAll(s.spillDir()); err != nil {
 			return fmt.Errorf("removing a checkpoint that was not finished: %w", err)
@@ -135,7 +141,7 @@ func (s *Store) get(key byte) ([]byte, error) {
 // findings describe the directory before anything is changed.
 type findings struct {
 	database bool // Pebble finds a database
-	tables   bool // there are tables, which only a database makes
+	tables   bool // there are tables or blocks, which only a database makes
 	marked   bool // there is a file with a high-water mark
 	markOK   bool // and it can be read
 	whole    bool // both its slots can
@@ -164,7 +170,7 @@ func (s *Store) inspect() (*findings, error) {
 	}
 	condemned := false
 	for _, name := range names {
-		f.tables = f.tables || filepath.Ext(name) == ".sst"
+		f.tables = f.tables || filepath.Ext(name) == ".sst" || name == blocksName
 		f.marked = f.marked || name == markName
 		condemned = condemned || name == condemnedName
 	}
@@ -267,7 +273,7 @@ func (s *Store) readEnds() error {
 	if end := s.kept[prefixEnd]; len(end) == 8 {
 		s.next = binary.BigEndian.Uint64(end)
 	}
-	return s.eachRecord(func(seq wire.Seq, n uint64, _ []byte) error {
+	return s.eachRecord(func(seq wire.Seq, n uint64, _ []byte, _ bool) error {
 		s.next = max(s.next, n+1)
 		if seq == 0 && n >= s.viewRecord {
 			s.viewRecord = n

@@ -21,10 +21,34 @@ var ErrNotPages = errors.New("more than pages of the state may be damaged")
 // beginnings of keys. If the damage may concern more than pages, Rewrite changes nothing and returns ErrNotPages. It returns how many
 // bytes the pages have.
 func (s *Store) Rewrite(key []byte, why error, pages func(from, to []byte, emit func(key, value []byte) error) error) (wrote uint64, err error) {
+	var bad *blockError
+	if errors.As(why, &bad) {
+		key = bad.key
+	}
+	if bad != nil || key != nil && damagedFile(why) == "" && s.hasPlace(key) {
+		return s.mendBlocks(key, pages)
+	}
 	from, to, err := s.damaged(key, why)
 	if from == nil || err != nil {
 		return 0, err
 	}
+	if to[0] == prefixPlace {
+		span := pebble.KeyRange{Start: slices.MaxFunc([][]byte{from, {prefixPlace}}, bytes.Compare), End: append(bytes.Clone(to), 0)}
+		wrote, err = s.placeAgain(&span, func(emit func(key, value []byte) error) error { return pages(span.Start[1:], to[1:], emit) })
+		if err != nil || from[0] == prefixPlace {
+			return wrote, err
+		}
+		to = []byte{prefixSummary}
+	}
+	more, err := s.rewriteTable(from, to, pages)
+	return wrote + more, err
+}
+
+// pageSource emits the pages of the stored checkpoint from one key to another, as Rewrite describes.
+type pageSource = func(from, to []byte, emit func(key, value []byte) error) error
+
+// rewriteTable writes the pages that the database has from one of its keys to another again.
+func (s *Store) rewriteTable(from, to []byte, pages pageSource) (wrote uint64, err error) {
 	p := &pageWriter{store: s, prefix: prefixState}
 	span := pebble.KeyRange{Start: from, End: append(bytes.Clone(to), 0)}
 	if to[0] >= prefixSummary { // without all of them there are none; the next checkpoint writes them
@@ -38,7 +62,12 @@ func (s *Store) Rewrite(key []byte, why error, pages func(from, to []byte, emit 
 	}
 	err = p.begin()
 	if err == nil && from[0] == prefixState {
-		err = pages(from[1:], to[1:], p.add)
+		err = pages(from[1:], to[1:], func(key, value []byte) error {
+			if len(value) == blockSize && s.hasPlace(key) {
+				return nil
+			}
+			return p.add(key, value)
+		})
 	}
 	if err == nil {
 		err = p.end()
@@ -254,25 +283,29 @@ func (s *Store) Condemn(why error) {
 	}
 }
 
-// Scrub reads pages of the checkpoint from a key on, about so many bytes, and their summaries.
+// Scrub reads pages of the checkpoint from a key on: about so many bytes of those in the database, as many of those in blocks, and their summaries.
 func (s *Store) Scrub(from []byte, size int) error {
-	end := []byte{prefixSummary + 1}
-	err := s.readThrough(append([]byte{prefixState}, from...), []byte{prefixState + 1}, func(key, value []byte) bool {
-		if size <= 0 {
-			end = append([]byte{prefixSummary}, key[1:]...)
-			return false
+	upTo := func(most int) func(key, value []byte) bool {
+		return func(key, value []byte) bool {
+			most -= len(key) + len(value)
+			return most > 0
 		}
-		size -= len(key) + len(value)
-		return true
-	})
+	}
+	err := s.readThrough(append([]byte{prefixState}, from...), []byte{prefixState + 1}, upTo(size))
 	if err == nil {
-		err = s.readThrough(append([]byte{prefixSummary}, from...), end, func(_, _ []byte) bool { return true })
+		err = s.readThrough(append([]byte{prefixSummary}, from...), []byte{prefixSummary + 1}, upTo(size/summaryPart+1))
+	}
+	if err == nil {
+		err = s.scanBlocks(from, nil, upTo(size))
 	}
 	if err != nil {
 		return fmt.Errorf("reading pages of the state: %w", err)
 	}
 	return nil
 }
+
+// summaryPart is less than how many times a page is longer than its summary.
+const summaryPart = 16
 
 // readThrough calls yield for the pairs from one key up to another, until it returns false.
 func (s *Store) readThrough(from, end []byte, yield func(key, value []byte) bool) error {

@@ -12,17 +12,28 @@ import (
 var ErrRules = errors.New("its group uses newer rules")
 
 // Require durably records the version of the service's rules that builds must support to open this store. Builds
-// without such versions see an unknown format and refuse it as well.
+// without such versions see an unknown format and refuse it as well. With the caller's own version, no earlier build can open the store any more,
+// and it begins to use blocks.
 func (s *Store) Require(rules uint32) error {
 	if rules <= s.required.Load() {
 		return nil
 	}
 	value := binary.BigEndian.AppendUint32([]byte{format}, rules)
+	begins := !s.blocks.on.Load() && s.rules > 0 && rules >= s.rules
+	if begins || s.blocks.on.Load() {
+		value[0] = formatBlocks
+	}
 	if err := s.change(func(b *pebble.Batch) error { return b.Set([]byte{prefixFormat}, value, nil) }); err != nil {
 		return fmt.Errorf("recording the rules that the store needs: %w", err)
 	}
 	s.required.Store(rules)
-	return nil
+	if !begins {
+		return nil
+	}
+	if err := s.harden(); err != nil {
+		return fmt.Errorf("recording the rules that the store needs: %w", err)
+	}
+	return s.openBlocks(false)
 }
 
 // Required returns the recorded version; 0: none.
@@ -31,7 +42,7 @@ func (s *Store) Required() uint32 { return s.required.Load() }
 // readFormat decodes the value of prefixFormat; false if the format is not this build's.
 func readFormat(b []byte) (required uint32, ok bool) {
 	switch {
-	case len(b) == 0 || b[0] != format:
+	case len(b) == 0 || b[0] != format && b[0] != formatBlocks:
 		return 0, false
 	case len(b) == 1:
 		return 0, true

@@ -43,22 +43,26 @@ type Options struct {
 // Store is the durable storage of one replica. Three goroutines may use it concurrently: one for Append and Cut, one
 // for Commit, and one for Checkpoint and Settle.
 type Store struct {
-	dir       string
-	fs        vfs.FS
-	db        *pebble.DB
-	options   *pebble.Options
-	spillAt   int // bytes of changes that a checkpoint keeps in memory
-	blockSize int // of tables
-	high      *highWater
-	faults    *faults
-	condition Condition
-	found     *findings       // by Open, before it changed anything
-	kept      map[byte][]byte // what Open found under the keys that stand alone
-	required  atomic.Uint32   // see Require
+	dir        string
+	durability Durability
+	rules      uint32 // Options.Rules
+	blocks     blocks
+	fs         vfs.FS
+	db         *pebble.DB
+	options    *pebble.Options
+	spillAt    int // bytes of changes that a checkpoint keeps in memory
+	blockSize  int // of tables
+	high       *highWater
+	faults     *faults
+	condition  Condition
+	found      *findings       // by Open, before it changed anything
+	kept       map[byte][]byte // what Open found under the keys that stand alone
+	required   atomic.Uint32   // see Require
 
 	batch *pebble.Batch
-	next  uint64    // the next record's place in the log
-	view  wire.View // the highest view that a record in the batch, or an earlier one, is about
+	runs  []loggedRun // of the batch
+	next  uint64      // the next record's place in the log
+	view  wire.View   // the highest view that a record in the batch, or an earlier one, is about
 
 	viewRecord uint64        // the place of the newest record of batch 0 that was appended
 	viewKept   atomic.Uint64 // the place of the newest one that is durable: older ones are superfluous
@@ -79,7 +83,7 @@ type Meta struct {
 	Size        uint64 // about how many bytes the pages have, for showing progress; 0: not known
 }
 
-// No key comes after the pages and their summaries. Otherwise each memtable would span them, and a checkpoint that replaces all pages
+// No key comes after the pages, their summaries and their places. Otherwise each memtable would span them, and a checkpoint that replaces all pages
 // would cancel the writing of its table.
 const (
 	prefixBeginning = 'b'
@@ -88,17 +92,22 @@ const (
 	prefixEnd       = 'e'
 	prefixFormat    = 'f'
 	prefixIdentity  = 'i'
+	prefixBitmap    = 'l'
 	prefixMeta      = 'm'
 	prefixSize      = 'n'
 	prefixOwner     = 'o'
 	prefixRecord    = 'r'
 	prefixState     = 's'
 	prefixSummary   = 't'
+	prefixPlace     = 'u'
 )
 
 // format is the version of the encoding of log records and pages. Raise it with every change to either: a replica that
 // cannot read its votes must not continue as if it had sent none.
-const format = 2
+const (
+	format       = 2
+	formatBlocks = 3 // format, and whole pages may lie in blocks
+)
 
 // databaseFormat is Pebble's format. It is fixed instead of FormatNewest, because opening a store raises its format for
 // good, and earlier releases cannot open it after that. A library update alone must not cause this.
@@ -106,10 +115,14 @@ const databaseFormat = pebble.FormatValueSeparation
 
 // Append adds a copy of a record to the current group.
 func (s *Store) Append(seq wire.Seq, record []byte) error {
+	return s.append(seq, recordKey(seq, s.next), record)
+}
+
+func (s *Store) append(seq wire.Seq, key, record []byte) error {
 	if s.batch == nil {
 		s.batch = s.db.NewBatch()
 	}
-	if err := s.batch.Set(recordKey(seq, s.next), record, nil); err != nil {
+	if err := s.batch.Set(key, record, nil); err != nil {
 		return fmt.Errorf("adding a record of batch %d to the log: %w", seq, err)
 	}
 	if seq == 0 {
@@ -131,10 +144,17 @@ type Group struct {
 	viewRecord uint64 // of Store, when the group was cut
 	next       uint64
 	view       wire.View
+	runs       []loggedRun
 }
 
 // Size is about how many bytes the group takes in memory.
-func (g *Group) Size() int { return g.batch.Len() }
+func (g *Group) Size() int {
+	size := g.batch.Len()
+	for _, run := range g.runs {
+		size += len(run.pages)
+	}
+	return size
+}
 
 // Cut ends the current group and returns it; nil if it is empty. Groups must be committed in the order in which they
 // were cut, on any goroutine.
@@ -145,13 +165,17 @@ func (s *Store) Cut() (*Group, error) {
 	if err := s.batch.Set([]byte{prefixEnd}, binary.BigEndian.AppendUint64(nil, s.next), nil); err != nil {
 		return nil, fmt.Errorf("ending a group of records: %w", err)
 	}
-	g := &Group{s.batch, s.viewRecord, s.next, s.view}
-	s.batch = nil
+	g := &Group{s.batch, s.viewRecord, s.next, s.view, s.runs}
+	s.batch, s.runs = nil, nil
 	return g, nil
 }
 
-// Commit makes groups as durable as the setting promises, with one sync. The groups must not be used again.
+// Commit makes groups as durable as the setting promises, with one sync, and one before it if they have pages. The groups must not be used
+// again.
 func (s *Store) Commit(groups ...*Group) error {
+	if err := s.writeRuns(groups); err != nil {
+		return fmt.Errorf("writing the log: %w", err)
+	}
 	for i, g := range groups {
 		// The write-ahead log is sequential, so syncing the last group syncs all.
 		how := pebble.NoSync
@@ -160,6 +184,9 @@ func (s *Store) Commit(groups ...*Group) error {
 		}
 		if err := errors.Join(s.write(g.batch, how), g.batch.Close()); err != nil {
 			return fmt.Errorf("writing the log: %w", err)
+		}
+		for _, run := range g.runs {
+			s.blocks.offer(run)
 		}
 	}
 	if len(groups) == 0 {
@@ -245,11 +272,6 @@ func (s *Store) Meta() (meta Meta, ok bool, err error) {
 	return meta, true, nil
 }
 
-// Pages calls yield for each page of the checkpoint, in key order. The slices are valid only during the call.
-func (s *Store) Pages(yield func(key, value []byte) error) error {
-	return s.scan(prefixState, "the checkpoint's pages", func(key, value []byte) error { return yield(key[1:], value) })
-}
-
 // Records returns the log's records in the order of writing, without those made obsolete by the checkpoint.
 func (s *Store) Records() ([][]byte, error) {
 	meta, _, err := s.Meta()
@@ -261,10 +283,18 @@ func (s *Store) Records() ([][]byte, error) {
 		data []byte
 	}
 	var records []record
-	err = s.eachRecord(func(seq wire.Seq, n uint64, data []byte) error {
-		if seq == 0 || seq > meta.Seq {
-			records = append(records, record{n, slices.Clone(data)})
+	err = s.eachRecord(func(seq wire.Seq, n uint64, data []byte, paged bool) (err error) {
+		switch {
+		case seq != 0 && seq <= meta.Seq:
+			return nil
+		case !paged:
+			data = slices.Clone(data)
+		default:
+			if data, err = s.blocks.readPaged(seq, data, func(loggedRun) {}); err != nil {
+				return s.unreadable(fmt.Errorf("reading the log: %w", err))
+			}
 		}
+		records = append(records, record{n, data})
 		return nil
 	})
 	if err != nil {
@@ -296,10 +326,10 @@ func (s *Store) Close() error {
 		s.batch.Close()
 		s.batch = nil
 	}
-	err := s.DropVersions(func(wire.Seq) bool { return false })
+	err := s.dropVersions(func(wire.Seq) bool { return false })
 	s.closing.Lock()
 	s.closed = true
-	err = errors.Join(err, s.db.Close())
+	err = errors.Join(err, s.db.Close(), s.blocks.close())
 	s.closing.Unlock()
 	if s.high != nil {
 		err = errors.Join(err, s.high.close())
@@ -307,12 +337,13 @@ func (s *Store) Close() error {
 	return err
 }
 
-func (s *Store) eachRecord(yield func(seq wire.Seq, n uint64, data []byte) error) error {
+func (s *Store) eachRecord(yield func(seq wire.Seq, n uint64, data []byte, paged bool) error) error {
 	return s.scan(prefixRecord, "the log", func(key, value []byte) error {
-		if len(key) != 17 {
+		paged := len(key) == 18 && key[17] == pagedMark
+		if len(key) != 17 && !paged {
 			return s.unreadable(fmt.Errorf("reading the log: a key of %d bytes, want 17", len(key)))
 		}
-		return yield(wire.Seq(binary.BigEndian.Uint64(key[1:])), binary.BigEndian.Uint64(key[9:]), value)
+		return yield(wire.Seq(binary.BigEndian.Uint64(key[1:])), binary.BigEndian.Uint64(key[9:]), value, paged)
 	})
 }
 
@@ -334,7 +365,7 @@ func (s *Store) scan(prefix byte, what string, yield func(key, value []byte) err
 }
 
 func recordKey(seq wire.Seq, n uint64) []byte {
-	key := make([]byte, 0, 17)
+	key := make([]byte, 0, 18)
 	key = append(key, prefixRecord)
 	key = binary.BigEndian.AppendUint64(key, uint64(seq))
 	return binary.BigEndian.AppendUint64(key, n)

@@ -228,7 +228,7 @@ func TestAStoreOfAnotherFormatIsRefused(t *testing.T) {
 		spoil   func(s *Store) error
 		damaged bool
 	}{
-		{"a later one", 3, func(s *Store) error { return s.db.Set([]byte{prefixFormat}, []byte{format + 1}, pebble.Sync) }, false},
+		{"a later one", 3, func(s *Store) error { return s.db.Set([]byte{prefixFormat}, []byte{formatBlocks + 1}, pebble.Sync) }, false},
 		{"an earlier one", 3, func(s *Store) error { return s.db.Set([]byte{prefixFormat}, []byte{format - 1}, pebble.Sync) }, false},
 		{"one from before there were several", 3, func(s *Store) error { return s.db.Delete([]byte{prefixFormat}, pebble.Sync) }, false},
 		{"the same, empty", 0, func(s *Store) error { return s.db.Delete([]byte{prefixFormat}, pebble.Sync) }, false},

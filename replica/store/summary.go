@@ -47,7 +47,7 @@ func (s *Store) EachSummary(yield func(key, summary []byte) error) error {
 // seekFrom is how many pages in a row it takes to pass them by a search instead of one by one.
 const seekFrom = 16
 
-// Unsummarized is Pages without those that EachSummary tells of.
+// Unsummarized is Pages without those that EachSummary tells of, in any order.
 func (s *Store) Unsummarized(yield func(key, value []byte) error) error {
 	meta, _, err := s.Meta()
 	if err != nil {
@@ -93,7 +93,25 @@ func (s *Store) Unsummarized(yield func(key, value []byte) error) error {
 	if err := errors.Join(pages.Error(), summaries.Error()); err != nil {
 		return s.unreadable(fmt.Errorf("reading the checkpoint's pages: %w", err))
 	}
-	return nil
+	return s.unsummarizedBlocks(summaries, yield)
+}
+
+// unsummarizedBlocks is Unsummarized for the pages in blocks.
+func (s *Store) unsummarizedBlocks(summaries *pebble.Iterator, yield func(key, value []byte) error) (refused error) {
+	summaries.First()
+	err := s.scanBlocks(nil, func(key []byte) bool {
+		for summaries.Valid() && bytes.Compare(summaries.Key()[1:], key) < 0 {
+			summaries.Next()
+		}
+		return summaries.Error() == nil && (!summaries.Valid() || !bytes.Equal(summaries.Key()[1:], key))
+	}, func(key, page []byte) bool {
+		refused = yield(key, page)
+		return refused == nil
+	})
+	if err = errors.Join(err, summaries.Error()); err != nil {
+		return s.unreadable(fmt.Errorf("reading the checkpoint's pages: %w", err))
+	}
+	return refused
 }
 
 // increment makes a key the next one of its length.

@@ -2,7 +2,7 @@ package store
 
 // Usage is a store's disk usage and write volume.
 type Usage struct {
-	Bytes uint64 // of the disk, now: log, tables, and what is being rewritten
+	Bytes uint64 // of the disk, now: log, tables, blocks, and what is being rewritten
 	Log   uint64 // of these, the write-ahead log
 	Free  uint64 // what the file system has left for us; 0 if it does not tell
 
@@ -27,6 +27,8 @@ func (s *Store) Usage() Usage {
 		Written: m.WAL.BytesWritten + tables.TableBytesIngested + tables.TableBytesFlushed + tables.TableBytesCompacted +
 			tables.BlobBytesFlushed + tables.BlobBytesCompacted,
 	}
+	paged := s.blocks.written.Load()
+	u.Bytes, u.Given, u.Written = u.Bytes+s.blocks.bytes(), u.Given+paged, u.Written+paged
 	if disk, err := s.fs.GetDiskUsage(s.dir); err == nil { // not every file system knows
 		u.Free = disk.AvailBytes
 	}

@@ -22,8 +22,14 @@ type versions struct {
 type version struct {
 	of      wire.Seq
 	pages   *pebble.Snapshot
+	space   *space
 	readers int
 	dropped bool
+}
+
+func (v *version) close() error {
+	v.space.release(v)
+	return v.pages.Close()
 }
 
 // KeepVersions makes the store keep the pages of earlier checkpoints until DropVersions. It comes before the first Checkpoint.
@@ -41,13 +47,20 @@ func (v *versions) keep(s *Store) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if last := len(v.kept) - 1; last < 0 || v.kept[last].of != meta.Seq { // a transfer that failed has kept it already
-		v.kept = append(v.kept, &version{of: meta.Seq, pages: s.db.NewSnapshot()})
+		v.kept = append(v.kept, &version{of: meta.Seq, pages: s.db.NewSnapshot(), space: &s.blocks.space})
+		s.blocks.keep(v.kept[last+1])
 	}
 	return nil
 }
 
-// DropVersions drops the earlier checkpoints for which needed returns false.
+// DropVersions drops the earlier checkpoints for which needed returns false. It is for the goroutine that writes checkpoints.
 func (s *Store) DropVersions(needed func(wire.Seq) bool) error {
+	err := s.dropVersions(needed)
+	s.blocks.trim()
+	return err
+}
+
+func (s *Store) dropVersions(needed func(wire.Seq) bool) error {
 	v := &s.versions
 	v.mu.Lock()
 	var idle []*version
@@ -63,7 +76,7 @@ func (s *Store) DropVersions(needed func(wire.Seq) bool) error {
 	v.mu.Unlock()
 	var errs []error
 	for _, old := range idle {
-		errs = append(errs, old.pages.Close())
+		errs = append(errs, old.close())
 	}
 	return errors.Join(errs...)
 }
@@ -107,12 +120,12 @@ func (v *versions) unuse(old *version) error {
 	if !last {
 		return nil
 	}
-	return old.pages.Close()
+	return old.close()
 }
 
 // PagesOf calls yield for the pages of a checkpoint from one key to another, both included, in key order, until it returns false.
 // Version 0 is the stored checkpoint; older is the kept one before, 0 if there is none. If the first page is missing, there may be no
-// pages at all. It is safe on any goroutine until Close.
+// pages at all, and those that lie elsewhere than the first one are left out. It is safe on any goroutine until Close.
 func (s *Store) PagesOf(version uint64, from, to []byte, yield func(key, value []byte) bool) (older uint64, err error) {
 	var source pebble.Reader = s.db
 	of := wire.Seq(math.MaxUint64)
@@ -123,6 +136,11 @@ func (s *Store) PagesOf(version uint64, from, to []byte, yield func(key, value [
 		}
 		source, of = old.pages, old.of
 		defer func() { err = errors.Join(err, s.versions.unuse(old)) }()
+	}
+	if found, err := s.blockPagesOf(source, from, to, yield); err != nil {
+		return 0, fmt.Errorf("reading pages of the state: %w", err)
+	} else if found {
+		return uint64(s.versions.older(of)), nil
 	}
 	first := append([]byte{prefixState}, from...)
 	options := &pebble.IterOptions{LowerBound: first, UpperBound: append(append([]byte{prefixState}, to...), 0)}

@@ -101,8 +101,9 @@ func (w *world) call(ctx context.Context, c *client.Client, o sim.Operation) {
 	}
 	began := time.Now()
 	o.Invoked = tick()
-	result, err := c.Invoke(ctx, o.Op, o.ReadOnly)
-	o.Returned, o.Result, o.Done = tick(), result, err == nil
+	// With labels, whatever they say, the end of a large operation goes to the store's blocks, as a file's pages do.
+	outcome, err := c.Call(ctx, client.Operation{Op: o.Op, ReadOnly: o.ReadOnly, Labels: make([]byte, len(o.Op)/wire.PageSize*wire.LabelSize)})
+	o.Returned, o.Result, o.Done = tick(), outcome.Result, err == nil
 	if err != nil && ctx.Err() == nil {
 		w.failf("client %d: %.40q: %v", o.Client, o.Op, err)
 	}

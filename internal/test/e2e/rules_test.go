@@ -19,8 +19,8 @@ import (
 // able to serve in a group with their replicas.
 var releases = map[string]string{
 	"ee8dc4c": "another build of bfsd wrote it",
-	"22e4d6d": "start the release that wrote it",
-	"542be88": "start the release that wrote it",
+	"22e4d6d": "another build of bfsd wrote it",
+	"542be88": "another build of bfsd wrote it",
 }
 
 // releasedCluster is a cluster made by a release, or a copy of the one in BFSD_RELEASED_COMMIT.

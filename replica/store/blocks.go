@@ -1,0 +1,212 @@
+package store
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"os"
+	"sync/atomic"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"golang.org/x/sys/unix"
+
+	"bfsd/replica/wire"
+)
+
+// Whole pages lie in the blocks of one file, and the database has only their places. A page is written there when its request is logged, and a
+// checkpoint takes the block over (logblocks.go, places.go). A block is synced before anything that names it, and is never changed while
+// something does (space.go). Every read is compared with the checksum in its place.
+//
+// Earlier releases know no blocks, and keep all pages in the database. So a store begins to use blocks when it can no longer go back to them
+// (Require). Pages that the database has by then stay there until they change.
+
+const (
+	blocksName = "blocks"
+	blockSize  = wire.PageSize
+	placeLen   = 8 + 4
+)
+
+// place says where a page lies.
+type place struct {
+	block uint64
+	sum   uint32
+}
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+func sumOf(page []byte) uint32 { return crc32.Checksum(page, castagnoli) }
+
+func (p place) append(b []byte) []byte {
+	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(b, p.block), p.sum)
+}
+
+func parsePlace(b []byte) (p place, ok bool) {
+	if len(b) != placeLen {
+		return p, false
+	}
+	p = place{binary.BigEndian.Uint64(b), binary.BigEndian.Uint32(b[8:])}
+	return p, p.block < chunksMax*chunkBlocks
+}
+
+// blockError says that a block cannot be read as it was written.
+type blockError struct {
+	key   []byte // of its page; nil for one of the log
+	block uint64
+	err   error
+}
+
+func (e *blockError) Error() string {
+	return fmt.Sprintf("block %d of the file %s: %v", e.block, blocksName, e.err)
+}
+
+func (e *blockError) Unwrap() error { return e.err }
+
+var errChanged = errors.New("it has other bytes than were written")
+
+// blocks is the file, and what is free in it.
+type blocks struct {
+	space
+	log    blockLog
+	faults *faults
+	path   string
+
+	file    vfs.File // set before on
+	on      atomic.Bool
+	written atomic.Uint64 // bytes
+}
+
+// openBlocks opens or creates the file, and reads which blocks the checkpoint has. A file that is gone counts as one whose blocks are all bad.
+func (s *Store) openBlocks(readOnly bool) (err error) {
+	b := &s.blocks
+	b.faults, b.path = s.faults, s.fs.PathJoin(s.dir, blocksName)
+	var stored bitmap
+	if err := s.scan(prefixBitmap, "which blocks are in use", func(key, value []byte) error {
+		if !stored.decodeChunk(key, value) {
+			return s.unreadable(fmt.Errorf("reading which blocks are in use: an entry %x of %d bytes", key, len(value)))
+		}
+		return nil
+	}); err != nil {
+		return err
+	}
+	b.commit(stored)
+	var size int64
+	if readOnly {
+		if b.file, err = s.fs.Open(b.path); errors.Is(err, os.ErrNotExist) {
+			b.file, err = vfs.NewMemFile(nil), nil
+		}
+	} else if b.file, err = s.fs.OpenReadWrite(b.path, vfs.WriteCategoryUnspecified); err == nil {
+		err = syncDir(s.fs, s.dir)
+	}
+	if err == nil {
+		size, err = b.size()
+	}
+	if err != nil {
+		return s.found.unread(fmt.Errorf("opening the file %s: %w", blocksName, err))
+	}
+	b.mu.Lock()
+	for first := uint64(0); first*blockSize < uint64(size) && first < chunksMax*chunkBlocks; first += 64 {
+		b.backed.set(first, true, nil) // one of each word is enough
+	}
+	b.mu.Unlock()
+	b.on.Store(true)
+	return nil
+}
+
+func (b *blocks) size() (int64, error) {
+	info, err := b.file.Stat()
+	if err != nil {
+		return 0, err
+	}
+	return info.Size(), nil
+}
+
+// runs calls yield for each run of places whose blocks follow each other, by its indexes, until it fails.
+func runs(places []place, yield func(from, to int) error) error {
+	for from, to := 0, 1; from < len(places); to++ {
+		if to == len(places) || places[to].block != places[to-1].block+1 {
+			if err := yield(from, to); err != nil {
+				return err
+			}
+			from = to
+		}
+	}
+	return nil
+}
+
+// write writes pages to their places. A failure ends the replica, like one of the log.
+func (b *blocks) write(places []place, pages []byte) error {
+	b.written.Add(uint64(len(pages)))
+	return b.vital(runs(places, func(from, to int) error {
+		_, err := b.file.WriteAt(pages[from*blockSize:to*blockSize], int64(places[from].block*blockSize))
+		return err
+	}))
+}
+
+func (b *blocks) sync() error { return b.vital(b.file.SyncData()) }
+
+func (b *blocks) vital(err error) error {
+	if err != nil {
+		b.faults.write(err)
+	}
+	return err
+}
+
+// read fills pages from their places. It returns how many are good before the first bad one, and why that is bad.
+func (b *blocks) read(places []place, pages []byte) (good int, bad *blockError) {
+	_ = runs(places, func(from, to int) error { // bad tells
+		n, err := b.file.ReadAt(pages[from*blockSize:to*blockSize], int64(places[from].block*blockSize))
+		if err != nil && !errors.Is(err, io.EOF) && to-from > 1 { // one bad sector fails the whole read
+			for ; good < to && bad == nil; good++ {
+				if _, bad = b.read(places[good:good+1], pages[good*blockSize:]); bad != nil {
+					return bad
+				}
+			}
+			return nil
+		}
+		for ; good < to; good++ {
+			if (good-from+1)*blockSize > n && err != nil {
+				bad = &blockError{block: places[good].block, err: err}
+			} else if sumOf(pages[good*blockSize:][:blockSize]) != places[good].sum {
+				bad = &blockError{block: places[good].block, err: errChanged}
+			}
+			if bad != nil {
+				return bad
+			}
+		}
+		return nil
+	})
+	return good, bad
+}
+
+// trim gives free blocks back to the host, where its file system can take them. No checkpoint or repair may be in progress.
+func (b *blocks) trim() {
+	if !b.on.Load() {
+		return
+	}
+	for _, e := range b.surplus() {
+		punch(b.file, int64(e.first*blockSize), int64(e.count*blockSize))
+	}
+	b.commit(b.checkpoint())
+}
+
+// bytes returns how much of the disk the file takes.
+func (b *blocks) bytes() uint64 {
+	if !b.on.Load() {
+		return 0
+	}
+	var stat unix.Stat_t
+	if fd := b.file.Fd(); fd != vfs.InvalidFd && unix.Fstat(int(fd), &stat) == nil {
+		return uint64(stat.Blocks) * 512
+	}
+	size, _ := b.size() // a file in memory
+	return uint64(size)
+}
+
+func (b *blocks) close() error {
+	if b.file == nil {
+		return nil
+	}
+	return b.file.Close()
+}

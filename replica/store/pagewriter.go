@@ -1,0 +1,262 @@
+package store
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/sstable"
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// pageWriter collects the pages of a checkpoint in memory, and moves to tables when there are many.
+type pageWriter struct {
+	store    *Store
+	name     string // begins those of its tables
+	prefix   byte   // of the keys that come
+	replaces byte   // the first prefix of which the checkpoint replaces everything; 0: none
+
+	held  []page
+	size  int    // of what is held; then of what is in the current table
+	total uint64 // of everything
+	last  []byte // key
+	gone  gap
+
+	tables []string // finished, or being written
+	writer *sstable.Writer
+	run    run
+}
+
+// run is the last keys that were written to tables, as far as they are consecutive.
+type run struct {
+	next []byte // the key that would continue it
+	size int    // bytes
+}
+
+// add notes a page, and reports whether a long run begins or ends before it.
+func (r *run) add(g page) (cut bool) {
+	long := r.size > runLeast
+	if !bytes.Equal(g.key, r.next) {
+		r.size = 0
+	}
+	r.size += len(g.value)
+	r.next = append(r.next[:0], g.key...)
+	for i := len(r.next) - 1; i >= 0; i-- {
+		if r.next[i]++; r.next[i] != 0 {
+			break
+		}
+	}
+	return long != (r.size > runLeast)
+}
+
+type page struct {
+	key   []byte // with its prefix
+	value []byte // nil: the page is gone
+	end   []byte // if set, so are all pages up to this key
+}
+
+func (p *pageWriter) large() bool { return len(p.tables) > 0 }
+
+func (p *pageWriter) add(key, value []byte) error {
+	k := append([]byte{p.prefix}, key...)
+	if bytes.Compare(k, p.last) <= 0 { // a table needs them in order; who breaks that must hear of it with few pages, too
+		return fmt.Errorf("page %x comes after page %x", key, p.last[1:])
+	}
+	p.last, p.total = k, p.total+uint64(len(key)+len(value))
+	if value == nil && bytes.Equal(k, p.gone.end) {
+		increment(p.gone.end)
+		p.gone.pages++
+		return nil
+	}
+	if err := p.closeGap(); err != nil {
+		return err
+	}
+	if value == nil {
+		p.gone = gap{k, bytes.Clone(k), 1}
+		increment(p.gone.end)
+		return nil
+	}
+	return p.put(page{key: k, value: value})
+}
+
+// gap is the last deleted pages, whose keys are consecutive.
+type gap struct {
+	first, end []byte
+	pages      int
+}
+
+// gapLeast is how many consecutive pages are deleted as a range. So a large file needs no tombstone for each page, and Pebble drops its tables
+// unread. Many short ranges would slow every read.
+const gapLeast = 256
+
+// closeGap deletes the pages of the gap. It must come before the next page, and after the last.
+func (p *pageWriter) closeGap() error {
+	g := p.gone
+	if p.gone = (gap{}); g.pages >= gapLeast {
+		return p.put(page{key: g.first, end: g.end})
+	}
+	for range g.pages {
+		if err := p.put(page{key: bytes.Clone(g.first)}); err != nil {
+			return err
+		}
+		increment(g.first)
+	}
+	return nil
+}
+
+// put holds a page or writes it. Its value is valid during the call.
+func (p *pageWriter) put(g page) error {
+	if p.large() {
+		return p.write(g)
+	}
+	p.held = append(p.held, page{g.key, slices.Clone(g.value), g.end})
+	if p.size += len(g.key) + len(g.value); p.size < p.store.spillAt {
+		return nil
+	}
+	return p.spill()
+}
+
+// spill writes what is held to tables.
+func (p *pageWriter) spill() error {
+	if len(p.held) == 0 {
+		return nil
+	}
+	if err := p.begin(); err != nil {
+		return err
+	}
+	for _, held := range p.held {
+		if err := p.write(held); err != nil {
+			return err
+		}
+	}
+	p.held = nil
+	return nil
+}
+
+// summarize adds the summaries of a checkpoint's pages.
+func (p *pageWriter) summarize(meta Meta, summaries Summaries) error {
+	before, _, err := p.store.Meta()
+	if err != nil {
+		return err
+	}
+	known, err := p.store.summarized(before)
+	if err != nil {
+		return err
+	}
+	all := p.replaces != 0 || !known
+	if all && p.replaces == 0 {
+		p.replaces = prefixSummary
+	}
+	p.prefix = prefixSummary
+	if err := p.add(nil, summariesOf(meta)); err != nil {
+		return err
+	}
+	return summaries(all, p.add)
+}
+
+func (p *pageWriter) begin() error {
+	if !p.large() {
+		if err := p.store.fs.MkdirAll(p.store.spillDir(), 0o700); err != nil {
+			return err
+		}
+	}
+	path := p.store.fs.PathJoin(p.store.spillDir(), fmt.Sprintf("%s%06d.sst", p.name, len(p.tables)))
+	f, err := p.store.fs.Create(path, vfs.WriteCategoryUnspecified)
+	if err != nil {
+		return err
+	}
+	p.tables, p.size = append(p.tables, path), 0
+	p.writer = sstable.NewWriter(newTableFile(f), p.store.options.MakeWriterOptions(0, p.store.db.TableFormat()))
+	return nil
+}
+
+// end finishes and syncs the current table.
+func (p *pageWriter) end() error {
+	if p.writer == nil {
+		return nil
+	}
+	w := p.writer
+	p.writer = nil
+	return w.Close()
+}
+
+func (p *pageWriter) write(g page) error {
+	// Tables that replace the whole state overlap nothing, so their runs need none of their own.
+	if p.replaces != prefixState && p.run.add(g) || p.size >= tableSize {
+		if err := errors.Join(p.end(), p.begin()); err != nil {
+			return err
+		}
+	}
+	p.size += len(g.key) + len(g.value)
+	switch {
+	case g.end != nil:
+		return p.writer.DeleteRange(g.key, g.end)
+	case g.value == nil:
+		return p.writer.Delete(g.key)
+	}
+	return p.writer.Set(g.key, g.value)
+}
+
+// fill adds what is held to a batch.
+func (p *pageWriter) fill(b *pebble.Batch) error {
+	for _, g := range p.held {
+		var err error
+		switch {
+		case g.end != nil:
+			err = b.DeleteRange(g.key, g.end, nil)
+		case g.value == nil:
+			err = b.Delete(g.key, nil)
+		default:
+			err = b.Set(g.key, g.value, nil)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// abandon removes the spill directory after a failure, or after the database has linked the tables into its own.
+func (p *pageWriter) abandon() error {
+	if !p.large() {
+		return nil
+	}
+	return errors.Join(p.end(), p.store.fs.RemoveAll(p.store.spillDir()))
+}
+
+// tableFile buffers writes to a table. Pebble's own writer (objstorageprovider.NewFileWritable) writes unaligned pieces
+// and leaves the whole table to the final sync, which took a third more time (BenchmarkCheckpoint).
+type tableFile struct {
+	file vfs.File
+	out  *bufio.Writer
+}
+
+const (
+	tableBuffer = 256 << 10 // bytes given to the operating system at a time
+	tableAhead  = 1 << 20   // bytes that it may hold before it is told to write them out
+)
+
+func newTableFile(f vfs.File) *tableFile {
+	f = vfs.NewSyncingFile(f, vfs.SyncingFileOptions{BytesPerSync: tableAhead, NoSyncOnClose: true})
+	return &tableFile{f, bufio.NewWriterSize(f, tableBuffer)}
+}
+
+func (t *tableFile) Write(b []byte) error {
+	_, err := t.out.Write(b)
+	return err
+}
+
+// Finish implements objstorage.Writable. It syncs the file.
+func (t *tableFile) Finish() error {
+	err := t.out.Flush()
+	if err == nil {
+		err = t.file.Sync()
+	}
+	return errors.Join(err, t.file.Close())
+}
+
+// Abort implements objstorage.Writable. The caller removes the file.
+func (t *tableFile) Abort() { _ = t.file.Close() }

@@ -1,0 +1,290 @@
+package store
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/cockroachdb/pebble/v2"
+)
+
+// A page of the checkpoint is either in the database or in a block. Its place has a prefix of its own, so that finding the blocks of a removed
+// file reads no page of the database.
+
+// placer puts the whole pages of a checkpoint or a repair into blocks. Until space.commit, its blocks are in use by the write in progress.
+type placer struct {
+	store  *Store
+	out    *pageWriter      // of the places
+	old    *pebble.Iterator // of the stored places; nil: none count
+	before bitmap
+	after  bitmap
+	freed  bool // a block of before is not in after
+
+	queue []place // with their pages in buf, to be written
+	buf   []byte
+	total uint64 // bytes of pages
+}
+
+// placerBuffer is how many pages are written at a time.
+const placerBuffer = 256
+
+// newPlacer begins with the blocks of the stored checkpoint.
+func (s *Store) newPlacer() *placer {
+	stored := s.blocks.checkpoint()
+	return &placer{store: s, out: &pageWriter{store: s, prefix: prefixPlace, name: "places"}, before: stored, after: stored.edit()}
+}
+
+// replace gives a page its place if it is whole, and frees the block that it had. It returns what the database must have under its key.
+func (p *placer) replace(key, value []byte) (rest []byte, err error) {
+	had := p.free(key)
+	if len(value) == blockSize {
+		return nil, p.put(key, value, true)
+	}
+	if had {
+		err = p.out.add(key, nil)
+	}
+	return value, err
+}
+
+// free takes a page's block out of the checkpoint, and reports whether it may have had one. If the place cannot be read, the block stays in use:
+// that costs only its room.
+func (p *placer) free(key []byte) bool {
+	if p.old == nil {
+		return false
+	}
+	k := append([]byte{prefixPlace}, key...)
+	if p.old.Valid() && bytes.Compare(p.old.Key(), k) < 0 {
+		if p.old.Next() && bytes.Compare(p.old.Key(), k) < 0 {
+			p.old.SeekGE(k)
+		}
+	}
+	if !p.old.Valid() || !bytes.Equal(p.old.Key(), k) {
+		return p.old.Error() != nil
+	}
+	if at, ok := parsePlace(p.old.Value()); ok {
+		p.after.set(at.block, false, p.before)
+		p.freed = true
+	}
+	return true
+}
+
+// put gives a page a block: one of the log's that has it, if it may, or a new one.
+func (p *placer) put(key, page []byte, adopt bool) error {
+	b, at := &p.store.blocks, place{sum: sumOf(page)}
+	adopted := false
+	if adopt {
+		at.block, adopted = b.adopt(page, at.sum)
+	}
+	if !adopted {
+		at.block = b.allocate(&b.writing, 1, nil)[0]
+		p.queue, p.buf = append(p.queue, at), append(p.buf, page...)
+	}
+	p.after.set(at.block, true, p.before)
+	if p.total += blockSize; len(p.queue) == placerBuffer {
+		if err := p.flush(); err != nil {
+			return err
+		}
+	}
+	return p.out.add(key, at.append(nil))
+}
+
+func (p *placer) flush() error {
+	err := p.store.blocks.write(p.queue, p.buf)
+	p.queue, p.buf = p.queue[:0], p.buf[:0]
+	return err
+}
+
+// finish makes the blocks durable. With durability os, that includes those of the log.
+func (p *placer) finish() error {
+	err := errors.Join(p.out.closeGap(), p.flush())
+	if err == nil && p.total > 0 {
+		err = p.store.blocks.sync()
+	}
+	return err
+}
+
+// eachChunk calls set for the changed chunks of the bitmap, in key order.
+func (p *placer) eachChunk(set func(key, value []byte) error) (err error) {
+	differing(p.before, p.after, func(i int) { err = errors.Join(err, set(chunkKey(i), p.after.chunk(i).encode())) })
+	return err
+}
+
+// close ends the write. durable says that the database has its places and bitmap.
+func (p *placer) close(durable bool) {
+	if p.old != nil {
+		_ = p.old.Close() // free has dealt with its error
+	}
+	if !durable {
+		p.after = p.before
+	}
+	p.store.blocks.commit(p.after)
+}
+
+// placesAhead is how many blocks are read at a time.
+const placesAhead = 64
+
+// eachBlock calls yield for the pages at an iterator's places, from its position on, until it returns false. Unless wanted is nil, it selects the
+// pages.
+func (s *Store) eachBlock(iter *pebble.Iterator, wanted func(key []byte) bool, yield func(key, page []byte) bool) error {
+	var keys [][]byte
+	var places []place
+	var pages []byte
+	for iter.Valid() {
+		for keys, places = keys[:0], places[:0]; iter.Valid() && len(keys) < placesAhead; iter.Next() {
+			at, ok := parsePlace(iter.Value())
+			if !ok || !s.blocks.on.Load() {
+				return fmt.Errorf("the place of page %x is invalid", iter.Key()[1:])
+			}
+			if wanted == nil || wanted(iter.Key()[1:]) {
+				keys, places = append(keys, bytes.Clone(iter.Key()[1:])), append(places, at)
+			}
+		}
+		if len(pages) < len(places)*blockSize {
+			pages = make([]byte, len(places)*blockSize)
+		}
+		good, bad := s.blocks.read(places, pages)
+		for i := range good {
+			if !yield(keys[i], pages[i*blockSize:][:blockSize]) {
+				return nil
+			}
+		}
+		if bad != nil {
+			bad.key = keys[good]
+			return bad
+		}
+	}
+	return nil
+}
+
+// scanBlocks is eachBlock for the stored checkpoint's pages from a key on.
+func (s *Store) scanBlocks(from []byte, wanted func(key []byte) bool, yield func(key, page []byte) bool) error {
+	iter, err := s.db.NewIter(&pebble.IterOptions{LowerBound: append([]byte{prefixPlace}, from...), UpperBound: []byte{prefixPlace + 1}})
+	if err != nil {
+		return err
+	}
+	iter.First()
+	return errors.Join(s.eachBlock(iter, wanted, yield), iter.Close())
+}
+
+// Pages calls yield for each page of the checkpoint, in key order. The slices are valid only during the call.
+func (s *Store) Pages(yield func(key, value []byte) error) error {
+	small, err := s.db.NewIter(&pebble.IterOptions{LowerBound: []byte{prefixState}, UpperBound: []byte{prefixState + 1}})
+	if err != nil {
+		return s.unreadable(fmt.Errorf("reading the checkpoint's pages: %w", err))
+	}
+	defer small.Close()
+	var refused error
+	upTo := func(key []byte) bool { // nil: to the end
+		for ; refused == nil && small.Valid() && (key == nil || bytes.Compare(small.Key()[1:], key) <= 0); small.Next() {
+			if !bytes.Equal(small.Key()[1:], key) { // a repair may have left it in both
+				refused = yield(small.Key()[1:], small.Value())
+			}
+		}
+		return refused == nil && small.Error() == nil
+	}
+	small.First()
+	if err = s.scanBlocks(nil, nil, func(key, page []byte) bool {
+		if upTo(key) {
+			refused = yield(key, page)
+		}
+		return refused == nil && small.Error() == nil
+	}); err == nil {
+		upTo(nil)
+	}
+	if err = errors.Join(err, small.Error()); err != nil && refused == nil {
+		return s.unreadable(fmt.Errorf("reading the checkpoint's pages: %w", err))
+	}
+	return refused
+}
+
+// blockPagesOf is PagesOf for pages in blocks. found is false if the first one is not in a block.
+func (s *Store) blockPagesOf(source pebble.Reader, from, to []byte, yield func(key, value []byte) bool) (found bool, err error) {
+	if !s.blocks.on.Load() {
+		return false, nil
+	}
+	first := append([]byte{prefixPlace}, from...)
+	iter, err := source.NewIter(&pebble.IterOptions{LowerBound: first, UpperBound: append(append([]byte{prefixPlace}, to...), 0)})
+	if err != nil {
+		return false, err
+	}
+	if found = iter.SeekGEWithLimit(first, append(first, 0)) == pebble.IterValid && bytes.Equal(iter.Key(), first); found {
+		err = s.eachBlock(iter, nil, yield)
+	}
+	return found, errors.Join(err, iter.Close())
+}
+
+// hasPlace reports whether the stored checkpoint has a page in a block.
+func (s *Store) hasPlace(key []byte) bool {
+	if !s.blocks.on.Load() {
+		return false
+	}
+	_, closer, err := s.db.Get(append([]byte{prefixPlace}, key...))
+	return err == nil && closer.Close() == nil
+}
+
+// mendBlocks writes the page with a key to a new block, and those after it whose blocks are bad too. The old blocks are never used again.
+func (s *Store) mendBlocks(key []byte, pages pageSource) (wrote uint64, err error) {
+	bad := [][]byte{key}
+	for looked := 0; looked < placerBuffer; {
+		var e *blockError
+		after := append(bytes.Clone(bad[len(bad)-1]), 0)
+		if !errors.As(s.scanBlocks(after, nil, func(_, _ []byte) bool { looked++; return looked < placesAhead }), &e) {
+			break
+		}
+		bad, looked = append(bad, e.key), looked+1
+	}
+	return s.placeAgain(nil, func(emit func(key, value []byte) error) error {
+		for _, key := range bad {
+			if err := pages(key, key, emit); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// placeAgain writes whole pages of the stored checkpoint to new blocks. Their places replace all those in a span, if one is given.
+func (s *Store) placeAgain(span *pebble.KeyRange, pages func(emit func(key, value []byte) error) error) (wrote uint64, err error) {
+	p, named := s.newPlacer(), false
+	defer func() {
+		p.close(named)
+		err = errors.Join(err, p.out.abandon())
+	}()
+	if err = pages(func(key, value []byte) error {
+		if len(value) != blockSize {
+			return nil
+		}
+		return p.put(key, value, false)
+	}); err == nil {
+		err = p.finish()
+	}
+	if err == nil && (span != nil || p.out.large()) {
+		err = errors.Join(p.out.spill(), p.out.end())
+	}
+	if err != nil {
+		return 0, err
+	}
+	named = true // also after an error
+	if err = s.change(func(b *pebble.Batch) error {
+		return errors.Join(p.eachChunk(func(key, value []byte) error { return b.Set(key, value, nil) }), p.out.fill(b))
+	}); err == nil {
+		err = s.harden() // the bitmap must not be lost while tables name its blocks
+	}
+	switch {
+	case err != nil:
+	case span != nil:
+		err = s.replace(*span, p.out.tables)
+	case p.out.large():
+		err = s.db.Ingest(context.Background(), p.out.tables)
+	}
+	return p.total, err
+}
+
+// harden makes all changes so far outlive a power cut, which with durability os they otherwise need not.
+func (s *Store) harden() error {
+	if s.durability != OS {
+		return nil
+	}
+	return s.db.Flush()
+}

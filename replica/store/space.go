@@ -1,0 +1,152 @@
+package store
+
+import (
+	"math/bits"
+	"sync"
+)
+
+// space knows which blocks are free: those that neither the stored checkpoint, a kept version, a record of the log nor a write in progress
+// names. Only the first of these is stored as a bitmap, in the checkpoint's own commit, so a crash leaks no block. Its methods are safe on any
+// goroutine, and wait for no disk.
+type space struct {
+	mu      sync.Mutex
+	stored  bitmap
+	kept    map[*version]bitmap
+	logged  bitmap
+	writing bitmap // by a checkpoint or a repair, or being given back to the host
+	backed  bitmap // the host may have given them room
+	from    []int  // by chunk: no word before this one has a free block
+}
+
+// taken returns the blocks of a word that are not free. The caller holds mu.
+func (s *space) taken(i, word int) (set uint64) {
+	add := func(m bitmap) {
+		if c := m.chunk(i); c != nil {
+			set |= c[word]
+		}
+	}
+	add(s.stored)
+	add(s.logged)
+	add(s.writing)
+	for _, m := range s.kept {
+		add(m)
+	}
+	return set
+}
+
+// allocate adds the lowest free blocks to one of s's own bitmaps, and appends them to a list. So the file is no longer than the most blocks that
+// were in use at a time.
+func (s *space) allocate(to *bitmap, count int, list []uint64) []uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for i := 0; count > 0; {
+		if i == len(s.from) {
+			s.from = append(s.from, 0)
+		}
+		if s.from[i] == chunkWords {
+			i++
+			continue
+		}
+		free := ^s.taken(i, s.from[i])
+		for ; free != 0 && count > 0; free, count = free&(free-1), count-1 {
+			block := uint64(i*chunkBlocks + s.from[i]*64 + bits.TrailingZeros64(free))
+			to.set(block, true, nil)
+			s.backed.set(block, true, nil)
+			list = append(list, block)
+		}
+		if free == 0 {
+			s.from[i]++
+		}
+	}
+	return list
+}
+
+// mark adds blocks to one of s's own bitmaps, or removes them.
+func (s *space) mark(in *bitmap, member bool, blocks ...uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, block := range blocks {
+		if in.set(block, member, nil); !member {
+			s.search(int(block / chunkBlocks))
+		}
+	}
+}
+
+// search makes allocate look at a chunk again. The caller holds mu.
+func (s *space) search(i int) {
+	if i < len(s.from) {
+		s.from[i] = 0
+	}
+}
+
+// checkpoint returns the blocks of the stored checkpoint, which nobody changes.
+func (s *space) checkpoint() bitmap {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.stored
+}
+
+// commit ends a write in progress. stored is the blocks of the checkpoint that is durable now.
+func (s *space) commit(stored bitmap) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	differing(s.stored, stored, s.search)
+	differing(s.writing, nil, s.search)
+	s.stored, s.writing = stored, nil
+}
+
+// keep keeps the blocks of the stored checkpoint for a version.
+func (s *space) keep(v *version) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.kept == nil {
+		s.kept = map[*version]bitmap{}
+	}
+	s.kept[v] = s.stored
+}
+
+func (s *space) release(v *version) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	differing(s.kept[v], s.stored, s.search)
+	delete(s.kept, v)
+}
+
+// extent is a run of blocks.
+type extent struct{ first, count uint64 }
+
+// spareWords is how many words of free blocks stay with the store: 256 MiB. Writing to a block that has its room already needs no commit of
+// the host's journal, and a busy replica frees and takes about that much with each checkpoint.
+const spareWords = 2 * chunkWords
+
+// surplus takes the free blocks that should go back to the host, in whole words. They are in use until commit.
+func (s *space) surplus() (list []extent) {
+	for i, spare := 0, spareWords; ; i++ {
+		s.mu.Lock()
+		if i >= len(s.backed) {
+			s.mu.Unlock()
+			return list
+		}
+		word := 0
+		if i < len(s.from) {
+			word = s.from[i]
+		}
+		for c := s.backed[i]; c != nil && word < chunkWords; word++ {
+			if c[word] == 0 || s.taken(i, word) != 0 {
+				continue
+			}
+			if spare--; spare >= 0 {
+				continue
+			}
+			first := uint64(i*chunkBlocks + 64*word)
+			s.writing.set(first, true, nil)
+			s.writing[i][word], c[word] = ^uint64(0), 0
+			if last := len(list) - 1; last >= 0 && list[last].first+list[last].count == first {
+				list[last].count += 64
+			} else {
+				list = append(list, extent{first, 64})
+			}
+		}
+		s.mu.Unlock()
+	}
+}
