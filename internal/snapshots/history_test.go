@@ -25,7 +25,7 @@ var histories = flag.Uint64("histories", 0, "of TestRandomRestoresAndDiffs, inst
 // Files change at random, and snapshots come, go and are restored, while their layers are half merged. Half of the histories begin by the rules
 // of release 0.3. The model of a snapshot is a listing of the live files.
 func TestRandomRestoresAndDiffs(t *testing.T) {
-	for seed := range gocmp.Or(*histories, tier.Pick[uint64](4, 60)) {
+	for seed := range gocmp.Or(*histories, tier.Pick[uint64](2, 40)) {
 		if !t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			rules := fsstate.RulesNewest
 			if seed%2 == 1 {

@@ -22,13 +22,13 @@ func (s *Store) Usage() Usage {
 	tables := m.Total()
 	u := Usage{
 		Bytes: m.DiskSpaceUsage(),
-		Log:   m.WAL.PhysicalSize + m.WAL.ObsoletePhysicalSize,
+		Log:   max(m.WAL.PhysicalSize, m.WAL.Size) + m.WAL.ObsoletePhysicalSize,
 		Given: m.WAL.BytesIn + tables.TableBytesIngested,
 		Written: m.WAL.BytesWritten + tables.TableBytesIngested + tables.TableBytesFlushed + tables.TableBytesCompacted +
 			tables.BlobBytesFlushed + tables.BlobBytesCompacted,
 	}
 	paged := s.blocks.written.Load()
-	u.Bytes, u.Given, u.Written = u.Bytes+s.blocks.bytes(), u.Given+paged, u.Written+paged
+	u.Bytes, u.Given, u.Written = max(u.Bytes, u.Log)+s.blocks.bytes(), u.Given+paged, u.Written+paged
 	if disk, err := s.fs.GetDiskUsage(s.dir); err == nil { // not every file system knows
 		u.Free = disk.AvailBytes
 	}
