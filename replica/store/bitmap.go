@@ -2,6 +2,7 @@ package store
 
 import (
 	"encoding/binary"
+	"math/bits"
 	"slices"
 )
 
@@ -25,6 +26,18 @@ func (m bitmap) chunk(i int) *chunk {
 func (m bitmap) has(block uint64) bool {
 	c := m.chunk(int(block / chunkBlocks))
 	return c != nil && c[block%chunkBlocks/64]>>(block%64)&1 == 1
+}
+
+// end returns the number after the highest block, 0 if there is none.
+func (m bitmap) end() uint64 {
+	for i, c := range slices.Backward(m) {
+		for word := chunkWords - 1; c != nil && word >= 0; word-- {
+			if c[word] != 0 {
+				return uint64(i*chunkBlocks + 64*word + bits.Len64(c[word]))
+			}
+		}
+	}
+	return 0
 }
 
 // set adds or removes a block. It copies the block's chunk first if shared has the same one.

@@ -71,13 +71,14 @@ type blocks struct {
 	log    blockLog
 	faults *faults
 	path   string
+	cut    bool // at Open the file ended before a block of the checkpoint, so a start must not take the pages for granted
 
 	file    vfs.File // set before on
 	on      atomic.Bool
 	written atomic.Uint64 // bytes
 }
 
-// openBlocks opens or creates the file, and reads which blocks the checkpoint has. A file that is gone counts as one whose blocks are all bad.
+// openBlocks opens or creates the file, and reads which blocks the checkpoint has.
 func (s *Store) openBlocks(readOnly bool) (err error) {
 	b := &s.blocks
 	b.faults, b.path = s.faults, s.fs.PathJoin(s.dir, blocksName)
@@ -105,6 +106,7 @@ func (s *Store) openBlocks(readOnly bool) (err error) {
 	if err != nil {
 		return s.found.unread(fmt.Errorf("opening the file %s: %w", blocksName, err))
 	}
+	b.cut = uint64(size) < stored.end()*blockSize
 	b.mu.Lock()
 	for first := uint64(0); first*blockSize < uint64(size) && first < chunksMax*chunkBlocks; first += 64 {
 		b.backed.set(first, true, nil) // one of each word is enough

@@ -29,6 +29,9 @@ func summariesOf(meta Meta) []byte {
 // EachSummary calls yield for each summary of a page of the checkpoint, in key order; there may be none. The slices are valid only during
 // the call.
 func (s *Store) EachSummary(yield func(key, summary []byte) error) error {
+	if s.blocks.cut {
+		return s.unreadable(fmt.Errorf("the file %s is gone, or has lost its end", blocksName))
+	}
 	meta, ok, err := s.Meta()
 	if err == nil && ok {
 		ok, err = s.summarized(meta)
