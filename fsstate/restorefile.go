@@ -75,12 +75,12 @@ func (j *restoring) resizeLike(n, old *inode) bool {
 		j.regain(n, versions, end, pages)
 	}
 	pairs := j.view().Count(pageRange(n.ino, 0, pageMax))
-	clear := j.clearTails(n, old.size, j.budget/costOfChange+1)
+	cleared := j.clearTails(n, old.size, j.budget/costOfChange+1)
 	j.budget -= costOfChange * int(pairs-j.view().Count(pageRange(n.ino, 0, pageMax)))
-	if clear {
+	if cleared {
 		j.resize(n, old.size)
 	}
-	return clear
+	return cleared
 }
 
 // copyPages gives a file the next pages of an old one of its size, and reports whether it has them all.

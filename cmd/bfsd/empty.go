@@ -1,8 +1,6 @@
 package main
 
 import (
-	"fmt"
-
 	"github.com/alecthomas/kong"
 )
 
@@ -10,7 +8,7 @@ import (
 type emptyError struct{ command, name string }
 
 func (e *emptyError) Error() string {
-	return fmt.Sprintf("%s is empty; is a shell variable not set?", e.name)
+	return e.name + " is empty; is a shell variable not set?"
 }
 
 // refuseEmpty fails if a command line gives an empty value to a flag or argument with the tag

@@ -34,7 +34,7 @@ func (i *interval) UnmarshalText(text []byte) error {
 	long, rest := time.Duration(0), string(text)
 	if m := longUnit.FindStringSubmatch(rest); m != nil {
 		count, _ := strconv.Atoi(m[1]) // four digits
-		long, rest = time.Duration(count)*map[string]time.Duration{"d": 24, "w": 7 * 24}[m[2]]*time.Hour, cmp.Or(m[3], "0")
+		long, rest = time.Duration(count*map[string]int{"d": 24, "w": 7 * 24}[m[2]])*time.Hour, cmp.Or(m[3], "0")
 	}
 	d, err := time.ParseDuration(rest)
 	if err != nil {

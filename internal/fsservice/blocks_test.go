@@ -2,6 +2,7 @@ package fsservice
 
 import (
 	"bytes"
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
@@ -26,7 +27,11 @@ func TestDamagedBlocksComeFromTheOthers(t *testing.T) {
 			if err != nil {
 				return err
 			}
-			clear(b[bytes.Index(b, bytes.Repeat([]byte{7, 1}, 2048)):][:512]) // of the eighth write
+			at := bytes.Index(b, bytes.Repeat([]byte{7, 1}, 2048))
+			if at < 0 {
+				return errors.New("no block has the eighth write")
+			}
+			clear(b[at:][:512])
 			return os.WriteFile(path, b, 0o600)
 		}},
 		"the file": {damage: os.Remove, transfers: true},

@@ -80,7 +80,7 @@ const pagedMark = 1
 func (s *Store) writeRuns(groups []*Group) error {
 	wrote := false
 	for _, g := range groups {
-		for _, run := range g.runs {
+		for _, run := range *g.runs {
 			if err := s.blocks.write(run.places, run.pages); err != nil {
 				return err
 			}

@@ -144,13 +144,13 @@ type Group struct {
 	viewRecord uint64 // of Store, when the group was cut
 	next       uint64
 	view       wire.View
-	runs       []loggedRun
+	runs       *[]loggedRun // a pointer, so that a Group stays comparable
 }
 
 // Size is about how many bytes the group takes in memory.
 func (g *Group) Size() int {
 	size := g.batch.Len()
-	for _, run := range g.runs {
+	for _, run := range *g.runs {
 		size += len(run.pages)
 	}
 	return size
@@ -165,7 +165,8 @@ func (s *Store) Cut() (*Group, error) {
 	if err := s.batch.Set([]byte{prefixEnd}, binary.BigEndian.AppendUint64(nil, s.next), nil); err != nil {
 		return nil, fmt.Errorf("ending a group of records: %w", err)
 	}
-	g := &Group{s.batch, s.viewRecord, s.next, s.view, s.runs}
+	runs := s.runs
+	g := &Group{s.batch, s.viewRecord, s.next, s.view, &runs}
 	s.batch, s.runs = nil, nil
 	return g, nil
 }
@@ -185,7 +186,7 @@ func (s *Store) Commit(groups ...*Group) error {
 		if err := errors.Join(s.write(g.batch, how), g.batch.Close()); err != nil {
 			return fmt.Errorf("writing the log: %w", err)
 		}
-		for _, run := range g.runs {
+		for _, run := range *g.runs {
 			s.blocks.offer(run)
 		}
 	}

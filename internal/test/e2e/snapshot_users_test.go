@@ -28,7 +28,7 @@ fails bob cat talk/.snapshot/$s/notes
 fails bob ls talk/.snapshot/$s/`,
 	},
 	{
-		"dot dot leads into no closed home", `alice mkdir -p home/work`,
+		"cd .. leads into no closed home", `alice mkdir -p home/work`,
 		`alice 'chmod 700 home && echo new >home/work/plan'
 mkfifo -m 666 /mnt/there$s /mnt/go$s
 bob "cd .snapshot/$s/home/work; echo >/mnt/there$s; read </mnt/go$s; test -d ../../home/work && ! cat ../../plan" &
