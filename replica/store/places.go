@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/bits"
 
 	"github.com/cockroachdb/pebble/v2"
 )
@@ -17,6 +18,7 @@ type placer struct {
 	store  *Store
 	out    *pageWriter      // of the places
 	old    *pebble.Iterator // of the stored places; nil: none count
+	unread uint             // how many pages in a row have met an error of old
 	before bitmap
 	after  bitmap
 	freed  bool // a block of before is not in after
@@ -47,6 +49,9 @@ func (p *placer) replace(key, value []byte) (rest []byte, err error) {
 	return value, err
 }
 
+// retryAfter is about how many places one read of a table has.
+const retryAfter = 1024
+
 // free takes a page's block out of the checkpoint, and reports whether it may have had one. If the place cannot be read, the block stays in use:
 // that costs only its room.
 func (p *placer) free(key []byte) bool {
@@ -58,6 +63,15 @@ func (p *placer) free(key []byte) bool {
 		if p.old.Next() && bytes.Compare(p.old.Key(), k) < 0 {
 			p.old.SeekGE(k)
 		}
+	}
+	if p.old.Error() != nil {
+		// The read may succeed now, and so may those beyond the damage. But Pebble takes long over each bad checksum, so the tries get rarer.
+		if p.unread++; p.unread == 1 || p.unread >= retryAfter && bits.OnesCount(p.unread) == 1 {
+			p.old.SeekGE(k)
+		}
+	}
+	if p.old.Error() == nil {
+		p.unread = 0
 	}
 	if !p.old.Valid() || !bytes.Equal(p.old.Key(), k) {
 		return p.old.Error() != nil
@@ -159,6 +173,7 @@ func (s *Store) eachBlock(iter *pebble.Iterator, wanted func(key []byte) bool, y
 
 // scanBlocks is eachBlock for the stored checkpoint's pages from a key on.
 func (s *Store) scanBlocks(from []byte, wanted func(key []byte) bool, yield func(key, page []byte) bool) error {
+	defer s.blocks.hold()()
 	iter, err := s.db.NewIter(&pebble.IterOptions{LowerBound: append([]byte{prefixPlace}, from...), UpperBound: []byte{prefixPlace + 1}})
 	if err != nil {
 		return err
@@ -203,6 +218,7 @@ func (s *Store) blockPagesOf(source pebble.Reader, from, to []byte, yield func(k
 	if !s.blocks.on.Load() {
 		return false, nil
 	}
+	defer s.blocks.hold()()
 	first := append([]byte{prefixPlace}, from...)
 	iter, err := source.NewIter(&pebble.IterOptions{LowerBound: first, UpperBound: append(append([]byte{prefixPlace}, to...), 0)})
 	if err != nil {

@@ -5,13 +5,14 @@ import (
 	"sync"
 )
 
-// space knows which blocks are free: those that neither the stored checkpoint, a kept version, a record of the log nor a write in progress
-// names. Only the first of these is stored as a bitmap, in the checkpoint's own commit, so a crash leaks no block. Its methods are safe on any
+// space knows which blocks are free: those that neither the stored checkpoint, a kept version, a record of the log nor a read or write in
+// progress names. Only the first of these is stored as a bitmap, in the checkpoint's own commit, so a crash leaks no block. Its methods are safe on any
 // goroutine, and wait for no disk.
 type space struct {
 	mu      sync.Mutex
 	stored  bitmap
 	kept    map[*version]bitmap
+	readers map[*[]bitmap]bool // each has the checkpoints that were replaced while it read
 	logged  bitmap
 	writing bitmap // by a checkpoint or a repair, or being given back to the host
 	backed  bitmap // the host may have given them room
@@ -30,6 +31,11 @@ func (s *space) taken(i, word int) (set uint64) {
 	add(s.writing)
 	for _, m := range s.kept {
 		add(m)
+	}
+	for replaced := range s.readers {
+		for _, m := range *replaced {
+			add(m)
+		}
 	}
 	return set
 }
@@ -90,9 +96,32 @@ func (s *space) checkpoint() bitmap {
 func (s *space) commit(stored bitmap) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	for replaced := range s.readers {
+		*replaced = append(*replaced, s.stored)
+	}
 	differing(s.stored, stored, s.search)
 	differing(s.writing, nil, s.search)
 	s.stored, s.writing = stored, nil
+}
+
+// hold keeps every block whose place can be read from the database from now until done. Otherwise a slow reader would find another page there, and
+// blame the disk.
+func (s *space) hold() (done func()) {
+	replaced := new([]bitmap)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.readers == nil {
+		s.readers = map[*[]bitmap]bool{}
+	}
+	s.readers[replaced] = true
+	return func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		delete(s.readers, replaced)
+		for _, m := range *replaced {
+			differing(m, s.stored, s.search)
+		}
+	}
 }
 
 // keep keeps the blocks of the stored checkpoint for a version.
