@@ -1,8 +1,8 @@
 package fsstate
 
 import (
-	"bytes"
 	"math"
+	"slices"
 
 	"bfsd/internal/tree"
 )
@@ -48,19 +48,17 @@ func (s *Snapshot) Summaries(since *Snapshot, emit func(key, summary []byte) err
 	return s.sealed().Summaries(before, func(k tree.Key, summary []byte) error { return emit(k.Append(key[:0]), summary) })
 }
 
-// Away reports whether an encoded operation needs pages of a file that are not in memory. Unless whole is set, the digest of a large
+// Away reports whether an encoded operation needs pages or nodes that are not in memory. Unless whole is set, the digest of a large
 // result is enough.
 func (fs *FS) Away(op []byte, whole bool) bool {
 	if fs.tree.Reader().AllPages() {
 		return false
 	}
-	v := fs.view()
-	for _, pages := range v.needs(op, whole) {
-		if v.Away(pages[0], pages[1]) {
-			return true
-		}
-	}
-	return false
+	away := false
+	return fs.tree.Reader().Waits(func(r tree.Reader) {
+		v := view{Reader: r, super: &fs.super}
+		away = slices.ContainsFunc(v.needs(op, whole), func(pages [2]tree.Key) bool { return v.Away(pages[0], pages[1]) })
+	}) || away
 }
 
 // Fetch reads the pages that an operation needs into memory. If that fails, the operation will find out.
@@ -79,13 +77,14 @@ func (s *Snapshot) Fetch(op []byte) {
 }
 
 // needs returns the ranges of pages whose content an operation needs: all that it reads, those that it changes in part, and those
-// that it moves to a layer.
+// that it moves to a layer. It reads the nodes on the way there.
 func (v view) needs(op []byte, whole bool) (ranges [][2]tree.Key) {
 	_, op = v.arrived(op)
 	o, err := DecodeOp(op)
 	if err != nil {
 		return nil
 	}
+	v.touch(o)
 	part := func(ino, offset uint64) {
 		if offset%pageSize != 0 && offset <= sizeMax {
 			key := pageKey(ino, offset/pageSize)
@@ -212,16 +211,5 @@ func (s *Snapshot) Path(key []byte) [][32]byte { return s.sealed().Path(tree.Par
 // Between calls emit, as Diff does, for all pairs from one key to another, both included. These may be beginnings of keys. The error
 // is a *LostPageError if a page is lost.
 func (s *Snapshot) Between(from, to []byte, emit func(key, value []byte) error) error {
-	var err error
-	var key [tree.KeyLen]byte
-	first := append(append([]byte{}, from...), key[:]...)
-	last := append(append([]byte{}, to...), bytes.Repeat([]byte{0xff}, tree.KeyLen)...)
-	lost := s.sealed().Reader().Rescue(tree.ParseKey(first), tree.ParseKey(last), func(k tree.Key, value []byte) bool {
-		err = emit(k.Append(key[:0]), value)
-		return err == nil
-	})
-	if lost != nil {
-		return lost
-	}
-	return err
+	return s.sealed().Between(from, to, emit)
 }

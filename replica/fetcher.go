@@ -25,8 +25,12 @@ type fetcher struct {
 	download atomic.Pointer[transfer.Fetcher] // the current one
 }
 
-// newFetcher makes a fetcher whose cache is with the store, or in memory if there is none.
+// newFetcher makes a fetcher whose cache is with the store, or in memory if there is none. A store with an index needs none.
 func newFetcher(n *Node) *fetcher {
+	if n.keeper != nil {
+		transfer.NewCache(n.store.TransferCache()).Clear() // an earlier release may have left it
+		return &fetcher{node: n, cache: transfer.NoCache()}
+	}
 	if n.store == nil {
 		return &fetcher{node: n, cache: transfer.NewCache(nil, "")}
 	}
@@ -50,14 +54,16 @@ func (f *fetcher) start(e pbft.FetchState) {
 	f.stop, f.ended = stop, make(chan struct{})
 	f.generation++
 	generation, ended := f.generation, f.ended
+	toTree := new(bool)
 	d := transfer.NewFetcher(e.Root, e.Sources, f.cache, func(to wire.ReplicaID, digests []wire.Digest) {
+		digests = transfer.WithPlaces(digests, func(d wire.Digest) []byte { return f.node.placeOf(d, *toTree) })
 		f.node.send(replicaPrincipal(to), wire.Encode(&wire.Fetch{Replica: f.node.self, Root: e.Root, Digests: digests}))
 	})
 	f.download.Store(d)
 	go func() {
 		defer close(ended)
 		defer f.node.stopAtLostPage()
-		ev := f.restore(ctx, e, d)
+		ev := f.restore(ctx, e, d, toTree)
 		if ev == nil {
 			return // replaced, or the node is stopping
 		}
@@ -70,19 +76,12 @@ func (f *fetcher) start(e pbft.FetchState) {
 }
 
 // restore fetches the state and returns the event that answers e; nil if ctx ended.
-func (f *fetcher) restore(ctx context.Context, e pbft.FetchState, d *transfer.Fetcher) pbft.Event {
+func (f *fetcher) restore(ctx context.Context, e pbft.FetchState, d *transfer.Fetcher, toTree *bool) pbft.Event {
 	defer f.download.CompareAndSwap(d, nil) // late answers are for nobody, and would stay in memory
 	began := time.Now()
 	e.Proof = f.node.driver.Attest(e)
 	f.node.observer.Fetching(&d.Progress, e.Seq)
-	s, written, err := f.node.worker.restore(ctx, e, func(since Snapshot, each func(key, value []byte) error) error {
-		return d.Restore(ctx, func(fetch transfer.Fetch, kept func(bytes uint64)) error {
-			if since != nil {
-				return f.node.cached.RestoreSince(since, e.Root, fetch, kept, each)
-			}
-			return f.node.service.Restore(e.Root, fetch, kept, each)
-		})
-	})
+	s, written, err := f.node.worker.fetch(ctx, e, d, toTree)
 	f.node.observer.Fetched(&d.Progress, err == nil)
 	if ctx.Err() != nil {
 		return nil

@@ -12,6 +12,7 @@ import (
 
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
+	"bfsd/replica/internal/treestore"
 	"bfsd/replica/observe"
 	"bfsd/replica/pbft"
 	"bfsd/replica/store"
@@ -119,10 +120,14 @@ func (n *Node) begin(path string) (rec pbft.Recovered, stable *pinnedState, err 
 		n.cachePages()
 		var unread error
 		meta := store.Meta{Seq: at.Seq, Root: at.Root, Certificate: encodeProof(proof)}
-		err = n.store.Checkpoint(meta, true, func(emit func(key, value []byte) error) error {
-			s, unread = loadGenesis(n.loading.Pages(g.pairs), n.service, at, emit)
-			return unread
-		}, n.summaries(&s, nil))
+		if n.keeper == nil {
+			err = n.store.Checkpoint(meta, true, func(emit func(key, value []byte) error) error {
+				s, unread = loadGenesis(n.loading.Pages(g.pairs), n.service, at, emit)
+				return unread
+			}, nil)
+		} else if s, err = n.fillTree(n.loading.Pages(g.pairs), meta); !errors.As(err, new(treestore.WriteError)) {
+			unread = err
+		}
 		if err != nil && unread == nil {
 			return rec, nil, err
 		}
@@ -166,9 +171,13 @@ func loadGenesis(pairs Pairs, service Service, at wire.CheckpointRef, each func(
 	s := service.Snapshot()
 	if root := s.Root(); root != at.Root {
 		s.Release()
-		return nil, fmt.Errorf("its root is %x, cluster.toml says %x: the file was modified", root[:], at.Root[:])
+		return nil, modifiedGenesis(root, at.Root)
 	}
 	return s, nil
+}
+
+func modifiedGenesis(root, want wire.Digest) error {
+	return fmt.Errorf("its root is %x, cluster.toml says %x: the file was modified", root[:], want[:])
 }
 
 // genesisReader parses an untrusted genesis file.

@@ -130,12 +130,12 @@ var errLate, errStopped = errors.New("no answer in time"), errors.New("the repli
 // ask asks one replica for a node. Both results are nil if it says that it has none.
 func (m *mends) ask(to wire.Principal, key []byte, digest wire.Digest, heard <-chan wire.Message) ([]byte, error) {
 	n := m.node
-	stable, whole := n.driver.states.Newest()
-	root, path := stable.At.Root, []wire.Digest{digest}
-	if whole { // else the answer names a state that the other one has
-		path = n.cached.Path(stable.State, key)
+	stable, _ := n.driver.states.Newest() // without one, the answer names a state that the other one has
+	root := stable.At.Root
+	send := func() { // the root tells the answer from one to a state transfer (transfer.Download)
+		n.send(to, wire.Encode(&wire.Fetch{Replica: n.self, Root: root, Digests: []wire.Digest{root, wire.Place(key), digest}}))
 	}
-	n.send(to, wire.Encode(&wire.Fetch{Replica: n.self, Root: root, Digests: path}))
+	send()
 	for late := time.After(mendTry); ; {
 		select {
 		case answer := <-heard:
@@ -147,16 +147,15 @@ func (m *mends) ask(to wire.Principal, key []byte, digest wire.Digest, heard <-c
 					if d == digest {
 						return node, nil
 					}
-					ours = ours && slices.Contains(path, d) && (i > 0 || d == root) // else it is for another page, or for a state transfer
+					ours = ours && i == 0 && d == root // else it is for another page, or for a state transfer
 				}
 				if ours {
 					return nil, nil
 				}
 			case *wire.MetaData:
 				if a.Replica == wire.ReplicaID(to.ID) && a.Root == root && a.Stable.Root != root { // its state is newer, and may still have the node
-					// The root tells the answer from one to a state transfer (transfer.Download).
-					root, path = a.Stable.Root, []wire.Digest{a.Stable.Root, digest}
-					n.send(to, wire.Encode(&wire.Fetch{Replica: n.self, Root: root, Digests: path}))
+					root = a.Stable.Root
+					send()
 				}
 			}
 		case <-late:
@@ -214,11 +213,14 @@ func (w *worker) rewrite(key []byte, why error) {
 	w.writing.Lock()
 	defer w.writing.Unlock()
 	n := w.node
-	if w.persisted == nil {
-		return // the next checkpoint replaces everything
-	}
 	wrote, err := uint64(0), store.ErrNotPages
-	if n.cached != nil {
+	switch {
+	case n.keeper != nil:
+		wrote, err = n.keeper.Repair(key, why)
+		defer w.tidy()
+	case w.persisted == nil:
+		return // the next checkpoint replaces everything
+	case n.cached != nil:
 		wrote, err = n.store.Rewrite(key, why, func(from, to []byte, emit func(key, value []byte) error) error {
 			return n.cached.Between(w.persisted, from, to, emit)
 		})

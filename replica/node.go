@@ -19,6 +19,7 @@ import (
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
 	"bfsd/replica/inbox"
+	"bfsd/replica/internal/treestore"
 	"bfsd/replica/observe"
 	"bfsd/replica/pbft"
 	"bfsd/replica/peers"
@@ -96,7 +97,9 @@ type Node struct {
 
 	driver  *Driver
 	service Service
-	cached  CachedService // nil: the whole state stays in memory
+	cached  CachedService     // nil: the whole state stays in memory
+	trees   TreeService       // nil: the store has no index
+	keeper  *treestore.Keeper // set with trees, and guarded by worker.writing
 	mends   mends
 	loads   sync.WaitGroup // see LoadPages
 	loaders chan struct{}  // has room for as many as may read pages at a time
@@ -326,6 +329,9 @@ func (n *Node) Run(ctx context.Context) error {
 	n.mends.stop = ctx.Done()
 	n.replayed.Store(true)
 	go n.watchSpare(ctx)
+	if n.keeper != nil {
+		n.worker.do(n.worker.goOnTidying)
+	}
 	n.loads.Go(func() { n.scrub(ctx) })
 	if n.cluster.Genesis != nil || n.store != nil && n.store.Usage().Bytes >= worthFreeing {
 		go debug.FreeOSMemory() // reading the store takes several times the size of the log

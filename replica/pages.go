@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"bfsd/internal/tree"
+	"bfsd/replica/internal/treestore"
 	"bfsd/replica/store"
 	"bfsd/replica/transfer"
 	"bfsd/replica/wire"
@@ -58,33 +60,27 @@ func (n *Node) cachePages() {
 		n.store.KeepVersions()
 		n.cached = cached
 		cached.CachePages(&n.mends, n.pageMemory)
+		if n.trees, _ = cached.(TreeService); n.trees != nil {
+			n.keeper = treestore.New(n.store, n.trees.PageCache(), n.pageMemory)
+			n.keeper.RulesOf = func(t *tree.Snapshot) uint32 { return min(n.trees.RulesOf(t), supportedRules(n.service)) }
+		}
 	}
 }
 
 // checkpoint stores a state. since is the stored one; nil: none is.
 func (n *Node) checkpoint(meta store.Meta, s, since Snapshot) error {
-	return n.store.Checkpoint(meta, since == nil, func(emit func(key, value []byte) error) error { return s.Diff(since, emit) }, n.summaries(&s, since))
-}
-
-// summaries tells the store what to keep of a state's pages for the next start; nil: the service keeps them all in memory.
-func (n *Node) summaries(s *Snapshot, since Snapshot) store.Summaries {
-	if n.cached == nil {
-		return nil
+	if n.keeper != nil {
+		return n.keeper.Commit(meta, n.trees.Tree(s))
 	}
-	return func(all bool, emit func(key, summary []byte) error) error {
-		if all {
-			since = nil
-		}
-		return n.cached.Summaries(*s, since, emit)
-	}
+	return n.store.Checkpoint(meta, since == nil, func(emit func(key, value []byte) error) error { return s.Diff(since, emit) }, nil)
 }
 
 // load fills the service from the stored checkpoint.
-func (n *Node) load() error {
-	if n.cached == nil {
-		return n.service.Load(n.loading.Pages(n.store.Pages))
+func (n *Node) load(meta store.Meta) error {
+	if n.keeper != nil {
+		return n.openTree(meta)
 	}
-	return n.cached.LoadStored(n.loading.Pages(n.store.EachSummary), n.loading.Pages(n.store.Unsummarized))
+	return n.service.Load(n.loading.Pages(n.store.Pages))
 }
 
 // stored says that the store has a state, and drops the earlier ones that nobody needs.
@@ -93,7 +89,21 @@ func (n *Node) stored(s Snapshot) error {
 		return nil
 	}
 	n.cached.Stored(s)
-	return n.store.DropVersions(n.driver.states.Pinned)
+	return n.dropVersions()
+}
+
+// dropVersions drops the earlier states that nobody needs, and then the oldest ones that peers may fetch, while they take too much of the disk.
+func (n *Node) dropVersions() error {
+	for {
+		if err := n.store.DropVersions(n.driver.states.Pinned); err != nil || !n.store.KeepsTooMuch() {
+			return err
+		}
+		oldest, ok := n.driver.states.Unpin()
+		if !ok {
+			return nil
+		}
+		oldest.Release()
+	}
 }
 
 // stopAtLostPage ends a panic about a page that no replica has any more as it was. The replica then starts anew: it finds out what its
@@ -103,7 +113,7 @@ func (n *Node) stopAtLostPage() {
 	case nil:
 	case LostPage:
 		n.log.Error("a page of a file is lost; the replica starts anew, and fetches the newest state", "replica", n.self, "err", lost)
-		if err := n.store.Doubt(lost.LostPage()); err != nil {
+		if err := n.store.DoubtIndex(); err != nil {
 			n.storeFailed(err)
 		}
 		n.startAnew()

@@ -108,6 +108,9 @@ func (n *Node) recoverState(genesis string) (rec pbft.Recovered, stable *pinnedS
 		if err = n.loadBeginning(); err == nil {
 			n.cachePages()
 		}
+		if err == nil && n.keeper != nil {
+			_, _ = n.keeper.Open(wire.Digest{}) // what a transfer has left; without it, the next one begins anew
+		}
 	}
 	if err != nil || !ok {
 		return rec, nil, err
@@ -121,7 +124,7 @@ func (n *Node) recoverState(genesis string) (rec pbft.Recovered, stable *pinnedS
 		return rec, nil, err
 	}
 	n.loading.Begin(observe.RejoinLoading, meta.Size)
-	if err := n.load(); errors.Is(err, ErrRules) || store.IsUnread(err) {
+	if err := n.load(meta); errors.Is(err, ErrRules) || store.IsUnread(err) {
 		return rec, nil, err
 	} else if err != nil {
 		n.lacks(meta.Seq, err)

@@ -34,9 +34,18 @@ func (n *Node) scrub(ctx context.Context) {
 			continue
 		}
 		at := time.Duration(n.clock().UnixNano()) + scrubPeriod/time.Duration(n.cluster.N())*time.Duration(n.self)
-		key := n.cached.KeyAt(stable.State, uint64(at%scrubPeriod/each)*scrubStep)
-		if err := n.store.Scrub(key, scrubStep); err != nil {
+		if key, err := n.scrubPart(stable.State, uint64(at%scrubPeriod/each)*scrubStep); err != nil {
 			n.mends.rewrite(key, err)
 		}
 	}
+}
+
+// scrubPart reads the part of a stored state that begins after so many bytes. With an error it returns a key near the damage.
+func (n *Node) scrubPart(state Snapshot, after uint64) (key []byte, err error) {
+	if n.trees != nil {
+		k, err := n.trees.Tree(state).Check(after, scrubStep)
+		return k.Append(nil), err
+	}
+	key = n.cached.KeyAt(state, after)
+	return key, n.store.Scrub(key, scrubStep)
 }

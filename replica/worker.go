@@ -7,6 +7,7 @@ import (
 
 	"bfsd/replica/pbft"
 	"bfsd/replica/store"
+	"bfsd/replica/transfer"
 	"bfsd/replica/wire"
 )
 
@@ -14,9 +15,10 @@ import (
 type worker struct {
 	node *Node
 
-	writing   lock     // guards writes to the store except the log, and the two fields below
+	writing   lock     // guards writes to the store except the log, and the three fields below
 	persisted Snapshot // the state stored as pages; nil: none
 	at        wire.Seq // its sequence number
+	tidies    bool     // a job will go on freeing blocks
 
 	mu     sync.Mutex
 	wake   sync.Cond
@@ -100,6 +102,29 @@ func (w *worker) root(number uint64, s Snapshot) {
 	})
 }
 
+// fetch is restore with what a download brings. It sets toTree before it asks for anything, if the keeper takes the nodes.
+func (w *worker) fetch(ctx context.Context, e pbft.FetchState, d *transfer.Fetcher, toTree *bool) (s Snapshot, written bool, err error) {
+	if err := w.writing.lockUntil(ctx); err != nil {
+		return nil, false, err
+	}
+	if *toTree = w.node.keeper != nil && e.Seq > w.at; *toTree {
+		defer w.writing.Unlock()
+		if s, err = w.fetchTree(ctx, store.Meta{Seq: e.Seq, Root: e.Root, Certificate: encodeProof(e.Proof)}, d); err == nil {
+			w.persisted, w.at = s, e.Seq
+		}
+		return s, err == nil, err
+	}
+	w.writing.Unlock()
+	return w.restore(ctx, e, func(since Snapshot, each func(key, value []byte) error) error {
+		return d.Restore(ctx, func(fetch transfer.Fetch, kept func(bytes uint64)) error {
+			if since != nil {
+				return w.node.cached.RestoreSince(since, e.Root, fetch, kept, each)
+			}
+			return w.node.service.Restore(e.Root, fetch, kept, each)
+		})
+	})
+}
+
 // restore runs the service's restore and returns the new state. Pages are written to the store as they arrive, so that they need no
 // memory: all of them, or those that have changed since the stored state. They become visible atomically, with the certificate, once the whole state has been
 // checked; a crash before that leaves none of it (store.Checkpoint). It runs on the fetcher's goroutine, which has
@@ -118,8 +143,8 @@ func (w *worker) restore(ctx context.Context, e pbft.FetchState, restore func(si
 		return w.node.service.Snapshot(), false, nil
 	}
 	defer w.writing.Unlock()
-	var failed, unwritten error
 	meta := store.Meta{Seq: e.Seq, Root: e.Root, Certificate: encodeProof(e.Proof)}
+	var failed, unwritten error
 	err = w.node.store.Checkpoint(meta, since == nil, func(emit func(key, value []byte) error) error {
 		failed = restore(since, func(key, value []byte) error {
 			unwritten = emit(key, value)
@@ -129,7 +154,7 @@ func (w *worker) restore(ctx context.Context, e pbft.FetchState, restore func(si
 			s = w.node.service.Snapshot()
 		}
 		return failed
-	}, w.node.summaries(&s, since))
+	}, nil)
 	if failed != nil && unwritten == nil {
 		return nil, false, failed
 	}
@@ -168,6 +193,9 @@ func (w *worker) adopt(c pinnedState, written bool) {
 		return
 	}
 	w.node.fetch.cache.Clear()
+	if w.node.keeper != nil {
+		w.tidy()
+	}
 }
 
 // clearDoubt records in the store that nothing is in doubt any more. It runs on the worker.

@@ -83,7 +83,10 @@ func (f *surplusFinder) run(ctx context.Context, state func(context.Context) (re
 func (f *surplusFinder) find(state *fsstate.Snapshot) {
 	files := fileUse(state)
 	excess, limit := files.Excess()
-	names, bytes, err := snapshots.Advise(snapshots.Of(state), excess, limit)
+	names, bytes, err := func() (_ []string, _ uint64, err error) {
+		defer lostPage(&err) // the store may drop the state meanwhile
+		return snapshots.Advise(snapshots.Of(state), excess, limit)
+	}()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.found, f.among = nil, files.Snapshots; err == nil { // else the rules in force are too old

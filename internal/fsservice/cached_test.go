@@ -255,11 +255,12 @@ func TestTheFirstStateLeavesMemory(t *testing.T) {
 	g := newGroup(t, mib)
 	g.memory = mib << 16
 	dir := filepath.Join(t.TempDir(), "store")
-	g.open(0, dir, g.genesis).Close()
+	node := g.open(0, dir, g.genesis)
 	if away := g.away(); away < mib/2 {
 		t.Errorf("of %d MiB, %d have pages that are not in memory, although there is room for one", mib, away)
 	}
-	node := g.open(0, dir, g.genesis)
+	node.Close()
+	node = g.open(0, dir, g.genesis)
 	defer node.Close()
 	if away := g.away(); away != mib {
 		t.Errorf("of %d MiB, %d have pages that are not in memory after a start, which needs none of them", mib, away)

@@ -27,7 +27,7 @@ type Service struct {
 var (
 	_ replica.MemberService  = (*Service)(nil)
 	_ replica.PagedService   = (*Service)(nil)
-	_ replica.CachedService  = (*Service)(nil)
+	_ replica.TreeService    = (*Service)(nil)
 	_ replica.RuledService   = (*Service)(nil)
 	_ replica.ElidingService = (*Service)(nil)
 )
@@ -142,10 +142,9 @@ func stateOrNil(of replica.Snapshot) *fsstate.Snapshot {
 	return State(of)
 }
 
-func (s snapshot) Root() wire.Digest                 { return s.s.Root() }
-func (s snapshot) Node(d wire.Digest) ([]byte, bool) { return s.s.Node(d) }
-func (s snapshot) Size() uint64                      { return s.s.Size() }
-func (s snapshot) Release()                          { s.s.Release() }
+func (s snapshot) Root() wire.Digest { return s.s.Root() }
+func (s snapshot) Size() uint64      { return s.s.Size() }
+func (s snapshot) Release()          { s.s.Release() }
 func (s snapshot) Diff(since replica.Snapshot, emit func(key, value []byte) error) error {
 	return s.s.Diff(stateOrNil(since), emit)
 }

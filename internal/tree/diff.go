@@ -21,7 +21,7 @@ type differ struct {
 
 // pairs calls yield for every pair below n, in order. Without values, it reads no pages.
 func (c *PageCache) pairs(n *node, values bool, yield func(k Key, val []byte) bool) {
-	r := Reader{n, c}
+	r := Reader{root: n, pages: c}
 	if values {
 		r.Scan(Key{}, Key{}.last(0), yield)
 		return

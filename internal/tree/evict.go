@@ -26,6 +26,9 @@ const replacedPart = 64
 
 // room returns how many pages may stay in memory.
 func (c *PageCache) room() int {
+	if c.index != nil {
+		return c.limit - int(min(c.nodes.taken.Load(), c.nodes.limit)/ValueMax)
+	}
 	away := max(0, int(c.size.Load()/ValueMax)-c.limit)
 	return max(c.limit-away*nodeBytes/ValueMax, min(c.limit, roomLeast))
 }
@@ -34,6 +37,7 @@ func (c *PageCache) room() int {
 // in the newest stored state and below the caller's root.
 func (c *PageCache) admit(root *node, pages []*node) {
 	room := c.room()
+	pages = slices.DeleteFunc(pages, func(n *node) bool { return !c.covers(n) })
 	c.mu.Lock()
 	c.resident.current = append(c.resident.current, pages...)
 	full := c.resident.len() > room
@@ -42,6 +46,9 @@ func (c *PageCache) admit(root *node, pages []*node) {
 		c.sent.Store(true)
 		c.thin(func(r *resident) {
 			r.shrink(room-room/8, func(k Key) {
+				if c.index != nil {
+					return
+				}
 				for _, group := range [...]*node{root.group(k), c.root.Load().group(k)} {
 					if group != nil && group.stored.Load() { // the writer may change others in place
 						c.fold(group)
@@ -88,7 +95,7 @@ func (r *resident) shrink(left int, evicted func(Key)) {
 // retire lets the pages that a state lacks die with the last earlier state that has them.
 func (r *resident) retire(root *node) {
 	r.current = slices.DeleteFunc(r.current, func(n *node) bool {
-		lacks := root.leaf(n.key) != n
+		lacks := !root.resident(n)
 		if lacks {
 			r.replaced = append(r.replaced, weak.Make(n))
 		}
@@ -112,8 +119,13 @@ func (s *Snapshot) Stored() {
 		return
 	}
 	c.root.Store(root)
+	c.watch(s)
 	var pages []*node
-	fresh := c.markStored(root, &pages)
+	var nodes int64
+	fresh := c.markStored(root, &pages, &nodes)
+	if c.index != nil {
+		c.grow(nodes, 0)
+	}
 	c.mu.Lock()
 	unknown := c.newest == 0 || c.newest+fresh < root.size // a loaded or fetched state has pages that were never fresh
 	c.lost += max(c.newest+fresh, root.size) - root.size
@@ -129,21 +141,25 @@ func (s *Snapshot) Stored() {
 	c.admit(root, pages)
 }
 
-// markStored collects the pages below a node that were not known to be stored, and returns the bytes of all such leaves. The content of a
-// frozen node never changes, so everything below a marked one is marked.
-func (c *PageCache) markStored(n *node, pages *[]*node) (fresh uint64) {
-	if n.stored.Swap(true) {
+// markStored collects the pages below a node that were not known to be stored, adds up the memory of such nodes, and returns the bytes of all such
+// leaves. The content of a frozen node never changes, so everything below a marked one is marked.
+func (c *PageCache) markStored(n *node, pages *[]*node, memory *int64) (fresh uint64) {
+	if n.stored.Load() {
 		return 0
 	}
-	if n.kids.Load() == nil { // a leaf, or folded
+	defer n.stored.Store(true) // last, because the children may then leave
+	kids := n.kids.Load()
+	if kids == nil { // a leaf, or folded
 		if c.covers(n) && n.page.Load() != nil {
 			*pages = append(*pages, n)
 		}
+		*memory += n.ownBytes()
 		return n.size
 	}
-	for _, kid := range n.children() {
+	*memory += nodeSize + arraySize
+	for _, kid := range kids {
 		if kid != nil {
-			fresh += c.markStored(kid, pages)
+			fresh += c.markStored(kid, pages, memory)
 		}
 	}
 	c.fold(n)

@@ -7,12 +7,19 @@ package tree
 // foldDepth is the depth of the inner nodes that may be folded: their children differ in the last digit alone.
 const foldDepth = nibbles - 1
 
-// children returns the children of an inner node. A folded node makes new leaves for the caller, and stays folded.
+// children returns the children of an inner node, which it reads if they are away. A folded node makes new leaves for the caller, and stays folded.
 func (n *node) children() *[16]*node {
-	if kids := n.kids.Load(); kids != nil {
-		return kids
+	kids := n.kids.Load()
+	if kids == nil && n.cache == nil {
+		return n.makeLeaves()
 	}
-	return n.makeLeaves()
+	if !n.used.Load() {
+		n.used.Store(true)
+	}
+	if kids == nil {
+		return n.cache.load(n)
+	}
+	return kids
 }
 
 func (n *node) makeLeaves() *[16]*node {
@@ -25,10 +32,10 @@ func (n *node) makeLeaves() *[16]*node {
 
 // child returns the child of an inner node at a digit, as children does; nil if there is none.
 func (n *node) child(digit int) *node {
-	if kids := n.kids.Load(); kids != nil {
-		return kids[digit]
+	if n.kids.Load() == nil && n.cache == nil {
+		return n.makeLeaf(digit)
 	}
-	return n.makeLeaf(digit)
+	return n.children()[digit]
 }
 
 func (n *node) makeLeaf(digit int) *node {
@@ -42,6 +49,9 @@ func (n *node) foldedDigest(digit int) Digest { return Digest(n.data[digit*len(D
 // childDigests calls yield for the digit and digest of each child of an inner node. It makes no leaves.
 func (n *node) childDigests(h *hasher, yield func(digit int, d Digest)) {
 	kids := n.kids.Load()
+	if kids == nil && n.cache != nil {
+		kids = n.children()
+	}
 	for i := range 16 {
 		if kids == nil {
 			yield(i, n.foldedDigest(i))
@@ -49,16 +59,6 @@ func (n *node) childDigests(h *hasher, yield func(digit int, d Digest)) {
 			yield(i, h.digest(kids[i]))
 		}
 	}
-}
-
-// childWith returns the child of an inner node that has a digest; nil if there is none.
-func (n *node) childWith(h *hasher, want Digest) (kid *node) {
-	n.childDigests(h, func(digit int, d Digest) {
-		if d == want {
-			kid = n.child(digit)
-		}
-	})
-	return kid
 }
 
 // storedAs marks a new node whose pages are in the page store.
@@ -72,10 +72,10 @@ func (n *node) storedAs(d Digest) {
 // group returns the inner node at foldDepth above a key; nil if there is none.
 func (n *node) group(k Key) *node {
 	for n != nil && n.kind == inner {
+		if !n.slot().has(k) {
+			break
+		}
 		if n.depth == foldDepth {
-			if n.key != k.first(foldDepth) {
-				break
-			}
 			return n
 		}
 		n = n.child(k.nibble(int(n.depth)))
@@ -103,7 +103,7 @@ func (n *node) foldable() *[16]*node {
 // fold folds a node that no writer changes, if it may be folded. A page that returns at the same time is lost to the tree, and is read again.
 func (c *PageCache) fold(n *node) {
 	kids := n.foldable()
-	if kids == nil {
+	if kids == nil || c != nil && c.index != nil { // the whole node may leave then
 		return
 	}
 	c.mu.Lock()
@@ -120,7 +120,7 @@ func (c *PageCache) fold(n *node) {
 
 // unfold returns the children of an inner node, which keeps them.
 func (n *node) unfold() *[16]*node {
-	if n.kids.Load() == nil {
+	if n.kids.Load() == nil && n.cache == nil {
 		n.kids.CompareAndSwap(nil, n.makeLeaves())
 	}
 	return n.children()
@@ -140,6 +140,9 @@ func (n *node) home(k Key) *node {
 func (r Reader) resolve(n *node) (*node, *[ValueMax]byte) {
 	if page := n.page.Load(); page != nil {
 		return n, page
+	}
+	if r.pages != nil && r.pages.index != nil { // nothing is folded
+		return n, nil
 	}
 	if home := r.root.home(n.key); n.sameDigest(home) {
 		n = home

@@ -42,24 +42,20 @@ type node struct {
 	count  uint64 // pairs below
 	key    Key
 	data   []byte
-	kids   atomic.Pointer[[16]*node]      // nil: a leaf, or folded (fold.go)
+	kids   atomic.Pointer[[16]*node]      // nil: a leaf, folded (fold.go), or away (load.go)
+	cache  *PageCache                     // set before the children first go away
 	page   atomic.Pointer[[ValueMax]byte] // nil: it left memory (PageCache), after it was stored and hashed
 	digest Digest
 	state  atomic.Uint32
 	stored atomic.Bool // the page store has all pages below
-	used   atomic.Bool // somebody read the page since the cache last looked
+	used   atomic.Bool // somebody read the page or the children since the cache last looked
+	walk   uint32      // the last sweep that has visited it
 	kind   kind
 	depth  uint8
 }
 
 // nobodys is the epoch of nodes that no writer may change.
 const nobodys = 0
-
-// innerNode allocates an inner node together with the array of its children.
-type innerNode struct {
-	node
-	array [16]*node
-}
 
 // pair is a key and its value, which aliases the leaf it came from.
 type pair struct {
@@ -154,25 +150,35 @@ func newPage(val []byte) *[ValueMax]byte {
 }
 
 // leaf returns the only leaf that may have k; nil if there is none.
-func (n *node) leaf(k Key) *node {
+func (n *node) leaf(k Key) *node { return Reader{root: n}.leaf(k) }
+
+func (r Reader) leaf(k Key) *node {
+	n := r.root
 	for n != nil && n.kind == inner {
-		n = n.child(k.nibble(int(n.depth))) // k may differ from n's prefix, but then it differs from every key below too
+		if n.away() && !n.slot().has(k) {
+			return nil
+		}
+		n = r.child(n, k.nibble(int(n.depth))) // k may differ from n's prefix, but then it differs from every key below too
 	}
 	return n
 }
 
+// resident reports whether a leaf is below a node, as far as that is in memory.
+func (n *node) resident(leaf *node) bool {
+	for n != nil && n.kind == inner {
+		kids := n.kids.Load()
+		if kids == nil {
+			return false
+		}
+		n = kids[leaf.key.nibble(int(n.depth))]
+	}
+	return n == leaf
+}
+
 // newInner returns an inner node without children.
 func newInner(epoch uint64, k Key, depth int) *node {
-	var n *node
-	if depth == foldDepth { // folding must free the array, which points to the leaves
-		n = new(node)
-		n.kids.Store(new([16]*node))
-	} else {
-		in := new(innerNode)
-		n = &in.node
-		n.kids.Store(&in.array)
-	}
-	n.kind, n.epoch, n.key, n.depth = inner, epoch, k.first(depth), uint8(depth)
+	n := &node{kind: inner, epoch: epoch, key: k.first(depth), depth: uint8(depth)}
+	n.kids.Store(new([16]*node)) // apart from the node, which may outlive it
 	return n
 }
 

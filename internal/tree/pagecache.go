@@ -13,6 +13,8 @@ import (
 // somebody needs it. A tree without a PageCache keeps all its pages in memory.
 type PageCache struct {
 	stored PageStore
+	index  Index // nil: only pages leave memory
+	nodes  nodeRoom
 	last   Key           // no page after it leaves memory
 	limit  int           // pages
 	size   atomic.Uint64 // bytes of the last snapshot
@@ -95,6 +97,9 @@ func (r Reader) value(n *node, last Key) []byte {
 
 // load returns a page that is not in memory.
 func (r Reader) load(n *node, last Key) *[ValueMax]byte {
+	if r.resident {
+		panic(errAway)
+	}
 	if r.pages == nil {
 		panic(&LostPageError{n.key, errors.New("it left memory, and the tree has no store")})
 	}
@@ -161,6 +166,13 @@ func (r Reader) find(n *node, last Key) (page *[ValueMax]byte, err error) {
 
 // Rescue is Scan for a part of the store that may be damaged. It returns an error at the first page that is lost.
 func (r Reader) Rescue(lo, hi Key, yield func(k Key, val []byte) bool) (lost *LostPageError) {
+	defer func() {
+		if stop := recover(); stop != nil {
+			if lost, _ = stop.(*LostPageError); lost == nil {
+				panic(stop)
+			}
+		}
+	}()
 	var why error // of the last page that the store has lost
 	after := 0
 	r.leaves(lo, hi, func(n *node) (more bool) {
@@ -183,7 +195,7 @@ func (r Reader) Rescue(lo, hi Key, yield func(k Key, val []byte) bool) (lost *Lo
 			return yield(n.key, page[:n.size-pairHead])
 		}
 		more = true
-		Reader{n, r.pages}.Scan(lo, hi, func(k Key, val []byte) bool {
+		Reader{root: n, pages: r.pages}.Scan(lo, hi, func(k Key, val []byte) bool {
 			more = yield(k, val)
 			return more
 		})

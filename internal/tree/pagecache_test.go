@@ -61,7 +61,7 @@ func (n *node) inMemory() (pages int) {
 	if n == nil {
 		return 0
 	}
-	n.leaves(Key{}, Key{}.last(0), func(n *node) bool {
+	Reader{root: n}.leaves(Key{}, Key{}.last(0), func(n *node) bool {
 		if n.kind == paged && n.page.Load() != nil {
 			pages++
 		}

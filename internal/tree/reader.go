@@ -6,11 +6,13 @@ import "encoding/binary"
 type Reader struct {
 	root  *node
 	pages *PageCache // nil: all pages are in memory
+
+	resident bool // see Waits
 }
 
 // Get returns the value of k.
 func (r Reader) Get(k Key) ([]byte, bool) {
-	n := r.root.leaf(k)
+	n := r.leaf(k)
 	if n == nil || n.kind != bucket && n.key != k {
 		return nil, false
 	}
@@ -72,7 +74,7 @@ func (r Reader) Keys(lo, hi Key, yield func(k Key) bool) {
 
 // Has reports whether there is a pair with a key. It reads no page.
 func (r Reader) Has(k Key) bool {
-	n := r.root.leaf(k)
+	n := r.leaf(k)
 	if n == nil || n.kind != bucket {
 		return n != nil && n.key == k
 	}
@@ -85,10 +87,10 @@ func (r Reader) FromEnd(lo, hi Key, more int) (k Key, ok bool) {
 	if r.root == nil {
 		return k, false
 	}
-	return r.root.fromEnd(lo, hi, &more)
+	return r.fromEnd(r.root, lo, hi, &more)
 }
 
-func (n *node) fromEnd(lo, hi Key, more *int) (k Key, ok bool) {
+func (r Reader) fromEnd(n *node, lo, hi Key, more *int) (k Key, ok bool) {
 	if n.kind != inner {
 		var keys []Key
 		Reader{root: n}.Keys(lo, hi, func(k Key) bool {
@@ -105,8 +107,8 @@ func (n *node) fromEnd(lo, hi Key, more *int) (k Key, ok bool) {
 		return k, false
 	}
 	for i := 15; i >= 0 && !ok; i-- {
-		if kid := n.child(i); kid != nil {
-			k, ok = kid.fromEnd(lo, hi, more)
+		if kid := r.child(n, i); kid != nil {
+			k, ok = r.fromEnd(kid, lo, hi, more)
 		}
 	}
 	return k, ok
@@ -149,11 +151,11 @@ func AppendPageHead(b []byte, k Key) []byte {
 // leaves calls yield for every leaf that may have keys from lo to hi, in key order, until it returns false.
 func (r Reader) leaves(lo, hi Key, yield func(*node) bool) {
 	if r.root != nil && lo.Compare(hi) <= 0 {
-		r.root.leaves(lo, hi, yield)
+		r.leavesOf(r.root, lo, hi, yield)
 	}
 }
 
-func (n *node) leaves(lo, hi Key, yield func(*node) bool) bool {
+func (r Reader) leavesOf(n *node, lo, hi Key, yield func(*node) bool) bool {
 	switch n.kind {
 	case single, paged:
 		return lo.Compare(n.key) > 0 || n.key.Compare(hi) > 0 || yield(n)
@@ -177,7 +179,7 @@ func (n *node) leaves(lo, hi Key, yield func(*node) bool) bool {
 		to = hi.nibble(depth)
 	}
 	for i := from; i <= to; i++ {
-		if kid := n.child(i); kid != nil && !kid.leaves(lo, hi, yield) {
+		if kid := r.child(n, i); kid != nil && !r.leavesOf(kid, lo, hi, yield) {
 			return false
 		}
 	}
@@ -221,7 +223,7 @@ func (r Reader) Count(lo, hi Key) (count uint64) {
 		return n.count
 	}
 	for i := range 16 {
-		count += Reader{root: n.child(i)}.Count(lo, hi)
+		count += Reader{root: r.child(n, i), resident: r.resident}.Count(lo, hi)
 	}
 	return count
 }

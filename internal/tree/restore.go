@@ -2,11 +2,8 @@ package tree
 
 import (
 	"container/heap"
-	"crypto/sha256"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"math/bits"
 )
 
 var (
@@ -41,7 +38,9 @@ func (t *Tree) Restore(root Digest, fetch func(more []Digest) ([]Node, error), k
 func (t *Tree) RestoreSince(since *Snapshot, root Digest, fetch func(more []Digest) ([]Node, error), kept func(bytes uint64), each func(k Key, val []byte) error) error {
 	t.epoch++ // so that finish recognizes the nodes made here
 	local := larger(t.root, t.came)
-	r := restorer{epoch: t.epoch, old: Reader{local, t.pages}, fetch: fetch, kept: kept, asked: make(map[Digest]*wanted, askedMax), absent: new(node)}
+	r := restorer{epoch: t.epoch, old: Reader{root: local, pages: t.pages}, fetch: fetch, kept: kept, asked: make(map[Digest]*wanted, askedMax), absent: new(node)}
+	t.asked = r.asked
+	defer func() { t.asked = nil }()
 	r.teller = teller{each: each, resumes: t.resumes}
 	if since != nil {
 		r.since = since.root.Load()
@@ -135,6 +134,9 @@ func (n *node) withoutDigests() *node {
 		}
 		return m
 	}
+	if n.away() { // each read from the index compares it with its digest
+		return n
+	}
 	m := newInner(nobodys, n.key, int(n.depth))
 	m.size, m.count = n.size, n.count
 	kids := n.kids.Load()
@@ -152,9 +154,8 @@ func (n *node) withoutDigests() *node {
 // wanted is a missing node: its digest, the digits that all its keys begin with, the local content below that prefix (or more),
 // and where to put the node.
 type wanted struct {
+	slot
 	digest Digest
-	prefix Key
-	digits int
 	local  *node
 	into   **node
 }
@@ -246,13 +247,10 @@ func (r *restorer) ask() error {
 func (r *restorer) take(w *wanted, b []byte) error {
 	var n *node
 	var err error
-	switch {
-	case len(b) > 0 && b[0] == tagLeaf:
-		n, err = r.parseLeaf(b[1:], w.prefix, w.digits)
-	case len(b) > innerHead && b[0] == tagInner:
-		n, err = r.parseInner(b[1:], w)
-	default:
-		err = errMalformed
+	if len(b) > 0 && b[0] == tagLeaf {
+		n, err = parseLeaf(r.epoch, b[1:], w.slot)
+	} else {
+		n, err = r.takeInner(b, w)
 	}
 	if err != nil {
 		return err
@@ -283,49 +281,16 @@ func (r *restorer) finish(n *node) error {
 	return nil
 }
 
-func (r *restorer) parseLeaf(b []byte, prefix Key, n int) (*node, error) {
-	var count uint64
-	var previous Key
-	for at := 0; at < len(b); count++ {
-		if len(b)-at < pairHead {
-			return nil, errMalformed
-		}
-		size := int(binary.BigEndian.Uint16(b[at+KeyLen:]))
-		if size > ValueMax || len(b)-at-pairHead < size {
-			return nil, errMalformed
-		}
-		k := ParseKey(b[at:])
-		if k.first(n) != prefix || count > 0 && previous.Compare(k) >= 0 {
-			return nil, errShape
-		}
-		previous = k
-		at += pairHead + size
+func (r *restorer) takeInner(b []byte, w *wanted) (*node, error) {
+	own, digests, err := parseInner(b, w.slot)
+	if err != nil {
+		return nil, err
 	}
-	switch {
-	case count == 0 || count > 1 && len(b) > leafMax:
-		return nil, errShape
-	case count == 1:
-		return newSingle(r.epoch, previous, b[pairHead:]), nil
-	}
-	return &node{kind: bucket, epoch: r.epoch, count: count, size: uint64(len(b)), data: append([]byte{}, b...)}, nil
-}
-
-func (r *restorer) parseInner(b []byte, w *wanted) (*node, error) {
-	depth, k := int(b[0]), ParseKey(b[1:])
-	present := binary.BigEndian.Uint16(b[1+KeyLen:])
-	b = b[innerHead-1:]
-	if depth < w.digits || depth >= nibbles || k.first(w.digits) != w.prefix || k.first(depth) != k {
-		return nil, errShape
-	}
-	if bits.OnesCount16(present) < 2 || len(b) != sha256.Size*bits.OnesCount16(present) {
-		return nil, errShape
-	}
-	n := newInner(r.epoch, k, depth)
-	for i := range 16 {
-		if present&(1<<i) != 0 {
+	n := newInner(r.epoch, own.prefix, own.digits)
+	for i, digest := range digests {
+		if digest != nil {
 			n.children()[i] = r.absent
-			heap.Push(&r.todo, &wanted{Digest(b[:sha256.Size]), k.child(depth, i), depth + 1, w.local, &n.children()[i]})
-			b = b[sha256.Size:]
+			heap.Push(&r.todo, &wanted{own.child(i), *digest, w.local, &n.children()[i]})
 		}
 	}
 	return n, nil

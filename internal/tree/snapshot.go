@@ -11,14 +11,15 @@ type Snapshot struct {
 	pages *PageCache
 
 	released atomic.Bool
+	watched  atomic.Bool // see PageCache.watch
 
 	mu    sync.Mutex
-	given map[Digest]*node // the parents that Node returned, by the digests of their children
-	all   *index           // every node; nil until a digest is not in given
-	h     *hasher          // for Node
+	given map[uint64]Key // the places of the children of the nodes that Node returned, by the heads of their digests
+	all   *digests       // every node; nil until a digest is not in given
+	h     *hasher        // for Node
 }
 
-// givenMax bounds Snapshot.given, whose entries take some 100 bytes.
+// givenMax bounds Snapshot.given, whose entries take some 60 bytes.
 const givenMax = 1 << 16
 
 func newSnapshot(root *node, pages *PageCache) *Snapshot {
@@ -28,13 +29,13 @@ func newSnapshot(root *node, pages *PageCache) *Snapshot {
 }
 
 // Reader returns a view for reading.
-func (s *Snapshot) Reader() Reader { return Reader{s.root.Load(), s.pages} }
+func (s *Snapshot) Reader() Reader { return Reader{root: s.root.Load(), pages: s.pages} }
 
 // Fork returns a separate tree that begins with the snapshot's content. Neither tree may be rolled back to the other's later
 // snapshots.
 func (s *Snapshot) Fork() *Tree {
 	t := New()
-	t.pages = s.pages
+	t.pages, t.forked = s.pages, true
 	if t.root = s.root.Load(); t.root != nil {
 		t.epoch = t.root.epoch + 1 // no node is newer than the root above it
 	}
@@ -53,42 +54,68 @@ func (s *Snapshot) Release() {
 	s.given, s.all, s.h = nil, nil, nil
 }
 
-// Node returns the encoding of the node with digest d; false if the snapshot has none. A peer that restores asks from the root
-// downwards, so for a few changes it is enough to remember the children of nodes that were returned. A peer that asks for more, or asks
-// several servers for different parts, makes each of them index the whole snapshot, at 9 bytes a node.
-func (s *Snapshot) Node(d Digest) ([]byte, bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	root := s.root.Load()
-	if root == nil {
+// NodeAt returns the encoding of the node with digest d, if it is on the way to a key.
+func (s *Snapshot) NodeAt(d Digest, place Key) ([]byte, bool) {
+	r := s.Reader()
+	if r.root == nil {
 		return []byte{tagLeaf}, d == emptyDigest()
 	}
-	if s.h == nil {
-		s.h = new(hasher)
-	}
-	n := s.lookup(s.h, root, d)
+	s.pages.watch(s)
+	return r.encode(r.root.at(d, place))
+}
+
+func (r Reader) encode(n *node) ([]byte, bool) {
 	if n == nil {
 		return nil, false
 	}
-	if n.kind == inner && s.all == nil && len(s.given) < givenMax {
-		n.childDigests(s.h, func(_ int, d Digest) { s.given[d] = n })
-	}
-	return n.appendEncoding(make([]byte, 0, n.encodedLen()), Reader{root, s.pages}), true
+	return n.appendEncoding(make([]byte, 0, n.encodedLen()), r), true
 }
 
-func (s *Snapshot) lookup(h *hasher, root *node, d Digest) *node {
-	if s.given == nil {
-		s.given = map[Digest]*node{}
+// at returns the node with a digest on the way to a key; nil if there is none.
+func (n *node) at(d Digest, place Key) *node {
+	for n != nil && !n.hasDigest(d) {
+		if n.kind != inner {
+			return nil
+		}
+		n = n.child(place.nibble(int(n.depth)))
 	}
-	if h.digest(root) == d {
-		return root
+	return n
+}
+
+func (n *node) hasDigest(d Digest) bool {
+	if n.state.Load() == hashed {
+		return n.digest == d
 	}
-	if parent, ok := s.given[d]; ok {
-		return parent.childWith(h, d)
+	return rootDigest(n) == d
+}
+
+// Node is NodeAt for peers that name no places. A peer that restores asks from the root downwards, so for a few changes it is enough to
+// remember the children of nodes that were returned. A peer that asks for more, or asks several servers for different parts, makes each of
+// them index the whole snapshot, at 10 bytes a node.
+func (s *Snapshot) Node(d Digest) ([]byte, bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	r := s.Reader()
+	if r.root == nil {
+		return []byte{tagLeaf}, d == emptyDigest()
+	}
+	if s.h == nil {
+		s.h, s.given = new(hasher), map[uint64]Key{}
+	}
+	s.pages.watch(s)
+	n := s.lookup(r.root, d)
+	if n != nil && n.kind == inner && s.all == nil && len(s.given) < givenMax {
+		n.childDigests(s.h, func(digit int, d Digest) { s.given[headOf(d)] = n.slot().child(digit).prefix })
+	}
+	return r.encode(n)
+}
+
+func (s *Snapshot) lookup(root *node, d Digest) *node {
+	if n := root.at(d, s.given[headOf(d)]); n != nil {
+		return n
 	}
 	if s.all == nil {
-		s.all = newIndex(h, root)
-		s.given = map[Digest]*node{}
+		s.all, s.given = newDigests(s.h, root), nil
 	}
-	return s.all.find(h, d)
+	return s.all.find(root, d)
 }

@@ -28,7 +28,7 @@ func (s *Snapshot) Summaries(since *Snapshot, emit func(k Key, summary []byte) e
 
 func (c *PageCache) summaries(n *node, values bool, yield func(k Key, val []byte) bool) {
 	var h hasher
-	Reader{n, c}.leaves(Key{}, Key{}.last(0), func(n *node) bool {
+	Reader{root: n, pages: c}.leaves(Key{}, Key{}.last(0), func(n *node) bool {
 		if !c.covers(n) {
 			return true
 		}

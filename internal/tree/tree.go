@@ -12,6 +12,9 @@ type Tree struct {
 	pairs []pair // scratch
 	pages *PageCache
 
+	forked bool
+	asked  map[Digest]*wanted // see Place
+
 	resumes bool
 	came    *node // what failed Restores have brought
 }
@@ -26,7 +29,7 @@ func (t *Tree) CachePages(c *PageCache) { t.pages = c }
 func (t *Tree) Successor() *Tree { return &Tree{epoch: t.epoch + 1, pages: t.pages} }
 
 // Reader returns a view for reading, valid until the next change.
-func (t *Tree) Reader() Reader { return Reader{t.root, t.pages} }
+func (t *Tree) Reader() Reader { return Reader{root: t.root, pages: t.pages} }
 
 // Get returns the value of k. It aliases the tree and is valid until the next change.
 func (t *Tree) Get(k Key) ([]byte, bool) { return t.Reader().Get(k) }
@@ -35,6 +38,9 @@ func (t *Tree) Get(k Key) ([]byte, bool) { return t.Reader().Get(k) }
 func (t *Tree) Snapshot() *Snapshot {
 	if t.pages != nil {
 		t.pages.size.Store(t.Reader().Size())
+		if t.pages.index != nil && !t.forked {
+			t.pages.nodes.live.Store(t.root)
+		}
 	}
 	s := newSnapshot(t.root, t.pages)
 	t.epoch++

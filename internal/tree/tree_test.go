@@ -64,7 +64,7 @@ type sized struct {
 
 // sizes returns those of the pairs below n, also if their pages have left memory.
 func sizes(n *node) (all []sized) {
-	n.leaves(Key{}, Key{}.last(0), func(n *node) bool {
+	Reader{root: n}.leaves(Key{}, Key{}.last(0), func(n *node) bool {
 		if n.kind == paged {
 			all = append(all, sized{n.key, n.size})
 			return true

@@ -1,8 +1,6 @@
 package sim
 
 import (
-	"bytes"
-
 	"bfsd/internal/tree"
 	"bfsd/replica"
 	"bfsd/replica/transfer"
@@ -76,15 +74,6 @@ func (*kvService) Path(state replica.Snapshot, key []byte) (path []wire.Digest) 
 }
 
 // Between implements replica.CachedService.
-func (*kvService) Between(state replica.Snapshot, from, to []byte, emit func(key, value []byte) error) (err error) {
-	padded := func(prefix []byte, with byte) tree.Key {
-		return tree.ParseKey(append(bytes.Clone(prefix), bytes.Repeat([]byte{with}, tree.KeyLen)...))
-	}
-	if lost := state.(kvSnapshot).tree.Reader().Rescue(padded(from, 0), padded(to, 0xff), func(k tree.Key, value []byte) bool {
-		err = emit(k.Append(nil), value)
-		return err == nil
-	}); lost != nil {
-		return lost
-	}
-	return err
+func (*kvService) Between(state replica.Snapshot, from, to []byte, emit func(key, value []byte) error) error {
+	return state.(kvSnapshot).tree.Between(from, to, emit)
 }

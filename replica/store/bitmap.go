@@ -28,6 +28,15 @@ func (m bitmap) has(block uint64) bool {
 	return c != nil && c[block%chunkBlocks/64]>>(block%64)&1 == 1
 }
 
+func (m bitmap) count() (blocks uint64) {
+	for _, c := range m {
+		for word := 0; c != nil && word < chunkWords; word++ {
+			blocks += uint64(bits.OnesCount64(c[word]))
+		}
+	}
+	return blocks
+}
+
 // end returns the number after the highest block, 0 if there is none.
 func (m bitmap) end() uint64 {
 	for i, c := range slices.Backward(m) {

@@ -35,42 +35,73 @@ func (s *Store) spillDir() string { return s.fs.PathJoin(s.dir, spillName) }
 // after diff. After an error or a crash the older checkpoint remains. Records of batches up to meta.Seq are deleted, and all but
 // the newest record of batch 0.
 func (s *Store) Checkpoint(meta Meta, wholly bool, diff func(emit func(key, value []byte) error) error, summaries Summaries) error {
-	if err := s.checkpoint(meta, wholly, diff, summaries); err != nil {
+	return s.update(&meta, wholly, func(c change) error {
+		if err := diff(c.put); err != nil {
+			return err
+		}
+		if meta.Size == 0 { // a transfer does not know the size before; a start only needs it to show its progress
+			if !wholly {
+				before, _, err := s.Meta()
+				if err != nil {
+					return err
+				}
+				meta.Size = before.Size
+			}
+			meta.Size += c.pages.total + c.places.total
+		}
+		if summaries == nil {
+			return nil
+		}
+		return c.pages.summarize(meta, summaries)
+	})
+}
+
+// update commits the changes that gather makes. With a nil meta they are a step (see Update).
+func (s *Store) update(meta *Meta, wholly bool, gather func(change) error) error {
+	err := s.commitChange(meta, wholly, gather)
+	switch {
+	case meta == nil && err != nil:
+		return fmt.Errorf("writing a part of a state: %w", err)
+	case meta == nil:
+		return nil
+	case err != nil:
 		return fmt.Errorf("writing the checkpoint of batch %d: %w", meta.Seq, err)
 	}
 	// A repair stores the same checkpoint again, and the version that was kept of it is the damaged one.
 	return s.DropVersions(func(of wire.Seq) bool { return of != meta.Seq })
 }
 
-func (s *Store) checkpoint(meta Meta, wholly bool, diff func(emit func(key, value []byte) error) error, summaries Summaries) (err error) {
-	c := change{pages: &pageWriter{store: s, prefix: prefixState}, places: s.newPlacer()}
+func (s *Store) commitChange(meta *Meta, wholly bool, gather func(change) error) (err error) {
+	c := change{
+		pages: &pageWriter{store: s, prefix: prefixState}, index: &pageWriter{store: s, prefix: prefixSummary, name: "index"}, places: s.newPlacer(),
+		blocks: s.blocks.on.Load(),
+	}
 	committing := false
 	defer func() {
 		if err == nil || !committing { // else nobody knows which blocks the database names, so all stay in use
 			c.places.close(err == nil)
 		}
-		err = errors.Join(err, c.pages.abandon(), c.places.out.abandon())
+		for _, p := range c.writers() {
+			err = errors.Join(err, p.abandon())
+		}
 	}()
-	if err := s.versions.keep(s); err != nil {
+	if err := errors.Join(s.versions.keep(s), c.begin(wholly)); err != nil {
 		return err
 	}
-	if err := c.gather(&meta, wholly, diff, summaries); err != nil {
+	if err := gather(c); err != nil {
 		return err
 	}
-	committing = true
-	large, logged := c.pages.large() || c.places.out.large(), s.blocks.takeLogged(meta.Seq)
-	markStable := func() error { return s.high.update(large, func(m *mark) { m.stable = max(m.stable, meta.Seq) }) }
-	if large {
-		if err = c.ingest(meta); err == nil { // Pebble may put the tables into a log file of their own, whose loss only the mark reveals
-			err = markStable()
-		}
-		if err == nil {
-			err = s.dropRecords(meta, nil)
-		}
-	} else if err = s.dropRecords(meta, func(b *pebble.Batch) error { return c.fill(b, meta) }); err == nil {
-		err = markStable()
+	if err := errors.Join(c.pages.closeGap(), c.index.closeGap(), c.places.finish()); err != nil {
+		return err
 	}
-	if err == nil && c.places.freed { // a power cut must not bring back a checkpoint whose blocks have been used again
+	if committing = true; wholly {
+		s.untidy.forget()
+	}
+	var logged []uint64
+	if meta != nil {
+		logged = s.blocks.takeLogged(meta.Seq)
+	}
+	if err = c.commit(meta); err == nil && c.places.freed { // a power cut must not bring back a checkpoint whose blocks have been used again
 		err = s.harden()
 	}
 	if err == nil {
@@ -82,48 +113,60 @@ func (s *Store) checkpoint(meta Meta, wholly bool, diff func(emit func(key, valu
 // change is a checkpoint that is being written.
 type change struct {
 	pages  *pageWriter // those in the database, and the summaries
+	index  *pageWriter
 	places *placer
+	blocks bool // whole pages go there
 }
 
-// gather takes the pages and summaries of a checkpoint, and sets its size if that is not known.
-func (c change) gather(meta *Meta, wholly bool, diff func(emit func(key, value []byte) error) error, summaries Summaries) (err error) {
-	s, emit := c.pages.store, c.pages.add
+func (c change) writers() []*pageWriter { return []*pageWriter{c.pages, c.index, c.places.out} }
+
+func (c change) begin(wholly bool) (err error) {
 	if wholly {
 		c.pages.replaces, c.places.after, c.places.freed = prefixState, nil, len(c.places.before) > 0
-	}
-	if s.blocks.on.Load() {
-		emit = func(key, value []byte) error {
-			rest, err := c.places.replace(key, value)
-			if err != nil || rest == nil && wholly {
-				return err
-			}
-			return c.pages.add(key, rest)
-		}
-		if !wholly {
-			if c.places.old, err = s.db.NewIter(&pebble.IterOptions{LowerBound: []byte{prefixPlace}, UpperBound: []byte{prefixPlace + 1}}); err != nil {
-				return err
-			}
+	} else if c.blocks {
+		if c.places.old, err = c.pages.store.db.NewIter(&pebble.IterOptions{LowerBound: []byte{prefixPlace}, UpperBound: []byte{prefixPlace + 1}}); err == nil {
 			c.places.old.First()
 		}
 	}
-	if err := diff(emit); err != nil {
+	return err
+}
+
+// put changes a page.
+func (c change) put(key, value []byte) error {
+	if !c.blocks {
+		return c.pages.add(key, value)
+	}
+	rest, err := c.places.replace(key, value)
+	if err != nil || rest == nil && c.pages.replaces == prefixState {
 		return err
 	}
-	if meta.Size == 0 { // a transfer does not know the size before; a start only needs it to show its progress
-		var before Meta
-		if !wholly {
-			if before, _, err = s.Meta(); err != nil {
-				return err
-			}
-		}
-		meta.Size = before.Size + c.pages.total + c.places.total
-	}
-	if summaries != nil {
-		if err := c.pages.summarize(*meta, summaries); err != nil {
+	return c.pages.add(key, rest)
+}
+
+// commit makes the changes visible, and with a meta ends the log before it.
+func (c change) commit(meta *Meta) error {
+	s, large := c.pages.store, slices.ContainsFunc(c.writers(), (*pageWriter).large)
+	fill := func(b *pebble.Batch) error { return c.fill(b, meta) }
+	markStable := func() error { return s.high.update(large, func(m *mark) { m.stable = max(m.stable, meta.Seq) }) }
+	switch {
+	case meta == nil && large:
+		return c.ingest(nil)
+	case meta == nil:
+		return s.change(fill)
+	case !large:
+		if err := s.dropRecords(*meta, fill); err != nil {
 			return err
 		}
+		return markStable()
 	}
-	return errors.Join(c.pages.closeGap(), c.places.finish())
+	err := c.ingest(meta)
+	if err == nil { // Pebble may put the tables into a log file of their own, whose loss only the mark reveals
+		err = markStable()
+	}
+	if err == nil {
+		err = s.dropRecords(*meta, nil)
+	}
+	return err
 }
 
 // replaced returns the keys of which the checkpoint replaces all. Its Start is nil if there are none.
@@ -138,23 +181,29 @@ func (c change) replaced() pebble.KeyRange {
 }
 
 // describe calls set for the checkpoint's bitmap and metadata, in key order.
-func (c change) describe(meta Meta, set func(key, value []byte) error) error {
-	return errors.Join(c.places.eachChunk(set), set([]byte{prefixMeta}, encodeMeta(meta)), set([]byte{prefixSize}, encodeSize(meta)))
+func (c change) describe(meta *Meta, set func(key, value []byte) error) error {
+	err := c.places.eachChunk(set)
+	if meta == nil {
+		return err
+	}
+	return errors.Join(err, set([]byte{prefixMeta}, encodeMeta(*meta)), set([]byte{prefixSize}, encodeSize(*meta)))
 }
 
 // fill adds a small checkpoint to a batch.
-func (c change) fill(b *pebble.Batch, meta Meta) (err error) {
+func (c change) fill(b *pebble.Batch, meta *Meta) (err error) {
 	if span := c.replaced(); span.Start != nil {
 		err = b.DeleteRange(span.Start, span.End, nil)
 	}
-	return errors.Join(err, c.pages.fill(b), c.places.out.fill(b), c.describe(meta, func(key, value []byte) error { return b.Set(key, value, nil) }))
+	return errors.Join(err, c.pages.fill(b), c.index.fill(b), c.places.out.fill(b), c.describe(meta, func(key, value []byte) error { return b.Set(key, value, nil) }))
 }
 
 // ingest adds a large checkpoint's tables to the database. The metadata get a table of their own: a table spanning them and the pages
 // would overlap the log's records in the memtable and force a flush.
-func (c change) ingest(meta Meta) error {
-	p, places := c.pages, c.places.out
-	err := errors.Join(p.spill(), places.spill(), p.end(), places.end())
+func (c change) ingest(meta *Meta) (err error) {
+	p := c.pages
+	for _, w := range c.writers() {
+		err = errors.Join(err, w.spill(), w.end())
+	}
 	if err == nil {
 		err = p.begin()
 	}
@@ -164,7 +213,7 @@ func (c change) ingest(meta Meta) error {
 	if err != nil {
 		return err
 	}
-	tables := slices.Concat(p.tables, places.tables)
+	tables := slices.Concat(p.tables, c.index.tables, c.places.out.tables)
 	if span := c.replaced(); span.Start != nil {
 		return p.store.replace(span, tables)
 	}

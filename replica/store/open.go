@@ -35,6 +35,7 @@ func Open(o Options) (*Store, error) {
 		o.FS = unsynced{o.FS}
 	}
 	s := &Store{dir: o.Dir, fs: o.FS, kept: map[byte][]byte{}, spillAt: checkpointMemory, writing: make(chan struct{}, 1)}
+	s.requiring = make(chan struct{}, 1)
 	s.durability, s.rules, s.blocks.log = o.Durability, o.Rules, newBlockLog()
 	s.blockSize = cmp.Or(o.blockSize, 32<<10) // pages have 4 KiB, and are read one after the other
 	s.faults = &faults{log: pebbleLog{log: o.Log}, fs: o.FS, dir: o.Dir, readOnly: o.ReadOnly, mend: o.Damaged}
@@ -113,6 +114,11 @@ func (s *Store) open(o Options) error {
 		if err := s.openBlocks(o.ReadOnly); err != nil {
 			return err
 		}
+		leak, err := s.get(prefixLeak)
+		if err != nil {
+			return err
+		}
+		s.untidy.unknown = bytes.Equal(leak, s.untidy.mark(true))
 	}
 	if !o.ReadOnly {
 		if err := s.fs.RemoveAll(s.spillDir()); err != nil {

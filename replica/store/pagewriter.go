@@ -82,6 +82,16 @@ func (p *pageWriter) add(key, value []byte) error {
 	return p.put(page{key: k, value: value})
 }
 
+// drop deletes the pages from one key to another, both included.
+func (p *pageWriter) drop(from, to []byte) error {
+	span := spanOf(p.prefix, from, to)
+	if bytes.Compare(span.Start, p.last) <= 0 {
+		return fmt.Errorf("page %x comes after page %x", from, p.last[1:])
+	}
+	p.last = span.End[:len(span.End)-1]
+	return errors.Join(p.closeGap(), p.put(page{key: span.Start, end: span.End}))
+}
+
 // gap is the last deleted pages, whose keys are consecutive.
 type gap struct {
 	first, end []byte

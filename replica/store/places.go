@@ -21,7 +21,11 @@ type placer struct {
 	unread uint             // how many pages in a row have met an error of old
 	before bitmap
 	after  bitmap
-	freed  bool // a block of before is not in after
+	freed  bool // a block of before is not in after, or will be freed by Tidy
+
+	dropped int               // places that drop has read
+	later   []pebble.KeyRange // and those that it leaves to Tidy
+	leaks   bool              // places were replaced unread
 
 	queue []place // with their pages in buf, to be written
 	buf   []byte
@@ -52,8 +56,8 @@ func (p *placer) replace(key, value []byte) (rest []byte, err error) {
 // retryAfter is about how many places one read of a table has.
 const retryAfter = 1024
 
-// free takes a page's block out of the checkpoint, and reports whether it may have had one. If the place cannot be read, the block stays in use:
-// that costs only its room.
+// free takes a page's block out of the checkpoint, and reports whether it may have had one. If the place cannot be read, the block stays in use
+// until Tidy has compared all places with the bitmap.
 func (p *placer) free(key []byte) bool {
 	if p.old == nil {
 		return false
@@ -74,13 +78,19 @@ func (p *placer) free(key []byte) bool {
 		p.unread = 0
 	}
 	if !p.old.Valid() || !bytes.Equal(p.old.Key(), k) {
+		p.leaks = p.leaks || p.old.Error() != nil
 		return p.old.Error() != nil
 	}
+	p.release()
+	return true
+}
+
+// release frees the block at whose place old is.
+func (p *placer) release() {
 	if at, ok := parsePlace(p.old.Value()); ok {
 		p.after.set(at.block, false, p.before)
 		p.freed = true
 	}
-	return true
 }
 
 // put gives a page a block: one of the log's that has it, if it may, or a new one.
@@ -118,15 +128,21 @@ func (p *placer) finish() error {
 	return err
 }
 
-// eachChunk calls set for the changed chunks of the bitmap, in key order.
+// eachChunk calls set for the changed chunks of the bitmap, in key order, after the key that says whether it is exact.
 func (p *placer) eachChunk(set func(key, value []byte) error) (err error) {
+	if p.store.blocks.on.Load() {
+		err = set([]byte{prefixLeak}, p.store.untidy.mark(p.leaks || len(p.later) > 0))
+	}
 	differing(p.before, p.after, func(i int) { err = errors.Join(err, set(chunkKey(i), p.after.chunk(i).encode())) })
 	return err
 }
 
 // close ends the write. durable says that the database has its places and bitmap.
 func (p *placer) close(durable bool) {
-	if p.old != nil {
+	u := &p.store.untidy
+	if u.unknown = u.unknown || durable && p.leaks; durable && len(p.later) > 0 {
+		u.searches = append(u.searches, &search{places: p.old, spans: p.later})
+	} else if p.old != nil {
 		_ = p.old.Close() // free has dealt with its error
 	}
 	if !durable {
@@ -263,6 +279,7 @@ func (s *Store) mendBlocks(key []byte, pages pageSource) (wrote uint64, err erro
 // placeAgain writes whole pages of the stored checkpoint to new blocks. Their places replace all those in a span, if one is given.
 func (s *Store) placeAgain(span *pebble.KeyRange, pages func(emit func(key, value []byte) error) error) (wrote uint64, err error) {
 	p, named := s.newPlacer(), false
+	p.leaks = span != nil
 	defer func() {
 		p.close(named)
 		err = errors.Join(err, p.out.abandon())

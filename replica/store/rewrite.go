@@ -21,38 +21,69 @@ var ErrNotPages = errors.New("more than pages of the state may be damaged")
 // beginnings of keys. If the damage may concern more than pages, Rewrite changes nothing and returns ErrNotPages. It returns how many
 // bytes the pages have.
 func (s *Store) Rewrite(key []byte, why error, pages func(from, to []byte, emit func(key, value []byte) error) error) (wrote uint64, err error) {
+	return s.Repair(Repair{From: key, To: key, Why: why, Pages: pages})
+}
+
+// Repair describes damage, and where its cure is.
+type Repair struct {
+	From, To  []byte // the keys that were missed, both included; nil: not known
+	OfRecords bool   // they are those of the index
+	Why       error
+	// Pages is as for Rewrite, and Records is the same for the index, whose Root is as in an Update. Without Records, a damaged index is removed.
+	Pages, Records func(from, to []byte, emit func(key, value []byte) error) error
+	Root           []byte
+}
+
+// Repair is Rewrite for a store with an index.
+func (s *Store) Repair(r Repair) (wrote uint64, err error) {
+	s.untidy.unknown = s.untidy.unknown || s.untidy.stuck
 	var bad *blockError
-	if errors.As(why, &bad) {
-		key = bad.key
+	if errors.As(r.Why, &bad) {
+		return s.mendBlocks(bad.key, r.Pages)
 	}
-	if bad != nil || key != nil && damagedFile(why) == "" && s.hasPlace(key) {
-		return s.mendBlocks(key, pages)
+	if r.From != nil && !r.OfRecords && bytes.Equal(r.From, r.To) && damagedFile(r.Why) == "" && s.hasPlace(r.From) {
+		return s.mendBlocks(r.From, r.Pages)
 	}
-	from, to, err := s.damaged(key, why)
+	from, to, err := s.damaged(r.missed(), r.Why)
 	if from == nil || err != nil {
 		return 0, err
 	}
 	if to[0] == prefixPlace {
 		span := pebble.KeyRange{Start: slices.MaxFunc([][]byte{from, {prefixPlace}}, bytes.Compare), End: append(bytes.Clone(to), 0)}
-		wrote, err = s.placeAgain(&span, func(emit func(key, value []byte) error) error { return pages(span.Start[1:], to[1:], emit) })
+		wrote, err = s.placeAgain(&span, func(emit func(key, value []byte) error) error { return r.Pages(span.Start[1:], to[1:], emit) })
 		if err != nil || from[0] == prefixPlace {
 			return wrote, err
 		}
-		to = []byte{prefixSummary}
+		to = append([]byte{prefixSummary}, bytes.Repeat([]byte{0xff}, 64)...)
 	}
-	more, err := s.rewriteTable(from, to, pages)
+	more, err := s.rewriteTable(from, to, r)
 	return wrote + more, err
+}
+
+// missed returns the first and last key of the database that was missed; nil if they are not known.
+func (r *Repair) missed() [][]byte {
+	prefix := []byte{prefixState}
+	if r.From == nil {
+		return nil
+	} else if r.OfRecords {
+		prefix[0] = prefixSummary
+	}
+	return [][]byte{slices.Concat(prefix, r.From), slices.Concat(prefix, r.To)}
 }
 
 // pageSource emits the pages of the stored checkpoint from one key to another, as Rewrite describes.
 type pageSource = func(from, to []byte, emit func(key, value []byte) error) error
 
 // rewriteTable writes the pages that the database has from one of its keys to another again.
-func (s *Store) rewriteTable(from, to []byte, pages pageSource) (wrote uint64, err error) {
+func (s *Store) rewriteTable(from, to []byte, r Repair) (wrote uint64, err error) {
 	p := &pageWriter{store: s, prefix: prefixState}
 	span := pebble.KeyRange{Start: from, End: append(bytes.Clone(to), 0)}
-	if to[0] >= prefixSummary { // without all of them there are none; the next checkpoint writes them
-		to, span.End = []byte{prefixState}, []byte{prefixSummary + 1}
+	lastPage := to[1:]
+	if to[0] == prefixSummary {
+		lastPage = nil
+	}
+	if to[0] == prefixSummary && r.Records == nil { // without all summaries there are none; the next checkpoint writes them
+		span.End = []byte{prefixSummary + 1}
 		if from[0] == prefixSummary {
 			span.Start = []byte{prefixSummary}
 		}
@@ -62,12 +93,21 @@ func (s *Store) rewriteTable(from, to []byte, pages pageSource) (wrote uint64, e
 	}
 	err = p.begin()
 	if err == nil && from[0] == prefixState {
-		err = pages(from[1:], to[1:], func(key, value []byte) error {
+		err = r.Pages(from[1:], lastPage, func(key, value []byte) error {
 			if len(value) == blockSize && s.hasPlace(key) {
 				return nil
 			}
 			return p.add(key, value)
 		})
+	}
+	if err == nil && to[0] == prefixSummary && r.Records != nil {
+		first := slices.MaxFunc([][]byte{from, {prefixSummary}}, bytes.Compare)[1:]
+		if p.prefix = prefixSummary; len(first) == 0 {
+			err = p.addRoot(nil, r.Root)
+		}
+		if err == nil {
+			err = r.Records(first, to[1:], p.add)
+		}
 	}
 	if err == nil {
 		err = p.end()
@@ -122,11 +162,7 @@ func (s *Store) keysBeforePages() (keys []string, err error) {
 }
 
 // damaged returns the first and last key of what is to be written again; nil if that has happened.
-func (s *Store) damaged(key []byte, why error) (from, to []byte, err error) {
-	if key != nil { // perhaps it is alone
-		from = append([]byte{prefixState}, key...)
-		to = from
-	}
+func (s *Store) damaged(missed [][]byte, why error) (from, to []byte, err error) {
 	if file := damagedFile(why); file != "" {
 		levels, err := s.db.SSTables()
 		if err != nil {
@@ -137,9 +173,6 @@ func (s *Store) damaged(key []byte, why error) (from, to []byte, err error) {
 				continue
 			}
 			first, last := s.unreadablePart(file, t.Smallest.UserKey, t.Largest.UserKey)
-			if first != nil && first[0] >= prefixSummary && bytes.Equal(from, to) && from != nil && from[0] == prefixState {
-				from, to = nil, nil // the page is not what is damaged
-			}
 			if first != nil && (from == nil || bytes.Compare(first, from) < 0) {
 				from = first
 			}
@@ -149,9 +182,11 @@ func (s *Store) damaged(key []byte, why error) (from, to []byte, err error) {
 		}
 	}
 	switch {
-	case from == nil:
+	case from == nil && missed == nil:
 		return nil, nil, nil
-	case key == nil && from[0] < prefixState:
+	case from == nil: // they are alone
+		return missed[0], missed[1], nil
+	case from[0] < prefixState && (missed == nil || to[0] < prefixState):
 		return nil, nil, ErrNotPages
 	case from[0] < prefixState:
 		from = []byte{prefixState}

@@ -15,6 +15,8 @@ var ErrRules = errors.New("its group uses newer rules")
 // without such versions see an unknown format and refuse it as well. With the caller's own version, no earlier build can open the store any more,
 // and it begins to use blocks.
 func (s *Store) Require(rules uint32) error {
+	s.requiring <- struct{}{}
+	defer func() { <-s.requiring }()
 	if rules <= s.required.Load() {
 		return nil
 	}

@@ -1,7 +1,9 @@
 package store
 
 import (
+	"maps"
 	"math/bits"
+	"slices"
 	"sync"
 )
 
@@ -139,6 +141,28 @@ func (s *space) release(v *version) {
 	defer s.mu.Unlock()
 	differing(s.kept[v], s.stored, s.search)
 	delete(s.kept, v)
+}
+
+// keptOnly counts the blocks that kept versions have, and the stored checkpoint has not.
+func (s *space) keptOnly() (count uint64) {
+	s.mu.Lock()
+	stored, kept := s.stored, slices.Collect(maps.Values(s.kept))
+	s.mu.Unlock()
+	only := map[int]*chunk{}
+	for _, m := range kept {
+		differing(m, stored, func(i int) {
+			if only[i] == nil {
+				only[i] = new(chunk)
+			}
+			for word := 0; m.chunk(i) != nil && word < chunkWords; word++ {
+				only[i][word] |= m[i][word]
+				if c := stored.chunk(i); c != nil {
+					only[i][word] &^= c[word]
+				}
+			}
+		})
+	}
+	return bitmap(slices.Collect(maps.Values(only))).count()
 }
 
 // extent is a run of blocks.

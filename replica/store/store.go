@@ -67,12 +67,16 @@ type Store struct {
 	viewRecord uint64        // the place of the newest record of batch 0 that was appended
 	viewKept   atomic.Uint64 // the place of the newest one that is durable: older ones are superfluous
 
-	writing  chan struct{}         // holds a token while a batch goes into the database: see write
-	tally    tally                 // used with that token
-	failed   atomic.Pointer[error] // the first that Fatal got
-	versions versions
-	closing  sync.RWMutex // held while somebody measures the database
-	closed   bool
+	writing   chan struct{}         // holds a token while a batch goes into the database: see write
+	tally     tally                 // used with that token
+	failed    atomic.Pointer[error] // the first that Fatal got
+	versions  versions
+	untidy    untidy
+	requiring chan struct{}  // holds a token during a Require
+	closing   sync.RWMutex   // held while somebody measures the database
+	doubted   atomic.Bool    // see DoubtIndex
+	readers   sync.WaitGroup // of pages and records; none begins once closed is set
+	closed    bool
 }
 
 // Meta describes the stored checkpoint.
@@ -92,6 +96,7 @@ const (
 	prefixEnd       = 'e'
 	prefixFormat    = 'f'
 	prefixIdentity  = 'i'
+	prefixLeak      = 'k'
 	prefixBitmap    = 'l'
 	prefixMeta      = 'm'
 	prefixSize      = 'n'
@@ -327,11 +332,12 @@ func (s *Store) Close() error {
 		s.batch.Close()
 		s.batch = nil
 	}
-	err := s.dropVersions(func(wire.Seq) bool { return false })
 	s.closing.Lock()
 	s.closed = true
-	err = errors.Join(err, s.db.Close(), s.blocks.close())
 	s.closing.Unlock()
+	s.readers.Wait()
+	s.untidy.forget()
+	err := errors.Join(s.dropVersions(func(wire.Seq) bool { return false }), s.db.Close(), s.blocks.close())
 	if s.high != nil {
 		err = errors.Join(err, s.high.close())
 	}

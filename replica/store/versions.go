@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"os"
 	"slices"
 	"sync"
 
@@ -125,8 +126,34 @@ func (v *versions) unuse(old *version) error {
 
 // PagesOf calls yield for the pages of a checkpoint from one key to another, both included, in key order, until it returns false.
 // Version 0 is the stored checkpoint; older is the kept one before, 0 if there is none. If the first page is missing, there may be no
-// pages at all, and those that lie elsewhere than the first one are left out. It is safe on any goroutine until Close.
+// pages at all, and those that lie elsewhere than the first one are left out. It is safe on any goroutine.
 func (s *Store) PagesOf(version uint64, from, to []byte, yield func(key, value []byte) bool) (older uint64, err error) {
+	return s.read(version, func(source pebble.Reader) error {
+		if found, err := s.blockPagesOf(source, from, to, yield); err != nil || found {
+			return err
+		}
+		span := spanOf(prefixState, from, to)
+		iter, err := source.NewIter(&pebble.IterOptions{LowerBound: span.Start, UpperBound: span.End})
+		if err != nil {
+			return err
+		}
+		// Without the limit, a search for a page of a large file that was deleted since would visit all its deleted pages.
+		for ok := iter.SeekGEWithLimit(span.Start, append(span.Start, 0)) == pebble.IterValid; ok && yield(iter.Key()[1:], iter.Value()); ok = iter.Next() {
+		}
+		return iter.Close()
+	})
+}
+
+// read lets a function read a version, if that is kept, and returns the one before.
+func (s *Store) read(version uint64, from func(pebble.Reader) error) (older uint64, err error) {
+	s.closing.RLock()
+	if s.closed {
+		s.closing.RUnlock()
+		return 0, fmt.Errorf("reading pages of the state: %w", os.ErrClosed)
+	}
+	s.readers.Add(1)
+	s.closing.RUnlock()
+	defer s.readers.Done()
 	var source pebble.Reader = s.db
 	of := wire.Seq(math.MaxUint64)
 	if version > 0 {
@@ -137,22 +164,21 @@ func (s *Store) PagesOf(version uint64, from, to []byte, yield func(key, value [
 		source, of = old.pages, old.of
 		defer func() { err = errors.Join(err, s.versions.unuse(old)) }()
 	}
-	if found, err := s.blockPagesOf(source, from, to, yield); err != nil {
-		return 0, fmt.Errorf("reading pages of the state: %w", err)
-	} else if found {
-		return uint64(s.versions.older(of)), nil
-	}
-	first := append([]byte{prefixState}, from...)
-	options := &pebble.IterOptions{LowerBound: first, UpperBound: append(append([]byte{prefixState}, to...), 0)}
-	iter, err := source.NewIter(options)
-	if err != nil {
-		return 0, fmt.Errorf("reading pages of the state: %w", err)
-	}
-	// Without the limit, a search for a page of a large file that was deleted since would visit all its deleted pages.
-	for ok := iter.SeekGEWithLimit(first, append(first, 0)) == pebble.IterValid; ok && yield(iter.Key()[1:], iter.Value()); ok = iter.Next() {
-	}
-	if err := iter.Close(); err != nil {
+	if err := from(source); err != nil {
 		return 0, fmt.Errorf("reading pages of the state: %w", err)
 	}
 	return uint64(s.versions.older(of)), nil
+}
+
+// Kept versions may hold keptLeast bytes of blocks that the stored state does not need, and one for keptPart that it does. The advised size of a disk
+// has room for that.
+const (
+	keptLeast = 512 << 20
+	keptPart  = 16
+)
+
+// KeepsTooMuch reports whether the kept versions exceed their budget. The caller should then give up the oldest.
+func (s *Store) KeepsTooMuch() bool {
+	kept := s.blocks.keptOnly() * blockSize
+	return kept > keptLeast && kept > keptLeast+s.blocks.checkpoint().count()*blockSize/keptPart
 }

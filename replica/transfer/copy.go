@@ -362,6 +362,9 @@ func (c *copier) fetch(ctx context.Context, at wire.CheckpointRef) error {
 		sources[i] = wire.ReplicaID(i)
 	}
 	f := NewFetcher(at.Root, sources, c.cache, func(to wire.ReplicaID, digests []wire.Digest) {
+		if placing, ok := c.o.Service.(placingTarget); ok {
+			digests = WithPlaces(digests, placing.Place)
+		}
 		c.links.Send(replica(to), wire.Encode(&wire.ClientFetch{Client: c.self, Root: at.Root, Digests: digests}))
 	})
 	each := c.o.Each

@@ -180,6 +180,18 @@ func (s *States[S]) Pin(c Checkpoint[S], now time.Time) (dropped []S) {
 	return dropped
 }
 
+// Unpin gives up the oldest stable checkpoint, whoever fetches it, and returns its state; false if there is only the newest.
+func (s *States[S]) Unpin() (state S, ok bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.pinned) < 2 {
+		return state, false
+	}
+	state = s.pinned[0].State
+	s.pinned = slices.Delete(s.pinned, 0, 1)
+	return state, true
+}
+
 // leased chooses which of the old states to keep.
 func (s *States[S]) leased(old int, now time.Time) (keep []int) {
 	s.leases = slices.DeleteFunc(s.leases, func(l lease) bool {
@@ -204,13 +216,7 @@ func (s *States[S]) Answer(self wire.ReplicaID, by wire.Principal, root wire.Dig
 		return &wire.MetaData{Replica: self, Root: root, Stable: stable.At}
 	}
 	// If the state is released meanwhile, the answer has no nodes, and the peer drops this source.
-	data := &wire.Data{Replica: self, Root: root, Size: state.Size()}
-	for _, d := range digests {
-		if node, ok := state.Node(d); ok {
-			data.Nodes = append(data.Nodes, node)
-		}
-	}
-	return data
+	return &wire.Data{Replica: self, Root: root, Size: state.Size(), Nodes: nodesOf(state, digests)}
 }
 
 // Pinned reports whether the stable checkpoint of a batch is kept.

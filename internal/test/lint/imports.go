@@ -26,7 +26,7 @@ var importRules = []importRule{
 	{"replica/transport", []string{"replica/wire", "replica/auth", "replica/config"}, "links know no message's meaning"},
 	{"replica/store", []string{"replica/wire", "replica/auth/atomicfile"}, "the log knows no protocol"},
 	{"replica/sim", []string{"replica", "internal/tree"}, "the simulator knows no file system"},
-	{"replica", []string{"replica"}, "the protocol knows no file system"},
+	{"replica", []string{"replica", "internal/tree"}, "the protocol knows no file system"},
 	{"nfs/xdr", nil, "XDR knows no program"},
 	{"nfs/rpc", []string{"nfs/xdr", "nfs/internal"}, "RPC knows no program"},
 	{"nfs/nfs3", []string{"nfs/xdr"}, "RFC 1813's types know no backend"},

@@ -1,0 +1,156 @@
+package tree
+
+import (
+	"container/heap"
+	"crypto/sha256"
+	"fmt"
+)
+
+// Converge changes the content until it has the given root. fetch and kept are as for Restore. Unlike Restore it needs no memory for the
+// state: it puts each leaf into the tree as it arrives, and tells changed about how many bytes that took. changed may take and store a snapshot.
+// After an error the tree has a mixture of both contents, from which the next call goes on, also towards another root.
+func (t *Tree) Converge(root Digest, fetch func(more []Digest) ([]Node, error), kept func(bytes uint64), changed func(bytes int) error) error {
+	c := converger{tree: t, kept: kept}
+	t.asked = make(map[Digest]*wanted, askedMax)
+	defer func() { t.asked = nil }()
+	var err error
+	if root == emptyDigest() {
+		t.root = nil
+	} else {
+		err = c.run(root, fetch, changed)
+	}
+	if err == nil && t.Root() != root {
+		err = errShape
+	}
+	if err != nil {
+		return fmt.Errorf("tree: restore %x: %w", root[:4], err)
+	}
+	return nil
+}
+
+// Place returns a key on the way to a node that Converge or Restore has requested and not received, for Snapshot.NodeAt. It is for their fetch.
+func (t *Tree) Place(d Digest) (Key, bool) {
+	if w := t.asked[d]; w != nil {
+		return w.prefix, true
+	}
+	return Key{}, false
+}
+
+type converger struct {
+	tree *Tree
+	kept func(bytes uint64)
+	todo lowestFirst
+	h    hasher
+}
+
+func (c *converger) run(root Digest, fetch func(more []Digest) ([]Node, error), changed func(bytes int) error) error {
+	asked := c.tree.asked
+	heap.Push(&c.todo, &wanted{digest: root})
+	for more := []Digest(nil); ; more = more[:0] {
+		for len(asked) < askedMax && len(c.todo) > 0 {
+			w := heap.Pop(&c.todo).(*wanted)
+			if c.has(w) {
+				continue
+			}
+			if asked[w.digest] != nil {
+				return errShape
+			}
+			asked[w.digest], more = w, append(more, w.digest)
+		}
+		if len(asked) == 0 {
+			return nil
+		}
+		nodes, err := fetch(more)
+		if err != nil {
+			return fmt.Errorf("fetch nodes: %w", err)
+		}
+		if len(nodes) == 0 {
+			return errSilent
+		}
+		bytes := 0
+		for _, n := range nodes {
+			w := asked[n.Digest]
+			if w == nil {
+				return fmt.Errorf("node %x: %w", n.Digest[:4], errUnasked)
+			}
+			delete(asked, n.Digest)
+			if err := c.take(w.slot, n); err != nil {
+				return fmt.Errorf("node %x: %w", n.Digest[:4], err)
+			}
+			bytes += nodeSize + len(n.Encoding)
+		}
+		if err := changed(bytes); err != nil {
+			return err
+		}
+	}
+}
+
+// has reports whether the tree has a node's pairs, and no others in its slot.
+func (c *converger) has(w *wanted) bool {
+	n := c.tree.root
+	for n != nil && n.kind == inner && int(n.depth) < w.digits {
+		n = n.child(w.prefix.nibble(int(n.depth)))
+	}
+	switch {
+	case n == nil:
+	case n.kind == bucket: // removals beside the slot may have merged its leaf with others
+		data := pairsIn(n.data, w.slot)
+		if sha256.Sum256(append(append(c.h.buf[:0], tagLeaf), data...)) == w.digest {
+			c.kept(uint64(len(data)))
+			return true
+		}
+	case w.has(n.key) && c.h.digest(n) == w.digest:
+		c.kept(n.size)
+		return true
+	}
+	return false
+}
+
+// take makes a slot hold the pairs of a leaf, or nothing beside the children of an inner node.
+func (c *converger) take(in slot, n Node) error {
+	t := c.tree
+	if len(n.Encoding) > 0 && n.Encoding[0] == tagLeaf {
+		pairs := n.Encoding[1:]
+		if _, err := countPairs(pairs, in); err != nil {
+			return err
+		}
+		t.DeleteRange(in.prefix, in.last())
+		for at := 0; at < len(pairs); {
+			k, val, next := pairAt(pairs, at)
+			if at = next; len(val) == ValueMax {
+				t.PutPage(k, val, n.Digest)
+			} else {
+				t.Put(k, val)
+			}
+		}
+		return nil
+	}
+	own, digests, err := parseInner(n.Encoding, in)
+	if err != nil {
+		return err
+	}
+	for ; in.digits < own.digits; in = in.child(own.prefix.nibble(in.digits)) {
+		digit := own.prefix.nibble(in.digits)
+		if digit > 0 {
+			t.DeleteRange(in.prefix, in.child(digit-1).last())
+		}
+		if digit < 15 {
+			t.DeleteRange(in.child(digit+1).prefix, in.last())
+		}
+	}
+	for i, digest := range digests {
+		if digest == nil {
+			t.DeleteRange(own.child(i).prefix, own.child(i).last())
+		} else {
+			heap.Push(&c.todo, &wanted{digest: *digest, slot: own.child(i)})
+		}
+	}
+	return nil
+}
+
+// Become replaces the content by that of another tree's snapshot. Snapshots of this tree stay valid.
+func (t *Tree) Become(s *Snapshot) {
+	if t.root = s.root.Load(); t.root != nil {
+		t.epoch = max(t.epoch, t.root.epoch+1)
+	}
+}

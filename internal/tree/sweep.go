@@ -1,0 +1,135 @@
+package tree
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+	"weak"
+)
+
+// Nodes leave memory by a walk over the states that are in use, not by a list: a list would keep replaced nodes alive, with all pages below them.
+// The walk comes when the nodes may have grown by a quarter of their room, so its cost for each node that arrives is constant.
+
+const (
+	// nodesMost bounds the memory for nodes, and so the time of a walk: some 0.1 s.
+	nodesMost = 512 << 20
+	// sweepSlack is by how much a reader may exceed the room, so that it can finish with a path however small that is.
+	sweepSlack = 1 << 20
+	// The bytes that the allocator gives for a node, and for the array of its children.
+	nodeSize, arraySize = 144, 128
+)
+
+// nodeRoom bounds the memory of the nodes that the index has.
+type nodeRoom struct {
+	limit int64
+	taken atomic.Int64         // at the last walk, and what has arrived since
+	live  atomic.Pointer[node] // the root of the writer's last snapshot
+
+	mu     sync.Mutex // held during a walk, which waits for no disk
+	states []weak.Pointer[Snapshot]
+	walk   uint32 // the number of the last one
+}
+
+// watch makes walks include a state, until it is released.
+func (c *PageCache) watch(s *Snapshot) {
+	if c == nil || c.index == nil || s.watched.Swap(true) {
+		return
+	}
+	c.nodes.mu.Lock()
+	defer c.nodes.mu.Unlock()
+	c.nodes.states = append(slices.DeleteFunc(c.nodes.states, func(p weak.Pointer[Snapshot]) bool {
+		old := p.Value()
+		return old == nil || old.released.Load()
+	}), weak.Make(s))
+}
+
+// ownBytes returns the memory of a node without its children and its page.
+func (n *node) ownBytes() int64 { return nodeSize + int64(cap(n.data)) }
+
+// bytesBelow returns the memory of some children that have just been read.
+func bytesBelow(kids *[16]*node) int64 {
+	bytes := int64(arraySize)
+	for _, kid := range kids {
+		if kid == nil {
+			continue
+		}
+		bytes += kid.ownBytes()
+		if theirs := kid.kids.Load(); theirs != nil {
+			bytes += bytesBelow(theirs)
+		}
+	}
+	return bytes
+}
+
+// grow notes nodes that have come into memory, and moves others out if they exceed their room by more than slack.
+func (c *PageCache) grow(bytes, slack int64) {
+	r := &c.nodes
+	if r.taken.Add(bytes) <= r.limit+slack || !r.mu.TryLock() {
+		return
+	}
+	defer r.mu.Unlock()
+	before, roots := r.taken.Load(), []*node{r.live.Load()}
+	for _, p := range r.states {
+		if s := p.Value(); s != nil {
+			roots = append(roots, s.root.Load())
+		}
+	}
+	room := r.limit - r.limit/4
+	w := sweep{cache: c}
+	w.all(roots) // only measures
+	for w.spare = true; w.left > room; w.spare = false {
+		left := w.left
+		w.excess = left - room
+		if w.all(roots); w.left >= left && !w.spare {
+			break // the rest is not stored
+		}
+	}
+	r.taken.Add(min(w.left, room) - before)
+}
+
+// sweep is a walk that takes the children from the lowest nodes that have some in memory.
+type sweep struct {
+	cache  *PageCache
+	spare  bool  // those that were used since the last time
+	excess int64 // bytes that are still to go
+	left   int64 // bytes that stay
+}
+
+func (w *sweep) all(roots []*node) {
+	w.cache.nodes.walk++
+	w.left = 0
+	for _, root := range roots {
+		if root != nil {
+			w.node(root)
+		}
+	}
+}
+
+// node reports whether a node had children in memory.
+func (w *sweep) node(n *node) (had bool) {
+	c, kids := w.cache, n.kids.Load()
+	if kids == nil || n.walk == c.nodes.walk || n.key.Compare(c.last) > 0 {
+		return kids != nil
+	}
+	n.walk = c.nodes.walk
+	bytes, lowest := int64(arraySize), true
+	for _, kid := range kids {
+		if kid != nil {
+			bytes += kid.ownBytes()
+			lowest = !w.node(kid) && lowest
+		}
+	}
+	// Readers that cannot wait for a disk need the first pair, and those after the key last.
+	stays := n.key == Key{} || n.slot().last().Compare(c.last) > 0 || !n.stored.Load() || n.state.Load() != hashed
+	if stays || !lowest || w.excess <= 0 || w.spare && n.used.Swap(false) {
+		w.left += bytes
+		return true
+	}
+	if n.cache == nil {
+		n.cache = c
+	}
+	c.sent.Store(true)
+	n.kids.Store(nil)
+	w.excess -= bytes
+	return true
+}

@@ -1,0 +1,161 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"bfsd/internal/tree"
+	"bfsd/replica/internal/treestore"
+	"bfsd/replica/observe"
+	"bfsd/replica/store"
+	"bfsd/replica/transfer"
+	"bfsd/replica/wire"
+)
+
+// TreeService is a CachedService whose state is a tree of this module. The node keeps that tree in its store (package treestore), so any part may leave
+// memory, and a start reads only the root. It then uses neither Load nor Restore.
+type TreeService interface {
+	CachedService
+	// PageCache returns the cache that CachePages has made.
+	PageCache() *tree.PageCache
+	// Tree returns the tree of a snapshot.
+	Tree(s Snapshot) *tree.Snapshot
+	// Become replaces the state by a tree's. An error leaves the old state.
+	Become(t *tree.Snapshot) error
+	// RulesOf returns the rules of a state of which a tree has a part; 0 if that does not tell.
+	RulesOf(t *tree.Snapshot) uint32
+}
+
+// openTree makes the stored checkpoint the service's state, unless the store has only parts of it.
+func (n *Node) openTree(meta store.Meta) error {
+	t, err := n.keeper.Open(meta.Root)
+	if t == nil && !store.IsUnread(err) {
+		n.log.Info("the store has no usable index, so all files are read once", "replica", n.self, "err", err)
+		n.loading.Begin(observe.RejoinLoading, meta.Size)
+		t, err = n.keeper.Rebuild(meta.Root, n.loading.Pages)
+	}
+	if err != nil {
+		return err
+	}
+	if root := t.Root(); root != meta.Root {
+		return fmt.Errorf("their root is %x, the certificate says %x: the disk has changed them, or a state transfer was interrupted", root[:], meta.Root[:])
+	}
+	return n.trees.Become(t)
+}
+
+// errNoRoom ends a transfer that replaces more than the disk may keep of the old state.
+var errNoRoom = errors.New("the disk has no room for the old state beside the new one")
+
+// fetchTree is worker.restore for a TreeService. The caller holds writing. The service keeps its old state until the new one is complete, and
+// finds it in a kept version of the store.
+func (w *worker) fetchTree(ctx context.Context, meta store.Meta, d *transfer.Fetcher) (Snapshot, error) {
+	n := w.node
+	own := n.service.Snapshot()
+	defer own.Release()
+	var t *tree.Snapshot
+	err := d.Restore(ctx, func(fetch transfer.Fetch, kept func(bytes uint64)) (err error) {
+		var wanted []wire.Digest
+		var nodes []tree.Node
+		t, err = n.keeper.Fetch(n.trees.Tree(own), meta.Root, func(more []tree.Digest) ([]tree.Node, error) {
+			wanted, nodes = wanted[:0], nodes[:0]
+			for _, digest := range more {
+				wanted = append(wanted, digest)
+			}
+			got, err := fetch(wanted)
+			for _, node := range got {
+				nodes = append(nodes, tree.Node{Digest: node.Digest, Encoding: node.Encoding})
+			}
+			return nodes, err
+		}, kept, w.makeRoom)
+		return err
+	})
+	if err == nil {
+		err = n.trees.Become(t)
+	}
+	if err == nil {
+		err = n.keeper.Commit(meta, t)
+	}
+	switch {
+	case err == nil:
+		return n.service.Snapshot(), nil
+	case errors.Is(err, errNoRoom):
+		n.log.Warn("the replica gives up its old state, starts anew, and goes on fetching", "replica", n.self, "why", err)
+		n.startAnew()
+		<-ctx.Done() // another try would fill the disk further
+	case errors.As(err, new(treestore.WriteError)):
+		n.storeFailed(err)
+	}
+	return nil, err
+}
+
+// makeRoom frees what a step of a transfer has replaced. The caller holds writing.
+func (w *worker) makeRoom() error {
+	n := w.node
+	for more := true; more; {
+		var err error
+		if more, err = n.store.Tidy(); err != nil {
+			n.storeFailed(err)
+			return err
+		}
+	}
+	if err := n.dropVersions(); err != nil {
+		n.storeFailed(err)
+		return err
+	}
+	if n.store.KeepsTooMuch() {
+		return errNoRoom
+	}
+	return nil
+}
+
+// tidy frees the blocks of removed files, in steps between the worker's other jobs. The caller holds writing.
+func (w *worker) tidy() {
+	more, err := w.node.store.Tidy()
+	if err == nil && !more {
+		err = w.node.dropVersions()
+	}
+	if err != nil {
+		w.node.storeFailed(err)
+	} else if more && !w.tidies {
+		w.tidies = true
+		w.do(w.goOnTidying)
+	}
+}
+
+func (w *worker) goOnTidying() {
+	w.writing.Lock()
+	defer w.writing.Unlock()
+	w.tidies = false
+	select {
+	case <-w.node.done: // the next start goes on
+	default:
+		w.tidy()
+	}
+}
+
+// placeOf returns a key on the way to a node that a transfer waits for; nil if the service does not tell. toStore says whether fetchTree waits.
+func (n *Node) placeOf(d wire.Digest, toStore bool) []byte {
+	if toStore {
+		return n.keeper.Place(d)
+	}
+	if placing, ok := n.service.(interface{ Place(d wire.Digest) []byte }); ok {
+		return placing.Place(d)
+	}
+	return nil
+}
+
+// fillTree is loadGenesis for a TreeService, and stores the state.
+func (n *Node) fillTree(pairs Pairs, meta store.Meta) (Snapshot, error) {
+	t, err := n.keeper.Fill(pairs)
+	if err != nil {
+		return nil, err
+	}
+	if root := t.Root(); root != meta.Root {
+		return nil, modifiedGenesis(root, meta.Root)
+	}
+	if err := n.trees.Become(t); err != nil {
+		return nil, err
+	}
+	return n.service.Snapshot(), n.keeper.Commit(meta, t)
+}
