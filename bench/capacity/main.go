@@ -1,7 +1,7 @@
 // Command capacity measures a cluster whose files are larger than the memory of its replicas: how fast it writes and reads them, how much
 // memory and disk each process takes, and how long small calls take meanwhile. It checks every byte that it reads.
 //
-// Start reading at run. files.go says what the files contain, cluster.go runs bfsd, and processes.go watches it.
+// Start reading at run. files.go and small.go say what the files contain, cluster.go runs bfsd, and processes.go watches it.
 package main
 
 import (
@@ -27,6 +27,7 @@ type options struct {
 	Random  int    `help:"How much of each page is random, in percent; disks hold the rest in little room (${default})." default:"100"`
 	Calls   int    `help:"Random reads, and changes of parts of pages (${default})." default:"2000"`
 	Dir     string `help:"A new directory for the cluster; it is removed after a success." required:"" placeholder:"DIR"`
+	Small   int    `help:"Measure so many files of 100 bytes instead of large ones." placeholder:"N"`
 	Backup  bool   `help:"Also export the files, import them into a new cluster, and read all of them there."`
 	Addr    string `help:"Where the gateway listens (${default})." default:"127.0.0.1:12049"`
 }
@@ -99,6 +100,9 @@ func (o options) run(ctx context.Context, out io.Writer) (err error) {
 			step{"read everything", func(ctx context.Context) (string, error) {
 				return rate(written, func() error { return f.verifyFiles(ctx, f.count) })
 			}})
+	}
+	if o.Small > 0 {
+		steps = o.smallSteps(c)
 	}
 	w := &watch{out: out, dir: o.Dir, store: filepath.Join(c.dir, "replica-0", "store"), limit: float64(memory)}
 	for _, s := range steps {

@@ -98,7 +98,7 @@ func (c upCmd) newCluster(p *process, host string, port int) (*config.Cluster, e
 	if err != nil {
 		return nil, err
 	}
-	cluster, ids, err := config.Generate(config.Options{Replicas: addrs, Gateways: []string{"gateway"}, Backups: []string{"backup"}, Operators: []string{"operator"}, Durability: config.Durability(c.Durability), Limits: c.limits(n), Rules: uint32(fsstate.RulesNewest)})
+	cluster, ids, err := config.Generate(config.Options{Replicas: addrs, Gateways: []string{"gateway"}, Backups: []string{"backup"}, Operators: []string{"operator"}, Durability: config.Durability(c.Durability), Limits: c.limits(n, c.Dir, config.Durability(c.Durability)), Rules: uint32(fsstate.RulesNewest)})
 	if err != nil {
 		return nil, err
 	}

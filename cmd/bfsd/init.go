@@ -74,7 +74,7 @@ func (c initCmd) Run(p *process) error {
 	if err := c.check(); err != nil {
 		return err
 	}
-	cluster, ids, err := config.Generate(c.options(c.limits(c.mostOnOneHost())))
+	cluster, ids, err := config.Generate(c.options(c.limits(c.mostOnOneHost(), c.Dir, config.Durability(c.Durability))))
 	if err != nil {
 		return err
 	}
@@ -192,18 +192,21 @@ func bareHost(host string) string {
 }
 
 type limitFlags struct {
-	MaxBytes byteSize `placeholder:"BYTES" help:"The file system's size, such as 100GiB. A replica needs 1.2 GiB of memory and a twentieth of that size, and is fastest if all files fit into memory (default: 4 GiB, or less if this machine has too little memory)."`
+	MaxBytes byteSize `placeholder:"BYTES" help:"The file system's size, such as 100GiB. A replica needs 1.2 GiB of memory, and is fastest if all files fit into it (default: what half of this machine's free disk space has room for; without a disk, 4 GiB or what fits into memory)."`
 	MaxFiles uint64   `default:"${maxfiles}" placeholder:"N" help:"The most files, directories and links it holds (4,000,000)."`
 }
 
 // defaultFiles is the default of --max-files.
 const defaultFiles = 4_000_000
 
-// limits are the limits of a file system if this machine runs so many replicas.
-func (l limitFlags) limits(replicas int) config.Limits {
+// limits are the limits of a file system if this machine runs so many replicas, with their stores below dir.
+func (l limitFlags) limits(replicas int, dir string, d config.Durability) config.Limits {
 	limits := config.DefaultLimits()
 	limits.MaxBytes, limits.MaxInodes = uint64(l.MaxBytes), l.MaxFiles
-	if l.MaxBytes == 0 {
+	if limits.MaxBytes == 0 && d != config.Memory {
+		limits.MaxBytes = sizeOnDisk(dir, replicas)
+	}
+	if limits.MaxBytes == 0 {
 		limits.MaxBytes = sizeHere(replicas)
 	}
 	return limits

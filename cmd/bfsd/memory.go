@@ -10,6 +10,7 @@ import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/dustin/go-humanize"
 
+	"bfsd/internal/doctor"
 	"bfsd/internal/listen"
 	"bfsd/internal/terminal"
 	"bfsd/replica/config"
@@ -40,7 +41,7 @@ func machineMemory() (uint64, error) {
 
 const (
 	memoryShare    = 0.8     // of the machine's memory; the rest is for the system, and for programs that use the files
-	defaultSize    = 4 << 30 // of a file system, if there is enough memory
+	defaultSize    = 4 << 30 // of a file system in memory, if there is enough
 	smallestSize   = 16 << 20
 	gatewayMemory  = 512 << 20 // of a gateway with many busy clients
 	memoryVariable = "GOMEMLIMIT"
@@ -56,9 +57,9 @@ type need struct {
 // size while there are few: pages that the last checkpoints still have, requests, and garbage. But that has limits of its own.
 var needs = [...]need{{3, 384 << 20}, {1.15, 1600 << 20}}
 
-// reading is the memory of a replica that reads files from its disk: the digests of their pages, and requests in flight. bench/capacity
-// checks it.
-var reading = need{1.0 / 20, 1228 << 20}
+// reading is the memory of a replica that reads files from its disk: caches, requests in flight, and some bits for each block.
+// bench/capacity checks it.
+var reading = need{1.0 / 4096, 1228 << 20}
 
 func (n need) of(size uint64) uint64 { return uint64(n.perByte*float64(size)) + n.base }
 
@@ -117,6 +118,21 @@ func sizeHere(replicas int) uint64 {
 		return defaultSize
 	}
 	return sizeFor(memory, replicas)
+}
+
+// sizeOnDisk is the default size of a file system whose replicas keep their stores below dir: what half of the free space has room for, in whole
+// GiB. It is 0 if that is none, or if the machine has too little memory for replicas that read from their disks.
+func sizeOnDisk(dir string, replicas int) uint64 {
+	free, err := doctor.FreeSpace(existing(dir))
+	if err != nil {
+		return 0
+	}
+	tunables := config.DefaultTunables()
+	size := roomFor(free/2/uint64(replicas), logBytes(&tunables)) >> 30 << 30
+	if memory, err := machineMemory(); err == nil && memoryWarning(size, memory, replicas, config.Disk) != "" {
+		return 0
+	}
+	return size
 }
 
 // memoryWarning warns that a machine has too little memory for a full file system; "" if it has enough.

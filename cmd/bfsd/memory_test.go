@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"bfsd/internal/doctor"
 	"bfsd/internal/terminal"
 	"bfsd/replica/config"
 )
@@ -69,5 +70,21 @@ func TestReplicasOnLoopbackShareTheMemory(t *testing.T) {
 		if got := replicasHere(cluster); got != want {
 			t.Errorf("%s: %d replicas here, want %d", hosts, got, want)
 		}
+	}
+}
+
+func TestTheDefaultSizeFitsIntoHalfOfTheDisk(t *testing.T) {
+	dir, tunables := t.TempDir(), config.DefaultTunables()
+	free, err := doctor.FreeSpace(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	size := sizeOnDisk(dir, 1)
+	if size == 0 {
+		t.Skip("the machine has too little disk or memory")
+	}
+	const slack = 4 << 30 // other tests use the disk, too
+	if need := diskFor(size, logBytes(&tunables)); need > free/2+slack || need+slack < free/2 {
+		t.Errorf("with %s free, the default size needs %s", terminal.Size(free), terminal.Size(need))
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"bfsd/internal/fsservice"
 	"bfsd/internal/listen"
 	"bfsd/nfs"
+	"bfsd/replica/config"
 )
 
 type plainCmd struct {
@@ -36,7 +37,7 @@ func (c plainCmd) Run(p *process) error {
 	rand.Read(random.id[:])
 	rand.Read(random.verifier[:])
 	rand.Read(random.seed[:])
-	fs := fsstate.New(fileSystem(random.seed, c.limits(1)))
+	fs := fsstate.New(fileSystem(random.seed, c.limits(1, "", config.Memory)))
 	f, err := c.serving(nfs.NewLocal(fs, fsservice.Now), exportIdentity{random.id, random.verifier}, nfs.LockConfig{Front: "plain"}, p.log, nil, nil)
 	if err != nil {
 		return err

@@ -5,7 +5,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -172,13 +171,9 @@ func TestABadSectorCostsOnlyItsPages(t *testing.T) {
 			defer g.run(g.open(i+1, filepath.Join(t.TempDir(), "store"), g.genesis))()
 		}
 		dir := filepath.Join(t.TempDir(), "store")
+		table := g.firstTable(0, dir)
 		g.run(g.open(0, dir, g.genesis))()
-		tables, _ := filepath.Glob(filepath.Join(dir, "*.sst"))
-		tables = slices.DeleteFunc(tables, func(path string) bool { info, err := os.Stat(path); return err != nil || info.Size() < 1<<20 })
-		if len(tables) != 1 {
-			t.Fatalf("%d large tables, want one with all pages", len(tables))
-		}
-		g.disk = errorfs.Wrap(vfs.Default, &sector{tables[0], 4 << 20}) // in the first of three files
+		g.disk = errorfs.Wrap(vfs.Default, &sector{table, 4 << 20}) // in the first of three files
 		said := make(news, 100)
 		g.log = said
 		node := g.open(0, dir, g.genesis)

@@ -48,13 +48,21 @@ func (s *Store) Repair(r Repair) (wrote uint64, err error) {
 	if from == nil || err != nil {
 		return 0, err
 	}
+	// The bound of a table may be the end of a deleted range, which is no key.
+	lastOf := func(prefix byte) []byte { return append([]byte{prefix}, bytes.Repeat([]byte{0xff}, 64)...) }
+	if to[0] > prefixPlace {
+		to = lastOf(prefixPlace)
+	}
+	if to[0] == prefixPlace && (len(to) == 1 || !s.blocks.on.Load()) {
+		to = lastOf(prefixSummary)
+	}
 	if to[0] == prefixPlace {
 		span := pebble.KeyRange{Start: slices.MaxFunc([][]byte{from, {prefixPlace}}, bytes.Compare), End: append(bytes.Clone(to), 0)}
 		wrote, err = s.placeAgain(&span, func(emit func(key, value []byte) error) error { return r.Pages(span.Start[1:], to[1:], emit) })
 		if err != nil || from[0] == prefixPlace {
 			return wrote, err
 		}
-		to = append([]byte{prefixSummary}, bytes.Repeat([]byte{0xff}, 64)...)
+		to = lastOf(prefixSummary)
 	}
 	more, err := s.rewriteTable(from, to, r)
 	return wrote + more, err
@@ -94,7 +102,7 @@ func (s *Store) rewriteTable(from, to []byte, r Repair) (wrote uint64, err error
 	err = p.begin()
 	if err == nil && from[0] == prefixState {
 		err = r.Pages(from[1:], lastPage, func(key, value []byte) error {
-			if len(value) == blockSize && s.hasPlace(key) {
+			if bytes.Compare(key, from[1:]) < 0 || len(value) == blockSize && s.hasPlace(key) {
 				return nil
 			}
 			return p.add(key, value)

@@ -1,0 +1,126 @@
+package store
+
+import (
+	"os"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"bfsd/internal/test/tier"
+	"bfsd/replica/wire"
+)
+
+// forgetting is the machine's disk, but it keeps no blocks.
+type forgetting struct{ vfs.FS }
+
+func (f forgetting) OpenReadWrite(name string, category vfs.DiskWriteCategory, opts ...vfs.OpenOption) (vfs.File, error) {
+	file, err := f.FS.OpenReadWrite(name, category, opts...)
+	if err != nil || f.PathBase(name) != blocksName {
+		return file, err
+	}
+	return unwritten{file}, nil
+}
+
+type unwritten struct{ vfs.File }
+
+func (unwritten) WriteAt(b []byte, _ int64) (int, error) { return len(b), nil }
+
+// putPages stores a checkpoint that changes so many pages from one on.
+func putPages(t *testing.T, s *Store, seq wire.Seq, first, count uint32) {
+	t.Helper()
+	page := make([]byte, blockSize)
+	succeed(t, s.Update(Update{Meta: &Meta{Seq: seq}}, func(w *Writer) (err error) {
+		for n := first; n < first+count && err == nil; n++ {
+			err = w.Put(numbered(n), page)
+		}
+		return err
+	}))
+}
+
+func tidyAll(t *testing.T, s *Store) (steps int) {
+	t.Helper()
+	for more := true; more; steps++ {
+		var err error
+		more, err = s.Tidy()
+		succeed(t, err)
+	}
+	return steps
+}
+
+func TestTheBlocksOfALargeFileAreFreedInSteps(t *testing.T) {
+	tier.Long(t)
+	const pages, again = 3*tidyStep + 100, 50
+	for _, restart := range []bool{false, true} {
+		o := Options{Dir: t.TempDir(), Durability: Disk, FS: forgetting{vfs.Default}}
+		s := withBlocks(t, o)
+		putPages(t, s, 1, 0, pages+1)
+		succeed(t, s.Update(Update{Meta: &Meta{Seq: 2}}, func(w *Writer) error { return w.Drop(numbered(0), numbered(pages-1)) }))
+		if freed := pages + 1 - blocksNamed(s); freed > tidyStep {
+			t.Errorf("the checkpoint itself has freed %d blocks", freed)
+		}
+		putPages(t, s, 3, pages-again, again) // the file grows again
+		if restart {
+			succeed(t, s.Close())
+			s = withBlocks(t, o)
+		}
+		if steps := tidyAll(t, s); blocksNamed(s) != again+1 || !restart && steps < 3 {
+			t.Errorf("restart %t: after %d steps, %d pages have %d blocks", restart, steps, again+1, blocksNamed(s))
+		}
+		succeed(t, s.Close())
+		if s = withBlocks(t, o); s.untidy.unknown || blocksNamed(s) != again+1 {
+			t.Errorf("restart %t: the next start finds %d blocks, or searches again", restart, blocksNamed(s))
+		}
+		succeed(t, s.Close())
+	}
+}
+
+// A full file system of 2 GiB is on a disk of the advised size. Users replace the files, or write them three times again, while a backup holds on to
+// the first state.
+func TestTheStoreStaysWithinTheAdvisedDisk(t *testing.T) {
+	if os.Getenv("BFSD_LONG_TESTS") == "" {
+		t.Skip("it writes some GiB; set BFSD_LONG_TESTS=1")
+	}
+	const size, piece = 2 << 30, 128 << 20 / blockSize
+	const pages, advised = size / blockSize, size/7*8 + 3<<29
+	for _, remove := range []bool{true, false} {
+		s := withBlocks(t, Options{Dir: t.TempDir(), Durability: Disk})
+		var seq, leased wire.Seq
+		var most uint64
+		after := func() {
+			most = max(most, s.Usage().Bytes)
+			tidyAll(t, s)
+			succeed(t, s.DropVersions(func(of wire.Seq) bool { return of == seq-1 || of == leased }))
+			if s.KeepsTooMuch() {
+				leased = 0
+				succeed(t, s.DropVersions(func(of wire.Seq) bool { return of == seq-1 }))
+			}
+			if s.KeepsTooMuch() {
+				succeed(t, s.DropVersions(noVersion))
+			}
+		}
+		write := func(first uint32) {
+			for n := first; n < first+pages; n += piece {
+				seq++
+				putPages(t, s, seq, n, piece)
+				after()
+			}
+		}
+		write(0)
+		if leased = seq; remove {
+			seq++
+			succeed(t, s.Update(Update{Meta: &Meta{Seq: seq}}, func(w *Writer) error { return w.Drop(numbered(0), numbered(pages-1)) }))
+			if after(); s.Usage().Bytes > 512<<20 {
+				t.Errorf("the store takes %d MiB after the removal of all files", s.Usage().Bytes>>20)
+			}
+			write(pages)
+		}
+		for i := 0; i < 3 && !remove; i++ {
+			write(0)
+		}
+		end := s.Usage().Bytes
+		if t.Logf("removal %t: at most %d MiB, in the end %d", remove, most>>20, end>>20); most > advised || end > size/100*115+512<<20 {
+			t.Errorf("that is too much for %d MiB of files, on a disk of %d", size>>20, advised>>20)
+		}
+		succeed(t, s.Close())
+	}
+}
