@@ -45,8 +45,11 @@ func (fs *FS) Place(digest [32]byte) []byte {
 
 // touch reads what an operation will most likely need of the tree, except whole pages of a Read.
 func (v view) touch(o *Op) {
+	if v.unwanted(LocalFrontEnd, o) != nil {
+		return
+	}
 	switch o.Args.(type) {
-	case *ReadDir, *ReadLink, *Resolve:
+	case *Observe, *ReadDir, *ReadLink, *Resolve:
 		v.query(caller{via: LocalFrontEnd}, o)
 		return
 	case *Lookup:

@@ -27,9 +27,15 @@ type TreeService interface {
 	RulesOf(t *tree.Snapshot) uint32
 }
 
+// errUnfinished says that a state transfer has replaced parts of the stored checkpoint, or is to bring those that an earlier start found damaged.
+var errUnfinished = errors.New("the store has parts of a state, and waits for the rest")
+
 // openTree makes the stored checkpoint the service's state, unless the store has only parts of it.
 func (n *Node) openTree(meta store.Meta) error {
 	t, err := n.keeper.Open(meta.Root)
+	if t != nil && t.Root() != meta.Root {
+		return errUnfinished
+	}
 	if t == nil && !store.IsUnread(err) {
 		n.log.Info("the store has no usable index, so all files are read once", "replica", n.self, "err", err)
 		n.loading.Begin(observe.RejoinLoading, meta.Size)
@@ -39,10 +45,13 @@ func (n *Node) openTree(meta store.Meta) error {
 		return err
 	}
 	if root := t.Root(); root != meta.Root {
-		return fmt.Errorf("their root is %x, the certificate says %x: the disk has changed them, or a state transfer was interrupted", root[:], meta.Root[:])
+		return fmt.Errorf("their root is %x, the certificate says %x", root[:], meta.Root[:])
 	}
 	return n.trees.Become(t)
 }
+
+// transferReserve is the free disk space that a transfer leaves if it can, for the log and the database's rewriting.
+const transferReserve = 1 << 30
 
 // errNoRoom ends a transfer that replaces more than the disk may keep of the old state.
 var errNoRoom = errors.New("the disk has no room for the old state beside the new one")
@@ -103,7 +112,7 @@ func (w *worker) makeRoom() error {
 		n.storeFailed(err)
 		return err
 	}
-	if n.store.KeepsTooMuch() {
+	if n.store.KeepsTooMuch() && n.store.Usage().Free < transferReserve {
 		return errNoRoom
 	}
 	return nil

@@ -143,8 +143,12 @@ func (n *Node) recoverState(genesis string) (rec pbft.Recovered, stable *pinnedS
 	return rec, &pinnedState{At: rec.Stable, Proof: rec.Proof, State: s}, nil
 }
 
-// lacks reports that a part of the stored state is damaged.
+// lacks reports that a part of the stored state is missing.
 func (n *Node) lacks(at wire.Seq, err error) {
+	if errors.Is(err, errUnfinished) {
+		n.log.Warn("a state transfer was interrupted; what is missing is fetched from the other replicas", "replica", n.self, "checkpoint", at)
+		return
+	}
 	n.log.Error("the disk has lost or changed files; what is missing is fetched from the other replicas", "replica", n.self, "checkpoint", at, "err", err)
 	n.damage = append(n.damage, store.DamageError{Kind: store.KindCheckpoint, What: fmt.Sprintf("the pages of checkpoint %d: %v", at, err)})
 }

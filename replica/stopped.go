@@ -71,7 +71,7 @@ func readStable(cluster *config.Cluster, s *store.Store, service Service, at wir
 	state := service.Snapshot()
 	defer state.Release()
 	if root := state.Root(); root != at.Root {
-		return nil, fmt.Errorf("checkpoint %d: the pages' root is %x, the certificate's %x: the disk has changed them", at.Seq, root[:], at.Root[:])
+		return nil, fmt.Errorf("checkpoint %d: the pages' root is %x, the certificate's %x: the disk has changed them, or the replica was stopped during a state transfer", at.Seq, root[:], at.Root[:])
 	}
 	return EncodeCertificate(proof), nil
 }

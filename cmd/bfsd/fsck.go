@@ -55,7 +55,7 @@ func (c fsckCmd) Run(p *process) (err error) {
 	defer snapshot.Release()
 	root := snapshot.Root()
 	if root != meta.Root {
-		return fmt.Errorf("checkpoint %d: the pages' root is %x, the recorded one %x: the data on disk are damaged", meta.Seq, root[:], meta.Root[:])
+		return fmt.Errorf("checkpoint %d: the pages' root is %x, the recorded one %x: the data on disk are damaged, unless the replica was stopped during a state transfer", meta.Seq, root[:], meta.Root[:])
 	}
 	problems := fsstate.Check(snapshot)
 	for _, problem := range problems {

@@ -74,7 +74,7 @@ spec:
       spec:
         accessModes: [ReadWriteOncePod]
         resources:
-          requests: {storage: 20Gi} # several times what the files take
+          requests: {storage: 20Gi} # 8/7 of --max-bytes and 1.5 GiB at least: docs/limits.md
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -148,7 +148,7 @@ spec:
       spec:
         accessModes: [ReadWriteOncePod]
         resources:
-          requests: {storage: 20Gi} # several times what the files take
+          requests: {storage: 20Gi} # 8/7 of --max-bytes and 1.5 GiB at least: docs/limits.md
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -222,7 +222,7 @@ spec:
       spec:
         accessModes: [ReadWriteOncePod]
         resources:
-          requests: {storage: 20Gi} # several times what the files take
+          requests: {storage: 20Gi} # 8/7 of --max-bytes and 1.5 GiB at least: docs/limits.md
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -296,4 +296,4 @@ spec:
       spec:
         accessModes: [ReadWriteOncePod]
         resources:
-          requests: {storage: 20Gi} # several times what the files take
+          requests: {storage: 20Gi} # 8/7 of --max-bytes and 1.5 GiB at least: docs/limits.md

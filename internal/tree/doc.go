@@ -21,5 +21,10 @@
 // writer continues. The garbage collector frees memory that no snapshot uses; leaves hold no pointers except to their bytes, which
 // it does not scan.
 //
+// # On a disk
+//
+// With an [Index], any stored subtree may leave memory (sweep.go) and come back (load.go). [Snapshot.Changes] says what to store, and
+// [Tree.Converge] brings another state without needing memory for it.
+//
 // The package does not know what the pairs mean. Start reading at [Tree], then [node].
 package tree

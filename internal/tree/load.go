@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"slices"
 )
 
 // Index has what Changes emitted for the states that are Stored, in versions as a PageStore has. Its methods are safe on any goroutine.
@@ -60,7 +61,7 @@ func (c *PageCache) Open(stub []byte) (s *Snapshot, err error) {
 	return s, nil
 }
 
-// CatchLoss, if deferred, turns the panic about a lost page into an error.
+// CatchLoss turns the panic about a lost page into an error. The caller defers it.
 func CatchLoss(err *error) {
 	switch lost := recover().(type) {
 	case nil:
@@ -89,7 +90,10 @@ func (c *PageCache) load(n *node) *[16]*node {
 
 // obtain returns the children of a node from the store, and what that has lost from elsewhere. After an error, again is as with Mend.
 func (c *PageCache) obtain(n *node) (kids *[16]*node, again bool, err error) {
-	kids, lost := c.readRecord(n, n.count <= togetherMost)
+	if kids = c.readTogether(n); kids != nil {
+		return kids, false, nil
+	}
+	kids, lost := c.readRecord(n)
 	if lost != nil {
 		whole, again := c.fetch(n.slot(), n.digest, lost)
 		if whole == nil {
@@ -111,67 +115,83 @@ func (c *PageCache) obtain(n *node) (kids *[16]*node, again bool, err error) {
 	return kids, false, nil
 }
 
-// togetherMost is the number of pairs up to which a subtree's records are read at once. A large read of a file so needs two searches, not seventeen.
-const togetherMost = 256
+// A subtree with at most so many pages, or so many bytes, is read at once. A large read of a file, or a listing of the files that were made together, so
+// needs two searches instead of thirty. That hardly slows down the reader of one pair.
+const (
+	togetherPages = 256
+	togetherBytes = 128 << 10
+)
 
-// readRecord returns the children of a node from the store. If together is set, children with only pages below them get theirs, too.
-func (c *PageCache) readRecord(n *node, together bool) (kids *[16]*node, lost *DamageError) {
-	own := n.slot().recordKey()
-	from := own
-	if together && n.size > n.count*leafMax {
-		from = n.slot().firstRecord()
+// readTogether returns the children of a node with everything below them, from the newest version. It returns nil if that is too much, or fails.
+func (c *PageCache) readTogether(n *node) *[16]*node {
+	if n.size > togetherBytes && (n.count > togetherPages || n.size < n.count*leafMax) {
+		return nil
 	}
-	below := map[string][]byte{}
-	for version := uint64(0); kids == nil; {
-		older, err := c.index.Records(version, from, own, func(key, record []byte) bool {
-			if bytes.Equal(key, own) {
-				kids, _ = c.parseRecord(n, record) // another version may have the right one
-			} else if len(below) < 16 {
-				below[string(key)] = bytes.Clone(record)
+	records := map[string][]byte{}
+	if _, err := c.index.Records(0, n.slot().firstRecord(), n.slot().recordKey(), func(key, record []byte) bool {
+		records[string(key)] = bytes.Clone(record)
+		return uint64(len(records)) < n.count // else they are another state's
+	}); err != nil {
+		return nil
+	}
+	var leaves []*node
+	var slots []slot
+	var expand func(n *node) *[16]*node
+	expand = func(n *node) *[16]*node {
+		kids, err := c.parseRecord(n, records[string(n.slot().recordKey())])
+		if err != nil {
+			return nil
+		}
+		for i, kid := range kids {
+			if kid != nil && kid.kind == inner {
+				kid.kids.Store(expand(kid))
 			}
-			return true
+			if kid != nil && kid.kids.Load() == nil {
+				leaves, slots = append(leaves, kid), append(slots, n.slot().child(i))
+			}
+		}
+		return kids
+	}
+	kids := expand(n)
+	if c.readPairs(leaves, func(i int) slot { return slots[i] }) != nil {
+		return nil
+	}
+	return kids
+}
+
+// readRecord returns the children of a node from the store. Small leaves still lack their pairs.
+func (c *PageCache) readRecord(n *node) (kids *[16]*node, lost *DamageError) {
+	own := n.slot().recordKey()
+	for version := uint64(0); kids == nil; {
+		older, err := c.index.Records(version, own, own, func(_, record []byte) bool {
+			kids, _ = c.parseRecord(n, record) // another version may have the right one
+			return false
 		})
 		if kids == nil && (err != nil || older == 0) {
 			return nil, &DamageError{From: own, To: own, Records: true, Err: cmp.Or(err, errNowhere)}
 		}
-		if version = older; kids == nil {
-			clear(below)
-		}
-	}
-	for _, kid := range kids {
-		if len(below) == 0 || kid == nil || kid.kind != inner {
-			continue
-		}
-		if theirs, err := c.parseRecord(kid, below[string(kid.slot().recordKey())]); err == nil && !anyLackPairs(theirs[:]) {
-			kid.kids.Store(theirs)
-		}
+		version = older
 	}
 	return kids, nil
 }
 
-func anyLackPairs(nodes []*node) bool {
-	for _, n := range nodes {
-		if n.lacksPairs() {
-			return true
-		}
-	}
-	return false
-}
+func anyLackPairs(nodes []*node) bool { return slices.ContainsFunc(nodes, (*node).lacksPairs) }
 
-// readPairs gives the small leaves among neighboring nodes their pairs, with one search for each row of them.
+// readPairs gives the small leaves among neighboring nodes their pairs, with one search for each row of leaves.
 func (c *PageCache) readPairs(nodes []*node, slotOf func(i int) slot) *DamageError {
-	for first := 0; first < len(nodes); first++ {
+	for first := range nodes {
 		if !nodes[first].lacksPairs() {
 			continue
 		}
 		last := first
-		for i := first; i < len(nodes) && (nodes[i] == nil || nodes[i].lacksPairs()); i++ {
-			if nodes[i] != nil {
+		for i := first; i < len(nodes) && (nodes[i] == nil || nodes[i].kind != inner); i++ {
+			if nodes[i].lacksPairs() {
 				last = i
 			}
 		}
 		from, to := slotOf(first).prefix.Append(nil), slotOf(last).last().Append(nil)
 		for version := uint64(0); anyLackPairs(nodes[first : last+1]); {
+			pages := last - first
 			at, encoding := first, append(make([]byte, 0, 1+leafMax), tagLeaf)
 			finish := func() {
 				if nodes[at].lacksPairs() {
@@ -181,7 +201,8 @@ func (c *PageCache) readPairs(nodes []*node, slotOf func(i int) slot) *DamageErr
 			}
 			older, err := c.index.Small(version, from, to, func(key, value []byte) bool {
 				if len(key) != KeyLen || len(value) >= PageMin {
-					return false // the version is another state's here, and may have a large file
+					pages--
+					return pages >= 0 // else the version is another state's here, and may have a large file
 				}
 				k := ParseKey(key)
 				for ; at < last && !slotOf(at).has(k); at++ {
@@ -303,7 +324,7 @@ func (s *Snapshot) Check(after, size uint64) (Key, error) {
 }
 
 func (c *PageCache) check(n *node, from, to uint64) (Key, *DamageError) {
-	kids, lost := c.readRecord(n, false)
+	kids, lost := c.readRecord(n)
 	if lost == nil {
 		lost = c.readPairs(kids[:], n.slot().child)
 	}

@@ -9,6 +9,8 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
+// Summaries are what release 0.3 has in place of the index (index.go). Replicas no longer use them; they remain for other programs.
+//
 // A start need not read the pages that the service can do without. For these the store keeps summaries, with which the service finds and
 // verifies a page when it needs it. Releases up to 0.2 know no summaries, and a replica may go back to them for a time. So the summaries
 // say to which checkpoint they belong. If the stored one is another, a start reads all pages, and the next checkpoint writes all summaries.

@@ -139,9 +139,7 @@ func (k *Keeper) Fill(pairs Pairs) (*tree.Snapshot, error) {
 func (k *Keeper) Fetch(own *tree.Snapshot, root tree.Digest, fetch func([]tree.Digest) ([]tree.Node, error), kept func(uint64), stepped func() error) (*tree.Snapshot, error) {
 	switch {
 	case k.next != nil:
-	case k.stored == nil:
-		k.next = k.empty()
-	case k.mixed:
+	case k.stored != nil && k.mixed:
 		k.next = k.stored.Fork()
 	default:
 		k.next = own.Fork()
