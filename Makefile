@@ -47,7 +47,7 @@ PREFIX ?= /usr/local
 
 # sudo make install may not find go. It then copies what make build has made.
 .PHONY: install
-install: $(if $(shell command -v go),build) ## Copy bin/bfsd to PREFIX/bin (/usr/local/bin). For services, see deploy/README.md
+install: $(if $(shell command -v go),build) ## Copy bin/bfsd to PREFIX/bin (/usr/local/bin). For services, see docs/guide.md
 	install -D -m 0755 $(BIN) "$(DESTDIR)$(PREFIX)/bin/bfsd"
 
 .PHONY: release
@@ -158,7 +158,7 @@ bin/debian.tar:
 	@mv $@.new $@
 
 .PHONY: guide
-guide: deps bin/debian.tar ## Follow deploy/README.md word by word on seven Debian machines with systemd and ssh (downloads Debian once)
+guide: deps bin/debian.tar ## Follow docs/guide.md word by word on seven Debian machines with systemd and ssh (downloads Debian once)
 	@.ci/deps openssh-client
 	BFSD_REQUIRE_KERNEL_CLIENT=1 BFSD_GUIDE_DEBIAN=$(CURDIR)/bin/debian.tar go test -count=1 -timeout 60m -run '^(TestFirstMount|TestGuide)$$' -v ./deploy
 

@@ -18,7 +18,7 @@ import (
 )
 
 // guidePages contain the guide's commands, which follow a mark <!-- guide --> or <!-- guide: PART -->. Readers do not see it.
-var guidePages = []string{"README.md", "../docs/configuration.md", "../docs/backup.md"}
+var guidePages = []string{"../docs/guide.md", "../docs/upgrading.md", "../docs/configuration.md", "../docs/backup.md"}
 
 // guideBlock matches one block of the guide's commands.
 var guideBlock = regexp.MustCompile("(?m)^<!-- guide(?:: (\\w+))? -->\n```sh\n((?s:.*?))^```$")
@@ -40,12 +40,13 @@ func guide(t *testing.T) map[string][]string {
 
 // The test runs every command in the chapters of the guide.
 func TestGuideHasNoOtherCommands(t *testing.T) {
-	text := read(t, "README.md")
+	text := read(t, "../docs/guide.md")
 	begin, end := strings.Index(text, "\n## Four machines"), strings.Index(text, "\n## Keys")
 	if begin < 0 || end < begin {
-		t.Fatal("README.md has lost the chapters of the guide")
+		t.Fatal("docs/guide.md has lost the chapters of the guide")
 	}
-	all, marked := len(shBlock.FindAllString(text[begin:end], -1)), len(guideBlock.FindAllString(text[begin:end], -1))
+	text = text[begin:end] + read(t, "../docs/upgrading.md")
+	all, marked := len(shBlock.FindAllString(text, -1)), len(guideBlock.FindAllString(text, -1))
 	if all == 0 || all != marked {
 		t.Errorf("of %d blocks of commands in the guide %d are marked to be tested", all, marked)
 	}
@@ -122,9 +123,9 @@ func TestGuide(t *testing.T) {
 // elsewhere returns the line with which the guide prepares a terminal for the commands of other pages.
 func elsewhere(t *testing.T) string {
 	t.Helper()
-	m := regexp.MustCompile("open another terminal in the source tree, and type `([^`]+)`").FindStringSubmatch(read(t, "README.md"))
+	m := regexp.MustCompile("open another terminal in the source tree, and type `([^`]+)`").FindStringSubmatch(read(t, "../docs/guide.md"))
 	if m == nil {
-		t.Fatal("README.md does not say how to run the commands of other pages")
+		t.Fatal("docs/guide.md does not say how to run the commands of other pages")
 	}
 	return m[1]
 }

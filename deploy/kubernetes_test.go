@@ -162,10 +162,10 @@ func TestKubernetesManifests(t *testing.T) {
 		t.Error("the volume is not through the gateway, or the claim of another volume")
 	}
 	understood(t, commands)
-	page := read(t, "kubernetes/README.md")
+	page := read(t, "../docs/kubernetes.md")
 	for _, want := range append(hosts, "bfsd-replica-$i", "bfsd-gateway-100", "configmap bfsd-cluster") {
 		if !strings.Contains(page, want) {
-			t.Errorf("kubernetes/README.md does not make %s", want)
+			t.Errorf("docs/kubernetes.md does not make %s", want)
 		}
 	}
 }

@@ -13,14 +13,14 @@ var (
 	operationsItem = regexp.MustCompile(`(?m)^### (\w+)\n\n\*(\w+)\.\* (.+)`)
 )
 
-// OPERATIONS.md has a section for each alert, with its severity and what to do, and no other sections of that kind.
+// docs/monitoring.md has a section for each alert, with its severity and what to do, and no other sections of that kind.
 func TestEveryAlertHasASection(t *testing.T) {
 	rules := read(t, "prometheus/alerts.yml")
 	var want, have []string
 	for _, at := range alertName.FindAllStringSubmatchIndex(rules, -1) {
 		want = append(want, rules[at[2]:at[3]]+" "+alertSeverity.FindStringSubmatch(rules[at[1]:])[1])
 	}
-	for _, m := range operationsItem.FindAllStringSubmatch(read(t, "OPERATIONS.md"), -1) {
+	for _, m := range operationsItem.FindAllStringSubmatch(read(t, "../docs/monitoring.md"), -1) {
 		have = append(have, m[1]+" "+m[2])
 	}
 	if len(want) == 0 {
@@ -29,6 +29,6 @@ func TestEveryAlertHasASection(t *testing.T) {
 	slices.Sort(want)
 	slices.Sort(have)
 	if !slices.Equal(want, have) {
-		t.Errorf("the alerts are\n %s\nbut OPERATIONS.md has\n %s", strings.Join(want, "\n "), strings.Join(have, "\n "))
+		t.Errorf("the alerts are\n %s\nbut docs/monitoring.md has\n %s", strings.Join(want, "\n "), strings.Join(have, "\n "))
 	}
 }

@@ -9,12 +9,12 @@ import (
 	"testing"
 )
 
-// Every guard in THREATS.md names at least one test, and every named test exists. .ci/mutate removes each guard, to show that a test
+// Every guard in TESTING.md names at least one test, and every named test exists. .ci/mutate removes each guard, to show that a test
 // fails without it.
 func TestEveryGuardHasATest(t *testing.T) {
-	_, guards, found := strings.Cut(read(t, "THREATS.md"), "\n## Guards")
+	_, guards, found := strings.Cut(read(t, "../TESTING.md"), "\n## Guards")
 	if !found {
-		t.Fatal("THREATS.md has no chapter of guards")
+		t.Fatal("TESTING.md has no chapter of guards")
 	}
 	guards, _, _ = strings.Cut(guards, "\n## ")
 	named := regexp.MustCompile("`([a-z0-9/]+)\\.(Test\\w+)`")
@@ -43,7 +43,7 @@ func TestEveryGuardHasATest(t *testing.T) {
 		}
 	}
 	if rows < 20 {
-		t.Errorf("THREATS.md lists %d guards", rows)
+		t.Errorf("TESTING.md lists %d guards", rows)
 	}
 }
 

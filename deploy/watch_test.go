@@ -13,11 +13,11 @@ import (
 
 var metricName = regexp.MustCompile(`\bbfsd_[a-z0-9_]+`)
 
-// documentedMetrics returns the names in METRICS.md, which a test in cmd/bfsd compares with running processes.
+// documentedMetrics returns the names in docs/metrics.md, which a test in cmd/bfsd compares with running processes.
 func documentedMetrics(t *testing.T) map[string]bool {
 	t.Helper()
 	known := map[string]bool{}
-	for line := range strings.Lines(readText(t, "METRICS.md")) {
+	for line := range strings.Lines(readText(t, "../docs/metrics.md")) {
 		if !strings.HasPrefix(line, "| `") {
 			continue
 		}
@@ -48,7 +48,7 @@ func TestRulesNameMetricsThatExist(t *testing.T) {
 	for _, m := range regexp.MustCompile(`(?m)^        expr: (.*)$`).FindAllStringSubmatch(rules, -1) {
 		for _, name := range metricName.FindAllString(m[1], -1) {
 			if !known[name] {
-				t.Errorf("an alert looks at %s, which METRICS.md does not have: %s", name, m[1])
+				t.Errorf("an alert looks at %s, which docs/metrics.md does not have: %s", name, m[1])
 			}
 		}
 	}
@@ -118,7 +118,7 @@ func TestDashboard(t *testing.T) {
 		for _, target := range p.Targets {
 			for _, name := range metricName.FindAllString(target.Expr, -1) {
 				if !known[name] {
-					t.Errorf("panel %q asks for %s, which METRICS.md does not have", p.Title, name)
+					t.Errorf("panel %q asks for %s, which docs/metrics.md does not have", p.Title, name)
 				}
 			}
 		}

@@ -24,7 +24,7 @@ type metric struct {
 	Labels []string
 }
 
-// Replicas and gateways export exactly the metrics in deploy/METRICS.md, with names that follow Prometheus's rules.
+// Replicas and gateways export exactly the metrics in docs/metrics.md, with names that follow Prometheus's rules.
 func TestMetricsAreAsDocumented(t *testing.T) {
 	s := harness.Raced(t)
 	dir := t.TempDir()
@@ -52,7 +52,7 @@ func TestMetricsAreAsDocumented(t *testing.T) {
 			}
 		}
 		if diff := cmp.Diff(want, exported(t, page)); diff != "" {
-			t.Errorf("%s does not export what deploy/METRICS.md says (-document +process):\n%s", name, diff)
+			t.Errorf("%s does not export what docs/metrics.md says (-document +process):\n%s", name, diff)
 		}
 		problems, err := promlint.New(strings.NewReader(page)).Lint()
 		if err != nil {
@@ -91,16 +91,16 @@ func useNFS(t *testing.T, addr string) {
 
 var documentedMetric = regexp.MustCompile("^\\| `(bfsd_[a-z0-9_]+)` \\| (gauge|counter|histogram) \\| ([a-z, ]*)\\| \\S.*\\|$")
 
-// documented reads the tables in a section of deploy/METRICS.md.
+// documented reads the tables in a section of docs/metrics.md.
 func documented(t *testing.T, section string) map[string]metric {
 	t.Helper()
-	text, err := os.ReadFile("../../deploy/METRICS.md")
+	text, err := os.ReadFile("../../docs/metrics.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, part, found := strings.Cut(string(text), "\n## "+section)
 	if !found {
-		t.Fatalf("deploy/METRICS.md has no section %q", section)
+		t.Fatalf("docs/metrics.md has no section %q", section)
 	}
 	part, _, _ = strings.Cut(part, "\n## ")
 	all := map[string]metric{}
@@ -111,7 +111,7 @@ func documented(t *testing.T, section string) map[string]metric {
 		}
 		m := documentedMetric.FindStringSubmatch(line)
 		if m == nil {
-			t.Errorf("deploy/METRICS.md: this row is not as the others: %s", line)
+			t.Errorf("docs/metrics.md: this row is not as the others: %s", line)
 			continue
 		}
 		all[m[1]] = metric{m[2], labels(strings.Split(m[3], ","))}

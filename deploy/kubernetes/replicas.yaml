@@ -1,5 +1,5 @@
 # Four replicas, each a StatefulSet of one pod with a Secret and a volume of its own, so that a node sees no key but those of the
-# replicas that run on it, and an upgrade touches one replica when you apply one of these. README.md beside this file says in which
+# replicas that run on it, and an upgrade touches one replica when you apply one of these. docs/upgrading.md says in which
 # order. They are alike but for their number.
 ---
 apiVersion: apps/v1

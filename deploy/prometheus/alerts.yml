@@ -1,4 +1,4 @@
-# Example rules for bfsd; deploy/METRICS.md explains the metrics. They expect the jobs of prometheus.yml beside this file: bfsd-replica,
+# Example rules for bfsd; docs/metrics.md explains the metrics. They expect the jobs of prometheus.yml beside this file: bfsd-replica,
 # bfsd-gateway. One cluster to a Prometheus, or add your cluster's label to every "by" and "on".
 #
 # severity: page   the files cannot be reached, or one more fault would make it so
