@@ -1,10 +1,12 @@
-// Package backup writes and reads the archives of bfsd export and bfsd import. Any tar can unpack them. They also
-// contain everything to restore exactly the same state, with the same root, and the certificate for that root. The
-// package knows the file system (fsstate) and tar; the caller has to decide whose signatures prove a root.
+// Package backup writes and reads the archives of bfsd export and bfsd import. Any tar can unpack
+// them. They also contain everything to restore exactly the same state, with the same root, and the
+// certificate for that root. The package knows the file system (fsstate) and tar; the caller has to
+// decide whose signatures prove a root.
 //
 // # Format
 //
-// POSIX pax interchange format (IEEE Std 1003.1, pax), sparse files as GNU tar's format 1.0 has them, padded to 10 KiB:
+// POSIX pax interchange format (IEEE Std 1003.1, pax), sparse files as GNU tar's format 1.0 has
+// them, padded to 10 KiB:
 //
 //	bfsd-backup/manifest.toml   identifies the state: see Manifest
 //	bfsd-backup/cluster.toml    the cluster's configuration, with the public keys of the replicas that signed, between two
@@ -16,9 +18,19 @@
 //	                            type, are only in state.
 //	bfsd-backup/deep/N/         a directory (inode N) whose path would be too long for programs, with its contents
 //
-// Archives of the same state differ only in the manifest. The entry state contains everything in the headers of files/,
-// and more. A reader derives each header from it and compares, so it trusts nothing in a header: no name, link target
-// or owner. From the archive it takes only the size of the data between two headers, and a sparse file's map.
+// Archives of the same state differ only in the manifest. The entry state contains everything in
+// the headers of files/, and more. A reader derives each header from it and compares, so it trusts
+// nothing in a header: no name, link target or owner. From the archive it takes only the size of
+// the data between two headers, and a sparse file's map.
 //
 // Start reading at Write, then Read.
+//
+// # Reasons
+//
+// A hostile archive cannot escape, because the reader uses nothing from its headers. The tar code
+// is our own because archive/tar writes no sparse files and does not report holes.
+//
+// A cluster made from a backup begins with a checkpoint, with a certificate that the new replicas'
+// keys signed during bfsd import. cluster.toml names its root, so a replica without that state does
+// not begin with an empty one.
 package backup

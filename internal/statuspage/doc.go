@@ -1,10 +1,18 @@
-// Package statuspage is a web page for monitoring a cluster: its replicas side by side, the messages of one request,
-// load and recent events. Every replica and every gateway serves it. While somebody watches, the serving process
-// queries the replicas at their status addresses, so a browser needs only one address.
+// Package statuspage is a web page for monitoring a cluster: its replicas side by side, the
+// messages of one request, load and recent events. Every replica and every gateway serves it. While
+// somebody watches, the serving process queries the replicas at their status addresses, so a
+// browser needs only one address.
 //
-// Every value comes from a replica that may be faulty: answers are limited in size, and text is inserted as text, never
-// as markup. The page changes nothing, and loads nothing from elsewhere.
+// Every value comes from a replica that may be faulty: answers are limited in size, and text is
+// inserted as text, never as markup. The page changes nothing, and loads nothing from elsewhere.
 //
-// The package knows neither NFS nor the process that serves the page. Start reading at page.go for the served files, or
-// at picture.go for how answers are combined.
+// The package knows neither NFS nor the process that serves the page. Start reading at page.go for
+// the served files, or at picture.go for how answers are combined.
+//
+// # Reasons
+//
+// The Content-Security-Policy allows no address but the page's own. Numbers that compare replicas
+// are medians, or what f+1 say. Messages are traced only while somebody looks
+// (replica/observe/flow.go). All replicas trace the same batches, chosen by number, so one picture
+// results under any load.
 package statuspage

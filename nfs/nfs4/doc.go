@@ -1,25 +1,46 @@
 // Package nfs4 serves NFS version 4.1 (RFC 8881) without delegations, pNFS and named attributes.
 //
-// A call is a COMPOUND: a list of operations on a current file handle. Each becomes at most one operation of the file system, like a call
-// of version 3, so replicas learn nothing of this protocol, and what both versions change is one state.
+// A call is a COMPOUND: a list of operations on a current file handle. Each becomes at most one
+// operation of the file system, like a call of version 3, so replicas learn nothing of this
+// protocol, and what both versions change is one state.
 //
 // # Sessions
 //
-// A session makes each change happen once, whatever is retransmitted. Other servers keep the replies for that themselves, and lose them
-// when they restart. Here the file system's own duplicate-request cache has them (fsstate): a change is identified by its session, slot and
-// sequence number, as a call of version 3 is by its transaction id. So a client continues its session through any front end of the cluster.
-// A front end that does not know a session takes it up: the session's id says which client it belongs to. It has the client reclaim its files
-// and locks, as after the restart of any server, and lets it go on meanwhile.
+// A session makes each change happen once, whatever is retransmitted. Other servers keep the
+// replies for that themselves, and lose them when they restart. Here the file system's own
+// duplicate-request cache has them (fsstate): a change is identified by its session, slot and
+// sequence number, as a call of version 3 is by its transaction id. So a client continues its
+// session through any front end of the cluster. A front end that does not know a session takes it
+// up: the session's id says which client it belongs to. It has the client reclaim its files and
+// locks, as after the restart of any server, and lets it go on meanwhile.
 //
 // # Locks and opens
 //
-// Byte-range locks are in the file system's lock table, together with those of version 3. They survive every restart, so there is no grace
-// period. Opens are kept by the front end alone, so that they cost no agreement. It checks them against each other (share_deny). Opens that
-// deny something are in the lock table as well, where they exclude each other whatever front end they use. Permissions are checked at each
-// READ and WRITE, as in version 3.
+// Byte-range locks are in the file system's lock table, together with those of version 3. They
+// survive every restart, so there is no grace period. Opens are kept by the front end alone, so
+// that they cost no agreement. It checks them against each other (share_deny). Opens that deny
+// something are in the lock table as well, where they exclude each other whatever front end they
+// use. Permissions are checked at each READ and WRITE, as in version 3.
 //
-// The table alone decides whether a lock is lost: changes under a lock are fenced there (fence.go), and this front end's memory of locks is a
-// cache (holdings.go). A client that waits for a lock is called back (waiters.go, callback.go).
+// The table alone decides whether a lock is lost: changes under a lock are fenced there (fence.go),
+// and this front end's memory of locks is a cache (holdings.go). A client that waits for a lock is
+// called back (waiters.go, callback.go).
 //
 // Start with Server.Serve (server.go), then compound.go, which has the table of operations.
+//
+// # Reasons
+//
+// The lock table alone decides whether a lock is lost (fsstate/lockfence.go). A gateway sleeps
+// together with its client, so its clock cannot tell. A change under a lock's stateid names its
+// owner beside the operation, and executes only while that owner holds a lock on the file. The lock
+// is thus its own fencing token: a generation number would need records of clients that hold
+// nothing, and space in stateids that have none. Linux drops a lock's stateid when it is told to
+// recover, and writes on without it for a moment, so writes without a fence wait until its recovery
+// begins. The front end compares its memory with the table every 10 s, to tell the client
+// (holdings.go).
+//
+// A client of version 4.1 has one name for locks, reservations, renewals and the duplicate-request
+// cache: a checksum of its owner name, first address and boot verifier, plus its gateway if that is
+// on its own machine. Its session id carries the name to new addresses and other front ends. The
+// first address stays in it so that machines made from one image can share a front end.
 package nfs4

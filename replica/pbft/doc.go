@@ -1,13 +1,39 @@
-// Package pbft is PBFT with MACs (Castro & Liskov, "Practical Byzantine Fault Tolerance and Proactive Recovery", TOCS
-// 20(4), 2002, §4 to §6) as a pure state machine. Core.Step takes one event and appends effects; the same events give
-// the same effects, byte for byte. The package has no goroutines, channels, clocks, randomness, IO or map iteration:
-// the replica's driver and the simulator supply those.
+// Package pbft is PBFT with MACs (Castro & Liskov, "Practical Byzantine Fault Tolerance and
+// Proactive Recovery", TOCS 20(4), 2002, §4 to §6) as a pure state machine. Core.Step takes one
+// event and appends effects; the same events give the same effects, byte for byte. The package has
+// no goroutines, channels, clocks, randomness, IO or map iteration: the replica's driver and the
+// simulator supply those.
 //
-// It knows views, sequence numbers, quorums and clients' slots, but no file systems, links, disks or keys. It accepts
-// only auth.Verified messages, and operations and results are bytes.
+// It knows views, sequence numbers, quorums and clients' slots, but no file systems, links, disks
+// or keys. It accepts only auth.Verified messages, and operations and results are bytes.
 //
-// Start reading at event.go and effect.go, the contract with the driver, then core.go, then the normal case in the
-// order of a request's life: request.go, pending.go, normal.go, slot.go, execute.go, checkpoint.go. The rest repairs: status.go and
-// contents.go (retransmission), viewchange.go, newview.go, timers.go, transfer.go, refuse.go, restart.go, rejoin.go.
-// PROTOCOL.md describes the protocol, its differences from the paper, and the invariants that check.go tests.
+// Start reading at event.go and effect.go, the contract with the driver, then core.go, then the
+// normal case in the order of a request's life: request.go, pending.go, normal.go, slot.go,
+// execute.go, checkpoint.go. The rest repairs: status.go and contents.go (retransmission),
+// viewchange.go, newview.go, timers.go, transfer.go, refuse.go, restart.go, rejoin.go. PROTOCOL.md
+// describes the protocol, its differences from the paper, and the invariants that check.go tests.
+//
+// # Reasons
+//
+// There are two clocks. The core's clock is monotonic, so setting a machine's clock starts no view
+// change. A batch's agreed time comes from the time of day.
+//
+// A primary proposes only what the others can accept. Requests that a client may have kept from
+// them wait until 2f+1 replicas have them (assure.go), and a proposal that too few can accept ends
+// its view at once (refuse.go). The alternative, to turn such a proposal into a null request within
+// its view, needs a second ballot for each number; clients' signatures would cost two thirds of the
+// throughput.
+//
+// A replica may restore from any checkpoint that a peer has taken, stable or not. If f replicas are
+// down and f more have lost their state, the remaining f+1 cannot make a checkpoint stable before
+// somebody restores from it.
+//
+// A replica that has forgotten something does not vote until the others have a checkpoint beyond
+// everything that it can have said (rejoin.go, with the proof). An empty store counts as forgotten
+// unless 2f other replicas confirm that this replica never had a store before; each confirms this
+// only once. So there is no flag that an operator could set wrongly.
+//
+// With durability "disk", a primary proposes before it has recorded the batch (early.go) and votes
+// afterwards: an operation waits for two syncs instead of three. In exchange, a restarted primary
+// leaves its view.
 package pbft
