@@ -1,0 +1,41 @@
+package lint
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+)
+
+const month = `(?:January|February|March|April|May|June|July|August|September|October|November|December)`
+
+var (
+	// hexWord matches a word that may be a commit's hash, and the word "commit" before it.
+	hexWord = regexp.MustCompile("([Cc]ommits? `?)?\\b([0-9a-f]{7,40})\\b")
+	// date matches 2026-12-21, 21 December 2026 and December 21, 2026.
+	date = regexp.MustCompile(`\b(?:\d{4}-\d\d-\d\d|\d\d? ` + month + ` \d{4}|` + month + ` \d\d?, \d{4})`)
+)
+
+// checkHistory reports the commit hashes in a page, and each date that differs from its first one.
+// Code and links count, too. A word of digits alone or of letters alone is a hash only after the
+// word "commit".
+func checkHistory(file, text string) []string {
+	var violations []string
+	var first string
+	for i, line := range strings.Split(text, "\n") {
+		for _, m := range hexWord.FindAllStringSubmatch(line, -1) {
+			mixed := strings.ContainsAny(m[2], "abcdef") && strings.ContainsAny(m[2], "0123456789")
+			if m[1] != "" || mixed && m[2] != "ed25519" {
+				violations = append(violations, fmt.Sprintf("%s:%d: commit %s: only the changelog names commits", file, i+1, m[2]))
+			}
+		}
+		for _, day := range date.FindAllString(line, -1) {
+			if first == "" {
+				first = day
+			}
+			if day != first {
+				violations = append(violations, fmt.Sprintf("%s:%d: %s beside %s: a page has one date at most", file, i+1, day, first))
+			}
+		}
+	}
+	return violations
+}
