@@ -84,6 +84,20 @@ var ErrSkip = errors.New("skip this directory")
 // and so do walks from all the directories that it skipped.
 func (s *Snapshot) Walk(dir uint64, visit func(*Object) error) error {
 	w := walker{view: s.view(), visit: visit, seen: make(map[uint64]bool)}
+	return w.from(dir)
+}
+
+// Walk is that of a Snapshot, for a visitor that calls PutPage.
+func (fs *FS) Walk(dir uint64, visit func(*Object) error) error {
+	w := walker{view: fs.view(), seen: make(map[uint64]bool)}
+	w.visit = func(o *Object) error {
+		defer func() { w.view = fs.view() }()
+		return visit(o)
+	}
+	return w.from(dir)
+}
+
+func (w *walker) from(dir uint64) error {
 	var top inode
 	if dir == 0 {
 		dir = rootIno
@@ -241,6 +255,9 @@ func (n *inode) stored(k tree.Key, length int) (offset, size uint64, err error) 
 
 // PageKey is the key of the pair that has the page at an offset of a regular file.
 func PageKey(ino, offset uint64) []byte { return pageKey(ino, offset/pageSize).Append(nil) }
+
+// HasPage reports whether the state has the page at an offset of a file, perhaps a short one from the skeleton.
+func (fs *FS) HasPage(ino, offset uint64) bool { return fs.view().Has(pageKey(ino, offset/pageSize)) }
 
 // PutPage stores a page from Pages in a state that was loaded from the skeleton. It charges nothing, because the file's record
 // and the superblock already count the page; Check reports it if they do not. With CachePages, the PageStore must have it.

@@ -21,6 +21,9 @@ type PageStore interface {
 // needs them, and panics with a *LostPageError if that fails. It must come before the first Snapshot.
 func (fs *FS) CachePages(stored PageStore, bytes uint64) {
 	fs.pages.Store(tree.NewPageCache(pageStore{stored}, tree.Key{Hi: inoMax, Lo: ^uint64(0)}, bytes)) // the rest is small, and often needed
+	if scratch, ok := stored.(tree.Scratch); ok {
+		fs.pages.Load().UseScratch(scratch)
+	}
 	fs.tree.CachePages(fs.pages.Load())
 }
 

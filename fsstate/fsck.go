@@ -1,8 +1,10 @@
 package fsstate
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"bfsd/internal/tree"
 )
@@ -12,9 +14,10 @@ const findingsMax = 100
 
 // Check verifies every invariant of the state that the tree itself does not guarantee: link counts, parents and reachability,
 // orphan pages and entries, sizes, quotas and counters, the reply table, the lock table, snapshots. It returns its findings in key order,
-// none for a sound state. Time and memory are proportional to the number of inodes and names. It reads no contents of files.
+// none for a sound state. It takes 32 bytes of memory for each inode, and reads no contents of files.
 func Check(s *Snapshot) []error {
-	c := checker{view: view{Reader: s.sealed().Reader(), super: &s.super}, at: map[uint64]int{}, several: map[checkedName]uint32{}, owners: map[tree.Key]ownership{}}
+	c := checker{view: view{Reader: s.sealed().Reader(), super: &s.super}, several: map[checkedName]uint32{}, owners: map[tree.Key]ownership{}}
+	c.inodes = make([]checked, 0, min(s.super.inodes, c.Len()))
 	c.superblock()
 	c.ScanBut(tree.Key{Lo: 1}, tree.Key{Hi: inoLast, Lo: ^uint64(0)}, c.unread, c.pair)
 	c.closeInode()
@@ -34,9 +37,7 @@ type checker struct {
 	view
 	findings []error
 
-	inodes []checked
-	at     map[uint64]int // index in inodes by inode number
-	names  []checkedName
+	inodes []checked // by number
 
 	several map[checkedName]uint32 // hard-linked files: how many names in a directory have not been found yet
 
@@ -53,10 +54,10 @@ type checker struct {
 // checked is what is kept of an inode.
 type checked struct {
 	ino, parent uint64
-	typ         FileType
 	nlink       uint32
 	refs        uint32 // names that lead to it
 	subdirs     uint32
+	typ         FileType
 	reachable   bool
 }
 
@@ -147,7 +148,6 @@ func (c *checker) openInode(ino uint64, b []byte) {
 	if n.ctime > c.super.last {
 		c.report("inode %d: ctime %d is after the last change, %d", ino, n.ctime, c.super.last)
 	}
-	c.at[ino] = len(c.inodes)
 	c.inodes = append(c.inodes, checked{ino: ino, parent: n.parent, typ: n.typ, nlink: n.nlink})
 	c.bytes += n.used
 	if q := c.super.quotas; q.on && ino <= q.counted {
@@ -226,7 +226,7 @@ func (c *checker) page(ino, page uint64, size int) {
 }
 
 func (c *checker) entry(dir, slot uint64, b []byte) {
-	ino, name, ok := parseEntry(b)
+	_, name, ok := parseEntry(b)
 	if !ok || isDot(string(name)) || checkName(string(name)) != nil {
 		c.report("directory %d: entry %#x is malformed: %q", dir, slot, b)
 		return
@@ -246,13 +246,33 @@ func (c *checker) entry(dir, slot uint64, b []byte) {
 	c.run = append(c.run, string(name))
 	c.previous = slot
 	c.charge += entryCharge(string(name))
-	c.names = append(c.names, checkedName{dir, ino})
+}
+
+// at returns the index of an inode.
+func (c *checker) at(ino uint64) (int, bool) {
+	return slices.BinarySearchFunc(c.inodes, ino, func(n checked, ino uint64) int { return cmp.Compare(n.ino, ino) })
+}
+
+// names reads the well-formed entries of all directories again, with the index of the directory.
+func (c *checker) names(yield func(int, checkedName) bool) {
+	more := true
+	for i, dir := range c.inodes {
+		if dir.typ != TypeDirectory || !more {
+			continue
+		}
+		c.Scan(tree.Key{Hi: dir.ino, Lo: 1}, tree.Key{Hi: dir.ino, Lo: ^uint64(0)}, func(_ tree.Key, b []byte) bool {
+			if ino, name, ok := parseEntry(b); ok && !isDot(string(name)) && checkName(string(name)) == nil {
+				more = yield(i, checkedName{dir.ino, ino})
+			}
+			return more
+		})
+	}
 }
 
 // links verifies that names and inodes match.
 func (c *checker) links() {
-	for _, name := range c.names {
-		i, ok := c.at[name.ino]
+	for dir, name := range c.names {
+		i, ok := c.at(name.ino)
 		if !ok {
 			c.report("directory %d: an entry for missing inode %d", name.dir, name.ino)
 			continue
@@ -273,7 +293,7 @@ func (c *checker) links() {
 		if n.typ != TypeDirectory {
 			continue
 		}
-		c.inodes[c.at[name.dir]].subdirs++
+		c.inodes[dir].subdirs++
 	}
 	for i := range c.inodes {
 		n := &c.inodes[i]
@@ -310,7 +330,7 @@ func (c *checker) links() {
 
 // parents verifies that every directory is below the root.
 func (c *checker) parents() {
-	root, ok := c.at[rootIno]
+	root, ok := c.at(rootIno)
 	if !ok || c.inodes[root].typ != TypeDirectory {
 		c.report("no root directory")
 		return
@@ -337,7 +357,7 @@ func (c *checker) parents() {
 
 // above returns the index of a directory's parent.
 func (c *checker) above(i int) (int, bool) {
-	j, ok := c.at[c.inodes[i].parent]
+	j, ok := c.at(c.inodes[i].parent)
 	if !ok || c.inodes[j].typ != TypeDirectory {
 		return i, false
 	}

@@ -53,7 +53,7 @@ func (k *lockChecker) record(key tree.Key, b []byte) bool {
 		k.ino = ino
 	}
 	k.seen++
-	if i, ok := k.at[ino]; !ok || k.inodes[i].typ != TypeRegular {
+	if i, ok := k.at(ino); !ok || k.inodes[i].typ != TypeRegular {
 		k.report("lock table: a record on inode %d, which is not a file", ino)
 	}
 	var owner lockOwner

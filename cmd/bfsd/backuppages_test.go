@@ -31,8 +31,8 @@ import (
 // bigFiles is the size of the files in a large backup.
 const bigFiles = 96 << 20
 
-// largeBackup writes a backup of some large files and small ones, and returns the root of its state.
-func largeBackup(t *testing.T, path string) (root [32]byte) {
+// largeBackup writes a backup of some large files and so many small ones, and returns the root of its state.
+func largeBackup(t *testing.T, path string, small int) (root [32]byte) {
 	t.Helper()
 	clusterFile, err := os.ReadFile(filepath.Join(initCluster(t), "cluster.toml"))
 	if err != nil {
@@ -62,6 +62,13 @@ func largeBackup(t *testing.T, path string) (root [32]byte) {
 		do(&fsstate.Write{Object: file, Offset: bigFiles / 32, Data: data[:3000+i]}) // after a hole
 		size := bigFiles/32 + 5000*(i%2) + 4000
 		do(&fsstate.SetAttr{Object: file, Set: fsstate.SetAttrs{Size: &size}}) // its last page is stored short
+	}
+	var dir fsstate.Handle
+	for i := range small {
+		if i%500 == 0 {
+			dir = do(&fsstate.Mkdir{Dir: top, Name: fmt.Sprint(i)}).(*fsstate.CreateResult).Object
+		}
+		do(&fsstate.Write{Object: do(&fsstate.Create{Dir: dir, Name: fmt.Sprint(i)}).(*fsstate.CreateResult).Object, Data: data[i:][:1500]})
 	}
 	s := fs.Snapshot()
 	f, err := os.Create(path)
@@ -135,7 +142,7 @@ func TestBackupsAndChecksTakeLittleMemory(t *testing.T) {
 		t.Skip("it takes minutes then: make test-long runs it without the race detector, too")
 	}
 	archive := filepath.Join(t.TempDir(), "large")
-	root := largeBackup(t, archive)
+	root := largeBackup(t, archive, bigFiles/1500)
 	little := func(args ...string) (out string) {
 		t.Helper()
 		began := time.Now()
@@ -146,8 +153,8 @@ func TestBackupsAndChecksTakeLittleMemory(t *testing.T) {
 			}
 		})
 		t.Logf("%d MiB, %v: bfsd %s", used>>20, time.Since(began).Round(time.Millisecond), strings.Join(args[:2], " "))
-		if used > bigFiles/2 {
-			t.Errorf("bfsd %s holds %d MiB in memory for %d MiB of files", strings.Join(args, " "), used>>20, bigFiles>>20)
+		if used > bigFiles*3/4 {
+			t.Errorf("bfsd %s holds %d MiB in memory for %d MiB each of large and small files", strings.Join(args, " "), used>>20, bigFiles>>20)
 		}
 		return out
 	}
@@ -183,7 +190,7 @@ func TestAFileThatChangesOnItsDiskIsAnError(t *testing.T) {
 		t.Skip("it takes minutes then: make test-long runs it without the race detector, too")
 	}
 	path := filepath.Join(t.TempDir(), "large")
-	largeBackup(t, path)
+	largeBackup(t, path, 0)
 	in, err := importCmd{Archive: path}.open()
 	if err != nil {
 		t.Fatal(err)

@@ -44,7 +44,7 @@ func (exportCmd) Help() string {
 
 No replica is trusted: every piece is checked against the digest of the whole, which f+1 replicas signed; the signatures go into the archive. The key is that of a client with backup = true in cluster.toml (backup-ID/key, which bfsd init made). Whoever has it, or the archive, can read every file: keep both like a root password.
 
-Names are held in memory meanwhile. Of a running cluster, the contents of files go to a temporary file beside FILE first, so its disk needs room for the files twice; with --output - that file lies in the directory that TMPDIR names.
+The files of a running cluster go to a temporary file beside FILE first, which shrinks while FILE grows; with --output - that file lies in the directory that TMPDIR names.
 
 Exit code 0: written and checked; 4: the cluster does not answer; 1: anything else.`
 }
@@ -69,7 +69,9 @@ func (c exportCmd) Run(p *process) (err error) {
 		return &fsstate.RulesError{Rules: rules}
 	}
 	state := fsstate.New(clusterFileSystem(cluster))
-	at, proof, done, err := c.fill(p, cluster, state)
+	pages := spill.Beside(c.place())
+	defer pages.Close()
+	at, proof, done, err := c.fill(p, cluster, state, pages)
 	defer done()
 	if err != nil {
 		return err
@@ -78,16 +80,19 @@ func (c exportCmd) Run(p *process) (err error) {
 	defer s.Release()
 	manifest := backup.Manifest{Sequence: uint64(at.Seq), Root: at.Root, Certificate: proof, Taken: time.Now()}
 	if c.Snapshot != "" {
-		pages := spill.Beside(c.place())
+		whole := pages
+		pages = spill.Beside(c.place())
 		defer pages.Close()
 		if s, err = c.past(p, s, pages); err != nil {
 			return err
 		}
+		_ = whole.Close() // the archive needs its space
 		manifest.Root, manifest.Certificate = s.Root(), nil
 	}
+	problems := fsstate.Check(s) // writing uses the pages up
 	size, err := c.write(p, func(w io.Writer, progress func(done, total uint64)) (err error) {
 		defer lostPage(&err)
-		return backup.Write(w, manifest, clusterFile, s, progress)
+		return backup.Move(w, manifest, clusterFile, s, progress, pages.Release)
 	})
 	if err != nil {
 		return err
@@ -104,7 +109,7 @@ func (c exportCmd) Run(p *process) (err error) {
 	if at.Missing != 0 {
 		return fmt.Errorf("the backup is written, but all changes from batch %d on are missing, because replica %d's disk lacks that batch; back up another replica's disk, too", at.Missing, *c.Stopped)
 	}
-	if problems := fsstate.Check(s); len(problems) > 0 {
+	if len(problems) > 0 {
 		return fmt.Errorf("the backup is written, but the file system that the replicas agreed on is not sound, and bfsd import will refuse it; the first of %d problems: %w", len(problems), problems[0])
 	}
 	return nil
@@ -117,7 +122,7 @@ func (c exportCmd) past(p *process, whole *fsstate.Snapshot, pages *spill.Pages)
 	}
 	state := fsstate.New(fsstate.Config{})
 	state.CachePages(pages, pagesAtHand)
-	closed, err := whole.CopySnapshot(c.Snapshot, state, pages.Put)
+	closed, err := whole.CopySnapshot(c.Snapshot, state, func(key, value []byte) error { return pages.Keep(key, value, 0) })
 	if err != nil {
 		return nil, fmt.Errorf("reading snapshot %s: %w", c.Snapshot, err)
 	}
@@ -161,16 +166,13 @@ func (c exportCmd) free() error {
 
 // fill gets the state, its position in the order, and the certificate for it, if there is one. The state's files can be read until done is
 // called.
-func (c exportCmd) fill(p *process, cluster *config.Cluster, state *fsstate.FS) (at replica.Stored, proof [][]byte, done func(), err error) {
+func (c exportCmd) fill(p *process, cluster *config.Cluster, state *fsstate.FS, pages *spill.Pages) (at replica.Stored, proof [][]byte, done func(), err error) {
 	defer lostPage(&err)
 	done = func() {}
 	service := fsservice.New(state, 0)
 	if c.Stopped == nil {
-		pages := spill.Beside(c.place())
-		done = func() { _ = pages.Close() }
 		state.CachePages(pages, pagesAtHand)
-		state.ResumeRestores()
-		at, proof, err = c.copy(p, cluster, service, pages.Put)
+		at, proof, err = c.copy(p, cluster, service)
 		return at, proof, done, err
 	}
 	id := *c.Stopped
@@ -181,8 +183,12 @@ func (c exportCmd) fill(p *process, cluster *config.Cluster, state *fsstate.FS) 
 	if err != nil {
 		return at, nil, done, err
 	}
-	done = closeStore
-	state.CachePages(storedPages{s}, pagesAtHand)
+	stored := spill.Over(s, c.place())
+	done = func() {
+		_ = stored.Close()
+		closeStore()
+	}
+	state.CachePages(stored, pagesAtHand)
 	at, proof, err = replica.ReadCheckpoint(cluster, s, service)
 	return at, proof, done, err
 }
@@ -195,8 +201,8 @@ func (c exportCmd) place() string {
 	return filepath.Dir(c.Output)
 }
 
-// copy copies the state of a running cluster, and gives each its pairs.
-func (c exportCmd) copy(p *process, cluster *config.Cluster, service *fsservice.Service, each func(key, value []byte) error) (replica.Stored, [][]byte, error) {
+// copy copies the state of a running cluster.
+func (c exportCmd) copy(p *process, cluster *config.Cluster, service *fsservice.Service) (replica.Stored, [][]byte, error) {
 	client := -1
 	for i, g := range cluster.Clients {
 		if g.Backup {
@@ -235,7 +241,7 @@ func (c exportCmd) copy(p *process, cluster *config.Cluster, service *fsservice.
 	defer slow.Stop()
 	bar := newByteBar(p, "copying")
 	defer bar.finish()
-	o := transfer.CopyOptions{Cluster: cluster, Keys: keys, Service: service, Each: each, Log: p.log, Progress: func(fetched, size uint64) {
+	o := transfer.CopyOptions{Cluster: cluster, Keys: keys, Service: service, Log: p.log, Progress: func(fetched, size uint64) {
 		slow.Stop()
 		bar.set(fetched, size)
 	}}

@@ -4,10 +4,12 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"os"
 
 	"bfsd/fsstate"
 	"bfsd/internal/exit"
 	"bfsd/internal/fsservice"
+	"bfsd/internal/spill"
 	"bfsd/replica/config"
 )
 
@@ -47,7 +49,9 @@ func (c fsckCmd) Run(p *process) (err error) {
 		return nil
 	}
 	fs := fsstate.New(fsstate.Config{Seed: fsstate.Seed(cluster.Seed)})
-	fs.CachePages(storedPages{s}, pagesAtHand)
+	pages := spill.Over(s, os.TempDir())
+	defer pages.Close()
+	fs.CachePages(pages, pagesAtHand)
 	if err := fsservice.New(fs, 0).Load(s.Pages); err != nil {
 		return fmt.Errorf("reading the pages of checkpoint %d: %w", meta.Seq, err)
 	}

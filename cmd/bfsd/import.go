@@ -80,7 +80,7 @@ func (c importCmd) Run(p *process) (err error) {
 	if c.MaxFiles != 0 {
 		limits.MaxInodes = c.MaxFiles
 	}
-	return c.found(p, flags, limits, old, b.State)
+	return c.found(p, flags, limits, old, b.State, in.pages)
 }
 
 // source is where the backup comes from.
@@ -108,7 +108,7 @@ func (c importCmd) open() (in source, err error) {
 	}
 	if info, err := in.Stat(); err == nil && info.Mode().IsRegular() {
 		if begin, err := in.Seek(0, io.SeekCurrent); err == nil {
-			in.size, in.pages = uint64(max(info.Size()-begin, 0)), spill.In(io.NewSectionReader(in, begin, math.MaxInt64-begin))
+			in.size, in.pages = uint64(max(info.Size()-begin, 0)), spill.In(io.NewSectionReader(in, begin, math.MaxInt64-begin), c.place())
 			return in, nil
 		}
 	}
@@ -207,7 +207,7 @@ func (c importCmd) signers(old, trusted *config.Cluster, at wire.CheckpointRef, 
 }
 
 // found creates the new cluster.
-func (c importCmd) found(p *process, flags clusterFlags, limits config.Limits, old *config.Cluster, state *fsstate.FS) error {
+func (c importCmd) found(p *process, flags clusterFlags, limits config.Limits, old *config.Cluster, state *fsstate.FS, pages *spill.Pages) error {
 	passphrase, err := clusterdir.ReadPassphrase(c.PassphraseFile)
 	if err != nil {
 		return err
@@ -238,7 +238,7 @@ func (c importCmd) found(p *process, flags clusterFlags, limits config.Limits, o
 	if err != nil {
 		return err
 	}
-	if err := clusterdir.Write(c.Dir, cluster, ids, passphrase, func() error { return writeGenesis(c.Dir, proof, s) }); err != nil {
+	if err := clusterdir.Write(c.Dir, cluster, ids, passphrase, func() error { return writeGenesis(c.Dir, proof, moving{s, pages}) }); err != nil {
 		return err
 	}
 	flags.printMembers(p, cluster)

@@ -8,6 +8,7 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/internal/exports"
+	"bfsd/internal/spill"
 	"bfsd/internal/test/harness"
 	"bfsd/replica/config"
 )
@@ -26,7 +27,7 @@ func TestImportingALocalClusterOntoANetworkOpensNoReplica(t *testing.T) {
 		state := fsstate.New(clusterFileSystem(old))
 		c := importCmd{Dir: filepath.Join(t.TempDir(), "new"), Gateways: []string{"desk"}}
 		flags := clusterFlags{Dir: c.Dir, Hosts: strings.Split(tc.hosts, ","), Port: 12050, Gateways: c.Gateways, Operators: []string{"operator"}, Durability: "disk"}
-		if err := c.found(&process{ctx: t.Context(), stdout: io.Discard, stderr: io.Discard}, flags, old.Limits, old, state); err != nil {
+		if err := c.found(&process{ctx: t.Context(), stdout: io.Discard, stderr: io.Discard}, flags, old.Limits, old, state, spill.Beside(t.TempDir())); err != nil {
 			t.Fatal(err)
 		}
 		cluster, err := config.Load(filepath.Join(c.Dir, "cluster.toml"))

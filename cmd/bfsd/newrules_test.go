@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"bfsd/fsstate"
+	"bfsd/internal/spill"
 	"bfsd/internal/test/harness"
 	"bfsd/replica/config"
 )
@@ -28,7 +29,7 @@ func TestANewClusterBeginsWithTheNewestRules(t *testing.T) {
 	}
 	c := importCmd{Dir: filepath.Join(t.TempDir(), "new"), Gateways: []string{"desk"}}
 	flags := clusterFlags{Dir: c.Dir, Hosts: strings.Split(harness.HostsHere(), ","), Port: 12050, Gateways: c.Gateways, Operators: []string{"operator"}, Durability: "disk"}
-	if err := c.found(&process{ctx: t.Context(), stdout: io.Discard, stderr: io.Discard}, flags, cluster.Limits, cluster, state); err != nil {
+	if err := c.found(&process{ctx: t.Context(), stdout: io.Discard, stderr: io.Discard}, flags, cluster.Limits, cluster, state, spill.Beside(t.TempDir())); err != nil {
 		t.Fatal(err)
 	}
 	if state.Rules() != fsstate.RulesNewest {

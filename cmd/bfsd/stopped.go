@@ -39,14 +39,3 @@ func openStopped(p *process, cluster *config.Cluster, clusterFile, dir string, i
 		release()
 	}, nil
 }
-
-// storedPages are those of a stopped replica's last checkpoint.
-type storedPages struct{ in *store.Store }
-
-// Pairs implements fsstate.PageStore.
-func (s storedPages) Pairs(version uint64, from, to []byte, yield func(key, value []byte) bool) (older uint64, err error) {
-	return s.in.PagesOf(version, from, to, yield)
-}
-
-// Mend implements fsstate.PageStore. No other replica is asked.
-func (storedPages) Mend([]byte, [32]byte, error) (node []byte, again bool) { return nil, false }

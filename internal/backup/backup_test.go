@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -155,16 +156,18 @@ func archive(t testing.TB, fs *fsstate.FS) []byte {
 	return buf.Bytes()
 }
 
-// read reads an archive, and leaves the pages of files there.
+// read reads an archive as the commands do. It fits into memory, so no temporary store is made.
 func read(data []byte) (*Backup, error) {
 	r := bytes.NewReader(data)
-	return Read(r, Options{Pages: spill.In(r)})
+	return Read(r, Options{Pages: spill.In(r, os.TempDir()), Memory: 1 << 30})
 }
 
 func TestABackupComesBackAsTheVerySameState(t *testing.T) {
 	for name, fs := range map[string]*fsstate.FS{"everything": everything(t).fs, "nothing": newBuild(t).fs} {
 		data := archive(t, fs)
-		got, err := read(data)
+		pages := spill.In(bytes.NewReader(data), t.TempDir())
+		defer pages.Close()
+		got, err := Read(bytes.NewReader(data), Options{Pages: pages})
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
@@ -180,6 +183,20 @@ func TestABackupComesBackAsTheVerySameState(t *testing.T) {
 		if again := archive(t, got.State); !bytes.Equal(again, data) {
 			t.Errorf("%s: the archive of what came back is another", name)
 		}
+	}
+}
+
+// As from a pipe, and then as in an export: all of the state leaves memory, and each page is given up once it is written.
+func TestAStateMovesThroughATemporaryStore(t *testing.T) {
+	data, pages := archive(t, everything(t).fs), spill.Beside(t.TempDir())
+	defer pages.Close()
+	got, err := Read(bytes.NewReader(data), Options{Pages: pages})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var again bytes.Buffer
+	if err := Move(&again, got.Manifest, got.ClusterFile, got.State.Snapshot(), nil, pages.Release); err != nil || !bytes.Equal(again.Bytes(), data) {
+		t.Errorf("another archive came out: %v", err)
 	}
 }
 
@@ -224,7 +241,7 @@ func TestGoReadsTheArchive(t *testing.T) {
 	}
 	s := b.fs.Snapshot()
 	count := 0
-	if err := eachEntry(s, func(o *fsstate.Object, e *entry) error {
+	if err := eachEntry(s.Walk, func(o *fsstate.Object, e *entry) error {
 		count++
 		h := entries[e.path]
 		if h == nil {

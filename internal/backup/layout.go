@@ -20,7 +20,7 @@ const (
 
 // eachEntry calls visit for every entry of the tree, in the archive's order. visit has to fill in a regular file's
 // size, and whether it is sparse.
-func eachEntry(s *fsstate.Snapshot, visit func(o *fsstate.Object, e *entry) error) error {
+func eachEntry(walk func(dir uint64, visit func(*fsstate.Object) error) error, visit func(o *fsstate.Object, e *entry) error) error {
 	l := layout{first: make(map[uint64]string), aside: []uint64{0}}
 	for len(l.aside) > 0 {
 		dir := l.aside[0]
@@ -29,7 +29,7 @@ func eachEntry(s *fsstate.Snapshot, visit func(o *fsstate.Object, e *entry) erro
 		if dir != 0 {
 			top = fmt.Sprintf(deepPath, dir)
 		}
-		if err := s.Walk(dir, func(o *fsstate.Object) error {
+		if err := walk(dir, func(o *fsstate.Object) error {
 			path, here := l.place(top, o)
 			if !here {
 				l.aside = append(l.aside, o.Ino)

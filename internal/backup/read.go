@@ -91,9 +91,7 @@ func (a *reader) all() (*Backup, error) {
 		return nil, err
 	}
 	b.State = a.fs
-	skeleton := a.fs.Snapshot()
-	defer skeleton.Release()
-	if err := eachEntry(skeleton, a.object); err != nil {
+	if err := eachEntry(a.fs.Walk, a.object); err != nil {
 		if a.failed == nil && !errors.Is(err, ErrDamaged) { // the tree of the state is broken
 			err = fmt.Errorf("%w: %w", ErrDamaged, err)
 		}
@@ -387,7 +385,7 @@ func (a *reader) file(ino uint64, r run) error {
 		if err := a.full(page); err != nil {
 			return err
 		}
-		if !a.o.Check {
+		if !a.o.Check && !a.fs.HasPage(ino, r.offset) {
 			if err := a.keep(fsstate.PageKey(ino, r.offset), page); err != nil {
 				return err
 			}

@@ -14,7 +14,12 @@ import (
 // Write writes the archive of a state. clusterFile is its cluster's configuration. Unless progress is nil, it is called
 // now and then with the written and total bytes of the state.
 func Write(w io.Writer, m Manifest, clusterFile []byte, s *fsstate.Snapshot, progress func(done, total uint64)) error {
-	a := writer{out: bufio.NewWriterSize(w, 1<<20), state: s, progress: progress, total: s.Size()}
+	return Move(w, m, clusterFile, s, progress, func(_, _ []byte) {})
+}
+
+// Move is Write that tells release about each page after it has read it for the last time.
+func Move(w io.Writer, m Manifest, clusterFile []byte, s *fsstate.Snapshot, progress func(done, total uint64), release func(key, value []byte)) error {
+	a := writer{release: release, out: bufio.NewWriterSize(w, 1<<20), state: s, progress: progress, total: s.Size()}
 	manifest, err := m.encode()
 	if err == nil {
 		if clusterFile = seal(manifest, clusterFile); len(clusterFile) > clusterMax {
@@ -33,6 +38,7 @@ type writer struct {
 	written  uint64
 	state    *fsstate.Snapshot
 	progress func(done, total uint64)
+	release  func(key, value []byte)
 	done     uint64 // bytes of the state
 	total    uint64
 }
@@ -54,7 +60,7 @@ func (a *writer) all(m Manifest, manifest, clusterFile []byte) error {
 	if err := a.skeleton(taken); err != nil {
 		return err
 	}
-	if err := eachEntry(a.state, a.object); err != nil {
+	if err := eachEntry(a.state.Walk, a.object); err != nil {
 		return err
 	}
 	end := 2 * blockSize
@@ -86,6 +92,9 @@ func (a *writer) skeleton(taken int64) error {
 		var length [2]byte
 		binary.BigEndian.PutUint16(length[:], uint16(len(value)))
 		a.report(len(key) + 2 + len(value))
+		if len(value) == fsstate.PageSize { // a snapshot's; a shorter one may come again, with its file
+			a.release(key, value)
+		}
 		return a.write(key, length[:], value)
 	}); err != nil {
 		return err
@@ -110,7 +119,8 @@ func (a *writer) object(o *fsstate.Object, e *entry) error {
 	if err := a.write(e.header(), sparseMap); err != nil {
 		return err
 	}
-	if err := a.state.Pages(o.Ino, func(_ uint64, data []byte) error {
+	if err := a.state.Pages(o.Ino, func(offset uint64, data []byte) error {
+		a.release(fsstate.PageKey(o.Ino, offset), data)
 		a.report(len(data) + pairHead)
 		return a.write(data)
 	}); err != nil {

@@ -82,14 +82,13 @@ func TestABackupKeepsWhatItHas(t *testing.T) {
 		source, fs, pages := filled(t, config, 64), fsstate.New(config), spill.Beside(t.TempDir())
 		defer pages.Close()
 		fs.CachePages(pages, 0)
-		fs.ResumeRestores()
 		into, fetched := New(fs, time.Hour), uint64(0)
 		size := source.Snapshot().Size()
 		for attempt := uint64(1); ; attempt++ {
 			mkdir := &fsstate.Op{Args: &fsstate.Mkdir{Dir: rootOf(t, source), Name: fmt.Sprint(attempt)}}
 			source.Execute(1, fsstate.EncodeOp(mkdir), binary.BigEndian.AppendUint64(nil, 2e18))
 			state := source.Snapshot()
-			got, err := fetchEach(t, state, into, transfer.NoCache(), size/3, pages.Put)
+			got, err := fetchEach(t, state, into, transfer.NoCache(), size/3, nil)
 			if fetched += got; err != nil && attempt < 10 {
 				continue
 			}

@@ -1,204 +1,165 @@
-// Package spill finds the pages of a file system's state that are not in memory: in a file that has them anyway, such as a backup, or
-// in a temporary one.
+// Package spill is a temporary store, with which export, import and fsck need no memory for a whole
+// state. Pages stay where they are, in a backup or in a replica's store, or else go to a temporary
+// file. The tree's index and the small pairs go to a temporary database.
+//
+// Start reading at [Pages].
 package spill
 
 import (
 	"bytes"
-	"fmt"
+	"encoding/binary"
+	"errors"
 	"io"
-	"math"
-	"os"
-	"sort"
 
 	"bfsd/internal/tree"
 )
 
-// Pages is an fsstate.PageStore. It takes some 50 bytes of memory for each file, and 32 for each further piece of one with holes. Only one
-// goroutine may use it.
+// Pages is an fsstate.PageStore and a tree.Scratch. Only one goroutine may use it.
 type Pages struct {
+	*index
 	file io.ReaderAt
-	temp *os.File // file, if that is a temporary one
-	dir  string   // where it lies
-	end  int64
-	tail []byte // the end of the temporary file that is not written yet
-	buf  []byte // of the last read
+	temp *temp  // file, if that is a temporary one
+	tail []byte // its end that is not written yet
+	buf  []byte
 
-	runs   []run
-	newest map[uint64]uint32 // by inode: the number of the newest group of its runs
+	spent     tree.Key // the first of the pages that Release has not freed yet
+	spentMore uint64   // and their number
 }
 
-// run is a row of pages of one file, which are whole except the last. Runs of a file that came one after the other are a group. Its number
-// is one more than the index of its first run. A file has several groups if it came several times, as it was in several states.
-type run struct {
-	page  uint64 // the first one's key, within the inode
-	at    int64  // its place
-	size  int64
-	group uint32
-	older uint32 // the group before; 0: none
-}
+var _, _ tree.Scratch = (*Pages)(nil), Stopped{}
 
+// The value of a pair in the database begins with one of these.
 const (
-	tailMax = 256 << 10
-	readMax = 64 * tree.ValueMax // at a time
+	tagSmall = iota // its bytes follow
+	tagPlace        // its offset (8 bytes) and length (2) in the file
 )
 
-// In returns Pages in a file that has them.
-func In(file io.ReaderAt) *Pages { return &Pages{file: file, newest: map[uint64]uint32{}} }
+// together is how many pages are read, written or freed at a time.
+const together = 64
 
-// Beside returns Pages in a temporary file in a directory, which is made when there is a page. It has no name, so nothing is left of it
-// when the process ends, however that happens.
-func Beside(dir string) *Pages { return &Pages{dir: dir, newest: map[uint64]uint32{}} }
+// In returns Pages in a file that has them, with a temporary index in a directory.
+func In(file io.ReaderAt, dir string) *Pages { return &Pages{index: newIndex(dir), file: file} }
 
-// Keep notes where the file has a value of a state, or puts it into the temporary one.
+// Beside returns Pages in a temporary file in a directory.
+func Beside(dir string) *Pages {
+	t := &temp{dir: dir}
+	return &Pages{index: newIndex(dir), file: t, temp: t}
+}
+
+// Keep notes where the file has a page, or puts it into the temporary one. The tree stores shorter
+// values by itself.
 func (p *Pages) Keep(key, value []byte, at int64) error {
-	if p.dir != "" {
-		return p.Put(key, value)
-	}
-	if len(value) >= tree.PageMin {
-		p.note(key, len(value), at)
-	}
-	return nil
-}
-
-// Close frees the disk space of a temporary file.
-func (p *Pages) Close() error {
-	if p.temp == nil {
-		return nil
-	}
-	return p.temp.Close()
-}
-
-// note says where a value is. Those of a file come in order.
-func (p *Pages) note(key []byte, size int, at int64) {
-	k := tree.ParseKey(key)
-	group := p.newest[k.Hi]
-	if last := len(p.runs) - 1; last >= 0 && group > 0 && p.runs[last].group == group {
-		r := &p.runs[last]
-		switch after := r.page + uint64(r.size+tree.ValueMax-1)/tree.ValueMax; {
-		case k.Lo == after && r.size%tree.ValueMax == 0 && r.at+r.size == at:
-			r.size += int64(size)
-			return
-		case k.Lo >= after:
-			p.runs = append(p.runs, run{page: k.Lo, at: at, size: int64(size), group: group})
-			return
-		}
-	}
-	next := uint32(len(p.runs) + 1)
-	p.runs = append(p.runs, run{page: k.Lo, at: at, size: int64(size), group: next, older: group})
-	p.newest[k.Hi] = next
-}
-
-// find returns the place of a value in a group, and how many bytes follow it there in the same run; at least one if the group has it.
-func (p *Pages) find(group uint32, page uint64) (at, left int64) {
-	runs := p.runs[group-1:]
-	i := sort.Search(len(runs), func(i int) bool { return runs[i].group != group || runs[i].page > page }) - 1
-	if i < 0 || page-runs[i].page > math.MaxInt64/tree.ValueMax {
-		return 0, 0
-	}
-	skip := int64(page-runs[i].page) * tree.ValueMax
-	return runs[i].at + skip, runs[i].size - skip
-}
-
-// Put keeps a value of a state in the temporary file, if it may leave memory. It writes none twice that earlier states had.
-func (p *Pages) Put(key, value []byte) error {
 	if len(value) < tree.PageMin {
 		return nil
 	}
-	k := tree.ParseKey(key)
-	for group := p.newest[k.Hi]; group > 0; group = p.runs[group-1].older {
-		if at, left := p.find(group, k.Lo); left >= int64(len(value)) {
-			if old, err := p.read(at, len(value)); err == nil && bytes.Equal(old, value) {
-				p.note(key, len(value), at)
-				return nil
+	if p.temp != nil {
+		if len(p.tail) == together*tree.ValueMax {
+			if err := p.flush(); err != nil {
+				return err
 			}
 		}
+		at = p.temp.end + int64(len(p.tail))
+		p.tail = append(append(p.tail, value...), make([]byte, tree.ValueMax-len(value))...)
 	}
-	if p.temp == nil {
-		if err := p.create(); err != nil {
-			return p.failed(err)
+	return p.set(prefixPair, key, binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint64([]byte{tagPlace}, uint64(at)), uint16(len(value))))
+}
+
+func (p *Pages) flush() (err error) {
+	if len(p.tail) > 0 {
+		_, err = p.temp.append(p.tail)
+		p.tail = p.tail[:0]
+	}
+	return err
+}
+
+// Put implements tree.Writer. Only a temporary file takes pages so.
+func (p *Pages) Put(key, value []byte) error {
+	if len(value) >= tree.PageMin {
+		return p.Keep(key, value, 0)
+	}
+	if value != nil {
+		value = append([]byte{tagSmall}, value...)
+	}
+	return p.set(prefixPair, key, value)
+}
+
+// Drop implements tree.Writer.
+func (p *Pages) Drop(from, to []byte) error { return p.drop(prefixPair, from, to) }
+
+// Small implements tree.Index.
+func (p *Pages) Small(_ uint64, from, to []byte, yield func(key, value []byte) bool) (uint64, error) {
+	return 0, p.scan(prefixPair, from, to, func(key, value []byte) bool { return value[0] != tagSmall || yield(key, value[1:]) })
+}
+
+// row returns the first pages from one key to another that lie one after the other. All but the
+// last are whole.
+func (p *Pages) row(from, to []byte) (keys [][]byte, all extent, err error) {
+	if err := errors.Join(p.flush(), p.Commit()); err != nil {
+		return nil, all, err
+	}
+	err = p.scan(prefixPair, from, to, func(key, value []byte) bool {
+		if value[0] != tagPlace {
+			return false
 		}
-	}
-	p.note(key, len(value), p.end)
-	p.tail = append(p.tail, value...)
-	p.end += int64(len(value))
-	if len(p.tail) < tailMax {
-		return nil
-	}
-	return p.flush()
-}
-
-func (p *Pages) create() error {
-	f, err := os.CreateTemp(p.dir, ".bfsd-pages-*") // with mode 0600, because it gets users' files
-	if err != nil {
-		return err
-	}
-	p.temp, p.file = f, f
-	return os.Remove(f.Name())
-}
-
-func (p *Pages) flush() error {
-	if _, err := p.temp.WriteAt(p.tail, p.end-int64(len(p.tail))); err != nil {
-		return p.failed(err)
-	}
-	p.tail = p.tail[:0]
-	return nil
-}
-
-func (p *Pages) failed(err error) error {
-	advice := "choose another place for the output"
-	if p.dir == os.TempDir() {
-		advice = "name another directory in the environment variable TMPDIR"
-	}
-	return fmt.Errorf("keeping files that do not fit into memory in a temporary file in %s: %w; all files need room there: free some, or %s", p.dir, err, advice)
-}
-
-// read returns bytes of the file, which are valid until the next call.
-func (p *Pages) read(at int64, size int) ([]byte, error) {
-	if p.temp != nil && at+int64(size) > p.end-int64(len(p.tail)) {
-		if err := p.flush(); err != nil {
-			return nil, err
+		page := extent{int64(binary.BigEndian.Uint64(value[1:])), int64(binary.BigEndian.Uint16(value[9:]))}
+		if keys == nil {
+			all.at = page.at
 		}
-	}
-	if cap(p.buf) < size {
-		p.buf = make([]byte, readMax)
-	}
-	b := p.buf[:size]
-	_, err := p.file.ReadAt(b, at)
-	return b, err
+		if page.at != all.end() {
+			return false
+		}
+		keys, all.size = append(keys, bytes.Clone(key)), all.size+page.size
+		return page.size == tree.ValueMax && len(keys) < together
+	})
+	return keys, all, err
 }
 
-// Pairs implements fsstate.PageStore. A version is a group of the first key's file, and it yields pages of that file alone.
-func (p *Pages) Pairs(version uint64, from, to []byte, yield func(key, value []byte) bool) (older uint64, err error) {
-	k, last := tree.ParseKey(from), tree.ParseKey(to)
-	group := uint32(version)
-	if version == 0 {
-		group = p.newest[k.Hi]
+// Pairs implements fsstate.PageStore.
+func (p *Pages) Pairs(_ uint64, from, to []byte, yield func(key, value []byte) bool) (uint64, error) {
+	keys, all, err := p.row(from, to)
+	if err != nil || keys == nil {
+		return 0, err
 	}
-	if group == 0 {
-		return 0, nil
+	p.buf = append(p.buf[:0], make([]byte, all.size)...)
+	if _, err := p.file.ReadAt(p.buf, all.at); err != nil {
+		return 0, err
 	}
-	older = uint64(p.runs[group-1].older)
-	at, left := p.find(group, k.Lo)
-	if last.Hi == k.Hi && last.Lo-k.Lo < readMax/tree.ValueMax {
-		left = min(left, int64(last.Lo-k.Lo+1)*tree.ValueMax)
-	}
-	if left <= 0 {
-		return older, nil
-	}
-	b, err := p.read(at, int(min(left, readMax)))
-	if err != nil {
-		return older, err
-	}
-	for len(b) > 0 {
-		n := min(len(b), tree.ValueMax)
-		if !yield(k.Append(nil), b[:n]) {
+	for i, key := range keys {
+		if !yield(key, p.buf[i*tree.ValueMax:min((i+1)*tree.ValueMax, len(p.buf))]) {
 			break
 		}
-		b = b[n:]
-		k.Lo++
 	}
-	return older, nil
+	return 0, nil
 }
 
-// Mend implements fsstate.PageStore. The pages are nowhere else.
-func (*Pages) Mend([]byte, [32]byte, error) (node []byte, again bool) { return nil, false }
+// Release says that nobody will read a pair again. So the temporary file shrinks as fast as its
+// copy grows.
+func (p *Pages) Release(key, value []byte) {
+	if p.temp == nil || len(value) < tree.PageMin {
+		return
+	}
+	k := tree.ParseKey(key)
+	if k != (tree.Key{Hi: p.spent.Hi, Lo: p.spent.Lo + p.spentMore}) || p.spentMore == together {
+		p.freeSpent()
+		p.spent, p.spentMore = k, 0
+	}
+	p.spentMore++
+}
+
+func (p *Pages) freeSpent() {
+	last := tree.Key{Hi: p.spent.Hi, Lo: p.spent.Lo + p.spentMore - 1}.Append(nil)
+	for done := uint64(0); done < p.spentMore; {
+		keys, all, _ := p.row(tree.Key{Hi: p.spent.Hi, Lo: p.spent.Lo + done}.Append(nil), last) // after an error they stay
+		if done += uint64(max(len(keys), 1)); keys != nil {
+			p.temp.free(all)
+		}
+	}
+}
+
+// Close frees the memory and the disk space. It may be called again.
+func (p *Pages) Close() error {
+	if p.temp == nil {
+		return p.index.Close()
+	}
+	return errors.Join(p.index.Close(), p.temp.close())
+}

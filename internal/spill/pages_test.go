@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"slices"
+	"runtime"
 	"strings"
 	"syscall"
 	"testing"
@@ -24,86 +24,15 @@ func value(seed uint64, size int) []byte {
 	return b
 }
 
-// all returns the values of a key.
-func all(t *testing.T, p *Pages, k tree.Key) (values [][]byte) {
-	t.Helper()
-	for version := uint64(0); ; {
-		older, err := p.Pairs(version, k.Append(nil), k.Append(nil), func(key, value []byte) bool {
-			if tree.ParseKey(key) == k {
-				values = append(values, bytes.Clone(value))
-			}
-			return true
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if version = older; older == 0 {
-			return values
-		}
-	}
-}
-
-func has(values [][]byte, v []byte) bool {
-	return slices.ContainsFunc(values, func(w []byte) bool { return bytes.Equal(v, w) })
-}
-
-// Several states of files with holes and short pages are put there, one after the other, some of them in part. Each value is found, and none
-// is written twice.
-func TestEachStateIsFound(t *testing.T) {
-	p := Beside(t.TempDir())
-	defer p.Close()
-	rng := rand.New(rand.NewPCG(1, 2))
-	want := map[tree.Key][][]byte{} // the newest last
-	state, written := map[tree.Key]uint64{}, 0
-	for round := range uint64(20) {
-		last := rng.Uint64N(30) + 1 // a copy that ended early
-		for ino := uint64(1); ino <= last; ino++ {
-			for page := range uint64(40) {
-				k := tree.Key{Hi: ino, Lo: page + 1}
-				if rng.IntN(10) == 0 {
-					state[k] = rng.Uint64() >> 1 // changed
-				}
-				if state[k]%3 == 0 {
-					continue // a hole
-				}
-				v := value(state[k], []int{tree.ValueMax, tree.PageMin + 7, tree.PageMin - 1}[state[k]%7%3])
-				if err := p.Put(k.Append(nil), v); err != nil {
-					t.Fatal(err)
-				}
-				if len(v) < tree.PageMin {
-					continue
-				}
-				if !has(want[k], v) {
-					written += len(v)
-				}
-				want[k] = append(want[k], v)
-			}
-		}
-		for k, values := range want {
-			got := all(t, p, k)
-			for _, v := range values {
-				if !has(got, v) {
-					t.Fatalf("round %d: a value at %v is lost; %d are there", round, k, len(got))
-				}
-			}
-		}
-	}
-	if p.end != int64(written) {
-		t.Errorf("%d bytes are in the file, want %d", p.end, written)
-	}
-}
-
 // Pages of a file that lie one after the other are read together.
 func TestARowIsReadAtOnce(t *testing.T) {
 	content := value(1, 100*tree.ValueMax+3000)
-	p := In(bytes.NewReader(content))
+	p := In(bytes.NewReader(content), t.TempDir())
+	defer p.Close()
 	for at := 0; at < len(content); at += tree.ValueMax {
 		if err := p.Keep(tree.Key{Hi: 9, Lo: uint64(at/tree.ValueMax + 5)}.Append(nil), content[at:min(at+tree.ValueMax, len(content))], int64(at)); err != nil {
 			t.Fatal(err)
 		}
-	}
-	if len(p.runs) != 1 {
-		t.Errorf("%d runs", len(p.runs))
 	}
 	var got []byte
 	for from := uint64(5); len(got) < len(content); {
@@ -128,10 +57,10 @@ func TestARowIsReadAtOnce(t *testing.T) {
 func TestNothingStaysBehind(t *testing.T) {
 	dir := t.TempDir()
 	p := Beside(dir)
-	if err := p.Put(tree.Key{Hi: 1, Lo: 1}.Append(nil), value(1, tree.ValueMax)); err != nil {
+	if err := errors.Join(p.Put(tree.Key{Hi: 1, Lo: 1}.Append(nil), value(1, tree.ValueMax)), p.flush(), p.Commit(), p.db.Flush()); err != nil {
 		t.Fatal(err)
 	}
-	info, err := p.temp.Stat()
+	info, err := p.temp.file.Stat()
 	if err != nil || info.Mode() != 0o600 || info.Sys().(*syscall.Stat_t).Nlink != 0 {
 		t.Errorf("the file is %+v: %v", info, err)
 	}
@@ -150,7 +79,7 @@ func TestAFullDiskIsReported(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := Beside("/some/where")
-	p.temp, p.file = full, full
+	p.temp.file = full
 	for i := uint64(1); err == nil && i < 1000; i++ {
 		err = p.Put(tree.Key{Hi: 1, Lo: i}.Append(nil), value(i, tree.ValueMax))
 	}
@@ -158,7 +87,43 @@ func TestAFullDiskIsReported(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 	missing := Beside(filepath.Join(t.TempDir(), "none"))
-	if err := missing.Put(tree.Key{Hi: 1, Lo: 1}.Append(nil), value(1, tree.ValueMax)); !errors.Is(err, os.ErrNotExist) {
+	if err := errors.Join(missing.Put(tree.Key{Hi: 1, Lo: 1}.Append(nil), value(1, tree.ValueMax)), missing.flush()); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("%v", err)
+	}
+}
+
+func TestReleasedPagesLeaveTheDisk(t *testing.T) {
+	p := Beside(t.TempDir())
+	defer p.Close()
+	const pages = 1000
+	pair := func(n uint64) (key, page []byte) {
+		return tree.Key{Hi: n / 100, Lo: n}.Append(nil), value(n, tree.ValueMax-int(n%7/6))
+	}
+	for n := range uint64(pages) {
+		if err := p.Put(pair(n)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for n := range uint64(pages) {
+		key, want := pair(n)
+		same := false
+		if _, err := p.Pairs(0, key, key, func(_, got []byte) bool { same = bytes.Equal(got, want); return false }); err != nil || !same {
+			t.Fatalf("page %d has gone with those before it: %v", n, err)
+		}
+		p.Release(key, want)
+	}
+	if info, err := p.temp.file.Stat(); err != nil || runtime.GOOS == "linux" && info.Sys().(*syscall.Stat_t).Blocks*512 > 2*together*tree.ValueMax {
+		t.Errorf("the file is still %+v: %v", info, err)
+	}
+}
+
+func TestTheIndexWorksWithAndWithoutADisk(t *testing.T) {
+	for dir, moved := range map[string]int{t.TempDir(): 1, filepath.Join(t.TempDir(), "none"): 0} {
+		x, key, got := newIndex(dir), []byte("key"), ""
+		err := errors.Join(x.PutRecord(key, []byte("record")), x.Commit(), x.db.Flush())
+		_, unread := x.Records(0, key, key, func(_, record []byte) bool { got = string(record); return true })
+		if err = errors.Join(err, unread, x.Close()); err != nil || got != "record" || len(x.disk.moved) != moved {
+			t.Errorf("%q from %d tables on the disk, want %d: %v", got, len(x.disk.moved), moved, err)
+		}
 	}
 }

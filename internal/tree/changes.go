@@ -1,6 +1,9 @@
 package tree
 
-import "bytes"
+import (
+	"bytes"
+	"slices"
+)
 
 // Writer takes the changes of a state for a PageStore with an Index. Pairs come in key order, and so do records. The slices are valid during the call.
 type Writer interface {
@@ -20,6 +23,10 @@ const dropLeast = 256
 // the writer gets only records, and no page is read.
 func (s *Snapshot) Changes(since *Snapshot, pairs bool, to Writer) error {
 	c := changes{to: to, pairs: pairs, reader: s.Reader()}
+	return c.between(since, s)
+}
+
+func (c *changes) between(since, s *Snapshot) error {
 	var before *node
 	if since != nil {
 		since.Root()
@@ -30,12 +37,13 @@ func (s *Snapshot) Changes(since *Snapshot, pairs bool, to Writer) error {
 }
 
 type changes struct {
-	to     Writer
-	pairs  bool
-	reader Reader
-	h      hasher
-	key    []byte
-	record []byte
+	to       Writer
+	pairs    bool
+	newPages bool // only those that may leave memory, and are not stored
+	reader   Reader
+	h        hasher
+	key      []byte
+	record   []byte
 }
 
 // nodes tells the difference between two nodes that have the same keys of their trees. Either may be nil, or a part of a bucket.
@@ -123,7 +131,9 @@ func (c *changes) leaves(a, b *node) error {
 	} else if a != nil {
 		was = a.appendPairs(nil, Reader{})
 	}
-	if b != nil {
+	if b != nil && c.newPages && b.kind == paged && (b.stored.Load() || !c.reader.pages.covers(b)) {
+		was = slices.DeleteFunc(was, func(p pair) bool { return p.key == b.key })
+	} else if b != nil {
 		is = b.appendPairs(nil, c.reader)
 	}
 	for len(was) > 0 || len(is) > 0 {

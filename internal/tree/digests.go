@@ -29,7 +29,7 @@ func (x *digests) collect(h *hasher, n *node) {
 	parent := uint64(len(x.parents)) << 4
 	x.parents = append(x.parents, n.slot())
 	n.childDigests(h, func(digit int, d Digest) { x.kids = append(x.kids, headOf(d)|parent|uint64(digit)) })
-	if n.depth < foldDepth {
+	if n.depth < nibbles-1 {
 		for _, kid := range n.children() {
 			x.collect(h, kid)
 		}

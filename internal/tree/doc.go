@@ -42,6 +42,5 @@
 // compared with their parents' digests: where something lies changes no result and no root. Only
 // the tables of clients, locks and settings stay. The event loop rarely waits for a disk
 // (replica/ahead.go): a read reaches the core when its path and pages are back, and for a change
-// they come while the group agrees. Commands without a store keep all nodes, and fold those of
-// sixteen pages into one (fold.go).
+// they come while the group agrees. Commands without a store use a temporary one (scratch.go).
 package tree

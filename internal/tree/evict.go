@@ -14,8 +14,7 @@ type resident struct {
 
 func (r *resident) len() int { return len(r.current) + len(r.replaced) }
 
-// nodeBytes is the memory that a page takes after it has left: its leaf, and a share of the nodes above. A page of a folded
-// node takes less than a third of that, but small files have no such nodes.
+// nodeBytes is the memory that a page takes after it has left: its leaf, and a share of the nodes above.
 const nodeBytes = 150
 
 // roomLeast is how many pages may stay however much the nodes of the others take.
@@ -33,9 +32,8 @@ func (c *PageCache) room() int {
 	return max(c.limit-away*nodeBytes/ValueMax, min(c.limit, roomLeast))
 }
 
-// admit adds pages that are in memory and stored, and moves older ones out of memory if there are too many. It folds their groups
-// in the newest stored state and below the caller's root.
-func (c *PageCache) admit(root *node, pages []*node) {
+// admit adds pages that are in memory and stored, and moves older ones out of memory if there are too many.
+func (c *PageCache) admit(pages []*node) {
 	room := c.room()
 	pages = slices.DeleteFunc(pages, func(n *node) bool { return !c.covers(n) })
 	c.mu.Lock()
@@ -44,18 +42,7 @@ func (c *PageCache) admit(root *node, pages []*node) {
 	c.mu.Unlock()
 	if full {
 		c.sent.Store(true)
-		c.thin(func(r *resident) {
-			r.shrink(room-room/8, func(k Key) {
-				if c.index != nil {
-					return
-				}
-				for _, group := range [...]*node{root.group(k), c.root.Load().group(k)} {
-					if group != nil && group.stored.Load() { // the writer may change others in place
-						c.fold(group)
-					}
-				}
-			})
-		})
+		c.thin(func(r *resident) { r.shrink(room - room/8) })
 	}
 }
 
@@ -75,15 +62,13 @@ func (c *PageCache) thin(change func(*resident)) {
 }
 
 // shrink moves pages out of memory until so many are left: replaced ones first, then those that were not used since the last time.
-func (r *resident) shrink(left int, evicted func(Key)) {
+func (r *resident) shrink(left int) {
 	excess := r.len() - left
 	leaves := func(n *node, spare bool) bool {
 		if excess <= 0 || n != nil && (spare && n.used.Swap(false) || !n.evict()) {
 			return false
 		}
-		if excess--; n != nil {
-			evicted(n.key)
-		}
+		excess--
 		return true
 	}
 	r.replaced = slices.DeleteFunc(r.replaced, func(p weak.Pointer[node]) bool { return leaves(p.Value(), false) })
@@ -118,7 +103,6 @@ func (s *Snapshot) Stored() {
 	if c == nil || root == nil {
 		return
 	}
-	c.root.Store(root)
 	c.watch(s)
 	var pages []*node
 	var nodes int64
@@ -138,7 +122,7 @@ func (s *Snapshot) Stored() {
 	if due {
 		c.thin(func(r *resident) { r.retire(root) })
 	}
-	c.admit(root, pages)
+	c.admit(pages)
 }
 
 // markStored collects the pages below a node that were not known to be stored, adds up the memory of such nodes, and returns the bytes of all such
@@ -149,7 +133,7 @@ func (c *PageCache) markStored(n *node, pages *[]*node, memory *int64) (fresh ui
 	}
 	defer n.stored.Store(true) // last, because the children may then leave
 	kids := n.kids.Load()
-	if kids == nil { // a leaf, or folded
+	if kids == nil { // a leaf
 		if c.covers(n) && n.page.Load() != nil {
 			*pages = append(*pages, n)
 		}
@@ -162,6 +146,5 @@ func (c *PageCache) markStored(n *node, pages *[]*node, memory *int64) (fresh ui
 			fresh += c.markStored(kid, pages, memory)
 		}
 	}
-	c.fold(n)
 	return fresh
 }

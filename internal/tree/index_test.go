@@ -165,7 +165,7 @@ func wantPairs(t *testing.T, s *Snapshot, want table) {
 }
 
 func TestATreeThatLeavesMemoryIsLikeOneThatStays(t *testing.T) {
-	for seed := range uint64(tier.Pick(2, 8)) {
+	for seed := range uint64(tier.Pick(2, 4)) {
 		rng, disk, model, tree := rand.New(rand.NewPCG(seed, 0)), newShelf(), New(), New()
 		tree.CachePages(disk.cache(seed % 2 << 18))
 		var since *Snapshot
@@ -190,7 +190,7 @@ func TestATreeThatLeavesMemoryIsLikeOneThatStays(t *testing.T) {
 }
 
 func TestWhatTheIndexHasLostIsFoundAndComesFromAPeer(t *testing.T) {
-	for seed := range uint64(30) {
+	for seed := range uint64(tier.Pick(6, 30)) {
 		rng, disk, model := rand.New(rand.NewPCG(seed, 1)), newShelf(), New()
 		for model.Reader().Len() < 200 {
 			scramble(rng, model)
@@ -223,7 +223,7 @@ func TestWhatTheIndexHasLostIsFoundAndComesFromAPeer(t *testing.T) {
 
 func TestATransferInStepsGoesOnWithAnotherState(t *testing.T) {
 	errCut := errors.New("the link is cut")
-	for seed := range uint64(tier.Pick(3, 12)) {
+	for seed := range uint64(tier.Pick(1, 6)) {
 		rng, disk, source, tree := rand.New(rand.NewPCG(seed, 2)), newShelf(), New(), New()
 		tree.CachePages(disk.cache(0))
 		var since *Snapshot

@@ -42,7 +42,7 @@ type node struct {
 	count  uint64 // pairs below
 	key    Key
 	data   []byte
-	kids   atomic.Pointer[[16]*node]      // nil: a leaf, folded (fold.go), or away (load.go)
+	kids   atomic.Pointer[[16]*node]      // nil: a leaf, or away (load.go)
 	cache  *PageCache                     // set before the children first go away
 	page   atomic.Pointer[[ValueMax]byte] // nil: it left memory (PageCache), after it was stored and hashed
 	digest Digest
@@ -180,6 +180,37 @@ func newInner(epoch uint64, k Key, depth int) *node {
 	n := &node{kind: inner, epoch: epoch, key: k.first(depth), depth: uint8(depth)}
 	n.kids.Store(new([16]*node)) // apart from the node, which may outlive it
 	return n
+}
+
+// children returns the children of an inner node, which it reads if they are away.
+func (n *node) children() *[16]*node {
+	if !n.used.Load() {
+		n.used.Store(true)
+	}
+	if kids := n.kids.Load(); kids != nil {
+		return kids
+	}
+	return n.cache.load(n)
+}
+
+// child returns the child of an inner node at a digit, as children does; nil if there is none.
+func (n *node) child(digit int) *node { return n.children()[digit] }
+
+// childDigests calls yield for the digit and digest of each child of an inner node.
+func (n *node) childDigests(h *hasher, yield func(digit int, d Digest)) {
+	for i, kid := range n.children() {
+		if kid != nil {
+			yield(i, h.digest(kid))
+		}
+	}
+}
+
+// storedAs marks a new node whose pairs are in the store.
+func (n *node) storedAs(d Digest) {
+	n.digest = d
+	n.state.Store(hashed)
+	n.stored.Store(true)
+	n.epoch = nobodys // the writer must not change it in place
 }
 
 // adopt makes kid the child at its digit, which must be free.

@@ -12,15 +12,15 @@ import (
 // PageCache bounds the memory for the pages of a tree. A page that is stored elsewhere may leave memory, and is read again when
 // somebody needs it. A tree without a PageCache keeps all its pages in memory.
 type PageCache struct {
-	stored PageStore
-	index  Index // nil: only pages leave memory
-	nodes  nodeRoom
-	last   Key           // no page after it leaves memory
-	limit  int           // pages
-	size   atomic.Uint64 // bytes of the last snapshot
-	sent   atomic.Bool   // pages have left memory
-	reads  atomic.Uint64
-	root   atomic.Pointer[node] // of the newest stored state
+	stored  PageStore
+	index   Index    // nil: only pages leave memory
+	scratch *scratch // nil: the caller fills the index
+	nodes   nodeRoom
+	last    Key           // no page after it leaves memory
+	limit   int           // pages
+	size    atomic.Uint64 // bytes of the last snapshot
+	sent    atomic.Bool   // pages have left memory
+	reads   atomic.Uint64
 
 	thinning sync.Mutex // taken before mu
 	mu       sync.Mutex
@@ -86,7 +86,7 @@ func (r Reader) value(n *node, last Key) []byte {
 	if n.kind != paged {
 		return n.data
 	}
-	n, page := r.resolve(n)
+	page := n.page.Load()
 	if page == nil {
 		page = r.load(n, last)
 	} else if r.pages != nil && !n.used.Load() {
@@ -126,7 +126,7 @@ func (r Reader) mend(n *node, why error) (page *[ValueMax]byte, again bool) {
 	}
 	page = newPage(encoding[1+pairHead:])
 	n.page.Store(page)
-	r.pages.admit(r.root, []*node{n})
+	r.pages.admit([]*node{n})
 	return page, false
 }
 
@@ -138,7 +138,7 @@ func (r Reader) find(n *node, last Key) (page *[ValueMax]byte, err error) {
 		older, err := r.pages.stored.Pairs(version, n.key, last, func(k Key, value []byte) bool {
 			m := n
 			if k != n.key {
-				m = r.root.home(k)
+				m = r.root.leaf(k)
 			}
 			if m == n || m != nil && m.kind == paged && m.key == k && m.page.Load() == nil {
 				encoding = appendPair(append(encoding[:0], tagLeaf), k, value)
@@ -160,7 +160,7 @@ func (r Reader) find(n *node, last Key) (page *[ValueMax]byte, err error) {
 		version = older
 	}
 	r.pages.reads.Add(uint64(len(came)))
-	r.pages.admit(r.root, came)
+	r.pages.admit(came)
 	return page, nil
 }
 
@@ -177,7 +177,7 @@ func (r Reader) Rescue(lo, hi Key, yield func(k Key, val []byte) bool) (lost *Lo
 	after := 0
 	r.leaves(lo, hi, func(n *node) (more bool) {
 		if n.kind == paged {
-			n, page := r.resolve(n)
+			page := n.page.Load()
 			if page == nil && why != nil && after < damagedMost { // a damaged block can take seconds to read
 				page, _ = r.mend(n, why)
 				after++
@@ -209,6 +209,8 @@ func (t *Tree) PutStored(k Key, val []byte) {
 	t.Put(k, val)
 	if n := t.root.leaf(k); t.pages.covers(n) {
 		n.storedAs(rootDigest(n))
-		t.pages.admit(t.root, []*node{n})
+		t.pages.admit([]*node{n})
+		val = nil
 	}
+	t.mustSpill(k, nodeSize+len(val))
 }

@@ -358,7 +358,7 @@ func TestAPageThatIsNotAsItWasIsLost(t *testing.T) {
 			if v, _ := tr.Get(k); !bytes.Equal(v, want[k]) {
 				t.Error("the page from elsewhere differs")
 			}
-			tr.pages.admit(tr.root, nil)
+			tr.pages.admit(nil)
 			stored.elsewhere = map[Key][]byte{k: want[Key{Hi: 7}]}
 			defer func() {
 				if lost, ok := recover().(*LostPageError); !ok || lost.Key != k {
@@ -379,7 +379,7 @@ func TestPagesLeaveMemoryWhileTheyAreRead(t *testing.T) {
 	for range 5 {
 		for range 30 {
 			k := Key{Hi: 7, Lo: rnd.Uint64N(100)}
-			want[k] = bytes.Repeat([]byte{byte(rnd.Uint32())}, ValueMax-rnd.IntN(40)/39) // most groups can be folded
+			want[k] = bytes.Repeat([]byte{byte(rnd.Uint32())}, ValueMax-rnd.IntN(40)/39)
 			tr.Put(k, want[k])
 		}
 		s, then := tr.Snapshot(), maps.Clone(want)
@@ -409,7 +409,7 @@ func TestAPageLeavesMemoryWhileItIsHashed(t *testing.T) {
 	n.state.Store(unhashed) // the slow one is about to begin, and the other one ends
 	var h hasher
 	h.digest(n)
-	s.pages.admit(tr.root, nil)
+	s.pages.admit(nil)
 	if n.page.Load() != nil {
 		t.Fatal("the page is still in memory")
 	}

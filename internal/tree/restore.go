@@ -36,6 +36,9 @@ func (t *Tree) Restore(root Digest, fetch func(more []Digest) ([]Node, error), k
 // RestoreSince is Restore for a caller that has the pairs of an earlier snapshot, whose Root is known. each, which must not be nil, is given the changes since
 // then, as by Diff, and some small pairs beside them. So its cost is that of the changes.
 func (t *Tree) RestoreSince(since *Snapshot, root Digest, fetch func(more []Digest) ([]Node, error), kept func(bytes uint64), each func(k Key, val []byte) error) error {
+	if t.pages != nil && t.pages.scratch != nil {
+		return t.restoreToScratch(root, fetch, kept)
+	}
 	t.epoch++ // so that finish recognizes the nodes made here
 	local := larger(t.root, t.came)
 	r := restorer{epoch: t.epoch, old: Reader{root: local, pages: t.pages}, fetch: fetch, kept: kept, asked: make(map[Digest]*wanted, askedMax), absent: new(node)}
@@ -134,17 +137,12 @@ func (n *node) withoutDigests() *node {
 		}
 		return m
 	}
-	if n.away() { // each read from the index compares it with its digest
+	kids := n.kids.Load()
+	if kids == nil { // each read from the index compares it with its digest
 		return n
 	}
 	m := newInner(nobodys, n.key, int(n.depth))
 	m.size, m.count = n.size, n.count
-	kids := n.kids.Load()
-	if kids == nil { // folded
-		m.data = n.data
-		m.kids.Store(nil)
-		return m
-	}
 	for i, kid := range kids {
 		m.children()[i] = kid.withoutDigests()
 	}

@@ -57,10 +57,6 @@ func (t *Tree) PutSummary(k Key, summary []byte) error {
 	n.page.Store(nil)
 	n.storedAs(Digest(summary[2:]))
 	t.pages.sent.Store(true)
-	if group := t.root.group(k); group.foldable() != nil {
-		group.storedAs(rootDigest(group))
-		t.pages.fold(group)
-	}
 	return nil
 }
 

@@ -100,27 +100,32 @@ func (w *sweep) all(roots []*node) {
 	w.left = 0
 	for _, root := range roots {
 		if root != nil {
-			w.node(root)
+			w.node(root, true)
 		}
 	}
 }
 
-// node reports whether a node had children in memory.
-func (w *sweep) node(n *node) (had bool) {
+// node reports whether a node had children in memory. edge says that it has its state's last pair.
+func (w *sweep) node(n *node, edge bool) (had bool) {
 	c, kids := w.cache, n.kids.Load()
 	if kids == nil || n.walk == c.nodes.walk || n.key.Compare(c.last) > 0 {
 		return kids != nil
 	}
 	n.walk = c.nodes.walk
 	bytes, lowest := int64(arraySize), true
-	for _, kid := range kids {
+	last := len(kids) - 1
+	for kids[last] == nil {
+		last--
+	}
+	for i, kid := range kids {
 		if kid != nil {
 			bytes += kid.ownBytes()
-			lowest = !w.node(kid) && lowest
+			lowest = !w.node(kid, edge && i == last) && lowest
 		}
 	}
-	// Readers that cannot wait for a disk need the first pair, and those after the key last.
-	stays := n.key == Key{} || n.slot().last().Compare(c.last) > 0 || !n.stored.Load() || n.state.Load() != hashed
+	// Readers that cannot wait for a disk need the first pair, and those after the key last. While an index is being made, the store has more pairs
+	// in the last leaf's slot than the tree, so that leaf could not come back.
+	stays := edge || n.key == Key{} || n.slot().last().Compare(c.last) > 0 || !n.stored.Load() || n.state.Load() != hashed
 	if stays || !lowest || w.excess <= 0 || w.spare && n.used.Swap(false) {
 		w.left += bytes
 		return true

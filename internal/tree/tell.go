@@ -37,8 +37,6 @@ func (r *restorer) tell() error {
 				r.path = append(r.path, place{kid, 0})
 			}
 			continue
-		case n.epoch == r.epoch:
-			r.old.pages.fold(n)
 		}
 		if err != nil {
 			return err

@@ -142,7 +142,7 @@ func (t *Tree) ownInner(n *node) *node {
 		return n
 	}
 	m := newInner(t.epoch, n.key, int(n.depth))
-	*m.children(), m.size, m.count = *n.unfold(), n.size, n.count // shared leaves, so that a page that a snapshot reads is in memory for both
+	*m.children(), m.size, m.count = *n.children(), n.size, n.count // shared leaves, so that a page that a snapshot reads is in memory for both
 	return m
 }
 

@@ -24,7 +24,7 @@ var importRules = []importRule{
 	{"replica/pbft", []string{"replica/wire", "replica/auth", "replica/internal/invariant"}, "the core sees verified messages and nothing else"},
 	{"replica/config", []string{"replica/wire", "replica/auth"}, "the configuration knows principals and keys"},
 	{"replica/transport", []string{"replica/wire", "replica/auth", "replica/config"}, "links know no message's meaning"},
-	{"replica/store", []string{"replica/wire", "replica/auth/atomicfile"}, "the log knows no protocol"},
+	{"replica/store", []string{"replica/wire", "replica/auth/atomicfile", "internal/hole"}, "the log knows no protocol"},
 	{"replica/sim", []string{"replica", "internal/tree"}, "the simulator knows no file system"},
 	{"replica", []string{"replica", "internal/tree"}, "the protocol knows no file system"},
 	{"nfs/xdr", nil, "XDR knows no program"},

@@ -1,0 +1,7 @@
+package hole
+
+import "golang.org/x/sys/unix"
+
+func punch(fd uintptr, offset, length int64) {
+	_ = unix.Fallocate(int(fd), unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, offset, length)
+}

@@ -1,0 +1,5 @@
+//go:build !linux
+
+package hole
+
+func punch(uintptr, int64, int64) {}

@@ -1,0 +1,100 @@
+package spill
+
+import (
+	"io"
+	"path"
+	"sync"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// tables is a file system in memory that moves each finished table of a database to a temporary
+// file. A table for which that has no space stays in memory: Pebble would retry a failed write for
+// ever, and a check must work on a machine whose disks are all full.
+type tables struct {
+	vfs.FS
+	temp temp
+
+	mu    sync.Mutex
+	moved map[string]extent
+}
+
+// Create implements vfs.FS.
+func (t *tables) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	f, err := t.FS.Create(name, category)
+	if err != nil || path.Ext(name) != ".sst" {
+		return f, err
+	}
+	return &newTable{File: f, in: t, name: name}, nil
+}
+
+// Open implements vfs.FS.
+func (t *tables) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
+	f, err := t.FS.Open(name, opts...)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if e, ok := t.moved[name]; ok && err == nil {
+		return movedTable{f, io.NewSectionReader(&t.temp, e.at, e.size)}, nil
+	}
+	return f, err
+}
+
+// Remove implements vfs.FS.
+func (t *tables) Remove(name string) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if e, ok := t.moved[name]; ok {
+		t.temp.free(e)
+		delete(t.moved, name)
+	}
+	return t.FS.Remove(name)
+}
+
+// newTable is a table that is being written.
+type newTable struct {
+	vfs.File
+	in    *tables
+	name  string
+	bytes []byte
+}
+
+func (n *newTable) Write(b []byte) (int, error) {
+	n.bytes = append(n.bytes, b...)
+	return len(b), nil
+}
+
+func (n *newTable) Close() error {
+	defer n.File.Close()
+	at, err := n.in.temp.append(n.bytes)
+	if err != nil {
+		_, err = n.File.Write(n.bytes)
+		return err
+	}
+	n.in.mu.Lock()
+	defer n.in.mu.Unlock()
+	n.in.moved[n.name] = extent{at, int64(len(n.bytes))}
+	return nil
+}
+
+// movedTable is a table in the temporary file.
+type movedTable struct {
+	vfs.File
+	bytes *io.SectionReader
+}
+
+// ReadAt implements vfs.File.
+func (m movedTable) ReadAt(b []byte, at int64) (int, error) { return m.bytes.ReadAt(b, at) }
+
+// Stat implements vfs.File.
+func (m movedTable) Stat() (vfs.FileInfo, error) {
+	info, err := m.File.Stat()
+	return sized{info, m.bytes.Size()}, err
+}
+
+type sized struct {
+	vfs.FileInfo
+	size int64
+}
+
+// Size implements vfs.FileInfo.
+func (s sized) Size() int64 { return s.size }
