@@ -103,14 +103,10 @@ func (w *worker) makeRoom() error {
 	n := w.node
 	for more := true; more; {
 		var err error
-		if more, err = n.store.Tidy(); err != nil {
+		if more, err = n.tidyStep(); err != nil {
 			n.storeFailed(err)
 			return err
 		}
-	}
-	if err := n.dropVersions(); err != nil {
-		n.storeFailed(err)
-		return err
 	}
 	if n.store.KeepsTooMuch() && n.store.Usage().Free < transferReserve {
 		return errNoRoom
@@ -120,16 +116,21 @@ func (w *worker) makeRoom() error {
 
 // tidy frees the blocks of removed files, in steps between the worker's other jobs. The caller holds writing.
 func (w *worker) tidy() {
-	more, err := w.node.store.Tidy()
-	if err == nil && !more {
-		err = w.node.dropVersions()
-	}
+	more, err := w.node.tidyStep()
 	if err != nil {
 		w.node.storeFailed(err)
 	} else if more && !w.tidies {
 		w.tidies = true
 		w.do(w.goOnTidying)
 	}
+}
+
+// tidyStep does a bounded part of that. Blocks that the last step has freed may have taken the kept versions over their budget.
+func (n *Node) tidyStep() (more bool, err error) {
+	if err := n.dropVersions(); err != nil {
+		return false, err
+	}
+	return n.store.Tidy()
 }
 
 func (w *worker) goOnTidying() {

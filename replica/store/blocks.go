@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"golang.org/x/sys/unix"
 
+	"bfsd/internal/hole"
 	"bfsd/replica/wire"
 )
 
@@ -109,7 +110,8 @@ func (s *Store) openBlocks(readOnly bool) (err error) {
 	b.cut = uint64(size) < stored.end()*blockSize
 	b.mu.Lock()
 	for first := uint64(0); first*blockSize < uint64(size) && first < chunksMax*chunkBlocks; first += 64 {
-		b.backed.set(first, true, nil) // one of each word is enough
+		b.backed.set(first, true, nil)
+		b.backed[first/chunkBlocks][first%chunkBlocks/64] = ^uint64(0)
 	}
 	b.mu.Unlock()
 	b.on.Store(true)
@@ -157,6 +159,12 @@ func (b *blocks) vital(err error) error {
 
 // read fills pages from their places. It returns how many are good before the first bad one, and why that is bad.
 func (b *blocks) read(places []place, pages []byte) (good int, bad *blockError) {
+	_ = runs(places, func(from, to int) error { // random writes scatter a file, and the disk should work on all its pieces at once
+		if to-from == len(places) {
+			return nil
+		}
+		return b.file.Prefetch(int64(places[from].block*blockSize), int64((to-from)*blockSize))
+	})
 	_ = runs(places, func(from, to int) error { // bad tells
 		n, err := b.file.ReadAt(pages[from*blockSize:to*blockSize], int64(places[from].block*blockSize))
 		if err != nil && !errors.Is(err, io.EOF) && to-from > 1 { // one bad sector fails the whole read
@@ -182,15 +190,18 @@ func (b *blocks) read(places []place, pages []byte) (good int, bad *blockError) 
 	return good, bad
 }
 
-// trim gives free blocks back to the host, where its file system can take them. No checkpoint or repair may be in progress.
-func (b *blocks) trim() {
+// trim gives some free blocks back to the host, where its file system can take them, and reports whether there are more. No checkpoint or repair may
+// be in progress.
+func (b *blocks) trim() (more bool) {
 	if !b.on.Load() {
-		return
+		return false
 	}
-	for _, e := range b.surplus() {
-		punch(b.file, int64(e.first*blockSize), int64(e.count*blockSize))
+	list, more := b.surplus()
+	for _, e := range list {
+		hole.Punch(b.file, int64(e.first*blockSize), int64(e.count*blockSize))
 	}
 	b.commit(b.checkpoint())
+	return more
 }
 
 // bytes returns how much of the disk the file takes.

@@ -282,7 +282,7 @@ func TestEachByteOfALargeFileIsWrittenOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	const constant = (spareWords*64 + 3*interval*request) * blockSize // spare blocks, the log and a kept version
+	const constant = (spareBlocks + 3*interval*request) * blockSize // spare blocks, the log and a kept version
 	for round := range tier.Pick[uint64](1, 4) {
 		for at := uint32(0); at < size; {
 			changed := pageSet{}
@@ -311,7 +311,8 @@ func TestEachByteOfALargeFileIsWrittenOnce(t *testing.T) {
 		}
 		return err
 	})
-	if err := s.DropVersions(func(wire.Seq) bool { return false }); err != nil || s.Usage().Bytes > constant || blocksNamed(s) > 0 {
+	err := s.DropVersions(noVersion)
+	if tidyAll(t, s); err != nil || s.Usage().Bytes > constant || blocksNamed(s) > 0 {
 		t.Errorf("without the file %d blocks are in use, and the store has %+v: %v", blocksNamed(s), s.Usage(), err)
 	}
 }

@@ -104,10 +104,11 @@ func (s *Store) commitChange(meta *Meta, wholly bool, gather func(change) error)
 	if err = c.commit(meta); err == nil && c.places.freed { // a power cut must not bring back a checkpoint whose blocks have been used again
 		err = s.harden()
 	}
-	if err == nil {
-		s.blocks.mark(&s.blocks.logged, false, logged...)
+	if err != nil {
+		return err
 	}
-	return err
+	s.blocks.mark(&s.blocks.logged, false, logged...)
+	return s.noteDeleted(c.pages.held)
 }
 
 // change is a checkpoint that is being written.
@@ -215,7 +216,7 @@ func (c change) ingest(meta *Meta) (err error) {
 	}
 	tables := slices.Concat(p.tables, c.index.tables, c.places.out.tables)
 	if span := c.replaced(); span.Start != nil {
-		return p.store.replace(span, tables)
+		return p.store.replaceAt(meta, span, tables)
 	}
 	return p.store.db.Ingest(context.Background(), tables)
 }

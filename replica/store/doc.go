@@ -58,7 +58,7 @@
 // there by a keyed hash of their bytes. A block is free when no checkpoint, kept version, record or
 // read in progress names it. The bitmap is committed with the checkpoint, so a crash leaks nothing,
 // and there is no cleaner. The price is a second sync for large requests, and no compression. Free
-// blocks are used again, but go back to the host only in runs of 256 KiB. A store begins with
+// blocks are used again, and those beyond 256 MiB go back to the host as holes. A store begins with
 // blocks when its rules rise, so an upgrade moves no page, and can be taken back until then.
 //
 // Kept versions have a budget (versions.go). Peers may still fetch an earlier checkpoint, so the

@@ -17,3 +17,31 @@ func (s *Store) memTableSize() uint64 {
 	}
 	return memTableMost
 }
+
+// Pebble compacts a deleted pair away only after the deletion has left the memtable. With pages in blocks that fills slowly, so gigabytes would
+// stay, above all the pages of an earlier release that users replace.
+
+// shadowedMost is how many bytes of tables may wait for that.
+const shadowedMost = 64 << 20
+
+// noteDeleted adds up how many bytes a checkpoint's deletions may free at most, and flushes the memtable if that is worth it.
+func (s *Store) noteDeleted(pairs []page) error {
+	inTables := func(from, end []byte) uint64 {
+		bytes, _ := s.db.EstimateDiskUsage(from, end) // a damaged table is the scrub's matter
+		return bytes
+	}
+	for _, g := range pairs {
+		if g.end != nil {
+			s.shadowed += inTables(g.key, g.end)
+		} else if g.value == nil {
+			s.shadowed += blockSize
+		}
+	}
+	if s.shadowed < shadowedMost {
+		return nil
+	}
+	if s.shadowed = 0; inTables([]byte{prefixState}, []byte{prefixState + 1}) < shadowedMost {
+		return nil
+	}
+	return s.db.Flush()
+}

@@ -110,6 +110,9 @@ func (s *Store) open(o Options) error {
 		return fmt.Errorf("%w: of version %d, this bfsd supports them up to version %d; start the release that wrote it", ErrRules, required, o.Rules)
 	}
 	s.required.Store(required)
+	if err := s.checkWitness(); err != nil {
+		return found.refused(err)
+	}
 	if readable && s.kept[prefixFormat][0] == formatBlocks {
 		if err := s.openBlocks(o.ReadOnly); err != nil {
 			return err

@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -134,9 +135,17 @@ func (s *Store) rewriteTable(from, to []byte, r Repair) (wrote uint64, err error
 // replace replaces the pages and summaries in a span by those of some tables. Pebble may drop other pairs with them (readableBeside), also if a
 // read fails only when it looks itself. A store that has lost votes so is condemned.
 func (s *Store) replace(span pebble.KeyRange, tables []string) error {
-	before, err := s.keysBeforePages()
+	return s.replaceAt(nil, span, tables)
+}
+
+// replaceAt is replace for tables that may have a new checkpoint's description.
+func (s *Store) replaceAt(meta *Meta, span pebble.KeyRange, tables []string) error {
+	stored, _, err := s.Meta()
 	if err == nil {
 		err = s.readableBeside(span)
+	}
+	if err == nil {
+		err = s.writeWitness(uint64(cmp.Or(meta, &stored).Seq))
 	}
 	switch {
 	case err != nil:
@@ -146,27 +155,10 @@ func (s *Store) replace(span pebble.KeyRange, tables []string) error {
 	default:
 		_, err = s.db.IngestAndExcise(context.Background(), tables, nil, nil, span)
 	}
-	if err != nil {
-		return err
-	}
-	after, err := s.keysBeforePages()
-	if err == nil && slices.ContainsFunc(before, func(key string) bool { _, kept := slices.BinarySearch(after, key); return !kept }) {
-		err = errors.New("a read has failed while pages were replaced, and the database has dropped records of the log")
+	if err = errors.Join(err, s.checkWitness()); errors.Is(err, errDropped) {
 		s.faults.condemn(err)
 	}
 	return err
-}
-
-// keysBeforePages returns the keys of the votes, and those that stand alone among them. Only a checkpoint deletes any.
-func (s *Store) keysBeforePages() (keys []string, err error) {
-	iter, err := s.db.NewIter(&pebble.IterOptions{LowerBound: []byte{prefixEnd}, UpperBound: []byte{prefixState}})
-	if err != nil {
-		return nil, err
-	}
-	for ok := iter.First(); ok; ok = iter.Next() {
-		keys = append(keys, string(iter.Key()))
-	}
-	return keys, iter.Close()
 }
 
 // damaged returns the first and last key of what is to be written again; nil if that has happened.

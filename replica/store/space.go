@@ -168,38 +168,43 @@ func (s *space) keptOnly() (count uint64) {
 // extent is a run of blocks.
 type extent struct{ first, count uint64 }
 
-// spareWords is how many words of free blocks stay with the store: 256 MiB. Writing to a block that has its room already needs no commit of
+// spareBlocks is how many free blocks stay with the store: 256 MiB. Writing to a block that has its room already needs no commit of
 // the host's journal, and a busy replica frees and takes about that much with each checkpoint.
-const spareWords = 2 * chunkWords
+const spareBlocks = 2 * chunkBlocks
 
-// surplus takes the free blocks that should go back to the host, in whole words. They are in use until commit.
-func (s *space) surplus() (list []extent) {
-	for i, spare := 0, spareWords; ; i++ {
+// holesMost is how many holes are made at a time: each is a transaction of the host's file system.
+const holesMost = 256
+
+// surplus takes some of the free blocks that should go back to the host. They are in use until commit.
+func (s *space) surplus() (list []extent, more bool) {
+	stored, spare, blocks := s.checkpoint(), spareBlocks, 0
+	for i := 0; !more; i++ {
 		s.mu.Lock()
 		if i >= len(s.backed) {
 			s.mu.Unlock()
-			return list
+			break
 		}
-		word := 0
-		if i < len(s.from) {
-			word = s.from[i]
-		}
-		for c := s.backed[i]; c != nil && word < chunkWords; word++ {
-			if c[word] == 0 || s.taken(i, word) != 0 {
+		used := stored.chunk(i)
+		for c, word := s.backed[i], 0; c != nil && word < chunkWords && !more; word++ {
+			if c[word] == 0 || used != nil && c[word] == used[word] {
 				continue
 			}
-			if spare--; spare >= 0 {
+			free := c[word] &^ s.taken(i, word)
+			if spare -= bits.OnesCount64(free); spare >= 0 {
 				continue
 			}
-			first := uint64(i*chunkBlocks + 64*word)
-			s.writing.set(first, true, nil)
-			s.writing[i][word], c[word] = ^uint64(0), 0
-			if last := len(list) - 1; last >= 0 && list[last].first+list[last].count == first {
-				list[last].count += 64
-			} else {
-				list = append(list, extent{first, 64})
+			for c[word] &^= free; free != 0; free, blocks = free&(free-1), blocks+1 {
+				block := uint64(i*chunkBlocks + 64*word + bits.TrailingZeros64(free))
+				s.writing.set(block, true, nil)
+				if last := len(list) - 1; last >= 0 && list[last].first+list[last].count == block {
+					list[last].count++
+				} else {
+					list = append(list, extent{block, 1})
+				}
 			}
+			more = len(list) >= holesMost || blocks >= tidyStep
 		}
 		s.mu.Unlock()
 	}
+	return list, more
 }

@@ -76,13 +76,13 @@ func (p *placer) drop(from, to []byte) error {
 	return p.out.drop(from, to)
 }
 
-// Tidy does a bounded part of freeing the blocks of removed pages, and reports whether there is more to do. It is for the goroutine that writes
+// Tidy does a bounded part of freeing the blocks of removed pages and giving them back to the host, and reports whether there is more to do. It is for the goroutine that writes
 // checkpoints.
 func (s *Store) Tidy() (more bool, err error) {
 	u := &s.untidy
 	if len(u.searches) == 0 {
 		if !u.unknown {
-			return false, nil
+			return s.blocks.trim(), nil
 		}
 		all := pebble.KeyRange{Start: []byte{prefixPlace}, End: []byte{prefixPlace + 1}}
 		iter, err := s.db.NewIter(&pebble.IterOptions{LowerBound: all.Start, UpperBound: all.End})
@@ -102,7 +102,7 @@ func (s *Store) Tidy() (more bool, err error) {
 	} else if err := s.free(job.found); err != nil {
 		return false, fmt.Errorf("freeing the blocks of removed pages: %w", err)
 	}
-	return len(u.searches) > 0 || u.unknown, nil
+	return true, nil
 }
 
 func (j *search) step() {
@@ -142,6 +142,5 @@ func (s *Store) free(blocks bitmap) error {
 		err = s.harden()
 	}
 	p.close(err == nil)
-	s.blocks.trim()
 	return errors.Join(err, p.out.abandon())
 }

@@ -1,8 +1,10 @@
 package store
 
 import (
+	"math/rand/v2"
 	"os"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -97,6 +99,7 @@ func TestTheStoreStaysWithinTheAdvisedDisk(t *testing.T) {
 			if s.KeepsTooMuch() {
 				succeed(t, s.DropVersions(noVersion))
 			}
+			tidyAll(t, s)
 		}
 		write := func(first uint32) {
 			for n := first; n < first+pages; n += piece {
@@ -120,6 +123,83 @@ func TestTheStoreStaysWithinTheAdvisedDisk(t *testing.T) {
 		end := s.Usage().Bytes
 		if t.Logf("removal %t: at most %d MiB, in the end %d", remove, most>>20, end>>20); most > advised || end > size/100*115+512<<20 {
 			t.Errorf("that is too much for %d MiB of files, on a disk of %d", size>>20, advised>>20)
+		}
+		succeed(t, s.Close())
+	}
+}
+
+func TestScatteredFreeBlocksGoBackToTheHostInSteps(t *testing.T) {
+	const blocks = 4 * spareBlocks
+	var s space
+	var stored bitmap
+	for _, block := range s.allocate(&s.writing, blocks, nil) {
+		stored.set(block, block%8 == 0 && block < blocks/2, nil)
+	}
+	left := uint64(blocks)
+	for more := true; more; {
+		s.commit(stored)
+		var list []extent
+		list, more = s.surplus()
+		before := left
+		for _, e := range list {
+			for block := e.first; block < e.first+e.count; block, left = block+1, left-1 {
+				if stored.has(block) {
+					t.Fatalf("block %d is in use", block)
+				}
+			}
+		}
+		if len(list) > holesMost+32 || before-left > tidyStep+64 {
+			t.Fatalf("one step makes %d holes of %d blocks", len(list), before-left)
+		}
+	}
+	if left > stored.count()+spareBlocks {
+		t.Errorf("%d blocks stay for %d pages", left, stored.count())
+	}
+}
+
+// Earlier releases have their pages in the database. They must leave it when users replace them, or an upgrade would need twice the disk.
+func TestOverwrittenPagesLeaveTheDisk(t *testing.T) {
+	if os.Getenv("BFSD_LONG_TESTS") == "" {
+		t.Skip("it writes some GiB; set BFSD_LONG_TESTS=1")
+	}
+	const pages, piece = 1 << 18, 1 << 14
+	for _, how := range []string{"in order", "scattered", "removed"} {
+		s, err := Open(Options{Dir: t.TempDir(), Durability: Disk, Rules: 1})
+		succeed(t, err)
+		s.KeepVersions()
+		noise, seq := rand.NewChaCha8([32]byte{}), wire.Seq(0)
+		update := func(fill func(*Writer) error) {
+			seq++
+			succeed(t, s.Update(Update{Meta: &Meta{Seq: seq}}, fill), s.DropVersions(func(of wire.Seq) bool { return of == seq-1 }))
+			tidyAll(t, s)
+		}
+		write := func(stride uint32) {
+			for round := range uint32(pages / piece) {
+				update(func(w *Writer) (err error) {
+					for i := uint32(0); i < piece && err == nil; i++ {
+						err = w.Put(numbered(round/stride*stride*piece+round%stride+i*stride), noisePages(noise, 1))
+					}
+					return err
+				})
+			}
+		}
+		write(1)
+		succeed(t, s.Serve(), s.Require(1))
+		switch how {
+		case "removed":
+			update(func(w *Writer) error { return w.Drop(numbered(0), numbered(pages-1)) })
+		case "scattered":
+			write(pages / piece)
+		default:
+			write(1)
+		}
+		update(func(*Writer) error { return nil })
+		inDatabase := func() uint64 { return (s.Usage().Bytes - s.blocks.bytes()) >> 20 }
+		for end := time.Now().Add(2 * time.Minute); inDatabase() > 384 && time.Now().Before(end); { // compactions run in the background
+			<-time.After(50 * time.Millisecond)
+		}
+		if t.Logf("%s: the database keeps %d MiB of 1024", how, inDatabase()); inDatabase() > 384 {
+			t.Fail()
 		}
 		succeed(t, s.Close())
 	}

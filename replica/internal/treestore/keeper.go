@@ -66,9 +66,11 @@ func (k *Keeper) Open(sound tree.Digest) (*tree.Snapshot, error) {
 	return k.stored, nil
 }
 
-// Rebuild is Open that makes the index anew, from the pages that are not damaged. watch sees them being read.
+// Rebuild is Open that makes the index anew, from the pages that are not damaged. watch sees them being read. An error beside a tree
+// says why that lacks some.
 func (k *Keeper) Rebuild(sound tree.Digest, watch func(Pairs) Pairs) (*tree.Snapshot, error) {
 	err := k.reindex(watch(k.store.Pages))
+	damage := err
 	if err != nil && !store.IsUnread(err) {
 		if err = k.store.Salvage(); err == nil {
 			err = k.reindex(watch(k.store.Pages))
@@ -78,7 +80,9 @@ func (k *Keeper) Rebuild(sound tree.Digest, watch func(Pairs) Pairs) (*tree.Snap
 		k.stored = nil
 		return nil, err
 	}
-	k.mixed = k.stored.Root() != sound
+	if k.mixed = k.stored.Root() != sound; k.mixed {
+		return k.stored, damage
+	}
 	return k.stored, nil
 }
 
