@@ -193,6 +193,7 @@ func Open(o Options) (*Node, error) {
 	}
 	n.keys.install(n, true)
 	cfg := coreConfig(n.cluster, n.self, n.service, n.clock)
+	cfg.LeaveGaps = true
 	n.early = cfg.EarlyPropose
 	required := uint32(0)
 	if n.store != nil {

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"bytes"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -76,21 +75,7 @@ func (o *outbox) record(r pbft.Persist) error {
 	if r.Seq == 0 {
 		return o.store.AppendView(r.View, r.Record)
 	}
-	return o.store.AppendPaged(r.Seq, r.Record, pagesIn(r))
-}
-
-// pagesIn finds the pages of a record's requests. One that it misses is only written twice.
-func pagesIn(p pbft.Persist) (runs []store.Run) {
-	const head = 64 // bytes of a body, with its client and number
-	done := 0
-	for _, r := range p.Paged {
-		body, pages := r.Body().Bytes, len(r.Pages().Digests)
-		if at := bytes.Index(p.Record[done:], body[:head]); at >= 0 && len(p.Record)-done-at >= len(body) {
-			done += at + len(body)
-			runs = append(runs, store.Run{Offset: done - pages*wire.PageSize, Pages: pages})
-		}
-	}
-	return runs
+	return o.store.AppendPaged(r.Seq, r.Record, r.Gaps)
 }
 
 // then calls f on the outbox's goroutine once all records added so far are durable.

@@ -29,6 +29,7 @@ type options struct {
 	Faults     []string      `help:"Faults of bfs during the workload, out of ${faults}, or all; other targets run without. With any fault but none, a prober writes during every run. Default: ${default}." default:"none" placeholder:"LIST"`
 	Slow       time.Duration `help:"Delay of the Byzantine primaries' proposals in slow-primary (${default}); 0: four fifths of the view-change timeout." default:"20ms"`
 	Probe      time.Duration `help:"Interval between the prober's writes (${default}); 0: no prober." default:"20ms"`
+	Prober     bool          `help:"Run the prober also without faults."`
 	Latency    time.Duration `help:"Time that a packet takes longer from one host of --network to another, such as 100us: links on one machine are faster than real cards and switches." placeholder:"TIME"`
 	Network    string        `help:"Put each replica, and the servers without replicas, on a host of its own behind a link of this rate, such as 1gbit; the gateway shares the client's host. It needs root and tc. Default: all on one machine." placeholder:"RATE"`
 	Phases     []string      `help:"Phases to measure; required earlier ones run unmeasured. Of andrew: MakeDir, Copy, ScanDir, ReadAll, Make. Of postmark: Create, Transactions, Delete. Of sequential: Write, Read. Default: all." placeholder:"LIST"`

@@ -95,7 +95,7 @@ func (b *benchmark) measure(ctx context.Context, o *observation, s session, srv 
 // probes reports whether a prober runs. It does so in runs without a fault too, as they are compared.
 func (b *benchmark) probes() bool {
 	for _, f := range b.faults {
-		if f.name != faultNone {
+		if f.name != faultNone || b.options.Prober {
 			return b.options.Probe > 0
 		}
 	}

@@ -96,7 +96,7 @@ func (c *Core) logDecided(seq wire.Seq, out *Effects) {
 			return // covered by a fetched state, hence durable
 		}
 		if b, _ := s.content(s.decision); b != nil && !b.logged {
-			c.persistBatch(n, b, func() []byte { return batchRecord(recordContent, &acceptedFields{Seq: n, Digest: b.digest}, b) }, out)
+			c.persistBatch(recordContent, wire.PreparedEntry{Seq: n, Digest: b.digest}, b, out)
 		}
 		digests = append(digests, s.decision)
 	}

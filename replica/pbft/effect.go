@@ -16,7 +16,7 @@ type Persist struct {
 	Seq    wire.Seq
 	View   wire.View // with Seq 0: no message so far has a higher view
 	Record []byte
-	Paged  []*wire.Request // those in the record that end in whole pages of the state, in order
+	Gaps   []wire.Gap // with Config.LeaveGaps: the pages of requests that Record lacks
 }
 
 // Rejoined ends the doubt (Recovered.Doubt): the driver tells its store once all earlier Persists and the last stable

@@ -13,7 +13,7 @@ func (c *Core) votePlan(plan newViewPlan, out *Effects) {
 			s := c.window.slot(e.Seq)
 			b, _ := s.content(d)
 			s.enterQ(e)
-			c.persistBatch(e.Seq, b, func() []byte { return acceptRecord(e, b) }, out)
+			c.persistBatch(recordAccepted, e, b, out)
 		case e.Seq > c.window.high(): // the content is fetched when the window gets there
 			c.late = append(c.late, logRecord{recordQ, e.View, e.Seq, &e})
 			fallthrough

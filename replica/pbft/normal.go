@@ -217,7 +217,7 @@ func (c *Core) accept(s *slot, b *batch, out *Effects) {
 	s.backed = cmp.Or(s.backed, c.now)
 	e := wire.PreparedEntry{Seq: s.seq, Digest: s.digest, View: c.view}
 	if s.enterQ(e) || b != nil && !b.logged { // otherwise votePlan recorded it with this replica's NEW-VIEW
-		c.persistBatch(s.seq, b, func() []byte { return acceptRecord(e, b) }, out)
+		c.persistBatch(recordAccepted, e, b, out)
 	}
 	c.cast(s.prepares, c.me, c.view, s.digest)
 	if s.unsure != nil && c.now-s.since > c.tolerance() {

@@ -37,10 +37,10 @@ func TestSettleLeavesOutBatchesThatWereReplaced(t *testing.T) {
 		entryRecord(recordPrepared, entry(0, 3, 'c')),
 		entryRecord(recordPrepared, entry(0, 4, 'd')),
 		entryRecord(recordPrepared, entry(0, 5, 'e')),
-		acceptRecord(entry(1, 1, 'a'), nil),                                                // proposed again
-		acceptRecord(entry(1, 2, 'x'), nil), entryRecord(recordPrepared, entry(1, 2, 'x')), // replaced
-		acceptRecord(entry(1, 3, 'y'), nil), // another proposal, whose outcome is not known
-		executedRecord(4),                   // something that had not prepared here
+		acceptRecord(entry(1, 1, 'a')),                                                // proposed again
+		acceptRecord(entry(1, 2, 'x')), entryRecord(recordPrepared, entry(1, 2, 'x')), // replaced
+		acceptRecord(entry(1, 3, 'y')), // another proposal, whose outcome is not known
+		executedRecord(4),              // something that had not prepared here
 	}
 	settled, last := Settle(log)
 	var got []string
@@ -55,4 +55,8 @@ func TestSettleLeavesOutBatchesThatWereReplaced(t *testing.T) {
 	if want := []string{"1a", "2x", "5e"}; !slices.Equal(got, want) || last != 5 {
 		t.Errorf("decided %v up to %d, want %v up to 5", got, last, want)
 	}
+}
+
+func acceptRecord(e wire.PreparedEntry) []byte {
+	return record(recordAccepted, &acceptedFields{View: e.View, Seq: e.Seq, Digest: e.Digest}, 0)
 }

@@ -65,45 +65,35 @@ func (c *Core) persist(seq wire.Seq, record func() []byte, out *Effects) {
 }
 
 // persistBatch is persist for a record that batchRecord makes. b may be nil.
-func (c *Core) persistBatch(seq wire.Seq, b *batch, record func() []byte, out *Effects) {
+func (c *Core) persistBatch(kind byte, e wire.PreparedEntry, b *batch, out *Effects) {
 	if c.cfg.Volatile {
 		return
 	}
-	p := Persist{Seq: seq}
-	for i := 0; b != nil && !b.logged && i < len(b.requests); i++ {
-		if r := b.requests[i]; len(r.Pages().Digests) > 0 {
-			p.Paged = append(p.Paged, r)
-		}
+	p := Persist{Seq: e.Seq}
+	if p.Record, p.Gaps = batchRecord(kind, acceptedFields{View: e.View, Seq: e.Seq, Digest: e.Digest}, b); !c.cfg.LeaveGaps {
+		p.Record, p.Gaps = wire.FillGaps(p.Record, p.Gaps), nil
 	}
-	p.Record = record()
 	out.add(p)
 }
 
 func record(kind byte, v any, size int) []byte { return wire.MarshalKind(kind, v, size) }
-
-func acceptRecord(e wire.PreparedEntry, b *batch) []byte {
-	return batchRecord(recordAccepted, &acceptedFields{View: e.View, Seq: e.Seq, Digest: e.Digest}, b)
-}
 
 func decidedRecord(first wire.Seq, digests []wire.Digest) []byte {
 	return record(recordDecided, &decidedFields{first, digests}, 32+34*len(digests))
 }
 
 // batchRecord encodes a record, with the content if no earlier record has it.
-func batchRecord(kind byte, f *acceptedFields, b *batch) []byte {
-	if b != nil && !b.logged {
-		b.logged = true
-		f.Content = b.content
-		f.Bodies = make([]wire.Body, len(b.requests))
-		for i, r := range b.requests {
-			f.Bodies[i] = r.Body()
-		}
+func batchRecord(kind byte, f acceptedFields, b *batch) ([]byte, []wire.Gap) {
+	if b == nil || b.logged {
+		return record(kind, &f, 64), nil
 	}
+	b.logged, f.Content = true, b.content
 	size := 128 + len(f.Content)
-	for i := range f.Bodies {
-		size += 16 + len(f.Bodies[i].Bytes) + 18*len(f.Bodies[i].Auth)
+	for _, r := range b.requests {
+		size += 16 + r.BodySize() - len(r.Pages().Digests)*wire.PageSize + 18*len(r.Auth)
 	}
-	return record(kind, f, size)
+	head := record(kind, &f, size)
+	return wire.AppendBodies(head[:len(head)-1], b.requests) // in place of the last field, which is empty
 }
 
 func entryRecord(kind byte, e wire.PreparedEntry) []byte { return record(kind, &e, 64) }

@@ -92,7 +92,7 @@ func logPages(s *Store, seq wire.Seq, pages []byte, into pageSet, first uint32) 
 	for page := range slices.Chunk(pages, blockSize) {
 		into[first], first = page, first+1
 	}
-	return record, errors.Join(s.AppendPaged(seq, record, []Run{{len("head"), len(pages) / blockSize}}), flush(s))
+	return record, errors.Join(s.AppendPaged(seq, []byte("headMACs"), []wire.Gap{{Offset: len("head"), Pages: pages}}), flush(s))
 }
 
 // blocksNamed returns how many blocks the stored bitmap has.

@@ -16,14 +16,12 @@ import (
 //
 //	length (4)  bytes  count (4)  places   …   length (4)  bytes  0 (4)
 
-// Run is whole pages that follow each other in a record.
-type Run struct{ Offset, Pages int }
-
 // loggedRun is a run with its places.
 type loggedRun struct {
 	seq    wire.Seq
 	places []place
 	pages  []byte
+	hashes []uint64 // for their fingerprints
 }
 
 // blockLog knows the blocks of the log's records, and finds them by their content.
@@ -51,23 +49,25 @@ func newBlockLog() blockLog {
 	return blockLog{seed: maphash.MakeSeed(), batches: map[wire.Seq][]loggedPage{}, offered: map[fingerprint][]uint64{}}
 }
 
-// AppendPaged is Append for a record with whole pages, which a checkpoint may get later: they are then not written again. The runs are in order.
-// The record must not change any more.
-func (s *Store) AppendPaged(seq wire.Seq, record []byte, pages []Run) error {
-	if len(pages) == 0 || seq == 0 || !s.blocks.on.Load() {
-		return s.Append(seq, record)
+// AppendPaged is Append for a record with whole pages, which a checkpoint may get later: they are then not written again. The pages must not
+// change any more.
+func (s *Store) AppendPaged(seq wire.Seq, record []byte, gaps []wire.Gap) error {
+	if len(gaps) == 0 || seq == 0 || !s.blocks.on.Load() {
+		return s.Append(seq, wire.FillGaps(record, gaps))
 	}
 	var value []byte
 	done := 0
-	for _, r := range append(slices.Clip(pages), Run{Offset: len(record)}) {
-		value = append(binary.BigEndian.AppendUint32(value, uint32(r.Offset-done)), record[done:r.Offset]...)
-		value, done = binary.BigEndian.AppendUint32(value, uint32(r.Pages)), r.Offset+r.Pages*blockSize
-		run := loggedRun{seq, make([]place, r.Pages), record[r.Offset:done]}
-		for i, block := range s.blocks.allocate(&s.blocks.logged, r.Pages, nil) {
-			run.places[i] = place{block, sumOf(run.pages[i*blockSize:][:blockSize])}
+	for _, g := range append(slices.Clip(gaps), wire.Gap{Offset: len(record)}) {
+		count := len(g.Pages) / blockSize
+		value = append(binary.BigEndian.AppendUint32(value, uint32(g.Offset-done)), record[done:g.Offset]...)
+		value, done = binary.BigEndian.AppendUint32(value, uint32(count)), g.Offset
+		run := loggedRun{seq, make([]place, count), g.Pages, make([]uint64, count)}
+		for i, block := range s.blocks.allocate(&s.blocks.logged, count, nil) {
+			page := g.Pages[i*blockSize:][:blockSize]
+			run.places[i], run.hashes[i] = place{block, sumOf(page)}, maphash.Bytes(s.blocks.log.seed, page) // while the processor has it
 			value = run.places[i].append(value)
 		}
-		if r.Pages > 0 {
+		if count > 0 {
 			s.runs = append(s.runs, run)
 		}
 	}
@@ -97,7 +97,7 @@ func (s *Store) writeRuns(groups []*Group) error {
 func (b *blocks) offer(run loggedRun) {
 	pages, stored := make([]loggedPage, len(run.places)), b.checkpoint()
 	for i, p := range run.places {
-		pages[i] = loggedPage{fingerprint{maphash.Bytes(b.log.seed, run.pages[i*blockSize:][:blockSize]), p.sum}, p.block}
+		pages[i] = loggedPage{fingerprint{run.hashes[i], p.sum}, p.block}
 	}
 	l := &b.log
 	l.mu.Lock()
@@ -201,7 +201,8 @@ func (s *Store) takeLogsBlocks(stable wire.Seq) (lost string, err error) {
 	err = s.eachRecord(func(seq wire.Seq, _ uint64, value []byte, paged bool) error {
 		if paged && seq > stable && damage == nil {
 			_, damage = s.blocks.readPaged(seq, value, func(run loggedRun) {
-				for _, p := range run.places {
+				for i, p := range run.places {
+					run.hashes = append(run.hashes, maphash.Bytes(s.blocks.log.seed, run.pages[i*blockSize:][:blockSize]))
 					s.blocks.mark(&s.blocks.logged, true, p.block)
 				}
 				s.blocks.offer(run)

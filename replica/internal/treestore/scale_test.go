@@ -16,7 +16,7 @@ import (
 
 	"bfsd/internal/test/tier"
 	"bfsd/internal/tree"
-	"bfsd/replica/store"
+	"bfsd/replica/wire"
 )
 
 func TestAStartReadsTheSameWithSixteenTimesTheFiles(t *testing.T) {
@@ -84,7 +84,7 @@ func TestRandomWritesCostAtMostFiveTimesTheirSize(t *testing.T) {
 	before := r.store.Usage().Written
 	for i := range writes {
 		_, _ = noise.Read(record)
-		succeed(t, r.store.AppendPaged(r.seq+1, record, []store.Run{{Offset: 400, Pages: 1}}))
+		succeed(t, r.store.AppendPaged(r.seq+1, record[:400], []wire.Gap{{Offset: 400, Pages: record[400:]}}))
 		group, err := r.store.Cut()
 		succeed(t, err, r.store.Commit(group))
 		if r.live.Put(keyOf(noise.Uint64()%pages), record[400:]); i%128 == 127 {
