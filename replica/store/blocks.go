@@ -150,6 +150,14 @@ func (b *blocks) write(places []place, pages []byte) error {
 
 func (b *blocks) sync() error { return b.vital(b.file.SyncData()) }
 
+// uncache drops the kernel's copy of synced pages. The service has them in memory, and the next write is faster with the memory of this one.
+func (b *blocks) uncache(places []place) {
+	_ = runs(places, func(from, to int) error {
+		hole.Uncache(b.file, int64(places[from].block*blockSize), int64((to-from)*blockSize))
+		return nil
+	})
+}
+
 func (b *blocks) vital(err error) error {
 	if err != nil {
 		b.faults.write(err)

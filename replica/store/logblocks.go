@@ -90,7 +90,13 @@ func (s *Store) writeRuns(groups []*Group) error {
 	if !wrote || s.durability == OS {
 		return nil
 	}
-	return s.blocks.sync()
+	err := s.blocks.sync()
+	for _, g := range groups {
+		for _, run := range *g.runs {
+			s.blocks.uncache(run.places)
+		}
+	}
+	return err
 }
 
 // offer notes the blocks of a record that is in the database. They are free again when dropLogged says that it has gone.
