@@ -65,7 +65,12 @@ func (fs *FS) Away(op []byte, whole bool) bool {
 }
 
 // Fetch reads the pages that an operation needs into memory. If that fails, the operation will find out.
-func (s *Snapshot) Fetch(op []byte) {
+func (s *Snapshot) Fetch(op []byte) { s.fetch(op, true) }
+
+// FetchDigests is Fetch if the digest of a large result is enough.
+func (s *Snapshot) FetchDigests(op []byte) { s.fetch(op, false) }
+
+func (s *Snapshot) fetch(op []byte, whole bool) {
 	defer func() {
 		if err := recover(); err != nil {
 			if _, lost := err.(*LostPageError); !lost {
@@ -74,7 +79,7 @@ func (s *Snapshot) Fetch(op []byte) {
 		}
 	}()
 	v := s.view()
-	for _, pages := range v.needs(op, true) {
+	for _, pages := range v.needs(op, whole) {
 		v.Scan(pages[0], pages[1], func(tree.Key, []byte) bool { return true })
 	}
 }

@@ -9,11 +9,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"os/signal"
 	"path/filepath"
 	"syscall"
 	"time"
+
+	"bfsd/internal/hole"
 
 	"github.com/alecthomas/kong"
 	"github.com/dustin/go-humanize"
@@ -28,6 +31,7 @@ type options struct {
 	Calls   int    `help:"Random reads, and changes of parts of pages (${default})." default:"2000"`
 	Dir     string `help:"A new directory for the cluster; it is removed after a success." required:"" placeholder:"DIR"`
 	Small   int    `help:"Measure so many files of 100 bytes instead of large ones." placeholder:"N"`
+	Cold    bool   `help:"Measure only a read of all files after a restart, when neither the replicas nor the kernel have them in memory."`
 	Backup  bool   `help:"Also export the files, import them into a new cluster, and read all of them there."`
 	Addr    string `help:"Where the gateway listens (${default})." default:"127.0.0.1:12049"`
 }
@@ -101,6 +105,15 @@ func (o options) run(ctx context.Context, out io.Writer) (err error) {
 				return rate(written, func() error { return f.verifyFiles(ctx, f.count) })
 			}})
 	}
+	if o.Cold {
+		steps = append(steps[:2],
+			step{"pass some checkpoints", func(ctx context.Context) (string, error) { return f.changes(ctx, 300) }},
+			step{"stop", func(context.Context) (string, error) { return "", errors.Join(c.stop(), uncache(c.dir)) }},
+			step{"start again", c.start},
+			step{"read everything", func(ctx context.Context) (string, error) {
+				return rate(written, func() error { return f.verifyFiles(ctx, f.count) })
+			}})
+	}
 	if o.Small > 0 {
 		steps = o.smallSteps(c)
 	}
@@ -117,4 +130,20 @@ func rate(bytes float64, do func() error) (string, error) {
 	began := time.Now()
 	err := do()
 	return fmt.Sprintf("%.0f MiB/s", bytes/(1<<20)/time.Since(began).Seconds()), err
+}
+
+// uncache takes the files below a directory out of the kernel's cache.
+func uncache(dir string) error {
+	return filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+		if err != nil || !d.Type().IsRegular() {
+			return err
+		}
+		f, err := os.Open(path)
+		if err != nil {
+			return err
+		}
+		err = f.Sync()
+		hole.Uncache(f, 0, 0)
+		return errors.Join(err, f.Close())
+	})
 }

@@ -125,6 +125,37 @@ func TestAReplicaWithoutMemoryForTheChangesComesBack(t *testing.T) {
 	})
 }
 
+// The others send a digest, for which they need only the index.
+func TestOneReplicaReadsAColdFileFromItsDisk(t *testing.T) {
+	tier.Long(t)
+	simtime.Test(t, func(t *testing.T) {
+		const mib = 8
+		g := tunedGroup(t, mib, config.DefaultTunables())
+		g.memory = 4 << 20
+		for i := range 4 {
+			dir := filepath.Join(t.TempDir(), "store")
+			g.open(i, dir, g.genesis).Close()
+			defer g.run(g.open(i, dir, g.genesis))()
+		}
+		user := g.dial()
+		call := g.callsOf(user)
+		root := call(&fsstate.Resolve{Path: "/"}).(*fsstate.LookupResult).Object
+		file := call(&fsstate.Lookup{Dir: root, Name: "file 0"}).(*fsstate.LookupResult).Object
+		for at := range uint64(mib) {
+			if _, err := user.Invoke(t.Context(), fsstate.EncodeOp(&fsstate.Op{Args: &fsstate.Read{Object: file, Offset: at << 20, Count: 1 << 20}}), true); err != nil {
+				t.Fatal(err)
+			}
+		}
+		reads := uint64(0)
+		for _, s := range g.service {
+			reads += s.PageReads()
+		}
+		if reads < mib<<8 || reads > 2*mib<<8 {
+			t.Errorf("the replicas have read %d pages for a file of %d", reads, mib<<8)
+		}
+	})
+}
+
 // user returns a function that makes calls, which must succeed.
 func (g *group) user() (call func(args fsstate.Args) fsstate.Result) { return g.callsOf(g.dial()) }
 
