@@ -105,3 +105,6 @@ func (n *Node) State(ctx context.Context) (state Snapshot, ok bool) {
 	}
 	return state, state != nil
 }
+
+// HoldStore keeps the stored checkpoint readable until done, for a caller that reads a State for long.
+func (n *Node) HoldStore() (done func()) { return n.driver.states.Hold(wire.Digest{}) }

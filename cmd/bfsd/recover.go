@@ -19,7 +19,7 @@ var errRecover = errors.New("proactive recovery")
 
 // watchdog restarts its replica once per period, as a precaution (TOCS section 5). A restart removes whatever an
 // intruder changed in its memory, and its links get new session keys. It takes part again only after it has compared
-// its whole state with the root that 2f+1 replicas signed, or fetched it from them.
+// its state's root with the one that 2f+1 replicas signed, or fetched the state from them.
 //
 // There is no trusted coordinator and no trusted hardware: the time of day gives each replica its own slot, period/n
 // long, so two correct replicas whose clocks agree within a slot never recover at the same time. In the paper the

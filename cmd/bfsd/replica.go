@@ -209,7 +209,7 @@ func (c replicaCmd) serve(ctx context.Context, p *process, cluster *config.Clust
 		return nil
 	})
 	group.Go(func() error {
-		surplus.run(ctx, node.State)
+		surplus.run(ctx, node)
 		return nil
 	})
 	oldLog := !service.KnowsSettings() // the checkpoint has been read, but not the log

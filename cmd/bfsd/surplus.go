@@ -58,20 +58,21 @@ func (f *surplusFinder) of(files *observe.FileUse) *observe.Surplus {
 }
 
 // run answers until ctx ends.
-func (f *surplusFinder) run(ctx context.Context, state func(context.Context) (replica.Snapshot, bool)) {
+func (f *surplusFinder) run(ctx context.Context, node *replica.Node) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-f.asked:
 		}
-		frozen, ok := state(ctx)
+		frozen, ok := node.State(ctx)
 		if !ok {
 			continue
 		}
-		began := time.Now()
+		began, done := time.Now(), node.HoldStore()
 		f.find(fsservice.State(frozen))
 		frozen.Release()
+		done()
 		select {
 		case <-ctx.Done():
 			return

@@ -21,6 +21,7 @@ type Pages struct {
 	temp *temp  // file, if that is a temporary one
 	tail []byte // its end that is not written yet
 	buf  []byte
+	last []byte // the highest key that Put has got
 
 	spent     tree.Key // the first of the pages that Release has not freed yet
 	spentMore uint64   // and their number
@@ -74,6 +75,11 @@ func (p *Pages) flush() (err error) {
 
 // Put implements tree.Writer. Only a temporary file takes pages so.
 func (p *Pages) Put(key, value []byte) error {
+	if bytes.Compare(key, p.last) > 0 {
+		p.last = append(p.last[:0], key...)
+	} else if err := p.free(key, key); err != nil {
+		return err
+	}
 	if len(value) >= tree.PageMin {
 		return p.Keep(key, value, 0)
 	}
@@ -84,7 +90,33 @@ func (p *Pages) Put(key, value []byte) error {
 }
 
 // Drop implements tree.Writer.
-func (p *Pages) Drop(from, to []byte) error { return p.drop(prefixPair, from, to) }
+func (p *Pages) Drop(from, to []byte) error {
+	return errors.Join(p.free(from, to), p.drop(prefixPair, from, to))
+}
+
+// free gives up the committed pages from one key to another, both included.
+func (p *Pages) free(from, to []byte) error {
+	if p.temp == nil || p.temp.end == 0 {
+		return nil
+	}
+	var row extent
+	err := p.scan(prefixPair, from, to, func(_, value []byte) bool {
+		if value[0] == tagPlace {
+			if at := placeOf(value).at; at != row.end() {
+				p.temp.free(row)
+				row = extent{at: at}
+			}
+			row.size += tree.ValueMax
+		}
+		return true
+	})
+	p.temp.free(row)
+	return err
+}
+
+func placeOf(value []byte) extent {
+	return extent{int64(binary.BigEndian.Uint64(value[1:])), int64(binary.BigEndian.Uint16(value[9:]))}
+}
 
 // Small implements tree.Index.
 func (p *Pages) Small(_ uint64, from, to []byte, yield func(key, value []byte) bool) (uint64, error) {
@@ -101,7 +133,7 @@ func (p *Pages) row(from, to []byte) (keys [][]byte, all extent, err error) {
 		if value[0] != tagPlace {
 			return false
 		}
-		page := extent{int64(binary.BigEndian.Uint64(value[1:])), int64(binary.BigEndian.Uint16(value[9:]))}
+		page := placeOf(value)
 		if keys == nil {
 			all.at = page.at
 		}
@@ -140,20 +172,12 @@ func (p *Pages) Release(key, value []byte) {
 	}
 	k := tree.ParseKey(key)
 	if k != (tree.Key{Hi: p.spent.Hi, Lo: p.spent.Lo + p.spentMore}) || p.spentMore == together {
-		p.freeSpent()
+		if p.spentMore > 0 {
+			_ = p.free(p.spent.Append(nil), tree.Key{Hi: p.spent.Hi, Lo: p.spent.Lo + p.spentMore - 1}.Append(nil)) // after an error they stay
+		}
 		p.spent, p.spentMore = k, 0
 	}
 	p.spentMore++
-}
-
-func (p *Pages) freeSpent() {
-	last := tree.Key{Hi: p.spent.Hi, Lo: p.spent.Lo + p.spentMore - 1}.Append(nil)
-	for done := uint64(0); done < p.spentMore; {
-		keys, all, _ := p.row(tree.Key{Hi: p.spent.Hi, Lo: p.spent.Lo + done}.Append(nil), last) // after an error they stay
-		if done += uint64(max(len(keys), 1)); keys != nil {
-			p.temp.free(all)
-		}
-	}
 }
 
 // Close frees the memory and the disk space. It may be called again.

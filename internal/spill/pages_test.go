@@ -92,15 +92,15 @@ func TestAFullDiskIsReported(t *testing.T) {
 	}
 }
 
-func TestReleasedPagesLeaveTheDisk(t *testing.T) {
+func TestReplacedAndReleasedPagesLeaveTheDisk(t *testing.T) {
 	p := Beside(t.TempDir())
 	defer p.Close()
 	const pages = 1000
 	pair := func(n uint64) (key, page []byte) {
 		return tree.Key{Hi: n / 100, Lo: n}.Append(nil), value(n, tree.ValueMax-int(n%7/6))
 	}
-	for n := range uint64(pages) {
-		if err := p.Put(pair(n)); err != nil {
+	for n := range uint64(2 * pages) {
+		if err := errors.Join(p.Put(pair(n%pages)), p.Commit()); err != nil {
 			t.Fatal(err)
 		}
 	}

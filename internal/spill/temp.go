@@ -49,7 +49,11 @@ type extent struct{ at, size int64 }
 func (e extent) end() int64 { return e.at + e.size }
 
 // free gives up what append has written.
-func (t *temp) free(e extent) { hole.Punch(t.file, e.at, wholePages(e.size)) }
+func (t *temp) free(e extent) {
+	if e.size > 0 {
+		hole.Punch(t.file, e.at, wholePages(e.size))
+	}
+}
 
 func (t *temp) close() error {
 	if t.file == nil {

@@ -4,6 +4,7 @@ import (
 	"container/heap"
 	"crypto/sha256"
 	"fmt"
+	"slices"
 )
 
 // Converge changes the content until it has the given root. fetch and kept are as for Restore. Unlike Restore it needs no memory for the
@@ -12,7 +13,8 @@ import (
 func (t *Tree) Converge(root Digest, fetch func(more []Digest) ([]Node, error), kept func(bytes uint64), changed func(bytes int) error) error {
 	c := converger{tree: t, kept: kept}
 	t.asked = make(map[Digest]*wanted, askedMax)
-	defer func() { t.asked = nil }()
+	t.converging = &c
+	defer func() { t.asked, t.converging = nil, nil }()
 	var err error
 	if root == emptyDigest() {
 		t.root = nil
@@ -34,6 +36,45 @@ func (t *Tree) Place(d Digest) (Key, bool) {
 		return w.prefix, true
 	}
 	return Key{}, false
+}
+
+// Shed removes old content that Converge has not reached yet, until the tree has a size or there is no more. A mixture can be twice as large as
+// either state, if the new pairs come before the removed ones. It is for Converge's changed.
+func (t *Tree) Shed(size uint64) {
+	open := slices.Clone(t.converging.todo)
+	slices.SortFunc(open, func(a, b *wanted) int { return b.prefix.Compare(a.prefix) })
+	c := converger{tree: t, kept: func(uint64) {}}
+	for _, w := range open {
+		if t.Reader().Size() > size && !c.has(w) {
+			t.DeleteRange(w.prefix, w.last())
+		}
+	}
+}
+
+// ForkApart is Fork for a tree that will be stored while the snapshot is not. They share no node that would then leave memory for both.
+func (s *Snapshot) ForkApart() *Tree {
+	t := s.Fork()
+	t.root = t.root.apart()
+	return t
+}
+
+func (n *node) apart() *node {
+	if n == nil || n.stored.Load() {
+		return n
+	}
+	m := &node{kind: n.kind, epoch: n.epoch, size: n.size, count: n.count, key: n.key, data: n.data, depth: n.depth}
+	if m.page.Store(n.page.Load()); n.state.Load() == hashed {
+		m.digest = n.digest
+		m.state.Store(hashed)
+	}
+	if n.kind == inner {
+		kids := *n.children()
+		for i := range kids {
+			kids[i] = kids[i].apart()
+		}
+		m.kids.Store(&kids)
+	}
+	return m
 }
 
 type converger struct {

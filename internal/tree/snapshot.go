@@ -47,11 +47,12 @@ func (s *Snapshot) Root() Digest { return rootDigest(s.root.Load()) }
 
 // Release ends the use of the snapshot: it becomes empty, and memory that nothing else shares is freed.
 func (s *Snapshot) Release() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	s.released.Store(true)
 	s.root.Store(nil)
-	s.given, s.all, s.h = nil, nil, nil
+	if s.mu.TryLock() { // else Node may be reading the whole index, and the next checkpoint must not wait for that
+		s.given, s.all, s.h = nil, nil, nil
+		s.mu.Unlock()
+	}
 }
 
 // NodeAt returns the encoding of the node with digest d, if it is on the way to a key.

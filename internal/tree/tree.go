@@ -12,8 +12,9 @@ type Tree struct {
 	pairs []pair // scratch
 	pages *PageCache
 
-	forked bool
-	asked  map[Digest]*wanted // see Place
+	forked     bool
+	converging *converger         // see Shed
+	asked      map[Digest]*wanted // see Place
 
 	resumes bool
 	came    *node // what failed Restores have brought
@@ -129,7 +130,7 @@ func (t *Tree) join(a, b *node) *node {
 
 // own reports whether the writer may change n in place. If so, it discards the cached digest.
 func (t *Tree) own(n *node) bool {
-	if n.epoch != t.epoch {
+	if n.epoch != t.epoch || n.stored.Load() { // a fork of a distrusted tree counts its epochs anew
 		return false
 	}
 	n.state.Store(unhashed)

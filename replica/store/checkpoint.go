@@ -108,7 +108,7 @@ func (s *Store) commitChange(meta *Meta, wholly bool, gather func(change) error)
 		return err
 	}
 	s.blocks.mark(&s.blocks.logged, false, logged...)
-	return s.noteDeleted(c.pages.held)
+	return s.flushDeletions()
 }
 
 // change is a checkpoint that is being written.

@@ -24,23 +24,35 @@ func (s *Store) memTableSize() uint64 {
 // shadowedMost is how many bytes of tables may wait for that.
 const shadowedMost = 64 << 20
 
-// noteDeleted adds up how many bytes a checkpoint's deletions may free at most, and flushes the memtable if that is worth it.
-func (s *Store) noteDeleted(pairs []page) error {
-	inTables := func(from, end []byte) uint64 {
-		bytes, _ := s.db.EstimateDiskUsage(from, end) // a damaged table is the scrub's matter
-		return bytes
+// inTables estimates the bytes that tables have from one key to another.
+func (s *Store) inTables(from, end []byte) uint64 {
+	bytes, _ := s.db.EstimateDiskUsage(from, end) // a damaged table is the scrub's matter
+	return bytes
+}
+
+func (s *Store) pairsInTables() uint64 {
+	return s.inTables([]byte{prefixState}, []byte{prefixState + 1})
+}
+
+// shadow adds up about how many bytes of tables a change of the state may make obsolete.
+func (s *Store) shadow(g page) {
+	switch {
+	case g.key[0] != prefixState:
+	case g.end != nil:
+		s.shadowed += s.inTables(g.key, g.end)
+	case g.value == nil:
+		s.shadowed += blockSize
+	default:
+		s.shadowed += uint64(len(g.value))
 	}
-	for _, g := range pairs {
-		if g.end != nil {
-			s.shadowed += inTables(g.key, g.end)
-		} else if g.value == nil {
-			s.shadowed += blockSize
-		}
-	}
-	if s.shadowed < shadowedMost {
+}
+
+// flushDeletions flushes the memtable if that may free much.
+func (s *Store) flushDeletions() error {
+	if s.shadowed-s.flushedAt < shadowedMost {
 		return nil
 	}
-	if s.shadowed = 0; inTables([]byte{prefixState}, []byte{prefixState + 1}) < shadowedMost {
+	if s.flushedAt = s.shadowed; s.pairsInTables() < shadowedMost {
 		return nil
 	}
 	return s.db.Flush()

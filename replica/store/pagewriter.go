@@ -119,7 +119,7 @@ func (p *pageWriter) closeGap() error {
 
 // put holds a page or writes it. Its value is valid during the call.
 func (p *pageWriter) put(g page) error {
-	if p.large() {
+	if p.store.shadow(g); p.large() {
 		return p.write(g)
 	}
 	p.held = append(p.held, page{g.key, slices.Clone(g.value), g.end})

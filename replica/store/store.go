@@ -72,7 +72,8 @@ type Store struct {
 	failed    atomic.Pointer[error] // the first that Fatal got
 	versions  versions
 	untidy    untidy
-	shadowed  uint64         // see noteDeleted
+	shadowed  uint64         // see shadow
+	flushedAt uint64         // its value at the last flushDeletions
 	requiring chan struct{}  // holds a token during a Require
 	closing   sync.RWMutex   // held while somebody measures the database
 	doubted   atomic.Bool    // see DoubtIndex

@@ -188,6 +188,9 @@ func TestOverwrittenPagesLeaveTheDisk(t *testing.T) {
 		switch how {
 		case "removed":
 			update(func(w *Writer) error { return w.Drop(numbered(0), numbered(pages-1)) })
+			if !s.KeepsTooMuch() {
+				t.Error("a version that keeps 1 GiB of tables is within the budget")
+			}
 		case "scattered":
 			write(pages / piece)
 		default:

@@ -21,11 +21,12 @@ type versions struct {
 }
 
 type version struct {
-	of      wire.Seq
-	pages   *pebble.Snapshot
-	space   *space
-	readers int
-	dropped bool
+	of       wire.Seq
+	pages    *pebble.Snapshot
+	space    *space
+	shadowed uint64 // of the store, when it was kept
+	readers  int
+	dropped  bool
 }
 
 func (v *version) close() error {
@@ -48,7 +49,7 @@ func (v *versions) keep(s *Store) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if last := len(v.kept) - 1; last < 0 || v.kept[last].of != meta.Seq { // a transfer that failed has kept it already
-		v.kept = append(v.kept, &version{of: meta.Seq, pages: s.db.NewSnapshot(), space: &s.blocks.space})
+		v.kept = append(v.kept, &version{of: meta.Seq, shadowed: s.shadowed, pages: s.db.NewSnapshot(), space: &s.blocks.space})
 		s.blocks.keep(v.kept[last+1])
 	}
 	return nil
@@ -170,7 +171,7 @@ func (s *Store) read(version uint64, from func(pebble.Reader) error) (older uint
 	return uint64(s.versions.older(of)), nil
 }
 
-// Kept versions may hold keptLeast bytes of blocks that the stored state does not need, and one for keptPart that it does. The advised size of a disk
+// Kept versions may hold keptLeast bytes that the stored state does not need, and one for keptPart that it does. The advised size of a disk
 // has room for that.
 const (
 	keptLeast = 512 << 20
@@ -179,6 +180,15 @@ const (
 
 // KeepsTooMuch reports whether the kept versions exceed their budget. The caller should then give up the oldest.
 func (s *Store) KeepsTooMuch() bool {
-	kept := s.blocks.keptOnly() * blockSize
-	return kept > keptLeast && kept > keptLeast+s.blocks.checkpoint().count()*blockSize/keptPart
+	inBlocks, inTables := s.blocks.keptOnly()*blockSize, uint64(0)
+	s.versions.mu.Lock()
+	if len(s.versions.kept) > 0 {
+		inTables = s.shadowed - s.versions.kept[0].shadowed
+	}
+	s.versions.mu.Unlock()
+	if inBlocks+inTables <= keptLeast {
+		return false
+	}
+	tables := s.pairsInTables()
+	return inBlocks+min(inTables, tables) > keptLeast+(s.blocks.checkpoint().count()*blockSize+tables)/keptPart
 }

@@ -54,7 +54,7 @@ const (
 	copyPoll = 50 * time.Millisecond
 	// copyGrace is how long a copy without a probe waits for more replicas after the first proven checkpoint.
 	copyGrace = time.Second
-	// copyAttempts bounds the checkpoints tried. One fails if the replicas drop it during the fetch or if it is older
+	// copyAttempts bounds the checkpoints tried without progress. One fails if the replicas drop it during the fetch or if it is older
 	// than the probe.
 	copyAttempts = 20
 	// copyKept bounds the CHECKPOINTs remembered from each replica.
@@ -94,8 +94,10 @@ type copier struct {
 	verifier *auth.Verifier
 	current  atomic.Pointer[Fetcher]
 	cache    *Cache
-	stuck    error  // of Each
-	bytes    uint64 // total fetched
+	stuck    error   // of Each
+	bytes    uint64  // total fetched
+	share    float64 // the largest part of a state that an attempt has had
+	vain     int     // attempts that got no further
 
 	mu       sync.Mutex
 	signed   [][]*wire.Checkpoint // by replica: its CHECKPOINTs, newest last
@@ -259,7 +261,7 @@ func (c *copier) upToDate(ctx context.Context) (Copied, error) {
 	}
 	ref, _ := c.certified(0)
 	var lost error
-	for range copyAttempts {
+	for c.vain < copyAttempts {
 		var proof wire.Certificate
 		var err error
 		if ref, proof, err = c.drive(ctx, ref.Seq); err != nil {
@@ -283,7 +285,7 @@ func (c *copier) upToDate(ctx context.Context) (Copied, error) {
 // newest copies the newest stable checkpoint that any replica has.
 func (c *copier) newest(ctx context.Context) (Copied, error) {
 	var lost error
-	for range copyAttempts {
+	for c.vain < copyAttempts {
 		var ref wire.CheckpointRef
 		var proof wire.Certificate
 		var since time.Time
@@ -385,6 +387,12 @@ func (c *copier) fetch(ctx context.Context, at wire.CheckpointRef) error {
 		}, kept, each)
 	})
 	c.bytes += f.Bytes.Load()
+	const step = 0.001 // so a copy ends even if users change the files faster than it runs
+	if share := min(1, float64(f.Bytes.Load()+f.Kept.Load())/float64(max(f.Size.Load(), 1))); share >= c.share+step {
+		c.share = share
+	} else {
+		c.vain++
+	}
 	if err != nil {
 		return fmt.Errorf("fetching checkpoint %d: %w", at.Seq, err)
 	}

@@ -32,6 +32,7 @@ type States[S Snapshot] struct {
 	mu     sync.Mutex
 	taken  map[uint64]*taken[S] // by number
 	pinned []pinned[S]          // oldest first
+	read   []wire.Seq           // the stable checkpoints whose stored pages answers in progress need
 	leases []lease              // of replicas and backup clients, one each
 }
 
@@ -210,6 +211,7 @@ func (s *States[S]) leased(old int, now time.Time) (keep []int) {
 // Answer is a replica's answer to a requester's FETCH or CLIENT-FETCH: DATA with the nodes, or META-DATA with the newest stable
 // checkpoint if the state is not kept.
 func (s *States[S]) Answer(self wire.ReplicaID, by wire.Principal, root wire.Digest, digests []wire.Digest, now time.Time) wire.Message {
+	defer s.Hold(root)()
 	state, ok := s.find(by, root, now)
 	if !ok {
 		stable, _ := s.Newest()
@@ -219,9 +221,29 @@ func (s *States[S]) Answer(self wire.ReplicaID, by wire.Principal, root wire.Dig
 	return &wire.Data{Replica: self, Root: root, Size: state.Size(), Nodes: nodesOf(state, digests)}
 }
 
+// Hold keeps the checkpoint with a root Pinned until done, or else the newest one, on which all later states rest. Otherwise a slow reader would miss
+// pages, and blame the disk.
+func (s *States[S]) Hold(root wire.Digest) (done func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var seq wire.Seq
+	for _, p := range s.pinned {
+		if seq = p.At.Seq; p.At.Root == root {
+			break
+		}
+	}
+	s.read = append(s.read, seq)
+	return func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		i := slices.Index(s.read, seq)
+		s.read = slices.Delete(s.read, i, i+1)
+	}
+}
+
 // Pinned reports whether the stable checkpoint of a batch is kept.
 func (s *States[S]) Pinned(seq wire.Seq) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return slices.ContainsFunc(s.pinned, func(p pinned[S]) bool { return p.At.Seq == seq })
+	return slices.Contains(s.read, seq) || slices.ContainsFunc(s.pinned, func(p pinned[S]) bool { return p.At.Seq == seq })
 }

@@ -61,6 +61,14 @@ func (r *crashRun) run(i int) {
 	r.replicas[i] = r.Launch(r.Command(context.WithoutCancel(r.T.Context()), "replica", "--config", filepath.Join(r.dir, "cluster.toml"), "--id", strconv.Itoa(i)))
 }
 
+// snapshot runs a command, so that the kills also meet pages that move to a snapshot or leave one.
+func (r *crashRun) snapshot(verb, name string) {
+	r.T.Helper()
+	if out, err := r.Command(r.T.Context(), "snapshot", verb, name, "--config", filepath.Join(r.dir, "cluster.toml")).CombinedOutput(); err != nil {
+		r.T.Fatalf("bfsd snapshot %s: %v: %s", verb, err, out)
+	}
+}
+
 // pause waits for a random time, so that kills come at random moments.
 func (r *crashRun) pause(most time.Duration) {
 	t := time.NewTimer(time.Duration(r.rng.Int64N(int64(most))))
@@ -108,6 +116,10 @@ func TestKillingReplicasLosesNothingThatWasAcknowledged(t *testing.T) {
 	mnt := r.Mount(g, harness.Port)
 	began := time.Now()
 	for cycle := range cycles {
+		r.snapshot("create", fmt.Sprint("cycle-", cycle))
+		if cycle >= 2 {
+			r.snapshot("delete", fmt.Sprint("cycle-", cycle-2))
+		}
 		started := time.Now()
 		in, out := io.Pipe()
 		done := make(chan error, 1)

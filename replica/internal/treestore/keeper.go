@@ -146,12 +146,15 @@ func (k *Keeper) Fetch(own *tree.Snapshot, root tree.Digest, fetch func([]tree.D
 	case k.stored != nil && k.mixed:
 		k.next = k.stored.Fork()
 	default:
-		k.next = own.Fork()
+		k.next = own.ForkApart()
 	}
-	t := k.next
+	t, size := k.next, k.next.Reader().Size()
 	err := t.Converge(root, fetch, kept, func(bytes int) error {
 		if k.pending += bytes; k.pending < k.step {
 			return nil
+		}
+		if free := k.store.Usage().Free; free > 0 && free < 4*stepMost { // fetching some pairs again is better than a full disk
+			t.Shed(size)
 		}
 		if err := k.writeStep(t.Snapshot()); err != nil {
 			return err
