@@ -52,9 +52,9 @@ spec:
             periodSeconds: 2
           readinessProbe:
             httpGet: {path: /status, port: status}
-          resources: # the file system is in memory and takes up to three times --max-bytes of bfsd init
-            requests: {cpu: 500m, memory: 13Gi}
-            limits: {memory: 13Gi}
+          resources: # enough for a terabyte; more memory caches more files
+            requests: {cpu: 500m, memory: 2Gi}
+            limits: {memory: 2Gi}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -126,9 +126,9 @@ spec:
             periodSeconds: 2
           readinessProbe:
             httpGet: {path: /status, port: status}
-          resources: # the file system is in memory and takes up to three times --max-bytes of bfsd init
-            requests: {cpu: 500m, memory: 13Gi}
-            limits: {memory: 13Gi}
+          resources: # enough for a terabyte; more memory caches more files
+            requests: {cpu: 500m, memory: 2Gi}
+            limits: {memory: 2Gi}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -200,9 +200,9 @@ spec:
             periodSeconds: 2
           readinessProbe:
             httpGet: {path: /status, port: status}
-          resources: # the file system is in memory and takes up to three times --max-bytes of bfsd init
-            requests: {cpu: 500m, memory: 13Gi}
-            limits: {memory: 13Gi}
+          resources: # enough for a terabyte; more memory caches more files
+            requests: {cpu: 500m, memory: 2Gi}
+            limits: {memory: 2Gi}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -274,9 +274,9 @@ spec:
             periodSeconds: 2
           readinessProbe:
             httpGet: {path: /status, port: status}
-          resources: # the file system is in memory and takes up to three times --max-bytes of bfsd init
-            requests: {cpu: 500m, memory: 13Gi}
-            limits: {memory: 13Gi}
+          resources: # enough for a terabyte; more memory caches more files
+            requests: {cpu: 500m, memory: 2Gi}
+            limits: {memory: 2Gi}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
