@@ -192,7 +192,7 @@ func bareHost(host string) string {
 }
 
 type limitFlags struct {
-	MaxBytes byteSize `placeholder:"BYTES" help:"The file system's size, such as 100GiB. A replica needs 1.2 GiB of memory, and is fastest if all files fit into it (default: what half of this machine's free disk space has room for; without a disk, 4 GiB or what fits into memory)."`
+	MaxBytes byteSize `placeholder:"BYTES" help:"The file system's size, such as 100GiB. A replica needs 1.2 GiB of memory, and is fastest if all files fit into it (default: what half of this machine's free disk space has room for; at least, and without a disk, 4 GiB or what fits into memory)."`
 	MaxFiles uint64   `default:"${maxfiles}" placeholder:"N" help:"The most files, directories and links it holds (4,000,000)."`
 }
 
@@ -203,11 +203,12 @@ const defaultFiles = 4_000_000
 func (l limitFlags) limits(replicas int, dir string, d config.Durability) config.Limits {
 	limits := config.DefaultLimits()
 	limits.MaxBytes, limits.MaxInodes = uint64(l.MaxBytes), l.MaxFiles
-	if limits.MaxBytes == 0 && d != config.Memory {
-		limits.MaxBytes = sizeOnDisk(dir, replicas)
-	}
-	if limits.MaxBytes == 0 {
+	switch {
+	case limits.MaxBytes != 0:
+	case d == config.Memory:
 		limits.MaxBytes = sizeHere(replicas)
+	default: // on a small disk the replicas vote for a lower limit, which rises when space is freed
+		limits.MaxBytes = max(sizeOnDisk(dir, replicas), sizeHere(replicas))
 	}
 	return limits
 }

@@ -19,6 +19,7 @@ type space struct {
 	writing bitmap // by a checkpoint or a repair, or being given back to the host
 	backed  bitmap // the host may have given them room
 	from    []int  // by chunk: no word before this one has a free block
+	full    int    // no chunk before this one has
 }
 
 // taken returns the blocks of a word that are not free. The caller holds mu.
@@ -47,12 +48,12 @@ func (s *space) taken(i, word int) (set uint64) {
 func (s *space) allocate(to *bitmap, count int, list []uint64) []uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for i := 0; count > 0; {
+	for i := s.full; count > 0; i = s.full {
 		if i == len(s.from) {
 			s.from = append(s.from, 0)
 		}
 		if s.from[i] == chunkWords {
-			i++
+			s.full++
 			continue
 		}
 		free := ^s.taken(i, s.from[i])
@@ -83,7 +84,7 @@ func (s *space) mark(in *bitmap, member bool, blocks ...uint64) {
 // search makes allocate look at a chunk again. The caller holds mu.
 func (s *space) search(i int) {
 	if i < len(s.from) {
-		s.from[i] = 0
+		s.from[i], s.full = 0, min(s.full, i)
 	}
 }
 
