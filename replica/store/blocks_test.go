@@ -362,7 +362,7 @@ func TestABadBlockCostsOneBlockAndIsNeverUsedAgain(t *testing.T) {
 	if err := errors.Join(s.Checkpoint(Meta{Seq: 2}, false, pageSet{}.since(state), nil), s.DropVersions(func(wire.Seq) bool { return false })); err != nil {
 		t.Fatal(err)
 	}
-	if used := s.blocks.allocate(&s.blocks.logged, 200, nil); slices.Contains(used, 40) || slices.Contains(used, 43) || !slices.Contains(used, 41) {
+	if used := s.blocks.allocate(&s.blocks.logged, 200); slices.Contains(used, 40) || slices.Contains(used, 43) || !slices.Contains(used, 41) {
 		t.Errorf("the free blocks are %d", used)
 	}
 }

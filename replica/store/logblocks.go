@@ -62,7 +62,7 @@ func (s *Store) AppendPaged(seq wire.Seq, record []byte, gaps []wire.Gap) error 
 		value = append(binary.BigEndian.AppendUint32(value, uint32(g.Offset-done)), record[done:g.Offset]...)
 		value, done = binary.BigEndian.AppendUint32(value, uint32(count)), g.Offset
 		run := loggedRun{seq, make([]place, count), g.Pages, make([]uint64, count)}
-		for i, block := range s.blocks.allocate(&s.blocks.logged, count, nil) {
+		for i, block := range s.blocks.allocate(&s.blocks.logged, count) {
 			page := g.Pages[i*blockSize:][:blockSize]
 			run.places[i], run.hashes[i] = place{block, sumOf(page)}, maphash.Bytes(s.blocks.log.seed, page) // while the processor has it
 			value = run.places[i].append(value)

@@ -101,7 +101,7 @@ func (p *placer) put(key, page []byte, adopt bool) error {
 		at.block, adopted = b.adopt(page, at.sum)
 	}
 	if !adopted {
-		at.block = b.allocate(&b.writing, 1, nil)[0]
+		at.block = b.allocate(&b.writing, 1)[0]
 		p.queue, p.buf = append(p.queue, at), append(p.buf, page...)
 	}
 	p.after.set(at.block, true, p.before)

@@ -43,9 +43,9 @@ func (s *space) taken(i, word int) (set uint64) {
 	return set
 }
 
-// allocate adds the lowest free blocks to one of s's own bitmaps, and appends them to a list. So the file is no longer than the most blocks that
+// allocate adds the lowest free blocks to one of s's own bitmaps, and returns them. So the file is no longer than the most blocks that
 // were in use at a time.
-func (s *space) allocate(to *bitmap, count int, list []uint64) []uint64 {
+func (s *space) allocate(to *bitmap, count int) (list []uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i := s.full; count > 0; i = s.full {

@@ -132,7 +132,7 @@ func TestScatteredFreeBlocksGoBackToTheHostInSteps(t *testing.T) {
 	const blocks = 4 * spareBlocks
 	var s space
 	var stored bitmap
-	for _, block := range s.allocate(&s.writing, blocks, nil) {
+	for _, block := range s.allocate(&s.writing, blocks) {
 		stored.set(block, block%8 == 0 && block < blocks/2, nil)
 	}
 	left := uint64(blocks)
