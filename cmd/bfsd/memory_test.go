@@ -88,3 +88,15 @@ func TestTheDefaultSizeFitsIntoHalfOfTheDisk(t *testing.T) {
 		t.Errorf("with %s free, the default size needs %s", terminal.Size(free), terminal.Size(need))
 	}
 }
+
+func TestADecimalCommaInASizeIsRefused(t *testing.T) {
+	for text, want := range map[string]byteSize{
+		"1,5GiB": 0, "0,500GiB": 0, "1,25 TB": 0, "1,0000": 0, "1.000,5MB": 0, ",5G": 0,
+		"1.5GiB": 3 << 29, "1,000,000": 1e6, "1,024MiB": 1 << 30,
+	} {
+		var got byteSize
+		if err := got.UnmarshalText([]byte(text)); got != want || (err != nil) != (want == 0) {
+			t.Errorf("%s is %d, want %d: %v", text, got, want, err)
+		}
+	}
+}
