@@ -172,7 +172,13 @@ func TestBackupsAndChecksTakeLittleMemory(t *testing.T) {
 	file, out := filepath.Join(dir, "cluster.toml"), t.TempDir()
 	little("export", "--config", file, "--output", out+"/running")
 	little("export", "--config", file, "--output", out+"/newest", "--newest")
+	if code, _, errs := cliRun(t, "export", "--config", file, "--output", out+"/b.tar.zst"); code != exit.OK {
+		t.Fatal(errs)
+	}
 	up.Stop()
+	if code, _, errs := cliRun(t, "import", out+"/b.tar.zst", "--dir", out+"/new", "--hosts", harness.HostsHere()); code != exit.OK {
+		t.Errorf("the import of a compressed backup: %s", errs)
+	}
 	little("fsck", "--config", file, "--id", "1")
 	little("export", "--config", file, "--output", out+"/stopped", "--stopped", "2")
 	want := contents(t, archive)

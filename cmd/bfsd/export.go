@@ -29,7 +29,7 @@ import (
 
 type exportCmd struct {
 	Config   string        `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster and /etc/bfsd)."`
-	Output   string        `required:"" short:"o" placeholder:"FILE" nonempty:"" help:"Write the backup here; - is standard output. The file appears once it is complete."`
+	Output   string        `required:"" short:"o" placeholder:"FILE" nonempty:"" help:"Write the backup here; - is standard output. The file appears once it is complete, and is compressed if its name ends in .gz or .zst."`
 	Force    bool          `help:"Overwrite FILE if it exists."`
 	Newest   bool          `help:"Back up the newest checkpoint of any replica. This works without a quorum, but the changes of the last 15 seconds may be missing."`
 	Stopped  *uint32       `placeholder:"I" help:"Back up the files on the disk of replica I, which must not be running. No other replica is asked."`
@@ -285,7 +285,8 @@ func (c exportCmd) write(p *process, f func(w io.Writer, progress func(done, tot
 		}
 	}()
 	made, err := file.Stat()
-	if err = errors.Join(err, f(io.MultiWriter(file, &count), bar.set), file.Sync(), file.Close()); err != nil {
+	unwritten := backup.Compress(io.MultiWriter(file, &count), c.Output, func(w io.Writer) error { return f(w, bar.set) })
+	if err = errors.Join(err, unwritten, file.Sync(), file.Close()); err != nil {
 		return 0, fmt.Errorf("%s: %w", partial, err)
 	}
 	if now, err := os.Lstat(partial); err != nil || !os.SameFile(made, now) {

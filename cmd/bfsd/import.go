@@ -24,7 +24,7 @@ import (
 )
 
 type importCmd struct {
-	Archive string `arg:"" placeholder:"ARCHIVE" help:"The backup that bfsd export wrote; - is standard input."`
+	Archive string `arg:"" placeholder:"ARCHIVE" help:"The backup that bfsd export wrote, plain or compressed with gzip or zstd; - is standard input."`
 	Check   bool   `help:"Only check the whole backup; do not make a cluster."`
 	Trust   string `placeholder:"FILE" nonempty:"" help:"A trusted copy of the old cluster's cluster.toml, which says whose signatures count and names the gateways. Without it the copy in the backup is used, which reveals damage but no forgery."`
 
@@ -98,7 +98,7 @@ func (s source) close() {
 	}
 }
 
-// open opens the archive. Pages that leave memory are read from it again, unless it comes through a pipe.
+// open opens the archive. Pages that leave memory are read from it again, unless it is compressed or comes through a pipe.
 func (c importCmd) open() (in source, err error) {
 	in.File = os.Stdin
 	if c.Archive != "-" {
@@ -108,8 +108,11 @@ func (c importCmd) open() (in source, err error) {
 	}
 	if info, err := in.Stat(); err == nil && info.Mode().IsRegular() {
 		if begin, err := in.Seek(0, io.SeekCurrent); err == nil {
-			in.size, in.pages = uint64(max(info.Size()-begin, 0)), spill.In(io.NewSectionReader(in, begin, math.MaxInt64-begin), c.place())
-			return in, nil
+			in.size = uint64(max(info.Size()-begin, 0))
+			if file := io.NewSectionReader(in, begin, math.MaxInt64-begin); !backup.Compressed(file) {
+				in.pages = spill.In(file, c.place())
+				return in, nil
+			}
 		}
 	}
 	in.pages = spill.Beside(c.place())

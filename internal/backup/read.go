@@ -39,8 +39,12 @@ type Options struct {
 	Check bool
 }
 
-// Read reads an archive to its end and checks all of it.
+// Read reads an archive to its end and checks all of it. It may be compressed.
 func Read(r io.Reader, o Options) (*Backup, error) {
+	r, err := expand(r)
+	if err != nil {
+		return nil, fmt.Errorf("reading a backup: %w", err)
+	}
 	a := reader{in: bufio.NewReaderSize(r, 64<<10), o: o}
 	b, err := a.all()
 	if err != nil {

@@ -1,0 +1,133 @@
+package backup
+
+import (
+	"bufio"
+	"bytes"
+	"compress/gzip"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/klauspost/compress/zstd"
+)
+
+// compression is a format that people give archives. Those without functions are only named.
+type compression struct {
+	name     string // of its program
+	magic    string
+	suffixes []string
+	reader   func(io.Reader) (io.Reader, error)
+	writer   func(io.Writer) (io.WriteCloser, error)
+}
+
+// windowMax bounds the memory that a zstd stream can ask for, as the zstd program does.
+const windowMax = 128 << 20
+
+var compressions = []compression{
+	{
+		"gzip", "\x1f\x8b",
+		[]string{".gz", ".tgz"},
+		func(r io.Reader) (io.Reader, error) { return gzip.NewReader(r) },
+		func(w io.Writer) (io.WriteCloser, error) { return gzip.NewWriter(w), nil },
+	},
+	{
+		"zstd", "\x28\xb5\x2f\xfd",
+		[]string{".zst", ".tzst"},
+		func(r io.Reader) (io.Reader, error) { // without goroutines it needs no Close
+			return zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(windowMax))
+		},
+		func(w io.Writer) (io.WriteCloser, error) { return zstd.NewWriter(w) },
+	},
+	{name: "pzstd", magic: "\x50\x2a\x4d\x18"},
+	{name: "xz", magic: "\xfd7zX"},
+	{name: "bzip2", magic: "BZh"},
+	{name: "lz4", magic: "\x04\x22\x4d\x18"},
+}
+
+const magicMax = 4
+
+func compressionOf(head []byte) *compression {
+	for i, c := range compressions {
+		if bytes.HasPrefix(head, []byte(c.magic)) {
+			return &compressions[i]
+		}
+	}
+	return nil
+}
+
+// Compressed reports whether a file is compressed. Its pages then cannot be read from it again.
+func Compressed(file io.ReaderAt) bool {
+	var head [magicMax]byte
+	n, _ := file.ReadAt(head[:], 0) // Read meets the error, too
+	return compressionOf(head[:n]) != nil
+}
+
+// Compress lets a function write to a file, with the compression that the file's name stands for.
+func Compress(w io.Writer, name string, write func(io.Writer) error) error {
+	for _, c := range compressions {
+		if slices.Contains(c.suffixes, strings.ToLower(filepath.Ext(name))) {
+			out, err := c.writer(w)
+			if err != nil {
+				return err
+			}
+			return errors.Join(write(out), out.Close())
+		}
+	}
+	return write(w)
+}
+
+// expand returns the plain archive in a stream.
+func expand(r io.Reader) (io.Reader, error) {
+	from := &watched{Reader: r}
+	in := bufio.NewReaderSize(from, 64<<10)
+	head, _ := in.Peek(magicMax) // from has the error
+	c := compressionOf(head)
+	if c == nil {
+		return in, from.failed
+	}
+	if c.reader == nil {
+		return nil, fmt.Errorf("it is compressed with %s, and bfsd reads only gzip and zstd: use %[1]s -dc FILE | bfsd import - with the same flags", c.name)
+	}
+	plain, err := c.reader(in)
+	e := expanding{plain, from, c.name}
+	return e, e.blame(err)
+}
+
+// watched remembers the failure of a source.
+type watched struct {
+	io.Reader
+	failed error
+}
+
+func (w *watched) Read(b []byte) (int, error) {
+	n, err := w.Reader.Read(b)
+	if err != nil && !errors.Is(err, io.EOF) {
+		w.failed = err
+	}
+	return n, err
+}
+
+// expanding is a decompressor whose own errors are damage.
+type expanding struct {
+	plain io.Reader
+	from  *watched
+	name  string
+}
+
+func (e expanding) Read(b []byte) (int, error) {
+	n, err := e.plain.Read(b)
+	return n, e.blame(err)
+}
+
+func (e expanding) blame(err error) error {
+	switch {
+	case err == nil || errors.Is(err, io.EOF) || e.from.failed != nil:
+		return err
+	case errors.Is(err, zstd.ErrWindowSizeExceeded), errors.Is(err, zstd.ErrDecoderSizeExceeded):
+		return fmt.Errorf("%w: use zstd -dc --long=31 FILE | bfsd import - with the same flags", err)
+	}
+	return damaged("%s cannot expand it: %v", e.name, err)
+}
