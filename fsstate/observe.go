@@ -85,7 +85,7 @@ func (v view) observeWay(via FrontEnd, n *inode, b []byte) []byte {
 // observeEntries appends a directory's entries with their attributes; false if the front end may not see them all, or if
 // they take more than limit bytes.
 func (v view) observeEntries(via FrontEnd, dir *inode, b []byte, limit int) (whole []byte, ok bool) {
-	if limit == 0 || dir.size > uint64(limit) || !v.mayBeListed(via, dir) {
+	if limit == 0 || dir.size > uint64(limit) || !v.mayBeListed(via, dir) || !v.mayFit(dir, limit) {
 		return nil, false
 	}
 	whole, limit, ok = b, limit+len(b), true
@@ -107,6 +107,22 @@ func (v view) observeEntries(via FrontEnd, dir *inode, b []byte, limit int) (who
 		return true
 	})
 	return whole, ok
+}
+
+// mayFit reports whether the names of a directory leave room for their attributes. It reads no inode, because each of those may take a search on the disk.
+func (v view) mayFit(dir *inode, limit int) (fits bool) {
+	const attributes = factHead + inodeLen
+	if v.super.policy != nil { // it may hide the attributes of subdirectories
+		limit += int(dir.nlink) * attributes
+	}
+	fits = true
+	lo, hi := entryRange(dir.ino, 0)
+	v.Scan(lo, hi, func(_ tree.Key, entry []byte) bool {
+		fits = limit >= 0
+		limit -= factHead + len(entry) + attributes
+		return fits
+	})
+	return fits
 }
 
 // mayBeListed reports whether some user of a front end may list and search a directory. Front ends choose the user that
