@@ -148,7 +148,7 @@ CYCLES ?= 200
 crash: deps ## Kill random sets of replicas, up to all, under load on a kernel mount, CYCLES (200) times; damage every file of a store
 	BFSD_REQUIRE_KERNEL_CLIENT=1 BFSD_CRASH_CYCLES=$(CYCLES) go test -timeout 120m -run 'KillingReplicas' -v ./internal/test/e2e
 	BFSD_LONG_TESTS=1 go test -timeout 120m -run 'Damage|PowerCut|AnyByte' -v ./replica ./replica/store
-	BFSD_LONG_TESTS=1 go test -timeout 120m -run 'DamagedStore' -v ./internal/test/e2e
+	BFSD_LONG_TESTS=1 go test -timeout 120m -run 'DamagedStore|NoSecondCopy' -v ./internal/test/e2e
 
 # A bare Debian 12. It stays until make clean.
 bin/debian.tar:
