@@ -74,7 +74,7 @@ deps: ## Install what the tests need beyond Go and gcc (Debian packages; as root
 # tier runs the parts of a tier, three at a time, so that tests which wait leave the cores to others. A failure in one part does not
 # keep the others from running. As root on Debian it first installs what the tests need; elsewhere, tests skip themselves.
 define tier
-	@if [ "$$(id -u)" = 0 ] && command -v apt-get >/dev/null; then .ci/deps $(2) || echo "Going on without them."; fi
+	@if [ "$$(id -u)" = 0 ] && command -v apt-get >/dev/null; then $(2) || echo "Going on without them."; fi
 	@rm -f bin/$@.*.json
 	@BFSD_BINARY="$$(realpath $(BIN))" BFSD_TEST_RUN=$$(date +%s) $(MAKE) --no-print-directory --keep-going -j3 $(1); \
 		status=$$?; $(SUITE) report bin/$@.*.json && exit $$status
@@ -82,7 +82,7 @@ endef
 
 .PHONY: test
 test: build ## The tests of every package, with the race detector and, as root, kernel mounts: up to 8 minutes
-	$(call tier,test-race test-programs test-plain)
+	$(call tier,test-race test-programs test-plain,.ci/deps)
 
 # The first tier has fixed seeds, also for the property tests. Only CI=true measures the packages against their budgets, because
 # Go reuses no results with -exec.
@@ -103,7 +103,7 @@ test-plain:
 
 .PHONY: test-long
 test-long: build ## What make test leaves out (package tier), seeds from the commit, the benchmarks' short form and the fuzzers: 25 minutes
-	$(call tier,long-e2e long-race long-plain long-more,chromium)
+	$(call tier,long-e2e long-race long-plain long-more,.ci/long-deps)
 	$(BIN) sim --seeds 2000 --within 3m --from $$((16#$$(git rev-parse --short=7 HEAD || echo 1)))
 	@$(MAKE) --no-print-directory bench-quick OBS=bin/observations
 	@$(MAKE) --no-print-directory fuzz FUZZTIME=3s
