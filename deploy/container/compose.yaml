@@ -6,6 +6,8 @@
 #   cp deploy/container/compose.yaml ~/bfsd-containers
 #   docker compose -f ~/bfsd-containers/compose.yaml up -d
 #   mount -t nfs -o port=12049 127.0.0.1:/ /mnt
+#
+# A Prometheus in the network bfsd_cluster scrapes replica-I:12052 and gateway:12080.
 name: bfsd
 
 x-replica: &replica
@@ -15,7 +17,7 @@ x-replica: &replica
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
   networks: [cluster]
-  # The file system is in memory and takes up to three times --max-bytes.
+  # A replica needs 1.2 GiB. With 2.7 GiB it keeps 1 GiB of files in memory (docs/limits.md).
   mem_limit: 4g
   ulimits:
     nofile: 65536
@@ -44,7 +46,7 @@ services:
   gateway:
     <<: *replica
     mem_limit: 1g
-    command: [gateway, --config=/etc/bfsd/cluster.toml, --key=/etc/bfsd/key, "--nfs=0.0.0.0:12049"]
+    command: [gateway, --config=/etc/bfsd/cluster.toml, --key=/etc/bfsd/key, "--nfs=0.0.0.0:12049", "--status=0.0.0.0:12080"]
     volumes: ["./cluster/cluster.toml:/etc/bfsd/cluster.toml:ro", "./cluster/gateway-100/key:/etc/bfsd/key:ro"]
     # On loopback only: NFS protects nothing on its way.
     ports: ["127.0.0.1:12049:12049"]

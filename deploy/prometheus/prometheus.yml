@@ -1,5 +1,6 @@
-# An example for a cluster of four; put your addresses in. The rules expect replicas under the job bfsd-replica and gateways
-# under bfsd-gateway. A gateway has a status address only with bfsd gateway --status HOST:PORT. The status addresses speak plain HTTP without a password: keep them on a network that you trust.
+# For a cluster of four with the shipped units; put your hosts in, and list every gateway. The rules
+# and the dashboard expect these two job names. The status addresses speak plain HTTP without a
+# password: keep them on a network that you trust.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s

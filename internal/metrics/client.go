@@ -1,5 +1,5 @@
-// Package metrics collects the metrics of bfsd's processes for Prometheus; those of the protocol are in package replica.
-// It does not know how they are served. deploy/METRICS.md lists all.
+// Package metrics collects the metrics of bfsd's processes for Prometheus; those of the protocol are in package observe.
+// It does not know how they are served. docs/metrics.md lists all.
 package metrics
 
 import (

@@ -17,7 +17,7 @@ import (
 )
 
 // metrics are a replica's counters. Values that the core, the links and the store count are read from them on collection.
-// deploy/METRICS.md documents all metrics; a test compares.
+// docs/metrics.md documents all metrics; a test compares.
 type metrics struct {
 	executed    prometheus.Counter
 	queried     prometheus.Counter
