@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"net/http"
 	"net/netip"
 	"slices"
 	"time"
@@ -28,7 +27,7 @@ import (
 type gatewayCmd struct {
 	Config string `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster and /etc/bfsd)."`
 	NFS    string `name:"nfs" default:"127.0.0.1:12049" placeholder:"HOST:PORT" nonempty:"" help:"Serve NFS and MOUNT here (${default})."`
-	Status string `aliases:"metrics" placeholder:"HOST:PORT" help:"Serve a status page of the cluster here, and Prometheus metrics at http://HOST:PORT/metrics."`
+	Status string `aliases:"metrics" placeholder:"HOST:PORT" help:"Serve a status page of the cluster here, Prometheus metrics at /metrics, and the probes /healthz and /readyz."`
 	Netns  string `placeholder:"NAME" nonempty:"" help:"Serve in this network namespace (ip netns), which lets the machine's own NFS client take locks: see docs/locks.md."`
 	keyFlags
 	frontendFlags
@@ -100,7 +99,8 @@ func (c gatewayCmd) Run(p *process) error {
 			return err
 		}
 		page := statuspage.Config{Cluster: cluster, Name: name, Log: p.log, Calls: load, Address: c.Status}
-		group.Go(func() error { return statuspage.Serve(ctx, pages, http.NewServeMux(), page, registry) })
+		probes := statuspage.Probes(func(ctx context.Context) error { return canServe(ctx, front, cluster) })
+		group.Go(func() error { return statuspage.Serve(ctx, pages, probes, page, registry) })
 		group.Go(func() error { load.Run(ctx); return nil })
 	}
 	also := c.standard(p.ctx, open, cluster, c.NFS)
@@ -108,6 +108,24 @@ func (c gatewayCmd) Run(p *process) error {
 	group.Go(func() error { return serveFrontend(ctx, server, l, also, ports) })
 	group.Go(func() error { return endIfCloned(ctx, front, cluster.F(), c.Key) })
 	return group.Wait()
+}
+
+// canServe says why a gateway's calls would wait. Links alone prove little, because linked replicas
+// may still fetch their state, so it also makes a read that no cache answers.
+func canServe(ctx context.Context, front *client.Client, cluster *config.Cluster) error {
+	links := 0
+	for _, r := range cluster.Replicas {
+		if front.Transport().Connected(replicaPrincipal(r.ID)) {
+			links++
+		}
+	}
+	if links < cluster.Quorum() {
+		return fmt.Errorf("the gateway has links to %d of %d replicas, and needs %d", links, cluster.N(), cluster.Quorum())
+	}
+	if _, err := execute[*fsstate.GetPolicyResult](ctx, front, &fsstate.GetPolicy{}); err != nil {
+		return fmt.Errorf("the replicas do not answer the gateway: %w", err)
+	}
+	return nil
 }
 
 // opener opens the NFS ports. systemd keeps them open while the gateway restarts, except in a network namespace, which may be a new one by

@@ -3,11 +3,11 @@ package main
 import (
 	"context"
 	"net"
-	"net/http"
 	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"bfsd/internal/doctor"
 	"bfsd/internal/statuspage"
 	"bfsd/replica"
 	"bfsd/replica/observe"
@@ -39,9 +39,15 @@ func (s *statusSource) Watch(ctx context.Context) (observe.Report, error) {
 	return observe.Report{Status: status}, err
 }
 
-// serveStatus serves a replica's status page, status as JSON and metrics until ctx ends.
+// serveStatus serves a replica's status page, status as JSON, probes and metrics until ctx ends.
 func serveStatus(ctx context.Context, l net.Listener, node *statusSource, page statuspage.Config, metrics *prometheus.Registry) error {
-	mux := http.NewServeMux()
+	mux := statuspage.Probes(func(ctx context.Context) error {
+		status, err := node.Status(ctx)
+		if err != nil {
+			return err
+		}
+		return doctor.Ready(status, page.Cluster.F())
+	})
 	mux.Handle("GET /status", statuspage.JSON(page.Log, func(ctx context.Context) (any, error) { return node.Status(ctx) }))
 	mux.Handle("GET /api/replica", statuspage.JSON(page.Log, func(ctx context.Context) (any, error) { return node.Watch(ctx) }))
 	return statuspage.Serve(ctx, l, mux, page, metrics)

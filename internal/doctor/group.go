@@ -139,7 +139,7 @@ func (x *examination) versions(visits []visit) {
 	}
 	slices.Sort(lines)
 	if len(by) > 1 {
-		x.find(Warning, "builds", "Finish the upgrade, one replica at a time: see deploy/README.md.", "different ones run:\n%s", strings.Join(lines, "\n"))
+		x.find(Warning, "builds", "Finish the upgrade, one replica at a time: see docs/upgrading.md.", "different ones run:\n%s", strings.Join(lines, "\n"))
 		return
 	}
 	x.ok("builds", "all that answer run the same (%s)", lines[0])

@@ -1,7 +1,6 @@
 package doctor
 
 import (
-	"cmp"
 	"fmt"
 	"net"
 	"slices"
@@ -176,75 +175,3 @@ const (
 	OpenDoor    = "anybody who reaches its NFS address can read and change files, as any user"
 	closeAdvice = "To let only gateways in: bfsd export-policy close --config %s, with the operator's key."
 )
-
-// Committed is the highest batch that f+1 replicas have committed, so at least one correct one has; ok if 2f+1 answer.
-func (s Report) Committed(f int) (seq uint64, ok bool) {
-	var committed []uint64
-	for _, r := range s.Replicas {
-		if r.Up {
-			committed = append(committed, r.Committed)
-		}
-	}
-	if len(committed) < 2*f+1 {
-		return 0, false
-	}
-	slices.SortFunc(committed, func(a, b uint64) int { return cmp.Compare(b, a) })
-	return committed[f], true
-}
-
-// Unready says what the wanted replicas and the group lack before it is safe to restart another replica: all of these
-// have committed batch goal, vote and reply, and a quorum is in one view.
-func (s Report) Unready(wanted []uint32, goal uint64, f int) []string {
-	missing := notReady(s.Replicas, wanted, goal, 2*f)
-	if !inOneView(s.Replicas, 2*f+1) {
-		missing = append(missing, "2f+1 replicas are not in one view yet: they are agreeing on a primary")
-	}
-	return missing
-}
-
-// inOneView reports whether a quorum is in the same active view. Restarting another replica before that would restart
-// the view change, with longer timeouts each time.
-func inOneView(all []Replica, quorum int) bool {
-	in := map[uint64]int{}
-	for _, r := range all {
-		if r.Up && r.Active {
-			in[r.View]++
-		}
-	}
-	for _, count := range in {
-		if count >= quorum {
-			return true
-		}
-	}
-	return false
-}
-
-// notReady describes what each wanted replica still lacks.
-func notReady(all []Replica, wanted []uint32, goal uint64, links int) (missing []string) {
-	for _, id := range wanted {
-		r := all[id]
-		var lacks string
-		switch {
-		case r.Rejoin.How != observe.RejoinNone:
-			lacks = r.Rejoin.String()
-		case !r.Up:
-			lacks = "does not answer: " + r.Error
-		case r.Peers < links:
-			lacks = fmt.Sprintf("has links to %d others, of %d that it needs", r.Peers, links)
-		case r.Fetching:
-			lacks = "fetches the state"
-		case r.InDoubt:
-			lacks = "does not vote yet, because it may have forgotten what it said"
-		case r.Muted:
-			lacks = "holds back its replies for a moment, because it may have made promises before its start"
-		case !r.Active:
-			lacks = fmt.Sprintf("waits for view %d to begin", r.View)
-		case r.Committed < goal:
-			lacks = fmt.Sprintf("has committed batch %d, the group had committed %d", r.Committed, goal)
-		default:
-			continue
-		}
-		missing = append(missing, fmt.Sprintf("replica %d %s", id, lacks))
-	}
-	return missing
-}
