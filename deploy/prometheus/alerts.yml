@@ -1,5 +1,6 @@
-# Example rules for bfsd; docs/metrics.md explains the metrics. They expect the jobs of prometheus.yml beside this file: bfsd-replica,
-# bfsd-gateway. One cluster to a Prometheus, or add your cluster's label to every "by" and "on".
+# Alerts for bfsd. docs/monitoring.md has a runbook for each, and docs/metrics.md the metrics.
+# They expect the jobs of prometheus.yml beside this file: bfsd-replica and bfsd-gateway.
+# One cluster to a Prometheus, or add your cluster's label to every "by" and "on".
 #
 # severity: page   the files cannot be reached, or one more fault would make it so
 #           ticket one of the f faults that are tolerated has happened: repair it before the next one does
@@ -95,7 +96,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} may have forgotten what it said, and does not vote"
-          description: "It votes again by itself once 2f+1 others have passed two checkpoints. More than f in this state wait for each other: export from a sound one (docs/durability.md, When a disk is damaged)."
+          description: "It votes again by itself once 2f+1 others have passed two checkpoints. More than f in this state wait for each other: save the files of a sound one with bfsd export --stopped (docs/durability.md, When a disk is damaged)."
 
       - alert: BfsdLinkDown
         expr: bfsd_link_up == 0 and on (instance) up == 1
@@ -137,12 +138,13 @@ groups:
           description: "Nothing leaves a replica before its log is on disk. More than f slow disks make everything slow."
 
       - alert: BfsdDiskFull
-        expr: bfsd_store_free_bytes > 0 and bfsd_store_free_bytes < bfsd_store_bytes
+        # The store's size says little: on a disk of the advised size a full store takes most of it.
+        expr: (bfsd_files_bytes / (bfsd_store_room_bytes > 0) > 0.9 and bfsd_store_room_bytes < bfsd_files_limit_bytes) or (bfsd_store_free_bytes > 0 and bfsd_store_free_bytes < 256 * 2^20)
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "the disk of {{ $labels.instance }} has less left than the store takes"
-          description: "A replica whose disk is full stops. Make room."
+          summary: "the disk of {{ $labels.instance }} is nearly full"
+          description: "A replica whose disk is full stops. Free space on it, or enlarge it."
 
       - alert: BfsdFilesFull
         expr: max(bfsd_files_bytes / bfsd_files_limit_bytes) > 0.9 or max(bfsd_files_bytes / (bfsd_files_disk_room_bytes > 0)) > 0.9 or max(bfsd_files / bfsd_files_limit) > 0.9

@@ -99,7 +99,6 @@ tests:
       - {series: 'bfsd_state_corruptions_total{instance="d"}', values: '0x8 1x72'}
       - {series: 'bfsd_view_changes_total{instance="a",reason="timeout"}', values: '0+1x80'}
       - {series: 'bfsd_store_free_bytes{instance="a"}', values: '100x80'}
-      - {series: 'bfsd_store_bytes{instance="a"}', values: '200x80'}
       - {series: 'bfsd_store_faults_total{instance="b",fault="database_damaged"}', values: '1x80'}
       - {series: 'bfsd_store_sync_seconds_bucket{instance="a",le="0.4"}', values: '0+10x80'}
       - {series: 'bfsd_store_sync_seconds_bucket{instance="a",le="0.8"}', values: '0+20x80'}
@@ -245,3 +244,32 @@ tests:
       - expr: 'count by (alertname) (ALERTS)'
         eval_time: 30m
         exp_samples: []
+
+  - name: a disk of the advised size is never full, but a smaller one is
+    interval: 1m
+    input_series:
+      - {series: 'bfsd_files_bytes{instance="advised"}', values: '99e9x10'}
+      - {series: 'bfsd_files_limit_bytes{instance="advised"}', values: '100e9x10'}
+      - {series: 'bfsd_store_room_bytes{instance="advised"}', values: '100e9x10'}
+      - {series: 'bfsd_store_bytes{instance="advised"}', values: '105e9x10'}
+      - {series: 'bfsd_store_free_bytes{instance="advised"}', values: '11e9x10'}
+      - {series: 'bfsd_files_bytes{instance="small-half-used"}', values: '30e9x10'}
+      - {series: 'bfsd_files_limit_bytes{instance="small-half-used"}', values: '100e9x10'}
+      - {series: 'bfsd_store_room_bytes{instance="small-half-used"}', values: '50e9x10'}
+      - {series: 'bfsd_store_bytes{instance="small-half-used"}', values: '33e9x10'}
+      - {series: 'bfsd_store_free_bytes{instance="small-half-used"}', values: '26e9x10'}
+      - {series: 'bfsd_files_bytes{instance="small"}', values: '46e9x10'}
+      - {series: 'bfsd_files_limit_bytes{instance="small"}', values: '100e9x10'}
+      - {series: 'bfsd_store_room_bytes{instance="small"}', values: '50e9x10'}
+      - {series: 'bfsd_store_bytes{instance="small"}', values: '50e9x10'}
+      - {series: 'bfsd_store_free_bytes{instance="small"}', values: '9e9x10'}
+      - {series: 'bfsd_files_bytes{instance="unknown"}', values: '46e9x10'}
+      - {series: 'bfsd_files_limit_bytes{instance="unknown"}', values: '100e9x10'}
+      - {series: 'bfsd_store_room_bytes{instance="unknown"}', values: '0+0x10'}
+      - {series: 'bfsd_store_bytes{instance="unknown"}', values: '50e9x10'}
+      - {series: 'bfsd_store_free_bytes{instance="unknown"}', values: '0+0x10'}
+    promql_expr_test:
+      - expr: 'count by (instance) (ALERTS{alertname="BfsdDiskFull",alertstate="firing"})'
+        eval_time: 7m
+        exp_samples:
+          - {labels: '{instance="small"}', value: 1}
