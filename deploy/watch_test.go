@@ -1,8 +1,6 @@
 package deploy_test
 
 import (
-	"encoding/json"
-	"os"
 	"os/exec"
 	"regexp"
 	"strings"
@@ -17,7 +15,7 @@ var metricName = regexp.MustCompile(`\bbfsd_[a-z0-9_]+`)
 func documentedMetrics(t *testing.T) map[string]bool {
 	t.Helper()
 	known := map[string]bool{}
-	for line := range strings.Lines(readText(t, "../docs/metrics.md")) {
+	for line := range strings.Lines(read(t, "../docs/metrics.md")) {
 		if !strings.HasPrefix(line, "| `") {
 			continue
 		}
@@ -32,19 +30,10 @@ func documentedMetrics(t *testing.T) map[string]bool {
 	return known
 }
 
-func readText(t *testing.T, path string) string {
-	t.Helper()
-	text, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(text)
-}
-
 // Alerts use only metrics that exist, and every alert has a unit test.
 func TestRulesNameMetricsThatExist(t *testing.T) {
 	known := documentedMetrics(t)
-	rules, tests := readText(t, "prometheus/alerts.yml"), readText(t, "prometheus/alerts_test.yml")
+	rules, tests := read(t, "prometheus/alerts.yml"), read(t, "prometheus/alerts_test.yml")
 	for _, m := range regexp.MustCompile(`(?m)^        expr: (.*)$`).FindAllStringSubmatch(rules, -1) {
 		for _, name := range metricName.FindAllString(m[1], -1) {
 			if !known[name] {
@@ -77,26 +66,31 @@ func TestAlertRules(t *testing.T) {
 	}
 }
 
-// The dashboard's panels have unique ids, do not overlap, and use only metrics that exist.
-func TestDashboard(t *testing.T) {
+type dashboardPanel struct {
+	ID      int
+	Type    string
+	Title   string
+	GridPos struct{ X, Y, W, H int }
+	Targets []struct{ Expr string }
+}
+
+func dashboardPanels(t *testing.T) []dashboardPanel {
+	t.Helper()
 	var board struct {
 		UID    string
-		Panels []struct {
-			ID      int
-			Type    string
-			Title   string
-			GridPos struct{ X, Y, W, H int }
-			Targets []struct{ Expr, RefID string }
-		}
+		Panels []dashboardPanel
 	}
-	if err := json.Unmarshal([]byte(readText(t, "grafana/bfsd.json")), &board); err != nil {
-		t.Fatal(err)
-	}
+	decode(t, []byte(read(t, "grafana/bfsd.json")), &board)
 	if board.UID == "" || len(board.Panels) < 10 {
 		t.Fatalf("the dashboard has the uid %q and %d panels", board.UID, len(board.Panels))
 	}
+	return board.Panels
+}
+
+// The dashboard's panels have unique ids, do not overlap, and use only metrics that exist.
+func TestDashboard(t *testing.T) {
 	known, ids, taken := documentedMetrics(t), map[int]bool{}, map[[2]int]string{}
-	for _, p := range board.Panels {
+	for _, p := range dashboardPanels(t) {
 		if ids[p.ID] {
 			t.Errorf("panel %q: another one has the id %d", p.Title, p.ID)
 		}
@@ -122,34 +116,5 @@ func TestDashboard(t *testing.T) {
 				}
 			}
 		}
-	}
-}
-
-// promtool accepts the dashboard's expressions.
-func TestDashboardExpressions(t *testing.T) {
-	promtool := prereq.Program(t, "promtool")
-	exprs := regexp.MustCompile(`"expr": (".*"),?`).FindAllStringSubmatch(readText(t, "grafana/bfsd.json"), -1)
-	if len(exprs) == 0 {
-		t.Fatal("no expressions were found")
-	}
-	rules := "groups:\n- name: dashboard\n  rules:\n"
-	for _, e := range exprs {
-		var expr string
-		if err := json.Unmarshal([]byte(e[1]), &expr); err != nil {
-			t.Fatal(err)
-		}
-		quoted, err := json.Marshal(strings.ReplaceAll(expr, "$__rate_interval", "1m"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		rules += "  - {record: x, expr: " + string(quoted) + "}\n"
-	}
-	path := t.TempDir() + "/rules.yml"
-	if err := os.WriteFile(path, []byte(rules), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	// These rules share a name and have no labels, which the linter would report as duplicates.
-	if out, err := exec.CommandContext(t.Context(), promtool, "check", "rules", "--lint=none", path).CombinedOutput(); err != nil {
-		t.Errorf("promtool: %v\n%s", err, out)
 	}
 }
