@@ -180,7 +180,7 @@ func (c *Cluster) ParseExportPolicy(data []byte) (*ExportPolicy, error) {
 		return nil, fmt.Errorf("it is larger than %d bytes", maxFile)
 	}
 	p := &ExportPolicy{}
-	if err := decode(data, p); err != nil {
+	if err := decode(data, p, func() bool { return true }); err != nil {
 		return nil, err
 	}
 	return p, c.CheckExports(p.Exports)

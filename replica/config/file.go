@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"regexp"
 	"strings"
 	"syscall"
 
@@ -16,6 +17,10 @@ import (
 
 // maxFile bounds the size of cluster.toml; 13 replicas and 1024 gateways need less than a quarter of it.
 const maxFile = 1 << 20
+
+// strictFrom is the first feature level of a new cluster whose file must not be ambiguous. Older
+// clusters may have run with such a file, so they must still start, and their backups be imported.
+const strictFrom = 4
 
 // Load reads and validates a cluster file.
 func Load(path string) (*Cluster, error) {
@@ -49,7 +54,7 @@ func Parse(data []byte) (*Cluster, error) {
 	}
 	c := &Cluster{Durability: Disk, Limits: DefaultLimits(), Tunables: DefaultTunables(), Optimisations: AllOptimisations()}
 	c.Optimisations.EarlyPropose = false // the builds that wrote files without it did not have it, and all members must agree
-	if err := decode(data, c); err != nil {
+	if err := decode(data, c, func() bool { return c.Rules >= strictFrom }); err != nil {
 		return nil, err
 	}
 	if err := c.Validate(); err != nil {
@@ -58,16 +63,38 @@ func Parse(data []byte) (*Cluster, error) {
 	return c, nil
 }
 
-// decode parses TOML as saved by editors on any system.
-func decode(data []byte, into any) error {
+// decode parses TOML as saved by editors on any system. strict says, once into is filled, whether
+// an ambiguous line is an error.
+func decode(data []byte, into any, strict func() bool) error {
 	data = bytes.TrimPrefix(data, []byte("\ufeff")) // byte-order mark, written by Notepad
 	if bytes.HasPrefix(data, []byte{0xff, 0xfe}) || bytes.HasPrefix(data, []byte{0xfe, 0xff}) {
 		return errors.New("it is text in UTF-16: save it as UTF-8")
 	}
-	if err := toml.NewDecoder(bytes.NewReader(data)).DisallowUnknownFields().Decode(into); err != nil {
+	typed := readTyped(data)
+	if err := typed.wrong.err(); err != nil {
+		return err
+	}
+	if err := toml.NewDecoder(bytes.NewReader(typed.plain)).DisallowUnknownFields().Decode(into); err != nil {
+		if typed.parser.Error() != nil {
+			return fmt.Errorf(`%w; text and values with a unit need straight quotes, as in "8GiB"; numbers, true and false need none`, explain(err))
+		}
 		return explain(err)
 	}
+	if strict() {
+		return typed.ambiguous.err()
+	}
 	return nil
+}
+
+// wrongType matches the decoder's error about a value of another type, and the field's Go type.
+var wrongType = regexp.MustCompile(`cannot decode TOML .* of type u?([^\d ]+)\d*$`)
+
+// forms say how to write the values of Go types.
+var forms = map[string]string{
+	"bool":     "true or false, without quotes",
+	"int":      "a whole number, without quotes",
+	"string":   "text in quotes",
+	"[]string": `a list, as in ["a", "b"]`,
 }
 
 // explain turns a decoder error into one that names the line and the field.
@@ -86,6 +113,9 @@ func explain(err error) error {
 	if errors.As(err, &wrong) {
 		line, column := wrong.Position()
 		if key := strings.Join(wrong.Key(), "."); key != "" {
+			if m := wrongType.FindStringSubmatch(err.Error()); m != nil && forms[m[1]] != "" {
+				return fmt.Errorf("line %d: %s: it must be %s", line, key, forms[m[1]])
+			}
 			return fmt.Errorf("line %d: %s: %w", line, key, err)
 		}
 		return fmt.Errorf("line %d, column %d: %w", line, column, err)

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"bfsd/internal/parse"
 	"bfsd/replica/auth"
 	"bfsd/replica/wire"
 )
@@ -192,10 +193,7 @@ func checkAddress(addr string, dialed bool) error {
 	return nil
 }
 
-var (
-	hostForm = regexp.MustCompile(`^[0-9A-Za-z_.:%-]{1,253}$`)
-	nameForm = regexp.MustCompile(`^[0-9A-Za-z_.-]{1,64}$`)
-)
+var hostForm = regexp.MustCompile(`^[0-9A-Za-z_.:%-]{1,253}$`)
 
 func (c *Cluster) validateClients(v *validation) {
 	if len(c.Clients) > clientsMax {
@@ -203,15 +201,17 @@ func (c *Cluster) validateClients(v *validation) {
 	}
 	names, ids := map[string]bool{}, map[wire.ClientID]bool{}
 	for i, g := range c.Clients {
-		switch {
+		switch name, err := parse.Name(g.Name); {
 		case g.ID < FirstGateway:
 			v.failf("[[client]] entry %d has id %d: ids below %d belong to the replicas' own front ends", i+1, g.ID, FirstGateway)
 		case g.KeyNumber > wire.KeyNumberMax:
 			v.failf("client %d: key_number is %d: it must be at most %d", g.ID, g.KeyNumber, wire.KeyNumberMax)
 		case ids[g.ID]:
 			v.failf("[[client]] entry %d: there are two clients %d", i+1, g.ID)
-		case !nameForm.MatchString(g.Name):
-			v.failf("client %d: name is %q: it must be 1 to 64 letters, digits and . _ -", g.ID, clip(g.Name))
+		case err != nil:
+			v.failf("client %d: name: %w", g.ID, err)
+		case name != g.Name:
+			v.failf("client %d: name is %q: remove the spaces", g.ID, clip(g.Name))
 		case strings.HasPrefix(g.Name, replicaName):
 			v.failf("client %d: name is %q: such names are reserved for the replicas' own front ends", g.ID, clip(g.Name))
 		case names[g.Name]:

@@ -1,0 +1,66 @@
+package config
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// parseWith parses the file of a new cluster, in which lines replace those of the same fields.
+func parseWith(t *testing.T, lines ...string) (*Cluster, error) {
+	t.Helper()
+	c, _ := generate(t, 4, "desk")
+	c.Rules, c.Exports = strictFrom, []Export{{Path: "/", Squash: SquashRoot}}
+	data, err := c.Encode()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, line := range lines {
+		data = regexp.MustCompile(`(?m)^`+strings.Fields(line)[0]+` = .*`).ReplaceAllLiteral(data, []byte(line))
+	}
+	return Parse(data)
+}
+
+func TestSizesAndTimesMayHaveUnits(t *testing.T) {
+	c, err := parseWith(t, `max_bytes = "1.5 GiB" # more`, `view_change_timeout_ms = '2s'`, `period_s = "1d"`)
+	if err != nil || c.Limits.MaxBytes != 3<<29 || c.Tunables.ViewChangeTimeoutMS != 2000 || c.Recovery.PeriodS != 86400 {
+		t.Errorf("%+v: %v", c, err)
+	}
+}
+
+func TestMistypedValuesGetAdvice(t *testing.T) {
+	for line, want := range map[string]string{
+		`max_bytes = "1,5GiB"`: "with a point",
+		`max_bytes = 8GiB`:     "need straight quotes",
+		`period_s = "500ms"`:   "multiple of 1s",
+		`max_inodes = 1.5`:     "a whole number",
+		`macs = "no"`:          "true or false",
+		`squash = ""`:          "squash is empty",
+	} {
+		if _, err := parseWith(t, line); err == nil || !strings.Contains(err.Error(), want) || !strings.HasPrefix(err.Error(), "line ") {
+			t.Errorf("%s: %v, want its line and %q", line, err, want)
+		}
+	}
+}
+
+func TestAnOlderClusterStillStartsWithAnEmptySquash(t *testing.T) {
+	if _, err := parseWith(t, `rules = 3`, `squash = ""`); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestAnAmbiguousPolicyIsRefused(t *testing.T) {
+	c, _ := generate(t, 4, "desk")
+	const root = "[[export]]\npath = '/'\n"
+	for policy, want := range map[string]string{
+		root + "squash = ''":                         "line 3: squash is empty",
+		"export = [{path = '/', Squash = ''}]":       "line 1: squash is empty",
+		root + "read_only = true\nREAD_ONLY = false": `line 4: "READ_ONLY" would replace`,
+		root + "[[Export]]\npath = '/a'":             `line 3: "Export" would replace`,
+		root + "machines = '10.0.0.1'":               "a list",
+	} {
+		if _, err := c.ParseExportPolicy([]byte(policy)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: %v, want %q", policy, err, want)
+		}
+	}
+}
