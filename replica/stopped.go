@@ -23,6 +23,12 @@ type Stored struct {
 // prepared here since. Other replicas' signatures cannot prove those: the frames of the certificate are returned only if
 // they changed nothing.
 func ReadCheckpoint(cluster *config.Cluster, s *store.Store, service Service) (at Stored, frames [][]byte, err error) {
+	return ReadStopped(cluster, s, service, func(wire.CheckpointRef, [][]byte) {})
+}
+
+// ReadStopped is ReadCheckpoint that calls signed while the service has the state of the checkpoint,
+// before later batches execute. It does not if the store has no checkpoint.
+func ReadStopped(cluster *config.Cluster, s *store.Store, service Service, signed func(at wire.CheckpointRef, certificate [][]byte)) (at Stored, frames [][]byte, err error) {
 	log, err := s.Records()
 	if err != nil {
 		return at, nil, err
@@ -41,6 +47,9 @@ func ReadCheckpoint(cluster *config.Cluster, s *store.Store, service Service) (a
 	}
 	if err != nil {
 		return at, nil, err
+	}
+	if ok {
+		signed(at.CheckpointRef, frames)
 	}
 	last, missing, err := replay(cluster, service, at.CheckpointRef, log)
 	if err != nil {

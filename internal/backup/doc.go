@@ -17,8 +17,10 @@
 //	                            Further names of a file are hard links to its first. Sockets, for which tar has no
 //	                            type, are only in state.
 //	bfsd-backup/deep/N/         a directory (inode N) whose path would be too long for programs, with its contents
+//	bfsd-backup/undo            only if the manifest has a Checkpoint: the pairs in which that differs, as in state, with
+//	                            the length 65535 for a key that it lacks; then their SHA-256
 //
-// Archives of the same state differ only in the manifest. The entry state contains everything in
+// Archives of the same state differ only in the manifest and undo. The entry state has all of
 // the headers of files/, and more. A reader derives each header from it and compares, so it trusts
 // nothing in a header: no name, link target or owner. From the archive it takes only the size of
 // the data between two headers, and a sparse file's map.

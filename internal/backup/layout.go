@@ -11,6 +11,7 @@ const (
 	clusterPath  = "bfsd-backup/cluster.toml"
 	statePath    = "bfsd-backup/state"
 	filesPath    = "bfsd-backup/files"
+	undoPath     = "bfsd-backup/undo"
 	deepPath     = "bfsd-backup/deep/%d"
 
 	// pathMax is the longest path of a directory here. With a name (255 bytes) it stays below Linux's PATH_MAX of 4096, so

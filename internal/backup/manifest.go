@@ -17,6 +17,7 @@ type Manifest struct {
 	Root        [32]byte // of its state
 	Certificate [][]byte // proof of Root: opaque here
 	Taken       time.Time
+	Checkpoint  *Checkpoint // nil, unless unsigned changes follow a signed state
 }
 
 const (
@@ -29,24 +30,55 @@ const (
 
 // manifestFile is the manifest's format.
 type manifestFile struct {
-	Format      string    `toml:"format"`
-	Version     int       `toml:"version" comment:"Format of this archive."`
-	Taken       time.Time `toml:"taken" comment:"When bfsd export ran, by its machine's clock."`
-	Sequence    uint64    `toml:"sequence" comment:"The checkpoint: everything ordered up to this number is in it, and nothing after."`
-	Root        string    `toml:"root" comment:"The digest of the whole state, in hex."`
-	Certificate []string  `toml:"certificate,multiline" comment:"CHECKPOINT messages in base64, each signed by a replica of the cluster in cluster.toml: they prove the root."`
+	Format  string    `toml:"format"`
+	Version int       `toml:"version" comment:"Format of this archive."`
+	Taken   time.Time `toml:"taken" comment:"When bfsd export ran, by its machine's clock."`
+	stateFile
+	Checkpoint *stateFile `toml:"checkpoint,omitempty" comment:"Nobody signed the state above. The entry undo leads back to this one, which bfsd import --trust restores."`
+}
+
+// stateFile identifies one state.
+type stateFile struct {
+	Sequence    uint64   `toml:"sequence" comment:"The checkpoint: everything ordered up to this number is in it, and nothing after."`
+	Root        string   `toml:"root" comment:"The digest of the whole state, in hex."`
+	Certificate []string `toml:"certificate,multiline" comment:"CHECKPOINT messages in base64, each signed by a replica of the cluster in cluster.toml: they prove the root."`
 }
 
 const manifestHead = "# A bfsd backup: files/ is the tree, for any tar; bfsd import makes a new cluster of it, and checks it first.\n" +
 	"# Unpack by hand:  tar -xpf ARCHIVE -C DIR --strip-components=2 bfsd-backup/files\n\n"
 
+func encodeState(sequence uint64, root [32]byte, certificate [][]byte) stateFile {
+	f := stateFile{Sequence: sequence, Root: hex.EncodeToString(root[:]), Certificate: []string{}}
+	for _, part := range certificate {
+		f.Certificate = append(f.Certificate, base64.StdEncoding.EncodeToString(part))
+	}
+	return f
+}
+
+func (f *stateFile) decode() (*Checkpoint, error) {
+	c := &Checkpoint{Sequence: f.Sequence}
+	root, err := hex.DecodeString(f.Root)
+	if err != nil || len(root) != len(c.Root) {
+		return nil, fmt.Errorf("reading the manifest: the root is not %d hex digits", 2*len(c.Root))
+	}
+	copy(c.Root[:], root)
+	for i, part := range f.Certificate {
+		b, err := base64.StdEncoding.Strict().DecodeString(part)
+		if err != nil {
+			return nil, fmt.Errorf("reading the manifest: signature %d is not base64", i)
+		}
+		c.Certificate = append(c.Certificate, b)
+	}
+	return c, nil
+}
+
 func (m *Manifest) encode() ([]byte, error) {
 	f := manifestFile{
-		Format: format, Version: version, Taken: m.Taken.UTC().Truncate(time.Second), Sequence: m.Sequence,
-		Root: hex.EncodeToString(m.Root[:]), Certificate: []string{},
+		Format: format, Version: version, Taken: m.Taken.UTC().Truncate(time.Second),
+		stateFile: encodeState(m.Sequence, m.Root, m.Certificate),
 	}
-	for _, part := range m.Certificate {
-		f.Certificate = append(f.Certificate, base64.StdEncoding.EncodeToString(part))
+	if c := m.Checkpoint; c != nil {
+		f.Checkpoint = new(encodeState(c.Sequence, c.Root, c.Certificate))
 	}
 	b, err := toml.Marshal(f)
 	if err != nil {
@@ -70,18 +102,15 @@ func decodeManifest(b []byte) (*Manifest, error) {
 	if f.Version != version {
 		return nil, fmt.Errorf("reading the manifest: version %d of the format; this bfsd reads version %d", f.Version, version)
 	}
-	m := &Manifest{Sequence: f.Sequence, Taken: f.Taken}
-	root, err := hex.DecodeString(f.Root)
-	if err != nil || len(root) != len(m.Root) {
-		return nil, fmt.Errorf("reading the manifest: the root is not %d hex digits", 2*len(m.Root))
+	c, err := f.decode()
+	if err != nil {
+		return nil, err
 	}
-	copy(m.Root[:], root)
-	for i, part := range f.Certificate {
-		b, err := base64.StdEncoding.Strict().DecodeString(part)
-		if err != nil {
-			return nil, fmt.Errorf("reading the manifest: signature %d is not base64", i)
+	m := &Manifest{Sequence: c.Sequence, Root: c.Root, Certificate: c.Certificate, Taken: f.Taken}
+	if f.Checkpoint != nil {
+		if m.Checkpoint, err = f.Checkpoint.decode(); err != nil {
+			return nil, err
 		}
-		m.Certificate = append(m.Certificate, b)
 	}
 	if again, err := m.encode(); err != nil || !bytes.Equal(again, b) {
 		return nil, errors.New("reading the manifest: it is not written as bfsd export writes it")

@@ -21,6 +21,7 @@ type Backup struct {
 	Manifest    Manifest
 	ClusterFile []byte
 	State       *fsstate.FS
+	Undone      bool // Options.Signed has left out changes, and Manifest describes the checkpoint
 }
 
 // ErrDamaged is wrapped by errors of Read that concern the archive, not its source.
@@ -37,6 +38,8 @@ type Options struct {
 	Memory uint64       // bytes
 	// Check says that nobody reads the files' contents after Read. Then they do not go into a temporary file.
 	Check bool
+	// Signed asks for the state of the manifest's Checkpoint, if it has one, instead of the newest.
+	Signed bool
 }
 
 // Read reads an archive to its end and checks all of it. It may be compressed.
@@ -101,18 +104,27 @@ func (a *reader) all() (*Backup, error) {
 		}
 		return nil, err
 	}
-	if err := a.end(); err != nil {
+	if err := a.check(manifest.Root); err != nil {
 		return nil, err
 	}
-	return b, a.check(manifest)
+	if c := manifest.Checkpoint; c != nil {
+		if err := a.undo(c, taken); err != nil {
+			return nil, err
+		}
+		if a.o.Signed {
+			b.Manifest = Manifest{Sequence: c.Sequence, Root: c.Root, Certificate: c.Certificate, Taken: manifest.Taken}
+			b.Undone = true
+		}
+	}
+	return b, a.end()
 }
 
 // check compares the state with the root in the manifest, and checks its invariants.
-func (a *reader) check(m *Manifest) error {
+func (a *reader) check(want [32]byte) error {
 	whole := a.fs.Snapshot()
 	defer whole.Release()
-	if root := whole.Root(); root != m.Root {
-		return damaged("the root of its files is %x, but %x in its manifest: something in it was changed", root, m.Root)
+	if root := whole.Root(); root != want {
+		return damaged("the root of its files is %x, but %x in its manifest: something in it was changed", root, want)
 	}
 	if problems := fsstate.Check(whole); len(problems) > 0 {
 		return damaged("its file system has %d problems; the first: %v", len(problems), problems[0])

@@ -63,6 +63,11 @@ func (a *writer) all(m Manifest, manifest, clusterFile []byte) error {
 	if err := eachEntry(a.state.Walk, a.object); err != nil {
 		return err
 	}
+	if m.Checkpoint != nil {
+		if err := a.undo(m.Checkpoint, taken); err != nil {
+			return err
+		}
+	}
 	end := 2 * blockSize
 	end += (recordSize - int((a.written+uint64(end))%recordSize)) % recordSize
 	if err := a.write(make([]byte, end)); err != nil {
