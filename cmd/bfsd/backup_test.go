@@ -360,9 +360,16 @@ func TestABackupIsTakenOfWhatIsLeft(t *testing.T) {
 	}
 	up.Stop()
 	// Only the disk has the last changes, which nobody has signed.
-	if code, _, errs := cliRun(t, "import", "--check", out+"/stopped", "--trust", dir+"/cluster.toml"); code != exit.Failure || !strings.Contains(errs, "nobody signed it") {
+	if code, _, errs := cliRun(t, "import", "--check", out+"/stopped", "--trust", dir+"/cluster.toml"); code != exit.OK || !strings.Contains(errs, "leaves out the changes after checkpoint") {
 		t.Errorf("import of a state that nobody signed exits with %d: %s", code, errs)
 	}
+	// As in release 0.2, --trust restores the checkpoint, which lacks the last file.
+	up, addr = harness.StartUp(s, harness.ImportCluster(t, out+"/stopped", "--trust", dir+"/cluster.toml"))
+	root, c = harness.MountLibrary(t, addr)
+	if files := tree(t, c, root, "", nil); files["/20"].Data != "x" || files["/59"].Data != "" {
+		t.Errorf("with --trust, an early file has %q and the unsigned one %q", files["/20"].Data, files["/59"].Data)
+	}
+	up.Stop()
 	for archive, more := range map[string][]string{"newest": {"--trust", dir + "/cluster.toml"}, "stopped": nil} {
 		fresh := harness.ImportCluster(t, filepath.Join(out, archive), more...)
 		up, addr := harness.StartUp(s, fresh)

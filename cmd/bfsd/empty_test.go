@@ -23,12 +23,12 @@ func TestEmptyValuesAreRefused(t *testing.T) {
 		}
 		for _, form := range forms {
 			var stderr strings.Builder
-			if c, code := parse(form, io.Discard, &stderr); c != nil || code != exit.Usage || !strings.Contains(stderr.String(), says) {
+			if c, code := parseCommand(form, io.Discard, &stderr); c != nil || code != exit.Usage || !strings.Contains(stderr.String(), says) {
 				t.Errorf("bfsd %q exits with %d and says: %s", form, code, &stderr)
 			}
 		}
 		var stderr strings.Builder
-		if c, _ := parse(strings.Fields(line+" value"), io.Discard, &stderr); c == nil {
+		if c, _ := parseCommand(strings.Fields(line+" value"), io.Discard, &stderr); c == nil {
 			t.Errorf("bfsd %s value is refused: %s", line, &stderr)
 		}
 	}
@@ -37,7 +37,7 @@ func TestEmptyValuesAreRefused(t *testing.T) {
 // An empty list is the only way to ask for no such keys.
 func TestAnEmptyListOfBackupsIsAccepted(t *testing.T) {
 	var stderr strings.Builder
-	if c, _ := parse([]string{"init", "--dir", "cluster", "--hosts", "a,b,c,d", "--backups", ""}, io.Discard, &stderr); c == nil {
+	if c, _ := parseCommand([]string{"init", "--dir", "cluster", "--hosts", "a,b,c,d", "--backups", ""}, io.Discard, &stderr); c == nil {
 		t.Error(&stderr)
 	}
 }

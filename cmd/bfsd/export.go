@@ -71,7 +71,10 @@ func (c exportCmd) Run(p *process) (err error) {
 	state := fsstate.New(clusterFileSystem(cluster))
 	pages := spill.Beside(c.place())
 	defer pages.Close()
-	at, proof, done, err := c.fill(p, cluster, state, pages)
+	var signed *backup.Checkpoint
+	at, proof, done, err := c.fill(p, cluster, state, pages, func(at wire.CheckpointRef, proof [][]byte) {
+		signed = &backup.Checkpoint{Sequence: uint64(at.Seq), Root: at.Root, Certificate: proof, State: state.Snapshot()}
+	})
 	defer done()
 	if err != nil {
 		return err
@@ -88,6 +91,8 @@ func (c exportCmd) Run(p *process) (err error) {
 		}
 		_ = whole.Close() // the archive needs its space
 		manifest.Root, manifest.Certificate = s.Root(), nil
+	} else if len(proof) == 0 {
+		manifest.Checkpoint = signed
 	}
 	problems := fsstate.Check(s) // writing uses the pages up
 	size, err := c.write(p, func(w io.Writer, progress func(done, total uint64)) (err error) {
@@ -135,8 +140,12 @@ func (c exportCmd) past(p *process, whole *fsstate.Snapshot, pages *spill.Pages)
 // result says which state the backup has, what proves it, and what may be missing.
 func (c exportCmd) result(cluster *config.Cluster, at replica.Stored, proof [][]byte) (string, error) {
 	if len(proof) == 0 {
-		return fmt.Sprintf("batch %d, root %x; the changes after checkpoint %d are as replica %d's disk has them: nobody has signed them, so bfsd import accepts this backup only without --trust",
-			at.Seq, at.Root[:], at.Signed, *c.Stopped), nil
+		restores := "bfsd import restores them only without --trust"
+		if at.Signed == 0 || c.Snapshot != "" {
+			restores = "bfsd import accepts this backup only without --trust"
+		}
+		return fmt.Sprintf("batch %d, root %x; the changes after checkpoint %d are as replica %d's disk has them: nobody has signed them, so %s",
+			at.Seq, at.Root[:], at.Signed, *c.Stopped, restores), nil
 	}
 	signers, err := replica.VerifyCertificate(cluster, at.CheckpointRef, proof)
 	said := fmt.Sprintf("checkpoint %d, root %x, signed by %s", at.Seq, at.Root[:], listReplicas(signers))
@@ -165,8 +174,8 @@ func (c exportCmd) free() error {
 }
 
 // fill gets the state, its position in the order, and the certificate for it, if there is one. The state's files can be read until done is
-// called.
-func (c exportCmd) fill(p *process, cluster *config.Cluster, state *fsstate.FS, pages *spill.Pages) (at replica.Stored, proof [][]byte, done func(), err error) {
+// called. signed is as for replica.ReadStopped.
+func (c exportCmd) fill(p *process, cluster *config.Cluster, state *fsstate.FS, pages *spill.Pages, signed func(wire.CheckpointRef, [][]byte)) (at replica.Stored, proof [][]byte, done func(), err error) {
 	defer lostPage(&err)
 	done = func() {}
 	service := fsservice.New(state, 0)
@@ -189,7 +198,7 @@ func (c exportCmd) fill(p *process, cluster *config.Cluster, state *fsstate.FS, 
 		closeStore()
 	}
 	state.CachePages(stored, pagesAtHand)
-	at, proof, err = replica.ReadCheckpoint(cluster, s, service)
+	at, proof, err = replica.ReadStopped(cluster, s, service, signed)
 	return at, proof, done, err
 }
 

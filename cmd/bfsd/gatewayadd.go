@@ -14,6 +14,7 @@ import (
 
 type gatewayGroup struct {
 	Run    gatewayCmd       `cmd:"" default:"withargs" help:"Run the NFS front end alone, on the machine that mounts it."`
+	List   gatewayListCmd   `cmd:"" aliases:"show" help:"Print the gateways, backups and operators that the replicas accept."`
 	Add    gatewayAddCmd    `cmd:"" help:"Let another machine mount the files of a running cluster."`
 	Remove gatewayRemoveCmd `cmd:"" help:"Permanently refuse a gateway, backup or operator."`
 }

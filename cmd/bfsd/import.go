@@ -16,6 +16,7 @@ import (
 	"bfsd/internal/exit"
 	"bfsd/internal/exports"
 	"bfsd/internal/fsservice"
+	"bfsd/internal/parse"
 	"bfsd/internal/spill"
 	"bfsd/internal/terminal"
 	"bfsd/replica"
@@ -26,18 +27,18 @@ import (
 type importCmd struct {
 	Archive string `arg:"" placeholder:"ARCHIVE" help:"The backup that bfsd export wrote, plain or compressed with gzip or zstd; - is standard input."`
 	Check   bool   `help:"Only check the whole backup; do not make a cluster."`
-	Trust   string `placeholder:"FILE" nonempty:"" help:"A trusted copy of the old cluster's cluster.toml, which says whose signatures count and names the gateways. Without it the copy in the backup is used, which reveals damage but no forgery."`
+	Trust   string `placeholder:"FILE" nonempty:"" help:"A trusted copy of the old cluster's cluster.toml, which says whose signatures count and names the gateways. Changes that nobody signed (bfsd export --stopped) are then left out. Without it the copy in the backup is used, which reveals damage but no forgery."`
 
-	Dir            string   `placeholder:"DIR" help:"Write the new cluster here; DIR must not hold one."`
-	Hosts          []string `placeholder:"HOST" help:"The new replicas' machines, one for each: 4, 7, 10 or 13 names or addresses."`
-	Port           int      `default:"12050" help:"As for bfsd init (${default})."`
-	Gateways       []string `default:"gateway" placeholder:"NAME" help:"As for bfsd init (${default})."`
-	Backups        []string `default:"backup" placeholder:"NAME" help:"As for bfsd init (${default})."`
-	Operators      []string `default:"operator" placeholder:"NAME" help:"As for bfsd init (${default})."`
-	Durability     string   `default:"disk" enum:"memory,os,disk" help:"As for bfsd init (${default})."`
-	PassphraseFile string   `type:"path" placeholder:"FILE" help:"Seal the key files with the passphrase in this file's first line."`
-	MaxBytes       byteSize `placeholder:"BYTES" help:"The new file system's size (default: that of the old one)."`
-	MaxFiles       uint64   `placeholder:"N" help:"The most files, directories and links it holds (default: as in the old one)."`
+	Dir            string      `placeholder:"DIR" help:"Write the new cluster here; DIR must not hold one."`
+	Hosts          []string    `placeholder:"HOST" help:"The new replicas' machines, one for each: 4, 7, 10 or 13 names or addresses."`
+	Port           int         `default:"12050" help:"As for bfsd init (${default})."`
+	Gateways       []string    `default:"gateway" placeholder:"NAME" help:"As for bfsd init (${default})."`
+	Backups        []string    `default:"backup" placeholder:"NAME" help:"As for bfsd init (${default})."`
+	Operators      []string    `default:"operator" placeholder:"NAME" help:"As for bfsd init (${default})."`
+	Durability     string      `default:"disk" enum:"memory,os,disk" help:"As for bfsd init (${default})."`
+	PassphraseFile string      `type:"path" placeholder:"FILE" help:"Seal the key files with the passphrase in this file's first line."`
+	MaxBytes       parse.Bytes `placeholder:"BYTES" help:"The new file system's size (default: that of the old one)."`
+	MaxFiles       uint64      `placeholder:"N" help:"The most files, directories and links it holds (default: as in the old one)."`
 }
 
 func (importCmd) Help() string {
@@ -136,7 +137,7 @@ func (c importCmd) read(p *process, in source) (*backup.Backup, *config.Cluster,
 	bar := newByteBar(p, "checking")
 	defer bar.finish()
 	b, err := backup.Read(io.TeeReader(in, &counter{report: func(n uint64) { bar.set(n, in.size) }}), backup.Options{
-		Pages: in.pages, Memory: pagesAtHand, Check: c.Check,
+		Pages: in.pages, Memory: pagesAtHand, Check: c.Check, Signed: c.Trust != "",
 	})
 	if errors.Is(err, backup.ErrDamaged) {
 		return nil, nil, exit.With(exit.Damaged, fmt.Errorf("%s: %w", c.Archive, err))
@@ -179,6 +180,10 @@ func (c importCmd) verify(p *process, b *backup.Backup) (*config.Cluster, error)
 	bytes, files := s.Usage()
 	fmt.Fprintf(p.stdout, "%s: sound; cluster %v, checkpoint %d, taken %s; %d inodes, %s\n  root %x\n  %s\n",
 		c.Archive, old.ID, at.Seq, m.Taken.Local().Format(time.DateTime), files, terminal.Size(bytes), at.Root[:], by)
+	if b.Undone {
+		p.tell(fmt.Sprintf("WARNING: --trust leaves out the changes after checkpoint %d, which only one replica's disk had and nobody signed. "+
+			"The files that tar unpacks have them, and are not proved. To restore them too, if you trust that disk, import without --trust", at.Seq))
+	}
 	return trusted, nil
 }
 
@@ -226,7 +231,7 @@ func (c importCmd) found(p *process, flags clusterFlags, limits config.Limits, o
 	}
 	closed := exports.Exposes(old, cluster)
 	if closed {
-		if err := closeReplicas(cluster, c.Gateways, state); err != nil {
+		if err := closeReplicas(cluster, flags.Gateways, state); err != nil {
 			return err
 		}
 	}
@@ -248,7 +253,9 @@ func (c importCmd) found(p *process, flags clusterFlags, limits config.Limits, o
 	if closed {
 		fmt.Fprintln(p.stdout, "  only gateways serve the files: the old replicas were not on a network, and the export policy may have relied on that")
 	}
-	fmt.Fprintf(p.stdout, "  copy %s to each replica's machine too, beside cluster.toml; it can be deleted once the replica has started\n", filepath.Join(c.Dir, "genesis"))
+	if !onlyHere(cluster) {
+		fmt.Fprintf(p.stdout, "  copy %s to each replica's machine too, beside cluster.toml; it can be deleted once the replica has started\n", terminal.Quote(filepath.Join(c.Dir, "genesis")))
+	}
 	return nil
 }
 

@@ -18,6 +18,7 @@ import (
 	"bfsd/internal/exit"
 	"bfsd/internal/exports"
 	"bfsd/internal/fsservice"
+	"bfsd/internal/parse"
 	"bfsd/internal/terminal"
 	"bfsd/replica/config"
 	"bfsd/replica/wire"
@@ -92,8 +93,8 @@ func (c initCmd) Run(p *process) error {
 	return nil
 }
 
-// check rejects flags that describe no valid cluster.
-func (c clusterFlags) check() error {
+// check rejects flags that describe no valid cluster, and drops the spaces around names.
+func (c *clusterFlags) check() error {
 	path := filepath.Join(c.Dir, "cluster.toml")
 	if _, err := os.Stat(path); err == nil {
 		return fmt.Errorf("%s exists; its keys and data would be lost: choose another --dir", path)
@@ -108,6 +109,18 @@ func (c clusterFlags) check() error {
 	}
 	if last := c.Port + 3*c.mostOnOneHost() - 1; c.Port < 1 || last > 65535 {
 		return exit.With(exit.Usage, fmt.Errorf("--port %d: the replicas would use the ports %d to %d of a machine, but there are only 1 to 65535", c.Port, c.Port, last))
+	}
+	if c.RecoveryPeriod > 0 && c.RecoveryPeriod < time.Second {
+		return exit.With(exit.Usage, fmt.Errorf("--recovery-period %v would mean never, as only whole seconds count: write a time such as 10m or 1d", c.RecoveryPeriod))
+	}
+	for _, names := range [][]string{c.Gateways, c.Backups, c.Operators} {
+		for i, text := range names {
+			name, err := parse.Name(text)
+			if err != nil {
+				return fmt.Errorf("--gateways, --backups or --operators: %w", err)
+			}
+			names[i] = name
+		}
 	}
 	return nil
 }
@@ -150,9 +163,14 @@ func (c clusterFlags) printMembers(p *process, cluster *config.Cluster) {
 	if most > 1 && !onlyHere(cluster) {
 		fmt.Fprintf(p.stdout, "  WARNING: %d replicas share a machine in --hosts, and fail together: give each its own\n", most)
 	}
+	// Each command works as printed, here and wherever its files are copied to the same paths.
+	file := terminal.Quote(filepath.Join(c.Dir, "cluster.toml"))
+	if onlyHere(cluster) && c.PassphraseFile == "" {
+		fmt.Fprintf(p.stdout, "  %s up --dir %s runs the whole cluster on this machine. Or start each member:\n", ownName(), terminal.Quote(c.Dir))
+	}
 	for _, r := range cluster.Replicas {
 		home := clusterdir.Replica(c.Dir, r.ID)
-		fmt.Fprintf(p.stdout, "  on %-20s bfsd replica --config cluster.toml --id %d%s   with the directory %s\n", r.Peer, r.ID, openingFlag(filepath.Join(home, "key")), terminal.Quote(home))
+		fmt.Fprintf(p.stdout, "  on %-20s bfsd replica --config %s --id %d%s   with the directory %s\n", r.Peer, file, r.ID, openingFlag(filepath.Join(home, "key")), terminal.Quote(home))
 	}
 	for i := range cluster.Clients {
 		g := &cluster.Clients[i]
@@ -160,11 +178,11 @@ func (c clusterFlags) printMembers(p *process, cluster *config.Cluster) {
 		key = terminal.Quote(key) + openingFlag(key)
 		switch {
 		case g.Backup:
-			fmt.Fprintf(p.stdout, "  backups %-15s bfsd export --config cluster.toml --key %s --output FILE\n", g.Name, key)
+			fmt.Fprintf(p.stdout, "  backups %-15s bfsd export --config %s --key %s --output FILE\n", g.Name, file, key)
 		case g.Operator:
-			fmt.Fprintf(p.stdout, "  operator %-14s bfsd export-policy show --config cluster.toml --key %s\n", g.Name, key)
+			fmt.Fprintf(p.stdout, "  operator %-14s bfsd export-policy show --config %s --key %s\n", g.Name, file, key)
 		default:
-			fmt.Fprintf(p.stdout, "  gateway %-15s bfsd gateway --config cluster.toml --key %s --nfs HOST:PORT\n", g.Name, key)
+			fmt.Fprintf(p.stdout, "  gateway %-15s bfsd gateway --config %s --key %s --nfs HOST:PORT\n", g.Name, file, key)
 		}
 	}
 	if len(cluster.Exports) > 0 && len(c.NFSClients) == 0 {
@@ -192,8 +210,8 @@ func bareHost(host string) string {
 }
 
 type limitFlags struct {
-	MaxBytes byteSize `placeholder:"BYTES" help:"The file system's size, such as 100GiB. A replica needs 1.2 GiB of memory, and is fastest if all files fit into it (default: what half of this machine's free disk space has room for; at least, and without a disk, 4 GiB or what fits into memory)."`
-	MaxFiles uint64   `default:"${maxfiles}" placeholder:"N" help:"The most files, directories and links it holds (4,000,000)."`
+	MaxBytes parse.Bytes `placeholder:"BYTES" help:"The file system's size, such as 100GiB. A replica needs 1.2 GiB of memory, and is fastest if all files fit into it (default: what half of this machine's free disk space has room for; at least, and without a disk, 4 GiB or what fits into memory)."`
+	MaxFiles uint64      `default:"${maxfiles}" placeholder:"N" help:"The most files, directories and links it holds (4,000,000)."`
 }
 
 // defaultFiles is the default of --max-files.

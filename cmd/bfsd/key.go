@@ -17,7 +17,7 @@ import (
 )
 
 type keyCmd struct {
-	Show    keyShowCmd    `cmd:"" help:"Print the key of each gateway, backup and operator."`
+	Show    keyShowCmd    `cmd:"" aliases:"list" help:"Print the key of each gateway, backup and operator."`
 	Replace keyReplaceCmd `cmd:"" help:"Replace the key of a gateway, backup or operator, at all replicas at once."`
 	Make    keyMakeCmd    `cmd:"" help:"Make a key file on the machine that will use it, for bfsd key replace --public."`
 }
@@ -34,7 +34,10 @@ makes the key file and prints where to copy it. To keep the private key on the m
 For a replica's key, use bfsd init --replace I --dir DIR.`
 }
 
-type keyShowCmd struct{ operatorFlags }
+type keyShowCmd struct {
+	operatorFlags
+	JSON bool `name:"json" help:"Print one JSON object instead of a table."`
+}
 
 func (c keyShowCmd) Run(p *process) error {
 	o, err := c.open(p)
@@ -46,17 +49,20 @@ func (c keyShowCmd) Run(p *process) error {
 	if err != nil {
 		return err
 	}
+	if c.JSON {
+		return p.printJSON(map[string]any{"keys": keys})
+	}
 	w := tabwriter.NewWriter(p.stdout, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "member\tname\tnumber\tkey\tfrom")
-	for i, held := range keys {
-		g, from := &o.Cluster.Clients[i], "cluster.toml"
+	for _, held := range keys {
+		from := "cluster.toml"
 		switch {
-		case held.Ordered && held.Key == g.Key:
+		case held.Ordered && held.Configured:
 			from = "an order; cluster.toml has the same"
 		case held.Ordered:
 			from = fmt.Sprintf("an order; %s is outdated", filepath.Base(c.Config))
 		}
-		fmt.Fprintf(w, "%d\t%s\t%d\t%v\t%s\n", g.ID, g.Name, held.Number, held.Key, from)
+		fmt.Fprintf(w, "%d\t%s\t%d\t%v\t%s\n", held.ID, held.Name, held.Number, held.Key, from)
 	}
 	return w.Flush()
 }

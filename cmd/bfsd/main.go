@@ -28,7 +28,7 @@ type cli struct {
 	Up           upCmd           `cmd:"" help:"Run a whole cluster on this machine, with a gateway to mount it through."`
 	Init         initCmd         `cmd:"" help:"Make a cluster's configuration and a private key for each member."`
 	Replica      replicaCmd      `cmd:"" help:"Run one replica."`
-	Gateway      gatewayGroup    `cmd:"" help:"Run the NFS front end alone, on the machine that mounts it; add or remove one."`
+	Gateway      gatewayGroup    `cmd:"" help:"Run the NFS front end alone, on the machine that mounts it; list, add or remove one."`
 	Plain        plainCmd        `cmd:"" help:"Run the NFS server and file system without replication, as a baseline."`
 	Status       statusCmd       `cmd:"" help:"Show the state that each replica of a cluster reports."`
 	Doctor       doctorCmd       `cmd:"" help:"Diagnose a cluster, or this machine's part of it, and say what to do."`
@@ -70,7 +70,7 @@ func (p *process) printJSON(v any) error {
 }
 
 func main() {
-	command, code := parse(os.Args[1:], os.Stdout, os.Stderr)
+	command, code := parseCommand(os.Args[1:], os.Stdout, os.Stderr)
 	if command != nil {
 		var stdout, stderr io.Writer = os.Stdout, os.Stderr
 		if command.isServer() {
@@ -99,7 +99,7 @@ func flush(writers ...io.Writer) {
 
 // run is main with its environment as arguments, without what only servers need. It returns the exit code.
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	command, code := parse(args, stdout, stderr)
+	command, code := parseCommand(args, stdout, stderr)
 	if command == nil {
 		return code
 	}
@@ -112,8 +112,8 @@ type command struct {
 	*kong.Context
 }
 
-// parse returns nil and an exit code if there is nothing to execute: a usage error or help has been printed.
-func parse(args []string, stdout, stderr io.Writer) (c *command, code int) {
+// parseCommand returns nil and an exit code if there is nothing to execute: a usage error or help has been printed.
+func parseCommand(args []string, stdout, stderr io.Writer) (c *command, code int) {
 	c = &command{}
 	exited := -1
 	if len(args) > 0 && args[0] == "help" {
@@ -123,7 +123,7 @@ func parse(args []string, stdout, stderr io.Writer) (c *command, code int) {
 	if alone {
 		args, stdout = []string{"--help"}, stderr
 	}
-	parser, err := kong.New(&c.cli,
+	parser, err := kong.New(&c.cli, append(valueParsers(),
 		kong.Name("bfsd"),
 		kong.Description("bfsd serves one NFS file system from 3f+1 replicas. Up to f of them may crash, lie or be owned by an attacker, and users notice nothing.\n\nStart here: bfsd up"),
 		kong.Writers(stdout, stderr),
@@ -131,7 +131,7 @@ func parse(args []string, stdout, stderr io.Writer) (c *command, code int) {
 		kong.Exit(func(code int) { exited = code }),
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true, WrapUpperBound: 110}),
 		kong.UsageOnError(),
-	)
+	)...)
 	if err != nil {
 		panic(fmt.Sprintf("bfsd: the command line's definition is wrong: %v", err))
 	}
@@ -165,6 +165,9 @@ func (c *command) execute(ctx context.Context, stdout, stderr io.Writer) (code i
 	p := &process{
 		ctx: ctx, stdout: stdout, stderr: stderr, level: c.LogLevel,
 		log: slog.New(slog.NewTextHandler(stderr, &slog.HandlerOptions{Level: c.LogLevel})),
+	}
+	if c.LogLevel == slog.LevelWarn && !c.isServer() {
+		p.log = terminal.Warnings(stderr)
 	}
 	for _, flag := range c.Flags() {
 		if flag.Name == "passphrase-file" || flag.Name == "seal" {

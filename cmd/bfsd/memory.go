@@ -1,41 +1,19 @@
 package main
 
 import (
-	"bytes"
 	"fmt"
 	"math"
 	"net"
 	"os"
-	"regexp"
 	"runtime/debug"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
-	"github.com/dustin/go-humanize"
 
 	"bfsd/internal/doctor"
 	"bfsd/internal/listen"
 	"bfsd/internal/terminal"
 	"bfsd/replica/config"
 )
-
-// byteSize is a number of bytes on the command line, such as 8589934592 or 8GiB.
-type byteSize uint64
-
-// thousands matches a size whose commas group its digits. The parser drops every comma, and would read 1,5GiB as 15 GiB.
-var thousands = regexp.MustCompile(`^[1-9]\d{0,2}(,\d{3})+([^\d,][^,]*)?$`)
-
-// UnmarshalText implements encoding.TextUnmarshaler.
-func (b *byteSize) UnmarshalText(text []byte) error {
-	if bytes.ContainsRune(text, ',') && !thousands.Match(text) {
-		return fmt.Errorf("%q is not a size: write a fraction with a point, as in 1.5GiB", text)
-	}
-	n, err := humanize.ParseBytes(string(text))
-	if err != nil {
-		return fmt.Errorf("%q is not a size: write 8GiB, 500MiB or a number of bytes", text)
-	}
-	*b = byteSize(n)
-	return nil
-}
 
 // machineMemory is the memory that processes here can use: the machine's, or the limit of their cgroup if that is
 // lower.

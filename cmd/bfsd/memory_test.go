@@ -9,19 +9,6 @@ import (
 	"bfsd/replica/config"
 )
 
-func TestSizesAreReadAsPeopleWriteThem(t *testing.T) {
-	for text, want := range map[string]byteSize{"8GiB": 8 << 30, "500MiB": 500 << 20, "1 GB": 1e9, "8589934592": 8 << 30} {
-		var got byteSize
-		if err := got.UnmarshalText([]byte(text)); err != nil || got != want {
-			t.Errorf("%s is %d bytes (%v), want %d", text, got, err, want)
-		}
-	}
-	var got byteSize
-	if err := got.UnmarshalText([]byte("much")); err == nil || !strings.Contains(err.Error(), "8GiB") {
-		t.Errorf("much is %d bytes: %v", got, err)
-	}
-}
-
 // The default size of a file system fits into the machine's memory when full; 4 GiB on a small machine causes a
 // warning.
 func TestTheDefaultSizeFitsIntoMemory(t *testing.T) {
@@ -86,17 +73,5 @@ func TestTheDefaultSizeFitsIntoHalfOfTheDisk(t *testing.T) {
 	const slack = 4 << 30 // other tests use the disk, too
 	if need := diskFor(size, logBytes(&tunables)); need > free/2+slack || need+slack < free/2 {
 		t.Errorf("with %s free, the default size needs %s", terminal.Size(free), terminal.Size(need))
-	}
-}
-
-func TestADecimalCommaInASizeIsRefused(t *testing.T) {
-	for text, want := range map[string]byteSize{
-		"1,5GiB": 0, "0,500GiB": 0, "1,25 TB": 0, "1,0000": 0, "1.000,5MB": 0, ",5G": 0,
-		"1.5GiB": 3 << 29, "1,000,000": 1e6, "1,024MiB": 1 << 30,
-	} {
-		var got byteSize
-		if err := got.UnmarshalText([]byte(text)); got != want || (err != nil) != (want == 0) {
-			t.Errorf("%s is %d, want %d: %v", text, got, want, err)
-		}
 	}
 }

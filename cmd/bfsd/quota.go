@@ -13,11 +13,12 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/internal/exit"
+	"bfsd/internal/parse"
 	"bfsd/internal/terminal"
 )
 
 type quotaCmd struct {
-	Show quotaShowCmd `cmd:"" help:"Print how much each user and export has and may have."`
+	Show quotaShowCmd `cmd:"" aliases:"list" help:"Print how much each user and export has and may have."`
 	Set  quotaSetCmd  `cmd:"" help:"Limit how much a user may own, or an export may hold."`
 	Off  quotaOffCmd  `cmd:"" help:"End all quotas, and the counting of files."`
 }
@@ -210,17 +211,7 @@ func (c quotaSetCmd) Run(p *process) error {
 
 // change sets the limits that were given.
 func (c quotaSetCmd) change(q *fsstate.UserQuota) error {
-	return errors.Join(changeLimit(&q.MaxBytes, "--bytes", c.Bytes, func(text string) (uint64, error) {
-		var size byteSize
-		err := size.UnmarshalText([]byte(text))
-		return uint64(size), err
-	}), changeLimit(&q.MaxFiles, "--files", c.Files, func(text string) (uint64, error) {
-		n, err := strconv.ParseUint(text, 10, 64)
-		if err != nil {
-			return 0, fmt.Errorf("%q is not a number", text)
-		}
-		return n, nil
-	}))
+	return errors.Join(changeLimit(&q.MaxBytes, "--bytes", c.Bytes, parse.Size), changeLimit(&q.MaxFiles, "--files", c.Files, count[uint64](64)))
 }
 
 // changeExport is change for an export, which has no default.
@@ -250,7 +241,7 @@ func (c quotaSetCmd) uid() (uint32, error) {
 	return uint32(n), nil
 }
 
-func changeLimit(most *uint64, flag, text string, parse func(string) (uint64, error)) error {
+func changeLimit(most *uint64, flag, text string, read func(string) (uint64, error)) error {
 	switch text {
 	case "":
 		return nil
@@ -261,7 +252,7 @@ func changeLimit(most *uint64, flag, text string, parse func(string) (uint64, er
 		*most = 0
 		return nil
 	}
-	n, err := parse(text)
+	n, err := read(text)
 	if err == nil && n == 0 {
 		err = errors.New("0 is no limit that anybody can keep; none means no limit")
 	}

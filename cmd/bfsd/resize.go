@@ -5,13 +5,14 @@ import (
 	"fmt"
 
 	"bfsd/internal/exit"
+	"bfsd/internal/parse"
 	"bfsd/internal/terminal"
 )
 
 type resizeCmd struct {
 	operatorFlags
-	MaxBytes byteSize `placeholder:"SIZE" help:"Bytes of file data, such as 8GiB or 8589934592."`
-	MaxFiles uint64   `placeholder:"N" help:"Files, directories and everything else with an inode."`
+	MaxBytes parse.Bytes `placeholder:"SIZE" help:"Bytes of file data, such as 8GiB or 8589934592."`
+	MaxFiles uint64      `placeholder:"N" help:"Files, directories and everything else with an inode."`
 }
 
 func (resizeCmd) Help() string {

@@ -20,7 +20,7 @@ var firstSchedule = fsstate.Schedule{Every: 3600, Hourly: 6, Daily: 2}
 var firstScheduleText = "Old files are in .snapshot of every directory: " + scheduleWords(firstSchedule) + ". bfsd snapshot schedule --off ends that."
 
 type snapshotCmd struct {
-	List      snapshotListCmd      `cmd:"" help:"Print the snapshots, how much they hold, and the schedule."`
+	List      snapshotListCmd      `cmd:"" aliases:"show" help:"Print the snapshots, how much they hold, and the schedule."`
 	Create    snapshotCreateCmd    `cmd:"" help:"Take a snapshot that stays until it is deleted."`
 	Diff      snapshotDiffCmd      `cmd:"" help:"List what has changed since a snapshot."`
 	Restore   snapshotRestoreCmd   `cmd:"" help:"Bring a file, a tree or everything back as it was in a snapshot."`

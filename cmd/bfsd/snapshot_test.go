@@ -22,24 +22,15 @@ func TestANewScheduleSaysWhatItWouldDelete(t *testing.T) {
 		flags  snapshotScheduleCmd
 		want   string
 	}{
-		{fsstate.Schedule{Hourly: 9}, snapshotScheduleCmd{Every: new(interval(time.Hour))}, "[]"},
+		{fsstate.Schedule{Hourly: 9}, snapshotScheduleCmd{Every: new(time.Hour)}, "[]"},
 		{fsstate.Schedule{Every: 3600, Hourly: 9}, snapshotScheduleCmd{Hourly: new(uint32(7))}, "[6 7]"},
 		{fsstate.Schedule{Every: 3600, Hourly: 9}, snapshotScheduleCmd{Off: true}, "[]"},
-		{fsstate.Schedule{}, snapshotScheduleCmd{Every: new(interval(time.Hour))}, "[6 7 8]"}, // release 0.3 has turned it off
+		{fsstate.Schedule{}, snapshotScheduleCmd{Every: new(time.Hour)}, "[6 7 8]"}, // release 0.3 has turned it off
 	} {
 		list.Schedule = c.before
 		next, err := c.flags.change(c.before)
 		if got := fmt.Sprint(newlyDropped(list, next, now)); got != c.want || err != nil {
 			t.Errorf("from %+v to %+v: %s go, want %s; %v", c.before, next, got, c.want, err)
-		}
-	}
-}
-
-func TestIntervalsHaveDaysAndWeeks(t *testing.T) {
-	for text, want := range map[string]time.Duration{"90m": 90 * time.Minute, "1d": 24 * time.Hour, "1d12h": 36 * time.Hour, "1w": 168 * time.Hour, "d": 0, "1d-2h": 0} {
-		var got interval
-		if err := got.UnmarshalText([]byte(text)); time.Duration(got) != want || (err != nil) != (want == 0) {
-			t.Errorf("%s is %v, %v", text, time.Duration(got), err)
 		}
 	}
 }

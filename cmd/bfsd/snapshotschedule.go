@@ -5,9 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"regexp"
 	"slices"
-	"strconv"
 	"time"
 
 	"bfsd/fsstate"
@@ -16,32 +14,13 @@ import (
 )
 
 type snapshotScheduleCmd struct {
-	Every  *interval `placeholder:"TIME" help:"Take a snapshot so often, such as 15m, 1h or 1d. Those of the last hour stay."`
-	Hourly *uint32   `placeholder:"N" help:"Keep the first snapshot of each of the last N hours."`
-	Daily  *uint32   `placeholder:"N" help:"The same for days, which begin at midnight in UTC."`
-	Weekly *uint32   `placeholder:"N" help:"The same for weeks, which begin on Monday."`
-	Off    bool      `help:"Take no more snapshots. Those that exist stay until they are deleted."`
-	Yes    bool      `help:"Change the schedule although it then deletes snapshots that it would have kept."`
+	Every  *time.Duration `placeholder:"TIME" help:"Take a snapshot so often, such as 15m, 1h or 1d. Those of the last hour stay."`
+	Hourly *uint32        `placeholder:"N" help:"Keep the first snapshot of each of the last N hours."`
+	Daily  *uint32        `placeholder:"N" help:"The same for days, which begin at midnight in UTC."`
+	Weekly *uint32        `placeholder:"N" help:"The same for weeks, which begin on Monday."`
+	Off    bool           `help:"Take no more snapshots. Those that exist stay until they are deleted."`
+	Yes    bool           `help:"Change the schedule although it then deletes snapshots that it would have kept."`
 	operatorFlags
-}
-
-// interval is a duration that may begin with weeks or days, such as 1w or 1d12h.
-type interval time.Duration
-
-var longUnit = regexp.MustCompile(`^(\d{1,4})([dw])(\d.*)?$`)
-
-func (i *interval) UnmarshalText(text []byte) error {
-	long, rest := time.Duration(0), string(text)
-	if m := longUnit.FindStringSubmatch(rest); m != nil {
-		count, _ := strconv.Atoi(m[1]) // four digits
-		long, rest = time.Duration(count*map[string]int{"d": 24, "w": 7 * 24}[m[2]])*time.Hour, cmp.Or(m[3], "0")
-	}
-	d, err := time.ParseDuration(rest)
-	if err != nil {
-		return fmt.Errorf("%q is no time such as 15m, 1h, 1d or 1w", text)
-	}
-	*i = interval(long + d)
-	return nil
 }
 
 func (snapshotScheduleCmd) Help() string {
@@ -111,7 +90,7 @@ func (c snapshotScheduleCmd) change(s fsstate.Schedule) (fsstate.Schedule, error
 		s.Hourly, s.Daily, s.Weekly = firstSchedule.Hourly, firstSchedule.Daily, firstSchedule.Weekly
 	}
 	if c.Every != nil {
-		every := time.Duration(*c.Every)
+		every := *c.Every
 		if every < time.Minute || every%time.Minute != 0 {
 			return s, exit.With(exit.Usage, fmt.Errorf("--every %v: the interval must be whole minutes; --off ends the schedule", every))
 		}

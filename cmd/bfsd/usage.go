@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -10,6 +11,12 @@ import (
 	"github.com/alecthomas/kong"
 
 	"bfsd/internal/terminal"
+)
+
+const (
+	healthAdvice = "bfsd status shows the replicas and the space in use, and bfsd doctor says what is wrong"
+	listAdvice   = "bfsd status lists the replicas; see also bfsd gateway list, bfsd export-policy show, bfsd snapshot list and bfsd quota show"
+	exportAdvice = "bfsd export-policy show lists the exported directories, and bfsd export --output FILE writes a backup of all files"
 )
 
 // otherWords answer what newcomers type, and what is no command.
@@ -21,11 +28,22 @@ var otherWords = map[string]string{
 		frontendFlags{Rpcbind: rpcbindOff}.mountCommand("127.0.0.1:12049", true) +
 		"\nWhile a cluster is being upgraded from 0.2, it refuses that, and serves NFS version 3 alone:\n  " +
 		frontendFlags{Rpcbind: rpcbindOff, Frontend: frontendLibrary}.mountCommand("127.0.0.1:12049", false),
-	"umount":  "the system's own umount does that, as root: umount /mnt",
-	"add":     "bfsd gateway add NAME lets another machine mount the files",
-	"remove":  "bfsd gateway remove NAME refuses a gateway, backup or operator",
-	"backup":  "bfsd export --output FILE writes a backup",
-	"restore": "bfsd import FILE --dir DIR --hosts A,B,C,D makes a new cluster of a backup",
+	"umount":   "the system's own umount does that, as root: umount /mnt",
+	"add":      "bfsd gateway add NAME lets another machine mount the files",
+	"remove":   "bfsd gateway remove NAME refuses a gateway, backup or operator",
+	"health":   healthAdvice,
+	"check":    healthAdvice,
+	"info":     healthAdvice,
+	"df":       healthAdvice,
+	"list":     listAdvice,
+	"ls":       listAdvice,
+	"show":     listAdvice,
+	"members":  listAdvice,
+	"exports":  exportAdvice,
+	"exportfs": exportAdvice,
+	"logs":     "servers log to standard error; for services of the guide, run journalctl -u bfsd-gateway or -u bfsd-replica@I",
+	"backup":   "bfsd export --output FILE writes a backup",
+	"restore":  "bfsd import FILE --dir DIR --hosts A,B,C,D makes a new cluster of a backup",
 }
 
 // argumentFlags are the flags for what newcomers write as an argument, by command.
@@ -41,9 +59,9 @@ var otherFlags = map[string][]string{
 // How kong refuses a command line.
 var (
 	missingValue       = regexp.MustCompile(`^(--[a-z-]+): expected .* value but got `) // nothing or another flag follows
-	wrongValue         = regexp.MustCompile(`^(--[a-z-]+): expected (?:a valid \d+ bit u?int|(duration)) but got ("[^"]*")`)
+	wrongValue         = regexp.MustCompile(`^(--[a-z-]+): (".*)`)                      // an error of package parse
 	missingArgument    = regexp.MustCompile(`^expected "(<[a-z]+>)`)
-	unexpectedArgument = regexp.MustCompile(`^unexpected argument (.*)$`)
+	unexpectedArgument = regexp.MustCompile(`^unexpected argument (.*?)(, did you mean .*)?$`)
 	unknownFlag        = regexp.MustCompile(`^unknown flag (--[a-z-]+)$`)
 )
 
@@ -97,18 +115,15 @@ func explainParse(name string, err *kong.ParseError) string {
 		return m[1] + " needs a value"
 	}
 	if m := wrongValue.FindStringSubmatch(text); m != nil {
-		if m[2] != "" {
-			return fmt.Sprintf("%s %s is not a duration: write 30s, 5m or 1h", m[1], m[3])
-		}
-		return fmt.Sprintf("%s %s is not a whole number, or too large", m[1], m[3])
+		return m[1] + " " + m[2]
 	}
 	if m := missingArgument.FindStringSubmatch(text); m != nil {
 		return fmt.Sprintf("%s is missing: bfsd %s %[1]s", m[1], name)
 	}
-	if m := unexpectedArgument.FindStringSubmatch(text); m != nil && argumentFlags[name] != "" && !flag(argumentFlags[name]).Set {
-		return fmt.Sprintf("unexpected argument %s; perhaps you mean bfsd %s --%s %s", m[1], name, argumentFlags[name], terminal.Quote(m[1]))
-	} else if m != nil && flag("hosts") != nil {
-		return fmt.Sprintf("unexpected argument %s; lists have commas and no spaces, as in --hosts a,b,c,d", m[1])
+	if m := unexpectedArgument.FindStringSubmatch(text); m != nil {
+		if advice := adviseOnArgument(name, m[1], err.Context.Selected(), flag); advice != "" {
+			return fmt.Sprintf("unexpected argument %s; %s", m[1], advice)
+		}
 	}
 	if m := unknownFlag.FindStringSubmatch(text); m != nil {
 		for _, other := range otherFlags[m[1]] {
@@ -118,4 +133,38 @@ func explainParse(name string, err *kong.ParseError) string {
 		}
 	}
 	return text
+}
+
+// archiveName matches what can only be meant as the file of a backup.
+var archiveName = regexp.MustCompile(`(?i)\.(tar|t?gz|t?zst)$`)
+
+// adviseOnArgument says what a user may mean by an argument that a command does not take; "" if it
+// cannot tell. A guessed subcommand must not become a flag's value: the advice would then write a
+// backup called list, or make a cluster called status.
+func adviseOnArgument(name, word string, command *kong.Node, flag func(string) *kong.Flag) string {
+	if command.Parent.DefaultCmd == command {
+		command = command.Parent
+	}
+	var subcommands []string
+	for _, child := range command.Children {
+		subcommands = append(subcommands, child.Name)
+	}
+	meant := flag(argumentFlags[name])
+	switch {
+	case len(subcommands) > 0:
+		return "its commands are " + strings.Join(subcommands, ", ")
+	case name == "export" && !archiveName.MatchString(word):
+		return exportAdvice
+	case flag("hosts") != nil:
+		return "lists have commas and no spaces, as in --hosts a,b,c,d"
+	case meant == nil || meant.Set || word == "help":
+		return ""
+	case word == "status":
+		return healthAdvice
+	case otherWords[word] != "" && meant.Name != "member": // a member may be called backup
+		return otherWords[word]
+	case meant.Target.Kind() != reflect.String && !strings.ContainsAny(word, "0123456789"):
+		return ""
+	}
+	return fmt.Sprintf("perhaps you mean bfsd %s --%s %s", name, meant.Name, terminal.Quote(word))
 }

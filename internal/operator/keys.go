@@ -8,13 +8,17 @@ import (
 	"bfsd/fsstate"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
+	"bfsd/replica/wire"
 )
 
 // Key is a client's key in force.
 type Key struct {
-	Number  uint32
-	Key     auth.PublicKey
-	Ordered bool // replaced by an order; else the configured one
+	ID         wire.ClientID  `json:"id"`
+	Name       string         `json:"name"`
+	Number     uint32         `json:"number"`
+	Key        auth.PublicKey `json:"key"`
+	Ordered    bool           `json:"replaced"`   // by an order
+	Configured bool           `json:"configured"` // this machine's cluster.toml has it
 }
 
 // Keys returns the keys in force of the clients in cluster.toml, in their order there.
@@ -47,11 +51,11 @@ func (o *Operator) keysInForce() (*fsstate.GetKeysResult, error) {
 func keyHeldBy(c *config.Client, keys []fsstate.MemberKey) (Key, error) {
 	i, ok := slices.BinarySearchFunc(keys, fsstate.FrontEnd(c.ID), func(k fsstate.MemberKey, id fsstate.FrontEnd) int { return cmp.Compare(k.Member, id) })
 	if !ok {
-		return Key{c.KeyNumber, c.Key, false}, nil
+		return Key{ID: c.ID, Name: c.Name, Number: c.KeyNumber, Key: c.Key, Configured: true}, nil
 	}
 	key, err := auth.ParsePublicKey(keys[i].Key)
 	if err != nil {
 		return Key{}, fmt.Errorf("the replicas have an unusable key for client %d: %w", c.ID, err)
 	}
-	return Key{keys[i].Number, key, true}, nil
+	return Key{ID: c.ID, Name: c.Name, Number: keys[i].Number, Key: key, Ordered: true, Configured: key == c.Key}, nil
 }

@@ -47,7 +47,7 @@ func (v Versions) agreed(name string) bool { return slices.Contains(v.names(), n
 // errVersion: the two sides have no version in common.
 var errVersion = errors.New("no version of the protocol in common")
 
-const versionAdvice = `install releases with one in common, see "Upgrading" in deploy/README.md; bfsd --version tells what a program speaks`
+const versionAdvice = `install releases with one in common, see docs/upgrading.md; bfsd --version tells what a program speaks`
 
 // noApplicationProtocol is a TLS alert (RFC 7301, section 3.2).
 const noApplicationProtocol = 120

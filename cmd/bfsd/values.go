@@ -1,0 +1,40 @@
+package main
+
+import (
+	"reflect"
+	"strconv"
+
+	"github.com/alecthomas/kong"
+
+	"bfsd/internal/parse"
+)
+
+// valueParsers replace kong's, which know no days and read 010 as 8.
+func valueParsers() []kong.Option {
+	return []kong.Option{
+		parserOf(parse.Duration),
+		parserOf(count[int](strconv.IntSize - 1)),
+		parserOf(count[uint32](32)),
+		parserOf(count[uint64](64)),
+	}
+}
+
+// parserOf has all flags of type T read by one function, also those that are pointers or lists.
+func parserOf[T any](read func(string) (T, error)) kong.Option {
+	return kong.TypeMapper(reflect.TypeFor[T](), kong.MapperFunc(func(c *kong.DecodeContext, target reflect.Value) error {
+		token, err := c.Scan.PopValue("a")
+		if err != nil {
+			return err
+		}
+		value, err := read(token.String())
+		target.Set(reflect.ValueOf(value))
+		return err
+	}))
+}
+
+func count[T int | uint32 | uint64](bits int) func(string) (T, error) {
+	return func(text string) (T, error) {
+		n, err := parse.Count(text, bits)
+		return T(n), err
+	}
+}
