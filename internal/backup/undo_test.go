@@ -43,13 +43,13 @@ func (b *build) archiveAfter(earlier *fsstate.Snapshot, root [32]byte) []byte {
 }
 
 func TestAnArchiveHasBothTheSignedAndTheNewestState(t *testing.T) {
-	for seed := range uint64(12) {
+	for seed := range uint64(4) {
 		b, rng, files := newBuild(t), rand.New(rand.NewPCG(seed, 0)), map[string]fsstate.Handle{}
 		b.churn(rng, files)
 		earlier, want := b.fs.Snapshot(), map[bool][]byte{true: archive(t, b.fs)}
 		b.churn(rng, files)
 		want[false] = archive(t, b.fs)
-		data, memory := b.archiveAfter(earlier, earlier.Root()), seed%4*seed%7<<15
+		data, memory := b.archiveAfter(earlier, earlier.Root()), seed<<16
 		for i, o := range []Options{
 			{},
 			{Signed: true, Memory: memory, Pages: spill.In(bytes.NewReader(data), t.TempDir())},

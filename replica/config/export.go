@@ -2,6 +2,7 @@ package config
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"net/netip"
 	"path"
@@ -183,7 +184,18 @@ func (c *Cluster) ParseExportPolicy(data []byte) (*ExportPolicy, error) {
 	if err := decode(data, p, func() bool { return true }); err != nil {
 		return nil, err
 	}
-	return p, c.CheckExports(p.Exports)
+	return p, errors.Join(c.CheckExports(p.Exports), checkAnonymous(p.Exports))
+}
+
+// checkAnonymous refuses an export that looks as if it squashed users, but lets root in.
+func checkAnonymous(exports []Export) error {
+	v := &validation{}
+	for i, e := range exports {
+		if e.Squash == "" && (e.AnonUID != nil || e.AnonGID != nil) {
+			v.failf("[[export]] entry %d (%s): anon_uid and anon_gid do nothing without squash: add squash = %q or %q, or remove them", i+1, clip(e.Path), SquashRoot, SquashAll)
+		}
+	}
+	return v.err()
 }
 
 // CheckExports checks exports for this cluster.

@@ -57,6 +57,9 @@ func Parse(data []byte) (*Cluster, error) {
 	if err := decode(data, c, func() bool { return c.Rules >= strictFrom }); err != nil {
 		return nil, err
 	}
+	if err := checkAnonymous(c.Exports); err != nil && c.Rules >= strictFrom {
+		return nil, err
+	}
 	if err := c.Validate(); err != nil {
 		return nil, err
 	}
@@ -75,8 +78,9 @@ func decode(data []byte, into any, strict func() bool) error {
 		return err
 	}
 	if err := toml.NewDecoder(bytes.NewReader(typed.plain)).DisallowUnknownFields().Decode(into); err != nil {
-		if typed.parser.Error() != nil {
-			return fmt.Errorf(`%w; text and values with a unit need straight quotes, as in "8GiB"; numbers, true and false need none`, explain(err))
+		if wrong, ok := errors.AsType[*toml.DecodeError](err); ok && typed.parser.Error() != nil {
+			line, _ := wrong.Position()
+			return fmt.Errorf("%w; %s", explain(err), syntaxAdvice(typed.plain, line))
 		}
 		return explain(err)
 	}

@@ -102,3 +102,17 @@ func (t *typed) value(field string, n *unstable.Node) {
 }
 
 func (t *typed) line(n *unstable.Node) int { return t.parser.Shape(n.Raw).Start.Line }
+
+// syntaxAdvice says how to correct a line that is not TOML. Lines count from 1.
+func syntaxAdvice(data []byte, number int) string {
+	lines := strings.Split(string(data), "\n")
+	switch line := lines[min(max(number, 1), len(lines))-1]; {
+	case strings.Contains(strings.TrimSuffix(line, "\r"), "\r"):
+		return "save the file with the line ends of Unix or Windows"
+	case strings.ContainsAny(line, "\u00a0\u200b\u202f"):
+		return "the line has a no-break or invisible space, as text from web pages does: type it again"
+	case strings.Contains(line, "="):
+		return `text and values with a unit need straight quotes, as in "8GiB"; numbers, true and false need none`
+	}
+	return "a line is name = value, a [table] or a # comment"
+}

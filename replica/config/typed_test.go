@@ -34,6 +34,8 @@ func TestMistypedValuesGetAdvice(t *testing.T) {
 		`max_bytes = 8GiB`:     "need straight quotes",
 		`period_s = "500ms"`:   "multiple of 1s",
 		`max_inodes = 1.5`:     "a whole number",
+		"macs =\u00a0true":     "no-break",
+		"macs = true\rx = 1":   "line ends",
 		`macs = "no"`:          "true or false",
 		`squash = ""`:          "squash is empty",
 	} {
@@ -57,6 +59,7 @@ func TestAnAmbiguousPolicyIsRefused(t *testing.T) {
 		"export = [{path = '/', Squash = ''}]":       "line 1: squash is empty",
 		root + "read_only = true\nREAD_ONLY = false": `line 4: "READ_ONLY" would replace`,
 		root + "[[Export]]\npath = '/a'":             `line 3: "Export" would replace`,
+		root + "anon_uid = 1000":                     "nothing without squash",
 		root + "machines = '10.0.0.1'":               "a list",
 	} {
 		if _, err := c.ParseExportPolicy([]byte(policy)); err == nil || !strings.Contains(err.Error(), want) {
