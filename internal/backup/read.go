@@ -104,27 +104,23 @@ func (a *reader) all() (*Backup, error) {
 		}
 		return nil, err
 	}
-	if err := a.check(manifest.Root); err != nil {
+	if err := a.check(manifest); err != nil {
 		return nil, err
 	}
-	if c := manifest.Checkpoint; c != nil {
-		if err := a.undo(c, taken); err != nil {
+	if manifest.Checkpoint != nil {
+		if err := a.undo(b, taken); err != nil {
 			return nil, err
-		}
-		if a.o.Signed {
-			b.Manifest = Manifest{Sequence: c.Sequence, Root: c.Root, Certificate: c.Certificate, Taken: manifest.Taken}
-			b.Undone = true
 		}
 	}
 	return b, a.end()
 }
 
 // check compares the state with the root in the manifest, and checks its invariants.
-func (a *reader) check(want [32]byte) error {
+func (a *reader) check(m *Manifest) error {
 	whole := a.fs.Snapshot()
 	defer whole.Release()
-	if root := whole.Root(); root != want {
-		return damaged("the root of its files is %x, but %x in its manifest: something in it was changed", root, want)
+	if root := whole.Root(); root != m.Root {
+		return damaged("the root of its files is %x, but %x in its manifest: something in it was changed", root, m.Root)
 	}
 	if problems := fsstate.Check(whole); len(problems) > 0 {
 		return damaged("its file system has %d problems; the first: %v", len(problems), problems[0])

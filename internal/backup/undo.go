@@ -53,8 +53,8 @@ func (a *writer) undo(to *Checkpoint, taken int64) error {
 	return a.pad()
 }
 
-// undo reads the way back to a checkpoint, and takes it if the options say so.
-func (a *reader) undo(to *Checkpoint, taken int64) error {
+// undo reads the way back to a backup's checkpoint, and takes it if the options say so.
+func (a *reader) undo(b *Backup, taken int64) error {
 	if !a.o.Signed {
 		return a.undoPairs(taken, func(_, _ []byte) error { return nil })
 	}
@@ -77,7 +77,10 @@ func (a *reader) undo(to *Checkpoint, taken int64) error {
 	if err := a.fs.Become(t.Snapshot()); err != nil {
 		return fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
-	return a.check(to.Root)
+	c := b.Manifest.Checkpoint
+	b.Manifest = Manifest{Sequence: c.Sequence, Root: c.Root, Certificate: c.Certificate, Taken: b.Manifest.Taken}
+	b.Undone = true
+	return a.check(&b.Manifest)
 }
 
 // undoPairs calls yield for each pair of the entry, in key order. A nil value removes its key.
