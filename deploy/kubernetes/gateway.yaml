@@ -1,11 +1,11 @@
-# The gateway of one node, at that node's loopback, where the kubelet mounts it. Every gateway needs a key of its own (two with one
-# key take each other's links away), so this is not a DaemonSet: copy it for each node that mounts, with another number and node.
+# deploy/helm/render writes this file from the chart. See docs/kubernetes.md.
 ---
+# The gateway of one node. Every gateway needs its own key, so this is not a DaemonSet.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: bfsd-gateway-100
-  namespace: bfsd
+  namespace: "bfsd"
   labels: {app.kubernetes.io/name: bfsd, app.kubernetes.io/component: gateway}
 spec:
   replicas: 1
@@ -15,29 +15,53 @@ spec:
   template:
     metadata:
       labels: {app.kubernetes.io/name: bfsd, app.kubernetes.io/component: gateway, bfsd/gateway: "100"}
+      annotations: {prometheus.io/scrape: "true", prometheus.io/port: "12080"}
     spec:
       automountServiceAccountToken: false
-      nodeSelector: {kubernetes.io/hostname: node-1} # your node's name; give it the label bfsd/gateway=true, too
-      hostNetwork: true # NFS protects nothing on its way: it stays on loopback
-      dnsPolicy: ClusterFirstWithHostNet
-      priorityClassName: system-node-critical # pods of this node wait for it
+      enableServiceLinks: false # their variables would begin with BFSD_, like the program's own
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
         runAsGroup: 65532
         fsGroup: 65532
         seccompProfile: {type: RuntimeDefault}
+      nodeSelector: {kubernetes.io/hostname: "node-1"}
+      tolerations: # it returns to a node that is being drained, whose pods need it to unmount
+        - operator: Exists
+      hostNetwork: true # NFS is not authenticated, so it stays on the node's loopback
+      dnsPolicy: ClusterFirstWithHostNet
+      priorityClassName: "system-node-critical"
       containers:
         - name: gateway
-          image: bfsd:latest
-          args: [gateway, --config=/etc/bfsd/cluster.toml, --key=/etc/bfsd-key/key, "--nfs=127.0.0.1:12049"]
-          resources:
-            requests: {cpu: 200m, memory: 256Mi}
-            limits: {memory: 1Gi}
+          image: "bfsd:0.4"
+          args: [gateway, --config=/etc/bfsd/cluster.toml, --key=/etc/bfsd-key/key, "--nfs=127.0.0.1:12049", "--status=0.0.0.0:12080"]
+          ports:
+            - {name: status, containerPort: 12080}
+          imagePullPolicy: IfNotPresent
+          startupProbe:
+            httpGet: {path: /healthz, port: status}
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 30
+          livenessProbe: # not /readyz: a restart does not help a member that waits for others
+            httpGet: {path: /healthz, port: status}
+            timeoutSeconds: 10
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: {path: /readyz, port: status}
+            periodSeconds: 2
+            timeoutSeconds: 5
+            failureThreshold: 2
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
+          resources:
+            limits:
+              memory: 1Gi
+            requests:
+              cpu: 200m
+              memory: 256Mi
           volumeMounts:
             - {name: cluster, mountPath: /etc/bfsd, readOnly: true}
             - {name: key, mountPath: /etc/bfsd-key, readOnly: true}

@@ -1,16 +1,19 @@
-# Four replicas, each a StatefulSet of one pod with a Secret and a volume of its own, so that a node sees no key but those of the
-# replicas that run on it, and an upgrade touches one replica when you apply one of these. docs/upgrading.md says in which
-# order. They are alike but for their number.
+# deploy/helm/render writes this file from the chart. See docs/kubernetes.md.
 ---
+# Each replica has its own StatefulSet, so that its node gets no other replica's key.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: bfsd-0
-  namespace: bfsd
+  namespace: "bfsd"
   labels: {app.kubernetes.io/name: bfsd, app.kubernetes.io/component: replica}
 spec:
   serviceName: bfsd
   replicas: 1 # never more: two processes with one key look like a liar
+  # Rolling updates would restart all StatefulSets at once: use deploy/kubernetes/restart.
+  updateStrategy:
+    type: OnDelete
+    rollingUpdate: null # removes the default from a StatefulSet of release 0.3
   selector:
     matchLabels: {bfsd/replica: "0"}
   template:
@@ -19,46 +22,58 @@ spec:
       annotations: {prometheus.io/scrape: "true", prometheus.io/port: "12052"}
     spec:
       automountServiceAccountToken: false
-      terminationGracePeriodSeconds: 30
-      affinity:
-        podAntiAffinity: # two replicas on a node would fail together
-          requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: kubernetes.io/hostname
-              labelSelector:
-                matchLabels: {app.kubernetes.io/name: bfsd, app.kubernetes.io/component: replica}
-          preferredDuringSchedulingIgnoredDuringExecution: # nor in a zone, if there are as many
-            - weight: 100
-              podAffinityTerm:
-                topologyKey: topology.kubernetes.io/zone
-                labelSelector:
-                  matchLabels: {app.kubernetes.io/name: bfsd, app.kubernetes.io/component: replica}
+      enableServiceLinks: false # their variables would begin with BFSD_, like the program's own
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
         runAsGroup: 65532
         fsGroup: 65532
         seccompProfile: {type: RuntimeDefault}
+      affinity:
+        podAntiAffinity: # two replicas on a node, or in a zone, would fail together
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: {app.kubernetes.io/name: bfsd, app.kubernetes.io/component: replica}
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: topology.kubernetes.io/zone
+                labelSelector:
+                  matchLabels: {app.kubernetes.io/name: bfsd, app.kubernetes.io/component: replica}
       containers:
         - name: replica
-          image: bfsd:latest # yours, from make image
+          image: "bfsd:0.4"
           args: [replica, --config=/etc/bfsd/cluster.toml, --id=0, --key=/etc/bfsd-key/key, --dir=/data]
           ports:
             - {name: peer, containerPort: 12050}
             - {name: nfs, containerPort: 12051}
             - {name: status, containerPort: 12052}
-          startupProbe: # the page is there from the first moment
-            httpGet: {path: /status, port: status}
-            failureThreshold: 30
+          imagePullPolicy: IfNotPresent
+          startupProbe:
+            httpGet: {path: /healthz, port: status}
             periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 30
+          livenessProbe: # not /readyz: a restart does not help a member that waits for others
+            httpGet: {path: /healthz, port: status}
+            timeoutSeconds: 10
+            failureThreshold: 6
           readinessProbe:
-            httpGet: {path: /status, port: status}
-          resources: # enough for a terabyte; more memory caches more files
-            requests: {cpu: 500m, memory: 2Gi}
-            limits: {memory: 2Gi}
+            httpGet: {path: /readyz, port: status}
+            periodSeconds: 2
+            timeoutSeconds: 5
+            failureThreshold: 2
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
+          resources:
+            limits:
+              memory: 2Gi
+            requests:
+              cpu: 500m
+              memory: 2Gi
           volumeMounts:
             - {name: cluster, mountPath: /etc/bfsd, readOnly: true}
             - {name: key, mountPath: /etc/bfsd-key, readOnly: true}
@@ -74,17 +89,22 @@ spec:
       spec:
         accessModes: [ReadWriteOncePod]
         resources:
-          requests: {storage: 20Gi} # 8/7 of --max-bytes and 1.5 GiB at least: docs/limits.md
+          requests: {storage: 20Gi}
 ---
+# Each replica has its own StatefulSet, so that its node gets no other replica's key.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: bfsd-1
-  namespace: bfsd
+  namespace: "bfsd"
   labels: {app.kubernetes.io/name: bfsd, app.kubernetes.io/component: replica}
 spec:
   serviceName: bfsd
   replicas: 1 # never more: two processes with one key look like a liar
+  # Rolling updates would restart all StatefulSets at once: use deploy/kubernetes/restart.
+  updateStrategy:
+    type: OnDelete
+    rollingUpdate: null # removes the default from a StatefulSet of release 0.3
   selector:
     matchLabels: {bfsd/replica: "1"}
   template:
@@ -93,46 +113,58 @@ spec:
       annotations: {prometheus.io/scrape: "true", prometheus.io/port: "12052"}
     spec:
       automountServiceAccountToken: false
-      terminationGracePeriodSeconds: 30
-      affinity:
-        podAntiAffinity: # two replicas on a node would fail together
-          requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: kubernetes.io/hostname
-              labelSelector:
-                matchLabels: {app.kubernetes.io/name: bfsd, app.kubernetes.io/component: replica}
-          preferredDuringSchedulingIgnoredDuringExecution: # nor in a zone, if there are as many
-            - weight: 100
-              podAffinityTerm:
-                topologyKey: topology.kubernetes.io/zone
-                labelSelector:
-                  matchLabels: {app.kubernetes.io/name: bfsd, app.kubernetes.io/component: replica}
+      enableServiceLinks: false # their variables would begin with BFSD_, like the program's own
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
         runAsGroup: 65532
         fsGroup: 65532
         seccompProfile: {type: RuntimeDefault}
+      affinity:
+        podAntiAffinity: # two replicas on a node, or in a zone, would fail together
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: {app.kubernetes.io/name: bfsd, app.kubernetes.io/component: replica}
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: topology.kubernetes.io/zone
+                labelSelector:
+                  matchLabels: {app.kubernetes.io/name: bfsd, app.kubernetes.io/component: replica}
       containers:
         - name: replica
-          image: bfsd:latest # yours, from make image
+          image: "bfsd:0.4"
           args: [replica, --config=/etc/bfsd/cluster.toml, --id=1, --key=/etc/bfsd-key/key, --dir=/data]
           ports:
             - {name: peer, containerPort: 12050}
             - {name: nfs, containerPort: 12051}
             - {name: status, containerPort: 12052}
-          startupProbe: # the page is there from the first moment
-            httpGet: {path: /status, port: status}
-            failureThreshold: 30
+          imagePullPolicy: IfNotPresent
+          startupProbe:
+            httpGet: {path: /healthz, port: status}
             periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 30
+          livenessProbe: # not /readyz: a restart does not help a member that waits for others
+            httpGet: {path: /healthz, port: status}
+            timeoutSeconds: 10
+            failureThreshold: 6
           readinessProbe:
-            httpGet: {path: /status, port: status}
-          resources: # enough for a terabyte; more memory caches more files
-            requests: {cpu: 500m, memory: 2Gi}
-            limits: {memory: 2Gi}
+            httpGet: {path: /readyz, port: status}
+            periodSeconds: 2
+            timeoutSeconds: 5
+            failureThreshold: 2
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
+          resources:
+            limits:
+              memory: 2Gi
+            requests:
+              cpu: 500m
+              memory: 2Gi
           volumeMounts:
             - {name: cluster, mountPath: /etc/bfsd, readOnly: true}
             - {name: key, mountPath: /etc/bfsd-key, readOnly: true}
@@ -148,17 +180,22 @@ spec:
       spec:
         accessModes: [ReadWriteOncePod]
         resources:
-          requests: {storage: 20Gi} # 8/7 of --max-bytes and 1.5 GiB at least: docs/limits.md
+          requests: {storage: 20Gi}
 ---
+# Each replica has its own StatefulSet, so that its node gets no other replica's key.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: bfsd-2
-  namespace: bfsd
+  namespace: "bfsd"
   labels: {app.kubernetes.io/name: bfsd, app.kubernetes.io/component: replica}
 spec:
   serviceName: bfsd
   replicas: 1 # never more: two processes with one key look like a liar
+  # Rolling updates would restart all StatefulSets at once: use deploy/kubernetes/restart.
+  updateStrategy:
+    type: OnDelete
+    rollingUpdate: null # removes the default from a StatefulSet of release 0.3
   selector:
     matchLabels: {bfsd/replica: "2"}
   template:
@@ -167,46 +204,58 @@ spec:
       annotations: {prometheus.io/scrape: "true", prometheus.io/port: "12052"}
     spec:
       automountServiceAccountToken: false
-      terminationGracePeriodSeconds: 30
-      affinity:
-        podAntiAffinity: # two replicas on a node would fail together
-          requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: kubernetes.io/hostname
-              labelSelector:
-                matchLabels: {app.kubernetes.io/name: bfsd, app.kubernetes.io/component: replica}
-          preferredDuringSchedulingIgnoredDuringExecution: # nor in a zone, if there are as many
-            - weight: 100
-              podAffinityTerm:
-                topologyKey: topology.kubernetes.io/zone
-                labelSelector:
-                  matchLabels: {app.kubernetes.io/name: bfsd, app.kubernetes.io/component: replica}
+      enableServiceLinks: false # their variables would begin with BFSD_, like the program's own
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
         runAsGroup: 65532
         fsGroup: 65532
         seccompProfile: {type: RuntimeDefault}
+      affinity:
+        podAntiAffinity: # two replicas on a node, or in a zone, would fail together
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: {app.kubernetes.io/name: bfsd, app.kubernetes.io/component: replica}
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: topology.kubernetes.io/zone
+                labelSelector:
+                  matchLabels: {app.kubernetes.io/name: bfsd, app.kubernetes.io/component: replica}
       containers:
         - name: replica
-          image: bfsd:latest # yours, from make image
+          image: "bfsd:0.4"
           args: [replica, --config=/etc/bfsd/cluster.toml, --id=2, --key=/etc/bfsd-key/key, --dir=/data]
           ports:
             - {name: peer, containerPort: 12050}
             - {name: nfs, containerPort: 12051}
             - {name: status, containerPort: 12052}
-          startupProbe: # the page is there from the first moment
-            httpGet: {path: /status, port: status}
-            failureThreshold: 30
+          imagePullPolicy: IfNotPresent
+          startupProbe:
+            httpGet: {path: /healthz, port: status}
             periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 30
+          livenessProbe: # not /readyz: a restart does not help a member that waits for others
+            httpGet: {path: /healthz, port: status}
+            timeoutSeconds: 10
+            failureThreshold: 6
           readinessProbe:
-            httpGet: {path: /status, port: status}
-          resources: # enough for a terabyte; more memory caches more files
-            requests: {cpu: 500m, memory: 2Gi}
-            limits: {memory: 2Gi}
+            httpGet: {path: /readyz, port: status}
+            periodSeconds: 2
+            timeoutSeconds: 5
+            failureThreshold: 2
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
+          resources:
+            limits:
+              memory: 2Gi
+            requests:
+              cpu: 500m
+              memory: 2Gi
           volumeMounts:
             - {name: cluster, mountPath: /etc/bfsd, readOnly: true}
             - {name: key, mountPath: /etc/bfsd-key, readOnly: true}
@@ -222,17 +271,22 @@ spec:
       spec:
         accessModes: [ReadWriteOncePod]
         resources:
-          requests: {storage: 20Gi} # 8/7 of --max-bytes and 1.5 GiB at least: docs/limits.md
+          requests: {storage: 20Gi}
 ---
+# Each replica has its own StatefulSet, so that its node gets no other replica's key.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: bfsd-3
-  namespace: bfsd
+  namespace: "bfsd"
   labels: {app.kubernetes.io/name: bfsd, app.kubernetes.io/component: replica}
 spec:
   serviceName: bfsd
   replicas: 1 # never more: two processes with one key look like a liar
+  # Rolling updates would restart all StatefulSets at once: use deploy/kubernetes/restart.
+  updateStrategy:
+    type: OnDelete
+    rollingUpdate: null # removes the default from a StatefulSet of release 0.3
   selector:
     matchLabels: {bfsd/replica: "3"}
   template:
@@ -241,46 +295,58 @@ spec:
       annotations: {prometheus.io/scrape: "true", prometheus.io/port: "12052"}
     spec:
       automountServiceAccountToken: false
-      terminationGracePeriodSeconds: 30
-      affinity:
-        podAntiAffinity: # two replicas on a node would fail together
-          requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: kubernetes.io/hostname
-              labelSelector:
-                matchLabels: {app.kubernetes.io/name: bfsd, app.kubernetes.io/component: replica}
-          preferredDuringSchedulingIgnoredDuringExecution: # nor in a zone, if there are as many
-            - weight: 100
-              podAffinityTerm:
-                topologyKey: topology.kubernetes.io/zone
-                labelSelector:
-                  matchLabels: {app.kubernetes.io/name: bfsd, app.kubernetes.io/component: replica}
+      enableServiceLinks: false # their variables would begin with BFSD_, like the program's own
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
         runAsGroup: 65532
         fsGroup: 65532
         seccompProfile: {type: RuntimeDefault}
+      affinity:
+        podAntiAffinity: # two replicas on a node, or in a zone, would fail together
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: {app.kubernetes.io/name: bfsd, app.kubernetes.io/component: replica}
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: topology.kubernetes.io/zone
+                labelSelector:
+                  matchLabels: {app.kubernetes.io/name: bfsd, app.kubernetes.io/component: replica}
       containers:
         - name: replica
-          image: bfsd:latest # yours, from make image
+          image: "bfsd:0.4"
           args: [replica, --config=/etc/bfsd/cluster.toml, --id=3, --key=/etc/bfsd-key/key, --dir=/data]
           ports:
             - {name: peer, containerPort: 12050}
             - {name: nfs, containerPort: 12051}
             - {name: status, containerPort: 12052}
-          startupProbe: # the page is there from the first moment
-            httpGet: {path: /status, port: status}
-            failureThreshold: 30
+          imagePullPolicy: IfNotPresent
+          startupProbe:
+            httpGet: {path: /healthz, port: status}
             periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 30
+          livenessProbe: # not /readyz: a restart does not help a member that waits for others
+            httpGet: {path: /healthz, port: status}
+            timeoutSeconds: 10
+            failureThreshold: 6
           readinessProbe:
-            httpGet: {path: /status, port: status}
-          resources: # enough for a terabyte; more memory caches more files
-            requests: {cpu: 500m, memory: 2Gi}
-            limits: {memory: 2Gi}
+            httpGet: {path: /readyz, port: status}
+            periodSeconds: 2
+            timeoutSeconds: 5
+            failureThreshold: 2
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
+          resources:
+            limits:
+              memory: 2Gi
+            requests:
+              cpu: 500m
+              memory: 2Gi
           volumeMounts:
             - {name: cluster, mountPath: /etc/bfsd, readOnly: true}
             - {name: key, mountPath: /etc/bfsd-key, readOnly: true}
@@ -296,4 +362,4 @@ spec:
       spec:
         accessModes: [ReadWriteOncePod]
         resources:
-          requests: {storage: 20Gi} # 8/7 of --max-bytes and 1.5 GiB at least: docs/limits.md
+          requests: {storage: 20Gi}

@@ -1,10 +1,10 @@
-# The file system as a volume: through the gateway of the node where the pod runs. The nodes need the kernel's NFS client and
-# mount.nfs (Debian: nfs-common), as for any NFS volume.
+# deploy/helm/render writes this file from the chart. See docs/kubernetes.md.
 ---
+# The whole file system, through the gateway of the pod's node. The node needs mount.nfs.
 apiVersion: v1
 kind: PersistentVolume
 metadata:
-  name: bfsd
+  name: "bfsd"
 spec:
   capacity: {storage: 4Gi}
   accessModes: [ReadWriteMany]
@@ -21,11 +21,11 @@ spec:
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
-  name: bfsd
-  namespace: default # where the pods are that use it
+  name: "bfsd"
+  namespace: "default" # that of the pods that use it
 spec:
   accessModes: [ReadWriteMany]
   storageClassName: ""
-  volumeName: bfsd
+  volumeName: "bfsd"
   resources:
     requests: {storage: 4Gi}

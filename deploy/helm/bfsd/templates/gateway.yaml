@@ -1,0 +1,55 @@
+{{- $gateway := .Values.gateway }}
+{{- if eq (int $gateway.nfsPort) (int $gateway.statusPort) }}
+{{- fail "gateway.nfsPort and gateway.statusPort must differ" }}
+{{- end }}
+{{- $labels := include "bfsd.labels" "gateway" }}
+{{- $nodeOf := dict }}
+{{- range $node, $number := $gateway.nodes }}
+{{- $id := int $number | toString }}
+{{- with get $nodeOf $id }}
+{{- fail (printf "gateway.nodes gives %s and %s the id %s: each node needs its own key (bfsd gateway add)" . $node $id) }}
+{{- end }}
+{{- $_ := set $nodeOf $id $node }}
+---
+# The gateway of one node. Every gateway needs its own key, so this is not a DaemonSet.
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: bfsd-gateway-{{ $id }}
+  namespace: {{ quote $.Release.Namespace }}
+  labels: { {{- $labels -}} }
+spec:
+  replicas: 1
+  strategy: {type: Recreate} # never two with one key
+  selector:
+    matchLabels: {bfsd/gateway: "{{ $id }}"}
+  template:
+    metadata:
+      labels: { {{- $labels }}, bfsd/gateway: "{{ $id }}"}
+      annotations: {prometheus.io/scrape: "true", prometheus.io/port: "{{ $gateway.statusPort }}"}
+    spec:
+      {{- include "bfsd.pod" $ | nindent 6 }}
+      nodeSelector: {kubernetes.io/hostname: {{ quote $node -}} }
+      tolerations: # it returns to a node that is being drained, whose pods need it to unmount
+        - operator: Exists
+      hostNetwork: true # NFS is not authenticated, so it stays on the node's loopback
+      dnsPolicy: ClusterFirstWithHostNet
+      priorityClassName: {{ quote $gateway.priorityClassName }}
+      containers:
+        - name: gateway
+          image: {{ printf "%s:%s" $.Values.image.repository (coalesce $gateway.imageTag $.Values.image.tag $.Chart.AppVersion) | quote }}
+          args: [gateway, --config=/etc/bfsd/cluster.toml, --key=/etc/bfsd-key/key, "--nfs=127.0.0.1:{{ $gateway.nfsPort }}", "--status=0.0.0.0:{{ $gateway.statusPort }}"]
+          ports:
+            - {name: status, containerPort: {{ $gateway.statusPort -}} }
+          {{- include "bfsd.container" $ | nindent 10 }}
+          resources:
+            {{- toYaml $gateway.resources | nindent 12 }}
+          volumeMounts:
+            - {name: cluster, mountPath: /etc/bfsd, readOnly: true}
+            - {name: key, mountPath: /etc/bfsd-key, readOnly: true}
+      volumes:
+        - name: cluster
+          configMap: {name: bfsd-cluster}
+        - name: key
+          secret: {secretName: bfsd-gateway-{{ $id }}, defaultMode: 0440}
+{{- end }}

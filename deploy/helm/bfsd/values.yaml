@@ -1,0 +1,54 @@
+# docs/kubernetes.md says how to install the chart. It takes no keys, because Helm would store all
+# of them in one Secret. Objects have fixed names, so a namespace holds one cluster.
+
+image:
+  repository: bfsd # yours, from make image
+  tag: "" # default: the chart's appVersion
+  pullPolicy: IfNotPresent
+  pullSecrets: [] # names of Secrets
+
+replica:
+  count: 4 # as in cluster.toml: 4, 7, 10 or 13
+  resources: # enough for a terabyte; more memory caches more files
+    requests: {cpu: 500m, memory: 2Gi}
+    limits: {memory: 2Gi}
+  # Kubernetes refuses to change these two later. Enlarge the claims data-bfsd-I-0 instead.
+  storage: 20Gi # at least 8/7 of --max-bytes and 1.5 GiB: docs/limits.md
+  storageClassName: "" # default: the default class
+  nodeSelector: {}
+  tolerations: []
+  priorityClassName: ""
+
+gateway:
+  # The nodes that mount, by their label kubernetes.io/hostname, each with the id of its own
+  # [[client]] in cluster.toml. For example: {node-1: 100, node-2: 101}
+  nodes: {}
+  imageTag: "" # holds the gateways back while the replicas are upgraded; default: image.tag
+  nfsPort: 12049 # on the node's loopback
+  statusPort: 12080 # on all addresses of the node
+  resources:
+    requests: {cpu: 200m, memory: 256Mi}
+    limits: {memory: 1Gi}
+  priorityClassName: system-node-critical # the node's other pods wait for the gateway
+
+# Gives each claim a directory of its own. Needs csi-driver-nfs.
+storageClass:
+  enabled: true
+  name: bfsd
+  share: / # an existing directory, which will hold those of the claims
+  reclaimPolicy: Retain # Delete removes the files with their claim
+
+# The whole file system as one volume with its claim. Needs no driver.
+volume:
+  enabled: false
+  name: bfsd
+  claimNamespace: default
+  capacity: 4Gi # Kubernetes requires a figure, which limits nothing
+
+# A ServiceMonitor and the alerts. Needs the Prometheus Operator.
+monitoring:
+  enabled: false
+  labels: {} # those by which your Prometheus selects monitors and rules
+
+# Only for helm template: helm install needs the namespace before it starts.
+renderNamespace: false

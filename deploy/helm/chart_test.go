@@ -1,0 +1,107 @@
+// Package helm_test tests the chart and the files in deploy/kubernetes. The API server and its
+// controllers are real, and the tests stand in for the nodes. Start reading at cluster_test.go.
+package helm_test
+
+import (
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+
+	"bfsd/internal/test/prereq"
+	"bfsd/internal/test/tier"
+)
+
+const template = "helm template bfsd deploy/helm/bfsd -n bfsd --kube-version 1.29.0 "
+
+// everything sets the values that are off by default.
+const everything = ` --set replica.count=7,replica.storageClassName=disks,replica.priorityClassName=high \
+	--set 'replica.nodeSelector.disk=ssd,replica.tolerations[0].operator=Exists,image.pullSecrets={registry}' \
+	--set gateway.nodes.a=100,gateway.nodes.b=101,volume.enabled=true,monitoring.labels.release=prometheus`
+
+func TestManifestsAreTheChartsOutput(t *testing.T) {
+	tier.Long(t)
+	d := newDesk(t, "helm")
+	d.run("helm lint --strict --kube-version 1.29.0 deploy/helm/bfsd --set monitoring.enabled=true" + everything)
+	d.run("mkdir out; deploy/helm/render out; diff -u <(cat deploy/kubernetes/*.yaml) <(cat out/*.yaml)")
+
+	release := strings.Fields(d.run("bin/release/bfsd --version"))[1]
+	// The kubelet repeats a mount by itself.
+	options := regexp.MustCompile(`(?m)^Options=(.*),retry=\d+,nofail$`).FindStringSubmatch(read(t, "../mnt-bfsd.mount"))[1]
+	port := regexp.MustCompile(`(?s)job_name: bfsd-gateway.*?:(\d+)"`).FindStringSubmatch(read(t, "../prometheus/prometheus.yml"))[1]
+	for file, want := range map[string]string{
+		"replicas.yaml":     `image: "bfsd:` + release + `"`,
+		"gateway.yaml":      "--status=0.0.0.0:" + port,
+		"volume.yaml":       "mountOptions: [" + strings.ReplaceAll(options, ",", ", ") + "]",
+		"storageclass.yaml": "mountOptions: " + options,
+	} {
+		if !strings.Contains(read(t, "../kubernetes/"+file), want) {
+			t.Errorf("%s lacks %s", file, want)
+		}
+	}
+}
+
+func TestChartRefusesWrongValues(t *testing.T) {
+	tier.Long(t)
+	d := newDesk(t, "helm")
+	for values, reason := range map[string]string{
+		"replica.count=5":                         "count",
+		"replica.storage=20GiB":                   "storage",
+		"replica.storageClassName=bfsd":           "name a class of disks",
+		"gateway.node.a=100":                      "not allowed",
+		"gateway.nodes.a=100,gateway.nodes.b=100": "gives a and b the id 100",
+		"gateway.statusPort=12049":                "must differ",
+	} {
+		d.refuses(template+"--set "+values, reason)
+	}
+}
+
+func TestChartAlertsOnAMissingPod(t *testing.T) {
+	tier.Long(t)
+	d := newDesk(t, "helm", "promtool")
+	_, rule, _ := strings.Cut(d.run(template+"--set monitoring.enabled=true"), "kind: PrometheusRule\n")
+	_, rule, _ = strings.Cut(rule, "\nspec:\n")
+	rule, _, _ = strings.Cut(rule, "\n---")
+	if got, want := strings.Count(rule, "- alert:"), strings.Count(read(t, "../prometheus/alerts.yml"), "- alert:")+2; got != want {
+		t.Errorf("the chart has %d alerts, want %d", got, want)
+	}
+	write(t, d.path("rules.yml"), rule, 0o644)
+	write(t, d.path("test.yml"), `rule_files: [rules.yml]
+tests:
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="bfsd-replica", instance="replica-0"}', values: 1+0x10}
+      - {series: 'up{job="bfsd-replica", instance="replica-1"}', values: 1+0x10}
+      - {series: 'up{job="bfsd-replica", instance="replica-2"}', values: 1+0x10}
+      - {series: 'up{job="bfsd-replica", instance="replica-3"}', values: 1+0x5 stale}
+    alert_rule_test:
+      - {eval_time: 5m, alertname: BfsdPodMissing}
+      - eval_time: 9m
+        alertname: BfsdPodMissing
+        exp_alerts:
+          - exp_labels: {severity: page, job: bfsd-replica}
+            exp_annotations:
+              summary: "replicas without a running pod: 1"
+              description: kubectl -n bfsd describe pods says why.
+`, 0o644)
+	d.run("promtool test rules test.yml")
+}
+
+// Kubernetes refuses changes to many fields, and only an API server knows which.
+func TestManifestsApplyOverThoseOfAnEarlierRelease(t *testing.T) {
+	tier.Long(t)
+	const release03 = "542be88"
+	old, err := exec.Command(prereq.Program(t, "git"), "-C", "..", "archive", release03, "kubernetes").Output()
+	if err != nil {
+		prereq.Skip(t, "the history (git fetch --unshallow)", err)
+	}
+	c := newControlPlane(t)
+	write(t, c.path("old.tar"), string(old), 0o644)
+	c.run("tar -xf old.tar; kubectl apply -f kubernetes; kubectl apply --validate=strict -f deploy/kubernetes")
+	got := c.run(`kubectl -n bfsd get statefulsets -o jsonpath='{range .items[*]}{.spec.updateStrategy.type} {..imagePullPolicy},{end}'`)
+	if want := strings.Repeat("OnDelete IfNotPresent,", 4); got != want {
+		t.Errorf("the replicas have %q, want %q", got, want)
+	}
+	c.run(`helm install bfsd deploy/helm/bfsd -n bfsd --set gateway.nodes.node-1=100 --take-ownership --server-side=false
+		helm upgrade bfsd deploy/helm/bfsd -n bfsd --set gateway.nodes.node-1=100,image.tag=next`)
+}

@@ -1,0 +1,152 @@
+package helm_test
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/tls"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"bfsd/internal/test/harness"
+	"bfsd/internal/test/netns"
+	"bfsd/internal/test/prereq"
+	"bfsd/internal/test/testbin"
+)
+
+const apiServer = "https://127.0.0.1:6443"
+
+// desk is the administrator's machine: a network namespace, and a home that is also a source tree.
+// Its commands inherit no environment, so they cannot find the developer's own Kubernetes.
+type desk struct {
+	t    *testing.T
+	net  *netns.Namespace
+	home string
+}
+
+func newDesk(t *testing.T, programs ...string) *desk {
+	t.Helper()
+	d := &desk{t: t, net: newNetwork(t), home: t.TempDir()}
+	deploy, err := filepath.Abs("..")
+	check(t, err)
+	check(t, os.Symlink(deploy, d.path("deploy")))
+	check(t, os.MkdirAll(d.path("bin/release"), 0o755))
+	check(t, os.Symlink(testbin.Bfsd(t), d.path("bin/release/bfsd")))
+	for _, name := range programs {
+		check(t, os.Symlink(prereq.Program(t, name), d.path("bin/"+name)))
+	}
+	write(t, d.path("hosts"), "127.0.0.1 localhost\n", 0o644)
+	return d
+}
+
+func (d *desk) path(name string) string { return filepath.Join(d.home, name) }
+
+// start runs a script, with the file hosts as its /etc/hosts. Its children end with it.
+func (d *desk) start(script string) *process {
+	cmd := exec.Command("unshare", "--mount-proc", "--pid", "--kill-child",
+		"bash", "-euo", "pipefail", "-c", "mount --bind hosts /etc/hosts\n"+script)
+	cmd.Dir, cmd.Env = d.home, []string{"HOME=" + d.home, "PATH=" + d.path("bin") + ":" + os.Getenv("PATH")}
+	cmd.SysProcAttr = &syscall.SysProcAttr{}
+	return start(d.t, d.net, cmd)
+}
+
+func (d *desk) run(script string) string {
+	d.t.Helper()
+	p := d.start(script)
+	if p.wait() != nil {
+		d.t.Fatalf("%s: %v\n%s", script, p.err, &p.output)
+	}
+	return p.output.String()
+}
+
+// refuses runs a script that must fail for the given reason.
+func (d *desk) refuses(script, reason string) string {
+	d.t.Helper()
+	p := d.start(script)
+	if p.wait() == nil || !strings.Contains(p.output.String(), reason) {
+		d.t.Fatalf("%s: %v, want a failure with %q\n%s", script, p.err, reason, &p.output)
+	}
+	return p.output.String()
+}
+
+// controlPlane is etcd and an API server on a desk's loopback.
+type controlPlane struct {
+	*desk
+	token string
+}
+
+func newControlPlane(t *testing.T) *controlPlane {
+	t.Helper()
+	c := &controlPlane{newDesk(t, "helm", "kubectl", "etcd", "kube-apiserver", "kube-controller-manager"), rand.Text()}
+	write(t, c.path("tokens"), c.token+",admin,admin,system:masters\n", 0o600)
+	write(t, c.path(".kube/config"), fmt.Sprintf(`apiVersion: v1
+kind: Config
+current-context: test
+contexts: [{name: test, context: {cluster: test, user: admin}}]
+clusters: [{name: test, cluster: {server: %q, insecure-skip-tls-verify: true}}]
+users: [{name: admin, user: {token: %q}}]
+`, apiServer, c.token), 0o600)
+	c.start("etcd --data-dir etcd --unsafe-no-fsync")
+	// The server makes apiserver.key for TLS before it reads the key for service accounts.
+	server := c.start(`kube-apiserver --etcd-servers http://127.0.0.1:2379 --bind-address 127.0.0.1 --watch-cache=false \
+		--advertise-address 192.0.2.1 --service-cluster-ip-range 10.96.0.0/24 --cert-dir . --token-auth-file tokens \
+		--service-account-issuer test --service-account-key-file apiserver.key --service-account-signing-key-file apiserver.key`)
+	harness.Await(t, "the API server", func() bool {
+		server.mustRun()
+		code, _ := c.call(http.MethodGet, "/readyz", "")
+		return code == http.StatusOK
+	}, server.output.String)
+	return c
+}
+
+func (c *controlPlane) call(method, path, body string) (code int, answer string) {
+	request, err := http.NewRequest(method, apiServer+path, strings.NewReader(body))
+	check(c.t, err)
+	request.Header.Set("Authorization", "Bearer "+c.token)
+	if method == http.MethodPatch {
+		request.Header.Set("Content-Type", "application/merge-patch+json")
+	}
+	return c.send(request)
+}
+
+func (c *controlPlane) must(method, path, body string) string {
+	c.t.Helper()
+	code, answer := c.call(method, path, body)
+	if code != http.StatusOK && code != http.StatusCreated {
+		c.t.Fatalf("%s %s: %d %s", method, path, code, answer)
+	}
+	return answer
+}
+
+func (c *controlPlane) get(path string, object any) {
+	c.t.Helper()
+	check(c.t, json.Unmarshal([]byte(c.must(http.MethodGet, path, "")), object))
+}
+
+// send returns the code 0 and the error's text if there is no answer.
+func (d *desk) send(request *http.Request) (code int, answer string) {
+	client := http.Client{Timeout: time.Minute, Transport: &http.Transport{
+		DialContext:       func(ctx context.Context, _, addr string) (net.Conn, error) { return d.net.Dial(ctx, addr) },
+		TLSClientConfig:   &tls.Config{InsecureSkipVerify: true},
+		DisableKeepAlives: true,
+	}}
+	response, err := client.Do(request)
+	if err != nil {
+		return 0, err.Error()
+	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	if err != nil {
+		return 0, err.Error()
+	}
+	return response.StatusCode, string(body)
+}

@@ -1,0 +1,92 @@
+package helm_test
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"syscall"
+	"testing"
+
+	"bfsd/internal/test/harness"
+	"bfsd/internal/test/netns"
+	"bfsd/internal/test/prereq"
+)
+
+// process runs until the test ends at the latest.
+type process struct {
+	t      *testing.T
+	cmd    *exec.Cmd
+	output harness.Buffer
+	done   chan struct{}
+	err    error // valid once done is closed
+}
+
+func start(t *testing.T, network *netns.Namespace, cmd *exec.Cmd) *process {
+	t.Helper()
+	p := &process{t: t, cmd: cmd, done: make(chan struct{})}
+	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr.Pdeathsig = &p.output, &p.output, syscall.SIGKILL
+	check(t, network.Do(cmd.Start))
+	go func() {
+		p.err = cmd.Wait()
+		close(p.done)
+	}()
+	t.Cleanup(func() {
+		if said := p.output.String(); t.Failed() && !p.ended() {
+			t.Logf("%v said:\n%s", cmd.Args, said[max(0, len(said)-1500):])
+		}
+		_ = cmd.Process.Kill() // it may have ended
+		<-p.done
+	})
+	return p
+}
+
+func (p *process) ended() bool {
+	select {
+	case <-p.done:
+		return true
+	default:
+		return false
+	}
+}
+
+func (p *process) wait() error {
+	p.t.Helper()
+	harness.Await(p.t, "the end of "+p.cmd.String(), p.ended, p.output.String)
+	return p.err
+}
+
+func (p *process) mustRun() {
+	p.t.Helper()
+	if p.ended() {
+		p.t.Fatalf("%v ended: %v\n%s", p.cmd.Args, p.err, &p.output)
+	}
+}
+
+func newNetwork(t *testing.T) *netns.Namespace {
+	t.Helper()
+	prereq.Kernel(t, netns.Available())
+	network, err := netns.New(t.Context())
+	check(t, err)
+	t.Cleanup(func() { check(t, network.Close()) })
+	return network
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func read(t *testing.T, path string) string {
+	t.Helper()
+	content, err := os.ReadFile(path)
+	check(t, err)
+	return string(content)
+}
+
+func write(t *testing.T, path, content string, mode os.FileMode) {
+	t.Helper()
+	check(t, os.MkdirAll(filepath.Dir(path), 0o755))
+	check(t, os.WriteFile(path, []byte(content), mode))
+}
