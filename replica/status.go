@@ -5,9 +5,12 @@ import (
 	"encoding/hex"
 	"errors"
 	"os"
+	"slices"
 	"time"
 
+	"bfsd/replica/config"
 	"bfsd/replica/observe"
+	"bfsd/replica/transport"
 	"bfsd/replica/wire"
 )
 
@@ -38,6 +41,8 @@ func (n *Node) Status(ctx context.Context) (observe.Status, error) {
 	if !ok {
 		return observe.Status{}, errors.New("asking the replica for its status: it does not answer, or is stopping")
 	}
+	peers := n.links.Stats().Peers
+	s.Gateways = n.gateways(peers)
 	if state != nil {
 		root := state.Root()
 		if n.describe != nil {
@@ -46,6 +51,7 @@ func (n *Node) Status(ctx context.Context) (observe.Status, error) {
 		state.Release()
 		s.Root = hex.EncodeToString(root[:])
 	}
+	s.Gateways = limitGateways(s.Gateways)
 	if stable := n.info.Load().Stable; stable.Seq != 0 {
 		s.Stable, s.StableRoot = uint64(stable.Seq), hex.EncodeToString(stable.Root[:])
 	}
@@ -54,7 +60,7 @@ func (n *Node) Status(ctx context.Context) (observe.Status, error) {
 	for _, id := range n.driver.followers.counted().Followers {
 		s.Followers = append(s.Followers, uint32(id))
 	}
-	for _, p := range n.links.Stats().Peers {
+	for _, p := range peers {
 		if time.Since(p.Rival.At) < time.Minute {
 			s.SharedKeys = append(s.SharedKeys, observe.SharedKey{Client: p.Peer.ID, Served: p.Rival.Kept, Refused: p.Rival.Refused})
 		}
@@ -64,6 +70,35 @@ func (n *Node) Status(ctx context.Context) (observe.Status, error) {
 		}
 	}
 	return s, nil
+}
+
+// gateways lists the linked gateways; never nil. One that was added lately is not in this replica's
+// cluster.toml, but tells its address.
+func (n *Node) gateways(peers []transport.PeerStats) []observe.Gateway {
+	list := []observe.Gateway{}
+	for _, p := range peers {
+		if !p.Connected || p.Peer.Role != wire.RoleClient {
+			continue
+		}
+		g := observe.Gateway{ID: p.Peer.ID, Host: p.Host.String(), Local: p.Serves.Local}
+		if p.Serves.Addr.IsValid() {
+			g.NFS = p.Serves.Addr.String()
+		}
+		if g.NFS != "" || slices.ContainsFunc(n.cluster.Clients, func(c config.Client) bool { return uint32(c.ID) == g.ID && c.IsGateway() }) {
+			list = append(list, g)
+		}
+	}
+	return list
+}
+
+// limitGateways shortens a list to observe.GatewaysMax. Open gateways are the last to go.
+func limitGateways(list []observe.Gateway) []observe.Gateway {
+	for i := len(list) - 1; i >= 0 && len(list) > observe.GatewaysMax; i-- {
+		if !list[i].Open {
+			list = slices.Delete(list, i, i+1)
+		}
+	}
+	return list[:min(len(list), observe.GatewaysMax)]
 }
 
 func (n *Node) diskUse() *observe.DiskUse {

@@ -18,7 +18,7 @@ import (
 )
 
 // describe adds the state of the file system to replica id's status: how full it is, and whether anybody can use it
-// through the replica's own NFS address.
+// through the replica's own NFS address or a gateway's.
 func describe(cluster *config.Cluster, id wire.ReplicaID, surplus *surplusFinder) func(replica.Snapshot, *observe.Status) {
 	return func(snapshot replica.Snapshot, s *observe.Status) {
 		state := fsservice.State(snapshot)
@@ -30,7 +30,11 @@ func describe(cluster *config.Cluster, id wire.ReplicaID, surplus *surplusFinder
 			}
 		}
 		s.Overruled = fsservice.Overruled(cluster, state)
-		s.OpenNFS = slices.Contains(exports.OpenReplicas(cluster, state.Exports()), uint32(id))
+		policy := state.Exports()
+		s.OpenNFS = slices.Contains(exports.OpenReplicas(cluster, policy), uint32(id))
+		for i, g := range s.Gateways {
+			s.Gateways[i].Open = !g.Local && exports.AdmitsAll(policy, fsstate.FrontEnd(g.ID))
+		}
 	}
 }
 

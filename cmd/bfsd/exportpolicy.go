@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -8,7 +9,9 @@ import (
 	"time"
 
 	"bfsd/internal/clusterdir"
+	"bfsd/internal/doctor"
 	"bfsd/internal/operator"
+	"bfsd/replica/config"
 )
 
 type exportPolicyCmd struct {
@@ -52,7 +55,10 @@ func (c operatorFlags) open(p *process) (*operator.Operator, error) {
 	return operator.Open(p.ctx, operator.Options{Config: c.Config, Key: c.Key, ReadKey: c.read, Passphrase: passphrase, Timeout: c.Timeout, Tell: p.tell, Log: p.log})
 }
 
-type exportPolicyShowCmd struct{ operatorFlags }
+type exportPolicyShowCmd struct {
+	operatorFlags
+	JSON bool `name:"json" help:"Print one JSON object instead of TOML."`
+}
 
 func (c exportPolicyShowCmd) Run(p *process) error {
 	o, err := c.open(p)
@@ -64,6 +70,9 @@ func (c exportPolicyShowCmd) Run(p *process) error {
 	if err != nil {
 		return err
 	}
+	if c.JSON {
+		return p.printJSON(policyAsJSON(policy))
+	}
 	data, err := policy.Encode()
 	if err != nil {
 		return err
@@ -73,6 +82,20 @@ func (c exportPolicyShowCmd) Run(p *process) error {
 	}
 	_, err = p.stdout.Write(data)
 	return err
+}
+
+// policyAsJSON spells out the defaults, except that an empty list stands for all.
+func policyAsJSON(policy *config.ExportPolicy) map[string]any {
+	nobody := uint32(config.Nobody)
+	list := make([]map[string]any, len(policy.Exports))
+	for i, e := range policy.Exports {
+		list[i] = map[string]any{
+			"path": e.Path, "read_only": e.ReadOnly, "squash": cmp.Or(e.Squash, config.SquashNone),
+			"anon_uid": cmp.Or(e.AnonUID, &nobody), "anon_gid": cmp.Or(e.AnonGID, &nobody),
+			"front_ends": append([]string{}, e.FrontEnds...), "machines": append([]string{}, e.Machines...),
+		}
+	}
+	return map[string]any{"version": policy.Version, "exports": list}
 }
 
 type exportPolicySetCmd struct {
@@ -144,7 +167,7 @@ type exportPolicyCloseCmd struct {
 }
 
 func (exportPolicyCloseCmd) Help() string {
-	return `A replica's own NFS address needs no key: any client that reaches it can act as any user. This command limits every export to the cluster's gateways and the clients in --machines. Mounts through gateways continue; mounts of replicas get "permission denied".`
+	return `A replica's own NFS address needs no key: any client that reaches it can act as any user. This command limits every export to the cluster's gateways and the clients in --machines. Mounts through gateways continue; mounts of replicas get "permission denied". A gateway on a network address needs no key either: the command names those that serve every machine.`
 }
 
 func (c exportPolicyCloseCmd) Run(p *process) error {
@@ -165,5 +188,18 @@ func (c exportPolicyCloseCmd) Run(p *process) error {
 	if len(open) > 0 {
 		fmt.Fprintf(p.stderr, "replicas %v still serve every machine, as %s says\n", open, strings.Join(c.Machines, ", "))
 	}
+	warnOfOpenGateways(p, o.Cluster)
 	return nil
+}
+
+// warnOfOpenGateways names the gateways that closing has left open. Only the operator knows which
+// machines should keep their mounts there.
+func warnOfOpenGateways(p *process, cluster *config.Cluster) {
+	report := doctor.Ask(p.ctx, cluster, 5*time.Second)
+	for _, found := range report.OpenGateways(cluster) {
+		fmt.Fprintln(p.stderr, found)
+	}
+	if !report.KnowsGateways(cluster.F()) {
+		fmt.Fprintln(p.stderr, "the gateways were not checked, because too few replicas list them at their status addresses; a gateway on a network address keeps its clients")
+	}
 }

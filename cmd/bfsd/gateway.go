@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"slices"
 	"time"
@@ -21,6 +22,7 @@ import (
 	"bfsd/nfs"
 	"bfsd/replica/client"
 	"bfsd/replica/config"
+	"bfsd/replica/transport"
 	"bfsd/replica/wire"
 )
 
@@ -68,7 +70,7 @@ func (c gatewayCmd) Run(p *process) error {
 		return err
 	}
 	defer l.Close()
-	front, err := client.DialToServe(cluster, keys, p.log, nil)
+	front, err := client.DialToServeAt(cluster, keys, p.log, c.endpoint(l.Addr()))
 	if err != nil {
 		return err
 	}
@@ -108,6 +110,13 @@ func (c gatewayCmd) Run(p *process) error {
 	group.Go(func() error { return serveFrontend(ctx, server, l, also, ports) })
 	group.Go(func() error { return endIfCloned(ctx, front, cluster.F(), c.Key) })
 	return group.Wait()
+}
+
+// endpoint describes the NFS address. Only this machine has a route to a private address in the
+// network namespace of docs/locks.md.
+func (c gatewayCmd) endpoint(listens net.Addr) transport.Endpoint {
+	addr, _ := netip.ParseAddrPort(listens.String()) // the zero value stands for unknown
+	return transport.Endpoint{Addr: addr, Local: addr.Addr().IsLoopback() || c.Netns != "" && addr.Addr().IsPrivate()}
 }
 
 // canServe says why a gateway's calls would wait. Links alone prove little, because linked replicas

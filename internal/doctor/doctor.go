@@ -36,6 +36,8 @@ type Finding struct {
 	Advice   string   `json:"advice,omitempty"`
 }
 
+func (f Finding) String() string { return fmt.Sprintf("%s: %s\n  %s", f.About, f.What, f.Advice) }
+
 // Options say what to examine, and how.
 type Options struct {
 	Config  string  // path of cluster.toml

@@ -203,6 +203,7 @@ func (x *examination) states(s Report) {
 	if open := s.open(); len(open) > 0 {
 		x.find(Warning, numbered(open), fmt.Sprintf(closeAdvice, terminal.Quote(x.Config)), OpenDoor)
 	}
+	x.findings = append(x.findings, s.gatewayFaults(x.cluster)...)
 	x.accused(&s)
 	if len(x.findings) == before && len(committed) > 0 {
 		x.ok("states", "no replica lags, is in doubt or suspects another")

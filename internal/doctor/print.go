@@ -96,8 +96,8 @@ func (s Report) Print(w io.Writer, cluster *config.Cluster, path string) error {
 		fmt.Fprintf(w, "\nopen door at %s: %s\n  "+closeAdvice+"\n", numbered(open), OpenDoor, terminal.Quote(path))
 	}
 	wrong, _ := s.clocks(cluster.F(), cluster.Tunables.ClockSkew())
-	for _, clock := range wrong {
-		fmt.Fprintf(w, "\n%s: %s\n  %s\n", clock.About, clock.What, clock.Advice)
+	for _, found := range append(s.gatewayFaults(cluster), wrong...) {
+		fmt.Fprintf(w, "\n%v\n", found)
 	}
 	for _, said := range s.suspicions() {
 		fmt.Fprintf(w, "\n%s\n", said.text)

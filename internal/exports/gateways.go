@@ -170,14 +170,18 @@ func onNetwork(addr, own string) bool {
 // OpenReplicas are the replicas whose NFS address lets anybody on the network use some export.
 func OpenReplicas(cluster *config.Cluster, exports []fsstate.Export) (ids []uint32) {
 	for _, r := range cluster.Replicas {
-		open := func(e fsstate.Export) bool {
-			return forEverybody(&e) && (len(e.FrontEnds) == 0 || slices.Contains(e.FrontEnds, fsstate.FrontEnd(r.ID)))
-		}
-		if onNetwork(r.NFS, r.Listen) && slices.ContainsFunc(exports, open) {
+		if onNetwork(r.NFS, r.Listen) && AdmitsAll(exports, fsstate.FrontEnd(r.ID)) {
 			ids = append(ids, uint32(r.ID))
 		}
 	}
 	return ids
+}
+
+// AdmitsAll reports whether every machine that reaches a front end may use some export.
+func AdmitsAll(exports []fsstate.Export, via fsstate.FrontEnd) bool {
+	return slices.ContainsFunc(exports, func(e fsstate.Export) bool {
+		return (len(e.FrontEnds) == 0 || slices.Contains(e.FrontEnds, via)) && forEverybody(&e)
+	})
 }
 
 // forEverybody reports whether an export is for all IPv4 or all IPv6 addresses.

@@ -14,20 +14,26 @@ import (
 // the client with the gateway's number. A replica's keyring gives the replica's own client, whose Transport must be
 // connected to the replica's with transport.Join. log may be nil: slog.Default().
 func Dial(cluster *config.Cluster, keys *auth.Keyring, log *slog.Logger) (*Client, error) {
-	return dial(cluster, keys, log, false, nil)
+	return dial(cluster, keys, log, false, nil, transport.Endpoint{})
 }
 
 // DialToServe is Dial for a front end, which keeps its links when another process with the same key connects (transport.Config.Lasting).
 // network simulates one, in simulated time; nil: the machine's.
 func DialToServe(cluster *config.Cluster, keys *auth.Keyring, log *slog.Logger, network transport.Dial) (*Client, error) {
-	return dial(cluster, keys, log, true, network)
+	return dial(cluster, keys, log, true, network, transport.Endpoint{})
 }
 
-func dial(cluster *config.Cluster, keys *auth.Keyring, log *slog.Logger, lasting bool, network transport.Dial) (*Client, error) {
+// DialToServeAt is DialToServe on the machine's network. It tells the replicas where the front end
+// serves, which they show in their status.
+func DialToServeAt(cluster *config.Cluster, keys *auth.Keyring, log *slog.Logger, at transport.Endpoint) (*Client, error) {
+	return dial(cluster, keys, log, true, nil, at)
+}
+
+func dial(cluster *config.Cluster, keys *auth.Keyring, log *slog.Logger, lasting bool, network transport.Dial, at transport.Endpoint) (*Client, error) {
 	self := wire.Principal{Role: wire.RoleClient, ID: keys.Self().ID}
 	var c *Client
 	links, err := transport.New(transport.Config{
-		Self: self, Keys: keys, Peers: transport.Peers(cluster, self), Log: log, Lasting: lasting, Dial: network,
+		Self: self, Keys: keys, Peers: transport.Peers(cluster, self), Log: log, Lasting: lasting, Dial: network, Serves: at,
 		Handler: func(from wire.Principal, frame []byte) { c.Receive(from, frame) }, // not called before Start
 		Down:    func(p wire.Principal) { c.Lost(p) },
 	})

@@ -36,6 +36,8 @@ type Status struct {
 	Linked     []uint32    `json:"linked"`     // IDs of linked replicas
 	Suspicions []Suspicion `json:"suspicions"` // against other replicas
 
+	Gateways []Gateway `json:"gateways"` // linked ones, at most GatewaysMax; nil from releases before 0.4, and during a start
+
 	Followers []uint32 `json:"followers,omitempty"` // front ends that answer reads from copies
 	Muted     bool     `json:"muted,omitempty"`     // it holds back its replies until promises from before its start have ended
 

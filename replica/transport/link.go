@@ -20,6 +20,7 @@ type link struct {
 	meter  *meteredConn
 	frames *frameReader
 	sent   func(frame []byte) // Config.Sent
+	serves Endpoint           // as the peer says
 
 	bulkEnd atomic.Uint64 // meter.out after the last part of a large frame
 

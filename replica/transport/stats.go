@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"net/netip"
 	"sync/atomic"
 
 	"bfsd/replica/wire"
@@ -19,6 +20,8 @@ type Stats struct {
 type PeerStats struct {
 	Peer      wire.Principal
 	Connected bool
+	Host      netip.Addr // at the other end of the link; zero without one
+	Serves    Endpoint   // as the peer says
 
 	Links               uint64 // total
 	FramesIn, BytesIn   uint64

@@ -18,7 +18,7 @@ import (
 // newCertificate makes a principal's certificate from its Ed25519 key, in memory. The other side trusts only the key,
 // which it compares with cluster.toml. The common name is the claimed principal, needed because a replica's own client
 // has the replica's key. The dates mean nothing, because links must not depend on clocks.
-func newCertificate(self wire.Principal, key ed25519.PrivateKey, serial *big.Int) (tls.Certificate, error) {
+func newCertificate(self wire.Principal, key ed25519.PrivateKey, serial *big.Int, serves Endpoint) (tls.Certificate, error) {
 	template := &x509.Certificate{
 		SerialNumber: serial,
 		Subject:      pkix.Name{CommonName: self.String()},
@@ -27,6 +27,7 @@ func newCertificate(self wire.Principal, key ed25519.PrivateKey, serial *big.Int
 		KeyUsage:     x509.KeyUsageDigitalSignature,
 		ExtKeyUsage:  []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}
+	serves.addTo(&template.Subject)
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
 		return tls.Certificate{}, fmt.Errorf("making the certificate of %v: %w", self, err)
@@ -35,8 +36,8 @@ func newCertificate(self wire.Principal, key ed25519.PrivateKey, serial *big.Int
 }
 
 // newTLSConfig returns the configuration for both directions. allowed checks the principal at the other end.
-func newTLSConfig(self wire.Principal, keys *auth.Keyring, versions Versions, serial *big.Int, allowed func(wire.Principal) error) (*tls.Config, error) {
-	cert, err := newCertificate(self, keys.TLSKey(), serial)
+func newTLSConfig(self wire.Principal, keys *auth.Keyring, versions Versions, serial *big.Int, serves Endpoint, allowed func(wire.Principal) error) (*tls.Config, error) {
+	cert, err := newCertificate(self, keys.TLSKey(), serial, serves)
 	if err != nil {
 		return nil, err
 	}

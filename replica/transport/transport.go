@@ -63,6 +63,8 @@ type Config struct {
 	// (rival.go). Other processes, such as short commands, always take over the links.
 	Lasting bool
 
+	Serves Endpoint // told to peers
+
 	// DeadAfter is the silence that breaks a link; default 2 s. Both sides should use the same. After a network outage,
 	// TCP waits about as long as the outage lasted before it retransmits, and a new connection is faster. So silence
 	// must end a link soon, and dialing needs a short timeout, too (ConnectTimeout). Breaking a healthy link only costs
@@ -187,7 +189,7 @@ func New(cfg Config) (*Transport, error) {
 	if cfg.Lasting {
 		serial = newSerial()
 	}
-	t.tls, err = newTLSConfig(cfg.Self, cfg.Keys, cfg.Versions, serial, t.allowed)
+	t.tls, err = newTLSConfig(cfg.Self, cfg.Keys, cfg.Versions, serial, cfg.Serves, t.allowed)
 	return t, err
 }
 
@@ -274,6 +276,7 @@ func (t *Transport) Close() {
 func (t *Transport) serve(p *peer, conn *tls.Conn, meter *meteredConn, frames *frameReader) error {
 	limitUnsent(meter.Conn)
 	l := &link{peer: p, conn: conn, meter: meter, frames: frames, sent: t.cfg.Sent, closed: make(chan struct{})}
+	l.serves = endpointIn(&conn.ConnectionState().PeerCertificates[0].Subject)
 	old := p.link.Swap(l)
 	if old != nil {
 		old.retired.Store(true) // before its writer notices the replacement
@@ -321,6 +324,10 @@ func (t *Transport) Stats() Stats {
 			FramesOut: p.framesOut.Load(), BytesOut: p.bytesOut.Load(),
 			FramesDropped: dropped, FramesLost: p.framesLost.Load(), FramesQueued: frames, BytesQueued: bytes,
 			KeyTaken: p.taken.Load(), Rival: p.rival(),
+		}
+		if l := p.current(); l != nil {
+			remote, _ := l.meter.RemoteAddr().(*net.TCPAddr) // nil on a simulated network, which gives zero
+			s.Peers[i].Host, s.Peers[i].Serves = remote.AddrPort().Addr().Unmap(), l.serves
 		}
 	}
 	return s

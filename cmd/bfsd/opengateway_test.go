@@ -1,0 +1,72 @@
+package main
+
+import (
+	"encoding/json"
+	"net"
+	"net/netip"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"bfsd/internal/test/harness"
+)
+
+func TestAGatewayThatServesEveryMachineIsReported(t *testing.T) {
+	s, dir := harness.NewSite(t), t.TempDir()
+	_, addr := harness.StartUp(s, dir)
+	conf := filepath.Join(dir, "cluster.toml")
+	s.Run("wait", "--config", conf)
+	check := func(open bool) {
+		t.Helper()
+		for _, command := range [][]string{{"export-policy", "close"}, {"status", "--timeout=1m"}, {"doctor", "--timeout=1m"}} {
+			out, err := s.Command(t.Context(), append(command, "--config", conf)...).CombinedOutput()
+			if err != nil || strings.Contains(string(out), "anybody who reaches its NFS address "+addr) != open {
+				t.Errorf("open is %v, and %v says (%v):\n%s", open, command, err, out)
+			}
+		}
+	}
+	check(true)
+	s.SetExports(dir, s.Run("export-policy", "show", "--config", conf)+"machines = ['10.1.2.0/24']\n")
+	check(false)
+}
+
+func TestAGatewayOnLoopbackRaisesNoAlarm(t *testing.T) {
+	s, dir := harness.Local(t), t.TempDir()
+	_, addr := harness.StartUp(s, dir)
+	conf := filepath.Join(dir, "cluster.toml")
+	s.Run("wait", "--config", conf)
+	for _, command := range [][]string{{"export-policy", "close"}, {"status"}, {"doctor"}} {
+		if _, out, errs := cliRun(t, append(command, "--config", conf)...); strings.Contains(out+errs, "export policy admits") || strings.Contains(out+errs, "does not tell") {
+			t.Errorf("%v says:\n%s%s", command, out, errs)
+		}
+	}
+	if out := s.Run("status", "--json", "--timeout=1m", "--config", conf); !strings.Contains(out, `"nfs": "`+addr) {
+		t.Errorf("the replicas do not know the gateway's address:\n%s", out)
+	}
+	var policy struct {
+		Version int
+		Exports []map[string]any
+	}
+	out := s.Run("export-policy", "show", "--json", "--config", conf)
+	if err := json.Unmarshal([]byte(out), &policy); err != nil || policy.Version != 1 || len(policy.Exports) != 1 || policy.Exports[0]["squash"] != "none" {
+		t.Errorf("the policy as JSON (%v):\n%s", err, out)
+	}
+}
+
+func TestWhichGatewayAddressesAreLocal(t *testing.T) {
+	for _, tc := range []struct {
+		addr, netns string
+		local       bool
+	}{
+		{"127.0.0.1:1", "", true},
+		{"[::1]:1", "", true},
+		{"[::]:1", "", false},
+		{"10.111.0.2:1", "", false},
+		{"10.111.0.2:1", "bfsd", true},
+		{"0.0.0.0:1", "bfsd", false},
+	} {
+		if got := (gatewayCmd{Netns: tc.netns}).endpoint(net.TCPAddrFromAddrPort(netip.MustParseAddrPort(tc.addr))); got.Local != tc.local {
+			t.Errorf("%+v: %+v", tc, got)
+		}
+	}
+}

@@ -1,0 +1,118 @@
+package doctor
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"bfsd/replica/config"
+	"bfsd/replica/observe"
+	"bfsd/replica/wire"
+)
+
+// gateway is what f+1 replicas, so at least one correct one, say of a gateway.
+type gateway struct {
+	observe.Gateway
+	name             string
+	linked, unlinked []uint32 // replicas; those that do not tell are in neither
+}
+
+// gateways lists the gateways that f+1 replicas describe alike, by number. A gateway that works has
+// links to 2f+1, so f liars can neither hide nor invent one.
+func (s Report) gateways(cluster *config.Cluster) (list []gateway) {
+	said := map[uint32]map[uint32]observe.Gateway{} // by gateway, then by replica
+	for _, r := range s.Replicas {
+		for _, g := range r.Gateways {
+			if said[g.ID] == nil {
+				said[g.ID] = map[uint32]observe.Gateway{}
+			}
+			said[g.ID][r.ID] = g
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(said)) {
+		if g, ok := s.agree(said[id], cluster.F()); ok {
+			g.name = cluster.FrontEndName(wire.ClientID(id))
+			list = append(list, g)
+		}
+	}
+	return list
+}
+
+// agree combines the replicas' words about one gateway. Host stays empty if they see it at
+// different addresses.
+func (s Report) agree(said map[uint32]observe.Gateway, f int) (g gateway, ok bool) {
+	alike, hosts, host := map[observe.Gateway]int{}, map[string]int{}, ""
+	for _, r := range s.Replicas {
+		word, linked := said[r.ID]
+		if !linked {
+			if r.listsAllGateways() {
+				g.unlinked = append(g.unlinked, r.ID)
+			}
+			continue
+		}
+		g.linked = append(g.linked, r.ID)
+		if hosts[word.Host]++; hosts[word.Host] > f {
+			host = word.Host
+		}
+		word.Host = ""
+		if alike[word]++; alike[word] > f && !g.Open {
+			g.Gateway, ok = word, true
+		}
+	}
+	g.Host = host
+	return g, ok
+}
+
+func (r *Replica) listsAllGateways() bool {
+	return r.Gateways != nil && len(r.Gateways) < observe.GatewaysMax
+}
+
+// KnowsGateways reports whether a quorum has told of its gateways, and judged them by its state.
+func (s Report) KnowsGateways(f int) bool {
+	told := 0
+	for _, r := range s.Replicas {
+		if r.Gateways != nil && !r.Fetching {
+			told++
+		}
+	}
+	return told > 2*f
+}
+
+const openGatewayAdvice = "Start it with --nfs 127.0.0.1:PORT if only its own machine mounts it. Otherwise name its clients in machines of its exports (bfsd export-policy --help), " +
+	"with 127.0.0.1 if gateways on loopback share these exports."
+
+// OpenGateways reports the running gateways that serve every machine of a network, or may do so.
+func (s Report) OpenGateways(cluster *config.Cluster) (found []Finding) {
+	for _, g := range s.gateways(cluster) {
+		switch {
+		case !g.Open:
+		case g.NFS == "":
+			found = append(found, Finding{
+				Warning, g.about(), "it runs an earlier release, which does not tell where it serves NFS",
+				"Upgrade it. Until then check that its --nfs is a loopback address: the export policy does not limit its clients.",
+			})
+		default:
+			what := fmt.Sprintf("anybody who reaches its NFS address %s can use the files: the export policy admits every machine, and NFS asks for no key", g.NFS)
+			found = append(found, Finding{Warning, g.about(), what, openGatewayAdvice})
+		}
+	}
+	return found
+}
+
+func (g *gateway) about() string { return fmt.Sprintf("gateway %q", g.name) }
+
+// gatewayFaults reports gateways that are open, or lack links to running replicas.
+func (s Report) gatewayFaults(cluster *config.Cluster) []Finding {
+	found := s.OpenGateways(cluster)
+	for _, g := range s.gateways(cluster) {
+		if len(g.unlinked) == 0 {
+			continue
+		}
+		what := "it has no link to " + numbered(g.unlinked)
+		if len(g.unlinked) > cluster.F() {
+			what += ", so its calls wait"
+		}
+		found = append(found, Finding{Warning, g.about(), what, "If that lasts, run bfsd doctor on its machine: it needs the peer port of every replica."})
+	}
+	return found
+}

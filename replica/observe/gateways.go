@@ -1,0 +1,13 @@
+package observe
+
+// Gateway is a gateway that has a link to a replica.
+type Gateway struct {
+	ID    uint32 `json:"id"`
+	Host  string `json:"host"`            // from which it connects
+	NFS   string `json:"nfs,omitempty"`   // where it serves; releases before 0.4 do not tell
+	Local bool   `json:"local,omitempty"` // only its own machine reaches NFS
+	Open  bool   `json:"open,omitempty"`  // it is not Local, and the export policy admits every machine through it
+}
+
+// GatewaysMax limits Status.Gateways, because commands refuse a status of more than 64 KiB.
+const GatewaysMax = 256
