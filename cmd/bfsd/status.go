@@ -25,7 +25,7 @@ type statusCmd struct {
 }
 
 func (statusCmd) Help() string {
-	return `Asks each replica at its status address. A faulty replica may report anything, so trust only values that 2f+1 agree on.
+	return `Asks each replica at its status address, and warns if this machine cannot reach its peer address, which gateways and operators' commands need. A faulty replica may report anything, so trust only values that 2f+1 agree on.
 Exit code 0: 2f+1 replicas answer and reach each other, so the file system works; 4: fewer do. With --watch it is 0.`
 }
 
@@ -41,7 +41,7 @@ func (c statusCmd) Run(p *process) error {
 		}
 		return c.watch(p, cluster)
 	}
-	report := doctor.Ask(p.ctx, cluster, c.Timeout)
+	report := doctor.Survey(p.ctx, cluster, c.Timeout)
 	if c.JSON {
 		if err := p.printJSON(report); err != nil {
 			return err
@@ -74,7 +74,7 @@ func (c statusCmd) watch(p *process, cluster *config.Cluster) error {
 	again := time.NewTicker(c.Interval)
 	defer again.Stop()
 	for {
-		report := doctor.Ask(p.ctx, cluster, c.Timeout)
+		report := doctor.Survey(p.ctx, cluster, c.Timeout)
 		if p.ctx.Err() != nil {
 			return nil // requests failed because the process was told to stop
 		}

@@ -10,38 +10,22 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"syscall"
 	"time"
 
 	"bfsd/internal/terminal"
-	"bfsd/replica/config"
 )
 
-// visit is the result of contacting one replica.
-type visit struct {
-	peerErr error // of connecting to its peer address
-	report  Replica
-}
-
-// group checks the replicas over the network.
-func (x *examination) group(ctx context.Context) {
-	visits := make([]visit, x.cluster.N())
-	var wg sync.WaitGroup
-	for i := range visits {
-		wg.Go(func() { visits[i] = x.visit(ctx, x.cluster.Replicas[i]) })
-	}
-	wg.Wait()
-	all, answering := Report{}, 0
-	for i := range visits {
-		if visits[i].peerErr == nil {
+// group checks the replicas over the network, and returns their answers.
+func (x *examination) group(ctx context.Context) Report {
+	all, answering := survey(ctx, x.cluster, x.Timeout, x.machine.now), 0
+	for _, r := range all.Replicas {
+		if r.peerErr == nil || r.Up {
 			answering++
 		}
 	}
-	for i := range visits {
-		x.reach(i, &visits[i], startAll(x.Config, answering))
-		visits[i].report.ID = uint32(i)
-		all.Replicas = append(all.Replicas, visits[i].report)
+	for i := range all.Replicas {
+		x.reach(i, &all.Replicas[i], startAll(x.Config, answering))
 	}
 	if x.idle && all.Replicas[*x.ID].PID != 0 {
 		x.find(Wrong, "key", "Copy this machine's own key here. If it is to move here, stop it there first: two machines with one key look like a lying replica.",
@@ -57,34 +41,21 @@ func (x *examination) group(ctx context.Context) {
 		x.ok("group", "%d of %d replicas work", up, x.cluster.N())
 	}
 	x.clocks(all)
-	x.versions(visits)
+	x.versions(all)
 	x.states(all)
-}
-
-// visit connects to a replica's peer address and queries its status address.
-func (x *examination) visit(ctx context.Context, r config.Replica) (v visit) {
-	ctx, cancel := context.WithTimeout(ctx, x.Timeout)
-	defer cancel()
-	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", r.Peer)
-	v.peerErr = err
-	if err == nil {
-		conn.Close()
-	}
-	if r.Status == "" {
-		v.report.Error = "it has no status address"
-		return v
-	}
-	v.report = ask(ctx, r.Status, x.machine.now)
-	return v
+	return all
 }
 
 // reach reports whether a replica can be reached, or the likely reason why not. start is the command that starts all replicas, if there is one.
-func (x *examination) reach(i int, v *visit, start string) {
+func (x *examination) reach(i int, v *Replica, start string) {
 	about, r := fmt.Sprintf("replica %d", i), x.cluster.Replicas[i]
 	var dns *net.DNSError
 	switch err := v.peerErr; {
 	case errors.As(err, &dns):
 		x.find(Wrong, about, "Correct the name in cluster.toml, or DNS.", "its name does not resolve: %v", err)
+		return
+	case err != nil && v.Up:
+		x.find(Wrong, about, blockedAdvice, "it answers at %s, but not at its peer address %s", r.Status, r.Peer)
 		return
 	case errors.Is(err, syscall.ECONNREFUSED):
 		x.find(Wrong, about, fmt.Sprintf("Start it: %s. If it runs, its cluster.toml has another address, or it runs an earlier release and its /etc/hosts maps its own name to 127.0.1.1.", cmp.Or(start, fmt.Sprintf("bfsd replica --config %s --id %d", terminal.Quote(x.Config), i))), "nobody listens at %s", r.Peer)
@@ -97,12 +68,12 @@ func (x *examination) reach(i int, v *visit, start string) {
 		return
 	}
 	switch {
-	case v.report.Error != "" && r.Status != "":
-		x.find(Warning, about, "Open that port to this machine. The replica itself can be reached.", "its status page does not answer: %s", v.report.Error)
+	case v.Error != "" && r.Status != "":
+		x.find(Warning, about, "Open that port to this machine. The replica itself can be reached.", "its status page does not answer: %s", v.Error)
 	case r.Status == "":
 		x.ok(about, "it listens at %s, and has no status address", r.Peer)
-	case !v.report.Up:
-		x.find(Warning, about, "Wait: bfsd wait says when it is ready.", "it starts: %v", v.report.Rejoin)
+	case !v.Up:
+		x.find(Warning, about, "Wait: bfsd wait says when it is ready.", "it starts: %v", v.Rejoin)
 	default:
 		x.ok(about, "it listens at %s and answers at %s", r.Peer, r.Status)
 	}
@@ -123,11 +94,11 @@ func (x *examination) clocks(all Report) {
 }
 
 // versions checks that all replicas run the same build.
-func (x *examination) versions(visits []visit) {
+func (x *examination) versions(all Report) {
 	by := map[string][]string{}
-	for i := range visits {
-		if v := &visits[i]; v.report.Error == "" && v.report.Version != "" {
-			by[v.report.Version] = append(by[v.report.Version], strconv.Itoa(i))
+	for i := range all.Replicas {
+		if v := &all.Replicas[i]; v.Error == "" && v.Version != "" {
+			by[v.Version] = append(by[v.Version], strconv.Itoa(i))
 		}
 	}
 	if len(by) == 0 {

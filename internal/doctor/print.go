@@ -23,6 +23,9 @@ func diskColumn(d *observe.DiskUse) string {
 // Print writes the report as a table, with warnings below it. path is the cluster file's.
 func (s Report) Print(w io.Writer, cluster *config.Cluster, path string) error {
 	fmt.Fprintf(w, "%d of %d replicas up, %s; view %d, primary %d\n", s.up(), cluster.N(), mayFail(s.Working(cluster.F()), cluster.F()), s.View, s.Primary)
+	if note := s.blockedNote(cluster.F()); note != "" {
+		fmt.Fprintf(w, "WARNING: %s\n", note)
+	}
 	if files := s.files(); files != nil {
 		fmt.Fprintf(w, "files: %v\n\n", files)
 	}
@@ -50,6 +53,9 @@ func (s Report) Print(w io.Writer, cluster *config.Cluster, path string) error {
 	for i, r := range s.Replicas {
 		if r.Error != "" {
 			fmt.Fprintf(w, "\nreplica %d does not answer at %s: %s\n", r.ID, cluster.Replicas[i].Status, r.Error)
+		}
+		if r.Up && r.PeerError != "" {
+			fmt.Fprintf(w, "\nreplica %d does not answer at its peer address: %s\n  %s\n", r.ID, r.PeerError, blockedAdvice)
 		}
 		if links := 2 * cluster.F(); s.alone(&r) || r.Up && r.Peers < min(links, s.up()-1) {
 			fmt.Fprintf(w, "\nreplica %d has links to %d other replicas, and needs %d: bfsd doctor looks for the reason\n", r.ID, r.Peers, links)
@@ -151,6 +157,9 @@ func (s Report) Line(cluster *config.Cluster) string {
 	}
 	for _, said := range s.suspicions() {
 		notes = append(notes, said.text)
+	}
+	if note := s.blockedNote(cluster.F()); note != "" {
+		notes = append(notes, note)
 	}
 	line := fmt.Sprintf("%s, %d of %d up, view %d, primary %d, committed %d", state, s.up(), cluster.N(), s.View, s.Primary, median)
 	if len(notes) > 0 {

@@ -26,7 +26,10 @@ type Replica struct {
 	Up    bool   `json:"up"` // it answers, and has started
 	Error string `json:"error,omitempty"`
 
-	clock clockReading
+	PeerError string `json:"peer_error,omitempty"` // of connecting to its peer address; only Survey tries
+
+	peerErr error
+	clock   clockReading
 }
 
 // statusBytesMax limits a replica's answer, and so its memory in this process.
@@ -34,13 +37,34 @@ const statusBytesMax = 1 << 16
 
 // Ask asks all replicas for their status, concurrently.
 func Ask(ctx context.Context, cluster *config.Cluster, timeout time.Duration) Report {
+	return askAll(ctx, cluster, timeout, time.Now)
+}
+
+// Survey is Ask that also tries the peer addresses, which a firewall may treat differently.
+func Survey(ctx context.Context, cluster *config.Cluster, timeout time.Duration) Report {
+	return survey(ctx, cluster, timeout, time.Now)
+}
+
+func survey(ctx context.Context, cluster *config.Cluster, timeout time.Duration, now func() time.Time) Report {
+	dialed := make(chan []error, 1)
+	go func() { dialed <- dialPeers(ctx, cluster, timeout) }()
+	report := askAll(ctx, cluster, timeout, now)
+	for i, err := range <-dialed {
+		if err != nil {
+			report.Replicas[i].peerErr, report.Replicas[i].PeerError = err, terminal.Printable(err.Error())
+		}
+	}
+	return report
+}
+
+func askAll(ctx context.Context, cluster *config.Cluster, timeout time.Duration, now func() time.Time) Report {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	report := Report{Replicas: make([]Replica, cluster.N())}
 	var wg sync.WaitGroup
 	for i, r := range cluster.Replicas {
 		wg.Go(func() {
-			report.Replicas[i] = ask(ctx, r.Status, time.Now)
+			report.Replicas[i] = ask(ctx, r.Status, now)
 			report.Replicas[i].ID = uint32(i) // not the id that the replica claims
 		})
 	}
@@ -56,6 +80,9 @@ var askReplicas = &http.Client{CheckRedirect: func(*http.Request, []*http.Reques
 // ask queries a replica's status address. Text in the answer, which may be a faulty replica's, is made safe for a
 // terminal.
 func ask(ctx context.Context, addr string, now func() time.Time) Replica {
+	if addr == "" {
+		return Replica{Error: "it has no status address"}
+	}
 	asked, began := now(), time.Now()
 	status, err := Fetch(ctx, askReplicas, addr)
 	if err != nil {

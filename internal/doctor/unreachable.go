@@ -33,20 +33,7 @@ func ExplainWait(ctx context.Context, cluster *config.Cluster, path string, tell
 
 // unreachable connects to all replicas, and explains why that failed at each of them; nil if it did not.
 func unreachable(ctx context.Context, cluster *config.Cluster, path string) error {
-	ctx, cancel := context.WithTimeout(ctx, startGrace)
-	defer cancel()
-	failures := make([]error, cluster.N())
-	var wg sync.WaitGroup
-	for i, r := range cluster.Replicas {
-		wg.Go(func() {
-			conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", r.Peer)
-			if err == nil {
-				conn.Close()
-			}
-			failures[i] = err
-		})
-	}
-	wg.Wait()
+	failures := dialPeers(ctx, cluster, startGrace)
 	refused := 0
 	for _, err := range failures {
 		if err == nil || isTimeout(err) {
@@ -61,3 +48,47 @@ func unreachable(ctx context.Context, cluster *config.Cluster, path string) erro
 	}
 	return fmt.Errorf("the cluster is stopped: all %d replicas refuse connections; start them with: %s", len(failures), HowToStart(path, 0))
 }
+
+// dialPeers connects to each replica's peer address, as gateways and operators' commands do.
+func dialPeers(ctx context.Context, cluster *config.Cluster, timeout time.Duration) []error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	failures := make([]error, cluster.N())
+	var wg sync.WaitGroup
+	for i, r := range cluster.Replicas {
+		wg.Go(func() {
+			conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", r.Peer)
+			if err == nil {
+				conn.Close()
+			}
+			failures[i] = err
+		})
+	}
+	wg.Wait()
+	return failures
+}
+
+// blocked lists the replicas that run, but whose peer address this machine cannot reach.
+func (s Report) blocked() (ids []uint32) {
+	for _, r := range s.Replicas {
+		if r.Up && r.PeerError != "" {
+			ids = append(ids, r.ID)
+		}
+	}
+	return ids
+}
+
+// blockedNote says what blocked peer addresses mean on this machine; "" if there are none.
+func (s Report) blockedNote(f int) string {
+	ids := s.blocked()
+	if len(ids) == 0 {
+		return ""
+	}
+	note := "this machine cannot reach the peer port of " + numbered(ids)
+	if s.up()-len(ids) <= 2*f {
+		note += ", so operators' commands and gateways do not work here"
+	}
+	return note
+}
+
+const blockedAdvice = "The replica runs: open that TCP port to this machine, if gateways or operators' commands run here."

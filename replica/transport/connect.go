@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net"
 	"time"
@@ -192,6 +193,9 @@ func (t *Transport) admit(raw net.Conn) {
 		conn := tls.Server(meter, t.tls)
 		p, err := t.welcome(conn)
 		t.door.leave(host)
+		if errors.Is(err, io.EOF) && meter.in.Load() == 0 {
+			return // bfsd status has checked that the port is open
+		}
 		if err != nil {
 			t.handshakesRefused.Add(1)
 			if meter.foreign != "" {
