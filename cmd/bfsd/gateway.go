@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"bfsd/fsstate"
+	"bfsd/internal/doctor"
 	"bfsd/internal/exit"
 	"bfsd/internal/listen"
 	"bfsd/internal/metrics"
@@ -100,7 +101,7 @@ func (c gatewayCmd) Run(p *process) error {
 		if err != nil {
 			return err
 		}
-		page := statuspage.Config{Cluster: cluster, Name: name, Log: p.log, Calls: load, Address: c.Status}
+		page := statuspage.Config{Cluster: cluster, Name: name, Log: p.log, Calls: load, Address: c.Status, Diagnose: doctor.ForPage(cluster, c.Config)}
 		probes := statuspage.Probes(func(ctx context.Context) error { return canServe(ctx, front, cluster) })
 		group.Go(func() error { return statuspage.Serve(ctx, pages, probes, page, registry) })
 		group.Go(func() error { load.Run(ctx); return nil })

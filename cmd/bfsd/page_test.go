@@ -40,7 +40,7 @@ func openBrowser(t *testing.T) *browser {
 	t.Helper()
 	path := prereq.Program(t, "chromium")
 	options := append(slices.Clone(chromedp.DefaultExecAllocatorOptions[:]),
-		chromedp.ExecPath(path), chromedp.WindowSize(1280, 1180), chromedp.UserDataDir(t.TempDir()),
+		chromedp.ExecPath(path), chromedp.WindowSize(1280, 1700), chromedp.UserDataDir(t.TempDir()),
 		chromedp.Flag("disable-dev-shm-usage", true), chromedp.WSURLReadTimeout(time.Minute))
 	if os.Getuid() == 0 {
 		options = append(options, chromedp.NoSandbox)
@@ -101,6 +101,9 @@ func TestTheStatusPageIsRightDuringACrashOfThePrimary(t *testing.T) {
 	dir := t.TempDir()
 	front, status := net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t))), net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t)))
 	s.Start("up", "--dir", dir, "--nfs", front, "--status", status, "--durability", "os")
+	for _, name := range []string{"before-upgrade", "end-of-quarter"} {
+		s.Run("snapshot", "create", name, "--config", filepath.Join(dir, "cluster.toml"))
+	}
 	work(t, front)
 	logged := chromedp.Func(func(ctx context.Context, tab *chromedp.Target) error {
 		_, err := cdp.Call(ctx, tab, log.Enable, cdp.Empty{})
@@ -113,14 +116,18 @@ func TestTheStatusPageIsRightDuringACrashOfThePrimary(t *testing.T) {
 	}
 	const healths = `[...document.querySelectorAll("#replicas tr")].map(r => r.children[2].innerText).join(" ")`
 	b.await("four good replicas", healths+` === Array(4).fill("good").join(" ")`)
-	b.await("the verdict", `document.querySelector("#verdict.good")?.innerText.startsWith("Good: all 4 replicas work, any 1 may fail. View ")`)
+	b.await("the verdict", `document.querySelector("#verdict.good")?.innerText.startsWith("Good: all 4 replicas work, any 1 may fail.")`)
 	// As in the paper's figure 1, with four replicas: 1 message to the primary, 3 to backups, 3 × 3 prepares, 4 × 3
 	// commits, 4 replies. A client whose calls are slow, as on a busy machine, sends its request to the backups, too.
 	const arrows = `["request", "pre-prepare", "prepare", "commit", "reply"].map(k => document.querySelectorAll("#flow line." + k + ":not(.lost)").length).join(" ")`
 	b.await("a request's messages as in the paper's figure 1", `/^[1-4] 3 9 12 4$/.test(`+arrows+`)`)
 	b.await("throughput and latency over time", `["throughput", "latency", "calls", "times"].every(id => document.querySelector("#" + id + " polyline")?.points.length > 3)`)
 
-	b.await("how full the file system is", `/^\d.* of .* used \(0 %\), .* files$/.test(document.querySelector("#room").innerText)`)
+	b.await("how full the file system is", `/^\d.* of .* used \(0 %\), .* files; .* in \d+ snapshots$/.test(document.querySelector("#room").innerText)`)
+
+	b.await("the hosts", fmt.Sprintf(`[...document.querySelectorAll("#replicas .host")].filter(c => c.innerText.startsWith(%q)).length === 4`, s.Host()))
+	b.await("the gateway", fmt.Sprintf(`/^gateway\tconnected\t.+\t%s\tits own machine\t0 1 2 3/.test(document.querySelector("#gateways").innerText)`, front))
+	b.await("the snapshots", `/before-upgrade.*end-of-quarter/s.test(document.querySelector("#snapshots").innerText)`)
 
 	// On a busy machine the group may have left view 0 already, and may change views again.
 	before := s.Status(dir)
@@ -134,18 +141,20 @@ func TestTheStatusPageIsRightDuringACrashOfThePrimary(t *testing.T) {
 	others := left[0] + ", " + left[1] + " and " + left[2]
 	harness.SignalReplica(t, dir, dead, syscall.SIGKILL)
 	b.await("the dead primary", fmt.Sprintf(`document.querySelector('#replicas tr[data-replica="%d"] .health')?.innerText === "down"`, dead))
-	b.await("the verdict", fmt.Sprintf(`/^Working, with 3 of 4 replicas; 0 more may fail. Replica %d is down. View \d+, primary: replica [^%d]\.$/.test(document.querySelector("#verdict.degraded")?.innerText)`, dead, dead))
+	b.await("the verdict", fmt.Sprintf(`/^Working, with 3 of 4 replicas; 0 more may fail. Replica %d is down.$/.test(document.querySelector("#verdict.degraded")?.innerText)`, dead))
+	b.await("doctor's advice, before all else", fmt.Sprintf(`/replica %d: nobody listens at .*Start it: .*bfsd replica .* --id %[1]d/s.test(document.querySelector("main > :first-child li.wrong")?.innerText)`, dead))
 	var after harness.Status
 	harness.Await(t, "another primary", func() bool { after = s.Status(dir); return after.Primary != dead && after.View > before.View }, func() string { return fmt.Sprintf("%+v", after) })
 	b.await("its successor", fmt.Sprintf(`document.querySelector("#replicas tr.primary.up")?.dataset.replica !== "%d" && document.querySelectorAll("#replicas tr.primary").length === 1`, dead))
 	timeline := `document.querySelector("#timeline").innerText`
-	b.await("the timeline to tell of the new view", fmt.Sprintf(timeline+`.includes("view %d began, replica %d leads (says replicas %s)")`, after.View, after.Primary, others))
-	b.await("the timeline to tell why", fmt.Sprintf(`/left for view %d: (lost_primary|timeout|stalled)/.test(`+timeline+`)`, after.View))
+	b.await("the timeline to tell of the new view", fmt.Sprintf(timeline+`.includes("view %d began, replica %d leads (reported by replicas %s)")`, after.View, after.Primary, others))
+	b.await("the timeline to tell why", fmt.Sprintf(`/new primary \(view %d\): (the primary could not be reached|a request waited|a proposal was not agreed)/.test(`+timeline+`)`, after.View))
 	b.await("the timeline to tell of the lost links", fmt.Sprintf(timeline+`.includes("replicas %s lost the link to replica %d")`, others, dead))
 	b.await("a request's way without the dead replica", `/^[1-3] 2 4 6 3$/.test(`+arrows+`)`)
 	b.await("the dead replica's lane", `document.querySelectorAll("#flow .lane.down").length === 1`)
+	b.await("plain words", `!/dial tcp|_primary|f\+1/.test(document.body.innerText)`)
 	if path := os.Getenv("BFSD_SCREENSHOT"); path != "" {
-		b.screenshot(path)
+		b.screenshot(path, dir)
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -196,8 +205,10 @@ func work(t *testing.T, front string) {
 	})
 }
 
-func (b *browser) screenshot(path string) {
+// screenshot stops the page's updates and saves it for the manual, with a usual name in place of dir.
+func (b *browser) screenshot(path, dir string) {
 	b.t.Helper()
+	evaluate[bool](b, fmt.Sprintf(`show = () => {}; document.querySelectorAll("#findings p").forEach(p => p.textContent = p.textContent.replace(%q, "/etc/bfsd")); true`, dir))
 	png, err := chromedp.Run(b.ctx, chromedp.CaptureScreenshot())
 	if err != nil {
 		b.t.Fatal(err)

@@ -12,6 +12,7 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/internal/clusterdir"
+	"bfsd/internal/doctor"
 	"bfsd/internal/exit"
 	"bfsd/internal/fsservice"
 	"bfsd/internal/listen"
@@ -146,7 +147,7 @@ func (c replicaCmd) serve(ctx context.Context, p *process, cluster *config.Clust
 		if err != nil {
 			return err
 		}
-		page := statuspage.Config{Cluster: cluster, Name: fmt.Sprintf("replica %d", me.ID), Log: p.log, Calls: load}
+		page := statuspage.Config{Cluster: cluster, Name: fmt.Sprintf("replica %d", me.ID), Log: p.log, Calls: load, Diagnose: doctor.ForPage(cluster, c.Config)}
 		group.Go(func() error { return serveStatus(ctx, l, asked, page, registry) })
 		group.Go(func() error { load.Run(ctx); return nil })
 	}

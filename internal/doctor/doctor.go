@@ -46,7 +46,7 @@ type Options struct {
 	Key     string  // a private key to check; "" is the one in Dir, if there is an ID
 	ReadKey func(path string) (auth.Identity, error)
 	Timeout time.Duration // for each answer
-	Build   string        // of this program
+	Build   string        // of this program; "" is not compared
 	// Memory returns this machine's memory in bytes, and a warning if a full file system of that size does not fit.
 	Memory func(size uint64, d config.Durability) (total uint64, warning string, err error)
 }

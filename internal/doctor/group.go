@@ -58,7 +58,7 @@ func (x *examination) reach(i int, v *Replica, start string) {
 		x.find(Wrong, about, blockedAdvice, "it answers at %s, but not at its peer address %s", r.Status, r.Peer)
 		return
 	case errors.Is(err, syscall.ECONNREFUSED):
-		x.find(Wrong, about, fmt.Sprintf("Start it: %s. If it runs, its cluster.toml has another address, or it runs an earlier release and its /etc/hosts maps its own name to 127.0.1.1.", cmp.Or(start, fmt.Sprintf("bfsd replica --config %s --id %d", terminal.Quote(x.Config), i))), "nobody listens at %s", r.Peer)
+		x.find(Wrong, about, fmt.Sprintf("Start it: %s. If it runs, its cluster.toml has another address, or it runs an earlier release and its /etc/hosts maps its own name to 127.0.1.1.", cmp.Or(start, fmt.Sprintf("as a service if it has one, else with bfsd replica --config %s --id %d and its usual --dir", terminal.Quote(x.Config), i))), "nobody listens at %s", r.Peer)
 		return
 	case errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) || isTimeout(err):
 		x.find(Wrong, about, "Is the machine up? If it is, a firewall probably blocks that TCP port: open it.", "no answer from %s", r.Peer)
@@ -115,7 +115,7 @@ func (x *examination) versions(all Report) {
 	}
 	x.ok("builds", "all that answer run the same (%s)", lines[0])
 	for name := range by {
-		if name != x.Build {
+		if x.Build != "" && name != x.Build {
 			x.find(Warning, "builds", "Run doctor from the same build as the replicas.", "this program is another build: %s", x.Build)
 		}
 	}

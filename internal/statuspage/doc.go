@@ -1,7 +1,7 @@
-// Package statuspage is a web page for monitoring a cluster: its replicas side by side, the
-// messages of one request, load and recent events. Every replica and every gateway serves it. While
-// somebody watches, the serving process queries the replicas at their status addresses, so a
-// browser needs only one address.
+// Package statuspage is a web page for monitoring a cluster: what bfsd doctor finds, replicas,
+// gateways, snapshots, load, recent events and the messages of one request. Every replica and every
+// gateway serves it. While somebody watches, the serving process queries the replicas at their
+// status addresses, so a browser needs only one address.
 //
 // Every value comes from a replica that may be faulty: answers are limited in size, and text is
 // inserted as text, never as markup. The page changes nothing, and loads nothing from elsewhere.

@@ -55,9 +55,16 @@ func (g *gatherer) picture(ctx context.Context) Picture {
 	for i := range answers {
 		wg.Go(func() { answers[i].report, answers[i].err = g.cfg.Fetch(ctx, i) })
 	}
+	var diagnosis Diagnosis
+	if g.cfg.Diagnose != nil {
+		diagnosis = g.cfg.Diagnose(ctx, askTimeout)
+	}
 	wg.Wait()
 	g.last = draw(g.cfg.Cluster.F(), answers, time.Now())
-	g.last.Server = g.cfg.Name
+	g.last.Server, g.last.Diagnosis = g.cfg.Name, diagnosis
+	for i, r := range g.cfg.Cluster.Replicas {
+		g.last.Replicas[i].Address = r.Peer
+	}
 	if g.cfg.Calls != nil {
 		g.last.Calls = g.cfg.Calls.Samples()
 	}

@@ -18,6 +18,8 @@ type Config struct {
 	Calls   *Load        // of this process's front end; nil if it has none
 	Fetch   Fetch        // nil: query the replicas' status addresses by HTTP
 	Address string       // host:port of the page; requests may use its host name, like those in Cluster
+
+	Diagnose Diagnose // nil: the page has neither findings nor gateways
 }
 
 //go:embed static

@@ -11,6 +11,8 @@ import (
 
 // Picture is the state of the cluster, combined from all replicas' answers.
 type Picture struct {
+	Diagnosis
+
 	Server    string             `json:"server"` // the process that made it
 	AtMs      int64              `json:"at_ms"`
 	N         int                `json:"n"`
@@ -31,6 +33,7 @@ type Picture struct {
 // Replica combines a replica's own report with those of the others.
 type Replica struct {
 	ID          int                  `json:"id"`
+	Address     string               `json:"address"` // for peers, as in cluster.toml
 	Up          bool                 `json:"up"`
 	Error       string               `json:"error,omitempty"`
 	Role        string               `json:"role"`   // primary, backup
@@ -220,7 +223,7 @@ func (p *Picture) judge() {
 			working++ // it votes
 		}
 		troubled = append(troubled, fmt.Sprintf("replica %d is %s", r.ID, map[string]string{
-			differs: "of another state than f+1 others", suspected: "suspected by f+1 others",
+			differs: "in another state than the others", suspected: "suspected by several others",
 		}[r.Health]+plain(r.Health)))
 	}
 	quorum := 2*p.F + 1

@@ -50,7 +50,7 @@ func TestHealth(t *testing.T) {
 			if i == 1 {
 				a.report.Status.Root = "cd"
 			}
-		}, []string{good, differs, good, good}, degraded, "Replica 1 is of another state than f+1 others."},
+		}, []string{good, differs, good, good}, degraded, "Replica 1 is in another state than the others."},
 		{"one lags", 4, func(i int, a *answer) {
 			if i == 3 {
 				a.report.Status.Executed, a.report.Status.Committed = 100, 100
@@ -68,7 +68,7 @@ func TestHealth(t *testing.T) {
 			if i < 2 {
 				a.report.Status.Suspicions = []observe.Suspicion{{Replica: 3, What: "equivocation"}}
 			}
-		}, []string{good, good, good, suspected}, degraded, "Replica 3 is suspected by f+1 others."},
+		}, []string{good, good, good, suspected}, degraded, "Replica 3 is suspected by several others."},
 		{"one was a slow primary once", 4, func(_ int, a *answer) {
 			a.report.Status.Suspicions = []observe.Suspicion{{Replica: 3, What: "slow_primary"}}
 		}, []string{good, good, good, good}, good, "Good"},

@@ -10,16 +10,62 @@ function list(ids) {
   return ids.length > 1 ? `${ids.slice(0, -1).join(", ")} and ${ids.at(-1)}` : String(ids[0]);
 }
 
+// The protocol's names for events, and for the reasons to replace a primary, in an operator's words.
+const words = new Map(Object.entries({
+  timeout: "a request waited too long",
+  stalled: "a proposal was not agreed in time",
+  joined: "other replicas asked for it",
+  rejoining: "a replica is rejoining",
+  primary_left: "the primary stepped down",
+  stray: "another replica was waiting in that view",
+  restarted: "the primary restarted",
+  slow_primary: "the primary was too slow",
+  lost_primary: "the primary could not be reached",
+  refused: "a proposal was refused",
+  equivocation: "contradictory proposals",
+  "bad new view": "an invalid change of primary",
+  "bad choice": "a proposal with a wrong time or feature level",
+  "bad proposal": "an oversized proposal",
+  "diverging checkpoint": "a state that differs from the others'",
+  "in doubt": "voting paused, as earlier votes may be lost",
+  rejoined: "voting resumed",
+  undone: "an uncommitted change was rolled back",
+  abandoned: "a proposal was given up",
+}));
+
+function plain(name) {
+  const spaced = name.replace(/_/g, " ");
+  return words.get(name) ?? words.get(spaced) ?? spaced;
+}
+
 function describe(m) {
   const by = m.by && m.by.length ? `replica${m.by.length > 1 ? "s" : ""} ${list([...m.by].sort())}` : "nobody";
   const times = m.count > 1 ? ` (${m.count} times)` : "";
   switch (m.event) {
-    case "view change": return `${by} left for view ${m.view}: ${m.reason}${times}`;
-    case "new view": return `view ${m.view} began, replica ${m.about} leads (says ${by})`;
+    case "view change": return `${by} asked for a new primary (view ${m.view}): ${plain(m.reason)}${times}`;
+    case "new view": return `view ${m.view} began, replica ${m.about} leads (reported by ${by})`;
     case "link lost": return `${by} lost the link to replica ${m.about}`;
     case "link back": return `${by} ${m.by.length > 1 ? "have" : "has"} a link to replica ${m.about} again`;
-    default: return `${m.event}${m.about >= 0 ? ` by replica ${m.about}` : ""}, says ${by}${times}`;
+    default: return `${plain(m.event)}${m.about >= 0 ? ` by replica ${m.about}` : ""} (reported by ${by})${times}`;
   }
+}
+
+let findingsShown;
+
+function showFindings(picture) {
+  const findings = picture.findings || [], ul = byId("findings"), now = JSON.stringify([findings, picture.health]);
+  if (now === findingsShown) return; // somebody may be selecting a command to copy it
+  findingsShown = now;
+  ul.replaceChildren();
+  for (const f of findings) {
+    const li = el(ul, "li", { class: f.severity });
+    el(li, "span", { class: "severity" }, f.severity);
+    const [title, ...details] = f.what.split("\n");
+    el(li, "strong", {}, `${f.about}: ${title}`);
+    for (const line of details) el(li, "p", {}, line.replace(/(?<=suspects replica \d+: )\w+/, plain).replace("(1 times", "(once"));
+    el(li, "p", {}, f.advice);
+  }
+  if (!findings.length && picture.health === "good") el(ul, "li", { class: "ok" }, "Nothing needs attention.");
 }
 
 function showReplicas(picture) {
@@ -27,23 +73,32 @@ function showReplicas(picture) {
   body.replaceChildren();
   for (const r of picture.replicas) {
     const s = r.status, row = el(body, "tr", { class: `${r.role} ${r.up ? "up" : "down"}`, "data-replica": r.id });
-    el(row, "td", {}, String(r.id));
-    el(row, "td", { class: "role" }, r.role);
+    el(row, "td", {}, r.role === "primary" ? `${r.id} (primary)` : String(r.id));
+    el(row, "td", { class: "host" }, r.address);
     el(el(row, "td"), "span", { class: `health ${r.health.replace(/ /g, "-")}`, title: r.error || "" }, r.health);
     if (!r.up) {
-      el(row, "td", { colspan: 8 }, r.error || "no answer");
+      el(row, "td", { colspan: 6, title: r.error || "" }, "does not answer");
       continue;
     }
+    el(row, "td", {}, r.rejoin);
+    el(row, "td", { title: r.disk || "" }, s.disk ? `${size(s.disk.bytes)}, sync ${s.disk.sync_ms.toFixed(1)} ms` : s.durability === "memory" ? "memory only" : "");
+    el(row, "td", {}, (s.linked || []).join(" ") || "nobody");
     el(row, "td", { class: "number view" }, `${s.view}${s.active ? "" : " (not begun)"}`);
     el(row, "td", { class: "number" }, String(s.committed));
-    el(row, "td", { class: "number" }, String(s.stable));
-    el(el(row, "td"), "code", { title: `at the checkpoint: ${s.stable_root}, now: ${s.root}` }, s.fetching ? "being fetched" : (s.stable_root || "none yet").slice(0, 16));
-    el(row, "td", {}, r.rejoin);
-    el(row, "td", { title: r.disk || "" }, s.disk ? `${(s.disk.bytes / 2 ** 20).toFixed(1)} MiB, sync ${s.disk.sync_ms.toFixed(1)} ms` : "memory only");
-    el(row, "td", {}, (s.linked || []).join(" ") || "nobody");
-    const suspicions = s.suspicions || [];
-    el(row, "td", {}, suspicions.length ? suspicions.map(x => `${x.replica}: ${x.what.replace(/_/g, " ")} ×${x.count}`).join(", ") : "nobody");
+    el(row, "td", { class: "number", title: `root at the checkpoint: ${s.stable_root}, now: ${s.root}` }, String(s.stable));
   }
+}
+
+function showGateways(picture) {
+  const gateways = picture.gateways || [], body = byId("gateways");
+  body.replaceChildren();
+  for (const g of gateways) {
+    const row = el(body, "tr");
+    el(row, "td", {}, g.name);
+    el(el(row, "td"), "span", { class: g.state === "connected" ? "health good" : "health" }, g.state);
+    for (const text of [g.host, g.nfs, g.clients, (g.linked || []).join(" ")]) el(row, "td", {}, text);
+  }
+  if (!gateways.length) el(el(body, "tr"), "td", { colspan: 6 }, "none");
 }
 
 function size(bytes) {
@@ -53,8 +108,8 @@ function size(bytes) {
 
 function showSnapshots(picture) {
   const snapshots = picture.snapshots || [], body = byId("snapshots");
-  byId("snapshots-section").hidden = !snapshots.length;
   body.replaceChildren();
+  if (!snapshots.length) el(el(body, "tr"), "td", { colspan: 5 }, picture.health === "stopped" ? "unknown" : "none");
   let sum = 0;
   for (const s of snapshots) {
     const row = el(body, "tr");
@@ -105,13 +160,16 @@ function showLoad(picture) {
 }
 
 function show(picture) {
-  byId("verdict").textContent = `${picture.verdict} View ${picture.view}, primary: replica ${picture.primary}.`;
+  byId("verdict").textContent = picture.verdict;
+  byId("view").textContent = `view ${picture.view}`;
   byId("verdict").className = picture.health;
   byId("room").textContent = picture.room;
   byId("server").textContent = picture.server;
   byId("asof").textContent = new Date(picture.at_ms).toLocaleString();
   document.title = `bfsd: ${picture.health}`;
+  showFindings(picture);
   showReplicas(picture);
+  showGateways(picture);
   drawFlow(picture);
   showLoad(picture);
   showSnapshots(picture);
@@ -126,6 +184,8 @@ async function look() {
   } catch (e) {
     byId("verdict").textContent = `The process that serves this page does not answer (${e.message}). The data below are outdated.`;
     byId("verdict").className = "lost";
+    byId("findings").replaceChildren();
+    findingsShown = undefined;
   }
 }
 

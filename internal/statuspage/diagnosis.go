@@ -1,0 +1,33 @@
+package statuspage
+
+import (
+	"context"
+	"time"
+)
+
+// Diagnose examines the cluster as bfsd doctor does. It waits no longer than timeout for a replica.
+type Diagnose func(ctx context.Context, timeout time.Duration) Diagnosis
+
+// Diagnosis is the result of Diagnose.
+type Diagnosis struct {
+	Findings []Finding `json:"findings"` // faults only, the worst first
+	Gateways []Gateway `json:"gateways"`
+}
+
+// Finding is a fault, and what to do about it.
+type Finding struct {
+	Severity string `json:"severity"` // wrong, warning
+	About    string `json:"about"`
+	What     string `json:"what"`
+	Advice   string `json:"advice"`
+}
+
+// Gateway is a gateway as the replicas see it.
+type Gateway struct {
+	Name    string   `json:"name"`
+	State   string   `json:"state"` // connected, too few links, not connected, unknown
+	Host    string   `json:"host"`
+	NFS     string   `json:"nfs"`
+	Clients string   `json:"clients"` // which machines it serves, in words
+	Linked  []uint32 `json:"linked"`
+}
