@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -20,41 +21,82 @@ import (
 // Each package contains everything that a working cluster needs.
 func TestPackagesHoldAWorkingProgram(t *testing.T) {
 	tier.Long(t)
-	for _, tool := range []string{"help2man", "dpkg-deb"} {
-		prereq.Program(t, tool)
-	}
 	out := buildPackages(t)
-	run := func(name string, args ...string) {
-		t.Helper()
-		if out, err := exec.CommandContext(t.Context(), name, args...).CombinedOutput(); err != nil {
-			t.Fatalf("%s %v: %v\n%s", name, args, err, out)
-		}
-	}
 	for _, tt := range []struct{ pattern, prefix string }{{"*.deb", "usr"}, {"*.tar.gz", "bfsd-*"}} {
 		t.Run(tt.pattern, func(t *testing.T) {
 			archive := onlyFile(t, out, tt.pattern)
 			root := t.TempDir()
 			if tt.prefix == "usr" {
-				run("dpkg-deb", "--extract", archive, root)
+				outputOf(t, "dpkg-deb", "--extract", archive, root)
 			} else {
-				run("tar", "--extract", "--file", archive, "--directory", root)
+				outputOf(t, "tar", "--extract", "--file", archive, "--directory", root)
 			}
 			prefix := onlyFile(t, root, tt.prefix)
 			for _, file := range []string{
 				"lib/systemd/system/bfsd-replica@.service", "share/man/man1/bfsd-up.1.gz", "share/bash-completion/completions/bfsd", "share/doc/bfsd/examples/cluster.toml",
+				"share/bfsd/install", "share/bfsd/prometheus/prometheus.yml", "share/doc/bfsd/deploy/prometheus/alerts.yml", "share/doc/bfsd/deploy/grafana/bfsd.json",
 			} {
 				if _, err := os.Stat(filepath.Join(prefix, file)); err != nil {
 					t.Error(err)
 				}
 			}
+			checkManual(t, prefix)
 			useCluster(t, filepath.Join(prefix, "bin/bfsd"))
 		})
 	}
 }
 
+// checkManual compares the manual pages below prefix with the help of each command.
+func checkManual(t *testing.T, prefix string) {
+	t.Helper()
+	program := filepath.Join(prefix, "bin/bfsd")
+	commands := regexp.MustCompile(`(?m)^  ([a-z][a-z-]* )+ `).FindAllString(outputOf(t, program, "--help"), -1)
+	if len(commands) < 30 {
+		t.Fatalf("found only the commands %q", commands)
+	}
+	flags := regexp.MustCompile(`--[a-z][a-z-]+`)
+	for _, command := range commands {
+		words := strings.Fields(command)
+		wanted := flags.FindAllString(outputOf(t, program, append(words, "--help")...), -1)
+		for _, name := range []string{words[0], strings.Join(words, "-")} {
+			page := strings.ReplaceAll(outputOf(t, "zcat", filepath.Join(prefix, "share/man/man1/bfsd-"+name+".1.gz")), `\-`, "-")
+			for _, flag := range wanted {
+				if !strings.Contains(page, flag) {
+					t.Errorf("the page bfsd-%s lacks %s of %v", name, flag, words)
+				}
+			}
+		}
+	}
+}
+
+func TestCompletionKnowsTheCommandsOfGroups(t *testing.T) {
+	const script = `. package/completion.bash
+bfsd() { "$0" "$@"; }
+COMP_WORDS=(bfsd $1); COMP_CWORD=$((${#COMP_WORDS[@]} - 1))
+_bfsd; echo "${COMPREPLY[*]}"`
+	for typed, want := range map[string]string{"sna": "snapshot", "snapshot res": "restore", "export-policy c": "close", "snapshot delete --dry": "--dry-run"} {
+		if got := outputOf(t, "bash", "-c", script, testbin.Bfsd(t), typed); got != want+"\n" {
+			t.Errorf("bfsd %s is completed with %q, want %s", typed, got, want)
+		}
+	}
+}
+
+// outputOf returns what a program prints. It must succeed.
+func outputOf(t *testing.T, program string, args ...string) string {
+	t.Helper()
+	out, err := exec.CommandContext(t.Context(), program, args...).CombinedOutput()
+	if err != nil {
+		t.Fatalf("%s %v: %v\n%s", program, args, err, out)
+	}
+	return string(out)
+}
+
 // buildPackages returns a directory with a Debian package and a tar archive.
 func buildPackages(t *testing.T) string {
 	t.Helper()
+	for _, tool := range []string{"help2man", "dpkg-deb"} {
+		prereq.Program(t, tool)
+	}
 	dir := t.TempDir()
 	cmd := exec.CommandContext(t.Context(), "package/build", testbin.Bfsd(t), dir)
 	cmd.Env = append(os.Environ(), "DPKG_DEB_COMPRESSOR_LEVEL=0") // the default takes ten times as long
