@@ -18,7 +18,7 @@ import (
 )
 
 // guidePages contain the guide's commands, which follow a mark <!-- guide --> or <!-- guide: PART -->. Readers do not see it.
-var guidePages = []string{"../docs/guide.md", "../docs/upgrading.md", "../docs/configuration.md", "../docs/backup.md"}
+var guidePages = []string{"../docs/guide.md", "../docs/upgrading.md", "../docs/configuration.md", "../docs/backup.md", "../docs/debian.md", "../docs/encryption.md"}
 
 // guideBlock matches one block of the guide's commands.
 var guideBlock = regexp.MustCompile("(?m)^<!-- guide(?:: (\\w+))? -->\n```sh\n((?s:.*?))^```$")
@@ -26,13 +26,19 @@ var guideBlock = regexp.MustCompile("(?m)^<!-- guide(?:: (\\w+))? -->\n```sh\n((
 // shBlock matches the beginning of any block of commands.
 var shBlock = regexp.MustCompile("(?m)^```sh$")
 
-// guide returns the guide's commands in order, by part.
-func guide(t *testing.T) map[string][]string {
+// guide returns the guide's commands in order, by part. want has the number of blocks in each part
+// that the caller runs.
+func guide(t *testing.T, want map[string]int) map[string][]string {
 	t.Helper()
 	parts := map[string][]string{}
 	for _, page := range guidePages {
 		for _, m := range guideBlock.FindAllStringSubmatch(read(t, page), -1) {
 			parts[m[1]] = append(parts[m[1]], m[2])
+		}
+	}
+	for part, blocks := range want {
+		if len(parts[part]) != blocks {
+			t.Fatalf("part %q of the guide has %d blocks of commands, want %d", part, len(parts[part]), blocks)
 		}
 	}
 	return parts
@@ -45,7 +51,7 @@ func TestGuideHasNoOtherCommands(t *testing.T) {
 	if begin < 0 || end < begin {
 		t.Fatal("docs/guide.md has lost the chapters of the guide")
 	}
-	text = text[begin:end] + read(t, "../docs/upgrading.md")
+	text = text[begin:end] + read(t, "../docs/upgrading.md") + read(t, "../docs/debian.md") + read(t, "../docs/encryption.md")
 	all, marked := len(shBlock.FindAllString(text, -1)), len(guideBlock.FindAllString(text, -1))
 	if all == 0 || all != marked {
 		t.Errorf("of %d blocks of commands in the guide %d are marked to be tested", all, marked)
@@ -58,15 +64,12 @@ const copied = "/usr/include/linux/netfilter"
 // TestGuide types the guide's commands word by word on the hosts of a lab. Four machines become a cluster, and another one mounts
 // it; all are upgraded, and restarted with other settings; a backup replaces the cluster by a new one; one of the four stops and
 // comes back; another dies, and a spare machine replaces it; then a third dies, so the new one is needed.
+// Firewalls open only the ports that the guide lists.
 func TestGuide(t *testing.T) {
 	tier.Long(t)
 	l := newLab(t, "a.example", "b.example", "c.example", "d.example", "e.example", laptop)
-	parts := guide(t)
-	for part, blocks := range map[string]int{"": 7, "upgrade": 1, "rolling": 1, "together": 1, "backup": 1, "restore": 3, "replace": 4} {
-		if len(parts[part]) != blocks {
-			t.Fatalf("part %q of the guide has %d blocks of commands, want %d", part, len(parts[part]), blocks)
-		}
-	}
+	l.raiseFirewalls()
+	parts := guide(t, map[string]int{"": 7, "upgrade": 1, "rolling": 1, "together": 1, "backup": 1, "restore": 3, "replace": 4})
 	tree := sourceTree(t)
 	for _, block := range parts[""] {
 		l.follow(tree, block)
@@ -118,6 +121,7 @@ func TestGuide(t *testing.T) {
 	l.hosts["a.example"].die() // from here on every quorum includes the new one
 	l.sh(desk, "echo again > /mnt/bfsd/without-a && cat /mnt/bfsd/without-a")
 	l.agree(tree, 1, 2, 3)
+	l.checkFirewalls()
 }
 
 // elsewhere returns the line with which the guide prepares a terminal for the commands of other pages.

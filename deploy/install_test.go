@@ -352,9 +352,6 @@ func TestInstallSurvivesAPowerCut(t *testing.T) {
 // The Debian package replaces the program that install put on the machine: systemd and the shell prefer its place to that of the package.
 func TestThePackageUpgradesAnInstalledReplica(t *testing.T) {
 	tier.Long(t)
-	for _, tool := range []string{"help2man", "dpkg-deb"} {
-		prereq.Program(t, tool)
-	}
 	c := newComputer(t)
 	released := read(t, testbin.Bfsd(t))
 	old := released + "the old release"
@@ -369,11 +366,8 @@ test "$(command -v bfsd)" = "$program" && cat "$program"`, nil)
 		}
 	}
 	runs(old, "after the installation")
-	// The package has its files in /usr, which the host shares with this machine.
 	c.copy(onlyFile(t, buildPackages(t), "*.deb"))
-	c.sh("a.example", `mkdir -p /root/usr/changes /root/usr/work /var/lib/dpkg/info /var/lib/dpkg/updates
-touch /var/lib/dpkg/status
-mount -t overlay -o lowerdir=/usr,upperdir=/root/usr/changes,workdir=/root/usr/work usr /usr && mount --bind `+c.path("usr/local")+" /usr/local")
+	c.sh("a.example", privatePackages)
 	if out := c.sh("a.example", "dpkg --install bfsd/bfsd_*.deb 2>&1"); !strings.Contains(out, "rm /etc/systemd/system/bfsd-gateway.service /etc/systemd/system/bfsd-replica@.service && systemctl daemon-reload") {
 		t.Errorf("the package does not say how to use its units:\n%s", out)
 	}

@@ -46,6 +46,7 @@ type lab struct {
 	dir    string // of the hosts' files
 	hosts  map[string]*labHost
 	guest  *kernelclient.Guest // desk
+	hub    *netlab.Host        // the switch, and where Prometheus would run
 	tools  []string            // an environment in which ssh and scp are remote
 	debian *debian             // what the hosts boot; nil: stand-ins
 }
@@ -71,15 +72,12 @@ func newLab(t *testing.T, names ...string) *lab {
 			t.Error("closing the lab:", err)
 		}
 	})
-	options := kernelclient.GuestOptions{Kind: kernelclient.UML, Modules: []string{"nfsv4"}}
-	if os.Getenv(debianVariable) != "" {
-		options.Modules = append(options.Modules, "overlay")
-	}
+	options := kernelclient.GuestOptions{Kind: kernelclient.UML, Modules: []string{"nfsv4", "overlay"}}
 	guest, err := network.StartGuest(t.Context(), options)
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := &lab{t: t, dir: t.TempDir(), hosts: map[string]*labHost{}, guest: guest}
+	l := &lab{t: t, dir: t.TempDir(), hosts: map[string]*labHost{}, guest: guest, hub: net.Hub()}
 	book := "127.0.0.1 localhost\n" + guest.Address() + " " + desk + "\n"
 	octets := netip.MustParseAddr(kernelclient.Address).As4()
 	names = append([]string{admin}, names...)

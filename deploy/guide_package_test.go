@@ -1,0 +1,47 @@
+package deploy_test
+
+import (
+	"slices"
+	"testing"
+
+	"bfsd/internal/test/tier"
+)
+
+// privatePackages lets a host of the lab install packages until it dies. Hosts otherwise share
+// these directories with this machine.
+const privatePackages = `set -e
+mkdir -p /var/lib/dpkg
+mount -t tmpfs tmpfs /var/lib/dpkg
+mount -t tmpfs tmpfs /etc/dpkg
+[ ! -d /run/systemd ] || mount -t tmpfs tmpfs /run/systemd
+cd /var/lib/dpkg
+mkdir info updates
+touch status
+for dir in /usr/bin /usr/lib/systemd /usr/share; do
+  mkdir -p changes$dir work$dir
+  mount -t overlay -o lowerdir=$dir,upperdir=$PWD/changes$dir,workdir=$PWD/work$dir overlay $dir
+done`
+
+// The commands of docs/debian.md set up and upgrade a cluster with nothing but the package, behind
+// the guide's firewalls.
+func TestGuideFromThePackage(t *testing.T) {
+	tier.Long(t)
+	parts := guide(t, map[string]int{"package": 6, "package_upgrade": 2})
+	replicas := []string{"a.example", "b.example", "c.example", "d.example"}
+	l := newLab(t, replicas...)
+	l.raiseFirewalls()
+	dir := buildPackages(t)
+	l.follow(dir, privatePackages)
+	if l.debian == nil {
+		for _, host := range append(replicas, desk) {
+			l.sh(host, privatePackages)
+		}
+	}
+	for _, block := range slices.Concat(parts["package"], parts["package_upgrade"]) {
+		l.follow(dir, block)
+	}
+	l.sh("a.example", `test "$(readlink /proc/"$(systemctl show -p MainPID bfsd-replica@0 | cut -d = -f 2)"/exe)" = /usr/bin/bfsd`)
+	l.scrape()
+	l.sh(desk, "cp /mnt/bfsd/hello /mnt/bfsd/upgraded")
+	l.checkFirewalls()
+}
