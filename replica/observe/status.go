@@ -81,12 +81,13 @@ func (d *DiskUse) String() string {
 	return text
 }
 
-// diskLow is the free space from which operators are warned. A store grows by several times this while it is compacted.
+// diskLow is the free space from which operators are warned. It does not grow with the store,
+// which never needs a second copy of its files.
 const diskLow = 1 << 30
 
 // Low reports that the disk is nearly full.
 func (d *DiskUse) Low() bool {
-	return d != nil && d.FreeBytes > 0 && d.FreeBytes < max(diskLow, d.Bytes)
+	return d != nil && d.FreeBytes > 0 && d.FreeBytes < diskLow
 }
 
 // KeyStatus summarises the keys that orders have replaced.
