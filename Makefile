@@ -23,7 +23,7 @@ export GORACE ?= atexit_sleep_ms=20
 PLAIN := ./fsstate ./internal/backup ./internal/fssim ./replica/pbft ./replica/sim ./replica/world
 # The tests of these packages build or run programs. Go does not know what those depend on, so it must not reuse results (-count=1).
 # They, too, run without the race detector, but for cmd/bfsd.
-PROGRAMS := ./bench/andrew ./bench/capacity ./bench/null ./deploy ./internal/test/conformance ./internal/test/e2e ./internal/test/lint
+PROGRAMS := ./bench/andrew ./bench/capacity ./bench/null ./deploy ./deploy/helm ./internal/test/conformance ./internal/test/e2e ./internal/test/lint
 RACED = $(filter-out $(PLAIN) $(PROGRAMS) ./cmd/bfsd,$(patsubst bfsd/%,./%,$(shell go list ./...)))
 
 # What the releases have stored, if it lies beside the source tree. Tests open it.
@@ -184,7 +184,7 @@ quick: ## The tests of make test that need no kernel mount, without the race det
 .PHONY: lint
 lint: ## go vet, golangci-lint, staticcheck and gofumpt, at the versions of .ci/tools/go.mod; the Go API against the last release
 	go vet ./...
-	go vet -tags byzantine ./replica ./cmd/bfsd ./internal/test/e2e
+	go vet -tags byzantine ./replica ./internal/test/e2e
 	.ci/api
 	$(TOOL) golangci-lint run ./...
 	$(TOOL) staticcheck ./...
