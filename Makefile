@@ -160,7 +160,7 @@ bin/debian.tar:
 .PHONY: guide
 guide: deps bin/debian.tar ## Follow docs/guide.md word by word on seven Debian machines with systemd and ssh (downloads Debian once)
 	@.ci/deps openssh-client
-	BFSD_REQUIRE_KERNEL_CLIENT=1 BFSD_GUIDE_DEBIAN=$(CURDIR)/bin/debian.tar go test -count=1 -timeout 60m -run '^(TestFirstMount|TestGuide)$$' -v ./deploy
+	BFSD_REQUIRE_KERNEL_CLIENT=1 BFSD_GUIDE_DEBIAN=$(CURDIR)/bin/debian.tar go test -count=1 -timeout 60m -run '^(TestFirstMount|TestGuide|TestGuideFromThePackage)$$' -v ./deploy
 
 .PHONY: conformance
 conformance: ## The long form of the conformance tests, on kernel mounts with two kernels: every case, and many random ones (make programs has the rest)
