@@ -14,6 +14,9 @@ var (
 	// A comma counts only between groups of three digits: elsewhere it is a decimal comma.
 	decimal   = regexp.MustCompile(`^(\d*|\d+(_\d+)+|[1-9]\d{0,2}(,\d{3})+)(\.\d*)?$`)
 	ungrouped = strings.NewReplacer(",", "", "_", "")
+
+	// 1.5 lacks its unit, and 500.000 may group digits. A larger fraction is a script's result.
+	unclearBytes = regexp.MustCompile(`^\d{0,3}\.`)
 )
 
 // Size reads a number of bytes, such as 8589934592, 8GiB or 1.5 TB. Units with an i are powers of
@@ -28,7 +31,7 @@ func Size(text string) (uint64, error) {
 	switch valid := decimal.MatchString(number); {
 	case !valid && strings.Contains(number, ","):
 		return 0, fmt.Errorf("%.60q is not a size: write a fraction with a point, as in 1.5GiB", text)
-	case unit == "" && strings.Contains(strings.TrimSuffix(number, ".0"), "."): // 500.000 may group digits
+	case unit == "" && unclearBytes.MatchString(strings.TrimSuffix(number, ".0")):
 		return 0, fmt.Errorf("%.60q is not a size: add a unit, as in 1.5GiB, or write bytes without a point", text)
 	case valid:
 		if n, err := humanize.ParseBytes(ungrouped.Replace(number) + " " + unit); err == nil {

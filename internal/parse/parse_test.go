@@ -27,6 +27,7 @@ func TestSizesAreReadAsPeopleWriteThem(t *testing.T) {
 	check(t, Size, map[string]uint64{
 		"8GiB": 8 << 30, " 1\u00a0GB ": 1e9, "8589934592": 8 << 30, "1.5gi": 3 << 29, ".5k": 500, "4096.0": 4096,
 		"1,000,000": 1e6, "1,024MiB": 1 << 30, "1_000": 1000, "512 bytes": 512, "0": 0,
+		"805306368.00": 768 << 20, "858993459.2": 858993459, // as bc prints 0.75*2^30 and 0.8*2^30
 	}, map[string][]string{
 		"with a point": {"1,5GiB", "0,500GiB", "1,25 TB", "1,0000", "1.000,5MB", ",5G"},
 		"add a unit":   {"1.5", "500.000", "0.5B", "1.000.000"},
