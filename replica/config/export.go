@@ -184,11 +184,14 @@ func (c *Cluster) ParseExportPolicy(data []byte) (*ExportPolicy, error) {
 	if err := decode(data, p, func() bool { return true }); err != nil {
 		return nil, err
 	}
-	return p, errors.Join(c.CheckExports(p.Exports), checkAnonymous(p.Exports))
+	return p, errors.Join(c.CheckExports(p.Exports), c.checkAnonymous(p.Exports))
 }
 
 // checkAnonymous refuses an export that looks as if it squashed users, but lets root in.
-func checkAnonymous(exports []Export) error {
+func (c *Cluster) checkAnonymous(exports []Export) error {
+	if c.Rules < strictFrom {
+		return nil
+	}
 	v := &validation{}
 	for i, e := range exports {
 		if e.Squash == "" && (e.AnonUID != nil || e.AnonGID != nil) {

@@ -57,7 +57,7 @@ func Parse(data []byte) (*Cluster, error) {
 	if err := decode(data, c, func() bool { return c.Rules >= strictFrom }); err != nil {
 		return nil, err
 	}
-	if err := checkAnonymous(c.Exports); err != nil && c.Rules >= strictFrom {
+	if err := c.checkAnonymous(c.Exports); err != nil {
 		return nil, err
 	}
 	if err := c.Validate(); err != nil {

@@ -51,8 +51,17 @@ func TestAnOlderClusterStillStartsWithAnEmptySquash(t *testing.T) {
 	}
 }
 
+func TestAnOlderClusterStillTakesAPolicyWithAnUnusedAnonUID(t *testing.T) {
+	c, _ := generate(t, 4, "desk")
+	c.Rules = strictFrom - 1
+	if _, err := c.ParseExportPolicy([]byte("[[export]]\npath = '/'\nanon_uid = 65534")); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestAnAmbiguousPolicyIsRefused(t *testing.T) {
 	c, _ := generate(t, 4, "desk")
+	c.Rules = strictFrom
 	const root = "[[export]]\npath = '/'\n"
 	for policy, want := range map[string]string{
 		root + "squash = ''":                         "line 3: squash is empty",
