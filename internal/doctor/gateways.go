@@ -78,8 +78,8 @@ func (s Report) KnowsGateways(f int) bool {
 	return told > 2*f
 }
 
-const openGatewayAdvice = "Start it with --nfs 127.0.0.1:PORT if only its own machine mounts it. Otherwise name its clients in machines of its exports (bfsd export-policy --help), " +
-	"with 127.0.0.1 if gateways on loopback share these exports."
+const openGatewayAdvice = "If only its own machine mounts it, start it with --nfs 127.0.0.1:PORT. In a container with its own network, keep --nfs and publish the port on 127.0.0.1. " +
+	"Otherwise give it an [[export]] of its own with its clients in machines, and keep it out of the others: see docs/exports.md."
 
 // OpenGateways reports the running gateways that serve every machine of a network, or may do so.
 func (s Report) OpenGateways(cluster *config.Cluster) (found []Finding) {
@@ -89,7 +89,7 @@ func (s Report) OpenGateways(cluster *config.Cluster) (found []Finding) {
 		case g.NFS == "":
 			found = append(found, Finding{
 				Warning, g.about(), "it runs an earlier release, which does not tell where it serves NFS",
-				"Upgrade it. Until then check that its --nfs is a loopback address: the export policy does not limit its clients.",
+				"Upgrade it after all replicas. Until then check that its --nfs is a loopback address: the export policy does not limit its clients.",
 			})
 		default:
 			what := fmt.Sprintf("anybody who reaches its NFS address %s can use the files: the export policy admits every machine, and NFS asks for no key", g.NFS)

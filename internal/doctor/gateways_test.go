@@ -34,3 +34,20 @@ func TestGatewaysAreJudgedByFPlusOneReplicas(t *testing.T) {
 		}
 	}
 }
+
+func TestAdviceOnOpenGatewaysKeepsMountsWorking(t *testing.T) {
+	for _, tc := range []struct{ name, nfs, want string }{
+		{"gateways are upgraded last", "", "after all replicas"},
+		{"a published port does not reach a container's loopback", "[::]:12049", "In a container"},
+		{"machines on a shared export locks out other gateways' clients", "10.0.0.1:2049", "of its own"},
+	} {
+		var report Report
+		for id := range uint32(4) {
+			said := []observe.Gateway{{ID: 100, NFS: tc.nfs, Open: true}}
+			report.Replicas = append(report.Replicas, Replica{Up: true, Status: observe.Status{ID: id, Gateways: said}})
+		}
+		if found := report.OpenGateways(&config.Cluster{Replicas: make([]config.Replica, 4)}); len(found) != 1 || !strings.Contains(found[0].Advice, tc.want) {
+			t.Errorf("%s: %v, want %q", tc.name, found, tc.want)
+		}
+	}
+}
