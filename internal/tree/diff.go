@@ -23,7 +23,16 @@ type differ struct {
 func (c *PageCache) pairs(n *node, values bool, yield func(k Key, val []byte) bool) {
 	r := Reader{root: n, pages: c}
 	if values {
-		r.Scan(Key{}, Key{}.last(0), yield)
+		// Read-ahead finds no page that it wants beyond n, and would search the rest of the store.
+		last := Key{}.last(0)
+		switch n.kind {
+		case paged:
+			last = n.key
+		case inner:
+			last = n.key.last(int(n.depth))
+		case single, bucket: // they have no pages
+		}
+		r.Scan(Key{}, last, yield)
 		return
 	}
 	r.Keys(Key{}, Key{}.last(0), func(k Key) bool { return yield(k, nil) })
