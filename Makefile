@@ -20,7 +20,7 @@ export GORACE ?= atexit_sleep_ms=20
 
 # In these packages no goroutines of ours share memory: the race detector would make the tests up to ten times slower and find nothing.
 # In replica/world it makes goroutines wait so long for each other that simulated time seems to stand still.
-PLAIN := ./fsstate ./internal/backup ./internal/fssim ./replica/pbft ./replica/sim ./replica/world
+PLAIN := ./fsstate ./internal/backup ./internal/fsop ./internal/fssim ./replica/pbft ./replica/sim ./replica/world
 # The tests of these packages build or run programs. Go does not know what those depend on, so it must not reuse results (-count=1).
 # They, too, run without the race detector, but for cmd/bfsd.
 PROGRAMS := ./bench/andrew ./bench/capacity ./bench/null ./deploy ./deploy/helm ./internal/test/conformance ./internal/test/e2e ./internal/test/lint
@@ -99,7 +99,7 @@ test-programs:
 test-plain:
 	@$(RACE) $(call FIRST,commands) -count=1 -race ./cmd/bfsd; status=$$?; \
 		$(call FIRST,plain) -p 1 $(PLAIN) || status=1; \
-		$(RACE) $(call FIRST,shared) -race -run 'SnapshotsAnswer|ConcurrentUse' ./fsstate && exit $$status
+		$(RACE) $(call FIRST,shared) -race -run 'SnapshotsAnswer|ConcurrentUse' ./fsstate ./internal/fsop && exit $$status
 
 .PHONY: test-long
 test-long: build ## What make test leaves out (package tier), seeds from the commit, the benchmarks' short form and the fuzzers: 25 minutes

@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"math/rand"
 	"testing"
+
+	"bfsd/fsstate/internal/layout"
+	"bfsd/internal/fsop"
 )
 
 // frontEnd sends calls like a connection of an NFS front end: with the last position that it has received.
@@ -17,7 +20,7 @@ type frontEnd struct {
 func (w *world) connection(number byte, port byte, first uint32) *frontEnd {
 	conn := Conn{number}
 	conn[len(conn)-1] = port
-	return &frontEnd{world: w, Arrival: Arrival{Seen: w.fs.super.dupNext, Conn: conn, First: first}}
+	return &frontEnd{world: w, Arrival: Arrival{Seen: w.fs.state.DupNext, Conn: conn, First: first}}
 }
 
 // read returns the encoding of a call that the front end reads from the connection now.
@@ -53,7 +56,7 @@ func (f *frontEnd) call(machine string, xid uint32, a Args) Result {
 // A front end's machine freezes with a WRITE in its socket. The client retransmits it through another one, writes newer data, and
 // makes so many other changes that the first answer is evicted. Then the first front end resumes.
 func TestALateWriteDoesNotUndoANewerOne(t *testing.T) {
-	w := newWorld(t, Config{Rules: rulesData, Duplicates: 160})
+	w := newWorld(t, Config{Rules: fsop.RulesData, Duplicates: 160})
 	first, second := w.connection(1, 1, 1), w.connection(2, 2, 2)
 	f := first.call("m", 1, &Create{Dir: w.root(), Name: "f"}).(*CreateResult).Object
 	late := first.read("m", 2, &Write{Object: f, Data: []byte("old")})
@@ -77,7 +80,7 @@ func TestALateWriteDoesNotUndoANewerOne(t *testing.T) {
 
 // The machine's answers have been evicted to make room for others', and its record with them.
 func TestACallIsLateEvenIfItsMachineWasEvicted(t *testing.T) {
-	w := newWorld(t, Config{Rules: rulesData, Duplicates: 64})
+	w := newWorld(t, Config{Rules: fsop.RulesData, Duplicates: 64})
 	client, others := w.connection(1, 1, 1), w.connection(2, 2, 2)
 	mkdir := &Mkdir{Dir: w.root(), Name: "d"}
 	late := client.read("m", 1, mkdir)
@@ -96,7 +99,7 @@ func TestACallIsLateEvenIfItsMachineWasEvicted(t *testing.T) {
 func TestCallsOfBusyMachinesAreNotLate(t *testing.T) {
 	const room = 1 << 13
 	for _, machines := range []int{1, 8, 100} {
-		w := newWorld(t, Config{Rules: rulesData, Duplicates: room})
+		w := newWorld(t, Config{Rules: fsop.RulesData, Duplicates: room})
 		type pending struct {
 			op      []byte
 			machine int
@@ -130,7 +133,7 @@ func TestCallsOfBusyMachinesAreNotLate(t *testing.T) {
 		if late > 0 {
 			t.Errorf("%d machines: %d calls refused", machines, late)
 		}
-		if n := w.fs.super.dupCount; n > room {
+		if n := w.fs.state.DupCount; n > room {
 			t.Errorf("%d machines: %d answers are cached", machines, n)
 		}
 	}
@@ -138,7 +141,7 @@ func TestCallsOfBusyMachinesAreNotLate(t *testing.T) {
 
 // A call is not late because its machine was silent for long, whatever others did meanwhile.
 func TestASilentMachineIsNotLate(t *testing.T) {
-	w := newWorld(t, Config{Rules: rulesData, Duplicates: 160})
+	w := newWorld(t, Config{Rules: fsop.RulesData, Duplicates: 160})
 	idle, busy := w.connection(1, 1, 1), w.connection(2, 2, 2)
 	idle.call("idle", 1, &Mkdir{Dir: w.root(), Name: "d"})
 	for i := range uint32(2000) {
@@ -153,7 +156,7 @@ func TestASilentMachineIsNotLate(t *testing.T) {
 // transaction ids each time.
 func TestRetransmissionsAreRecognized(t *testing.T) {
 	const minute, hour = Time(60e9), Time(3600e9)
-	w := newWorld(t, Config{Rules: rulesData})
+	w := newWorld(t, Config{Rules: fsop.RulesData})
 	before := w.connection(1, 1, 10)
 	past := *before
 	past.Past = true
@@ -195,7 +198,7 @@ func TestRetransmissionsAreRecognized(t *testing.T) {
 // A client waits for the answer to a RENAME that was executed, while all replicas are down. When they are back, they first serve
 // more calls of others than the cache has room for.
 func TestARetransmissionAfterALongOutageGetsTheFirstAnswer(t *testing.T) {
-	w := newWorld(t, Config{Rules: rulesData, Duplicates: 1000})
+	w := newWorld(t, Config{Rules: fsop.RulesData, Duplicates: 1000})
 	client, others := w.connection(1, 1, 1), w.connection(2, 2, 1)
 	client.call("m", 1, &Create{Dir: w.root(), Name: "a"})
 	rename := &Rename{FromDir: w.root(), FromName: "a", ToDir: w.root(), ToName: "b"}
@@ -214,7 +217,7 @@ func TestArrivalsWaitForTheGroup(t *testing.T) {
 	w := newWorld(t, Config{})
 	before := w.fs.Root()
 	op := w.connection(1, 1, 1).read("m", 1, &Mkdir{Dir: w.root(), Name: "d"})
-	want := EncodeResult(Head{EBADOP})
+	want := EncodeResult(Head{Status: EBADOP})
 	if got := w.fs.Execute(op, 5); !bytes.Equal(got, want) || w.fs.Root() != before {
 		t.Errorf("executed: %x, want %x", got, want)
 	}
@@ -222,7 +225,7 @@ func TestArrivalsWaitForTheGroup(t *testing.T) {
 	if got, ok := w.fs.Query(read); !ok || !bytes.Equal(got, want) {
 		t.Errorf("queried: %x, want %x", got, want)
 	}
-	w.fs.Raise(rulesData)
+	w.fs.Raise(fsop.RulesData)
 	got, _ := w.fs.Query(read)
 	paged, same, _ := w.fs.QueryPaged(LocalFrontEnd, read, true, nil)
 	a, result := CutAnswer(got)
@@ -238,7 +241,7 @@ func TestAnswersOutliveTheRaise(t *testing.T) {
 	for i := range uint32(90) {
 		w.call(fmt.Sprint(i%30), i+1, alice, mkdir(i))
 	}
-	w.fs.Raise(rulesData)
+	w.fs.Raise(fsop.RulesData)
 	w.sound()
 	for i := range uint32(90) {
 		if s := w.connection(1, 1, 1).call(fmt.Sprint(i%30), i+1, mkdir(i)).Code(); s != OK {
@@ -254,13 +257,13 @@ func TestAnswersOutliveTheRaise(t *testing.T) {
 // cluster.toml is public and contains the seed. A file that all may read is protected by its closed directory, but only while
 // nobody can compute its handle.
 func TestHandlesCannotBeComputedFromThePublicSeed(t *testing.T) {
-	w := newWorld(t, Config{Rules: rulesData})
+	w := newWorld(t, Config{Rules: fsop.RulesData})
 	old := w.create(alice, w.root(), "made before", 0o644)
 	front := w.connection(1, 1, 1)
 	closed := front.call("m", 1, &Mkdir{Dir: w.root(), Name: "closed", Set: SetAttrs{Mode: ptr(uint32(0o700))}})
 	front.call("m", 2, &Create{Dir: closed.(*CreateResult).Object, Name: "f", Set: SetAttrs{Mode: ptr(uint32(0o644))}})
 	for ino := old.Ino + 1; ino < 10; ino++ {
-		if s := w.do(bob, &GetAttr{Object: Handle{Ino: ino, Gen: generation(&testSeed, ino)}}).Code(); s != ESTALE {
+		if s := w.do(bob, &GetAttr{Object: Handle{Ino: ino, Gen: layout.Generation(&testSeed, ino)}}).Code(); s != ESTALE {
 			t.Errorf("inode %d by a computed handle: status %d", ino, s)
 		}
 	}
@@ -272,7 +275,7 @@ func TestHandlesCannotBeComputedFromThePublicSeed(t *testing.T) {
 
 // A backup that seeds another cluster keeps the secret behind its files' handles, but nothing of the old cluster's clients.
 func TestABackupKeepsHandlesSecret(t *testing.T) {
-	w := newWorld(t, Config{Rules: rulesData, Duplicates: 32})
+	w := newWorld(t, Config{Rules: fsop.RulesData, Duplicates: 32})
 	front := w.connection(1, 1, 1)
 	for i := range uint32(20) { // so that answers are evicted
 		front.call("m", i+1, &Mkdir{Dir: w.root(), Name: fmt.Sprint(i)})
@@ -289,7 +292,7 @@ func TestABackupKeepsHandlesSecret(t *testing.T) {
 	}
 	w.fs = fs
 	made := w.mkdir(alice, w.root(), "new", 0o755)
-	if made.Gen == generation(&testSeed, made.Ino) {
+	if made.Gen == layout.Generation(&testSeed, made.Ino) {
 		t.Error("the handle of a new directory can be computed")
 	}
 	if s := w.do(alice, &Lookup{Dir: w.root(), Name: "19"}).Code(); s != OK {
@@ -300,7 +303,7 @@ func TestABackupKeepsHandlesSecret(t *testing.T) {
 // Thousands of machines have each made one change: CI jobs, laptops with changing addresses. A client's front end fails, and
 // within seconds the client retransmits its call through another one.
 func TestManyMachinesDoNotEvictFreshAnswers(t *testing.T) {
-	w := newWorld(t, Config{Rules: rulesData, Duplicates: 2000})
+	w := newWorld(t, Config{Rules: fsop.RulesData, Duplicates: 2000})
 	front := w.connection(1, 1, 1)
 	touch := &SetAttr{Object: w.root(), Set: SetAttrs{Mode: ptr(uint32(0o777))}}
 	for m := range uint32(3000) {
@@ -327,7 +330,7 @@ func TestManyMachinesDoNotEvictFreshAnswers(t *testing.T) {
 // Its first answer must still be cached.
 func TestAQuietMachineKeepsItsAnswers(t *testing.T) {
 	const room = 8000
-	w := newWorld(t, Config{Rules: rulesData, Duplicates: room})
+	w := newWorld(t, Config{Rules: fsop.RulesData, Duplicates: room})
 	others, client := w.connection(1, 1, 1), w.connection(2, 2, 7)
 	touch := &SetAttr{Object: w.root(), Set: SetAttrs{Mode: ptr(uint32(0o777))}}
 	xid := uint32(0)

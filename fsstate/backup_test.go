@@ -7,6 +7,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"bfsd/fsstate/internal/inodes"
+	"bfsd/fsstate/internal/layout"
 )
 
 // rebuilt restores a state from a snapshot's skeleton and pages.
@@ -61,7 +64,7 @@ func (h *history) auditBackup(s *Snapshot) {
 			list(path+"/"+name, h.model.nodes[n.entries[name]])
 		}
 	}
-	list("", h.model.nodes[rootIno])
+	list("", h.model.nodes[layout.RootIno])
 	if !slices.Equal(walked, names) {
 		h.fatalf("walked %q, the model has %q", walked, names)
 	}
@@ -117,7 +120,7 @@ func TestPutPageRefusesInvalidPages(t *testing.T) {
 	w.do(alice, &SetAttr{Object: file, Set: SetAttrs{Size: ptr(uint64(5000))}})
 	page := make([]byte, PageSize+1)
 	for name, err := range map[string]error{
-		"a directory":              w.fs.PutPage(rootIno, 0, page[:1]),
+		"a directory":              w.fs.PutPage(layout.RootIno, 0, page[:1]),
 		"no inode":                 w.fs.PutPage(99, 0, page[:1]),
 		"no data":                  w.fs.PutPage(file.Ino, 0, nil),
 		"too much":                 w.fs.PutPage(file.Ino, 0, page),
@@ -155,9 +158,9 @@ func TestAWalkOfABrokenTreeEnds(t *testing.T) {
 		return w.fs.Snapshot().Walk(0, func(*Object) error { return nil })
 	}
 	enter := func(w *world, dir, to Handle, name string) {
-		var d inode
-		w.fs.view().inode(dir.Ino, &d)
-		w.fs.addEntry(&d, entrySlot(&w.fs.super.seed, name), name, to.Ino)
+		var d inodes.Inode
+		w.fs.view().Inode(dir.Ino, &d)
+		w.fs.files.AddEntry(&d, layout.EntrySlot(&w.fs.state.Seed, name), name, to.Ino)
 	}
 	for name, edit := range map[string]func(w *world, a, b Handle){
 		"the root inside":      func(w *world, _, b Handle) { enter(w, b, w.root(), "root") },

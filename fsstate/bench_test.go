@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"bfsd/internal/fsop"
 )
 
 // The benchmarks behind bench/README.md. Run them one at a time:
@@ -405,7 +407,7 @@ func BenchmarkDuplicates(b *testing.B) {
 			case "without":
 				duplicates = -1
 			case "arrivals":
-				rules = rulesData
+				rules = fsop.RulesData
 			}
 			b.Run(kind+"/"+how, func(b *testing.B) {
 				w := newWorld(b, Config{MaxInodes: 1 << 40, MaxBytes: 1 << 40, Duplicates: duplicates, Rules: rules})
@@ -416,8 +418,8 @@ func BenchmarkDuplicates(b *testing.B) {
 					xid++
 					w.now += 1000
 					var op []byte
-					if rules >= rulesData {
-						op = AppendArrival(make([]byte, 0, 256+bulk(a)), &Arrival{Seen: w.fs.super.dupNext, Conn: Conn{1}})
+					if rules >= fsop.RulesData {
+						op = AppendArrival(make([]byte, 0, 256+fsop.Bulk(a)), &Arrival{Seen: w.fs.state.DupNext, Conn: Conn{1}})
 					}
 					w.fs.Execute(AppendOp(op, &Op{Cred: superuser, Machine: machine, XID: xid, Args: a}), w.now)
 				}

@@ -4,6 +4,9 @@ import (
 	"math"
 	"slices"
 
+	"bfsd/fsstate/internal/layout"
+	"bfsd/fsstate/internal/posix"
+	"bfsd/internal/fsop"
 	"bfsd/internal/tree"
 )
 
@@ -20,7 +23,7 @@ type PageStore interface {
 // CachePages makes the file system keep only so many bytes of stored pages of files in memory. It reads the others when an operation
 // needs them, and panics with a *LostPageError if that fails. It must come before the first Snapshot.
 func (fs *FS) CachePages(stored PageStore, bytes uint64) {
-	fs.pages.Store(tree.NewPageCache(pageStore{stored}, tree.Key{Hi: inoMax, Lo: ^uint64(0)}, bytes)) // the rest is small, and often needed
+	fs.pages.Store(tree.NewPageCache(pageStore{stored}, tree.Key{Hi: layout.InoMax, Lo: ^uint64(0)}, bytes)) // the rest is small, and often needed
 	if scratch, ok := stored.(tree.Scratch); ok {
 		fs.pages.Load().UseScratch(scratch)
 	}
@@ -59,7 +62,7 @@ func (fs *FS) Away(op []byte, whole bool) bool {
 	}
 	away := false
 	return fs.tree.Reader().Waits(func(r tree.Reader) {
-		v := view{Reader: r, super: &fs.super}
+		v := fs.state.reader(r)
 		away = slices.ContainsFunc(v.needs(op, whole), func(pages [2]tree.Key) bool { return v.Away(pages[0], pages[1]) })
 	}) || away
 }
@@ -86,106 +89,34 @@ func (s *Snapshot) fetch(op []byte, whole bool) {
 
 // needs returns the ranges of pages whose content an operation needs: all that it reads, those that it changes in part, and those
 // that it moves to a layer. It reads the nodes on the way there.
-func (v view) needs(op []byte, whole bool) (ranges [][2]tree.Key) {
+func (v reader) needs(op []byte, whole bool) (ranges [][2]tree.Key) {
 	_, op = v.arrived(op)
 	o, err := DecodeOp(op)
 	if err != nil {
 		return nil
 	}
 	v.touch(o)
-	part := func(ino, offset uint64) {
-		if offset%pageSize != 0 && offset <= sizeMax {
-			key := pageKey(ino, offset/pageSize)
-			ranges = append(ranges, [2]tree.Key{key, key})
-		}
+	a, reads := o.Args.(*Read)
+	if !reads {
+		return v.NeedsToChange(o)
 	}
-	shared := func(n *inode, first, end uint64) {
-		s := v.sharing(n.ino)
-		if end = min(end, s.bound(n)); first < end && (end-first > 2*stepLong || v.sharedPages(n, first, end-1, nil) > 0) {
-			ranges = append(ranges, [2]tree.Key{pageKey(n.ino, first), pageKey(n.ino, end-1)})
-		}
+	if v.inPast(a) {
+		return v.needsPast(a)
 	}
-	grow := func(n *inode, size uint64, most int) {
-		if size > n.size && size <= sizeMax && v.hasTail(n) {
-			lo, hi := pageRange(n.ino, pagesOf(n.size), pagesOf(size))
-			if keys := v.firstKeys(lo, hi, most); keys != nil {
-				ranges = append(ranges, [2]tree.Key{keys[0], keys[len(keys)-1]})
-			}
-		}
-	}
-	resize := func(n *inode, size *uint64) {
-		switch {
-		case size == nil:
-		case *size >= n.size:
-			grow(n, *size, stepLong)
-		case v.super.rules < rulesRestore:
-			shared(n, pagesOf(v.shrinkTo(n, *size, stepLong)), pageMax)
-			fallthrough
-		default:
-			part(n.ino, *size)
-		}
-	}
-	var n inode
-	switch a := o.Args.(type) {
-	case *Read:
-		if v.inPast(a) {
-			return v.needsPast(a)
-		}
-		if _, count := v.beginRead(&o.Cred, a); count > 0 && (whole || a.Offset%pageSize != 0 || v.readPaged(&o.Cred, a, false, nil) == nil) {
-			last := a.Offset + uint64(count) - 1
-			ranges = append(ranges, [2]tree.Key{pageKey(a.Object.Ino, a.Offset/pageSize), pageKey(a.Object.Ino, last/pageSize)})
-		}
-	case *Write:
-		part(a.Object.Ino, a.Offset)
-		part(a.Object.Ino, a.Offset+uint64(len(a.Data)))
-		if v.load(a.Object, &n) == OK && a.Offset <= sizeMax {
-			shared(&n, a.Offset/pageSize, pagesOf(a.Offset+uint64(len(a.Data))))
-			grow(&n, a.Offset+uint64(len(a.Data)), 2*stepLong+1)
-		}
-	case *SetAttr:
-		if v.load(a.Object, &n) == OK {
-			resize(&n, a.Set.Size)
-		}
-	case *Create:
-		var dir inode
-		if a.Set.Size != nil && v.loadDir(a.Dir, &dir) == OK && v.search(&o.Cred, &dir, a.Name, &n) == OK {
-			resize(&n, a.Set.Size)
-		}
-	case *Upkeep:
-		return v.needsForUpkeep()
-	default:
-	}
-	return ranges
-}
-
-// needsForUpkeep is needs for an Upkeep. Of a sweep and a restore it knows only the file that they are in.
-func (v view) needsForUpkeep() (ranges [][2]tree.Key) {
-	next := func(sources []uint64, page uint64) {
-		for _, hi := range sources {
-			ranges = append(ranges, [2]tree.Key{pageKey(hi, page), pageKey(hi, page+stepLong)})
-		}
-	}
-	if deleted, older := v.super.snapshots.merging(); older != nil {
-		lo, hi := layerKeys(deleted.ID)
-		if keys := v.firstKeys(lo, hi, stepLong+1); keys != nil {
-			ranges = append(ranges, [2]tree.Key{lo, keys[len(keys)-1]})
-		}
-	} else if k, job, ok := v.nextSweep(); ok && job.Compare {
-		next(v.sources(k.Lo&inoLast, job.Layer), job.From)
-	}
-	if r, ok := v.restore(); ok && r.File.Live != 0 {
-		next(v.sources(r.File.Source, r.Layer), r.File.Page)
+	if _, count := posix.BeginRead(v.View, &o.Cred, a); count > 0 && (whole || a.Offset%PageSize != 0 || v.readPaged(&o.Cred, a, false, nil) == nil) {
+		last := a.Offset + uint64(count) - 1
+		ranges = append(ranges, [2]tree.Key{layout.PageKey(a.Object.Ino, a.Offset/PageSize), layout.PageKey(a.Object.Ino, last/PageSize)})
 	}
 	return ranges
 }
 
 // needsPast is needs for a Read in a snapshot, whose pages may lie in several layers.
-func (v view) needsPast(a *Read) (ranges [][2]tree.Key) {
+func (v reader) needsPast(a *Read) (ranges [][2]tree.Key) {
 	in, h, s := v.enter(a.Object)
-	if s != OK || in.past == nil || a.Count == 0 || a.Offset > sizeMax {
+	if s != OK || in.Past == nil || a.Count == 0 || a.Offset > fsop.SizeMax {
 		return nil
 	}
-	in.locate(pageKey(h.Ino, a.Offset/pageSize), pageKey(h.Ino, (a.Offset+uint64(a.Count)-1)/pageSize), math.MaxInt, func(_ uint64, at tree.Key) bool {
+	in.Locate(layout.PageKey(h.Ino, a.Offset/PageSize), layout.PageKey(h.Ino, (a.Offset+uint64(a.Count)-1)/PageSize), math.MaxInt, func(_ uint64, at tree.Key) bool {
 		if last := len(ranges) - 1; last >= 0 && ranges[last][1] == (tree.Key{Hi: at.Hi, Lo: at.Lo - 1}) {
 			ranges[last][1] = at
 		} else {

@@ -24,7 +24,7 @@ func (s *shelf) store(state *Snapshot) {
 	})
 	state.Root()
 	state.Stored()
-	s.last = &Snapshot{tree: state.sealed().Fork().Snapshot(), super: state.super, stored: state.super} // state may be released
+	s.last = &Snapshot{tree: state.sealed().Fork().Snapshot(), state: state.state, stored: state.state.Super} // state may be released
 }
 
 // Pairs implements PageStore. It finds the first key alone.
@@ -49,7 +49,7 @@ func TestAReadOfStoredPagesIsTheSame(t *testing.T) {
 	fs, file := large(t, 40)
 	stored := new(shelf)
 	fs.CachePages(stored, 0)
-	read := readOp(file, 0, 40*pageSize)
+	read := readOp(file, 0, 40*PageSize)
 	before, _, _ := fs.QueryPaged(LocalFrontEnd, read, true, nil)
 	stored.store(fs.Snapshot())
 	digests, _, _ := fs.QueryPaged(LocalFrontEnd, read, false, nil)
@@ -70,14 +70,14 @@ func TestAReadOfStoredPagesIsTheSame(t *testing.T) {
 func TestAReadWithAHoleNeedsItsPages(t *testing.T) {
 	keepPages(t)
 	fs, file := large(t, 40)
-	size := uint64(60 * pageSize)
+	size := uint64(60 * PageSize)
 	if r := fs.Apply(&Op{Args: &SetAttr{Object: file, Set: SetAttrs{Size: &size}}}, 3); r.Code() != OK {
 		t.Fatal(r.Code())
 	}
 	stored := new(shelf)
 	fs.CachePages(stored, 0)
 	stored.store(fs.Snapshot())
-	for _, read := range [][]byte{readOp(file, 0, 40*pageSize), readOp(file, 10*pageSize, 40*pageSize)} {
+	for _, read := range [][]byte{readOp(file, 0, 40*PageSize), readOp(file, 10*PageSize, 40*PageSize)} {
 		away, before := fs.Away(read, false), stored.reads
 		fs.QueryPaged(LocalFrontEnd, read, false, nil)
 		if used := stored.reads > before; used != away {
@@ -103,11 +103,11 @@ func TestNoPageIsReadForItsLength(t *testing.T) {
 			t.Errorf("a page at %d after %d", offset, size)
 		}
 		size += n
-	}); err != nil || size != 40*pageSize {
+	}); err != nil || size != 40*PageSize {
 		t.Errorf("%d bytes, %v", size, err)
 	}
 	if err := s.Skeleton(func(_, value []byte) error {
-		if len(value) == pageSize {
+		if len(value) == PageSize {
 			t.Error("a whole page is in the skeleton")
 		}
 		return nil

@@ -1,6 +1,11 @@
 package fsstate
 
-import "testing"
+import (
+	"testing"
+
+	"bfsd/fsstate/internal/replay"
+	"bfsd/internal/fsop"
+)
 
 // edited returns the mtime that a file gets if it is written at an agreed time.
 func (w *world) edited(f Handle, at Time) Time {
@@ -14,17 +19,17 @@ func (w *world) edited(f Handle, at Time) Time {
 // the correction must not get times in the future.
 func TestFileTimesFollowACorrectedClock(t *testing.T) {
 	const hour = Time(3600e9)
-	for _, rules := range []Rules{rulesData, rulesAccess} {
+	for _, rules := range []Rules{fsop.RulesData, fsop.RulesAccess} {
 		w := newWorld(t, Config{Rules: rules})
 		f := w.create(alice, w.root(), "f", 0o644)
 		right := 1000 * hour
 		ahead := w.edited(f, right+8*hour)
 		first, next := w.edited(f, right), w.edited(f, right)
-		if ahead < right+8*hour || first < right || first > right+second || next <= first {
+		if ahead < right+8*hour || first < right || first > right+fsop.Second || next <= first {
 			t.Errorf("with a clock 8 hours ahead the mtime was %d; corrected to %d, it was %d and %d", ahead, right, first, next)
 		}
 		// The next primary's clock is slightly behind: file times do not follow it back.
-		if behind := w.edited(f, right-20*second); behind <= next || behind > next+second {
+		if behind := w.edited(f, right-20*fsop.Second); behind <= next || behind > next+fsop.Second {
 			t.Errorf("with a clock 20 s behind the mtime is %d, before it was %d", behind, next)
 		}
 		w.sound()
@@ -33,12 +38,12 @@ func TestFileTimesFollowACorrectedClock(t *testing.T) {
 
 // After the clocks were some minutes ahead, file times are right at once.
 func TestFileTimesFollowClocksThatWereMinutesAhead(t *testing.T) {
-	w := newWorld(t, Config{Rules: rulesAccess})
+	w := newWorld(t, Config{Rules: fsop.RulesAccess})
 	f := w.create(alice, w.root(), "f", 0o644)
-	right := 1000 * second
-	w.edited(f, right+240*second)
+	right := 1000 * fsop.Second
+	w.edited(f, right+240*fsop.Second)
 	for i := range Time(10) {
-		if got, want := w.edited(f, right+i*second), right+i*second; got/second != want/second {
+		if got, want := w.edited(f, right+i*fsop.Second), right+i*fsop.Second; got/fsop.Second != want/fsop.Second {
 			t.Errorf("written at %d, the file has mtime %d", want, got)
 		}
 	}
@@ -47,11 +52,11 @@ func TestFileTimesFollowClocksThatWereMinutesAhead(t *testing.T) {
 // The clocks of two correct primaries differ. When the slower one takes over, file times must neither go back, as make would not
 // compile what has changed, nor stay in one second, as rsync would leave edits out that do not change the size.
 func TestFileTimesAdvanceUnderAPrimaryWhoseClockIsBehind(t *testing.T) {
-	for _, behind := range []Time{1e6, 999e6, second, 7300e6, 2 * 10 * second} { // the last is twice the default of clock_skew_ms
-		for _, pause := range []Time{1200e6, 2 * second, 30 * second} {
-			w := newWorld(t, Config{Rules: rulesAccess})
+	for _, behind := range []Time{1e6, 999e6, fsop.Second, 7300e6, 2 * 10 * fsop.Second} { // the last is twice the default of clock_skew_ms
+		for _, pause := range []Time{1200e6, 2 * fsop.Second, 30 * fsop.Second} {
+			w := newWorld(t, Config{Rules: fsop.RulesAccess})
 			f, other := w.create(alice, w.root(), "f", 0o644), w.create(alice, w.root(), "g", 0o644)
-			at := 1000 * second
+			at := 1000 * fsop.Second
 			before := w.edited(f, at)
 			at -= behind
 			for i := range 250 {
@@ -60,16 +65,16 @@ func TestFileTimesAdvanceUnderAPrimaryWhoseClockIsBehind(t *testing.T) {
 					w.edited(other, at)
 				}
 				now := w.edited(f, at)
-				if now <= before || now/second == before/second {
+				if now <= before || now/fsop.Second == before/fsop.Second {
 					t.Fatalf("%d ms behind, edit %d after a pause of %d ms: mtime %d, before %d", behind/1e6, i, pause/1e6, now, before)
 				}
-				if now > at+behind+second {
+				if now > at+behind+fsop.Second {
 					t.Fatalf("%d ms behind, edit %d: mtime %d at %d", behind/1e6, i, now, at)
 				}
 				before = now
 			}
 			if before > at+2000 { // each write takes 1000 ns
-				t.Errorf("%d ms behind, after %d s: mtime %d at %d", behind/1e6, 250*pause/second, before, at)
+				t.Errorf("%d ms behind, after %d s: mtime %d at %d", behind/1e6, 250*pause/fsop.Second, before, at)
 			}
 			w.sound()
 		}
@@ -78,14 +83,14 @@ func TestFileTimesAdvanceUnderAPrimaryWhoseClockIsBehind(t *testing.T) {
 
 // Backups accept times that differ from their clocks by up to clock_skew_ms, 10 s by default.
 func TestAFaultyPrimaryMovesFileTimesByHalfAMinute(t *testing.T) {
-	w := newWorld(t, Config{Rules: rulesAccess})
+	w := newWorld(t, Config{Rules: fsop.RulesAccess})
 	f := w.create(alice, w.root(), "f", 0o644)
-	right := 1000 * second
+	right := 1000 * fsop.Second
 	before := w.edited(f, right)
 	for i := range 1000 {
 		right += 1e6
-		now := w.edited(f, right+Time(i%2*20-10)*second)
-		if now <= before || now > right+32*second {
+		now := w.edited(f, right+Time(i%2*20-10)*fsop.Second)
+		if now <= before || now > right+32*fsop.Second {
 			t.Fatalf("call %d: mtime %d at %d, before %d", i, now, right, before)
 		}
 		before = now
@@ -95,10 +100,10 @@ func TestAFaultyPrimaryMovesFileTimesByHalfAMinute(t *testing.T) {
 // A program that reuses its transaction ids gets the answers of its predecessor for two minutes only, also if the clocks were a
 // day ahead for a moment.
 func TestAnswersExpireAfterClocksWereAhead(t *testing.T) {
-	w := newWorld(t, Config{Rules: rulesAccess, Duplicates: 16})
-	w.now += 24 * 3600 * second
+	w := newWorld(t, Config{Rules: fsop.RulesAccess, Duplicates: 16})
+	w.now += 24 * 3600 * fsop.Second
 	w.create(alice, w.root(), "while the clocks were ahead", 0o644)
-	w.now -= 24 * 3600 * second
+	w.now -= 24 * 3600 * fsop.Second
 	op := EncodeOp(&Op{Cred: alice, Machine: "192.0.2.1", XID: 1, Args: &Mkdir{Dir: w.root(), Name: "d"}})
 	status := func() Status {
 		r, err := DecodeResult(KindMkdir, w.fs.Execute(op, w.now))
@@ -108,9 +113,9 @@ func TestAnswersExpireAfterClocksWereAhead(t *testing.T) {
 		return r.Code()
 	}
 	first := status()
-	w.now += dupWindow - second
+	w.now += replay.DupWindow - fsop.Second
 	repeated := status()
-	w.now += 2 * second
+	w.now += 2 * fsop.Second
 	if later := status(); first != OK || repeated != OK || later != EEXIST {
 		t.Errorf("status %d, repeated %d, later %d", first, repeated, later)
 	}

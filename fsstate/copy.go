@@ -1,6 +1,12 @@
 package fsstate
 
-import "bfsd/internal/tree"
+import (
+	"bfsd/fsstate/internal/inodes"
+	"bfsd/fsstate/internal/layout"
+	"bfsd/fsstate/internal/member"
+	"bfsd/internal/fsop"
+	"bfsd/internal/tree"
+)
 
 // Copy is a part of another process's file system: names, attributes, and the contents of small files. It answers queries by the
 // same code as the whole one, and says when it lacks something. Its owner decides what is up to date (package promise).
@@ -8,12 +14,12 @@ import "bfsd/internal/tree"
 // Any number of goroutines may call Answer at the same time, but nothing else meanwhile.
 type Copy struct {
 	tree   *tree.Tree
-	super  super
+	state  inodes.State
 	begun  bool
 	hidden string            // the name that an operator has given to SnapshotDir
 	whole  map[uint64]bool   // directories of which it has all entries
 	filled map[uint64]bool   // files of which it has the contents
-	files  FS                // writes pages to the tree
+	page   [PageSize]byte    // a buffer
 	large  map[uint64]uint32 // directories whose entries take more bytes than this
 	ahead  []piece           // of large files, the oldest first
 }
@@ -28,7 +34,6 @@ func NewCopy() *Copy {
 // Clear drops everything.
 func (c *Copy) Clear() {
 	*c = Copy{tree: tree.New(), whole: make(map[uint64]bool), filled: make(map[uint64]bool), large: make(map[uint64]uint32)}
-	c.files.tree = c.tree
 }
 
 // Len returns the number of pairs in the copy, and Size their size in bytes.
@@ -37,65 +42,13 @@ func (c *Copy) Len() uint64 { return c.tree.Reader().Len() }
 // Size is described at Len.
 func (c *Copy) Size() uint64 { return c.tree.Reader().Size() }
 
-// Relative is an object that an answer depends on, with its directory; Parent is 0 if it has several.
-type Relative struct {
-	Ino, Parent uint64
-}
-
-// needed collects what a query of a Copy depends on.
-type needed struct {
-	copy    *Copy
-	lacking bool // the copy lacks something
-	unread  bool // namely bytes of a large file, which a Read gets from the replicas
-	read    []Relative
-	room    [4]Relative // for read
-}
-
-func (d *needed) inode(n *inode, ok bool) {
-	if !ok {
-		d.lacking = true
-		return
-	}
-	d.read = append(d.read, Relative{n.ino, n.parent})
-}
-
-func (d *needed) entries(dir uint64) { d.lacking = d.lacking || !d.copy.whole[dir] }
-
-// lacks reports whether the copy lacks a byte of a file, and notes that. A read that begins there needs no room for its result.
-func (d *needed) lacks(ino, offset uint64) bool {
-	if !d.copy.filled[ino] && d.copy.pieceAt(ino, offset) < 0 {
-		d.lacking, d.unread = true, true
-	}
-	return d.unread
-}
-
-// contents copies what the copy has of a large file to data. The tree has the contents of small ones: done is false.
-func (d *needed) contents(ino, offset uint64, data []byte) (done bool) {
-	if d.copy.filled[ino] {
-		return false
-	}
-	if !d.copy.readPieces(ino, offset, data) {
-		d.lacking, d.unread = true, true
-	}
-	return true
-}
-
 // entriesForLookup bounds what is read of a directory to look up one name in it, in bytes.
 const entriesForLookup = 64 << 10
-
-// CopyMayAnswer reports whether Answer answers operations like this one, given a copy that knows enough.
-func (op *Op) CopyMayAnswer() bool {
-	switch op.Args.(type) {
-	case *GetAttr, *Access, *ReadLink, *Read, *Lookup, *ReadDir:
-		return op.Arrival == nil
-	}
-	return false
-}
 
 // Answer answers a front end's operation, and returns the objects that the result depends on. If the result is nil, the copy cannot
 // answer; if learn is not nil then, that operation's result may help. The caller must not change the result.
 func (c *Copy) Answer(via FrontEnd, op *Op) (result Result, on []Relative, learn *Observe) {
-	if !op.CopyMayAnswer() || op.check() != nil || pastHandle(op.Args) != nil {
+	if !op.CopyMayAnswer() || fsop.Check(op) != nil || fsop.PastHandle(op.Args) != nil {
 		return nil, nil, nil
 	}
 	ask := &Observe{Begin: !c.begun}
@@ -112,22 +65,15 @@ func (c *Copy) Answer(via FrontEnd, op *Op) (result Result, on []Relative, learn
 	case *ReadDir:
 		ask.Entries = ObserveMax
 	}
-	ask.Object = *objectsOf(op.Args)[0]
+	ask.Object = *fsop.ObjectsOf(op.Args)[0]
 	if c.begun {
-		d := needed{copy: c, lacking: c.lacksTarget(op.Args)}
-		d.read = d.room[:0]
-		v := view{Reader: c.tree.Reader(), super: &c.super, needed: &d}
-		o := v.own(op)
-		who := v.callerOf(via, o)
-		if s := v.admit(who, o); s != OK {
-			result = refused(o, s)
-		} else {
-			result = v.result(who, o)
+		files, d := inodes.View{Reader: c.tree.Reader(), State: &c.state}.Watching(partial{c})
+		v := reader{files, &nobody}
+		asked := call{via: via, op: v.own(op)}
+		if v.answer(&asked); !d.Lacking && !c.lacksTarget(op.Args) {
+			return asked.result, d.Read, nil
 		}
-		if !d.lacking {
-			return result, d.read, nil
-		}
-		if d.unread {
+		if d.Unread {
 			return nil, nil, nil
 		}
 	}
@@ -144,10 +90,10 @@ func (c *Copy) lacksTarget(args Args) bool {
 	if !ok {
 		return false
 	}
-	var n inode
-	record, _ := c.tree.Get(inodeKey(a.Object.Ino))
-	_, known := c.tree.Get(pageKey(a.Object.Ino, 0))
-	return n.decode(a.Object.Ino, record) && n.typ == TypeSymlink && !known
+	var n inodes.Inode
+	record, _ := c.tree.Get(layout.InodeKey(a.Object.Ino))
+	_, known := c.tree.Get(layout.PageKey(a.Object.Ino, 0))
+	return n.Decode(a.Object.Ino, record) && n.Type == TypeSymlink && !known
 }
 
 // Learn takes the result of an Observe. may decides which objects the copy takes. After a malformed result the copy must be
@@ -157,8 +103,8 @@ func (c *Copy) Learn(a *Observe, r *ObserveResult, may func(ino uint64) bool) (o
 		return true
 	}
 	taken := make(map[uint64]bool)
-	ok = facts(r.Facts, func(k tree.Key, value []byte) {
-		if value == nil || k.Hi == 0 || k.Hi > inoMax {
+	ok = layout.Facts(r.Facts, func(k tree.Key, value []byte) {
+		if value == nil || k.Hi == 0 || k.Hi > layout.InoMax {
 			return
 		}
 		take, known := taken[k.Hi]
@@ -181,7 +127,7 @@ func (c *Copy) Learn(a *Observe, r *ObserveResult, may func(ino uint64) bool) (o
 
 // renew prepares an object for a new record. If the record is the same, its entries are still right.
 func (c *Copy) renew(ino uint64, record []byte, whole bool) {
-	if old, ok := c.tree.Get(inodeKey(ino)); !ok || string(old) != string(record) {
+	if old, ok := c.tree.Get(layout.InodeKey(ino)); !ok || string(old) != string(record) {
 		c.Drop(ino)
 	}
 	if whole {
@@ -193,16 +139,16 @@ func (c *Copy) begin(a *Observe, r *ObserveResult) bool {
 	if !a.Begin || r.Rules > RulesNewest {
 		return false
 	}
-	c.super = super{rules: r.Rules, seed: r.Seed}
+	c.state = inodes.State{Super: layout.Super{Rules: r.Rules, Seed: r.Seed}}
 	if r.Policy != nil {
-		p, err := r.Policy.inUse(view{Reader: c.tree.Reader(), super: &c.super})
+		p, err := inodes.NewPolicy(*r.Policy, inodes.View{Reader: c.tree.Reader(), State: &c.state})
 		if err != nil {
 			return false
 		}
-		c.super.policy = p
+		c.state.Policy = p
 	}
-	c.begun = facts(r.Facts, func(k tree.Key, value []byte) {
-		if k == directoryKey {
+	c.begun = layout.Facts(r.Facts, func(k tree.Key, value []byte) {
+		if k == inodes.DirectoryKey {
 			c.hidden = string(value)
 		}
 	})
@@ -211,7 +157,7 @@ func (c *Copy) begin(a *Observe, r *ObserveResult) bool {
 
 // Drop removes an object from the copy.
 func (c *Copy) Drop(ino uint64) {
-	c.tree.DeleteRange(inodeKey(ino), tree.Key{Hi: ino, Lo: ^uint64(0)})
+	c.tree.DeleteRange(layout.InodeKey(ino), tree.Key{Hi: ino, Lo: ^uint64(0)})
 	delete(c.whole, ino)
 	delete(c.filled, ino)
 	delete(c.large, ino)
@@ -236,8 +182,8 @@ func (c *Copy) Apply(op *Op, description []byte, take func(ino uint64) Taking, g
 		how Taking
 	}
 	var decisions []decision
-	return facts(description, func(k tree.Key, value []byte) {
-		if k.Hi == 0 || k.Hi > inoMax {
+	return layout.Facts(description, func(k tree.Key, value []byte) {
+		if k.Hi == 0 || k.Hi > layout.InoMax {
 			return
 		}
 		how := Taking(-1)
@@ -253,8 +199,8 @@ func (c *Copy) Apply(op *Op, description []byte, take func(ino uint64) Taking, g
 				c.Drop(k.Hi)
 			}
 		}
-		var n inode
-		if k.Lo == 0 && value != nil && n.decode(k.Hi, value) {
+		var n inodes.Inode
+		if k.Lo == 0 && value != nil && n.Decode(k.Hi, value) {
 			c.applyContents(op.Args, &n, take)
 		}
 		switch {
@@ -272,9 +218,19 @@ func (c *Copy) Apply(op *Op, description []byte, take func(ino uint64) Taking, g
 }
 
 // noteEmpty notes that the copy has all entries of a directory because there are none.
-func (c *Copy) noteEmpty(n *inode) {
-	if n.typ == TypeDirectory && n.size == 0 {
-		c.tree.DeleteRange(entryRange(n.ino, 0))
-		c.whole[n.ino] = true
+func (c *Copy) noteEmpty(n *inodes.Inode) {
+	if n.Type == TypeDirectory && n.Size == 0 {
+		c.tree.DeleteRange(layout.EntryRange(n.Ino, 0))
+		c.whole[n.Ino] = true
 	}
 }
+
+// partial is a Copy as queries see it. Its methods implement inodes.Partial, and are not for the Copy's users.
+type partial struct{ *Copy }
+
+func (c partial) HasEntries(dir uint64) bool { return c.whole[dir] }
+
+func (c partial) HasPages(ino uint64) bool { return c.filled[ino] }
+
+// nobody has no settings, and so admits every front end. Replicas tell a Copy nothing unless they admit it.
+var nobody member.Roster

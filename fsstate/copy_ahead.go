@@ -1,6 +1,11 @@
 package fsstate
 
-import "slices"
+import (
+	"slices"
+
+	"bfsd/fsstate/internal/inodes"
+	"bfsd/fsstate/internal/layout"
+)
 
 // AheadMax bounds what a Copy keeps of large files, in bytes. It has room for several readers, each some pieces ahead.
 const AheadMax = 16 << 20
@@ -11,18 +16,15 @@ type piece struct {
 	data          []byte // from the first byte to the last; it never changes
 }
 
-// Large reports whether the operation asks for many bytes.
-func (a *Read) Large() bool { return a.Count >= pagedMin }
-
 // LargeFile returns the size of a file whose contents come in pieces (LearnPiece), and what a reader depends on. The size is 0 if the
 // file is small or unknown.
 func (c *Copy) LargeFile(ino uint64) (size uint64, on Relative) {
-	var n inode
-	record, _ := c.tree.Get(inodeKey(ino))
-	if !n.decode(ino, record) || n.typ != TypeRegular || n.size <= ContentsMax {
+	var n inodes.Inode
+	record, _ := c.tree.Get(layout.InodeKey(ino))
+	if !n.Decode(ino, record) || n.Type != TypeRegular || n.Size <= ContentsMax {
 		return 0, on
 	}
-	return n.size, Relative{n.ino, n.parent}
+	return n.Size, Relative{Ino: n.Ino, Parent: n.Parent}
 }
 
 // LearnPiece takes the result of reading a part of a large file, and drops the oldest parts if there are too many. The copy keeps the
@@ -69,8 +71,8 @@ func (c *Copy) dropPieces(ino uint64) {
 	c.ahead = slices.DeleteFunc(c.ahead, func(p piece) bool { return p.ino == ino })
 }
 
-// piece returns count bytes of a file at offset if a single piece has them, otherwise nil.
-func (c *Copy) piece(ino, offset, count uint64) []byte {
+// Piece returns count bytes of a file at offset if a single piece has them, otherwise nil.
+func (c partial) Piece(ino, offset, count uint64) []byte {
 	i := c.pieceAt(ino, offset)
 	if i < 0 || c.ahead[i].to < offset+count {
 		return nil
@@ -79,8 +81,8 @@ func (c *Copy) piece(ino, offset, count uint64) []byte {
 	return c.ahead[i].data[from : from+count : from+count]
 }
 
-// readPieces copies a file's bytes at offset to data, and reports whether the copy has them all.
-func (c *Copy) readPieces(ino, offset uint64, data []byte) bool {
+// ReadPieces copies a file's bytes at offset to data, and reports whether the copy has them all.
+func (c partial) ReadPieces(ino, offset uint64, data []byte) bool {
 	for len(data) > 0 {
 		i := c.pieceAt(ino, offset)
 		if i < 0 {

@@ -32,14 +32,14 @@ func TestACopyAnswersReadsFromPieces(t *testing.T) {
 	const piece, size = 128 << 10, 1<<20 + 100
 	w, c, file := largeCopied(t, size)
 	query := func(offset uint64, count uint32) (op *Op, result []byte) {
-		op = &Op{Args: &Read{file, offset, count}}
+		op = &Op{Args: &Read{Object: file, Offset: offset, Count: count}}
 		result, _ = w.fs.QueryFrom(FirstGateway, EncodeOp(op))
 		return op, result
 	}
 	same := func(r Result, want []byte) bool { return r != nil && bytes.Equal(EncodeResult(r), want) }
 	for _, at := range []uint64{2, 1, 4, 8} { // the last has 100 bytes
-		r, _ := w.fs.Ask(FirstGateway, &Op{Args: &Read{file, at * piece, piece}})
-		c.LearnPiece(&Read{file, at * piece, piece}, r.(*ReadResult), always)
+		r, _ := w.fs.Ask(FirstGateway, &Op{Args: &Read{Object: file, Offset: at * piece, Count: piece}})
+		c.LearnPiece(&Read{Object: file, Offset: at * piece, Count: piece}, r.(*ReadResult), always)
 	}
 	for _, test := range []struct {
 		name   string
@@ -88,12 +88,12 @@ func TestACopyAnswersReadsFromPieces(t *testing.T) {
 // A front end asks its copy first for each piece of a large file. A miss must not make as much garbage as the read itself.
 func TestAMissTakesNoRoomForItsResult(t *testing.T) {
 	w, c, file := largeCopied(t, 2*IOMax)
-	first := &Read{file, 0, IOMax}
+	first := &Read{Object: file, Offset: 0, Count: IOMax}
 	r, _ := w.fs.Ask(FirstGateway, &Op{Args: first})
 	c.LearnPiece(first, r.(*ReadResult), always)
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	got, _, _ := c.Answer(FirstGateway, &Op{Args: &Read{file, IOMax, IOMax}})
+	got, _, _ := c.Answer(FirstGateway, &Op{Args: &Read{Object: file, Offset: IOMax, Count: IOMax}})
 	runtime.ReadMemStats(&after)
 	if taken := after.TotalAlloc - before.TotalAlloc; got != nil || taken > IOMax/2 {
 		t.Errorf("the copy answers: %t, and takes %d bytes", got != nil, taken)
@@ -105,7 +105,7 @@ func TestACopyKeepsFewPieces(t *testing.T) {
 	_, c, file := largeCopied(t, 1<<20)
 	for i := range 3 * AheadMax / IOMax {
 		result := &ReadResult{Attr: &Attr{Type: TypeRegular, Size: 1 << 30}, Data: make([]byte, IOMax)}
-		c.LearnPiece(&Read{file, uint64(i) * IOMax, IOMax}, result, always)
+		c.LearnPiece(&Read{Object: file, Offset: uint64(i) * IOMax, Count: IOMax}, result, always)
 	}
 	size := 0
 	for _, p := range c.ahead {

@@ -4,6 +4,10 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+
+	"bfsd/fsstate/internal/inodes"
+	"bfsd/fsstate/internal/layout"
+	"bfsd/internal/fsop"
 )
 
 // A front end's copy applies a policy with several exported directories like the file system, for every machine, also while others
@@ -12,7 +16,7 @@ func TestACopyKeepsToExportsOfSubdirectories(t *testing.T) {
 	answered := 0
 	for seed := range uint64(40) {
 		c := copying{history: newHistory(randChooser{rand.New(rand.NewPCG(seed, 9)), t})}
-		if c.fs.Rules() < rulesData {
+		if c.fs.Rules() < fsop.RulesData {
 			continue
 		}
 		for range 120 {
@@ -21,23 +25,23 @@ func TestACopyKeepsToExportsOfSubdirectories(t *testing.T) {
 		var exports []Export
 		add := func(dir uint64, e Export) {
 			e.Path, e.Dir, e.AnonUID, e.AnonGID = fmt.Sprintf("/%d", dir), dir, 9, 9
-			if dir == rootIno {
+			if dir == layout.RootIno {
 				e.Path = "/"
 			}
 			exports = append(exports, e)
 		}
 		if seed%3 > 0 {
-			add(rootIno, Export{Squash: Squash(seed % 3), Machines: []string{"10.0.0.0/24"}})
+			add(layout.RootIno, Export{Squash: Squash(seed % 3), Machines: []string{"10.0.0.0/24"}})
 		}
 		for i := range 4 {
 			h := c.directory()
-			var n inode
-			if c.fs.view().load(h, &n) != OK || n.typ != TypeDirectory {
+			var n inodes.Inode
+			if c.fs.view().Load(h, &n) != OK || n.Type != TypeDirectory {
 				continue
 			}
 			add(h.Ino, []Export{{ReadOnly: true}, {Machines: []string{"11.0.0.0/24"}}, {FrontEnds: []FrontEnd{101}}, {Squash: SquashAll}}[i])
 		}
-		if s := c.fs.storePolicy(Policy{Exports: exports}); s != OK {
+		if s := c.fs.admin.StorePolicy(Policy{Exports: exports}); s != OK {
 			t.Fatal(s, exports)
 		}
 		c.fs.Effects(true)

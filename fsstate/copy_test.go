@@ -6,6 +6,9 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"bfsd/fsstate/internal/layout"
+	"bfsd/internal/fsop"
 )
 
 // copying checks a Copy against the file system from which it learns.
@@ -44,18 +47,18 @@ func (c *copying) ask(via FrontEnd, machine string) {
 	var args Args
 	switch c.intn("question", 7) {
 	case 0:
-		args = &GetAttr{c.handle()}
+		args = &GetAttr{Object: c.handle()}
 	case 1:
-		args = &Access{c.handle(), 63}
+		args = &Access{Object: c.handle(), Mask: 63}
 	case 2:
-		args = &ReadLink{c.handle()}
+		args = &ReadLink{Object: c.handle()}
 	case 3:
 		args = &ReadDir{Dir: c.directory(), Plus: c.intn("plus", 2) == 0, Limits: [2]DirLimit{{Bytes: uint32(100 + c.intn("bytes", 2000)), PerEntry: 20}}}
 	case 4:
-		args = &Read{c.file(), pick(c, "offset", uint64(0), 0, 0, 100, 5000), uint32(pick(c, "count", 1<<20, 1<<20, 100))}
+		args = &Read{Object: c.file(), Offset: pick(c, "offset", uint64(0), 0, 0, 100, 5000), Count: uint32(pick(c, "count", 1<<20, 1<<20, 100))}
 	default:
 		dir := c.directory()
-		args = &Lookup{dir, c.nameIn(dir)}
+		args = &Lookup{Dir: dir, Name: c.nameIn(dir)}
 	}
 	op := &Op{Cred: c.cred(), Machine: machine, Args: args}
 	want, ok := c.fs.QueryFrom(via, EncodeOp(op))
@@ -91,7 +94,7 @@ func (c *copying) ask(via FrontEnd, machine string) {
 
 func (c *copying) run(steps int) {
 	c.copy = NewCopy()
-	if c.fs.Rules() < rulesData { // it does not know Observe
+	if c.fs.Rules() < fsop.RulesData { // it does not know Observe
 		return
 	}
 	for range steps {
@@ -124,11 +127,11 @@ func TestACopyDoesNotInventALinksTarget(t *testing.T) {
 	c := NewCopy()
 	learn := func(a *Observe) { c.Learn(a, w.fs.view().observe(FirstGateway, a), func(uint64) bool { return true }) }
 	learn(&Observe{Object: root, Begin: true})
-	rename := &Op{Args: &Rename{root, "link", root, "renamed"}}
+	rename := &Op{Args: &Rename{FromDir: root, FromName: "link", ToDir: root, ToName: "renamed"}}
 	w.fs.Execute(EncodeOp(rename), 2)
 	_, _, what := w.fs.Effects(true)
 	c.Apply(rename, what, func(uint64) Taking { return Take }, func(uint64) {})
-	read := &Op{Args: &ReadLink{link}}
+	read := &Op{Args: &ReadLink{Object: link}}
 	got, _, ask := c.Answer(FirstGateway, read)
 	if got != nil || ask == nil {
 		t.Fatalf("the copy answers %+v although it does not know the target", got)
@@ -152,7 +155,7 @@ func TestACopyKeepsToTheExports(t *testing.T) {
 	for _, squash := range []Squash{SquashNone, SquashRoot, SquashAll} {
 		for seed := range uint64(6) {
 			c := copying{history: newHistory(randChooser{rand.New(rand.NewPCG(seed, 8)), t})}
-			if c.fs.Rules() < rulesData {
+			if c.fs.Rules() < fsop.RulesData {
 				continue
 			}
 			for range 50 {
@@ -163,8 +166,8 @@ func TestACopyKeepsToTheExports(t *testing.T) {
 				{{Path: "/", Squash: squash, AnonUID: 9, AnonGID: 9, Machines: []string{"10.0.0.0/24"}}},
 				{{Path: "/", FrontEnds: []FrontEnd{101}}},
 			} {
-				export[0].Dir = rootIno
-				if s := c.fs.storePolicy(Policy{Exports: export}); s != OK {
+				export[0].Dir = layout.RootIno
+				if s := c.fs.admin.StorePolicy(Policy{Exports: export}); s != OK {
 					t.Fatal(s)
 				}
 				c.copy = NewCopy()
@@ -202,7 +205,7 @@ func FuzzCopy(f *testing.F) {
 			c.Apply(change, description, func(ino uint64) Taking { return Taking(ino % 2) }, func(uint64) {})
 		}
 		for _, h := range []Handle{root, dir} {
-			for _, args := range []Args{&GetAttr{h}, &Access{h, 63}, &ReadLink{h}, &Lookup{h, "name"}, &Lookup{h, ".."}, &ReadDir{Dir: h, Plus: true}} {
+			for _, args := range []Args{&GetAttr{Object: h}, &Access{Object: h, Mask: 63}, &ReadLink{Object: h}, &Lookup{Dir: h, Name: "name"}, &Lookup{Dir: h, Name: ".."}, &ReadDir{Dir: h, Plus: true}} {
 				c.Answer(FirstGateway, &Op{Args: args})
 			}
 		}

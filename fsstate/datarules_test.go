@@ -3,6 +3,9 @@ package fsstate
 import (
 	"fmt"
 	"testing"
+
+	"bfsd/fsstate/internal/inodes"
+	"bfsd/internal/fsop"
 )
 
 // An NFSv3 client creates a file exclusively and then sets its attributes. Another client, or the same one after a reboot, may
@@ -12,7 +15,7 @@ func TestTheFirstChangeClearsTheVerifier(t *testing.T) {
 		"SETATTR": func(f Handle) Args { return &SetAttr{Object: f, Set: SetAttrs{Mode: ptr(uint32(0o644))}} },
 		"WRITE":   func(f Handle) Args { return &Write{Object: f, Data: []byte("x")} },
 	} {
-		w := newWorld(t, Config{Rules: rulesData})
+		w := newWorld(t, Config{Rules: fsop.RulesData})
 		create := &Create{Dir: w.root(), Name: "lock", How: Exclusive, Verf: 7}
 		f := must[*CreateResult](w, alice, create).Object
 		if again := must[*CreateResult](w, alice, create).Object; again != f {
@@ -30,11 +33,11 @@ func TestTheFirstChangeClearsTheVerifier(t *testing.T) {
 // open: its client renames it to ".nfs…". This must work however few bytes are left.
 func TestAnOpenFileCanBeRemovedFromAFullFileSystem(t *testing.T) {
 	for size := uint64(1 << 20); size < 1<<20+4096; size += 256 {
-		w := newWorld(t, Config{MaxBytes: size, Rules: rulesData})
+		w := newWorld(t, Config{MaxBytes: size, Rules: fsop.RulesData})
 		root := w.root()
 		f := w.create(alice, root, "log", 0o644)
-		for data := make([]byte, 16*pageSize); len(data) > 0; {
-			n := must[*StatFSResult](w, alice, &StatFS{Object: root}).FreeBytes / pageSize * pageSize
+		for data := make([]byte, 16*PageSize); len(data) > 0; {
+			n := must[*StatFSResult](w, alice, &StatFS{Object: root}).FreeBytes / PageSize * PageSize
 			data = data[:min(n, uint64(len(data)))]
 			used := must[*GetAttrResult](w, alice, &GetAttr{Object: f}).Attr.Size
 			must[*WriteResult](w, alice, &Write{Object: f, Offset: used, Data: data})
@@ -57,17 +60,17 @@ func TestAnOpenFileCanBeRemovedFromAFullFileSystem(t *testing.T) {
 // Directories with one subdirectory for each user, picture or analysis need this. Creating 65,000 takes a while, so the test sets
 // the link count.
 func TestADirectoryHasMoreSubdirectoriesThanLinkMax(t *testing.T) {
-	for rules, want := range map[Rules]Status{RulesFirst: EMLINK, rulesData: OK} {
+	for rules, want := range map[Rules]Status{RulesFirst: EMLINK, fsop.RulesData: OK} {
 		w := newWorld(t, Config{Rules: rules})
 		root := w.root()
 		users, other := w.mkdir(alice, root, "users", 0o755), w.mkdir(alice, root, "other", 0o755)
 		w.mkdir(alice, other, "moved", 0o755)
-		var n inode
-		if w.fs.view().load(users, &n) != OK {
+		var n inodes.Inode
+		if w.fs.view().Load(users, &n) != OK {
 			t.Fatal("no directory")
 		}
-		n.nlink = LinkMax
-		w.fs.put(&n)
+		n.Nlink = LinkMax
+		w.fs.files.Put(&n)
 		if s := w.do(alice, &Mkdir{Dir: users, Name: "one more"}).Code(); s != want {
 			t.Errorf("rules %d: mkdir has status %d, want %d", rules, s, want)
 		}
@@ -90,10 +93,10 @@ func TestDataRulesWaitForTheGroup(t *testing.T) {
 	f := must[*CreateResult](w, alice, create).Object
 	w.write(alice, f, 0, "x")
 	must[*CreateResult](w, alice, create)
-	if free := must[*StatFSResult](w, alice, &StatFS{Object: root}).FreeBytes; free != 1<<20-pageSize-36 {
+	if free := must[*StatFSResult](w, alice, &StatFS{Object: root}).FreeBytes; free != 1<<20-PageSize-36 {
 		t.Errorf("%d bytes are free", free)
 	}
-	w.fs.Raise(rulesData)
+	w.fs.Raise(fsop.RulesData)
 	if s := w.do(alice, create).Code(); s != OK {
 		t.Errorf("a file written before the raise: status %d", s)
 	}

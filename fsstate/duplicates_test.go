@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"bfsd/fsstate/internal/replay"
 )
 
 // call executes an NFS call of a client machine.
@@ -105,8 +107,8 @@ func TestEveryKindOfChangeIsCached(t *testing.T) {
 		if w.fs.Root() != before {
 			t.Errorf("%T: executed twice", args(root, d, f))
 		}
-		if len(first) > dupResultMax/3 {
-			t.Errorf("%T: its answer has %d bytes, which is close to the limit of %d", args(root, d, f), len(first), dupResultMax)
+		if len(first) > replay.DupResultMax/3 {
+			t.Errorf("%T: its answer has %d bytes, which is close to the limit of %d", args(root, d, f), len(first), replay.DupResultMax)
 		}
 		w.sound()
 	}
@@ -114,20 +116,20 @@ func TestEveryKindOfChangeIsCached(t *testing.T) {
 
 // No answer to a change can be too long for the cache.
 func TestTheLongestAnswerIsCached(t *testing.T) {
-	h := Handle{math.MaxUint64, math.MaxUint64}
+	h := Handle{Ino: math.MaxUint64, Gen: math.MaxUint64}
 	attr := &Attr{
 		Type: 255, Mode: math.MaxUint32, Nlink: math.MaxUint32, UID: math.MaxUint32, GID: math.MaxUint32, Size: math.MaxUint64,
 		Used: math.MaxUint64, Major: math.MaxUint32, Minor: math.MaxUint32, Ino: math.MaxUint64, Gen: math.MaxUint64,
 		Atime: math.MinInt64, Mtime: math.MinInt64, Ctime: math.MinInt64,
 	}
 	wcc := Wcc{Before: &PreAttr{Size: math.MaxUint64, Mtime: math.MinInt64, Ctime: math.MinInt64}, After: attr}
-	head := Head{255}
+	head := Head{Status: 255}
 	for _, r := range []Result{
-		&SetAttrResult{head, wcc}, &WriteResult{head, wcc, math.MaxUint32}, &CreateResult{head, h, attr, wcc},
-		&RemoveResult{head, wcc}, &RenameResult{head, wcc, wcc}, &LinkResult{head, attr, wcc},
+		&SetAttrResult{Head: head, Wcc: wcc}, &WriteResult{Head: head, Wcc: wcc, Count: math.MaxUint32}, &CreateResult{Head: head, Object: h, Attr: attr, Dir: wcc},
+		&RemoveResult{Head: head, Dir: wcc}, &RenameResult{Head: head, From: wcc, To: wcc}, &LinkResult{Head: head, Attr: attr, Dir: wcc},
 	} {
-		if n := len(EncodeResult(r)); n > dupResultMax {
-			t.Errorf("%T has up to %d bytes, but the cache takes %d", r, n, dupResultMax)
+		if n := len(EncodeResult(r)); n > replay.DupResultMax {
+			t.Errorf("%T has up to %d bytes, but the cache takes %d", r, n, replay.DupResultMax)
 		}
 	}
 }
@@ -183,7 +185,7 @@ func TestAMachineIsTheSameAtEveryFrontEnd(t *testing.T) {
 }
 
 func TestDuplicatesAreEvicted(t *testing.T) {
-	w := newWorld(t, Config{Duplicates: 10 * dupShareFirst})
+	w := newWorld(t, Config{Duplicates: 10 * replay.DupShareFirst})
 	root := w.root()
 	mk := func(i int) *Mkdir { return &Mkdir{Dir: root, Name: fmt.Sprint(i)} }
 	for i := range 25 {
@@ -198,7 +200,7 @@ func TestDuplicatesAreEvicted(t *testing.T) {
 	if s := w.call("m", 10, alice, mk(9)).Code(); s != EEXIST {
 		t.Errorf("call 9 of 25 is still cached: status %d", s)
 	}
-	w.now += dupWindow - Time(time.Second)
+	w.now += replay.DupWindow - Time(time.Second)
 	if s := w.call("m", 25, alice, mk(24)).Code(); s != OK {
 		t.Errorf("evicted within the window: status %d", s)
 	}
@@ -214,28 +216,28 @@ func TestDuplicatesAreEvicted(t *testing.T) {
 
 // Expired answers are evicted, even if their machine never calls again.
 func TestExpiredAnswersAreEvicted(t *testing.T) {
-	w := newWorld(t, Config{Duplicates: 1000 * dupShareFirst})
+	w := newWorld(t, Config{Duplicates: 1000 * replay.DupShareFirst})
 	root := w.root()
 	mk := func(i int) *Mkdir { return &Mkdir{Dir: root, Name: fmt.Sprint(i)} }
 	for i := range 100 {
 		w.call(fmt.Sprint("gone", i%50), uint32(i+1), alice, mk(i))
 	}
-	w.now += dupWindow + 1
-	for i := range 60 * dupSweep {
+	w.now += replay.DupWindow + 1
+	for i := range 60 * replay.DupSweep {
 		w.call("here", uint32(i+1), alice, mk(1000+i))
 	}
 	w.sound()
-	if n := w.fs.super.dupCount; n > 2000 || n < 1000 {
+	if n := w.fs.state.DupCount; n > 2000 || n < 1000 {
 		t.Errorf("%d answers are cached, want only those of the active machine", n)
 	}
-	if w.fs.view().dupMachine(dupCallOf(0, &Op{Machine: "gone7"}, nil).machine) != (dupMachine{}) {
+	if w.fs.replies.DupMachine(replay.DupCallOf(0, &Op{Machine: "gone7"}, nil).Machine) != (replay.DupMachine{}) {
 		t.Error("a machine without valid answers still has a record")
 	}
 }
 
 // A machine that sends as fast as it can evicts its own answers, not those of others.
 func TestAMachineCannotEvictOthersAnswers(t *testing.T) {
-	w := newWorld(t, Config{Duplicates: 10 * dupShareFirst})
+	w := newWorld(t, Config{Duplicates: 10 * replay.DupShareFirst})
 	root := w.root()
 	mk := func(i int) *Mkdir { return &Mkdir{Dir: root, Name: fmt.Sprint(i)} }
 	w.call("quiet", 1, alice, mk(0))
@@ -243,7 +245,7 @@ func TestAMachineCannotEvictOthersAnswers(t *testing.T) {
 		w.callFrom(0, &Op{Cred: bob, Machine: "noisy", Caller: uint32(i), XID: uint32(i + 1), Args: mk(1 + i)})
 	}
 	w.sound()
-	if n := w.fs.super.dupCount; n != 16 {
+	if n := w.fs.state.DupCount; n != 16 {
 		t.Errorf("%d answers are cached, want 15 of the noisy machine and 1 of the other", n)
 	}
 	if s := w.call("quiet", 1, alice, mk(0)).Code(); s != OK {
@@ -252,13 +254,13 @@ func TestAMachineCannotEvictOthersAnswers(t *testing.T) {
 	// Many machines together do evict others' answers, because the total is bounded.
 	for i := range 500 {
 		w.call(fmt.Sprint("machine", i), 1, bob, mk(2000+i))
-		if n := w.fs.super.dupCount; n > 10*dupShareFirst {
-			t.Fatalf("%d answers are cached, %d at most", n, 10*dupShareFirst)
+		if n := w.fs.state.DupCount; n > 10*replay.DupShareFirst {
+			t.Fatalf("%d answers are cached, %d at most", n, 10*replay.DupShareFirst)
 		}
 	}
 	w.sound()
-	if n := w.fs.super.dupCount; n < 10*dupShareFirst/2 {
-		t.Errorf("only %d answers are cached, of %d that fit", n, 10*dupShareFirst)
+	if n := w.fs.state.DupCount; n < 10*replay.DupShareFirst/2 {
+		t.Errorf("only %d answers are cached, of %d that fit", n, 10*replay.DupShareFirst)
 	}
 	if s := w.call("quiet", 1, alice, mk(0)).Code(); s != EEXIST {
 		t.Errorf("an old answer is still cached after calls of 500 machines: status %d", s)
@@ -324,10 +326,10 @@ func TestLongOperationsHaveDifferentHashes(t *testing.T) {
 	a := EncodeOp(&Op{Args: &Write{Data: make([]byte, IOMax)}})
 	b := bytes.Clone(a)
 	b[len(b)/2]++
-	if dupHash(a, nil) == dupHash(b, nil) {
+	if replay.DupHash(a, nil) == replay.DupHash(b, nil) {
 		t.Error("data beyond the first bytes does not affect the hash")
 	}
-	if dupHash(a, nil) != dupHash(bytes.Clone(a), nil) {
+	if replay.DupHash(a, nil) != replay.DupHash(bytes.Clone(a), nil) {
 		t.Error("equal operations have different hashes")
 	}
 }

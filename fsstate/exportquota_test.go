@@ -11,7 +11,7 @@ import (
 
 func (w *world) orderQuotas(o QuotaOrder) Status {
 	w.Helper()
-	o.Replaces = w.fs.super.quotas.version
+	o.Replaces = w.fs.state.Quotas.Version
 	order := EncodeQuotaOrder(&o)
 	return w.do(superuser, &SetQuota{Order: order, Signature: hashSignature(QuotaOrderDomain, order)}).Code()
 }
@@ -27,7 +27,7 @@ func (w *world) exportOnly(paths ...string) {
 
 func (w *world) setExports(exports []Export) {
 	w.Helper()
-	order, err := EncodePolicyOrder(&PolicyOrder{Replaces: w.fs.view().policy().Version, Exports: exports})
+	order, err := EncodePolicyOrder(&PolicyOrder{Replaces: w.fs.view().Policy().Version, Exports: exports})
 	if err != nil {
 		w.Fatal(err)
 	}
@@ -37,7 +37,7 @@ func (w *world) setExports(exports []Export) {
 // Random operations by root, while exports come and go and snapshots keep old files. The totals are those of a fresh walk.
 func TestNobodyExceedsTheQuotaOfAnExport(t *testing.T) {
 	tier.Long(t)
-	const mostBytes, mostFiles = 30 * pageSize, 25
+	const mostBytes, mostFiles = 30 * PageSize, 25
 	for seed := range uint64(10) {
 		r := rand.New(rand.NewPCG(seed, 4))
 		w := newSnapshotWorld(t, Config{Exports: []Export{{Path: "/"}, {Path: "/a"}, {Path: "/a/b"}}})
@@ -45,19 +45,19 @@ func TestNobodyExceedsTheQuotaOfAnExport(t *testing.T) {
 		root := w.root()
 		objects := []Handle{root, w.walkTo(superuser, root, "a"), w.walkTo(superuser, root, "a/b")}
 		if w.orderQuotas(QuotaOrder{Exports: []ExportQuota{{Path: "/a/b", MaxFiles: 1}}}) != ENOENT ||
-			w.orderQuotas(QuotaOrder{Exports: []ExportQuota{{"/a", mostBytes, mostFiles}}}) != OK {
+			w.orderQuotas(QuotaOrder{Exports: []ExportQuota{{Path: "/a", MaxBytes: mostBytes, MaxFiles: mostFiles}}}) != OK {
 			t.Fatal("only exported directories have quotas")
 		}
 		refusals := 0
 		for step := range 3000 {
 			pick := func() Handle { return objects[r.IntN(min(len(objects), 3+r.IntN(2)*len(objects)))] }
 			name := func() string { return fmt.Sprint(r.IntN(15)) }
-			before := w.fs.view().exportUse()[1]
+			before := w.fs.view().ExportUse()[1]
 			a := []Args{
 				&Create{Dir: pick(), Name: name()}, &Mkdir{Dir: pick(), Name: name()}, &Symlink{Dir: pick(), Name: name(), Target: "t"},
-				&Remove{pick(), name()}, &Rmdir{pick(), name()}, &Rename{pick(), name(), pick(), name()},
-				&Write{pick(), r.Uint64N(9 * pageSize), make([]byte, 1+r.IntN(4*pageSize))}, &Write{objects[len(objects)-1], 0, make([]byte, 5*pageSize)},
-				&SetAttr{Object: pick(), Set: SetAttrs{Size: ptr(r.Uint64N(2 * pageSize))}},
+				&Remove{Dir: pick(), Name: name()}, &Rmdir{Dir: pick(), Name: name()}, &Rename{FromDir: pick(), FromName: name(), ToDir: pick(), ToName: name()},
+				&Write{Object: pick(), Offset: r.Uint64N(9 * PageSize), Data: make([]byte, 1+r.IntN(4*PageSize))}, &Write{Object: objects[len(objects)-1], Offset: 0, Data: make([]byte, 5*PageSize)},
+				&SetAttr{Object: pick(), Set: SetAttrs{Size: ptr(r.Uint64N(2 * PageSize))}},
 			}[r.IntN(9)]
 			result := w.do(superuser, a)
 			if made, ok := result.(*CreateResult); ok && made.Status == OK {
@@ -65,18 +65,18 @@ func TestNobodyExceedsTheQuotaOfAnExport(t *testing.T) {
 			} else if result.Code() == EDQUOT {
 				refusals++
 			}
-			if now := w.fs.view().exportUse()[1]; now.Bytes > max(mostBytes, before.Bytes) || now.Files > max(mostFiles, before.Files) {
+			if now := w.fs.view().ExportUse()[1]; now.Bytes > max(mostBytes, before.Bytes) || now.Files > max(mostFiles, before.Files) {
 				t.Fatalf("seed %d: %T took the export from %+v to %+v", seed, a, before, now)
 			}
 			if step%100 != 0 {
 				continue
 			}
 			w.compareExportUse()
-			if df := must[*StatFSResult](w, alice, &StatFS{objects[1]}); df.TotalBytes-df.FreeBytes != w.fs.view().exportUse()[1].Bytes || df.TotalBytes < mostBytes || df.FreeBytes > mostBytes {
+			if df := must[*StatFSResult](w, alice, &StatFS{Object: objects[1]}); df.TotalBytes-df.FreeBytes != w.fs.view().ExportUse()[1].Bytes || df.TotalBytes < mostBytes || df.FreeBytes > mostBytes {
 				t.Fatalf("seed %d: df shows %+v", seed, df)
 			}
 			w.takeSnapshot(fmt.Sprint(step))
-			if _, s := w.fs.view().directoryAt("/a/b"); s == OK && r.IntN(3) == 0 {
+			if _, s := w.fs.view().DirectoryAt("/a/b"); s == OK && r.IntN(3) == 0 {
 				w.exportOnly([]string{"/", "/a", "/a/b"}[:2+r.IntN(2)]...)
 				w.keepUp()
 			}
@@ -84,12 +84,12 @@ func TestNobodyExceedsTheQuotaOfAnExport(t *testing.T) {
 		if refusals == 0 {
 			t.Errorf("seed %d: the quota was never reached", seed)
 		}
-		if err := w.fs.Refound(Config{}, func(id FrontEnd) FrontEnd { return id }); err != nil || w.fs.view().exportUse()[1].Quota.MaxFiles != mostFiles {
-			t.Errorf("seed %d: another cluster has %+v: %v", seed, w.fs.view().exportUse(), err)
+		if err := w.fs.Refound(Config{}, func(id FrontEnd) FrontEnd { return id }); err != nil || w.fs.view().ExportUse()[1].Quota.MaxFiles != mostFiles {
+			t.Errorf("seed %d: another cluster has %+v: %v", seed, w.fs.view().ExportUse(), err)
 		}
 		w.compareExportUse()
 		w.walkTo(superuser, root, ".snapshot/0")
-		if w.exportOnly("/"); w.fs.super.exportQuotas.on {
+		if w.exportOnly("/"); w.fs.state.ExportQuotas.On {
 			t.Error("files are counted for a quota whose export is gone")
 		}
 	}
@@ -98,14 +98,14 @@ func TestNobodyExceedsTheQuotaOfAnExport(t *testing.T) {
 func (w *world) compareExportUse() {
 	w.Helper()
 	w.sound()
-	got := w.fs.view().exportUse()
+	got := w.fs.view().ExportUse()
 	want := slices.Clone(got)
 	var above []int // the export at each depth
 	for i := range want {
 		want[i].Bytes, want[i].Files = 0, 0
 	}
 	if err := w.fs.Snapshot().Walk(0, func(o *Object) error {
-		i := slices.IndexFunc(w.fs.view().exportedDirs(), func(e Export) bool { return e.Dir == o.Ino })
+		i := slices.IndexFunc(w.fs.view().ExportedDirs(), func(e Export) bool { return e.Dir == o.Ino })
 		if i < 0 {
 			i = above[o.Depth-1]
 		}
@@ -124,9 +124,9 @@ func TestAFileWithANameOutsideCountsForItsExport(t *testing.T) {
 	f := w.create(alice, a, "f", 0o644)
 	must[*LinkResult](w, alice, &Link{Object: f, Dir: old, Name: "f"})
 	w.exportOnly("/a")
-	w.orderQuotas(QuotaOrder{Exports: []ExportQuota{{"/a", 10 * pageSize, 0}}})
+	w.orderQuotas(QuotaOrder{Exports: []ExportQuota{{Path: "/a", MaxBytes: 10 * PageSize, MaxFiles: 0}}})
 	w.keepUp()
-	if s := w.do(alice, &Write{f, 0, make([]byte, IOMax)}).Code(); s != EDQUOT {
-		t.Errorf("status %d, %+v", s, w.fs.view().exportUse())
+	if s := w.do(alice, &Write{Object: f, Offset: 0, Data: make([]byte, IOMax)}).Code(); s != EDQUOT {
+		t.Errorf("status %d, %+v", s, w.fs.view().ExportUse())
 	}
 }

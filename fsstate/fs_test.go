@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"bfsd/internal/fsop"
 )
 
 var (
@@ -62,8 +64,8 @@ func (w *world) refuses(c Cred, want Status, a Args) {
 	if r.Code() != want {
 		w.Errorf("%T %+v: status %d, want %d", a, a, r.Code(), want)
 	}
-	s := before.super
-	w.fs.super.last, w.fs.super.wall, w.fs.super.ahead = s.last, s.wall, s.ahead
+	s := before.state
+	w.fs.state.Last, w.fs.state.Wall, w.fs.state.Ahead = s.Last, s.Wall, s.Ahead
 	if w.fs.Root() != before.Root() {
 		w.Errorf("%T %+v: refused, but the state changed", a, a)
 	}
@@ -107,7 +109,7 @@ func TestCreateWriteReadRemove(t *testing.T) {
 	if got := w.read(f, 0, 100); got != "\x00\x00\x00hello" {
 		t.Errorf("read %q", got)
 	}
-	if a := w.attr(f); a.Size != 8 || a.Used != pageSize || a.UID != 1000 || a.GID != 100 || a.Nlink != 1 {
+	if a := w.attr(f); a.Size != 8 || a.Used != PageSize || a.UID != 1000 || a.GID != 100 || a.Nlink != 1 {
 		t.Errorf("attributes %+v", a)
 	}
 	got := must[*LookupResult](w, bob, &Resolve{Path: "/d/f"})
@@ -131,7 +133,7 @@ func TestHolesReadAsZerosAndCostNothing(t *testing.T) {
 	f := w.create(superuser, w.root(), "f", 0o644)
 	end := uint64(math.MaxInt64) - 5
 	w.write(superuser, f, end, "tail!")
-	if a := w.attr(f); a.Size != math.MaxInt64 || a.Used != pageSize {
+	if a := w.attr(f); a.Size != math.MaxInt64 || a.Used != PageSize {
 		t.Errorf("size %d used %d", a.Size, a.Used)
 	}
 	if got := w.read(f, 1<<40, 5000); got != strings.Repeat("\x00", 5000) {
@@ -147,15 +149,15 @@ func TestHolesReadAsZerosAndCostNothing(t *testing.T) {
 func TestTruncateThenExtendReadsZeros(t *testing.T) {
 	w := newWorld(t, Config{})
 	f := w.create(superuser, w.root(), "f", 0o644)
-	w.write(superuser, f, 0, strings.Repeat("x", 3*pageSize))
-	for _, size := range []uint64{pageSize + 10, 2 * pageSize} {
+	w.write(superuser, f, 0, strings.Repeat("x", 3*PageSize))
+	for _, size := range []uint64{PageSize + 10, 2 * PageSize} {
 		must[*SetAttrResult](w, superuser, &SetAttr{Object: f, Set: SetAttrs{Size: &size}})
 	}
-	want := strings.Repeat("x", pageSize+10) + strings.Repeat("\x00", pageSize-10)
+	want := strings.Repeat("x", PageSize+10) + strings.Repeat("\x00", PageSize-10)
 	if got := w.read(f, 0, IOMax); got != want {
 		t.Error("truncated bytes came back")
 	}
-	if a := w.attr(f); a.Used != 2*pageSize {
+	if a := w.attr(f); a.Used != 2*PageSize {
 		t.Errorf("used %d", a.Used)
 	}
 }
@@ -177,11 +179,11 @@ func TestTimeIsAgreedAndNeverGoesBack(t *testing.T) {
 	root := w.root()
 	op := EncodeOp(&Op{Args: &Create{Dir: root, Name: "f"}})
 	w.fs.Execute(op, 500)
-	first := w.fs.super.last
+	first := w.fs.state.Last
 	for range 3 {
-		before := w.fs.super.last
+		before := w.fs.state.Last
 		w.fs.Execute(EncodeOp(&Op{Args: &SetAttr{Object: root, Set: SetAttrs{Mode: ptr(uint32(0o777))}}}), 100)
-		if after := w.fs.super.last; after != before+1 {
+		if after := w.fs.state.Last; after != before+1 {
 			t.Errorf("time went from %d to %d", before, after)
 		}
 	}
@@ -190,15 +192,15 @@ func TestTimeIsAgreedAndNeverGoesBack(t *testing.T) {
 	}
 	w.fs.Execute(op, math.MaxInt64)
 	w.fs.Execute(op, math.MaxInt64)
-	if w.fs.super.last != math.MaxInt64 {
-		t.Errorf("time overflowed to %d", w.fs.super.last)
+	if w.fs.state.Last != math.MaxInt64 {
+		t.Errorf("time overflowed to %d", w.fs.state.Last)
 	}
 }
 
 func TestExecuteGarbage(t *testing.T) {
 	w := newWorld(t, Config{})
 	root := w.fs.Root()
-	for _, b := range [][]byte{nil, {0}, []byte("garbage"), make([]byte, opMax+1)} {
+	for _, b := range [][]byte{nil, {0}, []byte("garbage"), make([]byte, fsop.OpMax+1)} {
 		r, err := DecodeResult(KindLookup, w.fs.Execute(b, 5))
 		if err != nil || r.Code() != EBADOP {
 			t.Errorf("Execute(%d bytes) = %v, %v", len(b), r, err)
@@ -267,7 +269,7 @@ func TestListingIsCompleteWhileEntriesChange(t *testing.T) {
 	seen := map[string]int{}
 	cookie, turn := uint64(0), 0
 	for eof := false; !eof; turn++ {
-		r := must[*ReadDirResult](w, superuser, &ReadDir{Dir: root, Cookie: cookie, Plus: turn%2 == 0, Limits: [2]DirLimit{{400, 20}, {}}})
+		r := must[*ReadDirResult](w, superuser, &ReadDir{Dir: root, Cookie: cookie, Plus: turn%2 == 0, Limits: [2]DirLimit{{Bytes: 400, PerEntry: 20}, {}}})
 		for _, e := range r.Entries {
 			seen[e.Name]++
 			cookie = e.Cookie
@@ -356,7 +358,7 @@ func TestLoadRebuildsTheState(t *testing.T) {
 	if other.Root() != snap.Root() {
 		t.Error("the loaded state has another root")
 	}
-	if other.super.last != w.fs.super.last {
+	if other.state.Last != w.fs.state.Last {
 		t.Error("the loaded state has another time")
 	}
 	before := other.Root()
@@ -457,3 +459,5 @@ func TestRestoreRefusesLies(t *testing.T) {
 		t.Errorf("error %v does not contain its cause", err)
 	}
 }
+
+func ptr[T any](v T) *T { return &v }

@@ -1,8 +1,13 @@
 package fsstate
 
 import (
+	"fmt"
+	"os"
 	"slices"
+	"strings"
 	"testing"
+
+	"bfsd/internal/fsop"
 )
 
 // FuzzCorruptState corrupts stored pairs of a sound state and runs every operation on it. Bad disks and bad memory may cause
@@ -19,8 +24,9 @@ func FuzzCorruptState(f *testing.F) {
 	must[*LinkResult](w, alice, &Link{Object: file, Dir: root, Name: "second"})
 	w.exports(Export{Path: "/dir", Squash: SquashRoot}, Export{Path: "/"})
 	w.memberKey(100, "key")
+	samples := goldenOps(f)
 	holder, waiter := w.locker("1", 1), w.locker("2", 2)
-	waiter.owner.Client, waiter.machine = sampleLockArgs(file)[0].(*Lock).Owner.Client, "m"
+	waiter.owner.Client, waiter.machine = LockClient{Name: "client.example", Via: "gateway 100"}, "m"
 	holder.takes(file, 0, 10)
 	waiter.waits(file, 0, 10)
 	waiter.owner.SVID = 3
@@ -64,7 +70,7 @@ func FuzzCorruptState(f *testing.F) {
 			t.Error("a backup of a sound state restores a different one")
 		}
 		for _, h := range []Handle{root, d, file, link} {
-			for _, op := range sampleOps() {
+			for _, op := range samples {
 				onHandle(op.Args, h)
 				op.Cred, op.XID, op.Machine = superuser, 1, "m"
 				fs.Execute(EncodeOp(op), 10)
@@ -135,4 +141,20 @@ func onHandle(args Args, h Handle) {
 	case *LockClients:
 		a.After = 0
 	}
+}
+
+// goldenOps returns one operation of every kind.
+func goldenOps(t testing.TB) (ops []*Op) {
+	text, err := os.ReadFile("../internal/fsop/testdata/encodings.golden")
+	for line := range strings.Lines(string(text)) {
+		var encoded []byte
+		if n, _ := fmt.Sscanf(line, "op %d %x", new(int), &encoded); n == 2 {
+			op, _ := DecodeOp(encoded)
+			ops = append(ops, op)
+		}
+	}
+	if len(ops) < int(fsop.KindEnd)-1 {
+		t.Fatalf("%d sample operations: %v", len(ops), err)
+	}
+	return ops
 }

@@ -1,8 +1,10 @@
 package fsstate
 
 import (
-	"fmt"
-
+	"bfsd/fsstate/internal/export"
+	"bfsd/fsstate/internal/inodes"
+	"bfsd/fsstate/internal/layout"
+	"bfsd/internal/fsop"
 	"bfsd/internal/tree"
 )
 
@@ -14,25 +16,13 @@ func (fs *FS) PageCache() *tree.PageCache { return fs.pages.Load() }
 // Tree returns the state's tree, which is valid until Release.
 func (s *Snapshot) Tree() *tree.Snapshot { return s.sealed() }
 
-// Become replaces the state by the one in a tree with the same PageCache. After an error the old state is kept.
-func (fs *FS) Become(t *tree.Snapshot) error {
-	old := fs.Snapshot()
-	defer old.Release()
-	fs.tree.Become(t)
-	if err := fs.reload(); err != nil {
-		fs.Rollback(old)
-		return fmt.Errorf("fsstate: load state: %w", err)
-	}
-	return nil
-}
-
 // RulesOf returns the rules of a state of which a tree has a part; 0 if that does not tell, or if this release does not know them.
 func RulesOf(t *tree.Snapshot) Rules {
-	var s super
-	if b, _ := t.Reader().Get(tree.Key{}); s.decode(b) != nil {
+	var s layout.Super
+	if b, _ := t.Reader().Get(tree.Key{}); s.Decode(b) != nil {
 		return 0
 	}
-	return s.rules
+	return s.Rules
 }
 
 // Place returns a key on the way to a node that Restore waits for, nil if there is none. It is for Restore's fetch.
@@ -44,34 +34,34 @@ func (fs *FS) Place(digest [32]byte) []byte {
 }
 
 // touch reads what an operation will most likely need of the tree, except whole pages of a Read.
-func (v view) touch(o *Op) {
+func (v reader) touch(o *Op) {
 	if v.unwanted(LocalFrontEnd, o) != nil {
 		return
 	}
 	switch o.Args.(type) {
 	case *Observe, *ReadDir, *ReadLink, *Resolve:
-		v.query(caller{via: LocalFrontEnd}, o)
+		v.query(export.Caller{Via: LocalFrontEnd}, o)
 		return
 	case *Lookup:
 		if v.inPast(o.Args) {
-			v.query(caller{via: LocalFrontEnd}, o)
+			v.query(export.Caller{Via: LocalFrontEnd}, o)
 		}
 	default:
 	}
-	var n inode
-	for _, h := range objectsOf(o.Args) {
-		if h != nil && v.inode(h.Ino, &n) && v.super.policy != nil {
-			v.region(&n)
+	var n inodes.Inode
+	for _, h := range fsop.ObjectsOf(o.Args) {
+		if h != nil && v.Inode(h.Ino, &n) && v.State.Policy != nil {
+			v.Region(&n)
 		}
 	}
 	name := func(dir Handle, name string) {
-		if _, ino, found := v.find(dir.Ino, name); found {
-			v.inode(ino, &n)
+		if _, ino, found := v.Find(dir.Ino, name); found {
+			v.Inode(ino, &n)
 		}
 	}
 	pages := func(file Handle, offset uint64, count int) {
-		if offset <= sizeMax && file.Ino <= inoLast {
-			v.Keys(pageKey(file.Ino, offset/pageSize), pageKey(file.Ino, (offset+uint64(count))/pageSize), func(tree.Key) bool { return true })
+		if offset <= fsop.SizeMax && file.Ino <= fsop.InoLast {
+			v.Keys(layout.PageKey(file.Ino, offset/PageSize), layout.PageKey(file.Ino, (offset+uint64(count))/PageSize), func(tree.Key) bool { return true })
 		}
 	}
 	switch a := o.Args.(type) {

@@ -1,60 +1,122 @@
 package fsstate
 
-// Invoke is ExecuteFrom for a front end in the same process: neither the operation nor its result is encoded. The answer is nil unless
-// the operation has an Arrival and the rules in force know these. The caller must not change the result.
-func (fs *FS) Invoke(via FrontEnd, op *Op, now Time) (Result, *Answer) {
-	defer betweenCalls(fs)
-	fs.encoding = AppendOp(fs.encoding[:0], op) // the duplicate-request cache recognizes it by that
-	r, encoded := fs.execute(via, fs.view().own(op), op.valid(), fs.encoding, now)
-	if r == nil {
-		r, _ = DecodeResult(op.Args.Kind(), encoded) // our own encoding
-	}
-	return fs.view().reply(op, r, fs.late)
+import "bfsd/internal/fsop"
+
+// Execute is ExecuteFrom for the server's own front end.
+func (fs *FS) Execute(op []byte, now Time) []byte { return fs.ExecuteFrom(LocalFrontEnd, op, now) }
+
+// ExecuteFrom decodes and runs one operation from a front end, at the batch's agreed time, and
+// returns its encoded result. There is a result for any input: EBADOP if it is not an operation.
+func (fs *FS) ExecuteFrom(via FrontEnd, op []byte, now Time) []byte {
+	return fs.ExecutePaged(via, op, Pages{}, now)
 }
 
-// Ask is Invoke for a read-only operation, as QueryFrom is ExecuteFrom. Any number of goroutines may call it while nobody changes the
-// file system.
-func (fs *FS) Ask(via FrontEnd, op *Op) (Result, *Answer) {
-	v, o := fs.view(), fs.view().own(op)
-	who, r, _ := v.accept(via, o, op.valid())
-	if r == nil {
-		r = v.result(who, o)
+// ExecutePaged is ExecuteFrom for an operation that ends in pages.
+func (fs *FS) ExecutePaged(via FrontEnd, op []byte, pages Pages, now Time) []byte {
+	c := call{via: via, wants: asReply}
+	if c.decode(fs.view().arrived(op)); c.err == nil {
+		fsop.UseDigests(c.op, c.encoded, pages.Labels, pages.Digests)
 	}
-	return v.reply(op, r, false)
+	fs.execute(&c, now)
+	return fs.state.encodeOutcome(&c)
+}
+
+// Query is QueryFrom for the server's own front end.
+func (fs *FS) Query(op []byte) (result []byte, ok bool) { return fs.QueryFrom(LocalFrontEnd, op) }
+
+// QueryFrom answers a front end's read-only operation from the current state; ok is false if op is
+// not read-only.
+func (fs *FS) QueryFrom(via FrontEnd, op []byte) (result []byte, ok bool) {
+	c, v := call{via: via, wants: asReply}, fs.view()
+	c.decode(v.arrived(op))
+	ok = v.answer(&c)
+	return fs.state.encodeOutcome(&c), ok
+}
+
+// Apply runs one of the server's own operations at the batch's agreed time. The export policy does
+// not apply to it.
+func (fs *FS) Apply(op *Op, now Time) Result {
+	if err := fsop.Check(op); err != nil {
+		return refused(op, err.Status)
+	}
+	c := call{via: LocalFrontEnd, op: op, trusted: true}
+	if !fs.view().answer(&c) {
+		fs.execute(&c, now)
+	}
+	return c.result
+}
+
+// Invoke is ExecuteFrom for a front end in the same process: neither the operation nor its result
+// is encoded. The answer is nil unless the operation has an Arrival and the rules in force know
+// these. The caller must not change the result.
+func (fs *FS) Invoke(via FrontEnd, op *Op, now Time) (Result, *Answer) {
+	fs.encoding = AppendOp(fs.encoding[:0], op)
+	c := fs.view().callOf(via, op)
+	c.encoded = fs.encoding
+	fs.execute(&c, now)
+	return fs.state.outcome(&c)
+}
+
+// Ask is Invoke for a read-only operation, as QueryFrom is ExecuteFrom. Any number of goroutines
+// may call it while nobody changes the file system.
+func (fs *FS) Ask(via FrontEnd, op *Op) (Result, *Answer) {
+	c := fs.view().callOf(via, op)
+	if !fs.view().answer(&c) {
+		c.result = refused(op, EBADOP)
+	}
+	return fs.state.outcome(&c)
 }
 
 // own returns an operation for admit, which replaces the credential if there is an export policy.
-func (v view) own(op *Op) *Op {
-	if v.super.policy == nil {
+func (v reader) own(op *Op) *Op {
+	if v.State.Policy == nil {
 		return op
 	}
 	o := *op
 	return &o
 }
 
-func (v view) reply(op *Op, r Result, late bool) (Result, *Answer) {
-	if h, alone := r.(Head); alone {
-		r = NewResult(op.Args.Kind(), h.Status)
+// arrived is CutArrival if the rules in force know this form of arrival.
+func (v reader) arrived(op []byte) (a *Arrival, rest []byte) {
+	if v.State.Rules < fsop.RulesData || v.State.Rules < fsop.RulesFences && len(op) > 0 && op[0] == fsop.ClientMark {
+		return nil, op
 	}
-	if op.Arrival == nil || v.super.rules < rulesData {
-		return r, nil
-	}
-	return r, &Answer{Position: v.super.dupNext, Late: late}
+	return CutArrival(op)
 }
 
-// Rest returns the operation that the front end must run next, if a result says that op has done only a part of its work; otherwise nil. Beside
-// snapshots, a listing, and a change that makes a truncated file grow, may be too much for one operation.
-func (op *Op) Rest(r Result) *Op {
-	if r.Code() != EAGAIN {
-		return nil
+// callOf returns the call of a front end in the same process.
+func (v reader) callOf(via FrontEnd, op *Op) call {
+	return call{via: via, op: v.own(op), err: fsop.Valid(op), arrived: op.Arrival != nil && v.State.Rules >= fsop.RulesData}
+}
+
+func (c *call) decode(arrival *Arrival, op []byte) {
+	c.encoded, c.arrived = op, arrival != nil
+	if c.op, c.err = DecodeOp(op); c.op != nil {
+		c.op.Arrival = arrival
 	}
-	if a, ok := op.Args.(*ReadDir); ok {
-		rest, args := *op, *a
-		args.Cookie, rest.Args = r.(*ReadDirResult).Verf, &args
-		return &rest
+}
+
+// outcome returns a call's result as the type of its kind.
+func (s *state) outcome(c *call) (Result, *Answer) {
+	switch r := c.result.(type) {
+	case nil:
+		c.result, _ = DecodeResult(c.op.Args.Kind(), c.reply) // our own encoding
+	case Head:
+		c.result = NewResult(c.op.Args.Kind(), r.Status)
 	}
-	if op.Args.Kind().operation().effect == changesFiles {
-		return op
+	if !c.arrived {
+		return c.result, nil
 	}
-	return nil
+	return c.result, &Answer{Position: s.DupNext, Late: c.late}
+}
+
+// encodeOutcome returns a call's encoded result; nil if it has none, or only a paged one.
+func (s *state) encodeOutcome(c *call) []byte {
+	if c.reply == nil && c.result != nil {
+		c.reply = EncodeResult(c.result)
+	}
+	if c.reply == nil || !c.arrived {
+		return c.reply
+	}
+	return fsop.WithAnswer(Answer{Position: s.DupNext, Late: c.late}, c.reply)
 }

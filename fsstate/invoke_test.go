@@ -4,10 +4,12 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"bfsd/internal/test/tier"
-
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
+
+	"bfsd/fsstate/internal/layout"
+	"bfsd/internal/fsop"
+	"bfsd/internal/test/tier"
 )
 
 // twin returns a file system with the same state.
@@ -20,7 +22,7 @@ func (h *history) twin() *FS {
 	}); err != nil {
 		h.fatalf("%v", err)
 	}
-	fs.signed, fs.mayHave = h.fs.signed, h.fs.mayHave
+	fs.members.Signed, fs.members.MayHave = h.fs.members.Signed, h.fs.members.MayHave
 	return fs
 }
 
@@ -34,7 +36,7 @@ func TestInvokeDoesWhatExecuteDoes(t *testing.T) {
 			h.step()
 		}
 		if seed%2 == 1 {
-			if s := h.fs.storePolicy(Policy{Exports: []Export{{Path: "/", Dir: rootIno, Squash: SquashRoot, AnonUID: 9, AnonGID: 9, ReadOnly: seed%4 == 1}}}); s != OK {
+			if s := h.fs.admin.StorePolicy(Policy{Exports: []Export{{Path: "/", Dir: layout.RootIno, Squash: SquashRoot, AnonUID: 9, AnonGID: 9, ReadOnly: seed%4 == 1}}}); s != OK {
 				t.Fatal(s)
 			}
 		}
@@ -42,8 +44,8 @@ func TestInvokeDoesWhatExecuteDoes(t *testing.T) {
 		var sent []*Op
 		for range 1000 {
 			op := &Op{Cred: h.cred(), Machine: pick(h, "machine", "10.0.0.1", "10.0.0.1", ""), XID: uint32(h.intn("xid", 30)), Args: h.args()}
-			if h.fs.Rules() >= rulesData && h.intn("arrives", 3) > 0 {
-				op.Arrival = &Arrival{Seen: h.fs.super.dupNext, Conn: Conn{byte(h.intn("connection", 3))}}
+			if h.fs.Rules() >= fsop.RulesData && h.intn("arrives", 3) > 0 {
+				op.Arrival = &Arrival{Seen: h.fs.state.DupNext, Conn: Conn{byte(h.intn("connection", 3))}}
 			}
 			if len(sent) > 0 && h.intn("again", 4) == 0 {
 				op = sent[h.intn("earlier", len(sent))]

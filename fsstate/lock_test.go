@@ -5,9 +5,12 @@ import (
 	"strings"
 	"testing"
 
-	"bfsd/internal/tree"
-
 	"github.com/google/go-cmp/cmp"
+
+	"bfsd/fsstate/internal/layout"
+	"bfsd/fsstate/internal/lock"
+	"bfsd/internal/fsop"
+	"bfsd/internal/tree"
 )
 
 // locker is a process of a client machine that uses the lock table under test.
@@ -21,7 +24,7 @@ type locker struct {
 }
 
 func (w *world) locker(name string, svid uint32) *locker {
-	return &locker{w, "192.0.2." + name, LockOwner{LockClient{Name: name}, svid, "oh"}, 3, "front", "192.0.2.99"}
+	return &locker{w, "192.0.2." + name, LockOwner{Client: LockClient{Name: name}, SVID: svid, OH: "oh"}, 3, "front", "192.0.2.99"}
 }
 
 func (p *locker) do(a Args) Result {
@@ -49,7 +52,7 @@ func (p *locker) want(s Status, a Args) *LockResult {
 
 func (p *locker) args(f Handle, from, length uint64, exclusive, block bool) *Lock {
 	return &Lock{
-		Object: f, Owner: p.owner, Range: LockRange{from, length}, Exclusive: exclusive, Block: block, State: p.state, Front: p.front, Server: p.server,
+		Object: f, Owner: p.owner, Range: LockRange{Offset: from, Length: length}, Exclusive: exclusive, Block: block, State: p.state, Front: p.front, Server: p.server,
 	}
 }
 
@@ -69,25 +72,26 @@ func (p *locker) waits(f Handle, from, length uint64) {
 
 func (p *locker) unlocks(f Handle, from, length uint64) *LockResult {
 	p.Helper()
-	return p.want(OK, &Unlock{f, p.owner, LockRange{from, length}})
+	return p.want(OK, &Unlock{Object: f, Owner: p.owner, Range: LockRange{Offset: from, Length: length}})
 }
 
 // held lists the locks on a file, each as "svid kind first-last".
 func (w *world) held(f Handle) string {
 	var all []string
-	for _, h := range w.fs.view().heldOn(f.Ino, 0, sizeMax) {
+	for _, h := range w.fs.view().locks().Holders(f.Ino) {
 		kind := "shared"
-		if h.exclusive {
+		if h.Exclusive {
 			kind = "exclusive"
 		}
-		all = append(all, fmt.Sprintf("%d %s %d-%d", h.owner.svid, kind, h.first, h.last))
+		first, last, _ := fsop.Bounds(h.Range)
+		all = append(all, fmt.Sprintf("%d %s %d-%d", h.Owner.SVID, kind, first, last))
 	}
 	return strings.Join(all, ", ")
 }
 
 // grantsOf returns a front end's pending grants and their svids, in order.
 func (w *world) grantsOf(front string) (svids []uint32, list []LockGrant) {
-	r := w.fs.Apply(&Op{Args: &LockGrants{front}}, w.now).(*LockGrantsResult)
+	r := w.fs.Apply(&Op{Args: &LockGrants{Front: front}}, w.now).(*LockGrantsResult)
 	for _, g := range r.Grants {
 		svids = append(svids, g.Owner.SVID)
 	}
@@ -135,7 +139,7 @@ func TestLockRanges(t *testing.T) {
 				p.takes(f, 2, 6)
 			}, "1 exclusive 2-7, 1 shared 0-1, 1 shared 8-9",
 		},
-		"the last byte": {func(p *locker, f Handle) { p.takes(f, sizeMax, 1); p.takes(f, sizeMax-1, 0) }, "1 exclusive 9223372036854775806-9223372036854775807"},
+		"the last byte": {func(p *locker, f Handle) { p.takes(f, fsop.SizeMax, 1); p.takes(f, fsop.SizeMax-1, 0) }, "1 exclusive 9223372036854775806-9223372036854775807"},
 	} {
 		w, f := lockWorld(t)
 		p := w.locker("1", 1)
@@ -144,7 +148,7 @@ func TestLockRanges(t *testing.T) {
 			t.Errorf("%s: %s, want %s", name, got, c.want)
 		}
 		p.unlocks(f, 0, 0)
-		if n := w.fs.view().lockTotals().records; n != 0 {
+		if n := w.fs.view().locks().Records(); n != 0 {
 			t.Errorf("%s: %d records are left", name, n)
 		}
 	}
@@ -160,12 +164,12 @@ func TestLockRefuses(t *testing.T) {
 		h    Handle
 		r    LockRange
 	}{
-		{EFBIG, f, LockRange{sizeMax + 1, 0}},
-		{EFBIG, f, LockRange{sizeMax, 2}},
-		{EFBIG, f, LockRange{1, ^uint64(0)}},
-		{EISDIR, dir, LockRange{0, 0}},
-		{EACCES, secret, LockRange{0, 0}},
-		{ESTALE, Handle{f.Ino, f.Gen + 1}, LockRange{0, 0}},
+		{EFBIG, f, LockRange{Offset: fsop.SizeMax + 1, Length: 0}},
+		{EFBIG, f, LockRange{Offset: fsop.SizeMax, Length: 2}},
+		{EFBIG, f, LockRange{Offset: 1, Length: ^uint64(0)}},
+		{EISDIR, dir, LockRange{Offset: 0, Length: 0}},
+		{EACCES, secret, LockRange{Offset: 0, Length: 0}},
+		{ESTALE, Handle{Ino: f.Ino, Gen: f.Gen + 1}, LockRange{Offset: 0, Length: 0}},
 	} {
 		p.want(c.want, &Lock{Object: c.h, Owner: p.owner, Range: c.r})
 		if r := p.do(&LockTest{Object: c.h, Owner: p.owner, Range: c.r}); r.Code() != c.want {
@@ -192,14 +196,14 @@ func TestLocksOfDifferentOwnersExclude(t *testing.T) {
 		q.want(EAGAIN, q.args(f, 19, 5, false, false))
 		q.want(EAGAIN, q.args(f, 39, 5, true, false))
 		q.want(OK, q.args(f, 30, 10, false, false))
-		r := q.do(&LockTest{f, q.owner, LockRange{0, 0}, true}).(*LockTestResult)
-		want := &LockTestResult{Head{EAGAIN}, &LockHolder{p.owner, LockRange{10, 10}, true}}
+		r := q.do(&LockTest{Object: f, Owner: q.owner, Range: LockRange{Offset: 0, Length: 0}, Exclusive: true}).(*LockTestResult)
+		want := &LockTestResult{Head: Head{Status: EAGAIN}, Holder: &LockHolder{Owner: p.owner, Range: LockRange{Offset: 10, Length: 10}, Exclusive: true}}
 		if d := cmp.Diff(want, r); d != "" {
 			t.Errorf("%d: test (-want +got):\n%s", i, d)
 		}
 		q.unlocks(f, 0, 0)
 	}
-	if r := p.do(&LockTest{f, p.owner, LockRange{0, 0}, true}).(*LockTestResult); r.Status != OK {
+	if r := p.do(&LockTest{Object: f, Owner: p.owner, Range: LockRange{Offset: 0, Length: 0}, Exclusive: true}).(*LockTestResult); r.Status != OK {
 		t.Errorf("an owner's own lock conflicts with its request: %+v", r)
 	}
 }
@@ -219,13 +223,13 @@ func TestBlockedLocksAreGrantedInOrder(t *testing.T) {
 	}
 	for svid := uint32(2); svid < 6; svid++ {
 		g := w.wantGrants("front", svid)[0]
-		if g.Machine != "192.0.2.2" || g.Server != "192.0.2.99" || g.Range != (LockRange{0, 10}) || !g.Exclusive || g.Object != f {
+		if g.Machine != "192.0.2.2" || g.Server != "192.0.2.99" || g.Range != (LockRange{Offset: 0, Length: 10}) || !g.Exclusive || g.Object != f {
 			t.Errorf("grant %+v", g)
 		}
 		p := w.locker("2", svid)
-		p.want(OK, &LockAnswer{f, g.ID, GrantSending})
-		p.want(OK, &LockAnswer{f, g.ID, GrantAccepted})
-		p.want(ENOENT, &LockAnswer{f, g.ID, GrantAccepted})
+		p.want(OK, &LockAnswer{Object: f, ID: g.ID, Answer: GrantSending})
+		p.want(OK, &LockAnswer{Object: f, ID: g.ID, Answer: GrantAccepted})
+		p.want(ENOENT, &LockAnswer{Object: f, ID: g.ID, Answer: GrantAccepted})
 		w.wantGrants("front")
 		p.unlocks(f, 0, 10)
 	}
@@ -287,17 +291,17 @@ func TestCancel(t *testing.T) {
 	holder, p := w.locker("1", 1), w.locker("2", 2)
 	holder.takes(f, 0, 0)
 	p.waits(f, 0, 10)
-	p.want(EAGAIN, &LockCancel{f, p.owner, LockRange{0, 11}, true})
-	p.want(EAGAIN, &LockCancel{f, p.owner, LockRange{0, 10}, false})
-	p.want(OK, &LockCancel{f, p.owner, LockRange{0, 10}, true})
-	p.want(EAGAIN, &LockCancel{f, p.owner, LockRange{0, 10}, true})
+	p.want(EAGAIN, &LockCancel{Object: f, Owner: p.owner, Range: LockRange{Offset: 0, Length: 11}, Exclusive: true})
+	p.want(EAGAIN, &LockCancel{Object: f, Owner: p.owner, Range: LockRange{Offset: 0, Length: 10}, Exclusive: false})
+	p.want(OK, &LockCancel{Object: f, Owner: p.owner, Range: LockRange{Offset: 0, Length: 10}, Exclusive: true})
+	p.want(EAGAIN, &LockCancel{Object: f, Owner: p.owner, Range: LockRange{Offset: 0, Length: 10}, Exclusive: true})
 	holder.unlocks(f, 0, 0)
 	w.wantGrants("front")
 
 	holder.takes(f, 0, 0)
 	p.waits(f, 0, 10)
 	holder.unlocks(f, 0, 0)
-	p.want(EAGAIN, &LockCancel{f, p.owner, LockRange{0, 10}, true}) // too late: granted
+	p.want(EAGAIN, &LockCancel{Object: f, Owner: p.owner, Range: LockRange{Offset: 0, Length: 10}, Exclusive: true}) // too late: granted
 	w.wantGrants("front", 2)
 	p.unlocks(f, 0, 10)
 	w.wantGrants("front")
@@ -310,9 +314,9 @@ func TestCancel(t *testing.T) {
 // without a lock must not take it for granted, even if it repeats the call.
 func TestTheAnswerToACancelSaysWhetherTheOwnerHasTheLock(t *testing.T) {
 	w, f := lockWorld(t)
-	w.fs.Raise(rulesAccess)
+	w.fs.Raise(fsop.RulesAccess)
 	holder, p := w.locker("1", 1), w.locker("2", 2)
-	cancel := &LockCancel{f, p.owner, LockRange{0, 10}, true}
+	cancel := &LockCancel{Object: f, Owner: p.owner, Range: LockRange{Offset: 0, Length: 10}, Exclusive: true}
 	p.want(OK, cancel) // the client is not in the table
 	holder.takes(f, 0, 0)
 	p.waits(f, 0, 10)
@@ -322,9 +326,9 @@ func TestTheAnswerToACancelSaysWhetherTheOwnerHasTheLock(t *testing.T) {
 	p.waits(f, 0, 10)
 	holder.unlocks(f, 0, 0)
 	grant := w.wantGrants("front", 2)[0].ID
-	p.want(OK, &LockAnswer{f, grant, GrantSending})
+	p.want(OK, &LockAnswer{Object: f, ID: grant, Answer: GrantSending})
 	p.want(EAGAIN, cancel)
-	p.want(ENOENT, &LockAnswer{f, grant, GrantRefused})
+	p.want(ENOENT, &LockAnswer{Object: f, ID: grant, Answer: GrantRefused})
 	p.want(EAGAIN, cancel)
 	if got := w.held(f); got != "2 exclusive 0-9" {
 		t.Errorf("held: %s", got)
@@ -335,8 +339,8 @@ func TestTheAnswerToACancelSaysWhetherTheOwnerHasTheLock(t *testing.T) {
 	p.waits(f, 0, 10)
 	holder.unlocks(f, 0, 0)
 	grant = w.wantGrants("front", 2)[0].ID
-	p.want(OK, &LockAnswer{f, grant, GrantSending})
-	p.want(OK, &LockAnswer{f, grant, GrantRefused}) // the refusal overtakes the cancellation
+	p.want(OK, &LockAnswer{Object: f, ID: grant, Answer: GrantSending})
+	p.want(OK, &LockAnswer{Object: f, ID: grant, Answer: GrantRefused}) // the refusal overtakes the cancellation
 	p.want(OK, cancel)
 	if got := w.held(f); got != "" {
 		t.Errorf("held: %s", got)
@@ -345,7 +349,7 @@ func TestTheAnswerToACancelSaysWhetherTheOwnerHasTheLock(t *testing.T) {
 
 // TestGrantAnswers: a lock is released only if its client certainly does not believe that it holds it.
 func TestGrantAnswers(t *testing.T) {
-	const soon, late = Time(1e9), grantPatience
+	const soon, late = Time(1e9), lock.GrantPatience
 	for name, c := range map[string]struct {
 		answers []GrantAnswer
 		after   Time // before the last answer
@@ -373,7 +377,7 @@ func TestGrantAnswers(t *testing.T) {
 			if i == len(c.answers)-1 {
 				w.now += c.after
 			}
-			p.want(OK, &LockAnswer{f, id, a})
+			p.want(OK, &LockAnswer{Object: f, ID: id, Answer: a})
 		}
 		want := "3 exclusive 0-9"
 		if c.held {
@@ -400,8 +404,8 @@ func TestRefusedUpgradeKeepsWhatWasHeld(t *testing.T) {
 	p.waits(f, 0, 10)
 	reader.unlocks(f, 0, 0)
 	id := w.wantGrants("front", 2)[0].ID
-	p.want(OK, &LockAnswer{f, id, GrantSending})
-	p.want(OK, &LockAnswer{f, id, GrantRefused})
+	p.want(OK, &LockAnswer{Object: f, ID: id, Answer: GrantSending})
+	p.want(OK, &LockAnswer{Object: f, ID: id, Answer: GrantRefused})
 	if got := w.held(f); got != "2 exclusive 0-9" {
 		t.Errorf("held: %s", got)
 	}
@@ -458,8 +462,8 @@ func TestRemovingAFileEndsItsLocks(t *testing.T) {
 	q.waits(f, 0, 0) // the file still has a name
 	must[*RemoveResult](w, alice, &Remove{Dir: w.root(), Name: "g"})
 	q.want(ESTALE, q.args(f, 0, 0, true, true))
-	p.want(ESTALE, &Unlock{f, p.owner, LockRange{}})
-	if n := w.fs.view().lockTotals().records; n != 0 {
+	p.want(ESTALE, &Unlock{Object: f, Owner: p.owner, Range: LockRange{}})
+	if n := w.fs.view().locks().Records(); n != 0 {
 		t.Errorf("%d records are left", n)
 	}
 	before := w.locks()
@@ -471,7 +475,7 @@ func TestRemovingAFileEndsItsLocks(t *testing.T) {
 // locks returns the content of the lock table as text.
 func (w *world) locks() string {
 	var all strings.Builder
-	w.fs.view().Scan(tree.Key{Hi: lockTag}, tree.Key{Hi: ^uint64(0), Lo: ^uint64(0)}, func(k tree.Key, b []byte) bool {
+	w.fs.view().Scan(tree.Key{Hi: layout.LockTag}, tree.Key{Hi: ^uint64(0), Lo: ^uint64(0)}, func(k tree.Key, b []byte) bool {
 		fmt.Fprintf(&all, "%x %x\n", k.Append(nil), b)
 		return true
 	})
@@ -487,8 +491,8 @@ func TestShare(t *testing.T) {
 	q.want(EAGAIN, &Share{Object: f, Owner: q.owner, Access: r, Deny: r})
 	q.want(OK, &Share{Object: f, Owner: q.owner, Access: r, Deny: ShareWrite})
 	p.want(EAGAIN, &Share{Object: f, Owner: p.owner, Access: rw}) // the other owner's conflicts, not its own old one
-	q.want(OK, &Unshare{f, q.owner})
-	q.want(OK, &Unshare{f, q.owner})
+	q.want(OK, &Unshare{Object: f, Owner: q.owner})
+	q.want(OK, &Unshare{Object: f, Owner: q.owner})
 	p.want(OK, &Share{Object: f, Owner: p.owner, Access: rw, Deny: rw})
 	p.owner.SVID = 9
 	p.want(OK, &Share{Object: f, Owner: p.owner, Access: r}) // the same owner
@@ -501,7 +505,7 @@ func TestShare(t *testing.T) {
 func TestRetransmittedLockLocksOnce(t *testing.T) {
 	w, f := lockWorld(t)
 	p := w.locker("1", 1)
-	lock, unlock := p.args(f, 0, 10, true, false), &Unlock{f, p.owner, LockRange{0, 10}}
+	lock, unlock := p.args(f, 0, 10, true, false), &Unlock{Object: f, Owner: p.owner, Range: LockRange{Offset: 0, Length: 10}}
 	for range 2 {
 		if s := w.call(p.machine, 1, alice, lock).Code(); s != OK {
 			t.Errorf("lock: status %d", s)

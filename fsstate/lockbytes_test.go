@@ -7,6 +7,8 @@ import (
 	"io"
 	"math/rand/v2"
 	"testing"
+
+	"bfsd/internal/fsop"
 )
 
 // Replicas of commit ee8dc4c may be in one group with this release. So under the first rules, operations on locks must give the
@@ -111,20 +113,20 @@ func TestLocksWhileTheRulesAreRaised(t *testing.T) {
 		fs := New(Config{Seed: Seed{1}, Mode: 0o777})
 		lockHistory(t, fs, io.Discard, seed, 1000, 6, func(step int) {
 			if step == 499 {
-				fs.Raise(rulesLocks)
+				fs.Raise(fsop.RulesLocks)
 			}
 			if bad := Check(fs.Snapshot()); bad != nil {
 				t.Fatalf("history %d, after %d operations: %v", seed, step+1, bad)
 			}
 		})
-		now := fs.super.last
+		now := fs.state.Last
 		for machine := range 4 {
 			for _, name := range []string{"a", "b"} {
 				release := &LockRelease{Client: LockClient{Name: name}, All: true}
 				fs.Execute(EncodeOp(&Op{Machine: fmt.Sprint("10.0.0.", machine), Args: release}), now)
 			}
 		}
-		if n := fs.view().lockTotals().records; n != 0 {
+		if n := fs.view().locks().Records(); n != 0 {
 			t.Errorf("history %d: %d records are left", seed, n)
 		}
 	}

@@ -9,15 +9,15 @@ func TestClientRestart(t *testing.T) {
 		from string // machine
 		gone bool
 	}{
-		"newer state":             {&LockRelease{LockClient{Name: "1"}, 5, false}, "192.0.2.1", true},
-		"around the end":          {&LockRelease{LockClient{Name: "1"}, 3 + 1<<31 - 1, false}, "192.0.2.1", true},
-		"the same state":          {&LockRelease{LockClient{Name: "1"}, 3, false}, "192.0.2.1", false},
-		"older state":             {&LockRelease{LockClient{Name: "1"}, 1, false}, "192.0.2.1", false},
-		"another address":         {&LockRelease{LockClient{Name: "1"}, 5, false}, "192.0.2.66", false},
-		"another name":            {&LockRelease{LockClient{Name: "2"}, 5, false}, "192.0.2.1", false},
-		"another gateway":         {&LockRelease{LockClient{"1", "gateway"}, 5, false}, "192.0.2.1", false},
-		"free all":                {&LockRelease{LockClient{Name: "1"}, 0, true}, "192.0.2.1", true},
-		"free all from elsewhere": {&LockRelease{LockClient{Name: "1"}, 0, true}, "192.0.2.66", false},
+		"newer state":             {&LockRelease{Client: LockClient{Name: "1"}, State: 5, All: false}, "192.0.2.1", true},
+		"around the end":          {&LockRelease{Client: LockClient{Name: "1"}, State: 3 + 1<<31 - 1, All: false}, "192.0.2.1", true},
+		"the same state":          {&LockRelease{Client: LockClient{Name: "1"}, State: 3, All: false}, "192.0.2.1", false},
+		"older state":             {&LockRelease{Client: LockClient{Name: "1"}, State: 1, All: false}, "192.0.2.1", false},
+		"another address":         {&LockRelease{Client: LockClient{Name: "1"}, State: 5, All: false}, "192.0.2.66", false},
+		"another name":            {&LockRelease{Client: LockClient{Name: "2"}, State: 5, All: false}, "192.0.2.1", false},
+		"another gateway":         {&LockRelease{Client: LockClient{Name: "1", Via: "gateway"}, State: 5, All: false}, "192.0.2.1", false},
+		"free all":                {&LockRelease{Client: LockClient{Name: "1"}, State: 0, All: true}, "192.0.2.1", true},
+		"free all from elsewhere": {&LockRelease{Client: LockClient{Name: "1"}, State: 0, All: true}, "192.0.2.66", false},
 	} {
 		w, f := lockWorld(t)
 		p, next := w.locker("1", 1), w.locker("2", 2)
@@ -45,7 +45,7 @@ func TestLockOfANewLifeEndsTheFormer(t *testing.T) {
 	if got := w.held(f); got != "2 exclusive 5-14" {
 		t.Errorf("held: %s", got)
 	}
-	p.want(OK, &LockRelease{p.owner.Client, 5, false}) // late: it is about the earlier life
+	p.want(OK, &LockRelease{Client: p.owner.Client, State: 5, All: false}) // late: it is about the earlier life
 	if got := w.held(f); got != "2 exclusive 5-14" {
 		t.Errorf("held after a late notification: %s", got)
 	}
@@ -70,7 +70,7 @@ func TestExpiry(t *testing.T) {
 	p.takes(f, 0, 10)
 	w.now += LockExpiry - Time(1e9)
 	next.want(EAGAIN, next.args(f, 0, 10, true, false))
-	next.want(OK, &LockRenew{[]uint64{1, 99}})
+	next.want(OK, &LockRenew{Clients: []uint64{1, 99}})
 	w.now += LockExpiry - Time(1e9)
 	next.want(EAGAIN, next.args(f, 0, 10, true, false))
 	w.now += Time(2e9)
@@ -86,26 +86,6 @@ func TestExpiry(t *testing.T) {
 	}
 }
 
-// NSM state numbers wrap around (XNFS §11).
-func TestStateNumbersWrapAround(t *testing.T) {
-	for _, tc := range []struct {
-		b, a uint32
-		want bool
-	}{
-		{2, 1, true},
-		{1, 2, false},
-		{3, 3, false},
-		{1, 0xffffffff, true},
-		{0xffffffff, 1, false},
-		{0x80000001, 0x7fffffff, true},
-		{0x7fffffff, 0x80000001, false},
-	} {
-		if got := newerState(tc.b, tc.a); got != tc.want {
-			t.Errorf("%#x after %#x: %t", tc.b, tc.a, got)
-		}
-	}
-}
-
 // Two machines with the same name are two clients: their locks conflict, and notifications about one do not affect the other.
 func TestMachinesWithTheSameName(t *testing.T) {
 	w, f := lockWorld(t)
@@ -113,7 +93,7 @@ func TestMachinesWithTheSameName(t *testing.T) {
 	two.owner = one.owner
 	one.takes(f, 0, 1)
 	two.want(EAGAIN, two.args(f, 0, 1, true, false))
-	two.want(OK, &Unlock{f, two.owner, LockRange{0, 0}})
+	two.want(OK, &Unlock{Object: f, Owner: two.owner, Range: LockRange{Offset: 0, Length: 0}})
 	two.want(OK, &LockRelease{Client: two.owner.Client, State: 99, All: true})
 	if got := w.held(f); got != "1 exclusive 0-0" {
 		t.Errorf("held: %s", got)

@@ -3,6 +3,9 @@ package fsstate
 import (
 	"fmt"
 	"testing"
+
+	"bfsd/fsstate/internal/lock"
+	"bfsd/internal/fsop"
 )
 
 // The clocks of all replicas were ahead for a moment, as after a boot with the hardware clock in local time, and NTP has set them
@@ -11,7 +14,7 @@ func TestLocksOfDeadClientsGoAfterClocksWereAhead(t *testing.T) {
 	for _, ahead := range []Time{0, 10 * LockSilence} { // ten days
 		begin := func(t *testing.T) (*world, Handle) {
 			w, f := newLockWorld(t)
-			w.fs.Raise(rulesAccess)
+			w.fs.Raise(fsop.RulesAccess)
 			w.now += ahead
 			w.create(alice, w.root(), "while the clocks were ahead", 0o644)
 			w.now -= ahead
@@ -34,9 +37,9 @@ func TestLocksOfDeadClientsGoAfterClocksWereAhead(t *testing.T) {
 			id := w.wantGrants("front", 2)[0].ID
 			const want = "3 exclusive 0-9"
 			for tries := 0; tries < 100 && w.held(f) != want; tries++ { // the front end tries for more than an hour
-				dead.want(OK, &LockAnswer{f, id, GrantSending})
-				w.now += grantPatience
-				dead.want(OK, &LockAnswer{f, id, GrantUndelivered})
+				dead.want(OK, &LockAnswer{Object: f, ID: id, Answer: GrantSending})
+				w.now += lock.GrantPatience
+				dead.want(OK, &LockAnswer{Object: f, ID: id, Answer: GrantUndelivered})
 			}
 			if got := w.held(f); got != want {
 				t.Errorf("an hour after a lock was granted to a client that is gone, the next one still waits; held: %s", got)
@@ -48,14 +51,14 @@ func TestLocksOfDeadClientsGoAfterClocksWereAhead(t *testing.T) {
 // Front ends compare with their own clocks when a client was last heard from.
 func TestClientsAreSeenAtTheTimeOfDayAfterClocksWereAhead(t *testing.T) {
 	w, f := newLockWorld(t)
-	w.fs.Raise(rulesAccess)
+	w.fs.Raise(fsop.RulesAccess)
 	w.now += 10 * LockSilence
 	w.create(alice, w.root(), "while the clocks were ahead", 0o644)
 	w.now -= 10 * LockSilence
 	p := w.locker("1", 1)
 	p.takes(f, 0, 0)
 	got := w.fs.Apply(&Op{Args: &LockLives{}}, w.now).(*LockLivesResult).Lives
-	if len(got) != 1 || got[0].Seen < w.now-second || got[0].Seen > w.now+second {
+	if len(got) != 1 || got[0].Seen < w.now-fsop.Second || got[0].Seen > w.now+fsop.Second {
 		t.Errorf("at %d: %+v", w.now, got)
 	}
 }
@@ -64,13 +67,13 @@ func TestClientsAreSeenAtTheTimeOfDayAfterClocksWereAhead(t *testing.T) {
 // live clients.
 func TestAPrimaryThatMovesTheTimeExpiresNoLocks(t *testing.T) {
 	w, f := newLockWorld(t)
-	w.fs.Raise(rulesAccess)
+	w.fs.Raise(fsop.RulesAccess)
 	silent, next := w.locker("1", 1), w.locker("2", 2)
 	silent.takes(f, 0, 1)
 	for range 24 * 30 {
-		w.now += 3600 * second
+		w.now += 3600 * fsop.Second
 		w.create(alice, w.root(), "later", 0o644)
-		w.now -= 3600 * second
+		w.now -= 3600 * fsop.Second
 		must[*RemoveResult](w, alice, &Remove{Dir: w.root(), Name: "later"})
 	}
 	next.want(EAGAIN, next.args(f, 0, 1, true, false))

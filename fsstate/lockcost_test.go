@@ -37,7 +37,7 @@ func TestManyReadersAreGrantedAtOnce(t *testing.T) {
 	if took := cpuTime(t) - begin; took > 1e9 {
 		t.Errorf("granting the locks of %d readers took %d ms of processor time", n, took/1e6)
 	}
-	if got := len(holder.fs.view().heldOn(f.Ino, 0, sizeMax)); got != n {
+	if got := len(holder.fs.view().locks().Holders(f.Ino)); got != n {
 		t.Errorf("%d of %d readers have the lock", got, n)
 	}
 	begin = cpuTime(t)

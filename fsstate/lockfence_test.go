@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"bfsd/internal/fsop"
 )
 
 // fencing is a file system with one file, and a client with a lease.
@@ -58,13 +60,13 @@ func (f *fencing) write(machine string, svid uint32) Status {
 
 // By the rules of 0.3 one name at two addresses is two clients. Afterwards it is one, with the locks of both.
 func TestLocksOfEarlierRulesFollowTheirClientToANewAddress(t *testing.T) {
-	f := newFencing(t, rulesLease)
+	f := newFencing(t, fsop.RulesLease)
 	f.lock("10.0.0.1", 1, "")
 	f.lock("10.0.0.2", 2, "")
 	if s := f.write("10.0.0.1", 1); s != EBADOP {
 		t.Errorf("earlier rules answer a fenced write with status %d, and 0.3 with EBADOP", s)
 	}
-	f.fs.Raise(rulesFences)
+	f.fs.Raise(fsop.RulesFences)
 	f.holds(Holding{Ino: f.file.Ino, SVID: 1, Range: LockRange{Offset: 10, Length: 1}}, Holding{Ino: f.file.Ino, SVID: 2, Range: LockRange{Offset: 20, Length: 1}})
 	for svid := uint32(1); svid <= 2; svid++ {
 		before := f.write("10.0.0.9", svid)
@@ -77,7 +79,7 @@ func TestLocksOfEarlierRulesFollowTheirClientToANewAddress(t *testing.T) {
 }
 
 func TestALockThatWasReclaimedIsNotForgotten(t *testing.T) {
-	f := newFencing(t, rulesFences)
+	f := newFencing(t, fsop.RulesFences)
 	f.lock("10.0.0.1", 1, "old")
 	f.lock("10.0.0.1", 2, "old")
 	f.lock("10.0.0.1", 1, "new")
@@ -87,7 +89,7 @@ func TestALockThatWasReclaimedIsNotForgotten(t *testing.T) {
 
 // A late copy of a refused write must not pass when its owner has the lock again.
 func TestARefusedWriteStaysRefused(t *testing.T) {
-	f := newFencing(t, rulesFences)
+	f := newFencing(t, fsop.RulesFences)
 	first := f.write("10.0.0.1", 1)
 	f.lock("10.0.0.1", 1, "")
 	f.xid -= 2

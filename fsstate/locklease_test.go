@@ -1,10 +1,14 @@
 package fsstate
 
-import "testing"
+import (
+	"testing"
+
+	"bfsd/internal/fsop"
+)
 
 // leaseWorld has a file that a client with a lease has locked through gateway 100, and another client that asks for the lock.
 func leaseWorld(t *testing.T, via string) (w *world, f Handle, holder, next *locker) {
-	w = newWorld(t, Config{Duplicates: 16, Rules: rulesLease})
+	w = newWorld(t, Config{Duplicates: 16, Rules: fsop.RulesLease})
 	f = w.create(alice, w.root(), "f", 0o644)
 	holder, next = w.locker("1", 1), w.locker("2", 2)
 	holder.owner.Client = LockClient{Name: LockLeased + "laptop", Via: via}
@@ -49,7 +53,7 @@ func TestALapsedClientLosesItsLockWhenSomebodyAsks(t *testing.T) {
 
 func TestALapsedClientThatComesBackHasItsLock(t *testing.T) {
 	for name, back := range map[string]func(w *world, f Handle, holder *locker){
-		"it is heard":   func(w *world, _ Handle, _ *locker) { w.reports(FirstGateway+1, second, 1) },
+		"it is heard":   func(w *world, _ Handle, _ *locker) { w.reports(FirstGateway+1, fsop.Second, 1) },
 		"it locks more": func(_ *world, f Handle, holder *locker) { holder.takes(f, 0, 0) },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -65,7 +69,7 @@ func TestALapsedClientThatComesBackHasItsLock(t *testing.T) {
 func TestAnOutageEndsNoLease(t *testing.T) {
 	w, f, _, next := leaseWorld(t, "laptop")
 	for range 10 {
-		w.now += 600 * second
+		w.now += 600 * fsop.Second
 		next.want(EAGAIN, next.args(f, 0, 0, true, false))
 	}
 	w.now += 10 * LockSilence
@@ -83,8 +87,8 @@ func TestReportsThatDoNotEndALease(t *testing.T) {
 			w.reports(FirstGateway, LockLease, 1|LockLapsed)
 		}},
 		"of one that never heard the client":           {"", func(w *world) { w.reports(other, LockSilence/2, 1|LockLapsed) }},
-		"of another machine, too early":                {"laptop", func(w *world) { w.reports(other, LockLease-second, 1|LockLapsed) }},
-		"that have crossed a call":                     {"", func(w *world) { w.reports(FirstGateway, second, 1|LockLapsed) }},
+		"of another machine, too early":                {"laptop", func(w *world) { w.reports(other, LockLease-fsop.Second, 1|LockLapsed) }},
+		"that have crossed a call":                     {"", func(w *world) { w.reports(FirstGateway, fsop.Second, 1|LockLapsed) }},
 		"of clients that are unknown":                  {"", func(w *world) { w.reports(FirstGateway, LockLease, 2|LockLapsed, ^uint64(0)) }},
 		"before which the same client was heard again": {"", func(w *world) { w.reports(FirstGateway, LockLease, 1, 1|LockLapsed) }},
 	} {
@@ -99,7 +103,7 @@ func TestReportsThatDoNotEndALease(t *testing.T) {
 // A laptop that is closed takes its own gateway along.
 func TestOthersEndTheLeaseOfAMachineThatHasItsOwnFrontEnd(t *testing.T) {
 	w, f, _, next := leaseWorld(t, "laptop")
-	w.reports(FirstGateway+1, LockLease+second, 1|LockLapsed)
+	w.reports(FirstGateway+1, LockLease+fsop.Second, 1|LockLapsed)
 	next.takes(f, 0, 0)
 }
 
@@ -117,7 +121,7 @@ func TestAFrontEndEndsNoLeaseForFilesThatItDoesNotServe(t *testing.T) {
 	if s := takes("other", x.af); s != EAGAIN {
 		t.Errorf("front end 2, which serves only /b, has freed a lock in /a: status %d", s)
 	}
-	x.reports(1, second, 1)
+	x.reports(1, fsop.Second, 1)
 	x.reports(1, LockLease, 1|LockLapsed)
 	if s := takes("other", x.af); s != OK {
 		t.Errorf("the client has lapsed: status %d", s)
@@ -132,10 +136,10 @@ func TestEarlierRulesHaveNoLeases(t *testing.T) {
 	holder.takes(f, 0, 0)
 	w.reports(LocalFrontEnd, LockLease, 1|LockLapsed)
 	next.want(EAGAIN, next.args(f, 0, 0, true, false))
-	w.fs.Raise(rulesLease)
+	w.fs.Raise(fsop.RulesLease)
 	w.reports(LocalFrontEnd, LockLease, 1|LockLapsed) // it has yet to hear the client under these rules
 	next.want(EAGAIN, next.args(f, 0, 0, true, false))
-	w.reports(LocalFrontEnd, second, 1)
+	w.reports(LocalFrontEnd, fsop.Second, 1)
 	w.reports(LocalFrontEnd, LockLease, 1|LockLapsed)
 	next.takes(f, 0, 0)
 }

@@ -7,11 +7,15 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"bfsd/fsstate/internal/layout"
+	"bfsd/fsstate/internal/lock"
+	"bfsd/internal/fsop"
 )
 
-// newLockWorld is lockWorld under rulesLocks.
+// newLockWorld is lockWorld under RulesLocks.
 func newLockWorld(t testing.TB) (*world, Handle) {
-	w := newWorld(t, Config{Duplicates: 16, Rules: rulesLocks})
+	w := newWorld(t, Config{Duplicates: 16, Rules: fsop.RulesLocks})
 	return w, w.create(alice, w.root(), "f", 0o644)
 }
 
@@ -56,7 +60,7 @@ func TestLocksOfTheFirstRulesKeepTheirOwners(t *testing.T) {
 	two.takes(f, 21, 1)
 	two.waits(f, 20, 1)
 	other.waits(f, 0, 0)
-	w.fs.Raise(rulesLocks)
+	w.fs.Raise(fsop.RulesLocks)
 	other.want(EAGAIN, other.args(f, 21, 1, true, false))
 	two.takes(f, 20, 1)
 	one.unlocks(f, 0, 0)
@@ -71,7 +75,7 @@ func TestLocksOfTheFirstRulesHaveNoServer(t *testing.T) {
 	p, q := w.locker("1", 0), w.locker("2", 0)
 	p.takes(f, 0, 10)
 	q.waits(f, 5, 1)
-	w.fs.Raise(rulesLocks)
+	w.fs.Raise(fsop.RulesLocks)
 	p.takes(f, 8, 4)
 	q.waits(f, 5, 1)
 	if r := p.do(&LockTest{Object: f, Owner: p.owner, Exclusive: true}).(*LockTestResult); r.Status != OK {
@@ -140,12 +144,12 @@ func TestLocksAfterAnOutage(t *testing.T) {
 
 // In a corrupt state a lock may outlast its expired client. Requests for it must get an answer nevertheless.
 func TestALockThatOutlastsItsClient(t *testing.T) {
-	for _, rules := range []Rules{RulesFirst, rulesLocks} {
+	for _, rules := range []Rules{RulesFirst, fsop.RulesLocks} {
 		w := newWorld(t, Config{Rules: rules})
 		f := w.create(alice, w.root(), "f", 0o644)
 		dead, next := w.locker("1", 1), w.locker("2", 2)
 		dead.takes(f, 0, 0)
-		w.fs.tree.Delete(lockIndexKey(1, f.Ino))
+		w.fs.tree.Delete(lock.IndexKey(1, f.Ino))
 		w.watches(LockSilence + 2*LockExpiry)
 		if r := next.run(next.args(f, 0, 0, true, false)); r.Status != EAGAIN {
 			t.Errorf("rules %d: status %d", rules, r.Status)
@@ -175,16 +179,16 @@ func TestTwoMachinesWithTheSameNameAndAddress(t *testing.T) {
 // A machine that restarts again and again, and never reports it, does not fill the table.
 func TestLivesOfAMachineAreBounded(t *testing.T) {
 	w, f := newLockWorld(t)
-	for i := range uint64(3 * lockLivesMax) {
+	for i := range uint64(3 * lock.LivesMax) {
 		p := w.locker("1", 1)
 		p.state = uint32(2*i + 1)
-		w.now += lockSeenGrain
+		w.now += lock.SeenGrain
 		p.takes(f, 2*i, 1)
 	}
 	p := w.locker("1", 2)
 	p.want(OK, &Share{Object: f, Owner: p.owner, Access: ShareRead}) // without an NSM state
-	if n := w.fs.view().lockTotals().records; n != lockLivesMax+1 {
-		t.Errorf("%d lives have locks, %d at most", n-1, lockLivesMax)
+	if n := w.fs.view().locks().Records(); n != lock.LivesMax+1 {
+		t.Errorf("%d lives have locks, %d at most", n-1, lock.LivesMax)
 	}
 }
 
@@ -198,17 +202,17 @@ func TestAFullTableEvictsExpiredClients(t *testing.T) {
 		return w.create(alice, w.root(), fmt.Sprint(files), 0o666)
 	}
 	var alive []uint64
-	for i := range lockReapMax - 1 {
+	for i := range lock.ReapMax - 1 {
 		w.locker(fmt.Sprint("alive", i), 1).fill(file(), 1)
 		alive = append(alive, uint64(i+1))
 	}
 	waits, dead := w.locker("waits", 1), w.locker("dead", 1)
 	waits.takes(file(), 0, 0)
-	alive = append(alive, lockReapMax)
+	alive = append(alive, lock.ReapMax)
 	dead.takes(f, 0, 1)
 	waits.waits(f, 0, 2)
-	for i := 0; w.fs.view().lockTotals().records < locksMax; i++ {
-		w.locker(fmt.Sprint("dead", i), 1).fill(file(), int(min(locksPerFileMax, locksMax-w.fs.view().lockTotals().records)))
+	for i := 0; w.fs.view().locks().Records() < lock.RecordsMax; i++ {
+		w.locker(fmt.Sprint("dead", i), 1).fill(file(), int(min(lock.PerFileMax, lock.RecordsMax-w.fs.view().locks().Records())))
 	}
 	p := w.locker("new", 1)
 	want := func(s Status, f Handle, when string) {
@@ -221,14 +225,14 @@ func TestAFullTableEvictsExpiredClients(t *testing.T) {
 	w.watches(LockSilence+2*LockExpiry, alive...)
 	want(EAGAIN, f, "that another has waited for")
 	want(OK, file(), "of another file")
-	if n := len(w.fs.view().lockClients(LocalFrontEnd, &LockClients{}).Clients); n < lockReapMax {
-		t.Errorf("%d clients are left, %d are alive", n, lockReapMax)
+	if n := len(w.fs.view().locks().Clients(LocalFrontEnd, &LockClients{}).Clients); n < lock.ReapMax {
+		t.Errorf("%d clients are left, %d are alive", n, lock.ReapMax)
 	}
 }
 
 // A machine that has lost access to an export can still release its locks there, but nothing else.
 func TestLocksInAnExportThatWasWithdrawn(t *testing.T) {
-	w := newWorld(t, Config{Rules: rulesLocks, Exports: []Export{{Path: "/"}}})
+	w := newWorld(t, Config{Rules: fsop.RulesLocks, Exports: []Export{{Path: "/"}}})
 	f := w.create(alice, w.root(), "f", 0o666)
 	lock := func(machine string) Args {
 		return &Lock{Object: f, Owner: owner(machine), Exclusive: true, Block: true}
@@ -242,8 +246,8 @@ func TestLocksInAnExportThatWasWithdrawn(t *testing.T) {
 	}
 	want(OK, 1, "10.0.0.1", lock("10.0.0.1"))
 	want(EAGAIN, 1, "10.0.0.3", lock("10.0.0.3"))
-	if s := w.fs.storePolicy(Policy{Version: 2, Exports: []Export{
-		{Path: "/", Dir: rootIno, Machines: []string{"10.0.0.2/32"}, FrontEnds: []FrontEnd{1}},
+	if s := w.fs.admin.StorePolicy(Policy{Version: 2, Exports: []Export{
+		{Path: "/", Dir: layout.RootIno, Machines: []string{"10.0.0.2/32"}, FrontEnds: []FrontEnd{1}},
 	}}); s != OK {
 		t.Fatal(s)
 	}
@@ -263,7 +267,7 @@ func TestLockLives(t *testing.T) {
 	w, f := lockWorld(t)
 	op := EncodeOp(&Op{Args: &LockLives{}})
 	unknown := slices.Clone(op)
-	unknown[bytes.IndexByte(unknown, byte(KindLockLives))] = byte(kindEnd)
+	unknown[bytes.IndexByte(unknown, byte(KindLockLives))] = byte(fsop.KindEnd)
 	if got, want := w.fs.Execute(op, w.now), w.fs.Execute(unknown, w.now); !bytes.Equal(got, want) {
 		t.Errorf("ordered: %x, want %x", got, want)
 	}
@@ -271,7 +275,7 @@ func TestLockLives(t *testing.T) {
 	if want, _ := w.fs.Query(unknown); !ok || !bytes.Equal(got, want) {
 		t.Errorf("read: %x, want %x", got, want)
 	}
-	w.fs.Raise(rulesLocks)
+	w.fs.Raise(fsop.RulesLocks)
 	p := w.locker("1", 1)
 	p.takes(f, 0, 1)
 	p.state = 5

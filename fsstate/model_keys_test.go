@@ -9,6 +9,9 @@ import (
 	"testing"
 
 	gocmp "github.com/google/go-cmp/cmp"
+
+	"bfsd/fsstate/internal/member"
+	"bfsd/internal/fsop"
 )
 
 // The model of members' keys: members 100 to 103 may get new keys, members 0 to 3 exist but may not. Operators sign as hashSigned
@@ -56,7 +59,7 @@ func (m *model) setKey(a *SetKey) *SetKeyResult {
 	case !hashSigned(nil, append([]byte(KeyOrderDomain), a.Order...), a.Signature):
 		r.Status = EPERM
 		return r
-	case decodeAll(a.Order, &o) != nil:
+	case fsop.DecodeAll(a.Order, &o) != nil:
 		r.Status = EBADOP
 		return r
 	}
@@ -119,7 +122,7 @@ func (h *history) keyOrder() *SetKey {
 // memberKey gives a member a key, by a signed order.
 func (w *world) memberKey(member FrontEnd, key string) {
 	w.Helper()
-	w.fs.signed, w.fs.mayHave = hashSigned, func(MemberKeys, FrontEnd, []byte) Status { return OK }
+	w.fs.members.Signed, w.fs.members.MayHave = hashSigned, func(MemberKeys, FrontEnd, []byte) Status { return OK }
 	version, _ := w.fs.MemberKeys()
 	now, _ := w.fs.MemberKey(member)
 	order := EncodeKeyOrder(&KeyOrder{Replaces: version, Member: member, Number: now.Number + 1, Key: []byte(key)})
@@ -213,7 +216,7 @@ func TestMemberKeysAreState(t *testing.T) {
 	w.memberKey(101, "second")
 	w.memberKey(100, "third")
 	for name, fs := range w.takenOver(first) {
-		if d := gocmp.Diff(want, fs.view().getKeys()); d != "" {
+		if d := gocmp.Diff(want, fs.state.GetKeys()); d != "" {
 			t.Errorf("%s (-want +got):\n%s", name, d)
 		}
 	}
@@ -229,18 +232,18 @@ func TestMemberKeysAreState(t *testing.T) {
 func TestMemberKeysAreBounded(t *testing.T) {
 	w := newWorld(t, Config{Signed: hashSigned, MayHave: func(MemberKeys, FrontEnd, []byte) Status { return OK }})
 	set := func(version uint64, member FrontEnd, number uint32) Status {
-		order := EncodeKeyOrder(&KeyOrder{Replaces: version, Member: member, Number: number, Key: bytes.Repeat([]byte{1}, memberKeyMax)})
+		order := EncodeKeyOrder(&KeyOrder{Replaces: version, Member: member, Number: number, Key: bytes.Repeat([]byte{1}, fsop.MemberKeyMax)})
 		return w.do(bob, &SetKey{Order: order, Signature: hashSignature(KeyOrderDomain, order)}).Code()
 	}
-	for i := range uint64(memberKeysMax) {
+	for i := range uint64(member.KeysMax) {
 		if s := set(i, FrontEnd(100+i), 1); s != OK {
 			t.Fatalf("key %d: status %d", i, s)
 		}
 	}
-	if s := set(memberKeysMax, 99, 1); s != ENOSPC {
+	if s := set(member.KeysMax, 99, 1); s != ENOSPC {
 		t.Errorf("one more: status %d", s)
 	}
-	if s := set(memberKeysMax, 100, KeyNumberMax); s != OK {
+	if s := set(member.KeysMax, 100, KeyNumberMax); s != OK {
 		t.Errorf("another key for a member that has one: status %d", s)
 	}
 	w.sound()
@@ -248,7 +251,7 @@ func TestMemberKeysAreBounded(t *testing.T) {
 	if err := loaded.Load(pairsOf(t, w.fs.Snapshot(), nil)); err != nil || loaded.Root() != w.fs.Root() {
 		t.Errorf("the largest table cannot be loaded: %v", err)
 	}
-	if got := must[*GetKeysResult](w, bob, &GetKeys{}); len(got.Keys) != memberKeysMax {
+	if got := must[*GetKeysResult](w, bob, &GetKeys{}); len(got.Keys) != member.KeysMax {
 		t.Errorf("%d keys are returned", len(got.Keys))
 	}
 }
@@ -261,7 +264,7 @@ func FuzzSetKey(f *testing.F) {
 	f.Add(bytes.Repeat([]byte{0xdd, 0xff, 0xff, 0xff, 0xff}, 60))
 	f.Fuzz(func(t *testing.T, order []byte) {
 		w := newWorld(t, Config{Signed: func(MemberKeys, []byte, []byte) bool { return true }, MayHave: modelMayHave})
-		if (&SetKey{Order: order}).check() != nil {
+		if fsop.Check((&Op{Args: &SetKey{Order: order}})) != nil {
 			return
 		}
 		r := w.do(superuser, &SetKey{Order: order}).(*SetKeyResult)

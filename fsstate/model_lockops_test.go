@@ -3,6 +3,9 @@ package fsstate
 import (
 	"cmp"
 	"slices"
+
+	"bfsd/fsstate/internal/lock"
+	"bfsd/internal/fsop"
 )
 
 // mayLock returns the file to lock.
@@ -89,7 +92,7 @@ func (m *model) lockOp(c Cred, args Args) Result {
 		panic("the model does not know this operation")
 	}
 	m.sweep()
-	return &LockResult{Head{s}, blocked, m.woke}
+	return &LockResult{Head: Head{Status: s}, Blocked: blocked, Wake: m.woke}
 }
 
 func (m *model) lock(c Cred, a *Lock) (s Status, blocked bool) {
@@ -180,7 +183,7 @@ func (m *model) lockTest(c Cred, a *LockTest) Result {
 		n, s = m.mayLock(c, a.Object)
 	}
 	if s != OK {
-		return &LockTestResult{Head: Head{s}}
+		return &LockTestResult{Head: Head{Status: s}}
 	}
 	f := m.lockFile(n.attr.Ino)
 	me := m.ownerOf(&a.Owner, f)
@@ -193,13 +196,13 @@ func (m *model) lockTest(c Cred, a *LockTest) Result {
 			if from > last || to < first || kind == 's' && !a.Exclusive || holder != nil && int(holder.Range.Offset) <= from {
 				return
 			}
-			holder = &LockHolder{LockOwner{m.clientByNumber(o.client).name, o.svid, f.told[o][from]}, unspan(from, to), kind == 'x'}
+			holder = &LockHolder{Owner: LockOwner{Client: m.clientByNumber(o.client).name, SVID: o.svid, OH: f.told[o][from]}, Range: unspan(from, to), Exclusive: kind == 'x'}
 		})
 	}
 	if holder == nil {
 		return &LockTestResult{}
 	}
-	return &LockTestResult{Head{EAGAIN}, holder}
+	return &LockTestResult{Head: Head{Status: EAGAIN}, Holder: holder}
 }
 
 // retract finds the lock that an owner gives up or no longer waits for.
@@ -228,7 +231,7 @@ func (m *model) lockCancel(a *LockCancel) Status {
 			return OK
 		}
 	}
-	if m.rules >= rulesAccess {
+	if m.rules >= fsop.RulesAccess {
 		if !f.covers(me, kindOf(a.Exclusive), first, last) {
 			return OK
 		}
@@ -335,7 +338,7 @@ func (m *model) answer(ino uint64, r *mrequest, answer GrantAnswer) {
 		release = r.attempts < 2
 	case GrantUndelivered:
 		r.attempts = max(0, r.attempts-1)
-		if r.attempts > 0 || m.last < r.since+grantPatience {
+		if r.attempts > 0 || m.last < r.since+lock.GrantPatience {
 			return
 		}
 		release = true
@@ -350,7 +353,7 @@ func (m *model) answer(ino uint64, r *mrequest, answer GrantAnswer) {
 
 // timeOfDay converts a time of the lock table for front ends.
 func (m *model) timeOfDay(at Time) Time {
-	if m.rules >= rulesAccess {
+	if m.rules >= fsop.RulesAccess {
 		return at + m.wall - m.last
 	}
 	return at

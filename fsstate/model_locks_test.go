@@ -5,6 +5,9 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"bfsd/fsstate/internal/lock"
+	"bfsd/internal/fsop"
 )
 
 // mcells is how many bytes the model distinguishes. The last one stands for all bytes from there on.
@@ -102,7 +105,7 @@ func unspan(first, last int) LockRange {
 	if last == mcells-1 {
 		return LockRange{Offset: uint64(first)}
 	}
-	return LockRange{uint64(first), uint64(last - first + 1)}
+	return LockRange{Offset: uint64(first), Length: uint64(last - first + 1)}
 }
 
 func kindOf(exclusive bool) byte {
@@ -178,7 +181,7 @@ func (f *mlockFile) mark(o mowner, oh string, first, last int) {
 }
 
 // roams reports whether a client is the same at every address.
-func (m *model) roams(name LockClient) bool { return m.rules >= rulesFences && m.leases(name) }
+func (m *model) roams(name LockClient) bool { return m.rules >= fsop.RulesFences && m.leases(name) }
 
 // all reports whether an owner holds the whole range, with exactly this kind.
 func (f *mlockFile) all(o mowner, kind byte, first, last int) bool {
@@ -203,7 +206,7 @@ func (f *mlockFile) runs(o mowner, yield func(kind byte, first, last int)) {
 // owner returns the owner of a lock on a file: a process of a client, by the first rules with its handle, by later ones with the
 // server that it has called. Where no server is known, the process may be one that called another.
 func (m *model) owner(client uint64, o *LockOwner, server string, f *mlockFile) mowner {
-	if m.rules < rulesLocks {
+	if m.rules < fsop.RulesLocks {
 		return mowner{client: client, svid: o.SVID, oh: o.OH}
 	}
 	me := mowner{client: client, svid: o.SVID, server: server}
@@ -252,7 +255,7 @@ func (m *model) findClient(name LockClient, state uint32) *mclient {
 	lives := m.lives(name)
 	for _, wanted := range []uint32{state, 0} {
 		for _, c := range lives {
-			if c.state == wanted || state == 0 || m.rules < rulesLocks {
+			if c.state == wanted || state == 0 || m.rules < fsop.RulesLocks {
 				return c
 			}
 		}
@@ -277,7 +280,7 @@ func (m *model) ownerOf(o *LockOwner, f *mlockFile) mowner {
 // givesUp is ownerOf for a process that gives something up: it may have called another server before.
 func (m *model) givesUp(o *LockOwner, f *mlockFile) mowner {
 	me := m.ownerOf(o, f)
-	if m.rules >= rulesLocks && !f.has(me) {
+	if m.rules >= fsop.RulesLocks && !f.has(me) {
 		return f.anyServer(me)
 	}
 	return me
@@ -324,7 +327,7 @@ func (m *model) clientOf(name LockClient, state uint32) uint64 {
 	switch {
 	case c == nil:
 		return 0
-	case m.rules < rulesLocks && state != 0 && c.state != 0 && int32(state-c.state) > 0:
+	case m.rules < fsop.RulesLocks && state != 0 && c.state != 0 && int32(state-c.state) > 0:
 		m.dropClient(c.number)
 		return 0
 	}
@@ -347,14 +350,14 @@ func (m *model) markSeen(number uint64, state uint32) {
 	if c.state == 0 && state != 0 {
 		c.state, c.seen = state, m.last
 	}
-	if m.last-c.seen >= lockSeenGrain {
+	if m.last-c.seen >= lock.SeenGrain {
 		c.seen = m.last
 	}
 }
 
 // leases reports whether a client's locks give way soon after it has fallen silent.
 func (m *model) leases(name LockClient) bool {
-	return m.rules >= rulesLease && strings.HasPrefix(name.Name, "nfs4/")
+	return m.rules >= fsop.RulesLease && strings.HasPrefix(name.Name, "nfs4/")
 }
 
 // renew applies a front end's report on a client.
@@ -371,7 +374,7 @@ func (m *model) renew(number uint64) {
 
 // info returns what front ends learn of a client.
 func (m *model) info(c *mclient) LockClientInfo {
-	i := LockClientInfo{c.number, c.machine, c.name.Via, m.timeOfDay(c.seen)}
+	i := LockClientInfo{Number: c.number, Machine: c.machine, Via: c.name.Via, Seen: m.timeOfDay(c.seen)}
 	if c.lapsed {
 		i.Seen = 0
 	}
@@ -404,7 +407,7 @@ func (m *model) dropClient(n uint64) {
 // expired reports whether a client has been silent for too long.
 func (m *model) expired(n uint64) bool {
 	c := m.clientByNumber(n)
-	if m.rules < rulesLocks {
+	if m.rules < fsop.RulesLocks {
 		return m.last-c.seen > LockExpiry
 	}
 	return c.lapsed || m.last-max(c.seen, m.locks.awake) > LockSilence
@@ -412,10 +415,10 @@ func (m *model) expired(n uint64) bool {
 
 // watch records that clients can be heard.
 func (m *model) watch() {
-	if len(m.locks.clients) == 0 || m.last-m.locks.watched < lockSeenGrain {
+	if len(m.locks.clients) == 0 || m.last-m.locks.watched < lock.SeenGrain {
 		return
 	}
-	if m.last-m.locks.watched > lockWatchGap {
+	if m.last-m.locks.watched > lock.WatchGap {
 		m.locks.awake = m.last
 	}
 	m.locks.watched = m.last
@@ -430,7 +433,7 @@ func (m *model) dropExpired(owners []mowner) bool {
 		}
 	}
 	for i, n := range dead {
-		if i == 0 || m.rules >= rulesLocks && !m.sharing {
+		if i == 0 || m.rules >= fsop.RulesLocks && !m.sharing {
 			m.dropClient(n)
 		}
 	}

@@ -1,6 +1,11 @@
 package fsstate
 
-import "strings"
+import (
+	"strings"
+
+	"bfsd/fsstate/internal/layout"
+	"bfsd/internal/fsop"
+)
 
 // dir returns a directory, and its attributes before the operation.
 func (m *model) dir(h Handle) (*mnode, Wcc, Status) {
@@ -9,9 +14,9 @@ func (m *model) dir(h Handle) (*mnode, Wcc, Status) {
 		return nil, Wcc{}, ESTALE
 	}
 	if d.attr.Type != TypeDirectory {
-		return nil, Wcc{d.pre(), d.a()}, ENOTDIR
+		return nil, Wcc{Before: d.pre(), After: d.a()}, ENOTDIR
 	}
-	return d, Wcc{d.pre(), d.a()}, OK
+	return d, Wcc{Before: d.pre(), After: d.a()}, OK
 }
 
 func (m *model) step(c Cred, d *mnode, name string) (*mnode, Status) {
@@ -31,19 +36,19 @@ func (m *model) step(c Cred, d *mnode, name string) (*mnode, Status) {
 	return m.nodes[ino], OK
 }
 
-func handleOf(n *mnode) Handle { return Handle{n.attr.Ino, n.attr.Gen} }
+func handleOf(n *mnode) Handle { return Handle{Ino: n.attr.Ino, Gen: n.attr.Gen} }
 
 func (m *model) lookup(c Cred, a *Lookup) Result {
 	if s := badName(a.Name); s != OK {
-		return &LookupResult{Head: Head{s}}
+		return &LookupResult{Head: Head{Status: s}}
 	}
 	d, wcc, s := m.dir(a.Dir)
 	if s != OK {
-		return &LookupResult{Head: Head{s}, Dir: wcc.After}
+		return &LookupResult{Head: Head{Status: s}, Dir: wcc.After}
 	}
 	n, s := m.step(c, d, a.Name)
 	if s != OK {
-		return &LookupResult{Head: Head{s}, Dir: d.a()}
+		return &LookupResult{Head: Head{Status: s}, Dir: d.a()}
 	}
 	return &LookupResult{Object: handleOf(n), Attr: n.a(), Dir: d.a()}
 }
@@ -55,14 +60,14 @@ func (m *model) resolve(c Cred, a *Resolve) Result {
 			continue
 		}
 		if n.attr.Type != TypeDirectory {
-			return &LookupResult{Head: Head{ENOTDIR}}
+			return &LookupResult{Head: Head{Status: ENOTDIR}}
 		}
 		if s := badName(name); s != OK {
-			return &LookupResult{Head: Head{s}}
+			return &LookupResult{Head: Head{Status: s}}
 		}
 		var s Status
 		if n, s = m.step(c, n, name); s != OK {
-			return &LookupResult{Head: Head{s}}
+			return &LookupResult{Head: Head{Status: s}}
 		}
 	}
 	return &LookupResult{Object: handleOf(n), Attr: n.a()}
@@ -70,7 +75,7 @@ func (m *model) resolve(c Cred, a *Resolve) Result {
 
 func (m *model) create(c Cred, a *Create) Result {
 	if s := badName(a.Name); s != OK {
-		return &CreateResult{Head: Head{s}}
+		return &CreateResult{Head: Head{Status: s}}
 	}
 	d, wcc, s := m.dir(a.Dir)
 	if s == OK && a.Name != "." && a.Name != ".." && may(c, d, 'x') {
@@ -86,13 +91,13 @@ func (m *model) create(c Cred, a *Create) Result {
 }
 
 func (m *model) createExisting(c Cred, a *Create, n *mnode, wcc Wcc) Result {
-	fail := func(s Status) Result { return &CreateResult{Head: Head{s}, Dir: wcc} }
+	fail := func(s Status) Result { return &CreateResult{Head: Head{Status: s}, Dir: wcc} }
 	switch {
 	case n.attr.Type != TypeRegular || a.How == Guarded:
 		return fail(EEXIST)
 	case a.How == Exclusive && (n.verf == nil || *n.verf != a.Verf):
 		return fail(EEXIST)
-	case a.How == Unchecked && m.rules >= rulesAccess && (!may(c, n, 'r') || !may(c, n, 'w')):
+	case a.How == Unchecked && m.rules >= fsop.RulesAccess && (!may(c, n, 'r') || !may(c, n, 'w')):
 		return fail(EEXIST)
 	case a.How == Unchecked && a.Set.Size != nil:
 		if c.UID != n.attr.UID && !may(c, n, 'w') {
@@ -109,10 +114,10 @@ func (m *model) createExisting(c Cred, a *Create, n *mnode, wcc Wcc) Result {
 // makeNew creates n with a name and attributes.
 func (m *model) makeNew(c Cred, dir Handle, name string, set SetAttrs, n *mnode) Result {
 	if s := badName(name); s != OK {
-		return &CreateResult{Head: Head{s}}
+		return &CreateResult{Head: Head{Status: s}}
 	}
 	d, wcc, s := m.dir(dir)
-	fail := func(s Status) Result { return &CreateResult{Head: Head{s}, Dir: wcc} }
+	fail := func(s Status) Result { return &CreateResult{Head: Head{Status: s}, Dir: wcc} }
 	if s != OK {
 		return fail(s)
 	}
@@ -177,7 +182,7 @@ func (m *model) makeNew(c Cred, dir Handle, name string, set SetAttrs, n *mnode)
 	m.setTimes(n, set)
 	seed := testSeed
 	n.attr.Ino = m.next
-	n.attr.Gen = generation(&seed, m.next)
+	n.attr.Gen = layout.Generation(&seed, m.next)
 	m.next++
 	n.parent = d.attr.Ino
 	m.nodes[n.attr.Ino] = n
@@ -247,7 +252,7 @@ func (m *model) drop(d, n *mnode) {
 func (m *model) rename(c Cred, a *Rename) Result {
 	for _, name := range []string{a.FromName, a.ToName} {
 		if s := badName(name); s != OK {
-			return &RenameResult{Head: Head{s}}
+			return &RenameResult{Head: Head{Status: s}}
 		}
 	}
 	from, fromWcc, s := m.dir(a.FromDir)
@@ -261,7 +266,7 @@ func (m *model) rename(c Cred, a *Rename) Result {
 	if s == OK {
 		fromWcc.After, toWcc.After = from.a(), to.a()
 	}
-	return &RenameResult{Head{s}, fromWcc, toWcc}
+	return &RenameResult{Head: Head{Status: s}, From: fromWcc, To: toWcc}
 }
 
 func (m *model) tryRename(c Cred, a *Rename, from, to *mnode) Status {
@@ -346,14 +351,14 @@ func (m *model) tryRename(c Cred, a *Rename, from, to *mnode) Status {
 
 func (m *model) link(c Cred, a *Link) Result {
 	if s := badName(a.Name); s != OK {
-		return &LinkResult{Head: Head{s}}
+		return &LinkResult{Head: Head{Status: s}}
 	}
 	n := m.get(a.Object)
 	d, wcc, s := m.dir(a.Dir)
 	if n == nil {
-		return &LinkResult{Head: Head{ESTALE}, Dir: wcc}
+		return &LinkResult{Head: Head{Status: ESTALE}, Dir: wcc}
 	}
-	fail := func(s Status) Result { return &LinkResult{Head{s}, n.a(), wcc} }
+	fail := func(s Status) Result { return &LinkResult{Head: Head{Status: s}, Attr: n.a(), Dir: wcc} }
 	if s != OK {
 		return fail(s)
 	}

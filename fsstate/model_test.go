@@ -5,6 +5,9 @@ import (
 	"math"
 	"slices"
 	"strings"
+
+	"bfsd/fsstate/internal/layout"
+	"bfsd/internal/fsop"
 )
 
 // model is the file system again, as simple as possible: maps and bytes, no tree, no records, no caches. It shares with the real
@@ -18,7 +21,7 @@ type model struct {
 	bytesMax  uint64
 	inodesMax uint64
 	kept      uint64 // the part of bytesMax that is reserved for renames to ".nfs…"
-	data      bool   // rulesData are in force
+	data      bool   // RulesData are in force
 
 	keys    map[FrontEnd]MemberKey
 	locks   mlocks
@@ -41,11 +44,11 @@ type mnode struct {
 func newModel(cfg Config) *model {
 	m := &model{nodes: map[uint64]*mnode{}, keys: map[FrontEnd]MemberKey{}, next: 2, bytesMax: cfg.MaxBytes, inodesMax: cfg.MaxInodes, rules: cfg.Rules}
 	m.locks.files = map[uint64]*mlockFile{}
-	if m.data = cfg.Rules >= rulesData; m.data {
+	if m.data = cfg.Rules >= fsop.RulesData; m.data {
 		m.kept = min(cfg.MaxBytes/64, 1<<20)
 	}
 	m.nodes[1] = &mnode{
-		attr:    Attr{Type: TypeDirectory, Mode: cfg.Mode, Nlink: 2, Ino: 1, Gen: generation(&cfg.Seed, 1)},
+		attr:    Attr{Type: TypeDirectory, Mode: cfg.Mode, Nlink: 2, Ino: 1, Gen: layout.Generation(&cfg.Seed, 1)},
 		entries: map[string]uint64{}, parent: 1,
 	}
 	return m
@@ -89,7 +92,7 @@ func (n *mnode) a() *Attr {
 
 func (n *mnode) pre() *PreAttr {
 	a := n.a()
-	return &PreAttr{a.Size, a.Mtime, a.Ctime}
+	return &PreAttr{Size: a.Size, Mtime: a.Mtime, Ctime: a.Ctime}
 }
 
 func (m *model) used() uint64 {
@@ -153,7 +156,7 @@ func badName(name string) Status {
 }
 
 func (m *model) tick(now Time) {
-	if m.rules >= rulesAccess {
+	if m.rules >= fsop.RulesAccess {
 		m.tickNew(now)
 		return
 	}
@@ -196,7 +199,7 @@ func (m *model) do(c Cred, args Args, now Time) Result {
 	case *GetAttr:
 		n := m.get(a.Object)
 		if n == nil {
-			return &GetAttrResult{Head: Head{ESTALE}}
+			return &GetAttrResult{Head: Head{Status: ESTALE}}
 		}
 		return &GetAttrResult{Attr: *n.a()}
 	case *SetAttr:
@@ -209,9 +212,9 @@ func (m *model) do(c Cred, args Args, now Time) Result {
 		n := m.get(a.Object)
 		switch {
 		case n == nil:
-			return &ReadLinkResult{Head: Head{ESTALE}}
+			return &ReadLinkResult{Head: Head{Status: ESTALE}}
 		case n.attr.Type != TypeSymlink:
-			return &ReadLinkResult{Head: Head{EINVAL}, Attr: n.a()}
+			return &ReadLinkResult{Head: Head{Status: EINVAL}, Attr: n.a()}
 		}
 		return &ReadLinkResult{Attr: n.a(), Target: n.target}
 	case *Read:
@@ -229,9 +232,9 @@ func (m *model) do(c Cred, args Args, now Time) Result {
 		if a.Type <= TypeDirectory || a.Type == TypeSymlink || a.Type > TypeFIFO {
 			_, wcc, _ := m.dir(a.Dir)
 			if s := badName(a.Name); s != OK {
-				return &CreateResult{Head: Head{s}}
+				return &CreateResult{Head: Head{Status: s}}
 			}
-			return &CreateResult{Head: Head{EBADTYPE}, Dir: wcc}
+			return &CreateResult{Head: Head{Status: EBADTYPE}, Dir: wcc}
 		}
 		if a.Type == TypeBlock || a.Type == TypeChar {
 			n.attr.Major, n.attr.Minor = a.Major, a.Minor
@@ -239,10 +242,10 @@ func (m *model) do(c Cred, args Args, now Time) Result {
 		return m.makeNew(c, a.Dir, a.Name, a.Set, n)
 	case *Remove:
 		s, wcc := m.remove(c, a.Dir, a.Name, false)
-		return &RemoveResult{Head{s}, wcc}
+		return &RemoveResult{Head: Head{Status: s}, Dir: wcc}
 	case *Rmdir:
 		s, wcc := m.remove(c, a.Dir, a.Name, true)
-		return &RemoveResult{Head{s}, wcc}
+		return &RemoveResult{Head: Head{Status: s}, Dir: wcc}
 	case *Rename:
 		return m.rename(c, a)
 	case *Link:
@@ -254,7 +257,7 @@ func (m *model) do(c Cred, args Args, now Time) Result {
 	case *StatFS:
 		n := m.get(a.Object)
 		if n == nil {
-			return &StatFSResult{Head: Head{ESTALE}}
+			return &StatFSResult{Head: Head{Status: ESTALE}}
 		}
 		return &StatFSResult{
 			Attr: n.a(), TotalBytes: m.bytesMax, FreeBytes: max(m.bytesMax-m.kept, m.used()) - m.used(),
@@ -269,10 +272,10 @@ func (m *model) do(c Cred, args Args, now Time) Result {
 func (m *model) setAttr(c Cred, a *SetAttr) Result {
 	n := m.get(a.Object)
 	if n == nil {
-		return &SetAttrResult{Head: Head{ESTALE}}
+		return &SetAttrResult{Head: Head{Status: ESTALE}}
 	}
-	wcc := Wcc{n.pre(), n.a()}
-	fail := func(s Status) Result { return &SetAttrResult{Head{s}, wcc} }
+	wcc := Wcc{Before: n.pre(), After: n.a()}
+	fail := func(s Status) Result { return &SetAttrResult{Head: Head{Status: s}, Wcc: wcc} }
 	owner := c.UID == 0 || c.UID == n.attr.UID
 	set := a.Set
 	if a.Guard != nil && *a.Guard != n.attr.Ctime {
@@ -401,7 +404,7 @@ func (m *model) truncate(n *mnode, size uint64) {
 func (m *model) read(c Cred, a *Read) Result {
 	n := m.get(a.Object)
 	if n == nil {
-		return &ReadResult{Head: Head{ESTALE}}
+		return &ReadResult{Head: Head{Status: ESTALE}}
 	}
 	s := OK
 	switch {
@@ -413,7 +416,7 @@ func (m *model) read(c Cred, a *Read) Result {
 		s = EACCES
 	}
 	if s != OK {
-		return &ReadResult{Head: Head{s}, Attr: n.a()}
+		return &ReadResult{Head: Head{Status: s}, Attr: n.a()}
 	}
 	var data []byte
 	for at := a.Offset; at < n.attr.Size && len(data) < int(a.Count); at++ {
@@ -429,10 +432,10 @@ func (m *model) read(c Cred, a *Read) Result {
 func (m *model) write(c Cred, a *Write) Result {
 	n := m.get(a.Object)
 	if n == nil {
-		return &WriteResult{Head: Head{ESTALE}}
+		return &WriteResult{Head: Head{Status: ESTALE}}
 	}
-	wcc := Wcc{n.pre(), n.a()}
-	fail := func(s Status) Result { return &WriteResult{Head: Head{s}, Wcc: wcc} }
+	wcc := Wcc{Before: n.pre(), After: n.a()}
+	fail := func(s Status) Result { return &WriteResult{Head: Head{Status: s}, Wcc: wcc} }
 	switch {
 	case n.attr.Type == TypeDirectory:
 		return fail(EISDIR)
@@ -477,7 +480,7 @@ func (m *model) write(c Cred, a *Write) Result {
 func (m *model) access(c Cred, a *Access) Result {
 	n := m.get(a.Object)
 	if n == nil {
-		return &AccessResult{Head: Head{ESTALE}}
+		return &AccessResult{Head: Head{Status: ESTALE}}
 	}
 	var g uint32
 	if may(c, n, 'r') {

@@ -1,6 +1,10 @@
 package fsstate
 
-import "testing"
+import (
+	"testing"
+
+	"bfsd/fsstate/internal/inodes"
+)
 
 // The directories of a file's names are recorded, however it gets and loses them.
 func TestNamesAreKnown(t *testing.T) {
@@ -11,19 +15,19 @@ func TestNamesAreKnown(t *testing.T) {
 	at := func(what string, want map[uint64]uint32) {
 		t.Helper()
 		w.sound()
-		var n inode
-		if s := w.fs.view().load(f, &n); s != OK {
+		var n inodes.Inode
+		if s := w.fs.view().Load(f, &n); s != OK {
 			t.Fatalf("%s: status %d", what, s)
 		}
 		total := uint32(0)
 		for dir, count := range want {
 			total += count
-			if n.parent == 0 && w.fs.view().namesIn(f.Ino, dir) != count {
-				t.Errorf("%s: %d names in directory %d, want %d", what, w.fs.view().namesIn(f.Ino, dir), dir, count)
+			if n.Parent == 0 && w.fs.view().NamesIn(f.Ino, dir) != count {
+				t.Errorf("%s: %d names in directory %d, want %d", what, w.fs.view().NamesIn(f.Ino, dir), dir, count)
 			}
 		}
-		if n.nlink != total || (total == 1) != (n.parent != 0) || want[w.fs.view().firstParent(&n)] == 0 {
-			t.Errorf("%s: nlink %d, parent %d, want %v", what, n.nlink, n.parent, want)
+		if n.Nlink != total || (total == 1) != (n.Parent != 0) || want[w.fs.view().FirstParent(&n)] == 0 {
+			t.Errorf("%s: nlink %d, parent %d, want %v", what, n.Nlink, n.Parent, want)
 		}
 	}
 	at("created", map[uint64]uint32{a.Ino: 1})

@@ -1,61 +1,34 @@
 package fsstate
 
-import "bfsd/internal/tree"
+import (
+	"bfsd/fsstate/internal/export"
+	"bfsd/fsstate/internal/inodes"
+	"bfsd/fsstate/internal/layout"
+	"bfsd/internal/tree"
+)
 
-// Observe reads an object for a Copy (copy.go): its attributes, and those of the directories above it that decide its
-// export. Of a directory it also reads all entries and their attributes, if these take at most Entries bytes.
-type Observe struct {
-	Object  Handle
-	Entries uint32
-	Begin   bool // the Copy is empty: it also needs to know by which rules queries are answered
-}
-
-// ObserveMax bounds Observe.Entries, in bytes.
-const ObserveMax = 512 << 10
-
-// ObserveResult answers Observe.
-type ObserveResult struct {
-	Head
-	Facts []byte // see effects.go
-	Whole bool   // the object is a directory, and Facts has all its entries
-	Rules Rules  // with Begin, like the following fields
-	Seed  Seed
-	// Policy is the export policy; nil if there is none.
-	Policy *Policy
-}
-
-// Kind implements Args.
-func (*Observe) Kind() Kind { return KindObserve }
-
-func (a *Observe) check() *OpError {
-	if a.Entries > ObserveMax {
-		return refuse(EINVAL, "entries of up to %d bytes, %d at most", a.Entries, ObserveMax)
+func (v reader) observe(via FrontEnd, a *Observe) *ObserveResult {
+	v.View = v.Remembering()
+	var n inodes.Inode
+	if s := v.Load(a.Object, &n); s != OK {
+		return &ObserveResult{Head: Head{Status: s}}
 	}
-	return nil
-}
-
-func (v view) observe(via FrontEnd, a *Observe) *ObserveResult {
-	v = v.remembering()
-	var n inode
-	if s := v.load(a.Object, &n); s != OK {
-		return &ObserveResult{Head: Head{s}}
+	if !export.ServedBy(v.View, via, &n) {
+		return &ObserveResult{Head: Head{Status: EACCES}}
 	}
-	if !v.servedBy(via, &n) {
-		return &ObserveResult{Head: Head{EACCES}}
-	}
-	r := &ObserveResult{Facts: appendFact([]byte{effectsFormat}, v.Reader, inodeKey(n.ino))}
+	r := &ObserveResult{Facts: layout.AppendFact([]byte{layout.EffectsFormat}, v.Reader, layout.InodeKey(n.Ino))}
 	if a.Begin {
-		r.Rules, r.Seed = v.super.rules, v.super.seed
-		if v.super.policy != nil {
-			r.Policy = &v.super.policy.Policy
+		r.Rules, r.Seed = v.State.Rules, v.State.Seed
+		if v.State.Policy != nil {
+			r.Policy = &v.State.Policy.Policy
 		}
-		if v.Has(directoryKey) {
-			r.Facts = appendFact(r.Facts, v.Reader, directoryKey)
+		if v.Has(inodes.DirectoryKey) {
+			r.Facts = layout.AppendFact(r.Facts, v.Reader, inodes.DirectoryKey)
 		}
 	}
-	switch n.typ {
+	switch n.Type {
 	case TypeSymlink:
-		r.Facts = appendFact(r.Facts, v.Reader, pageKey(n.ino, 0))
+		r.Facts = layout.AppendFact(r.Facts, v.Reader, layout.PageKey(n.Ino, 0))
 	case TypeDirectory:
 		if whole, ok := v.observeEntries(via, &n, r.Facts, int(a.Entries)); ok {
 			r.Facts, r.Whole = whole, true
@@ -68,14 +41,14 @@ func (v view) observe(via FrontEnd, a *Observe) *ObserveResult {
 
 // observeWay appends the attributes of the directory above an object, which listings show, and of the others up to the
 // exported one.
-func (v view) observeWay(via FrontEnd, n *inode, b []byte) []byte {
-	p := v.super.policy
-	for at := *n; at.parent != 0 && at.ino != rootIno && len(b) < 2*ObserveMax; {
-		if p != nil && p.regions[at.ino] != nil && !p.wholeTree() || !v.inode(at.parent, &at) || !v.servedBy(via, &at) {
+func (v reader) observeWay(via FrontEnd, n *inodes.Inode, b []byte) []byte {
+	p := v.State.Policy
+	for at := *n; at.Parent != 0 && at.Ino != layout.RootIno && len(b) < 2*ObserveMax; {
+		if p != nil && p.Regions[at.Ino] != nil && !p.WholeTree() || !v.Inode(at.Parent, &at) || !export.ServedBy(v.View, via, &at) {
 			break
 		}
-		b = appendFact(b, v.Reader, inodeKey(at.ino))
-		if p == nil || p.wholeTree() {
+		b = layout.AppendFact(b, v.Reader, layout.InodeKey(at.Ino))
+		if p == nil || p.WholeTree() {
 			break
 		}
 	}
@@ -84,25 +57,25 @@ func (v view) observeWay(via FrontEnd, n *inode, b []byte) []byte {
 
 // observeEntries appends a directory's entries with their attributes; false if the front end may not see them all, or if
 // they take more than limit bytes.
-func (v view) observeEntries(via FrontEnd, dir *inode, b []byte, limit int) (whole []byte, ok bool) {
-	if limit == 0 || dir.size > uint64(limit) || !v.mayBeListed(via, dir) || !v.mayFit(dir, limit) {
+func (v reader) observeEntries(via FrontEnd, dir *inodes.Inode, b []byte, limit int) (whole []byte, ok bool) {
+	if limit == 0 || dir.Size > uint64(limit) || !export.MayBeListed(v.View, via, dir) || !v.mayFit(dir, limit) {
 		return nil, false
 	}
 	whole, limit, ok = b, limit+len(b), true
-	lo, hi := entryRange(dir.ino, 0)
+	lo, hi := layout.EntryRange(dir.Ino, 0)
 	v.Scan(lo, hi, func(k tree.Key, value []byte) bool {
-		var n inode
-		ino, _, valid := parseEntry(value)
-		if ok = valid && v.inode(ino, &n) && len(whole) <= limit; !ok {
+		var n inodes.Inode
+		ino, _, valid := inodes.ParseEntry(value)
+		if ok = valid && v.Inode(ino, &n) && len(whole) <= limit; !ok {
 			return false
 		}
-		whole = appendFact(whole, v.Reader, k)
-		if n.typ == TypeDirectory && !v.servedBy(via, &n) {
+		whole = layout.AppendFact(whole, v.Reader, k)
+		if n.Type == TypeDirectory && !export.ServedBy(v.View, via, &n) {
 			return true // its name shows, as in a listing
 		}
-		whole = appendFact(whole, v.Reader, inodeKey(ino))
-		if n.typ == TypeSymlink {
-			whole = appendFact(whole, v.Reader, pageKey(ino, 0))
+		whole = layout.AppendFact(whole, v.Reader, layout.InodeKey(ino))
+		if n.Type == TypeSymlink {
+			whole = layout.AppendFact(whole, v.Reader, layout.PageKey(ino, 0))
 		}
 		return true
 	})
@@ -110,42 +83,17 @@ func (v view) observeEntries(via FrontEnd, dir *inode, b []byte, limit int) (who
 }
 
 // mayFit reports whether the names of a directory leave room for their attributes. It reads no inode, because each of those may take a search on the disk.
-func (v view) mayFit(dir *inode, limit int) (fits bool) {
-	const attributes = factHead + inodeLen
-	if v.super.policy != nil { // it may hide the attributes of subdirectories
-		limit += int(dir.nlink) * attributes
+func (v reader) mayFit(dir *inodes.Inode, limit int) (fits bool) {
+	const attributes = layout.FactHead + inodes.InodeLen
+	if v.State.Policy != nil { // it may hide the attributes of subdirectories
+		limit += int(dir.Nlink) * attributes
 	}
 	fits = true
-	lo, hi := entryRange(dir.ino, 0)
+	lo, hi := layout.EntryRange(dir.Ino, 0)
 	v.Scan(lo, hi, func(_ tree.Key, entry []byte) bool {
 		fits = limit >= 0
-		limit -= factHead + len(entry) + attributes
+		limit -= layout.FactHead + len(entry) + attributes
 		return fits
 	})
 	return fits
-}
-
-// mayBeListed reports whether some user of a front end may list and search a directory. Front ends choose the user that
-// they claim, so it may then see all names anyway.
-func (v view) mayBeListed(via FrontEnd, dir *inode) bool {
-	const wanted = mayRead | mayExec
-	p := v.super.policy
-	if p == nil {
-		return true
-	}
-	region, _ := v.region(dir)
-	for _, i := range p.regions[region] {
-		e := &p.Exports[i]
-		if !e.isFor(via) {
-			continue
-		}
-		anon := Cred{UID: e.AnonUID, GID: e.AnonGID}
-		switch {
-		case e.Squash == SquashNone, dir.permits(&anon, wanted):
-			return true
-		case e.Squash == SquashRoot && (dir.mode&wanted == wanted || dir.uid != 0 && dir.mode>>6&wanted == wanted || dir.gid != 0 && dir.mode>>3&wanted == wanted):
-			return true
-		}
-	}
-	return false
 }

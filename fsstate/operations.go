@@ -1,209 +1,109 @@
 package fsstate
 
-// operations describes each kind: its name, what it may change, the objects that decide its export, the limits of its arguments,
-// and its implementation. Decoders and empty results follow from the types.
-var operations = [kindEnd]operation{
-	KindGetAttr: reading("GetAttr",
-		func(a *GetAttr) objects { return objects{&a.Object} },
-		nil,
-		func(v view, _ caller, _ *Op, a *GetAttr) *GetAttrResult { return v.getAttr(a) }),
-	KindSetAttr: changing("SetAttr", changesFiles,
-		func(a *SetAttr) objects { return objects{&a.Object} },
-		func(a *SetAttr) *OpError { return a.Set.check() },
-		byUser((*FS).setAttr)),
-	KindLookup: reading("Lookup",
-		func(a *Lookup) objects { return objects{&a.Dir} },
-		func(a *Lookup) *OpError { return checkName(a.Name) },
-		byReader(view.lookup)),
-	KindAccess: reading("Access",
-		func(a *Access) objects { return objects{&a.Object} },
-		nil,
-		byReader(view.access)),
-	KindReadLink: reading("ReadLink",
-		func(a *ReadLink) objects { return objects{&a.Object} },
-		nil,
-		func(v view, _ caller, _ *Op, a *ReadLink) *ReadLinkResult { return v.readLink(a) }),
-	// Reading does not change atime, as with noatime: otherwise every read would have to be ordered.
-	KindRead: reading("Read",
-		func(a *Read) objects { return objects{&a.Object} },
-		(*Read).check,
-		byReader(view.read)),
-	KindWrite: changing("Write", changesFiles,
-		func(a *Write) objects { return objects{&a.Object} },
-		(*Write).check,
-		func(fs *FS, _ FrontEnd, op *Op, a *Write, now Time) *WriteResult { return fs.write(op, a, now) }),
-	KindCreate: changing("Create", changesFiles,
-		func(a *Create) objects { return objects{&a.Dir} },
-		(*Create).check,
-		byUser((*FS).create)),
-	KindMkdir: changing("Mkdir", changesFiles,
-		func(a *Mkdir) objects { return objects{&a.Dir} },
-		func(a *Mkdir) *OpError { return firstError(checkName(a.Name), a.Set.check()) },
-		byUser((*FS).mkdir)),
-	KindSymlink: changing("Symlink", changesFiles,
-		func(a *Symlink) objects { return objects{&a.Dir} },
-		func(a *Symlink) *OpError { return firstError(checkName(a.Name), a.Set.check(), checkTarget(a.Target)) },
-		byUser((*FS).symlink)),
-	KindMknod: changing("Mknod", changesFiles,
-		func(a *Mknod) objects { return objects{&a.Dir} },
-		func(a *Mknod) *OpError { return firstError(checkName(a.Name), a.Set.check()) },
-		byUser((*FS).mknod)),
-	KindRemove: changing("Remove", changesFiles,
-		func(a *Remove) objects { return objects{&a.Dir} },
-		func(a *Remove) *OpError { return checkName(a.Name) },
-		byUser((*FS).remove)),
-	KindRmdir: changing("Rmdir", changesFiles,
-		func(a *Rmdir) objects { return objects{&a.Dir} },
-		func(a *Rmdir) *OpError { return checkName(a.Name) },
-		byUser((*FS).rmdir)),
-	KindRename: changing("Rename", changesFiles,
-		func(a *Rename) objects { return objects{&a.FromDir, &a.ToDir} },
-		func(a *Rename) *OpError { return firstError(checkName(a.FromName), checkName(a.ToName)) },
-		byUser((*FS).rename)),
-	KindLink: changing("Link", changesFiles,
-		func(a *Link) objects { return objects{&a.Object, &a.Dir} },
-		func(a *Link) *OpError { return checkName(a.Name) },
-		byUser((*FS).link)),
-	KindReadDir: reading("ReadDir",
-		func(a *ReadDir) objects { return objects{&a.Dir} },
-		nil,
-		byReader(view.readDir)),
-	KindStatFS: reading("StatFS",
-		func(a *StatFS) objects { return objects{&a.Object} },
-		nil,
-		func(v view, _ caller, _ *Op, a *StatFS) *StatFSResult { return v.statFS(a) }),
-	KindResolve: reading("Resolve",
-		func(*Resolve) objects { return objects{} },
-		(*Resolve).check,
-		func(v view, who caller, op *Op, a *Resolve) *LookupResult { return v.resolve(who, &op.Cred, a) }),
+import (
+	"bfsd/fsstate/internal/export"
+	"bfsd/fsstate/internal/inodes"
+	"bfsd/fsstate/internal/posix"
+	"bfsd/internal/fsop"
+)
 
-	KindLock: changing("Lock", changesLocks,
-		func(a *Lock) objects { return objects{&a.Object} },
-		(*Lock).check,
-		(*FS).lock),
-	KindLockTest: reading("LockTest",
-		func(a *LockTest) objects { return objects{&a.Object} },
-		func(a *LockTest) *OpError { return a.Owner.check() },
-		func(v view, _ caller, op *Op, a *LockTest) *LockTestResult { return v.lockTest(op, a) }),
-	KindLockCancel: changing("LockCancel", changesLocks,
-		func(a *LockCancel) objects { return objects{&a.Object} },
-		func(a *LockCancel) *OpError { return a.Owner.check() },
-		byMachine((*FS).lockCancel)),
-	KindUnlock: changing("Unlock", changesLocks,
-		func(a *Unlock) objects { return objects{&a.Object} },
-		func(a *Unlock) *OpError { return a.Owner.check() },
-		byMachine((*FS).unlock)),
-	KindShare: changing("Share", changesLocks,
-		func(a *Share) objects { return objects{&a.Object} },
-		(*Share).check,
-		(*FS).share),
-	KindUnshare: changing("Unshare", changesLocks,
-		func(a *Unshare) objects { return objects{&a.Object} },
-		func(a *Unshare) *OpError { return a.Owner.check() },
-		byMachine((*FS).unshare)),
-	KindLockRelease: changing("LockRelease", changesLocks,
-		func(*LockRelease) objects { return objects{} },
-		func(a *LockRelease) *OpError { return a.Client.check() },
-		(*FS).lockRelease),
-	KindLockGrants: reading("LockGrants",
-		func(*LockGrants) objects { return objects{} },
-		(*LockGrants).check,
-		func(v view, who caller, _ *Op, a *LockGrants) *LockGrantsResult { return v.lockGrants(who.via, a) }),
-	// LockAnswer names no objects: front ends must be able to report a callback even if the export has been closed meanwhile.
-	KindLockAnswer: changing("LockAnswer", changesLocks,
-		func(*LockAnswer) objects { return objects{} },
-		(*LockAnswer).check,
-		byFrontEnd((*FS).lockAnswer)),
-	KindLockClients: reading("LockClients",
-		func(*LockClients) objects { return objects{} },
-		nil,
-		func(v view, who caller, _ *Op, a *LockClients) *LockClientsResult { return v.lockClients(who.via, a) }),
-	KindLockLives: from(rulesLocks, reading("LockLives",
-		func(*LockLives) objects { return objects{} },
-		nil,
-		func(v view, who caller, _ *Op, a *LockLives) *LockLivesResult { return v.lockLives(who.via, a) })),
-	KindLockRenew: changing("LockRenew", changesLocks,
-		func(*LockRenew) objects { return objects{} },
-		(*LockRenew).check,
-		byFrontEnd((*FS).lockRenew)),
-	KindLockHeld: from(rulesFences, reading("LockHeld",
-		func(*LockHeld) objects { return objects{} },
-		func(a *LockHeld) *OpError { return a.Client.check() },
-		func(v view, who caller, _ *Op, a *LockHeld) *LockHeldResult { return v.lockHeld(who.via, a) })),
-	KindLockForget: from(rulesFences, changing("LockForget", changesLocks,
-		func(*LockForget) objects { return objects{} },
-		(*LockForget).check,
-		byFrontEnd((*FS).lockForget))),
+// handler runs operations of one kind, which have been checked and admitted. It has a query if the
+// kind is read-only, and otherwise a change.
+type handler struct {
+	change func(*FS, request) Result
+	query  func(reader, request) Result
+}
 
-	KindSetPolicy: changing("SetPolicy", changesRights,
-		func(*SetPolicy) objects { return objects{} },
-		(*SetPolicy).check,
-		func(fs *FS, _ FrontEnd, _ *Op, a *SetPolicy, _ Time) *SetPolicyResult { return fs.setPolicy(a) }),
-	KindGetPolicy: reading("GetPolicy",
-		func(*GetPolicy) objects { return objects{} },
-		nil,
-		func(v view, _ caller, _ *Op, _ *GetPolicy) *GetPolicyResult { return v.getPolicy() }),
-	KindListExports: reading("ListExports",
-		func(*ListExports) objects { return objects{} },
-		nil,
-		func(v view, who caller, _ *Op, _ *ListExports) *ListExportsResult { return v.listExports(who) }),
-	KindSetKey: changing("SetKey", changesRights,
-		func(*SetKey) objects { return objects{} },
-		(*SetKey).check,
-		func(fs *FS, _ FrontEnd, _ *Op, a *SetKey, _ Time) *SetKeyResult { return fs.setKey(a) }),
-	KindGetKeys: reading("GetKeys",
-		func(*GetKeys) objects { return objects{} },
-		nil,
-		func(v view, _ caller, _ *Op, _ *GetKeys) *GetKeysResult { return v.getKeys() }),
-	KindSetSettings: from(rulesSettings, changing("SetSettings", changesRights,
-		func(*SetSettings) objects { return objects{} },
-		(*SetSettings).check,
-		func(fs *FS, _ FrontEnd, _ *Op, a *SetSettings, _ Time) *SetSettingsResult { return fs.setSettings(a) })),
-	KindGetSettings: from(rulesSettings, reading("GetSettings",
-		func(*GetSettings) objects { return objects{} },
-		nil,
-		func(v view, _ caller, _ *Op, _ *GetSettings) *GetSettingsResult { return v.getSettings() })),
-	KindVoteSettings: from(rulesSettings, changing("VoteSettings", changesRights,
-		func(*VoteSettings) objects { return objects{} },
-		(*VoteSettings).check,
-		func(fs *FS, via FrontEnd, _ *Op, a *VoteSettings, _ Time) *VoteSettingsResult {
-			return fs.voteSettings(via, a)
-		})),
-	KindVoteRoom: from(rulesData, changing("VoteRoom", changesRights,
-		func(*VoteRoom) objects { return objects{} },
-		nil,
-		func(fs *FS, via FrontEnd, _ *Op, a *VoteRoom, _ Time) *VoteRoomResult { return fs.voteRoom(via, a) })),
-	KindObserve: from(rulesData, reading("Observe",
-		func(*Observe) objects { return objects{} },
-		(*Observe).check,
-		func(v view, who caller, _ *Op, a *Observe) *ObserveResult { return v.observe(who.via, a) })),
-	KindSetQuota: from(rulesQuotas, changing("SetQuota", changesRights,
-		func(*SetQuota) objects { return objects{} },
-		(*SetQuota).check,
-		func(fs *FS, _ FrontEnd, _ *Op, a *SetQuota, _ Time) *SetQuotaResult { return fs.setQuota(a) })),
-	KindGetQuota: from(rulesQuotas, forOperators("GetQuota", view.getQuota)),
-	KindSetSnapshots: from(rulesSnapshots, changing("SetSnapshots", changesRights,
-		func(*SetSnapshots) objects { return objects{} },
-		(*SetSnapshots).check,
-		func(fs *FS, _ FrontEnd, _ *Op, a *SetSnapshots, _ Time) *SetSnapshotsResult {
-			return fs.setSnapshots(a)
-		})),
-	KindGetSnapshots: from(rulesSnapshots, reading("GetSnapshots",
-		func(*GetSnapshots) objects { return objects{} },
-		nil,
-		func(v view, _ caller, _ *Op, _ *GetSnapshots) *GetSnapshotsResult { return v.getSnapshots() })),
-	KindUpkeep: from(rulesSnapshots, changing("Upkeep", changesRights,
-		func(*Upkeep) objects { return objects{} },
-		nil,
-		func(fs *FS, _ FrontEnd, _ *Op, _ *Upkeep, _ Time) *UpkeepResult { return fs.upkeep() })),
-	KindCommandSnapshots: from(rulesRestore, changing("CommandSnapshots", changesRights,
-		func(*CommandSnapshots) objects { return objects{} },
-		(*CommandSnapshots).check,
-		func(fs *FS, _ FrontEnd, _ *Op, a *CommandSnapshots, _ Time) *CommandSnapshotsResult {
-			return fs.commandSnapshots(a)
-		})),
-	KindDescribeSnapshots: from(rulesRestore, forOperators("DescribeSnapshots", view.describeSnapshots)),
-	KindDiffSnapshots:     from(rulesRestore, forOperators("DiffSnapshots", view.diffSnapshots)),
-	KindListNames:         from(rulesRestore, forOperators("ListNames", view.listNames)),
-	KindWeighSnapshots:    from(rulesRestore, forOperators("WeighSnapshots", view.weighSnapshots)),
+// request is what a handler knows about its operation.
+type request struct {
+	op  *Op
+	who export.Caller
+	now Time // by the clock of files or that of locks, as the kind needs it; 0 for a query
+}
+
+// handlers leads each kind to the package that owns what it reads or changes.
+var handlers = [fsop.KindEnd]handler{
+	KindGetAttr:  reading(func(v reader, _ request, a *GetAttr) Result { return posix.GetAttr(v.View, a) }),
+	KindReadLink: reading(func(v reader, _ request, a *ReadLink) Result { return posix.ReadLink(v.View, a) }),
+	KindStatFS:   reading(func(v reader, _ request, a *StatFS) Result { return v.StatFS(a) }),
+	KindLookup:   reading(func(v reader, c request, a *Lookup) Result { return posix.Lookup(v.View, &c.op.Cred, a) }),
+	KindAccess:   reading(func(v reader, c request, a *Access) Result { return posix.Access(v.View, &c.op.Cred, a) }),
+	KindRead:     reading(func(v reader, c request, a *Read) Result { return posix.Read(v.View, &c.op.Cred, a) }),
+	KindReadDir:  reading(func(v reader, c request, a *ReadDir) Result { return posix.ReadDir(v.View, &c.op.Cred, a) }),
+	KindResolve:  reading(func(v reader, c request, a *Resolve) Result { return v.resolvePath(c.who, &c.op.Cred, a) }),
+	KindObserve:  reading(func(v reader, c request, a *Observe) Result { return v.observe(c.who.Via, a) }),
+
+	KindWrite:   changing(func(fs *FS, c request, a *Write) Result { return posix.Write(fs.files, c.op, a, c.now) }),
+	KindSetAttr: changing(func(fs *FS, c request, a *SetAttr) Result { return posix.SetAttr(fs.files, &c.op.Cred, a, c.now) }),
+	KindCreate:  changing(func(fs *FS, c request, a *Create) Result { return posix.Create(fs.files, &c.op.Cred, a, c.now) }),
+	KindMkdir:   changing(func(fs *FS, c request, a *Mkdir) Result { return posix.Mkdir(fs.files, &c.op.Cred, a, c.now) }),
+	KindSymlink: changing(func(fs *FS, c request, a *Symlink) Result { return posix.Symlink(fs.files, &c.op.Cred, a, c.now) }),
+	KindMknod:   changing(func(fs *FS, c request, a *Mknod) Result { return posix.Mknod(fs.files, &c.op.Cred, a, c.now) }),
+	KindRemove:  changing(func(fs *FS, c request, a *Remove) Result { return posix.Remove(fs.files, &c.op.Cred, a, c.now) }),
+	KindRmdir:   changing(func(fs *FS, c request, a *Rmdir) Result { return posix.Rmdir(fs.files, &c.op.Cred, a, c.now) }),
+	KindRename:  changing(func(fs *FS, c request, a *Rename) Result { return posix.Rename(fs.files, &c.op.Cred, a, c.now) }),
+	KindLink:    changing(func(fs *FS, c request, a *Link) Result { return posix.Link(fs.files, &c.op.Cred, a, c.now) }),
+
+	KindLock:        changing(func(fs *FS, c request, a *Lock) Result { return fs.locks.Lock(c.who.Via, c.op, a, c.now) }),
+	KindShare:       changing(func(fs *FS, c request, a *Share) Result { return fs.locks.Share(c.who.Via, c.op, a, c.now) }),
+	KindLockRelease: changing(func(fs *FS, c request, a *LockRelease) Result { return fs.locks.Release(c.who.Via, c.op, a, c.now) }),
+	KindUnlock:      changing(func(fs *FS, c request, a *Unlock) Result { return fs.locks.Unlock(c.op, a, c.now) }),
+	KindUnshare:     changing(func(fs *FS, c request, a *Unshare) Result { return fs.locks.Unshare(c.op, a, c.now) }),
+	KindLockCancel:  changing(func(fs *FS, c request, a *LockCancel) Result { return fs.locks.Cancel(c.op, a, c.now) }),
+	KindLockAnswer:  changing(func(fs *FS, c request, a *LockAnswer) Result { return fs.locks.Answer(c.who.Via, a, c.now) }),
+	KindLockRenew:   changing(func(fs *FS, c request, a *LockRenew) Result { return fs.locks.Renew(c.who.Via, a, c.now) }),
+	KindLockForget:  changing(func(fs *FS, c request, a *LockForget) Result { return fs.locks.Forget(c.who.Via, a, c.now) }),
+	KindLockTest:    reading(func(v reader, c request, a *LockTest) Result { return v.locks().Test(c.op, a) }),
+	KindLockGrants:  reading(func(v reader, c request, a *LockGrants) Result { return v.locks().Grants(c.who.Via, a) }),
+	KindLockClients: reading(func(v reader, c request, a *LockClients) Result { return v.locks().Clients(c.who.Via, a) }),
+	KindLockLives:   reading(func(v reader, c request, a *LockLives) Result { return v.locks().Lives(c.who.Via, a) }),
+	KindLockHeld:    reading(func(v reader, c request, a *LockHeld) Result { return v.locks().Held(c.who.Via, a) }),
+
+	KindSetPolicy:        changing(func(fs *FS, _ request, a *SetPolicy) Result { return fs.admin.SetPolicy(a) }),
+	KindSetQuota:         changing(func(fs *FS, _ request, a *SetQuota) Result { return fs.admin.SetQuota(a) }),
+	KindSetSnapshots:     changing(func(fs *FS, _ request, a *SetSnapshots) Result { return fs.admin.SetSnapshots(a) }),
+	KindCommandSnapshots: changing(func(fs *FS, _ request, a *CommandSnapshots) Result { return fs.admin.CommandSnapshots(a) }),
+	KindSetKey:           changing(func(fs *FS, _ request, a *SetKey) Result { return fs.members.SetKey(a) }),
+	KindSetSettings:      changing(func(fs *FS, _ request, a *SetSettings) Result { return fs.members.SetSettings(a) }),
+	KindVoteSettings:     changing(func(fs *FS, c request, a *VoteSettings) Result { return fs.members.VoteSettings(c.who.Via, a) }),
+	KindVoteRoom:         changing(func(fs *FS, c request, a *VoteRoom) Result { return fs.members.VoteRoom(c.who.Via, a) }),
+	KindUpkeep:           changing(func(fs *FS, _ request, _ *Upkeep) Result { return fs.files.Upkeep() }),
+
+	KindGetPolicy:    reading(func(v reader, _ request, _ *GetPolicy) Result { return export.GetPolicy(v.View) }),
+	KindGetSnapshots: reading(func(v reader, _ request, _ *GetSnapshots) Result { return v.GetSnapshots() }),
+	KindListExports:  reading(func(v reader, c request, _ *ListExports) Result { return export.List(v.View, c.who) }),
+	KindGetKeys:      reading(func(v reader, _ request, _ *GetKeys) Result { return v.members.GetKeys() }),
+	KindGetSettings:  reading(func(v reader, _ request, _ *GetSettings) Result { return v.members.GetSettings(&v.State.Super) }),
+
+	KindGetQuota:          forOperators(inodes.View.GetQuota),
+	KindDescribeSnapshots: forOperators(inodes.View.DescribeSnapshots),
+	KindDiffSnapshots:     forOperators(diffSnapshots),
+	KindListNames:         forOperators(listNames),
+	KindWeighSnapshots:    forOperators(inodes.View.WeighSnapshots),
+}
+
+func changing[A Args](change func(*FS, request, A) Result) handler {
+	return handler{change: func(fs *FS, c request) Result { return change(fs, c, c.op.Args.(A)) }}
+}
+
+func reading[A Args](query func(reader, request, A) Result) handler {
+	return handler{query: func(v reader, c request) Result { return query(v, c, c.op.Args.(A)) }}
+}
+
+// forOperators is for a query that tells about all files. It fails with EPERM for a gateway, which
+// may not see them all.
+func forOperators[A Args, R Result](query func(inodes.View, A) R) handler {
+	return reading(func(v reader, c request, a A) Result {
+		if !v.members.SeesAll(c.who.Via) {
+			return refused(c.op, EPERM)
+		}
+		return query(v.View, a)
+	})
+}
+
+func (v reader) resolvePath(who export.Caller, c *Cred, a *Resolve) *LookupResult {
+	if v.State.Policy != nil {
+		return export.Resolve(v.View, who, c, a)
+	}
+	return posix.Resolve(v.View, c, a)
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"slices"
+	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -15,9 +16,9 @@ func large(t *testing.T, pages int) (*FS, Handle) {
 	fs := New(Config{})
 	root := fs.Apply(&Op{Args: &Resolve{Path: "/"}}, 1).(*LookupResult).Object
 	file := fs.Apply(&Op{Args: &Create{Dir: root, Name: "large"}}, 1).(*CreateResult).Object
-	data := make([]byte, pages*pageSize)
+	data := make([]byte, pages*PageSize)
 	for i := range data {
-		data[i] = byte(i/pageSize + i)
+		data[i] = byte(i/PageSize + i)
 	}
 	if r := fs.Apply(&Op{Args: &Write{Object: file, Data: data}}, 2); r.Code() != OK {
 		t.Fatalf("writing %d pages: %v", pages, r.Code())
@@ -34,8 +35,8 @@ func readOp(file Handle, offset uint64, count uint32) []byte {
 func TestQueryPaged(t *testing.T) {
 	fs, file := large(t, 40)
 	root := fs.Root()
-	for _, offset := range []uint64{0, 3 * pageSize} {
-		op := readOp(file, offset, 32*pageSize)
+	for _, offset := range []uint64{0, 3 * PageSize} {
+		op := readOp(file, offset, 32*PageSize)
 		plain, _ := fs.Query(op)
 		whole, _, ok := fs.QueryPaged(LocalFrontEnd, op, true, nil)
 		if !ok || whole == nil || !bytes.Equal(whole.Whole, plain) {
@@ -52,7 +53,7 @@ func TestQueryPaged(t *testing.T) {
 			t.Fatalf("offset %d: the digests alone differ from those with the whole result", offset)
 		}
 		for i, d := range digests.Pages {
-			page := whole.Whole[len(whole.Head)+i*pageSize:][:pageSize]
+			page := whole.Whole[len(whole.Head)+i*PageSize:][:PageSize]
 			if d != sha256.Sum256(slices.Concat(whole.Labels[i*LabelSize:][:LabelSize], page)) {
 				t.Fatalf("offset %d: digest %d is not that of label and page", offset, i)
 			}
@@ -66,9 +67,9 @@ func TestQueryPaged(t *testing.T) {
 // A page that was changed in place has another digest, even if the old one was cached.
 func TestQueryPagedAfterAWrite(t *testing.T) {
 	fs, file := large(t, 16)
-	op := readOp(file, 0, 16*pageSize)
+	op := readOp(file, 0, 16*PageSize)
 	before, _, _ := fs.QueryPaged(LocalFrontEnd, op, false, nil)
-	fs.Apply(&Op{Args: &Write{Object: file, Offset: 5*pageSize + 7, Data: []byte("news")}}, 3)
+	fs.Apply(&Op{Args: &Write{Object: file, Offset: 5*PageSize + 7, Data: []byte("news")}}, 3)
 	after, _, _ := fs.QueryPaged(LocalFrontEnd, op, false, nil)
 	for i := range after.Pages {
 		if changed := after.Pages[i] != before.Pages[i]; changed != (i == 5) {
@@ -80,14 +81,14 @@ func TestQueryPagedAfterAWrite(t *testing.T) {
 // Anything but a series of whole pages is answered as by Query.
 func TestQueryPagedFallsBack(t *testing.T) {
 	fs, file := large(t, 40)
-	fs.Apply(&Op{Args: &Write{Object: file, Offset: 60 * pageSize, Data: make([]byte, 20*pageSize+1)}}, 3)
+	fs.Apply(&Op{Args: &Write{Object: file, Offset: 60 * PageSize, Data: make([]byte, 20*PageSize+1)}}, 3)
 	for name, op := range map[string][]byte{
-		"few bytes":        readOp(file, 0, 15*pageSize),
-		"between pages":    readOp(file, 1, 32*pageSize),
-		"a hole":           readOp(file, 30*pageSize, 32*pageSize),
-		"a part of a page": readOp(file, 61*pageSize, 32*pageSize),
-		"the end":          readOp(file, 100*pageSize, 32*pageSize),
-		"no file":          readOp(Handle{Ino: 99}, 0, 32*pageSize),
+		"few bytes":        readOp(file, 0, 15*PageSize),
+		"between pages":    readOp(file, 1, 32*PageSize),
+		"a hole":           readOp(file, 30*PageSize, 32*PageSize),
+		"a part of a page": readOp(file, 61*PageSize, 32*PageSize),
+		"the end":          readOp(file, 100*PageSize, 32*PageSize),
+		"no file":          readOp(Handle{Ino: 99}, 0, 32*PageSize),
 		"no read":          EncodeOp(&Op{Args: &GetAttr{Object: file}}),
 		"no operation":     []byte("no operation"),
 	} {
@@ -105,9 +106,9 @@ func TestQueryPagedFallsBack(t *testing.T) {
 func paged(o *Op) (op []byte, p Pages) {
 	op = EncodeOp(o)
 	p.Labels = o.PageLabels()
-	pages := op[len(op)-len(p.Labels)/LabelSize*pageSize:]
+	pages := op[len(op)-len(p.Labels)/LabelSize*PageSize:]
 	for i := range len(p.Labels) / LabelSize {
-		p.Digests = append(p.Digests, sha256.Sum256(slices.Concat(p.Labels[i*LabelSize:][:LabelSize], pages[i*pageSize:][:pageSize])))
+		p.Digests = append(p.Digests, sha256.Sum256(slices.Concat(p.Labels[i*LabelSize:][:LabelSize], pages[i*PageSize:][:PageSize])))
 	}
 	return op, p
 }
@@ -117,17 +118,17 @@ func TestExecutePaged(t *testing.T) {
 	fs, file := large(t, 40)
 	plain, _ := large(t, 40)
 	fs.Root() // caches digests of the pages that will be overwritten
-	text := bytes.Repeat([]byte("new"), 17*pageSize)
+	text := bytes.Repeat([]byte("new"), 17*PageSize)
 	for i, tc := range []struct {
 		write Write
 		pages int
 	}{
-		{Write{Object: file, Data: text[:16*pageSize]}, 16},
-		{Write{Object: file, Offset: 100 * pageSize, Data: text[1:][:17*pageSize]}, 17},
-		{Write{Object: Handle{Ino: 99}, Data: text[:16*pageSize]}, 16},
-		{Write{Object: file, Offset: 3, Data: text[:16*pageSize]}, 0},
-		{Write{Object: file, Data: text[:16*pageSize+1]}, 0},
-		{Write{Object: file, Data: text[:15*pageSize]}, 0},
+		{Write{Object: file, Data: text[:16*PageSize]}, 16},
+		{Write{Object: file, Offset: 100 * PageSize, Data: text[1:][:17*PageSize]}, 17},
+		{Write{Object: Handle{Ino: 99}, Data: text[:16*PageSize]}, 16},
+		{Write{Object: file, Offset: 3, Data: text[:16*PageSize]}, 0},
+		{Write{Object: file, Data: text[:16*PageSize+1]}, 0},
+		{Write{Object: file, Data: text[:15*PageSize]}, 0},
 	} {
 		op, pages := paged(&Op{Args: &tc.write})
 		if len(pages.Digests) != tc.pages {
@@ -146,7 +147,7 @@ func TestExecutePaged(t *testing.T) {
 // Digests count only for the pages that their labels name, and only for whole pages, because a client may send any labels.
 func TestExecutePagedWithOtherLabels(t *testing.T) {
 	for name, change := range map[string]func(w *Write, p *Pages){
-		"of another page":    func(w *Write, _ *Pages) { w.Offset += pageSize },
+		"of another page":    func(w *Write, _ *Pages) { w.Offset += PageSize },
 		"of another file":    func(_ *Write, p *Pages) { p.Labels[8]++ },
 		"of fewer pages":     func(_ *Write, p *Pages) { p.Labels, p.Digests = p.Labels[LabelSize:], p.Digests[1:] },
 		"of parts of pages":  func(w *Write, _ *Pages) { w.Offset++ },
@@ -154,7 +155,7 @@ func TestExecutePagedWithOtherLabels(t *testing.T) {
 	} {
 		fs, file := large(t, 40)
 		plain, _ := large(t, 40)
-		w := &Write{Object: file, Data: make([]byte, 16*pageSize)}
+		w := &Write{Object: file, Data: make([]byte, 16*PageSize)}
 		_, pages := paged(&Op{Args: w})
 		change(w, &pages)
 		for i := range pages.Digests {
@@ -171,9 +172,9 @@ func TestExecutePagedWithOtherLabels(t *testing.T) {
 
 func TestPagedWriteRetransmitted(t *testing.T) {
 	fs, file := large(t, 40)
-	first, pages := paged(&Op{Machine: "10.0.0.1", XID: 7, Args: &Write{Object: file, Data: make([]byte, 16*pageSize)}})
+	first, pages := paged(&Op{Machine: "10.0.0.1", XID: 7, Args: &Write{Object: file, Data: make([]byte, 16*PageSize)}})
 	answer := fs.ExecutePaged(LocalFrontEnd, first, pages, 10)
-	second, otherPages := paged(&Op{Machine: "10.0.0.1", XID: 7, Args: &Write{Object: file, Data: bytes.Repeat([]byte{1}, 16*pageSize)}})
+	second, otherPages := paged(&Op{Machine: "10.0.0.1", XID: 7, Args: &Write{Object: file, Data: bytes.Repeat([]byte{1}, 16*PageSize)}})
 	if again := fs.ExecutePaged(LocalFrontEnd, second, otherPages, 11); bytes.Equal(again, answer) {
 		t.Error("another write with the same transaction id was taken for the first")
 	}
@@ -191,19 +192,19 @@ func TestPagedWritesAmongOthers(t *testing.T) {
 		saved := make([]*Snapshot, 2)
 		var file Handle
 		for i := range states {
-			fs := New(Config{MaxBytes: 60 * pageSize})
+			fs := New(Config{MaxBytes: 60 * PageSize})
 			root := fs.Apply(&Op{Args: &Resolve{Path: "/"}}, 1).(*LookupResult).Object
 			file = fs.Apply(&Op{Args: &Create{Dir: root, Name: "f", Set: SetAttrs{Mode: ptr(uint32(0o4755))}}}, 1).(*CreateResult).Object
 			states[i], saved[i] = fs, fs.Snapshot()
 		}
 		for now := range Time(1 + n("steps", 24)) {
 			o := &Op{Cred: Cred{UID: uint32(n("user", 8) / 8)}}
-			data := bytes.Repeat([]byte{byte(now + 1)}, 24*pageSize)
-			switch at := uint64(n("page", 40)) * pageSize; n("step", 7) {
+			data := bytes.Repeat([]byte{byte(now + 1)}, 24*PageSize)
+			switch at := uint64(n("page", 40)) * PageSize; n("step", 7) {
 			case 0, 1, 2:
-				o.Args = &Write{Object: file, Offset: at, Data: data[:(16+n("pages", 8))*pageSize]}
+				o.Args = &Write{Object: file, Offset: at, Data: data[:(16+n("pages", 8))*PageSize]}
 			case 3:
-				o.Args = &Write{Object: file, Offset: at + uint64(n("offset", 1)), Data: data[:1+n("bytes", 2*pageSize)]}
+				o.Args = &Write{Object: file, Offset: at + uint64(n("offset", 1)), Data: data[:1+n("bytes", 2*PageSize)]}
 			case 4:
 				o.Args = &SetAttr{Object: file, Set: SetAttrs{Size: ptr(at + uint64(n("more", 1)))}}
 			case 5:
@@ -220,7 +221,7 @@ func TestPagedWritesAmongOthers(t *testing.T) {
 				}
 				continue
 			default:
-				states[0].QueryPaged(LocalFrontEnd, readOp(file, at, 16*pageSize), n("whole", 1) == 1, nil)
+				states[0].QueryPaged(LocalFrontEnd, readOp(file, at, 16*PageSize), n("whole", 1) == 1, nil)
 				continue
 			}
 			op, pages := paged(o)
@@ -235,4 +236,19 @@ func TestPagedWritesAmongOthers(t *testing.T) {
 			t.Fatalf("the root is %x, rehashed %x, want %x", known[:4], found[:4], want[:4])
 		}
 	})
+}
+
+// TestReadIsEncodedAsItsResult compares the shortcut that Execute takes for reads with the encoding of the typed result.
+func TestReadIsEncodedAsItsResult(t *testing.T) {
+	w := newWorld(t, Config{})
+	f := w.create(superuser, w.root(), "f", 0o644)
+	for _, n := range []int{0, 1, 31, 32, 255, 256, 65535, 65536, IOMax} {
+		w.write(superuser, f, 0, strings.Repeat("x", n))
+		for _, a := range []*Read{{Object: f, Offset: 0, Count: uint32(n)}, {Object: f, Offset: 1, Count: IOMax}, {Object: f, Offset: uint64(n), Count: 1}, {Object: Handle{}, Offset: 0, Count: 1}} {
+			op := &Op{Cred: superuser, Args: a}
+			if got, want := w.fs.Execute(EncodeOp(op), w.now), EncodeResult(w.fs.Apply(op, w.now)); !bytes.Equal(got, want) {
+				t.Errorf("read of %d bytes at %d: %d bytes %x…, want %d bytes %x…", a.Count, a.Offset, len(got), got[:8], len(want), want[:8])
+			}
+		}
+	}
 }

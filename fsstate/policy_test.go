@@ -8,11 +8,14 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"bfsd/fsstate/internal/layout"
+	"bfsd/internal/fsop"
 )
 
 func TestSetPolicy_reservedIDs(t *testing.T) {
-	for _, e := range []Export{{Path: "/", Squash: SquashAll, AnonUID: noID}, {Path: "/", Squash: SquashRoot, AnonGID: noID}} {
-		if _, err := e.check(); err == nil {
+	for _, e := range []Export{{Path: "/", Squash: SquashAll, AnonUID: fsop.NoID}, {Path: "/", Squash: SquashRoot, AnonGID: fsop.NoID}} {
+		if err := checkExports([]Export{e}); err == nil {
 			t.Errorf("%+v is accepted", e)
 		}
 	}
@@ -28,14 +31,14 @@ func signedBy(_ MemberKeys, message, signature []byte) bool {
 func signature(order []byte) []byte {
 	s := append([]byte(PolicyOrderDomain), order...)
 	slices.Reverse(s)
-	return s[:min(len(s), 4*signatureMax)]
+	return s[:min(len(s), 4*fsop.SignatureMax)]
 }
 
 // exports replaces the policy, by a signed order.
 func (w *world) exports(exports ...Export) {
 	w.Helper()
-	w.fs.signed = func(MemberKeys, []byte, []byte) bool { return true }
-	order, err := EncodePolicyOrder(&PolicyOrder{Replaces: w.fs.view().policy().Version, Exports: exports})
+	w.fs.members.Signed = func(MemberKeys, []byte, []byte) bool { return true }
+	order, err := EncodePolicyOrder(&PolicyOrder{Replaces: w.fs.view().Policy().Version, Exports: exports})
 	if err != nil {
 		w.Fatal(err)
 	}
@@ -61,7 +64,7 @@ func TestOnlySignedOrdersSetThePolicy(t *testing.T) {
 	}
 	good := encoded(0, Export{Path: "/a", ReadOnly: true, Dir: 99}, Export{Path: "/"})
 	later := encoded(1, Export{Path: "/"})
-	bad := func(e Export) []byte { return appendValue(nil, &PolicyOrder{Exports: []Export{e}}) }
+	bad := func(e Export) []byte { return fsop.AppendValue(nil, &PolicyOrder{Exports: []Export{e}}) }
 	for _, tc := range []struct {
 		name    string
 		order   []byte
@@ -88,18 +91,18 @@ func TestOnlySignedOrdersSetThePolicy(t *testing.T) {
 		{"the next", later, signature(later), OK, 2},
 		{"the first again", good, signature(good), ENOTSYNC, 2},
 	} {
-		before := w.fs.view().policy()
+		before := w.fs.view().Policy()
 		r := w.callFrom(100, &Op{Cred: bob, Args: &SetPolicy{Order: tc.order, Signature: tc.sig}}).(*SetPolicyResult)
 		if r.Status != tc.want || r.Version != tc.version {
 			t.Errorf("%s: %+v, want status %d and version %d", tc.name, r, tc.want, tc.version)
 		}
-		if d := cmp.Diff(before, w.fs.view().policy()); (d != "") != (tc.want == OK) {
+		if d := cmp.Diff(before, w.fs.view().Policy()); (d != "") != (tc.want == OK) {
 			t.Errorf("%s: status %d, the policy changed:\n%s", tc.name, tc.want, d)
 		}
 		w.sound()
 	}
 	got := must[*GetPolicyResult](w, bob, &GetPolicy{}).Policy
-	if d := cmp.Diff(Policy{Version: 2, Exports: []Export{{Path: "/", Dir: rootIno}}}, got); d != "" {
+	if d := cmp.Diff(Policy{Version: 2, Exports: []Export{{Path: "/", Dir: layout.RootIno}}}, got); d != "" {
 		t.Errorf("-want +got:\n%s", d)
 	}
 }
@@ -113,7 +116,7 @@ func TestWithoutOperatorsThePolicyCannotBeChanged(t *testing.T) {
 	if s := w.do(superuser, &SetPolicy{Order: order}).Code(); s != EPERM {
 		t.Errorf("status %d", s)
 	}
-	want := Policy{Exports: []Export{{Path: "/", Dir: rootIno}}}
+	want := Policy{Exports: []Export{{Path: "/", Dir: layout.RootIno}}}
 	if d := cmp.Diff(want, must[*GetPolicyResult](w, bob, &GetPolicy{}).Policy); d != "" {
 		t.Errorf("the policy of a file system without one (-want +got):\n%s", d)
 	}
@@ -128,7 +131,7 @@ func TestPolicyIsBounded(t *testing.T) {
 		return list
 	}
 	long := func(n int) string { return strings.Repeat("/"+strings.Repeat("x", 99), n) }
-	full := make([]Export, exportsMax)
+	full := make([]Export, fsop.ExportsMax)
 	for i := range full {
 		full[i] = Export{Path: long(5), Machines: many(ExportListMax)}
 	}
@@ -154,7 +157,7 @@ func TestPolicyIsBounded(t *testing.T) {
 }
 
 func make64(path string) []Export {
-	e := make([]Export, exportsMax)
+	e := make([]Export, fsop.ExportsMax)
 	for i := range e {
 		e[i].Path = path
 	}
@@ -167,12 +170,12 @@ func TestPolicyIsState(t *testing.T) {
 	w.sound()
 	first := w.fs.Snapshot()
 	policy := must[*GetPolicyResult](w, bob, &GetPolicy{}).Policy
-	if len(policy.Exports) != 2 || policy.Exports[0].Dir == rootIno || policy.Exports[0].Dir == policy.Exports[1].Dir {
+	if len(policy.Exports) != 2 || policy.Exports[0].Dir == layout.RootIno || policy.Exports[0].Dir == policy.Exports[1].Dir {
 		t.Fatalf("%+v", policy)
 	}
 	w.exports(Export{Path: "/home"})
 	for name, fs := range w.takenOver(first) {
-		if d := cmp.Diff(policy, fs.view().policy()); d != "" {
+		if d := cmp.Diff(policy, fs.view().Policy()); d != "" {
 			t.Errorf("%s (-want +got):\n%s", name, d)
 		}
 	}
@@ -209,7 +212,7 @@ func TestABackupKeepsThePolicy(t *testing.T) {
 		t.Errorf("the state cannot be loaded: %v", err)
 	}
 	open := newWorld(t, Config{})
-	if err := open.fs.Refound(Config{}, nil); err != nil || open.fs.super.policy != nil {
+	if err := open.fs.Refound(Config{}, nil); err != nil || open.fs.state.Policy != nil {
 		t.Errorf("a state without a policy got one: %v", err)
 	}
 }
@@ -228,7 +231,7 @@ func FuzzSetPolicy(f *testing.F) {
 		w := newWorld(t, Config{Signed: func(MemberKeys, []byte, []byte) bool { return true }})
 		a := w.mkdir(alice, w.root(), "a", 0o755)
 		w.mkdir(alice, a, "b", 0o755)
-		if (&SetPolicy{Order: order}).check() != nil {
+		if fsop.Check((&Op{Args: &SetPolicy{Order: order}})) != nil {
 			return
 		}
 		r := w.do(superuser, &SetPolicy{Order: order}).(*SetPolicyResult)
@@ -243,4 +246,10 @@ func FuzzSetPolicy(f *testing.F) {
 		}
 		w.callFrom(1, &Op{Machine: "10.0.0.1", Args: &GetAttr{Object: a}})
 	})
+}
+
+// checkExports checks exports for a policy, as far as that does not depend on the state.
+func checkExports(exports []Export) error {
+	_, err := EncodePolicyOrder(&PolicyOrder{Exports: exports})
+	return err
 }

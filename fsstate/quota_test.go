@@ -6,6 +6,9 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"bfsd/fsstate/internal/inodes"
+	"bfsd/internal/fsop"
 )
 
 // setQuota has an operator change quotas.
@@ -18,7 +21,7 @@ func setQuota(t *testing.T, fs *FS, off bool, users ...UserQuota) Status {
 // withQuotas returns a file system whose root directory everybody may write to, and that root.
 func withQuotas(t *testing.T) (*FS, Handle) {
 	t.Helper()
-	fs := New(Config{Rules: rulesQuotas, Replicas: 4, Keys: plainKeys{}, Mode: 0o777})
+	fs := New(Config{Rules: fsop.RulesQuotas, Replicas: 4, Keys: plainKeys{}, Mode: 0o777})
 	c := configured
 	c.MaxBytes, c.MaxInodes = 1<<30, 1<<20
 	vote(t, fs, c, 0, 1, 3)
@@ -59,11 +62,11 @@ func TestNobodyExceedsAQuota(t *testing.T) {
 			case 6:
 				a = &Rename{FromDir: root, FromName: name(), ToDir: root, ToName: name()}
 			case 7:
-				a = &SetAttr{Object: find(), Set: SetAttrs{Size: ptr(r.Uint64N(4 * pageSize))}}
+				a = &SetAttr{Object: find(), Set: SetAttrs{Size: ptr(r.Uint64N(4 * PageSize))}}
 			case 8:
 				a = &SetAttr{Object: find(), Set: SetAttrs{UID: ptr(r.Uint32N(4))}}
 			default:
-				a = &Write{Object: find(), Offset: r.Uint64N(8 * pageSize), Data: bytes.Repeat([]byte("x"), 1+r.IntN(3*pageSize))}
+				a = &Write{Object: find(), Offset: r.Uint64N(8 * PageSize), Data: bytes.Repeat([]byte("x"), 1+r.IntN(3*PageSize))}
 			}
 			s := fs.Apply(&Op{Cred: cred, Args: a}, Time(step)).Code()
 			outcomes[fmt.Sprintf("%T %d", a, s)]++
@@ -82,7 +85,7 @@ func TestNobodyExceedsAQuota(t *testing.T) {
 				}
 			}
 			if r.IntN(100) == 0 {
-				u := UserQuota{1 + r.Uint32N(3), r.Uint64N(20) * pageSize, r.Uint64N(12)}
+				u := UserQuota{UID: 1 + r.Uint32N(3), MaxBytes: r.Uint64N(20) * PageSize, MaxFiles: r.Uint64N(12)}
 				if off := r.IntN(5) == 0; off {
 					clear(limits)
 					if s := setQuota(t, fs, true); s != OK {
@@ -98,19 +101,19 @@ func TestNobodyExceedsAQuota(t *testing.T) {
 				}
 			}
 		}
-		for _, want := range []string{"*fsstate.Create 0", "*fsstate.Write 0", "*fsstate.SetAttr 0", "*fsstate.Remove 0"} {
+		for _, want := range []string{"*fsop.Create 0", "*fsop.Write 0", "*fsop.SetAttr 0", "*fsop.Remove 0"} {
 			if outcomes[want] == 0 {
 				t.Errorf("seed %d: %s never happened: %v", seed, want, outcomes)
 			}
 		}
-		if outcomes[fmt.Sprintf("*fsstate.Create %d", EDQUOT)]+outcomes[fmt.Sprintf("*fsstate.Write %d", EDQUOT)] == 0 {
+		if outcomes[fmt.Sprintf("*fsop.Create %d", EDQUOT)]+outcomes[fmt.Sprintf("*fsop.Write %d", EDQUOT)] == 0 {
 			t.Errorf("seed %d: no quota was ever reached: %v", seed, outcomes)
 		}
 	}
 }
 
 func ownedIn(s *Snapshot, uid uint32) Owner {
-	r := s.view().getQuota(&GetQuota{})
+	r := s.view().GetQuota(&GetQuota{})
 	i := slices.IndexFunc(r.Users, func(o Owner) bool { return o.UserQuota.UID == uid })
 	if i < 0 {
 		return Owner{}
@@ -126,10 +129,10 @@ func TestQuotasApplyOnceAllFilesAreCounted(t *testing.T) {
 		made++
 		return fs.Apply(&Op{Cred: Cred{UID: 1000}, Args: &Create{Dir: root, Name: fmt.Sprint(made)}}, 1).Code()
 	}
-	for range countedByOrder + 10*countedAtOnce {
+	for range inodes.CountedByOrder + 10*inodes.CountedAtOnce {
 		create()
 	}
-	if s := setQuota(t, fs, false, UserQuota{EveryUser, 0, 10}); s != OK {
+	if s := setQuota(t, fs, false, UserQuota{UID: EveryUser, MaxBytes: 0, MaxFiles: 10}); s != OK {
 		t.Fatal(s)
 	}
 	allowed := 0
@@ -151,10 +154,10 @@ func TestQuotasApplyOnceAllFilesAreCounted(t *testing.T) {
 // Another cluster gets the quotas with the files.
 func TestQuotasComeWithABackup(t *testing.T) {
 	fs, root := withQuotas(t)
-	if s := setQuota(t, fs, false, UserQuota{EveryUser, 1 << 20, 0}, UserQuota{1000, Unlimited, 1}); s != OK {
+	if s := setQuota(t, fs, false, UserQuota{UID: EveryUser, MaxBytes: 1 << 20, MaxFiles: 0}, UserQuota{UID: 1000, MaxBytes: Unlimited, MaxFiles: 1}); s != OK {
 		t.Fatal(s)
 	}
-	if err := fs.Refound(Config{Rules: rulesQuotas}, func(id FrontEnd) FrontEnd { return id }); err != nil {
+	if err := fs.Refound(Config{Rules: fsop.RulesQuotas}, func(id FrontEnd) FrontEnd { return id }); err != nil {
 		t.Fatal(err)
 	}
 	if bad := Check(fs.Snapshot()); bad != nil {
@@ -176,11 +179,11 @@ func TestEarlierRulesKnowNoQuotas(t *testing.T) {
 	const removed = 999
 	fs := withSettings(t, configured)
 	before := fs.Snapshot().Root()
-	for _, args := range []Args{&SetQuota{Order: []byte("order"), Signature: []byte("signature")}, &SetQuota{Signature: make([]byte, signatureMax+1)}, &GetQuota{}, &SetSnapshots{}, &GetSnapshots{}, &Upkeep{}} {
+	for _, args := range []Args{&SetQuota{Order: []byte("order"), Signature: []byte("signature")}, &SetQuota{Signature: make([]byte, fsop.SignatureMax+1)}, &GetQuota{}, &SetSnapshots{}, &GetSnapshots{}, &Upkeep{}} {
 		for _, via := range []FrontEnd{0, operator.ID, removed} {
 			op := EncodeOp(&Op{Machine: "10.0.0.1", XID: 7, Args: args})
 			unknown := bytes.Clone(op)
-			unknown[2] = byte(kindEnd) + 50
+			unknown[2] = byte(fsop.KindEnd) + 50
 			if got, want := fs.ExecuteFrom(via, op, 1), fs.ExecuteFrom(via, unknown, 1); !bytes.Equal(got, want) {
 				t.Errorf("%T from %d is answered with %x, an unknown kind with %x", args, via, got, want)
 			}
@@ -201,7 +204,7 @@ func TestEarlierRulesKnowNoQuotas(t *testing.T) {
 // Names take room in directories, and that belongs to the directory's owner. Otherwise empty files with long names, or hard links, would fill
 // the file system whatever the quotas.
 func TestNamesCountForAQuota(t *testing.T) {
-	const user, most = 1000, 10 * pageSize
+	const user, most = 1000, 10 * PageSize
 	for _, tc := range []struct {
 		what string
 		add  func(dir, file Handle, name string) Args
@@ -213,7 +216,7 @@ func TestNamesCountForAQuota(t *testing.T) {
 		do := func(a Args) Result { return fs.Apply(&Op{Cred: Cred{UID: user}, Args: a}, 1) }
 		dir := do(&Mkdir{Dir: root, Name: "d", Set: SetAttrs{Mode: ptr(uint32(0o700))}}).(*CreateResult).Object
 		file := do(&Create{Dir: dir, Name: "f", Set: SetAttrs{Mode: ptr(uint32(0o600))}}).(*CreateResult).Object
-		if s := setQuota(t, fs, false, UserQuota{user, most, 0}); s != OK {
+		if s := setQuota(t, fs, false, UserQuota{UID: user, MaxBytes: most, MaxFiles: 0}); s != OK {
 			t.Fatal(s)
 		}
 		s, n := OK, 0
@@ -242,7 +245,7 @@ func TestNamesCountForAQuota(t *testing.T) {
 // A gateway may serve a single directory, and must not learn what users have elsewhere.
 func TestOnlyOperatorsReadQuotas(t *testing.T) {
 	fs, root := withQuotas(t)
-	if s := setQuota(t, fs, false, UserQuota{1000, 0, 9}); s != OK {
+	if s := setQuota(t, fs, false, UserQuota{UID: 1000, MaxBytes: 0, MaxFiles: 9}); s != OK {
 		t.Fatal(s)
 	}
 	fs.Apply(&Op{Cred: Cred{UID: 1000}, Args: &Create{Dir: root, Name: "f"}}, 1)

@@ -6,11 +6,13 @@ import (
 	"slices"
 	"testing"
 
-	"bfsd/internal/test/tier"
-
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"pgregory.net/rapid"
+
+	"bfsd/fsstate/internal/lock"
+	"bfsd/internal/fsop"
+	"bfsd/internal/test/tier"
 )
 
 // lockFile returns a handle for operations on locks: mostly of one of two files, so that locks conflict.
@@ -29,7 +31,7 @@ func (h *history) lockFile() Handle {
 
 func (h *history) lockRange() LockRange {
 	if h.intn("odd range", 30) == 0 {
-		return pick(h, "range", LockRange{1 << 63, 0}, LockRange{0, 1<<63 + 1}, LockRange{5, 1<<64 - 1}, LockRange{1<<64 - 1, 1})
+		return pick(h, "range", LockRange{Offset: 1 << 63, Length: 0}, LockRange{Offset: 0, Length: 1<<63 + 1}, LockRange{Offset: 5, Length: 1<<64 - 1}, LockRange{Offset: 1<<64 - 1, Length: 1})
 	}
 	r := LockRange{Offset: uint64(h.intn("offset", mcells-2))}
 	if h.intn("to the end", 4) > 0 {
@@ -63,39 +65,39 @@ func (h *history) lockArgs() Args {
 			Reclaim: h.intn("reclaim", 10) == 0, State: state, Front: h.front(), Server: h.server(),
 		}
 	case 6:
-		return &LockTest{h.lockFile(), h.lockOwner(), h.lockRange(), exclusive}
+		return &LockTest{Object: h.lockFile(), Owner: h.lockOwner(), Range: h.lockRange(), Exclusive: exclusive}
 	case 7:
 		if all := h.model.requests(); len(all) > 0 {
 			r := all[h.intn("request", len(all))]
-			return &LockCancel{handleOf(h.model.nodes[r.ino]), h.ownerOf(r.mrequest), unspan(r.first, r.last), r.kind == 'x'}
+			return &LockCancel{Object: handleOf(h.model.nodes[r.ino]), Owner: h.ownerOf(r.mrequest), Range: unspan(r.first, r.last), Exclusive: r.kind == 'x'}
 		}
-		return &LockCancel{h.lockFile(), h.lockOwner(), h.lockRange(), exclusive}
+		return &LockCancel{Object: h.lockFile(), Owner: h.lockOwner(), Range: h.lockRange(), Exclusive: exclusive}
 	case 8, 9, 10:
-		return &Unlock{h.lockFile(), h.lockOwner(), h.lockRange()}
+		return &Unlock{Object: h.lockFile(), Owner: h.lockOwner(), Range: h.lockRange()}
 	case 11:
-		return &Share{h.lockFile(), h.lockOwner(), uint32(h.intn("access", 4)), uint32(h.intn("deny", 4)), state}
+		return &Share{Object: h.lockFile(), Owner: h.lockOwner(), Access: uint32(h.intn("access", 4)), Deny: uint32(h.intn("deny", 4)), State: state}
 	case 12:
-		return &Unshare{h.lockFile(), h.lockOwner()}
+		return &Unshare{Object: h.lockFile(), Owner: h.lockOwner()}
 	case 13:
-		if h.model.rules >= rulesLocks && h.intn("lives", 4) == 0 {
-			return &LockLives{uint64(h.intn("after", 3))}
+		if h.model.rules >= fsop.RulesLocks && h.intn("lives", 4) == 0 {
+			return &LockLives{After: uint64(h.intn("after", 3))}
 		}
 		if h.intn("lapses", 3) == 0 {
 			return h.lapses()
 		}
-		return pick[Args](h, "client operation", &LockRelease{h.lockClient(), state, h.intn("all", 10) == 0},
-			&LockRenew{[]uint64{1, 2, 3, uint64(h.intn("number", 50))}}, &LockClients{uint64(h.intn("after", 3))})
+		return pick[Args](h, "client operation", &LockRelease{Client: h.lockClient(), State: state, All: h.intn("all", 10) == 0},
+			&LockRenew{Clients: []uint64{1, 2, 3, uint64(h.intn("number", 50))}}, &LockClients{After: uint64(h.intn("after", 3))})
 	default:
-		return &LockGrants{h.front()}
+		return &LockGrants{Front: h.front()}
 	}
 }
 
 // lapses lets time pass, and reports that all clients have been silent since.
 func (h *history) lapses() Args {
-	h.now += lockLeaseFresh + 1
+	h.now += lock.LeaseFresh + 1
 	report := &LockRenew{Clients: []uint64{LockLapsed | uint64(h.intn("number", 50))}}
 	for _, c := range h.model.locks.clients {
-		if len(report.Clients) < lockListMax {
+		if len(report.Clients) < fsop.LockListMax {
 			report.Clients = append(report.Clients, LockLapsed|c.number)
 		}
 	}
@@ -103,7 +105,7 @@ func (h *history) lapses() Args {
 }
 
 func (h *history) ownerOf(r *mrequest) LockOwner {
-	return LockOwner{h.model.clientByNumber(r.owner.client).name, r.owner.svid, r.oh}
+	return LockOwner{Client: h.model.clientByNumber(r.owner.client).name, SVID: r.owner.svid, OH: r.oh}
 }
 
 // grants compares the pending grants of a front end with the model's, and answers one of them.
@@ -117,19 +119,19 @@ func (h *history) grants(a *LockGrants) {
 		g := got.Grants[i]
 		d := cmp.Diff(LockGrant{
 			ID: g.ID, Object: handleOf(h.model.nodes[w.ino]), Machine: h.model.clientByNumber(w.owner.client).machine, Owner: h.ownerOf(w.mrequest),
-			Range: LockRange{uint64(w.first), w.length}, Exclusive: w.kind == 'x', Server: w.server, Since: w.since,
+			Range: LockRange{Offset: uint64(w.first), Length: w.length}, Exclusive: w.kind == 'x', Server: w.server, Since: w.since,
 		}, g)
 		if d != "" {
 			h.fatalf("grant (-model +file system):\n%s", d)
 		}
 	}
-	h.counts["*fsstate.LockGrants 0"]++
+	h.counts["*fsop.LockGrants 0"]++
 	if len(want) == 0 {
 		return
 	}
 	i := h.intn("grant", len(want))
 	answer := pick(h, "answer", GrantSending, GrantSending, GrantAccepted, GrantRefused, GrantUndelivered)
-	op := &Op{Args: &LockAnswer{got.Grants[i].Object, got.Grants[i].ID, answer}}
+	op := &Op{Args: &LockAnswer{Object: got.Grants[i].Object, ID: got.Grants[i].ID, Answer: answer}}
 	result := h.fs.Apply(op, h.now)
 	h.model.tick(h.now)
 	h.model.answer(want[i].ino, want[i].mrequest, answer)
@@ -155,13 +157,13 @@ func newLockHistory(c chooser) *history {
 // churn removes or creates a file, or lets a day pass while front ends watch the clients.
 func (h *history) churn() {
 	if h.intn("a day", 30) == 0 {
-		for range LockSilence/lockWatchGap + 1 {
-			h.now += lockWatchGap - 10
+		for range LockSilence/lock.WatchGap + 1 {
+			h.now += lock.WatchGap - 10
 			h.run(superuser, &LockRenew{Clients: []uint64{uint64(h.intn("alive", 50))}})
 		}
 	}
 	name := pick(h, "name", "a", "b", "c")
-	h.run(superuser, pick[Args](h, "churn", &Remove{h.handles[0], name}, &Create{Dir: h.handles[0], Name: name, Set: SetAttrs{Mode: ptr(uint32(0o666))}}))
+	h.run(superuser, pick[Args](h, "churn", &Remove{Dir: h.handles[0], Name: name}, &Create{Dir: h.handles[0], Name: name, Set: SetAttrs{Mode: ptr(uint32(0o666))}}))
 }
 
 // countLock counts outcomes of a lock operation that its status does not show.
@@ -215,9 +217,9 @@ func TestRandomLocks(t *testing.T) {
 		}
 	}
 	for _, outcome := range []string{
-		"answer 0", "answer 1", "answer 2", "answer 3", "answer wakes", fmt.Sprintf("*fsstate.Lock %d", EDEADLK), "blocked", "wakes",
-		fmt.Sprintf("*fsstate.Share %d", EAGAIN), fmt.Sprintf("*fsstate.LockCancel %d", OK), fmt.Sprintf("*fsstate.LockTest %d", EAGAIN),
-		fmt.Sprintf("*fsstate.Lock %d", EFBIG), fmt.Sprintf("*fsstate.Lock %d", EACCES), "reclaimed", "lapsed", "*fsstate.LockLives 0",
+		"answer 0", "answer 1", "answer 2", "answer 3", "answer wakes", fmt.Sprintf("*fsop.Lock %d", EDEADLK), "blocked", "wakes",
+		fmt.Sprintf("*fsop.Share %d", EAGAIN), fmt.Sprintf("*fsop.LockCancel %d", OK), fmt.Sprintf("*fsop.LockTest %d", EAGAIN),
+		fmt.Sprintf("*fsop.Lock %d", EFBIG), fmt.Sprintf("*fsop.Lock %d", EACCES), "reclaimed", "lapsed", "*fsop.LockLives 0",
 	} {
 		if counts[outcome] == 0 {
 			t.Errorf("%q did not occur: %v", outcome, counts)

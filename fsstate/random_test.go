@@ -9,11 +9,13 @@ import (
 	"strings"
 	"testing"
 
-	"bfsd/internal/test/tier"
-
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"pgregory.net/rapid"
+
+	"bfsd/fsstate/internal/lock"
+	"bfsd/internal/fsop"
+	"bfsd/internal/test/tier"
 )
 
 var testSeed = Seed{1, 2, 3}
@@ -26,7 +28,8 @@ type chooser interface {
 
 type rapidChooser struct{ *rapid.T }
 
-func (c rapidChooser) intn(what string, n int) int       { return rapid.IntRange(0, n-1).Draw(c.T, what) }
+func (c rapidChooser) intn(what string, n int) int { return rapid.IntRange(0, n-1).Draw(c.T, what) }
+
 func (c rapidChooser) fatalf(format string, args ...any) { c.Helper(); c.Fatalf(format, args...) }
 
 type randChooser struct {
@@ -34,7 +37,8 @@ type randChooser struct {
 	testing.TB
 }
 
-func (c randChooser) intn(_ string, n int) int          { return c.IntN(n) }
+func (c randChooser) intn(_ string, n int) int { return c.IntN(n) }
+
 func (c randChooser) fatalf(format string, args ...any) { c.Helper(); c.Fatalf(format, args...) }
 
 func pick[T any](c chooser, what string, of ...T) T { return of[c.intn(what, len(of))] }
@@ -61,7 +65,7 @@ func newHistory(c chooser) *history {
 	cfg := Config{
 		Seed: testSeed, Mode: 0o777, Signed: hashSigned, MayHave: modelMayHave,
 		MaxBytes: pick(c, "bytes", uint64(300_000), 50_000, 10_000), MaxInodes: pick(c, "inodes", uint64(60), 60, 20),
-		Rules: pick(c, "rules", RulesFirst, rulesData, RulesNewest),
+		Rules: pick(c, "rules", RulesFirst, fsop.RulesData, RulesNewest),
 	}
 	h := &history{chooser: c, fs: New(cfg), model: newModel(cfg), counts: map[string]int{}}
 	if pick(c, "pages leave memory", true, false) && !evicting {
@@ -148,9 +152,9 @@ func (h *history) set() SetAttrs {
 }
 
 func (h *history) args() Args {
-	switch Kind(h.intn("operation", int(kindEnd))) {
+	switch Kind(h.intn("operation", int(fsop.KindEnd))) {
 	case KindGetAttr:
-		return &GetAttr{h.handle()}
+		return &GetAttr{Object: h.handle()}
 	case KindSetAttr:
 		a := &SetAttr{Object: h.handle(), Set: h.set()}
 		if h.intn("guard", 4) == 0 {
@@ -162,34 +166,34 @@ func (h *history) args() Args {
 		return a
 	case KindLookup:
 		dir := h.directory()
-		return &Lookup{dir, h.nameIn(dir)}
+		return &Lookup{Dir: dir, Name: h.nameIn(dir)}
 	case KindAccess:
-		return &Access{h.handle(), uint32(h.intn("mask", 128))}
+		return &Access{Object: h.handle(), Mask: uint32(h.intn("mask", 128))}
 	case KindReadLink:
-		return &ReadLink{h.handle()}
+		return &ReadLink{Object: h.handle()}
 	case KindRead:
-		return &Read{h.file(), h.size(), uint32(pick(h, "count", 0, 1, 100, 5000, 30000))}
+		return &Read{Object: h.file(), Offset: h.size(), Count: uint32(pick(h, "count", 0, 1, 100, 5000, 30000))}
 	case KindWrite:
 		data := make([]byte, pick(h, "length", 0, 1, 50, 4095, 4096, 4097, 9000, 30000))
 		fill := byte(1 + h.intn("byte", 255))
 		for i := range data {
 			data[i] = fill + byte(i)
 		}
-		return &Write{h.file(), h.size(), data}
+		return &Write{Object: h.file(), Offset: h.size(), Data: data}
 	case KindCreate, KindNone:
-		return &Create{h.directory(), h.name(), CreateHow(h.intn("how", 3)), h.set(), uint64(h.intn("verf", 2))}
+		return &Create{Dir: h.directory(), Name: h.name(), How: CreateHow(h.intn("how", 3)), Set: h.set(), Verf: uint64(h.intn("verf", 2))}
 	case KindMkdir:
-		return &Mkdir{h.directory(), h.name(), h.set()}
+		return &Mkdir{Dir: h.directory(), Name: h.name(), Set: h.set()}
 	case KindSymlink:
-		return &Symlink{h.directory(), h.name(), h.set(), pick(h, "target", "t", "../x", strings.Repeat("t", 4095))}
+		return &Symlink{Dir: h.directory(), Name: h.name(), Set: h.set(), Target: pick(h, "target", "t", "../x", strings.Repeat("t", 4095))}
 	case KindMknod:
-		return &Mknod{h.directory(), h.name(), FileType(h.intn("type", 9)), h.set(), uint32(h.intn("major", 2)), uint32(h.intn("minor", 2))}
+		return &Mknod{Dir: h.directory(), Name: h.name(), Type: FileType(h.intn("type", 9)), Set: h.set(), Major: uint32(h.intn("major", 2)), Minor: uint32(h.intn("minor", 2))}
 	case KindRemove:
 		dir := h.directory()
-		return &Remove{dir, h.nameIn(dir)}
+		return &Remove{Dir: dir, Name: h.nameIn(dir)}
 	case KindRmdir:
 		dir := h.directory()
-		return &Rmdir{dir, h.nameIn(dir)}
+		return &Rmdir{Dir: dir, Name: h.nameIn(dir)}
 	case KindRename:
 		r := &Rename{FromDir: h.directory(), ToDir: h.directory()}
 		if h.intn("same directory", 3) == 0 {
@@ -198,17 +202,17 @@ func (h *history) args() Args {
 		r.FromName, r.ToName = h.nameIn(r.FromDir), h.nameIn(r.ToDir)
 		return r
 	case KindLink:
-		return &Link{h.file(), h.directory(), h.name()}
+		return &Link{Object: h.file(), Dir: h.directory(), Name: h.name()}
 	case KindReadDir:
 		return &ReadDir{Dir: h.directory(), Plus: h.intn("plus", 2) == 0}
 	case KindStatFS:
-		return &StatFS{h.handle()}
+		return &StatFS{Object: h.handle()}
 	case KindResolve:
 		path := strings.Repeat("/", h.intn("slashes", 3)) + h.name()
 		for range h.intn("depth", 3) {
 			path += pick(h, "slash", "/", "//") + h.name()
 		}
-		return &Resolve{path}
+		return &Resolve{Path: path}
 	case KindSetKey:
 		return h.keyOrder()
 	case KindGetKeys:
@@ -232,14 +236,14 @@ func (h *history) run(cred Cred, args Args) {
 	}
 	h.now += Time(h.intn("time passes", 3)) - 1
 	if h.intn("much time passes", 200) == 0 {
-		h.now += pick(h, "jump", grantPatience+1, lockSeenGrain+1, LockExpiry/2, LockExpiry+1)
+		h.now += pick(h, "jump", lock.GrantPatience+1, lock.SeenGrain+1, LockExpiry/2, LockExpiry+1)
 	}
 	if h.now > 3600e9 && h.intn("the clock is set back", 500) == 0 {
 		h.now -= pick(h, "back", Time(9e9), 20e9, 3599e9)
 	}
 	h.model.machine, h.model.server = pick(h, "machine", "10.0.0.1", "10.0.0.1", "10.0.0.2"), h.server()
 	want := h.model.do(cred, args, h.now)
-	if op := (&Op{Cred: cred, Machine: h.model.machine, Caller: ServerSum(h.model.server), Args: args}); op.check() == nil {
+	if op := (&Op{Cred: cred, Machine: h.model.machine, Caller: ServerSum(h.model.server), Args: args}); fsop.Check(op) == nil {
 		got, err := DecodeResult(args.Kind(), h.fs.Execute(EncodeOp(op), h.now))
 		if err != nil {
 			h.fatalf("%T: %v", args, err)
@@ -250,8 +254,8 @@ func (h *history) run(cred Cred, args Args) {
 		if got.Code() != want.Code() {
 			h.fatalf("%T %+v: status %d, want %d", args, args, got.Code(), want.Code())
 		}
-		h.model.last, h.model.wall = h.fs.super.last, h.fs.super.wallTime()
-		h.model.agreed = h.model.wall - h.fs.super.ahead
+		h.model.last, h.model.wall = h.fs.state.Last, h.fs.state.WallTime()
+		h.model.agreed = h.model.wall - h.fs.state.Ahead
 	}
 	h.counts[fmt.Sprintf("%T %d", args, want.Code())]++
 	switch r := want.(type) {
@@ -292,7 +296,7 @@ func (h *history) list(cred Cred, a *ReadDir) {
 			}
 			left[e.Name] = e.Ino
 			a.Cookie = e.Cookie
-			if h.model.rules >= rulesFences && !may(cred, d, 'x') {
+			if h.model.rules >= fsop.RulesFences && !may(cred, d, 'x') {
 				if e.Gen != 0 || e.Attr != nil {
 					h.fatalf("listing of %v: %q has a handle, but the user may not search the directory", a.Dir, e.Name)
 				}
@@ -314,7 +318,7 @@ func (h *history) list(cred Cred, a *ReadDir) {
 	if dd := cmp.Diff(all, left); dd != "" {
 		h.fatalf("listing of %v (-model +file system):\n%s", a.Dir, dd)
 	}
-	h.counts["*fsstate.ReadDir 0"]++
+	h.counts["*fsop.ReadDir 0"]++
 }
 
 func (h *history) save() {
@@ -424,7 +428,7 @@ func TestRandomHistories(t *testing.T) {
 			t.Fatalf("seed %d", seed)
 		}
 	}
-	for k := KindNone + 1; k < kindEnd; k++ {
+	for k := KindNone + 1; k < fsop.KindEnd; k++ {
 		switch k {
 		case KindLockAnswer: // counted by answer
 			continue
@@ -442,7 +446,7 @@ func TestRandomHistories(t *testing.T) {
 			continue
 		default:
 		}
-		if ok := fmt.Sprintf("%T 0", newArgs(k)); counts[ok] == 0 {
+		if ok := fmt.Sprintf("%T 0", fsop.NewArgs(k)); counts[ok] == 0 {
 			t.Errorf("%s: never succeeded", ok)
 		}
 	}

@@ -1,6 +1,12 @@
 package fsstate
 
-import "errors"
+import (
+	"errors"
+
+	"bfsd/fsstate/internal/export"
+	"bfsd/fsstate/internal/inodes"
+	"bfsd/internal/fsop"
+)
 
 // refusal is the result for bytes that are not an acceptable operation: a status alone, which decodes as a result of any kind.
 func refusal(err error) Result {
@@ -21,12 +27,12 @@ func refused(op *Op, s Status) Result {
 }
 
 // refuse is refusal, with attributes if DecodeOp returned an operation with the error.
-func (v view) refuse(via FrontEnd, o *Op, err error) Result {
+func (v reader) refuse(via FrontEnd, o *Op, err error) Result {
 	r := refusal(err)
 	if o == nil || r.Code() == EBADOP {
 		return r
 	}
-	if s := v.admit(v.callerOf(via, o), o); s != OK {
+	if s := v.admit(export.CallerOf(v.View, via, o), o); s != OK {
 		return v.notAdmitted(o, s)
 	}
 	return v.failed(o, r.Code())
@@ -34,9 +40,9 @@ func (v view) refuse(via FrontEnd, o *Op, err error) Result {
 
 // unwanted refuses an operation that the rules in force do not know, or whose client is not a member of the cluster. It returns
 // nil if the operation may go on. o is nil if it did not decode.
-func (v view) unwanted(via FrontEnd, o *Op) Result {
-	known := o != nil && v.super.inForce(o)
-	switch admitted := v.admits(via); {
+func (v reader) unwanted(via FrontEnd, o *Op) Result {
+	known := o != nil && fsop.InForce(v.State.Rules, o.Args)
+	switch admitted := v.members.Admits(via); {
 	case !admitted && known:
 		return refused(o, EACCES)
 	case !admitted: // before EBADOP, as by releases for which the operation does not decode
@@ -48,7 +54,7 @@ func (v view) unwanted(via FrontEnd, o *Op) Result {
 }
 
 // notAdmitted is the result of an operation that the policy refuses. Callers that may read the export get attributes too.
-func (v view) notAdmitted(o *Op, s Status) Result {
+func (v reader) notAdmitted(o *Op, s Status) Result {
 	if s == EROFS || s == EEXIST {
 		return v.failed(o, s)
 	}
@@ -57,21 +63,21 @@ func (v view) notAdmitted(o *Op, s Status) Result {
 
 // failed is the result of an operation that fails before it starts. It has the same attributes as a later failure, because RFC
 // 1813 §3.1 wants "as much attribute data as possible upon failure". If an object is missing, ESTALE replaces the status.
-func (v view) failed(o *Op, s Status) Result {
+func (v reader) failed(o *Op, s Status) Result {
 	if v.inPast(o.Args) {
 		return refused(o, s)
 	}
 	var objects [2]Wcc
-	for i, h := range objectsOf(o.Args) {
-		var n inode
+	for i, h := range fsop.ObjectsOf(o.Args) {
+		var n inodes.Inode
 		if h == nil {
 			continue
 		}
-		if v.load(*h, &n) != OK {
+		if v.Load(*h, &n) != OK {
 			s = ESTALE
 			continue
 		}
-		objects[i] = n.wccBefore()
+		objects[i] = n.WccBefore()
 	}
 	r := refused(o, s)
 	switch r := r.(type) {
@@ -91,4 +97,16 @@ func (v view) failed(o *Op, s Status) Result {
 		r.Attr, r.Dir = objects[0].After, objects[1]
 	}
 	return r
+}
+
+// RefuseOp returns the encoded result that refuses op with a status.
+func (fs *FS) RefuseOp(op []byte, s Status) []byte {
+	o, err := DecodeOp(op)
+	if o != nil && !fsop.InForce(fs.state.Rules, o.Args) {
+		return EncodeResult(Head{Status: EBADOP})
+	}
+	if err != nil {
+		return EncodeResult(refusal(err))
+	}
+	return EncodeResult(refused(o, s))
 }

@@ -5,6 +5,9 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"bfsd/fsstate/internal/inodes"
+	"bfsd/fsstate/internal/lock"
+	"bfsd/internal/fsop"
 	"bfsd/internal/test/tier"
 )
 
@@ -20,11 +23,11 @@ func (x *exported) descend(from Handle, levels int) []Handle {
 // Any user can make files far down the tree, and lock them. Queries about all of them must not delay other users' calls for long.
 func TestQueriesAboutManyFilesFarDownAreCheap(t *testing.T) {
 	x := newExported(t, Export{Path: "/"})
-	dirs := x.descend(x.a, regionDepthMax-10)
+	dirs := x.descend(x.a, inodes.RegionDepthMax-10)
 	deep := dirs[len(dirs)-1]
 	for i := range 8000 {
 		at := x.mkdir(superuser, deep, fmt.Sprint(i), 0o777)
-		lock := &Lock{Object: x.create(superuser, at, "f", 0o666), Owner: owner(fmt.Sprint("client", i/lockServesMax)), Exclusive: true}
+		lock := &Lock{Object: x.create(superuser, at, "f", 0o666), Owner: owner(fmt.Sprint("client", i/lock.ServesMax)), Exclusive: true}
 		if s := x.as(1, "10.0.0.1", alice, lock).Code(); s != OK {
 			t.Fatalf("lock %d: status %d", i, s)
 		}
@@ -49,7 +52,7 @@ func TestQueriesAboutManyFilesFarDownAreCheap(t *testing.T) {
 func TestRememberedWaysLeadToTheSameExports(t *testing.T) {
 	tier.Long(t)
 	x := newExported(t, Export{Path: "/"})
-	dirs := append(x.descend(x.in, regionDepthMax+50), x.descend(x.b, 50)...)
+	dirs := append(x.descend(x.in, inodes.RegionDepthMax+50), x.descend(x.b, 50)...)
 	for _, dir := range dirs {
 		if dir.Ino%7 == 0 {
 			dirs = append(dirs, x.mkdir(superuser, dir, "side", 0o777))
@@ -62,19 +65,19 @@ func TestRememberedWaysLeadToTheSameExports(t *testing.T) {
 		files = append(files, f)
 	}
 	files = append(files, dirs...)
-	for _, rules := range []Rules{rulesData, rulesAccess} {
-		x.fs.super.rules = rules
+	for _, rules := range []Rules{fsop.RulesData, fsop.RulesAccess} {
+		x.fs.state.Rules = rules
 		for seed, exports := range [][]Export{
 			{{Path: "/a"}, {Path: "/b"}}, {{Path: "/b"}, {Path: "/a/in/d/d/d"}, {Path: "/a"}}, {{Path: "/b/d/d"}}, {{Path: "/"}, {Path: "/a/in"}},
 		} {
 			x.exports(exports...)
-			r, v, none := rand.New(rand.NewPCG(uint64(seed), 0)), x.fs.view().remembering(), 0
+			r, v, none := rand.New(rand.NewPCG(uint64(seed), 0)), x.fs.view().Remembering(), 0
 			for _, i := range r.Perm(len(files)) {
-				var n inode
-				x.fs.view().load(files[i], &n)
-				want, exported := x.fs.view().region(&n)
-				if got, ok := v.region(&n); got != want || ok != exported {
-					t.Fatalf("exports %+v: inode %d belongs to %d, remembered %d", exports, n.ino, want, got)
+				var n inodes.Inode
+				x.fs.view().Load(files[i], &n)
+				want, exported := x.fs.view().Region(&n)
+				if got, ok := v.Region(&n); got != want || ok != exported {
+					t.Fatalf("exports %+v: inode %d belongs to %d, remembered %d", exports, n.Ino, want, got)
 				}
 				if !exported {
 					none++

@@ -8,6 +8,9 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"bfsd/fsstate/internal/inodes"
+	"bfsd/internal/fsop"
 )
 
 // as runs an operation from a machine through a front end.
@@ -71,7 +74,7 @@ type exported struct {
 }
 
 func newExported(t *testing.T, exports ...Export) *exported {
-	w := newWorld(t, Config{Rules: rulesAccess})
+	w := newWorld(t, Config{Rules: fsop.RulesAccess})
 	x := &exported{world: w, root: w.root()}
 	x.a, x.b = w.mkdir(superuser, x.root, "a", 0o777), w.mkdir(superuser, x.root, "b", 0o777)
 	x.in = w.mkdir(superuser, x.a, "in", 0o777)
@@ -114,7 +117,7 @@ func TestExport_forSomeFrontEndsAndMachines(t *testing.T) {
 		name := fmt.Sprintf("front end %d from %q", tc.via, tc.machine)
 		for _, op := range looks(tc.dir, tc.f) {
 			want := tc.look
-			if objectsOf(op)[0].Ino != tc.dir.Ino && tc.dir == x.root {
+			if fsop.ObjectsOf(op)[0].Ino != tc.dir.Ino && tc.dir == x.root {
 				want = OK // the file is in b
 			}
 			if s := x.as(tc.via, tc.machine, alice, op).Code(); s != want {
@@ -168,7 +171,7 @@ func TestExport_readOnly(t *testing.T) {
 
 // A read-only file system lets users write to FIFOs, sockets and devices, as their modes say.
 func TestExport_readOnlyLeavesSpecialFilesToTheirModes(t *testing.T) {
-	w := newWorld(t, Config{Rules: rulesData})
+	w := newWorld(t, Config{Rules: fsop.RulesData})
 	types := []FileType{TypeFIFO, TypeSocket, TypeChar, TypeBlock}
 	var special []Handle
 	mode := uint32(0o640)
@@ -186,7 +189,7 @@ func TestExport_readOnlyLeavesSpecialFilesToTheirModes(t *testing.T) {
 		}
 	}
 	check("release 0.2", alice, AccessRead)
-	w.fs.Raise(rulesAccess)
+	w.fs.Raise(fsop.RulesAccess)
 	check("this release", alice, AccessRead|AccessModify|AccessExtend)
 	check("this release", bob, 0)
 	size := uint64(0)
@@ -388,7 +391,7 @@ func TestExport_resolve(t *testing.T) {
 func TestExport_depth(t *testing.T) {
 	w := newWorld(t, Config{})
 	at := w.mkdir(alice, w.root(), "a", 0o777)
-	for range regionDepthMax - 2 {
+	for range inodes.RegionDepthMax - 2 {
 		at = w.mkdir(alice, at, "d", 0o777)
 	}
 	deepest := w.create(alice, at, "f", 0o666)
@@ -455,7 +458,7 @@ func TestExport_isThatOfThePath(t *testing.T) {
 		if seed%2 == 0 {
 			w.fs.Raise(RulesNewest)
 		}
-		policy := w.fs.view().policy().Exports
+		policy := w.fs.view().Policy().Exports
 		for ino, names := range paths {
 			var want []int // the exports that its names belong to, -1 for none
 			for _, p := range names {
@@ -474,9 +477,9 @@ func TestExport_isThatOfThePath(t *testing.T) {
 				}
 				want = want[:1]
 			}
-			var n inode
-			w.fs.view().inode(ino, &n)
-			region, _ := w.fs.view().region(&n)
+			var n inodes.Inode
+			w.fs.view().Inode(ino, &n)
+			region, _ := w.fs.view().Region(&n)
 			if got := slices.IndexFunc(policy, func(e Export) bool { return e.Dir == region }); !slices.Contains(want, got) {
 				t.Errorf("seed %d: inode %d, %v: export %d, want one of %v of %+v", seed, ino, names, got, want, policy)
 			}

@@ -3,6 +3,9 @@ package fsstate
 import (
 	"fmt"
 	"testing"
+
+	"bfsd/fsstate/internal/inodes"
+	"bfsd/internal/fsop"
 )
 
 // A file that had names in two exports when they were made belongs to one of them, whichever name is used. A client of the other
@@ -30,10 +33,10 @@ func TestExport_filesWithNamesInSeveral(t *testing.T) {
 		if s := x.as(0, "10.0.0.1", superuser, op.op).Code(); s != op.want {
 			t.Errorf("%s: status %d, want %d", name, s, op.want)
 		}
-		var n inode
-		x.fs.view().load(x.bf, &n)
-		if now, _ := x.fs.view().region(&n); now != x.b.Ino || n.nlink != 2 {
-			t.Errorf("%s: the file belongs to export %d, with %d names", name, now, n.nlink)
+		var n inodes.Inode
+		x.fs.view().Load(x.bf, &n)
+		if now, _ := x.fs.view().Region(&n); now != x.b.Ino || n.Nlink != 2 {
+			t.Errorf("%s: the file belongs to export %d, with %d names", name, now, n.Nlink)
 		}
 	}
 	if got := x.as(0, "10.0.0.1", superuser, &Read{Object: x.bf, Count: 9}).(*ReadResult).Data; string(got) != "data" {
@@ -67,7 +70,7 @@ func TestExport_filesWithANameOutsideAllExports(t *testing.T) {
 
 // A user who moves a file within an export keeps it, even if it also has a name in another export, whose clients get nothing.
 func TestExport_filesThatMoveWithin(t *testing.T) {
-	w := newWorld(t, Config{Rules: rulesData})
+	w := newWorld(t, Config{Rules: fsop.RulesData})
 	x := &exported{world: w, root: w.root()}
 	home := w.mkdir(superuser, x.root, "home", 0o777)
 	f := w.create(superuser, home, "f", 0o666)
@@ -82,13 +85,13 @@ func TestExport_filesThatMoveWithin(t *testing.T) {
 	if user, other := access(); user != OK || other != EACCES {
 		t.Fatalf("before the move: status %d for its user, %d for another gateway", user, other)
 	}
-	if s := x.as(100, "10.0.0.1", alice, &Rename{home, "f", work, "f"}).Code(); s != OK {
+	if s := x.as(100, "10.0.0.1", alice, &Rename{FromDir: home, FromName: "f", ToDir: work, ToName: "f"}).Code(); s != OK {
 		t.Fatalf("the move: status %d", s)
 	}
 	if user, other := access(); user != EACCES || other != OK {
 		t.Errorf("by the rules of release 0.2, which replicas must execute alike: status %d for its user, %d for another gateway", user, other)
 	}
-	w.fs.Raise(rulesAccess)
+	w.fs.Raise(fsop.RulesAccess)
 	if user, other := access(); user != OK || other != EACCES {
 		t.Errorf("after the move: status %d for its user, %d for another gateway", user, other)
 	}
@@ -110,7 +113,7 @@ func TestExport_filesWithManyNamesFarDown(t *testing.T) {
 	link := func(dir Handle) { must[*LinkResult](x.world, superuser, &Link{Object: x.bf, Dir: dir, Name: "f"}) }
 	status := func() Status { return x.as(0, "10.0.0.1", alice, &Read{Object: x.bf, Count: 9}).Code() }
 	shared := deep("shared")
-	for i := range 2 * regionSearchMax / depth {
+	for i := range 2 * inodes.RegionSearchMax / depth {
 		link(x.mkdir(superuser, shared, fmt.Sprint(i), 0o777))
 	}
 	x.exports(Export{Path: "/a"}, Export{Path: "/b"})
@@ -118,7 +121,7 @@ func TestExport_filesWithManyNamesFarDown(t *testing.T) {
 		t.Errorf("with all names below one directory: status %d", s)
 	}
 	x.exports(Export{Path: "/"})
-	for i := range regionSearchMax / depth {
+	for i := range inodes.RegionSearchMax / depth {
 		link(deep(fmt.Sprint("own", i)))
 	}
 	x.exports(Export{Path: "/a"}, Export{Path: "/b"})

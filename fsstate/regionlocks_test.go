@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"bfsd/fsstate/internal/lock"
 )
 
 func TestExport_locksAreWithinTheExport(t *testing.T) {
@@ -69,7 +71,7 @@ func TestExport_locksOfOthers(t *testing.T) {
 // many others there are.
 func TestExport_clientsOfOthers(t *testing.T) {
 	x := newExported(t, Export{Path: "/a", FrontEnds: []FrontEnd{1}}, Export{Path: "/b"})
-	lock := func(machine, name string, files ...Handle) {
+	take := func(machine, name string, files ...Handle) {
 		for i, f := range files {
 			o := owner(name)
 			if r := x.as(1, machine, alice, &Lock{Object: f, Owner: o, Range: LockRange{Offset: x.offset(machine, i), Length: 1}, Exclusive: true}); r.Code() != OK {
@@ -77,9 +79,9 @@ func TestExport_clientsOfOthers(t *testing.T) {
 			}
 		}
 	}
-	lock("10.0.0.1", "in a", x.af)
-	lock("10.0.0.2", "in b", x.bf)
-	lock("10.0.0.3", "in both", x.af, x.bf)
+	take("10.0.0.1", "in a", x.af)
+	take("10.0.0.2", "in b", x.bf)
+	take("10.0.0.3", "in both", x.af, x.bf)
 	clients := func(via FrontEnd) map[string]LockClientInfo {
 		list := map[string]LockClientInfo{}
 		for _, c := range x.as(via, "", alice, &LockClients{}).(*LockClientsResult).Clients {
@@ -95,7 +97,7 @@ func TestExport_clientsOfOthers(t *testing.T) {
 		t.Errorf("one that serves only /b is shown %s", got)
 	}
 	before := clients(1)
-	x.now += lockSeenGrain
+	x.now += lock.SeenGrain
 	renew := &LockRenew{}
 	for _, c := range before {
 		renew.Clients = append(renew.Clients, c.Number)
@@ -120,14 +122,14 @@ func (*exported) offset(machine string, n int) uint64 {
 func TestExport_waitersOfOthers(t *testing.T) {
 	w, f := lockWorld(t)
 	as := func(via FrontEnd, a Args) Result { return w.as(via, "10.0.0.1", alice, a) }
-	lock := func(name string) Args {
+	take := func(name string) Args {
 		return &Lock{Object: f, Owner: owner(name), Exclusive: true, Block: true, Front: "gateway-100"}
 	}
 	list := func(via FrontEnd) *LockGrantsResult {
 		return as(via, &LockGrants{Front: "gateway-100"}).(*LockGrantsResult)
 	}
-	as(100, lock("holds"))
-	as(100, lock("waits"))
+	as(100, take("holds"))
+	as(100, take("waits"))
 	if mine, others := list(100), list(101); !mine.Waiting || others.Waiting {
 		t.Errorf("a request waits through front end 100: it is told %v, front end 101 %v", mine.Waiting, others.Waiting)
 	}
@@ -142,9 +144,9 @@ func TestExport_waitersOfOthers(t *testing.T) {
 	}
 	// When a client repeats its request through another front end, that one makes the callback.
 	as(100, refuse)
-	as(100, lock("holds"))
-	as(100, lock("waits"))
-	as(101, lock("waits"))
+	as(100, take("holds"))
+	as(100, take("waits"))
+	as(101, take("waits"))
 	if list(100).Waiting || !list(101).Waiting {
 		t.Error("a client that has moved to another front end still waits through the first")
 	}

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+
+	"bfsd/internal/fsop"
 )
 
 // Replicas of release 0.2 (commit 22e4d6d) may be in one group with this release, and its logs may be replayed. So by the rules of
@@ -128,8 +130,8 @@ func releasedHistory(rules Rules, seed uint64, steps int) string {
 			a = &Read{Object: file(), Offset: r.Uint64N(9000), Count: 100}
 		case 39:
 			r.Shuffle(len(exports), func(i, j int) { exports[i], exports[j] = exports[j], exports[i] })
-			order := PolicyOrder{Replaces: fs.view().policy().Version, Exports: exports[:1+r.IntN(len(exports))]}
-			a = &SetPolicy{Order: appendValue(nil, &order)}
+			order := PolicyOrder{Replaces: fs.view().Policy().Version, Exports: exports[:1+r.IntN(len(exports))]}
+			a = &SetPolicy{Order: fsop.AppendValue(nil, &order)}
 		}
 		now += Time(r.Int64N(int64(second)))
 		if r.IntN(20) == 0 { // clocks are set, or another primary has another one

@@ -26,7 +26,7 @@ func TestPagesThatAreGoneAreNotRead(t *testing.T) {
 		root := do(&Resolve{Path: "/"}).(*LookupResult).Object
 		file := do(&Create{Dir: root, Name: "archive"}).(*CreateResult).Object
 		for page := range uint64(pages) {
-			do(&Write{Object: file, Offset: page * pageSize, Data: make([]byte, pageSize)})
+			do(&Write{Object: file, Offset: page * PageSize, Data: make([]byte, PageSize)})
 		}
 		stored.store(fs.Snapshot())
 		do(change(root, file))

@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"bfsd/fsstate/internal/inodes"
+	"bfsd/fsstate/internal/layout"
 )
 
 // Package snapshots has the model of restores.
@@ -19,14 +22,14 @@ func TestRestoringRemovedAndTruncatedFilesCopiesNothing(t *testing.T) {
 	w := newSnapshotWorld(t, Config{MaxBytes: 8 << 20})
 	root := w.root()
 	removed, cut := w.create(alice, root, "removed", 0o644), w.create(alice, root, "cut", 0o644)
-	w.fillPages(removed, 3*stepLong, "a")
-	w.fillPages(cut, 2*stepLong, "b")
+	w.fillPages(removed, 3*inodes.StepLong, "a")
+	w.fillPages(cut, 2*inodes.StepLong, "b")
 	w.takeSnapshot("s")
-	must[*RemoveResult](w, alice, &Remove{root, "removed"})
+	must[*RemoveResult](w, alice, &Remove{Dir: root, Name: "removed"})
 	must[*SetAttrResult](w, alice, &SetAttr{Object: cut, Set: SetAttrs{Size: ptr(uint64(0))}})
 	w.takeSnapshot("between")
-	if p := w.restore("s", "/", "undo").Progress; p != (RestoreProgress{State: RestoreDone, Checked: 3, Restored: 2}) || w.fs.super.held > pageSize {
-		t.Errorf("%+v, and the snapshots hold %d bytes", p, w.fs.super.held)
+	if p := w.restore("s", "/", "undo").Progress; p != (RestoreProgress{State: RestoreDone, Checked: 3, Restored: 2}) || w.fs.state.Held > PageSize {
+		t.Errorf("%+v, and the snapshots hold %d bytes", p, w.fs.state.Held)
 	}
 	if got := w.read(removed, 2*IOMax, 1) + w.read(cut, IOMax, 1); got != "ab" {
 		t.Errorf("the files' old handles read %q", got)
@@ -38,9 +41,9 @@ func TestRestoringRemovedAndTruncatedFilesCopiesNothing(t *testing.T) {
 
 // The file system is full of a file's old and new pages. Deleting the snapshots of the damage brings the use back to what it was.
 func TestARestoreOverdrawsAFullFileSystemUntilItsUndoIsDeleted(t *testing.T) {
-	const pages = 3 * stepLong
+	const pages = 3 * inodes.StepLong
 	for _, truncated := range []bool{false, true} {
-		w := newSnapshotWorld(t, Config{MaxBytes: 2*pages*pageSize + 128<<10})
+		w := newSnapshotWorld(t, Config{MaxBytes: 2*pages*PageSize + 128<<10})
 		file := w.create(alice, w.root(), "f", 0o644)
 		w.fillPages(file, pages, "a")
 		w.takeSnapshot("s")
@@ -49,12 +52,12 @@ func TestARestoreOverdrawsAFullFileSystemUntilItsUndoIsDeleted(t *testing.T) {
 		}
 		w.fillPages(file, pages, "x")
 		w.takeSnapshot("between")
-		if p := w.restore("s", "/f", "undo").Progress; p.State != RestoreDone || w.fs.super.used()/pageSize != 3*pages {
-			t.Errorf("%+v, with %d bytes in use", p, w.fs.super.used())
+		if p := w.restore("s", "/f", "undo").Progress; p.State != RestoreDone || w.fs.state.Used()/PageSize != 3*pages {
+			t.Errorf("%+v, with %d bytes in use", p, w.fs.state.Used())
 		}
 		w.deleteSnapshots("undo", "between")
-		if w.fs.super.held > pageSize {
-			t.Errorf("a snapshot of the same bytes holds %d", w.fs.super.held)
+		if w.fs.state.Held > PageSize {
+			t.Errorf("a snapshot of the same bytes holds %d", w.fs.state.Held)
 		}
 		w.fillPages(file, pages, "y")
 		if got := w.read(w.walkTo(alice, w.root(), ".snapshot/s/f"), 2*IOMax, IOMax); got != strings.Repeat("a", IOMax) {
@@ -64,23 +67,23 @@ func TestARestoreOverdrawsAFullFileSystemUntilItsUndoIsDeleted(t *testing.T) {
 }
 
 func TestARestoreWaitsForTheDisks(t *testing.T) {
-	const pages = 3 * stepLong
+	const pages = 3 * inodes.StepLong
 	w := newSnapshotWorld(t, Config{})
 	file := w.create(alice, w.root(), "f", 0o644)
 	w.fillPages(file, pages, "a")
 	w.takeSnapshot("s")
 	w.fillPages(file, pages, "x")
-	w.fs.super.room = w.fs.super.used() + IOMax
-	if r := w.restore("s", "/", "undo"); !r.Waiting || r.TooLarge || w.fs.Snapshot().NeedsUpkeep(w.now) || w.fs.super.used() > w.fs.super.room {
-		t.Fatalf("%+v, with %d of %d bytes in use", r, w.fs.super.used(), w.fs.super.room)
+	w.fs.state.Room = w.fs.state.Used() + IOMax
+	if r := w.restore("s", "/", "undo"); !r.Waiting || r.TooLarge || w.fs.Snapshot().NeedsUpkeep(w.now) || w.fs.state.Used() > w.fs.state.Room {
+		t.Fatalf("%+v, with %d of %d bytes in use", r, w.fs.state.Used(), w.fs.state.Room)
 	}
 	if a := w.attr(file); a.Mode != 0 || a.UID != 0 {
 		t.Errorf("a half restored file has %+v", a)
 	}
-	w.refuses(superuser, ENOTEMPTY, signedSnapshotCommand(w.fs, SnapshotCommand{Restore: &RestoreOrder{"s", "/", "", "other", false}}))
+	w.refuses(superuser, ENOTEMPTY, signedSnapshotCommand(w.fs, SnapshotCommand{Restore: &RestoreOrder{Snapshot: "s", Path: "/", To: "", Undo: "other", Open: false}}))
 	w.deleteSnapshots("undo")
-	if a := w.attr(file); a.Mode != 0o644 || w.read(file, pages*pageSize-1, 1) != "a" || w.fs.super.held > pageSize {
-		t.Errorf("with space the file has %+v, and the snapshot holds %d bytes", a, w.fs.super.held)
+	if a := w.attr(file); a.Mode != 0o644 || w.read(file, pages*PageSize-1, 1) != "a" || w.fs.state.Held > PageSize {
+		t.Errorf("with space the file has %+v, and the snapshot holds %d bytes", a, w.fs.state.Held)
 	}
 }
 
@@ -89,7 +92,7 @@ func TestARestoreLeavesExportsAndNewFiles(t *testing.T) {
 	root := w.root()
 	w.create(alice, root, "taken", 0o644)
 	w.takeSnapshot("s")
-	must[*RemoveResult](w, alice, &Remove{root, "taken"})
+	must[*RemoveResult](w, alice, &Remove{Dir: root, Name: "taken"})
 	exported := w.mkdir(alice, root, "exported", 0o755)
 	w.create(alice, exported, "later", 0o644)
 	w.exportOnly("/", "/exported")
@@ -99,7 +102,7 @@ func TestARestoreLeavesExportsAndNewFiles(t *testing.T) {
 	if _, again, _ := w.fs.Effects(false); !again {
 		t.Error("gateways are not told")
 	}
-	if p := w.fs.view().describeSnapshots(nil).Progress; p.Skipped != 1 || w.walkTo(bob, root, "taken") != mine || w.names(alice, exported) != nil {
+	if p := w.fs.view().DescribeSnapshots(nil).Progress; p.Skipped != 1 || w.walkTo(bob, root, "taken") != mine || w.names(alice, exported) != nil {
 		t.Errorf("%+v; the export has %s", p, w.names(alice, exported))
 	}
 }
@@ -109,27 +112,27 @@ func TestRestoresAreRefusedWithAReason(t *testing.T) {
 	root := w.root()
 	w.create(alice, w.mkdir(alice, root, "d", 0o755), "f", 0o644)
 	w.takeSnapshot("s")
-	must[*RenameResult](w, alice, &Rename{root, "d", root, "e"})
+	must[*RenameResult](w, alice, &Rename{FromDir: root, FromName: "d", ToDir: root, ToName: "e"})
 	must[*CreateResult](w, alice, &Symlink{Dir: root, Name: "d", Target: "e"})
 	for o, want := range map[RestoreOrder]CommandSnapshotsResult{
-		{"none", "/", "", "u", false}:      {Head{ENOENT}, "", false},
-		{"s", "/", "", "s", false}:         {Head{EEXIST}, "", false},
-		{"s", "d", "", "u", false}:         {Head{EINVAL}, "d", false},
-		{"s", "/d/..", "", "u", false}:     {Head{EINVAL}, "/d/..", false},
-		{"s", "/e/f", "", "u", false}:      {Head{ENOENT}, "/e", false},
-		{"s", "/d/f/g", "", "u", false}:    {Head{ENOTDIR}, "/d/f", false},
-		{"s", "/d/f", "", "u", false}:      {Head{ENOTDIR}, "/d", true},
-		{"s", "/d", "/", "u", false}:       {Head{EEXIST}, "/", true},
-		{"s", "/d", "/e/f", "u", false}:    {Head{EEXIST}, "/e/f", true},
-		{"s", "/d", "/no/dir", "u", false}: {Head{ENOENT}, "/no", true},
+		{Snapshot: "none", Path: "/", To: "", Undo: "u", Open: false}:      {Head: Head{Status: ENOENT}, Failed: "", Live: false},
+		{Snapshot: "s", Path: "/", To: "", Undo: "s", Open: false}:         {Head: Head{Status: EEXIST}, Failed: "", Live: false},
+		{Snapshot: "s", Path: "d", To: "", Undo: "u", Open: false}:         {Head: Head{Status: EINVAL}, Failed: "d", Live: false},
+		{Snapshot: "s", Path: "/d/..", To: "", Undo: "u", Open: false}:     {Head: Head{Status: EINVAL}, Failed: "/d/..", Live: false},
+		{Snapshot: "s", Path: "/e/f", To: "", Undo: "u", Open: false}:      {Head: Head{Status: ENOENT}, Failed: "/e", Live: false},
+		{Snapshot: "s", Path: "/d/f/g", To: "", Undo: "u", Open: false}:    {Head: Head{Status: ENOTDIR}, Failed: "/d/f", Live: false},
+		{Snapshot: "s", Path: "/d/f", To: "", Undo: "u", Open: false}:      {Head: Head{Status: ENOTDIR}, Failed: "/d", Live: true},
+		{Snapshot: "s", Path: "/d", To: "/", Undo: "u", Open: false}:       {Head: Head{Status: EEXIST}, Failed: "/", Live: true},
+		{Snapshot: "s", Path: "/d", To: "/e/f", Undo: "u", Open: false}:    {Head: Head{Status: EEXIST}, Failed: "/e/f", Live: true},
+		{Snapshot: "s", Path: "/d", To: "/no/dir", Undo: "u", Open: false}: {Head: Head{Status: ENOENT}, Failed: "/no", Live: true},
 	} {
 		command := signedSnapshotCommand(w.fs, SnapshotCommand{Restore: &o})
 		if w.refuses(superuser, want.Status, command); *w.do(superuser, command).(*CommandSnapshotsResult) != want {
 			t.Errorf("%+v: %+v, want %+v", o, w.do(superuser, command), want)
 		}
 	}
-	once := signedSnapshotCommand(w.fs, SnapshotCommand{Restore: &RestoreOrder{"s", "/", "", "u", false}})
-	w.refuses(superuser, EPERM, &CommandSnapshots{once.Command, hashSignature(SnapshotOrderDomain, once.Command)})
+	once := signedSnapshotCommand(w.fs, SnapshotCommand{Restore: &RestoreOrder{Snapshot: "s", Path: "/", To: "", Undo: "u", Open: false}})
+	w.refuses(superuser, EPERM, &CommandSnapshots{Command: once.Command, Signature: hashSignature(SnapshotOrderDomain, once.Command)})
 	must[*CommandSnapshotsResult](w, superuser, once)
 	w.command(SnapshotCommand{Cancel: true})
 	w.refuses(superuser, ENOTSYNC, once)
@@ -144,9 +147,9 @@ func TestADiffLooksOnlyAtWhatChanged(t *testing.T) {
 	for i := range 3 * inspectedMax {
 		w.fs.Apply(&Op{Args: &Create{Dir: root, Name: fmt.Sprint(i)}}, w.now)
 	}
-	w.fillPages(w.walkTo(alice, root, "7"), 4*stepLong, "a")
+	w.fillPages(w.walkTo(alice, root, "7"), 4*inodes.StepLong, "a")
 	w.takeSnapshot("s")
-	must[*RenameResult](w, alice, &Rename{root, "7", root, "large"})
+	must[*RenameResult](w, alice, &Rename{FromDir: root, FromName: "7", ToDir: root, ToName: "large"})
 	if r := must[*DiffSnapshotsResult](w, superuser, &DiffSnapshots{From: "s"}); !r.Done || len(r.Names) != 2 || len(r.Files) != 0 {
 		t.Errorf("one operation gives %+v", r)
 	}
@@ -155,7 +158,7 @@ func TestADiffLooksOnlyAtWhatChanged(t *testing.T) {
 func TestGatewaysLearnNothingFromOperatorsQuestions(t *testing.T) {
 	fs, _ := withQuotas(t)
 	fs.Raise(RulesNewest)
-	for _, a := range []Args{&DescribeSnapshots{}, &DiffSnapshots{From: "s"}, &ListNames{Ino: rootIno}, &WeighSnapshots{}} {
+	for _, a := range []Args{&DescribeSnapshots{}, &DiffSnapshots{From: "s"}, &ListNames{Ino: layout.RootIno}, &WeighSnapshots{}} {
 		if r, _ := fs.Ask(gateway.ID, &Op{Args: a}); r.Code() != EPERM {
 			t.Errorf("%T: %+v", a, r)
 		}
@@ -165,11 +168,11 @@ func TestGatewaysLearnNothingFromOperatorsQuestions(t *testing.T) {
 func TestACopyThatDoesNotFitSaysSoAndCanBeUndone(t *testing.T) {
 	w := newSnapshotWorld(t, Config{MaxBytes: 5 << 20})
 	root := w.root()
-	w.fillPages(w.create(alice, root, "f", 0o644), 3*stepLong, "a")
+	w.fillPages(w.create(alice, root, "f", 0o644), 3*inodes.StepLong, "a")
 	w.takeSnapshot("s")
 	w.command(SnapshotCommand{Restore: &RestoreOrder{Snapshot: "s", Path: "/", To: "/old", Undo: "undo"}})
-	if w.keepUp(); !w.fs.view().describeSnapshots(nil).TooLarge {
-		t.Errorf("%+v", w.fs.view().describeSnapshots(nil))
+	if w.keepUp(); !w.fs.view().DescribeSnapshots(nil).TooLarge {
+		t.Errorf("%+v", w.fs.view().DescribeSnapshots(nil))
 	}
 	w.command(SnapshotCommand{Cancel: true})
 	w.refuses(superuser, ENOENT, signedSnapshotCommand(w.fs, SnapshotCommand{Restore: &RestoreOrder{Snapshot: "s", Path: "/old", Undo: "again"}}))
@@ -184,8 +187,8 @@ func TestUndoingARestoreRemovesTheDirectoriesThatItMade(t *testing.T) {
 	dir := w.mkdir(alice, root, "d", 0o755)
 	w.create(alice, dir, "f", 0o644)
 	w.takeSnapshot("s")
-	must[*RemoveResult](w, alice, &Remove{dir, "f"})
-	must[*RemoveResult](w, alice, &Rmdir{root, "d"})
+	must[*RemoveResult](w, alice, &Remove{Dir: dir, Name: "f"})
+	must[*RemoveResult](w, alice, &Rmdir{Dir: root, Name: "d"})
 	w.restore("s", "/d/f", "undo")
 	w.create(bob, root, "work", 0o644)
 	if w.restore("undo", "/d/f", "again"); fmt.Sprint(w.names(alice, root)) != "[work]" {
@@ -205,7 +208,7 @@ func TestARestoreOpensNoExportUnasked(t *testing.T) {
 		t.Helper()
 		before := w.fs.Snapshot()
 		for _, open := range []bool{false, true} {
-			r := w.do(superuser, signedSnapshotCommand(w.fs, SnapshotCommand{Restore: &RestoreOrder{"s", path, to, "undo", open}})).(*CommandSnapshotsResult)
+			r := w.do(superuser, signedSnapshotCommand(w.fs, SnapshotCommand{Restore: &RestoreOrder{Snapshot: "s", Path: path, To: to, Undo: "undo", Open: open}})).(*CommandSnapshotsResult)
 			if w.fs.Rollback(before); r.Status != want || want == EXDEV && r.Failed != "/home/hr" {
 				t.Errorf("%s to %q: %+v, want status %d", path, to, r, want)
 			}
@@ -218,8 +221,8 @@ func TestARestoreOpensNoExportUnasked(t *testing.T) {
 	expect("/home/hr/salaries", "/old", EXDEV)
 	w.exportOnly("/")
 	expect("/", "", OK)
-	must[*RemoveResult](w, alice, &Remove{hr, "salaries"})
-	must[*RemoveResult](w, alice, &Rmdir{home, "hr"})
+	must[*RemoveResult](w, alice, &Remove{Dir: hr, Name: "salaries"})
+	must[*RemoveResult](w, alice, &Rmdir{Dir: home, Name: "hr"})
 	expect("/", "", EXDEV)
 	expect("/home/hr/salaries", "", EXDEV)
 }

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"fmt"
 	"testing"
+
+	"bfsd/internal/fsop"
 )
 
 func voteRoom(t *testing.T, fs *FS, size uint64, replicas ...FrontEnd) (last *VoteRoomResult) {
@@ -21,8 +23,8 @@ func voteRoom(t *testing.T, fs *FS, size uint64, replicas ...FrontEnd) (last *Vo
 
 // The disks of all replicas are smaller than the file system. Operations that add data are refused, all others succeed.
 func TestFullDisksRefuseNewDataAlone(t *testing.T) {
-	w := newWorld(t, Config{MaxBytes: 1 << 30, Replicas: 4, Keys: plainKeys{}, Rules: rulesData})
-	voteRoom(t, w.fs, 100*pageSize, 0, 1, 2, 3)
+	w := newWorld(t, Config{MaxBytes: 1 << 30, Replicas: 4, Keys: plainKeys{}, Rules: fsop.RulesData})
+	voteRoom(t, w.fs, 100*PageSize, 0, 1, 2, 3)
 	root := w.root()
 	free := func() uint64 {
 		r := must[*StatFSResult](w, alice, &StatFS{Object: root})
@@ -31,8 +33,8 @@ func TestFullDisksRefuseNewDataAlone(t *testing.T) {
 		}
 		return r.FreeBytes
 	}
-	if got := free(); got != 100*pageSize {
-		t.Errorf("%d bytes are free, the disks have room for %d", got, 100*pageSize)
+	if got := free(); got != 100*PageSize {
+		t.Errorf("%d bytes are free, the disks have room for %d", got, 100*PageSize)
 	}
 	refused := func(a Args) {
 		t.Helper()
@@ -42,12 +44,12 @@ func TestFullDisksRefuseNewDataAlone(t *testing.T) {
 	}
 	log := w.create(alice, root, "log", 0o644)
 	w.write(alice, log, 0, "old")
-	page := bytes.Repeat([]byte("x"), pageSize)
+	page := bytes.Repeat([]byte("x"), PageSize)
 	at := uint64(0)
 	for w.do(alice, &Write{Object: log, Offset: at, Data: page}).Code() == OK {
-		at += pageSize
+		at += PageSize
 	}
-	if at != 99*pageSize {
+	if at != 99*PageSize {
 		t.Errorf("%d bytes had room", at)
 	}
 	for i := 0; w.do(alice, &Create{Dir: root, Name: fmt.Sprint(i)}).Code() == OK; i++ {
@@ -59,14 +61,14 @@ func TestFullDisksRefuseNewDataAlone(t *testing.T) {
 	must[*RenameResult](w, alice, &Rename{FromDir: root, FromName: "1", ToDir: root, ToName: ".nfs000000000000000700000001"})
 
 	// Other files take up disks, and the limit falls below what is there.
-	voteRoom(t, w.fs, 10*pageSize, 0, 1, 2, 3)
+	voteRoom(t, w.fs, 10*PageSize, 0, 1, 2, 3)
 	if got := free(); got != 0 {
 		t.Errorf("%d bytes are free", got)
 	}
 	w.write(alice, log, 0, "newer")
 	must[*RenameResult](w, alice, &Rename{FromDir: root, FromName: "2", ToDir: root, ToName: ".nfs000000000000000800000001"})
 	refused(&Create{Dir: root, Name: "more"})
-	must[*SetAttrResult](w, alice, &SetAttr{Object: log, Set: SetAttrs{Size: ptr(uint64(pageSize))}})
+	must[*SetAttrResult](w, alice, &SetAttr{Object: log, Set: SetAttrs{Size: ptr(uint64(PageSize))}})
 	w.create(alice, root, "more", 0o644)
 	must[*RemoveResult](w, alice, &Remove{Dir: root, Name: "log"})
 
@@ -82,7 +84,7 @@ func TestFReplicasDoNotDecideTheRoom(t *testing.T) {
 	for _, replicas := range []int{1, 4, 7, 10} {
 		f := (replicas - 1) / 3
 		for _, lie := range []uint64{0, 1, 1 << 62} {
-			fs := New(Config{Replicas: replicas, Keys: plainKeys{}, Rules: rulesData})
+			fs := New(Config{Replicas: replicas, Keys: plainKeys{}, Rules: fsop.RulesData})
 			for i := range FrontEnd(f) {
 				voteRoom(t, fs, lie, i)
 			}
@@ -102,7 +104,7 @@ func TestFReplicasDoNotDecideTheRoom(t *testing.T) {
 }
 
 func TestReplicasAloneVoteForRoom(t *testing.T) {
-	fs := withoutSettings(rulesData)
+	fs := withoutSettings(fsop.RulesData)
 	for _, via := range []FrontEnd{4, FirstGateway, LocalFrontEnd} {
 		if r := executed[*VoteRoomResult](t, fs, via, &VoteRoom{Bytes: 1}); r.Status != EPERM {
 			t.Errorf("front end %d: %+v", via, r)
@@ -125,7 +127,7 @@ func TestTheRoomBelongsToTheState(t *testing.T) {
 	if got := reloaded(t, fs).Snapshot().Room(); got != 1000 {
 		t.Errorf("loaded: the limit is %d", got)
 	}
-	peer := withoutSettings(rulesData)
+	peer := withoutSettings(fsop.RulesData)
 	if err := peer.Restore(full.Root(), func(more [][32]byte) (nodes []Node, err error) {
 		for _, d := range more {
 			b, _ := full.Node(d)
@@ -147,7 +149,7 @@ func TestTheRoomBelongsToTheState(t *testing.T) {
 		t.Errorf("votes that were taken back left a trace: the limit is %d", fs.Snapshot().Room())
 	}
 	fs.Rollback(full)
-	if err := fs.Refound(Config{Rules: rulesData}, nil); err != nil || fs.Snapshot().Room() != 0 || fs.Snapshot().RoomVote(2) != 0 {
+	if err := fs.Refound(Config{Rules: fsop.RulesData}, nil); err != nil || fs.Snapshot().Room() != 0 || fs.Snapshot().RoomVote(2) != 0 {
 		t.Errorf("another cluster has the limit %d, %v", fs.Snapshot().Room(), err)
 	}
 	if bad := Check(fs.Snapshot()); bad != nil {
@@ -161,11 +163,11 @@ func TestVotesForRoomWaitForTheGroup(t *testing.T) {
 	before := fs.Root()
 	b := EncodeOp(&Op{Args: &VoteRoom{Bytes: 1}})
 	unknown := bytes.Clone(b)
-	unknown[bytes.IndexByte(unknown, byte(KindVoteRoom))] = byte(kindEnd) + 50
+	unknown[bytes.IndexByte(unknown, byte(KindVoteRoom))] = byte(fsop.KindEnd) + 50
 	if got, want := fs.ExecuteFrom(0, b, 1), fs.ExecuteFrom(0, unknown, 1); !bytes.Equal(got, want) || fs.Root() != before {
 		t.Errorf("it is answered with %x, an unknown kind with %x", got, want)
 	}
-	fs.Raise(rulesData)
+	fs.Raise(fsop.RulesData)
 	if r := voteRoom(t, fs, 77, 0, 1); r.Room != 77 {
 		t.Errorf("after the raise the limit is %d", r.Room)
 	}

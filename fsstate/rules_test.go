@@ -4,34 +4,36 @@ import (
 	"encoding/binary"
 	"errors"
 	"testing"
+
+	"bfsd/fsstate/internal/layout"
 )
 
 // Under the first rules the superblock must have the bytes that commit ee8dc4c gives it, or roots would differ between releases
 // in one group.
 func TestTheFirstRulesLeaveNoTrace(t *testing.T) {
-	s := super{last: 1, nextIno: 2, seed: Seed{3}, rules: RulesFirst}
-	b := s.encode()
+	s := layout.Super{Last: 1, NextIno: 2, Seed: Seed{3}, Rules: RulesFirst}
+	b := s.Encode()
 	if len(b) != 120 || binary.BigEndian.Uint64(b) != 0x6266736400000002 || b[88] != 3 {
 		t.Errorf("the superblock is %d bytes: %x", len(b), b)
 	}
-	var back super
-	if err := back.decode(b); err != nil || back != s {
+	var back layout.Super
+	if err := back.Decode(b); err != nil || back != s {
 		t.Errorf("decoded: %+v, %v", back, err)
 	}
 }
 
 func TestLaterRulesAreInTheSuperblock(t *testing.T) {
-	later := super{last: 1, nextIno: 2, seed: Seed{3}, rules: RulesNewest + 1}
-	b := later.encode()
+	later := layout.Super{Last: 1, NextIno: 2, Seed: Seed{3}, Rules: RulesNewest + 1}
+	b := later.Encode()
 	var old *RulesError
-	if err := new(super).decode(b); !errors.As(err, &old) || old.Rules != RulesNewest+1 {
+	if err := new(layout.Super).Decode(b); !errors.As(err, &old) || old.Rules != RulesNewest+1 {
 		t.Errorf("a state with unsupported rules: %v", err)
 	}
-	if err := new(super).decode(append(b, 1, 2, 3)); !errors.As(err, &old) {
+	if err := new(layout.Super).Decode(append(b, 1, 2, 3)); !errors.As(err, &old) {
 		t.Errorf("one with a longer record: %v", err)
 	}
-	for _, wrong := range [][]byte{b[:superLen+3], binary.BigEndian.AppendUint32(b[:superLen:superLen], 0), binary.BigEndian.AppendUint32(b[:superLen:superLen], 1)} {
-		if err := new(super).decode(wrong); !errors.Is(err, errSuper) {
+	for _, wrong := range [][]byte{b[:layout.SuperLen+3], binary.BigEndian.AppendUint32(b[:layout.SuperLen:layout.SuperLen], 0), binary.BigEndian.AppendUint32(b[:layout.SuperLen:layout.SuperLen], 1)} {
+		if err := new(layout.Super).Decode(wrong); !errors.Is(err, layout.ErrSuper) {
 			t.Errorf("%x: %v", wrong, err)
 		}
 	}

@@ -6,19 +6,22 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"bfsd/fsstate/internal/inodes"
+	"bfsd/internal/fsop"
 )
 
 func TestNamesOfScheduledSnapshotsAreTimesInUTC(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		at := time.Unix(60*rapid.Int64Range(0, int64(agreedMax/minute)).Draw(t, "minute"), 0).UTC()
-		if got, want := nameAt(Time(at.UnixNano())), at.Format("2006-01-02-1504"); got != want {
+		at := time.Unix(60*rapid.Int64Range(0, int64(fsop.AgreedMax/fsop.Minute)).Draw(t, "minute"), 0).UTC()
+		if got, want := inodes.NameAt(Time(at.UnixNano())), at.Format("2006-01-02-1504"); got != want {
 			t.Fatalf("%s, want %s", got, want)
 		}
 	})
 }
 
 func TestTheScheduleKeepsHoursDaysAndWeeks(t *testing.T) {
-	for _, rules := range []Rules{rulesSnapshots, RulesNewest} {
+	for _, rules := range []Rules{fsop.RulesSnapshots, RulesNewest} {
 		keepsHoursDaysAndWeeks(t, rules)
 	}
 }
@@ -35,7 +38,7 @@ func keepsHoursDaysAndWeeks(t *testing.T, rules Rules) {
 	w.now = at("2026-12-01 09:10")
 	w.keepUp()
 	expect("[]")
-	for w.now = at("2026-12-01 09:20"); w.now < at("2026-12-24 13:45"); w.now += 10 * minute {
+	for w.now = at("2026-12-01 09:20"); w.now < at("2026-12-24 13:45"); w.now += 10 * fsop.Minute {
 		if w.fs.Snapshot().NeedsUpkeep(w.now) {
 			w.keepUp()
 		}
@@ -44,21 +47,21 @@ func keepsHoursDaysAndWeeks(t *testing.T, rules Rules) {
 
 	w.now = at("2031-01-01 08:17") // a long outage, or wrong clocks
 	w.keepUp()
-	if rules == rulesSnapshots {
+	if rules == fsop.RulesSnapshots {
 		expect("[2026-12-21-0000 2026-12-24-0000 2026-12-24-1200 2026-12-24-1300 2026-12-24-1330 2031-01-01-0817]")
 	} else {
 		expect("[2026-12-14-0000 2026-12-21-0000 2026-12-23-0000 2026-12-24-0000 2026-12-24-1100 2026-12-24-1200 2026-12-24-1300 2026-12-24-1330 2031-01-01-0817]")
 	}
 	w.now = at("2026-12-24 14:05") // they are set right
 	w.keepUp()
-	if s := w.fs.super.snapshots; s.newest().Name != "2026-12-24-1405" || s.Due != at("2026-12-24 14:30") {
-		t.Errorf("the newest snapshot is %s, and the next is due at %s", s.newest().Name, nameAt(s.Due))
+	if s := w.fs.state.Snapshots; s.Newest().Name != "2026-12-24-1405" || s.Due != at("2026-12-24 14:30") {
+		t.Errorf("the newest snapshot is %s, and the next is due at %s", s.Newest().Name, inodes.NameAt(s.Due))
 	}
 }
 
 func TestTheScheduleKeepsTheLastHour(t *testing.T) {
 	s := Schedule{Every: 40 * 60}
-	if stays := s.keeps([]*layer{{Taken: 80 * minute}, {Taken: 40 * minute}}); !stays[1] {
+	if stays := fsop.Keeps(s, []Time{80 * fsop.Minute, 40 * fsop.Minute}); !stays[1] {
 		t.Error("a snapshot of 40 minutes ago goes")
 	}
 }
@@ -82,7 +85,7 @@ func TestAWrongClockLeavesNoTraceInTheSchedule(t *testing.T) {
 		w.now = right.now
 		both("2026-12-21 17:20")
 		for _, name := range right.snapshotNames() {
-			if w.fs.super.snapshots.called(name) == nil {
+			if w.fs.state.Snapshots.Called(name) == nil {
 				t.Errorf("after %s, %s is not among %s", wrong, name, w.snapshotNames())
 			}
 		}
@@ -101,7 +104,7 @@ func TestTheScheduleSparesWhatIsKeptOrBeingRestored(t *testing.T) {
 	w.runUntil(utc(t, "2026-12-21 10:30"))
 	w.command(SnapshotCommand{Keep: "2026-12-21-1000"})
 	w.runUntil(utc(t, "2026-12-21 11:30"))
-	w.command(SnapshotCommand{Restore: &RestoreOrder{"2026-12-21-1100", "/f", "/g", "undo", false}}) // it waits for an inode
+	w.command(SnapshotCommand{Restore: &RestoreOrder{Snapshot: "2026-12-21-1100", Path: "/f", To: "/g", Undo: "undo", Open: false}}) // it waits for an inode
 	w.runUntil(utc(t, "2026-12-21 14:30"))
 	if got := fmt.Sprint(w.snapshotNames()); got != "[2026-12-21-1000 2026-12-21-1100 undo 2026-12-21-1400]" {
 		t.Errorf("the snapshots are %s", got)

@@ -7,6 +7,11 @@ import (
 	"strings"
 	"testing"
 
+	"bfsd/fsstate/internal/inodes"
+	"bfsd/fsstate/internal/layout"
+	"bfsd/fsstate/internal/posix"
+	"bfsd/fsstate/internal/replay"
+	"bfsd/internal/fsop"
 	"bfsd/internal/test/race"
 	"bfsd/internal/test/tier"
 	"bfsd/internal/tree"
@@ -231,7 +236,7 @@ func TestExclusiveCreateSucceedsAgainOnlyForItsVerifier(t *testing.T) {
 }
 
 func TestUncheckedCreateOfAnExistingFileOnlyTruncates(t *testing.T) {
-	w := newWorld(t, Config{Rules: rulesData})
+	w := newWorld(t, Config{Rules: fsop.RulesData})
 	f := w.create(alice, w.root(), "f", 0o644)
 	w.write(alice, f, 0, "content")
 	r := must[*CreateResult](w, alice, &Create{Dir: w.root(), Name: "f", Set: SetAttrs{Size: ptr(uint64(0)), Mode: ptr(uint32(0o777))}})
@@ -240,7 +245,7 @@ func TestUncheckedCreateOfAnExistingFileOnlyTruncates(t *testing.T) {
 	}
 	w.refuses(bob, EACCES, &Create{Dir: w.root(), Name: "f", Set: SetAttrs{Size: ptr(uint64(0))}})
 	must[*CreateResult](w, bob, &Create{Dir: w.root(), Name: "f"})
-	w.fs.Raise(rulesAccess)
+	w.fs.Raise(fsop.RulesAccess)
 	w.refuses(bob, EEXIST, &Create{Dir: w.root(), Name: "f", Set: SetAttrs{Size: ptr(uint64(0))}})
 	w.refuses(bob, EEXIST, &Create{Dir: w.root(), Name: "f"})
 	w.mkdir(alice, w.root(), "d", 0o755)
@@ -272,15 +277,15 @@ func TestDevicesAreForTheSuperuser(t *testing.T) {
 func TestRename_depth(t *testing.T) {
 	w := newWorld(t, Config{})
 	at := w.root()
-	for range renameDepthMax - 1 {
+	for range posix.RenameDepthMax - 1 {
 		at = w.mkdir(alice, at, "d", 0o777)
 	}
 	w.mkdir(alice, at, "e", 0o777)
-	must[*RenameResult](w, alice, &Rename{at, "e", w.root(), "e"})
+	must[*RenameResult](w, alice, &Rename{FromDir: at, FromName: "e", ToDir: w.root(), ToName: "e"})
 	at = w.mkdir(alice, at, "d", 0o777)
 	w.mkdir(alice, at, "f", 0o777)
-	w.refuses(alice, ENAMETOOLONG, &Rename{w.root(), "e", at, "e"})
-	must[*RenameResult](w, alice, &Rename{at, "f", at, "g"})
+	w.refuses(alice, ENAMETOOLONG, &Rename{FromDir: w.root(), FromName: "e", ToDir: at, ToName: "e"})
+	must[*RenameResult](w, alice, &Rename{FromDir: at, FromName: "f", ToDir: at, ToName: "g"})
 }
 
 func TestRename(t *testing.T) {
@@ -292,7 +297,9 @@ func TestRename(t *testing.T) {
 	w.create(alice, b, "other", 0o644)
 	w.mkdir(alice, b, "empty", 0o755)
 	w.mkdir(alice, w.mkdir(alice, b, "full", 0o755), "x", 0o755)
-	mv := func(d1 Handle, n1 string, d2 Handle, n2 string) *Rename { return &Rename{d1, n1, d2, n2} }
+	mv := func(d1 Handle, n1 string, d2 Handle, n2 string) *Rename {
+		return &Rename{FromDir: d1, FromName: n1, ToDir: d2, ToName: n2}
+	}
 	w.refuses(alice, EINVAL, mv(root, "a", sub, "loop"))
 	w.refuses(alice, EINVAL, mv(root, "a", a, "loop"))
 	w.refuses(alice, EINVAL, mv(a, ".", b, "x"))
@@ -371,20 +378,20 @@ func TestLinkLimits(t *testing.T) {
 }
 
 func TestQuota(t *testing.T) {
-	w := newWorld(t, Config{MaxBytes: 3*pageSize + 200, MaxInodes: 4})
+	w := newWorld(t, Config{MaxBytes: 3*PageSize + 200, MaxInodes: 4})
 	root := w.root()
 	f := w.create(superuser, root, "f", 0o644)
-	w.refuses(superuser, ENOSPC, &Write{Object: f, Data: make([]byte, 4*pageSize)})
-	w.write(superuser, f, 1<<40, strings.Repeat("x", 3*pageSize))
+	w.refuses(superuser, ENOSPC, &Write{Object: f, Data: make([]byte, 4*PageSize)})
+	w.write(superuser, f, 1<<40, strings.Repeat("x", 3*PageSize))
 	w.refuses(superuser, ENOSPC, &Write{Object: f, Data: []byte("x")})
-	w.write(superuser, f, 1<<40+100, strings.Repeat("y", pageSize)) // needs no new pages
+	w.write(superuser, f, 1<<40+100, strings.Repeat("y", PageSize)) // needs no new pages
 	w.refuses(superuser, ENOSPC, &Symlink{Dir: root, Name: "s", Target: strings.Repeat("t", 200)})
 	must[*SetAttrResult](w, superuser, &SetAttr{Object: f, Set: SetAttrs{Size: ptr(uint64(0))}})
 	w.create(superuser, root, "g", 0)
 	w.create(superuser, root, "h", 0)
 	w.refuses(superuser, ENOSPC, &Mkdir{Dir: root, Name: "i"})
 	st := must[*StatFSResult](w, superuser, &StatFS{Object: root})
-	if st.TotalFiles != 4 || st.FreeFiles != 0 || st.TotalBytes != 3*pageSize+200 || st.FreeBytes != st.TotalBytes-3*33 {
+	if st.TotalFiles != 4 || st.FreeFiles != 0 || st.TotalBytes != 3*PageSize+200 || st.FreeBytes != st.TotalBytes-3*33 {
 		t.Errorf("%+v", st)
 	}
 }
@@ -397,7 +404,7 @@ func TestForgedHandlesAreStale(t *testing.T) {
 		{Ino: f.Ino, Gen: f.Gen + 1},
 		{Ino: f.Ino + 1, Gen: f.Gen},
 		{Ino: 0, Gen: f.Gen},
-		{Ino: sessionTag, Gen: f.Gen},
+		{Ino: layout.SessionTag, Gen: f.Gen},
 		{Ino: ^uint64(0), Gen: ^uint64(0)},
 	} {
 		w.refuses(superuser, ESTALE, &GetAttr{Object: h})
@@ -414,15 +421,15 @@ func TestForgedHandlesAreStale(t *testing.T) {
 func TestNamesWithTheSameHash(t *testing.T) {
 	w := newWorld(t, Config{})
 	root := w.root()
-	first := entrySlot(&w.fs.super.seed, "victim")
+	first := layout.EntrySlot(&w.fs.state.Seed, "victim")
 	place := func(i uint64) {
-		w.fs.tree.Put(entryKey(root.Ino, first+i), append(binary.BigEndian.AppendUint64(nil, 1), fmt.Sprint("other", i)...))
+		w.fs.tree.Put(layout.EntryKey(root.Ino, first+i), append(binary.BigEndian.AppendUint64(nil, 1), fmt.Sprint("other", i)...))
 	}
 	for i := range uint64(3) {
 		place(i)
 	}
 	w.create(superuser, root, "victim", 0)
-	w.fs.tree.Delete(entryKey(root.Ino, first)) // leaves a gap before it
+	w.fs.tree.Delete(layout.EntryKey(root.Ino, first)) // leaves a gap before it
 	must[*LookupResult](w, superuser, &Lookup{Dir: root, Name: "victim"})
 	w.refuses(superuser, EEXIST, &Mkdir{Dir: root, Name: "victim"})
 	r := must[*ReadDirResult](w, superuser, &ReadDir{Dir: root, Cookie: first + 1})
@@ -435,7 +442,7 @@ func TestNamesWithTheSameHash(t *testing.T) {
 		t.Errorf("listed %+v", r.Entries)
 	}
 	must[*RemoveResult](w, superuser, &Remove{Dir: root, Name: "victim"})
-	for i := range uint64(collisionsMax) {
+	for i := range uint64(layout.CollisionsMax) {
 		place(i)
 	}
 	w.refuses(superuser, ENOSPC, &Create{Dir: root, Name: "victim"})
@@ -448,7 +455,7 @@ func TestReadDirCookiesAndLimits(t *testing.T) {
 	for i := range 20 {
 		w.create(superuser, root, fmt.Sprintf("%02d", i), 0)
 	}
-	for _, c := range []uint64{3, slotEntry - 1, slotEntryMax + 1, ^uint64(0)} {
+	for _, c := range []uint64{3, layout.SlotEntry - 1, layout.SlotEntryMax + 1, ^uint64(0)} {
 		w.refuses(superuser, EBADCOOKIE, &ReadDir{Dir: root, Cookie: c})
 	}
 	w.refuses(superuser, EBADCOOKIE, &ReadDir{Dir: root, Cookie: 1, Verf: 1})
@@ -518,12 +525,12 @@ func TestResolve(t *testing.T) {
 
 // TestCheckFinds corrupts a sound state in every way that Check detects.
 func TestCheckFinds(t *testing.T) {
-	inodeEdit := func(edit func(n *inode)) func(fs *FS, h Handle) {
+	inodeEdit := func(edit func(n *inodes.Inode)) func(fs *FS, h Handle) {
 		return func(fs *FS, h Handle) {
-			var n inode
-			fs.view().inode(h.Ino, &n)
+			var n inodes.Inode
+			fs.view().Inode(h.Ino, &n)
 			edit(&n)
-			fs.put(&n)
+			fs.files.Put(&n)
 		}
 	}
 	for name, c := range map[string]struct {
@@ -531,54 +538,58 @@ func TestCheckFinds(t *testing.T) {
 		spoil func(fs *FS, h Handle)
 		want  string
 	}{
-		"link count":        {"/d/f", inodeEdit(func(n *inode) { n.nlink++ }), "nlink 2, but 1 names"},
-		"directory's count": {"/d", inodeEdit(func(n *inode) { n.nlink++ }), "nlink 4 with 1 directories"},
-		"parent":            {"/d/sub", inodeEdit(func(n *inode) { n.parent = 1 }), "but its parent is 1"},
-		"used":              {"/d/f", inodeEdit(func(n *inode) { n.used += pageSize }), "with 3 pages"},
-		"size below a page": {"/d/f", inodeEdit(func(n *inode) { n.size = 100 }), "but its size is 100"},
-		"directory's size":  {"/d", inodeEdit(func(n *inode) { n.size++ }), "its entries are charged"},
-		"generation":        {"/d/f", inodeEdit(func(n *inode) { n.gen++ }), "wrong generation"},
-		"type":              {"/d/f", inodeEdit(func(n *inode) { n.typ = 9 }), "type 9"},
-		"time":              {"/d/f", inodeEdit(func(n *inode) { n.ctime = 1 << 50 }), "after the last change"},
-		"link target":       {"/d/s", inodeEdit(func(n *inode) { n.size++ }), "target of 6 bytes"},
-		"record":            {"/d/f", func(fs *FS, h Handle) { fs.tree.Put(inodeKey(h.Ino), []byte("short")) }, "invalid record"},
+		"link count":        {"/d/f", inodeEdit(func(n *inodes.Inode) { n.Nlink++ }), "nlink 2, but 1 names"},
+		"directory's count": {"/d", inodeEdit(func(n *inodes.Inode) { n.Nlink++ }), "nlink 4 with 1 directories"},
+		"parent":            {"/d/sub", inodeEdit(func(n *inodes.Inode) { n.Parent = 1 }), "but its parent is 1"},
+		"used":              {"/d/f", inodeEdit(func(n *inodes.Inode) { n.Used += PageSize }), "with 3 pages"},
+		"size below a page": {"/d/f", inodeEdit(func(n *inodes.Inode) { n.Size = 100 }), "but its size is 100"},
+		"directory's size":  {"/d", inodeEdit(func(n *inodes.Inode) { n.Size++ }), "its entries are charged"},
+		"generation":        {"/d/f", inodeEdit(func(n *inodes.Inode) { n.Gen++ }), "wrong generation"},
+		"type":              {"/d/f", inodeEdit(func(n *inodes.Inode) { n.Type = 9 }), "type 9"},
+		"time":              {"/d/f", inodeEdit(func(n *inodes.Inode) { n.Ctime = 1 << 50 }), "after the last change"},
+		"link target":       {"/d/s", inodeEdit(func(n *inodes.Inode) { n.Size++ }), "target of 6 bytes"},
+		"record":            {"/d/f", func(fs *FS, h Handle) { fs.tree.Put(layout.InodeKey(h.Ino), []byte("short")) }, "invalid record"},
 		"orphan inode": {"/d", func(fs *FS, h Handle) {
-			slot, _, _ := fs.view().find(h.Ino, "f")
-			fs.tree.Delete(entryKey(h.Ino, slot))
+			slot, _, _ := fs.view().Find(h.Ino, "f")
+			fs.tree.Delete(layout.EntryKey(h.Ino, slot))
 		}, "nlink 1, but 0 names"},
-		"dangling entry": {"/d/f", func(fs *FS, h Handle) { fs.erase(&inode{ino: h.Ino}) }, "missing inode"},
-		"orphan page":    {"/d/f", func(fs *FS, h Handle) { fs.tree.Put(pageKey(h.Ino+100, 5), []byte("x")) }, "missing, but has a pair"},
-		"entry's place":  {"/d", func(fs *FS, h Handle) { fs.tree.Put(entryKey(h.Ino, slotEntry+5), append(make([]byte, 7), 1, 'x')) }, "instead of"},
+		"dangling entry": {"/d/f", func(fs *FS, h Handle) { fs.files.Erase(&inodes.Inode{Ino: h.Ino}) }, "missing inode"},
+		"orphan page":    {"/d/f", func(fs *FS, h Handle) { fs.tree.Put(layout.PageKey(h.Ino+100, 5), []byte("x")) }, "missing, but has a pair"},
+		"entry's place": {"/d", func(fs *FS, h Handle) {
+			fs.tree.Put(layout.EntryKey(h.Ino, layout.SlotEntry+5), append(make([]byte, 7), 1, 'x'))
+		}, "instead of"},
 		"entry twice": {"/d", func(fs *FS, h Handle) {
-			slot, ino, _ := fs.view().find(h.Ino, "f")
-			fs.addEntry(&inode{ino: h.Ino}, slot+1, "f", ino)
+			slot, ino, _ := fs.view().Find(h.Ino, "f")
+			fs.files.AddEntry(&inodes.Inode{Ino: h.Ino}, slot+1, "f", ino)
 		}, "duplicate entry"},
-		"malformed entry":    {"/d", func(fs *FS, h Handle) { fs.tree.Put(entryKey(h.Ino, slotEntry+5), append(make([]byte, 8), "a/b"...)) }, "is malformed"},
-		"device with a page": {"/fifo", func(fs *FS, h Handle) { fs.tree.Put(pageKey(h.Ino, 0), []byte("x")) }, "but a pair at"},
-		"inode counter":      {"/", func(fs *FS, _ Handle) { fs.super.inodes++ }, "counts 7 inodes, there are 6"},
-		"byte counter":       {"/", func(fs *FS, _ Handle) { fs.super.bytes-- }, "the inodes use"},
-		"quota":              {"/", func(fs *FS, _ Handle) { fs.super.bytesMax = 10 }, "exceed the quota"},
-		"next inode":         {"/", func(fs *FS, _ Handle) { fs.super.nextIno = 3 }, "not below the next"},
+		"malformed entry": {"/d", func(fs *FS, h Handle) {
+			fs.tree.Put(layout.EntryKey(h.Ino, layout.SlotEntry+5), append(make([]byte, 8), "a/b"...))
+		}, "is malformed"},
+		"device with a page": {"/fifo", func(fs *FS, h Handle) { fs.tree.Put(layout.PageKey(h.Ino, 0), []byte("x")) }, "but a pair at"},
+		"inode counter":      {"/", func(fs *FS, _ Handle) { fs.state.Inodes++ }, "counts 7 inodes, there are 6"},
+		"byte counter":       {"/", func(fs *FS, _ Handle) { fs.state.Bytes-- }, "the inodes use"},
+		"quota":              {"/", func(fs *FS, _ Handle) { fs.state.BytesMax = 10 }, "exceed the quota"},
+		"next inode":         {"/", func(fs *FS, _ Handle) { fs.state.NextIno = 3 }, "not below the next"},
 		"superblock":         {"/", func(fs *FS, _ Handle) { fs.flush(); fs.tree.Delete(tree.Key{}) }, "no valid superblock"},
-		"root":               {"/", func(fs *FS, _ Handle) { fs.tree.Delete(inodeKey(rootIno)) }, "no root directory"},
-		"reply":              {"/", func(fs *FS, _ Handle) { fs.tree.Delete(sessionKey(1, 1, 1)) }, "reply to client 1 slot 1"},
+		"root":               {"/", func(fs *FS, _ Handle) { fs.tree.Delete(layout.InodeKey(layout.RootIno)) }, "no root directory"},
+		"reply":              {"/", func(fs *FS, _ Handle) { fs.tree.Delete(replay.SessionKey(1, 1, 1)) }, "reply to client 1 slot 1"},
 		"cycle": {"/d", func(fs *FS, h Handle) {
-			var sub, root inode
-			_, ino, _ := fs.view().find(h.Ino, "sub")
-			fs.view().inode(ino, &sub)
-			fs.view().inode(rootIno, &root)
-			slot, _, _ := fs.view().find(rootIno, "d")
-			fs.removeEntry(&root, slot, "d")
-			fs.put(&root)
-			slot, _, _ = fs.view().find(ino, "d")
-			fs.addEntry(&sub, slot, "d", h.Ino)
-			fs.put(&sub)
-			inodeEdit(func(n *inode) { n.parent = ino })(fs, h)
+			var sub, root inodes.Inode
+			_, ino, _ := fs.view().Find(h.Ino, "sub")
+			fs.view().Inode(ino, &sub)
+			fs.view().Inode(layout.RootIno, &root)
+			slot, _, _ := fs.view().Find(layout.RootIno, "d")
+			fs.files.RemoveEntry(&root, slot, "d")
+			fs.files.Put(&root)
+			slot, _, _ = fs.view().Find(ino, "d")
+			fs.files.AddEntry(&sub, slot, "d", h.Ino)
+			fs.files.Put(&sub)
+			inodeEdit(func(n *inodes.Inode) { n.Parent = ino })(fs, h)
 		}, "cannot be reached from the root"},
 	} {
 		w := newWorld(t, Config{})
 		d := w.mkdir(alice, w.root(), "d", 0o755)
-		w.write(alice, w.create(alice, d, "f", 0o644), 0, strings.Repeat("x", 3*pageSize))
+		w.write(alice, w.create(alice, d, "f", 0o644), 0, strings.Repeat("x", 3*PageSize))
 		w.mkdir(alice, d, "sub", 0o755)
 		must[*CreateResult](w, alice, &Symlink{Dir: d, Name: "s", Target: "target"})
 		must[*CreateResult](w, alice, &Mknod{Dir: w.root(), Name: "fifo", Type: TypeFIFO})

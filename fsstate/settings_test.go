@@ -5,6 +5,9 @@ import (
 	"crypto/sha256"
 	"math/rand/v2"
 	"testing"
+
+	"bfsd/fsstate/internal/layout"
+	"bfsd/internal/fsop"
 )
 
 // plainKeys is a Judge by which a key has two bytes or more, and a signature is the hash of key and message.
@@ -43,7 +46,7 @@ func withoutSettings(rules Rules) *FS {
 
 func withSettings(t *testing.T, c Configuration) *FS {
 	t.Helper()
-	fs := withoutSettings(rulesSettings)
+	fs := withoutSettings(fsop.RulesSettings)
 	vote(t, fs, c, 0, 1, 3)
 	if fs.Settings() == nil {
 		t.Fatal("the votes of three of four replicas made no settings")
@@ -89,7 +92,7 @@ func executed[R Result](t *testing.T, fs *FS, via FrontEnd, args Args) R {
 
 func reloaded(t *testing.T, fs *FS) *FS {
 	t.Helper()
-	other := withoutSettings(rulesSettings)
+	other := withoutSettings(fsop.RulesSettings)
 	if err := other.Load(func(yield func(k, v []byte) bool) {
 		_ = fs.Snapshot().Diff(nil, func(k, v []byte) error { yield(k, v); return nil })
 	}); err != nil || other.Snapshot().Root() != fs.Snapshot().Root() {
@@ -105,7 +108,7 @@ func TestEarlierRulesKnowNoSettings(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for _, args := range []Args{
 		&SetSettings{Order: []byte("order"), Signature: []byte("signature")}, &GetSettings{}, &VoteSettings{Configuration: configured},
-		&SetSettings{Signature: make([]byte, signatureMax+1)},
+		&SetSettings{Signature: make([]byte, fsop.SignatureMax+1)},
 	} {
 		op := EncodeOp(&Op{Machine: "10.0.0.1", XID: 7, Args: args})
 		for i := range 2000 {
@@ -117,7 +120,7 @@ func TestEarlierRulesKnowNoSettings(t *testing.T) {
 				b = b[:len(b)-random.IntN(2)*random.IntN(len(b)-3)]
 			}
 			unknown := bytes.Clone(b)
-			unknown[2] = byte(kindEnd) + 50
+			unknown[2] = byte(fsop.KindEnd) + 50
 			if got, want := fs.ExecuteFrom(100, b, 1), fs.ExecuteFrom(100, unknown, 1); !bytes.Equal(got, want) {
 				t.Fatalf("%T: %x is answered with %x, an unknown kind with %x", args, b, got, want)
 			}
@@ -137,7 +140,7 @@ func TestEarlierRulesKnowNoSettings(t *testing.T) {
 
 func TestOrdersChangeTheSettings(t *testing.T) {
 	fs := withSettings(t, configured)
-	root := Handle{Ino: rootIno, Gen: generation(&fs.super.seed, rootIno)}
+	root := Handle{Ino: layout.RootIno, Gen: layout.Generation(&fs.state.Seed, layout.RootIno)}
 	if r := executed[*CreateResult](t, fs, 100, &Mkdir{Dir: root, Name: "d"}); r.Status != OK {
 		t.Fatalf("%+v", r)
 	}
@@ -186,7 +189,7 @@ func TestOrdersChangeTheSettings(t *testing.T) {
 // A client that is not a member is refused.
 func TestOnlyMembersAreServed(t *testing.T) {
 	fs := withSettings(t, configured)
-	op := EncodeOp(&Op{Args: &GetAttr{Object: Handle{Ino: rootIno, Gen: generation(&fs.super.seed, rootIno)}}})
+	op := EncodeOp(&Op{Args: &GetAttr{Object: Handle{Ino: layout.RootIno, Gen: layout.Generation(&fs.state.Seed, layout.RootIno)}}})
 	status := func(b []byte) Status {
 		r, err := DecodeResult(KindGetAttr, b)
 		if err != nil {
@@ -214,7 +217,7 @@ func TestOnlyMembersAreServed(t *testing.T) {
 // operator.
 func TestAQuorumOfReplicasMakesTheSettings(t *testing.T) {
 	fs := withoutSettings(RulesFirst)
-	fs.Raise(rulesSettings)
+	fs.Raise(fsop.RulesSettings)
 	if r := orderSettings(t, fs, "k102", &SettingsOrder{MaxBytes: 1 << 30}); r.Status != EAGAIN {
 		t.Errorf("an order before: %+v", r)
 	}

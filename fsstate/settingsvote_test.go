@@ -1,8 +1,6 @@
 package fsstate
 
-import (
-	"testing"
-)
+import "testing"
 
 func keyOrder(t *testing.T, fs *FS, signer string, member FrontEnd, number uint32, key string) *SetKeyResult {
 	t.Helper()
@@ -16,7 +14,7 @@ func keyInForce(fs *FS, id FrontEnd) string {
 	if m == nil {
 		return ""
 	}
-	return string(fs.super.keyOf(m))
+	return string(fs.state.KeyOf(m))
 }
 
 // A file reuses the number of a client that an order removed. The new client must not have the old one's key.

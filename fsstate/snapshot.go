@@ -3,14 +3,15 @@ package fsstate
 import (
 	"sync"
 
+	"bfsd/fsstate/internal/layout"
 	"bfsd/internal/tree"
 )
 
 // Snapshot is a frozen state. Its methods are safe on any goroutine, concurrently with the FS it was taken from.
 type Snapshot struct {
 	tree   *tree.Snapshot
-	super  super
-	stored super // the superblock in tree
+	state  state
+	stored layout.Super // the superblock in tree
 
 	mu    sync.Mutex
 	whole *tree.Snapshot // tree with its superblock up to date, made on first use
@@ -18,14 +19,14 @@ type Snapshot struct {
 
 // Snapshot freezes the current state, in O(1).
 func (fs *FS) Snapshot() *Snapshot {
-	return &Snapshot{tree: fs.tree.Snapshot(), super: fs.super, stored: fs.stored}
+	return &Snapshot{tree: fs.tree.Snapshot(), state: fs.state, stored: fs.stored}
 }
 
 // Rollback returns to a snapshot of this FS, in O(1). The snapshot stays valid; it must not have been released.
 func (fs *FS) Rollback(s *Snapshot) {
 	fs.tree.Rollback(s.tree)
-	fs.super, fs.stored = s.super, s.stored
-	fs.forgetLocks()
+	fs.state, fs.stored = s.state, s.stored
+	fs.locks.ClearCache()
 }
 
 // sealed returns the tree with its current superblock. Most snapshots are only kept for a rollback and never read, so the
@@ -35,9 +36,9 @@ func (s *Snapshot) sealed() *tree.Snapshot {
 	defer s.mu.Unlock()
 	if s.whole == nil {
 		s.whole = s.tree
-		if s.super != s.stored {
+		if s.state.Super != s.stored {
 			t := s.tree.Fork()
-			t.Put(tree.Key{}, s.super.encode())
+			s.state.Store(t)
 			s.whole = t.Snapshot()
 		}
 	}
@@ -66,7 +67,10 @@ func (s *Snapshot) Diff(since *Snapshot, emit func(key, value []byte) error) err
 
 // Query answers a read-only operation from the frozen state; ok is false if op is not read-only.
 func (s *Snapshot) Query(op []byte) (result []byte, ok bool) {
-	return s.view().answer(LocalFrontEnd, op)
+	c := call{via: LocalFrontEnd, wants: asReply}
+	c.decode(nil, op)
+	ok = s.view().answer(&c)
+	return s.state.encodeOutcome(&c), ok
 }
 
 // Release ends the use of the snapshot and frees what only it holds.
@@ -80,4 +84,4 @@ func (s *Snapshot) Release() {
 	s.tree.Release()
 }
 
-func (s *Snapshot) view() view { return view{Reader: s.tree.Reader(), super: &s.super} }
+func (s *Snapshot) view() reader { return s.state.reader(s.tree.Reader()) }

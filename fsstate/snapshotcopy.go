@@ -4,6 +4,9 @@ import (
 	"errors"
 	"slices"
 
+	"bfsd/fsstate/internal/admin"
+	"bfsd/fsstate/internal/inodes"
+	"bfsd/fsstate/internal/layout"
 	"bfsd/internal/tree"
 )
 
@@ -13,7 +16,7 @@ import (
 // If an exported directory was elsewhere in the snapshot, or missing, today's policy could open what was closed. Then the new FS has a policy
 // that admits nobody, and closed is true.
 func (s *Snapshot) CopySnapshot(name string, into *FS, keep func(key, value []byte) error) (closed bool, err error) {
-	l := s.super.snapshots.called(name)
+	l := s.state.Snapshots.Called(name)
 	if l == nil {
 		return false, errors.New("there is no such snapshot")
 	}
@@ -24,50 +27,35 @@ func (s *Snapshot) CopySnapshot(name string, into *FS, keep func(key, value []by
 		}
 		return err == nil
 	}
-	into.tree = into.tree.Successor()
-	into.super, into.stored = s.super.alone(), super{}
-	into.super.bytes, into.super.inodes = 0, 0
-	for v, ino := s.view().of(l), uint64(0); err == nil; {
-		if ino = v.nextInode(ino); ino >= l.NextIno {
+	into.use(into.tree.Successor(), into.members.Config)
+	into.state, into.stored = state{State: inodes.State{Super: s.state.Alone()}}, layout.Super{}
+	into.state.Bytes, into.state.Inodes = 0, 0
+	for v, ino := s.view().Of(l), uint64(0); err == nil; {
+		if ino = v.NextInode(ino); ino >= l.NextIno {
 			break
 		}
-		var n inode
-		if !v.inode(ino, &n) {
+		var n inodes.Inode
+		if !v.Inode(ino, &n) {
 			continue
 		}
-		into.super.bytes, into.super.inodes = into.super.bytes+n.used, into.super.inodes+1
-		if put(inodeKey(ino), n.encode(new([inodeExtraLen]byte))) {
-			lo, hi := pageRange(ino, 0, pagesOf(n.size))
+		into.state.Bytes, into.state.Inodes = into.state.Bytes+n.Used, into.state.Inodes+1
+		if put(layout.InodeKey(ino), n.Encode(new([inodes.InodeExtraLen]byte))) {
+			lo, hi := layout.PageRange(ino, 0, layout.PagesOf(n.Size))
 			v.Scan(lo, hi, put)
 		}
-		if lo, hi := entryRange(ino, 0); err == nil {
+		if lo, hi := layout.EntryRange(ino, 0); err == nil {
 			v.Scan(lo, hi, put)
 		}
 	}
 	if err != nil {
 		return false, err
 	}
-	into.limit(max(into.super.bytes, into.super.bytesMax), max(into.super.inodes, into.super.inodesMax))
-	into.putSnapshotsHead(&snapshots{snapshotsHead: snapshotsHead{Schedule: s.super.snapshots.Schedule}})
-	if name := s.super.snapshots.directory; name != "" {
-		into.tree.Put(directoryKey, []byte(name))
+	into.state.SetLimits(max(into.state.Bytes, into.state.BytesMax), max(into.state.Inodes, into.state.InodesMax))
+	into.files.InitSnapshots(s.state.Snapshots.Schedule, s.state.Snapshots.Directory)
+	rights := admin.RightsOf(s.view().View)
+	if closed = slices.ContainsFunc(s.Exports(), func(e Export) bool { dir, _ := into.view().DirectoryAt(e.Path); return dir != e.Dir }); closed {
+		rights.Policy = &inodes.Policy{Policy: Policy{Version: rights.Policy.Version, Exports: []Export{{Path: "/", Dir: layout.RootIno, FrontEnds: []FrontEnd{NoFrontEnd}}}}}
 	}
-	into.super.snapshots, _, _ = into.loadSnapshots()
-	rights := s.view().rights()
-	if closed = slices.ContainsFunc(s.Exports(), func(e Export) bool { dir, _ := into.view().directoryAt(e.Path); return dir != e.Dir }); closed {
-		rights.policy = &policy{Policy: Policy{Version: rights.policy.Version, Exports: []Export{{Path: "/", Dir: rootIno, FrontEnds: []FrontEnd{NoFrontEnd}}}}}
-	}
-	return closed, into.adopt(rights, func(id FrontEnd) FrontEnd { return id })
-}
-
-// nextInode returns the lowest number above ino that has a live pair or a version, inoMax if there is none.
-func (v view) nextInode(ino uint64) uint64 {
-	next := uint64(inoMax)
-	for _, tag := range [...]uint64{0, versionTag} {
-		v.Keys(tree.Key{Hi: tag + ino + 1}, tree.Key{Hi: tag | inoLast, Lo: ^uint64(0)}, func(k tree.Key) bool {
-			next = min(next, k.Hi-tag)
-			return false
-		})
-	}
-	return next
+	defer into.flush()
+	return closed, into.admin.Adopt(rights, func(id FrontEnd) FrontEnd { return id })
 }

@@ -3,6 +3,8 @@ package fsstate
 import (
 	"fmt"
 	"testing"
+
+	"bfsd/internal/fsop"
 )
 
 func TestAMovedDirectoryDoesNotShowWhatWasClosed(t *testing.T) {
@@ -12,11 +14,11 @@ func TestAMovedDirectoryDoesNotShowWhatWasClosed(t *testing.T) {
 	talk := w.mkdir(alice, home, "talk", 0o755)
 	w.create(alice, talk, "notes", 0o644)
 	w.takeSnapshot("s")
-	must[*RemoveResult](w, alice, &Remove{talk, "notes"})
-	must[*RenameResult](w, alice, &Rename{home, "talk", root, "talk"})
+	must[*RemoveResult](w, alice, &Remove{Dir: talk, Name: "notes"})
+	must[*RenameResult](w, alice, &Rename{FromDir: home, FromName: "talk", ToDir: root, ToName: "talk"})
 	w.walkTo(alice, talk, ".snapshot/s/notes")
 	list := w.walkTo(bob, talk, SnapshotDir)
-	w.refuses(bob, EACCES, &Lookup{list, "s"})
+	w.refuses(bob, EACCES, &Lookup{Dir: list, Name: "s"})
 	if e := must[*ReadDirResult](w, bob, &ReadDir{Dir: list, Plus: true}).Entries[2]; e.Gen != 0 || e.Attr != nil {
 		t.Errorf("the listing has the handle: %+v", e)
 	}
@@ -32,7 +34,7 @@ func TestAnOldFileNeedsTheExportsOfBothPlaces(t *testing.T) {
 		w.create(alice, w.mkdir(alice, staff, "old", 0o755), "secret", 0o644)
 		w.takeSnapshot("s")
 		secret := w.walkTo(bob, root, ".snapshot/s/staff/old/secret")
-		must[*RenameResult](w, alice, &Rename{staff, "old", root, "new"})
+		must[*RenameResult](w, alice, &Rename{FromDir: staff, FromName: "old", ToDir: root, ToName: "new"})
 		w.setExports(exports)
 		w.refuses(bob, EACCES, &Read{Object: secret, Count: 1})
 		w.walkTo(bob, root, ".snapshot/s")
@@ -43,7 +45,7 @@ func TestAnOldFileNeedsTheExportsOfBothPlaces(t *testing.T) {
 		}
 		w.fs = alone
 		w.sound()
-		w.refuses(bob, EACCES, &GetAttr{staff})
+		w.refuses(bob, EACCES, &GetAttr{Object: staff})
 	}
 }
 
@@ -60,10 +62,10 @@ func TestAnEndedExportDoesNotOpenItsPast(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.fs = (&history{}).load(w.fs.Snapshot())
-	top, staff := w.walkTo(bob, root, ".snapshot/older"), w.fs.Apply(&Op{Args: &Lookup{root, "staff"}}, w.now).(*LookupResult).Object
-	w.refuses(bob, EACCES, &Lookup{w.walkTo(bob, top, "staff"), "secret"})
+	top, staff := w.walkTo(bob, root, ".snapshot/older"), w.fs.Apply(&Op{Args: &Lookup{Dir: root, Name: "staff"}}, w.now).(*LookupResult).Object
+	w.refuses(bob, EACCES, &Lookup{Dir: w.walkTo(bob, top, "staff"), Name: "secret"})
 	for via, want := range map[FrontEnd]Status{200: EACCES, 201: OK} {
-		if r, _ := w.fs.Ask(via, &Op{Cred: bob, Args: &Lookup{w.walkTo(bob, staff, SnapshotDir), "older"}}); r.Code() != want {
+		if r, _ := w.fs.Ask(via, &Op{Cred: bob, Args: &Lookup{Dir: w.walkTo(bob, staff, SnapshotDir), Name: "older"}}); r.Code() != want {
 			t.Errorf("front end %d gets status %d, want %d", via, r.Code(), want)
 		}
 	}
@@ -79,7 +81,7 @@ func TestSnapshotsGiveNoPrivilege(t *testing.T) {
 	must[*CreateResult](w, superuser, &Mknod{Dir: root, Name: "device", Type: TypeBlock, Set: SetAttrs{Mode: ptr(uint32(0o666))}})
 	w.takeSnapshot("s")
 	for name, bits := range want {
-		r := must[*AccessResult](w, bob, &Access{w.walkTo(bob, root, ".snapshot/s/"+name), 0x3f})
+		r := must[*AccessResult](w, bob, &Access{Object: w.walkTo(bob, root, ".snapshot/s/"+name), Mask: 0x3f})
 		if r.Granted != bits || r.Attr.Mode != w.attr(w.walkTo(bob, root, name)).Mode {
 			t.Errorf("%s has mode %o, and grants %#x", name, r.Attr.Mode, r.Granted)
 		}
@@ -87,7 +89,7 @@ func TestSnapshotsGiveNoPrivilege(t *testing.T) {
 }
 
 func TestDotDotLeadsBackTheWayIn(t *testing.T) {
-	w := newSnapshotWorld(t, Config{Rules: rulesSnapshots})
+	w := newSnapshotWorld(t, Config{Rules: fsop.RulesSnapshots})
 	root := w.root()
 	w.mkdir(alice, w.mkdir(alice, root, "a", 0o755), "b", 0o755)
 	w.takeSnapshot("s")
@@ -100,5 +102,5 @@ func TestDotDotLeadsBackTheWayIn(t *testing.T) {
 		}
 	}
 	inner := w.walkTo(bob, root, "a/.snapshot/s/b")
-	w.refuses(bob, ESTALE, &GetAttr{Handle{inner.Ino, inner.Gen + 1<<levelShift}})
+	w.refuses(bob, ESTALE, &GetAttr{Object: Handle{Ino: inner.Ino, Gen: inner.Gen + 1<<levelShift}})
 }

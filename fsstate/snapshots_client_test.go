@@ -7,6 +7,9 @@ import (
 	"slices"
 	"testing"
 
+	"bfsd/fsstate/internal/inodes"
+	"bfsd/fsstate/internal/layout"
+	"bfsd/internal/fsop"
 	"bfsd/internal/test/tier"
 )
 
@@ -17,7 +20,7 @@ func TestNobodyReadsThroughASnapshotWhatWasAndIsClosed(t *testing.T) {
 		if leak := findLeak(t, seed, RulesNewest); leak != "" {
 			t.Fatalf("seed %d: %s", seed, leak)
 		}
-		if leaks == 0 && findLeak(t, seed, rulesSnapshots) != "" {
+		if leaks == 0 && findLeak(t, seed, fsop.RulesSnapshots) != "" {
 			leaks++
 		}
 	}
@@ -41,7 +44,7 @@ type cachedName struct {
 }
 
 func (k *kernel) may(c Cred, h Handle, bit uint32) bool {
-	return k.do(c, &Access{h, bit}).(*AccessResult).Granted == bit
+	return k.do(c, &Access{Object: h, Mask: bit}).(*AccessResult).Granted == bit
 }
 
 // enter is one step of a path.
@@ -53,9 +56,9 @@ func (k *kernel) enter(c Cred, dir Handle, name string) (h Handle, ok bool) {
 		h, ok = k.parents[dir]
 		return h, ok
 	}
-	key := cachedName{dir, k.do(c, &GetAttr{dir}).(*GetAttrResult).Attr.Ctime, name}
+	key := cachedName{dir, k.do(c, &GetAttr{Object: dir}).(*GetAttrResult).Attr.Ctime, name}
 	if h, ok = k.lookups[key]; !ok {
-		r := k.do(c, &Lookup{dir, name}).(*LookupResult)
+		r := k.do(c, &Lookup{Dir: dir, Name: name}).(*LookupResult)
 		if h, ok = r.Object, r.Status == OK; ok {
 			k.lookups[key], k.parents[h] = h, dir
 		}
@@ -74,7 +77,7 @@ func (k *kernel) cat(c Cred, dir Handle) string {
 // readable adds what a user can read of the live files below a directory.
 func (w *world) readable(c Cred, dir Handle, into map[string]bool) {
 	for _, name := range []string{"a", "b", "file"} {
-		if r := w.do(c, &Lookup{dir, name}).(*LookupResult); r.Status == OK {
+		if r := w.do(c, &Lookup{Dir: dir, Name: name}).(*LookupResult); r.Status == OK {
 			into[string(w.do(c, &Read{Object: r.Object, Count: 99}).(*ReadResult).Data)] = true
 			w.readable(c, r.Object, into)
 		}
@@ -107,23 +110,23 @@ func findLeak(t *testing.T, seed uint64, rules Rules) string {
 			case 2:
 				own(&SetAttr{Object: dir, Set: SetAttrs{Mode: &mode}})
 			case 3:
-				if round < 10 || w.fs.super.policy == nil { // exported directories stay where they are
-					own(&Rename{dir, name, other, pick(r, "", "a", "b")})
+				if round < 10 || w.fs.state.Policy == nil { // exported directories stay where they are
+					own(&Rename{FromDir: dir, FromName: name, ToDir: other, ToName: pick(r, "", "a", "b")})
 				}
 			default:
-				own(&Remove{dir, "file"})
+				own(&Remove{Dir: dir, Name: "file"})
 				made := own(&Create{Dir: dir, Name: "file", Set: SetAttrs{Mode: ptr(uint32(0o644))}}).(*CreateResult)
-				own(&Write{made.Object, 0, fmt.Append(nil, "secret ", made.Object.Ino)})
-				own(&Link{made.Object, other, "file"})
+				own(&Write{Object: made.Object, Offset: 0, Data: fmt.Append(nil, "secret ", made.Object.Ino)})
+				own(&Link{Object: made.Object, Dir: other, Name: "file"})
 			}
 		}
 		if round > 10 && r.IntN(6) == 0 {
 			exports, path := []Export{{Path: "/"}}, pick(r, "", "/a", "/b", "/a/a", "/a/b", "/b/a")
 			mounts = mounts[:1]
-			if ino, s := w.fs.view().directoryAt(path); s == OK && ino%3 == 0 { // opening an export to a machine opens its past, too
+			if ino, s := w.fs.view().DirectoryAt(path); s == OK && ino%3 == 0 { // opening an export to a machine opens its past, too
 				exports = append(exports, Export{Path: path, FrontEnds: []FrontEnd{NoFrontEnd}})
 			} else if s == OK {
-				exports, mounts = append(exports, Export{Path: path}), append(mounts, Handle{ino, generation(&testSeed, ino)})
+				exports, mounts = append(exports, Export{Path: path}), append(mounts, Handle{Ino: ino, Gen: layout.Generation(&testSeed, ino)})
 			}
 			w.setExports(exports)
 			clear(k.lookups)
@@ -137,8 +140,8 @@ func findLeak(t *testing.T, seed uint64, rules Rules) string {
 		users, at := []Cred{alice, bob}, []Handle{pick(r, "", mounts...), pick(r, "", mounts...)}
 		for range 150 {
 			i, name := r.IntN(2), pick(r, "", names...)
-			if s := w.fs.super.snapshots; at[i].Ino&snapshotDirBits != 0 && s != nil && name != ".." {
-				name = pick(r, "", s.layers...).Name
+			if s := w.fs.state.Snapshots; at[i].Ino&inodes.SnapshotDirBits != 0 && s != nil && name != ".." {
+				name = pick(r, "", s.Layers...).Name
 			}
 			if h, ok := k.enter(users[i], at[i], name); ok && (name != ".." || !slices.Contains(mounts, at[i])) {
 				at[i] = h

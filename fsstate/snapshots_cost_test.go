@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"bfsd/fsstate/internal/inodes"
 	"bfsd/internal/test/tier"
 )
 
@@ -15,12 +16,12 @@ func TestARemovedLinkHoldsOnlyItsTarget(t *testing.T) {
 		must[*CreateResult](w, alice, &Symlink{Dir: root, Name: fmt.Sprint(i), Target: "t"})
 	}
 	w.takeSnapshot("s")
-	before := w.fs.super.used()
+	before := w.fs.state.Used()
 	for i := range 1000 {
-		must[*RemoveResult](w, alice, &Remove{root, fmt.Sprint(i)})
+		must[*RemoveResult](w, alice, &Remove{Dir: root, Name: fmt.Sprint(i)})
 	}
-	if after := w.fs.super.used(); after > before+1000*300 {
-		t.Errorf("used %d, after rm %d of %d; mkdir: %d", before, after, w.fs.super.bytesMax, w.do(alice, &Mkdir{Dir: root, Name: "d"}).Code())
+	if after := w.fs.state.Used(); after > before+1000*300 {
+		t.Errorf("used %d, after rm %d of %d; mkdir: %d", before, after, w.fs.state.BytesMax, w.do(alice, &Mkdir{Dir: root, Name: "d"}).Code())
 	}
 }
 
@@ -30,13 +31,13 @@ func TestABackupOfAFullFileSystemFitsItsOwnLimits(t *testing.T) {
 	root := w.root()
 	n := 0
 	for ; w.do(alice, &Create{Dir: root, Name: fmt.Sprint(n)}).Code() == OK; n++ {
-		if w.do(alice, &Write{w.walkTo(alice, root, fmt.Sprint(n)), 0, []byte("x")}).Code() != OK {
+		if w.do(alice, &Write{Object: w.walkTo(alice, root, fmt.Sprint(n)), Offset: 0, Data: []byte("x")}).Code() != OK {
 			break
 		}
 	}
 	w.takeSnapshot("s")
 	for i := range n {
-		must[*RemoveResult](w, alice, &Remove{root, fmt.Sprint(i)})
+		must[*RemoveResult](w, alice, &Remove{Dir: root, Name: fmt.Sprint(i)})
 	}
 	if err := w.fs.Refound(cfg, func(f FrontEnd) FrontEnd { return f }); err != nil {
 		t.Error(err)
@@ -52,17 +53,17 @@ func TestRenamesOfOpenFilesDoNotGrowAFullFileSystemForEver(t *testing.T) {
 	for ; w.do(alice, &Create{Dir: root, Name: name(n)}).Code() == OK && n < 5000; n++ {
 	}
 	f := w.walkTo(alice, root, name(0))
-	for at := uint64(0); w.do(alice, &Write{f, at, []byte("x")}).Code() == OK; at += pageSize {
+	for at := uint64(0); w.do(alice, &Write{Object: f, Offset: at, Data: []byte("x")}).Code() == OK; at += PageSize {
 	}
 	for round := range 8 {
 		w.takeSnapshot(fmt.Sprint(round))
 		for i := range n {
-			w.do(alice, &Rename{root, name(i), root, fmt.Sprintf(".nfs%05d", i)})
-			w.do(alice, &Rename{root, fmt.Sprintf(".nfs%05d", i), root, name(i)})
+			w.do(alice, &Rename{FromDir: root, FromName: name(i), ToDir: root, ToName: fmt.Sprintf(".nfs%05d", i)})
+			w.do(alice, &Rename{FromDir: root, FromName: fmt.Sprintf(".nfs%05d", i), ToDir: root, ToName: name(i)})
 		}
 	}
-	if w.fs.super.used() > 3*w.fs.super.bytesMax {
-		t.Errorf("%d of %d bytes used, with all files still there", w.fs.super.used(), w.fs.super.bytesMax)
+	if w.fs.state.Used() > 3*w.fs.state.BytesMax {
+		t.Errorf("%d of %d bytes used, with all files still there", w.fs.state.Used(), w.fs.state.BytesMax)
 	}
 }
 
@@ -89,7 +90,7 @@ func TestAListingInASnapshotPassesNewEntriesInSteps(t *testing.T) {
 	dir := w.mkdir(alice, w.root(), "d", 0o755)
 	w.create(alice, dir, "old", 0o644)
 	w.takeSnapshot("s")
-	for i := range 3 * listKeysMax {
+	for i := range 3 * inodes.ListKeysMax {
 		w.fs.Apply(&Op{Args: &Create{Dir: dir, Name: fmt.Sprint(i)}}, w.now)
 	}
 	if names, operations := w.listInSteps(w.walkTo(alice, dir, ".snapshot/s")); fmt.Sprint(names) != "[. .. old]" || operations < 6 || operations > 14 {
@@ -115,20 +116,20 @@ func TestTruncationNeedsNoSpaceAndCopiesNothing(t *testing.T) {
 	w := newSnapshotWorld(t, Config{MaxBytes: 8 << 20})
 	root := w.root()
 	log, part, filler := w.create(alice, root, "log", 0o644), w.create(alice, root, "part", 0o644), w.create(alice, root, "filler", 0o644)
-	w.fillPages(log, 3*stepLong, "a")
-	w.fillPages(part, 3*stepLong, "a")
+	w.fillPages(log, 3*inodes.StepLong, "a")
+	w.fillPages(part, 3*inodes.StepLong, "a")
 	w.takeSnapshot("s")
-	for at := uint64(0); w.do(alice, &Write{filler, at, make([]byte, pageSize)}).Code() == OK; at += pageSize {
+	for at := uint64(0); w.do(alice, &Write{Object: filler, Offset: at, Data: make([]byte, PageSize)}).Code() == OK; at += PageSize {
 	}
-	for i := 0; w.fs.super.available() > 0; i++ {
+	for i := 0; w.fs.state.Available() > 0; i++ {
 		w.takeSnapshot(fmt.Sprint(i))
 		w.write(alice, log, 0, "a") // the same byte
 	}
 	w.takeSnapshot("full")
-	before := w.fs.super.used()
+	before := w.fs.state.Used()
 	must[*CreateResult](w, alice, &Create{Dir: root, Name: "log", Set: SetAttrs{Size: ptr(uint64(0))}})
 	must[*SetAttrResult](w, alice, &SetAttr{Object: part, Set: SetAttrs{Size: ptr(uint64(5))}})
-	if more := w.fs.super.used() - before; more > pageSize+2*versionCharge || w.fs.view().Count(layerKeys(w.fs.super.snapshots.LastID)) > 3 {
+	if more := w.fs.state.Used() - before; more > PageSize+2*inodes.VersionCharge || w.fs.view().Count(inodes.LayerKeys(w.fs.state.Snapshots.LastID)) > 3 {
 		t.Errorf("the truncations have taken %d bytes, or moved pages", more)
 	}
 	if w.sound(); w.read(w.walkTo(alice, root, ".snapshot/s/log"), 2*IOMax, 3) != "aaa" {
@@ -141,25 +142,25 @@ func TestWritingTheSameBytesKeepsNoOldPage(t *testing.T) {
 	file := w.create(alice, w.root(), "f", 0o644)
 	w.fillPages(file, 10, "a")
 	w.takeSnapshot("s")
-	w.write(alice, file, 7, strings.Repeat("a", 5*pageSize)+"b")
-	if held := w.fs.super.held; held != versionCharge+pageSize {
+	w.write(alice, file, 7, strings.Repeat("a", 5*PageSize)+"b")
+	if held := w.fs.state.Held; held != inodes.VersionCharge+PageSize {
 		t.Errorf("the snapshot holds %d bytes for one changed page", held)
 	}
 }
 
 // More pages than one operation sweeps are written into holes, and the file is removed.
 func TestUpkeepFreesWhatNoSnapshotCanRead(t *testing.T) {
-	const pages = 2 * sweptAtOnce * stepLong
+	const pages = 2 * inodes.SweptAtOnce * inodes.StepLong
 	w := newSnapshotWorld(t, Config{})
 	root := w.root()
-	file := must[*CreateResult](w, alice, &Create{Dir: root, Name: "f", Set: SetAttrs{Size: ptr(uint64(pages * pageSize))}}).Object
+	file := must[*CreateResult](w, alice, &Create{Dir: root, Name: "f", Set: SetAttrs{Size: ptr(uint64(pages * PageSize))}}).Object
 	w.takeSnapshot("s")
 	w.fillPages(file, pages, "a")
-	must[*RemoveResult](w, alice, &Remove{root, "f"})
+	must[*RemoveResult](w, alice, &Remove{Dir: root, Name: "f"})
 	if !w.fs.Snapshot().NeedsUpkeep(w.now) {
 		t.Error("the replicas see no work")
 	}
-	if w.keepUp(); w.fs.super.held > 3*versionCharge {
-		t.Errorf("the snapshot of a file without pages holds %d bytes", w.fs.super.held)
+	if w.keepUp(); w.fs.state.Held > 3*inodes.VersionCharge {
+		t.Errorf("the snapshot of a file without pages holds %d bytes", w.fs.state.Held)
 	}
 }

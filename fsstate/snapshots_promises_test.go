@@ -5,6 +5,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"bfsd/fsstate/internal/inodes"
+	"bfsd/internal/fsop"
 )
 
 func utc(t testing.TB, text string) Time {
@@ -19,7 +22,7 @@ func utc(t testing.TB, text string) Time {
 // runUntil lets the replicas follow the schedule until a time.
 func (w *world) runUntil(end Time) {
 	w.Helper()
-	for ; w.now < end; w.now += 5 * minute {
+	for ; w.now < end; w.now += 5 * fsop.Minute {
 		if w.fs.Snapshot().NeedsUpkeep(w.now) {
 			w.keepUp()
 		}
@@ -39,13 +42,13 @@ func TestExportingADirectoryDoesNotOpenItsPast(t *testing.T) {
 	talk := w.mkdir(alice, home, "talk", 0o755)
 	w.write(alice, w.create(alice, talk, "notes", 0o644), 0, "salaries")
 	w.takeSnapshot("s")
-	must[*RemoveResult](w, alice, &Remove{talk, "notes"})
-	must[*RenameResult](w, alice, &Rename{home, "talk", root, "public"})
+	must[*RemoveResult](w, alice, &Remove{Dir: talk, Name: "notes"})
+	must[*RenameResult](w, alice, &Rename{FromDir: home, FromName: "talk", ToDir: root, ToName: "public"})
 	list := w.walkTo(bob, talk, SnapshotDir)
-	w.refuses(bob, EACCES, &Lookup{list, "s"})
+	w.refuses(bob, EACCES, &Lookup{Dir: list, Name: "s"})
 
 	w.setExports([]Export{{Path: "/"}, {Path: "/public", ReadOnly: true}})
-	if r := w.do(bob, &Lookup{list, "s"}).(*LookupResult); r.Status != EACCES {
+	if r := w.do(bob, &Lookup{Dir: list, Name: "s"}).(*LookupResult); r.Status != EACCES {
 		t.Errorf("bob reads %q, which was below a directory of mode 0700", must[*ReadResult](w, bob, &Read{Object: w.walkTo(bob, r.Object, "notes"), Count: 99}).Data)
 	}
 }
@@ -56,7 +59,7 @@ func TestWritingIntoHolesDoesNotFillASnapshotWithoutBound(t *testing.T) {
 	const rounds = 2000
 	w := newSnapshotWorld(t, Config{MaxBytes: 8 << 20})
 	root := w.root()
-	if w.orderQuotas(QuotaOrder{Users: []UserQuota{{alice.UID, IOMax + pageSize, 1}}}) != OK {
+	if w.orderQuotas(QuotaOrder{Users: []UserQuota{{UID: alice.UID, MaxBytes: IOMax + PageSize, MaxFiles: 1}}}) != OK {
 		t.Fatal("no quota")
 	}
 	file := w.create(alice, root, "sparse", 0o644)
@@ -67,12 +70,12 @@ func TestWritingIntoHolesDoesNotFillASnapshotWithoutBound(t *testing.T) {
 	}
 	resize(rounds * IOMax)
 	w.takeSnapshot("s")
-	for i, data := uint64(rounds), make([]byte, IOMax); i > 0 && w.do(alice, &Write{file, (i - 1) * IOMax, data}).Code() == OK; i-- {
+	for i, data := uint64(rounds), make([]byte, IOMax); i > 0 && w.do(alice, &Write{Object: file, Offset: (i - 1) * IOMax, Data: data}).Code() == OK; i-- {
 		resize((i - 1) * IOMax)
 	}
-	must[*RemoveResult](w, alice, &Remove{root, "sparse"})
-	if held := w.fs.super.held; held > 64<<10 {
-		s := w.do(bob, &Write{w.create(bob, root, "other", 0o644), 0, make([]byte, IOMax)}).Code()
+	must[*RemoveResult](w, alice, &Remove{Dir: root, Name: "sparse"})
+	if held := w.fs.state.Held; held > 64<<10 {
+		s := w.do(bob, &Write{Object: w.create(bob, root, "other", 0o644), Offset: 0, Data: make([]byte, IOMax)}).Code()
 		t.Errorf("a snapshot of one file without pages holds %d bytes of %d; another user's write has status %d", held, 8<<20, s)
 	}
 }
@@ -89,11 +92,11 @@ func TestNamesThatCameAndWentLeaveNothingInAnOldSnapshot(t *testing.T) {
 		}
 		w.takeSnapshot("hourly")
 		for i := range 500 {
-			must[*RemoveResult](w, alice, &Remove{spool, fmt.Sprint(round, "-", i)})
+			must[*RemoveResult](w, alice, &Remove{Dir: spool, Name: fmt.Sprint(round, "-", i)})
 		}
 		w.deleteSnapshots("hourly")
 	}
-	if held := w.fs.super.held; held > 2*versionCharge {
+	if held := w.fs.state.Held; held > 2*inodes.VersionCharge {
 		t.Errorf("the snapshot of an empty directory, which is empty again, holds %d bytes", held)
 	}
 }
@@ -106,8 +109,8 @@ func TestTheScheduleGoesOnAfterClocksWereAhead(t *testing.T) {
 	w.runUntil(utc(t, "2026-12-21 18:20"))
 	w.now = utc(t, "2026-12-21 13:20")
 	w.runUntil(utc(t, "2026-12-21 18:55"))
-	if l := w.fs.super.snapshots.newest(); w.now-l.Taken > hour {
-		t.Errorf("at %s the last snapshot that was taken is %s; all: %s", nameAt(w.now), l.Name, w.snapshotNames())
+	if l := w.fs.state.Snapshots.Newest(); w.now-l.Taken > fsop.Hour {
+		t.Errorf("at %s the last snapshot that was taken is %s; all: %s", inodes.NameAt(w.now), l.Name, w.snapshotNames())
 	}
 }
 
@@ -123,7 +126,7 @@ func TestAWrongDateCostsNoDailySnapshot(t *testing.T) {
 		w.keepUp()
 	}
 	for _, name := range []string{"2026-12-20-0000", "2026-12-21-0000"} {
-		if w.fs.super.snapshots.called(name) == nil {
+		if w.fs.state.Snapshots.Called(name) == nil {
 			t.Errorf("%s is gone; before: %s, a minute later: %s", name, before, w.snapshotNames())
 		}
 	}
@@ -138,13 +141,13 @@ func TestAFaultyPrimaryPushesNoSnapshotOutWithAnyAllowedSkew(t *testing.T) {
 	w.runUntil(now)
 	before := w.snapshotNames()
 	for i := range Time(30) {
-		for _, w.now = range []Time{now + 80*minute + i*minute, now - 119*minute + i*minute} {
+		for _, w.now = range []Time{now + 80*fsop.Minute + i*fsop.Minute, now - 119*fsop.Minute + i*fsop.Minute} {
 			w.keepUp()
 		}
 	}
 	left := 0
 	for _, name := range before {
-		if w.fs.super.snapshots.called(name) != nil {
+		if w.fs.state.Snapshots.Called(name) != nil {
 			left++
 		}
 	}
@@ -155,22 +158,22 @@ func TestAFaultyPrimaryPushesNoSnapshotOutWithAnyAllowedSkew(t *testing.T) {
 
 // A call that fails has no effect. Here the schedule takes a snapshot between two steps of a truncation on a full file system.
 func TestATruncationDoesNotFailHalfWay(t *testing.T) {
-	const pages = 4 * stepLong
+	const pages = 4 * inodes.StepLong
 	w := newSnapshotWorld(t, Config{MaxBytes: 8 << 20})
 	root := w.root()
 	file, filler := w.create(alice, root, "f", 0o644), w.create(alice, root, "filler", 0o644)
 	w.fillPages(file, pages, "a")
 	w.takeSnapshot("first")
 	must[*SetAttrResult](w, alice, &SetAttr{Object: file, Set: SetAttrs{Mode: ptr(uint32(0o600))}})
-	for at := uint64(0); w.do(alice, &Write{filler, at, make([]byte, pageSize)}).Code() == OK; at += pageSize {
+	for at := uint64(0); w.do(alice, &Write{Object: filler, Offset: at, Data: make([]byte, PageSize)}).Code() == OK; at += PageSize {
 	}
-	for i := 0; w.do(alice, &Link{filler, root, fmt.Sprint(i)}).Code() == OK; i++ {
+	for i := 0; w.do(alice, &Link{Object: filler, Dir: root, Name: fmt.Sprint(i)}).Code() == OK; i++ {
 	}
-	must[*RemoveResult](w, alice, &Remove{root, "0"})
-	for i := 0; w.fs.super.available() > 0; i++ {
-		w.do(alice, &Symlink{Dir: root, Name: "l", Target: strings.Repeat("t", int(max(1, w.fs.super.available()-33)))})
+	must[*RemoveResult](w, alice, &Remove{Dir: root, Name: "0"})
+	for i := 0; w.fs.state.Available() > 0; i++ {
+		w.do(alice, &Symlink{Dir: root, Name: "l", Target: strings.Repeat("t", int(max(1, w.fs.state.Available()-33)))})
 		if i > 3 {
-			t.Fatalf("%d bytes stay free", w.fs.super.available())
+			t.Fatalf("%d bytes stay free", w.fs.state.Available())
 		}
 	}
 	op := &Op{Cred: alice, Args: &SetAttr{Object: file, Set: SetAttrs{Size: ptr(uint64(0))}}}
@@ -179,14 +182,14 @@ func TestATruncationDoesNotFailHalfWay(t *testing.T) {
 	for op.Rest(r) != nil {
 		r = w.do(alice, op.Args)
 	}
-	if size := w.attr(file).Size; r.Code() != OK && size != pages*pageSize {
-		t.Errorf("the truncation has failed with status %d, and has left %d of %d bytes", r.Code(), size, pages*pageSize)
+	if size := w.attr(file).Size; r.Code() != OK && size != pages*PageSize {
+		t.Errorf("the truncation has failed with status %d, and has left %d of %d bytes", r.Code(), size, pages*PageSize)
 	}
 }
 
 // A snapshot shows the files of one moment, so it has a file as it was before a call or after it.
 func TestASnapshotHasNoPartlyTruncatedFile(t *testing.T) {
-	const pages = 4 * stepLong
+	const pages = 4 * inodes.StepLong
 	w := newSnapshotWorld(t, Config{})
 	root := w.root()
 	file := w.create(alice, root, "f", 0o644)
@@ -198,8 +201,8 @@ func TestASnapshotHasNoPartlyTruncatedFile(t *testing.T) {
 	for op.Rest(r) != nil {
 		r = w.do(alice, op.Args)
 	}
-	if size := w.attr(w.walkTo(alice, root, ".snapshot/second/f")).Size; size != 0 && size != pages*pageSize {
-		t.Errorf("a file of %d bytes was truncated to 0, and the snapshot has %d", pages*pageSize, size)
+	if size := w.attr(w.walkTo(alice, root, ".snapshot/second/f")).Size; size != 0 && size != pages*PageSize {
+		t.Errorf("a file of %d bytes was truncated to 0, and the snapshot has %d", pages*PageSize, size)
 	}
 }
 

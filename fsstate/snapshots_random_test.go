@@ -8,9 +8,12 @@ import (
 	"slices"
 	"testing"
 
-	"bfsd/internal/test/tier"
-
 	"github.com/google/go-cmp/cmp"
+
+	"bfsd/fsstate/internal/inodes"
+	"bfsd/fsstate/internal/layout"
+	"bfsd/internal/fsop"
+	"bfsd/internal/test/tier"
 )
 
 // The random histories of random_test.go, beside snapshots that come and go. The model of a snapshot is a copy of the model.
@@ -19,7 +22,7 @@ func TestRandomSnapshots(t *testing.T) {
 		c := randChooser{rand.New(rand.NewPCG(seed, 2)), t}
 		cfg := Config{Seed: testSeed, Mode: 0o777, Signed: hashSigned, MayHave: modelMayHave, MaxBytes: 1 << 30, MaxInodes: 40, Rules: RulesNewest}
 		if seed%3 == 1 {
-			cfg.Rules = rulesSnapshots
+			cfg.Rules = fsop.RulesSnapshots
 		}
 		h := &history{chooser: c, fs: New(cfg), model: newModel(cfg), counts: map[string]int{}, stored: new(shelf)}
 		if !evicting {
@@ -27,9 +30,9 @@ func TestRandomSnapshots(t *testing.T) {
 		}
 		h.handles = []Handle{{Ino: 1, Gen: h.model.nodes[1].attr.Gen}}
 		aside := func(change func()) { // the model's clocks do not know it
-			before := h.fs.super
+			before := h.fs.state
 			change()
-			h.fs.super.last, h.fs.super.wall, h.fs.super.ahead = before.last, before.wall, before.ahead
+			h.fs.state.Last, h.fs.state.Wall, h.fs.state.Ahead = before.Last, before.Wall, before.Ahead
 		}
 		order := func(o SnapshotOrder) {
 			aside(func() {
@@ -50,7 +53,7 @@ func TestRandomSnapshots(t *testing.T) {
 				order(SnapshotOrder{Delete: []string{name}})
 				delete(models, name)
 			case n < 20:
-				h.fs.merge(1 + c.IntN(6)) // small steps leave many layers half merged
+				h.fs.files.Merge(1 + c.IntN(6)) // small steps leave many layers half merged
 			case n < 22:
 				betweenCalls(h.fs) // merge is no call
 				h.stored.store(h.fs.Snapshot())
@@ -79,9 +82,9 @@ func TestRandomSnapshots(t *testing.T) {
 			}
 		}
 		order(SnapshotOrder{Delete: slices.Collect(maps.Keys(models))})
-		h.fs.merge(1 << 30)
-		if s := h.fs.Snapshot(); s.super.held != 0 || len(s.super.snapshots.layers) > 0 || Check(s) != nil {
-			t.Fatalf("seed %d: %d bytes are held without snapshots: %v", seed, s.super.held, Check(s))
+		h.fs.files.Merge(1 << 30)
+		if s := h.fs.Snapshot(); s.state.Held != 0 || len(s.state.Snapshots.Layers) > 0 || Check(s) != nil {
+			t.Fatalf("seed %d: %d bytes are held without snapshots: %v", seed, s.state.Held, Check(s))
 		}
 	}
 }
@@ -93,53 +96,53 @@ func compareWithModel(t *testing.T, fs *FS, name string, m *model) {
 	var visit func(path string, h Handle, n *mnode)
 	visit = func(path string, h Handle, n *mnode) {
 		want, got := *n.a(), w.attr(h)
-		if want.Ino, want.Gen = h.Ino, h.Gen; got != want || h.Ino&inoLast != n.attr.Ino {
+		if want.Ino, want.Gen = h.Ino, h.Gen; got != want || h.Ino&fsop.InoLast != n.attr.Ino {
 			t.Fatalf("%s: (-model +snapshot)\n%s", path, cmp.Diff(want, got))
 		}
 		switch n.attr.Type {
 		case TypeDirectory:
 			entries := must[*ReadDirResult](w, superuser, &ReadDir{Dir: h, Plus: true}).Entries[2:]
 			for _, e := range entries {
-				if n.entries[e.Name] == 0 || must[*LookupResult](w, superuser, &Lookup{h, e.Name}).Object != (Handle{e.Ino, e.Gen}) {
+				if n.entries[e.Name] == 0 || must[*LookupResult](w, superuser, &Lookup{Dir: h, Name: e.Name}).Object != (Handle{Ino: e.Ino, Gen: e.Gen}) {
 					t.Fatalf("%s has the entry %+v", path, e)
 				}
-				visit(path+"/"+e.Name, Handle{e.Ino, e.Gen}, m.nodes[n.entries[e.Name]])
+				visit(path+"/"+e.Name, Handle{Ino: e.Ino, Gen: e.Gen}, m.nodes[n.entries[e.Name]])
 			}
 			if len(entries) != len(n.entries) {
 				t.Fatalf("%s has %d entries, want %d", path, len(entries), len(n.entries))
 			}
 		case TypeSymlink:
-			if target := must[*ReadLinkResult](w, superuser, &ReadLink{h}).Target; target != n.target {
+			if target := must[*ReadLinkResult](w, superuser, &ReadLink{Object: h}).Target; target != n.target {
 				t.Fatalf("%s leads to %q", path, target)
 			}
 		case TypeRegular:
-			for _, first := range []uint64{0, 1 << 40 / pageSize} { // histories write near these
+			for _, first := range []uint64{0, 1 << 40 / PageSize} { // histories write near these
 				var want []byte
 				for page := first; page < first+16; page++ {
-					want = append(append(want, n.pages[page]...), make([]byte, pageSize-len(n.pages[page]))...)
+					want = append(append(want, n.pages[page]...), make([]byte, PageSize-len(n.pages[page]))...)
 				}
-				want = want[:min(uint64(len(want)), n.attr.Size-min(n.attr.Size, first*pageSize))]
-				if w.read(h, first*pageSize, 16*pageSize) != string(want) {
+				want = want[:min(uint64(len(want)), n.attr.Size-min(n.attr.Size, first*PageSize))]
+				if w.read(h, first*PageSize, 16*PageSize) != string(want) {
 					t.Fatalf("%s has other bytes from page %d on", path, first)
 				}
 			}
 		default:
 		}
 	}
-	visit(name, w.walkTo(superuser, w.root(), SnapshotDir+"/"+name), m.nodes[rootIno])
+	visit(name, w.walkTo(superuser, w.root(), SnapshotDir+"/"+name), m.nodes[layout.RootIno])
 }
 
 // Files and a directory that are larger than any step change while layers are merged.
 func TestRandomSnapshotsOfLargeFiles(t *testing.T) {
 	tier.Long(t)
-	const pages, names = 3 * stepLong, 3 * locateMax
+	const pages, names = 3 * inodes.StepLong, 3 * inodes.LocateMax
 	type files struct {
 		data  [2][]byte
 		names map[string]bool
 	}
 	for seed := range uint64(4) {
 		r := rand.New(rand.NewPCG(seed, 3))
-		w := newSnapshotWorld(t, Config{Rules: rulesSnapshots})
+		w := newSnapshotWorld(t, Config{Rules: fsop.RulesSnapshots})
 		root := w.root()
 		dir := w.mkdir(superuser, root, "d", 0o755)
 		handles := [2]Handle{w.create(superuser, root, "0", 0o644), w.create(superuser, root, "1", 0o644)}
@@ -163,27 +166,27 @@ func TestRandomSnapshotsOfLargeFiles(t *testing.T) {
 			case n < 9:
 				must[*UpkeepResult](w, superuser, &Upkeep{})
 			case n < 11:
-				size := r.IntN(pages * pageSize)
+				size := r.IntN(pages * PageSize)
 				for op := (&Op{Args: &Create{Dir: root, Name: fmt.Sprint(i), Set: SetAttrs{Size: ptr(uint64(size))}}}); op != nil; {
 					op = op.Rest(w.fs.Apply(op, w.now))
 				}
 				resize(size)
 			case n < 12:
-				must[*RemoveResult](w, superuser, &Remove{root, fmt.Sprint(i)})
+				must[*RemoveResult](w, superuser, &Remove{Dir: root, Name: fmt.Sprint(i)})
 				handles[i], live.data[i] = w.create(superuser, root, fmt.Sprint(i), 0o644), nil
 			case n < 14:
 				for range names / 2 {
 					name := fmt.Sprint(r.IntN(2 * names))
 					if live.names[name] {
-						must[*RemoveResult](w, superuser, &Remove{dir, name})
+						must[*RemoveResult](w, superuser, &Remove{Dir: dir, Name: name})
 						delete(live.names, name)
 					} else {
 						live.names[name] = w.create(superuser, dir, name, 0).Ino > 0
 					}
 				}
 			default:
-				at, data := r.IntN(pages*pageSize), bytes.Repeat([]byte{byte(step)}, 1+r.IntN(IOMax))
-				for op := (&Op{Args: &Write{handles[i], uint64(at), data}}); op != nil; {
+				at, data := r.IntN(pages*PageSize), bytes.Repeat([]byte{byte(step)}, 1+r.IntN(IOMax))
+				for op := (&Op{Args: &Write{Object: handles[i], Offset: uint64(at), Data: data}}); op != nil; {
 					op = op.Rest(w.fs.Apply(op, w.now))
 				}
 				resize(max(len(live.data[i]), at+len(data)))
@@ -215,11 +218,11 @@ func FuzzPairsOfSnapshots(f *testing.F) {
 	w := newSnapshotWorld(f, Config{})
 	root := w.root()
 	for i := range 3 {
-		w.write(alice, w.create(alice, root, fmt.Sprint(i), 0o644), pageSize, "words")
+		w.write(alice, w.create(alice, root, fmt.Sprint(i), 0o644), PageSize, "words")
 		w.takeSnapshot(fmt.Sprint(i))
 		w.write(alice, w.walkTo(alice, root, "0"), 0, "other words")
 	}
-	must[*RemoveResult](w, alice, &Remove{root, "0"})
+	must[*RemoveResult](w, alice, &Remove{Dir: root, Name: "0"})
 	w.setExports([]Export{{Path: "/"}})
 	must[*CommandSnapshotsResult](w, superuser, signedSnapshotCommand(w.fs, SnapshotCommand{Restore: &RestoreOrder{Snapshot: "2", Path: "/0", Undo: "3"}}))
 	whole, count := w.fs.Snapshot(), uint(0)
@@ -242,10 +245,10 @@ func FuzzPairsOfSnapshots(f *testing.F) {
 		}) != nil || Check(w.fs.Snapshot()) != nil {
 			return
 		}
-		for _, s := range w.fs.view().getSnapshots().Snapshots {
-			h := w.fs.super.snapshots.called(s.Name).handle(root)
+		for _, s := range w.fs.view().GetSnapshots().Snapshots {
+			h := pastHandle(w.fs.state.Snapshots.Called(s.Name), root)
 			for _, e := range w.do(superuser, &ReadDir{Dir: h, Plus: true}).(*ReadDirResult).Entries {
-				w.do(superuser, &Read{Object: Handle{e.Ino, e.Gen}, Count: IOMax})
+				w.do(superuser, &Read{Object: Handle{Ino: e.Ino, Gen: e.Gen}, Count: IOMax})
 			}
 			_, _ = w.fs.Snapshot().CopySnapshot(s.Name, New(Config{}), func(_, _ []byte) error { return nil })
 		}

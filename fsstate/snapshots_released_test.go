@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"bfsd/fsstate/internal/layout"
+	"bfsd/internal/fsop"
 	"bfsd/internal/test/tier"
 )
 
@@ -16,30 +18,30 @@ func TestSnapshotsByRules3AreThoseOfTheirRelease(t *testing.T) {
 	const released = "2c990d496b6f5ca9 48be7ffa9ce75a30"
 	r, sum := rand.New(rand.NewPCG(1, 6)), sha256.New()
 	fs := New(Config{Rules: 3, Mode: 0o777, MaxBytes: 12 << 20, Signed: hashSigned, Schedule: Schedule{Every: 3600, Hourly: 2, Daily: 1}})
-	now, handles := Time(1e18), []Handle{{rootIno, generation(new(Seed), rootIno)}}
+	now, handles := Time(1e18), []Handle{{Ino: layout.RootIno, Gen: layout.Generation(new(Seed), layout.RootIno)}}
 	for range 12_000 {
 		some := func() Handle { return handles[r.IntN(2)*(len(handles)-1-r.IntN(min(len(handles), 12)))] }
 		name := func() string { return [...]string{"a", "b", "c", "d", "s0", "s1", "..", SnapshotDir}[r.IntN(8)] }
 		size, mode := uint64(r.IntN(3)*r.IntN(400_000)), [...]uint32{0o777, 0o777, 0o4777, 0o700}[r.IntN(4)]
 		snapshots := EncodeSnapshotOrder(&[]SnapshotOrder{
-			{Replaces: fs.view().getSnapshots().Version, Create: name()}, {Replaces: fs.view().getSnapshots().Version, Delete: []string{name()}},
+			{Replaces: fs.view().GetSnapshots().Version, Create: name()}, {Replaces: fs.view().GetSnapshots().Version, Delete: []string{name()}},
 		}[r.IntN(2)])
-		policy, _ := EncodePolicyOrder(&PolicyOrder{Replaces: fs.view().policy().Version, Exports: []Export{{Path: "/"}, {Path: "/" + name()}}[:1+r.IntN(2)]})
-		quota := EncodeQuotaOrder(&QuotaOrder{Replaces: fs.super.quotas.version, Users: []UserQuota{{1, size, 0}}, Exports: []ExportQuota{{Path: "/", MaxBytes: 1 << 30}}})
+		policy, _ := EncodePolicyOrder(&PolicyOrder{Replaces: fs.view().Policy().Version, Exports: []Export{{Path: "/"}, {Path: "/" + name()}}[:1+r.IntN(2)]})
+		quota := EncodeQuotaOrder(&QuotaOrder{Replaces: fs.state.Quotas.Version, Users: []UserQuota{{UID: 1, MaxBytes: size, MaxFiles: 0}}, Exports: []ExportQuota{{Path: "/", MaxBytes: 1 << 30}}})
 		all := [...]Args{
 			&Create{Dir: some(), Name: name(), Set: SetAttrs{Mode: &mode, Size: &size}}, &Mkdir{Dir: some(), Name: name(), Set: SetAttrs{Mode: &mode}},
-			&Symlink{Dir: some(), Name: name(), Target: "t"}, &Link{some(), some(), name()}, &Rename{some(), name(), some(), name()},
-			&Remove{some(), name()}, &Rmdir{some(), name()}, &SetAttr{Object: some(), Set: SetAttrs{Size: &size}},
-			&Write{some(), size, bytes.Repeat([]byte{byte(r.IntN(2))}, r.IntN(300_000))}, &Read{some(), size, 9000}, &Access{some(), 0x3f},
-			&Lookup{some(), name()}, &Lookup{some(), name()}, &Lookup{some(), name()}, &ReadDir{Dir: some(), Plus: true}, &Upkeep{}, &GetSnapshots{},
+			&Symlink{Dir: some(), Name: name(), Target: "t"}, &Link{Object: some(), Dir: some(), Name: name()}, &Rename{FromDir: some(), FromName: name(), ToDir: some(), ToName: name()},
+			&Remove{Dir: some(), Name: name()}, &Rmdir{Dir: some(), Name: name()}, &SetAttr{Object: some(), Set: SetAttrs{Size: &size}},
+			&Write{Object: some(), Offset: size, Data: bytes.Repeat([]byte{byte(r.IntN(2))}, r.IntN(300_000))}, &Read{Object: some(), Offset: size, Count: 9000}, &Access{Object: some(), Mask: 0x3f},
+			&Lookup{Dir: some(), Name: name()}, &Lookup{Dir: some(), Name: name()}, &Lookup{Dir: some(), Name: name()}, &ReadDir{Dir: some(), Plus: true}, &Upkeep{}, &GetSnapshots{},
 			[...]Args{
-				&SetSnapshots{snapshots, hashSignature(SnapshotOrderDomain, snapshots)}, &SetSnapshots{snapshots, hashSignature(SnapshotOrderDomain, snapshots)},
-				&SetPolicy{policy, hashSignature(PolicyOrderDomain, policy)}, &SetQuota{quota, hashSignature(QuotaOrderDomain, quota)},
+				&SetSnapshots{Order: snapshots, Signature: hashSignature(SnapshotOrderDomain, snapshots)}, &SetSnapshots{Order: snapshots, Signature: hashSignature(SnapshotOrderDomain, snapshots)},
+				&SetPolicy{Order: policy, Signature: hashSignature(PolicyOrderDomain, policy)}, &SetQuota{Order: quota, Signature: hashSignature(QuotaOrderDomain, quota)},
 			}[r.IntN(4)],
 		}
 		args := all[r.IntN(len(all))]
-		if now += Time(r.IntN(2)) * minute; r.IntN(1000) == 0 {
-			now -= 3 * hour
+		if now += Time(r.IntN(2)) * fsop.Minute; r.IntN(1000) == 0 {
+			now -= 3 * fsop.Hour
 		}
 		result := fs.Execute(EncodeOp(&Op{Cred: Cred{UID: uint32(r.IntN(3))}, Args: args}), now)
 		sum.Write(result)

@@ -7,6 +7,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"bfsd/fsstate/internal/inodes"
+	"bfsd/internal/fsop"
 )
 
 func newSnapshotWorld(t testing.TB, cfg Config) *world {
@@ -15,13 +18,13 @@ func newSnapshotWorld(t testing.TB, cfg Config) *world {
 }
 
 func signedSnapshotOrder(fs *FS, o SnapshotOrder) *SetSnapshots {
-	o.Replaces = fs.view().getSnapshots().Version
+	o.Replaces = fs.view().GetSnapshots().Version
 	order := EncodeSnapshotOrder(&o)
 	return &SetSnapshots{Order: order, Signature: hashSignature(SnapshotOrderDomain, order)}
 }
 
 func signedSnapshotCommand(fs *FS, c SnapshotCommand) *CommandSnapshots {
-	c.Replaces = fs.view().getSnapshots().Version
+	c.Replaces = fs.view().GetSnapshots().Version
 	command := EncodeSnapshotCommand(&c)
 	return &CommandSnapshots{Command: command, Signature: hashSignature(SnapshotCommandDomain, command)}
 }
@@ -54,7 +57,7 @@ func (w *world) keepUp() {
 func (w *world) walkTo(c Cred, from Handle, path string) Handle {
 	w.Helper()
 	for name := range strings.SplitSeq(path, "/") {
-		from = must[*LookupResult](w, c, &Lookup{from, name}).Object
+		from = must[*LookupResult](w, c, &Lookup{Dir: from, Name: name}).Object
 	}
 	return from
 }
@@ -69,8 +72,8 @@ func (w *world) names(c Cred, dir Handle) (names []string) {
 
 func (w *world) fillPages(h Handle, pages int, with string) {
 	w.Helper()
-	for at := 0; at < pages; at += stepLong {
-		w.write(superuser, h, uint64(at)*pageSize, strings.Repeat(with, min(stepLong, pages-at)*pageSize))
+	for at := 0; at < pages; at += inodes.StepLong {
+		w.write(superuser, h, uint64(at)*PageSize, strings.Repeat(with, min(inodes.StepLong, pages-at)*PageSize))
 	}
 }
 
@@ -81,8 +84,8 @@ func TestARemovedDirectoryStaysInItsSnapshot(t *testing.T) {
 	papers := w.mkdir(alice, home, "papers", 0o755)
 	w.write(alice, w.create(alice, papers, "draft", 0o600), 0, "first words")
 	w.takeSnapshot("monday")
-	must[*RemoveResult](w, alice, &Remove{papers, "draft"})
-	must[*RemoveResult](w, alice, &Rmdir{home, "papers"})
+	must[*RemoveResult](w, alice, &Remove{Dir: papers, Name: "draft"})
+	must[*RemoveResult](w, alice, &Rmdir{Dir: home, Name: "papers"})
 	later := w.mkdir(alice, root, "later", 0o755)
 
 	for _, path := range []string{".snapshot/monday/home/papers/draft", "home/.snapshot/monday/papers/draft"} {
@@ -98,11 +101,11 @@ func TestARemovedDirectoryStaysInItsSnapshot(t *testing.T) {
 	if names := w.names(alice, w.walkTo(alice, later, SnapshotDir)); names != nil {
 		t.Errorf("a newer directory has the snapshots %q", names)
 	}
-	w.refuses(alice, ENOENT, &Lookup{w.walkTo(alice, root, ".snapshot/monday"), SnapshotDir})
+	w.refuses(alice, ENOENT, &Lookup{Dir: w.walkTo(alice, root, ".snapshot/monday"), Name: SnapshotDir})
 	old := w.walkTo(alice, root, ".snapshot/monday/home")
 	w.deleteSnapshots("monday")
 	w.takeSnapshot("monday")
-	w.refuses(alice, ESTALE, &GetAttr{old})
+	w.refuses(alice, ESTALE, &GetAttr{Object: old})
 }
 
 func TestTheHiddenDirectoryIsAlwaysThereAndYieldsItsName(t *testing.T) {
@@ -121,18 +124,18 @@ func TestTheHiddenDirectoryIsAlwaysThereAndYieldsItsName(t *testing.T) {
 	w.command(SnapshotCommand{Directory: ".old"})
 	w.fs = (&history{}).load(w.fs.Snapshot())
 	w.walkTo(alice, root, ".old/s")
-	w.refuses(alice, ESTALE, &GetAttr{hidden})
-	w.refuses(alice, ENOENT, &Lookup{own, SnapshotDir})
+	w.refuses(alice, ESTALE, &GetAttr{Object: hidden})
+	w.refuses(alice, ENOENT, &Lookup{Dir: own, Name: SnapshotDir})
 	c, observe := NewCopy(), &Observe{Object: root, Entries: ObserveMax, Begin: true}
 	c.Learn(observe, must[*ObserveResult](w, superuser, observe), func(uint64) bool { return true })
-	if r, _, _ := c.Answer(LocalFrontEnd, &Op{Args: &Lookup{root, ".old"}}); r != nil {
+	if r, _, _ := c.Answer(LocalFrontEnd, &Op{Args: &Lookup{Dir: root, Name: ".old"}}); r != nil {
 		t.Errorf("a gateway's copy answers %+v", r)
 	}
 }
 
 // By the rules of release 0.3 the name is free on clusters without snapshots, and entries that have it keep it.
 func TestARealEntryNamedSnapshotWins(t *testing.T) {
-	w := newSnapshotWorld(t, Config{Rules: rulesSnapshots})
+	w := newSnapshotWorld(t, Config{Rules: fsop.RulesSnapshots})
 	root := w.root()
 	own, other := w.mkdir(alice, root, SnapshotDir, 0o755), w.mkdir(alice, root, "other", 0o755)
 	w.takeSnapshot("s")
@@ -141,7 +144,7 @@ func TestARealEntryNamedSnapshotWins(t *testing.T) {
 	}
 	w.refuses(alice, EEXIST, &Mkdir{Dir: other, Name: SnapshotDir})
 	w.refuses(alice, EEXIST, &Create{Dir: other, Name: SnapshotDir})
-	w.refuses(alice, EEXIST, &Rename{root, SnapshotDir, other, SnapshotDir})
+	w.refuses(alice, EEXIST, &Rename{FromDir: root, FromName: SnapshotDir, ToDir: other, ToName: SnapshotDir})
 	w.deleteSnapshots("s")
 	w.mkdir(alice, other, SnapshotDir, 0o755)
 }
@@ -172,17 +175,17 @@ func TestOnlyAnOperatorDeletesASnapshot(t *testing.T) {
 			{&SetAttr{Object: list, Set: SetAttrs{Mode: ptr(uint32(0))}}, EROFS},
 			{&Create{Dir: dir, Name: "f", Set: SetAttrs{Size: ptr(uint64(0))}}, EROFS},
 			{&Mkdir{Dir: list, Name: "new"}, EROFS},
-			{&Remove{dir, "f"}, EROFS},
-			{&Rmdir{list, "s"}, EROFS},
-			{&Rmdir{root, SnapshotDir}, ENOENT},
-			{&Rename{root, SnapshotDir, root, "away"}, ENOENT},
-			{&Rename{dir, "f", root, "g"}, EROFS},
-			{&Rename{root, "f", dir, "f"}, EROFS},
-			{&Link{file, root, "g"}, EROFS},
+			{&Remove{Dir: dir, Name: "f"}, EROFS},
+			{&Rmdir{Dir: list, Name: "s"}, EROFS},
+			{&Rmdir{Dir: root, Name: SnapshotDir}, ENOENT},
+			{&Rename{FromDir: root, FromName: SnapshotDir, ToDir: root, ToName: "away"}, ENOENT},
+			{&Rename{FromDir: dir, FromName: "f", ToDir: root, ToName: "g"}, EROFS},
+			{&Rename{FromDir: root, FromName: "f", ToDir: dir, ToName: "f"}, EROFS},
+			{&Link{Object: file, Dir: root, Name: "g"}, EROFS},
 			{&Lock{Object: file, Owner: LockOwner{Client: LockClient{Name: "c"}}, Exclusive: true}, EROFS},
 			{&Lock{Object: file, Owner: LockOwner{Client: LockClient{Name: "c"}}}, OK},
-			{&Write{Object: Handle{file.Ino, live.Gen}, Data: []byte("x")}, ESTALE},
-			{&Read{Object: Handle{file.Ino, live.Gen}, Count: 1}, ESTALE},
+			{&Write{Object: Handle{Ino: file.Ino, Gen: live.Gen}, Data: []byte("x")}, ESTALE},
+			{&Read{Object: Handle{Ino: file.Ino, Gen: live.Gen}, Count: 1}, ESTALE},
 			{signed(gateway.Key, SnapshotOrder{Replaces: 3, Delete: []string{"s"}}), EPERM},
 			{signed(gateway.Key, SnapshotOrder{Replaces: 3, Schedule: &Schedule{}}), EPERM},
 			{once, ENOTSYNC},
@@ -199,9 +202,9 @@ func TestOnlyAnOperatorDeletesASnapshot(t *testing.T) {
 		t.Errorf("the snapshot has %q", got)
 	}
 	// A faulty primary moves the time to and fro around the hour, to push the scheduled snapshot out with new ones.
-	full := w.now + 40*minute
+	full := w.now + 40*fsop.Minute
 	for i := range Time(20) {
-		w.now = full + (1-i%2*2)*i*minute
+		w.now = full + (1-i%2*2)*i*fsop.Minute
 		w.keepUp()
 	}
 	if got := fmt.Sprint(w.names(superuser, list)); got != "[s 2026-12-21-1400]" {
@@ -214,17 +217,17 @@ func TestASnapshotOpensNoClosedExport(t *testing.T) {
 	w := newSnapshotWorld(t, Config{Exports: []Export{{Path: "/", Squash: SquashRoot, AnonUID: 9, AnonGID: 9}, {Path: "/closed", FrontEnds: []FrontEnd{200}}}})
 	own := func(a Args) Result { return w.fs.Apply(&Op{Args: a}, w.now) }
 	root := w.root()
-	closed := own(&Lookup{root, "closed"}).(*LookupResult).Object
+	closed := own(&Lookup{Dir: root, Name: "closed"}).(*LookupResult).Object
 	moved := own(&Mkdir{Dir: closed, Name: "moved", Set: SetAttrs{Mode: ptr(uint32(0o777))}}).(*CreateResult).Object
 	own(&Create{Dir: root, Name: "of-root", Set: SetAttrs{Mode: ptr(uint32(0o600))}})
 	w.takeSnapshot("s")
-	own(&Rename{closed, "moved", root, "moved"})
+	own(&Rename{FromDir: closed, FromName: "moved", ToDir: root, ToName: "moved"})
 	dir := w.walkTo(alice, root, ".snapshot/s")
-	w.refuses(alice, EACCES, &Lookup{dir, "closed"})
+	w.refuses(alice, EACCES, &Lookup{Dir: dir, Name: "closed"})
 	w.refuses(superuser, EACCES, &Read{Object: w.walkTo(superuser, dir, "of-root"), Count: 1})
-	w.refuses(alice, EACCES, &Lookup{w.walkTo(alice, moved, SnapshotDir), "s"})
-	w.refuses(alice, EACCES, &GetAttr{w.fs.super.snapshots.called("s").handle(moved)})
-	w.refuses(alice, EACCES, &ReadDir{Dir: Handle{snapshotDirBits | closed.Ino, closed.Gen}})
+	w.refuses(alice, EACCES, &Lookup{Dir: w.walkTo(alice, moved, SnapshotDir), Name: "s"})
+	w.refuses(alice, EACCES, &GetAttr{Object: pastHandle(w.fs.state.Snapshots.Called("s"), moved)})
+	w.refuses(alice, EACCES, &ReadDir{Dir: Handle{Ino: inodes.SnapshotDirBits | closed.Ino, Gen: closed.Gen}})
 	for _, e := range must[*ReadDirResult](w, alice, &ReadDir{Dir: dir, Plus: true}).Entries {
 		if (e.Attr == nil) != (e.Name == "closed") {
 			t.Errorf("%s is listed with %+v", e.Name, e.Attr)
@@ -235,27 +238,27 @@ func TestASnapshotOpensNoClosedExport(t *testing.T) {
 func TestDeletingSnapshotsFreesAFullFileSystem(t *testing.T) {
 	w := newSnapshotWorld(t, Config{MaxBytes: 1 << 20})
 	root := w.root()
-	free := func() uint64 { return must[*StatFSResult](w, alice, &StatFS{root}).FreeBytes }
+	free := func() uint64 { return must[*StatFSResult](w, alice, &StatFS{Object: root}).FreeBytes }
 	empty, pairs := free(), w.fs.tree.Reader().Len()
 	big, small := w.create(alice, root, "big", 0o644), w.create(alice, root, "small", 0o644)
 	w.fillPages(big, 200, "a")
 	w.takeSnapshot("s")
-	page := bytes.Repeat([]byte("b"), pageSize)
+	page := bytes.Repeat([]byte("b"), PageSize)
 	at := uint64(0)
-	for ; w.do(alice, &Write{big, at, page}).Code() == OK; at += pageSize {
+	for ; w.do(alice, &Write{Object: big, Offset: at, Data: page}).Code() == OK; at += PageSize {
 	}
-	if held := must[*StatFSResult](w, alice, &StatFS{w.walkTo(alice, root, SnapshotDir)}); at < 40*pageSize || at > 56*pageSize || held.TotalBytes-held.FreeBytes != at+versionCharge {
+	if held := must[*StatFSResult](w, alice, &StatFS{Object: w.walkTo(alice, root, SnapshotDir)}); at < 40*PageSize || at > 56*PageSize || held.TotalBytes-held.FreeBytes != at+inodes.VersionCharge {
 		t.Errorf("%d bytes could be overwritten, and df shows %+v", at, held)
 	}
 	w.write(alice, big, 0, "again")
-	for i := 0; w.do(alice, &Link{big, root, fmt.Sprint(i)}).Code() == OK; i++ {
+	for i := 0; w.do(alice, &Link{Object: big, Dir: root, Name: fmt.Sprint(i)}).Code() == OK; i++ {
 	}
 	w.refuses(alice, ENOSPC, &SetAttr{Object: small, Set: SetAttrs{Mode: ptr(uint32(0o600))}})
-	must[*RenameResult](w, alice, &Rename{root, "small", root, ".nfs0001"})
+	must[*RenameResult](w, alice, &Rename{FromDir: root, FromName: "small", ToDir: root, ToName: ".nfs0001"})
 	for _, name := range w.names(alice, root) {
-		must[*RemoveResult](w, alice, &Remove{root, name})
+		must[*RemoveResult](w, alice, &Remove{Dir: root, Name: name})
 	}
-	if w.keepUp(); free() > at+16*pageSize || free() < at-16*pageSize {
+	if w.keepUp(); free() > at+16*PageSize || free() < at-16*PageSize {
 		t.Errorf("%d bytes are free; the snapshot has the file, but not the %d bytes that were written since", free(), at)
 	}
 	w.takeSnapshot("t")
@@ -274,21 +277,21 @@ func TestWhatASnapshotHolds(t *testing.T) {
 	w.takeSnapshot("s")
 	for i := range 100 {
 		w.write(alice, w.create(alice, root, fmt.Sprint(i), 0o644), 0, "temporary")
-		must[*RemoveResult](w, alice, &Remove{root, fmt.Sprint(i)})
-		w.write(alice, log, uint64(10+i)*pageSize, "appended")
+		must[*RemoveResult](w, alice, &Remove{Dir: root, Name: fmt.Sprint(i)})
+		w.write(alice, log, uint64(10+i)*PageSize, "appended")
 	}
-	if held := w.fs.super.held; held != 2*versionCharge {
+	if held := w.fs.state.Held; held != 2*inodes.VersionCharge {
 		t.Errorf("the snapshot holds %d bytes", held)
 	}
 	before := w.fs.Snapshot()
-	must[*RemoveResult](w, alice, &Remove{root, "log"})
+	must[*RemoveResult](w, alice, &Remove{Dir: root, Name: "log"})
 	_ = w.fs.Snapshot().Diff(before, func(k, v []byte) error {
-		if len(v) == pageSize {
+		if len(v) == PageSize {
 			t.Errorf("the removal has written the page %x", k)
 		}
 		return nil
 	})
-	if held := w.fs.super.held; held/pageSize != 10 {
+	if held := w.fs.state.Held; held/PageSize != 10 {
 		t.Errorf("the snapshot holds %d bytes of a file with 10 pages", held)
 	}
 }
@@ -296,13 +299,13 @@ func TestWhatASnapshotHolds(t *testing.T) {
 // No operation moves more than a step, whatever the size of the file; and each says beforehand which pages it needs from the disk.
 func TestLargeFilesMoveInSteps(t *testing.T) {
 	keepPages(t)
-	for _, rules := range []Rules{rulesSnapshots, RulesNewest} {
+	for _, rules := range []Rules{fsop.RulesSnapshots, RulesNewest} {
 		largeFilesMoveInSteps(t, rules)
 	}
 }
 
 func largeFilesMoveInSteps(t *testing.T, rules Rules) {
-	const pages = 4*stepLong + 7
+	const pages = 4*inodes.StepLong + 7
 	w := newSnapshotWorld(t, Config{Rules: rules})
 	stored := new(shelf)
 	w.fs.CachePages(stored, 0)
@@ -314,22 +317,22 @@ func largeFilesMoveInSteps(t *testing.T, rules Rules) {
 	steps := func(a Args, more func(Result) bool) (count int) {
 		for again := true; again; count++ {
 			stored.store(w.fs.Snapshot())
-			w.now += second
+			w.now += fsop.Second
 			op, before := EncodeOp(&Op{Machine: "10.0.0.1", XID: 7, Args: a}), w.fs.Snapshot()
 			if _, upkeep := a.(*Upkeep); upkeep {
 				op = EncodeOp(&Op{Args: a})
 			}
 			needed := 0
 			for _, r := range w.fs.view().needs(op, true) {
-				needed += len(w.fs.view().firstKeys(r[0], r[1], pages))
+				needed += len(w.fs.view().FirstKeys(r[0], r[1], pages))
 			}
 			r, _ := DecodeResult(a.Kind(), w.fs.Execute(op, w.now))
 			moved := 0
 			_ = w.fs.Snapshot().Diff(before, func(_, v []byte) error {
-				moved += len(v) / pageSize
+				moved += len(v) / PageSize
 				return nil
 			})
-			if again = more(r); moved > stepLong+1 || needed < moved || needed > moved+3 {
+			if again = more(r); moved > inodes.StepLong+1 || needed < moved || needed > moved+3 {
 				t.Fatalf("%T has moved %d pages, and asked for %d", a, moved, needed)
 			}
 		}
@@ -337,10 +340,10 @@ func largeFilesMoveInSteps(t *testing.T, rules Rules) {
 	}
 	truncate := &Op{Args: &SetAttr{Object: file, Set: SetAttrs{Size: ptr(uint64(5))}, Guard: ptr(w.attr(file).Ctime)}}
 	count := steps(truncate.Args, func(r Result) bool { return truncate.Rest(r) != nil })
-	if w.attr(file).Size != 5 || rules >= rulesRestore && count != 1 {
+	if w.attr(file).Size != 5 || rules >= fsop.RulesRestore && count != 1 {
 		t.Errorf("after %d steps the file has %d bytes", count, w.attr(file).Size)
 	}
-	grow := &Op{Args: &SetAttr{Object: file, Set: SetAttrs{Size: ptr(uint64(pages * pageSize))}}}
+	grow := &Op{Args: &SetAttr{Object: file, Set: SetAttrs{Size: ptr(uint64(pages * PageSize))}}}
 	count += steps(grow.Args, func(r Result) bool { return grow.Rest(r) != nil && w.attr(file).Size == 5 })
 	if got := w.read(file, 0, IOMax); count != 6 || got != "aaaaa"+strings.Repeat("\x00", IOMax-5) {
 		t.Errorf("after %d steps to shrink and grow, the file has %d bytes, or old ones", count, len(got))
@@ -354,8 +357,8 @@ func largeFilesMoveInSteps(t *testing.T, rules Rules) {
 	if !w.fs.Away(readOp(old, 0, IOMax), false) {
 		t.Error("a read in the snapshot would wait for the disk in the event loop")
 	}
-	for at := uint64(0); at < pages*pageSize; at += IOMax {
-		if got := w.read(old, at, IOMax); got != strings.Repeat("a", int(min(IOMax, pages*pageSize-at))) {
+	for at := uint64(0); at < pages*PageSize; at += IOMax {
+		if got := w.read(old, at, IOMax); got != strings.Repeat("a", int(min(IOMax, pages*PageSize-at))) {
 			t.Errorf("the snapshot has other bytes at %d", at)
 		}
 	}
@@ -368,10 +371,10 @@ func TestCopiesLeaveSnapshotsToTheReplicas(t *testing.T) {
 	w.takeSnapshot("s")
 	c, observe := NewCopy(), &Observe{Object: root, Entries: ObserveMax, Begin: true}
 	c.Learn(observe, must[*ObserveResult](w, superuser, observe), func(uint64) bool { return true })
-	if r, _, _ := c.Answer(LocalFrontEnd, &Op{Args: &Lookup{root, "missing"}}); r == nil {
+	if r, _, _ := c.Answer(LocalFrontEnd, &Op{Args: &Lookup{Dir: root, Name: "missing"}}); r == nil {
 		t.Fatal("the copy does not know the directory")
 	}
-	for _, a := range []Args{&Lookup{root, SnapshotDir}, &GetAttr{w.walkTo(alice, root, SnapshotDir)}, &ReadDir{Dir: w.walkTo(alice, root, ".snapshot/s")}} {
+	for _, a := range []Args{&Lookup{Dir: root, Name: SnapshotDir}, &GetAttr{Object: w.walkTo(alice, root, SnapshotDir)}, &ReadDir{Dir: w.walkTo(alice, root, ".snapshot/s")}} {
 		if r, _, learn := c.Answer(LocalFrontEnd, &Op{Args: a}); r != nil || learn != nil {
 			t.Errorf("%T: the copy answers %+v, and asks for %+v", a, r, learn)
 		}
@@ -395,11 +398,11 @@ func TestOrdersAboutSnapshotsHaveLimits(t *testing.T) {
 
 	// The bits of a layer are given again after some years, but not while an old snapshot has them.
 	w.deleteSnapshots("1")
-	s := w.fs.changeSnapshots()
-	s.LastID = layerSlots
-	w.fs.putSnapshotsHead(s)
+	s := w.fs.files.ChangeSnapshots()
+	s.LastID = inodes.LayerSlots
+	w.fs.files.PutSnapshotsHead(s)
 	w.takeSnapshot("years-later")
-	if id := w.fs.super.snapshots.called("years-later").ID; id != layerSlots+2 {
+	if id := w.fs.state.Snapshots.Called("years-later").ID; id != inodes.LayerSlots+2 {
 		t.Errorf("the new layer has the number %d", id)
 	}
 }
@@ -411,14 +414,14 @@ func BenchmarkChangesBesideSnapshots(b *testing.B) {
 			w := newSnapshotWorld(b, Config{})
 			var writes [1000]*Op
 			for i := range writes {
-				writes[i] = &Op{Args: &Write{w.create(superuser, w.root(), fmt.Sprint(i), 0o644), 0, make([]byte, pageSize)}}
+				writes[i] = &Op{Args: &Write{Object: w.create(superuser, w.root(), fmt.Sprint(i), 0o644), Offset: 0, Data: make([]byte, PageSize)}}
 			}
 			for i := 0; b.Loop(); i++ {
 				if round := i / len(writes); count > 0 && i%len(writes) == 0 {
 					b.StopTimer()
 					if w.takeSnapshot(fmt.Sprint(round)); round >= count {
 						must[*SetSnapshotsResult](w, superuser, signedSnapshotOrder(w.fs, SnapshotOrder{Delete: []string{fmt.Sprint(round - count)}}))
-						w.fs.merge(1 << 20)
+						w.fs.files.Merge(1 << 20)
 					}
 					b.StartTimer()
 				}

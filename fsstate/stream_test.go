@@ -199,6 +199,7 @@ func (s *stream) dir() fsstate.Handle {
 func (s *stream) name() string {
 	return oneOf(s, "a", "a", "b", "b", "c", "d", ".nfs1", oneOf(s, "..", "", fsstate.SnapshotDir))
 }
+
 func (s *stream) size() uint64 { return oneOf(s, 0, s.Uint64N(9000), s.Uint64N(20)*fsstate.PageSize) }
 
 func (s *stream) change() fsstate.Args {

@@ -15,7 +15,7 @@ import (
 // stateStatuses reads the names of fsstate's statuses from its source, in order, to find those without a mapping.
 func stateStatuses(t *testing.T) []string {
 	t.Helper()
-	file, err := parser.ParseFile(token.NewFileSet(), "../fsstate/status.go", nil, 0)
+	file, err := parser.ParseFile(token.NewFileSet(), "../internal/fsop/status.go", nil, 0)
 	if err != nil {
 		t.Fatal(err)
 	}

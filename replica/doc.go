@@ -39,7 +39,7 @@
 //
 // # Keys
 //
-// Clients' keys are replicated state once an operator has replaced them (fsstate/memberkey.go,
+// Clients' keys are replicated state once an operator has replaced them (fsstate/internal/member/keys.go,
 // keys.go). A request's number says with which key it was made (replica/wire/keynumber.go), and an
 // outdated one is refused at execution: authentication alone could not stop f liars together with a
 // lagging replica, which vouch for an old key. The number ranges also keep a thief from using up a

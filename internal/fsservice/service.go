@@ -3,7 +3,7 @@
 //
 // The only non-deterministic input of a file system is the time, so a batch's choice is a time: the primary proposes
 // its clock, a backup vetoes a time too far from its own, and the state keeps a clock that never goes back (TOCS §4.6,
-// fsstate/clock.go).
+// fsstate/internal/layout/clock.go).
 package fsservice
 
 import (

@@ -30,7 +30,7 @@
 //
 // # Reasons
 //
-// The lock table alone decides whether a lock is lost (fsstate/lockfence.go). A gateway sleeps
+// The lock table alone decides whether a lock is lost (fsstate/internal/lock/fence.go). A gateway sleeps
 // together with its client, so its clock cannot tell. A change under a lock's stateid names its
 // owner beside the operation, and executes only while that owner holds a lock on the file. The lock
 // is thus its own fencing token: a generation number would need records of clients that hold

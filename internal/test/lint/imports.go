@@ -17,7 +17,16 @@ type importRule struct {
 // applies.
 var importRules = []importRule{
 	{"internal/tree", nil, "the tree knows no meaning of its pairs"},
-	{"fsstate", []string{"internal/tree"}, "the file system knows neither NFS nor PBFT"},
+	{"internal/fsop", []string{"internal/tree"}, "operations know no state"},
+	{"fsstate/internal/layout", withTree(), "the layout knows no table"},
+	{"fsstate/internal/inodes", withTree(), "files know no other table"},
+	{"fsstate/internal/member", withTree(), "members know no other table"},
+	{"fsstate/internal/replay", withTree(), "cached answers know no other table"},
+	{"fsstate/internal/export", withTree("inodes"), "exports know only files"},
+	{"fsstate/internal/lock", withTree("inodes", "export"), "locks know only files and exports"},
+	{"fsstate/internal/posix", tables("inodes"), "operations change files only through inodes"},
+	{"fsstate/internal/admin", tables("inodes", "posix", "export", "member"), "commands change the tree only through its owners"},
+	{"fsstate", withTree(), "the file system knows neither NFS nor PBFT"},
 	{"replica/wire", nil, "messages know no behaviour"},
 	{"replica/auth", []string{"replica/wire", "internal/terminal"}, "keys know messages, not the protocol"},
 	{"replica/peers", nil, "the table knows no questions"},
@@ -33,8 +42,19 @@ var importRules = []importRule{
 	{"nfs/mount", []string{"nfs/xdr", "nfs/nfs3"}, "RFC 1813's types know no backend"},
 	{"nfs/rpcbind", []string{"nfs/xdr", "nfs/rpc"}, "finding ports knows no program"},
 	{"nfs/nsm", []string{"nfs/xdr", "nfs/rpc"}, "news of restarts know no locks"},
-	{"nfs", []string{"nfs", "fsstate"}, "the front end knows no replicas"},
+	{"nfs", []string{"nfs", "fsstate", "internal/fsop"}, "the front end knows no replicas"},
 }
+
+// tables returns some of the file system's packages, and those that all of them may import.
+func tables(names ...string) []string {
+	may := []string{"internal/fsop", "fsstate/internal/layout"}
+	for _, name := range names {
+		may = append(may, "fsstate/internal/"+name)
+	}
+	return may
+}
+
+func withTree(names ...string) []string { return append(tables(names...), "internal/tree") }
 
 // checkImports reports every import of pkg (a path inside the module, such as "replica/pbft") that the rules forbid.
 func checkImports(pkg string, imports []string) []string {

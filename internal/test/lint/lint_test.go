@@ -45,6 +45,7 @@ func TestTheImportRuleSeesAViolation(t *testing.T) {
 	for pkg, imp := range map[string]string{
 		"internal/tree": "bfsd/replica/wire", "fsstate": "bfsd/nfs", "replica/pbft": "bfsd/replica/transport",
 		"replica": "bfsd/fsstate", "replica/client": "bfsd/nfs", "nfs/gonfs": "bfsd/replica", "nfs/xdr": "bfsd/fsstate",
+		"fsstate/internal/posix": "bfsd/internal/tree", "fsstate/internal/inodes": "bfsd/fsstate/internal/lock",
 	} {
 		if v := checkImports(pkg, []string{"fmt", imp}); len(v) != 1 {
 			t.Errorf("%s importing %s: got %q, want one violation", pkg, imp, v)
@@ -57,15 +58,19 @@ func TestTheImportRuleSeesAViolation(t *testing.T) {
 
 func TestTheDeterministicPackagesAreDeterministic(t *testing.T) {
 	mode := packages.NeedName | packages.NeedFiles | packages.NeedSyntax | packages.NeedTypes | packages.NeedTypesInfo | packages.NeedImports
-	seen := 0
+	seen := map[string]bool{}
 	for _, pkg := range load(t, mode, slices.Sorted(maps.Keys(deterministic))...) {
-		seen++
-		for _, v := range checkDeterminism(pkg.Fset, pkg.Syntax, pkg.TypesInfo, deterministic[pkg.PkgPath]) {
+		pattern := pkg.PkgPath
+		if under(pattern, "bfsd/fsstate") {
+			pattern = "bfsd/fsstate/..."
+		}
+		seen[pattern] = true
+		for _, v := range checkDeterminism(pkg.Fset, pkg.Syntax, pkg.TypesInfo, deterministic[pattern]) {
 			t.Error(v)
 		}
 	}
-	if seen != len(deterministic) {
-		t.Errorf("checked %d packages, the list has %d", seen, len(deterministic))
+	if len(seen) != len(deterministic) {
+		t.Errorf("checked %d packages, the list has %d", len(seen), len(deterministic))
 	}
 }
 

@@ -6,7 +6,7 @@ var budgets = map[string]float64{
 	"bench/capacity":             14,
 	"cmd/bfsd":                   60,
 	"deploy":                     11,
-	"fsstate":                    34,
+	"fsstate":                    39,
 	"internal/fsservice":         24,
 	"internal/fssim":             10,
 	"internal/operator":          8,

@@ -1,0 +1,176 @@
+package fsstate
+
+import (
+	"bfsd/fsstate/internal/export"
+	"bfsd/fsstate/internal/inodes"
+	"bfsd/fsstate/internal/posix"
+	"bfsd/internal/fsop"
+)
+
+// call is one operation on its way through the file system. Every exported way in (invoke.go) makes
+// one, and gives it to execute or answer.
+type call struct {
+	via     FrontEnd
+	op      *Op    // nil if it did not decode. admit changes its credential
+	err     error  // why no state can execute it
+	encoded []byte // op, by which the duplicate-request cache knows it
+	trusted bool   // it is the server's own, and valid: neither members, exports nor that cache concern it
+	arrived bool   // it came with an Arrival, and so gets an Answer
+	wants   form
+	room    []byte // for Paged.Whole
+
+	// The outcome, in whichever forms were at hand:
+	result Result
+	reply  []byte
+	paged  *Paged
+	late   bool // see Answer
+}
+
+// form is how a caller would like the result of a Read. Each spares it a copy or a hash.
+type form uint8
+
+const (
+	asResult form = iota
+	asReply
+	asDigests
+	asDigestsAndPages
+)
+
+// execute is the one way in for changes. It also takes reads, which a group may order, too.
+func (fs *FS) execute(c *call, now Time) {
+	defer betweenCalls(fs)
+	fs.effects.Reset()
+	v := fs.view()
+	if v.answer(c) {
+		return
+	}
+	if c.trusted {
+		c.result = fs.change(c, nil, now)
+	} else if s := v.admit(export.CallerOf(v.View, c.via, c.op), c.op); s != OK {
+		c.result = v.notAdmitted(c.op, s)
+	} else {
+		fs.once(c, now)
+	}
+}
+
+// answer is the one way in for reads. It also refuses what is no valid operation, which changes
+// nothing either. It reports whether the call has its outcome; if not, it is a change.
+func (v reader) answer(c *call) bool {
+	if !c.trusted {
+		if c.result = v.unwanted(c.via, c.op); c.result == nil && c.err != nil {
+			c.result = v.refuse(c.via, c.op, c.err)
+		}
+	}
+	if c.result != nil || !c.op.Args.Kind().ReadOnly() {
+		return c.result != nil
+	}
+	if c.trusted {
+		c.result = v.query(export.Caller{Via: c.via}, c.op)
+		return true
+	}
+	who := export.CallerOf(v.View, c.via, c.op)
+	a, reads := c.op.Args.(*Read)
+	switch s := v.admit(who, c.op); {
+	case s != OK:
+		c.result = refused(c.op, s)
+	case !reads || c.wants == asResult || v.inPast(a):
+		c.result = v.result(who, c.op)
+	default:
+		if c.wants >= asDigests && a.Large() && a.Offset%PageSize == 0 {
+			c.paged = v.readPaged(&c.op.Cred, a, c.wants == asDigestsAndPages, c.room)
+		}
+		if c.paged == nil {
+			c.reply = posix.ReadEncoded(v.View, &c.op.Cred, a)
+		}
+	}
+	return true
+}
+
+// result answers a read-only operation that has been checked and admitted.
+func (v reader) result(who export.Caller, op *Op) Result {
+	if v.inPast(op.Args) {
+		return v.queryPast(who, op)
+	}
+	return export.Withdraw(v.View, who, op.Args, handlers[op.Args.Kind()].query(v, request{op: op, who: who}))
+}
+
+// query is result for the server itself, from which exports hide no live file.
+func (v reader) query(who export.Caller, op *Op) Result {
+	if v.inPast(op.Args) {
+		return v.queryPast(who, op)
+	}
+	return handlers[op.Args.Kind()].query(v, request{op: op, who: who})
+}
+
+// once runs an admitted change. For a retransmission it takes the cached result instead.
+func (fs *FS) once(c *call, now Time) {
+	var arrival *Arrival
+	if c.arrived {
+		arrival = c.op.Arrival
+	}
+	if !fs.replies.Covers(c.op) {
+		c.result = fs.changeFenced(c, arrival, now)
+		return
+	}
+	switch first, entry := fs.replies.Find(c.via, c.op, c.encoded, arrival, now); {
+	case first != nil:
+		c.reply = first
+	case entry.Late():
+		c.result, c.late = refused(c.op, EIO), true
+	default:
+		c.result = fs.changeFenced(c, arrival, now)
+		if c.reply = EncodeResult(c.result); c.op.Rest(c.result) == nil {
+			fs.replies.Add(&entry, c.reply)
+		}
+	}
+}
+
+// changeFenced is change for an operation that may have come with a fence.
+func (fs *FS) changeFenced(c *call, a *Arrival, now Time) Result {
+	file := fsop.ObjectsOf(c.op.Args)[0]
+	if a == nil || !a.Fenced || file == nil || fs.view().inPast(c.op.Args) || fs.view().Load(*file, new(inodes.Inode)) != OK {
+		return fs.change(c, a, now)
+	}
+	if !fs.locks.HoldsLock(a, file.Ino) {
+		return refused(c.op, ENOTHELD)
+	}
+	r := fs.change(c, a, now)
+	if unlocked, is := r.(*LockResult); is && c.op.Args.Kind() == KindUnlock {
+		unlocked.Blocked = fs.locks.HoldsLock(a, file.Ino)
+	}
+	return r
+}
+
+// change advances the clocks, and gives a change to its handler.
+func (fs *FS) change(c *call, arrival *Arrival, now Time) Result {
+	before := fs.state.WallTime()
+	if now = fs.files.Begin(arrival, now); now < before {
+		fs.locks.ClocksCorrected()
+	}
+	if v := fs.view(); v.inPast(c.op.Args) {
+		return v.changePast(c.op)
+	}
+	if !fsop.WritesFiles(c.op.Args) {
+		now = fs.state.Last
+	}
+	return handlers[c.op.Args.Kind()].change(fs, request{op: c.op, who: export.Caller{Via: c.via}, now: now})
+}
+
+// admit applies the policy to an operation: it squashes the credential, or returns why the
+// operation is refused.
+func (v reader) admit(who export.Caller, o *Op) Status {
+	if v.inPast(o.Args) {
+		return v.admitPast(who, o)
+	}
+	if v.State.Policy == nil {
+		return OK
+	}
+	e, s := export.Of(v.View, who, o.Args)
+	if s == EACCES && v.locks().MayFree(who, o) {
+		return OK
+	}
+	if s != OK || e == nil {
+		return s
+	}
+	return export.Admit(v.View, e, o)
+}

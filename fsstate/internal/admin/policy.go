@@ -1,0 +1,80 @@
+package admin
+
+import (
+	"fmt"
+	"slices"
+
+	"bfsd/fsstate/internal/export"
+	"bfsd/fsstate/internal/layout"
+	"bfsd/fsstate/internal/posix"
+	"bfsd/internal/fsop"
+)
+
+// SetPolicy executes fsop.SetPolicy.
+func (t *Tables) SetPolicy(a *fsop.SetPolicy) *fsop.SetPolicyResult {
+	r := &fsop.SetPolicyResult{Version: t.Files.View().Policy().Version}
+	var o fsop.PolicyOrder
+	if r.Status = t.Members.DecodeOrder(fsop.PolicyOrderDomain, a.Order, a.Signature, &o); r.Status != fsop.OK {
+		return r
+	}
+	if o.Replaces != r.Version {
+		r.Status = fsop.ENOTSYNC
+		return r
+	}
+	p := fsop.Policy{Version: o.Replaces + 1, Exports: o.Exports}
+	if _, err := fsop.CheckPolicy(&p); err != nil {
+		r.Status = fsop.EINVAL
+		return r
+	}
+	if r.Failed, r.Status = t.FindAndStore(p); r.Status == fsop.OK {
+		r.Version = p.Version
+	}
+	return r
+}
+
+// FindAndStore finds the directories of a policy, and puts it in force. It returns the path that it
+// did not find.
+func (t *Tables) FindAndStore(p fsop.Policy) (failed string, s fsop.Status) {
+	for i := range p.Exports {
+		e := &p.Exports[i]
+		if e.Dir, s = t.Files.View().DirectoryAt(e.Path); s != fsop.OK {
+			return e.Path, s
+		}
+	}
+	t.Files.PreservePolicy()
+	return "", t.StorePolicy(p)
+}
+
+// StorePolicy puts a policy in force and into the tree.
+func (t *Tables) StorePolicy(p fsop.Policy) fsop.Status {
+	u, s := export.Store(&t.Exports, t.Files.View(), p)
+	if s == fsop.OK {
+		t.Files.UsePolicy(u)
+	}
+	return s
+}
+
+// Export creates the exported directories of a new file system, and sets its policy.
+func (t *Tables) Export(exports []fsop.Export) {
+	p := fsop.Policy{Exports: slices.Clone(exports)}
+	mode := uint32(0o755)
+	for i := range p.Exports {
+		e := &p.Exports[i]
+		at, s := fsop.Handle{Ino: layout.RootIno, Gen: layout.Generation(&t.Files.State.Seed, layout.RootIno)}, fsop.OK
+		for name, rest := fsop.CutPath(e.Path); name != "" && s == fsop.OK; name, rest = fsop.CutPath(rest) {
+			if found := posix.Lookup(t.Files.View(), &fsop.Cred{}, &fsop.Lookup{Dir: at, Name: name}); found.Status == fsop.OK {
+				at = found.Object
+				continue
+			}
+			made := posix.Mkdir(t.Files, &fsop.Cred{}, &fsop.Mkdir{Dir: at, Name: name, Set: fsop.SetAttrs{Mode: &mode}}, t.Files.State.Tick(0))
+			at, s = made.Object, made.Status
+		}
+		if s != fsop.OK {
+			panic(fmt.Sprintf("fsstate: making the exported directory %q of a new file system: status %d", e.Path, s))
+		}
+		e.Dir = at.Ino
+	}
+	if s := t.StorePolicy(p); s != fsop.OK {
+		panic(fmt.Sprintf("fsstate: store %d exports that EncodePolicyOrder should have refused: status %d", len(exports), s))
+	}
+}

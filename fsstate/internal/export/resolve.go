@@ -1,0 +1,70 @@
+package export
+
+import (
+	"bfsd/fsstate/internal/inodes"
+	"bfsd/fsstate/internal/layout"
+	"bfsd/internal/fsop"
+)
+
+// GetPolicy answers fsop.GetPolicy.
+func GetPolicy(v inodes.View) *fsop.GetPolicyResult { return &fsop.GetPolicyResult{Policy: v.Policy()} }
+
+// List answers fsop.ListExports.
+func List(v inodes.View, who Caller) *fsop.ListExportsResult {
+	r := new(fsop.ListExportsResult)
+	for _, e := range v.Policy().Exports {
+		if isFor(&e, who.Via) {
+			r.Exports = append(r.Exports, fsop.ExportEntry{Path: e.Path, Machines: e.Machines})
+		}
+	}
+	return r
+}
+
+// Resolve is resolve under a policy. Paths outside the caller's exports give EACCES, whether they
+// exist or not. The path down to an export needs no permission, as on every server that exports a
+// directory below a closed one.
+func Resolve(v inodes.View, who Caller, c *fsop.Cred, a *fsop.Resolve) *fsop.LookupResult {
+	var at, next inodes.Inode
+	if !v.Inode(layout.RootIno, &at) {
+		return &fsop.LookupResult{Head: fsop.Head{Status: fsop.EIO}}
+	}
+	cred, entered := &fsop.Cred{}, false
+	failed := func(s fsop.Status) *fsop.LookupResult {
+		if !entered {
+			s = fsop.EACCES
+		}
+		return &fsop.LookupResult{Head: fsop.Head{Status: s}}
+	}
+	for path := a.Path; ; {
+		if v.State.Policy.Regions[at.Ino] != nil {
+			var export *fsop.Export
+			if export, entered = Find(v.State.Policy, at.Ino, who.Via, who.Machine); entered {
+				squashed := squash(export, *c)
+				cred = &squashed
+			} else {
+				cred = &fsop.Cred{}
+			}
+		}
+		var name string
+		if name, path = fsop.CutPath(path); name == "" {
+			break
+		}
+		if at.Type != fsop.TypeDirectory {
+			return failed(fsop.ENOTDIR)
+		}
+		if err := fsop.CheckName(name); err != nil {
+			return failed(err.Status)
+		}
+		if fsop.IsDot(name) {
+			return failed(fsop.EINVAL) // the caller must resolve "." and ".." itself
+		}
+		if s := v.Search(cred, &at, name, &next); s != fsop.OK {
+			return failed(s)
+		}
+		at = next
+	}
+	if !entered {
+		return failed(fsop.EACCES)
+	}
+	return &fsop.LookupResult{Object: at.Handle(), Attr: at.Attr()}
+}

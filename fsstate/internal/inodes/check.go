@@ -1,0 +1,367 @@
+package inodes
+
+import (
+	"cmp"
+	"slices"
+
+	"bfsd/fsstate/internal/layout"
+	"bfsd/internal/fsop"
+	"bfsd/internal/tree"
+)
+
+// Check verifies inodes, names, pages, quotas and snapshots. It takes 32 bytes of memory for each
+// inode, and reads no contents.
+func Check(v View, report layout.Report) {
+	c := checker{View: v, report: report, several: map[checkedName]uint32{}, owners: map[tree.Key]ownership{}}
+	c.inodes = make([]checked, 0, min(v.State.Inodes, c.Len()))
+	c.ScanBut(tree.Key{Lo: 1}, tree.Key{Hi: fsop.InoLast, Lo: ^uint64(0)}, c.unread, c.pair)
+	c.closeInode()
+	c.links()
+	c.parents()
+	c.totals()
+	c.quotas()
+	c.layers()
+	report.Stray(v.Reader, tree.Key{Hi: layout.QuotaTag, Lo: quotasKey.Lo + 1}, tree.Key{Hi: layout.RoomTag})
+}
+
+type checker struct {
+	View
+	report layout.Report
+
+	inodes []checked // by number
+
+	several map[checkedName]uint32 // hard-linked files: how many names in a directory have not been found yet
+
+	pages    uint64 // of the current inode
+	charge   uint64 // of its entries
+	previous uint64 // slot of its last entry
+	run      []string
+	bytes    uint64                 // of all inodes
+	owners   map[tree.Key]ownership // of users and exports
+	tailsOf  uint64                 // the inode that tails belongs to
+	tails    []version
+}
+
+// checked is what is kept of an inode.
+type checked struct {
+	ino, parent uint64
+	nlink       uint32
+	refs        uint32 // names that lead to it
+	subdirs     uint32
+	typ         fsop.FileType
+	reachable   bool
+}
+
+type checkedName struct{ dir, ino uint64 }
+
+// pair checks the next pair that belongs to an inode.
+func (c *checker) pair(k tree.Key, b []byte) bool {
+	if k.Lo == 0 {
+		c.closeInode()
+		c.openInode(k.Hi, b)
+		return true
+	}
+	n, ok := c.current()
+	if !ok || n.ino != k.Hi {
+		if !c.leftBehind(k) {
+			c.report("inode %d: missing, but has a pair at %#x", k.Hi, k.Lo)
+		}
+		return true
+	}
+	switch {
+	case n.typ == fsop.TypeDirectory:
+		c.entry(n.ino, k.Lo, b)
+	case k.Lo >= layout.SlotEntry:
+		dir := k.Lo &^ layout.SlotEntry
+		if len(b) != 4 || k.Lo > layout.SlotEntryMax || n.parent != 0 {
+			c.report("inode %d: one name, in directory %d, but a count of names %x for directory %d", n.ino, n.parent, b, dir)
+			break
+		}
+		c.several[checkedName{dir, n.ino}] = c.NamesIn(n.ino, dir)
+	case n.typ == fsop.TypeRegular, n.typ == fsop.TypeSymlink:
+		c.page(n.ino, k.Lo-layout.SlotPage, len(b))
+	default:
+		c.report("inode %d: type %d, but a pair at %#x", k.Hi, n.typ, k.Lo)
+	}
+	return true
+}
+
+func (c *checker) current() (*checked, bool) {
+	if len(c.inodes) == 0 {
+		return nil, false
+	}
+	return &c.inodes[len(c.inodes)-1], true
+}
+
+func (c *checker) linksMax(t fsop.FileType) uint32 {
+	if t == fsop.TypeDirectory {
+		return c.State.LinksMax()
+	}
+	return fsop.LinkMax
+}
+
+func (c *checker) openInode(ino uint64, b []byte) {
+	var n Inode
+	if !n.Decode(ino, b) {
+		c.report("inode %d: invalid record of %d bytes", ino, len(b))
+		return
+	}
+	if n.Type < fsop.TypeRegular || n.Type > fsop.TypeFIFO || n.Mode > ModeMask || n.Nlink == 0 || n.Nlink > c.linksMax(n.Type) {
+		c.report("inode %d: type %d mode %o nlink %d", ino, n.Type, n.Mode, n.Nlink)
+	}
+	if c.State.Secret == (fsop.Seed{}) && n.Gen != layout.Generation(&c.State.Seed, ino) {
+		c.report("inode %d: wrong generation %x", ino, n.Gen)
+	}
+	if ino >= c.State.NextIno {
+		c.report("inode %d: not below the next number, %d", ino, c.State.NextIno)
+	}
+	if n.Ctime > c.State.Last {
+		c.report("inode %d: ctime %d is after the last change, %d", ino, n.Ctime, c.State.Last)
+	}
+	c.inodes = append(c.inodes, checked{ino: ino, parent: n.Parent, typ: n.Type, nlink: n.Nlink})
+	c.bytes += n.Used
+	if q := c.State.Quotas; q.on && ino <= q.counted {
+		c.own(ownerKey(n.UID), &n, c.State.links(&n))
+	}
+	if dir, ok := c.number(accountKey(ino)); ok {
+		c.own(exportKey(dir), &n, 0)
+	}
+}
+
+func (c *checker) own(k tree.Key, n *Inode, links uint64) {
+	o := c.owners[k]
+	o.bytes, o.files, o.links = o.bytes+n.Used, o.files+1, o.links+links
+	c.owners[k] = o
+}
+
+// closeInode compares an inode with its pairs, after the last of them.
+func (c *checker) closeInode() {
+	pages, charge := c.pages, c.charge
+	c.pages, c.charge, c.previous, c.run = 0, 0, 0, c.run[:0]
+	last, ok := c.current()
+	if !ok {
+		return
+	}
+	var n Inode
+	if !c.Inode(last.ino, &n) {
+		return // reported
+	}
+	switch n.Type {
+	case fsop.TypeRegular:
+		if n.Size > fsop.SizeMax || n.Used != pages*fsop.PageSize {
+			c.report("file %d: size %d, used %d with %d pages", n.Ino, n.Size, n.Used, pages)
+		}
+	case fsop.TypeDirectory:
+		if n.Size != charge || n.Used != charge {
+			c.report("directory %d: size %d, used %d, its entries are charged %d", n.Ino, n.Size, n.Used, charge)
+		}
+	case fsop.TypeSymlink:
+		target, _ := c.Get(layout.PageKey(n.Ino, 0))
+		if size := uint64(len(target)); size == 0 || size > fsop.PathMax || n.Size != size || n.Used != size {
+			c.report("symbolic link %d: size %d, used %d, target of %d bytes", n.Ino, n.Size, n.Used, size)
+		}
+	default:
+		if n.Size != 0 || n.Used != 0 {
+			c.report("special file %d: size %d, used %d", n.Ino, n.Size, n.Used)
+		}
+	}
+}
+
+// unread checks a page if its length is enough for that.
+func (c *checker) unread(k tree.Key, size int) bool {
+	n, ok := c.current()
+	if !ok || n.ino != k.Hi {
+		return c.leftBehind(k)
+	}
+	if n.typ != fsop.TypeRegular || !layout.IsPage(k.Lo) {
+		return false
+	}
+	c.page(n.ino, k.Lo-layout.SlotPage, size)
+	return true
+}
+
+func (c *checker) page(ino, page uint64, size int) {
+	c.pages++
+	var n Inode
+	if !c.Inode(ino, &n) {
+		return
+	}
+	if page >= layout.PagesOf(n.Size) && c.leftBehind(layout.PageKey(ino, page)) {
+		c.pages--
+		return
+	}
+	if page > layout.PageMax || size == 0 || page*fsop.PageSize+uint64(size) > n.Size {
+		c.report("inode %d: page %d of %d bytes, but its size is %d", ino, page, size, n.Size)
+	}
+}
+
+func (c *checker) entry(dir, slot uint64, b []byte) {
+	_, name, ok := ParseEntry(b)
+	if !ok || fsop.IsDot(string(name)) || fsop.CheckName(string(name)) != nil {
+		c.report("directory %d: entry %#x is malformed: %q", dir, slot, b)
+		return
+	}
+	first := layout.EntrySlot(&c.State.Seed, string(name))
+	if slot < first || slot >= first+layout.CollisionsMax {
+		c.report("directory %d: %q is at %#x instead of %#x", dir, name, slot, first)
+	}
+	if c.previous>>layout.CollisionBits != slot>>layout.CollisionBits {
+		c.run = c.run[:0]
+	}
+	for _, other := range c.run {
+		if other == string(name) {
+			c.report("directory %d: duplicate entry %q", dir, name)
+		}
+	}
+	c.run = append(c.run, string(name))
+	c.previous = slot
+	c.charge += EntryCharge(string(name))
+}
+
+// at returns the index of an inode.
+func (c *checker) at(ino uint64) (int, bool) {
+	return slices.BinarySearchFunc(c.inodes, ino, func(n checked, ino uint64) int { return cmp.Compare(n.ino, ino) })
+}
+
+// names reads the well-formed entries of all directories again, with the index of the directory.
+func (c *checker) names(yield func(int, checkedName) bool) {
+	more := true
+	for i, dir := range c.inodes {
+		if dir.typ != fsop.TypeDirectory || !more {
+			continue
+		}
+		c.Scan(tree.Key{Hi: dir.ino, Lo: 1}, tree.Key{Hi: dir.ino, Lo: ^uint64(0)}, func(_ tree.Key, b []byte) bool {
+			if ino, name, ok := ParseEntry(b); ok && !fsop.IsDot(string(name)) && fsop.CheckName(string(name)) == nil {
+				more = yield(i, checkedName{dir.ino, ino})
+			}
+			return more
+		})
+	}
+}
+
+// links verifies that names and inodes match.
+func (c *checker) links() {
+	for dir, name := range c.names {
+		i, ok := c.at(name.ino)
+		if !ok {
+			c.report("directory %d: an entry for missing inode %d", name.dir, name.ino)
+			continue
+		}
+		n := &c.inodes[i]
+		n.refs++
+		if n.parent == 0 && n.typ != fsop.TypeDirectory {
+			if c.several[name] == 0 {
+				c.report("inode %d: an extra name in directory %d", n.ino, name.dir)
+				continue
+			}
+			c.several[name]--
+			continue
+		}
+		if n.parent != name.dir {
+			c.report("inode %d: has an entry in directory %d, but its parent is %d", n.ino, name.dir, n.parent)
+		}
+		if n.typ != fsop.TypeDirectory {
+			continue
+		}
+		c.inodes[dir].subdirs++
+	}
+	for i := range c.inodes {
+		n := &c.inodes[i]
+		switch {
+		case n.typ != fsop.TypeDirectory:
+			if n.refs != n.nlink || (n.parent == 0) != (n.nlink > 1) {
+				c.report("inode %d: nlink %d, but %d names, its parent is %d", n.ino, n.nlink, n.refs, n.parent)
+			}
+			continue
+		case n.ino == layout.RootIno:
+			if n.refs != 0 || n.parent != layout.RootIno {
+				c.report("root directory: %d names, parent %d", n.refs, n.parent)
+			}
+		case n.refs != 1:
+			c.report("directory %d: %d names", n.ino, n.refs)
+		}
+		if n.nlink != 2+n.subdirs {
+			c.report("directory %d: nlink %d with %d directories in it", n.ino, n.nlink, n.subdirs)
+		}
+	}
+	for _, n := range c.inodes {
+		if n.parent != 0 || n.typ == fsop.TypeDirectory {
+			continue
+		}
+		c.Scan(NamesKey(n.ino, 0), tree.Key{Hi: n.ino, Lo: layout.SlotEntryMax}, func(k tree.Key, _ []byte) bool {
+			dir := k.Lo &^ layout.SlotEntry
+			if missing := c.several[checkedName{dir, n.ino}]; missing != 0 {
+				c.report("inode %d: %d names in directory %d are missing", n.ino, missing, dir)
+			}
+			return true
+		})
+	}
+}
+
+// parents verifies that every directory is below the root.
+func (c *checker) parents() {
+	root, ok := c.at(layout.RootIno)
+	if !ok || c.inodes[root].typ != fsop.TypeDirectory {
+		c.report("no root directory")
+		return
+	}
+	c.inodes[root].reachable = true
+	var path []int
+	for i := range c.inodes {
+		if c.inodes[i].typ != fsop.TypeDirectory {
+			continue
+		}
+		path = path[:0]
+		for j, ok := i, true; !c.inodes[j].reachable; j, ok = c.above(j) {
+			if !ok || len(path) > len(c.inodes) {
+				c.report("directory %d: cannot be reached from the root", c.inodes[i].ino)
+				break
+			}
+			path = append(path, j)
+		}
+		for _, j := range path {
+			c.inodes[j].reachable = true // or reported once for all of them
+		}
+	}
+}
+
+// above returns the index of a directory's parent.
+func (c *checker) above(i int) (int, bool) {
+	j, ok := c.at(c.inodes[i].parent)
+	if !ok || c.inodes[j].typ != fsop.TypeDirectory {
+		return i, false
+	}
+	return j, true
+}
+
+func (c *checker) totals() {
+	if n := uint64(len(c.inodes)); c.State.Inodes != n {
+		c.report("superblock: counts %d inodes, there are %d", c.State.Inodes, n)
+	}
+	if c.State.Bytes != c.bytes {
+		c.report("superblock: counts %d bytes, the inodes use %d", c.State.Bytes, c.bytes)
+	}
+	if c.State.Bytes > c.State.BytesMax || c.State.Inodes > c.State.InodesMax {
+		c.report("superblock: %d bytes and %d inodes exceed the quota of %d and %d",
+			c.State.Bytes, c.State.Inodes, c.State.BytesMax, c.State.InodesMax)
+	}
+}
+
+// quotas verifies how much belongs to each user and export.
+func (c *checker) quotas() {
+	compare := func(what string, lo, hi tree.Key) {
+		c.Scan(lo, hi, func(k tree.Key, b []byte) bool {
+			o, ok := parseOwner(b)
+			if has := c.owners[k]; !ok || o.bytes != has.bytes || o.files != has.files || o.links != has.links {
+				c.report("%s %d: counted with %d bytes in %d files, but owns %d in %d", what, k.Lo-lo.Lo, o.bytes, o.files, has.bytes, has.files)
+			}
+			delete(c.owners, k)
+			return true
+		})
+	}
+	compare("user", ownerKey(0), ownerKey(fsop.EveryUser))
+	compare("exported directory", exportKey(0), exportKey(layout.InoMax))
+	if len(c.owners) > 0 {
+		c.report("%d users or exports own files that are not counted", len(c.owners))
+	}
+}

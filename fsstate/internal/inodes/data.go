@@ -1,0 +1,160 @@
+package inodes
+
+import (
+	"cmp"
+
+	"bfsd/fsstate/internal/layout"
+	"bfsd/internal/fsop"
+	"bfsd/internal/tree"
+)
+
+// A regular file consists of pages of 4096 bytes. Pages that were never written are holes and read
+// as zeros. A page's value ends with the last byte ever written to it, never beyond the file's
+// size, so a file that grows again reads zeros there. Each existing page is charged in full.
+
+// Target returns the target of a symbolic link.
+func (v View) Target(n *Inode) string {
+	target, _ := v.Get(layout.PageKey(n.Ino, 0))
+	return string(target)
+}
+
+// Contents returns count bytes of a file, at least one, which lie within its size. The caller must
+// not change them.
+func (v View) Contents(ino, offset uint64, count int) []byte {
+	if v.Needed != nil {
+		if data := v.Needed.copy.Piece(ino, offset, uint64(count)); data != nil || v.Needed.lacks(ino, offset) {
+			return data
+		}
+	}
+	data := make([]byte, count)
+	v.CopyPages(ino, offset, data)
+	return data
+}
+
+// PrepareWrite checks space and quotas for a write, and clears its way. The write is not empty, and
+// ends within SizeMax. EAGAIN is no refusal: see ClearTails.
+func (t *Table) PrepareWrite(c *fsop.Cred, n *Inode, a *fsop.Write) fsop.Status {
+	size := uint64(len(a.Data))
+	first, last := a.Offset/fsop.PageSize, (a.Offset+size-1)/fsop.PageSize
+	missing := last - first + 1
+	if !t.ClearTails(n, a.Offset+size, int(missing)+t.Step()) {
+		return fsop.EAGAIN
+	}
+	if t.mayStore(c, n, missing, 0) == fsop.OK {
+		return fsop.OK // even if every page were new; a page that is not may have to be kept for a snapshot
+	}
+	t.tree.Reader().Keys(layout.PageKey(n.Ino, first), layout.PageKey(n.Ino, last), func(tree.Key) bool {
+		missing--
+		return true
+	})
+	if shared := t.View().sharedPages(n, first, last, a); missing+shared > 0 {
+		return t.mayStore(c, n, missing, shared)
+	}
+	return fsop.OK
+}
+
+// WritePages does a write that PrepareWrite has allowed, and stores the inode. digests are those of
+// its pages, or nil.
+func (t *Table) WritePages(n *Inode, a *fsop.Write, digests [][32]byte) {
+	t.preservePages(n, a.Offset/fsop.PageSize, (a.Offset+uint64(len(a.Data))-1)/fsop.PageSize, a)
+	pages := t.tree.Reader().Len()
+	if digests != nil {
+		t.putWholePages(n.Ino, a.Offset/fsop.PageSize, a.Data, digests)
+	} else {
+		PutPages(t.tree, &t.page, n.Ino, a.Offset, a.Data)
+	}
+	t.charge(n, (t.tree.Reader().Len()-pages)*fsop.PageSize)
+	n.Size = max(n.Size, a.Offset+uint64(len(a.Data)))
+	t.State.Written(n)
+	t.Put(n)
+}
+
+// CopyPages copies a file's bytes at offset to data, which must be zeroed and not empty.
+func (v View) CopyPages(ino, offset uint64, data []byte) {
+	if v.Needed != nil && v.Needed.contents(ino, offset, data) {
+		return
+	}
+	first, last := offset/fsop.PageSize, (offset+uint64(len(data))-1)/fsop.PageSize
+	v.Scan(layout.PageKey(ino, first), layout.PageKey(ino, last), func(k tree.Key, page []byte) bool {
+		at := (k.Lo - layout.SlotPage) * fsop.PageSize
+		if at < offset {
+			if skip := offset - at; skip < uint64(len(page)) {
+				copy(data, page[skip:])
+			}
+			return true
+		}
+		copy(data[at-offset:], page)
+		return true
+	})
+}
+
+// mayStore checks whether there is room for so many more pages of a file, and of snapshots, which
+// count for no quota.
+func (t *Table) mayStore(c *fsop.Cred, n *Inode, pages, kept uint64) fsop.Status {
+	if !t.State.Fits((pages + kept) * fsop.PageSize) {
+		return fsop.ENOSPC
+	}
+	return cmp.Or(t.MayGrow(n.Ino, pages*fsop.PageSize, 0), t.MayOwn(c, n.UID, pages*fsop.PageSize, 0))
+}
+
+// charge counts bytes of storage to a file and to the file system.
+func (t *Table) charge(n *Inode, size uint64) {
+	n.Used += size
+	t.State.Bytes += size
+}
+
+func (t *Table) discharge(n *Inode, size uint64) {
+	n.Used -= size
+	t.State.Bytes -= size
+}
+
+// PutPages changes the bytes of a file in a tree and nothing else, as a cache needs it. It
+// overwrites buf.
+func PutPages(t *tree.Tree, buf *[fsop.PageSize]byte, ino, offset uint64, data []byte) {
+	for len(data) > 0 {
+		page, at := offset/fsop.PageSize, int(offset%fsop.PageSize)
+		n := min(fsop.PageSize-at, len(data))
+		key := layout.PageKey(ino, page)
+		if n == fsop.PageSize {
+			t.Put(key, data[:n])
+		} else {
+			old, _ := t.Get(key)
+			kept := copy(buf[:], old)
+			if kept < at {
+				clear(buf[kept:at])
+			}
+			copy(buf[at:], data[:n])
+			t.Put(key, buf[:max(kept, at+n)])
+		}
+		data, offset = data[n:], offset+uint64(n)
+	}
+}
+
+// putWholePages writes pages whose digests are known.
+func (t *Table) putWholePages(ino, first uint64, data []byte, digests [][32]byte) {
+	for i, digest := range digests {
+		t.tree.PutPage(layout.PageKey(ino, first+uint64(i)), data[i*fsop.PageSize:][:fsop.PageSize], digest)
+	}
+}
+
+// Resize truncates a file, or extends it by a hole. No tail is in its way (ClearTails).
+func (t *Table) Resize(n *Inode, size uint64) {
+	if size >= n.Size {
+		n.Size = size
+		return
+	}
+	if first := layout.PagesOf(size); t.State.Rules >= fsop.RulesRestore {
+		t.discharge(n, t.cut(n, first)*fsop.PageSize)
+	} else {
+		t.preserveEnd(n, first)
+		t.discharge(n, t.tree.DeleteRange(layout.PageKey(n.Ino, first), layout.PageKey(n.Ino, layout.PageMax))*fsop.PageSize)
+	}
+	if key, end := layout.PageKey(n.Ino, size/fsop.PageSize), int(size%fsop.PageSize); end > 0 {
+		if page, _ := t.tree.Get(key); len(page) > end {
+			t.preservePages(n, size/fsop.PageSize, size/fsop.PageSize, nil)
+			page, _ = t.tree.Get(key) // that may have moved it
+			t.tree.Put(key, append(t.page[:0], page[:end]...))
+		}
+	}
+	n.Size = size
+}

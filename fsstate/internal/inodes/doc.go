@@ -1,0 +1,39 @@
+// Package inodes stores files: records, names and pages, their old versions in snapshots, and how
+// much of them each user and export has. A change to a file concerns all three, so they are one
+// table.
+//
+// It owns the keys of inodes and layers, and those of layout.QuotaTag, SnapshotTag and AccountTag.
+// It knows no front ends and no locks, and leaves it to package posix whether a change is allowed.
+//
+// Start reading at view.go and table.go, then snapshots.go.
+//
+// # Snapshots
+//
+// Users' snapshots are pairs of the same tree (snapshots.go). Before a pair changes for the first
+// time after a snapshot, its old value goes to that snapshot's layer. So one signed root proves all
+// snapshots, and the store, state transfer, page cache, scrub and backups know nothing of them; a
+// frozen tree for each snapshot would need its own code in all five. The price is a copy of each
+// page that is overwritten, and another when a deleted snapshot's layer goes to an older one.
+// Removal and truncation leave the pages where they are until the file grows over them (tail.go),
+// and appended pages need no copy.
+//
+// Every read in a snapshot checks the directories above, and a directory there has other handles
+// for each way in (export/past.go, fsstate/pasthandle.go). A kernel shares its lookups among its
+// users, and moves a directory to where it saw it last. The handle holds the depth below .snapshot,
+// for which the generation has space; it would have none for a second inode number.
+//
+// The hidden directory always exists, and an operator can rename it. A client remembers a missing
+// name, so the directory cannot appear later. A directory's owner may make a real entry with its
+// name, but that alone is not enough: programs that look before they make a directory never ask.
+//
+// A restore is a job in the state (restore.go), which removes what differs and then brings the old
+// inodes back under their numbers. So it needs no search for renamed files, and the file system is
+// sound after each step. A page can be shared only by neighboring snapshots, so overwritten pages
+// are copied while the snapshot for the undo exists, if need be beyond the size of the file system.
+// Sharing across snapshots would turn each inode's chain of versions into a tree.
+//
+// Work that nobody asks for is an operation (upkeep.go, cmd/bfsd/upkeep.go). The state has no
+// timers, so each replica orders an Upkeep while a snapshot is due, a deleted one holds space, a
+// restore runs, or files are to be counted for quotas. Each does a bounded part, and nothing before
+// its time.
+package inodes

@@ -1,0 +1,142 @@
+package inodes
+
+import (
+	"encoding/binary"
+
+	"bfsd/internal/fsop"
+)
+
+// Inode is a decoded inode. Its record is big-endian:
+//
+//	type (1) exclusive (1) mode (2) nlink (4) uid (4) gid (4) size (8) used (8) gen (8) atime (8) mtime (8) ctime (8)
+//	parent (8)
+//
+// and for some eight bytes more: a device's major and minor number, or the verifier of an
+// exclusively created file.
+type Inode struct {
+	Ino                 uint64
+	Type                fsop.FileType
+	Exclusive           bool
+	Mode                uint32
+	Nlink               uint32
+	UID, GID            uint32
+	Size, Used          uint64 // of a directory: the charge for its entries, zero only if it is empty
+	Gen                 uint64
+	Atime, Mtime, Ctime fsop.Time
+	Parent              uint64 // the directory of its name, for the root itself; 0 if it is hard-linked (see names.go)
+	Extra               uint64
+}
+
+// The lengths of a record, in bytes.
+const (
+	InodeLen      = 72
+	InodeExtraLen = InodeLen + 8
+)
+
+func (n *Inode) hasExtra() bool {
+	return n.Type == fsop.TypeBlock || n.Type == fsop.TypeChar || n.Exclusive
+}
+
+// Encode writes the record to buf and returns it.
+func (n *Inode) Encode(buf *[InodeExtraLen]byte) []byte {
+	b := buf[:InodeLen]
+	b[0] = byte(n.Type)
+	b[1] = 0
+	if n.Exclusive {
+		b[1] = 1
+	}
+	binary.BigEndian.PutUint16(b[2:], uint16(n.Mode))
+	binary.BigEndian.PutUint32(b[4:], n.Nlink)
+	binary.BigEndian.PutUint32(b[8:], n.UID)
+	binary.BigEndian.PutUint32(b[12:], n.GID)
+	binary.BigEndian.PutUint64(b[16:], n.Size)
+	binary.BigEndian.PutUint64(b[24:], n.Used)
+	binary.BigEndian.PutUint64(b[32:], n.Gen)
+	binary.BigEndian.PutUint64(b[40:], uint64(n.Atime))
+	binary.BigEndian.PutUint64(b[48:], uint64(n.Mtime))
+	binary.BigEndian.PutUint64(b[56:], uint64(n.Ctime))
+	binary.BigEndian.PutUint64(b[64:], n.Parent)
+	if n.hasExtra() {
+		b = buf[:]
+		binary.BigEndian.PutUint64(b[InodeLen:], n.Extra)
+	}
+	return b
+}
+
+// Decode reads the record of inode ino; false if it is not one.
+func (n *Inode) Decode(ino uint64, b []byte) bool {
+	if len(b) != InodeLen && len(b) != InodeExtraLen {
+		return false
+	}
+	*n = Inode{
+		Ino:       ino,
+		Type:      fsop.FileType(b[0]),
+		Exclusive: b[1] == 1,
+		Mode:      uint32(binary.BigEndian.Uint16(b[2:])),
+		Nlink:     binary.BigEndian.Uint32(b[4:]),
+		UID:       binary.BigEndian.Uint32(b[8:]),
+		GID:       binary.BigEndian.Uint32(b[12:]),
+		Size:      binary.BigEndian.Uint64(b[16:]),
+		Used:      binary.BigEndian.Uint64(b[24:]),
+		Gen:       binary.BigEndian.Uint64(b[32:]),
+		Atime:     fsop.Time(binary.BigEndian.Uint64(b[40:])),
+		Mtime:     fsop.Time(binary.BigEndian.Uint64(b[48:])),
+		Ctime:     fsop.Time(binary.BigEndian.Uint64(b[56:])),
+		Parent:    binary.BigEndian.Uint64(b[64:]),
+	}
+	if len(b) == InodeExtraLen {
+		n.Extra = binary.BigEndian.Uint64(b[InodeLen:])
+	}
+	return n.hasExtra() == (len(b) == InodeExtraLen)
+}
+
+// Handle returns the handle by which clients name the live inode.
+func (n *Inode) Handle() fsop.Handle { return fsop.Handle{Ino: n.Ino, Gen: n.Gen} }
+
+// Attr returns a copy of the attributes that clients see.
+func (n *Inode) Attr() *fsop.Attr {
+	a := &fsop.Attr{
+		Type: n.Type, Mode: n.Mode, Nlink: n.Nlink, UID: n.UID, GID: n.GID, Size: n.Size, Used: n.Used,
+		Ino: n.Ino, Gen: n.Gen, Atime: n.Atime, Mtime: n.Mtime, Ctime: n.Ctime,
+	}
+	if n.Type == fsop.TypeBlock || n.Type == fsop.TypeChar {
+		a.Major, a.Minor = uint32(n.Extra>>32), uint32(n.Extra)
+	}
+	return a
+}
+
+func (n *Inode) pre() *fsop.PreAttr {
+	return &fsop.PreAttr{Size: n.Size, Mtime: n.Mtime, Ctime: n.Ctime}
+}
+
+// WccBefore returns the Wcc of an object that has not been changed yet.
+func (n *Inode) WccBefore() fsop.Wcc { return fsop.Wcc{Before: n.pre(), After: n.Attr()} }
+
+// Regular returns the status of a read or write of n.
+func (n *Inode) Regular() fsop.Status {
+	switch n.Type {
+	case fsop.TypeRegular:
+		return fsop.OK
+	case fsop.TypeDirectory:
+		return fsop.EISDIR
+	default:
+		return fsop.EINVAL
+	}
+}
+
+// Written records that a file's data or attributes have changed. This ends the use of the verifier
+// of its exclusive CREATE (RFC 1813 §3.3.8). Clients reuse verifiers after a boot or on a cloned
+// machine, so it is cleared.
+func (s *State) Written(n *Inode) {
+	if s.Rules >= fsop.RulesData && n.Exclusive {
+		n.Exclusive, n.Extra = false, 0
+	}
+}
+
+// SameAttributes reports whether two inodes have the same owner, group, mode and mtime.
+func (n *Inode) SameAttributes(o *Inode) bool { return n.SameRights(o) && n.Mtime == o.Mtime }
+
+// SameRights reports whether two inodes have the same owner, group and mode.
+func (n *Inode) SameRights(o *Inode) bool {
+	return n.UID == o.UID && n.GID == o.GID && n.Mode == o.Mode
+}

@@ -1,0 +1,153 @@
+package inodes
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+
+	"bfsd/fsstate/internal/layout"
+	"bfsd/internal/fsop"
+	"bfsd/internal/tree"
+)
+
+// The layer of a deleted snapshot goes in steps (snapshots.go). Older snapshots read through it, so
+// the next older layer takes each pair that it does not decide itself. After each step they show
+// the same files as before.
+
+// merging returns the oldest layer of a deleted snapshot, and the one before it, whose snapshot
+// therefore exists. Either may be nil.
+func (s *snapshots) merging() (deleted, older *Layer) {
+	if s == nil {
+		return nil, nil
+	}
+	i := slices.IndexFunc(s.Layers, func(l Layer) bool { return l.Deleted })
+	switch {
+	case i < 0:
+		return nil, nil
+	case i == 0:
+		return &s.Layers[0], nil
+	}
+	return &s.Layers[i], &s.Layers[i-1]
+}
+
+// FirstKeys returns the first keys of a range, so many at most.
+func (v View) FirstKeys(lo, hi tree.Key, most int) (keys []tree.Key) {
+	v.Keys(lo, hi, func(k tree.Key) bool {
+		keys = append(keys, k)
+		return len(keys) < most
+	})
+	return keys
+}
+
+// Merge takes so many pairs out of the layers of deleted snapshots.
+func (t *Table) Merge(pairs int) {
+	for ; pairs > 0; pairs-- {
+		deleted, older := t.State.Snapshots.merging()
+		if deleted == nil {
+			return
+		}
+		lo, hi := LayerKeys(deleted.ID)
+		first := t.View().FirstKeys(lo, hi, 1)
+		if first == nil {
+			t.dropLayer(deleted.ID)
+			continue
+		}
+		from := version{ino: first[0].Hi & fsop.InoLast, layer: deleted.ID}
+		found := t.View().versions(from.ino, deleted.ID, deleted.ID)
+		if found != nil { // else fsck reports it
+			from = found[0]
+		}
+		if found == nil || older == nil || from.ino >= older.NextIno {
+			if t.State.Rules < fsop.RulesRestore {
+				t.cutLeft(&from, 0)
+			}
+			t.cutTail(&from, 0, layout.PageMax)
+			t.deleteVersion(&from)
+			continue
+		}
+		pairs -= t.mergeInode(&from, older.ID, pairs)
+	}
+}
+
+// mergeInode moves at most so many pairs of a version to an older layer, and with the last one the
+// version itself. It returns their number.
+func (t *Table) mergeInode(from *version, older uint64, most int) int {
+	var to version
+	if found := t.View().versions(from.ino, older, older); found != nil {
+		to = found[0]
+	} else {
+		to = t.newVersion(from.ino, older, layout.PageMax, from.record) // a bound would hide the pages that have not come yet
+	}
+	from.bytes -= fsop.PageSize * t.tree.DeleteRange(from.key(layout.SlotPage+to.bound), from.key(layout.SlotPage+layout.PageMax))
+	keys := t.View().FirstKeys(from.key(layout.SlotPage), from.key(^uint64(0)), most)
+	for _, k := range keys {
+		needed := !t.View().decides(&to, k.Lo&^absentBit)
+		var value []byte
+		if needed || !layout.IsPage(k.Lo) { // a page is charged without its length
+			value, _ = t.tree.Get(k)
+		}
+		from.bytes -= layerCharge(k.Lo, len(value))
+		if needed {
+			t.keep(&to, k.Lo, value)
+		}
+		t.tree.Delete(k)
+		if lo := k.Lo &^ absentBit; !layout.IsPage(lo) && t.State.Rules >= fsop.RulesRestore {
+			t.forgetIfUndone(&to, lo, from.layer)
+		}
+	}
+	switch {
+	case len(keys) == most:
+		t.putVersion(from)
+	case t.State.Rules >= fsop.RulesRestore:
+		t.inherit(&to, from)
+		t.deleteVersion(from)
+	default:
+		to.bound, to.left, to.bytes = min(to.bound, from.bound), from.left, to.bytes+to.leftCharge(from.left)
+		t.cutLeft(&to, to.bound)
+		t.deleteVersion(from)
+	}
+	t.putVersion(&to)
+	return len(keys)
+}
+
+// forgetIfUndone deletes an entry or its mark from a version if the layers after a later one show
+// the same, such as a name that came and went. There is no version in between, and the later one no
+// longer has the entry.
+func (t *Table) forgetIfUndone(w *version, lo, later uint64) {
+	mine, has := t.tree.Get(w.key(lo))
+	if next, exists := t.View().since(later + 1).Get(tree.Key{Hi: w.ino, Lo: lo}); has == exists && bytes.Equal(mine, next) {
+		t.forget(w, lo)
+		t.forget(w, absentBit|lo)
+	}
+}
+
+// inherit gives a version the bound and the tail of the next one, whose pairs it has taken.
+func (t *Table) inherit(to, from *version) {
+	t.cutTail(from, to.bound, layout.PageMax)
+	to.extendTail(from.from, min(from.end, to.bound), from.left)
+	job := sweeping{From: from.bound, End: to.bound}
+	to.bound = min(to.bound, from.bound)
+	repaid := from.copied > 0 && to.layer <= from.lender
+	if pending, ok := t.View().pendingSweep(from); repaid || ok && pending.Compare {
+		job = sweeping{End: layout.PageMax, Compare: true}
+	}
+	if !repaid {
+		to.borrow(from.copied, from.lender)
+	}
+	t.beginSweep(to, job, 0)
+}
+
+// borrow records that a restore has copied so many pages from an older layer.
+func (w *version) borrow(pages, lender uint64) {
+	if pages > 0 {
+		w.copied, w.lender = w.copied+pages, min(lender, cmp.Or(w.lender, lender))
+	}
+}
+
+// dropLayer removes an empty layer.
+func (t *Table) dropLayer(id uint64) {
+	s := t.ChangeSnapshots()
+	t.passPolicyOn(s, id)
+	s.Layers = slices.DeleteFunc(s.Layers, func(l Layer) bool { return l.ID == id })
+	t.tree.Delete(layerKey(id))
+}

@@ -1,0 +1,62 @@
+package inodes
+
+import "bfsd/internal/fsop"
+
+// Partial says what a state has that is only a part of the file system: a gateway's cache.
+type Partial interface {
+	// HasEntries reports whether the tree has all entries of a directory.
+	HasEntries(dir uint64) bool
+	// HasPages reports whether the tree has all pages of a file.
+	HasPages(ino uint64) bool
+	// Piece returns count bytes of a large file if the cache has them in one piece, otherwise nil.
+	Piece(ino, offset, count uint64) []byte
+	// ReadPieces copies bytes of a large file to data, and reports whether the cache has them all.
+	ReadPieces(ino, offset uint64, data []byte) bool
+}
+
+// Watching returns the view of a partial state, and the record of what queries on that view need.
+func (v View) Watching(p Partial) (View, *Needed) {
+	v.Needed = &Needed{copy: p}
+	v.Needed.Read = v.Needed.room[:0]
+	return v, v.Needed
+}
+
+// Needed collects what a query of a Copy depends on.
+type Needed struct {
+	copy    Partial
+	Lacking bool // the copy lacks something
+	Unread  bool // namely bytes of a large file, which a Read gets from the replicas
+	Read    []fsop.Relative
+	room    [4]fsop.Relative // for read
+}
+
+func (d *Needed) inode(n *Inode, ok bool) {
+	if !ok {
+		d.Lacking = true
+		return
+	}
+	d.Read = append(d.Read, fsop.Relative{Ino: n.Ino, Parent: n.Parent})
+}
+
+func (d *Needed) entries(dir uint64) { d.Lacking = d.Lacking || !d.copy.HasEntries(dir) }
+
+// lacks reports whether the copy lacks a byte of a file, and notes that. A read that begins there
+// needs no room for its result.
+func (d *Needed) lacks(ino, offset uint64) bool {
+	if !d.copy.HasPages(ino) && d.copy.Piece(ino, offset, 1) == nil {
+		d.Lacking, d.Unread = true, true
+	}
+	return d.Unread
+}
+
+// contents copies what the copy has of a large file to data. The tree has the contents of small
+// ones: done is false.
+func (d *Needed) contents(ino, offset uint64, data []byte) (done bool) {
+	if d.copy.HasPages(ino) {
+		return false
+	}
+	if !d.copy.ReadPieces(ino, offset, data) {
+		d.Lacking, d.Unread = true, true
+	}
+	return true
+}

@@ -1,0 +1,112 @@
+package inodes
+
+import (
+	"slices"
+
+	"bfsd/internal/fsop"
+	"bfsd/internal/tree"
+)
+
+// OrderQuotas executes an operator's command, whose signature has been verified.
+func (t *Table) OrderQuotas(o *fsop.QuotaOrder) fsop.Status {
+	q := t.State.Quotas
+	switch {
+	case o.Replaces != q.Version:
+		return fsop.ENOTSYNC
+	case len(o.Users) > fsop.QuotaUsersMax, len(o.Exports) > fsop.ExportsMax:
+		return fsop.EFBIG
+	case o.Off && len(o.Users)+len(o.Exports) > 0:
+		return fsop.EINVAL
+	case slices.ContainsFunc(o.Exports, func(e fsop.ExportQuota) bool { return t.View().exportedAt(e.Path) == 0 }):
+		return fsop.ENOENT
+	}
+	if o.Off {
+		t.tree.DeleteRange(ownerKey(0), quotasKey)
+		q = quotas{}
+		t.restartExportQuotas(nil)
+	}
+	for _, e := range o.Exports {
+		t.limitExport(e)
+	}
+	q.Version = o.Replaces + 1
+	t.limitUsers(q, o.Users)
+	t.countFiles(CountedByOrder)
+	return fsop.OK
+}
+
+// limitUsers puts quotas in force.
+func (t *Table) limitUsers(q quotas, users []fsop.UserQuota) {
+	for _, u := range users {
+		q.on = true
+		if u.UID == fsop.EveryUser {
+			q.bytes, q.files = u.MaxBytes, u.MaxFiles
+			continue
+		}
+		o := t.View().owner(u.UID)
+		o.bytesMax, o.filesMax = u.MaxBytes, u.MaxFiles
+		t.putOwnership(ownerKey(u.UID), o)
+	}
+	t.putQuotas(q)
+}
+
+// quotaList returns all quotas in force, for another cluster.
+func (v View) quotaList() (list []fsop.UserQuota) {
+	if q := v.State.Quotas; q.on {
+		list = append(list, fsop.UserQuota{UID: fsop.EveryUser, MaxBytes: q.bytes, MaxFiles: q.files})
+	}
+	v.Scan(ownerKey(0), ownerKey(fsop.EveryUser), func(k tree.Key, b []byte) bool {
+		if o, ok := parseOwner(b); ok && (o.bytesMax > 0 || o.filesMax > 0) {
+			list = append(list, fsop.UserQuota{UID: uint32(k.Lo), MaxBytes: o.bytesMax, MaxFiles: o.filesMax})
+		}
+		return true
+	})
+	return slices.Clip(list)
+}
+
+// GetQuota answers fsop.GetQuota.
+func (v View) GetQuota(a *fsop.GetQuota) *fsop.GetQuotaResult {
+	q := v.State.Quotas
+	r := &fsop.GetQuotaResult{Version: q.Version, On: q.on, Last: v.State.NextIno - 1, MaxBytes: q.bytes, MaxFiles: q.files}
+	r.Counted, r.Exports = r.Last, v.ExportUse()
+	if q.on {
+		r.Counted = min(r.Counted, q.counted)
+	}
+	if e := v.State.ExportQuotas; e.On {
+		r.Counted = min(r.Counted, e.counted)
+	}
+	v.Scan(ownerKey(a.From), ownerKey(fsop.EveryUser), func(k tree.Key, b []byte) bool {
+		if r.More = len(r.Users) == fsop.QuotaUsersMax; r.More {
+			return false
+		}
+		if o, ok := parseOwner(b); ok {
+			r.Users = append(r.Users, fsop.Owner{UserQuota: fsop.UserQuota{UID: uint32(k.Lo), MaxBytes: o.bytesMax, MaxFiles: o.filesMax}, Bytes: o.bytes, Files: o.files})
+		}
+		return true
+	})
+	return r
+}
+
+// QuotaVersion returns the number of commands about quotas so far.
+func (s *State) QuotaVersion() uint64 { return s.Quotas.Version }
+
+// QuotaLimits are the quotas of a state, for another one.
+type QuotaLimits struct {
+	version uint64
+	users   []fsop.UserQuota
+	exports []fsop.ExportUse
+}
+
+// QuotaLimits returns the quotas in force.
+func (v View) QuotaLimits() QuotaLimits {
+	return QuotaLimits{v.State.Quotas.Version, v.quotaList(), v.ExportUse()}
+}
+
+// AdoptQuotas puts another state's quotas in force. The table must have none, and its export policy
+// must be set.
+func (t *Table) AdoptQuotas(r QuotaLimits) {
+	if len(r.users) > 0 {
+		t.limitUsers(quotas{Version: r.version}, r.users)
+	}
+	t.restartExportQuotas(r.exports)
+	t.countFiles(CountedByOrder)
+}

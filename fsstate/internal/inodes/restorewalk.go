@@ -1,0 +1,291 @@
+package inodes
+
+import (
+	"bfsd/fsstate/internal/layout"
+	"bfsd/internal/fsop"
+)
+
+// visit is a directory that a walk of a restore is in.
+type visit struct {
+	Live   uint64
+	Source uint64 // the directory of the snapshot that it stands for; 0: none
+	Slot   uint64 // of the last entry that the walk has dealt with
+	Own    bool   // it gets Source's attributes
+}
+
+// act does the next thing.
+func (j *restoring) act() {
+	var dir Inode
+	switch {
+	case j.job.File.Live != 0:
+		j.fill()
+	case !j.View().Inode(j.job.At.Live, &dir) || dir.Type != fsop.TypeDirectory: // somebody has removed it
+		j.ascend()
+	case j.job.Progress.State == fsop.RestoreRemoving:
+		j.removeNext(&dir)
+	default:
+		j.placeNext(&dir)
+	}
+}
+
+// onPath reports whether the walk is above the restored tree, where it only follows the path.
+func (j *restoring) onPath() bool { return j.job.Depth < uint64(len(j.names)) }
+
+// aboveTop reports whether the next entry is above the restored tree, too.
+func (j *restoring) aboveTop() bool { return j.job.Depth+1 < uint64(len(j.names)) }
+
+func (j *restoring) descend(to visit) {
+	j.tree.Put(visitKey(j.job.Depth), fsop.AppendValue(nil, &j.job.At))
+	j.job.Depth, j.job.At = j.job.Depth+1, to
+}
+
+// ascend leaves a directory. After the root, the next walk begins.
+func (j *restoring) ascend() {
+	r := &j.job
+	switch {
+	case r.Depth > 0:
+		r.Depth, r.At = r.Depth-1, visit{}
+		if b, _ := j.tree.Get(visitKey(r.Depth)); fsop.DecodeAll(b, &r.At) != nil {
+			j.endRestore(r, fsop.RestoreCancelled)
+		}
+	case r.Progress.State == fsop.RestoreRemoving && r.Source != 0:
+		r.Progress.State, r.At = fsop.RestorePlacing, visit{Live: layout.RootIno, Source: layout.RootIno, Own: !j.onPath()}
+	default:
+		j.endRestore(r, fsop.RestoreDone)
+	}
+}
+
+// next returns the entry after the visit's slot in a directory of a view. ino is 0 if that slot has
+// none, and slot is 0 after the last.
+func (j *restoring) next(v View, dir uint64) (slot uint64, name string, ino uint64) {
+	after := j.job.At.Slot
+	if j.onPath() && after == 0 {
+		name = j.names[j.job.Depth]
+		if slot, ino, found := v.Find(dir, name); found {
+			return slot, name, ino
+		}
+		return layout.SlotEntryMax, name, 0
+	}
+	if j.onPath() || after >= layout.SlotEntryMax {
+		return 0, "", 0
+	}
+	sources := []uint64{dir}
+	if v.Past != nil {
+		sources = v.sources(dir, v.Past.ID)
+		j.budget -= len(sources) / CostOfChange
+	}
+	slots, _ := v.slots(sources, max(layout.SlotEntry, after+1), layout.SlotEntryMax+1, 1)
+	if len(slots) == 0 {
+		return 0, "", 0
+	}
+	b, _ := v.Get(layout.EntryKey(dir, slots[0]))
+	ino, text, _ := ParseEntry(b)
+	return slots[0], string(text), ino
+}
+
+// fixed reports whether the policy needs a directory where it is.
+func (j *restoring) fixed(dir uint64) bool { return j.State.Policy != nil && j.State.Policy.Ways[dir] }
+
+// removeNext deals with the next live name of a directory in the first walk.
+func (j *restoring) removeNext(dir *Inode) {
+	at := &j.job.At
+	slot, name, ino := j.next(j.View(), dir.Ino)
+	if slot == 0 || j.elsewhere {
+		unwanted := at.Source == 0 && dir.Size == 0 && !j.fixed(dir.Ino)
+		if j.ascend(); unwanted {
+			j.removeDirectory(dir)
+		}
+		return
+	}
+	at.Slot = slot
+	var n, old Inode
+	if ino >= j.job.Born || !j.View().Inode(ino, &n) {
+		return
+	}
+	j.job.Progress.Checked++
+	if _, source, found := j.then().Find(at.Source, name); !found || !j.then().Inode(source, &old) {
+		old = Inode{}
+	}
+	switch {
+	case n.Type == fsop.TypeDirectory && old.Type == fsop.TypeDirectory && (old.Ino == ino || j.aboveTop() || j.fixed(ino)):
+		j.descend(visit{Live: ino, Source: old.Ino})
+	case n.Type == fsop.TypeDirectory:
+		j.descend(visit{Live: ino})
+	case j.aboveTop():
+	case old.Ino != ino:
+		j.RemoveEntry(dir, slot, name)
+		j.Unlink(&n, dir.Ino, j.State.WallTime())
+		j.removed(dir)
+	case old.Nlink > 1:
+		j.putNumber(linkedKey(ino), ino)
+	}
+}
+
+// removeDirectory removes the empty directory that the walk has just left, unless somebody has
+// moved it.
+func (j *restoring) removeDirectory(n *Inode) {
+	var dir Inode
+	b, _ := j.tree.Get(layout.EntryKey(j.job.At.Live, j.job.At.Slot))
+	if ino, name, _ := ParseEntry(b); ino == n.Ino && j.View().Inode(j.job.At.Live, &dir) && dir.Ino == n.Parent {
+		j.RemoveEntry(&dir, j.job.At.Slot, string(name))
+		j.Erase(n)
+		dir.Nlink--
+		j.removed(&dir)
+	}
+}
+
+func (j *restoring) removed(dir *Inode) {
+	j.TouchDir(dir, j.State.WallTime())
+	j.job.Progress.Removed++
+	j.budget -= CostOfChange
+}
+
+// placeNext deals with the next name of the snapshot's directory in the second walk.
+func (j *restoring) placeNext(dir *Inode) {
+	at := &j.job.At
+	slot, name, source := j.next(j.then(), at.Source)
+	var old, n Inode
+	if at.Own && (at.Slot == 0 || slot == 0) && j.then().Inode(at.Source, &old) { // closed before it is filled, and its times afterwards
+		j.setBack(dir, &old, false)
+	}
+	if slot == 0 {
+		j.ascend()
+		return
+	}
+	if j.elsewhere && j.onPath() {
+		if source = 0; !j.aboveTop() {
+			source = j.job.Source
+		}
+	}
+	known := j.then().Inode(source, &old)
+	free, ino, taken := j.View().Find(dir.Ino, name)
+	if known && !taken && free != 0 {
+		if !j.bringBack(dir, free, name, &old, &n) {
+			return
+		}
+	} else if !taken || !j.View().Inode(ino, &n) {
+		n = Inode{}
+	}
+	at.Slot = slot
+	if known || j.onPath() {
+		j.job.Progress.Checked++
+		j.enter(&n, &old, !taken)
+	}
+}
+
+// enter goes on with the live inode that has the name of an old one. ours says that the restore has
+// given it that name.
+func (j *restoring) enter(n, old *Inode, ours bool) {
+	switch {
+	case n.Type == fsop.TypeDirectory && j.aboveTop():
+		j.descend(visit{Live: n.Ino, Source: old.Ino, Own: ours})
+	case n.Type == fsop.TypeDirectory && old.Type == fsop.TypeDirectory && (ours || n.Ino == old.Ino || n.UID == old.UID || j.fixed(n.Ino)):
+		j.descend(visit{Live: n.Ino, Source: old.Ino, Own: true}) // not another user's, who could have moved it here to lose it
+	case n.Ino == 0 || j.aboveTop() || !ours && n.Ino != old.Ino:
+		j.job.Progress.Skipped++
+	default:
+		if old.Nlink > 1 {
+			if linked, _ := j.View().number(linkedKey(old.Ino)); linked == linkedDone|n.Ino {
+				return
+			}
+			j.putNumber(linkedKey(old.Ino), linkedDone|n.Ino)
+		}
+		if j.job.File = (filling{Live: n.Ino, Source: old.Ino, Counted: ours}); n.Type == fsop.TypeSymlink {
+			j.fill() // it is invalid without its target
+		}
+	}
+}
+
+// linkedDone marks a hard-linked file that has been set back by one of its names.
+const linkedDone = 1 << 63
+
+// bringBack gives a directory a name for an old inode, and reads the live one into n. It reports
+// whether there was space.
+func (j *restoring) bringBack(dir *Inode, slot uint64, name string, old, n *Inode) bool {
+	now, linked := j.State.WallTime(), j.findLinked(dir, old, n)
+	wanted := need{Live: EntryCharge(name)}
+	if !linked {
+		wanted.Inodes = 1
+	}
+	if !linked && old.Type == fsop.TypeSymlink {
+		if wanted.Live += old.Size; j.View().Has(layout.InodeKey(old.Ino)) {
+			wanted.Used = old.Size
+		}
+	}
+	if !j.has(wanted) {
+		return false
+	}
+	if linked {
+		n.Nlink++
+		n.Ctime = now
+		j.AddName(n, dir.Ino)
+		j.Put(n)
+		j.reaccount(n)
+	} else {
+		j.makeLike(n, old, dir)
+	}
+	j.AddEntry(dir, slot, name, n.Ino)
+	j.TouchDir(dir, now)
+	j.job.Progress.Restored++
+	j.budget -= CostOfChange
+	return true
+}
+
+// findLinked reads the live inode that stands for a hard-linked old one into n, and reports whether
+// there is one that may get another name. Outside the restored tree that is only the file itself,
+// unchanged and in the same export.
+func (j *restoring) findLinked(dir, old, n *Inode) bool {
+	v := j.View()
+	if old.Type == fsop.TypeDirectory || old.Nlink == 1 {
+		return false
+	}
+	if linked, ok := v.number(linkedKey(old.Ino)); ok {
+		return v.Inode(linked&fsop.InoLast, n) && n.Type == old.Type && n.Nlink < fsop.LinkMax
+	}
+	if j.elsewhere || !v.Inode(old.Ino, n) || n.Nlink >= fsop.LinkMax || !n.SameAttributes(old) || n.Size != old.Size || n.Atime != old.Atime {
+		return false
+	}
+	if end := layout.SlotPage + layout.PagesOf(n.Size); n.Size > 0 {
+		if changed, next := j.then().Suspects(n.Ino, nil, layout.SlotPage, end, 1); len(changed) > 0 || next != end {
+			return false
+		}
+	}
+	if v.State.Policy == nil || v.State.Policy.WholeTree() {
+		return true
+	}
+	j.budget -= RegionDepthMax / CostOfChange
+	if n.Parent == 0 {
+		j.budget = 0 // see RegionSearchMax
+	}
+	here, _ := v.Region(dir)
+	there, _ := v.Region(n)
+	return here == there
+}
+
+// makeLike stores an empty inode for an old one, in a directory. It has the old number if that is
+// free.
+func (j *restoring) makeLike(n, old, dir *Inode) {
+	*n = *old
+	n.Nlink, n.Size, n.Used, n.Parent, n.Ctime = 1, 0, 0, dir.Ino, j.State.WallTime()
+	j.State.Written(n)
+	if n.Type == fsop.TypeDirectory {
+		n.Nlink, dir.Nlink = 2, dir.Nlink+1
+	}
+	if j.tree.Reader().Has(layout.InodeKey(old.Ino)) {
+		n.Ino = j.State.NextIno
+		j.State.NextIno++
+	} else if s := j.View().sharing(n.Ino); len(s.versions) == 0 { // the snapshots since its removal must not see it
+		gone := *old
+		gone.Nlink, gone.Size = 0, 0
+		w := j.newVersion(n.Ino, s.newest.ID, 0, gone.Encode(new([InodeExtraLen]byte)))
+		j.putVersion(&w)
+	}
+	// A file that returns to its place keeps its handle, for programs that have it open under
+	// another name. A directory cannot: Linux takes one that it has removed for dead, as long as
+	// any process is in it.
+	if n.Ino != old.Ino || n.Type == fsop.TypeDirectory || j.elsewhere {
+		n.Gen = j.newGeneration(n.Ino)
+	}
+	j.State.Inodes++
+	j.Put(n)
+}

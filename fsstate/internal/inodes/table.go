@@ -1,0 +1,134 @@
+package inodes
+
+import (
+	"crypto/sha256"
+
+	"bfsd/fsstate/internal/layout"
+	"bfsd/internal/fsop"
+	"bfsd/internal/tree"
+)
+
+// State is what the files keep in memory beside the tree. It is comparable, and what it points to
+// is immutable between operations, so a copy of it and a frozen tree are a whole state.
+type State struct {
+	layout.Super
+	Policy       *Policy // nil: there is none. Package export owns its pairs
+	Snapshots    *snapshots
+	Quotas       quotas
+	ExportQuotas exportQuotas
+}
+
+// Load reads quotas and snapshots from a tree. The superblock must be set.
+func (s *State) Load(r tree.Reader) (err error) {
+	v := View{Reader: r, State: s}
+	s.Quotas, s.ExportQuotas = v.loadQuotas(), v.loadExportQuotas()
+	s.Snapshots, s.Held, err = v.loadSnapshots()
+	return err
+}
+
+// Table changes files. Its methods keep old values for snapshots, charge the space, update quotas
+// and tell gateways' caches. They check no permission and no limit: the caller has done so, and a
+// change cannot fail.
+//
+// A method that takes an Inode changes it in memory, too. Unless the method says that it stores it,
+// the caller must Put it before the operation ends.
+type Table struct {
+	State        *State
+	tree         *tree.Tree
+	effects      *layout.Effects
+	onErase      func(ino uint64)
+	arrival      *fsop.Arrival // of the current operation, if it came with one
+	firstOfBatch bool          // no change before the current one had the same agreed time
+	page         [fsop.PageSize]byte
+}
+
+// NewTable returns the table in a tree. It calls onErase before an inode goes.
+func NewTable(t *tree.Tree, s *State, e *layout.Effects, onErase func(ino uint64)) *Table {
+	return &Table{State: s, tree: t, effects: e, onErase: onErase}
+}
+
+// View reads the live files. It is valid until the next change.
+func (t *Table) View() View { return View{Reader: t.tree.Reader(), State: t.State} }
+
+// Begin precedes every change, whichever table it is for. It advances the clocks, and returns the
+// time for files. arrival may be nil.
+func (t *Table) Begin(arrival *fsop.Arrival, agreed fsop.Time) fsop.Time {
+	t.arrival, t.firstOfBatch = arrival, agreed != t.State.WallTime()-t.State.Ahead
+	now := t.State.Tick(agreed)
+	t.beginSchedule()
+	t.countFiles(CountedAtOnce)
+	return now
+}
+
+// Create gives a new inode its number, and stores it with its name at a free slot of a directory.
+// target is a symbolic link's.
+func (t *Table) Create(dir *Inode, slot uint64, name string, n *Inode, target []byte) {
+	n.Ino = t.State.NextIno
+	n.Gen = t.newGeneration(n.Ino)
+	n.Parent = dir.Ino
+	t.State.NextIno++
+	t.State.Inodes++
+	if target != nil {
+		t.tree.Put(layout.PageKey(n.Ino, 0), target)
+		t.effects.Note(layout.PageKey(n.Ino, 0))
+		t.charge(n, uint64(len(target)))
+	}
+	t.Put(n)
+	t.AddEntry(dir, slot, name, n.Ino)
+	if n.Type == fsop.TypeDirectory {
+		dir.Nlink++
+	}
+}
+
+// Put stores an inode's record, whose Used and Nlink must match its pairs and names when the
+// operation ends.
+func (t *Table) Put(n *Inode) {
+	t.preserveInode(n.Ino)
+	t.recount(n.Ino, n)
+	var buf [InodeExtraLen]byte
+	t.tree.Put(layout.InodeKey(n.Ino), n.Encode(&buf))
+	t.effects.Note(layout.InodeKey(n.Ino))
+}
+
+// newGeneration returns the generation of a new inode's number. It is derived from the names (Conn)
+// of all connections by which files were created. Front ends keep these secret, so no client can
+// compute it.
+func (t *Table) newGeneration(ino uint64) uint64 {
+	s := t.State
+	if t.arrival != nil {
+		s.Secret = sha256.Sum256(append(s.Secret[:len(s.Secret):len(s.Secret)], t.arrival.Conn[:]...))
+	}
+	if s.Secret == (fsop.Seed{}) {
+		return layout.Generation(&s.Seed, ino)
+	}
+	return layout.Generation(&s.Secret, ino)
+}
+
+// Unlink removes a non-directory's name, which was in dir, and with the last name the inode.
+func (t *Table) Unlink(n *Inode, dir uint64, now fsop.Time) {
+	if n.Nlink == 1 {
+		t.Erase(n)
+		return
+	}
+	n.Nlink--
+	n.Ctime = now
+	t.RemoveName(n, dir)
+	t.Put(n)
+	t.reaccount(n)
+}
+
+// Erase removes an inode with everything it holds, even if a client has it open: NFSv3 clients
+// rename open files instead of removing them.
+func (t *Table) Erase(n *Inode) {
+	t.onErase(n.Ino)
+	t.recount(n.Ino, nil)
+	if t.State.Rules < fsop.RulesRestore {
+		t.tree.DeleteRange(t.preserveErased(n), tree.Key{Hi: n.Ino, Lo: ^uint64(0)})
+	} else { // an inode with one name, or an empty directory, has no other pairs than pages
+		t.cut(n, 0)
+	}
+	t.tree.Delete(layout.InodeKey(n.Ino))
+	t.effects.Note(layout.InodeKey(n.Ino))
+	t.State.Bytes -= n.Used
+	t.State.Inodes--
+}

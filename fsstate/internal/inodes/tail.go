@@ -1,0 +1,127 @@
+package inodes
+
+import (
+	"slices"
+
+	"bfsd/fsstate/internal/layout"
+	"bfsd/internal/fsop"
+)
+
+// A truncation or a removal leaves the pages that snapshots share at their live keys, as the tail
+// of the newest version. So it is one operation, copies nothing and needs no space. A tail lies
+// beyond the live file's size, where no read looks, and from its version's bound on. Tails of one
+// inode do not overlap, and the newer version has the lower pages. Before the file grows over a
+// page of a tail, the page moves to its layer.
+
+func (w *version) inTail(page uint64) bool { return w.from <= page && page < w.end }
+
+// cut takes the pages from first on away from a file, whose size is still the old one. It returns
+// their number.
+func (t *Table) cut(n *Inode, first uint64) (gone uint64) {
+	s := t.preserveInode(n.Ino)
+	shared := min(s.bound(n), layout.PagesOf(n.Size))
+	gone = t.tree.DeleteRange(layout.PageRange(n.Ino, max(first, shared), layout.PagesOf(n.Size)))
+	if first >= shared {
+		return gone
+	}
+	w, left := s.last(), t.tree.Reader().Count(layout.PageRange(n.Ino, first, shared))
+	w.bound = first
+	w.extendTail(first, shared, left)
+	t.beginSweep(w, sweeping{From: first, End: shared}, SweptAtOnce*t.Step())
+	t.putVersion(w)
+	return gone + left
+}
+
+// extendTail adds so many pages to a tail, which all lie below it.
+func (w *version) extendTail(from, end, pages uint64) {
+	if pages > 0 {
+		w.from, w.end = from, max(w.end, end)
+		w.left, w.bytes = w.left+pages, w.bytes+w.leftCharge(pages)
+	}
+}
+
+// cutTail deletes the pages of a tail from one up to end.
+func (t *Table) cutTail(w *version, from, end uint64) {
+	if gone := t.tree.DeleteRange(layout.PageRange(w.ino, max(from, w.from), min(end, w.end))); gone > 0 {
+		w.left, w.bytes = w.left-gone, w.bytes-w.leftCharge(gone)
+	}
+}
+
+// hasTail reports whether there are pages beyond a live file's size.
+func (v View) hasTail(n *Inode) bool {
+	s := v.State.Snapshots
+	if s == nil || len(s.Layers) == 0 || n.Ino >= s.Layers[len(s.Layers)-1].NextIno {
+		return false
+	}
+	lo, hi := layout.PageRange(n.Ino, layout.PagesOf(n.Size), layout.PageMax)
+	return v.FirstKeys(lo, hi, 1) != nil
+}
+
+// ClearTails moves pages of tails out of the way of a file that is about to have a size, so many at
+// most. It reports whether the way is clear. If not, nothing visible has changed, and the operation
+// fails with EAGAIN, so that the front end repeats it (Op.Rest).
+func (t *Table) ClearTails(n *Inode, size uint64, most int) bool {
+	end := layout.PagesOf(size)
+	if end <= layout.PagesOf(n.Size) || !t.View().hasTail(n) {
+		return true
+	}
+	for _, w := range slices.Backward(t.View().versions(n.Ino, 0, ^uint64(0))) {
+		if w.left == 0 || w.from >= end {
+			continue
+		}
+		to := min(end, w.end)
+		lo, hi := layout.PageRange(n.Ino, w.from, to)
+		keys := t.View().FirstKeys(lo, hi, most+1)
+		if len(keys) > most {
+			to = keys[most].Lo - layout.SlotPage
+		}
+		for _, k := range keys[:min(most, len(keys))] {
+			if !t.tree.Reader().Has(w.key(k.Lo)) && !t.tree.Reader().Has(w.key(absentBit|k.Lo)) {
+				page, _ := t.tree.Get(k)
+				t.keep(&w, k.Lo, page)
+			}
+		}
+		t.cutTail(&w, w.from, to)
+		w.from = to
+		t.putVersion(&w)
+		if most -= len(keys); most < 0 {
+			return false
+		}
+	}
+	return true
+}
+
+// RoomToTruncate reports whether a file may get a size that is not larger, however full the file
+// system is. That can add a version, and a copy of the new last page, to each snapshot. So it ends
+// well beyond the limit, except for emptying a file, which cannot be repeated.
+func (s *State) RoomToTruncate(n *Inode, size *uint64) bool {
+	return s.Rules >= fsop.RulesRestore && size != nil && *size <= n.Size && (*size == 0 && n.Size > 0 || s.Used() < s.Limit()+s.Limit()/8)
+}
+
+// regainable returns the tail that a live file can take back as it lies, and the versions after it.
+// There is none if the file has been longer since.
+func (v View) regainable(n *Inode) []version {
+	all := v.versions(n.Ino, 0, ^uint64(0))
+	for i, w := range slices.Backward(all) {
+		switch {
+		case w.left > 0 && w.bound == w.from:
+			return all[i:]
+		case w.left > 0 || w.bound < layout.PagesOf(n.Size):
+			return nil
+		}
+	}
+	return nil
+}
+
+// regain makes the pages of a tail up to end, which are so many, live again. The inode has been
+// preserved. The snapshots after the tail's share them too, but beyond their sizes.
+func (t *Table) regain(n *Inode, versions []version, end, pages uint64) {
+	w := &versions[0]
+	w.from, w.left, w.bytes = end, w.left-pages, w.bytes-w.leftCharge(pages)
+	for i := range versions {
+		versions[i].bound = max(versions[i].bound, end)
+		t.putVersion(&versions[i])
+	}
+	t.charge(n, w.leftCharge(pages))
+	n.Size = min(end*fsop.PageSize, fsop.SizeMax)
+}

@@ -1,0 +1,25 @@
+package inodes
+
+import "bfsd/internal/fsop"
+
+// NeedsUpkeep reports whether Upkeep would have work at a time.
+func (v View) NeedsUpkeep(now fsop.Time) bool {
+	s := v.State
+	deleted, _ := s.Snapshots.merging()
+	_, _, sweeps := v.nextSweep()
+	r, restoring := v.restore()
+	return deleted != nil || sweeps || restoring && s.roomToRestore(r.Wants) || s.Snapshots.due(now) || s.Quotas.counting() || s.ExportQuotas.counting()
+}
+
+// Upkeep executes fsop.Upkeep.
+func (t *Table) Upkeep() *fsop.UpkeepResult {
+	t.followSchedule()
+	if deleted, _ := t.State.Snapshots.merging(); deleted != nil {
+		t.Merge(t.Step())
+	} else {
+		t.continueSweeps(t.Step())
+	}
+	t.continueRestore()
+	t.countFiles(4 * t.Step())
+	return &fsop.UpkeepResult{More: t.View().NeedsUpkeep(t.State.WallTime())}
+}

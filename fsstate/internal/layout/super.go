@@ -1,0 +1,139 @@
+package layout
+
+import (
+	"encoding/binary"
+	"errors"
+
+	"bfsd/internal/fsop"
+	"bfsd/internal/tree"
+)
+
+// Super is the superblock: the counters and limits of the whole file system. Its record is
+// big-endian, in this order, after a magic number that identifies the format. By RulesFirst the
+// record is that of the first releases. By later rules it has another magic number, which those
+// releases refuse, and has the fields from rules on, from RulesAccess on with ahead.
+type Super struct {
+	Last      fsop.Time // of the last operation that may have changed something
+	NextIno   uint64    // never decreases
+	Bytes     uint64    // in use, BytesMax at most
+	Inodes    uint64
+	BytesMax  uint64
+	InodesMax uint64
+	Seed      fsop.Seed
+	DupMax    uint64     // capacity of the duplicate-request cache, in answers
+	DupCount  uint64     // answers in it
+	DupNext   uint64     // answers ever added to it
+	DupHand   uint64     // the machine that eviction examined last
+	Rules     fsop.Rules // in force
+	Wall      fsop.Time  // see clock.go
+	DupGone   uint64     // the position of the newest evicted answer to any machine that has no record left
+	Secret    fsop.Seed  // for the handles of new files; zero until an operation came with an arrival
+	Ahead     fsop.Time  // how far wall is ahead of the latest agreed time
+
+	// Not in the record, but computed from the pairs of inodes and member:
+	Held uint64 // bytes that snapshots hold beyond the live files
+	Room uint64 // how many bytes of files the replicas' disks have room for; 0: no limit (member/room.go)
+}
+
+// The magic numbers and lengths of the record, by feature level.
+const (
+	superMagic = uint64('b')<<56 | 'f'<<48 | 's'<<40 | 'd'<<32 | 2
+	SuperLen   = 11*8 + len(fsop.Seed{})
+
+	superMagicRules = superMagic + 1
+	superLenRules   = SuperLen + 4 + 2*8 + len(fsop.Seed{})
+	superLenAccess  = superLenRules + 8
+)
+
+// ErrSuper says that bytes are no record of a superblock.
+var ErrSuper = errors.New("no valid superblock")
+
+// Encode returns the record, in the format of the feature level in force.
+func (s *Super) Encode() []byte {
+	magic := superMagic
+	if s.Rules > fsop.RulesFirst {
+		magic = superMagicRules
+	}
+	b := make([]byte, 0, superLenAccess)
+	for _, v := range [...]uint64{
+		magic, uint64(s.Last), s.NextIno, s.Bytes, s.Inodes, s.BytesMax, s.InodesMax,
+		s.DupMax, s.DupCount, s.DupNext, s.DupHand,
+	} {
+		b = binary.BigEndian.AppendUint64(b, v)
+	}
+	b = append(b, s.Seed[:]...)
+	if s.Rules > fsop.RulesFirst {
+		b = binary.BigEndian.AppendUint32(b, uint32(s.Rules))
+		b = binary.BigEndian.AppendUint64(b, uint64(s.Wall))
+		b = binary.BigEndian.AppendUint64(b, s.DupGone)
+		b = append(b, s.Secret[:]...)
+	}
+	if s.Rules >= fsop.RulesAccess {
+		b = binary.BigEndian.AppendUint64(b, uint64(s.Ahead))
+	}
+	return b
+}
+
+// Decode reads a record. The error is a *fsop.RulesError if a later release has written it.
+func (s *Super) Decode(b []byte) error {
+	switch {
+	case len(b) == SuperLen && binary.BigEndian.Uint64(b) == superMagic:
+		s.Rules = fsop.RulesFirst
+	case len(b) >= SuperLen+4 && binary.BigEndian.Uint64(b) == superMagicRules:
+		// Later rules may have a longer record, so the version is checked before the length.
+		s.Rules = fsop.Rules(binary.BigEndian.Uint32(b[SuperLen:]))
+		if s.Rules > fsop.RulesNewest {
+			return &fsop.RulesError{Rules: s.Rules}
+		}
+		length := superLenRules
+		if s.Rules >= fsop.RulesAccess {
+			length = superLenAccess
+		}
+		if s.Rules <= fsop.RulesFirst || len(b) != length {
+			return ErrSuper
+		}
+		s.Wall = fsop.Time(binary.BigEndian.Uint64(b[SuperLen+4:]))
+		s.DupGone = binary.BigEndian.Uint64(b[SuperLen+12:])
+		copy(s.Secret[:], b[SuperLen+20:])
+		if s.Rules >= fsop.RulesAccess {
+			s.Ahead = fsop.Time(binary.BigEndian.Uint64(b[superLenRules:]))
+		}
+	default:
+		return ErrSuper
+	}
+	for i, p := range [...]*uint64{
+		&s.NextIno, &s.Bytes, &s.Inodes, &s.BytesMax, &s.InodesMax, &s.DupMax, &s.DupCount, &s.DupNext, &s.DupHand,
+	} {
+		*p = binary.BigEndian.Uint64(b[8*(i+2):])
+	}
+	s.Last = fsop.Time(binary.BigEndian.Uint64(b[8:]))
+	copy(s.Seed[:], b[SuperLen-len(s.Seed):SuperLen])
+	return nil
+}
+
+// Alone returns the superblock without what is computed from other pairs, and without the
+// duplicate-request cache's answers.
+func (s *Super) Alone() Super {
+	return Super{
+		Last: s.Last, NextIno: s.NextIno, Bytes: s.Bytes, Inodes: s.Inodes, BytesMax: s.BytesMax, InodesMax: s.InodesMax, Seed: s.Seed,
+		DupMax: s.DupMax, Rules: s.Rules, Wall: s.Wall, Secret: s.Secret, Ahead: s.Ahead,
+	}
+}
+
+// Check verifies that the record in the tree equals the superblock in memory, and that each pair
+// has an owner.
+func (s *Super) Check(r tree.Reader, report Report) {
+	b, _ := r.Get(tree.Key{})
+	stored := Super{Held: s.Held, Room: s.Room}
+	if err := stored.Decode(b); err != nil {
+		report("superblock: %v", err)
+	} else if stored != *s {
+		report("superblock: the tree has %+v, in memory is %+v", stored, *s)
+	}
+	for i, next := range Ranges[1:] {
+		report.Stray(r, tree.Key{Hi: Ranges[i].Last + 1}, tree.Key{Hi: next.First})
+	}
+}
+
+// Store writes the record to a tree.
+func (s *Super) Store(t *tree.Tree) { t.Put(tree.Key{}, s.Encode()) }

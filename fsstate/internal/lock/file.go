@@ -1,0 +1,245 @@
+package lock
+
+import (
+	"cmp"
+	"slices"
+	"sort"
+
+	"bfsd/internal/fsop"
+)
+
+// lockFilesMax bounds the cache of fileLocks. When it is full, it is cleared. The table itself
+// bounds their records.
+const lockFilesMax = 64
+
+// fileLocks caches the locks on a file and the requests for more, so that an operation finds the
+// few that matter without scanning thousands. It is read from the tree, changes with it, and is
+// dropped when the state is replaced (ClearCache). No result and no byte of the state depends on
+// whether it was cached.
+type fileLocks struct {
+	held        []*heldLock                  // by id
+	requests    []*lockRequest               // by id, which is the order of arrival
+	heldBy      map[lockOwner][]*heldLock    // nil until heldOf is called: most files only ever have one lock
+	requestedBy map[lockOwner][]*lockRequest // likewise
+	exclusive   spans
+	shared      spans
+	rules       fsop.Rules // in force when it was read
+	heard       fsop.Time  // no client with locks here was last heard from before this; 0 if that is unknown
+}
+
+// file returns the locks on a file.
+func (l *locking) file(ino uint64) *fileLocks {
+	if f := l.knownFile(ino); f != nil {
+		return f
+	}
+	f := l.view().fileLocks(ino)
+	if l.lockFiles == nil || len(l.lockFiles) >= lockFilesMax {
+		l.lockFiles = make(map[uint64]*fileLocks)
+	}
+	l.lockFiles[ino] = f
+	return f
+}
+
+// knownFile returns the cached locks on a file, else nil.
+func (l *locking) knownFile(ino uint64) *fileLocks {
+	if f := l.lockFiles[ino]; f != nil && f.rules == l.state.Rules {
+		return f
+	}
+	return nil
+}
+
+// fileLocks reads the locks on a file from the tree.
+func (v View) fileLocks(ino uint64) *fileLocks {
+	return v.fileLocksIf(ino, func(*heldLock) bool { return true })
+}
+
+// fileLocksOf is fileLocks for one process of a client.
+func (v View) fileLocksOf(ino, client uint64, svid uint32) *fileLocks {
+	if _, found := v.Get(IndexKey(client, ino)); !found {
+		return &fileLocks{rules: v.State.Rules}
+	}
+	return v.fileLocksIf(ino, func(h *heldLock) bool { return h.owner.client == client && h.owner.svid == svid })
+}
+
+// fileLocksIf reads the locks whose fixed part satisfies a condition.
+func (v View) fileLocksIf(ino uint64, wanted func(*heldLock) bool) *fileLocks {
+	f := &fileLocks{rules: v.State.Rules}
+	var fixed heldLock
+	v.scanLocks(ino, lockHeld, func(id uint64, b []byte) bool {
+		if !fixed.decodeFixed(id, b) || !wanted(&fixed) {
+			return true
+		}
+		if h := new(heldLock); h.decode(id, b) {
+			h.owner = identity(v.State, h.owner)
+			f.addHeld(h)
+		}
+		return true
+	})
+	v.scanLocks(ino, lockWanted, func(id uint64, b []byte) bool {
+		if !fixed.decodeFixed(id, b) || !wanted(&fixed) {
+			return true
+		}
+		if r := new(lockRequest); r.decode(id, b) {
+			r.owner = identity(v.State, r.owner)
+			f.addRequest(r)
+		}
+		return true
+	})
+	return f
+}
+
+// ClearCache clears the cache, because the state was replaced.
+func (table *Table) ClearCache() { table.lockFiles = nil }
+
+// heldOf returns an owner's locks, by id.
+func (f *fileLocks) heldOf(owner lockOwner) []*heldLock {
+	if f.heldBy == nil {
+		f.heldBy = make(map[lockOwner][]*heldLock)
+		for _, h := range f.held {
+			f.heldBy[h.owner] = append(f.heldBy[h.owner], h)
+		}
+	}
+	return f.heldBy[owner]
+}
+
+// requestsOf returns an owner's requests, in order of arrival.
+func (f *fileLocks) requestsOf(owner lockOwner) []*lockRequest {
+	if f.requestedBy == nil {
+		f.requestedBy = make(map[lockOwner][]*lockRequest)
+		for _, r := range f.requests {
+			f.requestedBy[r.owner] = append(f.requestedBy[r.owner], r)
+		}
+	}
+	return f.requestedBy[owner]
+}
+
+// addHeld adds a lock, whose id must be the highest.
+func (f *fileLocks) addHeld(h *heldLock) {
+	f.held = append(f.held, h)
+	if f.heldBy != nil {
+		f.heldBy[h.owner] = append(f.heldBy[h.owner], h)
+	}
+	f.spansOf(h).add(h)
+}
+
+func (f *fileLocks) dropHeld(h *heldLock) {
+	h.gone = true
+	f.held = without(f.held, h)
+	dropOf(f.heldBy, h.owner, h)
+	f.spansOf(h).drop(h)
+}
+
+// addRequest adds a request, which must be the latest.
+func (f *fileLocks) addRequest(r *lockRequest) {
+	f.requests = append(f.requests, r)
+	if f.requestedBy != nil {
+		f.requestedBy[r.owner] = append(f.requestedBy[r.owner], r)
+	}
+}
+
+func (f *fileLocks) dropRequest(r *lockRequest) {
+	f.requests = without(f.requests, r)
+	dropOf(f.requestedBy, r.owner, r)
+}
+
+// request returns the request with an id, nil if there is none.
+func (f *fileLocks) request(id uint64) *lockRequest {
+	i, found := slices.BinarySearchFunc(f.requests, id, func(r *lockRequest, id uint64) int { return cmp.Compare(r.id, id) })
+	if !found {
+		return nil
+	}
+	return f.requests[i]
+}
+
+// without removes a record from a list that is sorted by id.
+func without[R interface{ number() uint64 }](list []R, gone R) []R {
+	i, found := slices.BinarySearchFunc(list, gone.number(), func(r R, id uint64) int { return cmp.Compare(r.number(), id) })
+	if !found {
+		return list
+	}
+	return slices.Delete(list, i, i+1)
+}
+
+func dropOf[R interface{ number() uint64 }](of map[lockOwner][]R, owner lockOwner, gone R) {
+	if left := without(of[owner], gone); len(left) > 0 {
+		of[owner] = left
+	} else {
+		delete(of, owner)
+	}
+}
+
+func (f *fileLocks) spansOf(h *heldLock) *spans {
+	if h.exclusive {
+		return &f.exclusive
+	}
+	return &f.shared
+}
+
+// conflict returns a lock that conflicts with the wanted one, nil if there is none.
+func (f *fileLocks) conflict(want *heldLock) *heldLock {
+	if h := f.exclusive.conflicting(want); h != nil || !want.exclusive {
+		return h
+	}
+	return f.shared.conflicting(want)
+}
+
+// blocked reports whether a lock conflicts with a request. It searches only when the lock that it
+// found last is gone.
+func (f *fileLocks) blocked(r *lockRequest) bool {
+	if r.conflict == nil || r.conflict.gone {
+		r.conflict = f.conflict(&r.heldLock)
+	}
+	return r.conflict != nil
+}
+
+// spans are locks of one mode, sorted by first byte. For each, reach has the highest last byte of
+// it and all before it.
+type spans struct {
+	locks []*heldLock
+	reach []uint64
+}
+
+func (s *spans) find(h *heldLock) (i int, found bool) {
+	return slices.BinarySearchFunc(s.locks, h, func(a, b *heldLock) int {
+		return cmp.Or(cmp.Compare(a.first, b.first), cmp.Compare(a.id, b.id))
+	})
+}
+
+func (s *spans) add(h *heldLock) {
+	i, _ := s.find(h)
+	s.locks, s.reach = slices.Insert(s.locks, i, h), slices.Insert(s.reach, i, 0)
+	s.updateReach(i)
+}
+
+func (s *spans) drop(h *heldLock) {
+	if i, found := s.find(h); found {
+		s.locks, s.reach = slices.Delete(s.locks, i, i+1), slices.Delete(s.reach, i, i+1)
+		s.updateReach(i)
+	}
+}
+
+// updateReach recomputes reach from i on, up to where it no longer changes.
+func (s *spans) updateReach(i int) {
+	var reach uint64
+	if i > 0 {
+		reach = s.reach[i-1]
+	}
+	for ; i < len(s.locks); i++ {
+		reach = max(reach, s.locks[i].last)
+		if s.reach[i] == reach {
+			return
+		}
+		s.reach[i] = reach
+	}
+}
+
+// conflicting returns another owner's lock that overlaps the wanted one.
+func (s *spans) conflicting(want *heldLock) *heldLock {
+	i := sort.Search(len(s.locks), func(i int) bool { return s.locks[i].first > want.last })
+	for i--; i >= 0 && s.reach[i] >= want.first; i-- {
+		if h := s.locks[i]; h.last >= want.first && h.owner != want.owner {
+			return h
+		}
+	}
+	return nil
+}

@@ -1,0 +1,151 @@
+package member
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"slices"
+
+	"bfsd/fsstate/internal/layout"
+	"bfsd/internal/fsop"
+	"bfsd/internal/tree"
+)
+
+// Limits of the table of members' keys.
+const (
+	// KeysMax is the maximum number of members that have a key by an order.
+	KeysMax       = 1024
+	memberKeyHead = 8 + 4
+)
+
+// memberKeys is the table in force, nil if it is empty. It is immutable.
+type memberKeys struct {
+	version uint64           // the number of executed orders
+	keys    []fsop.MemberKey // by member
+}
+
+func (t *memberKeys) search(member fsop.FrontEnd) (int, bool) {
+	return slices.BinarySearchFunc(t.keys, member, func(k fsop.MemberKey, m fsop.FrontEnd) int { return cmp.Compare(k.Member, m) })
+}
+
+// find is a MemberKeys.
+func (t *memberKeys) find(member fsop.FrontEnd) (fsop.MemberKey, bool) {
+	if t == nil {
+		return fsop.MemberKey{}, false
+	}
+	i, ok := t.search(member)
+	if !ok {
+		return fsop.MemberKey{}, false
+	}
+	return t.keys[i], true
+}
+
+// with returns the table after an order.
+func (t *memberKeys) with(k fsop.MemberKey) *memberKeys {
+	next := &memberKeys{version: k.Version}
+	if t != nil {
+		next.keys = slices.Clone(t.keys)
+	}
+	i, ok := next.search(k.Member)
+	if ok {
+		next.keys[i] = k
+	} else {
+		next.keys = slices.Insert(next.keys, i, k)
+	}
+	return next
+}
+
+// MemberKeys returns the number of replacements so far, and the keys that they have given, by
+// member.
+func (ro *Roster) MemberKeys() (version uint64, keys []fsop.MemberKey) {
+	if ro.keys == nil {
+		return 0, nil
+	}
+	return ro.keys.version, ro.keys.keys
+}
+
+func memberRecordKey(member fsop.FrontEnd) tree.Key {
+	return tree.Key{Hi: layout.MemberTag, Lo: uint64(member)}
+}
+
+// storeKey puts a key into the table, and into the tree as its version, number and bytes.
+func (t *Table) storeKey(k fsop.MemberKey) {
+	b := binary.BigEndian.AppendUint64(nil, k.Version)
+	b = binary.BigEndian.AppendUint32(b, k.Number)
+	t.tree.Put(memberRecordKey(k.Member), append(b, k.Key...))
+	t.roster.keys = t.roster.keys.with(k)
+}
+
+var errMemberKeys = errors.New("invalid table of members' keys")
+
+// loadKeys reads the table from the tree.
+func loadKeys(r tree.Reader) (*memberKeys, error) {
+	var t memberKeys
+	valid := true
+	r.Scan(memberRecordKey(0), memberRecordKey(^fsop.FrontEnd(0)), func(k tree.Key, b []byte) bool {
+		if len(b) <= memberKeyHead || len(b) > memberKeyHead+fsop.MemberKeyMax || len(t.keys) == KeysMax {
+			valid = false
+			return false
+		}
+		m := fsop.MemberKey{
+			Member: fsop.FrontEnd(k.Lo), Version: binary.BigEndian.Uint64(b), Number: binary.BigEndian.Uint32(b[8:]),
+			Key: bytes.Clone(b[memberKeyHead:]),
+		}
+		valid = m.Version > 0 && m.Number > 0 && m.Number <= fsop.KeyNumberMax
+		t.version = max(t.version, m.Version)
+		t.keys = append(t.keys, m)
+		return valid
+	})
+	if !valid {
+		return nil, errMemberKeys
+	}
+	if len(t.keys) == 0 {
+		return nil, nil
+	}
+	return &t, nil
+}
+
+// SetKey executes fsop.SetKey.
+func (t *Table) SetKey(a *fsop.SetKey) *fsop.SetKeyResult {
+	version, keys := t.roster.MemberKeys()
+	r := &fsop.SetKeyResult{Version: version}
+	var o fsop.KeyOrder
+	if r.Status = t.DecodeOrder(fsop.KeyOrderDomain, a.Order, a.Signature, &o); r.Status != fsop.OK {
+		return r
+	}
+	now, replaced := t.roster.Key(o.Member)
+	r.Number = now.Number
+	switch {
+	case o.Replaces != version || version == ^uint64(0):
+		r.Status = fsop.ENOTSYNC
+	case o.Number > fsop.KeyNumberMax:
+		r.Status = fsop.EFBIG
+	case o.Number <= now.Number || len(o.Key) == 0 || len(o.Key) > fsop.MemberKeyMax:
+		r.Status = fsop.EINVAL
+	case t.roster.Settings == nil && t.MayHave == nil:
+		r.Status = fsop.ENOTSUPP
+	case !replaced && len(keys) == KeysMax:
+		r.Status = fsop.ENOSPC
+	case t.roster.Settings != nil:
+		r.Status = t.memberMayHave(o.Member, o.Key)
+	default:
+		r.Status = t.MayHave(t.roster.keys.find, o.Member, o.Key)
+	}
+	if r.Status != fsop.OK {
+		return r
+	}
+	t.storeKey(fsop.MemberKey{Member: o.Member, Number: o.Number, Version: version + 1, Key: bytes.Clone(o.Key)})
+	r.Version, r.Number = version+1, o.Number
+	return r
+}
+
+// GetKeys answers fsop.GetKeys.
+func (ro *Roster) GetKeys() *fsop.GetKeysResult {
+	r := new(fsop.GetKeysResult)
+	r.Version, r.Keys = ro.MemberKeys()
+	return r
+}
+
+// Key returns the key that a member has by an order; false if it has none.
+func (ro *Roster) Key(member fsop.FrontEnd) (fsop.MemberKey, bool) { return ro.keys.find(member) }

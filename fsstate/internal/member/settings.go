@@ -1,0 +1,185 @@
+package member
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"slices"
+
+	"bfsd/fsstate/internal/layout"
+	"bfsd/internal/fsop"
+	"bfsd/internal/tree"
+)
+
+const memberNameMax = 256 // bytes
+
+func byNumber(a, b fsop.Member) int { return cmp.Compare(a.ID, b.ID) }
+
+// normal returns a configuration in canonical form, so that files with the same meaning are equal:
+// members are sorted, and a key that an order has replaced is the new one, whichever of the two the
+// file has.
+func normal(c fsop.Configuration, keys fsop.MemberKeys) fsop.Configuration {
+	c.Members = slices.Clone(c.Members)
+	slices.SortFunc(c.Members, byNumber)
+	for i := range c.Members {
+		if k, ok := keys(c.Members[i].ID); ok {
+			c.Members[i].Key, c.Members[i].Number = k.Key, k.Number
+		}
+	}
+	return c
+}
+
+// checkMembers verifies what does not depend on the state.
+func checkMembers(members []fsop.Member) error {
+	if len(members) > fsop.MembersMax {
+		return errors.New("too many members")
+	}
+	names := make(map[string]bool, len(members))
+	last := fsop.FirstGateway - 1
+	for i := range members {
+		m := &members[i]
+		if m.ID <= last || m.ID >= fsop.NoFrontEnd || m.Name == "" || len(m.Name) > memberNameMax || names[m.Name] || len(m.Key) == 0 || len(m.Key) > fsop.MemberKeyMax {
+			return errors.New("a member's number, name or key is missing, invalid or duplicate")
+		}
+		last, names[m.Name] = m.ID, true
+	}
+	return nil
+}
+
+// KeyOf returns the current key of a member.
+func (ro *Roster) KeyOf(m *fsop.Member) []byte {
+	if k, ok := ro.keys.find(m.ID); ok {
+		return k.Key
+	}
+	return m.Key
+}
+
+func (t *Table) signedByOperator(message, signature []byte) bool {
+	return t.Judge != nil && slices.ContainsFunc(t.roster.Settings.Members, func(m fsop.Member) bool {
+		return m.Operator && t.Judge.Signed(m.ID, t.roster.KeyOf(&m), message, signature)
+	})
+}
+
+// keyIsFree checks a new key for a member: EINVAL if it is invalid, EEXIST if it is the current or
+// first key of a member.
+func (t *Table) keyIsFree(key []byte) fsop.Status {
+	if t.Judge == nil {
+		return fsop.ENOTSUPP
+	}
+	if !t.Judge.Valid(key) {
+		return fsop.EINVAL
+	}
+	for i := range t.roster.Settings.Members {
+		m := &t.roster.Settings.Members[i]
+		if t.Judge.Shared(key, m.Key) || t.Judge.Shared(key, t.roster.KeyOf(m)) {
+			return fsop.EEXIST
+		}
+	}
+	return fsop.OK
+}
+
+// memberMayHave is Config.MayHave for a state with settings.
+func (t *Table) memberMayHave(member fsop.FrontEnd, key []byte) fsop.Status {
+	switch {
+	case member < fsop.FirstGateway:
+		return fsop.ENOTSUPP
+	case t.roster.Settings.Member(member) == nil:
+		return fsop.ENOENT
+	}
+	return t.keyIsFree(key)
+}
+
+// take applies what has changed between the configuration taken before and c. So a client that an
+// order added stays although no file has it, and one that an order removed stays away although
+// files still have it. Operators that orders added are the exception: they go when the files get
+// other operators. That is how the owner of the machines revokes a stolen operator's key.
+func take(s *fsop.Settings, c fsop.Configuration, keys fsop.MemberKeys) {
+	others := !slices.EqualFunc(operators(s.Taken.Members), operators(c.Members), func(a, b fsop.Member) bool { return sameMember(&a, &b) })
+	s.Removed = slices.Clone(s.Removed)
+	next := make([]fsop.Member, 0, len(c.Members))
+	for _, m := range s.Members {
+		_, before := fsop.SearchMember(s.Taken.Members, m.ID)
+		_, now := fsop.SearchMember(c.Members, m.ID)
+		if now || !before && (!m.Operator || !others) {
+			next = append(next, m)
+		} else if _, ordered := keys(m.ID); ordered {
+			s.Removed = append(s.Removed, m.ID)
+		}
+	}
+	for _, m := range c.Members {
+		s.Highest = max(s.Highest, m.ID)
+		at, known := fsop.SearchMember(next, m.ID)
+		i, before := fsop.SearchMember(s.Taken.Members, m.ID)
+		taken := slices.ContainsFunc(next, func(o fsop.Member) bool { return o.ID != m.ID && o.Name == m.Name })
+		switch {
+		case !known:
+			if !before && !taken && !slices.Contains(s.Removed, m.ID) {
+				next = slices.Insert(next, at, m)
+			}
+		case before && !sameMember(&m, &s.Taken.Members[i]), !before && m.Name == next[at].Name:
+			if taken {
+				m.Name = next[at].Name
+			}
+			next[at] = m
+		}
+	}
+	s.Members, s.Taken = next, c
+}
+
+func operators(members []fsop.Member) (out []fsop.Member) {
+	for _, m := range members {
+		if m.Operator {
+			out = append(out, m)
+		}
+	}
+	return out
+}
+
+func sameMember(m *fsop.Member, o *fsop.Member) bool {
+	return m.ID == o.ID && m.Name == o.Name && m.Backup == o.Backup && m.Operator == o.Operator && m.Number == o.Number && bytes.Equal(m.Key, o.Key)
+}
+
+func settingsKey(part uint64) tree.Key { return tree.Key{Hi: layout.SettingsTag, Lo: part} }
+
+// storeSettings puts settings in force.
+func (t *Table) storeSettings(s *fsop.Settings) fsop.Status {
+	if checkSettings(s) != nil {
+		return fsop.EINVAL
+	}
+	b := fsop.AppendValue(nil, s)
+	if len(b) > fsop.SettingsSizeMax {
+		return fsop.EFBIG
+	}
+	t.storeParts(0, b)
+	t.roster.Settings = s
+	t.effects.Invalidate()
+	return fsop.OK
+}
+
+func checkSettings(s *fsop.Settings) error {
+	return errors.Join(checkMembers(s.Members), checkMembers(s.Taken.Members))
+}
+
+var errSettings = errors.New("invalid settings")
+
+// loadSettings reads the settings from the tree; nil if there are none.
+func loadSettings(r tree.Reader) (*fsop.Settings, error) {
+	b := loadParts(r, 0)
+	if b == nil {
+		return nil, nil
+	}
+	s := new(fsop.Settings)
+	if fsop.DecodeAll(b, s) != nil || s.Version == 0 || checkSettings(s) != nil {
+		return nil, errSettings
+	}
+	return s, nil
+}
+
+// storeParts stores bytes in the tree, in pages from part first on.
+func (t *Table) storeParts(first uint64, b []byte) {
+	t.tree.PutLong(settingsKey(first), settingsKey(first+fsop.SettingsParts-1), b)
+}
+
+func loadParts(r tree.Reader, first uint64) []byte {
+	return layout.GetLong(r, settingsKey(first), settingsKey(first+fsop.SettingsParts-1))
+}

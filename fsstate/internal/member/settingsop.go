@@ -1,0 +1,158 @@
+package member
+
+import (
+	"bytes"
+	"slices"
+
+	"bfsd/fsstate/internal/layout"
+	"bfsd/internal/fsop"
+	"bfsd/internal/tree"
+)
+
+// settingsOrderMax is the maximum number of clients in one order.
+const settingsOrderMax = 64
+
+// SetSettings executes fsop.SetSettings.
+func (t *Table) SetSettings(a *fsop.SetSettings) *fsop.SetSettingsResult {
+	r := new(fsop.SetSettingsResult)
+	now := t.roster.Settings
+	if now == nil {
+		r.Status = fsop.EAGAIN
+		return r
+	}
+	r.Version = now.Version
+	var o fsop.SettingsOrder
+	if r.Status = t.DecodeOrder(fsop.SettingsOrderDomain, a.Order, a.Signature, &o); r.Status != fsop.OK {
+		return r
+	}
+	next := *now
+	next.Version++
+	next.Members, next.Removed = slices.Clone(now.Members), slices.Clone(now.Removed)
+	next.Resized.Bytes = now.Resized.Bytes || o.MaxBytes != 0
+	next.Resized.Inodes = now.Resized.Inodes || o.MaxInodes != 0
+	switch {
+	case len(o.Add)+len(o.Remove) > settingsOrderMax:
+		r.Status = fsop.EFBIG
+	case o.Replaces != now.Version:
+		r.Status = fsop.ENOTSYNC
+	case !t.super.LimitsFit(o.MaxBytes, o.MaxInodes):
+		r.Status = fsop.ENOSPC
+	default:
+		r.Status = t.changeMembers(&next, &o)
+	}
+	if r.Status == fsop.OK {
+		r.Status = t.storeSettings(&next)
+	}
+	if r.Status == fsop.OK {
+		t.super.SetLimits(o.MaxBytes, o.MaxInodes)
+		r.Version = next.Version
+	}
+	return r
+}
+
+// changeMembers applies an order to settings.
+func (t *Table) changeMembers(s *fsop.Settings, o *fsop.SettingsOrder) fsop.Status {
+	for _, id := range o.Remove {
+		i, ok := fsop.SearchMember(s.Members, id)
+		if !ok {
+			return fsop.ENOENT
+		}
+		s.Members, s.Removed = slices.Delete(s.Members, i, i+1), append(s.Removed, id)
+	}
+	for _, m := range o.Add {
+		if status := t.keyIsFree(m.Key); status != fsop.OK {
+			return status
+		}
+		if m.ID <= s.Highest || slices.ContainsFunc(s.Members, func(other fsop.Member) bool {
+			return other.Name == m.Name || t.Judge.Shared(m.Key, other.Key)
+		}) {
+			return fsop.EEXIST
+		}
+		m.Key = bytes.Clone(m.Key)
+		s.Members, s.Highest = append(s.Members, m), m.ID
+	}
+	if len(o.Remove) > 0 && !slices.ContainsFunc(s.Members, func(m fsop.Member) bool { return m.Operator }) {
+		return fsop.EINVAL
+	}
+	return fsop.OK
+}
+
+// VoteSettings records the vote of a replica, and takes a configuration over when a quorum agrees
+// on it.
+func (t *Table) VoteSettings(via fsop.FrontEnd, a *fsop.VoteSettings) *fsop.VoteSettingsResult {
+	r := new(fsop.VoteSettingsResult)
+	if uint64(via) >= uint64(t.Replicas) {
+		r.Status = fsop.EPERM
+		return r
+	}
+	configured := normal(a.Configuration, t.roster.keys.find)
+	vote := fsop.AppendValue(nil, &a.Configuration)
+	if checkMembers(configured.Members) != nil || len(vote) > fsop.SettingsSizeMax {
+		r.Status = fsop.EINVAL
+		return r
+	}
+	next := new(fsop.Settings)
+	if t.roster.Settings != nil {
+		*next = *t.roster.Settings
+	}
+	r.Version = next.Version
+	sum := configured.Digest()
+	if r.Taken = r.Version > 0 && normal(next.Taken, t.roster.keys.find).Digest() == sum; r.Taken {
+		t.storeParts(voteOf(via), nil)
+		return r
+	}
+	t.storeParts(voteOf(via), vote)
+	if t.votesFor(sum) <= 2*((t.Replicas-1)/3) {
+		return r
+	}
+	next.Version++
+	take(next, configured, t.roster.keys.find)
+	if r.Status = t.storeSettings(next); r.Status != fsop.OK {
+		return r
+	}
+	if !next.Resized.Bytes && t.super.LimitsFit(configured.MaxBytes, 0) {
+		t.super.SetLimits(configured.MaxBytes, 0)
+	}
+	if !next.Resized.Inodes && t.super.LimitsFit(0, configured.MaxInodes) {
+		t.super.SetLimits(0, configured.MaxInodes)
+	}
+	t.tree.DeleteRange(settingsKey(settingsVotes), settingsKey(^uint64(0)))
+	r.Version, r.Taken = next.Version, true
+	return r
+}
+
+// voteOf returns the first part of the configuration that a replica votes for. It is stored whole,
+// not as a digest, because an order may replace a key after the vote.
+func voteOf(replica fsop.FrontEnd) uint64 { return settingsVotes + uint64(replica)*fsop.SettingsParts }
+
+func (t *Table) votesFor(sum [32]byte) int {
+	votes := 0
+	for i := range t.Replicas {
+		var c fsop.Configuration
+		if b := loadParts(t.tree.Reader(), voteOf(fsop.FrontEnd(i))); b != nil && fsop.DecodeAll(b, &c) == nil && normal(c, t.roster.keys.find).Digest() == sum {
+			votes++
+		}
+	}
+	return votes
+}
+
+// GetSettings answers fsop.GetSettings.
+func (ro *Roster) GetSettings(s *layout.Super) *fsop.GetSettingsResult {
+	r := &fsop.GetSettingsResult{MaxBytes: s.BytesMax, MaxInodes: s.InodesMax, Bytes: s.Used(), Inodes: s.Inodes}
+	if ro.Settings != nil {
+		r.Settings = *ro.Settings
+	}
+	return r
+}
+
+const settingsVotes = 1 << 32
+
+// OpenVotes returns how many of the replicas have a vote that was not taken over.
+func OpenVotes(r tree.Reader, replicas int) (votes int) {
+	for i := range replicas {
+		if _, ok := r.Get(settingsKey(voteOf(fsop.FrontEnd(i)))); ok {
+			votes++
+		}
+	}
+	return votes
+}

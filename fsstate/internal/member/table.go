@@ -1,0 +1,89 @@
+package member
+
+import (
+	"bfsd/fsstate/internal/layout"
+	"bfsd/internal/fsop"
+	"bfsd/internal/tree"
+)
+
+// Roster is what the table keeps in memory. It is comparable, and what it points to is immutable.
+type Roster struct {
+	keys     *memberKeys
+	Settings *fsop.Settings // nil while the state has none
+}
+
+// Load reads the roster from a tree, and sets the superblock's Room by the votes of so many
+// replicas.
+func Load(r tree.Reader, s *layout.Super, replicas int) (m Roster, err error) {
+	if m.keys, err = loadKeys(r); err == nil {
+		m.Settings, err = loadSettings(r)
+	}
+	s.Room = countRoom(r, replicas)
+	return m, err
+}
+
+// Config has the fields of fsstate.Config that concern members. It must be the same on all
+// replicas.
+type Config struct {
+	Signed   func(keys fsop.MemberKeys, message, signature []byte) bool
+	MayHave  func(keys fsop.MemberKeys, member fsop.FrontEnd, key []byte) fsop.Status
+	Judge    fsop.Judge
+	Replicas int
+}
+
+// Table changes members, their keys and the replicas' votes. The roster always says what the tree
+// says. Of the superblock it changes the limits and Room.
+type Table struct {
+	Config
+	tree    layout.Part
+	roster  *Roster
+	super   *layout.Super
+	effects *layout.Effects
+}
+
+// NewTable returns the table in its part of a tree.
+func NewTable(cfg Config, keys layout.Part, r *Roster, s *layout.Super, e *layout.Effects) *Table {
+	return &Table{cfg, keys, r, s, e}
+}
+
+// SeesAll reports whether a front end is an operator's or a replica's.
+func (ro *Roster) SeesAll(via fsop.FrontEnd) bool {
+	if s := ro.Settings; s != nil {
+		m := s.Member(via)
+		return m == nil || m.Operator
+	}
+	return true
+}
+
+// DecodeOrder verifies an operator's signature on an order for a domain, and decodes the order.
+func (t *Table) DecodeOrder(domain string, order, signature []byte, into any) fsop.Status {
+	message := append([]byte(domain), order...)
+	switch {
+	case t.roster.Settings != nil:
+		if !t.signedByOperator(message, signature) {
+			return fsop.EPERM
+		}
+	case t.super.Rules.KnowSettings() && t.Replicas > 0:
+		return fsop.EAGAIN // replicas' configurations may differ; the state will soon say who the operators are
+	case t.Signed == nil || !t.Signed(t.roster.keys.find, message, signature):
+		return fsop.EPERM
+	}
+	if fsop.DecodeAll(order, into) != nil {
+		return fsop.EBADOP
+	}
+	return fsop.OK
+}
+
+// Admits reports whether a front end may execute operations.
+func (ro *Roster) Admits(via fsop.FrontEnd) bool {
+	s := ro.Settings
+	return s == nil || via < fsop.FirstGateway || via == fsop.LocalFrontEnd || s.Member(via) != nil
+}
+
+// Check reports pairs that Load does not read. That has verified the others.
+func Check(r tree.Reader, report layout.Report) {
+	report.Stray(r, roomKey(fsop.FirstGateway), settingsKey(0))
+	report.Stray(r, settingsKey(fsop.SettingsParts), settingsKey(settingsVotes))
+	report.Stray(r, settingsKey(voteOf(fsop.FirstGateway)), memberRecordKey(0))
+	report.Stray(r, tree.Key{Hi: layout.MemberTag, Lo: 1 << 32}, tree.Key{Hi: layout.PolicyTag})
+}

@@ -1,0 +1,89 @@
+package posix
+
+import (
+	"bfsd/fsstate/internal/inodes"
+	"bfsd/internal/fsop"
+)
+
+// Read answers fsop.Read.
+func Read(v inodes.View, c *fsop.Cred, a *fsop.Read) *fsop.ReadResult {
+	r, count := BeginRead(v, c, a)
+	if count > 0 {
+		r.Data = v.Contents(a.Object.Ino, a.Offset, count)
+	}
+	return r
+}
+
+// ReadEncoded is EncodeResult of read, but copies the data only once, from the pages to the
+// encoding.
+func ReadEncoded(v inodes.View, c *fsop.Cred, a *fsop.Read) []byte {
+	r, count := BeginRead(v, c, a)
+	if count == 0 {
+		return fsop.EncodeResult(r)
+	}
+	head := fsop.ReadHead(r, count)
+	b := make([]byte, len(head)+count)
+	copy(b, head)
+	v.CopyPages(a.Object.Ino, a.Offset, b[len(head):])
+	return b
+}
+
+// BeginRead returns the result of a Read without its data, of which there are count bytes.
+func BeginRead(v inodes.View, c *fsop.Cred, a *fsop.Read) (r *fsop.ReadResult, count int) {
+	var n inodes.Inode
+	if s := v.Load(a.Object, &n); s != fsop.OK {
+		return &fsop.ReadResult{Head: fsop.Head{Status: s}}, 0
+	}
+	if s := n.Regular(); s != fsop.OK {
+		return &fsop.ReadResult{Head: fsop.Head{Status: s}, Attr: n.Attr()}, 0
+	}
+	if !n.PermitsRead(c) {
+		return &fsop.ReadResult{Head: fsop.Head{Status: fsop.EACCES}, Attr: n.Attr()}, 0
+	}
+	if a.Offset >= n.Size {
+		return &fsop.ReadResult{Attr: n.Attr(), EOF: true}, 0
+	}
+	count = int(min(uint64(a.Count), n.Size-a.Offset))
+	return &fsop.ReadResult{Attr: n.Attr(), EOF: a.Offset+uint64(count) == n.Size}, count
+}
+
+// Write executes fsop.Write.
+func Write(t *inodes.Table, op *fsop.Op, a *fsop.Write, now fsop.Time) *fsop.WriteResult {
+	c := &op.Cred
+	var n inodes.Inode
+	if s := t.View().Load(a.Object, &n); s != fsop.OK {
+		return &fsop.WriteResult{Head: fsop.Head{Status: s}}
+	}
+	wcc := n.WccBefore()
+	if s := mayWrite(t, c, &n, a); s != fsop.OK {
+		return &fsop.WriteResult{Head: fsop.Head{Status: s}, Wcc: wcc}
+	}
+	if len(a.Data) == 0 {
+		return &fsop.WriteResult{Wcc: wcc} // POSIX write(2) of zero bytes has no other effect
+	}
+	n.Mtime, n.Ctime = now, now
+	if !fsop.IsRoot(c) {
+		dropSetID(&n, c, n.GID)
+	}
+	t.WritePages(&n, a, fsop.DigestsOf(op))
+	wcc.After = n.Attr()
+	return &fsop.WriteResult{Wcc: wcc, Count: uint32(len(a.Data))}
+}
+
+// mayWrite checks a write, and clears its way. EAGAIN is no refusal: see ClearTails.
+func mayWrite(t *inodes.Table, c *fsop.Cred, n *inodes.Inode, a *fsop.Write) fsop.Status {
+	if s := n.Regular(); s != fsop.OK {
+		return s
+	}
+	if !n.PermitsWrite(c) {
+		return fsop.EACCES
+	}
+	size := uint64(len(a.Data))
+	if a.Offset > fsop.SizeMax || size > fsop.SizeMax-a.Offset {
+		return fsop.EFBIG
+	}
+	if size == 0 {
+		return fsop.OK
+	}
+	return t.PrepareWrite(c, n, a)
+}

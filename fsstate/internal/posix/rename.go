@@ -1,0 +1,222 @@
+package posix
+
+import (
+	"cmp"
+
+	"bfsd/fsstate/internal/inodes"
+	"bfsd/fsstate/internal/layout"
+	"bfsd/internal/fsop"
+)
+
+// move is a Rename in progress. If both directories are the same, to points at from, so that there
+// is only one copy to change.
+type move struct {
+	from, other inodes.Inode
+	to          *inodes.Inode
+	src, dst    victim
+	replaces    bool
+}
+
+// Rename executes fsop.Rename.
+func Rename(t *inodes.Table, c *fsop.Cred, a *fsop.Rename, now fsop.Time) *fsop.RenameResult {
+	var m move
+	r := new(fsop.RenameResult)
+	m.to = &m.from
+	if r.From, r.Status = openDir(t, a.FromDir, &m.from); a.ToDir != a.FromDir {
+		m.to = &m.other
+		var s fsop.Status
+		if r.To, s = openDir(t, a.ToDir, &m.other); r.Status == fsop.OK {
+			r.Status = s
+		}
+	} else {
+		r.To = r.From
+	}
+	if r.Status != fsop.OK {
+		return r
+	}
+	if r.Status = mayRename(t, c, a, &m); r.Status != fsop.OK {
+		return r
+	}
+	if m.replaces && m.src.n.Ino == m.dst.n.Ino {
+		return r // POSIX rename: two names of one file; "shall return successfully and perform no other action"
+	}
+	performMove(t, &m, now)
+	r.From.After, r.To.After = m.from.Attr(), m.to.Attr()
+	return r
+}
+
+// mayRename looks both names up and applies the rules in the order of Linux nfsd_rename and
+// vfs_rename.
+func mayRename(t *inodes.Table, c *fsop.Cred, a *fsop.Rename, m *move) fsop.Status {
+	if fsop.IsDot(a.FromName) || fsop.IsDot(a.ToName) {
+		return fsop.EINVAL // RFC 1813 §3.3.14
+	}
+	if !m.to.Permits(c, inodes.MayExec|inodes.MayWrite) {
+		return fsop.EACCES
+	}
+	if s := openVictim(t, c, &m.from, a.FromName, &m.src); s != fsop.OK {
+		return s
+	}
+	switch s := openVictim(t, c, m.to, a.ToName, &m.dst); s {
+	case fsop.OK:
+		m.replaces = true
+	case fsop.ENOENT:
+		if t.View().Reserves(c, m.to, a.ToName) {
+			return fsop.EEXIST
+		}
+	default:
+		return s
+	}
+	isDir := m.src.n.Type == fsop.TypeDirectory
+	if isDir && m.to != &m.from {
+		if s := outside(t, m.src.n.Ino, m.to, fsop.EINVAL); s != fsop.OK {
+			return s
+		}
+	}
+	if m.replaces && m.dst.n.Type == fsop.TypeDirectory && m.to != &m.from {
+		if s := outside(t, m.dst.n.Ino, &m.from, fsop.ENOTEMPTY); s != fsop.OK { // the source is in it
+			return s
+		}
+	}
+	if m.replaces && m.src.n.Ino == m.dst.n.Ino {
+		return fsop.OK
+	}
+	if !mayRemove(&m.src.n, c, &m.from) {
+		return fsop.EPERM
+	}
+	if m.replaces {
+		if s := m.mayReplace(c, isDir); s != fsop.OK {
+			return s
+		}
+	}
+	if isDir && m.to != &m.from {
+		if !m.src.n.Permits(c, inodes.MayWrite) { // its ".." changes
+			return fsop.EACCES
+		}
+		if !m.replaces && m.to.Nlink >= t.State.LinksMax() {
+			return fsop.EMLINK
+		}
+	}
+	switch from, to := fsop.Silly(a.FromName), fsop.Silly(a.ToName); {
+	case to && !from: // it removes an open file, which must work on a full file system
+	case !t.RoomToPreserve(m.src.n.Ino, m.from.Ino, m.to.Ino),
+		from && !to && t.State.Held > 0 && t.State.Available() == 0: // or that could be repeated after each snapshot
+		return fsop.ENOSPC
+	}
+	if m.replaces {
+		if isDir && m.dst.n.Size != 0 {
+			return fsop.ENOTEMPTY // the file system checks this after everything that vfs_rename checks
+		}
+		return fsop.OK
+	}
+	less, more := inodes.EntryCharge(a.FromName), inodes.EntryCharge(a.ToName)
+	if m.dst.slot == 0 || more > less && !t.State.RoomToRename(more-less, a.ToName) {
+		return fsop.ENOSPC
+	}
+	if m.to == &m.from && len(a.ToName) <= inodes.SillyMax && fsop.Silly(a.ToName) {
+		return fsop.OK
+	}
+	grows := more - min(more, less)
+	if m.to.UID == m.from.UID {
+		more = grows
+	} else if s := t.MayName(c, m.to, &m.src.n, 0); s != fsop.OK {
+		return s
+	}
+	return cmp.Or(t.MayGrow(m.to.Ino, grows, 0), t.MayOwn(c, m.to.UID, more, 0))
+}
+
+func (m *move) mayReplace(c *fsop.Cred, isDir bool) fsop.Status {
+	dst := &m.dst.n
+	switch {
+	case !mayRemove(dst, c, m.to):
+		return fsop.EPERM
+	case isDir && dst.Type != fsop.TypeDirectory:
+		return fsop.ENOTDIR
+	case !isDir && dst.Type == fsop.TypeDirectory:
+		return fsop.EISDIR
+	}
+	return fsop.OK
+}
+
+// RenameDepthMax bounds the walk up from a directory, and so what a rename may cost every replica:
+// some 10 ms. Directories that are deeper can only be renamed within their parent.
+const RenameDepthMax = 1 << 16
+
+// outside returns inside if dir is directory ino or lies below it, else OK.
+func outside(t *inodes.Table, ino uint64, dir *inodes.Inode, inside fsop.Status) fsop.Status {
+	at := *dir
+	for range RenameDepthMax {
+		if at.Ino == ino {
+			return inside
+		}
+		if at.Ino == layout.RootIno || !t.View().Inode(at.Parent, &at) {
+			return fsop.OK
+		}
+	}
+	return fsop.ENAMETOOLONG
+}
+
+// performMove performs a rename that mayRename has permitted.
+func performMove(t *inodes.Table, m *move, now fsop.Time) {
+	src := &m.src.n
+	isDir := src.Type == fsop.TypeDirectory
+	if m.replaces {
+		t.SetEntry(m.to, m.dst.slot, m.dst.name, src.Ino)
+		if isDir {
+			t.Erase(&m.dst.n)
+			m.to.Nlink--
+		} else {
+			t.Unlink(&m.dst.n, m.to.Ino, now)
+		}
+	} else {
+		t.AddEntry(m.to, m.dst.slot, m.dst.name, src.Ino)
+	}
+	t.RemoveEntry(&m.from, m.src.slot, m.src.name)
+	if isDir {
+		m.from.Nlink--
+		m.to.Nlink++
+	}
+	t.RemoveName(src, m.from.Ino)
+	t.AddName(src, m.to.Ino)
+	src.Ctime = now
+	t.Put(src)
+	t.TouchDir(&m.from, now)
+	if m.to != &m.from {
+		t.TouchDir(m.to, now)
+	}
+}
+
+// Link adds a name to a non-directory.
+func Link(t *inodes.Table, c *fsop.Cred, a *fsop.Link, now fsop.Time) *fsop.LinkResult {
+	var n inodes.Inode
+	var p place
+	s := t.View().Load(a.Object, &n)
+	if s != fsop.OK {
+		p.wcc, _ = openDir(t, a.Dir, &p.dir)
+		return &fsop.LinkResult{Head: fsop.Head{Status: s}, Dir: p.wcc}
+	}
+	if s = openNew(t, c, a.Dir, a.Name, &p); s == fsop.OK || s == fsop.EEXIST {
+		switch {
+		case n.Type == fsop.TypeDirectory:
+			s = fsop.EISDIR
+		case s != fsop.OK:
+		case n.Nlink >= fsop.LinkMax:
+			s = fsop.EMLINK
+		case p.slot == 0 || !t.State.Fits(inodes.EntryCharge(a.Name)):
+			s = fsop.ENOSPC
+		default:
+			s = cmp.Or(t.MayGrow(p.dir.Ino, inodes.EntryCharge(a.Name), 0), t.MayOwn(c, p.dir.UID, inodes.EntryCharge(a.Name), 0), t.MayName(c, &p.dir, &n, 1))
+		}
+	}
+	if s != fsop.OK {
+		return &fsop.LinkResult{Head: fsop.Head{Status: s}, Attr: n.Attr(), Dir: p.wcc}
+	}
+	n.Nlink++
+	n.Ctime = now
+	t.AddName(&n, p.dir.Ino)
+	t.Put(&n)
+	t.AddEntry(&p.dir, p.slot, p.name, n.Ino)
+	t.TouchDir(&p.dir, now)
+	p.wcc.After = p.dir.Attr()
+	return &fsop.LinkResult{Attr: n.Attr(), Dir: p.wcc}
+}

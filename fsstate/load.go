@@ -1,0 +1,173 @@
+package fsstate
+
+import (
+	"bytes"
+	"fmt"
+	"iter"
+
+	"bfsd/fsstate/internal/admin"
+	"bfsd/fsstate/internal/export"
+	"bfsd/fsstate/internal/inodes"
+	"bfsd/fsstate/internal/layout"
+	"bfsd/fsstate/internal/member"
+	"bfsd/internal/fsop"
+	"bfsd/internal/tree"
+)
+
+// PutPage stores a page from Pages in a state that was loaded from the skeleton. It charges
+// nothing, because the file's record and the superblock already count the page; Check reports it if
+// they do not. With CachePages, the PageStore must have it.
+func (fs *FS) PutPage(ino, offset uint64, data []byte) error {
+	var n inodes.Inode
+	if !fs.view().Inode(ino, &n) || n.Type != TypeRegular {
+		return fmt.Errorf("fsstate: put page: inode %d is not a regular file", ino)
+	}
+	if size := uint64(len(data)); n.Size > fsop.SizeMax || size == 0 || offset%PageSize != 0 || size != pageLen(&n, offset) {
+		return fmt.Errorf("fsstate: put page: %d bytes at %d of file %d, which has %d", size, offset, ino, n.Size)
+	}
+	key := layout.PageKey(ino, offset/PageSize)
+	stored, ok := fs.tree.Get(key)
+	if !ok {
+		fs.tree.PutStored(key, data)
+		return nil
+	}
+	if !bytes.HasPrefix(data, stored) || len(bytes.TrimRight(data[len(stored):], "\x00")) != 0 {
+		return fmt.Errorf("fsstate: put page: the skeleton has another page at %d of file %d", offset, ino)
+	}
+	return nil
+}
+
+// Refound makes a state the first one of another cluster. The files stay, with their inode numbers
+// and the seed. So does the export policy, so nothing that was closed becomes open, and so do
+// quotas and snapshots. The data of the old cluster's clients are removed, the limits are cfg's,
+// and the rules are at least cfg's. The policy refers to front ends by their numbers in the old
+// cluster: called returns the number in the new one, NoFrontEnd if there is none.
+func (fs *FS) Refound(cfg Config, called func(FrontEnd) FrontEnd) error {
+	cfg.setDefaults()
+	if min(fs.state.Used(), fs.state.BytesMax) > cfg.MaxBytes || fs.state.Inodes > cfg.MaxInodes { // removals take snapshots a little beyond the limit
+		return fmt.Errorf("fsstate: the files take %d bytes and %d inodes; there is room for %d and %d only",
+			fs.state.Used(), fs.state.Inodes, cfg.MaxBytes, cfg.MaxInodes)
+	}
+	before, rights := fs.state, admin.RightsOf(fs.view().View)
+	fs.tree.DeleteRange(clientKeys, tree.Key{Hi: layout.SnapshotTag - 1, Lo: ^uint64(0)})
+	fs.tree.DeleteRange(tree.Key{Hi: layout.SnapshotTag + 1}, lastKey)
+	fs.state = state{State: inodes.State{Super: before.Alone()}}
+	fs.state.Snapshots, fs.state.Held = before.Snapshots, before.Held
+	fs.state.DupMax, fs.state.Rules = uint64(max(0, cfg.Duplicates)), max(before.Rules, cfg.Rules)
+	fs.state.SetLimits(cfg.MaxBytes, cfg.MaxInodes)
+	fs.files.RenumberFormerPolicies(called)
+	defer fs.flush()
+	return fs.admin.Adopt(rights, called)
+}
+
+// reload reads the tables' state from a tree, and then makes that the file system's. After an error
+// nothing has changed.
+func (fs *FS) reload(t *tree.Tree) (err error) {
+	var s state
+	b, _ := t.Get(tree.Key{})
+	if err = s.Decode(b); err != nil {
+		return err
+	}
+	if s.Policy, err = export.Load(s.reader(t.Reader()).View); err != nil {
+		return err
+	}
+	if s.Roster, err = member.Load(t.Reader(), &s.Super, fs.members.Replicas); err != nil {
+		return err
+	}
+	if err = s.Load(t.Reader()); err != nil {
+		return err
+	}
+	fs.state, fs.stored = s, s.Super
+	fs.use(t, fs.members.Config)
+	return nil
+}
+
+// Distrust discards all cached digests, so the next Root or Restore hashes all content again. This
+// finds state that was corrupted in memory, and Restore repairs it.
+func (fs *FS) Distrust() { fs.tree.Distrust() }
+
+// Node is the encoding of a tree node. Its provider has verified the digest.
+type Node = tree.Node
+
+// Restore replaces the state by the one with the given root. fetch is given the digests of further
+// nodes that are needed, and returns at least one of the nodes requested so far, each once, in any
+// order. Nodes of the current state are not requested: kept is told how many bytes were reused,
+// each time some were. each, unless nil, is given the pairs of the new state as they arrive, as
+// Diff would emit them; after an error they are invalid. With CachePages, it must have stored them
+// before the state is used. After an error the old state is kept.
+func (fs *FS) Restore(root [32]byte, fetch func(more [][32]byte) ([]Node, error), kept func(bytes uint64), each func(key, value []byte) error) error {
+	return fs.RestoreSince(nil, root, fetch, kept, each)
+}
+
+// RestoreSince is Restore for a caller that has stored an earlier state, whose Root is known: each
+// is given the changes since then.
+func (fs *FS) RestoreSince(since *Snapshot, root [32]byte, fetch func(more [][32]byte) ([]Node, error), kept func(bytes uint64), each func(key, value []byte) error) error {
+	var stored *tree.Snapshot
+	if since != nil {
+		stored = since.sealed()
+	}
+	var tell func(k tree.Key, value []byte) error
+	if each != nil {
+		var key [tree.KeyLen]byte
+		tell = func(k tree.Key, value []byte) error { return each(k.Append(key[:0]), value) }
+	}
+	old := fs.Snapshot()
+	defer old.Release()
+	err := fs.tree.RestoreSince(stored, root, fetch, kept, tell)
+	if err == nil {
+		err = fs.reload(fs.tree)
+	}
+	if err != nil {
+		fs.Rollback(old)
+		return fmt.Errorf("fsstate: restore state: %w", err)
+	}
+	return nil
+}
+
+// ResumeRestores makes a Restore go on where failed ones have stopped, also for another state. With
+// CachePages, the pairs that each was given must then stay where they are: each only gets pairs
+// that were fetched.
+func (fs *FS) ResumeRestores() { fs.tree.ResumeRestores() }
+
+// Load replaces the state by the pairs that Diff emitted, in any order. The caller must compare
+// Root with the expected one before using the state. After an error the old state is kept.
+func (fs *FS) Load(pairs iter.Seq2[[]byte, []byte]) error {
+	return fs.LoadStored(func(func(key, summary []byte) bool) {}, pairs)
+}
+
+// LoadStored is Load for a state whose Summaries are known, and all pairs that have none. It must
+// come after CachePages.
+func (fs *FS) LoadStored(summaries, pairs iter.Seq2[[]byte, []byte]) error {
+	fresh := fs.tree.Successor()
+	for k, summary := range summaries {
+		if len(k) != tree.KeyLen {
+			return fmt.Errorf("fsstate: load state: key of %d bytes with a summary", len(k))
+		}
+		if err := fresh.PutSummary(tree.ParseKey(k), summary); err != nil {
+			return fmt.Errorf("fsstate: load state: %w", err)
+		}
+	}
+	for k, v := range pairs {
+		if len(k) != tree.KeyLen || len(v) > tree.ValueMax {
+			return fmt.Errorf("fsstate: load state: key of %d bytes with a value of %d", len(k), len(v))
+		}
+		fresh.PutStored(tree.ParseKey(k), v)
+	}
+	if err := fs.reload(fresh); err != nil {
+		return fmt.Errorf("fsstate: load state: %w", err)
+	}
+	return nil
+}
+
+// Become replaces the state by the one in a tree with the same PageCache. After an error the old
+// state is kept.
+func (fs *FS) Become(t *tree.Snapshot) error {
+	old := fs.Snapshot()
+	defer old.Release()
+	fs.tree.Become(t)
+	if err := fs.reload(fs.tree); err != nil {
+		fs.Rollback(old)
+		return fmt.Errorf("fsstate: load state: %w", err)
+	}
+	return nil
+}

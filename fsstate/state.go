@@ -1,0 +1,94 @@
+package fsstate
+
+import (
+	"fmt"
+
+	"bfsd/fsstate/internal/member"
+	"bfsd/fsstate/internal/replay"
+	"bfsd/internal/fsop"
+)
+
+// Effects returns what the last operation changed of what a query can show. names tells whether it
+// changed names or attributes; rules that a Copy cannot follow it. If describe is set, description
+// has the changes for Copy.Apply; it is valid until the next call, and never nil.
+func (fs *FS) Effects(describe bool) (names, rules bool, description []byte) {
+	return fs.effects.Take(fs.tree.Reader(), describe)
+}
+
+// MemberKeys returns the version of the table of members' keys, 0 before the first order, and its
+// content, by member. It must not be changed.
+func (fs *FS) MemberKeys() (version uint64, keys []MemberKey) { return fs.state.MemberKeys() }
+
+// MemberKeys is FS.MemberKeys for the frozen state.
+func (s *Snapshot) MemberKeys() (version uint64, keys []MemberKey) { return s.state.MemberKeys() }
+
+// MemberKey returns the key that a member has by an order; false if it has none.
+func (fs *FS) MemberKey(member FrontEnd) (MemberKey, bool) { return fs.state.Key(member) }
+
+// Quotas answers GetQuota from a frozen state, as for an operator.
+func (s *Snapshot) Quotas(from uint32) *GetQuotaResult {
+	return s.view().GetQuota(&GetQuota{From: from})
+}
+
+// Room returns how many charged bytes the replicas' disks have room for; 0 means no limit.
+func (s *Snapshot) Room() uint64 { return s.state.Room }
+
+// RoomVote returns a replica's vote; 0 means no limit.
+func (s *Snapshot) RoomVote(replica FrontEnd) uint64 {
+	return member.RoomVote(s.tree.Reader(), replica)
+}
+
+// Rules returns the version in force.
+func (fs *FS) Rules() Rules { return fs.state.Rules }
+
+// Rules is FS.Rules for the frozen state.
+func (s *Snapshot) Rules() Rules { return s.state.Rules }
+
+// Raise puts newer rules in force for all later operations. It never lowers them. It panics if this
+// build does not support them: such a replica must stop before.
+func (fs *FS) Raise(to Rules) {
+	if to > RulesNewest {
+		panic(fmt.Sprintf("fsstate: raise the rules to version %d, the newest supported is %d", to, RulesNewest))
+	}
+	before := fs.state.Rules
+	if fs.state.Rules = max(before, to); before < fsop.RulesFences && to >= fsop.RulesFences {
+		fs.locks.UnbindAddresses()
+	}
+	if before < fsop.RulesRestore && to >= fsop.RulesRestore {
+		fs.files.RestartCounts()
+	}
+	fs.effects.Invalidate()
+}
+
+// SetSession replaces the last reply to a client's slot.
+func (fs *FS) SetSession(client, slot uint32, number uint64, reply []byte) {
+	fs.replies.SetReply(client, slot, number, reply)
+}
+
+// Sessions calls yield for every recorded reply, in order of client and slot, until it returns
+// false. yield may keep the reply.
+func (fs *FS) Sessions(yield func(client, slot uint32, number uint64, reply []byte) bool) {
+	replay.Replies(fs.tree.Reader(), yield)
+}
+
+// Sessions is FS.Sessions for the frozen state.
+func (s *Snapshot) Sessions(yield func(client, slot uint32, number uint64, reply []byte) bool) {
+	replay.Replies(s.tree.Reader(), yield)
+}
+
+// Settings returns the settings in force, nil while the state has none. They must not be changed.
+func (fs *FS) Settings() *Settings { return fs.state.Settings }
+
+// Settings is FS.Settings for the frozen state.
+func (s *Snapshot) Settings() *Settings { return s.state.Settings }
+
+// SettingsVotes returns how many of the replicas have a vote that was not taken over.
+func (s *Snapshot) SettingsVotes(replicas int) (votes int) {
+	return member.OpenVotes(s.tree.Reader(), replicas)
+}
+
+// Snapshots lists the users' snapshots in a frozen state.
+func (s *Snapshot) Snapshots() *GetSnapshotsResult { return s.view().GetSnapshots() }
+
+// NeedsUpkeep reports whether an Upkeep at a time would have work.
+func (s *Snapshot) NeedsUpkeep(now Time) bool { return s.view().NeedsUpkeep(now) }

@@ -1,0 +1,129 @@
+package fsop
+
+import "encoding/binary"
+
+// Arrival describes how a call that may change something reached a front end, from RulesData on. It
+// precedes the encoded operation and is not part of it, so a retransmission has the same operation,
+// even through another front end.
+type Arrival struct {
+	// Seen is a Position that the front end knew before the client sent the call. A call is refused
+	// as late if newer answers to its machine have been evicted. It may have been executed already,
+	// through another front end, while this one was frozen or cut off, and newer changes may have
+	// followed.
+	Seen uint64
+	// Conn is the connection by which the call came.
+	Conn Conn
+	// First is the transaction id of the first call on that connection.
+	First uint32
+	// Past says that the client had received the answer to that first call before it sent this one.
+	Past bool
+
+	// Client is the client with a lease that made the call, from RulesFences on; earlier rules
+	// refuse the operation. It stands for Op.Machine in the duplicate-request cache, because a
+	// session outlives an address. Its Name is "" for other calls.
+	Client LockClient
+	// Fenced refuses the operation with ENOTHELD unless the client's Owner (LockOwner.SVID) holds a
+	// lock on the file.
+	Fenced bool
+	Owner  uint32
+}
+
+// Conn names a connection: random bytes, which the front end chooses and keeps from clients, then
+// the client's port. Handles of new files are derived from these names, so clients cannot compute
+// them.
+type Conn [16]byte
+
+// Port returns the client's port.
+func (c Conn) Port() uint16 { return binary.BigEndian.Uint16(c[14:]) }
+
+// Answer precedes the result of an operation that came with an Arrival.
+type Answer struct {
+	Position uint64 // how many answers to changes the state has ever cached: it never decreases
+	Late     bool   // the operation was refused, because the answer to its call may have been evicted
+}
+
+// arrivalMark begins an arrival and an answer. msgpack never uses this byte, so rules without
+// arrivals refuse the operation. ClientMark begins an arrival with a client instead. Fenced (1),
+// Owner (4), Via and Name follow, each name after a byte with its length.
+const (
+	arrivalMark = 0xc1
+	ClientMark  = 0xc2
+	arrivalLen  = 1 + 8 + len(Conn{}) + 4 + 1
+	answerLen   = 1 + 8 + 1
+)
+
+// AppendArrival appends a, which precedes the encoded operation. It may be nil.
+func AppendArrival(b []byte, a *Arrival) []byte {
+	if a == nil {
+		return b
+	}
+	mark := byte(arrivalMark)
+	if a.Client.Name != "" {
+		mark = ClientMark
+	}
+	b = binary.BigEndian.AppendUint64(append(b, mark), a.Seen)
+	b = binary.BigEndian.AppendUint32(append(b, a.Conn[:]...), a.First)
+	if b = append(b, Flag(a.Past)); mark == arrivalMark {
+		return b
+	}
+	b = binary.BigEndian.AppendUint32(append(b, Flag(a.Fenced)), a.Owner)
+	return AppendShort(AppendShort(b, a.Client.Via), a.Client.Name)
+}
+
+// CutArrival splits an operation from its arrival, nil if it has none.
+func CutArrival(op []byte) (a *Arrival, rest []byte) {
+	if len(op) < arrivalLen || op[0] != arrivalMark && op[0] != ClientMark {
+		return nil, op
+	}
+	a = &Arrival{Seen: binary.BigEndian.Uint64(op[1:]), First: binary.BigEndian.Uint32(op[25:]), Past: op[29] != 0}
+	copy(a.Conn[:], op[9:])
+	if rest = op[arrivalLen:]; op[0] == arrivalMark {
+		return a, rest
+	}
+	if len(rest) < 5 {
+		return nil, op
+	}
+	var via, name bool
+	a.Fenced, a.Owner = rest[0] != 0, binary.BigEndian.Uint32(rest[1:])
+	a.Client.Via, rest, via = CutShort(rest[5:])
+	if a.Client.Name, rest, name = CutShort(rest); !via || !name || a.Client.Name == "" {
+		return nil, op
+	}
+	return a, rest
+}
+
+// CutAnswer splits a result from its answer, nil if it has none because the rules in force know no
+// arrivals.
+func CutAnswer(b []byte) (a *Answer, result []byte) {
+	if len(b) < answerLen || b[0] != arrivalMark {
+		return nil, b
+	}
+	return &Answer{Position: binary.BigEndian.Uint64(b[1:]), Late: b[9] != 0}, b[answerLen:]
+}
+
+// Flag encodes a boolean as 0 or 1.
+func Flag(set bool) byte {
+	if set {
+		return 1
+	}
+	return 0
+}
+
+// AppendShort appends the length of a string of up to 255 bytes, and the string.
+func AppendShort(b []byte, s string) []byte { return append(append(b, byte(len(s))), s...) }
+
+// CutShort splits a string that AppendShort appended from b.
+func CutShort(b []byte) (s string, rest []byte, ok bool) {
+	if len(b) == 0 || len(b)-1 < int(b[0]) {
+		return "", nil, false
+	}
+	n := 1 + int(b[0])
+	return string(b[1:n]), b[n:], true
+}
+
+// WithAnswer is the inverse of CutAnswer.
+func WithAnswer(a Answer, result []byte) []byte {
+	b := make([]byte, 0, answerLen+len(result))
+	b = binary.BigEndian.AppendUint64(append(b, arrivalMark), a.Position)
+	return append(append(b, Flag(a.Late)), result...)
+}

@@ -1,0 +1,81 @@
+package fsop
+
+const (
+	// KeyNumberMax is how often one member's key can be replaced: there are as many ranges of
+	// request numbers (package wire, KeyNumberMax).
+	KeyNumberMax = 3072
+
+	// MemberKeyMax bounds a member's key, in bytes.
+	MemberKeyMax = 256
+)
+
+// MemberKey is the key that an operator's order gave to a member of the cluster, in place of the
+// configured one. Only Config.MayHave interprets its bytes. It is replicated state, so it takes
+// effect at the same point of the order on all replicas, and is restored with the state.
+type MemberKey struct {
+	Member  FrontEnd
+	Number  uint32 // how often the member's key was replaced; the configured key has number 0
+	Version uint64 // the table's version after the order
+	Key     []byte
+}
+
+// MemberKeys returns the key that a member has by an order; false if it has none.
+type MemberKeys func(member FrontEnd) (MemberKey, bool)
+
+// SetKey replaces the key of a member of the cluster. It takes effect with the operations that are
+// ordered after it.
+type SetKey struct {
+	Order     []byte // an encoded KeyOrder
+	Signature []byte // of an operator, on KeyOrderDomain and then Order
+}
+
+// KeyOrder is what an operator signs. It names the version of the table that it replaces, so it
+// cannot be executed twice. The signature says for which cluster it is (see Config.Signed).
+type KeyOrder struct {
+	Replaces uint64 // the version of the table before
+	Member   FrontEnd
+	Number   uint32 // of the key: higher than those of the member's earlier keys
+	Key      []byte
+}
+
+// KeyOrderDomain precedes the order in the signed message, so that the signature is valid for
+// nothing else.
+const KeyOrderDomain = "bfsd/member-key/1 "
+
+// EncodeKeyOrder returns the encoding of an order.
+func EncodeKeyOrder(o *KeyOrder) []byte { return AppendValue(nil, o) }
+
+// SetKeyResult answers SetKey: EPERM if no operator signed the order, ENOTSYNC if it does not
+// replace the version in force, EINVAL if the key is invalid or its number not higher than before,
+// EFBIG if the member's key cannot be replaced any more, ENOSPC if the table is full. ENOENT,
+// ENOTSUPP and EEXIST come from Config.MayHave.
+type SetKeyResult struct {
+	Head
+	Version uint64 // always that of the table in force
+	Number  uint32 // of the member's current key, if the order could be read
+}
+
+// GetKeys reads the table of members' keys.
+type GetKeys struct{}
+
+// GetKeysResult answers GetKeys.
+type GetKeysResult struct {
+	Head
+	Version uint64
+	Keys    []MemberKey // by member: those given by orders
+}
+
+// Kind implements Args.
+func (*SetKey) Kind() Kind { return KindSetKey }
+
+// Kind implements Args.
+func (*GetKeys) Kind() Kind { return KindGetKeys }
+
+const keyOrderMax = MemberKeyMax + 64 // bytes
+
+func (a *SetKey) check() *OpError {
+	if len(a.Order) > keyOrderMax || len(a.Signature) > SignatureMax {
+		return refuse(EBADOP, "key order of %d bytes with a signature of %d", len(a.Order), len(a.Signature))
+	}
+	return nil
+}

@@ -1,0 +1,81 @@
+package fsop
+
+// SetPolicy replaces the export policy. It takes effect with the operations that are ordered after
+// it.
+type SetPolicy struct {
+	Order     []byte // an encoded PolicyOrder
+	Signature []byte // of an operator, on PolicyOrderDomain and then Order
+}
+
+// PolicyOrder is what an operator signs. It names the version that it replaces, so it cannot be
+// executed twice. The signature says for which cluster it is (see Config.Signed).
+type PolicyOrder struct {
+	Replaces uint64   // the Policy.Version before
+	Exports  []Export // only their Path counts, not their Dir
+}
+
+// PolicyOrderDomain precedes the order in the signed message, so that the signature is valid for
+// nothing else.
+const PolicyOrderDomain = "bfsd/export-policy/1 "
+
+// EncodePolicyOrder returns the encoding of an order, or an error if Execute would refuse it in any
+// state.
+func EncodePolicyOrder(o *PolicyOrder) ([]byte, error) {
+	p := Policy{Exports: o.Exports}
+	if _, err := CheckPolicy(&p); err != nil {
+		return nil, refuse(EINVAL, "export policy: %v", err)
+	}
+	b := AppendValue(nil, o)
+	if len(b) > PolicySizeMax {
+		return nil, refuse(EFBIG, "export policy of %d bytes, %d at most", len(b), PolicySizeMax)
+	}
+	return b, nil
+}
+
+// SetPolicyResult answers SetPolicy: EPERM if no operator signed the order, ENOTSYNC if it does not
+// replace the version in force. Version is always the one in force.
+type SetPolicyResult struct {
+	Head
+	Version uint64
+	Failed  string // the path of the export that caused ENOENT, ENOTDIR or EACCES
+}
+
+// GetPolicy reads the export policy.
+type GetPolicy struct{}
+
+// GetPolicyResult answers GetPolicy.
+type GetPolicyResult struct {
+	Head
+	Policy Policy
+}
+
+// ListExports lists the exports that the calling front end may use.
+type ListExports struct{}
+
+// ListExportsResult answers ListExports.
+type ListExportsResult struct {
+	Head
+	Exports []ExportEntry
+}
+
+// ExportEntry describes an export to clients (RFC 1813 §5.2.5).
+type ExportEntry struct {
+	Path     string
+	Machines []string // empty: all
+}
+
+// Kind implements Args.
+func (*SetPolicy) Kind() Kind { return KindSetPolicy }
+
+// Kind implements Args.
+func (*GetPolicy) Kind() Kind { return KindGetPolicy }
+
+// Kind implements Args.
+func (*ListExports) Kind() Kind { return KindListExports }
+
+func (a *SetPolicy) check() *OpError {
+	if len(a.Order) > PolicySizeMax || len(a.Signature) > SignatureMax {
+		return refuse(EBADOP, "export policy of %d bytes with a signature of %d", len(a.Order), len(a.Signature))
+	}
+	return nil
+}
