@@ -36,7 +36,7 @@ func (fs *FS) QueryFrom(via FrontEnd, op []byte) (result []byte, ok bool) {
 // Apply runs one of the server's own operations at the batch's agreed time. The export policy does
 // not apply to it.
 func (fs *FS) Apply(op *Op, now Time) Result {
-	if err := fsop.Check(op); err != nil {
+	if err := fsop.CheckOp(op); err != nil {
 		return refused(op, err.Status)
 	}
 	c := call{via: LocalFrontEnd, op: op, trusted: true}

@@ -264,7 +264,7 @@ func FuzzSetKey(f *testing.F) {
 	f.Add(bytes.Repeat([]byte{0xdd, 0xff, 0xff, 0xff, 0xff}, 60))
 	f.Fuzz(func(t *testing.T, order []byte) {
 		w := newWorld(t, Config{Signed: func(MemberKeys, []byte, []byte) bool { return true }, MayHave: modelMayHave})
-		if fsop.Check((&Op{Args: &SetKey{Order: order}})) != nil {
+		if fsop.CheckOp((&Op{Args: &SetKey{Order: order}})) != nil {
 			return
 		}
 		r := w.do(superuser, &SetKey{Order: order}).(*SetKeyResult)

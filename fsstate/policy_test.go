@@ -231,7 +231,7 @@ func FuzzSetPolicy(f *testing.F) {
 		w := newWorld(t, Config{Signed: func(MemberKeys, []byte, []byte) bool { return true }})
 		a := w.mkdir(alice, w.root(), "a", 0o755)
 		w.mkdir(alice, a, "b", 0o755)
-		if fsop.Check((&Op{Args: &SetPolicy{Order: order}})) != nil {
+		if fsop.CheckOp((&Op{Args: &SetPolicy{Order: order}})) != nil {
 			return
 		}
 		r := w.do(superuser, &SetPolicy{Order: order}).(*SetPolicyResult)

@@ -243,7 +243,7 @@ func (h *history) run(cred Cred, args Args) {
 	}
 	h.model.machine, h.model.server = pick(h, "machine", "10.0.0.1", "10.0.0.1", "10.0.0.2"), h.server()
 	want := h.model.do(cred, args, h.now)
-	if op := (&Op{Cred: cred, Machine: h.model.machine, Caller: ServerSum(h.model.server), Args: args}); fsop.Check(op) == nil {
+	if op := (&Op{Cred: cred, Machine: h.model.machine, Caller: ServerSum(h.model.server), Args: args}); fsop.CheckOp(op) == nil {
 		got, err := DecodeResult(args.Kind(), h.fs.Execute(EncodeOp(op), h.now))
 		if err != nil {
 			h.fatalf("%T: %v", args, err)

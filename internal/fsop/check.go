@@ -21,16 +21,16 @@ func refuse(s Status, format string, args ...any) *OpError {
 	return &OpError{Status: s, What: fmt.Sprintf(format, args...)}
 }
 
-// Valid is Check with a plain error.
+// Valid is CheckOp with a plain error.
 func Valid(op *Op) error {
-	if err := Check(op); err != nil {
+	if err := CheckOp(op); err != nil {
 		return err
 	}
 	return nil
 }
 
-// Check verifies every limit that does not depend on the state. The tables rely on it.
-func Check(op *Op) *OpError {
+// CheckOp verifies every limit that does not depend on the state. The tables rely on it.
+func CheckOp(op *Op) *OpError {
 	if len(op.Cred.GIDs) > groupsMax {
 		return refuse(EBADOP, "%d supplementary groups, %d at most", len(op.Cred.GIDs), groupsMax)
 	}
