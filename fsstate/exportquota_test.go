@@ -11,7 +11,7 @@ import (
 
 func (w *world) orderQuotas(o QuotaOrder) Status {
 	w.Helper()
-	o.Replaces = w.fs.state.Quotas.Version
+	o.Replaces = w.fs.state.QuotaVersion()
 	order := EncodeQuotaOrder(&o)
 	return w.do(superuser, &SetQuota{Order: order, Signature: hashSignature(QuotaOrderDomain, order)}).Code()
 }
@@ -89,7 +89,7 @@ func TestNobodyExceedsTheQuotaOfAnExport(t *testing.T) {
 		}
 		w.compareExportUse()
 		w.walkTo(superuser, root, ".snapshot/0")
-		if w.exportOnly("/"); w.fs.state.ExportQuotas.On {
+		if w.exportOnly("/"); w.fs.view().ExportUse() != nil {
 			t.Error("files are counted for a quota whose export is gone")
 		}
 	}

@@ -27,7 +27,7 @@ func TestSnapshotsByRules3AreThoseOfTheirRelease(t *testing.T) {
 			{Replaces: fs.view().GetSnapshots().Version, Create: name()}, {Replaces: fs.view().GetSnapshots().Version, Delete: []string{name()}},
 		}[r.IntN(2)])
 		policy, _ := EncodePolicyOrder(&PolicyOrder{Replaces: fs.view().Policy().Version, Exports: []Export{{Path: "/"}, {Path: "/" + name()}}[:1+r.IntN(2)]})
-		quota := EncodeQuotaOrder(&QuotaOrder{Replaces: fs.state.Quotas.Version, Users: []UserQuota{{UID: 1, MaxBytes: size, MaxFiles: 0}}, Exports: []ExportQuota{{Path: "/", MaxBytes: 1 << 30}}})
+		quota := EncodeQuotaOrder(&QuotaOrder{Replaces: fs.state.QuotaVersion(), Users: []UserQuota{{UID: 1, MaxBytes: size, MaxFiles: 0}}, Exports: []ExportQuota{{Path: "/", MaxBytes: 1 << 30}}})
 		all := [...]Args{
 			&Create{Dir: some(), Name: name(), Set: SetAttrs{Mode: &mode, Size: &size}}, &Mkdir{Dir: some(), Name: name(), Set: SetAttrs{Mode: &mode}},
 			&Symlink{Dir: some(), Name: name(), Target: "t"}, &Link{Object: some(), Dir: some(), Name: name()}, &Rename{FromDir: some(), FromName: name(), ToDir: some(), ToName: name()},

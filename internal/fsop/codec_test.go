@@ -246,7 +246,7 @@ func checkOpEncoding(t testing.TB, op *Op) {
 	if err := codec.NewDecoderBytes(plain, newMsgpack()).Decode(&plainOp{Args: want}); err != nil {
 		t.Fatal(err)
 	}
-	if Check(op) != nil {
+	if CheckOp(op) != nil {
 		return
 	}
 	got, err := DecodeOp(plain)

@@ -126,7 +126,7 @@ const (
 	// Second is the length of a second.
 	Second = Time(1e9)
 
-	// AgreedMax, in the year 2116, keeps sums of times from overflowing.
+	// AgreedMax lies in the year 2116. It keeps sums of times from overflowing.
 	AgreedMax = Time(math.MaxInt64 / 2)
 )
 

@@ -20,7 +20,7 @@ func List(v inodes.View, who Caller) *fsop.ListExportsResult {
 	return r
 }
 
-// Resolve is resolve under a policy. Paths outside the caller's exports give EACCES, whether they
+// Resolve is posix.Resolve under a policy. Paths outside the caller's exports give EACCES, whether they
 // exist or not. The path down to an export needs no permission, as on every server that exports a
 // directory below a closed one.
 func Resolve(v inodes.View, who Caller, c *fsop.Cred, a *fsop.Resolve) *fsop.LookupResult {

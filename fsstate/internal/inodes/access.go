@@ -36,14 +36,14 @@ func (n *Inode) Permits(c *fsop.Cred, want uint32) bool {
 	return bits&want == want
 }
 
-// PermitsRead is permits for READ. A client checks the mode when it opens a file and may go on
+// PermitsRead is Permits for READ. A client checks the mode when it opens a file and may go on
 // reading after a chmod, so the owner may always read. The server cannot distinguish reading a
 // program from executing it, so execute permission suffices (RFC 1813 §4.4, "Permission issues").
 func (n *Inode) PermitsRead(c *fsop.Cred) bool {
 	return c.UID == n.UID || n.Permits(c, MayRead) || n.Permits(c, MayExec)
 }
 
-// PermitsWrite is permits for WRITE and for changing the size: the owner always may (RFC 1813
+// PermitsWrite is Permits for WRITE and for changing the size: the owner always may (RFC 1813
 // §4.4).
 func (n *Inode) PermitsWrite(c *fsop.Cred) bool {
 	return c.UID == n.UID || n.Permits(c, MayWrite)

@@ -120,7 +120,7 @@ func (c *checker) openInode(ino uint64, b []byte) {
 	}
 	c.inodes = append(c.inodes, checked{ino: ino, parent: n.Parent, typ: n.Type, nlink: n.Nlink})
 	c.bytes += n.Used
-	if q := c.State.Quotas; q.on && ino <= q.counted {
+	if q := c.State.quotas; q.on && ino <= q.counted {
 		c.own(ownerKey(n.UID), &n, c.State.links(&n))
 	}
 	if dir, ok := c.number(accountKey(ino)); ok {

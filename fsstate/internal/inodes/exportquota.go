@@ -19,11 +19,11 @@ import (
 // exportQuotas is the part of the State about these quotas. It has a pair of its own while there
 // are any.
 type exportQuotas struct {
-	On      bool
+	on      bool
 	counted uint64 // as in quotas
 }
 
-func (q *exportQuotas) counting() bool { return q.On && q.counted < layout.InoMax }
+func (q *exportQuotas) counting() bool { return q.on && q.counted < layout.InoMax }
 
 var exportQuotasKey = tree.Key{Hi: layout.AccountTag}
 
@@ -46,13 +46,13 @@ func (t *Table) putNumber(k tree.Key, n uint64) {
 }
 
 func (v View) loadExportQuotas() (q exportQuotas) {
-	q.counted, q.On = v.number(exportQuotasKey)
+	q.counted, q.on = v.number(exportQuotasKey)
 	return q
 }
 
 // recountExport is recount for exports. before or after is nil if the inode comes or goes.
 func (t *Table) recountExport(ino uint64, before, after *Inode) {
-	if q := &t.State.ExportQuotas; !q.On || ino > q.counted {
+	if q := &t.State.exportQuotas; !q.on || ino > q.counted {
 		return
 	}
 	if before == nil {
@@ -84,7 +84,7 @@ func (t *Table) account(n *Inode, dir uint64) {
 
 // reaccount counts a stored file for the export that it belongs to, after its names have changed.
 func (t *Table) reaccount(n *Inode) {
-	if q := &t.State.ExportQuotas; !q.On || n.Ino > q.counted || t.State.Rules < fsop.RulesRestore {
+	if q := &t.State.exportQuotas; !q.on || n.Ino > q.counted || t.State.Rules < fsop.RulesRestore {
 		return
 	}
 	was, _ := t.View().number(accountKey(n.Ino))
@@ -103,7 +103,7 @@ func (v View) countsLikeItsDirectories(n *Inode) (region uint64) {
 	}
 	for _, k := range names {
 		dir := k.Lo &^ layout.SlotEntry
-		if p == nil || dir > v.State.ExportQuotas.counted {
+		if p == nil || dir > v.State.exportQuotas.counted {
 			return v.Remembering().countsFor(n)
 		}
 		if r, _ := v.number(accountKey(dir)); p.Regions[r] != nil && (region == 0 || p.Regions[r][0] < p.Regions[region][0]) {
@@ -116,7 +116,7 @@ func (v View) countsLikeItsDirectories(n *Inode) (region uint64) {
 // countExports counts some more of the inodes that existed before.
 func (t *Table) countExports(most int) {
 	known := t.View().Remembering().known
-	q := &t.State.ExportQuotas
+	q := &t.State.exportQuotas
 	q.counted = t.eachInode(q.counted, most, func(n *Inode) {
 		v := t.View()
 		v.known = known
@@ -128,7 +128,7 @@ func (t *Table) countExports(most int) {
 // namesCounted bounds the directories of a hard-linked file that countsFor looks at.
 const namesCounted = 64
 
-// countsFor is region at a cost that is small for many inodes together, because the view remembers
+// countsFor is Region at a cost that is small for many inodes together, because the view remembers
 // the ways up. It returns 0 for none.
 func (v View) countsFor(n *Inode) (region uint64) {
 	p := v.State.Policy
@@ -164,7 +164,7 @@ func (v View) ExportedDirs() (list []fsop.Export) {
 // ExportUse returns the quota and the use of each exported directory; nothing if there are no such
 // quotas.
 func (v View) ExportUse() (list []fsop.ExportUse) {
-	if !v.State.ExportQuotas.On {
+	if !v.State.exportQuotas.on {
 		return nil
 	}
 	for _, e := range v.ExportedDirs() {
@@ -190,8 +190,8 @@ func (t *Table) limitExport(q fsop.ExportQuota) {
 	if dir == 0 {
 		return
 	}
-	if !t.State.ExportQuotas.On {
-		t.State.ExportQuotas.On = true
+	if !t.State.exportQuotas.on {
+		t.State.exportQuotas.on = true
 		t.putNumber(exportQuotasKey, 0)
 	}
 	o := t.View().ownership(exportKey(dir))
@@ -203,7 +203,7 @@ func (t *Table) limitExport(q fsop.ExportQuota) {
 // paths are still exported.
 func (t *Table) restartExportQuotas(earlier []fsop.ExportUse) {
 	t.tree.DeleteRange(exportQuotasKey, tree.Key{Hi: layout.AccountTag, Lo: ^uint64(0)})
-	t.State.ExportQuotas = exportQuotas{}
+	t.State.exportQuotas = exportQuotas{}
 	for _, e := range earlier {
 		if e.Quota.MaxBytes > 0 || e.Quota.MaxFiles > 0 {
 			t.limitExport(e.Quota)
@@ -214,7 +214,7 @@ func (t *Table) restartExportQuotas(earlier []fsop.ExportUse) {
 // exportOwnership returns how much the export that an inode counts for has and may have; the zero
 // value if no quota applies.
 func (v View) exportOwnership(ino uint64) ownership {
-	if q := &v.State.ExportQuotas; !q.On || q.counting() {
+	if q := &v.State.exportQuotas; !q.on || q.counting() {
 		return ownership{}
 	}
 	dir, _ := v.number(accountKey(ino))

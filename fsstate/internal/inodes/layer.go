@@ -25,7 +25,7 @@ const (
 	LayerSlots = 1<<14 - 1
 	absentBit  = 1 << 63
 
-	// A layer is charged PageSize for each page, and for everything else roughly its memory.
+	// VersionCharge and pairCharge are roughly the memory of what a layer has beside pages.
 	VersionCharge = 192
 	pairCharge    = 32
 )

@@ -41,7 +41,7 @@ func (v View) Scan(lo, hi tree.Key, yield func(k tree.Key, value []byte) bool) {
 	v.ScanPast(lo, hi, math.MaxInt, yield)
 }
 
-// ScanPast is locate for the pairs themselves.
+// ScanPast is Locate for the pairs themselves.
 func (v View) ScanPast(lo, hi tree.Key, most int, yield func(k tree.Key, value []byte) bool) (stopped uint64) {
 	return v.Locate(lo, hi, most, func(lo uint64, at tree.Key) bool {
 		value, _ := v.Reader.Get(at)

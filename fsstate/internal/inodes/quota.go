@@ -30,7 +30,7 @@ const (
 
 // quotas is the part of the State about quotas. It has a pair of its own.
 type quotas struct {
-	Version uint64 // the number of orders so far
+	version uint64 // the number of orders so far
 	on      bool
 	counted uint64 // the owners' pairs have all inodes up to this number; InoMax: all there are, and new ones
 	bytes   uint64 // for EveryUser; 0: no limit
@@ -94,13 +94,13 @@ func (t *Table) putOwnership(k tree.Key, o ownership) {
 }
 
 func (t *Table) putQuotas(q quotas) {
-	t.State.Quotas = q
+	t.State.quotas = q
 	var b [quotasLen]byte
 	on := uint64(0)
 	if q.on {
 		on = 1
 	}
-	for i, n := range [...]uint64{q.Version, on, q.counted, q.bytes, q.files} {
+	for i, n := range [...]uint64{q.version, on, q.counted, q.bytes, q.files} {
 		binary.BigEndian.PutUint64(b[8*i:], n)
 	}
 	t.tree.Put(quotasKey, b[:])
@@ -118,7 +118,7 @@ func (v View) loadQuotas() (q quotas) {
 // recount updates the owners and the export of an inode that is about to get a new record; nil: it
 // goes.
 func (t *Table) recount(ino uint64, after *Inode) {
-	if !t.State.Quotas.on && !t.State.ExportQuotas.On {
+	if !t.State.quotas.on && !t.State.exportQuotas.on {
 		return
 	}
 	before := new(Inode)
@@ -128,7 +128,7 @@ func (t *Table) recount(ino uint64, after *Inode) {
 		return
 	}
 	t.recountExport(ino, before, after)
-	if q := &t.State.Quotas; !q.on || ino > q.counted {
+	if q := &t.State.quotas; !q.on || ino > q.counted {
 		return
 	}
 	if before != nil {
@@ -153,12 +153,12 @@ func (t *Table) own(k tree.Key, n *Inode) {
 
 // RestartCounts counts all files anew, because RulesRestore have come into force.
 func (t *Table) RestartCounts() {
-	if q := t.State.Quotas; q.on {
+	if q := t.State.quotas; q.on {
 		users := t.View().quotaList()
 		t.tree.DeleteRange(ownerKey(0), quotasKey)
-		t.limitUsers(quotas{Version: q.Version}, users)
+		t.limitUsers(quotas{version: q.version}, users)
 	}
-	if t.State.ExportQuotas.On {
+	if t.State.exportQuotas.on {
 		t.restartExportQuotas(t.View().ExportUse())
 	}
 	t.countFiles(CountedByOrder)
@@ -167,11 +167,11 @@ func (t *Table) RestartCounts() {
 // countFiles counts some more of the inodes that existed before the first quota, if that is not
 // done.
 func (t *Table) countFiles(most int) {
-	if q := t.State.Quotas; q.counting() {
+	if q := t.State.quotas; q.counting() {
 		q.counted = t.eachInode(q.counted, most, func(n *Inode) { t.own(ownerKey(n.UID), n) })
 		t.putQuotas(q)
 	}
-	if t.State.ExportQuotas.counting() {
+	if t.State.exportQuotas.counting() {
 		t.countExports(most)
 	}
 }
@@ -195,7 +195,7 @@ func (t *Table) eachInode(ino uint64, most int, visit func(*Inode)) uint64 {
 // quotaOf returns how much a user owns, and the limits that apply to a caller. The superuser may
 // exceed quotas.
 func (t *Table) quotaOf(c *fsop.Cred, uid uint32) ownership {
-	q := t.State.Quotas
+	q := t.State.quotas
 	if !q.on || q.counting() || fsop.IsRoot(c) {
 		return ownership{}
 	}

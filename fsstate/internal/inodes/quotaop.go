@@ -9,9 +9,9 @@ import (
 
 // OrderQuotas executes an operator's command, whose signature has been verified.
 func (t *Table) OrderQuotas(o *fsop.QuotaOrder) fsop.Status {
-	q := t.State.Quotas
+	q := t.State.quotas
 	switch {
-	case o.Replaces != q.Version:
+	case o.Replaces != q.version:
 		return fsop.ENOTSYNC
 	case len(o.Users) > fsop.QuotaUsersMax, len(o.Exports) > fsop.ExportsMax:
 		return fsop.EFBIG
@@ -28,7 +28,7 @@ func (t *Table) OrderQuotas(o *fsop.QuotaOrder) fsop.Status {
 	for _, e := range o.Exports {
 		t.limitExport(e)
 	}
-	q.Version = o.Replaces + 1
+	q.version = o.Replaces + 1
 	t.limitUsers(q, o.Users)
 	t.countFiles(CountedByOrder)
 	return fsop.OK
@@ -51,7 +51,7 @@ func (t *Table) limitUsers(q quotas, users []fsop.UserQuota) {
 
 // quotaList returns all quotas in force, for another cluster.
 func (v View) quotaList() (list []fsop.UserQuota) {
-	if q := v.State.Quotas; q.on {
+	if q := v.State.quotas; q.on {
 		list = append(list, fsop.UserQuota{UID: fsop.EveryUser, MaxBytes: q.bytes, MaxFiles: q.files})
 	}
 	v.Scan(ownerKey(0), ownerKey(fsop.EveryUser), func(k tree.Key, b []byte) bool {
@@ -65,13 +65,13 @@ func (v View) quotaList() (list []fsop.UserQuota) {
 
 // GetQuota answers fsop.GetQuota.
 func (v View) GetQuota(a *fsop.GetQuota) *fsop.GetQuotaResult {
-	q := v.State.Quotas
-	r := &fsop.GetQuotaResult{Version: q.Version, On: q.on, Last: v.State.NextIno - 1, MaxBytes: q.bytes, MaxFiles: q.files}
+	q := v.State.quotas
+	r := &fsop.GetQuotaResult{Version: q.version, On: q.on, Last: v.State.NextIno - 1, MaxBytes: q.bytes, MaxFiles: q.files}
 	r.Counted, r.Exports = r.Last, v.ExportUse()
 	if q.on {
 		r.Counted = min(r.Counted, q.counted)
 	}
-	if e := v.State.ExportQuotas; e.On {
+	if e := v.State.exportQuotas; e.on {
 		r.Counted = min(r.Counted, e.counted)
 	}
 	v.Scan(ownerKey(a.From), ownerKey(fsop.EveryUser), func(k tree.Key, b []byte) bool {
@@ -87,7 +87,7 @@ func (v View) GetQuota(a *fsop.GetQuota) *fsop.GetQuotaResult {
 }
 
 // QuotaVersion returns the number of commands about quotas so far.
-func (s *State) QuotaVersion() uint64 { return s.Quotas.Version }
+func (s *State) QuotaVersion() uint64 { return s.quotas.version }
 
 // QuotaLimits are the quotas of a state, for another one.
 type QuotaLimits struct {
@@ -98,14 +98,14 @@ type QuotaLimits struct {
 
 // QuotaLimits returns the quotas in force.
 func (v View) QuotaLimits() QuotaLimits {
-	return QuotaLimits{v.State.Quotas.Version, v.quotaList(), v.ExportUse()}
+	return QuotaLimits{v.State.quotas.version, v.quotaList(), v.ExportUse()}
 }
 
 // AdoptQuotas puts another state's quotas in force. The table must have none, and its export policy
 // must be set.
 func (t *Table) AdoptQuotas(r QuotaLimits) {
 	if len(r.users) > 0 {
-		t.limitUsers(quotas{Version: r.version}, r.users)
+		t.limitUsers(quotas{version: r.version}, r.users)
 	}
 	t.restartExportQuotas(r.exports)
 	t.countFiles(CountedByOrder)

@@ -14,19 +14,19 @@ type State struct {
 	layout.Super
 	Policy       *Policy // nil: there is none. Package export owns its pairs
 	Snapshots    *snapshots
-	Quotas       quotas
-	ExportQuotas exportQuotas
+	quotas       quotas
+	exportQuotas exportQuotas
 }
 
 // Load reads quotas and snapshots from a tree. The superblock must be set.
 func (s *State) Load(r tree.Reader) (err error) {
 	v := View{Reader: r, State: s}
-	s.Quotas, s.ExportQuotas = v.loadQuotas(), v.loadExportQuotas()
+	s.quotas, s.exportQuotas = v.loadQuotas(), v.loadExportQuotas()
 	s.Snapshots, s.Held, err = v.loadSnapshots()
 	return err
 }
 
-// Table changes files. Its methods keep old values for snapshots, charge the space, update quotas
+// Table changes files. Its writers keep old values for snapshots, charge the space, update quotas
 // and tell gateways' caches. They check no permission and no limit: the caller has done so, and a
 // change cannot fail.
 //

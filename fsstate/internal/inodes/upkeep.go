@@ -8,7 +8,7 @@ func (v View) NeedsUpkeep(now fsop.Time) bool {
 	deleted, _ := s.Snapshots.merging()
 	_, _, sweeps := v.nextSweep()
 	r, restoring := v.restore()
-	return deleted != nil || sweeps || restoring && s.roomToRestore(r.Wants) || s.Snapshots.due(now) || s.Quotas.counting() || s.ExportQuotas.counting()
+	return deleted != nil || sweeps || restoring && s.roomToRestore(r.Wants) || s.Snapshots.due(now) || s.quotas.counting() || s.exportQuotas.counting()
 }
 
 // Upkeep executes fsop.Upkeep.

@@ -8,11 +8,11 @@ import (
 
 // A state has two clocks, both driven by the agreed times of operations:
 //
-//   - wall is for file times. It follows the agreed times, also if they go back far: after a clock
+//   - Wall is for file times. It follows the agreed times, also if they go back far: after a clock
 //     that was hours ahead is corrected, files must not get future times until real time has caught
 //     up, or rsync and make misjudge which files have changed.
-//   - last is for everything else: locks, and answers to repeated calls. It never goes back. From
-//     RulesAccess on it advances by as much as wall, so it measures how long something has lasted
+//   - Last is for everything else: locks, and answers to repeated calls. It never goes back. From
+//     RulesAccess on it advances by as much as Wall, so it measures how long something has lasted
 //     although clocks are corrected.
 //
 // By the first rules both are the latest agreed time, or if that is not later, a nanosecond more
@@ -59,7 +59,7 @@ func progress(passed fsop.Time) fsop.Time {
 	return passed - passed/10
 }
 
-// tickData is tick by the rules before RulesAccess.
+// tickData is Tick by the rules before RulesAccess.
 func (s *Super) tickData(now fsop.Time) fsop.Time {
 	before := s.WallTime()
 	last := now
@@ -86,7 +86,7 @@ func (s *Super) WallTime() fsop.Time {
 	return s.Wall
 }
 
-// LastAt returns what last is at an agreed time, before the next change.
+// LastAt returns what Last is at an agreed time, before the next change.
 func (s *Super) LastAt(now fsop.Time) fsop.Time {
 	if s.Rules < fsop.RulesAccess {
 		return max(now, s.Last)
@@ -94,7 +94,7 @@ func (s *Super) LastAt(now fsop.Time) fsop.Time {
 	return s.Last + max(0, min(now, fsop.AgreedMax)-s.WallTime())
 }
 
-// TimeOfDay converts a time by last to one that can be compared with clocks.
+// TimeOfDay converts a time by Last to one that can be compared with clocks.
 func (s *Super) TimeOfDay(last fsop.Time) fsop.Time {
 	if s.Rules < fsop.RulesAccess {
 		return last

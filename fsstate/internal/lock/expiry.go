@@ -17,8 +17,8 @@ const (
 	// outage. Front ends send LockRenew every ten minutes or so. During an outage nobody could hear
 	// the clients, so their silence counts from its end.
 	WatchGap = 2 * fsop.LockExpiry
-	// When the table is full, the first rules check the ReapMax oldest clients for expiry. Later
-	// rules check lockReapRound clients, in turn.
+	// ReapMax is how many of the oldest clients the first rules check for expiry when the table is
+	// full. Later rules check lockReapRound clients, in turn.
 	ReapMax       = 64
 	lockReapRound = 4096
 )

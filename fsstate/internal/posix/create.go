@@ -40,7 +40,7 @@ func openPlace(t *inodes.Table, c *fsop.Cred, h fsop.Handle, name string, p *pla
 	return ino, fsop.OK
 }
 
-// openNew is open for a name that must not exist yet, in a writable directory.
+// openNew is openPlace for a name that must not exist yet, in a writable directory.
 func openNew(t *inodes.Table, c *fsop.Cred, h fsop.Handle, name string, p *place) fsop.Status {
 	ino, s := openPlace(t, c, h, name, p)
 	switch {

@@ -14,7 +14,7 @@ func Read(v inodes.View, c *fsop.Cred, a *fsop.Read) *fsop.ReadResult {
 	return r
 }
 
-// ReadEncoded is EncodeResult of read, but copies the data only once, from the pages to the
+// ReadEncoded is EncodeResult of Read, but copies the data only once, from the pages to the
 // encoding.
 func ReadEncoded(v inodes.View, c *fsop.Cred, a *fsop.Read) []byte {
 	r, count := BeginRead(v, c, a)
