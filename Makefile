@@ -202,6 +202,23 @@ soak: ## Send damaged calls to the NFS server through its socket for SOAKTIME (5
 .PHONY: bench
 bench: bench-andrew bench-disk bench-postmark bench-sequential bench-faults bench-wan bench-report ## All benchmarks with files, and the report; first install the other servers with make bench-deps
 
+# The series that bench/report/manual.tmpl names.
+DEFAULTS := --durability disk --targets bfs@4.1,knfsd-ext4@4.1
+FIGURES = go run ./bench/andrew --runs $(RUNS) --out $(OBS)/figures
+
+.PHONY: figures
+figures: deps bench-deps ## Measure, and write the tables of README.md and docs/performance.md: 20 minutes, as root on an idle machine
+	rm -rf $(OBS)/figures
+	$(FIGURES)/andrew $(DEFAULTS)
+	$(FIGURES)/postmark $(DEFAULTS) --workload postmark
+	$(FIGURES)/sequential $(DEFAULTS) --workload sequential --prober
+	$(FIGURES)/faults --durability disk --targets bfs@4.1 --faults all --scale 4 --runs 3
+	$(FIGURES)/andrew-memory --targets bfs,plain,go-nfs,ganesha-mem,knfsd
+	$(FIGURES)/sequential-memory --targets bfs,plain --workload sequential
+	$(FIGURES)/andrew-network --targets bfs,plain --network 1gbit --latency 250us --scale 4
+	$(FIGURES)/sequential-network --targets bfs,plain --network 1gbit --workload sequential
+	go run ./bench/report --out $(OBS)/figures.html --manual README.md,docs/performance.md $(OBS)/figures/*
+
 .PHONY: bench-andrew
 bench-andrew: ## The Andrew benchmark through the kernel client: bfs, plain NFS servers in memory
 	go run ./bench/andrew --targets bfs,plain,go-nfs,ganesha-mem,knfsd --runs $(RUNS) --out $(OBS)/andrew

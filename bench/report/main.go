@@ -12,9 +12,10 @@ import (
 
 // options are the flags.
 type options struct {
-	Out  string   `help:"The page to write (${default})." default:"observations/report.html" placeholder:"FILE"`
-	SVG  string   `name:"svg" help:"Write every plot into this directory too." placeholder:"DIR"`
-	Dirs []string `arg:"" name:"dir" help:"Directories with a benchmark's summary.json, in the order of the page. Missing ones are skipped with a message."`
+	Out    string   `help:"The page to write (${default})." default:"observations/report.html" placeholder:"FILE"`
+	SVG    string   `name:"svg" help:"Write every plot into this directory too." placeholder:"DIR"`
+	Manual []string `help:"Also write the figures into these Markdown pages, as make figures does." placeholder:"FILE"`
+	Dirs   []string `arg:"" name:"dir" help:"Directories with a benchmark's summary.json, in the order of the page. Missing ones are skipped with a message."`
 }
 
 func main() {
@@ -41,6 +42,11 @@ func run(o options) error {
 	}
 	if len(all) == 0 {
 		return errors.New("nothing was measured in any of the directories: run a benchmark first, such as make bench")
+	}
+	if len(o.Manual) > 0 {
+		if err := fillManual(all, manualTables, o.Manual); err != nil {
+			return err
+		}
 	}
 	p, err := newPage(all)
 	if err != nil {

@@ -1,0 +1,105 @@
+package main
+
+import (
+	_ "embed"
+	"fmt"
+	"os"
+	"regexp"
+	"strings"
+	"text/template"
+
+	"bfsd/bench/internal/measure"
+)
+
+//go:embed manual.tmpl
+var manualTables string
+
+// marked is a part of a page that a template of manual.tmpl fills.
+var marked = regexp.MustCompile(`(?s)<!-- figures: ([a-z-]+) -->\n.*?<!-- end -->`)
+
+// results are the measurements of one machine and one build, as the templates see them.
+type results []measurement
+
+// fillManual writes the figures into the marked parts of Markdown pages. If a figure is missing,
+// no page changes.
+func fillManual(all results, tables string, pages []string) error {
+	for _, m := range all {
+		if m.head.Machine != all[0].head.Machine {
+			return fmt.Errorf("%s and %s come from different machines or builds: measure all again with make figures", all[0].dir, m.dir)
+		}
+	}
+	t, err := template.New("").Option("missingkey=error").Funcs(template.FuncMap{
+		"list": func(names ...string) []string { return names }, "spread": spread, "times": times,
+		"ms": func(seconds float64) string { return fmt.Sprintf("%.0f", 1000*seconds) },
+	}).Parse(tables)
+	if err != nil {
+		return err
+	}
+	filled := make([]string, len(pages))
+	for i, page := range pages {
+		if filled[i], err = all.fill(t, page); err != nil {
+			return fmt.Errorf("fill in %s: %w", page, err)
+		}
+	}
+	for i, page := range pages {
+		if err := os.WriteFile(page, []byte(filled[i]), 0o644); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (all results) fill(t *template.Template, page string) (string, error) {
+	old, err := os.ReadFile(page)
+	if err != nil {
+		return "", err
+	}
+	text := string(old)
+	parts := marked.FindAllStringSubmatch(text, -1)
+	if len(parts) == 0 {
+		return "", fmt.Errorf("nothing there matches %s", marked)
+	}
+	for _, part := range parts {
+		var table strings.Builder
+		if err := t.ExecuteTemplate(&table, part[1], all); err != nil {
+			return "", err
+		}
+		text = strings.Replace(text, part[0], fmt.Sprintf("<!-- figures: %s -->\n%s\n<!-- end -->", part[1], strings.TrimSpace(table.String())), 1)
+	}
+	return text, nil
+}
+
+// Machine names the machine and the day.
+func (all results) Machine() string {
+	h := all[0].head
+	m := h.Machine
+	return fmt.Sprintf("on %s, on a machine with %d cores (%s) and %.0f GiB of memory, %s, %s", h.Date.Format("2006-01-02"), m.Cores, m.CPU, float64(m.MemoryMB)/1024, m.System, m.Go)
+}
+
+// Target returns a server's runs without a fault.
+func (all results) Target(dir, target string) (*andrewTarget, error) {
+	return all.Fault(dir, target, "none")
+}
+
+// Fault returns a server's runs with a fault. All of them must have succeeded.
+func (all results) Fault(dir, target, fault string) (*andrewTarget, error) {
+	for _, m := range all {
+		if m.dir != dir || m.andrew == nil {
+			continue
+		}
+		for i, t := range m.andrew.Targets {
+			if t.Target == target && t.Fault == fault && t.Failed == 0 {
+				return &m.andrew.Targets[i], nil
+			}
+		}
+	}
+	return nil, fmt.Errorf("in %s, the runs of %s with fault %s are missing or have failed", dir, target, fault)
+}
+
+// spread formats a median with the smallest and the largest value.
+func spread(decimals int, s measure.Statistic) string {
+	s.Ratio = nil
+	return s.Cell(fmt.Sprintf("%%.%df", decimals))
+}
+
+func times(s, base measure.Statistic) string { return fmt.Sprintf("×%.2f", s.Median/base.Median) }

@@ -1,0 +1,63 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestTheManualGetsOnlySoundFigures(t *testing.T) {
+	const before = "text\n<!-- figures: table -->\nold\n<!-- end -->\nmore\n"
+	for name, c := range map[string]struct {
+		summaries   []string
+		table, want string // nothing is wanted if the page must stay as it is
+	}{
+		"figures":          {[]string{andrewText}, `{{with .Target "run0" "bfs"}}{{spread 1 .Phases.MakeDir}} {{times .Phases.Copy .Phases.MakeDir}}{{end}}`, "2.0 (1.0–3.0) ×2.00"},
+		"a skipped server": {[]string{andrewText}, `{{.Target "run0" "knfsd"}}`, ""},
+		"a failed run":     {[]string{andrewText}, `{{.Fault "run0" "bfs" "crashed-primary"}}`, ""},
+		"a missing phase":  {[]string{andrewText}, `{{(.Target "run0" "bfs").Phases.Make}}`, ""},
+		"two machines":     {[]string{andrewText, sequentialText}, `{{.Machine}}`, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var all results
+			for _, dir := range directories(t, c.summaries...) {
+				m, err := read(dir)
+				if err != nil {
+					t.Fatal(err)
+				}
+				all = append(all, m)
+			}
+			page := filepath.Join(t.TempDir(), "page.md")
+			if err := os.WriteFile(page, []byte(before), 0o644); err != nil {
+				t.Fatal(err)
+			}
+			want := before
+			if c.want != "" {
+				want = strings.Replace(before, "old", c.want, 1)
+			}
+			err := fillManual(all, `{{define "table"}}`+c.table+`{{end}}`, []string{page})
+			if got, _ := os.ReadFile(page); string(got) != want || (err == nil) != (c.want != "") {
+				t.Errorf("the page has %q (%v), want %q", got, err, want)
+			}
+		})
+	}
+}
+
+func TestEveryMarkedPartHasATemplate(t *testing.T) {
+	parts := 0
+	for _, page := range []string{"../../README.md", "../../docs/performance.md"} {
+		text, err := os.ReadFile(page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, part := range marked.FindAllStringSubmatch(string(text), -1) {
+			if parts++; !strings.Contains(manualTables, `{{define "`+part[1]+`"}}`) {
+				t.Errorf("manual.tmpl lacks %s of %s", part[1], page)
+			}
+		}
+	}
+	if defined := strings.Count(manualTables, "{{define "); parts != defined {
+		t.Errorf("the pages use %d of %d templates", parts, defined)
+	}
+}
