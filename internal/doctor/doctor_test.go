@@ -167,7 +167,7 @@ func TestDoctorFindings(t *testing.T) {
 				p.pages[i].Close()
 			}
 		}, Wrong, "group", "2 of 4 replicas work, 3 are needed"},
-		{"wrong name", func(p *patient) { p.x.cluster.Replicas[3].Peer = "nobody.invalid:7" }, Wrong, "replica 3", "does not resolve"},
+		{"wrong name", func(p *patient) { p.x.cluster.Replicas[3].Peer = "no..body:7" }, Wrong, "replica 3", "does not resolve"},
 		{"no status page", func(p *patient) { p.pages[1].Close() }, Warning, "replica 1", "status page does not answer"},
 		{"starting", func(p *patient) { p.statuses[1].Rejoin.How = observe.RejoinLoading }, Warning, "replica 1", "it starts"},
 		{"clock far off", func(p *patient) { p.statuses[2].ClockMs = 15_500 }, Wrong, "replica 2", "its clock is off by 15"},
@@ -219,7 +219,11 @@ func TestDoctorFindings(t *testing.T) {
 			p := newPatient(t)
 			tt.harm(p)
 			p.x.Timeout = time.Second
-			p.examine(0)
+			if tt.about == "configuration" {
+				p.x.configuration() // the other checks would dial addresses that are not the test's
+			} else {
+				p.examine(0)
+			}
 			if !p.found(tt.severity, tt.about, tt.what) {
 				t.Errorf("not found with advice: %s, %s, %q; found:\n%s", tt.severity, tt.about, tt.what, p.text())
 			}
