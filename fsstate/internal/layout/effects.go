@@ -20,7 +20,7 @@ type Effects struct {
 // Note records that a pair has changed, or is about to.
 func (e *Effects) Note(k tree.Key) { e.pairs = append(e.pairs, k) }
 
-// Reset begins an operation. What invalidate has recorded stays until take reports it.
+// Reset begins an operation. An Invalidate counts until Take reports it.
 func (e *Effects) Reset() { e.pairs = e.pairs[:0] }
 
 // Invalidate records a change after which caches must begin anew.
