@@ -19,15 +19,9 @@ type clientSlot struct {
 	slot   wire.Slot
 }
 
-// digestFetcher is a CachedService whose digests of pages may leave memory, too.
-type digestFetcher interface {
-	// FetchDigests is Fetch if the digest of the result is enough.
-	FetchDigests(s Snapshot, op []byte)
-}
-
 // awaitPages begins to read the pages that a message's requests need. It reports whether the message will come again after that.
 func (d *Driver) awaitPages(v auth.Verified) bool {
-	if d.cached == nil || d.fetching {
+	if d.fetching {
 		return false
 	}
 	switch m := v.Message().(type) {
@@ -61,12 +55,12 @@ func (d *Driver) fetchPages(r *wire.Request, read auth.Verified) bool {
 		return true
 	}
 	whole := read.Message() == nil || r.Full() || r.Replier == d.self
-	if !d.cached.Away(r.Op, whole) {
+	if !d.service.Away(r.Op, whole) {
 		return false
 	}
-	fetch := d.cached.Fetch
-	if indexed, ok := d.cached.(digestFetcher); ok && !whole {
-		fetch = indexed.FetchDigests
+	fetch := d.service.Fetch
+	if !whole {
+		fetch = d.service.FetchDigests
 	}
 	d.ahead[at] = read
 	state := d.service.Snapshot()

@@ -50,7 +50,7 @@ func (m *slowLoader) LoadPages(_, _ func()) { m.loads++ }
 // coldDriver is replica 1's driver, with two slots for each client.
 func coldDriver(t *testing.T) (d *Driver, s *coldToy, m *slowLoader, c *authtest.Cluster) {
 	c, s, m = authtest.New(t, 4, 100), &coldToy{toyService: newToyService()}, new(slowLoader)
-	return &Driver{self: 1, service: s, cached: s, machine: m, ahead: ahead{}, slots: 2}, s, m, c
+	return &Driver{self: 1, service: withDefaults(s), machine: m, ahead: ahead{}, slots: 2}, s, m, c
 }
 
 func received(c *authtest.Cluster, from wire.Principal, m wire.Message) auth.Verified {

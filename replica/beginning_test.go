@@ -27,7 +27,7 @@ func TestALogBeginsWithTheStateOfItsFirstStart(t *testing.T) {
 		g.start(i)
 		g.awaitEqual()
 	}
-	if first := g.nodes[0].node.service.(*toyService).ops[0]; first != "the first cluster.toml" {
+	if first := g.nodes[0].node.service.(*completed).Service.(*toyService).ops[0]; first != "the first cluster.toml" {
 		t.Errorf("the log begins with %q", first)
 	}
 	if result := invoke(t, c, "another", false); result != "3: another" {

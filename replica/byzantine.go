@@ -55,8 +55,8 @@ func newMisbehaviour(self wire.ReplicaID) (misbehaviour, error) {
 
 func (m misbehaviour) withholds() bool { return m.kind == "withhold" || m.kind == "mute" }
 
-func (n *Node) emit(to wire.Principal, m wire.Message) {
-	switch n.faulty.kind {
+func (s *sender) emit(to wire.Principal, m wire.Message) {
+	switch s.faulty.kind {
 	case "mute":
 		return
 	case "lie":
@@ -64,7 +64,7 @@ func (n *Node) emit(to wire.Principal, m wire.Message) {
 			m = lyingReply(r)
 		}
 	}
-	n.out.frame(to, n.frames.encode(m))
+	s.out.Frame(to, s.frames.Encode(m))
 }
 
 // lyingReply returns a well-formed reply with a wrong result.
@@ -79,47 +79,47 @@ func lyingReply(r *wire.Reply) *wire.Reply {
 	return &lie
 }
 
-func (n *Node) emitAll(m auth.Verified) {
-	for i, peer := range n.peers {
+func (s *sender) emitAll(m auth.Verified) {
+	for i, peer := range s.peers {
 		switch msg := m.Message().(type) {
 		case *wire.PrePrepare:
-			n.propose(i, peer, m, msg)
+			s.propose(i, peer, m, msg)
 			continue
 		case *wire.Prepare:
-			if n.faulty.kind == "wrong-digest" {
+			if s.faulty.kind == "wrong-digest" {
 				other := *msg
 				other.Digest[0] ^= 1
-				n.out.frame(peer, wire.Encode(&other))
+				s.out.Frame(peer, wire.Encode(&other))
 				continue
 			}
 		case *wire.Commit:
-			if n.faulty.kind == "wrong-digest" {
+			if s.faulty.kind == "wrong-digest" {
 				other := *msg
 				other.Digest[0] ^= 1
-				n.out.frame(peer, wire.Encode(&other))
+				s.out.Frame(peer, wire.Encode(&other))
 				continue
 			}
 		case *wire.Checkpoint:
-			if n.faulty.kind == "lie" {
+			if s.faulty.kind == "lie" {
 				other := &wire.Checkpoint{Seq: msg.Seq, Root: msg.Root, Replica: msg.Replica}
 				other.Root[0] ^= 1
-				sealed, err := n.verifier.Seal(other)
+				sealed, err := s.verifier.Seal(other)
 				if err != nil {
 					panic(fmt.Sprintf("replica: sealing a lie: %v", err))
 				}
-				n.out.frame(peer, sealed.Raw())
+				s.out.Frame(peer, sealed.Raw())
 				continue
 			}
 		}
-		if n.faulty.kind != "mute" {
-			n.out.frame(peer, m.Raw())
+		if s.faulty.kind != "mute" {
+			s.out.Frame(peer, m.Raw())
 		}
 	}
 }
 
 // propose sends a PRE-PREPARE as the configured behaviour demands.
-func (n *Node) propose(i int, peer wire.Principal, sealed auth.Verified, m *wire.PrePrepare) {
-	switch n.faulty.kind {
+func (s *sender) propose(i int, peer wire.Principal, sealed auth.Verified, m *wire.PrePrepare) {
+	switch s.faulty.kind {
 	case "mute":
 	case "equivocate":
 		// Every other backup gets the same requests with another time: a correct primary might propose either batch.
@@ -128,27 +128,27 @@ func (n *Node) propose(i int, peer wire.Principal, sealed auth.Verified, m *wire
 			choice[len(choice)-1] ^= 1
 			other := *m
 			other.Choice = choice
-			sealed, err := n.verifier.Seal(&other)
+			sealed, err := s.verifier.Seal(&other)
 			if err != nil {
 				panic(fmt.Sprintf("replica: sealing an equivocation: %v", err))
 			}
-			n.out.frame(peer, sealed.Raw())
+			s.out.Frame(peer, sealed.Raw())
 			return
 		}
-		n.out.frame(peer, sealed.Raw())
+		s.out.Frame(peer, sealed.Raw())
 	case "slow":
-		late := n.faulty.late
+		late := s.faulty.late
 		if late == 0 {
-			late = n.cluster.Tunables.ViewChangeTimeout() * 4 / 5
+			late = s.cluster.Tunables.ViewChangeTimeout() * 4 / 5
 		}
-		time.AfterFunc(late, func() { n.send(peer, sealed.Raw()) })
+		time.AfterFunc(late, func() { s.send(peer, sealed.Raw()) })
 	default:
-		n.out.frame(peer, sealed.Raw())
+		s.out.Frame(peer, sealed.Raw())
 	}
 }
 
-func (n *Node) nodeData(node []byte) []byte {
-	if n.faulty.kind != "corrupt" || len(node) == 0 {
+func (s *sender) nodeData(node []byte) []byte {
+	if s.faulty.kind != "corrupt" || len(node) == 0 {
 		return node
 	}
 	changed := slices.Clone(node)

@@ -165,7 +165,7 @@ func (g *group) recoverFromDamage(victim int, what string) string {
 		g.start(victim)
 		return "refused"
 	}
-	damage := node.damage
+	damage := node.disk.damage
 	doubt := node.info.Load().Doubt
 	g.run(victim, node)
 	aside, err := filepath.Glob(g.storeDir(victim) + ".damaged-*")

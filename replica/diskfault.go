@@ -1,35 +1,26 @@
 package replica
 
 import (
-	"fmt"
 	"sync"
 	"time"
 
 	"bfsd/replica/store"
 )
 
-// storeFailed stops the node after a failed write: its votes would no longer be durable.
-func (n *Node) storeFailed(err error) {
-	fault, advice := store.Explain(err)
-	n.observer.StoreFault(fault)
-	n.log.Error("the store fails; the replica stops", "replica", n.self, "fault", fault, "err", err)
-	n.fatal(fmt.Sprintf("%v; %s", err, advice))
-}
-
 // watchSync warns about a slow sync while it is still running, because a hanging disk silences the replica. The caller
 // calls ended after the sync.
-func (n *Node) watchSync() (ended func()) {
+func (st *storage) watchSync() (ended func()) {
 	began := time.Now()
 	slow := time.AfterFunc(store.SlowSync, func() {
-		n.observer.StoreFault("slow sync")
-		n.log.Warn("the disk is slow: a sync is taking long, and this replica sends nothing until it ends", "replica", n.self, "so far", time.Since(began))
+		st.observer.StoreFault("slow sync")
+		st.log.Warn("the disk is slow: a sync is taking long, and this replica sends nothing until it ends", "replica", st.self, "so far", time.Since(began))
 	})
 	return func() {
 		took := time.Since(began)
-		n.observer.Synced(took)
-		n.syncs.took(took)
+		st.observer.Synced(took)
+		st.syncs.took(took)
 		if !slow.Stop() {
-			n.log.Warn("the slow sync has ended", "replica", n.self, "took", took)
+			st.log.Warn("the slow sync has ended", "replica", st.self, "took", took)
 		}
 	}
 }

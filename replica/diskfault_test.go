@@ -123,7 +123,7 @@ func newDiskGroup(t *testing.T, victim int) *diskGroup {
 func (d *diskGroup) bury(unsyncedPercent int) {
 	r := d.nodes[d.victim]
 	d.nodes[d.victim] = nil
-	r.node.links.Close()
+	r.node.net.links.Close()
 	d.mend(unsyncedPercent)
 }
 
@@ -201,7 +201,7 @@ func TestAReplicaThatCannotWriteStops(t *testing.T) {
 				d.bury(100)
 				d.append(c, "without it", 10)
 				d.start(victim)
-				if damage := d.nodes[victim].node.damage; len(damage) > 0 {
+				if damage := d.nodes[victim].node.disk.damage; len(damage) > 0 {
 					t.Errorf("after the disk was mended: %+v", damage)
 				}
 				d.append(c, "after", 10)
@@ -240,8 +240,8 @@ func TestUnreadableDataAreFetched(t *testing.T) {
 				t.Fatal("nothing was read")
 			}
 			d.run(1, node)
-			if len(node.damage) == 0 || !strings.Contains(node.damage[0].What, "input/output error") || faultCount(t, node, "database_damaged") == 0 {
-				t.Errorf("damage %+v, metric %g", node.damage, faultCount(t, node, "database_damaged"))
+			if len(node.disk.damage) == 0 || !strings.Contains(node.disk.damage[0].What, "input/output error") || faultCount(t, node, "database_damaged") == 0 {
+				t.Errorf("damage %+v, metric %g", node.disk.damage, faultCount(t, node, "database_damaged"))
 			}
 			if log := d.log.String(); !strings.Contains(log, "was set aside") {
 				t.Errorf("the log does not say that the store was set aside: %s", log)
@@ -329,8 +329,8 @@ func TestReplicasWaitForADiskThatCannotBeRead(t *testing.T) {
 			return
 		}
 		for i, node := range opened {
-			if len(node.damage) > 0 || node.info.Load().Doubt || faultCount(t, node, "unreadable") == 0 {
-				t.Errorf("replica %d: damage %+v, in doubt %t, %g faults counted", i, node.damage, node.info.Load().Doubt, faultCount(t, node, "unreadable"))
+			if len(node.disk.damage) > 0 || node.info.Load().Doubt || faultCount(t, node, "unreadable") == 0 {
+				t.Errorf("replica %d: damage %+v, in doubt %t, %g faults counted", i, node.disk.damage, node.info.Load().Doubt, faultCount(t, node, "unreadable"))
 			}
 			d.run(i, node)
 		}
@@ -370,8 +370,8 @@ func TestSoundStoresThatWereSetAsideComeBack(t *testing.T) {
 			}
 			for i := range 3 {
 				d.start(i)
-				if node := d.nodes[i].node; len(node.damage) > 0 {
-					t.Errorf("round %d: replica %d has taken its store back with %+v", round, i, node.damage)
+				if node := d.nodes[i].node; len(node.disk.damage) > 0 {
+					t.Errorf("round %d: replica %d has taken its store back with %+v", round, i, node.disk.damage)
 				}
 			}
 			c := d.client()
@@ -426,7 +426,7 @@ func TestAReplicaDoesNotStartWhereItCannotWrite(t *testing.T) {
 			d.ports[1].Close()
 			d.mend(100)
 			d.start(1)
-			if damage := d.nodes[1].node.damage; len(damage) > 0 {
+			if damage := d.nodes[1].node.disk.damage; len(damage) > 0 {
 				t.Errorf("it came back with %+v", damage)
 			}
 			d.append(c, "after", 5)
@@ -476,8 +476,8 @@ func TestATornLogIsNormal(t *testing.T) {
 			d.stop(3)
 			d.append(c, "meanwhile", 5)
 			d.start(3)
-			if n := d.nodes[3].node; len(n.damage) > 0 || n.info.Load().Doubt {
-				t.Errorf("with %d %% of the unsynced data left: damage %+v, in doubt %t", percent, n.damage, n.info.Load().Doubt)
+			if n := d.nodes[3].node; len(n.disk.damage) > 0 || n.info.Load().Doubt {
+				t.Errorf("with %d %% of the unsynced data left: damage %+v, in doubt %t", percent, n.disk.damage, n.info.Load().Doubt)
 			}
 			d.append(c, "after", 10)
 			d.awaitEqual()

@@ -18,9 +18,7 @@ import (
 type Driver struct {
 	self     wire.ReplicaID
 	core     *pbft.Core
-	service  Service
-	keyed    KeyedService  // nil: the service has no keys
-	cached   CachedService // nil: the service's state is in memory
+	service  fullService
 	ahead    ahead
 	slots    int // of each client
 	machine  Machine
@@ -104,18 +102,17 @@ type DriverConfig struct {
 // NewDriver makes a driver. Begin comes first.
 func NewDriver(c DriverConfig) (*Driver, error) {
 	c.Core.Defaults()
-	if s, ok := c.Service.(ElidingService); ok {
+	s := withDefaults(c.Service)
+	if s.offers().eliding {
 		c.Core.KeptResultBytes = s.KeptResultBytes()
 	}
 	if err := c.Core.Validate(); err != nil { // pbft.New would panic, but the values come from cluster.toml
 		return nil, fmt.Errorf("the cluster file's tunables are inconsistent: %w", err)
 	}
 	d := &Driver{
-		self: c.Core.ID, core: pbft.New(c.Core, c.Recovered), service: c.Service, machine: c.Machine, verifier: c.Verifier, log: c.Log,
+		self: c.Core.ID, core: pbft.New(c.Core, c.Recovered), service: s, machine: c.Machine, verifier: c.Verifier, log: c.Log,
 		states: transfer.NewStates(c.Stable), ahead: ahead{}, slots: c.Core.Slots,
 	}
-	d.keyed, _ = c.Service.(KeyedService)
-	d.cached, _ = c.Service.(CachedService)
 	d.rules = newRules(d, c)
 	d.followers.init(d, c.Term, c.Unfollow)
 	return d, nil
@@ -177,6 +174,9 @@ func (d *Driver) Attest(e pbft.FetchState) wire.Certificate {
 	}
 	return append(slices.Clone(e.Proof), mine)
 }
+
+// Idle reports whether nothing waits for the next Tick.
+func (d *Driver) Idle() bool { return d.core.Idle() && !d.followers.waits() }
 
 // Info is the core's summary.
 func (d *Driver) Info() pbft.Info { return d.core.Info() }

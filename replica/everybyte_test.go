@@ -73,8 +73,8 @@ func TestAnyByteOfAStoreMayChange(t *testing.T) {
 	}
 	whole := remembered(node)
 	node.Close()
-	if whole.executed <= whole.stable || whole.stable == 0 || len(node.damage) > 0 {
-		t.Fatalf("the untouched store holds %+v, damage %v; want a checkpoint, and a log behind it", whole, node.damage)
+	if whole.executed <= whole.stable || whole.stable == 0 || len(node.disk.damage) > 0 {
+		t.Fatalf("the untouched store holds %+v, damage %v; want a checkpoint, and a log behind it", whole, node.disk.damage)
 	}
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		outcomes := map[string]int{}
@@ -92,7 +92,7 @@ func TestAnyByteOfAStoreMayChange(t *testing.T) {
 				continue
 			}
 			got := remembered(node)
-			doubt, damage := node.driver.Info().Doubt, node.damage
+			doubt, damage := node.driver.Info().Doubt, node.disk.damage
 			stable, _ := node.driver.states.Newest()
 			node.Close()
 			switch {

@@ -31,17 +31,14 @@ func (d *Driver) execute(e pbft.Execute) {
 // perform executes a request, unless it was made with a key that is no longer in force.
 func (d *Driver) perform(r *wire.Request, choice []byte) (result []byte, refused bool) {
 	if d.staleKey(r) {
-		return d.keyed.RefuseKey(r.Op), true
+		return d.service.RefuseKey(r.Op), true
 	}
-	return execute(d.service, r, choice), false
+	return d.service.ExecutePaged(r.Client, r.Op, r.Pages(), choice), false
 }
 
 // staleKey reports whether a request was made with another key than the client's current one (keys.go).
 func (d *Driver) staleKey(r *wire.Request) bool {
-	if d.keyed == nil {
-		return false
-	}
-	number, ok := d.keyed.KeyNumber(r.Client)
+	number, ok := d.service.KeyNumber(r.Client)
 	return ok && number != r.KeyNumber()
 }
 
@@ -53,7 +50,7 @@ func (d *Driver) answer(e pbft.Query) pbft.Queried {
 		a.Result, a.OK = d.lastNumber(e.Request.Client), true
 	case d.fetching:
 	case d.staleKey(e.Request):
-		a.Result, a.OK = wire.NewResult(d.keyed.RefuseKey(e.Request.Op)), true
+		a.Result, a.OK = wire.NewResult(d.service.RefuseKey(e.Request.Op)), true
 		d.machine.RefusedKey(e.Request.Client)
 	default:
 		a.Result, a.OK = d.result(e)
@@ -77,23 +74,12 @@ func (d *Driver) lastNumber(of wire.ClientID) wire.Result {
 	return wire.NewResult(wire.LastNumberAnswer(last))
 }
 
-func execute(s Service, r *wire.Request, choice []byte) []byte {
-	if paged, ok := s.(PagedService); ok {
-		return paged.ExecutePaged(r.Client, r.Op, r.Pages(), choice)
-	}
-	return s.Execute(r.Client, r.Op, choice)
-}
-
 func (d *Driver) result(e pbft.Query) (wire.Result, bool) {
-	if paged, ok := d.service.(PagedService); ok {
-		r, ok := paged.QueryPaged(e.Request.Client, e.Request.Op, e.Whole, d.resultBuffer)
-		if len(r.Labels) > 0 {
-			d.resultBuffer = nil // in use by the result until that is sent
-		}
-		return r, ok
+	r, ok := d.service.QueryPaged(e.Request.Client, e.Request.Op, e.Whole, d.resultBuffer)
+	if len(r.Labels) > 0 {
+		d.resultBuffer = nil // in use by the result until that is sent
 	}
-	b, ok := d.service.Query(e.Request.Client, e.Request.Op)
-	return wire.NewResult(b), ok
+	return r, ok
 }
 
 // reuse reclaims the buffer of a large result, which Machine.Send has copied into a frame. Allocating a fresh one for each

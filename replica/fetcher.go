@@ -6,35 +6,29 @@ import (
 	"sync/atomic"
 	"time"
 
+	"bfsd/replica/internal/eventloop"
 	"bfsd/replica/pbft"
 	"bfsd/replica/transfer"
 	"bfsd/replica/wire"
 )
 
 // fetcher restores the service from other replicas (state transfer, TOCS §4.6). Meanwhile the loop does not touch the
-// service, but the node still takes part in the protocol.
+// service, but the node still takes part in the protocol. At most one fetch runs at a time, on
+// its own goroutine, which uses the driver only through Attest and calls.
 type fetcher struct {
-	node *Node
+	*incarnation
+	driver *Driver
+	calls  *eventloop.Calls
+	net    *sender
+	disk   *storage
+	worker *worker
 
 	// Owned by the loop.
 	generation uint64 // number of the current fetch, to ignore the end of a replaced one
 	stop       context.CancelFunc
 	ended      chan struct{} // closed when the current fetch's goroutine ends
 
-	cache    *transfer.Cache                  // nodes that interrupted transfers have left
 	download atomic.Pointer[transfer.Fetcher] // the current one
-}
-
-// newFetcher makes a fetcher whose cache is with the store, or in memory if there is none. A store with an index needs none.
-func newFetcher(n *Node) *fetcher {
-	if n.keeper != nil {
-		transfer.NewCache(n.store.TransferCache()).Clear() // an earlier release may have left it
-		return &fetcher{node: n, cache: transfer.NoCache()}
-	}
-	if n.store == nil {
-		return &fetcher{node: n, cache: transfer.NewCache(nil, "")}
-	}
-	return &fetcher{node: n, cache: transfer.NewCache(n.store.TransferCache())}
 }
 
 // cancel ends the current fetch, if any, and waits for it.
@@ -55,21 +49,21 @@ func (f *fetcher) start(e pbft.FetchState) {
 	f.generation++
 	generation, ended := f.generation, f.ended
 	toTree := new(bool)
-	d := transfer.NewFetcher(e.Root, e.Sources, f.cache, func(to wire.ReplicaID, digests []wire.Digest) {
-		digests = transfer.WithPlaces(digests, func(d wire.Digest) []byte { return f.node.placeOf(d, *toTree) })
-		f.node.send(replicaPrincipal(to), wire.Encode(&wire.Fetch{Replica: f.node.self, Root: e.Root, Digests: digests}))
+	d := transfer.NewFetcher(e.Root, e.Sources, f.worker.cache, func(to wire.ReplicaID, digests []wire.Digest) {
+		digests = transfer.WithPlaces(digests, func(d wire.Digest) []byte { return f.disk.placeOf(d, *toTree) })
+		f.net.send(replicaPrincipal(to), wire.Encode(&wire.Fetch{Replica: f.self, Root: e.Root, Digests: digests}))
 	})
 	f.download.Store(d)
 	go func() {
 		defer close(ended)
-		defer f.node.stopAtLostPage()
+		defer f.disk.stopAtLostPage()
 		ev := f.restore(ctx, e, d, toTree)
 		if ev == nil {
 			return // replaced, or the node is stopping
 		}
-		f.node.postUntil(ctx, func() {
+		f.calls.PostUntil(ctx, func() {
 			if f.generation == generation {
-				f.node.driver.Fetched(e, ev)
+				f.driver.Fetched(e, ev)
 			}
 		})
 	}()
@@ -79,25 +73,25 @@ func (f *fetcher) start(e pbft.FetchState) {
 func (f *fetcher) restore(ctx context.Context, e pbft.FetchState, d *transfer.Fetcher, toTree *bool) pbft.Event {
 	defer f.download.CompareAndSwap(d, nil) // late answers are for nobody, and would stay in memory
 	began := time.Now()
-	e.Proof = f.node.driver.Attest(e)
-	f.node.observer.Fetching(&d.Progress, e.Seq)
-	s, written, err := f.node.worker.fetch(ctx, e, d, toTree)
-	f.node.observer.Fetched(&d.Progress, err == nil)
+	e.Proof = f.driver.Attest(e)
+	f.observer.Fetching(&d.Progress, e.Seq)
+	s, written, err := f.worker.fetch(ctx, e, d, toTree)
+	f.observer.Fetched(&d.Progress, err == nil)
 	if ctx.Err() != nil {
 		return nil
 	}
 	if errors.Is(err, ErrRules) {
-		f.node.outdated(err)
+		f.outdated(err)
 		return nil
 	}
 	if err != nil {
-		f.node.log.Info("state not fetched", "replica", f.node.self, "seq", e.Seq, "err", err)
+		f.log.Info("state not fetched", "replica", f.self, "seq", e.Seq, "err", err)
 		return pbft.StateUnavailable{Seq: e.Seq, Root: e.Root}
 	}
-	f.node.log.Info("state fetched", "replica", f.node.self, "seq", e.Seq, "nodes", d.Nodes.Load(), "bytes", d.Bytes.Load(), "kept", d.Kept.Load(), "took", time.Since(began))
+	f.log.Info("state fetched", "replica", f.self, "seq", e.Seq, "nodes", d.Nodes.Load(), "bytes", d.Bytes.Load(), "kept", d.Kept.Load(), "took", time.Since(began))
 	stable := make(chan struct{})
-	f.node.worker.do(func() {
-		f.node.worker.adopt(pinnedState{At: wire.CheckpointRef{Seq: e.Seq, Root: e.Root}, Proof: e.Proof, State: s}, written)
+	f.worker.jobs.Do(func() {
+		f.worker.adopt(pinnedState{At: wire.CheckpointRef{Seq: e.Seq, Root: e.Root}, Proof: e.Proof, State: s}, written)
 		close(stable)
 	})
 	select {
@@ -105,7 +99,7 @@ func (f *fetcher) restore(ctx context.Context, e pbft.FetchState, d *transfer.Fe
 	case <-ctx.Done(): // cancelled by the loop, which must not wait here: the worker may be waiting for the loop
 		return nil
 	}
-	return pbft.StateFetched{Seq: e.Seq, Root: e.Root, Replies: ClientTable(f.node.service)}
+	return pbft.StateFetched{Seq: e.Seq, Root: e.Root, Replies: ClientTable(f.service)}
 }
 
 // deliver hands an answer to the current download, if any. It runs on the link's reader goroutine.

@@ -12,22 +12,20 @@ import (
 type followers struct {
 	driver  *Driver
 	term    time.Duration
-	service FollowedService // nil: clients cannot follow
-	giver   *promise.Giver  // nil before Run
-	closed  bool            // clients get no promises
+	giver   *promise.Giver // nil before Run, and if clients cannot follow the service
+	closed  bool           // clients get no promises
 	counts  atomic.Pointer[promise.Counts]
 	publish int64 // when to update counts
 }
 
 func (f *followers) init(d *Driver, term time.Duration, closed bool) {
 	f.driver, f.term, f.closed = d, term, closed
-	f.service, _ = d.service.(FollowedService)
 }
 
 // begin is called before the log is executed. An earlier process with this replica's key may have made promises until
 // the machine's time 0, so the time that opening the store took counts toward their end.
 func (f *followers) begin() {
-	if f.service == nil {
+	if !f.driver.service.offers().effects {
 		return
 	}
 	f.giver = promise.NewGiver(int64(f.term), 0, false, func(to wire.ClientID, m *wire.Promise) {
@@ -39,7 +37,7 @@ func (f *followers) begin() {
 // executed records what an operation did. index is its place in the batch.
 func (f *followers) executed(r *wire.Request, index int, seq wire.Seq) {
 	if f.giver != nil {
-		f.giver.Executed(r, index, seq, f.driver.machine.Now(), f.service.Effects)
+		f.giver.Executed(r, index, seq, f.driver.machine.Now(), f.driver.service.Effects)
 	}
 }
 

@@ -1,9 +1,6 @@
 package replica
 
 import (
-	"bufio"
-	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -12,6 +9,7 @@ import (
 
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
+	"bfsd/replica/internal/genesis"
 	"bfsd/replica/internal/treestore"
 	"bfsd/replica/observe"
 	"bfsd/replica/pbft"
@@ -22,17 +20,6 @@ import (
 // A cluster may start from a backup instead of an empty state. That state becomes its first stable checkpoint, with a
 // certificate signed by all replicas, and is a checkpoint like any other from there on: replicas load it, and one without
 // it fetches it, or a later one, from the others. cluster.toml names its root, so a new replica never starts empty.
-//
-// The genesis file is the same for all replicas. All numbers are 4 bytes, big-endian: genesisMagic; the number of
-// signatures, and for each the length of its CHECKPOINT frame and the frame; the state's pairs, each as the length of the
-// key, the length of the value, the key and the value; genesisEnd in place of a key's length.
-const (
-	genesisMagic = "bfsd genesis 1\n"
-	genesisEnd   = ^uint32(0)
-
-	genesisKeyMax   = 1 << 10
-	genesisValueMax = wire.MaxNode
-)
 
 // GenesisRef is the checkpoint that a cluster's initial state counts as.
 func GenesisRef(cluster *config.Cluster, root wire.Digest) wire.CheckpointRef {
@@ -62,33 +49,9 @@ func SignGenesis(cluster *config.Cluster, ids []auth.Identity, at wire.Checkpoin
 
 // WriteGenesis writes the genesis file of a new cluster.
 func WriteGenesis(w io.Writer, proof wire.Certificate, state Snapshot) error {
-	out := bufio.NewWriterSize(w, 1<<20)
-	head := binary.BigEndian.AppendUint32([]byte(genesisMagic), uint32(len(proof)))
-	for _, frame := range EncodeCertificate(proof) {
-		head = append(binary.BigEndian.AppendUint32(head, uint32(len(frame))), frame...)
-	}
-	if _, err := out.Write(head); err != nil {
-		return fmt.Errorf("writing the first state of a cluster: %w", err)
-	}
-	var lengths [8]byte
-	err := state.Diff(nil, func(key, value []byte) error {
-		binary.BigEndian.PutUint32(lengths[:], uint32(len(key)))
-		binary.BigEndian.PutUint32(lengths[4:], uint32(len(value)))
-		for _, part := range [][]byte{lengths[:], key, value} {
-			if _, err := out.Write(part); err != nil {
-				return err
-			}
-		}
-		return nil
+	return genesis.Write(w, EncodeCertificate(proof), func(emit func(key, value []byte) error) error {
+		return state.Diff(nil, emit)
 	})
-	if err == nil {
-		binary.BigEndian.PutUint32(lengths[:], genesisEnd)
-		_, err = out.Write(lengths[:4])
-	}
-	if err = errors.Join(err, out.Flush()); err != nil {
-		return fmt.Errorf("writing the first state of a cluster: %w", err)
-	}
-	return nil
 }
 
 // missingGenesis reports a missing genesis file as damage: a replica without a store must not start empty, but fetch
@@ -102,30 +65,30 @@ func missingGenesis(path string) *store.DamageError {
 }
 
 // begin restores the cluster's initial state from the genesis file and stores it as a checkpoint.
-func (n *Node) begin(path string) (rec pbft.Recovered, stable *pinnedState, err error) {
+func (st *storage) begin(path string) (rec pbft.Recovered, stable *pinnedState, err error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return rec, nil, fmt.Errorf("opening the first state of the cluster: %w", err)
 	}
 	defer f.Close()
-	at := wire.CheckpointRef{Seq: wire.Seq(n.cluster.Genesis.Sequence), Root: wire.Digest(n.cluster.Genesis.Root)}
-	g, proof, err := openGenesis(f, n.cluster, at)
+	at := wire.CheckpointRef{Seq: wire.Seq(st.cluster.Genesis.Sequence), Root: wire.Digest(st.cluster.Genesis.Root)}
+	g, proof, err := openGenesis(f, st.cluster, at)
 	if info, err := f.Stat(); err == nil { // bfsd up waits as long as this progress changes
-		n.loading.Begin(observe.RejoinLoading, uint64(info.Size()))
+		st.loading.Begin(observe.RejoinLoading, uint64(info.Size()))
 	}
 	var s Snapshot
-	if err == nil && n.store == nil {
-		s, err = loadGenesis(n.loading.Pages(g.pairs), n.service, at, nil)
+	if err == nil && st.store == nil {
+		s, err = loadGenesis(st.loading.Pages(g.Pairs), st.service, at, nil)
 	} else if err == nil {
-		n.cachePages()
+		st.cachePages()
 		var unread error
 		meta := store.Meta{Seq: at.Seq, Root: at.Root, Certificate: encodeProof(proof)}
-		if n.keeper == nil {
-			err = n.store.Checkpoint(meta, true, func(emit func(key, value []byte) error) error {
-				s, unread = loadGenesis(n.loading.Pages(g.pairs), n.service, at, emit)
+		if st.keeper == nil {
+			err = st.store.Checkpoint(meta, true, func(emit func(key, value []byte) error) error {
+				s, unread = loadGenesis(st.loading.Pages(g.Pairs), st.service, at, emit)
 				return unread
 			}, nil)
-		} else if s, err = n.fillTree(n.loading.Pages(g.pairs), meta); !errors.As(err, new(treestore.WriteError)) {
+		} else if s, err = st.fillTree(st.loading.Pages(g.Pairs), meta); !errors.As(err, new(treestore.WriteError)) {
 			unread = err
 		}
 		if err != nil && unread == nil {
@@ -135,17 +98,16 @@ func (n *Node) begin(path string) (rec pbft.Recovered, stable *pinnedState, err 
 	if err != nil {
 		return rec, nil, fmt.Errorf("reading the first state of the cluster from %s: %w; copy it once more from where bfsd import wrote it", path, err)
 	}
-	if n.cached != nil {
-		n.cached.Stored(s)
+	if st.cached != nil {
+		st.cached.Stored(s)
 	}
-	rec = pbft.Recovered{Stable: at, Proof: proof, Replies: ClientTable(n.service)}
+	rec = pbft.Recovered{Stable: at, Proof: proof, Replies: ClientTable(st.service)}
 	return rec, &pinnedState{At: at, Proof: proof, State: s}, nil
 }
 
 // openGenesis begins to read a genesis file, and checks the certificate.
-func openGenesis(r io.Reader, cluster *config.Cluster, at wire.CheckpointRef) (*genesisReader, wire.Certificate, error) {
-	g := &genesisReader{in: bufio.NewReaderSize(r, 1<<20)}
-	frames, err := g.head()
+func openGenesis(r io.Reader, cluster *config.Cluster, at wire.CheckpointRef) (*genesis.Reader, wire.Certificate, error) {
+	g, frames, err := genesis.Open(r)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -178,88 +140,4 @@ func loadGenesis(pairs Pairs, service Service, at wire.CheckpointRef, each func(
 
 func modifiedGenesis(root, want wire.Digest) error {
 	return fmt.Errorf("its root is %x, cluster.toml says %x: the file was modified", root[:], want[:])
-}
-
-// genesisReader parses an untrusted genesis file.
-type genesisReader struct {
-	in  *bufio.Reader
-	buf bytes.Buffer
-}
-
-func (g *genesisReader) head() (frames [][]byte, err error) {
-	magic := make([]byte, len(genesisMagic))
-	if _, err := io.ReadFull(g.in, magic); err != nil || string(magic) != genesisMagic {
-		return nil, errors.New("it is not a file that bfsd import wrote as genesis")
-	}
-	count, err := g.number(wire.MaxReplicas)
-	if err != nil {
-		return nil, err
-	}
-	for range count {
-		size, err := g.number(wire.MaxNode)
-		if err != nil {
-			return nil, err
-		}
-		frame, err := g.bytes(size)
-		if err != nil {
-			return nil, err
-		}
-		frames = append(frames, bytes.Clone(frame))
-	}
-	return frames, nil
-}
-
-// pairs is an argument for Service.Load.
-func (g *genesisReader) pairs(yield func(key, value []byte) error) error {
-	for {
-		size, err := g.number(genesisEnd)
-		if err != nil {
-			return err
-		}
-		if size == genesisEnd {
-			break
-		}
-		if size > genesisKeyMax {
-			return fmt.Errorf("a key of %d bytes, at most %d are allowed", size, genesisKeyMax)
-		}
-		length, err := g.number(genesisValueMax)
-		if err != nil {
-			return err
-		}
-		pair, err := g.bytes(size + length)
-		if err != nil {
-			return err
-		}
-		if err := yield(pair[:size], pair[size:]); err != nil {
-			return err
-		}
-	}
-	if _, err := g.in.ReadByte(); !errors.Is(err, io.EOF) {
-		return errors.New("it goes on after its end")
-	}
-	return nil
-}
-
-func (g *genesisReader) number(limit uint32) (uint32, error) {
-	b, err := g.bytes(4)
-	if err != nil {
-		return 0, err
-	}
-	n := binary.BigEndian.Uint32(b)
-	if n > limit {
-		return 0, fmt.Errorf("a length of %d bytes, at most %d are allowed", n, limit)
-	}
-	return n, nil
-}
-
-// bytes reads n bytes, valid until the next call.
-func (g *genesisReader) bytes(n uint32) ([]byte, error) {
-	g.buf.Reset()
-	if _, err := io.CopyN(&g.buf, g.in, int64(n)); err != nil {
-		if errors.Is(err, io.EOF) {
-			return nil, errors.New("it ends too early: it was cut off")
-		}
-		return nil, err
-	}
-	return g.buf.Bytes(), nil
 }

@@ -12,6 +12,7 @@ import (
 
 	"bfsd/internal/test/tier"
 	"bfsd/replica/config"
+	"bfsd/replica/internal/genesis"
 	"bfsd/replica/wire"
 )
 
@@ -111,7 +112,7 @@ func TestAReplicaDoesNotBeginWithAnotherState(t *testing.T) {
 	// Half of the signatures may be wrong, and the toy service ignores the key of its one pair: skip those bytes.
 	key := bytes.Index(file, []byte("state"))
 	for i := range file {
-		if i >= len(genesisMagic)+4 && i < key-8 || i >= key && i < key+len("state") {
+		if i >= len(genesis.Magic)+4 && i < key-8 || i >= key && i < key+len("state") {
 			continue
 		}
 		changed := bytes.Clone(file)
@@ -217,7 +218,7 @@ func FuzzReadGenesis(f *testing.F) {
 		s := newToyService()
 		file, proof, err := openGenesis(bytes.NewReader(b), g.cluster, at)
 		if err == nil {
-			_, err = loadGenesis(file.pairs, s, at, nil)
+			_, err = loadGenesis(file.Pairs, s, at, nil)
 		}
 		if err == nil && (s.Snapshot().Root() != at.Root || len(proof) <= g.cluster.F()) {
 			t.Errorf("a file was accepted that gives root %v with %d signatures", s.Snapshot().Root(), len(proof))

@@ -16,14 +16,14 @@ func newMisbehaviour(wire.ReplicaID) (misbehaviour, error) { return misbehaviour
 func (misbehaviour) withholds() bool { return false }
 
 // emit queues a message for one receiver.
-func (n *Node) emit(to wire.Principal, m wire.Message) { n.out.frame(to, n.frames.encode(m)) }
+func (s *sender) emit(to wire.Principal, m wire.Message) { s.out.Frame(to, s.frames.Encode(m)) }
 
 // emitAll queues a message for all other replicas, which share its bytes.
-func (n *Node) emitAll(m auth.Verified) {
-	for _, peer := range n.peers {
-		n.out.frame(peer, m.Raw())
+func (s *sender) emitAll(m auth.Verified) {
+	for _, peer := range s.peers {
+		s.out.Frame(peer, m.Raw())
 	}
 }
 
 // nodeData returns a node of the state for a DATA message.
-func (n *Node) nodeData(node []byte) []byte { return node }
+func (s *sender) nodeData(node []byte) []byte { return node }

@@ -31,15 +31,15 @@ type TreeService interface {
 var errUnfinished = errors.New("the store has parts of a state, and waits for the rest")
 
 // openTree makes the stored checkpoint the service's state, unless the store has only parts of it.
-func (n *Node) openTree(meta store.Meta) error {
-	t, err := n.keeper.Open(meta.Root)
+func (st *storage) openTree(meta store.Meta) error {
+	t, err := st.keeper.Open(meta.Root)
 	if t != nil && t.Root() != meta.Root {
 		return errUnfinished
 	}
 	if t == nil && !store.IsUnread(err) {
-		n.log.Info("the store has no usable index, so all files are read once", "replica", n.self, "err", err)
-		n.loading.Begin(observe.RejoinLoading, meta.Size)
-		t, err = n.keeper.Rebuild(meta.Root, n.loading.Pages)
+		st.log.Info("the store has no usable index, so all files are read once", "replica", st.self, "err", err)
+		st.loading.Begin(observe.RejoinLoading, meta.Size)
+		t, err = st.keeper.Rebuild(meta.Root, st.loading.Pages)
 	}
 	if err != nil {
 		return err
@@ -47,7 +47,7 @@ func (n *Node) openTree(meta store.Meta) error {
 	if root := t.Root(); root != meta.Root {
 		return fmt.Errorf("their root is %x, the certificate says %x", root[:], meta.Root[:])
 	}
-	return n.trees.Become(t)
+	return st.trees.Become(t)
 }
 
 // transferReserve is the free disk space that a transfer leaves if it can, for the log and the database's rewriting.
@@ -59,14 +59,13 @@ var errNoRoom = errors.New("the disk has no room for the old state beside the ne
 // fetchTree is worker.restore for a TreeService. The caller holds writing. The service keeps its old state until the new one is complete, and
 // finds it in a kept version of the store.
 func (w *worker) fetchTree(ctx context.Context, meta store.Meta, d *transfer.Fetcher) (Snapshot, error) {
-	n := w.node
-	own := n.service.Snapshot()
+	own := w.service.Snapshot()
 	defer own.Release()
 	var t *tree.Snapshot
 	err := d.Restore(ctx, func(fetch transfer.Fetch, kept func(bytes uint64)) (err error) {
 		var wanted []wire.Digest
 		var nodes []tree.Node
-		t, err = n.keeper.Fetch(n.trees.Tree(own), meta.Root, func(more []tree.Digest) ([]tree.Node, error) {
+		t, err = w.disk.keeper.Fetch(w.disk.trees.Tree(own), meta.Root, func(more []tree.Digest) ([]tree.Node, error) {
 			wanted, nodes = wanted[:0], nodes[:0]
 			for _, digest := range more {
 				wanted = append(wanted, digest)
@@ -80,35 +79,34 @@ func (w *worker) fetchTree(ctx context.Context, meta store.Meta, d *transfer.Fet
 		return err
 	})
 	if err == nil {
-		err = n.trees.Become(t)
+		err = w.disk.trees.Become(t)
 	}
 	if err == nil {
-		err = n.keeper.Commit(meta, t)
+		err = w.disk.keeper.Commit(meta, t)
 	}
 	switch {
 	case err == nil:
-		return n.service.Snapshot(), nil
+		return w.service.Snapshot(), nil
 	case errors.Is(err, errNoRoom):
-		n.log.Warn("the replica gives up its old state, starts anew, and goes on fetching", "replica", n.self, "why", err)
-		n.startAnew()
+		w.log.Warn("the replica gives up its old state, starts anew, and goes on fetching", "replica", w.self, "why", err)
+		w.startAnew()
 		<-ctx.Done() // another try would fill the disk further
 	case errors.As(err, new(treestore.WriteError)):
-		n.storeFailed(err)
+		w.storeFailed(err)
 	}
 	return nil, err
 }
 
 // makeRoom frees what a step of a transfer has replaced. The caller holds writing.
 func (w *worker) makeRoom() error {
-	n := w.node
 	for more := true; more; {
 		var err error
-		if more, err = n.tidyStep(); err != nil {
-			n.storeFailed(err)
+		if more, err = w.tidyStep(); err != nil {
+			w.storeFailed(err)
 			return err
 		}
 	}
-	if n.store.KeepsTooMuch() && n.store.Usage().Free < transferReserve {
+	if w.disk.store.KeepsTooMuch() && w.disk.store.Usage().Free < transferReserve {
 		return errNoRoom
 	}
 	return nil
@@ -116,21 +114,21 @@ func (w *worker) makeRoom() error {
 
 // tidy frees the blocks of removed files, in steps between the worker's other jobs. The caller holds writing.
 func (w *worker) tidy() {
-	more, err := w.node.tidyStep()
+	more, err := w.tidyStep()
 	if err != nil {
-		w.node.storeFailed(err)
+		w.storeFailed(err)
 	} else if more && !w.tidies {
 		w.tidies = true
-		w.do(w.goOnTidying)
+		w.jobs.Do(w.goOnTidying)
 	}
 }
 
 // tidyStep does a bounded part of that. Blocks that the last step has freed may have taken the kept versions over their budget.
-func (n *Node) tidyStep() (more bool, err error) {
-	if err := n.dropVersions(); err != nil {
+func (w *worker) tidyStep() (more bool, err error) {
+	if err := w.dropVersions(); err != nil {
 		return false, err
 	}
-	return n.store.Tidy()
+	return w.disk.store.Tidy()
 }
 
 func (w *worker) goOnTidying() {
@@ -138,34 +136,31 @@ func (w *worker) goOnTidying() {
 	defer w.writing.Unlock()
 	w.tidies = false
 	select {
-	case <-w.node.done: // the next start goes on
+	case <-w.done: // the next start goes on
 	default:
 		w.tidy()
 	}
 }
 
 // placeOf returns a key on the way to a node that a transfer waits for; nil if the service does not tell. toStore says whether fetchTree waits.
-func (n *Node) placeOf(d wire.Digest, toStore bool) []byte {
+func (st *storage) placeOf(d wire.Digest, toStore bool) []byte {
 	if toStore {
-		return n.keeper.Place(d)
+		return st.keeper.Place(d)
 	}
-	if placing, ok := n.service.(interface{ Place(d wire.Digest) []byte }); ok {
-		return placing.Place(d)
-	}
-	return nil
+	return st.service.Place(d)
 }
 
 // fillTree is loadGenesis for a TreeService, and stores the state.
-func (n *Node) fillTree(pairs Pairs, meta store.Meta) (Snapshot, error) {
-	t, err := n.keeper.Fill(pairs)
+func (st *storage) fillTree(pairs Pairs, meta store.Meta) (Snapshot, error) {
+	t, err := st.keeper.Fill(pairs)
 	if err != nil {
 		return nil, err
 	}
 	if root := t.Root(); root != meta.Root {
 		return nil, modifiedGenesis(root, meta.Root)
 	}
-	if err := n.trees.Become(t); err != nil {
+	if err := st.trees.Become(t); err != nil {
 		return nil, err
 	}
-	return n.service.Snapshot(), n.keeper.Commit(meta, t)
+	return st.service.Snapshot(), st.keeper.Commit(meta, t)
 }

@@ -7,6 +7,7 @@ import (
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
 	"bfsd/replica/observe"
+	"bfsd/replica/transport"
 	"bfsd/replica/wire"
 )
 
@@ -34,7 +35,8 @@ type MemberService interface {
 	Members() []config.Client
 }
 
-// keys updates the keyring and the links from the state. The loop owns it.
+// keys updates the keyring and the links from the state. The loop owns version, and alone calls
+// install once Open has returned. The other methods are safe on any goroutine.
 //
 // A request is authenticated on arrival with the key in force there. That is not enough: a lagging replica still
 // accepts an old key, and f+1 replicas that vouch for a request replace everybody else's MACs. So f faulty replicas and
@@ -43,11 +45,13 @@ type MemberService interface {
 // it with the key they know before they vouch, and a request whose key is not the one in the state is not executed.
 // The decision depends only on the order of requests.
 type keys struct {
-	service KeyedService // nil: the service has no keys
+	*incarnation
+	links   *transport.Transport // nil until Open has made them
 	ring    *auth.Keyring
 	version [2]uint64 // versions of the keys and the members in the ring
 
 	installed atomic.Pointer[installed] // a copy for other goroutines
+	forbade   atomic.Bool               // a read-only client tried to change something, and the log says so
 }
 
 // installed describes what the keyring holds.
@@ -59,32 +63,25 @@ type installed struct {
 
 // install updates the keyring from the state if that has changed, and closes the links of replaced keys. always: the
 // state was replaced or rolled back, so an equal version does not prove equal keys.
-func (k *keys) install(n *Node, always bool) {
-	if k.service == nil {
-		return
-	}
-	version := [2]uint64{k.service.KeysVersion()}
-	m, _ := k.service.(MemberService)
-	if m != nil {
-		version[1] = m.MembersVersion()
-	}
+func (k *keys) install(always bool) {
+	version := [2]uint64{k.service.KeysVersion(), k.service.MembersVersion()}
 	if version == k.version && (!always || version == [2]uint64{}) {
 		return
 	}
 	k.version = version
 	now := &installed{version: version[0], replaced: k.service.Keys()}
 	if version[1] > 0 {
-		now.members = m.Members()
+		now.members = k.service.Members()
 	}
 	k.installed.Store(now)
 	if err := k.ring.Replace(now.keys(), now.members != nil); err != nil {
-		n.log.Error("a client's key in the state is invalid, so the client is refused", "replica", n.self, "err", err)
+		k.log.Error("a client's key in the state is invalid, so the client is refused", "replica", k.self, "err", err)
 	}
-	if n.links != nil {
-		n.admitMembers()
-		n.links.Recheck()
+	if k.links != nil {
+		k.admitMembers()
+		k.links.Recheck()
 	}
-	n.log.Info("client keys updated", "replica", n.self, "version", version[0], "replaced", len(now.replaced), "clients", len(now.members))
+	k.log.Info("client keys updated", "replica", k.self, "version", version[0], "replaced", len(now.replaced), "clients", len(now.members))
 }
 
 // keys lists the replaced keys, or all keys if the state lists the clients.
@@ -104,25 +101,25 @@ func (i *installed) keys() []auth.ClientKey {
 }
 
 // admitMembers lets the clients in the state connect.
-func (n *Node) admitMembers() {
-	if now := n.keys.installed.Load(); now != nil {
+func (k *keys) admitMembers() {
+	if now := k.installed.Load(); now != nil {
 		for i := range now.members {
-			n.links.Admit(clientPrincipal(now.members[i].ID))
+			k.links.Admit(clientPrincipal(now.members[i].ID))
 		}
 	}
 }
 
 // clients returns the clients in the state, or else the configured ones. It is safe on any goroutine.
-func (n *Node) clients() []config.Client {
-	if now := n.keys.installed.Load(); now != nil && now.members != nil {
+func (k *keys) clients() []config.Client {
+	if now := k.installed.Load(); now != nil && now.members != nil {
 		return now.members
 	}
-	return n.cluster.Clients
+	return k.cluster.Clients
 }
 
 // mayCopy reports whether a client may copy the whole state.
-func (n *Node) mayCopy(id wire.ClientID) bool {
-	return slices.ContainsFunc(n.clients(), func(c config.Client) bool { return c.ID == id && c.Backup })
+func (k *keys) mayCopy(id wire.ClientID) bool {
+	return slices.ContainsFunc(k.clients(), func(c config.Client) bool { return c.ID == id && c.Backup })
 }
 
 // count returns the number of clients whose key was replaced.
@@ -136,19 +133,19 @@ func (k *keys) count() float64 {
 // keyOutdatedMax bounds observe.KeyStatus.Outdated.
 const keyOutdatedMax = 64
 
-func (n *Node) keyStatus() *observe.KeyStatus {
-	now := n.keys.installed.Load()
+func (k *keys) status() *observe.KeyStatus {
+	now := k.installed.Load()
 	if now == nil || len(now.replaced) == 0 {
 		return nil
 	}
-	configured := make(map[wire.ClientID]auth.PublicKey, len(n.cluster.Clients))
-	for i := range n.cluster.Clients {
-		configured[n.cluster.Clients[i].ID] = n.cluster.Clients[i].Key
+	configured := make(map[wire.ClientID]auth.PublicKey, len(k.cluster.Clients))
+	for i := range k.cluster.Clients {
+		configured[k.cluster.Clients[i].ID] = k.cluster.Clients[i].Key
 	}
 	s := &observe.KeyStatus{Version: now.version, Replaced: len(now.replaced)}
-	for _, k := range now.replaced {
-		if configured[k.Client] != k.Key && len(s.Outdated) < keyOutdatedMax {
-			s.Outdated = append(s.Outdated, uint32(k.Client))
+	for _, r := range now.replaced {
+		if configured[r.Client] != r.Key && len(s.Outdated) < keyOutdatedMax {
+			s.Outdated = append(s.Outdated, uint32(r.Client))
 		}
 	}
 	return s

@@ -62,10 +62,11 @@ func keyedNode(t *testing.T) (*Node, *keyedToy) {
 		t.Fatal(err)
 	}
 	s := &keyedToy{newToyService(), map[uint32]auth.PublicKey{1: auth.GenerateKey().Public(), 2: auth.GenerateKey().Public()}}
-	n := &Node{cluster: cluster, service: s, observer: observe.New(observe.Config{}), log: slog.New(slog.DiscardHandler)}
-	n.driver = &Driver{service: s, keyed: s, machine: (*machine)(n), states: transfer.NewStates[Snapshot](nil)}
+	n := &Node{disk: new(storage)}
+	n.incarnation = &incarnation{cluster: cluster, service: withDefaults(s), observer: observe.New(observe.Config{}), log: slog.New(slog.DiscardHandler)}
+	n.driver = &Driver{service: n.service, machine: (*machine)(n), states: transfer.NewStates[Snapshot](nil)}
 	n.driver.rules = newRules(n.driver, DriverConfig{})
-	n.keys.ring, n.keys.service = ring, s
+	n.keys = &keys{incarnation: n.incarnation, ring: ring}
 	return n, s
 }
 
@@ -148,7 +149,7 @@ func TestARefusedReadIsNotCountedAsAnswered(t *testing.T) {
 	if err := n.observer.Register(reg, from); err != nil {
 		t.Fatal(err)
 	}
-	n.giving = transfer.NewGiver(n.giveState)
+	n.giving = transfer.NewGiver(new(giver).giveState)
 	defer n.giving.Close()
 	n.ran(1, keyedRequest(t, 101, 0, "key 1"))
 	for _, key := range []uint32{0, 1, 1} {

@@ -11,29 +11,27 @@ type machine Node
 
 var _ Machine = (*machine)(nil)
 
-func (m *machine) node() *Node { return (*Node)(m) }
-
 // Now implements Machine.
-func (m *machine) Now() int64 { return m.node().now() }
+func (m *machine) Now() int64 { return m.now() }
 
 // Record implements Machine.
 func (m *machine) Record(r pbft.Persist) {
-	if err := m.out.record(r); err != nil {
-		m.node().storeFailed(err)
+	if err := m.net.out.Record(r); err != nil {
+		m.storeFailed(err)
 	}
-	if m.store != nil {
+	if m.disk.store != nil {
 		if durable := m.observer.Recorded(r.Seq); durable != nil {
-			m.out.then(durable)
+			m.net.out.Then(durable)
 		}
 	}
 }
 
 // Send implements Machine.
 func (m *machine) Send(to wire.Principal, msg wire.Message) {
-	if since := wire.Since(msg.Kind()); since > 0 && m.links.Speaks(to) < since {
+	if since := wire.Since(msg.Kind()); since > 0 && m.net.links.Speaks(to) < since {
 		return
 	}
-	m.node().emit(to, msg)
+	m.net.emit(to, msg)
 	if r, ok := msg.(*wire.Reply); ok {
 		m.observer.Replied(r)
 	}
@@ -44,71 +42,65 @@ func (m *machine) Broadcast(msg auth.Verified) {
 	m.observer.Sent(msg)
 	kind := msg.Message().Kind()
 	if since := wire.Since(kind); since > 0 {
-		for _, p := range m.peers {
-			if m.links.Speaks(p) >= since {
-				m.out.frame(p, msg.Raw())
+		for _, p := range m.net.peers {
+			if m.net.links.Speaks(p) >= since {
+				m.net.out.Frame(p, msg.Raw())
 			}
 		}
 		return
 	}
-	m.node().emitAll(msg)
-	if kind == wire.KindPrePrepare && m.early {
-		m.out.flush() // ahead of the log records that follow
+	m.net.emitAll(msg)
+	if kind == wire.KindPrePrepare && m.net.early {
+		m.net.out.Flush() // ahead of the log records that follow
 	}
 }
 
 // PassOn implements Machine.
-func (m *machine) PassOn(c *wire.Carry) { m.node().passOn(c) }
+func (m *machine) PassOn(c *wire.Carry) { m.net.passOn(c) }
 
 // Hash implements Machine.
-func (m *machine) Hash(number uint64, s Snapshot) { m.worker.root(number, s) }
-
-// Store implements Machine.
-func (m *machine) Store(c pinnedState) {
-	m.worker.do(func() { m.worker.adopt(c, false) })
-}
-
-// LoadPages implements Machine.
-func (m *machine) LoadPages(load, done func()) {
-	m.loads.Go(func() {
-		select {
-		case m.loaders <- struct{}{}:
-		case <-m.done:
-			return
-		}
-		load()
-		<-m.loaders
-		m.node().post(done)
+func (m *machine) Hash(number uint64, s Snapshot) {
+	m.worker.jobs.Do(func() {
+		root := s.Root()
+		m.calls.Post(func() { m.driver.Hashed(number, root) })
 	})
 }
 
+// Store implements Machine.
+func (m *machine) Store(c pinnedState) {
+	m.worker.jobs.Do(func() { m.worker.adopt(c, false) })
+}
+
+// LoadPages implements Machine.
+func (m *machine) LoadPages(load, done func()) { m.loads.Do(load, done) }
+
 // Release implements Machine.
-func (m *machine) Release(s Snapshot) { m.worker.do(s.Release) }
+func (m *machine) Release(s Snapshot) { m.worker.jobs.Do(s.Release) }
 
 // Fetch implements Machine.
 func (m *machine) Fetch(e pbft.FetchState) { m.fetch.start(e) }
 
 // Rejoined implements Machine.
 func (m *machine) Rejoined() {
-	if m.store != nil {
-		m.out.then(func() { m.worker.do(m.worker.clearDoubt) })
+	if m.disk.store != nil {
+		m.net.out.Then(func() { m.worker.jobs.Do(m.worker.clearDoubt) })
 	}
 }
 
 // TellsRules implements Machine.
 func (m *machine) TellsRules(to wire.ReplicaID) bool {
-	return m.links.Speaks(replicaPrincipal(to)) >= rulesLink
+	return m.net.links.Speaks(replicaPrincipal(to)) >= rulesLink
 }
 
 // Require implements Machine.
 func (m *machine) Require(version uint32, done func()) {
-	if m.store == nil {
+	if m.disk.store == nil {
 		done()
 		return
 	}
-	m.worker.do(func() {
-		if err := m.store.Require(version); err != nil {
-			m.node().storeFailed(err)
+	m.worker.jobs.Do(func() {
+		if err := m.disk.store.Require(version); err != nil {
+			m.storeFailed(err)
 			return
 		}
 		done()
@@ -116,18 +108,18 @@ func (m *machine) Require(version uint32, done func()) {
 }
 
 // Outdated implements Machine.
-func (m *machine) Outdated() { m.node().outdated(ErrRules) }
+func (m *machine) Outdated() { m.outdated(ErrRules) }
 
 // Watch implements Machine.
 func (m *machine) Watch(e pbft.Effect) {
-	if m.spare.kept.Load() {
-		m.node().giveUpSpare()
+	if m.disk.spare.kept.Load() {
+		m.disk.giveUpSpare(m.driver.Info())
 	}
 	switch e := e.(type) {
 	case pbft.Execute, pbft.Query:
 		m.giving.Served()
 	case pbft.Trace:
-		m.node().trace(e)
+		m.trace(e)
 	default:
 	}
 }
@@ -139,19 +131,19 @@ func (m *machine) Executed(e *pbft.Execute, _ [][]byte) { m.observer.Executed(e)
 func (m *machine) Queried() { m.observer.Queried() }
 
 // Installed implements Machine.
-func (m *machine) Installed(always bool) { m.keys.install(m.node(), always) }
+func (m *machine) Installed(always bool) { m.keys.install(always) }
 
 // RefusedKey implements Machine.
 func (m *machine) RefusedKey(c wire.ClientID) { m.observer.RefusedKey(c) }
 
 // trace records an event of the core, and logs it if an operator should know.
-func (n *Node) trace(e pbft.Trace) {
-	n.observer.Traced(e)
+func (m *machine) trace(e pbft.Trace) {
+	m.observer.Traced(e)
 	switch {
 	case e.Event.Loud():
-		n.log.Warn(e.Event.String(), "replica", n.self, "view", e.View, "seq", e.Seq, "digest", e.Digest, "about", e.Replica)
+		m.log.Warn(e.Event.String(), "replica", m.self, "view", e.View, "seq", e.Seq, "digest", e.Digest, "about", e.Replica)
 	case e.Event == pbft.TraceViewChange || e.Event == pbft.TraceNewView || e.Event == pbft.TraceFetching || e.Event == pbft.TraceFetched ||
 		e.Event == pbft.TraceDoubt || e.Event == pbft.TraceRejoined:
-		n.log.Info(e.Event.String(), "replica", n.self, "view", e.View, "seq", e.Seq, "reason", e.Reason)
+		m.log.Info(e.Event.String(), "replica", m.self, "view", e.View, "seq", e.Seq, "reason", e.Reason)
 	}
 }

@@ -1,13 +1,11 @@
 package replica
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net"
-	"os"
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
@@ -19,12 +17,12 @@ import (
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
 	"bfsd/replica/inbox"
-	"bfsd/replica/internal/treestore"
+	"bfsd/replica/internal/eventloop"
+	"bfsd/replica/internal/outbox"
+	"bfsd/replica/internal/repair"
 	"bfsd/replica/observe"
 	"bfsd/replica/pbft"
-	"bfsd/replica/peers"
 	"bfsd/replica/promise"
-	"bfsd/replica/store"
 	"bfsd/replica/transfer"
 	"bfsd/replica/transport"
 	"bfsd/replica/wire"
@@ -67,59 +65,29 @@ type Options struct {
 	Fatal func(reason string)
 }
 
-// Node is one replica. One goroutine (Run) owns the driver, which has the core and the service; see inbox for the way in
-// and outbox for the way out.
+// Node is one replica. One goroutine (Run) owns the driver, which has the core and the service; see
+// inbox for the way in and outbox for the way out. Every other job has a type that says which
+// goroutines use it. Open connects them; only the driver and the links call back into the Node.
 type Node struct {
-	self     wire.ReplicaID
-	cluster  *config.Cluster
-	log      *slog.Logger
-	fatal    func(string)
-	clock    func() time.Time // time of day
+	*incarnation
 	describe func(Snapshot, *observe.Status)
-	started  time.Time
 	version  string
-	observer *observe.Observer
-	early    bool // PRE-PREPAREs leave before the primary's own log record
 
-	keys       keys
-	verifier   *auth.Verifier
-	links      *transport.Transport
-	peers      []wire.Principal // the other replicas
-	in         *inbox.Inbox
-	calls      chan func() // functions to run on the loop
-	out        *outbox
-	store      *store.Store        // nil: durability memory
-	damage     []store.DamageError // found in the store at the start
-	spare      spare
-	partial    Snapshot // the stored state, if it is not that of the checkpoint
-	pageMemory uint64   // see Options
-	syncs      syncTimes
-
-	driver  *Driver
-	service Service
-	cached  CachedService     // nil: the whole state stays in memory
-	trees   TreeService       // nil: the store has no index
-	keeper  *treestore.Keeper // set with trees, and guarded by worker.writing
-	mends   mends
-	loads   sync.WaitGroup // see LoadPages
-	loaders chan struct{}  // has room for as many as may read pages at a time
-	faulty  misbehaviour
-	fetch   *fetcher
-	giving  *transfer.Giver
-	worker  *worker
-
-	loading  *observe.Loading
-	replayed atomic.Bool // Run has executed the log
-	forbade  atomic.Bool // a read-only client tried to change something, and the log says so
-
+	driver   *Driver
+	verifier *auth.Verifier
+	in       *inbox.Inbox
+	calls    *eventloop.Calls
 	info     atomic.Pointer[pbft.Info] // the core's summary after the loop's last turn
-	received []auth.Verified
-	frames   spareFrames
-	closing  sync.Once
-	reopen   chan struct{} // see Reopen
 
-	reopening sync.Once
-	done      chan struct{} // closed when Run has returned
+	keys   *keys
+	net    *sender
+	disk   *storage
+	worker *worker
+	fetch  *fetcher
+	giving *transfer.Giver
+	loads  *eventloop.Pool // reads pages
+
+	closing sync.Once
 }
 
 // loadersMost is how many reads a disk gets at a time from the service. Solid-state disks are faster with several.
@@ -139,35 +107,14 @@ func Open(o Options) (*Node, error) {
 	if self.Role != wire.RoleReplica || int(self.ID) >= o.Cluster.N() {
 		return nil, fmt.Errorf("opening a replica: the key file belongs to %v, not to one of the %d replicas", self, o.Cluster.N())
 	}
-	n := &Node{
-		self: wire.ReplicaID(self.ID), cluster: o.Cluster, log: o.Log, fatal: o.Fatal, started: time.Now(),
-		verifier: auth.NewVerifier(self, o.Cluster.N(), o.Keys), in: inbox.New(),
-		calls: make(chan func(), 16), loaders: make(chan struct{}, loadersMost), done: make(chan struct{}), reopen: make(chan struct{}),
-		service: o.Service, pageMemory: o.PageMemory, version: o.Version, describe: o.Describe, clock: o.Clock,
-	}
-	if n.clock == nil {
-		n.clock = time.Now
-	}
-	n.mends = mends{node: n, turn: make(lock, 1), from: peers.New(o.Cluster.N() - 1), waiting: map[wire.Digest]*mend{}, missing: map[wire.Digest]absence{}}
-	n.spare.patience = cmp.Or(o.ReadPatience, readPatience)
-	n.keys.ring = o.Keys
-	n.keys.service, _ = o.Service.(KeyedService)
-	if n.loading = o.Loading; n.loading == nil {
-		n.loading = new(observe.Loading)
-	}
-	n.observer = observe.New(observe.Config{
-		Self: n.self, N: o.Cluster.N(), InFlight: wire.Seq(o.Cluster.Tunables.BatchWindow), Core: n.info.Load, Loading: n.loading,
-	})
+	n := &Node{describe: o.Describe, version: o.Version, verifier: auth.NewVerifier(self, o.Cluster.N(), o.Keys), in: inbox.New()}
+	n.incarnation = newIncarnation(o, n.info.Load)
+	n.keys = &keys{incarnation: n.incarnation, ring: o.Keys}
+	n.disk = newStorage(n.incarnation, o)
 	n.loading.Begin(observe.RejoinOpening, 0)
 	if o.Metrics != nil {
 		if err := n.loading.Register(o.Metrics); err != nil {
 			return nil, err
-		}
-	}
-	if n.fatal == nil {
-		n.fatal = func(reason string) {
-			fmt.Fprintf(os.Stderr, "bfsd: replica %d stops: %s\n", n.self, reason)
-			os.Exit(1)
 		}
 	}
 	if !o.Cluster.Optimisations.MACs {
@@ -175,68 +122,87 @@ func Open(o Options) (*Node, error) {
 	}
 	if o.Changes != nil {
 		n.verifier = n.verifier.Permit(func(r *wire.Request) bool {
-			return !config.ReadsOnly(n.clients(), r.Client) || string(r.Op) == string(wire.LastNumberQuestion()) || !o.Changes(r.Op)
+			return !config.ReadsOnly(n.keys.clients(), r.Client) || string(r.Op) == string(wire.LastNumberQuestion()) || !o.Changes(r.Op)
 		})
 	}
+	n.net = &sender{incarnation: n.incarnation, verifier: n.verifier}
 	for _, r := range o.Cluster.Replicas {
 		if r.ID != n.self {
-			n.peers = append(n.peers, wire.Principal{Role: wire.RoleReplica, ID: uint32(r.ID)})
+			n.net.peers = append(n.net.peers, wire.Principal{Role: wire.RoleReplica, ID: uint32(r.ID)})
 		}
 	}
 	var err error
-	if n.faulty, err = newMisbehaviour(n.self); err != nil {
+	if n.net.faulty, err = newMisbehaviour(n.self); err != nil {
 		return nil, err
 	}
-	rec, persisted, err := n.openStore(o)
+	rec, persisted, err := n.disk.openStore(o)
 	if err != nil {
 		return nil, err
 	}
-	n.keys.install(n, true)
+	n.keys.install(true)
 	cfg := coreConfig(n.cluster, n.self, n.service, n.clock)
 	cfg.LeaveGaps = true
-	n.early = cfg.EarlyPropose
+	n.net.early = cfg.EarlyPropose
 	required := uint32(0)
-	if n.store != nil {
-		required = n.store.Required()
+	if n.disk.store != nil {
+		required = n.disk.store.Required()
 	}
 	n.driver, err = NewDriver(DriverConfig{
-		Core: cfg, Recovered: rec, Service: n.service, Stable: persisted, Machine: (*machine)(n), Verifier: n.verifier,
+		Core: cfg, Recovered: rec, Service: o.Service, Stable: persisted, Machine: (*machine)(n), Verifier: n.verifier,
 		Term: promise.Term, Unfollow: !o.Cluster.Optimisations.Following, Required: required, Log: n.log,
 	})
 	if err != nil {
-		return nil, errors.Join(err, n.closeStore())
+		return nil, errors.Join(err, n.disk.closeStore())
 	}
-	n.links, err = transport.New(transport.Config{
+	n.net.links, err = transport.New(transport.Config{
 		Self: self, Keys: o.Keys, Peers: transport.Peers(o.Cluster, self), Listener: o.Listener, Handler: n.receive, Log: o.Log,
-		HandshakesTotal: o.Handshakes, Dial: o.Dial, Sent: n.frames.sent,
+		HandshakesTotal: o.Handshakes, Dial: o.Dial, Sent: n.net.frames.Sent,
 	})
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("opening replica %d: %w", n.self, err), n.closeStore())
+		return nil, errors.Join(fmt.Errorf("opening replica %d: %w", n.self, err), n.disk.closeStore())
 	}
-	n.admitMembers()
-	n.out = newOutbox(n.store, n.send, n.storeFailed)
-	n.out.watch = n.watchSync
-	n.worker = newWorker(n)
-	n.fetch = newFetcher(n)
-	n.giving = transfer.NewGiver(n.giveState)
+	n.startJobs()
 	n.publish()
 	if o.Metrics != nil {
 		if err := n.register(o.Metrics); err != nil {
-			return nil, errors.Join(err, n.closeStore())
+			return nil, errors.Join(err, n.disk.closeStore())
 		}
 	}
-	for _, d := range n.damage {
+	for _, d := range n.disk.damage {
 		n.observer.StoreFault(string(d.Kind) + " damaged")
 	}
 	return n, nil
 }
 
+// startJobs connects the jobs that need the store, the driver and the links, and starts their
+// goroutines. The links must not have started.
+func (n *Node) startJobs() {
+	states, mends := n.driver.states, &n.disk.mends
+	n.keys.links = n.net.links
+	n.keys.admitMembers()
+	n.calls = eventloop.NewCalls(n.done)
+	n.loads = eventloop.NewPool(n.calls, loadersMost)
+	n.net.out = outbox.New(n.disk.store, n.net.send, n.storeFailed, n.disk.watchSync)
+	n.worker = newWorker(n.disk, states)
+	n.fetch = &fetcher{incarnation: n.incarnation, driver: n.driver, calls: n.calls, net: n.net, disk: n.disk, worker: n.worker}
+	n.giving = transfer.NewGiver((&giver{incarnation: n.incarnation, net: n.net, states: states}).giveState)
+	mends.worker = n.worker
+	mends.peers = repair.New(repair.Config{
+		Self: n.self, Peers: n.net.peers, Done: n.done, Now: n.now, Send: n.net.send,
+		Waiting: n.in.Drop, Began: mends.lost, Ended: mends.rewrite,
+		Root: func() wire.Digest {
+			stable, _ := states.Newest()
+			return stable.At.Root
+		},
+	})
+}
+
 func (n *Node) register(reg prometheus.Registerer) error {
-	from := observe.Sources{Durability: string(n.cluster.Durability), Links: n.links.Stats, Promises: n.driver.followers.counted}
-	if n.store != nil {
-		from.Store = n.store.Usage
+	from := observe.Sources{Durability: string(n.cluster.Durability), Links: n.net.links.Stats, Promises: n.driver.followers.counted}
+	if n.disk.store != nil {
+		from.Store = n.disk.store.Usage
 	}
-	if n.keys.service != nil {
+	if n.service.offers().keys {
 		from.ReplacedKeys = n.keys.count
 	}
 	return n.observer.Register(reg, from)
@@ -268,18 +234,15 @@ func coreConfig(cluster *config.Cluster, self wire.ReplicaID, service Service, c
 	return cfg
 }
 
-// now is the core's monotonic clock in nanoseconds.
-func (n *Node) now() int64 { return int64(time.Since(n.started)) }
-
 // Transport returns the node's links, for the client in the same process.
-func (n *Node) Transport() *transport.Transport { return n.links }
+func (n *Node) Transport() *transport.Transport { return n.net.links }
 
 // receive verifies a frame and queues it for the loop. It runs on the link's reader goroutine.
 func (n *Node) receive(from wire.Principal, frame []byte) {
 	v, err := n.verifier.Verify(from, frame)
 	if errors.Is(err, auth.ErrForbidden) {
 		n.observer.Refused(from, err)
-		if !n.forbade.Swap(true) {
+		if !n.keys.forbade.Swap(true) {
 			n.log.Warn("the key of a client that may only read was used to change something; unless that was a mistake, replace the key", "from", from, "err", err)
 		}
 		return
@@ -297,14 +260,14 @@ func (n *Node) receive(from wire.Principal, frame []byte) {
 	case *wire.Fetch:
 		n.giving.Put(from, v)
 	case *wire.ClientFetch:
-		if !n.mayCopy(m.Client) {
+		if !n.keys.mayCopy(m.Client) {
 			n.observer.Refused(from, auth.ErrForbidden)
 			n.log.Warn("refused to send the state to a client without backup = true in cluster.toml", "client", m.Client)
 			return
 		}
 		n.giving.Put(from, v)
 	case *wire.Data, *wire.MetaData:
-		n.mends.deliver(m)
+		n.disk.mends.peers.Deliver(m)
 		n.fetch.deliver(m)
 	case *wire.Rules:
 		n.driver.HearRules(m)
@@ -313,111 +276,59 @@ func (n *Node) receive(from wire.Principal, frame []byte) {
 	}
 }
 
-// send hands a frame to a link. A full queue drops it; the protocol retransmits.
-func (n *Node) send(to wire.Principal, frame []byte) { n.links.Send(to, frame) }
-
 // Run handles events until the context ends, then flushes the outbox and closes the node.
 func (n *Node) Run(ctx context.Context) error {
 	defer n.close()
-	defer n.stopAtLostPage()
-	pulse := newPulse()
-	defer pulse.timer.Stop()
+	defer n.disk.stopAtLostPage()
+	ticker := eventloop.NewTicker()
+	defer ticker.Stop()
 	n.loading.Begin(observe.RejoinReplay, 0)
 	n.driver.Begin()
-	n.links.Start()
+	n.net.links.Start()
 	n.observer.Replayed(n.driver.Info())
 	n.loading.Begin(observe.RejoinNone, 0)
-	n.mends.stop = ctx.Done()
+	n.disk.mends.peers.StopAt(ctx.Done())
 	n.replayed.Store(true)
-	go n.watchSpare(ctx)
-	if n.keeper != nil {
-		n.worker.do(n.worker.goOnTidying)
+	go n.disk.watchSpare(ctx)
+	if n.disk.keeper != nil {
+		n.worker.jobs.Do(n.worker.goOnTidying)
 	}
-	n.loads.Go(func() { n.scrub(ctx) })
-	if n.cluster.Genesis != nil || n.store != nil && n.store.Usage().Bytes >= worthFreeing {
+	n.loads.Go(func() { n.disk.scrub(ctx, n.driver.states) })
+	if n.cluster.Genesis != nil || n.disk.store != nil && n.disk.store.Usage().Bytes >= worthFreeing {
 		go debug.FreeOSMemory() // reading the store takes several times the size of the log
 	}
-	n.out.flush()
+	n.net.out.Flush()
 	n.publish()
+	var received []auth.Verified
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-n.in.Ready:
-		case now := <-pulse.timer.C:
-			pulse.ticked(now)
-			n.driver.Old, n.driver.Unsynced = n.oldPeers(), int64(n.out.unsynced())
-			n.driver.Tick(n.lostPeers())
-			n.observer.Tick(now, n.driver.core, n.links.Connected)
-		case f := <-n.calls:
+		case now := <-ticker.C():
+			ticker.Ticked(now)
+			n.driver.Old, n.driver.Unsynced = n.net.oldPeers(), int64(n.net.out.Unsynced())
+			n.driver.Tick(n.net.lostPeers())
+			n.observer.Tick(now, n.driver.core, n.net.links.Connected)
+		case f := <-n.calls.C():
 			f()
 		}
-		n.received = n.in.Take(n.received[:0], messagesPerTurn)
-		for i := range n.received {
-			n.observer.Received(n.received[i])
-			n.driver.Receive(n.received[i])
-			n.received[i] = auth.Verified{}
+		received = n.in.Take(received[:0], messagesPerTurn)
+		for i := range received {
+			n.observer.Received(received[i])
+			n.driver.Receive(received[i])
+			received[i] = auth.Verified{}
 		}
-		n.out.flush()
+		n.net.out.Flush()
 		n.publish()
-		pulse.adapt(n.driver.Idle())
+		ticker.Adapt(n.driver.Idle())
 	}
-}
-
-// lostPeers returns the replicas without a link, as a set.
-func (n *Node) lostPeers() (lost uint64) {
-	for _, p := range n.peers {
-		if !n.links.Connected(p) {
-			lost |= 1 << p.ID
-		}
-	}
-	return lost
-}
-
-// oldPeers returns the replicas whose links show that they send no REQUEST-ACK (pbft.Tick).
-func (n *Node) oldPeers() (old uint64) {
-	for _, p := range n.peers {
-		if version := n.links.Speaks(p); version > 0 && version < wire.Since(wire.KindRequestAck) {
-			old |= 1 << p.ID
-		}
-	}
-	return old
 }
 
 // publish makes the core's summary readable by other goroutines.
 func (n *Node) publish() {
 	info := n.driver.Info()
 	n.info.Store(&info)
-}
-
-// post queues f for the loop; it gives up when the node has stopped.
-func (n *Node) post(f func()) { n.postUntil(context.Background(), f) }
-
-// postUntil is post that also gives up when ctx ends. It reports whether f was queued; a stopping loop may still skip
-// it.
-func (n *Node) postUntil(ctx context.Context, f func()) bool {
-	select {
-	case n.calls <- f:
-		return true
-	case <-n.done:
-	case <-ctx.Done():
-	}
-	return false
-}
-
-// onLoop runs f on the loop and waits for it; false when the node stops or the context ends first.
-func (n *Node) onLoop(ctx context.Context, f func()) bool {
-	ran := make(chan struct{})
-	if !n.postUntil(ctx, func() { f(); close(ran) }) {
-		return false
-	}
-	select {
-	case <-ran:
-		return true
-	case <-n.done:
-	case <-ctx.Done():
-	}
-	return false
 }
 
 // Close ends the node, whether or not Run was called.
@@ -429,20 +340,13 @@ func (n *Node) close() {
 		n.in.Close()
 		n.giving.Close()
 		n.fetch.cancel()
-		n.out.close() // which may give the worker its last jobs
-		n.worker.close()
-		n.fetch.cache.Close()
+		n.net.out.Close() // which may give the worker its last jobs
+		n.worker.jobs.Close()
+		n.worker.cache.Close()
 		n.loads.Wait()
-		n.links.Close()
-		if err := n.closeStore(); err != nil {
+		n.net.links.Close()
+		if err := n.disk.closeStore(); err != nil {
 			n.log.Error("closing the store", "replica", n.self, "err", err)
 		}
 	})
-}
-
-func (n *Node) closeStore() error {
-	if n.store == nil {
-		return nil
-	}
-	return n.store.Close()
 }

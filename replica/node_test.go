@@ -366,16 +366,16 @@ func changedByTheDisk(t *testing.T, says string, change func(*store.Meta), chang
 	if err != nil {
 		t.Fatal(err)
 	}
-	meta, ok, err := node.store.Meta()
+	meta, ok, err := node.disk.store.Meta()
 	if err != nil || !ok {
 		t.Fatalf("no checkpoint to corrupt: %v", err)
 	}
 	var page []byte
-	if err := node.store.Pages(func(_, value []byte) error { page = slices.Clone(value); return nil }); err != nil {
+	if err := node.disk.store.Pages(func(_, value []byte) error { page = slices.Clone(value); return nil }); err != nil {
 		t.Fatal(err)
 	}
 	change(&meta)
-	if err := node.store.Checkpoint(meta, true, func(emit func(k, v []byte) error) error {
+	if err := node.disk.store.Checkpoint(meta, true, func(emit func(k, v []byte) error) error {
 		return emit([]byte("state"), changePage(page))
 	}, nil); err != nil {
 		t.Fatal(err)

@@ -55,50 +55,50 @@ type LostPage interface {
 }
 
 // cachePages lets pages leave memory. Those of the service's state must be in the store from here on, unless they are not Stored.
-func (n *Node) cachePages() {
-	if cached, ok := n.service.(CachedService); ok && n.pageMemory > 0 {
-		n.store.KeepVersions()
-		n.cached = cached
-		cached.CachePages(&n.mends, n.pageMemory)
-		if n.trees, _ = cached.(TreeService); n.trees != nil {
-			n.keeper = treestore.New(n.store, n.trees.PageCache(), n.pageMemory)
-			n.keeper.RulesOf = func(t *tree.Snapshot) uint32 { return min(n.trees.RulesOf(t), supportedRules(n.service)) }
+func (st *storage) cachePages() {
+	if cached := st.service.offers().cached; cached != nil && st.pageMemory > 0 {
+		st.store.KeepVersions()
+		st.cached = cached
+		cached.CachePages(&st.mends, st.pageMemory)
+		if st.trees = st.service.offers().trees; st.trees != nil {
+			st.keeper = treestore.New(st.store, st.trees.PageCache(), st.pageMemory)
+			st.keeper.RulesOf = func(t *tree.Snapshot) uint32 { return min(st.trees.RulesOf(t), st.service.SupportedRules()) }
 		}
 	}
 }
 
 // checkpoint stores a state. since is the stored one; nil: none is.
-func (n *Node) checkpoint(meta store.Meta, s, since Snapshot) error {
-	if n.keeper != nil {
-		return n.keeper.Commit(meta, n.trees.Tree(s))
+func (st *storage) checkpoint(meta store.Meta, s, since Snapshot) error {
+	if st.keeper != nil {
+		return st.keeper.Commit(meta, st.trees.Tree(s))
 	}
-	return n.store.Checkpoint(meta, since == nil, func(emit func(key, value []byte) error) error { return s.Diff(since, emit) }, nil)
+	return st.store.Checkpoint(meta, since == nil, func(emit func(key, value []byte) error) error { return s.Diff(since, emit) }, nil)
 }
 
 // load fills the service from the stored checkpoint.
-func (n *Node) load(meta store.Meta) error {
-	if n.keeper != nil {
-		return n.openTree(meta)
+func (st *storage) load(meta store.Meta) error {
+	if st.keeper != nil {
+		return st.openTree(meta)
 	}
-	return n.service.Load(n.loading.Pages(n.store.Pages))
+	return st.service.Load(st.loading.Pages(st.store.Pages))
 }
 
 // stored says that the store has a state, and drops the earlier ones that nobody needs.
-func (n *Node) stored(s Snapshot) error {
-	if n.cached == nil {
+func (w *worker) stored(s Snapshot) error {
+	if w.disk.cached == nil {
 		return nil
 	}
-	n.cached.Stored(s)
-	return n.dropVersions()
+	w.disk.cached.Stored(s)
+	return w.dropVersions()
 }
 
 // dropVersions drops the earlier states that nobody needs, and then the oldest ones that peers may fetch, while they take too much of the disk.
-func (n *Node) dropVersions() error {
+func (w *worker) dropVersions() error {
 	for {
-		if err := n.store.DropVersions(n.driver.states.Pinned); err != nil || !n.store.KeepsTooMuch() {
+		if err := w.disk.store.DropVersions(w.states.Pinned); err != nil || !w.disk.store.KeepsTooMuch() {
 			return err
 		}
-		oldest, ok := n.driver.states.Unpin()
+		oldest, ok := w.states.Unpin()
 		if !ok {
 			return nil
 		}
@@ -108,15 +108,15 @@ func (n *Node) dropVersions() error {
 
 // stopAtLostPage ends a panic about a page that no replica has any more as it was. The replica then starts anew: it finds out what its
 // state lacks, and fetches a newer one.
-func (n *Node) stopAtLostPage() {
+func (st *storage) stopAtLostPage() {
 	switch lost := recover().(type) {
 	case nil:
 	case LostPage:
-		n.log.Error("a page of a file is lost; the replica starts anew, and fetches the newest state", "replica", n.self, "err", lost)
-		if err := n.store.DoubtIndex(); err != nil {
-			n.storeFailed(err)
+		st.log.Error("a page of a file is lost; the replica starts anew, and fetches the newest state", "replica", st.self, "err", lost)
+		if err := st.store.DoubtIndex(); err != nil {
+			st.storeFailed(err)
 		}
-		n.startAnew()
+		st.startAnew()
 	default:
 		panic(lost)
 	}

@@ -166,7 +166,7 @@ func TestAPowerCutOfAllReplicasLosesNothingAcknowledged(t *testing.T) {
 			for i := range disks {
 				g.disks[i] = poweredFS{disks[i], power}
 				g.start(i)
-				if damage := g.nodes[i].node.damage; len(damage) > 0 {
+				if damage := g.nodes[i].node.disk.damage; len(damage) > 0 {
 					t.Fatalf("after power cut %d replica %d reports a damaged disk: %+v", cut, i, damage)
 				}
 			}
@@ -230,7 +230,7 @@ func cutOneMachine(t *testing.T, rng *rand.Rand) {
 		g.disks[victim] = disk
 		g.start(victim)
 		if names, _ := disk.List("/"); len(names) != 1 {
-			t.Fatalf("after power cut %d a store was set aside: %q, %+v", cut+1, names, g.nodes[victim].node.damage)
+			t.Fatalf("after power cut %d a store was set aside: %q, %+v", cut+1, names, g.nodes[victim].node.disk.damage)
 		}
 	}
 	g.awaitVoting(victim)
@@ -281,7 +281,7 @@ func (g *group) mustRemember(t *testing.T, disks [4]*crashdisk.Disk, acknowledge
 	invoke(t, c, fmt.Sprintf("after cut %d", cut), false)
 	g.awaitEqual()
 	var ops []string
-	if n := g.nodes[0].node; !n.onLoop(t.Context(), func() { ops = slices.Clone(n.service.(*toyService).ops) }) {
+	if n := g.nodes[0].node; !n.calls.Do(t.Context(), func() { ops = slices.Clone(n.service.(*completed).Service.(*toyService).ops) }) {
 		t.Fatal("replica 0 has stopped")
 	}
 	for i := range g.nodes {

@@ -21,136 +21,136 @@ func StoreOwner(cluster *config.Cluster, id wire.ReplicaID) []byte {
 // with its root; its certificate, verified again because the disk may have corrupted it; and the log's records. A
 // damaged store is set aside, and so is one that stays unreadable (spare.go). The replica then starts with a new one, in
 // doubt: it can fetch all state from the others, but not its own past votes (pbft, rejoin.go).
-func (n *Node) openStore(o Options) (rec pbft.Recovered, stable *pinnedState, err error) {
-	if n.cluster.Durability == config.Memory {
-		if n.cluster.Genesis != nil {
-			rec, stable, err = n.begin(o.Genesis)
+func (st *storage) openStore(o Options) (rec pbft.Recovered, stable *pinnedState, err error) {
+	if st.cluster.Durability == config.Memory {
+		if st.cluster.Genesis != nil {
+			rec, stable, err = st.begin(o.Genesis)
 		}
 		// Without a log, a restart has forgotten all votes of the previous run. The others know whether there was one.
 		rec.Doubt = &pbft.Doubt{Nonce: store.NewNonce(), New: true}
 		return rec, stable, err
 	}
 	so := store.Options{
-		Dir: o.StoreDir, Durability: store.Durability(n.cluster.Durability), Owner: StoreOwner(n.cluster, n.self), FS: o.StoreFS,
-		Rules: supportedRules(n.service), Log: n.log, Damaged: func(err error) { n.mends.rewrite(nil, err) }, Fatal: func(err error) {
-			n.storeFailed(err)
+		Dir: o.StoreDir, Durability: store.Durability(st.cluster.Durability), Owner: StoreOwner(st.cluster, st.self), FS: o.StoreFS,
+		Rules: st.service.SupportedRules(), Log: st.log, Damaged: func(err error) { st.mends.rewrite(nil, err) }, Fatal: func(err error) {
+			st.storeFailed(err)
 			select { // the caller must not continue as if the write had succeeded
-			case <-n.done:
+			case <-st.done:
 			case <-o.Stop:
 			}
 		},
 	}
-	if n.cluster.Genesis != nil {
+	if st.cluster.Genesis != nil {
 		so.Lost = missingGenesis(o.Genesis)
 	}
-	n.spare.options = so
+	st.spare.options = so
 	var damage *store.DamageError
 	for {
-		rec, stable, err = n.readPatiently(o)
+		rec, stable, err = st.readPatiently(o)
 		if !errors.As(err, &damage) {
 			return rec, stable, err
 		}
 		aside, err := store.SetAside(o.StoreFS, o.StoreDir, damage)
 		if err == nil {
-			n.log.Error("the store cannot be used and was set aside; everything is fetched from the other replicas",
-				"replica", n.self, "dir", o.StoreDir, "aside", aside, "damage", damage)
+			st.log.Error("the store cannot be used and was set aside; everything is fetched from the other replicas",
+				"replica", st.self, "dir", o.StoreDir, "aside", aside, "damage", damage)
 			break
 		}
 		if !damage.Unread {
-			return rec, nil, errors.Join(fmt.Errorf("replica %d: %s is %w", n.self, o.StoreDir, damage), err)
+			return rec, nil, errors.Join(fmt.Errorf("replica %d: %s is %w", st.self, o.StoreDir, damage), err)
 		}
-		n.log.Error("the store can neither be read nor set aside; the replica goes on waiting for its disk", "replica", n.self, "dir", o.StoreDir, "err", err)
+		st.log.Error("the store can neither be read nor set aside; the replica goes on waiting for its disk", "replica", st.self, "dir", o.StoreDir, "err", err)
 	}
-	n.damage = append(n.damage, *damage)
-	n.spare.kept.Store(n.spare.kept.Load() || damage.Unread)
-	n.spare.options.Lost, n.spare.sought = damage, true
-	return n.readPatiently(o)
+	st.damage = append(st.damage, *damage)
+	st.spare.kept.Store(st.spare.kept.Load() || damage.Unread)
+	st.spare.options.Lost, st.spare.sought = damage, true
+	return st.readPatiently(o)
 }
 
 // readStore opens a store and reads what the start needs. The error is a *store.DamageError if the caller should retry
 // with a new store.
-func (n *Node) readStore(so store.Options, genesis string) (rec pbft.Recovered, stable *pinnedState, err error) {
-	if n.store, err = store.Open(so); errors.Is(err, store.ErrRules) {
-		return rec, nil, fmt.Errorf("replica %d: %w", n.self, err)
+func (st *storage) readStore(so store.Options, genesis string) (rec pbft.Recovered, stable *pinnedState, err error) {
+	if st.store, err = store.Open(so); errors.Is(err, store.ErrRules) {
+		return rec, nil, fmt.Errorf("replica %d: %w", st.self, err)
 	} else if err != nil {
 		return rec, nil, fmt.Errorf("replica %d: the store in %s cannot be used: %w; if that cannot be repaired, and bfsd status says that all "+
-			"other replicas work, rename that directory: the replica then fetches everything from them", n.self, so.Dir, err)
+			"other replicas work, rename that directory: the replica then fetches everything from them", st.self, so.Dir, err)
 	}
-	if rec, stable, err = n.recoverState(genesis); err == nil {
-		err = n.store.Serve()
+	if rec, stable, err = st.recoverState(genesis); err == nil {
+		err = st.store.Serve()
 	}
 	if err != nil {
-		return rec, nil, errors.Join(fmt.Errorf("replica %d: %w", n.self, err), n.store.Close())
+		return rec, nil, errors.Join(fmt.Errorf("replica %d: %w", st.self, err), st.store.Close())
 	}
-	c := n.store.Condition()
+	c := st.store.Condition()
 	if c.Doubtful() {
 		rec.Doubt = &pbft.Doubt{Nonce: c.Nonce, New: c.New, View: c.View, ViewKnown: c.ViewKnown}
 	}
 	if c.Lost != "" {
-		n.log.Error("the replica may have forgotten what it said; it votes again when the others have a later checkpoint",
-			"replica", n.self, "dir", so.Dir, "lost", c.Lost)
-		n.damage = append(n.damage, store.DamageError{Kind: c.Kind, What: c.Lost})
+		st.log.Error("the replica may have forgotten what it said; it votes again when the others have a later checkpoint",
+			"replica", st.self, "dir", so.Dir, "lost", c.Lost)
+		st.damage = append(st.damage, store.DamageError{Kind: c.Kind, What: c.Lost})
 	}
 	return rec, stable, nil
 }
 
 // recoverState reads the votes, and then the state. Damage to the votes is an error. A state that is damaged is fetched from the others,
 // as far as it does not match its certificate.
-func (n *Node) recoverState(genesis string) (rec pbft.Recovered, stable *pinnedState, err error) {
-	if rec.Records, err = n.store.Records(); err != nil {
+func (st *storage) recoverState(genesis string) (rec pbft.Recovered, stable *pinnedState, err error) {
+	if rec.Records, err = st.store.Records(); err != nil {
 		return rec, nil, err
 	}
-	meta, ok, err := n.store.Meta()
-	if err == nil && !ok && n.cluster.Genesis != nil && n.store.Condition().Lost == "" {
-		return n.begin(genesis)
+	meta, ok, err := st.store.Meta()
+	if err == nil && !ok && st.cluster.Genesis != nil && st.store.Condition().Lost == "" {
+		return st.begin(genesis)
 	}
 	if err == nil && !ok {
-		if err = n.loadBeginning(); err == nil {
-			n.cachePages()
+		if err = st.loadBeginning(); err == nil {
+			st.cachePages()
 		}
-		if err == nil && n.keeper != nil {
-			_, _ = n.keeper.Open(wire.Digest{}) // what a transfer has left; without it, the next one begins anew
+		if err == nil && st.keeper != nil {
+			_, _ = st.keeper.Open(wire.Digest{}) // what a transfer has left; without it, the next one begins anew
 		}
 	}
 	if err != nil || !ok {
 		return rec, nil, err
 	}
-	n.cachePages()
+	st.cachePages()
 	rec.Stable = wire.CheckpointRef{Seq: meta.Seq, Root: meta.Root}
-	if rec.Proof, err = n.decodeProof(rec.Stable, meta.Certificate); err != nil {
-		return rec, nil, n.store.Unusable("%w", err)
+	if rec.Proof, err = st.decodeProof(rec.Stable, meta.Certificate); err != nil {
+		return rec, nil, st.store.Unusable("%w", err)
 	}
-	if err := n.store.Serve(); err != nil {
+	if err := st.store.Serve(); err != nil {
 		return rec, nil, err
 	}
-	n.loading.Begin(observe.RejoinLoading, meta.Size)
-	if err := n.load(meta); errors.Is(err, ErrRules) || store.IsUnread(err) {
+	st.loading.Begin(observe.RejoinLoading, meta.Size)
+	if err := st.load(meta); errors.Is(err, ErrRules) || store.IsUnread(err) {
 		return rec, nil, err
 	} else if err != nil {
-		n.lacks(meta.Seq, err)
+		st.lacks(meta.Seq, err)
 		rec.Lacking = true
 		return rec, nil, nil
 	}
-	n.loading.Begin(observe.RejoinChecking, 0)
-	s := n.service.Snapshot()
+	st.loading.Begin(observe.RejoinChecking, 0)
+	s := st.service.Snapshot()
 	if root := s.Root(); root != meta.Root {
-		n.partial = s
-		n.lacks(meta.Seq, fmt.Errorf("their root is %x, the certificate says %x", root[:], meta.Root[:]))
+		st.partial = s
+		st.lacks(meta.Seq, fmt.Errorf("their root is %x, the certificate says %x", root[:], meta.Root[:]))
 		rec.Lacking = true
 		return rec, nil, nil
 	}
-	rec.Replies = ClientTable(n.service)
+	rec.Replies = ClientTable(st.service)
 	return rec, &pinnedState{At: rec.Stable, Proof: rec.Proof, State: s}, nil
 }
 
 // lacks reports that a part of the stored state is missing.
-func (n *Node) lacks(at wire.Seq, err error) {
+func (st *storage) lacks(at wire.Seq, err error) {
 	if errors.Is(err, errUnfinished) {
-		n.log.Warn("a state transfer was interrupted; what is missing is fetched from the other replicas", "replica", n.self, "checkpoint", at)
+		st.log.Warn("a state transfer was interrupted; what is missing is fetched from the other replicas", "replica", st.self, "checkpoint", at)
 		return
 	}
-	n.log.Error("the disk has lost or changed files; what is missing is fetched from the other replicas", "replica", n.self, "checkpoint", at, "err", err)
-	n.damage = append(n.damage, store.DamageError{Kind: store.KindCheckpoint, What: fmt.Sprintf("the pages of checkpoint %d: %v", at, err)})
+	st.log.Error("the disk has lost or changed files; what is missing is fetched from the other replicas", "replica", st.self, "checkpoint", at, "err", err)
+	st.damage = append(st.damage, store.DamageError{Kind: store.KindCheckpoint, What: fmt.Sprintf("the pages of checkpoint %d: %v", at, err)})
 }
 
 // encodeProof encodes a certificate as frames, each after its length (4 bytes, big-endian).
@@ -164,10 +164,10 @@ func encodeProof(proof wire.Certificate) []byte {
 }
 
 // decodeProof is the inverse of encodeProof. It also verifies the signatures, because the disk may have corrupted them.
-func (n *Node) decodeProof(at wire.CheckpointRef, b []byte) (wire.Certificate, error) {
+func (st *storage) decodeProof(at wire.CheckpointRef, b []byte) (wire.Certificate, error) {
 	frames, err := splitProof(b)
 	if err != nil {
 		return nil, err
 	}
-	return VerifyCertificate(n.cluster, at, frames)
+	return VerifyCertificate(st.cluster, at, frames)
 }

@@ -37,21 +37,22 @@ func certificate(t testing.TB) (*Node, []byte) {
 			t.Fatal(err)
 		}
 		proof = append(proof, c)
-		n = &Node{self: wire.ReplicaID(i), cluster: cluster, verifier: verifier}
+		n = &Node{incarnation: &incarnation{self: wire.ReplicaID(i), cluster: cluster}, verifier: verifier}
+		n.disk = newStorage(n.incarnation, Options{})
 	}
 	return n, encodeProof(proof)
 }
 
 func TestACertificateIsDecodedAndAChangedOneRefused(t *testing.T) {
 	n, b := certificate(t)
-	proof, err := n.decodeProof(certified, b)
+	proof, err := n.disk.decodeProof(certified, b)
 	if err != nil || len(proof) != 3 || !proof[2].Attests(certified) {
 		t.Fatalf("decoded %+v, %v", proof, err)
 	}
 	for i := range b {
 		changed := bytes.Clone(b)
 		changed[i] ^= 1
-		proof, err := n.decodeProof(certified, changed)
+		proof, err := n.disk.decodeProof(certified, changed)
 		if err == nil && !genuine(proof, b) {
 			t.Errorf("with byte %d of %d changed, it decodes to %+v", i, len(b), proof)
 		}
@@ -61,7 +62,7 @@ func TestACertificateIsDecodedAndAChangedOneRefused(t *testing.T) {
 			changed := bytes.Clone(b)
 			changed[i] ^= 1
 			changed[j] ^= 1
-			if proof, err := n.decodeProof(certified, changed); err == nil && !genuine(proof, b) {
+			if proof, err := n.disk.decodeProof(certified, changed); err == nil && !genuine(proof, b) {
 				t.Errorf("with bytes %d and %d changed, it decodes to %+v", i, j, proof)
 			}
 		}
@@ -82,12 +83,12 @@ func genuine(proof wire.Certificate, b []byte) bool {
 func TestACertificateOutlivesAKeyThatSignedIt(t *testing.T) {
 	n, b := certificate(t)
 	n.cluster.Replicas[1].Key = auth.GenerateKey().Public()
-	proof, err := n.decodeProof(certified, b)
+	proof, err := n.disk.decodeProof(certified, b)
 	if err != nil || len(proof) != 2 || proof[0].Sender() != 0 || proof[1].Sender() != 2 {
 		t.Errorf("decoded %+v, %v", proof, err)
 	}
 	n.cluster.Replicas[0].Key = auth.GenerateKey().Public()
-	if proof, err := n.decodeProof(certified, b); err == nil {
+	if proof, err := n.disk.decodeProof(certified, b); err == nil {
 		t.Errorf("one signature is enough: %+v", proof)
 	}
 }
@@ -96,14 +97,14 @@ func TestACertificateOutlivesAKeyThatSignedIt(t *testing.T) {
 // the fetching replica adds its own signature.
 func TestAFetchedStateOutlivesAKeyThatSignedIt(t *testing.T) {
 	n, b := certificate(t)
-	proof, err := n.decodeProof(certified, b)
+	proof, err := n.disk.decodeProof(certified, b)
 	if err != nil {
 		t.Fatal(err)
 	}
 	n.driver = &Driver{self: n.self, verifier: n.verifier}
 	kept := encodeProof(n.driver.Attest(pbft.FetchState{Seq: certified.Seq, Root: certified.Root, Proof: proof[:2]}))
 	n.cluster.Replicas[1].Key = auth.GenerateKey().Public()
-	if proof, err := n.decodeProof(certified, kept); err != nil || len(proof) != 2 || proof[1].Sender() != n.self {
+	if proof, err := n.disk.decodeProof(certified, kept); err != nil || len(proof) != 2 || proof[1].Sender() != n.self {
 		t.Errorf("decoded %+v, %v", proof, err)
 	}
 }
@@ -113,7 +114,7 @@ func FuzzDecodeProof(f *testing.F) {
 	f.Add(b)
 	f.Add([]byte{0, 0, 0, 200, 6})
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if proof, err := n.decodeProof(certified, b); err == nil && !genuine(proof, b) {
+		if proof, err := n.disk.decodeProof(certified, b); err == nil && !genuine(proof, b) {
 			t.Errorf("%x decodes to %d messages, which are not in it, or too few", b, len(proof))
 		}
 	})

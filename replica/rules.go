@@ -28,14 +28,6 @@ type RuledService interface {
 // ErrRules is wrapped by a RuledService's errors about a state whose rules are too new for it.
 var ErrRules = errors.New("the group's rules are newer than this bfsd")
 
-// supportedRules is the newest version supported by a service; 0 if it has no rules.
-func supportedRules(s Service) uint32 {
-	if r, ok := s.(RuledService); ok {
-		return r.SupportedRules()
-	}
-	return 0
-}
-
 // rules raises the group to the newest rules that all replicas support, without an operator. A raise is part of a
 // primary's choice, so it has a place in the order, and a release that does not know raises refuses the choice. No raise
 // may be ordered while a correct replica might run an earlier release. Nor may a backup veto a raise only because it has
@@ -51,7 +43,7 @@ func supportedRules(s Service) uint32 {
 // claim that only when it is true. So f faulty replicas can prevent a raise but not force one. A broken link clears what
 // was heard on it, so the rules rise only while all replicas are connected.
 type rules struct {
-	service RuledService  // nil: the service has no rules
+	service fullService
 	bound   atomic.Uint32 // version that the store requires; with durability memory, would require
 
 	mu    sync.Mutex
@@ -97,18 +89,16 @@ const (
 )
 
 func newRules(d *Driver, c DriverConfig) *rules {
-	r := &rules{heard: make([]RuleStages, 3*c.Core.F+1), looked: -int64(time.Hour), told: -int64(time.Hour), binding: c.Required}
+	r := &rules{service: d.service, heard: make([]RuleStages, 3*c.Core.F+1), looked: -int64(time.Hour), told: -int64(time.Hour), binding: c.Required}
 	r.bound.Store(c.Required)
-	if r.service, _ = d.service.(RuledService); r.service != nil {
-		r.own.Supported = cmp.Or(c.Supported, r.service.SupportedRules())
-	}
+	r.own.Supported = cmp.Or(c.Supported, r.service.SupportedRules())
 	return r
 }
 
 // credible returns the replicas that claim to run a release without REQUEST-ACK, unless the rules in force exclude such a release. A faulty
 // replica could otherwise make primaries propose requests that are not assured.
 func (r *rules) credible(old uint64) uint64 {
-	if r.service != nil && r.service.Rules() >= rulesAcks {
+	if r.service.Rules() >= rulesAcks {
 		return 0
 	}
 	return old
@@ -124,7 +114,7 @@ func (r *rules) hear(m *wire.Rules) {
 // look advances to the next stage if all others have reached this one. The driver calls it with every tick.
 func (r *rules) look(d *Driver) {
 	now := d.machine.Now()
-	if r.service == nil || now-r.looked < int64(rulesLook) {
+	if !r.service.offers().rules || now-r.looked < int64(rulesLook) {
 		return
 	}
 	r.looked = now
@@ -177,22 +167,16 @@ func (r *rules) bind(d *Driver, version uint32) {
 // follow stops a replica whose build does not support a raise that the group ordered. That takes a downgrade together
 // with the removal of its store.
 func (r *rules) follow(d *Driver, choice []byte) bool {
-	if r.service == nil || r.service.ChoiceRules(choice) <= r.own.Supported {
+	if r.service.ChoiceRules(choice) <= r.own.Supported {
 		return true
 	}
 	d.machine.Outdated()
 	return false
 }
 
-// outdated stops the node because its build does not support the group's rules.
-func (n *Node) outdated(err error) {
-	n.log.Error("the replica cannot follow its group and stops", "replica", n.self, "err", err)
-	n.fatal(err.Error() + "; install the release that the others run")
-}
-
 // status returns nil if the service has no rules.
-func (r *rules) status(n *Node) *observe.RulesStatus {
-	if r.service == nil {
+func (r *rules) status(peers []wire.Principal) *observe.RulesStatus {
+	if !r.service.offers().rules {
 		return nil
 	}
 	s := &observe.RulesStatus{InForce: r.service.Rules(), Supported: r.service.SupportedRules()}
@@ -201,7 +185,7 @@ func (r *rules) status(n *Node) *observe.RulesStatus {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, p := range n.peers {
+	for _, p := range peers {
 		if r.heard[p.ID].Supported <= s.InForce {
 			s.Awaited = append(s.Awaited, p.ID)
 		}

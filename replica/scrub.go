@@ -3,6 +3,8 @@ package replica
 import (
 	"context"
 	"time"
+
+	"bfsd/replica/transfer"
 )
 
 // Nothing reads most files for years, and neither does a start. So a replica reads its whole state again and again: what one disk has lost
@@ -15,10 +17,10 @@ const (
 )
 
 // scrub reads the stored state, step by step, until ctx ends.
-func (n *Node) scrub(ctx context.Context) {
-	for n.cached != nil { // otherwise a start reads everything
+func (st *storage) scrub(ctx context.Context, states *transfer.States[Snapshot]) {
+	for st.cached != nil { // otherwise a start reads everything
 		steps := uint64(1)
-		if stable, ok := n.driver.states.Newest(); ok {
+		if stable, ok := states.Newest(); ok {
 			steps += stable.State.Size() / scrubStep
 		}
 		each := scrubPeriod / time.Duration(steps)
@@ -26,26 +28,26 @@ func (n *Node) scrub(ctx context.Context) {
 		case <-time.After(each):
 		case <-ctx.Done():
 			return
-		case <-n.done:
+		case <-st.done:
 			return
 		}
-		stable, ok := n.driver.states.Newest()
+		stable, ok := states.Newest()
 		if !ok {
 			continue
 		}
-		at := time.Duration(n.clock().UnixNano()) + scrubPeriod/time.Duration(n.cluster.N())*time.Duration(n.self)
-		if key, err := n.scrubPart(stable.State, uint64(at%scrubPeriod/each)*scrubStep); err != nil {
-			n.mends.rewrite(key, err)
+		at := time.Duration(st.clock().UnixNano()) + scrubPeriod/time.Duration(st.cluster.N())*time.Duration(st.self)
+		if key, err := st.scrubPart(stable.State, uint64(at%scrubPeriod/each)*scrubStep); err != nil {
+			st.mends.rewrite(key, err)
 		}
 	}
 }
 
 // scrubPart reads the part of a stored state that begins after so many bytes. With an error it returns a key near the damage.
-func (n *Node) scrubPart(state Snapshot, after uint64) (key []byte, err error) {
-	if n.trees != nil {
-		k, err := n.trees.Tree(state).Check(after, scrubStep)
+func (st *storage) scrubPart(state Snapshot, after uint64) (key []byte, err error) {
+	if st.trees != nil {
+		k, err := st.trees.Tree(state).Check(after, scrubStep)
 		return k.Append(nil), err
 	}
-	key = n.cached.KeyAt(state, after)
-	return key, n.store.Scrub(key, scrubStep)
+	key = st.cached.KeyAt(state, after)
+	return key, st.store.Scrub(key, scrubStep)
 }

@@ -31,102 +31,99 @@ type spare struct {
 // Reopen returns a channel that is closed when the replica should be started anew: its disk can be read again, or has lost a page.
 func (n *Node) Reopen() <-chan struct{} { return n.reopen }
 
-// startAnew asks the owner to start the replica anew.
-func (n *Node) startAnew() { n.reopening.Do(func() { close(n.reopen) }) }
-
 // readPatiently is readStore that tries again while the disk cannot be read.
-func (n *Node) readPatiently(o Options) (rec pbft.Recovered, stable *pinnedState, err error) {
-	empty := n.service.Snapshot()
+func (st *storage) readPatiently(o Options) (rec pbft.Recovered, stable *pinnedState, err error) {
+	empty := st.service.Snapshot()
 	defer empty.Release()
-	began, wait := time.Now(), n.spare.patience/600
-	defer n.loading.Waits(false)
+	began, wait := time.Now(), st.spare.patience/600
+	defer st.loading.Waits(false)
 	for tries := 0; ; tries++ {
-		if err = n.takeBack(); err == nil {
-			rec, stable, err = n.readStore(n.spare.options, o.Genesis)
+		if err = st.takeBack(); err == nil {
+			rec, stable, err = st.readStore(st.spare.options, o.Genesis)
 		}
 		var damage *store.DamageError
 		if !errors.As(err, &damage) {
 			if tries > 0 && err == nil {
-				n.log.Warn("the disk can be read again", "replica", n.self, "dir", o.StoreDir, "waited", time.Since(began))
+				st.log.Warn("the disk can be read again", "replica", st.self, "dir", o.StoreDir, "waited", time.Since(began))
 			}
 			return rec, stable, err
 		}
-		n.service.Rollback(empty)
-		if !damage.Unread || time.Since(began) >= n.spare.patience {
+		st.service.Rollback(empty)
+		if !damage.Unread || time.Since(began) >= st.spare.patience {
 			return rec, stable, err
 		}
 		if tries == 0 {
-			n.log.Error("the disk cannot be read at the moment; the replica tries again. See the kernel's log, and check the disk or the storage network",
-				"replica", n.self, "dir", o.StoreDir, "for at most", n.spare.patience, "err", damage.What)
+			st.log.Error("the disk cannot be read at the moment; the replica tries again. See the kernel's log, and check the disk or the storage network",
+				"replica", st.self, "dir", o.StoreDir, "for at most", st.spare.patience, "err", damage.What)
 		}
-		n.loading.Waits(true)
-		n.observer.StoreFault("unreadable")
+		st.loading.Waits(true)
+		st.observer.StoreFault("unreadable")
 		select {
 		case <-time.After(wait):
 		case <-o.Stop:
-			return rec, nil, fmt.Errorf("replica %d: stopped while it waited for its disk: %s", n.self, damage.What)
+			return rec, nil, fmt.Errorf("replica %d: stopped while it waited for its disk: %s", st.self, damage.What)
 		}
-		wait = min(2*wait, n.spare.patience/12)
+		wait = min(2*wait, st.spare.patience/12)
 	}
 }
 
 // takeBack puts the store that was set aside back, if that is safe and it can be read now. It does so once for each start.
-func (n *Node) takeBack() error {
-	if n.spare.sought {
+func (st *storage) takeBack() error {
+	if st.spare.sought {
 		return nil
 	}
-	so := &n.spare.options
+	so := &st.spare.options
 	taken, err := store.TakeBack(*so)
 	if taken {
-		n.log.Warn("the store that was set aside can be read again, and is in use again", "replica", n.self, "dir", so.Dir)
+		st.log.Warn("the store that was set aside can be read again, and is in use again", "replica", st.self, "dir", so.Dir)
 	}
 	beside, unseen := store.Spare(so.FS, so.Dir)
 	if unseen != nil {
-		return fmt.Errorf("replica %d: %w", n.self, unseen)
+		return fmt.Errorf("replica %d: %w", st.self, unseen)
 	}
-	if n.spare.sought = true; err != nil {
-		n.log.Error("the store that was set aside is not used", "replica", n.self, "dir", so.Dir, "err", err)
+	if st.spare.sought = true; err != nil {
+		st.log.Error("the store that was set aside is not used", "replica", st.self, "dir", so.Dir, "err", err)
 	}
 	if beside != "" {
-		n.spare.kept.Store(true)
+		st.spare.kept.Store(true)
 		so.Lost = &store.DamageError{Kind: store.KindDatabase, What: "the disk could not read the store, which is now " + beside}
 	}
 	return nil
 }
 
 // watchSpare tries to read the store that was set aside, until that works or the replica votes without it.
-func (n *Node) watchSpare(ctx context.Context) {
-	wait := n.spare.patience / 6
-	for n.spare.kept.Load() {
+func (st *storage) watchSpare(ctx context.Context) {
+	wait := st.spare.patience / 6
+	for st.spare.kept.Load() {
 		select {
 		case <-time.After(wait):
 		case <-ctx.Done():
 			return
 		}
-		dir, err := store.Spare(n.spare.options.FS, n.spare.options.Dir)
+		dir, err := store.Spare(st.spare.options.FS, st.spare.options.Dir)
 		if err != nil || dir == "" {
 			continue
 		}
 		began := time.Now()
-		if err = store.Readable(n.spare.options, dir); err == nil && n.spare.kept.Load() {
-			n.log.Warn("the store that was set aside can be read again; the replica starts anew with it", "replica", n.self, "dir", dir)
-			n.startAnew()
+		if err = store.Readable(st.spare.options, dir); err == nil && st.spare.kept.Load() {
+			st.log.Warn("the store that was set aside can be read again; the replica starts anew with it", "replica", st.self, "dir", dir)
+			st.startAnew()
 			return
 		}
-		n.log.Debug("the store that was set aside still cannot be read", "replica", n.self, "dir", dir, "err", err)
-		wait = max(n.spare.patience/6, 10*time.Since(began)) // reading much takes long
+		st.log.Debug("the store that was set aside still cannot be read", "replica", st.self, "dir", dir, "err", err)
+		wait = max(st.spare.patience/6, 10*time.Since(began)) // reading much takes long
 	}
 }
 
 // giveUpSpare makes sure that the store set aside is never taken back, before the replica makes its first promise
 // without it. A replica in doubt makes none until it has an estimate of what it may have forgotten (pbft, rejoin.go).
-func (n *Node) giveUpSpare() {
-	if info := n.driver.core.Info(); info.Doubt && info.Until == 0 {
+func (st *storage) giveUpSpare(info pbft.Info) {
+	if info.Doubt && info.Until == 0 {
 		return
 	}
-	if err := store.GiveUpSpare(n.spare.options.FS, n.spare.options.Dir); err != nil {
-		n.storeFailed(err)
+	if err := store.GiveUpSpare(st.spare.options.FS, st.spare.options.Dir); err != nil {
+		st.storeFailed(err)
 		return
 	}
-	n.spare.kept.Store(false)
+	st.spare.kept.Store(false)
 }

@@ -21,7 +21,7 @@ func (n *Node) Status(ctx context.Context) (observe.Status, error) {
 	}
 	var s observe.Status
 	var state Snapshot
-	ok := n.onLoop(ctx, func() {
+	ok := n.calls.Do(ctx, func() {
 		info := n.driver.core.Info()
 		n.observer.Look(n.driver.core)
 		s = observe.Status{
@@ -31,7 +31,7 @@ func (n *Node) Status(ctx context.Context) (observe.Status, error) {
 			ClockMs: time.Now().UnixMilli(), Active: info.Active, Version: n.version,
 			InDoubt: info.Doubt, DoubtUntil: uint64(info.Until), Muted: n.driver.followers.muted(),
 		}
-		for _, d := range n.damage {
+		for _, d := range n.disk.damage {
 			s.Damage = append(s.Damage, d.What)
 		}
 		if !s.Fetching {
@@ -41,7 +41,7 @@ func (n *Node) Status(ctx context.Context) (observe.Status, error) {
 	if !ok {
 		return observe.Status{}, errors.New("asking the replica for its status: it does not answer, or is stopping")
 	}
-	peers := n.links.Stats().Peers
+	peers := n.net.links.Stats().Peers
 	s.Gateways = n.gateways(peers)
 	if state != nil {
 		root := state.Root()
@@ -56,7 +56,7 @@ func (n *Node) Status(ctx context.Context) (observe.Status, error) {
 		s.Stable, s.StableRoot = uint64(stable.Seq), hex.EncodeToString(stable.Root[:])
 	}
 	s.Suspicions, s.Rejoin = n.observer.Suspicions(), n.observer.Rejoin()
-	s.Disk, s.Keys, s.Rules = n.diskUse(), n.keyStatus(), n.driver.rules.status(n)
+	s.Disk, s.Keys, s.Rules = n.disk.diskUse(), n.keys.status(), n.driver.rules.status(n.net.peers)
 	for _, id := range n.driver.followers.counted().Followers {
 		s.Followers = append(s.Followers, uint32(id))
 	}
@@ -101,12 +101,12 @@ func limitGateways(list []observe.Gateway) []observe.Gateway {
 	return list[:min(len(list), observe.GatewaysMax)]
 }
 
-func (n *Node) diskUse() *observe.DiskUse {
-	if n.store == nil {
+func (st *storage) diskUse() *observe.DiskUse {
+	if st.store == nil {
 		return nil
 	}
-	u := n.store.Usage()
-	recent, longest := n.syncs.get()
+	u := st.store.Usage()
+	recent, longest := st.syncs.get()
 	return &observe.DiskUse{
 		Bytes: u.Bytes, LogBytes: u.Log, FreeBytes: u.Free, GivenBytes: u.Given, WrittenBytes: u.Written,
 		SyncMs: milliseconds(recent), SyncLongestMs: milliseconds(longest),
@@ -130,7 +130,7 @@ func (n *Node) State(ctx context.Context) (state Snapshot, ok bool) {
 	if !n.replayed.Load() { // the loop is busy with its log
 		return nil, false
 	}
-	asked := n.onLoop(ctx, func() {
+	asked := n.calls.Do(ctx, func() {
 		if !n.driver.fetching {
 			state = n.service.Snapshot()
 		}

@@ -105,8 +105,7 @@ func readBeginning(s *store.Store, service Service) error {
 // replay executes the batches of a log that prepared above a checkpoint, as a restarting replica would with the others'
 // COMMITs. last is the last one that changed something, or the checkpoint; missing is the first one that the log lacks.
 func replay(cluster *config.Cluster, service Service, from wire.CheckpointRef, log [][]byte) (last, missing wire.Seq, err error) {
-	d := Driver{service: service}
-	d.keyed, _ = service.(KeyedService)
+	d := Driver{service: withDefaults(service)}
 	cfg := coreConfig(cluster, 0, service, time.Now)
 	cfg.Volatile = false // nor was it when the store was written
 	cfg.Defaults()
@@ -124,7 +123,7 @@ func replay(cluster *config.Cluster, service Service, from wire.CheckpointRef, l
 			if !ok {
 				continue
 			}
-			if ruled, ok := service.(RuledService); ok && ruled.ChoiceRules(e.Choice) > ruled.SupportedRules() {
+			if d.service.ChoiceRules(e.Choice) > d.service.SupportedRules() {
 				return last, 0, fmt.Errorf("executing batch %d of the log: %w", e.Seq, ErrRules)
 			}
 			for _, r := range e.Requests {

@@ -47,8 +47,8 @@ func TestAStoreDirectoryThatCannotBeRead(t *testing.T) {
 			if n, err = g.open(0, dir); err != nil {
 				t.Fatalf("after %v the replica refuses to start: %v", time.Since(began), err)
 			}
-			if aside := len(n.damage) > 0; aside != lasting {
-				t.Errorf("the replica reports %+v", n.damage)
+			if aside := len(n.disk.damage) > 0; aside != lasting {
+				t.Errorf("the replica reports %+v", n.disk.damage)
 			}
 			n.Close()
 		})

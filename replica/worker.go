@@ -2,29 +2,31 @@ package replica
 
 import (
 	"context"
-	"sync"
 	"time"
 
+	"bfsd/replica/internal/eventloop"
 	"bfsd/replica/pbft"
 	"bfsd/replica/store"
 	"bfsd/replica/transfer"
 	"bfsd/replica/wire"
 )
 
-// worker does slow work outside the event loop, in order, on one goroutine: it hashes snapshots and writes checkpoints.
+// worker does slow work outside the event loop, in order, on one goroutine: it hashes snapshots
+// and writes checkpoints.
+//
+// The protocol bounds the queue: jobs come once per checkpoint interval, and the window holds two
+// intervals. The fetcher's goroutine takes writing, too; the loop never does.
 type worker struct {
-	node *Node
+	*incarnation
+	disk   *storage
+	states *transfer.States[Snapshot]
+	cache  *transfer.Cache // nodes that interrupted transfers have left
+	jobs   *eventloop.Queue
 
 	writing   lock     // guards writes to the store except the log, and the three fields below
 	persisted Snapshot // the state stored as pages; nil: none
 	at        wire.Seq // its sequence number
 	tidies    bool     // a job will go on freeing blocks
-
-	mu     sync.Mutex
-	wake   sync.Cond
-	jobs   []func()
-	closed bool
-	done   chan struct{}
 }
 
 // lock is a mutex for long work. Unlike with a sync.Mutex, simulated time passes while a goroutine waits for it (package
@@ -44,62 +46,15 @@ func (l lock) lockUntil(ctx context.Context) error {
 	}
 }
 
-func newWorker(n *Node) *worker {
-	w := &worker{node: n, writing: make(lock, 1), done: make(chan struct{})}
-	w.wake.L = &w.mu
-	if stable, ok := n.driver.states.Newest(); ok {
+func newWorker(disk *storage, states *transfer.States[Snapshot]) *worker {
+	w := &worker{incarnation: disk.incarnation, disk: disk, states: states, cache: disk.transferCache(), writing: make(lock, 1)}
+	if stable, ok := states.Newest(); ok {
 		w.persisted, w.at = stable.State, stable.At.Seq
 	} else {
-		w.persisted = n.partial
+		w.persisted = disk.partial
 	}
-	go w.run()
+	w.jobs = eventloop.NewQueue(disk.stopAtLostPage)
 	return w
-}
-
-// do queues a job. The protocol bounds the queue: jobs come once per checkpoint interval, and the window holds two
-// intervals.
-func (w *worker) do(job func()) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.jobs = append(w.jobs, job)
-	w.wake.Signal()
-}
-
-func (w *worker) run() {
-	defer close(w.done)
-	defer w.node.stopAtLostPage()
-	for {
-		w.mu.Lock()
-		for len(w.jobs) == 0 && !w.closed {
-			w.wake.Wait()
-		}
-		jobs := w.jobs
-		w.jobs = nil
-		w.mu.Unlock()
-		if len(jobs) == 0 {
-			return
-		}
-		for _, job := range jobs {
-			job()
-		}
-	}
-}
-
-// close finishes the queued jobs.
-func (w *worker) close() {
-	w.mu.Lock()
-	w.closed = true
-	w.wake.Signal()
-	w.mu.Unlock()
-	<-w.done
-}
-
-// root computes the root of a snapshot for the driver.
-func (w *worker) root(number uint64, s Snapshot) {
-	w.do(func() {
-		root := s.Root()
-		w.node.post(func() { w.node.driver.Hashed(number, root) })
-	})
 }
 
 // fetch is restore with what a download brings. It sets toTree before it asks for anything, if the keeper takes the nodes.
@@ -107,7 +62,7 @@ func (w *worker) fetch(ctx context.Context, e pbft.FetchState, d *transfer.Fetch
 	if err := w.writing.lockUntil(ctx); err != nil {
 		return nil, false, err
 	}
-	if *toTree = w.node.keeper != nil && e.Seq > w.at; *toTree {
+	if *toTree = w.disk.keeper != nil && e.Seq > w.at; *toTree {
 		defer w.writing.Unlock()
 		if s, err = w.fetchTree(ctx, store.Meta{Seq: e.Seq, Root: e.Root, Certificate: encodeProof(e.Proof)}, d); err == nil {
 			w.persisted, w.at = s, e.Seq
@@ -118,9 +73,9 @@ func (w *worker) fetch(ctx context.Context, e pbft.FetchState, d *transfer.Fetch
 	return w.restore(ctx, e, func(since Snapshot, each func(key, value []byte) error) error {
 		return d.Restore(ctx, func(fetch transfer.Fetch, kept func(bytes uint64)) error {
 			if since != nil {
-				return w.node.cached.RestoreSince(since, e.Root, fetch, kept, each)
+				return w.disk.cached.RestoreSince(since, e.Root, fetch, kept, each)
 			}
-			return w.node.service.Restore(e.Root, fetch, kept, each)
+			return w.service.Restore(e.Root, fetch, kept, each)
 		})
 	})
 }
@@ -135,23 +90,23 @@ func (w *worker) restore(ctx context.Context, e pbft.FetchState, restore func(si
 		return nil, false, err
 	}
 	since := w.persisted
-	if w.node.store == nil || since != nil && (w.node.cached == nil || e.Seq <= w.at) { // the last: a repair of the memory
+	if w.disk.store == nil || since != nil && (w.disk.cached == nil || e.Seq <= w.at) { // the last: a repair of the memory
 		w.writing.Unlock()
 		if err := restore(nil, nil); err != nil {
 			return nil, false, err
 		}
-		return w.node.service.Snapshot(), false, nil
+		return w.service.Snapshot(), false, nil
 	}
 	defer w.writing.Unlock()
 	meta := store.Meta{Seq: e.Seq, Root: e.Root, Certificate: encodeProof(e.Proof)}
 	var failed, unwritten error
-	err = w.node.store.Checkpoint(meta, since == nil, func(emit func(key, value []byte) error) error {
+	err = w.disk.store.Checkpoint(meta, since == nil, func(emit func(key, value []byte) error) error {
 		failed = restore(since, func(key, value []byte) error {
 			unwritten = emit(key, value)
 			return unwritten
 		})
 		if failed == nil {
-			s = w.node.service.Snapshot()
+			s = w.service.Snapshot()
 		}
 		return failed
 	}, nil)
@@ -159,7 +114,7 @@ func (w *worker) restore(ctx context.Context, e pbft.FetchState, restore func(si
 		return nil, false, failed
 	}
 	if err != nil {
-		w.node.storeFailed(err)
+		w.storeFailed(err)
 		return nil, false, err
 	}
 	w.persisted, w.at = s, e.Seq
@@ -175,25 +130,25 @@ func (w *worker) adopt(c pinnedState, written bool) {
 		s.Release()
 		return
 	}
-	if w.node.store != nil && !written {
+	if w.disk.store != nil && !written {
 		meta := store.Meta{Seq: at.Seq, Root: at.Root, Size: s.Size(), Certificate: encodeProof(c.Proof)}
 		since, began := w.persisted, time.Now()
-		if err := w.node.checkpoint(meta, s, since); err != nil {
-			w.node.storeFailed(err)
+		if err := w.disk.checkpoint(meta, s, since); err != nil {
+			w.storeFailed(err)
 			return
 		}
-		w.node.observer.Stored(time.Since(began))
+		w.observer.Stored(time.Since(began))
 	}
 	w.persisted, w.at = s, at.Seq
-	for _, dropped := range w.node.driver.states.Pin(c, time.Now()) {
+	for _, dropped := range w.states.Pin(c, time.Now()) {
 		dropped.Release()
 	}
-	if err := w.node.stored(s); err != nil {
-		w.node.storeFailed(err)
+	if err := w.stored(s); err != nil {
+		w.storeFailed(err)
 		return
 	}
-	w.node.fetch.cache.Clear()
-	if w.node.keeper != nil {
+	w.cache.Clear()
+	if w.disk.keeper != nil {
 		w.tidy()
 	}
 }
@@ -202,7 +157,7 @@ func (w *worker) adopt(c pinnedState, written bool) {
 func (w *worker) clearDoubt() {
 	w.writing.Lock()
 	defer w.writing.Unlock()
-	if err := w.node.store.Settle(); err != nil {
-		w.node.storeFailed(err)
+	if err := w.disk.store.Settle(); err != nil {
+		w.storeFailed(err)
 	}
 }

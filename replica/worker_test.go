@@ -30,11 +30,13 @@ func TestAStateWrittenDuringItsTransferAppearsAtomically(t *testing.T) {
 		return s
 	}
 	service := newToyService()
-	n := &Node{service: service, store: open(disk), observer: observe.New(observe.Config{}), driver: &Driver{states: transfer.NewStates[Snapshot](nil)}, log: slog.New(slog.DiscardHandler)}
-	w := newWorker(n)
+	st := &storage{store: open(disk), incarnation: &incarnation{
+		service: withDefaults(service), observer: observe.New(observe.Config{}), log: slog.New(slog.DiscardHandler),
+	}}
+	w := newWorker(st, transfer.NewStates[Snapshot](nil))
 	defer func() {
-		w.close()
-		if err := n.store.Close(); err != nil {
+		w.jobs.Close()
+		if err := st.store.Close(); err != nil {
 			t.Error(err)
 		}
 	}()
@@ -64,7 +66,7 @@ func TestAStateWrittenDuringItsTransferAppearsAtomically(t *testing.T) {
 	}); !errors.Is(err, gone) {
 		t.Errorf("a transfer that failed: %v", err)
 	}
-	holdsNothing("after a transfer that failed", n.store)
+	holdsNothing("after a transfer that failed", st.store)
 
 	var cut vfs.FS
 	_, written, err := w.restore(t.Context(), e, func(_ Snapshot, each func(key, value []byte) error) error {
@@ -96,7 +98,7 @@ func TestAStateWrittenDuringItsTransferAppearsAtomically(t *testing.T) {
 	}
 
 	// A later transfer writes its changes alone, if pages may leave memory. One that repairs the same state writes nothing.
-	n.cached, e.Seq = &coldToy{toyService: service}, 256
+	st.cached, e.Seq = &coldToy{toyService: service}, 256
 	for _, writes := range []bool{true, false} {
 		_, written, err := w.restore(t.Context(), e, func(since Snapshot, each func(key, value []byte) error) error {
 			if (each != nil) != writes || (since != nil) != writes {
@@ -112,13 +114,13 @@ func TestAStateWrittenDuringItsTransferAppearsAtomically(t *testing.T) {
 		}
 	}
 	count = 0
-	if err := n.store.Pages(func(_, _ []byte) error { count++; return nil }); err != nil || count != size>>20+1 {
+	if err := st.store.Pages(func(_, _ []byte) error { count++; return nil }); err != nil || count != size>>20+1 {
 		t.Errorf("after a change the store has %d pages (%v)", count, err)
 	}
 
 	// A queued older checkpoint must not replace the newer one.
 	w.adopt(pinnedState{At: wire.CheckpointRef{Seq: 64, Root: wire.Digest{6}}, State: newToyService().Snapshot()}, false)
-	if meta, _, err := n.store.Meta(); err != nil || meta.Seq != e.Seq {
+	if meta, _, err := st.store.Meta(); err != nil || meta.Seq != e.Seq {
 		t.Errorf("then the store has checkpoint %d (%v)", meta.Seq, err)
 	}
 }

@@ -1,4 +1,4 @@
-package replica
+package eventloop
 
 import (
 	"testing"
@@ -7,14 +7,14 @@ import (
 )
 
 // A replica that becomes busy ticks soon, and one that changes all the time still ticks.
-func TestThePulseNeverStops(t *testing.T) {
+func TestTheTickerNeverStops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := newPulse()
+		p := NewTicker()
 		next := func(idle bool, want time.Duration) {
 			t.Helper()
-			p.adapt(idle)
+			p.Adapt(idle)
 			began := time.Now()
-			p.ticked(<-p.timer.C)
+			p.Ticked(<-p.C())
 			if took := time.Since(began); took != want {
 				t.Errorf("idle: %v: the next tick took %v, want %v", idle, took, want)
 			}
@@ -25,10 +25,10 @@ func TestThePulseNeverStops(t *testing.T) {
 		next(false, tickInterval)
 		began, ticks := time.Now(), 0
 		for i := 0; time.Since(began) < time.Second; i++ {
-			p.adapt(i%2 == 0)
+			p.Adapt(i%2 == 0)
 			select {
-			case now := <-p.timer.C:
-				p.ticked(now)
+			case now := <-p.C():
+				p.Ticked(now)
 				ticks++
 			case <-time.After(time.Millisecond):
 			}

@@ -1,4 +1,6 @@
-package replica
+// Package outbox holds a replica's outgoing frames until the log records before them are durable.
+// It knows neither the links nor what a record means. Start reading at Outbox.
+package outbox
 
 import (
 	"runtime"
@@ -17,10 +19,15 @@ type departure struct {
 	frame []byte
 }
 
-// outbox sends a frame only after the log records before it are durable (ARCHITECTURE.md, "Durability"). The event loop
-// adds records and frames in order; one goroutine commits many records with one sync and then sends the frames, so the
-// loop does not wait for the disk. Without a store, frames leave at once.
-type outbox struct {
+// Outbox sends a frame only after the log records before it are durable (ARCHITECTURE.md,
+// "Durability"). The event loop adds records and frames in order; one goroutine commits many
+// records with one sync and then sends the frames, so the loop does not wait for the disk. Without
+// a store, frames leave at once.
+//
+// Frames leave in the order in which they were added. The event loop owns current, and alone calls
+// Record, Frame, Then and Flush. mu guards queue, held and closed, and is never held during a
+// commit or a callback.
+type Outbox struct {
 	store *store.Store // nil: durability memory
 	send  func(to wire.Principal, frame []byte)
 	fail  func(error)           // called once if the log cannot be written; nothing is sent after that
@@ -47,15 +54,17 @@ type departures struct {
 	flushed time.Time
 }
 
-// outboxFlushes and outboxBytes bound what waits for the disk. At either limit the loop blocks, and its senders by
-// backpressure. One flush always fits.
+// outboxFlushes and outboxBytes bound what waits for the disk. At either limit the loop blocks, and
+// its senders by backpressure. One flush always fits.
 const (
 	outboxFlushes = 256
 	outboxBytes   = 64 << 20
 )
 
-func newOutbox(s *store.Store, send func(wire.Principal, []byte), fail func(error)) *outbox {
-	o := &outbox{store: s, send: send, fail: fail, done: make(chan struct{})}
+// New starts an outbox, which the caller must close before s. s and watch may be nil. send and fail
+// run on the event loop or on the outbox's goroutine, and watch on the latter.
+func New(s *store.Store, send func(wire.Principal, []byte), fail func(error), watch func() (ended func())) *Outbox {
+	o := &Outbox{store: s, send: send, fail: fail, watch: watch, done: make(chan struct{})}
 	o.wake.L = &o.mu
 	if s == nil {
 		close(o.done)
@@ -65,23 +74,25 @@ func newOutbox(s *store.Store, send func(wire.Principal, []byte), fail func(erro
 	return o
 }
 
-// record adds a log record. Frames added after it wait until it is durable.
-func (o *outbox) record(r pbft.Persist) error {
+// Record adds a log record. Frames added after it wait until it is durable.
+func (o *Outbox) Record(r pbft.Persist) error {
 	if o.store == nil {
 		return nil
 	}
-	// Earlier frames in the same flush do not depend on this record, but wait for it, too: a fraction of a sync, and
-	// the loop saves a flush.
+	// Earlier frames in the same flush do not depend on this record, but wait for it, too: a fraction
+	// of a sync, and the loop saves a flush.
 	if r.Seq == 0 {
 		return o.store.AppendView(r.View, r.Record)
 	}
 	return o.store.AppendPaged(r.Seq, r.Record, r.Gaps)
 }
 
-// then calls f on the outbox's goroutine once all records added so far are durable.
-func (o *outbox) then(f func()) { o.current.then = append(o.current.then, f) }
+// Then calls f once all records added so far are durable: on the outbox's goroutine, or in Flush if
+// they already are. The outbox must have a store.
+func (o *Outbox) Then(f func()) { o.current.then = append(o.current.then, f) }
 
-func (o *outbox) frame(to wire.Principal, frame []byte) {
+// Frame adds a frame, which the caller must not change afterwards.
+func (o *Outbox) Frame(to wire.Principal, frame []byte) {
 	if o.store == nil {
 		o.send(to, frame)
 		return
@@ -96,8 +107,9 @@ func (o *outbox) frame(to wire.Principal, frame []byte) {
 // sameBytes reports whether two frames are one piece of memory.
 func sameBytes(a, b []byte) bool { return len(a) == len(b) && len(a) > 0 && &a[0] == &b[0] }
 
-// flush passes the gathered records and frames to the outbox's goroutine.
-func (o *outbox) flush() {
+// Flush passes the gathered records and frames to the outbox's goroutine. It blocks while the
+// outbox is full.
+func (o *Outbox) Flush() {
 	if o.store == nil {
 		return
 	}
@@ -130,7 +142,7 @@ func (o *outbox) flush() {
 }
 
 // run commits and sends until the outbox is closed and drained, or the disk fails.
-func (o *outbox) run() {
+func (o *Outbox) run() {
 	defer close(o.done)
 	for {
 		batch := o.next()
@@ -177,8 +189,9 @@ func (o *outbox) run() {
 	}
 }
 
-// unsynced is how long records have been waiting for the disk; 0: none are.
-func (o *outbox) unsynced() time.Duration {
+// Unsynced is how long records have been waiting for the disk; 0: none are. It is safe on any
+// goroutine.
+func (o *Outbox) Unsynced() time.Duration {
 	if since := o.oldest.Load(); since != nil {
 		return time.Since(*since)
 	}
@@ -186,7 +199,7 @@ func (o *outbox) unsynced() time.Duration {
 }
 
 // next waits for departures and takes them all; none: the outbox is closed.
-func (o *outbox) next() []departures {
+func (o *Outbox) next() []departures {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for len(o.queue) == 0 && !o.closed {
@@ -198,12 +211,12 @@ func (o *outbox) next() []departures {
 	return batch
 }
 
-func (o *outbox) commit(groups []*store.Group) error {
+func (o *Outbox) commit(groups []*store.Group) error {
 	if len(groups) == 0 {
 		return nil
 	}
-	// During a sync, a process with a single processor (internal/goruntime) does hardly anything else. So the links send
-	// first what they have.
+	// During a sync, a process with a single processor (internal/goruntime) does hardly anything else.
+	// So the links send first what they have.
 	runtime.Gosched()
 	if o.watch != nil {
 		defer o.watch()()
@@ -211,7 +224,7 @@ func (o *outbox) commit(groups []*store.Group) error {
 	return o.store.Commit(groups...)
 }
 
-func (o *outbox) depart(d departures) {
+func (o *Outbox) depart(d departures) {
 	for _, f := range d.frames {
 		o.send(f.to, f.frame)
 	}
@@ -220,8 +233,8 @@ func (o *outbox) depart(d departures) {
 	}
 }
 
-// close sends everything that was flushed and stops.
-func (o *outbox) close() {
+// Close sends everything that was flushed and stops.
+func (o *Outbox) Close() {
 	o.mu.Lock()
 	o.closed = true
 	o.wake.Broadcast()

@@ -1,4 +1,4 @@
-package replica
+package outbox
 
 import (
 	"errors"
@@ -61,15 +61,15 @@ func TestAFrameLeavesOnlyAfterTheRecordsBeforeItAreDurable(t *testing.T) {
 	}
 	defer s.Close()
 	j := &journal{t: t, fs: fs}
-	o := newOutbox(s, j.send, func(err error) { t.Error(err) })
+	o := New(s, j.send, func(err error) { t.Error(err) }, nil)
 	for i := range 20 {
-		if err := o.record(pbft.Persist{Seq: wire.Seq(i + 1), Record: []byte("record")}); err != nil {
+		if err := o.Record(pbft.Persist{Seq: wire.Seq(i + 1), Record: []byte("record")}); err != nil {
 			t.Fatal(err)
 		}
-		o.frame(replicaPrincipal(1), fmt.Appendf(nil, "frame %d", i+1))
-		o.flush()
+		o.Frame(wire.Principal{Role: wire.RoleReplica, ID: 1}, fmt.Appendf(nil, "frame %d", i+1))
+		o.Flush()
 	}
-	o.close()
+	o.Close()
 	sent := j.all()
 	if len(sent) != 20 {
 		t.Fatalf("%d frames left, want 20", len(sent))
@@ -87,15 +87,15 @@ func TestAFrameLeavesOnlyAfterTheRecordsBeforeItAreDurable(t *testing.T) {
 
 func TestInMemoryFramesLeaveAtOnce(t *testing.T) {
 	j := &journal{t: t}
-	o := newOutbox(nil, j.send, func(err error) { t.Error(err) })
-	if err := o.record(pbft.Persist{Seq: 1, Record: []byte("record")}); err != nil {
+	o := New(nil, j.send, func(err error) { t.Error(err) }, nil)
+	if err := o.Record(pbft.Persist{Seq: 1, Record: []byte("record")}); err != nil {
 		t.Fatal(err)
 	}
-	o.frame(replicaPrincipal(1), []byte("frame"))
+	o.Frame(wire.Principal{Role: wire.RoleReplica, ID: 1}, []byte("frame"))
 	if got := j.all(); len(got) != 1 {
 		t.Errorf("before any flush %q left, want the frame", got)
 	}
-	o.close()
+	o.Close()
 }
 
 func TestNothingLeavesOnceTheLogCannotBeWritten(t *testing.T) {
@@ -123,13 +123,13 @@ func TestNothingLeavesOnceTheLogCannotBeWritten(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	o := newOutbox(s, j.send, func(err error) { fail(err.Error()) })
+	o := New(s, j.send, func(err error) { fail(err.Error()) }, nil)
 	writes.On()
-	if err := o.record(pbft.Persist{Seq: 1, Record: []byte("record")}); err != nil {
+	if err := o.Record(pbft.Persist{Seq: 1, Record: []byte("record")}); err != nil {
 		t.Fatal(err)
 	}
-	o.frame(replicaPrincipal(1), []byte("depends on the log"))
-	o.flush()
+	o.Frame(wire.Principal{Role: wire.RoleReplica, ID: 1}, []byte("depends on the log"))
+	o.Flush()
 	if why := <-failed; why == "" {
 		t.Error("the failure has no reason")
 	}
@@ -138,7 +138,8 @@ func TestNothingLeavesOnceTheLogCannotBeWritten(t *testing.T) {
 	}
 }
 
-// Records and frames that wait for a slow disk are bounded in bytes, because a single flush may hold many large requests.
+// Records and frames that wait for a slow disk are bounded in bytes, because a single flush may
+// hold many large requests.
 func TestTheOutboxHoldsABoundedNumberOfBytes(t *testing.T) {
 	tier.Long(t)
 	const size = 8 << 20 // of each record, and of each frame
@@ -156,7 +157,7 @@ func TestTheOutboxHoldsABoundedNumberOfBytes(t *testing.T) {
 	}
 	defer s.Close()
 	var sent atomic.Int64
-	o := newOutbox(s, func(wire.Principal, []byte) { sent.Add(1) }, func(err error) { t.Error(err) })
+	o := New(s, func(wire.Principal, []byte) { sent.Add(1) }, func(err error) { t.Error(err) }, nil)
 	slow.On()
 	const flushes = 10
 	var flushed atomic.Int64
@@ -164,14 +165,14 @@ func TestTheOutboxHoldsABoundedNumberOfBytes(t *testing.T) {
 	go func() {
 		defer close(done)
 		for i := range flushes {
-			if err := o.record(pbft.Persist{Seq: wire.Seq(i + 1), Record: make([]byte, size)}); err != nil {
+			if err := o.Record(pbft.Persist{Seq: wire.Seq(i + 1), Record: make([]byte, size)}); err != nil {
 				t.Error(err)
 			}
 			frame := make([]byte, size)
 			for to := range uint32(3) { // one frame for three receivers
-				o.frame(wire.Principal{Role: wire.RoleReplica, ID: to}, frame)
+				o.Frame(wire.Principal{Role: wire.RoleReplica, ID: to}, frame)
 			}
-			o.flush()
+			o.Flush()
 			o.mu.Lock()
 			held := o.held
 			o.mu.Unlock()
@@ -186,7 +187,7 @@ func TestTheOutboxHoldsABoundedNumberOfBytes(t *testing.T) {
 	}
 	close(hung)
 	<-done
-	o.close()
+	o.Close()
 	if n := sent.Load(); n != 3*flushes {
 		t.Errorf("%d frames left, want %d", n, 3*flushes)
 	}

@@ -1,0 +1,142 @@
+package replica
+
+import (
+	"bfsd/replica/auth"
+	"bfsd/replica/config"
+	"bfsd/replica/promise"
+	"bfsd/replica/wire"
+)
+
+// fullService stands for Service and all the interfaces that a service may add. The node and the
+// driver call it without asking what the service implements: only withDefaults does.
+type fullService interface {
+	PagedService
+	FollowedService
+	ElidingService
+	MemberService
+	RuledService
+	pageFetcher
+	digestFetcher
+	placer
+	offers() offers
+}
+
+// offers is what a service implements itself, for the jobs that do not run at all otherwise.
+type offers struct {
+	keys, rules, effects, eliding bool
+
+	cached CachedService // nil: no page can leave memory
+	trees  TreeService   // nil: the store can have no index
+}
+
+// memberLister is what MemberService adds to KeyedService.
+type memberLister interface {
+	MembersVersion() uint64
+	Members() []config.Client
+}
+
+// pageFetcher is the driver's part of CachedService.
+type pageFetcher interface {
+	Away(op []byte, whole bool) bool
+	Fetch(s Snapshot, op []byte)
+}
+
+// digestFetcher is a CachedService whose digests of pages may leave memory, too.
+type digestFetcher interface {
+	// FetchDigests is Fetch if the digest of the result is enough.
+	FetchDigests(s Snapshot, op []byte)
+}
+
+// placer is a Service that knows a key on the way to a node for which its Restore waits.
+type placer interface{ Place(d wire.Digest) []byte }
+
+// completed implements fullService, and never changes. The parts are embedded one level deeper than
+// Service, so that the methods which they all have are not ambiguous.
+type completed struct {
+	Service
+	parts
+	own offers
+}
+
+// parts are each the service itself, or its defaults.
+type parts struct {
+	PagedService
+	FollowedService
+	ElidingService
+	KeyedService
+	RuledService
+	memberLister
+	pageFetcher
+	digestFetcher
+	placer
+}
+
+func (c *completed) offers() offers { return c.own }
+
+// withDefaults completes a service. An interface counts only if s has all its methods. s must not
+// be a fullService, which would seem to implement what its defaults do.
+func withDefaults(s Service) fullService {
+	c := &completed{Service: s}
+	c.own.cached, _ = s.(CachedService)
+	c.own.trees, _ = s.(TreeService)
+	d := defaults{s, c.own.cached}
+	c.PagedService, _ = part[PagedService](s, d)
+	c.FollowedService, c.own.effects = part[FollowedService](s, d)
+	c.ElidingService, c.own.eliding = part[ElidingService](s, d)
+	c.KeyedService, c.own.keys = part[KeyedService](s, d)
+	c.RuledService, c.own.rules = part[RuledService](s, d)
+	c.memberLister, _ = part[MemberService](s, d)
+	c.pageFetcher, _ = part[pageFetcher](c.own.cached, d)
+	c.digestFetcher, _ = part[digestFetcher](c.own.cached, d)
+	c.placer, _ = part[placer](s, d)
+	return c
+}
+
+// part returns s if it implements T, and otherwise the fallback.
+func part[T any](s Service, fallback T) (_ T, own bool) {
+	if t, ok := s.(T); ok {
+		return t, true
+	}
+	return fallback, false
+}
+
+// defaults describe a service with its whole state in memory, the configured clients and keys, and
+// no feature levels.
+type defaults struct {
+	Service
+	cached CachedService // may be nil
+}
+
+func (d defaults) ExecutePaged(c wire.ClientID, op []byte, _ wire.Pages, choice []byte) []byte {
+	return d.Execute(c, op, choice)
+}
+
+func (d defaults) QueryPaged(c wire.ClientID, op []byte, _ bool, _ []byte) (wire.Result, bool) {
+	b, ok := d.Query(c, op)
+	return wire.NewResult(b), ok
+}
+
+func (d defaults) FetchDigests(s Snapshot, op []byte) {
+	if d.cached != nil {
+		d.cached.Fetch(s, op)
+	}
+}
+
+func (defaults) Effects(bool) (promise.Extent, []byte) {
+	panic("replica: read leases are in use, but the service is no FollowedService")
+}
+
+func (defaults) KeptResultBytes() int                   { return 0 }
+func (defaults) KeysVersion() uint64                    { return 0 }
+func (defaults) Keys() []auth.ClientKey                 { return nil }
+func (defaults) KeyNumber(wire.ClientID) (uint32, bool) { return 0, false }
+func (defaults) RefuseKey([]byte) []byte                { return nil }
+func (defaults) MembersVersion() uint64                 { return 0 }
+func (defaults) Members() []config.Client               { return nil }
+func (defaults) Rules() uint32                          { return 0 }
+func (defaults) SupportedRules() uint32                 { return 0 }
+func (defaults) AllowRules(_, _ uint32)                 {}
+func (defaults) ChoiceRules([]byte) uint32              { return 0 }
+func (defaults) Away([]byte, bool) bool                 { return false }
+func (defaults) Fetch(Snapshot, []byte)                 {}
+func (defaults) Place(wire.Digest) []byte               { return nil }

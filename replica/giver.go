@@ -1,0 +1,66 @@
+package replica
+
+import (
+	"time"
+
+	"bfsd/replica/auth"
+	"bfsd/replica/transfer"
+	"bfsd/replica/wire"
+)
+
+// giver answers replicas and backups that fetch the state. A transfer.Giver calls it beside the
+// loop, so it reads only snapshots, never the service.
+type giver struct {
+	*incarnation
+	net    *sender
+	states *transfer.States[Snapshot]
+}
+
+// giveState answers a FETCH, or a CLIENT-FETCH of a permitted client. It returns the number of
+// bytes sent.
+func (g *giver) giveState(asked auth.Verified) (bytes int) {
+	defer func() {
+		if lost := recover(); lost != nil {
+			if _, ok := lost.(LostPage); !ok {
+				panic(lost)
+			}
+			g.log.Warn("another replica asks for a page that the disk has lost", "replica", g.self, "from", asked.From(), "err", lost)
+		}
+	}()
+	switch m := asked.Message().(type) {
+	case *wire.Fetch:
+		return g.giveNodes(replicaPrincipal(m.Replica), m.Root, m.Digests)
+	case *wire.ClientFetch:
+		if m.Root != (wire.Digest{}) {
+			return g.giveNodes(clientPrincipal(m.Client), m.Root, m.Digests)
+		}
+		g.tellStable(clientPrincipal(m.Client))
+	}
+	return 0
+}
+
+func (g *giver) giveNodes(to wire.Principal, root wire.Digest, digests []wire.Digest) (bytes int) {
+	answer := g.states.Answer(g.self, to, root, digests, time.Now())
+	data, found := answer.(*wire.Data)
+	if !found {
+		g.net.send(to, wire.Encode(answer))
+		return 0
+	}
+	for i, node := range data.Nodes {
+		data.Nodes[i] = g.net.nodeData(node)
+	}
+	frame := wire.Encode(data)
+	g.net.send(to, frame)
+	return len(frame)
+}
+
+// tellStable sends a client the newest stable checkpoint, after its certificate.
+func (g *giver) tellStable(to wire.Principal) {
+	stable, _ := g.states.Newest()
+	for _, c := range stable.Proof {
+		if c.Kind() == wire.KindCheckpoint { // clients accept no other attestations
+			g.net.send(to, wire.Encode(c))
+		}
+	}
+	g.net.send(to, wire.Encode(&wire.MetaData{Replica: g.self, Stable: stable.At}))
+}

@@ -1,0 +1,59 @@
+package replica
+
+import (
+	"bfsd/replica/auth"
+	"bfsd/replica/internal/outbox"
+	"bfsd/replica/transport"
+	"bfsd/replica/wire"
+)
+
+// sender sends a node's messages: through the outbox if they may depend on the log, and otherwise
+// directly. Only Open assigns the fields. The loop alone uses out, and so emit and emitAll; the
+// methods in this file are safe on any goroutine.
+type sender struct {
+	*incarnation
+	verifier *auth.Verifier
+	links    *transport.Transport
+	peers    []wire.Principal // the other replicas
+	out      *outbox.Outbox
+	frames   outbox.Frames
+	early    bool // PRE-PREPAREs leave before the primary's own log record
+	faulty   misbehaviour
+}
+
+// send hands a frame to a link. A full queue drops it; the protocol retransmits.
+func (s *sender) send(to wire.Principal, frame []byte) { s.links.Send(to, frame) }
+
+// lostPeers returns the replicas without a link, as a set.
+func (s *sender) lostPeers() (lost uint64) {
+	for _, p := range s.peers {
+		if !s.links.Connected(p) {
+			lost |= 1 << p.ID
+		}
+	}
+	return lost
+}
+
+// oldPeers returns the replicas whose links show that they send no REQUEST-ACK (pbft.Tick).
+func (s *sender) oldPeers() (old uint64) {
+	for _, p := range s.peers {
+		if version := s.links.Speaks(p); version > 0 && version < wire.Since(wire.KindRequestAck) {
+			old |= 1 << p.ID
+		}
+	}
+	return old
+}
+
+// passOn sends a client's request to the replicas that a CARRY names (pbft.PassOn). Releases that
+// do not know CARRY accept such a request, too, but would suspect this replica if the client's MAC
+// for them is wrong. So clients send to them directly.
+func (s *sender) passOn(m *wire.Carry) {
+	if s.faulty.withholds() {
+		return
+	}
+	for _, peer := range s.peers {
+		if m.For(wire.ReplicaID(peer.ID)) && s.links.Speaks(peer) >= wire.CarryVersion {
+			s.links.Send(peer, m.Frame) // a dropped one is fetched, or its client sends it again
+		}
+	}
+}
