@@ -68,25 +68,7 @@ func runBenchmark(ctx context.Context, o options, out io.Writer, progressOut *os
 	beside := *b
 	b.beside = &beside
 	defer func() { err = errors.Join(err, beside.closeNetwork()) }()
-	failed := false
-	for run := 1; run <= o.Runs && ctx.Err() == nil; run++ {
-		ok, err := b.observeRound(ctx, run)
-		if err != nil {
-			return err
-		}
-		failed = failed || !ok
-	}
-	b.progress.Finish()
-	if err := b.report(); err != nil {
-		return err
-	}
-	if err := ctx.Err(); err != nil {
-		return fmt.Errorf("interrupted: %w", err)
-	}
-	if failed {
-		return errRunsFailed
-	}
-	return nil
+	return measure.Rounds{Count: o.Runs, Progress: b.progress, Round: b.observeRound, Report: b.report, Failed: errRunsFailed}.Run(ctx)
 }
 
 // trial is a target with a fault.

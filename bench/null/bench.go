@@ -46,25 +46,8 @@ func runBenchmark(ctx context.Context, o options, out io.Writer, progressOut *os
 		count += len(s.measurements)
 	}
 	b.progress = measure.NewProgress(progressOut, count*o.Runs)
-	failed := false
-	for run := 1; run <= o.Runs && ctx.Err() == nil; run++ {
-		ok, err := b.run(ctx, run)
-		if err != nil {
-			return err
-		}
-		failed = failed || !ok
-	}
-	b.progress.Finish()
-	if err := b.report(out); err != nil {
-		return err
-	}
-	if err := ctx.Err(); err != nil {
-		return fmt.Errorf("interrupted: %w", err)
-	}
-	if failed {
-		return errRunsFailed
-	}
-	return nil
+	report := func() error { return b.report(out) }
+	return measure.Rounds{Count: o.Runs, Progress: b.progress, Round: b.run, Report: report, Failed: errRunsFailed}.Run(ctx)
 }
 
 // run executes the plan once. ok is false if a measurement failed.
