@@ -109,7 +109,7 @@ func (s *Server) serveVersion3(ctx context.Context, rc *rpc.Call, reply *xdr.Enc
 // READ, READDIR and READDIRPLUS only.
 func replyBound(rc *rpc.Call) int {
 	if rc.Vers == nfs4.Version {
-		return nfs4.IntentOf(rc).Reply
+		return nfs4.Prepare(rc).Reply
 	}
 	d := xdr.NewDecoder(rc.Args)
 	var n uint32

@@ -15,12 +15,13 @@ const opsMax = 63
 
 // compound is a COMPOUND being served.
 type compound struct {
+	request
+
 	s     *Server
 	ctx   context.Context
 	call  *rpc.Call
 	reply *xdr.Encoder
 	came  time.Time
-	ops   int
 	drop  bool // send no reply: a change may or may not have been made, and the client repeats the call
 
 	current, saved object
@@ -54,7 +55,8 @@ type (
 )
 
 type operation struct {
-	// decode decodes the arguments, and changes nothing. Only that of SEQUENCE looks at the compound.
+	// decode decodes the arguments, before any operation runs. Of the compound it may read the call
+	// and add to the intent. The action must not use d.
 	decode func(c *compound, d *xdr.Decoder) action
 	// needs says which file handles must be set.
 	needs handles
@@ -119,7 +121,8 @@ var operations = [opLast + 1]operation{
 }
 
 // run runs one operation.
-func (c *compound) run(number op, index int, d *xdr.Decoder) (status, body) {
+func (c *compound) run(index int) (status, body) {
+	number, act := c.steps[index].number, c.steps[index].act
 	c.index = index
 	if number < opFirst || number > opLast {
 		return errOpIllegal, nil
@@ -134,10 +137,7 @@ func (c *compound) run(number op, index int, d *xdr.Decoder) (status, body) {
 		return errNotOnlyOp, nil
 	case o.decode == nil:
 		return errNotSupp, nil
-	}
-	act := o.decode(c, d)
-	switch {
-	case d.Err() != nil:
+	case act == nil:
 		return errBadXDR, nil
 	case o.needs != noHandle && !c.current.set, o.needs == both && !c.saved.set:
 		return errNoFileHandle, nil

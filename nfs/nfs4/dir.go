@@ -24,6 +24,7 @@ func readDir(c *compound, d *xdr.Decoder) action {
 	cookie, verifier := d.Uint64(), binary.BigEndian.Uint64(append(d.Fixed(verifierSize), make([]byte, verifierSize)...))
 	d.Uint32() // how many bytes the names may take: a hint
 	most, asked := d.Uint32(), decodeBitmap(d)
+	c.willReturn(most)
 	return func() (status, body) {
 		switch {
 		case asked.and(&writeOnly) != (bitmap{}):

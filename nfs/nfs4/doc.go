@@ -26,7 +26,8 @@
 // and this front end's memory of locks is a cache (holdings.go). A client that waits for a lock is
 // called back (waiters.go, callback.go).
 //
-// Start with Server.Serve (server.go), then compound.go, which has the table of operations.
+// Start with Server.Serve (server.go), then request.go, which decodes a call, and compound.go,
+// which has the table of operations.
 //
 // # Reasons
 //

@@ -75,7 +75,7 @@ func FuzzCompound(f *testing.F) {
 	})
 }
 
-// FuzzCall sends arbitrary bytes, also in place of the tag and the count, to IntentOf and then to the server, as package nfs does.
+// FuzzCall sends arbitrary bytes, also in place of the tag and the count, to Prepare and then to the server, as package nfs does.
 func FuzzCall(f *testing.F) {
 	s := newScene(f)
 	calls := s.calls()
@@ -84,7 +84,7 @@ func FuzzCall(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, args []byte) {
 		call := rpc.Call{Prog: 100003, Vers: 4, Proc: 1, Args: args}
-		intent := nfs4.IntentOf(&call)
+		intent := nfs4.Prepare(&call)
 		if intent.Reply < 0 || intent.Reply > 2<<20 {
 			t.Errorf("the server would reserve %d bytes", intent.Reply)
 		}

@@ -1,10 +1,6 @@
 package nfs4
 
-import (
-	"bfsd/fsstate"
-	"bfsd/nfs/rpc"
-	"bfsd/nfs/xdr"
-)
+import "bfsd/nfs/rpc"
 
 // Intent is what a call is about to do, as far as that matters before it is served.
 type Intent struct {
@@ -18,48 +14,13 @@ type Intent struct {
 const bulkCall = 16 << 10
 
 // IntentOf looks at a call's operations. Which names it uses is said by the first one after SEQUENCE and PUTFH, as all clients send them.
-func IntentOf(call *rpc.Call) (i Intent) {
-	d := xdr.NewDecoder(call.Args)
-	d.Opaque(tagMax)
-	d.Uint32()
-	size, first := 0, true
-	for range min(d.Uint32(), opsMax) {
-		number := op(d.Uint32())
-		switch number {
-		case opSequence:
-			d.Fixed(sessionSize + 4*4)
-			continue
-		case opPutFH:
-			d.Opaque(fhMax)
-			continue
-		case opRead:
-			d.Fixed(4 + otherSize + 8)
-			size += int(min(d.Uint32(), fsstate.IOMax))
-		case opReadDir:
-			d.Fixed(8 + verifierSize + 4)
-			size += int(min(d.Uint32(), fsstate.IOMax))
-			decodeBitmap(d)
-		case opRemove:
-			if name := decodeName(d); first {
-				i.Removes = string(name)
-			}
-		default:
-			if number > opLast || operations[number].decode == nil {
-				d.Fail(xdr.ErrInvalid)
-				break
-			}
-			operations[number].decode(nil, d) // the action is not run
-		}
-		if d.Err() != nil {
-			break // the call ends here
-		}
-		if first {
-			i.Looks = number == opGetAttr || number == opLookup || number == opAccess || number == opOpen || number == opReadDir
-			first = false
-		}
-	}
-	if len(call.Args) <= bulkCall {
-		i.Reply = min(size, int(channelMax.response))
-	}
-	return i
+func IntentOf(call *rpc.Call) Intent { return decoded(call).intent }
+
+// Prepare is IntentOf, and leaves the decoded operations in the call, so that IntentOf and
+// Server.Serve do not decode them again. Afterwards its Args and Cred must not change, and only
+// one copy of it may be served.
+func Prepare(call *rpc.Call) Intent {
+	c := decoded(call)
+	call.Decoded = c
+	return c.intent
 }

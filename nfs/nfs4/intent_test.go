@@ -1,6 +1,7 @@
 package nfs4_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -30,6 +31,25 @@ func TestTheServerKnowsTheLengthOfAReplyBeforehand(t *testing.T) {
 		if got := nfs4.IntentOf(&rpc.Call{Args: encode(t, tc.ops...)}); got != tc.want {
 			t.Errorf("%s: %+v, want %+v", tc.name, got, tc.want)
 		}
+	}
+}
+
+func TestAPreparedCallIsNotDecodedAgain(t *testing.T) {
+	call := &rpc.Call{Args: encode(t, new(client).next(), putFH(make([]byte, 24)), remove("file"))}
+	nfs4.Prepare(call)
+	clear(call.Args)
+	if got := nfs4.IntentOf(call); got.Removes != "file" {
+		t.Errorf("the intent is %+v", got)
+	}
+}
+
+func TestOperationsThatCannotRunTakeNoMemory(t *testing.T) {
+	allocations := func(ops int) float64 {
+		args := encode(t, slices.Repeat([]op{getFH}, ops)...)
+		return testing.AllocsPerRun(100, func() { nfs4.Prepare(&rpc.Call{Args: args}) })
+	}
+	if most, got := allocations(63), allocations(10_000); got > 2*most {
+		t.Errorf("%v allocations, and %v for the longest valid COMPOUND", got, most)
 	}
 }
 

@@ -43,6 +43,7 @@ const readReply = 8 + 4 + 4 + 3
 // read is READ (RFC 8881 §18.22).
 func read(c *compound, d *xdr.Decoder) action {
 	id, offset, count := decodeStateID(d), d.Uint64(), d.Uint32()
+	c.willReturn(count)
 	return func() (status, body) {
 		if _, result := c.mayUse(id, shareRead); result != ok {
 			return result, nil

@@ -207,6 +207,7 @@ func create(c *compound, d *xdr.Decoder) action {
 // remove is REMOVE (RFC 8881 §18.25), also of directories.
 func remove(c *compound, d *xdr.Decoder) action {
 	n := decodeName(d)
+	c.willRemove(n)
 	return func() (status, body) {
 		if result := n.check(); result != ok {
 			return result, nil

@@ -72,32 +72,32 @@ func (s *Server) Serve(ctx context.Context, call *rpc.Call, reply *xdr.Encoder) 
 
 // compound is COMPOUND (RFC 8881 §16.2).
 func (s *Server) compound(ctx context.Context, call *rpc.Call, reply *xdr.Encoder) rpc.Outcome {
-	d := xdr.NewDecoder(call.Args)
-	tag, minor, n := d.Opaque(tagMax), d.Uint32(), d.ArrayLen(anyLen, 4)
-	if d.Err() != nil {
+	c := decoded(call)
+	call.Decoded = nil // a compound runs once
+	if c.garbage {
 		return rpc.GarbageArgs
 	}
 	start := reply.Len()
 	reply.Uint32(uint32(errMinorVersMismatch))
-	reply.Opaque(tag)
+	reply.Opaque(c.tag)
 	count := reply.Len()
 	reply.Uint32(0)
-	if minor == 0 && s.cfg.Log != nil {
+	if c.minor == 0 && s.cfg.Log != nil {
 		s.old.Do(func() {
 			s.cfg.Log.Warn("a client asks for NFS version 4.0, which bfsd does not serve: mount with vers=4.1 (Docker: nfsvers=4.1), or with vers=3", "peer", call.Peer)
 		})
 	}
-	if minor != minorVersion {
+	if c.minor != minorVersion {
 		return rpc.Success
 	}
-	c := &compound{s: s, ctx: ctx, call: call, reply: reply, came: time.Now(), ops: n}
+	c.s, c.ctx, c.call, c.reply, c.came = s, ctx, call, reply, time.Now()
 	defer c.end()
 	result, done := ok, 0
-	for done < n && result == ok {
+	for done < len(c.steps) && result == ok {
 		began, at := time.Now(), reply.Len()
-		number := op(d.Uint32()) // 0, which is none, if the client sent fewer than it said
+		number := c.steps[done].number
 		var body func(*xdr.Encoder)
-		result, body = c.run(number, done, d)
+		result, body = c.run(done)
 		if c.drop {
 			return rpc.Drop
 		}

@@ -240,6 +240,7 @@ func (c *conn) read() error {
 		if !c.begin(call, record, t.cost) {
 			c.srv.pool.Put(record)
 			c.srv.count(EventRepeated)
+			t = task{}
 			continue
 		}
 		c.handlers.Add(1)

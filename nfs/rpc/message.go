@@ -76,6 +76,8 @@ type Call struct {
 	Args     []byte // valid until the handler returns
 	Place    any    // result of Program.InOrder
 	Origin   Origin
+	// Decoded is where Program.ReplyBound may leave the decoded Args for InOrder and Serve.
+	Decoded any
 }
 
 // denial is the reason for refusing a call by its header: a rejected_reply (RFC 5531 §9).

@@ -1,0 +1,80 @@
+package nfs4
+
+import (
+	"bfsd/fsstate"
+	"bfsd/nfs/rpc"
+	"bfsd/nfs/xdr"
+)
+
+// request is the decoded arguments of a COMPOUND (RFC 8881 §16.2.1). It aliases the call's Args.
+//
+// steps has every operation that can be reached. It ends with the first one that cannot be decoded,
+// which fails when its turn comes, or after opsMax: no session allows more, so a longer COMPOUND
+// fails at its first operation. That also bounds a request's memory, whatever count a call claims.
+type request struct {
+	garbage bool // the header is malformed; there are no steps
+	tag     []byte
+	minor   uint32 // there are steps only for minorVersion
+	ops     int    // as claimed by the call
+	steps   []step
+	few     [8]step // backs steps in all calls of Linux
+	intent  Intent
+	begun   bool // an operation other than SEQUENCE and PUTFH is decoded
+}
+
+// step is an operation of a COMPOUND.
+type step struct {
+	number op
+	act    action // nil: the operation is unknown or unsupported, or its arguments are malformed
+}
+
+// decoded returns the COMPOUND that Prepare has left in a call, or else decodes it. Only the
+// request is valid until Server.compound sets the other fields.
+func decoded(call *rpc.Call) *compound {
+	if c, prepared := call.Decoded.(*compound); prepared {
+		return c
+	}
+	c, d := &compound{call: call}, xdr.NewDecoder(call.Args)
+	c.tag, c.minor, c.ops = d.Opaque(tagMax), d.Uint32(), d.ArrayLen(anyLen, 4)
+	if c.garbage = d.Err() != nil; c.garbage || c.minor != minorVersion {
+		return c
+	}
+	c.steps = c.few[:0]
+	for range min(c.ops, opsMax) {
+		s := c.decodeStep(d)
+		if c.steps = append(c.steps, s); s.act == nil {
+			break
+		}
+	}
+	return c
+}
+
+func (c *compound) decodeStep(d *xdr.Decoder) step {
+	number := op(d.Uint32()) // 0, which is none, if the client sent fewer than it said
+	if number > opLast || operations[number].decode == nil {
+		return step{number: number}
+	}
+	act := operations[number].decode(c, d)
+	if d.Err() != nil {
+		return step{number: number}
+	}
+	if !c.begun && number != opSequence && number != opPutFH {
+		c.intent.Looks = number == opGetAttr || number == opLookup || number == opAccess || number == opOpen || number == opReadDir
+		c.begun = true
+	}
+	return step{number, act}
+}
+
+// willReturn records that the operation being decoded asks for up to n bytes.
+func (c *compound) willReturn(n uint32) {
+	if len(c.call.Args) <= bulkCall {
+		c.intent.Reply = min(c.intent.Reply+int(min(n, fsstate.IOMax)), int(channelMax.response))
+	}
+}
+
+// willRemove records that the operation being decoded removes a name.
+func (c *compound) willRemove(n name) {
+	if !c.begun {
+		c.intent.Removes = string(n)
+	}
+}
