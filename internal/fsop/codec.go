@@ -4,9 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
+
+	"bfsd/internal/msgpack"
 )
 
 // An encoded operation is a msgpack array of two: the envelope (kind, credential, machine, caller,
@@ -32,14 +33,7 @@ type envelope struct {
 	XID     uint32
 }
 
-// coders pools encoders and decoders, because constructing one costs more than most operations.
-// Reuse does not affect their output.
-var coders = struct{ enc, dec sync.Pool }{
-	enc: sync.Pool{New: func() any { return codec.NewEncoderBytes(new([]byte), msgpack) }},
-	dec: sync.Pool{New: func() any { return codec.NewDecoderBytes(noBytes, msgpack) }},
-}
-
-var msgpack = newMsgpack()
+var reflected = msgpack.NewCodec(newMsgpack())
 
 func newMsgpack() *codec.MsgpackHandle {
 	h := new(codec.MsgpackHandle)
@@ -47,8 +41,6 @@ func newMsgpack() *codec.MsgpackHandle {
 	h.MaxDepth = 16 // deeper than any of our types
 	return h
 }
-
-var noBytes = []byte{}
 
 const arrayOf2 = 0x92 // msgpack fixarray with two elements
 
@@ -82,22 +74,7 @@ func Bulk(v any) int {
 
 // AppendValue appends the canonical encoding of one of our own structs, which has no map.
 func AppendValue(dst []byte, v any) []byte {
-	enc := coders.enc.Get().(*codec.Encoder)
-	dst = slices.Grow(dst, 32) // so that the encoder gets a non-nil slice
-	out := dst[len(dst):]
-	room := cap(out)
-	enc.ResetBytes(&out)
-	if err := enc.Encode(v); err != nil {
-		panic(fmt.Sprintf("fsstate: encode %T into memory: %v", v, err)) // our own types, no IO: cannot fail
-	}
-	written := out
-	out = noBytes
-	enc.ResetBytes(&out) // or the pool would keep the buffer alive
-	coders.enc.Put(enc)
-	if len(written) <= room { // the encoder has written into dst
-		return dst[:len(dst)+len(written)]
-	}
-	return append(dst, written...)
+	return reflected.Append(slices.Grow(dst, 32), v) // most values fit
 }
 
 // DecodeOp decodes an operation and checks every limit that does not depend on the state. Errors
@@ -111,16 +88,16 @@ func DecodeOp(b []byte) (*Op, error) {
 		return nil, refuse(EBADOP, "not an array of envelope and arguments")
 	}
 	var env envelope
-	c := cursor{b: b[1:]}
+	c := newCursor(b[1:])
 	if !c.envelope(&env) {
 		env = envelope{}
 		rest, err := decodeValue(b[1:], &env)
 		if err != nil {
 			return nil, refuse(EBADOP, "decode envelope: %v", err)
 		}
-		c = cursor{b: rest}
+		c = newCursor(rest)
 	}
-	args, rest := NewArgs(env.Kind), c.b
+	args, rest := NewArgs(env.Kind), c.Rest()
 	if args == nil {
 		return nil, refuse(EBADOP, "unknown kind %d", env.Kind)
 	}
@@ -136,16 +113,10 @@ func DecodeOp(b []byte) (*Op, error) {
 
 // decodeValue decodes the value at the start of b and returns the remaining bytes.
 func decodeValue(b []byte, v any) ([]byte, error) {
-	dec := coders.dec.Get().(*codec.Decoder)
-	defer func() {
-		dec.ResetBytes(noBytes) // or the pool would keep b alive
-		coders.dec.Put(dec)
-	}()
-	dec.ResetBytes(b)
-	if err := dec.Decode(v); err != nil {
+	n, err := reflected.Decode(b, v)
+	if err != nil {
 		return nil, err
 	}
-	n := dec.NumBytesRead()
 	if n > len(b) {
 		return nil, errTooLong
 	}
@@ -183,7 +154,7 @@ func DecodeResult(kind Kind, b []byte) (Result, error) {
 	if r == nil {
 		return nil, fmt.Errorf("fsstate: decode result: unknown kind %d", kind)
 	}
-	c := cursor{b: b}
+	c := newCursor(b)
 	if c.hotResult(r) {
 		return r, nil
 	}
@@ -198,7 +169,7 @@ func DecodeResult(kind Kind, b []byte) (Result, error) {
 // ok is false unless its envelope is encoded as by EncodeOp.
 func CutEnvelope(op []byte) (c Cred, args []byte, ok bool) {
 	var env envelope
-	rest := cursor{b: op[1:]}
+	rest := newCursor(op[1:])
 	ok = rest.envelope(&env)
-	return env.Cred, rest.b, ok
+	return env.Cred, rest.Rest(), ok
 }

@@ -3,6 +3,7 @@ package fsop
 import (
 	"bytes"
 
+	"bfsd/internal/msgpack"
 	"bfsd/internal/tree"
 )
 
@@ -59,5 +60,5 @@ func DigestsOf(op *Op) [][32]byte { return op.digests }
 
 // ReadHead returns the encoding of a result up to its data, of which there are count bytes.
 func ReadHead(r *ReadResult, count int) []byte {
-	return appendBytesHead(appendReadHead(make([]byte, 0, 160), r), count)
+	return msgpack.AppendRawHeader(appendReadHead(make([]byte, 0, 160), r), count)
 }

@@ -3,6 +3,8 @@ package wire
 import (
 	"errors"
 	"fmt"
+
+	"bfsd/internal/msgpack"
 )
 
 // Carry is CARRY: a client sends a large request to one replica, the carrier, which passes it on to others. So its bytes
@@ -36,13 +38,13 @@ func (c *Carry) For(id ReplicaID) bool { return id < MaxReplicas && c.To>>id&1 =
 func (c *Carry) check() error { return c.request.check() }
 
 func (c *Carry) append(b []byte) []byte {
-	return appendBytes(appendUint(appendArray(b, 2), c.To), c.Frame)
+	return msgpack.AppendBin(msgpack.AppendUint(msgpack.AppendArray(b, 2), c.To), c.Frame)
 }
 
 func (c *Carry) decode(in *cursor) error {
 	in.open(2)
-	c.To, c.Frame = in.uint64(), in.view() // the request is almost all of the message
-	if err := in.done(); err != nil {
+	c.To, c.Frame = in.Uint64(), in.Bin() // the request is almost all of the message
+	if err := in.Done(); err != nil {
 		return err
 	}
 	if len(c.Frame) == 0 || Kind(c.Frame[0]) != KindRequest {

@@ -3,9 +3,10 @@ package wire
 import (
 	"errors"
 	"fmt"
-	"sync"
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
+
+	"bfsd/internal/msgpack"
 )
 
 // handle configures the encoding: structs as arrays, byte strings as such.
@@ -15,13 +16,7 @@ var handle = func() *codec.MsgpackHandle {
 	return h
 }()
 
-// coders pools encoders and decoders, because making one costs as much as most messages. Reuse does not affect their output.
-var coders = struct{ enc, dec sync.Pool }{
-	enc: sync.Pool{New: func() any { return codec.NewEncoderBytes(new([]byte), handle) }},
-	dec: sync.Pool{New: func() any { return codec.NewDecoderBytes(noBytes, handle) }},
-}
-
-var noBytes = []byte{}
+var reflected = msgpack.NewCodec(handle)
 
 // ErrMalformed is wrapped by every error of Decode.
 var ErrMalformed = errors.New("malformed message")
@@ -93,32 +88,32 @@ func Decode(frame []byte) (Message, error) {
 func decode(k Kind, b []byte) (Message, error) {
 	switch k {
 	case KindRequest:
-		c := &cursor{b: b}
+		c := newCursor(b)
 		body := c.bodyView() // aliases the frame, which is hardly larger
-		if err := c.done(); err != nil {
+		if err := c.Done(); err != nil {
 			return nil, err
 		}
 		return decodedOrNil(DecodeRequest(body))
 	case KindPrePrepare:
 		m := new(PrePrepare)
-		if err := m.decode(&cursor{b: b}); err != nil {
+		if err := m.decode(newCursor(b)); err != nil {
 			return nil, err
 		}
 		return m, m.decodeEntries()
 	case KindPrepare:
 		m := new(Prepare)
-		return m, m.decode(&cursor{b: b})
+		return m, m.decode(newCursor(b))
 	case KindCommit:
 		m := new(Commit)
-		return m, m.decode(&cursor{b: b})
+		return m, m.decode(newCursor(b))
 	case KindAbandon:
 		return plain(b, new(Abandon), 5)
 	case KindVouch:
 		m := new(Vouch)
-		return m, m.decode(&cursor{b: b})
+		return m, m.decode(newCursor(b))
 	case KindReply:
 		m := new(Reply)
-		return m, m.decode(&cursor{b: b})
+		return m, m.decode(newCursor(b))
 	case KindCheckpoint, KindViewChange, KindNewView:
 		var f signedFrame
 		if err := unmarshal(b, &f, 2); err != nil {
@@ -133,14 +128,14 @@ func decode(k Kind, b []byte) (Message, error) {
 		return plain(b, new(MetaData), 3)
 	case KindData:
 		m := new(Data)
-		return m, m.decode(&cursor{b: b})
+		return m, m.decode(newCursor(b))
 	case KindClientFetch:
 		return plain(b, new(ClientFetch), 3)
 	case KindFetchRequest:
 		return plain(b, new(FetchRequest), 2)
 	case KindRequestBody:
 		m := new(RequestBody)
-		if err := m.decode(&cursor{b: b}); err != nil {
+		if err := m.decode(newCursor(b)); err != nil {
 			return nil, err
 		}
 		return m, m.decodeBodies()
@@ -162,10 +157,10 @@ func decode(k Kind, b []byte) (Message, error) {
 		return plain(b, new(Refuse), 5)
 	case KindRequestAck:
 		m := new(RequestAck)
-		return m, (*Vouch)(m).decode(&cursor{b: b})
+		return m, (*Vouch)(m).decode(newCursor(b))
 	case KindCarry:
 		m := new(Carry)
-		return m, m.decode(&cursor{b: b})
+		return m, m.decode(newCursor(b))
 	}
 	return nil, fmt.Errorf("kind %d", k)
 }
@@ -279,31 +274,14 @@ func decodeNewView(e envelope) (Message, error) {
 func Unmarshal(b []byte, v any, fields int) error { return unmarshal(b, v, fields) }
 
 // marshal encodes a value of this module, which cannot fail.
-func marshal(v any, size int) []byte { return appendMarshal(make([]byte, 0, size), v) }
+func marshal(v any, size int) []byte { return reflected.Append(make([]byte, 0, size), v) }
 
 // MarshalKind encodes a struct like a message, after a kind byte, for messages and for package pbft's log records. size
 // is the approximate length; if it suffices, a copy is saved.
 func MarshalKind(kind byte, v any, size int) []byte {
 	whole := make([]byte, 1, 1+max(size, 1))
-	tail := appendMarshal(whole[1:1], v)
-	if whole = whole[:1+min(len(tail), cap(whole)-1)]; len(tail) == 0 || &whole[len(whole)-1] != &tail[len(tail)-1] {
-		whole = append(whole[:1], tail...)
-	}
 	whole[0] = kind
-	return whole
-}
-
-func appendMarshal(b []byte, v any) []byte {
-	enc := coders.enc.Get().(*codec.Encoder)
-	enc.ResetBytes(&b)
-	if err := enc.Encode(v); err != nil {
-		panic(fmt.Sprintf("wire: encode %T: %v", v, err))
-	}
-	whole := b
-	b = noBytes
-	enc.ResetBytes(&b) // or the pool would keep the message alive
-	coders.enc.Put(enc)
-	return whole
+	return reflected.Append(whole, v)
 }
 
 // unmarshal decodes exactly the bytes of b, a msgpack array with the given number of elements.
@@ -311,12 +289,7 @@ func unmarshal(b []byte, v any, fields int) error {
 	if err := checkShape(b, fields); err != nil {
 		return err
 	}
-	d := coders.dec.Get().(*codec.Decoder)
-	d.ResetBytes(b)
-	err := d.Decode(v)
-	n := d.NumBytesRead()
-	d.ResetBytes(noBytes) // or the pool would keep the message alive
-	coders.dec.Put(d)
+	n, err := reflected.Decode(b, v)
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,10 @@
 package wire
 
-import "fmt"
+import (
+	"fmt"
+
+	"bfsd/internal/msgpack"
+)
 
 // Follow is FOLLOW: a client that answers reads from a copy asks a replica for a promise, or gives promises back
 // (package promise).
@@ -57,12 +61,12 @@ const MaxEffects = 64 << 10
 func (f *Following) present() bool { return f.Recall != 0 || f.Effects != nil }
 
 func (f *Following) append(b []byte) []byte {
-	return appendBytes(appendUint(appendUint(b, f.Recall), uint64(f.Index)), f.Effects)
+	return msgpack.AppendBin(msgpack.AppendUint(msgpack.AppendUint(b, f.Recall), uint64(f.Index)), f.Effects)
 }
 
 func (f *Following) decode(c *cursor) {
-	f.Recall, f.Index, f.Effects = c.uint64(), c.uint32(), c.view()
+	f.Recall, f.Index, f.Effects = c.Uint64(), c.Uint32(), c.Bin()
 	if len(f.Effects) > MaxEffects {
-		c.fail(fmt.Errorf("effects of %d bytes exceed %d", len(f.Effects), MaxEffects))
+		c.Fail(fmt.Errorf("effects of %d bytes exceed %d", len(f.Effects), MaxEffects))
 	}
 }

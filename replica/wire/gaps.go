@@ -1,6 +1,10 @@
 package wire
 
-import "bytes"
+import (
+	"bytes"
+
+	"bfsd/internal/msgpack"
+)
 
 // Gap is whole pages that belong at an offset of an encoding, and were not copied there.
 type Gap struct {
@@ -11,11 +15,11 @@ type Gap struct {
 // AppendBodies appends the encoding of a []Body, without the requests' pages.
 func AppendBodies(b []byte, requests []*Request) ([]byte, []Gap) {
 	var gaps []Gap
-	b = appendArray(b, len(requests))
+	b = msgpack.AppendArray(b, len(requests))
 	for _, r := range requests {
 		body := r.body()
 		head := len(body) - len(r.pages.Digests)*PageSize
-		b = append(appendBytesHeader(appendArray(b, 2), len(body)), body[:head]...)
+		b = append(msgpack.AppendBinHeader(msgpack.AppendArray(b, 2), len(body)), body[:head]...)
 		if head < len(body) {
 			gaps = append(gaps, Gap{len(b), body[head:]})
 		}

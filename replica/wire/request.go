@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"bfsd/internal/msgpack"
 )
 
 // Flags modify a request. They are part of the body, hence authenticated.
@@ -71,7 +73,7 @@ func NewPagedRequest(c ClientID, s Slot, number uint64, flags Flags, replier Rep
 	whole := (&requestBody{c, s, number, flags, replier, labels, op}).append(make([]byte, headMax, room+len(labels)+len(op)))
 	body := whole[headMax:]
 	r.digest, r.pages = pagedDigest(body, labels)
-	head := appendBytesHeader(append(make([]byte, 0, headMax), byte(KindRequest), mpFixArray|2), len(body))
+	head := msgpack.AppendBinHeader(append(make([]byte, 0, headMax), byte(KindRequest), msgpack.FixArray|2), len(body))
 	r.head, r.whole = uint8(len(head)), whole[headMax-len(head):]
 	copy(r.whole, head)
 	return r
@@ -100,7 +102,7 @@ func (r *Request) body() []byte { return r.whole[r.head:len(r.whole):len(r.whole
 // DecodeRequest decodes a request from its body and authenticator, and computes its digest.
 func DecodeRequest(b Body) (*Request, error) {
 	var f requestBody
-	if err := f.decode(&cursor{b: b.Bytes}); err != nil {
+	if err := f.decode(newCursor(b.Bytes)); err != nil {
 		return nil, fmt.Errorf("decode request body: %w", err)
 	}
 	if err := checkLabels(f.Labels, f.Op); err != nil {
@@ -173,7 +175,7 @@ func (b *Batch) Encode() []byte {
 // DecodeBatch is the inverse of Batch.Encode.
 func DecodeBatch(content []byte) (*Batch, error) {
 	b := new(Batch)
-	if err := b.decode(&cursor{b: content}); err != nil {
+	if err := b.decode(newCursor(content)); err != nil {
 		return nil, fmt.Errorf("decode batch: %w", err)
 	}
 	return b, b.check()

@@ -2,8 +2,9 @@ package wire
 
 import (
 	"encoding/binary"
-	"errors"
 	"fmt"
+
+	"bfsd/internal/msgpack"
 )
 
 // maxDepth is the deepest nesting of arrays that any message needs.
@@ -47,19 +48,17 @@ func checkShape(b []byte, fields int) error {
 	return nil
 }
 
-var errTruncated = errors.New("truncated")
-
 // token reads the token at pos and returns the number of its elements if it is an array, else −1, and the next token's
 // position.
 func token(b []byte, pos int) (elements, next int, err error) {
 	if pos >= len(b) {
-		return 0, 0, errTruncated
+		return 0, 0, msgpack.ErrTruncated
 	}
 	c := b[pos]
 	pos++
 	size := func(width int) (int, error) {
 		if len(b)-pos < width {
-			return 0, errTruncated
+			return 0, msgpack.ErrTruncated
 		}
 		var n uint64
 		switch width {
@@ -92,7 +91,7 @@ func token(b []byte, pos int) (elements, next int, err error) {
 		err = fmt.Errorf("unexpected msgpack type %#x", c)
 	}
 	if err == nil && skip > len(b)-pos {
-		err = errTruncated
+		err = msgpack.ErrTruncated
 	}
 	return -1, pos + skip, err
 }

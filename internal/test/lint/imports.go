@@ -17,7 +17,8 @@ type importRule struct {
 // applies.
 var importRules = []importRule{
 	{"internal/tree", nil, "the tree knows no meaning of its pairs"},
-	{"internal/fsop", []string{"internal/tree"}, "operations know no state"},
+	{"internal/msgpack", nil, "the encoding knows neither messages nor operations"},
+	{"internal/fsop", []string{"internal/tree", "internal/msgpack"}, "operations know no state"},
 	{"fsstate/internal/layout", withTree(), "the layout knows no table"},
 	{"fsstate/internal/inodes", withTree(), "files know no other table"},
 	{"fsstate/internal/member", withTree(), "members know no other table"},
@@ -27,7 +28,7 @@ var importRules = []importRule{
 	{"fsstate/internal/posix", tables("inodes"), "operations change files only through inodes"},
 	{"fsstate/internal/admin", tables("inodes", "posix", "export", "member"), "commands change the tree only through its owners"},
 	{"fsstate", withTree(), "the file system knows neither NFS nor PBFT"},
-	{"replica/wire", nil, "messages know no behaviour"},
+	{"replica/wire", []string{"internal/msgpack"}, "messages know no behaviour"},
 	{"replica/auth", []string{"replica/wire", "internal/terminal"}, "keys know messages, not the protocol"},
 	{"replica/peers", nil, "the table knows no questions"},
 	{"replica/pbft", []string{"replica/wire", "replica/auth", "replica/internal/invariant"}, "the core sees verified messages and nothing else"},
