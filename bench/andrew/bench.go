@@ -6,18 +6,18 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"slices"
 	"strings"
 	"time"
 
 	"bfsd/bench/internal/measure"
+	"bfsd/bench/internal/workload"
 	"bfsd/internal/test/kernelclient"
 )
 
 // benchmark runs every target several times, interleaved: A B C A B C.
 type benchmark struct {
 	options  options
-	workload workload
+	workload workload.Spec
 	targets  []target
 	skipped  []skipped
 	faults   []fault // for bfs; the other targets run without faults
@@ -98,17 +98,9 @@ func (b *benchmark) round(run int) (list []trial) {
 	return list
 }
 
-func newWorkload(ctx context.Context, o options, phases []phase) (workload, error) {
-	w := workload{Name: o.Workload, Seed: o.Seed, Scale: o.Scale, Phases: phases, Warm: o.Warm, Steps: o.Old != "", Compiler: compiler{Language: langC}}
-	if !slices.Contains(phases, phaseMake) {
-		return w, nil
-	}
-	var err error
-	if w.Compiler, err = findCompiler(ctx, o.Compiler); err != nil {
-		return w, err
-	}
-	w.Outputs, err = w.Compiler.referenceOutputs(ctx, generateTree(w.Seed, w.Compiler.Language))
-	return w, err
+func newWorkload(ctx context.Context, o options, phases []workload.Phase) (workload.Spec, error) {
+	w := workload.Spec{Name: o.Workload, Seed: o.Seed, Scale: o.Scale, Phases: phases, Warm: o.Warm, Steps: o.Old != ""}
+	return w.WithCompiler(ctx, o.Compiler)
 }
 
 // observeRound makes one run of each trial. all is false if one of them failed.
@@ -141,12 +133,12 @@ func (b *benchmark) observe(ctx context.Context, t trial, run int, turns *turns)
 	runCtx, cancel := context.WithTimeout(ctx, b.options.Timeout)
 	defer cancel()
 	phasesDone := 0
-	runErr := b.run(runCtx, &o, t, func(m mark) {
-		if m.point == phaseDone {
+	runErr := b.run(runCtx, &o, t, func(m workload.Mark) {
+		if m.Point == workload.PhaseDone {
 			phasesDone++
 			b.progress.StepsDone(1)
 		}
-		if m.point == phaseStep {
+		if m.Point == workload.PhaseStep {
 			turns.pass()
 		}
 	})
@@ -170,13 +162,13 @@ func (b *benchmark) runLine(o observation, t trial) string {
 		return head + " FAILED: " + o.Error
 	}
 	parts := []string{head}
-	kind := b.workload.kind()
-	for _, p := range kind.names() {
+	kind := b.workload.Kind()
+	for _, p := range kind.Names() {
 		if seconds, ok := o.Phases[p]; ok {
 			parts = append(parts, fmt.Sprintf("%s %.3f", p, seconds))
 		}
 		if rate, ok := o.Rates[p]; ok {
-			parts = append(parts, fmt.Sprintf("(%.1f %s)", rate, kind.unit(p)))
+			parts = append(parts, fmt.Sprintf("(%.1f %s)", rate, kind.Unit(p)))
 		}
 		if o.Probe != nil && o.Probe.Phases[p] > 0 {
 			parts = append(parts, fmt.Sprintf("(a small write beside it: %.1f ms)", 1000*o.Probe.Phases[p]))
@@ -192,8 +184,8 @@ func (b *benchmark) report() error {
 		Date: time.Now().UTC().Truncate(time.Second), Command: measure.Command("./bench/andrew"), Workload: b.workload.Name, Client: b.options.Client, Network: b.options.Network, Latency: b.options.latency(), Scale: b.options.Scale,
 		Durability: b.options.Durability, Compiler: b.workload.Compiler.Name, Machine: b.machine,
 	}
-	s.Files, s.Bytes = b.workload.script().size()
-	s.Units = b.workload.kind().units()
+	s.Files, s.Bytes = b.workload.Size()
+	s.Units = b.workload.Kind().Units()
 	var loads []float64
 	for _, o := range b.record.All {
 		loads = append(loads, o.Load)

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+
+	"bfsd/bench/internal/workload"
 )
 
 const (
@@ -16,9 +18,9 @@ const (
 
 // session is a client's connection to a server, or a mounted directory. Phases work in a new directory for the run.
 type session interface {
-	Run(ctx context.Context, w workload, tell func(mark)) (*measurement, error)
+	Run(ctx context.Context, w workload.Spec, tell func(workload.Mark)) (*workload.Measurement, error)
 	// Verify compares the files on the server with what was written, bypassing the client's caches.
-	Verify(ctx context.Context, w workload) (verification, error)
+	Verify(ctx context.Context, w workload.Spec) (workload.Verification, error)
 	Close(ctx context.Context) error
 }
 
@@ -29,7 +31,7 @@ const runDir = "andrew"
 type pathSession struct {
 	dir  string
 	keep bool
-	fs   *osFS
+	fs   *workload.OSFS
 }
 
 func newPathSession(dir string, keep bool) (*pathSession, error) {
@@ -45,18 +47,18 @@ func newPathSession(dir string, keep bool) (*pathSession, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &pathSession{dir: run, keep: keep, fs: newOSFS(mountPoint)}, nil
+	return &pathSession{dir: run, keep: keep, fs: workload.NewOSFS(mountPoint)}, nil
 }
 
-func (s *pathSession) Run(ctx context.Context, w workload, tell func(mark)) (*measurement, error) {
-	return runPhases(ctx, s.fs, s.dir, w, tell)
+func (s *pathSession) Run(ctx context.Context, w workload.Spec, tell func(workload.Mark)) (*workload.Measurement, error) {
+	return workload.Run(ctx, s.fs, s.dir, w, tell)
 }
 
-func (s *pathSession) Verify(ctx context.Context, w workload) (verification, error) {
-	if err := dropCaches(); err != nil && !errors.Is(err, os.ErrPermission) {
-		return verification{}, err // without root the caches stay, and only the comparison is possible
+func (s *pathSession) Verify(ctx context.Context, w workload.Spec) (workload.Verification, error) {
+	if err := workload.DropCaches(); err != nil && !errors.Is(err, os.ErrPermission) {
+		return workload.Verification{}, err // without root the caches stay, and only the comparison is possible
 	}
-	return verify(ctx, s.fs, s.dir, w)
+	return workload.Verify(ctx, s.fs, s.dir, w)
 }
 
 func (s *pathSession) Close(context.Context) error {

@@ -8,8 +8,7 @@
 // postmark is a mail server's small files, sequential one large file. Every run ends with a verification through a fresh
 // mount.
 //
-// Start reading at main.go. target.go lists the servers (bfsd.go, ganesha.go and knfsd.go start them), workload.go the
-// workloads (andrew.go, postmark.go, sequential.go), fault.go what may be wrong meanwhile. bench.go interleaves the runs,
-// run.go makes one, phases.go runs a workload on a fileSystem (osfs.go, nfsfs.go); summary.go and table.go write what was
-// measured.
+// Start reading at main.go. target.go lists the servers (bfsd.go, ganesha.go and knfsd.go start
+// them), fault.go what may be wrong meanwhile. bench.go interleaves the runs, and run.go makes one:
+// package workload works on a mount or on nfsfs.go. summary.go and table.go write what was measured.
 package main

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"bfsd/bench/internal/workload"
 )
 
 // faultNone is normal operation. An option sets the delay of slowPrimary.
@@ -98,7 +100,7 @@ var faults = []fault{
 		byzantine: func(o options) string { return fmt.Sprintf("%d=lie", o.Replicas-1) },
 	},
 	{
-		name: "catching-up", about: fmt.Sprintf("a backup that missed %d MiB comes back in the middle of the run and fetches them", ballastBlocks*blockBytes>>20),
+		name: "catching-up", about: fmt.Sprintf("a backup that missed %d MiB comes back in the middle of the run and fetches them", ballastBlocks*workload.BlockBytes>>20),
 		begin:  missState,
 		strike: func(_ context.Context, i *injection) error { return i.comeBack(i.cluster.n()-1, i.absent) },
 	},
@@ -156,8 +158,8 @@ func missState(ctx context.Context, i *injection) (err error) {
 		return err
 	}
 	defer fs.client.Close()
-	all := newContent(0)
-	return fs.WriteStream(ctx, "/ballast", ballastBlocks, all.fill, func(int, float64) {})
+	all := workload.NewContent(0)
+	return fs.WriteStream(ctx, "/ballast", ballastBlocks, all.Fill, func(int, float64) {})
 }
 
 // storm stops every primary until another takes over.

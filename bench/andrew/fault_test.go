@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"bfsd/bench/internal/workload"
 	"bfsd/internal/child"
 	"bfsd/internal/test/tier"
 )
@@ -149,7 +150,7 @@ func TestProberSeesWhatItWrote(t *testing.T) {
 		t.Fatal(err)
 	}
 	r, err := p.stop(t.Context())
-	if now := time.Now(); p.phases(map[phase]time.Time{"all": now, "none": now}, map[phase]float64{"all": 60})["all"] != r.P50 {
+	if now := time.Now(); p.phases(map[workload.Phase]time.Time{"all": now, "none": now}, map[workload.Phase]float64{"all": 60})["all"] != r.P50 {
 		t.Errorf("the median call of a phase is not %v", r.P50)
 	}
 	if err != nil || r.Calls < 1 || r.Longest <= 0 || r.P50 > r.P99 || r.P99 > r.Longest {
@@ -179,15 +180,15 @@ func TestProberSeesWhatItWrote(t *testing.T) {
 // A run fails if its fault never struck.
 func TestAFaultThatDidNotStrikeFailsTheRun(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
-	i := &injection{struck: phaseCopy, ctx: ctx, cancel: cancel, whole: t.Context(), ended: make(chan error, 1), cluster: &cluster{}}
+	i := &injection{struck: workload.PhaseCopy, ctx: ctx, cancel: cancel, whole: t.Context(), ended: make(chan error, 1), cluster: &cluster{}}
 	broken := errors.New("broken")
 	i.fault = fault{name: "x", strike: func(context.Context, *injection) error { return broken }}
-	i.tell(mark{phaseCopy, phaseDone})
-	i.tell(mark{phaseMakeDir, phaseMiddle})
+	i.tell(workload.Mark{Phase: workload.PhaseCopy, Point: workload.PhaseDone})
+	i.tell(workload.Mark{Phase: workload.PhaseMakeDir, Point: workload.PhaseMiddle})
 	if err := i.finish(); err == nil || !strings.Contains(err.Error(), "never came") {
 		t.Errorf("got %v", err)
 	}
-	i.tell(mark{phaseCopy, phaseMiddle})
+	i.tell(workload.Mark{Phase: workload.PhaseCopy, Point: workload.PhaseMiddle})
 	if err := i.release(); !errors.Is(err, broken) {
 		t.Errorf("a strike that failed: %v", err)
 	}
@@ -235,7 +236,7 @@ func TestBenchmarkUnderFaults(t *testing.T) {
 	}
 	out := t.TempDir()
 	o := options{
-		Workload: workloadPostmark, Targets: []string{targetBFS, targetPlain}, Client: clientLibrary, Runs: 1, Scale: 2, Seed: 1,
+		Workload: workload.Postmark, Targets: []string{targetBFS, targetPlain}, Client: clientLibrary, Runs: 1, Scale: 2, Seed: 1,
 		Durability: "memory", Replicas: 4, Faults: names, Slow: 2 * time.Millisecond, Probe: 10 * time.Millisecond, Out: out,
 		Scratch: t.TempDir(), MemoryMiB: 512, Timeout: 5 * time.Minute,
 	}

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"text/template"
 
+	"bfsd/bench/internal/workload"
 	"bfsd/internal/child"
 	"bfsd/internal/test/kernelclient"
 )
@@ -30,7 +31,7 @@ var ganeshaConfig string
 const memInodeBytes = 1 << 20
 
 func missingGaneshaMem(o options) error {
-	if o.Workload == workloadSequential {
+	if o.Workload == workload.Sequential {
 		return errors.New("nfs-ganesha's FSAL_MEM keeps the first MiB or two of a file and makes the rest up")
 	}
 	return missingGanesha("mem")

@@ -5,13 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"bfsd/bench/internal/workload"
 )
 
 // injection is a fault in one run.
 type injection struct {
 	fault   fault
 	cluster *cluster
-	struck  phase
+	struck  workload.Phase
 	whole   context.Context // the run's; a strike's context ends with the workload
 	lost    []int           // replicas that stay faulty
 	absent  how             // how to restart the missing replica
@@ -27,7 +29,7 @@ type injection struct {
 }
 
 // inject prepares the fault. The caller must call release.
-func inject(ctx context.Context, s *server, f fault, struck phase) (*injection, error) {
+func inject(ctx context.Context, s *server, f fault, struck workload.Phase) (*injection, error) {
 	k, err := newCluster(s)
 	if err != nil {
 		return nil, err
@@ -51,8 +53,8 @@ func inject(ctx context.Context, s *server, f fault, struck phase) (*injection, 
 func (i *injection) lose(id int) { i.lost = append(i.lost, id) }
 
 // tell starts the strike at the right mark of the workload, and returns at once.
-func (i *injection) tell(m mark) {
-	if i.fault.strike == nil || i.started || m != (mark{i.struck, phaseMiddle}) {
+func (i *injection) tell(m workload.Mark) {
+	if i.fault.strike == nil || i.started || m != (workload.Mark{Phase: i.struck, Point: workload.PhaseMiddle}) {
 		return
 	}
 	i.started = true

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"bfsd/bench/internal/workload"
 	"bfsd/internal/test/kernelclient"
 )
 
@@ -22,12 +23,12 @@ type kernelClient struct {
 	guest *kernelclient.Guest
 }
 
-func newKernelClient(ctx context.Context, network *kernelclient.Network, memoryMiB int, w workload) (*kernelClient, error) {
+func newKernelClient(ctx context.Context, network *kernelclient.Network, memoryMiB int, w workload.Spec) (*kernelClient, error) {
 	guest, err := network.StartGuest(ctx, kernelclient.GuestOptions{MemoryMiB: memoryMiB, Modules: []string{"nfsv4"}})
 	if err != nil {
 		return nil, err
 	}
-	if err := guest.Call(ctx, handlerWarm, w.withoutData(), nil, nil); err != nil {
+	if err := guest.Call(ctx, handlerWarm, w.WithoutData(), nil, nil); err != nil {
 		return nil, errors.Join(err, guest.Close())
 	}
 	return &kernelClient{guest}, nil
@@ -62,8 +63,8 @@ const (
 
 // guestArgument is the argument of the guest's functions.
 type guestArgument struct {
-	MountPoint string   `json:"mount_point"`
-	Workload   workload `json:"workload"`
+	MountPoint string        `json:"mount_point"`
+	Workload   workload.Spec `json:"workload"`
 }
 
 func guestHandlers() map[string]kernelclient.Handler {
@@ -78,13 +79,13 @@ func guestHandlers() map[string]kernelclient.Handler {
 			if err := json.Unmarshal(in, &arg); err != nil {
 				return nil, err
 			}
-			fs, root := newOSFS(arg.MountPoint), filepath.Join(arg.MountPoint, runDir)
+			fs, root := workload.NewOSFS(arg.MountPoint), filepath.Join(arg.MountPoint, runDir)
 			if err := fs.Mkdir(root); err != nil {
 				return nil, fmt.Errorf("make %s: %w", root, err)
 			}
-			return runPhases(ctx, fs, root, arg.Workload, func(m mark) {
-				_, _ = fmt.Fprintln(stdout, m.phase, m.point) // the result reveals a lost connection
-				if m.point == phaseStep {
+			return workload.Run(ctx, fs, root, arg.Workload, func(m workload.Mark) {
+				_, _ = fmt.Fprintln(stdout, m.Phase, m.Point) // the result reveals a lost connection
+				if m.Point == workload.PhaseStep {
 					select {
 					case <-goOn:
 					case <-ctx.Done():
@@ -93,7 +94,7 @@ func guestHandlers() map[string]kernelclient.Handler {
 			})
 		},
 		handlerWarm: func(ctx context.Context, in json.RawMessage, _ io.Writer) (any, error) {
-			var w workload
+			var w workload.Spec
 			if err := json.Unmarshal(in, &w); err != nil {
 				return nil, err
 			}
@@ -104,28 +105,28 @@ func guestHandlers() map[string]kernelclient.Handler {
 			if err := json.Unmarshal(in, &arg); err != nil {
 				return nil, err
 			}
-			return verify(ctx, newOSFS(arg.MountPoint), filepath.Join(arg.MountPoint, runDir), arg.Workload)
+			return workload.Verify(ctx, workload.NewOSFS(arg.MountPoint), filepath.Join(arg.MountPoint, runDir), arg.Workload)
 		},
 	}
 }
 
 // warmUp runs the phases once in the guest's own memory. Otherwise the first measured target would pay for loading this
 // program and the compiler, and for the first use of the page cache's memory.
-func warmUp(ctx context.Context, w workload) error {
+func warmUp(ctx context.Context, w workload.Spec) error {
 	root, err := os.MkdirTemp("", "andrew-warm-")
 	if err != nil {
 		return fmt.Errorf("make a directory to warm up in: %w", err)
 	}
 	defer os.RemoveAll(root)
-	_, size := w.script().size()
+	_, size := w.Size()
 	if err := touchMemory(filepath.Join(root, "touched"), size*cachedPerByte); err != nil {
 		return err
 	}
 	w.Scale = 1
-	if _, err := runPhases(ctx, newOSFS(""), root, w, func(mark) {}); err != nil {
+	if _, err := workload.Run(ctx, workload.NewOSFS(""), root, w, func(workload.Mark) {}); err != nil {
 		return fmt.Errorf("warm up: %w", err)
 	}
-	_, err = verify(ctx, newOSFS(""), root, w)
+	_, err = workload.Verify(ctx, workload.NewOSFS(""), root, w)
 	return err
 }
 
@@ -145,8 +146,8 @@ func touchMemory(name string, size int64) error {
 	}
 	defer os.Remove(name)
 	defer f.Close()
-	zeros := make([]byte, blockBytes)
-	for left := min(size, int64(info.Freeram*uint64(info.Unit)/2)); left > 0; left -= blockBytes {
+	zeros := make([]byte, workload.BlockBytes)
+	for left := min(size, int64(info.Freeram*uint64(info.Unit)/2)); left > 0; left -= workload.BlockBytes {
 		if _, err := f.Write(zeros); err != nil {
 			return fmt.Errorf("touch memory: %w", err)
 		}
@@ -154,14 +155,14 @@ func touchMemory(name string, size int64) error {
 	return nil
 }
 
-func (s *kernelSession) Run(ctx context.Context, w workload, tell func(mark)) (*measurement, error) {
+func (s *kernelSession) Run(ctx context.Context, w workload.Spec, tell func(workload.Mark)) (*workload.Measurement, error) {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	var m measurement
+	var m workload.Measurement
 	err := s.guest.Call(ctx, handlerRun, s.argument(w), &m, lineWriter(func(line string) {
 		p, at, _ := strings.Cut(line, " ")
-		tell(mark{phase(p), point(at)})
-		if point(at) == phaseStep {
+		tell(workload.Mark{Phase: workload.Phase(p), Point: workload.Point(at)})
+		if workload.Point(at) == workload.PhaseStep {
 			if err := s.guest.Call(ctx, handlerGoOn, nil, nil, nil); err != nil {
 				fail(err)
 			}
@@ -174,7 +175,7 @@ func (s *kernelSession) Run(ctx context.Context, w workload, tell func(mark)) (*
 }
 
 // Verify uses a new mount, so no data come from the client's caches.
-func (s *kernelSession) Verify(ctx context.Context, w workload) (v verification, err error) {
+func (s *kernelSession) Verify(ctx context.Context, w workload.Spec) (v workload.Verification, err error) {
 	if err := s.guest.Unmount(ctx, s.dir); err != nil {
 		return v, err
 	}
@@ -185,8 +186,8 @@ func (s *kernelSession) Verify(ctx context.Context, w workload) (v verification,
 	return v, err
 }
 
-func (s *kernelSession) argument(w workload) guestArgument {
-	return guestArgument{MountPoint: s.dir, Workload: w.withoutData()}
+func (s *kernelSession) argument(w workload.Spec) guestArgument {
+	return guestArgument{MountPoint: s.dir, Workload: w.WithoutData()}
 }
 
 func (s *kernelSession) Close(ctx context.Context) error { return s.guest.Unmount(ctx, s.dir) }

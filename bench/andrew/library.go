@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+
+	"bfsd/bench/internal/workload"
 )
 
 // librarySession runs the phases with the client in this process.
@@ -11,7 +13,7 @@ type librarySession struct {
 	server *server
 }
 
-func (s *librarySession) Run(ctx context.Context, w workload, tell func(mark)) (m *measurement, err error) {
+func (s *librarySession) Run(ctx context.Context, w workload.Spec, tell func(workload.Mark)) (m *workload.Measurement, err error) {
 	fs, err := newNFSFS(ctx, s.server)
 	if err != nil {
 		return nil, err
@@ -21,17 +23,17 @@ func (s *librarySession) Run(ctx context.Context, w workload, tell func(mark)) (
 	if err := fs.Mkdir(root); err != nil {
 		return nil, fmt.Errorf("make %s: %w", root, err)
 	}
-	return runPhases(ctx, fs, root, w, tell)
+	return workload.Run(ctx, fs, root, w, tell)
 }
 
 // Verify uses a new connection and looks up all handles again.
-func (s *librarySession) Verify(ctx context.Context, w workload) (v verification, err error) {
+func (s *librarySession) Verify(ctx context.Context, w workload.Spec) (v workload.Verification, err error) {
 	fs, err := newNFSFS(ctx, s.server)
 	if err != nil {
 		return v, err
 	}
 	defer func() { err = errors.Join(err, fs.client.Close()) }()
-	return verify(ctx, fs, "/"+runDir, w)
+	return workload.Verify(ctx, fs, "/"+runDir, w)
 }
 
 func (s *librarySession) Close(context.Context) error { return nil }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"bfsd/bench/internal/workload"
 	"bfsd/internal/test/kernelclient"
 )
 
@@ -68,7 +69,7 @@ func run() error {
 }
 
 // check rejects flags that cannot be run, and returns the phases.
-func (o *options) check() ([]phase, error) {
+func (o *options) check() ([]workload.Phase, error) {
 	if o.Quick {
 		o.Runs, o.Scale = 1, 1
 	}
@@ -108,11 +109,11 @@ func (o *options) check() ([]phase, error) {
 	if err := o.checkNetwork(); err != nil {
 		return nil, err
 	}
-	kind, err := kindOf(o.Workload)
+	kind, err := workload.KindOf(o.Workload)
 	if err != nil {
 		return nil, err
 	}
-	phases, err := kind.choose(o.Phases)
+	phases, err := kind.Choose(o.Phases)
 	if err != nil {
 		return nil, err
 	}
@@ -121,8 +122,8 @@ func (o *options) check() ([]phase, error) {
 		return nil, err
 	}
 	for _, f := range chosen {
-		if w := (workload{Name: o.Workload, Phases: phases}); f.strike != nil && !w.needs(kind.struck) {
-			return nil, fmt.Errorf("fault %s strikes in the phase %s, which --phases leaves out", f.name, kind.struck)
+		if w := (workload.Spec{Name: o.Workload, Phases: phases}); f.strike != nil && !w.Needs(kind.Struck) {
+			return nil, fmt.Errorf("fault %s strikes in the phase %s, which --phases leaves out", f.name, kind.Struck)
 		}
 	}
 	return phases, nil

@@ -6,6 +6,7 @@ import (
 	"path"
 	"strings"
 
+	"bfsd/bench/internal/workload"
 	"bfsd/internal/nfsclient"
 	"bfsd/nfs/nfs3"
 )
@@ -125,16 +126,16 @@ func (fs *nfsFS) attr(found *nfs3.LookupRes) (*nfs3.Fattr, error) {
 	return &res.Attr, nil
 }
 
-func (fs *nfsFS) Stat(name string) (fileInfo, error) {
+func (fs *nfsFS) Stat(name string) (workload.FileInfo, error) {
 	found, err := fs.lookup(name)
 	if err != nil {
-		return fileInfo{}, err
+		return workload.FileInfo{}, err
 	}
 	attr, err := fs.attr(found)
 	if err != nil {
-		return fileInfo{}, err
+		return workload.FileInfo{}, err
 	}
-	return fileInfo{Size: int64(attr.Size), Dir: attr.Type == nfs3.TypeDir}, nil
+	return workload.FileInfo{Size: int64(attr.Size), Dir: attr.Type == nfs3.TypeDir}, nil
 }
 
 func (fs *nfsFS) ReadFile(name string) ([]byte, error) {
@@ -147,7 +148,7 @@ func (fs *nfsFS) ReadFile(name string) ([]byte, error) {
 
 // Build does the file-system work of a compiler without compiling: it reads the sources, writes prepared objects, reads
 // them again and writes the program.
-func (fs *nfsFS) Build(_ context.Context, dir string, w workload, tree *sourceTree) error {
+func (fs *nfsFS) Build(_ context.Context, dir string, w workload.Spec, tree *workload.SourceTree) error {
 	for _, f := range tree.Files {
 		if ext := path.Ext(f.Path); ext != ".h" && ext != "."+string(tree.Language) {
 			continue
@@ -156,8 +157,8 @@ func (fs *nfsFS) Build(_ context.Context, dir string, w workload, tree *sourceTr
 			return fmt.Errorf("read %s: %w", f.Path, err)
 		}
 	}
-	isProgram := func(o output) bool { return path.Base(o.Path) == program }
-	write := func(o output) error {
+	isProgram := func(o workload.Output) bool { return path.Base(o.Path) == workload.Program }
+	write := func(o workload.Output) error {
 		if err := fs.WriteFile(path.Join(dir, o.Path), o.Data); err != nil {
 			return fmt.Errorf("write %s: %w", o.Path, err)
 		}

@@ -8,12 +8,14 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"bfsd/bench/internal/workload"
 )
 
 // streamParallel is the number of blocks in flight, like a kernel's read-ahead and write-behind.
 const streamParallel = 8
 
-func (fs *nfsFS) WriteStream(ctx context.Context, name string, blocks int, fill func(i int, block []byte), each eachBlock) error {
+func (fs *nfsFS) WriteStream(ctx context.Context, name string, blocks int, fill func(i int, block []byte), each workload.EachBlock) error {
 	parent, err := fs.dir(path.Dir(name))
 	if err != nil {
 		return err
@@ -24,18 +26,18 @@ func (fs *nfsFS) WriteStream(ctx context.Context, name string, blocks int, fill 
 	}
 	return stream(ctx, blocks, each, func(ctx context.Context, i int, block []byte) error {
 		fill(i, block)
-		return fs.client.WriteAt(ctx, file, uint64(i)*blockBytes, block)
+		return fs.client.WriteAt(ctx, file, uint64(i)*workload.BlockBytes, block)
 	})
 }
 
-func (fs *nfsFS) ReadStream(ctx context.Context, name string, blocks int, check func(i int, block []byte) error, each eachBlock) error {
+func (fs *nfsFS) ReadStream(ctx context.Context, name string, blocks int, check func(i int, block []byte) error, each workload.EachBlock) error {
 	found, err := fs.lookup(name)
 	if err != nil {
 		return err
 	}
 	return stream(ctx, blocks, each, func(ctx context.Context, i int, block []byte) error {
 		for got := 0; got < len(block); {
-			n, err := fs.client.ReadAt(ctx, found.Object, block[got:], uint64(i)*blockBytes+uint64(got))
+			n, err := fs.client.ReadAt(ctx, found.Object, block[got:], uint64(i)*workload.BlockBytes+uint64(got))
 			if err != nil {
 				return err
 			}
@@ -52,10 +54,10 @@ func (fs *nfsFS) ReadStream(ctx context.Context, name string, blocks int, check 
 func (*nfsFS) Forget(string) error { return nil }
 
 // stream processes blocks in order, several at a time.
-func stream(ctx context.Context, blocks int, each eachBlock, do func(ctx context.Context, i int, block []byte) error) error {
+func stream(ctx context.Context, blocks int, each workload.EachBlock, do func(ctx context.Context, i int, block []byte) error) error {
 	free := make(chan []byte, streamParallel)
 	for range streamParallel {
-		free <- make([]byte, blockBytes)
+		free <- make([]byte, workload.BlockBytes)
 	}
 	group, running := errgroup.WithContext(ctx)
 	for i := range blocks {

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"bfsd/bench/internal/measure"
+	"bfsd/bench/internal/workload"
 )
 
 // observation is one line of observations.jsonl: one run of a target. Times are in seconds.
@@ -23,7 +24,7 @@ type observation struct {
 	Replicas   int       `json:"replicas"`   // 0: not replicated
 	Durability string    `json:"durability"` // of this target: memory, os, disk, or unknown
 	Compiler   string    `json:"compiler,omitempty"`
-	measurement
+	workload.Measurement
 	// Probe is what a prober measured, if one ran beside the workload. LongestPause is its longest call if that was longer
 	// than the workload's.
 	Probe *probing `json:"probe,omitempty"`

@@ -8,6 +8,7 @@ import (
 	"text/tabwriter"
 
 	"bfsd/bench/internal/measure"
+	"bfsd/bench/internal/workload"
 )
 
 // oldSuffix marks the runs of the version of bfsd that --old names.
@@ -81,7 +82,7 @@ func (s *summary) printAgainstOld(w io.Writer) error {
 		return nil
 	}
 	var names []string
-	for _, p := range (workload{Name: s.Workload}).kind().names() {
+	for _, p := range (workload.Spec{Name: s.Workload}).Kind().Names() {
 		if compared[0].AgainstOld[string(p)] != nil {
 			names = append(names, string(p))
 		}

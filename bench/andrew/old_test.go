@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"bfsd/bench/internal/workload"
 )
 
 func TestTwinsChangePlaces(t *testing.T) {
@@ -35,7 +37,7 @@ func TestRunsAreComparedWithTheirTwins(t *testing.T) {
 		old.Run, current.Run, crashed.Run, crashed.Fault = run, run, run, "crashed-backup"
 		observations = append(observations, crashed, old, current)
 	}
-	s := summary{Workload: workloadAndrew, Targets: summarize(observations, "")}
+	s := summary{Workload: workload.Andrew, Targets: summarize(observations, "")}
 	var table strings.Builder
 	if err := s.printAgainstOld(&table); err != nil {
 		t.Fatal(err)

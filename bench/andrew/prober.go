@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"bfsd/bench/internal/workload"
 	"bfsd/internal/nfsclient"
 	"bfsd/nfs/nfs3"
 )
@@ -18,7 +19,7 @@ type probing struct {
 	P99     float64 `json:"p99"`
 	Longest float64 `json:"longest"`
 	// Phases has the median of the calls that began in each phase.
-	Phases map[phase]float64 `json:"phases,omitempty"`
+	Phases map[workload.Phase]float64 `json:"phases,omitempty"`
 }
 
 // prober is a simulated user who writes a few bytes at regular intervals and waits until they are safe. It runs beside
@@ -108,8 +109,8 @@ func quantile(took []time.Duration, share float64) float64 {
 }
 
 // phases returns the median call during each phase that had any, given the phases' ends and durations in seconds.
-func (p *prober) phases(ends map[phase]time.Time, durations map[phase]float64) map[phase]float64 {
-	medians := make(map[phase]float64)
+func (p *prober) phases(ends map[workload.Phase]time.Time, durations map[workload.Phase]float64) map[workload.Phase]float64 {
+	medians := make(map[workload.Phase]float64)
 	for name, end := range ends {
 		if took := p.between(end.Add(-time.Duration(durations[name]*float64(time.Second))), end); len(took) > 0 {
 			medians[name] = quantile(took, 0.5)

@@ -12,12 +12,15 @@ import (
 	"time"
 
 	"bfsd/bench/internal/measure"
+	"bfsd/bench/internal/workload"
 )
+
+var andrewPhases = workload.Spec{Name: workload.Andrew}.Kind().Names()
 
 // observed makes an observation in which each phase took this many seconds.
 func observed(target string, verified bool, seconds float64, rpcs uint64) observation {
 	o := observation{Target: target, Fault: faultNone, Verified: verified}
-	o.Phases = map[phase]float64{}
+	o.Phases = map[workload.Phase]float64{}
 	for _, p := range andrewPhases {
 		o.Phases[p] = seconds
 		o.Total += seconds
@@ -47,7 +50,7 @@ func TestSummarize(t *testing.T) {
 		got                *measure.Statistic
 		median, max, ratio float64
 	}{
-		{"bfs Copy", bfs.Phases[phaseCopy], 3, 4, 1.5},
+		{"bfs Copy", bfs.Phases[workload.PhaseCopy], 3, 4, 1.5},
 		{"bfs total", bfs.Total, 15, 20, 1.5},
 		{"bfs without Make", bfs.TotalWithoutMake, 12, 16, 1.5},
 		{"bfs pause", bfs.LongestPause, 0.3, 0.4, 1.5},
@@ -114,7 +117,7 @@ func TestObservationFormat(t *testing.T) {
 		}
 	}
 	var got observation
-	if err := json.Unmarshal(lines[1], &got); err != nil || got.Error != sent[1].Error || got.Phases[phaseMake] != 2 || got.RPCs != nil {
+	if err := json.Unmarshal(lines[1], &got); err != nil || got.Error != sent[1].Error || got.Phases[workload.PhaseMake] != 2 || got.RPCs != nil {
 		t.Errorf("read back %+v, %v", got, err)
 	}
 }
@@ -136,42 +139,4 @@ func TestTableTellsWhatWasMeasured(t *testing.T) {
 			t.Errorf("the table lacks %q:\n%s", want, &table)
 		}
 	}
-}
-
-const sampleMountstats = `device /dev/vda mounted on / with fstype ext4
-device 10.99.0.1:/ mounted on /mnt/nfs0 with fstype nfs statvers=1.1
-	opts:	rw,vers=3
-	events:	1 2 3
-	xprt:	tcp 0 0 1
-	per-op statistics
-	        NULL: 1 1 0 44 24 0 0 0 0
-	     GETATTR: 10 10 0 1 1 0 0 0 0
-	       WRITE: 5 6 0 1 1 0 0 0 0
-
-device 10.99.0.1:/ mounted on /mnt/nfs1 with fstype nfs statvers=1.1
-	per-op statistics
-	     GETATTR: 7 7 0 1 1 0 0 0 0
-`
-
-func TestCountRPCs(t *testing.T) {
-	for mountPoint, want := range map[string]uint64{"/mnt/nfs0": 16, "/mnt/nfs1": 7} {
-		if n, ok := countRPCs([]byte(sampleMountstats), mountPoint); !ok || n != want {
-			t.Errorf("%s: %d, %v, want %d", mountPoint, n, ok, want)
-		}
-	}
-	for _, mountPoint := range []string{"/", "/mnt", ""} {
-		if n, ok := countRPCs([]byte(sampleMountstats), mountPoint); ok {
-			t.Errorf("%q is no NFS mount, yet it made %d calls", mountPoint, n)
-		}
-	}
-}
-
-func FuzzCountRPCs(f *testing.F) {
-	f.Add([]byte(sampleMountstats))
-	f.Add([]byte("device a mounted on /mnt/nfs0 with fstype nfs\nper-op statistics\nA: x\n"))
-	f.Fuzz(func(t *testing.T, stats []byte) {
-		if _, ok := countRPCs(stats, "/mnt/nfs0"); ok && !bytes.Contains(stats, []byte("/mnt/nfs0")) {
-			t.Error("counted the calls of a mount that is not there")
-		}
-	})
 }

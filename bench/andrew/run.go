@@ -6,11 +6,12 @@ import (
 	"strings"
 	"time"
 
+	"bfsd/bench/internal/workload"
 	"bfsd/internal/test/kernelclient"
 )
 
 // run starts the target, connects the client, runs the phases with the fault, verifies the files, and stops everything.
-func (b *benchmark) run(ctx context.Context, o *observation, t trial, tell func(mark)) (err error) {
+func (b *benchmark) run(ctx context.Context, o *observation, t trial, tell func(workload.Mark)) (err error) {
 	s, srv, detach, err := b.attach(ctx, o, t)
 	if err != nil {
 		return err
@@ -19,7 +20,7 @@ func (b *benchmark) run(ctx context.Context, o *observation, t trial, tell func(
 	if t.target.name != targetBFS {
 		return b.work(ctx, o, s, srv, tell)
 	}
-	i, err := inject(ctx, srv, t.fault, b.workload.kind().struck)
+	i, err := inject(ctx, srv, t.fault, b.workload.Kind().Struck)
 	if err != nil {
 		return err
 	}
@@ -31,7 +32,7 @@ func (b *benchmark) run(ctx context.Context, o *observation, t trial, tell func(
 }
 
 // work runs the workload and verifies it.
-func (b *benchmark) work(ctx context.Context, o *observation, s session, srv *server, tell func(mark)) error {
+func (b *benchmark) work(ctx context.Context, o *observation, s session, srv *server, tell func(workload.Mark)) error {
 	if err := b.measure(ctx, o, s, srv, tell); err != nil {
 		return err
 	}
@@ -39,8 +40,8 @@ func (b *benchmark) work(ctx context.Context, o *observation, s session, srv *se
 }
 
 // workUnder is work with a fault in the cluster. It compares the correct replicas' states at the end.
-func (b *benchmark) workUnder(ctx context.Context, o *observation, s session, srv *server, i *injection, tell func(mark)) error {
-	err := b.measure(ctx, o, s, srv, func(m mark) {
+func (b *benchmark) workUnder(ctx context.Context, o *observation, s session, srv *server, i *injection, tell func(workload.Mark)) error {
+	err := b.measure(ctx, o, s, srv, func(m workload.Mark) {
 		i.tell(m)
 		tell(m)
 	})
@@ -59,7 +60,7 @@ func (b *benchmark) workUnder(ctx context.Context, o *observation, s session, sr
 }
 
 // measure runs the workload, with a prober beside it if faults are measured.
-func (b *benchmark) measure(ctx context.Context, o *observation, s session, srv *server, tell func(mark)) error {
+func (b *benchmark) measure(ctx context.Context, o *observation, s session, srv *server, tell func(workload.Mark)) error {
 	var p *prober
 	if srv != nil && b.probes() {
 		var err error
@@ -67,10 +68,10 @@ func (b *benchmark) measure(ctx context.Context, o *observation, s session, srv 
 			return err
 		}
 	}
-	ends := make(map[phase]time.Time)
-	m, err := s.Run(ctx, b.workload, func(m mark) {
-		if m.point == phaseDone {
-			ends[m.phase] = time.Now()
+	ends := make(map[workload.Phase]time.Time)
+	m, err := s.Run(ctx, b.workload, func(m workload.Mark) {
+		if m.Point == workload.PhaseDone {
+			ends[m.Phase] = time.Now()
 		}
 		tell(m)
 	})
@@ -85,7 +86,7 @@ func (b *benchmark) measure(ctx context.Context, o *observation, s session, srv 
 	if p != nil {
 		o.Probe.Phases = p.phases(ends, m.Phases)
 	}
-	o.measurement = *m
+	o.Measurement = *m
 	if o.Probe != nil && o.Probe.Longest > o.LongestPause {
 		o.LongestPause, o.LongestPauseOp = o.Probe.Longest, "prober's write"
 	}

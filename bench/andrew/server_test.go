@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"bfsd/bench/internal/workload"
 	"bfsd/fsstate"
 	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/kernelclient/kerneltest"
@@ -47,11 +48,20 @@ func serveLocal(t *testing.T, l net.Listener) *server {
 	}
 }
 
+func TestMain(m *testing.M) {
+	kernelclient.Agent(guestHandlers())
+	os.Exit(m.Run())
+}
+
 // checkSession runs and verifies the workload in a session, and checks the counters.
-func checkSession(t *testing.T, s session, w workload) {
+func checkSession(t *testing.T, s session, w workload.Spec) {
 	t.Helper()
-	var seen []phase
-	m, err := s.Run(t.Context(), w, doneIn(&seen))
+	var seen []workload.Phase
+	m, err := s.Run(t.Context(), w, func(m workload.Mark) {
+		if m.Point == workload.PhaseDone {
+			seen = append(seen, m.Phase)
+		}
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -72,33 +82,44 @@ func checkSession(t *testing.T, s session, w workload) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want, size := filesLeft(w); v.Files != want || v.Bytes < size {
-		t.Errorf("verified %d files of %d bytes, want %d files of at least %d", v.Files, v.Bytes, want, size)
+	if want, size := filesLeft(t, w); v.Files != len(want) || v.Bytes < size {
+		t.Errorf("verified %d files of %d bytes, want %d files of at least %d", v.Files, v.Bytes, len(want), size)
 	}
 	if err := s.Close(t.Context()); err != nil {
 		t.Error(err)
 	}
 }
 
-// filesLeft is the number of files that a run leaves, and the least total size.
-func filesLeft(w workload) (files int, bytes int64) {
-	switch s := w.script().(type) {
-	case *andrew:
-		return w.Scale * (len(s.tree.Files) + len(w.Outputs)), int64(w.Scale) * s.tree.Bytes()
-	case *postmark:
-		s.replay()
-		return len(s.pool), int64(len(s.pool)) * poolFileBytesMin
-	default:
-		return s.size()
+// filesLeft returns the files that a run leaves in a local directory, and their total size.
+func filesLeft(t *testing.T, w workload.Spec) (names []string, size int64) {
+	t.Helper()
+	root := t.TempDir()
+	if _, err := workload.Run(t.Context(), workload.NewOSFS(""), root, w, func(workload.Mark) {}); err != nil {
+		t.Fatal(err)
 	}
+	err := filepath.Walk(root, func(name string, info os.FileInfo, err error) error {
+		if err == nil && !info.IsDir() {
+			names, size = append(names, strings.TrimPrefix(name, root)), size+info.Size()
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return names, size
 }
 
 // eachWorkload returns a small instance of every workload.
-func eachWorkload(t *testing.T) []workload {
+func eachWorkload(t *testing.T) []workload.Spec {
 	t.Helper()
-	list := []workload{testWorkload(t)}
-	for _, name := range []string{workloadPostmark, workloadSequential} {
-		list = append(list, smallWorkload(t, name))
+	var list []workload.Spec
+	for _, name := range []string{workload.Andrew, workload.Postmark, workload.Sequential} {
+		o := options{Workload: name, Seed: 7, Scale: 2, Compiler: "auto"}
+		w, err := newWorkload(t.Context(), o, workload.Spec{Name: name}.Kind().Names())
+		if err != nil {
+			t.Fatal(err)
+		}
+		list = append(list, w)
 	}
 	return list
 }
@@ -118,7 +139,8 @@ func TestLibraryClient(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer fs.client.Close()
-			victim := someFile("/"+runDir, w)
+			names, _ := filesLeft(t, w)
+			victim := "/" + runDir + names[len(names)/2]
 			if err := fs.WriteFile(victim, []byte("something else")); err != nil {
 				t.Fatal(err)
 			}
@@ -209,7 +231,7 @@ func TestBenchmarkOfAPath(t *testing.T) {
 	}
 	defer null.Close()
 	o := options{
-		Workload: workloadAndrew, Targets: []string{"path:" + dir}, Client: clientKernel, Runs: 2, Scale: 1, Durability: "memory", Replicas: 4,
+		Workload: workload.Andrew, Targets: []string{"path:" + dir}, Client: clientKernel, Runs: 2, Scale: 1, Durability: "memory", Replicas: 4,
 		Phases: []string{"makedir", "copy", "scandir"}, Out: out, MemoryMiB: 128, Timeout: time.Minute,
 	}
 	var table strings.Builder
@@ -244,7 +266,7 @@ func TestBenchmarkOfAllServers(t *testing.T) {
 			}
 			out := t.TempDir()
 			o := options{
-				Workload: workloadAndrew, Targets: targetNames(), Client: client, Quick: true, Durability: "memory", Replicas: 4,
+				Workload: workload.Andrew, Targets: targetNames(), Client: client, Quick: true, Durability: "memory", Replicas: 4,
 				Phases: []string{"MakeDir", "Copy", "ScanDir", "ReadAll", "Make"}, Compiler: "auto", Out: out, Bfsd: bfsd,
 				Scratch: t.TempDir(), MemoryMiB: 512, Timeout: 5 * time.Minute,
 			}
@@ -276,7 +298,7 @@ func TestBenchmarkOfAllServers(t *testing.T) {
 
 func TestTargetsThatAreNotInstalledAreSkippedByName(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
-	o := options{Workload: workloadAndrew, Targets: targetNames()}
+	o := options{Workload: workload.Andrew, Targets: targetNames()}
 	chosen, left, err := o.choose()
 	if err != nil || len(chosen) != 3 || len(left) != len(targets)-3 {
 		t.Fatalf("%d chosen, left out %v, %v", len(chosen), left, err)
@@ -294,7 +316,7 @@ func TestTargetsThatAreNotInstalledAreSkippedByName(t *testing.T) {
 	if _, _, err := o.choose(); err == nil || !strings.Contains(err.Error(), "ganesha-vfs") {
 		t.Errorf("nothing to run: %v", err)
 	}
-	o = options{Workload: workloadSequential, Targets: []string{targetPlain, targetGaneshaMem}}
+	o = options{Workload: workload.Sequential, Targets: []string{targetPlain, targetGaneshaMem}}
 	if _, left, err := o.choose(); err != nil || len(left) != 1 || !strings.Contains(left[0].Reason, "MiB") {
 		t.Errorf("a file that is too large: %v, %v", left, err)
 	}
@@ -308,7 +330,7 @@ func TestFailedRunFailsTheBenchmark(t *testing.T) {
 	defer null.Close()
 	out := t.TempDir()
 	o := options{
-		Workload: workloadAndrew, Targets: []string{targetPlain}, Client: clientLibrary, Runs: 1, Scale: 1, Durability: "memory", Replicas: 4,
+		Workload: workload.Andrew, Targets: []string{targetPlain}, Client: clientLibrary, Runs: 1, Scale: 1, Durability: "memory", Replicas: 4,
 		Phases: []string{"MakeDir"}, Out: out, MemoryMiB: 128, Timeout: time.Minute, Bfsd: shellProgram(t, "exit 1\n"),
 	}
 	if err := runBenchmark(t.Context(), o, io.Discard, null); !errors.Is(err, errRunsFailed) {
@@ -321,8 +343,8 @@ func TestFailedRunFailsTheBenchmark(t *testing.T) {
 }
 
 func TestFlags(t *testing.T) {
-	good := options{Workload: workloadAndrew, Targets: []string{"bfs", "plain", "go-nfs"}, Client: clientKernel, Runs: 5, Scale: 10, Replicas: 7, Phases: []string{"Copy", "makedir"}, MemoryMiB: 1024, Timeout: time.Minute}
-	if phases, err := good.check(); err != nil || !slices.Equal(phases, []phase{phaseMakeDir, phaseCopy}) {
+	good := options{Workload: workload.Andrew, Targets: []string{"bfs", "plain", "go-nfs"}, Client: clientKernel, Runs: 5, Scale: 10, Replicas: 7, Phases: []string{"Copy", "makedir"}, MemoryMiB: 1024, Timeout: time.Minute}
+	if phases, err := good.check(); err != nil || !slices.Equal(phases, []workload.Phase{workload.PhaseMakeDir, workload.PhaseCopy}) {
 		t.Errorf("phases %v, %v", phases, err)
 	}
 	quick := good
@@ -342,7 +364,7 @@ func TestFlags(t *testing.T) {
 		"--memory":                    func(o *options) { o.MemoryMiB = 1 },
 		"--timeout":                   func(o *options) { o.Timeout = 0 },
 		"is called \"link\"":          func(o *options) { o.Phases = []string{"link"} },
-		"no phase of the workload":    func(o *options) { o.Workload, o.Phases = workloadSequential, []string{"Copy"} },
+		"no phase of the workload":    func(o *options) { o.Workload, o.Phases = workload.Sequential, []string{"Copy"} },
 		"no workload is called \"x\"": func(o *options) { o.Workload = "x" },
 	} {
 		o := good

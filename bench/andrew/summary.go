@@ -6,25 +6,26 @@ import (
 	"time"
 
 	"bfsd/bench/internal/measure"
+	"bfsd/bench/internal/workload"
 )
 
 // targetSummary summarises a target's successful runs.
 type targetSummary struct {
-	Target           string                       `json:"target"`
-	Fault            string                       `json:"fault"`
-	Replicas         int                          `json:"replicas"`
-	Durability       string                       `json:"durability"`
-	Runs             int                          `json:"runs"`
-	Failed           int                          `json:"failed"`
-	Phases           map[phase]*measure.Statistic `json:"phases"`
-	Rates            map[phase]*measure.Statistic `json:"rates,omitempty"` // per second; summary.Units has the units
-	Total            *measure.Statistic           `json:"total"`
-	TotalWithoutMake *measure.Statistic           `json:"total_without_make"`
-	LongestPause     *measure.Statistic           `json:"longest_pause"`
-	RPCs             *measure.Statistic           `json:"rpcs,omitempty"`
-	Probe            *measure.Statistic           `json:"probe,omitempty"`        // the prober's median call
-	Recovered        *measure.Statistic           `json:"recovered,omitempty"`    // of a restarted replica
-	ViewChanges      *measure.Statistic           `json:"view_changes,omitempty"` // of bfs
+	Target           string                                `json:"target"`
+	Fault            string                                `json:"fault"`
+	Replicas         int                                   `json:"replicas"`
+	Durability       string                                `json:"durability"`
+	Runs             int                                   `json:"runs"`
+	Failed           int                                   `json:"failed"`
+	Phases           map[workload.Phase]*measure.Statistic `json:"phases"`
+	Rates            map[workload.Phase]*measure.Statistic `json:"rates,omitempty"` // per second; summary.Units has the units
+	Total            *measure.Statistic                    `json:"total"`
+	TotalWithoutMake *measure.Statistic                    `json:"total_without_make"`
+	LongestPause     *measure.Statistic                    `json:"longest_pause"`
+	RPCs             *measure.Statistic                    `json:"rpcs,omitempty"`
+	Probe            *measure.Statistic                    `json:"probe,omitempty"`        // the prober's median call
+	Recovered        *measure.Statistic                    `json:"recovered,omitempty"`    // of a restarted replica
+	ViewChanges      *measure.Statistic                    `json:"view_changes,omitempty"` // of bfs
 	// ToNormal is the ratio of the total to that of the same target without a fault.
 	ToNormal *float64 `json:"to_normal,omitempty"`
 	// AgainstOld compares each phase, the total and the longest pause with the version that --old names.
@@ -33,20 +34,20 @@ type targetSummary struct {
 
 // summary is DIR/summary.json.
 type summary struct {
-	Date       time.Time        `json:"date"`
-	Command    []string         `json:"command"`
-	Workload   string           `json:"workload"`
-	Client     string           `json:"client"`
-	Kernel     string           `json:"kernel,omitempty"`
-	Network    string           `json:"network,omitempty"`
-	Latency    string           `json:"latency,omitempty"`
-	Scale      int              `json:"scale"`
-	Durability string           `json:"durability"`
-	Compiler   string           `json:"compiler,omitempty"`
-	Baseline   string           `json:"baseline,omitempty"`
-	Files      int              `json:"files"`
-	Bytes      int64            `json:"bytes"`
-	Units      map[phase]string `json:"units,omitempty"` // of rates
+	Date       time.Time                 `json:"date"`
+	Command    []string                  `json:"command"`
+	Workload   string                    `json:"workload"`
+	Client     string                    `json:"client"`
+	Kernel     string                    `json:"kernel,omitempty"`
+	Network    string                    `json:"network,omitempty"`
+	Latency    string                    `json:"latency,omitempty"`
+	Scale      int                       `json:"scale"`
+	Durability string                    `json:"durability"`
+	Compiler   string                    `json:"compiler,omitempty"`
+	Baseline   string                    `json:"baseline,omitempty"`
+	Files      int                       `json:"files"`
+	Bytes      int64                     `json:"bytes"`
+	Units      map[workload.Phase]string `json:"units,omitempty"` // of rates
 	// About describes each target and fault.
 	About    map[string]string  `json:"about"`
 	Settings *settings          `json:"settings,omitempty"` // of the last cluster
@@ -125,7 +126,7 @@ func summarize(observations []observation, baseline string) []targetSummary {
 }
 
 func summarizeTarget(runs []observation) targetSummary {
-	s := targetSummary{Phases: map[phase]*measure.Statistic{}, Rates: map[phase]*measure.Statistic{}}
+	s := targetSummary{Phases: map[workload.Phase]*measure.Statistic{}, Rates: map[workload.Phase]*measure.Statistic{}}
 	of := func(value func(observation) (float64, bool)) *measure.Statistic {
 		var values []float64
 		for _, o := range runs {
@@ -135,8 +136,8 @@ func summarizeTarget(runs []observation) targetSummary {
 		}
 		return measure.NewStatistic(values)
 	}
-	for _, kind := range workloadKinds {
-		for _, p := range kind.names() {
+	for _, kind := range workload.Kinds {
+		for _, p := range kind.Names() {
 			if stat := of(func(o observation) (float64, bool) { v, ok := o.Phases[p]; return v, ok }); stat != nil {
 				s.Phases[p] = stat
 			}
@@ -146,7 +147,7 @@ func summarizeTarget(runs []observation) targetSummary {
 		}
 	}
 	s.Total = of(func(o observation) (float64, bool) { return o.Total, true })
-	s.TotalWithoutMake = of(func(o observation) (float64, bool) { return o.Total - o.Phases[phaseMake], true })
+	s.TotalWithoutMake = of(func(o observation) (float64, bool) { return o.Total - o.Phases[workload.PhaseMake], true })
 	s.LongestPause = of(func(o observation) (float64, bool) { return o.LongestPause, true })
 	s.Probe = of(func(o observation) (float64, bool) {
 		if o.Probe == nil {

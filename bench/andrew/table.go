@@ -8,6 +8,7 @@ import (
 	"text/tabwriter"
 
 	"bfsd/bench/internal/measure"
+	"bfsd/bench/internal/workload"
 )
 
 // print writes a readable summary: a table of the targets, and one of the faults if there are any.
@@ -97,11 +98,11 @@ type quantity struct {
 
 func (s *summary) quantities() []quantity {
 	var list []quantity
-	for _, kind := range workloadKinds {
-		for _, p := range kind.names() {
+	for _, kind := range workload.Kinds {
+		for _, p := range kind.Names() {
 			list = append(list,
 				quantity{string(p), func(t targetSummary) *measure.Statistic { return t.Phases[p] }, "%.3f"},
-				quantity{kind.unit(p), func(t targetSummary) *measure.Statistic { return t.Rates[p] }, "%.1f"})
+				quantity{kind.Unit(p), func(t targetSummary) *measure.Statistic { return t.Rates[p] }, "%.1f"})
 		}
 	}
 	list = append(list, quantity{"total", func(t targetSummary) *measure.Statistic { return t.Total }, "%.3f"})

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"bfsd/bench/internal/workload"
 	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/prereq"
 	"bfsd/internal/test/tier"
@@ -45,7 +46,7 @@ func TestTwinsAreBothMeasuredAndVerified(t *testing.T) {
 				prereq.Kernel(t, kernelclient.Available())
 			}
 			o := options{
-				Workload: workloadPostmark, Targets: []string{targetPlain}, Client: client, Runs: 2, Scale: 1, Warm: 1, Durability: "memory", Replicas: 4,
+				Workload: workload.Postmark, Targets: []string{targetPlain}, Client: client, Runs: 2, Scale: 1, Warm: 1, Durability: "memory", Replicas: 4,
 				Old: filepath.Join("..", ".."), Out: t.TempDir(), Scratch: t.TempDir(), MemoryMiB: 256, Timeout: 5 * time.Minute,
 			}
 			var table strings.Builder

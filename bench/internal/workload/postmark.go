@@ -1,4 +1,4 @@
-package main
+package workload
 
 import (
 	"bytes"
@@ -8,12 +8,13 @@ import (
 	"path"
 )
 
-// postmark is a script like PostMark (Katcher, NetApp TR-3022, 1997): a mail server's many small files, which are
-// created, appended to and deleted. Create makes a pool of files. A transaction creates or deletes a file, then reads
-// one or appends to one, with equal probabilities. Delete removes only half of the remaining files, unlike PostMark, so
-// that the others can be verified. Data are compared right after a read.
+// postmark is a script like PostMark (Katcher, NetApp TR-3022, 1997): a mail server's many small
+// files, which are created, appended to and deleted. Create makes a pool of files. A transaction
+// creates or deletes a file, then reads one or appends to one, with equal probabilities. Delete
+// removes only half of the remaining files, unlike PostMark, so that the others can be verified.
+// Data are compared right after a read.
 type postmark struct {
-	w       workload
+	w       Spec
 	rng     *rand.Rand
 	content content
 	pool    []pooled
@@ -23,7 +24,8 @@ type postmark struct {
 // pooled is a file of the pool. Its contents depend only on its number and size.
 type pooled struct{ number, size int }
 
-// Size of the pool and number of transactions per unit of scale. File sizes are those of TOCS 20(4) §8.
+// Size of the pool and number of transactions per unit of scale. File sizes are those of TOCS 20(4)
+// §8.
 const (
 	poolFilesPerScale    = 50 // in one directory
 	transactionsPerScale = 100
@@ -31,8 +33,8 @@ const (
 	poolFileBytesMax     = 16 << 10
 )
 
-func newPostmark(w workload) *postmark {
-	return &postmark{w: w, rng: rand.New(rand.NewPCG(w.Seed, poolFilesPerScale)), content: newContent(w.Seed)}
+func newPostmark(w Spec) *postmark {
+	return &postmark{w: w, rng: rand.New(rand.NewPCG(w.Seed, poolFilesPerScale)), content: NewContent(w.Seed)}
 }
 
 func (m *postmark) size() (files int, bytes int64) {
@@ -40,14 +42,14 @@ func (m *postmark) size() (files int, bytes int64) {
 	return files, int64(files) * (poolFileBytesMin + poolFileBytesMax) / 2
 }
 
-func (m *postmark) run(ctx context.Context, r *phaseRun, p phase) (float64, error) {
+func (m *postmark) run(ctx context.Context, r *phaseRun, p Phase) (float64, error) {
 	switch p {
-	case phaseCreate:
+	case PhaseCreate:
 		return m.createPool(ctx, r)
-	case phaseTransactions:
+	case PhaseTransactions:
 		n := transactionsPerScale * m.w.Scale
 		return float64(n), r.each(ctx, p, n, func(int) error { return m.transact(r) })
-	case phaseDelete:
+	case PhaseDelete:
 		half := (len(m.pool) + 1) / 2
 		return float64(half), r.each(ctx, p, half, func(i int) error { return m.remove(r, i) })
 	default:
@@ -63,11 +65,11 @@ func (m *postmark) createPool(ctx context.Context, r *phaseRun) (float64, error)
 		}
 	}
 	n := poolFilesPerScale * m.w.Scale
-	return float64(n), r.each(ctx, phaseCreate, n, func(int) error { return m.create(r) })
+	return float64(n), r.each(ctx, PhaseCreate, n, func(int) error { return m.create(r) })
 }
 
-// transact takes all decisions from the generator, so that the verification, which has no file system to ask, can
-// repeat them.
+// transact takes all decisions from the generator, so that the verification, which has no file
+// system to ask, can repeat them.
 func (m *postmark) transact(r *phaseRun) error {
 	var err error
 	if m.rng.IntN(2) == 0 || len(m.pool) == 0 {
@@ -151,19 +153,19 @@ func (m *postmark) replay() {
 	for range poolFilesPerScale * m.w.Scale {
 		_ = m.create(nil) // nothing can fail without a run, here and below
 	}
-	if m.w.needs(phaseTransactions) {
+	if m.w.Needs(PhaseTransactions) {
 		for range transactionsPerScale * m.w.Scale {
 			_ = m.transact(nil)
 		}
 	}
-	if m.w.needs(phaseDelete) {
+	if m.w.Needs(PhaseDelete) {
 		for i := range (len(m.pool) + 1) / 2 {
 			_ = m.remove(nil, i)
 		}
 	}
 }
 
-func (m *postmark) verify(ctx context.Context, fs fileSystem, root string) (v verification, err error) {
+func (m *postmark) verify(ctx context.Context, fs FileSystem, root string) (v Verification, err error) {
 	m.replay()
 	names := make([][]string, m.w.Scale)
 	for _, f := range m.pool {

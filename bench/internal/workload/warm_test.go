@@ -1,4 +1,4 @@
-package main
+package workload
 
 import (
 	"os"
@@ -7,15 +7,15 @@ import (
 )
 
 func TestAWarmRunLeavesNoFiles(t *testing.T) {
-	for _, name := range []string{workloadSequential, workloadPostmark} {
+	for _, name := range []string{Sequential, Postmark} {
 		parent := t.TempDir()
 		root := filepath.Join(parent, "run")
 		if err := os.Mkdir(root, 0o755); err != nil {
 			t.Fatal(err)
 		}
-		w := workload{Name: name, Scale: 1, Seed: 1, Warm: 2}
-		w.Phases = w.kind().names()[:1]
-		m, err := runPhases(t.Context(), newOSFS(""), root, w, ignoreMark)
+		w := Spec{Name: name, Scale: 1, Seed: 1, Warm: 2}
+		w.Phases = w.Kind().Names()[:1]
+		m, err := Run(t.Context(), NewOSFS(""), root, w, ignoreMark)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -1,4 +1,4 @@
-package main
+package workload
 
 import (
 	"context"
@@ -7,39 +7,39 @@ import (
 	"path"
 )
 
-// sequential is the script of a large file. Write writes it sequentially and waits until the server has it. Read reads
-// it sequentially after the client has dropped it from its cache.
+// sequential is the script of a large file. Write writes it sequentially and waits until the server
+// has it. Read reads it sequentially after the client has dropped it from its cache.
 type sequential struct {
-	w       workload
+	w       Spec
 	content content
 }
 
 // largeBlocksPerScale is the file's size in blocks per unit of scale.
 const largeBlocksPerScale = 16
 
-func newSequential(w workload) *sequential { return &sequential{w, newContent(w.Seed)} }
+func newSequential(w Spec) *sequential { return &sequential{w, NewContent(w.Seed)} }
 
 const largeFile = "large"
 
 func (s *sequential) blocks() int { return largeBlocksPerScale * s.w.Scale }
 
-func (s *sequential) size() (files int, bytes int64) { return 1, int64(s.blocks()) * blockBytes }
+func (s *sequential) size() (files int, bytes int64) { return 1, int64(s.blocks()) * BlockBytes }
 
 // run counts MiB, as a block is one.
-func (s *sequential) run(ctx context.Context, r *phaseRun, p phase) (float64, error) {
+func (s *sequential) run(ctx context.Context, r *phaseRun, p Phase) (float64, error) {
 	name := path.Join(r.root, largeFile)
 	pauses := make([]float64, s.blocks())
 	each := func(i int, seconds float64) {
 		pauses[i] = seconds
 		if i == s.blocks()/2 {
-			r.tell(mark{p, phaseMiddle})
+			r.tell(Mark{p, PhaseMiddle})
 		}
 	}
 	var err error
 	switch p {
-	case phaseWrite:
-		err = r.fs.WriteStream(ctx, name, s.blocks(), s.content.fill, each)
-	case phaseRead:
+	case PhaseWrite:
+		err = r.fs.WriteStream(ctx, name, s.blocks(), s.content.Fill, each)
+	case PhaseRead:
 		err = s.read(ctx, r, name, each)
 	default:
 		panic("sequential has no phase " + string(p))
@@ -51,7 +51,7 @@ func (s *sequential) run(ctx context.Context, r *phaseRun, p phase) (float64, er
 }
 
 // read checks only the stamps of pages; the verification compares everything.
-func (s *sequential) read(ctx context.Context, r *phaseRun, name string, each eachBlock) error {
+func (s *sequential) read(ctx context.Context, r *phaseRun, name string, each EachBlock) error {
 	if err := r.unmeasured(func() error { return r.fs.Forget(name) }); err != nil {
 		return err
 	}
@@ -72,7 +72,7 @@ func (s *sequential) read(ctx context.Context, r *phaseRun, name string, each ea
 	return nil
 }
 
-func (s *sequential) verify(ctx context.Context, fs fileSystem, root string) (v verification, err error) {
+func (s *sequential) verify(ctx context.Context, fs FileSystem, root string) (v Verification, err error) {
 	if err := verifyDir(fs, root, []string{largeFile}); err != nil {
 		return v, err
 	}
@@ -93,5 +93,5 @@ func (s *sequential) verify(ctx context.Context, fs fileSystem, root string) (v 
 	if err != nil {
 		return v, fmt.Errorf("verify %s: %w", name, err)
 	}
-	return verification{Files: 1, Bytes: want}, nil
+	return Verification{Files: 1, Bytes: want}, nil
 }

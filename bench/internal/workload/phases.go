@@ -1,4 +1,4 @@
-package main
+package workload
 
 import (
 	"context"
@@ -7,49 +7,52 @@ import (
 	"time"
 )
 
-// fileSystem is accessed by the phases: a mount (osFS) or an NFS client in this process (nfsFS). Paths are absolute in
-// it.
-type fileSystem interface {
+// FileSystem is accessed by the phases: a mount (OSFS) or an NFS client in this process. Paths are
+// absolute in it.
+type FileSystem interface {
 	Mkdir(path string) error
-	// WriteFile creates a file and returns once the server has its data, as close does on an NFS mount.
+	// WriteFile creates a file and returns once the server has its data, as close does on an NFS
+	// mount.
 	WriteFile(path string, data []byte) error
 	// Append appends data to a file, and returns like WriteFile.
 	Append(path string, data []byte) error
 	Remove(path string) error
 	// ReadDir returns the names in a directory, without "." and "..".
 	ReadDir(path string) ([]string, error)
-	Stat(path string) (fileInfo, error)
+	Stat(path string) (FileInfo, error)
 	// ReadFile reads a whole file; the result is valid until the next call.
 	ReadFile(path string) ([]byte, error)
-	// WriteStream creates a file of this many blocks, filled by fill, and returns once the server has all data.
-	WriteStream(ctx context.Context, path string, blocks int, fill func(i int, block []byte), each eachBlock) error
+	// WriteStream creates a file of this many blocks, filled by fill, and returns once the server
+	// has all data.
+	WriteStream(ctx context.Context, path string, blocks int, fill func(i int, block []byte), each EachBlock) error
 	// ReadStream reads such a file and checks every block. It does not read beyond the blocks.
-	ReadStream(ctx context.Context, path string, blocks int, check func(i int, block []byte) error, each eachBlock) error
+	ReadStream(ctx context.Context, path string, blocks int, check func(i int, block []byte) error, each EachBlock) error
 	// Forget removes a file from the client's cache.
 	Forget(path string) error
 	// Build compiles and links the copy of the tree at dir.
-	Build(ctx context.Context, dir string, w workload, tree *sourceTree) error
+	Build(ctx context.Context, dir string, w Spec, tree *SourceTree) error
 	// RPCs is the number of calls so far; ok is false if it is unknown.
 	RPCs() (n uint64, ok bool)
 }
 
-// blockBytes is the size of a block of WriteStream and ReadStream.
-const blockBytes = 1 << 20
+// BlockBytes is the size of a block of WriteStream and ReadStream.
+const BlockBytes = 1 << 20
 
-// eachBlock is called after each block, with the seconds that the caller waited for it, possibly from several
-// goroutines.
-type eachBlock func(i int, seconds float64)
+// EachBlock is called after each block, with the seconds that the caller waited for it, possibly
+// from several goroutines.
+type EachBlock func(i int, seconds float64)
 
-type fileInfo struct {
+// FileInfo is the result of Stat. Size is in bytes.
+type FileInfo struct {
 	Size int64
 	Dir  bool
 }
 
-// measurement is the result of one run of the phases. Times are in seconds.
-type measurement struct {
-	Phases         map[phase]float64 `json:"phases"`
-	PhaseRPCs      map[phase]uint64  `json:"phase_rpcs,omitempty"`
-	Rates          map[phase]float64 `json:"rates,omitempty"` // per second; workloadKinds has the units
+// Measurement is the result of one run of the phases. Times are in seconds.
+type Measurement struct {
+	Phases         map[Phase]float64 `json:"phases"`
+	PhaseRPCs      map[Phase]uint64  `json:"phase_rpcs,omitempty"`
+	Rates          map[Phase]float64 `json:"rates,omitempty"` // per second; Kinds has the units
 	Total          float64           `json:"total"`
 	RPCs           *uint64           `json:"rpcs,omitempty"`
 	LongestPause   float64           `json:"longest_pause"`
@@ -57,39 +60,40 @@ type measurement struct {
 	Operations     int               `json:"operations"`
 }
 
-// mark is a point of a run that is reported to observers.
-type mark struct {
-	phase phase
-	point point
+// Mark is a point of a run that is reported to observers.
+type Mark struct {
+	Phase Phase
+	Point Point
 }
 
-// point is the position of a mark in its phase.
-type point string
+// Point is the position of a mark in its phase.
+type Point string
 
+// The points of a phase.
 const (
-	phaseMiddle point = "middle"
-	phaseDone   point = "done"
-	// phaseStep is a point at which the run waits for its observer, without counting that time.
-	phaseStep point = "step"
+	PhaseMiddle Point = "middle"
+	PhaseDone   Point = "done"
+	// PhaseStep is a point at which the run waits for its observer, without counting that time.
+	PhaseStep Point = "step"
 )
 
-// runPhases runs the workload's phases below root, an empty directory. It calls tell in the middle of every phase, and
-// at the end of measured ones.
-func runPhases(ctx context.Context, fs fileSystem, root string, w workload, tell func(mark)) (*measurement, error) {
+// Run runs the workload's phases below root, an empty directory. It calls tell in the middle of
+// every phase, and at the end of measured ones.
+func Run(ctx context.Context, fs FileSystem, root string, w Spec, tell func(Mark)) (*Measurement, error) {
 	if err := warm(ctx, fs, root, w, tell); err != nil {
 		return nil, fmt.Errorf("run the workload before the measurement: %w", err)
 	}
 	r := &phaseRun{
 		fs: fs, root: root, tell: tell, steps: w.Steps,
-		m: &measurement{Phases: map[phase]float64{}, PhaseRPCs: map[phase]uint64{}, Rates: map[phase]float64{}},
+		m: &Measurement{Phases: map[Phase]float64{}, PhaseRPCs: map[Phase]uint64{}, Rates: map[Phase]float64{}},
 	}
 	s := w.script()
-	measured := map[phase]bool{}
+	measured := map[Phase]bool{}
 	for _, p := range w.Phases {
 		measured[p] = true
 	}
-	for _, p := range w.kind().names() {
-		if !w.needs(p) {
+	for _, p := range w.Kind().Names() {
+		if !w.Needs(p) {
 			continue
 		}
 		r.step(p)
@@ -113,12 +117,12 @@ func runPhases(ctx context.Context, fs fileSystem, root string, w workload, tell
 			r.m.PhaseRPCs[p] = after - before
 			r.m.addRPCs(after - before)
 		}
-		tell(mark{p, phaseDone})
+		tell(Mark{p, PhaseDone})
 	}
 	return r.m, nil
 }
 
-func (m *measurement) addRPCs(n uint64) {
+func (m *Measurement) addRPCs(n uint64) {
 	if m.RPCs == nil {
 		m.RPCs = new(uint64)
 	}
@@ -127,10 +131,10 @@ func (m *measurement) addRPCs(n uint64) {
 
 // phaseRun is the context of a script's phases.
 type phaseRun struct {
-	fs        fileSystem
+	fs        FileSystem
 	root      string
-	tell      func(mark)
-	m         *measurement
+	tell      func(Mark)
+	m         *Measurement
 	steps     bool
 	measuring bool
 	paused    time.Duration // time in this phase that is not measured
@@ -140,16 +144,16 @@ type phaseRun struct {
 const stepsMost = 20
 
 // step reports a step, if the workload asks for that.
-func (r *phaseRun) step(p phase) {
+func (r *phaseRun) step(p Phase) {
 	if r.steps {
 		start := time.Now()
-		r.tell(mark{p, phaseStep})
+		r.tell(Mark{p, PhaseStep})
 		r.paused += time.Since(start)
 	}
 }
 
 // each runs step for 0 to n-1, and reports the middle.
-func (r *phaseRun) each(ctx context.Context, p phase, n int, step func(i int) error) error {
+func (r *phaseRun) each(ctx context.Context, p Phase, n int, step func(i int) error) error {
 	for i := range n {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -158,7 +162,7 @@ func (r *phaseRun) each(ctx context.Context, p phase, n int, step func(i int) er
 			r.step(p)
 		}
 		if i == n/2 {
-			r.tell(mark{p, phaseMiddle})
+			r.tell(Mark{p, PhaseMiddle})
 		}
 		if err := step(i); err != nil {
 			return err

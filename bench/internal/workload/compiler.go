@@ -1,4 +1,4 @@
-package main
+package workload
 
 import (
 	"bytes"
@@ -11,18 +11,20 @@ import (
 	"strings"
 )
 
-// compiler is the compiler of the Make phase. It should start few processes, as one takes some 40 ms in user-mode
-// Linux. Its commands run in the object directory of a copy, with paths relative to it.
+// compiler is the compiler of the Make phase. It should start few processes, as one takes some 40
+// ms in user-mode Linux. Its commands run in the object directory of a copy, with paths relative to
+// it.
 type compiler struct {
 	Name     string   `json:"name"`
 	Language language `json:"language"`
 	Path     string   `json:"path"` // of the program, absolute
 }
 
-// program is the result of Make: linked for C, an archive for Go.
-const program = "andrew.so"
+// Program is the result of Make: linked for C, an archive for Go.
+const Program = "andrew.so"
 
-// findCompiler resolves the --compiler flag. Compilers with few processes come first; gcc forks twice per file.
+// findCompiler resolves the --compiler flag. Compilers with few processes come first; gcc forks
+// twice per file.
 func findCompiler(ctx context.Context, name string) (compiler, error) {
 	candidates := []string{name}
 	if name == "auto" {
@@ -44,7 +46,7 @@ func findCompiler(ctx context.Context, name string) (compiler, error) {
 }
 
 // commands are the processes of one Make, to be run in sequence in the object directory.
-func (c compiler) commands(tree *sourceTree) [][]string {
+func (c compiler) commands(tree *SourceTree) [][]string {
 	var sources, objects []string
 	for _, source := range tree.Sources() {
 		sources = append(sources, "../"+source)
@@ -54,12 +56,12 @@ func (c compiler) commands(tree *sourceTree) [][]string {
 		return [][]string{append([]string{c.Path, "-p", "andrew", "-complete", "-o", "andrew.a", "-c", "1", "-trimpath", "$PWD"}, sources...)}
 	}
 	compile := append([]string{c.Path, "-nostdinc", "-I../include", "-fPIC", "-c"}, sources...)
-	link := append([]string{c.Path, "-nostdlib", "-shared", "-o", program}, objects...)
+	link := append([]string{c.Path, "-nostdlib", "-shared", "-o", Program}, objects...)
 	return [][]string{compile, link}
 }
 
 // build runs Make in the copy at dir, a local directory.
-func (c compiler) build(ctx context.Context, dir string, tree *sourceTree) error {
+func (c compiler) build(ctx context.Context, dir string, tree *SourceTree) error {
 	work := filepath.Join(dir, objectDir)
 	for _, args := range c.commands(tree) {
 		args = slices.Clone(args)
@@ -75,8 +77,9 @@ func (c compiler) build(ctx context.Context, dir string, tree *sourceTree) error
 	return nil
 }
 
-// referenceOutputs compiles one copy of the tree in a local directory. Every Make must produce the same files.
-func (c compiler) referenceOutputs(ctx context.Context, tree *sourceTree) ([]output, error) {
+// referenceOutputs compiles one copy of the tree in a local directory. Every Make must produce the
+// same files.
+func (c compiler) referenceOutputs(ctx context.Context, tree *SourceTree) ([]Output, error) {
 	dir, err := os.MkdirTemp("", "andrew-reference-")
 	if err != nil {
 		return nil, fmt.Errorf("make a directory for the reference build: %w", err)
@@ -99,13 +102,13 @@ func (c compiler) referenceOutputs(ctx context.Context, tree *sourceTree) ([]out
 	if err != nil {
 		return nil, fmt.Errorf("reference build: %w", err)
 	}
-	var outputs []output
+	var outputs []Output
 	for _, entry := range entries {
 		data, err := os.ReadFile(filepath.Join(dir, objectDir, entry.Name()))
 		if err != nil {
 			return nil, fmt.Errorf("reference build: %w", err)
 		}
-		outputs = append(outputs, output{Path: objectDir + "/" + entry.Name(), SHA256: digest(data), Data: data})
+		outputs = append(outputs, Output{Path: objectDir + "/" + entry.Name(), SHA256: digest(data), Data: data})
 	}
 	return outputs, nil
 }

@@ -1,4 +1,4 @@
-package main
+package workload
 
 import (
 	"bytes"
@@ -6,35 +6,37 @@ import (
 	"math/rand/v2"
 )
 
-// content generates the contents of files. It is cheap, as the client shares a processor with the servers, and no two
-// parts of a file or of different files are alike.
+// content generates the contents of files. It is cheap, as the client shares a processor with the
+// servers, and no two parts of a file or of different files are alike.
 type content struct {
 	random []byte // the same blockBytes bytes twice, so that a block can begin anywhere
 }
 
-func newContent(seed uint64) content {
+// NewContent returns the data of a seed, which are the same on every machine.
+func NewContent(seed uint64) content {
 	var key [32]byte
 	binary.LittleEndian.PutUint64(key[:], seed)
-	random := make([]byte, 2*blockBytes)
-	_, _ = rand.NewChaCha8(key).Read(random[:blockBytes]) // never fails
-	copy(random[blockBytes:], random)
+	random := make([]byte, 2*BlockBytes)
+	_, _ = rand.NewChaCha8(key).Read(random[:BlockBytes]) // never fails
+	copy(random[BlockBytes:], random)
 	return content{random}
 }
 
 // fileStep is odd, so the first blockBytes files all begin at different offsets.
 const fileStep = 4099
 
-// prefix is the first n bytes of file number k, up to blockBytes. A longer prefix begins with the shorter ones.
+// prefix is the first n bytes of file number k, up to blockBytes. A longer prefix begins with the
+// shorter ones.
 func (c content) prefix(k, n int) []byte {
-	from := k * fileStep % blockBytes
+	from := k * fileStep % BlockBytes
 	return c.random[from : from+n]
 }
 
 // pageBytes is the distance between the stamps in a block.
 const pageBytes = 4096
 
-// fill generates block i of a large file: random bytes with a unique stamp in each page.
-func (c content) fill(i int, block []byte) {
+// Fill generates block i of a large file: random bytes with a unique stamp in each page.
+func (c content) Fill(i int, block []byte) {
 	copy(block, c.random)
 	for page := range len(block) / pageBytes {
 		binary.LittleEndian.PutUint64(block[page*pageBytes:], stamp(i, page))
@@ -55,7 +57,7 @@ func stamped(i int, block []byte) bool {
 
 // equal reports whether a whole block is equal to block i. It is safe for concurrent use.
 func (c content) equal(i int, block []byte) bool {
-	if len(block) != blockBytes || !stamped(i, block) {
+	if len(block) != BlockBytes || !stamped(i, block) {
 		return false
 	}
 	const after = 8 // size of a stamp

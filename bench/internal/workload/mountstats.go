@@ -1,13 +1,14 @@
-package main
+package workload
 
 import (
 	"bytes"
 	"strconv"
 )
 
-// countRPCs sums the operations of all procedures of one NFS mount in the text of /proc/self/mountstats. A mount's
-// section starts with "device SOURCE mounted on DIR with fstype nfs ..."; after "per-op statistics" comes a line for
-// each procedure, whose first number counts the operations.
+// countRPCs sums the operations of all procedures of one NFS mount in the text of
+// /proc/self/mountstats. A mount's section starts with "device SOURCE mounted on DIR with fstype
+// nfs ..."; after "per-op statistics" comes a line for each procedure, whose first number counts
+// the operations.
 func countRPCs(stats []byte, mountPoint string) (n uint64, ok bool) {
 	ours, perOp := false, false
 	for line := range bytes.Lines(stats) {

@@ -1,4 +1,4 @@
-package main
+package workload
 
 import (
 	"context"
@@ -6,10 +6,11 @@ import (
 	"path"
 )
 
-// warm runs the workload before the measurement, as often as it says, beside root. The servers have then used their memory before.
-func warm(ctx context.Context, fs fileSystem, root string, w workload, tell func(mark)) error {
-	steps := func(m mark) {
-		if m.point == phaseStep {
+// warm runs the workload before the measurement, as often as it says, beside root. The servers have
+// then used their memory before.
+func warm(ctx context.Context, fs FileSystem, root string, w Spec, tell func(Mark)) error {
+	steps := func(m Mark) {
+		if m.Point == PhaseStep {
 			tell(m)
 		}
 	}
@@ -20,7 +21,7 @@ func warm(ctx context.Context, fs fileSystem, root string, w workload, tell func
 		if err := fs.Mkdir(dir); err != nil {
 			return err
 		}
-		if _, err := runPhases(ctx, fs, dir, w, steps); err != nil {
+		if _, err := Run(ctx, fs, dir, w, steps); err != nil {
 			return err
 		}
 		if err := removeFiles(fs, dir); err != nil {
@@ -31,7 +32,7 @@ func warm(ctx context.Context, fs fileSystem, root string, w workload, tell func
 }
 
 // removeFiles removes all files below a directory.
-func removeFiles(fs fileSystem, dir string) error {
+func removeFiles(fs FileSystem, dir string) error {
 	names, err := fs.ReadDir(dir)
 	if err != nil {
 		return err

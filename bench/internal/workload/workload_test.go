@@ -1,8 +1,6 @@
-package main
+package workload
 
 import (
-	"context"
-	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -10,24 +8,20 @@ import (
 	"testing"
 )
 
-func smallWorkload(t *testing.T, name string) workload {
+func smallWorkload(t *testing.T, name string) Spec {
 	t.Helper()
-	if name == workloadAndrew {
+	if name == Andrew {
 		return testWorkload(t)
 	}
-	kind, err := kindOf(name)
+	kind, err := KindOf(name)
 	if err != nil {
 		t.Fatal(err)
 	}
-	w, err := newWorkload(t.Context(), options{Workload: name, Seed: 7, Scale: 2}, kind.names())
-	if err != nil {
-		t.Fatal(err)
-	}
-	return w
+	return Spec{Name: name, Seed: 7, Scale: 2, Phases: kind.Names()}
 }
 
 // someFile is a file that a run of the workload leaves.
-func someFile(root string, w workload) string {
+func someFile(root string, w Spec) string {
 	switch s := w.script().(type) {
 	case *andrew:
 		return filepath.Join(copyDir(root, 1), s.tree.Files[10].Path)
@@ -52,10 +46,10 @@ func flipBit(t *testing.T, name string) {
 }
 
 func TestVerificationFindsEveryDamage(t *testing.T) {
-	for _, name := range []string{workloadAndrew, workloadPostmark, workloadSequential} {
+	for _, name := range []string{Andrew, Postmark, Sequential} {
 		w := smallWorkload(t, name)
 		ran := t.TempDir()
-		if _, err := runPhases(t.Context(), newOSFS(""), ran, w, ignoreMark); err != nil {
+		if _, err := Run(t.Context(), NewOSFS(""), ran, w, ignoreMark); err != nil {
 			t.Fatal(err)
 		}
 		for _, test := range []struct {
@@ -77,13 +71,13 @@ func TestVerificationFindsEveryDamage(t *testing.T) {
 				if err := os.CopyFS(root, os.DirFS(ran)); err != nil {
 					t.Fatal(err)
 				}
-				if v, err := verify(t.Context(), newOSFS(""), root, w); err != nil || v.Files == 0 {
+				if v, err := Verify(t.Context(), NewOSFS(""), root, w); err != nil || v.Files == 0 {
 					t.Fatalf("before the damage: %+v, %v", v, err)
 				}
 				if err := test.damage(t, root); err != nil {
 					t.Fatal(err)
 				}
-				if _, err := verify(t.Context(), newOSFS(""), root, w); err == nil || !strings.Contains(err.Error(), test.in(root)) {
+				if _, err := Verify(t.Context(), NewOSFS(""), root, w); err == nil || !strings.Contains(err.Error(), test.in(root)) {
 					t.Errorf("verification said %v, want an error about %s", err, test.in(root))
 				}
 			})
@@ -94,12 +88,12 @@ func TestVerificationFindsEveryDamage(t *testing.T) {
 func TestVerificationComparesObjects(t *testing.T) {
 	w := testWorkload(t)
 	root := t.TempDir()
-	if _, err := runPhases(t.Context(), newOSFS(""), root, w, ignoreMark); err != nil {
+	if _, err := Run(t.Context(), NewOSFS(""), root, w, ignoreMark); err != nil {
 		t.Fatal(err)
 	}
 	object := filepath.Join(copyDir(root, 0), w.Outputs[3].Path)
 	flipBit(t, object)
-	if _, err := verify(t.Context(), newOSFS(""), root, w); err == nil || !strings.Contains(err.Error(), object) {
+	if _, err := Verify(t.Context(), NewOSFS(""), root, w); err == nil || !strings.Contains(err.Error(), object) {
 		t.Errorf("verification said %v, want an error about %s", err, object)
 	}
 }
@@ -114,20 +108,20 @@ func appendByte(name string) error {
 	return err
 }
 
-// Every workload counts the units of its rates, reports the middle and the end of each phase, and records its longest
-// pause.
+// Every workload counts the units of its rates, reports the middle and the end of each phase, and
+// records its longest pause.
 func TestWorkloadsMeasure(t *testing.T) {
-	for _, kind := range workloadKinds {
+	for _, kind := range Kinds {
 		t.Run(kind.name, func(t *testing.T) {
 			w := smallWorkload(t, kind.name)
-			var marks []mark
-			m, err := runPhases(t.Context(), newOSFS(""), t.TempDir(), w, func(m mark) { marks = append(marks, m) })
+			var marks []Mark
+			m, err := Run(t.Context(), NewOSFS(""), t.TempDir(), w, func(m Mark) { marks = append(marks, m) })
 			if err != nil {
 				t.Fatal(err)
 			}
-			var want []mark
+			var want []Mark
 			for _, p := range kind.phases {
-				want = append(want, mark{p.name, phaseMiddle}, mark{p.name, phaseDone})
+				want = append(want, Mark{p.name, PhaseMiddle}, Mark{p.name, PhaseDone})
 				if rate := m.Rates[p.name]; (rate > 0) != (p.unit != "") {
 					t.Errorf("phase %s has rate %v, unit %q", p.name, rate, p.unit)
 				}
@@ -141,17 +135,17 @@ func TestWorkloadsMeasure(t *testing.T) {
 			if m.LongestPause <= 0 || m.LongestPause > m.Total || m.Operations == 0 {
 				t.Errorf("longest pause %v (%s) of %d operations in %v s", m.LongestPause, m.LongestPauseOp, m.Operations, m.Total)
 			}
-			if !slices.Contains(kind.names(), kind.struck) {
-				t.Errorf("faults strike in %s, which is none of %v", kind.struck, kind.names())
+			if !slices.Contains(kind.Names(), kind.Struck) {
+				t.Errorf("faults strike in %s, which is none of %v", kind.Struck, kind.Names())
 			}
 		})
 	}
 }
 
 func TestPostmarkTransactionsAreOfAllKinds(t *testing.T) {
-	w := smallWorkload(t, workloadPostmark)
-	fs := &countingFS{fileSystem: newOSFS("")}
-	if _, err := runPhases(t.Context(), fs, t.TempDir(), w, ignoreMark); err != nil {
+	w := smallWorkload(t, Postmark)
+	fs := &countingFS{FileSystem: NewOSFS("")}
+	if _, err := Run(t.Context(), fs, t.TempDir(), w, ignoreMark); err != nil {
 		t.Fatal(err)
 	}
 	transactions := transactionsPerScale * w.Scale
@@ -169,40 +163,30 @@ func TestPostmarkTransactionsAreOfAllKinds(t *testing.T) {
 
 // A read served from the client's cache measures nothing, and is an error.
 func TestSequentialReadMustReachTheServer(t *testing.T) {
-	w := smallWorkload(t, workloadSequential)
-	fs := &countingFS{fileSystem: newOSFS(""), counts: true}
-	if _, err := runPhases(t.Context(), fs, t.TempDir(), w, ignoreMark); err == nil || !strings.Contains(err.Error(), "cache") {
+	w := smallWorkload(t, Sequential)
+	fs := &countingFS{FileSystem: NewOSFS(""), counts: true}
+	if _, err := Run(t.Context(), fs, t.TempDir(), w, ignoreMark); err == nil || !strings.Contains(err.Error(), "cache") {
 		t.Errorf("a read without calls: %v", err)
 	}
 }
 
-// Postmark fails at once when a read returns a wrong byte.
+// postmark fails at once when a read returns a wrong byte.
 func TestPostmarkComparesWhatItReads(t *testing.T) {
-	w := smallWorkload(t, workloadPostmark)
-	fs := &countingFS{fileSystem: newOSFS(""), corrupt: true}
-	if _, err := runPhases(t.Context(), fs, t.TempDir(), w, ignoreMark); err == nil || !strings.Contains(err.Error(), "content differs") {
+	w := smallWorkload(t, Postmark)
+	fs := &countingFS{FileSystem: NewOSFS(""), corrupt: true}
+	if _, err := Run(t.Context(), fs, t.TempDir(), w, ignoreMark); err == nil || !strings.Contains(err.Error(), "content differs") {
 		t.Errorf("a corrupt read: %v", err)
 	}
 }
 
 // A failing stream ends with an error that names the block.
 func TestStreamsFail(t *testing.T) {
-	broken := errors.New("broken")
-	err := stream(t.Context(), 100, func(int, float64) {}, func(_ context.Context, i int, _ []byte) error {
-		if i == 20 {
-			return broken
-		}
-		return nil
-	})
-	if !errors.Is(err, broken) || !strings.Contains(err.Error(), "block 20") {
-		t.Errorf("got %v", err)
-	}
 	root := t.TempDir()
-	fs := newOSFS("")
-	if err := fs.WriteFile(filepath.Join(root, "short"), make([]byte, blockBytes+1)); err != nil {
+	fs := NewOSFS("")
+	if err := fs.WriteFile(filepath.Join(root, "short"), make([]byte, BlockBytes+1)); err != nil {
 		t.Fatal(err)
 	}
-	err = fs.ReadStream(t.Context(), filepath.Join(root, "short"), 2, func(int, []byte) error { return nil }, func(int, float64) {})
+	err := fs.ReadStream(t.Context(), filepath.Join(root, "short"), 2, func(int, []byte) error { return nil }, func(int, float64) {})
 	if err == nil || !strings.Contains(err.Error(), "block 1 ") {
 		t.Errorf("a short file: %v", err)
 	}
@@ -210,7 +194,7 @@ func TestStreamsFail(t *testing.T) {
 
 // countingFS counts operations and can fake some results.
 type countingFS struct {
-	fileSystem
+	FileSystem
 	created, removed, read, appended int
 	counts                           bool // pretends that no calls were made
 	corrupt                          bool // changes the data of reads
@@ -218,22 +202,22 @@ type countingFS struct {
 
 func (c *countingFS) WriteFile(path string, data []byte) error {
 	c.created++
-	return c.fileSystem.WriteFile(path, data)
+	return c.FileSystem.WriteFile(path, data)
 }
 
 func (c *countingFS) Remove(path string) error {
 	c.removed++
-	return c.fileSystem.Remove(path)
+	return c.FileSystem.Remove(path)
 }
 
 func (c *countingFS) Append(path string, data []byte) error {
 	c.appended++
-	return c.fileSystem.Append(path, data)
+	return c.FileSystem.Append(path, data)
 }
 
 func (c *countingFS) ReadFile(path string) ([]byte, error) {
 	c.read++
-	data, err := c.fileSystem.ReadFile(path)
+	data, err := c.FileSystem.ReadFile(path)
 	if c.corrupt && len(data) > 0 {
 		data[0] ^= 1
 	}

@@ -1,4 +1,4 @@
-package main
+package workload
 
 import (
 	"context"
@@ -10,20 +10,23 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// osFS accesses a mount by raw system calls. Ordinary ones tell Go's scheduler that they may block. On the single CPU
-// of a user-mode Linux guest, where thread switches are expensive, that made a stat over NFS take 200 µs instead of 60
-// to 110 (medians).
-type osFS struct {
+// OSFS accesses a mount by raw system calls. Ordinary ones tell Go's scheduler that they may block.
+// On the single CPU of a user-mode Linux guest, where thread switches are expensive, that made a
+// stat over NFS take 200 µs instead of 60 to 110 (medians).
+type OSFS struct {
 	mountPoint string // the mount whose calls RPCs counts; "" counts none
 	buffer     []byte
 	file       []byte
 }
 
-func newOSFS(mountPoint string) *osFS {
-	return &osFS{mountPoint: mountPoint, buffer: make([]byte, blockBytes)}
+// NewOSFS returns a file system for one goroutine. It counts the calls of the NFS mount at
+// mountPoint, if there is one.
+func NewOSFS(mountPoint string) *OSFS {
+	return &OSFS{mountPoint: mountPoint, buffer: make([]byte, BlockBytes)}
 }
 
-func (*osFS) Mkdir(path string) error {
+// Mkdir implements FileSystem.
+func (*OSFS) Mkdir(path string) error {
 	name, err := unix.BytePtrFromString(path)
 	if err != nil {
 		return err
@@ -34,12 +37,14 @@ func (*osFS) Mkdir(path string) error {
 	return err
 }
 
-// WriteFile creates, writes and closes, as tar and shell redirections do; close makes the NFS client send everything.
-func (*osFS) WriteFile(path string, data []byte) error {
+// WriteFile creates, writes and closes, as tar and shell redirections do; close makes the NFS
+// client send everything.
+func (*OSFS) WriteFile(path string, data []byte) error {
 	return writeTo(path, unix.O_CREAT|unix.O_TRUNC, data)
 }
 
-func (*osFS) Append(path string, data []byte) error { return writeTo(path, unix.O_APPEND, data) }
+// Append implements FileSystem.
+func (*OSFS) Append(path string, data []byte) error { return writeTo(path, unix.O_APPEND, data) }
 
 func writeTo(path string, flags uintptr, data []byte) (err error) {
 	fd, err := rawOpen(path, unix.O_WRONLY|flags)
@@ -63,7 +68,8 @@ func writeAll(fd uintptr, data []byte) error {
 	return nil
 }
 
-func (*osFS) Remove(path string) error {
+// Remove implements FileSystem.
+func (*OSFS) Remove(path string) error {
 	name, err := unix.BytePtrFromString(path)
 	if err != nil {
 		return err
@@ -74,7 +80,8 @@ func (*osFS) Remove(path string) error {
 	return err
 }
 
-func (fs *osFS) ReadDir(path string) (names []string, err error) {
+// ReadDir implements FileSystem.
+func (fs *OSFS) ReadDir(path string) (names []string, err error) {
 	fd, err := rawOpen(path, unix.O_RDONLY|unix.O_DIRECTORY)
 	if err != nil {
 		return nil, err
@@ -92,10 +99,11 @@ func (fs *osFS) ReadDir(path string) (names []string, err error) {
 	}
 }
 
-func (*osFS) Stat(path string) (fileInfo, error) {
+// Stat implements FileSystem.
+func (*OSFS) Stat(path string) (FileInfo, error) {
 	name, err := unix.BytePtrFromString(path)
 	if err != nil {
-		return fileInfo{}, err
+		return FileInfo{}, err
 	}
 	var st unix.Statx_t
 	_, err = raw(func() (uintptr, uintptr, unix.Errno) {
@@ -103,12 +111,13 @@ func (*osFS) Stat(path string) (fileInfo, error) {
 			unix.STATX_BASIC_STATS, uintptr(unsafe.Pointer(&st)), 0)
 	})
 	if err != nil {
-		return fileInfo{}, err
+		return FileInfo{}, err
 	}
-	return fileInfo{Size: int64(st.Size), Dir: st.Mode&unix.S_IFMT == unix.S_IFDIR}, nil
+	return FileInfo{Size: int64(st.Size), Dir: st.Mode&unix.S_IFMT == unix.S_IFDIR}, nil
 }
 
-func (fs *osFS) ReadFile(path string) (data []byte, err error) {
+// ReadFile implements FileSystem.
+func (fs *OSFS) ReadFile(path string) (data []byte, err error) {
 	fd, err := rawOpen(path, unix.O_RDONLY)
 	if err != nil {
 		return nil, err
@@ -134,19 +143,20 @@ func rawRead(fd uintptr, p []byte) (int, error) {
 	return int(n), err
 }
 
-func (fs *osFS) entries(fd uintptr) (int, error) {
+func (fs *OSFS) entries(fd uintptr) (int, error) {
 	n, err := raw(func() (uintptr, uintptr, unix.Errno) {
 		return unix.RawSyscall(unix.SYS_GETDENTS64, fd, uintptr(unsafe.Pointer(&fs.buffer[0])), uintptr(len(fs.buffer)))
 	})
 	return int(n), err
 }
 
-func (*osFS) Build(ctx context.Context, dir string, w workload, tree *sourceTree) error {
+// Build implements FileSystem.
+func (*OSFS) Build(ctx context.Context, dir string, w Spec, tree *SourceTree) error {
 	return w.Compiler.build(ctx, dir, tree)
 }
 
 // RPCs reads the counters of the kernel's NFS client.
-func (fs *osFS) RPCs() (uint64, bool) {
+func (fs *OSFS) RPCs() (uint64, bool) {
 	if fs.mountPoint == "" {
 		return 0, false
 	}

@@ -1,4 +1,4 @@
-package main
+package workload
 
 import (
 	"context"
@@ -9,18 +9,12 @@ import (
 	"strings"
 	"testing"
 
-	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/prereq"
 	"bfsd/internal/test/tier"
 )
 
-func TestMain(m *testing.M) {
-	kernelclient.Agent(guestHandlers())
-	os.Exit(m.Run())
-}
-
 // treeDigest is a digest of all paths and contents of a tree.
-func treeDigest(t *sourceTree) string {
+func treeDigest(t *SourceTree) string {
 	var all strings.Builder
 	for _, dir := range t.Dirs {
 		all.WriteString(dir + "\x00")
@@ -43,8 +37,8 @@ func TestTreeDependsOnItsSeedAlone(t *testing.T) {
 	}
 }
 
-// The guest and the host generate the tree separately, and figures of different days must use the same one. So a change
-// of the generator changes the benchmark, and must be intended.
+// The guest and the host generate the tree separately, and figures of different days must use the
+// same one. So a change of the generator changes the benchmark, and must be intended.
 func TestTreeIsTheOneThatFiguresWereTakenWith(t *testing.T) {
 	const seedOne = "2679bdca8b2e85a4be286e8e776c7f43241f7ede5d0f32927e6ad0a2229efe5e"
 	if got := treeDigest(generateTree(1, langC)); got != seedOne {
@@ -103,7 +97,7 @@ func TestEveryCompilerBuildsTheTreeAlike(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				same := slices.EqualFunc(first, again, func(a, b output) bool { return a.Path == b.Path && a.SHA256 == b.SHA256 })
+				same := slices.EqualFunc(first, again, func(a, b Output) bool { return a.Path == b.Path && a.SHA256 == b.SHA256 })
 				if !same {
 					t.Error("two builds of one tree differ, so outputs cannot be verified")
 				}
@@ -119,28 +113,27 @@ func TestEveryCompilerBuildsTheTreeAlike(t *testing.T) {
 }
 
 // testWorkload is a small workload, with a Make phase if there is a compiler.
-func testWorkload(t *testing.T, phases ...phase) workload {
+func testWorkload(t *testing.T, phases ...Phase) Spec {
 	t.Helper()
-	o := options{Workload: workloadAndrew, Seed: 7, Scale: 2, Compiler: "auto"}
 	if len(phases) == 0 {
 		phases = andrewPhases
 	}
-	w, err := newWorkload(t.Context(), o, phases)
+	w, err := Spec{Name: Andrew, Seed: 7, Scale: 2, Phases: phases}.WithCompiler(t.Context(), "auto")
 	if err != nil {
 		t.Fatal(err)
 	}
 	return w
 }
 
-var andrewPhases = []phase{phaseMakeDir, phaseCopy, phaseScanDir, phaseReadAll, phaseMake}
+var andrewPhases = []Phase{PhaseMakeDir, PhaseCopy, PhaseScanDir, PhaseReadAll, PhaseMake}
 
-func ignoreMark(mark) {}
+func ignoreMark(Mark) {}
 
 // doneIn collects the completed phases.
-func doneIn(seen *[]phase) func(mark) {
-	return func(m mark) {
-		if m.point == phaseDone {
-			*seen = append(*seen, m.phase)
+func doneIn(seen *[]Phase) func(Mark) {
+	return func(m Mark) {
+		if m.Point == PhaseDone {
+			*seen = append(*seen, m.Phase)
 		}
 	}
 }
@@ -148,8 +141,8 @@ func doneIn(seen *[]phase) func(mark) {
 func TestPhasesOnAMountedDirectory(t *testing.T) {
 	w := testWorkload(t)
 	root := t.TempDir()
-	var seen []phase
-	m, err := runPhases(t.Context(), newOSFS(""), root, w, doneIn(&seen))
+	var seen []Phase
+	m, err := Run(t.Context(), NewOSFS(""), root, w, doneIn(&seen))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -167,8 +160,8 @@ func TestPhasesOnAMountedDirectory(t *testing.T) {
 		t.Errorf("total %v is not the sum %v", m.Total, sum)
 	}
 	tree := generateTree(w.Seed, w.Compiler.Language)
-	// Per copy: create its own directory and the others; write and read each file; list every directory, and stat every
-	// entry; run one Make.
+	// Per copy: create its own directory and the others; write and read each file; list every
+	// directory, and stat every entry; run one Make.
 	dirs, files := len(tree.Dirs), len(tree.Files)
 	if want := w.Scale * (dirs + 1 + files + dirs + 1 + dirs + files + files + 1); m.Operations != want {
 		t.Errorf("%d operations, want %d", m.Operations, want)
@@ -176,7 +169,7 @@ func TestPhasesOnAMountedDirectory(t *testing.T) {
 	if m.LongestPause <= 0 || m.LongestPauseOp == "" || m.LongestPause > m.Total {
 		t.Errorf("longest pause %v %q", m.LongestPause, m.LongestPauseOp)
 	}
-	v, err := verify(t.Context(), newOSFS(""), root, w)
+	v, err := Verify(t.Context(), NewOSFS(""), root, w)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -186,40 +179,40 @@ func TestPhasesOnAMountedDirectory(t *testing.T) {
 }
 
 func TestUnmeasuredPhasesStillRun(t *testing.T) {
-	w := testWorkload(t, phaseReadAll)
-	m, err := runPhases(t.Context(), newOSFS(""), t.TempDir(), w, ignoreMark)
+	w := testWorkload(t, PhaseReadAll)
+	m, err := Run(t.Context(), NewOSFS(""), t.TempDir(), w, ignoreMark)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, ok := m.Phases[phaseReadAll]; !ok || len(m.Phases) != 1 || m.Operations != w.Scale*len(generateTree(w.Seed, w.Compiler.Language).Files) {
+	if _, ok := m.Phases[PhaseReadAll]; !ok || len(m.Phases) != 1 || m.Operations != w.Scale*len(generateTree(w.Seed, w.Compiler.Language).Files) {
 		t.Errorf("measured %v with %d operations", m.Phases, m.Operations)
 	}
 }
 
 func TestCancelledRunStops(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
-	w := testWorkload(t, phaseMakeDir, phaseCopy)
-	_, err := runPhases(ctx, newOSFS(""), t.TempDir(), w, func(mark) { cancel() })
+	w := testWorkload(t, PhaseMakeDir, PhaseCopy)
+	_, err := Run(ctx, NewOSFS(""), t.TempDir(), w, func(Mark) { cancel() })
 	if err == nil || !strings.Contains(err.Error(), "canceled") {
 		t.Errorf("got %v", err)
 	}
 }
 
 func TestScanDirNoticesAMissingFile(t *testing.T) {
-	w := testWorkload(t, phaseMakeDir, phaseCopy)
+	w := testWorkload(t, PhaseMakeDir, PhaseCopy)
 	root := t.TempDir()
-	if _, err := runPhases(t.Context(), newOSFS(""), root, w, ignoreMark); err != nil {
+	if _, err := Run(t.Context(), NewOSFS(""), root, w, ignoreMark); err != nil {
 		t.Fatal(err)
 	}
 	tree := generateTree(w.Seed, w.Compiler.Language)
 	if err := os.Remove(filepath.Join(copyDir(root, 0), tree.Files[0].Path)); err != nil {
 		t.Fatal(err)
 	}
-	r := &phaseRun{fs: newOSFS(""), root: root, tell: ignoreMark, m: &measurement{}}
-	if _, err := newAndrew(w).run(t.Context(), r, phaseScanDir); err == nil || !strings.Contains(err.Error(), "were written") {
+	r := &phaseRun{fs: NewOSFS(""), root: root, tell: ignoreMark, m: &Measurement{}}
+	if _, err := newAndrew(w).run(t.Context(), r, PhaseScanDir); err == nil || !strings.Contains(err.Error(), "were written") {
 		t.Errorf("got %v", err)
 	}
-	if _, err := newAndrew(w).run(t.Context(), r, phaseReadAll); err == nil {
+	if _, err := newAndrew(w).run(t.Context(), r, PhaseReadAll); err == nil {
 		t.Error("read a file that is not there")
 	}
 }

@@ -1,4 +1,4 @@
-package main
+package workload
 
 import (
 	"context"
@@ -8,11 +8,11 @@ import (
 
 // andrew is the Andrew benchmark's script: each phase processes every copy of the tree in turn.
 type andrew struct {
-	w    workload
-	tree *sourceTree
+	w    Spec
+	tree *SourceTree
 }
 
-func newAndrew(w workload) *andrew {
+func newAndrew(w Spec) *andrew {
 	return &andrew{w, generateTree(w.Seed, w.Compiler.Language)}
 }
 
@@ -20,19 +20,19 @@ func (a *andrew) size() (files int, bytes int64) {
 	return len(a.tree.Files) * a.w.Scale, a.tree.Bytes() * int64(a.w.Scale)
 }
 
-func (a *andrew) run(ctx context.Context, r *phaseRun, p phase) (float64, error) {
+func (a *andrew) run(ctx context.Context, r *phaseRun, p Phase) (float64, error) {
 	return 0, r.each(ctx, p, a.w.Scale, func(i int) error {
 		dir := copyDir(r.root, i)
 		switch p {
-		case phaseMakeDir:
+		case PhaseMakeDir:
 			return a.makeDir(r, dir)
-		case phaseCopy:
+		case PhaseCopy:
 			return a.copyTree(r, dir)
-		case phaseScanDir:
+		case PhaseScanDir:
 			return a.scanDir(r, dir)
-		case phaseReadAll:
+		case PhaseReadAll:
 			return a.readAll(r, dir)
-		case phaseMake:
+		case PhaseMake:
 			return a.make(ctx, r, dir)
 		default:
 			panic("andrew has no phase " + string(p))
@@ -75,7 +75,7 @@ func (a *andrew) scanDir(r *phaseRun, dir string) error {
 		}
 		for _, name := range names {
 			name := path.Join(dir, name)
-			var info fileInfo
+			var info FileInfo
 			if err := r.timed("stat", name, func() (err error) { info, err = r.fs.Stat(name); return err }); err != nil {
 				return err
 			}

@@ -1,4 +1,4 @@
-package main
+package workload
 
 import (
 	"context"
@@ -11,14 +11,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// WriteStream ends with fsync. On an NFS mount close would be enough, but path targets may be on other file systems.
-func (fs *osFS) WriteStream(ctx context.Context, path string, blocks int, fill func(i int, block []byte), each eachBlock) (err error) {
+// WriteStream ends with fsync. On an NFS mount close would be enough, but path targets may be on
+// other file systems.
+func (fs *OSFS) WriteStream(ctx context.Context, path string, blocks int, fill func(i int, block []byte), each EachBlock) (err error) {
 	fd, err := rawOpen(path, unix.O_CREAT|unix.O_WRONLY|unix.O_TRUNC)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, rawClose(fd)) }()
-	block := fs.buffer[:blockBytes]
+	block := fs.buffer[:BlockBytes]
 	for i := range blocks {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -36,13 +37,14 @@ func (fs *osFS) WriteStream(ctx context.Context, path string, blocks int, fill f
 	return nil
 }
 
-func (*osFS) ReadStream(ctx context.Context, path string, blocks int, check func(i int, block []byte) error, each eachBlock) (err error) {
+// ReadStream implements FileSystem.
+func (*OSFS) ReadStream(ctx context.Context, path string, blocks int, check func(i int, block []byte) error, each EachBlock) (err error) {
 	fd, err := rawOpen(path, unix.O_RDONLY)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, rawClose(fd)) }()
-	block := make([]byte, blockBytes)
+	block := make([]byte, BlockBytes)
 	for i := range blocks {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -74,7 +76,7 @@ func readFull(fd uintptr, block []byte) error {
 }
 
 // Forget drops the file's pages and, if this process has permission, all of the kernel's caches.
-func (*osFS) Forget(path string) error {
+func (*OSFS) Forget(path string) error {
 	f, err := os.Open(path)
 	if err != nil {
 		return err
@@ -83,14 +85,14 @@ func (*osFS) Forget(path string) error {
 	if err := errors.Join(f.Sync(), unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED)); err != nil {
 		return fmt.Errorf("drop the cached pages of %s: %w", path, err)
 	}
-	if err := dropCaches(); err != nil && !errors.Is(err, os.ErrPermission) {
+	if err := DropCaches(); err != nil && !errors.Is(err, os.ErrPermission) {
 		return err
 	}
 	return nil
 }
 
-// dropCaches empties the kernel's caches, so that the next reads reach the server.
-func dropCaches() error {
+// DropCaches empties the kernel's caches, so that the next reads reach the server.
+func DropCaches() error {
 	unix.Sync()
 	if err := os.WriteFile("/proc/sys/vm/drop_caches", []byte("3"), 0o600); err != nil {
 		return fmt.Errorf("drop the kernel's caches: %w", err)

@@ -1,4 +1,4 @@
-package main
+package workload
 
 import (
 	"fmt"
@@ -14,8 +14,8 @@ const (
 	textFiles   = 6
 )
 
-// sizeQuantiles is the distribution of file sizes in bytes, as equally likely intervals: most files are small, a few
-// are large. It uses integers so that every machine draws the same sizes.
+// sizeQuantiles is the distribution of file sizes in bytes, as equally likely intervals: most files
+// are small, a few are large. It uses integers so that every machine draws the same sizes.
 var sizeQuantiles = []int{400, 700, 1000, 1400, 1900, 2500, 3200, 4100, 5300, 7000, 9500, 13000, 20000}
 
 // language is the language of the sources.
@@ -32,9 +32,9 @@ type sourceFile struct {
 	Data []byte
 }
 
-// sourceTree is one copy of the benchmark's files. Dirs lists parents first and includes objectDir, which is empty
-// until Make; Files is in the order of Copy.
-type sourceTree struct {
+// SourceTree is one copy of the benchmark's files. Dirs lists parents first and includes objectDir,
+// which is empty until Make; Files is in the order of Copy.
+type SourceTree struct {
 	Language language
 	Dirs     []string
 	Files    []sourceFile
@@ -53,7 +53,8 @@ var (
 		"value vector version view vote window word")
 )
 
-func (t *sourceTree) Bytes() (n int64) {
+// Bytes is the total size of the files.
+func (t *SourceTree) Bytes() (n int64) {
 	for _, f := range t.Files {
 		n += int64(len(f.Data))
 	}
@@ -61,7 +62,7 @@ func (t *sourceTree) Bytes() (n int64) {
 }
 
 // Sources are the paths of the files to compile, sorted.
-func (t *sourceTree) Sources() (paths []string) {
+func (t *SourceTree) Sources() (paths []string) {
 	for _, f := range t.Files {
 		if path.Ext(f.Path) == "."+string(t.Language) {
 			paths = append(paths, f.Path)
@@ -72,9 +73,9 @@ func (t *sourceTree) Sources() (paths []string) {
 }
 
 // generateTree generates the tree of a seed, identically on every machine.
-func generateTree(seed uint64, lang language) *sourceTree {
+func generateTree(seed uint64, lang language) *SourceTree {
 	g := &generator{rng: rand.New(rand.NewPCG(seed, uint64(len(moduleDirs)))), lang: lang}
-	t := &sourceTree{Language: lang, Dirs: append([]string{"include", objectDir}, moduleDirs...)}
+	t := &SourceTree{Language: lang, Dirs: append([]string{"include", objectDir}, moduleDirs...)}
 	t.Dirs = append(t.Dirs, docDirs...)
 	for i := range sourceFiles {
 		name := fmt.Sprintf("%s_%s%02d", g.word(), g.word(), i)
@@ -94,7 +95,8 @@ func generateTree(seed uint64, lang language) *sourceTree {
 	return t
 }
 
-// generator writes sources. A module is a source file whose functions call each other and those of earlier modules.
+// generator writes sources. A module is a source file whose functions call each other and those of
+// earlier modules.
 type generator struct {
 	rng     *rand.Rand
 	lang    language
@@ -151,7 +153,8 @@ func (g *generator) module(number int, name string) module {
 
 func (g *generator) comment() string { return "//" }
 
-// function writes a function of two integers: some statements, a loop, and calls of existing functions.
+// function writes a function of two integers: some statements, a loop, and calls of existing
+// functions.
 func (g *generator) function(w *strings.Builder, name string, local []string, uses []export) {
 	fmt.Fprintf(w, "\n%s %s\n", g.comment(), g.sentence())
 	end := ";"

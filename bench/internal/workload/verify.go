@@ -1,4 +1,4 @@
-package main
+package workload
 
 import (
 	"bytes"
@@ -10,19 +10,19 @@ import (
 	"slices"
 )
 
-// verification counts the compared files.
-type verification struct {
+// Verification counts the compared files.
+type Verification struct {
 	Files int   `json:"files"`
 	Bytes int64 `json:"bytes"`
 }
 
-// verify reads all files of a run again and compares them with what was written. It also compares the directories'
-// entries. An extra or missing file, or a wrong byte, is an error that names it.
-func verify(ctx context.Context, fs fileSystem, root string, w workload) (verification, error) {
+// Verify reads all files of a run again and compares them with what was written. It also compares
+// the directories' entries. An extra or missing file, or a wrong byte, is an error that names it.
+func Verify(ctx context.Context, fs FileSystem, root string, w Spec) (Verification, error) {
 	return w.script().verify(ctx, fs, root)
 }
 
-func (a *andrew) verify(ctx context.Context, fs fileSystem, root string) (v verification, err error) {
+func (a *andrew) verify(ctx context.Context, fs FileSystem, root string) (v Verification, err error) {
 	want := a.entries()
 	for i := range a.w.Scale {
 		if err := ctx.Err(); err != nil {
@@ -51,12 +51,12 @@ func (a *andrew) entries() map[string][]string {
 		}
 		add(dir)
 	}
-	if a.w.needs(phaseCopy) {
+	if a.w.Needs(PhaseCopy) {
 		for _, f := range a.tree.Files {
 			add(f.Path)
 		}
 	}
-	if a.w.needs(phaseMake) {
+	if a.w.Needs(PhaseMake) {
 		for _, o := range a.w.Outputs {
 			add(o.Path)
 		}
@@ -64,7 +64,7 @@ func (a *andrew) entries() map[string][]string {
 	return want
 }
 
-func verifyDir(fs fileSystem, dir string, want []string) error {
+func verifyDir(fs FileSystem, dir string, want []string) error {
 	got, err := fs.ReadDir(dir)
 	if err != nil {
 		return fmt.Errorf("verify %s: %w", dir, err)
@@ -77,8 +77,8 @@ func verifyDir(fs fileSystem, dir string, want []string) error {
 	return nil
 }
 
-func (a *andrew) verifyFiles(fs fileSystem, dir string, v *verification) error {
-	if a.w.needs(phaseCopy) {
+func (a *andrew) verifyFiles(fs FileSystem, dir string, v *Verification) error {
+	if a.w.Needs(PhaseCopy) {
 		for _, f := range a.tree.Files {
 			if err := v.file(fs, path.Join(dir, f.Path), func(data []byte) error {
 				if !bytes.Equal(data, f.Data) {
@@ -90,7 +90,7 @@ func (a *andrew) verifyFiles(fs fileSystem, dir string, v *verification) error {
 			}
 		}
 	}
-	if !a.w.needs(phaseMake) {
+	if !a.w.Needs(PhaseMake) {
 		return nil
 	}
 	for _, o := range a.w.Outputs {
@@ -107,7 +107,7 @@ func (a *andrew) verifyFiles(fs fileSystem, dir string, v *verification) error {
 }
 
 // file reads a file, compares it and counts it.
-func (v *verification) file(fs fileSystem, name string, compare func(data []byte) error) error {
+func (v *Verification) file(fs FileSystem, name string, compare func(data []byte) error) error {
 	data, err := fs.ReadFile(name)
 	if err == nil {
 		err = compare(data)

@@ -1,0 +1,217 @@
+package workload
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+)
+
+// Phase names a part of a workload that is timed by itself. No two workloads share a name.
+type Phase string
+
+// The phases of Andrew, Postmark and Sequential.
+const (
+	PhaseMakeDir Phase = "MakeDir"
+	PhaseCopy    Phase = "Copy"
+	PhaseScanDir Phase = "ScanDir"
+	PhaseReadAll Phase = "ReadAll"
+	PhaseMake    Phase = "Make"
+
+	PhaseCreate       Phase = "Create"
+	PhaseTransactions Phase = "Transactions"
+	PhaseDelete       Phase = "Delete"
+
+	PhaseWrite Phase = "Write"
+	PhaseRead  Phase = "Read"
+)
+
+// Names of the workloads.
+const (
+	Andrew     = "andrew"
+	Postmark   = "postmark"
+	Sequential = "sequential"
+)
+
+// phaseKind describes a phase.
+type phaseKind struct {
+	name Phase
+	// after lists the phases that must have run before it.
+	after []Phase
+	// unit is the unit of its rate, without "per second"; "" if it has none.
+	unit string
+}
+
+// Kind describes a workload: its phases in order, and the one in whose middle faults strike.
+type Kind struct {
+	name   string
+	phases []phaseKind
+	Struck Phase
+}
+
+// Kinds lists the workloads. A phase follows all that it requires, and lists them all.
+var Kinds = []Kind{
+	{Andrew, []phaseKind{
+		{name: PhaseMakeDir},
+		{name: PhaseCopy, after: []Phase{PhaseMakeDir}},
+		{name: PhaseScanDir, after: []Phase{PhaseMakeDir, PhaseCopy}},
+		{name: PhaseReadAll, after: []Phase{PhaseMakeDir, PhaseCopy}},
+		{name: PhaseMake, after: []Phase{PhaseMakeDir, PhaseCopy}},
+	}, PhaseCopy},
+	{Postmark, []phaseKind{
+		{name: PhaseCreate, unit: "files/s"},
+		{name: PhaseTransactions, after: []Phase{PhaseCreate}, unit: "transactions/s"},
+		{name: PhaseDelete, after: []Phase{PhaseCreate, PhaseTransactions}, unit: "files/s"},
+	}, PhaseTransactions},
+	{Sequential, []phaseKind{
+		{name: PhaseWrite, unit: "MiB/s"},
+		{name: PhaseRead, after: []Phase{PhaseWrite}, unit: "MiB/s"},
+	}, PhaseWrite},
+}
+
+// KindOf finds a workload by its name.
+func KindOf(name string) (Kind, error) {
+	i := slices.IndexFunc(Kinds, func(k Kind) bool { return k.name == name })
+	if i < 0 {
+		return Kind{}, fmt.Errorf("no workload is called %q; there are %s, %s and %s", name, Andrew, Postmark, Sequential)
+	}
+	return Kinds[i], nil
+}
+
+// Names returns the phases in the order in which they run.
+func (k Kind) Names() (all []Phase) {
+	for _, p := range k.phases {
+		all = append(all, p.name)
+	}
+	return all
+}
+
+// Choose finds phases by name, in any case and order; an empty list means all.
+func (k Kind) Choose(names []string) ([]Phase, error) {
+	if len(names) == 0 {
+		return k.Names(), nil
+	}
+	var chosen []Phase
+	for _, p := range k.Names() {
+		if slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(strings.TrimSpace(name), string(p)) }) {
+			chosen = append(chosen, p)
+		}
+	}
+	for _, name := range names {
+		if !slices.ContainsFunc(k.Names(), func(p Phase) bool { return strings.EqualFold(strings.TrimSpace(name), string(p)) }) {
+			return nil, fmt.Errorf("no phase of the workload %s is called %q; there are %v", k.name, name, k.Names())
+		}
+	}
+	return chosen, nil
+}
+
+// Unit is the unit of a phase's rate.
+func (k Kind) Unit(p Phase) string {
+	i := slices.IndexFunc(k.phases, func(kind phaseKind) bool { return kind.name == p })
+	if i < 0 {
+		return ""
+	}
+	return k.phases[i].unit
+}
+
+// Units maps the phases that have a rate to their units.
+func (k Kind) Units() map[Phase]string {
+	units := map[Phase]string{}
+	for _, p := range k.phases {
+		if p.unit != "" {
+			units[p.name] = p.unit
+		}
+	}
+	return units
+}
+
+// Spec determines everything that a run does. It is sent to the guest as JSON, which generates the
+// files again from the seed.
+type Spec struct {
+	Name     string   `json:"name"`
+	Seed     uint64   `json:"seed"`
+	Scale    int      `json:"scale"`
+	Phases   []Phase  `json:"phases"`            // measured ones; required earlier ones run unmeasured
+	Warm     int      `json:"warm,omitempty"`    // times that it runs before the measurement
+	Steps    bool     `json:"steps,omitempty"`   // it reports steps, at which its observer may let it wait
+	Compiler compiler `json:"compiler"`          // of andrew
+	Outputs  []Output `json:"outputs,omitempty"` // of one copy of andrew's tree
+}
+
+// Output is a file that Make writes, with its expected contents. Data is nil if only the digest is
+// known.
+type Output struct {
+	Path   string `json:"path"` // relative to the root of a copy
+	SHA256 string `json:"sha256"`
+	Data   []byte `json:"data,omitempty"`
+}
+
+// script runs and verifies a workload's phases. Each of the two uses a new instance.
+type script interface {
+	// run runs phase p below r.root, which is empty at first. Phases come in order. It returns the
+	// count for the phase's rate.
+	run(ctx context.Context, r *phaseRun, p Phase) (things float64, err error)
+	// verify compares everything below root with what the phases wrote.
+	verify(ctx context.Context, fs FileSystem, root string) (Verification, error)
+	// size is the approximate number and total size of the files.
+	size() (files int, bytes int64)
+}
+
+// WithCompiler completes w, whose Seed and Phases must be set. If Make is measured, it finds the
+// named compiler ("auto": any) and builds the tree once, for the expected outputs.
+func (w Spec) WithCompiler(ctx context.Context, name string) (Spec, error) {
+	w.Compiler = compiler{Language: langC}
+	if !slices.Contains(w.Phases, PhaseMake) {
+		return w, nil
+	}
+	var err error
+	if w.Compiler, err = findCompiler(ctx, name); err != nil {
+		return w, err
+	}
+	w.Outputs, err = w.Compiler.referenceOutputs(ctx, generateTree(w.Seed, w.Compiler.Language))
+	return w, err
+}
+
+// Size returns the approximate number and total size of the files.
+func (w Spec) Size() (files int, bytes int64) { return w.script().size() }
+
+func (w Spec) script() script {
+	switch w.Name {
+	case Postmark:
+		return newPostmark(w)
+	case Sequential:
+		return newSequential(w)
+	default:
+		return newAndrew(w)
+	}
+}
+
+// Kind describes the workload. w.Name must be one that KindOf accepts.
+func (w Spec) Kind() Kind {
+	k, err := KindOf(w.Name)
+	if err != nil {
+		panic(err.Error()) // the name was checked before
+	}
+	return k
+}
+
+// Needs reports whether p runs, measured or not.
+func (w Spec) Needs(p Phase) bool {
+	return slices.ContainsFunc(w.Kind().phases, func(k phaseKind) bool {
+		return slices.Contains(w.Phases, k.name) && (k.name == p || slices.Contains(k.after, p))
+	})
+}
+
+// copyDir is the directory of a copy of andrew's tree below root.
+func copyDir(root string, i int) string { return path.Join(root, fmt.Sprintf("copy%04d", i)) }
+
+// WithoutData removes the outputs' contents: digests are enough if a compiler runs.
+func (w Spec) WithoutData() Spec {
+	outputs := make([]Output, len(w.Outputs))
+	for i, o := range w.Outputs {
+		outputs[i] = Output{Path: o.Path, SHA256: o.SHA256}
+	}
+	w.Outputs = outputs
+	return w
+}
