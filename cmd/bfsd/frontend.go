@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"runtime"
 	"strings"
 	"time"
 
@@ -21,7 +20,6 @@ import (
 	"bfsd/nfs/gonfs"
 	"bfsd/nfs/rpc"
 	"bfsd/replica/client"
-	"bfsd/replica/config"
 )
 
 // frontendFlags choose how a process serves NFS.
@@ -47,19 +45,10 @@ type exportIdentity struct {
 }
 
 // newBackend joins a front end to the replicas, and registers the metrics of that.
-func newBackend(cluster *config.Cluster, c *client.Client, via fsstate.FrontEnd, registry prometheus.Registerer) *fsservice.Follower {
+func newBackend(c *client.Client, via fsstate.FrontEnd, registry prometheus.Registerer) *fsservice.Follower {
 	backend := fsservice.Follow(c, via)
-	if cores := runtime.NumCPU(); sharesCores(cluster, cores) {
-		backend.ShareCores(cores)
-	}
 	registry.MustRegister(metrics.Follower(backend))
 	return backend
-}
-
-// sharesCores reports whether all replicas run on this machine, and leave no core for a front end. Over a network, several reads in flight
-// hide its latency, and must not take turns.
-func sharesCores(cluster *config.Cluster, cores int) bool {
-	return cluster.N() > 1 && replicasHere(cluster) == cluster.N() && cores <= cluster.N()
 }
 
 // serving returns the chosen front end. If registry is not nil, it gets the front end's metrics, and load the durations

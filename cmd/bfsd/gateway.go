@@ -84,7 +84,7 @@ func (c gatewayCmd) Run(p *process) error {
 		locks.Private = func(netip.Addr) bool { return true }
 	}
 	load := &statuspage.Load{}
-	backend := newBackend(cluster, front, fsstate.FrontEnd(identity.Principal.ID), registry)
+	backend := newBackend(front, fsstate.FrontEnd(identity.Principal.ID), registry)
 	server, err := c.serving(backend, clusterIdentity(cluster), locks, p.log, registry, load)
 	if err != nil {
 		return err

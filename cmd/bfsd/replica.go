@@ -228,7 +228,7 @@ func (c replicaCmd) serve(ctx context.Context, p *process, cluster *config.Clust
 		if err != nil {
 			return err
 		}
-		backend := newBackend(cluster, front, fsstate.FrontEnd(me.ID), registry)
+		backend := newBackend(front, fsstate.FrontEnd(me.ID), registry)
 		server, err := c.serving(backend, clusterIdentity(cluster), nfs.LockConfig{Front: fmt.Sprintf("replica-%d", me.ID)}, p.log, registry, load)
 		if err != nil {
 			return err

@@ -38,7 +38,6 @@ type Follower struct {
 	dumb   bool   // in this epoch the group cannot tell what the copy needs: its rules are those of an earlier release
 
 	readers           readers
-	turns             *turns
 	learning          sync.Map // of fsstate.Observe: those in flight
 	answered, learned atomic.Uint64
 }
@@ -61,14 +60,13 @@ type FollowerStats struct {
 	Learned  uint64 // objects that it asked the replicas for
 	Recalls  uint64 // times when others' changes interrupted the use of the copy
 	Pairs    uint64 // in the copy
-	Turns    uint64 // large reads that took turns beside small changes
 }
 
 // Stats returns the counts so far.
 func (f *Follower) Stats() FollowerStats {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
-	return FollowerStats{Answered: f.answered.Load(), Learned: f.learned.Load(), Recalls: f.client.Recalls(), Pairs: f.copy.Len(), Turns: f.turns.count()}
+	return FollowerStats{Answered: f.answered.Load(), Learned: f.learned.Load(), Recalls: f.client.Recalls(), Pairs: f.copy.Len()}
 }
 
 // Invoke implements nfs.Backend.
@@ -125,8 +123,6 @@ var encodings = sync.Pool{New: func() any { return new([]byte) }}
 
 // call has the replicas run an operation. Unordered ones fail if they would have to be ordered.
 func (f *Follower) call(ctx context.Context, op *fsstate.Op, unordered bool) (r reply, err error) {
-	leave := f.turns.enter(ctx, op.Args)
-	defer leave()
 	b := encodings.Get().(*[]byte)
 	defer encodings.Put(b)
 	*b = fsstate.AppendOp(fsstate.AppendArrival((*b)[:0], op.Arrival), op)
