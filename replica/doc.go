@@ -32,7 +32,7 @@
 // part, fetches a state like one that was away, and keeps its log. A scrub (scrub.go) compares
 // everything with its digests once a week.
 //
-// Proactive recovery is a restart in a time slot (cmd/bfsd/recover.go), without coordinator or
+// Proactive recovery is a restart in a time slot (internal/server), without coordinator or
 // messages. The replica number and the time of day determine the slot; the start checks the root,
 // and each node and page below it is checked before use. A recovery that would leave fewer than
 // 2f+1 replicas is put off, for three periods at most, so hiding a replica does not prevent it for

@@ -20,6 +20,8 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/internal/backup"
+	"bfsd/internal/clusterdir"
+	"bfsd/internal/dump"
 	"bfsd/internal/exit"
 	"bfsd/internal/fsservice"
 	"bfsd/internal/test/harness"
@@ -42,7 +44,7 @@ func largeBackup(t *testing.T, path string, small int) (root [32]byte) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	fs := fsstate.New(clusterFileSystem(cluster))
+	fs := fsstate.New(fsservice.FirstConfig(cluster))
 	now := fsstate.Time(time.Now().UnixNano())
 	do := func(a fsstate.Args) fsstate.Result {
 		r := fs.Apply(&fsstate.Op{Args: a}, now)
@@ -197,12 +199,12 @@ func TestAFileThatChangesOnItsDiskIsAnError(t *testing.T) {
 	}
 	path := filepath.Join(t.TempDir(), "large")
 	largeBackup(t, path, 0)
-	in, err := importCmd{Archive: path}.open()
+	in, err := dump.Import{Archive: path}.Open()
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer in.close()
-	b, err := backup.Read(in, backup.Options{Pages: in.pages})
+	defer in.Release()
+	b, err := backup.Read(in, backup.Options{Pages: in.Pages})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -215,13 +217,18 @@ func TestAFileThatChangesOnItsDiskIsAnError(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := b.State.Snapshot()
-	if err := writeGenesis(t.TempDir(), nil, fsservice.New(b.State, 0).Snapshot()); err == nil || !strings.Contains(err.Error(), "has changed it on the disk") {
+	old, err := config.Parse(b.ClusterFile)
+	if err != nil {
+		t.Fatal(err)
+	}
+	plan := clusterdir.Plan{Dir: t.TempDir(), Hosts: strings.Split(harness.HostsHere(), ","), Port: 12050, Gateways: []string{"gateway"}}
+	if _, _, err := dump.NewCluster(plan, old.Limits, old, b.State, in.Pages); err == nil || !strings.Contains(err.Error(), "has changed it on the disk") {
 		t.Errorf("making a cluster: %v", err)
 	}
-	p, out := &process{ctx: t.Context(), stdout: io.Discard, stderr: io.Discard}, filepath.Join(t.TempDir(), "backup")
-	if _, err := (exportCmd{Output: out}).write(p, func(w io.Writer, progress func(done, total uint64)) (err error) {
-		defer lostPage(&err)
-		return backup.Write(w, b.Manifest, b.ClusterFile, s, progress)
+	out := filepath.Join(t.TempDir(), "backup")
+	if _, err := dump.WriteFile(out, func(w io.Writer) (err error) {
+		defer fsservice.CatchLostPage(&err)
+		return backup.Write(w, b.Manifest, b.ClusterFile, s, func(_, _ uint64) {})
 	}); err == nil || !strings.Contains(err.Error(), "has changed it on the disk") {
 		t.Errorf("writing a backup: %v", err)
 	}

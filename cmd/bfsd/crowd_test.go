@@ -17,6 +17,7 @@ import (
 
 	"bfsd/internal/exit"
 	"bfsd/internal/nfsclient"
+	"bfsd/internal/sizing"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/prereq"
 	"bfsd/nfs/nfs3"
@@ -142,9 +143,9 @@ func outliveCrowd(t *testing.T, gateway bool, w crowd) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	memory := memoryNeeded(size, 1)
+	memory := sizing.MemoryNeeded(size, 1)
 	if gateway {
-		memory = gatewayMemory
+		memory = sizing.GatewayMemory
 	}
 	group := memoryGroup(t, memory)
 	start := func(limited bool, args ...string) *harness.Server {

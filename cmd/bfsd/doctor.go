@@ -7,6 +7,7 @@ import (
 
 	"bfsd/internal/doctor"
 	"bfsd/internal/exit"
+	"bfsd/internal/sizing"
 	"bfsd/replica/config"
 )
 
@@ -28,8 +29,8 @@ func (c doctorCmd) Run(p *process) error {
 	findings, err := doctor.Examine(p.ctx, doctor.Options{
 		Config: c.Config, ID: c.ID, Dir: c.Dir, Key: c.Key, ReadKey: c.read, Timeout: c.Timeout, Build: buildName(),
 		Memory: func(size uint64, d config.Durability) (total uint64, warning string, err error) {
-			total, err = machineMemory()
-			return total, memoryWarning(size, total, 1, d), err
+			total, err = sizing.MachineMemory()
+			return total, sizing.MemoryWarning(size, total, 1, d), err
 		},
 	})
 	if err != nil {

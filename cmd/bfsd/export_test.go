@@ -2,9 +2,7 @@ package main
 
 import (
 	"bytes"
-	"errors"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -12,6 +10,7 @@ import (
 	"testing"
 
 	"bfsd/internal/backup"
+	"bfsd/internal/dump"
 	"bfsd/internal/exit"
 	"bfsd/replica/config"
 )
@@ -52,12 +51,11 @@ func TestBackupsGoIntoNobodyElsesFile(t *testing.T) {
 	dir := t.TempDir()
 	archive := filepath.Join(dir, "monday.tar")
 	before := openedBefore(t, archive+".partial")
-	p := &process{ctx: t.Context(), stdout: io.Discard, stderr: io.Discard}
-	write := func(w io.Writer, _ func(done, total uint64)) error {
+	write := func(w io.Writer) error {
 		_, err := io.WriteString(w, "users' files")
 		return err
 	}
-	if _, err := (exportCmd{Output: archive}).write(p, write); err != nil {
+	if _, err := dump.WriteFile(archive, write); err != nil {
 		t.Fatal(err)
 	}
 	isSecret(t, archive, before)
@@ -106,8 +104,7 @@ func TestAForgedClusterFileRenamesNoGateway(t *testing.T) {
 		t.Fatalf("there is no gateway in %s", forged)
 	}
 	b.ClusterFile = forged
-	p := &process{ctx: t.Context(), stdout: io.Discard, stderr: io.Discard}
-	if old, err := (importCmd{Trust: trusted}).verify(p, b); err != nil || old.FrontEndName(config.FirstGateway) != "gateway" {
+	if old, _, err := (dump.Import{Trust: trusted}).Verify(b); err != nil || old.FrontEndName(config.FirstGateway) != "gateway" {
 		t.Errorf("the gateway is called %q, %v", old.FrontEndName(config.FirstGateway), err)
 	}
 }
@@ -144,24 +141,5 @@ func TestAnOldBackupIsNotCalledDamagedBecauseItsSignersWereReplaced(t *testing.T
 		if code != want || code != exit.OK && !strings.Contains(errs, "is whole, but") {
 			t.Errorf("with %d signers replaced: exit code %d, want %d: %s%s", replaced, code, want, out, errs)
 		}
-	}
-}
-
-// Two concurrent exports to the same name never pass off half an archive as a whole one.
-func TestABackupIsNotAnothersHalf(t *testing.T) {
-	archive := filepath.Join(t.TempDir(), "monday.tar")
-	p := &process{ctx: t.Context(), stdout: io.Discard, stderr: io.Discard}
-	_, err := (exportCmd{Output: archive}).write(p, func(io.Writer, func(done, total uint64)) error {
-		other, err := createSecret(archive + ".partial")
-		return errors.Join(err, other.Close())
-	})
-	if err == nil || !strings.Contains(err.Error(), "another bfsd export") {
-		t.Errorf("%v", err)
-	}
-	if _, err := os.Stat(archive); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("there is a backup: %v", err)
-	}
-	if _, err := os.Stat(archive + ".partial"); err != nil {
-		t.Errorf("the other one's was removed: %v", err)
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/internal/exit"
+	"bfsd/internal/fsservice"
 	"bfsd/internal/nfsclient"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/tier"
@@ -156,7 +157,7 @@ func TestANewClusterHasTheExportsOfItsFile(t *testing.T) {
 	if cluster, err = config.Parse(data); err != nil {
 		t.Fatal(err)
 	}
-	fs := fsstate.New(clusterFileSystem(cluster))
+	fs := fsstate.New(fsservice.FirstConfig(cluster))
 	if bad := fsstate.Check(fs.Snapshot()); bad != nil {
 		t.Error(bad)
 	}

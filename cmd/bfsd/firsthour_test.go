@@ -104,14 +104,14 @@ func TestPrintedCommandsNameThisProgram(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := ownName(); got != terminal.Quote(self) {
+	if got := terminal.OwnName(); got != terminal.Quote(self) {
 		t.Errorf("commands begin with %s, want %s", got, self)
 	}
 	t.Setenv("PATH", t.TempDir())
 	if err := os.Symlink(self, filepath.Join(os.Getenv("PATH"), "bfsd")); err != nil {
 		t.Fatal(err)
 	}
-	if got := ownName(); got != "bfsd" {
+	if got := terminal.OwnName(); got != "bfsd" {
 		t.Errorf("commands begin with %s, though bfsd is in the PATH", got)
 	}
 }

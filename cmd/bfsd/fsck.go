@@ -4,12 +4,9 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"os"
 
-	"bfsd/fsstate"
+	"bfsd/internal/dump"
 	"bfsd/internal/exit"
-	"bfsd/internal/fsservice"
-	"bfsd/internal/spill"
 	"bfsd/replica/config"
 )
 
@@ -23,8 +20,7 @@ func (fsckCmd) Help() string {
 	return `Reads a stopped replica's last checkpoint, compares its root with the one the replica recorded, and checks every invariant of the file system: link counts, parents, reachability, orphaned pages and entries, sizes, quotas and counters. Nothing is changed. To repair a replica, move its store directory away: it fetches the state from the others. Exit code 0: sound; 1: not.`
 }
 
-func (c fsckCmd) Run(p *process) (err error) {
-	defer lostPage(&err)
+func (c fsckCmd) Run(p *process) error {
 	cluster, err := config.Load(c.Config)
 	if err != nil {
 		return err
@@ -35,39 +31,20 @@ func (c fsckCmd) Run(p *process) (err error) {
 	if cluster.Durability == config.Memory {
 		return errors.New("the cluster's durability is memory: there is nothing on disk to check")
 	}
-	s, done, err := openStopped(p, cluster, c.Config, c.Dir, c.ID)
-	if err != nil {
-		return err
-	}
-	defer done()
-	meta, ok, err := s.Meta()
-	if err != nil {
-		return err
-	}
-	if !ok {
+	found, err := dump.CheckStopped(p.log, cluster, c.Config, c.Dir, c.ID)
+	if errors.Is(err, dump.ErrNoCheckpoint) {
 		fmt.Fprintln(p.stdout, "there is no checkpoint yet; the replica replays its log from the beginning")
 		return nil
 	}
-	fs := fsstate.New(fsstate.Config{Seed: fsstate.Seed(cluster.Seed)})
-	pages := spill.Over(s, os.TempDir())
-	defer pages.Close()
-	fs.CachePages(pages, pagesAtHand)
-	if err := fsservice.New(fs, 0).Load(s.Pages); err != nil {
-		return fmt.Errorf("reading the pages of checkpoint %d: %w", meta.Seq, err)
+	if err != nil {
+		return err
 	}
-	snapshot := fs.Snapshot()
-	defer snapshot.Release()
-	root := snapshot.Root()
-	if root != meta.Root {
-		return fmt.Errorf("checkpoint %d: the pages' root is %x, the recorded one %x: the data on disk are damaged, unless the replica was stopped during a state transfer", meta.Seq, root[:], meta.Root[:])
-	}
-	problems := fsstate.Check(snapshot)
-	for _, problem := range problems {
+	for _, problem := range found.Problems {
 		fmt.Fprintln(p.stdout, problem)
 	}
-	if len(problems) > 0 {
-		return fmt.Errorf("checkpoint %d: %d problems", meta.Seq, len(problems))
+	if len(found.Problems) > 0 {
+		return fmt.Errorf("checkpoint %d: %d problems", found.Seq, len(found.Problems))
 	}
-	fmt.Fprintf(p.stdout, "checkpoint %d is sound; root %s\n", meta.Seq, hex.EncodeToString(root[:]))
+	fmt.Fprintf(p.stdout, "checkpoint %d is sound; root %s\n", found.Seq, hex.EncodeToString(found.Root[:]))
 	return nil
 }

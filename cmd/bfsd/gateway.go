@@ -1,31 +1,24 @@
 package main
 
 import (
-	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
-	"net"
-	"net/netip"
-	"slices"
-	"time"
+	"os"
 
-	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/collectors"
-	"golang.org/x/sync/errgroup"
-
-	"bfsd/fsstate"
-	"bfsd/internal/doctor"
 	"bfsd/internal/exit"
+	"bfsd/internal/goruntime"
 	"bfsd/internal/listen"
-	"bfsd/internal/metrics"
-	"bfsd/internal/statuspage"
-	"bfsd/nfs"
-	"bfsd/replica/client"
+	"bfsd/internal/server"
+	"bfsd/internal/sizing"
+	"bfsd/internal/supervisor"
 	"bfsd/replica/config"
-	"bfsd/replica/transport"
 	"bfsd/replica/wire"
 )
+
+// statusOptionalEnv is set to 1 by the gateway's unit. An upgrade brings that unit's --status to
+// machines on which another program may have the port, and their mounts must go on. It is no flag,
+// because the unit must also start the earlier release, for those who go back.
+const statusOptionalEnv = "BFSD_STATUS_OPTIONAL"
 
 type gatewayCmd struct {
 	Config string `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster and /etc/bfsd)."`
@@ -41,7 +34,7 @@ func (gatewayCmd) Help() string {
 }
 
 func (c gatewayCmd) Run(p *process) error {
-	defer headroom()()
+	defer goruntime.Headroom()()
 	cluster, err := config.Load(c.Config)
 	if err != nil {
 		return err
@@ -63,129 +56,19 @@ func (c gatewayCmd) Run(p *process) error {
 	if err != nil {
 		return err
 	}
-	limitMemory()
-	space := listen.Space(c.Netns)
-	open := c.opener(p, cluster)
-	l, err := open(p.ctx, "NFS (--nfs)", c.NFS)
-	if err != nil {
-		return err
+	sizing.LimitMemory()
+	o := server.GatewayOptions{
+		Options: c.options(p, cluster, c.Config, keys), KeyFile: c.Key, NFS: c.NFS, Status: c.Status, Netns: listen.Space(c.Netns),
+		Ready: func(addr string, standard bool) {
+			fmt.Fprintf(p.stdout, "gateway to %d replicas\n  mount (as root):  %s\nready\n", cluster.N(), c.mountCommand(addr, standard))
+		},
 	}
-	defer l.Close()
-	front, err := client.DialToServeAt(cluster, keys, p.log, c.endpoint(l.Addr()))
-	if err != nil {
-		return err
+	if os.Getenv(statusOptionalEnv) == "1" {
+		o.WithoutStatus = func(err error) {
+			fmt.Fprintf(p.stderr, "bfsd gateway: serving files without status page and metrics: %v\n", err)
+		}
 	}
-	defer front.Close()
-	registry := newRegistry()
-	registry.MustRegister(metrics.Client(front))
-	name := fmt.Sprintf("gateway-%d", identity.Principal.ID)
-	locks := nfs.LockConfig{Front: name, Via: name, Dial: space.Dialer}
-	if space != "" { // the clients are on this machine, and other machines may use the same private address
-		locks.Private = func(netip.Addr) bool { return true }
-	}
-	load := &statuspage.Load{}
-	backend := newBackend(front, fsstate.FrontEnd(identity.Principal.ID), registry)
-	server, err := c.serving(backend, clusterIdentity(cluster), locks, p.log, registry, load)
-	if err != nil {
-		return err
-	}
-	ports, err := announce(p.ctx, c.Rpcbind, space, server, l, p.log)
-	if err != nil {
-		return err
-	}
-	ctx, cancel := withLifeline(p.ctx)
+	ctx, cancel := supervisor.WithLifeline(p.ctx)
 	defer cancel()
-	group, ctx := errgroup.WithContext(ctx)
-	if c.Status != "" {
-		pages, err := listen.TCP(p.ctx, "the status page (--status)", c.Status)
-		if err != nil {
-			return err
-		}
-		page := statuspage.Config{Cluster: cluster, Name: name, Log: p.log, Calls: load, Address: c.Status, Diagnose: doctor.ForPage(cluster, c.Config)}
-		probes := statuspage.Probes(func(ctx context.Context) error { return canServe(ctx, front, cluster) })
-		group.Go(func() error { return statuspage.Serve(ctx, pages, probes, page, registry) })
-		group.Go(func() error { load.Run(ctx); return nil })
-	}
-	also := c.standard(p.ctx, open, cluster, c.NFS)
-	fmt.Fprintf(p.stdout, "gateway to %d replicas\n  mount (as root):  %s\nready\n", cluster.N(), c.mountCommand(l.Addr().String(), also != nil))
-	group.Go(func() error { return serveFrontend(ctx, server, l, also, ports) })
-	group.Go(func() error { return endIfCloned(ctx, front, cluster.F(), c.Key) })
-	return group.Wait()
-}
-
-// endpoint describes the NFS address. Only this machine has a route to a private address in the
-// network namespace of docs/locks.md.
-func (c gatewayCmd) endpoint(listens net.Addr) transport.Endpoint {
-	addr, _ := netip.ParseAddrPort(listens.String()) // the zero value stands for unknown
-	return transport.Endpoint{Addr: addr, Local: addr.Addr().IsLoopback() || c.Netns != "" && addr.Addr().IsPrivate()}
-}
-
-// canServe says why a gateway's calls would wait. Links alone prove little, because linked replicas
-// may still fetch their state, so it also makes a read that no cache answers.
-func canServe(ctx context.Context, front *client.Client, cluster *config.Cluster) error {
-	links := 0
-	for _, r := range cluster.Replicas {
-		if front.Transport().Connected(replicaPrincipal(r.ID)) {
-			links++
-		}
-	}
-	if links < cluster.Quorum() {
-		return fmt.Errorf("the gateway has links to %d of %d replicas, and needs %d", links, cluster.N(), cluster.Quorum())
-	}
-	if _, err := execute[*fsstate.GetPolicyResult](ctx, front, &fsstate.GetPolicy{}); err != nil {
-		return fmt.Errorf("the replicas do not answer the gateway: %w", err)
-	}
-	return nil
-}
-
-// opener opens the NFS ports. systemd keeps them open while the gateway restarts, except in a network namespace, which may be a new one by
-// then.
-func (c gatewayCmd) opener(p *process, cluster *config.Cluster) opener {
-	if c.Netns != "" {
-		listen.Keep(p.log)
-		return listen.Space(c.Netns).TCP
-	}
-	return listen.Keep(p.log, c.NFS, c.standardAddress(cluster, c.NFS)).TCP
-}
-
-// newRegistry returns a registry with the metrics that every process has.
-func newRegistry() *prometheus.Registry {
-	registry := prometheus.NewRegistry()
-	registry.MustRegister(buildInfo(), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	return registry
-}
-
-// clusterIdentity derives the common part of handles and write verifiers from the cluster file. So they are the same on
-// all front ends, for as long as the files live: a cluster in memory gets a new seed at each start (upCmd.adapt).
-func clusterIdentity(cluster *config.Cluster) exportIdentity {
-	verifier := sha256.Sum256(slices.Concat([]byte("bfsd write verifier "), cluster.ID[:], cluster.Seed[:]))
-	return exportIdentity{clusterID: cluster.ID, verifier: [8]byte(verifier[:8])}
-}
-
-// A machine with a gateway may be cloned, key included. Replicas serve the gateway that started first; see
-// replica/transport.
-
-// endIfCloned returns an error once f+1 replicas, so at least one correct one, refuse this gateway because another
-// process uses its key. After a restart the gateway takes over if the other is gone. Without a restart it could not:
-// its waiting calls are older than those that the other has had executed.
-func endIfCloned(ctx context.Context, front *client.Client, f int, key string) error {
-	look := time.NewTicker(250 * time.Millisecond)
-	defer look.Stop()
-	for {
-		refused := 0
-		for _, p := range front.Transport().Stats().Peers {
-			if p.KeyTaken {
-				refused++
-			}
-		}
-		if refused > f {
-			return fmt.Errorf("another process uses the key %s, perhaps on a machine that was cloned with this one; the replicas serve only that one, as it started first; "+
-				"give this machine its own key, or stop the other (bfsd doctor shows its address)", key)
-		}
-		select {
-		case <-look.C:
-		case <-ctx.Done():
-			return nil
-		}
-	}
+	return server.Gateway(ctx, o)
 }

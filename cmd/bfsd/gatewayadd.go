@@ -111,7 +111,7 @@ func (c gatewayRemoveCmd) Run(p *process) error {
 	}
 	fmt.Fprintf(p.stdout, "the replicas refuse client %d, %s\n", removed.ID, removed.Name)
 	if !slices.ContainsFunc(o.Cluster.Clients, func(g config.Client) bool { return g.IsGateway() }) {
-		fmt.Fprintf(p.stdout, "no gateway is left: mounts through one hang until you add another (%s gateway add NAME --config %s)\n", ownName(), terminal.Quote(c.Config))
+		fmt.Fprintf(p.stdout, "no gateway is left: mounts through one hang until you add another (%s gateway add NAME --config %s)\n", terminal.OwnName(), terminal.Quote(c.Config))
 	}
 	return nil
 }

@@ -1,13 +1,15 @@
 package main
 
 import (
-	"io"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"bfsd/fsstate"
+	"bfsd/internal/clusterdir"
+	"bfsd/internal/dump"
 	"bfsd/internal/exports"
+	"bfsd/internal/fsservice"
 	"bfsd/internal/spill"
 	"bfsd/internal/test/harness"
 	"bfsd/replica/config"
@@ -24,13 +26,12 @@ func TestImportingALocalClusterOntoANetworkOpensNoReplica(t *testing.T) {
 		hosts  string
 		closed bool
 	}{{"a,b,c,d", true}, {harness.HostsHere(), false}} {
-		state := fsstate.New(clusterFileSystem(old))
-		c := importCmd{Dir: filepath.Join(t.TempDir(), "new"), Gateways: []string{"desk"}}
-		flags := clusterFlags{Dir: c.Dir, Hosts: strings.Split(tc.hosts, ","), Port: 12050, Gateways: c.Gateways, Operators: []string{"operator"}, Durability: "disk"}
-		if err := c.found(&process{ctx: t.Context(), stdout: io.Discard, stderr: io.Discard}, flags, old.Limits, old, state, spill.Beside(t.TempDir())); err != nil {
+		state := fsstate.New(fsservice.FirstConfig(old))
+		plan := clusterdir.Plan{Dir: filepath.Join(t.TempDir(), "new"), Hosts: strings.Split(tc.hosts, ","), Port: 12050, Gateways: []string{"desk"}, Operators: []string{"operator"}, Durability: "disk"}
+		if _, _, err := dump.NewCluster(plan, old.Limits, old, state, spill.Beside(t.TempDir())); err != nil {
 			t.Fatal(err)
 		}
-		cluster, err := config.Load(filepath.Join(c.Dir, "cluster.toml"))
+		cluster, err := config.Load(filepath.Join(plan.Dir, "cluster.toml"))
 		if err != nil {
 			t.Fatal(err)
 		}

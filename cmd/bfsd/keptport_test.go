@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"bfsd/internal/nfsclient"
+	"bfsd/internal/server"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/loopback"
 	"bfsd/internal/test/tier"
@@ -31,7 +32,7 @@ func TestThePortsStayOpenWhileAGatewayRestarts(t *testing.T) {
 	defer notices.Close()
 	s := harness.Raced(t)
 	free := func() string { return net.JoinHostPort(loopback.Host(), strconv.Itoa(harness.FreePort(t))) }
-	addr, standard := free(), net.JoinHostPort(loopback.Host(), standardPort)
+	addr, standard := free(), net.JoinHostPort(loopback.Host(), server.StandardPort)
 	// start runs a gateway as systemd does, with the sockets that it has kept.
 	start := func(addr string, kept ...*os.File) *harness.Server {
 		t.Helper()

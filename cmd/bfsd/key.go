@@ -91,7 +91,7 @@ func (c keyMakeCmd) Run(p *process) error {
 	if err != nil {
 		return err
 	}
-	id := auth.Identity{Cluster: cluster.ID, Principal: gatewayPrincipal(g.ID), Key: auth.GenerateKey(), Number: c.Number}
+	id := auth.Identity{Cluster: cluster.ID, Principal: wire.Principal{Role: wire.RoleClient, ID: uint32(g.ID)}, Key: auth.GenerateKey(), Number: c.Number}
 	if err := auth.WriteKeyFile(c.Out, id, passphrase); errors.Is(err, fs.ErrExist) {
 		return fmt.Errorf("--out %s exists, and may be a key in use: choose another name", c.Out)
 	} else if err != nil {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"bfsd/internal/exit"
+	"bfsd/internal/supervisor"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/tier"
 	"bfsd/nfs/nfs3"
@@ -73,7 +74,7 @@ func (m *machines) key(verb string, args ...string) (out string) {
 
 func (m *machines) gatewayWorks(name string) {
 	m.T.Helper()
-	harness.Await(m.T, "the gateway", func() bool { return firstCall(m.T.Context(), m.nfs) == nil }, m.output[gatewayMachine].String)
+	harness.Await(m.T, "the gateway", func() bool { return supervisor.FirstCall(m.T.Context(), m.nfs) == nil }, m.output[gatewayMachine].String)
 	root, c := harness.MountLibrary(m.T, m.nfs)
 	if _, err := c.WriteFile(m.T.Context(), root, name, []byte("x"), 0o644); err != nil {
 		m.T.Fatal(err)

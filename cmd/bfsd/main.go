@@ -1,6 +1,6 @@
 // Command bfsd is a Byzantine-fault-tolerant NFS file server and its tools. Each process of a cluster is one of its
-// subcommands. This package has the command line and the life of processes; the server itself is in nfs, replica and
-// fsstate. Start reading at up.go for how a cluster starts, or at replica.go for the parts of a replica.
+// subcommands. This package has flags, help and printing. Start reading at main.go, then at a
+// command: replica.go leads to internal/server, and up.go to internal/supervisor.
 package main
 
 import (
@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 
 	"github.com/alecthomas/kong"
 
@@ -78,7 +79,7 @@ func main() {
 				fmt.Fprintf(os.Stderr, "bfsd: %v; calls take longer without it\n", err)
 			}
 			outlive()
-			stdout, stderr = newSteadyLog(os.Stdout), newSteadyLog(os.Stderr)
+			stdout, stderr = terminal.NewSteadyLog(os.Stdout), terminal.NewSteadyLog(os.Stderr)
 		}
 		ctx, stop := signal.NotifyContext(context.Background(), stopSignals()...)
 		code = command.execute(ctx, stdout, stderr)
@@ -91,8 +92,8 @@ func main() {
 // flush writes the buffered messages of servers.
 func flush(writers ...io.Writer) {
 	for _, w := range writers {
-		if l, ok := w.(*steadyLog); ok {
-			l.flush()
+		if l, ok := w.(*terminal.SteadyLog); ok {
+			l.Flush()
 		}
 	}
 }
@@ -127,7 +128,7 @@ func parseCommand(args []string, stdout, stderr io.Writer) (c *command, code int
 		kong.Name("bfsd"),
 		kong.Description("bfsd serves one NFS file system from 3f+1 replicas. Up to f of them may crash, lie or be owned by an attacker, and users notice nothing.\n\nStart here: bfsd up"),
 		kong.Writers(stdout, stderr),
-		kong.Vars{"config": findConfig(), "maxfiles": strconv.Itoa(defaultFiles)},
+		kong.Vars{"config": clusterdir.FindConfig(), "maxfiles": strconv.Itoa(defaultFiles)},
 		kong.Exit(func(code int) { exited = code }),
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true, WrapUpperBound: 110}),
 		kong.UsageOnError(),
@@ -189,4 +190,16 @@ type versionCmd struct{}
 
 func (versionCmd) Run(p *process) error {
 	return printVersion(p.stdout)
+}
+
+// outlive ignores the signals that a server gets when its terminal or the reader of its log disappears.
+func outlive() { signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) }
+
+// stopSignals are the signals that ask this process to shut down.
+func stopSignals() []os.Signal {
+	signals := []os.Signal{syscall.SIGINT, syscall.SIGTERM}
+	if !signal.Ignored(syscall.SIGHUP) { // ignored by nohup, and in servers
+		signals = append(signals, syscall.SIGHUP)
+	}
+	return signals
 }

@@ -2,14 +2,18 @@ package main
 
 import (
 	"bytes"
+	"context"
+	"fmt"
 	"log/slog"
 	"net"
-	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 
 	"bfsd/internal/clusterdir"
+	"bfsd/internal/exit"
+	"bfsd/internal/test/harness"
 	"bfsd/replica/config"
 )
 
@@ -20,16 +24,13 @@ func TestUpSaysThatAClusterIsNew(t *testing.T) {
 	makes := func(dir string) string {
 		t.Helper()
 		var out bytes.Buffer
-		c := upCmd{Dir: filepath.Join(home, dir), limitFlags: limitFlags{MaxFiles: defaultFiles}}
-		release, err := clusterdir.Lock(c.Dir)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer release()
+		c := upCmd{Dir: filepath.Join(home, dir), NFS: fmt.Sprint("127.0.0.1:", harness.FreePort(t)), Status: "127.0.0.1:0", limitFlags: limitFlags{MaxFiles: defaultFiles}}
 		for range 2 { // the second start finds the cluster, and says nothing
-			if _, err := c.cluster(&process{ctx: t.Context(), stdout: &out, stderr: &out, log: slog.New(slog.DiscardHandler)}, "127.0.0.1", "127.0.0.1:20000"); err != nil {
+			local, err := c.open(&process{ctx: t.Context(), stdout: &out, stderr: &out, log: slog.New(slog.DiscardHandler)})
+			if err != nil {
 				t.Fatal(err)
 			}
+			local.Close()
 		}
 		return strings.TrimSuffix(out.String(), firstScheduleText+"\n")
 	}
@@ -59,22 +60,19 @@ func TestGatewayAddSaysThatOtherMachinesCannotReachTheReplicas(t *testing.T) {
 
 // A replica with a mistyped --dir works, but on a disk where nobody expects its data.
 func TestAReplicaSaysThatItBeginsWithoutData(t *testing.T) {
-	dir := t.TempDir()
-	says := func(durability config.Durability) string {
-		var out bytes.Buffer
-		replicaCmd{ID: 2}.announceNew(&process{stdout: &out}, &config.Cluster{Durability: durability}, dir)
-		return out.String()
-	}
-	if out := says("disk"); !strings.Contains(out, "replica 2 has no data in "+dir) {
-		t.Errorf("without a store it says %q", out)
-	}
-	if out := says(config.Memory); out != "" {
-		t.Errorf("with durability memory it says %q", out)
-	}
-	if err := os.Mkdir(filepath.Join(dir, "store"), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	if out := says("disk"); out != "" {
-		t.Errorf("with a store it says %q", out)
+	stopped, stop := context.WithCancel(t.Context())
+	stop()
+	for durability, starts := range map[string][]bool{"os": {true, false}, "memory": {false}} {
+		dir := t.TempDir()
+		if code, _, errs := cliRun(t, "init", "--dir", dir, "--hosts", harness.HostsHere(), "--port", strconv.Itoa(harness.FreePort(t)), "--durability", durability); code != exit.OK {
+			t.Fatal(errs)
+		}
+		for i, want := range starts {
+			var out harness.Buffer
+			run(stopped, []string{"replica", "--config", filepath.Join(dir, "cluster.toml"), "--id", "2"}, &out, &out)
+			if strings.Contains(out.String(), "replica 2 has no data in "+clusterdir.Replica(dir, 2)) != want {
+				t.Errorf("durability %s, start %d: %s", durability, i, &out)
+			}
+		}
 	}
 }

@@ -1,12 +1,14 @@
 package main
 
 import (
-	"io"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"bfsd/fsstate"
+	"bfsd/internal/clusterdir"
+	"bfsd/internal/dump"
+	"bfsd/internal/fsservice"
 	"bfsd/internal/spill"
 	"bfsd/internal/test/harness"
 	"bfsd/replica/config"
@@ -19,17 +21,16 @@ func TestANewClusterBeginsWithTheNewestRules(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if rules := fsstate.New(clusterFileSystem(cluster)).Rules(); rules != fsstate.RulesNewest {
+	if rules := fsstate.New(fsservice.FirstConfig(cluster)).Rules(); rules != fsstate.RulesNewest {
 		t.Errorf("a new cluster begins with version %d, want %d", rules, fsstate.RulesNewest)
 	}
 	cluster.Rules = 0 // as in the files of releases 0.1 and 0.2
-	state := fsstate.New(clusterFileSystem(cluster))
+	state := fsstate.New(fsservice.FirstConfig(cluster))
 	if state.Rules() != fsstate.RulesFirst {
 		t.Errorf("a cluster of an earlier release begins with version %d, want %d", state.Rules(), fsstate.RulesFirst)
 	}
-	c := importCmd{Dir: filepath.Join(t.TempDir(), "new"), Gateways: []string{"desk"}}
-	flags := clusterFlags{Dir: c.Dir, Hosts: strings.Split(harness.HostsHere(), ","), Port: 12050, Gateways: c.Gateways, Operators: []string{"operator"}, Durability: "disk"}
-	if err := c.found(&process{ctx: t.Context(), stdout: io.Discard, stderr: io.Discard}, flags, cluster.Limits, cluster, state, spill.Beside(t.TempDir())); err != nil {
+	plan := clusterdir.Plan{Dir: filepath.Join(t.TempDir(), "new"), Hosts: strings.Split(harness.HostsHere(), ","), Port: 12050, Gateways: []string{"desk"}, Operators: []string{"operator"}, Durability: "disk"}
+	if _, _, err := dump.NewCluster(plan, cluster.Limits, cluster, state, spill.Beside(t.TempDir())); err != nil {
 		t.Fatal(err)
 	}
 	if state.Rules() != fsstate.RulesNewest {

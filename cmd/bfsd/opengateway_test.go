@@ -2,8 +2,6 @@ package main
 
 import (
 	"encoding/json"
-	"net"
-	"net/netip"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -50,23 +48,5 @@ func TestAGatewayOnLoopbackRaisesNoAlarm(t *testing.T) {
 	out := s.Run("export-policy", "show", "--json", "--config", conf)
 	if err := json.Unmarshal([]byte(out), &policy); err != nil || policy.Version != 1 || len(policy.Exports) != 1 || policy.Exports[0]["squash"] != "none" {
 		t.Errorf("the policy as JSON (%v):\n%s", err, out)
-	}
-}
-
-func TestWhichGatewayAddressesAreLocal(t *testing.T) {
-	for _, tc := range []struct {
-		addr, netns string
-		local       bool
-	}{
-		{"127.0.0.1:1", "", true},
-		{"[::1]:1", "", true},
-		{"[::]:1", "", false},
-		{"10.111.0.2:1", "", false},
-		{"10.111.0.2:1", "bfsd", true},
-		{"0.0.0.0:1", "bfsd", false},
-	} {
-		if got := (gatewayCmd{Netns: tc.netns}).endpoint(net.TCPAddrFromAddrPort(netip.MustParseAddrPort(tc.addr))); got.Local != tc.local {
-			t.Errorf("%+v: %+v", tc, got)
-		}
 	}
 }

@@ -1,13 +1,11 @@
 package main
 
 import (
-	"crypto/rand"
 	"fmt"
 
-	"bfsd/fsstate"
-	"bfsd/internal/fsservice"
-	"bfsd/internal/listen"
-	"bfsd/nfs"
+	"bfsd/internal/goruntime"
+	"bfsd/internal/server"
+	"bfsd/internal/supervisor"
 	"bfsd/replica/config"
 )
 
@@ -22,33 +20,13 @@ func (plainCmd) Help() string {
 }
 
 func (c plainCmd) Run(p *process) error {
-	defer headroom()()
-	l, err := listen.TCP(p.ctx, "NFS (--nfs)", c.NFS)
-	if err != nil {
-		return err
-	}
-	defer l.Close()
-	// Every run is a new file system, so it needs new handles and a new verifier: clients with old handles must get
-	// errors, not other files.
-	var random struct {
-		id, verifier [8]byte
-		seed         [32]byte
-	}
-	rand.Read(random.id[:])
-	rand.Read(random.verifier[:])
-	rand.Read(random.seed[:])
-	fs := fsstate.New(fileSystem(random.seed, c.limits(1, "", config.Memory)))
-	f, err := c.serving(nfs.NewLocal(fs, fsservice.Now), exportIdentity{random.id, random.verifier}, nfs.LockConfig{Front: "plain"}, p.log, nil, nil)
-	if err != nil {
-		return err
-	}
-	ports, err := announce(p.ctx, c.Rpcbind, "", f, l, p.log)
-	if err != nil {
-		return err
-	}
-	also := c.standard(p.ctx, listen.TCP, nil, l.Addr().String())
-	fmt.Fprintf(p.stdout, "unreplicated file system in memory, front end %s\n  mount:  %s\n%sready\n", c.Frontend, c.mountCommand(l.Addr().String(), also != nil), rootOwned)
-	ctx, cancel := withLifeline(p.ctx)
+	defer goruntime.Headroom()()
+	ctx, cancel := supervisor.WithLifeline(p.ctx)
 	defer cancel()
-	return serveFrontend(ctx, f, l, also, ports)
+	return server.Plain(ctx, server.PlainOptions{
+		NFS: c.NFS, Limits: c.limits(1, "", config.Memory), Frontend: c.frontend(), Log: p.log,
+		Ready: func(addr string, standard bool) {
+			fmt.Fprintf(p.stdout, "unreplicated file system in memory, front end %s\n  mount:  %s\n%sready\n", c.Frontend, c.mountCommand(addr, standard), rootOwned)
+		},
+	})
 }

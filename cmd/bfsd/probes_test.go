@@ -34,12 +34,6 @@ func awaitProbe(t *testing.T, addr, path, want string) {
 	harness.Await(t, path+" to answer "+want, func() bool { return strings.HasPrefix(ask(), want) }, ask)
 }
 
-func TestAStartingReplicaIsAliveButNotReady(t *testing.T) {
-	addr := statusAddress(t)
-	awaitProbe(t, addr, "/healthz", "200 ok")
-	awaitProbe(t, addr, "/readyz", "503 not ready: replica 0 starts")
-}
-
 func TestMembersAreReadyOnlyWithAQuorum(t *testing.T) {
 	s, dir := harness.Local(t), t.TempDir()
 	gateway := net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t)))

@@ -45,3 +45,9 @@ func (b byteBar) set(done, total uint64) {
 		_ = b.bar.Set64(int64(done)) // fails only past its end
 	}
 }
+
+// byteProgress implements dump.Progress.
+func (p *process) byteProgress(what string) (set func(done, total uint64), finish func()) {
+	bar := newByteBar(p, what)
+	return bar.set, bar.finish
+}

@@ -17,6 +17,7 @@ import (
 
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/exit"
+	"bfsd/internal/supervisor"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/tier"
 	"bfsd/replica/config"
@@ -201,7 +202,7 @@ func TestANewMachineTakesThePlaceOfADeadOne(t *testing.T) {
 	m.copyConfig(gatewayMachine)
 	m.stop(gatewayMachine, syscall.SIGTERM)
 	m.start(gatewayMachine)
-	harness.Await(t, "the gateway", func() bool { return firstCall(t.Context(), m.nfs) == nil }, m.output[gatewayMachine].String)
+	harness.Await(t, "the gateway", func() bool { return supervisor.FirstCall(t.Context(), m.nfs) == nil }, m.output[gatewayMachine].String)
 	root, c = harness.MountLibrary(t, m.nfs)
 	if before < 3 {
 		t.Errorf("there were %d calls meanwhile: no load", before)

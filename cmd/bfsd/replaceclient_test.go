@@ -13,6 +13,7 @@ import (
 
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/exit"
+	"bfsd/internal/supervisor"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/tier"
 	"bfsd/replica/config"
@@ -54,7 +55,7 @@ func TestAGatewayGetsANewKey(t *testing.T) {
 	m.copyMember(gatewayMachine, "gateway-100")
 	m.stop(gatewayMachine, syscall.SIGTERM)
 	m.start(gatewayMachine)
-	harness.Await(t, "the gateway", func() bool { return firstCall(t.Context(), m.nfs) == nil }, m.output[gatewayMachine].String)
+	harness.Await(t, "the gateway", func() bool { return supervisor.FirstCall(t.Context(), m.nfs) == nil }, m.output[gatewayMachine].String)
 	root, c = harness.MountLibrary(t, m.nfs)
 	if _, err := c.WriteFile(t.Context(), root, "with the new key", []byte("x"), 0o644); err != nil {
 		t.Fatal(err)

@@ -6,6 +6,7 @@ import (
 
 	"bfsd/internal/exit"
 	"bfsd/internal/parse"
+	"bfsd/internal/sizing"
 	"bfsd/internal/terminal"
 )
 
@@ -34,11 +35,9 @@ func (c resizeCmd) Run(p *process) error {
 	}
 	fmt.Fprintf(p.stdout, "the file system has room for %s and %d files; %s and %d are in use\n", terminal.Size(now.MaxBytes), now.MaxInodes, terminal.Size(now.Bytes), now.Inodes)
 	if c.MaxBytes != 0 {
-		fmt.Fprintf(p.stdout, "when it is full, each replica needs %s\n", needsOf(o.Cluster, now.MaxBytes, 1))
-		if memory, err := machineMemory(); err == nil {
-			if warning := memoryWarning(now.MaxBytes, memory, replicasHere(o.Cluster), o.Cluster.Durability); warning != "" {
-				fmt.Fprintf(p.stdout, "WARNING: %s\n", warning)
-			}
+		fmt.Fprintf(p.stdout, "when it is full, each replica needs %s\n", sizing.NeedsOf(o.Cluster, now.MaxBytes, 1))
+		if warning := sizing.WarningHere(now.MaxBytes, sizing.ReplicasHere(o.Cluster), o.Cluster.Durability); warning != "" {
+			fmt.Fprintf(p.stdout, "WARNING: %s\n", warning)
 		}
 	}
 	return nil

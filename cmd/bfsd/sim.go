@@ -12,6 +12,7 @@ import (
 
 	"bfsd/internal/exit"
 	"bfsd/internal/fssim"
+	"bfsd/internal/goruntime"
 	"bfsd/replica/sim"
 	"bfsd/replica/wire"
 )
@@ -34,7 +35,7 @@ func (simCmd) Help() string {
 }
 
 func (c simCmd) Run(p *process) error {
-	allowGarbage(800) // simulated clusters live for milliseconds: with fewer collections, twice as many run in a second
+	goruntime.AllowGarbage(800) // simulated clusters live for milliseconds: with fewer collections, twice as many run in a second
 	o := sim.Options{F: c.F, Duration: c.Duration, Siege: c.Siege, Scenario: fssim.Scenario()}
 	switch c.Service {
 	case "kv":

@@ -8,16 +8,14 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/internal/exit"
+	"bfsd/internal/fsservice"
 	"bfsd/internal/operator"
+	"bfsd/internal/server"
 	"bfsd/internal/terminal"
 )
 
-// firstSchedule is that of a new cluster. It keeps little, because snapshots hold on to what users delete. Replicas make their first state
-// with it, so it must never change for the rules that have it.
-var firstSchedule = fsstate.Schedule{Every: 3600, Hourly: 6, Daily: 2}
-
 // firstScheduleText tells the maker of a cluster about it.
-var firstScheduleText = "Old files are in .snapshot of every directory: " + scheduleWords(firstSchedule) + ". bfsd snapshot schedule --off ends that."
+var firstScheduleText = "Old files are in .snapshot of every directory: " + scheduleWords(fsservice.FirstSchedule) + ". bfsd snapshot schedule --off ends that."
 
 type snapshotCmd struct {
 	List      snapshotListCmd      `cmd:"" aliases:"show" help:"Print the snapshots, how much they hold, and the schedule."`
@@ -63,7 +61,7 @@ func (c snapshotListCmd) Run(p *process) error {
 	if c.JSON {
 		s := now.Schedule
 		return p.printJSON(map[string]any{
-			"snapshots": describeSnapshots(now), "bytes": now.Bytes, "directory": more.Directory, "restoring": more.Progress.State.Running(),
+			"snapshots": server.DescribeSnapshots(now), "bytes": now.Bytes, "directory": more.Directory, "restoring": more.Progress.State.Running(),
 			"schedule": map[string]uint32{"every_seconds": s.Every, "hourly": s.Hourly, "daily": s.Daily, "weekly": s.Weekly},
 		})
 	}

@@ -10,6 +10,7 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/internal/exit"
+	"bfsd/internal/fsservice"
 	"bfsd/internal/terminal"
 )
 
@@ -87,7 +88,7 @@ func (c snapshotScheduleCmd) change(s fsstate.Schedule) (fsstate.Schedule, error
 		return s, nil
 	}
 	if keepsNone(s) && c.Hourly == nil && c.Daily == nil && c.Weekly == nil {
-		s.Hourly, s.Daily, s.Weekly = firstSchedule.Hourly, firstSchedule.Daily, firstSchedule.Weekly
+		s.Hourly, s.Daily, s.Weekly = fsservice.FirstSchedule.Hourly, fsservice.FirstSchedule.Daily, fsservice.FirstSchedule.Weekly
 	}
 	if c.Every != nil {
 		every := *c.Every

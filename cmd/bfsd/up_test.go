@@ -11,10 +11,9 @@ import (
 	"syscall"
 	"testing"
 
-	"bfsd/internal/listen"
+	"bfsd/internal/server"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/prereq"
-	"bfsd/replica/config"
 )
 
 // After root has run bfsd up once in a user's directory, that user can still run it: all files belong to the user.
@@ -115,7 +114,7 @@ func TestThePrintedMountCommandNamesAnAddress(t *testing.T) {
 	for addr, want := range map[string]string{
 		"[::]:12049": " 127.0.0.1:/ /mnt", "0.0.0.0:12049": " 127.0.0.1:/ /mnt", "192.0.2.1:12049": " 192.0.2.1:/ /mnt", "[2001:db8::1]:12049": " [2001:db8::1]:/ /mnt",
 	} {
-		if command := (frontendFlags{Rpcbind: rpcbindOff}).mountCommand(addr, true); !strings.HasSuffix(command, want) {
+		if command := (frontendFlags{Rpcbind: server.RpcbindOff}).mountCommand(addr, true); !strings.HasSuffix(command, want) {
 			t.Errorf("%s: %s", addr, command)
 		}
 	}
@@ -137,23 +136,4 @@ func TestAClusterOutlivesItsGateway(t *testing.T) {
 		t.Errorf("the only gateway has been removed, and bfsd up says:\n%s", up.Output)
 	}
 	s.Start(args...).Stop()
-}
-
-// A replica that starts later than the gateway must find its port free.
-func TestAGatewayLeavesTheStandardPortToAReplicaThatNeedsIt(t *testing.T) {
-	l, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.64.1.9:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	for port, free := range map[string]bool{"12051": true, "2049": false} {
-		cluster := &config.Cluster{Replicas: []config.Replica{{Peer: "a.example:12050", NFS: "a.example:" + port}}}
-		also := frontendFlags{}.standard(t.Context(), listen.TCP, cluster, l.Addr().String())
-		if (also != nil) != free {
-			t.Errorf("with a replica at port %s, it listens at the standard port: %v", port, also != nil)
-		}
-		if also != nil {
-			also.Close()
-		}
-	}
 }

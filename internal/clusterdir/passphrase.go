@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"path/filepath"
 
 	"bfsd/replica/auth"
 )
@@ -42,4 +43,17 @@ func ReadPassphrase(path string) ([]byte, error) {
 		return nil, fmt.Errorf("reading the passphrase: the first line of %s is empty", path)
 	}
 	return line, nil
+}
+
+// ReadKey reads a member's private key. It reads passphraseFile only if the key is sealed.
+func ReadKey(path, passphraseFile string) (auth.Identity, error) {
+	id, err := auth.ReadKeyFile(path, func() ([]byte, error) { return ReadPassphrase(passphraseFile) })
+	info, _ := os.Stat(path)
+	switch {
+	case errors.Is(err, auth.ErrPassphraseRequired):
+		err = fmt.Errorf("%w: add --passphrase-file FILE", err)
+	case err != nil && info != nil && (info.IsDir() || filepath.Ext(path) == ".toml"): // whose mode would be the first complaint
+		err = fmt.Errorf("%s is no private key: name the file key in the member's own directory", path)
+	}
+	return id, err
 }

@@ -32,7 +32,7 @@
 // are copied while the snapshot for the undo exists, if need be beyond the size of the file system.
 // Sharing across snapshots would turn each inode's chain of versions into a tree.
 //
-// Work that nobody asks for is an operation (upkeep.go, cmd/bfsd/upkeep.go). The state has no
+// Work that nobody asks for is an operation (upkeep.go, internal/server). The state has no
 // timers, so each replica orders an Upkeep while a snapshot is due, a deleted one holds space, a
 // restore runs, or files are to be counted for quotas. Each does a bounded part, and nothing before
 // its time.

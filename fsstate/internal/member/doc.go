@@ -12,7 +12,7 @@
 // when a quorum votes alike, the state takes over what changed compared with the last file taken
 // over. Edited files thus take effect everywhere at once, and no file undoes an operator's command.
 //
-// The file system is full before the replicas' disks are (room.go, cmd/bfsd/room.go). Equal disks
+// The file system is full before the replicas' disks are (room.go, internal/server). Equal disks
 // fill together, and with full disks no operation can be ordered, not even a removal. So each
 // replica estimates how many bytes of files its disk has space for, and votes for that limit; the
 // state ignores the f smallest votes.

@@ -1,0 +1,63 @@
+package main
+
+import (
+	"fmt"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+
+	"bfsd/internal/server"
+	"bfsd/replica/auth"
+	"bfsd/replica/config"
+)
+
+// frontendFlags choose how a process serves NFS.
+type frontendFlags struct {
+	Frontend    string        `enum:"bfsd,go-nfs" default:"bfsd" help:"The NFS front end: bfsd (pipelined, with users' credentials and persistent handles) or go-nfs (willscott/go-nfs, for comparison)."`
+	ReadTimeout time.Duration `default:"30s" placeholder:"TIME" help:"How long a read-only call waits for the replicas before the client is told to retry later (${default}). Changes wait as long as their connection lasts."`
+	Rpcbind     string        `enum:"off,serve,register" default:"off" help:"How clients find the lock manager, whose port no mount option can give: off (mount with nolock), serve (answer port 111 at the NFS address, as root) or register (with this machine's rpcbind)."`
+}
+
+func (f frontendFlags) frontend() server.Frontend {
+	return server.Frontend{Kind: f.Frontend, ReadTimeout: f.ReadTimeout, Rpcbind: f.Rpcbind}
+}
+
+// options are those of a replica or gateway on this machine's network.
+func (f frontendFlags) options(p *process, cluster *config.Cluster, path string, keys *auth.Keyring) server.Options {
+	return server.Options{Cluster: cluster, Config: path, Keys: keys, Frontend: f.frontend(), Metrics: newRegistry(), Log: p.log}
+}
+
+// newRegistry returns a registry with the metrics that every process has.
+func newRegistry() *prometheus.Registry {
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(buildInfo(), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	return registry
+}
+
+// mountCommand is the command that mounts the server at addr. standard: it also serves the standard
+// port there. Clients with rpcbind find its ports, and its locks, without options.
+func (f frontendFlags) mountCommand(addr string, standard bool) string {
+	host, port, err := net.SplitHostPort(addr)
+	if err != nil {
+		panic(fmt.Sprintf("bfsd: a listener's address %q is not HOST:PORT: %v", addr, err))
+	}
+	if ip := net.ParseIP(host); ip != nil && ip.IsUnspecified() { // the server listens on all addresses, also on this one
+		host = "127.0.0.1"
+	}
+	proto := "tcp"
+	if strings.Contains(host, ":") {
+		proto, host = "tcp6", "["+host+"]"
+	}
+	switch {
+	case f.Rpcbind != server.RpcbindOff:
+		return fmt.Sprintf("mount -t nfs -o vers=3,proto=%s,hard %s:/ /mnt", proto, host)
+	case f.Frontend == server.FrontendLibrary:
+		return fmt.Sprintf("mount -t nfs -o vers=3,proto=%s,hard,nolock,port=%s,mountport=%s,mountproto=%s,mountvers=3 %s:/ /mnt", proto, port, port, proto, host)
+	case standard, port == server.StandardPort:
+		return fmt.Sprintf("mount -t nfs %s:/ /mnt", host)
+	}
+	return fmt.Sprintf("mount -t nfs -o port=%s %s:/ /mnt", port, host)
+}

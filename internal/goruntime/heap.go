@@ -1,0 +1,61 @@
+package goruntime
+
+import (
+	"os"
+	"runtime"
+	"runtime/debug"
+	"runtime/metrics"
+)
+
+// The heap of a server is mostly pages of files, which the garbage collector need not look into.
+// Collections are therefore cheap, and rare ones only cost memory: garbage may take half of what is
+// in use instead of all of it, Go's default. In a large heap half would be a lot of memory, so
+// there garbage takes garbageMost, or garbageLeast if that is more.
+const (
+	garbagePercent = 50
+	garbageLeast   = 10 // percent
+	garbageMost    = 512 << 20
+	// HeapHeadroom makes a server allocate 16 MiB at least between two collections. With a small
+	// file system there would be one every few hundred calls. More headroom costs time: each page
+	// that the heap touches for the first time is a page fault.
+	HeapHeadroom = 32 << 20
+	// largePagesHeap is the part of the heap that may get large pages. It takes 1.5 MB in every
+	// server.
+	largePagesHeap = 1 << 30
+)
+
+// Headroom sets up the garbage collector, unless the user has done so, and enlarges the heap until
+// it is released. Nothing touches that memory, so it stays virtual.
+func Headroom() (release func()) {
+	LargePages(largePagesHeap)
+	AllowGarbage(garbagePercent)
+	followHeap(garbagePercent)
+	b := make([]byte, HeapHeadroom)
+	return func() { runtime.KeepAlive(b) }
+}
+
+// AllowGarbage sets how much garbage may pile up, in percent of what is in use, unless the user has
+// set it.
+func AllowGarbage(percent int) {
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(percent)
+	}
+}
+
+// followHeap looks at the heap after each collection, and adapts how much garbage may pile up until
+// the next one.
+func followHeap(percent int) {
+	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+	metrics.Read(live)
+	if now := garbageFor(live[0].Value.Uint64()); now != percent {
+		AllowGarbage(now)
+		percent = now
+	}
+	runtime.AddCleanup(new(*byte), followHeap, percent) // runs after the next collection
+}
+
+// garbageFor is how much garbage may pile up in a heap with so many bytes in use, in percent of
+// them.
+func garbageFor(live uint64) int {
+	return int(min(max(garbageMost*100/max(live, 1), garbageLeast), garbagePercent))
+}

@@ -1,0 +1,84 @@
+package server
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"time"
+
+	"bfsd/fsstate"
+	"bfsd/internal/doctor"
+	"bfsd/internal/exports"
+	"bfsd/internal/fsservice"
+	"bfsd/internal/terminal"
+	"bfsd/replica"
+	"bfsd/replica/config"
+	"bfsd/replica/observe"
+	"bfsd/replica/wire"
+)
+
+// describe adds the state of the file system to replica id's status: how full it is, and whether
+// anybody can use it through the replica's own NFS address or a gateway's.
+func describe(cluster *config.Cluster, id wire.ReplicaID, surplus *surplusFinder) func(replica.Snapshot, *observe.Status) {
+	return func(snapshot replica.Snapshot, s *observe.Status) {
+		state := fsservice.State(snapshot)
+		s.Files = fileUse(state)
+		s.Files.Surplus = surplus.of(s.Files)
+		for _, r := range cluster.Replicas {
+			if vote := state.RoomVote(fsstate.FrontEnd(r.ID)); vote > 0 && vote <= s.Files.DiskRoom {
+				s.Files.FullDisks = append(s.Files.FullDisks, uint32(r.ID))
+			}
+		}
+		s.Overruled = fsservice.Overruled(cluster, state)
+		policy := state.Exports()
+		s.OpenNFS = slices.Contains(exports.OpenReplicas(cluster, policy), uint32(id))
+		for i, g := range s.Gateways {
+			s.Gateways[i].Open = !g.Local && exports.AdmitsAll(policy, fsstate.FrontEnd(g.ID))
+		}
+	}
+}
+
+// fileUse returns how full a file system is.
+func fileUse(state *fsstate.Snapshot) *observe.FileUse {
+	u := new(observe.FileUse)
+	u.Bytes, u.Files = state.Usage()
+	if u.BytesMax, u.FilesMax = state.Limits(); state.Room() < u.BytesMax { // more only limits restores
+		u.DiskRoom = state.Room()
+	}
+	if snapshots := state.Snapshots(); snapshots.Bytes > 0 || len(snapshots.Snapshots) > 0 {
+		u.SnapshotBytes, u.Snapshots = snapshots.Bytes, DescribeSnapshots(snapshots)
+	}
+	return u
+}
+
+// DescribeSnapshots returns the snapshots as status shows them; never nil.
+func DescribeSnapshots(r *fsstate.GetSnapshotsResult) []observe.Snapshot {
+	list := make([]observe.Snapshot, len(r.Snapshots))
+	for i, s := range r.Snapshots {
+		list[i] = observe.Snapshot{Name: s.Name, TakenMs: int64(s.Taken) / 1e6, Bytes: s.Bytes, Scheduled: s.Scheduled}
+	}
+	return list
+}
+
+// warnOfOpenDoor logs when the replica's NFS address becomes open to everybody, and when it is
+// closed, until ctx ends.
+func warnOfOpenDoor(ctx context.Context, node *replica.Node, configPath, addr string, log *slog.Logger) {
+	const interval = 30 * time.Second
+	again := time.NewTicker(interval)
+	defer again.Stop()
+	open := false
+	for {
+		if s, err := node.Status(ctx); err == nil && s.OpenNFS != open {
+			if open = s.OpenNFS; open {
+				log.Warn(doctor.OpenDoor, "addr", addr, "close_it_with", "bfsd export-policy close --config "+terminal.Quote(configPath))
+			} else {
+				log.Info("the export policy restricts who can use the NFS address", "addr", addr)
+			}
+		}
+		select {
+		case <-again.C:
+		case <-ctx.Done():
+			return
+		}
+	}
+}

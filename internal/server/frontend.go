@@ -1,0 +1,159 @@
+package server
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/sync/errgroup"
+
+	"bfsd/fsstate"
+	"bfsd/internal/fsservice"
+	"bfsd/internal/listen"
+	"bfsd/internal/metrics"
+	"bfsd/internal/sizing"
+	"bfsd/internal/statuspage"
+	"bfsd/nfs"
+	"bfsd/nfs/gonfs"
+	"bfsd/nfs/rpc"
+	"bfsd/replica/client"
+	"bfsd/replica/config"
+)
+
+// Frontend chooses how a server serves NFS.
+type Frontend struct {
+	Kind        string        // "bfsd" or FrontendLibrary
+	ReadTimeout time.Duration // until a client is told to repeat a read-only call
+	Rpcbind     string        // "off", "serve" or "register"
+}
+
+// FrontendLibrary is willscott/go-nfs, which serves version 3 alone.
+const FrontendLibrary = "go-nfs"
+
+// nfsServer is nfs.Server or go-nfs.
+type nfsServer interface {
+	Serve(l net.Listener) error
+	Shutdown(ctx context.Context) error
+}
+
+// exportIdentity makes handles and write verifiers the same on every front end of a cluster, for
+// its whole life.
+type exportIdentity struct {
+	clusterID [8]byte
+	verifier  [8]byte
+}
+
+// clusterIdentity derives the common part of handles and write verifiers from the cluster file. So
+// they are the same on all front ends, for as long as the files live: a cluster in memory gets a
+// new seed at each start (internal/supervisor).
+func clusterIdentity(cluster *config.Cluster) exportIdentity {
+	verifier := sha256.Sum256(slices.Concat([]byte("bfsd write verifier "), cluster.ID[:], cluster.Seed[:]))
+	return exportIdentity{clusterID: cluster.ID, verifier: [8]byte(verifier[:8])}
+}
+
+// served is what a front end serves, and where it reports. metrics and load are both set or both
+// nil.
+type served struct {
+	backend nfs.Backend
+	id      exportIdentity
+	locks   nfs.LockConfig
+	space   listen.Space // the network namespace of its ports
+	log     *slog.Logger
+	metrics prometheus.Registerer
+	load    *statuspage.Load // gets the durations of calls
+}
+
+// replicated returns the cluster's files, as this member's client reaches them. It registers
+// metrics, so a server calls it once.
+func (o Options) replicated(front *client.Client, locks nfs.LockConfig, load *statuspage.Load) served {
+	backend := fsservice.Follow(front, fsstate.FrontEnd(o.Keys.Self().ID))
+	o.Metrics.MustRegister(metrics.Client(front), metrics.Follower(backend))
+	return served{backend: backend, id: clusterIdentity(o.Cluster), locks: locks, log: o.Log, metrics: o.Metrics, load: load}
+}
+
+// start serves NFS at l and, unless it is nil, at also, until ctx ends. The group then waits for
+// the calls in flight, so the backend must outlive it. After an error the caller closes the
+// listeners.
+func (f Frontend) start(ctx context.Context, group *errgroup.Group, s served, l, also net.Listener) error {
+	server, err := f.newServer(s)
+	if err != nil {
+		return err
+	}
+	ports, err := announce(ctx, f.Rpcbind, s.space, server, l, s.log)
+	if err != nil {
+		return err
+	}
+	group.Go(func() error { return serveFrontend(ctx, server, l, also, ports) })
+	return nil
+}
+
+func (f Frontend) newServer(s served) (nfsServer, error) {
+	switch f.Kind {
+	case "bfsd":
+		cfg := nfs.Config{
+			ClusterID: s.id.clusterID, Verifier: s.id.verifier, ReadTimeout: f.ReadTimeout, Log: s.log, Locks: &s.locks,
+			Limits: rpc.Limits{Conns: listen.Connections(listen.NFS), Total: sizing.CallMemory()},
+		}
+		if s.metrics == nil {
+			return nfs.NewServer(s.backend, cfg), nil
+		}
+		m := metrics.NewNFS()
+		cfg.Observe = func(i nfs.CallInfo) {
+			m.Observe(i)
+			s.load.Observe(i.Duration)
+		}
+		server := nfs.NewServer(s.backend, cfg)
+		m.Register(s.metrics, server)
+		return server, nil
+	case FrontendLibrary:
+		return gonfs.New(s.backend, gonfs.Config{ClusterID: s.id.clusterID, Verifier: s.id.verifier, CallTimeout: f.ReadTimeout, Log: s.log}), nil
+	}
+	return nil, fmt.Errorf("front end %q is unknown; choose bfsd or go-nfs", f.Kind)
+}
+
+// shutdownGrace is the time that calls in flight have to finish at a shutdown.
+const shutdownGrace = 3 * time.Second
+
+// serveFrontend serves until ctx ends, then lets the calls in flight finish. also is a second
+// listener; it and a may be nil.
+func serveFrontend(ctx context.Context, f nfsServer, l, also net.Listener, a *announced) error {
+	ended := make(chan error, 5)
+	go func() { ended <- f.Serve(l) }()
+	running := 1
+	if also != nil {
+		go func() { ended <- f.Serve(also) }()
+		running++
+	}
+	if a != nil {
+		running += a.run(ended)
+	}
+	var failed error
+	select {
+	case err := <-ended:
+		running--
+		failed = fmt.Errorf("serving NFS on %s: %w", l.Addr(), err)
+	case <-ctx.Done():
+	}
+	stop, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownGrace)
+	defer cancel()
+	var err error
+	if a != nil {
+		err = a.stop(stop)
+	}
+	err = errors.Join(err, f.Shutdown(stop))
+	for range running {
+		if serveErr := <-ended; serveErr != nil {
+			slog.Debug("the front end ended", "err", serveErr) // as it was told to
+		}
+	}
+	if err != nil && !errors.Is(err, context.DeadlineExceeded) {
+		return errors.Join(failed, fmt.Errorf("stopping NFS on %s: %w", l.Addr(), err))
+	}
+	return failed
+}

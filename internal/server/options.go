@@ -1,0 +1,45 @@
+package server
+
+import (
+	"context"
+	"log/slog"
+	"net"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"bfsd/internal/doctor"
+	"bfsd/internal/listen"
+	"bfsd/internal/statuspage"
+	"bfsd/replica/auth"
+	"bfsd/replica/config"
+	"bfsd/replica/transport"
+)
+
+// Listen opens a listener; what names its purpose in errors.
+type Listen func(ctx context.Context, what, addr string) (net.Listener, error)
+
+// Options are what replicas and gateways have in common. Only Listen and Dial may be missing.
+// Nothing that they point to may be shared with another server, except the log.
+type Options struct {
+	Cluster  *config.Cluster
+	Config   string        // path of cluster.toml, for advice in messages
+	Keys     *auth.Keyring // says which member this is
+	Frontend Frontend
+	Metrics  *prometheus.Registry // the server adds its own, and serves all
+	Log      *slog.Logger
+
+	Listen Listen         // opens the ports for peers, NFS and status; nil: the machine's
+	Dial   transport.Dial // connects to replicas' peer ports; nil: by TCP
+}
+
+func (o Options) listen(ctx context.Context, what, addr string) (net.Listener, error) {
+	if o.Listen != nil {
+		return o.Listen(ctx, what, addr)
+	}
+	return listen.TCP(ctx, what, addr)
+}
+
+// statusPage configures the status page of the member with that name.
+func (o Options) statusPage(name string, load *statuspage.Load) statuspage.Config {
+	return statuspage.Config{Cluster: o.Cluster, Name: name, Log: o.Log, Calls: load, Diagnose: doctor.ForPage(o.Cluster, o.Config)}
+}

@@ -1,0 +1,226 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"math"
+	"path/filepath"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/sys/unix"
+
+	"bfsd/fsstate"
+	"bfsd/internal/clusterdir"
+	"bfsd/internal/doctor"
+	"bfsd/internal/fsservice"
+	"bfsd/internal/sizing"
+	"bfsd/internal/terminal"
+	"bfsd/replica"
+	"bfsd/replica/config"
+	"bfsd/replica/store"
+)
+
+// Equal disks fill at the same time. With full disks the replicas can order no operation, not even
+// a removal. So each replica estimates how many bytes of files its disk has room for, and votes for
+// that limit (fsstate.VoteRoom).
+
+// replicaDisk is the disk that holds a replica's data.
+type replicaDisk struct {
+	cluster *config.Cluster
+	dir     string // the replica's
+}
+
+// room estimates how many bytes of files the disk has room for.
+func (d replicaDisk) room() (uint64, error) {
+	if d.cluster.Durability == config.Memory {
+		return math.MaxUint64, nil
+	}
+	share, err := d.share()
+	if err != nil {
+		return 0, fmt.Errorf("measuring the disk of %s: %w", d.dir, err)
+	}
+	return sizing.RoomFor(share, sizing.LogBytes(&d.cluster.Tunables)), nil
+}
+
+const roomAge = 30 * time.Second // maximum age of an estimate
+
+// watched returns a function that is room, but reads the stores' directories only if the free space
+// has changed or the last estimate is old. A large store has more than a thousand files. Only one
+// goroutine may call the function.
+func (d replicaDisk) watched() func() (uint64, error) {
+	var free, room uint64
+	var at time.Time
+	return func() (uint64, error) {
+		now, err := doctor.FreeSpace(d.dir)
+		if err != nil {
+			return 0, fmt.Errorf("measuring the disk of %s: %w", d.dir, err)
+		}
+		if !at.IsZero() && time.Since(at) < roomAge && max(now, free)-min(now, free) <= free/64 {
+			return room, nil
+		}
+		estimate, err := d.room()
+		if err == nil {
+			free, room, at = now, estimate, time.Now()
+		}
+		return estimate, err
+	}
+}
+
+// share returns how much of the disk the replica's store may take: an equal part of the free space
+// plus the space that the stores take. That sum stays the same while stores write. Other replicas'
+// stores count if they are readable and beside this one, as with bfsd up.
+func (d replicaDisk) share() (uint64, error) {
+	dir, err := filepath.Abs(d.dir) // it may be "." or end in a slash
+	if err != nil {
+		return 0, err
+	}
+	own := filepath.Join(dir, "store")
+	all, err := doctor.FreeSpace(own)
+	if err != nil {
+		return 0, err
+	}
+	all += spaceTaken(own)
+	sharing := uint64(1)
+	for _, r := range d.cluster.Replicas {
+		other := filepath.Join(clusterdir.Replica(filepath.Dir(dir), r.ID), "store")
+		if other != own && sameDisk(own, other) {
+			all += spaceTaken(other)
+			sharing++
+		}
+	}
+	return all / sharing, nil
+}
+
+func sameDisk(a, b string) bool {
+	var first, second unix.Stat_t
+	return unix.Stat(a, &first) == nil && unix.Stat(b, &second) == nil && first.Dev == second.Dev
+}
+
+// spaceTaken returns the disk space of the files in dir, which may be a symbolic link: hence the
+// slash. It skips files that are removed meanwhile, and other directories there, such as stores set
+// aside: their space does not become free.
+func spaceTaken(dir string) (taken uint64) {
+	_ = filepath.WalkDir(dir+"/", func(path string, d fs.DirEntry, _ error) error {
+		if d != nil && d.IsDir() && path != dir+"/" && store.Foreign(d.Name()) {
+			return fs.SkipDir
+		}
+		var s unix.Stat_t
+		if unix.Lstat(path, &s) == nil {
+			taken += uint64(s.Blocks) * 512
+		}
+		return nil
+	})
+	return taken
+}
+
+// register exports the estimate as a metric.
+func (d replicaDisk) register(reg prometheus.Registerer) error {
+	if d.cluster.Durability == config.Memory {
+		return nil
+	}
+	err := reg.Register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "bfsd_store_room_bytes", Help: "Bytes of files that the store's disk has room for, as the replica estimates; 0 if unknown.",
+	}, func() float64 {
+		room, err := d.room()
+		if err != nil {
+			return 0
+		}
+		return float64(room)
+	}))
+	if err != nil {
+		return fmt.Errorf("registering the metric of the disk's room: %w", err)
+	}
+	return nil
+}
+
+const (
+	roomLook  = 500 * time.Millisecond // between two checks of the vote
+	roomPause = 5 * time.Second        // minimum time between two votes
+)
+
+// roomVoter votes for the limit on behalf of a replica. front must have the key of replica id. It
+// keeps nothing: its last vote is in the replicated state.
+type roomVoter struct {
+	id    fsstate.FrontEnd
+	room  func() (uint64, error)                              // of the disk
+	state func(context.Context) (s replica.Snapshot, ok bool) // of the replica
+	front invoker
+	log   *slog.Logger
+}
+
+// run votes whenever the estimate has changed considerably, until ctx ends.
+func (v roomVoter) run(ctx context.Context) {
+	for wait := roomLook; ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(wait):
+		}
+		wait = roomLook
+		if v.vote(ctx) {
+			wait = roomPause
+		}
+	}
+}
+
+// vote reports whether there was a reason to vote.
+func (v roomVoter) vote(ctx context.Context) bool {
+	frozen, ok := v.state(ctx)
+	if !ok {
+		return false
+	}
+	state := fsservice.State(frozen)
+	known, last := state.Rules().KnowRoom(), state.RoomVote(v.id)
+	size, _ := state.Limits()
+	restores := state.Rules().KnowRestore()
+	frozen.Release()
+	if !known {
+		return false
+	}
+	room, err := v.room()
+	if err != nil {
+		v.log.Debug("no estimate of the disk's room", "err", err)
+		return false
+	}
+	forUsers, forRestores := last, uint64(0)
+	if last >= size {
+		forUsers, forRestores = 0, last
+	}
+	next := nextVote(forUsers, room, size)
+	if next == 0 && restores { // a vote above the size limits only restores, which may exceed it
+		next = nextVote(forRestores, max(room, size), fsstate.RestoreOverdraft*min(size, math.MaxUint64/fsstate.RestoreOverdraft))
+	}
+	if next == last {
+		return false
+	}
+	if r, err := execute[*fsstate.VoteRoomResult](ctx, v.front, &fsstate.VoteRoom{Bytes: next}); err != nil || r.Status != fsstate.OK {
+		return true // no answer from the group: try again later
+	}
+	if next == 0 || next >= size {
+		v.log.Info("the disk has room for a full file system")
+	} else {
+		v.log.Warn("the disk has no room for a full file system, so the file system gets a lower limit", "room", terminal.Size(next), "size", terminal.Size(size))
+	}
+	return true
+}
+
+// nextVote returns the vote for a disk with the given room in a file system that can take size
+// bytes, after the vote last; 0 means no limit. It ignores small changes, which the estimate's
+// reserve covers.
+func nextVote(last, room, size uint64) uint64 {
+	const part = 8
+	before := last
+	if last == 0 {
+		before = size
+	}
+	switch {
+	case room >= size:
+		return 0
+	case room > before-before/part && room < before+before/part:
+		return last
+	}
+	return room
+}

@@ -1,0 +1,128 @@
+package server
+
+import (
+	"context"
+	"log/slog"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"bfsd/fsstate"
+	"bfsd/internal/fsservice"
+	"bfsd/replica/config"
+	"bfsd/replica/wire"
+)
+
+// ownFront is a replica's own client; one service stands for the whole group.
+type ownFront struct {
+	service *fsservice.Service
+	replica wire.ClientID
+}
+
+func (f ownFront) Invoke(_ context.Context, op []byte, _ bool) ([]byte, error) {
+	return f.service.Execute(f.replica, op, f.service.Propose(time.Now().UnixNano())), nil
+}
+
+// A cluster.toml that was tried on two replicas and withdrawn must not take effect when a third one
+// gets it.
+func TestAFileThatWasTakenBackHasNoVote(t *testing.T) {
+	addrs := make([]config.Addresses, 4)
+	for i := range addrs {
+		addrs[i].Peer = "127.0.0.1:" + []string{"1001", "1002", "1003", "1004"}[i]
+	}
+	before, _, err := config.Generate(config.Options{Replicas: addrs, Gateways: []string{"g1"}, Operators: []string{"op1", "op2"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	tried := *before
+	tried.Clients = tried.Clients[:len(tried.Clients)-1]
+	synctest.Test(t, func(t *testing.T) {
+		c := fsservice.FirstConfig(before)
+		c.Rules = fsstate.RulesNewest
+		fs := fsstate.New(c)
+		service := fsservice.New(fs, time.Hour)
+		// run is one run of a replica with a file, several times as long as a vote takes.
+		run := func(replica wire.ClientID, file *config.Cluster) {
+			ctx, cancel := context.WithTimeout(t.Context(), 5*settingsRetry)
+			defer cancel()
+			voteForSettings(ctx, file, service, ownFront{service, replica}, slog.New(slog.DiscardHandler))
+		}
+		for replica := range wire.ClientID(4) {
+			run(replica, before)
+		}
+		for _, replica := range []wire.ClientID{0, 1} {
+			run(replica, &tried)
+			run(replica, before)
+		}
+		run(2, &tried)
+		if got := fs.Settings(); got.Version != 1 || len(got.Members) != len(before.Clients) {
+			t.Errorf("one replica's file became the cluster's: %d clients, version %d", len(got.Members), got.Version)
+		}
+		run(0, &tried)
+		run(1, &tried)
+		if got := fs.Settings(); got.Version != 2 || len(got.Members) != len(tried.Clients) {
+			t.Errorf("three replicas' file did not become the cluster's: %d clients, version %d", len(got.Members), got.Version)
+		}
+	})
+}
+
+func TestAnIdleGroupTakesNewRules(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		service := fsservice.New(fsstate.New(fsstate.Config{}), time.Hour)
+		for _, agreed := range []fsstate.Rules{fsstate.RulesFirst, fsstate.RulesNewest} {
+			service.AllowRules(uint32(agreed), uint32(agreed))
+			ctx, cancel := context.WithTimeout(t.Context(), 5*settingsRetry)
+			defer cancel()
+			takeNewRules(ctx, service, ownFront{service, 0})
+			if got := fsstate.Rules(service.Rules()); got != agreed {
+				t.Errorf("the group follows rules %d, want %d", got, agreed)
+			}
+		}
+	})
+}
+
+// countingFront counts ordered operations, and makes a checkpoint after every ten.
+type countingFront struct {
+	ownFront
+
+	ordered uint64
+}
+
+func (f *countingFront) Invoke(ctx context.Context, op []byte, readOnly bool) ([]byte, error) {
+	if !readOnly {
+		f.ordered++
+	}
+	return f.ownFront.Invoke(ctx, op, readOnly)
+}
+
+func (f *countingFront) position(context.Context) (committed, stable uint64, err error) {
+	return f.ordered, f.ordered / 10 * 10, nil
+}
+
+// Orders judged by cluster.toml get covered by a checkpoint; without such orders the group does
+// nothing.
+func TestOldOrdersComeBehindACheckpoint(t *testing.T) {
+	cluster, ids, err := config.Generate(config.Options{Replicas: []config.Addresses{{Peer: "127.0.0.1:1001"}}, Operators: []string{"op"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	front := &countingFront{ownFront: ownFront{fsservice.New(fsstate.New(fsservice.FirstConfig(cluster)), time.Hour), 0}, ordered: 3}
+	if err := outliveOldRules(t.Context(), front, front.position); err != nil || front.ordered != 3 {
+		t.Errorf("without an order %d operations were ordered: %v", front.ordered-3, err)
+	}
+	ring, err := cluster.Keyring(ids[len(ids)-1])
+	if err != nil {
+		t.Fatal(err)
+	}
+	order, err := fsstate.EncodePolicyOrder(&fsstate.PolicyOrder{Exports: []fsstate.Export{{Path: "/", ReadOnly: true}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, err := execute[*fsstate.SetPolicyResult](t.Context(), front, &fsstate.SetPolicy{Order: order, Signature: ring.Sign(append([]byte(fsstate.PolicyOrderDomain), order...))})
+	if err != nil || r.Status != fsstate.OK {
+		t.Fatalf("%+v, %v", r, err)
+	}
+	if err := outliveOldRules(t.Context(), front, front.position); err != nil || front.ordered != 10 {
+		t.Errorf("with an order the group is at operation %d, the next checkpoint is at 10: %v", front.ordered, err)
+	}
+}

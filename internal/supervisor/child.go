@@ -1,0 +1,126 @@
+package supervisor
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"bfsd/internal/child"
+	"bfsd/internal/clusterdir"
+	"bfsd/internal/terminal"
+	"bfsd/replica/auth/atomicfile"
+)
+
+// lifelineFD is the file descriptor of a pipe that the parent holds open and never writes to. The
+// child reads end-of-file when the parent ends, even by kill -9, so no child outlives its bfsd up.
+const lifelineFD = 3
+
+// lifelineEnv tells a child that it has a lifeline.
+const lifelineEnv = "BFSD_LIFELINE"
+
+// wordsShown is the number of lines shown of a process's output, to explain why it ended.
+const wordsShown = 5
+
+// clusterProcess is one process of a cluster that bfsd up runs.
+type clusterProcess struct {
+	*child.Process
+	dir     string
+	logPath string
+}
+
+// startProcess runs this program with other arguments. Output goes to dir/log.
+func startProcess(name, dir string, lifeline *os.File, env []string, args ...string) (*clusterProcess, error) {
+	self, err := os.Executable()
+	if err != nil {
+		return nil, fmt.Errorf("starting %s: finding this program: %w", name, err)
+	}
+	if err := atomicfile.MkdirAll(dir, 0o700); err != nil {
+		return nil, fmt.Errorf("starting %s: %w", name, err)
+	}
+	c := &clusterProcess{dir: dir, logPath: filepath.Join(dir, "log")}
+	log, err := os.OpenFile(c.logPath, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
+	if err != nil {
+		return nil, fmt.Errorf("starting %s: opening its log: %w", name, err)
+	}
+	atomicfile.GiveToOwner(log.Fd(), dir)
+	// stopProcesses and the lifeline end the processes, not a context: a replica is signalled, then
+	// waited for.
+	cmd := exec.Command(self, args...) //nolint:noctx // see above
+	cmd.ExtraFiles = []*os.File{lifeline}
+	cmd.Env = slices.Concat(env, []string{lifelineEnv + "=1"})
+	// A process group of its own: Ctrl-C reaches bfsd up alone, which then stops its children in
+	// order.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	if c.Process, err = child.Start(name, cmd, log); err != nil {
+		log.Close()
+		return nil, err
+	}
+	go func() {
+		<-c.Ended
+		log.Close()
+	}()
+	// The process writes its own pid file later. Writing it here too makes sure that it exists
+	// before "ready" is printed.
+	if err := clusterdir.SavePid(dir, cmd.Process.Pid); err != nil {
+		fmt.Fprintf(os.Stderr, "bfsd: %s: %v\n", name, err)
+	}
+	return c, nil
+}
+
+func (c *clusterProcess) isReplica() bool { return strings.HasPrefix(c.Name, "replica ") }
+
+// commandLine starts the process again from a shell, with the same arguments.
+func (c *clusterProcess) commandLine() string {
+	words := []string{terminal.OwnName()}
+	for _, arg := range c.Cmd.Args[1:] {
+		words = append(words, terminal.Quote(arg))
+	}
+	return strings.Join(words, " ")
+}
+
+// stopProcesses stops all processes at the same time, and kills those still running after the grace
+// period.
+func stopProcesses(running []*clusterProcess, grace time.Duration) {
+	var wg sync.WaitGroup
+	for _, c := range running {
+		wg.Go(func() {
+			_ = c.Stop(grace) // Watch has reported an early end
+			c.removePid()
+		})
+	}
+	wg.Wait()
+}
+
+// removePid removes the pid file, unless a process that somebody else started has replaced it.
+func (c *clusterProcess) removePid() {
+	path := filepath.Join(c.dir, "pid")
+	if text, err := os.ReadFile(path); err == nil && string(text) == fmt.Sprintln(c.Cmd.Process.Pid) {
+		_ = os.Remove(path) // a leftover file does no harm: its pid is of no process of ours
+	}
+}
+
+// IsChild reports whether a supervisor has started this process.
+func IsChild() bool { return os.Getenv(lifelineEnv) != "" }
+
+// WithLifeline returns a context that ends with the parent process, if that gave this one a
+// lifeline. A process calls it once.
+func WithLifeline(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	if !IsChild() {
+		return ctx, cancel
+	}
+	pipe := os.NewFile(lifelineFD, "lifeline")
+	go func() {
+		_, _ = io.Copy(io.Discard, pipe) // returns at end-of-file, or at once if there is no such descriptor
+		cancel()
+	}()
+	return ctx, cancel
+}

@@ -1,0 +1,140 @@
+package supervisor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"time"
+
+	"bfsd/internal/doctor"
+	"bfsd/internal/nfsclient"
+	"bfsd/internal/server"
+	"bfsd/internal/terminal"
+	"bfsd/replica/config"
+)
+
+// loadingPhases describes the replicas that are still starting; "" if none is. The text changes
+// while they make progress.
+func loadingPhases(ctx context.Context, cluster *config.Cluster) string {
+	var phases []string
+	for _, r := range doctor.Ask(ctx, cluster, 5*time.Second).Replicas {
+		if r.Rejoin.How.Starting() {
+			phases = append(phases, fmt.Sprintf("replica %d: %s, %s", r.ID, r.Rejoin.How, terminal.Size(r.Rejoin.LoadedBytes)))
+		}
+	}
+	return strings.Join(phases, "; ")
+}
+
+// frontEndGrace is how long replicas may take to serve NFS after the group has answered its first
+// call. One that takes longer is down, or loads much.
+const frontEndGrace = 10 * time.Second
+
+// awaitFrontEnds waits until the replicas that run accept NFS connections too, but no longer than
+// frontEndGrace.
+func awaitFrontEnds(ctx context.Context, cluster *config.Cluster, replicas []*clusterProcess) {
+	ctx, cancel := context.WithTimeout(ctx, frontEndGrace)
+	defer cancel()
+	again := time.NewTicker(20 * time.Millisecond)
+	defer again.Stop()
+	for i, r := range cluster.Replicas {
+		for r.NFS != "" && replicas[i].Running() == nil {
+			var dialer net.Dialer
+			conn, err := dialer.DialContext(ctx, "tcp", r.NFS)
+			if err == nil {
+				conn.Close()
+				break
+			}
+			select {
+			case <-again.C:
+			case <-ctx.Done():
+				return
+			}
+		}
+	}
+}
+
+// ServesStandard reports whether the server at addr also serves the standard port of that address.
+func ServesStandard(ctx context.Context, addr string) bool {
+	host, port, err := net.SplitHostPort(addr)
+	if err != nil || port == server.StandardPort {
+		return err == nil
+	}
+	var roots [2]string
+	for i, port := range []string{port, server.StandardPort} {
+		client, err := nfsclient.Dial(ctx, net.JoinHostPort(host, port))
+		if err != nil {
+			return false
+		}
+		defer client.Close()
+		root, err := client.Mount(ctx, "/")
+		if err != nil {
+			return false
+		}
+		roots[i] = string(root)
+	}
+	return roots[0] == roots[1]
+}
+
+// startTimeout is how long a starting cluster may take to answer its first call, or to load more of
+// a large state.
+const startTimeout = 2 * time.Minute
+
+// waitReady returns once the gateway has answered a call. Up to f replicas may end before that, as
+// at any other time. It gives up when nothing has changed for the time of the timeout.
+func waitReady(ctx context.Context, stderr io.Writer, addr string, running []*clusterProcess, cluster *config.Cluster, timeout time.Duration) error {
+	loading := ""
+	over := time.NewTimer(timeout)
+	defer over.Stop()
+	again := time.NewTicker(20 * time.Millisecond)
+	defer again.Stop()
+	for {
+		lastErr := FirstCall(ctx, addr)
+		if lastErr == nil {
+			return nil
+		}
+		ended := 0
+		for _, c := range running {
+			if c.Running() == nil {
+				continue
+			}
+			if ended++; ended > cluster.F() || !c.isReplica() {
+				return fmt.Errorf("starting the cluster: %s ended (%s); the end of its log %s:\n%s", c.Name, c.How(), c.logPath, c.LastWords(wordsShown))
+			}
+		}
+		select {
+		case <-again.C:
+		case <-ctx.Done():
+			return errors.New("starting the cluster: stopped before it was ready")
+		case <-over.C:
+			before := loading
+			if loading = loadingPhases(ctx, cluster); loading == before {
+				return fmt.Errorf("starting the cluster: no answer within %v (%w); the processes' logs are beside their data", timeout, lastErr)
+			}
+			if loading != "" {
+				fmt.Fprintf(stderr, "bfsd up: the cluster is still loading its files: %s\n", loading)
+			}
+			over.Reset(timeout)
+		}
+	}
+}
+
+// FirstCall mounts the root and reads its attributes, as a kernel would: one operation through the
+// whole group.
+func FirstCall(ctx context.Context, addr string) error {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	client, err := nfsclient.Dial(ctx, addr)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	root, err := client.Mount(ctx, "/")
+	if err != nil {
+		return err
+	}
+	_, err = client.GetAttr(ctx, root)
+	return err
+}

@@ -1,0 +1,199 @@
+// Package supervisor runs a whole cluster on one machine, for bfsd up: it makes or adapts
+// cluster.toml, starts this program once for each member, and watches the processes. It restarts
+// none. It knows their command lines and ports, but not what they do. Start reading at
+// supervisor.go.
+package supervisor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"strconv"
+	"time"
+
+	"bfsd/internal/clusterdir"
+	"bfsd/internal/exit"
+	"bfsd/internal/goruntime"
+	"bfsd/internal/listen"
+	"bfsd/internal/server"
+	"bfsd/internal/sizing"
+	"bfsd/replica/config"
+	"bfsd/replica/wire"
+)
+
+// Options are the flags of bfsd up, which errors name, and where to report.
+type Options struct {
+	Dir        string            // absolute
+	NFS        string            // HOST:PORT of the gateway; the replicas listen on HOST too, so it must be one address
+	Status     string            // HOST:PORT of the status page; "": a free port
+	Replicas   int               // 0: as the cluster has, or four
+	Durability config.Durability // "": as the cluster has, or the default
+	MaxBytes   uint64            // of a new cluster; 0: what fits the machine
+	MaxFiles   uint64
+	Frontend   server.Frontend
+	LogLevel   slog.Level // of the processes
+
+	Log     *slog.Logger
+	Stderr  io.Writer             // for news of slow starts and ended processes
+	Created func()                // Open has made a new cluster
+	Found   func(*config.Cluster) // Open goes on with an existing one
+}
+
+// Cluster is a cluster on this machine. It holds the lock of its directory from Open to Close. NFS
+// and Status have the ports that Open has chosen. Only one goroutine may use it.
+type Cluster struct {
+	Options
+
+	Config *config.Cluster
+
+	running []*clusterProcess // the replicas by number, then the gateway
+	hold    *os.File          // the writing end of the lifeline; nil before Start
+	unlock  func()
+}
+
+// Open loads or creates the cluster in a directory, and finds ports for it. It starts nothing.
+func Open(ctx context.Context, o Options) (*Cluster, error) {
+	host, _, err := net.SplitHostPort(o.NFS)
+	if err != nil {
+		return nil, err
+	}
+	unlock, err := clusterdir.Lock(o.Dir)
+	if err != nil {
+		return nil, err
+	}
+	c := &Cluster{Options: o, unlock: unlock}
+	if err := c.prepare(ctx, host); err != nil {
+		unlock()
+		return nil, err
+	}
+	return c, nil
+}
+
+func (c *Cluster) prepare(ctx context.Context, host string) error {
+	// The probe holds the port until the gateway starts, so a busy port is reported before anything
+	// is made or started.
+	probe, err := listen.TCP(ctx, "NFS (--nfs)", c.NFS)
+	if exit.Code(err) == exit.PortBusy {
+		if port, none := nextFreePort(ctx, host, otherPort); none == nil {
+			err = fmt.Errorf("%w. This one is free: --nfs %s", err, net.JoinHostPort(host, strconv.Itoa(port)))
+		}
+	}
+	if err != nil {
+		return err
+	}
+	c.NFS = probe.Addr().String()
+	c.Config, err = c.load(ctx, host, c.NFS)
+	if err != nil {
+		probe.Close()
+		return err
+	}
+	if err := probe.Close(); err != nil {
+		return fmt.Errorf("releasing %s for the gateway: %w", c.NFS, err)
+	}
+	c.Status, err = c.statusAddress(ctx, host)
+	return err
+}
+
+func (c *Cluster) configPath() string { return filepath.Join(c.Dir, "cluster.toml") }
+
+// stopGrace is the time that processes have to shut down.
+const stopGrace = 10 * time.Second
+
+// Close stops the processes, waits for them, and unlocks the directory.
+func (c *Cluster) Close() {
+	stopProcesses(c.running, stopGrace)
+	if c.hold != nil {
+		c.hold.Close()
+	}
+	c.unlock()
+}
+
+// ErrNoGateway says that only the replicas run, because no gateway's key is here.
+var ErrNoGateway = errors.New("no gateway is left")
+
+// Start starts the processes, and returns once the cluster answers. Call it once. Processes may run
+// after an error too, until Close.
+func (c *Cluster) Start(ctx context.Context) error {
+	cluster := c.Config
+	lifeline, hold, err := os.Pipe()
+	if err != nil {
+		return fmt.Errorf("making the processes' lifeline: %w", err)
+	}
+	c.hold = hold
+	defer lifeline.Close() // each process has its own copy
+	environment := append(goruntime.Environ(cluster.N()+1), sizing.SharedMemory(cluster)...)
+	start := func(name, dir string, args ...string) error {
+		started, err := startProcess(name, dir, lifeline, environment, append(args, "--frontend", c.Frontend.Kind, "--read-timeout", c.Frontend.ReadTimeout.String(), "--log-level", c.LogLevel.String())...)
+		if err == nil {
+			c.running = append(c.running, started)
+		}
+		return err
+	}
+	for i := range cluster.Replicas {
+		if err := start(fmt.Sprintf("replica %d", i), clusterdir.Replica(c.Dir, wire.ReplicaID(i)), "replica", "--config="+c.configPath(), "--id", strconv.Itoa(i)); err != nil {
+			return err
+		}
+	}
+	gateway := c.gateway(cluster)
+	if gateway == "" { // a new one needs running replicas
+		return ErrNoGateway
+	}
+	if err := start("the gateway", gateway, "gateway", "--config="+c.configPath(), "--key="+filepath.Join(gateway, "key"), "--nfs", c.NFS, "--status", c.Status, "--rpcbind", c.Frontend.Rpcbind); err != nil {
+		return err
+	}
+	if err := waitReady(ctx, c.Stderr, c.NFS, c.running, cluster, startTimeout); err != nil {
+		return err
+	}
+	if err := giveRoot(ctx, c.NFS); err != nil {
+		c.Log.Warn("the root directory still belongs to root: giving it to this user failed", "err", err)
+	}
+	awaitFrontEnds(ctx, cluster, c.running[:cluster.N()])
+	return nil
+}
+
+// gateway returns the directory of the first gateway that the cluster accepts and whose key is
+// here; "" if there is none.
+func (c *Cluster) gateway(cluster *config.Cluster) string {
+	for i := range cluster.Clients {
+		home := clusterdir.Client(c.Dir, &cluster.Clients[i])
+		if _, err := os.Stat(filepath.Join(home, "key")); err == nil && cluster.Clients[i].IsGateway() {
+			return home
+		}
+	}
+	return ""
+}
+
+// Watch follows Start. It waits until ctx ends, and reports processes that end before that. The
+// others go on: the group without a replica, or the replicas, which hold the files, without the
+// gateway. It fails when none is left.
+func (c *Cluster) Watch(ctx context.Context) error {
+	ended := make(chan *clusterProcess)
+	for _, ch := range c.running {
+		go func() {
+			<-ch.Ended
+			select {
+			case ended <- ch:
+			case <-ctx.Done():
+			}
+		}()
+	}
+	for left := len(c.running) - 1; ; left-- {
+		select {
+		case <-ctx.Done():
+			return nil
+		case ch := <-ended:
+			if left == 0 {
+				return fmt.Errorf("%s ended (%s), as all others have; their logs are beside their data in %s", ch.Name, ch.How(), c.Dir)
+			}
+			fmt.Fprintf(c.Stderr, "bfsd up: %s ended (%s); the others go on. Restart it with: %s\n", ch.Name, ch.How(), ch.commandLine())
+			if words := ch.LastWords(wordsShown); words != "" {
+				fmt.Fprintf(c.Stderr, "The end of its log %s:\n%s\n", ch.logPath, words)
+			}
+		}
+	}
+}
