@@ -19,15 +19,11 @@ const (
 	// file system there would be one every few hundred calls. More headroom costs time: each page
 	// that the heap touches for the first time is a page fault.
 	HeapHeadroom = 32 << 20
-	// largePagesHeap is the part of the heap that may get large pages. It takes 1.5 MB in every
-	// server.
-	largePagesHeap = 1 << 30
 )
 
 // Headroom sets up the garbage collector, unless the user has done so, and enlarges the heap until
 // it is released. Nothing touches that memory, so it stays virtual.
 func Headroom() (release func()) {
-	LargePages(largePagesHeap)
 	AllowGarbage(garbagePercent)
 	followHeap(garbagePercent)
 	b := make([]byte, HeapHeadroom)

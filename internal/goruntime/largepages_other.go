@@ -1,6 +1,0 @@
-//go:build !linux
-
-package goruntime
-
-// LargePages does nothing here.
-func LargePages(int) {}
