@@ -19,6 +19,7 @@ import (
 	"bfsd/replica/auth"
 	"bfsd/replica/client"
 	"bfsd/replica/config"
+	"bfsd/replica/transport"
 	"bfsd/replica/wire"
 )
 
@@ -32,6 +33,7 @@ type Options struct {
 	Timeout    time.Duration       // for each answer
 	Tell       func(reason string) // says why a call waits
 	Log        *slog.Logger
+	Dial       transport.Dial // connects to the replicas; nil: by TCP
 }
 
 // Operator is an operator's connection to the cluster.
@@ -71,7 +73,10 @@ func Open(ctx context.Context, options Options) (*Operator, error) {
 	if err != nil {
 		return nil, err
 	}
-	stop := doctor.ExplainWait(ctx, cluster, options.Config, options.Tell)
+	stop := func() {}
+	if options.Dial == nil { // the explanation probes the machine's network
+		stop = doctor.ExplainWait(ctx, cluster, options.Config, options.Tell)
+	}
 	o := &Operator{Cluster: cluster, options: options, ctx: ctx, release: func() {
 		stop()
 		release()
@@ -104,7 +109,7 @@ func (o *Operator) connect(identity auth.Identity) (err error) {
 	if o.keys, err = o.Cluster.Keyring(identity); err != nil {
 		return err
 	}
-	c, err := client.Dial(o.Cluster, o.keys, o.options.Log)
+	c, err := client.DialWith(o.Cluster, o.keys, client.DialOptions{Log: o.options.Log, Network: o.options.Dial})
 	if err == nil {
 		o.client = c
 	}

@@ -160,3 +160,30 @@ func get(c *http.Client, url string) (code int, text string) {
 	}
 	return answer.StatusCode, string(body)
 }
+
+func TestMembersAreReadyOnlyWithAQuorum(t *testing.T) {
+	simulate(t, func(t *testing.T, s *site) {
+		s.start(s.first, 0, 1, 2, 3)
+		gateway := s.gateway(s.first, s.key("desk"))
+		answer := func(path, ofReplica, ofGateway string) {
+			t.Helper()
+			for m, want := range map[*member]string{s.replicas[0]: ofReplica, gateway: ofGateway} {
+				s.await(func() error {
+					if code, text := get(s.web, m.status+path); !strings.HasPrefix(fmt.Sprint(code, " ", text), want) {
+						return fmt.Errorf("%s%s answers %d %s, want %s", m.status, path, code, text, want)
+					}
+					return nil
+				})
+			}
+		}
+		answer("/readyz", "200 ok", "200 ok")
+		s.awaitAgreement()
+		for _, r := range s.replicas[1:] {
+			r.stop()
+		}
+		answer("/readyz", "503 not ready: replica 0 has links to 0 others", "503 not ready: the gateway has links to 1 of 4")
+		answer("/healthz", "200 ok", "200 ok")
+		s.start(s.first, 1, 2)
+		answer("/readyz", "200 ok", "200 ok")
+	})
+}

@@ -108,25 +108,6 @@ func (u *upgradeSite) backUpSnapshot(name, path, content string) {
 	}
 }
 
-// The replicas of an idle cluster take the snapshot that is due, also while one of them is gone, which then gets it, too.
-func TestReplicasFollowTheSchedule(t *testing.T) {
-	tier.Long(t)
-	t.Parallel()
-	u := newSettled(t)
-	u.running[1].Stop()
-	u.bfsd("snapshot schedule --every 1m")
-	var out string
-	harness.Await(t, "a scheduled snapshot", func() bool {
-		out = u.bfsd("snapshot list")
-		return strings.Contains(out, "  schedule  ")
-	}, func() string { return out })
-	name := regexp.MustCompile(`\d{4}-\d\d-\d\d-\d{4}`).FindString(out)
-	u.restartWith(u.config(), 1)
-	if out := u.bfsd("snapshot list --json"); name == "" || !strings.Contains(out, name) {
-		t.Errorf("snapshot %q is not in %s", name, out)
-	}
-}
-
 // refused runs an administrator's command that must end with an exit code.
 func (u *upgradeSite) refused(code int, command string) string {
 	u.T.Helper()
@@ -169,6 +150,7 @@ func TestCommandsDeleteNoSnapshotUnasked(t *testing.T) {
 	says(t, u.bfsd("snapshot schedule --every 1w"), "every 7 days, and 24 hourly, 14 daily and 8 weekly")
 	u.bfsd("snapshot create a")
 	u.bfsd("snapshot create b")
+	says(t, u.bfsd("snapshot list --json"), `"name": "b"`)
 	says(t, u.refused(2, "snapshot delete --all"), "2 snapshots: a b", "--yes")
 	says(t, u.refused(2, "snapshot delete --up-to b"), "2 snapshots: a b")
 	says(t, u.bfsd("snapshot delete --all --dry-run"), "would delete 2 snapshots: a b", "would free about 0 bytes")

@@ -10,6 +10,7 @@ var budgets = map[string]float64{
 	"internal/fsservice":         24,
 	"internal/fssim":             10,
 	"internal/operator":          8,
+	"internal/server":            20,
 	"internal/test/e2e":          40,
 	"internal/test/kernelclient": 16,
 	"internal/tree":              12,

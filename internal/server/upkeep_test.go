@@ -1,0 +1,32 @@
+package server
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"bfsd/fsstate"
+	"bfsd/replica/observe"
+)
+
+// An idle cluster takes the snapshot that is due, also while one replica is gone, which then gets
+// it, too.
+func TestReplicasFollowTheSchedule(t *testing.T) {
+	simulate(t, func(t *testing.T, s *site) {
+		s.start(s.first, 0, 2, 3)
+		due := must(s.operator("op1").OrderSnapshots(func(_ *fsstate.GetSnapshotsResult, order *fsstate.SnapshotOrder) error {
+			order.Schedule = &fsstate.Schedule{Every: 60, Hourly: 1}
+			return nil
+		}, func(uint32) {}))(t).Due
+		time.Sleep(time.Until(time.Unix(0, int64(due))) + upkeepPause)
+		returned := time.Now().UnixMilli() // from now on the cluster is not idle
+		s.start(s.first, 1)
+		s.awaitAgreement()
+		list := s.status(1).Files.Snapshots
+		if !slices.ContainsFunc(list, func(s observe.Snapshot) bool {
+			return s.Scheduled && s.TakenMs >= int64(due)/1e6 && s.TakenMs < returned
+		}) {
+			t.Errorf("a snapshot was due at %d ms, and replica 1 has %+v", due/1e6, list)
+		}
+	})
+}
