@@ -2,9 +2,7 @@ package main
 
 import (
 	"fmt"
-	"io"
 	"net"
-	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -166,19 +164,4 @@ func exported(t *testing.T, page string) map[string]metric {
 		}
 	}
 	return all
-}
-
-// scrapePage returns a process's metrics if it is up.
-func scrapePage(t *testing.T, addr string) (page string, up bool) {
-	t.Helper()
-	r, err := http.Get("http://" + addr + "/metrics")
-	if err != nil {
-		return "", false
-	}
-	defer r.Body.Close()
-	b, err := io.ReadAll(r.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(b), r.StatusCode == http.StatusOK
 }
