@@ -23,12 +23,6 @@ func DialToServe(cluster *config.Cluster, keys *auth.Keyring, log *slog.Logger, 
 	return dial(cluster, keys, log, true, network, transport.Endpoint{})
 }
 
-// DialToServeAt is DialToServe on the machine's network. It tells the replicas where the front end
-// serves, which they show in their status.
-func DialToServeAt(cluster *config.Cluster, keys *auth.Keyring, log *slog.Logger, at transport.Endpoint) (*Client, error) {
-	return dial(cluster, keys, log, true, nil, at)
-}
-
 func dial(cluster *config.Cluster, keys *auth.Keyring, log *slog.Logger, lasting bool, network transport.Dial, at transport.Endpoint) (*Client, error) {
 	self := wire.Principal{Role: wire.RoleClient, ID: keys.Self().ID}
 	var c *Client
@@ -72,3 +66,16 @@ func dial(cluster *config.Cluster, keys *auth.Keyring, log *slog.Logger, lasting
 
 // Transport returns the client's links if Dial made it, otherwise nil.
 func (c *Client) Transport() *transport.Transport { return c.links }
+
+// DialOptions are the choices of DialWith. With the zero value, it is Dial.
+type DialOptions struct {
+	Log     *slog.Logger       // nil: slog.Default()
+	Network transport.Dial     // a simulated one, in simulated time; nil: the machine's
+	Lasting bool               // keep the links when another process with the same key connects
+	Serves  transport.Endpoint // where a front end serves, for the replicas' status
+}
+
+// DialWith is Dial with options.
+func DialWith(cluster *config.Cluster, keys *auth.Keyring, o DialOptions) (*Client, error) {
+	return dial(cluster, keys, o.Log, o.Lasting, o.Network, o.Serves)
+}
