@@ -108,9 +108,9 @@ if sys.argv[1] == "hold":
     os.close(tell)
     signal.pause()
 ' `
-	a.sees("the first locks", locks+"hold", "granted granted granted granted")
-	a.sees("locks on the same machine", locks+"try", "refused refused refused refused")
-	b.sees("locks on another machine, inside and outside", locks+"try", "granted granted refused refused")
+	a.sees("the first locks", locks+"hold", "granted granted granted granted")                             //nolint:dupword // one word for each lock
+	a.sees("locks on the same machine", locks+"try", "refused refused refused refused")                    //nolint:dupword // the same
+	b.sees("locks on another machine, inside and outside", locks+"try", "granted granted refused refused") //nolint:dupword // the same
 	a.types(`kill "$(cat hold)"`)
 }
 

@@ -11,9 +11,9 @@ import (
 // these directories with this machine.
 const privatePackages = `set -e
 mkdir -p /var/lib/dpkg
-mount -t tmpfs tmpfs /var/lib/dpkg
-mount -t tmpfs tmpfs /etc/dpkg
-[ ! -d /run/systemd ] || mount -t tmpfs tmpfs /run/systemd
+mount -t tmpfs none /var/lib/dpkg
+mount -t tmpfs none /etc/dpkg
+[ ! -d /run/systemd ] || mount -t tmpfs none /run/systemd
 cd /var/lib/dpkg
 mkdir info updates
 touch status

@@ -21,7 +21,7 @@ func (b *build) churn(rng *rand.Rand, files map[string]fsstate.Handle) {
 			files[name] = b.file(b.root(), name, 0o644, data)
 		case rng.IntN(2) == 0:
 			b.write(h, rng.Uint64N(1<<(10+rng.IntN(14))), data)
-		case rng.IntN(2) == 0:
+		case rng.IntN(2) < 1:
 			b.set(h, fsstate.SetAttrs{Size: new(rng.Uint64N(20_000))})
 		default:
 			b.do(&fsstate.Remove{Dir: b.root(), Name: name})

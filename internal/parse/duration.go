@@ -13,7 +13,7 @@ var term = regexp.MustCompile(`^([\d.]+)\s*(\pL+)\s*`)
 // units are those that time.ParseDuration lacks, as multiples of one that it has. M is none of them:
 // it may mean minutes or months.
 var units = map[string]struct {
-	factor time.Duration
+	factor int
 	of     string
 }{
 	"sec": {1, "s"}, "second": {1, "s"}, "seconds": {1, "s"},
@@ -43,10 +43,10 @@ func Duration(text string) (time.Duration, error) {
 		if err != nil {
 			break
 		}
-		if d > (math.MaxInt64-sum)/unit.factor {
+		if d > (math.MaxInt64-sum)/time.Duration(unit.factor) {
 			return 0, fmt.Errorf("%.60q is too long: the most is 292 years", text)
 		}
-		sum += d * unit.factor
+		sum += d * time.Duration(unit.factor)
 		if rest = rest[len(m[0]):]; rest == "" {
 			return sum, nil
 		}
