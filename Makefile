@@ -204,14 +204,15 @@ bench: bench-andrew bench-disk bench-postmark bench-sequential bench-faults benc
 
 # The series that bench/report/manual.tmpl names.
 DEFAULTS := --durability disk --targets bfs@4.1,knfsd-ext4@4.1
-FIGURES = go run ./bench/andrew --runs $(RUNS) --out $(OBS)/figures
+FIGURES = go run ./bench/andrew --runs $(RUNS) --timeout 3m --out $(OBS)/figures
 
 .PHONY: figures
 figures: deps bench-deps ## Measure, and write the tables of README.md and docs/performance.md: 20 minutes, as root on an idle machine
 	rm -rf $(OBS)/figures
 	$(FIGURES)/andrew $(DEFAULTS)
 	$(FIGURES)/postmark $(DEFAULTS) --workload postmark
-	$(FIGURES)/sequential $(DEFAULTS) --workload sequential --prober
+	$(FIGURES)/sequential $(DEFAULTS) --workload sequential
+	$(FIGURES)/probed --durability disk --targets bfs@4.1 --workload sequential --prober
 	$(FIGURES)/faults --durability disk --targets bfs@4.1 --faults all --scale 4 --runs 3
 	$(FIGURES)/andrew-memory --targets bfs,plain,go-nfs,ganesha-mem,knfsd
 	$(FIGURES)/sequential-memory --targets bfs,plain --workload sequential
