@@ -43,7 +43,7 @@ func (v reader) readPaged(c *Cred, a *Read, whole bool, room []byte) *Paged {
 		return nil
 	}
 	pages := count / PageSize
-	p := &Paged{Head: fsop.ReadHead(r, count), Pages: make([][32]byte, 0, pages)}
+	p := &Paged{Head: fsop.AppendBeforeData(make([]byte, 0, 160), r, count), Pages: make([][32]byte, 0, pages)}
 	if whole {
 		if cap(room) < len(p.Head)+count {
 			room = make([]byte, 0, len(p.Head)+count)

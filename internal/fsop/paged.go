@@ -58,7 +58,7 @@ func UseDigests(op *Op, encoded, labels []byte, digests [][32]byte) {
 // DigestsOf returns what UseDigests has given to an operation, or nil.
 func DigestsOf(op *Op) [][32]byte { return op.digests }
 
-// ReadHead returns the encoding of a result up to its data, of which there are count bytes.
-func ReadHead(r *ReadResult, count int) []byte {
-	return msgpack.AppendRawHeader(appendReadHead(make([]byte, 0, 160), r), count)
+// AppendBeforeData appends the encoding of a result up to its count bytes of data.
+func AppendBeforeData(b []byte, r *ReadResult, count int) []byte {
+	return msgpack.AppendRawHeader(appendReadHead(b, r), count)
 }

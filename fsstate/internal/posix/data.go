@@ -21,7 +21,7 @@ func ReadEncoded(v inodes.View, c *fsop.Cred, a *fsop.Read) []byte {
 	if count == 0 {
 		return fsop.EncodeResult(r)
 	}
-	head := fsop.ReadHead(r, count)
+	head := fsop.AppendBeforeData(make([]byte, 0, 160), r, count)
 	b := make([]byte, len(head)+count)
 	copy(b, head)
 	v.CopyPages(a.Object.Ino, a.Offset, b[len(head):])
