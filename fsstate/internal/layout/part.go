@@ -32,8 +32,12 @@ type Part struct {
 	keys Range
 }
 
-// PartOf returns the part of an owner that has a single range.
+// PartOf returns the part of an owner in Ranges. It panics for inodes, whose keys only an
+// inodes.Table may change.
 func PartOf(t *tree.Tree, owner string) Part {
+	if owner == "inodes" {
+		panic("fsstate: no part has the keys of files")
+	}
 	return Part{t, Ranges[slices.IndexFunc(Ranges[:], func(r Range) bool { return r.Owner == owner })]}
 }
 

@@ -40,3 +40,14 @@ func TestAPartChangesNoForeignKey(t *testing.T) {
 		})
 	}
 }
+
+// With such a part, any table could change a file behind its snapshots and quotas.
+func TestNoPartHasTheKeysOfFiles(t *testing.T) {
+	defer func() {
+		if recover() == nil {
+			t.Error("a part has changed an inode")
+		}
+	}()
+	part := PartOf(tree.New(), "inodes")
+	part.Put(InodeKey(RootIno), []byte("inode"))
+}
