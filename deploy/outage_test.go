@@ -8,7 +8,7 @@ import (
 )
 
 // After a power cut, the machines may come back in any order and days apart. No unit gives up meanwhile: systemd's defaults are
-// five starts in ten seconds for a service and 90 s for a mount, that of mount.nfs is two minutes. In cmd/bfsd,
+// five starts in ten seconds for a service and 90 s for a mount, that of mount.nfs is two minutes. In internal/test/e2e,
 // TestAMountWaitsForReplicasThatStartLate mounts with these options.
 func TestUnitsOutlastAnOutage(t *testing.T) {
 	const outage = 5 * 24 * time.Hour

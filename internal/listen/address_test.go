@@ -7,7 +7,7 @@ import (
 	"bfsd/replica/config"
 )
 
-// In cmd/bfsd, TestReplicasWhoseOwnNamesAreLoopbackReachEachOther has machines whose own name resolves to 127.0.1.1.
+// In internal/test/e2e, TestReplicasWhoseOwnNamesAreLoopbackReachEachOther has machines whose own name resolves to 127.0.1.1.
 func TestAReplicaListensWhereTheOthersReachIt(t *testing.T) {
 	for _, tt := range []struct {
 		name, own, other, listen, want string

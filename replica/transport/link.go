@@ -97,7 +97,7 @@ func (l *link) read(handler Handler) error {
 
 // write drains the peer's queue into as few TLS records as possible. Its buffer holds one record, so most bytes of a large frame pass it by.
 //
-// Writing on the sender's goroutine when the queue is empty brings nothing (BenchmarkCalls in cmd/bfsd).
+// Writing on the sender's goroutine when the queue is empty brings nothing (e2e.BenchmarkCalls).
 func (l *link) write() error {
 	w := bufio.NewWriterSize(l.conn, recordSize)
 	most := partMax

@@ -9,7 +9,7 @@ import (
 // content generates the contents of files. It is cheap, as the client shares a processor with the
 // servers, and no two parts of a file or of different files are alike.
 type content struct {
-	random []byte // the same blockBytes bytes twice, so that a block can begin anywhere
+	random []byte // the same BlockBytes bytes twice, so that a block can begin anywhere
 }
 
 // NewContent returns the data of a seed, which are the same on every machine.
@@ -22,10 +22,10 @@ func NewContent(seed uint64) content {
 	return content{random}
 }
 
-// fileStep is odd, so the first blockBytes files all begin at different offsets.
+// fileStep is odd, so the first BlockBytes files all begin at different offsets.
 const fileStep = 4099
 
-// prefix is the first n bytes of file number k, up to blockBytes. A longer prefix begins with the
+// prefix is the first n bytes of file number k, up to BlockBytes. A longer prefix begins with the
 // shorter ones.
 func (c content) prefix(k, n int) []byte {
 	from := k * fileStep % BlockBytes
