@@ -20,7 +20,8 @@ export GORACE ?= atexit_sleep_ms=20
 
 # In these packages no goroutines of ours share memory: the race detector would make the tests up to ten times slower and find nothing.
 # In replica/world it makes goroutines wait so long for each other that simulated time seems to stand still.
-PLAIN := ./fsstate ./internal/backup ./internal/fsop ./internal/fssim ./replica/pbft ./replica/sim ./replica/world
+# internal/server gets it in make test-long.
+PLAIN := ./fsstate ./internal/backup ./internal/fsop ./internal/fssim ./internal/server ./replica/pbft ./replica/sim ./replica/world
 # The tests of these packages build or run programs. Go does not know what those depend on, so it must not reuse results (-count=1).
 # They, too, run without the race detector, but for cmd/bfsd.
 PROGRAMS := ./bench/andrew ./bench/capacity ./bench/internal/workload ./bench/null ./deploy ./deploy/helm ./internal/test/conformance ./internal/test/e2e ./internal/test/lint
@@ -130,6 +131,7 @@ long-plain:
 long-more:
 	@BFSD_EVICT=1 $(call LONG,evict,./fsstate) -short -run .
 	@$(RACE) $(call LONG,faulty,./replica) -race -tags byzantine -run 'Faulty|Corrupt|Misbehaviour'
+	@$(RACE) $(call LONG,server,./internal/server) -race -run .
 	@$(call LONG,large,./cmd/bfsd) -run 'TakeLittleMemory|ChangesOnItsDisk'
 	@BFSD_RACE=1 $(call LONG,raced,./internal/test/e2e) -run 'SentAgainToAnotherReplica|OwnNamesAreLoopback'
 

@@ -11,11 +11,13 @@ import (
 	"testing"
 
 	"bfsd/fsstate"
+	"bfsd/internal/test/tier"
 )
 
 // Replicas of different builds must compute the same bytes. UPDATE_GOLDEN=1 writes the file
 // anew, which is right only if the lines of all released feature levels stay as they are.
 func TestStreamsOfAllKindsKeepTheirBytes(t *testing.T) {
+	tier.Long(t)
 	if os.Getenv("BFSD_EVICT") != "" {
 		t.Skip("keeps too many pages")
 	}
