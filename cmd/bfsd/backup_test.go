@@ -337,12 +337,18 @@ func TestABackupIsTakenOfWhatIsLeft(t *testing.T) {
 	harness.InitFrequent(t, dir)
 	up, addr := harness.StartUp(s, dir)
 	root, c := harness.MountLibrary(t, addr)
-	for i := range 60 {
-		if _, err := c.WriteFile(t.Context(), root, fmt.Sprint(i), []byte("x"), 0o644); err != nil {
+	// The last file must lie between two checkpoints, however many batches the start has taken.
+	between := func() bool {
+		r := s.AwaitEqualRoots(dir).Replicas[0]
+		return r.Committed >= r.Stable+3 && r.Committed <= r.Stable+6
+	}
+	var unsigned string
+	for i := 0; i < 60 || !between(); i++ {
+		unsigned = fmt.Sprint(i)
+		if _, err := c.WriteFile(t.Context(), root, unsigned, []byte("x"), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
-	s.AwaitEqualRoots(dir)
 	for id := range uint32(2) {
 		if err := syscall.Kill(harness.ReadPid(t, dir, id), syscall.SIGKILL); err != nil {
 			t.Fatal(err)
@@ -366,15 +372,15 @@ func TestABackupIsTakenOfWhatIsLeft(t *testing.T) {
 	// As in release 0.2, --trust restores the checkpoint, which lacks the last file.
 	up, addr = harness.StartUp(s, harness.ImportCluster(t, out+"/stopped", "--trust", dir+"/cluster.toml"))
 	root, c = harness.MountLibrary(t, addr)
-	if files := tree(t, c, root, "", nil); files["/20"].Data != "x" || files["/59"].Data != "" {
-		t.Errorf("with --trust, an early file has %q and the unsigned one %q", files["/20"].Data, files["/59"].Data)
+	if files := tree(t, c, root, "", nil); files["/20"].Data != "x" || files["/"+unsigned].Data != "" {
+		t.Errorf("with --trust, an early file has %q and the unsigned one %q", files["/20"].Data, files["/"+unsigned].Data)
 	}
 	up.Stop()
 	for archive, more := range map[string][]string{"newest": {"--trust", dir + "/cluster.toml"}, "stopped": nil} {
 		fresh := harness.ImportCluster(t, filepath.Join(out, archive), more...)
 		up, addr := harness.StartUp(s, fresh)
 		root, c := harness.MountLibrary(t, addr)
-		last := map[string]string{"newest": "20", "stopped": "59"}[archive]
+		last := map[string]string{"newest": "20", "stopped": unsigned}[archive]
 		if _, err := c.Lookup(t.Context(), root, last); err != nil {
 			t.Errorf("%s: %v", archive, err)
 		}
