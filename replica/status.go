@@ -126,10 +126,11 @@ func (n *Node) Watch(ctx context.Context) (observe.Report, error) {
 
 // State returns a snapshot of the replica's state, which the caller releases. ok is false while the replica starts, stops
 // or fetches its state.
-func (n *Node) State(ctx context.Context) (state Snapshot, ok bool) {
+func (n *Node) State(ctx context.Context) (_ Snapshot, ok bool) {
 	if !n.replayed.Load() { // the loop is busy with its log
 		return nil, false
 	}
+	var state Snapshot // no named result: the loop may set it after a cancelled call has returned
 	asked := n.calls.Do(ctx, func() {
 		if !n.driver.fetching {
 			state = n.service.Snapshot()
