@@ -50,13 +50,13 @@ func TestPackagesHoldAWorkingProgram(t *testing.T) {
 func checkManual(t *testing.T, prefix string) {
 	t.Helper()
 	program := filepath.Join(prefix, "bin/bfsd")
-	commands := regexp.MustCompile(`(?m)^  ([a-z][a-z-]* )+ `).FindAllString(outputOf(t, program, "--help"), -1)
+	commands := regexp.MustCompile(`(?m)^  ([a-z][a-z-]* )+[ (]`).FindAllString(outputOf(t, program, "--help"), -1)
 	if len(commands) < 30 {
 		t.Fatalf("found only the commands %q", commands)
 	}
 	flags := regexp.MustCompile(`--[a-z][a-z-]+`)
 	for _, command := range commands {
-		words := strings.Fields(command)
+		words := strings.Fields(strings.TrimSuffix(command, "("))
 		wanted := flags.FindAllString(outputOf(t, program, append(words, "--help")...), -1)
 		for _, name := range []string{words[0], strings.Join(words, "-")} {
 			page := strings.ReplaceAll(outputOf(t, "zcat", filepath.Join(prefix, "share/man/man1/bfsd-"+name+".1.gz")), `\-`, "-")
