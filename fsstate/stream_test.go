@@ -19,7 +19,7 @@ import (
 func TestStreamsOfAllKindsKeepTheirBytes(t *testing.T) {
 	tier.Long(t)
 	if os.Getenv("BFSD_EVICT") != "" {
-		t.Skip("keeps too many pages")
+		t.Skip("the evicted pages of 80,000 operations would all stay in memory: run it without BFSD_EVICT")
 	}
 	const golden = "testdata/streams.golden"
 	var got strings.Builder

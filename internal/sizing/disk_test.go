@@ -42,7 +42,7 @@ func TestTheDefaultSizeFitsIntoHalfOfTheDisk(t *testing.T) {
 	}
 	size := sizeOnDisk(dir, 1)
 	if size == 0 {
-		t.Skip("the machine has too little disk or memory")
+		t.Skip("needs 6 GiB free in TMPDIR, and the memory of a replica (docs/limits.md)")
 	}
 	const slack = 4 << 30 // other tests use the disk, too
 	if need := diskFor(size, LogBytes(&tunables)); need > free/2+slack || need+slack < free/2 {

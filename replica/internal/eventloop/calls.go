@@ -39,6 +39,7 @@ func (c *Calls) PostUntil(ctx context.Context, f func()) bool {
 }
 
 // Do runs f on the loop and waits for it; false when the loop stops or the context ends first.
+// After false, f may still run, so the caller must not touch what f sets, not even as a named result.
 func (c *Calls) Do(ctx context.Context, f func()) bool {
 	ran := make(chan struct{})
 	if !c.PostUntil(ctx, func() { f(); close(ran) }) {
