@@ -59,6 +59,16 @@ const (
 	KindDiffSnapshots
 	KindListNames
 	KindWeighSnapshots
+	KindGetXattr
+	KindListXattrs
+	KindSetXattr
+	KindRemoveXattr
+	KindSeek
+	KindAllocate
+	KindDeallocate
+	KindCopyRange
+	KindFindRemoved
+	KindKeepRemoved
 	KindEnd
 )
 

@@ -134,3 +134,11 @@ const rulesReplies Rules = 4
 // KeepsReply reports whether the reply table has a result of this size itself. Otherwise SetSession
 // is to get a short stand-in.
 func (r Rules) KeepsReply(size int) bool { return r < rulesReplies || size <= KeptReplyMax }
+
+// RulesXattrs is the version from which
+//
+//   - files have extended attributes (xattr.go),
+//   - Seek, Allocate, Deallocate and CopyRange exist (ranges.go),
+//   - a file outlives its last name (removed.go),
+//   - StatFS shows the caller's quota.
+const RulesXattrs Rules = 4

@@ -35,4 +35,7 @@ const (
 	EDEADLK    // waiting for the lock would deadlock
 	ENOLCK     // the lock table is full
 	ENOTHELD   // a fenced operation: its owner holds no lock on the file
+	ENODATA    // there is no such extended attribute
+	E2BIG      // the value of an extended attribute is too large
+	ENXIO      // Seek finds nothing
 )
