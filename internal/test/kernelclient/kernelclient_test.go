@@ -58,7 +58,11 @@ func TestMountOptionsData(t *testing.T) {
 		t.Errorf("got %s, %v", data, err)
 	}
 	data, err = MountOptions{Server: "10.0.0.1", Port: 2049, Version: 4}.data()
-	if err != nil || data != "vers=4.1,proto=tcp,clientaddr=0.0.0.0,addr=10.0.0.1,port=2049,rsize=1048576,wsize=1048576,hard" {
+	if err != nil || data != "vers=4.2,proto=tcp,clientaddr=0.0.0.0,addr=10.0.0.1,port=2049,rsize=1048576,wsize=1048576,hard" {
+		t.Errorf("got %s, %v", data, err)
+	}
+	data, err = MountOptions{Server: "10.0.0.1", Port: 2049, Version: 4, Minor: 1}.data()
+	if err != nil || !strings.HasPrefix(data, "vers=4.1,") {
 		t.Errorf("got %s, %v", data, err)
 	}
 	for _, bad := range []MountOptions{{Server: "host", Port: 1}, {Server: "10.0.0.1"}, {Server: "10.0.0.1", Port: 70000}, {Server: "10.0.0.1", Port: 1, MountPort: -1}} {

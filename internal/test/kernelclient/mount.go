@@ -11,8 +11,10 @@ import (
 type MountOptions struct {
 	Server string // IP address of the server
 	Port   int    // TCP port of the NFS program
-	// Version 4 mounts by NFS version 4.1, for which the guest needs the module "nfsv4". Default: 3.
+	// Version is 3, or 4, for which the guest needs the module "nfsv4". Default: 3.
 	Version int
+	// Minor is the minor version of version 4: 1 or 2. Default: 2, as for mount(8).
+	Minor int
 	// MountPort is the TCP port of the MOUNT program. Default: Port.
 	MountPort int
 	Export    string // path on the server; empty means "/"
@@ -51,7 +53,8 @@ func (o MountOptions) data() (string, error) {
 		}
 	}
 	server := []string{"addr=" + o.Server, "port=" + strconv.Itoa(o.Port)}
-	options := append([]string{"vers=4.1", "proto=tcp", "clientaddr=0.0.0.0"}, server...) // the server cannot call the client
+	version := "vers=4." + strconv.Itoa(orDefault(o.Minor, 2))
+	options := append([]string{version, "proto=tcp", "clientaddr=0.0.0.0"}, server...) // the server cannot call the client
 	if o.Version != 4 {
 		locks := "nolock"
 		if o.Locks {
