@@ -13,6 +13,7 @@ type fullService interface {
 	PagedService
 	FollowedService
 	ElidingService
+	WorkService
 	MemberService
 	RuledService
 	pageFetcher
@@ -63,6 +64,7 @@ type parts struct {
 	PagedService
 	FollowedService
 	ElidingService
+	WorkService
 	KeyedService
 	RuledService
 	memberLister
@@ -83,6 +85,7 @@ func withDefaults(s Service) fullService {
 	c.PagedService, _ = part[PagedService](s, d)
 	c.FollowedService, c.own.effects = part[FollowedService](s, d)
 	c.ElidingService, c.own.eliding = part[ElidingService](s, d)
+	c.WorkService, _ = part[WorkService](s, d)
 	c.KeyedService, c.own.keys = part[KeyedService](s, d)
 	c.RuledService, c.own.rules = part[RuledService](s, d)
 	c.memberLister, _ = part[MemberService](s, d)
@@ -127,6 +130,7 @@ func (defaults) Effects(bool) (promise.Extent, []byte) {
 }
 
 func (defaults) KeptResultBytes() int                   { return 0 }
+func (defaults) Work([]byte) int                        { return 0 }
 func (defaults) KeysVersion() uint64                    { return 0 }
 func (defaults) Keys() []auth.ClientKey                 { return nil }
 func (defaults) KeyNumber(wire.ClientID) (uint32, bool) { return 0, false }

@@ -103,6 +103,7 @@ type DriverConfig struct {
 func NewDriver(c DriverConfig) (*Driver, error) {
 	c.Core.Defaults()
 	s := withDefaults(c.Service)
+	c.Core.Work = s.Work
 	if s.offers().eliding {
 		c.Core.KeptResultBytes = s.KeptResultBytes()
 	}

@@ -74,6 +74,15 @@ type ElidingService interface {
 	KeptResultBytes() int
 }
 
+// WorkService is a Service in which a small operation may write much, such as a copy.
+type WorkService interface {
+	Service
+	// Work bounds the bytes that an operation writes without carrying them. The replicas count them
+	// like bytes of the request, so they must agree on them, and they may be a few times wire.MaxOp
+	// at most. Work is also called during a Restore.
+	Work(op []byte) int
+}
+
 // Snapshot is a frozen state. Its methods are safe on any goroutine, concurrently with the service.
 type Snapshot interface {
 	// Root is the digest of everything replicated. It hashes only changes since the last snapshot whose Root was

@@ -127,7 +127,7 @@ func (f *Follower) call(ctx context.Context, op *fsstate.Op, unordered bool) (r 
 	defer encodings.Put(b)
 	*b = fsstate.AppendOp(fsstate.AppendArrival((*b)[:0], op.Arrival), op)
 	kind := op.Args.Kind()
-	r.Outcome, err = f.client.Call(ctx, client.Operation{Op: *b, Labels: op.PageLabels(), ReadOnly: kind.ReadOnly(), Unordered: unordered})
+	r.Outcome, err = f.client.Call(ctx, client.Operation{Op: *b, Labels: op.PageLabels(), ReadOnly: kind.ReadOnly(), Unordered: unordered, Work: op.Work()})
 	if err == nil {
 		r.decode(kind)
 	}

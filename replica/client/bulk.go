@@ -46,8 +46,7 @@ type largeRequest struct {
 const bulkGain = 1.5
 
 // enter waits until a large request may be sent. Unless it fails, the caller must call leave.
-func (c *Client) enter(ctx context.Context, size int) (*largeRequest, error) {
-	b := &c.bulk
+func (c *Client) enter(ctx context.Context, b *bulk, size int) (*largeRequest, error) {
 	h := &largeRequest{size: size, turn: make(chan struct{})}
 	b.mu.Lock()
 	b.waiting = append(b.waiting, h)

@@ -67,7 +67,7 @@ func carried(t *testing.T, c *Client, p *path, callers int, d time.Duration) (ra
 	for range callers {
 		all.Go(func() {
 			for time.Since(began) < d {
-				h, err := c.enter(t.Context(), mib)
+				h, err := c.enter(t.Context(), &c.bulk, mib)
 				if err != nil {
 					t.Error(err)
 					return
@@ -137,7 +137,7 @@ func TestLargeRequestsFillThePathAfterASmallerOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newGroup(t, 4).connect(nil)
 		p := &path{latency: 5 * time.Millisecond, rate: 200 * mib, stages: 3}
-		h, err := c.enter(t.Context(), 17<<10)
+		h, err := c.enter(t.Context(), &c.bulk, 17<<10)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -176,7 +176,7 @@ func TestLargeRequestsOfAllSizesFillAnyPath(t *testing.T) {
 					sizes := rand.New(rand.NewPCG(seed, uint64(i)))
 					for ctx.Err() == nil {
 						size := 17<<10 + sizes.IntN(mib-17<<10)
-						h, err := c.enter(ctx, size)
+						h, err := c.enter(ctx, &c.bulk, size)
 						if err != nil {
 							return
 						}
@@ -276,7 +276,7 @@ func TestSmallerRequestsCorrectALateMeasurement(t *testing.T) {
 		c := &Client{cfg: Config{Time: machineTime{}}}
 		c.bulk.time = machineTime{}
 		call := func(size int) {
-			turn, err := c.enter(t.Context(), size)
+			turn, err := c.enter(t.Context(), &c.bulk, size)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -291,7 +291,7 @@ func TestSmallerRequestsCorrectALateMeasurement(t *testing.T) {
 		for range 5 {
 			call(mib / 8)
 		}
-		turn, err := c.enter(t.Context(), mib)
+		turn, err := c.enter(t.Context(), &c.bulk, mib)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -299,5 +299,26 @@ func TestSmallerRequestsCorrectALateMeasurement(t *testing.T) {
 		if usual := c.bulk.usual(); usual < 11*time.Millisecond || usual > 30*time.Millisecond {
 			t.Errorf("a request of a megabyte should take %v, want 11 ms or a little more", usual)
 		}
+	})
+}
+
+func TestOperationsWithMuchWorkTakeTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newGroup(t, 4)
+		g.lose = func(_ wire.ReplicaID, r *wire.Request) bool { return string(r.Op) == "copy" }
+		c := g.connect(func(c *Config) { c.LargeRequest = 10 })
+		ctx, cancel := context.WithCancel(t.Context())
+		var all sync.WaitGroup
+		for range 2 * len(c.slots) {
+			all.Go(func() { _, _ = c.Call(ctx, Operation{Op: []byte("copy"), Work: 4 * mib}) })
+		}
+		synctest.Wait()
+		if n := c.Stats().InFlight; n != 1 {
+			t.Errorf("%d copies are in flight before their rate is known, want 1", n)
+		} else {
+			expect(t, "a write beside them", mustInvoke(t, c, "a large write", false), "a large write was operation 1")
+		}
+		cancel()
+		all.Wait()
 	})
 }

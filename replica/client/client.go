@@ -116,6 +116,7 @@ type Client struct {
 	departures average // how long large requests take to leave this host
 	pace       pace
 	bulk       bulk
+	work       bulk // for Operation.Work, whose rate says nothing about the links
 	counters   counters
 
 	following following
@@ -156,7 +157,7 @@ func New(cfg Config) (*Client, error) {
 	c.began, c.tables = cfg.Time.Now(), tables{peers.New(cfg.N), peers.New(cfg.N), peers.New(cfg.N)}
 	c.repliers.Turn = max(1, cfg.Slots/2)
 	c.latency.floor, c.large.floor, c.results.floor = cfg.RequestTimeout, cfg.RequestTimeout, 2*cfg.RequestTimeout
-	c.bulk.time = cfg.Time
+	c.bulk.time, c.work.time = cfg.Time, cfg.Time
 	c.counters.Replicas = make([]ReplicaStats, cfg.N)
 	c.beginning <- struct{}{}
 	for i := range cfg.N {
@@ -191,6 +192,8 @@ type Operation struct {
 	ReadOnly bool
 	// Unordered operations are read-only, and fail with ErrUnordered if they would have to be ordered.
 	Unordered bool
+	// Work bounds the bytes that Op writes without carrying them: see replica.WorkService.
+	Work int
 }
 
 // Call is Invoke that returns more than the result.
@@ -199,12 +202,16 @@ func (c *Client) Call(ctx context.Context, o Operation) (out Outcome, failure er
 	if size > wire.MaxOp {
 		return out, fmt.Errorf("invoking an operation of %d bytes: at most %d are allowed", size, wire.MaxOp)
 	}
+	lane := &c.bulk
+	if o.Work > size {
+		lane, size = &c.work, o.Work
+	}
 	if size > c.cfg.LargeRequest {
-		turn, err := c.enter(ctx, size)
+		turn, err := c.enter(ctx, lane, size)
 		if err != nil {
 			return out, fmt.Errorf("invoking an operation: %w", err)
 		}
-		defer func() { c.bulk.leave(turn, failure == nil) }()
+		defer func() { lane.leave(turn, failure == nil) }()
 	}
 	s, err := c.acquire(ctx)
 	if err != nil {

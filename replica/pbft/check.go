@@ -87,11 +87,11 @@ func (c *Core) checkTables(held int) error {
 		if cs.pending == nil {
 			continue
 		}
+		waiting += cs.bytes() + cs.work
 		for _, r := range cs.requests() {
 			if r == nil {
 				continue
 			}
-			waiting += r.Size()
 			switch uses := c.bodies.m[r.Digest()].uses; {
 			case uses&inSlot == 0:
 				return invariant.Contents.Broken("request %d of client %d waits, but peers cannot fetch it", r.Number, r.Client)

@@ -44,6 +44,7 @@ type clientSlot struct {
 	relayed          bool   // pending came from a replica, which may have spoilt the others' MACs
 	came             int64  // when it arrived, or its client last repeated it
 	size             int    // bytes of both
+	work             int    // the part of size that they do not carry (work.go)
 	full             bool   // the client wants the result from every replica
 	arrival          uint64 // when pending arrived, for FIFO fairness
 

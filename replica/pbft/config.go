@@ -48,6 +48,8 @@ type Config struct {
 	// replica's clock and are pure upcalls: see replica.Service.
 	Propose func(now int64) []byte
 	Check   func(choice []byte, now int64) error
+	// Work bounds the bytes that an operation writes without carrying them (work.go); nil: none.
+	Work func(op []byte) int
 }
 
 // Defaults sets the tunables that are zero.

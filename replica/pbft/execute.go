@@ -72,7 +72,8 @@ func (c *Core) execute(s *slot, d wire.Digest, b *batch, out *Effects) {
 	s.executed, s.executedAs, s.undo, s.ran = true, d, s.undo[:0], c.now
 	c.exec.last = s.seq
 	if b != nil {
-		s.roomy = c.roomy(b)
+		work := c.batchWork(b)
+		s.roomy = c.roomy(b, work)
 		c.pace.arrived = max(c.pace.arrived, s.backed)
 		if !s.prepared || s.digest != d {
 			c.persist(s.seq, func() []byte { return executedRecord(s.seq) }, out) // replies will depend on this batch
@@ -90,6 +91,9 @@ func (c *Core) execute(s *slot, d wire.Digest, b *batch, out *Effects) {
 			run.requests, run.slots = append(run.requests, r), append(run.slots, cs)
 			urged = urged || cs.vouchedFor(r.Number)
 			c.paid(r)
+		}
+		if work > 0 && len(run.requests) > 0 {
+			c.pace.busyUntil = max(c.pace.busyUntil, c.now+c.workTime(work))
 		}
 		if urged {
 			c.flushCommits(out) // the slot's next request waits for the commit (admit, vouch)

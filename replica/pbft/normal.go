@@ -43,7 +43,7 @@ func (c *Core) inFlight() int {
 func (c *Core) propose(out *Effects) {
 	for c.isPrimary() && len(c.order.queue) > 0 && c.inFlight() < c.cfg.BatchWindow && c.mayPropose() {
 		reqs, inline := c.cutBatch()
-		if len(reqs) == 0 {
+		if len(reqs) == 0 && len(c.order.queue) == 0 {
 			return
 		}
 		c.proposeBatch(reqs, inline, out)
@@ -77,8 +77,10 @@ func (c *Core) proposeBatch(reqs []*wire.Request, inline []bool, out *Effects) {
 	c.checkPrepared(s, out)
 }
 
+// cutBatch takes the requests for the next number from the queue. Those that need a later number
+// (work.go) keep their places.
 func (c *Core) cutBatch() (reqs []*wire.Request, inline []bool) {
-	size, taken := 0, 0
+	size, taken, later := 0, 0, c.order.queue[:0]
 	for _, cs := range c.order.queue {
 		r := cs.candidate(c.cfg.weak())
 		if r == nil || r.Number <= max(cs.last, cs.proposed) || !c.assured(cs, r) {
@@ -86,16 +88,22 @@ func (c *Core) cutBatch() (reqs []*wire.Request, inline []bool) {
 			taken++
 			continue
 		}
+		work := c.work(r)
+		if c.order.next%c.stride(work) != 0 {
+			later = append(later, cs)
+			taken++
+			continue
+		}
 		byDigest := r.Large(c.cfg.InlineBytes)
-		if len(reqs) > 0 && (len(reqs) == c.cfg.BatchRequests || size+r.Size() > c.cfg.BatchBytes) {
+		if len(reqs) > 0 && (len(reqs) == c.cfg.BatchRequests || size+r.Size()+work > c.cfg.BatchBytes) {
 			break
 		}
-		size += r.Size()
+		size += r.Size() + work
 		reqs, inline = append(reqs, r), append(inline, !byDigest)
 		cs.proposed, cs.queued = r.Number, false
 		taken++
 	}
-	c.order.queue = append(c.order.queue[:0], c.order.queue[taken:]...)
+	c.order.queue = append(later, c.order.queue[taken:]...)
 	return reqs, inline
 }
 
@@ -177,7 +185,7 @@ func (c *Core) tryAccept(s *slot, out *Effects) {
 	if !known || b != nil && !c.fill(b) {
 		return
 	}
-	if b != nil && !c.requestsAuthentic(s, b, out) {
+	if b != nil && (s.backed == 0 && c.overworks(s.seq, b) || !c.requestsAuthentic(s, b, out)) {
 		return
 	}
 	c.accept(s, b, out)

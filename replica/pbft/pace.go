@@ -28,6 +28,7 @@ const (
 type paceState struct {
 	since     int64       // when this replica entered the view
 	arrived   int64       // when the last proposal of those that have executed could be accepted: a late one holds up the next
+	busyUntil int64       // until when the work of the last batches may occupy the primary
 	reactions []reactions // by replica: how long it takes to answer a proposal
 
 	lostSince int64    // when the link to the primary broke; 0: it works
@@ -112,9 +113,9 @@ func (c *Core) tolerance() int64 {
 
 // judge adds a proposal's lateness to the time that the request's client has lost. Punctual proposals reduce that. Only requests count for
 // which this replica vouched: for others it does not know since when the client waits. Nor does it for large ones, whose bodies the
-// primary may get last.
+// primary may get last, or for those with much work.
 func (c *Core) judge(cs *clientSlot, r *wire.Request, s *slot) {
-	if cs.vouches[c.me].number != r.Number || r.Large(c.cfg.InlineBytes) || !c.active || c.isPrimary() || !s.proposed || s.planned {
+	if cs.vouches[c.me].number != r.Number || c.bulky(r) || !c.active || c.isPrimary() || !s.proposed || s.planned {
 		return
 	}
 	tolerated, late := c.tolerance(), int64(0) // not late: a quorum did not even have to wait
@@ -123,7 +124,7 @@ func (c *Core) judge(cs *clientSlot, r *wire.Request, s *slot) {
 		if excused {
 			return
 		}
-		late = max(0, c.pace.arrived-from-c.heldUp(cs))
+		late = max(0, c.pace.arrived-max(from, c.pace.busyUntil)-c.heldUp(cs))
 	}
 	limit := c.cfg.ViewChangeTimeout / paceShare
 	a := c.clients.account(cs.client)
@@ -168,8 +169,8 @@ func (c *Core) dueFrom(cs *clientSlot, seq wire.Seq, patience int64) (from int64
 }
 
 // roomy reports whether a batch had room for another small request. The primary also counts authenticators.
-func (c *Core) roomy(b *batch) bool {
-	size := c.cfg.InlineBytes
+func (c *Core) roomy(b *batch, work int) bool {
+	size := c.cfg.InlineBytes + work
 	for _, r := range b.requests {
 		size += r.BodySize() + wire.MACSize*wire.MaxReplicas
 	}

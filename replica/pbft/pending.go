@@ -13,7 +13,7 @@ import (
 // such a request withdraws its word, and keeps the body for the proposal that may be on its way already.
 
 const (
-	// waitingMax bounds the requests in clients' slots, in bytes. Beyond it the client that has most there loses the oldest
+	// waitingMax bounds the requests in clients' slots, in bytes with their work. Beyond it the client that has most there loses the oldest
 	// ones, or gets no new ones accepted, and sends them again if it still needs them.
 	waitingMax = 80 << 20
 	// withdrawnMax bounds the withdrawn requests, in bytes. The oldest go first: to outrun a withdrawal, a client must send
@@ -108,7 +108,8 @@ func (cs *clientSlot) withdraw(by wire.ReplicaID, d wire.Digest) {
 
 // weigh accounts for the requests in a slot after a change.
 func (c *Core) weigh(cs *clientSlot, out *Effects) {
-	size := cs.bytes()
+	cs.work = max(c.work(cs.pending), c.work(cs.variant)) // only one of them executes
+	size := cs.bytes() + cs.work
 	c.clients.account(cs.client).waiting += size - cs.size
 	c.clients.waiting += size - cs.size
 	cs.size = size

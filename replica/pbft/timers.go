@@ -231,8 +231,8 @@ func (c *Core) credit() int64 {
 	next := c.timer.waiting[0]
 	began, since := max(next.since, c.timer.turn), c.timer.since
 	r := c.bodies.get(next.waiting.digest)
-	if s.since < began+c.slack() || !s.roomy || r == nil || r.Large(c.cfg.InlineBytes) {
-		since += c.slack()
+	if s.since < began+c.slack() || !s.roomy || r == nil || c.bulky(r) {
+		since += max(c.slack(), c.workTime(c.work(r)))
 	}
 	return min(c.now, max(next.since, since))
 }
