@@ -8,6 +8,7 @@ import "bfsd/internal/fsop"
 type (
 	Access                  = fsop.Access
 	AccessResult            = fsop.AccessResult
+	Allocate                = fsop.Allocate
 	Answer                  = fsop.Answer
 	Args                    = fsop.Args
 	Arrival                 = fsop.Arrival
@@ -18,11 +19,13 @@ type (
 	CommandSnapshotsResult  = fsop.CommandSnapshotsResult
 	Configuration           = fsop.Configuration
 	Conn                    = fsop.Conn
+	CopyRange               = fsop.CopyRange
 	Create                  = fsop.Create
 	CreateHow               = fsop.CreateHow
 	CreateResult            = fsop.CreateResult
 	Cred                    = fsop.Cred
 	Cursor                  = fsop.Cursor
+	Deallocate              = fsop.Deallocate
 	DescribeSnapshots       = fsop.DescribeSnapshots
 	DescribeSnapshotsResult = fsop.DescribeSnapshotsResult
 	DiffSnapshots           = fsop.DiffSnapshots
@@ -35,6 +38,7 @@ type (
 	ExportUse               = fsop.ExportUse
 	FileRef                 = fsop.FileRef
 	FileType                = fsop.FileType
+	FindRemoved             = fsop.FindRemoved
 	FrontEnd                = fsop.FrontEnd
 	GetAttr                 = fsop.GetAttr
 	GetAttrResult           = fsop.GetAttrResult
@@ -48,11 +52,14 @@ type (
 	GetSettingsResult       = fsop.GetSettingsResult
 	GetSnapshots            = fsop.GetSnapshots
 	GetSnapshotsResult      = fsop.GetSnapshotsResult
+	GetXattr                = fsop.GetXattr
+	GetXattrResult          = fsop.GetXattrResult
 	GrantAnswer             = fsop.GrantAnswer
 	Handle                  = fsop.Handle
 	Head                    = fsop.Head
 	Holding                 = fsop.Holding
 	Judge                   = fsop.Judge
+	KeepRemoved             = fsop.KeepRemoved
 	KeyOrder                = fsop.KeyOrder
 	Kind                    = fsop.Kind
 	Link                    = fsop.Link
@@ -61,6 +68,8 @@ type (
 	ListExportsResult       = fsop.ListExportsResult
 	ListNames               = fsop.ListNames
 	ListNamesResult         = fsop.ListNamesResult
+	ListXattrs              = fsop.ListXattrs
+	ListXattrsResult        = fsop.ListXattrsResult
 	Lock                    = fsop.Lock
 	LockAnswer              = fsop.LockAnswer
 	LockCancel              = fsop.LockCancel
@@ -101,6 +110,7 @@ type (
 	PolicyOrder             = fsop.PolicyOrder
 	PreAttr                 = fsop.PreAttr
 	QuotaOrder              = fsop.QuotaOrder
+	RangeResult             = fsop.RangeResult
 	Read                    = fsop.Read
 	ReadDir                 = fsop.ReadDir
 	ReadDirResult           = fsop.ReadDirResult
@@ -110,6 +120,8 @@ type (
 	Relative                = fsop.Relative
 	Remove                  = fsop.Remove
 	RemoveResult            = fsop.RemoveResult
+	RemoveXattr             = fsop.RemoveXattr
+	RemovedResult           = fsop.RemovedResult
 	Rename                  = fsop.Rename
 	RenameResult            = fsop.RenameResult
 	Resized                 = fsop.Resized
@@ -123,6 +135,8 @@ type (
 	RulesError              = fsop.RulesError
 	Schedule                = fsop.Schedule
 	Seed                    = fsop.Seed
+	Seek                    = fsop.Seek
+	SeekResult              = fsop.SeekResult
 	SetAttr                 = fsop.SetAttr
 	SetAttrResult           = fsop.SetAttrResult
 	SetAttrs                = fsop.SetAttrs
@@ -137,6 +151,7 @@ type (
 	SetSnapshots            = fsop.SetSnapshots
 	SetSnapshotsResult      = fsop.SetSnapshotsResult
 	SetTime                 = fsop.SetTime
+	SetXattr                = fsop.SetXattr
 	Settings                = fsop.Settings
 	SettingsOrder           = fsop.SettingsOrder
 	Share                   = fsop.Share
@@ -165,6 +180,8 @@ type (
 	Weight                  = fsop.Weight
 	Write                   = fsop.Write
 	WriteResult             = fsop.WriteResult
+	Xattr                   = fsop.Xattr
+	XattrHow                = fsop.XattrHow
 )
 
 // The constants of bfsd/internal/fsop.
@@ -175,6 +192,10 @@ const (
 	AccessLookup          = fsop.AccessLookup
 	AccessModify          = fsop.AccessModify
 	AccessRead            = fsop.AccessRead
+	AccessXattrList       = fsop.AccessXattrList
+	AccessXattrRead       = fsop.AccessXattrRead
+	AccessXattrWrite      = fsop.AccessXattrWrite
+	E2BIG                 = fsop.E2BIG
 	EACCES                = fsop.EACCES
 	EAGAIN                = fsop.EAGAIN
 	EBADCOOKIE            = fsop.EBADCOOKIE
@@ -189,6 +210,7 @@ const (
 	EISDIR                = fsop.EISDIR
 	EMLINK                = fsop.EMLINK
 	ENAMETOOLONG          = fsop.ENAMETOOLONG
+	ENODATA               = fsop.ENODATA
 	ENODEV                = fsop.ENODEV
 	ENOENT                = fsop.ENOENT
 	ENOLCK                = fsop.ENOLCK
@@ -198,6 +220,7 @@ const (
 	ENOTHELD              = fsop.ENOTHELD
 	ENOTSUPP              = fsop.ENOTSUPP
 	ENOTSYNC              = fsop.ENOTSYNC
+	ENXIO                 = fsop.ENXIO
 	EPERM                 = fsop.EPERM
 	EROFS                 = fsop.EROFS
 	ESTALE                = fsop.ESTALE
@@ -216,19 +239,26 @@ const (
 	KeyNumberMax          = fsop.KeyNumberMax
 	KeyOrderDomain        = fsop.KeyOrderDomain
 	KindAccess            = fsop.KindAccess
+	KindAllocate          = fsop.KindAllocate
 	KindCommandSnapshots  = fsop.KindCommandSnapshots
+	KindCopyRange         = fsop.KindCopyRange
 	KindCreate            = fsop.KindCreate
+	KindDeallocate        = fsop.KindDeallocate
 	KindDescribeSnapshots = fsop.KindDescribeSnapshots
 	KindDiffSnapshots     = fsop.KindDiffSnapshots
+	KindFindRemoved       = fsop.KindFindRemoved
 	KindGetAttr           = fsop.KindGetAttr
 	KindGetKeys           = fsop.KindGetKeys
 	KindGetPolicy         = fsop.KindGetPolicy
 	KindGetQuota          = fsop.KindGetQuota
 	KindGetSettings       = fsop.KindGetSettings
 	KindGetSnapshots      = fsop.KindGetSnapshots
+	KindGetXattr          = fsop.KindGetXattr
+	KindKeepRemoved       = fsop.KindKeepRemoved
 	KindLink              = fsop.KindLink
 	KindListExports       = fsop.KindListExports
 	KindListNames         = fsop.KindListNames
+	KindListXattrs        = fsop.KindListXattrs
 	KindLock              = fsop.KindLock
 	KindLockAnswer        = fsop.KindLockAnswer
 	KindLockCancel        = fsop.KindLockCancel
@@ -249,15 +279,18 @@ const (
 	KindReadDir           = fsop.KindReadDir
 	KindReadLink          = fsop.KindReadLink
 	KindRemove            = fsop.KindRemove
+	KindRemoveXattr       = fsop.KindRemoveXattr
 	KindRename            = fsop.KindRename
 	KindResolve           = fsop.KindResolve
 	KindRmdir             = fsop.KindRmdir
+	KindSeek              = fsop.KindSeek
 	KindSetAttr           = fsop.KindSetAttr
 	KindSetKey            = fsop.KindSetKey
 	KindSetPolicy         = fsop.KindSetPolicy
 	KindSetQuota          = fsop.KindSetQuota
 	KindSetSettings       = fsop.KindSetSettings
 	KindSetSnapshots      = fsop.KindSetSnapshots
+	KindSetXattr          = fsop.KindSetXattr
 	KindShare             = fsop.KindShare
 	KindStatFS            = fsop.KindStatFS
 	KindSymlink           = fsop.KindSymlink
@@ -320,6 +353,9 @@ const (
 	TypeSymlink           = fsop.TypeSymlink
 	Unchecked             = fsop.Unchecked
 	Unlimited             = fsop.Unlimited
+	XattrCreate           = fsop.XattrCreate
+	XattrEither           = fsop.XattrEither
+	XattrReplace          = fsop.XattrReplace
 )
 
 // AppendArrival appends a, which precedes the encoded operation. It may be nil.

@@ -252,6 +252,26 @@ func storedPage(n *inodes.Inode, k tree.Key, length int) (offset, size uint64, e
 	return offset, size, err
 }
 
+// Xattrs returns the extended attributes of an inode, by name. The skeleton has them, too.
+func (s *Snapshot) Xattrs(ino uint64) []Xattr { return s.view().xattrs(ino) }
+
+// Xattrs is that of a Snapshot.
+func (fs *FS) Xattrs(ino uint64) []Xattr { return fs.view().xattrs(ino) }
+
+func (v reader) xattrs(ino uint64) []Xattr {
+	var n inodes.Inode
+	if !v.Inode(ino, &n) {
+		return nil
+	}
+	return v.Xattrs(&n)
+}
+
+// IsXattrKey reports whether Xattrs may read the pair with a key that Skeleton has emitted.
+func IsXattrKey(key []byte) bool {
+	k := tree.ParseKey(key)
+	return k.Hi <= fsop.InoLast && layout.IsXattr(k.Lo)
+}
+
 // PageKey is the key of the pair that has the page at an offset of a regular file.
 func PageKey(ino, offset uint64) []byte { return layout.PageKey(ino, offset/PageSize).Append(nil) }
 

@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
 	"bfsd/fsstate/internal/posix"
 	"bfsd/internal/fsop"
@@ -96,14 +97,25 @@ func (v reader) needs(op []byte, whole bool) (ranges [][2]tree.Key) {
 		return nil
 	}
 	v.touch(o)
-	a, reads := o.Args.(*Read)
-	if !reads {
-		return v.NeedsToChange(o)
+	switch a := o.Args.(type) {
+	case *Read:
+		return v.needsToRead(&o.Cred, a, whole)
+	case *CopyRange:
+		return v.needsToCopy(a)
+	case *GetXattr:
+		var n inodes.Inode
+		if in, h := v.viewOf(a.Object); in.Load(h, &n) == OK {
+			return in.NeedsOfXattr(&n, a.Name)
+		}
 	}
+	return v.NeedsToChange(o)
+}
+
+func (v reader) needsToRead(c *Cred, a *Read, whole bool) (ranges [][2]tree.Key) {
 	if v.inPast(a) {
 		return v.needsPast(a)
 	}
-	if _, count := posix.BeginRead(v.View, &o.Cred, a); count > 0 && (whole || a.Offset%PageSize != 0 || v.readPaged(&o.Cred, a, false, nil) == nil) {
+	if _, count := posix.BeginRead(v.View, c, a); count > 0 && (whole || a.Offset%PageSize != 0 || v.readPaged(c, a, false, nil) == nil) {
 		last := a.Offset + uint64(count) - 1
 		ranges = append(ranges, [2]tree.Key{layout.PageKey(a.Object.Ino, a.Offset/PageSize), layout.PageKey(a.Object.Ino, last/PageSize)})
 	}
@@ -117,11 +129,7 @@ func (v reader) needsPast(a *Read) (ranges [][2]tree.Key) {
 		return nil
 	}
 	in.Locate(layout.PageKey(h.Ino, a.Offset/PageSize), layout.PageKey(h.Ino, (a.Offset+uint64(a.Count)-1)/PageSize), math.MaxInt, func(_ uint64, at tree.Key) bool {
-		if last := len(ranges) - 1; last >= 0 && ranges[last][1] == (tree.Key{Hi: at.Hi, Lo: at.Lo - 1}) {
-			ranges[last][1] = at
-		} else {
-			ranges = append(ranges, [2]tree.Key{at, at})
-		}
+		ranges = inodes.AppendKey(ranges, at)
 		return true
 	})
 	return ranges

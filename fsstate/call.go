@@ -12,6 +12,7 @@ import (
 type call struct {
 	via     FrontEnd
 	op      *Op    // nil if it did not decode. admit changes its credential
+	claimed Cred   // the credential of a change before that
 	err     error  // why no state can execute it
 	encoded []byte // op, by which the duplicate-request cache knows it
 	trusted bool   // it is the server's own, and valid: neither members, exports nor that cache concern it
@@ -44,7 +45,7 @@ func (fs *FS) execute(c *call, now Time) {
 	if v.answer(c) {
 		return
 	}
-	if c.trusted {
+	if c.claimed = c.op.Cred; c.trusted {
 		c.result = fs.change(c, nil, now)
 	} else if s := v.admit(export.CallerOf(v.View, c.via, c.op), c.op); s != OK {
 		c.result = v.notAdmitted(c.op, s)
@@ -153,7 +154,7 @@ func (fs *FS) change(c *call, arrival *Arrival, now Time) Result {
 	if !fsop.WritesFiles(c.op.Args) {
 		now = fs.state.Last
 	}
-	return handlers[c.op.Args.Kind()].change(fs, request{op: c.op, who: export.Caller{Via: c.via}, now: now})
+	return handlers[c.op.Args.Kind()].change(fs, request{op: c.op, who: export.Caller{Via: c.via}, now: now, claimed: c.claimed, trusted: c.trusted})
 }
 
 // admit applies the policy to an operation: it squashes the credential, or returns why the

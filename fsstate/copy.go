@@ -48,7 +48,7 @@ const entriesForLookup = 64 << 10
 // Answer answers a front end's operation, and returns the objects that the result depends on. If the result is nil, the copy cannot
 // answer; if learn is not nil then, that operation's result may help. The caller must not change the result.
 func (c *Copy) Answer(via FrontEnd, op *Op) (result Result, on []Relative, learn *Observe) {
-	if !op.CopyMayAnswer() || fsop.CheckOp(op) != nil || fsop.PastHandle(op.Args) != nil {
+	if !op.CopyMayAnswer() || fsop.CheckOp(op) != nil || fsop.PastHandle(op.Args) != nil || c.begun && !fsop.InForce(c.state.Rules, op.Args) {
 		return nil, nil, nil
 	}
 	ask := &Observe{Begin: !c.begun}
@@ -211,6 +211,9 @@ func (c *Copy) Apply(op *Op, description []byte, take func(ino uint64) Taking, g
 		case value != nil:
 			c.tree.Put(k, value)
 			c.noteEmpty(&n)
+			if kind := op.Args.Kind(); kind == KindSetXattr || kind == KindRemoveXattr { // effects have no values, which may be large
+				c.tree.DeleteRange(layout.XattrRange(k.Hi))
+			}
 		default:
 			c.tree.Delete(k)
 		}

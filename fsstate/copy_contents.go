@@ -17,7 +17,7 @@ func newContents(args Args) bool {
 	switch a := args.(type) {
 	case *SetAttr:
 		return a.Set.Size != nil
-	case *Create:
+	case *Create, *Allocate, *Deallocate, *CopyRange:
 		return true
 	}
 	return false

@@ -39,7 +39,7 @@ func (v reader) touch(o *Op) {
 		return
 	}
 	switch o.Args.(type) {
-	case *Observe, *ReadDir, *ReadLink, *Resolve:
+	case *Observe, *ReadDir, *ReadLink, *Resolve, *Seek, *ListXattrs:
 		v.query(export.Caller{Via: LocalFrontEnd}, o)
 		return
 	case *Lookup:
@@ -69,6 +69,12 @@ func (v reader) touch(o *Op) {
 		pages(a.Object, a.Offset, int(min(a.Count, IOMax)))
 	case *Write:
 		pages(a.Object, a.Offset, len(a.Data))
+	case *Allocate:
+		pages(a.Object, a.Offset, 0)
+		pages(a.Object, a.Offset+a.Length, 0)
+	case *Deallocate:
+		pages(a.Object, a.Offset, 0)
+		pages(a.Object, a.Offset+a.Length, 0)
 	case *Lookup:
 		name(a.Dir, a.Name)
 	case *Create:

@@ -35,8 +35,25 @@ func (v reader) observe(via FrontEnd, a *Observe) *ObserveResult {
 		}
 	default:
 	}
-	r.Facts = v.observeWay(via, &n, r.Facts)
+	r.Facts = v.observeWay(via, &n, v.observeXattrs(via, &n, r.Facts))
 	return r
+}
+
+// observeXattrs appends an object's extended attributes if they are small: only their names, unless
+// some user of the front end may read them.
+func (v reader) observeXattrs(via FrontEnd, n *inodes.Inode, b []byte) []byte {
+	if n.Xattrs == 0 || n.Xattrs > inodes.XattrsCached {
+		return b
+	}
+	lo, hi := inodes.XattrNameRange(n.Ino)
+	if export.PermitsSomebody(v.View, via, n, inodes.MayRead) {
+		lo, hi = layout.XattrRange(n.Ino)
+	}
+	v.Keys(lo, hi, func(k tree.Key) bool {
+		b = layout.AppendFact(b, v.Reader, k)
+		return true
+	})
+	return b
 }
 
 // observeWay appends the attributes of the directory above an object, which listings show, and of the others up to the

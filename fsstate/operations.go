@@ -19,13 +19,16 @@ type request struct {
 	op  *Op
 	who export.Caller
 	now Time // by the clock of files or that of locks, as the kind needs it; 0 for a query
+
+	claimed Cred // of a change: as in call
+	trusted bool
 }
 
 // handlers leads each kind to the package that owns what it reads or changes.
 var handlers = [fsop.KindEnd]handler{
 	KindGetAttr:  reading(func(v reader, _ request, a *GetAttr) Result { return posix.GetAttr(v.View, a) }),
 	KindReadLink: reading(func(v reader, _ request, a *ReadLink) Result { return posix.ReadLink(v.View, a) }),
-	KindStatFS:   reading(func(v reader, _ request, a *StatFS) Result { return v.StatFS(a) }),
+	KindStatFS:   reading(func(v reader, c request, a *StatFS) Result { return v.StatFS(&c.op.Cred, a) }),
 	KindLookup:   reading(func(v reader, c request, a *Lookup) Result { return posix.Lookup(v.View, &c.op.Cred, a) }),
 	KindAccess:   reading(func(v reader, c request, a *Access) Result { return posix.Access(v.View, &c.op.Cred, a) }),
 	KindRead:     reading(func(v reader, c request, a *Read) Result { return posix.Read(v.View, &c.op.Cred, a) }),
@@ -43,6 +46,17 @@ var handlers = [fsop.KindEnd]handler{
 	KindRmdir:   changing(func(fs *FS, c request, a *Rmdir) Result { return posix.Rmdir(fs.files, &c.op.Cred, a, c.now) }),
 	KindRename:  changing(func(fs *FS, c request, a *Rename) Result { return posix.Rename(fs.files, &c.op.Cred, a, c.now) }),
 	KindLink:    changing(func(fs *FS, c request, a *Link) Result { return posix.Link(fs.files, &c.op.Cred, a, c.now) }),
+
+	KindSeek:       reading(func(v reader, c request, a *Seek) Result { return posix.Seek(v.View, &c.op.Cred, a) }),
+	KindGetXattr:   reading(func(v reader, c request, a *GetXattr) Result { return posix.GetXattr(v.View, &c.op.Cred, a) }),
+	KindListXattrs: reading(func(v reader, _ request, a *ListXattrs) Result { return posix.ListXattrs(v.View, a) }),
+	KindSetXattr:   changing(func(fs *FS, c request, a *SetXattr) Result { return posix.SetXattr(fs.files, &c.op.Cred, a, c.now) }),
+	KindRemoveXattr: changing(func(fs *FS, c request, a *RemoveXattr) Result {
+		return posix.RemoveXattr(fs.files, &c.op.Cred, a, c.now)
+	}),
+	KindAllocate:   changing(func(fs *FS, c request, a *Allocate) Result { return posix.Allocate(fs.files, &c.op.Cred, a, c.now) }),
+	KindDeallocate: changing(func(fs *FS, c request, a *Deallocate) Result { return posix.Deallocate(fs.files, &c.op.Cred, a, c.now) }),
+	KindCopyRange:  changing((*FS).copyRange),
 
 	KindLock:        changing(func(fs *FS, c request, a *Lock) Result { return fs.locks.Lock(c.who.Via, c.op, a, c.now) }),
 	KindShare:       changing(func(fs *FS, c request, a *Share) Result { return fs.locks.Share(c.who.Via, c.op, a, c.now) }),

@@ -97,6 +97,14 @@ func (v reader) enter(h Handle) (in reader, plain Handle, s Status) {
 	return reader{v.Of(l), v.members}, plain, OK
 }
 
+// viewOf is enter for any handle. A stale one stays as it is, and names nothing in the view.
+func (v reader) viewOf(h Handle) (reader, Handle) {
+	if in, plain, s := v.enter(h); s == OK {
+		return in, plain
+	}
+	return v, h
+}
+
 // changePast answers an operation in a snapshot that is no query. Nobody can write there, so shared locks need no record: programs such as
 // SQLite take them before they read.
 func (v reader) changePast(op *Op) Result {
@@ -164,6 +172,12 @@ func (v reader) queryPast(who export.Caller, op *Op) Result {
 		plain := *a
 		plain.Dir = h
 		return in.pastListing(h, level, ask(&plain).(*ReadDirResult))
+	case *Seek:
+		return ask(&Seek{Object: h, Offset: a.Offset, Hole: a.Hole})
+	case *GetXattr:
+		return ask(&GetXattr{Object: h, Name: a.Name})
+	case *ListXattrs:
+		return ask(&ListXattrs{Object: h})
 	case *StatFS:
 		return v.statSnapshots(pastAttr(l, &posix.GetAttr(in.View, &GetAttr{Object: h}).Attr, level))
 	case *LockTest:
@@ -217,7 +231,7 @@ func (v reader) admitPast(who export.Caller, o *Op) Status {
 // withheld returns the bits of Access that nobody has to an object in a snapshot. An administrator cannot remove a set-id program or a device
 // from there, so they do not work. Their modes stay, for copies.
 func (v reader) withheld(a *Attr) uint32 {
-	const changes = AccessModify | AccessExtend | AccessDelete
+	const changes = AccessModify | AccessExtend | AccessDelete | AccessXattrWrite
 	switch guarded := v.State.Rules >= fsop.RulesRestore; {
 	case guarded && (a.Type == TypeBlock || a.Type == TypeChar):
 		return changes | AccessRead

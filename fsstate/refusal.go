@@ -85,6 +85,8 @@ func (v reader) failed(o *Op, s Status) Result {
 		r.Wcc = objects[0]
 	case *WriteResult:
 		r.Wcc = objects[0]
+	case *RangeResult:
+		r.Wcc = objects[0]
 	case *LookupResult:
 		r.Dir = objects[0].After
 	case *CreateResult:

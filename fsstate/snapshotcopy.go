@@ -39,8 +39,11 @@ func (s *Snapshot) CopySnapshot(name string, into *FS, keep func(key, value []by
 			continue
 		}
 		into.state.Bytes, into.state.Inodes = into.state.Bytes+n.Used, into.state.Inodes+1
-		if put(layout.InodeKey(ino), n.Encode(new([inodes.InodeExtraLen]byte))) {
+		if put(layout.InodeKey(ino), n.Encode(new([inodes.InodeLenMax]byte))) {
 			lo, hi := layout.PageRange(ino, 0, layout.PagesOf(n.Size))
+			v.Scan(lo, hi, put)
+		}
+		if lo, hi := layout.XattrRange(ino); err == nil && n.Xattrs > 0 {
 			v.Scan(lo, hi, put)
 		}
 		if lo, hi := layout.EntryRange(ino, 0); err == nil {

@@ -73,7 +73,7 @@ func (d *differ) compare(ino, slot uint64) uint64 {
 	changed := ChangedFile{File: FileRef{Ino: ino, Type: b.Type, Parent: b.Parent}}
 	switch {
 	case before && a.Type == TypeDirectory || after && b.Type == TypeDirectory:
-		if slot < layout.SlotEntry && before && after && !a.SameRights(&b) {
+		if slot < layout.SlotEntry && before && after && (!a.SameRights(&b) || !d.sameXattrs(&a, &b)) {
 			d.r.Files = append(d.r.Files, changed)
 		}
 		return d.compareEntries(ino, max(slot, layout.SlotEntry))
@@ -86,10 +86,16 @@ func (d *differ) compare(ino, slot uint64) uint64 {
 			return slot
 		}
 	}
-	if changed.Contents || !a.SameAttributes(&b) {
+	if changed.Contents || !a.SameAttributes(&b) || !d.sameXattrs(&a, &b) {
 		d.r.Files = append(d.r.Files, changed)
 	}
 	return 0
+}
+
+func (d *differ) sameXattrs(a, b *inodes.Inode) bool {
+	same, cost := d.from.SameXattrs(a, d.to, b)
+	d.budget -= cost * inodes.CostOfChange
+	return same
 }
 
 // comparePages looks at the pages themselves: a client can set a file's mtime back, and a restore its bytes.

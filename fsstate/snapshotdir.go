@@ -17,14 +17,18 @@ func (v reader) querySnapshotDir(who export.Caller, op *Op, in Handle) Result {
 	case *GetAttr:
 		return &GetAttrResult{Attr: *n.Attr()}
 	case *Access:
-		return &AccessResult{Attr: n.Attr(), Granted: n.Grants(&op.Cred) & a.Mask & (AccessRead | AccessLookup)}
+		return &AccessResult{Attr: n.Attr(), Granted: v.Grants(n, &op.Cred) & a.Mask & (AccessRead | AccessLookup | AccessXattrRead | AccessXattrList)}
 	case *Lookup:
 		return v.lookupSnapshot(who, &op.Cred, &dir, a.Name)
 	case *ReadDir:
 		return v.listSnapshots(who, &op.Cred, &dir, a)
 	case *StatFS:
 		return v.statSnapshots(n.Attr())
-	case *Read, *LockTest:
+	case *GetXattr:
+		return refused(op, ENODATA)
+	case *ListXattrs:
+		return new(ListXattrsResult)
+	case *Read, *Seek, *LockTest:
 		return refused(op, EISDIR)
 	}
 	return refused(op, EINVAL)

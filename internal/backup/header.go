@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"bfsd/fsstate"
 )
 
 // Types of entries (POSIX ustar).
@@ -41,6 +43,7 @@ type entry struct {
 	real         uint64 // a sparse file's size
 	mtime        int64  // nanoseconds since 1970
 	major, minor uint32
+	xattrs       []fsstate.Xattr
 }
 
 // header returns an entry's plain header, after an extended one if some value does not fit into the plain one.
@@ -86,8 +89,14 @@ func (e *entry) records() string {
 	if e.uid > idMax {
 		add("uid", strconv.FormatUint(uint64(e.uid), 10))
 	}
+	for _, x := range e.xattrs {
+		add("SCHILY.xattr.user."+keyEscaper.Replace(x.Name), string(x.Value))
+	}
 	return b.String()
 }
+
+// keyEscaper makes a record's key of a name, as GNU tar does. Values may have any bytes.
+var keyEscaper = strings.NewReplacer("%", "%25", "=", "%3D")
 
 // record formats one record: its own length in decimal, a space, key=value, a newline.
 func record(key, value string) string {

@@ -19,9 +19,15 @@ const (
 	pathMax = 3800
 )
 
+// files is a state that is being written or read.
+type files interface {
+	Walk(dir uint64, visit func(*fsstate.Object) error) error
+	Xattrs(ino uint64) []fsstate.Xattr
+}
+
 // eachEntry calls visit for every entry of the tree, in the archive's order. visit has to fill in a regular file's
 // size, and whether it is sparse.
-func eachEntry(walk func(dir uint64, visit func(*fsstate.Object) error) error, visit func(o *fsstate.Object, e *entry) error) error {
+func eachEntry(state files, visit func(o *fsstate.Object, e *entry) error) error {
 	l := layout{first: make(map[uint64]string), aside: []uint64{0}}
 	for len(l.aside) > 0 {
 		dir := l.aside[0]
@@ -30,13 +36,16 @@ func eachEntry(walk func(dir uint64, visit func(*fsstate.Object) error) error, v
 		if dir != 0 {
 			top = fmt.Sprintf(deepPath, dir)
 		}
-		if err := walk(dir, func(o *fsstate.Object) error {
+		if err := state.Walk(dir, func(o *fsstate.Object) error {
 			path, here := l.place(top, o)
 			if !here {
 				l.aside = append(l.aside, o.Ino)
 				return fsstate.ErrSkip
 			}
 			if e, ok := l.entry(path, o); ok {
+				if e.typ != typeLink {
+					e.xattrs = state.Xattrs(o.Ino)
+				}
 				return visit(o, e)
 			}
 			return nil

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"bfsd/fsstate"
+	"bfsd/internal/fsop"
 	"bfsd/internal/spill"
 	"bfsd/internal/tree"
 )
@@ -28,8 +29,8 @@ type Backup struct {
 var ErrDamaged = errors.New("the backup is damaged, or no backup")
 
 const (
-	clusterMax  = 1 << 20  // bytes of cluster.toml
-	extendedMax = 64 << 10 // bytes of an extended header: two paths and some numbers
+	clusterMax  = 1 << 20                // bytes of cluster.toml
+	extendedMax = 2 * fsop.XattrBytesMax // bytes of an extended header: two paths, some numbers, and attributes with escaped names
 )
 
 // Options say how much memory Read may take for the pages of the state. The zero value keeps them all there.
@@ -98,7 +99,7 @@ func (a *reader) all() (*Backup, error) {
 		return nil, err
 	}
 	b.State = a.fs
-	if err := eachEntry(a.fs.Walk, a.object); err != nil {
+	if err := eachEntry(a.fs, a.object); err != nil {
 		if a.failed == nil && !errors.Is(err, ErrDamaged) { // the tree of the state is broken
 			err = fmt.Errorf("%w: %w", ErrDamaged, err)
 		}

@@ -45,7 +45,7 @@ func TestTarUnpacksTheArchive(t *testing.T) {
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	s := b.fs.Snapshot()
 	inodes := map[uint64]uint64{} // the unpacked files' inode numbers, by those in the file system
-	if err := eachEntry(s.Walk, func(o *fsstate.Object, e *entry) error {
+	if err := eachEntry(s, func(o *fsstate.Object, e *entry) error {
 		path := filepath.Join(dir, e.path)
 		var st unix.Stat_t
 		if err := unix.Lstat(path, &st); err != nil {

@@ -60,7 +60,7 @@ func (a *writer) all(m Manifest, manifest, clusterFile []byte) error {
 	if err := a.skeleton(taken); err != nil {
 		return err
 	}
-	if err := eachEntry(a.state.Walk, a.object); err != nil {
+	if err := eachEntry(a.state, a.object); err != nil {
 		return err
 	}
 	if m.Checkpoint != nil {
@@ -97,7 +97,7 @@ func (a *writer) skeleton(taken int64) error {
 		var length [2]byte
 		binary.BigEndian.PutUint16(length[:], uint16(len(value)))
 		a.report(len(key) + 2 + len(value))
-		if len(value) == fsstate.PageSize { // a snapshot's; a shorter one may come again, with its file
+		if len(value) == fsstate.PageSize && !fsstate.IsXattrKey(key) { // a snapshot's; a shorter one may come again, with its file
 			a.release(key, value)
 		}
 		return a.write(key, length[:], value)

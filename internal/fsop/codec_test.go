@@ -58,7 +58,10 @@ func sampleOps() []*Op {
 		&LockForget{Client: LockClient{Name: "nfs4/a"}, Holdings: []Holding{{Ino: 2, SVID: 3, OH: "mark"}, {Ino: 2, OH: "owner", Share: true}}},
 		&CommandSnapshots{Command: EncodeSnapshotCommand(&SnapshotCommand{Replaces: 3, Restore: &RestoreOrder{"monday", "/a", "/b", "undo", false}}), Signature: []byte("signature")},
 		&DescribeSnapshots{}, &DiffSnapshots{From: "monday", To: "friday", Cursor: Cursor{Ino: 2, Slot: 3}},
-		&ListNames{Snapshot: "monday", Ino: 2, Slot: 3}, &WeighSnapshots{Cursor{2, 3, 4}})
+		&ListNames{Snapshot: "monday", Ino: 2, Slot: 3}, &WeighSnapshots{Cursor{2, 3, 4}},
+		&GetXattr{h, "tag"}, &ListXattrs{h}, &SetXattr{h, XattrCreate, "tag", []byte("blue")}, &RemoveXattr{h, "tag"},
+		&Seek{h, 5, true}, &Allocate{h, 5, 1 << 33}, &Deallocate{h, 5, 1 << 33}, &CopyRange{h, Handle{Ino: 1, Gen: 2}, 1 << 33, 5, 6000},
+		&FindRemoved{[]Handle{h}}, &KeepRemoved{[]Handle{h}})
 	ops := make([]*Op, len(all))
 	for i, a := range all {
 		ops[i] = &Op{Cred: Cred{UID: 1000, GID: 100, GIDs: []uint32{4, 24, 100000}}, Machine: "192.0.2.1", Caller: 0xbee, XID: 0xcafe, Args: a}
@@ -129,6 +132,16 @@ func sampleResults() map[Kind]Result {
 		},
 		KindListNames:      &ListNamesResult{Parent: 1, Names: []DirEntry{{Name: "a", Ino: 2}}, Slot: NoNames},
 		KindWeighSnapshots: &WeighSnapshotsResult{Names: []string{"monday"}, Weights: []Weight{{0, 0, -4096}}, Cursor: Cursor{2, 3, 4}, Done: true},
+		KindGetXattr:       &GetXattrResult{Value: []byte("blue")},
+		KindListXattrs:     &ListXattrsResult{Names: []string{"a", "tag"}},
+		KindSetXattr:       &SetAttrResult{Head{E2BIG}, wcc},
+		KindRemoveXattr:    &SetAttrResult{Head{ENODATA}, wcc},
+		KindSeek:           &SeekResult{Offset: 1 << 33, EOF: true},
+		KindAllocate:       &RangeResult{Wcc: wcc, Count: 1 << 33},
+		KindDeallocate:     &RangeResult{Wcc: wcc, Count: 4},
+		KindCopyRange:      &RangeResult{Wcc: wcc, Count: CopyMax},
+		KindFindRemoved:    &RemovedResult{Objects: []Handle{h}},
+		KindKeepRemoved:    &RemovedResult{Objects: []Handle{h}},
 		KindUpkeep:         &UpkeepResult{More: true},
 		KindLockHeld:       &LockHeldResult{Holdings: []Holding{{Ino: 2, SVID: 3, OH: "mark"}}, Lapsed: []uint64{7}},
 		KindLockForget:     &LockResult{Wake: true},

@@ -2,7 +2,7 @@ package fsop
 
 // Observe reads an object for a Copy (fsstate/copy.go): its attributes, and those of the
 // directories above it that decide its export. Of a directory it also reads all entries and their
-// attributes, if these take at most Entries bytes.
+// attributes, if these take at most Entries bytes. Small extended attributes come with the object.
 type Observe struct {
 	Object  Handle
 	Entries uint32
@@ -43,7 +43,7 @@ type Relative struct {
 // enough.
 func (op *Op) CopyMayAnswer() bool {
 	switch op.Args.(type) {
-	case *GetAttr, *Access, *ReadLink, *Read, *Lookup, *ReadDir:
+	case *GetAttr, *Access, *ReadLink, *Read, *Lookup, *ReadDir, *GetXattr, *ListXattrs:
 		return op.Arrival == nil
 	}
 	return false

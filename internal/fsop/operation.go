@@ -114,8 +114,9 @@ func describe[A, R any, PA argsOf[A], PR resultOf[R]](name string, what effect, 
 }
 
 // Rest returns the operation that the front end must run next, if a result says that op has done
-// only a part of its work; otherwise nil. Beside snapshots, a listing, and a change that makes a
-// truncated file grow, may be too much for one operation.
+// only a part of its work; otherwise nil. Beside snapshots, a listing, a search, a new hole, and a
+// change that makes a truncated file grow, may be too much for one operation. A change is repeated
+// as it is, so that the duplicate-request cache knows its last answer by the client's call.
 func (op *Op) Rest(r Result) *Op {
 	if r.Code() != EAGAIN {
 		return nil
@@ -123,6 +124,11 @@ func (op *Op) Rest(r Result) *Op {
 	if a, ok := op.Args.(*ReadDir); ok {
 		rest, args := *op, *a
 		args.Cookie, rest.Args = r.(*ReadDirResult).Verf, &args
+		return &rest
+	}
+	if a, ok := op.Args.(*Seek); ok {
+		rest, args := *op, *a
+		args.Offset, rest.Args = r.(*SeekResult).Offset, &args
 		return &rest
 	}
 	if WritesFiles(op.Args) {

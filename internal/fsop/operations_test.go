@@ -48,6 +48,9 @@ func TestEveryHandleIsAnObject(t *testing.T) {
 				want = append(want, h)
 			}
 		}
+		if k == KindCopyRange {
+			want = want[:1] // see fsstate.TestCopyRange_appliesTheExportOfEachFile
+		}
 		var got []*Handle
 		for _, h := range ObjectsOf(args) {
 			if h != nil {

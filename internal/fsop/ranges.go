@@ -18,8 +18,8 @@ type SeekResult struct {
 	EOF    bool // Offset is the size of the file
 }
 
-// Allocate makes a file reach to the end of a range, if there is space for the range. It may take
-// several steps (Op.Rest).
+// Allocate makes a file reach to the end of a range, if there is space for the range. It reserves
+// nothing: holes stay holes. It may take several steps (Op.Rest).
 type Allocate struct {
 	Object         Handle
 	Offset, Length uint64
@@ -33,7 +33,8 @@ type Deallocate struct {
 }
 
 // CopyRange copies the beginning of a range, with its holes: at least one byte, and CopyMax of data
-// at most. A Length of 0 reaches to the end of From. A range beyond that end is cut there.
+// at most. A Length of 0 reaches to the end of From. A range beyond that end is cut there, so
+// from the end on nothing is copied. Ranges that overlap in one file fail with EINVAL.
 type CopyRange struct {
 	To, From             Handle
 	ToOffset, FromOffset uint64
@@ -44,7 +45,7 @@ type CopyRange struct {
 type RangeResult struct {
 	Head
 	Wcc   Wcc
-	Count uint64 // the bytes at the beginning of the range that this step has dealt with
+	Count uint64 // the bytes at the beginning of the range that are done; 0 unless the status is OK
 }
 
 // Kind implements Args.
@@ -58,3 +59,14 @@ func (*Deallocate) Kind() Kind { return KindDeallocate }
 
 // Kind implements Args.
 func (*CopyRange) Kind() Kind { return KindCopyRange }
+
+// checkRange verifies a range as fallocate(2) does.
+func checkRange(offset, length uint64) *OpError {
+	if length == 0 {
+		return refuse(EINVAL, "empty range")
+	}
+	if offset > SizeMax || length > SizeMax-offset {
+		return refuse(EFBIG, "range of %d bytes at %d ends beyond the largest file", length, offset)
+	}
+	return nil
+}

@@ -6,8 +6,9 @@ package fsop
 const (
 	// RemovedFor is how long a removed file stays after its removal or renewal: two leases.
 	RemovedFor = 180 * Second
-	// RemovedMax bounds the handles in a FindRemoved or KeepRemoved.
-	RemovedMax = 1024
+	// RemovedMax bounds the handles in a FindRemoved or KeepRemoved, so that the result is within
+	// KeptReplyMax.
+	RemovedMax = 400
 )
 
 // Removed returns the handle that a file has after its last name has gone.
@@ -34,3 +35,10 @@ func (*FindRemoved) Kind() Kind { return KindFindRemoved }
 
 // Kind implements Args.
 func (*KeepRemoved) Kind() Kind { return KindKeepRemoved }
+
+func checkRemoved(files []Handle) *OpError {
+	if len(files) > RemovedMax {
+		return refuse(EINVAL, "%d handles, %d at most", len(files), RemovedMax)
+	}
+	return nil
+}

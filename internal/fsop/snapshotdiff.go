@@ -35,7 +35,7 @@ type ChangedName struct {
 // directory's entries and times do not count.
 type ChangedFile struct {
 	File     FileRef
-	Contents bool // or else only the owner, group, mode or mtime
+	Contents bool // or else only the owner, group, mode, mtime or extended attributes
 }
 
 // FileRef is an inode's number, type and directory.

@@ -23,6 +23,12 @@ const (
 	AccessXattrList  = 0x100
 )
 
+// Xattr is an extended attribute.
+type Xattr struct {
+	Name  string
+	Value []byte
+}
+
 // GetXattr reads an extended attribute, or fails with ENODATA.
 type GetXattr struct {
 	Object Handle

@@ -8,12 +8,16 @@ import (
 // MayBeListed reports whether some user of a front end may list and search a directory. Front ends
 // choose the user that they claim, so it may then see all names anyway.
 func MayBeListed(v inodes.View, via fsop.FrontEnd, dir *inodes.Inode) bool {
-	const wanted = inodes.MayRead | inodes.MayExec
+	return PermitsSomebody(v, via, dir, inodes.MayRead|inodes.MayExec)
+}
+
+// PermitsSomebody reports whether some user of a front end has permissions to an inode.
+func PermitsSomebody(v inodes.View, via fsop.FrontEnd, n *inodes.Inode, wanted uint32) bool {
 	p := v.State.Policy
 	if p == nil {
 		return true
 	}
-	region, _ := v.Region(dir)
+	region, _ := v.Region(n)
 	for _, i := range p.Regions[region] {
 		e := &p.Exports[i]
 		if !isFor(e, via) {
@@ -21,9 +25,9 @@ func MayBeListed(v inodes.View, via fsop.FrontEnd, dir *inodes.Inode) bool {
 		}
 		anon := fsop.Cred{UID: e.AnonUID, GID: e.AnonGID}
 		switch {
-		case e.Squash == fsop.SquashNone, dir.Permits(&anon, wanted):
+		case e.Squash == fsop.SquashNone, n.Permits(&anon, wanted):
 			return true
-		case e.Squash == fsop.SquashRoot && (dir.Mode&wanted == wanted || dir.UID != 0 && dir.Mode>>6&wanted == wanted || dir.GID != 0 && dir.Mode>>3&wanted == wanted):
+		case e.Squash == fsop.SquashRoot && (n.Mode&wanted == wanted || n.UID != 0 && n.Mode>>6&wanted == wanted || n.GID != 0 && n.Mode>>3&wanted == wanted):
 			return true
 		}
 	}
@@ -91,7 +95,7 @@ func withdrawAccess(v inodes.View, who Caller, a *fsop.Access, r *fsop.AccessRes
 		return r
 	}
 	if export, s := Of(v, who, a); s == fsop.OK && export != nil && export.ReadOnly {
-		r.Granted &^= fsop.AccessModify | fsop.AccessExtend | fsop.AccessDelete
+		r.Granted &^= fsop.AccessModify | fsop.AccessExtend | fsop.AccessDelete | fsop.AccessXattrWrite
 	}
 	return r
 }

@@ -50,7 +50,7 @@ func (n *Inode) PermitsWrite(c *fsop.Cred) bool {
 }
 
 // Grants returns the bits of Access that a credential has.
-func (n *Inode) Grants(c *fsop.Cred) uint32 {
+func (v View) Grants(n *Inode, c *fsop.Cred) uint32 {
 	read, write, exec := n.Permits(c, MayRead), n.Permits(c, MayWrite), n.Permits(c, MayExec)
 	granted := uint32(0)
 	grant := func(ok bool, bits uint32) {
@@ -66,5 +66,26 @@ func (n *Inode) Grants(c *fsop.Cred) uint32 {
 		grant(write, fsop.AccessModify|fsop.AccessExtend)
 		grant(exec, fsop.AccessExecute)
 	}
+	if v.State.Rules >= fsop.RulesXattrs && n.TakesXattrs() {
+		grant(true, fsop.AccessXattrList)
+		grant(read, fsop.AccessXattrRead)
+		grant(n.MayWriteXattrs(c) == fsop.OK, fsop.AccessXattrWrite)
+	}
 	return granted
+}
+
+// TakesXattrs reports whether an inode can have extended attributes. The mode of other types says
+// who may use a device or a socket, not who may take space (xattr(7)).
+func (n *Inode) TakesXattrs() bool { return n.Type == fsop.TypeRegular || n.Type == fsop.TypeDirectory }
+
+// MayWriteXattrs checks a change to extended attributes, as Linux's xattr_permission does. An open
+// file gives no right to them, so the owner is no exception.
+func (n *Inode) MayWriteXattrs(c *fsop.Cred) fsop.Status {
+	switch {
+	case !n.TakesXattrs(), n.Type == fsop.TypeDirectory && n.Mode&ModeSticky != 0 && !Owns(c, n):
+		return fsop.EPERM
+	case !n.Permits(c, MayWrite):
+		return fsop.EACCES
+	}
+	return fsop.OK
 }

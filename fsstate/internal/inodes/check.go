@@ -12,7 +12,7 @@ import (
 // Check verifies inodes, names, pages, quotas and snapshots. It takes 32 bytes of memory for each
 // inode, and reads no contents.
 func Check(v View, report layout.Report) {
-	c := checker{View: v, report: report, several: map[checkedName]uint32{}, owners: map[tree.Key]ownership{}}
+	c := checker{View: v, report: report, several: map[checkedName]uint32{}, owners: map[tree.Key]ownership{}, lengths: map[uint64]int{}}
 	c.inodes = make([]checked, 0, min(v.State.Inodes, c.Len()))
 	c.ScanBut(tree.Key{Lo: 1}, tree.Key{Hi: fsop.InoLast, Lo: ^uint64(0)}, c.unread, c.pair)
 	c.closeInode()
@@ -36,6 +36,7 @@ type checker struct {
 	charge   uint64 // of its entries
 	previous uint64 // slot of its last entry
 	run      []string
+	lengths  map[uint64]int         // of the pairs of its extended attributes
 	bytes    uint64                 // of all inodes
 	owners   map[tree.Key]ownership // of users and exports
 	tailsOf  uint64                 // the inode that tails belongs to
@@ -69,6 +70,8 @@ func (c *checker) pair(k tree.Key, b []byte) bool {
 		return true
 	}
 	switch {
+	case layout.IsXattr(k.Lo):
+		c.lengths[k.Lo] = len(b)
 	case n.typ == fsop.TypeDirectory:
 		c.entry(n.ino, k.Lo, b)
 	case k.Lo >= layout.SlotEntry:
@@ -136,6 +139,7 @@ func (c *checker) own(k tree.Key, n *Inode, links uint64) {
 
 // closeInode compares an inode with its pairs, after the last of them.
 func (c *checker) closeInode() {
+	defer clear(c.lengths)
 	pages, charge := c.pages, c.charge
 	c.pages, c.charge, c.previous, c.run = 0, 0, 0, c.run[:0]
 	last, ok := c.current()
@@ -146,13 +150,14 @@ func (c *checker) closeInode() {
 	if !c.Inode(last.ino, &n) {
 		return // reported
 	}
+	c.xattrs(&n, c.lengths)
 	switch n.Type {
 	case fsop.TypeRegular:
-		if n.Size > fsop.SizeMax || n.Used != pages*fsop.PageSize {
+		if n.Size > fsop.SizeMax || n.contentBytes() != pages*fsop.PageSize {
 			c.report("file %d: size %d, used %d with %d pages", n.Ino, n.Size, n.Used, pages)
 		}
 	case fsop.TypeDirectory:
-		if n.Size != charge || n.Used != charge {
+		if n.Size != charge || n.contentBytes() != charge {
 			c.report("directory %d: size %d, used %d, its entries are charged %d", n.Ino, n.Size, n.Used, charge)
 		}
 	case fsop.TypeSymlink:
@@ -172,6 +177,10 @@ func (c *checker) unread(k tree.Key, size int) bool {
 	n, ok := c.current()
 	if !ok || n.ino != k.Hi {
 		return c.leftBehind(k)
+	}
+	if layout.IsXattr(k.Lo) {
+		c.lengths[k.Lo] = size
+		return true
 	}
 	if n.typ != fsop.TypeRegular || !layout.IsPage(k.Lo) {
 		return false

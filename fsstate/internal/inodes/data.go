@@ -40,7 +40,7 @@ func (t *Table) PrepareWrite(c *fsop.Cred, n *Inode, a *fsop.Write) fsop.Status 
 	if !t.ClearTails(n, a.Offset+size, int(missing)+t.Step()) {
 		return fsop.EAGAIN
 	}
-	if t.mayStore(c, n, missing, 0) == fsop.OK {
+	if t.mayStore(c, n, missing*fsop.PageSize, 0) == fsop.OK {
 		return fsop.OK // even if every page were new; a page that is not may have to be kept for a snapshot
 	}
 	t.tree.Reader().Keys(layout.PageKey(n.Ino, first), layout.PageKey(n.Ino, last), func(tree.Key) bool {
@@ -48,7 +48,7 @@ func (t *Table) PrepareWrite(c *fsop.Cred, n *Inode, a *fsop.Write) fsop.Status 
 		return true
 	})
 	if shared := t.View().sharedPages(n, first, last, a); missing+shared > 0 {
-		return t.mayStore(c, n, missing, shared)
+		return t.mayStore(c, n, missing*fsop.PageSize, shared*fsop.PageSize)
 	}
 	return fsop.OK
 }
@@ -56,6 +56,12 @@ func (t *Table) PrepareWrite(c *fsop.Cred, n *Inode, a *fsop.Write) fsop.Status 
 // WritePages does a write that PrepareWrite has allowed, and stores the inode. digests are those of
 // its pages, or nil.
 func (t *Table) WritePages(n *Inode, a *fsop.Write, digests [][32]byte) {
+	t.writePages(n, a, digests)
+	t.State.Written(n)
+	t.Put(n)
+}
+
+func (t *Table) writePages(n *Inode, a *fsop.Write, digests [][32]byte) {
 	t.preservePages(n, a.Offset/fsop.PageSize, (a.Offset+uint64(len(a.Data))-1)/fsop.PageSize, a)
 	pages := t.tree.Reader().Len()
 	if digests != nil {
@@ -65,8 +71,6 @@ func (t *Table) WritePages(n *Inode, a *fsop.Write, digests [][32]byte) {
 	}
 	t.charge(n, (t.tree.Reader().Len()-pages)*fsop.PageSize)
 	n.Size = max(n.Size, a.Offset+uint64(len(a.Data)))
-	t.State.Written(n)
-	t.Put(n)
 }
 
 // CopyPages copies a file's bytes at offset to data, which must be zeroed and not empty.
@@ -88,13 +92,21 @@ func (v View) CopyPages(ino, offset uint64, data []byte) {
 	})
 }
 
-// mayStore checks whether there is room for so many more pages of a file, and of snapshots, which
+// mayStore checks whether there is room for so many more bytes of a file, and of snapshots, which
 // count for no quota.
-func (t *Table) mayStore(c *fsop.Cred, n *Inode, pages, kept uint64) fsop.Status {
-	if !t.State.Fits((pages + kept) * fsop.PageSize) {
+func (t *Table) mayStore(c *fsop.Cred, n *Inode, bytes, kept uint64) fsop.Status {
+	if !t.State.Fits(bytes + kept) {
 		return fsop.ENOSPC
 	}
-	return cmp.Or(t.MayGrow(n.Ino, pages*fsop.PageSize, 0), t.MayOwn(c, n.UID, pages*fsop.PageSize, 0))
+	return cmp.Or(t.MayGrow(n.Ino, bytes, 0), t.MayOwn(c, n.UID, bytes, 0))
+}
+
+// mayChange is mayStore for a change that may need no space but that of a version.
+func (t *Table) mayChange(c *fsop.Cred, n *Inode, bytes, kept uint64) fsop.Status {
+	if !t.RoomToPreserve(n.Ino) {
+		return fsop.ENOSPC
+	}
+	return t.mayStore(c, n, bytes, kept)
 }
 
 // charge counts bytes of storage to a file and to the file system.

@@ -77,7 +77,7 @@ func (v View) Search(c *fsop.Cred, dir *Inode, name string, n *Inode) fsop.Statu
 func (t *Table) AddEntry(dir *Inode, slot uint64, name string, ino uint64) {
 	t.SetEntry(dir, slot, name, ino)
 	t.charge(dir, EntryCharge(name))
-	dir.Size = dir.Used
+	dir.Size = dir.contentBytes()
 }
 
 // RemoveEntry removes the entry that a directory has at a slot, and frees its charge.
@@ -85,7 +85,7 @@ func (t *Table) RemoveEntry(dir *Inode, slot uint64, name string) {
 	t.deletePair(layout.EntryKey(dir.Ino, slot))
 	t.effects.Note(layout.EntryKey(dir.Ino, slot))
 	t.discharge(dir, EntryCharge(name))
-	dir.Size = dir.Used
+	dir.Size = dir.contentBytes()
 }
 
 // TouchDir stores a directory whose entries have changed.

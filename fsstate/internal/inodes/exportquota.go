@@ -240,8 +240,16 @@ func withinQuota(total, free, used, most uint64) (size, left uint64) {
 	return used + left, left
 }
 
-// StatFS answers fsop.StatFS.
-func (v View) StatFS(a *fsop.StatFS) *fsop.StatFSResult {
+// ifTighter is withinQuota if the quota leaves no more than is free.
+func ifTighter(total, free, used, most uint64) (size, left uint64) {
+	if most-min(used, most) > free {
+		return total, free
+	}
+	return withinQuota(total, free, used, most)
+}
+
+// StatFS answers fsop.StatFS with the limit that the caller would meet first.
+func (v View) StatFS(c *fsop.Cred, a *fsop.StatFS) *fsop.StatFSResult {
 	var n Inode
 	if s := v.Load(a.Object, &n); s != fsop.OK {
 		return &fsop.StatFSResult{Head: fsop.Head{Status: s}}
@@ -249,5 +257,10 @@ func (v View) StatFS(a *fsop.StatFS) *fsop.StatFSResult {
 	r, o := &fsop.StatFSResult{Attr: n.Attr()}, v.exportOwnership(n.Ino)
 	r.TotalBytes, r.FreeBytes = withinQuota(v.State.Total(), v.State.Available(), o.bytes, o.bytesMax)
 	r.TotalFiles, r.FreeFiles = withinQuota(v.State.InodesMax, v.State.InodesMax-min(v.State.Inodes, v.State.InodesMax), o.files, o.filesMax)
+	if v.State.Rules >= fsop.RulesXattrs {
+		o = v.quotaOf(c, c.UID)
+		r.TotalBytes, r.FreeBytes = ifTighter(r.TotalBytes, r.FreeBytes, o.bytes, o.bytesMax)
+		r.TotalFiles, r.FreeFiles = ifTighter(r.TotalFiles, r.FreeFiles, o.files, o.filesMax)
+	}
 	return r
 }

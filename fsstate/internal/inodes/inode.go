@@ -12,7 +12,7 @@ import (
 //	parent (8)
 //
 // and for some eight bytes more: a device's major and minor number, or the verifier of an
-// exclusively created file.
+// exclusively created file. Xattrs (4) ends the record, unless it is 0.
 type Inode struct {
 	Ino                 uint64
 	Type                fsop.FileType
@@ -20,7 +20,9 @@ type Inode struct {
 	Mode                uint32
 	Nlink               uint32
 	UID, GID            uint32
-	Size, Used          uint64 // of a directory: the charge for its entries, zero only if it is empty
+	Size                uint64 // of a directory: the charge for its entries, zero only if it is empty
+	Used                uint64 // the charge for all its pairs
+	Xattrs              uint64 // the part of Used that is for extended attributes
 	Gen                 uint64
 	Atime, Mtime, Ctime fsop.Time
 	Parent              uint64 // the directory of its name, for the root itself; 0 if it is hard-linked (see names.go)
@@ -29,8 +31,8 @@ type Inode struct {
 
 // The lengths of a record, in bytes.
 const (
-	InodeLen      = 72
-	InodeExtraLen = InodeLen + 8
+	InodeLen    = 72
+	InodeLenMax = InodeLen + 8 + 4
 )
 
 func (n *Inode) hasExtra() bool {
@@ -38,7 +40,7 @@ func (n *Inode) hasExtra() bool {
 }
 
 // Encode writes the record to buf and returns it.
-func (n *Inode) Encode(buf *[InodeExtraLen]byte) []byte {
+func (n *Inode) Encode(buf *[InodeLenMax]byte) []byte {
 	b := buf[:InodeLen]
 	b[0] = byte(n.Type)
 	b[1] = 0
@@ -57,15 +59,17 @@ func (n *Inode) Encode(buf *[InodeExtraLen]byte) []byte {
 	binary.BigEndian.PutUint64(b[56:], uint64(n.Ctime))
 	binary.BigEndian.PutUint64(b[64:], n.Parent)
 	if n.hasExtra() {
-		b = buf[:]
-		binary.BigEndian.PutUint64(b[InodeLen:], n.Extra)
+		b = binary.BigEndian.AppendUint64(b, n.Extra)
+	}
+	if n.Xattrs > 0 {
+		b = binary.BigEndian.AppendUint32(b, uint32(n.Xattrs))
 	}
 	return b
 }
 
 // Decode reads the record of inode ino; false if it is not one.
 func (n *Inode) Decode(ino uint64, b []byte) bool {
-	if len(b) != InodeLen && len(b) != InodeExtraLen {
+	if len(b) < InodeLen {
 		return false
 	}
 	*n = Inode{
@@ -84,11 +88,20 @@ func (n *Inode) Decode(ino uint64, b []byte) bool {
 		Ctime:     fsop.Time(binary.BigEndian.Uint64(b[56:])),
 		Parent:    binary.BigEndian.Uint64(b[64:]),
 	}
-	if len(b) == InodeExtraLen {
-		n.Extra = binary.BigEndian.Uint64(b[InodeLen:])
+	if b = b[InodeLen:]; n.hasExtra() {
+		if len(b) < 8 {
+			return false
+		}
+		n.Extra, b = binary.BigEndian.Uint64(b), b[8:]
 	}
-	return n.hasExtra() == (len(b) == InodeExtraLen)
+	if len(b) == 4 {
+		n.Xattrs = uint64(binary.BigEndian.Uint32(b))
+	}
+	return len(b) == 0 || n.Xattrs > 0
 }
+
+// contentBytes returns the charge for an inode's pages, entries or target.
+func (n *Inode) contentBytes() uint64 { return n.Used - n.Xattrs }
 
 // Handle returns the handle by which clients name the live inode.
 func (n *Inode) Handle() fsop.Handle { return fsop.Handle{Ino: n.Ino, Gen: n.Gen} }

@@ -124,7 +124,7 @@ func (t *Table) putVersion(w *version) {
 	if w.left == 0 {
 		w.from, w.end = 0, 0
 	}
-	var buf [versionHead + versionExtra + InodeExtraLen]byte
+	var buf [versionHead + versionExtra + InodeLenMax]byte
 	b, numbers := buf[:0], []uint64{w.bound, w.left, w.bytes, w.from, w.end, w.copied, w.lender}
 	if w.end == 0 && w.copied == 0 {
 		numbers = numbers[:3]

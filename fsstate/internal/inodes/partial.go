@@ -25,7 +25,7 @@ func (v View) Watching(p Partial) (View, *Needed) {
 type Needed struct {
 	copy    Partial
 	Lacking bool // the copy lacks something
-	Unread  bool // namely bytes of a large file, which a Read gets from the replicas
+	Unread  bool // namely bytes of a large file or large attributes, which no Observe brings
 	Read    []fsop.Relative
 	room    [4]fsop.Relative // for read
 }
@@ -39,6 +39,8 @@ func (d *Needed) inode(n *Inode, ok bool) {
 }
 
 func (d *Needed) entries(dir uint64) { d.Lacking = d.Lacking || !d.copy.HasEntries(dir) }
+
+func (d *Needed) xattrs(n *Inode) { d.Lacking, d.Unread = true, n.Xattrs > XattrsCached }
 
 // lacks reports whether the copy lacks a byte of a file, and notes that. A read that begins there
 // needs no room for its result.

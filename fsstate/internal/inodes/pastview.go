@@ -105,6 +105,7 @@ func (v View) Locate(lo, hi tree.Key, most int, yield func(lo uint64, at tree.Ke
 				if !bound.hides(k.Lo &^ bit) {
 					found = append(found, k)
 				}
+				most--
 				if count++; count == LocateMax {
 					to = k.Lo &^ bit
 				}
@@ -127,7 +128,7 @@ func (v View) Locate(lo, hi tree.Key, most int, yield func(lo uint64, at tree.Ke
 				return 0
 			}
 		}
-		if most -= len(found); most <= 0 && to < last {
+		if most <= 0 && to < last {
 			return to
 		}
 		from = to + 1

@@ -96,7 +96,7 @@ func (t *Table) preserve(s *sharing, k tree.Key) bool {
 	return true
 }
 
-// putPair sets a directory entry or a count of names.
+// putPair sets an inode's pair that is no page.
 func (t *Table) putPair(k tree.Key, value []byte) {
 	if s := t.preserveInode(k.Hi); t.preserve(&s, k) {
 		t.putVersion(s.last())
@@ -104,7 +104,7 @@ func (t *Table) putPair(k tree.Key, value []byte) {
 	t.tree.Put(k, value)
 }
 
-// deletePair deletes a directory entry or a count of names. One that came after the snapshot leaves
+// deletePair deletes an inode's pair that is no page. One that came after the snapshot leaves
 // nothing behind, or temporary files would fill the layer.
 func (t *Table) deletePair(k tree.Key) {
 	if s := t.preserveInode(k.Hi); s.newest != nil {

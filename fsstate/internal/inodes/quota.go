@@ -194,12 +194,12 @@ func (t *Table) eachInode(ino uint64, most int, visit func(*Inode)) uint64 {
 
 // quotaOf returns how much a user owns, and the limits that apply to a caller. The superuser may
 // exceed quotas.
-func (t *Table) quotaOf(c *fsop.Cred, uid uint32) ownership {
-	q := t.State.quotas
+func (v View) quotaOf(c *fsop.Cred, uid uint32) ownership {
+	q := v.State.quotas
 	if !q.on || q.counting() || fsop.IsRoot(c) {
 		return ownership{}
 	}
-	o := t.View().owner(uid)
+	o := v.owner(uid)
 	if uid != 0 {
 		o.bytesMax, o.filesMax = cmp.Or(o.bytesMax, q.bytes), cmp.Or(o.filesMax, q.files)
 	}
@@ -208,7 +208,7 @@ func (t *Table) quotaOf(c *fsop.Cred, uid uint32) ownership {
 
 // MayOwn checks whether a user may own so much more.
 func (t *Table) MayOwn(c *fsop.Cred, uid uint32, bytes, files uint64) fsop.Status {
-	if o := t.quotaOf(c, uid); exceeds(o.bytes, bytes, o.bytesMax) || exceeds(o.files, files, o.filesMax) {
+	if o := t.View().quotaOf(c, uid); exceeds(o.bytes, bytes, o.bytesMax) || exceeds(o.files, files, o.filesMax) {
 		return fsop.EDQUOT
 	}
 	return fsop.OK
@@ -239,7 +239,7 @@ func (t *Table) MayName(c *fsop.Cred, dir, n *Inode, more uint64) fsop.Status {
 	if t.State.Rules < fsop.RulesRestore || dir.UID == n.UID {
 		return fsop.OK
 	}
-	if o := t.quotaOf(c, n.UID); exceeds(0, (o.files+o.links+more)*NameChargeMax, o.bytesMax) {
+	if o := t.View().quotaOf(c, n.UID); exceeds(0, (o.files+o.links+more)*NameChargeMax, o.bytesMax) {
 		return fsop.EDQUOT
 	}
 	return fsop.OK

@@ -39,7 +39,7 @@ func (j *restoring) fill() {
 		return
 	}
 	before, copied := n, j.job.Progress.Copied
-	done := j.resizeLike(&n, &old) && j.copyPages(&n, &old)
+	done := j.resizeLike(&n, &old) && j.copyPages(&n, &old) && j.copyXattrs(&n, &old)
 	changed := n != before || j.job.Progress.Copied != copied
 	switch f.Changed = f.Changed || changed; {
 	case done:
@@ -51,6 +51,30 @@ func (j *restoring) fill() {
 		n.UID, n.GID, n.Mode, n.Ctime = 0, 0, 0, j.State.WallTime() // nobody must take a mix of old and new bytes for the file
 		j.Put(&n)
 	}
+}
+
+// copyXattrs gives an inode the extended attributes of an old one, and reports whether there was
+// space. If they differed, the inode has a new ctime.
+func (j *restoring) copyXattrs(n, old *Inode) bool {
+	if j.sameXattrs(n, old) {
+		return true
+	}
+	if !j.has(need{Used: old.Xattrs, Live: old.Xattrs - min(old.Xattrs, n.Xattrs)}) {
+		return false
+	}
+	j.budget -= CostOfChange * (n.xattrCost() + old.xattrCost())
+	j.dropXattrs(n)
+	for _, x := range j.then().XattrNames(old) { // at their old keys, so that a merge finds them unchanged
+		j.SetXattr(n, XattrName{index: x.index}, fsop.Xattr{Name: x.Name, Value: j.then().XattrValue(old, x)})
+	}
+	n.Ctime = j.State.WallTime()
+	return true
+}
+
+func (j *restoring) sameXattrs(n, old *Inode) bool {
+	same, cost := j.then().SameXattrs(old, j.View(), n)
+	j.budget -= CostOfChange * cost
+	return same
 }
 
 // resizeLike gives a file the size of an old one, and reports whether it has got there. It takes

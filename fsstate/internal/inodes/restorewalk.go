@@ -146,7 +146,11 @@ func (j *restoring) placeNext(dir *Inode) {
 	slot, name, source := j.next(j.then(), at.Source)
 	var old, n Inode
 	if at.Own && (at.Slot == 0 || slot == 0) && j.then().Inode(at.Source, &old) { // closed before it is filled, and its times afterwards
-		j.setBack(dir, &old, false)
+		before := *dir
+		if !j.copyXattrs(dir, &old) {
+			return
+		}
+		j.setBack(dir, &old, *dir != before)
 	}
 	if slot == 0 {
 		j.ascend()
@@ -242,7 +246,7 @@ func (j *restoring) findLinked(dir, old, n *Inode) bool {
 	if linked, ok := v.number(linkedKey(old.Ino)); ok {
 		return v.Inode(linked&fsop.InoLast, n) && n.Type == old.Type && n.Nlink < fsop.LinkMax
 	}
-	if j.elsewhere || !v.Inode(old.Ino, n) || n.Nlink >= fsop.LinkMax || !n.SameAttributes(old) || n.Size != old.Size || n.Atime != old.Atime {
+	if j.elsewhere || !v.Inode(old.Ino, n) || n.Nlink >= fsop.LinkMax || !n.SameAttributes(old) || n.Size != old.Size || n.Atime != old.Atime || !j.sameXattrs(n, old) {
 		return false
 	}
 	if end := layout.SlotPage + layout.PagesOf(n.Size); n.Size > 0 {
@@ -266,7 +270,7 @@ func (j *restoring) findLinked(dir, old, n *Inode) bool {
 // free.
 func (j *restoring) makeLike(n, old, dir *Inode) {
 	*n = *old
-	n.Nlink, n.Size, n.Used, n.Parent, n.Ctime = 1, 0, 0, dir.Ino, j.State.WallTime()
+	n.Nlink, n.Size, n.Used, n.Xattrs, n.Parent, n.Ctime = 1, 0, 0, 0, dir.Ino, j.State.WallTime()
 	j.State.Written(n)
 	if n.Type == fsop.TypeDirectory {
 		n.Nlink, dir.Nlink = 2, dir.Nlink+1
@@ -277,7 +281,7 @@ func (j *restoring) makeLike(n, old, dir *Inode) {
 	} else if s := j.View().sharing(n.Ino); len(s.versions) == 0 { // the snapshots since its removal must not see it
 		gone := *old
 		gone.Nlink, gone.Size = 0, 0
-		w := j.newVersion(n.Ino, s.newest.ID, 0, gone.Encode(new([InodeExtraLen]byte)))
+		w := j.newVersion(n.Ino, s.newest.ID, 0, gone.Encode(new([InodeLenMax]byte)))
 		j.putVersion(&w)
 	}
 	// A file that returns to its place keeps its handle, for programs that have it open under

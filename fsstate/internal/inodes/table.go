@@ -85,7 +85,7 @@ func (t *Table) Create(dir *Inode, slot uint64, name string, n *Inode, target []
 func (t *Table) Put(n *Inode) {
 	t.preserveInode(n.Ino)
 	t.recount(n.Ino, n)
-	var buf [InodeExtraLen]byte
+	var buf [InodeLenMax]byte
 	t.tree.Put(layout.InodeKey(n.Ino), n.Encode(&buf))
 	t.effects.Note(layout.InodeKey(n.Ino))
 }
@@ -124,7 +124,8 @@ func (t *Table) Erase(n *Inode) {
 	t.recount(n.Ino, nil)
 	if t.State.Rules < fsop.RulesRestore {
 		t.tree.DeleteRange(t.preserveErased(n), tree.Key{Hi: n.Ino, Lo: ^uint64(0)})
-	} else { // an inode with one name, or an empty directory, has no other pairs than pages
+	} else { // an inode with one name, or an empty directory, has no other pairs than these
+		t.dropXattrs(n)
 		t.cut(n, 0)
 	}
 	t.tree.Delete(layout.InodeKey(n.Ino))

@@ -95,8 +95,11 @@ func (t *Table) ClearTails(n *Inode, size uint64, most int) bool {
 // system is. That can add a version, and a copy of the new last page, to each snapshot. So it ends
 // well beyond the limit, except for emptying a file, which cannot be repeated.
 func (s *State) RoomToTruncate(n *Inode, size *uint64) bool {
-	return s.Rules >= fsop.RulesRestore && size != nil && *size <= n.Size && (*size == 0 && n.Size > 0 || s.Used() < s.Limit()+s.Limit()/8)
+	return s.Rules >= fsop.RulesRestore && size != nil && *size <= n.Size && (*size == 0 && n.Size > 0 || s.roomToFree())
 }
+
+// roomToFree reports whether a change that frees space may add a little to a snapshot.
+func (s *State) roomToFree() bool { return s.Used() < s.Limit()+s.Limit()/8 }
 
 // regainable returns the tail that a live file can take back as it lies, and the versions after it.
 // There is none if the file has been longer since.

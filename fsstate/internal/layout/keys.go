@@ -15,6 +15,7 @@ import (
 //	inode number        0                                        the inode (see inodes/inode.go)
 //	inode number        1 + page number                          a page of a regular file: up to 4096 bytes
 //	inode number        1                                        a symbolic link's target
+//	inode number        1<<61 | …                                extended attributes (see inodes/xattr.go)
 //	inode number        1<<62 | hash of the name<<8 | collision  a directory entry: inode number, name
 //	inode number        1<<62 | inode number of a directory      how many names a hard-linked file has in that directory
 //	from 1<<48          …                                        what snapshots hold (see inodes/layer.go)
@@ -45,6 +46,9 @@ const (
 	RootIno  = 1
 	PageMax  = (fsop.SizeMax + fsop.PageSize - 1) / fsop.PageSize // pages of the largest file
 	SlotPage = 1                                                  // Lo of page 0
+
+	SlotXattr    = 1 << 61
+	SlotXattrEnd = SlotXattr + 1<<20
 
 	SlotEntry     = 1 << 62
 	SlotEntryMax  = 1<<63 - 1
@@ -107,3 +111,11 @@ func PageRange(ino, from, end uint64) (lo, hi tree.Key) {
 // IsPage reports whether the Lo of an inode's key is that of a page. The Los between pages and
 // entries are free for other kinds of pairs.
 func IsPage(lo uint64) bool { return SlotPage <= lo && lo <= SlotPage+PageMax }
+
+// XattrRange returns the range of keys of an inode's extended attributes.
+func XattrRange(ino uint64) (lo, hi tree.Key) {
+	return tree.Key{Hi: ino, Lo: SlotXattr}, tree.Key{Hi: ino, Lo: SlotXattrEnd - 1}
+}
+
+// IsXattr reports whether the Lo of an inode's key belongs to an extended attribute.
+func IsXattr(lo uint64) bool { return SlotXattr <= lo && lo < SlotXattrEnd }

@@ -167,7 +167,7 @@ func Access(v inodes.View, c *fsop.Cred, a *fsop.Access) *fsop.AccessResult {
 	if s := v.Load(a.Object, &n); s != fsop.OK {
 		return &fsop.AccessResult{Head: fsop.Head{Status: s}}
 	}
-	return &fsop.AccessResult{Attr: n.Attr(), Granted: n.Grants(c) & a.Mask}
+	return &fsop.AccessResult{Attr: n.Attr(), Granted: v.Grants(&n, c) & a.Mask}
 }
 
 // shrinkStep truncates a file part of the way, and returns true, if the whole way is too much for

@@ -34,11 +34,8 @@ func BeginRead(v inodes.View, c *fsop.Cred, a *fsop.Read) (r *fsop.ReadResult, c
 	if s := v.Load(a.Object, &n); s != fsop.OK {
 		return &fsop.ReadResult{Head: fsop.Head{Status: s}}, 0
 	}
-	if s := n.Regular(); s != fsop.OK {
+	if s := readable(&n, c); s != fsop.OK {
 		return &fsop.ReadResult{Head: fsop.Head{Status: s}, Attr: n.Attr()}, 0
-	}
-	if !n.PermitsRead(c) {
-		return &fsop.ReadResult{Head: fsop.Head{Status: fsop.EACCES}, Attr: n.Attr()}, 0
 	}
 	if a.Offset >= n.Size {
 		return &fsop.ReadResult{Attr: n.Attr(), EOF: true}, 0
@@ -61,10 +58,7 @@ func Write(t *inodes.Table, op *fsop.Op, a *fsop.Write, now fsop.Time) *fsop.Wri
 	if len(a.Data) == 0 {
 		return &fsop.WriteResult{Wcc: wcc} // POSIX write(2) of zero bytes has no other effect
 	}
-	n.Mtime, n.Ctime = now, now
-	if !fsop.IsRoot(c) {
-		dropSetID(&n, c, n.GID)
-	}
+	modified(&n, c, now)
 	t.WritePages(&n, a, fsop.DigestsOf(op))
 	wcc.After = n.Attr()
 	return &fsop.WriteResult{Wcc: wcc, Count: uint32(len(a.Data))}
@@ -72,11 +66,8 @@ func Write(t *inodes.Table, op *fsop.Op, a *fsop.Write, now fsop.Time) *fsop.Wri
 
 // mayWrite checks a write, and clears its way. EAGAIN is no refusal: see ClearTails.
 func mayWrite(t *inodes.Table, c *fsop.Cred, n *inodes.Inode, a *fsop.Write) fsop.Status {
-	if s := n.Regular(); s != fsop.OK {
+	if s := writable(n, c); s != fsop.OK {
 		return s
-	}
-	if !n.PermitsWrite(c) {
-		return fsop.EACCES
 	}
 	size := uint64(len(a.Data))
 	if a.Offset > fsop.SizeMax || size > fsop.SizeMax-a.Offset {
@@ -86,4 +77,26 @@ func mayWrite(t *inodes.Table, c *fsop.Cred, n *inodes.Inode, a *fsop.Write) fso
 		return fsop.OK
 	}
 	return t.PrepareWrite(c, n, a)
+}
+
+func readable(n *inodes.Inode, c *fsop.Cred) fsop.Status {
+	if s := n.Regular(); s != fsop.OK || n.PermitsRead(c) {
+		return s
+	}
+	return fsop.EACCES
+}
+
+func writable(n *inodes.Inode, c *fsop.Cred) fsop.Status {
+	if s := n.Regular(); s != fsop.OK || n.PermitsWrite(c) {
+		return s
+	}
+	return fsop.EACCES
+}
+
+// modified sets the times and the mode of a file whose contents change (Linux file_modified).
+func modified(n *inodes.Inode, c *fsop.Cred, now fsop.Time) {
+	n.Mtime, n.Ctime = now, now
+	if !fsop.IsRoot(c) {
+		dropSetID(n, c, n.GID)
+	}
 }

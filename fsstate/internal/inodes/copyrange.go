@@ -1,0 +1,88 @@
+package inodes
+
+import (
+	"bfsd/fsstate/internal/layout"
+	"bfsd/internal/fsop"
+	"bfsd/internal/tree"
+)
+
+// A page's digest covers its key, so files cannot share pages. A copy writes the source's runs of
+// data, and punches its holes.
+
+const (
+	// copyPagesMax is how many pages one operation copies. Batches are bounded by fsop.Op.Work.
+	copyPagesMax = fsop.CopyMax / fsop.PageSize
+	// copyBuffer is how many bytes it reads before it writes them: they stay in the processor's
+	// cache.
+	copyBuffer = 64 << 10
+)
+
+// Copying is a copy of at least one byte, which lie within the source's size. Its ranges do not
+// overlap, and end within SizeMax.
+type Copying struct {
+	Layer           *Layer // of the source's snapshot; nil: it is live
+	Source          uint64
+	From, To, Count uint64
+
+	runs []span // of the target, which get data
+}
+
+// plan finds the runs, and shortens the copy so that it meets at most copyPagesMax in each file.
+// It tells visit where the source's pages lie.
+func (v View) plan(c *Copying, target *Inode, visit func(at tree.Key)) {
+	most := copyPagesMax
+	first, end := span{c.To, c.To + c.Count}.pages()
+	lo, hi := layout.PageRange(target.Ino, first, min(end, layout.PagesOf(target.Size)))
+	if keys := v.FirstKeys(lo, hi, most+1); len(keys) > most {
+		c.Count = (keys[most].Lo-layout.SlotPage)*fsop.PageSize - c.To
+	}
+	upTo := func(page uint64) uint64 { return min(c.Count, max(page*fsop.PageSize, c.From)-c.From) }
+	first, end = span{c.From, c.From + c.Count}.pages()
+	looked := v.Of(c.Layer).eachPage(c.Source, first, end, func(page uint64, at tree.Key) bool {
+		if most--; most < 0 {
+			end = page
+			return false
+		}
+		visit(at)
+		run := span{c.To + upTo(page), c.To + upTo(page+1)}
+		if last := len(c.runs) - 1; last >= 0 && c.runs[last].end == run.from {
+			c.runs[last].end = run.end
+		} else {
+			c.runs = append(c.runs, run)
+		}
+		return true
+	})
+	c.Count = upTo(min(looked, end))
+}
+
+// PrepareCopy shortens a copy to what one operation does, and is PrepareWrite for that.
+func (t *Table) PrepareCopy(cred *fsop.Cred, n *Inode, c *Copying) fsop.Status {
+	v, missing := t.View(), uint64(0)
+	v.plan(c, n, func(tree.Key) {})
+	for _, run := range c.runs { // they are a page apart, so no two meet the same one
+		missing += v.missing(n, run)
+	}
+	first, end := span{c.To, c.To + c.Count}.pages()
+	s := t.mayChange(cred, n, missing, v.sharedPages(n, first, end-1, nil)*fsop.PageSize)
+	if s == fsop.OK && !t.ClearTails(n, c.To+c.Count, copyPagesMax+1) {
+		return fsop.EAGAIN
+	}
+	return s
+}
+
+// CopyRange does a copy that PrepareCopy has allowed.
+func (t *Table) CopyRange(n *Inode, c *Copying) {
+	buf, at := make([]byte, min(c.Count, copyBuffer)), c.To
+	for _, run := range c.runs {
+		t.Punch(n, at, run.from, copyPagesMax)
+		for at = run.from; at < run.end; {
+			data := buf[:min(run.end-at, copyBuffer-at%fsop.PageSize)]
+			clear(data)
+			t.View().Of(c.Layer).CopyPages(c.Source, at-c.To+c.From, data)
+			t.writePages(n, &fsop.Write{Offset: at, Data: data}, nil)
+			at += uint64(len(data))
+		}
+	}
+	t.Punch(n, at, c.To+c.Count, copyPagesMax)
+	n.Size = max(n.Size, c.To+c.Count)
+}
