@@ -50,7 +50,7 @@ func (s *Snapshot) Skeleton(emit func(key, value []byte) error) error {
 		switch {
 		case k.Hi == 0 || k.Hi > fsop.InoLast:
 		case k.Lo == 0:
-			if !file.Decode(k.Hi, value) {
+			if !file.Decode(k.Hi, value) || file.Removed { // no name leads Pages to a removed file
 				file = inodes.Inode{}
 			}
 		case unchanged(k, len(value)):

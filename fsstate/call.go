@@ -154,7 +154,9 @@ func (fs *FS) change(c *call, arrival *Arrival, now Time) Result {
 	if !fsop.WritesFiles(c.op.Args) {
 		now = fs.state.Last
 	}
-	return handlers[c.op.Args.Kind()].change(fs, request{op: c.op, who: export.Caller{Via: c.via}, now: now, claimed: c.claimed, trusted: c.trusted})
+	r := handlers[c.op.Args.Kind()].change(fs, request{op: c.op, who: export.Caller{Via: c.via}, now: now, claimed: c.claimed, trusted: c.trusted})
+	fs.files.End()
+	return r
 }
 
 // admit applies the policy to an operation: it squashes the credential, or returns why the

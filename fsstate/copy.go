@@ -204,7 +204,7 @@ func (c *Copy) Apply(op *Op, description []byte, take func(ino uint64) Taking, g
 			c.applyContents(op.Args, &n, take)
 		}
 		switch {
-		case value == nil && k.Lo == 0:
+		case value == nil && k.Lo == 0, n.Removed:
 			c.Drop(k.Hi)
 			gone(k.Hi)
 		case how != Take:

@@ -56,7 +56,7 @@ func (c *Copy) dropContents(ino uint64) {
 
 // LearnContents takes the result of a Read if it has all of a small file. may decides whether the copy takes it.
 func (c *Copy) LearnContents(a *Read, r *ReadResult, may func(ino uint64) bool) {
-	if a.Object.InSnapshot() || a.Offset != 0 || r.Status != OK || !r.EOF || len(r.Data) > ContentsMax || !may(Contents(a.Object.Ino)) {
+	if a.Object.InSnapshot() || a.Offset != 0 || r.Status != OK || !r.EOF || r.Attr != nil && r.Attr.Nlink == 0 || len(r.Data) > ContentsMax || !may(Contents(a.Object.Ino)) {
 		return
 	}
 	c.dropContents(a.Object.Ino)

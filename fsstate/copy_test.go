@@ -45,11 +45,15 @@ func (c *copying) change() {
 // ask compares the copy's answer to a random question with the file system's.
 func (c *copying) ask(via FrontEnd, machine string) {
 	var args Args
-	switch c.intn("question", 7) {
+	switch c.intn("question", 7+2*int(c.fs.Rules()/fsop.RulesXattrs)) {
+	case 7:
+		args = &GetXattr{Object: c.handle(), Name: "a"}
+	case 8:
+		args = &ListXattrs{Object: c.handle()}
 	case 0:
 		args = &GetAttr{Object: c.handle()}
 	case 1:
-		args = &Access{Object: c.handle(), Mask: 63}
+		args = &Access{Object: c.handle(), Mask: 511}
 	case 2:
 		args = &ReadLink{Object: c.handle()}
 	case 3:
@@ -205,7 +209,7 @@ func FuzzCopy(f *testing.F) {
 			c.Apply(change, description, func(ino uint64) Taking { return Taking(ino % 2) }, func(uint64) {})
 		}
 		for _, h := range []Handle{root, dir} {
-			for _, args := range []Args{&GetAttr{Object: h}, &Access{Object: h, Mask: 63}, &ReadLink{Object: h}, &Lookup{Dir: h, Name: "name"}, &Lookup{Dir: h, Name: ".."}, &ReadDir{Dir: h, Plus: true}} {
+			for _, args := range []Args{&GetAttr{Object: h}, &Access{Object: h, Mask: 63}, &ReadLink{Object: h}, &GetXattr{Object: h, Name: "a"}, &ListXattrs{Object: h}, &Lookup{Dir: h, Name: "name"}, &Lookup{Dir: h, Name: ".."}, &ReadDir{Dir: h, Plus: true}} {
 				c.Answer(FirstGateway, &Op{Args: args})
 			}
 		}

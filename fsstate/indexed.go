@@ -39,7 +39,7 @@ func (v reader) touch(o *Op) {
 		return
 	}
 	switch o.Args.(type) {
-	case *Observe, *ReadDir, *ReadLink, *Resolve, *Seek, *ListXattrs:
+	case *Observe, *ReadDir, *ReadLink, *Resolve, *Seek, *ListXattrs, *FindRemoved:
 		v.query(export.Caller{Via: LocalFrontEnd}, o)
 		return
 	case *Lookup:
@@ -50,7 +50,7 @@ func (v reader) touch(o *Op) {
 	}
 	var n inodes.Inode
 	for _, h := range fsop.ObjectsOf(o.Args) {
-		if h != nil && v.Inode(h.Ino, &n) && v.State.Policy != nil {
+		if h != nil && v.AnyInode(h.Ino, &n) && v.State.Policy != nil {
 			v.Region(&n)
 		}
 	}
@@ -69,6 +69,8 @@ func (v reader) touch(o *Op) {
 		pages(a.Object, a.Offset, int(min(a.Count, IOMax)))
 	case *Write:
 		pages(a.Object, a.Offset, len(a.Data))
+	case *KeepRemoved:
+		v.findRemoved(LocalFrontEnd, a.Objects)
 	case *Allocate:
 		pages(a.Object, a.Offset, 0)
 		pages(a.Object, a.Offset+a.Length, 0)

@@ -48,6 +48,7 @@ func (fs *FS) Refound(cfg Config, called func(FrontEnd) FrontEnd) error {
 		return fmt.Errorf("fsstate: the files take %d bytes and %d inodes; there is room for %d and %d only",
 			fs.state.Used(), fs.state.Inodes, cfg.MaxBytes, cfg.MaxInodes)
 	}
+	fs.files.EraseAllRemoved()
 	before, rights := fs.state, admin.RightsOf(fs.view().View)
 	fs.tree.DeleteRange(clientKeys, tree.Key{Hi: layout.SnapshotTag - 1, Lo: ^uint64(0)})
 	fs.tree.DeleteRange(tree.Key{Hi: layout.SnapshotTag + 1}, lastKey)

@@ -36,7 +36,12 @@ func (m *model) step(c Cred, d *mnode, name string) (*mnode, Status) {
 	return m.nodes[ino], OK
 }
 
-func handleOf(n *mnode) Handle { return Handle{Ino: n.attr.Ino, Gen: n.attr.Gen} }
+func handleOf(n *mnode) Handle {
+	if n.attr.Nlink == 0 {
+		return Handle{Ino: n.attr.Ino, Gen: ^n.attr.Gen}
+	}
+	return Handle{Ino: n.attr.Ino, Gen: n.attr.Gen}
+}
 
 func (m *model) lookup(c Cred, a *Lookup) Result {
 	if s := badName(a.Name); s != OK {
@@ -157,7 +162,7 @@ func (m *model) makeNew(c Cred, dir Handle, name string, set SetAttrs, n *mnode)
 	if set.Size != nil && *set.Size > 1<<63-1 {
 		return fail(EFBIG)
 	}
-	if uint64(len(m.nodes)) >= m.inodesMax || !m.fits(32+uint64(len(name))+uint64(len(n.target))) {
+	if m.files() >= m.inodesMax || !m.fits(32+uint64(len(name))+uint64(len(n.target))) {
 		return fail(ENOSPC)
 	}
 	if set.Size != nil && t == TypeRegular {
@@ -243,9 +248,8 @@ func (m *model) drop(d, n *mnode) {
 	n.attr.Nlink--
 	n.attr.Ctime = m.wall
 	if n.attr.Nlink == 0 {
-		delete(m.nodes, n.attr.Ino)
-		delete(m.locks.files, n.attr.Ino)
-		m.sweep()
+		m.erase(n)
+		m.keepRemoved(n)
 	}
 }
 
@@ -380,6 +384,8 @@ func (m *model) link(c Cred, a *Link) Result {
 		return fail(EISDIR)
 	case exists:
 		return fail(EEXIST)
+	case n.attr.Nlink == 0:
+		return fail(ENOENT)
 	case n.attr.Nlink >= LinkMax:
 		return fail(EMLINK)
 	case !m.fits(32 + uint64(len(a.Name))):

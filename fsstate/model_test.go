@@ -23,6 +23,9 @@ type model struct {
 	kept      uint64 // the part of bytesMax that is reserved for renames to ".nfs…"
 	data      bool   // RulesData are in force
 
+	removed []uint64 // the files without a name, in the order of removal or renewal
+	ticked  Time
+
 	keys    map[FrontEnd]MemberKey
 	locks   mlocks
 	machine string // of the current operation
@@ -39,6 +42,9 @@ type mnode struct {
 	target  string
 	entries map[string]uint64
 	parent  uint64
+	xattrs  map[string]string
+	renewed bool // of a removed file, like age
+	age     int  // in ticks
 }
 
 func newModel(cfg Config) *model {
@@ -57,11 +63,13 @@ func newModel(cfg Config) *model {
 func (m *model) clone() *model {
 	c := *m
 	c.locks = m.locks.clone()
+	c.removed = slices.Clone(m.removed)
 	c.keys = maps.Clone(m.keys)
 	c.nodes = map[uint64]*mnode{}
 	for ino, n := range m.nodes {
 		d := *n
 		d.entries = maps.Clone(n.entries)
+		d.xattrs = maps.Clone(n.xattrs)
 		d.pages = map[uint64][]byte{}
 		for i, p := range n.pages {
 			d.pages[i] = slices.Clone(p)
@@ -87,6 +95,9 @@ func (n *mnode) a() *Attr {
 		a.Used = a.Size
 	default:
 	}
+	for name, value := range n.xattrs {
+		a.Used += xattrCharge(name, value)
+	}
 	return &a
 }
 
@@ -98,7 +109,9 @@ func (n *mnode) pre() *PreAttr {
 func (m *model) used() uint64 {
 	var sum uint64
 	for _, n := range m.nodes {
-		sum += n.a().Used
+		if n.attr.Nlink > 0 {
+			sum += n.a().Used
+		}
 	}
 	return sum
 }
@@ -107,7 +120,7 @@ func (m *model) fits(more uint64) bool { return m.used()+more <= m.bytesMax-m.ke
 
 func (m *model) get(h Handle) *mnode {
 	n := m.nodes[h.Ino]
-	if n == nil || n.attr.Gen != h.Gen {
+	if n == nil || handleOf(n) != h {
 		return nil
 	}
 	return n
@@ -194,6 +207,13 @@ func (m *model) tickNew(now Time) {
 func (m *model) do(c Cred, args Args, now Time) Result {
 	if !args.Kind().ReadOnly() {
 		m.tick(now)
+		if fsop.CheckOp(&Op{Args: args}) == nil {
+			m.ageRemoved()
+			defer m.eraseRemoved()
+		}
+	}
+	if args.Kind() >= KindGetXattr {
+		return m.extension(c, args)
 	}
 	switch a := args.(type) {
 	case *GetAttr:
@@ -261,7 +281,7 @@ func (m *model) do(c Cred, args Args, now Time) Result {
 		}
 		return &StatFSResult{
 			Attr: n.a(), TotalBytes: m.bytesMax, FreeBytes: max(m.bytesMax-m.kept, m.used()) - m.used(),
-			TotalFiles: m.inodesMax, FreeFiles: m.inodesMax - uint64(len(m.nodes)),
+			TotalFiles: m.inodesMax, FreeFiles: m.inodesMax - m.files(),
 		}
 	case *Resolve:
 		return m.resolve(c, a)
@@ -366,8 +386,9 @@ func (m *model) change(c Cred, n *mnode, set SetAttrs) {
 	m.written(n)
 }
 
-// written clears the verifier of an exclusive CREATE.
+// written clears the verifier of an exclusive CREATE, and renews a removed file.
 func (m *model) written(n *mnode) {
+	m.renewRemoved(n)
 	if m.data {
 		n.verf = nil
 	}
@@ -454,7 +475,7 @@ func (m *model) write(c Cred, a *Write) Result {
 			missing[at] = true
 		}
 	}
-	if len(missing) > 0 && !m.fits(uint64(len(missing))*4096) {
+	if !m.mayGrow(n, uint64(len(missing))*4096) {
 		return fail(ENOSPC)
 	}
 	if n.pages == nil {
@@ -499,6 +520,12 @@ func (m *model) access(c Cred, a *Access) Result {
 		}
 		if may(c, n, 'x') {
 			g |= AccessExecute
+		}
+	}
+	if m.rules >= fsop.RulesXattrs && n.attr.Type <= TypeDirectory {
+		g |= AccessXattrList | g&AccessRead*AccessXattrRead
+		if mayWriteXattrs(c, n) == OK {
+			g |= AccessXattrWrite
 		}
 	}
 	return &AccessResult{Attr: n.a(), Granted: g & a.Mask}

@@ -10,8 +10,8 @@ import (
 func (v reader) observe(via FrontEnd, a *Observe) *ObserveResult {
 	v.View = v.Remembering()
 	var n inodes.Inode
-	if s := v.Load(a.Object, &n); s != OK {
-		return &ObserveResult{Head: Head{Status: s}}
+	if v.Load(a.Object, &n) != OK || n.Removed { // no cache has removed files, so their expiry disturbs none
+		return &ObserveResult{Head: Head{Status: ESTALE}}
 	}
 	if !export.ServedBy(v.View, via, &n) {
 		return &ObserveResult{Head: Head{Status: EACCES}}

@@ -54,9 +54,11 @@ var handlers = [fsop.KindEnd]handler{
 	KindRemoveXattr: changing(func(fs *FS, c request, a *RemoveXattr) Result {
 		return posix.RemoveXattr(fs.files, &c.op.Cred, a, c.now)
 	}),
-	KindAllocate:   changing(func(fs *FS, c request, a *Allocate) Result { return posix.Allocate(fs.files, &c.op.Cred, a, c.now) }),
-	KindDeallocate: changing(func(fs *FS, c request, a *Deallocate) Result { return posix.Deallocate(fs.files, &c.op.Cred, a, c.now) }),
-	KindCopyRange:  changing((*FS).copyRange),
+	KindAllocate:    changing(func(fs *FS, c request, a *Allocate) Result { return posix.Allocate(fs.files, &c.op.Cred, a, c.now) }),
+	KindDeallocate:  changing(func(fs *FS, c request, a *Deallocate) Result { return posix.Deallocate(fs.files, &c.op.Cred, a, c.now) }),
+	KindCopyRange:   changing((*FS).copyRange),
+	KindKeepRemoved: changing((*FS).keepRemoved),
+	KindFindRemoved: reading(func(v reader, c request, a *FindRemoved) Result { return v.findRemoved(c.who.Via, a.Objects) }),
 
 	KindLock:        changing(func(fs *FS, c request, a *Lock) Result { return fs.locks.Lock(c.who.Via, c.op, a, c.now) }),
 	KindShare:       changing(func(fs *FS, c request, a *Share) Result { return fs.locks.Share(c.who.Via, c.op, a, c.now) }),

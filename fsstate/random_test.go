@@ -152,7 +152,10 @@ func (h *history) set() SetAttrs {
 }
 
 func (h *history) args() Args {
-	switch Kind(h.intn("operation", int(fsop.KindEnd))) {
+	if h.model.rules >= fsop.RulesXattrs && h.intn("newer operation", 3) == 0 {
+		return h.extensionArgs()
+	}
+	switch Kind(h.intn("operation", int(KindGetXattr))) {
 	case KindGetAttr:
 		return &GetAttr{Object: h.handle()}
 	case KindSetAttr:
@@ -168,7 +171,7 @@ func (h *history) args() Args {
 		dir := h.directory()
 		return &Lookup{Dir: dir, Name: h.nameIn(dir)}
 	case KindAccess:
-		return &Access{Object: h.handle(), Mask: uint32(h.intn("mask", 128))}
+		return &Access{Object: h.handle(), Mask: uint32(h.intn("mask", 512))}
 	case KindReadLink:
 		return &ReadLink{Object: h.handle()}
 	case KindRead:

@@ -30,6 +30,7 @@ func TestPagesThatAreGoneAreNotRead(t *testing.T) {
 		}
 		stored.store(fs.Snapshot())
 		do(change(root, file))
+		fs.files.EraseAllRemoved()
 		stored.store(fs.Snapshot())
 		if stored.reads > 2 {
 			t.Errorf("a file of %d pages was %s, and the next checkpoint read %d pages from the disk", pages, what, stored.reads)

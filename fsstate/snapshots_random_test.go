@@ -32,6 +32,7 @@ func TestRandomSnapshots(t *testing.T) {
 		aside := func(change func()) { // the model's clocks do not know it
 			before := h.fs.state
 			change()
+			h.model.eraseRemoved()
 			h.fs.state.Last, h.fs.state.Wall, h.fs.state.Ahead = before.Last, before.Wall, before.Ahead
 		}
 		order := func(o SnapshotOrder) {
@@ -98,6 +99,17 @@ func compareWithModel(t *testing.T, fs *FS, name string, m *model) {
 		want, got := *n.a(), w.attr(h)
 		if want.Ino, want.Gen = h.Ino, h.Gen; got != want || h.Ino&fsop.InoLast != n.attr.Ino {
 			t.Fatalf("%s: (-model +snapshot)\n%s", path, cmp.Diff(want, got))
+		}
+		if m.rules >= fsop.RulesXattrs {
+			if got := w.xattrs(h); !maps.Equal(got, n.xattrs) {
+				t.Fatalf("%s has the attributes %.20q, want %.20q", path, got, n.xattrs)
+			}
+			for i := range uint64(12) {
+				a := &Seek{Object: h, Offset: i / 2 * 4000, Hole: i%2 == 0}
+				if d := cmp.Diff(n.seek(superuser, a), w.do(superuser, a)); d != "" {
+					t.Fatalf("%s: %+v (-model +snapshot)\n%s", path, a, d)
+				}
+			}
 		}
 		switch n.attr.Type {
 		case TypeDirectory:
@@ -219,10 +231,14 @@ func FuzzPairsOfSnapshots(f *testing.F) {
 	root := w.root()
 	for i := range 3 {
 		w.write(alice, w.create(alice, root, fmt.Sprint(i), 0o644), PageSize, "words")
+		w.setXattr(w.walkTo(alice, root, "0"), "tag", fmt.Sprint(i))
 		w.takeSnapshot(fmt.Sprint(i))
 		w.write(alice, w.walkTo(alice, root, "0"), 0, "other words")
 	}
 	must[*RemoveResult](w, alice, &Remove{Dir: root, Name: "0"})
+	open := w.walkTo(alice, root, "1")
+	must[*RemoveResult](w, alice, &Remove{Dir: root, Name: "1"})
+	w.setXattr(open.Removed(), "tag", "kept")
 	w.setExports([]Export{{Path: "/"}})
 	must[*CommandSnapshotsResult](w, superuser, signedSnapshotCommand(w.fs, SnapshotCommand{Restore: &RestoreOrder{Snapshot: "2", Path: "/0", Undo: "3"}}))
 	whole, count := w.fs.Snapshot(), uint(0)
@@ -253,6 +269,8 @@ func FuzzPairsOfSnapshots(f *testing.F) {
 			_, _ = w.fs.Snapshot().CopySnapshot(s.Name, New(Config{}), func(_, _ []byte) error { return nil })
 		}
 		w.do(superuser, signedSnapshotOrder(w.fs, SnapshotOrder{Delete: []string{"1"}}))
+		w.do(superuser, &GetXattr{Object: open.Removed(), Name: "tag"})
+		w.do(superuser, &CopyRange{To: open.Removed(), From: open.Removed(), ToOffset: 9000})
 		w.do(superuser, &DiffSnapshots{From: "0"})
 		w.do(superuser, &WeighSnapshots{})
 		w.do(superuser, signedSnapshotCommand(w.fs, SnapshotCommand{Restore: &RestoreOrder{Snapshot: "0", Path: "/", Undo: "undo"}}))

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"bfsd/fsstate"
+	"bfsd/internal/fsop"
 	"bfsd/internal/test/tier"
 )
 
@@ -111,6 +112,9 @@ func (s *stream) step() {
 	user := s.Uint32N(3)
 	op := &fsstate.Op{Cred: fsstate.Cred{UID: user, GID: user}, Machine: oneOf(s, "10.0.0.1", "127.0.0.1"), XID: s.Uint32N(40)}
 	op.Args = oneOf(s, s.change, s.change, s.change, s.change, s.read, s.read, s.lock, s.lock, s.command)()
+	if s.fs.Rules() >= fsop.RulesXattrs && s.IntN(5) == 0 {
+		op.Args = s.extension()
+	}
 	if s.fs.Rules().KnowRoom() && s.IntN(3) == 0 {
 		op.Arrival = &fsstate.Arrival{Seen: min(s.Uint64N(20), 1) << 40, Conn: fsstate.Conn{15: byte(s.IntN(2))}}
 		if s.IntN(4) == 0 {
@@ -229,6 +233,18 @@ func (s *stream) read() fsstate.Args {
 		oneOf[fsstate.Args](s, &fsstate.GetPolicy{}, &fsstate.ListExports{}, &fsstate.GetKeys{}, &fsstate.GetSettings{}, &fsstate.GetQuota{},
 			&fsstate.GetSnapshots{}, &fsstate.DescribeSnapshots{}, &fsstate.DiffSnapshots{From: s.name()}, &fsstate.WeighSnapshots{},
 			&fsstate.ListNames{Snapshot: s.name(), Ino: s.dir().Ino}))
+}
+
+func (s *stream) extension() fsstate.Args {
+	file := oneOf(s, s.file(), s.file(), s.file().Removed())
+	object, files := oneOf(s, file, s.dir()), []fsstate.Handle{s.file(), s.file()}
+	return oneOf[fsstate.Args](s,
+		&fsstate.SetXattr{Object: object, How: fsstate.XattrHow(s.IntN(3)), Name: s.name(), Value: make([]byte, s.size())},
+		&fsstate.GetXattr{Object: object, Name: s.name()}, &fsstate.RemoveXattr{Object: object, Name: s.name()},
+		&fsstate.ListXattrs{Object: object}, &fsstate.Access{Object: object, Mask: 0x1ff}, &fsstate.Seek{Object: file, Offset: s.size(), Hole: s.IntN(2) == 0},
+		&fsstate.Allocate{Object: file, Offset: s.size(), Length: s.size()}, &fsstate.Deallocate{Object: file, Offset: s.size(), Length: s.size()},
+		&fsstate.CopyRange{To: file, From: s.file(), ToOffset: s.size(), FromOffset: s.size(), Length: s.size()},
+		&fsstate.FindRemoved{Objects: files}, &fsstate.KeepRemoved{Objects: files})
 }
 
 func (s *stream) lock() fsstate.Args {

@@ -241,7 +241,7 @@ func TestGoReadsTheArchive(t *testing.T) {
 	}
 	s := b.fs.Snapshot()
 	count := 0
-	if err := eachEntry(s.Walk, func(o *fsstate.Object, e *entry) error {
+	if err := eachEntry(s, func(o *fsstate.Object, e *entry) error {
 		count++
 		h := entries[e.path]
 		if h == nil {

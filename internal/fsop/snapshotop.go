@@ -119,9 +119,12 @@ const (
 )
 
 // Upkeep does a bounded part of the work that no user asks for: it takes the snapshot that is due,
-// frees the room of deleted ones, goes on with a restore, and counts files for quotas. The state
-// has no timers, so each replica's own front end sends it while Snapshot.NeedsUpkeep says so. It
-// does nothing before its time, so anybody may send it, and faulty replicas cannot hold it up.
+// frees the room of deleted ones, goes on with a restore, lets removed files expire, and counts
+// files for quotas.
+//
+// The state has no timers, so each replica's own front end sends it while Snapshot.NeedsUpkeep says
+// so. It does nothing before its time, so anybody may send it, and faulty replicas cannot hold it
+// up.
 type Upkeep struct{}
 
 // UpkeepResult answers Upkeep.

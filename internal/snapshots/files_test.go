@@ -96,7 +96,7 @@ type looks struct {
 	Mode, UID, GID, Device uint32
 	Atime, Mtime           fsstate.Time
 	Size, Used             uint64 // but not of a directory
-	Sum                    [32]byte
+	Sum, Xattrs            [32]byte
 }
 
 // list reads everything below a path.
@@ -105,7 +105,11 @@ func (f *files) list(top string) listing {
 	var visit func(at string, dir uint64, h fsstate.Handle)
 	visit = func(at string, dir uint64, h fsstate.Handle) {
 		a := must[*fsstate.GetAttrResult](f, &fsstate.GetAttr{Object: h}).Attr
-		l, ino := looks{a.Type, a.Mode, a.UID, a.GID, a.Major, a.Atime, a.Mtime, a.Size, a.Used, [32]byte{}}, h.Ino&(1<<48-1)
+		l, ino := looks{a.Type, a.Mode, a.UID, a.GID, a.Major, a.Atime, a.Mtime, a.Size, a.Used, [32]byte{}, [32]byte{}}, h.Ino&(1<<48-1)
+		for _, name := range must[*fsstate.ListXattrsResult](f, &fsstate.ListXattrs{Object: h}).Names {
+			value := must[*fsstate.GetXattrResult](f, &fsstate.GetXattr{Object: h, Name: name}).Value
+			l.Xattrs = sha256.Sum256(slices.Concat(l.Xattrs[:], []byte(name), value))
+		}
 		switch a.Type {
 		case fsstate.TypeDirectory:
 			l.Size, l.Used = 0, 0

@@ -31,7 +31,7 @@ func TestRandomRestoresAndDiffs(t *testing.T) {
 			if seed%2 == 1 {
 				rules = 3
 			}
-			h := history{newFiles(t, fsstate.Config{Rules: rules}), rand.New(rand.NewPCG(seed, 1)), map[string]listing{}, []string{"/"}, 4 + 20*int(seed%3), false, seed%2 == 1}
+			h := history{newFiles(t, fsstate.Config{Rules: rules}), rand.New(rand.NewPCG(seed, 1)), map[string]listing{}, []string{"/"}, 4 + 20*int(seed%3), false, seed%2 == 1, nil}
 			h.run()
 		}) {
 			return
@@ -46,7 +46,8 @@ type history struct {
 	paths    []string // that exist or existed
 	pages    int      // that files have at most, about
 	restored bool
-	upgraded bool // earlier rules have left pages that nobody needs
+	upgraded bool             // earlier rules have left pages that nobody needs
+	open     []fsstate.Handle // files, some of which have been removed since
 }
 
 func pick[T any](h *history, of ...T) T { return of[h.IntN(len(of))] }
@@ -121,6 +122,9 @@ func (h *history) change() {
 	write := func() fsstate.Args {
 		return &fsstate.Write{Object: file, Offset: pick(h, 0, size()), Data: bytes.Repeat([]byte{byte(h.IntN(4))}, int(size()))}
 	}
+	if h.open = append(h.open, file); h.fs.Rules().KnowRestore() && h.IntN(3) == 0 {
+		h.extend(file, h.lookup(old), size)
+	}
 	r := h.do(pick[fsstate.Args](h,
 		&fsstate.Create{Dir: to, Name: name}, &fsstate.Create{Dir: to, Name: name, Set: fsstate.SetAttrs{Size: &length}}, &fsstate.Mkdir{Dir: to, Name: name},
 		pick[fsstate.Args](h, &fsstate.Symlink{Dir: to, Name: name, Target: old}, &fsstate.Mknod{Dir: to, Name: name, Type: fsstate.TypeChar, Major: id}),
@@ -133,6 +137,25 @@ func (h *history) change() {
 	if p := path.Join(dir, name); r.Code() == fsstate.OK && !slices.Contains(h.paths, p) {
 		h.paths = append(h.paths, p)
 	}
+}
+
+// extend makes a change that needs feature level 4, perhaps to a removed file.
+func (h *history) extend(file, object fsstate.Handle, size func() uint64) {
+	recent := &fsstate.FindRemoved{Objects: h.open[max(0, len(h.open)-100):]}
+	if removed := must[*fsstate.RemovedResult](h.files, recent).Objects; removed != nil && h.IntN(3) == 0 {
+		file = pick(h, removed...).Removed()
+		object = file
+	}
+	source := h.existing(fsstate.TypeRegular)
+	if names := slices.Sorted(maps.Keys(h.past)); names != nil && h.IntN(2) == 0 {
+		source = ".snapshot/" + pick(h, names...) + source
+	}
+	set := &fsstate.SetXattr{Object: object, Name: pick(h, "a", "b"), Value: fmt.Appendf(nil, "%*d", pick(h, 1, 1, 50), h.IntN(3))}
+	h.now += pick[fsstate.Time](h, 0, 30e9) // removed files expire
+	h.do(pick[fsstate.Args](h, set, set, &fsstate.RemoveXattr{Object: object, Name: set.Name},
+		&fsstate.SetAttr{Object: file, Set: fsstate.SetAttrs{Size: new(size())}},
+		&fsstate.Allocate{Object: file, Offset: size(), Length: size()}, &fsstate.Deallocate{Object: file, Offset: size(), Length: size()},
+		&fsstate.CopyRange{To: file, From: h.lookup(source), ToOffset: size(), FromOffset: pick(h, 0, size()), Length: 1 + size()}))
 }
 
 func (h *history) restore(name, undo string) {
@@ -233,7 +256,7 @@ func naiveDiff(a, b listing) (changes []Change) {
 			c.Kind = Added
 		case now.Sum != then.Sum:
 			c.Kind = Changed
-		case now.Mode != then.Mode || now.UID != then.UID || now.Mtime != then.Mtime && now.Type != fsstate.TypeDirectory:
+		case now.Mode != then.Mode || now.Xattrs != then.Xattrs || now.UID != then.UID || now.Mtime != then.Mtime && now.Type != fsstate.TypeDirectory:
 			c.Kind = Attributes
 		default:
 			continue

@@ -28,7 +28,8 @@ type checker struct {
 	View
 	report layout.Report
 
-	inodes []checked // by number
+	inodes  []checked // by number
+	removed uint64    // how many of them are
 
 	several map[checkedName]uint32 // hard-linked files: how many names in a directory have not been found yet
 
@@ -109,7 +110,7 @@ func (c *checker) openInode(ino uint64, b []byte) {
 		c.report("inode %d: invalid record of %d bytes", ino, len(b))
 		return
 	}
-	if n.Type < fsop.TypeRegular || n.Type > fsop.TypeFIFO || n.Mode > ModeMask || n.Nlink == 0 || n.Nlink > c.linksMax(n.Type) {
+	if n.Type < fsop.TypeRegular || n.Type > fsop.TypeFIFO || n.Mode > ModeMask || (n.Nlink == 0) != n.Removed || n.Nlink > c.linksMax(n.Type) {
 		c.report("inode %d: type %d mode %o nlink %d", ino, n.Type, n.Mode, n.Nlink)
 	}
 	if c.State.Secret == (fsop.Seed{}) && n.Gen != layout.Generation(&c.State.Seed, ino) {
@@ -122,6 +123,10 @@ func (c *checker) openInode(ino uint64, b []byte) {
 		c.report("inode %d: ctime %d is after the last change, %d", ino, n.Ctime, c.State.Last)
 	}
 	c.inodes = append(c.inodes, checked{ino: ino, parent: n.Parent, typ: n.Type, nlink: n.Nlink})
+	if n.Removed {
+		c.removed++
+		return
+	}
 	c.bytes += n.Used
 	if q := c.State.quotas; q.on && ino <= q.counted {
 		c.own(ownerKey(n.UID), &n, c.State.links(&n))
@@ -147,7 +152,7 @@ func (c *checker) closeInode() {
 		return
 	}
 	var n Inode
-	if !c.Inode(last.ino, &n) {
+	if !c.AnyInode(last.ino, &n) {
 		return // reported
 	}
 	c.xattrs(&n, c.lengths)
@@ -192,7 +197,7 @@ func (c *checker) unread(k tree.Key, size int) bool {
 func (c *checker) page(ino, page uint64, size int) {
 	c.pages++
 	var n Inode
-	if !c.Inode(ino, &n) {
+	if !c.AnyInode(ino, &n) {
 		return
 	}
 	if page >= layout.PagesOf(n.Size) && c.leftBehind(layout.PageKey(ino, page)) {
@@ -239,7 +244,7 @@ func (c *checker) names(yield func(int, checkedName) bool) {
 		if dir.typ != fsop.TypeDirectory || !more {
 			continue
 		}
-		c.Scan(tree.Key{Hi: dir.ino, Lo: 1}, tree.Key{Hi: dir.ino, Lo: ^uint64(0)}, func(_ tree.Key, b []byte) bool {
+		c.Scan(tree.Key{Hi: dir.ino, Lo: layout.SlotXattrEnd}, tree.Key{Hi: dir.ino, Lo: ^uint64(0)}, func(_ tree.Key, b []byte) bool {
 			if ino, name, ok := ParseEntry(b); ok && !fsop.IsDot(string(name)) && fsop.CheckName(string(name)) == nil {
 				more = yield(i, checkedName{dir.ino, ino})
 			}
@@ -344,7 +349,7 @@ func (c *checker) above(i int) (int, bool) {
 }
 
 func (c *checker) totals() {
-	if n := uint64(len(c.inodes)); c.State.Inodes != n {
+	if n := uint64(len(c.inodes)) - c.removed; c.State.Inodes != n {
 		c.report("superblock: counts %d inodes, there are %d", c.State.Inodes, n)
 	}
 	if c.State.Bytes != c.bytes {

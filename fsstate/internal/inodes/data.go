@@ -95,6 +95,9 @@ func (v View) CopyPages(ino, offset uint64, data []byte) {
 // mayStore checks whether there is room for so many more bytes of a file, and of snapshots, which
 // count for no quota.
 func (t *Table) mayStore(c *fsop.Cred, n *Inode, bytes, kept uint64) fsop.Status {
+	if n.Removed && bytes > 0 {
+		return t.mayGrowRemoved(c, n, bytes, kept)
+	}
 	if !t.State.Fits(bytes + kept) {
 		return fsop.ENOSPC
 	}
@@ -109,15 +112,19 @@ func (t *Table) mayChange(c *fsop.Cred, n *Inode, bytes, kept uint64) fsop.Statu
 	return t.mayStore(c, n, bytes, kept)
 }
 
-// charge counts bytes of storage to a file and to the file system.
+// charge counts bytes of storage to a file, and unless that is removed, to the file system.
 func (t *Table) charge(n *Inode, size uint64) {
 	n.Used += size
-	t.State.Bytes += size
+	if !n.Removed {
+		t.State.Bytes += size
+	}
 }
 
 func (t *Table) discharge(n *Inode, size uint64) {
 	n.Used -= size
-	t.State.Bytes -= size
+	if !n.Removed {
+		t.State.Bytes -= size
+	}
 }
 
 // PutPages changes the bytes of a file in a tree and nothing else, as a cache needs it. It

@@ -2,7 +2,7 @@
 // much of them each user and export has. A change to a file concerns all three, so they are one
 // table.
 //
-// It owns the keys of inodes and layers, and those of layout.QuotaTag, SnapshotTag and AccountTag.
+// It owns the keys of inodes and layers, and those of the tags from layout.RemovedTag to QuotaTag.
 // It knows no front ends and no locks, and leaves it to package posix whether a change is allowed.
 //
 // Start reading at view.go and table.go, then snapshots.go.
@@ -34,6 +34,6 @@
 //
 // Work that nobody asks for is an operation (upkeep.go, internal/server). The state has no
 // timers, so each replica orders an Upkeep while a snapshot is due, a deleted one holds space, a
-// restore runs, or files are to be counted for quotas. Each does a bounded part, and nothing before
-// its time.
+// restore runs, removed files age, or files are to be counted for quotas. Each does a bounded part,
+// and nothing before its time.
 package inodes

@@ -45,6 +45,15 @@ func (t *Table) putNumber(k tree.Key, n uint64) {
 	t.tree.Put(k, binary.BigEndian.AppendUint64(b[:0], n))
 }
 
+// addNumber adds to a number modulo 2^64. A number that is 0 has no pair.
+func (t *Table) addNumber(k tree.Key, more uint64) {
+	if n, _ := t.View().number(k); n+more != 0 {
+		t.putNumber(k, n+more)
+	} else {
+		t.tree.Delete(k)
+	}
+}
+
 func (v View) loadExportQuotas() (q exportQuotas) {
 	q.counted, q.on = v.number(exportQuotasKey)
 	return q
@@ -255,6 +264,9 @@ func (v View) StatFS(c *fsop.Cred, a *fsop.StatFS) *fsop.StatFSResult {
 		return &fsop.StatFSResult{Head: fsop.Head{Status: s}}
 	}
 	r, o := &fsop.StatFSResult{Attr: n.Attr()}, v.exportOwnership(n.Ino)
+	if n.Removed {
+		o = v.exportOwnership(v.removal(&n).export)
+	}
 	r.TotalBytes, r.FreeBytes = withinQuota(v.State.Total(), v.State.Available(), o.bytes, o.bytesMax)
 	r.TotalFiles, r.FreeFiles = withinQuota(v.State.InodesMax, v.State.InodesMax-min(v.State.Inodes, v.State.InodesMax), o.files, o.filesMax)
 	if v.State.Rules >= fsop.RulesXattrs {

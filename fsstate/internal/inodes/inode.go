@@ -8,15 +8,17 @@ import (
 
 // Inode is a decoded inode. Its record is big-endian:
 //
-//	type (1) exclusive (1) mode (2) nlink (4) uid (4) gid (4) size (8) used (8) gen (8) atime (8) mtime (8) ctime (8)
+//	type (1) flag (1) mode (2) nlink (4) uid (4) gid (4) size (8) used (8) gen (8) atime (8) mtime (8) ctime (8)
 //	parent (8)
 //
-// and for some eight bytes more: a device's major and minor number, or the verifier of an
-// exclusively created file. Xattrs (4) ends the record, unless it is 0.
+// and for some eight bytes more: a device's major and minor number, the verifier of an
+// exclusively created file (flag 1), or the place of a removed file in its queue (flag 2).
+// Xattrs (4) ends the record, unless it is 0.
 type Inode struct {
 	Ino                 uint64
 	Type                fsop.FileType
 	Exclusive           bool
+	Removed             bool // it has no name any more (removed.go)
 	Mode                uint32
 	Nlink               uint32
 	UID, GID            uint32
@@ -36,7 +38,7 @@ const (
 )
 
 func (n *Inode) hasExtra() bool {
-	return n.Type == fsop.TypeBlock || n.Type == fsop.TypeChar || n.Exclusive
+	return n.Type == fsop.TypeBlock || n.Type == fsop.TypeChar || n.Exclusive || n.Removed
 }
 
 // Encode writes the record to buf and returns it.
@@ -46,6 +48,8 @@ func (n *Inode) Encode(buf *[InodeLenMax]byte) []byte {
 	b[1] = 0
 	if n.Exclusive {
 		b[1] = 1
+	} else if n.Removed {
+		b[1] = 2
 	}
 	binary.BigEndian.PutUint16(b[2:], uint16(n.Mode))
 	binary.BigEndian.PutUint32(b[4:], n.Nlink)
@@ -76,6 +80,7 @@ func (n *Inode) Decode(ino uint64, b []byte) bool {
 		Ino:       ino,
 		Type:      fsop.FileType(b[0]),
 		Exclusive: b[1] == 1,
+		Removed:   b[1] == 2,
 		Mode:      uint32(binary.BigEndian.Uint16(b[2:])),
 		Nlink:     binary.BigEndian.Uint32(b[4:]),
 		UID:       binary.BigEndian.Uint32(b[8:]),
@@ -104,7 +109,13 @@ func (n *Inode) Decode(ino uint64, b []byte) bool {
 func (n *Inode) contentBytes() uint64 { return n.Used - n.Xattrs }
 
 // Handle returns the handle by which clients name the live inode.
-func (n *Inode) Handle() fsop.Handle { return fsop.Handle{Ino: n.Ino, Gen: n.Gen} }
+func (n *Inode) Handle() fsop.Handle {
+	h := fsop.Handle{Ino: n.Ino, Gen: n.Gen}
+	if n.Removed {
+		return h.Removed()
+	}
+	return h
+}
 
 // Attr returns a copy of the attributes that clients see.
 func (n *Inode) Attr() *fsop.Attr {

@@ -63,9 +63,12 @@ func (t *Table) Merge(pairs int) {
 			}
 			t.cutTail(&from, 0, layout.PageMax)
 			t.deleteVersion(&from)
-			continue
+		} else {
+			pairs -= t.mergeInode(&from, older.ID, pairs)
 		}
-		pairs -= t.mergeInode(&from, older.ID, pairs)
+		if n := new(Inode); t.View().isRemoved(from.ino, n) { // another layer shares its pages, or none
+			t.enqueue(n, t.dequeue(n))
+		}
 	}
 }
 

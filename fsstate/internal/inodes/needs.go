@@ -172,5 +172,15 @@ func (v View) needsForUpkeep() (ranges [][2]tree.Key) {
 	if r, ok := v.restore(); ok && r.File.Live != 0 {
 		next(v.sources(r.File.Source, r.Layer), r.File.Page)
 	}
-	return ranges
+	d := needs{v, ranges}
+	for _, queue := range queues {
+		for _, k := range v.FirstKeys(removalKey(queue), removalKey(queue|placeMask), StepLong) {
+			var n Inode
+			if r := v.removalAt(k.Lo); r.until > v.State.removed.ticks+1 || !v.AnyInode(r.ino, &n) {
+				break
+			}
+			d.erase(&n)
+		}
+	}
+	return d.ranges
 }

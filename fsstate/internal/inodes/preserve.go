@@ -40,7 +40,27 @@ func (v View) sharing(ino uint64) sharing {
 	if l == nil || ino >= l.NextIno {
 		return sharing{}
 	}
-	return sharing{l, v.versions(ino, l.ID, ^uint64(0))}
+	s := sharing{l, v.versions(ino, l.ID, ^uint64(0))}
+	if n := new(Inode); s.versions == nil && v.isRemoved(ino, n) {
+		return v.sharingRemoved(ino)
+	}
+	return s
+}
+
+// sharingRemoved is sharing for a file that was removed before the newest snapshot. Its removal has
+// left it a version, unless no snapshot had it. The snapshots after that version do not have it.
+func (v View) sharingRemoved(ino uint64) (s sharing) {
+	last, ok := v.FromEnd(versionKey(ino, 0), versionKey(ino, ^uint64(0)), 0)
+	v.State.Snapshots.Find(func(l *Layer) bool {
+		if ok && l.ID <= last.Lo && ino < l.NextIno {
+			s.newest = l
+		}
+		return l.ID >= last.Lo
+	})
+	if s.newest != nil {
+		s.versions = v.versions(ino, s.newest.ID, last.Lo)
+	}
+	return s
 }
 
 func (s *sharing) last() *version { return &s.versions[len(s.versions)-1] }

@@ -127,6 +127,9 @@ func (t *Table) recount(ino uint64, after *Inode) {
 	} else if after != nil && before.UID == after.UID && before.Used == after.Used && t.State.links(before) == t.State.links(after) {
 		return
 	}
+	if before == nil && after == nil { // a removed file, which counts for nobody
+		return
+	}
 	t.recountExport(ino, before, after)
 	if q := &t.State.quotas; !q.on || ino > q.counted {
 		return

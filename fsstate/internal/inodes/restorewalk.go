@@ -269,6 +269,9 @@ func (j *restoring) findLinked(dir, old, n *Inode) bool {
 // makeLike stores an empty inode for an old one, in a directory. It has the old number if that is
 // free.
 func (j *restoring) makeLike(n, old, dir *Inode) {
+	if j.View().isRemoved(old.Ino, n) && (!j.elsewhere || n.Extra&queueRenewed == 0) { // a copy elsewhere spares an open file
+		j.Erase(n)
+	}
 	*n = *old
 	n.Nlink, n.Size, n.Used, n.Xattrs, n.Parent, n.Ctime = 1, 0, 0, 0, dir.Ino, j.State.WallTime()
 	j.State.Written(n)

@@ -11,7 +11,7 @@ import (
 // layers verifies the snapshots' layers: each version has its layer, and is charged for exactly the
 // pairs that it has.
 func (c *checker) layers() {
-	held := map[uint64]uint64{} // by layer
+	held := c.removals() // by layer
 	pairs := uint64(0)
 	c.Scan(versionKey(0, 0), tree.Key{Hi: layout.InoMax, Lo: ^uint64(0)}, func(k tree.Key, b []byte) bool {
 		w, ok := parseVersion(k, b)
@@ -58,7 +58,7 @@ func (c *checker) version(w *version) (pairs uint64) {
 	}
 	w.withTail()
 	var n Inode
-	if left := c.Count(layout.PageRange(w.ino, w.from, w.end)); left != w.left || w.from < w.bound || c.Inode(w.ino, &n) && w.from < layout.PagesOf(n.Size) {
+	if left := c.Count(layout.PageRange(w.ino, w.from, w.end)); left != w.left || w.from < w.bound || c.AnyInode(w.ino, &n) && w.from < layout.PagesOf(n.Size) {
 		c.report("inode %d in layer %d: has left %d pages, but there are %d, or they are still in use", w.ino, w.layer, w.left, left)
 	}
 	return pairs

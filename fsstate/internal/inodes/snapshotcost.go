@@ -75,8 +75,9 @@ func (s *scale) weigh(versions []version, slot uint64) uint64 {
 		return 0
 	}
 	w, older := &versions[len(versions)-1], versions[:len(versions)-1]
+	held, bound := s.heldInPlace(w)
 	if len(older) == 0 {
-		s.add(0, w, int64(w.bytes))
+		s.add(0, w, int64(w.bytes+held))
 		return 0
 	}
 	if slot == 0 {
@@ -88,7 +89,10 @@ func (s *scale) weigh(versions []version, slot uint64) uint64 {
 		slot = layout.SlotPage
 	}
 	sources, end := []uint64{w.key(0).Hi}, uint64(layout.SlotEntryMax+1)
-	if w.inTail(slot - layout.SlotPage) {
+	inPlace := slot < layout.SlotPage+bound
+	if inPlace {
+		sources, end = append(sources, w.ino), layout.SlotPage+bound
+	} else if w.inTail(slot - layout.SlotPage) {
 		sources, end = append(sources, w.ino), layout.SlotPage+w.end
 	} else if slot < layout.SlotPage+w.from {
 		end = layout.SlotPage + w.from
@@ -102,8 +106,20 @@ func (s *scale) weigh(versions []version, slot uint64) uint64 {
 			}
 		}
 		s.add(decided, w, int64(s.chargeAt(w, lo)))
+		if inPlace && !s.decides(w, lo) {
+			s.add(decided, w, fsop.PageSize)
+		}
 	}
 	return next & layout.SlotEntryMax
+}
+
+// heldInPlace returns how many bytes of a removed file's pages count for a version's layer. They
+// lie below bound.
+func (v View) heldInPlace(w *version) (bytes, bound uint64) {
+	if n := new(Inode); v.isRemoved(w.ino, n) && v.removal(n).layer == w.layer {
+		return v.removal(n).held, min(w.bound, layout.PagesOf(n.Size))
+	}
+	return 0, 0
 }
 
 // chargeAt returns how many bytes a version is charged for one of the inode's pairs.

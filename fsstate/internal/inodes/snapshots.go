@@ -175,11 +175,7 @@ func (t *Table) hold(id, before, after uint64) {
 		return
 	}
 	t.State.Held += after - before
-	if sum := t.View().heldBy(id) + after - before; sum > 0 {
-		t.putNumber(heldKey(id), sum)
-	} else {
-		t.tree.Delete(heldKey(id))
-	}
+	t.addNumber(heldKey(id), after-before)
 }
 
 var errSnapshots = errors.New("invalid list of snapshots")

@@ -16,12 +16,14 @@ type State struct {
 	Snapshots    *snapshots
 	quotas       quotas
 	exportQuotas exportQuotas
+	removed      removedFiles
 }
 
-// Load reads quotas and snapshots from a tree. The superblock must be set.
+// Load reads quotas, removed files and snapshots from a tree. The superblock must be set.
 func (s *State) Load(r tree.Reader) (err error) {
 	v := View{Reader: r, State: s}
 	s.quotas, s.exportQuotas = v.loadQuotas(), v.loadExportQuotas()
+	v.getNumbers(removedKey, s.removed.fields())
 	s.Snapshots, s.Held, err = v.loadSnapshots()
 	return err
 }
@@ -36,14 +38,15 @@ type Table struct {
 	State        *State
 	tree         *tree.Tree
 	effects      *layout.Effects
-	onErase      func(ino uint64)
+	onErase      func(ino uint64, kept bool)
 	arrival      *fsop.Arrival // of the current operation, if it came with one
 	firstOfBatch bool          // no change before the current one had the same agreed time
 	page         [fsop.PageSize]byte
 }
 
-// NewTable returns the table in a tree. It calls onErase before an inode goes.
-func NewTable(t *tree.Tree, s *State, e *layout.Effects, onErase func(ino uint64)) *Table {
+// NewTable returns the table in a tree. It calls onErase before an inode goes, and with kept
+// when a file loses its last name but stays.
+func NewTable(t *tree.Tree, s *State, e *layout.Effects, onErase func(ino uint64, kept bool)) *Table {
 	return &Table{State: s, tree: t, effects: e, onErase: onErase}
 }
 
@@ -55,9 +58,17 @@ func (t *Table) View() View { return View{Reader: t.tree.Reader(), State: t.Stat
 func (t *Table) Begin(arrival *fsop.Arrival, agreed fsop.Time) fsop.Time {
 	t.arrival, t.firstOfBatch = arrival, agreed != t.State.WallTime()-t.State.Ahead
 	now := t.State.Tick(agreed)
+	t.ageRemoved()
 	t.beginSchedule()
 	t.countFiles(CountedAtOnce)
 	return now
+}
+
+// End follows every change. Removed files give way to what it has added. Expired ones go faster
+// than changes can remove files, even on a server without Upkeep.
+func (t *Table) End() {
+	t.eraseRemoved(View.inTheWay, 2*copyPagesMax)
+	t.eraseRemoved(View.expired, 2)
 }
 
 // Create gives a new inode its number, and stores it with its name at a free slot of a directory.
@@ -83,11 +94,19 @@ func (t *Table) Create(dir *Inode, slot uint64, name string, n *Inode, target []
 // Put stores an inode's record, whose Used and Nlink must match its pairs and names when the
 // operation ends.
 func (t *Table) Put(n *Inode) {
+	if n.Removed {
+		t.Renew(n) // somebody has it open
+		return
+	}
 	t.preserveInode(n.Ino)
 	t.recount(n.Ino, n)
+	t.putRecord(n)
+	t.effects.Note(layout.InodeKey(n.Ino))
+}
+
+func (t *Table) putRecord(n *Inode) {
 	var buf [InodeLenMax]byte
 	t.tree.Put(layout.InodeKey(n.Ino), n.Encode(&buf))
-	t.effects.Note(layout.InodeKey(n.Ino))
 }
 
 // newGeneration returns the generation of a new inode's number. It is derived from the names (Conn)
@@ -106,6 +125,10 @@ func (t *Table) newGeneration(ino uint64) uint64 {
 
 // Unlink removes a non-directory's name, which was in dir, and with the last name the inode.
 func (t *Table) Unlink(n *Inode, dir uint64, now fsop.Time) {
+	if n.Nlink == 1 && n.Type == fsop.TypeRegular && t.State.Rules >= fsop.RulesXattrs {
+		t.keepRemoved(n, now)
+		return
+	}
 	if n.Nlink == 1 {
 		t.Erase(n)
 		return
@@ -117,10 +140,9 @@ func (t *Table) Unlink(n *Inode, dir uint64, now fsop.Time) {
 	t.reaccount(n)
 }
 
-// Erase removes an inode with everything it holds, even if a client has it open: NFSv3 clients
-// rename open files instead of removing them.
+// Erase removes an inode with everything it holds, even if a client has it open.
 func (t *Table) Erase(n *Inode) {
-	t.onErase(n.Ino)
+	t.onErase(n.Ino, false)
 	t.recount(n.Ino, nil)
 	if t.State.Rules < fsop.RulesRestore {
 		t.tree.DeleteRange(t.preserveErased(n), tree.Key{Hi: n.Ino, Lo: ^uint64(0)})
@@ -129,6 +151,16 @@ func (t *Table) Erase(n *Inode) {
 		t.cut(n, 0)
 	}
 	t.tree.Delete(layout.InodeKey(n.Ino))
+	if n.Removed {
+		t.dequeue(n)
+		t.putRemovedFiles()
+	} else {
+		t.uncount(n)
+	}
+}
+
+// uncount takes an inode out of the file system's totals and the gateways' caches.
+func (t *Table) uncount(n *Inode) {
 	t.effects.Note(layout.InodeKey(n.Ino))
 	t.State.Bytes -= n.Used
 	t.State.Inodes--

@@ -8,7 +8,8 @@ func (v View) NeedsUpkeep(now fsop.Time) bool {
 	deleted, _ := s.Snapshots.merging()
 	_, _, sweeps := v.nextSweep()
 	r, restoring := v.restore()
-	return deleted != nil || sweeps || restoring && s.roomToRestore(r.Wants) || s.Snapshots.due(now) || s.quotas.counting() || s.exportQuotas.counting()
+	return deleted != nil || sweeps || restoring && s.roomToRestore(r.Wants) || s.Snapshots.due(now) || s.quotas.counting() || s.exportQuotas.counting() ||
+		s.removed.tickIsDue(s.LastAt(now)) || v.expired() != nil || v.inTheWay() != nil
 }
 
 // Upkeep executes fsop.Upkeep.
@@ -20,6 +21,7 @@ func (t *Table) Upkeep() *fsop.UpkeepResult {
 		t.continueSweeps(t.Step())
 	}
 	t.continueRestore()
+	t.eraseRemoved(View.expired, t.Step())
 	t.countFiles(4 * t.Step())
 	return &fsop.UpkeepResult{More: t.View().NeedsUpkeep(t.State.WallTime())}
 }

@@ -15,8 +15,11 @@ type View struct {
 	known  map[uint64]above // by inode number; nil unless the view is remembering
 }
 
-// Inode reads inode ino into n; false if there is none.
-func (v View) Inode(ino uint64, n *Inode) bool {
+// Inode reads inode ino into n; false if there is none, or if it has been removed.
+func (v View) Inode(ino uint64, n *Inode) bool { return v.AnyInode(ino, n) && !n.Removed }
+
+// AnyInode is Inode, but also finds a removed file that is still kept.
+func (v View) AnyInode(ino uint64, n *Inode) bool {
 	if ino == 0 || ino > fsop.InoLast {
 		return false
 	}
@@ -30,7 +33,7 @@ func (v View) Inode(ino uint64, n *Inode) bool {
 
 // Load reads the inode that a handle names.
 func (v View) Load(h fsop.Handle, n *Inode) fsop.Status {
-	if !v.Inode(h.Ino, n) || n.Gen != h.Gen {
+	if !v.AnyInode(h.Ino, n) || n.Handle() != h {
 		return fsop.ESTALE
 	}
 	return fsop.OK

@@ -22,6 +22,7 @@ import (
 //	1<<63 | client      slot<<32 | part                          a part of the last reply to a client's slot
 //	5<<61 | machine     0                                        the duplicate-request cache's record of a machine
 //	6<<61 | machine     generation<<63 | xid<<31 | hash          the cached answer to a call of the machine
+//	1<<64 - 8           …                                        the queues of removed files (see inodes/removed.go)
 //	1<<64 - 7           …                                        the quotas of exports (see inodes/exportquota.go)
 //	1<<64 - 6           …                                        the list of snapshots, their schedule and upkeep (see inodes/snapshots.go)
 //	1<<64 - 5           user                                     how much the user owns and may own (see inodes/quota.go)
@@ -67,6 +68,7 @@ const (
 	QuotaTag      = 1<<64 - 5
 	SnapshotTag   = 1<<64 - 6
 	AccountTag    = 1<<64 - 7
+	RemovedTag    = 1<<64 - 8
 )
 
 // InodeKey is the key of an inode's record.

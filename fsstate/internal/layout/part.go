@@ -19,8 +19,8 @@ var Ranges = [...]Range{
 	{"layout", 0, 0},
 	{"inodes", RootIno, InoMax},
 	{"replay", SessionTag, DupAnswerTag | HashMask},
-	{"lock", LockTag, AccountTag - 1},
-	{"inodes", AccountTag, QuotaTag},
+	{"lock", LockTag, RemovedTag - 1},
+	{"inodes", RemovedTag, QuotaTag},
 	{"member", RoomTag, MemberTag},
 	{"export", PolicyTag, PolicyTag},
 }

@@ -37,7 +37,7 @@ func Check(v View, report layout.Report) {
 	}
 	report.Stray(v.Reader, tree.Key{Hi: layout.LockTag, Lo: 1}, tree.Key{Hi: lockClients})
 	report.Stray(v.Reader, tree.Key{Hi: lockClients | 1}, tree.Key{Hi: lockNames})
-	report.Stray(v.Reader, tree.Key{Hi: lockEnd}, tree.Key{Hi: layout.AccountTag})
+	report.Stray(v.Reader, tree.Key{Hi: lockEnd}, tree.Key{Hi: layout.RemovedTag})
 }
 
 type lockChecker struct {
@@ -60,7 +60,7 @@ func (k *lockChecker) record(key tree.Key, b []byte) bool {
 		k.ino = ino
 	}
 	k.seen++
-	if n := new(inodes.Inode); !k.Inode(ino, n) || n.Type != fsop.TypeRegular {
+	if n := new(inodes.Inode); !k.AnyInode(ino, n) || n.Type != fsop.TypeRegular {
 		k.report("lock table: a record on inode %d, which is not a file", ino)
 	}
 	var owner lockOwner

@@ -139,7 +139,7 @@ func (v View) servedFiles(via fsop.FrontEnd, number uint64) (files []uint64, who
 	whole = true
 	v.Scan(IndexKey(number, 0), IndexKey(number, ^uint64(0)), func(k tree.Key, _ []byte) bool {
 		var n inodes.Inode
-		if v.Inode(k.Lo, &n) && !export.ServedBy(v.View, via, &n) {
+		if v.AnyInode(k.Lo, &n) && !export.ServedBy(v.View, via, &n) {
 			whole = false
 		} else {
 			files = append(files, k.Lo)
@@ -170,8 +170,9 @@ func (l *locking) dropOn(ino uint64, of func(client uint64) bool) {
 }
 
 // DropFile removes all locks on a file that is about to be removed, and all requests: their clients
-// ask again, and learn that the file is gone.
-func (table *Table) DropFile(ino uint64) {
+// ask again, and learn that the file is gone. If it is kept without a name, clients with leases
+// keep theirs. The others cannot reach it any more, not even to unlock it.
+func (table *Table) DropFile(ino uint64, kept bool) {
 	if ino > lockLowMask {
 		return
 	}
@@ -182,7 +183,13 @@ func (table *Table) DropFile(ino uint64) {
 	})
 	if found {
 		l := locking{Table: table, now: table.state.Last}
-		l.dropOn(ino, func(uint64) bool { return true })
+		l.dropOn(ino, func(number uint64) bool {
+			var c lockClient
+			return !kept || !l.view().lockClient(number, &c) || !leases(l.state, c.client.Name)
+		})
+		if kept {
+			l.grantAll(ino)
+		}
 	}
 	delete(table.lockFiles, ino)
 }
@@ -194,7 +201,7 @@ func (v View) serves(via fsop.FrontEnd, client uint64) (found bool) {
 	looked := 0
 	v.Scan(IndexKey(client, 0), IndexKey(client, ^uint64(0)), func(k tree.Key, _ []byte) bool {
 		var n inodes.Inode
-		found = v.Inode(k.Lo, &n) && export.ServedBy(v.View, via, &n)
+		found = v.AnyInode(k.Lo, &n) && export.ServedBy(v.View, via, &n)
 		looked++
 		return !found && looked < ServesMax
 	})

@@ -122,7 +122,7 @@ func (table *Table) Forget(via fsop.FrontEnd, a *fsop.LockForget, now fsop.Time)
 	for _, c := range table.view().roaming(&a.Client) {
 		for _, h := range a.Holdings {
 			var n inodes.Inode
-			if _, some := table.tree.Get(IndexKey(c.number, h.Ino)); some && table.view().Inode(h.Ino, &n) && export.ServedBy(table.view().View, via, &n) {
+			if _, some := table.tree.Get(IndexKey(c.number, h.Ino)); some && table.view().AnyInode(h.Ino, &n) && export.ServedBy(table.view().View, via, &n) {
 				l.dropHolding(c.number, h)
 			}
 		}

@@ -225,7 +225,7 @@ func (v View) Grants(via fsop.FrontEnd, a *fsop.LockGrants) *fsop.LockGrantsResu
 	v.scanFront(lockGrants, front, func(ino, id uint64) bool {
 		var n inodes.Inode
 		var r lockRequest
-		if !v.lockRequest(ino, id, &r) || !v.Inode(ino, &n) || !export.ServedBy(v.View, via, &n) {
+		if !v.lockRequest(ino, id, &r) || !v.AnyInode(ino, &n) || !export.ServedBy(v.View, via, &n) {
 			return true
 		}
 		if len(res.Grants) == fsop.LockListMax {

@@ -200,6 +200,8 @@ func Link(t *inodes.Table, c *fsop.Cred, a *fsop.Link, now fsop.Time) *fsop.Link
 		case n.Type == fsop.TypeDirectory:
 			s = fsop.EISDIR
 		case s != fsop.OK:
+		case n.Removed:
+			s = fsop.ENOENT // as Linux vfs_link
 		case n.Nlink >= fsop.LinkMax:
 			s = fsop.EMLINK
 		case p.slot == 0 || !t.State.Fits(inodes.EntryCharge(a.Name)):

@@ -1,0 +1,136 @@
+package inodes
+
+import (
+	"cmp"
+	"math"
+
+	"bfsd/fsstate/internal/layout"
+	"bfsd/internal/fsop"
+	"bfsd/internal/tree"
+)
+
+// A removed file (fsop/removed.go) keeps its record and its pairs where they are. View.Inode does
+// not find it, and every count treats it as gone: it has left the superblock's totals and the
+// quotas, and the pages that it shares with snapshots count for these. So no check for space knows
+// of removed files. They live in the free space, and after each change those that no longer fit
+// there go (Table.End).
+//
+// They age in ticks. A change adds one if tickLength has passed since the last, but never two. So
+// an outage or a jump of the clocks costs them one tick.
+
+const (
+	tickLength = 30 * fsop.Second
+	ticksKept  = uint64(fsop.RemovedFor/tickLength) + 1 // the first may come at once
+)
+
+// isRemoved reads a removed file into n, and reports whether there is one.
+func (v View) isRemoved(ino uint64, n *Inode) bool {
+	return v.State.removed.files > 0 && v.AnyInode(ino, n) && n.Removed
+}
+
+// keepRemoved stores a regular file that has lost its last name.
+func (t *Table) keepRemoved(n *Inode, now fsop.Time) {
+	r := removal{export: layout.RootIno}
+	if t.State.Policy != nil {
+		r.export, _ = t.View().Region(n)
+	}
+	t.onErase(n.Ino, true)
+	t.preserveInode(n.Ino)
+	t.recount(n.Ino, nil)
+	t.uncount(n)
+	n.Removed, n.Exclusive, n.Nlink, n.Ctime = true, false, 0, now
+	if t.State.removed.files == 0 {
+		t.State.removed.ticked = uint64(t.State.Last)
+	}
+	t.enqueueLast(n, r, 0)
+}
+
+// Renew stores a removed file, and keeps it for fsop.RemovedFor from now on.
+func (t *Table) Renew(n *Inode) { t.enqueueLast(n, t.dequeue(n), queueRenewed) }
+
+// sharedBytes returns how many bytes of a removed file's pages snapshots would keep if it went, and
+// their layer. Beyond a step it takes each page of that layer for an overwritten one, so the result
+// may be too low.
+func (v View) sharedBytes(n *Inode) (bytes, layer uint64) {
+	s := v.sharing(n.Ino)
+	if len(s.versions) == 0 {
+		return 0, 0
+	}
+	w, end := s.last(), min(s.bound(n), layout.PagesOf(n.Size))
+	lo, hi := layout.PageRange(n.Ino, 0, end)
+	pages := v.Count(lo, hi)
+	slots, next := v.slots([]uint64{w.key(0).Hi}, lo.Lo, hi.Lo+1, StepLong)
+	for _, lo := range slots {
+		if v.Has(tree.Key{Hi: n.Ino, Lo: lo}) {
+			pages--
+		}
+	}
+	pages -= min(pages, v.Count(w.key(next), w.key(hi.Lo))+v.Count(w.key(absentBit|next), w.key(absentBit|hi.Lo)))
+	return pages * fsop.PageSize, w.layer
+}
+
+// mayGrowRemoved is mayStore for a removed file. It grows only while it fits into the free space,
+// and while all renewed files of its owner and of its export fit into what their quotas leave.
+func (t *Table) mayGrowRemoved(c *fsop.Cred, n *Inode, bytes, kept uint64) fsop.Status {
+	r := t.View().removal(n)
+	if !t.State.Fits(r.frees() + layout.PagesOf(bytes)*fsop.PageSize + kept) {
+		return fsop.ENOSPC
+	}
+	if r.place&queueRenewed == 0 {
+		bytes += r.used
+	}
+	ofOwner, _ := t.View().number(r.sumKeys()[0])
+	ofExport, _ := t.View().number(r.sumKeys()[1])
+	return cmp.Or(t.MayGrow(r.export, ofExport+bytes, 0), t.MayOwn(c, n.UID, ofOwner+bytes, 0))
+}
+
+func (f *removedFiles) tickIsDue(last fsop.Time) bool {
+	return f.files > 0 && last-fsop.Time(f.ticked) >= tickLength
+}
+
+func (t *Table) ageRemoved() {
+	if f := &t.State.removed; f.tickIsDue(t.State.Last) {
+		f.ticks, f.ticked = f.ticks+1, uint64(t.State.Last)
+		t.putRemovedFiles()
+	}
+}
+
+// expired returns the oldest removed file if its time is over, otherwise nil.
+func (v View) expired() *removal {
+	if f := &v.State.removed; f.ticks < ticksKept {
+		return nil
+	}
+	if r := v.oldest(queues[:]...); r != nil && r.until <= v.State.removed.ticks {
+		return r
+	}
+	return nil
+}
+
+// inTheWay returns the removed file that must go next because space or inodes are short, or nil.
+func (v View) inTheWay() *removal {
+	switch s := v.State; {
+	case s.removed.bytes > s.Available():
+		return cmp.Or(v.oldest(queueFrees), v.oldest(queueRenewed|queueFrees))
+	case exceeds(s.Inodes, s.removed.files, s.InodesMax):
+		return cmp.Or(v.oldest(0, queueFrees), v.oldest(queueRenewed, queueRenewed|queueFrees))
+	}
+	return nil
+}
+
+// eraseRemoved erases the files that next returns, for as long as it takes to move so many pages.
+func (t *Table) eraseRemoved(next func(View) *removal, pages int) {
+	for pages > 0 {
+		var n Inode
+		r := next(t.View())
+		if r == nil || !t.View().isRemoved(r.ino, &n) { // the second is for fsck to report
+			return
+		}
+		pages -= 1 + n.xattrCost()
+		t.Erase(&n)
+	}
+}
+
+// EraseAllRemoved erases the removed files of a state that has no clients.
+func (t *Table) EraseAllRemoved() {
+	t.eraseRemoved(func(v View) *removal { return v.oldest(queues[:]...) }, math.MaxInt)
+}

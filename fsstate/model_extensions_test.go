@@ -1,0 +1,216 @@
+package fsstate
+
+import (
+	"bytes"
+	"cmp"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"bfsd/internal/fsop"
+)
+
+// extensionArgs returns a random operation of RulesXattrs.
+func (h *history) extensionArgs() Args {
+	name := pick(h, "attribute", "a", "a", "a", "b", "b", "=\n\xff/", strings.Repeat("n", 250))
+	value := bytes.Repeat([]byte{byte(h.intn("byte", 3))}, pick(h, "value", 0, 5, 5, 4096, 9000, 1<<16))
+	file, object, from, length := h.file(), h.handle(), pick(h, "from", 0, h.size()), h.size()
+	set := &SetXattr{Object: object, How: pick(h, "how", XattrEither, XattrEither, XattrCreate, XattrReplace), Name: name, Value: value}
+	copied := &CopyRange{To: file, From: h.file(), ToOffset: h.size(), FromOffset: from, Length: length}
+	files := []Handle{file.Removed(), object.Removed(), object}
+	return pick[Args](h, "extension", set, set, copied, copied,
+		&GetXattr{Object: object, Name: name}, &ListXattrs{Object: object}, &RemoveXattr{Object: object, Name: name},
+		&Seek{Object: file, Offset: from, Hole: h.intn("hole", 2) == 0},
+		&Allocate{Object: file, Offset: from, Length: length}, &Deallocate{Object: file, Offset: from, Length: length},
+		&Write{Object: file, Offset: from, Data: bytes.Repeat([]byte("letters"), len(value)%10000/7)},
+		&Read{Object: file, Offset: from, Count: 30000},
+		pick[Args](h, "removed", &FindRemoved{Objects: files}, &KeepRemoved{Objects: files}))
+}
+
+// extension is do for the operations of RulesXattrs.
+func (m *model) extension(c Cred, args Args) Result {
+	if err := fsop.CheckOp(&Op{Args: args}); err != nil { // see TestExtensions_refuseWhatIsPastTheLimits
+		return NewResult(args.Kind(), err.Status)
+	}
+	switch a := args.(type) {
+	case *FindRemoved:
+		return m.findRemoved(a.Objects, func(*mnode) {})
+	case *KeepRemoved:
+		return m.findRemoved(a.Objects, m.renewRemoved)
+	}
+	n := m.get(*fsop.ObjectsOf(args)[0])
+	if n == nil {
+		return NewResult(args.Kind(), ESTALE)
+	}
+	before := n.pre()
+	switch a := args.(type) {
+	case *GetXattr:
+		if n.attr.Type <= TypeDirectory && !may(c, n, 'r') {
+			return NewResult(KindGetXattr, EACCES)
+		}
+		if value, ok := n.xattrs[a.Name]; ok {
+			return &GetXattrResult{Value: []byte(value)}
+		}
+		return NewResult(KindGetXattr, ENODATA)
+	case *ListXattrs:
+		return &ListXattrsResult{Names: slices.Sorted(maps.Keys(n.xattrs))}
+	case *SetXattr:
+		return &SetAttrResult{Head: Head{Status: m.setXattr(c, n, a, false)}, Wcc: Wcc{Before: before, After: n.a()}}
+	case *RemoveXattr:
+		s := m.setXattr(c, n, &SetXattr{How: XattrReplace, Name: a.Name}, true)
+		return &SetAttrResult{Head: Head{Status: s}, Wcc: Wcc{Before: before, After: n.a()}}
+	case *Seek:
+		return n.seek(c, a)
+	}
+	count, s := m.changeRange(c, n, args)
+	if count > 0 {
+		m.change(c, n, SetAttrs{Size: &n.attr.Size})
+	}
+	return &RangeResult{Head: Head{Status: s}, Wcc: Wcc{Before: before, After: n.a()}, Count: count}
+}
+
+func xattrCharge(name, value string) uint64 {
+	return uint64(36 + len(name) + len(value) + (len(value)+4095)/4096*32)
+}
+
+func mayWriteXattrs(c Cred, n *mnode) Status {
+	if n.attr.Type > TypeDirectory || n.attr.Type == TypeDirectory && stuck(c, n, n) {
+		return EPERM
+	}
+	if !may(c, n, 'w') {
+		return EACCES
+	}
+	return OK
+}
+
+func (m *model) setXattr(c Cred, n *mnode, a *SetXattr, remove bool) Status {
+	old, exists := n.xattrs[a.Name]
+	more := xattrCharge(a.Name, string(a.Value))
+	if exists {
+		more -= min(more, xattrCharge(a.Name, old))
+	}
+	switch s := mayWriteXattrs(c, n); {
+	case s != OK:
+		return s
+	case exists && a.How == XattrCreate:
+		return EEXIST
+	case !exists && a.How == XattrReplace:
+		return ENODATA
+	case !m.mayGrow(n, more):
+		return ENOSPC
+	case n.xattrs == nil:
+		n.xattrs = map[string]string{}
+	}
+	if n.xattrs[a.Name] = string(a.Value); remove {
+		delete(n.xattrs, a.Name)
+	}
+	m.change(c, n, SetAttrs{})
+	return OK
+}
+
+// usable checks a use of a file's contents; class is 'r' or 'w'.
+func usable(c Cred, n *mnode, class byte) Status {
+	switch {
+	case n == nil:
+		return ESTALE
+	case n.attr.Type == TypeDirectory:
+		return EISDIR
+	case n.attr.Type != TypeRegular:
+		return EINVAL
+	case c.UID == n.attr.UID, may(c, n, class), class == 'r' && may(c, n, 'x'):
+		return OK
+	}
+	return EACCES
+}
+
+func (n *mnode) seek(c Cred, a *Seek) Result {
+	if s := usable(c, n, 'r'); s != OK || a.Offset >= n.attr.Size {
+		return NewResult(KindSeek, cmp.Or(s, ENXIO))
+	}
+	if at := a.Offset; a.Hole {
+		for at < n.attr.Size && n.pages[at/4096] != nil {
+			at++
+		}
+		return &SeekResult{Offset: at, EOF: at == n.attr.Size}
+	}
+	for _, page := range slices.Sorted(maps.Keys(n.pages)) {
+		if page >= a.Offset/4096 {
+			return &SeekResult{Offset: max(a.Offset, page*4096)}
+		}
+	}
+	return NewResult(KindSeek, ENXIO)
+}
+
+func (m *model) changeRange(c Cred, n *mnode, args Args) (count uint64, s Status) {
+	if s = usable(c, n, 'w'); s != OK {
+		return 0, s
+	}
+	switch a := args.(type) {
+	case *Allocate:
+		from, end := a.Offset/4096*4096, wholePages(a.Offset+a.Length)
+		missing := end - from
+		for page := range n.pages {
+			if from <= page*4096 && page*4096 < end {
+				missing -= 4096
+			}
+		}
+		if !m.mayGrow(n, missing) {
+			return 0, ENOSPC
+		}
+		n.attr.Size = max(n.attr.Size, a.Offset+a.Length)
+		return a.Length, OK
+	case *Deallocate:
+		n.punch(a.Offset, a.Offset+a.Length)
+		return a.Length, OK
+	}
+	return m.copyRange(c, n, args.(*CopyRange))
+}
+
+// eachByte visits the bytes that a file has stored from one up to end.
+func (n *mnode) eachByte(from, end uint64, visit func(at uint64, b *byte)) {
+	for page, data := range n.pages {
+		for at := max(from, page*4096); at < min(end, page*4096+4096); at++ {
+			visit(at, &data[at%4096])
+		}
+	}
+}
+
+func (n *mnode) punch(from, end uint64) {
+	n.eachByte(from, end, func(_ uint64, b *byte) { *b = 0 })
+	maps.DeleteFunc(n.pages, func(page uint64, _ []byte) bool { return from <= page*4096 && min(page*4096+4096, n.attr.Size) <= end })
+}
+
+func (m *model) copyRange(c Cred, n *mnode, a *CopyRange) (count uint64, s Status) {
+	source := m.get(a.From)
+	if s = usable(c, source, 'r'); s != OK || a.FromOffset >= source.attr.Size {
+		return 0, s
+	}
+	if count = source.attr.Size - a.FromOffset; a.Length > 0 {
+		count = min(count, a.Length)
+	}
+	if a.ToOffset > math.MaxInt64 || a.ToOffset+count > math.MaxInt64 {
+		return 0, EFBIG
+	}
+	if source == n && max(a.ToOffset, a.FromOffset)-min(a.ToOffset, a.FromOffset) < count {
+		return 0, EINVAL
+	}
+	after := mnode{attr: n.attr, pages: map[uint64][]byte{}}
+	for page, data := range n.pages {
+		after.pages[page] = slices.Clone(data)
+	}
+	after.punch(a.ToOffset, a.ToOffset+count)
+	missing := uint64(0)
+	source.eachByte(a.FromOffset, a.FromOffset+count, func(at uint64, b *byte) {
+		if at += a.ToOffset - a.FromOffset; after.pages[at/4096] == nil {
+			after.pages[at/4096] = make([]byte, 4096)
+			missing += uint64(4096 - len(n.pages[at/4096]))
+		}
+		after.pages[at/4096][at%4096] = *b
+	})
+	if !m.mayGrow(n, missing) {
+		return 0, ENOSPC
+	}
+	n.pages, n.attr.Size = after.pages, max(n.attr.Size, a.ToOffset+count)
+	return count, OK
+}

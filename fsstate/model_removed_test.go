@@ -1,0 +1,89 @@
+package fsstate
+
+import (
+	"slices"
+
+	"bfsd/internal/fsop"
+)
+
+func (m *model) files() uint64 { return uint64(len(m.nodes) - len(m.removed)) }
+
+func (m *model) free() uint64 { return max(m.bytesMax-m.kept, m.used()) - m.used() }
+
+func wholePages(bytes uint64) uint64 { return (bytes + 4095) / 4096 * 4096 }
+
+func (m *model) mayGrow(n *mnode, more uint64) bool {
+	if n.attr.Nlink == 0 && more > 0 {
+		more = wholePages(n.a().Used) + wholePages(more)
+	}
+	return more <= m.free()
+}
+
+func (m *model) erase(n *mnode) {
+	delete(m.nodes, n.attr.Ino)
+	delete(m.locks.files, n.attr.Ino)
+	m.removed = slices.DeleteFunc(m.removed, func(ino uint64) bool { return ino == n.attr.Ino })
+	m.sweep()
+}
+
+// keepRemoved brings an erased file back without its locks: the model's clients have no leases.
+func (m *model) keepRemoved(n *mnode) {
+	if m.rules < fsop.RulesXattrs || n.attr.Type != TypeRegular {
+		return
+	}
+	if len(m.removed) == 0 {
+		m.ticked = m.last
+	}
+	m.nodes[n.attr.Ino], m.removed = n, append(m.removed, n.attr.Ino)
+}
+
+func (m *model) renewRemoved(n *mnode) {
+	if i := slices.Index(m.removed, n.attr.Ino); i >= 0 {
+		n.renewed, n.age, m.removed = true, 0, append(slices.Delete(m.removed, i, i+1), n.attr.Ino)
+	}
+}
+
+func (m *model) ageRemoved() {
+	if m.last-m.ticked >= 30e9 {
+		m.ticked = m.last
+		for _, ino := range m.removed {
+			m.nodes[ino].age++
+		}
+	}
+}
+
+func (m *model) eraseRemoved() {
+	taken := func() (sum uint64) {
+		for _, ino := range m.removed {
+			sum += wholePages(m.nodes[ino].a().Used)
+		}
+		return sum
+	}
+	giveWay := func(must func(*mnode) bool) {
+		for _, renewed := range []bool{false, true} {
+			for _, ino := range slices.Clone(m.removed) {
+				if n := m.nodes[ino]; n.renewed == renewed && must(n) {
+					m.erase(n)
+				}
+			}
+		}
+	}
+	giveWay(func(n *mnode) bool { return n.a().Used > 0 && taken() > m.free() })
+	giveWay(func(*mnode) bool { return uint64(len(m.nodes)) > m.inodesMax })
+	for range 2 {
+		if len(m.removed) > 0 && m.nodes[m.removed[0]].age > 6 {
+			m.erase(m.nodes[m.removed[0]])
+		}
+	}
+}
+
+func (m *model) findRemoved(files []Handle, found func(*mnode)) Result {
+	r := new(RemovedResult)
+	for _, h := range files {
+		if n := m.get(h.Removed()); n != nil && n.attr.Nlink == 0 {
+			r.Objects = append(r.Objects, h)
+			found(n)
+		}
+	}
+	return r
+}

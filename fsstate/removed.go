@@ -1,0 +1,28 @@
+package fsstate
+
+import (
+	"bfsd/fsstate/internal/export"
+	"bfsd/fsstate/internal/inodes"
+)
+
+// findRemoved answers FindRemoved. A front end learns nothing of files that it does not serve.
+func (v reader) findRemoved(via FrontEnd, files []Handle) *RemovedResult {
+	r, in := new(RemovedResult), v.Remembering()
+	for _, h := range files {
+		var n inodes.Inode
+		if in.Load(h.Removed(), &n) == OK && n.Removed && export.ServedBy(in, via, &n) {
+			r.Objects = append(r.Objects, h)
+		}
+	}
+	return r
+}
+
+func (fs *FS) keepRemoved(c request, a *KeepRemoved) Result {
+	r := fs.view().findRemoved(c.who.Via, a.Objects)
+	for _, h := range r.Objects {
+		var n inodes.Inode
+		fs.view().Load(h.Removed(), &n)
+		fs.files.Renew(&n)
+	}
+	return r
+}
