@@ -37,16 +37,17 @@ func setAttr(c *call, a *nfs3.SetAttrArgs, r *nfs3.WccRes) {
 
 // access is ACCESS (RFC 1813 §3.3.4).
 func access(c *call, a *nfs3.AccessArgs, r *nfs3.AccessRes) {
+	const known = nfs3.AccessExecute<<1 - 1 // the file system also has the bits of version 4.2
 	h, ok := c.s.handle(a.Object)
 	if !ok {
 		r.Status = notOurs(a.Object)
 		return
 	}
-	res, status := invoke[*fsstate.AccessResult](c, &fsstate.Access{Object: h, Mask: a.Access})
+	res, status := invoke[*fsstate.AccessResult](c, &fsstate.Access{Object: h, Mask: a.Access & known})
 	r.Status, r.Attr, r.Access = status, c.s.fattr(res.Attr), res.Granted
 }
 
-// fsStat is FSSTAT (RFC 1813 §3.3.18). All free space is available to every caller.
+// fsStat is FSSTAT (RFC 1813 §3.3.18). The totals depend on the caller's quota.
 func fsStat(c *call, a *nfs3.HandleArgs, r *nfs3.FSStatRes) {
 	h, ok := c.s.handle(a.Object)
 	if !ok {

@@ -215,7 +215,7 @@ func TestACCESS(t *testing.T) {
 		}
 	})
 	t.Run("OK/other", func(t *testing.T) {
-		if res := ok[*nfs3.AccessRes](t)(e.other.Access(e.ctx, fh, all)); res.Access != nfs3.AccessRead {
+		if res := ok[*nfs3.AccessRes](t)(e.other.Access(e.ctx, fh, 1<<32-1)); res.Access != nfs3.AccessRead {
 			t.Errorf("granted %#x", res.Access)
 		}
 	})

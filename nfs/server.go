@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"sync/atomic"
 	"time"
 
 	"bfsd/fsstate"
@@ -50,7 +49,7 @@ type CallInfo struct {
 // ErrServerClosed is returned by Serve after Shutdown or Close.
 var ErrServerClosed = rpc.ErrServerClosed
 
-// Server serves NFS versions 3 and 4.1 (package nfs4), MOUNT version 3 and locks (package nlm).
+// Server serves NFS versions 3, 4.1 and 4.2 (package nfs4), MOUNT version 3 and locks (package nlm).
 //
 // While the backend cannot answer, calls block, as users of "hard" mounts expect. Once Limits is reached, the server stops
 // reading from the connections. A read-only call that has waited for Config.ReadTimeout gets NFS3ERR_JUKEBOX; the client tries
@@ -71,7 +70,6 @@ type Server struct {
 	late     lateResults
 	locks    *nlm.Server  // nil if locks are not served
 	version4 *nfs4.Server // the same
-	serves4  atomic.Bool  // mayServeVersion4 has found so
 }
 
 // NewServer returns a server that runs operations on backend.

@@ -2,6 +2,7 @@ package nfs
 
 import (
 	"bfsd/fsstate"
+	"bfsd/internal/fsop"
 	"bfsd/nfs/mount"
 	"bfsd/nfs/nfs3"
 )
@@ -35,10 +36,13 @@ var statuses = map[fsstate.Status]nfs3.Status{
 	fsstate.ENOTSUPP:     nfs3.ErrNotSupp,
 	fsstate.EBADOP:       nfs3.ErrServerFault, // encoded by this server, so not the client's fault
 	fsstate.EBADTYPE:     nfs3.ErrBadType,
-	fsstate.EAGAIN:       nfs3.ErrServerFault, // the last four come from lock operations only
+	fsstate.EAGAIN:       nfs3.ErrServerFault, // these four come from lock operations only
 	fsstate.EDEADLK:      nfs3.ErrServerFault,
 	fsstate.ENOLCK:       nfs3.ErrServerFault,
 	fsstate.ENOTHELD:     nfs3.ErrServerFault,
+	fsop.ENODATA:         nfs3.ErrServerFault, // and these from operations of version 4.2
+	fsop.E2BIG:           nfs3.ErrServerFault,
+	fsop.ENXIO:           nfs3.ErrServerFault,
 }
 
 // statusFor maps the status of an operation to that of the procedure behind it.

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"bfsd/fsstate"
+	"bfsd/internal/fsop"
 	"bfsd/nfs/mount"
 	"bfsd/nfs/nfs3"
 )
@@ -55,7 +56,7 @@ func TestStatuses_everyOneIsMapped(t *testing.T) {
 			posix = "NFS3ERR_BAD_COOKIE"
 		case fsstate.EACCES:
 			posix = "NFS3ERR_ACCES"
-		case fsstate.EBADOP, fsstate.EAGAIN, fsstate.EDEADLK, fsstate.ENOLCK, fsstate.ENOTHELD:
+		case fsstate.EBADOP, fsstate.EAGAIN, fsstate.EDEADLK, fsstate.ENOLCK, fsstate.ENOTHELD, fsop.ENODATA, fsop.E2BIG, fsop.ENXIO:
 			posix = "NFS3ERR_SERVERFAULT"
 		default:
 		}

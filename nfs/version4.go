@@ -8,13 +8,12 @@ import (
 	"time"
 
 	"bfsd/fsstate"
-	"bfsd/nfs/internal/opcall"
 	"bfsd/nfs/nfs4"
 	"bfsd/nfs/rpc"
 	"bfsd/nfs/xdr"
 )
 
-// newVersion4 returns the server of NFS version 4.1.
+// newVersion4 returns the server of NFS version 4.
 func (s *Server) newVersion4(cfg *LockConfig) *nfs4.Server {
 	private := cfg.Private
 	if private == nil {
@@ -52,43 +51,7 @@ func (s *Server) serveNFS(ctx context.Context, rc *rpc.Call, reply *xdr.Encoder)
 	if rc.Vers != nfs4.Version {
 		return s.serveVersion3(ctx, rc, reply)
 	}
-	if !s.mayServeVersion4(ctx, rc) {
-		return rpc.ProgMismatch
-	}
 	return s.version4.Serve(ctx, rc, reply)
-}
-
-// mayServeVersion4 reports whether the rules in force know what version 4 needs. While a group is being upgraded, its replicas may still go
-// back to a release without that, so clients are told to use version 3. Any directory that the caller may mount shows the rules.
-func (s *Server) mayServeVersion4(ctx context.Context, rc *rpc.Call) bool {
-	if s.serves4.Load() {
-		return true
-	}
-	query := func(args fsstate.Args) fsstate.Result {
-		op := opcall.New(rc, args)
-		res, err := s.run(ctx, rc, time.Now(), &op)
-		if err != nil {
-			return fsstate.Head{Status: fsstate.EIO} // the call itself will not fare better
-		}
-		return res
-	}
-	exports := []fsstate.ExportEntry{{Path: "/"}}
-	if list, _ := query(&fsstate.ListExports{}).(*fsstate.ListExportsResult); list != nil {
-		exports = append(exports, list.Exports...)
-	}
-	for _, export := range exports {
-		dir, _ := query(&fsstate.Resolve{Path: export.Path}).(*fsstate.LookupResult)
-		if dir == nil || dir.Status != fsstate.OK {
-			continue
-		}
-		res := query(&fsstate.Observe{Object: dir.Object, Begin: true})
-		if known, _ := res.(*fsstate.ObserveResult); known != nil && known.Status == fsstate.OK {
-			s.serves4.Store(known.Rules.KnowLeases())
-			return known.Rules.KnowLeases()
-		}
-		return res.Code() != fsstate.EBADOP // which the first rules answer
-	}
-	return true
 }
 
 // arrived inspects calls in order of arrival (rpc.Program.InOrder). For a removal it returns the *removal to end when the call is

@@ -62,6 +62,7 @@ const (
 	attrMountedOn    attribute = 55
 	attrExclusive    attribute = 75 // which attributes an exclusive creation can set
 	attrCharacters   attribute = 76 // which ones names can have
+	attrXattrs       attribute = 82 // xattr_support (RFC 8276 §8.2.1)
 )
 
 // bitmap is a set of attributes.
@@ -156,17 +157,17 @@ func encodeTime(e *xdr.Encoder, t fsstate.Time) {
 }
 
 // encode encodes a set of attributes and their values (fattr4).
-func (f *facts) encode(e *xdr.Encoder, s *Server, set bitmap) {
+func (f *facts) encode(e *xdr.Encoder, c *compound, set bitmap) {
 	set.encode(e)
 	values := xdr.NewEncoder(make([]byte, 0, 256))
-	set.each(func(a attribute) { f.value(values, s, a) })
+	set.each(func(a attribute) { f.value(values, c, a) })
 	e.Opaque(values.Bytes())
 }
 
-func (f *facts) value(e *xdr.Encoder, s *Server, a attribute) {
+func (f *facts) value(e *xdr.Encoder, c *compound, a attribute) {
 	switch a {
 	case attrSupported:
-		supported.encode(e)
+		c.version.supported.encode(e)
 	case attrType:
 		e.Uint32(uint32(f.attr.Type)) // same numbering
 	case attrExpireType, attrReadDirError:
@@ -175,12 +176,12 @@ func (f *facts) value(e *xdr.Encoder, s *Server, a attribute) {
 		e.Uint64(uint64(f.attr.Ctime))
 	case attrSize:
 		e.Uint64(f.attr.Size)
-	case attrLinkSupport, attrSymlinks, attrUniqueFH, attrCanSetTime, attrKeepsCase, attrChownRoot, attrHomogeneous, attrNoTrunc:
+	case attrLinkSupport, attrSymlinks, attrUniqueFH, attrCanSetTime, attrKeepsCase, attrChownRoot, attrHomogeneous, attrNoTrunc, attrXattrs:
 		e.Bool(true)
 	case attrNamedAttr, attrCaseless:
 		e.Bool(false)
 	case attrFSID:
-		e.Uint64(binary.BigEndian.Uint64(s.cfg.Cluster[:]))
+		e.Uint64(binary.BigEndian.Uint64(c.s.cfg.Cluster[:]))
 		e.Uint64(0)
 	case attrLeaseTime:
 		e.Uint32(uint32(leaseTime.Seconds()))
@@ -193,7 +194,7 @@ func (f *facts) value(e *xdr.Encoder, s *Server, a attribute) {
 	case attrFilesTotal:
 		e.Uint64(f.fs.TotalFiles)
 	case attrMaxFileSize:
-		e.Uint64(s.cfg.MaxFileSize)
+		e.Uint64(c.s.cfg.MaxFileSize)
 	case attrMaxLink:
 		e.Uint32(fsstate.LinkMax)
 	case attrMaxName:
@@ -241,7 +242,7 @@ type newAttrs struct {
 }
 
 // decodeAttrs decodes attributes to be set.
-func decodeAttrs(d *xdr.Decoder) (a newAttrs) {
+func (v *minorVersion) decodeAttrs(d *xdr.Decoder) (a newAttrs) {
 	a.named = decodeBitmap(d)
 	values := xdr.NewDecoder(d.Opaque(anyLen))
 	if d.Err() != nil {
@@ -267,7 +268,7 @@ func decodeAttrs(d *xdr.Decoder) (a newAttrs) {
 		case attrSetModify:
 			a.set.Mtime = a.time(values)
 		default:
-			if a.result = errAttrNotSupp; supported.has(number) {
+			if a.result = errAttrNotSupp; v.supported.has(number) {
 				a.result = errInval // it cannot be set
 			}
 		}
@@ -351,19 +352,19 @@ func getAttr(c *compound, d *xdr.Decoder) action {
 		if asked.and(&writeOnly) != (bitmap{}) {
 			return errInval, nil
 		}
-		set := asked.and(&supported)
+		set := asked.and(&c.version.supported)
 		f, result := c.facts(set)
 		if result != ok {
 			return result, nil
 		}
-		return ok, func(e *xdr.Encoder) { f.encode(e, c.s, set) }
+		return ok, func(e *xdr.Encoder) { f.encode(e, c, set) }
 	}
 }
 
 // setAttr is SETATTR (RFC 8881 §18.30).
 func setAttr(c *compound, d *xdr.Decoder) action {
 	id := decodeStateID(d)
-	a := decodeAttrs(d)
+	a := c.version.decodeAttrs(d)
 	ahead := *d
 	next := op(ahead.Uint32())
 	return func() (status, body) {
@@ -405,7 +406,7 @@ func sameAttrs(c *compound, d *xdr.Decoder) func() (same bool, result status) {
 	set, values := decodeBitmap(d), d.Opaque(anyLen)
 	return func() (bool, status) {
 		switch {
-		case set.and(&supported) != set:
+		case set.and(&c.version.supported) != set:
 			return false, errAttrNotSupp
 		case set.has(attrReadDirError), set.and(&writeOnly) != (bitmap{}):
 			return false, errInval
@@ -415,7 +416,7 @@ func sameAttrs(c *compound, d *xdr.Decoder) func() (same bool, result status) {
 			return false, result
 		}
 		e := xdr.NewEncoder(nil)
-		set.each(func(a attribute) { f.value(e, c.s, a) })
+		set.each(func(a attribute) { f.value(e, c, a) })
 		return string(e.Bytes()) == string(values), ok
 	}
 }

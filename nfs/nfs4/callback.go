@@ -14,6 +14,7 @@ const callbackWait = 10 * time.Second
 // callback says how a client wants to be called.
 type callback struct {
 	program uint32
+	minor   uint32 // the session's minor version, by which Linux finds the session
 	cred    rpc.Credential
 	usable  bool // the client accepts a credential that this server has
 }
@@ -38,9 +39,9 @@ func (b *backChannel) bind(conn rpc.Back) bool {
 
 // decodeCallback decodes the program and the credentials for calls to the client, and takes the first that this server has. Those
 // of RPCSEC_GSS name a context of the server's, which has none: that is an error only if the client offers nothing else.
-func decodeCallback(d *xdr.Decoder) (c callback, result status) {
+func decodeCallback(d *xdr.Decoder, minor uint32) (c callback, result status) {
 	const none, sys, gss = 0, 1, 6
-	c.program = d.Uint32()
+	c.program, c.minor = d.Uint32(), minor
 	for range d.ArrayLen(anyLen, 4) {
 		cred := rpc.Credential{Flavor: rpc.AuthNone}
 		switch d.Uint32() {
@@ -76,7 +77,7 @@ func decodeCallback(d *xdr.Decoder) (c callback, result status) {
 
 // backchannelCtl is BACKCHANNEL_CTL (RFC 8881 §18.33).
 func backchannelCtl(c *compound, d *xdr.Decoder) action {
-	how, result := decodeCallback(d)
+	how, result := decodeCallback(d, c.minor)
 	return func() (status, body) {
 		if how.usable {
 			c.s.clients.mu.Lock()
@@ -99,7 +100,7 @@ func (s *Server) notifyLock(b backChannel, w *waiter) (sequence uint32, again bo
 	defer cancel()
 	reply, err := b.conn.Call(ctx, rpc.Call{Prog: b.program, Vers: version, Proc: procCompound, Cred: b.cred}, func(e *xdr.Encoder) {
 		e.String("")
-		e.Uint32(minorVersion)
+		e.Uint32(b.minor)
 		e.Uint32(0) // callback_ident, of version 4.0
 		e.Uint32(2)
 		e.Uint32(cbSequence)

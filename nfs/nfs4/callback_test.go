@@ -17,7 +17,7 @@ import (
 
 // notice is a CB_NOTIFY_LOCK with its CB_SEQUENCE.
 type notice struct {
-	sequence uint32
+	minor, sequence uint32
 	nfsv4.CbNotifyLock4args
 }
 
@@ -60,7 +60,7 @@ func (l *listening) answer(call *bytes.Reader) {
 		l.t.Errorf("a callback with the header %+v", body)
 	}
 	sequence := args.Argarray[0].(*nfsv4.NfsCbArgop4_OP_CB_SEQUENCE).Opcbsequence
-	l.notices <- notice{sequence.CsaSequenceid, args.Argarray[1].(*nfsv4.NfsCbArgop4_OP_CB_NOTIFY_LOCK).OpcbnotifyLock}
+	l.notices <- notice{args.Minorversion, sequence.CsaSequenceid, args.Argarray[1].(*nfsv4.NfsCbArgop4_OP_CB_NOTIFY_LOCK).OpcbnotifyLock}
 	reply := bytes.NewBuffer(make([]byte, 4))
 	_, _ = (&rpcv2.RpcMsg{Xid: head.Xid, Body: &rpcv2.RpcMsgBody_REPLY{Rbody: &rpcv2.ReplyBody_MSG_ACCEPTED{
 		Areply: rpcv2.AcceptedReply{ReplyData: &rpcv2.AcceptedReplyData_SUCCESS{}},
@@ -125,7 +125,7 @@ func TestAWaitingClientIsCalledBack(t *testing.T) {
 		notices := p.withBackChannel()
 		for i, wait := range []time.Duration{time.Second, 2 * time.Minute} {
 			n := p.waits(wait, notices)
-			if int(n.sequence) != i+1 || !bytes.Equal(n.CnlaFh, p.desk.handle(p.file)) || string(n.CnlaLockOwner.Owner) != "waiter" || n.CnlaLockOwner.Clientid != p.desk.id {
+			if n.minor != 1 || int(n.sequence) != i+1 || !bytes.Equal(n.CnlaFh, p.desk.handle(p.file)) || string(n.CnlaLockOwner.Owner) != "waiter" || n.CnlaLockOwner.Clientid != p.desk.id {
 				t.Errorf("callback %d is %+v", i+1, n)
 			}
 		}

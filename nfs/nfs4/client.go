@@ -95,6 +95,10 @@ type client struct {
 	sequence  uint32               // of the next CREATE_SESSION
 	created   body                 // the reply to the last one
 	opens     map[uint32]*openFile // by number
+
+	hasRemoved atomic.Bool // it has used a removed file; false spares each operation a look at its opens
+	kept       time.Time   // when its open files were last renewed; zero: they must be
+	keeping    bool        // that is going on
 }
 
 // reclaims says whether a client may still ask for what it had before what it takes for a restart of the server (RFC 8881 §8.4.2.1).
@@ -412,6 +416,8 @@ func reclaimComplete(c *compound, d *xdr.Decoder) action {
 		} else if cl.reclaims == reclaimsFirst { // some clients never say more
 			cl.reclaims = reclaimsUnknown
 		}
+		cl.kept = time.Time{} // nobody has renewed the reclaimed files meanwhile
+		c.keepOpenFiles()
 		c.keeps = true
 		return ok, nil
 	}

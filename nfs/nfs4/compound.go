@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"bfsd/fsstate"
+	"bfsd/internal/fsop"
 	"bfsd/nfs/internal/opcall"
 	"bfsd/nfs/rpc"
 	"bfsd/nfs/xdr"
@@ -23,6 +24,10 @@ type compound struct {
 	reply *xdr.Encoder
 	came  time.Time
 	drop  bool // send no reply: a change may or may not have been made, and the client repeats the call
+
+	unsure     bool // the replicas have not said whether their feature level has the minor version
+	opensAnew  bool // the operation in progress is an OPEN that reclaims nothing
+	unrecorded bool // the call relies on an open of which this front end has no record
 
 	current, saved object
 
@@ -118,13 +123,21 @@ var operations = [opLast + 1]operation{
 	opTestStateID:       {decode: testStateID},
 	opDestroyClientID:   {decode: destroyClientID, alone: true},
 	opReclaimComplete:   {decode: reclaimComplete},
+	opAllocate:          {decode: allocate, needs: file},
+	opCopy:              {decode: copyRange, needs: file},
+	opDeallocate:        {decode: deallocate, needs: file},
+	opSeek:              {decode: seek, needs: file},
+	opGetXattr:          {decode: getXattr, needs: anyCurrent},
+	opSetXattr:          {decode: setXattr, needs: current},
+	opListXattrs:        {decode: listXattrs, needs: anyCurrent},
+	opRemoveXattr:       {decode: removeXattr, needs: current},
 }
 
 // run runs one operation.
 func (c *compound) run(index int) (status, body) {
 	number, act := c.steps[index].number, c.steps[index].act
-	c.index = index
-	if number < opFirst || number > opLast {
+	c.index, c.opensAnew = index, false
+	if number < opFirst || number > c.version.lastOp {
 		return errOpIllegal, nil
 	}
 	o := &operations[number]
@@ -139,6 +152,8 @@ func (c *compound) run(index int) (status, body) {
 		return errNotSupp, nil
 	case act == nil:
 		return errBadXDR, nil
+	case c.unsure && number == opExchangeID:
+		return errDelay, nil // a new mount chooses its version here; those that exist go on
 	case o.needs != noHandle && !c.current.set, o.needs == both && !c.saved.set:
 		return errNoFileHandle, nil
 	case o.needs == file && c.current.pseudo != "":
@@ -156,7 +171,13 @@ func invoke[R fsstate.Result](c *compound, args fsstate.Args) (R, status) {
 
 // invokeUnder is invoke for a change that the file system refuses with EXPIRED if the owner has lost its locks on the file.
 func invokeUnder[R fsstate.Result](c *compound, f fence, args fsstate.Args) (R, status) {
-	failed := func(result status) (R, status) { return fsstate.NewResult(args.Kind(), fsstate.EIO).(R), result }
+	res, result := c.execute(f, args)
+	return res.(R), result
+}
+
+// executeOnce gives the backend one operation, as a part of this call.
+func (c *compound) executeOnce(f fence, args fsop.Args) (fsop.Result, status) {
+	failed := func(result status) (fsop.Result, status) { return fsop.NewResult(args.Kind(), fsop.EIO), result }
 	o := opcall.New(c.call, args)
 	o.XID = 0
 	reads := args.Kind().ReadOnly()
@@ -169,10 +190,10 @@ func invokeUnder[R fsstate.Result](c *compound, f fence, args fsstate.Args) (R, 
 		}
 		c.keeps = true
 		o.Caller, o.XID = c.change()
-		if knows, result := c.knowsFences(); result != ok {
+		if result := c.s.inForce(c.ctx, c.call, fsop.RulesFences); result == errDelay {
 			c.drop = true // another copy of the call may have been executed
 			return failed(result)
-		} else if knows {
+		} else if result == ok {
 			o.Arrival = &fsstate.Arrival{Client: c.session.client.name, Fenced: f.set, Owner: f.key.owner}
 		}
 	}
@@ -184,7 +205,7 @@ func invokeUnder[R fsstate.Result](c *compound, f fence, args fsstate.Args) (R, 
 	if res.Code() == fsstate.OK && c.session != nil && c.current.set && !c.session.client.served.Load() {
 		c.session.client.served.Store(c.current.pseudo == "" && args.Kind() <= fsstate.KindStatFS) // an operation on a file
 	}
-	return res.(R), statusOf(res.Code())
+	return res, statusOf(res.Code())
 }
 
 var statuses = map[fsstate.Status]status{
@@ -212,6 +233,9 @@ var statuses = map[fsstate.Status]status{
 	fsstate.EAGAIN:       errDenied,
 	fsstate.EDEADLK:      errDeadlock,
 	fsstate.ENOTHELD:     errExpired,
+	fsop.ENODATA:         errNoXattr,
+	fsop.E2BIG:           errXattrTooBig,
+	fsop.ENXIO:           errNXIO,
 }
 
 func statusOf(s fsstate.Status) status {

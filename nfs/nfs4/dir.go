@@ -34,7 +34,7 @@ func readDir(c *compound, d *xdr.Decoder) action {
 		case verifier != 0: // all of this server's are
 			return errNotSame, nil
 		}
-		set := asked.and(&supported)
+		set := asked.and(&c.version.supported)
 		room, short := int(most), errTooSmall
 		if left := c.room(c.index+1) - 8; left < room { // without the operation's number and status
 			room, short = left, c.tooBig
@@ -64,7 +64,7 @@ func readDir(c *compound, d *xdr.Decoder) action {
 		if result != ok {
 			return result, nil
 		}
-		return ok, func(e *xdr.Encoder) { c.s.encodeListing(e, res, set, fs) }
+		return ok, func(e *xdr.Encoder) { c.encodeListing(e, res, set, fs) }
 	}
 }
 
@@ -84,7 +84,7 @@ func perEntry(set bitmap) uint32 {
 // firstCookie follows those of "." and "..", which version 4 does not list.
 const firstCookie = 3
 
-func (s *Server) encodeListing(e *xdr.Encoder, res *fsstate.ReadDirResult, set bitmap, fs *fsstate.StatFSResult) {
+func (c *compound) encodeListing(e *xdr.Encoder, res *fsstate.ReadDirResult, set bitmap, fs *fsstate.StatFSResult) {
 	e.Uint64(res.Verf)
 	for i := range res.Entries {
 		entry := &res.Entries[i]
@@ -96,9 +96,9 @@ func (s *Server) encodeListing(e *xdr.Encoder, res *fsstate.ReadDirResult, set b
 			f.attr, shown = &fsstate.Attr{Ino: entry.Ino}, set.and(&ofListing)
 		}
 		if shown.has(attrFH) {
-			f.fh = s.cfg.FH(fsstate.Handle{Ino: entry.Ino, Gen: entry.Gen})
+			f.fh = c.s.cfg.FH(fsstate.Handle{Ino: entry.Ino, Gen: entry.Gen})
 		}
-		f.encode(e, s, shown)
+		f.encode(e, c, shown)
 	}
 	e.Bool(false)
 	e.Bool(res.EOF)

@@ -1,4 +1,6 @@
 // Package nfs4 serves NFS version 4.1 (RFC 8881) without delegations, pNFS and named attributes.
+// Of version 4.2 (RFC 7862) it has holes, copies within the server and extended attributes (RFC
+// 8276). A minor version (minor.go) is served once its feature level is in force (level.go).
 //
 // A call is a COMPOUND: a list of operations on a current file handle. Each becomes at most one
 // operation of the file system, like a call of version 3, so replicas learn nothing of this
@@ -26,6 +28,8 @@
 // and this front end's memory of locks is a cache (holdings.go). A client that waits for a lock is
 // called back (waiters.go, callback.go).
 //
+// An open file outlives its last name (removed.go).
+//
 // Start with Server.Serve (server.go), then request.go, which decodes a call, and compound.go,
 // which has the table of operations.
 //
@@ -40,7 +44,7 @@
 // begins. The front end compares its memory with the table every 10 s, to tell the client
 // (holdings.go).
 //
-// A client of version 4.1 has one name for locks, reservations, renewals and the duplicate-request
+// A client of version 4 has one name for locks, reservations, renewals and the duplicate-request
 // cache: a checksum of its owner name, first address and boot verifier, plus its gateway if that is
 // on its own machine. Its session id carries the name to new addresses and other front ends. The
 // first address stays in it so that machines made from one image can share a front end.

@@ -2,6 +2,7 @@ package nfs4_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"log/slog"
 	"net"
@@ -75,6 +76,7 @@ type client struct {
 	session  [16]byte
 	slot     uint32
 	sequence uint32
+	minor    uint32 // of its calls; 0: as they say
 }
 
 // dial connects from a loopback address, without a session.
@@ -129,6 +131,7 @@ func (c *client) through(server string) *client {
 // compound makes a call.
 func (c *client) compound(args *nfsv4.Compound4args) *nfsv4.Compound4res {
 	c.t.Helper()
+	args.Minorversion = cmp.Or(c.minor, args.Minorversion)
 	res, err := c.send(encodeArgs(c.t, args))
 	if err != nil {
 		c.t.Fatal(err)

@@ -24,20 +24,6 @@ func lockClient(life clientLife) string {
 	return fmt.Sprintf(lockClientFormat, uint64(life>>24), uint64(life&(1<<24-1)))
 }
 
-// knowsFences reports whether the rules in force know sessions and fences. During an upgrade from 0.3 they do not.
-func (c *compound) knowsFences() (bool, status) {
-	if !c.s.fences.Load() {
-		res, result := invoke[*fsstate.LockHeldResult](c, &fsstate.LockHeld{})
-		if result == errDelay {
-			return false, result
-		}
-		if res.Status == fsstate.OK {
-			c.s.fences.Store(true)
-		}
-	}
-	return c.s.fences.Load(), ok
-}
-
 // checkLocks finds out whether a client has lost locks, if that is due. Its other calls wait for the result. clients.mu is locked,
 // but not all the time.
 func (c *compound) checkLocks(cl *client) status {
@@ -111,7 +97,7 @@ func (c *compound) missing(cl *client, believed []belief) (missing []belief, res
 			continue
 		}
 		if _, known := files[file]; !known {
-			_, files[file] = invoke[*fsstate.GetAttrResult](c, &fsstate.GetAttr{Object: file})
+			files[file] = askOpen(c.ctx, c.s, c.call, &fsstate.GetAttr{Object: file})
 		}
 		switch files[file] {
 		case errDelay:

@@ -2,6 +2,7 @@ package nfs4
 
 import (
 	"bfsd/fsstate"
+	"bfsd/internal/fsop"
 	"bfsd/nfs/xdr"
 )
 
@@ -16,14 +17,14 @@ func (c *compound) grants(mask uint32) (granted uint32, result status) {
 	return res.Granted, result
 }
 
-// access is ACCESS (RFC 8881 §18.1). Its bits are those of version 3.
+// access is ACCESS (RFC 8881 §18.1). Its bits are those of version 3, and of RFC 8276 §8.5.
 func access(c *compound, d *xdr.Decoder) action {
 	mask := d.Uint32()
 	return func() (status, body) {
-		if mask&^accessAll != 0 {
+		if mask&^c.version.access != 0 {
 			return errInval, nil
 		}
-		granted, result := mask&(fsstate.AccessRead|fsstate.AccessLookup), ok
+		granted, result := mask&(fsstate.AccessRead|fsstate.AccessLookup|fsop.AccessXattrRead|fsop.AccessXattrList), ok
 		if c.current.pseudo == "" {
 			granted, result = c.grants(mask)
 		}
@@ -65,9 +66,11 @@ func read(c *compound, d *xdr.Decoder) action {
 	}
 }
 
+// fileSync is the highest stable_how4: data and attributes are stable.
+const fileSync = 2
+
 // write is WRITE (RFC 8881 §18.32). The result means that the data are stable.
 func write(c *compound, d *xdr.Decoder) action {
-	const fileSync = 2
 	id, offset, _, data := decodeStateID(d), d.Uint64(), d.Enum(fileSync+1), d.Opaque(anyLen)
 	return func() (status, body) {
 		under, result := c.mayUse(id, shareWrite)

@@ -59,6 +59,9 @@ func putFH(c *compound, d *xdr.Decoder) action {
 		if !valid && len(fh) == handleMax-4 {
 			return errStale, nil // of another cluster, such as the one that was here before
 		}
+		if !valid && c.interServer {
+			return errStale, nil // Linux then copies the data itself
+		}
 		if !valid {
 			return errBadHandle, nil
 		}
@@ -172,7 +175,7 @@ func create(c *compound, d *xdr.Decoder) action {
 		major, minor = d.Uint32(), d.Uint32()
 	default:
 	}
-	n, a := decodeName(d), decodeAttrs(d)
+	n, a := decodeName(d), c.version.decodeAttrs(d)
 	return func() (status, body) {
 		if result := n.check(); result != ok {
 			return result, nil

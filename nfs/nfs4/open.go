@@ -1,6 +1,8 @@
 package nfs4
 
 import (
+	"time"
+
 	"bfsd/fsstate"
 	"bfsd/nfs/xdr"
 )
@@ -38,7 +40,7 @@ type openArgs struct {
 	looks        bool   // the client opens a name that it does not know, and asks in the same call what it may do with the file
 }
 
-func (a *openArgs) decode(d *xdr.Decoder) {
+func (a *openArgs) decode(d *xdr.Decoder, v *minorVersion) {
 	const (
 		unchecked, guarded, exclusive, exclusiveWithAttrs = 0, 1, 2, 3
 
@@ -54,14 +56,14 @@ func (a *openArgs) decode(d *xdr.Decoder) {
 	if a.creates = d.Enum(2) == 1; a.creates {
 		switch d.Enum(4) {
 		case unchecked:
-			a.how, a.attrs = fsstate.Unchecked, decodeAttrs(d)
+			a.how, a.attrs = fsstate.Unchecked, v.decodeAttrs(d)
 		case guarded:
-			a.how, a.attrs = fsstate.Guarded, decodeAttrs(d)
+			a.how, a.attrs = fsstate.Guarded, v.decodeAttrs(d)
 		case exclusive:
 			a.how, a.verifier, a.unattributed = fsstate.Exclusive, d.Uint64(), true
 		case exclusiveWithAttrs:
 			a.how, a.verifier = fsstate.Exclusive, d.Uint64()
-			if a.attrs = decodeAttrs(d); a.attrs.named != (bitmap{}) { // the file system keeps no verifier beside attributes
+			if a.attrs = v.decodeAttrs(d); a.attrs.named != (bitmap{}) { // the file system keeps no verifier beside attributes
 				a.how, a.verified = fsstate.Guarded, true
 			}
 		}
@@ -98,11 +100,12 @@ func (a *openArgs) truncates() bool {
 func open(c *compound, d *xdr.Decoder) action {
 	const posixLocks, notifiesLocks = 4, 0x20
 	var a openArgs
-	a.decode(d)
+	a.decode(d, c.version)
 	return func() (status, body) {
 		if result := c.check(&a); result != ok {
 			return result, nil
 		}
+		c.opensAnew, c.unrecorded = !a.reclaims, a.reclaims
 		dir, exists, result := c.find(&a)
 		if result == ok && exists {
 			result = c.mayOpen(&a)
@@ -124,6 +127,8 @@ func open(c *compound, d *xdr.Decoder) action {
 		id := cs.opens.open(c.session.client, a.owner, c.current.handle, a.access, a.deny)
 		if f := cs.opens.of(c.session.client, a.owner, c.current.handle.Ino); f != nil && a.verified {
 			f.verifier = &a.verifier
+		} else if f != nil && a.reclaims {
+			f.since = time.Time{}
 		}
 		c.current.stateID, c.keeps = id, true
 		flags := uint32(posixLocks)

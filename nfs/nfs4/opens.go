@@ -32,6 +32,8 @@ type openFile struct {
 	shared       bool                  // the lock table may know what it denies
 	locks        map[uint32]*lockOwner // by number; nil: none
 	verifier     *uint64               // by which it was created with attributes; nil: it was not
+	since        time.Time             // when it was opened; zero: it was reclaimed
+	removed      bool                  // the file has lost its last name
 }
 
 // lockOwner is an owner of locks on a file.
@@ -163,7 +165,7 @@ func (o *opens) open(cl *client, owner string, file fsstate.Handle, access, deny
 	if f == nil {
 		for o.last++; cl.opens[o.last] != nil; o.last++ { // numbers wrap around
 		}
-		f = &openFile{client: cl, owner: owner, file: file, id: openStateID([3]byte{}, o.last, owner)}
+		f = &openFile{client: cl, owner: owner, file: file, since: time.Now(), id: openStateID([3]byte{}, o.last, owner)}
 		if !o.full() {
 			f.id = openStateID([3]byte(cl.life[:]), o.last, owner)
 			cl.opens[o.last], o.byFile[shortInode(file.Ino)] = f, append(o.byFile[shortInode(file.Ino)], f)

@@ -6,8 +6,6 @@ import "fmt"
 const (
 	Program = 100003
 	Version = 4
-
-	minorVersion = 1
 )
 
 // Sizes and limits.
@@ -71,8 +69,18 @@ const (
 	opDestroyClientID   op = 57
 	opReclaimComplete   op = 58
 
+	// Of minor version 2 (RFC 7862 §15, RFC 8276 §8.4).
+	opAllocate    op = 59
+	opCopy        op = 60
+	opDeallocate  op = 62
+	opSeek        op = 69
+	opGetXattr    op = 72
+	opSetXattr    op = 73
+	opListXattrs  op = 74
+	opRemoveXattr op = 75
+
 	opFirst   = opAccess
-	opLast    = opReclaimComplete
+	opLast    = opRemoveXattr
 	opIllegal = op(10044)
 )
 
@@ -86,6 +94,8 @@ var opNames = map[op]string{
 	opDestroySession: "DESTROY_SESSION", opFreeStateID: "FREE_STATEID", opGetDirDelegation: "GET_DIR_DELEGATION",
 	opSecInfoNoName: "SECINFO_NO_NAME", opSequence: "SEQUENCE", opTestStateID: "TEST_STATEID", opDestroyClientID: "DESTROY_CLIENTID",
 	opSetSSV: "SET_SSV", opReclaimComplete: "RECLAIM_COMPLETE", opIllegal: "ILLEGAL",
+	opAllocate: "ALLOCATE", opCopy: "COPY", opDeallocate: "DEALLOCATE", opSeek: "SEEK",
+	opGetXattr: "GETXATTR", opSetXattr: "SETXATTR", opListXattrs: "LISTXATTRS", opRemoveXattr: "REMOVEXATTR",
 }
 
 // String returns the RFC's name, and "OTHER" for operations that this server does not have.
@@ -105,6 +115,7 @@ const (
 	errPerm              status = 1
 	errNoEnt             status = 2
 	errIO                status = 5
+	errNXIO              status = 6
 	errAccess            status = 13
 	errExist             status = 17
 	errXDev              status = 18
@@ -165,6 +176,9 @@ const (
 	errEncrAlgUnsupp     status = 10079
 	errNotOnlyOp         status = 10081
 	errWrongType         status = 10083
+	errUnionNotSupp      status = 10090
+	errNoXattr           status = 10095
+	errXattrTooBig       status = 10096
 )
 
 var statusNames = map[status]string{
@@ -181,6 +195,7 @@ var statusNames = map[status]string{
 	errWrongType: "WRONG_TYPE", errLocked: "LOCKED", errExpired: "EXPIRED", errGrace: "GRACE", errClientIDInUse: "CLID_INUSE", errCompleteAlready: "COMPLETE_ALREADY",
 	errReqTooBig: "REQ_TOO_BIG", errRepTooBig: "REP_TOO_BIG", errRepTooBigToCache: "REP_TOO_BIG_TO_CACHE",
 	errEncrAlgUnsupp: "ENCR_ALG_UNSUPP", errReclaimBad: "RECLAIM_BAD",
+	errNXIO: "NXIO", errUnionNotSupp: "UNION_NOTSUPP", errNoXattr: "NOXATTR", errXattrTooBig: "XATTR2BIG",
 }
 
 // String returns the RFC's name without its prefix.

@@ -14,12 +14,15 @@ import (
 type request struct {
 	garbage bool // the header is malformed; there are no steps
 	tag     []byte
-	minor   uint32 // there are steps only for minorVersion
-	ops     int    // as claimed by the call
+	minor   uint32
+	version *minorVersion // nil: this server lacks it; there are no steps
+	ops     int           // as claimed by the call
 	steps   []step
 	few     [8]step // backs steps in all calls of Linux
 	intent  Intent
 	begun   bool // an operation other than SEQUENCE and PUTFH is decoded
+
+	interServer bool // a COPY has its source on another server
 }
 
 // step is an operation of a COMPOUND.
@@ -36,7 +39,8 @@ func decoded(call *rpc.Call) *compound {
 	}
 	c, d := &compound{call: call}, xdr.NewDecoder(call.Args)
 	c.tag, c.minor, c.ops = d.Opaque(tagMax), d.Uint32(), d.ArrayLen(anyLen, 4)
-	if c.garbage = d.Err() != nil; c.garbage || c.minor != minorVersion {
+	c.version = minorVersions[c.minor]
+	if c.garbage = d.Err() != nil; c.garbage || c.version == nil {
 		return c
 	}
 	c.steps = c.few[:0]
@@ -51,7 +55,7 @@ func decoded(call *rpc.Call) *compound {
 
 func (c *compound) decodeStep(d *xdr.Decoder) step {
 	number := op(d.Uint32()) // 0, which is none, if the client sent fewer than it said
-	if number > opLast || operations[number].decode == nil {
+	if number > c.version.lastOp || operations[number].decode == nil {
 		return step{number: number}
 	}
 	act := operations[number].decode(c, d)

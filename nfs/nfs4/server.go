@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"bfsd/fsstate"
+	"bfsd/internal/fsop"
 	"bfsd/nfs/rpc"
 	"bfsd/nfs/xdr"
 )
@@ -38,12 +39,12 @@ type Config struct {
 	Observe func(operation, status string, duration time.Duration)
 }
 
-// Server serves NFS version 4.1.
+// Server serves NFS versions 4.1 and 4.2.
 type Server struct {
 	cfg     Config
 	clients clients
-	fences  atomic.Bool // knowsFences has found so
-	old     sync.Once   // logs a call of version 4.0
+	level   atomic.Uint32 // a feature level that is known to be in force
+	old     sync.Once     // logs a call of version 4.0
 }
 
 // NewServer returns a server.
@@ -61,17 +62,22 @@ const (
 
 // Serve serves a call. It is an rpc.Program's.
 func (s *Server) Serve(ctx context.Context, call *rpc.Call, reply *xdr.Encoder) rpc.Outcome {
+	// The replicas of a half-upgraded group may still go back to a release without version 4.
+	served := s.inForce(ctx, call, fsop.RulesLease)
+	if served == errNotSupp {
+		return rpc.ProgMismatch
+	}
 	switch call.Proc {
 	case procNull:
 		return rpc.Success
 	case procCompound:
-		return s.compound(ctx, call, reply)
+		return s.compound(ctx, call, reply, served)
 	}
 	return rpc.ProcUnavail
 }
 
-// compound is COMPOUND (RFC 8881 §16.2).
-func (s *Server) compound(ctx context.Context, call *rpc.Call, reply *xdr.Encoder) rpc.Outcome {
+// compound is COMPOUND (RFC 8881 §16.2). served is what inForce has said about version 4.
+func (s *Server) compound(ctx context.Context, call *rpc.Call, reply *xdr.Encoder, served status) rpc.Outcome {
 	c := decoded(call)
 	call.Decoded = nil // a compound runs once
 	if c.garbage {
@@ -87,9 +93,13 @@ func (s *Server) compound(ctx context.Context, call *rpc.Call, reply *xdr.Encode
 			s.cfg.Log.Warn("a client asks for NFS version 4.0, which bfsd does not serve: mount with vers=4.1 (Docker: nfsvers=4.1), or with vers=3", "peer", call.Peer)
 		})
 	}
-	if c.minor != minorVersion {
+	if c.version != nil && served == ok {
+		served = s.inForce(ctx, call, c.version.level)
+	}
+	if c.version == nil || served == errNotSupp {
 		return rpc.Success
 	}
+	c.unsure = served == errDelay && c.minor > 1
 	c.s, c.ctx, c.call, c.reply, c.came = s, ctx, call, reply, time.Now()
 	defer c.end()
 	result, done := ok, 0

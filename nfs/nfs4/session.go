@@ -101,7 +101,7 @@ func createSession(c *compound, d *xdr.Decoder) action {
 	var fore, back channel
 	fore.decode(d)
 	back.decode(d)
-	how, callable := decodeCallback(d)
+	how, callable := decodeCallback(d, c.minor)
 	return func() (status, body) {
 		switch {
 		case callable != ok:

@@ -108,7 +108,7 @@ func (c *client) refusesRetry(sequence uint32, ops ...op) {
 
 func TestCompoundsAreWellFormed(t *testing.T) {
 	c := start(t)
-	for _, minor := range []uint32{0, 2, 3, 1 << 31} {
+	for _, minor := range []uint32{0, 3, 1 << 31} {
 		if res := c.compound(&nfsv4.Compound4args{Tag: "tag", Minorversion: minor, Argarray: []op{root}}); res.Status != nfsv4.NFS4ERR_MINOR_VERS_MISMATCH || res.Tag != "tag" || len(res.Resarray) != 0 {
 			t.Errorf("minor version %d: %+v", minor, res)
 		}

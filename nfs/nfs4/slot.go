@@ -98,6 +98,7 @@ func sequence(c *compound, d *xdr.Decoder) action {
 		*l = slot{conn: c.call.Origin.Conn, sequence: sequence, served: true, busy: true, sum: sum}
 		c.session, c.slot, c.slotNumber, c.sequence, c.keeps = s, l, number, sequence, keeps
 		c.call.Origin.Past = false // the session distinguishes this call from those of a restarted client
+		c.keepOpenFiles()
 		highest, flags := s.agreed.requests-1, s.flags()
 		c.recovers = s.client.told
 		if s.client.told = s.client.lost || s.client.reclaims == reclaimsAgain; !s.client.told {

@@ -161,6 +161,7 @@ func (c *compound) claim(id stateID) (claim, status) {
 	}
 	switch {
 	case f == nil:
+		c.unrecorded = true
 		return claim{id: id, file: c.current.handle, fence: under}, result
 	case f.file.Ino != c.current.handle.Ino:
 		return claim{}, errBadStateID

@@ -159,6 +159,9 @@ func checkStatus(t testing.TB, res *nfsv4.Compound4res) {
 	if len(res.Resarray) == 0 || res.Status == okay {
 		return
 	}
+	if last := res.Resarray[len(res.Resarray)-1].GetResop(); last > nfsv4.OP_RECLAIM_COMPLETE && last != nfsv4.OP_ILLEGAL {
+		return // the tables are those of version 4.1
+	}
 	p := pair{opName(res.Resarray[len(res.Resarray)-1].GetResop()), statusName(res.Status)}
 	if !allowed[p] {
 		t.Errorf("%s must not return %s (%d)", p.op, p.status, res.Status)

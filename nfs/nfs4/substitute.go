@@ -11,7 +11,7 @@ func (o op) substitute(result status) status {
 		return errStale // which also means that access to the object is revoked
 	case result == errIsDir && is(opClose, opOpenDowngrade, opLockU):
 		return errBadStateID // a directory has none
-	case (result == errIsDir || result == errSymlink) && is(opSetAttr):
+	case (result == errIsDir || result == errSymlink) && is(opSetAttr, opAllocate, opDeallocate, opCopy):
 		return errWrongType
 	case result == errAccess && is(opFreeStateID),
 		result == errIO && is(opClose, opOpenDowngrade, opLock, opLockU, opFreeStateID, opCreateSession),

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"bfsd/fsstate"
-	"bfsd/nfs/internal/opcall"
 	"bfsd/nfs/rpc"
 )
 
@@ -113,9 +112,7 @@ func (s *Server) attend(w *waiter) {
 	if over || busy {
 		return
 	}
-	op := opcall.New(&w.call, &w.test)
-	op.XID = 0
-	if res, err := s.cfg.Invoke(conn.Context(), &w.call, time.Now(), &op); err != nil || res.Code() == fsstate.EAGAIN {
+	if result := askOpen(conn.Context(), s, &w.call, &w.test); result == errDelay || result == errDenied {
 		return
 	}
 	cs.mu.Lock()

@@ -1,0 +1,162 @@
+package nfs4
+
+import (
+	"context"
+	"maps"
+	"reflect"
+	"slices"
+	"time"
+
+	"bfsd/internal/fsop"
+	"bfsd/nfs/rpc"
+)
+
+// The file system keeps a file for fsop.RemovedFor after its last name has gone, under another
+// handle. This front end uses that handle for the clients that have the file open, and renews it.
+// They never see it. For everybody else the file is stale, and so it is for a new OPEN: that makes
+// a client look the name up again, and find the file that has replaced it.
+
+// keepPause is the least time between two renewals for a client, and the age from which an open is
+// renewed. The client's own calls start them, so they end with its lease. The first one comes
+// within two pauses and a lease, which is less than fsop.RemovedFor.
+const keepPause = 30 * time.Second
+
+// removedSet says which of an operation's objects (fsop.ObjectsOf) are removed files.
+type removedSet [2]bool
+
+// apply returns the arguments with the handles of removed files. It copies them, because a backend
+// may keep what it was given.
+func (set removedSet) apply(args fsop.Args) fsop.Args {
+	if set == (removedSet{}) {
+		return args
+	}
+	changed := fsop.NewArgs(args.Kind())
+	reflect.ValueOf(changed).Elem().Set(reflect.ValueOf(args).Elem())
+	for i, h := range fsop.ObjectsOf(changed) {
+		if set[i] {
+			*h = h.Removed()
+		}
+	}
+	return changed
+}
+
+// execute is executeOnce, and follows open files beyond their removal.
+func (c *compound) execute(f fence, args fsop.Args) (fsop.Result, status) {
+	if c.session == nil || c.opensAnew || args.Kind() == fsop.KindLink {
+		return c.executeOnce(f, args)
+	}
+	var set removedSet
+	if c.session.client.hasRemoved.Load() && !c.repeated { // an earlier copy may have come before the removal
+		_, set = c.opened(args)
+	}
+	res, result := c.executeOnce(f, set.apply(args))
+	for i := 0; result == errStale && i < len(set); i++ { // each object may go in turn
+		found, known := c.findRemoved(args)
+		if !known {
+			c.drop = c.drop || !args.Kind().ReadOnly() // another copy of the call may have been executed
+			return res, errDelay
+		}
+		if found == set {
+			break
+		}
+		set = found
+		res, result = c.executeOnce(f, set.apply(args))
+	}
+	return res, result
+}
+
+// opened says which of an operation's objects the client may have open, and which of these are
+// known to be removed. This front end has no record of an open before the client has reclaimed it.
+func (c *compound) opened(args fsop.Args) (open [2]bool, removed removedSet) {
+	cs, cl := &c.s.clients, c.session.client
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	for i, h := range fsop.ObjectsOf(args) {
+		if h == nil || h.InSnapshot() {
+			continue
+		}
+		open[i] = c.unrecorded || cl.reclaims == reclaimsAgain
+		for _, f := range cs.opens.on(h.Ino) {
+			if f.client == cl && f.file == *h {
+				open[i], removed[i] = true, removed[i] || f.removed
+			}
+		}
+	}
+	return open, removed
+}
+
+// findRemoved asks which open files of an operation are removed and still exist, and remembers it.
+func (c *compound) findRemoved(args fsop.Args) (set removedSet, known bool) {
+	cs, cl := &c.s.clients, c.session.client
+	open, _ := c.opened(args)
+	for i, h := range fsop.ObjectsOf(args) {
+		if !open[i] {
+			continue
+		}
+		_, result := c.executeOnce(fence{}, &fsop.GetAttr{Object: h.Removed()})
+		if result == errDelay {
+			return set, false
+		}
+		if set[i] = result != errStale; set[i] {
+			cl.hasRemoved.Store(true)
+		}
+		cs.mu.Lock()
+		for _, f := range cs.opens.on(h.Ino) {
+			if f.file == *h {
+				f.removed = set[i]
+			}
+		}
+		cs.mu.Unlock()
+	}
+	return set, true
+}
+
+// askOpen is ask for a query about one file that a client has open.
+func askOpen(ctx context.Context, s *Server, call *rpc.Call, args fsop.Args) status {
+	_, result := ask[fsop.Result](ctx, s, call, args)
+	if result == errStale {
+		_, result = ask[fsop.Result](ctx, s, call, removedSet{true}.apply(args))
+	}
+	return result
+}
+
+// keepOpenFiles starts a renewal of the client's open files, if one is due. clients.mu is locked.
+func (c *compound) keepOpenFiles() {
+	s, cl, conn := c.s, c.session.client, c.call.Origin.Back()
+	if cl.keeping || cl.heard.Sub(cl.kept) < keepPause || !conn.Open() {
+		return
+	}
+	cl.kept = cl.heard
+	files := make(map[fsop.Handle]bool)
+	for _, f := range cl.opens {
+		if cl.heard.Sub(f.since) >= keepPause && !f.file.InSnapshot() {
+			files[f.file] = true
+		}
+	}
+	if cl.keeping = len(files) > 0; !cl.keeping {
+		return
+	}
+	call := &rpc.Call{Cred: c.call.Cred, Peer: c.call.Peer, Origin: c.call.Origin}
+	go func() {
+		answered := s.keepRemoved(conn.Context(), call, slices.Collect(maps.Keys(files)))
+		s.clients.mu.Lock()
+		defer s.clients.mu.Unlock()
+		if cl.keeping = false; !answered {
+			cl.kept = time.Time{}
+		}
+	}()
+}
+
+// keepRemoved renews those of the files that are removed. Only these cost an agreement.
+func (s *Server) keepRemoved(ctx context.Context, call *rpc.Call, files []fsop.Handle) (answered bool) {
+	for some := range slices.Chunk(files, fsop.RemovedMax) {
+		found, result := ask[*fsop.RemovedResult](ctx, s, call, &fsop.FindRemoved{Objects: some})
+		if len(found.Objects) > 0 {
+			_, result = ask[*fsop.RemovedResult](ctx, s, call, &fsop.KeepRemoved{Objects: found.Objects})
+		}
+		if result == errDelay {
+			return false
+		}
+	}
+	return true
+}
