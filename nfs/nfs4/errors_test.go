@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"bfsd/fsstate"
 	"bfsd/internal/test/tier"
@@ -113,6 +114,10 @@ var ofObjects = []provocation{
 	{"BADHANDLE", "*", "a short handle", func(s *scene) { s.file = s.file[1:] }},
 	{"STALE", "* -CLOSE", "removed objects", func(s *scene) {
 		s.c.do(okay, putFH(s.dir), remove("old"), remove("file"), remove("link"), root, remove("dir"))
+		for range 8 { // nobody renews the open file
+			time.Sleep(30 * time.Second)
+			s.c.do(okay, root, mkdir("tick"), root, remove("tick"))
+		}
 	}},
 	{"STALE", "CLOSE GETFH OPEN_DOWNGRADE PUTFH", "no export", unexported},
 	{"NOTDIR", "*", "a file", func(s *scene) { s.dir = s.file }},

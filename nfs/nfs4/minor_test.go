@@ -104,7 +104,7 @@ func TestAHalfUpgradedGroupServesVersion41(t *testing.T) {
 		c.minor = 2
 		c.call(nfsv4.NFS4ERR_MINOR_VERS_MISMATCH, c.exchangeArgs(0))
 		g.cutOff.Store(true)
-		c.call(nfsv4.NFS4ERR_DELAY, c.exchangeArgs(0))
+		c.doRaw(nfsv4.NFS4ERR_DELAY, c.exchangeArgs(0))
 		g.cutOff.Store(false)
 		s.mu.Lock()
 		s.fs.Raise(fsop.RulesXattrs)
@@ -125,7 +125,7 @@ func TestAMountOf42OutlastsAGatewayThatCannotLearnTheLevel(t *testing.T) {
 		next.cutOff.Store(true)
 		c.conn = next.connect("127.0.0.1")
 		c.do(okay)
-		c.do(nfsv4.NFS4ERR_DELAY, root)
+		c.doRaw(nfsv4.NFS4ERR_DELAY, root)
 		next.cutOff.Store(false)
 		c.do(okay, root)
 	})

@@ -21,7 +21,15 @@ import (
 // within two pauses and a lease, which is less than fsop.RemovedFor.
 const keepPause = 30 * time.Second
 
-// removedSet says which of an operation's objects (fsop.ObjectsOf) are removed files.
+// objectsOf returns the handles in arguments, with the source of a copy; unused ones are nil.
+func objectsOf(args fsop.Args) [2]*fsop.Handle {
+	if a, copies := args.(*fsop.CopyRange); copies {
+		return [2]*fsop.Handle{&a.To, &a.From}
+	}
+	return fsop.ObjectsOf(args)
+}
+
+// removedSet says which of an operation's objects are removed files.
 type removedSet [2]bool
 
 // apply returns the arguments with the handles of removed files. It copies them, because a backend
@@ -32,7 +40,7 @@ func (set removedSet) apply(args fsop.Args) fsop.Args {
 	}
 	changed := fsop.NewArgs(args.Kind())
 	reflect.ValueOf(changed).Elem().Set(reflect.ValueOf(args).Elem())
-	for i, h := range fsop.ObjectsOf(changed) {
+	for i, h := range objectsOf(changed) {
 		if set[i] {
 			*h = h.Removed()
 		}
@@ -71,7 +79,7 @@ func (c *compound) opened(args fsop.Args) (open [2]bool, removed removedSet) {
 	cs, cl := &c.s.clients, c.session.client
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	for i, h := range fsop.ObjectsOf(args) {
+	for i, h := range objectsOf(args) {
 		if h == nil || h.InSnapshot() {
 			continue
 		}
@@ -86,10 +94,11 @@ func (c *compound) opened(args fsop.Args) (open [2]bool, removed removedSet) {
 }
 
 // findRemoved asks which open files of an operation are removed and still exist, and remembers it.
+// A restore from a snapshot can bring one back.
 func (c *compound) findRemoved(args fsop.Args) (set removedSet, known bool) {
 	cs, cl := &c.s.clients, c.session.client
 	open, _ := c.opened(args)
-	for i, h := range fsop.ObjectsOf(args) {
+	for i, h := range objectsOf(args) {
 		if !open[i] {
 			continue
 		}

@@ -21,10 +21,12 @@ func (p *twoMachines) replace() {
 // minutes lets time pass in which the replicas do their upkeep, and clients call as seldom as Linux.
 func (p *twoMachines) minutes(n int, clients ...*client) {
 	for range n {
-		time.Sleep(time.Minute)
-		p.mu.Lock()
-		p.fs.Invoke(0, &fsop.Op{Args: &fsop.Upkeep{}}, fsop.Time(time.Now().UnixNano()))
-		p.mu.Unlock()
+		for range 2 {
+			time.Sleep(30 * time.Second)
+			p.mu.Lock()
+			p.fs.Invoke(0, &fsop.Op{Args: &fsop.Upkeep{}}, fsop.Time(time.Now().UnixNano()))
+			p.mu.Unlock()
+		}
 		for _, c := range clients {
 			c.flags()
 		}
@@ -69,8 +71,7 @@ func TestARemovedFileIsReclaimedAfterARestart(t *testing.T) {
 	withTwoMachines(t, func(p *twoMachines) {
 		p.replace()
 		p.own.server.Close()
-		p.minutes(2)
-		time.Sleep(30 * time.Second)
+		p.minutes(3)
 		p.laptop.conn = p.gateway(100).connect("127.0.0.1")
 		p.reads("old")
 		p.wants("STALE", "a new OPEN", reopening(&nfsv4.OpenClaim4_CLAIM_FH{}))
