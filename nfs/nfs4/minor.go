@@ -2,7 +2,7 @@ package nfs4
 
 import "bfsd/internal/fsop"
 
-// minorVersion is what a minor version has. What a later one adds is unknown in it, not merely
+// minorVersion is what a minor version has. Later additions are unknown in it, not merely
 // unsupported (RFC 8178 §4.4).
 type minorVersion struct {
 	level     fsop.Rules // from which it is served
