@@ -16,6 +16,9 @@ func (h *history) extensionArgs() Args {
 	name := pick(h, "attribute", "a", "a", "a", "b", "b", "=\n\xff/", strings.Repeat("n", 250))
 	value := bytes.Repeat([]byte{byte(h.intn("byte", 3))}, pick(h, "value", 0, 5, 5, 4096, 9000, 1<<16))
 	file, object, from, length := h.file(), h.handle(), pick(h, "from", 0, h.size()), h.size()
+	if h.intn("has the attribute", 2) == 0 {
+		object = h.handleOf(func(n *mnode) bool { return n.xattrs[name] != "" })
+	}
 	set := &SetXattr{Object: object, How: pick(h, "how", XattrEither, XattrEither, XattrCreate, XattrReplace), Name: name, Value: value}
 	copied := &CopyRange{To: file, From: h.file(), ToOffset: h.size(), FromOffset: from, Length: length}
 	files := []Handle{file.Removed(), object.Removed(), object}

@@ -248,7 +248,6 @@ func (m *model) drop(d, n *mnode) {
 	n.attr.Nlink--
 	n.attr.Ctime = m.wall
 	if n.attr.Nlink == 0 {
-		m.erase(n)
 		m.keepRemoved(n)
 	}
 }

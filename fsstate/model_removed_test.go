@@ -1,6 +1,7 @@
 package fsstate
 
 import (
+	"maps"
 	"slices"
 
 	"bfsd/internal/fsop"
@@ -26,15 +27,24 @@ func (m *model) erase(n *mnode) {
 	m.sweep()
 }
 
-// keepRemoved brings an erased file back without its locks: the model's clients have no leases.
+// keepRemoved deals with an inode that has lost its last name.
 func (m *model) keepRemoved(n *mnode) {
 	if m.rules < fsop.RulesXattrs || n.attr.Type != TypeRegular {
+		m.erase(n)
 		return
+	}
+	if f := m.locks.files[n.attr.Ino]; f != nil {
+		goes := func(o mowner) bool { c := m.clientByNumber(o.client); return c == nil || !m.leases(c.name) }
+		maps.DeleteFunc(f.held, func(o mowner, _ *[mcells]byte) bool { return goes(o) })
+		maps.DeleteFunc(f.shares, func(o mowner, _ [2]uint32) bool { return goes(o) })
+		f.queue = slices.DeleteFunc(f.queue, func(r *mrequest) bool { return goes(r.owner) })
+		m.grantWaiting(f)
+		m.sweep()
 	}
 	if len(m.removed) == 0 {
 		m.ticked = m.last
 	}
-	m.nodes[n.attr.Ino], m.removed = n, append(m.removed, n.attr.Ino)
+	m.removed = append(m.removed, n.attr.Ino)
 }
 
 func (m *model) renewRemoved(n *mnode) {

@@ -255,3 +255,28 @@ func TestOnlyOperatorsReadQuotas(t *testing.T) {
 		}
 	}
 }
+
+func TestStatFSShowsTheTightestLimitOfItsCaller(t *testing.T) {
+	w := newSnapshotWorld(t, Config{Rules: fsop.RulesQuotas, MaxInodes: 100})
+	root := w.root()
+	w.fillPages(w.create(alice, root, "f", 0o644), 1, "a")
+	w.orderQuotas(QuotaOrder{
+		Users:   []UserQuota{{UID: alice.UID, MaxBytes: 10_000, MaxFiles: 1000}, {UID: EveryUser, MaxBytes: 1 << 30, MaxFiles: 5}},
+		Exports: []ExportQuota{{Path: "/", MaxBytes: 50_000}},
+	})
+	sees := func(c Cred, want ...uint64) {
+		t.Helper()
+		r := must[*StatFSResult](w, c, &StatFS{Object: root})
+		if got := []uint64{r.TotalBytes, r.FreeBytes, r.TotalFiles, r.FreeFiles}; !slices.Equal(got, want) {
+			t.Errorf("user %d sees %v, want %v", c.UID, got, want)
+		}
+	}
+	left := 50_000 - w.fs.state.Bytes
+	sees(alice, 50_000, left, 100, 98)
+	w.fs.Raise(RulesNewest)
+	sees(alice, 10_000, 10_000-PageSize, 100, 98)
+	sees(bob, 50_000, left, 5, 5)
+	sees(superuser, 50_000, left, 100, 98)
+	w.setExports([]Export{{Path: "/", Squash: SquashRoot, AnonUID: alice.UID}})
+	sees(superuser, 10_000, 10_000-PageSize, 100, 98)
+}

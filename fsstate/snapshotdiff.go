@@ -114,7 +114,7 @@ func (d *differ) comparePages(ino, from, end uint64) (next uint64, differs bool)
 }
 
 func (d *differ) compareEntries(dir, from uint64) (next uint64) {
-	slots, next := d.from.Suspects(dir, d.to.Past, from, layout.SlotEntryMax+1, d.budget/2+1)
+	slots, next := d.from.Suspects(dir, d.to.Past, from, layout.SlotEntryMax+1, max(0, d.budget)/2+1)
 	for _, lo := range slots {
 		d.budget -= 2
 		oldName, before := entryAt(d.from, dir, lo)

@@ -157,6 +157,7 @@ func TestUpkeepFreesWhatNoSnapshotCanRead(t *testing.T) {
 	w.takeSnapshot("s")
 	w.fillPages(file, pages, "a")
 	must[*RemoveResult](w, alice, &Remove{Dir: root, Name: "f"})
+	w.fs.files.EraseAllRemoved()
 	if !w.fs.Snapshot().NeedsUpkeep(w.now) {
 		t.Error("the replicas see no work")
 	}

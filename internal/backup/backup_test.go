@@ -188,7 +188,9 @@ func TestABackupComesBackAsTheVerySameState(t *testing.T) {
 
 // As from a pipe, and then as in an export: all of the state leaves memory, and each page is given up once it is written.
 func TestAStateMovesThroughATemporaryStore(t *testing.T) {
-	data, pages := archive(t, everything(t).fs), spill.Beside(t.TempDir())
+	b := everything(t)
+	b.addXattrsAndARemovedFile()
+	data, pages := archive(t, b.fs), spill.Beside(t.TempDir())
 	defer pages.Close()
 	got, err := Read(bytes.NewReader(data), Options{Pages: pages})
 	if err != nil {
@@ -330,6 +332,8 @@ func FuzzRead(f *testing.F) {
 	b.do(&fsstate.Link{Object: h, Dir: b.root(), Name: "g"})
 	b.write(b.file(d, "holes", 0o644, nil), 20_000, []byte("contents"))
 	b.do(&fsstate.Symlink{Dir: d, Name: strings.Repeat("l", 150), Target: "t"})
+	b.fs.Raise(fsstate.RulesNewest)
+	b.do(&fsstate.SetXattr{Object: h, Name: "a=b", Value: []byte("\n9 size=1\n")})
 	sound := archive(f, b.fs)
 	f.Add([]byte{})
 	for at := 0; at < len(sound); at += blockSize / 2 {

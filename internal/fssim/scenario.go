@@ -44,17 +44,18 @@ func Scenario() sim.Scenario {
 // fileLoad is one slot's sequence of operations. It uses handles from earlier results; some are stale by then, as a
 // real client's are.
 type fileLoad struct {
-	rng     *rand.Rand
-	cred    fsstate.Cred
-	machine string
-	reads   int // out of four operations
-	xid     uint32
-	sent    []byte // the last operation, if it may have changed something
-	asked   fsstate.Kind
-	into    bool // the last operation's object is a directory
-	root    fsstate.Handle
-	dirs    []fsstate.Handle
-	files   []fsstate.Handle
+	rng      *rand.Rand
+	cred     fsstate.Cred
+	machine  string
+	reads    int // out of four operations
+	xid      uint32
+	extended bool   // the file system has the operations of extensions.go
+	sent     []byte // the last operation, if it may have changed something
+	asked    fsstate.Kind
+	into     bool // the last operation's object is a directory
+	root     fsstate.Handle
+	dirs     []fsstate.Handle
+	files    []fsstate.Handle
 }
 
 // Next implements sim.Workload.
@@ -121,6 +122,8 @@ func (l *fileLoad) args() fsstate.Args {
 		return &fsstate.Resolve{Path: "/"}
 	case len(l.files) > 0 && l.rng.IntN(6) == 0:
 		return l.locking()
+	case len(l.files) > 0 && l.extended && l.rng.IntN(3) == 0:
+		return l.extension()
 	case l.rng.IntN(4) < l.reads:
 		return l.reading()
 	case len(l.files) == 0 || l.rng.IntN(2) == 0:

@@ -26,7 +26,9 @@ func Snapshots() sim.Scenario {
 		return newOnDisk(fsservice.New(fs, time.Second))
 	}
 	s.Workload = func(rng *rand.Rand, c wire.ClientID, slot wire.Slot) sim.Workload {
-		return &snapshotLoad{fileLoad: files(rng, c, slot).(*fileLoad)}
+		l := files(rng, c, slot).(*fileLoad)
+		l.extended = true
+		return &snapshotLoad{fileLoad: l}
 	}
 	return s
 }

@@ -33,6 +33,11 @@ func TestReplicasAgreeOnSnapshots(t *testing.T) {
 		}
 		sum.Add(stats)
 	}
+	for _, kind := range []string{"SetXattr", "Allocate", "Deallocate", "CopyRange", "KeepRemoved"} {
+		if done[kind+" 0"] == 0 {
+			t.Errorf("no %s has succeeded", kind)
+		}
+	}
 	if done["SetSnapshots 0"] < 100 || done["snapshot found 0"] < 20 || done["Upkeep 0"] < 50 || sum.Transfers == 0 || sum.Crashes == 0 || sum.Rollbacks == 0 {
 		t.Errorf("too little has happened: %v, %+v", done, sum)
 	}

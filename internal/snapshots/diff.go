@@ -20,7 +20,7 @@ const (
 	Removed    Kind = "removed"
 	Renamed    Kind = "renamed"    // the contents of a renamed directory are not listed
 	Changed    Kind = "changed"    // its contents, or another file has taken the name
-	Attributes Kind = "attributes" // only its owner, group, mode or mtime; a directory's mtime does not count
+	Attributes Kind = "attributes" // only its owner, group, mode, mtime or extended attributes; a directory's mtime does not count
 )
 
 // Change is one difference. A file may be both renamed and changed.

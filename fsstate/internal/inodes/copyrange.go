@@ -64,7 +64,7 @@ func (t *Table) PrepareCopy(cred *fsop.Cred, n *Inode, c *Copying) fsop.Status {
 	}
 	first, end := span{c.To, c.To + c.Count}.pages()
 	s := t.mayChange(cred, n, missing, v.sharedPages(n, first, end-1, nil)*fsop.PageSize)
-	if s == fsop.OK && !t.ClearTails(n, c.To+c.Count, copyPagesMax+1) {
+	if s == fsop.OK && !t.ClearTails(n, c.To+c.Count, int(min(end-first, copyPagesMax))+t.Step()) {
 		return fsop.EAGAIN
 	}
 	return s

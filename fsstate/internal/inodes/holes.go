@@ -99,8 +99,8 @@ func (s span) holeIn(n *Inode) (first, end uint64, edges []span) {
 	return first, end, edges
 }
 
-// RoomToFree reports whether a file may lose pages or an extended attribute. What snapshots share
-// of these only moves, so as with RoomToTruncate that ends well beyond the limit.
+// RoomToFree reports whether a file may lose pages or an extended attribute. Shared ones only
+// move to a snapshot, so as with RoomToTruncate that ends well beyond the limit.
 func (t *Table) RoomToFree(n *Inode) bool {
 	return t.State.roomToFree() || t.View().sharing(n.Ino).newest == nil
 }

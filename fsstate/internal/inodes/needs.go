@@ -129,7 +129,7 @@ func (v View) NeedsToCopy(n *Inode, c *Copying) [][2]tree.Key {
 		d.part(n.Ino, run.from)
 		d.part(n.Ino, run.end)
 	}
-	d.write(n, span{c.To, c.To + c.Count}, copyPagesMax+1)
+	d.write(n, span{c.To, c.To + c.Count}, int(min(layout.PagesOf(c.Count), copyPagesMax))+StepLong+1)
 	return d.ranges
 }
 

@@ -125,7 +125,7 @@ func (t *Table) eraseRemoved(next func(View) *removal, pages int) {
 		if r == nil || !t.View().isRemoved(r.ino, &n) { // the second is for fsck to report
 			return
 		}
-		pages -= 1 + n.xattrCost()
+		pages -= 1 + t.dropXattrs(&n)
 		t.Erase(&n)
 	}
 }

@@ -62,8 +62,7 @@ func (j *restoring) copyXattrs(n, old *Inode) bool {
 	if !j.has(need{Used: old.Xattrs, Live: old.Xattrs - min(old.Xattrs, n.Xattrs)}) {
 		return false
 	}
-	j.budget -= CostOfChange * (n.xattrCost() + old.xattrCost())
-	j.dropXattrs(n)
+	j.budget -= CostOfChange * (j.dropXattrs(n) + old.xattrCost())
 	for _, x := range j.then().XattrNames(old) { // at their old keys, so that a merge finds them unchanged
 		j.SetXattr(n, XattrName{index: x.index}, fsop.Xattr{Name: x.Name, Value: j.then().XattrValue(old, x)})
 	}
@@ -95,7 +94,7 @@ func (j *restoring) resizeLike(n, old *Inode) bool {
 		j.regain(n, versions, end, pages)
 	}
 	pairs := j.View().Count(layout.PageRange(n.Ino, 0, layout.PageMax))
-	cleared := j.ClearTails(n, old.Size, j.budget/CostOfChange+1)
+	cleared := j.ClearTails(n, old.Size, max(0, j.budget)/CostOfChange+1)
 	j.budget -= CostOfChange * int(pairs-j.View().Count(layout.PageRange(n.Ino, 0, layout.PageMax)))
 	if cleared {
 		j.Resize(n, old.Size)

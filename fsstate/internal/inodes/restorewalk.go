@@ -127,6 +127,7 @@ func (j *restoring) removeDirectory(n *Inode) {
 	var dir Inode
 	b, _ := j.tree.Get(layout.EntryKey(j.job.At.Live, j.job.At.Slot))
 	if ino, name, _ := ParseEntry(b); ino == n.Ino && j.View().Inode(j.job.At.Live, &dir) && dir.Ino == n.Parent {
+		j.budget -= CostOfChange * n.xattrCost()
 		j.RemoveEntry(&dir, j.job.At.Slot, string(name))
 		j.Erase(n)
 		dir.Nlink--
@@ -270,6 +271,7 @@ func (j *restoring) findLinked(dir, old, n *Inode) bool {
 // free.
 func (j *restoring) makeLike(n, old, dir *Inode) {
 	if j.View().isRemoved(old.Ino, n) && (!j.elsewhere || n.Extra&queueRenewed == 0) { // a copy elsewhere spares an open file
+		j.budget -= CostOfChange * j.dropXattrs(n)
 		j.Erase(n)
 	}
 	*n = *old

@@ -91,6 +91,18 @@ func (t *Table) continueSweeps(pages int) {
 	}
 }
 
+// sweepIfFull frees enough of tails for the next change, without waiting for Upkeep. A removed file
+// that has given way leaves its overwritten pages there, which users have been shown as free.
+func (t *Table) sweepIfFull() {
+	if t.State.Available() >= fsop.CopyMax {
+		return
+	}
+	deleted, _ := t.State.Snapshots.merging()
+	if _, job, ok := t.View().nextSweep(); ok && !job.Compare && deleted == nil {
+		t.continueSweeps(copyPagesMax / SweptAtOnce)
+	}
+}
+
 // sweepTail sweeps the pages beyond a version's bound. It returns the page to go on with, and how
 // many it has looked at.
 func (t *Table) sweepTail(w *version, from, end uint64, most int) (next uint64, seen int) {

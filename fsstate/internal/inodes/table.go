@@ -69,6 +69,7 @@ func (t *Table) Begin(arrival *fsop.Arrival, agreed fsop.Time) fsop.Time {
 func (t *Table) End() {
 	t.eraseRemoved(View.inTheWay, 2*copyPagesMax)
 	t.eraseRemoved(View.expired, 2)
+	t.sweepIfFull()
 }
 
 // Create gives a new inode its number, and stores it with its name at a free slot of a directory.

@@ -166,10 +166,18 @@ func (t *Table) RemoveXattr(n *Inode, x XattrName) {
 	n.Xattrs -= x.charge()
 }
 
-func (t *Table) dropXattrs(n *Inode) {
+// dropXattrs removes all attributes of an inode, and returns the cost as xattrCost does.
+func (t *Table) dropXattrs(n *Inode) (cost int) {
+	if n.Xattrs > 0 && t.View().sharing(n.Ino).newest == nil {
+		t.tree.DeleteRange(layout.XattrRange(n.Ino))
+		t.discharge(n, n.Xattrs)
+		n.Xattrs = 0
+	}
+	cost = n.xattrCost()
 	for _, x := range t.View().XattrNames(n) {
 		t.RemoveXattr(n, x)
 	}
+	return cost
 }
 
 // xattrs verifies an inode's extended attributes, given the lengths of their pairs by Lo.

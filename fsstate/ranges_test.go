@@ -1,0 +1,181 @@
+package fsstate
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"bfsd/fsstate/internal/inodes"
+	"bfsd/internal/fsop"
+	"bfsd/internal/tree"
+)
+
+// inSteps runs an operation to its end, as a front end does.
+func (w *world) inSteps(op *Op) (r Result, steps int) {
+	for ; op != nil; steps++ {
+		r = w.callFrom(LocalFrontEnd, op)
+		op = op.Rest(r)
+	}
+	return r, steps
+}
+
+func TestCopyRange_appliesTheExportOfEachFile(t *testing.T) {
+	w := newSnapshotWorld(t, Config{})
+	file := func(dir string) Handle {
+		h := w.create(superuser, w.mkdir(superuser, w.root(), dir, 0o755), "f", 0o600)
+		w.write(superuser, h, 0, dir)
+		return h
+	}
+	open, readOnly, squashed, closed := file("open"), file("read"), file("squashed"), file("closed")
+	anybodys := w.create(superuser, w.walkTo(superuser, w.root(), "squashed"), "g", 0o666)
+	w.takeSnapshot("s")
+	old := func(dir string) Handle { return w.walkTo(superuser, w.root(), ".snapshot/s/"+dir+"/f") }
+	oldOpen, oldSquashed, oldClosed := old("open"), old("squashed"), old("closed")
+	w.setExports([]Export{
+		{Path: "/open"},
+		{Path: "/read", ReadOnly: true},
+		{Path: "/squashed", Squash: SquashRoot, AnonUID: 9, AnonGID: 9},
+		{Path: "/closed", Machines: []string{"10.0.0.0/8"}},
+	})
+	for _, from := range []Handle{squashed, closed, oldSquashed, oldClosed} {
+		w.refuses(superuser, EACCES, &CopyRange{To: open, From: from})
+	}
+	for to, want := range map[Handle]Status{squashed: EACCES, closed: EACCES, readOnly: EROFS, oldOpen: EROFS} {
+		w.refuses(superuser, want, &CopyRange{To: to, From: open})
+	}
+	w.refuses(superuser, ESTALE, &CopyRange{To: open, From: Handle{Ino: oldOpen.Ino, Gen: open.Gen}})
+	must[Result](w, superuser, &CopyRange{To: open, From: readOnly})
+	must[Result](w, superuser, &CopyRange{To: open, From: oldOpen, ToOffset: 3})
+	must[Result](w, superuser, &CopyRange{To: anybodys, From: open})
+	w.as(LocalFrontEnd, "10.0.0.1", superuser, &CopyRange{To: anybodys, From: closed, ToOffset: 7})
+	if got := w.read(anybodys, 0, 100); got != "reaopenclosed" {
+		t.Errorf("the copies read %q", got)
+	}
+}
+
+// The target has data where the source has a hole, and a snapshot shares both.
+func TestCopyRange_takesBoundedStepsWithSmallEffects(t *testing.T) {
+	const pages, size = 1200, 3 * 1200 * PageSize
+	for _, shift := range []uint64{0, 100} {
+		w := newSnapshotWorld(t, Config{})
+		from, to := w.create(alice, w.root(), "from", 0o644), w.create(alice, w.root(), "to", 0o644)
+		for page := range uint64(pages) {
+			w.write(alice, from, page*PageSize, strings.Repeat(fmt.Sprintf("%8d", page), PageSize/8))
+		}
+		w.write(alice, from, size-3, "end")
+		w.fillPages(to, 3*pages-10, "b")
+		w.takeSnapshot("s")
+		for at := uint64(0); at < size; {
+			held := w.fs.state.Held
+			at += must[*RangeResult](w, alice, &CopyRange{To: to, From: from, ToOffset: at + shift, FromOffset: at}).Count
+			if _, _, effects := w.fs.Effects(true); len(effects) > 100 || w.fs.state.Held-held > fsop.CopyMax+PageSize {
+				t.Fatalf("a step has moved %d bytes, with %d bytes of effects", w.fs.state.Held-held, len(effects))
+			}
+		}
+		old := w.walkTo(alice, w.root(), ".snapshot/s/to")
+		for at := uint64(0); at < size; at += IOMax {
+			if w.read(from, at, IOMax) != w.read(to, at+shift, IOMax) || strings.Trim(w.read(old, at, IOMax), "b") != "" {
+				t.Fatalf("the copy or the snapshot is wrong from %d on", at)
+			}
+		}
+		if w.sound(); w.attr(to).Used > w.attr(from).Used+2*PageSize {
+			t.Errorf("the copy has filled the hole: it uses %d bytes", w.attr(to).Used)
+		}
+		if r := must[*RangeResult](w, alice, &CopyRange{To: w.create(alice, w.root(), "new", 0o644), From: old}); r.Count != fsop.CopyMax {
+			t.Errorf("a step copies %d bytes", r.Count)
+		}
+	}
+}
+
+func TestDeallocate_takesStepsOnAFullFileSystemAndRunsOnce(t *testing.T) {
+	w := newSnapshotWorld(t, Config{})
+	file := w.create(alice, w.root(), "f", 0o644)
+	w.fillPages(file, 3*inodes.StepLong, "a")
+	w.takeSnapshot("s")
+	w.fs.state.Room = w.fs.state.Used()
+	punch := &Op{Machine: "m", XID: 1, Args: &Deallocate{Object: file, Offset: 1, Length: 3*IOMax - 2}}
+	if r, steps := w.inSteps(punch); r.Code() != OK || steps < 3 || w.attr(file).Used != 2*PageSize {
+		t.Fatalf("%+v after %d steps", r, steps)
+	}
+	w.write(alice, file, 2, "b")
+	w.inSteps(punch) // a retransmission
+	if got := w.read(file, 0, 4) + w.read(w.walkTo(alice, w.root(), ".snapshot/s/f"), IOMax, 1); got != "a\x00b\x00a" {
+		t.Errorf("the file and its snapshot read %q", got)
+	}
+	w.sound()
+}
+
+// A snapshot has to look past every page that was written into its holes since.
+func TestSeek_takesStepsInASnapshot(t *testing.T) {
+	keepPages(t)
+	const end = 2 * inodes.ListKeysMax * PageSize
+	w := newSnapshotWorld(t, Config{})
+	file := w.create(alice, w.root(), "f", 0o644)
+	w.write(alice, file, end+PageSize, "x")
+	w.takeSnapshot("empty")
+	for at := uint64(0); at < end; at += PageSize {
+		w.write(alice, file, at, "y")
+	}
+	w.takeSnapshot("full")
+	empty, full := w.walkTo(alice, w.root(), ".snapshot/empty/f"), w.walkTo(alice, w.root(), ".snapshot/full/f")
+	for a, want := range map[Seek]uint64{{Object: empty}: end + PageSize, {Object: full, Hole: true}: end, {Object: file, Hole: true}: end} {
+		if r, steps := w.inSteps(&Op{Args: &a}); r.(*SeekResult).Offset != want || (steps > 1) != a.Object.InSnapshot() {
+			t.Errorf("%+v: %+v after %d steps, want %d", a, r, steps, want)
+		}
+	}
+	if r := must[*RangeResult](w, alice, &CopyRange{To: w.create(alice, w.root(), "g", 0o644), From: empty}); r.Count == 0 || r.Count >= end {
+		t.Errorf("a copy passes %d bytes in one step", r.Count)
+	}
+}
+
+// Otherwise the replica's event loop would wait for the disk.
+func TestExtensions_nameThePagesThatTheyRead(t *testing.T) {
+	keepPages(t)
+	w := newSnapshotWorld(t, Config{})
+	stored := &watchedShelf{}
+	w.fs.CachePages(stored, 0)
+	root := w.root()
+	a, b, cut, dir := w.create(alice, root, "a", 0o644), w.create(alice, root, "b", 0o644), w.create(alice, root, "cut", 0o644), w.mkdir(alice, root, "d", 0o755)
+	for _, h := range []Handle{a, b, cut} {
+		w.fillPages(h, 20, fmt.Sprint(h.Ino))
+	}
+	w.setXattr(dir, "tag", strings.Repeat("v", 3*PageSize))
+	w.takeSnapshot("s")
+	must[Result](w, alice, &SetAttr{Object: cut, Set: SetAttrs{Size: ptr(uint64(0))}})
+	before := w.fs.Snapshot()
+	stored.store(before)
+	for _, args := range []Args{
+		&CopyRange{To: a, From: b, ToOffset: 5000, Length: 30000},
+		&CopyRange{To: cut, From: w.walkTo(alice, root, ".snapshot/s/a")},
+		&Allocate{Object: cut, Length: 30000},
+		&Deallocate{Object: a, Offset: 5000, Length: 30000},
+		&GetXattr{Object: w.walkTo(alice, root, ".snapshot/s/d"), Name: "tag"},
+		&SetXattr{Object: dir, Name: "tag"},
+		&RemoveXattr{Object: dir, Name: "tag"},
+		&Rmdir{Dir: root, Name: "d"},
+	} {
+		needs := w.fs.view().needs(EncodeOp(&Op{Args: args}), true)
+		stored.asked = nil
+		if must[Result](w, alice, args); stored.asked == nil {
+			t.Errorf("%T has found its pages in memory", args)
+		}
+		for _, k := range stored.asked {
+			if !slices.ContainsFunc(needs, func(r [2]tree.Key) bool { return r[0].Compare(k) <= 0 && k.Compare(r[1]) <= 0 }) {
+				t.Errorf("%T reads %x, but needs only %x", args, k, needs)
+			}
+		}
+		w.fs.Rollback(before)
+	}
+}
+
+// watchedShelf records the keys that are read.
+type watchedShelf struct {
+	shelf
+	asked []tree.Key
+}
+
+func (s *watchedShelf) Pairs(version uint64, from, to []byte, yield func(key, value []byte) bool) (older uint64, err error) {
+	s.asked = append(s.asked, tree.ParseKey(from))
+	return s.shelf.Pairs(version, from, to, yield)
+}
