@@ -190,8 +190,8 @@ func (b *benchmark) report() error {
 	for _, o := range b.record.All {
 		loads = append(loads, o.Load)
 		s.Kernel = o.Kernel
-		if o.Target == targetPlain && o.Verified {
-			s.Baseline = targetPlain
+		if o.Verified && (o.Target == targetPlain || o.Target == targetPlain+"@4.2" && s.Baseline == "") {
+			s.Baseline = o.Target
 		}
 	}
 	s.Skipped, s.About, s.Settings = b.skipped, b.about(), b.settings

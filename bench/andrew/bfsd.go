@@ -29,11 +29,12 @@ func startBfsd(ctx context.Context, b *benchmark, l launcher, t trial) (*server,
 		if err := b.makeDir(s); err != nil {
 			return nil, err
 		}
+		s.statusPort = s.port + 1 + 4*b.options.Replicas // beyond the three ports of each replica
 		if b.apart != nil {
 			return b.apart.start(ctx, b, s, binary, env)
 		}
 		args = []string{
-			"up", "--dir", s.clusterDir(), "--nfs", s.address(),
+			"up", "--dir", s.clusterDir(), "--nfs", s.address(), "--status", s.statusAddress(),
 			"--replicas", strconv.Itoa(b.options.Replicas), "--durability", b.options.Durability,
 		}
 	case targetGoNFS:

@@ -31,7 +31,7 @@ var ganeshaConfig string
 const memInodeBytes = 1 << 20
 
 func missingGaneshaMem(o options) error {
-	if o.Workload == workload.Sequential {
+	if o.Workload == workload.Sequential || o.Workload == workload.LargeCopy {
 		return errors.New("nfs-ganesha's FSAL_MEM keeps the first MiB or two of a file and makes the rest up")
 	}
 	return missingGanesha("mem")

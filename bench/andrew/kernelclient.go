@@ -34,9 +34,9 @@ func newKernelClient(ctx context.Context, network *kernelclient.Network, memoryM
 	return &kernelClient{guest}, nil
 }
 
-func (c *kernelClient) session(ctx context.Context, s *server, version int) (session, error) {
+func (c *kernelClient) session(ctx context.Context, s *server, version, minor int) (session, error) {
 	k := &kernelSession{guest: c.guest, options: kernelclient.MountOptions{
-		Server: s.host, Port: s.port, MountPort: s.mountPort, Export: s.export, Version: version,
+		Server: s.host, Port: s.port, MountPort: s.mountPort, Export: s.export, Version: version, Minor: minor,
 	}}
 	if version == 4 && s.export4 != "" {
 		k.options.Export = s.export4
@@ -85,7 +85,7 @@ func guestHandlers() map[string]kernelclient.Handler {
 			}
 			return workload.Run(ctx, fs, root, arg.Workload, func(m workload.Mark) {
 				_, _ = fmt.Fprintln(stdout, m.Phase, m.Point) // the result reveals a lost connection
-				if m.Point == workload.PhaseStep {
+				if m.Point.Waits() {
 					select {
 					case <-goOn:
 					case <-ctx.Done():
@@ -162,7 +162,7 @@ func (s *kernelSession) Run(ctx context.Context, w workload.Spec, tell func(work
 	err := s.guest.Call(ctx, handlerRun, s.argument(w), &m, lineWriter(func(line string) {
 		p, at, _ := strings.Cut(line, " ")
 		tell(workload.Mark{Phase: workload.Phase(p), Point: workload.Point(at)})
-		if workload.Point(at) == workload.PhaseStep {
+		if workload.Point(at).Waits() {
 			if err := s.guest.Call(ctx, handlerGoOn, nil, nil, nil); err != nil {
 				fail(err)
 			}

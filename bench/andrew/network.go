@@ -94,7 +94,7 @@ func (a *apart) start(ctx context.Context, b *benchmark, s *server, binary strin
 		}
 		replicas = append(replicas, p)
 	}
-	gateway := s.launcher.command(ctx, binary, "gateway", "--config", config, "--key", filepath.Join(s.clusterDir(), "gateway-100", "key"), "--nfs", s.address())
+	gateway := s.launcher.command(ctx, binary, "gateway", "--config", config, "--key", filepath.Join(s.clusterDir(), "gateway-100", "key"), "--nfs", s.address(), "--status", s.statusAddress())
 	gateway.Env = env
 	if s.process, err = child.Start("gateway", gateway, nil); err != nil {
 		return nil, errors.Join(err, s.stop())
@@ -119,7 +119,7 @@ func (o *options) checkNetwork() error {
 		return nil
 	}
 	for _, t := range o.Targets {
-		if slices.Contains([]string{targetKnfsd, targetKnfsdExt4}, t) || isPath(t) {
+		if strings.HasPrefix(t, targetKnfsd) || isPath(t) {
 			return fmt.Errorf("--network cannot measure %s: it has no host with a limited link", t)
 		}
 	}

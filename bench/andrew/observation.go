@@ -28,6 +28,8 @@ type observation struct {
 	// Probe is what a prober measured, if one ran beside the workload. LongestPause is its longest call if that was longer
 	// than the workload's.
 	Probe *probing `json:"probe,omitempty"`
+	// Traffic is that of bfs without a fault.
+	Traffic *traffic `json:"traffic,omitempty"`
 	// For bfs: the number of view changes; the number of strikes, if a fault strikes repeatedly; the longest time until a
 	// restarted replica had the state, in seconds; and the number of replicas with equal states at the end.
 	ViewChanges   uint64  `json:"view_changes,omitempty"`

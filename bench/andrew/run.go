@@ -33,7 +33,7 @@ func (b *benchmark) run(ctx context.Context, o *observation, t trial, tell func(
 
 // work runs the workload and verifies it.
 func (b *benchmark) work(ctx context.Context, o *observation, s session, srv *server, tell func(workload.Mark)) error {
-	if err := b.measure(ctx, o, s, srv, tell); err != nil {
+	if err := b.measure(ctx, o, s, srv, nil, tell); err != nil {
 		return err
 	}
 	return b.verify(ctx, o, s)
@@ -41,7 +41,11 @@ func (b *benchmark) work(ctx context.Context, o *observation, s session, srv *se
 
 // workUnder is work with a fault in the cluster. It compares the correct replicas' states at the end.
 func (b *benchmark) workUnder(ctx context.Context, o *observation, s session, srv *server, i *injection, tell func(workload.Mark)) error {
-	err := b.measure(ctx, o, s, srv, func(m workload.Mark) {
+	var counted *cluster
+	if o.Fault == faultNone { // a replica's counters end with it
+		counted = i.cluster
+	}
+	err := b.measure(ctx, o, s, srv, counted, func(m workload.Mark) {
 		i.tell(m)
 		tell(m)
 	})
@@ -59,17 +63,22 @@ func (b *benchmark) workUnder(ctx context.Context, o *observation, s session, sr
 	return nil
 }
 
-// measure runs the workload, with a prober beside it if faults are measured.
-func (b *benchmark) measure(ctx context.Context, o *observation, s session, srv *server, tell func(workload.Mark)) error {
+// measure runs the workload, with a prober beside it if faults are measured. It counts the traffic
+// of a cluster, unless that is nil.
+func (b *benchmark) measure(ctx context.Context, o *observation, s session, srv *server, counted *cluster, tell func(workload.Mark)) error {
 	var p *prober
-	if srv != nil && b.probes() {
-		var err error
-		if p, err = startProber(ctx, srv, b.options.Probe); err != nil {
-			return err
-		}
-	}
+	var before traffic
+	var unready error
 	ends := make(map[workload.Phase]time.Time)
 	m, err := s.Run(ctx, b.workload, func(m workload.Mark) {
+		if m.Point == workload.Ready {
+			if counted != nil {
+				before, unready = counted.traffic(ctx)
+			}
+			if unready == nil && srv != nil && b.probes() {
+				p, unready = startProber(ctx, srv, b.options.Probe)
+			}
+		}
 		if m.Point == workload.PhaseDone {
 			ends[m.Phase] = time.Now()
 		}
@@ -80,8 +89,15 @@ func (b *benchmark) measure(ctx context.Context, o *observation, s session, srv 
 		err = errors.Join(err, probeErr)
 		o.Probe = &probe
 	}
-	if err != nil {
+	if err = errors.Join(err, unready); err != nil {
 		return err
+	}
+	if counted != nil {
+		after, err := counted.traffic(ctx)
+		if err != nil {
+			return err
+		}
+		o.Traffic = after.since(before)
 	}
 	if p != nil {
 		o.Probe.Phases = p.phases(ends, m.Phases)
@@ -134,7 +150,7 @@ func (b *benchmark) attach(ctx context.Context, o *observation, t trial) (s sess
 	o.StartSeconds = time.Since(start).Seconds()
 	if o.Client == clientKernel {
 		o.Kernel = string(b.kernel.guest.Kind())
-		s, err = b.kernel.session(ctx, srv, t.target.version)
+		s, err = b.kernel.session(ctx, srv, t.target.version, t.target.minor)
 	} else {
 		s = &librarySession{srv}
 	}

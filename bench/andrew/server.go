@@ -36,6 +36,8 @@ type server struct {
 	dir     string         // its data on disk; "" if there are none
 	keep    bool
 	binary  string // of bfsd, if the server is one
+
+	statusPort int // of the gateway of bfs
 }
 
 // newServer prepares a server at a free port of the launcher's host.
@@ -66,6 +68,11 @@ func (b *benchmark) makeDir(s *server) (err error) {
 }
 
 func (s *server) address() string { return net.JoinHostPort(s.host, strconv.Itoa(s.port)) }
+
+// statusAddress is that of the gateway's metrics.
+func (s *server) statusAddress() string {
+	return net.JoinHostPort(s.host, strconv.Itoa(s.statusPort))
+}
 
 // library connects a client in this process, and mounts the export.
 func (s *server) library(ctx context.Context) (c *nfsclient.Client, root nfs3.FH, err error) {

@@ -165,7 +165,7 @@ func TestKernelClient(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			s, err := k.session(t.Context(), serveLocal(t, l), 3)
+			s, err := k.session(t.Context(), serveLocal(t, l), 3, 0)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -358,6 +358,8 @@ func TestFlags(t *testing.T) {
 		"names plain twice":           func(o *options) { o.Targets = []string{"plain", "bfs", "plain"} },
 		"names no target":             func(o *options) { o.Targets = nil },
 		"is a mount already":          func(o *options) { o.Targets, o.Client = []string{"path:/tmp"}, clientLibrary },
+		"needs --client kernel":       func(o *options) { o.Workload, o.Client = workload.LargeCopy, clientLibrary },
+		"has NFS version 3 only":      func(o *options) { o.Targets, o.Client = []string{"bfs@4.2"}, clientLibrary },
 		"--runs":                      func(o *options) { o.Runs = 0 },
 		"--scale":                     func(o *options) { o.Scale = 10000 },
 		"--replicas":                  func(o *options) { o.Replicas = 5 },

@@ -23,9 +23,11 @@ type targetSummary struct {
 	TotalWithoutMake *measure.Statistic                    `json:"total_without_make"`
 	LongestPause     *measure.Statistic                    `json:"longest_pause"`
 	RPCs             *measure.Statistic                    `json:"rpcs,omitempty"`
-	Probe            *measure.Statistic                    `json:"probe,omitempty"`        // the prober's median call
-	Recovered        *measure.Statistic                    `json:"recovered,omitempty"`    // of a restarted replica
-	ViewChanges      *measure.Statistic                    `json:"view_changes,omitempty"` // of bfs
+	Probe            *measure.Statistic                    `json:"probe,omitempty"`         // the prober's median call
+	Recovered        *measure.Statistic                    `json:"recovered,omitempty"`     // of a restarted replica
+	ViewChanges      *measure.Statistic                    `json:"view_changes,omitempty"`  // of bfs
+	ReplicaCalls     *measure.Statistic                    `json:"replica_calls,omitempty"` // see traffic
+	ReplicaBytes     *measure.Statistic                    `json:"replica_bytes,omitempty"`
 	// ToNormal is the ratio of the total to that of the same target without a fault.
 	ToNormal *float64 `json:"to_normal,omitempty"`
 	// AgainstOld compares each phase, the total and the longest pause with the version that --old names.
@@ -148,13 +150,17 @@ func summarizeTarget(runs []observation) targetSummary {
 	}
 	s.Total = of(func(o observation) (float64, bool) { return o.Total, true })
 	s.TotalWithoutMake = of(func(o observation) (float64, bool) { return o.Total - o.Phases[workload.PhaseMake], true })
-	s.LongestPause = of(func(o observation) (float64, bool) { return o.LongestPause, true })
+	s.LongestPause = of(func(o observation) (float64, bool) { return o.LongestPause, o.LongestPause > 0 })
 	s.Probe = of(func(o observation) (float64, bool) {
 		if o.Probe == nil {
 			return 0, false
 		}
 		return o.Probe.P50, true
 	})
+	if len(runs) > 0 && runs[0].Traffic != nil {
+		s.ReplicaCalls = of(func(o observation) (float64, bool) { return float64(o.Traffic.Calls), true })
+		s.ReplicaBytes = of(func(o observation) (float64, bool) { return float64(o.Traffic.Bytes), true })
+	}
 	s.Recovered = of(func(o observation) (float64, bool) { return o.Recovered, o.Recovered > 0 })
 	s.ViewChanges = of(func(o observation) (float64, bool) { return float64(o.ViewChanges), o.Replicas > 0 })
 	s.RPCs = of(func(o observation) (float64, bool) {

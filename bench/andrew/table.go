@@ -113,6 +113,8 @@ func (s *summary) quantities() []quantity {
 		quantity{"longest pause", func(t targetSummary) *measure.Statistic { return t.LongestPause }, "%.4f"},
 		quantity{"prober's median", func(t targetSummary) *measure.Statistic { return t.Probe }, "%.4f"},
 		quantity{"view changes", func(t targetSummary) *measure.Statistic { return t.ViewChanges }, "%.0f"},
+		quantity{"calls to replicas", func(t targetSummary) *measure.Statistic { return t.ReplicaCalls }, "%.0f"},
+		quantity{"their bytes", func(t targetSummary) *measure.Statistic { return t.ReplicaBytes }, "%.0f"},
 		quantity{"RPCs", func(t targetSummary) *measure.Statistic { return t.RPCs }, "%.0f"})
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -19,7 +20,7 @@ const (
 	targetKnfsd       = "knfsd"
 	targetKnfsdExt4   = "knfsd-ext4"
 	targetPathPrefix  = "path:"
-	version4Suffix    = "@4.1"
+	version4Suffix    = "@4." // and the minor version
 	durabilityMemory  = "memory"
 	durabilityDisk    = "disk"
 	durabilityUnknown = "unknown"
@@ -29,6 +30,7 @@ const (
 type target struct {
 	name    string
 	version int  // of NFS: 4, or 0 for 3
+	minor   int  // of version 4
 	old     bool // it runs the version of bfsd that --old names
 	about   string
 	// durability is that of an acknowledged write; "": as given by --durability.
@@ -67,7 +69,7 @@ var targets = []target{
 func (t target) label() string {
 	label := t.name
 	if t.version == 4 {
-		label += version4Suffix
+		label += version4Suffix + strconv.Itoa(t.minor)
 	}
 	if t.old {
 		label += oldSuffix
@@ -90,14 +92,15 @@ func findTarget(name string) (target, error) {
 		}
 		return target{name: name, about: "a directory on anything mounted on this machine", durability: durabilityUnknown}, nil
 	}
-	server, version4 := strings.CutSuffix(name, version4Suffix)
-	i := slices.IndexFunc(targets, func(t target) bool { return t.name == server && (!version4 || server != targetGoNFS) })
+	server, digit, version4 := strings.Cut(name, version4Suffix)
+	minor := map[string]int{"1": 1, "2": 2}[digit]
+	i := slices.IndexFunc(targets, func(t target) bool { return t.name == server && (!version4 || minor > 0 && server != targetGoNFS) })
 	if i < 0 {
 		return target{}, fmt.Errorf("no target is called %q; there are %s and %sDIR", name, strings.Join(targetNames(), ", "), targetPathPrefix)
 	}
 	t := targets[i]
 	if version4 {
-		t.version, t.about = 4, t.about+", by NFS version 4.1"
+		t.version, t.minor, t.about = 4, minor, t.about+", by NFS version 4."+digit
 	}
 	return t, nil
 }
@@ -115,7 +118,7 @@ func targetHelp() string {
 	for _, t := range targets {
 		list = append(list, fmt.Sprintf("%s (%s)", t.name, t.about))
 	}
-	list = append(list, fmt.Sprintf("NAME%s (any of them but %s, by NFS version 4.1)", version4Suffix, targetGoNFS))
+	list = append(list, fmt.Sprintf("NAME@4.1 and NAME@4.2 (any of them but %s, by that version of NFS instead of 3)", targetGoNFS))
 	return strings.Join(append(list, targetPathPrefix+"DIR (a directory on anything mounted on this machine)"), ", ")
 }
 

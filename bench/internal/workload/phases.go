@@ -75,7 +75,12 @@ const (
 	PhaseDone   Point = "done"
 	// PhaseStep is a point at which the run waits for its observer, without counting that time.
 	PhaseStep Point = "step"
+	// Ready precedes the first phase, and has none. The run waits for its observer there, too.
+	Ready Point = "ready"
 )
+
+// Waits reports whether a run waits for its observer at this point.
+func (p Point) Waits() bool { return p == PhaseStep || p == Ready }
 
 // Run runs the workload's phases below root, an empty directory. It calls tell in the middle of
 // every phase, and at the end of measured ones.
@@ -88,6 +93,12 @@ func Run(ctx context.Context, fs FileSystem, root string, w Spec, tell func(Mark
 		m: &Measurement{Phases: map[Phase]float64{}, PhaseRPCs: map[Phase]uint64{}, Rates: map[Phase]float64{}},
 	}
 	s := w.script()
+	if p, prepares := s.(preparer); prepares {
+		if err := p.prepare(ctx, fs, root); err != nil {
+			return nil, fmt.Errorf("prepare the workload: %w", err)
+		}
+	}
+	tell(Mark{Point: Ready})
 	measured := map[Phase]bool{}
 	for _, p := range w.Phases {
 		measured[p] = true

@@ -76,7 +76,10 @@ func (s *sequential) verify(ctx context.Context, fs FileSystem, root string) (v 
 	if err := verifyDir(fs, root, []string{largeFile}); err != nil {
 		return v, err
 	}
-	name := path.Join(root, largeFile)
+	return s.verifyFile(ctx, fs, path.Join(root, largeFile))
+}
+
+func (s *sequential) verifyFile(ctx context.Context, fs FileSystem, name string) (v Verification, err error) {
 	info, err := fs.Stat(name)
 	_, want := s.size()
 	if err == nil && info.Size != want {

@@ -11,7 +11,7 @@ import (
 // Phase names a part of a workload that is timed by itself. No two workloads share a name.
 type Phase string
 
-// The phases of Andrew, Postmark and Sequential.
+// The phases of Andrew, Postmark, Sequential and LargeCopy.
 const (
 	PhaseMakeDir Phase = "MakeDir"
 	PhaseCopy    Phase = "Copy"
@@ -25,6 +25,8 @@ const (
 
 	PhaseWrite Phase = "Write"
 	PhaseRead  Phase = "Read"
+
+	PhaseCp Phase = "Cp"
 )
 
 // Names of the workloads.
@@ -32,6 +34,7 @@ const (
 	Andrew     = "andrew"
 	Postmark   = "postmark"
 	Sequential = "sequential"
+	LargeCopy  = "cp"
 )
 
 // phaseKind describes a phase.
@@ -68,13 +71,14 @@ var Kinds = []Kind{
 		{name: PhaseWrite, unit: "MiB/s"},
 		{name: PhaseRead, after: []Phase{PhaseWrite}, unit: "MiB/s"},
 	}, PhaseWrite},
+	{LargeCopy, []phaseKind{{name: PhaseCp, unit: "MiB/s"}}, PhaseCp},
 }
 
 // KindOf finds a workload by its name.
 func KindOf(name string) (Kind, error) {
 	i := slices.IndexFunc(Kinds, func(k Kind) bool { return k.name == name })
 	if i < 0 {
-		return Kind{}, fmt.Errorf("no workload is called %q; there are %s, %s and %s", name, Andrew, Postmark, Sequential)
+		return Kind{}, fmt.Errorf("no workload is called %q; there are %s, %s, %s and %s", name, Andrew, Postmark, Sequential, LargeCopy)
 	}
 	return Kinds[i], nil
 }
@@ -158,6 +162,11 @@ type script interface {
 	size() (files int, bytes int64)
 }
 
+// preparer is a script whose first phase needs files.
+type preparer interface {
+	prepare(ctx context.Context, fs FileSystem, root string) error
+}
+
 // WithCompiler completes w, whose Seed and Phases must be set. If Make is measured, it finds the
 // named compiler ("auto": any) and builds the tree once, for the expected outputs.
 func (w Spec) WithCompiler(ctx context.Context, name string) (Spec, error) {
@@ -182,6 +191,8 @@ func (w Spec) script() script {
 		return newPostmark(w)
 	case Sequential:
 		return newSequential(w)
+	case LargeCopy:
+		return largeCopy{newSequential(w)}
 	default:
 		return newAndrew(w)
 	}

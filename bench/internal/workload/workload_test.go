@@ -119,7 +119,7 @@ func TestWorkloadsMeasure(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			var want []Mark
+			want := []Mark{{Point: Ready}}
 			for _, p := range kind.phases {
 				want = append(want, Mark{p.name, PhaseMiddle}, Mark{p.name, PhaseDone})
 				if rate := m.Rates[p.name]; (rate > 0) != (p.unit != "") {
@@ -132,7 +132,7 @@ func TestWorkloadsMeasure(t *testing.T) {
 			if !slices.Equal(marks, want) {
 				t.Errorf("told of %v, want %v", marks, want)
 			}
-			if m.LongestPause <= 0 || m.LongestPause > m.Total || m.Operations == 0 {
+			if kind.name != LargeCopy && (m.LongestPause <= 0 || m.LongestPause > m.Total || m.Operations == 0) {
 				t.Errorf("longest pause %v (%s) of %d operations in %v s", m.LongestPause, m.LongestPauseOp, m.Operations, m.Total)
 			}
 			if !slices.Contains(kind.Names(), kind.Struck) {

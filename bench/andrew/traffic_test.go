@@ -1,0 +1,61 @@
+package main
+
+import (
+	"encoding/json"
+	"io"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"bfsd/bench/internal/workload"
+	"bfsd/internal/test/kernelclient"
+	"bfsd/internal/test/prereq"
+	"bfsd/internal/test/testbin"
+	"bfsd/internal/test/tier"
+)
+
+// countTraffic runs a workload once on each target, through a kernel mount.
+func countTraffic(t *testing.T, name string, scale int, targets ...string) []targetSummary {
+	t.Helper()
+	prereq.Kernel(t, kernelclient.Available())
+	o := options{
+		Workload: name, Targets: targets, Client: clientKernel, Runs: 1, Scale: scale, Durability: durabilityDisk, Replicas: 4,
+		Compiler: "auto", Out: t.TempDir(), Bfsd: testbin.Bfsd(t), Scratch: t.TempDir(), MemoryMiB: 256, Timeout: 5 * time.Minute,
+	}
+	if err := runBenchmark(t.Context(), o, io.Discard, os.Stderr); err != nil {
+		t.Fatal(err)
+	}
+	var s summary
+	text, err := os.ReadFile(filepath.Join(o.Out, "summary.json"))
+	if err == nil {
+		err = json.Unmarshal(text, &s)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, got := range s.Targets {
+		t.Logf("%s: %.0f calls and %.0f bytes in %.1f s", got.Target, got.ReplicaCalls.Median, got.ReplicaBytes.Median, got.Total.Median)
+	}
+	return s.Targets
+}
+
+// A slow machine adds traffic: front ends ask for the settings, renew leases and retransmit.
+const callsPerSecond, bytesPerSecond = 5, 32 << 10
+
+func TestCpSendsAThousandthOfTheFile(t *testing.T) {
+	tier.Long(t)
+	const scale, size = 4, 64 << 20
+	got := countTraffic(t, workload.LargeCopy, scale, "bfs@4.2")[0]
+	if most := size/1024 + bytesPerSecond*(1+got.Total.Median); got.ReplicaBytes.Median > most {
+		t.Errorf("%.0f bytes between gateway and replicas, want %.0f at most", got.ReplicaBytes.Median, most)
+	}
+}
+
+func TestAndrewAsksTheReplicasNoMoreOftenByMinorVersion2(t *testing.T) {
+	tier.Long(t)
+	got := countTraffic(t, workload.Andrew, 1, "bfs@4.1", "bfs@4.2")
+	if most := got[0].ReplicaCalls.Median + callsPerSecond*(1+got[1].Total.Median); got[1].ReplicaCalls.Median > most {
+		t.Errorf("%.0f calls by 4.2, want %.0f at most", got[1].ReplicaCalls.Median, most)
+	}
+}
