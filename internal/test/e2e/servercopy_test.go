@@ -1,0 +1,116 @@
+package e2e
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"bfsd/internal/clusterdir"
+	"bfsd/internal/fsop"
+	"bfsd/internal/test/harness"
+	"bfsd/internal/test/tier"
+	"bfsd/nfs"
+	"bfsd/replica/client"
+	"bfsd/replica/config"
+	"bfsd/replica/wire"
+)
+
+// One client asks for a copy in each of its slots, without a gateway's congestion control. A user
+// of another gateway works meanwhile.
+func TestManyCopiesAtOnceLeaveRoomForOthers(t *testing.T) {
+	tier.Long(t)
+	const copies = 64
+	s, dir := &harness.Site{T: t}, filepath.Join(t.TempDir(), "cluster") // the race detector would multiply the memory
+	s.Run("init", "--dir", dir, "--hosts", harness.HostsHere(), "--port", strconv.Itoa(harness.FreePort(t)), "--gateways", "a,b")
+	harness.CheckpointFrequently(t, dir)
+	t.Setenv("GOMEMLIMIT", "200MiB") // hardly any stored page stays in memory
+	_, addr := harness.StartUp(s, dir)
+	root, user := harness.MountLibrary(t, addr)
+	create := func(name string, data []byte) fsop.Handle {
+		fh, err := user.WriteFile(t.Context(), root, name, data, 0o644)
+		if err != nil {
+			t.Fatal(err)
+		}
+		h, _ := nfs.ParseHandle(fh, [8]byte(fh))
+		return h
+	}
+	from, to := create("from", bytes.Repeat([]byte("data"), fsop.CopyMax/4)), create("to", nil)
+	flooder, before := dialAs(t, dir, 101), s.AwaitEqualRoots(dir)
+
+	var ended atomic.Int64
+	var all sync.WaitGroup
+	t.Cleanup(all.Wait)
+	for i := range uint64(copies) {
+		all.Go(func() {
+			defer ended.Add(1)
+			op := &fsop.Op{Args: &fsop.CopyRange{From: from, To: to, ToOffset: i * fsop.CopyMax}}
+			encoded, err := flooder.Invoke(t.Context(), fsop.EncodeOp(op), false)
+			if r, _ := fsop.DecodeResult(fsop.KindCopyRange, encoded); r == nil || r.(*fsop.RangeResult).Count != fsop.CopyMax {
+				t.Errorf("copy %d: %+v, %v", i, r, err)
+			}
+		})
+	}
+	overtaken, longest := int64(0), time.Duration(0)
+	for i := 0; ended.Load() < copies; i++ {
+		done, began := ended.Load(), time.Now()
+		create(fmt.Sprint("small ", i), nil)
+		overtaken, longest = max(overtaken, ended.Load()-done), max(longest, time.Since(began))
+	}
+
+	after := s.AwaitEqualRoots(dir)
+	peak := peakMemory(t, harness.ReadPid(t, dir, 0))
+	t.Logf("the user waited for %d copies and %v at most; the primary took %d MiB", overtaken, longest, peak>>20)
+	if overtaken > copies/4 {
+		t.Errorf("a small call waited for %d of %d copies", overtaken, copies)
+	}
+	if after.View != before.View {
+		t.Errorf("the view has changed from %d to %d", before.View, after.View)
+	}
+	if peak > copies*fsop.CopyMax {
+		t.Errorf("the primary took %d MiB, as if it held all copies at once", peak>>20)
+	}
+}
+
+// dialAs connects to the replicas with a gateway's key.
+func dialAs(t *testing.T, dir string, gateway wire.ClientID) *client.Client {
+	t.Helper()
+	cluster, err := config.Load(filepath.Join(dir, "cluster.toml"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	key, err := clusterdir.ReadKey(harness.KeyPath(dir, gateway), "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	keys, err := cluster.Keyring(key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, err := client.DialWith(cluster, keys, client.DialOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.Close)
+	return c
+}
+
+// peakMemory is the most resident memory that a process has had, in bytes.
+func peakMemory(t *testing.T, pid int) int {
+	t.Helper()
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var kib int
+	_, rest, _ := bytes.Cut(status, []byte("VmHWM:"))
+	if _, err := fmt.Sscan(string(rest), &kib); err != nil {
+		t.Fatal(err)
+	}
+	return kib << 10
+}
