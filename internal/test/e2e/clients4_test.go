@@ -19,7 +19,7 @@ import (
 	"bfsd/replica/config"
 )
 
-// ownMachine runs a gateway of its own, and mounts it by version 4.1. All have the same host name, as if made from one image.
+// ownMachine runs a gateway of its own, and mounts it by version 4.2. All have the same host name, as if made from one image.
 type ownMachine struct {
 	*lockClient
 	t       *testing.T
@@ -64,13 +64,16 @@ func (m *ownMachine) killGateway() {
 }
 
 func (m *ownMachine) mount() {
-	m.run("mount -t nfs -o timeo=50 127.0.0.1:/ /mnt/own; grep ' /mnt/own .*vers=4.1' /proc/mounts")
+	m.run("mount -t nfs -o timeo=50 127.0.0.1:/ /mnt/own; grep ' /mnt/own .*vers=4.2' /proc/mounts")
 }
 
 // hold starts a program that locks a file, and runs each line that tell gives it with the file open as 9.
-func (m *ownMachine) hold(file string) {
+func (m *ownMachine) hold(file string) { m.startHolder("exec 9<>" + file + "; flock -x 9") }
+
+// startHolder starts a shell that runs first, and then each line that tell gives it.
+func (m *ownMachine) startHolder(first string) {
 	m.run(`rm -f /mnt/tell /mnt/told; mkfifo /mnt/tell /mnt/told
-(exec 9<>` + file + `; flock -x 9; while read -r line </mnt/tell; do if eval "$line"; then echo succeeds; else echo fails; fi >/mnt/told; done) >/mnt/holder.log 2>&1 &
+(` + first + `; while read -r line </mnt/tell; do if eval "$line"; then echo succeeds; else echo fails; fi >/mnt/told; done) >/mnt/holder.log 2>&1 &
 echo $! >/mnt/holder.pid`)
 	m.tell("true")
 }
@@ -233,6 +236,7 @@ func writeUnderALostLock(t *testing.T, restarts bool) {
 }
 
 // A waiting lock comes when it is released through another gateway, long before Linux would ask again.
+// One machine mounts by version 4.1, the other by 4.2.
 func TestAWaitingLockComesWhenItIsReleased(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -242,7 +246,11 @@ func TestAWaitingLockComesWhenItIsReleased(t *testing.T) {
 	var machines [2]*lockClient
 	for i, kernel := range kernels {
 		g, _ := machineOf(t, c.Site, kernel.kind)
-		machines[i] = &lockClient{Guest: g, t: t, version: 4, mnt: c.MountBy(4, g, harness.Port+i)}
+		mnt, err := g.Mount(t.Context(), kernelclient.MountOptions{Server: c.Host(), Port: harness.Port + i, Version: 4, Minor: 1 + i})
+		if err != nil {
+			t.Fatal(err)
+		}
+		machines[i] = &lockClient{Guest: g, t: t, version: 4, mnt: mnt}
 	}
 	pauses := []time.Duration{8 * time.Second} // a client that polls asks after 7 s, then after 15
 	if os.Getenv("BFSD_LONG_TESTS") != "" {

@@ -222,7 +222,7 @@ func TestLocksOfTwoMachinesExcludeEachOther(t *testing.T) {
 	testLocks(t, newLabCluster(t, 4, "--rpcbind", "serve"), 3)
 }
 
-// TestLocksByVersion4NeedNoOtherService is the same by NFS version 4.1, without rpcbind and rpc.statd.
+// TestLocksByVersion4NeedNoOtherService is the same by NFS version 4, without rpcbind and rpc.statd.
 func TestLocksByVersion4NeedNoOtherService(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -19,7 +19,7 @@ import (
 	"bfsd/internal/test/tier"
 )
 
-// The printed command needs no options, and the client chooses version 4.1 by itself.
+// The printed command needs no options, and the client chooses version 4.2 by itself.
 func TestAMountNeedsNoOptions(t *testing.T) {
 	tier.Long(t)
 	s := harness.NewSite(t)
@@ -32,7 +32,7 @@ func TestAMountNeedsNoOptions(t *testing.T) {
 echo hello >/mnt/plain/file
 grep ' /mnt/plain ' /proc/mounts
 umount /mnt/plain`)
-	if !strings.Contains(out, "vers=4.1") {
+	if !strings.Contains(out, "vers=4.2") {
 		t.Errorf("the mount is %s", out)
 	}
 }
@@ -48,14 +48,14 @@ done
 }
 
 // plainMount is a script that mounts the server of the guest itself on /mnt/own.
-const plainMount = "mkdir /mnt/own; mount -t nfs 127.0.0.1:/ /mnt/own; grep ' /mnt/own .*vers=4.1' /proc/mounts\n"
+const plainMount = "mkdir -p /mnt/own; mount -t nfs 127.0.0.1:/ /mnt/own; grep ' /mnt/own .*vers=4.2' /proc/mounts\n"
 
 // machineOf boots a machine that runs bfsd itself, and neither rpcbind nor rpc.statd.
 func machineOf(t *testing.T, s *harness.Site, kind kernelclient.Kind) (g *kernelclient.Guest, binary string) {
 	t.Helper()
 	prereq.Kernel(t, kind.Available())
 	binary = testbin.Bfsd(t)
-	g, err := s.Network.StartGuest(t.Context(), kernelclient.GuestOptions{Kind: kind, Modules: []string{"nfsv4"}})
+	g, err := s.Network.StartGuest(t.Context(), kernelclient.GuestOptions{Kind: kind, Modules: []string{"nfsv4", "loop"}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -161,7 +161,7 @@ func (b *switchboard) loseAnswer(t *testing.T, op nfsv4.NfsOpnum4, call func() e
 	}
 }
 
-// A gateway or replica is killed when it has executed a call of Linux's client by version 4.1, before the answer arrives. Another machine
+// A gateway or replica is killed when it has executed a call of Linux's client by version 4, before the answer arrives. Another machine
 // then does what a second execution would spoil. The client repeats the call through another front end. At last everything is restarted.
 func TestACallHappensOnceAlthoughItsFrontEndIsKilled(t *testing.T) {
 	tier.Long(t)
@@ -194,6 +194,8 @@ func TestACallHappensOnceAlthoughItsFrontEndIsKilled(t *testing.T) {
 		{"REMOVE", nfsv4.OP_REMOVE, "echo old >f", "rm f", "echo new >f", "grep -qx new f"},
 		{"RENAME", nfsv4.OP_RENAME, "echo old >f", "mv f g", "echo new >f", "grep -qx new f; grep -qx old g"},
 		{"OPEN", nfsv4.OP_OPEN, "", python(`os.open("f", os.O_CREAT|os.O_EXCL|os.O_WRONLY)`), "mv f g", `test "$(ls)" = g`},
+		{"DEALLOCATE", nfsv4.OP_DEALLOCATE, "echo old >f", "fallocate -p -l 4096 f", "echo new >f", "grep -qx new f"},
+		{"COPY", nfsv4.OP_COPY, "echo old >f", "cp f g", "echo new >g", "grep -qx new g"},
 		// The process gives its one lock up once, and ends.
 		{"LOCK", nfsv4.OP_LOCK, "touch f", python(`fcntl.lockf(os.open("f", os.O_RDWR), fcntl.LOCK_EX|fcntl.LOCK_NB)`), "if @LOCK; then exit 1; fi", "@LOCK"},
 	} {

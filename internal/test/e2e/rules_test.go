@@ -23,6 +23,9 @@ var releases = map[string]string{
 	"542be88": "another build of bfsd wrote it",
 }
 
+// release03 is the last release whose newest version of NFS is 4.1.
+const release03 = "542be88"
+
 // releasedCluster is a cluster made by a release, or a copy of the one in BFSD_RELEASED_COMMIT.
 func (u *upgradeSite) releasedCluster(old, commit string) {
 	u.T.Helper()
@@ -80,7 +83,19 @@ func upgradeFrom(t *testing.T, commit, refusal, next string) {
 		return strings.TrimSpace(harness.RunScript(t, guest, fmt.Sprintf("umask 022; echo x > %[1]s/%[2]s; stat -c %%a %[1]s/%[2]s", mnt, name)))
 	}
 	load := startCopies(u.Site, guest, mnt, "go/ast", "copy")
+	mountsBy := func(version string) {
+		harness.RunScript(t, guest, fmt.Sprintf(`mkdir /mnt/%[1]s /mnt/%[1]s-unit
+mount -t nfs %[2]s:/ /mnt/%[1]s
+mount -t nfs -o vers=4 %[2]s:/ /mnt/%[1]s-unit # as deploy/mnt-bfsd.mount does
+cat /proc/mounts; test $(grep -c ' /mnt/%[1]s.*vers=%[1]s' /proc/mounts) = 2
+echo %[1]s >>/mnt/%[1]s/versions`, version, u.Host()))
+	}
 	for i := range 4 {
+		if i == 2 && commit == release03 { // a new gateway offers only what all replicas can execute
+			u.gateway.Stop()
+			u.startGateway(next)
+			mountsBy("4.1")
+		}
 		if got := mode(fmt.Sprint("old-", i)); got != "644" {
 			t.Errorf("with %d of 4 replicas upgraded a new file has mode %s", i, got)
 		}
@@ -92,6 +107,12 @@ func upgradeFrom(t *testing.T, commit, refusal, next string) {
 	harness.Await(t, "the new rules to be in force", func() bool { return u.inForce() == [4]uint32{newest, newest, newest, newest} }, func() string { return fmt.Sprint(u.inForce()) })
 	if got := mode("new"); got != "600" {
 		t.Errorf("with all replicas upgraded a new file has mode %s", got)
+	}
+	if commit == release03 {
+		mountsBy("4.2")
+		// The earlier mount goes on, and its open files outlive their names, too.
+		says(t, harness.RunScript(t, guest, `fallocate -l 1M /mnt/4.2/allocated
+exec 3</mnt/4.1/versions; rm /mnt/4.2/versions; cat <&3`), "4.1\n4.2\n")
 	}
 	n := load.stop()
 	load.compare(u.Mount(guest, harness.Port), n)
