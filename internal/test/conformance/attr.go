@@ -158,7 +158,11 @@ func (t *walker) walk(at string) error {
 			t.first[st.Ino] = at
 		}
 	}
-	t.lines = append(t.lines, line)
+	xattrs, err := describeXattrs(full)
+	if err != nil {
+		return fmt.Errorf("extended attributes of %q: %w", at, err)
+	}
+	t.lines = append(t.lines, line+xattrs)
 	if st.Mode&unix.S_IFMT != unix.S_IFDIR {
 		return nil
 	}

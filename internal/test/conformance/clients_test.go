@@ -136,18 +136,22 @@ func TestTwoClients(t *testing.T) {
 		b.script(fmt.Sprintf("test $(stat -c %%a %[1]s/e/m) = 600; ! rmdir %[1]s/e 2>/dev/null; rm -r %[1]s/e", y))
 		a.script(fmt.Sprintf("! test -e %[1]s/e; ! ls %[1]s | grep -q '^[emn]$'", x))
 
-		// After another machine removes a file, it is gone even for processes that have it open: NFSv3 keeps nothing for them.
+		// Only version 4 keeps a removed file for the processes of another machine that have it open.
+		want, wantExit := "Stale file handle", 1
+		if a.version.major == 4 {
+			want, wantExit = "data", 0
+		}
 		var out bytes.Buffer
 		held := make(chan error, 1)
 		go func() {
 			exit, err := a.guest.Script(t.Context(), fmt.Sprintf("cd %s; echo data > f; exec 3< f; echo > ready; while test -e f; do :; done; cat <&3", x), &out, &out)
-			if err == nil && exit != 1 {
+			if err == nil && exit != wantExit {
 				err = fmt.Errorf("exit status %d", exit)
 			}
 			held <- err
 		}()
 		b.script(fmt.Sprintf("cd %s; while ! test -e ready; do :; done; rm f ready", y))
-		if err := <-held; err != nil || !strings.Contains(out.String(), "Stale file handle") {
+		if err := <-held; err != nil || !strings.Contains(out.String(), want) {
 			t.Errorf("reading a file that the other client removed: %v, %q", err, &out)
 		}
 	})
@@ -160,6 +164,11 @@ func TestTwoClients(t *testing.T) {
 		cold.more, cold.partner = nil, b
 		b.mount = b.mountWith(kernelclient.MountOptions{Port: secondPort, Extra: uncached}) + "/cold"
 		cold.checkRandom(t, rounds(10))
+	})
+	t.Run("random scripts that alternate between machines by version 4.2", func(t *testing.T) {
+		first := a.by42("turns42", serverPort, uncached...)
+		first.partner = b.by42("turns42", secondPort, uncached...)
+		first.checkRandom(t, rounds(10))
 	})
 	t.Run("opening files of a read-only export", func(t *testing.T) { b.checkReadOnlyExport(t, file, own) })
 }

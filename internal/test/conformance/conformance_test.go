@@ -16,6 +16,9 @@ import (
 // files: caches matter most there.
 const share, shareCold, shareColdLong = 16, 64, 8
 
+// share42 is share for the smaller matrices of version 4.2.
+const share42 = 4
+
 var seedFlag = flag.Uint64("seed", 0, "repeat the run with this seed; 0 means a random one")
 
 // seed returns the seed for everything random in a test.
@@ -55,11 +58,22 @@ func checkMount(t *testing.T, kernel kernelclient.Kind) {
 		{"read-only mount", older, func(t *testing.T) { c.checkReadOnly(t) }},
 		{"full file system", older, func(t *testing.T) { c.checkFull(t) }},
 		{"random", both, func(t *testing.T) { c.checkRandom(t, rounds(20)) }},
+		{"version 4.2", both, func(t *testing.T) { c.check42(t) }},
 	} {
 		if long() || part.short == both || (part.short == newest) == (kernel == kernelclient.VM) {
 			t.Run(part.name, part.check)
 		}
 	}
+}
+
+// check42 checks extended attributes, holes and copies.
+func (c *client) check42(t *testing.T) {
+	warm, cold := c.by42("warm42", serverPort), c.by42("cold42", serverPort)
+	cold.forgets = true // otherwise the client answers with the attributes that it has set
+	t.Run("POSIX", func(t *testing.T) { warm.checkMatrices(t, share42) })
+	t.Run("POSIX by a client that forgets", func(t *testing.T) { cold.checkMatrices(t, share) })
+	t.Run("file I/O", warm.checkFileIO)
+	t.Run("random", func(t *testing.T) { warm.checkRandom(t, rounds(20)) })
 }
 
 // rounds is the number of rounds of a test with random scripts.
@@ -70,11 +84,17 @@ func rounds(inLongForm int) int {
 	return 1
 }
 
-// matrices holds all cases that are not random.
-var matrices = []struct {
+// matrix is a set of cases that are not random.
+type matrix struct {
 	name  string
 	cases func() []Case
-}{
+}
+
+// matrices42 need NFS version 4.2.
+var matrices42 = []matrix{{"extended attributes", xattrCases}, {"holes", holeCases}, {"copies", copyCases}}
+
+// matrices are for every version.
+var matrices = []matrix{
 	{"paths", pathErrors},
 	{"files", filePermissions},
 	{"special files", specialPermissions},
@@ -99,7 +119,11 @@ var matrices = []struct {
 func (c *client) checkMatrices(t *testing.T, share int) {
 	met := make([]int, len(c.known))
 	draw := rand.New(rand.NewPCG(seed(t), 0))
-	for _, matrix := range matrices {
+	all := matrices
+	if c.extended {
+		all = matrices42
+	}
+	for _, matrix := range all {
 		t.Run(matrix.name, func(t *testing.T) {
 			start, share := time.Now(), share
 			switch opens := matrix.name == "files" || strings.HasPrefix(matrix.name, "open"); {
@@ -119,7 +143,7 @@ func (c *client) checkMatrices(t *testing.T, share int) {
 		})
 	}
 	for i, d := range differences {
-		if met[i] == 0 && long() && share != shareCold && !t.Failed() {
+		if met[i] == 0 && long() && share != shareCold && !c.extended && !t.Failed() {
 			t.Errorf("known difference does not occur: %s", d.Reason)
 		}
 	}

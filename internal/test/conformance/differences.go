@@ -57,7 +57,7 @@ var differences = []difference{
 	{
 		// nfs_setattr: "Optimization: if the end result is no change, don't RPC".
 		"truncating a file to its current size sends no call and changes no times",
-		func(d *diff) bool { return d.op("watch") },
+		func(d *diff) bool { return d.op("watch") && strings.Contains(d.step.Args[1], "trunc") },
 	},
 	{
 		// The server does not know which files are open. After a chmod only the owner keeps access to an open file: RFC 1813

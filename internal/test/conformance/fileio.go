@@ -49,6 +49,10 @@ var ioOps = map[string]func(f *ioFile, s *IO) error{
 	"dwrite":     func(f *ioFile, s *IO) error { return f.directly(s, f.write) },
 	"dread":      func(f *ioFile, s *IO) error { return f.directly(s, f.read) },
 	"copy":       (*ioFile).copyRange,
+	"copyback":   (*ioFile).copyBack,
+	"allocate":   (*ioFile).allocate,
+	"punch":      (*ioFile).punch,
+	"sparse":     (*ioFile).readSparse,
 	"fsync":      func(f *ioFile, _ *IO) error { return unix.Fsync(f.fd) },
 	"fdatasync":  func(f *ioFile, _ *IO) error { return unix.Fdatasync(f.fd) },
 	"reopen":     func(f *ioFile, _ *IO) error { return errors.Join(f.close(), f.open()) },
@@ -265,18 +269,13 @@ func (f *ioFile) mapRead(s *IO) error {
 
 // copyRange copies the beginning of the file to s.At, without overlap.
 func (f *ioFile) copyRange(s *IO) error {
-	from, to := int64(0), s.At
-	n := min(s.Len, len(f.model), int(to))
-	copied := 0
-	for copied < n {
-		more, err := unix.CopyFileRange(f.fd, &from, f.fd, &to, n-copied, 0)
-		if err != nil {
-			return fmt.Errorf("copy_file_range: %w", err)
-		}
-		if more == 0 {
-			return fmt.Errorf("copy_file_range stopped after %d of %d bytes", copied, n)
-		}
-		copied += more
+	n := min(s.Len, len(f.model), int(s.At))
+	copied, err := copyAll(f.fd, 0, f.fd, s.At, n)
+	if err != nil {
+		return fmt.Errorf("copy_file_range: %w", err)
+	}
+	if copied != n {
+		return fmt.Errorf("copy_file_range stopped after %d of %d bytes", copied, n)
 	}
 	f.store(s.At, slices.Clone(f.model[:n]))
 	return nil

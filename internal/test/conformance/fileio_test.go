@@ -13,11 +13,11 @@ import (
 )
 
 // histories draws random histories of a file. Offsets are often near boundaries of pages, transfers and the file.
-func histories(sizeMax int64, steps int) *rapid.Generator[[]IO] {
-	do := rapid.SampledFrom([]string{
+func histories(sizeMax int64, steps int, more []string) *rapid.Generator[[]IO] {
+	do := rapid.SampledFrom(append([]string{
 		"write", "write", "write", "write", "read", "read", "read", "append", "truncate", "truncate", "truncpath", "opentrunc",
 		"mapwrite", "mapwrite", "mapread", "dwrite", "dread", "copy", "fsync", "fdatasync", "reopen", "dropcaches", "other", "overwrite",
-	})
+	}, more...))
 	offset := rapid.Custom(func(t *rapid.T) int64 {
 		unit := rapid.SampledFrom([]int64{1, 512, 4096, 4096, 65536}).Draw(t, "unit")
 		near := rapid.SampledFrom([]int64{0, 0, 0, -1, 1, 2}).Draw(t, "near")
@@ -44,9 +44,15 @@ func (c *client) checkFileIO(t *testing.T) {
 		rounds, steps, size = 20, 400, 3_000_000
 	}
 	other := c.mountServer("nosharecache", "actimeo=0")
-	dir := "files"
-	c.script("mkdir " + c.mount + "/" + dir)
+	dir, more := "files", []string(nil)
+	if c.extended {
+		dir, more = "sparse", []string{"allocate", "punch", "punch", "punch", "sparse", "sparse", "copyback", "copyback", "copyback"}
+	}
+	c.script("mkdir " + other + "/" + dir)
 	for how, options := range fileIOMounts {
+		if c.extended && !long() && how != "default" {
+			continue
+		}
 		mount := c.mountServer(options...)
 		t.Run(how, func(t *testing.T) {
 			t.Parallel()
@@ -54,7 +60,7 @@ func (c *client) checkFileIO(t *testing.T) {
 			for range rounds {
 				rapid.Check(t, func(rt *rapid.T) {
 					file := fmt.Sprintf("/%s/%s%d", dir, strings.ReplaceAll(how, " ", "-"), number.Add(1))
-					in := FileIORequest{mount + file, other + file, histories(size, steps).Draw(rt, "history")}
+					in := FileIORequest{mount + file, other + file, histories(size, steps, more).Draw(rt, "history")}
 					var result FileIOResult
 					if err := c.guest.Call(t.Context(), "conformance.fileio", in, &result, nil); err != nil {
 						rt.Fatal(err)

@@ -101,12 +101,21 @@ func init() {
 		"fchmod": onFD(2, func(fd int, arg []string) (string, error) {
 			return "", with(octal, arg[0], func(m uint32) error { return unix.Fchmod(fd, m) })
 		}),
-		"fchown":    onFD(3, fchown),
-		"fstat":     onFD(1, fstat),
-		"fsync":     onFD(1, func(fd int, _ []string) (string, error) { return "", unix.Fsync(fd) }),
-		"mmapwrite": onFD(3, mmapWrite),
-		"watch":     {2, watch},
-		"via":       {1, via},
+		"fchown":      onFD(3, fchown),
+		"fstat":       onFD(1, fstat),
+		"fsync":       onFD(1, func(fd int, _ []string) (string, error) { return "", unix.Fsync(fd) }),
+		"mmapwrite":   onFD(3, mmapWrite),
+		"setxattr":    {4, setXattr},
+		"getxattr":    {3, getXattr},
+		"listxattr":   {1, listXattrs},
+		"removexattr": two(unix.Lremovexattr),
+		"fill":        onRange(fillRange),
+		"allocate":    onRange(allocate),
+		"punch":       onRange(punch),
+		"extents":     {1, listExtents},
+		"copy":        {5, copyFileRange},
+		"watch":       {2, watch},
+		"via":         {1, via},
 	}
 }
 
@@ -346,13 +355,13 @@ func pwrite(fd int, arg []string) (string, error) {
 	return count(unix.Pwrite(fd, []byte(arg[0]), offset))
 }
 
-// seek moves the offset relative to "set", "cur" or "end".
+// seek moves the offset relative to "set", "cur" or "end", or to the next "data" or "hole".
 func seek(fd int, arg []string) (string, error) {
 	offset, err := integer(arg[0])
 	if err != nil {
 		return "", err
 	}
-	whence := slices.Index([]string{"set", "cur", "end"}, arg[1])
+	whence := slices.Index([]string{"set", "cur", "end", "data", "hole"}, arg[1])
 	at, err := unix.Seek(fd, offset, whence)
 	if err != nil {
 		return "", err

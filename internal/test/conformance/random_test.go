@@ -12,7 +12,7 @@ import (
 // later: a chown that changes nothing, truncating to the same size, and setting the modification time alone. A file is only
 // written by the user who opened it: Linux's client writes in that user's name, which decides whether set-id bits are cleared.
 // Files are closed before a name may be removed, because the client would otherwise rename them, which shows in listings.
-func randomSteps(mounts int) *rapid.Generator[[]string] {
+func randomSteps(mounts int, extended bool) *rapid.Generator[[]string] {
 	path := rapid.SampledFrom([]string{"a", "b", "c", "d", "e", "d/a", "d/b", "d/s", "d/s/a", "e/a", "e/b", "l/a", "l", "a/", "d/..", "e/../a", "n/x"})
 	user := rapid.SampledFrom([]string{"", "", "alice: ", "alice: ", "bob: ", "carol: ", "dave: "})
 	mode := rapid.SampledFrom([]string{"0777", "0777", "0755", "0700", "0644", "0666", "0600", "0000", "0070", "0007", "0555", "0311", "1777", "2777", "2755", "4755", "6711", "3775"})
@@ -85,8 +85,14 @@ func randomSteps(mounts int) *rapid.Generator[[]string] {
 		}
 		return user.Draw(t, "user") + text
 	})
+	if extended {
+		step = rapid.OneOf(randomStep42(user, path), step)
+	}
 	return rapid.Map(rapid.SliceOfN(step, 1, 60), func(drawn []string) []string {
 		script := []string{"mkdir d 0777", "alice: mkdir e 0777", "symlink d l", "alice: put a first", "bob: put d/a second", "carol: mkdir d/s 2777"}
+		if extended {
+			script = append(script, "creat holes 0666", "fill holes 4096 20000", "setxattr a user.a 5 any")
+		}
 		openers := map[string]string{} // by slot
 		for i, line := range drawn {
 			if i%3 == 0 && mounts > 1 {
@@ -117,17 +123,46 @@ func randomSteps(mounts int) *rapid.Generator[[]string] {
 				script = append(script, "stat "+path)
 			}
 			script = append(script, line, "lstat a", "times d/a")
+			if strings.Contains(line, " holes ") {
+				script = append(script, "extents holes")
+			}
 		}
 		return script
+	})
+}
+
+// randomStep42 draws a step that needs NFS version 4.2. The file "holes" gets only those changes
+// after which all file systems with pages of 4 KiB have the same holes.
+func randomStep42(user, anyPath *rapid.Generator[string]) *rapid.Generator[string] {
+	path := rapid.OneOf(rapid.SampledFrom([]string{"a", "d/a"}), anyPath)
+	attribute := rapid.SampledFrom([]string{"user.a", "user.b", "user.ab"})
+	how := rapid.SampledFrom([]string{"any", "create", "replace"})
+	number := rapid.OneOf(rapid.SampledFrom([]int{4096, 0, 8192, 4095, 12289, 20480}), rapid.IntRange(0, 30000))
+	return rapid.Custom(func(t *rapid.T) string {
+		p, x := path.Draw(t, "path"), attribute.Draw(t, "attribute")
+		at, to, length := number.Draw(t, "offset"), number.Draw(t, "other offset"), number.Draw(t, "length")
+		return user.Draw(t, "user") + rapid.SampledFrom([]string{
+			name("setxattr", p, x, length, how.Draw(t, "how")),
+			name("copy holes", at, p, to, length),
+			name("punch holes", at, length),
+			name("getxattr", p, x, xattrMax),
+			name("removexattr", p, x),
+			name("listxattr", p),
+			name("allocate", p, at, length),
+			name("punch", p, at, length),
+			name("copy", path.Draw(t, "source"), at, p, to, length),
+			name("fill holes", at, length),
+			name("truncate holes", at+length),
+		}).Draw(t, "step")
 	})
 }
 
 // randomSteps draws scripts for the client's mounts, or for two machines.
 func (c *client) randomSteps() *rapid.Generator[[]string] {
 	if c.partner == nil {
-		return randomSteps(1 + len(c.more))
+		return randomSteps(1+len(c.more), c.extended)
 	}
-	return rapid.Map(randomSteps(2), func(script []string) []string {
+	return rapid.Map(randomSteps(2, c.extended), func(script []string) []string {
 		var apart []string
 		for _, line := range script {
 			if strings.HasPrefix(line, "via ") {

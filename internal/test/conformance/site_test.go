@@ -42,12 +42,20 @@ func explicit(name string) (given bool) {
 // serverPort is the NFS port of the tests' servers.
 const serverPort = 2049
 
-// version is the version of NFS to test: 3, or 4 for 4.1.
-func version() int {
-	if os.Getenv("BFSD_NFS_VERSION") == "4" {
-		return 4
+// version is a version of NFS.
+type version struct{ major, minor int }
+
+var version42 = version{4, 2}
+
+// chosenVersion is the version for the checks that every version must pass.
+func chosenVersion(t *testing.T) version {
+	t.Helper()
+	name := os.Getenv("BFSD_NFS_VERSION")
+	v, ok := map[string]version{"": {3, 0}, "3": {3, 0}, "4": version42, "4.1": {4, 1}, "4.2": version42}[name]
+	if !ok {
+		t.Fatalf("BFSD_NFS_VERSION is %q, want 3, 4.1 or 4.2", name)
 	}
-	return 3
+	return v
 }
 
 // long reports whether to run the long forms of the tests.
@@ -105,29 +113,32 @@ type client struct {
 	mount     string   // mount of the server
 	more      []string // mounts of the same files through other front ends
 	partner   *client  // another machine that takes turns with this one, or nil
-	reference string   // tmpfs
+	reference string   // tmpfs, or ext4 if extended
 	readOnly  string   // the same directory, read-only, for comparison with a read-only mount in more; or ""
 	network   *kernelclient.Network
 	batches   int
+	version   version
+	extended  bool         // the checks use what version 4.2 adds
 	forgets   bool         // the client forgets names and attributes before each step
 	known     []difference // accepted differences between this mount and a local file system
 }
 
 func startClient(t *testing.T, n *kernelclient.Network, kernel kernelclient.Kind) *client {
 	t.Helper()
-	guest, err := n.StartGuest(t.Context(), kernelclient.GuestOptions{Kind: kernel, Modules: []string{"nfsv4"}})
+	guest, err := n.StartGuest(t.Context(), kernelclient.GuestOptions{Kind: kernel, Modules: []string{"nfsv4", "loop"}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := &client{t: t, network: n, guest: guest, reference: "/mnt/reference", known: known()}
+	c := &client{t: t, network: n, guest: guest, reference: "/mnt/reference", version: chosenVersion(t)}
+	c.known = c.version.known()
 	c.mount = c.mountServer()
 	c.script("mkdir " + c.reference)
 	return c
 }
 
 // known returns the accepted differences that concern every mount.
-func known() []difference {
-	if version() == 4 {
+func (v version) known() []difference {
+	if v.major == 4 {
 		return slices.Concat(differences, version4Differences)
 	}
 	return differences
@@ -141,7 +152,7 @@ func (c *client) mountServer(extra ...string) string {
 
 func (c *client) mountWith(options kernelclient.MountOptions) string {
 	c.t.Helper()
-	options.Server, options.Version = kernelclient.Address, version()
+	options.Server, options.Version, options.Minor = kernelclient.Address, c.version.major, c.version.minor
 	dir, err := c.guest.Mount(c.t.Context(), options)
 	if err != nil {
 		c.t.Fatal(err)
@@ -158,7 +169,7 @@ func (c *client) withoutCaches() *client {
 	cold.mount, cold.reference = c.mountServer(uncached...), c.reference+"/cold"
 	cold.script("mkdir -p " + cold.reference + " " + cold.mount + "/cold")
 	cold.mount += "/cold"
-	cold.known = slices.Concat(known(), coldDifferences)
+	cold.known = slices.Concat(c.version.known(), coldDifferences)
 	return &cold
 }
 
@@ -168,8 +179,22 @@ func (c *client) forgetful() *client {
 	cold.forgets = true
 	cold.mount, cold.reference = c.mount+"/forgetful", c.reference+"/forgetful"
 	cold.script("mkdir -p " + cold.reference + " " + cold.mount)
-	cold.known = slices.Concat(known(), coldDifferences)
+	cold.known = slices.Concat(c.version.known(), coldDifferences)
 	return &cold
+}
+
+// by42 returns the client with a mount of a port by version 4.2, and a reference that has all its
+// features. It works in a directory of the given name.
+func (c *client) by42(dir string, port int, options ...string) *client {
+	c.t.Helper()
+	x := &client{t: c.t, network: c.network, guest: c.guest, reference: "/mnt/" + dir, version: version42, extended: true}
+	if err := x.guest.MountDisk(c.t.Context(), x.reference); err != nil {
+		c.t.Fatal(err)
+	}
+	x.mount = x.mountWith(kernelclient.MountOptions{Port: port, Extra: options}) + "/" + dir
+	x.script("mkdir -p " + x.mount)
+	x.known = slices.Concat(version42.known(), coldDifferences)
+	return x
 }
 
 // runs executes a program in the guest as a user, and returns its output and exit code.

@@ -189,14 +189,16 @@ var openSpecials = []special{
 		p.must(unix.Close(one), "close")
 		p.must(unix.Close(two), "close")
 	}},
-	{"operations that NFS version 3 lacks return errors", func(p *probe) {
+	{"operations that the version of NFS lacks return errors", func(p *probe) {
 		if !p.remote() {
 			return
 		}
 		p.put(p.path("f"), "data")
 		fd := p.open(p.path("f"), unix.O_RDWR)
-		p.want(unix.EOPNOTSUPP, unix.Fallocate(fd, 0, 0, 100), "fallocate")
-		p.want(unix.EOPNOTSUPP, unix.Setxattr(p.path("f"), "user.a", []byte("b"), 0), "setxattr")
+		if !p.version42 {
+			p.want(unix.EOPNOTSUPP, unix.Fallocate(fd, 0, 0, 100), "fallocate")
+			p.want(unix.EOPNOTSUPP, unix.Setxattr(p.path("f"), "user.a", []byte("b"), 0), "setxattr")
+		}
 		p.want(unix.EINVAL, unix.Renameat2(unix.AT_FDCWD, p.path("f"), unix.AT_FDCWD, p.path("g"), unix.RENAME_NOREPLACE), "renameat2")
 		p.must(unix.Close(fd), "close")
 		p.get(p.path("f"), "data")

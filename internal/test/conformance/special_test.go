@@ -28,6 +28,7 @@ type specialRequest struct {
 	Dir       string // on the mount under test
 	Elsewhere string // on another file system
 	Long      bool
+	Version42 bool // of the mount
 }
 
 // probe is the environment of a special check. The first failure ends the check.
@@ -36,6 +37,7 @@ type probe struct {
 	dir       string // the check's directory on the mount
 	elsewhere string
 	long      bool
+	version42 bool
 }
 
 // failure is the panic value of a failed check.
@@ -149,7 +151,7 @@ func runSpecial(ctx context.Context, in json.RawMessage, _ io.Writer) (result an
 	if i < 0 {
 		return nil, fmt.Errorf("unknown special check %q", req.Name)
 	}
-	p := &probe{ctx: ctx, long: req.Long}
+	p := &probe{ctx: ctx, long: req.Long, version42: req.Version42}
 	for _, d := range []struct {
 		parent string
 		dir    *string
@@ -183,7 +185,7 @@ var specials = slices.Concat(openSpecials, listSpecials, nameSpecials, dataSpeci
 func (c *client) checkSpecials(t *testing.T, specials []special) {
 	for _, s := range specials {
 		t.Run(s.name, func(t *testing.T) {
-			in := specialRequest{Name: s.name, Dir: c.mount, Elsewhere: c.reference, Long: long()}
+			in := specialRequest{Name: s.name, Dir: c.mount, Elsewhere: c.reference, Long: long(), Version42: c.version == version42}
 			if err := c.guest.Call(t.Context(), "special", in, nil, nil); err != nil {
 				t.Error(err)
 			}

@@ -47,7 +47,7 @@ func FuzzParse(f *testing.F) {
 func TestMatricesAreScripts(t *testing.T) {
 	names := map[string]bool{}
 	total := 0
-	for _, m := range matrices {
+	for _, m := range slices.Concat(matrices, matrices42) {
 		for _, c := range m.cases() {
 			total++
 			if names[c.Name] {
