@@ -53,19 +53,35 @@ type answer map[string]string
 // TestAnswers sends the same calls to three servers. It fails where bfsd differs from both others without a reason in judged.
 func TestAnswers(t *testing.T) {
 	if os.Getenv("BFSD_LONG_TESTS") == "" {
-		t.Skip("needs Linux knfsd and nfs-ganesha and takes half a minute: run make wirediff, which installs them")
+		t.Skip("needs Linux knfsd and nfs-ganesha and takes two minutes: run make wirediff, which installs them")
 	}
 	n := kerneltest.Network(t, missing)
 	servers := []*server{startBfsd(t), startKnfsd(t, n), startGanesha(t, n)}
+	t.Run("version 3", func(t *testing.T) { runSequences(t, servers, 0, judged, (*sequence).run) })
+	t.Run("version 4.2", func(t *testing.T) {
+		for _, srv := range servers {
+			conn, err := srv.dial()
+			if err != nil {
+				t.Fatal(err)
+			}
+			srv.session = newSession(t, conn)
+		}
+		runSequences(t, servers, *sequences, judged42, (*sequence).run42)
+	})
+}
+
+// runSequences numbers its sequences from first on.
+func runSequences(t *testing.T, servers []*server, first int, judged map[string]string, run func(*sequence, *rand.Rand, int) int) {
 	r := rand.New(rand.NewPCG(*seed, 0))
 	found := map[string][]string{}
 	calls := 0
 	for number := range *sequences {
-		s := &sequence{t: t, servers: servers, found: found}
-		for range servers {
+		s := &sequence{t: t, servers: servers, judged: judged, found: found}
+		for i, srv := range servers {
 			s.handles = append(s.handles, make([]nfs3.FH, slots))
+			s.handles[i][root] = srv.root
 		}
-		calls += s.run(r, number)
+		calls += run(s, r, first+number)
 	}
 	t.Logf("%d calls in %d sequences", calls, *sequences)
 	for _, what := range slices.Sorted(maps.Keys(found)) {
@@ -75,19 +91,18 @@ func TestAnswers(t *testing.T) {
 
 // sequence is a series of calls that build on each other, with their own objects.
 type sequence struct {
-	t       *testing.T
-	servers []*server
-	handles [][]nfs3.FH // by server and slot
-	history []string
-	found   map[string][]string
+	t         *testing.T
+	servers   []*server
+	handles   [][]nfs3.FH     // by server and slot
+	handles42 [][slots]string // the same by version 4.2
+	history   []string
+	judged    map[string]string
+	found     map[string][]string
 }
 
-// run sends calls until the servers' states differ.
-func (s *sequence) run(r *rand.Rand, number int) (calls int) {
-	for i, srv := range s.servers {
-		s.handles[i][root] = srv.root
-	}
-	for _, c := range setup(r, number) {
+// prepare sends calls that must succeed.
+func (s *sequence) prepare(calls []call) {
+	for _, c := range calls {
 		s.history = append(s.history, c.String())
 		for i, a := range s.send(&c) {
 			if a["status"] != "OK" {
@@ -95,7 +110,14 @@ func (s *sequence) run(r *rand.Rand, number int) (calls int) {
 			}
 		}
 	}
-	const length = 10
+}
+
+// length is the number of random calls in a sequence.
+const length = 10
+
+// run sends calls until the servers' states differ.
+func (s *sequence) run(r *rand.Rand, number int) (calls int) {
+	s.prepare(setup(r, number))
 	for calls < length {
 		c := someCall(r)
 		calls++
@@ -103,7 +125,7 @@ func (s *sequence) run(r *rand.Rand, number int) (calls int) {
 		answers := s.send(c)
 		s.compare(c.proc.String(), answers)
 		changes := c.proc == nfs3.ProcSetAttr || c.proc >= nfs3.ProcWrite && c.proc <= nfs3.ProcLink
-		if changes && !s.agree(c.proc, answers) {
+		if changes && !s.agree(c.proc.String(), answers) {
 			break
 		}
 	}
@@ -111,7 +133,7 @@ func (s *sequence) run(r *rand.Rand, number int) (calls int) {
 }
 
 // agree reports whether a change had the same effect on all servers.
-func (s *sequence) agree(after nfs3.Proc, answers []answer) bool {
+func (s *sequence) agree(after string, answers []answer) bool {
 	for _, a := range answers {
 		if (a["status"] == "OK") != (answers[0]["status"] == "OK") {
 			return false
@@ -232,21 +254,25 @@ func (a answer) attributes(name string, x *nfs3.Fattr) {
 	}
 }
 
-// compare records where the first server differs from both others. Additional attributes in its replies are allowed.
+// compare records where the first server differs from all others. Additional attributes in its replies are allowed.
 func (s *sequence) compare(what string, answers []answer) {
-	ours := answers[0]
+	ours, last := answers[0], answers[len(answers)-1]
 	for _, field := range slices.Sorted(maps.Keys(answers[1])) {
-		others := [2]string{answers[1][field], answers[2][field]}
+		others := [2]string{answers[1][field], last[field]}
 		if slices.Contains(others[:], ours[field]) || slices.Contains(others[:], "none") {
 			continue
 		}
-		if field != "status" && (answers[1]["status"] != ours["status"] || answers[2]["status"] != ours["status"]) {
+		if field != "status" && (answers[1]["status"] != ours["status"] || last["status"] != ours["status"]) {
 			continue
 		}
-		if judged[fmt.Sprintf("%s %s %s", what, field, ours[field])] != "" {
+		key := fmt.Sprintf("%s %s %s", what, field, ours[field])
+		if s.judged[key] != "" || s.judged[key+", but "+others[0]] != "" {
 			continue
 		}
-		key := fmt.Sprintf("%s %s %s, but %s from knfsd and %s from ganesha", what, field, ours[field], others[0], others[1])
+		key += fmt.Sprintf(", but %s from knfsd", others[0])
+		if len(answers) > 2 {
+			key += fmt.Sprintf(" and %s from ganesha", others[1])
+		}
 		s.found[key] = append(s.found[key], strings.Join(s.history, "\n"))
 	}
 }

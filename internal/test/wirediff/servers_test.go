@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -33,11 +34,16 @@ type server struct {
 	name string
 	c    *nfsclient.Client
 	root nfs3.FH
+
+	// For version 4.2:
+	dial    func() (net.Conn, error)
+	path    string // of the export, without a final slash
+	session *session
 }
 
 // missing returns an error if a required program is not installed.
 func missing() error {
-	for _, program := range []string{"rpc.nfsd", "ganesha.nfsd", "rpcbind"} {
+	for _, program := range []string{"rpc.nfsd", "ganesha.nfsd", "rpcbind", "mkfs.ext4"} {
 		if _, err := exec.LookPath(program); err != nil {
 			return fmt.Errorf("%s is not installed (make bench-deps installs it)", program)
 		}
@@ -48,19 +54,27 @@ func missing() error {
 func startBfsd(t *testing.T) *server {
 	t.Helper()
 	fs := fsstate.New(fsstate.Config{Mode: 0o755})
-	s := nfs.NewServer(nfs.NewLocal(fs, time.Now), nfs.Config{ClusterID: [8]byte{1}, Log: slog.New(slog.DiscardHandler)})
-	c, err := nfsclient.Dial(t.Context(), nfstest.Serve(t, s))
+	s := nfs.NewServer(nfs.NewLocal(fs, time.Now), nfs.Config{ClusterID: [8]byte{1}, Locks: &nfs.LockConfig{}, Log: slog.New(slog.DiscardHandler)})
+	addr := nfstest.Serve(t, s)
+	c, err := nfsclient.Dial(t.Context(), addr)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return mounted(t, "bfsd", c, c, "/")
+	srv := mounted(t, "bfsd", c, c, "/")
+	srv.dial = func() (net.Conn, error) { return net.Dial("tcp", addr) }
+	return srv
 }
 
-// startKnfsd boots a user-mode Linux that serves a tmpfs. It hides Debian's nfs.conf, which makes the server ignore the callers'
+// startKnfsd boots a user-mode Linux that serves an ext4. It hides Debian's nfs.conf, which makes the server ignore the callers'
 // groups.
 func startKnfsd(t *testing.T, n *kernelclient.Network) *server {
 	t.Helper()
-	g, err := n.StartGuest(t.Context(), kernelclient.GuestOptions{Kind: kernelclient.UML, Modules: []string{"nfsd"}})
+	disk := filepath.Join(t.TempDir(), "disk")
+	// With ea_inode an extended attribute may be larger than a block.
+	if out, err := exec.Command("mkfs.ext4", "-q", "-O", "ea_inode,^has_journal", disk, "4G").CombinedOutput(); err != nil {
+		t.Fatalf("mkfs.ext4: %v: %s", err, out)
+	}
+	g, err := n.StartGuest(t.Context(), kernelclient.GuestOptions{Kind: kernelclient.UML, Modules: []string{"nfsd"}, Disk: disk})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -69,7 +83,7 @@ func startKnfsd(t *testing.T, n *kernelclient.Network) *server {
 	var out bytes.Buffer
 	exit, err := g.Exec(t.Context(), kernelclient.Job{
 		Args: []string{"sh", "-euc", script},
-		Env:  []string{"EXPORT=" + export, fmt.Sprintf("MOUNT_PORT=%d", mountPort), "DISK="},
+		Env:  []string{"EXPORT=" + export, fmt.Sprintf("MOUNT_PORT=%d", mountPort), "DISK=" + disk, "VERSION=4"},
 	}, &out, &out)
 	if err != nil || exit != 0 {
 		t.Fatalf("the setup of knfsd failed with status %d, %v: %s", exit, err, &out)
@@ -85,7 +99,7 @@ func startGanesha(t *testing.T, n *kernelclient.Network) *server {
 	}
 	var conf bytes.Buffer
 	err := template.Must(template.New("").Parse(read(t, "ganesha.conf"))).Execute(&conf, map[string]any{
-		"Port": nfsPort, "MountPort": mountPort, "Export": export, "FSAL": "VFS", "InodeBytes": 1 << 20,
+		"Port": nfsPort, "MountPort": mountPort, "Export": export, "FSAL": "VFS", "InodeBytes": 1 << 20, "Version": 4,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -103,7 +117,9 @@ func startGanesha(t *testing.T, n *kernelclient.Network) *server {
 		_ = cmd.Process.Kill() // the intended end
 		_ = cmd.Wait()
 	})
-	return connect(t, n, "ganesha", kernelclient.Address, export)
+	srv := connect(t, n, "ganesha", kernelclient.Address, export)
+	srv.path = export
+	return srv
 }
 
 func read(t *testing.T, script string) string {
@@ -133,7 +149,9 @@ func connect(t *testing.T, n *kernelclient.Network, name, host, export string) *
 			}
 		}
 	}
-	return mounted(t, name, clients[0], clients[1], export)
+	srv := mounted(t, name, clients[0], clients[1], export)
+	srv.dial = func() (net.Conn, error) { return n.Dial(t.Context(), fmt.Sprintf("%s:%d", host, nfsPort)) }
+	return srv
 }
 
 func mounted(t *testing.T, name string, c, mounter *nfsclient.Client, export string) *server {
