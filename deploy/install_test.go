@@ -134,7 +134,7 @@ func TestInstallLeavesAnExistingMountUnit(t *testing.T) {
 	if read(t, unit) != read(t, "mnt-bfsd.mount") {
 		t.Error("a new machine has another mount unit")
 	}
-	earlier := strings.Replace(read(t, "mnt-bfsd.mount"), "vers=4.1", "vers=3,nolock,ro", 1)
+	earlier := strings.Replace(read(t, "mnt-bfsd.mount"), "vers=4", "vers=3,nolock,ro", 1)
 	c.write(unit, earlier, 0o644)
 	c.copy("mnt-bfsd.mount") // which is newer
 	c.installs(true, "replica 0")
@@ -382,7 +382,7 @@ dpkg --install /root/bfsd/bfsd_*.deb >/dev/null && test ! -e mnt-bfsd.mount
 sed -i 's/^Options=.*/Options=vers=3,tcp,nofail/' /usr/lib/systemd/system/mnt-bfsd.mount
 mkdir -p remote-fs.target.wants && ln -s /usr/lib/systemd/system/mnt-bfsd.mount remote-fs.target.wants
 dpkg --install /root/bfsd/bfsd_*.deb >/dev/null && grep -h ^Options= mnt-bfsd.mount /usr/lib/systemd/system/mnt-bfsd.mount`)
-	if !strings.HasPrefix(out, "Options=vers=3,tcp,nofail\nOptions=vers=4.1,") {
+	if !strings.HasPrefix(out, "Options=vers=3,tcp,nofail\nOptions=vers=4,") {
 		t.Errorf("after the package's upgrade the old and the new mount unit have:\n%s", out)
 	}
 	// The services stay when the package goes.

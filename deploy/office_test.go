@@ -97,7 +97,7 @@ func (o *office) workstation(gateway int) workstation {
 	}
 	w := workstation{o.t, guest}
 	w.run(0, fmt.Sprintf(`mkdir /mnt/bfsd
-mount -t nfs -o vers=4.1,hard,actimeo=0,port=%d %s:/ /mnt/bfsd
+mount -t nfs -o vers=4,hard,actimeo=0,port=%d %s:/ /mnt/bfsd
 chown %d /mnt/bfsd
 chmod 666 /dev/fuse`, port, kernelclient.Address, officeUser))
 	return w

@@ -10,7 +10,7 @@ spec:
   accessModes: [ReadWriteMany]
   persistentVolumeReclaimPolicy: Retain
   storageClassName: ""
-  mountOptions: [vers=4.1, hard, port=12049]
+  mountOptions: [vers=4, hard, port=12049]
   nfs: {server: 127.0.0.1, path: /}
   nodeAffinity: # only where there is a gateway
     required:

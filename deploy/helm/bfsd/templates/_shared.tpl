@@ -4,7 +4,7 @@ app.kubernetes.io/name: bfsd, app.kubernetes.io/component: {{ . }}
 {{- end }}
 
 {{- define "bfsd.mountOptions" -}}
-vers=4.1,hard,port={{ .Values.gateway.nfsPort }}
+vers=4,hard,port={{ .Values.gateway.nfsPort }}
 {{- end }}
 
 {{/* What the pods of replicas and gateways have in common. */}}
