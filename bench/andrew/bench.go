@@ -174,7 +174,11 @@ func (b *benchmark) runLine(o observation, t trial) string {
 			parts = append(parts, fmt.Sprintf("(a small write beside it: %.1f ms)", 1000*o.Probe.Phases[p]))
 		}
 	}
-	parts = append(parts, fmt.Sprintf("total %.3f s, longest pause %.4f s, verified %d files", o.Total, o.LongestPause, o.VerifiedFiles))
+	parts = append(parts, fmt.Sprintf("total %.3f s,", o.Total))
+	if o.LongestPause > 0 { // cp has none without a prober
+		parts = append(parts, fmt.Sprintf("longest pause %.4f s,", o.LongestPause))
+	}
+	parts = append(parts, fmt.Sprintf("verified %d files", o.VerifiedFiles))
 	return strings.Join(parts, " ")
 }
 
