@@ -82,6 +82,13 @@ func (t *Tree) PutPage(k Key, page []byte, digest Digest) {
 	n.state.Store(hashed)
 }
 
+// SharePage is Put for a page that the tree has under another key. Pages never change in place, so
+// both keys use the same memory.
+func (t *Tree) SharePage(k Key, page *[ValueMax]byte) {
+	t.Put(k, elsewhere[:])
+	t.root.leaf(k).page.Store(page)
+}
+
 func (t *Tree) put(n *node, k Key, val []byte) *node {
 	if n == nil {
 		return newSingle(t.epoch, k, val)
@@ -149,14 +156,10 @@ func (t *Tree) ownInner(n *node) *node {
 
 func (t *Tree) replaceSingle(n *node, val []byte) *node {
 	size := pairSize(val)
-	if !t.own(n) || n.kind != kindOf(size) {
+	if !t.own(n) || n.kind == paged || n.kind != kindOf(size) { // see SharePage
 		return newSingle(t.epoch, n.key, val)
 	}
 	n.size = size
-	if n.kind == paged {
-		copy(n.page.Load()[:], val)
-		return n
-	}
 	if cap(n.data) < len(val) || cap(n.data) > 2*len(val)+64 {
 		n.data = bytesFor(len(val))
 	}

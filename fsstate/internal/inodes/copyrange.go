@@ -6,8 +6,8 @@ import (
 	"bfsd/internal/tree"
 )
 
-// A page's digest covers its key, so files cannot share pages. A copy writes the source's runs of
-// data, and punches its holes.
+// A page's digest covers its key, so files share pages only in memory. A copy writes the source's
+// runs of data, and punches its holes.
 
 const (
 	// copyPagesMax is how many pages one operation copies. Batches are bounded by fsop.Op.Work.
@@ -70,6 +70,32 @@ func (t *Table) PrepareCopy(cred *fsop.Cred, n *Inode, c *Copying) fsop.Status {
 	return s
 }
 
+// sharePages appends whole pages without copying them in memory, if the range consists of such.
+func (t *Table) sharePages(n *Inode, c *Copying, at, size uint64) bool {
+	from := at - c.To + c.From
+	if (at|from|size)%fsop.PageSize != 0 || at < n.Size {
+		return false
+	}
+	pages := make([]*[fsop.PageSize]byte, 0, copyBuffer/fsop.PageSize)
+	lo, hi := layout.PageRange(c.Source, from/fsop.PageSize, (from+size)/fsop.PageSize)
+	t.View().Of(c.Layer).Scan(lo, hi, func(_ tree.Key, page []byte) bool {
+		if len(page) == fsop.PageSize {
+			pages = append(pages, (*[fsop.PageSize]byte)(page))
+		}
+		return true
+	})
+	if uint64(len(pages))*fsop.PageSize != size {
+		return false
+	}
+	t.preservePages(n, at/fsop.PageSize, (at+size-1)/fsop.PageSize, nil)
+	for i, page := range pages {
+		t.tree.SharePage(layout.PageKey(n.Ino, at/fsop.PageSize+uint64(i)), page)
+	}
+	t.charge(n, size)
+	n.Size = at + size
+	return true
+}
+
 // CopyRange does a copy that PrepareCopy has allowed.
 func (t *Table) CopyRange(n *Inode, c *Copying) {
 	buf, at := make([]byte, min(c.Count, copyBuffer)), c.To
@@ -77,6 +103,10 @@ func (t *Table) CopyRange(n *Inode, c *Copying) {
 		t.Punch(n, at, run.from, copyPagesMax)
 		for at = run.from; at < run.end; {
 			data := buf[:min(run.end-at, copyBuffer-at%fsop.PageSize)]
+			if t.sharePages(n, c, at, uint64(len(data))) {
+				at += uint64(len(data))
+				continue
+			}
 			clear(data)
 			t.View().Of(c.Layer).CopyPages(c.Source, at-c.To+c.From, data)
 			t.writePages(n, &fsop.Write{Offset: at, Data: data}, nil)
