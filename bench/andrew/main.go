@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,12 +20,12 @@ import (
 // options are the flags.
 type options struct {
 	Workload   string        `help:"The workload: andrew, the Andrew benchmark; postmark, a mail server's many small files, after PostMark; sequential, a large file that is written, then read without the client's caches; cp, a copy of such a file within the mount. Default: ${default}." enum:"andrew,postmark,sequential,cp" default:"andrew"`
-	Targets    []string      `help:"Servers to measure, in this order, interleaved: ${targets}. Missing ones are skipped. Default: bfs@4.2,plain@4.2, as users mount; with the library client bfs,plain,go-nfs." placeholder:"LIST"`
+	Targets    []string      `help:"Servers to measure, in this order, interleaved: ${targets}. Missing ones are skipped. Default: ${default}." default:"bfs,plain,go-nfs" placeholder:"LIST"`
 	Client     string        `help:"kernel: a Linux NFS mount, with its caches, in user-mode Linux if this machine's kernel has no NFS client (needs root). library: an NFSv3 client in this process without caches, so every step is a call." enum:"kernel,library" default:"kernel"`
 	Runs       int           `help:"Repetitions of each target (${default})." default:"5" placeholder:"N"`
 	Scale      int           `help:"Size (${default}). Of andrew: copies of the source tree, some 70 files and 200 KB each; Andrew100 and Andrew500 of the paper are scales 100 and 500. Of postmark: 50 files and 100 transactions. Of sequential and cp: 16 MiB." default:"10" placeholder:"N"`
 	Warm       int           `help:"Run the workload that many times before the measurement (${default}), and remove its files. A new process pays for its memory when it first uses it, in a virtual machine a multiple of a real one's price." default:"0" placeholder:"N"`
-	Durability string        `help:"Durability of bfs's acknowledged writes: memory (in the memory of a quorum), os (written, survives kill -9 of all), disk (synced, survives a power cut of all). Other targets have a fixed durability. Default: disk, as users have it; with --targets memory, like most of those." enum:"memory,os,disk," default:""`
+	Durability string        `help:"Durability of bfs's acknowledged writes: memory (in the memory of a quorum), os (written, survives kill -9 of all), disk (synced, survives a power cut of all). Other targets have a fixed durability." enum:"memory,os,disk" default:"memory"`
 	Replicas   int           `help:"Replicas of bfs, 3f+1 (${default})." default:"4" placeholder:"N"`
 	Faults     []string      `help:"Faults of bfs during the workload, out of ${faults}, or all; other targets run without. With any fault but none, a prober writes during every run. Default: ${default}." default:"none" placeholder:"LIST"`
 	Slow       time.Duration `help:"Delay of the Byzantine primaries' proposals in slow-primary (${default}); 0: four fifths of the view-change timeout." default:"20ms"`
@@ -64,22 +63,9 @@ func main() {
 func run() error {
 	var o options
 	kong.Parse(&o, kong.Name("andrew"), kong.Description(description), kong.Vars{"faults": strings.Join(faultNames(), ", "), "targets": targetHelp()})
-	o.setDefaults()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	return runBenchmark(ctx, o, os.Stdout, os.Stderr)
-}
-
-// setDefaults chooses what users get, unless the flags name targets.
-func (o *options) setDefaults() {
-	if o.Targets != nil {
-		o.Durability = cmp.Or(o.Durability, durabilityMemory)
-		return
-	}
-	o.Targets, o.Durability = []string{targetBFS + "@4.2", targetPlain + "@4.2"}, cmp.Or(o.Durability, durabilityDisk)
-	if o.Client == clientLibrary {
-		o.Targets = []string{targetBFS, targetPlain, targetGoNFS}
-	}
 }
 
 // check rejects flags that cannot be run, and returns the phases.
