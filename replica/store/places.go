@@ -27,9 +27,10 @@ type placer struct {
 	later   []pebble.KeyRange // and those that it leaves to Tidy
 	leaks   bool              // places were replaced unread
 
-	queue []place // with their pages in buf, to be written
-	buf   []byte
-	total uint64 // bytes of pages
+	queue    []place // with their pages in buf, to be written
+	unsynced []place
+	buf      []byte
+	total    uint64 // bytes of pages
 }
 
 // placerBuffer is how many pages are written at a time.
@@ -113,8 +114,17 @@ func (p *placer) put(key, page []byte, adopt bool) error {
 	return p.out.add(key, at.append(nil))
 }
 
+// unsyncedMost bounds the pages that a checkpoint leaves to a later sync. The log's syncs wait for
+// the same disk, and users for those.
+const unsyncedMost = 4 << 20 / blockSize
+
 func (p *placer) flush() error {
 	err := p.store.blocks.write(p.queue, p.buf)
+	if p.unsynced = append(p.unsynced, p.queue...); err == nil && len(p.unsynced) >= unsyncedMost {
+		err = p.store.blocks.sync()
+		p.store.blocks.uncache(p.unsynced)
+		p.unsynced = p.unsynced[:0]
+	}
 	p.queue, p.buf = p.queue[:0], p.buf[:0]
 	return err
 }
