@@ -47,6 +47,9 @@ var differences = []difference{
 		// notify_change turns it into a change of mode, which nfs_setattr drops because the server clears the bits itself.
 		"a chown that changes neither owner nor group sends no call",
 		func(d *diff) bool {
+			if d.op("watch") {
+				return strings.Contains(d.step.Args[1], "chown ") && strings.HasSuffix(d.step.Args[1], " -1 -1")
+			}
 			return d.op("chown", "lchown", "fchown") && d.errs("", "EPERM") && d.step.Args[1] == "-1" && d.step.Args[2] == "-1"
 		},
 	},
