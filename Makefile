@@ -138,7 +138,7 @@ long-more:
 .PHONY: faults
 faults: deps ## The long tests with a kernel mount: faulty replicas, outages and partitions of 4 and 7, a million names, crowds of clients, lost locks
 	BFSD_REQUIRE_KERNEL_CLIENT=1 BFSD_LONG_TESTS=1 go test -tags byzantine -timeout 30m -run 'FaultyReplica' -v ./internal/test/e2e
-	BFSD_REQUIRE_KERNEL_CLIENT=1 BFSD_LONG_TESTS=1 go test -timeout 60m -run 'Outage|Partition|HugeDirectory|FailsOver|MountWaits|StartLate|MountOfFourReplicas|DuringACopy|UpIsMounted|OutliveCrowds|OwnGateways|WasCutOff|AWaitingLock|HasLostALock' -v ./cmd/bfsd ./internal/test/e2e
+	BFSD_REQUIRE_KERNEL_CLIENT=1 BFSD_LONG_TESTS=1 go test -timeout 60m -run 'Outage|Partition|HugeDirectory|FailsOver|MountWaits|StartLate|MountOfFourReplicas|DuringACopy|UpIsMounted|OutliveCrowds|OwnGateways|WasCutOff|AWaitingLock|HasLostALock|OrdinaryPrograms' -v ./cmd/bfsd ./internal/test/e2e
 
 .PHONY: race
 race: deps ## The race detector in the benchmarks' tests, and in all processes that tests start on loopback
