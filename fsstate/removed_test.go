@@ -150,3 +150,19 @@ func TestRemovedFiles_keepTheirFences(t *testing.T) {
 		}
 	}
 }
+
+func TestRemovedFiles_keepTheirLocksOnlyIfARestoreKeepsTheirHandle(t *testing.T) {
+	for to, want := range map[string]int{"": 1, "/elsewhere": 0} {
+		w, client := newSnapshotWorld(t, Config{}), LockClient{Name: LockLeased + "a"}
+		file := w.create(alice, w.root(), "f", 0o644)
+		w.takeSnapshot("s")
+		must[Result](w, alice, &Lock{Object: file, Owner: LockOwner{Client: client}, Range: LockRange{Length: 1}, Exclusive: true})
+		must[Result](w, alice, &Remove{Dir: w.root(), Name: "f"})
+		w.command(SnapshotCommand{Restore: &RestoreOrder{Snapshot: "s", Path: "/f", To: to, Undo: "undo"}})
+		w.keepUp()
+		if held := must[*LockHeldResult](w, alice, &LockHeld{Client: client}).Holdings; len(held) != want || w.kept(file) {
+			t.Errorf("restored to %q: %d locks, want %d; still removed: %t", to, len(held), want, w.kept(file))
+		}
+		w.sound()
+	}
+}

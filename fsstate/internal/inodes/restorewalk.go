@@ -272,7 +272,11 @@ func (j *restoring) findLinked(dir, old, n *Inode) bool {
 func (j *restoring) makeLike(n, old, dir *Inode) {
 	if j.View().isRemoved(old.Ino, n) && (!j.elsewhere || n.Extra&queueRenewed == 0) { // a copy elsewhere spares an open file
 		j.budget -= CostOfChange * j.dropXattrs(n)
-		j.Erase(n)
+		if j.elsewhere || n.Gen != old.Gen {
+			j.Erase(n)
+		} else { // it keeps its handle, and a program that lost its lock would get EIO
+			j.erasePairs(n)
+		}
 	}
 	*n = *old
 	n.Nlink, n.Size, n.Used, n.Xattrs, n.Parent, n.Ctime = 1, 0, 0, 0, dir.Ino, j.State.WallTime()

@@ -144,6 +144,11 @@ func (t *Table) Unlink(n *Inode, dir uint64, now fsop.Time) {
 // Erase removes an inode with everything it holds, even if a client has it open.
 func (t *Table) Erase(n *Inode) {
 	t.onErase(n.Ino, false)
+	t.erasePairs(n)
+}
+
+// erasePairs is Erase, but leaves the inode's locks.
+func (t *Table) erasePairs(n *Inode) {
 	t.recount(n.Ino, nil)
 	if t.State.Rules < fsop.RulesRestore {
 		t.tree.DeleteRange(t.preserveErased(n), tree.Key{Hi: n.Ino, Lo: ^uint64(0)})
