@@ -47,7 +47,7 @@ func VerifyCertificate(cluster *config.Cluster, at wire.CheckpointRef, frames []
 			return nil, fmt.Errorf("the certificate of checkpoint %d: signature %d is not in the canonical encoding", at.Seq, i)
 		}
 		signed[c.Sender()] = true
-		if auth.VerifySignature(cluster.ID, replicaPrincipal(c.Sender()), cluster.Replicas[c.Sender()].Key, c.SignedBytes(), c.SignatureBytes()) {
+		if auth.VerifySignature(cluster.ID.InEpoch(cluster.Epoch.Number), replicaPrincipal(c.Sender()), cluster.Replicas[c.Sender()].Key, c.SignedBytes(), c.SignatureBytes()) {
 			proof = append(proof, c)
 		}
 	}

@@ -24,6 +24,7 @@ type Member struct {
 type Keyring struct {
 	self     wire.Principal
 	cluster  ClusterID
+	epoch    uint64
 	key      *PrivateKey
 	number   uint32    // of key
 	asClient []*macKey // by replica: for this principal's own requests
@@ -35,7 +36,12 @@ type Keyring struct {
 // NewKeyring derives the pairwise MAC keys of one principal. Members must list every replica, numbered from 0 without
 // gaps, and every client; id must be one of them.
 func NewKeyring(id Identity, members []Member) (*Keyring, error) {
-	k := &Keyring{self: id.Principal, cluster: id.Cluster, key: id.Key, number: id.Number, members: slices.Clone(members)}
+	return NewEpochKeyring(id, members, 0)
+}
+
+// NewEpochKeyring is NewKeyring for the members of an epoch.
+func NewEpochKeyring(id Identity, members []Member, epoch uint64) (*Keyring, error) {
+	k := &Keyring{self: id.Principal, cluster: id.Cluster, epoch: epoch, key: id.Key, number: id.Number, members: slices.Clone(members)}
 	replicas, own := 0, -1
 	listed := make(map[wire.Principal]bool, len(members))
 	for i, m := range members {
@@ -100,6 +106,22 @@ func (k *Keyring) deriveMACKeys(replicas int) error {
 // Self is the owner of the keyring.
 func (k *Keyring) Self() wire.Principal { return k.self }
 
+// Epoch is that of the keyring's replicas.
+func (k *Keyring) Epoch() uint64 { return k.epoch }
+
+// Identity returns the owner's private key, for its keyring in another epoch.
+func (k *Keyring) Identity() Identity {
+	return Identity{Cluster: k.cluster, Principal: k.self, Number: k.number, Key: k.key}
+}
+
+// signsIn returns the id under which a member signs. Operators' orders hold in every epoch.
+func (k *Keyring) signsIn(p wire.Principal) ClusterID {
+	if p.Role == wire.RoleReplica {
+		return k.cluster.InEpoch(k.epoch)
+	}
+	return k.cluster
+}
+
 // PublicKey returns a member's public key.
 func (k *Keyring) PublicKey(p wire.Principal) (PublicKey, bool) {
 	pub, ok := k.others.Load().public[p]
@@ -128,7 +150,7 @@ func (k *Keyring) RequestMAC(client wire.ClientID, replica wire.ReplicaID, diges
 // Sign signs a message as this principal, with Ed25519ctx (RFC 8032 section 5.1). The context names the cluster and the
 // signer, so the signature is invalid in another cluster, for another principal, or in a TLS handshake.
 func (k *Keyring) Sign(msg []byte) []byte {
-	sig, err := k.key.sign.Sign(nil, msg, signatureOptions(k.cluster, k.self))
+	sig, err := k.key.sign.Sign(nil, msg, signatureOptions(k.signsIn(k.self), k.self))
 	if err != nil {
 		panic(fmt.Sprintf("signing %d bytes as %v: %v", len(msg), k.self, err)) // no input makes it fail
 	}
@@ -138,7 +160,7 @@ func (k *Keyring) Sign(msg []byte) []byte {
 // VerifySignature reports whether p, a member, signed msg.
 func (k *Keyring) VerifySignature(p wire.Principal, msg, sig []byte) bool {
 	pub, ok := k.PublicKey(p)
-	return ok && VerifySignature(k.cluster, p, pub, msg, sig)
+	return ok && VerifySignature(k.signsIn(p), p, pub, msg, sig)
 }
 
 // VerifySignature reports whether the owner of a public key signed msg as a principal of a cluster. It needs no Keyring

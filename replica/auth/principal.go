@@ -2,6 +2,8 @@ package auth
 
 import (
 	"crypto/rand"
+	"crypto/sha256"
+	"encoding/binary"
 	"encoding/hex"
 	"fmt"
 	"strconv"
@@ -19,6 +21,16 @@ func NewClusterID() ClusterID {
 	var id ClusterID
 	rand.Read(id[:])
 	return id
+}
+
+// InEpoch returns the id under which the replicas of an epoch sign, so that a signature counts in no
+// other epoch.
+func (id ClusterID) InEpoch(epoch uint64) ClusterID {
+	if epoch == 0 {
+		return id
+	}
+	sum := sha256.Sum256(binary.BigEndian.AppendUint64(id[:], epoch))
+	return ClusterID(sum[:len(id)])
 }
 
 // String returns the id in hex, as in cluster.toml.

@@ -29,6 +29,7 @@ type Cluster struct {
 	Optimisations Optimisations `toml:"optimisations" comment:"Switches, all on unless somebody measures what one brings (bench/null). All members must use the same."`
 	Recovery      Recovery      `toml:"recovery" comment:"Proactive recovery: each replica starts itself again once in a period, in turn, whether it seems to need it or not."`
 	Genesis       *Genesis      `toml:"genesis,omitempty" comment:"The state that the cluster began with, where that was a backup (bfsd import). A replica with another one does not belong to this cluster.\n  sequence  the checkpoint that it counts as\n  root      its digest, in hex"`
+	Epoch         Epoch         `toml:"epoch,omitzero" comment:"How often bfsd member has changed the replicas, and the checkpoint at which those below began. Never change it."`
 	Replicas      []Replica     `toml:"replica" comment:"The replicas: 3f+1 of them tolerate f faulty ones. Numbered from 0, in order.\n  peer    host:port where it listens for other replicas and clients (TLS)\n  nfs     host:port where it serves NFS; leave it out to serve none\n  status  host:port of its status and metrics page (HTTP); leave it out to have none\n  listen  address of its machine at which it listens, if others reach it at another one (NAT, clouds); 0.0.0.0: all"`
 	Clients       []Client      `toml:"client,omitempty" comment:"The gateways that may send operations, numbered from 100. Each replica is also a client, with its own number and key.\n  backup    true for one that may copy the whole state: bfsd export\n  operator  true for one that may change the exports and members' keys: bfsd export-policy, bfsd key\n  key_number  the number of this key, which bfsd key replace raises. The replicas' own record takes precedence"`
 	Exports       []Export      `toml:"export,omitempty" comment:"The exports of a new cluster, whose directories it makes. Once there are files, bfsd export-policy changes the exports, and this section is ignored.\nWithout any, all is exported to everybody. See bfsd export-policy --help for the fields."`
@@ -58,6 +59,19 @@ func (s *Seed) UnmarshalText(text []byte) error {
 type Genesis struct {
 	Sequence uint64 `toml:"sequence"`
 	Root     Root   `toml:"root"`
+}
+
+// Epoch says since when a group of replicas serves the cluster. It is zero for the first group.
+type Epoch struct {
+	Number   uint64 `toml:"number"`
+	Sequence uint64 `toml:"sequence"` // of its first checkpoint
+	Root     Root   `toml:"root"`
+	Order    Root   `toml:"order"` // the digest of the operator's order
+}
+
+// Start returns the epoch's first checkpoint.
+func (e Epoch) Start() wire.CheckpointRef {
+	return wire.CheckpointRef{Seq: wire.Seq(e.Sequence), Root: wire.Digest(e.Root)}
 }
 
 // Root is the digest of a state.
@@ -121,6 +135,8 @@ type Replica struct {
 	Status string         `toml:"status,omitempty"`
 	Listen string         `toml:"listen,omitempty"`
 	Key    auth.PublicKey `toml:"key"`
+	// KeyNumber gives the front end of a new machine request numbers of its own (wire.NumbersOf).
+	KeyNumber uint32 `toml:"key_number,omitempty"`
 }
 
 // Client is the entry of a gateway, of a client for backups (Backup allows it to copy the whole state), or of an
@@ -161,10 +177,10 @@ func (c *Cluster) Quorum() int { return 2*c.F() + 1 }
 func (c *Cluster) Members() []auth.Member {
 	members := make([]auth.Member, 0, 2*len(c.Replicas)+len(c.Clients))
 	for _, r := range c.Replicas {
-		members = append(members, auth.Member{Principal: wire.Principal{Role: wire.RoleReplica, ID: uint32(r.ID)}, Key: r.Key})
+		members = append(members, auth.Member{Principal: wire.Principal{Role: wire.RoleReplica, ID: uint32(r.ID)}, Key: r.Key, Number: r.KeyNumber})
 	}
 	for _, r := range c.Replicas {
-		members = append(members, auth.Member{Principal: wire.Principal{Role: wire.RoleClient, ID: uint32(r.ID)}, Key: r.Key})
+		members = append(members, auth.Member{Principal: wire.Principal{Role: wire.RoleClient, ID: uint32(r.ID)}, Key: r.Key, Number: r.KeyNumber})
 	}
 	for _, g := range c.Clients {
 		members = append(members, auth.Member{Principal: wire.Principal{Role: wire.RoleClient, ID: uint32(g.ID)}, Key: g.Key, Number: g.KeyNumber})
@@ -178,7 +194,10 @@ func (c *Cluster) Keyring(id auth.Identity) (*auth.Keyring, error) {
 		return nil, fmt.Errorf("the private key of %v is of cluster %v, this is cluster %v: use the key file made for this cluster",
 			id.Principal, id.Cluster, c.ID)
 	}
-	return auth.NewKeyring(id, c.Members())
+	if p := id.Principal; p.Role == wire.RoleReplica && int64(p.ID) < int64(c.N()) {
+		id.Number = c.Replicas[p.ID].KeyNumber // a replica makes its key before the number is known
+	}
+	return auth.NewEpochKeyring(id, c.Members(), c.Epoch.Number)
 }
 
 // ViewChangeTimeout is how long a request may wait before its primary is replaced.

@@ -55,6 +55,7 @@ func (c *Cluster) Validate() error {
 	}
 	c.validateRecovery(v)
 	c.validateGenesis(v)
+	c.Epoch.validate(v)
 	c.validateReplicas(v)
 	c.validateClients(v)
 	c.validateKeys(v)
@@ -136,6 +137,25 @@ func (c *Cluster) validateGenesis(v *validation) {
 	}
 }
 
+func (e Epoch) validate(v *validation) {
+	if e == (Epoch{}) {
+		return
+	}
+	inRange(v, "epoch.number", e.Number, 1, wire.MaxNumber)
+	inRange(v, "epoch.sequence", e.Sequence, 1, wire.MaxNumber)
+	if e.Root == (Root{}) || e.Order == (Root{}) {
+		v.failf("epoch.root or epoch.order is missing: copy the file from another member")
+	}
+}
+
+// CheckReplicas is the part of Validate that concerns the replicas alone.
+func CheckReplicas(replicas []Replica) error {
+	c, v := &Cluster{Replicas: replicas}, &validation{}
+	c.validateReplicas(v)
+	c.validateKeys(v)
+	return v.err()
+}
+
 func inRange[T int | uint64](v *validation, field string, value, low, high T) {
 	if value < low || value > high {
 		v.failf("%s is %d: it must be %d to %d", field, value, low, high)
@@ -152,6 +172,7 @@ func (c *Cluster) validateReplicas(v *validation) {
 			v.failf("[[replica]] entry %d has id %d: the ids are 0, 1, 2 … in order", i+1, r.ID)
 			continue
 		}
+		inRange(v, fmt.Sprintf("replica %d: key_number", r.ID), uint64(r.KeyNumber), 0, wire.KeyNumberMax)
 		if _, err := netip.ParseAddr(r.Listen); r.Listen != "" && err != nil {
 			v.failf("replica %d: listen is %q: it must be an IP address of its machine, or 0.0.0.0 for all", r.ID, clip(r.Listen))
 		}

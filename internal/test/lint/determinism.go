@@ -12,6 +12,7 @@ import (
 // access to a clock, randomness, IO or the scheduler.
 var deterministic = map[string][]string{
 	"bfsd/fsstate/...":      impure,
+	"bfsd/internal/epoch":   impure,
 	"bfsd/internal/fsop":    impure,
 	"bfsd/internal/msgpack": impure,
 	"bfsd/internal/tree":    impure,

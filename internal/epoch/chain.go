@@ -1,0 +1,132 @@
+package epoch
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"bfsd/replica/config"
+)
+
+// Chain is a member's cluster.toml together with the links that it has. It is immutable.
+type Chain struct {
+	now   *config.Cluster
+	links []*Link // without gaps; the last leads to now
+}
+
+// ErrUntrusted says that an order's operator or replicas are unknown to a member. The order may be
+// forged, or the member's file may lack keys that were changed by editing files.
+var ErrUntrusted = errors.New("cluster.toml does not have the keys that signed it")
+
+// Begin returns the chain of a member that has only its file.
+func Begin(file *config.Cluster) *Chain { return &Chain{now: file} }
+
+// Cluster returns the file with the replicas of the newest epoch. It must not be changed.
+func (c *Chain) Cluster() *config.Cluster { return c.now }
+
+// Epoch returns the number of the newest epoch.
+func (c *Chain) Epoch() uint64 { return c.now.Epoch.Number }
+
+// Links returns the links in order. They must not be changed.
+func (c *Chain) Links() []*Link { return c.links }
+
+// Missing returns how many of the first links the chain lacks, because the file is of a later epoch.
+// The member needs them only to pass them on.
+func (c *Chain) Missing() uint64 { return c.Epoch() - uint64(len(c.links)) }
+
+// Operators returns those whom the member trusts with the next order.
+func (c *Chain) Operators() []Operator {
+	all := Operators(c.now.Clients)
+	if n := len(c.links); n > 0 {
+		all = append(all, c.links[n-1].Order.Operators...)
+	}
+	return all
+}
+
+func (c *Chain) follows(o *Order) error {
+	if o.Cluster != c.now.ID || o.Epoch != c.Epoch()+1 || o.Previous != c.now.Epoch.Order || len(o.From) != c.now.N() {
+		return fmt.Errorf("it does not follow epoch %d of cluster %v", c.Epoch(), c.now.ID)
+	}
+	return nil
+}
+
+func (c *Chain) trusts(o *Order) bool {
+	trusted := c.Operators()
+	return slices.ContainsFunc(o.Sponsors(), func(s Operator) bool { return slices.Contains(trusted, s) })
+}
+
+// Agrees says why this member must make no offer for a plan: it might refuse the link, or the
+// replicas might be unable to seal it.
+func (c *Chain) Agrees(plan *Order) error {
+	if err := c.follows(plan); err != nil {
+		return err
+	}
+	for i := range c.now.Replicas {
+		if plan.From[i] != c.now.Replicas[i].Key {
+			return fmt.Errorf("the operator's cluster.toml has another key for replica %d", i)
+		}
+	}
+	if !c.trusts(plan) {
+		return ErrUntrusted
+	}
+	return nil
+}
+
+// Extend returns the chain with a link from anybody: the next one, or the last of those that are
+// Missing. For one that it has, it returns c.
+func (c *Chain) Extend(l *Link) (*Chain, error) { return c.add(l, false) }
+
+// Restore is Extend for a link that this member has verified or sealed before. Its file may have
+// got other keys since.
+func (c *Chain) Restore(l *Link) (*Chain, error) { return c.add(l, true) }
+
+func (c *Chain) add(l *Link, own bool) (next *Chain, err error) {
+	switch e := l.Order.Epoch; {
+	case e > c.Epoch():
+		next, err = c.forward(l, own)
+	case e > c.Missing():
+		return c, nil
+	default:
+		next, err = c.backward(l)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("the change to epoch %d is refused: %w", l.Order.Epoch, err)
+	}
+	return next, nil
+}
+
+func (c *Chain) forward(l *Link, own bool) (*Chain, error) {
+	if err := c.follows(&l.Order); err != nil {
+		return nil, err
+	}
+	if err := l.Check(); err != nil {
+		return nil, err
+	}
+	known := 0
+	for _, s := range l.Seals {
+		if l.Order.From[s.Replica] == c.now.Replicas[s.Replica].Key {
+			known++
+		}
+	}
+	if !own && (known <= c.now.F() || !c.trusts(&l.Order)) {
+		return nil, ErrUntrusted
+	}
+	now := *c.now
+	now.Epoch, now.Replicas = l.Begins(), l.Order.replicas()
+	return &Chain{&now, append(slices.Clip(c.links), l)}, nil
+}
+
+// backward needs no trust in keys, because a digest names each earlier order.
+func (c *Chain) backward(l *Link) (*Chain, error) {
+	want := c.now.Epoch.Order
+	if len(c.links) > 0 {
+		want = c.links[0].Order.Previous
+	}
+	if l.Order.Epoch != c.Missing() || l.Order.Digest() != want {
+		return nil, fmt.Errorf("it is not the one that led to epoch %d", c.Missing())
+	}
+	if err := l.Check(); err != nil {
+		return nil, err
+	}
+	return &Chain{c.now, append([]*Link{l}, c.links...)}, nil
+}
