@@ -7,6 +7,9 @@ type Gateway struct {
 	NFS   string `json:"nfs,omitempty"`   // where it serves; releases before 0.4 do not tell
 	Local bool   `json:"local,omitempty"` // only its own machine reaches NFS
 	Open  bool   `json:"open,omitempty"`  // it is not Local, and the export policy admits every machine through it
+
+	KnowsEpochs bool   `json:"knows_epochs,omitempty"` // its release follows changes of the replicas
+	Refuses     string `json:"refuses,omitempty"`      // why it would not follow the planned change
 }
 
 // GatewaysMax limits Status.Gateways, because commands refuse a status of more than 64 KiB.

@@ -22,6 +22,8 @@ type Status struct {
 	Version    string `json:"version"`  // the build
 	Rejoin     Rejoin `json:"rejoin"`   // its lag, and how it catches up
 
+	Epoch *EpochStatus `json:"epoch,omitempty"` // nil from releases before 0.4
+
 	Keys *KeyStatus `json:"keys,omitempty"` // nil while all clients have their configured keys
 
 	Rules *RulesStatus `json:"rules,omitempty"` // nil while the replica starts
