@@ -14,8 +14,8 @@ const findingMax = 1000
 
 // ForPage makes the checks of the configuration and the group for a status page. path is the
 // cluster file's.
-func ForPage(cluster *config.Cluster, path string) statuspage.Diagnose {
-	return func(ctx context.Context, timeout time.Duration) statuspage.Diagnosis {
+func ForPage(path string) statuspage.Diagnose {
+	return func(ctx context.Context, cluster *config.Cluster, timeout time.Duration) statuspage.Diagnosis {
 		x := &examination{Options: Options{Config: path, Timeout: timeout}, cluster: cluster, machine: thisMachine()}
 		x.configuration()
 		d := statuspage.Diagnosis{Gateways: x.group(ctx).gatewayRows(cluster)}

@@ -41,5 +41,5 @@ func (o Options) listen(ctx context.Context, what, addr string) (net.Listener, e
 
 // statusPage configures the status page of the member with that name.
 func (o Options) statusPage(name string, load *statuspage.Load) statuspage.Config {
-	return statuspage.Config{Cluster: o.Cluster, Name: name, Log: o.Log, Calls: load, Diagnose: doctor.ForPage(o.Cluster, o.Config)}
+	return statuspage.Config{Cluster: o.Cluster, Name: name, Log: o.Log, Calls: load, Diagnose: doctor.ForPage(o.Config)}
 }

@@ -3,10 +3,12 @@ package statuspage
 import (
 	"context"
 	"time"
+
+	"bfsd/replica/config"
 )
 
 // Diagnose examines the cluster as bfsd doctor does. It waits no longer than timeout for a replica.
-type Diagnose func(ctx context.Context, timeout time.Duration) Diagnosis
+type Diagnose func(ctx context.Context, cluster *config.Cluster, timeout time.Duration) Diagnosis
 
 // Diagnosis is the result of Diagnose.
 type Diagnosis struct {

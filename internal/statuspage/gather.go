@@ -22,7 +22,8 @@ const (
 
 // gatherer queries all replicas, at most once per freshFor.
 type gatherer struct {
-	cfg Config
+	cfg    Config
+	client *http.Client
 
 	mu    sync.Mutex // held during queries: other callers wait for the same answers
 	asked time.Time
@@ -30,10 +31,12 @@ type gatherer struct {
 }
 
 func newGatherer(cfg Config) *gatherer {
-	if cfg.Fetch == nil {
-		cfg.Fetch = overHTTP(cfg)
-	}
-	return &gatherer{cfg: cfg}
+	return &gatherer{cfg: cfg, client: &http.Client{
+		Transport: &http.Transport{
+			DialContext: (&net.Dialer{Timeout: askTimeout}).DialContext, MaxIdleConnsPerHost: 1, IdleConnTimeout: time.Minute,
+		},
+		CheckRedirect: func(*http.Request, []*http.Request) error { return errors.New("it answers with a redirect") },
+	}}
 }
 
 // answer is the result of querying a replica.
@@ -50,19 +53,20 @@ func (g *gatherer) picture(ctx context.Context) Picture {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), askTimeout) // the answer is for other callers too
 	defer cancel()
-	answers := make([]answer, g.cfg.Cluster.N())
+	cluster := g.cfg.cluster()
+	answers := make([]answer, cluster.N())
 	var wg sync.WaitGroup
 	for i := range answers {
-		wg.Go(func() { answers[i].report, answers[i].err = g.cfg.Fetch(ctx, i) })
+		wg.Go(func() { answers[i].report, answers[i].err = g.fetch(ctx, i, cluster.Replicas[i].Status) })
 	}
 	var diagnosis Diagnosis
 	if g.cfg.Diagnose != nil {
-		diagnosis = g.cfg.Diagnose(ctx, askTimeout)
+		diagnosis = g.cfg.Diagnose(ctx, cluster, askTimeout)
 	}
 	wg.Wait()
-	g.last = draw(g.cfg.Cluster.F(), answers, time.Now())
+	g.last = draw(cluster.F(), answers, time.Now())
 	g.last.Server, g.last.Diagnosis = g.cfg.Name, diagnosis
-	for i, r := range g.cfg.Cluster.Replicas {
+	for i, r := range cluster.Replicas {
 		g.last.Replicas[i].Address = r.Peer
 	}
 	if g.cfg.Calls != nil {
@@ -72,20 +76,13 @@ func (g *gatherer) picture(ctx context.Context) Picture {
 	return g.last
 }
 
-// overHTTP queries the status addresses in cluster.toml.
-func overHTTP(cfg Config) Fetch {
-	client := &http.Client{
-		Transport: &http.Transport{
-			DialContext: (&net.Dialer{Timeout: askTimeout}).DialContext, MaxIdleConnsPerHost: 1, IdleConnTimeout: time.Minute,
-		},
-		CheckRedirect: func(*http.Request, []*http.Request) error { return errors.New("it answers with a redirect") },
+func (g *gatherer) fetch(ctx context.Context, id int, addr string) (report observe.Report, err error) {
+	if g.cfg.Fetch != nil {
+		return g.cfg.Fetch(ctx, id)
 	}
-	return func(ctx context.Context, id int) (report observe.Report, err error) {
-		addr := cfg.Cluster.Replicas[id].Status
-		if addr == "" {
-			return report, errors.New("it has no status address in cluster.toml")
-		}
-		err = Get(ctx, client, addr, "/api/replica", reportBytesMax, &report)
-		return report, err
+	if addr == "" {
+		return report, errors.New("it has no status address in cluster.toml")
 	}
+	err = Get(ctx, g.client, addr, "/api/replica", reportBytesMax, &report)
+	return report, err
 }

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/netip"
 	"os"
+	"slices"
 	"strings"
 	"time"
 )
@@ -17,7 +18,6 @@ const policy = "default-src 'none'; script-src 'self'; style-src 'self'; connect
 // attacker could make a name resolve to this address, to read the answers through a visitor's browser (DNS rebinding).
 // Every handler at a status address needs it, not only the page.
 func Guard(cfg Config, next http.Handler) http.Handler {
-	names := newHostNames(cfg)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()
 		h.Set("Content-Security-Policy", policy)
@@ -27,7 +27,7 @@ func Guard(cfg Config, next http.Handler) http.Handler {
 		h.Set("Cross-Origin-Resource-Policy", "same-origin")
 		h.Set("Cross-Origin-Opener-Policy", "same-origin")
 		h.Set("Cache-Control", "no-store")
-		if !names.allow(r.Context(), r.Host) && !scrape(r) {
+		if !newHostNames(cfg).allow(r.Context(), r.Host) && !scrape(r) {
 			http.Error(w, "unknown host name: use the IP address, localhost or a name in cluster.toml", http.StatusMisdirectedRequest)
 			return
 		}
@@ -49,7 +49,7 @@ func newHostNames(cfg Config) hostNames {
 		n.known[n.own] = true
 	}
 	addrs := []string{cfg.Address}
-	for _, r := range cfg.Cluster.Replicas {
+	for _, r := range slices.Concat(cfg.Cluster.Replicas, cfg.cluster().Replicas) {
 		addrs = append(addrs, r.Peer, r.NFS, r.Status)
 	}
 	for _, addr := range addrs {

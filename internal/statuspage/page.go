@@ -20,6 +20,15 @@ type Config struct {
 	Address string       // host:port of the page; requests may use its host name, like those in Cluster
 
 	Diagnose Diagnose // nil: the page has neither findings nor gateways
+
+	Current func() *config.Cluster // returns Cluster in the newest epoch; nil: it never changes
+}
+
+func (c Config) cluster() *config.Cluster {
+	if c.Current == nil {
+		return c.Cluster
+	}
+	return c.Current()
 }
 
 //go:embed static
