@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"bfsd/internal/epoch"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
 	"bfsd/replica/promise"
@@ -14,6 +15,7 @@ type fullService interface {
 	FollowedService
 	ElidingService
 	WorkService
+	EpochService
 	MemberService
 	RuledService
 	pageFetcher
@@ -65,6 +67,7 @@ type parts struct {
 	FollowedService
 	ElidingService
 	WorkService
+	EpochService
 	KeyedService
 	RuledService
 	memberLister
@@ -86,6 +89,7 @@ func withDefaults(s Service) fullService {
 	c.FollowedService, c.own.effects = part[FollowedService](s, d)
 	c.ElidingService, c.own.eliding = part[ElidingService](s, d)
 	c.WorkService, _ = part[WorkService](s, d)
+	c.EpochService, _ = part[EpochService](s, d)
 	c.KeyedService, c.own.keys = part[KeyedService](s, d)
 	c.RuledService, c.own.rules = part[RuledService](s, d)
 	c.memberLister, _ = part[MemberService](s, d)
@@ -131,6 +135,8 @@ func (defaults) Effects(bool) (promise.Extent, []byte) {
 
 func (defaults) KeptResultBytes() int                   { return 0 }
 func (defaults) Work([]byte) int                        { return 0 }
+func (defaults) EnterEpoch(uint64, int)                 {}
+func (defaults) Ending() *epoch.Signed                  { return nil }
 func (defaults) KeysVersion() uint64                    { return 0 }
 func (defaults) Keys() []auth.ClientKey                 { return nil }
 func (defaults) KeyNumber(wire.ClientID) (uint32, bool) { return 0, false }

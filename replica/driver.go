@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"bfsd/internal/epoch"
 	"bfsd/replica/auth"
 	"bfsd/replica/pbft"
 	"bfsd/replica/transfer"
@@ -97,6 +98,10 @@ type DriverConfig struct {
 	Required  uint32        // the version of the rules that the store requires
 	Supported uint32        // the newest version to follow; 0: that of the service
 	Log       *slog.Logger
+
+	Signer epoch.Signer // this replica's keys in the epoch; nil: it signs no SEAL
+	// Sealed gets the link that ends the epoch, once. It is called like a method of the Machine.
+	Sealed func(*epoch.Link)
 }
 
 // NewDriver makes a driver. Begin comes first.

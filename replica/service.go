@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"bfsd/internal/epoch"
 	"bfsd/replica/promise"
 	"bfsd/replica/transfer"
 	"bfsd/replica/wire"
@@ -81,6 +82,17 @@ type WorkService interface {
 	// like bytes of the request, so they must agree on them, and they may be a few times wire.MaxOp
 	// at most. Work is also called during a Restore.
 	Work(op []byte) int
+}
+
+// EpochService is a Service whose state can order a change of the replicas (epoch.Ledger).
+type EpochService interface {
+	Service
+	// EnterEpoch names the epoch in which operations execute from now on. The node calls it before it
+	// loads or uses the service in that epoch. It changes no stored byte.
+	EnterEpoch(number uint64, replicas int)
+	// Ending returns the order in the current state that ends this epoch, or nil. It is called for
+	// each batch, so it must be cheap.
+	Ending() *epoch.Signed
 }
 
 // Snapshot is a frozen state. Its methods are safe on any goroutine, concurrently with the service.

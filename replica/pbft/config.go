@@ -16,6 +16,10 @@ type Config struct {
 	Clients []wire.ClientID // the configured clients, ascending
 	Slots   int             // slots of each client: W
 
+	// Start is the first checkpoint of the epoch, which needs no certificate; zero in epoch 0.
+	// Recovered.Stable must not be older.
+	Start wire.CheckpointRef
+
 	CheckpointInterval int // K, in batches; the window is 2K (TOCS §4.4)
 	BatchWindow        int // batches in flight (TOCS §6.1, sliding window)
 	BatchRequests      int // requests in a batch
@@ -50,6 +54,9 @@ type Config struct {
 	Check   func(choice []byte, now int64) error
 	// Work bounds the bytes that an operation writes without carrying them (work.go); nil: none.
 	Work func(op []byte) int
+	// Ending reports whether the service's state has the order for a later epoch (stop.go); nil: none
+	// has. It is not called during a state transfer.
+	Ending func() bool
 }
 
 // Defaults sets the tunables that are zero.

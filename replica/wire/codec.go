@@ -147,6 +147,8 @@ func decode(k Kind, b []byte) (Message, error) {
 		return plain(b, new(ReplyStable), 6)
 	case KindRules:
 		return plain(b, new(Rules), 4)
+	case KindSeal:
+		return plain(b, new(Seal), 4)
 	case KindFollow:
 		return plain(b, new(Follow), 4)
 	case KindPromise:

@@ -32,6 +32,7 @@ const (
 	KindBlame        Kind = 25
 	KindRefuse       Kind = 26
 	KindRequestAck   Kind = 27
+	KindSeal         Kind = 28
 )
 
 // String returns the message's name as the papers write it.
@@ -44,7 +45,7 @@ func (k Kind) String() string {
 		KindClientFetch: "CLIENT-FETCH",
 		KindQueryStable: "QUERY-STABLE", KindReplyStable: "REPLY-STABLE", KindRules: "RULES",
 		KindCarry: "CARRY", KindFollow: "FOLLOW", KindPromise: "PROMISE", KindBlame: "BLAME",
-		KindRefuse: "REFUSE", KindRequestAck: "REQUEST-ACK",
+		KindRefuse: "REFUSE", KindRequestAck: "REQUEST-ACK", KindSeal: "SEAL",
 	}
 	if int(k) < len(names) && names[k] != "" {
 		return names[k]
