@@ -13,6 +13,8 @@ type (
 	Args                    = fsop.Args
 	Arrival                 = fsop.Arrival
 	Attr                    = fsop.Attr
+	ChangeLedger            = fsop.ChangeLedger
+	ChangeLedgerResult      = fsop.ChangeLedgerResult
 	ChangedFile             = fsop.ChangedFile
 	ChangedName             = fsop.ChangedName
 	CommandSnapshots        = fsop.CommandSnapshots
@@ -44,6 +46,8 @@ type (
 	GetAttrResult           = fsop.GetAttrResult
 	GetKeys                 = fsop.GetKeys
 	GetKeysResult           = fsop.GetKeysResult
+	GetLedger               = fsop.GetLedger
+	GetLedgerResult         = fsop.GetLedgerResult
 	GetPolicy               = fsop.GetPolicy
 	GetPolicyResult         = fsop.GetPolicyResult
 	GetQuota                = fsop.GetQuota
@@ -62,6 +66,7 @@ type (
 	KeepRemoved             = fsop.KeepRemoved
 	KeyOrder                = fsop.KeyOrder
 	Kind                    = fsop.Kind
+	Ledger                  = fsop.Ledger
 	Link                    = fsop.Link
 	LinkResult              = fsop.LinkResult
 	ListExports             = fsop.ListExports
@@ -240,6 +245,7 @@ const (
 	KeyOrderDomain        = fsop.KeyOrderDomain
 	KindAccess            = fsop.KindAccess
 	KindAllocate          = fsop.KindAllocate
+	KindChangeLedger      = fsop.KindChangeLedger
 	KindCommandSnapshots  = fsop.KindCommandSnapshots
 	KindCopyRange         = fsop.KindCopyRange
 	KindCreate            = fsop.KindCreate
@@ -249,6 +255,7 @@ const (
 	KindFindRemoved       = fsop.KindFindRemoved
 	KindGetAttr           = fsop.KindGetAttr
 	KindGetKeys           = fsop.KindGetKeys
+	KindGetLedger         = fsop.KindGetLedger
 	KindGetPolicy         = fsop.KindGetPolicy
 	KindGetQuota          = fsop.KindGetQuota
 	KindGetSettings       = fsop.KindGetSettings

@@ -50,6 +50,10 @@ type Config struct {
 	// MayHave.
 	Replicas int
 	Keys     Judge
+
+	// DecodeLedger interprets the ledger's bytes, and must take no bytes as an empty ledger. If it
+	// is nil, the replicas cannot change.
+	DecodeLedger func([]byte) (Ledger, error)
 }
 
 func (c *Config) setDefaults() {
@@ -119,7 +123,7 @@ func (fs *FS) use(t *tree.Tree, members member.Config) {
 func New(cfg Config) *FS {
 	cfg.setDefaults()
 	fs := new(FS)
-	fs.use(tree.New(), member.Config{Signed: cfg.Signed, MayHave: cfg.MayHave, Judge: cfg.Keys, Replicas: cfg.Replicas})
+	fs.use(tree.New(), member.Config{Signed: cfg.Signed, MayHave: cfg.MayHave, Judge: cfg.Keys, Replicas: cfg.Replicas, DecodeLedger: cfg.DecodeLedger})
 	fs.state.Super = layout.Super{
 		NextIno: layout.RootIno + 1, Inodes: 1, BytesMax: cfg.MaxBytes, InodesMax: cfg.MaxInodes, Seed: cfg.Seed,
 		DupMax: uint64(max(0, cfg.Duplicates)), Rules: cfg.Rules,

@@ -72,7 +72,7 @@ func (fs *FS) reload(t *tree.Tree) (err error) {
 	if s.Policy, err = export.Load(s.reader(t.Reader()).View); err != nil {
 		return err
 	}
-	if s.Roster, err = member.Load(t.Reader(), &s.Super, fs.members.Replicas); err != nil {
+	if s.Roster, err = member.Load(t.Reader(), &s.Super, &fs.members.Config); err != nil {
 		return err
 	}
 	if err = s.Load(t.Reader()); err != nil {

@@ -3,6 +3,7 @@ package fsstate
 import (
 	"bfsd/fsstate/internal/export"
 	"bfsd/fsstate/internal/inodes"
+	"bfsd/fsstate/internal/member"
 	"bfsd/fsstate/internal/posix"
 	"bfsd/internal/fsop"
 )
@@ -83,11 +84,13 @@ var handlers = [fsop.KindEnd]handler{
 	KindSetSettings:      changing(func(fs *FS, _ request, a *SetSettings) Result { return fs.members.SetSettings(a) }),
 	KindVoteSettings:     changing(func(fs *FS, c request, a *VoteSettings) Result { return fs.members.VoteSettings(c.who.Via, a) }),
 	KindVoteRoom:         changing(func(fs *FS, c request, a *VoteRoom) Result { return fs.members.VoteRoom(c.who.Via, a) }),
+	KindChangeLedger:     changing(func(fs *FS, c request, a *ChangeLedger) Result { return fs.members.ChangeLedger(c.who.Via, a) }),
 	KindUpkeep:           changing(func(fs *FS, _ request, _ *Upkeep) Result { return fs.files.Upkeep() }),
 
 	KindGetPolicy:    reading(func(v reader, _ request, _ *GetPolicy) Result { return export.GetPolicy(v.View) }),
 	KindGetSnapshots: reading(func(v reader, _ request, _ *GetSnapshots) Result { return v.GetSnapshots() }),
 	KindListExports:  reading(func(v reader, c request, _ *ListExports) Result { return export.List(v.View, c.who) }),
+	KindGetLedger:    reading(func(v reader, _ request, _ *GetLedger) Result { return member.GetLedger(v.Reader) }),
 	KindGetKeys:      reading(func(v reader, _ request, _ *GetKeys) Result { return v.members.GetKeys() }),
 	KindGetSettings:  reading(func(v reader, _ request, _ *GetSettings) Result { return v.members.GetSettings(&v.State.Super) }),
 

@@ -42,7 +42,7 @@ func (v reader) refuse(via FrontEnd, o *Op, err error) Result {
 // nil if the operation may go on. o is nil if it did not decode.
 func (v reader) unwanted(via FrontEnd, o *Op) Result {
 	known := o != nil && fsop.InForce(v.State.Rules, o.Args)
-	switch admitted := v.members.Admits(via); {
+	switch admitted := v.members.Admits(via) || known && v.members.AdmitsNewcomer(via, o.Args.Kind()); {
 	case !admitted && known:
 		return refused(o, EACCES)
 	case !admitted: // before EBADOP, as by releases for which the operation does not decode

@@ -27,6 +27,7 @@ func (fs *FS) Rollback(s *Snapshot) {
 	fs.tree.Rollback(s.tree)
 	fs.state, fs.stored = s.state, s.stored
 	fs.locks.ClearCache()
+	fs.members.RolledBack()
 }
 
 // sealed returns the tree with its current superblock. Most snapshots are only kept for a rollback and never read, so the

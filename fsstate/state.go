@@ -92,3 +92,16 @@ func (s *Snapshot) Snapshots() *GetSnapshotsResult { return s.view().GetSnapshot
 
 // NeedsUpkeep reports whether an Upkeep at a time would have work.
 func (s *Snapshot) NeedsUpkeep(now Time) bool { return s.view().NeedsUpkeep(now) }
+
+// EnterEpoch says in which epoch, with how many replicas, later operations execute. It changes no
+// stored byte, and holds for every state that the file system loads or rolls back to.
+func (fs *FS) EnterEpoch(number uint64, replicas int) { fs.members.EnterEpoch(number, replicas) }
+
+// Epoch returns the number from the last EnterEpoch, or 0.
+func (fs *FS) Epoch() uint64 { return fs.members.Epoch }
+
+// Ledger returns what Config.DecodeLedger has made of the state's ledger; nil while it has none.
+func (fs *FS) Ledger() Ledger { return fs.state.Ledger }
+
+// Ledger is FS.Ledger for the frozen state.
+func (s *Snapshot) Ledger() Ledger { return s.state.Ledger }

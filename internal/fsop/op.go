@@ -69,6 +69,8 @@ const (
 	KindCopyRange
 	KindFindRemoved
 	KindKeepRemoved
+	KindGetLedger
+	KindChangeLedger
 	KindEnd
 )
 

@@ -124,4 +124,6 @@ var operations = [KindEnd]operation{
 		func(a *FindRemoved) *OpError { return checkRemoved(a.Objects) })),
 	KindKeepRemoved: from(RulesXattrs, describe[KeepRemoved, RemovedResult]("KeepRemoved", changesLocks, nil,
 		func(a *KeepRemoved) *OpError { return checkRemoved(a.Objects) })),
+	KindGetLedger:    from(RulesEpochs, describe[GetLedger, GetLedgerResult]("GetLedger", changesNothing, nil, nil)),
+	KindChangeLedger: from(RulesEpochs, describe[ChangeLedger, ChangeLedgerResult]("ChangeLedger", changesRights, nil, (*ChangeLedger).check)),
 }

@@ -17,6 +17,7 @@ import (
 func Configure(cluster *config.Cluster, c *fsstate.Config) {
 	c.Signed, c.MayHave = orders{cluster}.signed, orders{cluster}.mayHave
 	c.Replicas, c.Keys = cluster.N(), judge{cluster.ID}
+	c.DecodeLedger = judge{cluster.ID}.decodeLedger
 }
 
 // Configuration is the part of cluster.toml that the state takes over.
@@ -68,23 +69,32 @@ func (j judge) Signed(by fsstate.FrontEnd, key, message, signature []byte) bool 
 // KnowsSettings reports whether the rules in force include settings. It is safe on any goroutine.
 func (s *Service) KnowsSettings() bool { return fsstate.Rules(s.Rules()).KnowSettings() }
 
-// MembersVersion implements replica.MemberService.
+// MembersVersion implements replica.MemberService. Each term only grows, so the sum changes
+// whenever one of them does.
 func (s *Service) MembersVersion() uint64 {
 	if now := s.fs.Settings(); now != nil {
-		return now.Version
+		return now.Version + unwrap(s.fs.Ledger()).Version + s.fs.Epoch()
 	}
 	return 0
 }
 
-// Members implements replica.MemberService.
+// Members implements replica.MemberService. It includes the newcomers of a planned epoch.
 func (s *Service) Members() []config.Client {
 	now := s.fs.Settings()
 	if now == nil {
 		return nil
 	}
-	members := make([]config.Client, len(now.Members))
-	for i := range now.Members {
-		m := &now.Members[i]
+	joiners := slices.DeleteFunc(unwrap(s.fs.Ledger()).Joiners(s.fs.Epoch()), func(c config.Client) bool {
+		return now.Member(fsstate.FrontEnd(c.ID)) != nil // edited files have taken its number since the plan
+	})
+	return append(clients(now.Members), joiners...)
+}
+
+// clients is the inverse of Member.
+func clients(of []fsstate.Member) []config.Client {
+	members := make([]config.Client, len(of))
+	for i := range of {
+		m := &of[i]
 		members[i] = config.Client{
 			ID: wire.ClientID(m.ID), Name: m.Name, Backup: m.Backup, Operator: m.Operator, Key: clientKey(m.ID, m.Number, m.Key).Key, KeyNumber: m.Number,
 		}

@@ -29,6 +29,7 @@ import (
 //	1<<64 - 5           1<<32                                    what other users may own, and how far files are counted
 //	1<<64 - 4           replica                                  how many bytes of files its disk has room for
 //	1<<64 - 3           part                                     a part of the settings
+//	1<<64 - 3           1<<8 + part                              a part of the ledger of epochs
 //	1<<64 - 3           1<<32 + replica<<8 + part                a part of the configuration that a replica votes for
 //	1<<64 - 2           member                                   the key that an order gave to a member of the cluster
 //	1<<64 - 1           part                                     a part of the export policy

@@ -16,4 +16,7 @@
 // fill together, and with full disks no operation can be ordered, not even a removal. So each
 // replica estimates how many bytes of files its disk has space for, and votes for that limit; the
 // state ignores the f smallest votes.
+//
+// The state also has the ledger by which the replicas change (ledger.go). The epoch and its number
+// of replicas are not stored, because one checkpoint ends an epoch and begins the next.
 package member

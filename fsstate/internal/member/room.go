@@ -17,7 +17,7 @@ const roomLen = 8 // of a vote
 
 // VoteRoom executes fsop.VoteRoom.
 func (t *Table) VoteRoom(via fsop.FrontEnd, a *fsop.VoteRoom) *fsop.VoteRoomResult {
-	if uint64(via) >= uint64(t.Replicas) {
+	if !t.mayVote(via) {
 		return &fsop.VoteRoomResult{Head: fsop.Head{Status: fsop.EPERM}}
 	}
 	if a.Bytes == 0 {

@@ -61,7 +61,7 @@ func (t *Table) signedByOperator(message, signature []byte) bool {
 }
 
 // keyIsFree checks a new key for a member: EINVAL if it is invalid, EEXIST if it is the current or
-// first key of a member.
+// first key of a member, or that of a newcomer.
 func (t *Table) keyIsFree(key []byte) fsop.Status {
 	if t.Judge == nil {
 		return fsop.ENOTSUPP
@@ -74,6 +74,9 @@ func (t *Table) keyIsFree(key []byte) fsop.Status {
 		if t.Judge.Shared(key, m.Key) || t.Judge.Shared(key, t.roster.KeyOf(m)) {
 			return fsop.EEXIST
 		}
+	}
+	if slices.ContainsFunc(t.roster.newcomers(), func(m fsop.Member) bool { return t.Judge.Shared(key, m.Key) }) {
+		return fsop.EEXIST
 	}
 	return fsop.OK
 }

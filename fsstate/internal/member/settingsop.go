@@ -63,7 +63,7 @@ func (t *Table) changeMembers(s *fsop.Settings, o *fsop.SettingsOrder) fsop.Stat
 		if status := t.keyIsFree(m.Key); status != fsop.OK {
 			return status
 		}
-		if m.ID <= s.Highest || slices.ContainsFunc(s.Members, func(other fsop.Member) bool {
+		if m.ID <= s.Highest || t.roster.isNewcomer(m.ID) || slices.ContainsFunc(s.Members, func(other fsop.Member) bool {
 			return other.Name == m.Name || t.Judge.Shared(m.Key, other.Key)
 		}) {
 			return fsop.EEXIST
@@ -81,7 +81,7 @@ func (t *Table) changeMembers(s *fsop.Settings, o *fsop.SettingsOrder) fsop.Stat
 // on it.
 func (t *Table) VoteSettings(via fsop.FrontEnd, a *fsop.VoteSettings) *fsop.VoteSettingsResult {
 	r := new(fsop.VoteSettingsResult)
-	if uint64(via) >= uint64(t.Replicas) {
+	if !t.mayVote(via) {
 		r.Status = fsop.EPERM
 		return r
 	}

@@ -10,15 +10,20 @@ import (
 type Roster struct {
 	keys     *memberKeys
 	Settings *fsop.Settings // nil while the state has none
+	Ledger   fsop.Ledger    // likewise
+	epoch    uint64         // for which Room was computed
 }
 
-// Load reads the roster from a tree, and sets the superblock's Room by the votes of so many
-// replicas.
-func Load(r tree.Reader, s *layout.Super, replicas int) (m Roster, err error) {
+// Load reads the roster from a tree, and sets the superblock's Room by the votes of the
+// configured replicas.
+func Load(r tree.Reader, s *layout.Super, c *Config) (m Roster, err error) {
 	if m.keys, err = loadKeys(r); err == nil {
 		m.Settings, err = loadSettings(r)
 	}
-	s.Room = countRoom(r, replicas)
+	if err == nil {
+		m.Ledger, err = c.loadLedger(r)
+	}
+	m.epoch, s.Room = c.Epoch, countRoom(r, c.Replicas)
 	return m, err
 }
 
@@ -29,6 +34,9 @@ type Config struct {
 	MayHave  func(keys fsop.MemberKeys, member fsop.FrontEnd, key []byte) fsop.Status
 	Judge    fsop.Judge
 	Replicas int
+
+	Epoch        uint64
+	DecodeLedger func([]byte) (fsop.Ledger, error)
 }
 
 // Table changes members, their keys and the replicas' votes. The roster always says what the tree
@@ -83,7 +91,7 @@ func (ro *Roster) Admits(via fsop.FrontEnd) bool {
 // Check reports pairs that Load does not read. That has verified the others.
 func Check(r tree.Reader, report layout.Report) {
 	report.Stray(r, roomKey(fsop.FirstGateway), settingsKey(0))
-	report.Stray(r, settingsKey(fsop.SettingsParts), settingsKey(settingsVotes))
+	report.Stray(r, settingsKey(ledgerPart+fsop.SettingsParts), settingsKey(settingsVotes))
 	report.Stray(r, settingsKey(voteOf(fsop.FirstGateway)), memberRecordKey(0))
 	report.Stray(r, tree.Key{Hi: layout.MemberTag, Lo: 1 << 32}, tree.Key{Hi: layout.PolicyTag})
 }
