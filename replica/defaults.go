@@ -26,7 +26,7 @@ type fullService interface {
 
 // offers is what a service implements itself, for the jobs that do not run at all otherwise.
 type offers struct {
-	keys, rules, effects, eliding bool
+	keys, rules, effects, eliding, epochs bool
 
 	cached CachedService // nil: no page can leave memory
 	trees  TreeService   // nil: the store can have no index
@@ -89,7 +89,7 @@ func withDefaults(s Service) fullService {
 	c.FollowedService, c.own.effects = part[FollowedService](s, d)
 	c.ElidingService, c.own.eliding = part[ElidingService](s, d)
 	c.WorkService, _ = part[WorkService](s, d)
-	c.EpochService, _ = part[EpochService](s, d)
+	c.EpochService, c.own.epochs = part[EpochService](s, d)
 	c.KeyedService, c.own.keys = part[KeyedService](s, d)
 	c.RuledService, c.own.rules = part[RuledService](s, d)
 	c.memberLister, _ = part[MemberService](s, d)

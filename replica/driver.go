@@ -28,6 +28,7 @@ type Driver struct {
 
 	followers followers
 	rules     *rules
+	sealer    sealer
 	undos     undos
 	states    *transfer.States[Snapshot]
 	fetching  bool // a state transfer is replacing the service's state
@@ -112,12 +113,15 @@ func NewDriver(c DriverConfig) (*Driver, error) {
 	if s.offers().eliding {
 		c.Core.KeptResultBytes = s.KeptResultBytes()
 	}
+	if s.offers().epochs {
+		c.Core.Ending = func() bool { return s.Ending() != nil }
+	}
 	if err := c.Core.Validate(); err != nil { // pbft.New would panic, but the values come from cluster.toml
 		return nil, fmt.Errorf("the cluster file's tunables are inconsistent: %w", err)
 	}
 	d := &Driver{
 		self: c.Core.ID, core: pbft.New(c.Core, c.Recovered), service: s, machine: c.Machine, verifier: c.Verifier, log: c.Log,
-		states: transfer.NewStates(c.Stable), ahead: ahead{}, slots: c.Core.Slots,
+		states: transfer.NewStates(c.Stable), ahead: ahead{}, slots: c.Core.Slots, sealer: newSealer(c),
 	}
 	d.rules = newRules(d, c)
 	d.followers.init(d, c.Term, c.Unfollow)
@@ -136,18 +140,21 @@ func (d *Driver) Tick(lost uint64) {
 	d.Step(pbft.Tick{Lost: lost, Old: d.rules.credible(d.Old), Unsynced: d.Unsynced})
 	d.followers.tick()
 	d.rules.look(d)
+	d.sealer.look(d)
 }
 
-// Receive handles a message for the core or for the followers.
+// Receive handles a message for the core, a FOLLOW or a SEAL.
 func (d *Driver) Receive(v auth.Verified) {
-	if m, ok := v.Message().(*wire.Follow); ok {
+	switch m := v.Message().(type) {
+	case *wire.Follow:
 		d.followers.hear(m)
-		return
+	case *wire.Seal:
+		d.sealer.hear(d, m)
+	default:
+		if !d.awaitPages(v) {
+			d.Step(pbft.Received{Message: v})
+		}
 	}
-	if d.awaitPages(v) {
-		return
-	}
-	d.Step(pbft.Received{Message: v})
 }
 
 // HearRules handles a RULES. It is safe on any goroutine.

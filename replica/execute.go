@@ -23,6 +23,9 @@ func (d *Driver) execute(e pbft.Execute) {
 		}
 		d.service.SetReply(r.Client, r.Slot, r.Number, results[i])
 	}
+	if d.service.Ending() != nil {
+		d.followers.replaced(e.Seq) // the SEAL waits for the end of all promises
+	}
 	d.machine.Installed(false)
 	d.machine.Executed(&e, results)
 	d.pending = append(d.pending, pbft.Executed{ID: e.ID, Results: results})

@@ -58,8 +58,9 @@ func (f *followers) hear(m *wire.Follow) {
 	if f.giver == nil || f.closed {
 		return
 	}
-	if !f.driver.core.Readable() {
+	if !f.driver.core.Readable() || f.driver.core.Ending() {
 		// After a restart, this replica may have shown changes that it has yet to execute again.
+		// The next epoch would not keep a promise.
 		letGo := *m
 		letGo.Number = 0
 		m = &letGo
@@ -73,6 +74,11 @@ func (f *followers) waits() bool { return f.giver != nil && f.giver.Waits() }
 
 // muted reports whether all replies wait, because an earlier process's promises may be in force.
 func (f *followers) muted() bool { return f.giver != nil && f.giver.Blind(f.driver.machine.Now()) }
+
+// promised reports whether a promise of this or an earlier process may be in force.
+func (f *followers) promised() bool {
+	return f.muted() || f.giver != nil && len(f.giver.Counts(f.driver.machine.Now()).Followers) > 0
+}
 
 func (f *followers) tick() {
 	if f.giver == nil {

@@ -10,8 +10,9 @@ package pbft
 // replica they are a quorum, which shares a correct replica with the one that committed.
 
 // Readable reports whether the state shows everything that this replica has shown before, and is as new as the others'.
+// An epoch's last state may be older than that of the next epoch.
 func (c *Core) Readable() bool {
-	return c.exec.last >= c.exec.readFloor && !c.rejoin.doubt && c.caughtUp()
+	return c.exec.last >= c.exec.readFloor && !c.rejoin.doubt && c.caughtUp() && !c.stopped()
 }
 
 // caughtUp reports whether the state has been as new as the others' since the start.

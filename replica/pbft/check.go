@@ -74,6 +74,8 @@ func (c *Core) checkProgress() error {
 	switch e := &c.exec; {
 	case e.committed > e.last || !c.fetch.wanted && (e.committed < c.window.low || e.last > c.window.high()):
 		return invariant.Tentative.Broken("it has committed %d and executed %d, in the window above %d", e.committed, e.last, c.window.low)
+	case c.window.low < c.cfg.Start.Seq || c.stop.end != 0 && e.last > c.stop.end:
+		return invariant.WithinEpoch.Broken("it votes above %d and has executed %d, in an epoch from %d to %d", c.window.low, e.last, c.cfg.Start.Seq, c.stop.end)
 	case c.resumed && c.active && len(c.timer.waiting) > 0 && c.timer.deadline == 0:
 		return invariant.TimerRuns.Broken("%d requests wait in view %d, and no timer runs", len(c.timer.waiting), c.view)
 	}

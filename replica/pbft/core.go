@@ -25,6 +25,7 @@ type Core struct {
 	order  orderState
 	asked  askedPeers
 	exec   execState
+	stop   stopState
 	reads  []read
 	ckpt   checkpointState
 	vc     viewChangeState
@@ -58,6 +59,9 @@ func New(cfg Config, rec Recovered) *Core {
 	if cfg.Volatile && rec.Doubt == nil {
 		panic("pbft: a replica without a log may have forgotten votes: Recovered.Doubt is missing")
 	}
+	if rec.Stable.Seq < cfg.Start.Seq {
+		panic(fmt.Sprintf("pbft: the epoch starts at %d, and Recovered.Stable is %d", cfg.Start.Seq, rec.Stable.Seq))
+	}
 	c := &Core{cfg: cfg, n: cfg.N(), me: cfg.ID, active: true}
 	c.window = newWindow(rec.Stable.Seq, cfg.window(), c.n)
 	c.clients = newClientTable(cfg.Clients, cfg.Slots, c.n)
@@ -82,6 +86,7 @@ func New(cfg Config, rec Recovered) *Core {
 // Step handles one event and appends the effects. now is the driver's clock in nanoseconds.
 func (c *Core) Step(now int64, ev Event, out *Effects) {
 	c.now = max(c.now, now)
+	goesOn := c.learnEnd()
 	switch ev := ev.(type) {
 	case Tick:
 		c.onTick(ev, out)
@@ -99,6 +104,9 @@ func (c *Core) Step(now int64, ev Event, out *Effects) {
 		c.onStateUnavailable(ev, out)
 	default:
 		panic(fmt.Sprintf("pbft: unknown event %T", ev))
+	}
+	if goesOn {
+		c.tryExecute(out)
 	}
 }
 

@@ -32,7 +32,7 @@ type execution struct {
 // set, and A1 lets no other batch through.
 func (c *Core) tryExecute(out *Effects) {
 	c.advanceCommitted(out)
-	for !c.fetch.wanted {
+	for !c.fetch.wanted && !c.stopped() {
 		s := c.window.peek(c.exec.last + 1)
 		if s == nil {
 			break
@@ -48,7 +48,7 @@ func (c *Core) tryExecute(out *Effects) {
 		c.execute(s, d, b, out)
 		c.advanceCommitted(out)
 	}
-	if c.exec.last > c.order.newest && len(c.order.held) > 0 {
+	if (c.exec.last > c.order.newest || c.stop.end != 0 && c.stopped()) && len(c.order.held) > 0 {
 		c.flushCommits(out)
 	}
 	c.runEarlyReads(out)
@@ -106,6 +106,9 @@ func (c *Core) execute(s *slot, d wire.Digest, b *batch, out *Effects) {
 			c.exec.running = append(c.exec.running, run)
 			tentative := !s.decided || c.exec.committed != s.seq-1
 			out.add(Execute{ID: run.id, Seq: s.seq, Choice: b.choice, Requests: run.requests, Tentative: tentative})
+			if c.stop.end == 0 {
+				c.forgetEnd()
+			}
 		}
 	}
 	if s.seq%wire.Seq(c.cfg.CheckpointInterval) == 0 {
@@ -174,6 +177,9 @@ func (c *Core) rollback(out *Effects) {
 	c.exec.running = nil
 	if undone {
 		out.add(Rollback{ToSeq: c.exec.committed})
+		if c.stop.end != 0 {
+			c.forgetEnd()
+		}
 	}
 	c.dropSnapshotsAbove(c.exec.committed, out)
 	c.repeatReads(out)

@@ -39,11 +39,12 @@ func (c *Core) inFlight() int {
 }
 
 // propose orders the queued requests: at once in an idle group, otherwise when a batch in flight completes, so that
-// batches grow with the load (TOCS §6.1).
+// batches grow with the load (TOCS §6.1). Empty batches fill the rest of an epoch that is ending.
 func (c *Core) propose(out *Effects) {
-	for c.isPrimary() && len(c.order.queue) > 0 && c.inFlight() < c.cfg.BatchWindow && c.mayPropose() {
+	due := func() bool { return len(c.order.queue) > 0 || c.order.next <= c.stop.end }
+	for c.isPrimary() && due() && c.inFlight() < c.cfg.BatchWindow && c.mayPropose() {
 		reqs, inline := c.cutBatch()
-		if len(reqs) == 0 && len(c.order.queue) == 0 {
+		if len(reqs) == 0 && !due() {
 			return
 		}
 		c.proposeBatch(reqs, inline, out)

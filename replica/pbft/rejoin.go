@@ -40,6 +40,7 @@ type rejoinState struct {
 	owing       bool     // it went to an estimated view, and has not sent its VIEW-CHANGE for it
 	began       int64    // when it first asked
 	asked       int64    // when it last asked
+	greeted     uint64   // the replicas that it has asked out of turn (start.go)
 	answers     []*wire.ReplyStable
 	retracted   wire.View // the highest estimate from which it has gone back
 	retractedAt wire.Seq  // the high water mark then
@@ -134,13 +135,17 @@ func (c *Core) tickRejoin(out *Effects) {
 			// more. The next one serves as well.
 			r.until = c.cfg.nextCheckpoint(c.window.low)
 		}
-		m := &wire.QueryStable{Replica: c.me, Nonce: r.nonce, New: r.isNew}
-		if r.estimated {
-			m.Until = r.until
-		}
-		out.add(Broadcast{Msg: m})
+		out.add(Broadcast{Msg: c.queryStable()})
 	}
 	c.estimate(out)
+}
+
+func (c *Core) queryStable() *wire.QueryStable {
+	m := &wire.QueryStable{Replica: c.me, Nonce: c.rejoin.nonce, New: c.rejoin.isNew}
+	if c.rejoin.estimated {
+		m.Until = c.rejoin.until
+	}
+	return m
 }
 
 // onReplyStable takes the first sound answer of each replica: later values can only be higher.
@@ -279,6 +284,7 @@ func (c *Core) onQueryStable(m *wire.QueryStable, out *Effects) {
 	c.send(m.Replica, &wire.ReplyStable{
 		Replica: c.me, Nonce: m.Nonce, Sound: !c.rejoin.doubt, Vouched: vouched, View: c.view, Prepared: c.lastPrepared(),
 	}, out)
+	c.greet(m, out)
 	if (!vouched || m.Until != 0) && !c.rejoin.doubt {
 		c.admitRejoiner(m, out)
 	}

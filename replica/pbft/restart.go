@@ -12,13 +12,14 @@ import (
 // was recorded before it left. The peers' votes are not recorded; the peers resend them on this replica's STATUS.
 // Batches that had committed here are learned again too, as tentative executions at first.
 func (c *Core) recover(rec Recovered) {
-	c.restarted = rec.Doubt == nil || rec.Stable.Seq > 0 || len(rec.Records) > 0
+	c.restarted = rec.Doubt == nil || rec.Stable.Seq > c.cfg.Start.Seq || len(rec.Records) > 0
 	c.ckpt.stable, c.ckpt.low, c.ckpt.proof = rec.Stable, rec.Stable, rec.Proof
 	c.exec.last, c.exec.committed, c.exec.base = rec.Stable.Seq, rec.Stable.Seq, rec.Stable.Seq
 	c.order.next, c.order.newest = rec.Stable.Seq+1, rec.Stable.Seq
 	c.restoreReplies(rec.Replies, rec.Stable.Seq)
 	c.fetch = transferState{wanted: rec.Lacking, target: rec.Stable, proof: rec.Proof}
 	c.exec.caughtUp = rec.Stable.Seq == 0 && len(rec.Records) == 0
+	c.forgetEnd()
 	records, unreadable := decodeRecords(c.recoverDoubt(rec))
 	c.status.badRecords = unreadable
 	c.recoverView(records)

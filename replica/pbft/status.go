@@ -116,6 +116,10 @@ func (c *Core) lacking() bool {
 
 func (c *Core) sendStatus(out *Effects) {
 	c.status.last = c.now
+	out.add(Broadcast{Msg: c.ownStatus()})
+}
+
+func (c *Core) ownStatus() *wire.Status {
 	size := (len(c.window.slots) + 7) / 8
 	m := &wire.Status{
 		Replica: c.me, View: c.view, Active: c.active, Stable: c.window.low, Executed: c.exec.committed,
@@ -133,7 +137,7 @@ func (c *Core) sendStatus(out *Effects) {
 			setBit(m.Committed, i)
 		}
 	}
-	out.add(Broadcast{Msg: m})
+	return m
 }
 
 // onStatus sends a peer the messages that it lacks.

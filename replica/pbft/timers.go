@@ -35,7 +35,7 @@ const (
 // that lags behind. Then a Tick may come ten times as late.
 func (c *Core) Idle() bool {
 	return c.active && !c.rejoin.doubt && !c.fetch.active && len(c.timer.waiting)+len(c.reads)+len(c.order.queue)+len(c.order.held) == 0 && c.isComplete() &&
-		c.exec.committed == c.exec.last && c.order.newest <= c.exec.last && c.awaitedByRejoiners(true) <= c.exec.committed
+		c.exec.committed == c.exec.last && c.order.newest <= c.exec.last && c.awaitedByRejoiners(true) <= c.exec.committed && !c.Ending()
 }
 
 func (c *Core) onTick(ev Tick, out *Effects) {
@@ -51,9 +51,14 @@ func (c *Core) onTick(ev Tick, out *Effects) {
 	c.old = ev.Old
 	c.excuse(ev.Unsynced)
 	c.probeDisk(ev.Unsynced, out)
-	c.tickRefuse(out)
-	c.tickPace(ev, out)
-	c.tickViewChange(out)
+	if c.committedEnd() {
+		c.repeatLastCheckpoint(out)
+	} else {
+		c.tickRefuse(out)
+		c.tickPace(ev, out)
+		c.tickViewChange(out)
+	}
+	c.yieldWithoutState(out)
 	c.passTurn(out)
 	c.followStrays(out)
 	c.fetchMissing(c.nextPeer(), out)

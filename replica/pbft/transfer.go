@@ -85,6 +85,8 @@ func (c *Core) onStateFetched(ev StateFetched, out *Effects) {
 	c.trace(TraceFetched, ref.Seq, ref.Root, c.me, out)
 	c.restoreReplies(ev.Replies, ref.Seq)
 	c.exec = execState{last: ref.Seq, committed: ref.Seq, base: ref.Seq, readFloor: c.exec.readFloor, shown: c.exec.shown}
+	c.forgetEnd()
+	c.learnEnd()
 	for s := range c.window.above(0) {
 		s.executed, s.undo = false, nil
 	}

@@ -31,6 +31,12 @@ const (
 	Expiring
 	TimerRuns
 	Blameless
+	WithinEpoch
+	SealedEnd
+	SealedSilent
+	Linked
+	Separate
+	HandedOver
 )
 
 // Broken describes a violation.

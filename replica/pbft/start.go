@@ -1,0 +1,28 @@
+package pbft
+
+import "bfsd/replica/wire"
+
+// An epoch after the first starts like a new cluster, but users are waiting, and some replicas lack
+// its first state.
+
+// greet sends a new replica what it would otherwise get with the next retransmission: the STATUS for
+// which its reads wait (caughtup.go), and the question that it missed while in the epoch before.
+func (c *Core) greet(m *wire.QueryStable, out *Effects) {
+	if c.cfg.Start.Seq == 0 || !m.New {
+		return
+	}
+	c.send(m.Replica, c.ownStatus(), out)
+	if r := &c.rejoin; r.doubt && r.answers[m.Replica] == nil && r.greeted&(1<<m.Replica) == 0 {
+		r.greeted |= 1 << m.Replica
+		c.send(m.Replica, c.queryStable(), out)
+	}
+}
+
+// yieldWithoutState leaves the view if requests wait only because its primary is still fetching its
+// first state. The others follow at once. Most fetches end before the batch window is full.
+func (c *Core) yieldWithoutState(out *Effects) {
+	lacking := c.cfg.Start.Seq > 0 && c.fetch.wanted && c.exec.last == c.cfg.Start.Seq
+	if lacking && !c.rejoin.doubt && len(c.order.queue) > 0 && c.inFlight() >= c.cfg.BatchWindow {
+		c.startViewChange(c.view+1, ReasonRejoining, out)
+	}
+}
