@@ -16,7 +16,7 @@ const stableAfter = time.Second
 
 // dialForever keeps a link to a peer, redialing whenever it breaks.
 func (t *Transport) dialForever(p *peer) {
-	wait := t.cfg.RetryMin
+	wait, began := t.cfg.RetryMin, time.Now()
 	for t.ctx.Err() == nil {
 		start := time.Now()
 		err := t.dial(p)
@@ -26,10 +26,14 @@ func (t *Transport) dialForever(p *peer) {
 		if time.Since(start) >= stableAfter {
 			wait = t.cfg.RetryMin
 		}
+		if errors.Is(err, errAhead) {
+			p.mayHaveLeft()
+		}
+		early := t.Epoch() > 0 && time.Since(began) < stableAfter      // the peer may be about to enter the epoch
 		foreign := errors.Is(err, errVersion) && !p.foreign.Swap(true) // worth logging even if the peer was missed before
 		unwelcome := errors.Is(err, errUnwelcome) && !p.unwelcome.Swap(true)
 		taken := errors.Is(err, errRival) && !p.taken.Swap(true)
-		if !p.missed.Swap(true) || foreign || unwelcome || taken {
+		if !early && !p.missed.Swap(true) || foreign || unwelcome || taken {
 			t.cfg.Log.Warn("no link to peer, retrying", "self", t.cfg.Self, "peer", p.principal, "addr", p.addr, "err", err)
 		}
 		// Half of the delay is random, so that peers do not all reconnect to a restarted replica at once.
@@ -40,7 +44,7 @@ func (t *Transport) dialForever(p *peer) {
 			return
 		case <-pause.C:
 		}
-		wait = min(2*wait, t.cfg.RetryMax)
+		wait = min(2*wait, t.retryMax(time.Since(began)))
 	}
 }
 
@@ -57,7 +61,7 @@ func (t *Transport) dial(p *peer) error {
 func (t *Transport) establish(p *peer) (e established, err error) {
 	ctx, cancel := context.WithTimeout(t.ctx, t.cfg.HandshakeTimeout)
 	defer cancel()
-	raw, err := t.connect(ctx, p.addr)
+	raw, err := t.cfg.connect(ctx, p.addr)
 	if err != nil {
 		return e, err
 	}
@@ -107,11 +111,11 @@ func explainUnwelcome(err error) error {
 
 // connect opens a connection. Each address of the host has its own short timeout: a slow name server does no harm, but
 // after silent packet loss the next attempt must come soon.
-func (t *Transport) connect(ctx context.Context, addr string) (net.Conn, error) {
-	if t.cfg.Dial != nil {
-		ctx, cancel := context.WithTimeout(ctx, t.cfg.ConnectTimeout)
+func (c *Config) connect(ctx context.Context, addr string) (net.Conn, error) {
+	if c.Dial != nil {
+		ctx, cancel := context.WithTimeout(ctx, c.ConnectTimeout)
 		defer cancel()
-		return t.cfg.Dial(ctx, addr)
+		return c.Dial(ctx, addr)
 	}
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
@@ -121,7 +125,7 @@ func (t *Transport) connect(ctx context.Context, addr string) (net.Conn, error) 
 	if err != nil {
 		return nil, err
 	}
-	dialer := net.Dialer{Timeout: t.cfg.ConnectTimeout}
+	dialer := net.Dialer{Timeout: c.ConnectTimeout}
 	var failures error
 	for _, ip := range ips {
 		conn, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort(ip.String(), port))
@@ -151,7 +155,9 @@ func (t *Transport) handshake(ctx context.Context, conn *tls.Conn) error {
 	if err := conn.HandshakeContext(ctx); err != nil {
 		return fmt.Errorf("TLS handshake: %w", t.cfg.Versions.explainRefusal(err))
 	}
-	conn.NetConn().(*meteredConn).buffer()
+	if m := conn.NetConn().(*meteredConn); !m.asksChain {
+		m.buffer()
+	}
 	return nil
 }
 
@@ -164,7 +170,7 @@ func (t *Transport) accept() {
 			t.admit(raw)
 			continue
 		}
-		if t.ctx.Err() != nil {
+		if t.closed.Load() {
 			return
 		}
 		// Usually the process is out of file descriptors, and some will be freed.
@@ -193,6 +199,9 @@ func (t *Transport) admit(raw net.Conn) {
 		conn := tls.Server(meter, t.tls)
 		p, err := t.welcome(conn)
 		t.door.leave(host)
+		if meter.asksChain {
+			return // no refusal, even if the other side has lost interest
+		}
 		if errors.Is(err, io.EOF) && meter.in.Load() == 0 {
 			return // bfsd status has checked that the port is open
 		}
@@ -209,12 +218,17 @@ func (t *Transport) admit(raw net.Conn) {
 	})
 }
 
-// welcome authenticates an incoming connection and tells the peer that it is accepted.
+// welcome authenticates an incoming connection and tells the peer that it is accepted. It
+// answers a question for the chain instead, and then returns no peer.
 func (t *Transport) welcome(conn *tls.Conn) (*peer, error) {
 	ctx, cancel := context.WithTimeout(t.ctx, t.cfg.HandshakeTimeout)
 	defer cancel()
 	if err := t.handshake(ctx, conn); err != nil {
 		return nil, err
+	}
+	if conn.NetConn().(*meteredConn).asksChain {
+		t.cfg.Chain(chainConn{conn})
+		return nil, nil
 	}
 	who, err := identify(conn.ConnectionState(), t.cfg.Keys, t.cfg.Versions)
 	if err != nil {

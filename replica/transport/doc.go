@@ -13,6 +13,9 @@
 // the same link. Links are replaced now and then for new session keys (renew.go); the first frames
 // on a new link may overtake the last ones on the old.
 //
+// A transport serves one epoch (epoch.go). A Port keeps the listener from one to the next, and
+// anybody may ask there for the chain of epochs (chain.go).
+//
 // Start reading at Transport; link.go has the life of a connection, tls.go decides who may connect.
 //
 // # Versions

@@ -21,7 +21,7 @@ import (
 // first read; nil only if the replica sent its welcome.
 func connectAs(t *testing.T, g *group, self wire.Principal, key ed25519.PrivateKey, change func(*tls.Config)) (*tls.Conn, error) {
 	t.Helper()
-	cert, err := newCertificate(self, key, noSerial, Endpoint{})
+	cert, err := newCertificate(self.String(), key, noSerial, claims{})
 	if err != nil {
 		t.Fatal(err)
 	}

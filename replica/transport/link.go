@@ -21,6 +21,7 @@ type link struct {
 	frames *frameReader
 	sent   func(frame []byte) // Config.Sent
 	serves Endpoint           // as the peer says
+	knows  string             // likewise
 
 	bulkEnd atomic.Uint64 // meter.out after the last part of a large frame
 

@@ -3,6 +3,7 @@ package transport
 import (
 	"fmt"
 	"math"
+	"sync"
 )
 
 // localLink connects two transports in one process: those of a replica and its own client. Each direction has the usual
@@ -26,26 +27,44 @@ func Join(a, b *Transport) error {
 	if ab == nil || ba == nil || ab.addr != "" || ba.addr != "" {
 		return fmt.Errorf("joining %v and %v: each must be a peer without an address to the other", a.cfg.Self, b.cfg.Self)
 	}
+	if a.Epoch() != b.Epoch() {
+		return fmt.Errorf("joining %v and %v: they are in epochs %d and %d", a.cfg.Self, b.cfg.Self, a.Epoch(), b.Epoch())
+	}
 	l := &localLink{}
 	l.ends[0] = localEnd{from: a, to: ab, receiver: b, sender: ba}
 	l.ends[1] = localEnd{from: b, to: ba, receiver: a, sender: ab}
-	for _, t := range []*Transport{a, b} {
-		t.mu.Lock()
-		t.locals = append(t.locals, l)
-		t.mu.Unlock()
-	}
 	for i := range l.ends {
 		e := &l.ends[i]
 		e.to.joined.Store(true)
 		e.to.links.Add(1)
 		e.to.queue.attach(e)
-		e.receiver.running.Add(1)
-		e.from.running.Go(func() {
-			defer e.receiver.running.Done()
-			e.run()
-		})
+	}
+	var running sync.WaitGroup
+	running.Add(len(l.ends))
+	if !a.own(l, &running) || !b.own(l, &running) {
+		running.Add(-len(l.ends))
+		l.close() // as if that one was closed a moment later
+		return nil
+	}
+	for i := range l.ends {
+		go func() {
+			defer running.Done()
+			l.ends[i].run()
+		}()
 	}
 	return nil
+}
+
+// own makes Close end a link and wait for its goroutines. It returns false after Close.
+func (t *Transport) own(l *localLink, running *sync.WaitGroup) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.closed.Load() {
+		return false
+	}
+	t.locals = append(t.locals, l)
+	t.running.Go(running.Wait)
+	return true
 }
 
 func (l *localLink) close() {
@@ -56,6 +75,9 @@ func (l *localLink) close() {
 }
 
 func (e *localEnd) run() {
+	if up := e.from.cfg.Up; up != nil {
+		up(e.to.principal)
+	}
 	var frames [][]byte
 	for {
 		var p part

@@ -18,10 +18,11 @@ const (
 // meteredConn is a link's connection below TLS. It counts bytes, to detect dead links, and moves several records with one system call.
 type meteredConn struct {
 	net.Conn
-	received *bufio.Reader // nil during the handshake
-	in, out  atomic.Uint64
-	writes   atomic.Uint64 // records
-	foreign  string        // versions offered by the other side if none is ours; set during the handshake
+	received  *bufio.Reader // nil during the handshake
+	in, out   atomic.Uint64
+	writes    atomic.Uint64 // records
+	foreign   string        // versions offered by the other side if none is ours; set during the handshake
+	asksChain bool          // the other side wants no link (chain.go); likewise
 
 	mu        sync.Mutex // the link's reader writes, too: TLS answers some records
 	gathering bool

@@ -38,8 +38,12 @@ func (t *Transport) Admit(p wire.Principal) {
 }
 
 func (t *Transport) newPeer(p Peer) *peer {
-	return &peer{principal: p.Principal, addr: p.Addr, readers: make(chan struct{}, readersMax), queue: newQueue(
+	made := &peer{principal: p.Principal, addr: p.Addr, left: make(chan struct{}, 1), readers: make(chan struct{}, readersMax), queue: newQueue(
 		bounds{frames: t.cfg.QueueFrames, bytes: t.cfg.QueueBytes},
 		bounds{frames: min(unlinkedFrames, t.cfg.QueueFrames), bytes: min(unlinkedBytes, t.cfg.QueueBytes)},
 	)}
+	if i := slices.IndexFunc(t.counted, func(s PeerStats) bool { return s.Peer == p.Principal }); i >= 0 {
+		made.countFrom(&t.counted[i])
+	}
+	return made
 }

@@ -18,16 +18,16 @@ import (
 // newCertificate makes a principal's certificate from its Ed25519 key, in memory. The other side trusts only the key,
 // which it compares with cluster.toml. The common name is the claimed principal, needed because a replica's own client
 // has the replica's key. The dates mean nothing, because links must not depend on clocks.
-func newCertificate(self wire.Principal, key ed25519.PrivateKey, serial *big.Int, serves Endpoint) (tls.Certificate, error) {
+func newCertificate(self string, key ed25519.PrivateKey, serial *big.Int, says claims) (tls.Certificate, error) {
 	template := &x509.Certificate{
 		SerialNumber: serial,
-		Subject:      pkix.Name{CommonName: self.String()},
+		Subject:      pkix.Name{CommonName: self},
 		NotBefore:    time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC),
 		NotAfter:     time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC), // RFC 5280 section 4.1.2.5: no expiration
 		KeyUsage:     x509.KeyUsageDigitalSignature,
 		ExtKeyUsage:  []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}
-	serves.addTo(&template.Subject)
+	says.addTo(&template.Subject)
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
 		return tls.Certificate{}, fmt.Errorf("making the certificate of %v: %w", self, err)
@@ -35,12 +35,8 @@ func newCertificate(self wire.Principal, key ed25519.PrivateKey, serial *big.Int
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, nil
 }
 
-// newTLSConfig returns the configuration for both directions. allowed checks the principal at the other end.
-func newTLSConfig(self wire.Principal, keys *auth.Keyring, versions Versions, serial *big.Int, serves Endpoint, allowed func(wire.Principal) error) (*tls.Config, error) {
-	cert, err := newCertificate(self, keys.TLSKey(), serial, serves)
-	if err != nil {
-		return nil, err
-	}
+// newTLSConfig returns the configuration for both directions. verify checks the other end.
+func newTLSConfig(cert tls.Certificate, versions Versions, verify func(tls.ConnectionState) error) *tls.Config {
 	return &tls.Config{
 		Certificates:                []tls.Certificate{cert},
 		MinVersion:                  tls.VersionTLS13,
@@ -55,14 +51,8 @@ func newTLSConfig(self wire.Principal, keys *auth.Keyring, versions Versions, se
 			}
 			return nil, nil // keep this configuration
 		},
-		VerifyConnection: func(cs tls.ConnectionState) error {
-			p, err := identify(cs, keys, versions)
-			if err != nil {
-				return err
-			}
-			return allowed(p)
-		},
-	}, nil
+		VerifyConnection: verify,
+	}
 }
 
 // identify returns the principal named in the peer's certificate, if the certificate has that principal's key. The TLS
@@ -76,6 +66,9 @@ func identify(cs tls.ConnectionState, keys *auth.Keyring, versions Versions) (wi
 		return nobody, errors.New("the peer sent no certificate")
 	}
 	leaf := cs.PeerCertificates[0]
+	if err := checkEpoch(&leaf.Subject, keys.Epoch()); err != nil {
+		return nobody, err
+	}
 	p, err := auth.ParsePrincipal(leaf.Subject.CommonName)
 	if err != nil {
 		return nobody, fmt.Errorf("identifying a peer: %w", err)

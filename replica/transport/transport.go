@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math/big"
 	"net"
 	"net/netip"
 	"sync"
@@ -41,6 +42,7 @@ type Config struct {
 	Listener net.Listener // for peers that dial; nil for a client; closed by Close
 	Dial     Dial         // connects to peers; nil: by TCP
 	Handler  Handler
+	Up       func(wire.Principal) // called when a peer has got a link; nil: nobody needs to know
 	Down     func(wire.Principal) // called when a peer's last link has ended; nil: nobody needs to know
 	Sent     func(frame []byte)   // gets each frame that has left this process; nil: nobody needs it
 	Log      *slog.Logger         // nil: slog.Default()
@@ -64,6 +66,12 @@ type Config struct {
 	Lasting bool
 
 	Serves Endpoint // told to peers
+	Knows  string   // likewise: whom a client trusts with a change of replicas, in printable ASCII
+
+	// Chain answers anybody who asks for the chain of epochs. It must bound its time. nil: nobody may ask.
+	Chain func(net.Conn)
+	// Previous is this process's closed transport of an earlier epoch, whose counters go on; nil: none.
+	Previous *Transport
 
 	// DeadAfter is the silence that breaks a link; default 2 s. Both sides should use the same. After a network outage,
 	// TCP waits about as long as the outage lasted before it retransmits, and a new connection is faster. So silence
@@ -122,6 +130,10 @@ type Transport struct {
 	tls    *tls.Config
 	roster atomic.Pointer[roster]
 
+	serial  *big.Int    // of the certificate: see rival.go
+	counted []PeerStats // by Config.Previous
+	closed  atomic.Bool
+
 	ctx     context.Context
 	cancel  context.CancelFunc
 	running sync.WaitGroup
@@ -141,6 +153,7 @@ type peer struct {
 	addr      string
 	queue     *queue
 	readers   chan struct{} // holds a token for each running reader
+	left      chan struct{} // see Transport.Left
 	link      atomic.Pointer[link]
 	old       atomic.Pointer[link] // the previous one, which may not have ended yet
 	joined    atomic.Bool          // within the process
@@ -158,12 +171,24 @@ func (p *peer) current() *link { return p.link.Load() }
 
 func (p *peer) connected() bool { return p.current() != nil || p.joined.Load() }
 
-// New makes a transport. It dials and accepts nothing before Start.
-func New(cfg Config) (*Transport, error) {
+func newTransport(cfg Config) *Transport {
 	cfg.setDefaults()
-	t := &Transport{cfg: cfg, strangers: map[netip.Addr]string{}}
+	t := &Transport{cfg: cfg, serial: noSerial, strangers: map[netip.Addr]string{}}
 	t.door.init(cfg.HandshakesPerHost, cfg.HandshakesTotal)
 	t.ctx, t.cancel = context.WithCancel(context.Background())
+	if cfg.Lasting {
+		t.serial = newSerial()
+	}
+	if cfg.Previous != nil {
+		t.inherit(cfg.Previous)
+		t.cfg.Previous = nil // or its queues and keys would stay in memory
+	}
+	return t
+}
+
+// New makes a transport. It dials and accepts nothing before Start.
+func New(cfg Config) (*Transport, error) {
+	t := newTransport(cfg)
 	if cfg.Handler == nil {
 		return nil, errors.New("making a transport: no handler")
 	}
@@ -184,16 +209,22 @@ func New(cfg Config) (*Transport, error) {
 		peers = append(peers, t.newPeer(c))
 	}
 	t.roster.Store(new(roster).with(peers...))
-	var err error
-	serial := noSerial
-	if cfg.Lasting {
-		serial = newSerial()
+	cert, err := newCertificate(cfg.Self.String(), cfg.Keys.TLSKey(), t.serial, claims{t.Epoch(), cfg.Serves, cfg.Knows})
+	if err != nil {
+		return nil, err
 	}
-	t.tls, err = newTLSConfig(cfg.Self, cfg.Keys, cfg.Versions, serial, cfg.Serves, t.allowed)
-	return t, err
+	t.tls = newTLSConfig(cert, t.cfg.Versions, t.allowed)
+	if cfg.Chain != nil {
+		offerChain(t.tls)
+	}
+	return t, nil
 }
 
-func (t *Transport) allowed(p wire.Principal) error {
+func (t *Transport) allowed(cs tls.ConnectionState) error {
+	p, err := identify(cs, t.cfg.Keys, t.cfg.Versions)
+	if err != nil {
+		return err
+	}
 	if t.peer(p) == nil {
 		return fmt.Errorf("%v is not a peer of %v", p, t.cfg.Self)
 	}
@@ -260,12 +291,13 @@ func (t *Transport) Broadcast(to []wire.Principal, frame []byte) {
 // are lost.
 func (t *Transport) Close() {
 	t.mu.Lock()
+	t.closed.Store(true)
 	locals := t.locals
 	t.mu.Unlock()
-	t.cancel() // also closes every connection: see connect.go
 	if t.cfg.Listener != nil {
-		t.cfg.Listener.Close()
+		t.cfg.Listener.Close() // first: peers that lose their links come back at once, for the next user of a Port
 	}
+	t.cancel() // also closes every connection: see connect.go
 	for _, l := range locals {
 		l.close()
 	}
@@ -276,7 +308,8 @@ func (t *Transport) Close() {
 func (t *Transport) serve(p *peer, conn *tls.Conn, meter *meteredConn, frames *frameReader) error {
 	limitUnsent(meter.Conn)
 	l := &link{peer: p, conn: conn, meter: meter, frames: frames, sent: t.cfg.Sent, closed: make(chan struct{})}
-	l.serves = endpointIn(&conn.ConnectionState().PeerCertificates[0].Subject)
+	subject := &conn.ConnectionState().PeerCertificates[0].Subject
+	l.serves, l.knows = endpointIn(subject), knowsIn(subject)
 	old := p.link.Swap(l)
 	if old != nil {
 		old.retired.Store(true) // before its writer notices the replacement
@@ -298,9 +331,15 @@ func (t *Transport) serve(p *peer, conn *tls.Conn, meter *meteredConn, frames *f
 		level = slog.LevelInfo
 	}
 	t.cfg.Log.Log(t.ctx, level, "link up", "self", t.cfg.Self, "peer", p.principal, "remote", conn.RemoteAddr(), "protocol", conn.ConnectionState().NegotiatedProtocol)
+	if old == nil && t.cfg.Up != nil {
+		t.cfg.Up(p.principal)
+	}
 	err := l.run(t.handle)
 	down := p.link.CompareAndSwap(l, nil)
 	p.old.CompareAndSwap(l, nil)
+	if down {
+		p.mayHaveLeft()
+	}
 	if down && t.cfg.Down != nil {
 		t.cfg.Down(p.principal)
 	}
@@ -328,6 +367,7 @@ func (t *Transport) Stats() Stats {
 		if l := p.current(); l != nil {
 			remote, _ := l.meter.RemoteAddr().(*net.TCPAddr) // nil on a simulated network, which gives zero
 			s.Peers[i].Host, s.Peers[i].Serves = remote.AddrPort().Addr().Unmap(), l.serves
+			s.Peers[i].Knows = l.knows
 		}
 	}
 	return s
