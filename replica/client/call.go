@@ -29,7 +29,7 @@ const nobody = ^wire.ReplicaID(0)
 //	a result:  from the replier → from another one → from all
 type call struct {
 	Operation
-	client *Client
+	client *membership
 	slot   *slot
 
 	begun    time.Time
@@ -38,6 +38,7 @@ type call struct {
 	reading  bool      // still treated as read-only
 	reads    int       // how often the replicas were asked to read
 	without  replicas  // that get no reads (tables.go)
+	linked   replicas  // membership.linked at the last look
 
 	lacks  want          // at the last look
 	since  time.Time     // when the call began to lack that
@@ -63,29 +64,38 @@ type call struct {
 
 // run sends the request and waits for its result.
 func (a *call) run(ctx context.Context) (Outcome, error) {
-	c, now := a.client, a.client.cfg.Time.Now()
-	a.begun, a.ordering, a.beside, a.only, a.without = now, now, c.inFlight(), nobody, c.avoided()
+	c := a.client.Client
 	a.reading = a.ReadOnly && !c.cfg.NoReadOnly
-	a.choose()
-	defer func() { c.repliers.Done(int(a.replier), 1) }()
-	if err := a.slot.begin(a.reading, a.replier); err != nil {
+	a.prepare()
+	defer func() { a.client.repliers.Done(int(a.replier), 1) }()
+	if err := a.slot.begin(a.client, a.reading, a.replier); err != nil {
 		return Outcome{}, err
 	}
 	c.counters.count(&c.counters.Invoked)
 	defer func() { a.slot.stop() }()
 	defer a.endCarrying(false)
 	err := a.sendFirst()
-	for err == nil && a.slot.missing(c.quorum()) != wantNothing {
-		if err = c.await(ctx, a.slot.nudge); err == nil {
+	for err == nil && a.slot.missing(a.client.quorum()) != wantNothing {
+		if a.client.over() {
+			err = a.move()
+		} else if err = c.await(ctx, a.slot.nudge); err == nil && !a.client.over() {
 			err = a.look()
 		}
 	}
-	c.settle(a.slot)
+	a.client.settle(a.slot)
 	if result, ok := a.slot.end(); ok { // perhaps at the last moment
 		a.finish()
 		return result, nil
 	}
 	return Outcome{}, err
+}
+
+// prepare begins the call's time in an epoch.
+func (a *call) prepare() {
+	c, now := a.client, a.client.cfg.Time.Now()
+	a.begun, a.ordering, a.beside, a.only, a.without = now, now, c.inFlight(), nobody, c.avoided()
+	a.linked = replicas(c.linked.Load())
+	a.choose()
 }
 
 // choose selects the replier.
@@ -104,6 +114,9 @@ func (a *call) choose() {
 func (a *call) look() error {
 	if !a.reading && a.slot.isOvertaken() {
 		return ErrOvertaken
+	}
+	if err := a.sendToLinked(); err != nil {
+		return err
 	}
 	lacks, now := a.slot.missing(a.client.quorum()), a.client.cfg.Time.Now()
 	switch {
@@ -194,14 +207,18 @@ func (a *call) finish() {
 func (a *call) took(since time.Time) time.Duration { return a.client.cfg.Time.Now().Sub(since) }
 
 // heard reports whether a replica seems reachable.
-func (c *Client) heard(r wire.ReplicaID) bool { return c.cfg.Connected(c.replicas[r]) && !c.doubts(r) }
+func (c *membership) heard(r wire.ReplicaID) bool {
+	return c.cfg.Connected(c.replicas[r]) && !c.doubts(r)
+}
 
 // doubts reports whether a replica is silent. A link that loses everything looks connected for a while. It can last longer if only this
 // client and one replica are cut off, because the group then has no reason to replace that primary.
-func (c *Client) doubts(r wire.ReplicaID) bool { return replicas(c.silent.Load()).include(r) }
+func (c *membership) doubts(r wire.ReplicaID) bool { return replicas(c.silent.Load()).include(r) }
 
 // Lost tells the client that its link to a replica is broken. Requests that only this replica has go to all others at once.
-func (c *Client) Lost(wire.Principal) {
+func (c *Client) Lost(wire.Principal) { c.wakeCalls() }
+
+func (c *Client) wakeCalls() {
 	for _, s := range c.slots {
 		s.mu.Lock()
 		if s.open {

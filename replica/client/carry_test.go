@@ -201,7 +201,7 @@ func TestACarriedRequestIsRepeatedForItsResult(t *testing.T) {
 			}
 		})
 		mustInvoke(t, c, largeOp, false)
-		for i, p := range c.carriers.Peers {
+		for i, p := range c.members.Load().carriers.Peers {
 			if p.Due != 0 {
 				t.Errorf("replica %d still has %d bytes to carry", i, p.Due)
 			}

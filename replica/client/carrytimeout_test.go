@@ -91,13 +91,13 @@ func TestABrokenCarrierIsNotWaitedFor(t *testing.T) {
 		for range 3 {
 			time.AfterFunc(100*time.Millisecond, func() {
 				has := false
-				c.carriers.Pick(0, func(id int) bool { // holds the table's lock
-					has = has || c.carriers.Peers[2].Due > 0
+				c.members.Load().carriers.Pick(0, func(id int) bool { // holds the table's lock
+					has = has || c.members.Load().carriers.Peers[2].Due > 0
 					return false
 				})
 				if has {
 					broken.Store(true)
-					c.Lost(c.replicas[2])
+					c.Lost(c.members.Load().replicas[2])
 				}
 			})
 			since := time.Now()
@@ -115,7 +115,7 @@ func lateOrders(t *testing.T, g *group, c *Client) (worst time.Duration) {
 	g.change(func() { g.orderLate(&delay) })
 	for range 80 {
 		g.mu.Lock()
-		delay = c.carryTimeout() - 15*time.Millisecond
+		delay = c.members.Load().carryTimeout() - 15*time.Millisecond
 		g.mu.Unlock()
 		worst = max(worst, invokeMiB(t, c))
 	}

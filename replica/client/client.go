@@ -14,9 +14,7 @@ import (
 
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
-	"bfsd/replica/peers"
 	"bfsd/replica/promise"
-	"bfsd/replica/transport"
 	"bfsd/replica/wire"
 )
 
@@ -84,6 +82,28 @@ func (c *Config) setDefaults() {
 	c.RequestTimeout = cmp.Or(c.RequestTimeout, usual.RequestTimeout())
 }
 
+func (c *Config) check() error {
+	if c.N < 1 || c.N%3 != 1 || c.N > wire.MaxReplicas {
+		return fmt.Errorf("%d replicas: there must be 3f+1", c.N)
+	}
+	if c.Slots < 1 || c.Send == nil || c.Keys == nil {
+		return errors.New("it needs keys, a slot, and a way to send")
+	}
+	for i := range c.N {
+		if _, ok := c.Keys.RequestMAC(c.ID, wire.ReplicaID(i), wire.Digest{}); !ok {
+			return fmt.Errorf("no key shared with replica %d", i)
+		}
+	}
+	return nil
+}
+
+// settings returns the part that holds in all epochs.
+func (c *Config) settings() Config {
+	s := *c
+	s.N, s.Keys, s.Send, s.Connected, s.Carries, s.Queue, s.Follow = 0, nil, nil, nil, nil, nil, nil
+	return s
+}
+
 // ErrUnordered means that an operation got no result without being ordered.
 var ErrUnordered = errors.New("the replicas' answers differ, and the operation is not to be ordered")
 
@@ -92,12 +112,9 @@ var ErrClosed = errors.New("the client is closed")
 
 // Client is one principal that invokes operations. Its methods are safe for concurrent use.
 type Client struct {
-	cfg      Config
-	f        int
-	verifier *auth.Verifier
-	replicas []wire.Principal
-	links    *transport.Transport // set by Dial
-	onClose  func()
+	cfg     Config // without what belongs to an epoch: see membership
+	members atomic.Pointer[membership]
+	dialer  *dialer // nil unless Dial made the client
 
 	slots   []*slot
 	tokens  chan struct{} // one per free slot
@@ -106,9 +123,7 @@ type Client struct {
 	free    []*slot // a stack: reusing few slots keeps changes to the replicas' reply tables small
 	closed  chan struct{}
 	closing sync.Once
-	views   views
-	silent  atomic.Uint64 // the replicas that let a call time out and have not been heard since
-	tables
+
 	began      time.Time
 	latency    usual
 	large      usual   // of large requests to be ordered
@@ -128,43 +143,27 @@ type Client struct {
 // New makes a client. It sends nothing until the first Invoke.
 func New(cfg Config) (*Client, error) {
 	cfg.setDefaults()
-	if cfg.N < 1 || cfg.N%3 != 1 || cfg.N > wire.MaxReplicas {
-		return nil, fmt.Errorf("making client %d: %d replicas: there must be 3f+1", cfg.ID, cfg.N)
-	}
-	if cfg.Slots < 1 || cfg.Send == nil || cfg.Keys == nil {
-		return nil, fmt.Errorf("making client %d: it needs keys, a slot, and a way to send", cfg.ID)
-	}
-	for i := range cfg.N {
-		if _, ok := cfg.Keys.RequestMAC(cfg.ID, wire.ReplicaID(i), wire.Digest{}); !ok {
-			return nil, fmt.Errorf("making client %d: no key shared with replica %d", cfg.ID, i)
-		}
+	if err := cfg.check(); err != nil {
+		return nil, fmt.Errorf("making client %d: %w", cfg.ID, err)
 	}
 	numbers, err := wire.NumbersOf(cfg.Keys.KeyNumber(cfg.ID))
 	if err != nil {
 		return nil, fmt.Errorf("making client %d: %w", cfg.ID, err)
 	}
-	self := wire.Principal{Role: wire.RoleClient, ID: uint32(cfg.ID)}
 	c := &Client{
-		cfg:       cfg,
-		f:         (cfg.N - 1) / 3,
-		verifier:  auth.NewVerifier(self, cfg.N, cfg.Keys),
+		cfg:       cfg.settings(),
+		began:     cfg.Time.Now(),
 		tokens:    make(chan struct{}, cfg.Slots),
 		closed:    make(chan struct{}),
 		beginning: make(chan struct{}, 1),
-		onClose:   func() {},
 	}
-	c.views.f, c.views.latest = c.f, make([]uint64, cfg.N)
-	c.began, c.tables = cfg.Time.Now(), tables{peers.New(cfg.N), peers.New(cfg.N), peers.New(cfg.N)}
-	c.repliers.Turn = max(1, cfg.Slots/2)
+	c.members.Store(c.newMembership(cfg))
 	c.latency.floor, c.large.floor, c.results.floor = cfg.RequestTimeout, cfg.RequestTimeout, 2*cfg.RequestTimeout
 	c.bulk.time, c.work.time = cfg.Time, cfg.Time
-	c.counters.Replicas = make([]ReplicaStats, cfg.N)
+	c.counters.Replicas = make([]ReplicaStats, wire.MaxReplicas)
 	c.beginning <- struct{}{}
-	for i := range cfg.N {
-		c.replicas = append(c.replicas, wire.Principal{Role: wire.RoleReplica, ID: uint32(i)})
-	}
 	for i := range cfg.Slots {
-		s := newSlot(wire.Slot(i), cfg.N, cfg.FirstNumber, numbers, cfg.Time)
+		s := newSlot(wire.Slot(i), c.members.Load(), cfg.FirstNumber, numbers, cfg.Time)
 		c.slots = append(c.slots, s)
 		c.tokens <- struct{}{}
 	}
@@ -173,7 +172,7 @@ func New(cfg Config) (*Client, error) {
 	return c, nil
 }
 
-func (c *Client) quorum() int { return 2*c.f + 1 }
+func (c *membership) quorum() int { return 2*c.f + 1 }
 
 // Invoke has the group execute an operation and returns its result. It first waits for a free slot if necessary.
 // readOnly promises that the operation changes nothing, so it is first tried without ordering.
@@ -224,7 +223,7 @@ func (c *Client) Call(ctx context.Context, o Operation) (out Outcome, failure er
 		}
 	}
 	for again := true; again; again = o.ReadOnly && errors.Is(err, ErrOvertaken) { // repeating a read does no harm
-		a := call{Operation: o, client: c, slot: s}
+		a := call{Operation: o, client: c.members.Load(), slot: s}
 		out, err = a.run(ctx)
 	}
 	if err != nil {
@@ -268,6 +267,8 @@ func (c *Client) release(s *slot) {
 func (c *Client) Close() {
 	c.closing.Do(func() {
 		close(c.closed)
-		c.onClose()
+		if c.dialer != nil {
+			c.dialer.close()
+		}
 	})
 }

@@ -296,7 +296,7 @@ func TestInvalidOperationsAndConfigurationsAreRefused(t *testing.T) {
 		"five replicas": func(c *Config) { c.N = 5 }, "none": func(c *Config) { c.N = 0 }, "no keys": func(c *Config) { c.Keys = nil },
 		"no way to send": func(c *Config) { c.Send = nil }, "another's keys": func(c *Config) { c.ID = 101 },
 	} {
-		cfg := c.cfg
+		cfg := c.members.Load().cfg
 		spoil(&cfg)
 		if _, err := New(cfg); err == nil {
 			t.Errorf("%s: accepted", name)

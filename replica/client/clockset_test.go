@@ -32,13 +32,13 @@ func TestAReplicaIsNotAvoidedLongerAfterTheClockWasSetBack(t *testing.T) {
 		g := newGroup(t, 4)
 		c := g.connect(func(cfg *Config) { cfg.Time = clock })
 		mustInvoke(t, c, "before", true)
-		c.checkAsked(0, &wire.Reply{Replica: 3, Full: true, Result: make([]byte, 32<<10)})
-		if c.avoided() == 0 {
+		c.members.Load().checkAsked(0, &wire.Reply{Replica: 3, Full: true, Result: make([]byte, 32<<10)})
+		if c.members.Load().avoided() == 0 {
 			t.Fatal("a replica that sends results unasked gets reads")
 		}
 		clock.back = time.Hour
 		time.Sleep(time.Minute)
-		if c.avoided() != 0 {
+		if c.members.Load().avoided() != 0 {
 			t.Error("a minute later it still gets no reads")
 		}
 	})

@@ -42,6 +42,9 @@
 // The package does not know the meaning of operations or the network: it gets a function to send
 // frames, and received ones are passed to Receive. Dial connects it by TLS links.
 //
+// When the replicas change, the client drops all that the old ones have said, and repeats its open
+// calls (membership.go). One made by Dial learns of that by itself (dialer.go).
+//
 // Start reading at Client.Call (client.go). call.go is the life of one call: its plan says what the
 // call does about whatever it lacks.
 //

@@ -23,11 +23,16 @@ type Outcome struct {
 type following struct {
 	mu     sync.Mutex
 	holder *promise.Holder // nil until the client knows its request numbers
+	life   uint64          // of all holders
+
+	// Each group of replicas has its own holder. These are the counts of the earlier ones.
+	epochs, recalls uint64
 }
 
 // Follows reports whether 2f+1 replicas promise, at this moment, that nobody knows of another client's change that this
 // one may not know. It asks them for such promises, so call it for each read that a copy could answer. An epoch is the
-// time in which a copy may keep its content, which must come from the state after batch since or a later one.
+// time in which a copy may keep its content, which must come from the state after batch since or a later one. It
+// is not the epoch of the replicas, but ends with that.
 func (c *Client) Follows() (epoch uint64, since wire.Seq, holds bool) {
 	if c.cfg.Clock == nil {
 		return 0, 0, false
@@ -38,16 +43,17 @@ func (c *Client) Follows() (epoch uint64, since wire.Seq, holds bool) {
 		f.mu.Unlock()
 		return 0, 0, false
 	}
-	now := c.cfg.Clock()
+	now, m := c.cfg.Clock(), c.members.Load()
 	ask := f.holder.Ask(now)
 	epoch, since = f.holder.Epoch()
+	epoch += f.epochs
 	holds = f.holder.Holds(now)
 	f.mu.Unlock()
 	if ask != nil {
 		frame := wire.Encode(ask)
-		for _, r := range c.replicas {
-			if c.cfg.Follow(r) {
-				c.cfg.Send(r, frame)
+		for _, r := range m.replicas {
+			if m.cfg.Follow(r) {
+				m.cfg.Send(r, frame)
 			}
 		}
 	}
@@ -70,7 +76,7 @@ func (c *Client) Recalls() uint64 {
 	if c.following.holder == nil {
 		return 0
 	}
-	return c.following.holder.Recalls()
+	return c.following.recalls + c.following.holder.Recalls()
 }
 
 // beginFollowing makes the Holder, once the numbers of all later requests are known to be above those of earlier
@@ -90,25 +96,37 @@ func (c *Client) beginFollowing() bool {
 		s.passed = max(s.passed, life-1)
 		s.mu.Unlock()
 	}
-	c.following.holder = promise.NewHolder(c.cfg.ID, life, c.cfg.N, int64(c.cfg.Term))
+	c.following.life = life
+	c.newHolder()
 	return true
 }
 
+// newHolder drops all promises, and with them the copy. The caller holds following.mu.
+func (c *Client) newHolder() {
+	f := &c.following
+	if f.holder != nil {
+		last, _ := f.holder.Epoch()
+		f.epochs += last + 1
+		f.recalls += f.holder.Recalls()
+	}
+	f.holder = promise.NewHolder(c.cfg.ID, f.life, c.members.Load().cfg.N, int64(c.cfg.Term))
+}
+
 // promised handles a PROMISE.
-func (c *Client) promised(m *wire.Promise) {
+func (c *membership) promised(m *wire.Promise) {
 	c.answer(m.Replica, func(h *promise.Holder, now int64) *wire.Follow { return h.Hear(m, now) })
 }
 
 // recalled lets go of a replica's promises before a reply counts that may show another client's change.
-func (c *Client) recalled(from wire.ReplicaID, number uint64) {
+func (c *membership) recalled(from wire.ReplicaID, number uint64) {
 	c.answer(from, func(h *promise.Holder, now int64) *wire.Follow { return h.Recalled(from, number, now) })
 }
 
-func (c *Client) answer(to wire.ReplicaID, with func(*promise.Holder, int64) *wire.Follow) {
+func (c *membership) answer(to wire.ReplicaID, with func(*promise.Holder, int64) *wire.Follow) {
 	f := &c.following
 	f.mu.Lock()
 	var m *wire.Follow
-	if f.holder != nil {
+	if f.holder != nil && !c.over() {
 		m = with(f.holder, c.cfg.Clock())
 	}
 	f.mu.Unlock()

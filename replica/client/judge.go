@@ -40,7 +40,7 @@ func (c *Client) judge(s *slot, result *wire.Reply) {
 }
 
 // judgeLate checks a reply to an earlier call.
-func (c *Client) judgeLate(s *slot, r *wire.Reply) {
+func (c *membership) judgeLate(s *slot, r *wire.Reply) {
 	c.counters.count(&c.counters.LateReplies)
 	for i := range s.decisions {
 		if d := &s.decisions[i]; d.Number == r.Number {

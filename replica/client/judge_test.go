@@ -32,11 +32,11 @@ func TestRepliesAreJudged(t *testing.T) {
 		{"its answer is to a call long ended", reply(3, 6, wrong, 2, false, false), false, ReplicaStats{}},
 	} {
 		for _, late := range []bool{false, true} {
-			c := &Client{cfg: Config{N: 4, LargeRequest: 16 << 10}, f: 1}
+			c := &membership{Client: new(Client), cfg: Config{N: 4, LargeRequest: 16 << 10}, f: 1}
 			c.counters.Replicas = make([]ReplicaStats, 4)
 			numbers, _ := wire.NumbersOf(0)
-			s := newSlot(0, 4, 0, numbers, machineTime{})
-			if err := s.begin(tt.read, 0); err != nil {
+			s := newSlot(0, c, 0, numbers, machineTime{})
+			if err := s.begin(s.in, tt.read, 0); err != nil {
 				t.Fatal(err)
 			}
 			s.number = 7
@@ -48,7 +48,7 @@ func TestRepliesAreJudged(t *testing.T) {
 			}
 			c.judge(s, reply(0, 7, right, 2, !tt.read, tt.read))
 			if late {
-				if err := s.begin(false, 0); err != nil { // the slot's next call has begun
+				if err := s.begin(s.in, false, 0); err != nil { // the slot's next call has begun
 					t.Fatal(err)
 				}
 				c.judgeLate(s, tt.last)

@@ -81,7 +81,7 @@ func TestAnOrderedReadWaitsForItsResult(t *testing.T) {
 		c := g.connect(nil)
 		mustInvoke(t, c, "x", true)
 		if s := c.Stats(); s.MissingResults != 0 {
-			t.Errorf("all replicas were asked for the result %d times, and the correct replier is avoided: %+v", s.MissingResults, c.repliers.Peers)
+			t.Errorf("all replicas were asked for the result %d times, and the correct replier is avoided: %+v", s.MissingResults, c.members.Load().repliers.Peers)
 		}
 	})
 }

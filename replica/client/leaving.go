@@ -84,7 +84,7 @@ func (a *call) trust() time.Duration {
 // carryTimeout is how long a carrier may take to bring a result. The bounds are those of small requests, because a faulty primary can
 // delay all results, and so the timeout that they lead to. Only a slow uplink raises them: each carrier needs at least as long for every
 // copy that it sends.
-func (c *Client) carryTimeout() time.Duration {
+func (c *membership) carryTimeout() time.Duration {
 	uplink := 2 * time.Duration(len(c.replicas)) * c.departures.get()
 	return max(c.large.timeout(), min(c.large.late(), uplink, tooLong))
 }

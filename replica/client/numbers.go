@@ -30,7 +30,10 @@ func (c *Client) learnNumber(ctx context.Context, s *slot) error {
 	if c.begun.Load() { // the previous call has just finished it
 		return nil
 	}
-	last, err := c.askNumber(ctx, s)
+	last, err := uint64(0), errEpochOver
+	for errors.Is(err, errEpochOver) {
+		last, err = c.members.Load().askNumber(ctx, s)
+	}
 	if err != nil {
 		return err
 	}
@@ -38,7 +41,7 @@ func (c *Client) learnNumber(ctx context.Context, s *slot) error {
 	// of them. It could use the same numbers for other requests, and a late one would be taken for its own (promise, Giver). So
 	// the group first orders something that changes nothing.
 	for ahead := c.beginAbove(last); ahead; ahead = errors.Is(err, ErrOvertaken) {
-		a := call{Operation: Operation{Op: wire.LastNumberQuestion()}, client: c, slot: s}
+		a := call{Operation: Operation{Op: wire.LastNumberQuestion()}, client: c.members.Load(), slot: s}
 		if _, err = a.run(ctx); err != nil && !errors.Is(err, ErrOvertaken) {
 			return err
 		}
@@ -66,10 +69,12 @@ func (c *Client) beginAbove(last uint64) (ahead bool) {
 	return true
 }
 
+var errEpochOver = errors.New("the client has left the epoch")
+
 // askNumber queries all replicas until the replies suffice.
-func (c *Client) askNumber(ctx context.Context, s *slot) (last uint64, err error) {
+func (c *membership) askNumber(ctx context.Context, s *slot) (last uint64, err error) {
 	a := call{Operation: Operation{Op: wire.LastNumberQuestion()}, client: c, slot: s}
-	if err := s.begin(true, 0); err != nil {
+	if err := s.begin(c, true, 0); err != nil {
 		return 0, err
 	}
 	s.mu.Lock()
@@ -87,6 +92,9 @@ func (c *Client) askNumber(ctx context.Context, s *slot) (last uint64, err error
 		a.awaitReplies(wait)
 		a.sendAll(frame)
 		for late := false; !late; {
+			if c.over() {
+				return 0, errEpochOver
+			}
 			if err := c.await(ctx, s.nudge); err != nil {
 				return 0, err
 			}
@@ -95,7 +103,9 @@ func (c *Client) askNumber(ctx context.Context, s *slot) (last uint64, err error
 				return last, nil
 			}
 		}
-		wait = min(2*wait, waitMax*c.cfg.RequestTimeout)
+		if !c.starting() {
+			wait = min(2*wait, waitMax*c.cfg.RequestTimeout)
+		}
 	}
 }
 

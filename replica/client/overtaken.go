@@ -21,7 +21,7 @@ var ErrNumbersUsedUp = errors.New("the request numbers of this client's key are 
 
 // later handles a reply to a higher number than the slot has used. It counts for the open call alone, so that lies of
 // different times do not add up to f+1. The caller holds the slot's lock.
-func (c *Client) later(s *slot, r *wire.Reply) {
+func (c *membership) later(s *slot, r *wire.Reply) {
 	if r.ReadOnly {
 		c.counters.count(&c.counters.LateReplies) // an earlier process's read, which was not ordered and overtakes nothing
 		return

@@ -282,7 +282,7 @@ func TestTwoLiarsCannotHoldUpARead(t *testing.T) {
 				return nil
 			}
 		})
-		c.repliers.Next = 5
+		c.members.Load().repliers.Next = 5
 		began := time.Now()
 		mustInvoke(t, c, "x", true)
 		if took := time.Since(began); took > time.Second {

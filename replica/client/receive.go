@@ -6,7 +6,9 @@ import (
 
 // Receive handles a frame from a link. It is a transport.Handler, called concurrently by different links. Invalid
 // replies are counted and ignored.
-func (c *Client) Receive(from wire.Principal, frame []byte) {
+func (c *Client) Receive(from wire.Principal, frame []byte) { c.members.Load().receive(from, frame) }
+
+func (c *membership) receive(from wire.Principal, frame []byte) {
 	v, err := c.verifier.Verify(from, frame)
 	if err != nil {
 		c.counters.faulty(from)
@@ -33,9 +35,13 @@ func (c *Client) Receive(from wire.Principal, frame []byte) {
 }
 
 // count adds a reply to its call, and completes the call if that makes a quorum.
-func (c *Client) count(s *slot, r *wire.Reply) {
+func (c *membership) count(s *slot, r *wire.Reply) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.in != c || c.over() {
+		c.counters.count(&c.counters.LateReplies)
+		return
+	}
 	if r.Number > s.number {
 		c.later(s, r)
 		return
@@ -58,7 +64,7 @@ func (c *Client) count(s *slot, r *wire.Reply) {
 }
 
 // complete ends a call with the result that a quorum agrees on.
-func (c *Client) complete(s *slot) {
+func (c *membership) complete(s *slot) {
 	r := s.votes.agreed(c.quorum())
 	out := s.votes.outcome(r, c.f)
 	out.Result, _ = s.votes.result(r.Digest)
@@ -69,7 +75,7 @@ func (c *Client) complete(s *slot) {
 }
 
 // settle completes a call that lacks nothing but a description of its effects.
-func (c *Client) settle(s *slot) {
+func (c *membership) settle(s *slot) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.votes.settled = true

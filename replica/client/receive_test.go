@@ -63,7 +63,7 @@ func FuzzReceive(f *testing.F) {
 	g := newGroup(f, 4)
 	c := g.connect(func(c *Config) { c.Send = func(wire.Principal, []byte) bool { return true } })
 	s := c.slots[0]
-	if err := s.begin(true, 1); err != nil {
+	if err := s.begin(s.in, true, 1); err != nil {
 		f.Fatal(err)
 	}
 	for _, r := range []*wire.Reply{
@@ -75,7 +75,7 @@ func FuzzReceive(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, frame []byte) {
 		c.Receive(authtest.Replica(1), frame)
-		if s.complete || !s.open || c.views.current() != 0 {
+		if s.complete || !s.open || c.members.Load().views.current() != 0 {
 			t.Fatalf("one replica ended the call or moved the view with %x", frame)
 		}
 	})

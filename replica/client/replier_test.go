@@ -29,13 +29,13 @@ func TestTheSecondReplierHasARoundTripToAnswer(t *testing.T) {
 					g.requests = nil
 					g.lie[2] = withoutResult
 				})
-				c.repliers.Next = 2
+				c.members.Load().repliers.Next = 2
 				mustInvoke(t, c, "x", true)
 				time.Sleep(time.Second)
 				sent := 0
 				for i := range wire.ReplicaID(4) {
 					sent += g.arrivals(i)
-					if s := c.repliers.Peers[i].Strikes; i != 2 && s > 0 {
+					if s := c.members.Load().repliers.Peers[i].Strikes; i != 2 && s > 0 {
 						t.Errorf("correct replica %d was blamed", i)
 					}
 				}
@@ -60,7 +60,7 @@ func TestAReadIsNotOrderedBecauseTheSecondReplierReadALaterState(t *testing.T) {
 				return fmt.Appendf(nil, "%s, changed: %t", op, time.Now().After(changed)), true
 			}
 		})
-		c.repliers.Next = 2
+		c.members.Load().repliers.Next = 2
 		mustInvoke(t, c, "x", true)
 		if n := c.Stats().Fallbacks; n != 0 {
 			t.Errorf("%d reads were ordered", n)
@@ -80,10 +80,10 @@ func TestASecondReplierWithoutTheResultCostsNoWait(t *testing.T) {
 			}
 		}
 		c := g.connect(nil)
-		c.repliers.Next = 0
+		c.members.Load().repliers.Next = 0
 		mustInvoke(t, c, "before", true)
 		time.Sleep(time.Second)
-		c.repliers.Next = 2
+		c.members.Load().repliers.Next = 2
 		invokeWithin(t, c, true, 20*time.Millisecond)
 	})
 }
@@ -95,10 +95,10 @@ func TestTheSecondReplierIsOneThatAgrees(t *testing.T) {
 		g.lie[2] = withoutResult
 		g.query = func(op []byte, at wire.ReplicaID) ([]byte, bool) { return fmt.Appendf(nil, "%s %t", op, at == 3), true }
 		c := g.connect(nil)
-		c.repliers.Next = 0
+		c.members.Load().repliers.Next = 0
 		mustInvoke(t, c, "before", true)
 		time.Sleep(time.Second)
-		c.repliers.Next = 2
+		c.members.Load().repliers.Next = 2
 		g.lie[2] = func(r *wire.Reply) []*wire.Reply {
 			time.AfterFunc(time.Millisecond, func() { g.deliver(2, wire.Encode(withoutResult(r)[0])) })
 			return nil
@@ -123,7 +123,7 @@ func TestTheSecondReplierHasExecutedTheCall(t *testing.T) {
 				return []*wire.Reply{r}
 			}
 		})
-		c.repliers.Next = 2
+		c.members.Load().repliers.Next = 2
 		invokeWithin(t, c, true, 30*time.Millisecond)
 	})
 }
@@ -143,7 +143,7 @@ func TestALargeRequestIsSentAgainOnce(t *testing.T) {
 				})
 				mustInvoke(t, c, "small", false)
 				g.change(func() { g.lie[2] = withoutResult })
-				c.repliers.Next = 2
+				c.members.Load().repliers.Next = 2
 				before := u.sent()
 				invokeMiB(t, c)
 				time.Sleep(time.Minute)
@@ -180,7 +180,7 @@ func TestABrokenQuorumIsNoReasonToAskOne(t *testing.T) {
 				return withoutResult(r)
 			}
 		})
-		c.repliers.Next = 2
+		c.members.Load().repliers.Next = 2
 		invokeWithin(t, c, false, 20*time.Millisecond)
 	})
 }
@@ -201,10 +201,10 @@ func TestAnUnreachableReplicaIsNotAsked(t *testing.T) {
 					time.AfterFunc(time.Millisecond, func() { g.deliver(wire.ReplicaID(i), wire.Encode(r)) })
 					return nil
 				}
-				c.repliers.Peers[i].Until = c.now() + int64(time.Second)
+				c.members.Load().repliers.Peers[i].Until = c.now() + int64(time.Second)
 			}
 		})
-		c.repliers.Next = 2
+		c.members.Load().repliers.Next = 2
 		invokeWithin(t, c, true, 20*time.Millisecond)
 	})
 }
@@ -217,7 +217,7 @@ func TestASilentReplierHardlyDelaysARead(t *testing.T) {
 			c := g.connect(nil)
 			mustInvoke(t, c, "before", true)
 			g.change(func() { g.mute[2] = true })
-			c.repliers.Next = 2
+			c.members.Load().repliers.Next = 2
 			var all sync.WaitGroup
 			for range calls {
 				all.Go(func() { invokeWithin(t, c, true, most) })
@@ -240,10 +240,10 @@ func TestABrokenReplierIsNotWaitedFor(t *testing.T) {
 		})
 		mustInvoke(t, c, "before", true)
 		g.change(func() { g.mute[2] = true })
-		c.repliers.Next = 2
+		c.members.Load().repliers.Next = 2
 		time.AfterFunc(5*time.Millisecond, func() {
 			broken.Store(true)
-			c.Lost(c.replicas[2])
+			c.Lost(c.members.Load().replicas[2])
 		})
 		invokeWithin(t, c, true, 20*time.Millisecond)
 	})
@@ -277,7 +277,7 @@ func TestNoReplierStaysDue(t *testing.T) {
 		for range 16 {
 			<-done
 		}
-		for i, r := range c.repliers.Peers {
+		for i, r := range c.members.Load().repliers.Peers {
 			if r.Due != 0 {
 				t.Errorf("replica %d: due %d", i, r.Due)
 			}
@@ -336,7 +336,7 @@ func TestAMissingLargeResultComesFromOneOther(t *testing.T) {
 					return nil
 				}
 				c := g.connect(nil)
-				c.repliers.Next = 2
+				c.members.Load().repliers.Next = 2
 				mustInvoke(t, c, "x", k.readOnly)
 				synctest.Wait()
 				sent, first := 0, 1

@@ -94,7 +94,7 @@ func TestAReadAgainGetsTheNewResult(t *testing.T) {
 		if took := time.Since(start); took > 370*time.Millisecond {
 			t.Errorf("it took %v, not three round trips", took)
 		}
-		for i, r := range c.repliers.Peers {
+		for i, r := range c.members.Load().repliers.Peers {
 			if r.Strikes > 0 {
 				t.Errorf("correct replica %d was blamed", i)
 			}

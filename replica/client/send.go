@@ -116,7 +116,9 @@ func (a *call) retransmit() error {
 			return err
 		}
 	}
-	a.wait = min(2*a.wait, 2*waitMax*c.cfg.RequestTimeout)
+	if !c.starting() {
+		a.wait = min(2*a.wait, 2*waitMax*c.cfg.RequestTimeout)
+	}
 	return a.resend()
 }
 

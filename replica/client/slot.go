@@ -15,8 +15,9 @@ type slot struct {
 	passed  uint64       // all later calls have higher numbers
 
 	mu      sync.Mutex
-	open    bool // a call awaits its result
-	asks    bool // the call queries the last number, so no quorum completes it
+	in      *membership // whose replies count; only the owner changes it
+	open    bool        // a call awaits its result
+	asks    bool        // the call queries the last number, so no quorum completes it
 	replier wire.ReplicaID
 	asked   replicas // for the result of this call
 	votes   votes
@@ -34,12 +35,29 @@ type slot struct {
 	stop  func() // stops the timer, which nudges, too
 }
 
-func newSlot(id wire.Slot, n int, floor uint64, numbers wire.Numbers, t Time) *slot {
+func newSlot(id wire.Slot, in *membership, floor uint64, numbers wire.Numbers, t Time) *slot {
 	s := &slot{
-		id: id, numbers: numbers, number: max(floor, numbers.At(t.Now().UnixNano())), later: make([]uint64, n), nudge: make(chan struct{}, 1), time: t, stop: func() {},
+		id: id, numbers: numbers, number: max(floor, numbers.At(t.Now().UnixNano())), nudge: make(chan struct{}, 1), time: t, stop: func() {},
 	}
-	s.votes.init(n)
+	s.enter(in)
 	return s
+}
+
+// enter drops all that the replicas of another epoch have said. The caller holds mu.
+func (s *slot) enter(in *membership) {
+	s.in, s.later, s.overtaken, s.asked = in, make([]uint64, in.cfg.N), false, 0
+	s.votes.init(in.cfg.N)
+	s.votes.reset(s.votes.isRead)
+	clear(s.decisions[:])
+}
+
+// repeat moves the open call to another epoch. It returns false if the call has its result.
+func (s *slot) repeat(in *membership, replier wire.ReplicaID) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.enter(in)
+	s.replier = replier
+	return s.open
 }
 
 // begin opens a call with the slot's next number.
@@ -47,13 +65,16 @@ func newSlot(id wire.Slot, n int, floor uint64, numbers wire.Numbers, t Time) *s
 // Numbers follow the clock and stay above those used before (numbers.go). Each of the client's keys has its own range
 // of numbers (wire.Numbers); later keys have higher ones. No number serves twice: the replicas would answer the second
 // call with the result of the first.
-func (s *slot) begin(readOnly bool, replier wire.ReplicaID) error {
+func (s *slot) begin(in *membership, readOnly bool, replier wire.ReplicaID) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if max(s.number, s.passed) >= s.numbers.Last() {
 		return ErrNumbersUsedUp
 	}
 	s.number = max(s.number+1, s.passed+1, s.numbers.At(s.time.Now().UnixNano()))
+	if s.in != in {
+		s.enter(in)
+	}
 	s.open, s.overtaken = true, false
 	clear(s.later)
 	s.replier, s.asked = replier, 0

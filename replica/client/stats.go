@@ -23,7 +23,7 @@ type Stats struct {
 	LateReplies        uint64 // to completed calls; normal for the slowest replica
 	LastNumber         uint64 // largest request number used
 
-	Replicas []ReplicaStats
+	Replicas []ReplicaStats // of the current epoch; a new machine takes over the counts of its number
 }
 
 // ReplicaStats counts one replica's replies.
@@ -55,11 +55,12 @@ func (k *counters) faulty(from wire.Principal) {
 
 // Stats returns a snapshot of the counters.
 func (c *Client) Stats() Stats {
+	m := c.members.Load()
 	c.counters.mu.Lock()
 	s := c.counters.Stats
-	s.Replicas = slices.Clone(s.Replicas)
+	s.Replicas = slices.Clone(s.Replicas[:m.cfg.N])
 	c.counters.mu.Unlock()
-	s.View, s.Waiting, s.Slots, s.InFlight = c.views.current(), int(c.waiting.Load()), len(c.slots), c.inFlight()
+	s.View, s.Waiting, s.Slots, s.InFlight = m.views.current(), int(c.waiting.Load()), len(c.slots), c.inFlight()
 	for _, slot := range c.slots {
 		slot.mu.Lock()
 		s.LastNumber = max(s.LastNumber, slot.number)

@@ -23,7 +23,7 @@ func (c *Client) now() int64 { return int64(c.cfg.Time.Now().Sub(c.began)) }
 
 // avoided returns the replicas that get no reads. If more than f replicas talk too much, their settings must differ from this client's,
 // and all get reads.
-func (c *Client) avoided() (avoided replicas) {
+func (c *membership) avoided() (avoided replicas) {
 	now, lately := c.now(), 0
 	for i := range c.replicas {
 		if c.talkers.Avoids(i, now) {
@@ -41,7 +41,7 @@ func (c *Client) avoided() (avoided replicas) {
 
 // checkAsked checks whether a replica was asked for its large result. asked belongs to the reply's call. Small ones come from every
 // replica, and do no harm.
-func (c *Client) checkAsked(asked replicas, r *wire.Reply) {
+func (c *membership) checkAsked(asked replicas, r *wire.Reply) {
 	if r.Full && len(r.Result) >= c.cfg.LargeRequest && !asked.include(r.Replica) && !c.cfg.NoDigestReplies {
 		c.counters.count(&c.counters.Replicas[r.Replica].Unasked)
 		c.talkers.Strike(int(r.Replica), c.now())

@@ -80,7 +80,7 @@ func TestAResultIsWelcomeAfterAnother(t *testing.T) {
 				return nil
 			}
 		})
-		c.repliers.Next = 2
+		c.members.Load().repliers.Next = 2
 		mustInvoke(t, c, "x", true)
 		time.Sleep(50 * time.Millisecond)
 		for i, r := range c.Stats().Replicas {
@@ -98,12 +98,12 @@ func TestAReplicaWithoutReadsIsNoReplier(t *testing.T) {
 		c := g.connect(nil)
 		mustInvoke(t, c, "before", true)
 		g.change(func() {
-			c.checkAsked(0, &wire.Reply{Replica: 3, Full: true, Result: make([]byte, 32<<10)})
+			c.members.Load().checkAsked(0, &wire.Reply{Replica: 3, Full: true, Result: make([]byte, 32<<10)})
 			for i := range 3 {
-				c.repliers.Strike(i, c.now())
+				c.members.Load().repliers.Strike(i, c.now())
 			}
 		})
-		c.repliers.Next = 3
+		c.members.Load().repliers.Next = 3
 		invokeWithin(t, c, true, 10*time.Millisecond)
 	})
 }

@@ -300,7 +300,7 @@ func TestASilentReplierHardlyDelaysALargeWrite(t *testing.T) {
 			invokeMiB(t, c)
 		}
 		g.change(func() { g.mute[2] = true })
-		c.repliers.Next = 2
+		c.members.Load().repliers.Next = 2
 		if took := invokeMiB(t, c); took > 60*time.Millisecond {
 			t.Errorf("a call took %v", took)
 		}
