@@ -49,7 +49,7 @@ func (c *Cluster) FrontEnd(name string) (wire.ClientID, bool) {
 		}
 	}
 	if digits, ok := strings.CutPrefix(name, replicaName); ok {
-		if i, err := strconv.ParseUint(digits, 10, 16); err == nil && i < uint64(c.N()) && digits == strconv.FormatUint(i, 10) {
+		if i, err := strconv.ParseUint(digits, 10, 16); err == nil && i < c.namedReplicas() && digits == strconv.FormatUint(i, 10) {
 			return wire.ClientID(i), true
 		}
 	}
@@ -57,6 +57,15 @@ func (c *Cluster) FrontEnd(name string) (wire.ClientID, bool) {
 }
 
 const replicaName = "replica-"
+
+// namedReplicas bounds the replicas that exports may name. After a change they may name some that
+// have left.
+func (c *Cluster) namedReplicas() uint64 {
+	if c.Epoch.Number > 0 {
+		return wire.MaxReplicas
+	}
+	return uint64(c.N())
+}
 
 // NoFrontEnd is the number of no front end: an export for it alone is closed. It must match that of the file system (fsstate).
 const NoFrontEnd wire.ClientID = 1<<32 - 2
@@ -79,7 +88,7 @@ func (c *Cluster) FrontEndName(id wire.ClientID) string {
 		}
 	}
 	switch {
-	case int64(id) < int64(c.N()):
+	case uint64(id) < c.namedReplicas():
 		return replicaName + strconv.FormatUint(uint64(id), 10)
 	case id == NoFrontEnd:
 		return NoFrontEndName
