@@ -443,6 +443,8 @@ func TestRandomHistories(t *testing.T) {
 			continue
 		case KindSetSettings, KindGetSettings, KindVoteSettings, KindVoteRoom, KindObserve, KindSetQuota, KindGetQuota: // nor these: see settings_test.go, room_test.go, copy_test.go, quota_test.go
 			continue
+		case KindGetLedger, KindChangeLedger: // see package fsservice
+			continue
 		case KindSetSnapshots, KindGetSnapshots, KindUpkeep: // see TestRandomSnapshots
 			continue
 		case KindCommandSnapshots, KindDescribeSnapshots, KindDiffSnapshots, KindListNames, KindWeighSnapshots: // see package snapshots

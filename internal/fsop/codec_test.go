@@ -61,7 +61,7 @@ func sampleOps() []*Op {
 		&ListNames{Snapshot: "monday", Ino: 2, Slot: 3}, &WeighSnapshots{Cursor{2, 3, 4}},
 		&GetXattr{h, "tag"}, &ListXattrs{h}, &SetXattr{h, XattrCreate, "tag", []byte("blue")}, &RemoveXattr{h, "tag"},
 		&Seek{h, 5, true}, &Allocate{h, 5, 1 << 33}, &Deallocate{h, 5, 1 << 33}, &CopyRange{h, Handle{Ino: 1, Gen: 2}, 1 << 33, 5, 6000},
-		&FindRemoved{[]Handle{h}}, &KeepRemoved{[]Handle{h}})
+		&FindRemoved{[]Handle{h}}, &KeepRemoved{[]Handle{h}}, &GetLedger{}, &ChangeLedger{[]byte("{}")})
 	ops := make([]*Op, len(all))
 	for i, a := range all {
 		ops[i] = &Op{Cred: Cred{UID: 1000, GID: 100, GIDs: []uint32{4, 24, 100000}}, Machine: "192.0.2.1", Caller: 0xbee, XID: 0xcafe, Args: a}
@@ -104,10 +104,12 @@ func sampleResults() map[Kind]Result {
 		Path: "/a", Dir: 7, ReadOnly: true, Squash: SquashAll, AnonUID: 65534, AnonGID: 65533, FrontEnds: []FrontEnd{0, 100}, Machines: []string{"10.0.0.0/8"},
 	}
 	maps.Copy(samples, map[Kind]Result{
-		KindSetPolicy:   &SetPolicyResult{Head: Head{ENOENT}, Version: 3, Failed: "/a"},
-		KindGetPolicy:   &GetPolicyResult{Policy: Policy{Version: 3, Exports: []Export{export}}},
-		KindSetKey:      &SetKeyResult{Head: Head{ENOTSYNC}, Version: 3, Number: 2},
-		KindSetSettings: &SetSettingsResult{Head: Head{ENOSPC}, Version: 3},
+		KindSetPolicy:    &SetPolicyResult{Head: Head{ENOENT}, Version: 3, Failed: "/a"},
+		KindGetPolicy:    &GetPolicyResult{Policy: Policy{Version: 3, Exports: []Export{export}}},
+		KindGetLedger:    &GetLedgerResult{Ledger: []byte("{}")},
+		KindChangeLedger: &ChangeLedgerResult{Head{ENOTSYNC}},
+		KindSetKey:       &SetKeyResult{Head: Head{ENOTSYNC}, Version: 3, Number: 2},
+		KindSetSettings:  &SetSettingsResult{Head: Head{ENOSPC}, Version: 3},
 		KindGetSettings: &GetSettingsResult{
 			Settings: Settings{Version: 3, Members: sampleConfiguration.Members, Highest: 102, Removed: []FrontEnd{101}, Resized: Resized{Bytes: true}, Taken: sampleConfiguration}, MaxBytes: 1 << 33, MaxInodes: 1000, Bytes: 300, Inodes: 5,
 		},

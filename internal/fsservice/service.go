@@ -26,6 +26,7 @@ type Service struct {
 
 var (
 	_ replica.MemberService  = (*Service)(nil)
+	_ replica.EpochService   = (*Service)(nil)
 	_ replica.PagedService   = (*Service)(nil)
 	_ replica.TreeService    = (*Service)(nil)
 	_ replica.RuledService   = (*Service)(nil)
