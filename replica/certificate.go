@@ -23,8 +23,11 @@ func EncodeCertificate(proof wire.Certificate) [][]byte {
 // VerifyCertificate checks that the frames prove a checkpoint: f+1 replicas, so at least one correct one, signed that
 // everything up to its sequence number committed and that the state has this root (TOCS §4.4). It needs only the
 // cluster's public keys and returns the valid attestations. Wrong signatures are skipped, not errors: the replica's key
-// may have been replaced.
+// may have been replaced. The start of the cluster's epoch needs no frames, because its link proves it.
 func VerifyCertificate(cluster *config.Cluster, at wire.CheckpointRef, frames [][]byte) (wire.Certificate, error) {
+	if cluster.Epoch.Number > 0 && at == cluster.Epoch.Start() {
+		return nil, nil
+	}
 	if len(frames) > wire.MaxReplicas {
 		return nil, fmt.Errorf("the certificate of checkpoint %d holds %d signatures, at most %d are allowed", at.Seq, len(frames), wire.MaxReplicas)
 	}

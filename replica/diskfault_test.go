@@ -123,7 +123,8 @@ func newDiskGroup(t *testing.T, victim int) *diskGroup {
 func (d *diskGroup) bury(unsyncedPercent int) {
 	r := d.nodes[d.victim]
 	d.nodes[d.victim] = nil
-	r.node.net.links.Close()
+	r.node.Transport().Close()
+	d.ports[d.victim].Close()
 	d.mend(unsyncedPercent)
 }
 

@@ -20,6 +20,12 @@
 // files, and builds the index from them, only after an earlier release has used the store, or if
 // something was lost that no peer could send.
 //
+// # Epochs
+//
+// A Node lives through all its epochs, and replaces only its epochNode (handover.go). Users wait
+// meanwhile, so neither the store nor the state is loaded again. A newcomer is a Node that has no
+// epochNode yet, and fetches checkpoints as a client (join.go).
+//
 // # Damage
 //
 // A disk that cannot be read is not a damaged one (spare.go). A starting replica waits for it. A

@@ -29,8 +29,8 @@ type memory struct {
 }
 
 func remembered(n *Node) memory {
-	n.driver.Step(pbft.Tick{}) // replays the log, as Run does first
-	info := n.driver.Info()
+	n.epoch().driver.Step(pbft.Tick{}) // replays the log, as Run does first
+	info := n.epoch().driver.Info()
 	s := n.service.Snapshot()
 	defer s.Release()
 	return memory{info.View, info.Executed, info.Committed, info.Stable.Seq, s.Root()}
@@ -92,8 +92,8 @@ func TestAnyByteOfAStoreMayChange(t *testing.T) {
 				continue
 			}
 			got := remembered(node)
-			doubt, damage := node.driver.Info().Doubt, node.disk.damage
-			stable, _ := node.driver.states.Newest()
+			doubt, damage := node.epoch().driver.Info().Doubt, node.disk.damage
+			stable, _ := node.epoch().driver.states.Newest()
 			node.Close()
 			switch {
 			case !doubt && len(damage) == 0:

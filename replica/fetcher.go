@@ -74,10 +74,8 @@ func (f *fetcher) restore(ctx context.Context, e pbft.FetchState, d *transfer.Fe
 	defer f.download.CompareAndSwap(d, nil) // late answers are for nobody, and would stay in memory
 	began := time.Now()
 	e.Proof = f.driver.Attest(e)
-	f.observer.Fetching(&d.Progress, e.Seq)
-	s, written, err := f.worker.fetch(ctx, e, d, toTree)
-	f.observer.Fetched(&d.Progress, err == nil)
-	if ctx.Err() != nil {
+	err := f.worker.transfer(ctx, e, d, toTree)
+	if ctx.Err() != nil || errors.Is(err, ErrReopen) {
 		return nil
 	}
 	if errors.Is(err, ErrRules) {
@@ -89,16 +87,6 @@ func (f *fetcher) restore(ctx context.Context, e pbft.FetchState, d *transfer.Fe
 		return pbft.StateUnavailable{Seq: e.Seq, Root: e.Root}
 	}
 	f.log.Info("state fetched", "replica", f.self, "seq", e.Seq, "nodes", d.Nodes.Load(), "bytes", d.Bytes.Load(), "kept", d.Kept.Load(), "took", time.Since(began))
-	stable := make(chan struct{})
-	f.worker.jobs.Do(func() {
-		f.worker.adopt(pinnedState{At: wire.CheckpointRef{Seq: e.Seq, Root: e.Root}, Proof: e.Proof, State: s}, written)
-		close(stable)
-	})
-	select {
-	case <-stable:
-	case <-ctx.Done(): // cancelled by the loop, which must not wait here: the worker may be waiting for the loop
-		return nil
-	}
 	return pbft.StateFetched{Seq: e.Seq, Root: e.Root, Replies: ClientTable(f.service)}
 }
 

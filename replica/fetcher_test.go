@@ -21,7 +21,7 @@ func TestTheLoopDoesNotWaitForACheckpointToReplaceATransfer(t *testing.T) {
 	defer cancel()
 	for i := range byte(3) {
 		e := pbft.FetchState{Seq: wire.Seq(100 + i), Root: wire.Digest{i}, Sources: []wire.ReplicaID{0, 1}}
-		if !n.calls.Do(ctx, func() { n.fetch.start(e) }) {
+		if !n.epoch().calls.Do(ctx, func() { n.epoch().fetch.start(e) }) {
 			t.Fatalf("after %d transfers the loop waits for the disk", i)
 		}
 	}

@@ -14,10 +14,11 @@ type giver struct {
 	*incarnation
 	net    *sender
 	states *transfer.States[Snapshot]
+	start  wire.CheckpointRef // of the epoch
 }
 
 // giveState answers a FETCH, or a CLIENT-FETCH of a permitted client. It returns the number of
-// bytes sent.
+// bytes sent that count toward the throttle.
 func (g *giver) giveState(asked auth.Verified) (bytes int) {
 	defer func() {
 		if lost := recover(); lost != nil {
@@ -29,7 +30,10 @@ func (g *giver) giveState(asked auth.Verified) (bytes int) {
 	}()
 	switch m := asked.Message().(type) {
 	case *wire.Fetch:
-		return g.giveNodes(replicaPrincipal(m.Replica), m.Root, m.Digests)
+		// Users may be waiting until a newcomer has the epoch's first state.
+		if sent := g.giveNodes(replicaPrincipal(m.Replica), m.Root, m.Digests); m.Root != g.start.Root {
+			return sent
+		}
 	case *wire.ClientFetch:
 		if m.Root != (wire.Digest{}) {
 			return g.giveNodes(clientPrincipal(m.Client), m.Root, m.Digests)

@@ -15,7 +15,7 @@ func TestWaitingOperationsDoNotThrottleTransfers(t *testing.T) {
 	c := g.client()
 	g.append(c, "op", 20)
 	g.awaitEqual()
-	for !g.nodes[0].node.giving.Busy() {
+	for !g.nodes[0].node.epoch().giving.Busy() {
 		invoke(t, c, "op", false)
 	}
 	g.stop(2)
@@ -30,9 +30,9 @@ func TestWaitingOperationsDoNotThrottleTransfers(t *testing.T) {
 			}
 		})
 	}
-	await(t, "end of the throttling by operations in flight", func() bool { return !g.nodes[0].node.giving.Busy() })
+	await(t, "end of the throttling by operations in flight", func() bool { return !g.nodes[0].node.epoch().giving.Busy() })
 	for before := c.Stats().Retransmissions; c.Stats().Retransmissions < before+16; time.Sleep(time.Millisecond) { // nothing announces them
-		if g.nodes[0].node.giving.Busy() {
+		if g.nodes[0].node.epoch().giving.Busy() {
 			t.Fatal("operations that are not executed throttle transfers")
 		}
 	}

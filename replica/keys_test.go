@@ -49,7 +49,7 @@ func (s *keyedToy) KeyNumber(c wire.ClientID) (uint32, bool) {
 func (s *keyedToy) RefuseKey([]byte) []byte { return []byte("refused") }
 
 // keyedNode returns a partial node that can execute and roll back, with client 100 and operator 101.
-func keyedNode(t *testing.T) (*Node, *keyedToy) {
+func keyedNode(t *testing.T) (*epochNode, *keyedToy) {
 	t.Helper()
 	cluster, ids, err := config.Generate(config.Options{
 		Replicas: []config.Addresses{{Peer: "127.0.0.1:1"}}, Gateways: []string{"gateway"}, Operators: []string{"operator"},
@@ -62,7 +62,7 @@ func keyedNode(t *testing.T) (*Node, *keyedToy) {
 		t.Fatal(err)
 	}
 	s := &keyedToy{newToyService(), map[uint32]auth.PublicKey{1: auth.GenerateKey().Public(), 2: auth.GenerateKey().Public()}}
-	n := &Node{disk: new(storage)}
+	n := &epochNode{Node: &Node{disk: new(storage)}}
 	n.incarnation = &incarnation{cluster: cluster, service: withDefaults(s), observer: observe.New(observe.Config{}), log: slog.New(slog.DiscardHandler)}
 	n.driver = &Driver{service: n.service, machine: (*machine)(n), states: transfer.NewStates[Snapshot](nil)}
 	n.driver.rules = newRules(n.driver, DriverConfig{})
@@ -80,7 +80,7 @@ func keyedRequest(t *testing.T, client wire.ClientID, key uint32, op string) *wi
 }
 
 // ran executes a batch and returns the results.
-func (n *Node) ran(seq wire.Seq, requests ...*wire.Request) (results []string) {
+func (n *epochNode) ran(seq wire.Seq, requests ...*wire.Request) (results []string) {
 	n.driver.pending = nil
 	n.driver.execute(pbft.Execute{Seq: seq, Tentative: true, Requests: requests})
 	for _, r := range n.driver.pending[0].(pbft.Executed).Results {

@@ -31,7 +31,7 @@ func TestLoadingACheckpointReportsProgress(t *testing.T) {
 	g.awaitEqual()
 	before := g.nodes[2].node
 	g.stop(2)
-	stable, _ := before.driver.states.Newest()
+	stable, _ := before.epoch().driver.states.Newest()
 	state := stable.State.Size()
 	slow := &slowService{newToyService(), make(chan struct{}), make(chan struct{})}
 	g.service = func() Service { return slow }

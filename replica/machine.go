@@ -6,8 +6,8 @@ import (
 	"bfsd/replica/wire"
 )
 
-// machine is the Machine of a Node: links, a store and goroutines.
-type machine Node
+// machine is the Machine of a Node in one epoch: links, a store and goroutines.
+type machine epochNode
 
 var _ Machine = (*machine)(nil)
 
@@ -68,7 +68,12 @@ func (m *machine) Hash(number uint64, s Snapshot) {
 
 // Store implements Machine.
 func (m *machine) Store(c pinnedState) {
-	m.worker.jobs.Do(func() { m.worker.adopt(c, false) })
+	last := m.driver.fetching || m.service.Ending() != nil // during a transfer the service cannot tell
+	m.worker.jobs.Do(func() {
+		if m.worker.adopt(c, false, last); last {
+			m.calls.Post(m.driver.Stored)
+		}
+	})
 }
 
 // LoadPages implements Machine.

@@ -4,6 +4,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"sync"
+	"sync/atomic"
 
 	"bfsd/replica/internal/repair"
 	"bfsd/replica/store"
@@ -14,11 +15,11 @@ import (
 // again, so that the damage is gone before the database meets it.
 
 // mends replaces lost pages. It implements PageStore with the store, and is safe on any goroutine.
-// Open sets peers and worker late, so Mend and rewrite do nothing until the log is replayed.
+// peers and worker are set late, so Mend and rewrite do nothing until the log is replayed.
 type mends struct {
 	*incarnation
 	disk   *storage
-	peers  *repair.Fetcher
+	peers  atomic.Pointer[repair.Fetcher] // of the current epoch
 	worker *worker
 
 	mu     sync.Mutex // guards the fields below
@@ -37,7 +38,7 @@ func (m *mends) Mend(key []byte, digest wire.Digest, why error) (node []byte, ag
 	if !m.replayed.Load() { // no link is open
 		return nil, false
 	}
-	return m.peers.Fetch(key, digest, why)
+	return m.peers.Load().Fetch(key, digest, why)
 }
 
 // lost reports a page before the other replicas are asked for it.

@@ -14,12 +14,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"bfsd/internal/epoch/follow"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
-	"bfsd/replica/inbox"
-	"bfsd/replica/internal/eventloop"
-	"bfsd/replica/internal/outbox"
-	"bfsd/replica/internal/repair"
 	"bfsd/replica/observe"
 	"bfsd/replica/pbft"
 	"bfsd/replica/promise"
@@ -63,38 +60,33 @@ type Options struct {
 	// Fatal is called at most once, when the log cannot be written: the node must stop at once, or it might later
 	// contradict its own votes. nil: the process exits with a message on standard error.
 	Fatal func(reason string)
+
+	// Epochs has the chain, which must reach the epoch of Cluster and Keys. The node extends it and
+	// hands it out. nil: the node stays in that epoch.
+	Epochs *follow.Keeper
+	// Rekey returns the replica's keys for the newest epoch, whose link is stored. Epochs before it
+	// may have been skipped. Its error ends Run, and wraps ErrRetired if the replica is no member. It
+	// must be set with Epochs.
+	Rekey func(*config.Cluster) (*auth.Keyring, error)
 }
 
-// Node is one replica. One goroutine (Run) owns the driver, which has the core and the service; see
-// inbox for the way in and outbox for the way out. Every other job has a type that says which
-// goroutines use it. Open connects them; only the driver and the links call back into the Node.
+// Node is one replica, through all its epochs. It has what lasts: the service, the store, the
+// listener and the metrics. An epochNode has the rest, and Run replaces that at each change of the
+// replicas (handover.go). Every job has a type that says which goroutines use it.
 type Node struct {
 	*incarnation
-	describe func(Snapshot, *observe.Status)
-	version  string
+	options Options
 
-	driver   *Driver
-	verifier *auth.Verifier
-	in       *inbox.Inbox
-	calls    *eventloop.Calls
-	info     atomic.Pointer[pbft.Info] // the core's summary after the loop's last turn
-
-	keys   *keys
-	net    *sender
+	port   *transport.Port // nil without a listener
 	disk   *storage
 	worker *worker
-	fetch  *fetcher
-	giving *transfer.Giver
-	loads  *eventloop.Pool // reads pages
 
-	closing sync.Once
+	current atomic.Pointer[epochNode] // nil while a newcomer waits
+	info    atomic.Pointer[pbft.Info] // the core's summary after the loop's last turn
+
+	scrubbing sync.WaitGroup
+	closing   sync.Once
 }
-
-// loadersMost is how many reads a disk gets at a time from the service. Solid-state disks are faster with several.
-const loadersMost = 16
-
-// messagesPerTurn bounds the messages handled before the loop reads the clock and flushes the outbox.
-const messagesPerTurn = 128
 
 // worthFreeing is the size of a store, in bytes, from which on the memory that reading it took goes back to the operating
 // system at once. For less, the garbage collection and new page faults cost more than the memory is worth.
@@ -107,244 +99,127 @@ func Open(o Options) (*Node, error) {
 	if self.Role != wire.RoleReplica || int(self.ID) >= o.Cluster.N() {
 		return nil, fmt.Errorf("opening a replica: the key file belongs to %v, not to one of the %d replicas", self, o.Cluster.N())
 	}
-	n := &Node{describe: o.Describe, version: o.Version, verifier: auth.NewVerifier(self, o.Cluster.N(), o.Keys), in: inbox.New()}
-	n.incarnation = newIncarnation(o, n.info.Load)
-	n.keys = &keys{incarnation: n.incarnation, ring: o.Keys}
-	n.disk = newStorage(n.incarnation, o)
-	n.loading.Begin(observe.RejoinOpening, 0)
-	if o.Metrics != nil {
-		if err := n.loading.Register(o.Metrics); err != nil {
-			return nil, err
-		}
-	}
-	if !o.Cluster.Optimisations.MACs {
-		n.verifier = n.verifier.ExpectSignatures()
-	}
-	if o.Changes != nil {
-		n.verifier = n.verifier.Permit(func(r *wire.Request) bool {
-			return !config.ReadsOnly(n.keys.clients(), r.Client) || string(r.Op) == string(wire.LastNumberQuestion()) || !o.Changes(r.Op)
-		})
-	}
-	n.net = &sender{incarnation: n.incarnation, verifier: n.verifier}
-	for _, r := range o.Cluster.Replicas {
-		if r.ID != n.self {
-			n.net.peers = append(n.net.peers, wire.Principal{Role: wire.RoleReplica, ID: uint32(r.ID)})
-		}
-	}
-	var err error
-	if n.net.faulty, err = newMisbehaviour(n.self); err != nil {
-		return nil, err
-	}
-	rec, persisted, err := n.disk.openStore(o)
+	n, rec, err := load(o, wire.ReplicaID(self.ID))
 	if err != nil {
 		return nil, err
 	}
-	n.keys.install(true)
-	cfg := coreConfig(n.cluster, n.self, n.service, n.clock)
-	cfg.LeaveGaps = true
-	n.net.early = cfg.EarlyPropose
-	required := uint32(0)
-	if n.disk.store != nil {
-		required = n.disk.store.Required()
+	if err = n.enter(o.Cluster, o.Keys, rec); err == nil {
+		err = n.register(o.Metrics)
 	}
-	n.driver, err = NewDriver(DriverConfig{
-		Core: cfg, Recovered: rec, Service: o.Service, Stable: persisted, Machine: (*machine)(n), Verifier: n.verifier,
-		Term: promise.Term, Unfollow: !o.Cluster.Optimisations.Following, Required: required, Log: n.log,
-	})
 	if err != nil {
-		return nil, errors.Join(err, n.disk.closeStore())
-	}
-	n.net.links, err = transport.New(transport.Config{
-		Self: self, Keys: o.Keys, Peers: transport.Peers(o.Cluster, self), Listener: o.Listener, Handler: n.receive, Log: o.Log,
-		HandshakesTotal: o.Handshakes, Dial: o.Dial, Sent: n.net.frames.Sent,
-	})
-	if err != nil {
-		return nil, errors.Join(fmt.Errorf("opening replica %d: %w", n.self, err), n.disk.closeStore())
-	}
-	n.startJobs()
-	n.publish()
-	if o.Metrics != nil {
-		if err := n.register(o.Metrics); err != nil {
-			return nil, errors.Join(err, n.disk.closeStore())
-		}
-	}
-	for _, d := range n.disk.damage {
-		n.observer.StoreFault(string(d.Kind) + " damaged")
+		n.Close()
+		return nil, err
 	}
 	return n, nil
 }
 
-// startJobs connects the jobs that need the store, the driver and the links, and starts their
-// goroutines. The links must not have started.
-func (n *Node) startJobs() {
-	states, mends := n.driver.states, &n.disk.mends
-	n.keys.links = n.net.links
-	n.keys.admitMembers()
-	n.calls = eventloop.NewCalls(n.done)
-	n.loads = eventloop.NewPool(n.calls, loadersMost)
-	n.net.out = outbox.New(n.disk.store, n.net.send, n.storeFailed, n.disk.watchSync)
-	n.worker = newWorker(n.disk, states)
-	n.fetch = &fetcher{incarnation: n.incarnation, driver: n.driver, calls: n.calls, net: n.net, disk: n.disk, worker: n.worker}
-	n.giving = transfer.NewGiver((&giver{incarnation: n.incarnation, net: n.net, states: states}).giveState)
-	mends.worker = n.worker
-	mends.peers = repair.New(repair.Config{
-		Self: n.self, Peers: n.net.peers, Done: n.done, Now: n.now, Send: n.net.send,
-		Waiting: n.in.Drop, Began: mends.lost, Ended: mends.rewrite,
-		Root: func() wire.Digest {
-			stable, _ := states.Newest()
-			return stable.At.Root
-		},
-	})
+// load makes a node with the stored state, which is in no epoch yet.
+func load(o Options, self wire.ReplicaID) (_ *Node, rec pbft.Recovered, err error) {
+	if o.Epochs != nil && o.Rekey == nil {
+		return nil, rec, errors.New("opening a replica: the options have Epochs, but no Rekey")
+	}
+	n := &Node{options: o}
+	n.incarnation = newIncarnation(o, self, n.info.Load)
+	n.disk = newStorage(n.incarnation, o)
+	n.loading.Begin(observe.RejoinOpening, 0)
+	if o.Metrics != nil {
+		if err := n.loading.Register(o.Metrics); err != nil {
+			return nil, rec, err
+		}
+	}
+	n.service.EnterEpoch(o.Cluster.Epoch.Number, o.Cluster.N())
+	rec, stable, err := n.disk.openStore(o)
+	if err != nil {
+		return nil, rec, err
+	}
+	if start := o.Cluster.Epoch.Start(); rec.Stable.Seq < start.Seq { // the transfer builds on what is there
+		rec.Stable, rec.Replies, rec.Lacking = start, nil, true
+	}
+	for _, d := range n.disk.damage {
+		n.observer.StoreFault(string(d.Kind) + " damaged")
+	}
+	n.worker = newWorker(n.disk, transfer.NewStates(stable))
+	n.disk.mends.worker = n.worker
+	if o.Listener != nil {
+		n.port = transport.NewPort(o.Listener)
+	}
+	return n, rec, nil
 }
 
+// register registers the metrics, unless reg is nil. The node must be in an epoch.
 func (n *Node) register(reg prometheus.Registerer) error {
-	from := observe.Sources{Durability: string(n.cluster.Durability), Links: n.net.links.Stats, Promises: n.driver.followers.counted}
+	if reg == nil {
+		return nil
+	}
+	from := observe.Sources{
+		Durability: string(n.cluster.Durability),
+		Links:      func() transport.Stats { return n.Transport().Stats() },
+		Promises:   func() promise.Counts { return n.epoch().driver.followers.counted() },
+		Epoch:      func() float64 { return float64(n.Cluster().Epoch.Number) },
+	}
 	if n.disk.store != nil {
 		from.Store = n.disk.store.Usage
 	}
 	if n.service.offers().keys {
-		from.ReplacedKeys = n.keys.count
+		from.ReplacedKeys = func() float64 { return n.epoch().keys.count() }
 	}
 	return n.observer.Register(reg, from)
 }
 
-// coreConfig configures the core of a replica.
-func coreConfig(cluster *config.Cluster, self wire.ReplicaID, service Service, clock func() time.Time) pbft.Config {
-	t, on := &cluster.Tunables, &cluster.Optimisations
-	requests, window := cluster.Batch()
-	cfg := pbft.Config{
-		ID: self, F: cluster.F(), Slots: t.ClientSlots,
-		CheckpointInterval: int(t.CheckpointInterval), BatchWindow: window, BatchRequests: requests,
-		BatchBytes: t.BatchBytes, InlineBytes: cluster.LargeRequestBytes(),
-		NoTentative: !on.Tentative, NoDigestReplies: !on.DigestReplies, NoReadOnly: !on.ReadOnly, NoPiggyback: !on.Piggyback,
-		Volatile:          cluster.Durability == config.Memory,
-		EarlyPropose:      cluster.Durability == config.Disk && on.EarlyPropose,
-		ViewChangeTimeout: t.ViewChangeTimeout().Nanoseconds(),
-		// The core's clock is monotonic, so setting the machine's clock starts no view change. The choice is a time of
-		// day.
-		Propose: func(int64) []byte { return service.Propose(clock().UnixNano()) },
-		Check:   func(choice []byte, _ int64) error { return service.Check(choice, clock().UnixNano()) },
-	}
-	for _, r := range cluster.Replicas { // a replica's own front end is the client with the same number; gateways' numbers are higher
-		cfg.Clients = append(cfg.Clients, wire.ClientID(r.ID))
-	}
-	for _, c := range cluster.Clients {
-		cfg.Clients = append(cfg.Clients, c.ID)
-	}
-	return cfg
-}
+func (n *Node) epoch() *epochNode { return n.current.Load() }
 
-// Transport returns the node's links, for the client in the same process.
-func (n *Node) Transport() *transport.Transport { return n.net.links }
+// Cluster describes the node's current epoch. It must not be changed.
+func (n *Node) Cluster() *config.Cluster { return n.epoch().cluster }
 
-// receive verifies a frame and queues it for the loop. It runs on the link's reader goroutine.
-func (n *Node) receive(from wire.Principal, frame []byte) {
-	v, err := n.verifier.Verify(from, frame)
-	if errors.Is(err, auth.ErrForbidden) {
-		n.observer.Refused(from, err)
-		if !n.keys.forbade.Swap(true) {
-			n.log.Warn("the key of a client that may only read was used to change something; unless that was a mistake, replace the key", "from", from, "err", err)
-		}
-		return
-	}
-	if err != nil && passedOn(from, frame, err) {
-		n.observer.RefusedPassedOn(from, err)
-		return
-	}
-	if err != nil {
-		n.observer.Refused(from, err)
-		n.log.Debug("message refused", "from", from, "err", err)
-		return
-	}
-	switch m := v.Message().(type) {
-	case *wire.Fetch:
-		n.giving.Put(from, v)
-	case *wire.ClientFetch:
-		if !n.keys.mayCopy(m.Client) {
-			n.observer.Refused(from, auth.ErrForbidden)
-			n.log.Warn("refused to send the state to a client without backup = true in cluster.toml", "client", m.Client)
-			return
-		}
-		n.giving.Put(from, v)
-	case *wire.Data, *wire.MetaData:
-		n.disk.mends.peers.Deliver(m)
-		n.fetch.deliver(m)
-	case *wire.Rules:
-		n.driver.HearRules(m)
-	default:
-		n.in.Put(from, v)
-	}
-}
+// Transport returns the node's links in its current epoch, for the client in the same process.
+func (n *Node) Transport() *transport.Transport { return n.epoch().net.links }
 
-// Run handles events until the context ends, then flushes the outbox and closes the node.
+// Run handles events until the context ends, then flushes the outbox and closes the node. It fails
+// if the replica cannot enter a new epoch, for example with ErrRetired.
 func (n *Node) Run(ctx context.Context) error {
-	defer n.close()
+	defer n.Close()
 	defer n.disk.stopAtLostPage()
-	ticker := eventloop.NewTicker()
-	defer ticker.Stop()
 	n.loading.Begin(observe.RejoinReplay, 0)
-	n.driver.Begin()
-	n.net.links.Start()
-	n.observer.Replayed(n.driver.Info())
+	for {
+		if n.epoch().run(ctx); ctx.Err() != nil {
+			return nil
+		}
+		if err := n.handOver(ctx); ctx.Err() != nil || errors.Is(err, ErrReopen) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+	}
+}
+
+// finishStart begins the background work once the log is replayed.
+func (n *Node) finishStart(ctx context.Context, core pbft.Info) {
+	n.observer.Replayed(core)
 	n.loading.Begin(observe.RejoinNone, 0)
-	n.disk.mends.peers.StopAt(ctx.Done())
 	n.replayed.Store(true)
 	go n.disk.watchSpare(ctx)
 	if n.disk.keeper != nil {
 		n.worker.jobs.Do(n.worker.goOnTidying)
 	}
-	n.loads.Go(func() { n.disk.scrub(ctx, n.driver.states) })
-	if n.cluster.Genesis != nil || n.disk.store != nil && n.disk.store.Usage().Bytes >= worthFreeing {
+	n.scrubbing.Go(func() { n.disk.scrub(ctx, n.worker.states) })
+	if !n.disk.joins && (n.cluster.Genesis != nil || n.disk.store != nil && n.disk.store.Usage().Bytes >= worthFreeing) {
 		go debug.FreeOSMemory() // reading the store takes several times the size of the log
 	}
-	n.net.out.Flush()
-	n.publish()
-	var received []auth.Verified
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-n.in.Ready:
-		case now := <-ticker.C():
-			ticker.Ticked(now)
-			n.driver.Old, n.driver.Unsynced = n.net.oldPeers(), int64(n.net.out.Unsynced())
-			n.driver.Tick(n.net.lostPeers())
-			n.observer.Tick(now, n.driver.core, n.net.links.Connected)
-		case f := <-n.calls.C():
-			f()
-		}
-		received = n.in.Take(received[:0], messagesPerTurn)
-		for i := range received {
-			n.observer.Received(received[i])
-			n.driver.Receive(received[i])
-			received[i] = auth.Verified{}
-		}
-		n.net.out.Flush()
-		n.publish()
-		ticker.Adapt(n.driver.Idle())
-	}
-}
-
-// publish makes the core's summary readable by other goroutines.
-func (n *Node) publish() {
-	info := n.driver.Info()
-	n.info.Store(&info)
 }
 
 // Close ends the node, whether or not Run was called.
-func (n *Node) Close() { n.close() }
-
-func (n *Node) close() {
+func (n *Node) Close() {
 	n.closing.Do(func() {
 		close(n.done)
-		n.in.Close()
-		n.giving.Close()
-		n.fetch.cancel()
-		n.net.out.Close() // which may give the worker its last jobs
+		if e := n.epoch(); e != nil {
+			e.stop() // which may give the worker its last jobs
+		}
+		if n.port != nil {
+			n.port.Close()
+		}
 		n.worker.jobs.Close()
 		n.worker.cache.Close()
-		n.loads.Wait()
-		n.net.links.Close()
+		n.scrubbing.Wait()
 		if err := n.disk.closeStore(); err != nil {
 			n.log.Error("closing the store", "replica", n.self, "err", err)
 		}

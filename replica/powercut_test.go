@@ -281,7 +281,7 @@ func (g *group) mustRemember(t *testing.T, disks [4]*crashdisk.Disk, acknowledge
 	invoke(t, c, fmt.Sprintf("after cut %d", cut), false)
 	g.awaitEqual()
 	var ops []string
-	if n := g.nodes[0].node; !n.calls.Do(t.Context(), func() { ops = slices.Clone(n.service.(*completed).Service.(*toyService).ops) }) {
+	if n := g.nodes[0].node; !n.epoch().calls.Do(t.Context(), func() { ops = slices.Clone(n.service.(*completed).Service.(*toyService).ops) }) {
 		t.Fatal("replica 0 has stopped")
 	}
 	for i := range g.nodes {

@@ -46,7 +46,7 @@ func TestABackupKeyOnlyReads(t *testing.T) {
 				answered <- err
 			}()
 			newest := g.nodes[3].node
-			await(t, "refusal of the request", newest.keys.forbade.Load)
+			await(t, "refusal of the request", newest.epoch().keys.forbade.Load)
 			if earlier > 0 {
 				await(t, "view after that of the primary that proposes it", func() bool { return newest.info.Load().View > 0 })
 			}

@@ -23,7 +23,7 @@ func StoreOwner(cluster *config.Cluster, id wire.ReplicaID) []byte {
 // doubt: it can fetch all state from the others, but not its own past votes (pbft, rejoin.go).
 func (st *storage) openStore(o Options) (rec pbft.Recovered, stable *pinnedState, err error) {
 	if st.cluster.Durability == config.Memory {
-		if st.cluster.Genesis != nil {
+		if st.founding() && st.cluster.Genesis != nil {
 			rec, stable, err = st.begin(o.Genesis)
 		}
 		// Without a log, a restart has forgotten all votes of the previous run. The others know whether there was one.
@@ -32,6 +32,7 @@ func (st *storage) openStore(o Options) (rec pbft.Recovered, stable *pinnedState
 	}
 	so := store.Options{
 		Dir: o.StoreDir, Durability: store.Durability(st.cluster.Durability), Owner: StoreOwner(st.cluster, st.self), FS: o.StoreFS,
+		Epoch: st.cluster.Epoch.Number,
 		Rules: st.service.SupportedRules(), Log: st.log, Damaged: func(err error) { st.mends.rewrite(nil, err) }, Fatal: func(err error) {
 			st.storeFailed(err)
 			select { // the caller must not continue as if the write had succeeded
@@ -40,7 +41,7 @@ func (st *storage) openStore(o Options) (rec pbft.Recovered, stable *pinnedState
 			}
 		},
 	}
-	if st.cluster.Genesis != nil {
+	if st.founding() && st.cluster.Genesis != nil {
 		so.Lost = missingGenesis(o.Genesis)
 	}
 	st.spare.options = so
@@ -72,12 +73,15 @@ func (st *storage) openStore(o Options) (rec pbft.Recovered, stable *pinnedState
 func (st *storage) readStore(so store.Options, genesis string) (rec pbft.Recovered, stable *pinnedState, err error) {
 	if st.store, err = store.Open(so); errors.Is(err, store.ErrRules) {
 		return rec, nil, fmt.Errorf("replica %d: %w", st.self, err)
+	} else if errors.Is(err, store.ErrEpoch) {
+		return rec, nil, fmt.Errorf("replica %d: %w; its chain of epochs is lost: keep the store, and start the replica when it reaches "+
+			"another one, or with the cluster.toml of the current epoch", st.self, err)
 	} else if err != nil {
 		return rec, nil, fmt.Errorf("replica %d: the store in %s cannot be used: %w; if that cannot be repaired, and bfsd status says that all "+
 			"other replicas work, rename that directory: the replica then fetches everything from them", st.self, so.Dir, err)
 	}
 	if rec, stable, err = st.recoverState(genesis); err == nil {
-		err = st.store.Serve()
+		err = errors.Join(st.store.Serve(), st.dropStaleSpare())
 	}
 	if err != nil {
 		return rec, nil, errors.Join(fmt.Errorf("replica %d: %w", st.self, err), st.store.Close())
@@ -101,11 +105,14 @@ func (st *storage) recoverState(genesis string) (rec pbft.Recovered, stable *pin
 		return rec, nil, err
 	}
 	meta, ok, err := st.store.Meta()
-	if err == nil && !ok && st.cluster.Genesis != nil && st.store.Condition().Lost == "" {
+	if err == nil && !ok && st.founding() && st.cluster.Genesis != nil && st.store.Condition().Lost == "" {
 		return st.begin(genesis)
 	}
 	if err == nil && !ok {
-		if err = st.loadBeginning(); err == nil {
+		if st.founding() {
+			err = st.loadBeginning()
+		}
+		if err == nil {
 			st.cachePages()
 		}
 		if err == nil && st.keeper != nil {
@@ -139,6 +146,11 @@ func (st *storage) recoverState(genesis string) (rec pbft.Recovered, stable *pin
 		rec.Lacking = true
 		return rec, nil, nil
 	}
+	if st.service.Ending() != nil { // the last process may have ended before it synced this checkpoint
+		if err := st.store.SyncCheckpoint(); err != nil {
+			return rec, nil, err
+		}
+	}
 	rec.Replies = ClientTable(st.service)
 	return rec, &pinnedState{At: rec.Stable, Proof: rec.Proof, State: s}, nil
 }
@@ -165,6 +177,9 @@ func encodeProof(proof wire.Certificate) []byte {
 
 // decodeProof is the inverse of encodeProof. It also verifies the signatures, because the disk may have corrupted them.
 func (st *storage) decodeProof(at wire.CheckpointRef, b []byte) (wire.Certificate, error) {
+	if at.Seq < st.cluster.Epoch.Start().Seq {
+		return nil, nil // only the base of a transfer, which checks all of it
+	}
 	frames, err := splitProof(b)
 	if err != nil {
 		return nil, err

@@ -14,7 +14,7 @@ import (
 var certified = wire.CheckpointRef{Seq: 128, Root: wire.Digest{7}}
 
 // certificate returns a node without links and a certificate that it accepts.
-func certificate(t testing.TB) (*Node, []byte) {
+func certificate(t testing.TB) (*epochNode, []byte) {
 	t.Helper()
 	addrs := make([]config.Addresses, 4)
 	for i := range addrs {
@@ -25,7 +25,7 @@ func certificate(t testing.TB) (*Node, []byte) {
 		t.Fatal(err)
 	}
 	var proof wire.Certificate
-	var n *Node
+	var n *epochNode
 	for i := range 3 {
 		keys, err := cluster.Keyring(ids[i])
 		if err != nil {
@@ -37,7 +37,7 @@ func certificate(t testing.TB) (*Node, []byte) {
 			t.Fatal(err)
 		}
 		proof = append(proof, c)
-		n = &Node{incarnation: &incarnation{self: wire.ReplicaID(i), cluster: cluster}, verifier: verifier}
+		n = &epochNode{Node: &Node{incarnation: &incarnation{self: wire.ReplicaID(i), cluster: cluster}}, cluster: cluster, verifier: verifier}
 		n.disk = newStorage(n.incarnation, Options{})
 	}
 	return n, encodeProof(proof)

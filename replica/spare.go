@@ -127,3 +127,12 @@ func (st *storage) giveUpSpare(info pbft.Info) {
 	}
 	st.spare.kept.Store(false)
 }
+
+// dropStaleSpare gives up the spare once the store in its place has entered a later epoch. That store
+// counts as new, so its replica vouches for others at once, which is a promise.
+func (st *storage) dropStaleSpare() error {
+	if st.store.Epoch() == 0 || !st.store.Condition().New || !st.spare.kept.Swap(false) {
+		return nil
+	}
+	return store.GiveUpSpare(st.spare.options.FS, st.spare.options.Dir)
+}

@@ -21,32 +21,26 @@ func (n *Node) Status(ctx context.Context) (observe.Status, error) {
 	}
 	var s observe.Status
 	var state Snapshot
-	ok := n.calls.Do(ctx, func() {
-		info := n.driver.core.Info()
-		n.observer.Look(n.driver.core)
-		s = observe.Status{
-			ID: uint32(n.self), PID: os.Getpid(), View: uint64(info.View), Primary: uint32(info.Primary),
-			Executed: uint64(info.Executed), Committed: uint64(info.Committed), Stable: uint64(info.Stable.Seq),
-			Fetching: n.driver.fetching, Durability: string(n.cluster.Durability), UptimeMs: time.Since(n.started).Milliseconds(),
-			ClockMs: time.Now().UnixMilli(), Active: info.Active, Version: n.version,
-			InDoubt: info.Doubt, DoubtUntil: uint64(info.Until), Muted: n.driver.followers.muted(),
-		}
-		for _, d := range n.disk.damage {
-			s.Damage = append(s.Damage, d.What)
-		}
-		if !s.Fetching {
-			state = n.service.Snapshot()
+	e := n.onLoop(ctx, func(e *epochNode) {
+		info := e.driver.core.Info()
+		n.observer.Look(e.driver.core)
+		s, state = n.baseStatus(e.cluster.Epoch.Number), nil
+		s.View, s.Primary, s.Active = uint64(info.View), uint32(info.Primary), info.Active
+		s.Executed, s.Committed, s.Stable = uint64(info.Executed), uint64(info.Committed), uint64(info.Stable.Seq)
+		s.InDoubt, s.DoubtUntil, s.Muted = info.Doubt, uint64(info.Until), e.driver.followers.muted()
+		if s.Fetching = e.driver.fetching; !s.Fetching {
+			state, s.Epoch.Ending = n.service.Snapshot(), n.service.Ending() != nil
 		}
 	})
-	if !ok {
+	if e == nil {
 		return observe.Status{}, errors.New("asking the replica for its status: it does not answer, or is stopping")
 	}
-	peers := n.net.links.Stats().Peers
+	peers := e.net.links.Stats().Peers
 	s.Gateways = n.gateways(peers)
 	if state != nil {
 		root := state.Root()
-		if n.describe != nil {
-			n.describe(state, &s)
+		if n.options.Describe != nil {
+			n.options.Describe(state, &s)
 		}
 		state.Release()
 		s.Root = hex.EncodeToString(root[:])
@@ -56,8 +50,8 @@ func (n *Node) Status(ctx context.Context) (observe.Status, error) {
 		s.Stable, s.StableRoot = uint64(stable.Seq), hex.EncodeToString(stable.Root[:])
 	}
 	s.Suspicions, s.Rejoin = n.observer.Suspicions(), n.observer.Rejoin()
-	s.Disk, s.Keys, s.Rules = n.disk.diskUse(), n.keys.status(), n.driver.rules.status(n.net.peers)
-	for _, id := range n.driver.followers.counted().Followers {
+	s.Disk, s.Keys, s.Rules = n.disk.diskUse(), e.keys.status(), e.driver.rules.status(e.net.peers)
+	for _, id := range e.driver.followers.counted().Followers {
 		s.Followers = append(s.Followers, uint32(id))
 	}
 	for _, p := range peers {
@@ -72,6 +66,18 @@ func (n *Node) Status(ctx context.Context) (observe.Status, error) {
 	return s, nil
 }
 
+// baseStatus is the part of the status that a newcomer has, too.
+func (n *Node) baseStatus(epoch uint64) observe.Status {
+	s := observe.Status{
+		ID: uint32(n.self), PID: os.Getpid(), Durability: string(n.cluster.Durability), Version: n.options.Version,
+		UptimeMs: time.Since(n.started).Milliseconds(), ClockMs: time.Now().UnixMilli(), Epoch: &observe.EpochStatus{Number: epoch},
+	}
+	for _, d := range n.disk.damage {
+		s.Damage = append(s.Damage, d.What)
+	}
+	return s
+}
+
 // gateways lists the linked gateways; never nil. One that was added lately is not in this replica's
 // cluster.toml, but tells its address.
 func (n *Node) gateways(peers []transport.PeerStats) []observe.Gateway {
@@ -80,7 +86,7 @@ func (n *Node) gateways(peers []transport.PeerStats) []observe.Gateway {
 		if !p.Connected || p.Peer.Role != wire.RoleClient {
 			continue
 		}
-		g := observe.Gateway{ID: p.Peer.ID, Host: p.Host.String(), Local: p.Serves.Local}
+		g := observe.Gateway{ID: p.Peer.ID, Host: p.Host.String(), Local: p.Serves.Local, KnowsEpochs: p.Knows != ""}
 		if p.Serves.Addr.IsValid() {
 			g.NFS = p.Serves.Addr.String()
 		}
@@ -131,16 +137,16 @@ func (n *Node) State(ctx context.Context) (_ Snapshot, ok bool) {
 		return nil, false
 	}
 	var state Snapshot // no named result: the loop may set it after a cancelled call has returned
-	asked := n.calls.Do(ctx, func() {
-		if !n.driver.fetching {
+	asked := n.onLoop(ctx, func(e *epochNode) {
+		if !e.driver.fetching {
 			state = n.service.Snapshot()
 		}
 	})
-	if !asked {
+	if asked == nil {
 		return nil, false
 	}
 	return state, state != nil
 }
 
 // HoldStore keeps the stored checkpoint readable until done, for a caller that reads a State for long.
-func (n *Node) HoldStore() (done func()) { return n.driver.states.Hold(wire.Digest{}) }
+func (n *Node) HoldStore() (done func()) { return n.worker.states.Hold(wire.Digest{}) }

@@ -21,7 +21,7 @@ type Stored struct {
 // ReadCheckpoint loads the newest state that a stopped replica's store has into a service, which is new and made like the
 // replica's own. The state is that of the last checkpoint, compared with its certificate, and of the batches that have
 // prepared here since. Other replicas' signatures cannot prove those: the frames of the certificate are returned only if
-// they changed nothing.
+// they changed nothing. At an epoch's start they are empty, but not nil: the link proves that state.
 func ReadCheckpoint(cluster *config.Cluster, s *store.Store, service Service) (at Stored, frames [][]byte, err error) {
 	return ReadStopped(cluster, s, service, func(wire.CheckpointRef, [][]byte) {})
 }
@@ -33,10 +33,19 @@ func ReadStopped(cluster *config.Cluster, s *store.Store, service Service, signe
 	if err != nil {
 		return at, nil, err
 	}
+	now := cluster.Epoch
+	if s.Epoch() < now.Number {
+		log = nil // its replica has stopped between two epochs
+	}
+	withDefaults(service).EnterEpoch(now.Number, cluster.N())
 	meta, ok, err := s.Meta()
 	switch {
 	case err != nil:
 		return at, nil, err
+	case s.Epoch() > now.Number:
+		err = fmt.Errorf("the store cannot be checked: %w (%d) than cluster.toml and its chain (%d)", store.ErrEpoch, s.Epoch(), now.Number)
+	case meta.Seq < now.Start().Seq:
+		err = fmt.Errorf("the replica stopped before it had checkpoint %d, with which epoch %d began: use another replica's store", now.Sequence, now.Number)
 	case ok:
 		at.CheckpointRef, at.Signed = wire.CheckpointRef{Seq: meta.Seq, Root: meta.Root}, meta.Seq
 		frames, err = readStable(cluster, s, service, at.CheckpointRef, meta.Certificate)
@@ -114,6 +123,11 @@ func replay(cluster *config.Cluster, service Service, from wire.CheckpointRef, l
 	}
 	log, prepared := pbft.Settle(log)
 	last = from.Seq
+	// The log may have batches above the checkpoint that ends the epoch, which nobody has executed.
+	ended := func(before wire.Seq) bool {
+		k := wire.Seq(cfg.CheckpointInterval)
+		return d.service.Ending() != nil && before > (last+k-1)/k*k
+	}
 	for {
 		core := pbft.New(cfg, pbft.Recovered{Stable: from, Replies: ClientTable(service), Records: log})
 		var effects pbft.Effects
@@ -122,6 +136,9 @@ func replay(cluster *config.Cluster, service Service, from wire.CheckpointRef, l
 			e, ok := effect.(pbft.Execute)
 			if !ok {
 				continue
+			}
+			if ended(e.Seq) {
+				return last, 0, nil
 			}
 			if d.service.ChoiceRules(e.Choice) > d.service.SupportedRules() {
 				return last, 0, fmt.Errorf("executing batch %d of the log: %w", e.Seq, ErrRules)
@@ -134,7 +151,7 @@ func replay(cluster *config.Cluster, service Service, from wire.CheckpointRef, l
 		}
 		info := core.Info()
 		if info.Executed < info.High { // else the log may go on: the last checkpoints had not reached the disk
-			if info.Executed < prepared {
+			if info.Executed < prepared && !ended(info.Executed+1) {
 				missing = info.Executed + 1
 			}
 			return last, missing, nil

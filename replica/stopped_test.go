@@ -82,7 +82,7 @@ func TestAStateThatEndsWithACheckpointComesWithItsCertificate(t *testing.T) {
 		invoke(t, c, "op", false)
 	}
 	live := g.awaitEqual()
-	await(t, "checkpoint 32 to be durable", func() bool { stable, _ := g.nodes[0].node.driver.States().Newest(); return stable.At.Seq == 32 })
+	await(t, "checkpoint 32 to be durable", func() bool { stable, _ := g.nodes[0].node.epoch().driver.States().Newest(); return stable.At.Seq == 32 })
 	g.stop(0)
 	_, at, frames := g.read(0)
 	if _, err := VerifyCertificate(g.cluster, at.CheckpointRef, frames); err != nil || at.Seq != 32 || at.Signed != 32 || hex.EncodeToString(at.Root[:]) != live.Root {

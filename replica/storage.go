@@ -6,6 +6,7 @@ import (
 	"bfsd/replica/internal/treestore"
 	"bfsd/replica/store"
 	"bfsd/replica/transfer"
+	"bfsd/replica/wire"
 )
 
 // storage keeps the service's state in the store: it restores the state at the start (recover.go,
@@ -19,6 +20,7 @@ type storage struct {
 	store   *store.Store        // nil: durability memory
 	damage  []store.DamageError // found in the store at the start
 	partial Snapshot            // the stored state, if it is not that of the checkpoint
+	joins   bool                // the replica began as a newcomer
 	spare   spare
 	syncs   syncTimes
 
@@ -31,10 +33,15 @@ type storage struct {
 
 func newStorage(i *incarnation, o Options) *storage {
 	st := &storage{incarnation: i, pageMemory: o.PageMemory}
+	st.joins = o.Keys != nil && o.Keys.Self().Role == wire.RoleClient
 	st.spare.patience = cmp.Or(o.ReadPatience, readPatience)
 	st.mends = mends{incarnation: i, disk: st}
 	return st
 }
+
+// founding reports whether a replica without a checkpoint starts from the cluster's first state.
+// Otherwise it fetches one.
+func (st *storage) founding() bool { return st.cluster.Epoch.Number == 0 && !st.joins }
 
 // transferCache makes the cache for interrupted transfers: with the store, or in memory if there is
 // none. A store with an index needs none.

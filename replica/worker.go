@@ -57,6 +57,37 @@ func newWorker(disk *storage, states *transfer.States[Snapshot]) *worker {
 	return w
 }
 
+// await runs a job after those that are queued, and waits for it. The job runs even if ctx ends:
+// the loop cancels transfers, and must not wait here, because the worker may be waiting for the loop.
+func (w *worker) await(ctx context.Context, job func() error) error {
+	result := make(chan error, 1)
+	w.jobs.Do(func() { result <- job() })
+	select {
+	case err := <-result:
+		return err
+	case <-w.reopen: // a lost page may have ended the worker
+		return ErrReopen
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// transfer fetches a checkpoint, and makes it the stable state. The caller has exclusive use of the
+// service.
+func (w *worker) transfer(ctx context.Context, e pbft.FetchState, d *transfer.Fetcher, toTree *bool) error {
+	w.observer.Fetching(&d.Progress, e.Seq)
+	s, written, err := w.fetch(ctx, e, d, toTree)
+	w.observer.Fetched(&d.Progress, err == nil)
+	if err != nil {
+		return err
+	}
+	last := w.service.Ending() != nil
+	return w.await(ctx, func() error {
+		w.adopt(pinnedState{At: wire.CheckpointRef{Seq: e.Seq, Root: e.Root}, Proof: e.Proof, State: s}, written, last)
+		return nil
+	})
+}
+
 // fetch is restore with what a download brings. It sets toTree before it asks for anything, if the keeper takes the nodes.
 func (w *worker) fetch(ctx context.Context, e pbft.FetchState, d *transfer.Fetcher, toTree *bool) (s Snapshot, written bool, err error) {
 	if err := w.writing.lockUntil(ctx); err != nil {
@@ -122,7 +153,8 @@ func (w *worker) restore(ctx context.Context, e pbft.FetchState, restore func(si
 }
 
 // adopt makes c the stable state: it stores it, unless that was done, and pins it for peers. It runs on the worker.
-func (w *worker) adopt(c pinnedState, written bool) {
+// last: c may end the epoch, so it is synced before the driver finds it pinned, and seals it.
+func (w *worker) adopt(c pinnedState, written, last bool) {
 	w.writing.Lock()
 	defer w.writing.Unlock()
 	at, s := c.At, c.State
@@ -138,6 +170,12 @@ func (w *worker) adopt(c pinnedState, written bool) {
 			return
 		}
 		w.observer.Stored(time.Since(began))
+	}
+	if w.disk.store != nil && last {
+		if err := w.disk.store.SyncCheckpoint(); err != nil {
+			w.storeFailed(err)
+			return
+		}
 	}
 	w.persisted, w.at = s, at.Seq
 	for _, dropped := range w.states.Pin(c, time.Now()) {

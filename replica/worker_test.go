@@ -119,7 +119,7 @@ func TestAStateWrittenDuringItsTransferAppearsAtomically(t *testing.T) {
 	}
 
 	// A queued older checkpoint must not replace the newer one.
-	w.adopt(pinnedState{At: wire.CheckpointRef{Seq: 64, Root: wire.Digest{6}}, State: newToyService().Snapshot()}, false)
+	w.adopt(pinnedState{At: wire.CheckpointRef{Seq: 64, Root: wire.Digest{6}}, State: newToyService().Snapshot()}, false, false)
 	if meta, _, err := st.store.Meta(); err != nil || meta.Seq != e.Seq {
 		t.Errorf("then the store has checkpoint %d (%v)", meta.Seq, err)
 	}

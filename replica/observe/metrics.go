@@ -104,6 +104,7 @@ type Sources struct {
 	Store        func() store.Usage // nil: durability memory
 	Promises     func() promise.Counts
 	ReplacedKeys func() float64 // clients that have a key by an operator's order; nil: the service has no keys
+	Epoch        func() float64 // nil: it is not reported
 }
 
 // Register registers the replica's metrics, including those of the core, the links and the store.
@@ -123,6 +124,11 @@ func (o *Observer) Register(reg prometheus.Registerer, from Sources) error {
 		all = append(all, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "bfsd_client_keys_replaced", Help: "Clients that have a key by an operator's order.",
 		}, from.ReplacedKeys))
+	}
+	if from.Epoch != nil {
+		all = append(all, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Name: "bfsd_epoch", Help: "The replica's epoch: how often the replicas have changed.",
+		}, from.Epoch))
 	}
 	all = append(all, o.coreMetrics()...)
 	all = append(all, o.progressMetrics()...)

@@ -63,7 +63,7 @@ func IsUnread(err error) bool {
 	return errors.As(err, &damage) && damage.Unread
 }
 
-// Condition returns the store's condition at Open.
+// Condition returns the store's condition at Open, or after EnterEpoch.
 func (s *Store) Condition() Condition { return s.condition }
 
 // Settle clears the doubt: the checkpoint covers everything that the replica may have promised before.
@@ -118,7 +118,8 @@ func (s *Store) adopt(o Options, found *findings, stable wire.Seq, checkpointed 
 	if o.ReadOnly {
 		return nil
 	}
-	m := mark{end: s.next, stable: stable}
+	s.epoch = o.Epoch
+	m := mark{end: s.next, stable: stable, epoch: s.epoch}
 	if _, err := rand.Read(m.store[:]); err != nil {
 		return fmt.Errorf("choosing the store's identity: %w", err)
 	}
@@ -138,7 +139,7 @@ func (s *Store) adopt(o Options, found *findings, stable wire.Seq, checkpointed 
 	if s.high, err = createMark(s.fs, s.dir, m, s.faults.write); err != nil {
 		return err
 	}
-	err = s.note(c, [2][]byte{{prefixFormat}, {format}}, [2][]byte{{prefixIdentity}, m.store[:]}, [2][]byte{{prefixOwner}, o.Owner})
+	err = s.note(c, [2][]byte{{prefixFormat}, {format}}, [2][]byte{{prefixIdentity}, m.store[:]}, [2][]byte{{prefixOwner}, o.Owner}, epochPair(s.epoch))
 	if err == nil && o.Durability == OS { // the log is not synced, and tables without an identity would count as damage
 		if err = s.db.Flush(); err != nil {
 			return fmt.Errorf("storing the store's identity: %w", err)
@@ -153,7 +154,7 @@ func (s *Store) verify(o Options, found *findings, stable wire.Seq) error {
 	ours := found.markOK && bytes.Equal(found.mark.store[:], id)
 	m, whole, viewKnown := found.mark, found.whole, found.viewKnown()
 	if !ours {
-		m, whole, viewKnown = mark{}, false, false
+		m, whole, viewKnown = mark{epoch: s.epoch}, false, false
 		copy(m.store[:], id)
 	}
 	if doubt := s.kept[prefixDoubt]; doubt != nil {
@@ -184,6 +185,8 @@ func (s *Store) verify(o Options, found *findings, stable wire.Seq) error {
 		lost = "the file " + markName + " cannot be read"
 	case !ours:
 		lost = "the file " + markName + " belongs to another store"
+	case s.epoch < m.epoch:
+		lost, kind = fmt.Sprintf("the log is that of epoch %d, but epoch %d had begun", s.epoch, m.epoch), KindLog
 	case s.next < m.end:
 		lost, kind = fmt.Sprintf("the log ends before record %d, but records before %d were synced", s.next, m.end), KindLog
 	case stable < m.stable:
@@ -203,6 +206,7 @@ func (s *Store) verify(o Options, found *findings, stable wire.Seq) error {
 		}
 		return nil
 	}
+	s.epoch = m.epoch // see epoch.go
 	if lost == "" {
 		s.high, err = openMark(s.fs, s.dir, m, s.faults.write)
 		return err
@@ -211,7 +215,7 @@ func (s *Store) verify(o Options, found *findings, stable wire.Seq) error {
 	if s.high, err = createMark(s.fs, s.dir, m, s.faults.write); err != nil {
 		return err
 	}
-	return s.note(Condition{Lost: lost, Kind: kind, Nonce: NewNonce(), View: m.view, ViewKnown: viewKnown})
+	return s.note(Condition{Lost: lost, Kind: kind, Nonce: NewNonce(), View: m.view, ViewKnown: viewKnown}, epochPair(s.epoch))
 }
 
 // note stores a doubt, if there is one, together with the given keys and values. After a loss it deletes the log,

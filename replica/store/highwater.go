@@ -33,6 +33,7 @@ type mark struct {
 	stable wire.Seq // this checkpoint is durable
 	view   wire.View
 	doubt  bool
+	epoch  uint64 // of the log and the view
 }
 
 const (
@@ -41,13 +42,17 @@ const (
 	markSize  = 8 + 8 + 16 + 8 + 8 + 8 + 1 + 8 // magic, fields, and 8 bytes of SHA-256
 	slotSize  = 4096
 
+	// The mark of a later epoch than 0 has that as one more field.
+	epochMagic    = "bfsd-hw2"
+	epochMarkSize = markSize + 8
+
 	// markSyncEvery bounds how long a written mark stays unsynced. That adds at most a twentieth to the syncs under
 	// load.
 	markSyncEvery = 100 * time.Millisecond
 )
 
 func (m *mark) encode() []byte {
-	b := make([]byte, 0, markSize)
+	b := make([]byte, 0, epochMarkSize)
 	b = append(b, markMagic...)
 	b = binary.BigEndian.AppendUint64(b, m.count)
 	b = append(b, m.store[:]...)
@@ -59,22 +64,30 @@ func (m *mark) encode() []byte {
 		doubt = 1
 	}
 	b = append(b, doubt)
+	if m.epoch > 0 {
+		copy(b, epochMagic)
+		b = binary.BigEndian.AppendUint64(b, m.epoch)
+	}
 	sum := sha256.Sum256(b)
 	return append(b, sum[:8]...)
 }
 
 // decodeMark is the inverse of encode; ok is false for invalid input.
 func decodeMark(b []byte) (m mark, ok bool) {
-	if len(b) != markSize || string(b[:8]) != markMagic || b[markSize-9] > 1 {
+	if len(b) != markSize && len(b) != epochMarkSize {
 		return mark{}, false
 	}
-	if sum := sha256.Sum256(b[:markSize-8]); !bytes.Equal(sum[:8], b[markSize-8:]) {
-		return mark{}, false
-	}
-	return mark{
+	m = mark{
 		count: binary.BigEndian.Uint64(b[8:]), store: [16]byte(b[16:32]), end: binary.BigEndian.Uint64(b[32:]),
 		stable: wire.Seq(binary.BigEndian.Uint64(b[40:])), view: wire.View(binary.BigEndian.Uint64(b[48:])), doubt: b[56] == 1,
-	}, true
+	}
+	if len(b) == epochMarkSize {
+		m.epoch = binary.BigEndian.Uint64(b[57:])
+	}
+	if !bytes.Equal(m.encode(), b) { // which compares the magic and the checksum
+		return mark{}, false
+	}
+	return m, true
 }
 
 // readMark reads the newest mark. whole: both slots are valid, so the view is the last one written, because it goes to
@@ -88,12 +101,15 @@ func readMark(fs vfs.FS, path string) (newest mark, whole, ok bool, err error) {
 	whole = true
 	view := wire.View(0)
 	for slot := range int64(2) {
-		b := make([]byte, markSize)
+		b := make([]byte, epochMarkSize)
 		if _, err := f.ReadAt(b, slot*slotSize); passing(err) {
 			return mark{}, false, false, err
 		} else if err != nil && !errors.Is(err, io.EOF) {
 			whole = false // treated like a torn block
 			continue
+		}
+		if string(b[:8]) != epochMagic {
+			b = b[:markSize]
 		}
 		m, valid := decodeMark(b)
 		whole = whole && valid

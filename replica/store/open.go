@@ -71,7 +71,7 @@ func (s *Store) open(o Options) error {
 	if err := gather(s.fs, s.dir); err != nil {
 		return (&findings{}).unread(err)
 	}
-	found, err := s.inspect()
+	found, err := s.inspect(&o)
 	if err != nil {
 		return err
 	}
@@ -82,13 +82,19 @@ func (s *Store) open(o Options) error {
 	if err := s.openDatabase(o, found); err != nil {
 		return err
 	}
-	for _, key := range []byte{prefixFormat, prefixOwner, prefixIdentity, prefixEnd, prefixDoubt} {
+	for _, key := range []byte{prefixFormat, prefixOwner, prefixIdentity, prefixEnd, prefixDoubt, prefixEpoch} {
 		if s.kept[key], err = s.get(key); err != nil {
 			return err
 		}
 	}
 	if owner := s.kept[prefixOwner]; o.Owner != nil && owner != nil && !bytes.Equal(owner, o.Owner) {
 		return fmt.Errorf("it is the store of %q, not of %q: nothing in it may be used here", owner, o.Owner)
+	}
+	if epoch := s.kept[prefixEpoch]; len(epoch) == 8 {
+		s.epoch = binary.BigEndian.Uint64(epoch)
+	}
+	if err := o.checkEpoch(s.epoch); err != nil {
+		return err
 	}
 	if err := s.readEnds(); err != nil {
 		return err
@@ -131,7 +137,10 @@ func (s *Store) open(o Options) error {
 	if s.kept[prefixIdentity] == nil {
 		return s.adopt(o, found, meta.Seq, checkpointed)
 	}
-	return s.verify(o, found, meta.Seq)
+	if err := s.verify(o, found, meta.Seq); err != nil || o.ReadOnly {
+		return err
+	}
+	return s.EnterEpoch(o.Epoch)
 }
 
 // get reads a single key; nil: it does not exist.
@@ -153,7 +162,7 @@ type findings struct {
 	tables   bool // there are tables or blocks, which only a database makes
 	marked   bool // there is a file with a high-water mark
 	markOK   bool // and it can be read
-	whole    bool // both its slots can
+	whole    bool // both its slots can, and their view is of the caller's epoch
 	mark     mark
 	torn     bool // a log file was dropped (unsynced.go)
 }
@@ -168,7 +177,7 @@ func (f *findings) damage(format string, args ...any) *DamageError {
 
 // inspect examines the directory without changing it. Pebble would treat a directory without its marker as empty, and
 // delete unknown files.
-func (s *Store) inspect() (*findings, error) {
+func (s *Store) inspect(o *Options) (*findings, error) {
 	f := &findings{}
 	names, err := s.fs.List(s.dir)
 	if errors.Is(err, os.ErrNotExist) {
@@ -187,6 +196,12 @@ func (s *Store) inspect() (*findings, error) {
 		if f.mark, f.whole, f.markOK, err = readMark(s.fs, s.fs.PathJoin(s.dir, markName)); err != nil {
 			return nil, f.unread(fmt.Errorf("reading the high-water mark: %w", err))
 		}
+	}
+	if err := o.checkEpoch(f.mark.epoch); err != nil {
+		return nil, err
+	}
+	if f.mark.epoch < o.Epoch {
+		f.whole, f.mark.view = false, 0
 	}
 	desc, err := pebble.Peek(s.dir, s.fs)
 	if err != nil {

@@ -28,6 +28,9 @@ type Options struct {
 	// Rules is the newest version of the service's rules that the caller supports. A store that requires a newer one is
 	// refused (Require). 0: not checked.
 	Rules uint32
+	// Epoch is the caller's. A store of an earlier one enters it (EnterEpoch), and one of a later one
+	// is refused. ReadOnly ignores it.
+	Epoch uint64
 	// Lost is the damage of the store that this one replaces; nil: it replaces none.
 	Lost *DamageError
 	// Fatal is called when the disk no longer accepts writes, because the replica's votes would not be durable. It must
@@ -46,6 +49,7 @@ type Store struct {
 	dir        string
 	durability Durability
 	rules      uint32 // Options.Rules
+	epoch      uint64 // of the log
 	blocks     blocks
 	fs         vfs.FS
 	db         *pebble.DB
@@ -97,6 +101,7 @@ const (
 	prefixDoubt     = 'd'
 	prefixEnd       = 'e'
 	prefixFormat    = 'f'
+	prefixEpoch     = 'g'
 	prefixIdentity  = 'i'
 	prefixLeak      = 'k'
 	prefixBitmap    = 'l'

@@ -6,12 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"sync"
-	"sync/atomic"
 	"time"
 
+	"bfsd/internal/epoch"
+	"bfsd/internal/epoch/follow"
 	"bfsd/replica/auth"
-	"bfsd/replica/client"
 	"bfsd/replica/config"
 	"bfsd/replica/transport"
 	"bfsd/replica/wire"
@@ -31,6 +30,9 @@ type CopyOptions struct {
 	// Each, unless nil, is given the pairs of each state that is tried, as Service.Restore gives them. Its error ends the copy.
 	Each func(key, value []byte) error
 	Log  *slog.Logger
+
+	Epochs *follow.Keeper // nil: the chain begins with Cluster, and stays in memory
+	Dial   transport.Dial // nil: by TCP
 }
 
 // Target is the part of a replica.Service that receives a copy.
@@ -45,8 +47,9 @@ type Target interface {
 // Copied identifies the copied state and proves its root.
 type Copied struct {
 	At    wire.CheckpointRef
-	Proof wire.Certificate // at least f+1 signatures
+	Proof wire.Certificate // at least f+1 signatures; none at an epoch's start, which its link proves
 	Bytes uint64           // fetched
+	Chain *epoch.Chain     // leads to the epoch of the state
 }
 
 const (
@@ -66,187 +69,46 @@ const (
 // pass off an old state: the copy holds the reply to an operation that the group ordered after Copy began.
 //
 // Checkpoints are some batches apart, so Copy orders the probe repeatedly until the next one.
-func Copy(ctx context.Context, o CopyOptions) (Copied, error) {
-	c, err := newCopier(o)
-	if err != nil {
-		return Copied{}, fmt.Errorf("copying the state: %w", err)
+// If the replicas change meanwhile, it goes on with the new ones.
+func Copy(ctx context.Context, o CopyOptions) (done Copied, err error) {
+	if o.Epochs == nil {
+		if o.Epochs, err = follow.Open(o.Cluster, ""); err != nil {
+			return Copied{}, fmt.Errorf("copying the state: %w", err)
+		}
 	}
-	defer c.links.Close()
-	defer c.calls.Close()
-	var done Copied
-	if o.Probe == nil {
-		done, err = c.newest(ctx)
-	} else {
-		done, err = c.upToDate(ctx)
+	for c := (&copier{o: o}); ; {
+		chain := o.Epochs.Chain()
+		if done, err = c.copyFrom(ctx, chain.Cluster()); err == nil {
+			done.Chain = chain
+			return done, nil
+		}
+		if c.stuck != nil || ctx.Err() != nil || o.Epochs.Chain().Epoch() == chain.Epoch() {
+			return Copied{}, fmt.Errorf("copying the state: %w", err)
+		}
 	}
-	if err != nil {
-		return Copied{}, fmt.Errorf("copying the state: %w", err)
-	}
-	return done, nil
 }
 
 type copier struct {
-	o     CopyOptions
-	self  wire.ClientID
-	links *transport.Transport
-	calls *client.Client
-
-	verifier *auth.Verifier
-	current  atomic.Pointer[Fetcher]
-	cache    *Cache
-	stuck    error   // of Each
-	bytes    uint64  // total fetched
-	share    float64 // the largest part of a state that an attempt has had
-	vain     int     // attempts that got no further
-
-	mu       sync.Mutex
-	signed   [][]*wire.Checkpoint // by replica: its CHECKPOINTs, newest last
-	answered []bool               // by replica: it reported its newest stable checkpoint
-	news     chan struct{}        // holds a token after signed or answered changed
+	*Remote // of the current epoch
+	o       CopyOptions
+	stuck   error   // of Each
+	bytes   uint64  // total fetched
+	share   float64 // the largest part of a state that an attempt has had
+	vain    int     // attempts in this epoch that got no further
 }
 
-func newCopier(o CopyOptions) (*copier, error) {
-	self := o.Keys.Self()
-	if self.Role != wire.RoleClient {
-		return nil, fmt.Errorf("the key belongs to %v; it must be a client's, with backup = true in cluster.toml", self)
-	}
-	n := o.Cluster.N()
-	c := &copier{
-		o: o, self: wire.ClientID(self.ID), verifier: auth.NewVerifier(self, n, o.Keys), cache: NoCache(),
-		signed: make([][]*wire.Checkpoint, n), answered: make([]bool, n), news: make(chan struct{}, 1),
-	}
-	var err error
-	c.links, err = transport.New(transport.Config{
-		Self: self, Keys: o.Keys, Peers: transport.Peers(o.Cluster, self), Handler: c.receive, Log: o.Log,
-	})
+// copyFrom copies the state from the replicas of one epoch, unless that ends first.
+func (c *copier) copyFrom(ctx context.Context, cluster *config.Cluster) (Copied, error) {
+	r, ctx, err := Connect(ctx, RemoteOptions{Cluster: cluster, Epochs: c.o.Epochs, Identity: c.o.Keys.Identity(), Dial: c.o.Dial, Log: c.o.Log})
 	if err != nil {
-		return nil, err
+		return Copied{}, err
 	}
-	c.calls, err = client.New(client.Config{
-		ID: c.self, N: n, Keys: o.Keys, Log: o.Log, Send: c.links.Send, Connected: c.links.Connected, Slots: 1,
-		LargeRequest: o.Cluster.Tunables.LargeRequestBytes, RequestTimeout: o.Cluster.Tunables.RequestTimeout(),
-	})
-	if err != nil {
-		c.links.Close()
-		return nil, err
+	defer r.Close()
+	c.Remote, c.vain = r, 0
+	if c.o.Probe == nil {
+		return c.newest(ctx)
 	}
-	c.links.Start()
-	return c, nil
-}
-
-// receive runs on the link's reader goroutine.
-func (c *copier) receive(from wire.Principal, frame []byte) {
-	if len(frame) > 0 && wire.Kind(frame[0]) == wire.KindReply {
-		c.calls.Receive(from, frame)
-		return
-	}
-	v, err := c.verifier.Verify(from, frame)
-	if err != nil {
-		c.o.Log.Debug("message refused", "client", c.self, "from", from, "err", err)
-		return
-	}
-	switch m := v.Message().(type) {
-	case *wire.Checkpoint:
-		c.note(m)
-	case *wire.MetaData:
-		if m.Root == (wire.Digest{}) {
-			c.heard(m.Replica)
-			return
-		}
-		c.deliver(m)
-	case *wire.Data:
-		c.deliver(m)
-	}
-}
-
-// deliver hands an answer to the current fetch, if any.
-func (c *copier) deliver(m wire.Message) {
-	if f := c.current.Load(); f != nil {
-		f.Deliver(m)
-	}
-}
-
-func (c *copier) heard(id wire.ReplicaID) {
-	c.mu.Lock()
-	c.answered[id] = true
-	c.mu.Unlock()
-	c.tell()
-}
-
-func (c *copier) tell() {
-	select {
-	case c.news <- struct{}{}:
-	default:
-	}
-}
-
-// note stores a verified CHECKPOINT.
-func (c *copier) note(m *wire.Checkpoint) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	list := c.signed[m.Replica]
-	at := len(list)
-	for at > 0 && list[at-1].Seq > m.Seq {
-		at--
-	}
-	if at > 0 && list[at-1].Seq == m.Seq {
-		return
-	}
-	list = append(list, nil)
-	copy(list[at+1:], list[at:])
-	list[at] = m
-	c.signed[m.Replica] = list[max(0, len(list)-copyKept):]
-}
-
-// certified returns the newest checkpoint above a sequence number that f+1 replicas signed, with all its signatures.
-func (c *copier) certified(above wire.Seq) (best wire.CheckpointRef, proof wire.Certificate) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, list := range c.signed {
-		for _, m := range list {
-			if m.Seq <= max(above, best.Seq) {
-				continue
-			}
-			ref := wire.CheckpointRef{Seq: m.Seq, Root: m.Root}
-			if cert := c.certificate(ref); len(cert) > c.o.Cluster.F() {
-				best, proof = ref, cert
-			}
-		}
-	}
-	return best, proof
-}
-
-func (c *copier) certificate(ref wire.CheckpointRef) wire.Certificate {
-	var cert wire.Certificate
-	for _, list := range c.signed {
-		for _, m := range list {
-			if m.Attests(ref) {
-				cert = append(cert, m)
-			}
-		}
-	}
-	return cert
-}
-
-// ask asks every replica for its newest stable checkpoint.
-func (c *copier) ask() {
-	frame := wire.Encode(&wire.ClientFetch{Client: c.self})
-	for i := range c.o.Cluster.N() {
-		c.links.Send(replica(wire.ReplicaID(i)), frame)
-	}
-}
-
-// replied counts the replicas that have answered since await began.
-func (c *copier) replied() int {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	count := 0
-	for _, yes := range c.answered {
-		if yes {
-			count++
-		}
-	}
-	return count
+	return c.upToDate(ctx)
 }
 
 // upToDate copies a state that includes everything answered before the call.
@@ -256,7 +118,7 @@ func (c *copier) upToDate(ctx context.Context) (Copied, error) {
 	}
 	number := c.calls.Stats().LastNumber
 	// Checkpoints that already exist are probably older than the probe and not worth fetching.
-	if err := c.await(ctx, func() bool { return c.replied() > c.o.Cluster.F() }); err != nil {
+	if err := c.await(ctx, func() bool { return c.replied() > c.cluster.F() }); err != nil {
 		return Copied{}, fmt.Errorf("waiting for f+1 replicas to report their newest checkpoint: %w; is backup = true for client %d in the cluster.toml of the replicas?", err, c.self)
 	}
 	ref, _ := c.certified(0)
@@ -291,10 +153,11 @@ func (c *copier) newest(ctx context.Context) (Copied, error) {
 		var since time.Time
 		err := c.await(ctx, func() bool {
 			ref, proof = c.certified(0) // after an outage the same again, because an idle group has no newer one
-			if proof != nil && since.IsZero() {
+			found := ref.Seq > 0 && c.replied() > 0
+			if found && since.IsZero() {
 				since = time.Now()
 			}
-			return proof != nil && (c.replied() == c.o.Cluster.N() || time.Since(since) > copyGrace)
+			return found && (c.replied() == c.cluster.N() || time.Since(since) > copyGrace)
 		})
 		if err != nil {
 			return Copied{}, errors.Join(fmt.Errorf("waiting for a stable checkpoint: %w", err), lost)
@@ -312,7 +175,7 @@ func (c *copier) newest(ctx context.Context) (Copied, error) {
 // probe orders the probe once.
 func (c *copier) probe(ctx context.Context) error {
 	if _, err := c.calls.Invoke(ctx, c.o.Probe, false); err != nil {
-		return fmt.Errorf("waiting for a quorum of %d replicas to order an operation: %w", c.o.Cluster.Quorum(), err)
+		return fmt.Errorf("waiting for a quorum of %d replicas to order an operation: %w", c.cluster.Quorum(), err)
 	}
 	return nil
 }
@@ -322,7 +185,7 @@ func (c *copier) drive(ctx context.Context, above wire.Seq) (wire.CheckpointRef,
 	asked := time.Now()
 	c.ask()
 	for {
-		if ref, proof := c.certified(above); proof != nil {
+		if ref, proof := c.certified(above); ref.Seq > 0 {
 			return ref, proof, nil
 		}
 		if err := c.probe(ctx); err != nil {
@@ -335,40 +198,17 @@ func (c *copier) drive(ctx context.Context, above wire.Seq) (wire.CheckpointRef,
 	}
 }
 
-// await polls the replicas until a condition holds.
-func (c *copier) await(ctx context.Context, holds func() bool) error {
-	again := time.NewTicker(copyPoll)
-	defer again.Stop()
-	c.mu.Lock()
-	clear(c.answered)
-	c.mu.Unlock()
-	c.ask()
-	for !holds() {
-		select {
-		case <-c.news:
-		case <-again.C:
-			if c.replied() < c.o.Cluster.N() {
-				c.ask()
-			}
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
-	return nil
-}
-
 // fetch restores the service to a checkpoint. Nodes that it already has are not fetched again.
 func (c *copier) fetch(ctx context.Context, at wire.CheckpointRef) error {
-	sources := make([]wire.ReplicaID, c.o.Cluster.N())
+	sources := make([]wire.ReplicaID, c.cluster.N())
 	for i := range sources {
 		sources[i] = wire.ReplicaID(i)
 	}
-	f := NewFetcher(at.Root, sources, c.cache, func(to wire.ReplicaID, digests []wire.Digest) {
-		if placing, ok := c.o.Service.(placingTarget); ok {
-			digests = WithPlaces(digests, placing.Place)
-		}
-		c.links.Send(replica(to), wire.Encode(&wire.ClientFetch{Client: c.self, Root: at.Root, Digests: digests}))
-	})
+	place := func(wire.Digest) []byte { return nil }
+	if placing, ok := c.o.Service.(placingTarget); ok {
+		place = placing.Place
+	}
+	f := c.Fetcher(at.Root, sources, NoCache(), place)
 	each := c.o.Each
 	if each != nil {
 		each = func(key, value []byte) error {
@@ -376,7 +216,6 @@ func (c *copier) fetch(ctx context.Context, at wire.CheckpointRef) error {
 			return c.stuck
 		}
 	}
-	c.current.Store(f)
 	err := f.Restore(ctx, func(fetch Fetch, kept func(bytes uint64)) error {
 		return c.o.Service.Restore(at.Root, func(more []wire.Digest) ([]Node, error) {
 			nodes, err := fetch(more)

@@ -247,3 +247,18 @@ func (s *States[S]) Pinned(seq wire.Seq) bool {
 	defer s.mu.Unlock()
 	return slices.Contains(s.read, seq) || slices.ContainsFunc(s.pinned, func(p pinned[S]) bool { return p.At.Seq == seq })
 }
+
+// EndEpoch drops what counts only in the epoch that ends: the certificates, and the states that are
+// not stable, which it returns in any order. Peers can still fetch the stable ones.
+func (s *States[S]) EndEpoch() (dropped []S) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for i := range s.pinned {
+		s.pinned[i].Proof = nil
+	}
+	for _, t := range s.taken {
+		dropped = append(dropped, t.state)
+	}
+	clear(s.taken)
+	return dropped
+}

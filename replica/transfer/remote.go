@@ -1,0 +1,270 @@
+package transfer
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"bfsd/internal/epoch/follow"
+	"bfsd/replica/auth"
+	"bfsd/replica/client"
+	"bfsd/replica/config"
+	"bfsd/replica/transport"
+	"bfsd/replica/wire"
+)
+
+// RemoteOptions configure Connect.
+type RemoteOptions struct {
+	Cluster  *config.Cluster // names the epoch
+	Epochs   *follow.Keeper  // gets the link that ends it
+	Identity auth.Identity   // of a client that may copy the state; Cluster need not list it
+	Dial     transport.Dial  // nil: by TCP
+	Log      *slog.Logger
+}
+
+// Remote is the replicas of one epoch, as a backup client or a newcomer sees them. One goroutine at
+// a time may ask them and fetch; any may use Client.
+type Remote struct {
+	cluster  *config.Cluster
+	self     wire.ClientID
+	log      *slog.Logger
+	links    *transport.Transport
+	calls    *client.Client
+	verifier *auth.Verifier
+	current  atomic.Pointer[Fetcher]
+
+	stop     context.CancelFunc
+	watching sync.WaitGroup
+
+	mu       sync.Mutex
+	signed   [][]*wire.Checkpoint // by replica: its CHECKPOINTs, newest last
+	answered []bool               // by replica: it reported its newest stable checkpoint
+	news     chan struct{}        // holds a token after signed or answered changed
+}
+
+// Connect begins to link a client to the replicas. The context that it returns also ends with their
+// epoch, and at Close.
+func Connect(ctx context.Context, o RemoteOptions) (*Remote, context.Context, error) {
+	id, self, n := o.Identity, o.Identity.Principal, o.Cluster.N()
+	if self.Role != wire.RoleClient {
+		return nil, nil, fmt.Errorf("the key belongs to %v; it must be a client's, with backup = true in cluster.toml", self)
+	}
+	members := slices.DeleteFunc(o.Cluster.Members(), func(m auth.Member) bool { return m.Principal.Role != wire.RoleReplica })
+	keys, err := auth.NewEpochKeyring(id, append(members, auth.Member{Principal: self, Key: id.Key.Public(), Number: id.Number}), o.Cluster.Epoch.Number)
+	if err != nil {
+		return nil, nil, err
+	}
+	r := &Remote{
+		cluster: o.Cluster, self: wire.ClientID(self.ID), log: o.Log, verifier: auth.NewVerifier(self, n, keys),
+		signed: make([][]*wire.Checkpoint, n), answered: make([]bool, n), news: make(chan struct{}, 1),
+	}
+	r.links, err = transport.New(transport.Config{
+		Self: self, Keys: keys, Peers: transport.Peers(o.Cluster, self), Handler: r.receive, Log: o.Log, Dial: o.Dial,
+		Knows: follow.Knows(o.Epochs.Chain()),
+	})
+	if err != nil {
+		return nil, nil, err
+	}
+	r.calls, err = client.New(client.Config{
+		ID: r.self, N: n, Keys: keys, Log: o.Log, Send: r.links.Send, Connected: r.links.Connected, Slots: 1,
+		LargeRequest: o.Cluster.Tunables.LargeRequestBytes, RequestTimeout: o.Cluster.Tunables.RequestTimeout(),
+		SignRequests: !o.Cluster.Optimisations.MACs, NoReadOnly: !o.Cluster.Optimisations.ReadOnly,
+	})
+	if err != nil {
+		r.links.Close()
+		return nil, nil, err
+	}
+	r.links.Start()
+	ctx, r.stop = context.WithCancel(ctx)
+	r.watching.Go(func() { o.Epochs.Watch(ctx, o.Dial, r.links) })
+	r.watching.Go(func() {
+		select {
+		case <-o.Epochs.Left(o.Cluster.Epoch.Number):
+			r.stop()
+		case <-ctx.Done():
+		}
+	})
+	return r, ctx, nil
+}
+
+// Close ends the links and the client.
+func (r *Remote) Close() {
+	r.stop()
+	r.watching.Wait()
+	r.calls.Close()
+	r.links.Close()
+}
+
+// Client makes calls over the same links, because a key has one link to each replica.
+func (r *Remote) Client() *client.Client { return r.calls }
+
+// Newest waits until a quorum has reported its stable checkpoints. It returns the newest proven
+// one, which is zero in a young cluster, and the replicas that have answered.
+func (r *Remote) Newest(ctx context.Context) (at wire.CheckpointRef, proof wire.Certificate, from []wire.ReplicaID, err error) {
+	if err := r.await(ctx, func() bool { return r.replied() >= r.cluster.Quorum() }); err != nil {
+		return at, nil, nil, err
+	}
+	at, proof = r.certified(0)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for i, yes := range r.answered {
+		if yes {
+			from = append(from, wire.ReplicaID(i))
+		}
+	}
+	return at, proof, from, nil
+}
+
+// Fetcher begins to fetch a state, in place of the previous one. place is as for WithPlaces.
+func (r *Remote) Fetcher(root wire.Digest, from []wire.ReplicaID, cache *Cache, place func(wire.Digest) []byte) *Fetcher {
+	f := NewFetcher(root, from, cache, func(to wire.ReplicaID, digests []wire.Digest) {
+		r.links.Send(replica(to), wire.Encode(&wire.ClientFetch{Client: r.self, Root: root, Digests: WithPlaces(digests, place)}))
+	})
+	r.current.Store(f)
+	return f
+}
+
+// receive runs on the link's reader goroutine.
+func (r *Remote) receive(from wire.Principal, frame []byte) {
+	if len(frame) > 0 && wire.Kind(frame[0]) == wire.KindReply {
+		r.calls.Receive(from, frame)
+		return
+	}
+	v, err := r.verifier.Verify(from, frame)
+	if err != nil {
+		r.log.Debug("message refused", "client", r.self, "from", from, "err", err)
+		return
+	}
+	switch m := v.Message().(type) {
+	case *wire.Checkpoint:
+		r.note(m)
+	case *wire.MetaData:
+		if m.Root == (wire.Digest{}) {
+			r.heard(m.Replica)
+			return
+		}
+		r.deliver(m)
+	case *wire.Data:
+		r.deliver(m)
+	}
+}
+
+// deliver hands an answer to the current fetch, if any.
+func (r *Remote) deliver(m wire.Message) {
+	if f := r.current.Load(); f != nil {
+		f.Deliver(m)
+	}
+}
+
+func (r *Remote) heard(id wire.ReplicaID) {
+	r.mu.Lock()
+	r.answered[id] = true
+	r.mu.Unlock()
+	r.tell()
+}
+
+func (r *Remote) tell() {
+	select {
+	case r.news <- struct{}{}:
+	default:
+	}
+}
+
+// note stores a verified CHECKPOINT.
+func (r *Remote) note(m *wire.Checkpoint) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	list := r.signed[m.Replica]
+	at := len(list)
+	for at > 0 && list[at-1].Seq > m.Seq {
+		at--
+	}
+	if at > 0 && list[at-1].Seq == m.Seq {
+		return
+	}
+	list = append(list, nil)
+	copy(list[at+1:], list[at:])
+	list[at] = m
+	r.signed[m.Replica] = list[max(0, len(list)-copyKept):]
+}
+
+// certified returns the newest checkpoint above a sequence number that f+1 replicas signed, with
+// all its signatures, or else the epoch's start, with none. best is zero if neither is above it.
+func (r *Remote) certified(above wire.Seq) (best wire.CheckpointRef, proof wire.Certificate) {
+	if start := r.cluster.Epoch.Start(); start.Seq > above {
+		best = start
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, list := range r.signed {
+		for _, m := range list {
+			if m.Seq <= max(above, best.Seq) {
+				continue
+			}
+			ref := wire.CheckpointRef{Seq: m.Seq, Root: m.Root}
+			if cert := r.certificate(ref); len(cert) > r.cluster.F() {
+				best, proof = ref, cert
+			}
+		}
+	}
+	return best, proof
+}
+
+func (r *Remote) certificate(ref wire.CheckpointRef) wire.Certificate {
+	var cert wire.Certificate
+	for _, list := range r.signed {
+		for _, m := range list {
+			if m.Attests(ref) {
+				cert = append(cert, m)
+			}
+		}
+	}
+	return cert
+}
+
+// ask asks every replica for its newest stable checkpoint.
+func (r *Remote) ask() {
+	frame := wire.Encode(&wire.ClientFetch{Client: r.self})
+	for i := range r.cluster.N() {
+		r.links.Send(replica(wire.ReplicaID(i)), frame)
+	}
+}
+
+// replied counts the replicas that have answered since await began.
+func (r *Remote) replied() int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	count := 0
+	for _, yes := range r.answered {
+		if yes {
+			count++
+		}
+	}
+	return count
+}
+
+// await polls the replicas until a condition holds.
+func (r *Remote) await(ctx context.Context, holds func() bool) error {
+	again := time.NewTicker(copyPoll)
+	defer again.Stop()
+	r.mu.Lock()
+	clear(r.answered)
+	r.mu.Unlock()
+	r.ask()
+	for !holds() {
+		select {
+		case <-r.news:
+		case <-again.C:
+			if r.replied() < r.cluster.N() {
+				r.ask()
+			}
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
+}
