@@ -23,7 +23,8 @@ type membership struct {
 	silent   atomic.Uint64 // the replicas that let a call time out and have not been heard since
 	tables
 
-	// Both are zero in the client's first epoch.
+	// These are zero in the client's first epoch.
+	id      uint64 // for slots: with a pointer, an idle one would keep old keys and queues in memory
 	entered time.Time
 	linked  atomic.Uint64 // the replicas to which there has been a link
 }
@@ -60,7 +61,7 @@ func (c *Client) replaceMembers(cfg Config) error {
 		return fmt.Errorf("changing the replicas of client %d: its key has another number, so open calls could execute twice", cfg.ID)
 	}
 	m := c.newMembership(cfg)
-	m.entered = cfg.Time.Now()
+	m.id, m.entered = c.members.Load().id+1, cfg.Time.Now()
 	c.following.mu.Lock()
 	c.members.Store(m)
 	if c.following.holder != nil {
@@ -79,7 +80,7 @@ func (c *membership) over() bool { return c.members.Load() != c }
 const startTime = time.Second
 
 func (c *membership) starting() bool {
-	return !c.entered.IsZero() && c.cfg.Time.Now().Sub(c.entered) < startTime
+	return c.id > 0 && c.cfg.Time.Now().Sub(c.entered) < startTime
 }
 
 // move repeats the call in the client's epoch, with its slot and number. It may have been executed,
@@ -97,7 +98,7 @@ func (a *call) move() error {
 // up notes a new link. Only the first to each replica counts, or a faulty one could have all
 // requests repeated as often as it likes.
 func (c *membership) up(p wire.Principal) {
-	if !c.entered.IsZero() && !replicas(c.linked.Or(1<<p.ID)).include(wire.ReplicaID(p.ID)) {
+	if c.id > 0 && !replicas(c.linked.Or(1<<p.ID)).include(wire.ReplicaID(p.ID)) {
 		c.wakeCalls()
 	}
 }

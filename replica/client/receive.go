@@ -38,7 +38,7 @@ func (c *membership) receive(from wire.Principal, frame []byte) {
 func (c *membership) count(s *slot, r *wire.Reply) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.in != c || c.over() {
+	if s.in != c.id || c.over() {
 		c.counters.count(&c.counters.LateReplies)
 		return
 	}

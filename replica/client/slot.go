@@ -15,9 +15,9 @@ type slot struct {
 	passed  uint64       // all later calls have higher numbers
 
 	mu      sync.Mutex
-	in      *membership // whose replies count; only the owner changes it
-	open    bool        // a call awaits its result
-	asks    bool        // the call queries the last number, so no quorum completes it
+	in      uint64 // the membership whose replies count; only the owner changes it
+	open    bool   // a call awaits its result
+	asks    bool   // the call queries the last number, so no quorum completes it
 	replier wire.ReplicaID
 	asked   replicas // for the result of this call
 	votes   votes
@@ -45,7 +45,7 @@ func newSlot(id wire.Slot, in *membership, floor uint64, numbers wire.Numbers, t
 
 // enter drops all that the replicas of another epoch have said. The caller holds mu.
 func (s *slot) enter(in *membership) {
-	s.in, s.later, s.overtaken, s.asked = in, make([]uint64, in.cfg.N), false, 0
+	s.in, s.later, s.overtaken, s.asked = in.id, make([]uint64, in.cfg.N), false, 0
 	s.votes.init(in.cfg.N)
 	s.votes.reset(s.votes.isRead)
 	clear(s.decisions[:])
@@ -72,7 +72,7 @@ func (s *slot) begin(in *membership, readOnly bool, replier wire.ReplicaID) erro
 		return ErrNumbersUsedUp
 	}
 	s.number = max(s.number+1, s.passed+1, s.numbers.At(s.time.Now().UnixNano()))
-	if s.in != in {
+	if s.in != in.id {
 		s.enter(in)
 	}
 	s.open, s.overtaken = true, false

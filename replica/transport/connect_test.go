@@ -64,7 +64,7 @@ func TestAnUnansweredConnectionAttemptEndsSoon(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	var timeout net.Error
-	if c, err := client.connect(ctx, addr); !errors.As(err, &timeout) || !timeout.Timeout() {
+	if c, err := client.cfg.connect(ctx, addr); !errors.As(err, &timeout) || !timeout.Timeout() {
 		t.Fatalf("connecting gave %v, %v; want a timeout", c, err)
 	}
 	if ctx.Err() != nil {
@@ -72,7 +72,7 @@ func TestAnUnansweredConnectionAttemptEndsSoon(t *testing.T) {
 	}
 	open().Close()
 	eventually(t, "an attempt succeeds", func() bool {
-		c, err := client.connect(ctx, addr)
+		c, err := client.cfg.connect(ctx, addr)
 		if err != nil {
 			return false
 		}
@@ -92,12 +92,12 @@ func TestConnectTriesEveryAddressOfAName(t *testing.T) {
 		t.Fatal(err)
 	}
 	client := newGroup(t, 1, "gateway").make(t, clientP(100), ignore)
-	c, err := client.connect(t.Context(), net.JoinHostPort("localhost", port)) // if localhost also has an IPv6 address, nobody listens there
+	c, err := client.cfg.connect(t.Context(), net.JoinHostPort("localhost", port)) // if localhost also has an IPv6 address, nobody listens there
 	if err != nil {
 		t.Fatal(err)
 	}
 	c.Close()
-	if _, err := client.connect(t.Context(), "127.0.0.1"); err == nil {
+	if _, err := client.cfg.connect(t.Context(), "127.0.0.1"); err == nil {
 		t.Error("an address without a port was dialed")
 	}
 }

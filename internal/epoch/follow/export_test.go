@@ -1,0 +1,8 @@
+package follow
+
+// For the fuzzers.
+var (
+	ReadAnswer = readAnswer
+	Parse      = parse
+	Extend     = stored.extend
+)
