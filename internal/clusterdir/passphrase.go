@@ -47,7 +47,11 @@ func ReadPassphrase(path string) ([]byte, error) {
 
 // ReadKey reads a member's private key. It reads passphraseFile only if the key is sealed.
 func ReadKey(path, passphraseFile string) (auth.Identity, error) {
-	id, err := auth.ReadKeyFile(path, func() ([]byte, error) { return ReadPassphrase(passphraseFile) })
+	return readKey(path, func() ([]byte, error) { return ReadPassphrase(passphraseFile) })
+}
+
+func readKey(path string, passphrase func() ([]byte, error)) (auth.Identity, error) {
+	id, err := auth.ReadKeyFile(path, passphrase)
 	info, _ := os.Stat(path)
 	switch {
 	case errors.Is(err, auth.ErrPassphraseRequired):

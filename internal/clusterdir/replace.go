@@ -1,6 +1,7 @@
 package clusterdir
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -32,11 +33,19 @@ type Replacement struct {
 }
 
 // Make writes the new key and cluster.toml, and returns the changed cluster. It refuses while the
-// replica runs here or has data here.
-func (r Replacement) Make(log *slog.Logger) (*config.Cluster, error) {
+// replica runs here or has data here, or if the file names the replicas of an ended epoch.
+func (r Replacement) Make(ctx context.Context, log *slog.Logger) (*config.Cluster, error) {
 	path, cluster, err := clusterIn(r.Dir)
 	if err != nil {
 		return nil, err
+	}
+	epochs, err := Follow(ctx, path)
+	if err != nil {
+		return nil, err
+	}
+	if now := epochs.Chain().Epoch(); now != cluster.Epoch.Number {
+		return nil, fmt.Errorf("%s names the replicas of epoch %d, but the cluster is in epoch %d, so no member would use a key from it: run bfsd member replace %d --host HOST --config %s",
+			path, cluster.Epoch.Number, now, r.ID, terminal.Quote(path))
 	}
 	if int64(r.ID) >= int64(cluster.N()) {
 		return nil, exit.With(exit.Usage, fmt.Errorf("--replace %d: the cluster has replicas 0 to %d", r.ID, cluster.N()-1))
