@@ -90,11 +90,12 @@ func (s *scale) weigh(versions []version, slot uint64) uint64 {
 	}
 	sources, end := []uint64{w.key(0).Hi}, uint64(layout.SlotEntryMax+1)
 	inPlace := slot < layout.SlotPage+bound
-	if inPlace {
+	switch {
+	case inPlace:
 		sources, end = append(sources, w.ino), layout.SlotPage+bound
-	} else if w.inTail(slot - layout.SlotPage) {
+	case w.inTail(slot - layout.SlotPage):
 		sources, end = append(sources, w.ino), layout.SlotPage+w.end
-	} else if slot < layout.SlotPage+w.from {
+	case slot < layout.SlotPage+w.from:
 		end = layout.SlotPage + w.from
 	}
 	slots, next := s.slots(sources, slot, end, max(0, s.budget)/len(older)+1)
