@@ -24,7 +24,7 @@ type simCmd struct {
 	F        int           `placeholder:"F" help:"Faults that the groups tolerate, with 3F+1 replicas (default: from the seed, mostly 1)."`
 	Duration time.Duration `placeholder:"D" help:"Simulated time with faults (default: from the seed, under a second)."`
 	Within   time.Duration `placeholder:"D" help:"Start no seed after this much real time."`
-	Service  string        `enum:"fs,kv,snapshots" default:"fs" help:"The replicated service: the file system (fs, the default), the same with snapshots, or a small key-value store (kv)."`
+	Service  string        `enum:"fs,kv,snapshots" default:"fs" help:"The replicated service: the file system (fs, the default), the same with snapshots, or a small key-value store (kv), with which the replicas also change."`
 	Siege    bool          `help:"Run only sieges: faulty replicas and clients react to their victims, who must hardly notice."`
 	Stop     int           `default:"10" placeholder:"N" help:"Stop after N failed seeds (10)."`
 	Trace    bool          `help:"Print one line per event; with --seed."`
@@ -127,9 +127,9 @@ func (c simCmd) replay(seed uint64) string {
 
 func describeStats(s sim.Stats) string {
 	return fmt.Sprintf("%v simulated: %d batches with %d requests, %d reads without order, %d from copies, %d new views, %d rollbacks, %d proposals abandoned, "+
-		"%d checkpoints, %d state transfers, %d crashes, %d rejoins, %d messages (%d refused); longest way back to health %v\nepisodes: %s",
+		"%d checkpoints, %d state transfers, %d crashes, %d rejoins, %d epoch changes, %d messages (%d refused); longest way back to health %v\nepisodes: %s",
 		time.Duration(s.Simulated).Round(time.Millisecond), s.Batches, s.Requests, s.Reads, s.Followed, s.NewViews, s.Rollbacks, s.Abandoned,
-		s.Checkpoints, s.Transfers, s.Crashes, s.Rejoins, s.Messages, s.Refused, time.Duration(s.Healing).Round(time.Millisecond),
+		s.Checkpoints, s.Transfers, s.Crashes, s.Rejoins, s.Epochs, s.Messages, s.Refused, time.Duration(s.Healing).Round(time.Millisecond),
 		describeEpisodes(s))
 }
 

@@ -16,17 +16,23 @@ import (
 // knows the paper's guarantees but shares no code with the protocol.
 type checker struct {
 	steps
-	w     *world
-	keys  *keys
-	nodes []watched
+	w       *world
+	keys    *keys
+	nodes   []watched
+	begun   map[wire.View][]*wire.NewView
+	decided map[wire.Seq]wire.Digest // the decisions that trusted replicas report
+	*record
+}
+
+// record is the part of the checker that all epochs share.
+type record struct {
 	model replica.Service
 	// agreed[i] is batch i+1 as the first trusted replica committed it, states[i] the model after batch i.
 	agreed   []agreement
 	states   []replica.Snapshot
 	outcomes map[requestID]outcome
 	last     map[slotID]uint64
-	begun    map[wire.View][]*wire.NewView
-	decided  map[wire.Seq]wire.Digest // the decisions that trusted replicas report
+	highest  map[slotID]uint64 // executed, even if undone
 	history  []Operation
 	places   map[requestID]int // indices in history
 	clock    int64
@@ -71,6 +77,7 @@ type watched struct {
 	shown     wire.Seq   // by its final replies
 	runs      []batchRun // executed, ascending
 	promises  promises
+	sealing
 }
 
 type batchRun struct {
@@ -79,11 +86,20 @@ type batchRun struct {
 }
 
 func newChecker(w *world, stats *Stats) *checker {
-	c := &checker{
-		steps: newSteps(), w: w, keys: &keys{world: w.plan.secret}, nodes: make([]watched, w.plan.n), model: w.scenario.New(), outcomes: make(map[requestID]outcome),
-		last: make(map[slotID]uint64), decided: make(map[wire.Seq]wire.Digest), begun: make(map[wire.View][]*wire.NewView), places: make(map[requestID]int), stats: stats,
+	r := &record{
+		model: w.newService(), outcomes: make(map[requestID]outcome), last: make(map[slotID]uint64),
+		highest: make(map[slotID]uint64), places: make(map[requestID]int), stats: stats,
 	}
-	c.states = []replica.Snapshot{c.model.Snapshot()}
+	r.states = []replica.Snapshot{r.model.Snapshot()}
+	return r.inEpoch(w)
+}
+
+// inEpoch makes the checker for a world's replicas.
+func (r *record) inEpoch(w *world) *checker {
+	c := &checker{
+		steps: newSteps(), record: r, w: w, keys: &keys{world: w.plan.secret}, nodes: make([]watched, w.plan.n),
+		decided: make(map[wire.Seq]wire.Digest), begun: make(map[wire.View][]*wire.NewView),
+	}
 	for i := range c.nodes {
 		c.nodes[i].promises = newPromises()
 	}
@@ -141,6 +157,9 @@ func (c *checker) committed(n *node, seq wire.Seq) {
 
 func (c *checker) agree(n *node, r batchRun) {
 	switch next := wire.Seq(len(c.agreed)) + 1; {
+	case c.w.following != nil && r.seq > c.w.end.Seq:
+		c.w.broken(invariant.WithinEpoch, "r%d has executed batch %d, but its epoch ends at %d", n.id, r.seq, c.w.end.Seq)
+		return
 	case r.seq > next:
 		c.w.broken(invariant.OneHistory, "r%d commits batch %d, but no trusted replica has committed %d", n.id, r.seq, next)
 		return
@@ -168,7 +187,7 @@ func (c *checker) agree(n *node, r batchRun) {
 // extend adds a batch to the history, and applies it to the model.
 func (c *checker) extend(n *node, a agreement) {
 	seq := wire.Seq(len(c.agreed)) + 1
-	if t, ok := timeOf(a.choice); ok && (t < epoch-timeSlack || t > epoch+c.w.now+timeSlack) {
+	if t, ok := timeOf(a.choice); ok && (t < firstTime-timeSlack || t > firstTime+c.w.now+timeSlack) {
 		c.w.fail("r%d commits batch %d with time %d, which no correct clock has shown", n.id, seq, t)
 	}
 	for _, q := range a.requests {
@@ -187,10 +206,24 @@ func (c *checker) extend(n *node, a agreement) {
 			c.checkPlace(&c.history[at])
 		}
 		c.stats.Requests++
+		c.worked(seq, q.op)
 	}
 	c.agreed = append(c.agreed, a)
 	c.states = append(c.states, c.model.Snapshot())
 	c.stats.Batches++
+	c.mayEnd(seq)
+}
+
+// worked checks that a request with the work of several batches has one of every so many numbers.
+func (c *checker) worked(seq wire.Seq, op []byte) {
+	if !c.w.plan.working {
+		return
+	}
+	if work := c.model.(replica.WorkService).Work(op); work > 0 {
+		if c.stats.Worked++; seq%wire.Seq(max(1, work/wire.MaxOp)) != 0 {
+			c.w.broken(invariant.Bounded, "batch %d has the work of %d batches", seq, work/wire.MaxOp)
+		}
+	}
 }
 
 // timeSlack is the allowed difference between the agreed time and the true one: a faulty primary's time that the
@@ -301,7 +334,7 @@ func (c *checker) traced(n *node, e pbft.Trace) {
 	case pbft.TraceAbandoned:
 		c.stats.Abandoned++
 	case pbft.TraceRejoined:
-		if e.Seq > 0 {
+		if e.Seq > c.w.start.Seq {
 			c.stats.Rejoins++
 		}
 	default:

@@ -22,6 +22,8 @@
 // In some rows of episodes the traitors recover and others take their place (moving.go). In blameless runs nobody is faulty, and
 // no timer may end a view (blameless.go).
 //
+// With the key-value store, a third of the storms and rows of episodes also change the replicas (epochs.go).
+//
 // The checkers test the numbered invariants of PROTOCOL.md. After each event a core checks itself. The rest (steps.go, checker.go,
 // promises.go, reads.go, kvcheck.go) observe replicas and clients from outside, and share no code with the protocol.
 //

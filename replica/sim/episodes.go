@@ -155,7 +155,7 @@ func (w *world) live() {
 	w.addOperations(1 + w.faultRNG.IntN(5))
 	w.awaitRecovery()
 	for _, e := range w.plan.episodes {
-		if w.failure != nil {
+		if w = w.changeReplicas(); w.failure != nil {
 			return
 		}
 		w.tracef("episode: %v", e)
@@ -167,6 +167,7 @@ func (w *world) live() {
 		w.addOperations(1 + w.faultRNG.IntN(3))
 		w.awaitRecovery()
 	}
+	w.changeReplicas()
 	w.prompt = false
 }
 

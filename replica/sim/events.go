@@ -8,6 +8,7 @@ type event struct {
 	at    int64
 	order uint64 // breaks ties: the event scheduled first comes first
 
+	in       *world
 	from, to wire.Principal
 	frame    []byte
 	tick     *node

@@ -3,7 +3,7 @@ package sim
 // injectFaults injects the machines' faults, one at a time, until the safety phase ends.
 func (w *world) injectFaults(stats *Stats) {
 	w.after(1+w.faultRNG.Int64N(w.plan.faultEvery), func() {
-		if w.calm {
+		if w.calm || w.closed {
 			return
 		}
 		w.injectFault(stats)
@@ -49,14 +49,14 @@ func (w *world) injectFault(stats *Stats) {
 // powerCut stops all replicas at once, and restarts them.
 func (w *world) powerCut(stats *Stats) {
 	w.tracef("the power fails")
-	for _, n := range w.nodes {
+	for _, n := range w.allNodes() {
 		if n.up {
 			stats.Crashes++
 			n.crash()
 		}
 	}
 	w.after(w.faultRNG.Int64N(50*millisecond), func() {
-		for _, n := range w.nodes {
+		for _, n := range w.allNodes() {
 			if !n.up {
 				n.start()
 			}

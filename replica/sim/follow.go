@@ -103,6 +103,9 @@ func touches(op []byte) []promise.Object {
 func (f *follower) answer(op []byte) (value []byte, ok bool) {
 	verb, key, _ := parseKV(op)
 	epoch, since, holds := f.u.calls.Follows()
+	if holds {
+		f.u.w.check.counts(f.u, "promises", f.u.promised)
+	}
 	if epoch != f.epoch {
 		f.epoch = epoch
 		clear(f.values)

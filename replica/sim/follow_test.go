@@ -12,7 +12,7 @@ func TestARestartedReplicaPromisesNothingBeforeItHasExecutedItsLog(t *testing.T)
 	p := calmPlan(1)
 	p.sync, p.term = 0, 50*millisecond
 	p.core.NoTentative, p.core.CheckpointInterval = true, 500 // so it executes its log when the others have committed it again
-	w := &world{plan: p, scenario: KV(), stats: &Stats{}}
+	w := newWorld(p, KV())
 	w.populate(1, w.stats)
 	defer func() {
 		for _, u := range w.clients {

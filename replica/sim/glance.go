@@ -68,13 +68,18 @@ func (f *follower) glance(key string) {
 	if !f.open {
 		return
 	}
+	f.peek(key)
+	f.u.w.after(f.u.own.Int64N(2*millisecond), func() { f.glance(key) })
+}
+
+// peek does so once.
+func (f *follower) peek(key string) {
 	u, w := f.u, f.u.w
 	op := []byte("g " + key)
 	if value, ok := f.answer(op); ok {
 		w.stats.Followed++
 		w.check.accepted(w.check.invoked(Operation{Client: u.id, Op: op, ReadOnly: true}), value, false)
 	}
-	w.after(u.own.Int64N(2*millisecond), func() { f.glance(key) })
 }
 
 // wish makes a program call an operation next.

@@ -22,6 +22,8 @@ type kvService struct {
 
 	propose, accept uint32 // AllowRules
 
+	working bool // some operations have work
+
 	changed []string // keys that the last operation set
 	raised  bool     // it raised the rules
 }
@@ -99,6 +101,17 @@ func (s *kvService) Query(_ wire.ClientID, op []byte) ([]byte, bool) {
 		return nil, false
 	}
 	return s.get(key), true
+}
+
+// Work implements replica.WorkService: a third of the writes claim between 68 bytes and four batches.
+func (s *kvService) Work(op []byte) int {
+	if !s.working || len(op) == 0 || op[0] != 's' {
+		return 0
+	}
+	if h := mix(uint64(object(string(op))), 1); h%3 == 0 {
+		return 4 * wire.MaxOp >> []int{0, 1, 2, 10, 16}[h/3%5]
+	}
+	return 0
 }
 
 // parseKV splits "VERB KEY VALUE"; invalid input has verb 0.

@@ -21,11 +21,21 @@ func (n *node) Send(to wire.Principal, m wire.Message) {
 			n.w.fail("r%d sends a reply that does not decode: %v", n.id, err)
 		}
 	}
+	if p, ok := m.(*wire.Promise); ok && !p.Recall {
+		n.w.check.promises(n, wire.ClientID(to.ID), p)
+	}
 	n.frame(to, frame, m)
 }
 
 // Broadcast implements replica.Machine.
 func (n *node) Broadcast(m auth.Verified) {
+	switch msg := m.Message().(type) {
+	case *wire.Seal:
+		n.w.check.seals(n, msg)
+	case wire.SignedMessage:
+		kept := &n.w.forged.signed
+		*kept = append((*kept)[max(0, len(*kept)-7):], m.Raw())
+	}
 	for i := range n.w.plan.n {
 		if wire.ReplicaID(i) != n.id {
 			n.frame(replicaPrincipal(wire.ReplicaID(i)), m.Raw(), m.Message())
@@ -68,6 +78,10 @@ func (n *node) write(c checkpoint, then func()) {
 		n.endDoubt()
 		if then != nil {
 			then()
+		}
+		if n.driver.Core().Ended() {
+			n.driver.Stored()
+			n.flush()
 		}
 	})
 }
@@ -123,6 +137,9 @@ func (n *node) Watch(e pbft.Effect) {
 		n.w.tracef("r%d rolls back to %d", n.id, e.ToSeq)
 		n.oncePersistent(func() { n.w.check.rolledBack(n, e.ToSeq) })
 	case pbft.StableCheckpoint:
+		if e.Seq == n.w.end.Seq {
+			n.mayLosePower()
+		}
 		n.oncePersistent(func() { n.w.check.stable(n, e) })
 	case pbft.FetchState:
 		n.oncePersistent(func() { n.w.check.fetching(n, e) })

@@ -21,10 +21,12 @@ type network struct {
 	deaf []uint32
 	// wide[a][b], if set, is the delay from endpoint a to endpoint b; there are then no faults.
 	wide [][]int64
+
+	verified lastVerified
 }
 
 func newNetwork(w *world, rng *rand.Rand) *network {
-	nw := &network{w: w, rng: rng}
+	nw := &network{w: w, rng: rng, verified: make(lastVerified, w.plan.n)}
 	size := w.plan.n + w.plan.clients + w.plan.rogues
 	nw.cut, nw.last = make([][]bool, size), make([][]int64, size)
 	nw.deaf = make([]uint32, size)

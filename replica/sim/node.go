@@ -28,6 +28,8 @@ type node struct {
 	build      build
 	old        bool // it sends no REQUEST-ACK, like release 0.2
 
+	host *host
+	away bool // its machine is in another epoch
 	disk disk
 
 	// State that a crash loses.
@@ -54,7 +56,7 @@ type node struct {
 }
 
 func newNode(w *world, id wire.ReplicaID, seed uint64) *node {
-	n := &node{w: w, id: id, rng: stream(seed, streamNodes+uint64(id)), trusted: true}
+	n := &node{w: w, id: id, rng: stream(seed, streamNodes+uint64(id)), trusted: true, host: new(host)}
 	n.keys = &keys{self: replicaPrincipal(id), world: w.plan.secret, replicas: w.plan.n}
 	n.verifier = auth.NewVerifier(n.keys.self, w.plan.n, n.keys)
 	n.roster = w.plan.core.Clients
@@ -82,24 +84,27 @@ func (n *node) Now() int64 {
 // wall is the machine's time of day.
 func (n *node) wall() int64 {
 	if n.w.plan.blameless { // proposals may wait for a disk as long as clock_skew_ms allows, ten times what the services here do
-		return epoch + (n.w.now+n.skew)/10
+		return firstTime + (n.w.now+n.skew)/10
 	}
-	return epoch + n.w.now + n.skew
+	return firstTime + n.w.now + n.skew
 }
 
-// epoch is the time of day at which every world begins.
-const epoch = 1_700_000_000 * second
+// firstTime is the time of day at which every world begins.
+const firstTime = 1_700_000_000 * second
 
 // start makes the driver and the service from the disk.
 func (n *node) start() {
+	if !n.mayStart() {
+		return
+	}
 	n.life++
 	n.up, n.began, n.paused = true, n.w.now, 0
 	n.writing = nil
 	n.waiting, n.unchecked, n.syncing = nil, nil, false
 	n.transfer, n.doubtEndsAt = nil, 0
-	n.service = n.w.scenario.New()
+	n.service = n.w.newService()
 	n.keys.clients = n.roster
-	if n.w.plan.volatile {
+	if n.w.plan.volatile && (n.life > 1 || n.w.previous == nil) { // a handover keeps the process
 		n.build.bound = 0
 		n.disk = newDisk(&pbft.Doubt{Nonce: n.nonce(), New: true})
 	}
@@ -107,27 +112,30 @@ func (n *node) start() {
 	if d := rec.Doubt; d != nil && !d.New {
 		rec.Doubt = &pbft.Doubt{Nonce: n.nonce(), View: n.disk.view, ViewKnown: d.ViewKnown}
 	}
+	rec.Stable, rec.Proof = n.storedCheckpoint()
+	rec.Lacking = n.disk.stable != nil && n.disk.lost || n.lacksStart()
 	var stable *checkpoint
-	if c := n.disk.stable; c != nil && n.disk.lost {
-		rec.Stable, rec.Proof, rec.Lacking = c.At, c.Proof, true
-	} else if c != nil {
+	if c := n.disk.stable; c != nil && !n.disk.lost {
 		if !n.load(c) {
 			return
 		}
-		n.w.check.loaded(n, c.At, c.Proof)
-		rec.Stable, rec.Proof, rec.Replies = c.At, c.Proof, replica.ClientTable(n.service)
+		if c.At.Seq > n.w.start.Seq {
+			n.w.check.loaded(n, c.At, c.Proof)
+		}
+		rec.Replies = replica.ClientTable(n.service)
 		stable = &checkpoint{At: c.At, Proof: c.Proof, State: n.service.Snapshot()}
 	}
 	n.w.tracef("r%d starts: checkpoint %d, %d records, in doubt %t", n.id, rec.Stable.Seq, len(rec.Records), rec.Doubt != nil)
 	n.w.check.restarted(n, rec.Stable.Seq)
 	cfg := n.w.plan.core
-	cfg.ID, cfg.Clients = n.id, n.roster
+	cfg.ID, cfg.Clients, cfg.Start = n.id, n.roster, n.w.start
 	cfg.Propose = func(int64) []byte { return n.service.Propose(n.wall()) }
 	cfg.Check = func(choice []byte, _ int64) error { return n.service.Check(choice, n.wall()) }
 	var err error
 	n.driver, err = replica.NewDriver(replica.DriverConfig{
 		Core: cfg, Recovered: rec, Service: n.service, Stable: stable, Machine: n, Verifier: n.verifier,
 		Term: duration(n.w.plan.term), Required: n.build.bound, Supported: n.build.rules, Log: silence,
+		Signer: n.signer(), Sealed: n.sealed,
 	})
 	if err != nil {
 		n.w.fail("r%d does not start: %v", n.id, err)
@@ -135,6 +143,14 @@ func (n *node) start() {
 	}
 	n.driver.Begin()
 	n.tick(n.life)
+}
+
+// storedCheckpoint is the one from which a restart begins.
+func (n *node) storedCheckpoint() (wire.CheckpointRef, wire.Certificate) {
+	if c := n.disk.stable; c != nil && c.At.Seq > n.w.start.Seq {
+		return c.At, c.Proof
+	}
+	return n.w.start, nil
 }
 
 // load reads the checkpoint's pages back into the service.
@@ -165,7 +181,9 @@ func (n *node) crash() {
 	n.showSteps()
 	if n.w.plan.linked {
 		for _, u := range n.w.clients {
-			u.lost(n.id)
+			if u.w == n.w {
+				u.lost(n.id)
+			}
 		}
 	}
 }
@@ -295,11 +313,12 @@ func (n *node) arrive(from wire.Principal, frame []byte) {
 		n.w.schedule(event{at: n.paused, from: from, to: replicaPrincipal(n.id), frame: frame})
 		return
 	}
-	v, err := n.verifier.Verify(from, frame)
+	v, err := n.verify(from, frame)
 	if err != nil {
 		n.w.check.refused(n, from, frame, err)
 		return
 	}
+	n.w.check.verified(n, frame)
 	if n.w.out != nil { // or each message would allocate its line's parts
 		n.w.tracef("%v → r%d %s", short(from), n.id, traced{frame})
 	}
@@ -314,6 +333,9 @@ func (n *node) arrive(from wire.Principal, frame []byte) {
 		n.serve(m)
 	case *wire.Data, *wire.MetaData:
 		n.deliver(m)
+	case *wire.Follow:
+		n.w.check.letsGo(n, m)
+		n.driver.Receive(v)
 	case *wire.Rules:
 		n.driver.HearRules(m)
 	case *wire.NewView:

@@ -90,7 +90,7 @@ func (w *world) whole() bool {
 		if n.traitor != nil {
 			continue
 		}
-		if !n.up || n.transfer != nil {
+		if !n.up || n.transfer != nil || n.lacksStart() {
 			return false
 		}
 		info := n.driver.Info()

@@ -36,6 +36,8 @@ type plan struct {
 
 	blameless bool // nobody is faulty: no timer may end a view
 	crowd     bool // the faulty clients are hundreds
+	working   bool // some requests have work (pbft/work.go)
+	epochPlan
 
 	traitors  []wire.ReplicaID // Byzantine, until an episode moves the faults
 	habits    []habit          // the traitors' behaviours
@@ -287,6 +289,9 @@ func (p *plan) String() string {
 	if len(p.episodes) > 0 {
 		fmt.Fprintf(&b, " episodes=%v", p.episodes)
 	}
+	if p.changes > 0 {
+		fmt.Fprintf(&b, " changes=%d", p.changes)
+	}
 	for _, fault := range []struct {
 		name string
 		on   bool
@@ -309,6 +314,11 @@ func (p *plan) String() string {
 		{"following", p.following},
 		{"linked", p.linked},
 		{"restarting", p.restarting},
+		{"work", p.working},
+		{"handover-cuts", p.cuts},
+		{"sleepers", p.sleepers},
+		{"death", p.death},
+		{"betrayal", p.betrayal},
 	} {
 		if fault.on {
 			b.WriteString(" " + fault.name)

@@ -90,6 +90,9 @@ func (c *checker) checkCommits(n *node, v wire.View, votes []wire.SlotVote) {
 // alone can prepare.
 func (c *checker) checkVote(n *node, kind wire.Kind, v wire.View, seq wire.Seq, d wire.Digest) {
 	p := &c.nodes[n.id].promises
+	if seq <= c.w.start.Seq {
+		c.w.broken(invariant.WithinEpoch, "r%d votes for batch %d, but its epoch starts at %d", n.id, seq, c.w.start.Seq)
+	}
 	s := p.slot(seq)
 	vote := statement{kind: kind, view: v, digest: d}
 	for i := range s.votes {

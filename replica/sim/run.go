@@ -57,6 +57,11 @@ type Stats struct {
 	Tips               int64             // false read results that agree with some correct replicas and not with others
 	Overflows          int64             // lies to a rejoining replica about numbers that overflow
 	Roster             int64             // restarts with another list of clients
+	Worked             int64             // requests with work
+	Epochs             int64             // changes of the replicas
+	Interrupted        int64             // power cuts right after a step of a handover
+	Overslept          int64             // replicas and clients that have skipped an epoch
+	FalseLinks         int64             // that members have refused
 	Episodes           [firstKinds]int64 // by kind: see Episodes. AllEpisodes has further kinds
 	later              [episodeKinds - firstKinds]int64
 	Simulated, Healing int64 // nanoseconds: in all, and from the end of the faults until all pending operations completed
@@ -87,6 +92,11 @@ func (s *Stats) Add(o Stats) {
 	s.Tips += o.Tips
 	s.Overflows += o.Overflows
 	s.Roster += o.Roster
+	s.Worked += o.Worked
+	s.Epochs += o.Epochs
+	s.Interrupted += o.Interrupted
+	s.Overslept += o.Overslept
+	s.FalseLinks += o.FalseLinks
 	for e := range episodeKinds {
 		*s.episodes(e) += *o.episodes(e)
 	}
@@ -104,16 +114,20 @@ const (
 // Run simulates one seed. The failure is nil if all checks passed.
 func Run(o Options) (Stats, *Failure) {
 	p := draw(stream(o.Seed, streamPlan), o)
+	if _, kv := o.Scenario.New().(*kvService); kv {
+		p.drawLater(stream(o.Seed, streamLater))
+	}
 	return run(o, p)
 }
 
 func run(o Options, p plan) (stats Stats, failure *Failure) {
-	w := &world{plan: p, scenario: o.Scenario, out: o.Trace}
+	w := newWorld(p, o.Scenario)
+	w.out = o.Trace
 	defer func() {
 		if r := recover(); r != nil {
 			w.fail("panic: %v\n%s", r, interesting(debug.Stack()))
 		}
-		for _, n := range w.nodes {
+		for _, n := range w.allNodes() {
 			for ; n != nil; n = n.twin {
 				n.stopTransfer()
 			}
@@ -123,13 +137,14 @@ func run(o Options, p plan) (stats Stats, failure *Failure) {
 		}
 		stats.Events, stats.Messages, stats.Simulated = w.events, w.messages, w.now
 		if w.failure != nil {
-			w.failure.Seed, w.failure.Plan = o.Seed, w.plan.String()
+			w.failure.Seed, w.failure.Plan = o.Seed, w.epochs[0].plan.String()
 			failure = w.failure
 		}
 	}()
 	w.stats = &stats
 	w.populate(o.Seed, &stats)
 	w.tracef("seed %d: %s", o.Seed, w.plan.String())
+	done := func() bool { return w.idle() && w.settled() }
 	switch {
 	case w.plan.siege != nil:
 		w.besiege()
@@ -137,13 +152,14 @@ func run(o Options, p plan) (stats Stats, failure *Failure) {
 		w.live()
 	default:
 		w.injectFaults(&stats)
-		w.runUntil(w.plan.duration, w.idle)
+		w.runUntil(w.plan.duration*int64(max(1, w.plan.changes)), done)
 	}
 	w.heal()
 	healed := w.now
-	if !w.runUntil(w.now+completeWithin, w.idle) {
+	if !w.runUntil(w.now+completeWithin, done) {
 		w.fail("%s still pending long after the faults ended: %s", w.pending(), w.state())
 	}
+	w = w.newest()
 	stats.Healing = w.now - healed
 	if !w.runUntil(w.now+convergeWithin, w.converged) {
 		if op := w.check.uncommitted(); op != nil {
@@ -161,12 +177,19 @@ func (w *world) populate(seed uint64, stats *Stats) {
 	w.net = newNetwork(w, stream(seed, streamNetwork))
 	w.faultRNG = stream(seed, streamFaults)
 	w.plot = newPlot(w)
+	if w.plan.changes > 0 {
+		w.cluster = firstCluster(w.plan.n)
+		w.operator = newOperator(w, seed)
+	}
 	w.check = newChecker(w, stats)
 	for i := range w.plan.n {
 		w.nodes = append(w.nodes, newNode(w, wire.ReplicaID(i), seed))
 	}
 	for _, n := range w.nodes {
 		n.disk = newDisk(&pbft.Doubt{Nonce: n.nonce(), New: true})
+		if w.operator != nil {
+			w.operator.addHost(n)
+		}
 		n.start()
 	}
 	for i := range w.plan.clients {
@@ -194,6 +217,9 @@ func (w *world) idle() bool {
 
 func (w *world) pending() string {
 	var list []string
+	if !w.settled() {
+		list = append(list, "a change of replicas")
+	}
 	for _, c := range w.clients {
 		for _, s := range c.sessions {
 			if s.open {
@@ -207,10 +233,17 @@ func (w *world) pending() string {
 // heal ends all faults but f.
 func (w *world) heal() {
 	w.tracef("the faults end")
-	w.calm, w.net.calm = true, true
-	w.net.heal()
+	w.calm = true
+	for _, e := range w.epochs {
+		e.net.calm = true
+		e.net.heal()
+	}
+	if w.operator != nil {
+		w.operator.wanted = 0
+		w.operator.wakeSleepers()
+	}
 	down := w.plan.stayDown
-	for _, n := range w.nodes {
+	for _, n := range w.allNodes() {
 		n.paused, n.late = min(n.paused, w.now), 0
 		switch {
 		case n.up:
@@ -245,7 +278,7 @@ func (w *world) converged() bool {
 		if !n.up || n.traitor != nil {
 			continue
 		}
-		if n.transfer != nil {
+		if n.transfer != nil || n.lacksStart() {
 			return false
 		}
 		if i := n.driver.Info(); i.Committed != end || i.Executed != end || i.Doubt {
@@ -271,7 +304,13 @@ func (w *world) converged() bool {
 // state describes every replica's progress.
 func (w *world) state() string {
 	list := []string{fmt.Sprintf("%d batches are agreed", len(w.check.agreed))}
-	for _, n := range w.nodes {
+	for _, n := range w.allNodes() {
+		if n.w.closed {
+			continue
+		}
+		if n.id == 0 && w.operator != nil {
+			list = append(list, fmt.Sprintf("epoch %d", n.w.cluster.Epoch.Number))
+		}
 		if !n.up {
 			list = append(list, fmt.Sprintf("r%d is down", n.id))
 			continue

@@ -67,6 +67,8 @@ func TestSeeds(t *testing.T) {
 		"checkpoints": s.Checkpoints, "state transfers": s.Transfers, "crashes": s.Crashes, "refused messages": s.Refused,
 		"rejoins": s.Rejoins, "crashes without a disk": s.Amnesias, "late syncs": s.LateSyncs, "requests of several sizes": s.Squeezes,
 		"lies about lagging reads": s.Tips, "carried requests": s.Carried, "reads from copies": s.Followed, "restarts of clients": s.Restarts, "lies that overflow": s.Overflows, "changed lists of clients": s.Roster,
+		"requests with work": s.Worked, "changes of epoch": s.Epochs, "power cuts in handovers": s.Interrupted,
+		"members that skip an epoch": s.Overslept, "false links": s.FalseLinks,
 	} {
 		if count == 0 && !testing.Short() {
 			t.Errorf("in %d runs there were no %s", seeds, what)
@@ -105,7 +107,8 @@ func TestAServiceThatDivergesIsCaught(t *testing.T) {
 	}
 	for seed := range uint64(20) {
 		made = 0
-		_, f := Run(Options{Seed: seed, F: 1, Scenario: broken})
+		o := Options{Seed: seed, F: 1, Scenario: broken}
+		_, f := run(o, draw(stream(seed, streamPlan), o))
 		if f != nil {
 			t.Logf("caught: %s", f.Reason)
 			return
@@ -171,7 +174,7 @@ func TestTheRegisterCheckerSeesATokenThatIsNowhere(t *testing.T) {
 
 func TestAStoreWithoutItsCertificateIsAFailure(t *testing.T) {
 	p := calmPlan(1)
-	w := &world{plan: p, scenario: KV(), stats: &Stats{}}
+	w := newWorld(p, KV())
 	w.check = newChecker(w, w.stats)
 	at := wire.CheckpointRef{Seq: 8, Root: wire.ResultDigest([]byte("state"))}
 	var proof wire.Certificate
@@ -269,7 +272,7 @@ func TestTheStoreCanBeRestoredAndLoaded(t *testing.T) {
 // the decision, and the others may make another.
 func TestADecisionCountsOnceItsVotesAreDurable(t *testing.T) {
 	for _, survivors := range []uint64{0, 1} {
-		w := &world{plan: calmPlan(1), scenario: KV(), stats: &Stats{}}
+		w := newWorld(calmPlan(1), KV())
 		w.check = newChecker(w, w.stats)
 		n := newNode(w, 2, 1)
 		n.disk = newDisk(nil)
@@ -285,7 +288,7 @@ func TestADecisionCountsOnceItsVotesAreDurable(t *testing.T) {
 
 // 2f+1 COMMITs that have left decide a batch, even if the only replica that has them all loses its power.
 func TestADecisionOfOthersOutlivesAPowerCut(t *testing.T) {
-	w := &world{plan: calmPlan(1), scenario: KV(), stats: &Stats{}}
+	w := newWorld(calmPlan(1), KV())
 	w.check = newChecker(w, w.stats)
 	for i := range wire.ReplicaID(4) {
 		w.nodes = append(w.nodes, newNode(w, i, 1))

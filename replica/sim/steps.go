@@ -15,7 +15,6 @@ import (
 type steps struct {
 	prepared  map[wire.Seq][]certificate
 	ran       map[requestID]ballot // the execution in the latest view
-	highest   map[slotID]uint64    // executed, even if undone
 	announced map[wire.Digest]*announcement
 }
 
@@ -35,7 +34,7 @@ type announcement struct {
 
 func newSteps() steps {
 	return steps{
-		prepared: make(map[wire.Seq][]certificate), ran: make(map[requestID]ballot), highest: make(map[slotID]uint64),
+		prepared: make(map[wire.Seq][]certificate), ran: make(map[requestID]ballot),
 		announced: make(map[wire.Digest]*announcement),
 	}
 }
@@ -79,9 +78,7 @@ func (n *node) compareWithLog() error {
 		return nil // it would know that it has forgotten something
 	}
 	rec := pbft.Recovered{Records: n.disk.records()}
-	if c := n.disk.stable; c != nil {
-		rec.Stable, rec.Proof = c.At, c.Proof
-	}
+	rec.Stable, rec.Proof = n.storedCheckpoint()
 	return n.driver.Core().CheckLog(rec)
 }
 
@@ -119,7 +116,7 @@ func (c *checker) mayHaveCommitted(seq wire.Seq, by wire.View) bool {
 			return true
 		}
 	}
-	return false
+	return seq <= c.w.start.Seq && seq > 0
 }
 
 // runs notes that a trusted replica executes a request.
@@ -255,6 +252,9 @@ func (c *checker) watch(n *node, e pbft.Effect) {
 		c.says(n, e.Msg, true)
 	case pbft.Query:
 		c.reads(n)
+		c.unsealed(n, "runs a read")
+	case pbft.Execute:
+		c.withinEpoch(n, e)
 	default:
 	}
 }

@@ -60,6 +60,8 @@ func describe(m wire.Message) string {
 		return fmt.Sprintf("REPLY v%d c%d/%d #%d tentative=%t read=%t %v %q", m.View, m.Client, m.Slot, m.Number, m.Tentative, m.ReadOnly, m.Digest, clip(m.Result))
 	case *wire.Checkpoint:
 		return fmt.Sprintf("CHECKPOINT of r%d n%d %v", m.Replica, m.Seq, m.Root)
+	case *wire.Seal:
+		return fmt.Sprintf("SEAL n%d %v", m.Seq, m.Root)
 	case *wire.ViewChange:
 		return fmt.Sprintf("VIEW-CHANGE of r%d v%d h%d C%s P%s Q%s", m.Replica, m.View, m.Stable, describeRefs(m.Checkpoints), describeEntries(m.Prepared), describeEntries(m.PrePrepared))
 	case *wire.NewView:

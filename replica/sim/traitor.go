@@ -75,6 +75,8 @@ type traitor struct {
 	began   *wire.NewView   // its last view as the primary
 	fakes   map[ballot][]byte
 	twisted map[ballot]bool // its proposals that were considered
+
+	falseSeal []byte
 }
 
 func newTraitor(n *node) *traitor {
@@ -110,6 +112,10 @@ func (t *traitor) hears(v auth.Verified) bool {
 func (t *traitor) sends(d departure) {
 	if t.member != nil {
 		t.member.sends(d)
+		return
+	}
+	if m, ok := d.msg.(*wire.Seal); ok {
+		t.sendSeal(d, m)
 		return
 	}
 	if t.has[mute] || t.does(selective, 3) || t.n.w.plot.hushed(t.n, d.msg) {
@@ -230,6 +236,9 @@ func (t *traitor) tick() {
 	}
 	if t.does(stuffing, 20) {
 		t.stuff(info)
+	}
+	if w.operator != nil {
+		t.confuseEpochs()
 	}
 }
 

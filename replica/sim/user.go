@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 
+	"bfsd/internal/epoch"
 	"bfsd/replica/client"
 	"bfsd/replica/internal/invariant"
 	"bfsd/replica/wire"
@@ -25,6 +26,10 @@ type user struct {
 	carries  uint64     // the replicas through which it may send large requests
 	own      *rand.Rand // draws what concerns processes
 
+	chain    *epoch.Chain // durable; it leads to w
+	asleep   bool         // it has no links
+	promised uint64       // the replicas of w that have sent it a PROMISE
+
 	booted   int64    // when the process started
 	skew     int64    // of its clock
 	used     []uint64 // by slot: its last request number
@@ -37,6 +42,7 @@ type user struct {
 func newUser(w *world, id wire.ClientID, seed uint64) *user {
 	u := &user{w: w, id: id, rng: stream(seed, streamClients+uint64(id)), slots: make([]*session, w.plan.slots), served: true}
 	u.keys = &keys{self: clientPrincipal(id), world: w.plan.secret, replicas: w.plan.n, clients: w.plan.core.Clients}
+	u.chain = epoch.Begin(w.cluster)
 	u.own = stream(seed, streamFollowers+uint64(id))
 	if w.plan.following && w.scenario.Copied && u.own.IntN(4) > 0 {
 		u.follower = &follower{u: u}
@@ -119,7 +125,9 @@ func (u *user) send(to wire.Principal, frame []byte) bool {
 	if s := u.running; s != nil {
 		s.sends(to, frame)
 	}
-	u.w.net.send(u.keys.self, to, frame, 0)
+	if !u.asleep {
+		u.w.net.send(u.keys.self, to, frame, 0)
+	}
 	return true
 }
 
@@ -134,13 +142,18 @@ func (u *user) arrive(from wire.Principal, frame []byte) {
 
 // noteReply keeps track of the replicas that have replied to each call.
 func (u *user) noteReply(from wire.Principal, frame []byte) {
+	if wire.Kind(frame[0]) == wire.KindPromise {
+		u.promised |= 1 << from.ID
+	}
 	if wire.Kind(frame[0]) != wire.KindReply {
 		return
 	}
 	m, _ := wire.Decode(frame) // traitors send garbage
-	if r, ok := m.(*wire.Reply); ok && !r.ReadOnly && int64(r.Slot) < int64(len(u.slots)) {
+	if r, ok := m.(*wire.Reply); ok && int64(r.Slot) < int64(len(u.slots)) {
 		if s := u.slots[r.Slot]; s != nil && s.number == r.Number {
-			s.replied |= 1 << from.ID
+			if s.answered |= 1 << from.ID; !r.ReadOnly {
+				s.replied |= 1 << from.ID
+			}
 		}
 	}
 }
@@ -175,22 +188,23 @@ type session struct {
 	wished     []byte // the next operation, if it is not the workload's
 	wishedRead bool
 
-	open    bool // a call is in progress
-	op      []byte
-	isRead  bool
-	at      int // the call's index in the history
-	begun   int64
-	number  uint64 // 0: nothing was sent yet
-	frame   *byte  // the latest request
-	seen    uint64 // the replicas to which the request was sent
-	replied uint64 // those whose replies to it have arrived, as an ordered request
-	out     client.Outcome
-	err     error
-	next    func() (struct{}, bool) // continues the call until it waits
-	yield   func(struct{}) bool
-	stop    func()
-	cancel  context.CancelFunc
-	over    bool // the call must not wait any more
+	open     bool // a call is in progress
+	op       []byte
+	isRead   bool
+	at       int // the call's index in the history
+	begun    int64
+	number   uint64 // 0: nothing was sent yet
+	frame    *byte  // the latest request
+	seen     uint64 // the replicas to which the request was sent
+	replied  uint64 // those whose replies to it have arrived, as an ordered request
+	answered uint64 // the same, of any kind
+	out      client.Outcome
+	err      error
+	next     func() (struct{}, bool) // continues the call until it waits
+	yield    func(struct{}) bool
+	stop     func()
+	cancel   context.CancelFunc
+	over     bool // the call must not wait any more
 }
 
 // begin makes the next call, unless one is in progress or the goal is reached.
@@ -246,6 +260,7 @@ func (s *session) resume() {
 		s.u.w.fail("client %d: %q ends with %v", s.u.id, clip(s.op), s.err)
 		return
 	}
+	s.u.w.check.counts(s.u, "replies", s.answered)
 	if f := s.u.follower; f != nil {
 		f.result(s)
 		s.u.w.check.described(s.at, s.out)
@@ -300,7 +315,7 @@ func (s *session) sends(to wire.Principal, frame []byte) {
 			s.u.w.broken(invariant.RequestNumbers, "client %d uses the number %d after %d", s.u.id, r.Number, s.u.used[r.Slot])
 		}
 		s.u.used[r.Slot] = r.Number
-		s.number, s.seen, s.replied = r.Number, 0, 0
+		s.number, s.seen, s.replied, s.answered = r.Number, 0, 0, 0
 		s.u.slots[r.Slot] = s
 		s.u.w.check.sent(s.at, r.Slot, r.Number)
 	}

@@ -8,7 +8,7 @@ type userTime struct{ u *user }
 func duration(ns int64) time.Duration { return time.Duration(ns) }
 
 // Now implements client.Time.
-func (t *userTime) Now() time.Time { return time.Unix(0, epoch+t.u.w.now+t.u.skew) }
+func (t *userTime) Now() time.Time { return time.Unix(0, firstTime+t.u.w.now+t.u.skew) }
 
 // Pause implements client.Time: the coroutine of the call waits for the next event of its client.
 func (t *userTime) Pause() bool {

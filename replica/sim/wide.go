@@ -40,7 +40,7 @@ func (o Wide) Run() (calls []WideCall, err error) {
 	if err != nil {
 		return nil, err
 	}
-	w := &world{plan: p, scenario: o.scenario()}
+	w := newWorld(p, o.scenario())
 	defer func() {
 		if r := recover(); r != nil {
 			calls, err = nil, fmt.Errorf("simulate a wide area: panic: %v", r)

@@ -8,9 +8,28 @@ import (
 	"bfsd/replica/wire"
 )
 
-// world is one run. All its events happen on one goroutine, in the order of the event queue.
+// world is one group of replicas. A run has one for each epoch (epochs.go).
 type world struct {
-	plan      plan
+	*timeline
+	tenure
+	plan   plan
+	net    *network
+	nodes  []*node
+	rogues []*rogue
+	check  *checker
+	plot   *plot
+	forged forgeries
+}
+
+// newWorld makes the first world of a run, without members.
+func newWorld(p plan, s Scenario) *world {
+	w := &world{timeline: &timeline{scenario: s, stats: new(Stats)}, plan: p}
+	w.epochs = []*world{w}
+	return w
+}
+
+// timeline is one run. All its events happen on one goroutine, in the order of the event queue.
+type timeline struct {
 	scenario  Scenario
 	now       int64 // simulated time since the start, nanoseconds
 	queue     eventQueue
@@ -18,12 +37,9 @@ type world struct {
 	events    int64 // so far
 	messages  int64
 
-	net      *network
-	nodes    []*node
+	epochs   []*world
+	operator *operator // nil: the replicas never change
 	clients  []*user
-	rogues   []*rogue
-	check    *checker
-	plot     *plot
 	faultRNG *rand.Rand // draws crashes, partitions and other faults
 	stats    *Stats
 
@@ -49,6 +65,8 @@ const (
 	streamPlan = iota
 	streamNetwork
 	streamFaults
+	streamLater
+	streamOperator
 	streamNodes     = 1000
 	streamClients   = 2000
 	streamFollowers = 3000
@@ -56,7 +74,7 @@ const (
 
 func (w *world) schedule(e event) {
 	w.scheduled++
-	e.order = w.scheduled
+	e.order, e.in = w.scheduled, w
 	w.queue.push(e)
 }
 
@@ -71,12 +89,12 @@ func (w *world) next() {
 	case e.frame != nil:
 		w.messages++
 		if e.to.Role == wire.RoleReplica {
-			n := w.nodes[e.to.ID]
+			n := e.in.nodes[e.to.ID]
 			n.arrive(e.from, e.frame)
 			if n.twin != nil {
 				n.twin.arrive(e.from, e.frame)
 			}
-		} else if i := int(e.to.ID) - clientBase; i < len(w.clients) {
+		} else if i := int(e.to.ID) - clientBase; i < len(w.clients) && w.clients[i].w == e.in && !w.clients[i].asleep {
 			w.clients[i].arrive(e.from, e.frame)
 		}
 	case e.tick != nil:
@@ -112,6 +130,9 @@ func (w *world) fail(format string, args ...any) {
 func (w *world) tracef(format string, args ...any) {
 	if w.out != nil {
 		fmt.Fprintf(w.out, "%11.6f ", float64(w.now)/1e9)
+		if w.cluster != nil {
+			fmt.Fprintf(w.out, "e%d ", w.cluster.Epoch.Number)
+		}
 		fmt.Fprintf(w.out, format, args...)
 		fmt.Fprintln(w.out)
 	}
