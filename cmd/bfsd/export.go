@@ -8,7 +8,6 @@ import (
 	"bfsd/internal/dump"
 	"bfsd/internal/terminal"
 	"bfsd/replica"
-	"bfsd/replica/wire"
 )
 
 type exportCmd struct {
@@ -26,7 +25,7 @@ type exportCmd struct {
 func (exportCmd) Help() string {
 	return `Copies the state of a running cluster, while it serves, and writes it as a tar archive: GNU tar and others unpack it (tar -xpf FILE -C DIR --strip-components=2 bfsd-backup/files), bfsd import makes a new cluster of it. Everything that was acknowledged before the export began is in it, and so are the snapshots, which only bfsd import restores.
 
-No replica is trusted: every piece is checked against the digest of the whole, which f+1 replicas signed; the signatures go into the archive. The key is that of a client with backup = true in cluster.toml (backup-ID/key, which bfsd init made). Whoever has it, or the archive, can read every file: keep both like a root password.
+No replica is trusted: every piece is checked against the digest of the whole, which f+1 replicas signed; the signatures go into the archive, and so does the chain of signed changes if bfsd member has changed the replicas. The key is that of a client with backup = true in cluster.toml (backup-ID/key, which bfsd init made). Whoever has it, or the archive, can read every file: keep both like a root password.
 
 The files of a running cluster go to a temporary file beside FILE first, which shrinks while FILE grows; with --output - that file lies in the directory that TMPDIR names.
 
@@ -56,8 +55,8 @@ func (c exportCmd) Run(p *process) error {
 }
 
 // result says which state the backup has, what proves it, and what may be missing.
-func (c exportCmd) result(at replica.Stored, signers wire.Certificate) string {
-	if len(signers) == 0 {
+func (c exportCmd) result(at replica.Stored, signers dump.Signers) string {
+	if signers.None() {
 		restores := "bfsd import restores them only without --trust"
 		if at.Signed == 0 || c.Snapshot != "" {
 			restores = "bfsd import accepts this backup only without --trust"
@@ -65,7 +64,7 @@ func (c exportCmd) result(at replica.Stored, signers wire.Certificate) string {
 		return fmt.Sprintf("batch %d, root %x; the changes after checkpoint %d are as replica %d's disk has them: nobody has signed them, so %s",
 			at.Seq, at.Root[:], at.Signed, *c.Stopped, restores)
 	}
-	said := fmt.Sprintf("checkpoint %d, root %x, signed by %s", at.Seq, at.Root[:], dump.ListReplicas(signers))
+	said := fmt.Sprintf("checkpoint %d, root %x, signed by %s", at.Seq, at.Root[:], signers)
 	if c.Newest {
 		said += "; if the replicas have lost their quorum, changes of the last 15 seconds before that may be missing: --stopped I finds them on a replica's disk"
 	}

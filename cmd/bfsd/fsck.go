@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"bfsd/internal/dump"
-	"bfsd/internal/exit"
 	"bfsd/replica/config"
 )
 
@@ -24,12 +23,6 @@ func (c fsckCmd) Run(p *process) error {
 	cluster, err := config.Load(c.Config)
 	if err != nil {
 		return err
-	}
-	if int64(c.ID) >= int64(cluster.N()) {
-		return exit.With(exit.Usage, fmt.Errorf("--id %d: the cluster has replicas 0 to %d", c.ID, cluster.N()-1))
-	}
-	if cluster.Durability == config.Memory {
-		return errors.New("the cluster's durability is memory: there is nothing on disk to check")
 	}
 	found, err := dump.CheckStopped(p.log, cluster, c.Config, c.Dir, c.ID)
 	if errors.Is(err, dump.ErrNoCheckpoint) {

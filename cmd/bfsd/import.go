@@ -19,7 +19,7 @@ import (
 type importCmd struct {
 	Archive string `arg:"" placeholder:"ARCHIVE" help:"The backup that bfsd export wrote, plain or compressed with gzip or zstd; - is standard input."`
 	Check   bool   `help:"Only check the whole backup; do not make a cluster."`
-	Trust   string `placeholder:"FILE" nonempty:"" help:"A trusted copy of the old cluster's cluster.toml, which says whose signatures count and names the gateways. Changes that nobody signed (bfsd export --stopped) are then left out. Without it the copy in the backup is used, which reveals damage but no forgery."`
+	Trust   string `placeholder:"FILE" nonempty:"" help:"A trusted copy of the old cluster's cluster.toml, which says whose signatures count and names the gateways. It may be from before bfsd member changed the replicas. Changes that nobody signed (bfsd export --stopped) are then left out. Without it the copy in the backup is used, which reveals damage but no forgery."`
 
 	Dir            string      `placeholder:"DIR" help:"Write the new cluster here; DIR must not hold one."`
 	Hosts          []string    `placeholder:"HOST" help:"The new replicas' machines, one for each: 4, 7, 10 or 13 names or addresses."`

@@ -391,18 +391,18 @@ func edited(sound, edits []byte) []byte {
 // FuzzDecodeManifest accepts only what encode writes.
 func FuzzDecodeManifest(f *testing.F) {
 	m := manifestOf(newBuild(f).fs.Snapshot())
-	b, err := m.encode()
+	b, err := m.encode(false)
 	if err != nil {
 		f.Fatal(err)
 	}
 	f.Add(b)
 	f.Add([]byte("format = 'bfsd backup'\nversion = 2\n"))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		m, err := decodeManifest(b)
+		m, chained, err := decodeManifest(b)
 		if err != nil {
 			return
 		}
-		if again, err := m.encode(); err != nil || !bytes.Equal(again, b) {
+		if again, err := m.encode(chained); err != nil || !bytes.Equal(again, b) {
 			t.Errorf("%q was accepted, and is written as %q (%v)", b, again, err)
 		}
 	})

@@ -11,6 +11,7 @@ import (
 // copy of cluster.toml contains a digest of itself and of the manifest, in two comments, which earlier releases ignore.
 // A wrong bit can hit only one of them; the other tells a sealed copy from one of an earlier release, which has none.
 // The seal reveals damage, not forgery: only a trusted cluster.toml says whose signatures count.
+// An archive's chain counts as the end of its manifest.
 
 const (
 	sealHead = "# Copied by bfsd export. The last line has the SHA-256 of manifest.toml and of all lines before it."

@@ -10,7 +10,8 @@
 //
 //	bfsd-backup/manifest.toml   identifies the state: see Manifest
 //	bfsd-backup/cluster.toml    the cluster's configuration, with the public keys of the replicas that signed, between two
-//	                            comments that seal it and the manifest
+//	                            comments that seal it, the manifest and the chain
+//	bfsd-backup/chain           only in version 2, for a cluster whose replicas have changed: Manifest.Chain
 //	bfsd-backup/state           the skeleton of the state (fsstate.Snapshot.Skeleton), pair by pair: key (16 bytes), the
 //	                            value's length (2 bytes, big-endian), value
 //	bfsd-backup/files/          the root directory, and below it every name, depth first, sorted within a directory.
@@ -20,7 +21,7 @@
 //	bfsd-backup/undo            only if the manifest has a Checkpoint: the pairs in which that differs, as in state, with
 //	                            the length 65535 for a key that it lacks; then their SHA-256
 //
-// Archives of the same state differ only in the manifest and undo. The entry state has all of
+// Archives of the same state differ only in the manifest, chain and undo. The entry state has all of
 // the headers of files/, and more. A reader derives each header from it and compares, so it trusts
 // nothing in a header: no name, link target or owner. From the archive it takes only the size of
 // the data between two headers, and a sparse file's map.

@@ -9,6 +9,7 @@ import (
 const (
 	manifestPath = "bfsd-backup/manifest.toml"
 	clusterPath  = "bfsd-backup/cluster.toml"
+	chainPath    = "bfsd-backup/chain"
 	statePath    = "bfsd-backup/state"
 	filesPath    = "bfsd-backup/files"
 	undoPath     = "bfsd-backup/undo"

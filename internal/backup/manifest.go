@@ -18,11 +18,14 @@ type Manifest struct {
 	Certificate [][]byte // proof of Root: opaque here
 	Taken       time.Time
 	Checkpoint  *Checkpoint // nil, unless unsigned changes follow a signed state
+	Chain       []byte      // the links between the cluster's epochs: opaque here, and an entry of its own
 }
 
 const (
 	format  = "bfsd backup"
 	version = 1
+	// versionChain adds an entry but no field, so earlier releases name the version as their reason.
+	versionChain = 2
 
 	manifestMax    = 64 << 10 // bytes; 13 signatures fit in a tenth of it
 	certificateMax = 64       // parts
@@ -72,10 +75,13 @@ func (f *stateFile) decode() (*Checkpoint, error) {
 	return c, nil
 }
 
-func (m *Manifest) encode() ([]byte, error) {
+func (m *Manifest) encode(chained bool) ([]byte, error) {
 	f := manifestFile{
 		Format: format, Version: version, Taken: m.Taken.UTC().Truncate(time.Second),
 		stateFile: encodeState(m.Sequence, m.Root, m.Certificate),
+	}
+	if chained {
+		f.Version = versionChain
 	}
 	if c := m.Checkpoint; c != nil {
 		f.Checkpoint = new(encodeState(c.Sequence, c.Root, c.Certificate))
@@ -90,30 +96,30 @@ func (m *Manifest) encode() ([]byte, error) {
 	return b, nil
 }
 
-// decodeManifest accepts only the exact output of encode.
-func decodeManifest(b []byte) (*Manifest, error) {
+// decodeManifest accepts only the exact output of encode. chained says that the archive has a chain.
+func decodeManifest(b []byte) (_ *Manifest, chained bool, _ error) {
 	var f manifestFile
 	if err := toml.NewDecoder(bytes.NewReader(b)).DisallowUnknownFields().Decode(&f); err != nil {
-		return nil, fmt.Errorf("reading the manifest: %w", err)
+		return nil, false, fmt.Errorf("reading the manifest: %w", err)
 	}
 	if f.Format != format {
-		return nil, errors.New("reading the manifest: it is not that of a bfsd backup")
+		return nil, false, errors.New("reading the manifest: it is not that of a bfsd backup")
 	}
-	if f.Version != version {
-		return nil, fmt.Errorf("reading the manifest: version %d of the format; this bfsd reads version %d", f.Version, version)
+	if chained = f.Version == versionChain; f.Version != version && !chained {
+		return nil, false, fmt.Errorf("reading the manifest: version %d of the format; this bfsd reads versions %d and %d", f.Version, version, versionChain)
 	}
 	c, err := f.decode()
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	m := &Manifest{Sequence: c.Sequence, Root: c.Root, Certificate: c.Certificate, Taken: f.Taken}
 	if f.Checkpoint != nil {
 		if m.Checkpoint, err = f.Checkpoint.decode(); err != nil {
-			return nil, err
+			return nil, false, err
 		}
 	}
-	if again, err := m.encode(); err != nil || !bytes.Equal(again, b) {
-		return nil, errors.New("reading the manifest: it is not written as bfsd export writes it")
+	if again, err := m.encode(chained); err != nil || !bytes.Equal(again, b) {
+		return nil, false, errors.New("reading the manifest: it is not written as bfsd export writes it")
 	}
-	return m, nil
+	return m, chained, nil
 }

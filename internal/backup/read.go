@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -30,6 +31,7 @@ var ErrDamaged = errors.New("the backup is damaged, or no backup")
 
 const (
 	clusterMax  = 1 << 20                // bytes of cluster.toml
+	chainMax    = 64 << 20               // bytes of the chain: some 20,000 changes
 	extendedMax = 2 * fsop.XattrBytesMax // bytes of an extended header: two paths, some numbers, and attributes with escaped names
 )
 
@@ -71,12 +73,13 @@ func damaged(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", ErrDamaged, fmt.Sprintf(format, args...))
 }
 
-func (a *reader) all() (*Backup, error) {
+// front reads the entries before the state.
+func (a *reader) front() (*Backup, error) {
 	head, text, err := a.meta(manifestMax)
 	if err != nil {
 		return nil, err
 	}
-	manifest, err := decodeManifest(text)
+	manifest, chained, err := decodeManifest(text)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
@@ -92,9 +95,24 @@ func (a *reader) all() (*Backup, error) {
 		return nil, err
 	}
 	b := &Backup{Manifest: *manifest}
-	if b.ClusterFile, err = unseal(text, copied); err != nil {
+	if chained {
+		if head, b.Manifest.Chain, err = a.meta(chainMax); err != nil {
+			return nil, err
+		}
+		if err := head.is(metaEntry(chainPath, taken, head.size)); err != nil {
+			return nil, err
+		}
+	}
+	b.ClusterFile, err = unseal(slices.Concat(text, b.Manifest.Chain), copied)
+	return b, err
+}
+
+func (a *reader) all() (*Backup, error) {
+	b, err := a.front()
+	if err != nil {
 		return nil, err
 	}
+	manifest, taken := &b.Manifest, b.Manifest.Taken.Unix()*1e9
 	if err := a.skeleton(taken); err != nil {
 		return nil, err
 	}

@@ -78,7 +78,7 @@ func (a *reader) undo(b *Backup, taken int64) error {
 		return fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
 	c := b.Manifest.Checkpoint
-	b.Manifest = Manifest{Sequence: c.Sequence, Root: c.Root, Certificate: c.Certificate, Taken: b.Manifest.Taken}
+	b.Manifest = Manifest{Sequence: c.Sequence, Root: c.Root, Certificate: c.Certificate, Taken: b.Manifest.Taken, Chain: b.Manifest.Chain}
 	b.Undone = true
 	return a.check(&b.Manifest)
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 
 	"bfsd/fsstate"
@@ -20,9 +21,12 @@ func Write(w io.Writer, m Manifest, clusterFile []byte, s *fsstate.Snapshot, pro
 // Move is Write that tells release about each page after it has read it for the last time.
 func Move(w io.Writer, m Manifest, clusterFile []byte, s *fsstate.Snapshot, progress func(done, total uint64), release func(key, value []byte)) error {
 	a := writer{release: release, out: bufio.NewWriterSize(w, 1<<20), state: s, progress: progress, total: s.Size()}
-	manifest, err := m.encode()
+	if len(m.Chain) > chainMax {
+		return fmt.Errorf("writing a backup: a chain of %d bytes; at most %d are read again", len(m.Chain), chainMax)
+	}
+	manifest, err := m.encode(len(m.Chain) > 0)
 	if err == nil {
-		if clusterFile = seal(manifest, clusterFile); len(clusterFile) > clusterMax {
+		if clusterFile = seal(slices.Concat(manifest, m.Chain), clusterFile); len(clusterFile) > clusterMax {
 			return fmt.Errorf("writing a backup: a cluster.toml of %d bytes; at most %d are read again", len(clusterFile), clusterMax)
 		}
 		err = a.all(m, manifest, clusterFile)
@@ -48,7 +52,10 @@ func (a *writer) all(m Manifest, manifest, clusterFile []byte) error {
 	for _, e := range []struct {
 		path string
 		data []byte
-	}{{manifestPath, manifest}, {clusterPath, clusterFile}} {
+	}{{manifestPath, manifest}, {clusterPath, clusterFile}, {chainPath, m.Chain}} {
+		if len(e.data) == 0 {
+			continue
+		}
 		head := metaEntry(e.path, taken, uint64(len(e.data)))
 		if err := a.write(head.header(), e.data); err != nil {
 			return err

@@ -54,10 +54,10 @@ type Export struct {
 // Exported describes a complete archive. It is a good backup only if At.Missing is 0 and there are
 // no Problems.
 type Exported struct {
-	At       replica.Stored   // the state that was read
-	Signers  wire.Certificate // of At; empty if nobody has signed it
-	Root     [32]byte         // of the archive: that of At, unless it has a single snapshot
-	Bytes    uint64           // of the archive
+	At       replica.Stored // the state that was read
+	Signers  Signers        // of At
+	Root     [32]byte       // of the archive: that of At, unless it has a single snapshot
+	Bytes    uint64         // of the archive
 	Files    uint64
 	Problems []error // broken invariants of the file system
 }
@@ -85,17 +85,27 @@ func (c Export) Run(ctx context.Context) (_ *Exported, err error) {
 	state := fsstate.New(fsservice.FirstConfig(cluster))
 	pages := spill.Beside(c.place())
 	defer pages.Close()
-	var signed *backup.Checkpoint
-	at, proof, release, err := c.fill(ctx, cluster, state, pages, func(at wire.CheckpointRef, proof [][]byte) {
-		signed = &backup.Checkpoint{Sequence: uint64(at.Seq), Root: at.Root, Certificate: proof, State: state.Snapshot()}
-	})
+	from, release, err := c.fill(ctx, cluster, state, pages)
 	defer release()
 	if err != nil {
 		return nil, err
 	}
+	return c.archive(from, clusterFile, state, pages)
+}
+
+// archive writes a state, and uses its pages up.
+func (c Export) archive(from origin, clusterFile []byte, state *fsstate.FS, pages *spill.Pages) (*Exported, error) {
+	at := from.stored
+	signers, err := from.signers(at.CheckpointRef, from.certificate)
+	if err != nil {
+		return nil, err
+	}
+	if from.Missing() > 0 {
+		c.Tell(fmt.Sprintf("the first links of the chain were not found, so bfsd import --trust needs a cluster.toml of epoch %d or later", from.Missing()))
+	}
 	s := state.Snapshot()
 	defer s.Release()
-	manifest := backup.Manifest{Sequence: uint64(at.Seq), Root: at.Root, Certificate: proof, Taken: time.Now()}
+	manifest := backup.Manifest{Sequence: uint64(at.Seq), Root: at.Root, Certificate: from.certificate, Chain: from.encodeLinks(), Taken: time.Now()}
 	if c.Snapshot != "" {
 		whole := pages
 		pages = spill.Beside(c.place())
@@ -105,8 +115,8 @@ func (c Export) Run(ctx context.Context) (_ *Exported, err error) {
 		}
 		_ = whole.Close() // the archive needs its space
 		manifest.Root, manifest.Certificate = s.Root(), nil
-	} else if len(proof) == 0 {
-		manifest.Checkpoint = signed
+	} else if signers.None() {
+		manifest.Checkpoint = from.checkpoint
 	}
 	problems := fsstate.Check(s) // writing uses the pages up
 	size, err := c.write(func(w io.Writer, progress func(done, total uint64)) (err error) {
@@ -116,12 +126,9 @@ func (c Export) Run(ctx context.Context) (_ *Exported, err error) {
 	if err != nil {
 		return nil, err
 	}
-	done := &Exported{At: at, Root: manifest.Root, Bytes: size, Problems: problems}
+	done := &Exported{At: at, Signers: signers, Root: manifest.Root, Bytes: size, Problems: problems}
 	_, done.Files = s.Usage()
-	if len(proof) > 0 {
-		done.Signers, err = replica.VerifyCertificate(cluster, at.CheckpointRef, proof)
-	}
-	return done, err
+	return done, nil
 }
 
 // past returns a state whose files are those of the snapshot to back up. Their pages go to a
@@ -160,33 +167,50 @@ func (c Export) free() error {
 	return nil
 }
 
-// fill gets the state, its position in the order, and the certificate for it, if there is one. The
-// state's files can be read until done is called. signed is as for replica.ReadStopped.
-func (c Export) fill(ctx context.Context, cluster *config.Cluster, state *fsstate.FS, pages *spill.Pages, signed func(wire.CheckpointRef, [][]byte)) (at replica.Stored, proof [][]byte, done func(), err error) {
+// origin says where a state is in the order, and what proves that.
+type origin struct {
+	history
+	stored      replica.Stored
+	certificate [][]byte           // empty if a link proves the state, or nothing does
+	checkpoint  *backup.Checkpoint // the state before a stopped replica's log, or nil
+}
+
+// fill gets the state. Its files can be read until done is called.
+func (c Export) fill(ctx context.Context, file *config.Cluster, state *fsstate.FS, pages *spill.Pages) (from origin, done func(), err error) {
 	defer fsservice.CatchLostPage(&err)
 	done = func() {}
 	service := fsservice.New(state, 0)
 	if c.Stopped == nil {
 		state.CachePages(pages, pagesAtHand)
-		at, proof, err = c.copy(ctx, cluster, service)
-		return at, proof, done, err
+		from, err = c.copy(ctx, file, service)
+		return from, done, err
 	}
-	id := *c.Stopped
-	if int64(id) >= int64(cluster.N()) {
-		return at, nil, done, exit.With(exit.Usage, fmt.Errorf("--stopped %d: the cluster has replicas 0 to %d", id, cluster.N()-1))
-	}
-	s, closeStore, err := openStopped(c.Log, cluster, c.Config, c.Dir, id)
+	disk, err := findStopped(file, c.Config, c.Dir, "--stopped", *c.Stopped)
 	if err != nil {
-		return at, nil, done, err
+		return from, done, err
+	}
+	s, closeStore, err := disk.open(c.Log)
+	if err != nil {
+		return from, done, err
 	}
 	stored := spill.Over(s, c.place())
 	done = func() {
 		_ = stored.Close()
 		closeStore()
 	}
+	cluster, err := disk.in(s.Epoch())
+	if err != nil {
+		return from, done, fmt.Errorf("the store is of epoch %d, and %w: copy %s from another replica", s.Epoch(), err, clusterdir.Chain(disk.dir, file))
+	}
+	if s.Epoch() < disk.Epoch() {
+		c.Tell(fmt.Sprintf("WARNING: this store is of epoch %d, which has ended, so the backup lacks all later changes", s.Epoch()))
+	}
 	state.CachePages(stored, pagesAtHand)
-	at, proof, err = replica.ReadStopped(cluster, s, service, signed)
-	return at, proof, done, err
+	from.history = disk.history
+	from.stored, from.certificate, err = replica.ReadStopped(cluster, s, service, func(at wire.CheckpointRef, proof [][]byte) {
+		from.checkpoint = &backup.Checkpoint{Sequence: uint64(at.Seq), Root: at.Root, Certificate: proof, State: state.Snapshot()}
+	})
+	return from, done, err
 }
 
 // place is the directory for files that do not fit into memory: that of the backup, which has room
@@ -199,16 +223,15 @@ func (c Export) place() string {
 }
 
 // copy copies the state of a running cluster.
-func (c Export) copy(ctx context.Context, cluster *config.Cluster, service *fsservice.Service) (replica.Stored, [][]byte, error) {
-	client := -1
-	for i, g := range cluster.Clients {
-		if g.Backup {
-			client = i
-			break
-		}
+func (c Export) copy(ctx context.Context, file *config.Cluster, service *fsservice.Service) (origin, error) {
+	epochs, err := clusterdir.Follow(ctx, c.Config)
+	if err != nil {
+		return origin{}, err
 	}
+	cluster := epochs.Chain().Cluster()
+	client := slices.IndexFunc(cluster.Clients, func(g config.Client) bool { return g.Backup })
 	if client < 0 {
-		return replica.Stored{}, nil, fmt.Errorf("%s names no client for backups: make one (%s gateway add backup --backup --config %s)", c.Config, terminal.OwnName(), terminal.Quote(c.Config))
+		return origin{}, fmt.Errorf("%s names no client for backups: make one (%s gateway add backup --backup --config %s)", c.Config, terminal.OwnName(), terminal.Quote(c.Config))
 	}
 	path := c.Key
 	if path == "" {
@@ -216,19 +239,19 @@ func (c Export) copy(ctx context.Context, cluster *config.Cluster, service *fsse
 	}
 	release, err := clusterdir.LockKey(path, "backup", "bfsd export")
 	if err != nil {
-		return replica.Stored{}, nil, err
+		return origin{}, err
 	}
 	defer release()
 	identity, err := c.ReadKey(path)
 	if err != nil {
-		return replica.Stored{}, nil, err
+		return origin{}, err
 	}
 	keys, err := cluster.Keyring(identity)
 	if err != nil {
-		return replica.Stored{}, nil, err
+		return origin{}, err
 	}
 	if id := identity.Principal; id.Role == wire.RoleClient && !slices.ContainsFunc(cluster.Clients, func(g config.Client) bool { return g.Backup && g.ID == wire.ClientID(id.ID) }) {
-		return replica.Stored{}, nil, fmt.Errorf("%s is the key of %v, which is no backup, so the replicas would refuse it; use that of a client with backup = true in %s", path, id, c.Config)
+		return origin{}, fmt.Errorf("%s is the key of %v, which is no backup, so the replicas would refuse it; use that of a client with backup = true in %s", path, id, c.Config)
 	}
 	defer doctor.ExplainWait(ctx, cluster, c.Config, func(reason string) { c.Tell(reason + ", or back up a replica's disk: add --stopped I") })()
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -238,7 +261,7 @@ func (c Export) copy(ctx context.Context, cluster *config.Cluster, service *fsse
 	defer slow.Stop()
 	progress, finish := c.Progress("copying")
 	defer finish()
-	o := transfer.CopyOptions{Cluster: cluster, Keys: keys, Service: service, Log: c.Log, Progress: func(fetched, size uint64) {
+	o := transfer.CopyOptions{Cluster: cluster, Epochs: epochs, Keys: keys, Service: service, Log: c.Log, Progress: func(fetched, size uint64) {
 		slow.Stop()
 		progress(fetched, size)
 	}}
@@ -252,11 +275,12 @@ func (c Export) copy(ctx context.Context, cluster *config.Cluster, service *fsse
 		if c.Newest {
 			advice = "; bfsd status shows which replicas answer; --stopped I backs up a checkpoint from a replica's disk"
 		}
-		return replica.Stored{}, nil, exit.With(exit.NoQuorum, fmt.Errorf("%w within %v%s", err, c.Timeout, advice))
+		return origin{}, exit.With(exit.NoQuorum, fmt.Errorf("%w within %v%s", err, c.Timeout, advice))
 	case err != nil:
-		return replica.Stored{}, nil, err
+		return origin{}, err
 	}
-	return replica.Stored{CheckpointRef: copied.At, Signed: copied.At.Seq}, replica.EncodeCertificate(copied.Proof), nil
+	at := replica.Stored{CheckpointRef: copied.At, Signed: copied.At.Seq}
+	return origin{history: history{copied.Chain, file}, stored: at, certificate: replica.EncodeCertificate(copied.Proof)}, nil
 }
 
 var errNoAnswer = errors.New("the replicas did not agree on a checkpoint in time")

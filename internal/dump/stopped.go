@@ -9,6 +9,8 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/internal/clusterdir"
+	"bfsd/internal/epoch/follow"
+	"bfsd/internal/exit"
 	"bfsd/internal/fsservice"
 	"bfsd/internal/spill"
 	"bfsd/replica"
@@ -17,24 +19,44 @@ import (
 	"bfsd/replica/wire"
 )
 
-// openStopped opens the store of a replica that is not running, and keeps it from starting until
-// done is called. Nothing is changed. dir is the replica's directory; "" is the one beside
-// cluster.toml.
-func openStopped(log *slog.Logger, cluster *config.Cluster, clusterFile, dir string, id uint32) (s *store.Store, done func(), err error) {
+// stopped is the data directory of a replica that is not running, with its stored chain.
+type stopped struct {
+	history
+	dir string
+	id  wire.ReplicaID
+}
+
+// findStopped also finds a retired replica. dir is the replica's directory; "" is the one beside
+// cluster.toml. flag is the one that gave id.
+func findStopped(file *config.Cluster, clusterFile, dir, flag string, id uint32) (stopped, error) {
 	if dir == "" {
 		dir = clusterdir.Replica(filepath.Dir(clusterFile), wire.ReplicaID(id))
 	}
-	storeDir := filepath.Join(dir, "store")
-	if _, err := os.Stat(storeDir); err != nil {
-		return nil, nil, fmt.Errorf("looking for replica %d's data: %w; --dir DIR says where they are", id, err)
+	stored, err := follow.Open(file, clusterdir.Chain(dir, file))
+	if err != nil {
+		return stopped{}, err
 	}
-	release, err := clusterdir.LockStopped(dir)
+	h := history{stored.Chain(), file}
+	if !h.had(id) {
+		return stopped{}, exit.With(exit.Usage, fmt.Errorf("%s %d: the cluster has replicas 0 to %d; for one that was added later, --dir must name its data", flag, id, h.Cluster().N()-1))
+	}
+	return stopped{h, dir, wire.ReplicaID(id)}, nil
+}
+
+// open opens the store, and keeps the replica from starting until done is called. Nothing is
+// changed.
+func (r stopped) open(log *slog.Logger) (s *store.Store, done func(), err error) {
+	storeDir := filepath.Join(r.dir, "store")
+	if _, err := os.Stat(storeDir); err != nil {
+		return nil, nil, fmt.Errorf("looking for replica %d's data: %w; --dir DIR says where they are", r.id, err)
+	}
+	release, err := clusterdir.LockStopped(r.dir)
 	if err != nil {
 		return nil, nil, err
 	}
 	s, err = store.Open(store.Options{
-		Dir: storeDir, Durability: store.Durability(cluster.Durability), Log: log, ReadOnly: true,
-		Owner: replica.StoreOwner(cluster, wire.ReplicaID(id)),
+		Dir: storeDir, Durability: store.Durability(r.file.Durability), Log: log, ReadOnly: true,
+		Owner: replica.StoreOwner(r.file, r.id),
 	})
 	if err != nil {
 		release()
@@ -56,12 +78,18 @@ type Checked struct {
 	Problems []error // broken invariants of the file system
 }
 
-// CheckStopped checks the last checkpoint of a stopped replica, and changes nothing. The cluster
-// must have that replica, and keep its files on disk. dir is the replica's directory; "" is the one
-// beside clusterFile.
+// CheckStopped checks the last checkpoint of a stopped replica, and changes nothing. dir is the
+// replica's directory; "" is the one beside clusterFile.
 func CheckStopped(log *slog.Logger, cluster *config.Cluster, clusterFile, dir string, id uint32) (_ *Checked, err error) {
 	defer fsservice.CatchLostPage(&err)
-	s, done, err := openStopped(log, cluster, clusterFile, dir, id)
+	disk, err := findStopped(cluster, clusterFile, dir, "--id", id)
+	if err != nil {
+		return nil, err
+	}
+	if cluster.Durability == config.Memory {
+		return nil, errors.New("the cluster's durability is memory: there is nothing on disk to check")
+	}
+	s, done, err := disk.open(log)
 	if err != nil {
 		return nil, err
 	}
