@@ -57,7 +57,7 @@ func (c gatewayAddCmd) explain(p *process, cluster *config.Cluster, g *config.Cl
 	fmt.Fprintf(p.stdout, "the replicas accept client %d, %s.\n\n", g.ID, g.Name)
 	if onlyHere(cluster) {
 		fmt.Fprintln(p.stdout, "WARNING: it can reach the replicas from this machine alone, because their addresses are on loopback. To share the files between\n"+
-			"machines, make a cluster of four of them: bfsd init, or bfsd import, which takes the files of a backup (bfsd export) along.")
+			"machines, move the replicas to four of them: bfsd member move.")
 		fmt.Fprintln(p.stdout)
 	}
 	fmt.Fprintf(p.stdout, "1. Copy %s and %s to a directory on its machine.\n2. Run there, in that directory:\n     ",

@@ -31,7 +31,7 @@ makes the key file and prints where to copy it. To keep the private key on the m
 
   bfsd key make --config cluster.toml --member 100 --number 1 --out key.new
 
-For a replica's key, use bfsd init --replace I --dir DIR.`
+For the replicas' keys, use bfsd member rotate-keys or bfsd member replace.`
 }
 
 type keyShowCmd struct {

@@ -38,6 +38,7 @@ type cli struct {
 	Import       importCmd       `cmd:"" help:"Check a backup, and make a new cluster from it."`
 	ExportPolicy exportPolicyCmd `cmd:"" help:"Show or change the exported directories and their access rules."`
 	Key          keyCmd          `cmd:"" help:"Show or replace the keys of gateways, backups and operators."`
+	Member       memberCmd       `cmd:"" help:"List, replace, add or remove replicas while users work."`
 	Resize       resizeCmd       `cmd:"" help:"Resize the file system of a running cluster."`
 	Snapshot     snapshotCmd     `cmd:"" help:"Take, list and delete snapshots of the files, or change their schedule."`
 	Quota        quotaCmd        `cmd:"" help:"Show or change how much users may own and exports may hold."`

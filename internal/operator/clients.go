@@ -34,7 +34,7 @@ func Client(cluster *config.Cluster, text string) (*config.Client, error) {
 		if ok {
 			id = uint64(named)
 		}
-		return nil, exit.With(exit.Usage, fmt.Errorf("%s is a replica; replace its key with bfsd init --replace %d", text, id))
+		return nil, exit.With(exit.Usage, fmt.Errorf("%s is a replica; replace its key with bfsd member rotate-keys, bfsd member replace or bfsd init --replace %d", text, id))
 	}
 	return nil, exit.With(exit.Usage, fmt.Errorf("%s: no [[client]] of cluster.toml has that number or name; bfsd key show lists them", text))
 }
@@ -115,6 +115,9 @@ func (o *Operator) register(c config.Client, passphrase []byte, s *fsstate.Setti
 		if err := o.admit(s, fsstate.FrontEnd(c.ID)); err != nil {
 			return nil, "", err
 		}
+	}
+	if err := o.endorse(&c); err != nil {
+		return nil, "", err
 	}
 	if _, err := o.change(fsstate.SettingsOrder{Replaces: s.Version, Add: []fsstate.Member{fsservice.Member(&c)}}); err != nil {
 		return nil, "", err

@@ -100,6 +100,9 @@ func (r *keyReplacement) replace() error {
 		return fmt.Errorf("that key cannot be %v's: %w", r.who, err)
 	}
 	if held.Key != key || held.Number != number {
+		if err := o.endorse(c); err != nil {
+			return err
+		}
 		if err := r.order(keys.Version, number, key); err != nil {
 			return err
 		}

@@ -15,6 +15,8 @@ import (
 	"bfsd/fsstate"
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/doctor"
+	"bfsd/internal/epoch"
+	"bfsd/internal/epoch/follow"
 	"bfsd/internal/exit"
 	"bfsd/replica/auth"
 	"bfsd/replica/client"
@@ -38,12 +40,14 @@ type Options struct {
 
 // Operator is an operator's connection to the cluster.
 type Operator struct {
-	Cluster *config.Cluster // this machine's copy of cluster.toml
+	Cluster *config.Cluster // this machine's copy of cluster.toml, with the current replicas
 
 	options Options
 	ctx     context.Context
 	until   time.Time // when to stop retrying while the group takes no orders yet; zero: do not retry
 	keys    *auth.Keyring
+	self    epoch.Operator
+	epochs  *follow.Keeper
 	client  group
 	release func() // the key, and ctx
 }
@@ -56,10 +60,12 @@ type group interface {
 
 // Open connects to the cluster. ctx limits all calls.
 func Open(ctx context.Context, options Options) (*Operator, error) {
-	cluster, err := config.Load(options.Config)
+	epochs, err := openChain(ctx, options)
 	if err != nil {
 		return nil, err
 	}
+	now := epochs.Chain().Cluster()
+	cluster := inEpoch(now, now) // commands edit it
 	i := slices.IndexFunc(cluster.Clients, func(c config.Client) bool { return c.Operator })
 	path := options.Key
 	switch {
@@ -69,7 +75,7 @@ func Open(ctx context.Context, options Options) (*Operator, error) {
 	default:
 		path = filepath.Join(clusterdir.Client(filepath.Dir(options.Config), &cluster.Clients[i]), "key")
 	}
-	release, err := clusterdir.LockKey(path, "operator's", "bfsd export-policy or bfsd key")
+	release, err := clusterdir.LockKey(path, "operator's", "bfsd member, bfsd export-policy or bfsd key")
 	if err != nil {
 		return nil, err
 	}
@@ -77,7 +83,7 @@ func Open(ctx context.Context, options Options) (*Operator, error) {
 	if options.Dial == nil { // the explanation probes the machine's network
 		stop = doctor.ExplainWait(ctx, cluster, options.Config, options.Tell)
 	}
-	o := &Operator{Cluster: cluster, options: options, ctx: ctx, release: func() {
+	o := &Operator{Cluster: cluster, epochs: epochs, options: options, ctx: ctx, release: func() {
 		stop()
 		release()
 	}}
@@ -109,7 +115,8 @@ func (o *Operator) connect(identity auth.Identity) (err error) {
 	if o.keys, err = o.Cluster.Keyring(identity); err != nil {
 		return err
 	}
-	c, err := client.DialWith(o.Cluster, o.keys, client.DialOptions{Log: o.options.Log, Network: o.options.Dial})
+	o.self = epoch.Operator{ID: wire.ClientID(identity.Principal.ID), Key: identity.Key.Public()}
+	c, err := client.DialWith(o.Cluster, o.keys, client.DialOptions{Log: o.options.Log, Network: o.options.Dial, Epochs: o.epochs})
 	if err == nil {
 		o.client = c
 	}
@@ -121,14 +128,23 @@ func (o *Operator) sign(domain string, order []byte) []byte {
 	return o.keys.Sign(append([]byte(domain), order...))
 }
 
+// timed gives each call of an operator its timeout.
+type timed struct{ *Operator }
+
+// Invoke implements fsservice.Invoker.
+func (o timed) Invoke(ctx context.Context, op []byte, readOnly bool) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, o.options.Timeout)
+	defer cancel()
+	result, err := o.client.Invoke(ctx, op, readOnly)
+	if errors.Is(err, context.DeadlineExceeded) {
+		return nil, exit.With(exit.NoQuorum, fmt.Errorf("the cluster did not answer within %v; bfsd status shows which replicas do; a change may still take effect: bfsd key show and bfsd export-policy show tell", o.options.Timeout))
+	}
+	return result, err
+}
+
 // invoke has the cluster execute one operation.
 func invoke[R fsstate.Result](o *Operator, args fsstate.Args) (r R, err error) {
-	ctx, cancel := context.WithTimeout(o.ctx, o.options.Timeout)
-	defer cancel()
-	result, err := o.client.Invoke(ctx, fsstate.EncodeOp(&fsstate.Op{Args: args}), args.Kind().ReadOnly())
-	if errors.Is(err, context.DeadlineExceeded) {
-		return r, exit.With(exit.NoQuorum, fmt.Errorf("the cluster did not answer within %v; bfsd status shows which replicas do; a change may still take effect: bfsd key show and bfsd export-policy show tell", o.options.Timeout))
-	}
+	result, err := timed{o}.Invoke(o.ctx, fsstate.EncodeOp(&fsstate.Op{Args: args}), args.Kind().ReadOnly())
 	if err != nil {
 		return r, err
 	}

@@ -58,7 +58,7 @@ func (o *Operator) change(order fsstate.SettingsOrder) (*fsstate.GetSettingsResu
 	case fsstate.OK:
 		return o.settings()
 	case fsstate.EPERM:
-		return nil, fmt.Errorf("the replicas refuse orders from %v: it is not an operator", o.keys.Self())
+		return nil, o.notAnOperator()
 	case fsstate.ENOTSYNC:
 		return nil, errChanged
 	case fsstate.ENOSPC:

@@ -1,0 +1,179 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+
+	"bfsd/internal/clusterdir"
+	"bfsd/internal/membership"
+	"bfsd/internal/terminal"
+	"bfsd/replica/auth"
+	"bfsd/replica/config"
+)
+
+type memberCmd struct {
+	List       memberListCmd    `cmd:"" aliases:"show" help:"Print the replicas, and a planned change."`
+	Replace    memberReplaceCmd `cmd:"" help:"Let a new machine take the place of a replica, dead or alive."`
+	Grow       memberGrowCmd    `cmd:"" help:"Add three replicas, to tolerate one more fault."`
+	Shrink     memberShrinkCmd  `cmd:"" help:"Remove the three replicas with the highest numbers."`
+	Move       memberMoveCmd    `cmd:"" help:"Move all replicas to other machines, also those of bfsd up."`
+	RotateKeys memberRotateCmd  `cmd:"" help:"Have all replicas make new keys, and erase the old ones."`
+	Cancel     memberCancelCmd  `cmd:"" help:"Drop a change that is not ordered yet."`
+	MakeKey    memberMakeKeyCmd `cmd:"" help:"Make a join key on a new machine, for --public."`
+}
+
+func (memberCmd) Help() string {
+	return `The replicas change while users work: mounts and locks stay, and no other member needs a restart or a new cluster.toml. Each command checks the cluster, prints what to start on the new machines, waits until they have fetched the files, and says when the old ones may be switched off:
+
+  bfsd member replace 2 --host e.example
+
+You can interrupt a command at any time. The same command then goes on with the same change.`
+}
+
+// changeFlags belong to all changes of the replicas.
+type changeFlags struct {
+	operatorFlags
+	Prepare bool     `help:"Plan the change and print the next steps, but do not wait. The same command without this flag makes the change."`
+	Despite []uint32 `placeholder:"ID" help:"Go on although these replicas, which stay, are silent, do not vote or do not agree. They count as faulty."`
+}
+
+func (c operatorFlags) changeOptions(p *process) membership.Options {
+	return membership.Options{
+		Config: c.Config, Timeout: c.Timeout, Tell: p.tell,
+		Say: func(line string) { fmt.Fprintln(p.stdout, terminal.Visible(line)) },
+	}
+}
+
+func (c changeFlags) change(p *process, change membership.Change, passphrase []byte) error {
+	if err := change.Check(); err != nil {
+		return err
+	}
+	o, err := c.open(p)
+	if err != nil {
+		return err
+	}
+	defer o.Close()
+	options := c.changeOptions(p)
+	options.Despite, options.Prepare, options.Passphrase = c.Despite, c.Prepare, passphrase
+	options.Instruct = func(newcomers []membership.Newcomer) { c.instruct(p, newcomers) }
+	return membership.Run(p.ctx, o, change, options)
+}
+
+func (c changeFlags) instruct(p *process, newcomers []membership.Newcomer) {
+	for _, n := range newcomers {
+		files, flag := fmt.Sprintf("to its machine, beside the directory replica-%d with its join key", n.ID), ""
+		if n.Home != "" {
+			files, flag = fmt.Sprintf("and the directory %s to its machine", terminal.Quote(n.Home)), openingFlag(filepath.Join(n.Home, "key"))
+		}
+		fmt.Fprintf(p.stdout, "\nStart the new replica %d at %s. Copy %s %s, and run there:\n  bfsd replica --config cluster.toml --id %d%s\n",
+			n.ID, n.Peer, terminal.Quote(c.Config), files, n.ID, flag)
+	}
+	if len(newcomers) > 0 {
+		fmt.Fprint(p.stdout, "\nWith systemd, run install replica I instead, as for the first replicas.\n\n")
+	}
+}
+
+// newcomerFlags belong to the changes that bring new machines.
+type newcomerFlags struct {
+	changeFlags
+	Port   int              `placeholder:"PORT" help:"A new replica listens for its peers on this port, and serves NFS and its status page on the next two. Replicas that share a host get the ports after those (default: as the old replicas; 12050 for move)."`
+	Listen string           `placeholder:"ADDRESS" help:"A new replica listens on this address of its machine, if others reach it at a different one (NAT, clouds); 0.0.0.0 means all."`
+	Public []auth.PublicKey `placeholder:"KEY" xor:"join" nonempty:"" help:"What bfsd member make-key has printed on each new machine (default: make the join keys here)."`
+	Seal   string           `type:"path" placeholder:"FILE" xor:"join" help:"Seal the join keys with the passphrase in this file's first line; the new replicas need it to start."`
+}
+
+func (c newcomerFlags) bring(p *process, change membership.Change) error {
+	passphrase, err := clusterdir.ReadPassphrase(c.Seal)
+	if err != nil {
+		return err
+	}
+	change.Port, change.Listen, change.Public = c.Port, c.Listen, c.Public
+	return c.change(p, change, passphrase)
+}
+
+type memberReplaceCmd struct {
+	ID   uint32 `arg:"" name:"id" help:"The replica's number, which the new machine takes."`
+	Host string `required:"" nonempty:"" placeholder:"HOST" help:"The new machine's name or address."`
+	newcomerFlags
+}
+
+func (c memberReplaceCmd) Run(p *process) error {
+	return c.bring(p, membership.Change{Kind: membership.Replace, ID: c.ID, Hosts: []string{c.Host}})
+}
+
+type memberGrowCmd struct {
+	Hosts []string `required:"" nonempty:"" placeholder:"HOST" help:"The names or addresses of three new machines."`
+	newcomerFlags
+}
+
+func (c memberGrowCmd) Run(p *process) error {
+	return c.bring(p, membership.Change{Kind: membership.Grow, Hosts: c.Hosts})
+}
+
+type memberMoveCmd struct {
+	Hosts   []string `required:"" nonempty:"" placeholder:"HOST" help:"The new machines' names or addresses, one for each replica."`
+	Address string   `nonempty:"" placeholder:"IP" help:"The hosts reach this machine here, while its replicas leave loopback (default: the address from which it reaches them)."`
+	newcomerFlags
+}
+
+func (memberMoveCmd) Help() string {
+	return `Replaces one replica after the other. Replicas on loopback first get an address of this machine that the hosts reach, also with --prepare. The gateway of bfsd up and its mounts stay. Exports that only loopback has protected are then open to gateways alone.`
+}
+
+func (c memberMoveCmd) Run(p *process) error {
+	return c.bring(p, membership.Change{Kind: membership.Move, Hosts: c.Hosts, Address: c.Address})
+}
+
+type memberShrinkCmd struct{ changeFlags }
+
+func (memberShrinkCmd) Help() string {
+	return `The smaller group tolerates one fault less, so first replace each replica that stays and may be faulty.`
+}
+
+func (c memberShrinkCmd) Run(p *process) error {
+	return c.change(p, membership.Change{Kind: membership.Shrink}, nil)
+}
+
+type memberRotateCmd struct{ changeFlags }
+
+func (c memberRotateCmd) Run(p *process) error {
+	return c.change(p, membership.Change{Kind: membership.RotateKeys}, nil)
+}
+
+type memberCancelCmd struct{ operatorFlags }
+
+func (c memberCancelCmd) Run(p *process) error {
+	o, err := c.open(p)
+	if err != nil {
+		return err
+	}
+	defer o.Close()
+	return membership.Cancel(p.ctx, o, c.changeOptions(p))
+}
+
+type memberMakeKeyCmd struct {
+	Config         string `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster and /etc/bfsd)."`
+	Out            string `required:"" type:"path" placeholder:"FILE" help:"The new key file, usually replica-I/key beside cluster.toml; it must not exist."`
+	PassphraseFile string `type:"path" placeholder:"FILE" help:"Seal it with the passphrase in this file's first line."`
+}
+
+func (c memberMakeKeyCmd) Run(p *process) error {
+	cluster, err := config.Load(c.Config)
+	if err != nil {
+		return err
+	}
+	passphrase, err := clusterdir.ReadPassphrase(c.PassphraseFile)
+	if err != nil {
+		return err
+	}
+	key, err := clusterdir.WriteJoinKey(c.Out, cluster.ID, passphrase)
+	if errors.Is(err, fs.ErrExist) {
+		return fmt.Errorf("--out %s exists, and may be a key in use: choose another name", c.Out)
+	} else if err != nil {
+		return err
+	}
+	fmt.Fprintf(p.stdout, "%s is a join key. An operator adds this to bfsd member replace, grow or move:\n\n  --public %v\n", c.Out, key)
+	return nil
+}

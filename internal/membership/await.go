@@ -1,0 +1,56 @@
+package membership
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"bfsd/internal/doctor"
+	"bfsd/replica/config"
+)
+
+const (
+	askTimeout = time.Second // a dead machine costs each look this much
+	pollMin    = 20 * time.Millisecond
+	pollMax    = time.Second
+	tellAfter  = time.Second
+	tellEvery  = 5 * time.Second
+)
+
+// lacks is what a command waits for.
+type lacks struct {
+	faults  []string // end the command if they last for its timeout
+	pending []string // take as long as they take
+}
+
+// await looks until nothing lacks, and tells the operator what does.
+func (r *run) await(look func() (lacks, error)) error {
+	began := time.Now()
+	sound, tellAt, told := began, began.Add(tellAfter), ""
+	for {
+		l, err := look()
+		text := strings.Join(slices.Concat(l.faults, l.pending), "; ")
+		switch {
+		case r.ctx.Err() != nil:
+			return r.ctx.Err()
+		case err != nil || text == "":
+			return err
+		case len(l.faults) == 0:
+			sound = time.Now()
+		case time.Since(sound) > r.Timeout:
+			return errors.New(strings.Join(l.faults, "\n"))
+		}
+		if text != told && time.Now().After(tellAt) {
+			r.Tell("waiting: " + text)
+			tellAt, told = time.Now().Add(tellEvery), text
+		}
+		select {
+		case <-r.ctx.Done():
+			return r.ctx.Err()
+		case <-time.After(min(pollMin+time.Since(began)/10, pollMax)):
+		}
+	}
+}
+
+func (r *run) ask(c *config.Cluster) doctor.Report { return doctor.Ask(r.ctx, c, askTimeout) }

@@ -1,0 +1,77 @@
+package membership
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"bfsd/internal/epoch"
+	"bfsd/internal/exports"
+	"bfsd/replica/config"
+	"bfsd/replica/wire"
+)
+
+// checkChange checks what can be known of all steps before anything is stored.
+func (r *run) checkChange(ledger *epoch.Ledger) error {
+	if i := slices.IndexFunc(r.Despite, func(id uint32) bool { return int64(id) >= int64(len(r.Before)) }); i >= 0 {
+		return usagef("--despite %d: the cluster has replicas 0 to %d", r.Despite[i], len(r.Before)-1)
+	}
+	if _, err := r.draft(ledger, r.Steps[0]); err != nil {
+		return err
+	}
+	now := r.operator.Cluster
+	for _, step := range r.Steps {
+		next := step.in(now)
+		next.Exports = nil // those in the state apply
+		if err := next.Validate(); err != nil {
+			return fmt.Errorf("cluster.toml would not fit the new replicas: %w", err)
+		}
+		if _, err := r.checkExports(step); err != nil {
+			return err
+		}
+	}
+	s := survey{now: now, next: r.Steps[0], despite: r.Despite}
+	if err := r.await(func() (lacks, error) {
+		s.answers = r.ask(now).Replicas
+		return lacks{faults: s.faults()}, nil
+	}); err != nil {
+		return err
+	}
+	if away := s.gatewaysAway(); len(away) > 0 {
+		r.sayf("These gateways are not connected: %s. Each follows when it returns, if it has release 0.4 or later and reaches a replica that it knows; else give it the new cluster.toml.", strings.Join(away, ", "))
+	}
+	r.warnOfSharedHosts(r.Steps[len(r.Steps)-1])
+	return nil
+}
+
+func (r *run) warnOfSharedHosts(g group) {
+	on := map[string]int{}
+	for _, replica := range g {
+		host := hostOf(replica.Peer)
+		if on[host]++; on[host] == 2 && !onLoopback(replica.Peer) {
+			r.sayf("WARNING: several replicas will share %s, and fail together.", host)
+		}
+	}
+}
+
+// checkExports reports whether the exports must be closed for a group, and fails if they do not fit.
+func (r *run) checkExports(next group) (exposed bool, err error) {
+	policy, err := r.operator.Exports()
+	if err != nil {
+		return false, err
+	}
+	now := r.operator.Cluster
+	for _, e := range policy.Exports {
+		for _, leaving := range now.Replicas[min(len(next), now.N()):] {
+			if name := now.FrontEndName(wire.ClientID(leaving.ID)); slices.Contains(e.FrontEnds, name) {
+				return false, fmt.Errorf("the export of %q names %s, which would leave: take it out with bfsd export-policy set", e.Path, name)
+			}
+		}
+	}
+	exposed = exports.Exposes(now, next.in(now)) && exports.ThroughReplicas(policy.Exports)
+	if exposed && !slices.ContainsFunc(now.Clients, func(c config.Client) bool { return c.IsGateway() }) {
+		return false, errors.New("on a network only gateways will serve the files, and there is none: bfsd gateway add makes one")
+	}
+	return exposed, nil
+}

@@ -1,0 +1,80 @@
+package membership
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"bfsd/internal/clusterdir"
+	"bfsd/replica/auth"
+	"bfsd/replica/auth/atomicfile"
+)
+
+// record is an unfinished change. It is stored before the first plan, and removed after the last
+// message. The replicas cannot tell whether the operator has seen a change end, so without it a
+// repeated shrink might shrink twice.
+type record struct {
+	Cluster auth.ClusterID `json:"cluster"`
+	Command string         `json:"command"`
+	From    uint64         `json:"from"`   // step i leads to epoch From+i+1
+	Before  group          `json:"before"` // of epoch From; nil if it is not known
+	Steps   []group        `json:"steps"`
+	Done    int            `json:"done"`  // steps
+	Homes   map[int]string `json:"homes"` // of the join keys made here, relative to cluster.toml
+}
+
+func recordPath(dir string) string { return filepath.Join(dir, "member-change.json") }
+
+// loadRecord returns nil if there is none.
+func loadRecord(dir string, cluster auth.ClusterID) (*record, error) {
+	data, err := os.ReadFile(recordPath(dir))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	r := new(record)
+	if json.Unmarshal(data, r) != nil || r.Cluster != cluster || r.Done < 0 || r.Done > len(r.Steps) {
+		return nil, fmt.Errorf("%s describes no change of this cluster: remove it, and look at bfsd member list", recordPath(dir))
+	}
+	return r, nil
+}
+
+func (r *record) save(dir string) error {
+	data, err := json.MarshalIndent(r, "", "  ")
+	if err == nil {
+		err = atomicfile.Replace(recordPath(dir), data, 0o644)
+	}
+	if err != nil {
+		return fmt.Errorf("noting the change beside cluster.toml: %w", err)
+	}
+	return nil
+}
+
+// target is the epoch to which the current step leads.
+func (r *record) target() uint64 { return r.From + uint64(r.Done) + 1 }
+
+// previous is the group before the current step.
+func (r *record) previous() group {
+	if r.Done == 0 {
+		return r.Before
+	}
+	return r.Steps[r.Done-1]
+}
+
+func (r *record) removeJoinKeys(dir string, steps ...group) error {
+	for _, step := range steps {
+		for _, id := range step.newcomers() {
+			if home, ok := r.Homes[id]; ok {
+				if err := clusterdir.RemoveJoinKey(filepath.Join(dir, home)); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}

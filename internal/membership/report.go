@@ -1,0 +1,67 @@
+package membership
+
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"bfsd/internal/clusterdir"
+	"bfsd/internal/doctor"
+	"bfsd/internal/epoch"
+	"bfsd/internal/terminal"
+	"bfsd/replica/wire"
+)
+
+// report says, after a step, which replicas are no longer needed and which old keys may survive.
+func (r *run) report(order *epoch.Order) {
+	now, before := r.now(), r.previous()
+	r.sayf("Epoch %d works, and has a checkpoint of its own.", order.Epoch)
+	if before == nil {
+		return
+	}
+	former, present := r.ask(before.in(now)).Replicas, r.ask(now).Replicas
+	for id, old := range before {
+		switch {
+		case id >= len(order.Replicas) || order.Replicas[id].New:
+			r.release(id, old.Peer, order.Replicas)
+			r.warnOfKey(id, old.Peer, unerased(&former[id], former[id].Retired()))
+		case order.Replicas[id].Key == order.From[id]:
+			r.sayf("Replica %d keeps its key, because it took no part. When it works again, run bfsd member rotate-keys.", id)
+			continue
+		default:
+			r.warnOfKey(id, order.Replicas[id].Peer, unerased(&present[id], present[id].EpochNumber() == order.Epoch))
+		}
+		for _, home := range clusterdir.KeyCopies(r.dir, wire.ReplicaID(id)) {
+			if home != filepath.Join(r.dir, r.Homes[id]) { // else the join key of a later step
+				r.sayf("An old key of replica %d is not erased: delete %s.", id, terminal.Quote(home))
+			}
+		}
+	}
+}
+
+func (r *run) release(id int, peer string, next group) {
+	switch {
+	case next.uses(peer): // its successor runs there
+	case slices.ContainsFunc(next, func(n epoch.Replica) bool { return hostOf(n.Peer) == hostOf(peer) }):
+		r.sayf("The old replica %d at %s may be stopped. Leave its machine on, for the other replicas there.", id, peer)
+	default:
+		r.sayf("The old replica %d at %s may be switched off. Its disk still has all files.", id, peer)
+	}
+}
+
+// unerased says why a replica may still have an old key; "" if it claims to have none.
+func unerased(a *doctor.Replica, followed bool) string {
+	switch {
+	case !followed:
+		return "it has not confirmed the change. Unless it does, wipe its disk when you give it up"
+	case len(a.Epoch.OldKeys) > 0:
+		return "it says that it could not erase " + strings.Join(a.Epoch.OldKeys, ", ")
+	}
+	return ""
+}
+
+func (r *run) warnOfKey(id int, peer, why string) {
+	if why != "" {
+		r.sayf("An old key of replica %d at %s is not erased: %s.", id, peer, why)
+	}
+}

@@ -1,0 +1,155 @@
+package membership
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"bfsd/internal/doctor"
+	"bfsd/internal/terminal"
+	"bfsd/replica/auth"
+	"bfsd/replica/config"
+	"bfsd/replica/observe"
+	"bfsd/replica/wire"
+)
+
+// survey judges a step by the replicas' statuses. A replica's word counts only about itself, where
+// the operator can overrule it; anything else takes f+1.
+type survey struct {
+	now     *config.Cluster
+	answers []doctor.Replica // of now
+	next    group
+	offers  []*auth.PublicKey // nil before the plan
+	despite []uint32
+}
+
+// unfit says why a replica does not count as working in an epoch; "" if it does.
+func unfit(a *doctor.Replica, in *config.Cluster) string {
+	switch {
+	case a.Error != "":
+		return fmt.Sprintf("replica %d does not answer: %s", a.ID, a.Error)
+	case a.Joins() || a.Retired() || a.EpochNumber() != in.Epoch.Number:
+		return fmt.Sprintf("replica %d does not run in epoch %d", a.ID, in.Epoch.Number)
+	}
+	if err := doctor.Ready(a.Status, in.F()); err != nil {
+		return err.Error()
+	}
+	return ""
+}
+
+// faults says what, apart from the newcomers, forbids the order.
+func (s *survey) faults() []string {
+	var all, faults []string
+	for i := range s.next {
+		if s.next[i].New {
+			continue
+		}
+		if why := cmp.Or(unfit(&s.answers[i], s.now), s.noOffer(i)); why != "" {
+			all = append(all, why)
+			if !slices.Contains(s.despite, uint32(i)) {
+				faults = append(faults, fmt.Sprintf("%s (repair or replace it first, or add --despite %d)", why, i))
+			}
+		}
+	}
+	if working, quorum := len(s.next)-len(all), s.next.in(s.now).Quorum(); working < quorum {
+		faults = slices.Insert(all, 0, fmt.Sprintf("only %d of the new group's %d replicas are ready, and it needs %d", working, len(s.next), quorum))
+	}
+	return append(faults, s.gatewaysLeftBehind()...)
+}
+
+// noOffer also waits for the plan in the replica's status, which only then judges the gateways.
+func (s *survey) noOffer(id int) string {
+	switch e := s.answers[id].Epoch; {
+	case s.offers == nil || s.offers[id] != nil && e != nil && e.Plan != nil:
+		return ""
+	case e != nil && e.NoOffer != "":
+		return fmt.Sprintf("replica %d does not agree to the plan: %s", id, e.NoOffer)
+	}
+	return fmt.Sprintf("replica %d has not agreed to the plan yet", id)
+}
+
+// gateways returns what the replicas say of each connected gateway, one entry for each replica.
+func (s *survey) gateways() map[uint32][]observe.Gateway {
+	all := map[uint32][]observe.Gateway{}
+	for i := range s.answers {
+		seen := map[uint32]bool{}
+		for _, g := range s.answers[i].Gateways {
+			if !seen[g.ID] {
+				seen[g.ID], all[g.ID] = true, append(all[g.ID], g)
+			}
+		}
+	}
+	return all
+}
+
+// gatewaysLeftBehind names the connected gateways whose mounts would hang after the change.
+func (s *survey) gatewaysLeftBehind() (faults []string) {
+	for id, reports := range s.gateways() {
+		reports = slices.DeleteFunc(reports, func(g observe.Gateway) bool { return g.KnowsEpochs && (g.Refuses == "" || s.offers == nil) })
+		if len(reports) <= s.now.F() {
+			continue
+		}
+		why := "does not know epochs: upgrade it to release 0.4 or later, or stop it"
+		if g := reports[0]; g.KnowsEpochs {
+			why = fmt.Sprintf("would refuse the change (%s): restart it with this cluster.toml, or stop it", g.Refuses)
+		}
+		faults = append(faults, fmt.Sprintf("gateway %s at %s %s", s.now.FrontEndName(wire.ClientID(id)), reports[0].Host, why))
+	}
+	slices.Sort(faults)
+	return faults
+}
+
+func (s *survey) gatewaysAway() (names []string) {
+	connected := s.gateways()
+	for _, c := range s.now.Clients {
+		if c.IsGateway() && len(connected[uint32(c.ID)]) <= s.now.F() {
+			names = append(names, c.Name)
+		}
+	}
+	return names
+}
+
+// joining describes the newcomers that lack a checkpoint, or are not ready otherwise. answers are
+// those from the planned addresses.
+func (s *survey) joining(answers []doctor.Replica, checkpoint uint64) (pending []string) {
+	for _, id := range s.next.newcomers() {
+		var why string
+		switch a := &answers[id]; {
+		case !a.Joins():
+			why = "does not answer at " + s.next[id].Status
+		case a.PeerError != "":
+			why = "cannot be reached at its peer address: " + a.PeerError
+		case !a.Epoch.Joining.Admitted:
+			why = "runs, but the replicas have not admitted it: it must reach them, and have this change's join key"
+		case s.offers[id] == nil && a.Epoch.NoOffer != "":
+			why = "does not agree to the plan: " + a.Epoch.NoOffer
+		case s.offers[id] == nil || a.Stable < checkpoint:
+			why = "has fetched " + terminal.Size(a.Epoch.Joining.Bytes)
+		default:
+			continue
+		}
+		pending = append(pending, fmt.Sprintf("the new replica %d %s", id, why))
+	}
+	return pending
+}
+
+// hasOwnCheckpoint reports whether a quorum has a stable checkpoint above the epoch's start.
+func (s *survey) hasOwnCheckpoint() bool {
+	have := 0
+	for i := range s.answers {
+		if a := &s.answers[i]; a.Up && !a.Fetching && a.EpochNumber() == s.now.Epoch.Number && a.Stable > s.now.Epoch.Sequence {
+			have++
+		}
+	}
+	return have >= s.now.Quorum()
+}
+
+// notVoting describes the newcomers on which the epoch that has begun cannot rely yet.
+func (s *survey) notVoting() (pending []string) {
+	for _, id := range s.next.newcomers() {
+		if why := unfit(&s.answers[id], s.now); why != "" {
+			pending = append(pending, why)
+		}
+	}
+	return pending
+}

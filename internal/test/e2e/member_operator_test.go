@@ -1,0 +1,144 @@
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"bfsd/internal/clusterdir"
+	"bfsd/internal/test/harness"
+	"bfsd/internal/test/tier"
+	"bfsd/replica/config"
+)
+
+func (c *changing) refused(line, want string) {
+	c.T.Helper()
+	ctx, cancel := context.WithTimeout(c.T.Context(), harness.Patience)
+	defer cancel()
+	if out, err := c.Command(ctx, c.args(line)...).CombinedOutput(); err == nil || !strings.Contains(string(out), want) {
+		c.T.Fatalf("bfsd %s: want a refusal with %q, got %v:\n%s", line, want, err, out)
+	}
+}
+
+// interrupt kills a command when it prints a line. It reports whether the change is unfinished: on
+// a busy machine the command may end first.
+func (c *changing) interrupt(line, at string) (unfinished bool) {
+	c.T.Helper()
+	ctx, cancel := context.WithTimeout(c.T.Context(), harness.Patience)
+	defer cancel()
+	cmd, out, seen := c.Command(ctx, c.args(line)...), &harness.Buffer{}, make(chan struct{})
+	cmd.Stdout, cmd.Stderr = io.MultiWriter(out, &harness.LineWatch{Line: at, Seen: seen}), out
+	go func() {
+		select {
+		case <-seen:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	if err := cmd.Run(); !strings.Contains(out.String(), at) {
+		c.T.Fatalf("bfsd %s ended with %v before it said %q:\n%s", line, err, at, out)
+	}
+	_, err := os.Stat(filepath.Join(c.dir, "member-change.json"))
+	return err == nil
+}
+
+// stumble makes a change with a command that is killed at each stage.
+func (c *changing) stumble(line string, epoch uint64) {
+	c.T.Helper()
+	for _, stage := range []string{"is planned.", "is ordered.", "works, and has a checkpoint of its own."} {
+		if !c.interrupt(line, fmt.Sprint("Epoch ", epoch, " ", stage)) {
+			return
+		}
+	}
+	c.bfsd(line, fmt.Sprint("Done: epoch ", epoch))
+}
+
+// elsewhere returns an operator on another machine, with a copy of today's cluster.toml.
+func (c *changing) elsewhere() *changing {
+	other := *c
+	other.dir = c.carry(filepath.Join(c.dir, "operator-102"))
+	return &other
+}
+
+// startChanging runs a cluster on loopback, each replica with a cluster.toml of its own.
+func startChanging(t *testing.T) *changing {
+	t.Helper()
+	c := newChanging(harness.Local(t))
+	harness.InitFrequent(t, c.dir)
+	cluster, err := config.Load(c.config())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, r := range cluster.Replicas {
+		c.startReplica(fmt.Sprint(r.ID), r.Peer, c.carry(clusterdir.Replica(c.dir, r.ID)))
+	}
+	c.bfsd("wait")
+	return c
+}
+
+func TestAnInterruptedChangeOfReplicasIsMadeOnce(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	c := startChanging(t)
+	stale := c.elsewhere()
+	c.stumble("member rotate-keys", 1)
+	c.expect(1, 4)
+
+	grow := "grow " + c.threeHere()
+	c.interrupt("member "+grow, "Epoch 2 is planned.")
+	c.refused("member rotate-keys", "bfsd member "+grow)
+	stale.refused("member rotate-keys", "another change is planned")
+	c.bfsd("member list", "not finished: bfsd member "+grow)
+	c.bfsd("member cancel", "The plan is dropped")
+	if _, err := os.Stat(clusterdir.Replica(c.dir, 4)); err == nil {
+		t.Error("a join key outlives its cancelled change")
+	}
+	c.interrupt("member "+grow, "Epoch 2 is planned.")
+	c.change(grow, "Done: epoch 2")
+	c.bfsd("member "+grow, "has made this change already")
+	c.expect(2, 7)
+
+	colleague := c.elsewhere()
+	c.stumble("member shrink", 3)
+	colleague.bfsd("member shrink", "has made this change already", "The old replica 6")
+	c.refused("member shrink", "fewer would tolerate no fault")
+	stale.bfsd("snapshot create later")
+	stale.expect(3, 4)
+}
+
+func TestAChangeOfReplicasWaitsForNoDeadOne(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	c := startChanging(t)
+	before := c.expect(0, 4)
+	c.refused("member replace 3 --host "+c.Host(), "stop it first")
+	c.running[before.Replicas[3].Peer].Kill()
+	c.refused("member rotate-keys --timeout 10s", "--despite 3")
+	c.bfsd("member rotate-keys --despite 3", "not connected: gateway", "Replica 3 keeps its key", "An old key of replica 0 is not erased: delete")
+
+	machine := c.carry()
+	_, key, _ := strings.Cut(c.Run("member", "make-key", "--config", c.config(), "--out", filepath.Join(machine, "replica-3", "key")), "--public")
+	c.startReplica("3", before.Replicas[3].Peer, machine)
+	c.bfsd("member replace 3 --host " + c.Host() + " --public " + key)
+	for id, r := range c.expect(2, 4).Replicas {
+		if r.Key == before.Replicas[id].Key || strings.Contains(key, r.Key.String()) {
+			t.Errorf("replica %d has made no key of its own", id)
+		}
+	}
+}
+
+// No replica's cluster.toml has the key that signs the change, nor the key that vouched for it.
+func TestANewOperatorChangesTheReplicas(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	c := startChanging(t)
+	stale := c.elsewhere()
+	c.bfsd("key replace --member operator")
+	c.bfsd("gateway add second --operator")
+	c.bfsd("member rotate-keys --key " + filepath.Join(c.dir, "operator-103", "key"))
+	stale.expect(1, 4)
+}
