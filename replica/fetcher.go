@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"errors"
+	"math/bits"
 	"sync/atomic"
 	"time"
 
@@ -53,6 +54,7 @@ func (f *fetcher) start(e pbft.FetchState) {
 		digests = transfer.WithPlaces(digests, func(d wire.Digest) []byte { return f.disk.placeOf(d, *toTree) })
 		f.net.send(replicaPrincipal(to), wire.Encode(&wire.Fetch{Replica: f.self, Root: e.Root, Digests: digests}))
 	})
+	d.Linked = func(id wire.ReplicaID) bool { return f.net.links.Connected(replicaPrincipal(id)) }
 	f.download.Store(d)
 	go func() {
 		defer close(ended)
@@ -73,6 +75,7 @@ func (f *fetcher) start(e pbft.FetchState) {
 func (f *fetcher) restore(ctx context.Context, e pbft.FetchState, d *transfer.Fetcher, toTree *bool) pbft.Event {
 	defer f.download.CompareAndSwap(d, nil) // late answers are for nobody, and would stay in memory
 	began := time.Now()
+	f.awaitLinks(ctx)
 	e.Proof = f.driver.Attest(e)
 	err := f.worker.transfer(ctx, e, d, toTree)
 	if ctx.Err() != nil || errors.Is(err, ErrReopen) {
@@ -88,6 +91,18 @@ func (f *fetcher) restore(ctx context.Context, e pbft.FetchState, d *transfer.Fe
 	}
 	f.log.Info("state fetched", "replica", f.self, "seq", e.Seq, "nodes", d.Nodes.Load(), "bytes", d.Bytes.Load(), "kept", d.Kept.Load(), "took", time.Since(began))
 	return pbft.StateFetched{Seq: e.Seq, Root: e.Root, Replies: ClientTable(f.service)}
+}
+
+// awaitLinks waits a moment for links to all but f replicas. A transfer may begin with an epoch, before
+// any link, and users would then wait for a question to a dead replica.
+func (f *fetcher) awaitLinks(ctx context.Context) {
+	for began := time.Now(); bits.OnesCount64(f.net.lostPeers()) > len(f.net.peers)/3 && time.Since(began) < transfer.Retry; {
+		select {
+		case <-time.After(time.Millisecond):
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 // deliver hands an answer to the current download, if any. It runs on the link's reader goroutine.

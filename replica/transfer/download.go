@@ -40,6 +40,8 @@ const (
 // a process, and the simulator for its replicas.
 type Download struct {
 	Progress
+	// Linked reports whether a source can be reached now. Others are asked only if none can. nil: all can.
+	Linked func(wire.ReplicaID) bool
 
 	root    wire.Digest
 	sources []*source
@@ -118,7 +120,11 @@ func (d *Download) Wait() time.Duration {
 // no others, and one at a time. The error is ErrGone if no source is left.
 func (d *Download) Ask(now time.Time, request func(to wire.ReplicaID, digests []wire.Digest)) error {
 	for len(d.queue) > 0 {
-		i, good := d.table.Pick(d.at(now), func(i int) bool { return !d.sources[i].gone })
+		anyLinked := slices.ContainsFunc(d.sources, d.usable)
+		i, good := d.table.Pick(d.at(now), func(i int) bool { return d.usable(d.sources[i]) || !anyLinked && !d.sources[i].gone })
+		if i < 0 && anyLinked {
+			continue // its link has just broken
+		}
 		if i < 0 {
 			return ErrGone
 		}
@@ -139,6 +145,8 @@ func (d *Download) Ask(now time.Time, request func(to wire.ReplicaID, digests []
 	}
 	return nil
 }
+
+func (d *Download) usable(s *source) bool { return !s.gone && (d.Linked == nil || d.Linked(s.id)) }
 
 // at is a moment in the table's time, which setting the machine's clock does not change.
 func (d *Download) at(now time.Time) int64 {

@@ -124,6 +124,7 @@ func (r *Remote) Fetcher(root wire.Digest, from []wire.ReplicaID, cache *Cache, 
 	f := NewFetcher(root, from, cache, func(to wire.ReplicaID, digests []wire.Digest) {
 		r.links.Send(replica(to), wire.Encode(&wire.ClientFetch{Client: r.self, Root: root, Digests: WithPlaces(digests, place)}))
 	})
+	f.Linked = func(id wire.ReplicaID) bool { return r.links.Connected(replica(id)) }
 	r.current.Store(f)
 	return f
 }
