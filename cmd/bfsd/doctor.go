@@ -21,13 +21,13 @@ type doctorCmd struct {
 }
 
 func (doctorCmd) Help() string {
-	return `Checks the configuration, the connection to every replica, the state that replicas report of themselves and each other, their clocks and their builds. --id adds the key, ports and disk of that replica on this machine; --key without --id adds that key. Nothing is changed; the disk is tested with a temporary file.
+	return `Checks the configuration, the connection to every replica, the state that replicas report of themselves and each other, their clocks and their builds. --id adds the key, ports and disk of that replica on this machine; --key without --id adds that key. Nothing is changed, except that changes of the replicas are noted beside cluster.toml; the disk is tested with a temporary file.
 Exit code 0: nothing is wrong, though there may be warnings; 6: something is wrong; 1: the checks could not run.`
 }
 
 func (c doctorCmd) Run(p *process) error {
 	findings, err := doctor.Examine(p.ctx, doctor.Options{
-		Config: c.Config, ID: c.ID, Dir: c.Dir, Key: c.Key, ReadKey: c.read, Timeout: c.Timeout, Build: buildName(),
+		Config: c.Config, ID: c.ID, Dir: c.Dir, Key: c.Key, PassphraseFile: c.PassphraseFile, Timeout: c.Timeout, Build: buildName(),
 		Memory: func(size uint64, d config.Durability) (total uint64, warning string, err error) {
 			total, err = sizing.MachineMemory()
 			return total, sizing.MemoryWarning(size, total, 1, d), err

@@ -13,7 +13,6 @@ import (
 	"bfsd/internal/doctor"
 	"bfsd/internal/exit"
 	"bfsd/internal/terminal"
-	"bfsd/replica/config"
 )
 
 type statusCmd struct {
@@ -26,11 +25,11 @@ type statusCmd struct {
 
 func (statusCmd) Help() string {
 	return `Asks each replica at its status address, and warns if this machine cannot reach its peer address, which gateways and operators' commands need. A faulty replica may report anything, so trust only values that 2f+1 agree on.
-Exit code 0: 2f+1 replicas answer and reach each other, so the file system works; 4: fewer do. With --watch it is 0.`
+Exit code 0: 2f+1 replicas answer and reach each other, so the file system works; 4: fewer do; 1: the replicas have changed, and this machine cannot follow. With --watch it is 0.`
 }
 
 func (c statusCmd) Run(p *process) error {
-	cluster, err := config.Load(c.Config)
+	observer, err := doctor.Observe(c.Config)
 	if err != nil {
 		return err
 	}
@@ -39,9 +38,9 @@ func (c statusCmd) Run(p *process) error {
 		if c.Interval < shortest {
 			return exit.With(exit.Usage, fmt.Errorf("--interval %v: the shortest is %v", c.Interval, shortest))
 		}
-		return c.watch(p, cluster)
+		return c.watch(p, observer)
 	}
-	report := doctor.Survey(p.ctx, cluster, c.Timeout)
+	cluster, report := observer.Survey(p.ctx, c.Timeout)
 	if c.JSON {
 		if err := p.printJSON(report); err != nil {
 			return err
@@ -57,6 +56,8 @@ func (c statusCmd) Run(p *process) error {
 		}
 	}
 	switch {
+	case report.Stale(cluster.F()):
+		return fmt.Errorf("the cluster's health is unknown, because its replicas have changed. %s", doctor.StaleAdvice)
 	case answering < quorum:
 		return exit.With(exit.NoQuorum, fmt.Errorf(
 			"%d of %d replicas answer, %d are needed; start the others with: %s", answering, cluster.N(), quorum, doctor.HowToStart(c.Config, answering)))
@@ -69,12 +70,12 @@ func (c statusCmd) Run(p *process) error {
 
 // watch prints the status repeatedly until the process is told to stop: in place in a terminal, else one line or JSON
 // object each time.
-func (c statusCmd) watch(p *process, cluster *config.Cluster) error {
+func (c statusCmd) watch(p *process, observer *doctor.Observer) error {
 	inPlace := isTerminal(p.stdout)
 	again := time.NewTicker(c.Interval)
 	defer again.Stop()
 	for {
-		report := doctor.Survey(p.ctx, cluster, c.Timeout)
+		cluster, report := observer.Survey(p.ctx, c.Timeout)
 		if p.ctx.Err() != nil {
 			return nil // requests failed because the process was told to stop
 		}

@@ -5,8 +5,6 @@ import (
 	"time"
 
 	"bfsd/internal/doctor"
-	"bfsd/internal/exit"
-	"bfsd/replica/config"
 )
 
 type waitCmd struct {
@@ -16,21 +14,16 @@ type waitCmd struct {
 }
 
 func (waitCmd) Help() string {
-	return `For scripts that restart replicas one at a time: returns when it is safe to restart the next. Then each of the replicas is up, is linked to a quorum, votes, replies to clients, and has committed everything that the group had when the command began; and 2f+1 replicas are in the same active view.
+	return `For scripts that restart replicas one at a time: returns when it is safe to restart the next. Then each of the replicas is up, is linked to a quorum, votes, replies to clients, and has committed everything that the group had when the command began; and 2f+1 replicas are in the same active view of the newest epoch.
 Exit code 0: all of that holds; 1: it took longer than --timeout, and the message says what is missing.`
 }
 
 func (c waitCmd) Run(p *process) error {
-	cluster, err := config.Load(c.Config)
+	observer, err := doctor.Observe(c.Config)
 	if err != nil {
 		return err
 	}
-	for _, id := range c.ID {
-		if int64(id) >= int64(cluster.N()) {
-			return exit.With(exit.Usage, fmt.Errorf("--id %d: the cluster has replicas 0 to %d", id, cluster.N()-1))
-		}
-	}
-	return doctor.Wait(p.ctx, cluster, c.Config, c.ID, c.Timeout, func(missing string) {
+	return observer.Wait(p.ctx, c.ID, c.Timeout, func(missing string) {
 		if isTerminal(p.stderr) {
 			fmt.Fprintf(p.stderr, "waiting up to %v: %s\n", c.Timeout, missing)
 		}

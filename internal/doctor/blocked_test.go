@@ -9,7 +9,7 @@ import (
 func TestStatusWarnsOfPeerPortsThatItCannotReach(t *testing.T) {
 	p := newPatient(t)
 	for i, want := range []string{"", "peer port of replica 0\n", "replicas 0, 1, so operators' commands and gateways do not work here\n"} {
-		report := Survey(t.Context(), p.x.cluster, time.Minute)
+		report := survey(t.Context(), p.x.cluster, time.Minute, time.Now)
 		var table strings.Builder
 		p.must(report.Print(&table, p.x.cluster, p.x.Config))
 		for _, text := range []string{table.String(), report.Line(p.x.cluster) + "\n"} {

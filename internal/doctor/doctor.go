@@ -1,19 +1,18 @@
 // Package doctor judges the health of a cluster. It asks replicas for their status (bfsd status), says whether it is safe
-// to restart one (bfsd wait), and diagnoses the cluster and this machine's part of it (bfsd doctor). It changes nothing,
+// to restart one (bfsd wait), and diagnoses the cluster and this machine's part of it (bfsd doctor). It stores only the chain,
 // and trusts no replica. Start reading at doctor.go for the checks, or at report.go for the replicas' answers.
 package doctor
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"bfsd/internal/clusterdir"
-	"bfsd/internal/exit"
-	"bfsd/replica/auth"
+	"bfsd/internal/epoch"
 	"bfsd/replica/config"
 	"bfsd/replica/wire"
 )
@@ -36,17 +35,19 @@ type Finding struct {
 	Advice   string   `json:"advice,omitempty"`
 }
 
-func (f Finding) String() string { return fmt.Sprintf("%s: %s\n  %s", f.About, f.What, f.Advice) }
+func (f Finding) String() string {
+	return fmt.Sprintf("%s: %s\n  %s", f.About, strings.ReplaceAll(f.What, "\n", "\n  "), f.Advice)
+}
 
 // Options say what to examine, and how.
 type Options struct {
-	Config  string  // path of cluster.toml
-	ID      *uint32 // the replica of this machine; nil for none
-	Dir     string  // its data directory; "" is the one beside cluster.toml
-	Key     string  // a private key to check; "" is the one in Dir, if there is an ID
-	ReadKey func(path string) (auth.Identity, error)
-	Timeout time.Duration // for each answer
-	Build   string        // of this program; "" is not compared
+	Config         string        // path of cluster.toml
+	ID             *uint32       // the replica of this machine; nil for none
+	Dir            string        // its data directory; "" is the one beside cluster.toml
+	Key            string        // a private key to check; "" is the one in Dir, if there is an ID
+	PassphraseFile string        // opens sealed keys
+	Timeout        time.Duration // for each answer
+	Build          string        // of this program; "" is not compared
 	// Memory returns this machine's memory in bytes, and a warning if a full file system of that size does not fit.
 	Memory func(size uint64, d config.Durability) (total uint64, warning string, err error)
 }
@@ -55,7 +56,9 @@ type Options struct {
 type examination struct {
 	Options
 
-	cluster  *config.Cluster
+	file     *config.Cluster
+	chain    *epoch.Chain
+	cluster  *config.Cluster // of the newest epoch
 	machine  machine
 	idle     bool // the replica of this machine does not run here
 	findings []Finding
@@ -72,63 +75,45 @@ func (x *examination) find(s Severity, about, advice, what string, args ...any) 
 // Examine makes all checks. An error means that they could not run.
 func Examine(ctx context.Context, o Options) ([]Finding, error) {
 	x := &examination{Options: o, machine: thisMachine()}
-	var err error
-	if x.cluster, err = config.Load(o.Config); err != nil {
-		x.find(Wrong, "configuration", "Correct the file, or copy it from a machine where it works: all need the same one.", "%v", err)
+	observer, err := Observe(o.Config)
+	if err != nil {
+		x.find(Wrong, "configuration", "Correct the file, or copy it from a machine where it works.", "%v", err)
 		return x.findings, nil
 	}
-	if o.ID != nil && int64(*o.ID) >= int64(x.cluster.N()) {
-		return nil, exit.With(exit.Usage, fmt.Errorf("--id %d: the cluster has replicas 0 to %d", *o.ID, x.cluster.N()-1))
+	if o.Dir != "" { // the replica's own chain counts even if nobody answers
+		if err := clusterdir.LearnNearby(observer.epochs, clusterdir.Chain(o.Dir, observer.file)); err != nil {
+			return nil, err
+		}
 	}
+	cluster, report := observer.Survey(ctx, o.Timeout)
+	x.file, x.chain, x.cluster = observer.file, observer.epochs.Chain(), cluster
 	x.configuration()
 	x.openFiles()
-	switch {
-	case o.ID != nil:
-		x.replica(ctx, x.cluster.Replicas[*o.ID])
-	case o.Key != "":
-		x.key(o.Key, nil)
+	if o.ID != nil {
+		if err := x.replica(ctx, wire.ReplicaID(*o.ID)); err != nil {
+			return nil, err
+		}
+	} else if o.Key != "" {
+		x.key(o.Key)
 	}
-	x.group(ctx)
+	x.judge(report)
 	return x.findings, nil
 }
 
-// replica checks the replica of this machine.
-func (x *examination) replica(ctx context.Context, me config.Replica) {
-	dir, key := x.Dir, x.Key
-	if dir == "" {
-		dir = clusterdir.Replica(filepath.Dir(x.Config), me.ID)
+// replica checks the replica of this machine. The addresses under the number of a newcomer or a
+// retired replica are another machine's.
+func (x *examination) replica(ctx context.Context, id wire.ReplicaID) error {
+	dir := cmp.Or(x.Dir, clusterdir.Replica(filepath.Dir(x.Config), id))
+	exists := int64(id) < int64(x.cluster.N())
+	runs := exists && x.chain.Epoch() > 0 && x.runsHere(ctx, x.cluster.Replicas[id])
+	role := x.replicaKeys(id, dir, cmp.Or(x.Key, filepath.Join(dir, "key")), runs)
+	if role != clusterdir.Newcomer && role != clusterdir.Retired {
+		if !exists {
+			return noSuchReplica(uint32(id), x.cluster.N())
+		}
+		x.ports(ctx, x.cluster.Replicas[id], dir)
 	}
-	if key == "" {
-		key = filepath.Join(dir, "key")
-	}
-	x.key(key, &wire.Principal{Role: wire.RoleReplica, ID: uint32(me.ID)})
-	x.ports(ctx, me, dir)
 	x.disk(dir)
 	x.memory()
-}
-
-// key checks a private key file. want is its expected owner, or nil.
-func (x *examination) key(path string, want *wire.Principal) {
-	identity, err := x.ReadKey(path)
-	if errors.Is(err, auth.ErrPassphraseRequired) {
-		x.find(Warning, "key", "Name the passphrase, to check the key: --passphrase-file FILE.", "%v", err)
-		return
-	}
-	if err != nil {
-		advice := "If others may have read the key, replace it: bfsd init --replace I --dir DIR for a replica, bfsd key replace for a gateway."
-		if errors.Is(err, fs.ErrNotExist) {
-			advice = "Name its file with --key: the service has it in /etc/bfsd/replica-I/key. If it is gone, restore it from a copy; a new key is the last resort, for one replica while the others work."
-		}
-		x.find(Wrong, "key", advice, "%v", err)
-		return
-	}
-	if want != nil && identity.Principal != *want {
-		x.find(Wrong, "key", "Copy this member's key there, from the directory that bfsd init made for it.", "%s is the key of %v, not of %v", path, identity.Principal, *want)
-		return
-	}
-	if _, err := x.cluster.Keyring(identity); err != nil {
-		x.find(Wrong, "key", "Either cluster.toml or the key is outdated: after bfsd init --replace, all members need the new cluster.toml.", "%s does not fit %s: %v", path, x.Config, err)
-		return
-	}
-	x.ok("key", "%s is the key of %v, and private", path, identity.Principal)
+	return nil
 }

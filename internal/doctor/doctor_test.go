@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"bfsd/internal/clusterdir"
+	"bfsd/internal/epoch"
 	"bfsd/internal/test/loopback"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
@@ -68,11 +69,8 @@ func newPatient(t *testing.T) *patient {
 	if err := clusterdir.Write(dir, cluster, ids, nil, nil); err != nil {
 		t.Fatal(err)
 	}
-	p.x = &examination{cluster: cluster, Options: Options{
+	p.x = &examination{file: cluster, chain: epoch.Begin(cluster), cluster: cluster, Options: Options{
 		Config: filepath.Join(dir, "cluster.toml"), Timeout: 2 * time.Second, Build: "v1",
-		ReadKey: func(path string) (auth.Identity, error) {
-			return auth.ReadKeyFile(path, func() ([]byte, error) { return nil, nil })
-		},
 		Memory: func(uint64, config.Durability) (uint64, string, error) { return 1 << 36, "", nil },
 	}, machine: machine{
 		openFiles: func() (uint64, error) { return 1 << 16, nil },
@@ -92,7 +90,7 @@ func (p *patient) examine(id int) {
 	p.t.Helper()
 	p.x.configuration()
 	p.x.openFiles()
-	p.x.key(filepath.Join(p.dir(id), "key"), &wire.Principal{Role: wire.RoleReplica, ID: uint32(id)})
+	p.x.replicaKeys(wire.ReplicaID(id), p.dir(id), filepath.Join(p.dir(id), "key"), false)
 	p.x.disk(p.dir(id))
 	p.x.memory()
 	p.x.group(p.t.Context())
@@ -212,7 +210,10 @@ func TestDoctorFindings(t *testing.T) {
 			p.x.ID, p.x.idle, p.statuses[0].PID = new(uint32), true, 7
 		}, Wrong, "key", "replica 0 runs already, on another machine"},
 		{"sealed key", func(p *patient) {
-			p.x.ReadKey = func(string) (auth.Identity, error) { return auth.Identity{}, auth.ErrPassphraseRequired }
+			path := filepath.Join(p.dir(0), "key")
+			identity, err := clusterdir.ReadKey(path, "")
+			p.must(errors.Join(err, os.Remove(path)))
+			p.must(auth.WriteKeyFile(path, identity, []byte("a long passphrase")))
 		}, Warning, "key", "sealed with a passphrase"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

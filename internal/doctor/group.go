@@ -14,11 +14,22 @@ import (
 	"time"
 
 	"bfsd/internal/terminal"
+	"bfsd/replica/config"
 )
 
 // group checks the replicas over the network, and returns their answers.
 func (x *examination) group(ctx context.Context) Report {
-	all, answering := survey(ctx, x.cluster, x.Timeout, x.machine.now), 0
+	all := survey(ctx, x.cluster, x.Timeout, x.machine.now)
+	x.judge(all)
+	return all
+}
+
+func (x *examination) judge(all Report) {
+	x.findings = append(x.findings, all.epochFaults(x.cluster)...)
+	if all.Stale(x.cluster.F()) {
+		return
+	}
+	answering := 0
 	for _, r := range all.Replicas {
 		if r.peerErr == nil || r.Up {
 			answering++
@@ -27,7 +38,7 @@ func (x *examination) group(ctx context.Context) Report {
 	for i := range all.Replicas {
 		x.reach(i, &all.Replicas[i], startAll(x.Config, answering))
 	}
-	if x.idle && all.Replicas[*x.ID].PID != 0 {
+	if x.idle && all.Replicas[*x.ID].PID != 0 && all.Replicas[*x.ID].Outside == "" {
 		x.find(Wrong, "key", "Copy this machine's own key here. If it is to move here, stop it there first: two machines with one key look like a lying replica.",
 			"replica %d runs already, on another machine", *x.ID)
 	}
@@ -36,14 +47,24 @@ func (x *examination) group(ctx context.Context) Report {
 	case up < quorum:
 		x.find(Wrong, "group", fmt.Sprintf("Start the others: %s. No data are lost meanwhile.", HowToStart(x.Config, up)), "%d of %d replicas work, %d are needed: the file system stands still", up, x.cluster.N(), quorum)
 	case up == quorum && x.cluster.F() > 0 && up < x.cluster.N():
-		x.find(Warning, "group", "Bring the missing ones back before another fails.", "%d of %d replicas work, as many as are needed", up, x.cluster.N())
+		x.find(Warning, "group", all.missingAdvice(x.cluster), "%d of %d replicas work, as many as are needed", up, x.cluster.N())
 	default:
 		x.ok("group", "%d of %d replicas work", up, x.cluster.N())
 	}
 	x.clocks(all)
 	x.versions(all)
 	x.states(all)
-	return all
+	if absent := all.absentGateways(x.cluster); absent != "" {
+		x.ok("gateways", "%s", absent)
+	}
+}
+
+func (s Report) missingAdvice(cluster *config.Cluster) string {
+	advice := "Bring the missing ones back before another fails."
+	if i := slices.IndexFunc(s.Replicas, func(r Replica) bool { return r.Error != "" && r.peerErr != nil }); i >= 0 && s.Change == nil {
+		advice += " If a machine is gone for good: " + s.howToReplace(cluster, uint32(i)) + "."
+	}
+	return advice
 }
 
 // reach reports whether a replica can be reached, or the likely reason why not. start is the command that starts all replicas, if there is one.
@@ -72,7 +93,7 @@ func (x *examination) reach(i int, v *Replica, start string) {
 		x.find(Warning, about, "Open that port to this machine. The replica itself can be reached.", "its status page does not answer: %s", v.Error)
 	case r.Status == "":
 		x.ok(about, "it listens at %s, and has no status address", r.Peer)
-	case !v.Up:
+	case !v.Up && v.Outside == "":
 		x.find(Warning, about, "Wait: bfsd wait says when it is ready.", "it starts: %v", v.Rejoin)
 	default:
 		x.ok(about, "it listens at %s and answers at %s", r.Peer, r.Status)

@@ -132,7 +132,7 @@ func (x *examination) disk(dir string) {
 	case errors.Is(err, os.ErrPermission):
 		x.find(Wrong, "disk", "Run doctor as the replica's user, or make that user the directory's owner.", "nothing can be written to %s: %v", dir, err)
 	case err != nil:
-		x.find(Wrong, "disk", "Check the disk with dmesg and smartctl. If you replace it, the replica fetches everything from the others: replace one at a time.", "writing to %s fails: %v", dir, err)
+		x.find(Wrong, "disk", x.newDiskAdvice(), "writing to %s fails: %v", dir, err)
 	case took > syncAwful:
 		x.find(Wrong, "disk", "Find out what else uses the disk, or use another.", "making a write durable in %s takes %v", dir, took.Round(time.Millisecond))
 	case took > syncSlow:
@@ -140,6 +140,14 @@ func (x *examination) disk(dir string) {
 	default:
 		x.ok("disk", "making a write durable takes %v", took.Round(10*time.Microsecond))
 	}
+}
+
+func (x *examination) newDiskAdvice() string {
+	const check = "Check the disk with dmesg and smartctl. "
+	if x.cluster.Epoch.Number > 0 {
+		return check + "It also holds the replica's key, so a new disk needs bfsd member replace: replace one at a time."
+	}
+	return check + "If you replace it, the replica fetches everything from the others: replace one at a time."
 }
 
 // ports checks that the replica listens, or that it could.
@@ -201,6 +209,9 @@ func (x *examination) runsHere(ctx context.Context, me config.Replica) bool {
 func (x *examination) configuration() {
 	c := x.cluster
 	x.ok("configuration", "%s: %d replicas, of which %d may fail; durability %s", x.Config, c.N(), c.F(), c.Durability)
+	if c.Epoch.Number > 0 {
+		x.ok("configuration", "the replicas are those of epoch %d", c.Epoch.Number)
+	}
 	if c.F() == 0 {
 		x.find(Warning, "configuration", "Create a cluster of four: bfsd init --hosts a,b,c,d.", "one replica tolerates no fault")
 	}

@@ -33,6 +33,8 @@ func ForPage(path string) statuspage.Diagnose {
 	}
 }
 
+const notConnected = "not connected"
+
 // gatewayRows lists the linked gateways, then the others of cluster.toml.
 func (s Report) gatewayRows(cluster *config.Cluster) (rows []statuspage.Gateway) {
 	linked := s.gateways(cluster)
@@ -45,7 +47,7 @@ func (s Report) gatewayRows(cluster *config.Cluster) (rows []statuspage.Gateway)
 	}
 	absent := "unknown"
 	if nobody, _ := s.agree(nil, cluster.F()); len(nobody.unlinked) >= cluster.Quorum() {
-		absent = "not connected"
+		absent = notConnected
 	}
 	for _, c := range cluster.Clients {
 		if c.IsGateway() && !slices.ContainsFunc(linked, func(g gateway) bool { return g.ID == uint32(c.ID) }) {

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -20,9 +21,20 @@ func diskColumn(d *observe.DiskUse) string {
 	return fmt.Sprintf("%s, sync %.1f ms", terminal.Size(d.Bytes), d.SyncMs)
 }
 
+// idleRow is the table's row for a process that takes no part.
+const idleRow = "%d\t%s\t%d\t-\t-\t-\t-\t-\t-\t-\t%s\n"
+
+// epochSuffix is empty for a cluster whose replicas have never changed.
+func (s Report) epochSuffix() string {
+	if s.Epoch == 0 {
+		return ""
+	}
+	return fmt.Sprintf(", epoch %d", s.Epoch)
+}
+
 // Print writes the report as a table, with warnings below it. path is the cluster file's.
 func (s Report) Print(w io.Writer, cluster *config.Cluster, path string) error {
-	fmt.Fprintf(w, "%d of %d replicas up, %s; view %d, primary %d\n", s.up(), cluster.N(), mayFail(s.Working(cluster.F()), cluster.F()), s.View, s.Primary)
+	fmt.Fprintf(w, "%d of %d replicas up, %s; view %d, primary %d%s\n", s.up(), cluster.N(), mayFail(s.Working(cluster.F()), cluster.F()), s.View, s.Primary, s.epochSuffix())
 	if note := s.blockedNote(cluster.F()); note != "" {
 		fmt.Fprintf(w, "WARNING: %s\n", note)
 	}
@@ -33,8 +45,8 @@ func (s Report) Print(w io.Writer, cluster *config.Cluster, path string) error {
 	fmt.Fprintln(tw, "REPLICA\tUP\tPID\tVIEW\tEXECUTED\tCOMMITTED\tSTABLE\tROOT\tPEERS\tDISK\tADDRESS")
 	for i, r := range s.Replicas {
 		addr := cluster.Replicas[i].Peer
-		if r.Rejoin.How.Starting() {
-			fmt.Fprintf(tw, "%d\tstarts\t%d\t-\t-\t-\t-\t-\t-\t-\t%s\n", r.ID, r.PID, addr)
+		if r.Outside != "" || r.Rejoin.How.Starting() {
+			fmt.Fprintf(tw, idleRow, r.ID, cmp.Or(string(r.Outside), "starts"), r.PID, addr)
 			continue
 		}
 		if s.alone(&r) {
@@ -46,6 +58,14 @@ func (s Report) Print(w io.Writer, cluster *config.Cluster, path string) error {
 			continue
 		}
 		fmt.Fprintf(tw, "%d\tyes\t%d\t%d\t%d\t%d\t%d\t%.16s\t%d\t%s\t%s\n", r.ID, r.PID, r.View, r.Executed, r.Committed, r.Stable, r.Root, r.Peers, diskColumn(r.Disk), addr)
+	}
+	if s.Change != nil {
+		for _, n := range s.Change.Newcomers {
+			listed := slices.ContainsFunc(cluster.Replicas, func(r config.Replica) bool { return r.Status == n.Status })
+			if n.Joining != nil && !listed {
+				fmt.Fprintf(tw, idleRow, n.ID, observe.OutsideJoining, n.PID, n.Peer)
+			}
+		}
 	}
 	if err := tw.Flush(); err != nil {
 		return err
@@ -86,6 +106,9 @@ func (s Report) Print(w io.Writer, cluster *config.Cluster, path string) error {
 			fmt.Fprintf(w, "\nreplica %d may have forgotten what it said and does not vote until the stable checkpoint %d; the last is %d\n", r.ID, r.DoubtUntil, r.Stable)
 		}
 	}
+	if absent := s.absentGateways(cluster); absent != "" {
+		fmt.Fprintf(w, "\ngateways %s\n", absent)
+	}
 	if names := s.followers(cluster); len(names) > 0 {
 		fmt.Fprintf(w, "\nanswering reads from copies: %s\n", strings.Join(names, ", "))
 	}
@@ -102,7 +125,7 @@ func (s Report) Print(w io.Writer, cluster *config.Cluster, path string) error {
 		fmt.Fprintf(w, "\nopen door at %s: %s\n  "+closeAdvice+"\n", numbered(open), OpenDoor, terminal.Quote(path))
 	}
 	wrong, _ := s.clocks(cluster.F(), cluster.Tunables.ClockSkew())
-	for _, found := range append(s.gatewayFaults(cluster), wrong...) {
+	for _, found := range slices.Concat(s.epochFaults(cluster), s.gatewayFaults(cluster), wrong) {
 		fmt.Fprintf(w, "\n%v\n", found)
 	}
 	for _, said := range s.suspicions() {
@@ -130,6 +153,10 @@ func (s Report) Line(cluster *config.Cluster) string {
 	for _, r := range s.Replicas {
 		if s.alone(&r) {
 			notes = append(notes, fmt.Sprintf("replica %d has no links", r.ID))
+			continue
+		}
+		if r.Outside != "" {
+			notes = append(notes, fmt.Sprintf("replica %d %s", r.ID, r.outsideText()))
 			continue
 		}
 		if !r.Up {
@@ -161,7 +188,10 @@ func (s Report) Line(cluster *config.Cluster) string {
 	if note := s.blockedNote(cluster.F()); note != "" {
 		notes = append(notes, note)
 	}
-	line := fmt.Sprintf("%s, %d of %d up, view %d, primary %d, committed %d", state, s.up(), cluster.N(), s.View, s.Primary, median)
+	if s.Change != nil {
+		notes = append(notes, s.changeText())
+	}
+	line := fmt.Sprintf("%s, %d of %d up, view %d, primary %d, committed %d", state, s.up(), cluster.N(), s.View, s.Primary, median) + s.epochSuffix()
 	if len(notes) > 0 {
 		line += "; " + strings.Join(notes, "; ")
 	}

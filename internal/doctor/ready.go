@@ -30,6 +30,9 @@ func (s Report) Unready(wanted []uint32, goal uint64, f int) []string {
 	if !inOneView(s.Replicas, 2*f+1) {
 		missing = append(missing, "2f+1 replicas are not in one view yet: they are agreeing on a primary")
 	}
+	if s.Change != nil && s.Change.Ordered {
+		missing = append(missing, s.changeText())
+	}
 	return missing
 }
 
@@ -53,7 +56,9 @@ func inOneView(all []Replica, quorum int) bool {
 // notReady describes what each wanted replica still lacks.
 func notReady(all []Replica, wanted []uint32, goal uint64, links int) (missing []string) {
 	for _, id := range wanted {
-		if lacks := all[id].lacks(goal, links); lacks != "" {
+		if int64(id) >= int64(len(all)) {
+			missing = append(missing, fmt.Sprintf("replica %d is planned, and does not vote yet", id))
+		} else if lacks := all[id].lacks(goal, links); lacks != "" {
 			missing = append(missing, fmt.Sprintf("replica %d %s", id, lacks))
 		}
 	}
@@ -63,7 +68,7 @@ func notReady(all []Replica, wanted []uint32, goal uint64, links int) (missing [
 // Ready judges a replica by its own status, with the rule of Unready. It needs no goal: the replica
 // learns over its links how far the others are, and reports a lag in Rejoin.
 func Ready(s observe.Status, f int) error {
-	r := Replica{Status: s, Up: true}
+	r := Replica{Status: s, Up: true, Outside: s.OutsideOf(s.EpochNumber())}
 	if lacks := r.lacks(0, 2*f); lacks != "" {
 		return fmt.Errorf("replica %d %s", s.ID, lacks)
 	}
@@ -73,6 +78,8 @@ func Ready(s observe.Status, f int) error {
 // lacks says why the group cannot rely on the replica yet; "" if it can.
 func (r *Replica) lacks(goal uint64, links int) string {
 	switch {
+	case r.Outside != "":
+		return r.outsideText()
 	case r.Rejoin.How != observe.RejoinNone:
 		return r.Rejoin.String()
 	case !r.Up:

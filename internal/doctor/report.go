@@ -18,13 +18,18 @@ type Report struct {
 	View     uint64    `json:"view"`    // reached by at least f+1 replicas
 	Primary  uint32    `json:"primary"` // of that view
 	Replicas []Replica `json:"replicas"`
+
+	Epoch  uint64  `json:"epoch"`            // that cluster.toml and the chain prove
+	Change *Change `json:"change,omitempty"` // in progress
 }
 
 // Replica is one replica's answer.
 type Replica struct {
 	observe.Status
-	Up    bool   `json:"up"` // it answers, and has started
+	Up    bool   `json:"up"` // it answers, has started, and is a replica of the report's epoch
 	Error string `json:"error,omitempty"`
+
+	Outside observe.Outside `json:"outside,omitempty"` // why it is not Up although it answers
 
 	PeerError string `json:"peer_error,omitempty"` // of connecting to its peer address; only Survey tries
 
@@ -40,11 +45,6 @@ func Ask(ctx context.Context, cluster *config.Cluster, timeout time.Duration) Re
 	return askAll(ctx, cluster, timeout, time.Now)
 }
 
-// Survey is Ask that also tries the peer addresses, which a firewall may treat differently.
-func Survey(ctx context.Context, cluster *config.Cluster, timeout time.Duration) Report {
-	return survey(ctx, cluster, timeout, time.Now)
-}
-
 func survey(ctx context.Context, cluster *config.Cluster, timeout time.Duration, now func() time.Time) Report {
 	dialed := make(chan []error, 1)
 	go func() { dialed <- dialPeers(ctx, cluster, timeout) }()
@@ -54,21 +54,30 @@ func survey(ctx context.Context, cluster *config.Cluster, timeout time.Duration,
 			report.Replicas[i].peerErr, report.Replicas[i].PeerError = err, terminal.Printable(err.Error())
 		}
 	}
+	if report.Change != nil {
+		report.Change.askNewcomers(ctx, timeout)
+	}
 	return report
 }
 
 func askAll(ctx context.Context, cluster *config.Cluster, timeout time.Duration, now func() time.Time) Report {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	report := Report{Replicas: make([]Replica, cluster.N())}
+	report := Report{Replicas: make([]Replica, cluster.N()), Epoch: cluster.Epoch.Number}
 	var wg sync.WaitGroup
 	for i, r := range cluster.Replicas {
 		wg.Go(func() {
-			report.Replicas[i] = ask(ctx, r.Status, now)
-			report.Replicas[i].ID = uint32(i) // not the id that the replica claims
+			said := ask(ctx, r.Status, now)
+			said.ID = uint32(i) // not the id that the replica claims
+			if why := said.OutsideOf(report.Epoch); why != "" && said.Error == "" {
+				// What it says of others concerns another group.
+				said.Up, said.Outside, said.Gateways, said.Followers, said.Suspicions = false, why, nil, nil, nil
+			}
+			report.Replicas[i] = said
 		})
 	}
 	wg.Wait()
+	report.Change = agreedChange(report.Replicas, cluster.F())
 	report.View = weakView(report.Replicas, cluster.F())
 	report.Primary = uint32(report.View % uint64(cluster.N()))
 	return report

@@ -51,7 +51,7 @@ const (
 	oneAccuser = "Either it or the replica that suspects it is faulty: compare their logs."
 	// With f+1 accusers, at least one of them is correct, but may have another cluster.toml.
 	accusers = "First compare the releases (bfsd --version) and cluster.toml (sha256sum) there and on the machines that suspect it: different ones cause this, " +
-		"and so does a second machine with its key. If there is none of that, assume an intruder or faulty memory there, and replace this one machine: bfsd init --replace %d --dir DIR."
+		"and so does a second machine with its key. If there is none of that, assume an intruder or faulty memory there, and replace this one machine: %s."
 )
 
 // accused reports suspected replicas.
@@ -74,7 +74,7 @@ func (x *examination) accused(s *Report) {
 		about := fmt.Sprintf("replica %d", id)
 		switch {
 		case len(by) > x.cluster.F():
-			x.find(Wrong, about, fmt.Sprintf(accusers, id), "%d replicas suspect it:\n%s", len(by), strings.Join(grave, "\n"))
+			x.find(Wrong, about, fmt.Sprintf(accusers, s.howToReplace(x.cluster, id)), "%d replicas suspect it:\n%s", len(by), strings.Join(grave, "\n"))
 		case len(by) > 0:
 			x.find(Warning, about, oneAccuser, "it is suspected:\n%s", strings.Join(grave, "\n"))
 		}

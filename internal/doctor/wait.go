@@ -6,21 +6,19 @@ import (
 	"strings"
 	"time"
 
+	"bfsd/internal/exit"
 	"bfsd/internal/terminal"
 	"bfsd/replica/config"
 )
 
-const waitPoll = 200 * time.Millisecond
+const (
+	waitPoll      = 200 * time.Millisecond
+	answerTimeout = 2 * time.Second
+)
 
 // Wait returns once the wanted replicas, or all if none is named, have caught up with where the
-// group was at the start. The cluster must have these replicas; path is its file's. Wait calls
-// waiting once, unless the first look suffices.
-func Wait(ctx context.Context, cluster *config.Cluster, path string, wanted []uint32, timeout time.Duration, waiting func(missing string)) error {
-	if len(wanted) == 0 {
-		for _, r := range cluster.Replicas {
-			wanted = append(wanted, uint32(r.ID))
-		}
-	}
+// group was at the start. It calls waiting once, unless the first look suffices.
+func (o *Observer) Wait(ctx context.Context, wanted []uint32, timeout time.Duration, waiting func(missing string)) error {
 	over := time.NewTimer(timeout)
 	defer over.Stop()
 	poll := time.NewTicker(waitPoll)
@@ -28,13 +26,17 @@ func Wait(ctx context.Context, cluster *config.Cluster, path string, wanted []ui
 	var goal *uint64
 	said := false
 	for {
-		report := Ask(ctx, cluster, 2*time.Second)
+		cluster, report := o.look(ctx, answerTimeout, func(c *config.Cluster) Report { return Ask(ctx, c, answerTimeout) })
+		ids, err := report.selected(wanted)
+		if err != nil {
+			return err
+		}
 		if seq, ok := report.Committed(cluster.F()); ok && goal == nil {
 			goal = &seq
 		}
-		missing := []string{fmt.Sprintf("fewer than %d of %d replicas answer; to see which: bfsd status --config %s", 2*cluster.F()+1, cluster.N(), terminal.Quote(path))}
+		missing := []string{fmt.Sprintf("fewer than %d of %d replicas answer; to see which: bfsd status --config %s", 2*cluster.F()+1, cluster.N(), terminal.Quote(o.path))}
 		if goal != nil {
-			missing = report.Unready(wanted, *goal, cluster.F())
+			missing = report.Unready(ids, *goal, cluster.F())
 		}
 		if len(missing) == 0 {
 			return nil
@@ -51,4 +53,24 @@ func Wait(ctx context.Context, cluster *config.Cluster, path string, wanted []ui
 			return fmt.Errorf("waited %v, and %s", timeout, strings.Join(missing, "; "))
 		}
 	}
+}
+
+// selected checks that the wanted replicas exist or are planned. None stands for all that exist.
+func (s Report) selected(wanted []uint32) ([]uint32, error) {
+	n := len(s.Replicas)
+	for _, id := range wanted {
+		if int64(id) >= int64(n) && (s.Change == nil || int64(id) >= int64(s.Change.Replicas)) {
+			return nil, noSuchReplica(id, n)
+		}
+	}
+	if len(wanted) == 0 {
+		for id := range uint32(n) {
+			wanted = append(wanted, id)
+		}
+	}
+	return wanted, nil
+}
+
+func noSuchReplica(id uint32, n int) error {
+	return exit.With(exit.Usage, fmt.Errorf("--id %d: the cluster has replicas 0 to %d", id, n-1))
 }

@@ -51,20 +51,21 @@ func (g *gatherer) picture(ctx context.Context) Picture {
 	if time.Since(g.asked) < freshFor {
 		return g.last
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), askTimeout) // the answer is for other callers too
+	ctx = context.WithoutCancel(ctx) // the answer is for other callers too
+	asking, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	cluster := g.cfg.cluster()
 	answers := make([]answer, cluster.N())
 	var wg sync.WaitGroup
 	for i := range answers {
-		wg.Go(func() { answers[i].report, answers[i].err = g.fetch(ctx, i, cluster.Replicas[i].Status) })
+		wg.Go(func() { answers[i].report, answers[i].err = g.fetch(asking, i, cluster.Replicas[i].Status) })
 	}
 	var diagnosis Diagnosis
 	if g.cfg.Diagnose != nil {
 		diagnosis = g.cfg.Diagnose(ctx, cluster, askTimeout)
 	}
 	wg.Wait()
-	g.last = draw(cluster.F(), answers, time.Now())
+	g.last = draw(cluster.F(), cluster.Epoch.Number, answers, time.Now())
 	g.last.Server, g.last.Diagnosis = g.cfg.Name, diagnosis
 	for i, r := range cluster.Replicas {
 		g.last.Replicas[i].Address = r.Peer

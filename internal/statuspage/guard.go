@@ -49,6 +49,9 @@ func newHostNames(cfg Config) hostNames {
 		n.known[n.own] = true
 	}
 	addrs := []string{cfg.Address}
+	if cfg.Planned != nil {
+		addrs = append(addrs, cfg.Planned())
+	}
 	for _, r := range slices.Concat(cfg.Cluster.Replicas, cfg.cluster().Replicas) {
 		addrs = append(addrs, r.Peer, r.NFS, r.Status)
 	}

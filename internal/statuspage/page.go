@@ -22,6 +22,7 @@ type Config struct {
 	Diagnose Diagnose // nil: the page has neither findings nor gateways
 
 	Current func() *config.Cluster // returns Cluster in the newest epoch; nil: it never changes
+	Planned func() string          // a newcomer's Address, which is in no cluster yet; may be nil
 }
 
 func (c Config) cluster() *config.Cluster {

@@ -138,7 +138,10 @@ func TestAnswersAreChecked(t *testing.T) {
 	defer s.Close()
 	c := testCluster(4)
 	c.Replicas[0].Status, c.Replicas[1].Status = s.Listener.Addr().String(), ""
-	fetch := overHTTP(Config{Cluster: c})
+	g := newGatherer(Config{Cluster: c})
+	fetch := func(ctx context.Context, id int) (observe.Report, error) {
+		return g.fetch(ctx, id, c.Replicas[id].Status)
+	}
 	for name, tt := range map[string]struct {
 		answer http.HandlerFunc
 		want   string
@@ -169,6 +172,29 @@ func TestAnswersAreChecked(t *testing.T) {
 	if r, err := fetch(t.Context(), 0); err != nil || r.Status.View != 7 {
 		t.Errorf("a good answer: %+v, %v", r, err)
 	}
+}
+
+func TestThePageFollowsTheReplicas(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		now := testCluster(4)
+		h := Handler(Config{
+			Cluster: now, Current: func() *config.Cluster { return now },
+			Fetch: func(context.Context, int) (observe.Report, error) {
+				return observe.Report{Status: observe.Status{Epoch: &observe.EpochStatus{Number: now.Epoch.Number}}}, nil
+			},
+		})
+		for epoch, n := range []int{4, 7, 4} {
+			host := fmt.Sprintf("new-%d.example", epoch)
+			now = testCluster(n)
+			now.Epoch.Number, now.Replicas[n-1].Status = uint64(epoch), host+":12052"
+			var p Picture
+			err := json.Unmarshal(ask(h, http.MethodGet, host, "/api/cluster").Body.Bytes(), &p)
+			if err != nil || p.Up != n || p.F != now.F() || p.Epoch != now.Epoch.Number {
+				t.Errorf("with %d replicas in epoch %d: %+v, %v", n, epoch, p, err)
+			}
+			time.Sleep(freshFor)
+		}
+	})
 }
 
 var errGone = errors.New("connection refused")

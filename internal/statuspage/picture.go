@@ -15,6 +15,7 @@ type Picture struct {
 
 	Server    string             `json:"server"` // the process that made it
 	AtMs      int64              `json:"at_ms"`
+	Epoch     uint64             `json:"epoch"` // that the chain proves
 	N         int                `json:"n"`
 	F         int                `json:"f"`
 	Up        int                `json:"up"`
@@ -37,7 +38,7 @@ type Replica struct {
 	Up          bool                 `json:"up"`
 	Error       string               `json:"error,omitempty"`
 	Role        string               `json:"role"`   // primary, backup
-	Health      string               `json:"health"` // good, lagging, changing view, fetching, in doubt, cut off, differs, suspected, down
+	Health      string               `json:"health"` // good, lagging, changing view, fetching, in doubt, cut off, differs, suspected, down, or a value of outside
 	Status      observe.Status       `json:"status"`
 	Rejoin      string               `json:"rejoin"`
 	Disk        string               `json:"disk,omitempty"`
@@ -59,16 +60,26 @@ const (
 	cutOff    = "cut off"
 )
 
+// outside has the health of replicas that answer, but count for no quorum.
+var outside = map[observe.Outside]string{
+	observe.OutsideJoining: "joining",
+	observe.OutsideRetired: "retired",
+	observe.OutsideBehind:  "in an earlier epoch",
+	observe.OutsideAhead:   "in an unproven epoch",
+}
+
 // lagShown is how many batches behind the median a replica may be without a warning: they are in flight.
 const lagShown = 64
 
 // draw combines the answers. now is the time of this process's clock.
-func draw(f int, answers []answer, now time.Time) Picture {
-	p := Picture{AtMs: now.UnixMilli(), N: len(answers), F: f, Replicas: make([]Replica, len(answers))}
+func draw(f int, epoch uint64, answers []answer, now time.Time) Picture {
+	p := Picture{AtMs: now.UnixMilli(), Epoch: epoch, N: len(answers), F: f, Replicas: make([]Replica, len(answers))}
 	for i := range answers {
-		p.Replicas[i] = one(i, &answers[i])
+		p.Replicas[i] = one(i, epoch, &answers[i])
 		if p.Replicas[i].Up {
 			p.Up++
+		} else {
+			answers[i].report = observe.Report{} // its events concern another group
 		}
 	}
 	p.View = p.reached()
@@ -91,15 +102,20 @@ func draw(f int, answers []answer, now time.Time) Picture {
 }
 
 // one converts a replica's own report, and limits its size.
-func one(i int, a *answer) Replica {
+func one(i int, epoch uint64, a *answer) Replica {
 	r := Replica{ID: i, Role: "backup", Health: good}
 	if a.err != nil {
 		r.Health, r.Error = down, clip(a.err.Error())
 		return r
 	}
+	if why := a.report.Status.OutsideOf(epoch); why != "" {
+		r.Health = outside[why]
+		return r
+	}
 	r.Up, r.Status = true, a.report.Status
 	s := &r.Status
 	s.ID, s.Root, s.StableRoot, s.Durability, s.Version = uint32(i), clip(s.Root), clip(s.StableRoot), clip(s.Durability), clip(s.Version)
+	s.Epoch = nil // the findings have what f+1 replicas say of it
 	s.Damage, s.Suspicions, s.Linked = atMost(s.Damage, 8), atMost(s.Suspicions, 64), atMost(s.Linked, 16)
 	for k := range s.Damage {
 		s.Damage[k] = clip(s.Damage[k])

@@ -35,6 +35,9 @@ func TestHealth(t *testing.T) {
 				a.err = errGone
 			}
 		}, []string{good, good, down, good}, degraded, "Working, with 3 of 4 replicas; 0 more may fail. Replica 2 is down."},
+		{"one is retired, and one invents an epoch", 4, func(i int, a *answer) {
+			a.report.Status.Epoch = []*observe.EpochStatus{nil, {}, {Retired: true}, {Number: 9}}[i]
+		}, []string{good, good, "retired", "in an unproven epoch"}, stopped, "Stopped: 2 of 4"},
 		{"two are down", 4, func(i int, a *answer) {
 			if i > 1 {
 				a.err = errGone
@@ -82,7 +85,7 @@ func TestHealth(t *testing.T) {
 			}
 		}, []string{good, good, good, good, good, "in doubt", starting}, degraded, "Working, with 5 of 7 replicas; 0 more may fail."},
 	} {
-		p := draw((tt.n-1)/3, reports(tt.n, tt.change), time.Unix(1, 0))
+		p := draw((tt.n-1)/3, 0, reports(tt.n, tt.change), time.Unix(1, 0))
 		var health []string
 		for _, r := range p.Replicas {
 			health = append(health, r.Health)
@@ -240,7 +243,7 @@ func FuzzDraw(f *testing.F) {
 		}
 		answers := normalCase(4, 16, 0, 0)
 		answers[2].report = hostile
-		p := draw(1, answers, time.Unix(1, 0))
+		p := draw(1, 0, answers, time.Unix(1, 0))
 		text, err := json.Marshal(p)
 		if err != nil {
 			t.Fatalf("the picture cannot be sent: %v", err)

@@ -45,3 +45,31 @@ func (s *Status) Joins() bool { return s.Epoch != nil && s.Epoch.Joining != nil 
 
 // Retired reports whether the status is that of a replica that has left the group.
 func (s *Status) Retired() bool { return s.Epoch != nil && s.Epoch.Retired }
+
+// Outside is the reason why a process that answers counts for no quorum of an epoch.
+type Outside string
+
+// The reasons.
+const (
+	OutsideJoining Outside = "joins"
+	OutsideRetired Outside = "retired"
+	OutsideBehind  Outside = "behind" // in an earlier epoch
+	OutsideAhead   Outside = "ahead"  // it lies, or the observer lacks a link of the chain
+)
+
+// OutsideOf returns "" if the status is that of a replica of the epoch.
+func (s *Status) OutsideOf(epoch uint64) Outside {
+	switch {
+	case s.Epoch == nil && s.Rejoin.How.Starting(): // it has not told its epoch yet
+		return ""
+	case s.EpochNumber() > epoch:
+		return OutsideAhead
+	case s.Joins():
+		return OutsideJoining
+	case s.Retired():
+		return OutsideRetired
+	case s.EpochNumber() < epoch:
+		return OutsideBehind
+	}
+	return ""
+}

@@ -77,7 +77,7 @@ function showReplicas(picture) {
     el(row, "td", { class: "host" }, r.address);
     el(el(row, "td"), "span", { class: `health ${r.health.replace(/ /g, "-")}`, title: r.error || "" }, r.health);
     if (!r.up) {
-      el(row, "td", { colspan: 6, title: r.error || "" }, "does not answer");
+      el(row, "td", { colspan: 6, title: r.error || "" }, r.health === "down" ? "does not answer" : "counts for no quorum");
       continue;
     }
     el(row, "td", {}, r.rejoin);
@@ -161,7 +161,7 @@ function showLoad(picture) {
 
 function show(picture) {
   byId("verdict").textContent = picture.verdict;
-  byId("view").textContent = `view ${picture.view}`;
+  byId("view").textContent = `${picture.epoch ? `epoch ${picture.epoch}, ` : ""}view ${picture.view}`;
   byId("verdict").className = picture.health;
   byId("room").textContent = picture.room;
   byId("server").textContent = picture.server;

@@ -1,0 +1,56 @@
+package doctor
+
+import (
+	"context"
+	"time"
+
+	"bfsd/internal/clusterdir"
+	"bfsd/internal/epoch/follow"
+	"bfsd/replica/config"
+)
+
+// Observer looks at a cluster whose replicas may change. Only the signed chain moves it to a later
+// epoch; a replica's status can merely make it ask for that chain.
+type Observer struct {
+	path   string // of cluster.toml
+	file   *config.Cluster
+	epochs *follow.Keeper
+}
+
+// Observe reads a cluster file and the chains that this machine has stored.
+func Observe(path string) (*Observer, error) {
+	file, err := config.Load(path)
+	if err != nil {
+		return nil, err
+	}
+	epochs, err := clusterdir.OpenChain(file, path)
+	if err != nil {
+		return nil, err
+	}
+	return &Observer{path, file, epochs}, nil
+}
+
+// Survey is Ask for the newest epoch, whose replicas it returns. It also asks newcomers, and tries
+// the peer addresses, which a firewall may treat differently.
+func (o *Observer) Survey(ctx context.Context, timeout time.Duration) (*config.Cluster, Report) {
+	return o.look(ctx, timeout, func(c *config.Cluster) Report { return survey(ctx, c, timeout, time.Now) })
+}
+
+func (o *Observer) look(ctx context.Context, timeout time.Duration, ask func(*config.Cluster) Report) (*config.Cluster, Report) {
+	for {
+		cluster := o.epochs.Chain().Cluster()
+		report := ask(cluster)
+		if report.ahead() > 0 || report.up() < cluster.Quorum() {
+			o.refresh(ctx, timeout)
+		}
+		if o.epochs.Chain().Epoch() == report.Epoch {
+			return cluster, report
+		}
+	}
+}
+
+func (o *Observer) refresh(ctx context.Context, timeout time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	_ = o.epochs.Refresh(ctx, nil) // the report names replicas that are silent or ahead
+}
