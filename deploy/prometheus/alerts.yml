@@ -7,8 +7,17 @@
 groups:
   - name: bfsd
     rules:
+      # The number of replicas is the median of their words, because the targets may be outdated.
+      # A release before 0.4 does not tell, and stands for the number of targets.
+      - record: bfsd:replicas
+        expr: floor(quantile(0.5, max by (instance) (bfsd_replicas{job="bfsd-replica"} > 0) or max by (instance) (up{job="bfsd-replica"} == 1 unless on (instance) bfsd_replicas) * scalar(count(count by (instance) (up{job="bfsd-replica"}))))) or count(count by (instance) (up{job="bfsd-replica"}))
+
+      # Newcomers and retired replicas answer, but do not count. One that is no target is not missed.
+      - record: bfsd:replicas_missing
+        expr: clamp_min((bfsd:replicas < count(up{job="bfsd-replica"}) or count(up{job="bfsd-replica"})) - (count(up{job="bfsd-replica"} == 1 unless on (instance) bfsd_replicas == 0) or vector(0)), 0)
+
       - alert: BfsdQuorumLost
-        expr: count(up{job="bfsd-replica"} == 0) > (count(up{job="bfsd-replica"}) - 1) / 3
+        expr: bfsd:replicas_missing > (bfsd:replicas - 1) / 3
         for: 30s
         labels: {severity: page}
         annotations:
@@ -16,12 +25,12 @@ groups:
           description: "Nothing can be read or written until 2f+1 replicas are up. Start replicas again: systemctl start bfsd-replica@I on their machines. No data is lost by waiting."
 
       - alert: BfsdNoFaultLeft
-        expr: count(up{job="bfsd-replica"} == 0) == floor((count(up{job="bfsd-replica"}) - 1) / 3)
+        expr: (bfsd:replicas_missing > 0) == floor((bfsd:replicas - 1) / 3)
         for: 5m
         labels: {severity: page}
         annotations:
           summary: "f replicas do not answer: the next fault stops the file system"
-          description: "Start them again, or replace them: bfsd init --replace I --dir DIR."
+          description: "Start them again, or replace them: bfsd member replace I --host HOST."
 
       - alert: BfsdReplicaDown
         expr: up{job="bfsd-replica"} == 0
@@ -30,6 +39,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not answer"
           description: "It counts as one of the f faulty ones. Its log, and bfsd doctor on its machine, say why."
+
+      - alert: BfsdTargetsOutdated
+        expr: count(up{job="bfsd-replica"}) != bfsd:replicas or count(bfsd_replicas{job="bfsd-replica"} == 0)
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: "the targets of the job bfsd-replica are not the cluster's replicas"
+          description: "Finish the change that bfsd status shows, if any. Then give Prometheus the machines of bfsd member list."
 
       - alert: BfsdGatewayDown
         expr: up{job="bfsd-gateway"} == 0
@@ -44,7 +61,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "replica {{ $labels.replica }} gives different answers from 2f+1 others"
-          description: "Users saw nothing of it. Treat its machine as broken into, or its memory as broken: take it off the network, find out, and replace it with a new key: bfsd init --replace {{ $labels.replica }} --dir DIR."
+          description: "Users saw nothing of it. Treat its machine as broken into, or its memory as broken: take it off the network, find out, and replace it with a new key: bfsd member replace {{ $labels.replica }} --host HOST."
 
       - alert: BfsdReplicaDiverges
         expr: sum by (replica) (increase(bfsd_suspicions_total{what="diverging_checkpoint"}[15m])) > 0
@@ -83,7 +100,7 @@ groups:
 
       - alert: BfsdReplicaLags
         # The median lies between correct replicas' numbers as long as at most f are faulty, so no liar can move it at will.
-        expr: scalar(quantile(0.5, bfsd_committed_sequence)) - bfsd_committed_sequence > 256
+        expr: scalar(quantile(0.5, bfsd_committed_sequence)) - bfsd_committed_sequence > 256 unless on (instance) bfsd_replicas == 0
         for: 2m
         labels: {severity: ticket}
         annotations:
@@ -91,7 +108,7 @@ groups:
           description: "It counts as one of the f faulty ones while it is. bfsd status says how it catches up and how long that takes; bfsd doctor whether it reaches the others."
 
       - alert: BfsdReplicaInDoubt
-        expr: bfsd_in_doubt == 1
+        expr: bfsd_in_doubt == 1 unless on (instance) bfsd_replicas == 0
         for: 15m
         labels: {severity: ticket}
         annotations:
@@ -99,7 +116,7 @@ groups:
           description: "It votes again by itself once 2f+1 others have passed two checkpoints. More than f in this state wait for each other: save the files of a sound one with bfsd export --stopped (docs/durability.md, When a disk is damaged)."
 
       - alert: BfsdLinkDown
-        expr: bfsd_link_up == 0 and on (instance) up == 1
+        expr: bfsd_link_up == 0 and on (instance) up == 1 unless on (instance) bfsd_replicas == 0
         for: 5m
         labels: {severity: ticket}
         annotations:
@@ -156,7 +173,7 @@ groups:
 
       - alert: BfsdSnapshotsFillFiles
         # More than f replicas must name the same snapshots, or a liar could have an operator delete any.
-        expr: count by (snapshots) (count by (snapshots, instance) (bfsd_files_surplus_snapshot_bytes{job="bfsd-replica"} > 0)) > scalar((count(count by (instance) (up{job="bfsd-replica"})) - 1) / 3)
+        expr: count by (snapshots) (count by (snapshots, instance) (bfsd_files_surplus_snapshot_bytes{job="bfsd-replica"} > 0)) > scalar((bfsd:replicas - 1) / 3)
         for: 5m
         labels: {severity: ticket}
         annotations:
@@ -165,7 +182,7 @@ groups:
 
       - alert: BfsdExportNearQuota
         # More than f replicas must say so, each counted once. A median would not do: a liar can invent an export that no other replica has.
-        expr: count by (export) (count by (export, instance) (bfsd_quota_export_bytes{job="bfsd-replica"} / bfsd_quota_export_limit_bytes > 0.9 or bfsd_quota_export_files{job="bfsd-replica"} / bfsd_quota_export_limit_files > 0.9)) > scalar((count(count by (instance) (up{job="bfsd-replica"})) - 1) / 3)
+        expr: count by (export) (count by (export, instance) (bfsd_quota_export_bytes{job="bfsd-replica"} / bfsd_quota_export_limit_bytes > 0.9 or bfsd_quota_export_files{job="bfsd-replica"} / bfsd_quota_export_limit_files > 0.9)) > scalar((bfsd:replicas - 1) / 3)
         for: 5m
         labels: {severity: ticket}
         annotations:
@@ -174,7 +191,7 @@ groups:
 
       - alert: BfsdSnapshotOverdue
         # More than f replicas must say so, because one that lags has not executed the newest snapshot yet.
-        expr: count(count by (instance) (bfsd_snapshot_overdue_seconds{job="bfsd-replica"} > 600)) > scalar((count(count by (instance) (up{job="bfsd-replica"})) - 1) / 3)
+        expr: count(count by (instance) (bfsd_snapshot_overdue_seconds{job="bfsd-replica"} > 600)) > scalar((bfsd:replicas - 1) / 3)
         for: 5m
         labels: {severity: ticket}
         annotations:

@@ -63,7 +63,7 @@ tests:
           - exp_labels: {severity: ticket, replica: "2"}
             exp_annotations:
               summary: replica 2 gives different answers from 2f+1 others
-              description: "Users saw nothing of it. Treat its machine as broken into, or its memory as broken: take it off the network, find out, and replace it with a new key: bfsd init --replace 2 --dir DIR."
+              description: "Users saw nothing of it. Treat its machine as broken into, or its memory as broken: take it off the network, find out, and replace it with a new key: bfsd member replace 2 --host HOST."
       - alertname: BfsdReplicaLies
         eval_time: 9m
         exp_alerts: []
@@ -273,3 +273,82 @@ tests:
         eval_time: 7m
         exp_samples:
           - {labels: '{instance="small"}', value: 1}
+
+  - name: seven have shrunk to four, and the old machines are off
+    interval: 1m
+    input_series:
+      - {series: 'up{job="bfsd-replica",instance="a"}', values: '1x70'}
+      - {series: 'bfsd_replicas{job="bfsd-replica",instance="a"}', values: '4x70'}
+      - {series: 'up{job="bfsd-replica",instance="b"}', values: '1x70'}
+      - {series: 'bfsd_replicas{job="bfsd-replica",instance="b"}', values: '4x70'}
+      - {series: 'up{job="bfsd-replica",instance="c"}', values: '1x70'}
+      - {series: 'bfsd_replicas{job="bfsd-replica",instance="c"}', values: '4x70'}
+      - {series: 'up{job="bfsd-replica",instance="d"}', values: '1x70'}
+      - {series: 'bfsd_replicas{job="bfsd-replica",instance="d"}', values: '4x70'}
+      - {series: 'up{job="bfsd-replica",instance="e"}', values: '0x70'}
+      - {series: 'up{job="bfsd-replica",instance="f"}', values: '0x70'}
+      - {series: 'up{job="bfsd-replica",instance="g"}', values: '0x70'}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 65m
+        exp_samples:
+          - {labels: '{alertname="BfsdReplicaDown"}', value: 3}
+          - {labels: '{alertname="BfsdTargetsOutdated"}', value: 1}
+
+  - name: retired replicas hide no lost quorum
+    interval: 1m
+    input_series:
+      - {series: 'up{job="bfsd-replica",instance="a"}', values: '1x70'}
+      - {series: 'bfsd_replicas{job="bfsd-replica",instance="a"}', values: '4x70'}
+      - {series: 'up{job="bfsd-replica",instance="b"}', values: '1x70'}
+      - {series: 'bfsd_replicas{job="bfsd-replica",instance="b"}', values: '4x70'}
+      - {series: 'up{job="bfsd-replica",instance="c"}', values: '0x70'}
+      - {series: 'up{job="bfsd-replica",instance="d"}', values: '0x70'}
+      - {series: 'up{job="bfsd-replica",instance="e"}', values: '1x70'}
+      - {series: 'bfsd_replicas{job="bfsd-replica",instance="e"}', values: '0x70'}
+      - {series: 'up{job="bfsd-replica",instance="f"}', values: '1x70'}
+      - {series: 'bfsd_replicas{job="bfsd-replica",instance="f"}', values: '0x70'}
+      - {series: 'up{job="bfsd-replica",instance="g"}', values: '1x70'}
+      - {series: 'bfsd_replicas{job="bfsd-replica",instance="g"}', values: '0x70'}
+      - {series: 'bfsd_link_up{instance="g",peer="replica 1"}', values: '0x70'}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 65m
+        exp_samples:
+          - {labels: '{alertname="BfsdReplicaDown"}', value: 2}
+          - {labels: '{alertname="BfsdQuorumLost"}', value: 1}
+          - {labels: '{alertname="BfsdTargetsOutdated"}', value: 1}
+
+  - name: four have grown to seven, which tolerate a second fault
+    interval: 1m
+    input_series:
+      - {series: 'up{job="bfsd-replica",instance="a"}', values: '1x70'}
+      - {series: 'bfsd_replicas{job="bfsd-replica",instance="a"}', values: '7x70'}
+      - {series: 'up{job="bfsd-replica",instance="b"}', values: '1x70'}
+      - {series: 'bfsd_replicas{job="bfsd-replica",instance="b"}', values: '7x70'}
+      - {series: 'up{job="bfsd-replica",instance="c"}', values: '1x70'}
+      - {series: 'bfsd_replicas{job="bfsd-replica",instance="c"}', values: '7x70'}
+      - {series: 'up{job="bfsd-replica",instance="d"}', values: '0x70'}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 65m
+        exp_samples:
+          - {labels: '{alertname="BfsdReplicaDown"}', value: 1}
+          - {labels: '{alertname="BfsdTargetsOutdated"}', value: 1}
+
+  - name: a liar cannot change the number of replicas
+    interval: 1m
+    input_series:
+      - {series: 'up{job="bfsd-replica",instance="a"}', values: '1x70'}
+      - {series: 'bfsd_replicas{job="bfsd-replica",instance="a"}', values: '4x70'}
+      - {series: 'up{job="bfsd-replica",instance="b"}', values: '1x70'}
+      - {series: 'bfsd_replicas{job="bfsd-replica",instance="b"}', values: '4x70'}
+      - {series: 'up{job="bfsd-replica",instance="c"}', values: '1x70'}
+      - {series: 'bfsd_replicas{job="bfsd-replica",instance="c"}', values: '13x70'}
+      - {series: 'up{job="bfsd-replica",instance="d"}', values: '0x70'}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 65m
+        exp_samples:
+          - {labels: '{alertname="BfsdReplicaDown"}', value: 1}
+          - {labels: '{alertname="BfsdNoFaultLeft"}', value: 1}
