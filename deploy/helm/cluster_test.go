@@ -30,7 +30,7 @@ func TestAClusterIsInstalledDrainedAndUpgraded(t *testing.T) {
 	tier.Long(t)
 	k := newKubelet(newControlPlane(t))
 	k.start(`kube-controller-manager --kubeconfig .kube/config --leader-elect=false --secure-port 0 \
-		--controllers statefulset,deployment,replicaset,disruption,endpoint,serviceaccount`)
+		--controllers statefulset,deployment,replicaset,disruption,endpoint,serviceaccount,garbagecollector,pvc-protection`)
 	install(k)
 	writer := k.nfs("node-1")
 	root, err := writer.Mount(t.Context(), "/")
@@ -40,7 +40,8 @@ func TestAClusterIsInstalledDrainedAndUpgraded(t *testing.T) {
 
 	operate(k)
 	drain(k)
-	upgrade(k)
+	changeReplicas(k)
+	upgrade(k) // without the replicas' Secrets
 
 	if got, err := k.nfs("node-2").ReadFile(t.Context(), file); err != nil || string(got) != "words" {
 		t.Errorf("the other node reads %q (%v)", got, err)
@@ -85,20 +86,21 @@ func install(k *kubelet) {
 // operate stands in for kubectl port-forward, which needs a kubelet.
 func operate(k *kubelet) {
 	t := k.t
-	_, lines, _ := strings.Cut(k.refuses(documented(t, "connect"), "/etc/hosts"), "\n")
+	command := strings.TrimSpace(documented(t, "connect")) + " 7"
+	_, lines, _ := strings.Cut(k.refuses(command, "/etc/hosts"), "\n")
 	write(t, k.path("hosts"), lines, 0o644)
 	write(t, k.path("stand-in/kubectl"), "#!/bin/sh\necho \"$*\"\nexec sleep infinity\n", 0o755)
-	connect := k.start("PATH=~/stand-in:$PATH\n" + documented(t, "connect"))
+	connect := k.start("PATH=~/stand-in:$PATH\n" + command)
 	call := regexp.MustCompile(`--namespace bfsd port-forward --address (\S+) pod/(\S+) (.*)\n`)
 	var calls [][]string
 	k.await("ports to be forwarded from all replicas", func() bool {
 		connect.mustRun()
 		calls = call.FindAllStringSubmatch(connect.output.String(), -1)
-		return len(calls) == 4
+		return len(calls) == 7
 	})
 	for _, c := range calls {
 		for port := range strings.FieldsSeq(c[3]) {
-			k.forward(c[1], port, k.sandboxes[c[2]])
+			k.forward(c[1], port, k.sandbox(c[2]))
 		}
 	}
 	k.run(documented(t, "operate") + documented(t, "configure"))
@@ -125,6 +127,31 @@ func drain(k *kubelet) {
 	}
 	k.held = nil
 	k.await("the budget to allow the next eviction", func() bool { return evict("bfsd-1-0", "?dryRun=All") == http.StatusCreated })
+}
+
+func changeReplicas(k *kubelet) {
+	t := k.t
+	values := read(t, k.path("bfsd-cluster/values.yaml"))
+	for i, change := range []struct {
+		name     string
+		replicas int
+	}{{"rotate", 4}, {"replace", 4}, {"grow", 7}, {"shrink", 4}} {
+		write(t, k.path("bfsd-cluster/values.yaml"), fmt.Sprintf("%sreplica: {count: %d}\n", values, change.replicas), 0o644)
+		script := k.start("export BFSD_CONFIG=~/bfsd-cluster/cluster.toml\n" + documented(t, change.name))
+		k.await("the end of "+change.name, script.ended)
+		if script.err != nil {
+			t.Fatalf("%s: %v\n%s", change.name, script.err, &script.output)
+		}
+		k.run(documented(t, "configure") + documented(t, "erase"))
+		k.await("all pods to be ready after "+change.name, func() bool { return k.ready("") == change.replicas+2 })
+
+		status := k.exec(k.sandboxes["node-1"], "status", "--timeout=30s") // which still has the first cluster.toml
+		err := status.wait()
+		want := fmt.Sprintf(`^%d of %[1]d replicas up.*epoch %d\n`, change.replicas, i+1)
+		if err != nil || !regexp.MustCompile(want).MatchString(status.output.String()) {
+			t.Fatalf("status after %s: %v\n%s", change.name, err, &status.output)
+		}
+	}
 }
 
 func upgrade(k *kubelet) {

@@ -29,6 +29,7 @@ type pod struct {
 		Containers      [1]struct {
 			Image        string
 			Args         []string
+			Env          []struct{ Name, Value string }
 			VolumeMounts []struct{ Name, MountPath string }
 			Ports        []struct {
 				Name          string
@@ -47,8 +48,10 @@ type volume struct {
 	Secret    *struct {
 		SecretName  string
 		DefaultMode os.FileMode
+		Optional    bool
 	}
-	PersistentVolumeClaim *struct{}
+	PersistentVolumeClaim *struct{ ClaimName string }
+	EmptyDir              *struct{}
 }
 
 // sandbox is the network and root directory of a pod, and of the pods that replace it.
@@ -58,6 +61,7 @@ type sandbox struct {
 	pod      pod
 	process  *process // nil while there is no pod
 	ready    bool
+	claim    string // the UID of the claim whose files it has
 	reported string // the pod's status at the API server
 }
 
@@ -181,13 +185,25 @@ func (k *kubelet) mountVolumes(s *sandbox) {
 				write(k.t, filepath.Join(dir, name), content, 0o644)
 			}
 		case v.Secret != nil:
+			check(k.t, cmp.Or(os.RemoveAll(dir), os.MkdirAll(dir, 0o755)))
+			if code, _ := k.call(http.MethodGet, core+"secrets/"+v.Secret.SecretName, ""); code == http.StatusNotFound && v.Secret.Optional {
+				continue
+			}
 			var files struct{ Data map[string][]byte }
 			k.get(core+"secrets/"+v.Secret.SecretName, &files)
 			for name, content := range files.Data {
 				write(k.t, filepath.Join(dir, name), string(content), v.Secret.DefaultMode)
 				check(k.t, os.Chown(filepath.Join(dir, name), 0, group))
 			}
-		case v.PersistentVolumeClaim != nil:
+		case v.PersistentVolumeClaim != nil || v.EmptyDir != nil:
+			var claim struct{ Metadata struct{ UID string } }
+			if v.EmptyDir == nil {
+				k.get(core+"persistentvolumeclaims/"+v.PersistentVolumeClaim.ClaimName, &claim)
+			}
+			if v.EmptyDir != nil || claim.Metadata.UID != s.claim {
+				check(k.t, os.RemoveAll(dir))
+			}
+			s.claim = claim.Metadata.UID
 			check(k.t, cmp.Or(os.MkdirAll(dir, 0o755), os.Chown(dir, 0, group), os.Chmod(dir, 0o775|os.ModeSetgid)))
 		default:
 			k.t.Fatalf("the volume %s has an unknown type", v.Name)
@@ -199,6 +215,9 @@ func (k *kubelet) exec(s *sandbox, args ...string) *process {
 	user := s.pod.Spec.SecurityContext
 	cmd := exec.Command("/bfsd", args...)
 	cmd.Dir, cmd.Env = "/", []string{}
+	for _, v := range s.pod.Spec.Containers[0].Env {
+		cmd.Env = append(cmd.Env, v.Name+"="+v.Value)
+	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{
 		Chroot:     s.root,
 		Credential: &syscall.Credential{Uid: user.RunAsUser, Gid: user.RunAsGroup, Groups: []uint32{user.FSGroup}},

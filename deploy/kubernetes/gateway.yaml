@@ -35,6 +35,8 @@ spec:
         - name: gateway
           image: "bfsd:0.4"
           args: [gateway, --config=/etc/bfsd/cluster.toml, --key=/etc/bfsd-key/key, "--nfs=127.0.0.1:12049", "--status=0.0.0.0:12080"]
+          env: # not --dir, which a gateway that imageTag holds back may not know
+            - {name: STATE_DIRECTORY, value: /data}
           ports:
             - {name: status, containerPort: 12080}
           imagePullPolicy: IfNotPresent
@@ -65,7 +67,10 @@ spec:
           volumeMounts:
             - {name: cluster, mountPath: /etc/bfsd, readOnly: true}
             - {name: key, mountPath: /etc/bfsd-key, readOnly: true}
+            - {name: chain, mountPath: /data}
       volumes:
+        - name: chain # the changes of replicas since cluster.toml
+          emptyDir: {}
         - name: cluster
           configMap: {name: bfsd-cluster}
         - name: key

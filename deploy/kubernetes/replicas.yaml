@@ -81,8 +81,8 @@ spec:
       volumes:
         - name: cluster
           configMap: {name: bfsd-cluster}
-        - name: key
-          secret: {secretName: bfsd-replica-0, defaultMode: 0440}
+        - name: key # after a change of replicas the key lies in /data
+          secret: {secretName: bfsd-replica-0, defaultMode: 0440, optional: true}
   volumeClaimTemplates:
     - metadata:
         name: data
@@ -172,8 +172,8 @@ spec:
       volumes:
         - name: cluster
           configMap: {name: bfsd-cluster}
-        - name: key
-          secret: {secretName: bfsd-replica-1, defaultMode: 0440}
+        - name: key # after a change of replicas the key lies in /data
+          secret: {secretName: bfsd-replica-1, defaultMode: 0440, optional: true}
   volumeClaimTemplates:
     - metadata:
         name: data
@@ -263,8 +263,8 @@ spec:
       volumes:
         - name: cluster
           configMap: {name: bfsd-cluster}
-        - name: key
-          secret: {secretName: bfsd-replica-2, defaultMode: 0440}
+        - name: key # after a change of replicas the key lies in /data
+          secret: {secretName: bfsd-replica-2, defaultMode: 0440, optional: true}
   volumeClaimTemplates:
     - metadata:
         name: data
@@ -354,8 +354,8 @@ spec:
       volumes:
         - name: cluster
           configMap: {name: bfsd-cluster}
-        - name: key
-          secret: {secretName: bfsd-replica-3, defaultMode: 0440}
+        - name: key # after a change of replicas the key lies in /data
+          secret: {secretName: bfsd-replica-3, defaultMode: 0440, optional: true}
   volumeClaimTemplates:
     - metadata:
         name: data

@@ -8,7 +8,7 @@ image:
   pullSecrets: [] # names of Secrets
 
 replica:
-  count: 4 # as in cluster.toml: 4, 7, 10 or 13
+  count: 4 # 4, 7, 10 or 13. Change it only together with bfsd member: docs/kubernetes.md
   resources: # enough for a terabyte; more memory caches more files
     requests: {cpu: 500m, memory: 2Gi}
     limits: {memory: 2Gi}

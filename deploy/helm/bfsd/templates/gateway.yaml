@@ -39,6 +39,8 @@ spec:
         - name: gateway
           image: {{ printf "%s:%s" $.Values.image.repository (coalesce $gateway.imageTag $.Values.image.tag $.Chart.AppVersion) | quote }}
           args: [gateway, --config=/etc/bfsd/cluster.toml, --key=/etc/bfsd-key/key, "--nfs=127.0.0.1:{{ $gateway.nfsPort }}", "--status=0.0.0.0:{{ $gateway.statusPort }}"]
+          env: # not --dir, which a gateway that imageTag holds back may not know
+            - {name: STATE_DIRECTORY, value: /data}
           ports:
             - {name: status, containerPort: {{ $gateway.statusPort -}} }
           {{- include "bfsd.container" $ | nindent 10 }}
@@ -47,7 +49,10 @@ spec:
           volumeMounts:
             - {name: cluster, mountPath: /etc/bfsd, readOnly: true}
             - {name: key, mountPath: /etc/bfsd-key, readOnly: true}
+            - {name: chain, mountPath: /data}
       volumes:
+        - name: chain # the changes of replicas since cluster.toml
+          emptyDir: {}
         - name: cluster
           configMap: {name: bfsd-cluster}
         - name: key

@@ -61,8 +61,8 @@ spec:
       volumes:
         - name: cluster
           configMap: {name: bfsd-cluster}
-        - name: key
-          secret: {secretName: bfsd-replica-{{ $id }}, defaultMode: 0440}
+        - name: key # after a change of replicas the key lies in /data
+          secret: {secretName: bfsd-replica-{{ $id }}, defaultMode: 0440, optional: true}
   volumeClaimTemplates:
     - metadata:
         name: data
