@@ -37,7 +37,8 @@ func TestGuideFromThePackage(t *testing.T) {
 			l.sh(host, privatePackages)
 		}
 	}
-	for _, block := range slices.Concat(parts["package"], parts["package_upgrade"]) {
+	rotate := []string{"bfsd member rotate-keys --config ~/bfsd-cluster/cluster.toml"} // which erases the installed keys
+	for _, block := range slices.Concat(parts["package"], rotate, parts["package_upgrade"]) {
 		l.follow(dir, block)
 	}
 	l.sh("a.example", `test "$(readlink /proc/"$(systemctl show -p MainPID bfsd-replica@0 | cut -d = -f 2)"/exe)" = /usr/bin/bfsd`)

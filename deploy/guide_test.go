@@ -63,13 +63,14 @@ const copied = "/usr/include/linux/netfilter"
 
 // TestGuide types the guide's commands word by word on the hosts of a lab. Four machines become a cluster, and another one mounts
 // it; all are upgraded, and restarted with other settings; a backup replaces the cluster by a new one; one of the four stops and
-// comes back; another dies, and a spare machine replaces it; then a third dies, so the new one is needed.
+// comes back; another dies, and a spare machine replaces it; all are upgraded without their first
+// keys; the spare dies, too, and is replaced by editing files; then a third dies, so the new one is needed.
 // Firewalls open only the ports that the guide lists.
 func TestGuide(t *testing.T) {
 	tier.Long(t)
-	l := newLab(t, "a.example", "b.example", "c.example", "d.example", "e.example", laptop)
+	l := newLab(t, "a.example", "b.example", "c.example", "d.example", "e.example", "f.example", laptop)
 	l.raiseFirewalls()
-	parts := guide(t, map[string]int{"": 7, "upgrade": 1, "rolling": 1, "together": 1, "backup": 1, "restore": 3, "replace": 4})
+	parts := guide(t, map[string]int{"": 7, "upgrade": 1, "rolling": 1, "together": 1, "backup": 1, "restore": 3, "edit": 4, "replace": 3})
 	tree := sourceTree(t)
 	for _, block := range parts[""] {
 		l.follow(tree, block)
@@ -109,10 +110,20 @@ func TestGuide(t *testing.T) {
 	l.follow(tree, "bin/release/bfsd wait --config ~/bfsd-cluster/cluster.toml")
 	l.agree(tree, 0, 1, 2, 3)
 
+	l.sh("b.example", "cp /etc/bfsd/replica-1/key first-key")
 	l.hosts["c.example"].die()
 	l.sh(desk, "echo still > /mnt/bfsd/without-c")
 	for _, block := range parts["replace"] {
 		l.follow(tree, block)
+	}
+	l.agree(tree, 0, 1, 2, 3)
+	l.checkErasedKey()
+	l.follow(tree, strings.ReplaceAll(parts["upgrade"][0], "c.example", "e.example"))
+	l.sh(desk, "test -s /var/lib/bfsd-gateway/chain-* && echo followed > /mnt/bfsd/with-e")
+
+	l.hosts["e.example"].die()
+	for _, block := range parts["edit"] {
+		l.follow(tree, strings.ReplaceAll(block, "e.example", "f.example"))
 	}
 	l.agree(tree, 0, 1, 2, 3)
 	l.sh("b.example", "cmp bfsd/cluster.toml /etc/bfsd/cluster.toml") // an upgrade installs the former again
@@ -122,6 +133,22 @@ func TestGuide(t *testing.T) {
 	l.sh(desk, "echo again > /mnt/bfsd/without-a && cat /mnt/bfsd/without-a")
 	l.agree(tree, 1, 2, 3)
 	l.checkFirewalls()
+}
+
+// checkErasedKey looks at replica 1 after the first change. Its machine has the first cluster.toml,
+// and a copy of its first key.
+func (l *lab) checkErasedKey() {
+	l.t.Helper()
+	for _, step := range []struct{ command, want string }{
+		{"bfsd wait && bfsd status", "e.example:12050"},
+		{"bfsd doctor --id 1 --dir /var/lib/bfsd/replica-1 --key /etc/bfsd/replica-1/key | grep '^ok *key'", "key.epoch-1"},
+		{"mv first-key bfsd/replica-1/key && ! bfsd/install replica 1", "would not use this key"},
+	} {
+		if out := l.sh("b.example", step.command); !strings.Contains(out, step.want) {
+			l.t.Errorf("%s does not say %q:\n%s", step.command, step.want, out)
+		}
+	}
+	l.sh("b.example", "test ! -e /etc/bfsd/replica-1/key && rm bfsd/replica-1/key")
 }
 
 // elsewhere returns the line with which the guide prepares a terminal for the commands of other pages.
