@@ -44,7 +44,7 @@ func (c *Chain) Operators() []Operator {
 }
 
 func (c *Chain) follows(o *Order) error {
-	if o.Cluster != c.now.ID || o.Epoch != c.Epoch()+1 || o.Previous != c.now.Epoch.Order || len(o.From) != c.now.N() {
+	if o.Cluster != c.now.ID || o.Epoch != c.Epoch()+1 || o.Previous != identify(c.now.Epoch) || len(o.From) != c.now.N() {
 		return fmt.Errorf("it does not follow epoch %d of cluster %v", c.Epoch(), c.now.ID)
 	}
 	return nil
@@ -116,13 +116,13 @@ func (c *Chain) forward(l *Link, own bool) (*Chain, error) {
 	return &Chain{&now, append(slices.Clip(c.links), l)}, nil
 }
 
-// backward needs no trust in keys, because a digest names each earlier order.
+// backward needs no trust in keys, because a digest names each earlier link.
 func (c *Chain) backward(l *Link) (*Chain, error) {
-	want := c.now.Epoch.Order
+	want := identify(c.now.Epoch)
 	if len(c.links) > 0 {
 		want = c.links[0].Order.Previous
 	}
-	if l.Order.Epoch != c.Missing() || l.Order.Digest() != want {
+	if l.Order.Epoch != c.Missing() || identify(l.Begins()) != want {
 		return nil, fmt.Errorf("it is not the one that led to epoch %d", c.Missing())
 	}
 	if err := l.Check(); err != nil {

@@ -97,12 +97,16 @@ func (g *group) offer(replica int, key auth.PublicKey) error {
 // seal returns the link that the first quorum of a cluster makes of an order.
 func (g *group) seal(c *config.Cluster, s *Signed) *Link {
 	l := &Link{Signed: *s, Seq: wire.Seq(128 * s.Order.Epoch), Root: config.Root{7}}
+	g.sign(c, l)
+	return l
+}
+
+func (g *group) sign(c *config.Cluster, l *Link) {
 	for _, r := range c.Replicas[:c.Quorum()] {
 		k, err := c.Keyring(auth.Identity{Cluster: c.ID, Principal: wire.Principal{Role: wire.RoleReplica, ID: uint32(r.ID)}, Key: g.private[r.Key]})
 		g.must(err)
 		l.Seals = append(l.Seals, l.Seal(r.ID, k))
 	}
-	return l
 }
 
 func (g *group) change(edit func(*Order)) *Link {
@@ -155,6 +159,17 @@ func TestAChainLeadsBothWays(t *testing.T) {
 	}
 	if text, _ := g.first.Encode(); bytes.Contains(text, []byte("[epoch]")) {
 		t.Errorf("earlier releases would refuse the first file:\n%s", text)
+	}
+}
+
+func TestOldKeysCannotMoveTheEndOfTheirEpoch(t *testing.T) {
+	g := newGroup(t)
+	moved := *g.change(rotate)
+	moved.Seq, moved.Seals = 2*moved.Seq, nil
+	g.sign(g.first, &moved)
+	g.must(moved.Check())
+	if _, err := Begin(g.chain.Cluster()).Extend(&moved); err == nil {
+		t.Error("accepted")
 	}
 }
 

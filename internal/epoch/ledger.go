@@ -98,7 +98,7 @@ func (l *Ledger) Joiners(epoch uint64) (clients []config.Client) {
 // those of the state.
 func (l *Ledger) Draft(now *config.Cluster, by Operator, clients []config.Client) *Order {
 	o := &Order{
-		Cluster: now.ID, Epoch: now.Epoch.Number + 1, Previous: now.Epoch.Order,
+		Cluster: now.ID, Epoch: now.Epoch.Number + 1, Previous: identify(now.Epoch),
 		By: by, Operators: Operators(clients), Endorsements: l.Endorsements,
 	}
 	for _, r := range now.Replicas {

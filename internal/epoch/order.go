@@ -17,7 +17,7 @@ import (
 type Order struct {
 	Cluster  auth.ClusterID   `json:"cluster"`
 	Epoch    uint64           `json:"epoch"`    // that begins
-	Previous config.Root      `json:"previous"` // the digest of the order before; zero for epoch 1
+	Previous config.Root      `json:"previous"` // identifies the epoch that ends
 	From     []auth.PublicKey `json:"from"`     // the keys of the epoch that ends
 	Replicas []Replica        `json:"replicas"`
 
@@ -51,6 +51,15 @@ func (o *Order) replicas() (all []config.Replica) {
 
 // Digest identifies the order.
 func (o *Order) Digest() config.Root { return sha256.Sum256(message("order", o)) }
+
+// identify returns the digest of how an epoch began, so that each order proves all earlier links.
+// It is zero for the first epoch.
+func identify(e config.Epoch) config.Root {
+	if e.Number == 0 {
+		return config.Root{}
+	}
+	return sha256.Sum256(message("start", []any{e.Order, e.Sequence, e.Root}))
+}
 
 func faults(n int) int { return (n - 1) / 3 }
 func quorum(n int) int { return 2*faults(n) + 1 }
