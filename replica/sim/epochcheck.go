@@ -40,6 +40,17 @@ func (c *checker) withinEpoch(n *node, e pbft.Execute) {
 	}
 }
 
+// knowsEnd checks what a core believes of its state's order, after a Tick that has changed nothing.
+func (c *checker) knowsEnd(n *node, before pbft.Info) {
+	s, ok := n.service.(*ledgerKV)
+	if info := n.driver.Info(); !ok || info != before || info.Fetching || info.Committed < info.Low || n.disk.lost || n.lacksStart() {
+		return
+	}
+	if has := s.Ending() != nil; has != n.driver.Core().Ending() {
+		c.w.broken(invariant.WithinEpoch, "the state of r%d has an order: %t, but its core believes otherwise", n.id, has)
+	}
+}
+
 // seals checks a SEAL at the moment when a replica makes it.
 func (c *checker) seals(n *node, m *wire.Seal) {
 	v := &c.nodes[n.id]

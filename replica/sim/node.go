@@ -276,7 +276,9 @@ func (n *node) tick(life int) {
 		if n.syncing {
 			n.driver.Unsynced = n.w.now - n.unsynced
 		}
+		before := n.driver.Info()
 		n.driver.Tick(n.lostPeers())
+		n.w.check.knowsEnd(n, before)
 		n.flush()
 		if n.traitor != nil {
 			n.traitor.tick()

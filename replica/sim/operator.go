@@ -121,6 +121,7 @@ func (o *operator) nextCall(w *world, l *epoch.Ledger) []byte {
 	}
 	if l != o.seen {
 		o.addLoad()
+		w.hinder()
 	}
 	return appendCommand(nil, o.self.ID, epoch.Command{Order: order.Sign(operatorSigner(o.self))})
 }

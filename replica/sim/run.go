@@ -127,14 +127,7 @@ func run(o Options, p plan) (stats Stats, failure *Failure) {
 		if r := recover(); r != nil {
 			w.fail("panic: %v\n%s", r, interesting(debug.Stack()))
 		}
-		for _, n := range w.allNodes() {
-			for ; n != nil; n = n.twin {
-				n.stopTransfer()
-			}
-		}
-		for _, u := range w.clients {
-			u.end()
-		}
+		w.stopCoroutines()
 		stats.Events, stats.Messages, stats.Simulated = w.events, w.messages, w.now
 		if w.failure != nil {
 			w.failure.Seed, w.failure.Plan = o.Seed, w.epochs[0].plan.String()
@@ -171,6 +164,17 @@ func run(o Options, p plan) (stats Stats, failure *Failure) {
 		w.check.finish()
 	}
 	return stats, nil
+}
+
+func (w *world) stopCoroutines() {
+	for _, n := range w.allNodes() {
+		for ; n != nil; n = n.twin {
+			n.stopTransfer()
+		}
+	}
+	for _, u := range w.clients {
+		u.end()
+	}
 }
 
 func (w *world) populate(seed uint64, stats *Stats) {
