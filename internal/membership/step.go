@@ -152,7 +152,7 @@ func (r *run) awaitOffers(plan *epoch.Order, checkpoint uint64) (ledger *epoch.L
 			return l, errors.New("another operator has dropped or replaced the plan")
 		}
 		planned := make(chan doctor.Report, 1)
-		go func() { planned <- doctor.Survey(r.ctx, next.in(now), askTimeout) }()
+		go func() { planned <- doctor.Ask(r.ctx, next.in(now), askTimeout) }()
 		s := survey{now: now, answers: r.ask(now).Replicas, next: next, offers: ledger.Offers, despite: r.Despite}
 		return lacks{faults: s.faults(), pending: s.joining((<-planned).Replicas, checkpoint)}, nil
 	})
