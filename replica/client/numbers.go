@@ -91,7 +91,7 @@ func (c *membership) askNumber(ctx context.Context, s *slot) (last uint64, err e
 	for asked := 1; ; asked++ {
 		a.awaitReplies(wait)
 		a.sendAll(frame)
-		for late := false; !late; {
+		for late := false; !late || c.over(); {
 			if c.over() {
 				return 0, errEpochOver
 			}
