@@ -1,9 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 
 	"bfsd/internal/exit"
 	"bfsd/internal/goruntime"
@@ -25,6 +27,7 @@ type gatewayCmd struct {
 	NFS    string `name:"nfs" default:"127.0.0.1:12049" placeholder:"HOST:PORT" nonempty:"" help:"Serve NFS and MOUNT here (${default})."`
 	Status string `aliases:"metrics" placeholder:"HOST:PORT" help:"Serve a status page of the cluster here, Prometheus metrics at /metrics, and the probes /healthz and /readyz."`
 	Netns  string `placeholder:"NAME" nonempty:"" help:"Serve in this network namespace (ip netns), which lets the machine's own NFS client take locks: see docs/locks.md."`
+	Dir    string `placeholder:"DIR" nonempty:"" help:"Remember changes of the replicas here (default: systemd's StateDirectory, or the directory of its key)."`
 	keyFlags
 	frontendFlags
 }
@@ -58,9 +61,10 @@ func (c gatewayCmd) Run(p *process) error {
 	}
 	sizing.LimitMemory()
 	o := server.GatewayOptions{
-		Options: c.options(p, cluster, c.Config, keys), KeyFile: c.Key, NFS: c.NFS, Status: c.Status, Netns: listen.Space(c.Netns),
-		Ready: func(addr string, standard bool) {
-			fmt.Fprintf(p.stdout, "gateway to %d replicas\n  mount (as root):  %s\nready\n", cluster.N(), c.mountCommand(addr, standard))
+		Options: c.options(p, cluster, c.Config), Keys: keys, Dir: cmp.Or(c.Dir, os.Getenv("STATE_DIRECTORY"), filepath.Dir(c.Key)),
+		KeyFile: c.Key, NFS: c.NFS, Status: c.Status, Netns: listen.Space(c.Netns),
+		Ready: func(addr string, standard bool, replicas int) {
+			fmt.Fprintf(p.stdout, "gateway to %d replicas\n  mount (as root):  %s\nready\n", replicas, c.mountCommand(addr, standard))
 		},
 	}
 	if os.Getenv(statusOptionalEnv) == "1" {

@@ -24,7 +24,7 @@ import (
 
 type replicaCmd struct {
 	Config  string `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster and /etc/bfsd)."`
-	ID      uint32 `required:"" name:"id" placeholder:"I" help:"The replica to run: 0 to n-1."`
+	ID      uint32 `required:"" name:"id" placeholder:"I" help:"The replica to run: 0 to n-1, or the number that bfsd member gives a newcomer."`
 	Dir     string `placeholder:"DIR" nonempty:"" help:"Its data directory (default: replica-I beside cluster.toml)."`
 	Genesis string `placeholder:"FILE" help:"The initial state of a cluster made from a backup, for a replica without data (default: genesis beside cluster.toml)."`
 	keyFlags
@@ -41,7 +41,9 @@ func (k keyFlags) read(path string) (auth.Identity, error) {
 }
 
 func (replicaCmd) Help() string {
-	return `Serves the replication protocol, NFS (each call goes through the whole group) and a status page, at the addresses in cluster.toml. Its data directory holds its log and checkpoints, and the file pid while it runs. SIGTERM stops it; kill -9 is safe too.`
+	return `Serves the replication protocol, NFS (each call goes through the whole group) and a status page, at the addresses in cluster.toml. Its data directory holds its log and checkpoints, and the file pid while it runs. SIGTERM stops it; kill -9 is safe too.
+
+With a join key from bfsd member it is a newcomer: it fetches the files, and then becomes a replica. At each change of the replicas it keeps a new key in its data directory, and erases the old one, also the --key file. The same command line starts it afterwards.`
 }
 
 func (c replicaCmd) Run(p *process) error {
@@ -50,50 +52,51 @@ func (c replicaCmd) Run(p *process) error {
 	if err != nil {
 		return err
 	}
-	if int64(c.ID) >= int64(cluster.N()) {
-		return exit.With(exit.Usage, fmt.Errorf("--id %d: the cluster has replicas 0 to %d", c.ID, cluster.N()-1))
-	}
 	if rules := fsstate.Rules(cluster.Rules); rules > fsstate.RulesNewest {
 		return &fsstate.RulesError{Rules: rules}
 	}
-	me := cluster.Replicas[c.ID]
-	dir := c.Dir
-	if dir == "" {
-		dir = clusterdir.Replica(filepath.Dir(c.Config), me.ID)
-	}
-	key := c.Key
-	if key == "" {
-		key = filepath.Join(dir, "key")
-	}
-	identity, err := c.read(key)
-	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("%w; if the key of this replica alone is lost, and there is no copy, bfsd init --replace %d --dir %s gives it another", err, me.ID, terminal.Quote(filepath.Dir(c.Config)))
-	}
+	c.Dir = cmp.Or(c.Dir, clusterdir.Replica(filepath.Dir(c.Config), wire.ReplicaID(c.ID)))
+	keys, err := clusterdir.ReadReplicaKeys(cluster, wire.ReplicaID(c.ID), c.Dir, cmp.Or(c.Key, filepath.Join(c.Dir, "key")), c.PassphraseFile)
 	if err != nil {
-		return err
-	}
-	if identity.Principal != (wire.Principal{Role: wire.RoleReplica, ID: c.ID}) {
-		return fmt.Errorf("%s is the key of %v, not of replica %d", key, identity.Principal, c.ID)
-	}
-	keys, err := cluster.Keyring(identity)
-	if err != nil {
-		return err
+		return c.explainKey(p, cluster, err)
 	}
 	sizing.LimitMemory()
 	if warning := sizing.WarningHere(cluster.Limits.MaxBytes, 1, cluster.Durability); warning != "" && !supervisor.IsChild() { // else bfsd up warns
 		p.log.Warn(warning)
 	}
-	return c.serve(p, c.options(p, cluster, c.Config, keys), dir)
+	return c.serve(p, c.options(p, cluster, c.Config), keys)
 }
 
-func (c replicaCmd) serve(p *process, o server.Options, dir string) error {
+// explainKey adds advice to an error of reading the keys. It depends on the cluster's epoch, which a
+// replica that has lost its data no longer knows.
+func (c replicaCmd) explainKey(p *process, cluster *config.Cluster, err error) error {
+	var file *fs.PathError
+	missing := errors.Is(err, fs.ErrNotExist) && errors.As(err, &file) && file.Path != c.PassphraseFile
+	if !missing && int64(c.ID) < int64(cluster.N()) {
+		return err
+	}
+	if epochs, err := clusterdir.Follow(p.ctx, c.Config); err == nil {
+		cluster = epochs.Chain().Cluster()
+	}
+	switch {
+	case int64(c.ID) >= int64(cluster.N()):
+		return exit.With(exit.Usage, fmt.Errorf("--id %d: the cluster has replicas 0 to %d, and a newcomer needs the join key from bfsd member grow: %w", c.ID, cluster.N()-1, err))
+	case !missing:
+		return err
+	case cluster.Epoch.Number > 0:
+		return fmt.Errorf("%w; unless this is a newcomer or a retired machine, %w", err, clusterdir.KeyLost(wire.ReplicaID(c.ID), c.Dir, cluster.Epoch.Number))
+	}
+	return fmt.Errorf("%w; if the key of this replica alone is lost, and there is no copy, bfsd init --replace %d --dir %s gives it another", err, c.ID, terminal.Quote(filepath.Dir(c.Config)))
+}
+
+func (c replicaCmd) serve(p *process, o server.Options, keys *clusterdir.ReplicaKeys) error {
 	ctx, cancel := supervisor.WithLifeline(p.ctx)
 	defer cancel()
 	return server.Replica(ctx, server.ReplicaOptions{
-		Options: o, Dir: dir, Genesis: cmp.Or(c.Genesis, filepath.Join(filepath.Dir(c.Config), "genesis")),
+		Options: o, Keys: keys, Dir: c.Dir, Genesis: cmp.Or(c.Genesis, filepath.Join(filepath.Dir(c.Config), "genesis")),
 		PageMemory: sizing.PageMemory(), Version: buildName(), Clock: fsservice.Now,
 		Empty: func() {
-			fmt.Fprintf(p.stdout, "replica %d has no data in %s: it begins anew there, and fetches the files that the other replicas have\n", c.ID, dir)
+			fmt.Fprintf(p.stdout, "replica %d has no data in %s: it begins anew there, and fetches the files that the other replicas have\n", c.ID, c.Dir)
 		},
 		Restart: func(reason error) error {
 			flush(p.stdout, p.stderr)

@@ -10,7 +10,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"bfsd/internal/server"
-	"bfsd/replica/auth"
 	"bfsd/replica/config"
 )
 
@@ -26,8 +25,8 @@ func (f frontendFlags) frontend() server.Frontend {
 }
 
 // options are those of a replica or gateway on this machine's network.
-func (f frontendFlags) options(p *process, cluster *config.Cluster, path string, keys *auth.Keyring) server.Options {
-	return server.Options{Cluster: cluster, Config: path, Keys: keys, Frontend: f.frontend(), Metrics: newRegistry(), Log: p.log}
+func (f frontendFlags) options(p *process, cluster *config.Cluster, path string) server.Options {
+	return server.Options{Cluster: cluster, Config: path, Frontend: f.frontend(), Metrics: newRegistry(), Log: p.log}
 }
 
 // newRegistry returns a registry with the metrics that every process has.

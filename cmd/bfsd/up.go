@@ -30,7 +30,7 @@ type upCmd struct {
 func (upCmd) Help() string {
 	return `Makes a cluster with its keys under --dir if there is none, starts a process for each replica and a gateway, and prints how to mount the file system, then the line "ready" once it answers calls. Ctrl-C or SIGTERM stops all of them; the data are there at the next start (unless durability is memory).
 
-Each replica's directory DIR/replica-I holds its key, its data, its log and, while it runs, its pid. If a replica stops, the others go on, and a message says how to restart it.`
+Each replica's directory DIR/replica-I holds its key, its data, its log and, while it runs, its pid. If a replica stops, the others go on, and a message says how to restart it. After bfsd member has changed the replicas, it runs the gateway and those that are on this machine.`
 }
 
 func (c upCmd) Run(p *process) error {
@@ -80,19 +80,23 @@ func (c upCmd) serve(p *process, local *supervisor.Cluster) error {
 		return err
 	}
 	c.Status = local.Status
-	c.printMap(p, local.Config, local.NFS)
+	c.printMap(p, local)
 	if err := local.Watch(p.ctx); err != nil {
 		return err
 	}
-	fmt.Fprintf(p.stdout, "\nstopped. %s\n", c.comeBack(local.Config))
+	fmt.Fprintf(p.stdout, "\nstopped. %s\n", c.comeBack(local.Current()))
 	return nil
 }
 
 func (c upCmd) configPath() string { return filepath.Join(c.Dir, "cluster.toml") }
 
-func (c upCmd) printMap(p *process, cluster *config.Cluster, nfsAddr string) {
+func (c upCmd) printMap(p *process, local *supervisor.Cluster) {
+	cluster, nfsAddr := local.Config, local.NFS
 	fmt.Fprintf(p.stdout, "%d replicas (%d may be faulty), durability %s, data in %s\n", cluster.N(), cluster.F(), cluster.Durability, c.Dir)
-	if warning := sizing.WarningHere(cluster.Limits.MaxBytes, cluster.N(), cluster.Durability); warning != "" {
+	if local.Here() < cluster.N() {
+		fmt.Fprintf(p.stdout, "  This runs the gateway and %d of the replicas; the others keep their data where they run.\n", local.Here())
+	}
+	if warning := sizing.WarningHere(cluster.Limits.MaxBytes, max(1, local.Here()), cluster.Durability); warning != "" && local.Here() > 0 {
 		fmt.Fprintf(p.stdout, "  WARNING: %s\n", warning)
 	}
 	fmt.Fprintf(p.stdout, "  mount (as root):  %s\n", c.mountCommand(nfsAddr, supervisor.ServesStandard(p.ctx, nfsAddr)))
@@ -110,10 +114,16 @@ func (c upCmd) printMap(p *process, cluster *config.Cluster, nfsAddr string) {
 
 // comeBack tells what happens to the files when the cluster stops.
 func (c upCmd) comeBack(cluster *config.Cluster) string {
-	if cluster.Durability == config.Memory {
+	where := "in " + c.Dir
+	switch changed := cluster.Epoch.Number > 0; {
+	case cluster.Durability == config.Memory && changed:
+		return "The files are lost then, unless enough replicas run elsewhere (durability memory)."
+	case cluster.Durability == config.Memory:
 		return "The files are lost then (durability memory)."
+	case changed:
+		where = "with the replicas"
 	}
-	return fmt.Sprintf("The files stay in %s; to use them again: %s up --dir %s --nfs %s", c.Dir, terminal.OwnName(), terminal.Quote(c.Dir), terminal.Quote(c.NFS))
+	return fmt.Sprintf("The files stay %s; to use them again: %s up --dir %s --nfs %s", where, terminal.OwnName(), terminal.Quote(c.Dir), terminal.Quote(c.NFS))
 }
 
 // announceNew says that the files are new, for users who expect to see those of another directory.

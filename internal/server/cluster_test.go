@@ -22,6 +22,7 @@ import (
 
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/doctor"
+	"bfsd/internal/epoch"
 	"bfsd/internal/nfsclient"
 	"bfsd/internal/operator"
 	"bfsd/internal/test/harness"
@@ -33,19 +34,23 @@ import (
 	"bfsd/replica/wire"
 )
 
-// site is a cluster of four replicas in this process, with simulated time, a network in memory, and
+// site is a cluster in this process, with simulated time, a network in memory, and
 // real files.
 type site struct {
 	t        *testing.T
 	dir      string          // the operators' cluster.toml, and all members' directories
 	first    *config.Cluster // as it was made: operators' commands do not change the replicas' copies
-	replicas [4]*member
+	replicas []*member
 	gateways int // started so far
 	web      *http.Client
 }
 
 // member is a running or ended server.
 type member struct {
+	id          wire.ReplicaID
+	dir         string
+	planned     epoch.Replica // of a newcomer
+	stopped     bool
 	nfs, status string
 	log         harness.Buffer
 	restarts    atomic.Int32
@@ -66,6 +71,9 @@ func simulate(t *testing.T, test func(*testing.T, *site)) {
 		s.first = must(plan.Create(limits, nil, nil))(t)
 		s.first.Tunables.CheckpointInterval, s.first.Tunables.BatchWindow = 8, 4
 		s.save(s.first)
+		for _, r := range s.first.Replicas {
+			s.replicas = append(s.replicas, &member{id: r.ID, dir: clusterdir.Replica(s.dir, r.ID), nfs: r.NFS, status: r.Status})
+		}
 		s.web = &http.Client{Transport: &http.Transport{
 			DisableKeepAlives: true,
 			DialContext:       func(ctx context.Context, _, addr string) (net.Conn, error) { return simtime.Dialer(t)(ctx, addr) },
@@ -103,52 +111,68 @@ func (s *site) keyFile(client string) string {
 
 func (s *site) key(client string) auth.Identity { return must(readKey(s.keyFile(client)))(s.t) }
 
-// launch runs a server until it is stopped or the test ends. It restarts one that asks for it.
-func (s *site) launch(m *member, file *config.Cluster, key auth.Identity, run func(context.Context, Options) error) {
-	o := Options{
+// foreignHost is an address at which no member can listen.
+const foreignHost = "192.0.2.250"
+
+func (s *site) options(m *member, file *config.Cluster) Options {
+	return Options{
 		Cluster: file, Frontend: Frontend{Kind: "bfsd", ReadTimeout: time.Minute, Rpcbind: RpcbindOff},
-		Log: slog.New(slog.NewTextHandler(&m.log, nil)), Dial: simtime.Dialer(s.t),
-		Listen: func(_ context.Context, _, addr string) (net.Listener, error) { return simtime.Listen(s.t, addr), nil },
+		Log: slog.New(slog.NewTextHandler(&m.log, nil)), Dial: simtime.Dialer(s.t), Metrics: prometheus.NewRegistry(),
+		Listen: func(_ context.Context, _, addr string) (net.Listener, error) {
+			if strings.HasPrefix(addr, foreignHost) {
+				return nil, errors.New("this machine has no such address")
+			}
+			return simtime.Listen(s.t, addr), nil
+		},
 	}
+}
+
+// launch runs a server until it is stopped or the test ends. It restarts one that asks for it.
+func (s *site) launch(m *member, file *config.Cluster, run func(context.Context, Options) error) {
 	ctx, cancel := context.WithCancel(s.t.Context())
-	once := func() (err error) {
-		if o.Keys, err = file.Keyring(key); err != nil {
-			return err
-		}
-		o.Metrics = prometheus.NewRegistry()
-		return run(ctx, o)
-	}
 	var running sync.WaitGroup
 	running.Go(func() {
-		err := once()
-		for ; errors.Is(err, errRecover); err = once() {
+		err := run(ctx, s.options(m, file))
+		for ; errors.Is(err, errRecover); err = run(ctx, s.options(m, file)) {
 			m.restarts.Add(1)
 		}
 		if err != nil {
-			s.t.Errorf("%v has ended: %v", key.Principal, err)
+			s.t.Errorf("the member at %s has ended: %v", m.status, err)
 		}
 	})
-	m.stop = func() { cancel(); running.Wait() }
-	s.t.Cleanup(func() {
-		if m.stop(); s.t.Failed() {
-			s.t.Logf("%v said:\n%s", key.Principal, &m.log)
-		}
-	})
-	synctest.Wait() // for its ports
+	if m.stop == nil {
+		s.t.Cleanup(func() {
+			if m.stop(); s.t.Failed() {
+				s.t.Logf("the member at %s said:\n%s", m.status, &m.log)
+			}
+		})
+	}
+	m.stopped, m.stop = false, func() { cancel(); running.Wait(); m.stopped = true }
+	s.t.Cleanup(m.stop) // before its directory goes
+	synctest.Wait()     // for its ports
 }
 
 // start starts replicas with a cluster.toml.
 func (s *site) start(file *config.Cluster, ids ...wire.ReplicaID) {
 	for _, id := range ids {
-		dir := clusterdir.Replica(s.dir, id)
-		s.replicas[id] = &member{status: file.Replicas[id].Status}
-		s.launch(s.replicas[id], file, must(readKey(filepath.Join(dir, "key")))(s.t), func(ctx context.Context, o Options) error {
-			return Replica(ctx, ReplicaOptions{
-				Options: o, Dir: dir, Clock: time.Now, Empty: func() {},
-				Restart: func(reason error) error { return reason }, Fatal: func(reason string) { panic(reason) },
-			})
-		})
+		s.run(file, s.replicas[id])
 	}
+}
+
+func (s *site) run(file *config.Cluster, m *member) *member {
+	s.launch(m, file, func(ctx context.Context, o Options) error { return s.serveReplica(ctx, o, m) })
+	return m
+}
+
+func (s *site) serveReplica(ctx context.Context, o Options, m *member) error {
+	keys, err := clusterdir.ReadReplicaKeys(o.Cluster, m.id, m.dir, filepath.Join(m.dir, "key"), "")
+	if err != nil {
+		return err
+	}
+	return Replica(ctx, ReplicaOptions{
+		Options: o, Keys: keys, Dir: m.dir, Clock: time.Now, Empty: func() {},
+		Restart: func(reason error) error { return reason }, Fatal: func(reason string) { panic(reason) },
+	})
 }
 
 // restart restarts replicas one at a time with a cluster.toml.
@@ -166,10 +190,17 @@ func (s *site) gateway(file *config.Cluster, key auth.Identity) *member {
 	s.gateways++
 	host := fmt.Sprint("192.0.2.", 100+s.gateways)
 	m := &member{nfs: host + ":12049", status: host + ":12080"}
-	s.launch(m, file, key, func(ctx context.Context, o Options) error {
-		return Gateway(ctx, GatewayOptions{Options: o, NFS: m.nfs, Status: m.status, Ready: func(string, bool) {}})
+	s.launch(m, file, func(ctx context.Context, o Options) error {
+		return Gateway(ctx, s.gatewayOptions(o, m, key))
 	})
 	return m
+}
+
+func (s *site) gatewayOptions(o Options, m *member, key auth.Identity) GatewayOptions {
+	return GatewayOptions{
+		Options: o, Keys: must(o.Cluster.Keyring(key))(s.t), Dir: clusterdir.Client(s.dir, &config.Client{ID: wire.ClientID(key.Principal.ID)}),
+		NFS: m.nfs, Status: m.status, Ready: func(string, bool, int) {},
+	}
 }
 
 // operator connects an operator until the test ends.
@@ -206,8 +237,10 @@ func (s *site) work(gateway *member, changes int) {
 }
 
 // status is the zero value if the replica does not answer.
-func (s *site) status(id int) (status observe.Status) {
-	if code, text := get(s.web, s.replicas[id].status+"/status"); code == http.StatusOK {
+func (s *site) status(id int) observe.Status { return s.statusOf(s.replicas[id]) }
+
+func (s *site) statusOf(m *member) (status observe.Status) {
+	if code, text := get(s.web, m.status+"/status"); code == http.StatusOK {
 		if err := json.Unmarshal([]byte(text), &status); err != nil {
 			s.t.Fatal(err)
 		}

@@ -8,32 +8,52 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/internal/doctor"
+	"bfsd/internal/epoch"
+	"bfsd/internal/epoch/follow"
 	"bfsd/internal/exports"
 	"bfsd/internal/fsservice"
 	"bfsd/internal/terminal"
 	"bfsd/replica"
-	"bfsd/replica/config"
 	"bfsd/replica/observe"
+	"bfsd/replica/transport"
 	"bfsd/replica/wire"
 )
 
-// describe adds the state of the file system to replica id's status: how full it is, and whether
+// describe adds the state of the file system to the replica's status: how full it is, and whether
 // anybody can use it through the replica's own NFS address or a gateway's.
-func describe(cluster *config.Cluster, id wire.ReplicaID, surplus *surplusFinder) func(replica.Snapshot, *observe.Status) {
-	return func(snapshot replica.Snapshot, s *observe.Status) {
-		state := fsservice.State(snapshot)
-		s.Files = fileUse(state)
-		s.Files.Surplus = surplus.of(s.Files)
-		for _, r := range cluster.Replicas {
-			if vote := state.RoomVote(fsstate.FrontEnd(r.ID)); vote > 0 && vote <= s.Files.DiskRoom {
-				s.Files.FullDisks = append(s.Files.FullDisks, uint32(r.ID))
-			}
+func (r *incarnation) describe(snapshot replica.Snapshot, s *observe.Status) {
+	cluster, state := r.current(), fsservice.State(snapshot)
+	s.Files = fileUse(state)
+	s.Files.Surplus = r.surplus.of(s.Files)
+	for _, r := range cluster.Replicas {
+		if vote := state.RoomVote(fsstate.FrontEnd(r.ID)); vote > 0 && vote <= s.Files.DiskRoom {
+			s.Files.FullDisks = append(s.Files.FullDisks, uint32(r.ID))
 		}
-		s.Overruled = fsservice.Overruled(cluster, state)
-		policy := state.Exports()
-		s.OpenNFS = slices.Contains(exports.OpenReplicas(cluster, policy), uint32(id))
-		for i, g := range s.Gateways {
-			s.Gateways[i].Open = !g.Local && exports.AdmitsAll(policy, fsstate.FrontEnd(g.ID))
+	}
+	s.Overruled = fsservice.Overruled(cluster, state)
+	policy := state.Exports()
+	s.OpenNFS = slices.Contains(exports.OpenReplicas(cluster, policy), uint32(r.id))
+	for i, g := range s.Gateways {
+		s.Gateways[i].Open = !g.Local && exports.AdmitsAll(policy, fsstate.FrontEnd(g.ID))
+	}
+	if ledger := fsservice.LedgerOf(state); s.Epoch != nil && ledger.Planned(s.Epoch.Number) != nil {
+		describePlan(ledger, r.node.Transport().Stats().Peers, s)
+	}
+}
+
+// describePlan adds a ledger's plan to a status, and which of the linked gateways would refuse it.
+func describePlan(ledger *epoch.Ledger, peers []transport.PeerStats, s *observe.Status) {
+	s.Epoch.Plan = new(observe.Plan)
+	for i, r := range ledger.Plan.Replicas {
+		s.Epoch.Plan.Replicas = append(s.Epoch.Plan.Replicas, observe.Planned{Peer: r.Peer, Status: r.Status, New: r.New, Offered: ledger.Offers[i] != nil})
+	}
+	for _, p := range peers {
+		i := slices.IndexFunc(s.Gateways, func(g observe.Gateway) bool { return p.Peer == wire.Principal{Role: wire.RoleClient, ID: g.ID} })
+		if i < 0 || !p.Connected {
+			continue
+		}
+		if err := follow.WouldAccept(p.Knows, ledger.Plan); err != nil {
+			s.Gateways[i].Refuses = err.Error()
 		}
 	}
 }

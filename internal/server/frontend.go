@@ -71,8 +71,8 @@ type served struct {
 
 // replicated returns the cluster's files, as this member's client reaches them. It registers
 // metrics, so a server calls it once.
-func (o Options) replicated(front *client.Client, locks nfs.LockConfig, load *statuspage.Load) served {
-	backend := fsservice.Follow(front, fsstate.FrontEnd(o.Keys.Self().ID))
+func (o Options) replicated(front *client.Client, id uint32, locks nfs.LockConfig, load *statuspage.Load) served {
+	backend := fsservice.Follow(front, fsstate.FrontEnd(id))
 	o.Metrics.MustRegister(metrics.Client(front), metrics.Follower(backend))
 	return served{backend: backend, id: clusterIdentity(o.Cluster), locks: locks, log: o.Log, metrics: o.Metrics, load: load}
 }

@@ -10,11 +10,12 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"bfsd/fsstate"
+	"bfsd/internal/epoch/follow"
 	"bfsd/internal/listen"
 	"bfsd/internal/statuspage"
 	"bfsd/nfs"
+	"bfsd/replica/auth"
 	"bfsd/replica/client"
-	"bfsd/replica/config"
 	"bfsd/replica/transport"
 	"bfsd/replica/wire"
 )
@@ -23,35 +24,45 @@ import (
 type GatewayOptions struct {
 	Options
 
-	KeyFile string       // for advice in messages
-	NFS     string       // HOST:PORT
-	Netns   listen.Space // the network namespace of the NFS ports; "": the machine's
-	Status  string       // HOST:PORT of the status page; "": none
+	Keys    *auth.Keyring // for Cluster
+	Dir     string        // keeps the chain, if it is writable
+	KeyFile string        // for advice in messages
+	NFS     string        // HOST:PORT
+	Netns   listen.Space  // the network namespace of the NFS ports; "": the machine's
+	Status  string        // HOST:PORT of the status page; "": none
 	// WithoutStatus makes the status page optional: it gets the reason if that port cannot be
 	// opened. nil: the gateway fails then.
 	WithoutStatus func(error)
 	// Ready is called once the ports are open, whether or not replicas answer. standard says that
 	// the gateway serves StandardPort beside addr.
-	Ready func(addr string, standard bool)
+	Ready func(addr string, standard bool, replicas int)
 }
 
 // Gateway serves the cluster's files until ctx ends, a listener fails, or the replicas prefer
 // another process with the same key.
 func Gateway(ctx context.Context, o GatewayOptions) error {
+	epochs, err := o.openChain(o.Dir, follow.BestEffort())
+	if err != nil {
+		return err
+	}
+	o.Cluster = epochs.Chain().Cluster()
+	if o.Keys, err = o.Cluster.Keyring(o.Keys.Identity()); err != nil {
+		return err
+	}
 	open := o.listenNFS()
 	l, err := open(ctx, "NFS (--nfs)", o.NFS)
 	if err != nil {
 		return err
 	}
 	defer l.Close()
-	front, err := client.DialWith(o.Cluster, o.Keys, client.DialOptions{Log: o.Log, Network: o.Dial, Lasting: true, Serves: o.endpoint(l.Addr())})
+	front, err := client.DialWith(o.Cluster, o.Keys, client.DialOptions{Log: o.Log, Network: o.Dial, Epochs: epochs, Lasting: true, Serves: o.endpoint(l.Addr())})
 	if err != nil {
 		return err
 	}
 	defer front.Close()
 	group, ctx := errgroup.WithContext(ctx)
 	name, load := fmt.Sprintf("gateway-%d", o.Keys.Self().ID), &statuspage.Load{}
-	files := o.replicated(front, nfs.LockConfig{Front: name, Via: name, Dial: o.Netns.Dialer}, load)
+	files := o.replicated(front, o.Keys.Self().ID, nfs.LockConfig{Front: name, Via: name, Dial: o.Netns.Dialer}, load)
 	if o.Netns != "" { // the clients are on this machine, and other machines may use the same private address
 		files.space, files.locks.Private = o.Netns, func(netip.Addr) bool { return true }
 	}
@@ -70,14 +81,14 @@ func Gateway(ctx context.Context, o GatewayOptions) error {
 		return err
 	}
 	if pages != nil { // last, so that the first scrape has all metrics
-		page := o.statusPage(name, load)
+		page := o.statusPage(name, load, epochs)
 		page.Address = o.Status
-		probes := statuspage.Probes(func(ctx context.Context) error { return canServe(ctx, front, o.Cluster) })
+		probes := statuspage.Probes(func(ctx context.Context) error { return canServe(ctx, front) })
 		group.Go(func() error { return statuspage.Serve(ctx, pages, probes, page, o.Metrics) })
 		group.Go(func() error { load.Run(ctx); return nil })
 	}
-	o.Ready(l.Addr().String(), also != nil)
-	group.Go(func() error { return endIfCloned(ctx, front, o.Cluster.F(), o.KeyFile) })
+	o.Ready(l.Addr().String(), also != nil, o.Cluster.N())
+	group.Go(func() error { return endIfCloned(ctx, front, o.KeyFile) })
 	return group.Wait()
 }
 
@@ -102,8 +113,8 @@ func (o GatewayOptions) endpoint(listens net.Addr) transport.Endpoint {
 
 // canServe says why a gateway's calls would wait. Links alone prove little, because linked replicas
 // may still fetch their state, so it also makes a read that no cache answers.
-func canServe(ctx context.Context, front *client.Client, cluster *config.Cluster) error {
-	links := 0
+func canServe(ctx context.Context, front *client.Client) error {
+	cluster, links := front.Cluster(), 0
 	for _, r := range cluster.Replicas {
 		if front.Transport().Connected(wire.Principal{Role: wire.RoleReplica, ID: uint32(r.ID)}) {
 			links++
@@ -138,7 +149,7 @@ func (o GatewayOptions) listenNFS() Listen {
 // because another process uses its key. After a restart the gateway takes over if the other is
 // gone. Without a restart it could not: its waiting calls are older than those that the other has
 // had executed.
-func endIfCloned(ctx context.Context, front *client.Client, f int, key string) error {
+func endIfCloned(ctx context.Context, front *client.Client, key string) error {
 	look := time.NewTicker(250 * time.Millisecond)
 	defer look.Stop()
 	for {
@@ -148,7 +159,7 @@ func endIfCloned(ctx context.Context, front *client.Client, f int, key string) e
 				refused++
 			}
 		}
-		if refused > f {
+		if refused > front.Cluster().F() {
 			return fmt.Errorf("another process uses the key %s, perhaps on a machine that was cloned with this one; the replicas serve only that one, as it started first; "+
 				"give this machine its own key, or stop the other (bfsd doctor shows its address)", key)
 		}

@@ -55,8 +55,8 @@ func TestAGatewayServesWithoutAnOptionalStatusPage(t *testing.T) {
 		s.start(s.first, 0, 1, 2, 3)
 		taken, told := errors.New("the port is taken"), make(chan error, 1)
 		m := &member{nfs: "192.0.2.100:12049", status: "192.0.2.100:12080"}
-		s.launch(m, s.first, s.key("desk"), func(ctx context.Context, o Options) error {
-			g := GatewayOptions{Options: o, NFS: m.nfs, Status: m.status, Ready: func(string, bool) {}}
+		s.launch(m, s.first, func(ctx context.Context, o Options) error {
+			g := s.gatewayOptions(o, m, s.key("desk"))
 			g.Listen = func(ctx context.Context, what, addr string) (net.Listener, error) {
 				if addr == m.status {
 					return nil, taken

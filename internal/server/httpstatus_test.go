@@ -35,7 +35,8 @@ func statusAddress(t *testing.T) string {
 	served := make(chan error, 1)
 	page := statuspage.Config{Cluster: cluster, Log: slog.New(slog.DiscardHandler), Address: "gateway.example:12080"}
 	go func() {
-		served <- serveStatus(ctx, l, &statusSource{durability: "disk"}, page, prometheus.NewRegistry())
+		source := &statusSource{durability: "disk", current: func() *config.Cluster { return cluster }, oldKeys: func() []string { return nil }}
+		served <- serveStatus(ctx, l, source, page, prometheus.NewRegistry())
 	}()
 	t.Cleanup(func() {
 		cancel()

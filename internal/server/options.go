@@ -7,10 +7,11 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"bfsd/internal/clusterdir"
 	"bfsd/internal/doctor"
+	"bfsd/internal/epoch/follow"
 	"bfsd/internal/listen"
 	"bfsd/internal/statuspage"
-	"bfsd/replica/auth"
 	"bfsd/replica/config"
 	"bfsd/replica/transport"
 )
@@ -21,9 +22,8 @@ type Listen func(ctx context.Context, what, addr string) (net.Listener, error)
 // Options are what replicas and gateways have in common. Only Listen and Dial may be missing.
 // Nothing that they point to may be shared with another server, except the log.
 type Options struct {
-	Cluster  *config.Cluster
-	Config   string        // path of cluster.toml, for advice in messages
-	Keys     *auth.Keyring // says which member this is
+	Cluster  *config.Cluster // as in cluster.toml: later epochs have other replicas
+	Config   string          // path of cluster.toml, for advice, and for the chains near it
 	Frontend Frontend
 	Metrics  *prometheus.Registry // the server adds its own, and serves all
 	Log      *slog.Logger
@@ -40,6 +40,18 @@ func (o Options) listen(ctx context.Context, what, addr string) (net.Listener, e
 }
 
 // statusPage configures the status page of the member with that name.
-func (o Options) statusPage(name string, load *statuspage.Load) statuspage.Config {
-	return statuspage.Config{Cluster: o.Cluster, Name: name, Log: o.Log, Calls: load, Diagnose: doctor.ForPage(o.Config)}
+func (o Options) statusPage(name string, load *statuspage.Load, epochs *follow.Keeper) statuspage.Config {
+	return statuspage.Config{
+		Cluster: o.Cluster, Current: func() *config.Cluster { return epochs.Chain().Cluster() },
+		Name: name, Log: o.Log, Calls: load, Diagnose: doctor.ForPage(o.Config),
+	}
+}
+
+// openChain opens the chain that a member keeps in a directory.
+func (o Options) openChain(dir string, options ...follow.Option) (*follow.Keeper, error) {
+	epochs, err := follow.Open(o.Cluster, clusterdir.Chain(dir, o.Cluster), append(options, follow.Log(o.Log))...)
+	if err == nil && o.Config != "" {
+		err = clusterdir.LearnNearby(epochs, o.Config)
+	}
+	return epochs, err
 }

@@ -5,36 +5,41 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"os"
 	"path/filepath"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
 	"bfsd/fsstate"
 	"bfsd/internal/clusterdir"
+	"bfsd/internal/epoch/follow"
 	"bfsd/internal/fsservice"
 	"bfsd/internal/listen"
 	"bfsd/internal/metrics"
 	"bfsd/internal/statuspage"
 	"bfsd/nfs"
 	"bfsd/replica"
+	"bfsd/replica/auth"
 	"bfsd/replica/client"
 	"bfsd/replica/config"
+	"bfsd/replica/observe"
 	"bfsd/replica/transport"
+	"bfsd/replica/wire"
 )
 
-// ReplicaOptions configure a replica. Keys must be those of one of the cluster's replicas, and the
-// release must know the cluster's feature level. No function may be nil.
+// ReplicaOptions configure a replica. The release must know the cluster's feature level.
+// No function may be nil.
 type ReplicaOptions struct {
 	Options
 
-	Dir        string           // its data directory
-	Genesis    string           // file with the first state, if the cluster was made from a backup
-	PageMemory uint64           // bytes of files that stay in memory; 0: all
-	Version    string           // the build, shown in the status
-	Clock      func() time.Time // the time of day for files and schedules
+	Keys       *clusterdir.ReplicaKeys // read from Dir; they say which replica this is
+	Dir        string                  // its data directory
+	Genesis    string                  // file with the first state, if the cluster was made from a backup
+	PageMemory uint64                  // bytes of files that stay in memory; 0: all
+	Version    string                  // the build, shown in the status
+	Clock      func() time.Time        // the time of day for files and schedules
 
 	// Empty is called if the replica begins without data. That is right at its first start, and
 	// after its disk was replaced, but not if Dir is mistyped.
@@ -60,127 +65,196 @@ func Replica(ctx context.Context, o ReplicaOptions) error {
 		return err
 	}
 	defer remove()
-	if _, err := os.Lstat(filepath.Join(o.Dir, "store")); o.Cluster.Durability != config.Memory && errors.Is(err, fs.ErrNotExist) {
+	r := &incarnation{ReplicaOptions: o, id: o.Keys.ID(), surplus: newSurplusFinder()}
+	if r.epochs, err = o.openChain(o.Dir); err != nil {
+		return err
+	}
+	standing, err := r.findStanding(ctx)
+	if err != nil {
+		return err
+	}
+	if _, err := os.Lstat(filepath.Join(o.Dir, "store")); standing.Role == clusterdir.Member && o.Cluster.Durability != config.Memory && errors.Is(err, fs.ErrNotExist) {
 		o.Empty()
 	}
 	if err := clusterdir.KeepStorePrivate(o.Dir, o.Log); err != nil {
 		return err
 	}
-	me := o.Cluster.Replicas[o.Keys.Self().ID]
-	r := &incarnation{ReplicaOptions: o, me: me, status: statusSource{id: me.ID, durability: string(o.Cluster.Durability)}, surplus: newSurplusFinder()}
-	if err = r.run(ctx); errors.Is(err, errRecover) && ctx.Err() == nil {
+	if err = r.run(ctx, standing); errors.Is(err, errRecover) && ctx.Err() == nil {
 		return o.Restart(err)
 	}
 	return err
 }
 
-// incarnation is one run of a replica. run sets each field once, before it starts a goroutine that
-// reads it.
+// incarnation is one run of a replica. Each field is set once, before a goroutine starts that reads
+// it.
 type incarnation struct {
 	ReplicaOptions
 
-	me      config.Replica
+	id      wire.ReplicaID
+	epochs  *follow.Keeper
+	ports   ports
+	peers   *transport.Port // of ports.peers, which stays open when the node ends
 	status  statusSource
 	load    statuspage.Load
 	surplus *surplusFinder
+	group   *errgroup.Group // what outlasts the node; the first error ends all
 
-	group   *errgroup.Group // everything but the node; the first error ends all
+	me      config.Replica // in the node's first epoch
 	service *fsservice.Service
+	oldLog  bool // the loaded checkpoint is older than the replicated settings
 	node    *replica.Node
 	front   *client.Client // for the front end and the background work
 }
 
-func (r *incarnation) run(ctx context.Context) (err error) {
-	ctx, stop := context.WithCancel(ctx)
-	r.group, ctx = errgroup.WithContext(ctx)
-	defer func() {
-		stop()
-		_ = r.group.Wait() // ends with ctx; its error is returned below, unless another came first
-	}()
-	// The status page starts first: it shows the progress of the start, which may take a while.
-	if err := r.startStatus(ctx); err != nil {
-		return err
+// current returns the cluster in the newest epoch that the replica knows.
+func (r *incarnation) current() *config.Cluster { return r.epochs.Chain().Cluster() }
+
+// findStanding asks the others before it calls a key wrong or lost: the stored chain may lack links.
+func (r *incarnation) findStanding(ctx context.Context) (clusterdir.Standing, error) {
+	if standing, err := r.Keys.Standing(r.Cluster, r.epochs.Chain()); err == nil {
+		return standing, nil
 	}
-	if err := r.openNode(ctx); err != nil {
+	clusterdir.Refresh(ctx, r.epochs, r.Dial)
+	return r.Keys.Standing(r.Cluster, r.epochs.Chain())
+}
+
+func (r *incarnation) run(ctx context.Context, standing clusterdir.Standing) error {
+	if standing.Role == clusterdir.Retired && standing.Entry.Peer == "" {
+		return errors.Join(r.eraseOldKeys(ctx, r.epochs.Chain()), fmt.Errorf("replica %d was retired while it did not run, and cluster.toml no longer has its addresses: switch it off", r.id))
+	}
+	r.ports = r.newPorts(ctx, r.id)
+	for _, p := range r.ports.all() {
+		defer p.Close()
+	}
+	for _, p := range []*port{r.ports.status, r.ports.peers} {
+		if err := p.serve(ctx, r.current(), standing.Entry); err != nil {
+			return err
+		}
+	}
+	r.peers = transport.NewPort(r.ports.peers)
+	defer r.peers.Close()
+	r.group, ctx = errgroup.WithContext(ctx)
+	// The status page starts first: it shows the progress of the start, which may take a while.
+	r.startStatus(ctx, standing.Role)
+	r.group.Go(func() error { return r.eachEpoch(ctx, r.eraseOldKeys) })
+	r.group.Go(func() error {
+		if standing.Role != clusterdir.Retired {
+			if err := r.serve(ctx, standing); !errors.Is(err, replica.ErrRetired) {
+				return err
+			}
+		}
+		return r.retire(ctx)
+	})
+	return r.group.Wait()
+}
+
+// serve runs the node and all that needs it, until ctx ends or one of them fails.
+func (r *incarnation) serve(ctx context.Context, standing clusterdir.Standing) error {
+	if err := r.openNode(ctx, standing); err != nil || r.node == nil {
 		return err
 	}
 	defer r.node.Close()
-	if r.front, err = client.DialWith(r.Cluster, r.Keys, client.DialOptions{Log: r.Log, Network: r.Dial}); err != nil {
+	cluster := r.node.Cluster()
+	r.me = cluster.Replicas[r.id]
+	keys, err := r.rekey(cluster)
+	if err != nil {
+		return err
+	}
+	if r.front, err = client.DialWith(cluster, keys, client.DialOptions{Log: r.Log, Network: r.Dial, Epochs: r.epochs, Rekey: r.rekey}); err != nil {
 		return err
 	}
 	defer r.front.Close()
-	if err := transport.Join(r.node.Transport(), r.front.Transport()); err != nil {
+	if err := (replicaDisk{cluster, r.Dir}).register(r.Metrics); err != nil {
 		return err
 	}
-	if err := r.startBackground(ctx); err != nil {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	group, ctx := errgroup.WithContext(ctx)
+	if err := r.startNFS(ctx, group); err != nil {
 		return err
 	}
-	if err := r.startNFS(ctx); err != nil {
-		return err
-	}
+	r.startBackground(ctx, group)
 	// The front end's last calls need the node, so the node ends last.
 	nodeCtx, stopNode := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopNode()
 	nodeEnded := make(chan error, 1)
-	go func() { nodeEnded <- r.node.Run(nodeCtx) }()
-	err = r.group.Wait()
+	go func() {
+		nodeEnded <- r.node.Run(nodeCtx)
+		stop()
+		r.front.Close() // the calls of a retired replica get no answer
+	}()
+	err = group.Wait()
 	stopNode()
 	return errors.Join(err, <-nodeEnded)
 }
 
-// port opens the listener for one of the replica's addresses in cluster.toml.
-func (r *incarnation) port(ctx context.Context, what, addr string) (net.Listener, error) {
-	return r.listen(ctx, fmt.Sprintf("replica %d's %s", r.me.ID, what), listen.Address(ctx, r.Cluster, r.me, addr))
+// spawn adds work that cannot fail to a group.
+func spawn(group *errgroup.Group, work func()) {
+	group.Go(func() error { work(); return nil })
 }
 
-// spawn adds work that cannot fail to the group.
-func (r *incarnation) spawn(work func()) {
-	r.group.Go(func() error { work(); return nil })
+// startStatus also replaces r.Metrics with a registry that is served until the replica retires.
+func (r *incarnation) startStatus(ctx context.Context, role clusterdir.Role) {
+	r.status = statusSource{id: r.id, durability: string(r.Cluster.Durability), version: r.Version, current: r.current, oldKeys: r.Keys.OldKeys}
+	r.status.retired.Store(role == clusterdir.Retired)
+	if role == clusterdir.Newcomer {
+		waiting := r.status.outside(observe.EpochStatus{Joining: &observe.Joining{}})
+		r.status.joining.Store(&waiting)
+	}
+	all := r.Metrics
+	r.Metrics = prometheus.NewRegistry()
+	all.MustRegister(metrics.Member(r.status.membership, r.Metrics))
+	page := r.statusPage(fmt.Sprintf("replica %d", r.id), &r.load, r.epochs)
+	r.status.address.Store(new(string))
+	page.Planned = func() string { return *r.status.address.Load() }
+	r.group.Go(func() error { return serveStatus(ctx, r.ports.status, &r.status, page, all) })
+	spawn(r.group, func() { r.load.Run(ctx) })
 }
 
-func (r *incarnation) startStatus(ctx context.Context) error {
-	if r.me.Status == "" {
+// openNode loads the last checkpoint, or fetches one. The caller must close the node. There is none
+// after an error, or if ctx ends while a newcomer waits.
+func (r *incarnation) openNode(ctx context.Context, standing clusterdir.Standing) (err error) {
+	r.service = fsservice.New(fsstate.New(fsservice.FirstConfig(r.Cluster)), r.Cluster.Tunables.ClockSkew())
+	if standing.Role == clusterdir.Member {
+		r.node, err = r.open(ctx)
+	} else if r.node, err = r.join(ctx, standing.Key); errors.Is(err, context.Canceled) {
 		return nil
 	}
-	l, err := r.port(ctx, "status page", r.me.Status)
+	if errors.Is(err, replica.ErrReopen) {
+		return errRecover
+	}
 	if err != nil {
 		return err
 	}
-	page := r.statusPage(fmt.Sprintf("replica %d", r.me.ID), &r.load)
-	r.group.Go(func() error { return serveStatus(ctx, l, &r.status, page, r.Metrics) })
-	r.spawn(func() { r.load.Run(ctx) })
-	return nil
-}
-
-// openNode loads the last checkpoint. If it succeeds, the caller must close the node.
-func (r *incarnation) openNode(ctx context.Context) error {
-	peers, err := r.port(ctx, "peers", r.me.Peer)
-	if err != nil {
-		return err
-	}
-	r.service = fsservice.New(fsstate.New(fsservice.FirstConfig(r.Cluster)), r.Cluster.Tunables.ClockSkew())
-	r.node, err = replica.Open(replica.Options{
-		Cluster: r.Cluster, Keys: r.Keys, Service: r.service, Clock: r.Clock, Changes: changes,
-		StoreDir: filepath.Join(r.Dir, "store"), PageMemory: r.PageMemory, Genesis: r.Genesis,
-		Listener: peers, Dial: r.Dial, Handshakes: listen.Connections(listen.Members),
-		Log: r.Log, Metrics: r.Metrics, Version: r.Version, Loading: &r.status.loading,
-		Describe: describe(r.Cluster, r.me.ID, r.surplus), Stop: ctx.Done(), Fatal: r.Fatal,
-	})
-	if err != nil {
-		return errors.Join(err, peers.Close())
-	}
+	r.oldLog = !r.service.KnowsSettings() // the checkpoint has been read, but not the log
 	r.status.node.Store(r.node)
+	r.status.joining.Store(nil)
 	r.Metrics.MustRegister(metrics.Files(r.node), metrics.State(r.node), metrics.PageReads(r.service.PageReads))
 	return nil
 }
 
-// startBackground starts the work that no client asks for. The node must be open, but not run yet.
-func (r *incarnation) startBackground(ctx context.Context) error {
-	disk := replicaDisk{r.Cluster, r.Dir}
-	if err := disk.register(r.Metrics); err != nil {
-		return err
+func (r *incarnation) open(ctx context.Context) (*replica.Node, error) {
+	cluster := r.current()
+	keys, err := r.rekey(cluster)
+	if err != nil {
+		return nil, err
 	}
-	r.group.Go(func() error {
+	return replica.Open(r.nodeOptions(ctx, cluster, keys))
+}
+
+func (r *incarnation) nodeOptions(ctx context.Context, cluster *config.Cluster, keys *auth.Keyring) replica.Options {
+	return replica.Options{
+		Cluster: cluster, Keys: keys, Epochs: r.epochs, Rekey: r.rekey, Service: r.service, Clock: r.Clock, Changes: fsservice.Changes,
+		StoreDir: filepath.Join(r.Dir, "store"), PageMemory: r.PageMemory, Genesis: r.Genesis,
+		Listener: r.peers.Listener(), Dial: r.Dial, Handshakes: listen.Connections(listen.Members),
+		Log: r.Log, Metrics: r.Metrics, Version: r.Version, Loading: &r.status.loading,
+		Describe: r.describe, Stop: ctx.Done(), Fatal: r.Fatal,
+	}
+}
+
+// startBackground starts the work that no client asks for.
+func (r *incarnation) startBackground(ctx context.Context, group *errgroup.Group) {
+	group.Go(func() error {
 		select {
 		case <-r.node.Reopen():
 			return errRecover
@@ -188,42 +262,23 @@ func (r *incarnation) startBackground(ctx context.Context) error {
 			return nil
 		}
 	})
-	if w := newWatchdog(r.Cluster, r.me.ID, r.node, r.Log); w != nil {
-		r.group.Go(func() error { return w.run(ctx) })
-	}
-	r.spawn(func() { roomVoter{fsstate.FrontEnd(r.me.ID), disk.watched(), r.node.State, r.front, r.Log}.run(ctx) })
-	r.spawn(func() { takeNewRules(ctx, r.service, r.front) })
-	r.spawn(func() { keepUp(ctx, r.node.State, r.front, r.Clock) })
-	r.spawn(func() { r.surplus.run(ctx, r.node) })
-	oldLog := !r.service.KnowsSettings() // the checkpoint has been read, but not the log
-	r.spawn(func() {
-		voteForSettings(ctx, r.Cluster, r.service, r.front, r.Log)
-		if oldLog {
-			leaveOldRules(ctx, r.front, r.node, r.Log)
-		}
-	})
-	return nil
+	group.Go(func() error { return r.eachEpoch(ctx, r.workIn) })
+	spawn(group, func() { takeNewRules(ctx, r.service, r.front) })
+	spawn(group, func() { keepUp(ctx, r.node.State, r.front, r.Clock) })
+	spawn(group, func() { r.surplus.run(ctx, r.node) })
 }
 
-func (r *incarnation) startNFS(ctx context.Context) error {
+func (r *incarnation) startNFS(ctx context.Context, group *errgroup.Group) error {
 	if r.me.NFS == "" {
 		return nil
 	}
-	l, err := r.port(ctx, "NFS", r.me.NFS)
-	if err != nil {
+	if err := r.ports.nfs.serve(ctx, r.current(), r.me); err != nil {
 		return err
 	}
-	files := r.replicated(r.front, nfs.LockConfig{Front: fmt.Sprintf("replica-%d", r.me.ID)}, &r.load)
-	if err := r.Frontend.start(ctx, r.group, files, l, nil); err != nil {
-		return errors.Join(err, l.Close())
+	files := r.replicated(r.front, uint32(r.id), nfs.LockConfig{Front: fmt.Sprintf("replica-%d", r.id)}, &r.load)
+	if err := r.Frontend.start(ctx, group, files, r.ports.nfs, nil); err != nil {
+		return err
 	}
-	r.spawn(func() { warnOfOpenDoor(ctx, r.node, r.Config, r.me.NFS, r.Log) })
+	spawn(group, func() { warnOfOpenDoor(ctx, r.node, r.Config, r.me.NFS, r.Log) })
 	return nil
-}
-
-// changes reports whether an operation may change the file system.
-func changes(op []byte) bool {
-	_, op = fsstate.CutArrival(op)
-	o, err := fsstate.DecodeOp(op)
-	return err != nil || !o.Args.Kind().ReadOnly()
 }

@@ -32,12 +32,13 @@ const wordsShown = 5
 // clusterProcess is one process of a cluster that bfsd up runs.
 type clusterProcess struct {
 	*child.Process
-	dir     string
+	home    clusterdir.Home // a gateway has only Dir
 	logPath string
 }
 
-// startProcess runs this program with other arguments. Output goes to dir/log.
-func startProcess(name, dir string, lifeline *os.File, env []string, args ...string) (*clusterProcess, error) {
+// startProcess runs this program with other arguments. Output goes to the file log in its home.
+func startProcess(name string, home clusterdir.Home, lifeline *os.File, env []string, args ...string) (*clusterProcess, error) {
+	dir := home.Dir
 	self, err := os.Executable()
 	if err != nil {
 		return nil, fmt.Errorf("starting %s: finding this program: %w", name, err)
@@ -45,7 +46,7 @@ func startProcess(name, dir string, lifeline *os.File, env []string, args ...str
 	if err := atomicfile.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("starting %s: %w", name, err)
 	}
-	c := &clusterProcess{dir: dir, logPath: filepath.Join(dir, "log")}
+	c := &clusterProcess{home: home, logPath: filepath.Join(dir, "log")}
 	log, err := os.OpenFile(c.logPath, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
 		return nil, fmt.Errorf("starting %s: opening its log: %w", name, err)
@@ -101,7 +102,7 @@ func stopProcesses(running []*clusterProcess, grace time.Duration) {
 
 // removePid removes the pid file, unless a process that somebody else started has replaced it.
 func (c *clusterProcess) removePid() {
-	path := filepath.Join(c.dir, "pid")
+	path := filepath.Join(c.home.Dir, "pid")
 	if text, err := os.ReadFile(path); err == nil && string(text) == fmt.Sprintln(c.Cmd.Process.Pid) {
 		_ = os.Remove(path) // a leftover file does no harm: its pid is of no process of ours
 	}

@@ -28,14 +28,23 @@ func (c *Cluster) load(ctx context.Context, host, nfsAddr string) (*config.Clust
 	if err != nil {
 		return nil, fmt.Errorf("the NFS address %q: %w", nfsAddr, err)
 	}
-	cluster, err := config.Load(c.configPath())
-	if errors.Is(err, fs.ErrNotExist) {
-		return c.newCluster(ctx, host, port)
+	c.file, err = config.Load(c.configPath())
+	created := errors.Is(err, fs.ErrNotExist)
+	if created {
+		c.file, err = c.newCluster(ctx, host, port)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return cluster, c.adapt(ctx, cluster, host, port)
+	if c.epochs, err = clusterdir.OpenChain(c.file, c.configPath()); err != nil {
+		return nil, err
+	}
+	if c.own = c.findOwn(); created {
+		return c.file, nil
+	}
+	cluster := *c.epochs.Chain().Cluster()
+	cluster.Replicas = slices.Clone(cluster.Replicas)
+	return &cluster, c.adapt(ctx, &cluster, host, port)
 }
 
 func (c *Cluster) newCluster(ctx context.Context, host string, port int) (*config.Cluster, error) {
@@ -64,16 +73,16 @@ func (c *Cluster) newCluster(ctx context.Context, host string, port int) (*confi
 	return cluster, nil
 }
 
-// adapt fits an existing cluster to this command line. All of it runs on this machine, so its
+// adapt fits an existing cluster to this command line. While all of it runs on this machine, its
 // addresses and durability may change between starts; the number of replicas may not.
 func (c *Cluster) adapt(ctx context.Context, cluster *config.Cluster, host string, port int) error {
 	if c.Replicas != 0 && c.Replicas != cluster.N() {
 		return exit.With(exit.Usage, fmt.Errorf(
 			"--replicas %d: %s holds a cluster of %d; leave --replicas out to run it, or choose another --dir for a new one", c.Replicas, c.Dir, cluster.N()))
 	}
-	for _, r := range cluster.Replicas {
-		if dir := clusterdir.Replica(c.Dir, r.ID); clusterdir.InUse(dir) {
-			return fmt.Errorf("replica %d is running already (its pid is in %s); stop it first", r.ID, filepath.Join(dir, "pid"))
+	for _, r := range c.own {
+		if clusterdir.InUse(r.Dir) {
+			return fmt.Errorf("replica %d is running already (its pid is in %s); stop it first", r.ID, filepath.Join(r.Dir, "pid"))
 		}
 	}
 	c.Found(cluster)
@@ -81,7 +90,7 @@ func (c *Cluster) adapt(ctx context.Context, cluster *config.Cluster, host strin
 	if err != nil {
 		return err
 	}
-	if !addressesUsable(ctx, cluster, host) {
+	if len(c.own) == cluster.N() && !addressesUsable(ctx, cluster, host) {
 		addrs, err := freeAddresses(ctx, host, port+1, cluster.N())
 		if err != nil {
 			return err
@@ -113,6 +122,12 @@ func (c *Cluster) adaptDurability(cluster *config.Cluster) (changed bool, err er
 	if before != config.Memory {
 		return false, exit.With(exit.Usage, fmt.Errorf(
 			"--durability memory: %s holds files that are kept on disk (durability %s), which a cluster in memory would not load; choose another --dir", c.Dir, before))
+	}
+	if cluster.Epoch.Number > 0 && len(c.own) == cluster.N() {
+		return false, fmt.Errorf("the files of the cluster in %s were lost when it stopped (durability memory), and one whose replicas were changed cannot begin empty: choose another --dir for a new one", c.Dir)
+	}
+	if cluster.Epoch.Number > 0 { // the files live on at other machines
+		return cluster.Durability != before, nil
 	}
 	rand.Read(cluster.Seed[:])
 	return true, nil

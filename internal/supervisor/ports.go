@@ -52,13 +52,14 @@ func nextFreePort(ctx context.Context, host string, port int) (int, error) {
 	return 0, exit.With(exit.PortBusy, fmt.Errorf("finding free ports on %s: none among the %d below %d", host, portSearch, port))
 }
 
+// addressesUsable accepts another host only where bfsd member may have chosen it.
 func addressesUsable(ctx context.Context, cluster *config.Cluster, host string) bool {
 	for _, r := range cluster.Replicas {
 		for _, addr := range []string{r.Peer, r.NFS, r.Status} {
-			if h, _, err := net.SplitHostPort(addr); err != nil || h != host {
+			if h, _, err := net.SplitHostPort(addr); err != nil || h != host && cluster.Epoch.Number == 0 {
 				return false
 			}
-			l, err := listen.TCP(ctx, "a replica", addr)
+			l, err := listen.TCP(ctx, "a replica", listen.Address(ctx, cluster, r, addr))
 			if err != nil {
 				return false
 			}

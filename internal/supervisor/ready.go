@@ -39,8 +39,9 @@ func awaitFrontEnds(ctx context.Context, cluster *config.Cluster, replicas []*cl
 	defer cancel()
 	again := time.NewTicker(20 * time.Millisecond)
 	defer again.Stop()
-	for i, r := range cluster.Replicas {
-		for r.NFS != "" && replicas[i].Running() == nil {
+	for _, process := range replicas {
+		r := cluster.Replicas[process.home.ID]
+		for r.NFS != "" && process.Running() == nil {
 			var dialer net.Dialer
 			conn, err := dialer.DialContext(ctx, "tcp", r.NFS)
 			if err == nil {

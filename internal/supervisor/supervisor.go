@@ -13,17 +13,19 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"time"
 
 	"bfsd/internal/clusterdir"
+	"bfsd/internal/epoch/follow"
 	"bfsd/internal/exit"
 	"bfsd/internal/goruntime"
 	"bfsd/internal/listen"
 	"bfsd/internal/server"
 	"bfsd/internal/sizing"
+	"bfsd/replica/auth"
 	"bfsd/replica/config"
-	"bfsd/replica/wire"
 )
 
 // Options are the flags of bfsd up, which errors name, and where to report.
@@ -49,11 +51,15 @@ type Options struct {
 type Cluster struct {
 	Options
 
-	Config *config.Cluster
+	Config *config.Cluster // in the epoch in which Open has found it
 
-	running []*clusterProcess // the replicas by number, then the gateway
-	hold    *os.File          // the writing end of the lifeline; nil before Start
-	unlock  func()
+	file   *config.Cluster
+	epochs *follow.Keeper
+	own    []clusterdir.Home // the replicas of Config that run here
+
+	running        []*clusterProcess // those of own, the gateway, then newcomers
+	lifeline, hold *os.File          // its reading and its writing end; nil before Start
+	unlock         func()
 }
 
 // Open loads or creates the cluster in a directory, and finds ports for it. It starts nothing.
@@ -109,6 +115,7 @@ func (c *Cluster) Close() {
 	stopProcesses(c.running, stopGrace)
 	if c.hold != nil {
 		c.hold.Close()
+		c.lifeline.Close()
 	}
 	c.unlock()
 }
@@ -120,22 +127,12 @@ var ErrNoGateway = errors.New("no gateway is left")
 // after an error too, until Close.
 func (c *Cluster) Start(ctx context.Context) error {
 	cluster := c.Config
-	lifeline, hold, err := os.Pipe()
-	if err != nil {
+	var err error
+	if c.lifeline, c.hold, err = os.Pipe(); err != nil {
 		return fmt.Errorf("making the processes' lifeline: %w", err)
 	}
-	c.hold = hold
-	defer lifeline.Close() // each process has its own copy
-	environment := append(goruntime.Environ(cluster.N()+1), sizing.SharedMemory(cluster)...)
-	start := func(name, dir string, args ...string) error {
-		started, err := startProcess(name, dir, lifeline, environment, append(args, "--frontend", c.Frontend.Kind, "--read-timeout", c.Frontend.ReadTimeout.String(), "--log-level", c.LogLevel.String())...)
-		if err == nil {
-			c.running = append(c.running, started)
-		}
-		return err
-	}
-	for i := range cluster.Replicas {
-		if err := start(fmt.Sprintf("replica %d", i), clusterdir.Replica(c.Dir, wire.ReplicaID(i)), "replica", "--config="+c.configPath(), "--id", strconv.Itoa(i)); err != nil {
+	for _, home := range c.own {
+		if err := c.startReplica(home); err != nil {
 			return err
 		}
 	}
@@ -143,7 +140,7 @@ func (c *Cluster) Start(ctx context.Context) error {
 	if gateway == "" { // a new one needs running replicas
 		return ErrNoGateway
 	}
-	if err := start("the gateway", gateway, "gateway", "--config="+c.configPath(), "--key="+filepath.Join(gateway, "key"), "--nfs", c.NFS, "--status", c.Status, "--rpcbind", c.Frontend.Rpcbind); err != nil {
+	if err := c.start("the gateway", clusterdir.Home{Dir: gateway}, "gateway", "--config="+c.configPath(), "--key="+filepath.Join(gateway, "key"), "--nfs", c.NFS, "--status", c.Status, "--rpcbind", c.Frontend.Rpcbind); err != nil {
 		return err
 	}
 	if err := waitReady(ctx, c.Stderr, c.NFS, c.running, cluster, startTimeout); err != nil {
@@ -152,8 +149,24 @@ func (c *Cluster) Start(ctx context.Context) error {
 	if err := giveRoot(ctx, c.NFS); err != nil {
 		c.Log.Warn("the root directory still belongs to root: giving it to this user failed", "err", err)
 	}
-	awaitFrontEnds(ctx, cluster, c.running[:cluster.N()])
+	awaitFrontEnds(ctx, cluster, c.running[:len(c.own)])
 	return nil
+}
+
+func (c *Cluster) start(name string, home clusterdir.Home, args ...string) error {
+	environment := append(goruntime.Environ(len(c.own)+1), sizing.SharedMemory(c.Config)...)
+	args = append(args, "--frontend", c.Frontend.Kind, "--read-timeout", c.Frontend.ReadTimeout.String(), "--log-level", c.LogLevel.String())
+	started, err := startProcess(name, home, c.lifeline, environment, args...)
+	if err == nil {
+		c.running = append(c.running, started)
+	}
+	return err
+}
+
+// Current returns the cluster in the newest epoch that its processes have stored.
+func (c *Cluster) Current() *config.Cluster {
+	_ = clusterdir.LearnNearby(c.epochs, c.configPath()) // this chain is stored only where that works
+	return c.epochs.Chain().Cluster()
 }
 
 // gateway returns the directory of the first gateway that the cluster accepts and whose key is
@@ -168,26 +181,29 @@ func (c *Cluster) gateway(cluster *config.Cluster) string {
 	return ""
 }
 
+// watchEvery is the time between two looks at the processes and the directory.
+const watchEvery = 250 * time.Millisecond
+
 // Watch follows Start. It waits until ctx ends, and reports processes that end before that. The
 // others go on: the group without a replica, or the replicas, which hold the files, without the
-// gateway. It fails when none is left.
+// gateway. It fails when none is left. It also starts the newcomers that bfsd member prepares.
 func (c *Cluster) Watch(ctx context.Context) error {
-	ended := make(chan *clusterProcess)
-	for _, ch := range c.running {
-		go func() {
-			<-ch.Ended
-			select {
-			case ended <- ch:
-			case <-ctx.Done():
-			}
-		}()
-	}
-	for left := len(c.running) - 1; ; left-- {
+	look := time.NewTicker(watchEvery)
+	defer look.Stop()
+	reported, newcomers := map[*clusterProcess]bool{}, map[auth.PublicKey]bool{}
+	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case ch := <-ended:
-			if left == 0 {
+		case <-look.C:
+		}
+		c.startNewcomers(newcomers)
+		for _, ch := range c.running {
+			if reported[ch] || ch.Running() == nil {
+				continue
+			}
+			reported[ch] = true
+			if !slices.ContainsFunc(c.running, func(other *clusterProcess) bool { return !reported[other] }) {
 				return fmt.Errorf("%s ended (%s), as all others have; their logs are beside their data in %s", ch.Name, ch.How(), c.Dir)
 			}
 			fmt.Fprintf(c.Stderr, "bfsd up: %s ended (%s); the others go on. Restart it with: %s\n", ch.Name, ch.How(), ch.commandLine())

@@ -1,0 +1,99 @@
+package server
+
+import (
+	"context"
+	"path/filepath"
+	"time"
+
+	"bfsd/internal/clusterdir"
+	"bfsd/internal/fsservice"
+	"bfsd/internal/terminal"
+	"bfsd/replica"
+	"bfsd/replica/auth"
+	"bfsd/replica/client"
+	"bfsd/replica/config"
+	"bfsd/replica/observe"
+	"bfsd/replica/wire"
+)
+
+// join returns the node of a newcomer once an epoch names it.
+func (r *incarnation) join(ctx context.Context, key auth.Identity) (*replica.Node, error) {
+	r.Log.Warn("this newcomer waits until bfsd member grow or replace names its join key; a key that has been used, with a data directory that is lost, needs a new bfsd member replace", "replica", r.id)
+	// The predecessor's address is its own if it has the same machine. Under bfsd up, that one may
+	// be about to listen there.
+	if now := r.current(); int64(r.id) < int64(now.N()) && !clusterdir.OfUp(filepath.Dir(r.Config)) {
+		_ = r.ports.status.reserve(ctx, now, now.Replicas[r.id])
+	}
+	var cluster *config.Cluster
+	for planned := false; ; {
+		cluster = r.current()
+		if _, member := r.Keys.In(cluster); member { // it made its offer before this start
+			return r.open(ctx)
+		}
+		if planned {
+			break
+		}
+		var err error
+		if planned, err = r.awaitPlan(ctx, key); err != nil {
+			return nil, err
+		}
+	}
+	keys, err := replica.JoinKeyring(cluster, key)
+	if err != nil {
+		return nil, err
+	}
+	return replica.Join(ctx, replica.JoinOptions{
+		Options: r.nodeOptions(ctx, cluster, keys), ID: r.id, Progress: r.showProgress(),
+		Offer: func(ctx context.Context, group *client.Client) {
+			o := offerer{incarnation: r, chain: r.epochs.Chain(), group: group, as: wire.ClientID(key.Principal.ID)}
+			for again := true; again; again = pause(ctx, ledgerLook) {
+				if ledger, err := fsservice.ReadLedger(ctx, group); err == nil && ledger.Planned(o.chain.Epoch()) != nil {
+					o.consider(ctx, ledger)
+				}
+			}
+		},
+	})
+}
+
+// awaitPlan waits until the newcomer listens at the addresses of a plan to which it agrees, or the
+// epoch ends. The replicas refuse its key as long as no plan has it.
+func (r *incarnation) awaitPlan(ctx context.Context, key auth.Identity) (planned bool, err error) {
+	inEpoch, chain, cancel := r.during(ctx)
+	defer cancel()
+	rekey := func(c *config.Cluster) (*auth.Keyring, error) { return replica.JoinKeyring(c, key) }
+	keys, err := rekey(chain.Cluster())
+	if err != nil {
+		return false, err
+	}
+	group, err := client.DialWith(chain.Cluster(), keys, client.DialOptions{Log: r.Log, Network: r.Dial, Epochs: r.epochs, Rekey: rekey})
+	if err != nil {
+		return false, err
+	}
+	defer group.Close()
+	o := offerer{incarnation: r, chain: chain, as: wire.ClientID(key.Principal.ID)}
+	for again := true; again; again = pause(inEpoch, ledgerLook) {
+		ledger, err := fsservice.ReadLedger(inEpoch, group)
+		if err != nil {
+			continue
+		}
+		planned, err := o.prepare(inEpoch, ledger)
+		if o.report(inEpoch, err); planned {
+			return true, nil
+		}
+	}
+	return false, ctx.Err()
+}
+
+// progressEvery is the time between two lines in the log of a newcomer that fetches.
+const progressEvery = 10 * time.Second
+
+func (r *incarnation) showProgress() func(observe.Status) {
+	var logged time.Time
+	return func(s observe.Status) {
+		r.status.joining.Store(&s)
+		if s.Joins() && s.Epoch.Joining.Admitted && !s.Epoch.Joining.Recent && time.Since(logged) >= progressEvery {
+			logged = time.Now()
+			r.Log.Warn("this newcomer fetches the files", "replica", r.id, "fetched", terminal.Size(s.Epoch.Joining.Bytes))
+		}
+	}
+}
