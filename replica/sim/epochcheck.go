@@ -107,7 +107,7 @@ func (c *checker) linked(l *epoch.Link) bool {
 	return true
 }
 
-// survives checks the first link of an epoch. What newcomers have fetched is luck, and does not count.
+// survives checks the first link of an epoch. Newcomers have the state only by luck, and do not count.
 func (c *checker) survives() {
 	for _, n := range c.w.nodes {
 		if s := n.disk.stable; stays(&c.w.order.Order, n.id) && n.correct() && s != nil && s.At == c.w.end && !n.disk.lost {

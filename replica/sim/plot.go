@@ -91,7 +91,7 @@ func (p *plot) propose(b ballot, t *twin) {
 		}
 	}
 	for _, n := range p.w.nodes {
-		if n.traitor != nil && n.traitor.has[plotting] && p.rng.IntN(4) > 0 {
+		if n.traitor != nil && !n.away && n.traitor.has[plotting] && p.rng.IntN(4) > 0 {
 			p.coup, p.over = true, b.view
 			n.alive(p.rng.Int64N(20*millisecond), func() { n.traitor.defect(b.view + 1) })
 		}
