@@ -105,7 +105,7 @@ test-plain:
 .PHONY: test-long
 test-long: build ## What make test leaves out (package tier), seeds from the commit, the benchmarks' short form and the fuzzers: 25 minutes
 	$(call tier,long-e2e long-race long-plain long-more,.ci/long-deps)
-	$(BIN) sim --seeds 2000 --within 3m --from $$((16#$$(git rev-parse --short=7 HEAD || echo 1)))
+	for service in fs kv; do $(BIN) sim --service $$service --seeds 1000 --within 90s --from $$((16#$$(git rev-parse --short=7 HEAD || echo 1))) || exit; done
 	@$(MAKE) --no-print-directory bench-quick OBS=bin/observations
 	@$(MAKE) --no-print-directory fuzz FUZZTIME=3s
 
