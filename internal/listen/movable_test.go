@@ -5,12 +5,15 @@ import (
 	"net"
 	"strconv"
 	"testing"
-
-	"bfsd/internal/test/harness"
 )
 
 func TestAPortMovesBetweenOneAddressAndAll(t *testing.T) {
-	port := strconv.Itoa(harness.FreePort(t))
+	free, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	port := strconv.Itoa(free.Addr().(*net.TCPAddr).Port)
+	free.Close()
 	one, all := "127.0.0.1:"+port, "0.0.0.0:"+port
 	m := NewMovable(func(addr string) (net.Listener, error) { return TCP(t.Context(), "a test", addr) })
 	defer m.Close()

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -55,6 +56,8 @@ type member struct {
 	log         harness.Buffer
 	restarts    atomic.Int32
 	stop        func() // returns once it has ended
+
+	keyFile, passphraseFile string // of a replica, if it has these flags
 }
 
 // simulate runs a test with a new cluster, whose members it starts itself. The clients are the
@@ -119,7 +122,8 @@ func (s *site) options(m *member, file *config.Cluster) Options {
 		Cluster: file, Frontend: Frontend{Kind: "bfsd", ReadTimeout: time.Minute, Rpcbind: RpcbindOff},
 		Log: slog.New(slog.NewTextHandler(&m.log, nil)), Dial: simtime.Dialer(s.t), Metrics: prometheus.NewRegistry(),
 		Listen: func(_ context.Context, _, addr string) (net.Listener, error) {
-			if strings.HasPrefix(addr, foreignHost) {
+			own := []string{m.planned.Peer, m.planned.NFS, m.planned.Status}
+			if strings.HasPrefix(addr, foreignHost) || m.planned.New && !slices.Contains(own, addr) {
 				return nil, errors.New("this machine has no such address")
 			}
 			return simtime.Listen(s.t, addr), nil
@@ -165,7 +169,7 @@ func (s *site) run(file *config.Cluster, m *member) *member {
 }
 
 func (s *site) serveReplica(ctx context.Context, o Options, m *member) error {
-	keys, err := clusterdir.ReadReplicaKeys(o.Cluster, m.id, m.dir, filepath.Join(m.dir, "key"), "")
+	keys, err := clusterdir.ReadReplicaKeys(o.Cluster, m.id, m.dir, cmp.Or(m.keyFile, filepath.Join(m.dir, "key")), m.passphraseFile)
 	if err != nil {
 		return err
 	}

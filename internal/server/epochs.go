@@ -156,23 +156,23 @@ func (r *incarnation) orderNothing(ctx context.Context, numbers uint64) {
 	}
 }
 
-// stateOverdue is how long a replica without a disk waits for the state before it gives advice.
-const stateOverdue = 30 * time.Second
+// stateOverdue is how long a replica without a disk waits for the group before it gives advice.
+const stateOverdue = 15 * time.Second
 
 // reachOwnCheckpoint brings a new group past its first checkpoint. Until then an idle one would
 // depend on the few replicas that have the old group's last.
 func (r *incarnation) reachOwnCheckpoint(ctx context.Context, cluster *config.Cluster) {
-	began, advised := time.Now(), false
+	if cluster.Durability == config.Memory {
+		advice := time.AfterFunc(stateOverdue, func() {
+			r.Log.Warn("this replica still waits for the group. If all replicas were down at once, the files are lost (durability memory), "+
+				"and a cluster whose replicas were changed cannot begin empty: then make a new one with bfsd init or bfsd import", "replica", r.id)
+		})
+		defer advice.Stop()
+	}
 	first := cluster.Epoch.Sequence + cluster.Tunables.CheckpointInterval
 	for pause(ctx, ledgerLook) {
 		switch s, err := r.node.Status(ctx); {
-		case err != nil:
-		case s.Root == "" || s.Executed < cluster.Epoch.Sequence:
-			if cluster.Durability == config.Memory && !advised && time.Since(began) > stateOverdue {
-				advised = true
-				r.Log.Warn("this replica still waits for the files. If all replicas were down at once, they are lost (durability memory), "+
-					"and a cluster whose replicas were changed cannot begin empty: then make a new one with bfsd init or bfsd import", "replica", r.id)
-			}
+		case err != nil || s.Root == "" || s.Executed < cluster.Epoch.Sequence: // it starts, or fetches
 		case s.Stable >= first:
 			return
 		case s.Executed < first:

@@ -12,6 +12,7 @@ import (
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/epoch"
 	"bfsd/internal/test/simtime"
+	"bfsd/internal/test/tier"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
 	"bfsd/replica/wire"
@@ -76,6 +77,7 @@ func TestFourReplicasBecomeSevenAndFourWhileUsersWork(t *testing.T) {
 
 // The gateway that slept knows only machines that are off, and one that has retired and restarted.
 func TestGatewaysFollowWhenEveryReplicaIsReplaced(t *testing.T) {
+	tier.Long(t)
 	simulateChanges(t, nil, func(t *testing.T, c *changer) {
 		addGateway(t, c.operator("op2"), "laptop")
 		old, stop := c.replicas, c.keepWorking(c.desk)
@@ -110,6 +112,7 @@ func TestADeadPrimaryIsReplacedAndRetiresWhenItReturns(t *testing.T) {
 }
 
 func TestAReplicaSleepsThroughSeveralEpochs(t *testing.T) {
+	tier.Long(t)
 	for _, offered := range []bool{false, true} {
 		t.Run(fmt.Sprint("offered=", offered), func(t *testing.T) {
 			simulateChanges(t, nil, func(t *testing.T, c *changer) {
@@ -229,6 +232,7 @@ func TestAReplicaThatHasLostItsDataHasLostItsKey(t *testing.T) {
 
 // That is what bfsd init --replace does.
 func TestAnEditedFileReplacesAKeyInALaterEpoch(t *testing.T) {
+	tier.Long(t)
 	simulateChanges(t, nil, func(t *testing.T, c *changer) {
 		c.change(4)
 		m, file := c.replicas[3], *c.group.Cluster()
@@ -262,6 +266,7 @@ func TestReplicasInMemorySayWhatToDoWhenAllHaveRestarted(t *testing.T) {
 }
 
 func TestANewReplicaRecoversInItsTurn(t *testing.T) {
+	tier.Long(t)
 	simulateChanges(t, func(s *site) { s.first.Recovery.PeriodS = 28 }, func(t *testing.T, c *changer) {
 		c.change(7, c.newcomer(4), c.newcomer(5), c.newcomer(6))
 		c.await(func() error {
@@ -272,5 +277,23 @@ func TestANewReplicaRecoversInItsTurn(t *testing.T) {
 			return nil
 		})
 		c.awaitAgreement()
+	})
+}
+
+func TestTheKeysOfASealedReplicaStaySealed(t *testing.T) {
+	tier.Long(t)
+	simulateChanges(t, func(s *site) {
+		m := s.replicas[1]
+		file := filepath.Join(m.dir, "key")
+		m.passphraseFile = filepath.Join(s.dir, "passphrase")
+		sealed := must(auth.EncodeKeyFile(must(readKey(file))(s.t), []byte("secret")))(s.t)
+		must(0, errors.Join(os.WriteFile(m.passphraseFile, []byte("secret\n"), 0o600), os.WriteFile(file, sealed, 0o600)))(s.t)
+	}, func(t *testing.T, c *changer) {
+		c.change(4)
+		c.restart(c.first, 1)
+		c.change(4)
+		if files := keyFiles(c.replicas[1]); len(files) != 1 || !clusterdir.Sealed(files[0]) {
+			t.Errorf("want one sealed key, got %q", files)
+		}
 	})
 }

@@ -59,6 +59,7 @@ func (c *Cluster) startReplica(home clusterdir.Home) error {
 
 // startNewcomers starts those that bfsd member has handed over, once for each join key.
 func (c *Cluster) startNewcomers(started map[auth.PublicKey]bool) {
+	earlier := slices.Clone(c.running)
 	for _, home := range clusterdir.Homes(c.Dir) {
 		if !home.Handed {
 			continue
@@ -68,7 +69,7 @@ func (c *Cluster) startNewcomers(started map[auth.PublicKey]bool) {
 			continue
 		}
 		started[key.Key.Public()] = true
-		if err = c.makeWayFor(home); err == nil {
+		if err = c.makeWayFor(home, earlier); err == nil {
 			err = c.startReplica(home)
 		}
 		if err != nil {
@@ -80,8 +81,8 @@ func (c *Cluster) startNewcomers(started map[auth.PublicKey]bool) {
 }
 
 // makeWayFor stops the processes that may have a newcomer's ports or directory. Retired replicas
-// have done their work once the next change begins.
-func (c *Cluster) makeWayFor(newcomer clusterdir.Home) error {
+// have done their work once the next change begins, and so has an earlier newcomer for its place.
+func (c *Cluster) makeWayFor(newcomer clusterdir.Home, earlier []*clusterProcess) error {
 	if err := clusterdir.LearnNearby(c.epochs, c.configPath()); err != nil {
 		return err
 	}
@@ -89,11 +90,11 @@ func (c *Cluster) makeWayFor(newcomer clusterdir.Home) error {
 		return err
 	}
 	c.running = slices.DeleteFunc(c.running, func(p *clusterProcess) bool {
-		if !p.isReplica() {
+		if !p.isReplica() || !slices.Contains(earlier, p) {
 			return false
 		}
 		_, standing, _ := c.standing(p.home)
-		done := standing.Role == clusterdir.Retired || p.home.Dir == newcomer.Dir
+		done := standing.Role == clusterdir.Retired || p.home.Dir == newcomer.Dir || standing.Role == clusterdir.Newcomer && p.home.ID == newcomer.ID
 		if done {
 			stopProcesses([]*clusterProcess{p}, stopGrace)
 		}

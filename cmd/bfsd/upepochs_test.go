@@ -1,0 +1,57 @@
+package main
+
+import (
+	"net"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+
+	"bfsd/internal/test/harness"
+	"bfsd/internal/test/tier"
+)
+
+func TestUpRunsTheReplicasThatAreStillItsOwn(t *testing.T) {
+	tier.Long(t)
+	s, dir, stale := harness.Local(t), t.TempDir(), t.TempDir()
+	config, first := filepath.Join(dir, "cluster.toml"), filepath.Join(stale, "cluster.toml")
+	args := []string{"up", "--dir", dir, "--nfs", net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t))), "--durability", "os", "--max-bytes", "64MiB"}
+	up := s.Start(args...)
+	copyFile(t, config, first)
+
+	// The newcomer of a cancelled change has the ports that the next one needs.
+	replace := []string{"member", "replace", "1", "--config", config, "--host", s.Host(), "--port", strconv.Itoa(harness.FreePort(t))}
+	s.Run(append(replace, "--prepare")...)
+	harness.Await(t, "the newcomer's offer", func() bool {
+		keys, _ := filepath.Glob(filepath.Join(dir, "joining", "replica-1", "key.epoch-*"))
+		return len(keys) > 0
+	}, up.Output.String)
+	s.Run("member", "cancel", "--config", config)
+	s.Run(replace...)
+	up.Stop()
+	up = s.Start(args...)
+	s.AwaitEqualRoots(dir)
+
+	for _, refused := range [][]string{{"init", "--replace", "2", "--dir", stale}, {"replica", "--id", "2", "--config", first}} {
+		if out, err := s.Command(t.Context(), refused...).CombinedOutput(); err == nil || !strings.Contains(string(out), "bfsd member replace 2") {
+			t.Errorf("bfsd %s, with the first cluster.toml and nothing else, ends with %v: %s", refused[0], err, out)
+		}
+	}
+	up.Stop()
+
+	for id := range 4 {
+		name := "replica-" + strconv.Itoa(id)
+		home := filepath.Join(dir, name)
+		if id == 1 {
+			home = filepath.Join(dir, "joining-2", name)
+		}
+		if err := os.Rename(home, filepath.Join(stale, name)); err != nil {
+			t.Fatal(err)
+		}
+		s.StartReplica(stale, uint32(id))
+	}
+	if up = s.Start(args...); !strings.Contains(up.Output.String(), "the gateway and 0 of the replicas") {
+		t.Errorf("all replicas run elsewhere, and bfsd up says:\n%s", up.Output)
+	}
+}
