@@ -65,7 +65,7 @@ func (w *worker) await(ctx context.Context, job func() error) error {
 	select {
 	case err := <-result:
 		return err
-	case <-w.reopen: // a lost page may have ended the worker
+	case <-w.jobs.Done(): // a lost page has ended the worker
 		return ErrReopen
 	case <-ctx.Done():
 		return ctx.Err()

@@ -49,6 +49,9 @@ func (q *Queue) run(atExit func()) {
 	}
 }
 
+// Done is closed when no job will run any more.
+func (q *Queue) Done() <-chan struct{} { return q.done }
+
 // Close finishes the queued jobs. A job must not call it.
 func (q *Queue) Close() {
 	q.mu.Lock()
