@@ -67,7 +67,7 @@ func (c changeFlags) instruct(p *process, newcomers []membership.Newcomer) {
 		if n.Home != "" {
 			files, flag = fmt.Sprintf("and the directory %s to its machine", terminal.Quote(n.Home)), openingFlag(filepath.Join(n.Home, "key"))
 		}
-		fmt.Fprintf(p.stdout, "\nStart the new replica %d at %s. Copy %s %s, and run there:\n  bfsd replica --config cluster.toml --id %d%s\n",
+		fmt.Fprintf(p.stdout, "\nStart the new replica %d at %s, unless it runs with this join key. Copy %s %s, and run there:\n  bfsd replica --config cluster.toml --id %d%s\n",
 			n.ID, n.Peer, terminal.Quote(c.Config), files, n.ID, flag)
 	}
 	if len(newcomers) > 0 {

@@ -41,11 +41,12 @@ func printListing(p *process, l *membership.Listing) error {
 	for _, m := range l.Replicas {
 		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\n", m.ID, m.Peer, cmp.Or(m.NFS, "-"), cmp.Or(m.Status, "-"), cmp.Or(m.Problem, "works"))
 	}
-	if l.Plan != nil {
-		fmt.Fprintf(w, "\nplanned for epoch %d:\nreplica\tpeer\tnew\tready\n", l.Epoch+1)
-		word := map[bool]string{true: "yes", false: "no"}
-		for id, r := range l.Plan.Replicas {
-			fmt.Fprintf(w, "%d\t%s\t%s\t%s\n", id, r.Peer, word[r.New], word[r.Offered])
+	if c := l.Change; c != nil {
+		stage := map[bool]string{false: "planned", true: "ordered"}
+		state := map[bool]string{false: "not ready", true: "ready"}
+		fmt.Fprintf(w, "\nepoch %d is %s, with %d replicas\n", l.Epoch+1, stage[c.Ordered], c.Replicas)
+		for _, n := range c.Newcomers {
+			fmt.Fprintf(w, "new replica %d\t%s\t%s\n", n.ID, n.Peer, state[n.Offered])
 		}
 	}
 	if l.Unfinished != "" {

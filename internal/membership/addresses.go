@@ -25,6 +25,9 @@ func portOf(addr string) int {
 
 func onLoopback(addr string) bool { return listen.IsLoopback(hostOf(addr)) }
 
+// isHere reports whether an address has an IP address of this machine.
+func isHere(addr string) bool { return onLoopback(addr) || checkOwn(hostOf(addr)) == nil }
+
 // reaches refuses a group of which only a part is on loopback.
 func (c Change) reaches(now group) error {
 	for _, host := range c.Hosts {

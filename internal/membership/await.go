@@ -2,6 +2,7 @@ package membership
 
 import (
 	"errors"
+	"net"
 	"slices"
 	"strings"
 	"time"
@@ -14,7 +15,7 @@ const (
 	askTimeout = time.Second // a dead machine costs each look this much
 	pollMin    = 20 * time.Millisecond
 	pollMax    = time.Second
-	tellAfter  = time.Second
+	tellAfter  = 2 * time.Second
 	tellEvery  = 5 * time.Second
 )
 
@@ -54,3 +55,21 @@ func (r *run) await(look func() (lacks, error)) error {
 }
 
 func (r *run) ask(c *config.Cluster) doctor.Report { return doctor.Ask(r.ctx, c, askTimeout) }
+
+// askPlanned also tries the newcomers' peer ports. Their own connections pass a firewall that would
+// keep the gateways out after the order.
+func (r *run) askPlanned(next group) []doctor.Replica {
+	answers := r.ask(next.in(r.now())).Replicas
+	for _, id := range next.newcomers() {
+		if !answers[id].Joins() {
+			continue
+		}
+		conn, err := (&net.Dialer{Timeout: askTimeout}).DialContext(r.ctx, "tcp", next[id].Peer)
+		if err != nil {
+			answers[id].PeerError = err.Error()
+			continue
+		}
+		conn.Close()
+	}
+	return answers
+}

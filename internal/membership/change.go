@@ -13,7 +13,6 @@ import (
 	"net"
 	"slices"
 	"strconv"
-	"strings"
 
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/epoch"
@@ -61,8 +60,11 @@ func (c Change) String() string {
 		line, hosts = fmt.Sprint(line, " ", c.ID), "--host"
 	}
 	flag := func(name string, values ...string) {
-		if value := strings.Join(values, ","); value != "" {
-			line += " " + name + " " + terminal.Quote(value)
+		before := " " + name + " "
+		for _, value := range values {
+			if value != "" {
+				line, before = line+before+terminal.Quote(value), ","
+			}
 		}
 	}
 	flag(hosts, c.Hosts...)

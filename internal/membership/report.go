@@ -23,7 +23,7 @@ func (r *run) report(order *epoch.Order) {
 	for id, old := range before {
 		switch {
 		case id >= len(order.Replicas) || order.Replicas[id].New:
-			r.release(id, old.Peer, order.Replicas)
+			r.release(id, old.Peer, slices.Concat(r.Steps[r.Done:]...)) // a later step may need its machine
 			r.warnOfKey(id, old.Peer, unerased(&former[id], former[id].Retired()))
 		case order.Replicas[id].Key == order.From[id]:
 			r.sayf("Replica %d keeps its key, because it took no part. When it works again, run bfsd member rotate-keys.", id)
@@ -42,6 +42,8 @@ func (r *run) report(order *epoch.Order) {
 func (r *run) release(id int, peer string, next group) {
 	switch {
 	case next.uses(peer): // its successor runs there
+	case clusterdir.OfUp(r.dir) && isHere(peer):
+		r.sayf("The old replica %d at %s is no longer needed. Leave bfsd up running for its gateway.", id, peer)
 	case slices.ContainsFunc(next, func(n epoch.Replica) bool { return hostOf(n.Peer) == hostOf(peer) }):
 		r.sayf("The old replica %d at %s may be stopped. Leave its machine on, for the other replicas there.", id, peer)
 	default:

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"bfsd/internal/clusterdir"
@@ -46,6 +45,7 @@ type run struct {
 	ctx        context.Context
 	operator   *operator.Operator
 	dir        string // of cluster.toml
+	freshKeys  bool   // it has made the join keys, so no running newcomer has one
 	instructed bool
 }
 
@@ -97,7 +97,7 @@ func (r *run) begin(c Change) error {
 	now := r.now()
 	var up []bool
 	for _, s := range r.ask(now).Replicas {
-		up = append(up, s.Up && !s.Joins() && !s.Retired())
+		up = append(up, s.Error == "" && !s.Joins() && !s.Retired())
 	}
 	r.record = &record{Cluster: now.ID, Command: c.String(), From: now.Epoch.Number, Before: groupOf(now), Homes: map[int]string{}}
 	if repeats, err := r.adoptLast(c, ledger, up); repeats || err != nil {
@@ -177,7 +177,7 @@ func (r *run) makeJoinKeys(steps []group, up []bool) error {
 			if step[id].Key, err = clusterdir.WriteJoinKey(filepath.Join(r.dir, home, "key"), r.Cluster, r.Passphrase); err != nil {
 				return err
 			}
-			r.Homes[id] = home
+			r.Homes[id], r.freshKeys = home, true
 		}
 	}
 	return nil
@@ -192,13 +192,15 @@ func (r *run) instruct() error {
 	var missing []Newcomer
 	answers := r.ask(r.Steps[len(r.Steps)-1].in(r.now())).Replicas
 	for _, step := range r.Steps[r.Done:] {
-		for _, id := range slices.DeleteFunc(step.newcomers(), func(id int) bool { return answers[id].Joins() && !r.Prepare }) {
+		for _, id := range step.newcomers() {
 			n := Newcomer{ID: id, Peer: step[id].Peer}
 			if home, ok := r.Homes[id]; ok {
 				n.Home = filepath.Join(r.dir, home)
 			}
 			if !r.suitsUp(n) {
-				missing = append(missing, n)
+				if r.Prepare || r.freshKeys || !answers[id].Joins() {
+					missing = append(missing, n)
+				}
 				continue
 			}
 			if err := clusterdir.HandToUp(n.Home, wire.ReplicaID(id)); err != nil {
@@ -213,8 +215,7 @@ func (r *run) instruct() error {
 
 // suitsUp reports whether bfsd up runs the cluster here, and can run the newcomer, too.
 func (r *run) suitsUp(n Newcomer) bool {
-	return n.Home != "" && clusterdir.OfUp(r.dir) && !clusterdir.Sealed(filepath.Join(n.Home, "key")) &&
-		(onLoopback(n.Peer) || checkOwn(hostOf(n.Peer)) == nil)
+	return n.Home != "" && clusterdir.OfUp(r.dir) && !clusterdir.Sealed(filepath.Join(n.Home, "key")) && isHere(n.Peer)
 }
 
 // Cancel drops the plan, and the steps of this machine's change that are not ordered.

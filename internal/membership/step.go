@@ -151,10 +151,10 @@ func (r *run) awaitOffers(plan *epoch.Order, checkpoint uint64) (ledger *epoch.L
 		if ledger.Plan == nil || ledger.Plan.Digest() != plan.Digest() {
 			return l, errors.New("another operator has dropped or replaced the plan")
 		}
-		planned := make(chan doctor.Report, 1)
-		go func() { planned <- doctor.Ask(r.ctx, next.in(now), askTimeout) }()
+		planned := make(chan []doctor.Replica, 1)
+		go func() { planned <- r.askPlanned(next) }()
 		s := survey{now: now, answers: r.ask(now).Replicas, next: next, offers: ledger.Offers, despite: r.Despite}
-		return lacks{faults: s.faults(), pending: s.joining((<-planned).Replicas, checkpoint)}, nil
+		return lacks{faults: s.faults(), pending: s.joining(<-planned, checkpoint)}, nil
 	})
 	return ledger, err
 }

@@ -4,12 +4,14 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net"
 	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -114,7 +116,7 @@ func (c *changing) startReplica(id, peer, dir string) {
 }
 
 var (
-	toStart     = regexp.MustCompile(`Start the new replica (\d+) at (\S+)\. Copy \S+ and the directory (\S+) to`)
+	toStart     = regexp.MustCompile(`Start the new replica (\d+) at (\S+), .* Copy \S+ and the directory (\S+) to`)
 	toSwitchOff = regexp.MustCompile(`The old replica \d+ at (\S+) may be`)
 )
 
@@ -155,6 +157,32 @@ func (c *changing) unnoticed(name string, replicas int, change func()) {
 	logFault(c.T, name, replicas, "longest_pause_ms", pause.Milliseconds(), "bound_ms", bound.Milliseconds(), "small_writes", calls)
 }
 
+// forwardToLoopback lets guests mount a gateway on the site's loopback, as its own kernel could.
+func (c *changing) forwardToLoopback() {
+	c.T.Helper()
+	port := strconv.Itoa(harness.Port)
+	l, err := c.Network.Listen(c.T.Context(), net.JoinHostPort(c.Host(), port))
+	if err != nil {
+		c.T.Fatal(err)
+	}
+	c.T.Cleanup(func() { l.Close() })
+	pass := func(to, from net.Conn) {
+		_, _ = io.Copy(to, from) // ends with either connection
+		to.Close()
+	}
+	go func() {
+		for front, err := l.Accept(); err == nil; front, err = l.Accept() {
+			back, err := c.Network.Dial(c.T.Context(), net.JoinHostPort("127.0.0.1", port))
+			if err != nil {
+				front.Close()
+				continue
+			}
+			go pass(front, back)
+			go pass(back, front)
+		}
+	}()
+}
+
 // A cluster of bfsd up moves to four hosts, grows to seven of which two lie, shrinks, and has each
 // replica replaced. One mount writes and holds a lock throughout, and a second one wants that lock.
 func TestTheReplicasChangeUnderAKernelMount(t *testing.T) {
@@ -167,9 +195,8 @@ func TestTheReplicasChangeUnderAKernelMount(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = c.lab.Close() }) // the site's network ends, too
-	// Only the gateway is not on loopback, because the kernels that mount it are guests.
-	c.Run("init", "--dir", c.dir, "--hosts", "127.0.0.1,127.0.0.1,127.0.0.1,127.0.0.1")
-	up := c.Start(harness.UpArgs(c.dir, c.Host())...)
+	up := c.Start(harness.UpArgs(c.dir, "127.0.0.1")...)
+	c.forwardToLoopback()
 	user, rival := lockGuestOf(c.Site, 4), lockGuestOf(c.Site, 4)
 	for _, l := range []*lockClient{user, rival} {
 		if l.mnt, err = l.Mount(t.Context(), kernelclient.MountOptions{Server: c.Host(), Port: harness.Port, Version: 4, Locks: true}); err != nil {
@@ -194,7 +221,7 @@ func TestTheReplicasChangeUnderAKernelMount(t *testing.T) {
 		return c.expect(epoch, replicas)
 	}
 
-	moved := step("move", 5, 4, "move --hosts "+c.machines(4), "Only the gateways can use the files", "may be switched off")
+	moved := step("move", 5, 4, "move --hosts "+c.machines(4), "Only the gateways can use the files", "Leave bfsd up running")
 	for _, r := range moved.Replicas {
 		if _, err := c.Library(r.NFS).Mount(t.Context(), "/"); err == nil {
 			t.Errorf("anybody can mount the new replica %d", r.ID)
@@ -226,7 +253,7 @@ func TestTheReplicasChangeUnderAKernelMount(t *testing.T) {
 	granted(t, rival.later(t, lock), harness.Patience)
 	rival.free(t, lock.Kind, lock.File)
 	up.Stop()
-	c.Start(harness.UpArgs(c.dir, c.Host())...) // now only a gateway
+	c.Start(harness.UpArgs(c.dir, "127.0.0.1")...) // now only a gateway
 	for _, name := range snapshots {
 		harness.RunScript(t, rival.Guest, fmt.Sprintf("grep -x %s %s/.snapshot/%[1]s/note", name, rival.mnt))
 	}
