@@ -17,8 +17,12 @@ const stableAfter = time.Second
 // dialForever keeps a link to a peer, redialing whenever it breaks.
 func (t *Transport) dialForever(p *peer) {
 	wait, began := t.cfg.RetryMin, time.Now()
+	var quietUntil time.Time // members enter an epoch at different moments, which is worth no warning
+	if t.Epoch() > 0 {
+		quietUntil = began.Add(stableAfter)
+	}
 	for t.ctx.Err() == nil {
-		start := time.Now()
+		start, links := time.Now(), p.links.Load()
 		err := t.dial(p)
 		if t.ctx.Err() != nil {
 			return
@@ -29,7 +33,10 @@ func (t *Transport) dialForever(p *peer) {
 		if errors.Is(err, errAhead) {
 			p.mayHaveLeft()
 		}
-		early := t.Epoch() > 0 && time.Since(began) < stableAfter      // the peer may be about to enter the epoch
+		if p.links.Load() != links && errors.Is(err, io.EOF) { // closed by the peer, as at an epoch's end
+			quietUntil = time.Now().Add(stableAfter)
+		}
+		early := time.Now().Before(quietUntil) || errors.Is(err, errReplaced)
 		foreign := errors.Is(err, errVersion) && !p.foreign.Swap(true) // worth logging even if the peer was missed before
 		unwelcome := errors.Is(err, errUnwelcome) && !p.unwelcome.Swap(true)
 		taken := errors.Is(err, errRival) && !p.taken.Swap(true)
