@@ -28,7 +28,7 @@ func (n *Node) Status(ctx context.Context) (observe.Status, error) {
 		s.View, s.Primary, s.Active = uint64(info.View), uint32(info.Primary), info.Active
 		s.Executed, s.Committed, s.Stable = uint64(info.Executed), uint64(info.Committed), uint64(info.Stable.Seq)
 		s.InDoubt, s.DoubtUntil, s.Muted = info.Doubt, uint64(info.Until), e.driver.followers.muted()
-		if s.Fetching = e.driver.fetching; !s.Fetching {
+		if s.Fetching = e.driver.core.LacksState(); !s.Fetching {
 			state, s.Epoch.Ending = n.service.Snapshot(), n.service.Ending() != nil
 		}
 	})

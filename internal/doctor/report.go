@@ -70,7 +70,7 @@ func askAll(ctx context.Context, cluster *config.Cluster, timeout time.Duration,
 			said := ask(ctx, r.Status, now)
 			said.ID = uint32(i) // not the id that the replica claims
 			if why := said.OutsideOf(report.Epoch); why != "" && said.Error == "" {
-				// What it says of others concerns another group.
+				// Its words about others concern another group.
 				said.Up, said.Outside, said.Gateways, said.Followers, said.Suspicions = false, why, nil, nil, nil
 			}
 			report.Replicas[i] = said

@@ -110,3 +110,6 @@ func (c *Core) onStateUnavailable(ev StateUnavailable, out *Effects) {
 	c.fetch.active = false
 	c.fetch.retry = c.now + c.cfg.StatusInterval
 }
+
+// LacksState reports whether a state transfer runs, or has failed and will be tried again.
+func (c *Core) LacksState() bool { return c.fetch.wanted }
