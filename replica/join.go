@@ -95,7 +95,7 @@ type newcomer struct {
 
 // run follows the group until the node has entered an epoch.
 func (j *newcomer) run(ctx context.Context) (err error) {
-	err = ErrReopen // after a lost page
+	err = ErrReopen //nolint:wastedassign // the result if a lost page ends the call
 	defer j.disk.stopAtLostPage()
 	j.loading.Begin(observe.RejoinNone, 0)
 	for cluster := j.cluster; ; {

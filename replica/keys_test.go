@@ -80,10 +80,10 @@ func keyedRequest(t *testing.T, client wire.ClientID, key uint32, op string) *wi
 }
 
 // ran executes a batch and returns the results.
-func (n *epochNode) ran(seq wire.Seq, requests ...*wire.Request) (results []string) {
-	n.driver.pending = nil
-	n.driver.execute(pbft.Execute{Seq: seq, Tentative: true, Requests: requests})
-	for _, r := range n.driver.pending[0].(pbft.Executed).Results {
+func (e *epochNode) ran(seq wire.Seq, requests ...*wire.Request) (results []string) {
+	e.driver.pending = nil
+	e.driver.execute(pbft.Execute{Seq: seq, Tentative: true, Requests: requests})
+	for _, r := range e.driver.pending[0].(pbft.Executed).Results {
 		results = append(results, string(r))
 	}
 	return results

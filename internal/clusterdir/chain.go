@@ -93,7 +93,7 @@ func subdirectories(dir string) (paths []string) {
 func learn(epochs *follow.Keeper, path string) error {
 	f, err := os.OpenFile(path, os.O_RDONLY|unix.O_NONBLOCK, 0)
 	if err != nil {
-		return nil //nolint:nilerr // most directories have none, or belong to another user
+		return nil // most directories have none, or belong to another user
 	}
 	defer f.Close()
 	lines := bufio.NewScanner(f)

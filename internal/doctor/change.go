@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -108,14 +109,14 @@ func (s Report) changeFaults(cluster *config.Cluster) []Finding {
 	if s.Change == nil {
 		return nil
 	}
-	what, advice := s.changeText(), "The bfsd member command that began it finishes it: run it again if it has ended. bfsd member cancel drops the plan."
+	lines, advice := []string{s.changeText()}, "The bfsd member command that began it finishes it: run it again if it has ended. bfsd member cancel drops the plan."
 	if s.Change.Ordered {
 		advice = "The replicas finish it by themselves. Keep the old and the new ones running."
 	}
 	for _, n := range s.Change.Newcomers {
-		what += fmt.Sprintf("\nthe new replica %d at %s %s", n.ID, n.Peer, n.progress())
+		lines = append(lines, fmt.Sprintf("the new replica %d at %s %s", n.ID, n.Peer, n.progress()))
 	}
-	found := []Finding{{Warning, "change", what, advice}}
+	found := []Finding{{Warning, "change", strings.Join(lines, "\n"), advice}}
 	for _, r := range s.Replicas {
 		if r.Up && r.Epoch != nil && r.Epoch.NoOffer != "" {
 			what := fmt.Sprintf("it does not agree to the change, and says: %.300q", r.Epoch.NoOffer)

@@ -142,7 +142,8 @@ func (l *Ledger) Next() (*Order, error) {
 
 // Apply returns the ledger after a client's command.
 func (l *Ledger) Apply(at Context, from wire.ClientID, c *Command) (*Ledger, error) {
-	next, err := *l, error(nil)
+	next := *l
+	var err error
 	switch {
 	case c.Endorse != nil:
 		err = next.endorse(at, c.Endorse)

@@ -36,7 +36,7 @@ func TestAChangeBecomesSteps(t *testing.T) {
 		{"a b c d", Change{Kind: Replace, Hosts: on("e:1")}, "only the name"},
 		{"a b c d", Change{Kind: Replace, Hosts: on("localhost")}, "cannot reach localhost"},
 		{"::1 ::1 ::1 ::1", Change{Kind: Replace, Hosts: on("e")}, "bfsd member move"},
-		{"a b c d", Change{Kind: Grow, Hosts: on("e e [fd00::1]")}, "[[4=e:100 5=e:103 6=[fd00::1]:100]]"},
+		{"a b c d", Change{Kind: Grow, Hosts: on("e e [fd00::1]")}, "[[4=e:100 5=e:103 6=[fd00::1]:100]]"}, //nolint:dupword // two on one host
 		{"a b c d", Change{Kind: Grow, Hosts: on("e")}, "want three"},
 		{"a b c d", Change{Kind: Grow, Hosts: on("e f g"), Public: make([]auth.PublicKey, 1)}, "one for each"},
 		{"a b c d", Change{Kind: Shrink}, "no fault"},
