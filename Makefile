@@ -21,7 +21,7 @@ export GORACE ?= atexit_sleep_ms=20
 # In these packages no goroutines of ours share memory: the race detector would make the tests up to ten times slower and find nothing.
 # In replica/world it makes goroutines wait so long for each other that simulated time seems to stand still.
 # internal/server gets it in make test-long.
-PLAIN := ./fsstate ./internal/backup ./internal/fsop ./internal/fssim ./internal/server ./replica/pbft ./replica/sim ./replica/world
+PLAIN := ./fsstate ./internal/backup ./internal/fsop ./internal/fssim ./internal/server ./internal/snapshots ./replica/pbft ./replica/sim ./replica/world
 # The tests of these packages build or run programs. Go does not know what those depend on, so it must not reuse results (-count=1).
 # They, too, run without the race detector, but for cmd/bfsd.
 PROGRAMS := ./bench/andrew ./bench/capacity ./bench/internal/workload ./bench/null ./deploy ./deploy/helm ./internal/test/conformance ./internal/test/e2e ./internal/test/lint
