@@ -33,10 +33,8 @@ func TestUpRunsTheReplicasThatAreStillItsOwn(t *testing.T) {
 	up = s.Start(args...)
 	s.AwaitEqualRoots(dir)
 
-	for _, refused := range [][]string{{"init", "--replace", "2", "--dir", stale}, {"replica", "--id", "2", "--config", first}} {
-		if out, err := s.Command(t.Context(), refused...).CombinedOutput(); err == nil || !strings.Contains(string(out), "bfsd member replace 2") {
-			t.Errorf("bfsd %s, with the first cluster.toml and nothing else, ends with %v: %s", refused[0], err, out)
-		}
+	if out, err := s.Command(t.Context(), "replica", "--id", "2", "--config", first).CombinedOutput(); err == nil || !strings.Contains(string(out), "bfsd member replace 2") {
+		t.Errorf("a replica with the first cluster.toml and nothing else ends with %v: %s", err, out)
 	}
 	up.Stop()
 

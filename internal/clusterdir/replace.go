@@ -33,7 +33,7 @@ type Replacement struct {
 }
 
 // Make writes the new key and cluster.toml, and returns the changed cluster. It refuses while the
-// replica runs here or has data here, or if the file names the replicas of an ended epoch.
+// replica runs here or has data here.
 func (r Replacement) Make(ctx context.Context, log *slog.Logger) (*config.Cluster, error) {
 	path, cluster, err := clusterIn(r.Dir)
 	if err != nil {
@@ -43,9 +43,8 @@ func (r Replacement) Make(ctx context.Context, log *slog.Logger) (*config.Cluste
 	if err != nil {
 		return nil, err
 	}
-	if now := epochs.Chain().Epoch(); now != cluster.Epoch.Number {
-		return nil, fmt.Errorf("%s names the replicas of epoch %d, but the cluster is in epoch %d, so no member would use a key from it: run bfsd member replace %d --host HOST --config %s",
-			path, cluster.Epoch.Number, now, r.ID, terminal.Quote(path))
+	if now := epochs.Chain().Cluster(); now.Epoch != cluster.Epoch { // no member would use a key for an ended epoch
+		cluster.Epoch, cluster.Replicas = now.Epoch, slices.Clone(now.Replicas)
 	}
 	if int64(r.ID) >= int64(cluster.N()) {
 		return nil, exit.With(exit.Usage, fmt.Errorf("--replace %d: the cluster has replicas 0 to %d", r.ID, cluster.N()-1))

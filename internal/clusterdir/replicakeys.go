@@ -155,6 +155,14 @@ func (h heldKeys) find(public auth.PublicKey) *storedKey {
 // Has reports whether the replica has the private half of a key.
 func (k *ReplicaKeys) Has(public auth.PublicKey) bool { return k.now().find(public) != nil }
 
+// Made returns the public halves of the keys that the replica has made, and still has.
+func (k *ReplicaKeys) Made() (public []string) {
+	for _, key := range k.now().made {
+		public = append(public, key.public.String())
+	}
+	return public
+}
+
 // In returns the key that an epoch names for the replica, if it has that.
 func (k *ReplicaKeys) In(cluster *config.Cluster) (_ auth.Identity, ok bool) {
 	if key := k.now().named(cluster, k.id); key != nil {

@@ -81,7 +81,7 @@ func healthy() *survey {
 	for id := range uint32(4) {
 		s.offers = append(s.offers, &g[id].Key)
 		s.answers = append(s.answers, doctor.Replica{Up: true, Status: observe.Status{
-			ID: id, Active: true, Peers: 3, Stable: 128, Epoch: &observe.EpochStatus{Number: 1, Plan: &observe.Plan{}},
+			ID: id, Active: true, Peers: 3, Stable: 128, Epoch: &observe.EpochStatus{Number: 1, Plan: &observe.Plan{}, Keys: []string{g[id].Key.String()}},
 		}})
 	}
 	return s
@@ -104,6 +104,7 @@ func TestWhatForbidsAnOrder(t *testing.T) {
 		"one in doubt":         {func(s *survey) { s.answers[1].InDoubt = true }, "--despite 1"},
 		"one in an old epoch":  {func(s *survey) { s.answers[1].Epoch = nil }, "--despite 1"},
 		"one without an offer": {func(s *survey) { s.offers[1], s.answers[1].Epoch.NoOffer = nil, "disk full" }, "disk full"},
+		"one without its key":  {func(s *survey) { s.answers[1].Epoch.Keys = nil }, "lacks the key"},
 		"one accepted":         {func(s *survey) { s.offers[1], s.despite = nil, []uint32{1} }, ""},
 		"two accepted":         {func(s *survey) { s.offers[1], s.offers[2], s.despite = nil, nil, []uint32{1, 2} }, "it needs 3"},
 		"an old gateway":       {report(2, observe.Gateway{ID: 100, Host: "h"}), "desk at h does not know epochs"},

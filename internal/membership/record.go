@@ -24,6 +24,7 @@ type record struct {
 	Steps   []group        `json:"steps"`
 	Done    int            `json:"done"`  // steps
 	Homes   map[int]string `json:"homes"` // of the join keys made here, relative to cluster.toml
+	Aside   map[int]string `json:"aside"` // of the old keys that made room for them, likewise
 }
 
 func recordPath(dir string) string { return filepath.Join(dir, "member-change.json") }

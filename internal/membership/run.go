@@ -99,7 +99,7 @@ func (r *run) begin(c Change) error {
 	for _, s := range r.ask(now).Replicas {
 		up = append(up, s.Error == "" && !s.Joins() && !s.Retired())
 	}
-	r.record = &record{Cluster: now.ID, Command: c.String(), From: now.Epoch.Number, Before: groupOf(now), Homes: map[int]string{}}
+	r.record = &record{Cluster: now.ID, Command: c.String(), From: now.Epoch.Number, Before: groupOf(now), Homes: map[int]string{}, Aside: map[int]string{}}
 	if repeats, err := r.adoptLast(c, ledger, up); repeats || err != nil {
 		return err
 	}
@@ -173,6 +173,9 @@ func (r *run) makeJoinKeys(steps []group, up []bool) error {
 			}
 			if aside != "" {
 				r.sayf("The old key of replica %d is now in %s.", id, terminal.Quote(aside))
+				if r.Aside[id], err = filepath.Rel(r.dir, aside); err != nil {
+					return err
+				}
 			}
 			if step[id].Key, err = clusterdir.WriteJoinKey(filepath.Join(r.dir, home, "key"), r.Cluster, r.Passphrase); err != nil {
 				return err
@@ -252,15 +255,31 @@ func (r *run) abandon(number uint64) error {
 	if number > r.From {
 		r.sayf("The changes up to epoch %d stay. Leave the old machines on until bfsd wait returns.", number)
 	}
-	for i, step := range r.Steps {
-		for _, id := range step.newcomers() {
-			if r.From+uint64(i) >= number {
-				r.sayf("If the new replica %d runs at %s, stop it and delete its directory, which may have all files.", id, step[id].Peer)
-			}
-		}
-	}
 	if err := errors.Join(r.operator.SaveReplicas(), r.removeJoinKeys(r.dir, r.Steps[r.Done:]...)); err != nil {
 		return err
 	}
+	for i, step := range r.Steps {
+		for _, id := range step.newcomers() {
+			if r.From+uint64(i) >= number {
+				r.dismiss(id, step[id].Peer)
+			}
+		}
+	}
 	return os.Remove(recordPath(r.dir))
+}
+
+// dismiss undoes the preparations for a newcomer. The replica that it was to replace is still a
+// member, and may share its machine and directory.
+func (r *run) dismiss(id int, peer string) {
+	if now := groupOf(r.now()); id < len(now) && hostOf(now[id].Peer) == hostOf(peer) {
+		r.sayf("If the new replica %d runs at %s, stop it. Keep the directory of the old one, which is still a member.", id, peer)
+	} else {
+		r.sayf("If the new replica %d runs at %s, stop it and delete its directory, which may have all files.", id, peer)
+	}
+	if aside, ok := r.Aside[id]; ok {
+		from, to := filepath.Join(r.dir, aside), filepath.Join(r.dir, r.Homes[id])
+		if err := os.Rename(from, to); err != nil {
+			r.sayf("The key of the old replica %d stays in %s: %v.", id, terminal.Quote(from), err)
+		}
+	}
 }

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -154,7 +155,12 @@ func (r *run) awaitOffers(plan *epoch.Order, checkpoint uint64) (ledger *epoch.L
 		planned := make(chan []doctor.Replica, 1)
 		go func() { planned <- r.askPlanned(next) }()
 		s := survey{now: now, answers: r.ask(now).Replicas, next: next, offers: ledger.Offers, despite: r.Despite}
-		return lacks{faults: s.faults(), pending: s.joining(<-planned, checkpoint)}, nil
+		answers := <-planned
+		if s.startedOver(answers) { // only a new plan takes a second offer
+			r.Say("A new replica lacks the key that it has offered, so all make another.")
+			return l, cmp.Or(r.operator.Propose(ledger, plan), epoch.ErrOutdated)
+		}
+		return lacks{faults: s.faults(), pending: s.joining(answers, checkpoint)}, nil
 	})
 	return ledger, err
 }

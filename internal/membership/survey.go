@@ -60,12 +60,31 @@ func (s *survey) faults() []string {
 // noOffer also waits for the plan in the replica's status, which only then judges the gateways.
 func (s *survey) noOffer(id int) string {
 	switch e := s.answers[id].Epoch; {
-	case s.offers == nil || s.offers[id] != nil && e != nil && e.Plan != nil:
+	case s.offers == nil:
+		return ""
+	case s.lacksKey(id, e):
+		return fmt.Sprintf("replica %d lacks the key that was offered in its name, so its data are lost or its key is stolen", id)
+	case s.offers[id] != nil && e != nil && e.Plan != nil:
 		return ""
 	case e != nil && e.NoOffer != "":
 		return fmt.Sprintf("replica %d does not agree to the plan: %s", id, e.NoOffer)
 	}
 	return fmt.Sprintf("replica %d has not agreed to the plan yet", id)
+}
+
+// lacksKey reports whether the order would name a key that a member does not have. The offers must
+// be older than the status.
+func (s *survey) lacksKey(id int, e *observe.EpochStatus) bool {
+	return s.offers[id] != nil && e != nil && !slices.Contains(e.Keys, s.offers[id].String())
+}
+
+// startedOver reports whether a newcomer has got another data directory since its offer. answers
+// are those from the planned addresses.
+func (s *survey) startedOver(answers []doctor.Replica) bool {
+	return slices.ContainsFunc(s.next.newcomers(), func(id int) bool {
+		a := &answers[id]
+		return a.Joins() && a.Epoch.Joining.Admitted && s.lacksKey(id, a.Epoch)
+	})
 }
 
 // gateways returns what the replicas say of each connected gateway, one entry for each replica.

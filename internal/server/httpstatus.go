@@ -24,6 +24,7 @@ type statusSource struct {
 	durability string
 	version    string
 	current    func() *config.Cluster
+	madeKeys   func() []string
 	oldKeys    func() []string
 
 	loading observe.Loading
@@ -67,7 +68,7 @@ func (s *statusSource) complete(status *observe.Status) {
 	if reason := s.noOffer.Load(); reason != nil {
 		e.NoOffer = *reason
 	}
-	e.OldKeys, status.Epoch = s.oldKeys(), &e
+	e.Keys, e.OldKeys, status.Epoch = s.madeKeys(), s.oldKeys(), &e
 }
 
 // Watch returns the report for the status page.

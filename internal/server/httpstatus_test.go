@@ -36,6 +36,7 @@ func statusAddress(t *testing.T) string {
 	page := statuspage.Config{Cluster: cluster, Log: slog.New(slog.DiscardHandler), Address: "gateway.example:12080"}
 	go func() {
 		source := &statusSource{durability: "disk", current: func() *config.Cluster { return cluster }, oldKeys: func() []string { return nil }}
+		source.madeKeys = source.oldKeys
 		served <- serveStatus(ctx, l, source, page, prometheus.NewRegistry())
 	}()
 	t.Cleanup(func() {

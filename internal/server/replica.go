@@ -195,7 +195,7 @@ func spawn(group *errgroup.Group, work func()) {
 
 // startStatus also replaces r.Metrics with a registry that is served until the replica retires.
 func (r *incarnation) startStatus(ctx context.Context, role clusterdir.Role) {
-	r.status = statusSource{id: r.id, durability: string(r.Cluster.Durability), version: r.Version, current: r.current, oldKeys: r.Keys.OldKeys}
+	r.status = statusSource{id: r.id, durability: string(r.Cluster.Durability), version: r.Version, current: r.current, madeKeys: r.Keys.Made, oldKeys: r.Keys.OldKeys}
 	r.status.retired.Store(role == clusterdir.Retired)
 	if role == clusterdir.Newcomer {
 		waiting := r.status.outside(observe.EpochStatus{Joining: &observe.Joining{}})

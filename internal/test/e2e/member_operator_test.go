@@ -142,3 +142,34 @@ func TestANewOperatorChangesTheReplicas(t *testing.T) {
 	c.bfsd("member rotate-keys --key " + filepath.Join(c.dir, "operator-103", "key"))
 	stale.expect(1, 4)
 }
+
+// An operator tries a newcomer by hand, and then installs it, with another data directory. The key
+// of its first offer is lost then.
+func TestAChangeOfReplicasSurvivesSecondThoughts(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	c := startChanging(t)
+	stale, peer := c.elsewhere(), c.expect(0, 4).Replicas[3].Peer
+	c.running[peer].Kill()
+	home, replace := clusterdir.Replica(c.dir, 3), "member replace 3 --host "+c.Host()
+	c.bfsd(replace + " --prepare")
+	c.bfsd("member cancel", "Keep the directory of the old one")
+	if key, err := clusterdir.ReadKey(filepath.Join(home, "key"), ""); err != nil || key.Principal.ID != 3 {
+		t.Fatalf("the member's key is not back: %v, %v", key.Principal, err)
+	}
+
+	c.bfsd(replace + " --prepare")
+	c.startReplica("3", peer, c.carry(home))
+	harness.Await(t, "the newcomer's offer", func() bool {
+		change := c.expect(0, 4).Change
+		return change != nil && len(change.Newcomers) == 1 && change.Newcomers[0].Offered
+	}, c.running[peer].Output.String)
+	c.running[peer].Kill()
+	c.startReplica("3", peer, c.carry(home))
+	c.bfsd(replace, "lacks the key that it has offered", "Done: epoch 1")
+
+	c.Run("init", "--replace", "2", "--dir", stale.dir) // which needs no quorum, so it must not refer to bfsd member
+	if file, err := config.Load(stale.config()); err != nil || file.Epoch.Number != 1 {
+		t.Errorf("init --replace has written a key for an ended epoch (%v)", err)
+	}
+}
