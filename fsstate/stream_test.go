@@ -73,12 +73,24 @@ func (credulous) Valid(key []byte) bool                              { return le
 func (credulous) Shared(a, b []byte) bool                            { return bytes.Equal(a, b) }
 func (credulous) Signed(_ fsstate.FrontEnd, _, _, given []byte) bool { return len(given) > 0 }
 
+// lastCommand is a ledger that keeps the last command. A long one retires replica 2.
+type lastCommand struct{ ends bool }
+
+func (lastCommand) Apply(_ uint64, _ int, _ []fsop.Member, _ fsop.FrontEnd, command []byte) ([]byte, fsop.Status) {
+	return command, fsop.OK
+}
+func (lastCommand) Newcomers(uint64) []fsop.Member           { return nil }
+func (l lastCommand) Ends(uint64) bool                       { return l.ends }
+func (l lastCommand) Retires(_ uint64, r fsop.FrontEnd) bool { return l.ends && r == 2 }
+
 func newStream(t *testing.T, rules fsstate.Rules, succeeded map[fsstate.Kind]bool) *stream {
 	s := &stream{Rand: rand.New(rand.NewPCG(72, uint64(rules))), t: t, now: 1e18, sum: sha256.New(), succeeded: succeeded}
 	s.fs = fsstate.New(fsstate.Config{
 		Seed: fsstate.Seed{1}, Mode: 0o777, Rules: rules, Duplicates: 64, MaxBytes: 6 << 20, Replicas: 4, Keys: credulous{},
 		Signed:  func(_ fsstate.MemberKeys, _, given []byte) bool { return len(given) > 0 },
 		MayHave: func(fsstate.MemberKeys, fsstate.FrontEnd, []byte) fsstate.Status { return fsstate.OK },
+
+		DecodeLedger: func(b []byte) (fsstate.Ledger, error) { return lastCommand{len(b) > 8000}, nil },
 	})
 	root := ask[*fsstate.LookupResult](s, &fsstate.Resolve{Path: "/"}).Object
 	s.dirs, s.files, s.past = []fsstate.Handle{root}, []fsstate.Handle{root}, []fsstate.Handle{root}
@@ -244,6 +256,7 @@ func (s *stream) extension() fsstate.Args {
 		&fsstate.ListXattrs{Object: object}, &fsstate.Access{Object: object, Mask: 0x1ff}, &fsstate.Seek{Object: file, Offset: s.size(), Hole: s.IntN(2) == 0},
 		&fsstate.Allocate{Object: file, Offset: s.size(), Length: s.size()}, &fsstate.Deallocate{Object: file, Offset: s.size(), Length: s.size()},
 		&fsstate.CopyRange{To: file, From: s.file(), ToOffset: s.size(), FromOffset: s.size(), Length: s.size()},
+		oneOf[fsstate.Args](s, &fsop.GetLedger{}, &fsop.ChangeLedger{Command: make([]byte, 1+s.IntN(9000))}),
 		&fsstate.FindRemoved{Objects: files}, &fsstate.KeepRemoved{Objects: files})
 }
 
