@@ -86,6 +86,9 @@ func usagef(format string, args ...any) error {
 // Check refuses what is wrong for any cluster, and drops the spaces around hosts.
 func (c *Change) Check() (err error) {
 	if c.Hosts, err = clusterdir.Hosts(c.Hosts); err != nil {
+		if c.Kind == Replace {
+			return usagef("--host %q: want only the name or address of a machine; --port sets the replica's ports", c.Hosts[0])
+		}
 		return err
 	}
 	switch {
@@ -93,6 +96,8 @@ func (c *Change) Check() (err error) {
 		return usagef("--hosts names %d machines: want three, which let the cluster tolerate one more fault", len(c.Hosts))
 	case len(c.Public) > 0 && len(c.Public) != len(c.Hosts):
 		return usagef("--public names %d keys: want one for each new machine, in the same order", len(c.Public))
+	case c.Listen != "" && net.ParseIP(c.Listen) == nil:
+		return usagef("--listen %q: want an IP address of the new machine without a port, or 0.0.0.0 for all", c.Listen)
 	case c.Port < 0 || c.Port > 1<<16-portsEach:
 		return usagef("--port %d: a replica needs that port and the next two, from 1 to 65535", c.Port)
 	}

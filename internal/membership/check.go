@@ -39,7 +39,7 @@ func (r *run) checkChange(ledger *epoch.Ledger) error {
 		return err
 	}
 	if away := s.gatewaysAway(); len(away) > 0 {
-		r.sayf("These gateways are not connected: %s. Each follows when it returns, if it has release 0.4 or later and reaches a replica that it knows; else give it the new cluster.toml.", strings.Join(away, ", "))
+		r.sayf("These gateways are not connected: %s. Upgrade those before release 0.4. Each then follows when it returns; one that reaches no replica that it knows needs the new cluster.toml.", strings.Join(away, ", "))
 	}
 	r.warnOfSharedHosts(r.Steps[len(r.Steps)-1])
 	return nil

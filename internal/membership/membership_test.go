@@ -132,3 +132,14 @@ func TestOldMachinesAreNeededUntilTheNewGroupStandsAlone(t *testing.T) {
 		t.Error("a newcomer in doubt counts")
 	}
 }
+
+func TestAWrongFlagIsNamed(t *testing.T) {
+	for flag, c := range map[string]Change{
+		"--host ":   {Kind: Replace, Hosts: []string{"e:1"}},
+		"--listen ": {Kind: Replace, Hosts: []string{"e"}, Listen: "10.0.0.5:1"},
+	} {
+		if err := c.Check(); err == nil || !strings.HasPrefix(err.Error(), flag) {
+			t.Errorf("%s: %v", flag, err)
+		}
+	}
+}

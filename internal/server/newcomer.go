@@ -18,7 +18,7 @@ import (
 
 // join returns the node of a newcomer once an epoch names it.
 func (r *incarnation) join(ctx context.Context, key auth.Identity) (*replica.Node, error) {
-	r.Log.Warn("this newcomer waits until bfsd member grow or replace names its join key; a key that has been used, with a data directory that is lost, needs a new bfsd member replace", "replica", r.id)
+	r.Log.Warn("this is a newcomer: it fetches the files while a change names its join key, and bfsd member list shows its progress. If it was a member and has lost its data, run bfsd member replace again", "replica", r.id)
 	// The predecessor's address is its own if it has the same machine. Under bfsd up, that one may
 	// be about to listen there.
 	if now := r.current(); int64(r.id) < int64(now.N()) && !clusterdir.OfUp(filepath.Dir(r.Config)) {
