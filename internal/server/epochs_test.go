@@ -230,7 +230,7 @@ func TestAReplicaThatHasLostItsDataHasLostItsKey(t *testing.T) {
 	})
 }
 
-// That is what bfsd init --replace does.
+// bfsd init --replace edits the file in this way.
 func TestAnEditedFileReplacesAKeyInALaterEpoch(t *testing.T) {
 	tier.Long(t)
 	simulateChanges(t, nil, func(t *testing.T, c *changer) {

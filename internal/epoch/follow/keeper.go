@@ -36,7 +36,7 @@ type Keeper struct {
 type Option func(*Keeper)
 
 // BestEffort makes a stored chain that cannot be read or written a warning, and leaves it as it is.
-// That suits clients, which can ask again. A replica must never return to an epoch that it has left.
+// Clients can ask again, but a replica must never return to an epoch that it has left.
 func BestEffort() Option { return func(k *Keeper) { k.bestEffort = true } }
 
 // Log sets the log; nil: slog.Default().
