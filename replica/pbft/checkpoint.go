@@ -14,7 +14,8 @@ type checkpointState struct {
 	proof  wire.Certificate   // of stable
 	mine   []snapshot         // ascending; above stable
 
-	logged wire.Seq // the log has the decisions up to here
+	logged   wire.Seq // the log has the decisions up to here
+	repeated int64    // when repeatCheckpoint last sent one
 
 	// When f+1 CHECKPOINTs first showed that this replica is behind, and where it was then.
 	behindSince int64
@@ -82,6 +83,14 @@ func (c *Core) sendCheckpoints(out *Effects) {
 			c.logDecided(sn.seq, out)
 			out.add(Broadcast{Msg: &wire.Checkpoint{Seq: sn.seq, Root: sn.root, Replica: c.me}})
 		}
+	}
+}
+
+// repeatCheckpoint announces a committed state again, or a fetched one. Each time costs a signature.
+func (c *Core) repeatCheckpoint(ref wire.CheckpointRef, out *Effects) {
+	if c.now-c.ckpt.repeated >= c.cfg.StatusInterval {
+		c.ckpt.repeated = c.now
+		out.add(Broadcast{Msg: &wire.Checkpoint{Seq: ref.Seq, Root: ref.Root, Replica: c.me}})
 	}
 }
 

@@ -320,10 +320,13 @@ func (c *Core) lastPrepared() wire.Seq {
 // primary.
 func (c *Core) admitRejoiner(m *wire.QueryStable, out *Effects) {
 	g := &c.rejoin.rejoiners[m.Replica]
-	if m.Nonce != g.nonce {
-		if c.now < g.again {
-			return
-		}
+	switch {
+	case m.Nonce == g.nonce:
+	case c.now < g.again && g.until != 0:
+		return
+	case c.now < g.again: // the last attempt waits for nothing, and the others may not know of it
+		g.nonce = m.Nonce
+	default:
 		*g = rejoiner{
 			nonce: m.Nonce, credit: 4 * c.cfg.CheckpointInterval, attempts: g.attempts + 1,
 			again: c.now + rejoinInterval*c.cfg.ViewChangeTimeout<<min(g.attempts, rejoinDoublings),

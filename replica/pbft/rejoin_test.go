@@ -552,3 +552,19 @@ func TestRepeatedRestartsInMemoryDelayNoVoteForLong(t *testing.T) {
 		}
 	}
 }
+
+// A replica restarts before it has an estimate, and only the primary has heard its first question.
+// The backups then expect empty batches for the second one.
+func TestAnIdleGroupHelpsAReplicaThatRestartsBeforeItsEstimate(t *testing.T) {
+	c := newCluster(t, 1, func(cfg *Config) { cfg.CheckpointInterval = 4 }, alice)
+	c.order(2, 1)
+	n := c.nodes[2]
+	n.crash()
+	c.says(2, &wire.QueryStable{Replica: 2, Nonce: 1 << 40}, 0)
+	n.forget(true, true)
+	n.start()
+	c.pass(n.core.cfg.ViewChangeTimeout)
+	if i := n.core.Info(); i.Doubt || i.View != 0 {
+		t.Errorf("want replica 2 back in view 0: %+v", i)
+	}
+}

@@ -185,10 +185,16 @@ func (c *Core) resendViews(m *wire.Status, out *Effects) {
 // CHECKPOINTs.
 func (c *Core) resendCheckpoints(m *wire.Status, out *Effects) {
 	if m.Stable < c.ckpt.stable.Seq {
+		votes, own := 0, false
 		for _, cp := range c.ckpt.proof {
 			if cp.Kind() == wire.KindCheckpoint { // a VIEW-CHANGE for an old view is useless to the peer
 				c.send(m.Replica, cp, out)
+				votes, own = votes+1, own || cp.Sender() == c.me
 			}
+		}
+		// f+1 prove a fetched state, but a peer that has executed up to it waits for a quorum.
+		if votes < c.cfg.quorum() && !own && m.Executed >= c.ckpt.stable.Seq && !c.fetch.wanted {
+			c.repeatCheckpoint(c.ckpt.stable, out)
 		}
 	}
 	for _, cp := range c.ckpt.received[c.me] {

@@ -8,9 +8,8 @@ import "bfsd/replica/wire"
 
 // stopState describes the state after exec.last, which may be tentative.
 type stopState struct {
-	end       wire.Seq // the epoch's last batch; 0: the state has no order, or that is unknown
-	unknown   bool
-	announced int64 // when the last CHECKPOINT was repeated
+	end     wire.Seq // the epoch's last batch; 0: the state has no order, or that is unknown
+	unknown bool
 }
 
 // Ending reports whether the state may have the order that ends the epoch.
@@ -53,8 +52,7 @@ func (c *Core) repeatLastCheckpoint(out *Effects) {
 	if n := len(c.ckpt.mine); n > 0 && c.ckpt.mine[n-1].sent {
 		last = wire.CheckpointRef{Seq: c.ckpt.mine[n-1].seq, Root: c.ckpt.mine[n-1].root}
 	}
-	if last.Seq == c.stop.end && c.now-c.stop.announced >= c.cfg.StatusInterval {
-		c.stop.announced = c.now
-		out.add(Broadcast{Msg: &wire.Checkpoint{Seq: last.Seq, Root: last.Root, Replica: c.me}})
+	if last.Seq == c.stop.end {
+		c.repeatCheckpoint(last, out)
 	}
 }

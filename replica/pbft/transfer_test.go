@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"bfsd/replica/auth/authtest"
 	"bfsd/replica/wire"
 )
 
@@ -96,5 +97,32 @@ func TestTheTimeOfAStateTransferIsNotThePrimarys(t *testing.T) {
 	core.fetch.active = false
 	if later := core.timer.deadline - deadline; later < timeout*4/10 || later > timeout*6/10 {
 		t.Errorf("after a transfer of %d ms the primary has %d ms more", timeout/2/millisecond, later/millisecond)
+	}
+}
+
+// Replica 3 helps to commit a checkpoint's batches, and never announces it. Replica 2 fetches it.
+// The group is idle, so no later checkpoint makes up for a missing or lost CHECKPOINT.
+func TestAFetchedStateCountsTowardsAStableCheckpoint(t *testing.T) {
+	c := newCluster(t, 1, func(cfg *Config) { cfg.CheckpointInterval = 4 }, alice)
+	heard := wire.ReplicaID(1) // the highest replica whose CHECKPOINTs arrive
+	c.route = func(e envelope) []int64 {
+		m, announces := e.msg.(*wire.Checkpoint)
+		if announces && m.Replica > heard || !announces && e.to == authtest.Replica(2) && e.msg.Kind() != wire.KindStatus {
+			return nil
+		}
+		return []int64{0}
+	}
+	c.nodes[2].crash()
+	c.order(4, 1)
+	c.nodes[3].crash()
+	c.nodes[2].start()
+	c.pass(3000 * millisecond)
+	stable := func(id int) wire.Seq { return c.nodes[id].core.Info().Stable.Seq }
+	if stable(2) != 4 || stable(0) != 0 {
+		t.Fatalf("want only replica 2 at checkpoint 4, got it at %d and replica 0 at %d", stable(2), stable(0))
+	}
+	heard = 2
+	if c.pass(2000 * millisecond); stable(0) != 4 || stable(1) != 4 {
+		t.Errorf("three replicas have checkpoint 4, but the stable ones are %d and %d", stable(0), stable(1))
 	}
 }

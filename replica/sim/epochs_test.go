@@ -117,3 +117,13 @@ func TestEpochs_aPrimaryWithoutTheFirstStateStallsNobody(t *testing.T) {
 		t.Errorf("want view 1, and replica 0 without a state: %s", w.state())
 	}
 }
+
+// Users wait meanwhile, and answers to STATUS have become rare.
+func TestEpochs_anEpochEndsSoonAfterItsCheckpointsArriveAgain(t *testing.T) {
+	w := beforeChange(t, 1)
+	w.deafenAll(wire.KindCheckpoint)
+	awaitEnd(t, w)
+	w.pass(2 * second)
+	w.net.heal()
+	await(t, w, "repeated CHECKPOINTs", 150*millisecond, w.settled)
+}
