@@ -8,6 +8,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
+	"syscall"
 	"time"
 )
 
@@ -21,7 +22,7 @@ func (t *Transport) dialForever(p *peer) {
 	if t.Epoch() > 0 {
 		quietUntil = began.Add(stableAfter)
 	}
-	for t.ctx.Err() == nil {
+	for ahead := false; t.ctx.Err() == nil; {
 		start, links := time.Now(), p.links.Load()
 		err := t.dial(p)
 		if t.ctx.Err() != nil {
@@ -32,8 +33,12 @@ func (t *Transport) dialForever(p *peer) {
 		}
 		if errors.Is(err, errAhead) {
 			p.mayHaveLeft()
+			if !ahead { // this member usually follows at once
+				ahead, quietUntil = true, time.Now().Add(stableAfter)
+			}
 		}
-		if p.links.Load() != links && errors.Is(err, io.EOF) { // closed by the peer, as at an epoch's end
+		// The peer closes its links at an epoch's end, which resets those with unread data.
+		if p.links.Load() != links && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)) {
 			quietUntil = time.Now().Add(stableAfter)
 		}
 		early := time.Now().Before(quietUntil) || errors.Is(err, errReplaced)
