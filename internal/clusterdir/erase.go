@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/pelletier/go-toml/v2"
 	"golang.org/x/sys/unix"
 
 	"bfsd/replica/auth"
@@ -55,14 +56,35 @@ func (k *ReplicaKeys) Erase(number uint64, s Standing) error {
 		err = errors.Join(err, h.erase(*h.given))
 		h.given = nil
 	}
-	k.set(h)
 	entries, _ := os.ReadDir(k.dir)
 	for _, e := range entries {
 		if strings.HasPrefix(e.Name(), ".key.epoch-") { // a crash has left atomicfile's copy
 			err = errors.Join(err, shred(filepath.Join(k.dir, e.Name())))
+		} else if key, ok := k.replaced(e.Name()); ok && key.public != s.Entry.Key {
+			err = errors.Join(err, h.erase(key))
 		}
 	}
+	k.set(h)
 	return errors.Join(err, k.eraseMade(func(key storedKey) bool { return key.epoch <= number && key.path != s.KeyFile }))
+}
+
+// replaced recognises a key of this replica that bfsd init --replace has set aside, unless it is
+// among the OldKeys already. Only the header counts, because it may have another passphrase.
+func (k *ReplicaKeys) replaced(name string) (key storedKey, ok bool) {
+	key.path = filepath.Join(k.dir, name)
+	if !strings.HasPrefix(name, "key.replaced-") || slices.Contains(k.OldKeys(), key.path) {
+		return key, false
+	}
+	var header struct {
+		Cluster   auth.ClusterID
+		Principal string
+		Public    auth.PublicKey
+	}
+	if text, err := os.ReadFile(key.path); err != nil || toml.Unmarshal(text, &header) != nil {
+		return key, false
+	}
+	key.public = header.Public
+	return key, header.Cluster == k.cluster && header.Principal == k.principal().String()
 }
 
 // eraseMade needs k.writing.

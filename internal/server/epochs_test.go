@@ -297,3 +297,18 @@ func TestTheKeysOfASealedReplicaStaySealed(t *testing.T) {
 		}
 	})
 }
+
+func TestAChangeErasesOnlyTheReplicasOwnReplacedKeys(t *testing.T) {
+	simulateChanges(t, nil, func(t *testing.T, c *changer) {
+		file := func(i int) string { return filepath.Join(c.replicas[0].dir, fmt.Sprint("key.replaced-", i)) }
+		for i, cluster := range []auth.ClusterID{c.first.ID, auth.NewClusterID()} {
+			old := auth.Identity{Cluster: cluster, Principal: wire.Principal{Role: wire.RoleReplica}, Key: auth.GenerateKey()}
+			must(0, auth.WriteKeyFile(file(1+i), old, nil))(t)
+		}
+		c.change(4)
+		if err := os.Remove(file(2)); err != nil {
+			t.Errorf("the key for another cluster is gone: %v", err)
+		}
+		c.expectOnlyCurrentKeys()
+	})
+}
