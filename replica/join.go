@@ -24,7 +24,7 @@ type JoinOptions struct {
 	Options
 	ID wire.ReplicaID // that it will have
 
-	// Offer runs on its own goroutine, once in each epoch, when the newcomer has a recent state. c
+	// Offer runs on its own goroutine, once in each epoch, when the newcomer has a whole state. c
 	// calls the replicas with the join key. Offer must return when ctx ends.
 	Offer func(ctx context.Context, c *client.Client)
 	// Progress gets the newcomer's status several times a second. It may be nil.
@@ -39,11 +39,10 @@ const (
 	// joinSilence is how long the replicas may be silent before it no longer counts as admitted.
 	joinSilence = 5 * time.Second
 
-	// A state is recent if fetching its difference took at most recentWithin, because users may wait
-	// about as long for the last one. A busy or distant group may never allow that, so the bound grows
-	// by one part in recentGrowth of the time since the first whole state.
-	recentWithin = 200 * time.Millisecond
-	recentGrowth = 50
+	// A state is recent if its difference came within recentWithin, because users may wait about as
+	// long for the last one. It also is if that had at most recentBytes: distance took the time then.
+	recentWithin = 300 * time.Millisecond
+	recentBytes  = 1 << 20
 )
 
 // JoinKeyring returns the keyring of a join key, which no cluster file lists.
@@ -84,12 +83,13 @@ type newcomer struct {
 	*Node
 	offer  func(context.Context, *client.Client)
 	report func(observe.Status)
-	oldest wire.Seq  // the store's checkpoint must not go back
-	whole  time.Time // when it first had a whole state
+	oldest wire.Seq // the store's checkpoint must not go back
 
 	mu       sync.Mutex
 	heard    time.Time // when a quorum last answered
-	recent   bool
+	behind   bool      // the last transfer brought no recent state
+	stable   wire.Seq  // to which behind refers
+	whole    bool      // it has had the newest checkpoint
 	fetching bool
 }
 
@@ -126,44 +126,58 @@ func (j *newcomer) follow(ctx context.Context, cluster *config.Cluster) error {
 	defer remote.Close()
 	beside.Go(func() { o.Epochs.Serve(lasts, j.port.Listener()) })
 	beside.Go(func() { j.watch(lasts, fail) })
-	offer := sync.OnceFunc(func() { beside.Go(func() { j.offer(lasts, remote.Client()) }) })
+	offer := sync.OnceFunc(func() {
+		j.log.Info("the newcomer has the state, and follows its changes", "replica", j.self)
+		beside.Go(func() { j.offer(lasts, remote.Client()) })
+	})
 	for lasts.Err() == nil {
-		took, err := j.catchUp(lasts, remote)
-		switch {
+		next := time.After(joinPoll)
+		switch err := j.catchUp(lasts, remote); {
 		case errors.Is(err, ErrRules):
 			return fmt.Errorf("%w; install the release that the others run", err)
 		case err != nil:
 			j.log.Debug("state not fetched", "replica", j.self, "err", err)
-		case j.judge(took):
+		default:
 			offer()
 		}
 		select {
-		case <-time.After(joinPoll - took):
+		case <-next:
 		case <-lasts.Done():
 		}
 	}
 	return context.Cause(ctx)
 }
 
-// catchUp stores the newest stable checkpoint, and returns how long the transfer took.
-func (j *newcomer) catchUp(ctx context.Context, remote *transfer.Remote) (time.Duration, error) {
+// catchUp stores the newest stable checkpoint.
+func (j *newcomer) catchUp(ctx context.Context, remote *transfer.Remote) error {
 	at, proof, sources, err := remote.Newest(ctx)
 	if err != nil {
-		return 0, err
+		return err
 	}
 	j.fetches(false)
 	if has, _ := j.worker.states.Newest(); at.Seq <= has.At.Seq {
-		return 0, nil
+		j.has(has.At.Seq, j.behind)
+		return nil
 	}
 	if at.Seq < j.oldest {
-		return 0, fmt.Errorf("the replicas have checkpoint %d, and the store has parts of %d", at.Seq, j.oldest)
+		return fmt.Errorf("the replicas have checkpoint %d, and the store has parts of %d", at.Seq, j.oldest)
 	}
 	began, toTree := time.Now(), new(bool)
 	d := remote.Fetcher(at.Root, sources, j.worker.cache, func(d wire.Digest) []byte { return j.disk.placeOf(d, *toTree) })
 	j.fetches(true)
 	defer j.fetches(false)
 	err = j.worker.transfer(ctx, pbft.FetchState{Seq: at.Seq, Root: at.Root, Proof: proof}, d, toTree)
-	return time.Since(began), err
+	if err == nil {
+		j.has(at.Seq, time.Since(began) > recentWithin && d.Bytes.Load() > recentBytes)
+	}
+	return err
+}
+
+// has records a stored checkpoint. Only Join's goroutine calls it.
+func (j *newcomer) has(stable wire.Seq, behind bool) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.whole, j.stable, j.behind = true, stable, behind
 }
 
 // fetches records that the replicas have answered, and whether a transfer runs.
@@ -171,18 +185,6 @@ func (j *newcomer) fetches(running bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.heard, j.fetching = time.Now(), running
-}
-
-// judge records and reports whether a state whose transfer took so long is recent.
-func (j *newcomer) judge(took time.Duration) bool {
-	if j.whole.IsZero() {
-		j.whole = time.Now()
-		j.log.Info("the newcomer has the state, and follows its changes", "replica", j.self)
-	}
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	j.recent = took <= recentWithin+time.Since(j.whole)/recentGrowth
-	return j.recent
 }
 
 // watch reports the progress until ctx ends, or the node must start anew.
@@ -206,11 +208,11 @@ func (j *newcomer) status() observe.Status {
 	stable, _ := j.worker.states.Newest()
 	j.observer.Followed(stable.At.Seq)
 	s := j.baseStatus(j.options.Epochs.Chain().Epoch())
-	s.Stable, s.Rejoin, s.Disk = uint64(stable.At.Seq), j.observer.Rejoin(), j.disk.diskUse()
+	s.Rejoin, s.Disk = j.observer.Rejoin(), j.disk.diskUse()
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	s.Fetching = j.fetching
+	s.Stable, s.Fetching = uint64(j.stable), j.fetching
 	admitted := s.Fetching || time.Since(j.heard) < joinSilence
-	s.Epoch.Joining = &observe.Joining{Admitted: admitted, Recent: admitted && j.recent, Bytes: s.Rejoin.TransferredBytes + s.Rejoin.FetchedBytes}
+	s.Epoch.Joining = &observe.Joining{Admitted: admitted, Recent: admitted && j.whole && !j.behind, Bytes: s.Rejoin.TransferredBytes + s.Rejoin.FetchedBytes}
 	return s
 }

@@ -16,8 +16,9 @@ type Ledger struct {
 	Version uint64 `json:"version"` // counts the plans that were made or dropped
 
 	// The plan and its offers stay after their order, for the newcomers to go on fetching.
-	Plan   *Order            `json:"plan,omitempty"`
-	Offers []*auth.PublicKey `json:"offers,omitempty"` // by replica of the plan; nil: none yet
+	Plan     *Order            `json:"plan,omitempty"`
+	Offers   []*auth.PublicKey `json:"offers,omitempty"` // by replica of the plan; nil: none yet
+	Throttle Throttle          `json:"throttle,omitzero"`
 
 	Last         *Signed       `json:"last,omitempty"`
 	KeyNumber    uint32        `json:"key_number,omitempty"`   // the highest that a replica has had
@@ -26,10 +27,11 @@ type Ledger struct {
 
 // Command changes a ledger. One field is set.
 type Command struct {
-	Propose *Proposal    `json:"propose,omitempty"`
-	Offer   *Offer       `json:"offer,omitempty"`
-	Order   *Signed      `json:"order,omitempty"`
-	Endorse *Endorsement `json:"endorse,omitempty"`
+	Propose  *Proposal       `json:"propose,omitempty"`
+	Offer    *Offer          `json:"offer,omitempty"`
+	Order    *Signed         `json:"order,omitempty"`
+	Endorse  *Endorsement    `json:"endorse,omitempty"`
+	Throttle *SignedThrottle `json:"throttle,omitempty"`
 }
 
 // Proposal replaces the plan, and drops all offers.
@@ -153,6 +155,8 @@ func (l *Ledger) Apply(at Context, from wire.ClientID, c *Command) (*Ledger, err
 		err = next.propose(at, c.Propose)
 	case c.Offer != nil:
 		err = next.offer(at, from, c.Offer)
+	case c.Throttle != nil:
+		err = next.throttle(at, c.Throttle)
 	case c.Order != nil:
 		err = next.order(at, c.Order)
 	default:
@@ -187,7 +191,7 @@ func (l *Ledger) propose(at Context, p *Proposal) error {
 	if p.Replaces != l.Version {
 		return ErrOutdated
 	}
-	l.Version, l.Plan, l.Offers = l.Version+1, p.Plan, nil
+	l.Version, l.Plan, l.Offers, l.Throttle = l.Version+1, p.Plan, nil, Throttle{}
 	plan := p.Plan
 	if plan == nil {
 		return nil

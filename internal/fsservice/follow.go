@@ -38,6 +38,7 @@ type Follower struct {
 	dumb   bool   // in this epoch the group cannot tell what the copy needs: its rules are those of an earlier release
 
 	readers           readers
+	throttle          throttle
 	learning          sync.Map // of fsstate.Observe: those in flight
 	answered, learned atomic.Uint64
 }
@@ -51,7 +52,9 @@ const (
 
 // Follow makes the backend of a front end with the client's number.
 func Follow(c *client.Client, via fsstate.FrontEnd) *Follower {
-	return &Follower{client: c, via: via, copy: fsstate.NewCopy(), ledger: promise.NewLedger(promise.Place{}), readers: readers{late: aheadLate}}
+	f := &Follower{client: c, via: via, copy: fsstate.NewCopy(), ledger: promise.NewLedger(promise.Place{}), readers: readers{late: aheadLate}}
+	f.throttle.read = f.readThrottle
+	return f
 }
 
 // FollowerStats counts what a Follower does.
@@ -252,6 +255,10 @@ func (f *Follower) limit() {
 
 // change has the group execute a change, and applies it to the copy before its result is known to anybody.
 func (f *Follower) change(ctx context.Context, op *fsstate.Op) (reply, error) {
+	ino, bytes := written(op)
+	if err := f.throttle.wait(ctx, ino, bytes); err != nil {
+		return reply{}, err
+	}
 	touches := touched(op)
 	f.mu.Lock()
 	f.ledger.Begin(touches)

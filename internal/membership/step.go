@@ -5,20 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"bfsd/internal/doctor"
 	"bfsd/internal/epoch"
 )
 
-const (
-	advanceMax = 32 // batches between two looks at the replicas
-
-	// While newcomers catch up, users write more. Another round follows one that was slow, but a
-	// cluster that is always busy must change, too.
-	quickRound = 300 * time.Millisecond
-	roundsMax  = 3
-)
+const advanceMax = 32 // batches between two looks at the replicas
 
 var errPrepared = errors.New("the change is prepared")
 
@@ -78,7 +70,7 @@ func (r *run) tryOrder(ledger *epoch.Ledger, next group) error {
 	if r.Prepare && (joins || r.Done == len(r.Steps)-1) { // no newcomer can start before the replicas leave loopback
 		return errPrepared
 	}
-	if ledger, err = r.awaitOffers(plan, 0); err != nil {
+	if ledger, err = r.awaitOffers(plan, 0, func(progress) error { return nil }); err != nil {
 		return err
 	}
 	if joins {
@@ -142,8 +134,9 @@ func (r *run) propose(ledger *epoch.Ledger, next group) (*epoch.Order, error) {
 	return plan, nil
 }
 
-// awaitOffers waits until all is ready for the order, and the newcomers have a checkpoint.
-func (r *run) awaitOffers(plan *epoch.Order, checkpoint uint64) (ledger *epoch.Ledger, err error) {
+// awaitOffers waits until all is ready for the order, and the newcomers have a checkpoint. It
+// calls seen after each look.
+func (r *run) awaitOffers(plan *epoch.Order, checkpoint uint64, seen func(progress) error) (ledger *epoch.Ledger, err error) {
 	now, next := r.now(), group(plan.Replicas)
 	err = r.await(func() (l lacks, err error) {
 		if ledger, err = r.operator.Ledger(); err != nil {
@@ -160,45 +153,9 @@ func (r *run) awaitOffers(plan *epoch.Order, checkpoint uint64) (ledger *epoch.L
 			r.Say("A new replica lacks the key that it has offered, so all make another.")
 			return l, cmp.Or(r.operator.Propose(ledger, plan), epoch.ErrOutdated)
 		}
-		return lacks{faults: s.faults(), pending: s.joining(answers, checkpoint)}, nil
+		return lacks{faults: s.faults(), pending: s.joining(answers, checkpoint)}, seen(progressOf(next, answers))
 	})
 	return ledger, err
-}
-
-// catchUp brings the group to a fresh checkpoint, and waits until the newcomers have it. After the
-// order, users may have to wait for all that these lack.
-func (r *run) catchUp(plan *epoch.Order) (*epoch.Ledger, error) {
-	for round := 1; ; round++ {
-		checkpoint, err := r.nextCheckpoint()
-		if err != nil {
-			return nil, err
-		}
-		began := time.Now()
-		ledger, err := r.awaitOffers(plan, checkpoint)
-		if err != nil || round == roundsMax || time.Since(began) < quickRound {
-			return ledger, err
-		}
-	}
-}
-
-// nextCheckpoint has the group commit all batches up to its next checkpoint, and returns that.
-func (r *run) nextCheckpoint() (checkpoint uint64, err error) {
-	now := r.now()
-	interval := now.Tunables.CheckpointInterval
-	err = r.await(func() (lacks, error) {
-		committed, ok := r.ask(now).Committed(now.F())
-		if !ok {
-			return lacks{faults: []string{"too few replicas tell their status"}}, nil
-		}
-		if checkpoint == 0 {
-			checkpoint = (committed/interval + 1) * interval
-		}
-		if committed >= checkpoint {
-			return lacks{}, nil
-		}
-		return lacks{pending: []string{"the replicas make a checkpoint"}}, r.operator.Advance(min(advanceMax, checkpoint-committed))
-	})
-	return checkpoint, err
 }
 
 // closeExports keeps the files from the network if only loopback has protected them.

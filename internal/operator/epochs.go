@@ -78,6 +78,15 @@ func (o *Operator) Propose(ledger *epoch.Ledger, plan *epoch.Order) error {
 	return o.apply(&epoch.Command{Propose: ledger.Propose(plan, o.self, o.keys)})
 }
 
+// Throttle limits the writes of each front end to so many MiB/s, for an fsservice.ThrottleLease.
+func (o *Operator) Throttle(mib uint32) error {
+	ledger, err := o.Ledger()
+	if err != nil {
+		return err
+	}
+	return o.apply(&epoch.Command{Throttle: ledger.SignThrottle(mib, o.self, o.keys)})
+}
+
 // Order ends the epoch, which cannot be undone.
 func (o *Operator) Order(next *epoch.Order) error {
 	return o.apply(&epoch.Command{Order: next.Sign(o.keys)})

@@ -91,7 +91,7 @@ func (r *incarnation) showProgress() func(observe.Status) {
 	var logged time.Time
 	return func(s observe.Status) {
 		r.status.joining.Store(&s)
-		if s.Joins() && s.Epoch.Joining.Admitted && !s.Epoch.Joining.Recent && time.Since(logged) >= progressEvery {
+		if s.Joins() && s.Fetching && !s.Epoch.Joining.Recent && time.Since(logged) >= progressEvery {
 			logged = time.Now()
 			r.Log.Warn("this newcomer fetches the files", "replica", r.id, "fetched", terminal.Size(s.Epoch.Joining.Bytes))
 		}

@@ -17,7 +17,7 @@ type EpochStatus struct {
 type Joining struct {
 	Admitted bool   `json:"admitted"` // a plan has its join key, so the replicas serve it
 	Bytes    uint64 `json:"bytes"`    // fetched since its start
-	Recent   bool   `json:"recent"`   // it has a recent state
+	Recent   bool   `json:"recent"`   // its last transfer was short
 }
 
 // Plan is a change of the replicas that an operator has begun.

@@ -37,6 +37,7 @@ type changing struct {
 	hosts   map[string]*netlab.Host    // by address
 	running map[string]*harness.Server // the new replicas, by peer address
 	liars   map[string]bool            // by ID
+	killAt  string                     // the line at which the next change is interrupted once
 }
 
 func newChanging(s *harness.Site) *changing {
@@ -128,6 +129,10 @@ func (c *changing) change(line string, want ...string) {
 	for _, n := range newcomers {
 		c.startReplica(n[1], n[2], c.carry(n[3]))
 	}
+	if c.killAt != "" && !c.interrupt("member "+line, c.killAt) {
+		c.T.Fatalf("bfsd member %s has ended before it was killed", line)
+	}
+	c.killAt = ""
 	out := c.bfsd("member "+line, want...)
 	c.T.Logf("bfsd member %s\n%s%s", line, prepared, out)
 	for _, old := range toSwitchOff.FindAllStringSubmatch(out, -1) {
@@ -221,7 +226,8 @@ func TestTheReplicasChangeUnderAKernelMount(t *testing.T) {
 		return c.expect(epoch, replicas)
 	}
 
-	moved := step("move", 5, 4, "move --hosts "+c.machines(4), "Only the gateways can use the files", "Leave bfsd up running")
+	c.killAt = "Epoch 2 is ordered."
+	moved := step("move", 5, 4, "move --hosts "+c.machines(4), "Leave bfsd up running")
 	for _, r := range moved.Replicas {
 		if _, err := c.Library(r.NFS).Mount(t.Context(), "/"); err == nil {
 			t.Errorf("anybody can mount the new replica %d", r.ID)

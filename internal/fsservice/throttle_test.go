@@ -1,0 +1,68 @@
+package fsservice
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"bfsd/internal/epoch"
+	"bfsd/internal/fsop"
+)
+
+func TestThrottle_sharesItsRateAmongFiles(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		th := throttle{read: func(context.Context) (epoch.Throttle, error) { return epoch.Throttle{MiB: 4}, nil }}
+		run := func(args fsop.Args) time.Duration {
+			began := time.Now()
+			ino, bytes := written(&fsop.Op{Args: args})
+			if err := th.wait(t.Context(), ino, bytes); err != nil {
+				t.Error(err)
+			}
+			return time.Since(began)
+		}
+		write := func(ino uint64, bytes int) time.Duration {
+			return run(&fsop.Write{Object: fsop.Handle{Ino: ino}, Data: make([]byte, bytes)})
+		}
+		if took := run(&fsop.CopyRange{Length: 4 << 20}); took < time.Second {
+			t.Errorf("a copy of 4 MiB took %v", took)
+		}
+		var large sync.WaitGroup
+		began := time.Now()
+		for i := range uint64(16) {
+			large.Go(func() { write(i%2, 1<<20) })
+		}
+		synctest.Wait()
+		if took := write(7, 4096) + run(&fsop.Mkdir{}); took > 5*time.Millisecond {
+			t.Errorf("small changes waited for %v", took)
+		}
+		gone, cancel := context.WithCancel(t.Context())
+		cancel()
+		if err := th.wait(gone, 0, 1); !errors.Is(err, context.Canceled) {
+			t.Errorf("a cancelled write ended with %v", err)
+		}
+		large.Wait()
+		if took := time.Since(began); took.Round(100*time.Millisecond) != 4*time.Second || len(th.queues) > 0 {
+			t.Errorf("16 MiB took %v, and %d queues remain", took, len(th.queues))
+		}
+	})
+}
+
+func TestThrottle_costsFewCalls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		calls := 0
+		th := throttle{read: func(context.Context) (epoch.Throttle, error) { calls++; return epoch.Throttle{}, ErrNoEpochs }}
+		for want, bytes := range []int{4096, 1 << 20} {
+			for range 1000 {
+				if err := th.wait(t.Context(), 1, bytes); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if calls != want {
+				t.Errorf("a burst of writes of %d bytes cost %d calls, want %d", bytes, calls, want)
+			}
+		}
+	})
+}
