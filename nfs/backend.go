@@ -19,3 +19,11 @@ type Backend interface {
 	// memory with others. Invoke is safe for concurrent use.
 	Invoke(ctx context.Context, op *fsstate.Op) (fsstate.Result, *fsstate.Answer, error)
 }
+
+// ThrottledBackend is a Backend that may delay writes on purpose. Clients of version 4 are asked to
+// send fewer calls at a time meanwhile.
+type ThrottledBackend interface {
+	Backend
+	// Throttled reports whether it does so now, and must not block.
+	Throttled() bool
+}

@@ -19,6 +19,10 @@ func (s *Server) newVersion4(cfg *LockConfig) *nfs4.Server {
 	if private == nil {
 		private = netip.Addr.IsLoopback
 	}
+	var throttled func() bool
+	if b, ok := s.backend.(ThrottledBackend); ok {
+		throttled = b.Throttled
+	}
 	return nfs4.NewServer(nfs4.Config{
 		Invoke: func(ctx context.Context, call *rpc.Call, came time.Time, op *fsstate.Op) (fsstate.Result, error) {
 			res, err := s.run(ctx, call, came, op)
@@ -31,6 +35,7 @@ func (s *Server) newVersion4(cfg *LockConfig) *nfs4.Server {
 		FH:      func(h fsstate.Handle) []byte { return s.fh(h) },
 		Cluster: s.cfg.ClusterID, Verifier: s.cfg.Verifier, Front: cfg.Front, Via: cfg.Via, Private: private, MaxFileSize: s.cfg.MaxFileSize,
 		Log:         s.log,
+		Throttled:   throttled,
 		CheckLeases: func(ctx context.Context) { s.locks.CheckLeases(ctx) },
 		Observe: func(operation, status string, d time.Duration) {
 			if s.cfg.Observe != nil {

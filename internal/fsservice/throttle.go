@@ -23,6 +23,10 @@ const (
 // throttleSlice is how many bytes wait at a time, because the share may change meanwhile.
 const throttleSlice = 64 << 10
 
+// throttleSpare is how many bytes pass freely when a throttle begins: an NFS session may have so many
+// in flight, ahead of its machine's other calls.
+const throttleSpare = 64 << 20
+
 // throttle delays a front end's writes as an epoch.Throttle asks. Each file has a queue and an equal
 // share of the rate, so nobody waits behind another user's large file.
 type throttle struct {
@@ -32,6 +36,7 @@ type throttle struct {
 	looking bool
 	looked  time.Time
 	written int // bytes since then
+	spare   int // what remains of throttleSpare
 	seen    epoch.Throttle
 	ends    time.Time
 	queues  map[uint64]*writeQueue // by inode
@@ -114,8 +119,15 @@ func (t *throttle) rate(ctx context.Context, bytes int) int64 {
 		t.mu.Lock()
 		t.looking, t.looked, t.written = false, time.Now(), 0
 		if err == nil && now != t.seen {
+			if t.limit() == 0 {
+				t.spare = throttleSpare
+			}
 			t.seen, t.ends = now, t.looked.Add(ThrottleLease)
 		}
+	}
+	if t.spare > 0 {
+		t.spare -= bytes
+		return 0
 	}
 	return t.limit()
 }
@@ -125,6 +137,13 @@ func (t *throttle) limit() int64 {
 		return 0
 	}
 	return int64(t.seen.MiB) << 20 / int64(max(1, len(t.queues)))
+}
+
+// Throttled implements nfs.ThrottledBackend.
+func (f *Follower) Throttled() bool {
+	f.throttle.mu.Lock()
+	defer f.throttle.mu.Unlock()
+	return f.throttle.limit() > 0
 }
 
 func (f *Follower) readThrottle(ctx context.Context) (epoch.Throttle, error) {

@@ -26,6 +26,9 @@ func TestThrottle_sharesItsRateAmongFiles(t *testing.T) {
 		write := func(ino uint64, bytes int) time.Duration {
 			return run(&fsop.Write{Object: fsop.Handle{Ino: ino}, Data: make([]byte, bytes)})
 		}
+		if took := write(0, throttleSpare); took > 0 {
+			t.Errorf("the writes in flight at the start took %v", took)
+		}
 		if took := run(&fsop.CopyRange{Length: 4 << 20}); took < time.Second {
 			t.Errorf("a copy of 4 MiB took %v", took)
 		}
@@ -63,6 +66,24 @@ func TestThrottle_costsFewCalls(t *testing.T) {
 			if calls != want {
 				t.Errorf("a burst of writes of %d bytes cost %d calls, want %d", bytes, calls, want)
 			}
+		}
+	})
+}
+
+func TestThrottle_endsUnlessItIsRenewed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		f := new(Follower)
+		f.throttle.read = func(context.Context) (epoch.Throttle, error) {
+			return epoch.Throttle{MiB: 1, Number: uint64(min(time.Since(began), time.Minute) / (5 * time.Second))}, nil
+		}
+		for i := range 1000 {
+			if err := f.throttle.wait(t.Context(), 1, 1<<20); err != nil || i == 100 && !f.Throttled() {
+				t.Fatalf("write %d: %v, throttled: %t", i, err, f.Throttled())
+			}
+		}
+		if took := time.Since(began); took.Round(time.Second) != time.Minute+ThrottleLease || f.Throttled() {
+			t.Errorf("a throttle that was renewed for a minute has lasted %v", took)
 		}
 	})
 }

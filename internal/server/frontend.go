@@ -69,6 +69,8 @@ type served struct {
 	load    *statuspage.Load // gets the durations of calls
 }
 
+var _ nfs.ThrottledBackend = (*fsservice.Follower)(nil)
+
 // replicated returns the cluster's files, as this member's client reaches them. It registers
 // metrics, so a server calls it once.
 func (o Options) replicated(front *client.Client, id uint32, locks nfs.LockConfig, load *statuspage.Load) served {

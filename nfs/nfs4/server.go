@@ -33,6 +33,8 @@ type Config struct {
 	MaxFileSize uint64
 	// CheckLeases tells the lock table which clients have been silent for longer than their lease.
 	CheckLeases func(ctx context.Context)
+	// Throttled, if not nil, reports whether Invoke delays writes on purpose. It must not block.
+	Throttled func() bool
 	// Log, if not nil, is told what clients do wrong.
 	Log *slog.Logger
 	// Observe, if not nil, is called after every operation, concurrently.

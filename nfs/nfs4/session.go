@@ -15,6 +15,9 @@ import (
 const (
 	// slotsMax is the most calls of a session in flight.
 	slotsMax = 64
+	// slotsThrottled is how many a client should use while writes are throttled. More large WRITEs
+	// than a connection has memory for would wait in TCP, ahead of all other calls of that machine.
+	slotsThrottled = 8
 	// replyMax is the longest reply, in bytes, that is kept for a repetition.
 	replyMax = 2 << 10
 	// recordRoom is the room that a call and a reply have beside the data of a READ or WRITE.

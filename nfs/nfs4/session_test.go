@@ -3,7 +3,10 @@ package nfs4_test
 import (
 	"reflect"
 	"strings"
+	"sync/atomic"
 	"testing"
+
+	"bfsd/nfs"
 
 	"github.com/buildbarn/go-xdr/pkg/protocols/nfsv4"
 )
@@ -196,5 +199,28 @@ func TestARepeatedCallGetsTheSameReply(t *testing.T) {
 			args.Argarray = append(args.Argarray, root)
 			c.wanted(nfsv4.NFS4ERR_SEQ_FALSE_RETRY, c.compound(args))
 		})
+	}
+}
+
+type throttled struct {
+	nfs.Backend
+	now atomic.Bool
+}
+
+func (b *throttled) Throttled() bool { return b.now.Load() }
+
+func TestAClientIsAskedForFewerCallsWhileWritesAreThrottled(t *testing.T) {
+	backend := &throttled{Backend: fresh()}
+	c := mount(t, serve(t, backend, "a"))
+	wide := channel(4096)
+	wide.CaMaxrequests = 64
+	c.session, c.sequence = created(c.call(okay, c.sessionArgs(c.exchange(0).EirSequenceid, wide))).CsrSessionid, 0
+	for _, now := range []bool{true, false} {
+		c.sequence++
+		backend.now.Store(now)
+		res := c.call(okay, c.next())[0].(*nfsv4.NfsResop4_OP_SEQUENCE).Opsequence.(*nfsv4.Sequence4res_NFS4_OK).SrResok4
+		if now != (res.SrTargetHighestSlotid < res.SrHighestSlotid) {
+			t.Errorf("throttled: %t; the client should use slots up to %d of %d", now, res.SrTargetHighestSlotid, res.SrHighestSlotid)
+		}
 	}
 }

@@ -100,6 +100,10 @@ func sequence(c *compound, d *xdr.Decoder) action {
 		c.call.Origin.Past = false // the session distinguishes this call from those of a restarted client
 		c.keepOpenFiles()
 		highest, flags := s.agreed.requests-1, s.flags()
+		target := highest
+		if throttled := c.s.cfg.Throttled; throttled != nil && throttled() {
+			target = min(highest, slotsThrottled-1)
+		}
 		c.recovers = s.client.told
 		if s.client.told = s.client.lost || s.client.reclaims == reclaimsAgain; !s.client.told {
 			c.recovers, s.client.heldBack = false, time.Time{}
@@ -109,7 +113,7 @@ func sequence(c *compound, d *xdr.Decoder) action {
 			e.Uint32(sequence)
 			e.Uint32(number)
 			e.Uint32(highest)
-			e.Uint32(highest)
+			e.Uint32(target)
 			e.Uint32(flags)
 		}
 	}
