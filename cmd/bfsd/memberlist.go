@@ -43,10 +43,9 @@ func printListing(p *process, l *membership.Listing) error {
 	}
 	if c := l.Change; c != nil {
 		stage := map[bool]string{false: "planned", true: "ordered"}
-		state := map[bool]string{false: "not ready", true: "ready"}
 		fmt.Fprintf(w, "\nepoch %d is %s, with %d replicas\n", l.Epoch+1, stage[c.Ordered], c.Replicas)
 		for _, n := range c.Newcomers {
-			fmt.Fprintf(w, "new replica %d\t%s\t%s\n", n.ID, n.Peer, state[n.Offered])
+			fmt.Fprintf(w, "new replica %d\t%s\t%s\n", n.ID, n.Peer, n.Progress())
 		}
 	}
 	if l.Unfinished != "" {

@@ -20,7 +20,7 @@ type Change struct {
 	Newcomers []Newcomer `json:"newcomers,omitempty"`
 }
 
-// Newcomer is a machine that a change adds. Only Survey asks it for PID and Joining.
+// Newcomer is a machine that a change adds.
 type Newcomer struct {
 	observe.Planned
 	ID      uint32           `json:"id"`
@@ -69,7 +69,8 @@ func samePlace(a, b observe.Planned) bool {
 	return a == b
 }
 
-func (c *Change) askNewcomers(ctx context.Context, timeout time.Duration) {
+// AskNewcomers fills in their PID and Joining.
+func (c *Change) AskNewcomers(ctx context.Context, timeout time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var wg sync.WaitGroup
@@ -84,14 +85,17 @@ func (c *Change) askNewcomers(ctx context.Context, timeout time.Duration) {
 	wg.Wait()
 }
 
-func (n *Newcomer) progress() string {
+// Progress says how far the newcomer is, after AskNewcomers.
+func (n *Newcomer) Progress() string {
 	switch {
 	case n.Joining == nil:
 		return "does not answer"
-	case n.Offered:
-		return "is ready"
 	case !n.Joining.Admitted:
 		return "waits for the replicas to accept its key"
+	case n.Offered && n.Joining.Recent:
+		return "is ready"
+	case n.Offered:
+		return "has the files, and fetches their changes"
 	}
 	return "has fetched " + terminal.Size(n.Joining.Bytes)
 }
@@ -114,7 +118,7 @@ func (s Report) changeFaults(cluster *config.Cluster) []Finding {
 		advice = "The replicas finish it by themselves. Keep the old and the new ones running."
 	}
 	for _, n := range s.Change.Newcomers {
-		lines = append(lines, fmt.Sprintf("the new replica %d at %s %s", n.ID, n.Peer, n.progress()))
+		lines = append(lines, fmt.Sprintf("the new replica %d at %s %s", n.ID, n.Peer, n.Progress()))
 	}
 	found := []Finding{{Warning, "change", strings.Join(lines, "\n"), advice}}
 	for _, r := range s.Replicas {

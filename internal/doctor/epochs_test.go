@@ -139,3 +139,12 @@ func TestANewcomerMayHaveAnyNumber(t *testing.T) {
 		}
 	}
 }
+
+func TestANewcomerIsReadyOnlyWithARecentState(t *testing.T) {
+	for _, recent := range []bool{false, true} {
+		n := Newcomer{Planned: observe.Planned{Offered: true}, Joining: &observe.Joining{Admitted: true, Recent: recent}}
+		if got := n.Progress(); (got == "is ready") != recent {
+			t.Errorf("recent: %t, and it %s", recent, got)
+		}
+	}
+}

@@ -39,6 +39,9 @@ func List(ctx context.Context, path string, timeout time.Duration) (*Listing, er
 	}
 	now := keeper.Chain().Cluster()
 	report := doctor.Ask(ctx, now, timeout)
+	if report.Change != nil {
+		report.Change.AskNewcomers(ctx, timeout)
+	}
 	l := &Listing{Epoch: now.Epoch.Number, Tolerates: now.F(), Change: report.Change}
 	for i, r := range now.Replicas {
 		a := &report.Replicas[i]
