@@ -149,14 +149,14 @@ func (l *Ledger) Apply(at Context, from wire.ClientID, c *Command) (*Ledger, err
 	switch {
 	case c.Endorse != nil:
 		err = next.endorse(at, c.Endorse)
+	case c.Throttle != nil:
+		err = next.throttle(at, c.Throttle)
 	case l.Ending(at.Epoch) != nil:
 		err = ErrOutdated
 	case c.Propose != nil:
 		err = next.propose(at, c.Propose)
 	case c.Offer != nil:
 		err = next.offer(at, from, c.Offer)
-	case c.Throttle != nil:
-		err = next.throttle(at, c.Throttle)
 	case c.Order != nil:
 		err = next.order(at, c.Order)
 	default:

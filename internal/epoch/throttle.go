@@ -1,13 +1,11 @@
 package epoch
 
-import "errors"
-
-// Throttle asks front ends to write more slowly, so that a plan's newcomers catch up. It ends with
-// the plan or the epoch. A front end that ignores it only lengthens the pause between the epochs.
+// Throttle asks front ends to write more slowly, so that a plan's newcomers catch up. It outlasts
+// the order, as they do not vote at once. A front end that ignores it only delays them.
 type Throttle struct {
 	Version uint64 `json:"version"` // Ledger.Version
 	Number  uint64 `json:"number"`  // counts the plan's throttles, so that none can be replayed
-	MiB     uint32 `json:"mib"`     // per second and front end
+	MiB     uint32 `json:"mib"`     // per second and front end; 0: no limit
 }
 
 // SignedThrottle replaces the ledger's throttle.
@@ -27,22 +25,12 @@ func (l *Ledger) nextThrottle(mib uint32) Throttle {
 	return Throttle{Version: l.Version, Number: l.Throttle.Number + 1, MiB: mib}
 }
 
-// Throttled returns an epoch's throttle; the zero value if it has none.
-func (l *Ledger) Throttled(epoch uint64) Throttle {
-	if l.Planned(epoch) == nil {
-		return Throttle{}
-	}
-	return l.Throttle
-}
-
 func (l *Ledger) throttle(at Context, s *SignedThrottle) error {
 	switch {
 	case !at.isOperator(s.By) || !s.By.signed(at.Cluster, message("throttle", s.Throttle), s.Signature):
 		return ErrForbidden
-	case l.Planned(at.Epoch) == nil || s.Throttle != l.nextThrottle(s.Throttle.MiB):
+	case l.Plan == nil || s.Throttle != l.nextThrottle(s.Throttle.MiB):
 		return ErrOutdated
-	case s.Throttle.MiB == 0:
-		return errors.New("the throttle has no rate")
 	}
 	l.Throttle = s.Throttle
 	return nil

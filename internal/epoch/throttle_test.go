@@ -10,8 +10,8 @@ func TestOnlyAnOperatorThrottlesAndOnlyDuringAPlan(t *testing.T) {
 	by := func(o Operator) *SignedThrottle { return g.ledger.SignThrottle(4, o, g.signer(o)) }
 	try := func(what string, s *SignedThrottle, want error, mib uint32) {
 		t.Helper()
-		if err := g.apply(0, Command{Throttle: s}); !errors.Is(err, want) || g.ledger.Throttled(0).MiB != mib {
-			t.Errorf("%s: got %v and %+v, want %v and %d MiB/s", what, err, g.ledger.Throttled(0), want, mib)
+		if err := g.apply(0, Command{Throttle: s}); !errors.Is(err, want) || g.ledger.Throttle.MiB != mib {
+			t.Errorf("%s: got %v and %+v, want %v and %d MiB/s", what, err, g.ledger.Throttle, want, mib)
 		}
 	}
 	try("without a plan", by(g.operator), ErrOutdated, 0)

@@ -9,8 +9,9 @@ import (
 	"bfsd/internal/fsop"
 )
 
-// ThrottleLease is how long a front end obeys an epoch.Throttle after it has first seen it, because
-// the operator's command may have been killed.
+// ThrottleLease is how long a front end obeys an epoch.Throttle at most, because the operator's
+// command may have been killed. It counts from the last answer without that throttle, so an old one
+// has no effect, whatever the clocks say.
 const ThrottleLease = 15 * time.Second
 
 // A front end asks for the throttle at most every throttleLook. While it has none, it must also
@@ -23,23 +24,27 @@ const (
 // throttleSlice is how many bytes wait at a time, because the share may change meanwhile.
 const throttleSlice = 64 << 10
 
-// throttleSpare is how many bytes pass freely when a throttle begins: an NFS session may have so many
-// in flight, ahead of its machine's other calls.
-const throttleSpare = 64 << 20
+// When a throttle begins, throttleSpare bytes pass freely within ThrottleGrace: an NFS session may
+// have so many in flight, ahead of its machine's other calls.
+const (
+	throttleSpare = 64 << 20
+	ThrottleGrace = 5 * time.Second
+)
 
 // throttle delays a front end's writes as an epoch.Throttle asks. Each file has a queue and an equal
 // share of the rate, so nobody waits behind another user's large file.
 type throttle struct {
 	read func(context.Context) (epoch.Throttle, error)
 
-	mu      sync.Mutex
-	looking bool
-	looked  time.Time
-	written int // bytes since then
-	spare   int // what remains of throttleSpare
-	seen    epoch.Throttle
-	ends    time.Time
-	queues  map[uint64]*writeQueue // by inode
+	mu          sync.Mutex
+	looking     bool
+	looked      time.Time
+	written     int // bytes since then
+	spare       int // what remains of throttleSpare
+	seen        epoch.Throttle
+	seenAt      time.Time // of the last answer
+	began, ends time.Time
+	queues      map[uint64]*writeQueue // by inode
 }
 
 type writeQueue struct {
@@ -118,18 +123,25 @@ func (t *throttle) rate(ctx context.Context, bytes int) int64 {
 		now, err := t.read(ctx)
 		t.mu.Lock()
 		t.looking, t.looked, t.written = false, time.Now(), 0
-		if err == nil && now != t.seen {
-			if t.limit() == 0 {
-				t.spare = throttleSpare
-			}
-			t.seen, t.ends = now, t.looked.Add(ThrottleLease)
+		if err == nil {
+			t.see(now)
 		}
 	}
-	if t.spare > 0 {
+	if t.spare > 0 && time.Since(t.began) < ThrottleGrace {
 		t.spare -= bytes
 		return 0
 	}
 	return t.limit()
+}
+
+func (t *throttle) see(now epoch.Throttle) {
+	if now != t.seen {
+		if t.limit() == 0 {
+			t.spare, t.began = throttleSpare, t.looked
+		}
+		t.ends = t.seenAt.Add(ThrottleLease)
+	}
+	t.seen, t.seenAt = now, t.looked
 }
 
 func (t *throttle) limit() int64 {
@@ -154,5 +166,5 @@ func (f *Follower) readThrottle(ctx context.Context) (epoch.Throttle, error) {
 	if err != nil {
 		return epoch.Throttle{}, err
 	}
-	return ledger.Throttled(f.client.Cluster().Epoch.Number), nil
+	return ledger.Throttle, nil
 }

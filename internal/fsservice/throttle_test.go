@@ -14,7 +14,7 @@ import (
 
 func TestThrottle_sharesItsRateAmongFiles(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		th := throttle{read: func(context.Context) (epoch.Throttle, error) { return epoch.Throttle{MiB: 4}, nil }}
+		th := throttle{seenAt: time.Now(), read: func(context.Context) (epoch.Throttle, error) { return epoch.Throttle{MiB: 4}, nil }}
 		run := func(args fsop.Args) time.Duration {
 			began := time.Now()
 			ino, bytes := written(&fsop.Op{Args: args})
@@ -74,6 +74,7 @@ func TestThrottle_endsUnlessItIsRenewed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		f := new(Follower)
+		f.throttle.seenAt = began
 		f.throttle.read = func(context.Context) (epoch.Throttle, error) {
 			return epoch.Throttle{MiB: 1, Number: uint64(min(time.Since(began), time.Minute) / (5 * time.Second))}, nil
 		}
@@ -82,8 +83,28 @@ func TestThrottle_endsUnlessItIsRenewed(t *testing.T) {
 				t.Fatalf("write %d: %v, throttled: %t", i, err, f.Throttled())
 			}
 		}
-		if took := time.Since(began); took.Round(time.Second) != time.Minute+ThrottleLease || f.Throttled() {
+		if took := time.Since(began); took != time.Minute+ThrottleLease-throttleLook || f.Throttled() {
 			t.Errorf("a throttle that was renewed for a minute has lasted %v", took)
+		}
+	})
+}
+
+func TestThrottle_ignoresOneThatMayBeOld(t *testing.T) {
+	for name, last := range map[string]time.Time{"restarted": {}, "idle": time.Now().Add(-time.Hour)} {
+		th := throttle{seenAt: last, read: func(context.Context) (epoch.Throttle, error) { return epoch.Throttle{MiB: 1}, nil }}
+		if th.rate(t.Context(), throttleSpare); th.rate(t.Context(), 1) != 0 {
+			t.Errorf("the %s gateway obeys a throttle that nobody renews", name)
+		}
+	}
+}
+
+func TestThrottle_sparesOnlyTheFirstSeconds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		th := throttle{seenAt: time.Now(), read: func(context.Context) (epoch.Throttle, error) { return epoch.Throttle{MiB: 1}, nil }}
+		th.rate(t.Context(), throttleBytes)
+		<-time.After(ThrottleGrace)
+		if rate := th.rate(t.Context(), 1); rate != 1<<20 {
+			t.Errorf("the rate is %d", rate)
 		}
 	})
 }

@@ -56,9 +56,16 @@ func (r *run) await(look func() (lacks, error)) error {
 
 func (r *run) ask(c *config.Cluster) doctor.Report { return doctor.Ask(r.ctx, c, askTimeout) }
 
-// askPlanned also tries the newcomers' peer ports. Their own connections pass a firewall that would
+// askPlanned asks the next group in the background, so that a dead machine delays a look only once.
+func (r *run) askPlanned(next group) <-chan []doctor.Replica {
+	answers := make(chan []doctor.Replica, 1)
+	go func() { answers <- r.probe(next) }()
+	return answers
+}
+
+// probe also tries the newcomers' peer ports. Their own connections pass a firewall that would
 // keep the gateways out after the order.
-func (r *run) askPlanned(next group) []doctor.Replica {
+func (r *run) probe(next group) []doctor.Replica {
 	answers := r.ask(next.in(r.now())).Replicas
 	for _, id := range next.newcomers() {
 		if !answers[id].Joins() {

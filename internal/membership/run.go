@@ -47,6 +47,7 @@ type run struct {
 	dir        string // of cluster.toml
 	freshKeys  bool   // it has made the join keys, so no running newcomer has one
 	instructed bool
+	throttle   throttle
 }
 
 func open(ctx context.Context, o *operator.Operator, options Options) (r *run, err error) {

@@ -5,17 +5,22 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
-	"bfsd/internal/doctor"
 	"bfsd/internal/epoch"
+	"bfsd/internal/fsservice"
 )
 
-const advanceMax = 32 // batches between two looks at the replicas
+const (
+	advanceMax  = 32                          // batches between two looks at the replicas
+	votesWithin = 2 * fsservice.ThrottleGrace // after the order, or after the throttle has fallen
+)
 
 var errPrepared = errors.New("the change is prepared")
 
 // step takes the current step from wherever it is to its end.
 func (r *run) step() error {
+	defer r.unthrottle()
 	next := r.Steps[r.Done]
 	order, err := r.order(next)
 	if err != nil {
@@ -70,7 +75,8 @@ func (r *run) tryOrder(ledger *epoch.Ledger, next group) error {
 	if r.Prepare && (joins || r.Done == len(r.Steps)-1) { // no newcomer can start before the replicas leave loopback
 		return errPrepared
 	}
-	if ledger, err = r.awaitOffers(plan, 0, func(progress) error { return nil }); err != nil {
+	r.unthrottle() // of an earlier try
+	if ledger, err = r.awaitOffers(plan, 0); err != nil {
 		return err
 	}
 	if joins {
@@ -134,9 +140,8 @@ func (r *run) propose(ledger *epoch.Ledger, next group) (*epoch.Order, error) {
 	return plan, nil
 }
 
-// awaitOffers waits until all is ready for the order, and the newcomers have a checkpoint. It
-// calls seen after each look.
-func (r *run) awaitOffers(plan *epoch.Order, checkpoint uint64, seen func(progress) error) (ledger *epoch.Ledger, err error) {
+// awaitOffers waits until all is ready for the order, and the newcomers have a checkpoint.
+func (r *run) awaitOffers(plan *epoch.Order, checkpoint uint64) (ledger *epoch.Ledger, err error) {
 	now, next := r.now(), group(plan.Replicas)
 	err = r.await(func() (l lacks, err error) {
 		if ledger, err = r.operator.Ledger(); err != nil {
@@ -145,15 +150,14 @@ func (r *run) awaitOffers(plan *epoch.Order, checkpoint uint64, seen func(progre
 		if ledger.Plan == nil || ledger.Plan.Digest() != plan.Digest() {
 			return l, errors.New("another operator has dropped or replaced the plan")
 		}
-		planned := make(chan []doctor.Replica, 1)
-		go func() { planned <- r.askPlanned(next) }()
+		planned := r.askPlanned(next)
 		s := survey{now: now, answers: r.ask(now).Replicas, next: next, offers: ledger.Offers, despite: r.Despite}
 		answers := <-planned
 		if s.startedOver(answers) { // only a new plan takes a second offer
 			r.Say("A new replica lacks the key that it has offered, so all make another.")
 			return l, cmp.Or(r.operator.Propose(ledger, plan), epoch.ErrOutdated)
 		}
-		return lacks{faults: s.faults(), pending: s.joining(answers, checkpoint)}, seen(progressOf(next, answers))
+		return lacks{faults: s.faults(), pending: s.joining(answers, checkpoint)}, r.see(progressOf(next, answers))
 	})
 	return ledger, err
 }
@@ -171,8 +175,11 @@ func (r *run) closeExports(next group) error {
 	return nil
 }
 
-// awaitGroup waits until the new group no longer needs the old one.
+// awaitGroup waits until the new group no longer needs the old one. The throttle lasts until the
+// newcomers vote, and falls while they do not: users' writes now share their links with the fetch.
 func (r *run) awaitGroup(next group) error {
+	since := time.Now()
+	r.throttle.judged = false // the rounds are over
 	return r.await(func() (lacks, error) {
 		now := r.now()
 		if now.Epoch.Number < r.target() {
@@ -182,6 +189,13 @@ func (r *run) awaitGroup(next group) error {
 			return lacks{}, fmt.Errorf("another change has led to epoch %d meanwhile", now.Epoch.Number)
 		}
 		s := survey{now: now, answers: r.ask(now).Replicas, next: next}
+		if lag := time.Since(since); lag > votesWithin && len(s.notVoting()) > 0 {
+			since = time.Now()
+			r.throttle.lower(lag, since)
+		}
+		if err := r.see(progressOf(next, s.answers)); err != nil {
+			return lacks{}, err
+		}
 		if !s.hasOwnCheckpoint() {
 			return lacks{pending: []string{"the new group has no checkpoint of its own yet"}}, r.operator.Advance(advanceMax)
 		}

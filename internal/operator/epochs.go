@@ -79,6 +79,7 @@ func (o *Operator) Propose(ledger *epoch.Ledger, plan *epoch.Order) error {
 }
 
 // Throttle limits the writes of each front end to so many MiB/s, for an fsservice.ThrottleLease.
+// 0 ends the limit.
 func (o *Operator) Throttle(mib uint32) error {
 	ledger, err := o.Ledger()
 	if err != nil {

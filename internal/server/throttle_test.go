@@ -10,7 +10,7 @@ import (
 	"bfsd/internal/test/simtime"
 )
 
-func TestAGatewayIsThrottledUntilTheEpochEnds(t *testing.T) {
+func TestAGatewayIsThrottledAcrossEpochsUntilItIsReleased(t *testing.T) {
 	simulateChanges(t, nil, func(t *testing.T, c *changer) {
 		mount := nfsclient.New(must(simtime.Dialer(t)(t.Context(), c.desk.nfs))(t))
 		defer mount.Close()
@@ -21,15 +21,22 @@ func TestAGatewayIsThrottledUntilTheEpochEnds(t *testing.T) {
 			must(mount.As(0, 0).WriteFile(c.patiently(), root, "large", data, 0o644))(t)
 			return time.Since(began) >= time.Second
 		}
+		throttle := func(mib uint32) {
+			must(0, fsservice.ApplyEpochs(c.patiently(), c.group, &epoch.Command{Throttle: c.ledger().SignThrottle(mib, c.by, c.signer)}))(t)
+		}
 		next := c.plan(4)
-		must(0, fsservice.ApplyEpochs(c.patiently(), c.group, &epoch.Command{Throttle: c.ledger().SignThrottle(1, c.by, c.signer)}))(t)
 		for mib := 0; !slow(); mib++ {
-			if mib > 70 {
+			if throttle(1); mib > 20 {
 				t.Fatal("the gateway ignores the throttle")
 			}
+			<-time.After(time.Second)
 		}
-		if c.order(next); slow() {
-			t.Error("the throttle outlasts its epoch")
+		c.order(next)
+		if throttle(1); !slow() {
+			t.Error("the throttle ends with the epoch, before newcomers vote")
+		}
+		if throttle(0); slow() {
+			t.Error("the throttle outlasts its release")
 		}
 	})
 }
