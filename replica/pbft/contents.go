@@ -90,6 +90,9 @@ func (c *Core) fetchMissing(hint wire.ReplicaID, out *Effects) {
 	want := make([][]wire.Digest, c.n) // by replica to ask
 	count, late, usual := 0, false, c.answerTime()
 	for s := range c.incomplete() {
+		if c.fetch.active && c.active && s.decided && !s.planned {
+			continue // it needs no vote and cannot execute yet, and its bodies would crowd out the state
+		}
 		early := c.now < s.fetchAt || s.proposed && !s.planned && s.asks == 0 && c.now-s.since < usual
 		if early && (s.asks > 0 || !c.needsVote(s)) || count >= wire.MaxDigests {
 			continue

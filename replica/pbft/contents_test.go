@@ -112,3 +112,26 @@ func TestTheRestIsFetchedAtOnce(t *testing.T) {
 		t.Errorf("one answer brought more than it can hold: %v", *asked)
 	}
 }
+
+// The bodies would take the link from the state, without which they cannot execute.
+func TestAStateTransferWaitsOnlyBehindBodiesThatNeedAVote(t *testing.T) {
+	c := newCluster(t, 1, largeRequests, alice)
+	asked := watchAsking(c, func(envelope) []int64 { return []int64{0} })
+	core := c.nodes[3].core
+	core.fetch.active = true
+	c.request(c.keys.Request(alice, 0, 1, 0, 0, []byte("operation")), 0, 1, 2)
+	if c.pass(400 * millisecond); len(*asked) > 0 {
+		t.Errorf("it fetches a batch that has committed without it: %v", *asked)
+	}
+	c.request(c.keys.Request(alice, 0, 2, 0, 0, []byte("operation")), 2)
+	c.pass(millisecond)
+	c.nodes[2].crash()
+	c.request(c.keys.Request(alice, 0, 2, 0, 0, []byte("operation")), 0, 1)
+	if c.pass(400 * millisecond); c.nodes[0].core.Info().Committed != 2 {
+		t.Error("the others lack its vote")
+	}
+	core.fetch.active = false
+	if c.pass(400 * millisecond); core.Info().Committed != 2 {
+		t.Error("it does not catch up after the transfer")
+	}
+}
