@@ -8,13 +8,9 @@ import (
 	"time"
 
 	"bfsd/internal/epoch"
-	"bfsd/internal/fsservice"
 )
 
-const (
-	advanceMax  = 32                          // batches between two looks at the replicas
-	votesWithin = 2 * fsservice.ThrottleGrace // after the order, or after the throttle has fallen
-)
+const advanceMax = 32 // batches between two looks at the replicas
 
 var errPrepared = errors.New("the change is prepared")
 
@@ -49,6 +45,7 @@ func (r *run) order(next group) (*epoch.Order, error) {
 			return nil, err
 		}
 		if last := ledger.Ending(r.target() - 1); last != nil {
+			r.throttle.mib = ledger.Throttle.MiB // perhaps that of an interrupted command
 			return &last.Order, nil
 		}
 		if err := r.tryOrder(ledger, next); err != nil && !errors.Is(err, epoch.ErrOutdated) {
@@ -175,11 +172,9 @@ func (r *run) closeExports(next group) error {
 	return nil
 }
 
-// awaitGroup waits until the new group no longer needs the old one. The throttle lasts until the
-// newcomers vote, and falls while they do not: users' writes now share their links with the fetch.
+// awaitGroup waits until the new group no longer needs the old one.
 func (r *run) awaitGroup(next group) error {
-	since := time.Now()
-	r.throttle.judged = false // the rounds are over
+	r.throttle.ordered(time.Now())
 	return r.await(func() (lacks, error) {
 		now := r.now()
 		if now.Epoch.Number < r.target() {
@@ -189,9 +184,8 @@ func (r *run) awaitGroup(next group) error {
 			return lacks{}, fmt.Errorf("another change has led to epoch %d meanwhile", now.Epoch.Number)
 		}
 		s := survey{now: now, answers: r.ask(now).Replicas, next: next}
-		if lag := time.Since(since); lag > votesWithin && len(s.notVoting()) > 0 {
-			since = time.Now()
-			r.throttle.lower(lag, since)
+		if len(s.notVoting()) > 0 && r.throttle.noVotes(time.Now()) {
+			r.Say("The new replicas are slow to catch up: check their links and disks. Ctrl-C ends the limit on writes, and they go on by themselves; until they vote, the group tolerates fewer faults.")
 		}
 		if err := r.see(progressOf(next, s.answers)); err != nil {
 			return lacks{}, err

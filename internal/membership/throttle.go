@@ -18,6 +18,8 @@ const (
 	throttleLowest = 1
 	// roundSmall is how many bytes a round may fetch before it is judged ahead of its end.
 	roundSmall = 8 << 20
+	// votesWithin is how long each rate is tried after the order.
+	votesWithin = 2 * fsservice.ThrottleGrace
 )
 
 // fetched is a newcomer's work. Time without progress does not count, because it may be down.
@@ -37,8 +39,9 @@ type throttle struct {
 	last         progress
 	looked       time.Time
 	round, total fetched
-	budget       uint64 // bytes of this round
-	judged       bool   // the budget counts
+	budget       uint64    // bytes of this round
+	judged       bool      // the budget counts
+	votesBy      time.Time // after the order: when the rate falls
 }
 
 // see takes a look at the newcomers, and reports whether they advance. It judges a round before its
@@ -93,6 +96,26 @@ func (t *throttle) nextRound(now time.Time) bool {
 	}
 	t.round, t.judged = fetched{}, now.Sub(t.lowered) > fsservice.ThrottleGrace
 	return t.stuck < 2
+}
+
+// ordered ends the rounds. The throttle lasts until the newcomers vote, because users' writes now
+// share their links with the fetch.
+func (t *throttle) ordered(now time.Time) {
+	t.judged, t.stuck, t.votesBy = false, 0, now.Add(votesWithin)
+}
+
+// noVotes lowers the rate while newcomers run and do not vote. It reports true once, when the lowest
+// rate has not helped for a while.
+func (t *throttle) noVotes(now time.Time) (warn bool) {
+	if t.last.up {
+		if now.Before(t.votesBy) {
+			return false
+		}
+		t.lower(votesWithin, now)
+		warn = t.stuck == 3
+	}
+	t.votesBy = now.Add(votesWithin)
+	return warn
 }
 
 // see keeps the throttle in force while the newcomers advance: users must not be slow for one that

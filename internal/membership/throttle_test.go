@@ -88,3 +88,23 @@ func TestOnlyNewcomersThatAdvanceKeepAThrottleUp(t *testing.T) {
 		}
 	}
 }
+
+func TestAfterTheOrderTheRateFallsOnlyWhileNewcomersRun(t *testing.T) {
+	th, now, warnings := throttle{mib: 16}, time.Unix(0, 0), 0
+	th.ordered(now)
+	for _, c := range []struct {
+		up                bool
+		seconds, warnings int
+		mib               uint32
+	}{{false, 100, 0, 16}, {true, 5, 0, 16}, {true, 10, 0, 4}, {true, 10, 0, 1}, {true, 100, 1, 1}} {
+		for range c.seconds {
+			if now = now.Add(time.Second); th.noVotes(now) {
+				warnings++
+			}
+			th.see(progress{up: c.up}, now)
+		}
+		if th.mib != c.mib || warnings != c.warnings {
+			t.Errorf("%+v: got %d MiB/s and %d warnings", c, th.mib, warnings)
+		}
+	}
+}
