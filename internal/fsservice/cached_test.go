@@ -18,6 +18,7 @@ import (
 	"bfsd/replica"
 	"bfsd/replica/client"
 	"bfsd/replica/config"
+	"bfsd/replica/observe"
 	"bfsd/replica/store"
 	"bfsd/replica/wire"
 )
@@ -106,7 +107,10 @@ func TestAReplicaWithoutMemoryForTheChangesComesBack(t *testing.T) {
 		}
 		last := g.open(3, dir, g.genesis)
 		stop := g.run(last)
-		g.awaitTransfer(last)
+		// It may fetch an earlier checkpoint, and execute the rest afterwards.
+		g.await(last, func(s observe.Status) bool {
+			return s.Rejoin.Transfers > 0 && !s.Fetching && s.Stable+tunables.CheckpointInterval > s.Rejoin.Target
+		})
 		call(&fsstate.Write{Object: file, Offset: 1, Data: []byte("x")})
 		stop()
 		if err := g.readable(3, dir); err != nil {
