@@ -20,7 +20,7 @@ type Change struct {
 	Newcomers []Newcomer `json:"newcomers,omitempty"`
 }
 
-// Newcomer is a machine that a change adds.
+// Newcomer is a machine that a change adds. Only Survey asks it for PID and Joining.
 type Newcomer struct {
 	observe.Planned
 	ID      uint32           `json:"id"`
@@ -69,8 +69,7 @@ func samePlace(a, b observe.Planned) bool {
 	return a == b
 }
 
-// AskNewcomers fills in their PID and Joining.
-func (c *Change) AskNewcomers(ctx context.Context, timeout time.Duration) {
+func (c *Change) askNewcomers(ctx context.Context, timeout time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var wg sync.WaitGroup
@@ -85,7 +84,7 @@ func (c *Change) AskNewcomers(ctx context.Context, timeout time.Duration) {
 	wg.Wait()
 }
 
-// Progress says how far the newcomer is, after AskNewcomers.
+// Progress says how far the newcomer is.
 func (n *Newcomer) Progress() string {
 	switch {
 	case n.Joining == nil:

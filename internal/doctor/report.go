@@ -55,7 +55,7 @@ func survey(ctx context.Context, cluster *config.Cluster, timeout time.Duration,
 		}
 	}
 	if report.Change != nil {
-		report.Change.AskNewcomers(ctx, timeout)
+		report.Change.askNewcomers(ctx, timeout)
 	}
 	return report
 }

@@ -56,16 +56,16 @@ func (r *run) await(look func() (lacks, error)) error {
 
 func (r *run) ask(c *config.Cluster) doctor.Report { return doctor.Ask(r.ctx, c, askTimeout) }
 
-// askPlanned asks the next group in the background, so that a dead machine delays a look only once.
-func (r *run) askPlanned(next group) <-chan []doctor.Replica {
-	answers := make(chan []doctor.Replica, 1)
-	go func() { answers <- r.probe(next) }()
-	return answers
+// askBoth asks two groups at once, so that a dead machine delays a look only once.
+func (r *run) askBoth(now *config.Cluster, next group) (doctor.Report, []doctor.Replica) {
+	planned := make(chan []doctor.Replica, 1)
+	go func() { planned <- r.askPlanned(next) }()
+	return r.ask(now), <-planned
 }
 
-// probe also tries the newcomers' peer ports. Their own connections pass a firewall that would
+// askPlanned also tries the newcomers' peer ports. Their own connections pass a firewall that would
 // keep the gateways out after the order.
-func (r *run) probe(next group) []doctor.Replica {
+func (r *run) askPlanned(next group) []doctor.Replica {
 	answers := r.ask(next.in(r.now())).Replicas
 	for _, id := range next.newcomers() {
 		if !answers[id].Joins() {

@@ -65,15 +65,15 @@ func (r *run) nextCheckpoint(next group) (checkpoint uint64, err error) {
 	now := r.now()
 	interval := now.Tunables.CheckpointInterval
 	err = r.await(func() (lacks, error) {
-		planned := r.askPlanned(next)
-		committed, ok := r.ask(now).Committed(now.F())
+		report, planned := r.askBoth(now, next)
+		committed, ok := report.Committed(now.F())
 		if !ok {
 			return lacks{faults: []string{"too few replicas tell their status"}}, nil
 		}
 		if checkpoint == 0 {
 			checkpoint = (committed/interval + 1) * interval
 		}
-		if err := r.see(progressOf(next, <-planned)); err != nil || committed >= checkpoint {
+		if err := r.see(progressOf(next, planned)); err != nil || committed >= checkpoint {
 			return lacks{}, err
 		}
 		return lacks{pending: []string{"the replicas make a checkpoint"}}, r.operator.Advance(min(advanceMax, checkpoint-committed))

@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	"time"
 
-	"bfsd/internal/clusterdir"
 	"bfsd/internal/doctor"
 	"bfsd/replica/auth"
 )
@@ -33,15 +32,11 @@ type Member struct {
 // List describes the replicas of the cluster whose file is at path. It needs no key, so it works
 // while a change holds the operator's.
 func List(ctx context.Context, path string, timeout time.Duration) (*Listing, error) {
-	keeper, err := clusterdir.Follow(ctx, path)
+	observer, err := doctor.Observe(path)
 	if err != nil {
 		return nil, err
 	}
-	now := keeper.Chain().Cluster()
-	report := doctor.Ask(ctx, now, timeout)
-	if report.Change != nil {
-		report.Change.AskNewcomers(ctx, timeout)
-	}
+	now, report := observer.Survey(ctx, timeout)
 	l := &Listing{Epoch: now.Epoch.Number, Tolerates: now.F(), Change: report.Change}
 	for i, r := range now.Replicas {
 		a := &report.Replicas[i]

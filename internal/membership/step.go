@@ -147,9 +147,8 @@ func (r *run) awaitOffers(plan *epoch.Order, checkpoint uint64) (ledger *epoch.L
 		if ledger.Plan == nil || ledger.Plan.Digest() != plan.Digest() {
 			return l, errors.New("another operator has dropped or replaced the plan")
 		}
-		planned := r.askPlanned(next)
-		s := survey{now: now, answers: r.ask(now).Replicas, next: next, offers: ledger.Offers, despite: r.Despite}
-		answers := <-planned
+		report, answers := r.askBoth(now, next)
+		s := survey{now: now, answers: report.Replicas, next: next, offers: ledger.Offers, despite: r.Despite}
 		if s.startedOver(answers) { // only a new plan takes a second offer
 			r.Say("A new replica lacks the key that it has offered, so all make another.")
 			return l, cmp.Or(r.operator.Propose(ledger, plan), epoch.ErrOutdated)
