@@ -24,7 +24,7 @@ export GORACE ?= atexit_sleep_ms=20
 PLAIN := ./fsstate ./internal/backup ./internal/fsop ./internal/fssim ./internal/server ./internal/snapshots ./replica/pbft ./replica/sim ./replica/world
 # The tests of these packages build or run programs. Go does not know what those depend on, so it must not reuse results (-count=1).
 # They, too, run without the race detector, but for cmd/bfsd.
-PROGRAMS := ./bench/andrew ./bench/capacity ./bench/internal/workload ./bench/null ./deploy ./deploy/helm ./internal/test/conformance ./internal/test/e2e ./internal/test/lint
+PROGRAMS := ./bench/andrew ./bench/capacity ./internal/bench/workload ./bench/null ./deploy ./deploy/helm ./internal/test/conformance ./internal/test/e2e ./internal/test/lint
 RACED = $(filter-out $(PLAIN) $(PROGRAMS) ./cmd/bfsd,$(patsubst bfsd/%,./%,$(shell go list ./...)))
 
 # What the releases have stored, if it lies beside the source tree. Tests open it.

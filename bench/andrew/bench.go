@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"bfsd/bench/internal/measure"
-	"bfsd/bench/internal/workload"
+	"bfsd/internal/bench/measure"
+	"bfsd/internal/bench/workload"
 	"bfsd/internal/test/kernelclient"
 )
 

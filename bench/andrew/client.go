@@ -8,7 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"bfsd/bench/internal/workload"
+	"bfsd/internal/bench/workload"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"time"
 
-	"bfsd/bench/internal/workload"
+	"bfsd/internal/bench/workload"
 )
 
 // faultNone is normal operation. An option sets the delay of slowPrimary.

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"bfsd/bench/internal/workload"
+	"bfsd/internal/bench/workload"
 	"bfsd/internal/child"
 	"bfsd/internal/test/tier"
 )

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"text/template"
 
-	"bfsd/bench/internal/workload"
+	"bfsd/internal/bench/workload"
 	"bfsd/internal/child"
 	"bfsd/internal/test/kernelclient"
 )

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"bfsd/bench/internal/workload"
+	"bfsd/internal/bench/workload"
 )
 
 // injection is a fault in one run.

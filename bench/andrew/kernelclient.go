@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"bfsd/bench/internal/workload"
+	"bfsd/internal/bench/workload"
 	"bfsd/internal/test/kernelclient"
 )
 

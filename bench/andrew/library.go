@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"bfsd/bench/internal/workload"
+	"bfsd/internal/bench/workload"
 )
 
 // librarySession runs the phases with the client in this process.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"bfsd/bench/internal/workload"
+	"bfsd/internal/bench/workload"
 	"bfsd/internal/test/kernelclient"
 )
 

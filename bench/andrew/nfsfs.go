@@ -6,7 +6,7 @@ import (
 	"path"
 	"strings"
 
-	"bfsd/bench/internal/workload"
+	"bfsd/internal/bench/workload"
 	"bfsd/internal/nfsclient"
 	"bfsd/nfs/nfs3"
 )

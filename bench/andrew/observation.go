@@ -3,8 +3,8 @@ package main
 import (
 	"time"
 
-	"bfsd/bench/internal/measure"
-	"bfsd/bench/internal/workload"
+	"bfsd/internal/bench/measure"
+	"bfsd/internal/bench/workload"
 )
 
 // observation is one line of observations.jsonl: one run of a target. Times are in seconds.

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"bfsd/bench/internal/measure"
-	"bfsd/bench/internal/workload"
+	"bfsd/internal/bench/measure"
+	"bfsd/internal/bench/workload"
 )
 
 // oldSuffix marks the runs of the version of bfsd that --old names.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"bfsd/bench/internal/workload"
+	"bfsd/internal/bench/workload"
 )
 
 func TestTwinsChangePlaces(t *testing.T) {

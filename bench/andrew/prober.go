@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"bfsd/bench/internal/workload"
+	"bfsd/internal/bench/workload"
 	"bfsd/internal/nfsclient"
 	"bfsd/nfs/nfs3"
 )

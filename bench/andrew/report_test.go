@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"bfsd/bench/internal/measure"
-	"bfsd/bench/internal/workload"
+	"bfsd/internal/bench/measure"
+	"bfsd/internal/bench/workload"
 )
 
 var andrewPhases = workload.Spec{Name: workload.Andrew}.Kind().Names()

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"bfsd/bench/internal/workload"
+	"bfsd/internal/bench/workload"
 	"bfsd/internal/test/kernelclient"
 )
 

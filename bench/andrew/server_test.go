@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
-	"bfsd/bench/internal/workload"
 	"bfsd/fsstate"
+	"bfsd/internal/bench/workload"
 	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/kernelclient/kerneltest"
 	"bfsd/internal/test/prereq"

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"bfsd/bench/internal/measure"
-	"bfsd/bench/internal/workload"
+	"bfsd/internal/bench/measure"
+	"bfsd/internal/bench/workload"
 )
 
 // targetSummary summarises a target's successful runs.

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"bfsd/bench/internal/measure"
-	"bfsd/bench/internal/workload"
+	"bfsd/internal/bench/measure"
+	"bfsd/internal/bench/workload"
 )
 
 // print writes a readable summary: a table of the targets, and one of the faults if there are any.

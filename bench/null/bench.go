@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"bfsd/bench/internal/measure"
+	"bfsd/internal/bench/measure"
 )
 
 // benchmark executes the plan several times. Every run goes through the whole plan, so that compared measurements

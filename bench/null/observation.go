@@ -3,7 +3,7 @@ package main
 import (
 	"time"
 
-	"bfsd/bench/internal/measure"
+	"bfsd/internal/bench/measure"
 )
 
 const (

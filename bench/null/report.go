@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"bfsd/bench/internal/measure"
+	"bfsd/internal/bench/measure"
 )
 
 // report writes summary.json and tables.md, and prints the tables.

@@ -3,7 +3,7 @@ package main
 import (
 	"time"
 
-	"bfsd/bench/internal/measure"
+	"bfsd/internal/bench/measure"
 )
 
 // figure summarises a quantity over the runs of a measurement. Its ratio is the median, and the range, of the ratios to

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"bfsd/bench/internal/measure"
+	"bfsd/internal/bench/measure"
 )
 
 const noFault = "none"

@@ -17,7 +17,7 @@ import (
 	// The output format of charts.
 	_ "gonum.org/v1/plot/vg/vgsvg"
 
-	"bfsd/bench/internal/measure"
+	"bfsd/internal/bench/measure"
 )
 
 // palette has colours that colour-blind readers can distinguish (Okabe and Ito).

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"text/template"
 
-	"bfsd/bench/internal/measure"
+	"bfsd/internal/bench/measure"
 )
 
 //go:embed manual.tmpl

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strconv"
 
-	"bfsd/bench/internal/measure"
+	"bfsd/internal/bench/measure"
 )
 
 // nullSection shows a result of bench/null.

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"bfsd/bench/internal/measure"
+	"bfsd/internal/bench/measure"
 )
 
 const summaryBytesMax = 64 << 20

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"bfsd/bench/internal/measure"
+	"bfsd/internal/bench/measure"
 )
 
 const andrewText = `{"date":"2026-01-02T03:04:05Z","command":["go","run","./bench/andrew"],"workload":"andrew","client":"kernel","kernel":"uml",

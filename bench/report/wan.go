@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"bfsd/bench/internal/measure"
+	"bfsd/internal/bench/measure"
 )
 
 // wanSection shows a result of bench/wan.

@@ -19,7 +19,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"bfsd/bench/internal/measure"
+	"bfsd/internal/bench/measure"
 )
 
 // options are the flags.

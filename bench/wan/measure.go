@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"bfsd/bench/internal/measure"
+	"bfsd/internal/bench/measure"
 	"bfsd/replica/sim"
 )
 
