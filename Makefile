@@ -32,6 +32,7 @@ ifneq ($(wildcard ../shared/released),)
 export BFSD_RELEASED_ee8dc4c ?= $(CURDIR)/../shared/released/data
 export BFSD_RELEASED_22e4d6d ?= $(CURDIR)/../shared/released/22e4d6d/data
 export BFSD_RELEASED_542be88 ?= $(CURDIR)/../shared/released/542be88/data
+export BFSD_RELEASED_c4df344 ?= $(CURDIR)/../shared/released/c4df344/data
 endif
 
 .DEFAULT_GOAL := help
@@ -51,17 +52,26 @@ PREFIX ?= /usr/local
 install: $(if $(shell command -v go),build) ## Copy bin/bfsd to PREFIX/bin (/usr/local/bin). For services, see docs/guide.md
 	install -D -m 0755 $(BIN) "$(DESTDIR)$(PREFIX)/bin/bfsd"
 
+# The package, the image and the guide take bin/release/bfsd to Linux machines, so builds for other systems lie elsewhere.
+GOOS ?= $(shell go env GOOS)
+GOARCH ?= $(shell go env GOARCH)
+RELEASE = bin/release$(if $(filter-out linux,$(GOOS)),/$(GOOS)-$(GOARCH))/bfsd
+
 .PHONY: release
-release: ## Build bin/release/bfsd: static, without local paths, reproducible with the same commit and Go
-	go build -buildvcs=true -trimpath -ldflags '-s -w -buildid=' -o bin/release/bfsd ./cmd/bfsd
+release: ## Build bin/release/bfsd: static, without local paths, reproducible with the same commit and Go. With GOOS=darwin GOARCH=arm64: bin/release/darwin-arm64/bfsd
+	go build -buildvcs=true -trimpath -ldflags '-s -w -buildid=' -o $(RELEASE) ./cmd/bfsd
 	@install -d -m 0700 bin/release/data
 
+.PHONY: for-linux
+for-linux:
+	@test "$(GOOS)" = linux || { echo "Packages and images are for Linux. For $(GOOS), use make release." >&2; exit 1; }
+
 .PHONY: package
-package: release ## Make a Debian package and a tar archive of it in bin/release (needs help2man)
+package: for-linux release ## Make a Debian package and a tar archive of it in bin/release (needs help2man)
 	deploy/package/build bin/release/bfsd bin/release
 
 .PHONY: image
-image: release ## Make bin/release/bfsd-image.tar, an OCI image of the release, without a container engine (needs jq)
+image: for-linux release ## Make bin/release/bfsd-image.tar, an OCI image of the release, without a container engine (needs jq)
 	deploy/container/image bin/release/bfsd bin/release/bfsd-image.tar
 
 .PHONY: up
@@ -184,10 +194,11 @@ quick: ## The tests of make test that need no kernel mount, without the race det
 	go test -vet=off -short ./...
 
 .PHONY: lint
-lint: ## go vet, golangci-lint, staticcheck and gofumpt, at the versions of .ci/tools/go.mod; the Go API against the last release
+lint: ## go vet, golangci-lint, staticcheck and gofumpt, at the versions of .ci/tools/go.mod; the Go API against the last release; the types on other systems
 	go vet ./...
 	go vet -tags byzantine ./replica ./internal/test/e2e
 	.ci/api
+	go run ./internal/test/typecheck ./cmd/bfsd darwin/arm64 freebsd/amd64 linux/arm64
 	$(TOOL) golangci-lint run ./...
 	$(TOOL) staticcheck ./...
 	@dirty=$$($(TOOL) gofumpt -l .); test -z "$$dirty" || { echo "not gofumpt-clean:"; echo "$$dirty"; exit 1; }

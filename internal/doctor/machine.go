@@ -29,16 +29,7 @@ type machine struct {
 }
 
 func thisMachine() machine {
-	return machine{
-		openFiles: func() (uint64, error) {
-			var l unix.Rlimit
-			err := unix.Getrlimit(unix.RLIMIT_NOFILE, &l)
-			return l.Cur, err
-		},
-		free: FreeSpace,
-		sync: syncTime,
-		now:  time.Now,
-	}
+	return machine{openFiles: listen.FilesAllowed, free: FreeSpace, sync: syncTime, now: time.Now}
 }
 
 // FreeSpace is the number of bytes that are free on the file system of a directory.
@@ -48,7 +39,7 @@ func FreeSpace(dir string) (uint64, error) {
 	if s.Blocks == 0 { // a tmpfs without a limit, ramfs, or a file system that does not know its size
 		return math.MaxInt64, err
 	}
-	return s.Bavail * uint64(s.Frsize), err
+	return availableBytes(&s), err
 }
 
 // syncTime writes and syncs a small file several times, and returns the median time.

@@ -1,10 +1,6 @@
 package listen
 
-import (
-	"math"
-
-	"golang.org/x/sys/unix"
-)
+import "golang.org/x/sys/unix"
 
 // A replica stops if it cannot open a file of its store. So each port limits its connections, and all ports together leave
 // descriptors: strangers must not use up those of this process.
@@ -41,7 +37,13 @@ func FilesWanted() uint64 {
 
 // Connections is the limit of a port's connections. With fewer descriptors than FilesWanted, all ports get the same part of what
 // they want.
-func Connections(p Port) int { return connections(p, descriptorLimit()) }
+func Connections(p Port) int {
+	limit, err := FilesAllowed()
+	if err != nil {
+		limit = FilesWanted()
+	}
+	return connections(p, limit)
+}
 
 func connections(p Port, limit uint64) int {
 	limit = min(limit, FilesWanted())
@@ -50,10 +52,9 @@ func connections(p Port, limit uint64) int {
 	return max(connectionsMin, int(part*float64(wanted[p])))
 }
 
-func descriptorLimit() uint64 {
+// FilesAllowed is the number of files that this process may have open.
+func FilesAllowed() (uint64, error) {
 	var l unix.Rlimit
-	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &l); err != nil {
-		return math.MaxUint64
-	}
-	return l.Cur
+	err := unix.Getrlimit(unix.RLIMIT_NOFILE, &l)
+	return uint64(l.Cur), err //nolint:unconvert // signed on FreeBSD
 }

@@ -1,0 +1,15 @@
+package main
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestAnImportedFunctionIsCheckedForEachSystem(t *testing.T) {
+	if err := check("./testdata", "linux/arm64"); err != nil {
+		t.Errorf("Linux: %v", err)
+	}
+	if err := check("./testdata", "darwin/arm64"); err == nil || !strings.Contains(err.Error(), "Frsize undefined") {
+		t.Errorf("macOS: got %v, want an error about Frsize", err)
+	}
+}

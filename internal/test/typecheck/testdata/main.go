@@ -1,0 +1,5 @@
+package main
+
+import "bfsd/internal/test/typecheck/testdata/linuxonly"
+
+func main() { linuxonly.FragmentSize() }
