@@ -18,9 +18,24 @@ func (s *andrewSummary) normal() []*andrewTarget {
 	return s.where(func(t *andrewTarget) bool { return t.Fault == noFault })
 }
 
-// replicated returns bfs without and with faults.
-func (s *andrewSummary) replicated() []*andrewTarget {
-	return s.where(func(t *andrewTarget) bool { return t.Replicas > 0 })
+// faulted lists the names of the targets that ran with a fault.
+func (s *andrewSummary) faulted() (names []string) {
+	for _, t := range s.Targets {
+		if t.Fault != noFault && !slices.Contains(names, t.Target) {
+			names = append(names, t.Target)
+		}
+	}
+	return names
+}
+
+// baseline returns the target that ratios refer to, or nil.
+func (s *andrewSummary) baseline() *andrewTarget {
+	for _, t := range s.normal() {
+		if t.Target == s.Baseline {
+			return t
+		}
+	}
+	return nil
 }
 
 func (s *andrewSummary) where(keep func(*andrewTarget) bool) (list []*andrewTarget) {
@@ -32,11 +47,22 @@ func (s *andrewSummary) where(keep func(*andrewTarget) bool) (list []*andrewTarg
 	return list
 }
 
-func (t *andrewTarget) name() string {
-	if t.Replicas > 0 {
-		return fmt.Sprintf("%s (%d replicas, %s)", t.Target, t.Replicas, t.Durability)
+// failures is the warning that follows the target's name, or "".
+func (t *andrewTarget) failures() string {
+	if t.Failed == 0 {
+		return ""
 	}
-	return t.Target + " (" + t.Durability + ")"
+	return fmt.Sprintf(", %d of %d runs FAILED and left out", t.Failed, t.Runs)
+}
+
+// notes lists what a reader must know to judge the figures.
+func (s *andrewSummary) notes() []string {
+	if s.Flush == "" {
+		return s.Notes
+	}
+	model := "The disks are a model: each server keeps its files in memory, and each of its flushes takes " + s.Flush +
+		". The model leaves out a real disk's bandwidth, queues and variation."
+	return append([]string{model}, s.Notes...)
 }
 
 // phases lists the measured phases.
@@ -52,13 +78,15 @@ func (s *andrewSummary) phases() (list []string) {
 // andrewSection shows one result of bench/andrew.
 func andrewSection(m *measurement) (*section, error) {
 	s := m.andrew
-	sec := newSection(m, fmt.Sprintf("Workload %s, %s client", s.Workload, s.client()))
+	sec := newSection(m, s.title())
 	sec.Facts = append(sec.Facts, s.facts()...)
 	if len(s.normal()) > 0 {
 		sec.add(s.targetTable())
 	}
-	if s.Baseline != "" {
-		if err := sec.draw(m.dir+"-phases", s.phaseChart()); err != nil {
+	sec.note(s.notes())
+	base := s.baseline()
+	if base != nil {
+		if err := sec.draw(m.dir+"-phases", s.phaseChart(base)); err != nil {
 			return nil, err
 		}
 	}
@@ -67,22 +95,17 @@ func andrewSection(m *measurement) (*section, error) {
 			return nil, err
 		}
 	}
-	if len(s.replicated()) > 1 {
-		sec.add(s.faultTable())
-		for _, c := range []struct {
-			name  string
-			chart barChart
-		}{
-			{"-faults", s.faultChart("Total time under faults", func(t *andrewTarget) *measure.Statistic { return t.Total })},
-			{"-pauses", s.faultChart("Longest pause that a user saw", func(t *andrewTarget) *measure.Statistic { return t.LongestPause })},
-		} {
-			if err := sec.draw(m.dir+c.name, c.chart); err != nil {
-				return nil, err
-			}
+	for i, target := range s.faulted() {
+		name := m.dir
+		if i > 0 {
+			name += fmt.Sprintf("-%d", i+1)
+		}
+		if err := s.showFaults(sec, name, target); err != nil {
+			return nil, err
 		}
 	}
-	if s.Workload == "andrew" && s.Baseline != "" {
-		sec.add(paperTable(s))
+	if s.Workload == "andrew" && base != nil && base.Replicas == 0 {
+		sec.add(paperTable(s, base))
 	}
 	return sec, nil
 }
@@ -100,8 +123,9 @@ func (s *andrewSummary) client() string {
 // facts lists the conditions of the measurement.
 func (s *andrewSummary) facts() []fact {
 	list := []fact{
+		{"Client", s.client()},
 		{"Scale", fmt.Sprintf("%d: files: %d, %.1f MB", s.Scale, s.Files, float64(s.Bytes)/1e6)},
-		{"Durability", s.Durability + " (of bfs; that of the others is beside their names)"},
+		{"Durability", s.Durability + " (of the replicas; that of the others is beside their names)"},
 	}
 	if s.Compiler != "" {
 		list = append(list, fact{"Make compiles with", s.Compiler})
@@ -110,7 +134,7 @@ func (s *andrewSummary) facts() []fact {
 		list = append(list, fact{"Load average before the runs", fmt.Sprintf("%.1f–%.1f", s.Load.Min, s.Load.Max)})
 	}
 	if c := s.Settings; c != nil {
-		list = append(list, fact{"bfs", fmt.Sprintf("%d processes on one machine; batches of up to %d requests or %d bytes, %d in flight; a checkpoint every %d batches; view-change timeout %d ms",
+		list = append(list, fact{"Cluster", fmt.Sprintf("%d processes on one machine; batches of up to %d requests or %d bytes, %d in flight; a checkpoint every %d batches; view-change timeout %d ms",
 			c.Processes, c.BatchRequests, c.BatchBytes, c.BatchWindow, c.CheckpointInterval, c.ViewChangeTimeoutMS)})
 	}
 	for _, t := range s.normal() {
@@ -129,11 +153,7 @@ func (s *andrewSummary) targetTable() *table {
 	t := &table{Caption: "Seconds: median (min–max) of interleaved runs" + s.ratioNote() + ". Every run was verified.", Head: []string{""}}
 	targets := s.normal()
 	for _, target := range targets {
-		name := target.name()
-		if target.Failed > 0 {
-			name += fmt.Sprintf(", %d of %d runs FAILED and left out", target.Failed, target.Runs)
-		}
-		t.Head = append(t.Head, name)
+		t.Head = append(t.Head, target.name()+target.failures())
 	}
 	row := func(name, format string, of func(*andrewTarget) *measure.Statistic) {
 		cells := []string{name}
@@ -157,6 +177,7 @@ func (s *andrewSummary) targetTable() *table {
 	row("longest pause", "%.3f", func(t *andrewTarget) *measure.Statistic { return t.LongestPause })
 	row("a prober's median write", "%.4f", func(t *andrewTarget) *measure.Statistic { return t.Probe })
 	row("calls", "%.0f", func(t *andrewTarget) *measure.Statistic { return t.RPCs })
+	row("syncs", "%.0f", func(t *andrewTarget) *measure.Statistic { return t.Syncs })
 	return t
 }
 
@@ -168,19 +189,13 @@ func (s *andrewSummary) ratioNote() string {
 }
 
 // phaseChart compares the duration of each phase with the baseline's.
-func (s *andrewSummary) phaseChart() barChart {
+func (s *andrewSummary) phaseChart(base *andrewTarget) barChart {
 	c := barChart{
 		title: fmt.Sprintf("%s, %s client, scale %d: time relative to %s (median, range)", s.Workload, s.client(), s.Scale, s.Baseline),
 		unit:  "× " + s.Baseline, groups: append(s.phases(), "total"), line: 1,
 	}
-	var base *andrewTarget
 	for _, t := range s.normal() {
-		if t.Target == s.Baseline {
-			base = t
-		}
-	}
-	for _, t := range s.normal() {
-		if t == base || base == nil {
+		if t == base {
 			continue
 		}
 		row := series{name: t.name()}
@@ -231,16 +246,35 @@ func (s *andrewSummary) drawRates(sec *section, dir string) error {
 	return nil
 }
 
-func (s *andrewSummary) faultTable() *table {
+// showFaults adds a table and two plots of one target's runs. The plots' names begin with name.
+func (s *andrewSummary) showFaults(sec *section, name, target string) error {
+	runs := s.where(func(t *andrewTarget) bool { return t.Target == target })
+	sec.add(s.faultTable(runs))
+	totals := s.faultChart("total time under faults", runs, func(t *andrewTarget) *measure.Statistic { return t.Total })
+	if err := sec.draw(name+"-faults", totals); err != nil {
+		return err
+	}
+	pauses := s.faultChart("longest pause that a user saw", runs, func(t *andrewTarget) *measure.Statistic { return t.LongestPause })
+	return sec.draw(name+"-pauses", pauses)
+}
+
+func (t *andrewTarget) faultName() string {
+	if t.Fault == noFault {
+		return "healthy"
+	}
+	return t.Fault
+}
+
+func (s *andrewSummary) faultTable(runs []*andrewTarget) *table {
 	t := &table{
-		Caption: "bfs under faults. ×× is the ratio of the total to that without a fault. The longest pause is that of one operation of the " +
+		Caption: runs[0].Target + " under faults. The slowdown is the ratio of the total to that without a fault. The longest pause is that of one operation of the " +
 			"workload or of one write of a prober that writes all the time. After every run all files were compared with what was written, and the states of all correct replicas with each other.",
 		Head: []string{"fault", "what is wrong"},
 	}
 	t.Head = append(t.Head, s.phases()...)
-	t.Head = append(t.Head, "total", "××", "longest pause", "view changes", "replica back after", "runs verified")
-	for _, target := range s.replicated() {
-		row := []string{target.Fault, s.About[target.Fault]}
+	t.Head = append(t.Head, "total", "slowdown", "longest pause", "view changes", "replica back after", "runs verified")
+	for _, target := range runs {
+		row := []string{target.faultName(), s.About[target.Fault]}
 		for _, p := range s.phases() {
 			row = append(row, target.Phases[p].Cell("%.2f"))
 		}
@@ -254,11 +288,11 @@ func (s *andrewSummary) faultTable() *table {
 	return t
 }
 
-func (s *andrewSummary) faultChart(title string, of func(*andrewTarget) *measure.Statistic) barChart {
-	c := barChart{title: fmt.Sprintf("%s (%s, %s client; median, range)", title, s.Workload, s.client()), unit: "seconds"}
-	row := series{name: "bfs"}
-	for _, t := range s.replicated() {
-		c.groups = append(c.groups, t.Fault)
+func (s *andrewSummary) faultChart(title string, runs []*andrewTarget, of func(*andrewTarget) *measure.Statistic) barChart {
+	c := barChart{title: fmt.Sprintf("%s: %s (%s, %s client; median, range)", runs[0].Target, title, s.Workload, s.client()), unit: "seconds"}
+	row := series{name: runs[0].Target}
+	for _, t := range runs {
+		c.groups = append(c.groups, t.faultName())
 		row.values = append(row.values, of(t))
 	}
 	c.series = []series{row}

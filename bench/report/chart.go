@@ -84,9 +84,6 @@ func (c barChart) svg() ([]byte, error) {
 	if len(c.groups) > groupsLevel {
 		p.X.Tick.Label.Rotation, p.X.Tick.Label.XAlign, p.X.Tick.Label.YAlign = math.Pi/9, text.XRight, text.YTop
 	}
-	if len(c.series) == 1 {
-		p.Legend = plot.NewLegend() // the title names the only series
-	}
 	scaleY(p, top, len(c.series))
 	return render(p)
 }

@@ -4,5 +4,6 @@
 // these programs. The page needs no other file and no network.
 //
 // Start reading at main.go. read.go parses the files; andrew.go, null.go and wan.go make a section of each; chart.go
-// draws; page.html is the template. manual.go writes the tables of the manual.
+// draws their plots, and overview.go the first chart; page.html is the template. manual.go
+// writes the tables of the manual.
 package main

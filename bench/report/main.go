@@ -14,6 +14,7 @@ import (
 type options struct {
 	Out    string   `help:"The page to write (${default})." default:"observations/report.html" placeholder:"FILE"`
 	SVG    string   `name:"svg" help:"Write every plot into this directory too." placeholder:"DIR"`
+	Chart  string   `help:"Also write the page's first chart to this file: the phases of the first workload, for each server." placeholder:"FILE.svg"`
 	Manual []string `help:"Also write the figures into these Markdown pages, as make figures does." placeholder:"FILE"`
 	Dirs   []string `arg:"" name:"dir" help:"Directories with a benchmark's summary.json, in the order of the page. Missing ones are skipped with a message."`
 }
@@ -56,14 +57,36 @@ func run(o options) error {
 	if err := p.render(&text); err != nil {
 		return err
 	}
-	if err := os.MkdirAll(filepath.Dir(o.Out), 0o755); err != nil {
-		return fmt.Errorf("make a directory for the report: %w", err)
-	}
-	if err := os.WriteFile(o.Out, text.Bytes(), 0o644); err != nil {
+	if err := writeFile(o.Out, text.Bytes()); err != nil {
 		return fmt.Errorf("write the report: %w", err)
+	}
+	if o.Chart != "" {
+		if err := writeChart(o.Chart, all); err != nil {
+			return fmt.Errorf("write the chart: %w", err)
+		}
 	}
 	if o.SVG == "" {
 		return nil
 	}
 	return p.writePlots(o.SVG)
+}
+
+func writeChart(name string, all []measurement) error {
+	s := firstWorkload(all)
+	if s == nil {
+		return errors.New("none of the directories has results of bench/andrew")
+	}
+	svg, err := s.overview().svg()
+	if err != nil {
+		return fmt.Errorf("%s: %w", s.title(), err)
+	}
+	return writeFile(name, svg)
+}
+
+// writeFile writes a file, and creates its directory if necessary.
+func writeFile(name string, data []byte) error {
+	if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
+		return err
+	}
+	return os.WriteFile(name, data, 0o644)
 }

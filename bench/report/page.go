@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"html/template"
 	"io"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -20,6 +19,7 @@ type page struct {
 	Date     time.Time // of the newest measurement
 	Machines []string
 	Commits  []string
+	Overview section // the first workload's chart and notes
 	Sections []*section
 }
 
@@ -36,10 +36,11 @@ type section struct {
 
 type fact struct{ Name, Text string }
 
-// part is a table or a plot.
+// part is a table, a plot or notes.
 type part struct {
 	Table *table
 	Plot  *figure
+	Notes []string
 }
 
 type table struct {
@@ -81,7 +82,23 @@ func newPage(all []measurement) (*page, error) {
 			p.Commits = append(p.Commits, sec.Commit)
 		}
 	}
+	if s := firstWorkload(all); s != nil {
+		if err := p.Overview.draw("overview", s.overview()); err != nil {
+			return nil, err
+		}
+		p.Overview.note(s.notes())
+	}
 	return p, nil
+}
+
+// firstWorkload returns the first result of bench/andrew, or nil.
+func firstWorkload(all []measurement) *andrewSummary {
+	for _, m := range all {
+		if m.andrew != nil {
+			return m.andrew
+		}
+	}
+	return nil
 }
 
 func newSection(m *measurement, title string) *section {
@@ -93,6 +110,8 @@ func newSection(m *measurement, title string) *section {
 }
 
 func (s *section) add(t *table) { s.Parts = append(s.Parts, part{Table: t}) }
+
+func (s *section) note(notes []string) { s.Parts = append(s.Parts, part{Notes: notes}) }
 
 // draw adds a plot, unless it has no values.
 func (s *section) draw(name string, c chart) error {
@@ -124,16 +143,13 @@ func (p *page) render(w io.Writer) error {
 
 // writePlots writes each plot to a separate file.
 func (p *page) writePlots(dir string) error {
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return fmt.Errorf("make a directory for the plots: %w", err)
-	}
-	for _, s := range p.Sections {
+	for _, s := range append([]*section{&p.Overview}, p.Sections...) {
 		for _, part := range s.Parts {
 			if part.Plot == nil {
 				continue
 			}
 			name := filepath.Join(dir, part.Plot.Name+".svg")
-			if err := os.WriteFile(name, []byte(part.Plot.SVG), 0o644); err != nil {
+			if err := writeFile(name, []byte(part.Plot.SVG)); err != nil {
 				return fmt.Errorf("write a plot: %w", err)
 			}
 		}

@@ -17,22 +17,29 @@ var paperAndrew = []struct {
 	{"NFS-std", [5]float64{1.75, 9.46, 5.36, 6.60, 39.35}, 62.52},
 }
 
-// paperBaseline is the baseline of the paper's ratios, as plain is of ours.
-const paperBaseline = "BFS-nr"
+// paperBaseline names and describes the paper's server that corresponds to our baseline.
+func paperBaseline(ours *andrewTarget) (name, about string) {
+	if server, _ := ours.server(); server == "plain" || server == "go-nfs" {
+		return "BFS-nr", "the same file system without replication"
+	}
+	return "NFS-std", "an ordinary NFS server"
+}
 
 // andrewPhases are the Andrew benchmark's, in the paper's order.
 var andrewPhases = []string{"MakeDir", "Copy", "ScanDir", "ReadAll", "Make"}
 
 // paperTable compares the paper's ratios with ours.
-func paperTable(s *andrewSummary) *table {
+func paperTable(s *andrewSummary, ours *andrewTarget) *table {
+	theirs, about := paperBaseline(ours)
 	t := &table{
-		Caption: "The paper's figures beside ours: ratios to the same file system without replication. The paper's are from OSDI '99 §7.3, tables 2 and 3 (one " +
+		Caption: "The paper's figures beside ours: ratios to " + about + " (" + theirs + " and " + ours.Target + "). " +
+			"The paper's are from OSDI '99 §7.3, tables 2 and 3 (one " +
 			"machine for each replica, 133 MHz Alphas, 10 Mbit/s); ours are of one machine that does the work of all processes and of the client.",
 		Head: append(append([]string{""}, andrewPhases...), "total"),
 	}
 	var base [6]float64
 	for _, p := range paperAndrew {
-		if p.name == paperBaseline {
+		if p.name == theirs {
 			base = paperRow(p.seconds, p.total)
 		}
 	}

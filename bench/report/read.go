@@ -34,6 +34,10 @@ type andrewSummary struct {
 	Workload   string             `json:"workload"` // "" in old files, when there was only one
 	Client     string             `json:"client"`
 	Kernel     string             `json:"kernel"`
+	Network    string             `json:"network"`
+	Latency    string             `json:"latency"`
+	Flush      string             `json:"flush"` // of each server's modelled disk; "": a real disk
+	Notes      []string           `json:"notes"` // what flatters either side
 	Scale      int                `json:"scale"`
 	Durability string             `json:"durability"`
 	Compiler   string             `json:"compiler"`
@@ -76,6 +80,7 @@ type andrewTarget struct {
 	Recovered        *measure.Statistic            `json:"recovered"`
 	ViewChanges      *measure.Statistic            `json:"view_changes"`
 	RPCs             *measure.Statistic            `json:"rpcs"`
+	Syncs            *measure.Statistic            `json:"syncs"`
 	ToNormal         *float64                      `json:"to_normal"`
 }
 
