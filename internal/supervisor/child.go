@@ -55,11 +55,7 @@ func startProcess(name string, home clusterdir.Home, lifeline *os.File, env []st
 	// stopProcesses and the lifeline end the processes, not a context: a replica is signalled, then
 	// waited for.
 	cmd := exec.Command(self, args...) //nolint:noctx // see above
-	cmd.ExtraFiles = []*os.File{lifeline}
-	cmd.Env = slices.Concat(env, []string{lifelineEnv + "=1"})
-	// A process group of its own: Ctrl-C reaches bfsd up alone, which then stops its children in
-	// order.
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	Tie(cmd, lifeline, env)
 	if c.Process, err = child.Start(name, cmd, log); err != nil {
 		log.Close()
 		return nil, err
@@ -106,6 +102,16 @@ func (c *clusterProcess) removePid() {
 	if text, err := os.ReadFile(path); err == nil && string(text) == fmt.Sprintln(c.Cmd.Process.Pid) {
 		_ = os.Remove(path) // a leftover file does no harm: its pid is of no process of ours
 	}
+}
+
+// Tie prepares a bfsd command to run with the environment env, and to end with this process.
+// lifeline is the reading end of a pipe whose writing end this process holds open.
+func Tie(cmd *exec.Cmd, lifeline *os.File, env []string) {
+	cmd.ExtraFiles = []*os.File{lifeline}
+	cmd.Env = slices.Concat(env, []string{lifelineEnv + "=1"})
+	// A process group of its own: Ctrl-C reaches the parent alone, which then stops its children in
+	// order.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 }
 
 // IsChild reports whether a supervisor has started this process.
