@@ -34,6 +34,35 @@ func TestOperationsHaveTheBytesOfTheThirdRules(t *testing.T) {
 	}
 }
 
+// The same for release 0.4 (commit c4df344) and the rules of version 4.
+func TestOperationsHaveTheBytesOfTheFourthRules(t *testing.T) {
+	for seed, want := range []string{
+		"fbc8ea50ec9c9edb", "b70dd32d7d14989d", "521a89291e0e1e4c", "6c010dea7f2b1a91", "7871e7de1b6c72a2", "17a34f0c6e837e27",
+	} {
+		if got := releasedHistory(4, uint64(seed), 3000); got != want {
+			t.Errorf("history %d: %s, want %s", seed, got, want)
+		}
+	}
+}
+
+// argsOfRules4 returns a random one of the operations on files that came with these rules.
+func argsOfRules4(r *rand.Rand, file, other Handle) Args {
+	name, offset, length := string(rune('a'+r.IntN(2))), r.Uint64N(9000), r.Uint64N(9000)
+	all := []Args{
+		&fsop.SetXattr{Object: file, How: fsop.XattrHow(r.IntN(3)), Name: name, Value: make([]byte, length)},
+		&fsop.GetXattr{Object: file, Name: name},
+		&fsop.ListXattrs{Object: file},
+		&fsop.RemoveXattr{Object: file, Name: name},
+		&fsop.Seek{Object: file, Offset: offset, Hole: r.IntN(2) == 0},
+		&fsop.Allocate{Object: file, Offset: offset, Length: length},
+		&fsop.Deallocate{Object: file, Offset: offset, Length: length},
+		&fsop.CopyRange{To: file, From: other, ToOffset: offset, Length: length},
+		&fsop.FindRemoved{Objects: []Handle{file, other}},
+		&fsop.KeepRemoved{Objects: []Handle{file, other}},
+	}
+	return all[r.IntN(len(all))]
+}
+
 // releasedHistory runs random operations by several users, machines and front ends, while operators change the exports. It returns a
 // digest of all results and of their descriptions for copies, and of the state after every hundred operations.
 func releasedHistory(rules Rules, seed uint64, steps int) string {
@@ -132,6 +161,9 @@ func releasedHistory(rules Rules, seed uint64, steps int) string {
 			r.Shuffle(len(exports), func(i, j int) { exports[i], exports[j] = exports[j], exports[i] })
 			order := PolicyOrder{Replaces: fs.view().Policy().Version, Exports: exports[:1+r.IntN(len(exports))]}
 			a = &SetPolicy{Order: fsop.AppendValue(nil, &order)}
+		}
+		if rules >= 4 && r.IntN(4) == 0 {
+			a = argsOfRules4(r, file(), file())
 		}
 		now += Time(r.Int64N(int64(second)))
 		if r.IntN(20) == 0 { // clocks are set, or another primary has another one

@@ -12,12 +12,20 @@ import (
 	"bfsd/internal/test/tier"
 )
 
-// Replicas of release 0.3 and of this one serve together during an upgrade. The sum is what that release computes for this history.
-func TestSnapshotsByRules3AreThoseOfTheirRelease(t *testing.T) {
+// Replicas of an earlier release and of this one serve together during an upgrade. The sums are
+// what releases 0.3 and 0.4 compute for this history.
+func TestSnapshotsByEarlierRulesAreThoseOfTheirRelease(t *testing.T) {
 	tier.Long(t)
-	const released = "2c990d496b6f5ca9 48be7ffa9ce75a30"
+	for rules, want := range map[Rules]string{3: "2c990d496b6f5ca9 48be7ffa9ce75a30", 4: "a27fed97ad6431d3 a5bff7fef4538727"} {
+		if got := releasedSnapshotHistory(rules); got != want {
+			t.Errorf("rules %d: results and root are %s, want %s", rules, got, want)
+		}
+	}
+}
+
+func releasedSnapshotHistory(rules Rules) string {
 	r, sum := rand.New(rand.NewPCG(1, 6)), sha256.New()
-	fs := New(Config{Rules: 3, Mode: 0o777, MaxBytes: 12 << 20, Signed: hashSigned, Schedule: Schedule{Every: 3600, Hourly: 2, Daily: 1}})
+	fs := New(Config{Rules: rules, Mode: 0o777, MaxBytes: 12 << 20, Signed: hashSigned, Schedule: Schedule{Every: 3600, Hourly: 2, Daily: 1}})
 	now, handles := Time(1e18), []Handle{{Ino: layout.RootIno, Gen: layout.Generation(new(Seed), layout.RootIno)}}
 	for range 12_000 {
 		some := func() Handle { return handles[r.IntN(2)*(len(handles)-1-r.IntN(min(len(handles), 12)))] }
@@ -40,6 +48,11 @@ func TestSnapshotsByRules3AreThoseOfTheirRelease(t *testing.T) {
 			}[r.IntN(4)],
 		}
 		args := all[r.IntN(len(all))]
+		if rules >= 4 && r.IntN(5) == 0 {
+			args = argsOfRules4(r, some(), some())
+		} else if rules >= 4 && r.IntN(100) == 0 {
+			args = signedSnapshotCommand(fs, SnapshotCommand{Restore: &RestoreOrder{Snapshot: name(), Path: "/", Undo: name(), Open: true}})
+		}
 		if now += Time(r.IntN(2)) * fsop.Minute; r.IntN(1000) == 0 {
 			now -= 3 * fsop.Hour
 		}
@@ -56,7 +69,5 @@ func TestSnapshotsByRules3AreThoseOfTheirRelease(t *testing.T) {
 			}
 		}
 	}
-	if got := fmt.Sprintf("%.8x %.8x", sum.Sum(nil), fs.Root()); got != released {
-		t.Errorf("results and root are %s, want %s", got, released)
-	}
+	return fmt.Sprintf("%.8x %.8x", sum.Sum(nil), fs.Root())
 }

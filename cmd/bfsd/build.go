@@ -14,7 +14,7 @@ import (
 )
 
 // release is the number of this release. The linker may set another: -ldflags "-X main.release=1.2".
-var release = "0.4"
+var release = "0.5"
 
 // buildVersion returns the release and the commit.
 func buildVersion() (version, revision string) {

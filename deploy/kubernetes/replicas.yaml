@@ -43,7 +43,7 @@ spec:
                   matchLabels: {app.kubernetes.io/name: bfsd, app.kubernetes.io/component: replica}
       containers:
         - name: replica
-          image: "bfsd:0.4"
+          image: "bfsd:0.5"
           args: [replica, --config=/etc/bfsd/cluster.toml, --id=0, --key=/etc/bfsd-key/key, --dir=/data]
           ports:
             - {name: peer, containerPort: 12050}
@@ -134,7 +134,7 @@ spec:
                   matchLabels: {app.kubernetes.io/name: bfsd, app.kubernetes.io/component: replica}
       containers:
         - name: replica
-          image: "bfsd:0.4"
+          image: "bfsd:0.5"
           args: [replica, --config=/etc/bfsd/cluster.toml, --id=1, --key=/etc/bfsd-key/key, --dir=/data]
           ports:
             - {name: peer, containerPort: 12050}
@@ -225,7 +225,7 @@ spec:
                   matchLabels: {app.kubernetes.io/name: bfsd, app.kubernetes.io/component: replica}
       containers:
         - name: replica
-          image: "bfsd:0.4"
+          image: "bfsd:0.5"
           args: [replica, --config=/etc/bfsd/cluster.toml, --id=2, --key=/etc/bfsd-key/key, --dir=/data]
           ports:
             - {name: peer, containerPort: 12050}
@@ -316,7 +316,7 @@ spec:
                   matchLabels: {app.kubernetes.io/name: bfsd, app.kubernetes.io/component: replica}
       containers:
         - name: replica
-          image: "bfsd:0.4"
+          image: "bfsd:0.5"
           args: [replica, --config=/etc/bfsd/cluster.toml, --id=3, --key=/etc/bfsd-key/key, --dir=/data]
           ports:
             - {name: peer, containerPort: 12050}
