@@ -11,7 +11,7 @@ import (
 const noFault = "none"
 
 // phaseOrder is the order of all workloads' phases.
-var phaseOrder = append(slices.Clone(andrewPhases), "Create", "Transactions", "Delete", "Write", "Read")
+var phaseOrder = append(slices.Clone(andrewPhases), "Create", "Transactions", "Delete", "Write", "Read", "Cp")
 
 // normal returns the targets without a fault.
 func (s *andrewSummary) normal() []*andrewTarget {

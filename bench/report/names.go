@@ -22,6 +22,7 @@ var workloadNames = map[string]string{
 	"andrew":     "Andrew benchmark",
 	"postmark":   "Small files",
 	"sequential": "Large file",
+	"cp":         "Copy of a large file",
 }
 
 var versionSuffix = regexp.MustCompile(`@(4\.\d)`)
