@@ -144,6 +144,9 @@ func (m *machine) RefusedKey(c wire.ClientID) { m.observer.RefusedKey(c) }
 // trace records an event of the core, and logs it if an operator should know.
 func (m *machine) trace(e pbft.Trace) {
 	m.observer.Traced(e)
+	if e.Event == pbft.TraceRejoined && m.driver.core.FirstLife() {
+		m.observer.NeverVoted()
+	}
 	switch {
 	case e.Event.Loud():
 		m.log.Warn(e.Event.String(), "replica", m.self, "view", e.View, "seq", e.Seq, "digest", e.Digest, "about", e.Replica)

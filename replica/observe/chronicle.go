@@ -93,6 +93,18 @@ func (c *chronicle) note(e pbft.Trace, now time.Time) {
 	c.add(o)
 }
 
+// retract removes the latest occurrence of an event.
+func (c *chronicle) retract(e pbft.TraceEvent) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for i, o := range slices.Backward(c.occurrences) {
+		if o.Event == e.String() {
+			c.occurrences = slices.Delete(c.occurrences, i, i+1)
+			return
+		}
+	}
+}
+
 // linked records that a link was lost or came back. The first connection is not an event.
 func (c *chronicle) linked(replica uint32, up bool, now time.Time) {
 	c.mu.Lock()

@@ -111,6 +111,13 @@ func (o *Observer) Traced(e pbft.Trace) {
 	}
 }
 
+// NeverVoted records that the doubt which has just ended was unfounded: the others have confirmed
+// that this replica is new. Until then a new store looks like a wiped one.
+func (o *Observer) NeverVoted() {
+	o.chronicle.retract(pbft.TraceRejoined)
+	o.chronicle.retract(pbft.TraceDoubt)
+}
+
 // Refused records a message that package auth refused. It is safe on any goroutine.
 func (o *Observer) Refused(from wire.Principal, err error) {
 	o.RefusedPassedOn(from, err)
