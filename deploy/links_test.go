@@ -34,8 +34,13 @@ func pages(t *testing.T) []string {
 
 // Relative links in the documentation lead to files, and to headings, that exist.
 func TestLinksInPagesLeadSomewhere(t *testing.T) {
+	checkLinks(t, pages(t))
+}
+
+func checkLinks(t *testing.T, pages []string) {
+	t.Helper()
 	links := 0
-	for _, page := range pages(t) {
+	for _, page := range pages {
 		for _, m := range pageLink.FindAllStringSubmatch(codeBlock.ReplaceAllString(read(t, page), ""), -1) {
 			if strings.Contains(m[1], "://") {
 				continue

@@ -40,6 +40,7 @@ func TestPackagesHoldAWorkingProgram(t *testing.T) {
 					t.Error(err)
 				}
 			}
+			checkLinks(t, strings.Fields(outputOf(t, "find", prefix, "-name", "*.md")))
 			checkManual(t, prefix)
 			useCluster(t, filepath.Join(prefix, "bin/bfsd"))
 		})
