@@ -1,0 +1,183 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"bfsd/internal/child"
+	"bfsd/internal/doctor"
+	"bfsd/internal/goruntime"
+	"bfsd/internal/supervisor"
+	"bfsd/internal/test/loopback"
+)
+
+const (
+	replicas  = 4
+	gateway   = replicas // its index among the processes
+	stopGrace = 30 * time.Second
+)
+
+// cluster runs the commands that an operator would. bfsd up does not fit: it restarts no process.
+type cluster struct {
+	bfsd, dir      string
+	port           int                          // the first of the replicas'
+	nfs, status    string                       // the gateway's addresses
+	processes      [replicas + 1]*child.Process // nil: not started, or killed on purpose
+	lifeline, hold *os.File                     // see supervisor.Tie
+}
+
+func newCluster(bfsd string) (*cluster, error) {
+	port, err := loopback.Ports(2 + 3*replicas)
+	if err != nil {
+		return nil, err
+	}
+	address := func(port int) string { return net.JoinHostPort(loopback.Host(), strconv.Itoa(port)) }
+	c := &cluster{bfsd: bfsd, nfs: address(port), status: address(port + 1), port: port + 2}
+	if c.lifeline, c.hold, err = os.Pipe(); err != nil {
+		return nil, err
+	}
+	c.dir, err = os.MkdirTemp("", "bfsd-demo-")
+	return c, err
+}
+
+func (c *cluster) remove() error {
+	_ = kill(c.processes[:]) // crashes reports those that had ended
+	return errors.Join(c.hold.Close(), c.lifeline.Close(), os.RemoveAll(c.dir))
+}
+
+// prepare overrides the user's variables, which may name another cluster or other faults.
+func (c *cluster) prepare(ctx context.Context, faults string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, c.bfsd, args...)
+	supervisor.Tie(cmd, c.lifeline, append(goruntime.Environ(len(c.processes)),
+		"BFSD_CONFIG="+filepath.Join(c.dir, "cluster.toml"), "BFSD_BYZANTINE="+faults))
+	return cmd
+}
+
+// command runs bfsd to its end, and returns its standard output.
+func (c *cluster) command(ctx context.Context, args ...string) ([]byte, error) {
+	var stderr bytes.Buffer
+	cmd := c.prepare(ctx, "", args...)
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		return nil, fmt.Errorf("running bfsd %s: %w\n%s%s", args[0], err, out, &stderr)
+	}
+	return out, nil
+}
+
+func (c *cluster) create(ctx context.Context) error {
+	hosts := strings.Join(slices.Repeat([]string{loopback.Host()}, replicas), ",")
+	if _, err := c.command(ctx, "init", "--dir", c.dir, "--hosts", hosts, "--port", strconv.Itoa(c.port)); err != nil {
+		return err
+	}
+	return c.startAll(ctx)
+}
+
+// start starts a replica or the gateway, which outlives ctx.
+func (c *cluster) start(ctx context.Context, id int, faults string) (err error) {
+	name, args := fmt.Sprint("replica ", id), []string{"replica", "--id", strconv.Itoa(id)}
+	if id == gateway {
+		key := filepath.Join(c.dir, "gateway-100", "key")
+		name, args = "the gateway", []string{"gateway", "--key", key, "--nfs", c.nfs, "--status", c.status}
+	}
+	c.processes[id], err = child.Start(name, c.prepare(context.WithoutCancel(ctx), faults, args...), nil)
+	return err
+}
+
+func (c *cluster) startAll(ctx context.Context) error {
+	for id := range c.processes {
+		if err := c.start(ctx, id, ""); err != nil {
+			return err
+		}
+	}
+	return c.awaitAll(ctx)
+}
+
+func (c *cluster) startLiar(ctx context.Context, id int) error {
+	if err := c.start(ctx, id, fmt.Sprintf("%d=lie", id)); err != nil {
+		return err
+	}
+	return c.awaitAll(ctx)
+}
+
+// awaitAll waits until all replicas have caught up and the gateway has a link to each.
+func (c *cluster) awaitAll(ctx context.Context) error {
+	if _, err := c.command(ctx, "wait"); err != nil {
+		return err
+	}
+	return retry(ctx, func() error {
+		m, err := c.metrics(ctx)
+		if err != nil {
+			return err
+		}
+		return m.linkedToAll()
+	})
+}
+
+func (c *cluster) restartGateway(ctx context.Context) error {
+	if err := c.processes[gateway].Stop(stopGrace); err != nil {
+		return err
+	}
+	return c.start(ctx, gateway, "")
+}
+
+func (c *cluster) primary(ctx context.Context) (int, error) {
+	out, err := c.command(ctx, "status", "--json")
+	if err != nil {
+		return 0, err
+	}
+	var report doctor.Report
+	if err := json.Unmarshal(out, &report); err != nil {
+		return 0, fmt.Errorf("reading bfsd status --json: %w", err)
+	}
+	return int(report.Primary), nil
+}
+
+// crashes reports the processes that have ended by themselves.
+func (c *cluster) crashes() (err error) {
+	for _, p := range c.processes {
+		if p != nil {
+			err = errors.Join(err, p.Running())
+		}
+	}
+	return err
+}
+
+// kill signals all processes before it waits for any, and sets them to nil. It reports those that
+// had already ended.
+func kill(processes []*child.Process) (err error) {
+	for _, p := range processes {
+		if p != nil {
+			err = errors.Join(err, p.Running(), p.Cmd.Process.Kill())
+			defer func() { <-p.Ended }()
+		}
+	}
+	clear(processes)
+	return err
+}
+
+// retry polls until try succeeds or ctx ends, as no event comes from other processes.
+func retry(ctx context.Context, try func() error) error {
+	for {
+		err := try()
+		if err == nil {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("waiting for the gateway: %w", err)
+		case <-time.After(20 * time.Millisecond):
+		}
+	}
+}
