@@ -24,7 +24,7 @@ export GORACE ?= atexit_sleep_ms=20
 PLAIN := ./fsstate ./internal/backup ./internal/fsop ./internal/fssim ./internal/server ./internal/snapshots ./replica/pbft ./replica/sim ./replica/world
 # The tests of these packages build or run programs. Go does not know what those depend on, so it must not reuse results (-count=1).
 # They, too, run without the race detector, but for cmd/bfsd.
-PROGRAMS := ./bench/andrew ./bench/capacity ./internal/bench/workload ./bench/null ./deploy ./deploy/helm ./internal/test/conformance ./internal/test/e2e ./internal/test/lint
+PROGRAMS := ./bench/andrew ./bench/capacity ./bench/null ./deploy ./deploy/helm ./internal/bench/workload ./internal/demo ./internal/test/conformance ./internal/test/e2e ./internal/test/lint
 RACED = $(filter-out $(PLAIN) $(PROGRAMS) ./cmd/bfsd,$(patsubst bfsd/%,./%,$(shell go list ./...)))
 
 # What the releases have stored, if it lies beside the source tree. Tests open it.
@@ -77,6 +77,26 @@ image: for-linux release ## Make bin/release/bfsd-image.tar, an OCI image of the
 .PHONY: up
 up: build ## Run four replicas and a gateway on this machine, and print how to mount them
 	@$(BIN) up --dir $(DIR) --nfs $(NFS)
+
+# /tmp is in memory on many systems, where a sync costs nothing.
+SCRATCH ?= /var/tmp
+
+# Only a kernel without NFS needs user-mode Linux, and not every system has a package of it.
+.PHONY: andrew
+andrew: build ## Run the Andrew benchmark on bfsd and on unreplicated NFS, and compare: 3 minutes. As root it installs Debian packages, and mounts
+	go build -o bin/ ./bench/andrew ./bench/report
+	@if [ "$$(id -u)" = 0 ] && command -v apt-get >/dev/null; then \
+		.ci/bench-deps nfs-kernel-server rpcbind e2fsprogs iproute2 kmod tcc libc6-dev && \
+		{ grep -qw nfsd /proc/filesystems || modprobe -qn nfsd || .ci/bench-deps user-mode-linux gcc; } || echo "Going on without them."; fi
+	@bin/andrew --auto --bfsd $(BIN) --runs $(RUNS) --scale 5 --scratch "$(SCRATCH)" --out "$(OBS)/compared"
+	@bin/report --out "$(OBS)/andrew.html" "$(OBS)/compared"
+	@echo "The report is in $(OBS)/andrew.html"
+
+.PHONY: demo
+demo: ## Watch a temporary cluster survive a killed primary, a lying replica and the death of all: a minute, without root
+	go build -tags byzantine -o $(BIN)-byzantine ./cmd/bfsd
+	go build -o bin/demo ./internal/demo
+	@bin/demo --bfsd $(BIN)-byzantine
 
 .PHONY: deps
 deps: ## Install what the tests need beyond Go and gcc (Debian packages; as root or with sudo)
@@ -215,23 +235,28 @@ soak: ## Send damaged calls to the NFS server through its socket for SOAKTIME (5
 .PHONY: bench
 bench: bench-andrew bench-disk bench-postmark bench-sequential bench-faults bench-wan bench-report ## All benchmarks with files, and the report; first install the other servers with make bench-deps
 
-# The series that bench/report/manual.tmpl names.
-DEFAULTS := --durability disk --targets bfs@4.1,knfsd-ext4@4.1
-FIGURES = go run ./bench/andrew --runs $(RUNS) --timeout 3m --out $(OBS)/figures
+# The series that bench/report/manual.tmpl names. Large files stall in user-mode Linux, where knfsd may have to run.
+DEFAULTS := --durability disk --targets bfs@4.2,knfsd-ext4@4.2
+LARGE := --durability disk --targets bfs@4.2,ganesha-vfs@4.2 --workload sequential
+APART := --flush 1ms --network 1gbit --scratch /dev/shm
+FIGURES = bin/andrew --bfsd $(BIN) --runs $(RUNS) --timeout 3m --scratch "$(SCRATCH)" --out $(OBS)/figures
 
 .PHONY: figures
-figures: deps bench-deps ## Measure, and write the tables of README.md and docs/performance.md: 20 minutes, as root on an idle machine
+figures: build bench-deps ## Measure, and write the tables and the chart of README.md and docs/performance.md: 25 minutes, as root on an idle machine
+	go build -o bin/ ./bench/andrew ./bench/report
 	rm -rf $(OBS)/figures
 	$(FIGURES)/andrew $(DEFAULTS)
-	$(FIGURES)/postmark $(DEFAULTS) --workload postmark
-	$(FIGURES)/sequential $(DEFAULTS) --workload sequential
-	$(FIGURES)/probed --durability disk --targets bfs@4.1 --workload sequential --prober
-	$(FIGURES)/faults --durability disk --targets bfs@4.1 --faults all --scale 4 --runs 3
-	$(FIGURES)/andrew-memory --targets bfs,plain,go-nfs,ganesha-mem,knfsd
-	$(FIGURES)/sequential-memory --targets bfs,plain --workload sequential
-	$(FIGURES)/andrew-network --targets bfs,plain --network 1gbit --latency 250us --scale 4
-	$(FIGURES)/sequential-network --targets bfs,plain --network 1gbit --workload sequential
-	go run ./bench/report --out $(OBS)/figures.html --manual README.md,docs/performance.md $(OBS)/figures/*
+	$(FIGURES)/postmark $(DEFAULTS) --workload postmark --scale 4
+	$(FIGURES)/sequential $(LARGE)
+	$(FIGURES)/probed --durability disk --targets bfs@4.2 --workload sequential --prober
+	$(FIGURES)/andrew-network $(DEFAULTS) $(APART) --scale 4
+	$(FIGURES)/postmark-network $(DEFAULTS) $(APART) --workload postmark --scale 4
+	$(FIGURES)/sequential-network $(LARGE) $(APART)
+	$(FIGURES)/andrew-memory --targets bfs@4.2,plain@4.2,ganesha-mem@4.2,knfsd@4.2,plain,go-nfs --baseline plain@4.2 --scale 4
+	$(FIGURES)/sequential-memory --targets bfs@4.2,plain@4.2 --workload sequential
+	$(FIGURES)/faults --durability disk --targets bfs@4.2 --faults all --scale 4 --runs 3
+	bin/report --out $(OBS)/figures.html --chart docs/andrew.svg --manual README.md,docs/performance.md \
+		$(OBS)/figures/{{andrew,postmark,sequential},probed,{andrew,postmark,sequential}-network,{andrew,sequential}-memory,faults}
 
 .PHONY: bench-andrew
 bench-andrew: ## The Andrew benchmark through the kernel client: bfs, plain NFS servers in memory

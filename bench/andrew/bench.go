@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"bfsd/bench/internal/disk"
+	"bfsd/internal/bench/compare"
 	"bfsd/internal/bench/measure"
 	"bfsd/internal/bench/workload"
 	"bfsd/internal/test/kernelclient"
@@ -31,6 +33,10 @@ type benchmark struct {
 	kernel   *kernelClient         // the client in that network; nil likewise
 	beside   *benchmark            // for the second of two twins that take turns: it has a network and a client of its own
 	out      io.Writer
+
+	disk      *disk.Model        // answers the servers' syncs; nil: they go straight to the real disk
+	syncs     map[string]float64 // per change, by target
+	uncounted error              // why syncs is empty
 }
 
 // errRunsFailed makes the program fail although it has finished the measurements.
@@ -65,9 +71,18 @@ func runBenchmark(ctx context.Context, o options, out io.Writer, progressOut *os
 	}
 	defer func() { err = errors.Join(err, b.record.Close(), b.closeNetwork()) }()
 	b.progress = measure.NewProgress(progressOut, len(b.round(1))*o.Runs*len(phases))
+	if o.Flush > 0 {
+		if b.disk, err = disk.New(o.Flush); err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, b.disk.Close()) }()
+	}
 	beside := *b
 	b.beside = &beside
 	defer func() { err = errors.Join(err, beside.closeNetwork()) }()
+	if err := b.checkSyncs(ctx); err != nil {
+		return err
+	}
 	return measure.Rounds{Count: o.Runs, Progress: b.progress, Round: b.observeRound, Report: b.report, Failed: errRunsFailed}.Run(ctx)
 }
 
@@ -123,7 +138,8 @@ func (b *benchmark) observeRound(ctx context.Context, run int) (all bool, err er
 // observe makes one run of a trial and records it, even if it fails; ok is false then.
 func (b *benchmark) observe(ctx context.Context, t trial, run int, turns *turns) (ok bool, err error) {
 	o := observation{
-		Date: time.Now().UTC().Truncate(time.Second), Network: b.options.Network, Latency: b.options.latency(), Run: run, Workload: b.workload.Name, Target: t.target.label(), Fault: t.fault.name, Client: b.options.Client,
+		Date: time.Now().UTC().Truncate(time.Second), Network: b.options.Network, Latency: optional(b.options.Latency), Flush: optional(b.options.Flush),
+		Run: run, Workload: b.workload.Name, Target: t.target.label(), Fault: t.fault.name, Client: b.options.Client,
 		Scale: b.options.Scale, Warm: b.options.Warm, Seed: b.options.Seed, Durability: t.target.promises(b.options), Compiler: b.workload.Compiler.Name, Load: measure.LoadAverage(), Machine: b.machine,
 	}
 	if t.target.name == targetBFS {
@@ -161,6 +177,9 @@ func (b *benchmark) runLine(o observation, t trial) string {
 	if o.Error != "" {
 		return head + " FAILED: " + o.Error
 	}
+	if b.options.Auto {
+		return fmt.Sprintf("%s %.2f s, verified %d files", head, o.Total, o.VerifiedFiles)
+	}
 	parts := []string{head}
 	kind := b.workload.Kind()
 	for _, p := range kind.Names() {
@@ -185,7 +204,8 @@ func (b *benchmark) runLine(o observation, t trial) string {
 // report writes summary.json and prints the table.
 func (b *benchmark) report() error {
 	s := &summary{
-		Date: time.Now().UTC().Truncate(time.Second), Command: measure.Command("./bench/andrew"), Workload: b.workload.Name, Client: b.options.Client, Network: b.options.Network, Latency: b.options.latency(), Scale: b.options.Scale,
+		Date: time.Now().UTC().Truncate(time.Second), Command: measure.Command("./bench/andrew"), Workload: b.workload.Name, Client: b.options.Client, Network: b.options.Network, Latency: optional(b.options.Latency), Flush: optional(b.options.Flush),
+		Scale:      b.options.Scale,
 		Durability: b.options.Durability, Compiler: b.workload.Compiler.Name, Machine: b.machine,
 	}
 	s.Files, s.Bytes = b.workload.Size()
@@ -194,15 +214,29 @@ func (b *benchmark) report() error {
 	for _, o := range b.record.All {
 		loads = append(loads, o.Load)
 		s.Kernel = o.Kernel
-		if o.Verified && (o.Target == targetPlain || o.Target == targetPlain+"@4.2" && s.Baseline == "") {
-			s.Baseline = o.Target
-		}
 	}
+	s.Baseline, s.Notes = baseline(b.record.All, b.options.Baseline, b.options.Targets), b.notes(s.Kernel)
 	s.Skipped, s.About, s.Settings = b.skipped, b.about(), b.settings
 	s.Load = measure.NewStatistic(loads)
 	s.Targets = summarize(b.record.All, s.Baseline)
+	for i, t := range s.Targets {
+		if t.Fault == faultNone {
+			s.Targets[i].SyncsPerChange = compare.Syncs(b.syncs[t.Target])
+		}
+	}
 	if err := measure.WriteSummary(b.options.Out, s); err != nil {
 		return err
 	}
+	if b.options.Auto {
+		return s.printBrief(b.out, b.workload.Kind())
+	}
 	return s.print(b.out)
+}
+
+// optional formats a time for the records; "": none.
+func optional(d time.Duration) string {
+	if d == 0 {
+		return ""
+	}
+	return d.String()
 }

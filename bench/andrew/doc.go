@@ -10,5 +10,6 @@
 //
 // Start reading at main.go. target.go lists the servers (bfsd.go, ganesha.go and knfsd.go start
 // them), fault.go what may be wrong meanwhile. bench.go interleaves the runs, and run.go makes one:
-// package workload works on a mount or on nfsfs.go. summary.go and table.go write what was measured.
+// package workload works on a mount or on nfsfs.go. syncs.go checks that servers sync. summary.go,
+// notes.go and table.go write what was measured, and auto.go is make andrew.
 package main

@@ -9,6 +9,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
+	"strings"
 
 	"bfsd/internal/test/kernelclient"
 )
@@ -19,64 +21,87 @@ import (
 var knfsdScript string
 
 const (
-	knfsdExport    = "/mnt/export"
+	knfsdExport    = "/run/export"
 	knfsdMountPort = 20048
 	knfsdDiskBytes = 8 << 30 // a sparse file
 )
 
-func missingKnfsd(options) error {
-	if _, err := exec.LookPath("rpc.nfsd"); err != nil {
-		return notInstalled("nfs-kernel-server")
+// knfsdKind is the kernel that serves: this machine's if it can. Its threads sync without system
+// calls, so --flush cannot delay them.
+func (o *options) knfsdKind() kernelclient.Kind {
+	if _, err := os.Stat("/dev/loop-control"); err == nil && o.Flush == 0 && kernelclient.NativeServer() {
+		return kernelclient.Native
 	}
-	if _, err := exec.LookPath("rpcbind"); err != nil {
-		return notInstalled("rpcbind")
-	}
-	return kernelclient.UML.Available()
+	return kernelclient.UML
 }
 
+func missingKnfsd(o options) error {
+	for _, need := range [][2]string{{"rpc.nfsd", "nfs-kernel-server"}, {"rpcbind", "rpcbind"}, {"mkfs.ext4", "e2fsprogs"}} {
+		if _, err := exec.LookPath(need[0]); err != nil {
+			return notInstalled(need[1])
+		}
+	}
+	return o.knfsdKind().Available()
+}
+
+// startKnfsd boots a guest in the launcher's network that serves a tmpfs, or ext4.
 func startKnfsd(ctx context.Context, b *benchmark, l launcher, t trial) (*server, error) {
-	return b.startKnfsd(ctx, l, t.target, "")
-}
-
-func startKnfsdExt4(ctx context.Context, b *benchmark, l launcher, t trial) (*server, error) {
-	return b.startKnfsd(ctx, l, t.target, "disk")
-}
-
-// startKnfsd boots a guest that serves a tmpfs, or its disk if it has one, in the launcher's network.
-func (b *benchmark) startKnfsd(ctx context.Context, l launcher, t target, disk string) (*server, error) {
-	s, err := b.newServer(ctx, l, t.name)
+	s, err := b.newServer(ctx, l, t.target.name)
 	if err != nil {
 		return nil, err
 	}
 	s.mountPort, s.export = knfsdMountPort, knfsdExport
 	s.export4 = "/" // because of fsid=0
-	options := kernelclient.GuestOptions{Kind: kernelclient.UML, MemoryMiB: b.options.MemoryMiB, Modules: []string{"nfsd"}}
-	if disk != "" {
+	image := ""
+	if t.target.name == targetKnfsdExt4 {
 		if err := b.makeDir(s); err != nil {
 			return nil, err
 		}
-		options.Disk = filepath.Join(s.dir, disk)
-		if err := makeExt4(ctx, options.Disk); err != nil {
+		image = filepath.Join(s.dir, "disk")
+		if err := makeExt4(ctx, image); err != nil {
 			return nil, errors.Join(err, s.clean())
 		}
 	}
-	guest, err := l.network.StartGuest(ctx, options)
+	guest, err := l.network.StartGuest(ctx, kernelclient.GuestOptions{
+		Kind: b.options.knfsdKind(), MemoryMiB: b.options.MemoryMiB, Modules: []string{"nfsd", "loop"}, Host: l.remote, Wrap: b.wrap,
+	})
 	if err != nil {
 		return nil, errors.Join(err, s.clean())
 	}
 	s.halt, s.host = guest.Close, guest.Address()
-	var out bytes.Buffer
-	exit, err := guest.Exec(ctx, kernelclient.Job{
-		Args: []string{"sh", "-euc", knfsdScript},
-		Env:  []string{"EXPORT=" + knfsdExport, fmt.Sprintf("MOUNT_PORT=%d", knfsdMountPort), "DISK=" + disk, fmt.Sprint("VERSION=", t.version)},
-	}, &out, &out)
-	if err == nil && exit != 0 {
-		err = fmt.Errorf("the server's set-up ended with %d: %s", exit, bytes.TrimSpace(out.Bytes()))
+	if guest.Kind() == kernelclient.Native {
+		s.flushes = func() (uint64, error) { return loopFlushes(ctx, guest) }
+		s.halt = func() error { // the kernel's threads would outlive the guest
+			_, err := shell(context.WithoutCancel(ctx), guest, "[ ! -e /proc/fs/nfsd/threads ] || { rpc.nfsd 0; exportfs -f; }")
+			return errors.Join(err, guest.Close())
+		}
 	}
+	_, err = shell(ctx, guest, knfsdScript, "KIND="+string(guest.Kind()), "EXPORT="+knfsdExport, "DISK="+image,
+		fmt.Sprint("MOUNT_PORT=", knfsdMountPort), fmt.Sprint("VERSION=", t.target.version))
 	if err != nil {
-		return nil, errors.Join(err, s.stop())
+		return nil, errors.Join(fmt.Errorf("set the server up: %w", err), s.stop())
 	}
 	return s, nil
+}
+
+// loopFlushes counts the flushes of the export's loop device. Each one syncs the file below it.
+func loopFlushes(ctx context.Context, guest *kernelclient.Guest) (uint64, error) {
+	out, err := shell(ctx, guest, `awk '{print $16}' "/sys/dev/block/$(mountpoint -d `+knfsdExport+`)/stat"`)
+	if err != nil {
+		return 0, err
+	}
+	return strconv.ParseUint(out, 10, 64)
+}
+
+// shell runs a script in a guest, and returns its output.
+func shell(ctx context.Context, guest *kernelclient.Guest, script string, env ...string) (string, error) {
+	var out bytes.Buffer
+	exit, err := guest.Exec(ctx, kernelclient.Job{Args: []string{"sh", "-euc", script}, Env: env}, &out, &out)
+	text := strings.TrimSpace(out.String())
+	if err == nil && exit != 0 {
+		err = fmt.Errorf("exit status %d: %s", exit, text)
+	}
+	return text, err
 }
 
 func makeExt4(ctx context.Context, file string) error {
@@ -87,7 +112,11 @@ func makeExt4(ctx context.Context, file string) error {
 	if err != nil {
 		return fmt.Errorf("make a disk: %w", err)
 	}
-	if out, err := exec.CommandContext(ctx, "mkfs.ext4", "-q", "-F", file).CombinedOutput(); err != nil {
+	// The journal and the inodes are written now. Otherwise the host would allocate their blocks
+	// during the measured syncs, as no real disk does.
+	mkfs := exec.CommandContext(ctx, "mkfs.ext4", "-q", "-F", "-E", "nodiscard,lazy_itable_init=0,lazy_journal_init=0", file)
+	mkfs.Env = append(os.Environ(), "UNIX_IO_NOZEROOUT=1")
+	if out, err := mkfs.CombinedOutput(); err != nil {
 		return fmt.Errorf("make a file system on a disk: %w: %s", err, bytes.TrimSpace(out))
 	}
 	return nil

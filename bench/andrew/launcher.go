@@ -9,11 +9,13 @@ import (
 
 	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/loopback"
+	"bfsd/internal/test/netlab"
 )
 
 // launcher starts servers on this machine or in the kernel client's private network.
 type launcher struct {
 	network *kernelclient.Network // nil for this machine
+	remote  *netlab.Host          // the host of --network on which servers run; nil: the client's
 	host    string
 	port    func(ctx context.Context) (int, error)
 	command func(ctx context.Context, name string, args ...string) *exec.Cmd

@@ -21,9 +21,11 @@ import (
 type options struct {
 	Workload   string        `help:"The workload: andrew, the Andrew benchmark; postmark, a mail server's many small files, after PostMark; sequential, a large file that is written, then read without the client's caches; cp, a copy of such a file within the mount. Default: ${default}." enum:"andrew,postmark,sequential,cp" default:"andrew"`
 	Targets    []string      `help:"Servers to measure, in this order, interleaved: ${targets}. Missing ones are skipped. Default: ${default}." default:"bfs,plain,go-nfs" placeholder:"LIST"`
+	Baseline   string        `help:"The target to which the others are compared. Default: plain, or else the last one." placeholder:"TARGET"`
+	Auto       bool          `help:"Replace --targets, --client and --durability by the comparison that is closest to what users get, of those that can run here, and print a short table. This is make andrew."`
 	Client     string        `help:"kernel: a Linux NFS mount, with its caches, in user-mode Linux if this machine's kernel has no NFS client (needs root). library: an NFSv3 client in this process without caches, so every step is a call." enum:"kernel,library" default:"kernel"`
 	Runs       int           `help:"Repetitions of each target (${default})." default:"5" placeholder:"N"`
-	Scale      int           `help:"Size (${default}). Of andrew: copies of the source tree, some 70 files and 200 KB each; Andrew100 and Andrew500 of the paper are scales 100 and 500. Of postmark: 50 files and 100 transactions. Of sequential and cp: 16 MiB." default:"10" placeholder:"N"`
+	Scale      int           `help:"Size (${default}). Of andrew: copies of the source tree, some 70 files and 283 KB each; Andrew100 and Andrew500 of the paper are scales 100 and 500. Of postmark: 50 files and 100 transactions. Of sequential and cp: 16 MiB." default:"10" placeholder:"N"`
 	Warm       int           `help:"Run the workload that many times before the measurement (${default}), and remove its files. A new process pays for its memory when it first uses it, in a virtual machine a multiple of a real one's price." default:"0" placeholder:"N"`
 	Durability string        `help:"Durability of bfs's acknowledged writes: memory (in the memory of a quorum), os (written, survives kill -9 of all), disk (synced, survives a power cut of all). Other targets have a fixed durability." enum:"memory,os,disk" default:"memory"`
 	Replicas   int           `help:"Replicas of bfs, 3f+1 (${default})." default:"4" placeholder:"N"`
@@ -33,6 +35,7 @@ type options struct {
 	Prober     bool          `help:"Run the prober also without faults."`
 	Latency    time.Duration `help:"Time that a packet takes longer from one host of --network to another, such as 100us: links on one machine are faster than real cards and switches." placeholder:"TIME"`
 	Network    string        `help:"Put each replica, and the servers without replicas, on a host of its own behind a link of this rate, such as 1gbit; the gateway shares the client's host. It needs root and tc. Default: all on one machine." placeholder:"RATE"`
+	Flush      time.Duration `help:"Give each server a modelled disk of its own: its files are in memory, and each sync takes this time, such as 1ms. It needs --durability disk. Default: all share the real disk." placeholder:"TIME"`
 	Phases     []string      `help:"Phases to measure; required earlier ones run unmeasured. Of andrew: MakeDir, Copy, ScanDir, ReadAll, Make. Of postmark: Create, Transactions, Delete. Of sequential: Write, Read. Default: all." placeholder:"LIST"`
 	Compiler   string        `help:"The compiler for Make: auto is the first found of tcc, gcc, cc, go. gcc forks twice per file, which is slow in user-mode Linux." enum:"auto,tcc,gcc,cc,go" default:"auto"`
 	Seed       uint64        `help:"Seed of the source tree." default:"1"`
@@ -41,14 +44,16 @@ type options struct {
 	Keep       bool          `help:"Keep the clusters' directories, and the files under path:DIR."`
 	Bfsd       string        `help:"A bfsd binary to measure, instead of building cmd/bfsd." placeholder:"FILE"`
 	Old        string        `help:"A checkout of another version of bfsd. Each run of bfs, plain and go-nfs gets a twin of that version, and a table compares the two." placeholder:"DIR" type:"existingdir"`
-	Scratch    string        `help:"Where to make the clusters' directories, and so the disk that durability disk measures. Default: the system's temporary directory." placeholder:"DIR"`
+	Scratch    string        `help:"Where to make the clusters' directories, and so the disk that durability disk measures. Default: the system's temporary directory, or /dev/shm with --flush." placeholder:"DIR"`
 	MemoryMiB  int           `name:"memory" help:"Memory of a user-mode Linux client, its cache included, in MiB (${default})." default:"1024" placeholder:"MIB"`
 	Timeout    time.Duration `help:"Longest time one run may take, servers' start and verification included." default:"20m"`
+
+	fallback string // why --auto does not measure the defaults
 }
 
 const description = `Runs the Andrew benchmark, or another workload, on NFS servers and compares them.
 
-Each run has a fresh server and ends with a verification: all files are read again without the client's caches and compared with what was written; a difference makes the exit status 1. Figures are medians of interleaved runs and ratios to the target plain inside one invocation; do not compare across machines or invocations.
+Each run has a fresh server and ends with a verification: all files are read again without the client's caches and compared with what was written; a difference makes the exit status 1. Figures are medians of interleaved runs and ratios to the baseline inside one invocation; do not compare across machines or invocations.
 
 With the kernel client, the phase Make of andrew runs a compiler on the mount. With the library client, it reads all sources and writes objects that were compiled beforehand: only file-system work.`
 
@@ -73,10 +78,15 @@ func (o *options) check() ([]workload.Phase, error) {
 	if o.Quick {
 		o.Runs, o.Scale = 1, 1
 	}
+	if o.Auto {
+		o.chooseAuto()
+	}
 	const scaleMax, runsMax = 9999, 1000
 	switch {
 	case len(o.Targets) == 0:
 		return nil, errors.New("--targets names no target")
+	case o.Baseline != "" && !slices.Contains(o.Targets, o.Baseline):
+		return nil, fmt.Errorf("--baseline %s is not among the targets: %s", o.Baseline, strings.Join(o.Targets, ", "))
 	case o.Workload == workload.LargeCopy && o.Client != clientKernel:
 		return nil, errors.New("the workload cp needs --client kernel")
 	case o.Runs < 1 || o.Runs > runsMax:
@@ -112,7 +122,7 @@ func (o *options) check() ([]workload.Phase, error) {
 			return nil, fmt.Errorf("target %s is a mount already, and is measured with --client kernel", target)
 		}
 	}
-	if err := o.checkNetwork(); err != nil {
+	if err := errors.Join(o.checkNetwork(), o.checkFlush()); err != nil {
 		return nil, err
 	}
 	kind, err := workload.KindOf(o.Workload)

@@ -55,7 +55,7 @@ func newApart(ctx context.Context, n *kernelclient.Network, o options) (*apart, 
 // launcher starts servers on the first host, which clients in the network n reach.
 func (a *apart) launcher(n *kernelclient.Network) launcher {
 	l := networkLauncher(n)
-	l.host, l.command = a.hosts[0].Address.String(), a.hosts[0].Command
+	l.remote, l.host, l.command = a.hosts[0], a.hosts[0].Address.String(), a.hosts[0].Command
 	return l
 }
 
@@ -88,6 +88,7 @@ func (a *apart) start(ctx context.Context, b *benchmark, s *server, binary strin
 	for i, h := range a.hosts {
 		cmd := h.Command(ctx, binary, "replica", "--config", config, "--id", strconv.Itoa(i))
 		cmd.Env = env
+		b.wrap(cmd)
 		p, err := child.Start(fmt.Sprintf("replica %d", i), cmd, nil)
 		if err != nil {
 			return nil, errors.Join(err, s.stop())
@@ -102,14 +103,6 @@ func (a *apart) start(ctx context.Context, b *benchmark, s *server, binary strin
 	return s, nil
 }
 
-// latency is the added latency for the records; "": none.
-func (o *options) latency() string {
-	if o.Latency == 0 {
-		return ""
-	}
-	return o.Latency.String()
-}
-
 // checkNetwork refuses what --network cannot measure.
 func (o *options) checkNetwork() error {
 	if o.Latency < 0 || o.Latency > 0 && o.Network == "" {
@@ -119,7 +112,7 @@ func (o *options) checkNetwork() error {
 		return nil
 	}
 	for _, t := range o.Targets {
-		if strings.HasPrefix(t, targetKnfsd) || isPath(t) {
+		if isPath(t) {
 			return fmt.Errorf("--network cannot measure %s: it has no host with a limited link", t)
 		}
 	}

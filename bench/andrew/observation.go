@@ -18,6 +18,7 @@ type observation struct {
 	Kernel     string    `json:"kernel,omitempty"`  // of the kernel client: "native" or "uml"
 	Network    string    `json:"network,omitempty"` // rate of the links between hosts; "": all on one machine
 	Latency    string    `json:"latency,omitempty"` // added to each packet's way between them
+	Flush      string    `json:"flush,omitempty"`   // of the modelled disks; "": the real one
 	Scale      int       `json:"scale"`
 	Warm       int       `json:"warm,omitempty"` // times that the workload had run before
 	Seed       uint64    `json:"seed"`

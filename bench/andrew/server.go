@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strconv"
 	"time"
@@ -33,7 +34,9 @@ type server struct {
 
 	process *child.Process // nil if the server is a guest
 	halt    func() error   // stops it
-	dir     string         // its data on disk; "" if there are none
+	// flushes counts the syncs of a server in this machine's kernel; nil for the others.
+	flushes func() (uint64, error)
+	dir     string // its data on disk; "" if there are none
 	keep    bool
 	binary  string // of bfsd, if the server is one
 
@@ -50,6 +53,12 @@ func (b *benchmark) newServer(ctx context.Context, l launcher, name string) (*se
 }
 
 func (b *benchmark) startServer(ctx context.Context, l launcher, t trial) (*server, error) {
+	command := l.command
+	l.command = func(ctx context.Context, name string, args ...string) *exec.Cmd {
+		cmd := command(ctx, name, args...)
+		b.wrap(cmd)
+		return cmd
+	}
 	s, err := t.target.start(ctx, b, l, t)
 	if err != nil {
 		return nil, fmt.Errorf("start %s: %w", t.target.name, err)
@@ -60,8 +69,16 @@ func (b *benchmark) startServer(ctx context.Context, l launcher, t trial) (*serv
 	return s, nil
 }
 
-func (b *benchmark) makeDir(s *server) (err error) {
-	if s.dir, err = os.MkdirTemp(b.options.Scratch, "andrew-"+s.name+"-"); err != nil {
+func (b *benchmark) makeDir(s *server) error {
+	// Guests have another working directory and another root.
+	parent, err := filepath.Abs(b.options.dataDir())
+	if err == nil {
+		parent, err = filepath.EvalSymlinks(parent)
+	}
+	if err == nil {
+		s.dir, err = os.MkdirTemp(parent, "andrew-"+s.name+"-")
+	}
+	if err != nil {
 		return fmt.Errorf("make a directory for %s: %w", s.name, err)
 	}
 	return nil

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"bfsd/internal/bench/compare"
 	"bfsd/internal/bench/measure"
 	"bfsd/internal/bench/workload"
 )
@@ -28,6 +29,8 @@ type targetSummary struct {
 	ViewChanges      *measure.Statistic                    `json:"view_changes,omitempty"`  // of bfs
 	ReplicaCalls     *measure.Statistic                    `json:"replica_calls,omitempty"` // see traffic
 	ReplicaBytes     *measure.Statistic                    `json:"replica_bytes,omitempty"`
+	// SyncsPerChange counts those of all the target's processes; see checkSyncs.
+	SyncsPerChange compare.Syncs `json:"syncs_per_change,omitempty"`
 	// ToNormal is the ratio of the total to that of the same target without a fault.
 	ToNormal *float64 `json:"to_normal,omitempty"`
 	// AgainstOld compares each phase, the total and the longest pause with the version that --old names.
@@ -43,6 +46,7 @@ type summary struct {
 	Kernel     string                    `json:"kernel,omitempty"`
 	Network    string                    `json:"network,omitempty"`
 	Latency    string                    `json:"latency,omitempty"`
+	Flush      string                    `json:"flush,omitempty"`
 	Scale      int                       `json:"scale"`
 	Durability string                    `json:"durability"`
 	Compiler   string                    `json:"compiler,omitempty"`
@@ -54,6 +58,7 @@ type summary struct {
 	About    map[string]string  `json:"about"`
 	Settings *settings          `json:"settings,omitempty"` // of the last cluster
 	Targets  []targetSummary    `json:"targets"`
+	Notes    []string           `json:"notes,omitempty"` // what flatters a target
 	Skipped  []skipped          `json:"skipped,omitempty"`
 	Load     *measure.Statistic `json:"load"` // load averages over the minute before each run
 	Machine  measure.Machine    `json:"machine"`
@@ -82,6 +87,26 @@ func (b *benchmark) about() map[string]string {
 		}
 	}
 	return list
+}
+
+// baseline returns the target to which the others are compared; "" if there is none. Without a
+// choice that is plain, or else the last one. It must have a verified run without a fault.
+func baseline(observations []observation, chosen string, targets []string) string {
+	measured := slices.DeleteFunc(slices.Clone(targets), func(target string) bool {
+		return !slices.ContainsFunc(observations, func(o observation) bool { return o.Target == target && o.Verified && o.Fault == faultNone })
+	})
+	wanted := []string{targetPlain, targetPlain + "@4.2"}
+	if chosen != "" {
+		wanted = []string{chosen}
+	} else if len(measured) > 1 {
+		wanted = append(wanted, measured[len(measured)-1])
+	}
+	for _, target := range wanted {
+		if slices.Contains(measured, target) {
+			return target
+		}
+	}
+	return ""
 }
 
 // summarize groups observations by target and fault, in the order of first appearance, and compares them with the

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
+	"bfsd/internal/bench/compare"
 	"bfsd/internal/bench/measure"
 	"bfsd/internal/bench/workload"
 )
@@ -28,6 +29,7 @@ func (s *summary) print(w io.Writer) error {
 	if err := s.printAgainstOld(w); err != nil {
 		return err
 	}
+	s.printNotes(w)
 	for _, t := range s.Skipped {
 		fmt.Fprintf(w, "%s: skipped, %s\n", t.Target, t.Reason)
 	}
@@ -37,6 +39,12 @@ func (s *summary) print(w io.Writer) error {
 		}
 	}
 	return nil
+}
+
+func (s *summary) printNotes(w io.Writer) {
+	for _, note := range s.Notes {
+		fmt.Fprint(w, compare.Wrap(note))
+	}
 }
 
 func (s *summary) printHead(w io.Writer) {
@@ -49,6 +57,9 @@ func (s *summary) printHead(w io.Writer) {
 	}
 	if s.Latency != "" {
 		client += ", " + s.Latency + " apart"
+	}
+	if s.Flush != "" {
+		client += ", modelled disks that flush in " + s.Flush
 	}
 	runs := 0
 	for _, t := range s.Targets {
@@ -137,6 +148,13 @@ func (s *summary) printTargets(w io.Writer, targets []targetSummary) error {
 		if measured {
 			fmt.Fprintln(table, strings.Join(cells, "\t")+"\t")
 		}
+	}
+	if slices.ContainsFunc(targets, func(t targetSummary) bool { return t.SyncsPerChange > 0 }) {
+		fmt.Fprint(table, "syncs per change\t")
+		for _, t := range targets {
+			fmt.Fprint(table, t.SyncsPerChange, "\t")
+		}
+		fmt.Fprintln(table)
 	}
 	if err := table.Flush(); err != nil {
 		return fmt.Errorf("print the table: %w", err)

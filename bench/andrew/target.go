@@ -22,6 +22,7 @@ const (
 	targetPathPrefix  = "path:"
 	version4Suffix    = "@4." // and the minor version
 	durabilityMemory  = "memory"
+	durabilityOS      = "os"
 	durabilityDisk    = "disk"
 	durabilityUnknown = "unknown"
 )
@@ -44,24 +45,24 @@ type target struct {
 }
 
 var targets = []target{
-	{name: targetBFS, about: "a cluster of its own for each run, and a gateway", start: startBfsd},
-	{name: targetPlain, about: "the same server without replication: the baseline", durability: durabilityMemory, start: startBfsd},
-	{name: targetGoNFS, about: "the same file system behind willscott/go-nfs", durability: durabilityMemory, start: startBfsd},
+	{name: targetBFS, about: "bfsd: replicas and a gateway", start: startBfsd},
+	{name: targetPlain, about: "bfsd's server and file system without replication, in memory", durability: durabilityMemory, start: startBfsd},
+	{name: targetGoNFS, about: "bfsd's file system without replication behind willscott/go-nfs, in memory", durability: durabilityMemory, start: startBfsd},
 	{
 		name: targetGaneshaMem, about: "nfs-ganesha, files in its memory", durability: durabilityMemory, private: true,
 		missing: missingGaneshaMem, start: startGaneshaMem,
 	},
 	{
-		name: targetGaneshaVFS, about: "nfs-ganesha on a directory of this machine (--scratch)", durability: durabilityDisk, private: true,
+		name: targetGaneshaVFS, about: "nfs-ganesha on a directory of this machine; it syncs data, but not names", durability: durabilityOS, private: true,
 		missing: missingGaneshaVFS, start: startGaneshaVFS,
 	},
 	{
-		name: targetKnfsd, about: "the Linux kernel's server in user-mode Linux, export option sync, on tmpfs", durability: durabilityMemory, private: true,
+		name: targetKnfsd, about: "the Linux kernel's server, on tmpfs", durability: durabilityMemory, private: true,
 		missing: missingKnfsd, start: startKnfsd,
 	},
 	{
-		name: targetKnfsdExt4, about: "the same on ext4, on a disk that is a file of this machine (--scratch)", durability: durabilityDisk, private: true,
-		missing: missingKnfsd, start: startKnfsdExt4,
+		name: targetKnfsdExt4, about: "the Linux kernel's server, on ext4 in a file of this machine; it syncs each change", durability: durabilityDisk, private: true,
+		missing: missingKnfsd, start: startKnfsd,
 	},
 }
 
@@ -128,6 +129,11 @@ func (t target) promises(o options) string {
 		return o.Durability
 	}
 	return t.durability
+}
+
+// syncs reports whether a target waits for a disk, at least for written data.
+func (t target) syncs(o options) bool {
+	return t.promises(o) == durabilityDisk || t.name == targetGaneshaVFS
 }
 
 // skipped is a target that cannot run here.

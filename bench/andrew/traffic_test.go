@@ -15,15 +15,19 @@ import (
 	"bfsd/internal/test/tier"
 )
 
-// countTraffic runs a workload once on each target, through a kernel mount.
-func countTraffic(t *testing.T, name string, scale int, targets ...string) []targetSummary {
+// once returns the options for one run of each target, through a kernel mount.
+func once(t *testing.T, name string, scale int, targets ...string) options {
 	t.Helper()
 	prereq.Kernel(t, kernelclient.Available())
-	o := options{
+	return options{
 		Workload: name, Targets: targets, Client: clientKernel, Runs: 1, Scale: scale, Durability: durabilityDisk, Replicas: 4,
-		Compiler: "auto", Out: t.TempDir(), Bfsd: testbin.Bfsd(t), Scratch: t.TempDir(), MemoryMiB: 256, Timeout: 5 * time.Minute,
+		Compiler: "auto", Out: t.TempDir(), Bfsd: testbin.Bfsd(t), MemoryMiB: 256, Timeout: 5 * time.Minute,
 	}
-	if err := runBenchmark(t.Context(), o, io.Discard, os.Stderr); err != nil {
+}
+
+func summaryOf(t *testing.T, o options, table io.Writer) summary {
+	t.Helper()
+	if err := runBenchmark(t.Context(), o, table, os.Stderr); err != nil {
 		t.Fatal(err)
 	}
 	var s summary
@@ -34,6 +38,12 @@ func countTraffic(t *testing.T, name string, scale int, targets ...string) []tar
 	if err != nil {
 		t.Fatal(err)
 	}
+	return s
+}
+
+func countTraffic(t *testing.T, name string, scale int, targets ...string) []targetSummary {
+	t.Helper()
+	s := summaryOf(t, once(t, name, scale, targets...), io.Discard)
 	for _, got := range s.Targets {
 		t.Logf("%s: %.0f calls and %.0f bytes in %.1f s", got.Target, got.ReplicaCalls.Median, got.ReplicaBytes.Median, got.Total.Median)
 	}

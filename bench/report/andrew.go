@@ -177,7 +177,13 @@ func (s *andrewSummary) targetTable() *table {
 	row("longest pause", "%.3f", func(t *andrewTarget) *measure.Statistic { return t.LongestPause })
 	row("a prober's median write", "%.4f", func(t *andrewTarget) *measure.Statistic { return t.Probe })
 	row("calls", "%.0f", func(t *andrewTarget) *measure.Statistic { return t.RPCs })
-	row("syncs", "%.0f", func(t *andrewTarget) *measure.Statistic { return t.Syncs })
+	if slices.ContainsFunc(targets, func(t *andrewTarget) bool { return t.SyncsPerChange > 0 }) {
+		cells := []string{"syncs per change"}
+		for _, target := range targets {
+			cells = append(cells, target.SyncsPerChange.String())
+		}
+		t.Rows = append(t.Rows, cells)
+	}
 	return t
 }
 

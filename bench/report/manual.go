@@ -29,7 +29,7 @@ func fillManual(all results, tables string, pages []string) error {
 		}
 	}
 	t, err := template.New("").Option("missingkey=error").Funcs(template.FuncMap{
-		"list": func(names ...string) []string { return names }, "spread": spread, "times": times,
+		"list": func(names ...string) []string { return names }, "spread": spread, "times": times, "beside": beside,
 		"ms": func(seconds float64) string { return fmt.Sprintf("%.0f", 1000*seconds) },
 	}).Parse(tables)
 	if err != nil {
@@ -76,6 +76,16 @@ func (all results) Machine() string {
 	return fmt.Sprintf("on %s, on a machine with %d cores (%s) and %.0f GiB of memory, %s, %s", h.Date.Format("2006-01-02"), m.Cores, m.CPU, float64(m.MemoryMB)/1024, m.System, m.Go)
 }
 
+// Notes says what flatters a server in a series.
+func (all results) Notes(dir string) (string, error) {
+	for _, m := range all {
+		if m.dir == dir && m.andrew != nil {
+			return strings.Join(m.andrew.Notes, " "), nil
+		}
+	}
+	return "", fmt.Errorf("the series %s is missing", dir)
+}
+
 // Target returns a server's runs without a fault.
 func (all results) Target(dir, target string) (*andrewTarget, error) {
 	return all.Fault(dir, target, "none")
@@ -100,6 +110,11 @@ func (all results) Fault(dir, target, fault string) (*andrewTarget, error) {
 func spread(decimals int, s measure.Statistic) string {
 	s.Ratio = nil
 	return s.Cell(fmt.Sprintf("%%.%df", decimals))
+}
+
+// beside formats three cells: a figure, the baseline's, and their ratio.
+func beside(decimals int, s, base measure.Statistic) string {
+	return spread(decimals, s) + " | " + spread(decimals, base) + " | " + times(s, base)
 }
 
 func times(s, base measure.Statistic) string { return fmt.Sprintf("×%.2f", s.Median/base.Median) }

@@ -12,7 +12,7 @@ const versionsText = `{"workload":"andrew","client":"kernel","durability":"disk"
 {"target":"bfs@4.1","fault":"none","replicas":4,"durability":"disk","runs":3,"failed":3},
 {"target":"bfs@4.2","fault":"none","replicas":4,"durability":"disk","phases":{"Copy":{"median":1},"Make":{"median":4}},"total":{"median":6,"ratio":1.5}},
 {"target":"knfsd-ext4@4.2","fault":"none","durability":"disk","phases":{"Copy":{"median":1},"Make":{"median":3}},"total":{"median":4,"ratio":1},
-"syncs":{"median":560,"min":550,"max":570}}]}`
+"syncs_per_change":2.04}]}`
 
 // report returns the page and the chart of some summaries.
 func report(t *testing.T, summaries ...string) (page, chart string) {
@@ -49,7 +49,7 @@ func TestThePageBeginsWithTheFirstWorkloadsChart(t *testing.T) {
 		`x="120" y="17" width="480"`, `x="100" y="17" width="300"`) // Make, in bars as long as the totals
 	top, rest, _ := strings.Cut(page, "<h2>")
 	checkContains(t, "the top", top, chart, "The disks are a model", "flatters &lt;one&gt; side")
-	checkContains(t, "the rest", rest, "The disks are a model", "flatters &lt;one&gt; side", "560 (550–570)",
+	checkContains(t, "the rest", rest, "The disks are a model", "flatters &lt;one&gt; side", "syncs per change", ">2.0<",
 		"<h2>Andrew benchmark: NFS 4.1 and 4.2, durability disk, kernel client, 1gbit network, 250µs latency, modelled disks with 1ms flushes",
 		"NFS-std and knfsd-ext4@4.2", "×1.03") // the paper's 3 %
 }

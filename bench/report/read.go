@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"bfsd/internal/bench/compare"
 	"bfsd/internal/bench/measure"
 )
 
@@ -80,7 +81,7 @@ type andrewTarget struct {
 	Recovered        *measure.Statistic            `json:"recovered"`
 	ViewChanges      *measure.Statistic            `json:"view_changes"`
 	RPCs             *measure.Statistic            `json:"rpcs"`
-	Syncs            *measure.Statistic            `json:"syncs"`
+	SyncsPerChange   compare.Syncs                 `json:"syncs_per_change"`
 	ToNormal         *float64                      `json:"to_normal"`
 }
 

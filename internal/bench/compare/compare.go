@@ -20,7 +20,19 @@ type Column struct {
 	Phases map[workload.Phase]*measure.Statistic `json:"phases"`
 	Rates  map[workload.Phase]*measure.Statistic `json:"rates,omitempty"`
 	Total  *measure.Statistic                    `json:"total"`
-	Syncs  *measure.Statistic                    `json:"syncs,omitempty"`
+
+	SyncsPerChange Syncs `json:"syncs_per_change,omitempty"`
+}
+
+// Syncs is the number of syncs that all processes of a server make for a change; 0: not counted.
+type Syncs float64
+
+// String formats it for a table.
+func (s Syncs) String() string {
+	if s == 0 {
+		return "-"
+	}
+	return strconv.FormatFloat(float64(s), 'f', 1, 64)
 }
 
 // A line of a table has a label, two cells and a ratio.
@@ -82,9 +94,7 @@ func rows(kind workload.Kind) (all []row) {
 			row{string(p), 3, func(c Column) *measure.Statistic { return c.Phases[p] }},
 			row{"  " + kind.Unit(p), 1, func(c Column) *measure.Statistic { return c.Rates[p] }})
 	}
-	return append(all,
-		row{"total", 3, func(c Column) *measure.Statistic { return c.Total }},
-		row{"number of syncs", 0, func(c Column) *measure.Statistic { return c.Syncs }})
+	return append(all, row{"total", 3, func(c Column) *measure.Statistic { return c.Total }})
 }
 
 // printTable prints one column, or two and their ratios.
@@ -111,6 +121,9 @@ func printTable(text *strings.Builder, kind workload.Kind, columns ...Column) {
 			ratio = "×" + times(first, base)
 		}
 		line(r.label, r.cell, ratio)
+	}
+	if columns[0].SyncsPerChange+columns[len(columns)-1].SyncsPerChange > 0 {
+		line("syncs per change", func(c Column) string { return c.SyncsPerChange.String() }, "")
 	}
 	text.WriteString("\n")
 }

@@ -25,13 +25,13 @@ func printed(t *testing.T, columns ...Column) string {
 
 func TestTheTableHasWhatWasMeasured(t *testing.T) {
 	c := column("new", 3, 2.5, 4)
-	c.Syncs = measure.NewStatistic([]float64{560})
+	c.SyncsPerChange = 8
 	const want = `
                                         new                        old
 seconds                    median (min–max)           median (min–max)    ratio
 Transactions            3.000 (2.500–4.000)       2.000 (0.0002–2.100)    ×1.50
 total                   3.000 (2.500–4.000)       2.000 (0.0002–2.100)    ×1.50
-number of syncs               560 (560–560)                          -        -
+syncs per change                        8.0                          -
 
 new took 1.50 times as long as old.
 `

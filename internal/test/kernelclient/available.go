@@ -9,8 +9,6 @@ import (
 	"os/exec"
 	"strings"
 
-	"golang.org/x/sys/unix"
-
 	"bfsd/internal/test/netns"
 )
 
@@ -59,22 +57,21 @@ func missingForUML() (packages []string) {
 	return packages
 }
 
-// nativeNFS reports whether this machine's kernel has an NFS client. It loads the modules if they exist.
-func nativeNFS() bool {
-	if hasFileSystem("nfs") {
+// nativeNFS reports whether this machine's kernel has an NFS client.
+func nativeNFS() bool { return loadFileSystem("nfs", "nfsv3") }
+
+// NativeServer reports whether this machine's kernel has an NFS server.
+func NativeServer() bool { return loadFileSystem("nfsd") }
+
+// loadFileSystem reports whether the kernel has a file system. It loads the module of that name,
+// and further ones, if they exist.
+func loadFileSystem(name string, modules ...string) bool {
+	if hasFileSystem(name) {
 		return true
 	}
-	var name unix.Utsname
-	if err := unix.Uname(&name); err != nil {
-		return false
-	}
-	release := unix.ByteSliceToString(name.Release[:])
-	if _, err := readModuleOrder("/lib/modules/"+release+"/modules.dep", "nfs", "nfsv3"); err != nil {
-		return false
-	}
 	// A container may see the modules without being allowed to load them, so check the list of file systems afterwards.
-	_ = exec.CommandContext(context.Background(), "modprobe", "-a", "nfs", "nfsv3").Run()
-	return hasFileSystem("nfs")
+	_ = exec.CommandContext(context.Background(), "modprobe", append([]string{"-a", name}, modules...)...).Run()
+	return hasFileSystem(name)
 }
 
 func hasFileSystem(name string) bool {

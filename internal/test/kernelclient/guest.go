@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"bfsd/internal/test/netlab"
 	"bfsd/internal/test/race"
 )
 
@@ -38,8 +39,11 @@ type GuestOptions struct {
 	BootTimeout time.Duration
 	// Modules are kernel modules for such a guest, in addition to those of the NFS client, such as "nfsd".
 	Modules []string
-	// Disk is a file used as disk /dev/ubda of user-mode Linux; empty means none. Nothing else may use it meanwhile.
-	Disk string
+	// Host puts a guest that is no VM behind the link of a lab's host; nil: on the network's bridge.
+	// The lab must be joined to that bridge.
+	Host *netlab.Host
+	// Wrap may change the guest's process before it starts.
+	Wrap func(*exec.Cmd)
 	// HangGrace is how long a guest may take to end a cancelled request before it counts as hung and is killed. Default: ten
 	// seconds.
 	HangGrace time.Duration
@@ -158,8 +162,11 @@ func (n *Network) bootGuest(ctx context.Context, options GuestOptions, number in
 	return g, nil
 }
 
-// Address returns the guest's IP address as seen by servers. Native guests share the address of the bridge.
+// Address returns the guest's IP address as seen by servers. Native guests share the address of their host.
 func (g *Guest) Address() string {
+	if g.options.Kind == Native && g.options.Host != nil {
+		return g.options.Host.Address.String()
+	}
 	if g.options.Kind == Native {
 		return Address
 	}
@@ -175,6 +182,9 @@ func (g *Guest) wire() string { return "guest" + strconv.Itoa(g.number) }
 // plug connects a guest to the bridge, unless it is. User-mode Linux has one end of a cable, a virtual machine has a tap. The guest
 // answers ARP itself. If the namespace also answered on the guest's interface, other guests would find the bridge at two places.
 func (n *Network) plug(ctx context.Context, g *Guest) error {
+	if h := g.options.Host; h != nil { // the host sees the guest's packets, and must not pass them on
+		return h.Do(func() error { return os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("0"), 0) })
+	}
 	n.mu.Lock()
 	plugged := n.plugged[g.number]
 	n.mu.Unlock()
@@ -219,7 +229,14 @@ func (g *Guest) boot(ctx context.Context) error {
 	}
 	g.cmd.Stdout, g.cmd.Stderr = &g.console, &g.console
 	g.cmd.WaitDelay = time.Second
-	if err := g.network.ns.Do(g.cmd.Start); err != nil {
+	if g.options.Wrap != nil {
+		g.options.Wrap(g.cmd)
+	}
+	ns := g.network.ns
+	if g.options.Host != nil {
+		ns = g.options.Host.Namespace
+	}
+	if err := ns.Do(g.cmd.Start); err != nil {
 		g.cmd = nil
 		g.stopFiles()
 		return fmt.Errorf("start its process: %w", err)

@@ -83,24 +83,21 @@ func (n *Network) umlCommand(ctx context.Context, g *Guest, agent string) (*exec
 	if g.umlDir, err = os.MkdirTemp(n.scratch, "uml-"); err != nil {
 		return nil, fmt.Errorf("make a directory for the files of user-mode Linux: %w", err)
 	}
-	mac := fmt.Sprintf("02:00:00:00:00:%02x", g.number)
+	wire, mac := g.wire(), fmt.Sprintf("02:00:00:00:00:%02x", g.number)
+	if g.options.Host != nil {
+		wire, mac = g.options.Host.Interface()
+	}
 	cmd := exec.CommandContext(context.WithoutCancel(ctx), umlKernel, // it outlives the boot context
 		fmt.Sprintf("mem=%dM", g.options.MemoryMiB),
 		"root=/dev/root", "rootfstype=hostfs", "rootflags=/", "ro", "init="+init,
 		// Use a raw socket on one end of a veth pair, not a tap. On a busy host the guest misses the wake-up for about every
 		// hundredth packet from a tap, and sees it only when the server retransmits it 200 ms later. Without gro=1, large READs
 		// stall and segmentation offload messages flood the log.
-		"vec0:transport=raw,ifname="+g.wire()+",depth=128,gro=1,mac="+mac,
+		"vec0:transport=raw,ifname="+wire+",depth=128,gro=1,mac="+mac,
 		"con=null", "con0=null,fd:1", "quiet", "loglevel=4", "uml_dir="+g.umlDir+"/",
 		agentVariable+"="+agent,
 	)
 	cmd.Args = append(cmd.Args, quickBoot...)
-	if g.options.Disk != "" {
-		if strings.ContainsAny(g.options.Disk, " \t\n\",") {
-			return nil, fmt.Errorf("the path of disk %q has white space or a comma, which the command line of user-mode Linux cannot contain", g.options.Disk)
-		}
-		cmd.Args = append(cmd.Args, "ubd0="+g.options.Disk)
-	}
 	memory := memoryDir("/dev/shm", n.scratch, g.options.MemoryMiB)
 	cmd.Env = append(os.Environ(), "HOME="+n.scratch, "TMPDIR="+memory, "TMP="+memory, "TEMP="+memory)
 	if needsXstateShim() {

@@ -52,6 +52,9 @@ type Host struct {
 	cut    map[*Host]bool
 }
 
+// Interface returns the name and the hardware address of the host's interface.
+func (h *Host) Interface() (name, mac string) { return h.device, h.mac }
+
 // Lab is a switch with hosts. Its methods may be called from many goroutines.
 type Lab struct {
 	hub    *Host

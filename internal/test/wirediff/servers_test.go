@@ -65,8 +65,7 @@ func startBfsd(t *testing.T) *server {
 	return srv
 }
 
-// startKnfsd boots a user-mode Linux that serves an ext4. It hides Debian's nfs.conf, which makes the server ignore the callers'
-// groups.
+// startKnfsd boots a user-mode Linux that serves an ext4.
 func startKnfsd(t *testing.T, n *kernelclient.Network) *server {
 	t.Helper()
 	disk := filepath.Join(t.TempDir(), "disk")
@@ -74,11 +73,11 @@ func startKnfsd(t *testing.T, n *kernelclient.Network) *server {
 	if out, err := exec.Command("mkfs.ext4", "-q", "-O", "ea_inode,^has_journal", disk, "4G").CombinedOutput(); err != nil {
 		t.Fatalf("mkfs.ext4: %v: %s", err, out)
 	}
-	g, err := n.StartGuest(t.Context(), kernelclient.GuestOptions{Kind: kernelclient.UML, Modules: []string{"nfsd"}, Disk: disk})
+	g, err := n.StartGuest(t.Context(), kernelclient.GuestOptions{Kind: kernelclient.UML, Modules: []string{"nfsd", "loop"}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	script := "touch /run/empty; mount --bind /run/empty /etc/nfs.conf\n" + read(t, "knfsd.sh")
+	script := read(t, "knfsd.sh")
 	const export = "/mnt/export"
 	var out bytes.Buffer
 	exit, err := g.Exec(t.Context(), kernelclient.Job{
