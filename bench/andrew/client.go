@@ -1,13 +1,9 @@
 package main
 
 import (
-	"bytes"
 	"context"
-	"errors"
-	"fmt"
-	"os"
-	"path/filepath"
 
+	"bfsd/internal/bench/mounted"
 	"bfsd/internal/bench/workload"
 )
 
@@ -29,59 +25,21 @@ const runDir = "andrew"
 
 // pathSession works on a directory that is already mounted on this machine.
 type pathSession struct {
-	dir  string
+	*mounted.Scratch
 	keep bool
-	fs   *workload.OSFS
 }
 
 func newPathSession(dir string, keep bool) (*pathSession, error) {
-	absolute, err := filepath.Abs(dir)
-	if err != nil {
-		return nil, fmt.Errorf("find %s: %w", dir, err)
-	}
-	run, err := os.MkdirTemp(absolute, runDir+"-")
-	if err != nil {
-		return nil, fmt.Errorf("make a directory for the run: %w", err)
-	}
-	mountPoint, err := mountPointOf(run)
+	scratch, err := mounted.NewScratch(dir, runDir+"-")
 	if err != nil {
 		return nil, err
 	}
-	return &pathSession{dir: run, keep: keep, fs: workload.NewOSFS(mountPoint)}, nil
-}
-
-func (s *pathSession) Run(ctx context.Context, w workload.Spec, tell func(workload.Mark)) (*workload.Measurement, error) {
-	return workload.Run(ctx, s.fs, s.dir, w, tell)
-}
-
-func (s *pathSession) Verify(ctx context.Context, w workload.Spec) (workload.Verification, error) {
-	if err := workload.DropCaches(); err != nil && !errors.Is(err, os.ErrPermission) {
-		return workload.Verification{}, err // without root the caches stay, and only the comparison is possible
-	}
-	return workload.Verify(ctx, s.fs, s.dir, w)
+	return &pathSession{scratch, keep}, nil
 }
 
 func (s *pathSession) Close(context.Context) error {
 	if s.keep {
 		return nil
 	}
-	return os.RemoveAll(s.dir)
-}
-
-// mountPointOf is the mount point of the file system that dir is on.
-func mountPointOf(dir string) (string, error) {
-	mounts, err := os.ReadFile("/proc/self/mountinfo")
-	if err != nil {
-		return "", fmt.Errorf("find the mount of %s: %w", dir, err)
-	}
-	points := map[string]bool{}
-	for line := range bytes.Lines(mounts) {
-		if fields := bytes.Fields(line); len(fields) > 4 {
-			points[string(fields[4])] = true
-		}
-	}
-	for !points[dir] && dir != "/" {
-		dir = filepath.Dir(dir)
-	}
-	return dir, nil
+	return s.Remove()
 }

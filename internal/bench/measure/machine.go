@@ -3,6 +3,7 @@ package measure
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"os"
 	"os/exec"
 	"runtime"
@@ -35,9 +36,10 @@ func ThisMachine(ctx context.Context) Machine {
 			}
 		}
 	}
-	var info unix.Sysinfo_t
-	if unix.Sysinfo(&info) == nil {
-		m.MemoryMB = info.Totalram * uint64(info.Unit) >> 20
+	if info, err := os.ReadFile("/proc/meminfo"); err == nil {
+		var kib uint64
+		_, _ = fmt.Sscanf(string(info), "MemTotal: %d", &kib) // 0 if unknown
+		m.MemoryMB = kib >> 10
 	}
 	var name unix.Utsname
 	if unix.Uname(&name) == nil {

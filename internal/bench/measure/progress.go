@@ -16,9 +16,9 @@ type Progress struct {
 }
 
 // NewProgress starts the display for this many steps.
-func NewProgress(out *os.File, steps int) *Progress {
+func NewProgress(out io.Writer, steps int) *Progress {
 	p := &Progress{out: out}
-	if term.IsTerminal(int(out.Fd())) {
+	if f, ok := out.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
 		p.bar = progressbar.NewOptions(steps,
 			progressbar.OptionSetWriter(out), progressbar.OptionSetWidth(24), progressbar.OptionShowCount(),
 			progressbar.OptionSetPredictTime(true), progressbar.OptionClearOnFinish(), progressbar.OptionSetElapsedTime(true))

@@ -3,12 +3,14 @@ package workload
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 )
 
 // compiler is the compiler of the Make phase. It should start few processes, as one takes some 40
@@ -22,6 +24,9 @@ type compiler struct {
 
 // Program is the result of Make: linked for C, an archive for Go.
 const Program = "andrew.so"
+
+// ErrNoCompiler says that no compiler is installed.
+var ErrNoCompiler = errors.New("no compiler")
 
 // findCompiler resolves the --compiler flag. Compilers with few processes come first; gcc forks
 // twice per file.
@@ -42,7 +47,7 @@ func findCompiler(ctx context.Context, name string) (compiler, error) {
 			return compiler{Name: "go", Language: langGo, Path: strings.TrimSpace(string(out))}, nil
 		}
 	}
-	return compiler{}, fmt.Errorf("no compiler for the Make phase: install one of %s, or leave Make out with --phases", strings.Join(candidates, ", "))
+	return compiler{}, fmt.Errorf("%w for the Make phase: install one of %s, or leave Make out with --phases", ErrNoCompiler, strings.Join(candidates, ", "))
 }
 
 // commands are the processes of one Make, to be run in sequence in the object directory.
@@ -70,6 +75,7 @@ func (c compiler) build(ctx context.Context, dir string, tree *SourceTree) error
 		}
 		cmd := exec.CommandContext(ctx, args[0], args[1:]...)
 		cmd.Dir = work
+		cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // gcc then removes its temporary files
 		if out, err := cmd.CombinedOutput(); err != nil {
 			return fmt.Errorf("%s: %w: %s", c.Name, err, bytes.TrimSpace(out))
 		}

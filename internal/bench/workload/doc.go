@@ -1,5 +1,5 @@
-// Package workload runs and verifies the workloads of bench/andrew on a FileSystem. It knows no
-// servers, faults or reports.
+// Package workload runs and verifies the workloads of bfsd bench and bench/andrew on a FileSystem.
+// It knows no servers, faults or reports.
 //
 // A Spec determines every name and byte that a run writes, so Verify needs nothing from Run, and
 // may use another client or process.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -14,11 +13,11 @@ import (
 // WriteStream ends with fsync. On an NFS mount close would be enough, but path targets may be on
 // other file systems.
 func (fs *OSFS) WriteStream(ctx context.Context, path string, blocks int, fill func(i int, block []byte), each EachBlock) (err error) {
-	fd, err := rawOpen(path, unix.O_CREAT|unix.O_WRONLY|unix.O_TRUNC)
+	fd, err := fs.sys.open(path, unix.O_CREAT|unix.O_WRONLY|unix.O_TRUNC)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, rawClose(fd)) }()
+	defer func() { err = errors.Join(err, fs.sys.close(fd)) }()
 	block := fs.buffer[:BlockBytes]
 	for i := range blocks {
 		if err := ctx.Err(); err != nil {
@@ -26,31 +25,31 @@ func (fs *OSFS) WriteStream(ctx context.Context, path string, blocks int, fill f
 		}
 		start := time.Now()
 		fill(i, block)
-		if err := writeAll(fd, block); err != nil {
+		if err := fs.writeAll(fd, block); err != nil {
 			return fmt.Errorf("write block %d of %s: %w", i, path, err)
 		}
 		each(i, time.Since(start).Seconds())
 	}
-	if err := unix.Fsync(int(fd)); err != nil {
+	if err := unix.Fsync(fd); err != nil {
 		return fmt.Errorf("fsync %s: %w", path, err)
 	}
 	return nil
 }
 
 // ReadStream implements FileSystem.
-func (*OSFS) ReadStream(ctx context.Context, path string, blocks int, check func(i int, block []byte) error, each EachBlock) (err error) {
-	fd, err := rawOpen(path, unix.O_RDONLY)
+func (fs *OSFS) ReadStream(ctx context.Context, path string, blocks int, check func(i int, block []byte) error, each EachBlock) (err error) {
+	fd, err := fs.sys.open(path, unix.O_RDONLY)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, rawClose(fd)) }()
+	defer func() { err = errors.Join(err, fs.sys.close(fd)) }()
 	block := make([]byte, BlockBytes)
 	for i := range blocks {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
 		start := time.Now()
-		if err = readFull(fd, block); err == nil {
+		if err = fs.readFull(fd, block); err == nil {
 			err = check(i, block)
 		}
 		if err != nil {
@@ -61,9 +60,9 @@ func (*OSFS) ReadStream(ctx context.Context, path string, blocks int, check func
 	return nil
 }
 
-func readFull(fd uintptr, block []byte) error {
+func (fs *OSFS) readFull(fd int, block []byte) error {
 	for len(block) > 0 {
-		n, err := rawRead(fd, block)
+		n, err := fs.sys.read(fd, block)
 		if err != nil {
 			return err
 		}
@@ -75,27 +74,10 @@ func readFull(fd uintptr, block []byte) error {
 	return nil
 }
 
-// Forget drops the file's pages and, if this process has permission, all of the kernel's caches.
-func (*OSFS) Forget(path string) error {
-	f, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	if err := errors.Join(f.Sync(), unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED)); err != nil {
+// Forget implements FileSystem. It needs no privilege, and path may be a directory.
+func (fs *OSFS) Forget(path string) error {
+	if err := fs.sys.forget(path); err != nil {
 		return fmt.Errorf("drop the cached pages of %s: %w", path, err)
-	}
-	if err := DropCaches(); err != nil && !errors.Is(err, os.ErrPermission) {
-		return err
-	}
-	return nil
-}
-
-// DropCaches empties the kernel's caches, so that the next reads reach the server.
-func DropCaches() error {
-	unix.Sync()
-	if err := os.WriteFile("/proc/sys/vm/drop_caches", []byte("3"), 0o600); err != nil {
-		return fmt.Errorf("drop the kernel's caches: %w", err)
 	}
 	return nil
 }

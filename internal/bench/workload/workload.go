@@ -185,6 +185,21 @@ func (w Spec) WithCompiler(ctx context.Context, name string) (Spec, error) {
 // Size returns the approximate number and total size of the files.
 func (w Spec) Size() (files int, bytes int64) { return w.script().size() }
 
+// Space is like Size, but counts all that a run stores: outputs, copies and directories, too.
+func (w Spec) Space() (inodes int, bytes int64) {
+	inodes, bytes = w.Size()
+	switch s := w.script().(type) {
+	case largeCopy:
+		return 2 * inodes, 2 * bytes
+	case *andrew:
+		inodes += w.Scale * (1 + len(s.tree.Dirs) + len(w.Outputs))
+		for _, o := range w.Outputs {
+			bytes += int64(w.Scale) * int64(len(o.Data))
+		}
+	}
+	return inodes, bytes
+}
+
 func (w Spec) script() script {
 	switch w.Name {
 	case Postmark:
