@@ -26,28 +26,45 @@ import (
 )
 
 type cli struct {
-	Up           upCmd           `cmd:"" help:"Run a whole cluster on this machine, with a gateway to mount it through."`
-	Init         initCmd         `cmd:"" help:"Make a cluster's configuration and a private key for each member."`
-	Replica      replicaCmd      `cmd:"" help:"Run one replica."`
-	Gateway      gatewayGroup    `cmd:"" help:"Run the NFS front end alone, on the machine that mounts it; list, add or remove one."`
-	Plain        plainCmd        `cmd:"" help:"Run the NFS server and file system without replication, as a baseline."`
-	Status       statusCmd       `cmd:"" help:"Show the state that each replica of a cluster reports."`
-	Doctor       doctorCmd       `cmd:"" help:"Diagnose a cluster, or this machine's part of it, and say what to do."`
-	Wait         waitCmd         `cmd:"" help:"Wait until replicas are up and have caught up, for scripts that restart them one by one."`
-	Export       exportCmd       `cmd:"" help:"Back up a running cluster into a signed tar archive."`
-	Import       importCmd       `cmd:"" help:"Check a backup, and make a new cluster from it."`
-	ExportPolicy exportPolicyCmd `cmd:"" help:"Show or change the exported directories and their access rules."`
-	Key          keyCmd          `cmd:"" help:"Show or replace the keys of gateways, backups and operators."`
-	Member       memberCmd       `cmd:"" help:"List, replace, add or remove replicas while users work."`
-	Resize       resizeCmd       `cmd:"" help:"Resize the file system of a running cluster."`
-	Snapshot     snapshotCmd     `cmd:"" help:"Take, list and delete snapshots of the files, or change their schedule."`
-	Quota        quotaCmd        `cmd:"" help:"Show or change how much users may own and exports may hold."`
-	Fsck         fsckCmd         `cmd:"" help:"Check the file system in a stopped replica's last checkpoint."`
-	Sim          simCmd          `cmd:"" help:"Test simulated clusters under faults, each reproducible from a seed."`
-	Version      versionCmd      `cmd:"" help:"Print the version and build."`
+	Up      upCmd        `cmd:"" group:"run" help:"Run a whole cluster on this machine, with a gateway to mount it through."`
+	Init    initCmd      `cmd:"" group:"run" help:"Make a cluster's configuration and a private key for each member."`
+	Replica replicaCmd   `cmd:"" group:"run" help:"Run one replica."`
+	Gateway gatewayGroup `cmd:"" group:"run" help:"Run the NFS front end alone, on the machine that mounts it; list, add or remove one."`
+
+	Status  statusCmd  `cmd:"" group:"inspect" help:"Show the state that each replica of a cluster reports."`
+	Doctor  doctorCmd  `cmd:"" group:"inspect" help:"Diagnose a cluster, or this machine's part of it, and say what to do."`
+	Wait    waitCmd    `cmd:"" group:"inspect" help:"Wait until replicas are up and have caught up, for scripts that restart them one by one."`
+	Fsck    fsckCmd    `cmd:"" group:"inspect" help:"Check the file system in a stopped replica's last checkpoint."`
+	Version versionCmd `cmd:"" group:"inspect" help:"Print the version and build."`
+
+	Snapshot snapshotCmd `cmd:"" group:"protect" help:"Take, list and delete snapshots of the files, or change their schedule."`
+	Export   exportCmd   `cmd:"" group:"protect" help:"Back up a running cluster into a signed tar archive."`
+	Import   importCmd   `cmd:"" group:"protect" help:"Check a backup, and make a new cluster from it."`
+
+	ExportPolicy exportPolicyCmd `cmd:"" group:"limit" help:"Show or change the exported directories and their access rules."`
+	Quota        quotaCmd        `cmd:"" group:"limit" help:"Show or change how much users may own and exports may hold."`
+	Resize       resizeCmd       `cmd:"" group:"limit" help:"Resize the file system of a running cluster."`
+
+	Member memberCmd `cmd:"" group:"members" help:"List, replace, add or remove replicas while users work."`
+	Key    keyCmd    `cmd:"" group:"members" help:"Show or replace the keys of gateways, backups and operators."`
+
+	Bench benchCmd `cmd:"" group:"test" help:"Run the Andrew benchmark in mounted directories, and compare them."`
+	Plain plainCmd `cmd:"" group:"test" help:"Run the NFS server and file system without replication, as a baseline."`
+	Sim   simCmd   `cmd:"" group:"test" help:"Test simulated clusters under faults, each reproducible from a seed."`
 
 	ShowVersion versionFlag `name:"version" help:"Print the version and build."`
 	LogLevel    slog.Level  `default:"WARN" env:"BFSD_LOG_LEVEL" placeholder:"LEVEL" help:"Lowest level to log: DEBUG, INFO, WARN (default) or ERROR."`
+}
+
+// commandGroups are the headings of the help. The scripts in deploy/package find the commands by
+// a heading's first word.
+var commandGroups = kong.Groups{
+	"run":     "Commands to run a cluster:",
+	"inspect": "Commands to inspect it:",
+	"protect": "Commands to back up and restore files:",
+	"limit":   "Commands to manage access and space:",
+	"members": "Commands to manage replicas and keys:",
+	"test":    "Commands to measure and test:",
 }
 
 // process is a subcommand's environment, which tests replace.
@@ -132,6 +149,7 @@ func parseCommand(args []string, stdout, stderr io.Writer) (c *command, code int
 		kong.Vars{"config": clusterdir.FindConfig(), "maxfiles": strconv.Itoa(defaultFiles)},
 		kong.Exit(func(code int) { exited = code }),
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true, WrapUpperBound: 110}),
+		commandGroups,
 		kong.UsageOnError(),
 	)...)
 	if err != nil {

@@ -12,7 +12,7 @@ _bfsd() {
   -*) COMPREPLY=($(compgen -W "$(grep -oE -- '--[a-z][a-z-]+' <<<"$help" | sort -u)" -- "$current")) ;;
   *)
     # The help of a group lists its commands with the group's name before them.
-    COMPREPLY=($(compgen -W "$(sed -nE '/^Commands:/,/^Run /s/^  (([a-z][a-z-]* )+).*/\1/p' <<<"$help" | cut -d ' ' -f $((${#command[@]} + 1)) | sort -u)" -- "$current"))
+    COMPREPLY=($(compgen -W "$(sed -nE '/^Commands.*:$/,/^Run /s/^  (([a-z][a-z-]* )+).*/\1/p' <<<"$help" | cut -d ' ' -f $((${#command[@]} + 1)) | sort -u)" -- "$current"))
     [ ${#COMPREPLY[@]} -gt 0 ] || COMPREPLY=($(compgen -f -- "$current"))
     ;;
   esac

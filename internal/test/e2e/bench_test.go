@@ -3,80 +3,53 @@ package e2e
 import (
 	"fmt"
 	"net"
-	"strconv"
+	"path/filepath"
+	"strings"
 	"testing"
 
-	"bfsd/internal/nfsclient"
 	"bfsd/internal/test/harness"
-	"bfsd/nfs/nfs3"
+	"bfsd/internal/test/testbin"
+	"bfsd/internal/test/tier"
 )
 
-// BenchmarkCalls measures single NFS calls, in sequence and 16 at a time, on a cluster of four replica processes and on
-// the unreplicated server: the cost of agreement without a kernel client's caches. Compare figures of the same run
-// only.
-func BenchmarkCalls(b *testing.B) {
-	for _, target := range []struct {
-		name string
-		args func(dir string, addr string) []string
-	}{
-		{"plain", func(_, addr string) []string { return []string{"plain", "--nfs", addr} }},
-		{"memory", func(dir, addr string) []string {
-			return []string{"up", "--dir", dir, "--nfs", addr, "--durability", "memory"}
-		}},
-		{"disk", func(dir, addr string) []string {
-			return []string{"up", "--dir", dir, "--nfs", addr, "--durability", "disk"}
-		}},
-	} {
-		b.Run(target.name, func(b *testing.B) {
-			s := harness.Local(b)
-			addr := net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(b)))
-			s.Start(target.args(b.TempDir(), addr)...)
-			c, err := nfsclient.Dial(b.Context(), addr)
-			if err != nil {
-				b.Fatal(err)
+// An unprivileged user compares a cluster with an unreplicated server.
+func TestBenchComparesTwoMounts(t *testing.T) {
+	tier.Long(t)
+	s := harness.NewSite(t)
+	s.Start(harness.UpArgs(filepath.Join(t.TempDir(), "data"), s.Host())...)
+	plain := s.Start("plain", "--nfs", net.JoinHostPort(s.Host(), "13049"))
+	g := s.Guest()
+	prelude := fmt.Sprintf(`new=%s old=%s
+export TMPDIR=/mnt/local
+bench="setpriv --reuid 65534 --regid 65534 --clear-groups /mnt/program bench --scale 1 --runs 1"
+`, s.MountBy(4, g, harness.Port), s.MountBy(4, g, 13049))
+	expect := func(script string, texts ...string) {
+		t.Helper()
+		out := harness.RunScript(t, g, prelude+script)
+		t.Log(out)
+		for _, text := range texts {
+			if !strings.Contains(out, text) {
+				t.Errorf("%s\ndid not print %q", script, text)
 			}
-			defer c.Close()
-			c = c.As(0, 0)
-			root, err := c.Mount(b.Context(), "/")
-			if err != nil {
-				b.Fatal(err)
-			}
-			file, err := c.WriteFile(b.Context(), root, "file", make([]byte, 4096), 0o644)
-			if err != nil {
-				b.Fatal(err)
-			}
-			page := make([]byte, 4096)
-			names := 0
-			for name, call := range map[string]func(i int) error{
-				"GETATTR": func(int) error { _, err := c.GetAttr(b.Context(), file); return err },
-				"WRITE4K": func(int) error {
-					_, err := c.Write(b.Context(), file, 0, page, nfs3.Unstable)
-					return err
-				},
-				"CREATE": func(i int) error {
-					_, err := c.Create(b.Context(), root, fmt.Sprintf("new%d", i), nfs3.Guarded, nfs3.Sattr{})
-					return err
-				},
-			} {
-				b.Run(name, func(b *testing.B) {
-					for b.Loop() {
-						names++
-						if err := call(names); err != nil {
-							b.Fatal(err)
-						}
-					}
-				})
-			}
-			b.Run("WRITE4Kx16", func(b *testing.B) {
-				b.SetParallelism(8)
-				b.RunParallel(func(pb *testing.PB) {
-					for pb.Next() {
-						if _, err := c.Write(b.Context(), file, 0, page, nfs3.Unstable); err != nil {
-							b.Error(err)
-						}
-					}
-				})
-			})
-		})
+		}
 	}
+	expect("install " + testbin.Bfsd(t) + " /mnt/program; mkdir -m 777 $TMPDIR $new/u $old/u")
+	expect(`$bench $new/u $old/u; test -z "$(find $new/u $old/u -mindepth 1)"`, "NFS 4.2 from", "times as long as")
+
+	// Copy reads nothing, so only the verification can fetch these bytes from the server.
+	expect(`fetched() { sed -n "\| $new |,\$p" /proc/self/mountstats | awk '$1 == "bytes:" { print $6; exit }'; }
+before=$(fetched)
+verified=$($bench --json --phases Copy $new/u | sed -n 's/.*"bytes": //p')
+set -x; test $verified -gt 0; test $(($(fetched) - before)) -ge $verified`)
+
+	expect(`for option in ro size=64k nr_inodes=20; do
+  mkdir /mnt/$option; mount -t tmpfs -o $option none /mnt/$option
+  if $bench --phases Copy /mnt/$option; then exit 1; fi
+done`, "read-only file system; name a directory", "KiB are free", "inodes, and")
+
+	// A hard mount waits for ever for a dead server, but the user need not.
+	expect(`($bench --phases Copy --runs 1000 $old/u & echo $! >/mnt/pid; wait $! || echo "code $?") >/mnt/log 2>&1 &
+until grep -qs 'run 1 of\|^code' /mnt/log; do sleep 0.1; done`)
+	plain.Kill()
+	expect(`until grep -q ^code /mnt/log; do kill $(cat /mnt/pid) || :; sleep 0.5; done; cat /mnt/log`, "interrupted", "code 1\n")
 }
