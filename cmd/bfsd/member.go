@@ -20,7 +20,7 @@ type memberCmd struct {
 	Shrink     memberShrinkCmd  `cmd:"" help:"Remove the three replicas with the highest numbers."`
 	Move       memberMoveCmd    `cmd:"" help:"Move all replicas to other machines, also those of bfsd up."`
 	RotateKeys memberRotateCmd  `cmd:"" help:"Have all replicas make new keys, and erase the old ones."`
-	Cancel     memberCancelCmd  `cmd:"" help:"Drop a change that is not ordered yet."`
+	Cancel     memberCancelCmd  `cmd:"" help:"Drop a change that is not committed yet."`
 	MakeKey    memberMakeKeyCmd `cmd:"" help:"Make a join key on a new machine, for --public."`
 }
 

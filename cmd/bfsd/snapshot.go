@@ -23,7 +23,7 @@ type snapshotCmd struct {
 	Diff      snapshotDiffCmd      `cmd:"" help:"List what has changed since a snapshot."`
 	Restore   snapshotRestoreCmd   `cmd:"" help:"Bring a file, a tree or everything back as it was in a snapshot."`
 	Keep      snapshotKeepCmd      `cmd:"" help:"Let a scheduled snapshot stay until it is deleted."`
-	Delete    snapshotDeleteCmd    `cmd:"" help:"Delete snapshots, and free their room."`
+	Delete    snapshotDeleteCmd    `cmd:"" help:"Delete snapshots, and free their space."`
 	Schedule  snapshotScheduleCmd  `cmd:"" help:"Change when snapshots are taken, and how many stay."`
 	Directory snapshotDirectoryCmd `cmd:"" help:"Print or change the name of the hidden directory."`
 }
@@ -136,7 +136,7 @@ func scheduleWords(s fsstate.Schedule) string {
 // orderSnapshots has the cluster execute one order.
 func orderSnapshots(p *process, o *operator.Operator, fill func(*fsstate.GetSnapshotsResult, *fsstate.SnapshotOrder) error) (*fsstate.GetSnapshotsResult, error) {
 	return o.OrderSnapshots(fill, func(left uint32) {
-		p.tell(fmt.Sprintf("freeing the room of deleted snapshots, %d left; the replicas go on if you end this command", left))
+		p.tell(fmt.Sprintf("freeing the space of deleted snapshots, %d left; the replicas go on if you end this command", left))
 	})
 }
 

@@ -99,7 +99,7 @@ func spaceAdvice(r *fsstate.DescribeSnapshotsResult) string {
 	if r.TooLarge {
 		return "remove other files, or enlarge the file system: bfsd resize."
 	}
-	advice := "make room on the replicas' disks, which must hold the copies too, or enlarge the file system if it is used twice over: bfsd resize."
+	advice := "free space on the replicas' disks, which must hold the copies too, or enlarge the file system if it is used twice over: bfsd resize."
 	if r.Order.To == "" {
 		advice += fmt.Sprintf(" Or give up the replaced files for ever: bfsd snapshot delete --dry-run %s says what that frees; add the other snapshots after %s.", r.Order.Undo, r.Order.Snapshot)
 	}

@@ -188,7 +188,7 @@ func TestDoctorFindings(t *testing.T) {
 			for i := range p.statuses {
 				p.statuses[i].Files = &observe.FileUse{Bytes: 1, BytesMax: 4 << 30, FilesMax: 9, DiskRoom: 1 << 30, FullDisks: []uint32{0, 2}}
 			}
-		}, Warning, "disks", "the files can take 1.0 GiB instead of 4.0 GiB, for lack of room on the disks of replicas 0, 2"},
+		}, Warning, "disks", "the files can take 1.0 GiB instead of 4.0 GiB, for lack of space on the disks of replicas 0, 2"},
 		{"its disk is slow", func(p *patient) { p.statuses[1].Disk = &observe.DiskUse{SyncMs: 90} }, Warning, "replica 1", "syncs take 90 ms"},
 		{"one accuser", func(p *patient) {
 			p.statuses[3].Suspicions = []observe.Suspicion{{Replica: 1, What: "equivocation", Count: 2}, {Replica: 99, What: "x"}}

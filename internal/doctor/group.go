@@ -177,7 +177,7 @@ func (x *examination) states(s Report) {
 			x.find(Warning, about, "The replicas use the settings they agreed on. Change those, or correct the file.", "its cluster.toml does not count in this: %s", line)
 		}
 		if r.Disk.Low() {
-			x.find(Warning, about, "Make room: a replica whose disk is full stops.", "it has only %s left on its disk", terminal.Size(r.Disk.FreeBytes))
+			x.find(Warning, about, "Free some space: a replica whose disk is full stops.", "it has only %s left on its disk", terminal.Size(r.Disk.FreeBytes))
 		}
 		if r.Disk != nil && r.Disk.SyncMs > float64(syncSlow.Milliseconds()) {
 			x.find(Warning, about, "Every write waits for a sync: find out what else uses its disk.", "its syncs take %.0f ms", r.Disk.SyncMs)

@@ -83,7 +83,7 @@ func (s Report) smallDisks() string {
 	if files == nil || files.DiskRoom == 0 || files.DiskRoom >= files.BytesMax {
 		return ""
 	}
-	return fmt.Sprintf("the files can take %s instead of %s, for lack of room on the disks of %s",
+	return fmt.Sprintf("the files can take %s instead of %s, for lack of space on the disks of %s",
 		terminal.Size(files.DiskRoom), terminal.Size(files.BytesMax), numbered(files.FullDisks[:min(len(files.FullDisks), len(s.Replicas))]))
 }
 

@@ -91,7 +91,7 @@ func (r *Replica) lacks(goal uint64, links int) string {
 	case r.InDoubt:
 		return "does not vote yet, because it may have forgotten what it said"
 	case r.Muted:
-		return "holds back its replies for a moment, because it may have made promises before its start"
+		return "holds back its replies for a moment, because it may have granted read leases before its start"
 	case !r.Active:
 		return fmt.Sprintf("waits for view %d to begin", r.View)
 	case r.Committed < goal:

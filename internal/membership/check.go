@@ -39,7 +39,8 @@ func (r *run) checkChange(ledger *epoch.Ledger) error {
 		return err
 	}
 	if away := s.gatewaysAway(); len(away) > 0 {
-		r.sayf("These gateways are not connected: %s. Upgrade those before release 0.4. Each then follows when it returns; one that reaches no replica that it knows needs the new cluster.toml.", strings.Join(away, ", "))
+		r.sayf("These gateways are not connected: %s. Each learns of the change when it returns, or needs the new cluster.toml if it reaches no replica that it knows. "+
+			"A gateway that runs release 0.3 or older needs an upgrade first.", strings.Join(away, ", "))
 	}
 	r.warnOfSharedHosts(r.Steps[len(r.Steps)-1])
 	return nil

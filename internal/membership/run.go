@@ -78,7 +78,7 @@ func Run(ctx context.Context, o *operator.Operator, c Change, options Options) e
 			r.Say("The change is prepared. Run the same command without --prepare to make it, or bfsd member cancel to drop it.")
 			return nil
 		} else if err != nil {
-			return fmt.Errorf("%w\nThe change is not finished, so leave all machines on. The same command goes on with it, and bfsd member cancel drops what is not ordered yet", err)
+			return fmt.Errorf("%w\nThe change is not finished, so leave all machines on. The same command goes on with it, and bfsd member cancel drops what is not committed yet", err)
 		}
 	}
 	if err := o.SaveReplicas(); err != nil {
@@ -237,7 +237,7 @@ func Cancel(ctx context.Context, o *operator.Operator, options Options) error {
 	number := r.now().Epoch.Number
 	switch {
 	case ledger.Ending(number) != nil:
-		return fmt.Errorf("the change to epoch %d is ordered, which cannot be undone: leave all machines on, and repeat its command", number+1)
+		return fmt.Errorf("the change to epoch %d is committed, which cannot be undone: leave all machines on, and repeat its command", number+1)
 	case ledger.Planned(number) != nil:
 		if err := o.Propose(ledger, nil); err != nil {
 			return err

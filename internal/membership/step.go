@@ -25,7 +25,7 @@ func (r *run) step() error {
 	if order.Epoch != r.target() || !next.like(order.Replicas) {
 		return fmt.Errorf("another change has led to epoch %d meanwhile, so this one must be cancelled", order.Epoch)
 	}
-	r.sayf("Epoch %d is ordered.", order.Epoch)
+	r.sayf("Epoch %d is committed.", order.Epoch)
 	if err := r.awaitGroup(next); err != nil {
 		return err
 	}
@@ -150,7 +150,7 @@ func (r *run) awaitOffers(plan *epoch.Order, checkpoint uint64) (ledger *epoch.L
 		report, answers := r.askBoth(now, next)
 		s := survey{now: now, answers: report.Replicas, next: next, offers: ledger.Offers, despite: r.Despite}
 		if s.startedOver(answers) { // only a new plan takes a second offer
-			r.Say("A new replica lacks the key that it has offered, so all make another.")
+			r.Say("A new replica lacks the key that it has announced, so all make another.")
 			return l, cmp.Or(r.operator.Propose(ledger, plan), epoch.ErrOutdated)
 		}
 		return lacks{faults: s.faults(), pending: s.joining(answers, checkpoint)}, r.see(progressOf(next, answers))

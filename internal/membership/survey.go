@@ -63,7 +63,7 @@ func (s *survey) noOffer(id int) string {
 	case s.offers == nil:
 		return ""
 	case s.lacksKey(id, e):
-		return fmt.Sprintf("replica %d lacks the key that was offered in its name, so its data are lost or its key is stolen", id)
+		return fmt.Sprintf("replica %d lacks the key that was announced in its name, so its data are lost or its key is stolen", id)
 	case s.offers[id] != nil && e != nil && e.Plan != nil:
 		return ""
 	case e != nil && e.NoOffer != "":

@@ -18,7 +18,7 @@ func Files(node *replica.Node) prometheus.Collector { return fileCollector{node}
 // PageReads exports how many pages a replica has read from its disk.
 func PageReads(count func() uint64) prometheus.Collector {
 	return prometheus.NewCounterFunc(prometheus.CounterOpts{
-		Name: "bfsd_files_page_reads_total", Help: "Pages of files that were read from the disk, because memory has no room for all.",
+		Name: "bfsd_files_page_reads_total", Help: "Pages of files that were read from the disk, because not all fit into memory.",
 	}, func() float64 { return float64(count()) })
 }
 
@@ -31,7 +31,7 @@ var fileMetrics = [...]struct {
 	{prometheus.NewDesc("bfsd_files_bytes", "Bytes that the files and their snapshots take.", nil, nil), func(u *observe.FileUse) uint64 { return u.Bytes }},
 	{prometheus.NewDesc("bfsd_files_limit_bytes", "Bytes that they can take.", nil, nil), func(u *observe.FileUse) uint64 { return u.BytesMax }},
 	{
-		prometheus.NewDesc("bfsd_files_disk_room_bytes", "Bytes of files that the replicas' disks have room for; 0 if the disks are no limit.", nil, nil),
+		prometheus.NewDesc("bfsd_files_disk_room_bytes", "Bytes of files that the replicas' disks can hold; 0 if the disks are no limit.", nil, nil),
 		func(u *observe.FileUse) uint64 { return u.DiskRoom },
 	},
 	{prometheus.NewDesc("bfsd_files_snapshot_bytes", "Bytes that only snapshots hold.", nil, nil), func(u *observe.FileUse) uint64 { return u.SnapshotBytes }},

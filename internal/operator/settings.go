@@ -68,6 +68,6 @@ func (o *Operator) change(order fsstate.SettingsOrder) (*fsstate.GetSettingsResu
 	case fsstate.EINVAL:
 		return nil, errors.New("the cluster must keep an operator, and a client needs a name")
 	default:
-		return nil, fmt.Errorf("the replicas refused the order with status %d", r.Status)
+		return nil, fmt.Errorf("the replicas refused the command with status %d", r.Status)
 	}
 }

@@ -82,7 +82,7 @@ func (o *Operator) snapshotsRefused(s fsstate.Status, name string) error {
 	case fsstate.EBADOP:
 		return snapshots.ErrOldRules
 	default:
-		return fmt.Errorf("the replicas refused the order about snapshots with status %d", s)
+		return fmt.Errorf("the replicas refused the snapshot command with status %d", s)
 	}
 }
 

@@ -86,7 +86,7 @@ func (o *offerer) consider(ctx context.Context, ledger *epoch.Ledger) {
 	case ledger.Offers[o.id] == nil:
 		err = o.offer(ctx, ledger)
 	case !o.Keys.Has(*ledger.Offers[o.id]):
-		err = errors.New("it lacks the key that was offered in its name, so the change needs a new plan")
+		err = errors.New("it lacks the key that was announced in its name, so the change needs a new plan")
 	}
 	o.report(ctx, err)
 }

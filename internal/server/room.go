@@ -122,7 +122,7 @@ func (d replicaDisk) register(reg prometheus.Registerer) error {
 		return nil
 	}
 	err := reg.Register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "bfsd_store_room_bytes", Help: "Bytes of files that the store's disk has room for, as the replica estimates; 0 if unknown.",
+		Name: "bfsd_store_room_bytes", Help: "Bytes of files that the store's disk can hold, as the replica estimates; 0 if unknown.",
 	}, func() float64 {
 		room, err := d.room()
 		if err != nil {
@@ -200,9 +200,9 @@ func (v roomVoter) vote(ctx context.Context) bool {
 		return true // no answer from the group: try again later
 	}
 	if next == 0 || next >= size {
-		v.log.Info("the disk has room for a full file system")
+		v.log.Info("the disk has space for a full file system")
 	} else {
-		v.log.Warn("the disk has no room for a full file system, so the file system gets a lower limit", "room", terminal.Size(next), "size", terminal.Size(size))
+		v.log.Warn("the disk has no space for a full file system, so the file system gets a lower limit", "room", terminal.Size(next), "size", terminal.Size(size))
 	}
 	return true
 }

@@ -22,7 +22,7 @@ func Of(state *fsstate.Snapshot) Ask {
 
 var (
 	// ErrOldRules reports a cluster that does not know these operations yet.
-	ErrOldRules = errors.New("not all replicas run release 0.4 yet, which this takes: upgrade the others first; bfsd status shows their versions")
+	ErrOldRules = errors.New("not all replicas run release 0.4 yet, which this command needs: upgrade the others first; bfsd status shows their versions")
 	errGone     = errors.New("the file is gone")
 )
 

@@ -152,11 +152,11 @@ func promiseMetrics(counts func() promise.Counts) (all []prometheus.Collector) {
 	counter := func(name, help string, value func(promise.Counts) uint64) {
 		all = append(all, prometheus.NewCounterFunc(prometheus.CounterOpts{Name: name, Help: help}, func() float64 { return float64(value(counts())) }))
 	}
-	gauge("bfsd_followers", "Front ends with a promise of this replica: they answer reads from copies.", func(c promise.Counts) float64 { return float64(len(c.Followers)) })
-	gauge("bfsd_replies_held", "Replies that wait until followers have let go of a promise.", func(c promise.Counts) float64 { return float64(c.Waiting) })
+	gauge("bfsd_followers", "Front ends with a read lease from this replica: they answer reads from their caches.", func(c promise.Counts) float64 { return float64(len(c.Followers)) })
+	gauge("bfsd_replies_held", "Replies that wait until front ends have returned their read leases.", func(c promise.Counts) float64 { return float64(c.Waiting) })
 	counter("bfsd_replies_held_total", "Replies that have waited for that.", func(c promise.Counts) uint64 { return c.Held })
-	counter("bfsd_recalls_total", "Promises taken back because another client changed something.", func(c promise.Counts) uint64 { return c.Recalls })
-	counter("bfsd_recalls_expired_total", "Recalls that a follower did not answer in time, so that others waited for the end of its promise.", func(c promise.Counts) uint64 { return c.Expired })
+	counter("bfsd_recalls_total", "Read leases recalled because another client changed something.", func(c promise.Counts) uint64 { return c.Recalls })
+	counter("bfsd_recalls_expired_total", "Recalls that a front end did not answer in time, so that others waited for the end of its lease.", func(c promise.Counts) uint64 { return c.Expired })
 	return all
 }
 

@@ -49,7 +49,7 @@ func (c *changing) interrupt(line, at string) (unfinished bool) {
 // stumble makes a change with a command that is killed at each stage.
 func (c *changing) stumble(line string, epoch uint64) {
 	c.T.Helper()
-	for _, stage := range []string{"is planned.", "is ordered.", "works, and has a checkpoint of its own."} {
+	for _, stage := range []string{"is planned.", "is committed.", "works, and has a checkpoint of its own."} {
 		if !c.interrupt(line, fmt.Sprint("Epoch ", epoch, " ", stage)) {
 			return
 		}
@@ -166,7 +166,7 @@ func TestAChangeOfReplicasSurvivesSecondThoughts(t *testing.T) {
 	}, c.running[peer].Output.String)
 	c.running[peer].Kill()
 	c.startReplica("3", peer, c.carry(home))
-	c.bfsd(replace, "lacks the key that it has offered", "Done: epoch 1")
+	c.bfsd(replace, "lacks the key that it has announced", "Done: epoch 1")
 
 	c.Run("init", "--replace", "2", "--dir", stale.dir) // which needs no quorum, so it must not refer to bfsd member
 	if file, err := config.Load(stale.config()); err != nil || file.Epoch.Number != 1 {
