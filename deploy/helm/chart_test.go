@@ -90,14 +90,16 @@ tests:
 // Kubernetes refuses changes to many fields, and only an API server knows which.
 func TestManifestsApplyOverThoseOfAnEarlierRelease(t *testing.T) {
 	tier.Long(t)
-	const release03 = "542be88"
-	old, err := exec.Command(prereq.Program(t, "git"), "-C", "..", "archive", release03, "kubernetes").Output()
-	if err != nil {
-		prereq.Skip(t, "the history (git fetch --unshallow)", err)
-	}
 	c := newControlPlane(t)
-	write(t, c.path("old.tar"), string(old), 0o644)
-	c.run("tar -xf old.tar; kubectl apply -f kubernetes; kubectl apply --validate=strict -f deploy/kubernetes")
+	for _, release := range []string{"542be88", "c4df344"} {
+		old, err := exec.Command(prereq.Program(t, "git"), "-C", "..", "archive", release, "kubernetes").Output()
+		if err != nil {
+			prereq.Skip(t, "the history (git fetch --unshallow)", err)
+		}
+		write(t, c.path("old.tar"), string(old), 0o644)
+		c.run("tar -xf old.tar; kubectl apply -f kubernetes; rm -r kubernetes")
+	}
+	c.run("kubectl apply --validate=strict -f deploy/kubernetes")
 	got := c.run(`kubectl -n bfsd get statefulsets -o jsonpath='{range .items[*]}{.spec.updateStrategy.type} {..imagePullPolicy},{end}'`)
 	if want := strings.Repeat("OnDelete IfNotPresent,", 4); got != want {
 		t.Errorf("the replicas have %q, want %q", got, want)

@@ -24,7 +24,6 @@ import (
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/netlab"
-	"bfsd/internal/test/prereq"
 	"bfsd/internal/test/testbin"
 	"bfsd/internal/test/tier"
 )
@@ -276,16 +275,13 @@ func TestTheClusterOfEachReleaseGrows(t *testing.T) {
 	t.Parallel()
 	for commit := range releases {
 		t.Run(commit, func(t *testing.T) {
-			r := release{os.Getenv("BFSD_RELEASED_" + commit)}
-			if r.dir == "" {
-				prereq.Skip(t, "the data of the releases (../shared/released)", nil)
-			}
+			r := storedBy(t, commit)
 			c := newChanging(harness.NewSite(t)) // other tests use the releases' ports
 			copyReleased(t, r.dir, c.dir, c.Host())
 			c.Start("up", "--dir", c.dir, "--nfs", net.JoinHostPort(c.Host(), "12049"))
-			c.expect(0, 4)
+			c.expect(r.members(t).Epoch, 4)
 			c.change("grow " + c.threeHere())
-			c.expect(1, 7)
+			c.expect(r.members(t).Epoch+1, 7)
 			for id := range uint32(2) { // each answer now needs all newcomers
 				harness.SignalReplica(t, c.dir, 1+id, syscall.SIGKILL)
 			}

@@ -5,7 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
+	"net"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -16,16 +18,16 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"bfsd/fsstate"
+	"bfsd/internal/membership"
 	"bfsd/internal/nfsclient"
 	"bfsd/internal/test/harness"
-	"bfsd/internal/test/loopback"
 	"bfsd/internal/test/prereq"
 	"bfsd/nfs/nfs3"
 )
 
 // BFSD_RELEASED_COMMIT names a directory of a cluster that a release has made, with the keys of all members. Beside it are backup.tar,
 // listing.txt and perhaps policy.toml: a backup of the cluster, its files as a mount showed them, and its export policy. A release with
-// snapshots adds snapshots.json, listing-NAME.txt for each, and quotas.txt.
+// snapshots adds snapshots.json, listing-NAME.txt for each, and quotas.txt. One with epochs adds members.json, keys.txt and xattrs.txt.
 
 var addressInConfig = regexp.MustCompile(`(?m)^((?:peer|nfs|status) = ')[0-9.]+:`)
 
@@ -127,6 +129,33 @@ func list(t *testing.T, c *nfsclient.Client, node nfs3.FH, a *nfs3.Fattr, path s
 // release is what a released version has stored and shown.
 type release struct{ dir string }
 
+// storedBy skips the test if the data of the release are missing.
+func storedBy(t *testing.T, commit string) release {
+	t.Helper()
+	dir := os.Getenv("BFSD_RELEASED_" + commit)
+	if dir == "" {
+		prereq.Skip(t, "the data of the releases (../shared/released)", nil)
+	}
+	return release{dir}
+}
+
+// members is what bfsd member list has shown; zero for a release without epochs.
+func (r release) members(t *testing.T) (l membership.Listing) {
+	t.Helper()
+	r.decode(t, "members.json", &l)
+	return l
+}
+
+// decode reads a JSON file, if the release has it. Each of its fields must still exist.
+func (r release) decode(t *testing.T, name string, into any) {
+	t.Helper()
+	decoder := json.NewDecoder(strings.NewReader(r.file(t, name)))
+	decoder.DisallowUnknownFields()
+	if err := decoder.Decode(into); err != nil && !errors.Is(err, io.EOF) {
+		t.Fatalf("%s: %v", name, err)
+	}
+}
+
 // file returns the content of a file beside the cluster, or "" if the release has none.
 func (r release) file(t *testing.T, name string) string {
 	t.Helper()
@@ -186,12 +215,41 @@ func (r release) compareSnapshots(t *testing.T, c *nfsclient.Client, root nfs3.F
 	}
 }
 
-// compare starts the cluster in dir, and compares it with what the release has shown.
-func (r release) compare(t *testing.T, dir string) {
+var publicKeyInText = regexp.MustCompile(`bfsd-public-\S+`)
+
+// compareMembers compares the replicas, and the keys of the clients.
+func (r release) compareMembers(t *testing.T, c *changing) {
 	t.Helper()
-	s, file := harness.Local(t), filepath.Join(dir, "cluster.toml")
-	_, addr := harness.StartUp(s, dir)
-	root, c := harness.MountLibrary(t, addr)
+	c.bfsd("wait")
+	then := r.members(t)
+	if diff := cmp.Diff(then, c.expect(then.Epoch, len(then.Replicas))); diff != "" {
+		t.Errorf("the members (-then +now):\n%s", diff)
+	}
+	c.bfsd("key show", publicKeyInText.FindAllString(r.file(t, "keys.txt"), -1)...)
+}
+
+// upAndMount starts the cluster in dir, and mounts it with the library client.
+func upAndMount(s *harness.Site, dir string) (nfs3.FH, *nfsclient.Client) {
+	s.T.Helper()
+	if s.Network == nil {
+		_, addr := harness.StartUp(s, dir)
+		return harness.MountLibrary(s.T, addr)
+	}
+	addr := net.JoinHostPort(s.Host(), "12049")
+	s.Start("up", "--dir", dir, "--nfs", addr)
+	c := s.Library(addr)
+	root, err := c.Mount(s.T.Context(), "/")
+	if err != nil {
+		s.T.Fatal(err)
+	}
+	return root, c
+}
+
+// compare starts the cluster in dir, and compares it with what the release has shown.
+func (r release) compare(t *testing.T, s *harness.Site, dir string) {
+	t.Helper()
+	file := filepath.Join(dir, "cluster.toml")
+	root, c := upAndMount(s, dir)
 	r.compareFiles(t, c, root, "listing.txt")
 	if then, now := r.file(t, "policy.toml"), s.Run("export-policy", "show", "--config", file); !strings.Contains(now, then) {
 		t.Errorf("the exports are\n%s\nand were\n%s", now, then)
@@ -218,17 +276,21 @@ func TestWhatAReleaseStoredOpensWhole(t *testing.T) {
 	t.Parallel()
 	for commit := range releases {
 		t.Run(commit, func(t *testing.T) {
-			r := release{os.Getenv("BFSD_RELEASED_" + commit)}
-			if r.dir == "" {
-				prereq.Skip(t, "the data of the releases (../shared/released)", nil)
-			}
+			r := storedBy(t, commit)
 			t.Run("cluster", func(t *testing.T) {
-				dir := filepath.Join(t.TempDir(), "cluster")
-				copyReleased(t, r.dir, dir, loopback.Host())
-				r.compare(t, dir)
+				s, changed := harness.Local(t), r.members(t).Epoch > 0
+				if changed {
+					s = harness.NewSite(t) // the addresses of a later epoch are signed, so they must stay
+				}
+				c := newChanging(s)
+				copyReleased(t, r.dir, c.dir, s.Host())
+				r.compare(t, s, c.dir)
+				if changed {
+					r.compareMembers(t, c)
+				}
 			})
 			t.Run("backup", func(t *testing.T) {
-				r.compare(t, harness.ImportCluster(t, filepath.Join(r.dir, "..", "backup.tar"), "--trust", filepath.Join(r.dir, "cluster.toml")))
+				r.compare(t, harness.Local(t), harness.ImportCluster(t, filepath.Join(r.dir, "..", "backup.tar"), "--trust", filepath.Join(r.dir, "cluster.toml")))
 			})
 		})
 	}

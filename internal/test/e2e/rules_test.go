@@ -21,6 +21,7 @@ var releases = map[string]string{
 	"ee8dc4c": "another build of bfsd wrote it",
 	"22e4d6d": "another build of bfsd wrote it",
 	"542be88": "another build of bfsd wrote it",
+	"c4df344": "its group uses newer rules",
 }
 
 // release03 is the last release whose newest version of NFS is 4.1.
