@@ -225,7 +225,7 @@ func TestTheReplicasChangeUnderAKernelMount(t *testing.T) {
 		return c.expect(epoch, replicas)
 	}
 
-	c.killAt = "Epoch 2 is ordered."
+	c.killAt = "Epoch 2 is committed."
 	moved := step("move", 5, 4, "move --hosts "+c.machines(4), "Leave bfsd up running")
 	for _, r := range moved.Replicas {
 		if _, err := c.Library(r.NFS).Mount(t.Context(), "/"); err == nil {
