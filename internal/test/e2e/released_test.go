@@ -22,6 +22,7 @@ import (
 	"bfsd/internal/nfsclient"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/prereq"
+	"bfsd/internal/test/tier"
 	"bfsd/nfs/nfs3"
 )
 
@@ -274,24 +275,34 @@ func (r release) compare(t *testing.T, s *harness.Site, dir string) {
 // Every later release opens what an earlier one has stored, whole: a cluster's directory, and a backup.
 func TestWhatAReleaseStoredOpensWhole(t *testing.T) {
 	t.Parallel()
+	t.Run(lastRelease, func(t *testing.T) { opensWhole(t, lastRelease) })
+}
+
+func TestWhatAnOlderReleaseStoredOpensWhole(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
 	for commit := range releases {
-		t.Run(commit, func(t *testing.T) {
-			r := storedBy(t, commit)
-			t.Run("cluster", func(t *testing.T) {
-				s, changed := harness.Local(t), r.members(t).Epoch > 0
-				if changed {
-					s = harness.NewSite(t) // the addresses of a later epoch are signed, so they must stay
-				}
-				c := newChanging(s)
-				copyReleased(t, r.dir, c.dir, s.Host())
-				r.compare(t, s, c.dir)
-				if changed {
-					r.compareMembers(t, c)
-				}
-			})
-			t.Run("backup", func(t *testing.T) {
-				r.compare(t, harness.Local(t), harness.ImportCluster(t, filepath.Join(r.dir, "..", "backup.tar"), "--trust", filepath.Join(r.dir, "cluster.toml")))
-			})
-		})
+		if commit != lastRelease {
+			t.Run(commit, func(t *testing.T) { opensWhole(t, commit) })
+		}
 	}
+}
+
+func opensWhole(t *testing.T, commit string) {
+	r := storedBy(t, commit)
+	t.Run("cluster", func(t *testing.T) {
+		s, changed := harness.Local(t), r.members(t).Epoch > 0
+		if changed {
+			s = harness.NewSite(t) // the addresses of a later epoch are signed, so they must stay
+		}
+		c := newChanging(s)
+		copyReleased(t, r.dir, c.dir, s.Host())
+		r.compare(t, s, c.dir)
+		if changed {
+			r.compareMembers(t, c)
+		}
+	})
+	t.Run("backup", func(t *testing.T) {
+		r.compare(t, harness.Local(t), harness.ImportCluster(t, filepath.Join(r.dir, "..", "backup.tar"), "--trust", filepath.Join(r.dir, "cluster.toml")))
+	})
 }

@@ -24,6 +24,8 @@ var releases = map[string]string{
 	"c4df344": "its group uses newer rules",
 }
 
+const lastRelease = "c4df344"
+
 // release03 is the last release whose newest version of NFS is 4.1.
 const release03 = "542be88"
 
