@@ -41,8 +41,8 @@ func (s *summary) printBrief(w io.Writer, kind workload.Kind) error {
 		}
 		columns = append(columns, compare.Column{Name: names[found.name], Phases: t.Phases, Rates: t.Rates, Total: t.Total, SyncsPerChange: t.SyncsPerChange})
 	}
-	if len(columns) < 2 { // interrupted
-		return s.print(w)
+	if len(columns) == 0 { // interrupted
+		return nil
 	}
 	version := map[string]string{clientKernel: "4.2", clientLibrary: "3"}[s.Client]
 	fmt.Fprintln(w)

@@ -50,7 +50,7 @@ func runBenchmark(ctx context.Context, o options, out io.Writer, progressOut *os
 	}
 	b := &benchmark{options: o, machine: measure.ThisMachine(ctx), out: out}
 	if b.workload, err = newWorkload(ctx, o, phases); err != nil {
-		return err
+		return unlessInterrupted(ctx, err)
 	}
 	if b.faults, err = chooseFaults(o.Faults); err != nil {
 		return err
@@ -63,7 +63,7 @@ func runBenchmark(ctx context.Context, o options, out io.Writer, progressOut *os
 	}
 	cleanBuild, err := b.build(ctx, progressOut)
 	if err != nil {
-		return err
+		return unlessInterrupted(ctx, err)
 	}
 	defer func() { err = errors.Join(err, cleanBuild()) }()
 	if b.record, err = measure.NewRecorder[observation](o.Out); err != nil {
@@ -81,9 +81,18 @@ func runBenchmark(ctx context.Context, o options, out io.Writer, progressOut *os
 	b.beside = &beside
 	defer func() { err = errors.Join(err, beside.closeNetwork()) }()
 	if err := b.checkSyncs(ctx); err != nil {
-		return err
+		b.progress.Finish()
+		return unlessInterrupted(ctx, err)
 	}
 	return measure.Rounds{Count: o.Runs, Progress: b.progress, Round: b.observeRound, Report: b.report, Failed: errRunsFailed}.Run(ctx)
+}
+
+// unlessInterrupted hides what a signal did to a compiler or a server, which are not at fault.
+func unlessInterrupted(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return fmt.Errorf("interrupted: %w", ctx.Err())
+	}
+	return err
 }
 
 // trial is a target with a fault.

@@ -49,6 +49,10 @@ func serveLocal(t *testing.T, l net.Listener) *server {
 }
 
 func TestMain(m *testing.M) {
+	if os.Args[0] == programName {
+		main()
+		return
+	}
 	kernelclient.Agent(guestHandlers())
 	os.Exit(m.Run())
 }
