@@ -81,9 +81,15 @@ up: build ## Run four replicas and a gateway on this machine, and print how to m
 # /tmp is in memory on many systems, where a sync costs nothing.
 SCRATCH ?= /var/tmp
 
+# After sudo make andrew, however it ends, the tree's owner must still be able to build and to measure.
+.PHONY: andrew andrew-steps
+andrew: ## Run the Andrew benchmark on bfsd and on unreplicated NFS, and compare: 3 minutes. As root it installs Debian packages, and mounts
+	@command -v go >/dev/null || { echo 'go is not in the PATH. With sudo, run: sudo env "PATH=$$PATH" make andrew' >&2; exit 1; }
+	@trap '[ -O . ] || chown -fhR --from=0 --reference=. bin observations' EXIT; trap : HUP; \
+		$(MAKE) --no-print-directory andrew-steps
+
 # Only a kernel without NFS needs user-mode Linux, and not every system has a package of it.
-.PHONY: andrew
-andrew: build ## Run the Andrew benchmark on bfsd and on unreplicated NFS, and compare: 3 minutes. As root it installs Debian packages, and mounts
+andrew-steps: build
 	go build -o bin/ ./bench/andrew ./bench/report
 	@if [ "$$(id -u)" = 0 ] && command -v apt-get >/dev/null; then \
 		.ci/bench-deps nfs-kernel-server rpcbind e2fsprogs iproute2 kmod tcc libc6-dev && \

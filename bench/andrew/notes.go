@@ -37,7 +37,7 @@ func (b *benchmark) notes(kernel string) (notes []string) {
 	note(inUML && large, "knfsd runs in user-mode Linux, where large transfers stall: its figures say nothing about a real server.")
 	note(runs(targetKnfsdExt4) && realDisk, "knfsd's ext4 lies in a file, so its syncs pass two journals, which flatters the others.")
 	note(runs(targetGaneshaVFS) && !large, "ganesha-vfs syncs data but not names, which flatters it.")
-	note(someSync && !realDisk && o.Flush == 0, "%s is in memory, so syncs cost nothing: name a disk with --scratch.", o.dataDir())
+	note(someSync && !realDisk && o.Flush == 0, "%s is in memory, so syncs cost nothing: name a disk with --scratch (for make: SCRATCH=DIR).", o.dataDir())
 	note(b.uncounted != nil, "The servers' syncs were not counted: %v.", b.uncounted)
 	for _, t := range b.targets {
 		note(someSync && !t.syncs(o) && !isPath(t.name), "%s does not sync, which flatters it.", t.label())
