@@ -24,7 +24,7 @@ func Portable(arg string) string {
 	} else {
 		flag += "="
 	}
-	if filepath.IsAbs(value) {
+	if filepath.IsAbs(value) && value != "/var/tmp" && value != "/dev/shm" { // every machine has these
 		value = filepath.Base(value)
 	}
 	return flag + value
