@@ -8,10 +8,10 @@
 //
 // # Identity
 //
-// go-nfs passes no credentials to a file system. Every operation runs as root. So everybody who can
-// reach the port may do everything, new files belong to root, ACCESS grants all requests, and mode
-// bits are enforced only by the client's kernel. Use it for a benchmark, a trusted network or a
-// single user.
+// go-nfs passes no credentials to a file system. Every operation runs as root. So every user of a
+// machine may do all that its exports allow, new files belong to root, ACCESS grants all requests,
+// and mode bits are enforced only by the client's kernel. Use it for a benchmark, a trusted network
+// or a single user.
 //
 // # Limitations of go-nfs
 //

@@ -28,7 +28,8 @@ type files struct {
 	backend nfs.Backend
 	timeout time.Duration // of each operation
 	cluster [8]byte
-	lost    error // of an operation whose result is unknown, so that no correct reply is possible
+	machine string // the client's address, which decides about its exports
+	lost    error  // of an operation whose result is unknown, so that no correct reply is possible
 
 	seen    map[string]node
 	pending map[string][]byte // handles returned for objects that are not known yet
@@ -42,7 +43,7 @@ func call[R fsstate.Result](f *files, args fsstate.Args) (res R, err error) {
 	}
 	ctx, cancel := context.WithTimeout(f.ctx, f.timeout)
 	defer cancel()
-	r, _, err := f.backend.Invoke(ctx, &fsstate.Op{Args: args})
+	r, _, err := f.backend.Invoke(ctx, &fsstate.Op{Machine: f.machine, Args: args})
 	if err != nil {
 		f.lost = fmt.Errorf("run %T: %w", args, err)
 		return res, f.lost

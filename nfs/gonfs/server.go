@@ -11,6 +11,7 @@ import (
 	gonfs "github.com/willscott/go-nfs"
 
 	"bfsd/nfs"
+	"bfsd/nfs/internal/opcall"
 	"bfsd/nfs/mount"
 	"bfsd/nfs/nfs3"
 	"bfsd/nfs/rpc"
@@ -97,7 +98,7 @@ func (s *Server) serve(ctx context.Context, call *rpc.Call, args nfs3.Message, r
 	if a, ok := args.(*nfs3.ReadArgs); ok {
 		a.Count = min(a.Count, readMax)
 	}
-	c := s.conn(ctx, call.Origin.Conn)
+	c := s.conn(ctx, call.Origin.Conn, opcall.Machine(call.Peer))
 	c.files.begin()
 	c.listings.serving = false
 	err := c.goNFS.Do(ctx, rpc.Call{Prog: call.Prog, Vers: call.Vers, Proc: call.Proc}, args.Encode, func(results []byte) error {
@@ -146,7 +147,7 @@ type conn struct {
 }
 
 // conn returns the go-nfs server of a connection, whose context is ctx. The first call starts it.
-func (s *Server) conn(ctx context.Context, id rpc.ConnID) *conn {
+func (s *Server) conn(ctx context.Context, id rpc.ConnID, machine string) *conn {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if c, ok := s.conns[id]; ok {
@@ -154,7 +155,7 @@ func (s *Server) conn(ctx context.Context, id rpc.ConnID) *conn {
 	}
 	ours, theirs := net.Pipe()
 	c := &conn{goNFS: rpc.NewClient(ours), handler: handler{files: &files{
-		ctx: ctx, backend: s.backend, timeout: s.cfg.CallTimeout, cluster: s.cfg.ClusterID,
+		ctx: ctx, backend: s.backend, timeout: s.cfg.CallTimeout, cluster: s.cfg.ClusterID, machine: machine,
 		seen: make(map[string]node), pending: make(map[string][]byte),
 	}}}
 	s.conns[id] = c
