@@ -316,6 +316,14 @@ func (a *newAttrs) fromOpening(next op) bool {
 		a.named == bitmapOf(attrSize, attrSetModify) && a.set.Mtime.How == fsstate.TimeServer)
 }
 
+// marksRead reports whether FreeBSD may be setting the atime of a copy's source. It copies the data
+// itself after ACCESS, and fails after any other error. Linux's utimensat(2) keeps the errors of
+// POSIX: its call is SEQUENCE, PUTFH, SETATTR and GETATTR.
+func (c *compound) marksRead(set fsstate.SetAttrs, next op) bool {
+	fromLinux := c.index == 2 && next == opGetAttr
+	return c.minor >= 2 && !fromLinux && set == fsstate.SetAttrs{Atime: fsstate.SetTime{How: fsstate.TimeServer}}
+}
+
 // facts returns what a set of attributes needs to know of the current object.
 func (c *compound) facts(set bitmap) (*facts, status) {
 	f := &facts{attr: c.current.attr, fh: c.current.fh(c.s)}
@@ -392,6 +400,9 @@ func setAttr(c *compound, d *xdr.Decoder) action {
 		res, result := run(c, under, &fsstate.SetAttr{Object: c.current.handle, Set: a.set})
 		if a.set.Size != nil {
 			result = c.notRegular(result)
+		}
+		if (result == errPerm || result == errROFS) && c.marksRead(a.set, next) {
+			result = errAccess
 		}
 		if result != ok {
 			return result, nil

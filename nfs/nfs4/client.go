@@ -141,6 +141,7 @@ func exchangeID(c *compound, d *xdr.Decoder) action {
 	const (
 		protectNone, protectKeys = 0, 2
 
+		supportsFence = 1 << 2 // from 4.2 on (RFC 7862 §14.1); the reply need not grant it
 		useNonPNFS    = 1 << 16
 		updatesRecord = 1 << 30
 		isConfirmed   = 1 << 31
@@ -151,6 +152,9 @@ func exchangeID(c *compound, d *xdr.Decoder) action {
 	)
 	verifier, owner := d.Fixed(verifierSize), d.Opaque(opaqueMax)
 	flags, protection := d.Uint32(), d.Enum(protectKeys+1)
+	if c.minor >= 2 {
+		flags &^= supportsFence
+	}
 	if protection != protectNone {
 		d.Rest() // keys for a protection that AUTH_SYS does not have
 	} else if d.ArrayLen(1, 4) == 1 {
@@ -398,6 +402,11 @@ func reclaimComplete(c *compound, d *xdr.Decoder) action {
 		cs, cl := &c.s.clients, c.session.client
 		cs.mu.Lock()
 		finished := cl.reclaims == reclaimsFinished
+		if finished && !oneFS {
+			// macOS answers the flag for lost locks by starting over, until a reply has none. The
+			// stateids of those locks stay expired.
+			cl.lost = false
+		}
 		cs.mu.Unlock()
 		switch {
 		case oneFS && !c.current.set:
