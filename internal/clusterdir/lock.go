@@ -36,11 +36,11 @@ func lockMaking(path string) (release func(), err error) {
 	if err != nil {
 		return nil, err
 	}
-	if errors.Is(unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB), unix.EWOULDBLOCK) { // some file systems have no locks
-		f.Close()
+	release, busy := tryLock(f)
+	if busy {
 		return nil, fmt.Errorf("another bfsd process is making one in %s; choose another --dir", filepath.Dir(path))
 	}
-	return func() { f.Close() }, nil
+	return release, nil
 }
 
 // LockStopped keeps a replica from starting in its data directory, and fails if one runs there. Unlike Lock it
@@ -111,8 +111,11 @@ func InUse(dir string) bool {
 	if err != nil {
 		return false
 	}
-	defer f.Close() // releases the lock
-	return errors.Is(unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB), unix.EWOULDBLOCK)
+	release, busy := tryLock(f)
+	if !busy {
+		release()
+	}
+	return busy
 }
 
 // LockKey locks a key for this process: if two processes use one, the replicas keep only the newer link.
@@ -124,9 +127,28 @@ func LockKey(path, what, user string) (release func(), err error) {
 	if err != nil {
 		return nil, fmt.Errorf("opening the %s key: %w", what, err)
 	}
-	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		f.Close()
-		return nil, fmt.Errorf("locking %s: another %s uses this key; wait until it ends, or use another key: %w", path, user, err)
+	release, busy := tryLock(f)
+	if busy {
+		return nil, fmt.Errorf("locking %s: another %s uses this key; wait until it ends, or use another key", path, user)
 	}
-	return func() { f.Close() }, nil
+	return release, nil
+}
+
+// tryLock takes over an open file, and locks it as far as its file system can: some have no locks.
+// If another process has the lock, the file is busy, and there is nothing to release.
+func tryLock(f *os.File) (release func(), busy bool) {
+	err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
+	if errors.Is(err, unix.EBADF) { // NFS gives exclusive locks only to writers
+		how := unix.LOCK_SH // still notices a writer's lock
+		if writable, err := os.OpenFile(f.Name(), os.O_RDWR, 0); err == nil {
+			f.Close()
+			f, how = writable, unix.LOCK_EX
+		}
+		err = unix.Flock(int(f.Fd()), how|unix.LOCK_NB)
+	}
+	if errors.Is(err, unix.EWOULDBLOCK) {
+		f.Close()
+		return nil, true
+	}
+	return func() { f.Close() }, false
 }

@@ -59,7 +59,10 @@ func (untouched) Lock(name string) (io.Closer, error) {
 	}
 	shared := unix.Flock_t{Type: unix.F_RDLCK, Whence: io.SeekStart}
 	if err := unix.FcntlFlock(f.Fd(), unix.F_SETLK, &shared); err != nil {
-		return nil, errors.Join(fmt.Errorf("locking %s: a replica is using it: %w", name, err), f.Close())
+		if errors.Is(err, unix.EAGAIN) || errors.Is(err, unix.EACCES) { // POSIX allows either
+			err = fmt.Errorf("a replica is using it: %w", err)
+		}
+		return nil, errors.Join(fmt.Errorf("locking %s: %w", name, err), f.Close())
 	}
 	return f, nil
 }

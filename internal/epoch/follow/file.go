@@ -138,7 +138,10 @@ const lockTimeout = 10 * time.Second
 // lock opens and locks the file that has a name, and makes an empty one if there is none.
 func lock(path string) (*os.File, error) {
 	for began := time.Now(); time.Since(began) < lockTimeout; time.Sleep(2 * time.Millisecond) {
-		f, err := os.OpenFile(path, os.O_RDONLY|os.O_CREATE, 0o644)
+		f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o644) // NFS gives exclusive locks only to writers
+		if err != nil {
+			f, err = os.OpenFile(path, os.O_RDONLY|os.O_CREATE, 0o644) // another user's file can still be replaced
+		}
 		if err != nil {
 			return nil, err
 		}
