@@ -19,7 +19,7 @@ type snapshotDeleteCmd struct {
 	Names  []string `arg:"" optional:"" name:"name" placeholder:"NAME" help:"The snapshots to delete."`
 	UpTo   string   `xor:"which" placeholder:"NAME" help:"Delete this snapshot and all older ones."`
 	All    bool     `xor:"which" help:"Delete all snapshots. The schedule goes on."`
-	Yes    bool     `help:"Delete those that --up-to or --all selects."`
+	Yes    bool     `help:"Do not ask before --up-to or --all deletes. Only a terminal is asked."`
 	DryRun bool     `help:"Delete nothing, but say which snapshots would go, and what that would free."`
 	operatorFlags
 }
@@ -43,7 +43,7 @@ func (c snapshotDeleteCmd) Run(p *process) error {
 			return err
 		}
 		held, deleted = now.Bytes, order.Delete
-		return c.confirm(o, order.Delete)
+		return c.confirm(p, o, order.Delete)
 	})
 	if err != nil {
 		return err
@@ -57,7 +57,7 @@ func (c snapshotDeleteCmd) Run(p *process) error {
 }
 
 // confirm fails if snapshots must not be deleted just like that.
-func (c snapshotDeleteCmd) confirm(o *operator.Operator, names []string) error {
+func (c snapshotDeleteCmd) confirm(p *process, o *operator.Operator, names []string) error {
 	now, err := describeOrDefault(o)
 	switch {
 	case err != nil:
@@ -65,7 +65,7 @@ func (c snapshotDeleteCmd) confirm(o *operator.Operator, names []string) error {
 	case now.Progress.State.Running() && slices.Contains(names, now.Order.Snapshot):
 		return fmt.Errorf("%s is being restored, so nothing was deleted: wait for that, or stop it with bfsd snapshot restore --cancel", now.Order.Snapshot)
 	case !c.Yes && len(c.Names) == 0 && slices.ContainsFunc(names, func(name string) bool { return name != c.UpTo }):
-		return exit.With(exit.Usage, fmt.Errorf("this would delete %s\nNothing was deleted. --dry-run says what it frees, and --yes does it", countedNames(names)))
+		return p.confirm("This deletes " + countedNames(names))
 	}
 	return nil
 }

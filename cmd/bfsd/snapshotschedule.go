@@ -20,7 +20,7 @@ type snapshotScheduleCmd struct {
 	Daily  *uint32        `placeholder:"N" help:"The same for days, which begin at midnight in UTC."`
 	Weekly *uint32        `placeholder:"N" help:"The same for weeks, which begin on Monday."`
 	Off    bool           `help:"Take no more snapshots. Those that exist stay until they are deleted."`
-	Yes    bool           `help:"Change the schedule although it then deletes snapshots that it would have kept."`
+	Yes    bool           `help:"Do not ask if the new schedule deletes snapshots that the old one keeps. Only a terminal is asked."`
 	operatorFlags
 }
 
@@ -47,8 +47,7 @@ func (c snapshotScheduleCmd) Run(p *process) error {
 		after, err = orderSnapshots(p, o, func(now *fsstate.GetSnapshotsResult, order *fsstate.SnapshotOrder) error {
 			s, err := c.change(now.Schedule)
 			if order.Schedule, dropped = &s, newlyDropped(now, s, time.Now()); err == nil && len(dropped) > 0 && !c.Yes {
-				return exit.With(exit.Usage, fmt.Errorf("with its next snapshot this schedule would delete %s\n"+
-					"Nothing was changed. Give higher numbers, save some with bfsd snapshot keep NAME, or add --yes", countedNames(dropped)))
+				return p.confirm("With its next snapshot this schedule deletes " + countedNames(dropped) + "\nbfsd snapshot keep NAME saves one.")
 			}
 			return err
 		})

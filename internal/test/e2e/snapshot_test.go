@@ -151,15 +151,13 @@ func TestCommandsDeleteNoSnapshotUnasked(t *testing.T) {
 	u.bfsd("snapshot create a")
 	u.bfsd("snapshot create b")
 	says(t, u.bfsd("snapshot list --json"), `"name": "b"`)
-	says(t, u.refused(2, "snapshot delete --all"), "2 snapshots: a b", "--yes")
-	says(t, u.refused(2, "snapshot delete --up-to b"), "2 snapshots: a b")
 	says(t, u.bfsd("snapshot delete --all --dry-run"), "would delete 2 snapshots: a b", "would free about 0 bytes")
 	says(t, u.refused(2, "snapshot restore a home"), "begins with /")
 	says(t, u.refused(1, "snapshot restore a /mnt/home"), `has no "/mnt"`)
 	says(t, u.refused(2, "snapshot diff b a"), "older")
 	says(t, u.refused(1, "snapshot keep c"), `no snapshot "c"`)
 	says(t, u.bfsd("snapshot restore --cancel"), "no restore was running")
-	says(t, u.bfsd("snapshot delete --all --yes"), "deleted 2 snapshots: a b")
+	says(t, u.bfsd("snapshot delete --all"), "deleted 2 snapshots: a b")
 }
 
 // A file is rewritten between snapshots until the file system is full. It deletes none by itself, and names the one that helps.

@@ -1,0 +1,25 @@
+package main
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+
+	"bfsd/internal/exit"
+)
+
+// confirm tells a person at a terminal what a command would do, and fails unless they agree.
+// Scripts are not asked.
+func (p *process) confirm(effect string) error {
+	if !isTerminal(os.Stdin) || !isTerminal(p.stderr) {
+		return nil
+	}
+	fmt.Fprintf(p.stderr, "%s\nGo on? [y/N] ", effect)
+	line, _ := bufio.NewReader(os.Stdin).ReadString('\n') // no answer means no
+	if answer := strings.ToLower(strings.TrimSpace(line)); answer != "y" && answer != "yes" {
+		return exit.With(exit.Usage, errors.New("nothing was changed; --yes skips the question"))
+	}
+	return p.ctx.Err()
+}
