@@ -47,7 +47,6 @@ func TestMonitoringWorksAsShipped(t *testing.T) {
 	t.Log("replica 2 lies")
 	replicas[2].Stop()
 	replicas[2] = c.startReplica(2, faulty, "BFSD_BYZANTINE=2=lie")
-	c.run("wait")
 	p.awaitWhile(work, `bfsd_client_replies_total{job="bfsd-gateway",replica="2",outcome="mismatched"} > 0`)
 	p.awaitWhile(work, firing("BfsdReplicaLies", `replica="2"`))
 	p.awaitWhile(work, firing("BfsdReplicaDiverges", `replica="2"`))

@@ -87,6 +87,7 @@ func (n *Node) gateways(peers []transport.PeerStats) []observe.Gateway {
 			continue
 		}
 		g := observe.Gateway{ID: p.Peer.ID, Host: p.Host.String(), Local: p.Serves.Local, KnowsEpochs: p.Knows != ""}
+		g.Liars, g.Stalled = p.Complaint.Liars, p.Complaint.Stalled
 		if p.Serves.Addr.IsValid() {
 			g.NFS = p.Serves.Addr.String()
 		}

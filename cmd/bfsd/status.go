@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 	"time"
 
 	"golang.org/x/term"
@@ -25,7 +26,7 @@ type statusCmd struct {
 
 func (statusCmd) Help() string {
 	return `Asks each replica at its status address, and warns if this machine cannot reach its peer address, which gateways and operators' commands need. A faulty replica may report anything, so trust only values that 2f+1 agree on.
-Exit code 0: 2f+1 replicas answer and reach each other, so the file system works; 4: fewer do; 1: the replicas have changed, and this machine cannot follow. With --watch it is 0.`
+Exit code 0: 2f+1 replicas work together, so the file system works; 4: it stands still (a pause gets four times --timeout to end); 1: the replicas have changed, and this machine cannot follow. With --watch it is 0.`
 }
 
 func (c statusCmd) Run(p *process) error {
@@ -40,7 +41,7 @@ func (c statusCmd) Run(p *process) error {
 		}
 		return c.watch(p, observer)
 	}
-	cluster, report := observer.Survey(p.ctx, c.Timeout)
+	cluster, report := observer.Settled(p.ctx, c.Timeout)
 	if c.JSON {
 		if err := p.printJSON(report); err != nil {
 			return err
@@ -48,22 +49,16 @@ func (c statusCmd) Run(p *process) error {
 	} else if err := report.Print(p.stdout, cluster, c.Config); err != nil {
 		return fmt.Errorf("printing the status: %w", err)
 	}
-	quorum := 2*cluster.F() + 1
-	answering := 0
-	for _, r := range report.Replicas {
-		if r.Up {
-			answering++
-		}
-	}
+	quorum, answering := cluster.Quorum(), report.Answering()
 	switch {
 	case report.Stale(cluster.F()):
 		return fmt.Errorf("the cluster's health is unknown, because its replicas have changed. %s", doctor.StaleAdvice)
 	case answering < quorum:
 		return exit.With(exit.NoQuorum, fmt.Errorf(
 			"%d of %d replicas answer, %d are needed; start the others with: %s", answering, cluster.N(), quorum, doctor.HowToStart(c.Config, answering)))
-	case report.Working(cluster.F()) < quorum:
+	case !report.Verdict.Serves():
 		return exit.With(exit.NoQuorum, fmt.Errorf(
-			"fewer than %d of %d replicas have the %d links they need; to find the reason: bfsd doctor --config %s", quorum, cluster.N(), quorum-1, terminal.Quote(c.Config)))
+			"the file system stands still: %s; for advice: bfsd doctor --config %s", strings.Join(report.Verdict.Reasons(), "; "), terminal.Quote(c.Config)))
 	}
 	return nil
 }

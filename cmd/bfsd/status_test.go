@@ -133,8 +133,8 @@ func TestStatusCountsNoReplicaThatIsAlone(t *testing.T) {
 	}{
 		{3, exit.OK, []string{"4 of 4 replicas up, 1 more may fail"}},
 		{2, exit.OK, []string{"4 of 4 replicas up, 1 more may fail"}},
-		{1, exit.NoQuorum, []string{"4 of 4 replicas up, 3 more needed", "replica 0 has links to 1 other replicas, and needs 2", "have the 2 links they need"}},
-		{0, exit.NoQuorum, []string{"0 of 4 replicas up", "alone", "have the 2 links they need"}},
+		{1, exit.NoQuorum, []string{"4 of 4 replicas up, 3 more needed", "replica 0 has links to 1 other replicas, and needs 2", "stands still"}},
+		{0, exit.NoQuorum, []string{"0 of 4 replicas up", "alone", "stands still"}},
 	} {
 		conf := answering(t, func(w http.ResponseWriter, _ *http.Request) {
 			if err := json.NewEncoder(w).Encode(observe.Status{Active: true, Peers: tc.peers}); err != nil {

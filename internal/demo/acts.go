@@ -6,6 +6,9 @@ import (
 	"fmt"
 	"io"
 	"time"
+
+	"bfsd/internal/doctor"
+	"bfsd/internal/verdict"
 )
 
 // actTimeout bounds a hang. An act takes seconds.
@@ -97,6 +100,14 @@ func (d *demo) lie(ctx context.Context) error {
 		return errNeverLied
 	}
 	d.sayf("\nThe other three outvoted replica %d each time.", d.faulty)
+	if err := d.cluster.awaitStatus(ctx, func(r doctor.Report) error {
+		if !r.Verdict.Replicas[d.faulty].Is(verdict.Suspected, verdict.Contradicted) {
+			return errors.New("bfsd status does not name the liar")
+		}
+		return nil
+	}); err != nil {
+		return err
+	}
 	return d.verify(ctx, written)
 }
 

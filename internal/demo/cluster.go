@@ -108,7 +108,22 @@ func (c *cluster) startLiar(ctx context.Context, id int) error {
 	if err := c.start(ctx, id, fmt.Sprintf("%d=lie", id)); err != nil {
 		return err
 	}
-	return c.awaitAll(ctx)
+	// bfsd wait accepts no liar.
+	if err := c.awaitStatus(ctx, func(r doctor.Report) error { return doctor.Ready(r.Replicas[id].Status, 1) }); err != nil {
+		return err
+	}
+	return c.awaitLinks(ctx)
+}
+
+// awaitStatus waits until the report of bfsd status passes a check.
+func (c *cluster) awaitStatus(ctx context.Context, check func(doctor.Report) error) error {
+	return retry(ctx, func() error {
+		report, err := c.report(ctx)
+		if err != nil {
+			return err
+		}
+		return check(report)
+	})
 }
 
 // awaitAll waits until all replicas have caught up and the gateway has a link to each.
@@ -116,6 +131,10 @@ func (c *cluster) awaitAll(ctx context.Context) error {
 	if _, err := c.command(ctx, "wait"); err != nil {
 		return err
 	}
+	return c.awaitLinks(ctx)
+}
+
+func (c *cluster) awaitLinks(ctx context.Context) error {
 	return retry(ctx, func() error {
 		m, err := c.metrics(ctx)
 		if err != nil {
@@ -132,16 +151,20 @@ func (c *cluster) restartGateway(ctx context.Context) error {
 	return c.start(ctx, gateway, "")
 }
 
-func (c *cluster) primary(ctx context.Context) (int, error) {
+func (c *cluster) report(ctx context.Context) (report doctor.Report, err error) {
 	out, err := c.command(ctx, "status", "--json")
 	if err != nil {
-		return 0, err
+		return report, err
 	}
-	var report doctor.Report
 	if err := json.Unmarshal(out, &report); err != nil {
-		return 0, fmt.Errorf("reading bfsd status --json: %w", err)
+		return report, fmt.Errorf("reading bfsd status --json: %w", err)
 	}
-	return int(report.Primary), nil
+	return report, nil
+}
+
+func (c *cluster) primary(ctx context.Context) (int, error) {
+	report, err := c.report(ctx)
+	return int(report.Primary), err
 }
 
 // crashes reports the processes that have ended by themselves.
@@ -176,7 +199,7 @@ func retry(ctx context.Context, try func() error) error {
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("waiting for the gateway: %w", err)
+			return fmt.Errorf("waiting for the cluster: %w", err)
 		case <-time.After(20 * time.Millisecond):
 		}
 	}

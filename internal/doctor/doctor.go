@@ -85,7 +85,7 @@ func Examine(ctx context.Context, o Options) ([]Finding, error) {
 			return nil, err
 		}
 	}
-	cluster, report := observer.Survey(ctx, o.Timeout)
+	cluster, report := observer.Settled(ctx, o.Timeout)
 	x.file, x.chain, x.cluster = observer.file, observer.epochs.Chain(), cluster
 	x.configuration()
 	x.openFiles()

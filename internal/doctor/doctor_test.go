@@ -198,6 +198,12 @@ func TestDoctorFindings(t *testing.T) {
 				p.statuses[i].Suspicions = []observe.Suspicion{{Replica: 1, What: "equivocation", Count: 2}}
 			}
 		}, Wrong, "replica 1", "2 replicas suspect it"},
+		{"a liar that only a gateway has seen", func(p *patient) {
+			for i := range p.statuses {
+				p.statuses[i].Gateways = []observe.Gateway{{ID: 100, Liars: 1 << 2}}
+			}
+		}, Wrong, "replica 2", "wrong replies, says gateway 100"},
+		{"two in doubt", func(p *patient) { p.statuses[1].InDoubt, p.statuses[2].InDoubt = true, true }, Wrong, "group", "stands still"},
 		{"an accusation of yesterday", func(p *patient) {
 			p.statuses[3].Suspicions = []observe.Suspicion{{Replica: 1, What: "equivocation", Count: 2, LastMs: time.Now().Add(-26 * time.Hour).UnixMilli()}}
 		}, Warning, "replica 1", "equivocation (2 times, last 26 hours ago)"},

@@ -10,20 +10,6 @@ import (
 	"bfsd/replica/observe"
 )
 
-// outsideText says why a replica counts for no quorum.
-func (r *Replica) outsideText() string {
-	switch r.Outside {
-	case observe.OutsideJoining:
-		return "is a newcomer, and does not vote yet"
-	case observe.OutsideRetired:
-		return fmt.Sprintf("is retired: it has no key for epoch %d", r.EpochNumber())
-	case observe.OutsideBehind:
-		return fmt.Sprintf("is still in epoch %d", r.EpochNumber())
-	default:
-		return fmt.Sprintf("claims epoch %d, for which this machine has no proof", r.EpochNumber())
-	}
-}
-
 // ahead counts the replicas that claim a later epoch.
 func (s Report) ahead() (n int) {
 	for _, r := range s.Replicas {
@@ -50,7 +36,7 @@ func (s Report) epochFaults(cluster *config.Cluster) (found []Finding) {
 		r, about := &s.Replicas[i], fmt.Sprintf("replica %d", i)
 		if r.Outside != "" {
 			severity, advice := s.outsideAdvice(r, cluster)
-			found = append(found, Finding{severity, about, "it " + r.outsideText(), advice})
+			found = append(found, Finding{severity, about, "it " + s.Verdict.Replicas[i].Why, advice})
 		}
 		if r.Epoch != nil && len(r.Epoch.OldKeys) > 0 {
 			what := fmt.Sprintf("it says that it could not erase old keys: %.300q", strings.Join(r.Epoch.OldKeys, ", "))

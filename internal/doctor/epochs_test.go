@@ -50,7 +50,7 @@ func TestReplicasOutsideTheEpochCountForNoQuorum(t *testing.T) {
 		p := inEpoch(t, 2)
 		p.statuses[3].Epoch = said
 		report := p.status("3 of 4 replicas up", ", epoch 2\n", "replica 3: it "+want)
-		if missing := report.Unready([]uint32{0, 1, 2, 3}, 0, 1); len(missing) != 1 || !strings.Contains(missing[0], want) {
+		if missing := report.Unready([]uint32{0, 1, 2, 3}, 0); len(missing) != 1 || !strings.Contains(missing[0], want) {
 			t.Errorf("wait says %q, want %q", missing, want)
 		}
 		if s := p.statuses[3]; (s.Joins() || s.Retired()) && Ready(s, 1) == nil {
@@ -88,12 +88,12 @@ func TestAChangeIsShownIfFPlusOneReplicasReportIt(t *testing.T) {
 	}
 	report := p.status("epoch 1 with 7 replicas is planned", "4 at e:1 has fetched 3.0 MiB", "5 at f:1 does not answer", " joins ",
 		`says: "no space"`, `gateway "g": its release cannot follow`, "cannot follow the change: unknown operator")
-	if ids, err := report.selected([]uint32{0, 6}); err != nil || len(report.Unready(ids, 0, 1)) != 1 {
+	if ids, err := report.selected([]uint32{0, 6}); err != nil || len(report.Unready(ids, 0)) != 1 {
 		t.Errorf("wait does not wait for the planned replica alone: %v", err)
 	}
 
 	p.statuses[1].Epoch.Ending = true
-	if len(p.status("about to begin").Unready([]uint32{0}, 0, 1)) == 0 {
+	if len(p.status("about to begin").Unready([]uint32{0}, 0)) == 0 {
 		t.Error("wait allows a restart during the handover")
 	}
 }

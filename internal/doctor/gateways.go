@@ -54,7 +54,7 @@ func (s Report) agree(said map[uint32]observe.Gateway, f int) (g gateway, ok boo
 		if hosts[word.Host]++; hosts[word.Host] > f {
 			host = word.Host
 		}
-		word.Host = ""
+		word.Host, word.Liars, word.Stalled = "", 0, false
 		if alike[word]++; alike[word] > f && !g.Open {
 			g.Gateway, ok = word, true
 		}

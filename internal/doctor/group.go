@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"bfsd/internal/terminal"
+	"bfsd/internal/verdict"
 	"bfsd/replica/config"
 )
 
@@ -42,20 +43,51 @@ func (x *examination) judge(all Report) {
 		x.find(Wrong, "key", "Copy this machine's own key here. If it is to move here, stop it there first: two machines with one key look like a lying replica.",
 			"replica %d runs already, on another machine", *x.ID)
 	}
-	up := all.Working(x.cluster.F())
-	switch quorum := 2*x.cluster.F() + 1; {
-	case up < quorum:
-		x.find(Wrong, "group", fmt.Sprintf("Start the others: %s. No data are lost meanwhile.", HowToStart(x.Config, up)), "%d of %d replicas work, %d are needed: the file system stands still", up, x.cluster.N(), quorum)
-	case up == quorum && x.cluster.F() > 0 && up < x.cluster.N():
-		x.find(Warning, "group", all.missingAdvice(x.cluster), "%d of %d replicas work, as many as are needed", up, x.cluster.N())
-	default:
-		x.ok("group", "%d of %d replicas work", up, x.cluster.N())
-	}
+	x.quorum(all)
 	x.clocks(all)
 	x.versions(all)
 	x.states(all)
 	if absent := all.absentGateways(x.cluster); absent != "" {
 		x.ok("gateways", "%s", absent)
+	}
+}
+
+// quorum reports the verdict on the group.
+func (x *examination) quorum(all Report) {
+	v, needed := &all.Verdict, x.cluster.Quorum()
+	work := fmt.Sprintf("%d of %d replicas work", v.Working, x.cluster.N())
+	reasons := strings.Join(v.Reasons(), "\n")
+	const keepRunning = "Stop no replica, and delete no store. If this lasts, look into the logs of these members, and see BfsdQuorumLost and BfsdStuck in docs/monitoring.md."
+	switch {
+	case all.Answering() < needed:
+		x.find(Wrong, "group", fmt.Sprintf("Start the others: %s. No data are lost meanwhile.", HowToStart(x.Config, all.Answering())),
+			"%d of %d replicas work, %d are needed: the file system stands still", all.up(), x.cluster.N(), needed)
+	case !v.Serves():
+		x.find(Wrong, "group", keepRunning, "%s, %d are needed: the file system stands still\n%s", work, needed, reasons)
+	case len(v.Limits) > 0:
+		x.find(Warning, "group", keepRunning, "%s, %s\n%s", work, mayFail(v), reasons)
+	case v.Spare == 0 && v.Working < x.cluster.N():
+		x.find(Warning, "group", all.missingAdvice(x.cluster), "%s, as many as are needed\n%s", work, reasons)
+	default:
+		x.ok("group", "%s", work)
+	}
+}
+
+// standing reports why a running replica does not count. accused covers the suspected ones.
+func (x *examination) standing(s *Report, r *Replica) {
+	about := fmt.Sprintf("replica %d", r.ID)
+	switch v := s.Verdict.Replicas[r.ID]; v.State {
+	case verdict.Lagging, verdict.Fetching:
+		x.find(Warning, about, "If it does not catch up (bfsd status --watch), check its links, its disk and its load.", "it %s; it says: %v", v.Why, r.Rejoin)
+	case verdict.InDoubt:
+		x.find(Warning, about, fmt.Sprintf("It votes again by itself if %d others do; until then it counts as faulty.", x.cluster.Quorum()), "it may have forgotten what it said, and does not vote")
+	case verdict.CutOff:
+		x.find(Wrong, about, "Look into its log: a firewall may block the others, or its cluster.toml or key may differ.", "it %s", v.Why)
+	case verdict.Differs:
+		x.find(Wrong, about, "A correct replica repairs that at the next checkpoint. Test its memory and its disk.", "it %s", v.Why)
+	case verdict.Contradicted:
+		x.find(Wrong, about, "Either it or that gateway is faulty. If you trust the gateway's machine, replace the replica: "+s.howToReplace(x.cluster, r.ID)+".", "it %s", v.Why)
+	default:
 	}
 }
 
@@ -144,14 +176,7 @@ func (x *examination) versions(all Report) {
 
 // states checks the state that replicas report of themselves and each other.
 func (x *examination) states(s Report) {
-	var committed []uint64
-	for _, r := range s.Replicas {
-		if r.Up {
-			committed = append(committed, r.Committed)
-		}
-	}
 	before := len(x.findings)
-	slices.Sort(committed)
 	for i := range s.Replicas {
 		r := &s.Replicas[i]
 		about := fmt.Sprintf("replica %d", i)
@@ -161,15 +186,7 @@ func (x *examination) states(s Report) {
 		if !r.Up {
 			continue
 		}
-		if median := committed[len(committed)/2]; r.Committed+lagTold < median {
-			x.find(Warning, about, "If it does not catch up (bfsd status --watch), check its links, its disk and its load.", "it is %d batches behind; it says: %v", median-r.Committed, r.Rejoin)
-		}
-		if r.InDoubt {
-			x.find(Warning, about, "It votes again by itself; until then it counts as faulty.", "it may have forgotten what it said, and does not vote")
-		}
-		if r.Peers < 2*x.cluster.F() {
-			x.find(Wrong, about, "Look into its log: a firewall may block the others, or its cluster.toml or key may differ.", "it has links to %d other replicas, and needs %d", r.Peers, 2*x.cluster.F())
-		}
+		x.standing(&s, r)
 		if old := outdatedKeys(r.Keys); old != "" {
 			x.find(Warning, about, "This does no harm: the replicated state has the keys in force. Update its cluster.toml when convenient.", "%s", old)
 		}
@@ -197,7 +214,7 @@ func (x *examination) states(s Report) {
 	}
 	x.findings = append(x.findings, s.gatewayFaults(x.cluster)...)
 	x.accused(&s)
-	if len(x.findings) == before && len(committed) > 0 {
+	if len(x.findings) == before && s.Answering() > 0 {
 		x.ok("states", "no replica lags, is in doubt or suspects another")
 	}
 }

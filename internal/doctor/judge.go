@@ -15,7 +15,7 @@ import (
 	"bfsd/replica/wire"
 )
 
-// up is the number of replicas that can take part.
+// up is the number of replicas that run and have a link. The verdict says which of them count.
 func (s Report) up() int {
 	up := 0
 	for i := range s.Replicas {
@@ -31,19 +31,14 @@ func (s Report) alone(r *Replica) bool {
 	return r.Up && r.Peers == 0 && len(s.Replicas) > 1
 }
 
-// Working is the number of replicas that can reach agreement: those that are up, or, if these are a quorum, those of
-// them with links to enough others.
-func (s Report) Working(f int) int {
-	up, linked := s.up(), 0
-	if up < 2*f+1 {
-		return up
-	}
+// Answering is the number of replicas that run in the report's epoch.
+func (s Report) Answering() (n int) {
 	for i := range s.Replicas {
-		if r := &s.Replicas[i]; r.Up && r.Peers >= 2*f {
-			linked++
+		if s.Replicas[i].Up {
+			n++
 		}
 	}
-	return linked
+	return n
 }
 
 // files is the median of the file system's usage that replicas report.
@@ -111,18 +106,27 @@ func numbered(ids []uint32) string {
 
 const sharedKeyAdvice = "Stop one of them. Each machine needs its own gateway key: bfsd gateway add NAME makes one."
 
-// sharedKeys describes the clients whose key two processes use, according to the replicas.
+// sharedKeys describes the clients whose key two processes use, according to f+1 replicas.
 func (s Report) sharedKeys(cluster *config.Cluster) (lines []string) {
 	for _, r := range s.Replicas {
 		for _, k := range r.SharedKeys[:min(len(r.SharedKeys), len(cluster.Clients))] {
 			line := fmt.Sprintf("two processes use the key of client %d (%s): the one at %s is served, the one at %s is not",
 				k.Client, cluster.FrontEndName(wire.ClientID(k.Client)), hostIn(k.Served), hostIn(k.Refused))
-			if !slices.Contains(lines, line) {
+			if s.seeShared(k.Client) > cluster.F() && !slices.Contains(lines, line) {
 				lines = append(lines, line)
 			}
 		}
 	}
 	return lines
+}
+
+func (s Report) seeShared(client uint32) (replicas int) {
+	for _, r := range s.Replicas {
+		if slices.ContainsFunc(r.SharedKeys, func(k observe.SharedKey) bool { return k.Client == client }) {
+			replicas++
+		}
+	}
+	return replicas
 }
 
 // followers names the front ends that have promises of 2f+1 replicas.
@@ -151,9 +155,6 @@ func hostIn(addr string) string {
 	}
 	return host
 }
-
-// lagTold is how many batches behind the median a replica may be without a warning: they are in flight.
-const lagTold = 64
 
 // outdatedKeys describes the keys in a replica's cluster.toml that differ from the replicated state; "" if none do.
 func outdatedKeys(k *observe.KeyStatus) string {

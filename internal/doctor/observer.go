@@ -6,6 +6,7 @@ import (
 
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/epoch/follow"
+	"bfsd/internal/verdict"
 	"bfsd/replica/config"
 )
 
@@ -34,6 +35,27 @@ func Observe(path string) (*Observer, error) {
 // the peer addresses, which a firewall may treat differently.
 func (o *Observer) Survey(ctx context.Context, timeout time.Duration) (*config.Cluster, Report) {
 	return o.look(ctx, timeout, func(c *config.Cluster) Report { return survey(ctx, c, timeout, time.Now) })
+}
+
+// settleTimeouts is how long Settled waits, in timeouts for an answer.
+const settleTimeouts = 4
+
+// Settled is Survey for a caller that looks only once. It gives a view change or a start some time
+// to end, so that a short pause does not pass for an outage.
+func (o *Observer) Settled(ctx context.Context, timeout time.Duration) (*config.Cluster, Report) {
+	deadline := time.Now().Add(settleTimeouts * timeout)
+	for {
+		cluster, report := o.Survey(ctx, timeout)
+		mayPass := report.Verdict.QuorumOf(verdict.Good, verdict.Lagging, verdict.Muted, verdict.ChangingView, verdict.Fetching, verdict.InDoubt)
+		if report.Verdict.Serves() || !mayPass || time.Now().After(deadline) {
+			return cluster, report
+		}
+		select {
+		case <-time.After(waitPoll):
+		case <-ctx.Done():
+			return cluster, report
+		}
+	}
 }
 
 func (o *Observer) look(ctx context.Context, timeout time.Duration, ask func(*config.Cluster) Report) (*config.Cluster, Report) {

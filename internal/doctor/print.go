@@ -9,6 +9,7 @@ import (
 	"text/tabwriter"
 
 	"bfsd/internal/terminal"
+	"bfsd/internal/verdict"
 	"bfsd/replica/config"
 	"bfsd/replica/observe"
 )
@@ -34,7 +35,10 @@ func (s Report) epochSuffix() string {
 
 // Print writes the report as a table, with warnings below it. path is the cluster file's.
 func (s Report) Print(w io.Writer, cluster *config.Cluster, path string) error {
-	fmt.Fprintf(w, "%d of %d replicas up, %s; view %d, primary %d%s\n", s.up(), cluster.N(), mayFail(s.Working(cluster.F()), cluster.F()), s.View, s.Primary, s.epochSuffix())
+	fmt.Fprintf(w, "%d of %d replicas up, %s; view %d, primary %d%s\n", s.up(), cluster.N(), mayFail(&s.Verdict), s.View, s.Primary, s.epochSuffix())
+	for _, reason := range s.Verdict.Reasons() {
+		fmt.Fprintf(w, "  %s\n", reason)
+	}
 	if note := s.blockedNote(cluster.F()); note != "" {
 		fmt.Fprintf(w, "WARNING: %s\n", note)
 	}
@@ -135,8 +139,10 @@ func (s Report) Print(w io.Writer, cluster *config.Cluster, path string) error {
 }
 
 // mayFail describes how many more replicas may fail without interrupting service.
-func mayFail(up, f int) string {
-	switch spare := up - (2*f + 1); {
+func mayFail(v *verdict.Verdict) string {
+	switch spare := v.Spare; {
+	case spare < 0 && v.QuorumOf(verdict.Good):
+		return "but calls wait"
 	case spare < 0:
 		return fmt.Sprintf("%d more needed", -spare)
 	case spare == 0:
@@ -148,39 +154,26 @@ func mayFail(up, f int) string {
 
 // Line summarises the status in one line.
 func (s Report) Line(cluster *config.Cluster) string {
-	var committed []uint64
 	var notes []string
-	for _, r := range s.Replicas {
-		if s.alone(&r) {
-			notes = append(notes, fmt.Sprintf("replica %d has no links", r.ID))
-			continue
+	for id, r := range s.Verdict.Replicas {
+		switch {
+		case r.Is(verdict.Down, verdict.Starting):
+			notes = append(notes, fmt.Sprintf("replica %d down", id))
+		case s.alone(&s.Replicas[id]):
+			notes = append(notes, fmt.Sprintf("replica %d has no links", id))
+		case r.Is(verdict.InDoubt):
+			notes = append(notes, fmt.Sprintf("replica %d is in doubt", id))
+		case !r.Is(verdict.Good):
+			notes = append(notes, fmt.Sprintf("replica %d %s", id, r.Why))
 		}
-		if r.Outside != "" {
-			notes = append(notes, fmt.Sprintf("replica %d %s", r.ID, r.outsideText()))
-			continue
-		}
-		if !r.Up {
-			notes = append(notes, fmt.Sprintf("replica %d down", r.ID))
-			continue
-		}
-		committed = append(committed, r.Committed)
 	}
-	state := "working"
-	if s.Working(cluster.F()) < 2*cluster.F()+1 {
-		state = "stopped"
-	}
-	median := uint64(0)
-	if len(committed) > 0 {
-		slices.Sort(committed)
-		median = committed[len(committed)/2]
-	}
-	for _, r := range s.Replicas {
-		if r.Up && r.Committed+lagTold < median {
-			notes = append(notes, fmt.Sprintf("replica %d is %d batches behind", r.ID, median-r.Committed))
-		}
-		if r.Up && r.InDoubt {
-			notes = append(notes, fmt.Sprintf("replica %d is in doubt", r.ID))
-		}
+	notes = append(notes, s.Verdict.Limits...)
+	state := "stopped"
+	switch {
+	case s.Verdict.Serves():
+		state = "working"
+	case s.Verdict.Paused():
+		state = "paused"
 	}
 	for _, said := range s.suspicions() {
 		notes = append(notes, said.text)
@@ -191,7 +184,7 @@ func (s Report) Line(cluster *config.Cluster) string {
 	if s.Change != nil {
 		notes = append(notes, s.changeText())
 	}
-	line := fmt.Sprintf("%s, %d of %d up, view %d, primary %d, committed %d", state, s.up(), cluster.N(), s.View, s.Primary, median) + s.epochSuffix()
+	line := fmt.Sprintf("%s, %d of %d up, view %d, primary %d, committed %d", state, s.up(), cluster.N(), s.View, s.Primary, s.Verdict.Committed) + s.epochSuffix()
 	if len(notes) > 0 {
 		line += "; " + strings.Join(notes, "; ")
 	}

@@ -21,14 +21,14 @@ func TestNotReadySaysWhatIsMissing(t *testing.T) {
 		}
 		return all
 	}
-	if missing := notReady(ready(), []uint32{0, 1, 2, 3}, 100, 2); missing != nil {
+	if missing := notReady(ready(), 0, 1, 2, 3); missing != nil {
 		t.Errorf("ready replicas lack %q", missing)
 	}
 	for _, tt := range []struct {
 		says   string
 		change func(*Replica)
 	}{
-		{"does not answer", func(r *Replica) { r.Up = false }},
+		{"does not answer", func(r *Replica) { r.Up, r.Error = false, "timeout" }},
 		{"links to 1", func(r *Replica) { r.Peers = 1 }},
 		{"fetches", func(r *Replica) { r.Fetching = true }},
 		{"does not vote", func(r *Replica) { r.InDoubt = true }},
@@ -39,47 +39,25 @@ func TestNotReadySaysWhatIsMissing(t *testing.T) {
 	} {
 		all := ready()
 		tt.change(&all[2])
-		missing := notReady(all, []uint32{1, 2}, 100, 2)
+		missing := notReady(all, 1, 2)
 		if len(missing) != 1 || !strings.HasPrefix(missing[0], "replica 2 ") || !strings.Contains(missing[0], tt.says) {
 			t.Errorf("%q is what is missing, want replica 2 alone, and %q", missing, tt.says)
 		}
-		if missing := notReady(all, []uint32{0, 1}, 100, 2); missing != nil {
+		if missing := notReady(all, 0, 1); missing != nil {
 			t.Errorf("%s: others lack %q", tt.says, missing)
 		}
 	}
 }
 
-func TestAQuorumMustBeInOneView(t *testing.T) {
-	in := func(views ...uint64) []Replica {
-		all := make([]Replica, 4)
-		for i, v := range views {
-			all[i].Up, all[i].Active, all[i].View = true, true, v
-		}
-		return all
-	}
-	if !inOneView(in(3, 3, 3), 3) || !inOneView(in(4, 3, 3, 3), 3) {
-		t.Error("three of four are in view 3, and that is not enough")
-	}
-	if inOneView(in(4, 4, 3, 3), 3) || inOneView(in(3, 3), 3) {
-		t.Error("two are a quorum")
-	}
-	leaving := in(3, 3, 3)
-	leaving[1].Active = false
-	if inOneView(leaving, 3) {
-		t.Error("one of three waits for the view to begin")
-	}
+func notReady(all []Replica, wanted ...uint32) []string {
+	return Report{Replicas: all, Verdict: Judge(0, all)}.Unready(wanted, 100)
 }
 
-// One replica's word does not decide what the group has committed.
-func TestGroupCommittedTakesFPlusOneWords(t *testing.T) {
-	all := []Replica{{Up: true}, {Up: true}, {Up: true}, {}}
-	all[0].Committed, all[1].Committed, all[2].Committed, all[3].Committed = 1<<60, 90, 80, 70
-	if seq, ok := (Report{Replicas: all}).Committed(1); !ok || seq != 90 {
-		t.Errorf("the group has committed %d (%v), want 90", seq, ok)
-	}
-	all[2].Up = false
-	if _, ok := (Report{Replicas: all}).Committed(1); ok {
-		t.Error("two of four are a quorum")
+func TestWaitNeedsAQuorumBesidesTheWantedReplica(t *testing.T) {
+	p := newPatient(t)
+	p.statuses[2].InDoubt, p.statuses[3].InDoubt = true, true
+	if missing := p.status("4 of 4 replicas up, 1 more needed").Unready([]uint32{0}, 0); len(missing) != 2 {
+		t.Errorf("wait misses %q", missing)
 	}
 }
 
@@ -120,12 +98,6 @@ func TestStatusTellsSuspicionsSafely(t *testing.T) {
 	line := s.Line(&config.Cluster{Replicas: make([]config.Replica, 4)})
 	if strings.Contains(line, "\x1b") || len(line) > 4096 || !strings.Contains(line, "replica 0 suspects replica 1: ?[2Jxxx") {
 		t.Errorf("%d bytes: %.200s", len(line), line)
-	}
-}
-
-func TestMayFail(t *testing.T) {
-	if got := mayFail(3, 1) + "; " + mayFail(4, 1); got != "none of them may fail; 1 more may fail" {
-		t.Error(got)
 	}
 }
 

@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"context"
+	"net"
 	"net/http"
 	"reflect"
 	"sync"
@@ -9,8 +10,10 @@ import (
 
 	"bfsd/internal/statuspage"
 	"bfsd/internal/terminal"
+	"bfsd/internal/verdict"
 	"bfsd/replica/config"
 	"bfsd/replica/observe"
+	"bfsd/replica/transport"
 )
 
 // Report is what status --json prints.
@@ -21,6 +24,8 @@ type Report struct {
 
 	Epoch  uint64  `json:"epoch"`            // that cluster.toml and the chain prove
 	Change *Change `json:"change,omitempty"` // in progress
+
+	Verdict verdict.Verdict `json:"verdict"`
 }
 
 // Replica is one replica's answer.
@@ -42,13 +47,25 @@ const statusBytesMax = 1 << 16
 
 // Ask asks all replicas for their status, concurrently.
 func Ask(ctx context.Context, cluster *config.Cluster, timeout time.Duration) Report {
-	return askAll(ctx, cluster, timeout, time.Now)
+	return AskOver(ctx, nil, cluster, timeout)
+}
+
+// AskOver is Ask over a given network; nil is the machine's.
+func AskOver(ctx context.Context, dial transport.Dial, cluster *config.Cluster, timeout time.Duration) Report {
+	client := *askReplicas
+	if dial != nil {
+		client.Transport = &http.Transport{
+			DisableKeepAlives: true,
+			DialContext:       func(ctx context.Context, _, addr string) (net.Conn, error) { return dial(ctx, addr) },
+		}
+	}
+	return askAll(ctx, &client, cluster, timeout, time.Now)
 }
 
 func survey(ctx context.Context, cluster *config.Cluster, timeout time.Duration, now func() time.Time) Report {
 	dialed := make(chan []error, 1)
 	go func() { dialed <- dialPeers(ctx, cluster, timeout) }()
-	report := askAll(ctx, cluster, timeout, now)
+	report := askAll(ctx, askReplicas, cluster, timeout, now)
 	for i, err := range <-dialed {
 		if err != nil {
 			report.Replicas[i].peerErr, report.Replicas[i].PeerError = err, terminal.Printable(err.Error())
@@ -60,14 +77,14 @@ func survey(ctx context.Context, cluster *config.Cluster, timeout time.Duration,
 	return report
 }
 
-func askAll(ctx context.Context, cluster *config.Cluster, timeout time.Duration, now func() time.Time) Report {
+func askAll(ctx context.Context, client *http.Client, cluster *config.Cluster, timeout time.Duration, now func() time.Time) Report {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	report := Report{Replicas: make([]Replica, cluster.N()), Epoch: cluster.Epoch.Number}
 	var wg sync.WaitGroup
 	for i, r := range cluster.Replicas {
 		wg.Go(func() {
-			said := ask(ctx, r.Status, now)
+			said := ask(ctx, client, r.Status, now)
 			said.ID = uint32(i) // not the id that the replica claims
 			if why := said.OutsideOf(report.Epoch); why != "" && said.Error == "" {
 				// Its words about others concern another group.
@@ -78,7 +95,8 @@ func askAll(ctx context.Context, cluster *config.Cluster, timeout time.Duration,
 	}
 	wg.Wait()
 	report.Change = agreedChange(report.Replicas, cluster.F())
-	report.View = weakView(report.Replicas, cluster.F())
+	report.Verdict = Judge(report.Epoch, report.Replicas)
+	report.View = report.Verdict.View
 	report.Primary = uint32(report.View % uint64(cluster.N()))
 	return report
 }
@@ -88,12 +106,12 @@ var askReplicas = &http.Client{CheckRedirect: func(*http.Request, []*http.Reques
 
 // ask queries a replica's status address. Text in the answer, which may be a faulty replica's, is made safe for a
 // terminal.
-func ask(ctx context.Context, addr string, now func() time.Time) Replica {
+func ask(ctx context.Context, client *http.Client, addr string, now func() time.Time) Replica {
 	if addr == "" {
 		return Replica{Error: "it has no status address"}
 	}
 	asked, began := now(), time.Now()
-	status, err := Fetch(ctx, askReplicas, addr)
+	status, err := Fetch(ctx, client, addr)
 	if err != nil {
 		return Replica{Error: terminal.Printable(err.Error())}
 	}
@@ -106,21 +124,4 @@ func ask(ctx context.Context, addr string, now func() time.Time) Replica {
 func Fetch(ctx context.Context, client *http.Client, addr string) (s observe.Status, err error) {
 	err = statuspage.Get(ctx, client, addr, "/status", statusBytesMax, &s)
 	return s, err
-}
-
-// weakView is the highest view that f+1 replicas have reached, so at least one correct one has.
-func weakView(replicas []Replica, f int) uint64 {
-	var best uint64
-	for _, candidate := range replicas {
-		reached := 0
-		for _, r := range replicas {
-			if r.Up && r.View >= candidate.View {
-				reached++
-			}
-		}
-		if candidate.Up && reached > f {
-			best = max(best, candidate.View)
-		}
-	}
-	return best
 }

@@ -31,12 +31,12 @@ func (o *Observer) Wait(ctx context.Context, wanted []uint32, timeout time.Durat
 		if err != nil {
 			return err
 		}
-		if seq, ok := report.Committed(cluster.F()); ok && goal == nil {
-			goal = &seq
+		if report.Answering() >= cluster.Quorum() && goal == nil {
+			goal = &report.Verdict.Committed
 		}
 		missing := []string{fmt.Sprintf("fewer than %d of %d replicas answer; to see which: bfsd status --config %s", 2*cluster.F()+1, cluster.N(), terminal.Quote(o.path))}
 		if goal != nil {
-			missing = report.Unready(ids, *goal, cluster.F())
+			missing = report.Unready(ids, *goal)
 		}
 		if len(missing) == 0 {
 			return nil

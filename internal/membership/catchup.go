@@ -66,7 +66,7 @@ func (r *run) nextCheckpoint(next group) (checkpoint uint64, err error) {
 	interval := now.Tunables.CheckpointInterval
 	err = r.await(func() (lacks, error) {
 		report, planned := r.askBoth(now, next)
-		committed, ok := report.Committed(now.F())
+		committed, ok := report.Verdict.Committed, report.Answering() >= now.Quorum()
 		if !ok {
 			return lacks{faults: []string{"too few replicas tell their status"}}, nil
 		}

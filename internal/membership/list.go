@@ -40,7 +40,7 @@ func List(ctx context.Context, path string, timeout time.Duration) (*Listing, er
 	l := &Listing{Epoch: now.Epoch.Number, Tolerates: now.F(), Change: report.Change}
 	for i, r := range now.Replicas {
 		a := &report.Replicas[i]
-		l.Replicas = append(l.Replicas, Member{ID: a.ID, Peer: r.Peer, NFS: r.NFS, Status: r.Status, Key: r.Key, Up: a.Up, Problem: unfit(a, now)})
+		l.Replicas = append(l.Replicas, Member{ID: a.ID, Peer: r.Peer, NFS: r.NFS, Status: r.Status, Key: r.Key, Up: a.Up, Problem: unfit(report.Replicas, i, now)})
 	}
 	unfinished, err := loadRecord(filepath.Dir(path), now.ID)
 	if unfinished != nil {

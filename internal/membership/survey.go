@@ -24,14 +24,8 @@ type survey struct {
 }
 
 // unfit says why a replica does not count as working in an epoch; "" if it does.
-func unfit(a *doctor.Replica, in *config.Cluster) string {
-	switch {
-	case a.Error != "":
-		return fmt.Sprintf("replica %d does not answer: %s", a.ID, a.Error)
-	case a.Joins() || a.Retired() || a.EpochNumber() != in.Epoch.Number:
-		return fmt.Sprintf("replica %d does not run in epoch %d", a.ID, in.Epoch.Number)
-	}
-	if err := doctor.Ready(a.Status, in.F()); err != nil {
+func unfit(answers []doctor.Replica, id int, in *config.Cluster) string {
+	if err := answers[id].CaughtUp(doctor.Judge(in.Epoch.Number, answers).Replicas[id], 0); err != nil {
 		return err.Error()
 	}
 	return ""
@@ -44,7 +38,7 @@ func (s *survey) faults() []string {
 		if s.next[i].New {
 			continue
 		}
-		if why := cmp.Or(unfit(&s.answers[i], s.now), s.noOffer(i)); why != "" {
+		if why := cmp.Or(unfit(s.answers, i, s.now), s.noOffer(i)); why != "" {
 			all = append(all, why)
 			if !slices.Contains(s.despite, uint32(i)) {
 				faults = append(faults, fmt.Sprintf("%s (repair or replace it first, or add --despite %d)", why, i))
@@ -166,7 +160,7 @@ func (s *survey) hasOwnCheckpoint() bool {
 // notVoting describes the newcomers on which the epoch that has begun cannot rely yet.
 func (s *survey) notVoting() (pending []string) {
 	for _, id := range s.next.newcomers() {
-		if why := unfit(&s.answers[id], s.now); why != "" {
+		if why := unfit(s.answers, id, s.now); why != "" {
 			pending = append(pending, why)
 		}
 	}

@@ -62,11 +62,17 @@ type member struct {
 
 // simulate runs a test with a new cluster, whose members it starts itself. The clients are the
 // gateway desk and the operators op1 and op2.
-func simulate(t *testing.T, test func(*testing.T, *site)) {
+func simulate(t *testing.T, test func(*testing.T, *site)) { simulateGroup(t, 4, test) }
+
+func simulateGroup(t *testing.T, replicas int, test func(*testing.T, *site)) {
+	var hosts []string
+	for i := range replicas {
+		hosts = append(hosts, fmt.Sprint("192.0.2.", i+1))
+	}
 	simtime.Test(t, func(t *testing.T) {
 		s := &site{t: t, dir: t.TempDir()}
 		plan := clusterdir.Plan{
-			Dir: s.dir, Hosts: []string{"192.0.2.1", "192.0.2.2", "192.0.2.3", "192.0.2.4"}, Port: 12050,
+			Dir: s.dir, Hosts: hosts, Port: 12050,
 			Gateways: []string{"desk"}, Operators: []string{"op1", "op2"}, Durability: "os",
 		}
 		limits := config.DefaultLimits()

@@ -88,7 +88,7 @@ func (r *incarnation) workIn(ctx context.Context, chain *epoch.Chain) error {
 		r.Log.Warn("restart this replica before clients mount its new NFS address", "replica", r.id, "addr", me.NFS)
 	}
 	group, ctx := errgroup.WithContext(ctx)
-	if w := newWatchdog(cluster, r.id, r.node, r.Log); w != nil {
+	if w := newWatchdog(cluster, r.id, r.node, r.Dial, r.Log); w != nil {
 		group.Go(func() error { return w.run(ctx) })
 	}
 	spawn(group, func() {

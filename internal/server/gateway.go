@@ -89,6 +89,7 @@ func Gateway(ctx context.Context, o GatewayOptions) error {
 	}
 	o.Ready(l.Addr().String(), also != nil, o.Cluster.N())
 	group.Go(func() error { return endIfCloned(ctx, front, o.KeyFile) })
+	group.Go(func() error { return complain(ctx, front) })
 	return group.Wait()
 }
 
@@ -114,19 +115,23 @@ func (o GatewayOptions) endpoint(listens net.Addr) transport.Endpoint {
 // canServe says why a gateway's calls would wait. Links alone prove little, because linked replicas
 // may still fetch their state, so it also makes a read that no cache answers.
 func canServe(ctx context.Context, front *client.Client) error {
-	cluster, links := front.Cluster(), 0
-	for _, r := range cluster.Replicas {
-		if front.Transport().Connected(wire.Principal{Role: wire.RoleReplica, ID: uint32(r.ID)}) {
-			links++
-		}
-	}
-	if links < cluster.Quorum() {
+	if cluster, links := front.Cluster(), linksOf(front); links < cluster.Quorum() {
 		return fmt.Errorf("the gateway has links to %d of %d replicas, and needs %d", links, cluster.N(), cluster.Quorum())
 	}
 	if _, err := execute[*fsstate.GetPolicyResult](ctx, front, &fsstate.GetPolicy{}); err != nil {
 		return fmt.Errorf("the replicas do not answer the gateway: %w", err)
 	}
 	return nil
+}
+
+// linksOf counts the replicas to which a client has a link.
+func linksOf(front *client.Client) (links int) {
+	for _, r := range front.Cluster().Replicas {
+		if front.Transport().Connected(wire.Principal{Role: wire.RoleReplica, ID: uint32(r.ID)}) {
+			links++
+		}
+	}
+	return links
 }
 
 // listenNFS opens the NFS ports. systemd keeps them open while the gateway restarts, except in a

@@ -6,11 +6,15 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 	"syscall"
 	"time"
 
+	"bfsd/internal/doctor"
+	"bfsd/internal/verdict"
 	"bfsd/replica"
 	"bfsd/replica/config"
+	"bfsd/replica/transport"
 	"bfsd/replica/wire"
 )
 
@@ -30,7 +34,7 @@ type watchdog struct {
 	id, n  int
 	period time.Duration
 	now    func() time.Time
-	linked func(context.Context) int // number of other replicas with a link
+	linked func(context.Context) int // number of other replicas with a link that count
 	log    *slog.Logger
 
 	putOff int // periods in a row without a recovery, because too few replicas would have remained
@@ -42,7 +46,7 @@ type watchdog struct {
 const putOffMost = 3
 
 // newWatchdog returns nil if the replicas do not recover.
-func newWatchdog(cluster *config.Cluster, id wire.ReplicaID, node *replica.Node, log *slog.Logger) *watchdog {
+func newWatchdog(cluster *config.Cluster, id wire.ReplicaID, node *replica.Node, dial transport.Dial, log *slog.Logger) *watchdog {
 	if cluster.Recovery.Period() == 0 {
 		return nil
 	}
@@ -53,9 +57,20 @@ func newWatchdog(cluster *config.Cluster, id wire.ReplicaID, node *replica.Node,
 			if err != nil {
 				return 0
 			}
-			return s.Peers
+			return reliable(s.Linked, doctor.AskOver(ctx, dial, cluster, min(watchdogPoll, cluster.Recovery.Period()/100)).Verdict)
 		},
 	}
+}
+
+// reliable counts the linked replicas that can do without this one. A link suffices where the status
+// does not answer, because replicas need not reach each other's status ports.
+func reliable(linked []uint32, v verdict.Verdict) (n int) {
+	for id, r := range v.Replicas {
+		if slices.Contains(linked, uint32(id)) && r.Is(verdict.Good, verdict.Muted, verdict.ChangingView, verdict.Down) {
+			n++
+		}
+	}
+	return n
 }
 
 // slot is the time that one replica may take to recover.
@@ -95,7 +110,7 @@ func (w *watchdog) run(ctx context.Context) error {
 				begin = w.next(now)
 				if !w.enough(linked) { // otherwise the process was stopped, or the clock set
 					w.putOff++
-					w.log.Warn("proactive recovery put off: another replica is down, and without this one too the file system would stop; bring the other one back",
+					w.log.Warn("proactive recovery put off: another replica is down or faulty, and without this one too the file system would stop; bring the other one back",
 						"replica", w.id, "next", begin, "linked", linked, "put off", w.putOff, "at most", putOffMost)
 				}
 			}

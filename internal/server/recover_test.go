@@ -16,6 +16,7 @@ import (
 	"pgregory.net/rapid"
 
 	"bfsd/internal/clusterdir"
+	"bfsd/internal/verdict"
 )
 
 // At no time is a recovery due at two replicas, and each recovers once per period.
@@ -166,4 +167,11 @@ func TestReplicasRecoverInTurn(t *testing.T) {
 		}
 		s.awaitAgreement()
 	})
+}
+
+func TestRecoveryReliesOnNoLiar(t *testing.T) {
+	v := verdict.Verdict{Replicas: []verdict.Replica{{State: verdict.Good}, {State: verdict.Good}, {State: verdict.Down}, {State: verdict.Suspected}}}
+	if n := reliable([]uint32{1, 2, 3}, v); n != 2 {
+		t.Errorf("replica 0 relies on %d others, want replica 1, and 2 with its closed status port", n)
+	}
 }

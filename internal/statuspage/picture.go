@@ -1,11 +1,13 @@
 package statuspage
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"bfsd/internal/verdict"
 	"bfsd/replica/observe"
 )
 
@@ -38,26 +40,20 @@ type Replica struct {
 	Up          bool                 `json:"up"`
 	Error       string               `json:"error,omitempty"`
 	Role        string               `json:"role"`   // primary, backup
-	Health      string               `json:"health"` // good, lagging, changing view, fetching, in doubt, cut off, differs, suspected, down, or a value of outside
+	Health      string               `json:"health"` // a verdict.State, or a value of outside
 	Status      observe.Status       `json:"status"`
 	Rejoin      string               `json:"rejoin"`
 	Disk        string               `json:"disk,omitempty"`
-	Behind      uint64               `json:"behind"` // batches behind the median
+	Behind      uint64               `json:"behind"` // batches behind what f+1 replicas have committed
 	SuspectedBy []int                `json:"suspected_by"`
 	Load        []observe.LoadSample `json:"load"`
 }
 
-// Values of Replica.Health.
+// Values of Picture.Health.
 const (
-	good      = "good"
-	degraded  = "degraded"
-	stopped   = "stopped"
-	down      = "down"
-	differs   = "differs"
-	suspected = "suspected"
-	lagging   = "lagging"
-	starting  = "starting"
-	cutOff    = "cut off"
+	good     = "good"
+	degraded = "degraded"
+	stopped  = "stopped"
 )
 
 // outside has the health of replicas that answer, but count for no quorum.
@@ -68,24 +64,28 @@ var outside = map[observe.Outside]string{
 	observe.OutsideAhead:   "in an unproven epoch",
 }
 
-// lagShown is how many batches behind the median a replica may be without a warning: they are in flight.
-const lagShown = 64
-
 // draw combines the answers. now is the time of this process's clock.
 func draw(f int, epoch uint64, answers []answer, now time.Time) Picture {
 	p := Picture{AtMs: now.UnixMilli(), Epoch: epoch, N: len(answers), F: f, Replicas: make([]Replica, len(answers))}
+	statuses := make([]*observe.Status, len(answers))
 	for i := range answers {
-		p.Replicas[i] = one(i, epoch, &answers[i])
+		if answers[i].err == nil {
+			statuses[i] = &answers[i].report.Status
+		}
+	}
+	v := verdict.Judge(epoch, statuses)
+	for i := range answers {
+		p.Replicas[i] = one(i, epoch, &answers[i], v.Replicas[i].State)
 		if p.Replicas[i].Up {
 			p.Up++
 		} else {
 			answers[i].report = observe.Report{} // its events concern another group
 		}
 	}
-	p.View = p.reached()
+	p.View = v.View
 	p.Primary = p.View % uint64(p.N)
-	p.compare()
-	p.judge()
+	p.compare(v.Committed)
+	p.summarise(&v)
 	if files := p.files(); files != nil {
 		p.Room, p.Snapshots = files.String(), files.Snapshots
 	}
@@ -102,10 +102,10 @@ func draw(f int, epoch uint64, answers []answer, now time.Time) Picture {
 }
 
 // one converts a replica's own report, and limits its size.
-func one(i int, epoch uint64, a *answer) Replica {
-	r := Replica{ID: i, Role: "backup", Health: good}
+func one(i int, epoch uint64, a *answer, state verdict.State) Replica {
+	r := Replica{ID: i, Role: "backup", Health: string(state)}
 	if a.err != nil {
-		r.Health, r.Error = down, clip(a.err.Error())
+		r.Error = clip(a.err.Error())
 		return r
 	}
 	if why := a.report.Status.OutsideOf(epoch); why != "" {
@@ -143,127 +143,54 @@ func (p *Picture) files() *observe.FileUse {
 	return observe.MedianUse(said, p.F)
 }
 
-func (p *Picture) reached() uint64 {
-	var views []uint64
-	for i := range p.Replicas {
-		if p.Replicas[i].Up {
-			views = append(views, p.Replicas[i].Status.View)
-		}
-	}
-	slices.Sort(views)
-	if len(views) <= p.F {
-		return 0
-	}
-	return views[len(views)-1-p.F]
-}
-
-// compare finds replicas that lag, have a different root, or are suspected by others.
-func (p *Picture) compare() {
-	var committed []uint64
-	for i := range p.Replicas {
-		if p.Replicas[i].Up {
-			committed = append(committed, p.Replicas[i].Status.Committed)
-		}
-	}
-	slices.Sort(committed)
+// compare sets each replica's role, lag and accusers.
+func (p *Picture) compare(committed uint64) {
+	p.Replicas[p.Primary].Role = "primary"
 	for i := range p.Replicas {
 		r := &p.Replicas[i]
-		if uint64(r.ID) == p.Primary {
-			r.Role = "primary"
-		}
-		accusers := 0
+		about := func(s observe.Suspicion) bool { return int64(s.Replica) == int64(i) }
 		for j := range p.Replicas {
-			said := p.Replicas[j].Status.Suspicions
-			about := func(s observe.Suspicion) bool { return int64(s.Replica) == int64(i) && i != j }
-			if slices.ContainsFunc(said, about) {
+			if j != i && slices.ContainsFunc(p.Replicas[j].Status.Suspicions, about) {
 				r.SuspectedBy = append(r.SuspectedBy, j)
 			}
-			if slices.ContainsFunc(said, func(s observe.Suspicion) bool { return about(s) && s.Grave() }) {
-				accusers++
-			}
 		}
-		if !r.Up {
-			continue
-		}
-		if median := committed[len(committed)/2]; median > r.Status.Committed {
-			r.Behind = median - r.Status.Committed
-		}
-		switch s := &r.Status; {
-		case s.Rejoin.How.Starting():
-			r.Health = starting
-		case s.Peers == 0 && p.N > 1:
-			r.Health = cutOff
-		case p.contradicted(r):
-			r.Health = differs
-		case accusers > p.F:
-			r.Health = suspected
-		case s.InDoubt:
-			r.Health = "in doubt"
-		case s.Fetching:
-			r.Health = "fetching"
-		case r.Behind > lagShown:
-			r.Health = lagging
-		case !s.Active:
-			r.Health = "changing view"
+		if r.Up && committed > r.Status.Committed {
+			r.Behind = committed - r.Status.Committed
 		}
 	}
 }
 
-// contradicted reports whether f+1 others have another root after the same batch: at least one of them is correct.
-func (p *Picture) contradicted(r *Replica) bool {
-	votes := map[string]int{}
-	for i := range p.Replicas {
-		if o := &p.Replicas[i]; o.Up && o.ID != r.ID && o.Status.Root != "" && o.Status.Executed == r.Status.Executed && o.Status.Committed == o.Status.Executed {
-			votes[o.Status.Root]++
-		}
-	}
-	for root, n := range votes {
-		if root != r.Status.Root && n > p.F && r.Status.Root != "" && r.Status.Committed == r.Status.Executed {
-			return true
-		}
-	}
-	return false
+// spelledOut has the states whose names say too little in a sentence.
+var spelledOut = map[verdict.State]string{
+	verdict.Differs:      "in another state than the others",
+	verdict.Suspected:    "suspected by several others",
+	verdict.Contradicted: "accused of wrong replies by a gateway",
 }
 
-// judge summarises the cluster's health in a sentence.
-func (p *Picture) judge() {
+// summarise puts the verdict into words.
+func (p *Picture) summarise(v *verdict.Verdict) {
 	var troubled []string
-	working := 0
-	for i := range p.Replicas {
-		r := &p.Replicas[i]
-		switch r.Health {
-		case good:
-			working++
-			continue
-		case lagging, "changing view":
-			working++ // it votes
+	for id, r := range v.Replicas {
+		if !r.Is(verdict.Good) {
+			troubled = append(troubled, fmt.Sprintf("replica %d is %s", id, cmp.Or(spelledOut[r.State], p.Replicas[id].Health)))
 		}
-		troubled = append(troubled, fmt.Sprintf("replica %d is %s", r.ID, map[string]string{
-			differs: "in another state than the others", suspected: "suspected by several others",
-		}[r.Health]+plain(r.Health)))
 	}
-	quorum := 2*p.F + 1
+	troubled = append(troubled, v.Limits...)
+	short := fmt.Sprintf("%d of %d replicas work, %d are needed.", v.Working, p.N, 2*p.F+1)
 	switch {
-	case working < quorum:
-		p.Health = stopped
-		p.Verdict = fmt.Sprintf("Stopped: %d of %d replicas work, %d are needed.", working, p.N, quorum)
-	case len(troubled) > 0:
-		p.Health = degraded
-		p.Verdict = fmt.Sprintf("Working, with %d of %d replicas; %d more may fail.", working, p.N, working-quorum)
+	case len(troubled) == 0:
+		p.Health, p.Verdict = good, fmt.Sprintf("Good: all %d replicas work, any %d may fail.", p.N, v.Spare)
+		return
+	case v.Serves():
+		p.Health, p.Verdict = degraded, fmt.Sprintf("Working, with %d of %d replicas; %d more may fail.", v.Working, p.N, v.Spare)
+	case v.Paused():
+		p.Health, p.Verdict = degraded, "Paused: "+short
+	case v.QuorumOf(verdict.Good):
+		p.Health, p.Verdict = stopped, "Stopped."
 	default:
-		p.Health = good
-		p.Verdict = fmt.Sprintf("Good: all %d replicas work, any %d may fail.", p.N, p.F)
+		p.Health, p.Verdict = stopped, "Stopped: "+short
 	}
-	if len(troubled) > 0 {
-		p.Verdict += " " + strings.ToUpper(troubled[0][:1]) + strings.Join(troubled, ", ")[1:] + "."
-	}
-}
-
-func plain(health string) string {
-	if health == differs || health == suspected {
-		return ""
-	}
-	return health
+	p.Verdict += " " + strings.ToUpper(troubled[0][:1]) + strings.Join(troubled, ", ")[1:] + "."
 }
 
 // Moment is an event, with the replicas that report it.

@@ -10,6 +10,9 @@ import (
 	"bfsd/replica/observe"
 )
 
+// Values of Replica.Health that programs may rely on.
+const down, differs, suspected, lagging, starting, cutOff = "down", "differs", "suspected", "lagging", "starting", "cut off"
+
 func reports(n int, change func(i int, a *answer)) []answer {
 	all := make([]answer, n)
 	for i := range all {
@@ -48,7 +51,7 @@ func TestHealth(t *testing.T) {
 			if i > 1 {
 				a.report.Status.Peers = 0
 			}
-		}, []string{good, good, cutOff, cutOff}, stopped, "Stopped: 2 of 4 replicas work, 3 are needed. Replica 2 is cut off, replica 3 is cut off."},
+		}, []string{cutOff, cutOff, cutOff, cutOff}, stopped, "Stopped: 0 of 4 replicas work, 3 are needed. Replica 0 is cut off, "},
 		{"one has another state", 4, func(i int, a *answer) {
 			if i == 1 {
 				a.report.Status.Root = "cd"
@@ -66,7 +69,7 @@ func TestHealth(t *testing.T) {
 					a.report.Status.Suspicions = append(a.report.Status.Suspicions, observe.Suspicion{Replica: j, What: "equivocation"})
 				}
 			}
-		}, []string{good, good, good, good}, good, "Good"},
+		}, []string{"changing view", good, good, good}, degraded, "0 more may fail"},
 		{"two suspect a third", 4, func(i int, a *answer) {
 			if i < 2 {
 				a.report.Status.Suspicions = []observe.Suspicion{{Replica: 3, What: "equivocation"}}

@@ -24,7 +24,8 @@ type Suspicion struct {
 	Replica uint32 `json:"replica"`
 	What    string `json:"what"`
 	Count   uint64 `json:"count"`
-	LastMs  int64  `json:"last_ms"` // Unix time
+	LastMs  int64  `json:"last_ms"`       // Unix time
+	Seq     uint64 `json:"seq,omitempty"` // the batch that the last one concerned, if any
 }
 
 // Grave reports whether the suspicion shows a fault. A correct replica on a busy machine, or with a wrong clock, causes the others, too.
@@ -148,17 +149,17 @@ func (c *chronicle) add(o Occurrence) {
 	c.occurrences = append(c.occurrences, o)
 }
 
-func (c *chronicle) suspect(replica uint32, what string, now time.Time) {
+func (c *chronicle) suspect(replica uint32, what string, seq uint64, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for i := range c.suspicions {
 		if s := &c.suspicions[i]; s.Replica == replica && s.What == what {
 			s.Count++
-			s.LastMs = now.UnixMilli()
+			s.LastMs, s.Seq = now.UnixMilli(), seq
 			return
 		}
 	}
-	c.suspicions = append(c.suspicions, Suspicion{Replica: replica, What: what, Count: 1, LastMs: now.UnixMilli()})
+	c.suspicions = append(c.suspicions, Suspicion{Replica: replica, What: what, Count: 1, LastMs: now.UnixMilli(), Seq: seq})
 }
 
 func (c *chronicle) read() ([]Occurrence, []Suspicion) {

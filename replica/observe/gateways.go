@@ -10,6 +10,9 @@ type Gateway struct {
 
 	KnowsEpochs bool   `json:"knows_epochs,omitempty"` // its release follows changes of the replicas
 	Refuses     string `json:"refuses,omitempty"`      // why it would not follow the planned change
+
+	Liars   uint64 `json:"liars,omitempty"`   // bit i: it says that replica i has given it wrong replies
+	Stalled bool   `json:"stalled,omitempty"` // it says that its calls get no result
 }
 
 // GatewaysMax limits Status.Gateways, because commands refuse a status of more than 64 KiB.

@@ -107,7 +107,7 @@ func (o *Observer) Traced(e pbft.Trace) {
 	default:
 	}
 	if accusing(e.Event) {
-		o.suspect(uint32(e.Replica), label(e.Event.String()))
+		o.suspect(uint32(e.Replica), label(e.Event.String()), e.Seq)
 	}
 }
 
@@ -123,7 +123,7 @@ func (o *Observer) Refused(from wire.Principal, err error) {
 	o.RefusedPassedOn(from, err)
 	// A forbidden request is not held against the sender: a relaying replica of an earlier release does not check this.
 	if from.Role == wire.RoleReplica && !errors.Is(err, auth.ErrForbidden) {
-		o.suspect(from.ID, suspectRefused)
+		o.suspect(from.ID, suspectRefused, 0)
 	}
 }
 
@@ -148,9 +148,9 @@ func (o *Observer) RefusedKey(c wire.ClientID) {
 }
 
 // suspect records that a replica misbehaved.
-func (o *Observer) suspect(replica uint32, what string) {
+func (o *Observer) suspect(replica uint32, what string, seq wire.Seq) {
 	o.metrics.suspicions.WithLabelValues(strconv.FormatUint(uint64(replica), 10), what).Inc()
-	o.chronicle.suspect(replica, what, time.Now())
+	o.chronicle.suspect(replica, what, uint64(seq), time.Now())
 }
 
 // StoreFault records a fault of the disk. It is safe on any goroutine, like the two that follow.

@@ -99,7 +99,7 @@ func TestAChronicleIsBounded(t *testing.T) {
 	now := time.Now()
 	for i := range 3 * occurrencesKept {
 		c.note(pbft.Trace{Event: pbft.TraceEquivocation, View: 1, Seq: wire.Seq(i), Replica: 2}, now)
-		c.suspect(2, "equivocation", now)
+		c.suspect(2, "equivocation", 0, now)
 		c.note(pbft.Trace{Event: pbft.TraceCommitted, Seq: wire.Seq(i)}, now)
 	}
 	occurrences, suspicions := c.read()

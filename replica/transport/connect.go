@@ -84,7 +84,8 @@ func (t *Transport) establish(p *peer) (e established, err error) {
 			e.close()
 		}
 	}()
-	e.conn = tls.Client(e.meter, t.tls)
+	e.config = t.dialing.Load()
+	e.conn = tls.Client(e.meter, e.config)
 	if err := t.handshake(ctx, e.conn); err != nil {
 		return e, err
 	}

@@ -17,13 +17,15 @@ import (
 
 // claims is what a certificate says besides its owner's name.
 type claims struct {
-	epoch  uint64
-	serves Endpoint
-	knows  string
+	epoch     uint64
+	serves    Endpoint
+	knows     string
+	complaint Complaint
 }
 
 func (c claims) addTo(subject *pkix.Name) {
 	c.serves.addTo(subject)
+	c.complaint.addTo(subject)
 	if c.epoch > 0 {
 		subject.SerialNumber = strconv.FormatUint(c.epoch, 10)
 	}

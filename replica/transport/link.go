@@ -23,6 +23,8 @@ type link struct {
 	serves Endpoint           // as the peer says
 	knows  string             // likewise
 
+	complaint Complaint // the peer's
+
 	bulkEnd atomic.Uint64 // meter.out after the last part of a large frame
 
 	retired atomic.Bool // replaced by a newer link

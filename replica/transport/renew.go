@@ -24,6 +24,7 @@ const (
 // established is a connection that both sides have accepted.
 type established struct {
 	conn   *tls.Conn
+	config *tls.Config
 	meter  *meteredConn
 	frames *frameReader
 	close  func()
@@ -47,7 +48,7 @@ func (t *Transport) dialed(p *peer, first established) error {
 			defer c.close()
 			ended <- t.serve(p, c.conn, c.meter, c.frames)
 		})
-		next, err := t.renewal(p, ended, before)
+		next, err := t.renewal(p, c.config, ended, before)
 		if next == nil {
 			return err
 		}
@@ -59,7 +60,7 @@ func (t *Transport) dialed(p *peer, first established) error {
 // renewal waits until the link is due for renewal and returns a new connection; nil and the reason if the link has
 // ended. It waits for the previous link to go first: each side keeps one retired link (serve), and with three links the
 // two sides could disagree about which one is the newest.
-func (t *Transport) renewal(p *peer, ended <-chan error, before <-chan struct{}) (*established, error) {
+func (t *Transport) renewal(p *peer, config *tls.Config, ended <-chan error, before <-chan struct{}) (*established, error) {
 	// Subtract up to a quarter, so that links established together are not renewed together.
 	due := time.Now().Add(t.cfg.RenewAfter - rand.N(t.cfg.RenewAfter/4+1))
 	ticker := time.NewTicker(min(t.cfg.RenewAfter/16+1, time.Second))
@@ -78,7 +79,7 @@ func (t *Transport) renewal(p *peer, ended <-chan error, before <-chan struct{})
 				}
 			}
 			l := p.current()
-			if l == nil || now.Before(due) && l.usage() < t.cfg.recordsMax {
+			if l == nil || now.Before(due) && l.usage() < t.cfg.recordsMax && config == t.dialing.Load() {
 				continue
 			}
 		}

@@ -23,6 +23,7 @@ type PeerStats struct {
 	Host      netip.Addr // at the other end of the link; zero without one
 	Serves    Endpoint   // as the peer says
 	Knows     string     // its Config.Knows; "" without a link, or if its release knows no epochs
+	Complaint Complaint  // as the peer says
 
 	Links               uint64 // total
 	FramesIn, BytesIn   uint64

@@ -126,9 +126,10 @@ func Peers(c *config.Cluster, self wire.Principal) []Peer {
 
 // Transport manages one principal's links. Its methods are safe for concurrent use.
 type Transport struct {
-	cfg    Config
-	tls    *tls.Config
-	roster atomic.Pointer[roster]
+	cfg     Config
+	tls     *tls.Config
+	dialing atomic.Pointer[tls.Config] // tls, with the newest Complaint
+	roster  atomic.Pointer[roster]
 
 	serial  *big.Int    // of the certificate: see rival.go
 	counted []PeerStats // by Config.Previous
@@ -209,11 +210,11 @@ func New(cfg Config) (*Transport, error) {
 		peers = append(peers, t.newPeer(c))
 	}
 	t.roster.Store(new(roster).with(peers...))
-	cert, err := newCertificate(cfg.Self.String(), cfg.Keys.TLSKey(), t.serial, claims{t.Epoch(), cfg.Serves, cfg.Knows})
-	if err != nil {
+	var err error
+	if t.tls, err = t.certify(Complaint{}); err != nil {
 		return nil, err
 	}
-	t.tls = newTLSConfig(cert, t.cfg.Versions, t.allowed)
+	t.dialing.Store(t.tls)
 	if cfg.Chain != nil {
 		offerChain(t.tls)
 	}
@@ -309,7 +310,7 @@ func (t *Transport) serve(p *peer, conn *tls.Conn, meter *meteredConn, frames *f
 	limitUnsent(meter.Conn)
 	l := &link{peer: p, conn: conn, meter: meter, frames: frames, sent: t.cfg.Sent, closed: make(chan struct{})}
 	subject := &conn.ConnectionState().PeerCertificates[0].Subject
-	l.serves, l.knows = endpointIn(subject), knowsIn(subject)
+	l.serves, l.knows, l.complaint = endpointIn(subject), knowsIn(subject), complaintIn(subject)
 	old := p.link.Swap(l)
 	if old != nil {
 		old.retired.Store(true) // before its writer notices the replacement
@@ -367,7 +368,7 @@ func (t *Transport) Stats() Stats {
 		if l := p.current(); l != nil {
 			remote, _ := l.meter.RemoteAddr().(*net.TCPAddr) // nil on a simulated network, which gives zero
 			s.Peers[i].Host, s.Peers[i].Serves = remote.AddrPort().Addr().Unmap(), l.serves
-			s.Peers[i].Knows = l.knows
+			s.Peers[i].Knows, s.Peers[i].Complaint = l.knows, l.complaint
 		}
 	}
 	return s

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"bfsd/internal/doctor"
+	"bfsd/internal/exit"
 	"bfsd/replica/config"
 	"bfsd/replica/observe"
 )
@@ -45,7 +46,7 @@ func (s *Site) Status(dir string) Status {
 	var out, errs bytes.Buffer
 	cmd := s.Command(s.T.Context(), "status", "--json", "--config", filepath.Join(dir, "cluster.toml"))
 	cmd.Stdout, cmd.Stderr = &out, &errs
-	if err := cmd.Run(); err != nil {
+	if err := cmd.Run(); err != nil && cmd.ProcessState.ExitCode() != exit.NoQuorum { // callers wait for a quorum
 		s.T.Fatalf("bfsd status: %v\n%s%s", err, &out, &errs)
 	}
 	var report Status

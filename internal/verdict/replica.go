@@ -1,0 +1,87 @@
+package verdict
+
+import (
+	"fmt"
+	"slices"
+
+	"bfsd/replica/observe"
+)
+
+// State is the condition of one replica. Only a Good one counts.
+type State string
+
+// The states.
+const (
+	Good         State = "good"
+	Down         State = "down"
+	Outside      State = "outside" // of the epoch
+	Starting     State = "starting"
+	CutOff       State = "cut off"
+	Differs      State = "differs"      // its root is not that of the others
+	Suspected    State = "suspected"    // by more than f replicas
+	Contradicted State = "contradicted" // a gateway has got wrong replies from it
+	InDoubt      State = "in doubt"
+	Fetching     State = "fetching"
+	Lagging      State = "lagging"
+	Muted        State = "muted"
+	ChangingView State = "changing view"
+)
+
+// Replica is the verdict on one replica.
+type Replica struct {
+	State State  `json:"state"`
+	Why   string `json:"why,omitempty"` // it does not count; follows "replica 2 "
+}
+
+// Is reports whether the replica is in one of these states.
+func (r Replica) Is(states ...State) bool { return slices.Contains(states, r.State) }
+
+func because(state State, format string, args ...any) Replica {
+	return Replica{state, fmt.Sprintf(format, args...)}
+}
+
+// A busy replica may be so many batches behind.
+const (
+	ownLagMax  = 64  // by its own account
+	seenLagMax = 256 // by the others' statuses, which are from slightly different moments
+)
+
+// Own is the part of Judge that needs only the replica's own status.
+func Own(s *observe.Status, epoch uint64, f int) Replica {
+	switch {
+	case s == nil:
+		return because(Down, "does not answer")
+	case s.OutsideOf(epoch) != "":
+		return outside(s, epoch)
+	case s.Rejoin.How.Starting():
+		return because(Starting, "%v", s.Rejoin)
+	case s.Peers < 2*f:
+		return because(CutOff, "has links to %d other replicas, and needs %d", s.Peers, 2*f)
+	case s.InDoubt:
+		return because(InDoubt, "does not vote yet, because it may have forgotten what it said")
+	case s.Fetching:
+		return because(Fetching, "fetches the state")
+	case lag(s.Rejoin.Executed, s.Rejoin.Target) > ownLagMax:
+		return because(Lagging, "is %d batches behind", s.Rejoin.Target-s.Rejoin.Executed)
+	case s.Muted:
+		return because(Muted, "holds back its replies for a moment, because it may have granted read leases before its start")
+	case !s.Active:
+		return because(ChangingView, "waits for view %d to begin", s.View)
+	}
+	return Replica{State: Good}
+}
+
+func lag(own, others uint64) uint64 { return others - min(own, others) }
+
+func outside(s *observe.Status, epoch uint64) Replica {
+	switch s.OutsideOf(epoch) {
+	case observe.OutsideJoining:
+		return because(Outside, "is a newcomer, and does not vote yet")
+	case observe.OutsideRetired:
+		return because(Outside, "is retired: it has no key for epoch %d", s.EpochNumber())
+	case observe.OutsideBehind:
+		return because(Outside, "is still in epoch %d", s.EpochNumber())
+	default:
+		return because(Outside, "claims epoch %d, for which this machine has no proof", s.EpochNumber())
+	}
+}

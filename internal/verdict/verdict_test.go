@@ -1,0 +1,109 @@
+package verdict
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"bfsd/replica/observe"
+)
+
+type statuses []*observe.Status
+
+func healthy(n int) (all statuses) {
+	for id := range n {
+		s := &observe.Status{Active: true, Executed: 1000, Committed: 1000, Stable: 896, Root: "ab", Peers: n - 1, ClockMs: 1e12}
+		for other := range n {
+			if other != id {
+				s.Linked = append(s.Linked, uint32(other))
+			}
+		}
+		all = append(all, s)
+	}
+	return all
+}
+
+func unlink(s *observe.Status, id uint32) {
+	s.Linked = slices.DeleteFunc(s.Linked, func(other uint32) bool { return other == id })
+	s.Peers = len(s.Linked)
+}
+
+// twoSay changes the statuses of replicas 0 and 1.
+func twoSay(change func(*observe.Status)) func(statuses) {
+	return func(all statuses) {
+		change(all[0])
+		change(all[1])
+	}
+}
+
+func suspect(what string, age time.Duration, seq uint64) func(statuses) {
+	return twoSay(func(s *observe.Status) {
+		s.Suspicions = []observe.Suspicion{{Replica: 3, What: what, LastMs: s.ClockMs - age.Milliseconds(), Seq: seq}}
+	})
+}
+
+func relay(gateways ...observe.Gateway) func(statuses) {
+	return twoSay(func(s *observe.Status) { s.Gateways = gateways })
+}
+
+func TestHowManyOfFourMayFail(t *testing.T) {
+	for name, test := range map[string]struct {
+		harm  func(statuses)
+		spare int
+		why   string
+	}{
+		"under load":           {func(s statuses) { s[3].Committed, s[3].Rejoin = 800, observe.Rejoin{Executed: 800, Target: 840} }, 1, ""},
+		"behind":               {func(s statuses) { s[3].Rejoin = observe.Rejoin{Executed: 900, Target: 1000} }, 0, "100 batches behind"},
+		"behind, unaware":      {func(s statuses) { s[3].Committed = 700 }, 0, "300 batches behind"},
+		"two wiped":            {twoSay(func(s *observe.Status) { s.InDoubt = true }), -1, "does not vote"},
+		"dead and fetching":    {func(s statuses) { s[2], s[3].Fetching = nil, true }, -1, "fetches"},
+		"two views":            {twoSay(func(s *observe.Status) { s.View = 1 }), -3, "unlike the others"},
+		"a missing link":       {func(s statuses) { unlink(s[0], 1) }, 0, "no link to each other"},
+		"invented links":       {twoSay(func(s *observe.Status) { unlink(s, 3) }), 0, "replica 3 has too few links"},
+		"an old equivocation":  {suspect("equivocation", time.Hour, 1), 0, "suspected by 2"},
+		"a recent divergence":  {suspect("diverging_checkpoint", time.Minute, 0), 0, "suspected by 2"},
+		"an idle liar":         {suspect("diverging_checkpoint", time.Hour, 896), 0, "suspected by 2"},
+		"a repaired state":     {suspect("diverging_checkpoint", time.Hour, 768), 1, ""},
+		"a refusal":            {suspect("refused_message", time.Second, 0), 0, "suspected by 2"},
+		"an old refusal":       {suspect("refused_message", time.Minute, 0), 1, ""},
+		"a slow primary":       {suspect("slow_primary", 0, 0), 1, ""},
+		"a lie to a gateway":   {relay(observe.Gateway{ID: 100, Liars: 0b1000}), 0, "replica 3 has given wrong replies"},
+		"a slanderous gateway": {relay(observe.Gateway{ID: 100, Liars: 0b1100}), 1, ""},
+		"one gateway stalls":   {relay(observe.Gateway{ID: 100, Stalled: true}, observe.Gateway{ID: 101}), 0, "get no result"},
+		"all gateways stall":   {relay(observe.Gateway{ID: 100, Stalled: true}), -1, "get no result"},
+	} {
+		all := healthy(4)
+		test.harm(all)
+		v := Judge(0, all)
+		if why := strings.Join(v.Reasons(), "; "); v.Spare != test.spare || !strings.Contains(why, test.why) {
+			t.Errorf("%s: %d may fail (%s), want %d (%s)", name, v.Spare, why, test.spare, test.why)
+		}
+	}
+}
+
+func TestFaultyReplicasCondemnNoCorrectOne(t *testing.T) {
+	for name, lie := range map[string]func(*observe.Status){
+		"progress": func(s *observe.Status) { s.View, s.Committed = 1<<60, 1<<60 },
+		"root":     func(s *observe.Status) { s.Root = "cd" },
+		"links":    func(s *observe.Status) { unlink(s, 3) },
+		"suspicions": func(s *observe.Status) {
+			s.Suspicions = slices.Repeat([]observe.Suspicion{{Replica: 3, What: "equivocation"}}, 9)
+		},
+		"gateways": func(s *observe.Status) {
+			s.Gateways = slices.Repeat([]observe.Gateway{{ID: 100, Liars: 0b1000, Stalled: true}}, 9)
+		},
+	} {
+		for f := 1; f <= 3; f++ {
+			all := healthy(3*f + 1)
+			for _, s := range all[:f] {
+				lie(s)
+			}
+			v := Judge(0, all)
+			condemned := slices.ContainsFunc(v.Replicas[f:], func(r Replica) bool { return !r.Is(Good) })
+			if condemned || !v.Serves() || v.View != 0 || v.Committed != 1000 {
+				t.Errorf("%d lie about %s: %+v", f, name, v)
+			}
+		}
+	}
+}
