@@ -222,11 +222,11 @@ func TestAFileThatChangesOnItsDiskIsAnError(t *testing.T) {
 		t.Fatal(err)
 	}
 	plan := clusterdir.Plan{Dir: t.TempDir(), Hosts: strings.Split(harness.HostsHere(), ","), Port: 12050, Gateways: []string{"gateway"}}
-	if _, _, err := dump.NewCluster(plan, old.Limits, old, b.State, in.Pages); err == nil || !strings.Contains(err.Error(), "has changed it on the disk") {
+	if _, _, err := dump.NewCluster(t.Context(), plan, old.Limits, old, b.State, in.Pages); err == nil || !strings.Contains(err.Error(), "has changed it on the disk") {
 		t.Errorf("making a cluster: %v", err)
 	}
 	out := filepath.Join(t.TempDir(), "backup")
-	if _, err := dump.WriteFile(out, func(w io.Writer) (err error) {
+	if _, err := dump.WriteFile(t.Context(), out, func(w io.Writer) (err error) {
 		defer fsservice.CatchLostPage(&err)
 		return backup.Write(w, b.Manifest, b.ClusterFile, s, func(_, _ uint64) {})
 	}); err == nil || !strings.Contains(err.Error(), "has changed it on the disk") {

@@ -23,7 +23,7 @@ type exportCmd struct {
 }
 
 func (exportCmd) Help() string {
-	return `Copies the state of a running cluster, while it serves, and writes it as a tar archive: GNU tar and others unpack it (tar -xpf FILE -C DIR --strip-components=2 bfsd-backup/files), bfsd import makes a new cluster of it. Everything that was acknowledged before the export began is in it, and so are the snapshots, which only bfsd import restores.
+	return `Copies the state of a running cluster, while it serves, and writes it as a tar archive: GNU tar, unlike that of BusyBox, unpacks all of it (tar -xpf FILE -C DIR --strip-components=2 bfsd-backup/files), bfsd import makes a new cluster of it. Everything that was acknowledged before the export began is in it, and so are the snapshots, which only bfsd import restores.
 
 No replica is trusted: every piece is checked against the digest of the whole, which f+1 replicas signed; the signatures go into the archive, and so does the chain of signed changes if bfsd member has changed the replicas. The key is that of a client with backup = true in cluster.toml (backup-ID/key, which bfsd init made). Whoever has it, or the archive, can read every file: keep both like a root password.
 

@@ -55,7 +55,7 @@ func TestBackupsGoIntoNobodyElsesFile(t *testing.T) {
 		_, err := io.WriteString(w, "users' files")
 		return err
 	}
-	if _, err := dump.WriteFile(archive, write); err != nil {
+	if _, err := dump.WriteFile(t.Context(), archive, write); err != nil {
 		t.Fatal(err)
 	}
 	isSecret(t, archive, before)

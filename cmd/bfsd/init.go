@@ -16,7 +16,6 @@ import (
 type initCmd struct {
 	Replace       *uint32 `placeholder:"I" xor:"replace" help:"Instead of making a cluster, give replica I of the one in DIR a new key, for the machine that replaces a dead one (with --hosts HOST if its address differs), and print the next steps."`
 	ReplaceClient *uint32 `placeholder:"ID" xor:"replace" help:"Instead of making a cluster, give client ID (a gateway, backup or operator) of the one in DIR a new key, and print the next steps."`
-	Seal          string  `type:"path" placeholder:"FILE" help:"Seal only the keys of operators and backups, with the passphrase in this file's first line: replicas and gateways then start without one."`
 	clusterFlags
 	limitFlags
 }
@@ -34,6 +33,7 @@ type clusterFlags struct {
 	Durability     string        `default:"disk" enum:"memory,os,disk" help:"What an acknowledged write survives: memory, os (kill -9 of all), disk (a power cut of all; the default)."`
 	RecoveryPeriod time.Duration `placeholder:"TIME" help:"Restart every replica once per period, in turn: see recovery in cluster.toml (default: never)."`
 	PassphraseFile string        `type:"path" placeholder:"FILE" help:"Seal all key files with the passphrase in this file's first line; replicas and gateways need it to start."`
+	Seal           string        `type:"path" placeholder:"FILE" help:"Seal only the keys of operators and backups, with the passphrase in this file's first line: replicas and gateways then start without one."`
 }
 
 func (initCmd) Help() string {
@@ -45,15 +45,10 @@ func (initCmd) Help() string {
 }
 
 func (c initCmd) Run(p *process) error {
-	passphrase, err := clusterdir.ReadPassphrase(c.PassphraseFile)
+	plan := clusterdir.Plan(c.clusterFlags)
+	passphrase, personal, err := plan.Passphrases()
 	if err != nil {
 		return err
-	}
-	personal := passphrase
-	if c.Seal != "" {
-		if personal, err = clusterdir.ReadPassphrase(c.Seal); err != nil {
-			return err
-		}
 	}
 	if c.Replace != nil {
 		return c.replaceReplica(p, *c.Replace, passphrase)
@@ -61,7 +56,6 @@ func (c initCmd) Run(p *process) error {
 	if c.ReplaceClient != nil {
 		return c.replaceClient(p, wire.ClientID(*c.ReplaceClient), passphrase, personal)
 	}
-	plan := clusterdir.Plan(c.clusterFlags)
 	if err := plan.Check(); err != nil {
 		return err
 	}

@@ -15,7 +15,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 
 	"github.com/alecthomas/kong"
 
@@ -100,6 +99,10 @@ func main() {
 			stdout, stderr = terminal.NewSteadyLog(os.Stdout), terminal.NewSteadyLog(os.Stderr)
 		}
 		ctx, stop := signal.NotifyContext(context.Background(), stopSignals()...)
+		if !command.stopsItself() {
+			context.AfterFunc(ctx, func() { command.abandon(stop) })
+			os.Exit(command.execute(ctx, stdout, stderr)) // stop would look like a signal
+		}
 		code = command.execute(ctx, stdout, stderr)
 		stop()
 		flush(stdout, stderr)
@@ -209,16 +212,4 @@ type versionCmd struct{}
 
 func (versionCmd) Run(p *process) error {
 	return printVersion(p.stdout)
-}
-
-// outlive ignores the signals that a server gets when its terminal or the reader of its log disappears.
-func outlive() { signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) }
-
-// stopSignals are the signals that ask this process to shut down.
-func stopSignals() []os.Signal {
-	signals := []os.Signal{syscall.SIGINT, syscall.SIGTERM}
-	if !signal.Ignored(syscall.SIGHUP) { // ignored by nohup, and in servers
-		signals = append(signals, syscall.SIGHUP)
-	}
-	return signals
 }

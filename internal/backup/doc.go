@@ -1,4 +1,4 @@
-// Package backup writes and reads the archives of bfsd export and bfsd import. Any tar can unpack
+// Package backup writes and reads the archives of bfsd export and bfsd import. GNU tar can unpack
 // them. They also contain everything to restore exactly the same state, with the same root, and the
 // certificate for that root. The package knows the file system (fsstate) and tar; the caller has to
 // decide whose signatures prove a root.

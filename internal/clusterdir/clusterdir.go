@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"bfsd/internal/exit"
 	"bfsd/replica/auth"
 	"bfsd/replica/auth/atomicfile"
 	"bfsd/replica/config"
@@ -45,7 +46,7 @@ func member(dir string, cluster *config.Cluster, p wire.Principal) string {
 	panic(fmt.Sprintf("clusterdir: the cluster has no %v", p))
 }
 
-// Write writes every member's key, calls more unless it is nil, and then writes cluster.toml. The file "making"
+// Write calls more unless it is nil, writes every member's key, and then writes cluster.toml. The file "making"
 // exists meanwhile. It tells an interrupted attempt, whose keys may be overwritten, from a cluster that has lost its
 // cluster.toml: without those keys its data would be worthless. Its lock keeps two processes from mixing their keys.
 //
@@ -78,16 +79,17 @@ func WriteSealed(dir string, cluster *config.Cluster, ids []auth.Identity, passp
 	if err := free(path); err != nil { // another process has just finished
 		return errors.Join(err, removeIfThere(making))
 	}
+	if more != nil {
+		if err := more(); err != nil {
+			return err
+		}
+	}
+	defer exit.Hold()()
 	if err := hideFromGit(dir); err != nil {
 		return fmt.Errorf("making a cluster: %w", err)
 	}
 	for _, id := range ids {
 		if err := writeKey(filepath.Join(member(dir, cluster, id.Principal), "key"), id, passphrase(id.Principal)); err != nil {
-			return err
-		}
-	}
-	if more != nil {
-		if err := more(); err != nil {
 			return err
 		}
 	}
@@ -148,6 +150,7 @@ func Rekey(cluster *config.Cluster, path string, who wire.Principal, key *auth.P
 	if err := cluster.Validate(); err != nil {
 		return fmt.Errorf("the new cluster.toml would not be valid: %w", err)
 	}
+	defer exit.Hold()()
 	made := filepath.Join(home, "key.new")
 	if err := writeKey(made, id, passphrase); err != nil {
 		return err
@@ -160,6 +163,7 @@ func Rekey(cluster *config.Cluster, path string, who wire.Principal, key *auth.P
 
 // InstallKey makes a file in a member's directory its key, and renames the old one.
 func InstallKey(home, file string, who wire.Principal) error {
+	defer exit.Hold()()
 	if err := setKeyAside(home, who); err != nil {
 		return err
 	}

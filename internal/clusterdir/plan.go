@@ -38,6 +38,7 @@ type Plan struct {
 	Durability     string
 	RecoveryPeriod time.Duration
 	PassphraseFile string
+	Seal           string
 }
 
 // Check rejects a plan for no valid cluster, and drops the spaces around names.
@@ -124,19 +125,33 @@ func bareHost(host string) string {
 	return strings.TrimSuffix(strings.TrimPrefix(strings.TrimSpace(host), "["), "]")
 }
 
-// Create writes an empty cluster. personal seals the keys of operators and backups, and passphrase
-// all others; nil seals nothing.
+// Passphrases reads those of the plan. personal seals the keys of operators and backups, and
+// passphrase all others; nil seals nothing. It needs no Check.
+func (c Plan) Passphrases() (passphrase, personal []byte, err error) {
+	if passphrase, err = ReadPassphrase(c.PassphraseFile); err != nil || c.Seal == "" {
+		return passphrase, passphrase, err
+	}
+	personal, err = ReadPassphrase(c.Seal)
+	return passphrase, personal, err
+}
+
+// Create writes an empty cluster, and seals its keys with the Passphrases.
 func (c Plan) Create(limits config.Limits, passphrase, personal []byte) (*config.Cluster, error) {
 	cluster, ids, err := config.Generate(c.Options(limits))
 	if err != nil {
 		return nil, err
 	}
-	return cluster, WriteSealed(c.Dir, cluster, ids, func(who wire.Principal) []byte {
+	return cluster, WriteSealed(c.Dir, cluster, ids, ByRole(cluster, passphrase, personal), nil)
+}
+
+// ByRole chooses one of a plan's Passphrases for each member.
+func ByRole(cluster *config.Cluster, passphrase, personal []byte) func(wire.Principal) []byte {
+	return func(who wire.Principal) []byte {
 		if slices.ContainsFunc(cluster.Clients, func(g config.Client) bool {
 			return who == wire.Principal{Role: wire.RoleClient, ID: uint32(g.ID)} && (g.Backup || g.Operator)
 		}) {
 			return personal
 		}
 		return passphrase
-	}, nil)
+	}
 }

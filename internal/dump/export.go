@@ -90,11 +90,11 @@ func (c Export) Run(ctx context.Context) (_ *Exported, err error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.archive(from, clusterFile, state, pages)
+	return c.archive(ctx, from, clusterFile, state, pages)
 }
 
 // archive writes a state, and uses its pages up.
-func (c Export) archive(from origin, clusterFile []byte, state *fsstate.FS, pages *spill.Pages) (*Exported, error) {
+func (c Export) archive(ctx context.Context, from origin, clusterFile []byte, state *fsstate.FS, pages *spill.Pages) (*Exported, error) {
 	at := from.stored
 	signers, err := from.signers(at.CheckpointRef, from.certificate)
 	if err != nil {
@@ -107,6 +107,10 @@ func (c Export) archive(from origin, clusterFile []byte, state *fsstate.FS, page
 	defer s.Release()
 	manifest := backup.Manifest{Sequence: uint64(at.Seq), Root: at.Root, Certificate: from.certificate, Chain: from.encodeLinks(), Taken: time.Now()}
 	if c.Snapshot != "" {
+		// The copy of a snapshot has no settings, so only this file names the gateways for import.
+		if clusterFile, err = withSettings(from.file, state).Encode(); err != nil {
+			return nil, err
+		}
 		whole := pages
 		pages = spill.Beside(c.place())
 		defer pages.Close()
@@ -119,7 +123,7 @@ func (c Export) archive(from origin, clusterFile []byte, state *fsstate.FS, page
 		manifest.Checkpoint = from.checkpoint
 	}
 	problems := fsstate.Check(s) // writing uses the pages up
-	size, err := c.write(func(w io.Writer, progress func(done, total uint64)) (err error) {
+	size, err := c.write(ctx, func(w io.Writer, progress func(done, total uint64)) (err error) {
 		defer fsservice.CatchLostPage(&err)
 		return backup.Move(w, manifest, clusterFile, s, progress, pages.Release)
 	})
@@ -286,23 +290,15 @@ func (c Export) copy(ctx context.Context, file *config.Cluster, service *fsservi
 var errNoAnswer = errors.New("the replicas did not agree on a checkpoint in time")
 
 // write writes the output through f and returns its size in bytes.
-func (c Export) write(f func(w io.Writer, progress func(done, total uint64)) error) (size uint64, err error) {
+func (c Export) write(ctx context.Context, f func(w io.Writer, progress func(done, total uint64)) error) (size uint64, err error) {
 	progress, finish := c.Progress("writing")
 	defer finish()
 	if c.Output == "-" {
-		var count counter
-		err := f(io.MultiWriter(c.Stdout, &count), progress)
+		count := counter{ctx: ctx}
+		err := f(io.MultiWriter(&count, c.Stdout), progress)
 		return count.n, err
 	}
-	return WriteFile(c.Output, func(w io.Writer) error { return f(w, progress) })
-}
-
-func (c *counter) Write(b []byte) (int, error) {
-	c.n += uint64(len(b))
-	if c.report != nil {
-		c.report(c.n)
-	}
-	return len(b), nil
+	return WriteFile(ctx, c.Output, func(w io.Writer) error { return f(w, progress) })
 }
 
 // ListReplicas names the replicas that signed. There must be one at least.

@@ -1,6 +1,7 @@
 package dump
 
 import (
+	"context"
 	"errors"
 	"io"
 	"io/fs"
@@ -8,12 +9,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"bfsd/internal/exit"
 )
 
 // Two concurrent exports to the same name never pass off half an archive as a whole one.
 func TestABackupIsNotAnothersHalf(t *testing.T) {
 	archive := filepath.Join(t.TempDir(), "monday.tar")
-	_, err := WriteFile(archive, func(io.Writer) error {
+	_, err := WriteFile(t.Context(), archive, func(io.Writer) error {
 		other, err := createSecret(archive + ".partial")
 		return errors.Join(err, other.Close())
 	})
@@ -25,5 +28,24 @@ func TestABackupIsNotAnothersHalf(t *testing.T) {
 	}
 	if _, err := os.Stat(archive + ".partial"); err != nil {
 		t.Errorf("the other one's was removed: %v", err)
+	}
+}
+
+// The process may exit while the writer still computes or waits.
+func TestAnInterruptedBackupIsRemovedBeforeTheProcessExits(t *testing.T) {
+	dir := t.TempDir()
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	_, err := WriteFile(ctx, filepath.Join(dir, "monday.tar"), func(io.Writer) error {
+		interrupt()
+		exit.AfterHolds(func() {
+			if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
+				t.Errorf("it has left %v, %v", left, err)
+			}
+		})
+		return nil
+	})
+	if !errors.Is(err, context.Canceled) {
+		t.Errorf("the result is %v", err)
 	}
 }

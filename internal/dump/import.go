@@ -1,6 +1,7 @@
 package dump
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -75,13 +76,16 @@ func (c Import) place() string {
 }
 
 // Read reads the backup, and checks it against its own root. Only Verify proves that root.
-func (c Import) Read(in Source, progress Progress) (_ *backup.Backup, err error) {
+func (c Import) Read(ctx context.Context, in Source, progress Progress) (_ *backup.Backup, err error) {
 	defer fsservice.CatchLostPage(&err)
 	set, finish := progress("checking")
 	defer finish()
-	b, err := backup.Read(io.TeeReader(in, &counter{report: func(n uint64) { set(n, in.size) }}), backup.Options{
+	b, err := backup.Read(io.TeeReader(in, &counter{ctx: ctx, report: func(n uint64) { set(n, in.size) }}), backup.Options{
 		Pages: in.Pages, Memory: pagesAtHand, Check: c.Check, Signed: c.Trust != "",
 	})
+	if ctx.Err() != nil { // Ctrl-C also ends the writer of a pipe, which looks like damage
+		return nil, ctx.Err()
+	}
 	if errors.Is(err, backup.ErrDamaged) {
 		return nil, exit.With(exit.Damaged, fmt.Errorf("%s: %w", c.Archive, err))
 	}

@@ -1,8 +1,10 @@
 package dump
 
 import (
-	"errors"
+	"cmp"
+	"context"
 	"fmt"
+	"io"
 	"path/filepath"
 
 	"bfsd/fsstate"
@@ -16,29 +18,30 @@ import (
 )
 
 // NewCluster writes a cluster that begins with a state of the old one. The plan must have passed
-// its Check. The state is changed, and its pages are used up. closed says that the exports were
-// limited to gateways, because the replicas come onto a network.
-func NewCluster(plan clusterdir.Plan, limits config.Limits, old *config.Cluster, state *fsstate.FS, pages *spill.Pages) (_ *config.Cluster, closed bool, err error) {
+// its Check. The state is changed, and its pages are used up. Sizes that are 0 in limits stay as
+// the state has them. The notes tell the user how access has changed.
+func NewCluster(ctx context.Context, plan clusterdir.Plan, limits config.Limits, old *config.Cluster, state *fsstate.FS, pages *spill.Pages) (_ *config.Cluster, notes []string, err error) {
 	defer fsservice.CatchLostPage(&err)
-	passphrase, err := clusterdir.ReadPassphrase(plan.PassphraseFile)
+	passphrase, personal, err := plan.Passphrases()
 	if err != nil {
-		return nil, false, err
+		return nil, nil, err
 	}
+	old = withSettings(old, state)
+	before := exportsOf(old, state)
+	limits.MaxBytes, limits.MaxInodes = cmp.Or(limits.MaxBytes, old.Limits.MaxBytes), cmp.Or(limits.MaxInodes, old.Limits.MaxInodes)
 	options := plan.Options(limits)
 	options.Exports = nil // the exports in the state apply
 	cluster, ids, err := config.Generate(options)
 	if err != nil {
-		return nil, false, err
+		return nil, nil, err
 	}
 	if err := state.Refound(fsservice.NewConfig(cluster.Seed, limits), exports.Renumbered(old, cluster)); err != nil {
-		return nil, false, fmt.Errorf("%w; raise --max-bytes or --max-files", err)
+		return nil, nil, fmt.Errorf("%w; raise --max-bytes or --max-files", err)
 	}
-	closed = exports.Exposes(old, cluster)
-	if closed {
-		if err := closeReplicas(cluster, plan.Gateways, state); err != nil {
-			return nil, false, err
-		}
+	if notes, err = closeReplicas(plan, old, cluster, state); err != nil {
+		return nil, nil, err
 	}
+	notes = append(notes, lostAccess(before, exportsOf(cluster, state), cluster)...)
 	s := fsservice.New(state, 0).Snapshot()
 	defer s.Release()
 	at := replica.GenesisRef(cluster, s.Root())
@@ -48,31 +51,37 @@ func NewCluster(plan clusterdir.Plan, limits config.Limits, old *config.Cluster,
 	frozen.Release()
 	proof, err := replica.SignGenesis(cluster, ids, at)
 	if err != nil {
-		return nil, false, err
+		return nil, nil, err
 	}
-	if err := clusterdir.Write(plan.Dir, cluster, ids, passphrase, func() error { return writeGenesis(plan.Dir, proof, moving{s, pages}) }); err != nil {
-		return nil, false, err
+	genesis := func() error { return writeGenesis(ctx, plan.Dir, proof, moving{s, pages}) }
+	if err := clusterdir.WriteSealed(plan.Dir, cluster, ids, clusterdir.ByRole(cluster, passphrase, personal), genesis); err != nil {
+		return nil, nil, err
 	}
-	return cluster, closed, nil
+	return cluster, notes, nil
 }
 
-// closeReplicas limits the exports of a new cluster's state to its gateways, as bfsd export-policy
-// close does.
-func closeReplicas(cluster *config.Cluster, gateways []string, state *fsstate.FS) error {
-	s := state.Snapshot()
-	defer s.Release()
-	now := exports.Policy(cluster, &fsstate.Policy{Exports: s.Exports()})
-	return state.Reexport(exports.State(cluster, exports.ForGateways(now.Exports, gateways, nil)))
+// closeReplicas limits the exports to the plan's gateways and NFS clients, as bfsd export-policy
+// close does, if the plan names such clients or the replicas come onto a network.
+func closeReplicas(plan clusterdir.Plan, old, cluster *config.Cluster, state *fsstate.FS) (notes []string, err error) {
+	if len(plan.NFSClients) == 0 && !exports.Exposes(old, cluster) {
+		return nil, nil
+	}
+	closed := exports.ForGateways(exportsOf(cluster, state), plan.Gateways, plan.NFSClients)
+	switch {
+	case len(plan.NFSClients) == 0:
+		notes = []string{"only gateways serve the files: the old replicas were not on a network, and the export policy may have relied on that"}
+	case !exports.ThroughReplicas(closed):
+		notes = []string{"WARNING: the backup's export policy lets none of --nfs-clients mount the replicas; bfsd export-policy set changes that"}
+	}
+	return notes, state.Reexport(exports.State(cluster, closed))
 }
 
 // writeGenesis writes the replicas' initial state.
-func writeGenesis(dir string, proof wire.Certificate, s replica.Snapshot) (err error) {
-	defer fsservice.CatchLostPage(&err)
-	f, err := createSecret(filepath.Join(dir, "genesis"))
-	if err != nil {
-		return fmt.Errorf("writing the replicas' initial state: %w", err)
-	}
-	if err := errors.Join(replica.WriteGenesis(f, proof, s), f.Sync(), f.Close()); err != nil {
+func writeGenesis(ctx context.Context, dir string, proof wire.Certificate, s replica.Snapshot) error {
+	if err := writeSecret(ctx, filepath.Join(dir, "genesis"), func(w io.Writer) (err error) {
+		defer fsservice.CatchLostPage(&err)
+		return replica.WriteGenesis(w, proof, s)
+	}); err != nil {
 		return fmt.Errorf("writing the replicas' initial state: %w", err)
 	}
 	return nil

@@ -19,7 +19,7 @@ import (
 
 // Verify checks the signatures of the state, and says in words who vouches for it. It returns the
 // old cluster's configuration, preferably the trusted copy: the one in the archive is not signed,
-// and its names decide which front end gets which exports.
+// and its names decide which front end gets which exports if the state has none.
 func (c Import) Verify(b *backup.Backup) (*config.Cluster, string, error) {
 	m := &b.Manifest
 	own, err := decodeHistory(b.ClusterFile, m.Chain)

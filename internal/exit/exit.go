@@ -1,4 +1,5 @@
-// Package exit has the exit codes of bfsd, for scripts, and attaches them to errors.
+// Package exit has the exit codes of bfsd, for scripts, and attaches them to errors. It also lets
+// steps that must not be cut short delay the end of an interrupted command.
 package exit
 
 import "errors"

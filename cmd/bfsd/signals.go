@@ -1,0 +1,51 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"os/signal"
+	"reflect"
+	"syscall"
+	"time"
+
+	"bfsd/internal/exit"
+)
+
+const (
+	returnTimeout  = 600 * time.Millisecond // for an interrupted command to end with its own message
+	messageTimeout = 200 * time.Millisecond // stderr may be a full pipe
+)
+
+// outlive ignores the signals that a server gets when its terminal or the reader of its log disappears.
+func outlive() { signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) }
+
+// stopSignals are the signals that ask this process to shut down.
+func stopSignals() []os.Signal {
+	signals := []os.Signal{syscall.SIGINT, syscall.SIGTERM}
+	if !signal.Ignored(syscall.SIGHUP) { // ignored by nohup, and in servers
+		signals = append(signals, syscall.SIGHUP)
+	}
+	return signals
+}
+
+// stopsItself reports whether the command has work to do after a signal: it answers the calls in
+// flight, stops its processes, or removes its files from a server.
+func (c *command) stopsItself() bool {
+	switch reflect.Indirect(c.Selected().Target).Interface().(type) {
+	case upCmd, benchCmd:
+		return true
+	}
+	return c.isServer()
+}
+
+// abandon ends the process unless its interrupted command returns soon. No context reaches a read
+// from a terminal, a write to a full pipe, or a long computation in the deterministic packages.
+func (c *command) abandon(resetSignals func()) {
+	time.Sleep(returnTimeout)
+	resetSignals() // if a dead disk blocks the cleanup, another signal kills
+	exit.AfterHolds(func() {
+		time.AfterFunc(messageTimeout, func() { os.Exit(exit.Failure) })
+		fmt.Fprintf(os.Stderr, "bfsd %s: interrupted\n", commandName(c.Context))
+		os.Exit(exit.Failure)
+	})
+}
