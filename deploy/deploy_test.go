@@ -72,7 +72,7 @@ func TestUnitsVerify(t *testing.T) {
 		t.Fatal(err)
 	}
 	var units []string
-	for _, name := range []string{"bfsd-replica@.service", "bfsd-gateway.service", "mnt-bfsd.mount"} {
+	for _, name := range []string{"bfsd-replica@.service", "bfsd-gateway.service", "bfsd-shutdown.service", "mnt-bfsd.mount"} {
 		unit := filepath.Join(dir, name)
 		text := strings.ReplaceAll(read(t, name), "/usr/local/bin/bfsd", binary)
 		if err := os.WriteFile(unit, []byte(text), 0o644); err != nil {

@@ -34,6 +34,7 @@ func TestPackagesHoldAWorkingProgram(t *testing.T) {
 			prefix := onlyFile(t, root, tt.prefix)
 			for _, file := range []string{
 				"lib/systemd/system/bfsd-replica@.service", "share/man/man1/bfsd-up.1.gz", "share/bash-completion/completions/bfsd", "share/doc/bfsd/examples/cluster.toml",
+				"lib/systemd/system/bfsd-gateway.service.wants/bfsd-shutdown.service",
 				"share/bfsd/install", "share/bfsd/prometheus/prometheus.yml", "share/doc/bfsd/deploy/prometheus/alerts.yml", "share/doc/bfsd/deploy/grafana/bfsd.json",
 			} {
 				if _, err := os.Stat(filepath.Join(prefix, file)); err != nil {
