@@ -26,7 +26,7 @@ func (f frontendFlags) frontend() server.Frontend {
 
 // options are those of a replica or gateway on this machine's network.
 func (f frontendFlags) options(p *process, cluster *config.Cluster, path string) server.Options {
-	return server.Options{Cluster: cluster, Config: path, Frontend: f.frontend(), Metrics: newRegistry(), Log: p.log}
+	return server.Options{Cluster: cluster, Config: path, Frontend: f.frontend(), Metrics: newRegistry(), Log: p.log, Loading: p.loading}
 }
 
 // newRegistry returns a registry with the metrics that every process has.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"os/signal"
@@ -48,4 +49,22 @@ func (c *command) abandon(resetSignals func()) {
 		fmt.Fprintf(os.Stderr, "bfsd %s: interrupted\n", commandName(c.Context))
 		os.Exit(exit.Failure)
 	})
+}
+
+// loading implements server.Options.Loading. A replica may read its first state for hours.
+func (p *process) loading(cleanup func()) (done func()) {
+	loaded := make(chan struct{})
+	stop := context.AfterFunc(p.ctx, func() {
+		select {
+		case <-loaded:
+		case <-time.After(returnTimeout):
+			cleanup()
+			flush(p.stdout, p.stderr)
+			exit.AfterHolds(func() { os.Exit(exit.OK) })
+		}
+	})
+	return func() {
+		stop()
+		close(loaded)
+	}
 }

@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -34,12 +35,7 @@ func TestASignalEndsACommandThatIsBlocked(t *testing.T) {
 			if err := cmd.Start(); err != nil {
 				t.Fatal(err)
 			}
-			var pipe *os.File
-			harness.Await(t, "the command to open the pipe", func() bool {
-				pipe, _ = os.OpenFile(path, os.O_WRONLY|syscall.O_NONBLOCK, 0)
-				return pipe != nil
-			}, errs.String)
-			defer pipe.Close()
+			defer awaitReader(t, path).Close()
 			if err := cmd.Process.Signal(signal); err != nil {
 				t.Fatal(err)
 			}
@@ -47,6 +43,49 @@ func TestASignalEndsACommandThatIsBlocked(t *testing.T) {
 				t.Errorf("after the signal: %v: %s", err, &errs)
 			}
 		})
+	}
+}
+
+// awaitReader opens a named pipe for writing.
+func awaitReader(t *testing.T, path string) (pipe *os.File) {
+	t.Helper()
+	var err error
+	harness.Await(t, "the command to open the pipe", func() bool {
+		pipe, err = os.OpenFile(path, os.O_WRONLY|syscall.O_NONBLOCK, 0)
+		return err == nil
+	}, func() string { return err.Error() })
+	return pipe
+}
+
+func TestAReplicaStopsWhileItLoadsABackupAndLoadsItAgain(t *testing.T) {
+	s := harness.Local(t)
+	_, dir, _ := importHere(t, "testdata/backup-1.tar.gz", "--port", strconv.Itoa(harness.FreePort(t)))
+	file, path := filepath.Join(dir, "cluster.toml"), filepath.Join(dir, "pipe")
+	genesis, err := os.ReadFile(filepath.Join(dir, "genesis"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := syscall.Mkfifo(path, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, part := range [][]byte{genesis[:len(genesis)/2], genesis} {
+		replica := s.Launch(s.Command(context.WithoutCancel(t.Context()), "replica", "--config", file, "--id", "0", "--genesis", path))
+		pipe := awaitReader(t, path)
+		if _, err := pipe.Write(part); err != nil {
+			t.Fatal(err)
+		}
+		if len(part) == len(genesis) {
+			pipe.Close()
+			harness.Await(t, "the replica to start", func() bool { return s.Status(dir).Up() == 1 }, func() string { return "it is down" })
+		}
+		replica.Stop()
+		pipe.Close()
+		if _, err := os.Stat(filepath.Join(dir, "replica-0", "pid")); err == nil {
+			t.Error("the pid file is left")
+		}
+	}
+	if out := s.Run("fsck", "--config", file, "--id", "0"); !strings.Contains(out, "is sound") {
+		t.Error(out)
 	}
 }
 

@@ -30,6 +30,10 @@ type Options struct {
 
 	Listen Listen         // opens the ports for peers, NFS and status; nil: the machine's
 	Dial   transport.Dial // connects to replicas' peer ports; nil: by TCP
+
+	// Loading, unless nil, is called before a step that ignores the context, and done after it.
+	// The step survives a crash, so the process may call cleanup and exit meanwhile.
+	Loading func(cleanup func()) (done func())
 }
 
 func (o Options) listen(ctx context.Context, what, addr string) (net.Listener, error) {

@@ -65,7 +65,7 @@ func Replica(ctx context.Context, o ReplicaOptions) error {
 		return err
 	}
 	defer remove()
-	r := &incarnation{ReplicaOptions: o, id: o.Keys.ID(), surplus: newSurplusFinder()}
+	r := &incarnation{ReplicaOptions: o, id: o.Keys.ID(), surplus: newSurplusFinder(), removePid: remove}
 	if r.epochs, err = o.openChain(o.Dir); err != nil {
 		return err
 	}
@@ -89,6 +89,8 @@ func Replica(ctx context.Context, o ReplicaOptions) error {
 // it.
 type incarnation struct {
 	ReplicaOptions
+
+	removePid func()
 
 	id      wire.ReplicaID
 	epochs  *follow.Keeper
@@ -238,6 +240,9 @@ func (r *incarnation) open(ctx context.Context) (*replica.Node, error) {
 	keys, err := r.rekey(cluster)
 	if err != nil {
 		return nil, err
+	}
+	if r.Loading != nil {
+		defer r.Loading(r.removePid)()
 	}
 	return replica.Open(r.nodeOptions(ctx, cluster, keys))
 }
