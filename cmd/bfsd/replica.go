@@ -56,6 +56,9 @@ func (c replicaCmd) Run(p *process) error {
 		return &fsstate.RulesError{Rules: rules}
 	}
 	c.Dir = cmp.Or(c.Dir, clusterdir.Replica(filepath.Dir(c.Config), wire.ReplicaID(c.ID)))
+	if err := clusterdir.KeepKeysPrivate(c.Dir, p.log); err != nil {
+		return err
+	}
 	keys, err := clusterdir.ReadReplicaKeys(cluster, wire.ReplicaID(c.ID), c.Dir, cmp.Or(c.Key, filepath.Join(c.Dir, "key")), c.PassphraseFile)
 	if err != nil {
 		return c.explainKey(p, cluster, err)
