@@ -151,23 +151,35 @@ func (m *model) changeRange(c Cred, n *mnode, args Args) (count uint64, s Status
 	}
 	switch a := args.(type) {
 	case *Allocate:
-		from, end := a.Offset/4096*4096, wholePages(a.Offset+a.Length)
-		missing := end - from
-		for page := range n.pages {
-			if from <= page*4096 && page*4096 < end {
-				missing -= 4096
-			}
-		}
-		if !m.mayGrow(n, missing) {
-			return 0, ENOSPC
-		}
-		n.attr.Size = max(n.attr.Size, a.Offset+a.Length)
-		return a.Length, OK
+		return m.allocate(n, a)
 	case *Deallocate:
 		n.punch(a.Offset, a.Offset+a.Length)
+		maps.DeleteFunc(n.granted, func(page uint64, _ bool) bool { return n.covers(a.Offset, a.Offset+a.Length, page) })
 		return a.Length, OK
 	}
 	return m.copyRange(c, n, args.(*CopyRange))
+}
+
+func (m *model) allocate(n *mnode, a *Allocate) (count uint64, s Status) {
+	first, end := a.Offset/4096, wholePages(a.Offset+a.Length)/4096
+	if end-first > m.bytesMax/4096 {
+		return 0, ENOSPC
+	}
+	granted, missing := map[uint64]bool{}, uint64(0)
+	for page := first; page < end; page++ {
+		if granted[page] = true; n.pages[page] == nil && !n.granted[page] {
+			missing += 4096
+		}
+	}
+	if !m.mayGrow(n, missing) {
+		return 0, ENOSPC
+	}
+	if m.rules >= fsop.RulesReserve {
+		maps.Copy(granted, n.granted)
+		n.granted = granted
+	}
+	n.attr.Size = max(n.attr.Size, a.Offset+a.Length)
+	return a.Length, OK
 }
 
 // eachByte visits the bytes that a file has stored from one up to end.
@@ -181,7 +193,11 @@ func (n *mnode) eachByte(from, end uint64, visit func(at uint64, b *byte)) {
 
 func (n *mnode) punch(from, end uint64) {
 	n.eachByte(from, end, func(_ uint64, b *byte) { *b = 0 })
-	maps.DeleteFunc(n.pages, func(page uint64, _ []byte) bool { return from <= page*4096 && min(page*4096+4096, n.attr.Size) <= end })
+	maps.DeleteFunc(n.pages, func(page uint64, _ []byte) bool { return n.covers(from, end, page) })
+}
+
+func (n *mnode) covers(from, end, page uint64) bool {
+	return from <= page*4096 && min(page*4096+4096, n.attr.Size) <= end
 }
 
 func (m *model) copyRange(c Cred, n *mnode, a *CopyRange) (count uint64, s Status) {
@@ -207,7 +223,9 @@ func (m *model) copyRange(c Cred, n *mnode, a *CopyRange) (count uint64, s Statu
 	source.eachByte(a.FromOffset, a.FromOffset+count, func(at uint64, b *byte) {
 		if at += a.ToOffset - a.FromOffset; after.pages[at/4096] == nil {
 			after.pages[at/4096] = make([]byte, 4096)
-			missing += uint64(4096 - len(n.pages[at/4096]))
+			if !n.granted[at/4096] {
+				missing += uint64(4096 - len(n.pages[at/4096]))
+			}
 		}
 		after.pages[at/4096][at%4096] = *b
 	})

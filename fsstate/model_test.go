@@ -39,6 +39,7 @@ type mnode struct {
 	attr    Attr
 	verf    *uint64
 	pages   map[uint64][]byte // each of 4096
+	granted map[uint64]bool   // the pages that Allocate has paid for, written or not
 	target  string
 	entries map[string]uint64
 	parent  uint64
@@ -69,6 +70,7 @@ func (m *model) clone() *model {
 	for ino, n := range m.nodes {
 		d := *n
 		d.entries = maps.Clone(n.entries)
+		d.granted = maps.Clone(n.granted)
 		d.xattrs = maps.Clone(n.xattrs)
 		d.pages = map[uint64][]byte{}
 		for i, p := range n.pages {
@@ -85,6 +87,9 @@ func (n *mnode) a() *Attr {
 	switch a.Type {
 	case TypeRegular:
 		a.Used = uint64(len(n.pages)) * 4096
+		for page := range n.granted {
+			a.Used += uint64(4096 - len(n.pages[page]))
+		}
 	case TypeDirectory:
 		for name := range n.entries {
 			a.Used += 32 + uint64(len(name))
@@ -419,6 +424,7 @@ func (m *model) truncate(n *mnode, size uint64) {
 			delete(n.pages, i)
 		}
 	}
+	maps.DeleteFunc(n.granted, func(page uint64, _ bool) bool { return page*4096 >= size })
 	n.attr.Size = size
 }
 
@@ -471,7 +477,7 @@ func (m *model) write(c Cred, a *Write) Result {
 	}
 	missing := map[uint64]bool{}
 	for i := range a.Data {
-		if at := (a.Offset + uint64(i)) / 4096; n.pages[at] == nil {
+		if at := (a.Offset + uint64(i)) / 4096; n.pages[at] == nil && !n.granted[at] {
 			missing[at] = true
 		}
 	}

@@ -542,6 +542,8 @@ func TestCheckFinds(t *testing.T) {
 		"directory's count": {"/d", inodeEdit(func(n *inodes.Inode) { n.Nlink++ }), "nlink 4 with 1 directories"},
 		"parent":            {"/d/sub", inodeEdit(func(n *inodes.Inode) { n.Parent = 1 }), "but its parent is 1"},
 		"used":              {"/d/f", inodeEdit(func(n *inodes.Inode) { n.Used += PageSize }), "with 3 pages"},
+		"reserved":          {"/d/f", inodeEdit(func(n *inodes.Inode) { n.Reserved = PageSize }), "its extents have 0 in holes"},
+		"extent":            {"/d/f", func(fs *FS, h Handle) { fs.tree.Put(layout.EntryKey(h.Ino, layout.SlotExtent+99), make([]byte, 8)) }, "misplaced extent"},
 		"size below a page": {"/d/f", inodeEdit(func(n *inodes.Inode) { n.Size = 100 }), "but its size is 100"},
 		"directory's size":  {"/d", inodeEdit(func(n *inodes.Inode) { n.Size++ }), "its entries are charged"},
 		"generation":        {"/d/f", inodeEdit(func(n *inodes.Inode) { n.Gen++ }), "wrong generation"},

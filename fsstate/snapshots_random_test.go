@@ -49,6 +49,9 @@ func TestRandomSnapshots(t *testing.T) {
 			case n < 2 && len(names) < 6:
 				order(SnapshotOrder{Create: fmt.Sprint(i)})
 				models[fmt.Sprint(i)] = h.model.clone()
+				for _, n := range models[fmt.Sprint(i)].nodes {
+					n.granted = nil
+				}
 			case n < 4 && len(names) > int(seed%4):
 				name := pick(c, "snapshot", names...)
 				order(SnapshotOrder{Delete: []string{name}})

@@ -18,15 +18,18 @@ type SeekResult struct {
 	EOF    bool // Offset is the size of the file
 }
 
-// Allocate makes a file reach to the end of a range, if there is space for the range. It reserves
-// nothing: holes stay holes. It may take several steps (Op.Rest).
+// RulesReserve is the version from which Allocate reserves space. Before, it only checks for it.
+const RulesReserve Rules = 5
+
+// Allocate makes a file reach to the end of a range, and reserves space for the holes in the range.
+// Seek still finds them. It may take several steps (Op.Rest).
 type Allocate struct {
 	Object         Handle
 	Offset, Length uint64
 }
 
-// Deallocate turns a range of a file into a hole, and keeps the size. It may take several steps
-// (Op.Rest).
+// Deallocate turns a range of a file into a hole without reserved space, and keeps the size. It may
+// take several steps (Op.Rest).
 type Deallocate struct {
 	Object         Handle
 	Offset, Length uint64

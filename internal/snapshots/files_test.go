@@ -122,6 +122,7 @@ func (f *files) list(top string) listing {
 		case fsstate.TypeSymlink:
 			l.Sum = sha256.Sum256([]byte(must[*fsstate.ReadLinkResult](f, &fsstate.ReadLink{Object: h}).Target))
 		case fsstate.TypeRegular:
+			l.Used = f.dataBytes(h) // snapshots have no reservations
 			for at := uint64(0); at < a.Size; at += fsstate.IOMax {
 				l.Sum = sha256.Sum256(append(must[*fsstate.ReadResult](f, &fsstate.Read{Object: h, Offset: at, Count: fsstate.IOMax}).Data, l.Sum[:]...))
 			}
@@ -131,6 +132,18 @@ func (f *files) list(top string) listing {
 	}
 	visit("/", 0, f.lookup(top))
 	return all
+}
+
+// dataBytes returns the size of a file without its holes.
+func (f *files) dataBytes(h fsstate.Handle) (bytes uint64) {
+	for at := uint64(0); ; {
+		data := f.do(&fsstate.Seek{Object: h, Offset: at}).(*fsstate.SeekResult)
+		if data.Status == fsstate.ENXIO {
+			return bytes
+		}
+		at = must[*fsstate.SeekResult](f, &fsstate.Seek{Object: h, Offset: data.Offset, Hole: true}).Offset
+		bytes += at - data.Offset
+	}
 }
 
 func (l listing) paths() []string { return slices.Sorted(maps.Keys(l)) }

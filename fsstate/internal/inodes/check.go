@@ -34,6 +34,7 @@ type checker struct {
 	several map[checkedName]uint32 // hard-linked files: how many names in a directory have not been found yet
 
 	pages    uint64 // of the current inode
+	ranges   int    // the pairs of its extents
 	charge   uint64 // of its entries
 	previous uint64 // slot of its last entry
 	run      []string
@@ -73,6 +74,8 @@ func (c *checker) pair(k tree.Key, b []byte) bool {
 	switch {
 	case layout.IsXattr(k.Lo):
 		c.lengths[k.Lo] = len(b)
+	case layout.IsExtent(k.Lo):
+		c.ranges++
 	case n.typ == fsop.TypeDirectory:
 		c.entry(n.ino, k.Lo, b)
 	case k.Lo >= layout.SlotEntry:
@@ -145,8 +148,8 @@ func (c *checker) own(k tree.Key, n *Inode, links uint64) {
 // closeInode compares an inode with its pairs, after the last of them.
 func (c *checker) closeInode() {
 	defer clear(c.lengths)
-	pages, charge := c.pages, c.charge
-	c.pages, c.charge, c.previous, c.run = 0, 0, 0, c.run[:0]
+	pages, ranges, charge := c.pages, c.ranges, c.charge
+	c.pages, c.ranges, c.charge, c.previous, c.run = 0, 0, 0, 0, c.run[:0]
 	last, ok := c.current()
 	if !ok {
 		return
@@ -156,6 +159,7 @@ func (c *checker) closeInode() {
 		return // reported
 	}
 	c.xattrs(&n, c.lengths)
+	c.allocated(&n, ranges)
 	switch n.Type {
 	case fsop.TypeRegular:
 		if n.Size > fsop.SizeMax || n.contentBytes() != pages*fsop.PageSize {

@@ -60,10 +60,18 @@ func (t *Table) PrepareCopy(cred *fsop.Cred, n *Inode, c *Copying) fsop.Status {
 	v, missing := t.View(), uint64(0)
 	v.plan(c, n, func(tree.Key) {})
 	for _, run := range c.runs { // they are a page apart, so no two meet the same one
-		missing += v.missing(n, run)
+		missing += v.unpromised(n, run.extent())
 	}
 	first, end := span{c.To, c.To + c.Count}.pages()
-	s := t.mayChange(cred, n, missing, v.sharedPages(n, first, end-1, nil)*fsop.PageSize)
+	kept := v.sharedPages(n, first, end-1, nil) * fsop.PageSize
+	margin := kept
+	if c.runs == nil { // it uses up no reservation, so only the margin bounds its versions
+		margin += VersionCharge
+	}
+	if v.promises(n, extent{first, end}, margin) {
+		return fsop.OK // no tail lies in an extent
+	}
+	s := t.mayChange(cred, n, missing, kept)
 	if s == fsop.OK && !t.ClearTails(n, c.To+c.Count, int(min(end-first, copyPagesMax))+t.Step()) {
 		return fsop.EAGAIN
 	}

@@ -34,23 +34,20 @@ func (v View) Contents(ino, offset uint64, count int) []byte {
 // PrepareWrite checks space and quotas for a write, and clears its way. The write is not empty, and
 // ends within SizeMax. EAGAIN is no refusal: see ClearTails.
 func (t *Table) PrepareWrite(c *fsop.Cred, n *Inode, a *fsop.Write) fsop.Status {
-	size := uint64(len(a.Data))
-	first, last := a.Offset/fsop.PageSize, (a.Offset+size-1)/fsop.PageSize
-	missing := last - first + 1
-	if !t.ClearTails(n, a.Offset+size, int(missing)+t.Step()) {
+	end := a.Offset + uint64(len(a.Data))
+	e := span{a.Offset, end}.extent()
+	if !t.ClearTails(n, end, int(e.end-e.first)+t.Step()) {
 		return fsop.EAGAIN
 	}
-	if t.mayStore(c, n, missing*fsop.PageSize, 0) == fsop.OK {
+	if t.mayStore(c, n, (e.end-e.first)*fsop.PageSize, 0) == fsop.OK {
 		return fsop.OK // even if every page were new; a page that is not may have to be kept for a snapshot
 	}
-	t.tree.Reader().Keys(layout.PageKey(n.Ino, first), layout.PageKey(n.Ino, last), func(tree.Key) bool {
-		missing--
-		return true
-	})
-	if shared := t.View().sharedPages(n, first, last, a); missing+shared > 0 {
-		return t.mayStore(c, n, missing*fsop.PageSize, shared*fsop.PageSize)
+	v := t.View()
+	missing, kept := v.unpromised(n, e), v.sharedPages(n, e.first, e.end-1, a)*fsop.PageSize
+	if missing+kept == 0 || v.promises(n, e, kept) {
+		return fsop.OK
 	}
-	return fsop.OK
+	return t.mayStore(c, n, missing, kept)
 }
 
 // WritePages does a write that PrepareWrite has allowed, and stores the inode. digests are those of
@@ -62,7 +59,11 @@ func (t *Table) WritePages(n *Inode, a *fsop.Write, digests [][32]byte) {
 }
 
 func (t *Table) writePages(n *Inode, a *fsop.Write, digests [][32]byte) {
-	t.preservePages(n, a.Offset/fsop.PageSize, (a.Offset+uint64(len(a.Data))-1)/fsop.PageSize, a)
+	e := span{a.Offset, a.Offset + uint64(len(a.Data))}.extent()
+	t.preservePages(n, e.first, e.end-1, a)
+	if n.Reserved > 0 {
+		t.unreserve(n, t.View().reserved(n, e))
+	}
 	pages := t.tree.Reader().Len()
 	if digests != nil {
 		t.putWholePages(n.Ino, a.Offset/fsop.PageSize, a.Data, digests)
@@ -162,6 +163,7 @@ func (t *Table) Resize(n *Inode, size uint64) {
 		n.Size = size
 		return
 	}
+	t.release(n, extent{layout.PagesOf(size), layout.PageMax})
 	if first := layout.PagesOf(size); t.State.Rules >= fsop.RulesRestore {
 		t.discharge(n, t.cut(n, first)*fsop.PageSize)
 	} else {

@@ -63,22 +63,6 @@ func (v View) NextHole(n *Inode, first uint64) (page uint64, found bool) {
 	return page, true
 }
 
-// missing returns how many bytes a live file would be charged more if it had no hole in a span.
-func (v View) missing(n *Inode, s span) uint64 {
-	first, end := s.pages()
-	return (end - first - v.Count(layout.PageRange(n.Ino, first, min(end, layout.PagesOf(n.Size))))) * fsop.PageSize
-}
-
-// PrepareAllocate checks space and quotas for the holes in a range, and clears the way up to its
-// end. EAGAIN is no refusal: see ClearTails.
-func (t *Table) PrepareAllocate(c *fsop.Cred, n *Inode, from, end uint64) fsop.Status {
-	s := t.mayChange(c, n, t.View().missing(n, span{from, end}), 0)
-	if s == fsop.OK && !t.ClearTails(n, end, t.Step()) {
-		return fsop.EAGAIN
-	}
-	return s
-}
-
 // holeIn splits a span into the pages of a file that it covers, and its parts of up to two more.
 // It leaves out what lies beyond the file's last page, where tails may be.
 func (s span) holeIn(n *Inode) (first, end uint64, edges []span) {
@@ -122,7 +106,7 @@ func (t *Table) Punch(n *Inode, from, to uint64, most int) (done bool) {
 	if len(keys) > 0 {
 		t.putVersion(s.last())
 	}
-	t.discharge(n, t.tree.DeleteRange(layout.PageRange(n.Ino, first, end))*fsop.PageSize)
+	t.deletePages(n, extent{first, end})
 	for _, e := range edges {
 		page, _ := t.tree.Get(layout.PageKey(n.Ino, e.from/fsop.PageSize))
 		if at := e.from % fsop.PageSize; at < uint64(len(page)) {

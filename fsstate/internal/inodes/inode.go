@@ -13,7 +13,7 @@ import (
 //
 // and for some eight bytes more: a device's major and minor number, the verifier of an
 // exclusively created file (flag 1), or the place of a removed file in its queue (flag 2).
-// Xattrs (4) ends the record, unless it is 0.
+// Xattrs (4) and Reserved (8) follow, up to the last of them that is not 0.
 type Inode struct {
 	Ino                 uint64
 	Type                fsop.FileType
@@ -23,8 +23,9 @@ type Inode struct {
 	Nlink               uint32
 	UID, GID            uint32
 	Size                uint64 // of a directory: the charge for its entries, zero only if it is empty
-	Used                uint64 // the charge for all its pairs
+	Used                uint64 // the charge for all its pairs and reserved holes
 	Xattrs              uint64 // the part of Used that is for extended attributes
+	Reserved            uint64 // the part of Used that is for holes (allocated.go)
 	Gen                 uint64
 	Atime, Mtime, Ctime fsop.Time
 	Parent              uint64 // the directory of its name, for the root itself; 0 if it is hard-linked (see names.go)
@@ -34,7 +35,7 @@ type Inode struct {
 // The lengths of a record, in bytes.
 const (
 	InodeLen    = 72
-	InodeLenMax = InodeLen + 8 + 4
+	InodeLenMax = InodeLen + 8 + 4 + 8 // parseVersion needs it below InodeLen + versionExtra
 )
 
 func (n *Inode) hasExtra() bool {
@@ -65,8 +66,11 @@ func (n *Inode) Encode(buf *[InodeLenMax]byte) []byte {
 	if n.hasExtra() {
 		b = binary.BigEndian.AppendUint64(b, n.Extra)
 	}
-	if n.Xattrs > 0 {
+	if n.Xattrs > 0 || n.Reserved > 0 {
 		b = binary.BigEndian.AppendUint32(b, uint32(n.Xattrs))
+	}
+	if n.Reserved > 0 {
+		b = binary.BigEndian.AppendUint64(b, n.Reserved)
 	}
 	return b
 }
@@ -99,14 +103,19 @@ func (n *Inode) Decode(ino uint64, b []byte) bool {
 		}
 		n.Extra, b = binary.BigEndian.Uint64(b), b[8:]
 	}
-	if len(b) == 4 {
+	switch len(b) {
+	case 4:
 		n.Xattrs = uint64(binary.BigEndian.Uint32(b))
+		return n.Xattrs > 0
+	case 4 + 8:
+		n.Xattrs, n.Reserved = uint64(binary.BigEndian.Uint32(b)), binary.BigEndian.Uint64(b[4:])
+		return n.Reserved > 0
 	}
-	return len(b) == 0 || n.Xattrs > 0
+	return len(b) == 0
 }
 
 // contentBytes returns the charge for an inode's pages, entries or target.
-func (n *Inode) contentBytes() uint64 { return n.Used - n.Xattrs }
+func (n *Inode) contentBytes() uint64 { return n.Used - n.Xattrs - n.Reserved }
 
 // Handle returns the handle by which clients name the live inode.
 func (n *Inode) Handle() fsop.Handle {

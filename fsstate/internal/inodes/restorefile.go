@@ -148,10 +148,13 @@ func (j *restoring) copyPage(n, old *Inode, page uint64) bool {
 		charge = n.Size
 	}
 	var more need
+	allocated := j.View().isAllocated(n, extent{page, page + 1})
 	switch {
-	case wanted && !exists:
+	case !exists && !allocated:
 		more = need{Used: charge, Live: charge}
-	case wanted:
+	case !exists && j.State.disksHaveShrunk():
+		more.Used = charge
+	case wanted || allocated:
 		more.Used = fsop.PageSize * j.View().sharedPages(n, page, page, nil)
 	}
 	if !j.has(more) {
@@ -161,10 +164,16 @@ func (j *restoring) copyPage(n, old *Inode, page uint64) bool {
 	if !wanted {
 		j.tree.Delete(k)
 		j.discharge(n, charge)
+		if allocated {
+			j.reserve(n, charge)
+		}
 		return true
 	}
 	j.tree.Put(k, value)
 	j.charge(n, more.Live)
+	if allocated && !exists {
+		n.Reserved -= charge // the page takes over the charge of its hole
+	}
 	j.job.Progress.Copied += uint64(len(value))
 	if n.Ino == old.Ino {
 		j.noteCopy(at, page)

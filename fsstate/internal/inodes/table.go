@@ -154,6 +154,7 @@ func (t *Table) erasePairs(n *Inode) {
 		t.tree.DeleteRange(t.preserveErased(n), tree.Key{Hi: n.Ino, Lo: ^uint64(0)})
 	} else { // an inode with one name, or an empty directory, has no other pairs than these
 		t.dropXattrs(n)
+		t.tree.DeleteRange(extentKeys(n.Ino))
 		t.cut(n, 0)
 	}
 	t.tree.Delete(layout.InodeKey(n.Ino))

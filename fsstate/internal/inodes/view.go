@@ -25,6 +25,9 @@ func (v View) AnyInode(ino uint64, n *Inode) bool {
 	}
 	b, ok := v.Get(layout.InodeKey(ino))
 	ok = ok && n.Decode(ino, b) && (v.Past == nil || n.Nlink > 0) // see version.record
+	if ok && v.Past != nil {                                      // snapshots reserve nothing
+		n.Used, n.Reserved = n.Used-n.Reserved, 0
+	}
 	if v.Needed != nil {
 		v.Needed.inode(n, ok)
 	}

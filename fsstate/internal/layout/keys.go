@@ -15,6 +15,7 @@ import (
 //	inode number        0                                        the inode (see inodes/inode.go)
 //	inode number        1 + page number                          a page of a regular file: up to 4096 bytes
 //	inode number        1                                        a symbolic link's target
+//	inode number        1<<60 + page number                      an allocated extent (see inodes/allocated.go)
 //	inode number        1<<61 | …                                extended attributes (see inodes/xattr.go)
 //	inode number        1<<62 | hash of the name<<8 | collision  a directory entry: inode number, name
 //	inode number        1<<62 | inode number of a directory      how many names a hard-linked file has in that directory
@@ -48,6 +49,8 @@ const (
 	RootIno  = 1
 	PageMax  = (fsop.SizeMax + fsop.PageSize - 1) / fsop.PageSize // pages of the largest file
 	SlotPage = 1                                                  // Lo of page 0
+
+	SlotExtent = 1 << 60
 
 	SlotXattr    = 1 << 61
 	SlotXattrEnd = SlotXattr + 1<<20
@@ -114,6 +117,9 @@ func PageRange(ino, from, end uint64) (lo, hi tree.Key) {
 // IsPage reports whether the Lo of an inode's key is that of a page. The Los between pages and
 // entries are free for other kinds of pairs.
 func IsPage(lo uint64) bool { return SlotPage <= lo && lo <= SlotPage+PageMax }
+
+// IsExtent reports whether the Lo of an inode's key is that of an allocated extent.
+func IsExtent(lo uint64) bool { return SlotExtent <= lo && lo <= SlotExtent+PageMax }
 
 // XattrRange returns the range of keys of an inode's extended attributes.
 func XattrRange(ino uint64) (lo, hi tree.Key) {

@@ -44,8 +44,7 @@ func closeRange(t *inodes.Table, c *fsop.Cred, n *inodes.Inode, now fsop.Time) *
 	return n.Attr()
 }
 
-// Allocate executes fsop.Allocate. Pages of zeros would reserve nothing beyond the next snapshot,
-// and a few bytes of request would have every replica write gigabytes.
+// Allocate executes fsop.Allocate.
 func Allocate(t *inodes.Table, c *fsop.Cred, a *fsop.Allocate, now fsop.Time) *fsop.RangeResult {
 	var n inodes.Inode
 	r := openRange(t.View(), c, a.Object, &n)
@@ -55,7 +54,7 @@ func Allocate(t *inodes.Table, c *fsop.Cred, a *fsop.Allocate, now fsop.Time) *f
 	if r.Status != fsop.OK {
 		return r
 	}
-	t.Resize(&n, max(n.Size, a.Offset+a.Length))
+	t.Allocate(&n, a.Offset, a.Offset+a.Length)
 	r.Wcc.After, r.Count = closeRange(t, c, &n, now), a.Length
 	return r
 }
@@ -70,7 +69,7 @@ func Deallocate(t *inodes.Table, c *fsop.Cred, a *fsop.Deallocate, now fsop.Time
 	if r.Status != fsop.OK {
 		return r
 	}
-	if t.Punch(&n, a.Offset, a.Offset+a.Length, t.Step()) {
+	if t.Deallocate(&n, a.Offset, a.Offset+a.Length) {
 		r.Count = a.Length
 	} else {
 		r.Status = fsop.EAGAIN

@@ -99,7 +99,7 @@ cp -a mv cp`)
 
 func makeAndFindHoles(a, b desk) {
 	a.sh("fallocate -l 10M empty")
-	b.prints("stat -c %s empty; cmp -n 65536 empty /dev/zero", "10485760")
+	b.prints("stat -c %s empty; du -m empty; cmp -n 65536 empty /dev/zero; rm empty", "10485760 10 empty")
 
 	const used = "echo $(($(stat -c '%b * %B' image) >> 20))"
 	const free = "echo $(($(stat -f -c '%f * %S' .) >> 20))"
@@ -191,11 +191,14 @@ func seeOwnQuota(a, b desk) {
 	const user, df = "setpriv --reuid 1234 --regid 1234 --clear-groups ", "df -m --output=size,avail ."
 	(&upgradeSite{Site: a.c.Site, dir: a.c.dir}).bfsd("quota set --user 1234 --bytes 2MiB")
 	a.prints(user+df, "1M-blocks Avail 2 2")
-	says(a.t, a.sh("! "+user+"dd if=/dev/zero of=f bs=256k count=9 oflag=direct 2>&1"), "quota exceeded")
+	a.prints(user+"fallocate -l 1M reserved; "+user+df, "1M-blocks Avail 2 1")
+	says(a.t, a.sh("! "+user+"dd if=/dev/zero of=f bs=256k count=5 oflag=direct 2>&1"), "quota exceeded")
+	a.sh("yes | head -c 1M | " + user + "dd of=reserved bs=64k conv=notrunc,fsync")
+	b.prints("grep -c y reserved", "524288")
 	a.prints(user+df, "1M-blocks Avail 2 0")
 	if size := a.number("df -m --output=size . | tail -n 1"); size <= 2 {
 		a.t.Errorf("root sees a file system of %d MiB", size)
 	}
-	b.sh("rm f") // it stays for a while, but counts for no quota
+	b.sh("rm f reserved") // they stay for a while, but count for no quota
 	a.prints(user+df, "1M-blocks Avail 2 2")
 }
