@@ -4,33 +4,54 @@
 #
 # severity: page   the files cannot be reached, or one more fault would make it so
 #           ticket one of the f faults that are tolerated has happened: repair it before the next one does
+#
+# A faulty replica can export any series, as often as it likes, but only under its own job and instance.
+# So the rules count instances, and select their own records by instance="".
 groups:
   - name: bfsd
     rules:
       # The number of replicas is the median of their words, because the targets may be outdated.
       # A release before 0.4 does not tell, and stands for the number of targets.
       - record: bfsd:replicas
-        expr: floor(quantile(0.5, max by (instance) (bfsd_replicas{job="bfsd-replica"} > 0) or max by (instance) (up{job="bfsd-replica"} == 1 unless on (instance) bfsd_replicas) * scalar(count(count by (instance) (up{job="bfsd-replica"}))))) or count(count by (instance) (up{job="bfsd-replica"}))
+        expr: floor(quantile(0.5, max by (instance) (bfsd_replicas{job="bfsd-replica"} > 0) or max by (instance) (up{job="bfsd-replica"} == 1 unless on (instance) bfsd_replicas) * scalar(count(count by (instance) (up{job="bfsd-replica"}))))) or count(count by (instance) (up{job="bfsd-replica"})) or max(last_over_time(bfsd:replicas{instance=""}[5m]))
 
-      # Newcomers and retired replicas answer, but do not count. One that is no target is not missed.
+      - record: bfsd:tolerated
+        expr: floor((bfsd:replicas{instance=""} - 1) / 3)
+
+      # Newcomers and retired replicas answer, but do not count.
+      - record: bfsd:replicas_answering
+        expr: count(min by (instance) (up{job="bfsd-replica"}) == 1 unless on (instance) bfsd_replicas == 0) or vector(0)
+
+      # A replica that is no target, like a pod without an address, runs only if the others have links to it.
+      - record: bfsd:replicas_unwatched
+        expr: clamp(floor(quantile(0.5, sum by (instance) (bfsd_link_up{job="bfsd-replica"} unless on (instance) bfsd_replicas == 0))) + 1 - bfsd:replicas_answering{instance=""}, 0, scalar(bfsd:replicas{instance=""} - (count(count by (instance) (up{job="bfsd-replica"})) or vector(0)))) >= 0 or vector(0)
+
       - record: bfsd:replicas_missing
-        expr: clamp_min((bfsd:replicas < count(up{job="bfsd-replica"}) or count(up{job="bfsd-replica"})) - (count(up{job="bfsd-replica"} == 1 unless on (instance) bfsd_replicas == 0) or vector(0)), 0)
+        expr: clamp_min(bfsd:replicas{instance=""} - bfsd:replicas_answering{instance=""} - bfsd:replicas_unwatched{instance=""}, 0)
+
+      # As in bfsd status, a replica that answers does not count while it is in doubt, behind, between views or cut off.
+      - record: bfsd:replicas_unfit
+        expr: count(count by (instance) (bfsd_in_doubt == 1 or bfsd_behind_batches > 64 or bfsd_state_transfer_size_bytes > 0 or bfsd_view_active == 0 or sum by (instance) (bfsd_link_up) < 2 * scalar(bfsd:tolerated{instance=""})) and on (instance) up{job="bfsd-replica"} == 1 unless on (instance) bfsd_replicas == 0) or vector(0)
+
+      - record: bfsd:replicas_accused
+        expr: count(count by (replica) (ALERTS{instance="",alertname=~"BfsdReplica(Lies|Diverges|Misbehaves)"})) or vector(0)
 
       - alert: BfsdQuorumLost
-        expr: bfsd:replicas_missing > (bfsd:replicas - 1) / 3
+        # An accused replica may be the one that is off, so it is left out here. BfsdStuck fires if it is another.
+        expr: bfsd:replicas_missing{instance=""} + bfsd:replicas_unfit{instance=""} > scalar(bfsd:tolerated{instance=""})
         for: 30s
         labels: {severity: page}
         annotations:
-          summary: "{{ $value }} replicas do not answer: more than f"
-          description: "Nothing can be read or written until 2f+1 replicas are up. Start replicas again: systemctl start bfsd-replica@I on their machines. No data is lost by waiting."
+          summary: "{{ $value }} replicas are off or do not vote: more than f"
+          description: "Nothing can be read or written until 2f+1 replicas work. bfsd status says which do not. Start those that are off: systemctl start bfsd-replica@I on their machines. No data is lost by waiting."
 
       - alert: BfsdNoFaultLeft
-        expr: (bfsd:replicas_missing > 0) == floor((bfsd:replicas - 1) / 3)
+        expr: (bfsd:replicas_missing{instance=""} + bfsd:replicas_unfit{instance=""} + bfsd:replicas_accused{instance=""} > 0) >= scalar(bfsd:tolerated{instance=""}) unless bfsd:replicas_missing{instance=""} + bfsd:replicas_unfit{instance=""} > scalar(bfsd:tolerated{instance=""})
         for: 5m
         labels: {severity: page}
         annotations:
-          summary: "f replicas do not answer: the next fault stops the file system"
-          description: "Start them again, or replace them: bfsd member replace I --host HOST."
+          summary: "f replicas are off or faulty: the next fault stops the file system"
+          description: "bfsd status names them. Start them again, or replace them: bfsd member replace I --host HOST."
 
       - alert: BfsdReplicaDown
         expr: up{job="bfsd-replica"} == 0
@@ -41,7 +62,7 @@ groups:
           description: "It counts as one of the f faulty ones. Its log, and bfsd doctor on its machine, say why."
 
       - alert: BfsdTargetsOutdated
-        expr: count(up{job="bfsd-replica"}) != bfsd:replicas or count(bfsd_replicas{job="bfsd-replica"} == 0)
+        expr: (count(count by (instance) (up{job="bfsd-replica"})) or vector(0)) != bfsd:replicas{instance=""} or count(bfsd_replicas{job="bfsd-replica"} == 0)
         for: 1h
         labels: {severity: ticket}
         annotations:
@@ -49,36 +70,37 @@ groups:
           description: "Finish the change that bfsd status shows, if any. Then give Prometheus the machines of bfsd member list."
 
       - alert: BfsdGatewayDown
-        expr: up{job="bfsd-gateway"} == 0
+        # A machine that sleeps looks like one that has failed: see the label machine in prometheus.yml.
+        expr: up{job="bfsd-gateway",machine!="laptop"} == 0
         for: 1m
-        labels: {severity: page}
+        labels: {severity: '{{ if or $labels.pod (eq $labels.machine "server") }}page{{ else }}ticket{{ end }}'}
         annotations:
           summary: "the gateway {{ $labels.instance }} does not answer"
           description: "Its clients wait until it is back. Any other gateway or replica serves the same files."
 
       - alert: BfsdReplicaLies
-        expr: sum by (replica) (increase(bfsd_client_replies_total{outcome=~"mismatched|invalid"}[5m])) > 0
+        expr: sum by (replica) (increase(bfsd_client_replies_total{job="bfsd-gateway",outcome=~"mismatched|invalid"}[5m]) > 0) or count by (replica) (count by (replica, instance) (increase(bfsd_client_replies_total{job="bfsd-replica",outcome=~"mismatched|invalid"}[5m]) > 0)) > scalar(bfsd:tolerated{instance=""})
         labels: {severity: ticket}
         annotations:
           summary: "replica {{ $labels.replica }} gives different answers from 2f+1 others"
-          description: "Users saw nothing of it. Treat its machine as broken into, or its memory as broken: take it off the network, find out, and replace it with a new key: bfsd member replace {{ $labels.replica }} --host HOST."
+          description: "Users saw nothing of it. bfsd doctor names the witnesses. Unless that is one gateway which you distrust, treat its machine as broken into, or its memory as broken: take it off the network, find out, and replace it with a new key: bfsd member replace {{ $labels.replica }} --host HOST."
 
       - alert: BfsdReplicaDiverges
-        expr: sum by (replica) (increase(bfsd_suspicions_total{what="diverging_checkpoint"}[15m])) > 0
+        expr: count by (replica) (count by (replica, instance) (increase(bfsd_suspicions_total{job="bfsd-replica",what="diverging_checkpoint"}[15m]) > 0)) > scalar(bfsd:tolerated{instance=""})
         labels: {severity: ticket}
         annotations:
           summary: "the state of replica {{ $labels.replica }} differs from that of 2f+1 others"
           description: "If it says the same of itself (BfsdStateCorrupted), its memory or disk is broken and it has repaired itself; if not, it lies."
 
       - alert: BfsdReplicaMisbehaves
-        expr: sum by (replica) (increase(bfsd_suspicions_total{what=~"equivocation|bad_new_view|bad_proposal|refused_message"}[15m])) > 0
+        expr: count by (replica) (count by (replica, instance) (increase(bfsd_suspicions_total{job="bfsd-replica",what=~"equivocation|bad_new_view|bad_proposal|refused_message"}[15m]) > 0)) > scalar(bfsd:tolerated{instance=""})
         labels: {severity: ticket}
         annotations:
           summary: "replica {{ $labels.replica }} sends messages that no correct replica sends"
           description: "Compare its build with the others' (bfsd status); if that is the same, treat it as BfsdReplicaLies."
 
       - alert: BfsdPrimarySlow
-        expr: count by (replica) (increase(bfsd_suspicions_total{what="slow_primary"}[1h]) > 0) > 1
+        expr: count by (replica) (count by (replica, instance) (increase(bfsd_suspicions_total{job="bfsd-replica",what="slow_primary"}[1h]) > 0)) > scalar(bfsd:tolerated{instance=""})
         labels: {severity: ticket}
         annotations:
           summary: "replica {{ $labels.replica }} was replaced as the primary, because it was slow"
@@ -100,7 +122,8 @@ groups:
 
       - alert: BfsdReplicaLags
         # The median lies between correct replicas' numbers as long as at most f are faulty, so no liar can move it at will.
-        expr: scalar(quantile(0.5, bfsd_committed_sequence)) - bfsd_committed_sequence > 256 unless on (instance) bfsd_replicas == 0
+        # It is a minute old, because the replicas are scraped at different moments.
+        expr: scalar(quantile(0.5, max by (instance) (min_over_time(bfsd_committed_sequence[1m])))) - bfsd_committed_sequence > 256 unless on (instance) bfsd_replicas == 0
         for: 2m
         labels: {severity: ticket}
         annotations:
@@ -164,7 +187,7 @@ groups:
           description: "A replica whose disk is full stops. Free space on it, or enlarge it."
 
       - alert: BfsdFilesFull
-        expr: max(bfsd_files_bytes / bfsd_files_limit_bytes) > 0.9 or max(bfsd_files_bytes / (bfsd_files_disk_room_bytes > 0)) > 0.9 or max(bfsd_files / bfsd_files_limit) > 0.9
+        expr: quantile(0.5, max by (instance) (bfsd_files_bytes / bfsd_files_limit_bytes)) > 0.9 or quantile(0.5, max by (instance) (bfsd_files_bytes / (bfsd_files_disk_room_bytes > 0 or bfsd_files_limit_bytes))) > 0.9 or quantile(0.5, max by (instance) (bfsd_files / bfsd_files_limit)) > 0.9
         for: 5m
         labels: {severity: ticket}
         annotations:
@@ -173,7 +196,7 @@ groups:
 
       - alert: BfsdSnapshotsFillFiles
         # More than f replicas must name the same snapshots, or a liar could have an operator delete any.
-        expr: count by (snapshots) (count by (snapshots, instance) (bfsd_files_surplus_snapshot_bytes{job="bfsd-replica"} > 0)) > scalar((bfsd:replicas - 1) / 3)
+        expr: count by (snapshots) (count by (snapshots, instance) (bfsd_files_surplus_snapshot_bytes{job="bfsd-replica"} > 0)) > scalar(bfsd:tolerated{instance=""})
         for: 5m
         labels: {severity: ticket}
         annotations:
@@ -182,7 +205,7 @@ groups:
 
       - alert: BfsdExportNearQuota
         # More than f replicas must say so, each counted once. A median would not do: a liar can invent an export that no other replica has.
-        expr: count by (export) (count by (export, instance) (bfsd_quota_export_bytes{job="bfsd-replica"} / bfsd_quota_export_limit_bytes > 0.9 or bfsd_quota_export_files{job="bfsd-replica"} / bfsd_quota_export_limit_files > 0.9)) > scalar((bfsd:replicas - 1) / 3)
+        expr: count by (export) (count by (export, instance) (bfsd_quota_export_bytes{job="bfsd-replica"} / bfsd_quota_export_limit_bytes > 0.9 or bfsd_quota_export_files{job="bfsd-replica"} / bfsd_quota_export_limit_files > 0.9)) > scalar(bfsd:tolerated{instance=""})
         for: 5m
         labels: {severity: ticket}
         annotations:
@@ -191,7 +214,7 @@ groups:
 
       - alert: BfsdSnapshotOverdue
         # More than f replicas must say so, because one that lags has not executed the newest snapshot yet.
-        expr: count(count by (instance) (bfsd_snapshot_overdue_seconds{job="bfsd-replica"} > 600)) > scalar((bfsd:replicas - 1) / 3)
+        expr: count(count by (instance) (bfsd_snapshot_overdue_seconds{job="bfsd-replica"} > 600)) > scalar(bfsd:tolerated{instance=""})
         for: 5m
         labels: {severity: ticket}
         annotations:

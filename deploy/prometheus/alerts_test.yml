@@ -14,12 +14,13 @@ tests:
       - {series: 'bfsd_committed_sequence{instance="b"}', values: '1000+500x60'}
       - {series: 'bfsd_committed_sequence{instance="c"}', values: '998+500x60'}
       - {series: 'bfsd_committed_sequence{instance="d"}', values: '900+500x60'}
-      - {series: 'bfsd_client_replies_total{instance="g",replica="0",outcome="matched"}', values: '0+500x60'}
-      - {series: 'bfsd_client_replies_total{instance="g",replica="0",outcome="mismatched"}', values: '3x60'}
+      - {series: 'bfsd_client_replies_total{job="bfsd-gateway",instance="g",replica="0",outcome="matched"}', values: '0+500x60'}
+      - {series: 'bfsd_client_replies_total{job="bfsd-gateway",instance="g",replica="0",outcome="mismatched"}', values: '3x60'}
       - {series: 'bfsd_client_slots_in_use{instance="g"}', values: '4x60'}
       - {series: 'bfsd_client_calls_completed_total{instance="g"}', values: '0+500x60'}
       - {series: 'bfsd_in_doubt{instance="a"}', values: '0x60'}
       - {series: 'bfsd_link_up{instance="a",peer="replica 1"}', values: '1x60'}
+      - {series: 'bfsd_link_up{instance="a",peer="replica 2"}', values: '1x60'}
       - {series: 'bfsd_build_info{instance="a",revision="x"}', values: '1x60'}
       - {series: 'bfsd_build_info{instance="b",revision="x"}', values: '1x60'}
     promql_expr_test:
@@ -51,8 +52,8 @@ tests:
   - name: replica 2 lies, once
     interval: 15s
     input_series:
-      - {series: 'bfsd_client_replies_total{instance="g",replica="1",outcome="mismatched"}', values: '0x60'}
-      - {series: 'bfsd_client_replies_total{instance="g",replica="2",outcome="mismatched"}', values: '0x8 1x52'}
+      - {series: 'bfsd_client_replies_total{job="bfsd-gateway",instance="g",replica="1",outcome="mismatched"}', values: '0x60'}
+      - {series: 'bfsd_client_replies_total{job="bfsd-gateway",instance="g",replica="2",outcome="mismatched"}', values: '0x8 1x52'}
     alert_rule_test:
       - alertname: BfsdReplicaLies
         eval_time: 2m
@@ -63,7 +64,7 @@ tests:
           - exp_labels: {severity: ticket, replica: "2"}
             exp_annotations:
               summary: replica 2 gives different answers from 2f+1 others
-              description: "Users saw nothing of it. Treat its machine as broken into, or its memory as broken: take it off the network, find out, and replace it with a new key: bfsd member replace 2 --host HOST."
+              description: "Users saw nothing of it. bfsd doctor names the witnesses. Unless that is one gateway which you distrust, treat its machine as broken into, or its memory as broken: take it off the network, find out, and replace it with a new key: bfsd member replace 2 --host HOST."
       - alertname: BfsdReplicaLies
         eval_time: 9m
         exp_alerts: []
@@ -91,11 +92,6 @@ tests:
       - {series: 'bfsd_link_up{instance="a",peer="replica 1"}', values: '0x80'}
       - {series: 'bfsd_link_up{instance="down",peer="replica 1"}', values: '0x80'}
       - {series: 'bfsd_suspicions_total{instance="a",replica="1",what="bad_choice"}', values: '0+1x80'}
-      - {series: 'bfsd_suspicions_total{instance="a",replica="2",what="equivocation"}', values: '0+1x80'}
-      - {series: 'bfsd_suspicions_total{instance="a",replica="3",what="diverging_checkpoint"}', values: '0+1x80'}
-      - {series: 'bfsd_suspicions_total{instance="a",replica="0",what="slow_primary"}', values: '0x8 1x72'}
-      - {series: 'bfsd_suspicions_total{instance="b",replica="0",what="slow_primary"}', values: '0x8 1x72'}
-      - {series: 'bfsd_suspicions_total{instance="b",replica="2",what="slow_primary"}', values: '0x8 1x72'}
       - {series: 'bfsd_state_corruptions_total{instance="d"}', values: '0x8 1x72'}
       - {series: 'bfsd_view_changes_total{instance="a",reason="timeout"}', values: '0+1x80'}
       - {series: 'bfsd_store_free_bytes{instance="a"}', values: '100x80'}
@@ -121,9 +117,6 @@ tests:
           - {labels: '{alertname="BfsdReplicaInDoubt"}', value: 1}
           - {labels: '{alertname="BfsdLinkDown"}', value: 1}
           - {labels: '{alertname="BfsdClocksApart"}', value: 1}
-          - {labels: '{alertname="BfsdPrimarySlow"}', value: 1}
-          - {labels: '{alertname="BfsdReplicaMisbehaves"}', value: 1}
-          - {labels: '{alertname="BfsdReplicaDiverges"}', value: 1}
           - {labels: '{alertname="BfsdStateCorrupted"}', value: 1}
           - {labels: '{alertname="BfsdViewChangesOften"}', value: 1}
           - {labels: '{alertname="BfsdDiskFull"}', value: 1}
@@ -328,6 +321,11 @@ tests:
       - {series: 'bfsd_replicas{job="bfsd-replica",instance="b"}', values: '7x70'}
       - {series: 'up{job="bfsd-replica",instance="c"}', values: '1x70'}
       - {series: 'bfsd_replicas{job="bfsd-replica",instance="c"}', values: '7x70'}
+      - {series: 'bfsd_link_up{job="bfsd-replica",instance="a",peer="replica 1"}', values: '1x70'}
+      - {series: 'bfsd_link_up{job="bfsd-replica",instance="a",peer="replica 2"}', values: '1x70'}
+      - {series: 'bfsd_link_up{job="bfsd-replica",instance="a",peer="replica 4"}', values: '1x70'}
+      - {series: 'bfsd_link_up{job="bfsd-replica",instance="a",peer="replica 5"}', values: '1x70'}
+      - {series: 'bfsd_link_up{job="bfsd-replica",instance="a",peer="replica 6"}', values: '1x70'}
       - {series: 'up{job="bfsd-replica",instance="d"}', values: '0x70'}
     promql_expr_test:
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
@@ -352,3 +350,111 @@ tests:
         exp_samples:
           - {labels: '{alertname="BfsdReplicaDown"}', value: 1}
           - {labels: '{alertname="BfsdNoFaultLeft"}', value: 1}
+
+  - name: one replica accuses another twice, and says twice that it is far ahead
+    interval: 1m
+    input_series:
+      - {series: 'up{job="bfsd-replica",instance="a"}', values: '1x20'}
+      - {series: 'up{job="bfsd-replica",instance="b"}', values: '1x20'}
+      - {series: 'up{job="bfsd-replica",instance="c"}', values: '1x20'}
+      - {series: 'up{job="bfsd-replica",instance="d"}', values: '1x20'}
+      - {series: 'bfsd_client_replies_total{job="bfsd-replica",instance="d",replica="0",outcome="mismatched"}', values: '0+1x20'}
+      - {series: 'bfsd_suspicions_total{job="bfsd-replica",instance="d",replica="0",what="equivocation"}', values: '0+1x20'}
+      - {series: 'bfsd_suspicions_total{job="bfsd-replica",instance="d",replica="0",what="diverging_checkpoint"}', values: '0+1x20'}
+      - {series: 'bfsd_suspicions_total{job="bfsd-replica",instance="d",replica="0",what="slow_primary"}', values: '0+1x20'}
+      - {series: 'bfsd_client_replies_total{job="bfsd-replica",instance="d",replica="0",outcome="mismatched",again="1"}', values: '0+1x20'}
+      - {series: 'bfsd_suspicions_total{job="bfsd-replica",instance="d",replica="0",what="equivocation",again="1"}', values: '0+1x20'}
+      - {series: 'bfsd_suspicions_total{job="bfsd-replica",instance="d",replica="0",what="diverging_checkpoint",again="1"}', values: '0+1x20'}
+      - {series: 'bfsd_suspicions_total{job="bfsd-replica",instance="d",replica="0",what="slow_primary",again="1"}', values: '0+1x20'}
+      - {series: 'bfsd_committed_sequence{job="bfsd-replica",instance="a"}', values: '9x20'}
+      - {series: 'bfsd_committed_sequence{job="bfsd-replica",instance="b"}', values: '9x20'}
+      - {series: 'bfsd_committed_sequence{job="bfsd-replica",instance="d"}', values: '9999x20'}
+      - {series: 'bfsd_committed_sequence{job="bfsd-replica",instance="d",again="1"}', values: '9999x20'}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 12m
+        exp_samples: []
+
+  - name: two replicas accuse a third, which forges a record
+    interval: 1m
+    input_series:
+      - {series: 'up{job="bfsd-replica",instance="a"}', values: '1x20'}
+      - {series: 'up{job="bfsd-replica",instance="b"}', values: '1x20'}
+      - {series: 'up{job="bfsd-replica",instance="c"}', values: '1x20'}
+      - {series: 'up{job="bfsd-replica",instance="d"}', values: '1x20'}
+      - {series: 'bfsd_client_replies_total{job="bfsd-replica",instance="c",replica="0",outcome="mismatched"}', values: '0+1x20'}
+      - {series: 'bfsd_suspicions_total{job="bfsd-replica",instance="c",replica="0",what="equivocation"}', values: '0+1x20'}
+      - {series: 'bfsd_suspicions_total{job="bfsd-replica",instance="c",replica="0",what="diverging_checkpoint"}', values: '0+1x20'}
+      - {series: 'bfsd_suspicions_total{job="bfsd-replica",instance="c",replica="0",what="slow_primary"}', values: '0+1x20'}
+      - {series: 'bfsd_client_replies_total{job="bfsd-replica",instance="d",replica="0",outcome="mismatched"}', values: '0+1x20'}
+      - {series: 'bfsd_suspicions_total{job="bfsd-replica",instance="d",replica="0",what="equivocation"}', values: '0+1x20'}
+      - {series: 'bfsd_suspicions_total{job="bfsd-replica",instance="d",replica="0",what="diverging_checkpoint"}', values: '0+1x20'}
+      - {series: 'bfsd_suspicions_total{job="bfsd-replica",instance="d",replica="0",what="slow_primary"}', values: '0+1x20'}
+      - {series: 'bfsd:tolerated{job="bfsd-replica",instance="a"}', values: '9x20'}
+      - {series: 'bfsd:replicas{job="bfsd-replica",instance="a"}', values: '28x20'}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 12m
+        exp_samples:
+          - {labels: '{alertname="BfsdReplicaLies"}', value: 1}
+          - {labels: '{alertname="BfsdReplicaDiverges"}', value: 1}
+          - {labels: '{alertname="BfsdReplicaMisbehaves"}', value: 1}
+          - {labels: '{alertname="BfsdPrimarySlow"}', value: 1}
+          - {labels: '{alertname="BfsdNoFaultLeft"}', value: 1}
+
+  - name: two pods are missing, and a replica answers twice
+    interval: 1m
+    input_series:
+      - {series: 'up{job="bfsd-replica",instance="a"}', values: '1x20'}
+      - {series: 'up{job="bfsd-replica",instance="b"}', values: '1x20'}
+      - {series: 'up{job="bfsd-replica",instance="b",again="1"}', values: '1x20'}
+      - {series: 'bfsd_replicas{job="bfsd-replica",instance="a"}', values: '4x20'}
+      - {series: 'bfsd_replicas{job="bfsd-replica",instance="b"}', values: '4x20'}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 12m
+        exp_samples:
+          - {labels: '{alertname="BfsdQuorumLost"}', value: 1}
+
+  - name: all pods go
+    interval: 1m
+    input_series:
+      - {series: 'up{job="bfsd-replica",instance="a"}', values: '1x2 stale'}
+      - {series: 'up{job="bfsd-replica",instance="b"}', values: '1x2 stale'}
+      - {series: 'up{job="bfsd-replica",instance="c"}', values: '1x2 stale'}
+      - {series: 'up{job="bfsd-replica",instance="d"}', values: '1x2 stale'}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 12m
+        exp_samples:
+          - {labels: '{alertname="BfsdQuorumLost"}', value: 1}
+
+  - name: all answer, but one is in doubt and one behind
+    interval: 1m
+    input_series:
+      - {series: 'up{job="bfsd-replica",instance="a"}', values: '1x20'}
+      - {series: 'up{job="bfsd-replica",instance="b"}', values: '1x20'}
+      - {series: 'up{job="bfsd-replica",instance="c"}', values: '1x20'}
+      - {series: 'up{job="bfsd-replica",instance="d"}', values: '1x20'}
+      - {series: 'bfsd_in_doubt{job="bfsd-replica",instance="a"}', values: '1x20'}
+      - {series: 'bfsd_behind_batches{job="bfsd-replica",instance="b"}', values: '900x20'}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 12m
+        exp_samples:
+          - {labels: '{alertname="BfsdQuorumLost"}', value: 1}
+
+  - name: gateways are off
+    interval: 1m
+    input_series:
+      - {series: 'up{job="bfsd-gateway",instance="laptop",machine="laptop"}', values: '0x20'}
+      - {series: 'up{job="bfsd-gateway",instance="desk"}', values: '0x20'}
+      - {series: 'up{job="bfsd-gateway",instance="server",machine="server"}', values: '0x20'}
+      - {series: 'up{job="bfsd-gateway",instance="node",pod="p"}', values: '0x20'}
+    promql_expr_test:
+      - expr: 'count by (instance, severity) (ALERTS{alertstate="firing"})'
+        eval_time: 12m
+        exp_samples:
+          - {labels: '{instance="desk",severity="ticket"}', value: 1}
+          - {labels: '{instance="server",severity="page"}', value: 1}
+          - {labels: '{instance="node",severity="page"}', value: 1}

@@ -13,3 +13,5 @@ scrape_configs:
   - job_name: bfsd-gateway
     static_configs:
       - targets: ["gateway.example:12080"]
+        # BfsdGatewayDown pages for a server, ignores a laptop, and is a ticket without this label.
+        labels: {machine: server}
