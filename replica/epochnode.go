@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -131,6 +132,7 @@ func coreConfig(cluster *config.Cluster, self wire.ReplicaID, service Service, c
 	for _, c := range cluster.Clients {
 		cfg.Clients = append(cfg.Clients, c.ID)
 	}
+	slices.Sort(cfg.Clients) // an edited file may list them in any order
 	return cfg
 }
 

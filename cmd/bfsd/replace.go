@@ -37,15 +37,12 @@ func (c initCmd) replaceReplica(p *process, id uint32, passphrase []byte) error 
 
 // replaceClient gives a client a new key, and prints the next steps.
 func (c initCmd) replaceClient(p *process, id wire.ClientID, passphrase, personal []byte) error {
-	cluster, me, err := clusterdir.ClientReplacement{Dir: c.Dir, ID: id, Passphrase: passphrase, Personal: personal}.Make(p.log)
+	cluster, me, err := clusterdir.ClientReplacement{Dir: c.Dir, ID: id, Passphrase: passphrase, Personal: personal}.Make(p.ctx, p.log)
 	if err != nil {
 		return err
 	}
 	home := clusterdir.Client(c.Dir, me)
 	path := filepath.Join(c.Dir, "cluster.toml")
-	if epochs, err := clusterdir.Follow(p.ctx, path); err == nil { // clients are valid in a file of any epoch
-		cluster = epochs.Chain().Cluster()
-	}
 	fmt.Fprintf(p.stdout, "client %d, %s, has a new key, in %s and %s.\n\n", me.ID, me.Name, path, filepath.Join(home, "key"))
 	fmt.Fprintf(p.stdout, "0. If the old key may be stolen and is not an operator's, revoke its rights first: run bfsd export-policy set with a policy whose\n"+
 		"   front_ends do not name %s; where it is the only one, write front_ends = [%q].\n", me.Name, config.NoFrontEndName)

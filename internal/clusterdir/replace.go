@@ -35,16 +35,9 @@ type Replacement struct {
 // Make writes the new key and cluster.toml, and returns the changed cluster. It refuses while the
 // replica runs here or has data here.
 func (r Replacement) Make(ctx context.Context, log *slog.Logger) (*config.Cluster, error) {
-	path, cluster, err := clusterIn(r.Dir)
+	path, cluster, err := clusterIn(ctx, r.Dir)
 	if err != nil {
 		return nil, err
-	}
-	epochs, err := Follow(ctx, path)
-	if err != nil {
-		return nil, err
-	}
-	if now := epochs.Chain().Cluster(); now.Epoch != cluster.Epoch { // no member would use a key for an ended epoch
-		cluster.Epoch, cluster.Replicas = now.Epoch, slices.Clone(now.Replicas)
 	}
 	if int64(r.ID) >= int64(cluster.N()) {
 		return nil, exit.With(exit.Usage, fmt.Errorf("--replace %d: the cluster has replicas 0 to %d", r.ID, cluster.N()-1))
@@ -64,14 +57,20 @@ func (r Replacement) Make(ctx context.Context, log *slog.Logger) (*config.Cluste
 	return cluster, nil
 }
 
-// clusterIn loads the cluster in a directory.
-func clusterIn(dir string) (path string, cluster *config.Cluster, err error) {
+// clusterIn loads the cluster in a directory, with its current replicas. No member would use a
+// replica's key for an ended epoch, and an operator's new key proves no earlier change.
+func clusterIn(ctx context.Context, dir string) (path string, cluster *config.Cluster, err error) {
 	path = filepath.Join(dir, "cluster.toml")
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
 		return "", nil, fmt.Errorf("--dir %s holds no cluster.toml: name the directory that bfsd init made", dir)
 	}
-	cluster, err = config.Load(path)
-	return path, cluster, err
+	epochs, err := Follow(ctx, path)
+	if err != nil {
+		return "", nil, err
+	}
+	now := *epochs.Chain().Cluster()
+	now.Replicas, now.Clients = slices.Clone(now.Replicas), slices.Clone(now.Clients)
+	return path, &now, nil
 }
 
 // move changes the replica's host and keeps its ports.
@@ -129,8 +128,8 @@ type ClientReplacement struct {
 }
 
 // Make writes the new key and cluster.toml, and returns the changed cluster and client.
-func (r ClientReplacement) Make(log *slog.Logger) (*config.Cluster, *config.Client, error) {
-	path, cluster, err := clusterIn(r.Dir)
+func (r ClientReplacement) Make(ctx context.Context, log *slog.Logger) (*config.Cluster, *config.Client, error) {
+	path, cluster, err := clusterIn(ctx, r.Dir)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -102,18 +102,28 @@ func (c *Chain) forward(l *Link, own bool) (*Chain, error) {
 	if err := l.Check(); err != nil {
 		return nil, err
 	}
-	known := 0
-	for _, s := range l.Seals {
-		if l.Order.From[s.Replica] == c.now.Replicas[s.Replica].Key {
-			known++
-		}
-	}
-	if !own && (known <= c.now.F() || !c.trusts(&l.Order)) {
+	if !own && (c.knownSeals(l) <= c.now.F() || !c.trusts(&l.Order)) {
 		return nil, ErrUntrusted
 	}
 	now := *c.now
 	now.Epoch, now.Replicas = l.Begins(), l.Order.replicas()
 	return &Chain{&now, append(slices.Clip(c.links), l)}, nil
+}
+
+// knownSeals needs a link that follows the chain, and has passed Check.
+func (c *Chain) knownSeals(l *Link) (known int) {
+	for _, s := range l.Seals {
+		if l.Order.From[s.Replica] == c.now.Replicas[s.Replica].Key {
+			known++
+		}
+	}
+	return known
+}
+
+// Sealed reports whether a quorum of the keys that this member knows has sealed the next link,
+// whoever has ordered it. That alone is no reason for trust, because old keys may be stolen.
+func (c *Chain) Sealed(l *Link) bool {
+	return c.follows(&l.Order) == nil && l.Check() == nil && c.knownSeals(l) >= c.now.Quorum()
 }
 
 // backward needs no trust in keys, because a digest names each earlier link.

@@ -146,6 +146,21 @@ func TestARefusedLinkIsLoggedOnce(t *testing.T) {
 	})
 }
 
+func TestOnlyAQuorumOfKnownKeysStandsInForAnOperator(t *testing.T) {
+	for unknown, want := range map[int]uint64{0: 2, 2: 0, 4: 0} {
+		simtime.Test(t, func(t *testing.T) {
+			h := moved(t, 2)
+			k, err := follow.Open(outdated(*h.In(0), unknown, true), "", follow.Log(slog.New(slog.DiscardHandler)))
+			h.Must(err)
+			serve(t, h.Keeper(2).Answer, h.In(0).Replicas[1:]...)
+			if err := k.Refresh(t.Context(), simtime.Dialer(t)); errors.Is(err, epoch.ErrUntrusted) != (want == 0) {
+				t.Errorf("with %d unknown replicas: %v", unknown, err)
+			}
+			expectChain(t, k, want, 0)
+		})
+	}
+}
+
 func TestAStrangerThatAsksNothingIsSentAway(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		h := moved(t, 1)

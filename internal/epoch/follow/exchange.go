@@ -104,6 +104,14 @@ func (k *Keeper) fetch(ctx context.Context, dial transport.Dial, addr string) ([
 	return readAnswer(conn, chain, step)
 }
 
+// untrustedError is an epoch.ErrUntrusted with its link.
+type untrustedError struct {
+	error
+	link *epoch.Link
+}
+
+func (e *untrustedError) Unwrap() error { return e.error }
+
 // readAnswer returns the links that extend a chain, also with an error. It calls step after each.
 func readAnswer(r io.Reader, chain *epoch.Chain, step func()) (links []*epoch.Link, err error) {
 	lines := bufio.NewScanner(r)
@@ -117,6 +125,9 @@ func readAnswer(r io.Reader, chain *epoch.Chain, step func()) (links []*epoch.Li
 			return links, errors.New("its answer is not a chain") // err may quote any amount of it
 		}
 		next, err := chain.Extend(l)
+		if untrusted(err) {
+			return links, &untrustedError{err, l}
+		}
 		if err != nil {
 			return links, err
 		}

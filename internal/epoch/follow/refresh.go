@@ -25,6 +25,19 @@ const linger = 50 * time.Millisecond
 // that this member refuses (epoch.ErrUntrusted). The chain may have grown even then. Success does
 // not prove that there is no later epoch: only a quorum's reply to a call does.
 func (k *Keeper) Refresh(ctx context.Context, dial transport.Dial, more ...string) error {
+	for {
+		got := k.askAll(ctx, dial, more)
+		link := got.attested(k.Chain())
+		if link == nil {
+			return got.verdict(k.Chain().Cluster())
+		}
+		if err := k.Adopt(link); err != nil {
+			return err
+		}
+	}
+}
+
+func (k *Keeper) askAll(ctx context.Context, dial transport.Dial, more []string) outcomes {
 	var asking sync.WaitGroup
 	defer asking.Wait()
 	ctx, cancel := context.WithCancel(ctx)
@@ -47,8 +60,8 @@ func (k *Keeper) Refresh(ctx context.Context, dial transport.Dial, more ...strin
 			}
 		}
 		now := k.Chain().Cluster()
-		if len(got) == len(asked) {
-			return got.verdict(now)
+		if len(got) == len(asked) || got.attested(k.Chain()) != nil {
+			return got
 		}
 		var enough <-chan time.Time
 		if got.count(now, answered) >= now.Quorum() {
@@ -58,10 +71,10 @@ func (k *Keeper) Refresh(ctx context.Context, dial transport.Dial, more ...strin
 		case a := <-answers:
 			got[a.addr] = a.err
 		case <-enough:
-			return got.verdict(now)
+			return got
 		case <-ctx.Done():
 			got[""] = ctx.Err() // stands for all that are late
-			return got.verdict(now)
+			return got
 		}
 	}
 }
@@ -95,6 +108,24 @@ func (o outcomes) count(in *config.Cluster, is func(error) bool) (count int) {
 		}
 	}
 	return count
+}
+
+// attested returns the next link if a quorum has sealed it, and a quorum of the replicas' addresses
+// hands it out. Then its operator may be unknown: a file that revokes an operator must still lead
+// through that operator's changes. Whoever controls so many replicas can appoint operators anyway.
+func (o outcomes) attested(chain *epoch.Chain) *epoch.Link {
+	now, copies := chain.Cluster(), map[config.Epoch]int{}
+	for i := range now.Replicas {
+		refused, ok := errors.AsType[*untrustedError](o[now.Replicas[i].Peer])
+		if !ok || !chain.Sealed(refused.link) {
+			continue
+		}
+		next := refused.link.Begins()
+		if copies[next]++; copies[next] == now.Quorum() {
+			return refused.link
+		}
+	}
+	return nil
 }
 
 func (o outcomes) verdict(now *config.Cluster) error {
