@@ -61,6 +61,8 @@ func (c keyShowCmd) Run(p *process) error {
 			from = "an order; cluster.toml has the same"
 		case held.Ordered:
 			from = fmt.Sprintf("an order; %s is outdated", filepath.Base(c.Config))
+		case !held.Configured:
+			from = fmt.Sprintf("the replicas; %s differs", filepath.Base(c.Config))
 		}
 		fmt.Fprintf(w, "%d\t%s\t%d\t%v\t%s\n", held.ID, held.Name, held.Number, held.Key, from)
 	}

@@ -1,7 +1,6 @@
 package operator
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -160,41 +159,6 @@ func (o *Operator) admit(s *fsstate.Settings, id fsstate.FrontEnd) error {
 		}
 		return all
 	})
-}
-
-// learn updates this copy of cluster.toml with the clients that other operators have added or removed.
-func (o *Operator) learn(s *fsstate.Settings) error {
-	keys, err := o.keysInForce()
-	if err != nil {
-		return err
-	}
-	configured := o.Cluster.Clients
-	o.Cluster.Clients = nil
-	for i := range s.Members {
-		m := &s.Members[i]
-		c := config.Client{ID: wire.ClientID(m.ID), Name: m.Name, Backup: m.Backup, Operator: m.Operator, KeyNumber: m.Number}
-		if c.Key, err = auth.ParsePublicKey(m.Key); err != nil {
-			return fmt.Errorf("the replicas have an unusable key for client %d: %w", m.ID, err)
-		}
-		held, err := keyHeldBy(&c, keys.Keys)
-		if err != nil {
-			return err
-		}
-		c.Key, c.KeyNumber = held.Key, held.Number
-		o.Cluster.Clients = append(o.Cluster.Clients, c)
-	}
-	// The file may have a client that the replicas have not taken over yet, and an [[export]] may name a removed one.
-	exported := func(name string) bool {
-		return slices.ContainsFunc(o.Cluster.Exports, func(e config.Export) bool { return slices.Contains(e.FrontEnds, name) })
-	}
-	for _, c := range configured {
-		id := fsstate.FrontEnd(c.ID)
-		if s.Member(id) == nil && (!slices.Contains(s.Removed, id) || exported(c.Name)) {
-			o.Cluster.Clients = append(o.Cluster.Clients, c)
-		}
-	}
-	slices.SortFunc(o.Cluster.Clients, func(a, b config.Client) int { return cmp.Compare(a.ID, b.ID) })
-	return o.Cluster.Validate()
 }
 
 // RemoveClient has the replicas refuse a client, given by id or name, from the next operation on. After an interruption,

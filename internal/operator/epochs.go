@@ -55,17 +55,14 @@ func (o *Operator) Ledger() (*epoch.Ledger, error) {
 
 // Draft returns this operator's plan that changes only the keys, and brings o.Cluster up to date.
 func (o *Operator) Draft(ledger *epoch.Ledger) (*epoch.Order, error) {
-	now, err := o.settings()
-	if err != nil {
+	if _, err := o.settings(); err != nil { // waits until the replicas know their operators
 		return nil, err
 	}
 	o.Cluster = inEpoch(o.Cluster, o.Chain().Cluster())
-	if err := o.learn(&now.Settings); err != nil {
+	accepted, err := o.Clients()
+	if err != nil {
 		return nil, err
 	}
-	accepted := slices.DeleteFunc(slices.Clone(o.Cluster.Clients), func(c config.Client) bool {
-		return now.Settings.Member(fsstate.FrontEnd(c.ID)) == nil
-	})
 	plan := ledger.Draft(o.Cluster, o.self, accepted)
 	if !slices.Contains(plan.Operators, o.self) {
 		return nil, o.notAnOperator()

@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -67,18 +68,22 @@ func (o *Operator) unexpected(file string, opened *exports.Opening) error {
 // CloseExports restricts the exports to the cluster's gateways, and to NFS clients of the replicas on the given networks. It
 // returns the new policy, and its version.
 func (o *Operator) CloseExports(networks []string) (closed *config.ExportPolicy, version uint64, err error) {
+	clients, err := o.Clients()
+	if err != nil {
+		return nil, 0, err
+	}
 	closed, err = o.Exports()
 	if err != nil {
 		return nil, 0, err
 	}
 	var gateways []string
-	for _, c := range o.Cluster.Clients {
+	for _, c := range clients {
 		if c.IsGateway() {
 			gateways = append(gateways, c.Name)
 		}
 	}
 	if len(gateways) == 0 && len(networks) == 0 {
-		return nil, 0, fmt.Errorf("%s names no gateway, so the files would be inaccessible: allow some clients with --machines", o.options.Config)
+		return nil, 0, errors.New("the cluster has no gateway, so the files would be inaccessible: allow some clients with --machines")
 	}
 	closed.Exports = exports.ForGateways(closed.Exports, gateways, networks)
 	if err := o.Cluster.CheckExports(closed.Exports); err != nil {

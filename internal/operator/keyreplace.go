@@ -30,6 +30,12 @@ type Replacement struct {
 
 // ReplaceKey replaces the key of a client. All replicas refuse the old one from the same operation on.
 func (o *Operator) ReplaceKey(r *Replacement) (err error) {
+	// After an interrupted replacement of the operator's own key, the replicas may not answer it.
+	if c, _ := Client(o.Cluster, r.Member); c == nil || principal(c.ID) != o.keys.Self() {
+		if _, err := o.Clients(); err != nil {
+			return err
+		}
+	}
 	if r.Client, err = Client(o.Cluster, r.Member); err != nil {
 		return err
 	}
@@ -98,6 +104,11 @@ func (r *keyReplacement) replace() error {
 	c.Key, c.KeyNumber = key, number
 	if err := o.Cluster.Validate(); err != nil {
 		return fmt.Errorf("that key cannot be %v's: %w", r.who, err)
+	}
+	for _, replica := range o.Cluster.Replicas { // Validate compares these only in the first epoch
+		if replica.Key.Sign == key.Sign || replica.Key.Exchange == key.Exchange {
+			return fmt.Errorf("that key cannot be %v's: replica %d has it", r.who, replica.ID)
+		}
 	}
 	if held.Key != key || held.Number != number {
 		if err := o.endorse(c); err != nil {

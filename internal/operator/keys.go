@@ -21,17 +21,26 @@ type Key struct {
 	Configured bool           `json:"configured"` // this machine's cluster.toml has it
 }
 
-// Keys returns the keys in force of the clients in cluster.toml, in their order there.
+// Keys returns the keys in force of the clients that the replicas accept.
 func (o *Operator) Keys() ([]Key, error) {
 	now, err := o.keysInForce()
 	if err != nil {
 		return nil, err
 	}
-	keys := make([]Key, len(o.Cluster.Clients))
+	file, err := config.Load(o.options.Config)
+	if err != nil {
+		return nil, err
+	}
+	clients, err := o.Clients()
+	if err != nil {
+		return nil, err
+	}
+	keys := make([]Key, len(clients))
 	for i := range keys {
-		if keys[i], err = keyHeldBy(&o.Cluster.Clients[i], now.Keys); err != nil {
+		if keys[i], err = keyHeldBy(&clients[i], now.Keys); err != nil {
 			return nil, err
 		}
+		keys[i].Configured = slices.ContainsFunc(file.Clients, func(c config.Client) bool { return c.ID == keys[i].ID && c.Key == keys[i].Key })
 	}
 	return keys, nil
 }
@@ -51,11 +60,11 @@ func (o *Operator) keysInForce() (*fsstate.GetKeysResult, error) {
 func keyHeldBy(c *config.Client, keys []fsstate.MemberKey) (Key, error) {
 	i, ok := slices.BinarySearchFunc(keys, fsstate.FrontEnd(c.ID), func(k fsstate.MemberKey, id fsstate.FrontEnd) int { return cmp.Compare(k.Member, id) })
 	if !ok {
-		return Key{ID: c.ID, Name: c.Name, Number: c.KeyNumber, Key: c.Key, Configured: true}, nil
+		return Key{ID: c.ID, Name: c.Name, Number: c.KeyNumber, Key: c.Key}, nil
 	}
 	key, err := auth.ParsePublicKey(keys[i].Key)
 	if err != nil {
 		return Key{}, fmt.Errorf("the replicas have an unusable key for client %d: %w", c.ID, err)
 	}
-	return Key{ID: c.ID, Name: c.Name, Number: keys[i].Number, Key: key, Ordered: true, Configured: key == c.Key}, nil
+	return Key{ID: c.ID, Name: c.Name, Number: keys[i].Number, Key: key, Ordered: true}, nil
 }

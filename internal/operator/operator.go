@@ -142,8 +142,20 @@ func (o timed) Invoke(ctx context.Context, op []byte, readOnly bool) ([]byte, er
 	return result, err
 }
 
-// invoke has the cluster execute one operation.
-func invoke[R fsstate.Result](o *Operator, args fsstate.Args) (r R, err error) {
+// invoke has the cluster execute one operation, and waits until the cluster takes it.
+func invoke[R fsstate.Result](o *Operator, args fsstate.Args) (R, error) {
+	for {
+		r, err := invokeOnce[R](o, args)
+		if err != nil || r.Code() != fsstate.EAGAIN {
+			return r, err
+		}
+		if err := o.again(); err != nil {
+			return r, err
+		}
+	}
+}
+
+func invokeOnce[R fsstate.Result](o *Operator, args fsstate.Args) (r R, err error) {
 	result, err := timed{o}.Invoke(o.ctx, fsstate.EncodeOp(&fsstate.Op{Args: args}), args.Kind().ReadOnly())
 	if err != nil {
 		return r, err
@@ -152,13 +164,7 @@ func invoke[R fsstate.Result](o *Operator, args fsstate.Args) (r R, err error) {
 	if err != nil {
 		return r, err
 	}
-	if decoded.Code() != fsstate.EAGAIN {
-		return decoded.(R), nil
-	}
-	if err := o.again(); err != nil {
-		return r, err
-	}
-	return invoke[R](o, args)
+	return decoded.(R), nil
 }
 
 // errNoSettings explains fsstate.EAGAIN: the cluster takes no orders yet.

@@ -261,6 +261,12 @@ func (c *Cluster) validateKeys(v *validation) {
 	for i := range c.Replicas {
 		check(fmt.Sprintf("replica %d", c.Replicas[i].ID), c.Replicas[i].Key)
 	}
+	// In a change each replica chooses its key. The state refuses those of its clients, but a faulty
+	// replica can name a former one that this file still has. That must not make the file unusable.
+	if c.Epoch.Number > 0 {
+		clear(sign)
+		clear(exchange)
+	}
 	for i := range c.Clients {
 		check(fmt.Sprintf("client %d", c.Clients[i].ID), c.Clients[i].Key)
 	}
