@@ -29,6 +29,8 @@ type JoinOptions struct {
 	Offer func(ctx context.Context, c *client.Client)
 	// Progress gets the newcomer's status several times a second. It may be nil.
 	Progress func(observe.Status)
+	// Overruled returns the Status.Overruled for a fetched state, which it must not keep. It may be nil.
+	Overruled func(Snapshot) []string
 }
 
 const (
@@ -66,7 +68,7 @@ func Join(ctx context.Context, o JoinOptions) (*Node, error) {
 		o.Listener.Close()
 		return nil, err
 	}
-	j := &newcomer{Node: n, offer: o.Offer, report: o.Progress, oldest: rec.Stable.Seq}
+	j := &newcomer{Node: n, offer: o.Offer, report: o.Progress, judge: o.Overruled, oldest: rec.Stable.Seq}
 	if err = j.run(ctx); err == nil {
 		err = n.register(o.Metrics)
 	}
@@ -83,6 +85,7 @@ type newcomer struct {
 	*Node
 	offer  func(context.Context, *client.Client)
 	report func(observe.Status)
+	judge  func(Snapshot) []string
 	oldest wire.Seq // the store's checkpoint must not go back
 
 	mu       sync.Mutex
@@ -91,6 +94,8 @@ type newcomer struct {
 	stable   wire.Seq  // to which behind refers
 	whole    bool      // it has had the newest checkpoint
 	fetching bool
+
+	overruled []string // by the state at stable
 }
 
 // run follows the group until the node has entered an epoch.
@@ -175,9 +180,13 @@ func (j *newcomer) catchUp(ctx context.Context, remote *transfer.Remote) error {
 
 // has records a stored checkpoint. Only Join's goroutine calls it.
 func (j *newcomer) has(stable wire.Seq, behind bool) {
+	var overruled []string
+	if newest, ok := j.worker.states.Newest(); ok && j.judge != nil {
+		overruled = j.judge(newest.State)
+	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.whole, j.stable, j.behind = true, stable, behind
+	j.whole, j.stable, j.behind, j.overruled = true, stable, behind, overruled
 }
 
 // fetches records that the replicas have answered, and whether a transfer runs.
@@ -211,7 +220,7 @@ func (j *newcomer) status() observe.Status {
 	s.Rejoin, s.Disk = j.observer.Rejoin(), j.disk.diskUse()
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	s.Stable, s.Fetching = uint64(j.stable), j.fetching
+	s.Stable, s.Fetching, s.Overruled = uint64(j.stable), j.fetching, j.overruled
 	admitted := s.Fetching || time.Since(j.heard) < joinSilence
 	s.Epoch.Joining = &observe.Joining{Admitted: admitted, Recent: admitted && j.whole && !j.behind, Bytes: s.Rejoin.TransferredBytes + s.Rejoin.FetchedBytes}
 	return s

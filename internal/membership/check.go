@@ -34,7 +34,7 @@ func (r *run) checkChange(ledger *epoch.Ledger) error {
 	s := survey{now: now, next: r.Steps[0], despite: r.Despite}
 	if err := r.await(func() (lacks, error) {
 		s.answers = r.ask(now).Replicas
-		return lacks{faults: s.faults()}, nil
+		return lacks{faults: append(s.faults(), s.gatewaysAtRisk()...)}, nil
 	}); err != nil {
 		return err
 	}
@@ -42,8 +42,28 @@ func (r *run) checkChange(ledger *epoch.Ledger) error {
 		r.sayf("These gateways are not connected: %s. Each learns of the change when it returns, or needs the new cluster.toml if it reaches no replica that it knows. "+
 			"A gateway that runs release 0.3 or older needs an upgrade first.", strings.Join(away, ", "))
 	}
-	r.warnOfSharedHosts(r.Steps[len(r.Steps)-1])
-	return nil
+	last := r.Steps[len(r.Steps)-1]
+	r.warnOfSharedHosts(last)
+	if len(last.newcomers()) == 0 {
+		return nil
+	}
+	return r.prepareFile()
+}
+
+// prepareFile makes sure that newcomers with the operator's cluster.toml change no setting.
+func (r *run) prepareFile() error {
+	s := survey{now: r.now(), answers: r.ask(r.now()).Replicas}
+	if err := s.checkDurability(r.Config); err != nil {
+		return err
+	}
+	corrected, err := r.operator.SaveSettings()
+	if err != nil {
+		return err
+	}
+	if len(corrected) > 0 {
+		r.sayf("%s differed from the cluster in %s, and now has the cluster's settings. Compare its [recovery] with a replica's file.", r.Config, strings.Join(corrected, ", "))
+	}
+	return r.operator.SaveReplicas()
 }
 
 func (r *run) warnOfSharedHosts(g group) {
@@ -70,8 +90,12 @@ func (r *run) checkExports(next group) (exposed bool, err error) {
 			}
 		}
 	}
+	clients, err := r.operator.Clients()
+	if err != nil {
+		return false, err
+	}
 	exposed = exports.Exposes(now, next.in(now)) && exports.ThroughReplicas(policy.Exports)
-	if exposed && !slices.ContainsFunc(now.Clients, func(c config.Client) bool { return c.IsGateway() }) {
+	if exposed && !slices.ContainsFunc(clients, func(c config.Client) bool { return c.IsGateway() }) {
 		return false, errors.New("on a network only gateways will serve the files, and there is none: bfsd gateway add makes one")
 	}
 	return exposed, nil

@@ -62,7 +62,7 @@ func (r *run) tryOrder(ledger *epoch.Ledger, next group) error {
 	}
 	joins := len(next.newcomers()) > 0
 	if joins {
-		if err := r.operator.SaveReplicas(); err != nil { // the newcomers get this file
+		if err := r.prepareFile(); err != nil {
 			return err
 		}
 		if err := r.instruct(); err != nil {
@@ -153,7 +153,9 @@ func (r *run) awaitOffers(plan *epoch.Order, checkpoint uint64) (ledger *epoch.L
 			r.Say("A new replica lacks the key that it has announced, so all make another.")
 			return l, cmp.Or(r.operator.Propose(ledger, plan), epoch.ErrOutdated)
 		}
-		return lacks{faults: s.faults(), pending: s.joining(answers, checkpoint)}, r.see(progressOf(next, answers))
+		l.faults = slices.Concat(s.faults(), s.gatewaysAtRisk(), s.smallDisks(answers), s.misconfigured(answers, checkpoint))
+		l.pending = s.joining(answers, checkpoint)
+		return l, r.see(progressOf(next, answers))
 	})
 	return ledger, err
 }
@@ -182,7 +184,7 @@ func (r *run) awaitGroup(next group) error {
 		if now.Epoch.Number > r.target() {
 			return lacks{}, fmt.Errorf("another change has led to epoch %d meanwhile", now.Epoch.Number)
 		}
-		s := survey{now: now, answers: r.ask(now).Replicas, next: next}
+		s := survey{now: now, answers: r.ask(now).Replicas, next: next, despite: r.Despite}
 		if len(s.notVoting()) > 0 && r.throttle.noVotes(time.Now()) {
 			r.Say("The new replicas are slow to catch up: check their links and disks. Ctrl-C ends the limit on writes, and they go on by themselves; until they vote, the group tolerates fewer faults.")
 		}
@@ -192,6 +194,6 @@ func (r *run) awaitGroup(next group) error {
 		if !s.hasOwnCheckpoint() {
 			return lacks{pending: []string{"the new group has no checkpoint of its own yet"}}, r.operator.Advance(advanceMax)
 		}
-		return lacks{pending: s.notVoting()}, nil
+		return lacks{faults: s.gatewaysShutOut(), pending: s.notVoting()}, nil
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"bfsd/fsstate"
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/fsservice"
 	"bfsd/internal/terminal"
@@ -44,6 +45,7 @@ func (r *incarnation) join(ctx context.Context, key auth.Identity) (*replica.Nod
 	}
 	return replica.Join(ctx, replica.JoinOptions{
 		Options: r.nodeOptions(ctx, cluster, keys), ID: r.id, Progress: r.showProgress(),
+		Overruled: func(s replica.Snapshot) []string { return conflicts(cluster, fsservice.State(s)) },
 		Offer: func(ctx context.Context, group *client.Client) {
 			o := offerer{incarnation: r, chain: r.epochs.Chain(), group: group, as: wire.ClientID(key.Principal.ID)}
 			for again := true; again; again = pause(ctx, ledgerLook) {
@@ -53,6 +55,17 @@ func (r *incarnation) join(ctx context.Context, key auth.Identity) (*replica.Nod
 			}
 		},
 	})
+}
+
+// conflicts names the settings that a newcomer's cluster.toml would, as its vote, help to undo.
+func conflicts(file *config.Cluster, state *fsstate.Snapshot) []string {
+	if state.Settings() == nil {
+		return nil
+	}
+	now := &fsstate.GetSettingsResult{Settings: *state.Settings()}
+	now.MaxBytes, now.MaxInodes = state.Limits()
+	_, keys := state.MemberKeys()
+	return fsservice.Conflicts(file, now, keys)
 }
 
 // awaitPlan waits until the newcomer listens at the addresses of a plan to which it agrees, or the
