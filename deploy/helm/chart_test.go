@@ -17,7 +17,8 @@ const template = "helm template bfsd deploy/helm/bfsd -n bfsd --kube-version 1.2
 // everything sets the values that are off by default.
 const everything = ` --set replica.count=7,replica.storageClassName=disks,replica.priorityClassName=high \
 	--set 'replica.nodeSelector.disk=ssd,replica.tolerations[0].operator=Exists,image.pullSecrets={registry}' \
-	--set gateway.nodes.a=100,gateway.nodes.b=101,volume.enabled=true,monitoring.labels.release=prometheus`
+	--set gateway.nodes.a=100,gateway.nodes.b=101,volume.enabled=true,monitoring.labels.release=prometheus \
+	--set replica.accessMode=ReadWriteOnce,storageClass.mountPermissions=0770`
 
 func TestManifestsAreTheChartsOutput(t *testing.T) {
 	tier.Long(t)
@@ -48,6 +49,8 @@ func TestChartRefusesWrongValues(t *testing.T) {
 		"replica.count=5":                         "count",
 		"replica.storage=20GiB":                   "storage",
 		"replica.storageClassName=bfsd":           "name a class of disks",
+		"replica.accessMode=ReadWriteMany":        "accessMode",
+		"storageClass.mountPermissions=rwx":       "mountPermissions",
 		"gateway.node.a=100":                      "not allowed",
 		"gateway.nodes.a=100,gateway.nodes.b=100": "gives a and b the id 100",
 		"gateway.statusPort=12049":                "must differ",
@@ -92,12 +95,12 @@ func TestManifestsApplyOverThoseOfAnEarlierRelease(t *testing.T) {
 	tier.Long(t)
 	c := newControlPlane(t)
 	for _, release := range []string{"542be88", "c4df344"} {
-		old, err := exec.Command(prereq.Program(t, "git"), "-C", "..", "archive", release, "kubernetes").Output()
+		old, err := exec.Command(prereq.Program(t, "git"), "-C", "..", "archive", release, ".").Output()
 		if err != nil {
 			prereq.Skip(t, "the history (git fetch --unshallow)", err)
 		}
 		write(t, c.path("old.tar"), string(old), 0o644)
-		c.run("tar -xf old.tar; kubectl apply -f kubernetes; rm -r kubernetes")
+		c.run("rm -rf old; mkdir old; tar -xf old.tar -C old; kubectl apply -f old/kubernetes")
 	}
 	c.run("kubectl apply --validate=strict -f deploy/kubernetes")
 	got := c.run(`kubectl -n bfsd get statefulsets -o jsonpath='{range .items[*]}{.spec.updateStrategy.type} {..imagePullPolicy},{end}'`)
@@ -106,4 +109,7 @@ func TestManifestsApplyOverThoseOfAnEarlierRelease(t *testing.T) {
 	}
 	c.run(`helm install bfsd deploy/helm/bfsd -n bfsd --set gateway.nodes.node-1=100 --take-ownership --server-side=false
 		helm upgrade bfsd deploy/helm/bfsd -n bfsd --set gateway.nodes.node-1=100,image.tag=next`)
+	c.run(`helm install other old/helm/bfsd -n other --create-namespace --set storageClass.name=other,gateway.nodes.node-2=100
+		helm upgrade other deploy/helm/bfsd -n other --reuse-values
+		helm upgrade other deploy/helm/bfsd -n other --reset-then-reuse-values`)
 }

@@ -9,10 +9,19 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"bfsd/internal/nfsclient"
+	"bfsd/internal/test/kernelclient"
+	"bfsd/internal/test/kernelclient/kerneltest"
+	"bfsd/internal/test/netns"
 	"bfsd/internal/test/tier"
 )
+
+func TestMain(m *testing.M) {
+	kernelclient.Agent(nil)
+	m.Run()
+}
 
 // documented returns the commands that the manual marks with a name.
 func documented(t *testing.T, name string) string {
@@ -30,7 +39,9 @@ func TestAClusterIsInstalledDrainedAndUpgraded(t *testing.T) {
 	tier.Long(t)
 	k := newKubelet(newControlPlane(t))
 	k.start(`kube-controller-manager --kubeconfig .kube/config --leader-elect=false --secure-port 0 \
-		--controllers statefulset,deployment,replicaset,disruption,endpoint,serviceaccount,garbagecollector,pvc-protection`)
+		--controllers statefulset,deployment,replicaset,disruption,endpoint,serviceaccount,garbagecollector,pvc-protection,resourcequota`)
+	node := kerneltest.Network(t)
+	k.addSandbox("node-1", node.Namespace())
 	install(k)
 	writer := k.nfs("node-1")
 	root, err := writer.Mount(t.Context(), "/")
@@ -39,8 +50,8 @@ func TestAClusterIsInstalledDrainedAndUpgraded(t *testing.T) {
 	check(t, err)
 
 	operate(k)
-	drain(k)
 	changeReplicas(k)
+	drain(k, node)
 	upgrade(k) // without the replicas' Secrets
 
 	if got, err := k.nfs("node-2").ReadFile(t.Context(), file); err != nil || string(got) != "words" {
@@ -50,23 +61,25 @@ func TestAClusterIsInstalledDrainedAndUpgraded(t *testing.T) {
 
 func install(k *kubelet) {
 	t := k.t
-	for _, node := range []string{"node-1", "node-2"} {
-		k.must(http.MethodPost, "/api/v1/nodes", fmt.Sprintf(`{"metadata": {"name": %q}}`, node))
+	for i := range 7 {
+		k.must(http.MethodPost, "/api/v1/nodes", fmt.Sprintf(`{"metadata": {"name": "node-%d"}}`, i+1))
 	}
 	k.run(documented(t, "keys"))
 	k.run(template + everything + " | kubectl create --dry-run=server --validate=strict -f -")
 	k.run(documented(t, "install") + documented(t, "claim"))
+	var class struct{ Parameters map[string]string }
+	if k.get("/apis/storage.k8s.io/v1/storageclasses/bfsd", &class); class.Parameters["mountPermissions"] != "0777" {
+		t.Errorf("only root can write a claim's directory: %v", class.Parameters)
+	}
 
 	k.held = []string{"bfsd-1-0", "bfsd-2-0", "bfsd-3-0", "node-2"}
 	for _, name := range []string{"bfsd-0-0", "node-1"} {
 		k.await(name+" to be alive without a quorum", func() bool {
 			s := k.sandboxes[name]
-			if s == nil {
+			if s == nil || !s.started {
 				return false
 			}
-			c := s.pod.Spec.Containers[0]
-			return k.probe(s, c.StartupProbe.HTTPGet) && k.probe(s, c.LivenessProbe.HTTPGet) &&
-				k.probe(s, httpGet{"/metrics", "status"})
+			return s.pod.Spec.Containers[0].LivenessProbe.failures == 0 && k.answers(s, httpGet{"/metrics", "status"}, time.Minute)
 		})
 	}
 	if k.sync(); k.ready("") != 0 {
@@ -100,33 +113,13 @@ func operate(k *kubelet) {
 	})
 	for _, c := range calls {
 		for port := range strings.FieldsSeq(c[3]) {
-			k.forward(c[1], port, k.sandbox(c[2]))
+			k.forward(k.net, c[1], port, k.sandbox(c[2]))
 		}
 	}
 	k.run(documented(t, "operate") + documented(t, "configure"))
 	if got := k.run("tar -xOf backup.tar bfsd-backup/files/draft 2>/dev/null"); got != "words" {
 		t.Errorf("the backup has %q", got)
 	}
-}
-
-// drain evicts pods as kubectl drain does.
-func drain(k *kubelet) {
-	evict := func(pod, query string) int {
-		code, _ := k.call(http.MethodPost, core+"pods/"+pod+"/eviction"+query,
-			fmt.Sprintf(`{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": %q}}`, pod))
-		return code
-	}
-	k.await("the first eviction", func() bool { return evict("bfsd-2-0", "") == http.StatusCreated })
-	k.held = []string{"bfsd-2-0"}
-	k.await("three ready replicas", func() bool { return k.ready("bfsd") == 3 })
-	if code := evict("bfsd-1-0", ""); code != http.StatusTooManyRequests {
-		k.t.Fatalf("the eviction of a second replica got %d", code)
-	}
-	if said := k.refuses("deploy/kubernetes/restart bfsd 1", "not ready after 1 s: bfsd-2-0"); strings.Contains(said, "deleted") {
-		k.t.Fatalf("restart took a second replica: %s", said)
-	}
-	k.held = nil
-	k.await("the budget to allow the next eviction", func() bool { return evict("bfsd-1-0", "?dryRun=All") == http.StatusCreated })
 }
 
 func changeReplicas(k *kubelet) {
@@ -143,6 +136,11 @@ func changeReplicas(k *kubelet) {
 			t.Fatalf("%s: %v\n%s", change.name, script.err, &script.output)
 		}
 		k.run(documented(t, "configure") + documented(t, "erase"))
+		for name, s := range k.sandboxes {
+			if s.process != nil && name != "node-1" { // whose kubelet is late
+				k.project(s)
+			}
+		}
 		k.await("all pods to be ready after "+change.name, func() bool { return k.ready("") == change.replicas+2 })
 
 		status := k.exec(k.sandboxes["node-1"], "status", "--timeout=30s") // which still has the first cluster.toml
@@ -203,9 +201,9 @@ func (k *kubelet) nfs(node string) *nfsclient.Client {
 	return c.As(0, 0)
 }
 
-// forward connects a port of the desk to that of a pod's loopback, as container runtimes do.
-func (k *kubelet) forward(host, port string, to *sandbox) {
-	l, err := k.net.Listen(k.t.Context(), net.JoinHostPort(host, port))
+// forward connects a port to that of a pod's loopback, as container runtimes do.
+func (k *kubelet) forward(from *netns.Namespace, host, port string, to *sandbox) {
+	l, err := from.Listen(k.t.Context(), net.JoinHostPort(host, port))
 	check(k.t, err)
 	k.t.Cleanup(func() { l.Close() })
 	pipe := func(dst, src net.Conn) {

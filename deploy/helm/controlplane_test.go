@@ -25,6 +25,18 @@ import (
 
 const apiServer = "https://127.0.0.1:6443"
 
+// admission refuses pods of the highest priority unless a quota covers them, as GKE does.
+const admission = `apiVersion: apiserver.config.k8s.io/v1
+kind: AdmissionConfiguration
+plugins:
+  - name: ResourceQuota
+    configuration:
+      apiVersion: apiserver.config.k8s.io/v1
+      kind: ResourceQuotaConfiguration
+      limitedResources:
+        - {resource: pods, matchScopes: [{scopeName: PriorityClass, operator: In, values: [system-node-critical]}]}
+`
+
 // desk is the administrator's machine: a network namespace, and a home that is also a source tree.
 // Its commands inherit no environment, so they cannot find the developer's own Kubernetes.
 type desk struct {
@@ -95,10 +107,12 @@ contexts: [{name: test, context: {cluster: test, user: admin}}]
 clusters: [{name: test, cluster: {server: %q, insecure-skip-tls-verify: true}}]
 users: [{name: admin, user: {token: %q}}]
 `, apiServer, c.token), 0o600)
+	write(t, c.path("admission"), admission, 0o644)
 	c.start("etcd --data-dir etcd --unsafe-no-fsync")
 	// The server makes apiserver.key for TLS before it reads the key for service accounts.
 	server := c.start(`kube-apiserver --etcd-servers http://127.0.0.1:2379 --bind-address 127.0.0.1 --watch-cache=false \
 		--advertise-address 192.0.2.1 --service-cluster-ip-range 10.96.0.0/24 --cert-dir . --token-auth-file tokens \
+		--admission-control-config-file admission \
 		--service-account-issuer test --service-account-key-file apiserver.key --service-account-signing-key-file apiserver.key`)
 	harness.Await(t, "the API server", func() bool {
 		server.mustRun()

@@ -1,12 +1,10 @@
 package helm_test
 
 import (
-	"cmp"
 	"fmt"
 	"net/http"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -22,54 +20,47 @@ const core = "/api/v1/namespaces/bfsd/"
 type pod struct {
 	Metadata struct{ Name, DeletionTimestamp string }
 	Spec     struct {
-		NodeSelector    map[string]string
-		HostNetwork     bool
-		SecurityContext struct{ RunAsUser, RunAsGroup, FSGroup uint32 }
-		Volumes         []volume
-		Containers      [1]struct {
+		NodeSelector                  map[string]string
+		HostNetwork                   bool
+		Tolerations                   []struct{ Key, Operator, Effect string }
+		TerminationGracePeriodSeconds int
+		SecurityContext               struct {
+			RunAsUser, RunAsGroup, FSGroup uint32
+			FSGroupChangePolicy            string
+		}
+		Volumes    []volume
+		Containers [1]struct {
 			Image        string
 			Args         []string
 			Env          []struct{ Name, Value string }
 			VolumeMounts []struct{ Name, MountPath string }
 			Ports        []struct {
-				Name          string
-				ContainerPort int
+				Name                    string
+				ContainerPort, HostPort int
 			}
-			StartupProbe, LivenessProbe, ReadinessProbe struct{ HTTPGet httpGet }
+			StartupProbe, LivenessProbe, ReadinessProbe probe
 		}
 	}
 }
 
-type httpGet struct{ Path, Port string }
-
-type volume struct {
-	Name      string
-	ConfigMap *struct{ Name string }
-	Secret    *struct {
-		SecretName  string
-		DefaultMode os.FileMode
-		Optional    bool
-	}
-	PersistentVolumeClaim *struct{ ClaimName string }
-	EmptyDir              *struct{}
-}
-
 // sandbox is the network and root directory of a pod, and of the pods that replace it.
 type sandbox struct {
-	net      *netns.Namespace
-	ip, root string
-	pod      pod
-	process  *process // nil while there is no pod
-	ready    bool
-	claim    string // the UID of the claim whose files it has
-	reported string // the pod's status at the API server
+	net            *netns.Namespace
+	ip, root       string
+	pod            pod
+	process        *process // nil while there is no pod
+	started, ready bool     // by the probes
+	claim          string   // the UID of the claim whose files it has
+	reported       string   // the pod's status at the API server
 }
 
 // kubelet stands in for scheduler, nodes and DNS. It runs each pod's command as the pod's user, in
 // a root directory with only the program and the pod's volumes. It acts only during await.
+// Where a real one would kill or restart a container, the test fails.
 type kubelet struct {
 	*controlPlane
 	sandboxes map[string]*sandbox // by the name of the pod or, with hostNetwork, of its node
+	addresses int                 // how many it has given out
 	held      []string            // sandboxes in which no pod starts
 	stopping  func(name string)   // called before a pod is stopped
 }
@@ -116,26 +107,73 @@ func (k *kubelet) sync() {
 			continue
 		}
 		s := k.sandbox(name)
+		if s.process == nil && !k.schedule(p) {
+			continue
+		}
 		write(k.t, s.root+"/etc/hosts.new", hosts, 0o644)
 		check(k.t, os.Rename(s.root+"/etc/hosts.new", s.root+"/etc/hosts"))
 		if s.process == nil {
-			s.pod = p
-			k.must(http.MethodPost, core+"pods/"+p.Metadata.Name+"/binding",
-				fmt.Sprintf(`{"metadata": {"name": %q}, "target": {"name": %q}}`, p.Metadata.Name, name))
-			k.mountVolumes(s)
-			s.process = k.exec(s, p.Spec.Containers[0].Args...)
+			k.launch(s, p)
 		}
 		s.process.mustRun()
+		k.runProbes(s)
 		k.report(s)
 	}
+}
+
+// schedule binds a pod to its node, unless that is cordoned. Replica I has its disk on node I+1.
+func (k *kubelet) schedule(p pod) bool {
+	node := p.Spec.NodeSelector["kubernetes.io/hostname"]
+	var id int
+	if _, err := fmt.Sscanf(p.Metadata.Name, "bfsd-%d-0", &id); err == nil {
+		node = fmt.Sprint("node-", id+1)
+	}
+	if p.Spec.HostNetwork && p.Spec.Containers[0].Ports[0].HostPort == 0 {
+		k.t.Fatalf("%s claims no port of its node, so it could start beside the pod that it replaces", p.Metadata.Name)
+	}
+	var state struct{ Spec struct{ Unschedulable bool } }
+	k.get("/api/v1/nodes/"+node, &state)
+	tolerant := slices.ContainsFunc(p.Spec.Tolerations, func(t struct{ Key, Operator, Effect string }) bool {
+		return t.Operator == "Exists" && t.Key == "" && t.Effect == ""
+	})
+	if state.Spec.Unschedulable && !tolerant {
+		return false
+	}
+	k.must(http.MethodPost, core+"pods/"+p.Metadata.Name+"/binding",
+		fmt.Sprintf(`{"metadata": {"name": %q}, "target": {"name": %q}}`, p.Metadata.Name, node))
+	return true
+}
+
+// launch starts a pod's command as process 1. Only a pod with hostNetwork inherits an address.
+func (k *kubelet) launch(s *sandbox, p pod) {
+	s.pod = p
+	if s.ip == "" {
+		k.addresses++
+		s.ip = fmt.Sprint("10.244.0.", 1+k.addresses)
+		check(k.t, s.net.IP(k.t.Context(), "addr add "+s.ip+"/24 dev eth0"))
+	}
+	k.mountDisks(s)
+	k.project(s)
+	cmd := s.command(p.Spec.Containers[0].Args...)
+	cmd.SysProcAttr.Cloneflags = syscall.CLONE_NEWPID
+	s.process = start(k.t, s.net, cmd)
 }
 
 func (k *kubelet) stop(name string) {
 	k.stopping(name)
 	s := k.sandboxes[name]
 	check(k.t, s.process.cmd.Process.Signal(syscall.SIGTERM))
-	check(k.t, s.process.wait())
-	s.process, s.ready, s.reported = nil, false, ""
+	select {
+	case <-s.process.done:
+		check(k.t, s.process.err)
+	case <-time.After(seconds(s.pod.Spec.TerminationGracePeriodSeconds)):
+		k.t.Fatalf("%s still runs after its grace period", name)
+	}
+	if !s.pod.Spec.HostNetwork {
+		check(k.t, s.net.IP(k.t.Context(), "addr del "+s.ip+"/24 dev eth0"))
+		s.ip = ""
+	}
+	s.process, s.started, s.ready, s.reported = nil, false, false, ""
 	k.must(http.MethodDelete, core+"pods/"+s.pod.Metadata.Name+"?gracePeriodSeconds=0", "")
 }
 
@@ -164,54 +202,23 @@ func (k *kubelet) sandbox(name string) *sandbox {
 	if s := k.sandboxes[name]; s != nil {
 		return s
 	}
-	s := &sandbox{net: newNetwork(k.t), ip: fmt.Sprint("10.244.0.", 2+len(k.sandboxes)), root: k.path(name)}
+	return k.addSandbox(name, newNetwork(k.t))
+}
+
+func (k *kubelet) addSandbox(name string, network *netns.Namespace) *sandbox {
+	s := &sandbox{net: network, root: k.path(name)}
 	check(k.t, k.net.IP(k.t.Context(), "link add "+name+" type veth peer name eth0 netns "+s.net.Path(), "link set "+name+" master pods up"))
-	check(k.t, s.net.IP(k.t.Context(), "addr add "+s.ip+"/24 dev eth0", "link set eth0 up"))
-	k.run("install -D bin/release/bfsd " + name + "/bfsd")
+	check(k.t, s.net.IP(k.t.Context(), "link set eth0 up"))
+	k.run(fmt.Sprintf("install -D bin/release/bfsd %s/bfsd; cd %[1]s; mkdir -p proc/self; ln -s /bfsd proc/self/exe", name))
 	k.sandboxes[name] = s
 	return s
 }
 
-func (k *kubelet) mountVolumes(s *sandbox) {
-	spec := s.pod.Spec
-	group := int(spec.SecurityContext.FSGroup)
-	for _, mount := range spec.Containers[0].VolumeMounts {
-		dir := filepath.Join(s.root, mount.MountPath)
-		switch v := spec.Volumes[slices.IndexFunc(spec.Volumes, func(v volume) bool { return v.Name == mount.Name })]; {
-		case v.ConfigMap != nil:
-			var files struct{ Data map[string]string }
-			k.get(core+"configmaps/"+v.ConfigMap.Name, &files)
-			for name, content := range files.Data {
-				write(k.t, filepath.Join(dir, name), content, 0o644)
-			}
-		case v.Secret != nil:
-			check(k.t, cmp.Or(os.RemoveAll(dir), os.MkdirAll(dir, 0o755)))
-			if code, _ := k.call(http.MethodGet, core+"secrets/"+v.Secret.SecretName, ""); code == http.StatusNotFound && v.Secret.Optional {
-				continue
-			}
-			var files struct{ Data map[string][]byte }
-			k.get(core+"secrets/"+v.Secret.SecretName, &files)
-			for name, content := range files.Data {
-				write(k.t, filepath.Join(dir, name), string(content), v.Secret.DefaultMode)
-				check(k.t, os.Chown(filepath.Join(dir, name), 0, group))
-			}
-		case v.PersistentVolumeClaim != nil || v.EmptyDir != nil:
-			var claim struct{ Metadata struct{ UID string } }
-			if v.EmptyDir == nil {
-				k.get(core+"persistentvolumeclaims/"+v.PersistentVolumeClaim.ClaimName, &claim)
-			}
-			if v.EmptyDir != nil || claim.Metadata.UID != s.claim {
-				check(k.t, os.RemoveAll(dir))
-			}
-			s.claim = claim.Metadata.UID
-			check(k.t, cmp.Or(os.MkdirAll(dir, 0o755), os.Chown(dir, 0, group), os.Chmod(dir, 0o775|os.ModeSetgid)))
-		default:
-			k.t.Fatalf("the volume %s has an unknown type", v.Name)
-		}
-	}
+func (k *kubelet) exec(s *sandbox, args ...string) *process {
+	return start(k.t, s.net, s.command(args...))
 }
 
-func (k *kubelet) exec(s *sandbox, args ...string) *process {
+func (s *sandbox) command(args ...string) *exec.Cmd {
 	user := s.pod.Spec.SecurityContext
 	cmd := exec.Command("/bfsd", args...)
 	cmd.Dir, cmd.Env = "/", []string{}
@@ -222,25 +229,11 @@ func (k *kubelet) exec(s *sandbox, args ...string) *process {
 		Chroot:     s.root,
 		Credential: &syscall.Credential{Uid: user.RunAsUser, Gid: user.RunAsGroup, Groups: []uint32{user.FSGroup}},
 	}
-	return start(k.t, s.net, cmd)
-}
-
-func (k *kubelet) probe(s *sandbox, get httpGet) bool {
-	for _, port := range s.pod.Spec.Containers[0].Ports {
-		if port.Name == get.Port {
-			request, err := http.NewRequest(http.MethodGet, fmt.Sprintf("http://%s:%d%s", s.ip, port.ContainerPort, get.Path), http.NoBody)
-			check(k.t, err)
-			code, _ := k.send(request)
-			return code == http.StatusOK
-		}
-	}
-	k.t.Fatalf("%s has no port %q", s.pod.Metadata.Name, get.Port)
-	return false
+	return cmd
 }
 
 // report tells the API server the result of the readiness probe.
 func (k *kubelet) report(s *sandbox) {
-	s.ready = k.probe(s, s.pod.Spec.Containers[0].ReadinessProbe.HTTPGet)
 	status := fmt.Sprintf(`{"status": {"phase": "Running", "podIP": %q, "conditions": [{"type": "Ready", "status": %q}]}}`,
 		s.ip, map[bool]string{true: "True", false: "False"}[s.ready])
 	if status != s.reported {

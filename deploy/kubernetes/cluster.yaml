@@ -6,6 +6,18 @@ metadata:
   name: "bfsd"
   labels: {pod-security.kubernetes.io/enforce: privileged} # gateways use their node's network
 ---
+# GKE admits pods of these priorities only to a namespace that has a quota for them.
+apiVersion: v1
+kind: ResourceQuota
+metadata:
+  name: bfsd-priority
+  namespace: "bfsd"
+spec:
+  hard: {pods: 10k} # no limit: an evicted gateway must not wait for the quota
+  scopeSelector:
+    matchExpressions:
+      - {scopeName: PriorityClass, operator: In, values: [system-node-critical, system-cluster-critical]}
+---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

@@ -24,6 +24,7 @@ spec:
         runAsUser: 65532
         runAsGroup: 65532
         fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch # or each mount would open the keys on a disk to the group
         seccompProfile: {type: RuntimeDefault}
       nodeSelector: {kubernetes.io/hostname: "node-1"}
       tolerations: # it returns to a node that is being drained, whose pods need it to unmount
@@ -37,7 +38,7 @@ spec:
           args: [gateway, --config=/etc/bfsd/cluster.toml, --key=/etc/bfsd-key/key, "--nfs=127.0.0.1:12049", "--status=0.0.0.0:12080"]
           env: # not --dir, which a gateway that imageTag holds back may not know
             - {name: STATE_DIRECTORY, value: /data}
-          ports:
+          ports: # also a port of the node, so the successor of an evicted pod waits for its end
             - {name: status, containerPort: 12080}
           imagePullPolicy: IfNotPresent
           startupProbe:

@@ -28,6 +28,7 @@ spec:
         runAsUser: 65532
         runAsGroup: 65532
         fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch # or each mount would open the keys on a disk to the group
         seccompProfile: {type: RuntimeDefault}
       affinity:
         podAntiAffinity: # two replicas on a node, or in a zone, would fail together
@@ -119,6 +120,7 @@ spec:
         runAsUser: 65532
         runAsGroup: 65532
         fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch # or each mount would open the keys on a disk to the group
         seccompProfile: {type: RuntimeDefault}
       affinity:
         podAntiAffinity: # two replicas on a node, or in a zone, would fail together
@@ -210,6 +212,7 @@ spec:
         runAsUser: 65532
         runAsGroup: 65532
         fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch # or each mount would open the keys on a disk to the group
         seccompProfile: {type: RuntimeDefault}
       affinity:
         podAntiAffinity: # two replicas on a node, or in a zone, would fail together
@@ -301,6 +304,7 @@ spec:
         runAsUser: 65532
         runAsGroup: 65532
         fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch # or each mount would open the keys on a disk to the group
         seccompProfile: {type: RuntimeDefault}
       affinity:
         podAntiAffinity: # two replicas on a node, or in a zone, would fail together

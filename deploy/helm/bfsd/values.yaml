@@ -12,9 +12,10 @@ replica:
   resources: # enough for a terabyte; more memory caches more files
     requests: {cpu: 500m, memory: 2Gi}
     limits: {memory: 2Gi}
-  # Kubernetes refuses to change these two later. Enlarge the claims data-bfsd-I-0 instead.
+  # Kubernetes refuses to change these three later. Enlarge the claims data-bfsd-I-0 instead.
   storage: 20Gi # at least 8/7 of --max-bytes and 1.5 GiB: docs/limits.md
   storageClassName: "" # default: the default class
+  accessMode: "" # ReadWriteOnce or ReadWriteOncePod; default: see docs/kubernetes.md
   nodeSelector: {}
   tolerations: []
   priorityClassName: ""
@@ -31,12 +32,16 @@ gateway:
     limits: {memory: 1Gi}
   priorityClassName: system-node-critical # the node's other pods wait for the gateway
 
+# A ResourceQuota that admits system-node-critical pods to the namespace. GKE needs it.
+priorityQuota: true
+
 # Gives each claim a directory of its own. Needs csi-driver-nfs.
 storageClass:
   enabled: true
   name: bfsd
   share: / # an existing directory, which will hold those of the claims
   reclaimPolicy: Retain # Delete removes the files with their claim
+  mountPermissions: "" # the mode of a claim's directory, such as "0777"; default: see docs/kubernetes.md
 
 # The whole file system as one volume with its claim. Needs no driver.
 volume:

@@ -7,6 +7,40 @@ app.kubernetes.io/name: bfsd, app.kubernetes.io/component: {{ . }}
 vers=4,hard,port={{ .Values.gateway.nfsPort }}
 {{- end }}
 
+{{/*
+The defaults of two fields that Kubernetes refuses to change. An object that exists keeps its value.
+helm template cannot see what exists (lookup returns not even an empty list), so its output has the
+values of release 0.4.
+
+Kubelets before 1.32 may skip fsGroup for ReadWriteOncePod, and then a replica cannot write its disk.
+With ReadWriteOnce, the lock in the data directory keeps a second process out.
+*/}}
+{{- define "bfsd.accessMode" -}}
+{{- $mode := "ReadWriteOncePod" }}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace "" }}
+  {{- $mode = "ReadWriteOnce" }}
+  {{- range .items }}
+    {{- if dig "spec" "selector" "matchLabels" "bfsd/replica" "" . }}
+      {{- $mode = first (first .spec.volumeClaimTemplates).spec.accessModes }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+{{- $mode }}
+{{- end }}
+
+{{- define "bfsd.mountPermissions" -}}
+{{- $mode := "" }}
+{{- with lookup "storage.k8s.io/v1" "StorageClass" "" "" }}
+  {{- $mode = "0777" }}
+  {{- range .items }}
+    {{- if eq .metadata.name $.Values.storageClass.name }}
+      {{- $mode = dig "parameters" "mountPermissions" "" . }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+{{- $mode }}
+{{- end }}
+
 {{/* What the pods of replicas and gateways have in common. */}}
 {{- define "bfsd.pod" -}}
 automountServiceAccountToken: false
@@ -22,6 +56,7 @@ securityContext:
   runAsUser: 65532
   runAsGroup: 65532
   fsGroup: 65532
+  fsGroupChangePolicy: OnRootMismatch # or each mount would open the keys on a disk to the group
   seccompProfile: {type: RuntimeDefault}
 {{- end }}
 

@@ -31,3 +31,17 @@ spec:
   minAvailable: {{ sub .Values.replica.count 1 }} # drains take one replica at a time
   selector:
     matchLabels: { {{- include "bfsd.labels" "replica" -}} }
+{{- if .Values.priorityQuota }}
+---
+# GKE admits pods of these priorities only to a namespace that has a quota for them.
+apiVersion: v1
+kind: ResourceQuota
+metadata:
+  name: bfsd-priority
+  namespace: {{ quote .Release.Namespace }}
+spec:
+  hard: {pods: 10k} # no limit: an evicted gateway must not wait for the quota
+  scopeSelector:
+    matchExpressions:
+      - {scopeName: PriorityClass, operator: In, values: [system-node-critical, system-cluster-critical]}
+{{- end }}

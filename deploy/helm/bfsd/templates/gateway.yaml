@@ -41,7 +41,7 @@ spec:
           args: [gateway, --config=/etc/bfsd/cluster.toml, --key=/etc/bfsd-key/key, "--nfs=127.0.0.1:{{ $gateway.nfsPort }}", "--status=0.0.0.0:{{ $gateway.statusPort }}"]
           env: # not --dir, which a gateway that imageTag holds back may not know
             - {name: STATE_DIRECTORY, value: /data}
-          ports:
+          ports: # also a port of the node, so the successor of an evicted pod waits for its end
             - {name: status, containerPort: {{ $gateway.statusPort -}} }
           {{- include "bfsd.container" $ | nindent 10 }}
           resources:

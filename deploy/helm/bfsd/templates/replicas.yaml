@@ -2,6 +2,7 @@
 {{- fail "replica.storageClassName is the class that these replicas serve: name a class of disks" }}
 {{- end }}
 {{- $labels := include "bfsd.labels" "replica" }}
+{{- $accessMode := or .Values.replica.accessMode (include "bfsd.accessMode" .) }}
 {{- range $id := until (int .Values.replica.count) }}
 ---
 # Each replica has its own StatefulSet, so that its node gets no other replica's key.
@@ -67,7 +68,7 @@ spec:
     - metadata:
         name: data
       spec:
-        accessModes: [ReadWriteOncePod]
+        accessModes: [{{ $accessMode }}]
         {{- with $.Values.replica.storageClassName }}
         storageClassName: {{ quote . }}
         {{- end }}

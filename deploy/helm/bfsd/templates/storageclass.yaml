@@ -9,6 +9,9 @@ provisioner: nfs.csi.k8s.io
 parameters:
   server: 127.0.0.1
   share: {{ quote .Values.storageClass.share }}
+  {{- with or .Values.storageClass.mountPermissions (include "bfsd.mountPermissions" .) }}
+  mountPermissions: {{ quote . }}
+  {{- end }}
   csi.storage.k8s.io/provisioner-secret-name: bfsd-mount-options
   csi.storage.k8s.io/provisioner-secret-namespace: {{ quote .Release.Namespace }}
 reclaimPolicy: {{ .Values.storageClass.reclaimPolicy }}
