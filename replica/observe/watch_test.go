@@ -106,7 +106,7 @@ func TestAChronicleIsBounded(t *testing.T) {
 	if len(occurrences) != 1 || occurrences[0].Count != 3*occurrencesKept || occurrences[0].About != 2 || occurrences[0].Seq != 3*occurrencesKept-1 {
 		t.Errorf("%d occurrences: %+v", len(occurrences), occurrences[0])
 	}
-	if len(suspicions) != 1 || suspicions[0] != (Suspicion{2, "equivocation", 3 * occurrencesKept, now.UnixMilli()}) {
+	if len(suspicions) != 1 || suspicions[0] != (Suspicion{2, "equivocation", 3 * occurrencesKept, now.UnixMilli(), 0}) {
 		t.Errorf("%+v", suspicions)
 	}
 	for v := range wire.View(3 * occurrencesKept) {
