@@ -168,6 +168,7 @@ long-more:
 	@BFSD_EVICT=1 $(call LONG,evict,./fsstate) -short -run .
 	@$(RACE) $(call LONG,faulty,./replica) -race -tags byzantine -run 'Faulty|Corrupt|Misbehaviour'
 	@$(RACE) $(call LONG,server,./internal/server) -race -run .
+	@$(call LONG,verdict,./internal/server) -tags byzantine -run 'TestStatusTells'
 	@$(call LONG,large,./cmd/bfsd) -run 'TakeLittleMemory|ChangesOnItsDisk'
 	@BFSD_RACE=1 $(call LONG,raced,./internal/test/e2e) -run 'SentAgainToAnotherReplica|OwnNamesAreLoopback'
 
@@ -222,7 +223,7 @@ quick: ## The tests of make test that need no kernel mount, without the race det
 .PHONY: lint
 lint: ## go vet, golangci-lint, staticcheck and gofumpt, at the versions of .ci/tools/go.mod; the Go API against the last release; the types on other systems
 	go vet ./...
-	go vet -tags byzantine ./replica ./internal/test/e2e
+	go vet -tags byzantine ./replica ./internal/server ./internal/test/e2e
 	.ci/api
 	go run ./internal/test/typecheck ./cmd/bfsd darwin/arm64 freebsd/amd64 linux/arm64
 	$(TOOL) golangci-lint run ./...
