@@ -102,7 +102,7 @@ func (c *Chain) forward(l *Link, own bool) (*Chain, error) {
 	if err := l.Check(); err != nil {
 		return nil, err
 	}
-	if !own && (c.knownSeals(l) <= c.now.F() || !c.trusts(&l.Order)) {
+	if known := c.knownSeals(l); !own && (known <= c.now.F() || !c.trusts(&l.Order)) {
 		return nil, ErrUntrusted
 	}
 	now := *c.now

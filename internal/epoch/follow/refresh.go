@@ -112,7 +112,7 @@ func (o outcomes) count(in *config.Cluster, is func(error) bool) (count int) {
 
 // attested returns the next link if a quorum has sealed it, and a quorum of the replicas' addresses
 // hands it out. Then its operator may be unknown: a file that revokes an operator must still lead
-// through that operator's changes. Whoever controls so many replicas can appoint operators anyway.
+// through that operator's changes. So many replicas can appoint operators anyway.
 func (o outcomes) attested(chain *epoch.Chain) *epoch.Link {
 	now, copies := chain.Cluster(), map[config.Epoch]int{}
 	for i := range now.Replicas {
