@@ -46,6 +46,33 @@ func TestASignalEndsACommandThatIsBlocked(t *testing.T) {
 	}
 }
 
+// Exit code 1 would mean that a seed has failed.
+func TestAnInterruptedSimulationPrintsItsSummary(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), harness.Patience)
+	defer cancel()
+	var out harness.Buffer
+	cmd := harness.Local(t).Command(ctx, "sim", "--duration", "10m")
+	cmd.Stdout, cmd.Stderr = &out, &out
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	harness.Await(t, "half a second of computing", func() bool {
+		const userTicks = 13 // proc(5)
+		stat, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(cmd.Process.Pid), "stat"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		ticks, err := strconv.Atoi(strings.Fields(string(stat))[userTicks])
+		return err == nil && ticks >= 50
+	}, out.String)
+	if err := cmd.Process.Signal(syscall.SIGINT); err != nil {
+		t.Fatal(err)
+	}
+	if err := cmd.Wait(); err != nil || !strings.Contains(out.String(), ", 0 failed") {
+		t.Errorf("after the signal: %v: %s", err, &out)
+	}
+}
+
 // awaitReader opens a named pipe for writing.
 func awaitReader(t *testing.T, path string) (pipe *os.File) {
 	t.Helper()

@@ -86,7 +86,7 @@ func (c simCmd) many(p *process, o sim.Options) error {
 		ctx = bounded
 	}
 	seeds := newProgress(p, int64(c.Seeds), "seeds", progressbar.OptionShowCount(), progressbar.OptionShowIts(), progressbar.OptionSetItsString("seeds"))
-	sum := sim.Many(ctx, o, c.Seeds, c.Stop, func(f *sim.Failure) {
+	sum := sim.ManyUntil(ctx, p.ctx.Done(), o, c.Seeds, c.Stop, func(f *sim.Failure) {
 		if seeds.bar != nil {
 			_ = seeds.bar.Add(1) // fails only past its end
 		}

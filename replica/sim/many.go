@@ -21,8 +21,15 @@ type Summary struct {
 // Many runs n seeds from o.Seed on, on all processors; each run is independent. It stops early when the context ends or
 // when stopAfter seeds have failed. done is called after each run, one call at a time.
 func Many(ctx context.Context, o Options, n uint64, stopAfter int, done func(failed *Failure)) Summary {
+	return ManyUntil(ctx, nil, o, n, stopAfter, done)
+}
+
+// ManyUntil is Many, but returns as soon as abandon is closed. Runs cannot be interrupted, so those
+// that have begun end in the background, and count for nothing.
+func ManyUntil(ctx context.Context, abandon <-chan struct{}, o Options, n uint64, stopAfter int, done func(failed *Failure)) Summary {
 	var (
 		sum    Summary
+		final  bool // sum has been returned
 		mu     sync.Mutex
 		wait   sync.WaitGroup
 		next   atomic.Uint64
@@ -43,6 +50,10 @@ func Many(ctx context.Context, o Options, n uint64, stopAfter int, done func(fai
 					failed.Add(1)
 				}
 				mu.Lock()
+				if final {
+					mu.Unlock()
+					return
+				}
 				sum.Runs++
 				sum.Stats.Add(stats)
 				if f != nil {
@@ -53,7 +64,18 @@ func Many(ctx context.Context, o Options, n uint64, stopAfter int, done func(fai
 			}
 		})
 	}
-	wait.Wait()
+	ended := make(chan struct{})
+	go func() {
+		wait.Wait()
+		close(ended)
+	}()
+	select {
+	case <-ended:
+	case <-abandon:
+	}
+	mu.Lock()
+	defer mu.Unlock()
+	final = true
 	sum.Took = time.Since(began)
 	sortFailures(sum.Failures)
 	return sum
