@@ -104,7 +104,7 @@ func WriteSealed(dir string, cluster *config.Cluster, ids []auth.Identity, passp
 
 // hideFromGit keeps keys and data out of a git repository around the directory. It leaves an existing .gitignore alone.
 func hideFromGit(dir string) error {
-	const private = "# private keys and data\n/replica-*/\n/gateway-*/\n/backup-*/\n/operator-*/\n"
+	const private = "# private keys and data\n/replica-*/\n/gateway-*/\n/backup-*/\n/operator-*/\n/genesis\n"
 	f, err := os.OpenFile(filepath.Join(dir, ".gitignore"), os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o644)
 	if errors.Is(err, fs.ErrExist) {
 		return nil

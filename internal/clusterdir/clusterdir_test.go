@@ -108,7 +108,9 @@ func TestGitIgnoresKeys(t *testing.T) {
 	}
 	git("init", "--quiet")
 	cluster, ids := generate(t)
-	if err := Write(filepath.Join(repository, "cluster"), cluster, ids, nil, nil); err != nil {
+	dir := filepath.Join(repository, "cluster")
+	imported := func() error { return os.WriteFile(filepath.Join(dir, "genesis"), []byte("all files"), 0o600) }
+	if err := Write(dir, cluster, ids, nil, imported); err != nil {
 		t.Fatal(err)
 	}
 	git("add", "--all")
