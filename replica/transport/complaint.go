@@ -41,6 +41,16 @@ func (t *Transport) Complain(c Complaint) error {
 	return err
 }
 
+// complaintDue reports whether to renew a link for a newer complaint than the one in its config.
+// That waits for large frames, which a new link would carry again from their first byte.
+func (t *Transport) complaintDue(l *link, config *tls.Config) bool {
+	if config == t.dialing.Load() {
+		return false
+	}
+	queued, arrived, _ := t.Progress(l.peer.principal)
+	return queued == arrived && !l.frames.midway.Load()
+}
+
 // certify makes a member's TLS configuration.
 func (t *Transport) certify(c Complaint) (*tls.Config, error) {
 	cert, err := newCertificate(t.cfg.Self.String(), t.cfg.Keys.TLSKey(), t.serial, claims{t.Epoch(), t.cfg.Serves, t.cfg.Knows, c})

@@ -33,6 +33,8 @@ type frameReader struct {
 	whole []byte // the frame whose parts are arriving; nil: none
 	got   int    // bytes of it
 	count atomic.Uint64
+
+	midway atomic.Bool // whole != nil, for other goroutines
 }
 
 func newFrameReader(r io.Reader, maxFrame int) *frameReader {
@@ -86,6 +88,7 @@ func (f *frameReader) readPart(size uint32) ([]byte, error) {
 			return nil, fmt.Errorf("a frame of %d bytes exceeds %d", n, f.max)
 		}
 		f.whole, f.got, size = make([]byte, n), 0, size-headerSize
+		f.midway.Store(true)
 	}
 	if size == 0 || int64(size) > int64(len(f.whole)-f.got) {
 		return nil, fmt.Errorf("a part of %d bytes, when a frame lacks %d", size, len(f.whole)-f.got)
@@ -99,6 +102,7 @@ func (f *frameReader) readPart(size uint32) ([]byte, error) {
 	}
 	frame := f.whole
 	f.whole = nil
+	f.midway.Store(false)
 	return frame, nil
 }
 

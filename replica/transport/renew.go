@@ -19,6 +19,8 @@ const (
 	recordSize = 16 << 10
 	// retiredFor bounds how long a replaced link may deliver its remaining frames.
 	retiredFor = time.Second
+	// renewalPauseMax bounds the pause after a renewal that has failed.
+	renewalPauseMax = 16 * time.Second
 )
 
 // established is a connection that both sides have accepted.
@@ -63,7 +65,8 @@ func (t *Transport) dialed(p *peer, first established) error {
 func (t *Transport) renewal(p *peer, config *tls.Config, ended <-chan error, before <-chan struct{}) (*established, error) {
 	// Subtract up to a quarter, so that links established together are not renewed together.
 	due := time.Now().Add(t.cfg.RenewAfter - rand.N(t.cfg.RenewAfter/4+1))
-	ticker := time.NewTicker(min(t.cfg.RenewAfter/16+1, time.Second))
+	pause := min(t.cfg.RenewAfter/16+1, time.Second)
+	ticker := time.NewTicker(pause)
 	defer ticker.Stop()
 	for {
 		select {
@@ -79,7 +82,7 @@ func (t *Transport) renewal(p *peer, config *tls.Config, ended <-chan error, bef
 				}
 			}
 			l := p.current()
-			if l == nil || now.Before(due) && l.usage() < t.cfg.recordsMax && config == t.dialing.Load() {
+			if l == nil || now.Before(due) && l.usage() < t.cfg.recordsMax && !t.complaintDue(l, config) {
 				continue
 			}
 		}
@@ -88,5 +91,7 @@ func (t *Transport) renewal(p *peer, config *tls.Config, ended <-chan error, bef
 			return &next, nil
 		}
 		t.cfg.Log.Debug("a link is not renewed yet", "self", t.cfg.Self, "peer", p.principal, "err", err)
+		pause = min(2*pause, renewalPauseMax) // all gateways complain together, maybe of an overload
+		ticker.Reset(pause)
 	}
 }
