@@ -149,3 +149,16 @@ func TestStatusCountsNoReplicaThatIsAlone(t *testing.T) {
 		}
 	}
 }
+
+// The manual's loops wait for one replica, and then stop the next.
+func TestWaitForOneReplicaWarnsOfAnother(t *testing.T) {
+	conf := answering(t, func(w http.ResponseWriter, _ *http.Request) {
+		liar := []observe.Suspicion{{Replica: 2, What: "equivocation"}}
+		if err := json.NewEncoder(w).Encode(observe.Status{Active: true, Peers: 3, Suspicions: liar}); err != nil {
+			t.Error(err)
+		}
+	})
+	if code, _, errs := cliRun(t, "wait", "--id", "0", "--config", conf); code != exit.OK || !strings.Contains(errs, "replica 2 is suspected") {
+		t.Errorf("wait exits with %d, and says %q", code, errs)
+	}
+}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"bfsd/internal/doctor"
@@ -14,7 +15,7 @@ type waitCmd struct {
 }
 
 func (waitCmd) Help() string {
-	return `For scripts that restart replicas one at a time: returns when it is safe to restart the next. Then each of the replicas is up, is linked to a quorum, votes, replies to clients, is not known to lie, and has committed everything that the group had when the command began; and 2f+1 replicas are in the same active view of the newest epoch.
+	return `For scripts that restart replicas one at a time: returns when it is safe to restart the next. Then each of the replicas is up, is linked to a quorum, votes, replies to clients, is not known to lie, and has committed everything that the group had when the command began; and 2f+1 replicas are in the same active view of the newest epoch. With --id, a fault of another replica only causes a warning.
 Exit code 0: all of that holds; 1: it took longer than --timeout, and the message says what is missing.`
 }
 
@@ -23,9 +24,13 @@ func (c waitCmd) Run(p *process) error {
 	if err != nil {
 		return err
 	}
-	return observer.Wait(p.ctx, c.ID, c.Timeout, func(missing string) {
+	noSpare, err := observer.Wait(p.ctx, c.ID, c.Timeout, func(missing string) {
 		if isTerminal(p.stderr) {
 			fmt.Fprintf(p.stderr, "waiting up to %v: %s\n", c.Timeout, missing)
 		}
 	})
+	if len(noSpare) > 0 {
+		fmt.Fprintf(p.stderr, "WARNING: calls will wait while another replica is stopped: %s\n", strings.Join(noSpare, "; "))
+	}
+	return err
 }

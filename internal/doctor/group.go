@@ -63,7 +63,7 @@ func (x *examination) quorum(all Report) {
 		x.find(Wrong, "group", fmt.Sprintf("Start the others: %s. No data are lost meanwhile.", HowToStart(x.Config, all.Answering())),
 			"%d of %d replicas work, %d are needed: the file system stands still", all.up(), x.cluster.N(), needed)
 	case !v.Serves():
-		x.find(Wrong, "group", keepRunning, "%s, %d are needed: the file system stands still\n%s", work, needed, reasons)
+		x.find(Wrong, "group", keepRunning, "%s, %d are needed: %s\n%s", work, needed, v.Standstill(), reasons)
 	case len(v.Limits) > 0:
 		x.find(Warning, "group", keepRunning, "%s, %s\n%s", work, mayFail(v), reasons)
 	case v.Spare == 0 && v.Working < x.cluster.N():
@@ -86,7 +86,8 @@ func (x *examination) standing(s *Report, r *Replica) {
 	case verdict.Differs:
 		x.find(Wrong, about, "A correct replica repairs that at the next checkpoint. Test its memory and its disk.", "it %s", v.Why)
 	case verdict.Contradicted:
-		x.find(Wrong, about, "Either it or that gateway is faulty. If you trust the gateway's machine, replace the replica: "+s.howToReplace(x.cluster, r.ID)+".", "it %s", v.Why)
+		x.find(Wrong, about, "Either it or that gateway is faulty. If you have repaired the replica, restart the gateway. If you distrust the gateway's machine: bfsd gateway remove NAME. "+
+			"Otherwise replace the replica: "+s.howToReplace(x.cluster, r.ID)+".", "it %s", v.Why)
 	default:
 	}
 }

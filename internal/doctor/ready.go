@@ -52,6 +52,10 @@ func (r *Replica) CaughtUp(v verdict.Replica, goal uint64) error {
 		return fmt.Errorf("replica %d %s: %s", r.ID, v.Why, r.Error)
 	case r.Rejoin.How != observe.RejoinNone && !v.Is(verdict.Outside):
 		return fmt.Errorf("replica %d %v", r.ID, r.Rejoin)
+	case v.Is(verdict.Suspected):
+		return fmt.Errorf("replica %d %s; after a repair that can last 15 minutes or more: see docs/monitoring.md", r.ID, v.Why)
+	case v.Is(verdict.Contradicted):
+		return fmt.Errorf("replica %d %s; that gateway may be the faulty one: bfsd doctor has advice", r.ID, v.Why)
 	case !v.Is(verdict.Good):
 		return fmt.Errorf("replica %d %s", r.ID, v.Why)
 	case r.Committed < goal:

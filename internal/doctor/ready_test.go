@@ -125,3 +125,25 @@ func TestStatusNamesAWrongClock(t *testing.T) {
 		t.Errorf("it says:\n%s", text)
 	}
 }
+
+// An accusation outlasts a repair, and a gateway's may be false.
+func TestWaitSaysHowAnAccusationEnds(t *testing.T) {
+	for want, accuse := range map[string]func(*observe.Status){
+		"15 minutes": func(s *observe.Status) {
+			s.Suspicions = []observe.Suspicion{{Replica: 2, What: "diverging_checkpoint", Seq: s.Stable}}
+		},
+		"gateway may be the faulty one": func(s *observe.Status) { s.Gateways = []observe.Gateway{{ID: 100, Liars: 1 << 2}} },
+	} {
+		p := newPatient(t)
+		accuse(&p.statuses[0])
+		accuse(&p.statuses[1])
+		p.statuses[3].InDoubt = true
+		report := p.status("1 more needed")
+		if missing := report.Unready([]uint32{2}, 0); !strings.Contains(strings.Join(missing, "; "), want) {
+			t.Errorf("wait says %q, want %q", missing, want)
+		}
+		if said := report.Verdict.Standstill(); !strings.Contains(said, "unless") {
+			t.Errorf("three replicas may serve, but status says %q", said)
+		}
+	}
+}

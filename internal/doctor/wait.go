@@ -17,8 +17,9 @@ const (
 )
 
 // Wait returns once the wanted replicas, or all if none is named, have caught up with where the
-// group was at the start. It calls waiting once, unless the first look suffices.
-func (o *Observer) Wait(ctx context.Context, wanted []uint32, timeout time.Duration, waiting func(missing string)) error {
+// group was at the start. It calls waiting once, unless the first look suffices. It returns
+// the reasons, if any, for which no replica may be stopped even then.
+func (o *Observer) Wait(ctx context.Context, wanted []uint32, timeout time.Duration, waiting func(missing string)) (noSpare []string, err error) {
 	over := time.NewTimer(timeout)
 	defer over.Stop()
 	poll := time.NewTicker(waitPoll)
@@ -29,7 +30,7 @@ func (o *Observer) Wait(ctx context.Context, wanted []uint32, timeout time.Durat
 		cluster, report := o.look(ctx, answerTimeout, func(c *config.Cluster) Report { return Ask(ctx, c, answerTimeout) })
 		ids, err := report.selected(wanted)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if report.Answering() >= cluster.Quorum() && goal == nil {
 			goal = &report.Verdict.Committed
@@ -39,7 +40,10 @@ func (o *Observer) Wait(ctx context.Context, wanted []uint32, timeout time.Durat
 			missing = report.Unready(ids, *goal)
 		}
 		if len(missing) == 0 {
-			return nil
+			if report.Verdict.Spare == 0 {
+				noSpare = report.Verdict.Reasons()
+			}
+			return noSpare, nil
 		}
 		if !said {
 			waiting(strings.Join(missing, "; "))
@@ -48,9 +52,9 @@ func (o *Observer) Wait(ctx context.Context, wanted []uint32, timeout time.Durat
 		select {
 		case <-poll.C:
 		case <-ctx.Done():
-			return ctx.Err()
+			return nil, ctx.Err()
 		case <-over.C:
-			return fmt.Errorf("waited %v, and %s", timeout, strings.Join(missing, "; "))
+			return nil, fmt.Errorf("waited %v, and %s", timeout, strings.Join(missing, "; "))
 		}
 	}
 }

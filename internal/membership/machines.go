@@ -100,8 +100,9 @@ func (s *survey) unreached(blame func(gateway uint32) []int) (faults []string) {
 			continue
 		}
 		for _, id := range blame(gateway) {
-			faults = append(faults, fmt.Sprintf("gateway %s at %s does not reach replica %d at %s: open that port to it, or stop the gateway",
-				s.now.FrontEndName(wire.ClientID(gateway)), connected[gateway][0].Host, id, s.next[id].Peer))
+			faults = append(faults, fmt.Sprintf("gateway %s at %s does not reach replica %d at %s: open that port to it, or stop the gateway; "+
+				"if the port is open, that replica may lie: add --despite %d",
+				s.now.FrontEndName(wire.ClientID(gateway)), connected[gateway][0].Host, id, s.next[id].Peer, id))
 		}
 	}
 	return faults

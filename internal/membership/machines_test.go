@@ -2,6 +2,7 @@ package membership
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"bfsd/internal/doctor"
@@ -56,7 +57,7 @@ func TestWhenAGatewaysLinksForbidTheReplacementOfReplicaZero(t *testing.T) {
 		for _, id := range test.linked {
 			s.answers[id].Gateways = []observe.Gateway{{ID: 100}}
 		}
-		if got := s.gatewaysAtRisk(); len(got) != test.want {
+		if got := s.gatewaysAtRisk(); len(got) != test.want || len(got) > 0 && !strings.Contains(got[0], "--despite 3") {
 			t.Errorf("%s: got %q", name, got)
 		}
 	}

@@ -59,6 +59,15 @@ func (v *Verdict) quorum() int { return (len(v.Replicas)-1)/3*2 + 1 }
 // Serves reports whether calls get results.
 func (v *Verdict) Serves() bool { return v.Spare >= 0 }
 
+// Standstill describes a group that does not serve. An accusation outlasts a repair, so a quorum
+// that needs an accused replica may work.
+func (v *Verdict) Standstill() string {
+	if !v.QuorumOf(Good) && v.QuorumOf(Good, Suspected, Contradicted) {
+		return "the file system stands still, unless an accused replica works correctly now"
+	}
+	return "the file system stands still"
+}
+
 // Paused reports that calls wait, but for reasons that normally pass by themselves.
 func (v *Verdict) Paused() bool {
 	return v.Working < v.quorum() && v.QuorumOf(Good, Lagging, Muted, ChangingView)
