@@ -66,6 +66,9 @@ func (c exportPolicyShowCmd) Run(p *process) error {
 		return err
 	}
 	defer o.Close()
+	if _, err := o.Clients(); err != nil { // the names in cluster.toml may be outdated
+		return err
+	}
 	policy, err := o.Exports()
 	if err != nil {
 		return err
@@ -116,6 +119,9 @@ func (c exportPolicySetCmd) Run(p *process) error {
 	defer o.Close()
 	data, err := readPolicyFile(c.File)
 	if err != nil {
+		return err
+	}
+	if _, err := o.Clients(); err != nil { // the names in cluster.toml may be outdated
 		return err
 	}
 	wanted, err := o.Cluster.ParseExportPolicy(data)

@@ -2,6 +2,7 @@ package main
 
 import (
 	"net"
+	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -49,9 +50,19 @@ func TestADirectoryStaysClosedWhenItsGatewayIsRemoved(t *testing.T) {
 			t.Errorf("%s, the other gateway does not serve the rest: %v", when, err)
 		}
 	}
+	older, err := os.ReadFile(filepath.Join(dir, "cluster.toml"))
+	if err != nil {
+		t.Fatal(err)
+	}
 	gateway("add")
+	if err := os.WriteFile(filepath.Join(dir, "cluster.toml"), older, 0o644); err != nil { // names come from the replicas
+		t.Fatal(err)
+	}
 	s.SetExports(dir, show()+"\n[[export]]\npath = \"/secret\"\nfront_ends = [\"vault\"]\n")
 	closed("exported to one gateway")
+	if shown := show(); !strings.Contains(shown, "vault") {
+		t.Errorf("the policy does not name the new gateway:\n%s", shown)
+	}
 	gateway("remove")
 	closed("after the removal")
 	after := show()
