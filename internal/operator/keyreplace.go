@@ -118,6 +118,7 @@ func (r *keyReplacement) replace() error {
 			return err
 		}
 	}
+	defer exit.Hold()() // the key and the file belong together
 	if r.made != nil {
 		if err := clusterdir.InstallKey(r.Home, r.next, r.who); err != nil {
 			return err
