@@ -9,7 +9,7 @@ import (
 
 var (
 	alertName      = regexp.MustCompile(`(?m)^ +- alert: (\w+)$`)
-	alertSeverity  = regexp.MustCompile(`severity: (\w+)`)
+	alertSeverity  = regexp.MustCompile(`severity: (?:'.*else }})?(\w+)`) // of a template, the default
 	operationsItem = regexp.MustCompile(`(?m)^### (\w+)\n\n\*(\w+)\.\* (.+)`)
 )
 
