@@ -128,8 +128,18 @@ func TestOldMachinesAreNeededUntilTheNewGroupStandsAlone(t *testing.T) {
 		s.answers[id].Stable = 256
 	}
 	s.next[3].New, s.answers[3].InDoubt = true, true
-	if len(s.notVoting()) != 1 {
+	if pending, _ := s.notVoting(); len(pending) != 1 {
 		t.Error("a newcomer in doubt counts")
+	}
+	for id := range 3 {
+		s.answers[id].Gateways = []observe.Gateway{{ID: 100, Liars: 1 << 3}}
+	}
+	if pending, _ := s.notVoting(); len(pending) != 1 {
+		t.Error("an accusation ends the wait for a newcomer that has not caught up")
+	}
+	s.answers[3].InDoubt = false
+	if pending, accused := s.notVoting(); len(pending) != 0 || len(accused) != 1 {
+		t.Errorf("beside a lying newcomer the change waits for %q, and warns of %q", pending, accused)
 	}
 }
 

@@ -176,7 +176,8 @@ func (r *run) closeExports(next group) error {
 // awaitGroup waits until the new group no longer needs the old one.
 func (r *run) awaitGroup(next group) error {
 	r.throttle.ordered(time.Now())
-	return r.await(func() (lacks, error) {
+	var pending, accused []string
+	err := r.await(func() (lacks, error) {
 		now := r.now()
 		if now.Epoch.Number < r.target() {
 			return lacks{pending: []string{"the old replicas end their epoch"}}, nil
@@ -185,7 +186,8 @@ func (r *run) awaitGroup(next group) error {
 			return lacks{}, fmt.Errorf("another change has led to epoch %d meanwhile", now.Epoch.Number)
 		}
 		s := survey{now: now, answers: r.ask(now).Replicas, next: next, despite: r.Despite}
-		if len(s.notVoting()) > 0 && r.throttle.noVotes(time.Now()) {
+		pending, accused = s.notVoting()
+		if len(pending) > 0 && r.throttle.noVotes(time.Now()) {
 			r.Say("The new replicas are slow to catch up: check their links and disks. Ctrl-C ends the limit on writes, and they go on by themselves; until they vote, the group tolerates fewer faults.")
 		}
 		if err := r.see(progressOf(next, s.answers)); err != nil {
@@ -194,6 +196,10 @@ func (r *run) awaitGroup(next group) error {
 		if !s.hasOwnCheckpoint() {
 			return lacks{pending: []string{"the new group has no checkpoint of its own yet"}}, r.operator.Advance(advanceMax)
 		}
-		return lacks{faults: s.gatewaysShutOut(), pending: s.notVoting()}, nil
+		return lacks{faults: s.gatewaysShutOut(), pending: pending}, nil
 	})
+	for _, why := range accused {
+		r.sayf("The new %s, so it counts as one of the group's faults: bfsd doctor has advice.", why)
+	}
+	return err
 }

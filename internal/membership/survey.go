@@ -7,6 +7,7 @@ import (
 
 	"bfsd/internal/doctor"
 	"bfsd/internal/terminal"
+	"bfsd/internal/verdict"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
 	"bfsd/replica/observe"
@@ -157,12 +158,19 @@ func (s *survey) hasOwnCheckpoint() bool {
 	return have >= s.now.Quorum()
 }
 
-// notVoting describes the newcomers on which the epoch that has begun cannot rely yet.
-func (s *survey) notVoting() (pending []string) {
+// notVoting describes the newcomers on which the epoch that has begun cannot rely yet. Waiting
+// cures no lie, and users are throttled meanwhile, so an accused newcomer only has to catch up.
+func (s *survey) notVoting() (pending, accused []string) {
+	all := doctor.Judge(s.now.Epoch.Number, s.answers)
 	for _, id := range s.next.newcomers() {
-		if why := unfit(s.answers, id, s.now); why != "" {
-			pending = append(pending, why)
+		a, v := &s.answers[id], all.Replicas[id]
+		if v.Is(verdict.Differs, verdict.Suspected, verdict.Contradicted) {
+			accused = append(accused, fmt.Sprintf("replica %d %s", id, v.Why))
+			v = verdict.Own(&a.Status, s.now.Epoch.Number, s.now.F())
+		}
+		if err := a.CaughtUp(v, 0); err != nil {
+			pending = append(pending, err.Error())
 		}
 	}
-	return pending
+	return pending, accused
 }
