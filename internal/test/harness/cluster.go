@@ -60,7 +60,7 @@ func CheckpointFrequently(t *testing.T, dir string) {
 func ImportCluster(t *testing.T, archive string, more ...string) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "new")
-	Local(t).Run(append([]string{"import", archive, "--dir", dir, "--hosts", HostsHere()}, more...)...)
+	Local(t).Run(append([]string{"import", archive, "--dir", dir, "--hosts", HostsHere(), "--port", strconv.Itoa(FreePort(t))}, more...)...)
 	return dir
 }
 

@@ -17,7 +17,7 @@ import (
 
 // Ports hands out ports from firstPort to lastPort, and then starts again.
 const (
-	firstPort = 10000
+	firstPort = 13000 // above bfsd's default ports, which tests use without asking
 	lastPort  = 65000
 )
 
