@@ -98,7 +98,7 @@ func bootSystemd(t *testing.T, prepare string) *systemdMachine {
 cd /run/machine/changes
 "$1/testdata/small-system" "$@"
 `+prepare+`
-setsid flock /run/on unshare `+newMachine+` sh "$1/testdata/machine" / /run/machine desk desk >/run/console 2>&1 </dev/null &
+setsid flock /run/on unshare `+newMachine+` sh "$1/testdata/machine" / /run/machine desk "desk" >/run/console 2>&1 </dev/null &
 until pidof -s init systemd >/run/init && [ -S "/proc/$(cat /run/init)/root/run/systemd/private" ]; do
   kill -0 $! || { cat /run/console; exit 1; }
   sleep 0.5

@@ -72,7 +72,7 @@ func startKnfsd(ctx context.Context, b *benchmark, l launcher, t trial) (*server
 	if guest.Kind() == kernelclient.Native {
 		s.flushes = func() (uint64, error) { return loopFlushes(ctx, guest) }
 		s.halt = func() error { // the kernel's threads would outlive the guest
-			_, err := shell(context.WithoutCancel(ctx), guest, "[ ! -e /proc/fs/nfsd/threads ] || { rpc.nfsd 0; exportfs -f; }")
+			_, err := shell(context.WithoutCancel(ctx), guest, "[ ! -e /proc/fs/nfsd/threads ] || { rpc.nfsd 0; exportfs -f; }") //nolint:misspell // a program
 			return errors.Join(err, guest.Close())
 		}
 	}

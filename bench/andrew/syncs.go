@@ -95,9 +95,11 @@ func (b *benchmark) syncsPerChange(ctx context.Context, t target) (_ float64, er
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, detach()) }()
-	count := srv.flushes
-	if count == nil {
-		count = func() (uint64, error) { return b.disk.Syncs(), nil }
+	count := func() (uint64, error) {
+		if srv.flushes != nil {
+			return srv.flushes()
+		}
+		return b.disk.Syncs(), nil
 	}
 	var before uint64
 	var unready error

@@ -100,14 +100,14 @@ func rows(kind workload.Kind) (all []row) {
 // printTable prints one column, or two and their ratios.
 func printTable(text *strings.Builder, kind workload.Kind, columns ...Column) {
 	line := func(label string, cell func(Column) string, ratio string) {
-		s := fmt.Sprintf("%-*s", labelWidth, label)
+		fmt.Fprintf(text, "%-*s", labelWidth, label)
 		for _, c := range columns {
-			s += fmt.Sprintf(" %*s", cellWidth, cell(c))
+			fmt.Fprintf(text, " %*s", cellWidth, cell(c))
 		}
 		if len(columns) > 1 && ratio != "" {
-			s += fmt.Sprintf(" %*s", ratioWidth, ratio)
+			fmt.Fprintf(text, " %*s", ratioWidth, ratio)
 		}
-		text.WriteString(s + "\n")
+		text.WriteString("\n")
 	}
 	line("", func(c Column) string { return c.Name }, "")
 	line("seconds", func(Column) string { return "median (min–max)" }, "ratio")

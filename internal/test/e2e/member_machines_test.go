@@ -107,7 +107,9 @@ func TestAChangeOfReplicasStopsBeforeItHarmsUsers(t *testing.T) {
 
 	t.Log("a file that differs from the cluster")
 	move := "member move --hosts " + c.machines(4)
-	c.edit(func(file *config.Cluster) { file.Durability, file.Clients[1].Key = config.OS, auth.GenerateKey().Public() })
+	c.edit(func(file *config.Cluster) {
+		file.Durability, file.Clients[1].Key = config.OS, auth.GenerateKey().Public()
+	})
 	c.refused(move, `the cluster runs with "disk"`)
 	c.edit(func(file *config.Cluster) { file.Durability = config.Disk })
 	older := c.carry()
