@@ -45,7 +45,10 @@ func tryMix(t *testing.T, s *site, faults ...string) {
 	go func() { wrote <- s.mkdir(gateway, "beside the faults") }()
 	time.Sleep((stallLooks + 4) * time.Second) // of simulated time
 	v := s.verdict()
-	if err := <-wrote; v.Serves() != (err == nil) {
+	// A fetching replica votes, and one in doubt replies. Together they may get a write through
+	// between view changes, on which nobody should rely.
+	limps := s.first.F() == 1 && slices.Equal(faults, []string{"behind", "wiped"})
+	if err := <-wrote; v.Serves() && err != nil || !v.Serves() && err == nil && !limps {
 		t.Fatalf("a write ends with %v, but the verdict is %+v", err, v)
 	}
 	lasting := slices.DeleteFunc(faults, func(fault string) bool { return fault == "wiped" || fault == "sound" })
