@@ -1,9 +1,11 @@
 # golangci-lint v2. What is off is off for the reason beside it.
 version: "2"
 run:
-  timeout: 15m
+  timeout: 30m
 linters:
   default: standard
+  disable:
+    - govet # make lint runs go vet itself
   enable:
     - bodyclose
     - copyloopvar

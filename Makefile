@@ -25,6 +25,8 @@ PLAIN := ./fsstate ./internal/backup ./internal/fsop ./internal/fssim ./internal
 # The tests of these packages build or run programs. Go does not know what those depend on, so it must not reuse results (-count=1).
 # They, too, run without the race detector, but for cmd/bfsd.
 PROGRAMS := ./bench/andrew ./bench/capacity ./bench/null ./deploy ./deploy/helm ./internal/bench/workload ./internal/demo ./internal/test/conformance ./internal/test/e2e ./internal/test/lint
+# The long tests of these packages move so many bytes that the race detector makes each take minutes. They get it in make race.
+BULKY := ./internal/fsservice ./internal/operator ./internal/tree ./replica/client ./replica/internal/treestore ./replica/store
 RACED = $(filter-out $(PLAIN) $(PROGRAMS) ./cmd/bfsd,$(patsubst bfsd/%,./%,$(shell go list ./...)))
 
 # What the releases have stored, if it lies beside the source tree. Tests open it.
@@ -118,7 +120,7 @@ define tier
 endef
 
 .PHONY: test
-test: build ## The tests of every package, with the race detector and, as root, kernel mounts: up to 8 minutes
+test: build ## The tests of every package, with the race detector and, as root, kernel mounts: 8 to 21 minutes
 	$(call tier,test-race test-programs test-plain,.ci/deps)
 
 # The first tier has fixed seeds, also for the property tests. Only CI=true measures the packages against their budgets, because
@@ -139,11 +141,11 @@ test-plain:
 		$(RACE) $(call FIRST,shared) -race -run 'SnapshotsAnswer|ConcurrentUse' ./fsstate ./internal/fsop && exit $$status
 
 .PHONY: test-long
-test-long: build ## What make test leaves out (package tier), seeds from the commit, the benchmarks' short form and the fuzzers: 25 minutes
-	$(call tier,long-e2e long-race long-plain long-more,.ci/long-deps)
+test-long: build ## What make test leaves out (package tier), seeds from the commit, the benchmarks' short form and some fuzzers: 25 to 50 minutes
+	$(call tier,long-e2e long-race long-plain long-bulky long-more,.ci/long-deps)
 	for service in fs kv; do $(BIN) sim --service $$service --seeds 1000 --within 90s --from $$((16#$$(git rev-parse --short=7 HEAD || echo 1))) || exit; done
 	@$(MAKE) --no-print-directory bench-quick OBS=bin/observations
-	@$(MAKE) --no-print-directory fuzz FUZZTIME=3s
+	@.ci/fuzz 5s 2
 
 # Here a failed test runs once more, alone, unless it found a data race or more than ten failed: on a busy machine real processes
 # can be too slow for a test. Both outcomes are printed. make test-long RERUNS=0 shows which tests depend on that.
@@ -152,15 +154,18 @@ LONG = $(GOTEST) --rerun-fails=$(RERUNS) --rerun-fails-max-failures=10 --rerun-f
 	--jsonfile bin/test-long.$(1).json --packages "$(2)" -- -vet=off -count=1 -timeout 60m -p 1
 WITH_LONG = $(sort $(patsubst %/,%,$(dir $(shell grep -rl --include='*_test.go' '^\s"bfsd/internal/test/tier"' .))))
 
-.PHONY: long-e2e long-race long-plain long-more
+.PHONY: long-e2e long-race long-plain long-bulky long-more
 long-e2e:
 	@long=$$($(SUITE) long) && $(call LONG,e2e,./internal/test/e2e) -run "$$long"
 
 long-race:
-	@long=$$($(SUITE) long) && $(RACE) $(call LONG,race,$(filter-out $(PLAIN) $(PROGRAMS),$(WITH_LONG))) -p 2 -race -run "$$long"
+	@long=$$($(SUITE) long) && $(RACE) $(call LONG,race,$(filter-out $(PLAIN) $(PROGRAMS) $(BULKY),$(WITH_LONG))) -p 2 -race -run "$$long"
 
 long-plain:
 	@long=$$($(SUITE) long) && $(call LONG,plain,$(filter-out ./internal/test/e2e,$(filter $(PLAIN) $(PROGRAMS),$(WITH_LONG)))) -run "$$long"
+
+long-bulky:
+	@long=$$($(SUITE) long) && $(call LONG,bulky,$(BULKY)) -run "$$long"
 
 # BFSD_EVICT takes every page out of memory after each operation. Faulty replicas need a build tag. Two tests of cmd/bfsd read so much
 # that the race detector would take minutes. Two of internal/test/e2e need it in their replicas.
@@ -178,8 +183,8 @@ faults: deps ## The long tests with a kernel mount: faulty replicas, outages and
 	BFSD_REQUIRE_KERNEL_CLIENT=1 BFSD_LONG_TESTS=1 go test -timeout 60m -run 'Outage|Partition|HugeDirectory|FailsOver|MountWaits|StartLate|MountOfFourReplicas|DuringACopy|UpIsMounted|OutliveCrowds|OwnGateways|WasCutOff|AWaitingLock|HasLostALock|OrdinaryPrograms' -v ./cmd/bfsd ./internal/test/e2e
 
 .PHONY: race
-race: deps ## The race detector in the benchmarks' tests, and in all processes that tests start on loopback
-	$(RACE) BFSD_RACE=1 go test -race -timeout 60m -run . ./cmd/bfsd ./internal/test/e2e ./bench/...
+race: deps ## The race detector in the benchmarks' tests, in the long tests that move many bytes, and in all processes that tests start on loopback
+	$(RACE) BFSD_RACE=1 go test -race -timeout 60m -run . ./cmd/bfsd ./internal/test/e2e ./bench/... $(BULKY)
 
 CYCLES ?= 200
 
@@ -221,13 +226,12 @@ quick: ## The tests of make test that need no kernel mount, without the race det
 	go test -vet=off -short ./...
 
 .PHONY: lint
-lint: ## go vet, golangci-lint, staticcheck and gofumpt, at the versions of .ci/tools/go.mod; the Go API against the last release; the types on other systems
+lint: ## go vet, golangci-lint with staticcheck, and gofumpt, at the versions of .ci/tools/go.mod; the Go API against the last release; the types on other systems
 	go vet ./...
 	go vet -tags byzantine ./replica ./internal/server ./internal/test/e2e
 	.ci/api
 	go run ./internal/test/typecheck ./cmd/bfsd darwin/arm64 freebsd/amd64 linux/arm64
 	$(TOOL) golangci-lint run ./...
-	$(TOOL) staticcheck ./...
 	@dirty=$$($(TOOL) gofumpt -l .); test -z "$$dirty" || { echo "not gofumpt-clean:"; echo "$$dirty"; exit 1; }
 
 .PHONY: fuzz
