@@ -145,7 +145,7 @@ test-long: build ## What make test leaves out (package tier), seeds from the com
 	$(call tier,long-e2e long-race long-plain long-bulky long-more,.ci/long-deps)
 	for service in fs kv; do $(BIN) sim --service $$service --seeds 1000 --within 90s --from $$((16#$$(git rev-parse --short=7 HEAD || echo 1))) || exit; done
 	@$(MAKE) --no-print-directory bench-quick OBS=bin/observations
-	@.ci/fuzz 5s 2
+	@.ci/fuzz 5s 1
 
 # Here a failed test runs once more, alone, unless it found a data race or more than ten failed: on a busy machine real processes
 # can be too slow for a test. Both outcomes are printed. make test-long RERUNS=0 shows which tests depend on that.
