@@ -29,7 +29,7 @@ func TestOnlyKeysThatAKubeletOpenedBecomePrivate(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			if os.Geteuid() != 0 && max(test.owner, test.group) == stranger {
-				t.Skip("only root can give files away")
+				t.Skip("only root can give files away: run the test as root")
 			}
 			dir := t.TempDir()
 			path := filepath.Join(dir, test.file)

@@ -42,7 +42,7 @@ func (t *Transport) Complain(c Complaint) error {
 }
 
 // complaintDue reports whether to renew a link for a newer complaint than the one in its config.
-// That waits for large frames, which a new link would carry again from their first byte.
+// A renewal waits for large frames, which a new link would carry again from their first byte.
 func (t *Transport) complaintDue(l *link, config *tls.Config) bool {
 	if config == t.dialing.Load() {
 		return false
