@@ -1,31 +1,90 @@
-// Package tier divides the tests between make test and make test-long.
+// Package tier divides the tests between make test, make test-long and make test-hours. They set
+// BFSD_TIER to nothing, long and hours. A test that does not call this package is in the first tier.
 //
-// A test runs in its long form if -run selects it: go test -run . ./PACKAGE runs everything. make test-long selects each test
-// whose function calls this package, so a test function must call it itself, not through a helper. internal/test/suite checks that.
+// make test-long selects each test whose function calls Long or Pick, so a test function must call
+// these itself, not through a helper. make test-hours runs all tests. internal/test/suite checks
+// that no test escapes the three.
 package tier
 
 import (
-	"flag"
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
 	"testing"
 )
 
-// Later is the message of a test that is left to make test-long.
-const Later = "runs in make test-long, or if -run selects it"
+const (
+	first = iota
+	long
+	hours
+)
+
+// current reads the variable each time, because go test only notices what a running test reads.
+// Otherwise it would reuse the results of another tier.
+func current() int {
+	name := os.Getenv("BFSD_TIER")
+	tier := slices.Index([]string{first: "", long: "long", hours: "hours"}, name)
+	if tier < 0 {
+		panic(fmt.Sprintf("BFSD_TIER is %q: set it to long or hours, or unset it", name))
+	}
+	return tier
+}
 
 // Long leaves a test or a subtest to make test-long.
 func Long(t testing.TB) {
 	t.Helper()
-	if !selected() {
-		t.Skip(Later)
+	if current() < long {
+		t.Skip("runs with BFSD_TIER=long (make test-long)")
 	}
 }
 
-// Pick returns the size of a test that runs in both tiers, such as its number of seeds.
+// Hours leaves a test or a subtest to make test-hours. No merge waits for it.
+func Hours(t testing.TB) {
+	t.Helper()
+	if current() < hours {
+		t.Skip("runs with BFSD_TIER=hours (make test-hours)")
+	}
+}
+
+// Pick returns the size of a test, such as its number of seeds: small in make test, else large.
 func Pick[T any](small, large T) T {
-	if selected() {
-		return large
+	if current() < long {
+		return small
 	}
-	return small
+	return large
 }
 
-func selected() bool { return flag.Lookup("test.run").Value.String() != "" }
+// Stretch returns full in make test-hours, else usual.
+func Stretch[T any](usual, full T) T {
+	if current() < hours {
+		return usual
+	}
+	return full
+}
+
+// Seed returns BFSD_SEED, which repeats a random run, or else usual.
+func Seed(t testing.TB, usual uint64) uint64 {
+	t.Helper()
+	return number(t, "BFSD_SEED", usual)
+}
+
+// Size returns BFSD_SIZE, or else usual. Each test or benchmark that calls it says what it counts:
+// worlds, crashes, seconds or MiB.
+func Size(t testing.TB, usual int) int {
+	t.Helper()
+	return int(number(t, "BFSD_SIZE", uint64(usual)))
+}
+
+func number(t testing.TB, variable string, usual uint64) uint64 {
+	t.Helper()
+	text := os.Getenv(variable)
+	if text == "" {
+		return usual
+	}
+	n, err := strconv.ParseUint(text, 10, 64)
+	if err != nil {
+		t.Fatalf("%s is %q: set it to a whole number", variable, text)
+	}
+	return n
+}
