@@ -92,7 +92,7 @@ func (r *incarnation) workIn(ctx context.Context, chain *epoch.Chain) error {
 		group.Go(func() error { return w.run(ctx) })
 	}
 	spawn(group, func() {
-		roomVoter{fsstate.FrontEnd(r.id), replicaDisk{cluster, r.Dir}.watched(), r.node.State, r.front, r.Log}.run(ctx)
+		roomVoter{fsstate.FrontEnd(r.id), r.watchDisk(cluster), r.node.State, r.front, r.Log}.run(ctx)
 	})
 	spawn(group, func() {
 		voteForSettings(ctx, cluster, r.service, r.front, r.Log)

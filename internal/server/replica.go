@@ -50,6 +50,18 @@ type ReplicaOptions struct {
 	Restart func(reason error) error
 	// Fatal must stop the process at once: see replica.Options.
 	Fatal func(reason string)
+
+	Simulation Simulation // nil: the store is in Dir
+}
+
+// Simulation puts a replica's store on a simulated disk (internal/test/world).
+type Simulation interface {
+	// Adjust edits the node's options.
+	Adjust(*replica.Options)
+	// Opened gets the node before it runs.
+	Opened(*replica.Node)
+	// DiskSize returns how many bytes the store may take.
+	DiskSize() uint64
 }
 
 // Replica runs a replica, its front end and its status page until ctx ends, one of them fails, or a
@@ -232,6 +244,9 @@ func (r *incarnation) openNode(ctx context.Context, standing clusterdir.Standing
 	r.status.node.Store(r.node)
 	r.status.joining.Store(nil)
 	r.Metrics.MustRegister(metrics.Files(r.node), metrics.State(r.node), metrics.PageReads(r.service.PageReads))
+	if r.Simulation != nil {
+		r.Simulation.Opened(r.node)
+	}
 	return nil
 }
 
@@ -248,13 +263,17 @@ func (r *incarnation) open(ctx context.Context) (*replica.Node, error) {
 }
 
 func (r *incarnation) nodeOptions(ctx context.Context, cluster *config.Cluster, keys *auth.Keyring) replica.Options {
-	return replica.Options{
+	o := replica.Options{
 		Cluster: cluster, Keys: keys, Epochs: r.epochs, Rekey: r.rekey, Service: r.service, Clock: r.Clock, Changes: fsservice.Changes,
 		StoreDir: filepath.Join(r.Dir, "store"), PageMemory: r.PageMemory, Genesis: r.Genesis,
 		Listener: r.peers.Listener(), Dial: r.Dial, Handshakes: listen.Connections(listen.Members),
 		Log: r.Log, Metrics: r.Metrics, Version: r.Version, Loading: &r.status.loading,
 		Describe: r.describe, Stop: ctx.Done(), Fatal: r.Fatal,
 	}
+	if r.Simulation != nil {
+		r.Simulation.Adjust(&o)
+	}
+	return o
 }
 
 // startBackground starts the work that no client asks for.

@@ -45,6 +45,16 @@ func (d replicaDisk) room() (uint64, error) {
 	return sizing.RoomFor(share, sizing.LogBytes(&d.cluster.Tunables)), nil
 }
 
+// watchDisk returns the estimate for the replica's votes.
+func (r *incarnation) watchDisk(cluster *config.Cluster) func() (uint64, error) {
+	if r.Simulation == nil {
+		return replicaDisk{cluster, r.Dir}.watched()
+	}
+	return func() (uint64, error) {
+		return sizing.RoomFor(r.Simulation.DiskSize(), sizing.LogBytes(&cluster.Tunables)), nil
+	}
+}
+
 const roomAge = 30 * time.Second // maximum age of an estimate
 
 // watched returns a function that is room, but reads the stores' directories only if the free space

@@ -1,0 +1,157 @@
+package crashdisk
+
+import (
+	"os"
+	"path/filepath"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+)
+
+// Drive is a machine's disk, which takes time and has faults. Its content outlasts processes.
+type Drive struct {
+	mu      sync.Mutex
+	state   State
+	changed chan struct{} // closed when the state changes
+}
+
+// State is what a drive holds, and how it behaves.
+type State struct {
+	Content     *Disk         // a replacement reaches only later mounts
+	Free        uint64        // the bytes that it reports as free
+	Read, Flush time.Duration // of one call
+
+	Stalled bool // flushes do not end
+	Full    bool
+	Crowded bool // it takes no more files, but data
+	Away    bool // no file can be read
+	Gone    bool // while it is away, none can be opened or found either
+	Failing int  // so many of the next writes fail
+
+	// Before, unless nil, runs before each operation of a living process. It may block, or fail it.
+	Before func(errorfs.Op) error
+}
+
+// NewDrive returns an empty drive that takes no time.
+func NewDrive() *Drive {
+	return &Drive{state: State{Content: New(), Free: 100 << 30}, changed: make(chan struct{})}
+}
+
+// State returns the present state.
+func (d *Drive) State() State {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.state
+}
+
+// Set changes the state.
+func (d *Drive) Set(change func(*State)) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	change(&d.state)
+	close(d.changed)
+	d.changed = make(chan struct{})
+}
+
+// Mount is the drive as one process sees it.
+type Mount struct {
+	vfs.FS
+	drive *Drive
+	over  bool // what the process's goroutines still do reaches a copy of the disk, without faults
+}
+
+// Mount gives a process the drive.
+func (d *Drive) Mount() *Mount {
+	m := &Mount{drive: d}
+	m.FS = errorfs.Wrap(d.State().Content, errorfs.InjectorFunc(m.before))
+	return m
+}
+
+// Crash takes the drive from the process. kept says how much of the unsynced data stays.
+func (m *Mount) Crash(kept vfs.CrashCloneCfg) {
+	m.drive.Set(func(s *State) { m.over, s.Content = true, s.Content.CrashClone(kept) })
+}
+
+// GetDiskUsage implements vfs.FS.
+func (m *Mount) GetDiskUsage(string) (vfs.DiskUsage, error) {
+	free := m.drive.State().Free
+	return vfs.DiskUsage{AvailBytes: free, TotalBytes: free}, nil
+}
+
+func (m *Mount) before(op errorfs.Op) error {
+	d := m.drive
+	d.mu.Lock()
+	m.delay(op)
+	if m.over {
+		d.mu.Unlock()
+		return nil
+	}
+	hook, err := d.state.Before, d.state.fault(op)
+	d.mu.Unlock()
+	if err == nil && hook != nil {
+		return hook(op)
+	}
+	return err
+}
+
+func (s *State) fault(op errorfs.Op) error {
+	creates := op.Kind == errorfs.OpCreate || op.Kind == errorfs.OpReuseForWrite
+	writes := creates || op.Kind == errorfs.OpFileWrite || op.Kind == errorfs.OpFileWriteAt || op.Kind == errorfs.OpFilePreallocate
+	finds := op.Kind == errorfs.OpOpen || op.Kind == errorfs.OpOpenDir || op.Kind == errorfs.OpList || op.Kind == errorfs.OpStat
+	switch {
+	case s.Full && writes, s.Crowded && creates:
+		return &os.PathError{Op: "write", Path: op.Path, Err: syscall.ENOSPC}
+	case s.Failing > 0 && (writes || flushes(op)):
+		s.Failing--
+		return &os.PathError{Op: "write", Path: op.Path, Err: syscall.EIO}
+	case s.Away && s.Gone && finds:
+		return &os.PathError{Op: "open", Path: op.Path, Err: syscall.EIO}
+	case s.Away && reads(op):
+		return &os.PathError{Op: "read", Path: op.Path, Err: syscall.EIO}
+	}
+	return nil
+}
+
+func reads(op errorfs.Op) bool {
+	return op.Kind == errorfs.OpFileRead || op.Kind == errorfs.OpFileReadAt
+}
+
+func flushes(op errorfs.Op) bool {
+	return op.Kind == errorfs.OpFileSync || op.Kind == errorfs.OpFileSyncData || op.Kind == errorfs.OpFileSyncTo
+}
+
+// delay makes reads and flushes of logs, tables and blocks take their time. Other files and
+// directories are used under mutexes of Pebble or of the store, and simulated time would stand still
+// if another goroutine waited for one. The caller holds the drive's lock.
+func (m *Mount) delay(op errorfs.Op) {
+	if ext := filepath.Ext(op.Path); ext != ".log" && ext != ".sst" && filepath.Base(op.Path) != "blocks" {
+		return
+	}
+	switch s := &m.drive.state; {
+	case reads(op):
+		m.wait(s.Read, false)
+	case flushes(op):
+		m.wait(s.Flush, true)
+	}
+}
+
+func (m *Mount) wait(takes time.Duration, stalls bool) {
+	d := m.drive
+	for end := time.Now().Add(takes); !m.over; d.mu.Lock() {
+		var done <-chan time.Time
+		if left := time.Until(end); left > 0 {
+			done = time.After(left)
+		} else if !stalls || !d.state.Stalled {
+			return
+		}
+		changed := d.changed
+		d.mu.Unlock()
+		select {
+		case <-changed:
+		case <-done:
+		}
+	}
+}

@@ -1,0 +1,170 @@
+// Package simnet is a network in memory, for tests in simulated time (testing/synctest). Its
+// connections behave like TCP: what is sent arrives in order or not at all, a writer waits when too
+// much is on its way, and nobody learns that a line is cut. It knows nothing of what runs on it.
+package simnet
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"sync"
+	"time"
+)
+
+// Network joins machines. All waiting is on channels and timers, because simulated time stands
+// still while a goroutine waits for a mutex.
+type Network struct {
+	mu       sync.Mutex // guards all machines, lines, processes and connections
+	machines map[netip.Addr]*Machine
+	lines    map[[2]*Machine]*Line
+	doors    map[netip.AddrPort]*listener
+	conns    []*conn
+	ports    uint16
+}
+
+// New returns a network whose lines take a millisecond and carry any amount. Without a delay, a
+// test that calls again and again would keep all timers from firing.
+func New() *Network {
+	return &Network{machines: map[netip.Addr]*Machine{}, lines: map[[2]*Machine]*Line{}, doors: map[netip.AddrPort]*listener{}, ports: 20000}
+}
+
+// Listen listens at any IP address and port, in a new process. It panics if the port is taken.
+func (n *Network) Listen(addr string) net.Listener {
+	l, err := n.Machine(netip.MustParseAddrPort(addr).Addr().String()).Start().Listen(addr)
+	if err != nil {
+		panic(err)
+	}
+	return l
+}
+
+// Dial connects from a machine on which nothing else runs.
+func (n *Network) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	return n.Machine("192.0.2.254").Start().Dial(ctx, addr)
+}
+
+// Machine is a host on the network.
+type Machine struct {
+	IP netip.Addr
+
+	net            *Network
+	off            bool // it answers nothing
+	up, down       limit
+	sent, received int
+}
+
+// Machine returns the machine with an IP address, and adds it if need be.
+func (n *Network) Machine(ip string) *Machine {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.machine(netip.MustParseAddr(ip))
+}
+
+func (n *Network) machine(ip netip.Addr) *Machine {
+	if n.machines[ip] == nil {
+		n.machines[ip] = &Machine{net: n, IP: ip}
+	}
+	return n.machines[ip]
+}
+
+// AddAddress gives the machine a further IP address.
+func (m *Machine) AddAddress(ip string) {
+	m.net.mu.Lock()
+	defer m.net.mu.Unlock()
+	m.net.machines[netip.MustParseAddr(ip)] = m
+}
+
+// Limit sets how many bytes a second the machine can send and receive in all; 0: any amount.
+func (m *Machine) Limit(up, down float64) {
+	m.net.mu.Lock()
+	defer m.net.mu.Unlock()
+	m.up.Rate, m.down.Rate = up, down
+}
+
+// Traffic returns the bytes that the machine has sent to others, and that they have sent to it.
+func (m *Machine) Traffic() (sent, received int) {
+	m.net.mu.Lock()
+	defer m.net.mu.Unlock()
+	return m.sent, m.received
+}
+
+// send returns when some bytes arrive at a machine, and reserves the way for them.
+func (m *Machine) send(to *Machine, size int) time.Time {
+	line := m.net.line(m, to)
+	if to == m {
+		return line.carry(time.Now(), size)
+	}
+	m.sent += size
+	to.received += size
+	return to.down.pass(line.carry(m.up.pass(time.Now(), size), size), size)
+}
+
+// limit is how much a line carries, or a machine can send or receive in all.
+type limit struct {
+	Rate float64   // bytes per second; 0: no limit
+	free time.Time // when everything so far has passed
+}
+
+// pass returns when some bytes have passed that come at a moment.
+func (l *limit) pass(from time.Time, size int) time.Time {
+	if l.Rate == 0 {
+		return from
+	}
+	if l.free.Before(from) {
+		l.free = from
+	}
+	l.free = l.free.Add(time.Duration(float64(size) / l.Rate * float64(time.Second)))
+	return l.free
+}
+
+// Line is the path from one machine to another.
+type Line struct {
+	limit
+	Delay time.Duration
+	Cut   bool // nothing arrives, but what was sent is sent again
+
+	resume time.Time // when old connections carry data again after a cut
+}
+
+func (n *Network) line(from, to *Machine) *Line {
+	l := n.lines[[2]*Machine{from, to}]
+	if l == nil {
+		l = &Line{Delay: time.Millisecond}
+		if from == to {
+			l.Delay = 20 * time.Microsecond
+		}
+		n.lines[[2]*Machine{from, to}] = l
+	}
+	return l
+}
+
+// carry returns when a line has delivered a number of bytes, and reserves it for them.
+func (l *Line) carry(from time.Time, size int) time.Time { return l.pass(from, size).Add(l.Delay) }
+
+// Set changes the line from one machine to another; connections notice at once.
+func (n *Network) Set(from, to *Machine, change func(*Line)) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	l := n.line(from, to)
+	wasCut := l.Cut
+	change(l)
+	now := time.Now()
+	if !wasCut && l.Cut {
+		l.resume = now // the beginning, until the end is known
+	}
+	if wasCut && !l.Cut {
+		// TCP tries again after a time that doubles, so it notices the end of an outage late.
+		l.resume = now.Add(now.Sub(l.resume) / 2)
+	}
+	l.free = now
+	for _, c := range n.conns {
+		if s := &c.in; c.peer.machine == from && c.machine == to {
+			for i := range s.waiting { // at the new speed
+				if g := &s.waiting[i]; g.at.After(now) {
+					g.at = l.carry(now, len(g.data))
+				}
+			}
+			s.wake()
+			c.peer.in.wake()
+		}
+	}
+}

@@ -1,0 +1,183 @@
+package world
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"path/filepath"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"bfsd/internal/clusterdir"
+	"bfsd/internal/test/simnet"
+	"bfsd/internal/test/tier"
+	"bfsd/replica"
+	"bfsd/replica/auth"
+	"bfsd/replica/client"
+	"bfsd/replica/config"
+	"bfsd/replica/wire"
+)
+
+// Options name what differs from a user's cluster.
+type Options struct {
+	Seed     uint64 // of the hardware; 0: BFSD_SEED, or 1
+	Replicas int    // 0: four
+
+	Gateways  []string // nil: a and b
+	Clients   []string // gateways' keys with which no gateway runs; nil: user
+	Backups   []string // nil: backup
+	Operators []string // nil: operator
+
+	Cluster func(*config.Cluster) // edits cluster.toml
+	Empty   bool                  // the file system is new, not aged
+	Even    bool                  // all lines take 1 ms and carry any amount; disks take no time
+	Stopped bool                  // the test starts the members
+
+	// Service makes the replicas bare nodes of the library, with that service. The world is then
+	// empty, and has no gateways, epochs or key files.
+	Service func() replica.Service
+	// Node edits the options of each node, last of all.
+	Node func(*Replica, *replica.Options)
+}
+
+// World is a cluster with its machines. Only the test's goroutine may change the fields, and call
+// methods that can end the test. A member reads the fields when it starts.
+type World struct {
+	T       testing.TB
+	Options Options
+	Net     *simnet.Network
+
+	Dir        string          // as bfsd init leaves it
+	Cluster    *config.Cluster // of the first epoch
+	Identities []auth.Identity // of the replicas, gateways, clients, backups and operators
+	Replicas   []*Replica      // of the current epoch
+	Gateways   []*Gateway
+	Desk       *simnet.Machine   // on which clients and operators run
+	Machines   []*simnet.Machine // all
+	Narrow     *Replica          // has the narrow link; nil in an even world
+
+	rng     *rand.Rand
+	trace   trace
+	members []*Member // all that have existed
+	clients map[wire.Principal]*client.Client
+}
+
+// Run runs a test with a world in simulated time.
+func Run(t *testing.T, o Options, test func(*testing.T, *World)) {
+	t.Helper()
+	dog := watch(t.Name())
+	defer dog.stop()
+	synctest.Test(t, func(t *testing.T) {
+		dog.feed(t)
+		test(t, New(t, o))
+	})
+}
+
+// New makes a world that ends with the test. Benchmarks call it in real time; tests call Run.
+func New(t testing.TB, o Options) *World {
+	t.Helper()
+	o.complete(t)
+	w := &World{T: t, Options: o, Net: simnet.New(), Dir: t.TempDir(), clients: map[wire.Principal]*client.Client{}}
+	w.rng, w.trace.began = rand.New(rand.NewPCG(o.Seed, 0x77)), time.Now()
+	t.Cleanup(w.end)
+	w.found()
+	w.Desk = w.addMachine("192.0.2.100")
+	for i, r := range w.Cluster.Replicas {
+		w.Replicas = append(w.Replicas, w.addReplica(r.ID, host(1+i), clusterdir.Replica(w.Dir, r.ID)))
+	}
+	for _, name := range o.Gateways {
+		w.Gateways = append(w.Gateways, w.AddGateway(w.Identity(name)))
+	}
+	w.narrowOneLink()
+	if !o.Stopped {
+		w.Start()
+	}
+	return w
+}
+
+func (o *Options) complete(t testing.TB) {
+	o.Seed, o.Replicas = cmp.Or(o.Seed, tier.Seed(t, 1)), cmp.Or(o.Replicas, 4)
+	if o.Service != nil {
+		o.Empty, o.Gateways = true, []string{}
+	}
+	for names, usual := range map[*[]string][]string{&o.Gateways: {"a", "b"}, &o.Clients: {"user"}, &o.Backups: {"backup"}, &o.Operators: {"operator"}} {
+		if *names == nil {
+			*names = usual
+		}
+	}
+}
+
+func host(number int) string { return fmt.Sprint("192.0.2.", number) }
+
+// found does what bfsd init does.
+func (w *World) found() {
+	o := w.Options
+	plan := clusterdir.Plan{Port: peerPort, Gateways: slices.Concat(o.Gateways, o.Clients), Backups: o.Backups, Operators: o.Operators}
+	for i := range o.Replicas {
+		plan.Hosts = append(plan.Hosts, host(1+i))
+	}
+	first := plan.Options(config.DefaultLimits())
+	if o.Service != nil {
+		first.Rules, first.Exports = 0, nil
+	}
+	var err error
+	w.Cluster, w.Identities, err = config.Generate(first)
+	w.Must(err)
+	if o.Cluster != nil {
+		o.Cluster(w.Cluster)
+	}
+	if o.Service == nil {
+		w.Must(clusterdir.Write(w.Dir, w.Cluster, w.Identities, nil, nil))
+	}
+}
+
+// Config returns the path of cluster.toml.
+func (w *World) Config() string { return filepath.Join(w.Dir, "cluster.toml") }
+
+// Must ends the test after an error.
+func (w *World) Must(err error) {
+	w.T.Helper()
+	if err != nil {
+		w.T.Fatal(err)
+	}
+}
+
+// Start starts the replicas together, and then the gateways. None of them may run.
+func (w *World) Start() {
+	w.T.Helper()
+	for _, r := range w.Replicas {
+		r.Launch()
+	}
+	for _, r := range w.Replicas {
+		w.Must(r.awaitReady())
+	}
+	for _, g := range w.Gateways {
+		w.Must(g.Start())
+	}
+}
+
+// Stop stops all members together. The test fails for each error that Member.Wait has not returned.
+func (w *World) Stop() {
+	var all sync.WaitGroup
+	for _, m := range w.members {
+		all.Go(func() {
+			if err := m.Stop(); err != nil {
+				w.T.Errorf("%s has ended: %v", m.Name, err)
+			}
+		})
+	}
+	all.Wait()
+}
+
+func (w *World) end() {
+	for _, c := range w.clients {
+		c.Close()
+	}
+	w.Stop()
+	if w.T.Failed() || *showTrace {
+		w.T.Logf("the world of seed %d:\n%s", w.Options.Seed, w.trace.String())
+	}
+}

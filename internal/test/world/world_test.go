@@ -1,0 +1,42 @@
+package world
+
+import (
+	"bytes"
+	"testing"
+
+	"bfsd/replica/sim"
+)
+
+func TestAFileOutlastsAPowerCutAndAChangeOfReplicas(t *testing.T) {
+	Run(t, Options{}, func(t *testing.T, w *World) {
+		want := bytes.Repeat([]byte("content "), 100_000)
+		a, root := w.Gateways[0].Mount()
+		file, err := a.WriteFile(w.Context(), root, "file", want, 0o644)
+		w.Must(err)
+		for _, r := range w.Replicas {
+			r.CutPower(0)
+		}
+		for _, r := range w.Replicas {
+			w.Must(r.Start())
+		}
+		w.Change(append(w.Replicas[:3:3], w.Newcomer(3))...)
+		b, _ := w.Gateways[1].Mount()
+		if got, err := b.ReadFile(w.Context(), file); err != nil || !bytes.Equal(got, want) {
+			t.Errorf("the other gateway reads %d bytes that were not written: %v", len(got), err)
+		}
+		if s := w.AwaitEqual(); s.EpochNumber() != 1 {
+			t.Errorf("the replicas are in epoch %d", s.EpochNumber())
+		}
+	})
+}
+
+func TestBareNodesRunAnotherService(t *testing.T) {
+	Run(t, Options{Service: sim.KV().New}, func(t *testing.T, w *World) {
+		w.Replicas[0].Kill()
+		_, err := w.Client("user").Invoke(w.Context(), []byte("s key value"), false)
+		w.Must(err)
+		if s := w.AwaitEqual(); s.View == 0 {
+			t.Error("the dead primary was not replaced")
+		}
+	})
+}
