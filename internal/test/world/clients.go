@@ -20,13 +20,14 @@ import (
 // Gateway is the machine of a gateway.
 type Gateway struct {
 	*Member
-	Identity auth.Identity
+	Identity      auth.Identity
+	WithoutStatus func(error) // see server.GatewayOptions
 }
 
 // AddGateway returns a new machine with a stopped gateway. It is not among w.Gateways.
 func (w *World) AddGateway(id auth.Identity) *Gateway {
 	dir := clusterdir.Client(w.Dir, &config.Client{ID: wire.ClientID(id.Principal.ID)})
-	g := &Gateway{w.addMember(fmt.Sprint("gateway ", id.Principal.ID), host(100+len(w.members)), dir), id}
+	g := &Gateway{Member: w.addMember(fmt.Sprint("gateway ", id.Principal.ID), host(100+len(w.members)), dir), Identity: id}
 	g.serve = func(p *process) error {
 		o := g.options(p)
 		keys, err := o.Cluster.Keyring(g.Identity)
@@ -34,7 +35,7 @@ func (w *World) AddGateway(id auth.Identity) *Gateway {
 			return err
 		}
 		return server.Gateway(p.ctx, server.GatewayOptions{
-			Options: o, Keys: keys, Dir: g.Dir, NFS: g.NFS, Status: g.StatusPage,
+			Options: o, Keys: keys, Dir: g.Dir, NFS: g.NFS, Status: g.StatusPage, WithoutStatus: g.WithoutStatus,
 			Ready: func(string, bool, int) { p.ready.Store(true) },
 		})
 	}
