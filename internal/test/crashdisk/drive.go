@@ -3,6 +3,9 @@ package crashdisk
 import (
 	"os"
 	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -133,9 +136,18 @@ func (m *Mount) delay(op errorfs.Op) {
 	switch s := &m.drive.state; {
 	case reads(op):
 		m.wait(s.Read, false)
-	case flushes(op):
+	case flushes(op) && !closesDatabase():
 		m.wait(s.Flush, true)
 	}
+}
+
+// closesDatabase reports whether the caller is within Pebble's Close. That flushes the log under a
+// mutex which the last compaction may still need.
+func closesDatabase() bool {
+	var callers [24]uintptr
+	return slices.ContainsFunc(callers[:runtime.Callers(4, callers[:])], func(pc uintptr) bool {
+		return strings.HasSuffix(runtime.FuncForPC(pc-1).Name(), ".(*DB).Close")
+	})
 }
 
 func (m *Mount) wait(takes time.Duration, stalls bool) {
