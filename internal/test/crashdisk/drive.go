@@ -134,19 +134,19 @@ func (m *Mount) delay(op errorfs.Op) {
 		return
 	}
 	switch s := &m.drive.state; {
-	case reads(op):
+	case reads(op) && s.Read > 0 && !within(".(*DB).exciseTable"):
 		m.wait(s.Read, false)
-	case flushes(op) && !closesDatabase():
+	case flushes(op) && !within(".(*DB).Close"):
 		m.wait(s.Flush, true)
 	}
 }
 
-// closesDatabase reports whether the caller is within Pebble's Close. That flushes the log under a
-// mutex which the last compaction may still need.
-func closesDatabase() bool {
+// within reports whether a method of Pebble's database is among the callers. Some use the disk
+// under a mutex which compactions need.
+func within(method string) bool {
 	var callers [24]uintptr
 	return slices.ContainsFunc(callers[:runtime.Callers(4, callers[:])], func(pc uintptr) bool {
-		return strings.HasSuffix(runtime.FuncForPC(pc-1).Name(), ".(*DB).Close")
+		return strings.HasSuffix(runtime.FuncForPC(pc-1).Name(), method)
 	})
 }
 
