@@ -1,36 +1,36 @@
-// Package world runs clusters of production replicas and clients (replica.Node with its store, links and state transfer;
-// client.Client) in one process under simulated time, while their machines fail. It has tests only.
+// Package world runs the cluster of internal/test/world while its machines fail. It has tests only.
 //
-// Package sim repeats every step of a seed, and therefore simulates links, outboxes and stores. This package runs those that
-// bfsd ships. Only what lies beneath them is made up: the network (network_test.go), disks (disk_test.go) and the clocks.
-// harm_test.go draws from a seed what goes wrong: replicas are killed or lose their power; disks stall, fail once, are
-// full or away; lines are cut or slow; clocks are off. At most f replicas suffer at a time, except when the power fails
-// everywhere. Little happens between two faults, so they follow each other closely, timeouts are short, and clients call
-// most when a fault begins or ends (world.stir). A seed takes some 0.15 s of processor time.
+// Package sim repeats every step of a seed, and therefore simulates links, outboxes and stores. This
+// package runs the servers that bfsd ships. Users call the gateways by NFS version 3: some share a
+// few files (registers_test.go), and one lists, copies and removes aged files and takes snapshots
+// (clerk_test.go).
 //
-// Each run checks that
-//   - the clients' history is linearizable, including a last look at all values, so no acknowledged write is lost;
+// A world with a user's timeouts first works without faults, and checks the service: a bystander's
+// write is prompt, no view ends, and a replica receives a body about once. service_test.go lists
+// where the product does not get there yet.
+//
+// Then harm_test.go draws what goes wrong: replicas are killed or lose their power; disks stall, fail
+// once, are full or away; lines are cut or slow; clocks are off. At most f replicas suffer at a time,
+// except when the power fails everywhere. In a quarter of the worlds the replicas change meanwhile.
+// Little happens between two faults, so they follow each other closely, and users call most when one
+// begins or ends. Each run checks that
+//   - the history of the shared files is linearizable, including a last look at each, so no
+//     acknowledged write is lost;
+//   - every listing, copy and snapshot has what it should;
 //   - after the last fault, all calls end and all replicas reach the same state, each within a bound;
 //   - no replica takes its store for damaged, because no fault damages one;
 //   - every goroutine ends, within a bound, too.
 //
-// Other tests check how well links are used: a replica fetches a state over a slow line (slowlink_test.go), and clients write
-// much through a slow uplink (uplink_test.go) and a gigabit link (gigabit_test.go). Processors are infinitely fast here, so
-// these tests see the protocol and the flow control alone.
+// Other tests check how well links are used: a replica fetches a state over a slow line
+// (slowlink_test.go), and gateways write and read much (links_test.go).
 //
-// Time comes from testing/synctest: it passes only while all goroutines wait, so a minute of outages takes seconds, and a
-// busy machine makes no call late. The alternative, a clock that every package is given, would not reach Pebble and
-// crypto/tls. There is one condition: nobody may wait for a mutex whose holder waits for time to pass. Time would stand
-// still, and the test ends with all stacks. Therefore two locks of the product are channels, and only the syncs of logs
-// and tables take time here.
+// A seed repeats the machines, the cluster's size and settings, the faults and the users' choices. It
+// does not repeat the order in which the Go runtime runs goroutines that are ready at the same moment,
+// nor keys, nonces and the random parts of delays. So a failure may need several runs of its seed:
+// -count 20. GOMAXPROCS=1 makes runs more alike.
 //
-// A seed repeats the cluster's size and settings, the faults with their times, and the clients' operations. It does not
-// repeat the order in which the Go runtime runs goroutines that are ready at the same moment, nor keys, nonces and the
-// random parts of delays. So a failure may need several runs of its seed: -count 20. GOMAXPROCS=1 makes runs more alike.
+//	BFSD_SIZE=1000 go test ./replica/world -run 'TestWorlds$' -timeout 2h     a thousand
+//	BFSD_SEED=17 go test ./replica/world -run 'TestWorlds$' -v -world.trace   one, with its events
 //
-//	go test ./replica/world                                           some seeds
-//	BFSD_WORLD_SEEDS=10000 go test -timeout 5h ./replica/world        ten thousand
-//	BFSD_WORLD_SEED=17 BFSD_WORLD_TRACE=1 go test -v ./replica/world  one, with a trace of its events
-//
-// Start reading at run in world_test.go.
+// Start reading at live in world_test.go.
 package world

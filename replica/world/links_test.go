@@ -1,79 +1,72 @@
 package world
 
 import (
-	"context"
 	"fmt"
-	"math/rand/v2"
-	"sync"
 	"testing"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
+	"bfsd/internal/test/simnet"
 	"bfsd/internal/test/tier"
-	"bfsd/replica/client"
+	"bfsd/internal/test/world"
 	"bfsd/replica/config"
-	"bfsd/replica/sim"
-	"bfsd/replica/wire"
 )
 
 const (
-	gigabit     = 117e6 // bytes per second, without TCP's and Ethernet's headers
-	largeValue  = 1_000_000
-	largeValues = 64
-	programs    = 16
+	gigabit   = 117e6 // bytes per second, without TCP's and Ethernet's headers
+	largeCall = 1 << 20
+	programs  = 16
 )
 
-// valuesTime is how long all values need over one link.
-func valuesTime(rate float64) time.Duration {
-	return time.Duration(largeValues * largeValue / rate * float64(time.Second))
-}
+var largeBytes = tier.Stretch(32, 64) * largeCall
 
-// overLinks runs a client's programs on a network of links with a rate. Processors are infinitely fast here, so only the protocol and
-// the flow control count.
-func overLinks(t *testing.T, rate float64, run func(ctx context.Context, w *world, c *client.Client)) {
+// overLinks runs a test on a network of links with a rate. Processors are infinitely fast here, and
+// there are no disks, so only the protocol and the flow control count.
+func overLinks(t *testing.T, rate float64, test func(*testing.T, *world.World, file)) {
 	t.Helper()
-	if err := four.make(4); err != nil {
-		t.Fatal(err)
-	}
-	cluster := *four.cluster
-	cluster.Durability = config.Memory
-	w := &world{service: sim.KV().New, cluster: &cluster, keys: four.keys}
-	w.simulate(t, func() {
-		w.populate(rand.New(rand.NewPCG(1, 0)))
-		for _, m := range w.net.machines {
-			m.up.rate, m.down.rate = rate, rate
+	o := world.Options{Empty: true, Even: true, Cluster: func(c *config.Cluster) { c.Durability = config.Memory }}
+	world.Run(t, o, func(t *testing.T, w *world.World) {
+		for _, m := range w.Machines {
+			m.Limit(rate, rate)
+			setLines(w, m, func(l *simnet.Line) { l.Delay = 100 * time.Microsecond })
 		}
-		for _, l := range w.net.lines {
-			l.distance, l.delay, l.rate = 100*time.Microsecond, 100*time.Microsecond, 0
-		}
-		ctx, c, end := w.serveClient()
-		defer end()
-		w.call(ctx, c, sim.Operation{Op: []byte("s k0 first")})
-		run(ctx, w, c)
+		test(t, w, open(w, 0, "large"))
 	})
 }
 
-// all has each program do its part of the operations, and returns the time.
-func (w *world) all(ctx context.Context, c *client.Client, operation func(v int) sim.Operation) time.Duration {
-	began := time.Now()
-	var all sync.WaitGroup
-	for p := range programs {
-		all.Go(func() {
-			for v := p; v < largeValues; v += programs {
-				o := operation(v)
-				o.Slot = wire.Slot(p)
-				w.call(ctx, c, o)
-			}
-		})
+// setLines changes all lines from and to a machine.
+func setLines(w *world.World, m *simnet.Machine, change func(*simnet.Line)) {
+	for _, other := range w.Machines {
+		if other != m {
+			w.Net.Set(other, m, change)
+			w.Net.Set(m, other, change)
+		}
 	}
-	all.Wait()
+}
+
+// callAll has the programs share the calls for largeBytes, and returns the time.
+func callAll(w *world.World, call func(at, size int) error) time.Duration {
+	began := time.Now()
+	var all errgroup.Group
+	all.SetLimit(programs)
+	for at := 0; at < largeBytes; at += largeCall {
+		all.Go(func() error { return call(at, largeCall) })
+	}
+	w.Must(all.Wait())
 	return time.Since(began)
 }
 
-func setLarge(v int) sim.Operation {
-	return sim.Operation{Op: append(fmt.Appendf(nil, "s b%d ", v), make([]byte, largeValue)...)}
+// copiesSent returns what some replicas have sent, in units of largeBytes.
+func copiesSent(by ...*world.Replica) (copies float64) {
+	for _, r := range by {
+		sent, _ := r.Machine.Traffic()
+		copies += float64(sent) / float64(largeBytes)
+	}
+	return copies
 }
 
-// A client writes about as much as fits through its link, and no byte takes a link twice.
+// A gateway writes about as much as fits through its link, and no byte takes a link twice.
 func TestLargeWritesFillTheLink(t *testing.T) {
 	tier.Long(t)
 	for _, k := range []struct{ rate, slower, share float64 }{
@@ -81,15 +74,14 @@ func TestLargeWritesFillTheLink(t *testing.T) {
 		{gigabit / 10, 1.5, 1.1},
 		{gigabit / 40, 3, 1.5}, // here a request takes longer than the view-change timeout
 	} {
-		rate := k.rate
-		t.Run(fmt.Sprintf("%.0f MB a second", rate/1e6), func(t *testing.T) {
-			overLinks(t, rate, func(ctx context.Context, w *world, c *client.Client) {
-				if took := w.all(ctx, c, setLarge); took.Seconds() > k.slower*valuesTime(rate).Seconds() {
-					w.failf("%d writes took %v, the client's link needs %v", largeValues, took, valuesTime(rate))
+		t.Run(fmt.Sprintf("%.0f MB a second", k.rate/1e6), func(t *testing.T) {
+			overLinks(t, k.rate, func(t *testing.T, w *world.World, f file) {
+				if took, needed := callAll(w, f.write), timeFor(largeBytes, k.rate); took.Seconds() > k.slower*needed.Seconds() {
+					t.Errorf("the writes took %v, the gateway's link needs %v", took, needed)
 				}
-				for i, h := range w.hosts { // each but the primary passes a third of the data on to three others
-					if share := float64(h.sent) / largeValues / largeValue; share > k.share {
-						w.failf("replica %d sent %.2f times the data", i, share)
+				for _, r := range w.Replicas { // each but the primary passes a third of the data on to three others
+					if share := copiesSent(r); share > k.share {
+						t.Errorf("%s sent %.2f times the data", r.Name, share)
 					}
 				}
 			})
@@ -97,17 +89,51 @@ func TestLargeWritesFillTheLink(t *testing.T) {
 	}
 }
 
-// Large results that queue for the client's link come once.
+// Large results that queue for the gateway's link come once.
 func TestLargeReadsFillTheLink(t *testing.T) {
 	tier.Long(t)
-	overLinks(t, gigabit, func(ctx context.Context, w *world, c *client.Client) {
-		w.all(ctx, c, setLarge)
-		before := c.Stats().MissingResults
-		took := w.all(ctx, c, func(v int) sim.Operation {
-			return sim.Operation{Op: fmt.Appendf(nil, "g b%d", v), ReadOnly: true}
-		})
-		if took > valuesTime(gigabit)*5/4 {
-			w.failf("%d reads took %v, the client's link needs %v; %d results were asked for again", largeValues, took, valuesTime(gigabit), c.Stats().MissingResults-before)
+	overLinks(t, gigabit, func(t *testing.T, w *world.World, f file) {
+		callAll(w, f.write)
+		if took, needed := callAll(w, open(w, 1, "large").read), timeFor(largeBytes, gigabit); took > needed*5/4 {
+			_, received := w.Gateways[1].Machine.Traffic()
+			t.Errorf("the reads took %v, the gateway's link needs %v; it got %d MiB for %d", took, needed, received>>20, largeBytes>>20)
+		}
+	})
+}
+
+// A replica misses a second of large writes over a slow network. It comes back soon after the last
+// write, and does not ask for the same contents again and again, which would fill its link for ever.
+func TestALateReplicaDoesNotFloodItsLink(t *testing.T) {
+	tier.Long(t)
+	const rate = gigabit / 10
+	overLinks(t, rate, func(t *testing.T, w *world.World, f file) {
+		late := w.Replicas[1]
+		time.AfterFunc(time.Second, func() { setLines(w, late.Machine, func(l *simnet.Line) { l.Cut = true }) })
+		time.AfterFunc(2*time.Second, func() { setLines(w, late.Machine, func(l *simnet.Line) { l.Cut = false }) })
+		callAll(w, f.write)
+		for began, target := time.Now(), executed(w.Replicas[0]); executed(late) < target; time.Sleep(100 * time.Millisecond) {
+			if time.Since(began) > 3*timeFor(largeBytes, rate) {
+				t.Fatalf("%s lacks batches %v after the last write", late.Name, time.Since(began))
+			}
+		}
+		if sent := copiesSent(w.Replicas...); sent > 6 { // three copies are necessary
+			t.Errorf("the replicas sent each other %.1f times the data", sent)
+		}
+	})
+}
+
+// A gateway with a slow uplink writes much. Requests that are still leaving must not be sent again,
+// although the operating system has taken them long ago.
+func TestLargeWritesOverASlowUplink(t *testing.T) {
+	const writes, size, uplink = 40, 100_000, 250e3
+	world.Run(t, world.Options{Empty: true}, func(t *testing.T, w *world.World) {
+		w.Gateways[0].Machine.Limit(uplink, 0)
+		f, began := open(w, 0, "large"), time.Now()
+		for n := range writes {
+			w.Must(f.write(n%8<<20, size))
+		}
+		if took, needed := time.Since(began), timeFor(writes*size, uplink); took > 2*needed {
+			t.Errorf("%d writes took %v, the uplink needs %v", writes, took, needed)
 		}
 	})
 }

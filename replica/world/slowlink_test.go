@@ -1,129 +1,96 @@
 package world
 
 import (
-	"context"
 	"fmt"
-	"math/rand/v2"
 	"testing"
 	"time"
 
-	"bfsd/fsstate"
-	"bfsd/internal/fsservice"
-	"bfsd/replica"
-	"bfsd/replica/client"
+	"bfsd/internal/test/tier"
+	"bfsd/internal/test/world"
+	"bfsd/replica/config"
 )
 
-// A new replica fetches the files over a slow line, which has to carry little else, although users write and change the
-// state.
+// A new replica fetches the files over a slow line, which has to carry little else, although users
+// write and change the state.
 func TestAStateTransferOverASlowLine(t *testing.T) {
-	transfer(t, 1<<20, 125e3, false)
+	transfer{size: 1 << 20, downlink: 125e3, interval: 32, pause: 100 * time.Millisecond, slower: 2}.run(t)
 }
 
-// Primaries end, so that new views ask for newer states, and the replica itself is killed. None of that may make it begin
-// again.
+// Primaries end, so that new views ask for newer states, and the replica itself is killed. None of
+// that may make it begin again.
 func TestAnInterruptedStateTransfer(t *testing.T) {
-	transfer(t, 4<<20, 500e3, true)
+	transfer{size: 4 << 20, downlink: 500e3, interval: 32, pause: 100 * time.Millisecond, slower: 2, kills: 4}.run(t)
 }
 
-// transfer checks that a state of some bytes arrives in twice the time that a line of downlink bytes per second needs.
-func transfer(t *testing.T, size uint64, downlink float64, interrupted bool) {
-	t.Helper()
-	const late = 3
-	needed := time.Duration(float64(size) / downlink * float64(time.Second))
-	if err := four.make(4); err != nil {
-		t.Fatal(err)
+// A new replica fetches the files for longer than the others keep a state for it (transfer.leaseTime:
+// an hour for a large one), while somebody writes a little. It goes on with a newer state then, also
+// if its disk has less free space than twice the files.
+func TestALongStateTransferEndsOnADiskOfTheAdvisedSize(t *testing.T) {
+	tier.Long(t)
+	size := tier.Stretch(4, 8) << 20
+	for _, free := range []int{100 * size, 2 * size} {
+		t.Run(fmt.Sprint(free/size, " times the files"),
+			transfer{size: size, downlink: float64(size) / 131, interval: 8, pause: 5 * time.Second, slower: 4, free: uint64(free)}.run)
 	}
-	cluster := *four.cluster
-	cluster.Tunables.CheckpointInterval = 32
-	config := fsstate.Config{Seed: fsstate.Seed(cluster.Seed)}
-	w := &world{cluster: &cluster, keys: four.keys, service: func() replica.Service {
-		return fsservice.New(fsstate.New(config), time.Hour)
-	}}
-	w.simulate(t, func() {
-		rng := rand.New(rand.NewPCG(1, 0))
-		w.populate(rng)
-		start := w.hosts[late].kill(false, 100, rng)
-		ctx, c, end := w.serveClient()
-		defer end()
-		file := w.makeFile(ctx, c, "large")
-		noise := rand.NewChaCha8([32]byte{1})
-		content := make([]byte, fsstate.IOMax)
-		for at := uint64(0); at < size; at += fsstate.IOMax {
-			_, _ = noise.Read(content)
-			w.do(ctx, c, &fsstate.Write{Object: file, Offset: at, Data: content})
-		}
+}
 
-		for n := range 3 * cluster.Tunables.CheckpointInterval { // the others forget the requests that wrote the file
-			w.do(ctx, c, &fsstate.Write{Object: file, Data: fmt.Appendf(nil, "%d", n)})
+// transfer is a test in which a replica starts late, and fetches the state.
+type transfer struct {
+	size     int           // of the files
+	downlink float64       // of the replica, in bytes per second
+	free     uint64        // on its disk; 0: plenty
+	interval uint64        // of checkpoints
+	pause    time.Duration // between a user's small writes
+	slower   int           // it may take so many times what the downlink needs
+	kills    int           // of the primary and the replica in turn
+}
+
+func (k transfer) run(t *testing.T) {
+	o := world.Options{Empty: true, Gateways: []string{"a"}, Cluster: func(c *config.Cluster) { c.Tunables.CheckpointInterval = k.interval }}
+	world.Run(t, o, func(t *testing.T, w *world.World) {
+		late := w.Narrow
+		w.AwaitEqual()
+		late.Kill()
+		if k.free > 0 {
+			late.Disk.Set(func(d *disk) { d.Free = k.free })
 		}
-		w.hosts[late].down.rate = downlink
-		target, began := w.executed(ctx, 0), time.Now()
-		if target == 0 {
-			w.failf("replica 0 has executed nothing")
-		}
-		start()
-		next := began.Add(needed / 4)
-		for n := 0; w.executed(ctx, late) < target; n++ {
-			if time.Since(began) > 10*needed {
-				w.failf("the transfer takes over %v, its line needs %v", 10*needed, needed)
-				return
+		f := open(w, 0, "large")
+		w.Must(f.write(0, k.size))
+		f.checkpoint()
+		late.Machine.Limit(0, k.downlink)
+		target, began, needed := w.AwaitEqual().Executed, time.Now(), timeFor(k.size, k.downlink)
+		late.Launch()
+		for n, kills := 0, 0; executed(late) < target; n++ {
+			if took := time.Since(began); took > timeFor(k.slower*k.size, k.downlink) {
+				t.Fatalf("the transfer has not ended after %v, its line needs %v: %+v", took, needed, late.Status().Rejoin)
 			}
-			w.do(ctx, c, &fsstate.Write{Object: file, Offset: uint64(n%100) * 8, Data: fmt.Appendf(nil, "%08d", n)})
-			time.Sleep(100 * time.Millisecond)
-			if !interrupted || time.Now().Before(next) {
-				continue
+			w.Must(f.write(n%100*7, 8))
+			time.Sleep(k.pause)
+			if kills < k.kills && time.Since(began) > needed/4*time.Duration(kills+1) {
+				victim := []*world.Replica{primary(w), late}[kills%2]
+				w.Tracef("%s is killed; the transfer: %v", victim.Name, late.Status().Rejoin)
+				victim.Kill()
+				time.Sleep(restartAfter)
+				victim.Launch()
+				kills++
 			}
-			next = next.Add(needed / 4)
-			victim := late
-			if rng.IntN(2) == 0 {
-				victim = w.primary(ctx)
-			}
-			w.tracef("replica %d is killed", victim)
-			w.hosts[victim].kill(false, 100, rng)()
-		}
-		if took := time.Since(began); took > 2*needed {
-			w.failf("the transfer took %v, its line needs %v", took, needed)
 		}
 	})
 }
 
-// do executes an operation on the files and returns its result.
-func (w *world) do(ctx context.Context, c *client.Client, args fsstate.Args) fsstate.Result {
-	reply, err := c.Invoke(ctx, fsstate.EncodeOp(&fsstate.Op{Args: args}), false)
-	if err == nil {
-		var result fsstate.Result
-		if result, err = fsstate.DecodeResult(args.Kind(), reply); err == nil {
-			return result
-		}
-	}
-	w.failf("%T: %v", args, err)
-	return nil
-}
-
-func (w *world) makeFile(ctx context.Context, c *client.Client, name string) fsstate.Handle {
-	root := w.do(ctx, c, &fsstate.Resolve{Path: "/"}).(*fsstate.LookupResult).Object
-	return w.do(ctx, c, &fsstate.Create{Dir: root, Name: name}).(*fsstate.CreateResult).Object
-}
-
 // executed returns the last batch that a replica has executed; 0 while it has no state.
-func (w *world) executed(ctx context.Context, i int) uint64 {
-	if node := w.hosts[i].serving(); node != nil {
-		if s, err := node.Status(ctx); err == nil && !s.Fetching {
-			return s.Executed
-		}
+func executed(r *world.Replica) uint64 {
+	if s := r.Status(); !s.Fetching {
+		return s.Executed
 	}
 	return 0
 }
 
 // primary returns the primary of the latest view.
-func (w *world) primary(ctx context.Context) int {
+func primary(w *world.World) *world.Replica {
 	latest := 0
-	for _, h := range w.hosts {
-		if node := h.serving(); node != nil {
-			if s, err := node.Status(ctx); err == nil {
-				latest = max(latest, int(s.View))
-			}
-		}
+	for _, r := range w.Replicas {
+		latest = max(latest, int(r.Status().View))
 	}
-	return latest % len(w.hosts)
+	return w.Replicas[latest%len(w.Replicas)]
 }

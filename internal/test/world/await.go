@@ -56,3 +56,18 @@ func Equal(replicas []*Replica) (first observe.Status, err error) {
 	}
 	return first, err
 }
+
+// AwaitCheckpoint waits until the running replicas have all changes so far in a stable checkpoint,
+// and so have forgotten their requests. An idle cluster gets there by itself.
+func (w *World) AwaitCheckpoint() {
+	w.T.Helper()
+	executed := w.AwaitEqual().Executed
+	w.Await(func() error {
+		for _, r := range w.Replicas {
+			if stable := r.Status().Stable; r.Running() && stable < executed {
+				return fmt.Errorf("%s has executed batch %d, and stays at checkpoint %d", r.Name, executed, stable)
+			}
+		}
+		return nil
+	})
+}

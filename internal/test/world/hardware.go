@@ -14,7 +14,7 @@ const (
 	fastestRead, slowestRead   = 100 * time.Microsecond, 8 * time.Millisecond
 	fastestFlush, slowestFlush = 100 * time.Microsecond, 20 * time.Millisecond
 	shortestLine, longestLine  = 50 * time.Microsecond, 5 * time.Millisecond
-	leastMemory, mostMemory    = 2 << 20, 3 << 20 // bytes for files; with less, one large read evicts its own pages
+	leastMemory, mostMemory    = 768 << 10, 2 << 20 // for files: less than the aged ones, more than is read at once
 
 	lineRate               = 100e6     // bytes per second
 	narrowest, leastNarrow = 1e6, 12e6 // of one replica's link
@@ -42,7 +42,7 @@ func (w *World) addMachine(ip string) *simnet.Machine {
 
 // equip draws a replica's disk and memory.
 func (w *World) equip(r *Replica) {
-	r.PageMemory = leastMemory
+	r.PageMemory = mostMemory
 	if w.Options.Even {
 		return
 	}
@@ -57,7 +57,7 @@ func (w *World) narrowOneLink() {
 		return
 	}
 	w.Narrow = w.Replicas[w.rng.IntN(len(w.Replicas))]
-	rate := Span(w.rng, narrowest, leastNarrow)
-	w.Narrow.Machine.Limit(rate, rate)
-	w.Tracef("the link of %s carries %.1f MB/s", w.Narrow.Name, rate/1e6)
+	w.NarrowRate = Span(w.rng, narrowest, leastNarrow)
+	w.Narrow.Machine.Limit(w.NarrowRate, w.NarrowRate)
+	w.Tracef("the link of %s carries %.1f MB/s", w.Narrow.Name, w.NarrowRate/1e6)
 }

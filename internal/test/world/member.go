@@ -143,7 +143,7 @@ func (m *Member) exit(p *process, err error) *process {
 func (m *Member) awaitReady() error {
 	for began := time.Now(); time.Since(began) < Timeout; {
 		time.Sleep(100*time.Microsecond + time.Since(began)/16)
-		if m.process().ready.Load() {
+		if m.Started() {
 			return nil
 		}
 		if !m.Running() {
@@ -152,6 +152,9 @@ func (m *Member) awaitReady() error {
 	}
 	return fmt.Errorf("%s does not start within %v", m.Name, Timeout)
 }
+
+// Started reports whether the last process got as far as to open its node or its NFS port.
+func (m *Member) Started() bool { return m.process().ready.Load() }
 
 // Running reports whether the member was started, and has neither ended nor been told to.
 func (m *Member) Running() bool { return m.process().ctx.Err() == nil }

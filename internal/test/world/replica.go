@@ -72,7 +72,7 @@ func (s simulation) Adjust(o *replica.Options) {
 
 func (s simulation) Opened(n *replica.Node) {
 	s.p.node.Store(n)
-	s.p.ready.Store(true)
+	s.p.ready.Store(!s.p.dead.Load())
 }
 
 func (s simulation) DiskSize() uint64 { return s.r.Disk.State().Free }

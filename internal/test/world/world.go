@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"bfsd/internal/clusterdir"
+	"bfsd/internal/test/crashdisk"
 	"bfsd/internal/test/simnet"
 	"bfsd/internal/test/tier"
 	"bfsd/replica"
@@ -31,7 +32,7 @@ type Options struct {
 	Backups   []string // nil: backup
 	Operators []string // nil: operator
 
-	Cluster func(*config.Cluster) // edits cluster.toml
+	Cluster func(*config.Cluster) // edits cluster.toml, after the file system has aged
 	Empty   bool                  // the file system is new, not aged
 	Even    bool                  // all lines take 1 ms and carry any amount; disks take no time
 	Stopped bool                  // the test starts the members
@@ -58,6 +59,9 @@ type World struct {
 	Desk       *simnet.Machine   // on which clients and operators run
 	Machines   []*simnet.Machine // all
 	Narrow     *Replica          // has the narrow link; nil in an even world
+	NarrowRate float64           // of that link, in bytes per second
+
+	Aged map[string]Directory // the directories in the root at the start
 
 	rng     *rand.Rand
 	trace   trace
@@ -68,25 +72,40 @@ type World struct {
 // Run runs a test with a world in simulated time.
 func Run(t *testing.T, o Options, test func(*testing.T, *World)) {
 	t.Helper()
+	var aged *image
+	if o.complete(t); !o.Empty {
+		aged = agedImage(t, o)
+	}
 	dog := watch(t.Name())
 	defer dog.stop()
 	synctest.Test(t, func(t *testing.T) {
+		if aged != nil {
+			time.Sleep(time.Until(aged.stopped))
+		}
 		dog.feed(t)
-		test(t, New(t, o))
+		test(t, newWorld(t, o, aged))
 	})
 }
 
-// New makes a world that ends with the test. Benchmarks call it in real time; tests call Run.
+// New makes an empty world that ends with the test. Benchmarks call it in real time.
 func New(t testing.TB, o Options) *World {
 	t.Helper()
 	o.complete(t)
+	return newWorld(t, o, nil)
+}
+
+func newWorld(t testing.TB, o Options, aged *image) *World {
+	t.Helper()
 	w := &World{T: t, Options: o, Net: simnet.New(), Dir: t.TempDir(), clients: map[wire.Principal]*client.Client{}}
 	w.rng, w.trace.began = rand.New(rand.NewPCG(o.Seed, 0x77)), time.Now()
 	t.Cleanup(w.end)
-	w.found()
+	w.found(aged)
 	w.Desk = w.addMachine("192.0.2.100")
 	for i, r := range w.Cluster.Replicas {
 		w.Replicas = append(w.Replicas, w.addReplica(r.ID, host(1+i), clusterdir.Replica(w.Dir, r.ID)))
+		if aged != nil {
+			w.Replicas[i].Disk.Set(func(s *crashdisk.State) { s.Content = aged.disk(i) })
+		}
 	}
 	for _, name := range o.Gateways {
 		w.Gateways = append(w.Gateways, w.AddGateway(w.Identity(name)))
@@ -113,7 +132,24 @@ func (o *Options) complete(t testing.TB) {
 func host(number int) string { return fmt.Sprint("192.0.2.", number) }
 
 // found does what bfsd init does.
-func (w *World) found() {
+func (w *World) found(aged *image) {
+	if aged != nil {
+		w.Must(aged.restore(w))
+	} else {
+		w.Must(w.generate())
+	}
+	if edit := w.Options.Cluster; edit != nil {
+		edit(w.Cluster)
+	}
+	if aged != nil && w.Cluster.Durability == config.Memory {
+		w.T.Fatal("an aged file system needs disks: set Options.Empty")
+	}
+	if w.Options.Service == nil {
+		w.Must(clusterdir.Write(w.Dir, w.Cluster, w.Identities, nil, nil))
+	}
+}
+
+func (w *World) generate() (err error) {
 	o := w.Options
 	plan := clusterdir.Plan{Port: peerPort, Gateways: slices.Concat(o.Gateways, o.Clients), Backups: o.Backups, Operators: o.Operators}
 	for i := range o.Replicas {
@@ -123,15 +159,8 @@ func (w *World) found() {
 	if o.Service != nil {
 		first.Rules, first.Exports = 0, nil
 	}
-	var err error
 	w.Cluster, w.Identities, err = config.Generate(first)
-	w.Must(err)
-	if o.Cluster != nil {
-		o.Cluster(w.Cluster)
-	}
-	if o.Service == nil {
-		w.Must(clusterdir.Write(w.Dir, w.Cluster, w.Identities, nil, nil))
-	}
+	return err
 }
 
 // Config returns the path of cluster.toml.

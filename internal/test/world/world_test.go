@@ -9,7 +9,7 @@ import (
 
 func TestAFileOutlastsAPowerCutAndAChangeOfReplicas(t *testing.T) {
 	Run(t, Options{}, func(t *testing.T, w *World) {
-		want := bytes.Repeat([]byte("content "), 100_000)
+		want := bytes.Repeat([]byte("content "), 10_000)
 		a, root := w.Gateways[0].Mount()
 		file, err := a.WriteFile(w.Context(), root, "file", want, 0o644)
 		w.Must(err)

@@ -1,0 +1,156 @@
+package world
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"path"
+	"slices"
+
+	"bfsd/fsstate"
+	"bfsd/internal/nfsclient"
+	"bfsd/internal/test/world"
+	"bfsd/nfs/nfs3"
+	"bfsd/replica/auth"
+	"bfsd/replica/client"
+)
+
+// clerk lists, copies and removes the aged files, and takes snapshots. Nobody else changes them, so
+// it knows each answer. It keeps changing gateways, whose caches must notice.
+type clerk struct {
+	w        *life
+	rng      *rand.Rand
+	operator *client.Client
+	signer   *auth.Keyring
+
+	live     []string                   // the directories that it works in
+	dirs     map[string]world.Directory // by path: these, and their versions in the snapshot
+	snapshot string                     // "": none yet
+	copies   []string                   // paths
+}
+
+func (w *life) newClerk(rng *rand.Rand) *clerk {
+	c := &clerk{w: w, rng: rng, operator: w.Operator(), signer: w.Keyring(w.Identity("operator")), dirs: map[string]world.Directory{}}
+	for len(c.dirs) < 3 {
+		dir := pick(rng, w.Aged)
+		c.dirs[dir] = w.Aged[dir]
+	}
+	c.live = slices.Sorted(maps.Keys(c.dirs))
+	return c
+}
+
+func pick[V any](rng *rand.Rand, from map[string]V) string {
+	return slices.Sorted(maps.Keys(from))[rng.IntN(len(from))]
+}
+
+func (c *clerk) step(ctx context.Context, rng *rand.Rand) error {
+	from, live := pick(rng, c.dirs), c.live[rng.IntN(len(c.live))]
+	switch rng.IntN(7) {
+	case 0, 1:
+		return c.list(ctx, from)
+	case 2, 3:
+		return c.copy(ctx, from, pick(rng, c.dirs[from]), live)
+	case 4, 5:
+		return c.remove(ctx, live, pick(rng, c.dirs[live]))
+	}
+	return c.takeSnapshot(ctx)
+}
+
+// at calls do with one of the gateways, and the object at a path.
+func (c *clerk) at(ctx context.Context, path string, do func(*nfsclient.Client, nfs3.FH) error) error {
+	mount := c.w.mounts[c.rng.IntN(len(c.w.mounts))]
+	found, err := mount.Walk(ctx, c.w.root, path)
+	if err == nil {
+		err = do(mount, found.Object)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	return nil
+}
+
+func (c *clerk) list(ctx context.Context, dir string) error {
+	return c.at(ctx, dir, func(mount *nfsclient.Client, object nfs3.FH) error {
+		entries, err := mount.ReadDirAll(ctx, object)
+		if err != nil {
+			return err
+		}
+		sizes := map[string]int{}
+		for _, e := range entries {
+			if e.Name != "." && e.Name != ".." {
+				sizes[e.Name] += int(e.Attr.Size)
+			}
+		}
+		if !maps.EqualFunc(sizes, c.dirs[dir], func(size int, content []byte) bool { return size == len(content) }) {
+			return fmt.Errorf("the listing has wrong names or sizes: %v, want %v", sizes, slices.Sorted(maps.Keys(c.dirs[dir])))
+		}
+		return nil
+	})
+}
+
+func (c *clerk) read(ctx context.Context, dir, name string) error {
+	return c.at(ctx, path.Join(dir, name), func(mount *nfsclient.Client, file nfs3.FH) error {
+		got, err := mount.ReadFile(ctx, file)
+		if err == nil && !bytes.Equal(got, c.dirs[dir][name]) {
+			err = errors.New("the file has other bytes than were written")
+		}
+		return err
+	})
+}
+
+func (c *clerk) copy(ctx context.Context, from, name, to string) error {
+	if err := c.read(ctx, from, name); err != nil {
+		return err
+	}
+	content, copied := c.dirs[from][name], fmt.Sprint("copy-", len(c.copies))
+	c.dirs[to][copied], c.copies = content, append(c.copies, path.Join(to, copied))
+	return c.at(ctx, to, func(mount *nfsclient.Client, dir nfs3.FH) error {
+		_, err := mount.WriteFile(ctx, dir, copied, content, 0o644)
+		return err
+	})
+}
+
+func (c *clerk) remove(ctx context.Context, dir, name string) error {
+	delete(c.dirs[dir], name)
+	return c.at(ctx, dir, func(mount *nfsclient.Client, dir nfs3.FH) error {
+		_, err := mount.Remove(ctx, dir, name)
+		return err
+	})
+}
+
+// takeSnapshot also deletes the one before.
+func (c *clerk) takeSnapshot(ctx context.Context) error {
+	now, err := world.Call[*fsstate.GetSnapshotsResult](ctx, c.operator, &fsstate.GetSnapshots{})
+	if err != nil {
+		return err
+	}
+	order := &fsstate.SnapshotOrder{Replaces: now.Version, Create: fmt.Sprint("version-", now.Version)}
+	if c.snapshot != "" {
+		order.Delete = []string{c.snapshot}
+	}
+	for _, dir := range c.live {
+		delete(c.dirs, path.Join(dir, fsstate.SnapshotDir, c.snapshot))
+		c.dirs[path.Join(dir, fsstate.SnapshotDir, order.Create)] = maps.Clone(c.dirs[dir])
+	}
+	c.snapshot = order.Create
+	encoded := fsstate.EncodeSnapshotOrder(order)
+	signature := c.signer.Sign(append([]byte(fsstate.SnapshotOrderDomain), encoded...))
+	_, err = world.Call[*fsstate.SetSnapshotsResult](ctx, c.operator, &fsstate.SetSnapshots{Order: encoded, Signature: signature})
+	return err
+}
+
+// verify looks at all that the clerk has changed.
+func (c *clerk) verify(ctx context.Context) (err error) {
+	for _, dir := range slices.Sorted(maps.Keys(c.dirs)) {
+		err = errors.Join(err, c.list(ctx, dir))
+	}
+	for _, copied := range c.copies {
+		if dir, name := path.Dir(copied), path.Base(copied); c.dirs[dir][name] != nil {
+			err = errors.Join(err, c.read(ctx, dir, name))
+		}
+	}
+	return err
+}

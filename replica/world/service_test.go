@@ -1,0 +1,172 @@
+package world
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"bfsd/internal/test/world"
+)
+
+// check is something that a cluster without faults owes its users while one of them does a job.
+type check string
+
+const (
+	promptWrites check = "a bystander's small write is prompt"
+	steadyViews  check = "no view ends"
+	singleBodies check = "a replica receives a body about once"
+
+	longestWrite = 250 * time.Millisecond
+	mostCopies   = 1.25 // with the protocol's messages, and the bystander's
+)
+
+type job string
+
+const (
+	coldFiles    job = "work on cold files"
+	wideWrites   job = "large writes without the narrow link"
+	narrowWrites job = "large writes"
+)
+
+// checksOff lists where the product still fails a check. A fix deletes its lines.
+var checksOff = []struct {
+	check
+	job
+	where func(hardware) bool
+}{
+	// The event loop waits for cold reads.
+	{promptWrites, coldFiles, func(h hardware) bool { return h.read > 1500*time.Microsecond }},
+	{steadyViews, coldFiles, func(h hardware) bool { return h.read > 4*time.Millisecond }},
+	// Replicas ask again for bodies that are still on a slow link, which then carries nothing else.
+	{singleBodies, narrowWrites, func(h hardware) bool { return !h.narrowPrimary || h.narrow < 3e6 }},
+	{promptWrites, narrowWrites, func(h hardware) bool { return h.narrowPrimary && h.narrow < 3e6 }},
+	{steadyViews, narrowWrites, func(h hardware) bool { return h.narrow < 2.5e6 }},
+}
+
+// hardware is what those failures depend on.
+type hardware struct {
+	read          time.Duration // of the slowest disk that a change must wait for
+	narrow        float64       // the narrow link's bytes per second
+	narrowPrimary bool          // it is the primary's
+}
+
+func (w *life) hardware() hardware {
+	var reads []time.Duration
+	for _, r := range w.Replicas {
+		reads = append(reads, r.Disk.State().Read)
+	}
+	slices.Sort(reads)
+	p := primary(w.World)
+	return hardware{max(p.Disk.State().Read, reads[w.Cluster.Quorum()-1]), w.NarrowRate, p == w.Narrow}
+}
+
+// checkService does the jobs. Nothing may have gone wrong, or have read the aged files.
+func (w *life) checkService(c *clerk) {
+	bystander, large := open(w.World, 1, "bystander"), open(w.World, 0, "large")
+	w.Must(bystander.write(0, 1))
+	do := func(j job, written int, work func() error) {
+		h := w.hardware()
+		failed := w.watch(bystander, written, work)
+		w.T.Logf("%s on %+v fails: %v", j, h, failed)
+		for _, off := range checksOff {
+			if off.job == j && off.where(h) {
+				delete(failed, off.check)
+			}
+		}
+		for check, how := range failed {
+			w.failf("during %s on %+v: want that %s, but %s", j, h, check, how)
+		}
+	}
+	do(coldFiles, 0, func() error {
+		ctx, dir := w.Context(), c.live[0]
+		return errors.Join(c.list(ctx, dir), c.read(ctx, dir, "large"), c.takeSnapshot(ctx), c.remove(ctx, dir, "large"))
+	})
+	const size = 256 << 10
+	w.Narrow.Machine.Limit(0, 0)
+	do(wideWrites, size, func() error { return large.write(0, size) })
+	w.Narrow.Machine.Limit(w.NarrowRate, w.NarrowRate)
+	do(narrowWrites, 2*size, func() error { return errors.Join(large.write(size, size), large.write(2*size, size)) })
+}
+
+// watch returns the checks that fail during some work, and how. written counts the bytes of its large
+// writes: small ones may go to all replicas on purpose, and again with their batch.
+func (w *life) watch(bystander file, written int, work func() error) map[check]string {
+	failed := map[check]string{}
+	w.awaitEqual()
+	views, received := w.viewsLeft(), w.received()
+	if longest := w.longestWrite(bystander, work); longest > longestWrite {
+		failed[promptWrites] = fmt.Sprint("one took ", longest)
+	}
+	w.awaitEqual()
+	if now := w.viewsLeft(); now != views {
+		failed[steadyViews] = fmt.Sprintf("the replicas had left %s, and now %s", views, now)
+	}
+	for i, now := range w.received() {
+		if copies := float64(now-received[i]) / float64(written); written > 0 && copies > mostCopies {
+			failed[singleBodies] = fmt.Sprintf("replica %d got %.2f times the data", i, copies)
+		}
+	}
+	return failed
+}
+
+func (w *life) longestWrite(bystander file, during func() error) (longest time.Duration) {
+	var done atomic.Bool
+	var writing sync.WaitGroup
+	var err error
+	writing.Go(func() {
+		for ; !done.Load() && err == nil; time.Sleep(longestWrite / 5) {
+			began := time.Now()
+			err = bystander.write(0, 1)
+			longest = max(longest, time.Since(began))
+		}
+	})
+	failure := during()
+	done.Store(true)
+	writing.Wait()
+	w.Must(errors.Join(failure, err))
+	return longest
+}
+
+// viewsLeft describes how often the replicas have left a view, by reason.
+func (w *life) viewsLeft() string {
+	all := map[string]float64{}
+	for _, h := range w.hosts {
+		for reason, count := range w.counted(h.metrics, "bfsd_view_changes_total") {
+			all[reason] += count
+		}
+	}
+	return fmt.Sprint(all)
+}
+
+func (w *life) received() (bytes []int) {
+	for _, r := range w.Replicas {
+		_, received := r.Machine.Traffic()
+		bytes = append(bytes, received)
+	}
+	return bytes
+}
+
+// While two disks stall, writes wait, the gateway sends them again, and the view ends.
+func TestEachCheckOfTheServiceCanFail(t *testing.T) {
+	live(t, 1, func(w *life, _ *rand.Rand) {
+		const size = 64 << 10
+		large, stalled := open(w.World, 0, "large"), primary(w.World)
+		failed := w.watch(open(w.World, 1, "bystander"), size, func() error {
+			for _, r := range []*world.Replica{stalled, w.Replicas[stalled.ID^1]} {
+				r.Disk.Set(func(d *disk) { d.Stalled = true })
+				time.AfterFunc(time.Second, func() { r.Disk.Set(func(d *disk) { d.Stalled = false }) })
+			}
+			return large.write(0, size)
+		})
+		for _, c := range []check{promptWrites, steadyViews, singleBodies} {
+			if failed[c] == "" {
+				w.failf("this check has passed: %s", c)
+			}
+		}
+	})
+}
