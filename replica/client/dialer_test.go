@@ -8,11 +8,13 @@ import (
 	"strconv"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"bfsd/internal/epoch/follow"
 	"bfsd/internal/test/chaintest"
-	"bfsd/internal/test/simtime"
+	"bfsd/internal/test/simnet"
+	"bfsd/internal/test/tier"
 	"bfsd/replica/auth"
 	"bfsd/replica/client"
 	"bfsd/replica/config"
@@ -23,9 +25,9 @@ import (
 var discard = slog.New(slog.DiscardHandler)
 
 // serve runs a replica from its keeper's epoch on. An operation names the epoch that answers it.
-func serve(t *testing.T, h *chaintest.History, id int, k *follow.Keeper) {
+func serve(t *testing.T, network *simnet.Network, h *chaintest.History, id int, k *follow.Keeper) {
 	ctx, addr := t.Context(), k.Chain().Cluster().Replicas[id].Peer
-	port := transport.NewPort(simtime.Listen(t, addr))
+	port := transport.NewPort(network.Listen(addr))
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)
 	running.Go(func() {
@@ -61,8 +63,8 @@ func serve(t *testing.T, h *chaintest.History, id int, k *follow.Keeper) {
 	})
 }
 
-func dialFirst(t *testing.T, h *chaintest.History, o client.DialOptions) *client.Client {
-	o.Log, o.Network = discard, simtime.Dialer(t)
+func dialFirst(t *testing.T, network *simnet.Network, h *chaintest.History, o client.DialOptions) *client.Client {
+	o.Log, o.Network = discard, network.Dial
 	keys, err := h.In(0).Keyring(h.Gateway)
 	h.Must(err)
 	c, err := client.DialWith(h.In(0), keys, o)
@@ -82,17 +84,21 @@ func callIn(t *testing.T, c *client.Client, epoch, size int) {
 func TestAClientFollowsSoonAfterTheReplicas(t *testing.T) {
 	for _, size := range []int{1, 1 << 20} { // a queue without a link drops the second
 		t.Run(strconv.Itoa(size), func(t *testing.T) {
-			simtime.Test(t, func(t *testing.T) {
+			if size > 1 {
+				tier.Long(t)
+			}
+			synctest.Test(t, func(t *testing.T) {
+				network := simnet.New()
 				h := chaintest.New(t)
 				var keepers []*follow.Keeper
 				start := func(epoch int) {
 					for id := len(keepers); id < h.In(epoch).N(); id++ {
 						keepers = append(keepers, h.Keeper(epoch))
-						serve(t, h, id, keepers[id])
+						serve(t, network, h, id, keepers[id])
 					}
 				}
 				start(0)
-				c := dialFirst(t, h, client.DialOptions{Lasting: true})
+				c := dialFirst(t, network, h, client.DialOptions{Lasting: true})
 				callIn(t, c, 0, 1)
 				for i, n := range []int{7, 10, 13, 10, 7, 4} {
 					var open sync.WaitGroup
@@ -119,19 +125,20 @@ func TestAClientFollowsSoonAfterTheReplicas(t *testing.T) {
 }
 
 func TestAClientFindsTheClusterThroughRetiredReplicas(t *testing.T) {
-	simtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		network := simnet.New()
 		h := chaintest.New(t)
 		for i := range 6 {
 			h.Replace(i % 4)
 		}
-		go h.Keeper(1).Serve(t.Context(), simtime.Listen(t, h.In(0).Replicas[0].Peer))
-		go h.Keeper(5).Serve(t.Context(), simtime.Listen(t, h.In(1).Replicas[0].Peer))
-		defer simtime.Listen(t, h.In(0).Replicas[1].Peer).Close() // mute
+		go h.Keeper(1).Serve(t.Context(), network.Listen(h.In(0).Replicas[0].Peer))
+		go h.Keeper(5).Serve(t.Context(), network.Listen(h.In(1).Replicas[0].Peer))
+		defer network.Listen(h.In(0).Replicas[1].Peer).Close() // mute
 		for id := range 4 {
-			serve(t, h, id, h.Keeper(6))
+			serve(t, network, h, id, h.Keeper(6))
 		}
 		began := time.Now()
-		c := dialFirst(t, h, client.DialOptions{})
+		c := dialFirst(t, network, h, client.DialOptions{})
 		if links, err := c.TransportIn(t.Context(), 6); err != nil || links != c.Transport() || time.Since(began) > 100*time.Millisecond {
 			t.Errorf("after %v: %v", time.Since(began), err)
 		}
@@ -140,15 +147,16 @@ func TestAClientFindsTheClusterThroughRetiredReplicas(t *testing.T) {
 }
 
 func TestAClientWithoutAKeyForTheNextEpochSaysSo(t *testing.T) {
-	simtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		network := simnet.New()
 		h, retired := chaintest.New(t), errors.New("retired")
 		k := h.Keeper(0)
-		c := dialFirst(t, h, client.DialOptions{Epochs: k, Rekey: func(*config.Cluster) (*auth.Keyring, error) { return nil, retired }})
+		c := dialFirst(t, network, h, client.DialOptions{Epochs: k, Rekey: func(*config.Cluster) (*auth.Keyring, error) { return nil, retired }})
 		h.Must(k.Adopt(h.Resize(4)))
 		if _, err := c.TransportIn(t.Context(), 1); !errors.Is(err, retired) {
 			t.Errorf("got %v, want the error of Rekey", err)
 		}
-		if now := dialFirst(t, h, client.DialOptions{Epochs: k}).Transport().Epoch(); now != 1 {
+		if now := dialFirst(t, network, h, client.DialOptions{Epochs: k}).Transport().Epoch(); now != 1 {
 			t.Errorf("a new client begins in epoch %d, although its chain leads to 1", now)
 		}
 	})

@@ -44,6 +44,7 @@ type group struct {
 	last     map[wire.Slot]executed
 	requests []arrival
 	carried  []wire.ReplicaID // the carriers, in order
+	hashed   wire.Result      // the last result
 }
 
 type executed struct {
@@ -189,7 +190,8 @@ func (g *group) order(at wire.ReplicaID, r *wire.Request) {
 		return
 	}
 	g.history = append(g.history, string(r.Op))
-	last = executed{r.Number, fmt.Appendf(nil, "%s was operation %d", r.Op, len(g.history))}
+	echo := r.Op[:min(len(r.Op), 64<<10)] // still a large result, but quicker to hash
+	last = executed{r.Number, fmt.Appendf(nil, "%s was operation %d", echo, len(g.history))}
 	g.last[r.Slot] = last
 	for i := range wire.ReplicaID(g.n) {
 		if !g.mute[i] {
@@ -201,7 +203,7 @@ func (g *group) order(at wire.ReplicaID, r *wire.Request) {
 func (g *group) reply(from wire.ReplicaID, r *wire.Request, result []byte, read bool) {
 	m := &wire.Reply{
 		View: g.view, Client: r.Client, Slot: r.Slot, Number: r.Number, Replica: from, Tentative: !read, ReadOnly: read,
-		Digest: wire.ResultDigest(result),
+		Digest: g.digestOf(result),
 	}
 	if r.Full() || r.Replier == from {
 		m.Full, m.Result = true, result
@@ -213,6 +215,14 @@ func (g *group) reply(from wire.ReplicaID, r *wire.Request, result []byte, read 
 	for _, m := range replies {
 		g.deliver(from, wire.Encode(m))
 	}
+}
+
+// digestOf hashes a result once for all replicas.
+func (g *group) digestOf(result []byte) wire.Digest {
+	if len(result) == 0 || !bytes.Equal(result, g.hashed.Bytes) {
+		g.hashed = wire.NewResult(bytes.Clone(result))
+	}
+	return g.hashed.Digest
 }
 
 // deliver is the network to the client.
@@ -266,9 +276,10 @@ func expect(t testing.TB, what, got, want string) {
 
 // falsely replaces a reply's result, with a matching digest.
 func falsely(result string) func(*wire.Reply) []*wire.Reply {
+	digest := wire.ResultDigest([]byte(result))
 	return func(r *wire.Reply) []*wire.Reply {
 		m := *r
-		m.Full, m.Result, m.Digest, m.Tentative = true, []byte(result), wire.ResultDigest([]byte(result)), false
+		m.Full, m.Result, m.Digest, m.Tentative = true, []byte(result), digest, false
 		return []*wire.Reply{&m}
 	}
 }

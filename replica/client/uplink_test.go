@@ -72,6 +72,9 @@ func TestLargeRequestsAreNotSentAgainWhileTheyLeave(t *testing.T) {
 		carriers      bool
 	}{{100, 1, false}, {20, 8, false}, {5, 1, false}, {5, 8, false}, {100, 8, true}, {5, 1, true}, {5, 8, true}, {1, 1, false}, {1, 8, true}} {
 		t.Run(fmt.Sprintf("%d Mbit per s, %d calls at a time, carriers %t", k.mbit, k.callers, k.carriers), func(t *testing.T) {
+			if k.mbit != 5 {
+				tier.Hours(t)
+			}
 			synctest.Test(t, func(t *testing.T) {
 				g := newGroup(t, 4)
 				g.relays = true

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"runtime"
 	"sync/atomic"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/wire"
 )
 
@@ -44,13 +44,10 @@ func (f metered) Write(b []byte) (int, error) {
 }
 
 // BenchmarkCheckpoint writes an interval of log batches and then a checkpoint of as many bytes, in 4 KiB pages
-// scattered over a state. The "wholly" cases write only a full checkpoint, as after a state transfer (1 GiB with
-// BFSD_LONG_TESTS=1). It reports the bytes written to disk per byte of log and pages, and the peak heap.
+// scattered over a state. The "wholly" cases write only a full checkpoint, as after a state transfer (of
+// BFSD_SIZE MiB). It reports the bytes written to disk per byte of log and pages, and the peak heap.
 func BenchmarkCheckpoint(b *testing.B) {
-	whole := 64
-	if os.Getenv("BFSD_LONG_TESTS") != "" {
-		whole = 1024
-	}
+	whole := tier.Size(b, 64)
 	for _, spill := range []struct {
 		name string
 		at   int

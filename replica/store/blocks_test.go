@@ -150,7 +150,7 @@ type blockHistory struct {
 // Requests with pages are logged, and checkpoints take their blocks over, replace and drop them. Kept versions stay whole. A power cut at any
 // write, which loses unsynced blocks in any order, leaves a whole checkpoint and leaks no block; with durability disk also all that was committed.
 func TestBlocksOutliveAnyPowerCut(t *testing.T) {
-	for seed := range tier.Pick[uint64](2, 24) {
+	for seed := range tier.Stretch[uint64](2, 24) {
 		disk := crashdisk.New()
 		h := blockHistory{
 			T: t, Rand: rand.New(rand.NewPCG(seed, 1)), cutter: &cutter{disk: disk, rng: rand.New(rand.NewPCG(seed, 2))}, noise: rand.NewChaCha8([32]byte{byte(seed)}),
@@ -269,7 +269,7 @@ func (h *blockHistory) afterCut(disk *crashdisk.Disk, stable, seq wire.Seq) erro
 // A file is written in requests of 1 MiB, written again three times, and removed.
 func TestEachByteOfALargeFileIsWrittenOnce(t *testing.T) {
 	const request, interval = 256, 32 // pages; requests
-	size := tier.Pick[uint32](4, 32) * interval * request
+	size := tier.Stretch[uint32](4, 32) * interval * request
 	s := withBlocks(t, Options{Dir: t.TempDir(), Durability: OS})
 	defer s.Close()
 	noise, seq := noisePages(rand.NewChaCha8([32]byte{}), request), wire.Seq(0)

@@ -161,10 +161,7 @@ func TestAnUnfinishedCheckpointIsRemoved(t *testing.T) {
 // A checkpoint's memory does not grow with its size.
 func TestALargeCheckpointTakesLittleMemory(t *testing.T) {
 	tier.Long(t)
-	megabytes := 96
-	if os.Getenv("BFSD_LONG_TESTS") != "" {
-		megabytes = 1024
-	}
+	megabytes := tier.Stretch(96, 1024)
 	s, err := Open(Options{Dir: t.TempDir(), Durability: OS})
 	if err != nil {
 		t.Fatal(err)

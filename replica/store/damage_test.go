@@ -7,7 +7,6 @@ import (
 	"io"
 	"maps"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -230,7 +229,7 @@ func TestTheViewOfADamagedStoreInDoubtIsNotKnown(t *testing.T) {
 }
 
 // Damage to any file of a closed store, or of one whose process was killed, must be noticed or do no harm. A young store has
-// several log files whose content is in no table yet. BFSD_LONG_TESTS=1 tests 2,000 bytes of each file, not 16.
+// several log files whose content is in no table yet.
 func TestNoDamageGoesUnnoticed(t *testing.T) {
 	tier.Long(t)
 	for name, k := range map[string]struct {
@@ -299,9 +298,6 @@ func damageEach(t *testing.T, whole map[string][]byte, want content, rng *rand.R
 
 // offsets returns a sample of the offsets to damage.
 func offsets(rng *rand.Rand, size int) []int {
-	most := 16
-	if os.Getenv("BFSD_LONG_TESTS") != "" {
-		most = 2000
-	}
+	most := tier.Stretch(5, 2000)
 	return rng.Perm(size)[:min(size, most)]
 }

@@ -2,7 +2,6 @@ package store
 
 import (
 	"math/rand/v2"
-	"os"
 	"testing"
 	"time"
 
@@ -76,14 +75,13 @@ func TestTheBlocksOfALargeFileAreFreedInSteps(t *testing.T) {
 	}
 }
 
-// A full file system of 2 GiB is on a disk of the advised size. Users replace the files, or write them three times again, while a backup holds on to
+// A full file system is on a disk of the advised size. Users replace the files, or write them three times again, while a backup holds on to
 // the first state.
 func TestTheStoreStaysWithinTheAdvisedDisk(t *testing.T) {
-	if os.Getenv("BFSD_LONG_TESTS") == "" {
-		t.Skip("it writes some GiB; set BFSD_LONG_TESTS=1")
-	}
-	const size, piece = 2 << 30, 128 << 20 / blockSize
-	const pages, advised = size / blockSize, size/7*8 + 3<<29
+	tier.Long(t)
+	const piece = 128 << 20 / blockSize
+	size := tier.Stretch[uint64](keptLeast+piece*blockSize, 2<<30)
+	pages, advised := uint32(size/blockSize), size/7*8+3<<29
 	for _, remove := range []bool{true, false} {
 		s := withBlocks(t, Options{Dir: t.TempDir(), Durability: Disk})
 		var seq, leased wire.Seq
@@ -159,25 +157,24 @@ func TestScatteredFreeBlocksGoBackToTheHostInSteps(t *testing.T) {
 
 // Earlier releases have their pages in the database. They must leave it when users replace them, or an upgrade would need twice the disk.
 func TestOverwrittenPagesLeaveTheDisk(t *testing.T) {
-	if os.Getenv("BFSD_LONG_TESTS") == "" {
-		t.Skip("it writes some GiB; set BFSD_LONG_TESTS=1")
-	}
-	const pages, piece = 1 << 18, 1 << 14
-	for _, how := range []string{"in order", "scattered", "removed"} {
+	tier.Long(t)
+	const piece = 1 << 14
+	pages := tier.Stretch[uint32](keptLeast/blockSize+piece, 1<<18)
+	for _, how := range tier.Stretch([]string{"in order", "removed"}, []string{"in order", "scattered", "removed"}) {
 		s, err := Open(Options{Dir: t.TempDir(), Durability: Disk, Rules: 1})
 		succeed(t, err)
 		s.KeepVersions()
-		noise, seq := rand.NewChaCha8([32]byte{}), wire.Seq(0)
+		noise, seq := noisePages(rand.NewChaCha8([32]byte{}), 256), wire.Seq(0) // too much for compression
 		update := func(fill func(*Writer) error) {
 			seq++
 			succeed(t, s.Update(Update{Meta: &Meta{Seq: seq}}, fill), s.DropVersions(func(of wire.Seq) bool { return of == seq-1 }))
 			tidyAll(t, s)
 		}
 		write := func(stride uint32) {
-			for round := range uint32(pages / piece) {
+			for round := range pages / piece {
 				update(func(w *Writer) (err error) {
 					for i := uint32(0); i < piece && err == nil; i++ {
-						err = w.Put(numbered(round/stride*stride*piece+round%stride+i*stride), noisePages(noise, 1))
+						err = w.Put(numbered(round/stride*stride*piece+round%stride+i*stride), noise[i%256*blockSize:][:blockSize])
 					}
 					return err
 				})
@@ -189,7 +186,7 @@ func TestOverwrittenPagesLeaveTheDisk(t *testing.T) {
 		case "removed":
 			update(func(w *Writer) error { return w.Drop(numbered(0), numbered(pages-1)) })
 			if !s.KeepsTooMuch() {
-				t.Error("a version that keeps 1 GiB of tables is within the budget")
+				t.Errorf("a version that keeps %d MiB of tables is within the budget", pages>>8)
 			}
 		case "scattered":
 			write(pages / piece)
@@ -201,7 +198,7 @@ func TestOverwrittenPagesLeaveTheDisk(t *testing.T) {
 		for end := time.Now().Add(2 * time.Minute); inDatabase() > 384 && time.Now().Before(end); { // compactions run in the background
 			<-time.After(50 * time.Millisecond)
 		}
-		if t.Logf("%s: the database keeps %d MiB of 1024", how, inDatabase()); inDatabase() > 384 {
+		if t.Logf("%s: the database keeps %d MiB of %d", how, inDatabase(), pages>>8); inDatabase() > 384 {
 			t.Fail()
 		}
 		succeed(t, s.Close())

@@ -77,7 +77,7 @@ func (r *replica) sound() {
 }
 
 func TestATransferGoesOnAfterAnyPowerCut(t *testing.T) {
-	for seed := range uint64(tier.Pick(1, 6)) {
+	for seed := range uint64(tier.Stretch(1, 6)) {
 		rng, source := rand.New(rand.NewPCG(seed, 0)), tree.New()
 		change := func() *tree.Snapshot {
 			for file := range uint64(4) {

@@ -4,10 +4,8 @@ import (
 	"encoding/binary"
 	"math"
 	"math/rand/v2"
-	"os"
 	"runtime"
 	"runtime/debug"
-	"strconv"
 	"syscall"
 	"testing"
 	"time"
@@ -21,10 +19,7 @@ import (
 
 func TestAStartReadsTheSameWithSixteenTimesTheFiles(t *testing.T) {
 	tier.Long(t)
-	pages := uint64(1 << 12)
-	if os.Getenv("BFSD_LONG_TESTS") != "" {
-		pages = pagesPerFile
-	}
+	pages := tier.Stretch(uint64(1 << 12), pagesPerFile)
 	var read []int64
 	for _, pages := range []uint64{pages, 16 * pages} {
 		disk, dir := &computed{FS: vfs.Default}, t.TempDir()
@@ -54,7 +49,7 @@ func TestAStartReadsTheSameWithSixteenTimesTheFiles(t *testing.T) {
 func TestALargeFileOfShortRecordsLeavesMemory(t *testing.T) {
 	tier.Long(t)
 	const blocks = 20_000
-	for _, record := range []int{4096, 3000, 2000, 512} {
+	for _, record := range tier.Stretch([]int{3000, 512}, []int{4096, 3000, 2000, 512}) {
 		r := start(t, vfs.Default, t.TempDir(), 1<<20)
 		for n := range uint64(blocks) {
 			r.live.Put(keyOf(n), make([]byte, record))
@@ -73,10 +68,7 @@ func TestALargeFileOfShortRecordsLeavesMemory(t *testing.T) {
 
 func TestRandomWritesCostAtMostFiveTimesTheirSize(t *testing.T) {
 	tier.Long(t)
-	pages, writes := uint64(1<<13), 1<<12
-	if os.Getenv("BFSD_LONG_TESTS") != "" {
-		pages, writes = pagesPerFile, 1<<16
-	}
+	pages, writes := tier.Stretch[uint64](1<<13, pagesPerFile), tier.Stretch(1<<12, 1<<16)
 	r := start(t, vfs.Default, t.TempDir(), 16<<20)
 	defer r.stop()
 	r.fill(pages)
@@ -97,13 +89,10 @@ func TestRandomWritesCostAtMostFiveTimesTheirSize(t *testing.T) {
 	}
 }
 
-// BenchmarkLargeState fills a store with BFSD_STATE_GIB of pages, starts again, and reads at random, with the memory that a replica has on a machine with
+// BenchmarkLargeState fills a store with BFSD_SIZE GiB of pages, starts again, and reads at random, with the memory that a replica has on a machine with
 // 2 GiB. The disk keeps the index, and computes the blocks.
 func BenchmarkLargeState(b *testing.B) {
-	gib, err := strconv.ParseUint(os.Getenv("BFSD_STATE_GIB"), 10, 32)
-	if err != nil {
-		gib = 1
-	}
+	gib := uint64(tier.Size(b, 1))
 	const machine, forPages, reads = 2 << 30, 418 << 20, 200_000
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(machine / 10 * 8))
 	for b.Loop() {
