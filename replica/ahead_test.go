@@ -47,7 +47,7 @@ func (m *aheadMachine) LoadPages(load, done func()) {
 func TestTheLoopDoesNotWaitForPages(t *testing.T) {
 	keys := authtest.New(t, 4, 7, 8)
 	m := &aheadMachine{}
-	service := &coldToy{toyService: newToyService()}
+	service := &coldToy{Toy: NewToy()}
 	d, err := NewDriver(DriverConfig{
 		Core:    pbft.Config{F: 1, Clients: []wire.ClientID{7, 8}, Propose: service.Propose, Check: service.Check},
 		Service: service, Machine: m, Verifier: keys.Verifier(authtest.Replica(0)), Unfollow: true, Log: slog.New(slog.DiscardHandler),

@@ -11,7 +11,7 @@ import (
 
 // coldToy is a service whose state is not in memory until it is fetched.
 type coldToy struct {
-	*toyService
+	*Toy
 	fetched bool
 	whole   []bool // what Away got
 }
@@ -49,7 +49,7 @@ func (m *slowLoader) LoadPages(_, _ func()) { m.loads++ }
 
 // coldDriver is replica 1's driver, with two slots for each client.
 func coldDriver(t *testing.T) (d *Driver, s *coldToy, m *slowLoader, c *authtest.Cluster) {
-	c, s, m = authtest.New(t, 4, 100), &coldToy{toyService: newToyService()}, new(slowLoader)
+	c, s, m = authtest.New(t, 4, 100), &coldToy{Toy: NewToy()}, new(slowLoader)
 	return &Driver{self: 1, service: withDefaults(s), machine: m, ahead: ahead{}, slots: 2}, s, m, c
 }
 

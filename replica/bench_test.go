@@ -1,7 +1,9 @@
-package replica
+package replica_test
 
 import (
 	"context"
+	"log/slog"
+	"net"
 	"strconv"
 	"strings"
 	"sync"
@@ -10,6 +12,10 @@ import (
 	"testing"
 	"time"
 
+	"bfsd/internal/server"
+	"bfsd/internal/test/world"
+	"bfsd/replica"
+	"bfsd/replica/client"
 	"bfsd/replica/config"
 )
 
@@ -18,8 +24,7 @@ import (
 func BenchmarkInvoke(b *testing.B) {
 	for _, d := range []config.Durability{config.Memory, config.OS, config.Disk} {
 		b.Run(string(d), func(b *testing.B) {
-			g := newGroup(b, d, 128)
-			c := g.client()
+			c := onThisMachine(b, d)
 			for _, op := range []struct {
 				name     string
 				arg      string
@@ -54,8 +59,7 @@ func BenchmarkInvoke(b *testing.B) {
 func BenchmarkReadsBesideWrites(b *testing.B) {
 	for _, writers := range []int{1, 8} {
 		b.Run(strconv.Itoa(writers), func(b *testing.B) {
-			g := newGroup(b, config.Memory, 128)
-			c := g.client()
+			c := onThisMachine(b, config.Memory)
 			ctx, stop := context.WithCancel(b.Context())
 			var writes atomic.Int64
 			var ended sync.WaitGroup
@@ -86,6 +90,26 @@ func BenchmarkReadsBesideWrites(b *testing.B) {
 			ended.Wait()
 		})
 	}
+}
+
+// onThisMachine returns a client of nodes that use real sockets and the real disk.
+func onThisMachine(b *testing.B, durability config.Durability) *client.Client {
+	b.Helper()
+	w := world.New(b, stopped(toys(durability, 128)))
+	w.Options.Node = func(r *world.Replica, o *replica.Options) { o.StoreFS, o.StoreDir, o.Dial = nil, r.Dir, nil }
+	for i, r := range w.Replicas {
+		l, err := new(net.ListenConfig).Listen(b.Context(), "tcp", "127.0.0.1:0")
+		w.Must(err)
+		w.Cluster.Replicas[i].Peer = l.Addr().String()
+		r.Server = func(o *server.Options) {
+			o.Listen = func(context.Context, string, string) (net.Listener, error) { return l, nil }
+		}
+	}
+	w.Start()
+	c, err := client.Dial(w.Cluster, w.Keyring(w.Identity("user")), slog.New(slog.DiscardHandler))
+	w.Must(err)
+	b.Cleanup(c.Close)
+	return c
 }
 
 // reportCPU reports the processor time of the whole process (four nodes, their links and the client) per operation.

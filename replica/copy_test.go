@@ -1,4 +1,4 @@
-package replica
+package replica_test
 
 import (
 	"context"
@@ -10,31 +10,23 @@ import (
 	"testing"
 	"time"
 
-	"bfsd/internal/test/simtime"
-	"bfsd/internal/test/tier"
+	"bfsd/internal/test/world"
+	"bfsd/replica"
+	"bfsd/replica/auth"
 	"bfsd/replica/config"
 	"bfsd/replica/transfer"
 	"bfsd/replica/transport"
 	"bfsd/replica/wire"
 )
 
-// Indexes of test identities: the client that may copy the state, and one that may not.
-const (
-	gatewayOf = 4
-	backupOf  = 5
-)
-
 // copyState copies the group's state with the key of one member, within a time limit.
-func (g *group) copyState(member int, probe string, within time.Duration) (*toyService, transfer.Copied, error) {
-	g.t.Helper()
-	keys, err := g.cluster.Keyring(g.identities[member])
-	if err != nil {
-		g.t.Fatal(err)
-	}
-	ctx, cancel := context.WithTimeout(g.t.Context(), within)
+func copyState(w *world.World, member auth.Identity, probe string, within time.Duration) (*replica.Toy, transfer.Copied, error) {
+	w.T.Helper()
+	keys := w.Keyring(member)
+	ctx, cancel := context.WithTimeout(w.T.Context(), within)
 	defer cancel()
-	service := newToyService()
-	o := transfer.CopyOptions{Cluster: g.cluster, Keys: keys, Service: service, Log: slog.New(slog.DiscardHandler)}
+	service := replica.NewToy()
+	o := transfer.CopyOptions{Cluster: w.Cluster, Keys: keys, Dial: w.Dial, Service: service, Log: slog.New(slog.DiscardHandler)}
 	if probe != "" {
 		o.Probe = []byte(probe)
 	}
@@ -43,102 +35,102 @@ func (g *group) copyState(member int, probe string, within time.Duration) (*toyS
 }
 
 func TestACopyHoldsWhatWasAnsweredBeforeAndIsProven(t *testing.T) {
-	g := newGroup(t, config.Memory, 16)
-	c := g.client()
-	for i := range 3 { // less than a checkpoint interval, so Copy must bring one about
-		invoke(t, c, fmt.Sprint("early ", i), false)
-	}
-	for round := range 3 {
-		last := invoke(t, c, fmt.Sprint("round ", round), false)
-		s, done, err := g.copyState(backupOf, "?", 30*time.Second)
-		if err != nil {
-			t.Fatal(err)
+	world.Run(t, toys(config.Memory, 16), func(t *testing.T, w *world.World) {
+		c := w.Client("user")
+		for i := range 3 { // less than a checkpoint interval, so Copy must bring one about
+			invoke(t, c, fmt.Sprint("early ", i), false)
 		}
-		if len(s.ops) != 4+round || fmt.Sprintf("%d: %s", len(s.ops), s.ops[len(s.ops)-1]) != last {
-			t.Errorf("the copy holds %q, the last answer was %q", s.ops, last)
+		for round := range 3 {
+			last := invoke(t, c, fmt.Sprint("round ", round), false)
+			s, done, err := copyState(w, w.Identity("backup"), "?", 30*time.Second)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if len(s.Ops) != 4+round || fmt.Sprintf("%d: %s", len(s.Ops), s.Ops[len(s.Ops)-1]) != last {
+				t.Errorf("the copy holds %q, the last answer was %q", s.Ops, last)
+			}
+			if s.Snapshot().Root() != done.At.Root {
+				t.Errorf("the copy's root is %v, the certificate's %v", s.Snapshot().Root(), done.At.Root)
+			}
+			signers, err := replica.VerifyCertificate(w.Cluster, done.At, replica.EncodeCertificate(done.Proof))
+			if err != nil || len(signers) < 2 {
+				t.Errorf("the certificate: %v, %v", signers, err)
+			}
 		}
-		if s.Snapshot().Root() != done.At.Root {
-			t.Errorf("the copy's root is %v, the certificate's %v", s.Snapshot().Root(), done.At.Root)
-		}
-		signers, err := VerifyCertificate(g.cluster, done.At, EncodeCertificate(done.Proof))
-		if err != nil || len(signers) < 2 {
-			t.Errorf("the certificate: %v, %v", signers, err)
-		}
-	}
+	})
 }
 
 func TestACopyIsTakenWhileOthersWrite(t *testing.T) {
-	g := newGroup(t, config.Memory, 16)
-	c := g.client()
-	stop := make(chan struct{})
-	ended := make(chan int)
-	go func() {
-		written := 0
-		for ; ; written++ {
-			select {
-			case <-stop:
-				ended <- written
-				return
-			default:
+	world.Run(t, toys(config.Memory, 16), func(t *testing.T, w *world.World) {
+		c := w.Client("user")
+		stop := make(chan struct{})
+		ended := make(chan int)
+		go func() {
+			written := 0
+			for ; ; written++ {
+				select {
+				case <-stop:
+					ended <- written
+					return
+				default:
+				}
+				if _, err := c.Invoke(t.Context(), fmt.Appendf(nil, "write %d", written), false); err != nil {
+					t.Errorf("write %d: %v", written, err)
+					close(ended)
+					return
+				}
 			}
-			if _, err := c.Invoke(t.Context(), fmt.Appendf(nil, "write %d", written), false); err != nil {
-				t.Errorf("write %d: %v", written, err)
-				close(ended)
-				return
-			}
+		}()
+		_, done, err := copyState(w, w.Identity("backup"), "?", 30*time.Second)
+		close(stop)
+		if written := <-ended; err != nil || done.At.Seq == 0 || written == 0 {
+			t.Errorf("copied %+v beside %d writes: %v", done.At, written, err)
 		}
-	}()
-	_, done, err := g.copyState(backupOf, "?", 30*time.Second)
-	close(stop)
-	if written := <-ended; err != nil || done.At.Seq == 0 || written == 0 {
-		t.Errorf("copied %+v beside %d writes: %v", done.At, written, err)
-	}
+	})
 }
 
 func TestAClientWithoutPermissionGetsNoCopy(t *testing.T) {
-	tier.Long(t)
-	g := newGroup(t, config.Memory, 4)
-	g.append(g.client(), "op", 40)
-	g.awaitEqual()
-	if s, _, err := g.copyState(gatewayOf, "", 2*time.Second); err == nil || len(s.ops) > 0 {
-		t.Errorf("a gateway's key copied %d operations: %v", len(s.ops), err)
-	}
-	if _, _, err := g.copyState(0, "", 2*time.Second); err == nil || !strings.Contains(err.Error(), "must be a client's") {
-		t.Errorf("a replica's key: %v", err)
-	}
+	world.Run(t, toys(config.Memory, 4), func(t *testing.T, w *world.World) {
+		invokeMany(t, w.Client("user"), "op", 40)
+		w.AwaitEqual()
+		if s, _, err := copyState(w, w.Identity("user"), "", 2*time.Second); err == nil || len(s.Ops) > 0 {
+			t.Errorf("a gateway's key copied %d operations: %v", len(s.Ops), err)
+		}
+		if _, _, err := copyState(w, w.Identities[0], "", 2*time.Second); err == nil || !strings.Contains(err.Error(), "must be a client's") {
+			t.Errorf("a replica's key: %v", err)
+		}
+	})
 }
 
 // A faulty replica signs a state that it has made up, and serves it. That takes f+1 replicas' signatures.
 func TestNoReplicaMakesUpABackup(t *testing.T) {
-	g := newGroup(t, config.Memory, 4)
-	g.append(g.client(), "op", 40)
-	g.awaitEqual()
-	g.stop(1)
-	g.makeUpState(1)
-	s, _, err := g.copyState(backupOf, "", 30*time.Second)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if len(s.ops) == 0 || slices.Contains(s.ops, "made up") {
-		t.Errorf("the copy holds %q", s.ops)
-	}
+	world.Run(t, toys(config.Memory, 4), func(t *testing.T, w *world.World) {
+		invokeMany(t, w.Client("user"), "op", 40)
+		w.AwaitEqual()
+		w.Must(w.Replicas[1].Stop())
+		makeUpState(w, 1)
+		s, _, err := copyState(w, w.Identity("backup"), "", 30*time.Second)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if len(s.Ops) == 0 || slices.Contains(s.Ops, "made up") {
+			t.Errorf("the copy holds %q", s.Ops)
+		}
+	})
 }
 
 // makeUpState answers backup clients in the place of a stopped replica, with a newer checkpoint than the others have.
-func (g *group) makeUpState(i int) {
-	g.t.Helper()
-	keys, err := g.cluster.Keyring(g.identities[i])
-	if err != nil {
-		g.t.Fatal(err)
-	}
-	state := (&toyService{ops: []string{"made up"}}).Snapshot()
+func makeUpState(w *world.World, i int) {
+	w.T.Helper()
+	keys := w.Keyring(w.Identities[i])
+	state := (&replica.Toy{Ops: []string{"made up"}}).Snapshot()
 	self := keys.Self()
 	lie := &wire.Checkpoint{Seq: 1 << 20, Root: state.Root(), Replica: wire.ReplicaID(self.ID)}
 	wire.Sign(lie, keys.Sign)
-	states := transfer.NewStates(&pinnedState{At: wire.CheckpointRef{Seq: lie.Seq, Root: lie.Root}, State: state})
+	states := transfer.NewStates(&transfer.Checkpoint[replica.Snapshot]{At: wire.CheckpointRef{Seq: lie.Seq, Root: lie.Root}, State: state})
 	var links *transport.Transport
-	links, err = transport.New(transport.Config{
-		Self: self, Keys: keys, Peers: transport.Peers(g.cluster, self), Listener: simtime.Listen(g.t, g.cluster.Replicas[i].Peer), Log: slog.New(slog.DiscardHandler),
+	links, err := transport.New(transport.Config{
+		Self: self, Keys: keys, Dial: w.Dial, Peers: transport.Peers(w.Cluster, self), Listener: w.Net.Listen(w.Cluster.Replicas[i].Peer), Log: slog.New(slog.DiscardHandler),
 		Handler: func(from wire.Principal, frame []byte) {
 			m, err := wire.Decode(frame)
 			if asked, ok := m.(*wire.ClientFetch); ok && err == nil {
@@ -148,56 +140,54 @@ func (g *group) makeUpState(i int) {
 		},
 	})
 	if err != nil {
-		g.t.Fatal(err)
+		w.T.Fatal(err)
 	}
-	g.t.Cleanup(links.Close)
+	w.T.Cleanup(links.Close)
 	links.Start()
 }
 
 // Another attempt would find the disk full again.
 func TestACopyEndsWhenNobodyCanStoreIt(t *testing.T) {
-	g := newGroup(t, config.Memory, 4)
-	g.append(g.client(), "op", 40)
-	g.awaitEqual()
-	keys, err := g.cluster.Keyring(g.identities[backupOf])
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, probe := range [][]byte{nil, []byte("?")} {
-		full, tries := errors.New("the disk is full"), 0
-		_, err := transfer.Copy(t.Context(), transfer.CopyOptions{
-			Cluster: g.cluster, Keys: keys, Service: newToyService(), Log: slog.New(slog.DiscardHandler), Probe: probe,
-			Each: func([]byte, []byte) error { tries++; return full },
-		})
-		if !errors.Is(err, full) || tries != 1 {
-			t.Errorf("after %d attempts with probe %q: %v", tries, probe, err)
+	world.Run(t, toys(config.Memory, 4), func(t *testing.T, w *world.World) {
+		invokeMany(t, w.Client("user"), "op", 40)
+		w.AwaitEqual()
+		keys := w.Keyring(w.Identity("backup"))
+		for _, probe := range [][]byte{nil, []byte("?")} {
+			full, tries := errors.New("the disk is full"), 0
+			_, err := transfer.Copy(t.Context(), transfer.CopyOptions{
+				Cluster: w.Cluster, Keys: keys, Dial: w.Dial, Service: replica.NewToy(), Log: slog.New(slog.DiscardHandler), Probe: probe,
+				Each: func([]byte, []byte) error { tries++; return full },
+			})
+			if !errors.Is(err, full) || tries != 1 {
+				t.Errorf("after %d attempts with probe %q: %v", tries, probe, err)
+			}
 		}
-	}
+	})
 }
 
 func TestWithoutAQuorumTheNewestCheckpointCanBeCopied(t *testing.T) {
-	tier.Long(t)
-	g := newGroup(t, config.Memory, 16)
-	g.append(g.client(), "op", 300)
-	g.awaitEqual()
-	for i := range 3 {
-		g.stop(i)
-	}
-	if _, _, err := g.copyState(backupOf, "?", time.Second); err == nil || !strings.Contains(err.Error(), "quorum of 3") {
-		t.Errorf("with one replica of four left, a current copy: %v", err)
-	}
-	s, done, err := g.copyState(backupOf, "", 30*time.Second)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if done.At.Seq == 0 || s.Snapshot().Root() != done.At.Root {
-		t.Errorf("copied checkpoint %+v with root %v", done.At, s.Snapshot().Root())
-	}
+	world.Run(t, toys(config.Memory, 16), func(t *testing.T, w *world.World) {
+		invokeMany(t, w.Client("user"), "op", 300)
+		w.AwaitEqual()
+		for i := range 3 {
+			w.Must(w.Replicas[i].Stop())
+		}
+		if _, _, err := copyState(w, w.Identity("backup"), "?", time.Second); err == nil || !strings.Contains(err.Error(), "quorum of 3") {
+			t.Errorf("with one replica of four left, a current copy: %v", err)
+		}
+		s, done, err := copyState(w, w.Identity("backup"), "", 30*time.Second)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if done.At.Seq == 0 || s.Snapshot().Root() != done.At.Root {
+			t.Errorf("copied checkpoint %+v with root %v", done.At, s.Snapshot().Root())
+		}
+	})
 }
 
 // outage is a service whose first Restore fails, as after some seconds without a network.
 type outage struct {
-	*toyService
+	*replica.Toy
 	over bool
 }
 
@@ -206,66 +196,65 @@ func (o *outage) Restore(root wire.Digest, fetch transfer.Fetch, kept func(bytes
 		o.over = true
 		return transfer.ErrGone
 	}
-	return o.toyService.Restore(root, fetch, kept, each)
+	return o.Toy.Restore(root, fetch, kept, each)
 }
 
 // No newer checkpoint comes while nobody writes.
 func TestACopyOfAnIdleGroupSurvivesAnOutage(t *testing.T) {
-	g := newGroup(t, config.Memory, 4)
-	g.append(g.client(), "op", 40)
-	g.awaitEqual()
-	keys, err := g.cluster.Keyring(g.identities[backupOf])
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
-	defer cancel()
-	_, err = transfer.Copy(ctx, transfer.CopyOptions{
-		Cluster: g.cluster, Keys: keys, Service: &outage{toyService: newToyService()}, Log: slog.New(slog.DiscardHandler),
+	world.Run(t, toys(config.Memory, 4), func(t *testing.T, w *world.World) {
+		invokeMany(t, w.Client("user"), "op", 40)
+		w.AwaitEqual()
+		keys := w.Keyring(w.Identity("backup"))
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		defer cancel()
+		_, err := transfer.Copy(ctx, transfer.CopyOptions{
+			Cluster: w.Cluster, Keys: keys, Dial: w.Dial, Service: &outage{Toy: replica.NewToy()}, Log: slog.New(slog.DiscardHandler),
+		})
+		if err != nil {
+			t.Error(err)
+		}
 	})
-	if err != nil {
-		t.Error(err)
-	}
 }
 
 func TestACertificateIsCheckedInEveryPart(t *testing.T) {
-	g := newGroup(t, config.Memory, 4)
-	g.append(g.client(), "op", 40)
-	g.awaitEqual()
-	_, done, err := g.copyState(backupOf, "", 10*time.Second)
-	if err != nil {
-		t.Fatal(err)
-	}
-	frames := EncodeCertificate(done.Proof)
-	if _, err := VerifyCertificate(g.cluster, done.At, frames); err != nil {
-		t.Fatal(err)
-	}
-	other := newGroup(t, config.Memory, 4).cluster
-	for name, bad := range map[string]func() error{
-		"one signature": func() error { _, err := VerifyCertificate(g.cluster, done.At, frames[:1]); return err },
-		"twice the same": func() error {
-			_, err := VerifyCertificate(g.cluster, done.At, [][]byte{frames[0], frames[0]})
-			return err
-		},
-		"another cluster": func() error { _, err := VerifyCertificate(other, done.At, frames); return err },
-		"another root": func() error {
-			_, err := VerifyCertificate(g.cluster, wire.CheckpointRef{Seq: done.At.Seq}, frames)
-			return err
-		},
-		"another message": func() error {
-			_, err := VerifyCertificate(g.cluster, done.At, [][]byte{wire.Encode(&wire.Decided{}), frames[0]})
-			return err
-		},
-	} {
-		if bad() == nil {
-			t.Errorf("%s: accepted", name)
+	world.Run(t, toys(config.Memory, 4), func(t *testing.T, w *world.World) {
+		invokeMany(t, w.Client("user"), "op", 40)
+		w.AwaitEqual()
+		_, done, err := copyState(w, w.Identity("backup"), "", 10*time.Second)
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-	for i := range frames[0] {
-		changed := append([]byte(nil), frames[0]...)
-		changed[i] ^= 4
-		if _, err := VerifyCertificate(g.cluster, done.At, [][]byte{changed, frames[1]}); err == nil {
-			t.Errorf("accepted with byte %d changed", i)
+		frames := replica.EncodeCertificate(done.Proof)
+		if _, err := replica.VerifyCertificate(w.Cluster, done.At, frames); err != nil {
+			t.Fatal(err)
 		}
-	}
+		other := world.New(t, stopped(toys(config.Memory, 4))).Cluster
+		for name, bad := range map[string]func() error{
+			"one signature": func() error { _, err := replica.VerifyCertificate(w.Cluster, done.At, frames[:1]); return err },
+			"twice the same": func() error {
+				_, err := replica.VerifyCertificate(w.Cluster, done.At, [][]byte{frames[0], frames[0]})
+				return err
+			},
+			"another cluster": func() error { _, err := replica.VerifyCertificate(other, done.At, frames); return err },
+			"another root": func() error {
+				_, err := replica.VerifyCertificate(w.Cluster, wire.CheckpointRef{Seq: done.At.Seq}, frames)
+				return err
+			},
+			"another message": func() error {
+				_, err := replica.VerifyCertificate(w.Cluster, done.At, [][]byte{wire.Encode(&wire.Decided{}), frames[0]})
+				return err
+			},
+		} {
+			if bad() == nil {
+				t.Errorf("%s: accepted", name)
+			}
+		}
+		for i := range frames[0] {
+			changed := append([]byte(nil), frames[0]...)
+			changed[i] ^= 4
+			if _, err := replica.VerifyCertificate(w.Cluster, done.At, [][]byte{changed, frames[1]}); err == nil {
+				t.Errorf("accepted with byte %d changed", i)
+			}
+		}
+	})
 }

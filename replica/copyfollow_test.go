@@ -1,4 +1,4 @@
-package replica
+package replica_test
 
 import (
 	"log/slog"
@@ -6,38 +6,29 @@ import (
 	"testing"
 	"time"
 
+	"bfsd/internal/test/world"
+	"bfsd/replica"
 	"bfsd/replica/config"
 	"bfsd/replica/promise"
 	"bfsd/replica/transfer"
 	"bfsd/replica/wire"
 )
 
-// followedToy is a toy service of which clients may have copies.
-type followedToy struct {
-	*toyService
-	changed bool
-}
-
-func (s *followedToy) Execute(c wire.ClientID, op, choice []byte) []byte {
-	s.changed = string(op) != "?"
-	return s.toyService.Execute(c, op, choice)
-}
-
-func (s *followedToy) Effects(bool) (promise.Extent, []byte) {
-	if s.changed {
-		return promise.Objects, []byte{}
-	}
-	return promise.Nothing, []byte{}
+func FollowedToys() world.Options {
+	o := toys(config.Memory, 16)
+	o.Clients = []string{"user", "writer"}
+	o.Service = func() replica.Service { return &replica.FollowedToy{Toy: replica.NewToy()} }
+	return o
 }
 
 // duringCopy does something when a copy has arrived.
 type duringCopy struct {
-	*toyService
+	*replica.Toy
 	then func()
 }
 
 func (s *duringCopy) Restore(root wire.Digest, fetch transfer.Fetch, kept func(uint64), each func(key, value []byte) error) error {
-	err := s.toyService.Restore(root, fetch, kept, each)
+	err := s.Toy.Restore(root, fetch, kept, each)
 	s.then()
 	return err
 }
@@ -45,45 +36,57 @@ func (s *duringCopy) Restore(root wire.Digest, fetch transfer.Fetch, kept func(u
 // A gateway that answers reads from its copy crashes, and another client changes something. The replicas keep that to themselves until
 // their promises have ended. A copy of the state may show it, so it ends no earlier.
 func TestACopyShowsNothingBeforeClientsThatFollowHaveLetGo(t *testing.T) {
-	g := stoppedGroup(t, config.Memory, 16)
-	g.service = func() Service { return &followedToy{toyService: newToyService()} }
-	for i := range g.nodes {
-		g.start(i)
-	}
-	follower, writer := g.client(), g.clientOf(g.identities[0])
-	invoke(t, follower, "first", false)
-	keys, err := g.cluster.Keyring(g.identities[backupOf])
-	if err != nil {
-		t.Fatal(err)
-	}
-	var crashed time.Time
-	var writing sync.WaitGroup
-	defer writing.Wait()
-	change := func() {
-		await(t, "promises", func() bool {
-			_, _, holds := follower.Follows()
-			return holds
-		})
-		follower.Close()
-		crashed = time.Now()
-		before := g.nodes[3].node.info.Load().Executed
-		writing.Go(func() { invoke(t, writer, "second", false) })
-		await(t, "the change", func() bool {
-			for _, n := range g.nodes {
-				if n.node.info.Load().Executed <= before {
-					return false
+	world.Run(t, FollowedToys(), func(t *testing.T, w *world.World) {
+		follower, writer := w.Client("user"), w.Client("writer")
+		invoke(t, follower, "first", false)
+		keys := w.Keyring(w.Identity("backup"))
+		var crashed time.Time
+		var writing sync.WaitGroup
+		defer writing.Wait()
+		change := func() {
+			await(w, "promises", func() bool {
+				_, _, holds := follower.Follows()
+				return holds
+			})
+			follower.Close()
+			crashed = time.Now()
+			before := w.Replicas[3].Node().Info().Executed
+			writing.Go(func() { invoke(t, writer, "second", false) })
+			await(w, "the change", func() bool {
+				for _, n := range w.Replicas {
+					if n.Node().Info().Executed <= before {
+						return false
+					}
 				}
-			}
-			return true
+				return true
+			})
+		}
+		_, err := transfer.Copy(t.Context(), transfer.CopyOptions{
+			Cluster: w.Cluster, Keys: keys, Dial: w.Dial, Service: &duringCopy{replica.NewToy(), sync.OnceFunc(change)}, Probe: []byte("?"), Log: slog.New(slog.DiscardHandler),
 		})
-	}
-	_, err = transfer.Copy(t.Context(), transfer.CopyOptions{
-		Cluster: g.cluster, Keys: keys, Service: &duringCopy{newToyService(), sync.OnceFunc(change)}, Probe: []byte("?"), Log: slog.New(slog.DiscardHandler),
+		if err != nil {
+			t.Fatal(err)
+		}
+		if waited := time.Since(crashed); waited < promise.Term/2 { // it asked for the last promise a little earlier
+			t.Errorf("the copy was complete %v after the crash; promises last %v", waited, promise.Term)
+		}
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if waited := time.Since(crashed); waited < promise.Term/2 { // it asked for the last promise a little earlier
-		t.Errorf("the copy was complete %v after the crash; promises last %v", waited, promise.Term)
-	}
+}
+
+// bfsd wait relies on this: if another replica restarts while this one is muted, no call gets a quorum of replies.
+func TestARestartedReplicaReportsThatItsRepliesWait(t *testing.T) {
+	world.Run(t, FollowedToys(), func(t *testing.T, w *world.World) {
+		invoke(t, w.Client("user"), "first", false)
+		w.AwaitEqual()
+		w.Must(w.Replicas[3].Stop())
+		stopped := time.Now()
+		w.Must(w.Replicas[3].Start())
+		await(w, "replica 3 to reply again", func() bool {
+			s, err := w.Replicas[3].Node().Status(t.Context())
+			return err == nil && s.Active && !s.Muted
+		})
+		if took := time.Since(stopped); took < promise.Term {
+			t.Errorf("%v after its stop it claims to reply, but its promises last for %v", took, promise.Term)
+		}
+	})
 }

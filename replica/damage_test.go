@@ -1,190 +1,171 @@
-package replica
+package replica_test
 
 import (
 	"bytes"
 	"errors"
-	"fmt"
+	"io"
 	"maps"
 	"math/rand/v2"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"bfsd/internal/test/crashdisk"
 	"bfsd/internal/test/tier"
+	"bfsd/internal/test/world"
 	"bfsd/replica/config"
+	"bfsd/replica/store"
 )
 
-// harm is damage to a file of a stopped replica.
-type harm struct {
+// harms are kinds of damage to a file that is not empty. They return what is left; nil: no file.
+var harms = []struct {
 	name string
-	do   func(rng *rand.Rand, path string, content []byte) error
-}
-
-func harms() []harm {
-	write := func(path string, content []byte) error { return os.WriteFile(path, content, 0o600) }
-	return []harm{
-		{"a bit changed", func(rng *rand.Rand, path string, content []byte) error {
-			if len(content) == 0 {
-				return os.Remove(path)
-			}
-			content[rng.IntN(len(content))] ^= 1 << rng.IntN(8)
-			return write(path, content)
-		}},
-		{"a bit near the end changed", func(rng *rand.Rand, path string, content []byte) error {
-			if len(content) == 0 {
-				return os.Remove(path)
-			}
-			content[len(content)-1-rng.IntN(min(len(content), 200))] ^= 1 << rng.IntN(8)
-			return write(path, content)
-		}},
-		{"its end cut off", func(rng *rand.Rand, path string, content []byte) error {
-			return write(path, content[:rng.IntN(len(content)+1)])
-		}},
-		{"its end zeroed", func(rng *rand.Rand, path string, content []byte) error {
-			clear(content[rng.IntN(len(content)+1):])
-			return write(path, content)
-		}},
-		{"a block overwritten with garbage", func(rng *rand.Rand, path string, content []byte) error {
-			at := rng.IntN(len(content) + 1)
-			for i := at; i < min(at+512, len(content)); i++ {
-				content[i] = byte(rng.Uint32())
-			}
-			return write(path, content)
-		}},
-		{"gone", func(_ *rand.Rand, path string, _ []byte) error { return os.Remove(path) }},
-	}
-}
-
-// kinds groups a store's files, so that each kind gets damaged.
-func kinds(t testing.TB, dir string) map[string][]string {
-	t.Helper()
-	entries, err := os.ReadDir(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	byKind := map[string][]string{}
-	for _, e := range entries {
-		kind, _, _ := strings.Cut(e.Name(), "-")
-		if ext := filepath.Ext(e.Name()); ext == ".sst" || ext == ".log" {
-			kind = ext
+	do   func(rng *rand.Rand, content []byte) []byte
+}{
+	{"a bit changed", func(rng *rand.Rand, content []byte) []byte {
+		content[rng.IntN(len(content))] ^= 1 << rng.IntN(8)
+		return content
+	}},
+	{"a bit near the end changed", func(rng *rand.Rand, content []byte) []byte {
+		content[len(content)-1-rng.IntN(min(len(content), 200))] ^= 1 << rng.IntN(8)
+		return content
+	}},
+	{"its end cut off", func(rng *rand.Rand, content []byte) []byte {
+		return content[:rng.IntN(len(content)+1)]
+	}},
+	{"its end zeroed", func(rng *rand.Rand, content []byte) []byte {
+		clear(content[rng.IntN(len(content)+1):])
+		return content
+	}},
+	{"a block overwritten with garbage", func(rng *rand.Rand, content []byte) []byte {
+		at := rng.IntN(len(content) + 1)
+		for i := at; i < min(at+512, len(content)); i++ {
+			content[i] = byte(rng.Uint32())
 		}
-		if strings.HasPrefix(e.Name(), "marker.") {
-			kind = strings.Join(strings.Split(e.Name(), ".")[:2], ".")
-		}
-		if e.Name() != "LOCK" {
-			byKind[kind] = append(byKind[kind], e.Name())
-		}
-	}
-	return byKind
+		return content
+	}},
+	{"gone", func(*rand.Rand, []byte) []byte { return nil }},
 }
 
 // Damage to any file of one stopped replica makes clients read nothing wrong. The replica recovers the others' state and votes
 // again.
 func TestAReplicaWhoseStoreIsDamagedComesBackOrSaysWhyNot(t *testing.T) {
 	tier.Long(t)
-	cases := 8
-	if os.Getenv("BFSD_LONG_TESTS") != "" {
-		cases = 1000
-	}
-	rng := rand.New(rand.NewPCG(3, 4))
-	g := newGroup(t, config.OS, 4)
-	c := g.client()
-	g.append(c, "before", 50)
-	count := 50
 	outcomes := map[string]int{}
-	all := []string{".log", ".sst", "MANIFEST", "OPTIONS", "marker.format", "marker.manifest", "high", "everything"}
-	for i := range cases {
-		kind, h := all[i%len(all)], harms()[rng.IntN(len(harms()))]
-		victim := rng.IntN(4)
-		if rng.IntN(2) == 0 { // otherwise it has no table
-			g.stop(victim)
-			g.start(victim)
+	eachSeed(t, tier.Stretch(1, 112), servers(config.OS, 4), func(_ *testing.T, w *world.World, rng *rand.Rand) {
+		u := fillStores(w)
+		w.Start()
+		for _, kind := range []string{"blocks", ".sst", ".log", "MANIFEST", "OPTIONS", "marker.format", "marker.manifest", "high", "everything"} {
+			victim := w.Replicas[rng.IntN(4)]
+			if rng.IntN(2) == 0 { // moves its log into a table
+				w.Must(victim.Stop())
+				w.Must(victim.Start())
+			}
+			u.write(3)
+			w.AwaitEqual()
+			w.Must(victim.Stop())
+			harm(w, rng, victim, kind)
+			outcomes[kind+": "+recoverFromDamage(w, victim, kind)]++
+			u.write(tier.Stretch(2, 20))
+			writeUntilVoting(w, u, victim)
+			u.expect(len(u.files))
 		}
-		g.append(c, fmt.Sprintf("case %d", i), 5)
-		for ; g.nodes[victim].node.info.Load().Doubt; count++ { // the damage before this one has not been made good yet
-			g.append(c, fmt.Sprintf("more for %d", i), 1)
-		}
-		g.awaitEqual()
-		g.stop(victim)
-		what := g.harm(rng, victim, kind, h)
-		outcome := g.recoverFromDamage(victim, what)
-		outcomes[fmt.Sprintf("%s: %s", kind, outcome)]++
-		// Frequent rejoining is helped with ever fewer empty batches, so give the group real work.
-		g.append(c, fmt.Sprintf("after %d", i), 40)
-		g.awaitEqual()
-		count += 45
-		if got := invoke(t, c, "?", true); got != fmt.Sprint(count) {
-			t.Fatalf("%s: the state has %s operations, want %d", what, got, count)
-		}
-	}
+	})
 	for _, o := range slices.Sorted(maps.Keys(outcomes)) {
 		t.Logf("%4d × %s", outcomes[o], o)
 	}
 }
 
-// harm damages a file of the given kind and describes what it did.
-func (g *group) harm(rng *rand.Rand, victim int, kind string, h harm) string {
-	g.t.Helper()
-	dir := g.storeDir(victim)
-	if kind == "everything" {
-		if err := os.RemoveAll(dir); err != nil {
-			g.t.Fatal(err)
+// harm damages a file whose name contains kind.
+func harm(w *world.World, rng *rand.Rand, victim *world.Replica, kind string) {
+	w.T.Helper()
+	files := storeOf(w, victim)
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(files)), func(name string) bool { return !strings.Contains(name, kind) })
+	switch {
+	case kind == "everything":
+		clear(files)
+	case len(names) > 0:
+		name, h := names[rng.IntN(len(names))], harms[rng.IntN(len(harms))]
+		w.Tracef("%s has %s %s", victim.Name, name, h.name)
+		content := bytes.TrimRight(files[name], "\x00") // a log has zeros for records to come
+		if files[name] = nil; len(content) > 0 {
+			files[name] = h.do(rng, content)
 		}
-		return fmt.Sprintf("replica %d without its store", victim)
+	case kind != ".sst": // a store that was fetched anew may have no table yet
+		w.T.Fatalf("%s has no file %s", victim.Name, kind)
 	}
-	names := kinds(g.t, dir)[kind]
-	if len(names) == 0 {
-		return fmt.Sprintf("replica %d with no %s", victim, kind)
-	}
-	name := names[rng.IntN(len(names))]
-	path := filepath.Join(dir, name)
-	content, err := os.ReadFile(path)
-	if err == nil {
-		err = h.do(rng, path, bytes.TrimRight(content, "\x00")) // a log has zeros for records to come
-	}
-	if err != nil {
-		g.t.Fatal(err)
-	}
-	return fmt.Sprintf("replica %d with %s %s", victim, name, h.name)
+	setStore(w, victim, files)
+}
+
+// advises reports whether a replica that refuses to start says what to do.
+func advises(err error) bool {
+	return strings.Contains(err.Error(), world.StoreDir) && strings.Contains(err.Error(), "rename that directory")
 }
 
 // recoverFromDamage restarts the victim and reports the outcome.
-func (g *group) recoverFromDamage(victim int, what string) string {
-	g.t.Helper()
-	node, err := g.open(victim, g.storeDir(victim))
-	if err != nil {
-		// It may refuse to start if it says why and what to do. Then do that.
-		if !strings.Contains(err.Error(), g.storeDir(victim)) || !strings.Contains(err.Error(), "rename that directory") {
-			g.t.Fatalf("%s: it does not start and gives no advice: %v", what, err)
+func recoverFromDamage(w *world.World, victim *world.Replica, kind string) string {
+	w.T.Helper()
+	if err := victim.Start(); err != nil {
+		if !advises(err) {
+			w.T.Fatalf("%s: it does not start and gives no advice: %v", kind, err)
 		}
-		if err := os.RemoveAll(g.storeDir(victim)); err != nil {
-			g.t.Fatal(err)
-		}
-		g.start(victim)
+		setStore(w, victim, nil)
+		w.Must(victim.Start())
 		return "refused"
 	}
-	damage := node.disk.damage
-	doubt := node.info.Load().Doubt
-	g.run(victim, node)
-	aside, err := filepath.Glob(g.storeDir(victim) + ".damaged-*")
-	for _, d := range aside {
-		err = errors.Join(err, os.RemoveAll(d))
-	}
-	if err != nil {
-		g.t.Fatal(err)
-	}
+	damage, doubt := victim.Node().Damage(), victim.Node().Info().Doubt
+	aside := stores(w, victim)[1:]
 	switch {
 	case len(aside) > 0 && len(damage) > 0 && doubt:
 		return "fetched everything"
 	case len(aside) == 0 && len(damage) > 0 && doubt:
 		return "forgot, and rejoined"
-	case len(aside) == 0 && len(damage) == 0 && doubt && strings.Contains(what, "without its store"):
+	case len(aside) == 0 && len(damage) == 0 && doubt && kind == "everything":
 		return "started empty, and rejoined"
 	case len(aside) == 0 && len(damage) == 0 && !doubt:
-		return "nothing was lost"
+		return "missed nothing at the start"
+	case len(aside) == 0 && onlyPages(damage) && !doubt:
+		return "kept its votes, and fetched pages"
 	}
-	g.t.Fatalf("%s: damage %v, in doubt %t, set aside %v", what, damage, doubt, aside)
+	w.T.Fatalf("%s: damage %v, in doubt %t, set aside %v", kind, damage, doubt, aside)
 	return ""
+}
+
+// onlyPages reports whether the damage is to the state alone, and not to the votes.
+func onlyPages(damage []store.DamageError) bool {
+	return len(damage) == 1 && strings.HasPrefix(damage[0].What, "the pages of checkpoint")
+}
+
+// storeOf returns the files of a stopped replica's store.
+func storeOf(w *world.World, r *world.Replica) map[string][]byte {
+	w.T.Helper()
+	disk, files := r.Disk.State().Content, map[string][]byte{}
+	names, err := disk.List(world.StoreDir)
+	w.Must(err)
+	for _, name := range names {
+		f, err := disk.Open(disk.PathJoin(world.StoreDir, name))
+		w.Must(err)
+		files[name], err = io.ReadAll(f)
+		w.Must(errors.Join(err, f.Close()))
+	}
+	return files
+}
+
+// setStore gives a stopped replica a new disk, with those files that are not nil.
+func setStore(w *world.World, r *world.Replica, files map[string][]byte) {
+	w.T.Helper()
+	disk := crashdisk.New()
+	for name, content := range files {
+		if content == nil {
+			continue
+		}
+		w.Must(disk.MkdirAll(world.StoreDir, 0o700))
+		f, err := disk.Create(disk.PathJoin(world.StoreDir, name), vfs.WriteCategoryUnspecified)
+		w.Must(err)
+		_, err = f.Write(slices.Clone(content))
+		w.Must(errors.Join(err, f.Close()))
+	}
+	r.Disk.Set(func(s *crashdisk.State) { s.Content = disk })
 }

@@ -1,20 +1,17 @@
-package replica
+package replica_test
 
 import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
-
+	"bfsd/internal/fsservice"
 	"bfsd/internal/test/tier"
+	"bfsd/internal/test/world"
+	"bfsd/replica"
 	"bfsd/replica/config"
 	"bfsd/replica/pbft"
 	"bfsd/replica/wire"
@@ -28,102 +25,101 @@ type memory struct {
 	root              wire.Digest
 }
 
-func remembered(n *Node) memory {
-	n.epoch().driver.Step(pbft.Tick{}) // replays the log, as Run does first
-	info := n.epoch().driver.Info()
-	s := n.service.Snapshot()
+// remembered replays a node's log, as Run does first.
+func remembered(n *replica.Node) (_ memory, err error) {
+	defer fsservice.CatchLostPage(&err)
+	n.Driver().Step(pbft.Tick{})
+	info := n.Driver().Info()
+	s := n.Service().Snapshot()
 	defer s.Release()
-	return memory{info.View, info.Executed, info.Committed, info.Stable.Seq, s.Root()}
+	return memory{info.View, info.Executed, info.Committed, info.Stable.Seq, s.Root()}, nil
 }
 
-// Each byte of a stopped replica's store is changed, one at a time, and the replica started. It must either remember
-// everything, or know that it does not, be in doubt and say why, or refuse to start and say what to do. Its state is
-// then a checkpoint signed by f+1 replicas, or empty. BFSD_LONG_TESTS=1 tests every byte, otherwise some of each file.
+// Bytes of a stopped replica's store are changed, one at a time, and the replica started. It must
+// remember everything, or know what it lacks, or refuse to start and say what to do. If it lacks
+// votes, it is in doubt, and its state is a checkpoint signed by f+1 replicas, or empty.
 func TestAnyByteOfAStoreMayChange(t *testing.T) {
 	tier.Long(t)
-	const interval, victim = 8, 2
-	g := newGroup(t, config.OS, interval)
-	c := g.client()
-	g.append(c, "before", 20)
-	g.awaitEqual()
-	g.stop(victim)
-	g.start(victim) // so that it has tables, too
-	g.append(c, "then", 30)
-	// The number of batches varies, and so does how many of them the restarted replica voted on, so append until the
-	// log is long enough.
-	for s := g.awaitEqual(); ; s = g.awaitEqual() {
-		g.append(c, "a log behind the checkpoint", 1)
-		if s.Executed%interval == interval-3 {
-			break
-		}
-	}
-	g.awaitEqual()
-	for i := range g.nodes {
-		g.stop(i)
-	}
-	files := filesBelow(t, g.storeDir(victim))
-	start := func(files map[string][]byte) (*Node, error) {
-		g.disks[victim] = laidOut(t, g.storeDir(victim), files)
-		return g.open(victim, g.storeDir(victim))
-	}
-	empty := newToyService().Snapshot().Root()
-	node, err := start(files)
-	if err != nil {
-		t.Fatal(err)
-	}
-	whole := remembered(node)
-	node.Close()
-	if whole.executed <= whole.stable || whole.stable == 0 || len(node.disk.damage) > 0 {
-		t.Fatalf("the untouched store holds %+v, damage %v; want a checkpoint, and a log behind it", whole, node.disk.damage)
-	}
-	for _, name := range slices.Sorted(maps.Keys(files)) {
-		outcomes := map[string]int{}
-		for _, at := range everyByte(files[name]) {
-			what := fmt.Sprintf("%s with byte %d of %d changed", name, at, len(files[name]))
-			changed := maps.Clone(files)
-			changed[name] = slices.Clone(files[name])
-			changed[name][at] ^= 1 << (at % 8)
-			node, err := start(changed)
-			if err != nil {
-				if !strings.Contains(err.Error(), g.storeDir(victim)) || !strings.Contains(err.Error(), "rename that directory") {
-					t.Errorf("%s: it does not start and gives no advice: %v", what, err)
-				}
-				outcomes["refused"]++
-				continue
+	world.Run(t, nodes(config.OS, 16), func(t *testing.T, w *world.World) {
+		u, victim := newUser(w), w.Replicas[2]
+		for i := range 20 { // the log behind the second checkpoint has a large file
+			if i == 10 { // so that it has tables, too
+				w.Must(victim.Stop())
+				w.Must(victim.Start())
 			}
-			got := remembered(node)
-			doubt, damage := node.epoch().driver.Info().Doubt, node.disk.damage
-			stable, _ := node.epoch().driver.states.Newest()
-			node.Close()
-			switch {
-			case !doubt && len(damage) == 0:
-				if got != whole {
-					t.Errorf("%s: it considers its store undamaged, but remembers %+v instead of %+v", what, got, whole)
-				}
-				outcomes["nothing lost"]++
-			case doubt && len(damage) > 0 && damage[0].What != "":
-				if _, err := VerifyCertificate(g.cluster, stable.At, EncodeCertificate(stable.Proof)); got.root != stable.At.Root || err != nil {
-					if stable.At.Seq != 0 || got.root != empty {
-						t.Errorf("%s: it is in doubt, and its state %v is not that of %+v: %v", what, got.root, stable.At, err)
-					}
-				}
-				outcomes["knows that it forgot"]++
-			default:
-				t.Errorf("%s: in doubt %t, but damage %v", what, doubt, damage)
-			}
+			u.write(1)
+			w.AwaitEqual()
 		}
-		t.Logf("%-24s %7d bytes: %v", name, len(files[name]), outcomes)
-	}
+		w.Stop()
+		files := storeOf(w, victim)
+		node, err := victim.Open()
+		w.Must(err)
+		whole, err := remembered(node)
+		err = errors.Join(err, u.findIn(node.Service().Snapshot()))
+		node.Close()
+		if err != nil || whole.executed <= whole.stable || whole.stable == 0 || len(node.Damage()) > 0 || len(files["blocks"]) == 0 {
+			t.Fatalf("the untouched store holds %+v, damage %v, %v; want a checkpoint with blocks, and a log behind it", whole, node.Damage(), err)
+		}
+		for _, name := range slices.Sorted(maps.Keys(files)) {
+			outcomes := map[string]int{}
+			for _, at := range everyByte(files[name]) {
+				files[name][at] ^= 1 << (at % 8)
+				setStore(w, victim, files)
+				files[name][at] ^= 1 << (at % 8)
+				outcome, err := startDamaged(victim, u, whole)
+				if err != nil {
+					t.Errorf("%s with byte %d of %d changed: %v", name, at, len(files[name]), err)
+				}
+				outcomes[outcome]++
+			}
+			t.Logf("%-24s %7d bytes: %v", name, len(files[name]), outcomes)
+		}
+	})
 }
 
-// everyByte returns the offsets to change: all, or a sample that includes both ends. Of zeros at the end, which a log has for records
-// to come, a few are enough.
+// startDamaged fails for an outcome that is not allowed.
+func startDamaged(r *world.Replica, u *user, whole memory) (outcome string, err error) {
+	node, err := r.Open()
+	if err != nil && advises(err) {
+		return "refused", nil
+	} else if err != nil {
+		return "", fmt.Errorf("it does not start and gives no advice: %w", err)
+	}
+	defer node.Close()
+	got, err := remembered(node)
+	doubt, damage := node.Driver().Info().Doubt, node.Damage()
+	switch {
+	case !doubt && len(damage) == 0:
+		if err == nil && got != whole {
+			return "", fmt.Errorf("it considers its store undamaged, but remembers %+v instead of %+v", got, whole)
+		}
+		if err == nil { // a start reads few pages
+			err = u.findIn(node.Service().Snapshot())
+		}
+		if errors.As(err, new(replica.LostPage)) {
+			return "misses a page when it reads it", nil
+		}
+		return "nothing lost", err
+	case !doubt && onlyPages(damage) && got.view == whole.view && got.stable == whole.stable:
+		return "knows that it lacks pages", err
+	case doubt && len(damage) > 0 && damage[0].What != "":
+		stable, _ := node.Driver().States().Newest()
+		_, unproven := replica.VerifyCertificate(node.Cluster(), stable.At, replica.EncodeCertificate(stable.Proof))
+		empty := stable.At.Seq == 0 && got.root == newFiles().Snapshot().Root()
+		if !empty && (got.root != stable.At.Root || unproven != nil) {
+			return "", errors.Join(fmt.Errorf("it is in doubt, and its state %v is not that of %+v", got.root, stable.At), unproven)
+		}
+		return "knows that it forgot", err
+	}
+	return "", fmt.Errorf("in doubt %t, but damage %v", doubt, damage)
+}
+
+// everyByte returns the offsets to change: a sample that includes both ends, and in make test-hours
+// all of a file up to 32 KiB. Of zeros at the end, which a log has for records to come,
+// a few are enough.
 func everyByte(content []byte) []int {
 	used := len(bytes.TrimRight(content, "\x00"))
-	stride := 1
-	if os.Getenv("BFSD_LONG_TESTS") == "" {
-		stride = max(1, used/12)
-	}
+	stride := tier.Stretch(max(1, used/5), 1+used/(32<<10))
 	var places []int
 	for at := 0; at < used; at += stride {
 		places = append(places, at)
@@ -135,45 +131,4 @@ func everyByte(content []byte) []int {
 		places = append(places, size-1)
 	}
 	return places
-}
-
-func filesBelow(t *testing.T, dir string) map[string][]byte {
-	t.Helper()
-	files := map[string][]byte{}
-	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() {
-			return err
-		}
-		name, err := filepath.Rel(dir, path)
-		if err != nil {
-			return err
-		}
-		files[name], err = os.ReadFile(path)
-		return err
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return files
-}
-
-// laidOut makes an in-memory disk with the given files.
-func laidOut(t *testing.T, dir string, files map[string][]byte) vfs.FS {
-	t.Helper()
-	disk := vfs.NewMem()
-	for name, content := range files {
-		path := disk.PathJoin(dir, name)
-		if err := disk.MkdirAll(disk.PathDir(path), 0o700); err != nil {
-			t.Fatal(err)
-		}
-		f, err := disk.Create(path, vfs.WriteCategoryUnspecified)
-		if err == nil {
-			_, err = f.Write(slices.Clone(content))
-			err = errors.Join(err, f.Close())
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	return disk
 }

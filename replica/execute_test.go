@@ -8,7 +8,7 @@ import (
 )
 
 // pagedToy answers "large" with a page.
-type pagedToy struct{ *toyService }
+type pagedToy struct{ *Toy }
 
 func (s pagedToy) ExecutePaged(c wire.ClientID, op []byte, _ wire.Pages, choice []byte) []byte {
 	return s.Execute(c, op, choice)
@@ -28,7 +28,7 @@ func (s pagedToy) QueryPaged(c wire.ClientID, op []byte, _ bool, buffer []byte) 
 // A large result owns its buffer until it is sent. Then the next large result reuses it, whatever small ones come in
 // between.
 func TestTheBufferOfALargeResultIsReused(t *testing.T) {
-	d := &Driver{service: withDefaults(pagedToy{newToyService()})}
+	d := &Driver{service: withDefaults(pagedToy{NewToy()})}
 	query := func(op string) *wire.Reply {
 		t.Helper()
 		r, ok := d.result(pbft.Query{Request: wire.NewRequest(1, 0, 1, wire.FlagReadOnly, 0, []byte(op)), Whole: true})

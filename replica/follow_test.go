@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"bfsd/replica/auth/authtest"
-	"bfsd/replica/config"
 	"bfsd/replica/pbft"
 	"bfsd/replica/promise"
 	"bfsd/replica/wire"
@@ -25,7 +24,7 @@ func TestRepliesWaitForEarlierPromisesAndNoLonger(t *testing.T) {
 	const end = promise.Term + promise.Term/10
 	for _, opening := range []time.Duration{0, end / 2, end - 1, 2 * end} {
 		m := &clockedMachine{now: opening}
-		service := &followedToy{toyService: newToyService()}
+		service := &FollowedToy{Toy: NewToy()}
 		d, err := NewDriver(DriverConfig{
 			Core:    pbft.Config{F: 1, Clients: []wire.ClientID{7}, Propose: service.Propose, Check: service.Check},
 			Service: service, Machine: m, Verifier: authtest.New(t, 4, 7).Verifier(authtest.Replica(0)), Term: promise.Term, Log: slog.New(slog.DiscardHandler),
@@ -43,26 +42,5 @@ func TestRepliesWaitForEarlierPromisesAndNoLonger(t *testing.T) {
 				t.Errorf("%v after the start, of which opening took %v: the reply waits: %t, muted: %t; want %t", m.now, opening, waits, d.followers.muted(), want)
 			}
 		}
-	}
-}
-
-// bfsd wait relies on this: if another replica restarts while this one is muted, no call gets a quorum of replies.
-func TestARestartedReplicaReportsThatItsRepliesWait(t *testing.T) {
-	g := stoppedGroup(t, config.Memory, 16)
-	g.service = func() Service { return &followedToy{toyService: newToyService()} }
-	for i := range g.nodes {
-		g.start(i)
-	}
-	invoke(t, g.client(), "first", false)
-	g.awaitEqual()
-	g.stop(3)
-	stopped := time.Now()
-	g.start(3)
-	await(t, "replica 3 to reply again", func() bool {
-		s, err := g.nodes[3].node.Status(t.Context())
-		return err == nil && s.Active && !s.Muted
-	})
-	if took := time.Since(stopped); took < promise.Term {
-		t.Errorf("%v after its stop it claims to reply, but its promises last for %v", took, promise.Term)
 	}
 }

@@ -1,4 +1,4 @@
-package replica
+package replica_test
 
 import (
 	"bytes"
@@ -10,195 +10,168 @@ import (
 	"testing"
 	"time"
 
+	"bfsd/fsstate"
+	"bfsd/internal/fsservice"
 	"bfsd/internal/test/tier"
+	"bfsd/internal/test/world"
+	"bfsd/replica"
 	"bfsd/replica/config"
 	"bfsd/replica/internal/genesis"
 	"bfsd/replica/wire"
 )
 
 // found gives a new group an initial state and returns the genesis file.
-func (g *group) found(state Snapshot) []byte {
-	g.t.Helper()
-	at := GenesisRef(g.cluster, state.Root())
-	proof, err := SignGenesis(g.cluster, g.identities, at)
+func found(w *world.World, state replica.Snapshot) []byte {
+	w.T.Helper()
+	at := replica.GenesisRef(w.Cluster, state.Root())
+	proof, err := replica.SignGenesis(w.Cluster, w.Identities, at)
 	if err != nil {
-		g.t.Fatal(err)
+		w.T.Fatal(err)
 	}
 	var file bytes.Buffer
-	if err := WriteGenesis(&file, proof, state); err != nil {
-		g.t.Fatal(err)
+	if err := replica.WriteGenesis(&file, proof, state); err != nil {
+		w.T.Fatal(err)
 	}
-	g.cluster.Genesis = &config.Genesis{Sequence: uint64(at.Seq), Root: config.Root(at.Root)}
-	g.genesis = filepath.Join(g.dir, "genesis")
-	if err := os.WriteFile(g.genesis, file.Bytes(), 0o600); err != nil {
-		g.t.Fatal(err)
-	}
+	w.Cluster.Genesis = &config.Genesis{Sequence: uint64(at.Seq), Root: config.Root(at.Root)}
+	w.Must(os.WriteFile(genesisPath(w), file.Bytes(), 0o600))
 	return file.Bytes()
 }
 
-func someState() Snapshot {
-	s := newToyService()
-	for _, op := range []string{"one", "two", "three"} {
-		s.Execute(1, []byte(op), nil)
+func genesisPath(w *world.World) string { return filepath.Join(w.Dir, "genesis") }
+
+// someState has three files of a size.
+func someState(size int) replica.Snapshot {
+	fs := fsstate.New(fsservice.NewConfig([32]byte{}, config.DefaultLimits()))
+	root := fs.Apply(&fsstate.Op{Args: &fsstate.Resolve{Path: "/"}}, 1).(*fsstate.LookupResult)
+	for _, name := range []string{"one", "two", "three"} {
+		made := fs.Apply(&fsstate.Op{Args: &fsstate.Create{Dir: root.Object, Name: name}}, 1).(*fsstate.CreateResult)
+		fs.Apply(&fsstate.Op{Args: &fsstate.Write{Object: made.Object, Data: bytes.Repeat([]byte(name), size)[:size]}}, 1)
 	}
-	return s.Snapshot()
+	return fsservice.New(fs, time.Hour).Snapshot()
 }
 
 func TestAGroupBeginsWithAStateThatItWasGiven(t *testing.T) {
-	for _, durability := range []config.Durability{config.Memory, config.OS} {
-		t.Run(string(durability), func(t *testing.T) {
-			g := stoppedGroup(t, durability, 16)
-			g.found(someState())
-			for i := range g.nodes {
-				g.start(i)
-			}
-			if s := g.awaitEqual(); s.Rejoin.LoadedBytes == 0 {
-				t.Error("the start reported no progress, so bfsd up would give up on a large state")
-			}
-			c := g.client()
-			if got := invoke(t, c, "?", true); got != "3" {
-				t.Errorf("a read finds %s operations, want the 3 of the initial state", got)
-			}
-			if got := invoke(t, c, "four", false); got != "4: four" {
-				t.Errorf("the first operation answered %q", got)
-			}
-			g.append(c, "op", 60)
-			if s := g.awaitEqual(); s.Stable <= 16 {
-				t.Errorf("after %d batches the stable checkpoint is %d", s.Executed, s.Stable)
-			}
-			if durability == config.Memory {
-				return
-			}
-			for i := range g.nodes {
-				g.stop(i)
-			}
-			if err := os.Remove(g.genesis); err != nil { // no longer needed
-				t.Fatal(err)
-			}
-			for i := range g.nodes {
-				g.start(i)
-			}
-			if got := invoke(t, c, "?", true); got != "64" {
-				t.Errorf("after a restart a read finds %s operations, want 64", got)
-			}
-		})
+	test := func(t *testing.T, w *world.World) {
+		found(w, someState(50_000))
+		w.Start()
+		if s := w.AwaitEqual(); s.Rejoin.LoadedBytes == 0 {
+			t.Error("the start reported no progress, so bfsd up would give up on a large state")
+		}
+		u := newUser(w)
+		u.expect(3)
+		u.write(12)
+		u.expect(15)
+		if s := w.AwaitEqual(); s.Stable <= w.Cluster.Genesis.Sequence {
+			t.Errorf("after %d batches the stable checkpoint is %d", s.Executed, s.Stable)
+		}
+		if w.Cluster.Durability == config.Memory {
+			return
+		}
+		w.Stop()
+		w.Must(os.Remove(genesisPath(w))) // no longer needed
+		w.Start()
+		u.expect(15)
 	}
+	t.Run("without a store", func(t *testing.T) { world.Run(t, stopped(nodes(config.Memory, 4)), test) })
+	eachWay(t, stopped(nodes(config.OS, 4)), test)
 }
 
 func TestAReplicaDoesNotBeginWithAnotherState(t *testing.T) {
 	tier.Long(t)
-	g := stoppedGroup(t, config.OS, 16)
-	file := g.found(someState())
-	write := func(b []byte) {
-		t.Helper()
-		if err := os.WriteFile(g.genesis, b, 0o600); err != nil {
-			t.Fatal(err)
+	eachWay(t, stopped(nodes(config.OS, 16)), func(t *testing.T, w *world.World) {
+		file := found(w, someState(1))
+		write := func(b []byte) {
+			t.Helper()
+			if err := os.WriteFile(genesisPath(w), b, 0o600); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	refused := func(what, says string) {
-		t.Helper()
-		n, err := g.open(0, filepath.Join(t.TempDir(), "store"))
-		if err == nil {
-			n.Close()
-			t.Errorf("%s: it began", what)
-		} else if !strings.Contains(err.Error(), says) {
-			t.Errorf("%s: %v; want it to say %q", what, err, says)
+		refused := func(what, says string) {
+			t.Helper()
+			setStore(w, w.Replicas[0], nil)
+			n, err := w.Replicas[0].Open()
+			if err == nil {
+				n.Close()
+				t.Errorf("%s: it began", what)
+			} else if !strings.Contains(err.Error(), says) {
+				t.Errorf("%s: %v; want it to say %q", what, err, says)
+			}
 		}
-	}
-	for n := 0; n < len(file); n += 9 {
-		write(file[:n])
-		refused("cut off", "copy it once more")
-	}
-	// Half of the signatures may be wrong, and the toy service ignores the key of its one pair: skip those bytes.
-	key := bytes.Index(file, []byte("state"))
-	for i := range file {
-		if i >= len(genesis.Magic)+4 && i < key-8 || i >= key && i < key+len("state") {
-			continue
+		for n := 0; n < len(file); n += tier.Stretch(97, 9) {
+			write(file[:n])
+			refused("cut off", "copy it once more")
 		}
-		changed := bytes.Clone(file)
-		changed[i] ^= 1
-		write(changed)
-		refused("changed", "copy it once more")
-	}
-	write(append(bytes.Clone(file), 0))
-	refused("with a trailing byte", "goes on after its end")
-	write(nil)
-	refused("empty", "not a file")
-	write(file)
-	n, err := g.open(0, g.storeDir(0))
-	if err != nil {
-		t.Fatalf("the right file: %v", err)
-	}
-	n.Close()
+		var unsigned bytes.Buffer
+		w.Must(replica.WriteGenesis(&unsigned, nil, someState(1)))
+		const head = len(genesis.Magic) + 4
+		for i := 0; i < len(file); i += tier.Stretch(23, 1) {
+			if i >= head && i < head+len(file)-unsigned.Len() { // half of the signatures may be wrong
+				continue
+			}
+			changed := bytes.Clone(file)
+			changed[i] ^= 1
+			write(changed)
+			refused("changed", "copy it once more")
+		}
+		write(append(bytes.Clone(file), 0))
+		refused("with a trailing byte", "goes on after its end")
+		write(nil)
+		refused("empty", "not a file")
+		write(file)
+		n, err := w.Replicas[0].Open()
+		if err != nil {
+			t.Fatalf("the right file: %v", err)
+		}
+		n.Close()
+	})
 }
 
 // A replica without the genesis file does not start empty: it fetches the state from the others.
 func TestAReplicaWithoutTheFirstStateGetsItFromTheOthers(t *testing.T) {
-	g := stoppedGroup(t, config.OS, 16)
-	g.found(someState())
-	for i := range 3 {
-		g.start(i)
-	}
-	c := g.client()
-	if got := invoke(t, c, "four", false); got != "4: four" {
-		t.Errorf("the first operation answered %q", got)
-	}
-	g.genesis += " is not here"
-	g.start(3)
-	g.append(c, "op", 20)
-	if s := g.awaitEqual(); s.Executed < 17 {
-		t.Errorf("%+v", s)
-	}
-	g.awaitVoting(3)
-	g.stop(0) // now the group needs replica 3
-	g.append(c, "without 0", 20)
-	g.awaitEqual()
+	world.Run(t, stopped(nodes(config.OS, 16)), func(t *testing.T, w *world.World) {
+		found(w, someState(50_000))
+		for i := range 3 {
+			w.Must(w.Replicas[i].Start())
+		}
+		u := newUser(w)
+		u.write(1)
+		u.expect(4)
+		w.Must(os.Remove(genesisPath(w)))
+		w.Must(w.Replicas[3].Start())
+		u.write(10)
+		if s := w.AwaitEqual(); s.Executed < 17 {
+			t.Errorf("%+v", s)
+		}
+		awaitVoting(w, 3)
+		w.Must(w.Replicas[0].Stop()) // now the group needs replica 3
+		u.write(10)
+		u.expect(24)
+	})
 }
 
 // A group in which no replica has the genesis file does not serve an empty state instead.
 func TestAGroupWithoutItsFirstStateDoesNotBegin(t *testing.T) {
-	g := stoppedGroup(t, config.OS, 16)
-	g.found(someState())
-	g.genesis += " is not here"
-	for i := range g.nodes {
-		g.start(i)
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-	defer cancel()
-	if got, err := g.client().Invoke(ctx, []byte("?"), false); err == nil {
-		t.Errorf("an operation answered %q", got)
-	}
-	s, err := g.nodes[1].node.Status(t.Context())
-	if err != nil || !s.InDoubt || len(s.Damage) == 0 || !strings.Contains(s.Damage[0], "bfsd import") {
-		t.Errorf("its status says %+v (%v)", s, err)
-	}
-}
-
-// awaitVoting waits until a replica is no longer in doubt.
-func (g *group) awaitVoting(i int) {
-	g.t.Helper()
-	ctx, cancel := context.WithTimeout(g.t.Context(), 30*time.Second)
-	defer cancel()
-	for {
-		s, err := g.nodes[i].node.Status(ctx)
-		if err != nil {
-			g.t.Fatalf("replica %d is still in doubt: %v", i, err)
+	world.Run(t, stopped(nodes(config.OS, 16)), func(t *testing.T, w *world.World) {
+		found(w, someState(50_000))
+		w.Must(os.Remove(genesisPath(w)))
+		w.Start()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if got, err := w.Client("user").Invoke(ctx, []byte("?"), false); err == nil {
+			t.Errorf("an operation answered %q", got)
 		}
-		if !s.InDoubt {
-			return
+		s, err := w.Replicas[1].Node().Status(t.Context())
+		if err != nil || !s.InDoubt || len(s.Damage) == 0 || !strings.Contains(s.Damage[0], "bfsd import") {
+			t.Errorf("its status says %+v (%v)", s, err)
 		}
-		select { // poll: the node's loop does not announce it
-		case <-time.After(5 * time.Millisecond):
-		case <-ctx.Done():
-		}
-	}
+	})
 }
 
 // FuzzReadGenesis edits the genesis file; three bytes describe each edit.
 func FuzzReadGenesis(f *testing.F) {
-	g := stoppedGroup(f, config.OS, 16)
-	file := g.found(someState())
-	at := wire.CheckpointRef{Seq: wire.Seq(g.cluster.Genesis.Sequence), Root: wire.Digest(g.cluster.Genesis.Root)}
+	w := world.New(f, stopped(nodes(config.OS, 16)))
+	file := found(w, someState(1))
+	at := wire.CheckpointRef{Seq: wire.Seq(w.Cluster.Genesis.Sequence), Root: wire.Digest(w.Cluster.Genesis.Root)}
 	f.Add([]byte{})
 	for i := 0; i < len(file); i += 20 {
 		f.Add([]byte{byte(i >> 8), byte(i), 255})
@@ -215,12 +188,12 @@ func FuzzReadGenesis(f *testing.F) {
 				b = slices.Insert(b, i, edits[2])
 			}
 		}
-		s := newToyService()
-		file, proof, err := openGenesis(bytes.NewReader(b), g.cluster, at)
+		s := newFiles()
+		file, proof, err := replica.OpenGenesis(bytes.NewReader(b), w.Cluster, at)
 		if err == nil {
-			_, err = loadGenesis(file.Pairs, s, at, nil)
+			_, err = replica.LoadGenesis(file.Pairs, s, at, nil)
 		}
-		if err == nil && (s.Snapshot().Root() != at.Root || len(proof) <= g.cluster.F()) {
+		if err == nil && (s.Snapshot().Root() != at.Root || len(proof) <= w.Cluster.F()) {
 			t.Errorf("a file was accepted that gives root %v with %d signatures", s.Snapshot().Root(), len(proof))
 		}
 	})

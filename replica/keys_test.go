@@ -18,14 +18,14 @@ import (
 	"bfsd/replica/wire"
 )
 
-// keyedToy is a toyService with keys: the operation "key N" gives client 100 key number N.
+// keyedToy is a Toy with keys: the operation "key N" gives client 100 key number N.
 type keyedToy struct {
-	*toyService
+	*Toy
 	public map[uint32]auth.PublicKey
 }
 
 func (s *keyedToy) number() (number uint32) {
-	for _, op := range s.ops {
+	for _, op := range s.Ops {
 		if text, ok := strings.CutPrefix(op, "key "); ok {
 			n, _ := strconv.ParseUint(text, 10, 32)
 			number = uint32(n)
@@ -61,7 +61,7 @@ func keyedNode(t *testing.T) (*epochNode, *keyedToy) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &keyedToy{newToyService(), map[uint32]auth.PublicKey{1: auth.GenerateKey().Public(), 2: auth.GenerateKey().Public()}}
+	s := &keyedToy{NewToy(), map[uint32]auth.PublicKey{1: auth.GenerateKey().Public(), 2: auth.GenerateKey().Public()}}
 	n := &epochNode{Node: &Node{disk: new(storage)}}
 	n.incarnation = &incarnation{cluster: cluster, service: withDefaults(s), observer: observe.New(observe.Config{}), log: slog.New(slog.DiscardHandler)}
 	n.driver = &Driver{service: n.service, machine: (*machine)(n), states: transfer.NewStates[Snapshot](nil)}

@@ -1,10 +1,12 @@
-package replica
+package replica_test
 
 import (
 	"log/slog"
 	"testing"
 	"time"
 
+	"bfsd/internal/test/world"
+	"bfsd/replica"
 	"bfsd/replica/client"
 	"bfsd/replica/config"
 	"bfsd/replica/transport"
@@ -12,17 +14,14 @@ import (
 )
 
 // ahead makes some calls with a member's key on a machine whose clock is 8 hours ahead.
-func (g *group) ahead(member int, op string) {
-	t := g.t
+func ahead(w *world.World, member, op string) {
+	t := w.T
 	t.Helper()
-	keys, err := g.cluster.Keyring(g.identities[member])
-	if err != nil {
-		t.Fatal(err)
-	}
+	keys := w.Keyring(w.Identity(member))
 	self := wire.Principal{Role: wire.RoleClient, ID: keys.Self().ID}
 	var c *client.Client
 	links, err := transport.New(transport.Config{
-		Self: self, Keys: keys, Peers: transport.Peers(g.cluster, self), Log: slog.New(slog.DiscardHandler),
+		Self: self, Keys: keys, Dial: w.Dial, Peers: transport.Peers(w.Cluster, self), Log: slog.New(slog.DiscardHandler),
 		Handler: func(from wire.Principal, frame []byte) { c.Receive(from, frame) },
 	})
 	if err != nil {
@@ -48,23 +47,23 @@ func (g *group) ahead(member int, op string) {
 // A gateway starts while its machine's clock is 8 hours ahead, and makes some calls. Then the clock is corrected and
 // the gateway restarted. Request numbers follow the clock, but the new calls must still be executed.
 func TestAGatewayWorksAfterItsClockWasSetBack(t *testing.T) {
-	g := newGroup(t, config.Memory, 16)
-	g.ahead(gatewayOf, "with the wrong clock")
-	again := g.client()
-	for range 10 {
-		invoke(t, again, "with the right clock", false)
-	}
+	world.Run(t, toys(config.Memory, 16), func(t *testing.T, w *world.World) {
+		ahead(w, "user", "with the wrong clock")
+		again := w.Client("user")
+		for range 10 {
+			invoke(t, again, "with the right clock", false)
+		}
+	})
 }
 
 // The same with a backup key, with which replicas order only what changes nothing.
 func TestABackupIsMadeAfterTheClockWasSetBack(t *testing.T) {
-	g := stoppedGroup(t, config.Memory, 16)
-	g.changes = func(int) func([]byte) bool { return func(op []byte) bool { return string(op) != "?" } }
-	for i := range g.nodes {
-		g.start(i)
-	}
-	g.ahead(backupOf, "?")
-	if _, _, err := g.copyState(backupOf, "?", 10*time.Second); err != nil {
-		t.Error(err)
-	}
+	o := toys(config.Memory, 16)
+	o.Node = func(_ *world.Replica, o *replica.Options) { o.Changes = changesToy }
+	world.Run(t, o, func(t *testing.T, w *world.World) {
+		ahead(w, "backup", "?")
+		if _, _, err := copyState(w, w.Identity("backup"), "?", 10*time.Second); err != nil {
+			t.Error(err)
+		}
+	})
 }

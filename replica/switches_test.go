@@ -1,14 +1,18 @@
-package replica
+package replica_test
 
 import (
 	"context"
 	"errors"
+	"log/slog"
+	"net"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"bfsd/internal/test/tier"
+	"bfsd/internal/test/world"
+	"bfsd/replica"
 	"bfsd/replica/client"
 	"bfsd/replica/config"
 	"bfsd/replica/pbft"
@@ -17,16 +21,14 @@ import (
 )
 
 func TestEverySwitchReachesTheCore(t *testing.T) {
-	g := &group{t: t}
 	cluster, _, err := config.Generate(config.Options{Replicas: []config.Addresses{{Peer: "a:1"}, {Peer: "b:1"}, {Peer: "c:1"}, {Peer: "d:1"}}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	g.cluster = cluster
 	core := func(off func(*config.Optimisations)) pbft.Config {
 		cluster.Optimisations = config.AllOptimisations()
 		off(&cluster.Optimisations)
-		cfg := coreConfig(cluster, 0, nil, nil)
+		cfg := replica.CoreConfig(cluster, 0, nil, nil)
 		checked := cfg
 		checked.Defaults()
 		if err := checked.Validate(); err != nil {
@@ -63,48 +65,48 @@ func TestAGroupWorksWithEachOptimisationOff(t *testing.T) {
 	for _, tc := range []struct {
 		name  string
 		off   func(*config.Optimisations)
-		check func(t *testing.T, g *group, c *client.Client)
+		check func(t *testing.T, w *world.World, c *client.Client)
 	}{
-		{"none", func(*config.Optimisations) {}, func(t *testing.T, g *group, c *client.Client) {
-			if n := batchesOf(g, func() { invoke(t, c, "?", true) }); n != 0 {
+		{"none", func(*config.Optimisations) {}, func(t *testing.T, w *world.World, c *client.Client) {
+			if n := batchesOf(w, func() { invoke(t, c, "?", true) }); n != 0 {
 				t.Errorf("a read took %d batches", n)
 			}
 			large := strings.Repeat("l", 32<<10)
 			sent := meter(c, func(s *transport.PeerStats) uint64 { return s.BytesOut })
 			invoke(t, c, large, false)
-			await(t, "large request at every replica", func() bool { return slices.Min(sent()) >= uint64(len(large)) })
+			await(w, "large request at every replica", func() bool { return slices.Min(sent()) >= uint64(len(large)) })
 		}},
-		{"MACs", func(o *config.Optimisations) { o.MACs = false }, func(t *testing.T, g *group, c *client.Client) {
+		{"MACs", func(o *config.Optimisations) { o.MACs = false }, func(t *testing.T, w *world.World, c *client.Client) {
 			c.Close()
-			g.cluster.Optimisations.MACs = true // for a client with another version of the file
+			w.Cluster.Optimisations.MACs = true // for a client with another version of the file
 			ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 			defer cancel()
-			if result, err := g.client().Invoke(ctx, []byte("op"), false); !errors.Is(err, context.DeadlineExceeded) {
+			if result, err := w.Client("user").Invoke(ctx, []byte("op"), false); !errors.Is(err, context.DeadlineExceeded) {
 				t.Errorf("a request with MACs got %q, %v; want no answer", result, err)
 			}
 		}},
-		{"batching", func(o *config.Optimisations) { o.Batching = false }, func(t *testing.T, g *group, c *client.Client) {
-			if n := batchesOf(g, func() { g.append(c, "op", 80) }); n != 80 {
+		{"batching", func(o *config.Optimisations) { o.Batching = false }, func(t *testing.T, w *world.World, c *client.Client) {
+			if n := batchesOf(w, func() { invokeMany(t, c, "op", 80) }); n != 80 {
 				t.Errorf("80 operations took %d batches", n)
 			}
 		}},
-		{"digest replies", func(o *config.Optimisations) { o.DigestReplies = false }, func(t *testing.T, g *group, c *client.Client) {
+		{"digest replies", func(o *config.Optimisations) { o.DigestReplies = false }, func(t *testing.T, w *world.World, c *client.Client) {
 			op := strings.Repeat("w", 3000)
 			got := meter(c, func(s *transport.PeerStats) uint64 { return s.BytesIn })
 			invoke(t, c, op, false)
-			await(t, "result from every replica", func() bool { return slices.Min(got()) >= uint64(len(op)) })
+			await(w, "result from every replica", func() bool { return slices.Min(got()) >= uint64(len(op)) })
 		}},
 		{"tentative execution", func(o *config.Optimisations) { o.Tentative = false }, nil},
-		{"reading without order", func(o *config.Optimisations) { o.ReadOnly = false }, func(t *testing.T, g *group, c *client.Client) {
-			if n := batchesOf(g, func() { invoke(t, c, "?", true) }); n != 1 {
+		{"reading without order", func(o *config.Optimisations) { o.ReadOnly = false }, func(t *testing.T, w *world.World, c *client.Client) {
+			if n := batchesOf(w, func() { invoke(t, c, "?", true) }); n != 1 {
 				t.Errorf("a read took %d batches; want it ordered", n)
 			}
 		}},
-		{"large requests", func(o *config.Optimisations) { o.LargeRequests = false }, func(t *testing.T, g *group, c *client.Client) {
+		{"large requests", func(o *config.Optimisations) { o.LargeRequests = false }, func(t *testing.T, w *world.World, c *client.Client) {
 			large := strings.Repeat("l", 32<<10)
 			sent := meter(c, func(s *transport.PeerStats) uint64 { return s.BytesOut })
 			invoke(t, c, large, false)
-			g.awaitEqual()
+			w.AwaitEqual()
 			if bytes := sent(); slices.Max(bytes[1:]) > 1000 { // a question for its request numbers may leave late
 				t.Errorf("a large request sent %v bytes to the replicas; only the primary should get it", bytes)
 			}
@@ -113,38 +115,55 @@ func TestAGroupWorksWithEachOptimisationOff(t *testing.T) {
 		{"everything", func(o *config.Optimisations) { *o = config.Optimisations{} }, nil},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			g := newGroupOf(t, config.Memory, 16, func(c *config.Cluster) {
-				tc.off(&c.Optimisations)
-				c.Tunables.RequestTimeoutMS, c.Tunables.ViewChangeTimeoutMS = 60_000, 60_000 // no retransmissions
-			})
-			c := g.client()
-			await(t, "links to all replicas", func() bool {
-				for _, p := range c.Transport().Stats().Peers {
-					if !p.Connected {
-						return false
+			world.Run(t, stopped(toys(config.Memory, 16)), func(t *testing.T, w *world.World) {
+				tc.off(&w.Cluster.Optimisations)
+				w.Cluster.Tunables.RequestTimeoutMS, w.Cluster.Tunables.ViewChangeTimeoutMS = 60_000, 60_000 // no retransmissions
+				w.Start()
+				c := localClient(w)
+				await(w, "links to all replicas", func() bool {
+					for _, p := range c.Transport().Stats().Peers {
+						if !p.Connected {
+							return false
+						}
 					}
+					return true
+				})
+				invokeMany(t, c, "op", 60)
+				if got := invoke(t, c, "?", true); got != "60" {
+					t.Errorf("after 60 operations the state has %s", got)
 				}
-				return true
+				if s := w.AwaitEqual(); s.Stable == 0 && s.Executed >= 16 {
+					t.Errorf("after %d batches there is no stable checkpoint", s.Executed)
+				}
+				if tc.check != nil {
+					tc.check(t, w, c)
+				}
 			})
-			g.append(c, "op", 60)
-			if got := invoke(t, c, "?", true); got != "60" {
-				t.Errorf("after 60 operations the state has %s", got)
-			}
-			if s := g.awaitEqual(); s.Stable == 0 && s.Executed >= 16 {
-				t.Errorf("after %d batches there is no stable checkpoint", s.Executed)
-			}
-			if tc.check != nil {
-				tc.check(t, g, c)
-			}
 		})
 	}
 }
 
+// localClient seems to be on the replicas' machine, so it gives large requests to no carrier.
+func localClient(w *world.World) *client.Client {
+	dial := func(ctx context.Context, addr string) (net.Conn, error) {
+		conn, err := w.Dial(ctx, addr)
+		return localConn{conn}, err
+	}
+	c, err := client.DialWith(w.Cluster, w.Keyring(w.Identity("user")), client.DialOptions{Log: slog.New(slog.DiscardHandler), Network: dial})
+	w.Must(err)
+	w.T.Cleanup(c.Close)
+	return c
+}
+
+type localConn struct{ net.Conn }
+
+func (c localConn) LocalAddr() net.Addr { return c.RemoteAddr() }
+
 // batchesOf counts the batches executed during do.
-func batchesOf(g *group, do func()) uint64 {
-	before := g.awaitEqual().Executed
+func batchesOf(w *world.World, do func()) uint64 {
+	before := w.AwaitEqual().Executed
 	do()
-	return g.awaitEqual().Executed - before
+	return w.AwaitEqual().Executed - before
 }
 
 // meter returns a function that tells by how much a counter of the client's links has grown, by replica.
@@ -164,19 +183,5 @@ func meter(c *client.Client, counter func(*transport.PeerStats) uint64) func() [
 			counts[i] -= before[i]
 		}
 		return counts
-	}
-}
-
-// await polls until a condition on other goroutines holds.
-func await(t testing.TB, what string, is func() bool) {
-	t.Helper()
-	deadline := time.NewTimer(30 * time.Second)
-	defer deadline.Stop()
-	for !is() {
-		select {
-		case <-time.After(time.Millisecond):
-		case <-deadline.C:
-			t.Fatalf("timeout waiting for %s", what)
-		}
 	}
 }

@@ -8,14 +8,15 @@ import (
 	"maps"
 	"slices"
 
+	"bfsd/replica/promise"
 	"bfsd/replica/transfer"
 	"bfsd/replica/wire"
 )
 
-// toyService is a small deterministic service: operations are strings, and the state is the list of executed ones and
+// Toy is a small deterministic service: operations are strings, and the state is the list of executed ones and
 // the reply table. "?" returns their number, "null" does nothing. Its tree is a single node.
-type toyService struct {
-	ops     []string
+type Toy struct {
+	Ops     []string
 	replies map[toySlot]toyReply
 }
 
@@ -29,45 +30,45 @@ type toyReply struct {
 	result []byte
 }
 
-func newToyService() *toyService { return &toyService{replies: map[toySlot]toyReply{}} }
+func NewToy() *Toy { return &Toy{replies: map[toySlot]toyReply{}} }
 
-func (s *toyService) Propose(now int64) []byte {
+func (s *Toy) Propose(now int64) []byte {
 	return binary.BigEndian.AppendUint64(nil, uint64(now))
 }
 
-func (s *toyService) Check(choice []byte, _ int64) error {
+func (s *Toy) Check(choice []byte, _ int64) error {
 	if len(choice) != 8 {
 		return errors.New("a choice is 8 bytes")
 	}
 	return nil
 }
 
-func (s *toyService) Execute(_ wire.ClientID, op, _ []byte) []byte {
+func (s *Toy) Execute(_ wire.ClientID, op, _ []byte) []byte {
 	switch string(op) {
 	case "?":
-		return fmt.Append(nil, len(s.ops))
+		return fmt.Append(nil, len(s.Ops))
 	case "null":
 		return nil
 	}
 	if len(op) >= 4096 { // large arguments of benchmarks are not stored
 		return nil
 	}
-	s.ops = append(s.ops[:len(s.ops):len(s.ops)], string(op))
-	return fmt.Appendf(nil, "%d: %s", len(s.ops), op)
+	s.Ops = append(s.Ops[:len(s.Ops):len(s.Ops)], string(op))
+	return fmt.Appendf(nil, "%d: %s", len(s.Ops), op)
 }
 
-func (s *toyService) Query(_ wire.ClientID, op []byte) ([]byte, bool) {
+func (s *Toy) Query(_ wire.ClientID, op []byte) ([]byte, bool) {
 	if string(op) != "?" {
 		return nil, false
 	}
-	return fmt.Append(nil, len(s.ops)), true
+	return fmt.Append(nil, len(s.Ops)), true
 }
 
-func (s *toyService) SetReply(c wire.ClientID, slot wire.Slot, number uint64, result []byte) {
+func (s *Toy) SetReply(c wire.ClientID, slot wire.Slot, number uint64, result []byte) {
 	s.replies[toySlot{c, slot}] = toyReply{number, result}
 }
 
-func (s *toyService) Replies(yield func(wire.ClientID, wire.Slot, uint64, []byte) bool) {
+func (s *Toy) Replies(yield func(wire.ClientID, wire.Slot, uint64, []byte) bool) {
 	for _, key := range slices.SortedFunc(maps.Keys(s.replies), func(a, b toySlot) int {
 		return bytes.Compare(fmt.Appendf(nil, "%08x%08x", a.client, a.slot), fmt.Appendf(nil, "%08x%08x", b.client, b.slot))
 	}) {
@@ -77,16 +78,16 @@ func (s *toyService) Replies(yield func(wire.ClientID, wire.Slot, uint64, []byte
 	}
 }
 
-func (s *toyService) Snapshot() Snapshot {
-	return &toySnapshot{ops: s.ops, replies: maps.Clone(s.replies)}
+func (s *Toy) Snapshot() Snapshot {
+	return &toySnapshot{ops: s.Ops, replies: maps.Clone(s.replies)}
 }
 
-func (s *toyService) Rollback(to Snapshot) {
+func (s *Toy) Rollback(to Snapshot) {
 	t := to.(*toySnapshot)
-	s.ops, s.replies = t.ops, maps.Clone(t.replies)
+	s.Ops, s.replies = t.ops, maps.Clone(t.replies)
 }
 
-func (s *toyService) Restore(root wire.Digest, fetch transfer.Fetch, _ func(uint64), each func(key, value []byte) error) error {
+func (s *Toy) Restore(root wire.Digest, fetch transfer.Fetch, _ func(uint64), each func(key, value []byte) error) error {
 	nodes, err := fetch([]wire.Digest{root})
 	if err != nil {
 		return err
@@ -100,18 +101,18 @@ func (s *toyService) Restore(root wire.Digest, fetch transfer.Fetch, _ func(uint
 	return s.Snapshot().Diff(nil, each)
 }
 
-func (s *toyService) Load(pairs Pairs) error {
+func (s *Toy) Load(pairs Pairs) error {
 	return pairs(func(_, value []byte) error { return s.decode(value) })
 }
 
-func (s *toyService) decode(node []byte) error {
-	fresh := newToyService()
+func (s *Toy) decode(node []byte) error {
+	fresh := NewToy()
 	for line := range bytes.Lines(node) {
 		var key toySlot
 		var r toyReply
 		line = bytes.TrimSuffix(line, []byte("\n"))
 		if op, ok := bytes.CutPrefix(line, []byte("op ")); ok {
-			fresh.ops = append(fresh.ops, string(op))
+			fresh.Ops = append(fresh.Ops, string(op))
 		} else if _, err := fmt.Sscanf(string(line), "reply %d %d %d %x", &key.client, &key.slot, &r.number, &r.result); err == nil {
 			fresh.replies[key] = r
 		} else {
@@ -132,7 +133,7 @@ func (t *toySnapshot) encode() []byte {
 	for _, op := range t.ops {
 		b = fmt.Appendf(b, "op %s\n", op)
 	}
-	s := &toyService{ops: t.ops, replies: t.replies}
+	s := &Toy{Ops: t.ops, replies: t.replies}
 	s.Replies(func(c wire.ClientID, slot wire.Slot, number uint64, result []byte) bool {
 		b = fmt.Appendf(b, "reply %d %d %d %x\n", c, slot, number, result)
 		return true
@@ -151,3 +152,21 @@ func (t *toySnapshot) Diff(_ Snapshot, emit func(key, value []byte) error) error
 }
 
 func (t *toySnapshot) Release() {}
+
+// FollowedToy is a toy service of which clients may have copies.
+type FollowedToy struct {
+	*Toy
+	changed bool
+}
+
+func (s *FollowedToy) Execute(c wire.ClientID, op, choice []byte) []byte {
+	s.changed = string(op) != "?"
+	return s.Toy.Execute(c, op, choice)
+}
+
+func (s *FollowedToy) Effects(bool) (promise.Extent, []byte) {
+	if s.changed {
+		return promise.Objects, []byte{}
+	}
+	return promise.Nothing, []byte{}
+}

@@ -29,7 +29,7 @@ func TestAStateWrittenDuringItsTransferAppearsAtomically(t *testing.T) {
 		}
 		return s
 	}
-	service := newToyService()
+	service := NewToy()
 	st := &storage{store: open(disk), incarnation: &incarnation{
 		service: withDefaults(service), observer: observe.New(observe.Config{}), log: slog.New(slog.DiscardHandler),
 	}}
@@ -98,7 +98,7 @@ func TestAStateWrittenDuringItsTransferAppearsAtomically(t *testing.T) {
 	}
 
 	// A later transfer writes its changes alone, if pages may leave memory. One that repairs the same state writes nothing.
-	st.cached, e.Seq = &coldToy{toyService: service}, 256
+	st.cached, e.Seq = &coldToy{Toy: service}, 256
 	for _, writes := range []bool{true, false} {
 		_, written, err := w.restore(t.Context(), e, func(since Snapshot, each func(key, value []byte) error) error {
 			if (each != nil) != writes || (since != nil) != writes {
@@ -119,7 +119,7 @@ func TestAStateWrittenDuringItsTransferAppearsAtomically(t *testing.T) {
 	}
 
 	// A queued older checkpoint must not replace the newer one.
-	w.adopt(pinnedState{At: wire.CheckpointRef{Seq: 64, Root: wire.Digest{6}}, State: newToyService().Snapshot()}, false, false)
+	w.adopt(pinnedState{At: wire.CheckpointRef{Seq: 64, Root: wire.Digest{6}}, State: NewToy().Snapshot()}, false, false)
 	if meta, _, err := st.store.Meta(); err != nil || meta.Seq != e.Seq {
 		t.Errorf("then the store has checkpoint %d (%v)", meta.Seq, err)
 	}

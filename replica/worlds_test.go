@@ -1,0 +1,132 @@
+package replica_test
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"bfsd/fsstate"
+	"bfsd/internal/fsservice"
+	"bfsd/internal/test/world"
+	"bfsd/replica"
+	"bfsd/replica/client"
+	"bfsd/replica/config"
+)
+
+// servers describes replicas as bfsd runs them, with a new file system. The tests of storage use it.
+func servers(durability config.Durability, checkpointInterval uint64) world.Options {
+	return world.Options{Empty: true, Gateways: []string{}, Cluster: func(c *config.Cluster) {
+		c.Durability, c.Tunables.CheckpointInterval = durability, checkpointInterval
+		c.Tunables.BatchWindow = min(c.Tunables.BatchWindow, int(checkpointInterval))
+	}}
+}
+
+// nodes has the same storage, but no server that restarts a node or orders operations of its own.
+func nodes(durability config.Durability, checkpointInterval uint64) world.Options {
+	o := servers(durability, checkpointInterval)
+	o.Service = newFiles
+	return o
+}
+
+func newFiles() replica.Service {
+	return fsservice.New(fsstate.New(fsservice.NewConfig([32]byte{}, config.DefaultLimits())), time.Hour)
+}
+
+// toys describes nodes with the least that a user of the library must implement.
+func toys(durability config.Durability, checkpointInterval uint64) world.Options {
+	o := servers(durability, checkpointInterval)
+	o.Service = func() replica.Service { return replica.NewToy() }
+	return o
+}
+
+func stopped(o world.Options) world.Options {
+	o.Stopped = true
+	return o
+}
+
+// treeless is a CachedService that is no TreeService, because the field hides a method.
+type treeless struct {
+	*fsservice.Service
+	Tree struct{}
+}
+
+// eachWay runs a test with the storage of bfsd, and with the two others that the library offers.
+func eachWay(t *testing.T, o world.Options, test func(*testing.T, *world.World)) {
+	t.Helper()
+	for way, choose := range map[string]func(*replica.Options){
+		"tree":          func(*replica.Options) {},
+		"cached pages":  func(o *replica.Options) { o.Service = treeless{Service: o.Service.(*fsservice.Service)} },
+		"all in memory": func(o *replica.Options) { o.PageMemory = 0 },
+	} {
+		o.Node = func(_ *world.Replica, o *replica.Options) { choose(o) }
+		t.Run(way, func(t *testing.T) {
+			world.Run(t, o, func(t *testing.T, w *world.World) {
+				test(t, w)
+				if n := w.Replicas[1].Node(); n != nil && n.StorageWay() != way {
+					t.Errorf("the node has taken the way %q", n.StorageWay())
+				}
+			})
+		})
+	}
+}
+
+func await(w *world.World, what string, holds func() bool) {
+	w.T.Helper()
+	w.Await(func() error {
+		if !holds() {
+			return fmt.Errorf("still waiting for %s", what)
+		}
+		return nil
+	})
+}
+
+func awaitVoting(w *world.World, i int) {
+	w.T.Helper()
+	await(w, fmt.Sprintf("replica %d to vote", i), func() bool {
+		s := w.Replicas[i].Status()
+		return s.Root != "" && !s.InDoubt
+	})
+}
+
+// callTimeout is simulated time.
+const callTimeout = 15 * time.Second
+
+// invoke calls a toy service.
+func invoke(t *testing.T, c *client.Client, op string, readOnly bool) string {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), callTimeout)
+	defer cancel()
+	result, err := c.Invoke(ctx, []byte(op), readOnly)
+	if err != nil {
+		t.Fatalf("%s: %v", op, err)
+	}
+	return string(result)
+}
+
+func invokeMany(t *testing.T, c *client.Client, what string, count int) {
+	t.Helper()
+	err := eightAtATime(t.Context(), count, func(ctx context.Context, i int) error {
+		_, err := c.Invoke(ctx, fmt.Appendf(nil, "%s %d", what, i), false)
+		return err
+	})
+	if err != nil {
+		t.Fatalf("%s: %v", what, err)
+	}
+}
+
+// eightAtATime makes count calls, unless one fails.
+func eightAtATime(ctx context.Context, count int, call func(context.Context, int) error) error {
+	calls, ctx := errgroup.WithContext(ctx)
+	calls.SetLimit(8)
+	for i := 0; i < count && ctx.Err() == nil; i++ {
+		calls.Go(func() error {
+			ctx, cancel := context.WithTimeout(ctx, callTimeout)
+			defer cancel()
+			return call(ctx, i)
+		})
+	}
+	return calls.Wait()
+}
