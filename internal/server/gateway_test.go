@@ -1,13 +1,9 @@
 package server
 
 import (
-	"context"
-	"errors"
 	"net"
 	"net/netip"
 	"testing"
-
-	"github.com/prometheus/client_golang/prometheus"
 
 	"bfsd/internal/listen"
 	"bfsd/replica/config"
@@ -48,30 +44,4 @@ func TestAGatewayLeavesTheStandardPortToAReplicaThatNeedsIt(t *testing.T) {
 			also.Close()
 		}
 	}
-}
-
-func TestAGatewayServesWithoutAnOptionalStatusPage(t *testing.T) {
-	simulate(t, func(t *testing.T, s *site) {
-		s.start(s.first, 0, 1, 2, 3)
-		taken, told := errors.New("the port is taken"), make(chan error, 1)
-		m := &member{nfs: "192.0.2.100:12049", status: "192.0.2.100:12080"}
-		s.launch(m, s.first, func(ctx context.Context, o Options) error {
-			g := s.gatewayOptions(o, m, s.key("desk"))
-			g.Listen = func(ctx context.Context, what, addr string) (net.Listener, error) {
-				if addr == m.status {
-					return nil, taken
-				}
-				return o.Listen(ctx, what, addr)
-			}
-			if err := Gateway(ctx, g); !errors.Is(err, taken) {
-				t.Errorf("without its required status page, the gateway ends with: %v", err)
-			}
-			g.Metrics, g.WithoutStatus = prometheus.NewRegistry(), func(err error) { told <- err }
-			return Gateway(ctx, g)
-		})
-		if err := <-told; !errors.Is(err, taken) {
-			t.Errorf("the reason is: %v", err)
-		}
-		s.work(m, 1)
-	})
 }

@@ -143,15 +143,15 @@ func TestNoStatusPathAnswersToForeignNames(t *testing.T) {
 func TestAStartingReplicaIsAliveButNotReady(t *testing.T) {
 	addr := statusAddress(t)
 	for path, want := range map[string]string{"/healthz": "200 ok", "/readyz": "503 not ready: replica 0 starts"} {
-		if code, text := get(http.DefaultClient, addr+path); !strings.HasPrefix(fmt.Sprint(code, " ", text), want) {
+		if code, text := get(addr + path); !strings.HasPrefix(fmt.Sprint(code, " ", text), want) {
 			t.Errorf("%s answers %d %s, want %s", path, code, text, want)
 		}
 	}
 }
 
 // get returns the code 0 and the error if there is no answer.
-func get(c *http.Client, url string) (code int, text string) {
-	answer, err := c.Get("http://" + url)
+func get(url string) (code int, text string) {
+	answer, err := http.Get("http://" + url)
 	if err != nil {
 		return 0, err.Error()
 	}
@@ -161,31 +161,4 @@ func get(c *http.Client, url string) (code int, text string) {
 		return 0, err.Error()
 	}
 	return answer.StatusCode, string(body)
-}
-
-func TestMembersAreReadyOnlyWithAQuorum(t *testing.T) {
-	simulate(t, func(t *testing.T, s *site) {
-		s.start(s.first, 0, 1, 2, 3)
-		gateway := s.gateway(s.first, s.key("desk"))
-		answer := func(path, ofReplica, ofGateway string) {
-			t.Helper()
-			for m, want := range map[*member]string{s.replicas[0]: ofReplica, gateway: ofGateway} {
-				s.await(func() error {
-					if code, text := get(s.web, m.status+path); !strings.HasPrefix(fmt.Sprint(code, " ", text), want) {
-						return fmt.Errorf("%s%s answers %d %s, want %s", m.status, path, code, text, want)
-					}
-					return nil
-				})
-			}
-		}
-		answer("/readyz", "200 ok", "200 ok")
-		s.awaitAgreement()
-		for _, r := range s.replicas[1:] {
-			r.stop()
-		}
-		answer("/readyz", "503 not ready: replica 0 has links to 0 other replicas", "503 not ready: the gateway has links to 1 of 4")
-		answer("/healthz", "200 ok", "200 ok")
-		s.start(s.first, 1, 2)
-		answer("/readyz", "200 ok", "200 ok")
-	})
 }

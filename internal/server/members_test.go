@@ -1,12 +1,9 @@
-package server
+package server_test
 
 import (
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
-	"bfsd/internal/clusterdir"
 	"bfsd/internal/operator"
 	"bfsd/replica/config"
 )
@@ -29,7 +26,7 @@ func replaceKey(t *testing.T, o *operator.Operator, name string) {
 // edited file at fewer replicas neither splits the group nor reverts a command.
 func TestSettingsBelongToTheState(t *testing.T) {
 	simulate(t, func(t *testing.T, s *site) {
-		s.start(s.first, 0, 1, 2, 3)
+		s.start(s.Cluster, 0, 1, 2, 3)
 		op1 := s.operator("op1")
 		replaceKey(t, op1, "desk")
 		retired := s.file()
@@ -49,16 +46,16 @@ func TestSettingsBelongToTheState(t *testing.T) {
 // The replicas restart from a checkpoint that has the gateway, though their files do not.
 func TestAnAddedGatewayServesUntilItIsRemoved(t *testing.T) {
 	simulate(t, func(t *testing.T, s *site) {
-		s.start(s.first, 0, 1, 2, 3)
+		s.start(s.Cluster, 0, 1, 2, 3)
 		op := s.operator("op1")
 		addGateway(t, op, "laptop")
 		file, key := s.file(), s.key("laptop")
 		laptop := s.gateway(file, key)
-		s.work(laptop, 20) // past two checkpoints
-		s.restart(s.first, 0, 1, 2, 3)
-		s.work(laptop, 1)
+		s.work(laptop.Member, 20) // past two checkpoints
+		s.restart(s.Cluster, 0, 1, 2, 3)
+		s.work(laptop.Member, 1)
 		must(op.RemoveClient("laptop"))(t)
-		laptop.stop()
+		s.Must(laptop.Stop())
 		s.restart(file, 0) // no file brings it back
 		s.awaitRefusal(file, key, 0, 1, 2, 3)
 	})
@@ -68,9 +65,9 @@ func TestAnAddedGatewayServesUntilItIsRemoved(t *testing.T) {
 // cluster.toml, and is repeated.
 func TestTheOnlyGatewayIsReplacedByAnother(t *testing.T) {
 	simulate(t, func(t *testing.T, s *site) {
-		s.start(s.first, 0, 1, 2, 3)
+		s.start(s.Cluster, 0, 1, 2, 3)
 		must(s.operator("op1").RemoveClient("desk"))(t)
-		s.save(s.first)
+		s.save(s.Cluster)
 		again := s.operator("op2")
 		must(again.RemoveClient("desk"))(t)
 		addGateway(t, again, "desk")
@@ -78,20 +75,20 @@ func TestTheOnlyGatewayIsReplacedByAnother(t *testing.T) {
 		if key.Principal.ID != 103 {
 			t.Errorf("the new gateway is %v, want the first unused number", key.Principal)
 		}
-		s.work(s.gateway(s.file(), key), 1)
+		s.work(s.gateway(s.file(), key).Member, 1)
 	})
 }
 
 func TestANewClusterTakesCommandsBeforeItsLastMachineComes(t *testing.T) {
 	simulate(t, func(t *testing.T, s *site) {
-		s.start(s.first, 0, 1, 2)
+		s.start(s.Cluster, 0, 1, 2)
 		op := s.operator("op1")
 		addGateway(t, op, "laptop")
 		must(op.RemoveClient("desk"))(t)
 		must(op.Resize(64<<20, 0))(t)
-		s.start(s.first, 3)
+		s.start(s.Cluster, 3)
 		s.awaitAgreement()
-		if size := s.status(3).Files.BytesMax; size != 64<<20 {
+		if size := s.Replicas[3].Published().Files.BytesMax; size != 64<<20 {
 			t.Errorf("the last replica has a file system of %d bytes", size)
 		}
 	})
@@ -101,35 +98,33 @@ func TestANewClusterTakesCommandsBeforeItsLastMachineComes(t *testing.T) {
 // meanwhile, nor one that has lost its disk. The gateway needs only the new key.
 func TestAReplacedKeyStaysRefused(t *testing.T) {
 	simulate(t, func(t *testing.T, s *site) {
-		s.start(s.first, 0, 1, 2, 3)
+		s.start(s.Cluster, 0, 1, 2, 3)
 		old := s.key("desk")
-		desk := s.gateway(s.first, old)
-		s.work(desk, 3)
-		s.replicas[3].stop()
+		desk := s.gateway(s.Cluster, old)
+		s.work(desk.Member, 3)
+		s.Must(s.Replicas[3].Stop())
 		replaceKey(t, s.operator("op1"), "desk")
-		if s.mkdir(desk, "once") == nil {
+		if s.mkdir(desk.Member, "once") == nil {
 			t.Error("a call with the old key was answered")
 		}
-		desk.stop()
-		s.awaitRefusal(s.first, old, 0, 1, 2)
-		desk = s.gateway(s.first, s.key("desk"))
-		if err := s.mkdir(desk, "once"); err != nil { // it exists if the first call was executed
+		s.Must(desk.Stop())
+		s.awaitRefusal(s.Cluster, old, 0, 1, 2)
+		desk = s.gateway(s.Cluster, s.key("desk"))
+		if err := s.mkdir(desk.Member, "once"); err != nil { // it exists if the first call was executed
 			t.Errorf("with the new key: %v", err)
 		}
 
-		s.start(s.first, 3)
+		s.start(s.Cluster, 3)
 		s.awaitAgreement()
-		s.awaitRefusal(s.first, old, 3)
+		s.awaitRefusal(s.Cluster, old, 3)
 
-		for _, r := range s.replicas {
-			r.stop()
+		for _, r := range s.Replicas {
+			s.Must(r.Stop())
 		}
-		if err := os.RemoveAll(filepath.Join(clusterdir.Replica(s.dir, 2), "store")); err != nil {
-			t.Fatal(err)
-		}
-		s.start(s.first, 0, 1, 2, 3)
-		s.work(desk, 40) // past everything that replica 2 can have voted for
+		wipeStore(s.Replicas[2])
+		s.start(s.Cluster, 0, 1, 2, 3)
+		s.work(desk.Member, 40) // past everything that replica 2 can have voted for
 		s.awaitAgreement()
-		s.awaitRefusal(s.first, old, 0, 1, 2, 3)
+		s.awaitRefusal(s.Cluster, old, 0, 1, 2, 3)
 	})
 }

@@ -1,4 +1,4 @@
-package server
+package server_test
 
 import (
 	"fmt"
@@ -6,25 +6,28 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"bfsd/internal/test/tier"
 )
 
 // Not even root can remove the name that /proc has for an open file, so it stands for a read-only one.
 func TestAReadOnlyJoinKeyIsReportedAndNotUsedAgain(t *testing.T) {
-	simulateChanges(t, nil, func(t *testing.T, c *changer) {
-		m := c.newcomer(3)
-		m.stop()
-		key := must(os.Open(filepath.Join(m.dir, "key")))(t)
+	tier.Long(t)
+	simulateChanges(t, nil, func(t *testing.T, s *site) {
+		m := s.newcomer(3)
+		s.Must(m.Stop())
+		key := must(os.Open(filepath.Join(m.Dir, "key")))(t)
 		defer key.Close()
 		must(0, os.Remove(key.Name()))(t)
-		m.keyFile = fmt.Sprint("/proc/self/fd/", key.Fd())
-		c.change(4, c.run(c.first, m))
-		c.awaitLog(m, "cannot erase a key")
-		c.restart(c.first, 3)
-		if old := c.statusOf(m).Epoch.OldKeys; !slices.Equal(old, []string{m.keyFile}) {
+		m.KeyFile = fmt.Sprint("/proc/self/fd/", key.Fd())
+		s.change(4, s.run(s.Cluster, m))
+		m.AwaitLog("cannot erase a key")
+		s.restart(s.Cluster, 3)
+		if old := m.Published().Epoch.OldKeys; !slices.Equal(old, []string{m.KeyFile}) {
 			t.Errorf("its status names the old keys %q", old)
 		}
-		c.change(4, c.newcomer(3))
-		m.stop()
-		c.awaitRetirement(c.run(c.first, m))
+		s.change(4, s.newcomer(3))
+		s.Must(m.Stop())
+		s.awaitRetirement(s.run(s.Cluster, m))
 	})
 }

@@ -1,21 +1,14 @@
 package server
 
 import (
-	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
-	"os"
-	"path/filepath"
-	"slices"
-	"strings"
 	"testing"
 	"time"
 
 	"pgregory.net/rapid"
 
-	"bfsd/internal/clusterdir"
 	"bfsd/internal/verdict"
 )
 
@@ -94,79 +87,6 @@ func TestRecoveryIsPutOffBesideADeadReplica(t *testing.T) {
 	if periods := now.Sub(began).Seconds() / period.Seconds(); periods < putOffMost || periods > putOffMost+2 {
 		t.Errorf("the replica recovers after %.1f periods, want %d or a little more", periods, putOffMost)
 	}
-}
-
-// rot flips bits in the log of a running replica, like a failing disk. The replica notices only
-// when it reads the log.
-type rot struct {
-	store   string
-	flipped map[string]int64
-}
-
-func (r *rot) flip(t *testing.T) {
-	t.Helper()
-	logs, err := filepath.Glob(filepath.Join(r.store, "*.log"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, path := range logs {
-		content, err := os.ReadFile(path)
-		used := int64(len(bytes.TrimRight(content, "\x00"))) // zeros are for records to come
-		if err != nil || used < 4096 || used/2 <= r.flipped[path]+1 {
-			continue // removed meanwhile, or not larger
-		}
-		at := used / 2
-		f, err := os.OpenFile(path, os.O_RDWR, 0)
-		if err != nil {
-			continue
-		}
-		b := make([]byte, 1)
-		if _, err := f.ReadAt(b, at); err != nil {
-			t.Error(err)
-		}
-		b[0] ^= 0x10
-		if _, err := f.WriteAt(b, at); err != nil {
-			t.Error(err)
-		}
-		if err := f.Close(); err != nil {
-			t.Error(err)
-		}
-		r.flipped[path] = at
-	}
-}
-
-// Replicas restart in turn, never two at once, while a client works without errors. One whose log
-// was silently damaged detects that, and then has the others' state.
-func TestReplicasRecoverInTurn(t *testing.T) {
-	simulate(t, func(t *testing.T, s *site) {
-		s.first.Recovery.PeriodS = 40
-		s.start(s.first, 0, 1, 2, 3)
-		desk := s.gateway(s.first, s.key("desk"))
-		s.awaitAgreement()
-		bad := &rot{store: filepath.Join(clusterdir.Replica(s.dir, 2), "store"), flipped: map[string]int64{}}
-		s.await(func() (err error) {
-			s.work(desk, 2)
-			if s.replicas[2].restarts.Load() == 0 {
-				bad.flip(t)
-			}
-			var away []int
-			for id, r := range s.replicas {
-				if r.restarts.Load() == 0 {
-					err = fmt.Errorf("replica %d has not recovered", id)
-				} else if now := s.status(id); now.UptimeMs < 5000 { // a start takes no simulated time
-					away = append(away, id)
-				}
-			}
-			if len(away) > 1 {
-				t.Errorf("replicas %v recover at the same time", away)
-			}
-			return err
-		})
-		if found := s.status(2).Damage; !slices.ContainsFunc(found, func(d string) bool { return strings.Contains(d, "log") || strings.Contains(d, "WAL") }) {
-			t.Errorf("replica 2 found %q, not its log", found)
-		}
-		s.awaitAgreement()
-	})
 }
 
 func TestRecoveryReliesOnNoLiar(t *testing.T) {

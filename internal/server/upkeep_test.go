@@ -1,4 +1,4 @@
-package server
+package server_test
 
 import (
 	"slices"
@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"bfsd/fsstate"
+	"bfsd/internal/server"
 	"bfsd/replica/observe"
 )
 
@@ -13,16 +14,16 @@ import (
 // it, too.
 func TestReplicasFollowTheSchedule(t *testing.T) {
 	simulate(t, func(t *testing.T, s *site) {
-		s.start(s.first, 0, 2, 3)
+		s.start(s.Cluster, 0, 2, 3)
 		due := must(s.operator("op1").OrderSnapshots(func(_ *fsstate.GetSnapshotsResult, order *fsstate.SnapshotOrder) error {
 			order.Schedule = &fsstate.Schedule{Every: 60, Hourly: 1}
 			return nil
 		}, func(uint32) {}))(t).Due
-		time.Sleep(time.Until(time.Unix(0, int64(due))) + upkeepPause)
+		time.Sleep(time.Until(time.Unix(0, int64(due))) + server.UpkeepPause)
 		returned := time.Now().UnixMilli() // from now on the cluster is not idle
-		s.start(s.first, 1)
+		s.start(s.Cluster, 1)
 		s.awaitAgreement()
-		list := s.status(1).Files.Snapshots
+		list := s.Replicas[1].Published().Files.Snapshots
 		if !slices.ContainsFunc(list, func(s observe.Snapshot) bool {
 			return s.Scheduled && s.TakenMs >= int64(due)/1e6 && s.TakenMs < returned
 		}) {

@@ -11,26 +11,34 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"bfsd/internal/epoch"
 	"bfsd/internal/epoch/follow"
 	"bfsd/internal/test/chaintest"
-	"bfsd/internal/test/simtime"
+	"bfsd/internal/test/simnet"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
 	"bfsd/replica/transport"
 	"bfsd/replica/wire"
 )
 
-func serve(t *testing.T, answer func(net.Conn), replicas ...config.Replica) {
+func simulate(t *testing.T, test func(*testing.T, *simnet.Network)) {
+	synctest.Test(t, func(t *testing.T) {
+		t.Cleanup(func() { time.Sleep(time.Second) }) // for what is still on the lines
+		test(t, simnet.New())
+	})
+}
+
+func serve(t *testing.T, n *simnet.Network, answer func(net.Conn), replicas ...config.Replica) {
 	for _, r := range replicas {
-		go transport.ServeChain(t.Context(), simtime.Listen(t, r.Peer), answer, nil)
+		go transport.ServeChain(t.Context(), n.Listen(r.Peer), answer, nil)
 	}
 }
 
 // watch runs Watch for a gateway that gets no link, for a minute at most.
-func watch(t *testing.T, h *chaintest.History, k *follow.Keeper) time.Duration {
+func watch(t *testing.T, n *simnet.Network, h *chaintest.History, k *follow.Keeper) time.Duration {
 	keys, err := k.Chain().Cluster().Keyring(h.Gateway)
 	h.Must(err)
 	links, err := transport.New(transport.Config{Self: keys.Self(), Keys: keys, Handler: func(wire.Principal, []byte) {}})
@@ -39,7 +47,7 @@ func watch(t *testing.T, h *chaintest.History, k *follow.Keeper) time.Duration {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	began := time.Now()
-	k.Watch(ctx, simtime.Dialer(t), links)
+	k.Watch(ctx, n.Dial, links)
 	return time.Since(began)
 }
 
@@ -64,21 +72,21 @@ func TestOneRetiredReplicaAmongLiarsLeadsToTheNewestEpoch(t *testing.T) {
 		"another cluster": moved(t, 1).Keeper(1).Answer,
 	} {
 		t.Run(name, func(t *testing.T) {
-			simtime.Test(t, func(t *testing.T) {
-				serve(t, lie, h.In(0).Replicas[0], h.In(0).Replicas[2], h.In(0).Replicas[3])
+			simulate(t, func(t *testing.T, n *simnet.Network) {
+				serve(t, n, lie, h.In(0).Replicas[0], h.In(0).Replicas[2], h.In(0).Replicas[3])
 				alone := h.Keeper(0)
-				_ = alone.Refresh(t.Context(), simtime.Dialer(t)) // it must end
+				_ = alone.Refresh(t.Context(), n.Dial) // it must end
 				if c := alone.Chain(); c.Epoch() > 0 && c.Cluster().Epoch != h.In(1).Epoch {
 					t.Errorf("liars have led to %+v", c.Cluster().Epoch)
 				}
-				serve(t, h.Keeper(2).Answer, h.In(0).Replicas[1])
-				serve(t, h.Keeper(5).Answer, h.In(5).Replicas...)
+				serve(t, n, h.Keeper(2).Answer, h.In(0).Replicas[1])
+				serve(t, n, h.Keeper(5).Answer, h.In(5).Replicas...)
 				k, began := h.Keeper(0), time.Now()
-				if err := k.Refresh(t.Context(), simtime.Dialer(t)); err != nil || time.Since(began) > 100*time.Millisecond {
+				if err := k.Refresh(t.Context(), n.Dial); err != nil || time.Since(began) > 100*time.Millisecond {
 					t.Errorf("after %v: %v", time.Since(began), err)
 				}
 				expectChain(t, k, 5, 0)
-				if took := watch(t, h, h.Keeper(0)); took > 300*time.Millisecond {
+				if took := watch(t, n, h, h.Keeper(0)); took > 300*time.Millisecond {
 					t.Errorf("Watch took %v", took)
 				}
 			})
@@ -87,24 +95,24 @@ func TestOneRetiredReplicaAmongLiarsLeadsToTheNewestEpoch(t *testing.T) {
 }
 
 func TestRefreshFetchesMissingLinksFromAGivenAddress(t *testing.T) {
-	simtime.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T, n *simnet.Network) {
 		h := moved(t, 5)
 		k, other := open(h, 3, ""), h.In(5).Replicas[0]
-		serve(t, h.Keeper(5).Answer, other)
-		if k.Refresh(t.Context(), simtime.Dialer(t)) == nil {
+		serve(t, n, h.Keeper(5).Answer, other)
+		if k.Refresh(t.Context(), n.Dial) == nil {
 			t.Error("no error, although nobody has answered")
 		}
-		h.Must(k.Refresh(t.Context(), simtime.Dialer(t), other.Peer))
+		h.Must(k.Refresh(t.Context(), n.Dial, other.Peer))
 		expectChain(t, k, 5, 0)
 	})
 }
 
 func TestWatchTriesFormerAddressesWithoutAQuorum(t *testing.T) {
-	simtime.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T, n *simnet.Network) {
 		h := moved(t, 2)
-		serve(t, h.Keeper(2).Answer, h.In(0).Replicas[0])
+		serve(t, n, h.Keeper(2).Answer, h.In(0).Replicas[0])
 		k := h.Keeper(1)
-		watch(t, h, k)
+		watch(t, n, h, k)
 		expectChain(t, k, 2, 0)
 	})
 }
@@ -122,21 +130,21 @@ func outdated(file config.Cluster, replicas int, operator bool) *config.Cluster 
 }
 
 func TestARefusedLinkIsLoggedOnce(t *testing.T) {
-	simtime.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T, n *simnet.Network) {
 		h := moved(t, 1)
 		var log bytes.Buffer
 		k, err := follow.Open(outdated(*h.In(0), 0, true), "", follow.Log(slog.New(slog.NewTextHandler(&log, nil))))
 		h.Must(err)
 		var asked atomic.Int64
 		ahead, replicas := h.Keeper(1), h.In(0).Replicas
-		serve(t, func(conn net.Conn) { asked.Add(1); ahead.Answer(conn) }, replicas[0])
-		serve(t, h.Keeper(0).Answer, replicas[1])
-		if err := k.Refresh(t.Context(), simtime.Dialer(t)); err != nil {
+		serve(t, n, func(conn net.Conn) { asked.Add(1); ahead.Answer(conn) }, replicas[0])
+		serve(t, n, h.Keeper(0).Answer, replicas[1])
+		if err := k.Refresh(t.Context(), n.Dial); err != nil {
 			t.Errorf("one replica, which may lie, fails a command: %v", err)
 		}
-		watch(t, h, k)
-		serve(t, ahead.Answer, replicas[2])
-		if err := k.Refresh(t.Context(), simtime.Dialer(t)); !errors.Is(err, epoch.ErrUntrusted) {
+		watch(t, n, h, k)
+		serve(t, n, ahead.Answer, replicas[2])
+		if err := k.Refresh(t.Context(), n.Dial); !errors.Is(err, epoch.ErrUntrusted) {
 			t.Errorf("got %v, want ErrUntrusted", err)
 		}
 		expectChain(t, k, 0, 0)
@@ -148,12 +156,12 @@ func TestARefusedLinkIsLoggedOnce(t *testing.T) {
 
 func TestOnlyAQuorumOfKnownKeysStandsInForAnOperator(t *testing.T) {
 	for unknown, want := range map[int]uint64{0: 2, 2: 0, 4: 0} {
-		simtime.Test(t, func(t *testing.T) {
+		simulate(t, func(t *testing.T, n *simnet.Network) {
 			h := moved(t, 2)
 			k, err := follow.Open(outdated(*h.In(0), unknown, true), "", follow.Log(slog.New(slog.DiscardHandler)))
 			h.Must(err)
-			serve(t, h.Keeper(2).Answer, h.In(0).Replicas[1:]...)
-			if err := k.Refresh(t.Context(), simtime.Dialer(t)); errors.Is(err, epoch.ErrUntrusted) != (want == 0) {
+			serve(t, n, h.Keeper(2).Answer, h.In(0).Replicas[1:]...)
+			if err := k.Refresh(t.Context(), n.Dial); errors.Is(err, epoch.ErrUntrusted) != (want == 0) {
 				t.Errorf("with %d unknown replicas: %v", unknown, err)
 			}
 			expectChain(t, k, want, 0)
@@ -162,10 +170,10 @@ func TestOnlyAQuorumOfKnownKeysStandsInForAnOperator(t *testing.T) {
 }
 
 func TestAStrangerThatAsksNothingIsSentAway(t *testing.T) {
-	simtime.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T, n *simnet.Network) {
 		h := moved(t, 1)
-		serve(t, h.Keeper(1).Answer, h.In(0).Replicas[0])
-		conn, err := transport.DialChain(t.Context(), simtime.Dialer(t), h.In(0).Replicas[0].Peer)
+		serve(t, n, h.Keeper(1).Answer, h.In(0).Replicas[0])
+		conn, err := transport.DialChain(t.Context(), n.Dial, h.In(0).Replicas[0].Peer)
 		h.Must(err)
 		defer conn.Close()
 		began := time.Now()

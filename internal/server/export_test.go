@@ -1,0 +1,6 @@
+package server
+
+const (
+	StallLooks  = stallLooks
+	UpkeepPause = upkeepPause
+)
