@@ -1,59 +1,13 @@
 package fsservice
 
 import (
-	"bytes"
-	"fmt"
 	"math/rand/v2"
 	"testing"
 	"time"
 
 	"bfsd/fsstate"
-	"bfsd/internal/test/simtime"
 	"bfsd/replica/promise"
 )
-
-// A reader of a large file gets most of it from the copy, and always the newest contents.
-func TestAGatewayReadsAhead(t *testing.T) {
-	simtime.Test(t, func(t *testing.T) {
-		both := followed(t, "a", "b")
-		ctx := t.Context()
-		const piece, pieces = 128 << 10, 40
-		content := make([]byte, pieces*piece)
-		rng := rand.New(rand.NewPCG(1, 2))
-		for i := range content {
-			content[i] = byte(rng.Uint32())
-		}
-		f := both[0]
-		root := call[*fsstate.LookupResult](ctx, t, f, &fsstate.Resolve{Path: "/"}).Object
-		file := call[*fsstate.CreateResult](ctx, t, f, &fsstate.Create{Dir: root, Name: "file"}).Object
-		for at := 0; at < len(content); at += fsstate.IOMax {
-			call[*fsstate.WriteResult](ctx, t, f, &fsstate.Write{Object: file, Offset: uint64(at), Data: content[at:min(len(content), at+fsstate.IOMax)]})
-		}
-		read := func() {
-			t.Helper()
-			for at := 0; at < len(content); at += piece {
-				got := call[*fsstate.ReadResult](ctx, t, f, &fsstate.Read{Object: file, Offset: uint64(at), Count: piece})
-				if !bytes.Equal(got.Data, content[at:at+piece]) || got.EOF != (at+piece == len(content)) {
-					t.Fatalf("the read at %d returns wrong data", at)
-				}
-			}
-		}
-		f.follows(ctx, t, file)
-		undisturbed(t, func() string {
-			before := f.Stats().Answered
-			read()
-			if answered := f.Stats().Answered - before; answered < pieces*3/4 {
-				return fmt.Sprintf("the copy answered %d of %d reads", answered, pieces)
-			}
-			return ""
-		})
-		for i, writer := range both { // the second one ends the promise
-			copy(content[20*piece+5:], []byte{byte(i), 'n', 'e', 'w'})
-			call[*fsstate.WriteResult](ctx, t, writer, &fsstate.Write{Object: file, Offset: 20*piece + 5, Data: content[20*piece+5:][:4]})
-			read()
-		}
-	})
-}
 
 func TestReadersAreToldApart(t *testing.T) {
 	const count, size = 64 << 10, 64 << 20

@@ -1,4 +1,4 @@
-package fsservice
+package fsservice_test
 
 import (
 	"context"
@@ -6,47 +6,54 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"bfsd/fsstate"
+	"bfsd/internal/fsservice"
 	"bfsd/internal/test/tier"
+	"bfsd/internal/test/world"
 )
 
 // Two gateways write rising numbers into each piece of a large file, while both read it from front to back. Each read must give a
 // number at least as high as the last one that anybody knew of when the read began.
 func TestNoReaderOfALargeFileIsBehind(t *testing.T) {
 	tier.Long(t)
-	both := followed(t, "a", "b")
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	const piece, pieces, rounds = 128 << 10, 12, 30
-	file := largeFile(t, both[0], "file", pieces*piece)
-	var known [pieces]atomic.Uint32
-	var reads sync.WaitGroup
-	read := func(f *Follower) {
-		for at := range uint64(pieces) {
-			least := known[at].Load()
-			data := call[*fsstate.ReadResult](context.WithoutCancel(ctx), t, f, &fsstate.Read{Object: file, Offset: at * piece, Count: piece}).Data
-			if number := binary.BigEndian.Uint32(data); number < least {
-				t.Errorf("a gateway reads %d in piece %d after somebody knew of %d", number, at, least)
+	undisturbed(t, func(t *testing.T, w *world.World) {
+		both := []*fsservice.Follower{follower(w, "a"), follower(w, "b")}
+		ctx, cancel := context.WithCancel(w.Context())
+		defer cancel()
+		const piece, pieces = 128 << 10, 12
+		turn := tier.Stretch[uint32](4, 10)
+		file := largeFile(w, both[0], "file", pieces*piece)
+		var known [pieces]atomic.Uint32
+		var reads sync.WaitGroup
+		read := func(f *fsservice.Follower) {
+			for at := range uint64(pieces) {
+				time.Sleep(4 * readPause)
+				least := known[at].Load()
+				data := call[*fsstate.ReadResult](context.WithoutCancel(ctx), t, f, &fsstate.Read{Object: file, Offset: at * piece, Count: piece}).Data
+				if number := binary.BigEndian.Uint32(data); number < least {
+					t.Errorf("a gateway reads %d in piece %d after somebody knew of %d", number, at, least)
+				}
 			}
 		}
-	}
-	for _, f := range both {
-		reads.Go(func() {
-			for ctx.Err() == nil && !t.Failed() {
+		for _, f := range both {
+			reads.Go(func() {
+				for ctx.Err() == nil && !t.Failed() {
+					read(f)
+				}
+			})
+		}
+		for number := range 3 * turn {
+			f := both[number/turn%2] // each for some time, so that the other one's promises hold meanwhile
+			at := uint64(number*7) % pieces
+			call[*fsstate.WriteResult](ctx, t, f, &fsstate.Write{Object: file, Offset: at * piece, Data: binary.BigEndian.AppendUint32(nil, number+1)})
+			known[at].Store(number + 1)
+			for before := f.Stats().Answered; f.Stats().Answered < before+2*pieces && !t.Failed(); {
 				read(f)
 			}
-		})
-	}
-	for number := range uint32(rounds) {
-		f := both[number/10%2] // each for some time, so that the other one's promises hold meanwhile
-		at := uint64(number*7) % pieces
-		call[*fsstate.WriteResult](ctx, t, f, &fsstate.Write{Object: file, Offset: at * piece, Data: binary.BigEndian.AppendUint32(nil, number+1)})
-		known[at].Store(number + 1)
-		for before := f.Stats().Answered; f.Stats().Answered < before+2*pieces && !t.Failed(); {
-			read(f)
 		}
-	}
-	cancel()
-	reads.Wait()
+		cancel()
+		reads.Wait()
+	})
 }

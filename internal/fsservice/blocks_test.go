@@ -1,80 +1,60 @@
-package fsservice
+package fsservice_test
 
 import (
 	"bytes"
 	"errors"
-	"os"
-	"path/filepath"
+	"io"
 	"testing"
-	"time"
 
 	"bfsd/fsstate"
-	"bfsd/internal/test/simtime"
 	"bfsd/internal/test/tier"
-	"bfsd/replica/config"
+	"bfsd/internal/test/world"
 )
 
 // A replica's file of blocks is damaged while it is stopped. A bad sector costs its pages when they are needed, and the loss of the whole file
 // a state transfer. Neither costs a vote.
 func TestDamagedBlocksComeFromTheOthers(t *testing.T) {
 	tier.Long(t)
-	for name, c := range map[string]struct {
-		damage    func(path string) error
-		transfers bool
-	}{
-		"a sector": {damage: func(path string) error {
-			b, err := os.ReadFile(path)
-			if err != nil {
-				return err
-			}
-			at := bytes.Index(b, bytes.Repeat([]byte{7, 1}, 2048))
-			if at < 0 {
-				return errors.New("no block has the eighth write")
-			}
-			clear(b[at:][:512])
-			return os.WriteFile(path, b, 0o600)
-		}},
-		"the file": {damage: os.Remove, transfers: true},
-	} {
+	for name, transfers := range map[string]bool{"a sector": false, "the file": true} {
 		t.Run(name, func(t *testing.T) {
-			simtime.Test(t, func(t *testing.T) {
-				tunables := config.DefaultTunables()
-				tunables.CheckpointInterval = 8
-				g := tunedGroup(t, 8, tunables)
-				g.memory = 1 << 20
-				for i := range 3 {
-					defer g.run(g.open(i, filepath.Join(t.TempDir(), "store"), g.genesis))()
-				}
-				dir, said := filepath.Join(t.TempDir(), "store"), make(news, 1000)
-				g.log = said
-				stop := g.run(g.open(3, dir, g.genesis))
-				time.Sleep(5 * time.Second) // simulated: the replicas tell each other their rules, and begin with blocks
-				call := g.user()
-				root := call(&fsstate.Resolve{Path: "/"}).(*fsstate.LookupResult).Object
-				file := call(&fsstate.Create{Dir: root, Name: "new"}).(*fsstate.CreateResult).Object
-				for at := range uint64(40) {
-					call(&fsstate.Write{Object: file, Offset: at << 16, Data: bytes.Repeat([]byte{byte(at), 1}, 1<<15)})
-				}
-				stop()
-				if err := c.damage(filepath.Join(dir, "blocks")); err != nil {
-					t.Fatal(err)
-				}
-				node := g.open(3, dir, g.genesis)
-				stop = g.run(node)
-				call(&fsstate.Write{Object: file, Offset: 7<<16 + 1, Data: []byte("x")}) // all replicas need the rest of the page
-				if c.transfers {
-					g.awaitTransfer(node)
+			withFiles(t, inBlocks, 1, func(t *testing.T, g *group) {
+				g.Cluster.Tunables.CheckpointInterval = 8
+				g.Start()
+				r, file := g.Replicas[3], g.create(40)
+				g.AwaitEqual()
+				g.Must(r.Stop())
+				if transfers {
+					g.Must(diskOf(r).Remove(blocksFile))
 				} else {
-					said.await(t, "written elsewhere")
+					g.Must(erase(r, blocksFile, g.findBlock(r, bytes.Repeat([]byte{7, 1}, 2048)), 512))
 				}
-				if s, err := node.Status(t.Context()); err != nil || s.InDoubt || (s.Rejoin.Transfers > 0) != c.transfers {
-					t.Errorf("its status is %+v, %v", s, err)
+				g.Must(r.Start())
+				g.call(&fsstate.Write{Object: file, Offset: 7<<16 + 1, Data: []byte("x")}) // all replicas need the rest of the page
+				if transfers {
+					g.awaitTransfer(r)
+				} else {
+					r.AwaitLog("written elsewhere")
 				}
-				stop()
-				if err := g.readable(3, dir); err != nil {
+				if s := r.Status(); s.Root == "" || s.InDoubt || (s.Rejoin.Transfers > 0) != transfers || r.Restarts() > 0 {
+					t.Errorf("after %d restarts its status is %+v", r.Restarts(), s)
+				}
+				g.Stop()
+				if err := g.readable(r); err != nil {
 					t.Error(err)
 				}
 			})
 		})
 	}
+}
+
+func (g *group) findBlock(r *world.Replica, page []byte) int64 {
+	f, err := diskOf(r).Open(blocksFile)
+	g.Must(err)
+	blocks, err := io.ReadAll(f)
+	g.Must(errors.Join(err, f.Close()))
+	at := bytes.Index(blocks, page)
+	if at < 0 {
+		g.T.Fatal("no block has the page")
+	}
+	return int64(at)
 }

@@ -304,3 +304,11 @@ func TestACopyIsRightInAnyOrderOfResults(t *testing.T) {
 		t.Errorf("the copy answered %d questions only, %d of them from pieces of large files", answered, pieces)
 	}
 }
+
+// Replicas of another release may agree on a result that this one does not know. Asking again would not help.
+func TestAnUnknownResultIsAnError(t *testing.T) {
+	r := reply{Outcome: client.Outcome{Result: []byte("garbage")}}
+	if r.decode(fsstate.KindRemove); r.result.(*fsstate.RemoveResult).Status != fsstate.EBADOP {
+		t.Errorf("%+v", r.result)
+	}
+}

@@ -1,19 +1,18 @@
-package fsservice
+package fsservice_test
 
 import (
 	"bytes"
 	"context"
 	"encoding/binary"
 	"fmt"
-	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
-
 	"bfsd/fsstate"
+	"bfsd/internal/fsservice"
 	"bfsd/internal/spill"
-	"bfsd/internal/test/simtime"
+	"bfsd/internal/test/crashdisk"
 	"bfsd/internal/test/tier"
 	"bfsd/replica"
 	"bfsd/replica/transfer"
@@ -21,13 +20,13 @@ import (
 )
 
 // fetch fetches a state into a service, and stops when so many bytes have come.
-func fetch(t *testing.T, state replica.Snapshot, into *Service, cache *transfer.Cache, until uint64) (fetched uint64, err error) {
+func fetch(t *testing.T, state replica.Snapshot, into *fsservice.Service, cache *transfer.Cache, until uint64) (fetched uint64, err error) {
 	t.Helper()
 	return fetchEach(t, state, into, cache, until, nil)
 }
 
 // fetchEach is fetch, which gives each the pairs.
-func fetchEach(t *testing.T, state replica.Snapshot, into *Service, cache *transfer.Cache, until uint64, each func(key, value []byte) error) (fetched uint64, err error) {
+func fetchEach(t *testing.T, state replica.Snapshot, into *fsservice.Service, cache *transfer.Cache, until uint64, each func(key, value []byte) error) (fetched uint64, err error) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -57,7 +56,7 @@ func fetchEach(t *testing.T, state replica.Snapshot, into *Service, cache *trans
 func TestAStateTransferKeepsWhatItHas(t *testing.T) {
 	config := fsstate.Config{Seed: fsstate.Seed{1}}
 	source := filled(t, config, 16)
-	into, cache := New(fsstate.New(config), time.Hour), transfer.NewCache(nil, "")
+	into, cache := fsservice.New(fsstate.New(config), time.Hour), transfer.NewCache(nil, "")
 	old := source.Snapshot()
 	size := old.Size()
 	first, err := fetch(t, old, into, cache, size*9/10)
@@ -77,12 +76,12 @@ func TestAStateTransferKeepsWhatItHas(t *testing.T) {
 // memory.
 func TestABackupKeepsWhatItHas(t *testing.T) {
 	tier.Long(t)
-	simtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		config := fsstate.Config{Seed: fsstate.Seed{1}}
-		source, fs, pages := filled(t, config, 64), fsstate.New(config), spill.Beside(t.TempDir())
+		source, fs, pages := filled(t, config, tier.Stretch(16, 64)), fsstate.New(config), spill.Beside(t.TempDir())
 		defer pages.Close()
-		fs.CachePages(pages, 0)
-		into, fetched := New(fs, time.Hour), uint64(0)
+		fs.CachePages(pages, tier.Stretch[uint64](3<<20, 0)) // without any, each page is read many times
+		into, fetched := fsservice.New(fs, time.Hour), uint64(0)
 		size := source.Snapshot().Size()
 		for attempt := uint64(1); ; attempt++ {
 			mkdir := &fsstate.Op{Args: &fsstate.Mkdir{Dir: rootOf(t, source), Name: fmt.Sprint(attempt)}}
@@ -119,32 +118,38 @@ func TestABackupKeepsWhatItHas(t *testing.T) {
 // A replica was killed when it had fetched nine tenths of the state.
 func TestARestartedReplicaGoesOnWithItsStateTransfer(t *testing.T) {
 	tier.Long(t)
-	simtime.Test(t, func(t *testing.T) {
-		const mib = 16
-		g := newGroup(t, mib)
-		for i := range 3 {
-			defer g.run(g.open(i, filepath.Join(t.TempDir(), "store"), g.genesis))()
-		}
-		dir, none := filepath.Join(t.TempDir(), "store"), filepath.Join(t.TempDir(), "none")
-		g.open(3, dir, none).Close()
-		config := fsstate.Config{Seed: fsstate.Seed(g.cluster.Seed)}
-		state := filled(t, config, mib).Snapshot()
-		cache := transfer.NewCache(vfs.Default, filepath.Join(dir, "state-transfer"))
-		if _, err := fetch(t, state, New(fsstate.New(config), time.Hour), cache, state.Size()*9/10); err == nil {
-			t.Fatal("the transfer was not interrupted")
-		}
-		cache.Close()
-		n := g.open(3, dir, none)
-		defer g.run(n)()
-		if s := g.awaitTransfer(n); s.Rejoin.TransferredBytes > state.Size()/5 {
-			t.Errorf("of %d bytes it fetched %d again", state.Size(), s.Rejoin.TransferredBytes)
-		}
-	})
+	const mib = 8
+	// Without a limit, the store has no index, and the fetched nodes wait in a file.
+	for name, memory := range map[string]uint64{"little memory": 1 << 20, "no limit": 0} {
+		t.Run(name, func(t *testing.T) {
+			withFiles(t, inBlocks, mib, func(t *testing.T, g *group) {
+				r := g.startThree()
+				r.PageMemory = memory
+				r.Machine.Limit(0, 1e6) // the test must not miss the moment
+				r.Disk.Set(func(d *crashdisk.State) { d.Content = crashdisk.New() })
+				g.Must(r.Start())
+				for ctx := g.Context(); r.Status().Rejoin.FetchedBytes < mib<<20*9/10; time.Sleep(50 * time.Millisecond) {
+					g.Must(ctx.Err())
+				}
+				if r.Status().Rejoin.Transfers > 0 {
+					t.Fatal("the transfer was not interrupted")
+				}
+				r.Kill()
+				g.Must(r.Start())
+				if s := g.awaitTransfer(r); s.Rejoin.TransferredBytes > mib<<20/5 {
+					t.Errorf("of %d MiB it fetched %d bytes again", mib, s.Rejoin.TransferredBytes)
+				}
+			})
+		})
+	}
 }
 
-func rootOf(t testing.TB, s *Service) fsstate.Handle {
+// firstClient is a gateway that the exports of a new cluster name.
+const firstClient = 100
+
+func rootOf(t testing.TB, s *fsservice.Service) fsstate.Handle {
 	t.Helper()
-	reply, _ := s.Query(1, fsstate.EncodeOp(&fsstate.Op{Args: &fsstate.Resolve{Path: "/"}}))
+	reply, _ := s.Query(firstClient, fsstate.EncodeOp(&fsstate.Op{Args: &fsstate.Resolve{Path: "/"}}))
 	found, err := fsstate.DecodeResult(fsstate.KindResolve, reply)
 	if err != nil {
 		t.Fatal(err)

@@ -1,136 +1,98 @@
-package fsservice
+package fsservice_test
 
 import (
-	"context"
+	"errors"
+	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
-	"sync/atomic"
+	"slices"
 	"syscall"
 	"testing"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"bfsd/fsstate"
-	"bfsd/internal/test/simtime"
 	"bfsd/internal/test/tier"
-	"bfsd/replica"
-	"bfsd/replica/config"
+	"bfsd/internal/test/world"
 	"bfsd/replica/store"
 )
 
-// away is a storage network: while it is set, no table can be read, except those that were just written and are in the machine's cache.
-type away struct{ atomic.Bool }
-
-func (a *away) String() string { return "storage network" }
-
-func (a *away) MaybeError(op errorfs.Op) error {
-	if a.Load() && (op.Kind == errorfs.OpFileReadAt || op.Kind == errorfs.OpFileRead) && filepath.Ext(op.Path) == ".sst" && filepath.Base(filepath.Dir(op.Path)) != "checkpoint" {
+// storageAway fails the reads of blocks and tables, except of those that were just written and are in
+// the machine's cache.
+func storageAway(op errorfs.Op) error {
+	stored := op.Path == blocksFile || filepath.Ext(op.Path) == ".sst" && filepath.Base(filepath.Dir(op.Path)) != "checkpoint"
+	if stored && (op.Kind == errorfs.OpFileReadAt || op.Kind == errorfs.OpFileRead) {
 		return &os.PathError{Op: "read", Path: op.Path, Err: syscall.EIO}
 	}
 	return nil
 }
 
-// files returns the group's files.
-func (g *group) files(call func(fsstate.Args) fsstate.Result) (files []fsstate.Handle) {
-	root := call(&fsstate.Resolve{Path: "/"}).(*fsstate.LookupResult).Object
-	for _, e := range call(&fsstate.ReadDir{Dir: root, Plus: true}).(*fsstate.ReadDirResult).Entries {
-		if e.Name != "." && e.Name != ".." {
-			files = append(files, fsstate.Handle{Ino: e.Ino, Gen: e.Gen})
-		}
-	}
-	return files
-}
-
-// pagesIn counts the pairs in a stopped replica's store.
-func (g *group) pagesIn(i int, dir string) (pages int) {
-	s, err := store.Open(store.Options{Dir: dir, Durability: store.Disk, ReadOnly: true})
-	if err != nil {
-		g.b.Fatalf("replica %d: %v", i, err)
-	}
-	defer s.Close()
-	if err := s.Pages(func(_, _ []byte) error { pages++; return nil }); err != nil {
-		g.b.Fatal(err)
+// pages lists the keys in the store of each replica. None may run.
+func (g *group) pages() map[string]bool {
+	pages := map[string]bool{}
+	for _, r := range g.Replicas {
+		s, err := store.Open(store.Options{Dir: world.StoreDir, FS: diskOf(r), Durability: store.Disk, ReadOnly: true})
+		g.Must(err)
+		g.Must(errors.Join(s.Pages(func(key, _ []byte) error {
+			pages[fmt.Sprintf("%x of %s", key, r.Name)] = true
+			return nil
+		}), s.Close()))
 	}
 	return pages
 }
 
+// keepingPages runs the replicas during a fault, which must cost neither a page nor a restart.
+func (g *group) keepingPages(fault func(file fsstate.Handle)) {
+	g.store(g.Replicas...)
+	before := g.pages()
+	g.Start()
+	fault(g.file(0))
+	g.Stop()
+	for page := range g.pages() {
+		delete(before, page)
+	}
+	if len(before) > 0 {
+		g.T.Errorf("sound disks have lost the pages %q", slices.Sorted(maps.Keys(before)))
+	}
+	for _, r := range g.Replicas {
+		if r.Restarts() > 0 {
+			g.T.Errorf("%s has taken a page for lost, and stopped", r.Name)
+		}
+	}
+}
+
 // The storage network of all machines fails for two seconds while a user writes a part of a page.
+// It fails again more than a minute later, which is no worse.
 func TestAMomentWithoutStorageDelaysAWrite(t *testing.T) {
 	tier.Long(t)
-	simtime.Test(t, func(t *testing.T) {
-		tunables := config.DefaultTunables()
-		tunables.CheckpointInterval = 512
-		g := tunedGroup(t, 24, tunables)
-		network := &away{}
-		g.memory, g.disk = 1<<20, errorfs.Wrap(vfs.Default, network)
-		dirs, nodes, stops, before := make([]string, 4), make([]*replica.Node, 4), make([]func(), 4), make([]int, 4)
-		for i := range dirs {
-			dirs[i] = filepath.Join(t.TempDir(), "store")
-			g.open(i, dirs[i], g.genesis).Close()
-			before[i] = g.pagesIn(i, dirs[i])
-			nodes[i] = g.open(i, dirs[i], g.genesis)
-			stops[i] = g.run(nodes[i])
-		}
-		user := g.dial()
-		file := g.files(g.callsOf(user))[1]
-		network.Store(true)
-		back := time.AfterFunc(2*time.Second, func() { network.Store(false) }) // the fault under test
-		defer back.Stop()
-		ctx, cancel := context.WithTimeout(t.Context(), 75*time.Second)
-		defer cancel()
-		began := time.Now()
-		_, err := user.Invoke(ctx, fsstate.EncodeOp(&fsstate.Op{Args: &fsstate.Write{Object: file, Offset: 3<<20 + 1, Data: []byte("x")}}), false)
-		if took := time.Since(began); err != nil || took > 30*time.Second {
-			t.Errorf("after two seconds without storage, a write took %v: %v", took, err)
-		}
-		for i, stop := range stops {
-			select {
-			case <-nodes[i].Reopen():
-				t.Errorf("replica %d gives up", i)
-			default:
+	eachLayout(t, func(t *testing.T, g *group) {
+		g.keepingPages(func(file fsstate.Handle) {
+			const outage = 2 * time.Second
+			for round, at := range []uint64{3<<20 + 1, 6<<20 + 1} {
+				time.Sleep(time.Duration(round) * 65 * time.Second) // everything works
+				onDisks(storageAway, g.Replicas...)
+				time.AfterFunc(outage, func() { onDisks(nil, g.Replicas...) })
+				began := time.Now()
+				err := g.callWithin(20*time.Second, &fsstate.Write{Object: file, Offset: at, Data: []byte("x")})
+				if took := time.Since(began); err != nil || took < outage {
+					t.Errorf("in outage %d, a write took %v: %v", round+1, took, err)
+				}
 			}
-			stop()
-			if now := g.pagesIn(i, dirs[i]); now != before[i] {
-				t.Errorf("replica %d has %d pages on a sound disk, %d before", i, now, before[i])
-			}
-		}
+		})
 	})
 }
 
 // An operator stops the replicas while no table can be read, and starts them when the storage network works again.
 func TestAStopWithoutStorageLosesNoPage(t *testing.T) {
 	tier.Long(t)
-	simtime.Test(t, func(t *testing.T) {
-		tunables := config.DefaultTunables()
-		tunables.CheckpointInterval = 512
-		g := tunedGroup(t, 24, tunables)
-		network := &away{}
-		g.memory, g.disk = 1<<20, errorfs.Wrap(vfs.Default, network)
-		dirs, stops, before := make([]string, 4), make([]func(), 4), make([]int, 4)
-		for i := range dirs {
-			dirs[i] = filepath.Join(t.TempDir(), "store")
-			g.open(i, dirs[i], g.genesis).Close()
-			before[i] = g.pagesIn(i, dirs[i])
-			stops[i] = g.run(g.open(i, dirs[i], g.genesis))
-		}
-		user := g.dial()
-		file := g.files(g.callsOf(user))[1]
-		network.Store(true)
-		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
-		defer cancel()
-		if _, err := user.Invoke(ctx, fsstate.EncodeOp(&fsstate.Op{Args: &fsstate.Write{Object: file, Offset: 3<<20 + 1, Data: []byte("x")}}), false); err == nil {
-			t.Error("the write did not need the page")
-		}
-		for _, stop := range stops {
-			stop()
-		}
-		network.Store(false)
-		for i := range dirs {
-			if now := g.pagesIn(i, dirs[i]); now != before[i] {
-				t.Errorf("replica %d has %d pages on a sound disk, %d before", i, now, before[i])
+	eachLayout(t, func(t *testing.T, g *group) {
+		g.keepingPages(func(file fsstate.Handle) {
+			onDisks(storageAway, g.Replicas...)
+			if g.callWithin(2*time.Second, &fsstate.Write{Object: file, Offset: 3<<20 + 1, Data: []byte("x")}) == nil {
+				t.Error("the write did not need the page")
 			}
-		}
+		})
 	})
 }
