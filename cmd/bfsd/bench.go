@@ -72,7 +72,9 @@ func (c benchCmd) Run(p *process) error {
 	case err := <-done:
 		return err
 	case <-again.Done():
-		return fmt.Errorf("interrupted; a subdirectory %s* may be left behind", mounted.Prefix)
+		// Linux flushes and closes open files at exit, and no signal ends that wait.
+		return fmt.Errorf("interrupted; a subdirectory %s* may be left behind. "+
+			"If a file is still open, this process ends only when the server answers", mounted.Prefix)
 	}
 }
 
