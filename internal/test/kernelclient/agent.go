@@ -146,6 +146,8 @@ func (a *agent) carryOut(ctx context.Context, req request, last *response) (err 
 			_, err = stdout.Write(log)
 		}
 		return err
+	case req.Op == opThreads:
+		return listThreads(stdout)
 	case req.Op == opExec && req.Exec != nil:
 		last.Exit, err = execute(ctx, *req.Exec, stdout, stderr)
 		return err

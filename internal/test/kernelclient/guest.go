@@ -35,7 +35,7 @@ type GuestOptions struct {
 	Kind Kind
 	// MemoryMiB is the memory of a guest with a kernel of its own, including its page cache. Default: 1024.
 	MemoryMiB int
-	// BootTimeout bounds the time of a boot until the guest answers; see StartGuest. Default: one minute.
+	// BootTimeout bounds the time of a boot until the guest answers; see StartGuest. Default: one minute; four for a VM.
 	BootTimeout time.Duration
 	// Modules are kernel modules for such a guest, in addition to those of the NFS client, such as "nfsd".
 	Modules []string
@@ -109,6 +109,9 @@ func (n *Network) StartGuest(ctx context.Context, options GuestOptions) (*Guest,
 	options.MemoryMiB = orDefault(options.MemoryMiB, defaultMemoryMiB)
 	if options.BootTimeout == 0 {
 		options.BootTimeout = defaultBootTimeout
+		if options.Kind == VM {
+			options.BootTimeout *= 4
+		}
 	}
 	if options.HangGrace == 0 {
 		options.HangGrace = defaultHangGrace
@@ -375,10 +378,15 @@ func (g *Guest) kill(why error) {
 }
 
 // do sends a request and waits for its last frame. Output goes to the writers as it arrives. When ctx ends, the agent is asked to
-// end the request. If it does not within HangGrace, the guest is killed.
+// end the request. If it does not within HangGrace, the guest is killed. After a deadline, the error has Threads.
 func (g *Guest) do(ctx context.Context, req request, stdout, stderr io.Writer) (response, error) {
 	if err := ctx.Err(); err != nil {
 		return response{}, err
+	}
+	if _, bounded := ctx.Deadline(); !bounded && g.network.RequestTimeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, g.network.RequestTimeout)
+		defer cancel()
 	}
 	p := &pending{frames: make(chan response, queuedFrames), gone: make(chan struct{})}
 	g.mu.Lock()
@@ -398,6 +406,7 @@ func (g *Guest) do(ctx context.Context, req request, stdout, stderr io.Writer) (
 	ended := ctx.Done()
 	var hung <-chan time.Time
 	var writeErr error
+	var threads string
 	for {
 		select {
 		case frame := <-p.frames:
@@ -405,15 +414,21 @@ func (g *Guest) do(ctx context.Context, req request, stdout, stderr io.Writer) (
 			switch {
 			case !frame.Done:
 			case ctx.Err() != nil:
-				return frame, fmt.Errorf("guest %s: %s: %w", g.Address(), req.Op, ctx.Err())
+				return frame, fmt.Errorf("guest %s: %s: %w%s", g.Address(), req.Op, ctx.Err(), threads)
 			case frame.Error != "":
 				return frame, fmt.Errorf("guest %s: %s: %s", g.Address(), req.Op, frame.Error)
 			default:
 				return frame, writeErr
 			}
 		case <-g.dead:
-			return response{}, fmt.Errorf("guest %s: %s: %w%s", g.Address(), req.Op, g.death(), g.consoleTail())
+			return response{}, fmt.Errorf("guest %s: %s: %w%s%s", g.Address(), req.Op, g.death(), threads, g.consoleTail())
 		case <-ended:
+			if req.Op == opThreads {
+				return response{}, ctx.Err()
+			}
+			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+				threads = g.Threads()
+			}
 			ended = nil
 			timer := time.NewTimer(g.options.HangGrace)
 			defer timer.Stop()
@@ -455,9 +470,18 @@ func (g *Guest) Close() error {
 		}
 	}
 	g.kill(errors.New("it was closed"))
-	<-g.exited
 	if g.conn != nil {
-		_ = g.conn.Close() // the other side is gone
+		defer g.conn.Close()
 	}
-	return nil
+	return g.awaitExit()
+}
+
+// awaitExit waits for a killed guest. A native one stays while a hard mount waits for its server.
+func (g *Guest) awaitExit() error {
+	select {
+	case <-g.exited:
+		return nil
+	case <-time.After(time.Minute):
+		return fmt.Errorf("guest %s was killed and does not end%s", g.Address(), g.processStates())
+	}
 }

@@ -73,14 +73,12 @@ func TestMain(m *testing.M) {
 // newNetwork returns a network for a test, if the machine can have guests (see require).
 func newNetwork(t *testing.T) *Network {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("boots a guest")
-	}
 	prereq.Kernel(t, Available())
 	n, err := NewNetwork(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
+	n.RequestTimeout = 5 * time.Minute
 	t.Cleanup(func() {
 		if err := n.Close(); err != nil {
 			t.Error("close the network:", err)
@@ -348,6 +346,22 @@ type writerFunc func(p []byte)
 func (f writerFunc) Write(p []byte) (int, error) {
 	f(p)
 	return len(p), nil
+}
+
+func TestAStuckScriptFailsWithWhatItWaitsFor(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	n := newNetwork(t)
+	g := startGuest(t, n, GuestOptions{MemoryMiB: 256, HangGrace: time.Minute})
+	const sleeper = `sleep 1000 >/dev/null 2>&1 & until grep -q '(sleep) S' /proc/$!/stat; do :; done`
+	if _, err := g.Script(t.Context(), sleeper, nil, nil); err != nil {
+		t.Fatal(err)
+	}
+	n.RequestTimeout = time.Second
+	_, err := g.Script(t.Context(), "sleep 1000", nil, nil)
+	if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "sleep: S (sleeping), waits in") {
+		t.Errorf("a script that never ends: %v", err)
+	}
 }
 
 func TestHungGuestIsKilledAndReported(t *testing.T) {

@@ -71,7 +71,7 @@ func (g *Guest) StartLocking(ctx context.Context, state string) error {
 // Kill stops the guest as a power cut would.
 func (g *Guest) Kill() {
 	g.kill(errors.New("its power was cut"))
-	<-g.exited
+	_ = g.awaitExit() // Restart and Close report a guest that stays
 }
 
 // Restart boots an ended guest again, with the same address and name and no other state.

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -36,6 +37,10 @@ const bridgeMAC = "02:00:00:00:00:01"
 // Network is a private network namespace with a bridge at Address. It has no name and no file. It ends with the last process and
 // descriptor in it, even if the program that created it is killed.
 type Network struct {
+	// RequestTimeout bounds each request to a guest whose context has no deadline; zero: no bound.
+	// Set it while no request runs.
+	RequestTimeout time.Duration
+
 	ns      *netns.Namespace
 	scratch string // directory for a symbolic link to this program and the files of user-mode Linux
 

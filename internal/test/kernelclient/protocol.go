@@ -27,6 +27,7 @@ const (
 	opCall      = "call"      // call a Handler
 	opCancel    = "cancel"    // cancel the request with number Target
 	opKernelLog = "kernellog" // read the kernel log
+	opThreads   = "threads"   // say what the threads wait for
 	opPowerOff  = "poweroff"  // power the guest off
 )
 

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -60,6 +61,12 @@ func vmModuleDir(context.Context) (string, error) {
 	return filepath.Join(vmFiles, "lib/modules", release), err
 }
 
+// quickVMBoot keeps the kernel from preparing what no guest uses: tracing, BPF and self-tests.
+var quickVMBoot = []string{
+	"initcall_blacklist=tracer_init_tracefs,trace_eval_init,ftrace_check_for_weak_functions,init_kprobe_trace,btf_module_init,slab_sysfs_init",
+	"cryptomgr.notests", "init_on_alloc=0", "lsm=capability", "no_timer_check",
+}
+
 // vmCommand starts a server of the host's files, and returns the virtual machine's process, which uses them as its root. So the
 // guest's programs are the host's, as in user-mode Linux, and no disk image has to be made.
 func (n *Network) vmCommand(ctx context.Context, g *Guest, agent string) (*exec.Cmd, error) {
@@ -88,7 +95,7 @@ func (n *Network) vmCommand(ctx context.Context, g *Guest, agent string) (*exec.
 		"-device", fmt.Sprintf("virtio-net-pci,netdev=wire,romfile=,mac=02:00:00:00:00:%02x", g.number),
 		"-kernel", filepath.Join(vmFiles, "boot/vmlinuz-"+release),
 		"-append", "root=host rootfstype=virtiofs ro init="+init+" console=ttyS0 quiet loglevel=4 panic=-1 mitigations=off "+
-			agentVariable+"="+agent,
+			strings.Join(quickVMBoot, " ")+" "+agentVariable+"="+agent,
 	)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setsid: true}
 	return cmd, nil

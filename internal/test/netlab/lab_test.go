@@ -22,9 +22,6 @@ const lost = 150 * time.Millisecond
 // newLab makes a lab with a hub and some hosts, which all listen to the radio.
 func newLab(t *testing.T, hosts int) (*Lab, []*Host) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("makes network namespaces; run without -short")
-	}
 	prereq.Kernel(t, netns.Available())
 	l, err := New(t.Context(), netip.MustParsePrefix("10.7.0.1/24"))
 	if err != nil {

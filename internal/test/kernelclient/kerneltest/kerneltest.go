@@ -3,18 +3,17 @@ package kerneltest
 
 import (
 	"testing"
+	"time"
 
 	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/prereq"
+	"bfsd/internal/test/tier"
 )
 
 // Network returns a network that is closed at the end of the test. If a requirement is missing, prereq.Kernel decides about
 // the test. more lists further requirements.
 func Network(t testing.TB, more ...func() error) *kernelclient.Network {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("needs a kernel mount; run without -short")
-	}
 	for _, available := range append([]func() error{kernelclient.Available}, more...) {
 		prereq.Kernel(t, available())
 	}
@@ -22,6 +21,7 @@ func Network(t testing.TB, more ...func() error) *kernelclient.Network {
 	if err != nil {
 		t.Fatal(err)
 	}
+	n.RequestTimeout = tier.Stretch(15*time.Minute, 3*time.Hour) // a request may be a whole test suite
 	t.Cleanup(func() {
 		if err := n.Close(); err != nil {
 			t.Error("closing the network:", err)
