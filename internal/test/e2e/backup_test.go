@@ -2,9 +2,7 @@ package e2e
 
 import (
 	"fmt"
-	"net"
 	"path/filepath"
-	"strconv"
 	"testing"
 
 	"bfsd/internal/test/harness"
@@ -15,10 +13,10 @@ import (
 // Mounted beside the first, that shows the same files, modes, owners, links and times.
 func TestAKernelMountOfABackupShowsTheSameTree(t *testing.T) {
 	tier.Long(t)
-	t.Parallel()
+	takeTurn(t)
 	s := harness.NewSite(t)
 	dir, fresh, archive := t.TempDir(), filepath.Join(t.TempDir(), "new"), filepath.Join(t.TempDir(), "backup.tar")
-	s.Start(harness.UpArgs(dir, s.Host(), "--durability", "memory")...)
+	harness.StartUp(s, dir)
 	g := s.Guest()
 	mnt := s.Mount(g, harness.Port)
 	src := goSource(t)
@@ -26,17 +24,12 @@ func TestAKernelMountOfABackupShowsTheSameTree(t *testing.T) {
 		cd %s/http
 		chown -R 1234:5678 cgi; chmod 4711 cgi/child.go; ln cgi/child.go hard; ln -s cgi/none soft; mkfifo fifo; mknod null c 1 3
 		touch -d '1999-12-31 23:59:59.123456789' cgi/host.go; truncate -s 3G sparse; sync`, src, mnt, mnt))
-	work := startCopies(s, g, mnt, "sort", "copy")
-	began := s.Status(dir)
-	harness.Await(t, "the copy to be under way", func() bool {
-		return s.Status(dir).Replicas[began.Primary].Executed > began.Replicas[began.Primary].Executed+100
-	}, func() string { return fmt.Sprintf("%+v", s.Status(dir)) })
+	work := startCopies(s, g, mnt, "errors", "copy", busy)
 	s.Run("export", "--config", filepath.Join(dir, "cluster.toml"), "--output", archive)
 	work.stop()
-	hosts := s.Host() + "," + s.Host() + "," + s.Host() + "," + s.Host()
-	s.Run("import", archive, "--dir", fresh, "--hosts", hosts, "--trust", filepath.Join(dir, "cluster.toml"), "--durability", "memory")
+	s.Run(append([]string{"import", archive, "--trust", filepath.Join(dir, "cluster.toml")}, s.Placement(fresh)...)...)
 	const port = harness.Port + 1000
-	s.Start("up", "--dir", fresh, "--nfs", net.JoinHostPort(s.Host(), strconv.Itoa(port)))
+	harness.StartUp(s, fresh, "--nfs", s.Addr(port), "--status", s.Addr(port+49))
 	other := s.Mount(g, port)
 	harness.RunScript(t, g, fmt.Sprintf(`before=%s; after=%s
 		list() { (cd $1/http && find . -printf '%%p %%y %%m %%U %%G %%n %%s %%b %%T@ %%l\n' | sort) > $1/list; }

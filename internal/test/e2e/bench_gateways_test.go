@@ -2,9 +2,6 @@ package e2e
 
 import (
 	"fmt"
-	"net"
-	"path/filepath"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -12,19 +9,16 @@ import (
 	"bfsd/internal/nfsclient"
 	"bfsd/internal/test/harness"
 	"bfsd/nfs/nfs3"
+	"bfsd/replica/config"
 )
 
 // BenchmarkTwoGateways has the users of two gateways make, write and look at files at the same time, each in a directory of its own.
 // Each change interrupts the other gateway's use of its copy. BFSD_BINARY measures another build.
 func BenchmarkTwoGateways(b *testing.B) {
-	s := harness.Local(b)
-	dir := s.Cluster()
-	var users []*worker
-	for i := range 2 {
-		addr := net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(b)))
-		s.Start("gateway", "--config", filepath.Join(dir, "cluster.toml"), "--key", filepath.Join(dir, fmt.Sprintf("gateway-%d", 100+i), "key"), "--nfs", addr)
-		users = append(users, newWorker(b, addr, fmt.Sprint("home", i)))
-	}
+	c := newCluster(harness.Local(b)).init("--gateways", "a,b", "--durability", "memory").start()
+	second := c.Addr(harness.FreePort(b))
+	c.startGateway(config.FirstGateway+1, "--nfs", second)
+	users := []*worker{newWorker(b, c.nfs, "home0"), newWorker(b, second, "home1")}
 	for _, each := range []int{1, 8} {
 		b.Run(fmt.Sprintf("%d-users-each", each), func(b *testing.B) {
 			var rounds atomic.Int64
@@ -54,16 +48,7 @@ type worker struct {
 
 func newWorker(b *testing.B, addr, name string) *worker {
 	b.Helper()
-	c, err := nfsclient.Dial(b.Context(), addr)
-	if err != nil {
-		b.Fatal(err)
-	}
-	b.Cleanup(func() { c.Close() })
-	c = c.As(0, 0)
-	root, err := c.Mount(b.Context(), "/")
-	if err != nil {
-		b.Fatal(err)
-	}
+	root, c := harness.MountLibrary(b, addr)
 	made, err := c.Mkdir(b.Context(), root, name, nfs3.Sattr{})
 	if err != nil {
 		b.Fatal(err)

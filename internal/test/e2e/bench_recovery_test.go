@@ -10,24 +10,19 @@ import (
 	"time"
 
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/tier"
 )
 
-// BenchmarkRecovery uses a cluster of four replica processes with BFSD_REJOIN_MIB (64) MiB of files, while a client
+// BenchmarkRecovery uses a cluster of four replica processes with BFSD_SIZE (64) MiB of files, while a client
 // writes small files in sequence. It measures how long a killed replica takes to return with its own state; how quickly
 // an empty one fetches all of it, the processor time at both ends, and the effect on users; and the bytes written to a
 // store for each byte of log and checkpoint, since the cluster began. Each is done b.N times; make bench-recovery uses
 // 1 GiB.
 func BenchmarkRecovery(b *testing.B) {
-	mib := 64
-	if more := os.Getenv("BFSD_REJOIN_MIB"); more != "" {
-		var err error
-		if mib, err = strconv.Atoi(more); err != nil {
-			b.Fatal(err)
-		}
-	}
+	mib := tier.Size(b, 64)
 	s := harness.Local(b)
 	dir := b.TempDir()
-	_, addr := harness.StartUp(s, dir, "--durability", "disk")
+	_, addr := harness.StartUp(s, dir)
 	root, c := harness.MountLibrary(b, addr)
 	harness.Fill(b, c, root, mib)
 	write := func(count int) {

@@ -15,14 +15,15 @@ import (
 // An unprivileged user compares a cluster with an unreplicated server.
 func TestBenchComparesTwoMounts(t *testing.T) {
 	tier.Long(t)
+	takeTurn(t)
 	s := harness.NewSite(t)
-	s.Start(harness.UpArgs(filepath.Join(t.TempDir(), "data"), s.Host())...)
+	harness.StartUp(s, filepath.Join(t.TempDir(), "data"))
 	plain := s.Start("plain", "--nfs", net.JoinHostPort(s.Host(), "13049"))
 	g := s.Guest()
 	prelude := fmt.Sprintf(`new=%s old=%s
 export TMPDIR=/mnt/local
 bench="setpriv --reuid 65534 --regid 65534 --clear-groups /mnt/program bench --scale 1 --runs 1"
-`, s.MountBy(4, g, harness.Port), s.MountBy(4, g, 13049))
+`, s.Mount(g, harness.Port), s.Mount(g, 13049))
 	expect := func(script string, texts ...string) {
 		t.Helper()
 		out := harness.RunScript(t, g, prelude+script)
@@ -48,8 +49,19 @@ set -x; test $verified -gt 0; test $(($(fetched) - before)) -ge $verified`)
 done`, "read-only file system; name a directory", "KiB are free", "inodes, and")
 
 	// A hard mount waits for ever for a dead server, but the user need not.
-	expect(`($bench --phases Copy --runs 1000 $old/u & echo $! >/mnt/pid; wait $! || echo "code $?") >/mnt/log 2>&1 &
-until grep -qs 'run 1 of\|^code' /mnt/log; do sleep 0.1; done`)
+	const start = `rm -f /mnt/log /mnt/pid
+($bench --phases Copy --runs 1000 $old/u & echo $! >/mnt/pid; wait $! || echo "code $?") >/mnt/log 2>&1 &
+until test -s /mnt/pid; do sleep 0.1; done
+`
+	const interrupt = "until grep -q 'interrupted\\|^code' /mnt/log; do kill $(cat /mnt/pid) || :; sleep 0.5; done\n"
+	expect(start + `until grep -q 'run 1 of\|^code' /mnt/log; do sleep 0.1; done`)
+	expect("cd $old; sleep infinity >/dev/null 2>&1 &")
 	plain.Kill()
-	expect(`until grep -q ^code /mnt/log; do kill $(cat /mnt/pid) || :; sleep 0.5; done; cat /mnt/log`, "interrupted", "code 1\n")
+	// Linux keeps a process until its open files are closed, which needs the server or umount -f.
+	// A process stays in the mount, so that umount only aborts the calls.
+	expect(interrupt+`until grep -q ^code /mnt/log; do umount -f -c -i $old || :; sleep 0.5; done; cat /mnt/log`, "interrupted", "code 1\n")
+
+	// Without an open file, the signals alone end it.
+	expect(start+`until grep -qs '^State:.D' /proc/$(cat /mnt/pid)/task/*/status; do sleep 0.1; done
+`+interrupt+`until grep -q ^code /mnt/log; do sleep 0.1; done; cat /mnt/log`, "interrupted", "code 1\n")
 }

@@ -1,19 +1,14 @@
-//go:build byzantine
-
 package e2e
 
 import (
-	"bytes"
 	"fmt"
-	"os"
-	"path"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
 
 	"bfsd/internal/test/harness"
-	"bfsd/internal/test/kernelclient"
+	"bfsd/internal/test/tier"
 )
 
 // faulty describes at most f faulty replicas, each with its own kind of fault.
@@ -70,9 +65,6 @@ func faults() []faulty {
 			all = append(all, faulty{4, map[uint32]string{2: kind}, -1})
 		}
 	}
-	if os.Getenv("BFSD_LONG_TESTS") == "" {
-		return all
-	}
 	for _, kinds := range []map[uint32]string{
 		{0: "equivocate", 3: "lie"},
 		{0: "lie", 1: "equivocate"},
@@ -90,60 +82,64 @@ func faults() []faulty {
 // While f replicas are faulty, a tree is copied through a kernel mount and read back. No call fails, no byte is wrong,
 // and the correct replicas end with the same state.
 func TestFaultyReplicasAreNotNoticedThroughAKernelMount(t *testing.T) {
+	takeTurn(t)
 	for _, f := range faults() {
-		t.Run(fmt.Sprintf("of %d, %v", f.replicas, f), func(t *testing.T) { f.test(t) })
+		t.Run(fmt.Sprintf("of %d, %v", f.replicas, f), func(t *testing.T) {
+			switch {
+			case f.replicas == 4 && f.has(0, "lie"):
+			case f.replicas == 4 && f.kinds[0] != "", f.killed == 0 && f.has(3, "lie"):
+				tier.Long(t)
+			default:
+				tier.Hours(t)
+			}
+			f.test(t)
+		})
 	}
 }
 
 func (f faulty) test(t *testing.T) {
-	t.Setenv("BFSD_BYZANTINE", f.environment())
-	s := harness.NewSite(t)
-	dir := t.TempDir()
-	s.Start(harness.UpArgs(dir, s.Host(), "--durability", "memory", "--replicas", fmt.Sprint(f.replicas))...)
+	s, dir := harness.NewSite(t), t.TempDir()
+	s.Build.Tag, s.Env = "byzantine", []string{"BFSD_BYZANTINE=" + f.environment()}
+	harness.StartUp(s, dir, "--replicas", fmt.Sprint(f.replicas))
 	g := s.Guest()
 	mnt := s.Mount(g, harness.Port)
 	probe := startProbe(s)
-	tree := "net/http"
+	tree := tier.Stretch("errors", "net/http")
 	if f.has(0, "slow") { // each batch takes four fifths of the view-change timeout
-		tree = "errors"
+		tree = tier.Stretch("cmp", "errors")
 	}
-	copying := copyInBackground(t, g, mnt, tree)
+	work := startCopies(s, g, mnt, tree, "copy", rest())
 	if f.killed >= 0 {
-		witness := (f.killed + 2) % f.replicas // correct in all scenarios
-		harness.Await(t, "the copy to be under way", func() bool {
-			return s.Status(dir).Replicas[witness].Executed > 100
-		}, func() string { return fmt.Sprintf("%+v", s.Status(dir)) })
 		harness.SignalReplica(t, dir, uint32(f.killed), syscall.SIGKILL)
+		work.awaitRounds(1)
 	}
-	if err := <-copying; err != nil {
-		t.Fatal(err)
+	for id := range f.kinds {
+		if f.has(id, "lie") {
+			awaitSuspicion(s, dir, id)
+		}
 	}
-	pause, calls := probe()
-	if err := g.Unmount(t.Context(), mnt); err != nil {
-		t.Fatal(err)
-	}
-	mnt = s.Mount(g, harness.Port)
-	harness.RunScript(t, g, fmt.Sprintf("cd %s; diff -r --no-dereference %s %s/%s", goSource(t), tree, mnt, path.Base(tree)))
+	work.stop()
+	writes := probe()
+	work.compare()
 	report := s.AwaitEqualRoots(dir, f.ids()...)
 	// An equivocating primary may stay: two of three backups agree on its proposal, and the third catches up.
 	if (f.has(0, "mute") || f.killed == 0) && report.View == 0 {
 		t.Error("a primary that is mute or dead still leads")
 	}
-	logFault(t, f.String(), f.replicas, "longest_pause_ms", pause.Milliseconds(), "small_writes", calls, "view", report.View)
+	logFault(t, f.String(), f.replicas, "longest_pause_ms", writes.longest.Milliseconds(), "small_writes", writes.calls, "view", report.View)
 }
 
-// copyInBackground copies a part of Go's source into the mount.
-func copyInBackground(t *testing.T, g *kernelclient.Guest, mnt, what string) <-chan error {
-	t.Helper()
-	src := goSource(t)
-	done := make(chan error, 1)
-	go func() {
-		var out bytes.Buffer
-		exit, err := g.Script(t.Context(), fmt.Sprintf("set -eu; cd %s; cp -a %s %s/", src, what, mnt), &out, &out)
-		if err == nil && exit != 0 {
-			err = fmt.Errorf("cp ended with %d: %s", exit, &out)
+// awaitSuspicion waits until another replica has noticed a liar, which shows that it does lie.
+func awaitSuspicion(s *harness.Site, dir string, liar uint32) {
+	s.T.Helper()
+	harness.Await(s.T, "the lies to be seen", func() bool {
+		for _, r := range s.Status(dir).Replicas {
+			for _, suspicion := range r.Suspicions {
+				if suspicion.Replica == liar && r.ID != liar {
+					return true
+				}
+			}
 		}
-		done <- err
-	}()
-	return done
+		return false
+	}, func() string { return fmt.Sprintf("%+v", s.Status(dir)) })
 }

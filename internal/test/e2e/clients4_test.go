@@ -2,10 +2,7 @@ package e2e
 
 import (
 	"fmt"
-	"net"
 	"net/netip"
-	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
@@ -23,8 +20,9 @@ import (
 type ownMachine struct {
 	*lockClient
 	t       *testing.T
-	c       *labCluster
+	c       *cluster
 	gateway string // its command line
+	holder  string // the directory of the shell that startHolder runs
 }
 
 // kernels are those of the two machines.
@@ -33,16 +31,20 @@ var kernels = [2]struct {
 	kind kernelclient.Kind
 }{{"Linux 6.1", kernelclient.UML}, {"the newest kernel", kernelclient.VM}}
 
-// ownMachines starts a cluster with the default durability, and a machine of each kernel. The gateway "spare" has no process.
-func ownMachines(t *testing.T) (*labCluster, [2]*ownMachine) {
+// secondKernel is for tests that leave the newest kernel to make test-hours: on its emulated
+// processor, a boot alone costs more than most tests.
+func secondKernel() kernelclient.Kind { return tier.Stretch(kernelclient.UML, kernelclient.VM) }
+
+// ownMachines starts a cluster, a machine with Linux 6.1, and a second one. The gateway "spare" has no process.
+func ownMachines(t *testing.T, second kernelclient.Kind) (*cluster, [2]*ownMachine) {
 	t.Helper()
-	c := initLabCluster(t, 4, []string{"--gateways", "site,a,b,spare", "--durability", "disk", "--nfs-clients", "0.0.0.0/0"})
+	c := newLab(t, 4).init("--gateways", "site,a,b,spare", mountable).start()
 	var machines [2]*ownMachine
-	for i, kernel := range kernels {
-		g, binary := machineOf(t, c.Site, kernel.kind)
+	for i, kind := range []kernelclient.Kind{kernelclient.UML, second} {
+		g, binary := machineOf(t, c.Site, kind)
 		machines[i] = &ownMachine{
-			lockClient: &lockClient{Guest: g, t: t, version: 4, mnt: "/mnt/own"}, t: t, c: c,
-			gateway: binary + " gateway --config " + filepath.Join(c.dir, "cluster.toml") + " --key /mnt/key",
+			lockClient: &lockClient{Guest: g, t: t, version: 4, mnt: "/mnt/own"}, t: t, c: c, holder: "/mnt",
+			gateway: binary + " gateway --config " + c.config() + " --key /mnt/key",
 		}
 		machines[i].run(fmt.Sprintf("hostname twin; mkdir /mnt/own; cp %s/gateway-%d/key /mnt/key", c.dir, 101+i))
 		machines[i].startGateway()
@@ -72,18 +74,18 @@ func (m *ownMachine) hold(file string) { m.startHolder("exec 9<>" + file + "; fl
 
 // startHolder starts a shell that runs first, and then each line that tell gives it.
 func (m *ownMachine) startHolder(first string) {
-	m.run(`rm -f /mnt/tell /mnt/told; mkfifo /mnt/tell /mnt/told
-(` + first + `; while read -r line </mnt/tell; do if eval "$line"; then echo succeeds; else echo fails; fi >/mnt/told; done) >/mnt/holder.log 2>&1 &
-echo $! >/mnt/holder.pid`)
+	m.run("h=" + m.holder + `; mkdir -p $h; rm -f $h/tell $h/told; mkfifo $h/tell $h/told
+(` + first + `; while read -r line <$h/tell; do if eval "$line"; then echo succeeds; else echo fails; fi >$h/told; done) >$h/holder.log 2>&1 &
+echo $! >$h/holder.pid`)
 	m.tell("true")
 }
 
 func (m *ownMachine) tell(line string) string {
-	return m.run("echo '" + line + "' >/mnt/tell; cat /mnt/told")
+	return m.run("cd " + m.holder + "; echo '" + line + "' >tell; read -r answer <told; echo $answer")
 }
 
 func (m *ownMachine) killHolder() {
-	m.run("pid=$(cat /mnt/holder.pid); kill -9 $pid; for i in $(seq 50); do grep -qs '^State:.[^Z]' /proc/$pid/status || break; sleep 0.1; done")
+	m.run("pid=$(cat " + m.holder + "/holder.pid); kill -9 $pid; for i in $(seq 50); do grep -qs '^State:.[^Z]' /proc/$pid/status || break; sleep 0.1; done")
 }
 
 func (m *ownMachine) gets(file string) bool {
@@ -104,8 +106,7 @@ func (m *ownMachine) seconds(command string) float64 {
 // Each case runs with each kernel as the machine that holds the lock.
 func TestLocksOfMachinesWithTheirOwnGateways(t *testing.T) {
 	tier.Long(t)
-	t.Parallel()
-	c, machines := ownMachines(t)
+	c, machines := ownMachines(t, kernelclient.VM)
 	for i, kernel := range kernels {
 		m, other := machines[i], machines[1-i]
 		step := func(name string, test func(t *testing.T, file string)) {
@@ -156,12 +157,17 @@ func TestLocksOfMachinesWithTheirOwnGateways(t *testing.T) {
 		})
 		other.t = t
 		other.run("umount /mnt/own")
-		step("a new address", func(t *testing.T, file string) {
-			if os.Getenv("BFSD_LONG_TESTS") == "" {
-				t.Skip("Linux takes 90 s to give up the old connection: set BFSD_LONG_TESTS")
+	}
+	t.Parallel() // Linux takes 90 s to give up a connection
+	for i, kernel := range kernels {
+		t.Run(kernel.name+"/a new address", func(t *testing.T) {
+			if i > 0 {
+				tier.Hours(t)
 			}
+			m, other, file := machines[i], machines[1-i], fmt.Sprint(i, "moves")
+			m.t, other.t = t, t
 			other.mount()
-			front := netip.MustParseAddrPort(c.cluster.Replicas[0].NFS)
+			front := netip.MustParseAddrPort(c.file().Replicas[0].NFS)
 			move := func(last int) {
 				m.run(fmt.Sprintf(`device=$(ip -o route get %[1]s | sed 's/.* dev \([^ ]*\).*/\1/')
 ip addr del 10.99.0.%[2]d/32 dev $device 2>/dev/null || true
@@ -183,17 +189,20 @@ ip addr add 10.99.0.%[3]d/32 dev $device; ip route replace %[1]s dev $device src
 
 // Both machines hold a lock, and lose their network or their gateways. A third takes the locks. When the two are back, their writes fail.
 func TestAMachineThatWasCutOffCannotWriteUnderItsLock(t *testing.T) {
-	if os.Getenv("BFSD_LONG_TESTS") == "" {
-		t.Skip("takes five minutes: set BFSD_LONG_TESTS")
+	tier.Long(t)
+	var returns []func()
+	for _, losesGateway := range tier.Stretch([]int{0}, []int{0, 1}) {
+		returns = append(returns, cutOff(t, losesGateway))
 	}
 	t.Parallel()
-	t.Run("the network", func(t *testing.T) { writeUnderALostLock(t, false) })
-	t.Run("the gateway", func(t *testing.T) { writeUnderALostLock(t, true) })
+	for _, comeBack := range returns {
+		comeBack()
+	}
 }
 
-func writeUnderALostLock(t *testing.T, restarts bool) {
-	t.Parallel()
-	c, machines := ownMachines(t)
+// cutOff takes the gateway from one machine, and the network from the other.
+func cutOff(t *testing.T, losesGateway int) (comeBack func()) {
+	c, machines := ownMachines(t, secondKernel())
 	desk := lockGuestOf(c.Site, 4).use(c, 0)
 	neighbours := func(m *ownMachine, command string) {
 		for _, host := range c.hosts {
@@ -203,34 +212,35 @@ func writeUnderALostLock(t *testing.T, restarts bool) {
 	for i, m := range machines {
 		m.mount()
 		m.hold(fmt.Sprint("/mnt/own/f", i))
-		if restarts {
+		if i == losesGateway {
 			m.killGateway()
 			continue
 		}
 		neighbours(m, "replace %[1]s lladdr 02:00:00:00:00:99 nud permanent") // no machine has this address
 	}
-	began := time.Now()
-	for i := range machines {
-		for !desk.ask(t, lockRequest{File: fmt.Sprint("f", i), Kind: "flock", Type: unix.F_WRLCK}).Held {
-			if time.Since(began) > 5*time.Minute {
-				t.Fatal("the lock stays with a machine that is cut off")
+	return func() {
+		began := time.Now()
+		for i := range machines {
+			for !desk.ask(t, lockRequest{File: fmt.Sprint("f", i), Kind: "flock", Type: unix.F_WRLCK}).Held {
+				if time.Since(began) > 5*time.Minute {
+					t.Fatal("the lock stays with a machine that is cut off")
+				}
+				time.Sleep(2 * time.Second) // no event announces it
 			}
-			time.Sleep(2 * time.Second) // no event announces it
+			harness.RunScript(t, desk.Guest, fmt.Sprintf("echo desk >%s/f%d", desk.mnt, i))
 		}
-		t.Logf("the lock of %s goes to another machine after %v", kernels[i].name, time.Since(began))
-		harness.RunScript(t, desk.Guest, fmt.Sprintf("echo desk >%s/f%d", desk.mnt, i))
-	}
-	for i, m := range machines {
-		m.run(fmt.Sprintf("echo 'echo laptop >&9 && sync /mnt/own/f%d' >/mnt/tell", i)) // the write is under way when the machine is back
-		if restarts {
-			m.startGateway()
-		} else {
-			neighbours(m, "del %[1]s")
-		}
-		write := m.run("cat /mnt/told")
-		m.run("echo back >/mnt/own/back")
-		if file := harness.RunScript(t, desk.Guest, fmt.Sprintf("dd if=%s/f%d iflag=direct status=none", desk.mnt, i)); write != "fails" || file != "desk\n" {
-			t.Errorf("%s: the write under the lost lock %s, and the file holds %q", kernels[i].name, write, file)
+		for i, m := range machines {
+			m.run(fmt.Sprintf("echo 'echo laptop >&9 && sync /mnt/own/f%d' >/mnt/tell", i)) // the write is under way when the machine is back
+			if i == losesGateway {
+				m.startGateway()
+			} else {
+				neighbours(m, "del %[1]s")
+			}
+			write := m.run("cat /mnt/told")
+			m.run("echo back >/mnt/own/back")
+			if file := harness.RunScript(t, desk.Guest, fmt.Sprintf("dd if=%s/f%d iflag=direct status=none", desk.mnt, i)); write != "fails" || file != "desk\n" {
+				t.Errorf("machine %d: the write under the lost lock %s, and the file holds %q", i, write, file)
+			}
 		}
 	}
 }
@@ -239,24 +249,20 @@ func writeUnderALostLock(t *testing.T, restarts bool) {
 // One machine mounts by version 4.1, the other by 4.2.
 func TestAWaitingLockComesWhenItIsReleased(t *testing.T) {
 	tier.Long(t)
-	t.Parallel()
-	c := initLabCluster(t, 4, []string{"--gateways", "one,two", "--durability", "disk"})
-	c.Start("gateway", "--config", filepath.Join(c.dir, "cluster.toml"), "--key", harness.KeyPath(c.dir, config.FirstGateway+1),
-		"--nfs", net.JoinHostPort(c.Host(), strconv.Itoa(harness.Port+1)))
+	takeTurn(t)
+	c := newLab(t, 4).init("--gateways", "one,two").start()
+	c.startGateway(config.FirstGateway+1, "--nfs", c.Addr(harness.Port+1))
 	var machines [2]*lockClient
-	for i, kernel := range kernels {
-		g, _ := machineOf(t, c.Site, kernel.kind)
+	for i, kind := range []kernelclient.Kind{kernelclient.UML, secondKernel()} {
+		g, _ := machineOf(t, c.Site, kind)
 		mnt, err := g.Mount(t.Context(), kernelclient.MountOptions{Server: c.Host(), Port: harness.Port + i, Version: 4, Minor: 1 + i})
 		if err != nil {
 			t.Fatal(err)
 		}
 		machines[i] = &lockClient{Guest: g, t: t, version: 4, mnt: mnt}
 	}
-	pauses := []time.Duration{8 * time.Second} // a client that polls asks after 7 s, then after 15
-	if os.Getenv("BFSD_LONG_TESTS") != "" {
-		pauses = append(pauses, 2*time.Minute+5*time.Second)
-	}
-	for _, pause := range pauses {
+	pauses := []time.Duration{8 * time.Second, 125 * time.Second} // a client that polls asks after 7 s, then after 15
+	for _, pause := range pauses[:tier.Stretch(1, 2)] {
 		var done [2]<-chan lockAnswer
 		for i, holder := range machines {
 			ex := lockRequest{File: fmt.Sprint("f", i), Kind: "flock", Type: unix.F_WRLCK}
@@ -271,7 +277,7 @@ func TestAWaitingLockComesWhenItIsReleased(t *testing.T) {
 				t.Fatal("granted to both")
 			}
 			holder.free(t, "flock", fmt.Sprint("f", i))
-			t.Logf("after %v, %s gets the lock %v after its release", pause, kernels[1-i].name, granted(t, done[i], 5*time.Second))
+			t.Logf("after %v, machine %d gets the lock %v after its release", pause, 1-i, granted(t, done[i], 5*time.Second))
 			machines[1-i].free(t, "flock", fmt.Sprint("f", i))
 		}
 	}

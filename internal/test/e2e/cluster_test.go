@@ -1,134 +1,187 @@
 package e2e
 
 import (
-	"bytes"
+	"context"
 	"fmt"
+	"io"
 	"net"
-	"os"
+	"net/http"
+	"os/exec"
+	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
-	"syscall"
-	"testing"
 
+	"bfsd/internal/goruntime"
 	"bfsd/internal/test/harness"
-	"bfsd/internal/test/tier"
+	"bfsd/internal/test/netlab"
+	"bfsd/internal/test/testbin"
+	"bfsd/replica/config"
+	"bfsd/replica/wire"
 )
 
-// copied are the copied parts of the tree: 400 files with 5 MB, or with BFSD_LONG_TESTS 2,100 files with 26 MB.
-var copied = func() string {
-	if os.Getenv("BFSD_LONG_TESTS") != "" {
-		return "crypto go net"
-	}
-	return "net"
-}()
+// cluster is made by bfsd init, and the test starts and stops each of its processes. Without flags
+// it is the one that a user gets:
+//
+//	c := newCluster(harness.NewSite(t)).init().start()
+//
+// harness.StartUp can run its directory instead.
+type cluster struct {
+	*harness.Site
+	dir     string
+	program string                  // of init and of the servers that start next; other commands are today's
+	flags   []string                // of the replicas
+	running map[int]*harness.Server // by replica
+	gateway *harness.Server
+	nfs     string // the gateway's address
 
-func TestAKernelMountOfFourReplicasHoldsWhatWasCopiedIntoIt(t *testing.T) {
-	t.Parallel()
-	for _, version := range []int{3, 4} {
-		t.Run(fmt.Sprint("version ", version), func(t *testing.T) { copyThroughMount(t, version, tier.Pick("net/http", copied)) })
+	lab   *netlab.Lab    // nil: the replicas run at the site
+	hosts []*netlab.Host // by replica
+}
+
+// mountable is the flag of init that lets guests mount the replicas' own front ends.
+const mountable = "--nfs-clients=0.0.0.0/0"
+
+func newCluster(s *harness.Site) *cluster {
+	return &cluster{
+		Site: s, dir: filepath.Join(s.T.TempDir(), "cluster"), program: testbin.Build(s.T, s.Build),
+		running: map[int]*harness.Server{}, nfs: s.Addr(s.NFSPort()),
 	}
 }
 
-func copyThroughMount(t *testing.T, version int, trees string) {
-	s := harness.NewSite(t)
-	dir := t.TempDir()
-	s.Start(harness.UpArgs(dir, s.Host())...)
-	g := s.Guest()
-	mnt := s.MountBy(version, g, harness.Port)
-	src := goSource(t)
+func (c *cluster) config() string { return filepath.Join(c.dir, "cluster.toml") }
 
-	harness.RunScript(t, g, fmt.Sprintf("cd %s; cp -a --parents %s %s/", src, trees, mnt))
-	files, err := strconv.Atoi(strings.TrimSpace(harness.RunScript(t, g, fmt.Sprintf("find %s -type f | wc -l", mnt))))
-	if err != nil || files < 100 {
-		t.Fatalf("copied %d files (%v), want over a hundred", files, err)
-	}
-	if err := g.Unmount(t.Context(), mnt); err != nil {
-		t.Fatal(err)
-	}
-	mnt = s.MountBy(version, g, harness.Port) // without cached data
-	harness.RunScript(t, g, fmt.Sprintf("cd %s; for d in %s; do diff -r --no-dereference $d %s/$d; done", src, trees, mnt))
-
-	report := s.AwaitEqualRoots(dir)
-	if len(report.Replicas) != 4 || report.Replicas[0].Stable == 0 {
-		t.Errorf("after %d files: want four replicas with a stable checkpoint, got %+v", files, report)
-	}
-	pids := map[int]bool{}
-	for _, r := range report.Replicas {
-		pids[r.PID] = true
-	}
-	if len(pids) != 4 {
-		t.Errorf("the replicas run in %d processes, want 4: %+v", len(pids), report)
-	}
-
-	// A replica's own front end serves the same files with the same handles.
-	own := harness.ReplicaNFSPort(t, dir, 2)
-	mnt = s.MountBy(version, g, own)
-	harness.RunScript(t, g, fmt.Sprintf("cd %s; diff -r --no-dereference net/http %s/net/http; echo through replica 2 > %s/own", src, mnt, mnt))
-	s.AwaitEqualRoots(dir)
+func (c *cluster) file() *config.Cluster {
+	c.T.Helper()
+	file, err := config.Load(c.config())
+	c.must(err)
+	return file
 }
 
-func TestABackupKilledDuringACopyIsNotNoticed(t *testing.T) {
-	if os.Getenv("BFSD_LONG_TESTS") == "" {
-		t.Skip("long: set BFSD_LONG_TESTS=1; TestKillingReplicasLosesNothingThatWasAcknowledged kills backups too")
-	}
-	s := harness.NewSite(t)
-	dir := t.TempDir()
-	s.Start(harness.UpArgs(dir, s.Host(), "--durability", "memory")...)
-	g := s.Guest()
-	mnt := s.Mount(g, harness.Port)
-	src := goSource(t)
-
-	before := s.Status(dir)
-	victim := (before.Primary + 1) % 4
-	done := make(chan error, 1)
-	go func() {
-		var out bytes.Buffer
-		exit, err := g.Script(t.Context(), fmt.Sprintf("set -eu; cd %s; cp -a %s %s/", src, copied, mnt), &out, &out)
-		if err == nil && exit != 0 {
-			err = fmt.Errorf("cp ended with %d: %s", exit, &out)
-		}
-		done <- err
-	}()
-	harness.Await(t, "the copy to be under way", func() bool {
-		return s.Status(dir).Replicas[before.Primary].Executed > before.Replicas[before.Primary].Executed+200
-	}, func() string { return fmt.Sprintf("%+v", s.Status(dir)) })
-	killed := harness.ReadPid(t, dir, victim)
-	if err := syscall.Kill(killed, syscall.SIGKILL); err != nil {
-		t.Fatalf("killing replica %d: %v", victim, err)
-	}
-	select {
-	case err := <-done:
-		t.Fatalf("the copy had ended (%v) before the backup was killed; the test shows nothing", err)
-	default:
-	}
-	if err := <-done; err != nil {
-		t.Fatal(err)
-	}
-	if err := g.Unmount(t.Context(), mnt); err != nil {
-		t.Fatal(err)
-	}
-	mnt = s.Mount(g, harness.Port)
-	harness.RunScript(t, g, fmt.Sprintf("cd %s; for d in %s; do diff -r --no-dereference $d %s/$d; done", src, copied, mnt))
-	report := s.AwaitEqualRoots(dir, victim)
-	if report.Replicas[victim].Up {
-		t.Errorf("replica %d was killed and yet answers: %+v", victim, report)
+func (c *cluster) must(err error) {
+	c.T.Helper()
+	if err != nil {
+		c.T.Fatal(err)
 	}
 }
 
-func TestPlainServesAKernelMount(t *testing.T) {
-	tier.Long(t)
-	s := harness.NewSite(t)
-	g := s.Guest()
-	for i, kind := range []string{"bfsd", "go-nfs"} {
-		t.Run(kind, func(t *testing.T) {
-			port := harness.Port + i
-			s.Start("plain", "--nfs", net.JoinHostPort(s.Host(), strconv.Itoa(port)), "--frontend", kind)
-			mnt := s.Mount(g, port)
-			src := goSource(t)
-			harness.RunScript(t, g, fmt.Sprintf("cd %s; cp -r net/http %s/; diff -r net/http %s/http", src, mnt, mnt))
-			if err := g.Unmount(t.Context(), mnt); err != nil {
-				t.Fatal(err)
-			}
-		})
+// edit changes the operator's cluster.toml, and returns it.
+func (c *cluster) edit(change func(*config.Cluster)) *config.Cluster {
+	c.T.Helper()
+	file := c.file()
+	change(file)
+	c.must(file.Save(c.config()))
+	return file
+}
+
+func (c *cluster) init(flags ...string) *cluster {
+	c.T.Helper()
+	place := c.Placement(c.dir)
+	if c.lab != nil {
+		place = []string{"--dir", c.dir, "--hosts", addresses(c.hosts)}
 	}
+	if out, err := c.Program(c.T.Context(), c.program, slices.Concat([]string{"init"}, place, flags)...).CombinedOutput(); err != nil {
+		c.T.Fatalf("bfsd init: %v: %s", err, out)
+	}
+	return c
+}
+
+// start runs the replicas with these flags, and the first gateway. It returns once all replicas
+// are linked to each other.
+func (c *cluster) start(flags ...string) *cluster {
+	c.T.Helper()
+	c.flags = flags
+	for id := range c.file().N() {
+		c.startReplica(id)
+	}
+	c.await("links between all replicas", func(all []harness.Replica) bool {
+		return !slices.ContainsFunc(all, func(r harness.Replica) bool { return r.Peers != len(all)-1 })
+	})
+	c.wait()
+	c.startGateway(config.FirstGateway)
+	return c
+}
+
+// server prepares a process on a host of the lab, or with nil at the site.
+func (c *cluster) server(host *netlab.Host, args ...string) *exec.Cmd {
+	command := c.Program
+	if host != nil {
+		command = host.Command
+	}
+	cmd := command(context.WithoutCancel(c.T.Context()), c.program, args...)
+	cmd.Env = append(goruntime.Environ(5), c.Env...) // as under bfsd up: all share this machine's cores
+	return cmd
+}
+
+// startReplica does not wait for the replica.
+func (c *cluster) startReplica(id int, more ...string) *harness.Server {
+	c.T.Helper()
+	args := slices.Concat([]string{"replica", "--config", c.config(), "--id", strconv.Itoa(id)}, c.flags, more)
+	c.running[id] = c.Launch(c.server(c.hostAt(c.file().Replicas[id].Peer), args...))
+	return c.running[id]
+}
+
+// restartAs installs another program, and restarts one replica.
+func (c *cluster) restartAs(program string, id int) *harness.Server {
+	c.T.Helper()
+	c.program = program
+	c.running[id].Stop()
+	return c.startReplica(id)
+}
+
+func (c *cluster) startGateway(key wire.ClientID, more ...string) {
+	c.T.Helper()
+	args := []string{"gateway", "--config", c.config(), "--key", harness.KeyPath(c.dir, key), "--nfs", c.nfs}
+	c.gateway = c.Launch(c.server(nil, append(args, more...)...)).AwaitReady()
+}
+
+// exits runs an operator's command that must end with an exit code, and returns all its output.
+func (c *cluster) exits(code int, command string, args ...string) string {
+	c.T.Helper()
+	ctx, cancel := context.WithTimeout(c.T.Context(), harness.Patience)
+	defer cancel()
+	cmd := c.Command(ctx, slices.Concat(strings.Fields(command), args, []string{"--config", c.config()})...)
+	out, err := cmd.CombinedOutput()
+	if cmd.ProcessState.ExitCode() != code {
+		c.T.Fatalf("bfsd %s %v: %v, want exit code %d: %s", command, args, err, code, out)
+	}
+	return string(out)
+}
+
+// bfsd runs an operator's command that must succeed.
+func (c *cluster) bfsd(command string, args ...string) string {
+	c.T.Helper()
+	return c.exits(0, command, args...)
+}
+
+// wait runs bfsd wait, as in the guide.
+func (c *cluster) wait(ids ...int) {
+	c.T.Helper()
+	command := "wait --timeout 2m"
+	for _, id := range ids {
+		command += fmt.Sprint(" --id ", id)
+	}
+	c.bfsd(command)
+}
+
+func (c *cluster) metrics(id int) string {
+	c.T.Helper()
+	web := &http.Client{Transport: &http.Transport{DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
+		return c.Network.Dial(ctx, addr)
+	}}}
+	defer web.CloseIdleConnections()
+	req, err := http.NewRequestWithContext(c.T.Context(), http.MethodGet, "http://"+c.file().Replicas[id].Status+"/metrics", nil)
+	if err != nil {
+		c.T.Fatal(err)
+	}
+	resp, err := web.Do(req)
+	if err != nil {
+		c.T.Fatal(err)
+	}
+	defer resp.Body.Close()
+	text, err := io.ReadAll(io.LimitReader(resp.Body, 1<<22))
+	if err != nil {
+		c.T.Fatal(err)
+	}
+	return string(text)
 }

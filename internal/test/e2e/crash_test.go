@@ -6,11 +6,6 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"net"
-	"os"
-	"path/filepath"
-	"strconv"
-	"strings"
 	"testing"
 	"time"
 
@@ -22,11 +17,9 @@ import (
 
 // crashRun is a cluster of separate processes whose replicas are killed repeatedly while a kernel client writes.
 type crashRun struct {
-	*harness.Site
-	dir      string
-	replicas []*harness.Server
-	rng      *rand.Rand
-	journal  *crashJournal
+	*cluster
+	rng     *rand.Rand
+	journal *crashJournal
 
 	library *nfsclient.Client
 	root    nfs3.FH
@@ -37,36 +30,9 @@ type crashRun struct {
 
 func newCrashRun(t *testing.T, seed uint64) *crashRun {
 	t.Helper()
-	r := &crashRun{Site: harness.NewSite(t), rng: rand.New(rand.NewPCG(seed, 0)), journal: newCrashJournal(), replicas: make([]*harness.Server, 4)}
-	r.dir = filepath.Join(t.TempDir(), "cluster")
-	host := r.Host()
-	init := r.Command(t.Context(), "init", "--dir", r.dir, "--hosts", strings.Join([]string{host, host, host, host}, ","), "--durability", "disk")
-	if out, err := init.CombinedOutput(); err != nil {
-		t.Fatalf("bfsd init: %v: %s", err, out)
-	}
-	for i := range r.replicas {
-		r.run(i)
-	}
-	r.Gateway(r.dir, 100)
-	r.library = r.Library(net.JoinHostPort(host, strconv.Itoa(harness.Port)))
-	var err error
-	if r.root, err = r.library.Mount(t.Context(), "/"); err != nil {
-		t.Fatal(err)
-	}
+	r := &crashRun{cluster: newCluster(harness.NewSite(t)).init().start(), rng: rand.New(rand.NewPCG(seed, 0)), journal: newCrashJournal()}
+	r.root, r.library = r.MountLibrary(r.nfs)
 	return r
-}
-
-func (r *crashRun) run(i int) {
-	r.T.Helper()
-	r.replicas[i] = r.Launch(r.Command(context.WithoutCancel(r.T.Context()), "replica", "--config", filepath.Join(r.dir, "cluster.toml"), "--id", strconv.Itoa(i)))
-}
-
-// snapshot runs a command, so that the kills also meet pages that move to a snapshot or leave one.
-func (r *crashRun) snapshot(verb, name string) {
-	r.T.Helper()
-	if out, err := r.Command(r.T.Context(), "snapshot", verb, name, "--config", filepath.Join(r.dir, "cluster.toml")).CombinedOutput(); err != nil {
-		r.T.Fatalf("bfsd snapshot %s: %v: %s", verb, err, out)
-	}
 }
 
 // pause waits for a random time, so that kills come at random moments.
@@ -84,14 +50,14 @@ func (r *crashRun) strike() string {
 		victims = []int{0, 1, 2, 3}
 	}
 	for _, i := range victims {
-		_ = r.replicas[i].Cmd.Process.Kill() // it may have ended by itself; kill, below, finds out
+		_ = r.running[i].Cmd.Process.Kill() // it may have ended by itself; kill, below, finds out
 	}
 	for _, i := range victims {
-		<-r.replicas[i].Ended
-		if state := r.replicas[i].Cmd.ProcessState; state.Exited() {
-			r.T.Errorf("replica %d ended by itself: %v\n%s", i, state, r.replicas[i].Output)
+		harness.Receive(r.T, "a killed replica to end", r.running[i].Ended)
+		if state := r.running[i].Cmd.ProcessState; state.Exited() {
+			r.T.Errorf("replica %d ended by itself: %v\n%s", i, state, r.running[i].Output)
 		}
-		r.replicas[i].Err = nil
+		r.running[i].Err = nil
 	}
 	r.kills += len(victims)
 	if len(victims) == 4 {
@@ -99,32 +65,32 @@ func (r *crashRun) strike() string {
 	}
 	r.pause(300 * time.Millisecond)
 	for _, i := range victims {
-		r.run(i)
+		r.startReplica(i)
 	}
 	return fmt.Sprint(victims)
 }
 
 // Replicas are killed with kill -9, often all of them, while files are written through a kernel mount. Afterwards the
 // file system holds exactly the changes that it had acknowledged, byte for byte, according to a journal outside of it.
-// BFSD_CRASH_CYCLES sets the number of cycles (3), BFSD_CRASH_SEED their seed.
+// BFSD_SIZE sets the number of cycles. Every third one writes by NFS version 3.
 func TestKillingReplicasLosesNothingThatWasAcknowledged(t *testing.T) {
 	tier.Long(t)
-	t.Parallel()
-	cycles, seed := number(t, "BFSD_CRASH_CYCLES", 3), number(t, "BFSD_CRASH_SEED", 1)
-	r := newCrashRun(t, uint64(seed))
+	takeTurn(t)
+	cycles, r := tier.Size(t, tier.Stretch(3, 30)), newCrashRun(t, tier.Seed(t, 1))
 	g := r.Guest()
 	mnt := r.Mount(g, harness.Port)
+	mounts := []string{mnt, r.MountBy(3, g, harness.Port), mnt}
 	began := time.Now()
 	for cycle := range cycles {
-		r.snapshot("create", fmt.Sprint("cycle-", cycle))
+		r.bfsd("snapshot create", fmt.Sprint("cycle-", cycle)) // so the kills meet pages that move
 		if cycle >= 2 {
-			r.snapshot("delete", fmt.Sprint("cycle-", cycle-2))
+			r.bfsd("snapshot delete", fmt.Sprint("cycle-", cycle-2))
 		}
 		started := time.Now()
 		in, out := io.Pipe()
 		done := make(chan error, 1)
 		go func() {
-			err := g.Call(t.Context(), crashWriter, writing{Mount: mnt, Cycle: cycle, Workers: 4, Lasts: 1200 * time.Millisecond, Ops: 6}, nil, out)
+			err := g.Call(t.Context(), crashWriter, writing{Mount: mounts[cycle%3], Cycle: cycle, Workers: 4, Lasts: 1200 * time.Millisecond, Ops: 6}, nil, out)
 			out.Close()
 			done <- err
 		}()
@@ -142,7 +108,7 @@ func TestKillingReplicasLosesNothingThatWasAcknowledged(t *testing.T) {
 				t.Fatalf("cycle %d, killed %v: %v", cycle, struck, err)
 			}
 		case <-time.After(harness.Patience):
-			t.Fatalf("cycle %d, killed %v: the writers stand still; %+v", cycle, struck, r.Status(r.dir))
+			t.Fatalf("cycle %d, killed %v: the writers stand still; %+v%s", cycle, struck, r.Status(r.dir), g.Threads())
 		}
 		r.longest = max(r.longest, time.Since(started))
 		r.verify(cycle)
@@ -160,19 +126,6 @@ func TestKillingReplicasLosesNothingThatWasAcknowledged(t *testing.T) {
 	report := r.AwaitEqualRoots(r.dir)
 	t.Logf("%d cycles in %v: %d changes acknowledged, %d files; replicas killed %d times, all at once %d times; view %d; the longest cycle took %v",
 		cycles, time.Since(began).Round(time.Second), r.journal.lines, len(r.journal.files), r.kills, r.massacres, report.View, r.longest.Round(time.Millisecond))
-}
-
-func number(t *testing.T, variable string, otherwise int) int {
-	t.Helper()
-	text := os.Getenv(variable)
-	if text == "" {
-		return otherwise
-	}
-	n, err := strconv.Atoi(text)
-	if err != nil {
-		t.Fatalf("%s: %v", variable, err)
-	}
-	return n
 }
 
 // verify compares a cycle's files with the journal, through a client without a cache.

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -25,7 +24,7 @@ import (
 // others' state, votes, and reports the damage.
 func TestAReplicaProcessWithADamagedStoreComesBack(t *testing.T) {
 	tier.Long(t)
-	t.Parallel()
+	takeTurn(t)
 	s := harness.Local(t)
 	dir := t.TempDir()
 	harness.InitFrequent(t, dir)
@@ -97,11 +96,9 @@ func TestAReplicaProcessWithADamagedStoreComesBack(t *testing.T) {
 		{"its manifest cut", func() error { return os.Truncate(largest("MANIFEST-*"), 40) }, ""},
 		{"nothing left", func() error { return os.RemoveAll(store) }, ""},
 	}
-	if os.Getenv("BFSD_LONG_TESTS") != "" {
-		rng := rand.New(rand.NewPCG(6, 7))
-		for i := range 60 {
-			cases = append(cases, damageCase{fmt.Sprint("any byte of any file ", i), func() error { return changeAByte(t, rng, store) }, ""})
-		}
+	rng := rand.New(rand.NewPCG(6, 7))
+	for i := range tier.Stretch(2, 60) {
+		cases = append(cases, damageCase{fmt.Sprint("any byte of any file ", i), func() error { return changeAByte(t, rng, store) }, ""})
 	}
 	for _, tc := range cases {
 		t.Run(tc.name, func(t *testing.T) {
@@ -144,7 +141,7 @@ func TestAReplicaProcessWithADamagedStoreComesBack(t *testing.T) {
 					return !whole || harness.EqualRoots(s.Status(dir))
 				}, victim.Output.String)
 				for _, from := range []int{0, 2} { // another replica's front end, and its own
-					if err := holds(t, net.JoinHostPort(s.Host(), strconv.Itoa(harness.ReplicaNFSPort(t, dir, from))), files); err != nil {
+					if err := holds(t, s.Addr(harness.ReplicaNFSPort(t, dir, from)), files); err != nil {
 						whole = false
 						harness.Await(t, "replica 2 to end, as a front end failed", restart, func() string { return fmt.Sprint(err, "\n", victim.Output) })
 					}
@@ -175,6 +172,9 @@ func changeAByte(t *testing.T, rng *rand.Rand, store string) error {
 	}
 	for {
 		path := filepath.Join(store, entries[rng.IntN(len(entries))].Name())
+		if info, err := os.Stat(path); err == nil && info.IsDir() {
+			continue
+		}
 		content, err := os.ReadFile(path)
 		if err != nil {
 			return err

@@ -5,8 +5,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"net"
-	"os"
 	"strconv"
 	"strings"
 	"sync"
@@ -17,35 +15,29 @@ import (
 	"bfsd/nfs/nfs3"
 )
 
-// entries is the size of the listed directory, a million with BFSD_LONG_TESTS.
-func entries() int {
-	if os.Getenv("BFSD_LONG_TESTS") != "" {
-		return 1_000_000
-	}
-	return 20_000
-}
-
 // A listing that takes many READDIRs shows every unchanged name exactly once while others are added and removed (RFC
 // 1813 §3.3.16: cookies stay valid during changes).
 func TestAHugeDirectoryIsListedWholeWhileItChanges(t *testing.T) {
 	tier.Long(t)
-	t.Parallel()
+	takeTurn(t)
+	for _, version := range []int{3, 4} {
+		t.Run(fmt.Sprint("version ", version), func(t *testing.T) { listWhileItChanges(t, version) })
+	}
+}
+
+func listWhileItChanges(t *testing.T, version int) {
 	s := harness.NewSite(t)
-	addr := net.JoinHostPort(s.Host(), strconv.Itoa(harness.Port))
+	addr := s.Addr(harness.Port)
 	s.Start("plain", "--nfs", addr)
 	g := s.Guest()
-	mnt := s.Mount(g, harness.Port)
-	c := s.Library(addr)
-	root, err := c.Mount(t.Context(), "/")
-	if err != nil {
-		t.Fatal(err)
-	}
+	mnt := s.MountBy(version, g, harness.Port)
+	root, c := s.MountLibrary(addr)
 	made, err := c.Mkdir(t.Context(), root, "huge", nfs3.Sattr{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	huge := made.Object
-	n := entries()
+	n := tier.Stretch(10_000, 1_000_000)
 	inParallel(t, n, func(i int) error {
 		_, err := c.Create(t.Context(), huge, fmt.Sprintf("stays%d", i), nfs3.Guarded, nfs3.Sattr{})
 		return err

@@ -2,8 +2,6 @@ package e2e
 
 import (
 	"fmt"
-	"net"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -16,10 +14,17 @@ import (
 // The export policy through a kernel mount.
 func TestAKernelMountOfExports(t *testing.T) {
 	tier.Long(t)
+	takeTurn(t)
+	for _, version := range []int{3, 4} {
+		t.Run(fmt.Sprint("version ", version), func(t *testing.T) { mountExports(t, version) })
+	}
+}
+
+func mountExports(t *testing.T, version int) {
 	s := harness.NewSite(t)
 	dir := t.TempDir()
-	s.Start(harness.UpArgs(dir, s.Host(), "--durability", "memory")...)
-	c := s.Library(net.JoinHostPort(s.Host(), strconv.Itoa(harness.Port)))
+	harness.StartUp(s, dir)
+	c := s.Library(s.Addr(harness.Port))
 	ctx := t.Context()
 	root, err := c.Mount(ctx, "/")
 	if err != nil {
@@ -39,11 +44,11 @@ func TestAKernelMountOfExports(t *testing.T) {
 	}
 	g := s.Guest()
 	s.SetExports(dir, fmt.Sprintf("version = 0\n[[export]]\npath = \"/home\"\nsquash = \"root\"\n[[export]]\npath = \"/pub\"\nread_only = true\nmachines = [%q]\n", g.Address()))
-	if _, err := g.Mount(ctx, kernelclient.MountOptions{Server: s.Host(), Port: harness.Port}); err == nil {
+	if _, err := g.Mount(ctx, kernelclient.MountOptions{Server: s.Host(), Port: harness.Port, Version: 3}); err == nil { // version 4 has a pseudo root
 		t.Error("the root was mounted, which is not exported")
 	}
 	at := func(export string) string {
-		mnt, err := g.Mount(ctx, kernelclient.MountOptions{Server: s.Host(), Port: harness.Port, Export: export})
+		mnt, err := g.Mount(ctx, kernelclient.MountOptions{Server: s.Host(), Port: harness.Port, Version: version, Export: export})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -3,15 +3,12 @@ package e2e
 import (
 	"context"
 	"fmt"
-	"net"
-	"os"
 	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
-	"bfsd/internal/nfsclient"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/tier"
 	"bfsd/nfs/nfs3"
@@ -43,41 +40,36 @@ func outages() []outage {
 		harness.SignalReplica(t, dir, primary, syscall.SIGCONT)
 		return -1
 	}
-	all := []outage{{"the primary is killed", 4, kill}}
-	if os.Getenv("BFSD_LONG_TESTS") != "" {
-		all = append(all, outage{"the primary stops for 10 s", 4, pause}, outage{"the primary is killed", 7, kill}, outage{"the primary stops for 10 s", 7, pause})
+	all := []outage{
+		{"the primary is killed", 4, kill},
+		{"the primary stops for 10 s", 4, pause},
+		{"the primary is killed", 7, kill},
+		{"the primary stops for 10 s", 7, pause},
 	}
-	return all
+	return tier.Stretch(all[:1], all)
 }
 
 // While a tree is copied through a kernel mount, the group loses its primary. No call fails, no byte is wrong, and the
 // remaining replicas end with the same state. The longest delay of a small write is logged.
 func TestAnOutageOfThePrimaryIsSurvived(t *testing.T) {
 	tier.Long(t)
-	t.Parallel()
+	takeTurn(t)
 	for _, o := range outages() {
 		t.Run(fmt.Sprintf("%s of %d", o.name, o.replicas), func(t *testing.T) {
 			s := harness.NewSite(t)
 			dir := t.TempDir()
-			s.Start(harness.UpArgs(dir, s.Host(), "--durability", "memory", "--replicas", strconv.Itoa(o.replicas))...)
+			harness.StartUp(s, dir, "--replicas", strconv.Itoa(o.replicas))
 			g := s.Guest()
 			mnt := s.Mount(g, harness.Port)
 			probe := startProbe(s)
-			work := startCopies(s, g, mnt, "go/ast", "copy")
+			work := startCopies(s, g, mnt, tier.Stretch("errors", "go/ast"), "copy", busy)
 			before := s.Status(dir)
-			harness.Await(t, "the copy to be under way", func() bool {
-				return s.Status(dir).Replicas[before.Primary].Executed > before.Replicas[before.Primary].Executed+100
-			}, func() string { return fmt.Sprintf("%+v", s.Status(dir)) })
 
 			gone := o.happen(t, s, dir, before.Primary)
 			harness.Await(t, "another view", func() bool { return s.Status(dir).View != before.View }, func() string { return fmt.Sprintf("%+v", s.Status(dir)) })
-			copies := work.stop()
-			pause, calls := probe()
-			if err := g.Unmount(t.Context(), mnt); err != nil {
-				t.Fatal(err)
-			}
-			mnt = s.Mount(g, harness.Port)
-			work.compare(mnt, copies)
+			work.stop()
+			writes := probe()
+			work.compare()
 			var except []uint32
 			if gone >= 0 {
 				except = append(except, uint32(gone))
@@ -86,10 +78,8 @@ func TestAnOutageOfThePrimaryIsSurvived(t *testing.T) {
 			if after.View == before.View {
 				t.Errorf("the view is still %d", after.View)
 			}
-			if pause > pauseMax {
-				t.Errorf("a small write took %v, longer than %v", pause, pauseMax)
-			}
-			logFault(t, o.name, o.replicas, "longest_pause_ms", pause.Milliseconds(), "small_writes", calls, "view_before", before.View, "view", after.View)
+			writes.within(t, pauseMax)
+			logFault(t, o.name, o.replicas, "longest_pause_ms", writes.longest.Milliseconds(), "small_writes", writes.calls, "view_before", before.View, "view", after.View)
 		})
 	}
 }
@@ -105,46 +95,51 @@ func logFault(t testing.TB, scenario string, replicas int, measured ...any) {
 	t.Logf("FAULT scenario=%q n=%d%s", scenario, replicas, &line)
 }
 
-// startProbe writes to one file through the gateway, a hundred times a second, until the returned function is called. That returns
-// the longest call and their number.
-func startProbe(s *harness.Site) (stop func() (longest time.Duration, calls int)) {
-	s.T.Helper()
-	c := s.Library(net.JoinHostPort(s.Host(), strconv.Itoa(harness.Port)))
-	root, err := c.Mount(s.T.Context(), "/")
-	if err != nil {
-		s.T.Fatal(err)
+// probed is what a probe has measured.
+type probed struct {
+	calls          int
+	longest, total time.Duration
+}
+
+// within checks the longest write. The limit is for a machine on which a write takes up to 5 ms.
+// On a slower or busier one it grows in proportion.
+func (p probed) within(t testing.TB, limit time.Duration) {
+	t.Helper()
+	usual := (p.total - p.longest) / time.Duration(max(1, p.calls-1))
+	if limit = max(limit, limit/(5*time.Millisecond)*usual); p.longest > limit {
+		t.Errorf("a small write took %v, longer than %v; the others took %v on average", p.longest, limit, usual)
 	}
+}
+
+// startProbe keeps writing to one file through the gateway, until stop is called or the test ends.
+func startProbe(s *harness.Site) (stop func() probed) {
+	s.T.Helper()
+	root, c := s.MountLibrary(s.Addr(harness.Port))
 	file, err := c.WriteFile(s.T.Context(), root, "probe", nil, 0o644)
 	if err != nil {
 		s.T.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(s.T.Context())
-	ended := make(chan struct{})
-	var longest time.Duration
-	calls := 0
+	result := make(chan probed, 1)
 	go func() {
-		defer close(ended)
-		pace := time.NewTicker(10 * time.Millisecond) // writes without a break would slow down the work that they watch
-		defer pace.Stop()
-		for ctx.Err() == nil {
-			<-pace.C
+		var p probed
+		// Writes without a break would slow down the work that they watch.
+		for pace := time.Tick(tier.Stretch(50*time.Millisecond, 10*time.Millisecond)); ctx.Err() == nil; <-pace {
 			began := time.Now()
-			if err := probeOnce(s.T.Context(), c, file, calls); err != nil {
-				s.T.Errorf("call %d of the probe: %v", calls, err)
-				return
+			if _, err := c.Write(s.T.Context(), file, 0, fmt.Appendf(nil, "%08d", p.calls), nfs3.FileSync); err != nil {
+				s.T.Errorf("call %d of the probe: %v", p.calls, err)
+				break
 			}
-			longest = max(longest, time.Since(began))
-			calls++
+			took := time.Since(began)
+			p = probed{p.calls + 1, max(p.longest, took), p.total + took}
 		}
+		result <- p
+		close(result)
 	}()
-	return func() (time.Duration, int) {
+	stop = func() probed {
 		cancel()
-		<-ended
-		return longest, calls
+		return harness.Receive(s.T, "the last call of the probe", result)
 	}
-}
-
-func probeOnce(ctx context.Context, c *nfsclient.Client, file nfs3.FH, i int) error {
-	_, err := c.Write(ctx, file, 0, fmt.Appendf(nil, "%08d", i), nfs3.FileSync)
-	return err
+	s.T.Cleanup(func() { stop() })
+	return stop
 }

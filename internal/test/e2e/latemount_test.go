@@ -1,11 +1,7 @@
 package e2e
 
 import (
-	"context"
-	"fmt"
-	"net"
 	"os"
-	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -17,20 +13,11 @@ import (
 	"bfsd/replica/config"
 )
 
-// lateBy is the delay of the replicas' start after the mount begins. With BFSD_LONG_TESTS it exceeds the defaults of
-// mount.nfs (two minutes) and of systemd's mount units (90 s).
-func lateBy() time.Duration {
-	if os.Getenv("BFSD_LONG_TESTS") != "" {
-		return 125 * time.Second
-	}
-	return 5 * time.Second
-}
-
 // After a power cut the client machine may be up long before the replicas. With the options and timeout of
 // deploy/mnt-bfsd.mount it mounts them once they are there.
 func TestAMountWaitsForReplicasThatStartLate(t *testing.T) {
 	tier.Long(t)
-	t.Parallel()
+	takeTurn(t)
 	unit, err := os.ReadFile("../../../deploy/mnt-bfsd.mount")
 	if err != nil {
 		t.Fatal(err)
@@ -47,19 +34,16 @@ func TestAMountWaitsForReplicasThatStartLate(t *testing.T) {
 	}
 	options := strings.ReplaceAll(setting("Options", ""), "12049", strconv.Itoa(harness.Port))
 
-	s := harness.NewSite(t)
-	dir := filepath.Join(t.TempDir(), "cluster")
-	hosts := strings.Join([]string{s.Host(), s.Host(), s.Host(), s.Host()}, ",")
-	if out, err := s.Command(t.Context(), "init", "--dir", dir, "--hosts", hosts, "--durability", "memory").CombinedOutput(); err != nil {
-		t.Fatalf("bfsd init: %v: %s", err, out)
+	c := newCluster(harness.NewSite(t)).init()
+	c.startGateway(config.FirstGateway)
+	guest := c.Guest()
+	mount := startLoad(c.Site, guest, `mkdir /mnt/late; echo
+timeout $1 mount -t nfs -o $2 $3:/ /mnt/late
+echo there >/mnt/late/file; umount /mnt/late`, limit, options, c.Host())
+	// The full outage exceeds the defaults of mount.nfs (two minutes) and of systemd's mount units.
+	time.Sleep(tier.Stretch(5*time.Second, 125*time.Second))
+	for id := range 4 {
+		c.startReplica(id)
 	}
-	file := filepath.Join(dir, "cluster.toml")
-	s.Start("gateway", "--config", file, "--key", harness.KeyPath(dir, config.FirstGateway), "--nfs", net.JoinHostPort(s.Host(), strconv.Itoa(harness.Port)))
-	guest := s.Guest()
-	time.AfterFunc(lateBy(), func() { // the outage itself
-		for i := range 4 {
-			s.Launch(s.Command(context.WithoutCancel(t.Context()), "replica", "--config", file, "--id", strconv.Itoa(i)))
-		}
-	})
-	harness.RunScript(t, guest, fmt.Sprintf("mkdir -p $TMPDIR/late\ntimeout %s mount -t nfs -o %s %s:/ $TMPDIR/late\necho there > $TMPDIR/late/file\numount $TMPDIR/late", limit, options, s.Host()))
+	mount.stop()
 }

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"os"
 	"path"
 	"strings"
 	"testing"
@@ -11,22 +10,21 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/tier"
 )
 
 // TestAMachineLearnsThatItHasLostALock: a machine cannot reach the server for longer than its lease. If another takes one of its locks
 // meanwhile, it learns that, once. Otherwise it keeps them.
 func TestAMachineLearnsThatItHasLostALock(t *testing.T) {
-	if os.Getenv("BFSD_LONG_TESTS") == "" {
-		t.Skip("takes four minutes: set BFSD_LONG_TESTS")
-	}
-	t.Parallel()
-	c := newLabCluster(t, 4)
+	tier.Long(t)
+	c := newLab(t, 4).init(mountable).start()
 	a, b := lockGuestOf(c.Site, 4).use(c, 0), lockGuestOf(c.Site, 4).use(c, 0)
 	ex := lockRequest{File: "f", Kind: "fcntl", Type: unix.F_WRLCK}
 	other := lockRequest{File: "other", Kind: "fcntl", Type: unix.F_WRLCK}
 	if !a.ask(t, ex).Held || !a.ask(t, other).Held {
 		t.Fatal("nobody has them")
 	}
+	t.Parallel()
 	server := c.hosts[0].Address.String()
 	silent := func(meanwhile func()) {
 		// No machine has this address. A route to nowhere would return errors.
@@ -34,7 +32,7 @@ func TestAMachineLearnsThatItHasLostALock(t *testing.T) {
 		harness.RunScript(t, a.Guest, "ip neigh replace "+server+" lladdr 02:00:00:00:00:99 nud permanent "+device)
 		meanwhile()
 		harness.RunScript(t, a.Guest, "ip neigh del "+server+" "+device)
-		harness.RunScript(t, a.Guest, "timeout 60 touch "+path.Join(a.mnt, "back"))
+		harness.RunScript(t, a.Guest, "touch "+path.Join(a.mnt, "back"))
 	}
 	lost := func() string {
 		return strings.TrimSpace(harness.RunScript(t, a.Guest, "dmesg | grep -c 'NFS: .* lost .* locks' || true"))
@@ -45,9 +43,7 @@ func TestAMachineLearnsThatItHasLostALock(t *testing.T) {
 	}
 	silent(func() {
 		began := time.Now()
-		for !b.ask(t, ex).Held {
-			time.Sleep(time.Second)
-		}
+		harness.Await(t, "the lease to end", func() bool { return b.ask(t, ex).Held }, b.Threads)
 		t.Logf("another machine has the lock after %v", time.Since(began))
 	})
 	if a.ask(t, ex).Held {

@@ -22,14 +22,14 @@ var gatewayNamespace string
 // serves in a network namespace, so its lock manager does not share an address with the kernel's.
 func TestLocksThroughAGatewayOnTheSameMachine(t *testing.T) {
 	tier.Long(t)
-	t.Parallel()
+	takeTurn(t)
 	lockable(t)
-	c := newLabCluster(t, 4, "--rpcbind", "serve")
+	c := newLab(t, 4).init(mountable).start("--rpcbind", "serve")
 	binary := testbin.Bfsd(t)
 	a, b := lockGuest(c.Site, "veth"), lockGuest(c.Site).use(c, 0)
 	begin := func() {
 		t.Helper()
-		harness.RunScript(t, a.Guest, "BFSD="+binary+"; CONFIG="+filepath.Join(c.dir, "cluster.toml")+
+		harness.RunScript(t, a.Guest, "BFSD="+binary+"; CONFIG="+c.config()+
 			"; KEY="+filepath.Join(c.dir, "gateway-100", "key")+"\n"+gatewayNamespace)
 		a.mnt = "/mnt/gateway"
 	}

@@ -147,9 +147,9 @@ func (l *lockClient) startLocking() {
 }
 
 // use mounts a replica's own front end.
-func (l *lockClient) use(c *labCluster, replica int) *lockClient {
+func (l *lockClient) use(c *cluster, replica int) *lockClient {
 	l.t.Helper()
-	addr := netip.MustParseAddrPort(c.cluster.Replicas[replica].NFS)
+	addr := netip.MustParseAddrPort(c.file().Replicas[replica].NFS)
 	var err error
 	l.mnt, err = l.Mount(l.t.Context(), kernelclient.MountOptions{Server: addr.Addr().String(), Port: int(addr.Port()), Version: l.version, Locks: true})
 	if err != nil {
@@ -217,19 +217,19 @@ func (l *lockClient) free(t *testing.T, kind, file string) {
 // TestLocksOfTwoMachinesExcludeEachOther: two Linux machines mount two replicas' front ends, with locks.
 func TestLocksOfTwoMachinesExcludeEachOther(t *testing.T) {
 	tier.Long(t)
-	t.Parallel()
+	takeTurn(t)
 	lockable(t)
-	testLocks(t, newLabCluster(t, 4, "--rpcbind", "serve"), 3)
+	testLocks(t, newLab(t, 4).init(mountable).start("--rpcbind", "serve"), 3)
 }
 
 // TestLocksByVersion4NeedNoOtherService is the same by NFS version 4, without rpcbind and rpc.statd.
 func TestLocksByVersion4NeedNoOtherService(t *testing.T) {
 	tier.Long(t)
-	t.Parallel()
-	testLocks(t, newLabCluster(t, 4), 4)
+	takeTurn(t)
+	testLocks(t, newLab(t, 4).init(mountable).start(), 4)
 }
 
-func testLocks(t *testing.T, c *labCluster, version int) {
+func testLocks(t *testing.T, c *cluster, version int) {
 	a, b := lockGuestOf(c.Site, version).use(c, 0), lockGuestOf(c.Site, version).use(c, 1)
 	for _, kind := range []string{"fcntl", "flock"} {
 		ex := lockRequest{File: kind, Kind: kind, Type: unix.F_WRLCK}
@@ -264,7 +264,7 @@ func testLocks(t *testing.T, c *labCluster, version int) {
 		})
 		t.Run(kind+"/blocking", func(t *testing.T) {
 			var took []time.Duration
-			for range 5 {
+			for range tier.Stretch(3, 5) {
 				if !a.ask(t, ex).Held {
 					t.Fatal("nobody has it")
 				}
@@ -327,7 +327,7 @@ time.sleep(1000)`, path.Join(a.mnt, "dies")}}
 			defer close(ended)
 			_, _ = a.Exec(ctx, holder, held, os.Stderr)
 		}()
-		<-held.Seen
+		harness.Receive(t, "the holder to lock", held.Seen)
 		done := b.later(t, lockRequest{File: "dies", Kind: "fcntl", Type: unix.F_WRLCK})
 		waits(t, done)
 		kill()
@@ -342,7 +342,7 @@ time.sleep(1000)`, path.Join(a.mnt, "dies")}}
 		waits(t, done)
 		c.running[1].Kill()
 		a.free(t, "fcntl", "front")
-		c.running[1] = c.runReplica(1)
+		c.startReplica(1)
 		t.Logf("granted %v after the front end was started again", granted(t, done, time.Minute))
 		if a.ask(t, ex).Held {
 			t.Error("granted to both")
@@ -354,7 +354,7 @@ time.sleep(1000)`, path.Join(a.mnt, "dies")}}
 		a.ask(t, ex)
 		c.awaitVotes()
 		c.running[0].Kill()
-		c.running[0] = c.runReplica(0)
+		c.startReplica(0)
 		harness.RunScript(t, a.Guest, "touch "+path.Join(a.mnt, "again")) // the client learns of the restart, and reclaims its lock
 		if b.ask(t, ex).Held {
 			t.Error("granted to both")
@@ -395,8 +395,8 @@ time.sleep(1000)`, path.Join(a.mnt, "dies")}}
 // compareLocks has two owners on each of two machines lock and unlock random ranges, and compares the results with
 // those of four owners on one machine's own file system.
 func compareLocks(t *testing.T, guests ...*lockClient) {
-	const files, steps = 5, 60
-	seed := rand.Uint64()
+	files, steps := tier.Stretch(2, 5), 60
+	seed := tier.Seed(t, rand.Uint64())
 	rng := rand.New(rand.NewPCG(seed, 0))
 	ends := []int64{1<<31 - 1, 1 << 31, 1 << 32, 1 << 62, 1<<63 - 1}
 	for i := range int64(16) {
@@ -427,8 +427,8 @@ func compareLocks(t *testing.T, guests ...*lockClient) {
 
 // count has processes on both machines increment a number in a file, each time under a lock, and verifies that no
 // increment is lost.
-func (c *labCluster) count(t *testing.T, guests ...*lockClient) {
-	const processes, rounds = 3, 20
+func (c *cluster) count(t *testing.T, guests ...*lockClient) {
+	processes, rounds := 3, tier.Stretch(8, 20)
 	script := `
 import fcntl, sys
 name, rounds = sys.argv[1], int(sys.argv[2])
@@ -473,6 +473,7 @@ for _ in range(rounds):
 // command.
 func TestTheMachinesOwnRpcbindLeadsToTheLocks(t *testing.T) {
 	tier.Long(t)
+	takeTurn(t)
 	lockable(t)
 	s := harness.NewSite(t)
 	binary := testbin.Bfsd(t)
@@ -492,12 +493,7 @@ func TestTheMachinesOwnRpcbindLeadsToTheLocks(t *testing.T) {
 		return err == nil
 	}, func() string { return "not there" })
 	srv := s.Launch(s.Network.Command(ctx, "nsenter", fmt.Sprintf("--mount=/proc/%d/ns/mnt", daemon.Process.Pid), "--",
-		binary, "plain", "--nfs", net.JoinHostPort(s.Host(), "12049"), "--rpcbind", "register"))
-	select {
-	case <-srv.Ready:
-	case <-srv.Ended:
-		t.Fatalf("it ended: %v\n%s", srv.Err, srv.Output)
-	}
+		binary, "plain", "--nfs", net.JoinHostPort(s.Host(), "12049"), "--rpcbind", "register")).AwaitReady()
 	g := lockGuest(s)
 	g.mnt = "/mnt/by-hand"
 	command := regexp.MustCompile(`mount -t nfs .* /mnt\n`).FindString(srv.Output.String())

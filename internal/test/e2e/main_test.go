@@ -3,9 +3,11 @@
 package e2e
 
 import (
+	"flag"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -14,7 +16,23 @@ import (
 
 func TestMain(m *testing.M) {
 	kernelclient.Agent(map[string]kernelclient.Handler{crashWriter: runCrashWriter, lockFunction: newLockFunction()})
+	flag.Parse()
+	if err := flag.Set("test.parallel", "1000"); err != nil { // takeTurn is the limit
+		panic(err)
+	}
 	os.Exit(m.Run())
+}
+
+var turns = make(chan struct{}, max(2, runtime.GOMAXPROCS(0)/2))
+
+// takeTurn runs a test beside as many others as the processors can bear.
+//
+// A test that waits minutes for a lease takes no turn. It calls t.Parallel when its heavy work is
+// done. So it starts before the others, and waits while they work.
+func takeTurn(t *testing.T) {
+	t.Parallel()
+	turns <- struct{}{}
+	t.Cleanup(func() { <-turns })
 }
 
 // goSource is a real tree of several thousand files that every machine with Go has.

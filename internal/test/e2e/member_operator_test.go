@@ -54,12 +54,13 @@ func (c *changing) stumble(line string, epoch uint64) {
 			return
 		}
 	}
-	c.bfsd(line, fmt.Sprint("Done: epoch ", epoch))
+	c.types(line, fmt.Sprint("Done: epoch ", epoch))
 }
 
 // elsewhere returns an operator on another machine, with a copy of today's cluster.toml.
 func (c *changing) elsewhere() *changing {
 	other := *c
+	other.cluster = new(*c.cluster)
 	other.dir = c.carry(filepath.Join(c.dir, "operator-102"))
 	return &other
 }
@@ -67,22 +68,15 @@ func (c *changing) elsewhere() *changing {
 // startChanging runs a cluster on loopback, each replica with a cluster.toml of its own.
 func startChanging(t *testing.T) *changing {
 	t.Helper()
-	c := newChanging(harness.Local(t))
+	c := newChanging(newCluster(harness.Local(t)))
 	harness.InitFrequent(t, c.dir)
-	cluster, err := config.Load(c.config())
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, r := range cluster.Replicas {
-		c.startReplica(fmt.Sprint(r.ID), r.Peer, c.carry(clusterdir.Replica(c.dir, r.ID)))
-	}
-	c.bfsd("wait")
+	c.startMembers()
 	return c
 }
 
 func TestAnInterruptedChangeOfReplicasIsMadeOnce(t *testing.T) {
 	tier.Long(t)
-	t.Parallel()
+	takeTurn(t)
 	c := startChanging(t)
 	stale := c.elsewhere()
 	c.stumble("member rotate-keys", 1)
@@ -92,38 +86,38 @@ func TestAnInterruptedChangeOfReplicasIsMadeOnce(t *testing.T) {
 	c.interrupt("member "+grow, "Epoch 2 is planned.")
 	c.refused("member rotate-keys", "bfsd member "+grow)
 	stale.refused("member rotate-keys", "another change is planned")
-	c.bfsd("member list", "not finished: bfsd member "+grow)
-	c.bfsd("member cancel", "The plan is dropped")
+	c.types("member list", "not finished: bfsd member "+grow)
+	c.types("member cancel", "The plan is dropped")
 	if _, err := os.Stat(clusterdir.Replica(c.dir, 4)); err == nil {
 		t.Error("a join key outlives its cancelled change")
 	}
 	c.interrupt("member "+grow, "Epoch 2 is planned.")
 	c.change(grow, "Done: epoch 2")
-	c.bfsd("member "+grow, "has made this change already")
+	c.types("member "+grow, "has made this change already")
 	c.expect(2, 7)
 
 	colleague := c.elsewhere()
 	c.stumble("member shrink", 3)
-	colleague.bfsd("member shrink", "has made this change already", "The old replica 6")
+	colleague.types("member shrink", "has made this change already", "The old replica 6")
 	c.refused("member shrink", "fewer would tolerate no fault")
-	stale.bfsd("snapshot create later")
+	stale.types("snapshot create later")
 	stale.expect(3, 4)
 }
 
 func TestAChangeOfReplicasWaitsForNoDeadOne(t *testing.T) {
 	tier.Long(t)
-	t.Parallel()
+	takeTurn(t)
 	c := startChanging(t)
 	before := c.expect(0, 4)
 	c.refused("member replace 3 --host "+c.Host(), "stop it first")
-	c.running[before.Replicas[3].Peer].Kill()
+	c.members[before.Replicas[3].Peer].Kill()
 	c.refused("member rotate-keys --timeout 10s", "--despite 3")
-	c.bfsd("member rotate-keys --despite 3", "not connected: gateway", "Replica 3 keeps its key", "An old key of replica 0 is not erased: delete")
+	c.types("member rotate-keys --despite 3", "not connected: gateway", "Replica 3 keeps its key", "An old key of replica 0 is not erased: delete")
 
 	machine := c.carry()
 	_, key, _ := strings.Cut(c.Run("member", "make-key", "--config", c.config(), "--out", filepath.Join(machine, "replica-3", "key")), "--public")
-	c.startReplica("3", before.Replicas[3].Peer, machine)
-	c.bfsd("member replace 3 --host " + c.Host() + " --public " + key)
+	c.startMember("3", before.Replicas[3].Peer, machine)
+	c.types("member replace 3 --host " + c.Host() + " --public " + key)
 	for id, r := range c.expect(2, 4).Replicas {
 		if r.Key == before.Replicas[id].Key || strings.Contains(key, r.Key.String()) {
 			t.Errorf("replica %d has made no key of its own", id)
@@ -134,12 +128,12 @@ func TestAChangeOfReplicasWaitsForNoDeadOne(t *testing.T) {
 // No replica's cluster.toml has the key that signs the change, nor the key that vouched for it.
 func TestANewOperatorChangesTheReplicas(t *testing.T) {
 	tier.Long(t)
-	t.Parallel()
+	takeTurn(t)
 	c := startChanging(t)
 	stale := c.elsewhere()
-	c.bfsd("key replace --member operator")
-	c.bfsd("gateway add second --operator")
-	c.bfsd("member rotate-keys --key " + filepath.Join(c.dir, "operator-103", "key"))
+	c.types("key replace --member operator")
+	c.types("gateway add second --operator")
+	c.types("member rotate-keys --key " + filepath.Join(c.dir, "operator-103", "key"))
 	stale.expect(1, 4)
 }
 
@@ -147,26 +141,26 @@ func TestANewOperatorChangesTheReplicas(t *testing.T) {
 // of its first offer is lost then.
 func TestAChangeOfReplicasSurvivesSecondThoughts(t *testing.T) {
 	tier.Long(t)
-	t.Parallel()
+	takeTurn(t)
 	c := startChanging(t)
 	stale, peer := c.elsewhere(), c.expect(0, 4).Replicas[3].Peer
-	c.running[peer].Kill()
+	c.members[peer].Kill()
 	home, replace := clusterdir.Replica(c.dir, 3), "member replace 3 --host "+c.Host()
-	c.bfsd(replace + " --prepare")
-	c.bfsd("member cancel", "Keep the directory of the old one")
+	c.types(replace + " --prepare")
+	c.types("member cancel", "Keep the directory of the old one")
 	if key, err := clusterdir.ReadKey(filepath.Join(home, "key"), ""); err != nil || key.Principal.ID != 3 {
 		t.Fatalf("the member's key is not back: %v, %v", key.Principal, err)
 	}
 
-	c.bfsd(replace + " --prepare")
-	c.startReplica("3", peer, c.carry(home))
+	c.types(replace + " --prepare")
+	c.startMember("3", peer, c.carry(home))
 	harness.Await(t, "the newcomer's offer", func() bool {
 		change := c.expect(0, 4).Change
 		return change != nil && len(change.Newcomers) == 1 && change.Newcomers[0].Offered
-	}, c.running[peer].Output.String)
-	c.running[peer].Kill()
-	c.startReplica("3", peer, c.carry(home))
-	c.bfsd(replace, "lacks the key that it has announced", "Done: epoch 1")
+	}, c.members[peer].Output.String)
+	c.members[peer].Kill()
+	c.startMember("3", peer, c.carry(home))
+	c.types(replace, "lacks the key that it has announced", "Done: epoch 1")
 
 	c.Run("init", "--replace", "2", "--dir", stale.dir) // which needs no quorum, so it must not refer to bfsd member
 	if file, err := config.Load(stale.config()); err != nil || file.Epoch.Number != 1 {

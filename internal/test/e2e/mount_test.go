@@ -1,16 +1,10 @@
 package e2e
 
 import (
-	"fmt"
 	"net"
-	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
-	"time"
-
-	"golang.org/x/sys/unix"
 
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kernelclient"
@@ -22,6 +16,7 @@ import (
 // The printed command needs no options, and the client chooses version 4.2 by itself.
 func TestAMountNeedsNoOptions(t *testing.T) {
 	tier.Long(t)
+	takeTurn(t)
 	s := harness.NewSite(t)
 	srv := s.Start("plain", "--nfs", net.JoinHostPort(s.Host(), "12049"))
 	command := regexp.MustCompile(`mount -t nfs .* /mnt\n`).FindString(srv.Output.String())
@@ -65,42 +60,16 @@ func machineOf(t *testing.T, s *harness.Site, kind kernelclient.Kind) (g *kernel
 
 // The README's first mount works with Linux 6.1 and with the newest kernel.
 func TestUpIsMountedOnItsOwnMachine(t *testing.T) {
-	if os.Getenv("BFSD_LONG_TESTS") == "" {
-		t.Skip("runs a cluster on an emulated processor: set BFSD_LONG_TESTS")
-	}
+	tier.Long(t)
+	takeTurn(t)
 	for name, kind := range map[string]kernelclient.Kind{"Linux 6.1": kernelclient.UML, "the newest kernel": kernelclient.VM} {
 		t.Run(name, func(t *testing.T) {
+			if kind == kernelclient.VM {
+				tier.Hours(t)
+			}
 			g, binary := machineOf(t, harness.NewSite(t), kind)
 			t.Log(harness.RunScript(t, g, inBackground(binary+" up --dir /mnt/data")+plainMount+
 				"echo hello >/mnt/own/file; flock /mnt/own/file grep -x hello /mnt/own/file; umount /mnt/own; uname -r"))
 		})
-	}
-}
-
-// Two machines, with Linux 6.1 and with the newest kernel, mount their own gateways without options. Their locks exclude each other.
-func TestLocksThroughEachMachinesOwnGateway(t *testing.T) {
-	tier.Long(t)
-	t.Parallel()
-	c := initLabCluster(t, 4, []string{"--gateways", "site,a,b"})
-	var machines []*lockClient
-	for i, kind := range []kernelclient.Kind{kernelclient.UML, kernelclient.VM} {
-		g, binary := machineOf(t, c.Site, kind)
-		key := filepath.Join(c.dir, fmt.Sprint("gateway-", 101+i), "key")
-		harness.RunScript(t, g, "cp "+key+" /mnt/key\n"+inBackground(binary+" gateway --config "+filepath.Join(c.dir, "cluster.toml")+" --key /mnt/key")+plainMount)
-		machines = append(machines, &lockClient{Guest: g, t: t, version: 4, mnt: "/mnt/own"})
-	}
-	for _, kind := range []string{"fcntl", "flock"} {
-		ex := lockRequest{File: kind, Kind: kind, Type: unix.F_WRLCK}
-		for i, holder := range machines {
-			waiter := machines[1-i]
-			if !holder.ask(t, ex).Held || waiter.ask(t, ex).Held {
-				t.Fatalf("%s of machine %d: not granted, or granted to both", kind, i)
-			}
-			done := waiter.later(t, ex)
-			waits(t, done)
-			holder.free(t, kind, kind)
-			granted(t, done, time.Minute)
-			waiter.free(t, kind, kind)
-		}
 	}
 }

@@ -12,9 +12,9 @@ import (
 // Linux turns flock on NFS into a lock of all bytes, which is exclusive only for a writer.
 func TestCommandsWorkWithTheirKeysOnAnNFSMount(t *testing.T) {
 	tier.Long(t)
-	t.Parallel()
+	takeTurn(t)
 	s, dir := harness.NewSite(t), t.TempDir()
-	s.Start(harness.UpArgs(dir, s.Host())...)
+	harness.StartUp(s, dir)
 	g := s.Guest()
 	harness.RunScript(t, g, fmt.Sprintf(`bfsd=%s; from=%s; cd %s
 		cp -a $from/cluster.toml $from/operator-102 $from/backup-101 .
@@ -31,5 +31,5 @@ func TestCommandsWorkWithTheirKeysOnAnNFSMount(t *testing.T) {
 		mkdir /run/readonly; mount --bind -o ro . /run/readonly; cd /run/readonly
 		$bfsd snapshot list 2>&1 | grep 'uses this key'
 		flock -u 8
-		$bfsd snapshot list | grep monday`, testbin.Bfsd(t), dir, s.MountBy(4, g, harness.Port)))
+		$bfsd snapshot list | grep monday`, testbin.Bfsd(t), dir, s.Mount(g, harness.Port)))
 }

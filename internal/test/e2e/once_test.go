@@ -7,9 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -46,7 +44,7 @@ func newSwitchboard(s *harness.Site, port int, server string) *switchboard {
 	s.T.Helper()
 	var l net.Listener
 	err := s.Network.Namespace().Do(func() (err error) {
-		l, err = new(net.ListenConfig).Listen(s.T.Context(), "tcp", net.JoinHostPort(s.Host(), strconv.Itoa(port)))
+		l, err = new(net.ListenConfig).Listen(s.T.Context(), "tcp", s.Addr(port))
 		return err
 	})
 	if err != nil {
@@ -165,13 +163,10 @@ func (b *switchboard) loseAnswer(t *testing.T, op nfsv4.NfsOpnum4, call func() e
 // then does what a second execution would spoil. The client repeats the call through another front end. At last everything is restarted.
 func TestACallHappensOnceAlthoughItsFrontEndIsKilled(t *testing.T) {
 	tier.Long(t)
-	t.Parallel()
+	takeTurn(t)
 	const port, replica = 12345, 1
-	c := initLabCluster(t, 4, []string{"--nfs-clients", "0.0.0.0/0", "--durability", "disk"})
-	gateway := net.JoinHostPort(c.Host(), strconv.Itoa(harness.Port))
-	startGateway := func() {
-		c.gateway = c.Start("gateway", "--config", filepath.Join(c.dir, "cluster.toml"), "--key", harness.KeyPath(c.dir, config.FirstGateway), "--nfs", gateway)
-	}
+	c := newLab(t, 4).init(mountable).start()
+	gateway, startGateway := c.nfs, func() { c.startGateway(config.FirstGateway) }
 	board := newSwitchboard(c.Site, port, gateway)
 	a, b := lockGuestOf(c.Site, 4), lockGuestOf(c.Site, 4).use(c, 2)
 	var err error
@@ -182,8 +177,8 @@ func TestACallHappensOnceAlthoughItsFrontEndIsKilled(t *testing.T) {
 		name, next    string
 		kill, restart func()
 	}{
-		{"gateway", c.cluster.Replicas[replica].NFS, func() { c.gateway.Kill() }, startGateway},
-		{"replica", gateway, func() { c.running[replica].Kill() }, func() { c.running[replica] = c.runReplica(replica); c.awaitVotes() }},
+		{"gateway", c.file().Replicas[replica].NFS, func() { c.gateway.Kill() }, startGateway},
+		{"replica", gateway, func() { c.running[replica].Kill() }, func() { c.startReplica(replica); c.awaitVotes() }},
 	}
 	python := func(code string) string { return "python3 -c 'import fcntl, os; " + code + "'" }
 	for _, tc := range []struct {
@@ -230,7 +225,7 @@ func TestACallHappensOnceAlthoughItsFrontEndIsKilled(t *testing.T) {
 		r.Kill()
 	}
 	for i := range c.running {
-		c.running[i] = c.runReplica(i)
+		c.startReplica(i)
 	}
 	if b.ask(t, held).Held { // the holder's gateway is still down, so it cannot have reclaimed the lock
 		t.Error("restarting everything has freed a lock")

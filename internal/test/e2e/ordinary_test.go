@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"fmt"
-	"os"
 	"strconv"
 	"strings"
 	"testing"
@@ -11,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"bfsd/internal/fsop"
+	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/prereq"
 	"bfsd/internal/test/tier"
 )
@@ -47,17 +47,17 @@ func (d desk) number(script string) int {
 // disk, and the other machine sees the result.
 func TestOrdinaryProgramsWorkAsOnALocalDisk(t *testing.T) {
 	tier.Long(t)
-	t.Parallel()
 	for _, program := range []string{"setfattr", "getfattr", "rsync", "mkfs.ext4", "perl"} {
 		prereq.Program(t, program)
 	}
-	_, machines := ownMachines(t)
+	_, machines := ownMachines(t, kernelclient.VM)
 	for _, m := range machines {
 		m.run(plainMount)
 		if err := m.MountDisk(t.Context(), "/mnt/disk"); err != nil {
 			t.Fatal(err)
 		}
 	}
+	readLater := removeOpenFiles(machines)
 	for n, tc := range []struct {
 		name string
 		test func(a, b desk)
@@ -67,8 +67,8 @@ func TestOrdinaryProgramsWorkAsOnALocalDisk(t *testing.T) {
 		{"cp", copyOnTheReplicas},
 		{"open files", readRemovedFiles},
 		{"an open file and one gateway", readAFileThatAnotherMountReplaces},
-		{"a file that is open for long", readARemovedFileLater},
 		{"df", seeOwnQuota},
+		{"locks", excludeEachOther},
 	} {
 		for i, kernel := range kernels {
 			t.Run(tc.name+"/"+kernel.name, func(t *testing.T) {
@@ -80,6 +80,8 @@ func TestOrdinaryProgramsWorkAsOnALocalDisk(t *testing.T) {
 			})
 		}
 	}
+	t.Parallel()
+	t.Run("a file that is open for long", readLater)
 }
 
 func keepAttributes(a, b desk) {
@@ -134,7 +136,7 @@ func (d desk) readsOn(fd int, want string) {
 	d.t.Helper()
 	forget := fmt.Sprintf(`perl -e "exit syscall %d, 0, 0, 0, %d"`, unix.SYS_FADVISE64, unix.FADV_DONTNEED)
 	if d.tell(fmt.Sprintf("{ %s && head -c %d; } <&%d >/mnt/line", forget, len(want)+1, fd)) != "succeeds" {
-		d.t.Errorf("reading %q from descriptor %d: %s", want, fd, d.run("tail -n 1 /mnt/holder.log"))
+		d.t.Errorf("reading %q from descriptor %d: %s", want, fd, d.run("tail -n 1 "+d.holder+"/holder.log"))
 		return
 	}
 	d.prints(`read -r line </mnt/line; echo "$line"`, want)
@@ -174,22 +176,47 @@ cat f - f <&3
 umount /mnt/again`, "new old new")
 }
 
-func readARemovedFileLater(a, b desk) {
-	if os.Getenv("BFSD_LONG_TESTS") == "" {
-		a.t.Skip("takes four minutes: set BFSD_LONG_TESTS")
+// removeOpenFiles lets each machine open a file that the other removes. readLater reads them after
+// the time for which the replicas keep a removed file that nobody has open.
+func removeOpenFiles(machines [2]*ownMachine) (readLater func(*testing.T)) {
+	var readers [2]desk
+	for i, m := range machines {
+		readers[i] = desk{new(*m), "/mnt/own"}
+		readers[i].holder = "/mnt/reader"
+		file := fmt.Sprint("/mnt/own/open", i)
+		machines[1-i].run("echo old >" + file)
+		readers[i].startHolder("exec 9<" + file)
+		machines[1-i].run("rm " + file)
 	}
-	b.sh("echo old >f")
-	a.startHolder("exec 9<" + a.dir + "/f")
-	defer a.killHolder()
-	b.sh("rm f")
-	time.Sleep(time.Duration(fsop.RemovedFor) + time.Minute) // the wait under test
-	b.sh("echo new >f")
-	a.readsOn(9, "old")
+	expired := time.After(time.Duration(fsop.RemovedFor) + time.Minute)
+	return func(t *testing.T) {
+		<-expired
+		readers[0].t, readers[1].t = t, t
+		for i, reader := range readers {
+			readers[1-i].sh(fmt.Sprint("echo new >open", i))
+			reader.readsOn(9, "old")
+		}
+	}
+}
+
+func excludeEachOther(holder, waiter desk) {
+	t := holder.t
+	for _, kind := range []string{"fcntl", "flock"} {
+		ex := lockRequest{File: kind, Kind: kind, Type: unix.F_WRLCK}
+		if !holder.ask(t, ex).Held || waiter.ask(t, ex).Held {
+			t.Fatalf("%s: not granted, or granted to both", kind)
+		}
+		done := waiter.later(t, ex)
+		waits(t, done)
+		holder.free(t, kind, kind)
+		granted(t, done, time.Minute)
+		waiter.free(t, kind, kind)
+	}
 }
 
 func seeOwnQuota(a, b desk) {
 	const user, df = "setpriv --reuid 1234 --regid 1234 --clear-groups ", "df -m --output=size,avail ."
-	(&upgradeSite{Site: a.c.Site, dir: a.c.dir}).bfsd("quota set --user 1234 --bytes 2MiB")
+	a.c.bfsd("quota set --user 1234 --bytes 2MiB")
 	a.prints(user+df, "1M-blocks Avail 2 2")
 	a.prints(user+"fallocate -l 1M reserved; "+user+df, "1M-blocks Avail 2 1")
 	says(a.t, a.sh("! "+user+"dd if=/dev/zero of=f bs=256k count=5 oflag=direct 2>&1"), "quota exceeded")

@@ -19,9 +19,7 @@ import (
 
 // Debian's installer gives a machine's own name the address 127.0.1.1 in /etc/hosts. Replicas on four such machines reach each other.
 func TestReplicasWhoseOwnNamesAreLoopbackReachEachOther(t *testing.T) {
-	if testing.Short() {
-		t.Skip("makes network namespaces; run without -short")
-	}
+	takeTurn(t)
 	prereq.Kernel(t, netns.Available())
 	lab, err := netlab.New(t.Context(), netip.MustParsePrefix("10.7.0.1/24"))
 	if err != nil {
@@ -59,7 +57,7 @@ func TestReplicasWhoseOwnNamesAreLoopbackReachEachOther(t *testing.T) {
 		cmd.Env = bfsd.Env
 		return cmd
 	}
-	if out, err := on(lab.Hub(), book, "init", "--dir", dir, "--hosts", strings.Join(names, ","), "--durability", "memory").CombinedOutput(); err != nil {
+	if out, err := on(lab.Hub(), book, "init", "--dir", dir, "--hosts", strings.Join(names, ",")).CombinedOutput(); err != nil {
 		t.Fatalf("bfsd init: %v: %s", err, out)
 	}
 	file := filepath.Join(dir, "cluster.toml")

@@ -3,7 +3,6 @@ package e2e
 import (
 	"context"
 	"fmt"
-	"os"
 	"slices"
 	"testing"
 	"time"
@@ -18,9 +17,9 @@ type partition struct {
 	name     string
 	replicas int
 	lasts    time.Duration
-	long     bool // only with BFSD_LONG_TESTS
+	hours    bool // only in make test-hours
 	// cut starts it, and returns the replicas that cannot take part meanwhile, at most f.
-	cut func(ctx context.Context, c *labCluster, primary uint32) (without []uint32, err error)
+	cut func(ctx context.Context, c *cluster, primary uint32) (without []uint32, err error)
 }
 
 // catchUpMax is the longest time from the end of a partition until a replica has caught up with a working group. Its
@@ -36,34 +35,34 @@ const (
 
 // isolated cuts off count replicas, in the order of succession from the primary plus offset; they stay connected to
 // each other.
-func isolated(offset, count int) func(context.Context, *labCluster, uint32) ([]uint32, error) {
-	return func(ctx context.Context, c *labCluster, primary uint32) ([]uint32, error) {
+func isolated(offset, count int) func(context.Context, *cluster, uint32) ([]uint32, error) {
+	return func(ctx context.Context, c *cluster, primary uint32) ([]uint32, error) {
 		without := c.succession(primary, offset, count)
 		return without, c.lab.Isolate(ctx, c.at(without)...)
 	}
 }
 
 func partitions() []partition {
-	all := []partition{
+	return []partition{
 		{"a backup is cut off", 4, lastingly, true, isolated(2, 1)},
 		{"the primary is cut off", 4, lastingly, false, isolated(0, 1)},
 		{"a backup is cut off briefly", 4, briefly, true, isolated(2, 1)},
 		{"the primary is cut off briefly", 4, briefly, true, isolated(0, 1)},
-		{"the primary is deaf", 4, lastingly, true, func(ctx context.Context, c *labCluster, primary uint32) ([]uint32, error) {
+		{"the primary is deaf", 4, lastingly, true, func(ctx context.Context, c *cluster, primary uint32) ([]uint32, error) {
 			return []uint32{primary}, c.lab.Deafen(ctx, c.hosts[primary])
 		}},
-		{"the next primary is deaf", 4, lastingly, true, func(ctx context.Context, c *labCluster, primary uint32) ([]uint32, error) {
+		{"the next primary is deaf", 4, lastingly, true, func(ctx context.Context, c *cluster, primary uint32) ([]uint32, error) {
 			without := c.succession(primary, 1, 1)
 			return without, c.lab.Deafen(ctx, c.hosts[without[0]])
 		}},
-		{"the gateway does not reach the primary", 4, lastingly, true, func(ctx context.Context, c *labCluster, primary uint32) ([]uint32, error) {
+		{"the gateway does not reach the primary", 4, lastingly, true, func(ctx context.Context, c *cluster, primary uint32) ([]uint32, error) {
 			return nil, c.lab.Partition(ctx, []*netlab.Host{c.lab.Hub()}, []*netlab.Host{c.hosts[primary]})
 		}},
 		{"one backup is cut off", 7, lastingly, true, isolated(3, 1)},
 		{"the primary is cut off", 7, lastingly, true, isolated(0, 1)},
 		{"two backups are cut off together", 7, lastingly, true, isolated(1, 2)},
 		{"the primary and the next are cut off together", 7, lastingly, true, isolated(0, 2)},
-		{"the primary and the next are cut off, each alone", 7, lastingly, true, func(ctx context.Context, c *labCluster, primary uint32) ([]uint32, error) {
+		{"the primary and the next are cut off, each alone", 7, lastingly, true, func(ctx context.Context, c *cluster, primary uint32) ([]uint32, error) {
 			without := c.succession(primary, 0, 2)
 			rest := []*netlab.Host{c.lab.Hub()}
 			for i, h := range c.hosts {
@@ -74,14 +73,10 @@ func partitions() []partition {
 			return without, c.lab.Partition(ctx, c.at(without[:1]), c.at(without[1:]), rest)
 		}},
 	}
-	if os.Getenv("BFSD_LONG_TESTS") != "" {
-		return all
-	}
-	return slices.DeleteFunc(all, func(p partition) bool { return p.long })
 }
 
 // succession lists count replicas in the order in which they become primaries, from the primary plus offset.
-func (c *labCluster) succession(primary uint32, offset, count int) []uint32 {
+func (c *cluster) succession(primary uint32, offset, count int) []uint32 {
 	ids := make([]uint32, count)
 	for i := range ids {
 		ids[i] = (primary + uint32(offset+i)) % uint32(len(c.hosts))
@@ -89,7 +84,7 @@ func (c *labCluster) succession(primary uint32, offset, count int) []uint32 {
 	return ids
 }
 
-func (c *labCluster) at(ids []uint32) []*netlab.Host {
+func (c *cluster) at(ids []uint32) []*netlab.Host {
 	hosts := make([]*netlab.Host, len(ids))
 	for i, id := range ids {
 		hosts[i] = c.hosts[id]
@@ -102,29 +97,35 @@ func (c *labCluster) at(ids []uint32) []*netlab.Host {
 // during the work, and all end with the same state.
 func TestAPartitionIsSurvived(t *testing.T) {
 	tier.Long(t)
-	t.Parallel()
+	takeTurn(t)
 	for _, p := range partitions() {
-		t.Run(fmt.Sprintf("%s of %d", p.name, p.replicas), func(t *testing.T) { p.test(t) })
+		t.Run(fmt.Sprintf("%s of %d", p.name, p.replicas), p.test)
 	}
 }
 
 func (p partition) test(t *testing.T) {
-	c := newLabCluster(t, p.replicas)
+	if p.hours {
+		tier.Hours(t)
+	}
+	c := newLab(t, p.replicas).init(mountable).start()
 	guest := c.Guest()
 	mnt := c.Mount(guest, harness.Port)
 	probe := startProbe(c.Site)
-	work := startCopies(c.Site, guest, mnt, "net/http", "loud")
+	work := startCopies(c.Site, guest, mnt, tier.Stretch("errors", "net/http"), "loud", rest())
 	primary := c.ask()[0].Primary
-	c.await("the copies to be under way", func(all []harness.Replica) bool { return all[primary].Committed > 500 })
+	c.await("the copies to be under way", func(all []harness.Replica) bool { return all[primary].Committed > tier.Stretch[uint64](150, 500) })
 
 	before := c.ask()
 	without, err := p.cut(t.Context(), c, primary)
 	if err != nil {
 		t.Fatal(err)
 	}
-	wait(p.lasts / 2)
+	time.Sleep(p.lasts / 2)
 	then := c.ask()
-	wait(p.lasts / 2)
+	time.Sleep(p.lasts / 2)
+	c.await("the others to go on", func(all []harness.Replica) bool {
+		return slices.MaxFunc(all, byCommitted).Committed >= slices.MaxFunc(then, byCommitted).Committed+100
+	})
 	now := c.ask()
 	newest := slices.MaxFunc(now, byCommitted).Committed
 	for _, id := range without {
@@ -141,30 +142,24 @@ func (p partition) test(t *testing.T) {
 		t.Errorf("it took %v to catch up, longer than %v", caughtUp, catchUpMax)
 	}
 	n := work.stop()
-	pause, calls := probe()
-	if pause > pauseMax {
-		t.Errorf("a small write took %v, longer than %v", pause, pauseMax)
-	}
+	writes := probe()
+	writes.within(t, pauseMax)
 	c.await("equal roots", agreed)
 
 	// Repeat it, and end the partition when no client is active: the replicas must synchronise without any request.
 	if _, err = p.cut(t.Context(), c, c.ask()[0].Primary); err != nil {
 		t.Fatal(err)
 	}
-	quiet := startCopies(c.Site, guest, mnt, "errors", "quiet")
-	wait(p.lasts)
+	quiet := startCopies(c.Site, guest, mnt, "errors", "quiet", rest())
+	time.Sleep(p.lasts)
 	m := quiet.stop()
 	if err := c.lab.Heal(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	equal := c.await("equal roots", agreed)
 
-	if err := guest.Unmount(t.Context(), mnt); err != nil {
-		t.Fatal(err)
-	}
-	mnt = c.Mount(guest, harness.Port)
-	work.compare(mnt, n)
-	quiet.compare(mnt, m)
+	work.compare()
+	quiet.compare()
 	c.await("equal roots", agreed)
 	views := c.ask()
 	for _, r := range views {
@@ -172,23 +167,16 @@ func (p partition) test(t *testing.T) {
 			t.Errorf("replica %d is in view %d, replica 0 in view %d", r.ID, r.View, views[0].View)
 		}
 	}
-	logFault(t, p.name, p.replicas, "longest_pause_ms", pause.Milliseconds(), "small_writes", calls,
+	logFault(t, p.name, p.replicas, "longest_pause_ms", writes.longest.Milliseconds(), "small_writes", writes.calls,
 		"view_before", before[0].View, "view", views[0].View, "caught_up_under_load_ms", caughtUp.Milliseconds(),
 		"equal_roots_when_idle_ms", equal.Milliseconds(), "copies", n+m)
-}
-
-// wait lets a partition last; it waits for no condition.
-func wait(d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	<-timer.C
 }
 
 func byCommitted(a, b harness.Replica) int { return int(int64(a.Committed) - int64(b.Committed)) }
 
 // awaitCaughtUp waits until every replica has links to all and has committed what the most advanced one had a moment
 // ago, and returns how long that took. During the work they are never all at the same batch.
-func (c *labCluster) awaitCaughtUp() time.Duration {
+func (c *cluster) awaitCaughtUp() time.Duration {
 	c.T.Helper()
 	foremost := uint64(1 << 62)
 	return c.await("those that were cut off to catch up", func(all []harness.Replica) bool {

@@ -9,38 +9,38 @@ import (
 )
 
 // limitFiles gives a user a quota of files through an administrator's commands, and lets the user reach it through a gateway.
-func (u *upgradeSite) limitFiles(addr string) {
+func (c *cluster) limitFiles(addr string) {
 	const uid, most = 1234, 3
-	u.T.Helper()
-	if out := u.bfsd("quota show"); !strings.Contains(out, "there are no quotas") {
-		u.T.Errorf("quota show says: %s", out)
+	c.T.Helper()
+	if out := c.bfsd("quota show"); !strings.Contains(out, "there are no quotas") {
+		c.T.Errorf("quota show says: %s", out)
 	}
-	if out := u.bfsd(fmt.Sprint("quota set --user ", uid, " --files ", most)); !strings.Contains(out, "1234     0 bytes  default   0      3\n") {
-		u.T.Errorf("quota set says: %s", out)
+	if out := c.bfsd(fmt.Sprint("quota set --user ", uid, " --files ", most)); !strings.Contains(out, "1234     0 bytes  default   0      3\n") {
+		c.T.Errorf("quota set says: %s", out)
 	}
-	c, err := nfsclient.Dial(u.T.Context(), addr)
+	client, err := nfsclient.Dial(c.T.Context(), addr)
 	if err != nil {
-		u.T.Fatal(err)
+		c.T.Fatal(err)
 	}
-	defer c.Close()
-	root, err := c.Mount(u.T.Context(), "/")
+	defer client.Close()
+	root, err := client.Mount(c.T.Context(), "/")
 	if err != nil {
-		u.T.Fatal(err)
+		c.T.Fatal(err)
 	}
 	open := uint32(0o777)
-	shared, err := c.Mkdir(u.T.Context(), root, "shared", nfs3.Sattr{Mode: &open})
+	shared, err := client.Mkdir(c.T.Context(), root, "shared", nfs3.Sattr{Mode: &open})
 	if err != nil {
-		u.T.Fatal(err)
+		c.T.Fatal(err)
 	}
 	made := 0
 	for ; err == nil && made <= most; made++ {
-		_, err = c.As(uid, uid).WriteFile(u.T.Context(), shared.Object, fmt.Sprint(made), []byte("of a user"), 0o644)
+		_, err = client.As(uid, uid).WriteFile(c.T.Context(), shared.Object, fmt.Sprint(made), []byte("of a user"), 0o644)
 	}
 	if status, _ := nfsclient.Status(err); status != nfs3.ErrDQuot || made != most+1 {
-		u.T.Errorf("file %d of %d: %v", made, most, err)
+		c.T.Errorf("file %d of %d: %v", made, most, err)
 	}
-	if out := u.bfsd("quota show"); !strings.Contains(out, "1234 ") || !strings.Contains(out, "default   3      3\n") {
-		u.T.Errorf("quota show says: %s", out)
+	if out := c.bfsd("quota show"); !strings.Contains(out, "1234 ") || !strings.Contains(out, "default   3      3\n") {
+		c.T.Errorf("quota show says: %s", out)
 	}
-	u.bfsd("quota off")
+	c.bfsd("quota off")
 }

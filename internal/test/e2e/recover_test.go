@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"fmt"
-	"strconv"
 	"testing"
 	"time"
 
@@ -14,9 +13,9 @@ import (
 // internal/server tests whole periods.
 func TestAReplicaRecoversInItsProcess(t *testing.T) {
 	tier.Long(t)
-	t.Parallel()
+	takeTurn(t)
 	s, dir := harness.Local(t), t.TempDir()
-	s.Run("init", "--dir", dir, "--hosts", harness.HostsHere(), "--port", strconv.Itoa(harness.FreePort(t)), "--durability", "os", "--recovery-period", "20s")
+	s.Init(dir, "--recovery-period", "20s")
 	harness.StartUp(s, dir)
 	before, began := s.AwaitEqualRoots(dir), time.Now()
 	harness.Await(t, "a recovery", func() bool {

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strconv"
 	"syscall"
 	"testing"
 	"time"
@@ -56,16 +55,11 @@ func awaitCaughtUp(s *harness.Site, dir string, id uint32, within time.Duration)
 // disturb users.
 func TestAnEmptyReplicaJoinsUnderLoad(t *testing.T) {
 	tier.Long(t)
-	mib := 24
-	if more := os.Getenv("BFSD_REJOIN_MIB"); more != "" { // for measuring
-		var err error
-		if mib, err = strconv.Atoi(more); err != nil {
-			t.Fatal(err)
-		}
-	}
+	takeTurn(t)
+	mib := tier.Size(t, 24) // of files
 	s := harness.Local(t)
 	dir := t.TempDir()
-	_, addr := harness.StartUp(s, dir, "--durability", "os")
+	_, addr := harness.StartUp(s, dir)
 	root, c := harness.MountLibrary(t, addr)
 	harness.Fill(t, c, root, mib)
 	for i := range 200 { // two calls each, until no log holds the bulk data
@@ -107,9 +101,10 @@ func TestAnEmptyReplicaJoinsUnderLoad(t *testing.T) {
 // A replica that was down briefly catches up from its own log and the others' messages, without a state transfer.
 func TestAReplicaThatWasAwayForAMomentNeedsNoStateTransfer(t *testing.T) {
 	tier.Long(t)
+	takeTurn(t)
 	s := harness.Local(t)
 	dir := t.TempDir()
-	_, addr := harness.StartUp(s, dir, "--durability", "os")
+	_, addr := harness.StartUp(s, dir)
 	root, c := harness.MountLibrary(t, addr)
 	for i := range 40 {
 		if _, err := c.WriteFile(t.Context(), root, fmt.Sprint(i), []byte("x"), 0o644); err != nil {

@@ -26,7 +26,7 @@ func flagsOf(help string) (flags []string) {
 // Users' scripts name the commands and flags of a release, and read the fields of its status.
 func TestTheFlagsAndStatusFieldsOfEachReleaseRemain(t *testing.T) {
 	tier.Long(t)
-	t.Parallel()
+	takeTurn(t)
 	for commit := range releases {
 		t.Run(commit, func(t *testing.T) {
 			r := storedBy(t, commit)

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"net"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -26,7 +25,7 @@ import (
 	"bfsd/nfs/nfs3"
 )
 
-// BFSD_RELEASED_COMMIT names a directory of a cluster that a release has made, with the keys of all members. Beside it are backup.tar,
+// $BFSD_RELEASED/COMMIT/data is a cluster that a release has made, with the keys of all members. Beside it are backup.tar,
 // listing.txt and perhaps policy.toml: a backup of the cluster, its files as a mount showed them, and its export policy. A release with
 // snapshots adds snapshots.json, listing-NAME.txt for each, and quotas.txt. One with epochs adds members.json, keys.txt and xattrs.txt.
 
@@ -130,10 +129,22 @@ func list(t *testing.T, c *nfsclient.Client, node nfs3.FH, a *nfs3.Fattr, path s
 // release is what a released version has stored and shown.
 type release struct{ dir string }
 
+// releasedData returns the directory of a release's cluster, or "" if the data are missing.
+func releasedData(commit string) string {
+	top := os.Getenv("BFSD_RELEASED")
+	switch {
+	case top == "":
+		return ""
+	case commit == firstRelease:
+		return filepath.Join(top, "data")
+	}
+	return filepath.Join(top, commit, "data")
+}
+
 // storedBy skips the test if the data of the release are missing.
 func storedBy(t *testing.T, commit string) release {
 	t.Helper()
-	dir := os.Getenv("BFSD_RELEASED_" + commit)
+	dir := releasedData(commit)
 	if dir == "" {
 		prereq.Skip(t, "the data of the releases (../shared/released)", nil)
 	}
@@ -221,36 +232,20 @@ var publicKeyInText = regexp.MustCompile(`bfsd-public-\S+`)
 // compareMembers compares the replicas, and the keys of the clients.
 func (r release) compareMembers(t *testing.T, c *changing) {
 	t.Helper()
-	c.bfsd("wait")
+	c.types("wait")
 	then := r.members(t)
 	if diff := cmp.Diff(then, c.expect(then.Epoch, len(then.Replicas))); diff != "" {
 		t.Errorf("the members (-then +now):\n%s", diff)
 	}
-	c.bfsd("key show", publicKeyInText.FindAllString(r.file(t, "keys.txt"), -1)...)
-}
-
-// upAndMount starts the cluster in dir, and mounts it with the library client.
-func upAndMount(s *harness.Site, dir string) (nfs3.FH, *nfsclient.Client) {
-	s.T.Helper()
-	if s.Network == nil {
-		_, addr := harness.StartUp(s, dir)
-		return harness.MountLibrary(s.T, addr)
-	}
-	addr := net.JoinHostPort(s.Host(), "12049")
-	s.Start("up", "--dir", dir, "--nfs", addr)
-	c := s.Library(addr)
-	root, err := c.Mount(s.T.Context(), "/")
-	if err != nil {
-		s.T.Fatal(err)
-	}
-	return root, c
+	c.types("key show", publicKeyInText.FindAllString(r.file(t, "keys.txt"), -1)...)
 }
 
 // compare starts the cluster in dir, and compares it with what the release has shown.
 func (r release) compare(t *testing.T, s *harness.Site, dir string) {
 	t.Helper()
 	file := filepath.Join(dir, "cluster.toml")
-	root, c := upAndMount(s, dir)
+	_, addr := harness.StartUp(s, dir)
+	root, c := s.MountLibrary(addr)
 	r.compareFiles(t, c, root, "listing.txt")
 	if then, now := r.file(t, "policy.toml"), s.Run("export-policy", "show", "--config", file); !strings.Contains(now, then) {
 		t.Errorf("the exports are\n%s\nand were\n%s", now, then)
@@ -262,7 +257,7 @@ func (r release) compare(t *testing.T, s *harness.Site, dir string) {
 	if then, now := r.file(t, "quotas.txt"), strings.TrimSpace(s.Run("quota", "show", "--config", file)); now != then {
 		t.Errorf("the quotas are\n%s\nand were\n%s", now, then)
 	}
-	u := &upgradeSite{Site: s, dir: dir}
+	u := &cluster{Site: s, dir: dir}
 	harness.Await(t, "the new rules", func() bool { return fsstate.Rules(u.inForce()[0]).KnowRestore() }, func() string { return fmt.Sprint(u.inForce()) })
 	undo := undoName.FindString(u.bfsd("snapshot restore first"))
 	r.compareFiles(t, c, root, "listing-first.txt")
@@ -274,13 +269,13 @@ func (r release) compare(t *testing.T, s *harness.Site, dir string) {
 
 // Every later release opens what an earlier one has stored, whole: a cluster's directory, and a backup.
 func TestWhatAReleaseStoredOpensWhole(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	t.Run(lastRelease, func(t *testing.T) { opensWhole(t, lastRelease) })
 }
 
 func TestWhatAnOlderReleaseStoredOpensWhole(t *testing.T) {
 	tier.Long(t)
-	t.Parallel()
+	takeTurn(t)
 	for commit := range releases {
 		if commit != lastRelease {
 			t.Run(commit, func(t *testing.T) { opensWhole(t, commit) })
@@ -295,7 +290,7 @@ func opensWhole(t *testing.T, commit string) {
 		if changed {
 			s = harness.NewSite(t) // the addresses of a later epoch are signed, so they must stay
 		}
-		c := newChanging(s)
+		c := newChanging(newCluster(s))
 		copyReleased(t, r.dir, c.dir, s.Host())
 		r.compare(t, s, c.dir)
 		if changed {

@@ -31,12 +31,12 @@ sparse 0-4096 20971520-20971523
 // Extended attributes and holes show only by NFS 4.2, which the library client does not speak.
 func TestTheAttributesAndHolesOfAReleaseRemain(t *testing.T) {
 	tier.Long(t)
-	t.Parallel()
+	takeTurn(t)
 	r := storedBy(t, "c4df344")
 	prereq.Program(t, "getfattr")
 	prereq.Program(t, "perl")
-	compare := func(t *testing.T, c *changing) {
-		c.Start("up", "--dir", c.dir, "--nfs", fmt.Sprint(c.Host(), ":", harness.Port))
+	compare := func(t *testing.T, c *cluster) {
+		harness.StartUp(c.Site, c.dir)
 		got := harness.RunScript(t, c.Guest(), fmt.Sprintf(`mkdir /mnt/released
 mount -t nfs -o vers=4.2 %s:/ /mnt/released
 cd /mnt/released
@@ -47,12 +47,12 @@ getfattr -d docs hello.txt secret
 		}
 	}
 	t.Run("cluster", func(t *testing.T) {
-		c := newChanging(harness.NewSite(t))
+		c := newCluster(harness.NewSite(t))
 		copyReleased(t, r.dir, c.dir, c.Host())
 		compare(t, c)
 	})
 	t.Run("backup", func(t *testing.T) {
-		c := newChanging(harness.NewSite(t))
+		c := newCluster(harness.NewSite(t))
 		hosts := strings.Join(slices.Repeat([]string{c.Host()}, 4), ",")
 		// The file from before the change of keys proves the backup, too, through the chain in it.
 		trusted := filepath.Join(r.dir, "..", "cluster-epoch-0.toml")

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io"
 	"net"
-	"strconv"
 	"sync"
 	"testing"
 
@@ -112,12 +111,12 @@ func replyStatus(t *testing.T, reply []byte) nfs3.Status {
 // replica's front end, from another port, and resends the call. It gets the first answer, and the call is not executed
 // twice, though others have changed the same names meanwhile.
 func TestACallSentAgainToAnotherReplicaGetsItsFirstAnswer(t *testing.T) {
+	takeTurn(t)
 	s := harness.Local(t)
 	dir := t.TempDir()
-	gateway := net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t)))
-	s.Start("up", "--dir", dir, "--nfs", gateway, "--durability", "memory")
+	harness.StartUp(s, dir)
 	at := func(replica int) string {
-		return net.JoinHostPort(s.Host(), strconv.Itoa(harness.ReplicaNFSPort(t, dir, replica)))
+		return s.Addr(harness.ReplicaNFSPort(t, dir, replica))
 	}
 	ctx := t.Context()
 	c, err := nfsclient.Dial(ctx, at(3))

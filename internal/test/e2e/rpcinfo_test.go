@@ -1,8 +1,6 @@
 package e2e
 
 import (
-	"net"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -13,9 +11,10 @@ import (
 // rpcinfo -p lists a server's programs. It needs an entry for the port mapper itself, first.
 func TestRpcinfoListsThePrograms(t *testing.T) {
 	tier.Long(t)
+	takeTurn(t)
 	s := harness.NewSite(t)
-	s.Start("plain", "--nfs", net.JoinHostPort(s.Host(), strconv.Itoa(harness.Port)), "--rpcbind", "serve")
-	out, err := s.Network.Command(t.Context(), "rpcinfo", "-p", s.Host()).CombinedOutput()
+	s.Start("plain", "--nfs", s.Addr(harness.Port), "--rpcbind", "serve")
+	out, err := s.Program(t.Context(), "rpcinfo", "-p", s.Host()).CombinedOutput()
 	if err != nil {
 		t.Fatalf("rpcinfo -p: %v: %s", err, out)
 	}

@@ -2,14 +2,12 @@ package e2e
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
 
 	"bfsd/fsstate"
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/testbin"
 	"bfsd/internal/test/tier"
 	"bfsd/replica/config"
@@ -24,33 +22,45 @@ var releases = map[string]string{
 	"c4df344": "its group uses newer rules",
 }
 
-const lastRelease = "c4df344"
+const firstRelease, lastRelease = "ee8dc4c", "c4df344"
+
+// release02 is the last release that speaks only NFS version 3.
+const release02 = "22e4d6d"
 
 // release03 is the last release whose newest version of NFS is 4.1.
 const release03 = "542be88"
 
-// releasedCluster is a cluster made by a release, or a copy of the one in BFSD_RELEASED_COMMIT.
-func (u *upgradeSite) releasedCluster(old, commit string) {
-	u.T.Helper()
-	host := u.Host()
-	if released := os.Getenv("BFSD_RELEASED_" + commit); released != "" {
-		copyReleased(u.T, released, u.dir, host)
-	} else {
-		hosts := strings.Join([]string{host, host, host, host}, ",")
-		if out, err := u.Network.Command(u.T.Context(), old, "init", "--dir", u.dir, "--hosts", hosts).CombinedOutput(); err != nil {
-			u.T.Fatalf("bfsd init: %v: %s", err, out)
-		}
+// releasedCluster has a release's program, and a copy of its data if they are there.
+func releasedCluster(t *testing.T, commit string) *cluster {
+	t.Helper()
+	c := newCluster(harness.NewSite(t))
+	c.program = testbin.Commit(t, commit)
+	if releasedData(commit) == "" {
+		return c.init()
 	}
-	var err error
-	if u.cluster, err = config.Load(u.config()); err != nil {
-		u.T.Fatal(err)
+	copyReleased(t, releasedData(commit), c.dir, c.Host())
+	return c
+}
+
+// mountRelease mounts a release's gateway by the newest version of NFS that it speaks.
+func (c *cluster) mountRelease(guest *kernelclient.Guest, commit string) string {
+	c.T.Helper()
+	options := kernelclient.MountOptions{Server: c.Host(), Port: harness.Port, Version: 4}
+	switch commit {
+	case firstRelease, release02:
+		options.Version = 3
+	case release03:
+		options.Minor = 1
 	}
+	mnt, err := guest.Mount(c.T.Context(), options)
+	c.must(err)
+	return mnt
 }
 
 // inForce is the version of the rules in force at each replica; 0 if the replica does not know versions.
-func (u *upgradeSite) inForce() (versions [4]uint32) {
-	u.T.Helper()
-	for _, r := range u.Status(u.dir).Replicas {
+func (c *cluster) inForce() (versions [4]uint32) {
+	c.T.Helper()
+	for _, r := range c.Status(c.dir).Replicas {
 		if r.Rules != nil {
 			versions[r.ID] = r.Rules.InForce
 		}
@@ -63,7 +73,7 @@ func (u *upgradeSite) inForce() (versions [4]uint32) {
 // one.
 func TestANewRuleTakesEffectAfterTheLastReplica(t *testing.T) {
 	tier.Long(t)
-	t.Parallel()
+	takeTurn(t)
 	next := testbin.Build(t, testbin.Variant{Release: "v2.0-rules", Tag: "bfsd_rules_next"})
 	for commit, refusal := range releases {
 		t.Run(commit, func(t *testing.T) { upgradeFrom(t, commit, refusal, next) })
@@ -71,21 +81,15 @@ func TestANewRuleTakesEffectAfterTheLastReplica(t *testing.T) {
 }
 
 func upgradeFrom(t *testing.T, commit, refusal, next string) {
-	u := &upgradeSite{Site: harness.NewSite(t), dir: filepath.Join(t.TempDir(), "cluster")}
-	old := testbin.Commit(t, commit)
-	u.releasedCluster(old, commit)
-	for i := range 4 {
-		u.running = append(u.running, u.replica(old, i))
-	}
-	u.wait()
-	u.startGateway(old)
+	u := releasedCluster(t, commit).start()
+	old := u.program
 	guest := u.Guest()
-	mnt := u.Mount(guest, harness.Port)
+	mnt := u.mountRelease(guest, commit)
 	// The new rule removes other users' permissions from new files.
 	mode := func(name string) string {
 		return strings.TrimSpace(harness.RunScript(t, guest, fmt.Sprintf("umask 022; echo x > %[1]s/%[2]s; stat -c %%a %[1]s/%[2]s", mnt, name)))
 	}
-	load := startCopies(u.Site, guest, mnt, "go/ast", "copy")
+	load := startCopies(u.Site, guest, mnt, tier.Stretch("errors", "go/ast"), "copy", rest())
 	mountsBy := func(version string) {
 		harness.RunScript(t, guest, fmt.Sprintf(`mkdir /mnt/%[1]s /mnt/%[1]s-unit
 mount -t nfs %[2]s:/ /mnt/%[1]s
@@ -96,15 +100,15 @@ echo %[1]s >>/mnt/%[1]s/versions`, version, u.Host()))
 	for i := range 4 {
 		if i == 2 && commit == release03 { // a new gateway offers only what all replicas can execute
 			u.gateway.Stop()
-			u.startGateway(next)
+			u.startGateway(config.FirstGateway) // of the new release
 			mountsBy("4.1")
 		}
 		if got := mode(fmt.Sprint("old-", i)); got != "644" {
 			t.Errorf("with %d of 4 replicas upgraded a new file has mode %s", i, got)
 		}
-		u.running[i].Stop()
-		u.running[i] = u.replica(next, i)
-		u.wait(strconv.Itoa(i))
+		u.restartAs(next, i)
+		u.wait(i)
+		u.bfsd("status --json --timeout 1m") // of a mixed group
 	}
 	newest := uint32(fsstate.RulesNewest + 1) // of the other build
 	harness.Await(t, "the new rules to be in force", func() bool { return u.inForce() == [4]uint32{newest, newest, newest, newest} }, func() string { return fmt.Sprint(u.inForce()) })
@@ -118,7 +122,7 @@ echo %[1]s >>/mnt/%[1]s/versions`, version, u.Host()))
 exec 3</mnt/4.1/versions; rm /mnt/4.2/versions; cat <&3`), "4.1\n4.2\n")
 	}
 	n := load.stop()
-	load.compare(u.Mount(guest, harness.Port), n)
+	load.compare()
 	t.Logf("%d copies of %s during the upgrade, without an error", n, load.tree)
 	report := u.AwaitEqualRoots(u.dir)
 	for _, r := range report.Replicas {
@@ -135,13 +139,12 @@ exec 3</mnt/4.1/versions; rm /mnt/4.2/versions; cat <&3`), "4.1\n4.2\n")
 	}
 
 	// The earlier release is refused afterwards, and leaves the replica's data unchanged.
-	u.running[3].Stop()
-	back := u.replica(old, 3)
-	<-back.Ended
+	back := u.restartAs(old, 3)
+	harness.Receive(t, "the earlier release to give up", back.Ended)
 	if back.Err == nil || !strings.Contains(back.Output.String(), refusal) {
 		t.Errorf("the earlier release starts on the data of its successor: %v\n%s", back.Err, back.Output)
 	}
-	u.running[3] = u.replica(next, 3)
+	u.restartAs(next, 3)
 	u.wait()
 	u.AwaitEqualRoots(u.dir)
 }

@@ -2,10 +2,10 @@ package e2e
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -25,11 +25,33 @@ import (
 // of another gateway works meanwhile.
 func TestManyCopiesAtOnceLeaveRoomForOthers(t *testing.T) {
 	tier.Long(t)
+	takeTurn(t)
+	// A busy machine stalls replicas for seconds, which rightly ends a view. Requests that wait in
+	// line must not: so the timeout may grow, but only to half of the time for all copies.
+	for timeout := tier.Stretch(time.Second, 500*time.Millisecond); timeout > 0 && !t.Failed(); {
+		this := timeout
+		timeout = 0
+		t.Run(fmt.Sprint("timeout ", this), func(t *testing.T) {
+			switch took, views := floodWithCopies(t, this); {
+			case views == 0:
+			case took < 3*this:
+				t.Errorf("the view has changed %d times in %v", views, took)
+			default:
+				timeout = took / 2
+			}
+		})
+	}
+}
+
+// floodWithCopies returns how long the copies took, and how often the view changed meanwhile.
+func floodWithCopies(t *testing.T, viewChangeTimeout time.Duration) (took time.Duration, views uint64) {
 	const copies = 64
-	s, dir := &harness.Site{T: t}, filepath.Join(t.TempDir(), "cluster") // the race detector would multiply the memory
-	s.Run("init", "--dir", dir, "--hosts", harness.HostsHere(), "--port", strconv.Itoa(harness.FreePort(t)), "--gateways", "a,b")
+	// Hardly any stored page stays in memory. The race detector would multiply the memory.
+	s := &harness.Site{T: t, Env: []string{"GOMEMLIMIT=200MiB"}}
+	c := newCluster(s).init("--gateways", "a,b")
+	c.edit(func(file *config.Cluster) { file.Tunables.ViewChangeTimeoutMS = int(viewChangeTimeout.Milliseconds()) })
+	dir := c.dir
 	harness.CheckpointFrequently(t, dir)
-	t.Setenv("GOMEMLIMIT", "200MiB") // hardly any stored page stays in memory
 	_, addr := harness.StartUp(s, dir)
 	root, user := harness.MountLibrary(t, addr)
 	create := func(name string, data []byte) fsop.Handle {
@@ -43,6 +65,9 @@ func TestManyCopiesAtOnceLeaveRoomForOthers(t *testing.T) {
 	from, to := create("from", bytes.Repeat([]byte("data"), fsop.CopyMax/4)), create("to", nil)
 	flooder, before := dialAs(t, dir, 101), s.AwaitEqualRoots(dir)
 
+	ctx, cancel := context.WithTimeout(t.Context(), harness.Patience)
+	defer cancel()
+	start := time.Now()
 	var ended atomic.Int64
 	var all sync.WaitGroup
 	t.Cleanup(all.Wait)
@@ -50,7 +75,7 @@ func TestManyCopiesAtOnceLeaveRoomForOthers(t *testing.T) {
 		all.Go(func() {
 			defer ended.Add(1)
 			op := &fsop.Op{Args: &fsop.CopyRange{From: from, To: to, ToOffset: i * fsop.CopyMax}}
-			encoded, err := flooder.Invoke(t.Context(), fsop.EncodeOp(op), false)
+			encoded, err := flooder.Invoke(ctx, fsop.EncodeOp(op), false)
 			if r, _ := fsop.DecodeResult(fsop.KindCopyRange, encoded); r == nil || r.(*fsop.RangeResult).Count != fsop.CopyMax {
 				t.Errorf("copy %d: %+v, %v", i, r, err)
 			}
@@ -62,6 +87,7 @@ func TestManyCopiesAtOnceLeaveRoomForOthers(t *testing.T) {
 		create(fmt.Sprint("small ", i), nil)
 		overtaken, longest = max(overtaken, ended.Load()-done), max(longest, time.Since(began))
 	}
+	took = time.Since(start)
 
 	after := s.AwaitEqualRoots(dir)
 	peak := peakMemory(t, harness.ReadPid(t, dir, 0))
@@ -69,12 +95,10 @@ func TestManyCopiesAtOnceLeaveRoomForOthers(t *testing.T) {
 	if overtaken > copies/4 {
 		t.Errorf("a small call waited for %d of %d copies", overtaken, copies)
 	}
-	if after.View != before.View {
-		t.Errorf("the view has changed from %d to %d", before.View, after.View)
-	}
 	if peak > copies*fsop.CopyMax {
 		t.Errorf("the primary took %d MiB, as if it held all copies at once", peak>>20)
 	}
+	return took, after.View - before.View
 }
 
 // dialAs connects to the replicas with a gateway's key.

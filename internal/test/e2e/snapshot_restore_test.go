@@ -5,10 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -20,28 +18,27 @@ import (
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/tier"
 	"bfsd/nfs/nfs3"
-	"bfsd/replica/config"
 )
 
 var undoName = regexp.MustCompile(`before-restore-[0-9-]+`)
 
-// A client overwrites and renames 20,000 files, and fills the file system. The restore brings everything back, although the primary and the
+// A client overwrites and renames thousands of files, and fills the file system. The restore brings everything back, although the primary and the
 // command are killed, and while somebody reads elsewhere.
 func TestTheMorningAfterRansomware(t *testing.T) {
 	tier.Long(t)
-	const dirs, files = 100, 20_000
-	u := newSettled(t, "--durability", "disk", "--max-bytes", "230MiB")
-	addr := net.JoinHostPort(u.Host(), strconv.Itoa(harness.FreePort(t)))
-	u.Start("gateway", "--config", u.config(), "--key", harness.KeyPath(u.dir, config.FirstGateway), "--nfs", addr)
+	takeTurn(t)
+	const dirs = 100
+	files := tier.Stretch(2000, 20_000)
+	u := newCluster(harness.Local(t)).init("--max-bytes", fmt.Sprint(230*files/20_000, "MiB")).start()
 	u.bfsd("snapshot schedule --off")
-	root, c := harness.MountLibrary(t, addr)
+	root, c := harness.MountLibrary(t, u.nfs)
 	ctx := t.Context()
 	home, err := c.Mkdir(ctx, root, "home", nfs3.Sattr{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	var dir [dirs]nfs3.FH
-	var file [files]nfs3.FH
+	file := make([]nfs3.FH, files)
 	size := func(i int) int { return 1 + i%5*1200 + 300_000*(i%1000/999) }
 	inParallel(t, dirs, func(i int) error {
 		made, err := c.Mkdir(ctx, home.Object, fmt.Sprint(i), nfs3.Sattr{Mode: new(uint32(0o777))})
@@ -110,12 +107,12 @@ func TestTheMorningAfterRansomware(t *testing.T) {
 	began = time.Now()
 	command := u.Launch(u.Command(context.WithoutCancel(ctx), "snapshot", "restore", "evening", "/home", "--config", u.config()))
 	used := u.Status(u.dir).Files().Bytes
-	harness.Await(t, "pages to be copied", func() bool { f := u.Status(u.dir).Files(); return f != nil && f.Bytes > used+20<<20 }, command.Output.String)
+	harness.Await(t, "pages to be copied", func() bool { f := u.Status(u.dir).Files(); return f != nil && f.Bytes > used+uint64(files)<<10 }, command.Output.String)
 	primary := int(u.Status(u.dir).Replicas[0].Primary)
 	u.running[primary].Kill()
 	command.Kill()
 	says(t, u.bfsd("snapshot list"), "bfsd snapshot restore evening /home is running")
-	u.running[primary] = u.Launch(u.Command(context.WithoutCancel(ctx), "replica", "--config", u.config(), "--id", strconv.Itoa(primary)))
+	u.startReplica(primary)
 	out := u.bfsd("snapshot restore evening /home")
 	t.Logf("the restore takes %v, and another user's calls %s:\n%s", time.Since(began), stop(), out)
 	if d := cmp.Diff(before, everything()); d != "" {
@@ -125,7 +122,7 @@ func TestTheMorningAfterRansomware(t *testing.T) {
 	undo := undoName.FindString(out)
 	says(t, u.bfsd("status"), "bfsd snapshot delete "+undo)
 	t.Log(u.bfsd("snapshot delete --dry-run "+undo), u.bfsd("snapshot delete "+undo))
-	if f := u.AwaitEqualRoots(u.dir).Files(); f.SnapshotBytes > 8<<20 {
+	if f := u.AwaitEqualRoots(u.dir).Files(); f.SnapshotBytes > uint64(files)*420 {
 		t.Errorf("the snapshot of the same files holds %d bytes", f.SnapshotBytes)
 	}
 }

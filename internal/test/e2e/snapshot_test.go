@@ -11,7 +11,6 @@ import (
 
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/tier"
-	"bfsd/replica/config"
 )
 
 // snapshotScript is what a user does after a mishap, and what programs that walk trees must not find.
@@ -38,9 +37,10 @@ test "$(ls papers/.snapshot)" = ""
 // A user gets a removed directory and a truncated file back through the kernel's client, by both versions of NFS.
 func TestAUserGetsOldFilesBack(t *testing.T) {
 	tier.Long(t)
+	takeTurn(t)
 	s := harness.NewSite(t)
-	u := &upgradeSite{Site: s, dir: filepath.Join(t.TempDir(), "cluster")}
-	up := s.Start(harness.UpArgs(u.dir, s.Host(), "--max-bytes", "64MiB")...)
+	u := newCluster(s)
+	up, _ := harness.StartUp(s, u.dir, "--max-bytes", "64MiB")
 	if out := up.Output.String(); !strings.Contains(out, "bfsd snapshot schedule --off") {
 		t.Errorf("a new cluster does not say that it takes snapshots: %s", out)
 	}
@@ -49,7 +49,7 @@ func TestAUserGetsOldFilesBack(t *testing.T) {
 	}
 	u.bfsd("snapshot schedule --off") // or the hour might turn in this test
 	guest := s.Guest()
-	mounts := []string{s.MountBy(3, guest, harness.Port) + "/3", s.MountBy(4, guest, harness.Port) + "/4"}
+	mounts := []string{s.MountBy(3, guest, harness.Port) + "/3", s.Mount(guest, harness.Port) + "/4"}
 	harness.RunScript(t, guest, `mkdir -p /mnt/original/papers/deep
 cd /mnt/original
 echo words >papers/draft; chown 1234 papers/draft; chmod 640 papers/draft; touch -d @86400 papers/draft
@@ -88,35 +88,24 @@ cp -a . `+mounts[0]+"\ncp -a . "+mounts[1])
 }
 
 // backUpSnapshot checks that a backup of one snapshot has a file for tar, and that a backup of everything brings the snapshot to a new cluster.
-func (u *upgradeSite) backUpSnapshot(name, path, content string) {
-	u.T.Helper()
-	dir := u.T.TempDir()
+func (c *cluster) backUpSnapshot(name, path, content string) {
+	c.T.Helper()
+	dir := c.T.TempDir()
 	one, all := filepath.Join(dir, "one.tar"), filepath.Join(dir, "all.tar")
-	u.bfsd("export --snapshot "+name, "--output", one)
+	c.bfsd("export --snapshot "+name, "--output", one)
 	if out, err := exec.Command("tar", "-xOf", one, "bfsd-backup/files/"+path).CombinedOutput(); err != nil || string(out) != content {
-		u.T.Errorf("tar finds %q: %v", out, err)
+		c.T.Errorf("tar finds %q: %v", out, err)
 	}
-	u.bfsd("export", "--output", all)
-	for archive, more := range map[string][]string{one: nil, all: {"--trust", u.config()}} {
+	c.bfsd("export", "--output", all)
+	for archive, more := range map[string][]string{one: nil, all: {"--trust", c.config()}} {
 		args := append([]string{"import", archive, "--dir", archive + ".cluster", "--hosts", "127.0.0.1,127.0.0.1,127.0.0.1,127.0.0.1"}, more...)
-		if out, err := u.Command(u.T.Context(), args...).CombinedOutput(); err != nil {
-			u.T.Errorf("bfsd import: %v: %s", err, out)
+		if out, err := c.Command(c.T.Context(), args...).CombinedOutput(); err != nil {
+			c.T.Errorf("bfsd import: %v: %s", err, out)
 		}
 	}
 	if genesis, err := os.ReadFile(filepath.Join(all+".cluster", "genesis")); err != nil || !strings.Contains(string(genesis), content) {
-		u.T.Errorf("the new cluster lacks the file of the snapshot: %v", err)
+		c.T.Errorf("the new cluster lacks the file of the snapshot: %v", err)
 	}
-}
-
-// refused runs an administrator's command that must end with an exit code.
-func (u *upgradeSite) refused(code int, command string) string {
-	u.T.Helper()
-	cmd := u.Command(u.T.Context(), append(strings.Fields(command), "--config", u.config())...)
-	out, _ := cmd.CombinedOutput()
-	if cmd.ProcessState.ExitCode() != code {
-		u.T.Errorf("bfsd %s ends with %d, want %d: %s", command, cmd.ProcessState.ExitCode(), code, out)
-	}
-	return string(out)
 }
 
 func says(t testing.TB, out string, wanted ...string) {
@@ -129,13 +118,9 @@ func says(t testing.TB, out string, wanted ...string) {
 }
 
 // upWithoutSchedule starts a new cluster as users do, except that the turn of the hour takes no snapshot.
-func upWithoutSchedule(s *harness.Site, flags ...string) *upgradeSite {
-	u := &upgradeSite{Site: s, dir: filepath.Join(s.T.TempDir(), "cluster")}
-	s.Start(harness.UpArgs(u.dir, s.Host(), flags...)...)
-	var err error
-	if u.cluster, err = config.Load(u.config()); err != nil {
-		s.T.Fatal(err)
-	}
+func upWithoutSchedule(s *harness.Site, flags ...string) *cluster {
+	u := newCluster(s)
+	harness.StartUp(s, u.dir, flags...)
 	u.bfsd("snapshot schedule --off")
 	u.bfsd("snapshot delete --all --yes")
 	return u
@@ -143,7 +128,7 @@ func upWithoutSchedule(s *harness.Site, flags ...string) *upgradeSite {
 
 func TestCommandsDeleteNoSnapshotUnasked(t *testing.T) {
 	tier.Long(t)
-	t.Parallel()
+	takeTurn(t)
 	u := upWithoutSchedule(harness.NewSite(t))
 	u.bfsd("snapshot schedule --every 1d --hourly 24 --daily 14 --weekly 8")
 	u.bfsd("snapshot schedule --off")
@@ -152,10 +137,10 @@ func TestCommandsDeleteNoSnapshotUnasked(t *testing.T) {
 	u.bfsd("snapshot create b")
 	says(t, u.bfsd("snapshot list --json"), `"name": "b"`)
 	says(t, u.bfsd("snapshot delete --all --dry-run"), "would delete 2 snapshots: a b", "would free about 0 bytes")
-	says(t, u.refused(2, "snapshot restore a home"), "begins with /")
-	says(t, u.refused(1, "snapshot restore a /mnt/home"), `has no "/mnt"`)
-	says(t, u.refused(2, "snapshot diff b a"), "older")
-	says(t, u.refused(1, "snapshot keep c"), `no snapshot "c"`)
+	says(t, u.exits(2, "snapshot restore a home"), "begins with /")
+	says(t, u.exits(1, "snapshot restore a /mnt/home"), `has no "/mnt"`)
+	says(t, u.exits(2, "snapshot diff b a"), "older")
+	says(t, u.exits(1, "snapshot keep c"), `no snapshot "c"`)
 	says(t, u.bfsd("snapshot restore --cancel"), "no restore was running")
 	says(t, u.bfsd("snapshot delete --all"), "deleted 2 snapshots: a b")
 }
@@ -163,10 +148,10 @@ func TestCommandsDeleteNoSnapshotUnasked(t *testing.T) {
 // A file is rewritten between snapshots until the file system is full. It deletes none by itself, and names the one that helps.
 func TestAFullFileSystemNamesTheFewestSnapshots(t *testing.T) {
 	tier.Long(t)
-	t.Parallel()
+	takeTurn(t)
 	u := upWithoutSchedule(harness.NewSite(t), "--max-bytes", "32MiB")
 	guest := u.Guest()
-	dirs := []string{u.MountBy(3, guest, harness.Port), u.MountBy(4, guest, harness.Port)}
+	dirs := []string{u.MountBy(3, guest, harness.Port), u.Mount(guest, harness.Port)}
 	for _, dir := range dirs {
 		run := func(script string) string { return harness.RunScript(t, guest, "cd "+dir+"\n"+script) }
 		run("echo contract >papers; head -c 8M /dev/urandom >/mnt/image")
@@ -200,7 +185,7 @@ func TestAFullFileSystemNamesTheFewestSnapshots(t *testing.T) {
 // The lines that begin with bin/bfsd run beside the cluster's directory, and the others on a machine that has mounted it.
 func TestTheSnapshotExampleOfTheReadmeWorksAtOnce(t *testing.T) {
 	tier.Long(t)
-	t.Parallel()
+	takeTurn(t)
 	readme, err := os.ReadFile("../../../README.md")
 	example := regexp.MustCompile("(?s)## Yesterday's files.*?```sh\n(.*?)```").FindSubmatch(readme)
 	if example == nil {
@@ -208,8 +193,8 @@ func TestTheSnapshotExampleOfTheReadmeWorksAtOnce(t *testing.T) {
 	}
 	s, source := harness.NewSite(t), t.TempDir()
 	guest := s.Guest()
-	s.Start(harness.UpArgs(filepath.Join(source, "bfsd-data"), s.Host())...)
-	mount := s.MountBy(4, guest, harness.Port)
+	harness.StartUp(s, filepath.Join(source, "bfsd-data"))
+	mount := s.Mount(guest, harness.Port)
 	for line := range strings.Lines(string(example[1])) {
 		command, comment, _ := strings.Cut(line, "#")
 		var out string

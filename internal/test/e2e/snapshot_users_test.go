@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"bfsd/internal/test/harness"
-	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/prereq"
 	"bfsd/internal/test/tier"
 )
@@ -60,16 +59,11 @@ cp -a .snapshot/$s/tool .; test "$(stat -c %a tool)" = 4755`,
 // A kernel shares its lookups among its users, and has each directory in one place.
 func TestSnapshotsKeepSecretsAmongTheUsersOfAMachine(t *testing.T) {
 	tier.Long(t)
-	t.Parallel()
+	takeTurn(t)
 	for _, kernel := range kernels {
 		t.Run(kernel.name, func(t *testing.T) {
-			prereq.Kernel(t, kernel.kind.Available())
 			u := upWithoutSchedule(harness.NewSite(t))
-			guest, err := u.Network.StartGuest(t.Context(), kernelclient.GuestOptions{Kind: kernel.kind, Modules: []string{"nfsv4"}})
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer guest.Close()
+			guest, _ := machineOf(t, u.Site, kernel.kind)
 			for _, version := range []int{3, 4} {
 				mount := u.MountBy(version, guest, harness.Port)
 				for i, c := range snapshotCases {
@@ -90,10 +84,10 @@ func TestSnapshotsKeepSecretsAmongTheUsersOfAMachine(t *testing.T) {
 // Two machines have the files in their caches, and in those of their own gateways. A shell on one is still in the removed directory.
 func TestMachinesSeeARestoreAndANewNameOfTheHiddenDirectory(t *testing.T) {
 	tier.Long(t)
-	t.Parallel()
+	takeTurn(t)
 	prereq.Program(t, "git")
-	c, machines := ownMachines(t)
-	u, m := &upgradeSite{Site: c.Site, dir: c.dir}, machines[0]
+	u, machines := ownMachines(t, secondKernel())
+	m := machines[0]
 	const look = "cd /mnt/own; ls; ls papers; cat papers/draft notes"
 	for _, m := range machines {
 		m.mount()

@@ -2,16 +2,13 @@ package e2e
 
 import (
 	"fmt"
-	"net"
-	"strconv"
 	"testing"
 	"time"
-
-	"bfsd/nfs/nfs3"
 
 	"golang.org/x/sys/unix"
 
 	"bfsd/internal/test/harness"
+	"bfsd/nfs/nfs3"
 )
 
 // Local file systems use the time of the clock's last tick, as time(2) returns it. So must ours: a program that creates
@@ -24,10 +21,10 @@ func TestFilesGetTheTimeThatProgramsAreTold(t *testing.T) {
 		}
 		return time.Unix(ts.Unix())
 	}
-	for _, args := range [][]string{{"plain"}, {"up", "--durability", "memory", "--dir", t.TempDir()}} {
+	for _, args := range [][]string{{"plain"}, {"up", "--dir", t.TempDir()}} {
 		t.Run(args[0], func(t *testing.T) {
 			s := harness.Local(t)
-			addr := net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t)))
+			addr := s.Addr(harness.FreePort(t))
 			s.Start(append(args, "--nfs", addr)...)
 			root, c := harness.MountLibrary(t, addr)
 			for i := range 20 {

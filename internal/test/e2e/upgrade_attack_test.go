@@ -5,11 +5,10 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"net"
+	"maps"
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -41,44 +40,44 @@ type partialClient struct {
 }
 
 // startPartialClient lets the holder of a key attack until the test ends.
-func (u *upgradeSite) startPartialClient(keyFile string) {
-	u.T.Helper()
+func (c *cluster) startPartialClient(keyFile string) {
+	c.T.Helper()
 	identity, err := auth.ReadKeyFile(keyFile, nil)
 	if err != nil {
-		u.T.Fatal(err)
+		c.T.Fatal(err)
 	}
-	keys, err := u.cluster.Keyring(identity)
+	keys, err := c.file().Keyring(identity)
 	if err != nil {
-		u.T.Fatal(err)
+		c.T.Fatal(err)
 	}
 	links, err := transport.New(transport.Config{
-		Self: identity.Principal, Keys: keys, Peers: transport.Peers(u.cluster, identity.Principal), Dial: u.Network.Dial,
+		Self: identity.Principal, Keys: keys, Peers: transport.Peers(c.file(), identity.Principal), Dial: c.Network.Dial,
 		Handler: func(wire.Principal, []byte) {}, Log: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
-		u.T.Fatal(err)
+		c.T.Fatal(err)
 	}
 	links.Start()
-	c := &partialClient{id: wire.ClientID(identity.Principal.ID), keys: keys, links: links, n: u.cluster.N()}
-	numbers, err := wire.NumbersOf(keys.KeyNumber(c.id))
+	client := &partialClient{id: wire.ClientID(identity.Principal.ID), keys: keys, links: links, n: c.file().N()}
+	numbers, err := wire.NumbersOf(keys.KeyNumber(client.id))
 	if err != nil {
-		u.T.Fatal(err)
+		c.T.Fatal(err)
 	}
-	c.number = numbers.At(time.Now().UnixNano())
-	ctx, cancel := context.WithCancel(context.WithoutCancel(u.T.Context()))
+	client.number = numbers.At(time.Now().UnixNano())
+	ctx, cancel := context.WithCancel(context.WithoutCancel(c.T.Context()))
 	var ended sync.WaitGroup
 	ended.Go(func() {
-		pace := time.NewTicker(20 * time.Millisecond)
+		pace := time.NewTicker(tier.Stretch(50*time.Millisecond, 20*time.Millisecond))
 		defer pace.Stop()
 		for ctx.Err() == nil {
 			<-pace.C
-			if err := c.attack(); err != nil {
-				u.T.Error("authenticating a request:", err)
+			if err := client.attack(); err != nil {
+				c.T.Error("authenticating a request:", err)
 				return
 			}
 		}
 	})
-	u.T.Cleanup(func() {
+	c.T.Cleanup(func() {
 		cancel()
 		ended.Wait()
 		links.Close()
@@ -140,18 +139,18 @@ type steadyWrites struct {
 	writers []*steadyWriter
 }
 
-func (u *upgradeSite) startSteadyWrites(t *testing.T) *steadyWrites {
+func (c *cluster) startSteadyWrites(t *testing.T) *steadyWrites {
 	t.Helper()
-	l := &steadyWrites{t: t, c: u.Library(net.JoinHostPort(u.Host(), strconv.Itoa(harness.Port)))}
+	l := &steadyWrites{t: t, c: c.Library(c.Addr(harness.Port))}
 	root, err := l.c.Mount(t.Context(), "/")
 	if err != nil {
 		t.Fatal(err)
 	}
 	const small, large = 64, 24 << 10 // large ones are not part of their proposals
 	for i, size := range []int{small, small, small, large} {
-		w := &steadyWriter{size: size, every: 10 * time.Millisecond}
+		w := &steadyWriter{size: size, every: tier.Stretch(100*time.Millisecond, 10*time.Millisecond)}
 		if size == large {
-			w.every = 50 * time.Millisecond
+			w.every = max(w.every, 50*time.Millisecond)
 		}
 		if w.file, err = l.c.WriteFile(t.Context(), root, fmt.Sprint("steady-", i), nil, 0o644); err != nil {
 			t.Fatal(err)
@@ -160,6 +159,7 @@ func (u *upgradeSite) startSteadyWrites(t *testing.T) *steadyWrites {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	l.cancel = cancel
+	t.Cleanup(l.ended.Wait)
 	for _, w := range l.writers {
 		l.ended.Go(func() { l.write(ctx, w) })
 	}
@@ -246,10 +246,10 @@ func (l *steadyWrites) stop() {
 var accusation = regexp.MustCompile(`(?m)^bfsd_suspicions_total\{.*what="(equivocation|bad_new_view|bad_proposal|bad_choice|diverging_checkpoint)"\} [1-9].*$`)
 
 // checkAccusations reports what a replica says against others, all of which are correct.
-func (u *upgradeSite) checkAccusations(id int) {
-	u.T.Helper()
-	for _, line := range accusation.FindAllString(u.metrics(id), -1) {
-		u.T.Errorf("replica %d accuses a correct one: %s", id, line)
+func (c *cluster) checkAccusations(id int) {
+	c.T.Helper()
+	for _, line := range accusation.FindAllString(c.metrics(id), -1) {
+		c.T.Errorf("replica %d accuses a correct one: %s", id, line)
 	}
 }
 
@@ -257,18 +257,10 @@ func (u *upgradeSite) checkAccusations(id int) {
 // others can authenticate. The releases have different ways out of that, and mixed groups must find one, too.
 func TestAnUpgradeGoesOnDespitePartialMACs(t *testing.T) {
 	tier.Long(t)
-	t.Parallel()
-	const commit = "22e4d6d"
-	u := &upgradeSite{Site: harness.NewSite(t), dir: filepath.Join(t.TempDir(), "cluster")}
-	old := testbin.Commit(t, commit)
+	takeTurn(t)
 	next := testbin.Bfsd(t)
-	u.releasedCluster(old, commit)
-	for i := range 4 {
-		u.running = append(u.running, u.replica(old, i))
-	}
-	all := slices.Clone(u.running)
-	u.wait()
-	u.startGateway(old)
+	u := releasedCluster(t, release02).start()
+	all := slices.Collect(maps.Values(u.running))
 	load := u.startSteadyWrites(t)
 	u.startPartialClient(filepath.Join(u.dir, "operator-102", "key"))
 
@@ -285,10 +277,9 @@ func TestAnUpgradeGoesOnDespitePartialMACs(t *testing.T) {
 	}
 	start := func(id int) {
 		u.checkAccusations(id)
-		u.running[id].Stop()
-		u.running[id] = u.replica(next, id)
+		u.restartAs(next, id)
 		all = append(all, u.running[id])
-		u.wait(strconv.Itoa(id))
+		u.wait(id)
 	}
 	for upgraded := range 5 {
 		if upgraded > 0 {

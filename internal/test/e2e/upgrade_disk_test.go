@@ -4,11 +4,8 @@ import (
 	"context"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
-	"strings"
 	"testing"
 	"time"
 
@@ -17,6 +14,7 @@ import (
 	"bfsd/fsstate"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/testbin"
+	"bfsd/internal/test/tier"
 )
 
 // mibTaken returns the disk space of a directory whose files come and go.
@@ -33,14 +31,14 @@ func mibTaken(dir string) int64 {
 }
 
 // peakDuring returns the most MiB that a replica's directory takes while do runs.
-func (u *upgradeSite) peakDuring(do func()) int64 {
-	ctx, cancel := context.WithCancel(u.T.Context())
+func (c *cluster) peakDuring(do func()) int64 {
+	ctx, cancel := context.WithCancel(c.T.Context())
 	peak := make(chan int64, 1)
 	go func() {
 		var most int64
 		for tick := time.Tick(100 * time.Millisecond); ctx.Err() == nil; <-tick {
 			for i := range 4 {
-				most = max(most, mibTaken(filepath.Join(u.dir, fmt.Sprint("replica-", i))))
+				most = max(most, mibTaken(filepath.Join(c.dir, fmt.Sprint("replica-", i))))
 			}
 		}
 		peak <- most
@@ -52,49 +50,39 @@ func (u *upgradeSite) peakDuring(do func()) int64 {
 
 // Earlier releases keep contents in Pebble. Neither the upgrade nor their way from there into blocks needs a second copy of them.
 func TestAnUpgradeNeedsNoSecondCopy(t *testing.T) {
-	if os.Getenv("BFSD_LONG_TESTS") == "" {
-		t.Skip("writes gigabytes: make crash runs it")
-	}
-	const mib = 768
+	tier.Long(t)
+	takeTurn(t)
+	mib := tier.Stretch(96, 768)
 	for commit := range releases {
 		t.Run(commit, func(t *testing.T) {
-			u := &upgradeSite{Site: harness.NewSite(t), dir: filepath.Join(t.TempDir(), "cluster")}
-			old, next := testbin.Commit(t, commit), testbin.Bfsd(t)
-			hosts := strings.Join(slices.Repeat([]string{u.Host()}, 4), ",")
-			if out, err := u.Network.Command(t.Context(), old, "init", "--dir", u.dir, "--max-bytes", strconv.Itoa(1<<30), "--hosts", hosts).CombinedOutput(); err != nil {
-				t.Fatalf("bfsd init: %v: %s", err, out)
+			if commit != release03 {
+				tier.Hours(t)
 			}
-			for i := range 4 {
-				u.running = append(u.running, u.replica(old, i))
-			}
-			u.wait()
-			u.startGateway(old)
-			c := u.Library(fmt.Sprint(u.Host(), ":", harness.Port))
-			root, err := c.Mount(t.Context(), "/")
-			if err != nil {
-				t.Fatal(err)
-			}
+			u, next := newCluster(harness.NewSite(t)), testbin.Bfsd(t)
+			u.program = testbin.Commit(t, commit)
+			u.init("--max-bytes", strconv.Itoa(1<<30)).start()
+			root, c := u.MountLibrary(u.nfs)
 			before := u.peakDuring(func() { harness.Fill(t, c, root, mib) })
 
 			guest := u.Guest()
-			mnt := u.Mount(guest, harness.Port)
-			load := startCopies(u.Site, guest, mnt, "go/ast", "copy")
+			mnt := u.mountRelease(guest, commit)
+			load := startCopies(u.Site, guest, mnt, tier.Stretch("errors", "go/ast"), "copy", rest())
 			upgrade := u.peakDuring(func() {
 				for i := range 4 {
-					u.running[i].Stop()
-					u.running[i] = u.replica(next, i)
-					u.wait(strconv.Itoa(i))
+					u.restartAs(next, i)
+					u.wait(i)
 				}
 				const newest = uint32(fsstate.RulesNewest)
 				harness.Await(t, "the new feature level", func() bool { return u.inForce() == [4]uint32{newest, newest, newest, newest} }, func() string { return fmt.Sprint(u.inForce()) })
 			})
-			load.compare(mnt, load.stop())
+			load.stop()
+			load.compare()
 			u.bfsd("snapshot schedule --off") // a snapshot is a second copy
 			u.bfsd("snapshot delete --all --yes")
 			rewrite := u.peakDuring(func() { harness.Fill(t, c, root, mib) })
 			u.AwaitEqualRoots(u.dir)
 			t.Logf("%d MiB of files take up to %d MiB before the upgrade, %d during it, and %d while they are written again", mib, before, upgrade, rewrite)
-			if max(upgrade, rewrite) > before+mib/2 {
+			if max(upgrade, rewrite) > before+int64(mib)/2 {
 				t.Error("the store grows by more than half of its files")
 			}
 		})

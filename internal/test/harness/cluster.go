@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -18,27 +18,34 @@ import (
 	"bfsd/replica/wire"
 )
 
-// UpArgs is the command line of bfsd up in a private network.
-func UpArgs(dir, host string, more ...string) []string {
-	return append([]string{"up", "--dir", dir, "--nfs", net.JoinHostPort(host, strconv.Itoa(Port))}, more...)
-}
-
-// StartUp runs bfsd up on loopback with its data in dir, and returns the gateway's address.
+// StartUp runs bfsd up with its data in dir, and returns the gateway's address. Without more flags,
+// the cluster is the one that a user gets.
 func StartUp(s *Site, dir string, more ...string) (up *Server, addr string) {
 	s.T.Helper()
-	port := FreePort(s.T)
-	addr = net.JoinHostPort(s.Host(), strconv.Itoa(port))
-	page := net.JoinHostPort(s.Host(), strconv.Itoa(port+49)) // another test may take the default one at the same moment
-	return s.Start(append([]string{"up", "--dir", dir, "--nfs", addr, "--status", page}, more...)...), addr
+	port := s.NFSPort()
+	page := s.Addr(port + 49) // another test may take the default one at the same moment
+	return s.Start(append([]string{"up", "--dir", dir, "--nfs", s.Addr(port), "--status", page}, more...)...), s.Addr(port)
+}
+
+// Init makes a cluster of four replicas at the site.
+func (s *Site) Init(dir string, more ...string) {
+	s.T.Helper()
+	s.Run(slices.Concat([]string{"init"}, s.Placement(dir), more)...)
+}
+
+// Placement returns the flags of bfsd init and bfsd import for four replicas at the site.
+func (s *Site) Placement(dir string) []string {
+	hosts := strings.Join(slices.Repeat([]string{s.Host()}, 4), ",")
+	return []string{"--dir", dir, "--hosts", hosts, "--port", strconv.Itoa(FreePort(s.T))}
 }
 
 // frequently is a checkpoint interval with which a test passes a checkpoint after some twenty writes.
 const frequently = 16
 
-// InitFrequent makes a cluster of durability os for bfsd up, with frequent checkpoints.
+// InitFrequent makes a cluster for bfsd up, with frequent checkpoints.
 func InitFrequent(t *testing.T, dir string) {
 	t.Helper()
-	Local(t).Run("init", "--dir", dir, "--hosts", HostsHere(), "--port", strconv.Itoa(FreePort(t)), "--durability", "os")
+	Local(t).Init(dir)
 	CheckpointFrequently(t, dir)
 }
 
@@ -60,52 +67,16 @@ func CheckpointFrequently(t *testing.T, dir string) {
 func ImportCluster(t *testing.T, archive string, more ...string) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "new")
-	Local(t).Run(append([]string{"import", archive, "--dir", dir, "--hosts", HostsHere(), "--port", strconv.Itoa(FreePort(t))}, more...)...)
+	s := Local(t)
+	s.Run(slices.Concat([]string{"import", archive}, s.Placement(dir), more)...)
 	return dir
-}
-
-// Cluster runs four replicas without a gateway, makes keys for two gateways, and returns the cluster's directory.
-func (s *Site) Cluster() (dir string) {
-	s.T.Helper()
-	dir = filepath.Join(s.T.TempDir(), "cluster")
-	host := s.Host()
-	init := s.Command(s.T.Context(), "init", "--dir", dir, "--hosts", strings.Join([]string{host, host, host, host}, ","),
-		"--gateways", "a,b", "--durability", "memory")
-	if out, err := init.CombinedOutput(); err != nil {
-		s.T.Fatalf("bfsd init: %v: %s", err, out)
-	}
-	for i := range 4 {
-		s.Launch(s.Command(context.WithoutCancel(s.T.Context()), "replica", "--config", filepath.Join(dir, "cluster.toml"), "--id", strconv.Itoa(i)))
-	}
-	return dir
-}
-
-// Gateway runs the gateway with this key at the site's NFS address, which all gateways share.
-func (s *Site) Gateway(dir string, key int, more ...string) *Server {
-	s.T.Helper()
-	args := []string{
-		"gateway", "--config", filepath.Join(dir, "cluster.toml"), "--key", filepath.Join(dir, fmt.Sprintf("gateway-%d", key), "key"),
-		"--nfs", net.JoinHostPort(s.Host(), strconv.Itoa(Port)),
-	}
-	return s.Start(append(args, more...)...)
 }
 
 // StartReplica runs a replica until the test ends, and does not wait for it.
 func (s *Site) StartReplica(dir string, id uint32) {
 	s.T.Helper()
 	cmd := s.Command(context.WithoutCancel(s.T.Context()), "replica", "--config", filepath.Join(dir, "cluster.toml"), "--id", strconv.Itoa(int(id)))
-	out := &Buffer{}
-	cmd.Stdout, cmd.Stderr = out, out
-	if err := cmd.Start(); err != nil {
-		s.T.Fatal(err)
-	}
-	s.T.Cleanup(func() {
-		_ = cmd.Process.Signal(syscall.SIGTERM) // it may have ended
-		_ = cmd.Wait()
-		if s.T.Failed() {
-			s.T.Logf("replica %d said:\n%s", id, out)
-		}
-	})
+	s.Launch(cmd).mayFail = true
 }
 
 // ReadPid returns the process of a replica that runs.

@@ -22,8 +22,8 @@ func (s *Site) Guest() *kernelclient.Guest {
 	return g
 }
 
-// Mount mounts the server at port by NFS version 3.
-func (s *Site) Mount(guest *kernelclient.Guest, port int) string { return s.MountBy(3, guest, port) }
+// Mount mounts the server at port by NFS version 4.2, as users do.
+func (s *Site) Mount(guest *kernelclient.Guest, port int) string { return s.MountBy(4, guest, port) }
 
 // MountBy mounts the server at port by NFS version 3 or 4, and returns the directory.
 func (s *Site) MountBy(version int, guest *kernelclient.Guest, port int) string {
@@ -36,12 +36,12 @@ func (s *Site) MountBy(version int, guest *kernelclient.Guest, port int) string 
 }
 
 // RunScript runs a shell script that must succeed, and returns its output.
-func RunScript(t *testing.T, g *kernelclient.Guest, script string) string {
+func RunScript(t testing.TB, g *kernelclient.Guest, script string) string {
 	t.Helper()
 	var out bytes.Buffer
 	exit, err := g.Script(t.Context(), "set -eu\n"+script, &out, &out)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("the script did not end:\n%s\n%s\n%v", script, &out, err)
 	}
 	if exit != 0 {
 		t.Fatalf("the script ended with %d:\n%s\n%s", exit, script, &out)

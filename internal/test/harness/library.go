@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -12,20 +13,21 @@ import (
 	"bfsd/nfs/nfs3"
 )
 
-// MountLibrary mounts the server at addr with the library client, as root.
+// MountLibrary is Site.MountLibrary on loopback.
 func MountLibrary(t testing.TB, addr string) (nfs3.FH, *nfsclient.Client) {
 	t.Helper()
-	var c *nfsclient.Client
-	var err error
-	Await(t, "NFS to be served at "+addr, func() bool { // its process may still be starting
-		c, err = nfsclient.Dial(t.Context(), addr)
-		return err == nil
-	}, func() string { return fmt.Sprint(err) })
-	t.Cleanup(func() { c.Close() })
-	c = c.As(0, 0)
-	root, err := c.Mount(t.Context(), "/")
+	return Local(t).MountLibrary(addr)
+}
+
+// MountLibrary mounts the server at addr with the library client, which speaks NFS version 3.
+func (s *Site) MountLibrary(addr string) (nfs3.FH, *nfsclient.Client) {
+	s.T.Helper()
+	c := s.Library(addr)
+	ctx, cancel := context.WithTimeout(s.T.Context(), Patience)
+	defer cancel()
+	root, err := c.Mount(ctx, "/")
 	if err != nil {
-		t.Fatal(err)
+		s.T.Fatal(err)
 	}
 	return root, c
 }
@@ -33,10 +35,12 @@ func MountLibrary(t testing.TB, addr string) (nfs3.FH, *nfsclient.Client) {
 // Library is the library client, as root, in the site's network.
 func (s *Site) Library(addr string) *nfsclient.Client {
 	s.T.Helper()
-	conn, err := s.Network.Dial(s.T.Context(), addr)
-	if err != nil {
-		s.T.Fatal(err)
-	}
+	var conn net.Conn
+	var err error
+	Await(s.T, "NFS to be served at "+addr, func() bool { // its process may still be starting
+		conn, err = s.Dial(s.T.Context(), addr)
+		return err == nil
+	}, func() string { return fmt.Sprint(err) })
 	c := nfsclient.New(conn)
 	s.T.Cleanup(func() { c.Close() })
 	return c.As(0, 0)
@@ -46,16 +50,7 @@ func (s *Site) Library(addr string) *nfsclient.Client {
 // must succeed.
 func (s *Site) Load(addr string) (calls *atomic.Int64, stop func() (longest time.Duration)) {
 	s.T.Helper()
-	c, err := nfsclient.Dial(s.T.Context(), addr)
-	if err != nil {
-		s.T.Fatal(err)
-	}
-	s.T.Cleanup(func() { c.Close() })
-	c = c.As(0, 0)
-	root, err := c.Mount(s.T.Context(), "/")
-	if err != nil {
-		s.T.Fatal(err)
-	}
+	root, c := s.MountLibrary(addr)
 	ctx, cancel := context.WithCancel(s.T.Context())
 	ended := make(chan struct{})
 	calls = new(atomic.Int64)
@@ -74,7 +69,7 @@ func (s *Site) Load(addr string) (calls *atomic.Int64, stop func() (longest time
 	}()
 	return calls, func() time.Duration {
 		cancel()
-		<-ended
+		Receive(s.T, "the last call of the load", ended)
 		return longest
 	}
 }

@@ -18,6 +18,8 @@ type Server struct {
 	Ready  chan struct{} // it has printed "ready"
 	Ended  chan struct{}
 	Err    error
+
+	mayFail bool // the test does not care how it ends
 }
 
 // Launch runs a bfsd process until the test ends.
@@ -25,6 +27,7 @@ func (s *Site) Launch(cmd *exec.Cmd) *Server {
 	s.T.Helper()
 	srv := &Server{site: s, Cmd: cmd, Output: &Buffer{}, Ready: make(chan struct{}), Ended: make(chan struct{})}
 	cmd.Stdout, cmd.Stderr = io.MultiWriter(srv.Output, &LineWatch{Line: "ready", Seen: srv.Ready}), srv.Output
+	cmd.WaitDelay = Patience // its children may keep its output open
 	if err := cmd.Start(); err != nil {
 		s.T.Fatalf("starting %v: %v", cmd.Args, err)
 	}
@@ -32,7 +35,12 @@ func (s *Site) Launch(cmd *exec.Cmd) *Server {
 		srv.Err = cmd.Wait()
 		close(srv.Ended)
 	}()
+	watchdog := time.AfterFunc(s.Lifetime(), func() {
+		s.T.Errorf("the test is stuck: killing %v after %v", cmd.Args, s.Lifetime())
+		_ = cmd.Process.Kill() // it may have ended
+	})
 	s.T.Cleanup(func() {
+		watchdog.Stop()
 		srv.Stop()
 		if s.T.Failed() {
 			s.T.Logf("%v said:\n%s", cmd.Args, srv.Output)
@@ -44,13 +52,19 @@ func (s *Site) Launch(cmd *exec.Cmd) *Server {
 // Start runs a bfsd process until the test ends, and returns once it is ready.
 func (s *Site) Start(args ...string) *Server {
 	s.T.Helper()
-	srv := s.Launch(s.Command(context.WithoutCancel(s.T.Context()), args...))
+	return s.Launch(s.Command(context.WithoutCancel(s.T.Context()), args...)).AwaitReady()
+}
+
+// AwaitReady returns the server once it has printed "ready".
+func (srv *Server) AwaitReady() *Server {
+	s, args := srv.site, srv.Cmd.Args
+	s.T.Helper()
 	select {
 	case <-srv.Ready:
 	case <-srv.Ended:
-		s.T.Fatalf("bfsd %v ended before it was ready (%v):\n%s", args, srv.Err, srv.Output)
+		s.T.Fatalf("%v ended before it was ready (%v):\n%s", args, srv.Err, srv.Output)
 	case <-time.After(Patience):
-		s.T.Fatalf("bfsd %v was not ready after %v:\n%s", args, Patience, srv.Output)
+		s.T.Fatalf("%v was not ready after %v:\n%s", args, Patience, srv.Output)
 	}
 	return srv
 }
@@ -92,13 +106,13 @@ func (srv *Server) Stop() {
 	_ = srv.Cmd.Process.Signal(syscall.SIGTERM) // the process may just have ended; ended tells
 	select {
 	case <-srv.Ended:
-		if srv.Err != nil {
+		if srv.Err != nil && !srv.mayFail {
 			srv.site.T.Errorf("bfsd ended with %v:\n%s", srv.Err, srv.Output)
 		}
 	case <-time.After(Patience):
 		_ = srv.Cmd.Process.Kill()
-		<-srv.Ended
 		srv.site.T.Errorf("bfsd did not end %v after SIGTERM:\n%s", Patience, srv.Output)
+		Receive(srv.site.T, "a killed process to end", srv.Ended)
 	}
 }
 
@@ -108,7 +122,7 @@ func (srv *Server) Kill() {
 	if err := srv.Cmd.Process.Kill(); err != nil {
 		srv.site.T.Fatal(err)
 	}
-	<-srv.Ended
+	Receive(srv.site.T, "a killed process to end", srv.Ended)
 	srv.Err = nil // as it was told to
 }
 

@@ -4,9 +4,11 @@ package harness
 import (
 	"bytes"
 	"context"
+	"net"
 	"os"
 	"os/exec"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -16,27 +18,33 @@ import (
 	"bfsd/internal/test/loopback"
 	"bfsd/internal/test/race"
 	"bfsd/internal/test/testbin"
+	"bfsd/internal/test/tier"
 )
 
 // Site is a private network with running servers.
 type Site struct {
 	T       testing.TB
 	Network *kernelclient.Network // nil: loopback
-	raced   bool                  // the processes run with the race detector
+	Build   testbin.Variant       // of its bfsd processes
+	Env     []string              // added to their environment
 }
 
 // NewSite makes a private network in which kernel clients can run. It skips the test if they cannot.
 func NewSite(t *testing.T) *Site {
 	t.Helper()
-	return &Site{T: t, Network: kerneltest.Network(t)}
+	s := &Site{T: t, Network: kerneltest.Network(t)}
+	s.Network.RequestTimeout = s.Lifetime() / 3
+	return s
 }
 
 // Local is a site on loopback. With BFSD_RACE its processes run with the race detector.
-func Local(t testing.TB) *Site { return &Site{T: t, raced: os.Getenv("BFSD_RACE") != ""} }
+func Local(t testing.TB) *Site {
+	return &Site{T: t, Build: testbin.Variant{Race: os.Getenv("BFSD_RACE") != ""}}
+}
 
 // Raced is a site on loopback whose processes run with the race detector, if the test does. That makes them five times slower, so
 // only some tests use it, at least one for each kind of process.
-func Raced(t testing.TB) *Site { return &Site{T: t, raced: race.On} }
+func Raced(t testing.TB) *Site { return &Site{T: t, Build: testbin.Variant{Race: race.On}} }
 
 // Host is the address on which the site's servers listen.
 func (s *Site) Host() string {
@@ -46,14 +54,53 @@ func (s *Site) Host() string {
 	return kernelclient.Address
 }
 
+// Addr is the address of a port at the site.
+func (s *Site) Addr(port int) string { return net.JoinHostPort(s.Host(), strconv.Itoa(port)) }
+
+// Dial connects from the site.
+func (s *Site) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	if s.Network == nil {
+		return new(net.Dialer).DialContext(ctx, "tcp", addr)
+	}
+	return s.Network.Dial(ctx, addr)
+}
+
+// NFSPort returns a port for a gateway: Port in a private network, else a free one.
+func (s *Site) NFSPort() int {
+	if s.Network == nil {
+		return FreePort(s.T)
+	}
+	return Port
+}
+
+// Lifetime bounds each process of the site. The end of a server ends the calls that wait for it, so
+// a stuck test fails by itself.
+func (s *Site) Lifetime() time.Duration {
+	if _, benchmark := s.T.(*testing.B); benchmark {
+		return 24 * time.Hour
+	}
+	return tier.Stretch(15*time.Minute, 3*time.Hour)
+}
+
 // Command prepares a bfsd process at the site.
 func (s *Site) Command(ctx context.Context, args ...string) *exec.Cmd {
 	s.T.Helper()
-	binary := testbin.Build(s.T, testbin.Variant{Race: s.raced})
-	if s.Network == nil {
-		return exec.CommandContext(ctx, binary, args...)
+	return s.Program(ctx, testbin.Build(s.T, s.Build), args...)
+}
+
+// Program prepares a process of any program at the site.
+func (s *Site) Program(ctx context.Context, path string, args ...string) *exec.Cmd {
+	ctx, cancel := context.WithTimeout(ctx, s.Lifetime())
+	s.T.Cleanup(cancel)
+	command := exec.CommandContext
+	if s.Network != nil {
+		command = s.Network.Command
 	}
-	return s.Network.Command(ctx, binary, args...)
+	cmd := command(ctx, path, args...)
+	if s.Env != nil {
+		cmd.Env = append(os.Environ(), s.Env...)
+	}
+	return cmd
 }
 
 // Run runs a bfsd command at the site, which must succeed, and returns its standard output.
@@ -94,14 +141,22 @@ const Patience = 3 * time.Minute
 // Await polls until the condition holds, as no event comes from other processes.
 func Await(t testing.TB, what string, holds func() bool, state func() string) {
 	t.Helper()
-	deadline := time.After(Patience)
-	poll := time.NewTicker(50 * time.Millisecond)
-	defer poll.Stop()
-	for !holds() {
-		select {
-		case <-poll.C:
-		case <-deadline:
+	for began := time.Now(); !holds(); {
+		waited := time.Since(began)
+		if waited > Patience {
 			t.Fatalf("waited %v for %s; it is: %s", Patience, what, state())
 		}
+		time.Sleep(min(50*time.Millisecond+waited/20, time.Second))
 	}
+}
+
+// Receive returns the next value of a channel. It fails the test if none comes within Patience.
+func Receive[T any](t testing.TB, what string, from <-chan T) (value T) {
+	t.Helper()
+	select {
+	case value = <-from:
+	case <-time.After(Patience):
+		t.Fatalf("waited %v for %s", Patience, what)
+	}
+	return value
 }

@@ -1,17 +1,15 @@
 package harness
 
 import (
-	"bytes"
-	"encoding/json"
 	"fmt"
 	"path/filepath"
 	"slices"
 	"time"
 
 	"bfsd/internal/doctor"
-	"bfsd/internal/exit"
 	"bfsd/replica/config"
 	"bfsd/replica/observe"
+	"bfsd/replica/transport"
 )
 
 // Status is the output of bfsd status --json.
@@ -33,27 +31,19 @@ func (r Status) Up() (n int) {
 	return n
 }
 
-// Status returns the output of bfsd status --json for the cluster under dir.
+// Status returns what bfsd status --json would print for the cluster under dir. Tests poll it, so
+// it starts no process.
 func (s *Site) Status(dir string) Status {
 	s.T.Helper()
-	if s.Network == nil { // in this process: starting one for each query would distort benchmarks
-		cluster, err := config.Load(filepath.Join(dir, "cluster.toml"))
-		if err != nil {
-			s.T.Fatal(err)
-		}
-		return Status{doctor.Ask(s.T.Context(), cluster, 2*time.Second)}
+	cluster, err := config.Load(filepath.Join(dir, "cluster.toml"))
+	if err != nil {
+		s.T.Fatal(err)
 	}
-	var out, errs bytes.Buffer
-	cmd := s.Command(s.T.Context(), "status", "--json", "--config", filepath.Join(dir, "cluster.toml"))
-	cmd.Stdout, cmd.Stderr = &out, &errs
-	if err := cmd.Run(); err != nil && cmd.ProcessState.ExitCode() != exit.NoQuorum { // callers wait for a quorum
-		s.T.Fatalf("bfsd status: %v\n%s%s", err, &out, &errs)
+	var dial transport.Dial
+	if s.Network != nil {
+		dial = s.Network.Dial
 	}
-	var report Status
-	if err := json.Unmarshal(out.Bytes(), &report); err != nil {
-		s.T.Fatalf("bfsd status --json printed no JSON: %v\n%s", err, &out)
-	}
-	return report
+	return Status{doctor.AskOver(s.T.Context(), dial, cluster, 2*time.Second)}
 }
 
 // AwaitEqualRoots waits until all replicas, except those given, have executed the same operations and have the same

@@ -1,12 +1,14 @@
 """Makes, renames, links and removes names under the directory given as the first argument, in as many threads as the second
-says, until there is a file called "stop" in it. Every call must succeed, and every change must have happened just once: a
-call that the server executes a second time fails with EEXIST or ENOENT. Prints how many rounds were made, then "done"."""
+says, until the file $stop exists. Every call must succeed, and every change must have happened just once: a
+call that the server executes a second time fails with EEXIST or ENOENT. After each round, a thread prints a line
+and rests for as many seconds as the third argument says."""
 
 import os
 import sys
 import threading
+import time
 
-top, threads = sys.argv[1], int(sys.argv[2])
+top, threads, rest = sys.argv[1], int(sys.argv[2]), float(sys.argv[3])
 rounds = [0] * threads
 failures = []
 
@@ -39,9 +41,11 @@ def work(k):
     d = "%s/thread%d" % (top, k)
     try:
         os.mkdir(d)
-        while not failures and not os.path.exists(top + "/stop"):
+        while not failures and not os.path.exists(os.environ["stop"]):
             round_of(d, rounds[k])
             rounds[k] += 1
+            os.write(1, b"\n")
+            time.sleep(rest)
         os.rmdir(d)
     except OSError as e:
         failures.append("thread %d, round %d: %s" % (k, rounds[k], e))
@@ -54,5 +58,3 @@ for w in workers:
     w.join()
 if failures:
     raise SystemExit("\n".join(failures))
-print(sum(rounds))
-print("done")
