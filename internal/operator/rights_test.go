@@ -2,6 +2,7 @@ package operator
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"maps"
 	"os"
@@ -291,6 +292,10 @@ func (w *town) take() (name string, err error) {
 // others have, or what exports for any front end give. But a new policy may have another first export of a file with several names.
 func TestTakingRightsAwayGivesNobodyMore(t *testing.T) {
 	tier.Long(t)
+	if checks := flag.Lookup("rapid.checks"); checks.Value.String() == checks.DefValue {
+		defer func() { _ = checks.Value.Set(checks.DefValue) }()
+		_ = checks.Value.Set(tier.Stretch("30", checks.DefValue))
+	}
 	rapid.Check(t, func(t *rapid.T) {
 		dir, err := os.MkdirTemp("", "rights")
 		if err != nil {

@@ -2,8 +2,6 @@ package snapshots
 
 import (
 	"bytes"
-	gocmp "cmp"
-	"flag"
 	"fmt"
 	"maps"
 	"math/bits"
@@ -20,12 +18,11 @@ import (
 	"bfsd/internal/test/tier"
 )
 
-var histories = flag.Uint64("histories", 0, "of TestRandomRestoresAndDiffs, instead of the tier's number")
-
 // Files change at random, and snapshots come, go and are restored, while their layers are half merged. Half of the histories begin by the rules
 // of release 0.3. The model of a snapshot is a listing of the live files.
+// BFSD_SIZE counts the histories.
 func TestRandomRestoresAndDiffs(t *testing.T) {
-	for seed := range gocmp.Or(*histories, tier.Pick[uint64](2, 40)) {
+	for seed := range uint64(tier.Size(t, tier.Pick(2, tier.Stretch(6, 40)))) {
 		if !t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			rules := fsstate.RulesNewest
 			if seed%2 == 1 {
