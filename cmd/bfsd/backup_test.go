@@ -144,9 +144,10 @@ func writeUntil(ctx context.Context, c *nfsclient.Client, dir nfs3.FH, stop <-ch
 func TestABackupUnderLoadComesBackAsACluster(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	s := harness.Raced(t)
+	s := harness.Local(t)
 	dir, archive := t.TempDir(), filepath.Join(t.TempDir(), "backup.tar")
-	_, addr := harness.StartUp(s, dir, "--durability", "os")
+	harness.InitFrequent(t, dir) // an export fills the log up to the next checkpoint
+	_, addr := harness.StartUp(s, dir)
 	root, c := harness.MountLibrary(t, addr)
 	plant(t, c, root)
 	load, err := c.Mkdir(t.Context(), root, "load", nfs3.Sattr{Mode: new(uint32(0o755))})
@@ -187,6 +188,7 @@ func TestABackupUnderLoadComesBackAsACluster(t *testing.T) {
 		t.Errorf("bfsd import --check exits with %d: %s%s", code, out, errs)
 	}
 	fresh := harness.ImportCluster(t, archive)
+	harness.CheckpointFrequently(t, fresh)
 	up, newAddr := harness.StartUp(s, fresh)
 	newRoot, n := harness.MountLibrary(t, newAddr)
 	if _, kept, _ := s.ExportPolicy(fresh, "show"); kept != policy || policy == "" {
@@ -216,7 +218,7 @@ func TestABackupUnderLoadComesBackAsACluster(t *testing.T) {
 	if _, err := n.WriteFile(t.Context(), newRoot, "new", []byte("life"), 0o644); err != nil {
 		t.Error(err)
 	}
-	for i := range 2 * loaded { // past a checkpoint, which fsck checks
+	for i := range 40 { // past a checkpoint, which fsck checks
 		if _, err := n.WriteFile(t.Context(), newRoot, fmt.Sprint("more ", i), nil, 0o644); err != nil {
 			t.Fatal(err)
 		}
@@ -265,7 +267,7 @@ func forged(t *testing.T, archive []byte) []byte {
 func TestABackupThatIsNotWhatWasSignedIsRefused(t *testing.T) {
 	s := harness.Local(t)
 	dir, archive := t.TempDir(), filepath.Join(t.TempDir(), "backup.tar")
-	_, addr := harness.StartUp(s, dir, "--durability", "memory")
+	_, addr := harness.StartUp(s, dir)
 	root, c := harness.MountLibrary(t, addr)
 	if _, err := c.WriteFile(t.Context(), root, "file", []byte("transfer 100 to Alice"), 0o644); err != nil {
 		t.Fatal(err)

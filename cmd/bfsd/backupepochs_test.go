@@ -78,7 +78,8 @@ func TestTheFirstClusterFileMakesAndProvesBackupsOfAllEpochs(t *testing.T) {
 		bfsd("signed by", "import", "--check", archive, "--trust", file)
 	}
 
-	fresh := harness.ImportCluster(t, last, "--trust", first(), "--durability", "os")
+	fresh := harness.ImportCluster(t, last, "--trust", first())
+	harness.CheckpointFrequently(t, fresh)
 	_, addr = harness.StartUp(s, fresh)
 	root, c = harness.MountLibrary(t, addr)
 	if got := tree(t, c, root, "", nil)["/late"].Data; got != "in epoch 2" {

@@ -25,7 +25,6 @@ import (
 	"bfsd/internal/exit"
 	"bfsd/internal/fsservice"
 	"bfsd/internal/test/harness"
-	"bfsd/internal/test/race"
 	"bfsd/internal/test/tier"
 	"bfsd/replica/config"
 )
@@ -84,15 +83,18 @@ func largeBackup(t *testing.T, path string, small int) (root [32]byte) {
 	return s.Root()
 }
 
-// inMemory returns how many bytes of memory a function had in use at a time, besides those from before.
-func inMemory(f func()) int64 {
-	live := func() int64 {
-		runtime.GC()
-		sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+// inMemory returns how many bytes of memory a function had in use at a time, besides those from
+// before. A result up to limit may be too low: while even the heap with its garbage is no larger,
+// the collector is not forced to run.
+func inMemory(limit int64, f func()) int64 {
+	const live, withGarbage = "/gc/heap/live:bytes", "/memory/classes/heap/objects:bytes"
+	heap := func(metric string) int64 {
+		sample := []metrics.Sample{{Name: metric}}
 		metrics.Read(sample)
 		return int64(sample[0].Value.Uint64())
 	}
-	before, most, done, ended := live(), int64(0), make(chan struct{}), make(chan struct{})
+	runtime.GC()
+	before, most, done, ended := heap(live), int64(0), make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(ended)
 		for often := time.NewTicker(20 * time.Millisecond); ; {
@@ -100,7 +102,10 @@ func inMemory(f func()) int64 {
 			case <-done:
 				return
 			case <-often.C:
-				most = max(most, live())
+				if heap(withGarbage)-before > limit {
+					runtime.GC()
+				}
+				most = max(most, heap(live))
 			}
 		}
 	}()
@@ -140,23 +145,22 @@ func throughPipe(t *testing.T, path string) (pipe string) {
 // A file system of any size can be checked, backed up and restored: its contents are not held in memory. Nor do they change on their way.
 func TestBackupsAndChecksTakeLittleMemory(t *testing.T) {
 	tier.Long(t)
-	if race.On {
-		t.Skip("it takes minutes then: make test-long runs it without the race detector, too")
-	}
 	archive := filepath.Join(t.TempDir(), "large")
-	root := largeBackup(t, archive, bigFiles/1500)
+	small := tier.Stretch(2000, bigFiles/1500)
+	root := largeBackup(t, archive, small)
 	little := func(args ...string) (out string) {
 		t.Helper()
 		began := time.Now()
-		used := inMemory(func() {
+		const limit = bigFiles * 3 / 4
+		used := inMemory(limit, func() {
 			code, stdout, errs := cliRun(t, args...)
 			if out = stdout; code != exit.OK {
 				t.Fatalf("bfsd %s exits with %d: %s%s", strings.Join(args, " "), code, stdout, errs)
 			}
 		})
 		t.Logf("%d MiB, %v: bfsd %s", used>>20, time.Since(began).Round(time.Millisecond), strings.Join(args[:2], " "))
-		if used > bigFiles*3/4 {
-			t.Errorf("bfsd %s holds %d MiB in memory for %d MiB each of large and small files", strings.Join(args, " "), used>>20, bigFiles>>20)
+		if used > limit {
+			t.Errorf("bfsd %s holds %d MiB in memory for %d MiB of large files and %d small ones", strings.Join(args, " "), used>>20, bigFiles>>20, small)
 		}
 		return out
 	}
@@ -169,6 +173,7 @@ func TestBackupsAndChecksTakeLittleMemory(t *testing.T) {
 	little("import", archive, "--dir", dir, "--hosts", harness.HostsHere())
 
 	s := harness.Local(t)
+	harness.CheckpointFrequently(t, dir) // an export fills the log up to the next checkpoint
 	up, _ := harness.StartUp(s, dir)
 	s.AwaitEqualRoots(dir)
 	file, out := filepath.Join(dir, "cluster.toml"), t.TempDir()
@@ -194,9 +199,6 @@ func TestBackupsAndChecksTakeLittleMemory(t *testing.T) {
 // The disk changes a file between the check of a backup and its use. No other file may get into the new cluster, and no partial one stay.
 func TestAFileThatChangesOnItsDiskIsAnError(t *testing.T) {
 	tier.Long(t)
-	if race.On {
-		t.Skip("it takes minutes then: make test-long runs it without the race detector, too")
-	}
 	path := filepath.Join(t.TempDir(), "large")
 	largeBackup(t, path, 0)
 	in, err := dump.Import{Archive: path}.Open()
@@ -204,7 +206,7 @@ func TestAFileThatChangesOnItsDiskIsAnError(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer in.Release()
-	b, err := backup.Read(in, backup.Options{Pages: in.Pages})
+	b, err := backup.Read(in, backup.Options{Pages: in.Pages, Memory: 4 << 20}) // room for what it reads ahead
 	if err != nil {
 		t.Fatal(err)
 	}

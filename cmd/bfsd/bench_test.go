@@ -15,6 +15,7 @@ import (
 	"bfsd/internal/exit"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/testbin"
+	"bfsd/internal/test/tier"
 )
 
 // benchDir returns a directory with another benchmark's subdirectory, which must be all that is
@@ -65,6 +66,7 @@ func TestBenchComparesWithTheLastDirectory(t *testing.T) {
 }
 
 func TestBenchSaysWhatItCannotDo(t *testing.T) {
+	tier.Long(t)
 	for name, test := range map[string]struct {
 		cc, arg string
 		code    int

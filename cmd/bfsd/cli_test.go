@@ -6,10 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -164,7 +162,7 @@ func TestUpComesBackWithItsData(t *testing.T) {
 	t.Parallel()
 	s := harness.Raced(t)
 	dir := t.TempDir()
-	addr := net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t)))
+	addr := s.Addr(harness.FreePort(t))
 	up := s.Start("up", "--dir", dir, "--nfs", addr)
 	root, c := harness.MountLibrary(t, addr)
 	if _, err := c.WriteFile(t.Context(), root, "kept", []byte("across a restart"), 0o644); err != nil {
@@ -195,10 +193,11 @@ func TestUpComesBackWithItsData(t *testing.T) {
 
 // With all optimisations off in cluster.toml, a cluster serves the same files.
 func TestAClusterServesItsFilesWithAllOptimisationsOff(t *testing.T) {
+	tier.Long(t)
 	s := harness.Local(t)
 	dir := t.TempDir()
-	addr := net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t)))
-	up := s.Start("up", "--dir", dir, "--nfs", addr, "--durability", "os")
+	addr := s.Addr(harness.FreePort(t))
+	up := s.Start("up", "--dir", dir, "--nfs", addr)
 	root, c := harness.MountLibrary(t, addr)
 	large := bytes.Repeat([]byte("large"), 20_000) // beyond large_request_bytes, if that were on
 	if _, err := c.WriteFile(t.Context(), root, "before", large, 0o644); err != nil {
@@ -268,9 +267,10 @@ func TestAClusterWhoseFileWasLostKeepsItsKeys(t *testing.T) {
 }
 
 func TestAStartInMemoryMakesOtherHandles(t *testing.T) {
+	tier.Long(t)
 	s := harness.Local(t)
 	dir := t.TempDir()
-	addr := net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t)))
+	addr := s.Addr(harness.FreePort(t))
 	up := s.Start("up", "--dir", dir, "--nfs", addr, "--durability", "memory")
 	before, _ := harness.MountLibrary(t, addr)
 	up.Stop()
@@ -285,9 +285,10 @@ func TestAStartInMemoryMakesOtherHandles(t *testing.T) {
 }
 
 func TestDurabilityDoesNotHideFiles(t *testing.T) {
+	tier.Long(t)
 	s := harness.Local(t)
 	dir := t.TempDir()
-	up := s.Start("up", "--dir", dir, "--nfs", net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t))), "--durability", "os")
+	up, _ := harness.StartUp(s, dir, "--durability", "os")
 	up.Stop()
 	code, _, errs := cliRun(t, "up", "--dir", dir, "--nfs", "127.0.0.1:0", "--durability", "memory")
 	if code != exit.Usage || !strings.Contains(errs, "kept on disk") {
@@ -296,9 +297,10 @@ func TestDurabilityDoesNotHideFiles(t *testing.T) {
 }
 
 func TestUpStartsWithoutAReplicaThatCannot(t *testing.T) {
+	tier.Long(t)
 	s := harness.Local(t)
 	dir := filepath.Join(t.TempDir(), "a dir with 'odd' name")
-	addr := net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t)))
+	addr := s.Addr(harness.FreePort(t))
 	s.Start("up", "--dir", dir, "--nfs", addr).Stop()
 	if err := os.Remove(filepath.Join(dir, "replica-2", "key")); err != nil {
 		t.Fatal(err)
@@ -313,7 +315,7 @@ func TestUpStartsWithoutAReplicaThatCannot(t *testing.T) {
 func TestTheProcessesOfAClusterEndWithUp(t *testing.T) {
 	s := harness.Local(t)
 	dir := t.TempDir()
-	up := s.Start("up", "--dir", dir, "--nfs", net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t))), "--durability", "memory")
+	up, _ := harness.StartUp(s, dir)
 	pids := make([]int, 4)
 	for i := range pids {
 		pids[i] = harness.ReadPid(t, dir, uint32(i))
@@ -321,7 +323,7 @@ func TestTheProcessesOfAClusterEndWithUp(t *testing.T) {
 	if err := up.Cmd.Process.Kill(); err != nil { // kill -9: none of its own code runs afterwards
 		t.Fatal(err)
 	}
-	<-up.Ended
+	harness.Receive(t, "the end of the process", up.Ended)
 	for i, pid := range pids {
 		harness.Await(t, fmt.Sprintf("replica %d to end", i), func() bool {
 			return errors.Is(syscall.Kill(pid, 0), syscall.ESRCH)
@@ -332,7 +334,7 @@ func TestTheProcessesOfAClusterEndWithUp(t *testing.T) {
 func TestTwoUpsOnOneDirectoryAreRefused(t *testing.T) {
 	s := harness.Local(t)
 	dir := t.TempDir()
-	s.Start("up", "--dir", dir, "--nfs", net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t))), "--durability", "memory")
+	harness.StartUp(s, dir)
 	code, _, errs := cliRun(t, "up", "--dir", dir, "--nfs", "127.0.0.1:0")
 	if code != exit.Failure || !strings.Contains(errs, "another bfsd process is using it") {
 		t.Errorf("exit code %d: %s", code, errs)
@@ -340,10 +342,10 @@ func TestTwoUpsOnOneDirectoryAreRefused(t *testing.T) {
 }
 
 func TestAReplicaThatWasKilledCanBeStartedAgain(t *testing.T) {
+	tier.Long(t)
 	s := harness.Local(t)
 	dir := t.TempDir()
-	addr := net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t)))
-	up := s.Start("up", "--dir", dir, "--nfs", addr)
+	up, addr := harness.StartUp(s, dir)
 	root, c := harness.MountLibrary(t, addr)
 	write := func(name string) {
 		t.Helper()
@@ -358,14 +360,7 @@ func TestAReplicaThatWasKilledCanBeStartedAgain(t *testing.T) {
 	write("meanwhile")
 	harness.Await(t, "up to say so", func() bool { return strings.Contains(up.Output.String(), "replica 2 ended") },
 		up.Output.String)
-	restarted := s.Command(context.WithoutCancel(t.Context()), "replica", "--config", filepath.Join(dir, "cluster.toml"), "--id", "2")
-	if err := restarted.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = restarted.Process.Signal(syscall.SIGTERM)
-		_ = restarted.Wait()
-	})
+	s.StartReplica(dir, 2)
 	write("after")
 	s.AwaitEqualRoots(dir)
 }
@@ -373,9 +368,8 @@ func TestAReplicaThatWasKilledCanBeStartedAgain(t *testing.T) {
 func TestFsckFindsACheckpointSound(t *testing.T) {
 	s := harness.Local(t)
 	dir := t.TempDir()
-	addr := net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t)))
 	harness.InitFrequent(t, dir)
-	up := s.Start("up", "--dir", dir, "--nfs", addr)
+	up, addr := harness.StartUp(s, dir)
 	root, c := harness.MountLibrary(t, addr)
 	for i := range 30 { // beyond a checkpoint
 		if _, err := c.WriteFile(t.Context(), root, fmt.Sprint(i), []byte("x"), 0o644); err != nil {

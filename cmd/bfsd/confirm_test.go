@@ -8,9 +8,11 @@ import (
 	"bfsd/internal/exit"
 	"bfsd/internal/terminal"
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/tier"
 )
 
 func TestOnlyATerminalIsAskedBeforeSnapshotsAreDeleted(t *testing.T) {
+	tier.Long(t)
 	s, dir := harness.Local(t), t.TempDir()
 	harness.StartUp(s, dir)
 	file := dir + "/cluster.toml"

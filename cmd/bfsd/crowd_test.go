@@ -20,6 +20,7 @@ import (
 	"bfsd/internal/sizing"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/prereq"
+	"bfsd/internal/test/tier"
 	"bfsd/nfs/nfs3"
 	"bfsd/replica/config"
 )
@@ -67,10 +68,11 @@ type crowd struct {
 func (w crowd) use(t *testing.T, addr string, file nfs3.FH) (answered, lost int64) {
 	t.Helper()
 	const window = 32
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), harness.Patience)
 	defer cancel()
 	var calls sync.WaitGroup
 	var good, bad atomic.Int64
+	connected := make(chan struct{})
 	for i := range w.clients {
 		c, err := nfsclient.Dial(ctx, addr)
 		if err != nil {
@@ -80,6 +82,7 @@ func (w crowd) use(t *testing.T, addr string, file nfs3.FH) (answered, lost int6
 		defer c.Close()
 		for k := range window {
 			calls.Go(func() {
+				<-connected
 				for n := i*window + k; ctx.Err() == nil; n += w.clients * window {
 					err := w.call(ctx, c, file, n)
 					var refused *nfsclient.MountError
@@ -95,15 +98,17 @@ func (w crowd) use(t *testing.T, addr string, file nfs3.FH) (answered, lost int6
 			})
 		}
 	}
+	close(connected)
+	// The time counts once the whole crowd is there and the server answers, however slow the machine.
+	harness.Await(t, "a call to end", func() bool { return w.halted > 0 || good.Load()+bad.Load() > 0 }, func() string { return "all wait" })
+	defer time.AfterFunc(tier.Stretch(4*time.Second, 20*time.Second), cancel).Stop()
 	calls.Wait()
 	return good.Load(), bad.Load()
 }
 
 // A replica and a gateway with the memory that bfsd init names outlive crowds of clients.
 func TestServersOutliveCrowdsWithTheMemoryThatInitNames(t *testing.T) {
-	if os.Getenv("BFSD_LONG_TESTS") == "" {
-		t.Skip("takes minutes; make faults runs it")
-	}
+	tier.Long(t)
 	page := make([]byte, 64<<10)
 	writes := func(n int) func(context.Context, *nfsclient.Client, nfs3.FH, int) error {
 		return func(ctx context.Context, c *nfsclient.Client, file nfs3.FH, i int) error {
@@ -118,15 +123,19 @@ func TestServersOutliveCrowdsWithTheMemoryThatInitNames(t *testing.T) {
 	for _, test := range []struct {
 		name    string
 		gateway bool
+		tier    func(testing.TB)
 		crowd   crowd
 	}{
-		{"a replica, strangers who mount", false, crowd{clients: 1000, stranger: true, call: mounts}},
-		{"a replica, strangers who write", false, crowd{clients: 1000, stranger: true, call: writes(64 << 10)}},
-		{"a replica, busy clients", false, crowd{clients: 400, call: writes(15 << 10)}},
-		{"a gateway, busy clients", true, crowd{clients: 400, call: writes(15 << 10)}},
-		{"a gateway, large writes that wait", true, crowd{clients: 400, halted: 2, call: writes(64 << 10)}},
+		{"a replica, strangers who mount", false, tier.Hours, crowd{clients: 1000, stranger: true, call: mounts}},
+		{"a replica, strangers who write", false, tier.Long, crowd{clients: 1000, stranger: true, call: writes(64 << 10)}},
+		{"a replica, busy clients", false, tier.Hours, crowd{clients: 400, call: writes(15 << 10)}},
+		{"a gateway, busy clients", true, tier.Hours, crowd{clients: 400, call: writes(15 << 10)}},
+		{"a gateway, large writes that wait", true, tier.Long, crowd{clients: 400, halted: 2, call: writes(64 << 10)}},
 	} {
-		t.Run(test.name, func(t *testing.T) { outliveCrowd(t, test.gateway, test.crowd) })
+		t.Run(test.name, func(t *testing.T) {
+			test.tier(t)
+			outliveCrowd(t, test.gateway, test.crowd)
+		})
 	}
 }
 
@@ -135,10 +144,7 @@ func outliveCrowd(t *testing.T, gateway bool, w crowd) {
 	const size = 64 << 20
 	s, dir := harness.Local(t), filepath.Join(t.TempDir(), "cluster")
 	host, file := s.Host(), filepath.Join(dir, "cluster.toml")
-	if code, out, errs := cliRun(t, "init", "--dir", dir, "--hosts", strings.Repeat(host+",", 3)+host, "--port", strconv.Itoa(harness.Port),
-		"--max-bytes", strconv.Itoa(size), "--durability", "os"); code != exit.OK {
-		t.Fatalf("bfsd init exits with %d:\n%s%s", code, out, errs)
-	}
+	s.Init(dir, "--max-bytes", strconv.Itoa(size))
 	cluster, err := config.Load(file)
 	if err != nil {
 		t.Fatal(err)
@@ -160,14 +166,14 @@ func outliveCrowd(t *testing.T, gateway bool, w crowd) {
 	for i := range cluster.Replicas {
 		replicas = append(replicas, start(i == 0 && !gateway, "replica", "--config", file, "--id", strconv.Itoa(i)))
 	}
-	at := net.JoinHostPort(host, strconv.Itoa(harness.Port+50))
+	at := net.JoinHostPort(host, strconv.Itoa(harness.FreePort(t)))
 	victim := start(gateway, "gateway", "--config", file, "--key", filepath.Join(dir, "gateway-100", "key"), "--nfs", at)
-	<-victim.Ready
+	victim.AwaitReady()
 	if !gateway {
 		victim, at = replicas[0], cluster.Replicas[0].NFS
 	}
 	root, c := harness.MountLibrary(t, at)
-	if _, err := c.WriteFile(t.Context(), root, "most", make([]byte, size*3/4), 0o644); err != nil {
+	if _, err := c.WriteFile(t.Context(), root, "most", make([]byte, tier.Stretch(size/8, size*3/4)), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	made, err := c.Create(t.Context(), root, "file", nfs3.Guarded, nfs3.Sattr{})

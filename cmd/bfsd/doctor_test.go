@@ -19,7 +19,7 @@ import (
 func TestDoctorOnARealCluster(t *testing.T) {
 	s := harness.Local(t)
 	dir := t.TempDir()
-	harness.StartUp(s, dir, "--durability", "os")
+	harness.StartUp(s, dir)
 	s.AwaitEqualRoots(dir)
 	conf := filepath.Join(dir, "cluster.toml")
 	if code, _, errs := cliRun(t, "wait", "--config", conf); code != exit.OK { // until all have their links

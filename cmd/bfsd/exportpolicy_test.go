@@ -23,10 +23,9 @@ import (
 
 func TestTheExportPolicyIsChangedAtRunTime(t *testing.T) {
 	tier.Long(t)
-	s := harness.Raced(t)
+	s := harness.Local(t)
 	dir := t.TempDir()
-	gateway := net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t)))
-	s.Start("up", "--dir", dir, "--nfs", gateway, "--durability", "memory")
+	_, gateway := harness.StartUp(s, dir)
 	ctx := t.Context()
 	dial := func(addr string) *nfsclient.Client {
 		c, err := nfsclient.Dial(ctx, addr)

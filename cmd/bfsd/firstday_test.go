@@ -58,6 +58,7 @@ func TestAGuessedCommandGetsHarmlessAdvice(t *testing.T) {
 
 func TestAnAdministratorsFirstDay(t *testing.T) {
 	s, dir := harness.Local(t), filepath.Join(t.TempDir(), "bfsd-data")
+	harness.InitFrequent(t, dir) // an export fills the log up to the next checkpoint
 	harness.StartUp(s, dir)
 	t.Chdir(filepath.Dir(dir))
 

@@ -24,17 +24,13 @@ func TestReplicasDoNotFillTheirDisk(t *testing.T) {
 	prereq.Kernel(t, netns.Available())
 	s, dir := harness.Local(t), t.TempDir()
 	addr := fmt.Sprintf("%s:%d", s.Host(), harness.FreePort(t))
-	up := s.Command(context.WithoutCancel(t.Context()), "up", "--dir", dir, "--nfs", addr, "--durability", "os", "--max-bytes", "1GiB")
+	up := s.Command(context.WithoutCancel(t.Context()), "up", "--dir", dir, "--nfs", addr, "--max-bytes", "1GiB")
 	small := exec.CommandContext(context.WithoutCancel(t.Context()), "unshare", append([]string{
 		"--mount", "sh", "-c", `mount -t tmpfs -o size=300m small "$0" && exec "$@"`, dir,
 	}, up.Args...)...)
 	small.Env = up.Env
 	server := s.Launch(small)
-	select {
-	case <-server.Ready:
-	case <-server.Ended:
-		t.Fatalf("bfsd up ended: %v", server.Err)
-	}
+	server.AwaitReady()
 	dir = fmt.Sprintf("/proc/%d/root%s", small.Process.Pid, dir) // only its processes see the disk
 	room := func() uint64 {
 		if files := s.Status(dir).Files(); files != nil {

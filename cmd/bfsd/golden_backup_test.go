@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"flag"
 	"io"
 	"os"
 	"path/filepath"
@@ -17,6 +18,8 @@ import (
 
 	"bfsd/internal/test/harness"
 )
+
+var goldenBackup = flag.String("golden-backup", "", "add testdata/backup-`N`.tar.gz")
 
 // maxGolden limits the unpacked size of a golden archive.
 const maxGolden = 64 << 20
@@ -35,10 +38,10 @@ func digestOf(all map[string]found) map[string]found {
 }
 
 // Every backup ever made can be restored. testdata/backup-N.tar.gz was exported by a bfsd of its time, and
-// backup-N.json lists what a client saw. When the format changes, add the next one with BFSD_GOLDEN_BACKUP=N, and keep
+// backup-N.json lists what a client saw. When the format changes, add the next one with -golden-backup=N, and keep
 // the old ones.
 func TestEveryBackupEverMadeCanBeRestored(t *testing.T) {
-	if n := os.Getenv("BFSD_GOLDEN_BACKUP"); n != "" {
+	if n := *goldenBackup; n != "" {
 		makeGolden(t, filepath.Join("testdata", "backup-"+n))
 	}
 	archives, err := filepath.Glob("testdata/backup-*.tar.gz")

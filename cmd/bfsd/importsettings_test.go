@@ -11,6 +11,7 @@ import (
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/exit"
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/tier"
 	"bfsd/replica/config"
 )
 
@@ -31,8 +32,11 @@ func importHere(t *testing.T, archive string, flags ...string) (_ *config.Cluste
 
 // Both the trusted cluster.toml and that of the backup machine may be the first one.
 func TestImportTakesTheSizeAndTheGatewaysFromTheBackup(t *testing.T) {
+	tier.Long(t)
 	s, dir, safe := harness.Local(t), t.TempDir(), t.TempDir()
-	up, _ := harness.StartUp(s, dir, "--max-bytes", "16MiB")
+	s.Init(dir, "--max-bytes", "16MiB")
+	harness.CheckpointFrequently(t, dir) // an export fills the log up to the next checkpoint
+	up, _ := harness.StartUp(s, dir)
 	file, first := filepath.Join(dir, "cluster.toml"), filepath.Join(safe, "cluster.toml")
 	if err := os.Link(file, first); err != nil { // commands replace the file
 		t.Fatal(err)

@@ -30,7 +30,7 @@ func TestThePortsStayOpenWhileAGatewayRestarts(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer notices.Close()
-	s := harness.Raced(t)
+	s := harness.Local(t)
 	free := func() string { return net.JoinHostPort(loopback.Host(), strconv.Itoa(harness.FreePort(t))) }
 	addr, standard := free(), net.JoinHostPort(loopback.Host(), server.StandardPort)
 	// start runs a gateway as systemd does, with the sockets that it has kept.
@@ -44,11 +44,7 @@ func TestThePortsStayOpenWhileAGatewayRestarts(t *testing.T) {
 			cmd.ExtraFiles = kept
 		}
 		g := s.Launch(cmd)
-		select {
-		case <-g.Ready:
-		case <-g.Ended:
-			t.Fatalf("the gateway ended: %v", g.Err)
-		}
+		g.AwaitReady()
 		return g
 	}
 	// told returns the gateway's next message to systemd, and the socket that came with it.

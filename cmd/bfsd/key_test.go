@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 
 	"bfsd/internal/exit"
@@ -39,7 +38,7 @@ func (m *machines) key(verb string, args ...string) (out string) {
 
 func (m *machines) gatewayWorks(name string) {
 	m.T.Helper()
-	harness.Await(m.T, "the gateway", func() bool { return supervisor.FirstCall(m.T.Context(), m.nfs) == nil }, m.output[gatewayMachine].String)
+	harness.Await(m.T, "the gateway", func() bool { return supervisor.FirstCall(m.T.Context(), m.nfs) == nil }, m.running[gatewayMachine].Output.String)
 	root, c := harness.MountLibrary(m.T, m.nfs)
 	if _, err := c.WriteFile(m.T.Context(), root, name, []byte("x"), 0o644); err != nil {
 		m.T.Fatal(err)
@@ -50,7 +49,7 @@ func (m *machines) gatewayWorks(name string) {
 // replacement can be resumed, and impossible ones are refused with the reason.
 func TestTheOperatorsOwnKeyIsReplaced(t *testing.T) {
 	tier.Long(t)
-	m := deploy(t, "memory")
+	m := deploy(t, "--durability", "memory") // of which the command warns
 	m.awaitSettled(0, 1, 2, 3)
 	path := filepath.Join(m.admin, "cluster.toml")
 	before, err := config.Load(path)
@@ -101,7 +100,7 @@ func TestTheOperatorsOwnKeyIsReplaced(t *testing.T) {
 		t.Error(out)
 	}
 	copyFile(t, next, filepath.Join(m.dirs[gatewayMachine], "gateway-100", "key"))
-	m.stop(gatewayMachine, syscall.SIGTERM)
+	m.running[gatewayMachine].Stop()
 	m.start(gatewayMachine)
 	m.gatewayWorks("with the new key")
 

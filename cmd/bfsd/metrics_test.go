@@ -2,12 +2,10 @@ package main
 
 import (
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -28,8 +26,8 @@ type metric struct {
 func TestMetricsAreAsDocumented(t *testing.T) {
 	s := harness.Raced(t)
 	dir := t.TempDir()
-	front, metrics := net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t))), net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t)))
-	s.Start("up", "--dir", dir, "--nfs", front, "--status", metrics, "--durability", "os")
+	front, metrics := s.Addr(harness.FreePort(t)), s.Addr(harness.FreePort(t))
+	s.Start("up", "--dir", dir, "--nfs", front, "--status", metrics)
 	cluster, err := config.Load(filepath.Join(dir, "cluster.toml"))
 	if err != nil {
 		t.Fatal(err)

@@ -62,7 +62,7 @@ func TestGatewayAddSaysThatOtherMachinesCannotReachTheReplicas(t *testing.T) {
 func TestAReplicaSaysThatItBeginsWithoutData(t *testing.T) {
 	stopped, stop := context.WithCancel(t.Context())
 	stop()
-	for durability, starts := range map[string][]bool{"os": {true, false}, "memory": {false}} {
+	for durability, starts := range map[string][]bool{"disk": {true, false}, "memory": {false}} {
 		dir := t.TempDir()
 		if code, _, errs := cliRun(t, "init", "--dir", dir, "--hosts", harness.HostsHere(), "--port", strconv.Itoa(harness.FreePort(t)), "--durability", durability); code != exit.OK {
 			t.Fatal(errs)

@@ -6,7 +6,6 @@ import (
 	"net"
 	"net/http"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -19,8 +18,8 @@ import (
 func TestNFSMetrics(t *testing.T) {
 	s := harness.Raced(t)
 	dir := t.TempDir()
-	front, metrics := net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t))), net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t)))
-	s.Start("up", "--dir", dir, "--nfs", front, "--status", metrics, "--durability", "memory")
+	front, metrics := s.Addr(harness.FreePort(t)), s.Addr(harness.FreePort(t))
+	s.Start("up", "--dir", dir, "--nfs", front, "--status", metrics)
 	cluster, err := config.Load(filepath.Join(dir, "cluster.toml"))
 	if err != nil {
 		t.Fatal(err)

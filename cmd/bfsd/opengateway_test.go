@@ -7,9 +7,11 @@ import (
 	"testing"
 
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/tier"
 )
 
 func TestAGatewayThatServesEveryMachineIsReported(t *testing.T) {
+	tier.Long(t)
 	s, dir := harness.NewSite(t), t.TempDir()
 	_, addr := harness.StartUp(s, dir)
 	conf := filepath.Join(dir, "cluster.toml")

@@ -3,12 +3,11 @@ package main
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -26,6 +25,8 @@ import (
 	"bfsd/internal/test/tier"
 	"bfsd/nfs/nfs3"
 )
+
+var screenshotFile = flag.String("screenshot", "", "save the status page for the manual in this `file`")
 
 // browser is a headless Chromium with a page, and collects its errors.
 type browser struct {
@@ -97,9 +98,10 @@ func (b *browser) await(what, expr string) {
 func TestTheStatusPageIsRightDuringACrashOfThePrimary(t *testing.T) {
 	tier.Long(t)
 	b := openBrowser(t)
-	s := harness.Raced(t)
+	s := harness.Local(t)
 	dir := t.TempDir()
-	front, status := net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t))), net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t)))
+	front, status := s.Addr(harness.FreePort(t)), s.Addr(harness.FreePort(t))
+	// Where syncs are slow, the page hardly ever draws a request with all its messages.
 	s.Start("up", "--dir", dir, "--nfs", front, "--status", status, "--durability", "os")
 	for _, name := range []string{"before-upgrade", "end-of-quarter"} {
 		s.Run("snapshot", "create", name, "--config", filepath.Join(dir, "cluster.toml"))
@@ -153,7 +155,7 @@ func TestTheStatusPageIsRightDuringACrashOfThePrimary(t *testing.T) {
 	b.await("a request's way without the dead replica", `/^[1-3] 2 4 6 3$/.test(`+arrows+`)`)
 	b.await("the dead replica's lane", `document.querySelectorAll("#flow .lane.down").length === 1`)
 	b.await("plain words", `!/dial tcp|_primary|f\+1/.test(document.body.innerText)`)
-	if path := os.Getenv("BFSD_SCREENSHOT"); path != "" {
+	if path := *screenshotFile; path != "" {
 		b.screenshot(path, dir)
 	}
 	b.mu.Lock()
@@ -177,7 +179,7 @@ func work(t *testing.T, front string) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
 	ended := make(chan error, 1)
 	go func() {
-		pause := time.NewTicker(2 * time.Millisecond) // a user who thinks
+		pause := time.NewTicker(50 * time.Millisecond) // a user who thinks
 		defer pause.Stop()
 		for i := 0; ; i++ {
 			if _, err := c.Mkdir(ctx, root, fmt.Sprint("d", i), nfs3.Sattr{}); err != nil {

@@ -5,12 +5,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
 
 	"bfsd/internal/clusterdir"
-	"bfsd/internal/exit"
 	"bfsd/internal/test/harness"
 )
 
@@ -19,9 +17,7 @@ import (
 func TestNobodyElseReadsAReplicasStore(t *testing.T) {
 	s := harness.Local(t)
 	dir := filepath.Join(t.TempDir(), "cluster")
-	if code, _, errs := cliRun(t, "init", "--dir", dir, "--hosts", harness.HostsHere(), "--port", strconv.Itoa(harness.FreePort(t))); code != exit.OK {
-		t.Fatal(errs)
-	}
+	s.Init(dir)
 	data := filepath.Join(t.TempDir(), "data")
 	store, aside := filepath.Join(data, "store"), filepath.Join(data, "store.damaged-1")
 	for _, made := range []string{data, aside} {

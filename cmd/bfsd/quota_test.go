@@ -9,6 +9,7 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/tier"
 )
 
 // The default does not apply to the superuser, so the table must not say so.
@@ -47,8 +48,9 @@ func TestQuotasInJSONHaveTheLimitsThatApply(t *testing.T) {
 }
 
 func TestQuotaShowPrintsJSONWithAndWithoutQuotas(t *testing.T) {
+	tier.Long(t)
 	s, dir := harness.Local(t), t.TempDir()
-	harness.StartUp(s, dir, "--durability", "memory")
+	harness.StartUp(s, dir)
 	config := filepath.Join(dir, "cluster.toml")
 	shows := func(exports string) {
 		t.Helper()

@@ -20,7 +20,7 @@ import (
 func TestABackupKeyMakesNoDirectory(t *testing.T) {
 	s := harness.Local(t)
 	dir := t.TempDir()
-	_, addr := harness.StartUp(s, dir, "--durability", "memory")
+	_, addr := harness.StartUp(s, dir)
 	cluster, err := config.Load(filepath.Join(dir, "cluster.toml"))
 	if err != nil {
 		t.Fatal(err)

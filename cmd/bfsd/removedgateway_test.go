@@ -1,10 +1,8 @@
 package main
 
 import (
-	"net"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -18,10 +16,9 @@ import (
 // say. It also does when the operator then sets the policy that the command shows.
 func TestADirectoryStaysClosedWhenItsGatewayIsRemoved(t *testing.T) {
 	tier.Long(t)
-	s := harness.Raced(t)
+	s := harness.Local(t)
 	dir := t.TempDir()
-	desk := net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t)))
-	s.Start("up", "--dir", dir, "--nfs", desk, "--durability", "memory")
+	_, desk := harness.StartUp(s, dir)
 	ctx := t.Context()
 	root, c := harness.MountLibrary(t, desk)
 	if _, err := c.Mkdir(ctx, root, "secret", nfs3.Sattr{}); err != nil {

@@ -4,14 +4,11 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -29,8 +26,7 @@ type machines struct {
 
 	admin   string // the directory that bfsd init wrote
 	dirs    map[string]string
-	running map[string]*exec.Cmd
-	output  map[string]*harness.Buffer
+	running map[string]*harness.Server
 	nfs     string // address of the gateway
 }
 
@@ -39,17 +35,14 @@ const gatewayMachine = "gateway"
 func replicaMachine(id int) string { return fmt.Sprint("replica ", id) }
 
 // deploy makes a cluster and starts it, with each member on its own machine.
-func deploy(t *testing.T, durability string) *machines {
+func deploy(t *testing.T, initFlags ...string) *machines {
 	t.Helper()
 	m := &machines{
-		Site: harness.Local(t), admin: filepath.Join(t.TempDir(), "admin"), dirs: map[string]string{}, running: map[string]*exec.Cmd{}, output: map[string]*harness.Buffer{},
+		Site: harness.Local(t), admin: filepath.Join(t.TempDir(), "admin"), dirs: map[string]string{}, running: map[string]*harness.Server{},
 	}
-	port := harness.FreePort(t)
-	if code, out, errs := cliRun(t, "init", "--dir", m.admin, "--hosts", harness.HostsHere(), "--port", strconv.Itoa(port), "--durability", durability); code != exit.OK {
-		t.Fatalf("bfsd init exits with %d: %s%s", code, out, errs)
-	}
+	m.Init(m.admin, initFlags...)
 	harness.CheckpointFrequently(t, m.admin)
-	m.nfs = net.JoinHostPort(m.Host(), strconv.Itoa(harness.FreePort(t)))
+	m.nfs = m.Addr(harness.FreePort(t))
 	for i := range 4 {
 		m.dirs[replicaMachine(i)] = t.TempDir()
 		m.copyConfig(replicaMachine(i))
@@ -60,16 +53,6 @@ func deploy(t *testing.T, durability string) *machines {
 	m.copyConfig(gatewayMachine)
 	m.copyMember(gatewayMachine, "gateway-100")
 	m.start(gatewayMachine)
-	t.Cleanup(func() {
-		for name := range m.running {
-			m.stop(name, syscall.SIGTERM)
-		}
-		if t.Failed() {
-			for name, out := range m.output {
-				t.Logf("%s said:\n%s", name, out)
-			}
-		}
-	})
 	return m
 }
 
@@ -116,22 +99,7 @@ func (m *machines) start(machine string) {
 	}
 	cmd := m.Command(context.WithoutCancel(m.T.Context()), args...)
 	cmd.Dir = m.dirs[machine]
-	if m.output[machine] == nil {
-		m.output[machine] = &harness.Buffer{}
-	}
-	cmd.Stdout, cmd.Stderr = m.output[machine], m.output[machine]
-	if err := cmd.Start(); err != nil {
-		m.T.Fatalf("starting %s: %v", machine, err)
-	}
-	m.running[machine] = cmd
-}
-
-func (m *machines) stop(machine string, sig syscall.Signal) {
-	m.T.Helper()
-	cmd := m.running[machine]
-	delete(m.running, machine)
-	_ = cmd.Process.Signal(sig) // it may have ended
-	_ = cmd.Wait()              // killed on purpose
+	m.running[machine] = m.Launch(cmd)
 }
 
 // awaitSettled waits until bfsd status shows these replicas up and up to date, as the printed instructions require.
@@ -156,7 +124,7 @@ func (m *machines) awaitSettled(ids ...int) {
 // work. Afterwards the group survives the loss of another replica, so the new one fully takes part.
 func TestANewMachineTakesThePlaceOfADeadOne(t *testing.T) {
 	tier.Long(t)
-	m := deploy(t, "os")
+	m := deploy(t)
 	m.awaitSettled(0, 1, 2, 3)
 	root, c := harness.MountLibrary(t, m.nfs)
 	harness.Fill(t, c, root, 8)
@@ -165,7 +133,7 @@ func TestANewMachineTakesThePlaceOfADeadOne(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	m.stop("replica 2", syscall.SIGKILL)
+	m.running["replica 2"].Kill()
 	if err := os.RemoveAll(m.dirs["replica 2"]); err != nil {
 		t.Fatal(err)
 	}
@@ -186,7 +154,7 @@ func TestANewMachineTakesThePlaceOfADeadOne(t *testing.T) {
 			t.Fatal(err)
 		}
 		m.copyConfig(replicaMachine(id))
-		m.stop(replicaMachine(id), syscall.SIGTERM)
+		m.running[replicaMachine(id)].Stop()
 		m.start(replicaMachine(id))
 		m.awaitSettled(id)
 	}
@@ -200,9 +168,9 @@ func TestANewMachineTakesThePlaceOfADeadOne(t *testing.T) {
 	before := calls.Load()
 	longest := stop()
 	m.copyConfig(gatewayMachine)
-	m.stop(gatewayMachine, syscall.SIGTERM)
+	m.running[gatewayMachine].Stop()
 	m.start(gatewayMachine)
-	harness.Await(t, "the gateway", func() bool { return supervisor.FirstCall(t.Context(), m.nfs) == nil }, m.output[gatewayMachine].String)
+	harness.Await(t, "the gateway", func() bool { return supervisor.FirstCall(t.Context(), m.nfs) == nil }, m.running[gatewayMachine].Output.String)
 	root, c = harness.MountLibrary(t, m.nfs)
 	if before < 3 {
 		t.Errorf("there were %d calls meanwhile: no load", before)
@@ -217,7 +185,7 @@ func TestANewMachineTakesThePlaceOfADeadOne(t *testing.T) {
 		t.Errorf("the new replica came up without fetching the state: %+v", r)
 	}
 	// The remaining three include the new one: without its votes there is no quorum.
-	m.stop("replica 0", syscall.SIGKILL)
+	m.running["replica 0"].Kill()
 	began := time.Now()
 	for i := range 20 {
 		if _, err := c.WriteFile(t.Context(), root, fmt.Sprint("without 0: ", i), []byte("x"), 0o644); err != nil {

@@ -3,12 +3,10 @@ package main
 import (
 	"context"
 	"fmt"
-	"net"
 	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 
 	"bfsd/internal/clusterdir"
@@ -23,14 +21,14 @@ import (
 // down gets the file before it starts. Then the gateway works with its new key, and no replica accepts the thief.
 func TestAGatewayGetsANewKey(t *testing.T) {
 	tier.Long(t)
-	m := deploy(t, "os")
+	m := deploy(t)
 	m.awaitSettled(0, 1, 2, 3)
 	root, c := harness.MountLibrary(t, m.nfs)
 	harness.Fill(t, c, root, 3)
 	thief := t.TempDir()
 	copyFile(t, filepath.Join(m.admin, "cluster.toml"), filepath.Join(thief, "cluster.toml"))
 	copyFile(t, filepath.Join(m.admin, "gateway-100", "key"), filepath.Join(thief, "key"))
-	m.stop("replica 3", syscall.SIGTERM)
+	m.running["replica 3"].Stop()
 
 	code, out, errs := cliRun(t, "init", "--replace-client", "100", "--dir", m.admin)
 	if code != exit.OK {
@@ -43,9 +41,7 @@ func TestAGatewayGetsANewKey(t *testing.T) {
 	for _, line := range listed {
 		name := "replica " + line[1]
 		m.copyConfig(name)
-		if m.running[name] != nil {
-			m.stop(name, syscall.SIGTERM)
-		}
+		m.running[name].Stop()
 		m.start(name)
 		if code, out, errs := cliRun(t, "wait", "--config", filepath.Join(m.admin, "cluster.toml"), "--id", line[1], "--timeout", "1m"); code != exit.OK {
 			t.Fatalf("bfsd wait exits with %d: %s%s", code, out, errs)
@@ -53,15 +49,15 @@ func TestAGatewayGetsANewKey(t *testing.T) {
 	}
 	m.copyConfig(gatewayMachine)
 	m.copyMember(gatewayMachine, "gateway-100")
-	m.stop(gatewayMachine, syscall.SIGTERM)
+	m.running[gatewayMachine].Stop()
 	m.start(gatewayMachine)
-	harness.Await(t, "the gateway", func() bool { return supervisor.FirstCall(t.Context(), m.nfs) == nil }, m.output[gatewayMachine].String)
+	harness.Await(t, "the gateway", func() bool { return supervisor.FirstCall(t.Context(), m.nfs) == nil }, m.running[gatewayMachine].Output.String)
 	root, c = harness.MountLibrary(t, m.nfs)
 	if _, err := c.WriteFile(t.Context(), root, "with the new key", []byte("x"), 0o644); err != nil {
 		t.Fatal(err)
 	}
 
-	addr := net.JoinHostPort(m.Host(), strconv.Itoa(harness.FreePort(t)))
+	addr := m.Addr(harness.FreePort(t))
 	stolen := m.Launch(m.Command(context.WithoutCancel(t.Context()), "gateway", "--config", filepath.Join(thief, "cluster.toml"), "--key", filepath.Join(thief, "key"), "--nfs", addr))
 	for i := range 4 {
 		says := fmt.Sprintf(`peer="replica %d"`, i)

@@ -71,7 +71,7 @@ func (m *machines) sealKey(member string) {
 // gateway's is.
 func TestAReplacedKeyStaysSealed(t *testing.T) {
 	tier.Long(t)
-	m := deploy(t, "os")
+	m := deploy(t)
 	m.awaitSettled(0, 1, 2, 3)
 	m.sealKey("operator-102")
 	m.sealKey("backup-101")

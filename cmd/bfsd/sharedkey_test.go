@@ -19,11 +19,9 @@ import (
 // the first gateway's and the replicas' logs and doctor show too. It can start once the first is gone.
 func TestAClonedGatewayIsToldSo(t *testing.T) {
 	tier.Long(t)
-	s := harness.Raced(t)
+	s := harness.Local(t)
 	dir := filepath.Join(t.TempDir(), "cluster")
-	if code, _, errs := cliRun(t, "init", "--dir", dir, "--hosts", harness.HostsHere(), "--port", strconv.Itoa(harness.FreePort(t)), "--durability", "memory"); code != exit.OK {
-		t.Fatal(errs)
-	}
+	s.Init(dir)
 	file := filepath.Join(dir, "cluster.toml")
 	var replicas []*harness.Server
 	for i := range 4 {
@@ -49,10 +47,10 @@ func TestAClonedGatewayIsToldSo(t *testing.T) {
 		}
 	}
 	first, at := gateway()
-	<-first.Ready
+	first.AwaitReady()
 	use(at, "before")
 	clone, _ := gateway()
-	<-clone.Ended
+	harness.Receive(t, "the end of the process", clone.Ended)
 	if clone.Err == nil || !strings.Contains(clone.Output.String(), "another process uses the key") {
 		t.Errorf("the clone ended with %v and said:\n%s", clone.Err, clone.Output)
 	}
@@ -75,6 +73,6 @@ func TestAClonedGatewayIsToldSo(t *testing.T) {
 		t.Errorf("the first gateway's log does not name the clone:\n%s", first.Output)
 	}
 	again, at := gateway()
-	<-again.Ready
+	again.AwaitReady()
 	use(at, "taken over")
 }

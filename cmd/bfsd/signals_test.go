@@ -12,6 +12,7 @@ import (
 
 	"bfsd/internal/exit"
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/tier"
 )
 
 // Each command reads a pipe that stays open and empty, so nothing but the signal can end it.
@@ -48,6 +49,7 @@ func TestASignalEndsACommandThatIsBlocked(t *testing.T) {
 
 // Exit code 1 would mean that a seed has failed.
 func TestAnInterruptedSimulationPrintsItsSummary(t *testing.T) {
+	tier.Long(t)
 	ctx, cancel := context.WithTimeout(t.Context(), harness.Patience)
 	defer cancel()
 	var out harness.Buffer
@@ -129,7 +131,9 @@ func (w *interrupting) Write(b []byte) (int, error) {
 }
 
 func TestAnInterruptedExportStopsWriting(t *testing.T) {
+	tier.Long(t)
 	dir := t.TempDir()
+	harness.InitFrequent(t, dir) // an export fills the log up to the next checkpoint
 	_, addr := harness.StartUp(harness.Local(t), dir)
 	root, c := harness.MountLibrary(t, addr)
 	harness.Fill(t, c, root, 4)

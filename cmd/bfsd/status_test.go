@@ -20,7 +20,7 @@ import (
 func TestStatusTellsOfTheDisk(t *testing.T) {
 	s := harness.Local(t)
 	dir := t.TempDir()
-	_, addr := harness.StartUp(s, dir, "--durability", "disk")
+	_, addr := harness.StartUp(s, dir)
 	root, c := harness.MountLibrary(t, addr)
 	for i := range 30 {
 		if _, err := c.WriteFile(t.Context(), root, fmt.Sprint(i), make([]byte, 64<<10), 0o644); err != nil {

@@ -19,7 +19,7 @@ import (
 func TestStatusWatch(t *testing.T) {
 	s := harness.Local(t)
 	dir := t.TempDir()
-	harness.StartUp(s, dir, "--durability", "memory")
+	harness.StartUp(s, dir)
 	conf := filepath.Join(dir, "cluster.toml")
 	lines := watchStatus(t, "status", "--config", conf, "--watch", "--interval", "50ms")
 	objects := watchStatus(t, "status", "--config", conf, "--watch", "--interval", "50ms", "--json")

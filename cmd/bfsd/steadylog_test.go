@@ -3,11 +3,9 @@ package main
 import (
 	"os"
 	"path/filepath"
-	"strconv"
 	"syscall"
 	"testing"
 
-	"bfsd/internal/exit"
 	"bfsd/internal/test/harness"
 )
 
@@ -16,9 +14,7 @@ import (
 func TestAReplicaOutlivesTheReaderOfItsLog(t *testing.T) {
 	s := harness.Raced(t)
 	dir := filepath.Join(t.TempDir(), "cluster")
-	if code, _, errs := cliRun(t, "init", "--dir", dir, "--hosts", harness.HostsHere(), "--port", strconv.Itoa(harness.FreePort(t)), "--durability", "memory"); code != exit.OK {
-		t.Fatal(errs)
-	}
+	s.Init(dir)
 	cmd := s.Command(t.Context(), "replica", "--config", filepath.Join(dir, "cluster.toml"), "--id", "0", "--log-level", "DEBUG")
 	reader, writer, err := os.Pipe()
 	if err != nil {

@@ -2,9 +2,7 @@ package main
 
 import (
 	"io"
-	"net"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -16,9 +14,10 @@ import (
 // Commands that need a quorum say within seconds that no replica runs, and how to start them.
 func TestCommandsSayThatTheClusterIsStopped(t *testing.T) {
 	tier.Long(t)
-	file := filepath.Join(initCluster(t), "cluster.toml")
 	for _, command := range []string{"resize --max-bytes 8GiB", "gateway add desk", "key replace --member operator", "export --output " + filepath.Join(t.TempDir(), "backup")} {
-		t.Run(command, func(t *testing.T) {
+		t.Run(strings.Fields(command)[0], func(t *testing.T) {
+			t.Parallel()
+			file := filepath.Join(initCluster(t), "cluster.toml")
 			args := append(strings.Fields(command), "--config", file, "--timeout", "4s")
 			if code, _, errs := cliRun(t, args...); code != exit.NoQuorum || !strings.Contains(errs, "the cluster is stopped: all 4 replicas refuse connections; start them with: bfsd replica") {
 				t.Errorf("exit code %d: %s", code, errs)
@@ -32,8 +31,8 @@ func TestACommandWaitsForAClusterThatStarts(t *testing.T) {
 	t.Parallel()
 	s := harness.Local(t)
 	dir := t.TempDir()
-	port := harness.FreePort(t)
-	s.Start("up", "--dir", dir, "--nfs", net.JoinHostPort(s.Host(), strconv.Itoa(port)), "--status", net.JoinHostPort(s.Host(), strconv.Itoa(port+49))).Stop()
+	up, _ := harness.StartUp(s, dir)
+	up.Stop()
 	var errs harness.Buffer
 	code := make(chan int, 1)
 	go func() {

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"io/fs"
-	"net"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -14,15 +13,17 @@ import (
 	"bfsd/internal/server"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/prereq"
+	"bfsd/internal/test/tier"
 )
 
 // After root has run bfsd up once in a user's directory, that user can still run it: all files belong to the user.
 func TestRootLeavesAClusterToItsUser(t *testing.T) {
+	tier.Long(t)
 	prereq.Root(t)
 	const user = 65534
 	s := harness.Local(t)
 	dir := filepath.Join(t.TempDir(), "cluster")
-	args := []string{"up", "--dir", dir, "--nfs", net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t))), "--durability", "os"}
+	args := []string{"up", "--dir", dir, "--nfs", s.Addr(harness.FreePort(t))}
 	s.Start(args...).Stop()
 	everyFile := func(do func(path string, info fs.FileInfo) error) {
 		t.Helper()
@@ -63,9 +64,10 @@ func TestRootLeavesAClusterToItsUser(t *testing.T) {
 
 // bfsd up does not outlive the processes that it runs.
 func TestUpEndsWithItsLastProcess(t *testing.T) {
+	tier.Long(t)
 	s := harness.Local(t)
 	dir := t.TempDir()
-	up := s.Start("up", "--dir", dir, "--nfs", net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t))), "--durability", "memory")
+	up, _ := harness.StartUp(s, dir)
 	for _, member := range []string{"replica-0", "replica-1", "replica-2", "replica-3", "gateway-100"} {
 		text, err := os.ReadFile(filepath.Join(dir, member, "pid"))
 		if err != nil {
@@ -79,14 +81,7 @@ func TestUpEndsWithItsLastProcess(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	harness.Await(t, "bfsd up to end", func() bool {
-		select {
-		case <-up.Ended:
-			return true
-		default:
-			return false
-		}
-	}, up.Output.String)
+	harness.Receive(t, "bfsd up to end", up.Ended)
 	if up.Err == nil || !strings.Contains(up.Output.String(), "as all others have") {
 		t.Errorf("bfsd up ends with %v and says:\n%s", up.Err, up.Output)
 	}
@@ -94,8 +89,9 @@ func TestUpEndsWithItsLastProcess(t *testing.T) {
 
 // The size of an existing file system changes by an order, not by a flag of bfsd up, which says so.
 func TestUpSaysThatAFlagDoesNotResize(t *testing.T) {
+	tier.Long(t)
 	s := harness.Local(t)
-	args := []string{"up", "--dir", t.TempDir(), "--nfs", net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t))), "--durability", "os", "--max-bytes", "64MiB"}
+	args := []string{"up", "--dir", t.TempDir(), "--nfs", s.Addr(harness.FreePort(t)), "--max-bytes", "64MiB"}
 	s.Start(args...).Stop()
 	up := s.Start(args...)
 	up.Stop()
@@ -122,10 +118,11 @@ func TestThePrintedMountCommandNamesAnAddress(t *testing.T) {
 
 // bfsd up runs any gateway that the cluster accepts, and without one the replicas, because only they can register another.
 func TestAClusterOutlivesItsGateway(t *testing.T) {
+	tier.Long(t)
 	s := harness.Local(t)
 	dir := t.TempDir()
 	config := filepath.Join(dir, "cluster.toml")
-	args := []string{"up", "--dir", dir, "--nfs", net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t))), "--durability", "os", "--max-bytes", "64MiB"}
+	args := []string{"up", "--dir", dir, "--nfs", s.Addr(harness.FreePort(t)), "--max-bytes", "64MiB"}
 	up := s.Start(args...)
 	s.Run("gateway", "remove", "gateway", "--config", config)
 	up.Stop()

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"net"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -16,7 +15,7 @@ func TestUpRunsTheReplicasThatAreStillItsOwn(t *testing.T) {
 	tier.Long(t)
 	s, dir, stale := harness.Local(t), t.TempDir(), t.TempDir()
 	config, first := filepath.Join(dir, "cluster.toml"), filepath.Join(stale, "cluster.toml")
-	args := []string{"up", "--dir", dir, "--nfs", net.JoinHostPort(s.Host(), strconv.Itoa(harness.FreePort(t))), "--durability", "os", "--max-bytes", "64MiB"}
+	args := []string{"up", "--dir", dir, "--nfs", s.Addr(harness.FreePort(t)), "--max-bytes", "64MiB"}
 	up := s.Start(args...)
 	copyFile(t, config, first)
 
