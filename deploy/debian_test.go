@@ -15,11 +15,13 @@ import (
 	"time"
 
 	"bfsd/internal/test/kernelclient"
+	"bfsd/internal/test/prereq"
+	"bfsd/internal/test/tier"
 )
 
-// debianVariable names a tar archive of the Debian that the lab's hosts boot, which make guide creates. If it is empty, the hosts
-// have stand-ins for systemd and ssh.
-const debianVariable = "BFSD_GUIDE_DEBIAN"
+// debianArchive is the Debian that the lab's hosts boot in make guide and make test-hours, which
+// download it. Otherwise the hosts have stand-ins for systemd and ssh.
+const debianArchive = "../bin/debian.tar"
 
 // bootTimeout bounds the time until all machines accept ssh.
 const bootTimeout = 5 * time.Minute
@@ -35,10 +37,12 @@ type debian struct {
 // unpackDebian returns nil if the hosts have stand-ins.
 func (l *lab) unpackDebian() *debian {
 	l.t.Helper()
-	archive := os.Getenv(debianVariable)
+	archive := tier.Stretch("", debianArchive)
 	if archive == "" {
 		return nil
 	}
+	_, err := os.Stat(archive)
+	prereq.Installed(l.t, "Debian (make bin/debian.tar)", err)
 	boot, err := filepath.Abs("testdata/machine")
 	if err != nil {
 		l.t.Fatal(err)

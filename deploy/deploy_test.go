@@ -17,6 +17,7 @@ import (
 
 	"bfsd/internal/test/prereq"
 	"bfsd/internal/test/testbin"
+	"bfsd/internal/test/tier"
 )
 
 var (
@@ -99,6 +100,7 @@ func TestUnitsVerify(t *testing.T) {
 // The image contains the binary and a data directory that its user owns. Equal binaries give equal images, and the manifest
 // matches the content.
 func TestImage(t *testing.T) {
+	tier.Long(t)
 	prereq.Program(t, "jq")
 	binary := testbin.Bfsd(t)
 	var images [2][]byte

@@ -1,9 +1,10 @@
 package deploy_test
 
 import (
-	"os"
 	"testing"
 	"time"
+
+	"bfsd/internal/test/tier"
 )
 
 // firstMountMax is the time that a new user spends between the package and a mounted directory.
@@ -12,28 +13,27 @@ const firstMountMax = 2 * time.Minute
 // On a clean Debian machine, the package alone leads to a mounted directory: nothing is compiled, and the user types three commands,
 // the last as bfsd up prints it.
 func TestFirstMount(t *testing.T) {
-	if os.Getenv(debianVariable) == "" {
-		t.Skip("needs Debian: run make guide")
+	tier.Long(t)
+	dir := buildPackages(t)
+	l := newLab(t, laptop)
+	host, flags := desk, ""
+	install := "if command -v go || command -v cc; then exit 1; fi\napt-get install -y ./bfsd_*.deb"
+	if l.debian == nil {
+		// On a busy machine a cluster takes minutes to start in user-mode Linux, so it runs next door.
+		host, flags = laptop, "--nfs "+l.address(laptop)+":12049"
+		install = privatePackages + "\ndpkg --install /root/bfsd_*.deb"
 	}
-	debian := onlyFile(t, buildPackages(t), "*.deb")
-	l := newLab(t)
 	begin := time.Now()
-	if out, err := l.hosts[admin].command(t.Context(), "scp", debian, "root@"+desk+":").CombinedOutput(); err != nil {
-		t.Fatalf("copying the package: %v\n%s", err, out)
+	l.follow(dir, "scp bfsd_*.deb root@"+host+":./")
+	l.sh(host, install)
+	mount := l.sh(host, `touch up.log
+(bfsd up `+flags+` & echo $! >up.pid; wait $!; echo "exit code $?") >up.log 2>&1 </dev/null &
+timeout 180 tail -n +1 -f up.log | grep -qx ready || { cat up.log; exit 1; }
+grep -o 'mount -t nfs .* /mnt' up.log`)
+	t.Log(l.sh(desk, "set -ex\n"+mount+"echo mine >/mnt/file\ndf -h /mnt\numount /mnt"))
+	if end := l.sh(host, `kill "$(cat up.pid)" && timeout 180 tail -f up.log | grep -m 1 '^exit code'`); end != "exit code 0\n" {
+		t.Errorf("bfsd up has ended with %s", end)
 	}
-	t.Log(l.sh(desk, `if command -v go || command -v cc; then exit 1; fi
-set -e
-apt-get install -y ./bfsd_*.deb
-bfsd up >up.log 2>&1 </dev/null &
-timeout 120 tail -n +1 -f up.log | grep -m 1 -x ready || { cat up.log; exit 1; }
-command=$(grep -o 'mount -t nfs .* /mnt' up.log)
-echo "$command"
-$command
-echo mine >/mnt/file
-df -h /mnt
-umount /mnt
-kill %1
-wait %1`))
 	if took := time.Since(begin); took > firstMountMax {
 		t.Errorf("a new user waited %v for a mounted directory, more than %v", took, firstMountMax)
 	} else {

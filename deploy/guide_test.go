@@ -2,6 +2,7 @@ package deploy_test
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"bfsd/internal/nfsclient"
+	"bfsd/internal/test/harness"
 	"bfsd/internal/test/prereq"
 	"bfsd/internal/test/tier"
 )
@@ -58,9 +60,6 @@ func TestGuideHasNoOtherCommands(t *testing.T) {
 	}
 }
 
-// copied is a tree of a hundred files that the lab's machines share: enough for some checkpoints.
-const copied = "/usr/include/linux/netfilter"
-
 // TestGuide types the guide's commands word by word on the hosts of a lab. Four machines become a cluster, and another one mounts
 // it; all are upgraded, and restarted with other settings; a backup replaces the cluster by a new one; one of the four stops and
 // comes back; another dies, and a spare machine replaces it; all are upgraded without their first
@@ -72,6 +71,8 @@ func TestGuide(t *testing.T) {
 	l.raiseFirewalls()
 	parts := guide(t, map[string]int{"": 7, "upgrade": 1, "rolling": 1, "together": 1, "backup": 1, "restore": 3, "edit": 4, "replace": 3})
 	tree := sourceTree(t)
+	// The lab's machines share these files: some twenty, or a hundred.
+	copied := tier.Stretch("/usr/include/linux/netfilter_bridge", "/usr/include/linux/netfilter")
 	for _, block := range parts[""] {
 		l.follow(tree, block)
 	}
@@ -170,11 +171,17 @@ func (l *lab) set(tree, name, value string) {
 // loopEnd fails after a loop over the replicas' machines that has stopped early, as the guide's loops do after a failure.
 const loopEnd = "\n[ \"${i-4}\" = 4 ] || { echo \"the loop ended at replica $i\"; exit 1; }"
 
+// commandTimeout bounds a hang. One of the commands compiles the release.
+const commandTimeout = 20 * time.Minute
+
 // follow types commands of the guide on the administrator's machine, in the source tree. The first failure ends the test.
 func (l *lab) follow(tree, block string) {
 	l.t.Helper()
 	l.t.Logf("$ %s", strings.ReplaceAll(strings.TrimSpace(block), "\n", "\n  "))
-	cmd := l.typed(l.t.Context(), tree, block+loopEnd)
+	ctx, cancel := context.WithTimeout(l.t.Context(), commandTimeout)
+	defer cancel()
+	cmd := l.typed(ctx, tree, block+loopEnd)
+	cmd.WaitDelay = harness.Patience
 	if out, err := cmd.CombinedOutput(); err != nil {
 		l.t.Fatalf("the guide's command fails: %v\n%s\n%s\n%s", err, block, out, l.logs())
 	} else {
@@ -245,7 +252,9 @@ func (l *lab) readThroughLaptop(name, want string) {
 // sh runs a command on a host. The command must succeed.
 func (l *lab) sh(host, command string) string {
 	l.t.Helper()
-	out, exit, err := l.run(l.t.Context(), host, command, nil)
+	ctx, cancel := context.WithTimeout(l.t.Context(), commandTimeout)
+	defer cancel()
+	out, exit, err := l.run(ctx, host, command, nil)
 	if err != nil || exit != 0 {
 		l.t.Fatalf("on %s: %s: %v, exit code %d\n%s\n%s", host, command, err, exit, out, l.logs())
 	}
@@ -288,12 +297,7 @@ func (l *lab) agree(tree string, ids ...int) {
 		}
 		return true
 	}
-	for range 100 { // each attempt starts a process
-		if same() {
-			return
-		}
-	}
-	l.t.Fatalf("the states of replicas %v do not agree: %+v\n%s", ids, replicas, l.logs())
+	harness.Await(l.t, fmt.Sprint("equal states of replicas ", ids), same, func() string { return fmt.Sprintf("%+v\n%s", replicas, l.logs()) })
 }
 
 // logs returns the logs of all services.

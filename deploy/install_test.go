@@ -28,9 +28,6 @@ type computer struct {
 
 func newComputer(t *testing.T) *computer {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("needs root and a disk; run without -short")
-	}
 	prereq.Kernel(t, netns.Available())
 	net, err := netlab.New(t.Context(), netip.MustParsePrefix("10.99.0.254/24"))
 	if err != nil {
@@ -292,7 +289,10 @@ install -d -o bfsd -g bfsd /var/lib/bfsd && systemctl restart bfsd-replica@0`)
 func TestInstallSurvivesAPowerCut(t *testing.T) {
 	tier.Long(t)
 	c := newComputer(t)
-	key, program, config := read(t, filepath.Join(c.here, "replica-0/key")), read(t, testbin.Bfsd(t)), read(t, filepath.Join(c.here, "cluster.toml"))
+	key, program, config := read(t, filepath.Join(c.here, "replica-0/key")), program("0.3", ":"), read(t, filepath.Join(c.here, "cluster.toml"))
+	// The real program stays off the disk, which is copied twenty times.
+	c.sh("a.example", "cd "+c.dir+" && mv /root/bfsd/bfsd . && touch /usr/local/bfsd && mount --bind bfsd /usr/local/bfsd")
+	c.write(filepath.Join(c.here, "bfsd"), program, 0o755)
 	// Each of these steps is followed by a copy of what the disk has at that moment.
 	cuts := filepath.Join(c.dir, "cuts")
 	if err := os.Mkdir(cuts, 0o755); err != nil {

@@ -27,7 +27,7 @@ import (
 
 // The guide runs in a lab: hosts with a network namespace, a process namespace and private copies of the directories that an
 // administrator changes, and one host with its own kernel, which mounts the files. Stand-ins replace ssh, scp and systemctl: the
-// first two are this test's binary (see remote), the last is testdata/systemctl. With BFSD_GUIDE_DEBIAN, all hosts but the
+// first two are this test's binary (see remote), the last is testdata/systemctl. With BFSD_TIER=hours, all hosts but the
 // administrator's boot Debian instead, and nothing is a stand-in (see debian_test.go).
 
 const (
@@ -203,10 +203,12 @@ func (l *lab) prepareDesk(book string) {
 	var script strings.Builder
 	for _, dir := range slices.Sorted(maps.Keys(private)) {
 		fmt.Fprintf(&script, "mkdir -p /run/lab%s\nmount -t tmpfs -o mode=755 tmpfs /run/lab%s\n", dir, dir)
-		if from := private[dir]; from != "" {
-			fmt.Fprintf(&script, "cp -a %s/. /run/lab%s/\n", from, dir)
+		if from := private[dir]; from != "" { // a copy takes seconds in user-mode Linux
+			fmt.Fprintf(&script, "cd /run/lab%s\nmkdir changes work\n", dir)
+			fmt.Fprintf(&script, "mount -t overlay -o lowerdir=%s,upperdir=changes,workdir=work overlay %s\n", from, dir)
+		} else {
+			fmt.Fprintf(&script, "mount --bind /run/lab%s %s\n", dir, dir)
 		}
-		fmt.Fprintf(&script, "mount --bind /run/lab%s %s\n", dir, dir)
 	}
 	script.WriteString("mkdir -p /usr/local/bin /usr/local/sbin\ncat > /usr/local/sbin/systemctl\nchmod 755 /usr/local/sbin/systemctl\nln -s systemctl /usr/local/sbin/journalctl\n")
 	fmt.Fprintf(&script, "cat > /etc/hosts <<'END'\n%sEND\n", bookOf(desk, book))
@@ -282,8 +284,8 @@ func (l *lab) mustRun(cmd *exec.Cmd) {
 	}
 }
 
-// remoteVariable names the socket at which the stand-ins for ssh and scp ask the test.
-const remoteVariable = "BFSD_LAB_SOCKET"
+// remoteSocket is where the stand-ins for ssh and scp ask the test. It lies beside their directory.
+const remoteSocket = "calls"
 
 // remoteCall is a command as typed, remoteAnswer its outcome.
 type remoteCall struct {
@@ -298,19 +300,24 @@ type remoteAnswer struct {
 
 func TestMain(m *testing.M) {
 	kernelclient.Agent(nil) // in a guest this never returns
-	if socket := os.Getenv(remoteVariable); socket != "" {
-		os.Exit(remote(socket))
+	if name := os.Args[0]; name == "ssh" || name == "scp" {
+		os.Exit(remote(name))
 	}
-	os.Exit(m.Run())
+	m.Run()
+	_ = os.RemoveAll(packages.dir) // only temporary files are at stake
 }
 
-// remote is ssh and scp in the lab.
-func remote(socket string) int {
+// remote is ssh and scp in the lab. It passes the command to the test.
+func remote(name string) int {
 	fail := func(err error) int {
 		fmt.Fprintln(os.Stderr, "asking the lab:", err)
 		return 255
 	}
-	conn, err := net.Dial("unix", socket)
+	link, err := exec.LookPath(name)
+	if err != nil {
+		return fail(err)
+	}
+	conn, err := net.Dial("unix", filepath.Join(filepath.Dir(link), "..", remoteSocket))
 	if err != nil {
 		return fail(err)
 	}
@@ -319,7 +326,7 @@ func remote(socket string) int {
 	if err != nil {
 		return fail(err)
 	}
-	if err := json.NewEncoder(conn).Encode(remoteCall{append([]string{filepath.Base(os.Args[0])}, os.Args[1:]...), dir}); err != nil {
+	if err := json.NewEncoder(conn).Encode(remoteCall{os.Args, dir}); err != nil {
 		return fail(err)
 	}
 	var a remoteAnswer
@@ -333,7 +340,7 @@ func remote(socket string) int {
 // listen serves remote, and sets tools.
 func (l *lab) listen() {
 	l.t.Helper()
-	calls, tools := filepath.Join(l.dir, "calls"), filepath.Join(l.dir, "tools")
+	calls, tools := filepath.Join(l.dir, remoteSocket), filepath.Join(l.dir, "tools")
 	listener, err := net.Listen("unix", calls)
 	if err != nil {
 		l.t.Fatal(err)
@@ -350,7 +357,7 @@ func (l *lab) listen() {
 			l.t.Fatal(err)
 		}
 	}
-	l.tools = []string{"PATH=" + tools + ":" + os.Getenv("PATH"), remoteVariable + "=" + calls}
+	l.tools = []string{"PATH=" + tools + ":" + os.Getenv("PATH")}
 	l.t.Cleanup(func() { listener.Close() })
 	ctx := l.t.Context()
 	go func() {

@@ -5,14 +5,14 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
+	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/kernelclient/kerneltest"
 	"bfsd/internal/test/prereq"
@@ -30,7 +30,7 @@ type office struct {
 	t       *testing.T
 	dir     string // with cluster.toml, the keys and the stores
 	network *kernelclient.Network
-	members []*exec.Cmd
+	members []*harness.Server
 }
 
 func newOffice(t *testing.T) *office {
@@ -38,7 +38,6 @@ func newOffice(t *testing.T) *office {
 	prereq.Program(t, "gocryptfs")
 	prereq.Program(t, "fusermount3")
 	o := &office{t: t, dir: t.TempDir(), network: kerneltest.Network(t, kernelclient.UML.Available)}
-	t.Cleanup(o.stop)
 	o.operate("host=" + kernelclient.Address + "\nbfsd init --dir . --hosts $host,$host,$host,$host --gateways desk,laptop --max-bytes 64MiB")
 	for i := range 4 {
 		o.start("replica", "--id", strconv.Itoa(i))
@@ -62,22 +61,16 @@ func (o *office) operate(script string) string {
 // start runs a replica or gateway until stop.
 func (o *office) start(args ...string) {
 	o.t.Helper()
-	cmd := o.network.Command(o.t.Context(), testbin.Bfsd(o.t), append(args, "--config", "cluster.toml", "--log-level", "ERROR")...)
-	cmd.Dir, cmd.Stderr = o.dir, o.t.Output()
-	if err := cmd.Start(); err != nil {
-		o.t.Fatal(err)
-	}
-	o.members = append(o.members, cmd)
+	site := harness.Site{T: o.t, Network: o.network}
+	cmd := site.Command(context.WithoutCancel(o.t.Context()), append(args, "--config", "cluster.toml")...)
+	cmd.Dir = o.dir
+	o.members = append(o.members, site.Launch(cmd))
 }
 
 func (o *office) stop() {
-	for _, cmd := range o.members {
-		_ = cmd.Process.Signal(syscall.SIGTERM) // the end of the test may have killed it
+	for _, member := range slices.Backward(o.members) {
+		member.Stop()
 	}
-	for _, cmd := range o.members {
-		_ = cmd.Wait() // likewise
-	}
-	o.members = nil
 }
 
 // workstation is a machine with a kernel and a gateway of its own, mounted at /mnt/bfsd as

@@ -1,17 +1,16 @@
 package deploy_test
 
 import (
-	"bufio"
-	"context"
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
-	"syscall"
+	"sync"
 	"testing"
 
-	"bfsd/internal/nfsclient"
+	"bfsd/internal/test/harness"
 	"bfsd/internal/test/prereq"
 	"bfsd/internal/test/testbin"
 	"bfsd/internal/test/tier"
@@ -93,18 +92,33 @@ func outputOf(t *testing.T, program string, args ...string) string {
 	return string(out)
 }
 
-// buildPackages returns a directory with a Debian package and a tar archive.
+// packages is the result of buildPackages, which TestMain removes.
+var packages struct {
+	sync.Mutex
+	dir string
+}
+
+// buildPackages returns a directory with a Debian package and a tar archive. It builds them once.
 func buildPackages(t *testing.T) string {
 	t.Helper()
 	for _, tool := range []string{"help2man", "dpkg-deb"} {
 		prereq.Program(t, tool)
 	}
-	dir := t.TempDir()
-	cmd := exec.CommandContext(t.Context(), "package/build", testbin.Bfsd(t), dir)
-	cmd.Env = append(os.Environ(), "DPKG_DEB_COMPRESSOR_LEVEL=0") // the default takes ten times as long
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("building the packages: %v\n%s", err, out)
+	packages.Lock()
+	defer packages.Unlock()
+	if packages.dir != "" {
+		return packages.dir
 	}
+	dir, err := os.MkdirTemp("", "bfsd-packages-") // it outlives this test
+	if err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.CommandContext(t.Context(), "package/build", testbin.Bfsd(t), dir)
+	cmd.Env = append(os.Environ(), "DPKG_DEB_COMPRESSOR_TYPE=none") // xz would add seconds to each installation
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("building the packages: %v\n%s", errors.Join(err, os.RemoveAll(dir)), out)
+	}
+	packages.dir = dir
 	return dir
 }
 
@@ -121,39 +135,11 @@ func onlyFile(t *testing.T, dir, pattern string) string {
 // useCluster runs bfsd up and creates a directory in its file system.
 func useCluster(t *testing.T, program string) {
 	t.Helper()
-	cmd := exec.CommandContext(context.WithoutCancel(t.Context()), program, "up", "--dir", filepath.Join(t.TempDir(), "data"), "--nfs", "127.0.0.1:0", "--durability", "memory")
-	stdout, err := cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	defer func() {
-		if err := cmd.Process.Signal(syscall.SIGTERM); err != nil {
-			t.Error(err)
-		}
-		if err := cmd.Wait(); err != nil {
-			t.Error("bfsd up:", err)
-		}
-	}()
-	port := "2049" // where mount looks, unless the printed command names another
-	lines := bufio.NewScanner(stdout)
-	for lines.Scan() && lines.Text() != "ready" {
-		if _, rest, ok := strings.Cut(lines.Text(), "-o port="); ok {
-			port, _, _ = strings.Cut(rest, " ")
-		}
-	}
-	c, err := nfsclient.Dial(t.Context(), "127.0.0.1:"+port)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	root, err := c.Mount(t.Context(), "/")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := c.As(0, 0).Mkdir(t.Context(), root, "made", nfs3.Sattr{}); err != nil {
+	s := harness.Local(t)
+	addr := s.Addr(s.NFSPort())
+	s.Launch(exec.Command(program, "up", "--dir", t.TempDir(), "--nfs", addr)).AwaitReady()
+	root, c := harness.MountLibrary(t, addr)
+	if _, err := c.Mkdir(t.Context(), root, "made", nfs3.Sattr{}); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"bfsd/internal/test/tier"
 )
 
-// make release builds the same bytes from the same sources in any directory. With BFSD_LONG_TESTS each build starts with an empty
-// cache and compiles everything again.
+// make release builds the same bytes from the same sources in any directory. In make test-hours each
+// build starts with an empty cache and compiles everything again.
 func TestReleaseIsReproducible(t *testing.T) {
 	tier.Long(t)
 	var binaries [2][]byte
@@ -20,7 +20,7 @@ func TestReleaseIsReproducible(t *testing.T) {
 		tree := sourceTree(t)
 		cmd := exec.CommandContext(t.Context(), "make", "release")
 		cmd.Dir, cmd.Env = tree, os.Environ()
-		if os.Getenv("BFSD_LONG_TESTS") != "" {
+		if tier.Stretch(false, true) {
 			cmd.Env = append(cmd.Env, "GOCACHE="+t.TempDir())
 		}
 		if out, err := cmd.CombinedOutput(); err != nil {

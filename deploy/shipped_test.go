@@ -93,11 +93,7 @@ func (c *shippedCluster) startReplica(id int, program string, env ...string) *ha
 func (c *shippedCluster) startGateway() *harness.Server {
 	c.t.Helper()
 	gateway := c.startUnit("bfsd-gateway.service", "", testbin.Bfsd(c.t))
-	select {
-	case <-gateway.Ready:
-	case <-gateway.Ended:
-		c.t.Fatalf("the gateway did not start: %v", gateway.Err)
-	}
+	gateway.AwaitReady()
 	return gateway
 }
 

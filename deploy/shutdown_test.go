@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -130,10 +129,9 @@ func (m *systemdMachine) journal() string {
 	return m.outside("journalctl --directory /run/machine/changes/var/log/journal --output short-monotonic")
 }
 
-func (m *systemdMachine) startReplicas(ids ...int) {
+func (m *systemdMachine) startReplicas(ids ...uint32) {
 	for _, id := range ids {
-		cmd := m.site.Command(context.WithoutCancel(m.t.Context()), "replica", "--config", m.config(), "--id", strconv.Itoa(id))
-		m.site.Launch(cmd)
+		m.site.StartReplica(m.cluster, id)
 	}
 }
 

@@ -35,7 +35,8 @@ func TestFirstCommandsOfTheReadme(t *testing.T) {
 	dir := t.TempDir()
 	cmd := ns.Command(t.Context(), "sh", "-c", strings.Replace(commands[0][1], " URL ", " 'file://"+sourceTree(t)+"' ", 1))
 	// This replaces the machine's own GOFLAGS. Without -trimpath Go would compile everything anew in each directory.
-	cmd.Dir, cmd.Env = dir, append(os.Environ(), "GOFLAGS=-buildvcs=auto -trimpath", "MAKEFLAGS=")
+	// Debug information would double the time of the link.
+	cmd.Dir, cmd.Env = dir, append(os.Environ(), "GOFLAGS=-buildvcs=auto -trimpath -ldflags=-w", "MAKEFLAGS=")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C reaches all processes of a terminal
 	stdout, err := cmd.StdoutPipe()
 	if err != nil {

@@ -1,12 +1,14 @@
 package deploy_test
 
 import (
-	"os/exec"
+	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 
 	"bfsd/internal/test/prereq"
+	"bfsd/internal/test/tier"
 )
 
 var metricName = regexp.MustCompile(`\bbfsd_[a-z0-9_]+`)
@@ -54,16 +56,19 @@ func TestRulesNameMetricsThatExist(t *testing.T) {
 
 // promtool accepts the alert rules, and their unit tests pass.
 func TestAlertRules(t *testing.T) {
-	promtool := prereq.Program(t, "promtool")
-	for _, args := range [][]string{
-		{"check", "rules", "alerts.yml"}, {"check", "config", "--syntax-only", "prometheus.yml"}, {"test", "rules", "alerts_test.yml"},
-	} {
-		cmd := exec.CommandContext(t.Context(), promtool, args...)
-		cmd.Dir = "prometheus"
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Errorf("promtool %v: %v\n%s", args, err, out)
-		}
+	tier.Long(t)
+	promtool, dir := prereq.Program(t, "promtool"), t.TempDir()
+	if err := os.CopyFS(dir, os.DirFS("prometheus")); err != nil {
+		t.Fatal(err)
 	}
+	// The tests simulate hours, and most of their series have one sample a minute.
+	tests := strings.Replace(read(t, "prometheus/alerts_test.yml"), "evaluation_interval: 15s", "evaluation_interval: "+tier.Stretch("1m", "15s"), 1)
+	if err := os.WriteFile(filepath.Join(dir, "alerts_test.yml"), []byte(tests), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	outputOf(t, promtool, "check", "rules", filepath.Join(dir, "alerts.yml"))
+	outputOf(t, promtool, "check", "config", "--syntax-only", filepath.Join(dir, "prometheus.yml"))
+	outputOf(t, promtool, "test", "rules", filepath.Join(dir, "alerts_test.yml"))
 }
 
 type dashboardPanel struct {

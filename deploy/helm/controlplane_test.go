@@ -93,12 +93,18 @@ func (d *desk) refuses(script, reason string) string {
 // controlPlane is etcd and an API server on a desk's loopback.
 type controlPlane struct {
 	*desk
-	token string
+	token  string
+	client *http.Client // keeps its connections, because a TLS handshake costs more than a request
 }
 
 func newControlPlane(t *testing.T) *controlPlane {
 	t.Helper()
-	c := &controlPlane{newDesk(t, "helm", "kubectl", "etcd", "kube-apiserver", "kube-controller-manager"), rand.Text()}
+	d := newDesk(t, "helm", "kubectl", "etcd", "kube-apiserver", "kube-controller-manager")
+	c := &controlPlane{d, rand.Text(), &http.Client{Timeout: time.Minute, Transport: &http.Transport{
+		DialContext:     func(ctx context.Context, _, addr string) (net.Conn, error) { return d.net.Dial(ctx, addr) },
+		TLSClientConfig: &tls.Config{InsecureSkipVerify: true},
+	}}}
+	t.Cleanup(c.client.CloseIdleConnections)
 	write(t, c.path("tokens"), c.token+",admin,admin,system:masters\n", 0o600)
 	write(t, c.path(".kube/config"), fmt.Sprintf(`apiVersion: v1
 kind: Config
@@ -147,13 +153,8 @@ func (c *controlPlane) get(path string, object any) {
 }
 
 // send returns the code 0 and the error's text if there is no answer.
-func (d *desk) send(request *http.Request) (code int, answer string) {
-	client := http.Client{Timeout: time.Minute, Transport: &http.Transport{
-		DialContext:       func(ctx context.Context, _, addr string) (net.Conn, error) { return d.net.Dial(ctx, addr) },
-		TLSClientConfig:   &tls.Config{InsecureSkipVerify: true},
-		DisableKeepAlives: true,
-	}}
-	response, err := client.Do(request)
+func (c *controlPlane) send(request *http.Request) (code int, answer string) {
+	response, err := c.client.Do(request)
 	if err != nil {
 		return 0, err.Error()
 	}

@@ -55,6 +55,7 @@ func (k *kubelet) answers(s *sandbox, get httpGet, timeout time.Duration) bool {
 			url := fmt.Sprintf("http://%s:%d%s", s.ip, port.ContainerPort, get.Path)
 			request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, http.NoBody)
 			check(k.t, err)
+			request.Close = true // a kubelet connects anew for each probe
 			code, _ := k.send(request)
 			return code == http.StatusOK
 		}
