@@ -18,6 +18,7 @@ import (
 
 	"bfsd/internal/bench/workload"
 	"bfsd/internal/child"
+	"bfsd/internal/test/testbin"
 	"bfsd/internal/test/tier"
 )
 
@@ -222,7 +223,7 @@ func TestFaultsAreFoundByName(t *testing.T) {
 	}
 }
 
-// Every run under faults is verified, and the effects of the fault are reported. BFSD_LONG_TESTS tests all faults.
+// Every run under faults is verified, and the effects of the fault are reported. make test-hours tests all faults.
 func TestBenchmarkUnderFaults(t *testing.T) {
 	tier.Long(t)
 	null, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0)
@@ -230,15 +231,12 @@ func TestBenchmarkUnderFaults(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer null.Close()
-	names := []string{faultNone, "crashed-primary", "restarting"}
-	if os.Getenv("BFSD_LONG_TESTS") != "" {
-		names = faultNames()
-	}
+	names := tier.Stretch([]string{faultNone, "crashed-primary", "restarting"}, faultNames())
 	out := t.TempDir()
 	o := options{
-		Workload: workload.Postmark, Targets: []string{targetBFS, targetPlain}, Client: clientLibrary, Runs: 1, Scale: 2, Seed: 1,
-		Durability: "memory", Replicas: 4, Faults: names, Slow: 2 * time.Millisecond, Probe: 10 * time.Millisecond, Out: out,
-		Scratch: t.TempDir(), MemoryMiB: 512, Timeout: 5 * time.Minute,
+		Workload: workload.Postmark, Targets: []string{targetBFS, targetPlain}, Client: clientLibrary, Runs: 1, Scale: tier.Stretch(1, 2), Seed: 1,
+		Durability: durabilityDisk, Replicas: 4, Faults: names, Slow: 2 * time.Millisecond, Probe: 10 * time.Millisecond, Out: out,
+		Bfsd: testbin.Bfsd(t), Scratch: t.TempDir(), MemoryMiB: 512, Timeout: 5 * time.Minute,
 	}
 	var table strings.Builder
 	if err := runBenchmark(t.Context(), o, &table, null); err != nil {

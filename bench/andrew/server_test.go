@@ -118,7 +118,7 @@ func eachWorkload(t *testing.T) []workload.Spec {
 	t.Helper()
 	var list []workload.Spec
 	for _, name := range []string{workload.Andrew, workload.Postmark, workload.Sequential} {
-		o := options{Workload: name, Seed: 7, Scale: 2, Compiler: "auto"}
+		o := options{Workload: name, Seed: 7, Scale: tier.Stretch(1, 2), Compiler: "auto"}
 		w, err := newWorkload(t.Context(), o, workload.Spec{Name: name}.Kind().Names())
 		if err != nil {
 			t.Fatal(err)
@@ -265,12 +265,14 @@ func TestBenchmarkOfAllServers(t *testing.T) {
 	defer null.Close()
 	for _, client := range []string{clientLibrary, clientKernel} {
 		t.Run(client, func(t *testing.T) {
+			names := targetNames()
 			if client == clientKernel {
 				prereq.Kernel(t, kernelclient.Available())
+				names = tier.Stretch([]string{targetPlain, targetGoNFS}, names) // other tests mount bfs and knfsd
 			}
 			out := t.TempDir()
-			o := options{
-				Workload: workload.Andrew, Targets: targetNames(), Client: client, Quick: true, Durability: "memory", Replicas: 4,
+			o := options{ // in memory, like the baseline
+				Workload: workload.Andrew, Targets: names, Client: client, Quick: true, Durability: "memory", Replicas: 4,
 				Phases: []string{"MakeDir", "Copy", "ScanDir", "ReadAll", "Make"}, Compiler: "auto", Out: out, Bfsd: bfsd,
 				Scratch: t.TempDir(), MemoryMiB: 512, Timeout: 5 * time.Minute,
 			}

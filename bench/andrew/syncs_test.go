@@ -125,7 +125,7 @@ func TestTheMachinesOwnKnfsdIsUsedAndLeavesNothing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const script = `"$SELF" -test.v -test.run "$NAME"
+	const script = `BFSD_TIER=long "$SELF" -test.v -test.run "$NAME"
 		timeout 60 sh -c 'while grep -sx nfsd /proc/[0-9]*/comm || losetup -a | grep .; do sleep 1; done'`
 	if out, err := shell(t.Context(), guest, script, "SELF="+self, "NAME="+t.Name()); err != nil || !strings.Contains(out, "--- PASS") {
 		t.Errorf("%v\n%s", err, out)

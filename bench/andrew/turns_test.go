@@ -11,6 +11,7 @@ import (
 	"bfsd/internal/bench/workload"
 	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/prereq"
+	"bfsd/internal/test/testbin"
 	"bfsd/internal/test/tier"
 )
 
@@ -35,6 +36,7 @@ func TestRunsTakeTurnsUntilOneEnds(t *testing.T) {
 
 func TestTwinsAreBothMeasuredAndVerified(t *testing.T) {
 	tier.Long(t)
+	t.Setenv("GOFLAGS", "-buildvcs=false -ldflags=-w") // debug information would double the time of each link
 	null, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -47,7 +49,7 @@ func TestTwinsAreBothMeasuredAndVerified(t *testing.T) {
 			}
 			o := options{
 				Workload: workload.Postmark, Targets: []string{targetPlain}, Client: client, Runs: 2, Scale: 1, Warm: 1, Durability: "memory", Replicas: 4,
-				Old: filepath.Join("..", ".."), Out: t.TempDir(), Scratch: t.TempDir(), MemoryMiB: 256, Timeout: 5 * time.Minute,
+				Bfsd: testbin.Bfsd(t), Old: filepath.Join("..", ".."), Out: t.TempDir(), Scratch: t.TempDir(), MemoryMiB: 256, Timeout: 5 * time.Minute,
 			}
 			var table strings.Builder
 			if err := runBenchmark(t.Context(), o, &table, null); err != nil {
