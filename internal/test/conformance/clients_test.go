@@ -7,62 +7,45 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
-	"net/netip"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
-	"bfsd/internal/test/kernelclient"
-	"bfsd/internal/test/kernelclient/kerneltest"
-	"bfsd/internal/test/testbin"
-	"bfsd/internal/test/tier"
-	"bfsd/replica/config"
-
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
+
+	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kernelclient"
+	"bfsd/internal/test/kernelclient/kerneltest"
+	"bfsd/internal/test/tier"
 )
 
 // secondPort is the NFS port of a second gateway. The replicas' own front ends take the ports after serverPort.
 const secondPort = serverPort + 100
 
-// startGateways starts four replicas and two gateways, at serverPort and secondPort. It returns the cluster's file and
-// the NFS port of the own front end of replica 2.
-func startGateways(t *testing.T, n *kernelclient.Network) (file string, own int) {
-	t.Helper()
-	dir := t.TempDir()
-	file = filepath.Join(dir, "cluster.toml")
-	nfs := func(port int) string { return net.JoinHostPort(kernelclient.Address, strconv.Itoa(port)) }
-	startServer(t, n, "up", "--dir", dir, "--nfs", nfs(serverPort), "--durability", "memory")
-	binary := testbin.Bfsd(t)
-	if out, err := n.Command(t.Context(), binary, "gateway", "add", "second", "--config", file).CombinedOutput(); err != nil {
-		t.Fatalf("add a gateway: %v\n%s", err, out)
-	}
-	keys, err := filepath.Glob(filepath.Join(dir, "gateway-*", "key"))
-	if err != nil || len(keys) != 2 {
-		t.Fatalf("the keys of two gateways: %v, %v", keys, err)
-	}
-	startServer(t, n, "gateway", "--config", file, "--key", keys[1], "--nfs", nfs(secondPort)) // the newest has the largest number
-	cluster, err := config.Load(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	addr, err := netip.ParseAddrPort(cluster.Replicas[2].NFS)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return file, int(addr.Port())
-}
-
-// TestTwoClients checks close-to-open consistency between two machines with different kernels, each with a gateway of its own: after
+// TestTwoClients checks close-to-open consistency between two machines, each with a kernel and a gateway of its own: after
 // one has closed a file, the other sees its changes when it opens the file (RFC 1813 §4.11 and the Linux client's nfs(5)).
 func TestTwoClients(t *testing.T) {
 	tier.Long(t)
-	n := kerneltest.Network(t, kernelclient.VM.Available)
-	file, own := startGateways(t, n)
-	a, b := startClient(t, n, kernelclient.Auto), startClient(t, n, kernelclient.VM)
+	t.Run("NFS 4.2", func(t *testing.T) { checkTwoClients(t, version42) })
+	for name, v := range map[string]version{"NFS 4.1": version41, "NFS 3": version3} {
+		t.Run(name, func(t *testing.T) {
+			tier.Hours(t)
+			checkTwoClients(t, v)
+		})
+	}
+}
+
+func checkTwoClients(t *testing.T, v version) {
+	second := tier.Stretch(kernelclient.UML, kernelclient.VM) // which is emulated, and slow
+	n, cluster := kerneltest.Network(t, second.Available), t.TempDir()
+	s, file := &harness.Site{T: t, Network: n}, filepath.Join(cluster, "cluster.toml")
+	harness.StartUp(s, cluster)
+	s.Run("gateway", "add", "second", "--config", file)
+	s.Start("gateway", "--config", file, "--key", harness.KeyPath(cluster, 103), "--nfs", s.Addr(secondPort))
+	own := harness.ReplicaNFSPort(t, cluster, 2)
+	a, b := startClient(t, n, kernelclient.Auto, v), startClient(t, n, second, v)
 	b.mount = b.mountWith(kernelclient.MountOptions{Port: secondPort})
 	a.script("mkdir -m 777 " + a.mount + "/shared")
 	clients := []*client{a, b}
@@ -109,19 +92,19 @@ func TestTwoClients(t *testing.T) {
 		}
 	})
 	t.Run("one of two exclusive creators wins", func(t *testing.T) {
-		won := make([][]int, 2)
+		won, files := make([][]int, 2), tier.Stretch(50, 200)
 		var both errgroup.Group
 		for i, c := range clients {
 			both.Go(func() error {
-				return c.guest.Call(t.Context(), "exclusive", exclusiveRequest{dir(c), 200}, &won[i], nil)
+				return c.guest.Call(t.Context(), "exclusive", exclusiveRequest{dir(c), files}, &won[i], nil)
 			})
 		}
 		if err := both.Wait(); err != nil {
 			t.Fatal(err)
 		}
 		all := slices.Sorted(slices.Values(slices.Concat(won...)))
-		if len(all) != 200 || len(slices.Compact(all)) != 200 {
-			t.Errorf("of 200 files, client 0 created %d and client 1 %d", len(won[0]), len(won[1]))
+		if len(all) != files || len(slices.Compact(all)) != files {
+			t.Errorf("of %d files, client 0 created %d and client 1 %d", files, len(won[0]), len(won[1]))
 		}
 		if len(won[0]) == 0 || len(won[1]) == 0 {
 			t.Log("one client was always first")
@@ -144,13 +127,13 @@ func TestTwoClients(t *testing.T) {
 		var out bytes.Buffer
 		held := make(chan error, 1)
 		go func() {
-			exit, err := a.guest.Script(t.Context(), fmt.Sprintf("cd %s; echo data > f; exec 3< f; echo > ready; while test -e f; do :; done; cat <&3", x), &out, &out)
+			exit, err := a.guest.Script(t.Context(), fmt.Sprintf("cd %s; echo data > f; exec 3< f; echo > ready; while test -e f; do sleep 0.1; done; cat <&3", x), &out, &out)
 			if err == nil && exit != wantExit {
 				err = fmt.Errorf("exit status %d", exit)
 			}
 			held <- err
 		}()
-		b.script(fmt.Sprintf("cd %s; while ! test -e ready; do :; done; rm f ready", y))
+		b.script(fmt.Sprintf("cd %s; while ! test -e ready; do sleep 0.1; done; rm f ready", y))
 		if err := <-held; err != nil || !strings.Contains(out.String(), want) {
 			t.Errorf("reading a file that the other client removed: %v, %q", err, &out)
 		}
@@ -170,7 +153,7 @@ func TestTwoClients(t *testing.T) {
 		first.partner = b.by42("turns42", secondPort, uncached...)
 		first.checkRandom(t, rounds(10))
 	})
-	t.Run("opening files of a read-only export", func(t *testing.T) { b.checkReadOnlyExport(t, file, own) })
+	t.Run("opening files of a read-only export", func(t *testing.T) { b.checkReadOnlyExport(t, cluster, own) })
 }
 
 // exclusiveRequest asks for Count exclusive creations in a directory that two clients share.

@@ -1,7 +1,6 @@
 package conformance
 
 import (
-	"flag"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -11,24 +10,19 @@ import (
 	"bfsd/internal/test/tier"
 )
 
-// Without BFSD_LONG_TESTS only a random part of the matrices runs: a sixteenth of the cases, and a 64th if the client caches nothing or
+// In the short form only a random part of the matrices runs: a 48th of the cases, and a 256th if the client caches nothing or
 // forgets it, which takes four times as long for a case. The long form runs all cases, but without caches an eighth of those that open no
 // files: caches matter most there.
-const share, shareCold, shareColdLong = 16, 64, 8
+const share, shareCold, shareColdLong = 48, 256, 8
 
 // share42 is share for the smaller matrices of version 4.2.
-const share42 = 4
-
-var seedFlag = flag.Uint64("seed", 0, "repeat the run with this seed; 0 means a random one")
+const share42 = 12
 
 // seed returns the seed for everything random in a test.
 func seed(t *testing.T) uint64 {
 	t.Helper()
-	n := *seedFlag
-	for n == 0 {
-		n = rand.Uint64()
-	}
-	t.Logf("-seed %d", n)
+	n := tier.Seed(t, rand.Uint64())
+	t.Logf("BFSD_SEED=%d", n)
 	return n
 }
 
@@ -36,12 +30,29 @@ func seed(t *testing.T) uint64 {
 // but faster. The short form runs some checks on the newest kernel only, and most only on the other.
 func TestKernelMount(t *testing.T) {
 	tier.Long(t)
-	t.Run("by this machine's kernel or Linux 6.1", func(t *testing.T) { checkMount(t, kernelclient.Auto) })
-	t.Run("by the newest kernel", func(t *testing.T) { checkMount(t, kernelclient.VM) })
+	for _, mount := range []struct {
+		name    string
+		kernel  kernelclient.Kind
+		version version
+		tier    func(testing.TB)
+	}{
+		{"NFS 4.2 by this machine's kernel or Linux 6.1", kernelclient.Auto, version42, tier.Long},
+		{"NFS 4.1 by this machine's kernel or Linux 6.1", kernelclient.Auto, version41, tier.Hours},
+		{"NFS 3 by this machine's kernel or Linux 6.1", kernelclient.Auto, version3, tier.Hours},
+		{"NFS 4.2 by the newest kernel", kernelclient.VM, version42, tier.Hours},
+		{"NFS 4.1 by the newest kernel", kernelclient.VM, version41, tier.Hours},
+		// By version 3, Linux creates files differently since 6.10.
+		{"NFS 3 by the newest kernel", kernelclient.VM, version3, tier.Long},
+	} {
+		t.Run(mount.name, func(t *testing.T) {
+			mount.tier(t)
+			checkMount(t, mount.kernel, mount.version)
+		})
+	}
 }
 
-func checkMount(t *testing.T, kernel kernelclient.Kind) {
-	c := plainSite(t, kernel)
+func checkMount(t *testing.T, kernel kernelclient.Kind, v version) {
+	c := plainSite(t, kernel, v)
 	const older, newest, both = 1, 2, 3
 	for _, part := range []struct {
 		name  string
@@ -58,11 +69,13 @@ func checkMount(t *testing.T, kernel kernelclient.Kind) {
 		{"read-only mount", older, func(t *testing.T) { c.checkReadOnly(t) }},
 		{"full file system", older, func(t *testing.T) { c.checkFull(t) }},
 		{"random", both, func(t *testing.T) { c.checkRandom(t, rounds(20)) }},
-		{"version 4.2", both, func(t *testing.T) { c.check42(t) }},
 	} {
 		if long() || part.short == both || (part.short == newest) == (kernel == kernelclient.VM) {
 			t.Run(part.name, part.check)
 		}
+	}
+	if v == version42 || kernel == kernelclient.VM && !long() { // once for each kernel
+		t.Run("version 4.2", c.check42)
 	}
 }
 
@@ -116,6 +129,12 @@ var matrices = []matrix{
 	{"times", timeCases},
 }
 
+// sample returns one in share of the cases, rounded up, in random order.
+func sample(draw *rand.Rand, cases []Case, share int) []Case {
+	draw.Shuffle(len(cases), func(i, j int) { cases[i], cases[j] = cases[j], cases[i] })
+	return cases[:(len(cases)+share-1)/share]
+}
+
 func (c *client) checkMatrices(t *testing.T, share int) {
 	met := make([]int, len(c.known))
 	draw := rand.New(rand.NewPCG(seed(t), 0))
@@ -132,12 +151,7 @@ func (c *client) checkMatrices(t *testing.T, share int) {
 			case long():
 				share = shareColdLong
 			}
-			var cases []Case
-			for _, one := range matrix.cases() {
-				if draw.IntN(share) == 0 {
-					cases = append(cases, one)
-				}
-			}
+			cases := sample(draw, matrix.cases(), share)
 			c.check(t, cases, met)
 			t.Logf("%d cases in %v", len(cases), time.Since(start).Round(time.Millisecond))
 		})

@@ -3,17 +3,12 @@ package conformance
 import (
 	"bytes"
 	"embed"
-	"encoding/json"
 	"fmt"
-	"net"
-	"path/filepath"
-	"strconv"
 	"testing"
 	"time"
 
+	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kernelclient"
-	"bfsd/internal/test/kernelclient/kerneltest"
-	"bfsd/internal/test/testbin"
 	"bfsd/internal/test/tier"
 	"bfsd/replica/config"
 )
@@ -31,7 +26,7 @@ var programs = []struct {
 }{
 	{"git", 0, 300},
 	{"make", 0, 40},
-	{"sqlite", 2, 150},
+	{"sqlite", 1, 150},
 	{"tar", 1, 60},
 	{"rsync", 0, 100},
 	{"find", 0, 100},
@@ -43,26 +38,18 @@ var programs = []struct {
 // TestPrograms runs programs on a kernel mount of four replicas and on the client's own file system, and compares their output.
 func TestPrograms(t *testing.T) {
 	tier.Long(t)
-	n := kerneltest.Network(t)
-	durability, compiler := "memory", "tcc"
-	if long() {
-		durability, compiler = "disk", "cc"
-	}
-	dir := t.TempDir()
-	startServer(t, n, "up", "--dir", dir, "--nfs", net.JoinHostPort(kernelclient.Address, strconv.Itoa(serverPort)), "--durability", durability)
-	c := startClient(t, n, kernelclient.Auto)
+	s, dir, compiler := harness.NewSite(t), t.TempDir(), tier.Stretch("tcc", "cc")
+	harness.StartUp(s, dir)
+	c := startClient(t, s.Network, kernelclient.Auto, version42)
 	for _, program := range programs {
 		t.Run(program.name, func(t *testing.T) {
 			script, err := programScripts.ReadFile("testdata/programs/" + program.name + ".sh")
 			if err != nil {
 				t.Fatal(err)
 			}
-			size := program.short
-			if long() {
-				size = program.long
-			}
+			size := tier.Stretch(program.short, program.long)
 			if size == 0 {
-				t.Skip("long: set BFSD_LONG_TESTS=1")
+				tier.Hours(t)
 			}
 			run := func(parent string) (string, time.Duration) {
 				start := time.Now()
@@ -86,42 +73,26 @@ func TestPrograms(t *testing.T) {
 		})
 	}
 	if long() {
-		checkView(t, n, filepath.Join(dir, "cluster.toml"))
+		checkView(t, s.Status(dir))
 	}
 }
 
 // checkView fails if the replicas have left their first view: without a fault nothing is a reason for it, a busy machine included. A
 // disk that stands still for longer than the view-change timeout is a fault.
-func checkView(t *testing.T, n *kernelclient.Network, clusterFile string) {
+func checkView(t *testing.T, report harness.Status) {
 	t.Helper()
-	binary := testbin.Bfsd(t)
-	out, err := n.Command(t.Context(), binary, "status", "--json", "--config", clusterFile).Output()
-	if err != nil {
-		t.Fatalf("asking for the status: %v\n%s", err, out)
-	}
-	var report struct {
-		Replicas []struct {
-			View *uint64
-			Disk struct {
-				SyncLongest float64 `json:"sync_longest_ms"`
-			}
-		}
-	}
-	if err := json.Unmarshal(out, &report); err != nil {
-		t.Fatal(err)
-	}
 	if len(report.Replicas) == 0 {
-		t.Fatalf("the status has no replicas: %s", out)
+		t.Fatalf("the status has no replicas: %+v", report)
 	}
 	for i, r := range report.Replicas {
-		if limit := float64(config.DefaultTunables().ViewChangeTimeoutMS); r.Disk.SyncLongest > limit {
-			t.Logf("the views are not checked: the disk of replica %d once needed %.0f ms for a sync", i, r.Disk.SyncLongest)
+		if limit := float64(config.DefaultTunables().ViewChangeTimeoutMS); r.Disk != nil && r.Disk.SyncLongestMs > limit {
+			t.Logf("the views are not checked: the disk of replica %d once needed %.0f ms for a sync", i, r.Disk.SyncLongestMs)
 			return
 		}
 	}
 	for i, r := range report.Replicas {
-		if r.View == nil || *r.View != 0 {
-			t.Errorf("replica %d is not in view 0: %s", i, out)
+		if !r.Up || r.View != 0 {
+			t.Errorf("replica %d is not in view 0: %+v", i, r)
 		}
 	}
 }

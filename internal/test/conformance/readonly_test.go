@@ -3,18 +3,18 @@ package conformance
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
+	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kernelclient"
-	"bfsd/internal/test/testbin"
+	"bfsd/internal/test/tier"
 )
 
-// shareReadOnly is the part of the cases that runs without BFSD_LONG_TESTS; see share.
-const shareReadOnly = 32
+// shareReadOnly is the part of the cases that runs in the short form; see share.
+const shareReadOnly = 64
 
 // readOnlyOpens opens alice's objects through a read-only mount of their directory, with every combination of flags.
 func readOnlyOpens() []Case {
@@ -39,23 +39,14 @@ func readOnlyOpens() []Case {
 
 // checkReadOnlyExport makes the files that a replica serves itself read-only, and compares opening them with a read-only mount of the
 // local file system.
-func (c *client) checkReadOnlyExport(t *testing.T, file string, own int) {
-	binary := testbin.Bfsd(t)
-	run := func(args ...string) string {
-		t.Helper()
-		out, err := c.network.Command(t.Context(), binary, append([]string{"export-policy"}, args...)...).CombinedOutput()
-		if err != nil {
-			t.Fatalf("bfsd export-policy %v: %v\n%s", args, err, out)
-		}
-		return string(out)
-	}
-	shown := run("show", "--config", file)
+func (c *client) checkReadOnlyExport(t *testing.T, dir string, own int) {
+	s := harness.Site{T: t, Network: c.network}
+	shown := s.Run("export-policy", "show", "--config", filepath.Join(dir, "cluster.toml"))
 	version, _, found := strings.Cut(shown, "[[export]]")
 	if !found {
 		t.Fatalf("the policy exports nothing:\n%s", shown)
 	}
-	policy := filepath.Join(t.TempDir(), "policy.toml")
-	if err := os.WriteFile(policy, []byte(version+`
+	s.SetExports(dir, version+`
 [[export]]
 path = "/"
 read_only = true
@@ -63,10 +54,7 @@ front_ends = ["replica-2"]
 
 [[export]]
 path = "/"
-`), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	run("set", "--config", file, policy)
+`)
 
 	ro := c.forgetful()
 	ro.mount = ro.mountServer("nosharecache") + "/read-only"
@@ -74,10 +62,7 @@ path = "/"
 	ro.readOnly = "/mnt/read-only"
 	ro.script(fmt.Sprintf("mkdir %s %s; mount --bind %s %[2]s; mount -o remount,bind,ro %[2]s", ro.mount, ro.readOnly, ro.reference))
 	ro.known = slices.Concat(ro.known, readOnlyDifferences)
-	cases, draw := readOnlyOpens(), rand.New(rand.NewPCG(seed(t), 0))
-	if !long() {
-		cases = slices.DeleteFunc(cases, func(Case) bool { return draw.IntN(shareReadOnly) != 0 })
-	}
+	cases := sample(rand.New(rand.NewPCG(seed(t), 0)), readOnlyOpens(), tier.Stretch(shareReadOnly, 1))
 	met := make([]int, len(ro.known))
 	ro.check(t, cases, met)
 	for i, d := range readOnlyDifferences {

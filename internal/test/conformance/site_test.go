@@ -1,23 +1,18 @@
 package conformance
 
 import (
-	"bufio"
 	"bytes"
-	"context"
 	"flag"
 	"fmt"
-	"net"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
-	"syscall"
 	"testing"
-	"time"
 
+	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/kernelclient/kerneltest"
-	"bfsd/internal/test/testbin"
+	"bfsd/internal/test/tier"
 )
 
 func TestMain(m *testing.M) {
@@ -26,7 +21,7 @@ func TestMain(m *testing.M) {
 	kernelclient.Agent(handlers)
 	flag.Parse()
 	if !long() && !explicit("rapid.checks") {
-		if err := flag.Set("rapid.checks", "30"); err != nil {
+		if err := flag.Set("rapid.checks", "5"); err != nil {
 			panic(err) // rapid has removed this flag
 		}
 	}
@@ -40,71 +35,15 @@ func explicit(name string) (given bool) {
 }
 
 // serverPort is the NFS port of the tests' servers.
-const serverPort = 2049
+const serverPort = harness.Port
 
 // version is a version of NFS.
 type version struct{ major, minor int }
 
-var version42 = version{4, 2}
+var version3, version41, version42 = version{3, 0}, version{4, 1}, version{4, 2}
 
-// chosenVersion is the version for the checks that every version must pass.
-func chosenVersion(t *testing.T) version {
-	t.Helper()
-	name := os.Getenv("BFSD_NFS_VERSION")
-	v, ok := map[string]version{"": {3, 0}, "3": {3, 0}, "4": version42, "4.1": {4, 1}, "4.2": version42}[name]
-	if !ok {
-		t.Fatalf("BFSD_NFS_VERSION is %q, want 3, 4.1 or 4.2", name)
-	}
-	return v
-}
-
-// long reports whether to run the long forms of the tests.
-func long() bool { return os.Getenv("BFSD_LONG_TESTS") != "" }
-
-// startServer runs bfsd in the network until the test ends. It returns when the server is ready.
-func startServer(t *testing.T, n *kernelclient.Network, args ...string) {
-	t.Helper()
-	binary := testbin.Bfsd(t)
-	cmd := n.Command(context.WithoutCancel(t.Context()), binary, args...)
-	var errs bytes.Buffer
-	cmd.Stderr = &errs
-	out, err := cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		t.Fatalf("start bfsd %v: %v", args, err)
-	}
-	ready := make(chan struct{})
-	ended := make(chan error, 1)
-	go func() {
-		lines := bufio.NewScanner(out)
-		for told := false; lines.Scan(); {
-			if lines.Text() == "ready" && !told {
-				told = true
-				close(ready)
-			}
-		}
-		ended <- cmd.Wait()
-	}()
-	select {
-	case <-ready:
-	case err := <-ended:
-		t.Fatalf("bfsd %v ended before it was ready (%v):\n%s", args, err, &errs)
-	}
-	t.Cleanup(func() {
-		_ = cmd.Process.Signal(syscall.SIGTERM) // if it has already ended, the select below reports that
-		select {
-		case err := <-ended:
-			if err != nil {
-				t.Errorf("bfsd ended with %v:\n%s", err, &errs)
-			}
-		case <-time.After(30 * time.Second):
-			_ = cmd.Process.Kill()
-			t.Errorf("bfsd did not end 30 s after SIGTERM: %v\n%s", <-ended, &errs)
-		}
-	})
-}
+// long reports whether to run the long forms of the tests, which take hours.
+func long() bool { return tier.Stretch(false, true) }
 
 // client is a guest with a mount under test and a local directory to compare with.
 type client struct {
@@ -123,13 +62,13 @@ type client struct {
 	known     []difference // accepted differences between this mount and a local file system
 }
 
-func startClient(t *testing.T, n *kernelclient.Network, kernel kernelclient.Kind) *client {
+func startClient(t *testing.T, n *kernelclient.Network, kernel kernelclient.Kind, v version) *client {
 	t.Helper()
 	guest, err := n.StartGuest(t.Context(), kernelclient.GuestOptions{Kind: kernel, Modules: []string{"nfsv4", "loop"}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := &client{t: t, network: n, guest: guest, reference: "/mnt/reference", version: chosenVersion(t)}
+	c := &client{t: t, network: n, guest: guest, reference: "/mnt/reference", version: v}
 	c.known = c.version.known()
 	c.mount = c.mountServer()
 	c.script("mkdir " + c.reference)
@@ -223,11 +162,12 @@ func (c *client) script(script string) string {
 }
 
 // plainSite returns a client with the given kernel, of an unreplicated server.
-func plainSite(t *testing.T, kernel kernelclient.Kind) *client {
+func plainSite(t *testing.T, kernel kernelclient.Kind, v version) *client {
 	t.Helper()
 	n := kerneltest.Network(t, kernel.Available)
-	startServer(t, n, "plain", "--nfs", net.JoinHostPort(kernelclient.Address, strconv.Itoa(serverPort)))
-	return startClient(t, n, kernel)
+	s := harness.Site{T: t, Network: n}
+	s.Start("plain", "--nfs", s.Addr(serverPort))
+	return startClient(t, n, kernel, v)
 }
 
 // run runs cases on the mount and on the reference.

@@ -2,15 +2,15 @@ package conformance
 
 import (
 	"fmt"
-	"net"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
-	"bfsd/internal/test/kernelclient"
-
 	"golang.org/x/sys/unix"
+
+	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kernelclient"
 )
 
 // checkExecution runs programs stored on the mount. Execute permission must suffice for the client to read them (RFC 1813 §4.4).
@@ -90,7 +90,8 @@ var readOnly = special{"read-only", func(p *probe) {
 // checkFull fills a small file system with data and with files, and empties it again.
 func (c *client) checkFull(t *testing.T) {
 	const port, bytesMax, filesMax = serverPort + 1, 8 << 20, 60
-	startServer(t, c.network, "plain", "--nfs", net.JoinHostPort(kernelclient.Address, strconv.Itoa(port)),
+	s := harness.Site{T: t, Network: c.network}
+	s.Start("plain", "--nfs", s.Addr(port),
 		"--max-bytes", strconv.Itoa(bytesMax), "--max-files", strconv.Itoa(filesMax))
 	small := c.mountWith(kernelclient.MountOptions{Port: port})
 	in := specialRequest{Name: "full", Dir: small, Elsewhere: c.reference}

@@ -2,7 +2,6 @@ package wirediff
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -15,18 +14,13 @@ import (
 	"bfsd/internal/nfsclient"
 	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/kernelclient/kerneltest"
+	"bfsd/internal/test/tier"
 	"bfsd/nfs/nfs3"
 	"bfsd/nfs/rpc"
 )
 
-var (
-	sequences = flag.Int("sequences", 500, "how many sequences of calls to send")
-	seed      = flag.Uint64("seed", 1, "which ones")
-)
-
 func TestMain(m *testing.M) {
 	kernelclient.Agent(nil)
-	flag.Parse()
 	os.Exit(m.Run())
 }
 
@@ -52,9 +46,7 @@ type answer map[string]string
 
 // TestAnswers sends the same calls to three servers. It fails where bfsd differs from both others without a reason in judged.
 func TestAnswers(t *testing.T) {
-	if os.Getenv("BFSD_LONG_TESTS") == "" {
-		t.Skip("needs Linux knfsd and nfs-ganesha and takes two minutes: run make wirediff, which installs them")
-	}
+	tier.Long(t)
 	n := kerneltest.Network(t, missing)
 	servers := []*server{startBfsd(t), startKnfsd(t, n), startGanesha(t, n)}
 	t.Run("version 3", func(t *testing.T) { runSequences(t, servers, 0, judged, (*sequence).run) })
@@ -66,16 +58,19 @@ func TestAnswers(t *testing.T) {
 			}
 			srv.session = newSession(t, conn)
 		}
-		runSequences(t, servers, *sequences, judged42, (*sequence).run42)
+		runSequences(t, servers, sequences(t), judged42, (*sequence).run42)
 	})
 }
 
+// sequences is how many sequences of calls each version gets.
+func sequences(t *testing.T) int { return tier.Size(t, tier.Stretch(40, 500)) }
+
 // runSequences numbers its sequences from first on.
 func runSequences(t *testing.T, servers []*server, first int, judged map[string]string, run func(*sequence, *rand.Rand, int) int) {
-	r := rand.New(rand.NewPCG(*seed, 0))
+	r := rand.New(rand.NewPCG(tier.Seed(t, 1), 0))
 	found := map[string][]string{}
 	calls := 0
-	for number := range *sequences {
+	for number := range sequences(t) {
 		s := &sequence{t: t, servers: servers, judged: judged, found: found}
 		for i, srv := range servers {
 			s.handles = append(s.handles, make([]nfs3.FH, slots))
@@ -83,7 +78,7 @@ func runSequences(t *testing.T, servers []*server, first int, judged map[string]
 		}
 		calls += run(s, r, first+number)
 	}
-	t.Logf("%d calls in %d sequences", calls, *sequences)
+	t.Logf("%d calls in %d sequences", calls, sequences(t))
 	for _, what := range slices.Sorted(maps.Keys(found)) {
 		t.Errorf("%s, %d times, first:\n%s", what, len(found[what]), found[what][0])
 	}

@@ -16,6 +16,7 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/internal/nfsclient"
+	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kernelclient"
 	"bfsd/nfs"
 	"bfsd/nfs/nfs3"
@@ -135,18 +136,13 @@ func connect(t *testing.T, n *kernelclient.Network, name, host, export string) *
 	t.Helper()
 	var clients [2]*nfsclient.Client
 	for i, port := range []int{nfsPort, mountPort} {
-		for clients[i] == nil {
-			conn, err := n.Dial(t.Context(), fmt.Sprintf("%s:%d", host, port))
-			if err == nil {
-				clients[i] = nfsclient.New(conn)
-				break
-			}
-			select {
-			case <-time.After(20 * time.Millisecond): // nothing announces that it is listening
-			case <-t.Context().Done():
-				t.Fatalf("%s is not listening: %v", name, err)
-			}
-		}
+		var conn net.Conn
+		var err error
+		harness.Await(t, name+" to listen", func() bool {
+			conn, err = n.Dial(t.Context(), fmt.Sprintf("%s:%d", host, port))
+			return err == nil
+		}, func() string { return err.Error() })
+		clients[i] = nfsclient.New(conn)
 	}
 	srv := mounted(t, name, clients[0], clients[1], export)
 	srv.dial = func() (net.Conn, error) { return n.Dial(t.Context(), fmt.Sprintf("%s:%d", host, nfsPort)) }

@@ -1,6 +1,8 @@
 # Several processes write to one database at once, with each kind of journal of SQLite. One process is killed.
 cd "$dir"
-for mode in delete truncate persist wal; do
+modes="delete wal"
+[ "$size" = 1 ] || modes="$modes truncate persist"
+for mode in $modes; do
 	db=$mode.db
 	sqlite3 "$db" "pragma journal_mode=$mode; create table t (writer int, n int, primary key (writer, n)); create table sums (writer int primary key, total int);" </dev/null
 	for writer in 1 2 3; do
