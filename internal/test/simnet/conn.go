@@ -117,9 +117,9 @@ func (c *conn) Read(b []byte) (int, error) {
 		case open && s.over != nil:
 			next = s.overAt
 		}
-		changed := s.change()
+		changed, until := s.change(), earlier(next, c.read)
 		n.mu.Unlock()
-		await(changed, earlier(next, c.read))
+		await(changed, until)
 		n.mu.Lock()
 	}
 }
@@ -152,9 +152,9 @@ func (c *conn) Write(b []byte) (sent int, err error) {
 			sent += len(piece)
 			s.wake()
 		default:
-			changed := c.in.change() // the reader wakes its own writer's side
+			changed, until := c.in.change(), earlier(next, c.write) // the reader wakes its own writer's side
 			n.mu.Unlock()
-			await(changed, earlier(next, c.write))
+			await(changed, until)
 			n.mu.Lock()
 		}
 	}
