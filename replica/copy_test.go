@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"bfsd/internal/test/tier"
 	"bfsd/internal/test/world"
 	"bfsd/replica"
 	"bfsd/replica/auth"
@@ -90,6 +91,7 @@ func TestACopyIsTakenWhileOthersWrite(t *testing.T) {
 }
 
 func TestAClientWithoutPermissionGetsNoCopy(t *testing.T) {
+	tier.Long(t)
 	world.Run(t, toys(config.Memory, 4), func(t *testing.T, w *world.World) {
 		invokeMany(t, w.Client("user"), "op", 40)
 		w.AwaitEqual()
@@ -166,6 +168,7 @@ func TestACopyEndsWhenNobodyCanStoreIt(t *testing.T) {
 }
 
 func TestWithoutAQuorumTheNewestCheckpointCanBeCopied(t *testing.T) {
+	tier.Long(t)
 	world.Run(t, toys(config.Memory, 16), func(t *testing.T, w *world.World) {
 		invokeMany(t, w.Client("user"), "op", 300)
 		w.AwaitEqual()

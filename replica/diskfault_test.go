@@ -135,11 +135,11 @@ func fillStores(w *world.World) *user {
 	w.T.Helper()
 	u := newUser(w)
 	u.write(10)
-	w.AwaitEqual()
+	u.checkpoint()
 	w.Stop()
 	w.Start() // makes tables
 	u.write(10)
-	await(w, "a checkpoint", func() bool { return w.AwaitEqual().Stable > 0 })
+	w.AwaitEqual()
 	w.Stop()
 	return u
 }
@@ -179,6 +179,7 @@ func TestUnreadableDataAreFetched(t *testing.T) {
 
 // A storage network that is away for a moment, while all replicas start, costs that moment and nothing else.
 func TestReplicasWaitForADiskThatCannotBeRead(t *testing.T) {
+	tier.Long(t)
 	world.Run(t, servers(config.Disk, 4), func(t *testing.T, w *world.World) {
 		u := fillStores(w)
 		for _, r := range w.Replicas {
@@ -230,6 +231,7 @@ func TestSoundStoresThatWereSetAsideComeBack(t *testing.T) {
 
 // A replica whose disk is full or read-only at the start says so and leaves its store alone.
 func TestAReplicaDoesNotStartWhereItCannotWrite(t *testing.T) {
+	tier.Long(t)
 	for _, tc := range []struct {
 		err    error
 		advice string

@@ -59,8 +59,9 @@ func TestAGroupBeginsWithAStateThatItWasGiven(t *testing.T) {
 		}
 		u := newUser(w)
 		u.expect(3)
-		u.write(12)
-		u.expect(15)
+		u.write(4)
+		u.checkpoint()
+		u.expect(7)
 		if s := w.AwaitEqual(); s.Stable <= w.Cluster.Genesis.Sequence {
 			t.Errorf("after %d batches the stable checkpoint is %d", s.Executed, s.Stable)
 		}
@@ -70,7 +71,7 @@ func TestAGroupBeginsWithAStateThatItWasGiven(t *testing.T) {
 		w.Stop()
 		w.Must(os.Remove(genesisPath(w))) // no longer needed
 		w.Start()
-		u.expect(15)
+		u.expect(7)
 	}
 	t.Run("without a store", func(t *testing.T) { world.Run(t, stopped(nodes(config.Memory, 4)), test) })
 	eachWay(t, stopped(nodes(config.OS, 4)), test)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"bfsd/internal/test/tier"
 	"bfsd/internal/test/world"
 	"bfsd/replica/config"
 	"bfsd/replica/store"
@@ -49,12 +50,14 @@ func TestANodeThatWasDownCatchesUpFromItsLogAndItsPeers(t *testing.T) {
 func TestAGroupThatWasStoppedComesBackWithItsState(t *testing.T) {
 	eachWay(t, servers(config.Disk, 4), func(t *testing.T, w *world.World) {
 		u := newUser(w)
-		u.write(12)
+		u.write(4)
+		u.checkpoint()
+		u.write(1)
 		before := w.AwaitEqual()
 		w.Stop()
 		w.Start()
 		u.write(1)
-		u.expect(13)
+		u.expect(6)
 		if after := w.AwaitEqual(); before.Stable == 0 || after.Executed <= before.Executed {
 			t.Errorf("executed %d before, with checkpoint %d, and %d after", before.Executed, before.Stable, after.Executed)
 		}
@@ -86,6 +89,7 @@ func TestAPrimaryThatIsGoneIsReplaced(t *testing.T) {
 }
 
 func TestAStateThatTheDiskChangedIsFetchedAnew(t *testing.T) {
+	tier.Long(t)
 	for _, tc := range []struct {
 		name, says string
 		change     func(meta *store.Meta, page []byte)
@@ -96,15 +100,15 @@ func TestAStateThatTheDiskChangedIsFetchedAnew(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			eachWay(t, nodes(config.OS, 4), func(t *testing.T, w *world.World) {
 				u, victim := newUser(w), w.Replicas[1]
-				u.write(12)
-				w.AwaitEqual()
+				u.write(4)
+				u.checkpoint()
 				w.Must(victim.Stop())
 				changeCheckpoint(w, victim, tc.change)
 				w.Must(victim.Start())
 				if s := w.AwaitEqual(); s.Stable == 0 {
 					t.Errorf("no stable checkpoint: %+v", s)
 				}
-				u.expect(12)
+				u.expect(4)
 				if tc.name == "a page" && victim.Node().StorageWay() == "tree" { // its start reads only the root
 					await(w, "the page to be repaired", func() bool { return strings.Contains(victim.Log(), "were written elsewhere") })
 				} else if damage := victim.Status().Damage; len(damage) == 0 || !strings.Contains(damage[0], tc.says) {

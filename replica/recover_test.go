@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"testing"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
 	"bfsd/replica/pbft"
@@ -44,6 +45,7 @@ func certificate(t testing.TB) (*epochNode, []byte) {
 }
 
 func TestACertificateIsDecodedAndAChangedOneRefused(t *testing.T) {
+	tier.Long(t)
 	n, b := certificate(t)
 	proof, err := n.disk.decodeProof(certified, b)
 	if err != nil || len(proof) != 3 || !proof[2].Attests(certified) {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -91,6 +92,23 @@ func (u *user) tryToWrite(ctx context.Context, count int) error {
 		defer u.mu.Unlock()
 		u.files = append(u.files, file{made.Object.Ino, content, wrote.(*fsstate.WriteResult).Wcc.After.Mtime})
 		return nil
+	})
+}
+
+// checkpoint orders reads until all replicas have a stored checkpoint with the files. How many
+// batches those took is a matter of chance.
+func (u *user) checkpoint() {
+	u.w.T.Helper()
+	written := wire.Seq(u.w.AwaitEqual().Executed)
+	lags := func(r *world.Replica) bool {
+		stored, _ := r.Node().Driver().States().Newest()
+		return stored.At.Seq < written
+	}
+	await(u.w, "a checkpoint", func() bool {
+		_, err := u.client.Invoke(u.w.Context(), fsstate.EncodeOp(&fsstate.Op{Args: &fsstate.GetAttr{Object: u.root}}), false)
+		u.w.Must(err)
+		u.w.AwaitEqual()
+		return !slices.ContainsFunc(u.w.Replicas, lags)
 	})
 }
 
