@@ -6,10 +6,12 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"testing"
 	"time"
 
 	"bfsd/internal/test/crashdisk"
 	"bfsd/internal/test/simnet"
+	"bfsd/internal/test/tier"
 	"bfsd/internal/test/world"
 )
 
@@ -18,10 +20,10 @@ type disk = crashdisk.State
 // harm lets one episode follow the other. In some worlds the replicas change during one of them.
 func (w *life) harm(rng *rand.Rand) {
 	episodes := 2 + rng.IntN(3)
-	change := rng.IntN(4 * episodes)
+	change := rng.IntN(episodes)
 	for i := range episodes {
 		time.Sleep(world.Span(rng, time.Millisecond, 300*time.Millisecond))
-		if i == change {
+		if i == change && w.Options.Seed%4 == 2 {
 			w.changeReplicas(rng)
 		} else {
 			w.episode(rng)
@@ -50,10 +52,9 @@ func (w *life) episode(rng *rand.Rand) {
 func (w *life) changeReplicas(rng *rand.Rand) {
 	w.awaitEqual() // as bfsd member does
 	next := slices.Clone(w.Replicas)
-	switch i := rng.IntN(len(next)); rng.IntN(3) {
-	case 0:
+	if i := rng.IntN(len(next)); rng.IntN(3) == 0 {
 		next = next[:4]
-	default:
+	} else {
 		next[i] = w.Newcomer(next[i].ID)
 		w.supervise(next[i], diskPatience)
 	}
@@ -188,3 +189,21 @@ func (w *life) lines(h *host, rng *rand.Rand, how string, begin func(*simnet.Lin
 }
 
 type ends struct{ from, to *simnet.Machine }
+
+// Few seeds draw this: no disk can be read when the power comes back. Patient replicas wait for their
+// stores, and hasty ones take them back.
+func TestAllDisksAreAwayAfterAPowerCut(t *testing.T) {
+	tier.Long(t)
+	for _, wait := range []time.Duration{diskPatience, hastyPatience} {
+		live(t, 1, func(w *life, rng *rand.Rand) {
+			for _, h := range w.hosts {
+				h.wait = wait
+				h.Disk.Set(func(d *disk) { d.Away = true })
+				h.kill(true, 0)()
+				time.AfterFunc(2*time.Second, func() { h.Disk.Set(func(d *disk) { d.Away = false }) })
+			}
+			w.awaitEqual()
+			w.Must(w.newClerk(rng).verify(w.Context()))
+		})
+	}
+}

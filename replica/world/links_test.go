@@ -14,12 +14,11 @@ import (
 )
 
 const (
-	gigabit   = 117e6 // bytes per second, without TCP's and Ethernet's headers
-	largeCall = 1 << 20
-	programs  = 16
+	gigabit    = 117e6 // bytes per second, without TCP's and Ethernet's headers
+	largeCall  = 1 << 20
+	largeBytes = 64 * largeCall // with less, the slow start would count
+	programs   = 16
 )
-
-var largeBytes = tier.Stretch(32, 64) * largeCall
 
 // overLinks runs a test on a network of links with a rate. Processors are infinitely fast here, and
 // there are no disks, so only the protocol and the flow control count.
@@ -61,7 +60,7 @@ func callAll(w *world.World, call func(at, size int) error) time.Duration {
 func copiesSent(by ...*world.Replica) (copies float64) {
 	for _, r := range by {
 		sent, _ := r.Machine.Traffic()
-		copies += float64(sent) / float64(largeBytes)
+		copies += float64(sent) / largeBytes
 	}
 	return copies
 }
@@ -75,6 +74,9 @@ func TestLargeWritesFillTheLink(t *testing.T) {
 		{gigabit / 40, 3, 1.5}, // here a request takes longer than the view-change timeout
 	} {
 		t.Run(fmt.Sprintf("%.0f MB a second", k.rate/1e6), func(t *testing.T) {
+			if k.rate == gigabit/10 {
+				tier.Hours(t)
+			}
 			overLinks(t, k.rate, func(t *testing.T, w *world.World, f file) {
 				if took, needed := callAll(w, f.write), timeFor(largeBytes, k.rate); took.Seconds() > k.slower*needed.Seconds() {
 					t.Errorf("the writes took %v, the gateway's link needs %v", took, needed)

@@ -50,6 +50,9 @@ func (w *life) supervise(r *world.Replica, wait time.Duration) {
 			if err := h.Stop(); err != nil && h.Started() && !errors.Is(err, world.ErrFatal) {
 				w.failf("%s: %v", h.Name, err)
 			}
+			if !h.Started() { // what a dead process went on to find in its copy of the disk does not count
+				h.metrics = prometheus.NewRegistry()
+			}
 			time.Sleep(restartAfter)
 			for ctx.Err() == nil && !h.launch() {
 				time.Sleep(10 * time.Millisecond)

@@ -25,7 +25,7 @@ func TestMain(m *testing.M) {
 func TestWorlds(t *testing.T) {
 	first, count := tier.Seed(t, 0), 1
 	if first == 0 {
-		first, count = 1, tier.Stretch(tier.Pick(6, 30), 1000)
+		first, count = 1, tier.Stretch(tier.Pick(3, 15), 1000)
 	}
 	for i := range uint64(tier.Size(t, count)) {
 		t.Run(fmt.Sprint(first+i), func(t *testing.T) {

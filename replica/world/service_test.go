@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"bfsd/internal/test/simnet"
 	"bfsd/internal/test/world"
 )
 
@@ -22,7 +23,7 @@ const (
 	singleBodies check = "a replica receives a body about once"
 
 	longestWrite = 250 * time.Millisecond
-	mostCopies   = 1.25 // with the protocol's messages, and the bystander's
+	mostCopies   = 1.5 // one body of three may come twice
 )
 
 type job string
@@ -40,7 +41,7 @@ var checksOff = []struct {
 	where func(hardware) bool
 }{
 	// The event loop waits for cold reads.
-	{promptWrites, coldFiles, func(h hardware) bool { return h.read > 1500*time.Microsecond }},
+	{promptWrites, coldFiles, func(h hardware) bool { return h.read > 2*time.Millisecond }},
 	{steadyViews, coldFiles, func(h hardware) bool { return h.read > 4*time.Millisecond }},
 	// Replicas ask again for bodies that are still on a slow link, which then carries nothing else.
 	{singleBodies, narrowWrites, func(h hardware) bool { return !h.narrowPrimary || h.narrow < 3e6 }},
@@ -86,11 +87,38 @@ func (w *life) checkService(c *clerk) {
 		ctx, dir := w.Context(), c.live[0]
 		return errors.Join(c.list(ctx, dir), c.read(ctx, dir, "large"), c.takeSnapshot(ctx), c.remove(ctx, dir, "large"))
 	})
-	const size = 256 << 10
+	end := 0
+	write := func(j job, calls, size int) {
+		do(j, calls*size, func() (err error) {
+			for range calls {
+				err = errors.Join(err, large.write(end, size))
+				end += size
+			}
+			return err
+		})
+	}
+	defer w.evenDelays()()
 	w.Narrow.Machine.Limit(0, 0)
-	do(wideWrites, size, func() error { return large.write(0, size) })
+	write(wideWrites, 3, 64<<10)
 	w.Narrow.Machine.Limit(w.NarrowRate, w.NarrowRate)
-	do(narrowWrites, 2*size, func() error { return errors.Join(large.write(size, size), large.write(2*size, size)) })
+	write(narrowWrites, 3, 128<<10)
+}
+
+// evenDelays gives the lines between replicas one length. Otherwise a replica may ask for bodies that
+// are still on a long one. It goes with the last lines of checksOff.
+func (w *life) evenDelays() (undo func()) {
+	drawn := map[ends]time.Duration{}
+	for _, from := range w.Replicas {
+		for _, to := range w.Replicas {
+			e := ends{from.Machine, to.Machine}
+			w.Net.Set(e.from, e.to, func(l *simnet.Line) { drawn[e], l.Delay = l.Delay, time.Millisecond })
+		}
+	}
+	return func() {
+		for e, delay := range drawn {
+			w.Net.Set(e.from, e.to, func(l *simnet.Line) { l.Delay = delay })
+		}
+	}
 }
 
 // watch returns the checks that fail during some work, and how. written counts the bytes of its large

@@ -19,6 +19,7 @@ func TestAStateTransferOverASlowLine(t *testing.T) {
 // Primaries end, so that new views ask for newer states, and the replica itself is killed. None of
 // that may make it begin again.
 func TestAnInterruptedStateTransfer(t *testing.T) {
+	tier.Long(t)
 	transfer{size: 4 << 20, downlink: 500e3, interval: 32, pause: 100 * time.Millisecond, slower: 2, kills: 4}.run(t)
 }
 

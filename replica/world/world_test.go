@@ -16,8 +16,8 @@ import (
 // life is one run: a world, its users, and what goes wrong.
 type life struct {
 	*world.World
-	hosts      []*host // of the replicas and newcomers
-	hostOf     sync.Map
+	hosts      []*host             // of the replicas and newcomers
+	hostOf     sync.Map            // by replica
 	soundLines sync.Map            // as they were before their first fault
 	mounts     []*nfsclient.Client // one at each gateway
 	root       nfs3.FH
@@ -38,7 +38,7 @@ func fork(rng *rand.Rand) *rand.Rand { return rand.New(rand.NewPCG(rng.Uint64(),
 func live(t *testing.T, seed uint64, run func(*life, *rand.Rand)) {
 	w, rng := new(life), rand.New(rand.NewPCG(seed, 0))
 	o := world.Options{Seed: seed, Stopped: true, Node: w.configure}
-	if seed%16 == 0 { // they cost three times as much
+	if seed%31 == 14 { // they cost three times as much
 		o.Replicas = 7
 	}
 	if seed%3 != 1 { // more happens in a second than with the defaults

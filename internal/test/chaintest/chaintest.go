@@ -1,5 +1,5 @@
 // Package chaintest makes valid chains of epochs for tests, without running a cluster. The replicas'
-// addresses are for package simtime.
+// addresses are for package simnet.
 package chaintest
 
 import (

@@ -136,7 +136,7 @@ func (m *Mount) delay(op errorfs.Op) {
 	switch s := &m.drive.state; {
 	case reads(op) && s.Read > 0 && !within(".(*DB).exciseTable"):
 		m.wait(s.Read, false)
-	case flushes(op) && !within(".(*DB).Close"):
+	case flushes(op) && (s.Flush > 0 || s.Stalled) && !within(".(*DB).Close"):
 		m.wait(s.Flush, true)
 	}
 }

@@ -20,13 +20,13 @@ import (
 )
 
 // A file system ages in rounds. In each, all its directories grow together, some earlier files go,
-// and the large file of each directory grows into their gaps. So the inodes of a directory and the
-// blocks of a file lie apart. A checkpoint and a restart take each round to the stores' tables.
+// and the large file of each directory grows between the small ones. So the inodes of a directory
+// and the blocks of a file lie apart. A checkpoint and a restart take each round to the stores' tables.
 const (
 	agedDirs   = 6
-	agedRounds = 3
+	agedRounds = 2
 	agedFiles  = 16       // that a directory gets in a round
-	agedGrowth = 64 << 10 // of a large file in a round
+	agedGrowth = 24 << 10 // of a large file, after every third small one
 )
 
 // Directory has the contents of files by their names. The bytes are shared, and must not be changed.
@@ -109,9 +109,11 @@ func (w *World) ageDirectory(c *nfsclient.Client, root nfs3.FH, name string, fil
 		files[name] = append(files[name], more...)
 		return c.WriteAt(ctx, file.Object, uint64(end), more)
 	}
-	err = grow("large", agedGrowth)
 	for i := 0; i < agedFiles && err == nil; i++ {
 		err = grow(fmt.Sprint(round, "-", i), Span(rand.New(noise), 100, 30_000))
+		if err == nil && i%3 == 1 {
+			err = grow("large", agedGrowth)
+		}
 		if old := fmt.Sprint(round-1, "-", i); err == nil && round > 0 && i%3 == 0 {
 			delete(files, old)
 			_, err = c.Remove(ctx, dir.Object, old)

@@ -2,6 +2,7 @@ package world
 
 import (
 	"bytes"
+	"slices"
 	"testing"
 
 	"bfsd/replica/sim"
@@ -37,6 +38,36 @@ func TestBareNodesRunAnotherService(t *testing.T) {
 		w.Must(err)
 		if s := w.AwaitEqual(); s.View == 0 {
 			t.Error("the dead primary was not replaced")
+		}
+	})
+}
+
+func TestTheAgedFilesExceedMemoryAndLieScattered(t *testing.T) {
+	Run(t, Options{Stopped: true}, func(t *testing.T, w *World) {
+		size := 0
+		for _, dir := range w.Aged {
+			for _, content := range dir {
+				size += len(content)
+			}
+		}
+		if size <= mostMemory {
+			t.Errorf("the %d bytes of files fit into memory", size)
+		}
+		blocks, err := w.Replicas[0].Disk.State().Content.UnsafeGetFileDataBuffer(StoreDir + "/blocks")
+		w.Must(err)
+		pieces, next := 0, 0
+		for page := range slices.Chunk(w.Aged["dir-0"]["large"], 4096) {
+			at := bytes.Index(blocks, page)
+			if at < 0 {
+				t.Fatal("a page is in no block")
+			}
+			if at != next {
+				pieces++
+			}
+			next = at + len(page)
+		}
+		if pieces < agedRounds {
+			t.Errorf("a large file lies in only %d pieces", pieces)
 		}
 	})
 }
