@@ -79,6 +79,13 @@ func (m *mends) rewrite(key []byte, why error) {
 func (w *worker) rewrite(key []byte, why error) {
 	w.writing.Lock()
 	defer w.writing.Unlock()
+	const later = "the pages in a damaged part of the disk cannot be written elsewhere yet"
+	if key != nil { // a repair that fails stops the replica, so a page waits while the disk is away
+		if _, _, err := w.disk.store.Meta(); store.IsUnread(err) {
+			w.log.Warn(later, "replica", w.self, "err", err)
+			return
+		}
+	}
 	wrote, err := uint64(0), store.ErrNotPages
 	switch {
 	case w.disk.keeper != nil:
@@ -94,7 +101,7 @@ func (w *worker) rewrite(key []byte, why error) {
 	var lost LostPage
 	switch {
 	case errors.As(err, &lost): // perhaps the disk is only away for a moment: what it has must stay
-		w.log.Warn("the pages in a damaged part of the disk cannot be written elsewhere yet", "replica", w.self, "err", err)
+		w.log.Warn(later, "replica", w.self, "err", err)
 	case errors.Is(err, store.ErrNotPages):
 		w.disk.store.Condemn(why)
 		w.storeFailed(why)

@@ -20,7 +20,6 @@ import (
 	"bfsd/fsstate"
 	"bfsd/internal/fsservice"
 	"bfsd/internal/test/crashdisk"
-	"bfsd/internal/test/tier"
 	"bfsd/internal/test/world"
 	"bfsd/replica"
 	"bfsd/replica/config"
@@ -66,11 +65,11 @@ const (
 	inTables layout = "tables" // as in a cluster that an earlier release has made
 )
 
-// eachLayout runs a test with both.
-func eachLayout(t *testing.T, test func(*testing.T, *group)) {
+// eachLayout runs a test with both. inTier is the tier of the older one.
+func eachLayout(t *testing.T, inTier func(testing.TB), test func(*testing.T, *group)) {
 	t.Run(string(inBlocks), func(t *testing.T) { withFiles(t, inBlocks, 8, test) })
 	t.Run(string(inTables), func(t *testing.T) {
-		tier.Hours(t)
+		inTier(t)
 		withFiles(t, inTables, tableMiB, test)
 	})
 }
@@ -87,6 +86,13 @@ type group struct {
 // withFiles runs a test with a group whose replicas it starts itself.
 func withFiles(t *testing.T, l layout, mib int, test func(*testing.T, *group)) {
 	o := world.Options{Empty: true, Stopped: true, Gateways: []string{}}
+	o.Node = func(r *world.Replica, o *replica.Options) { // the disks of fill cannot crash
+		fatal := o.Fatal
+		o.Fatal = func(reason string) {
+			r.Disk.Set(func(d *crashdisk.State) { d.Content = crashdisk.New() })
+			fatal(reason)
+		}
+	}
 	world.Run(t, o, func(t *testing.T, w *world.World) { test(t, fill(w, l, mib)) })
 }
 

@@ -67,7 +67,7 @@ func (g *group) keepingPages(fault func(file fsstate.Handle)) {
 // It fails again more than a minute later, which is no worse.
 func TestAMomentWithoutStorageDelaysAWrite(t *testing.T) {
 	tier.Long(t)
-	eachLayout(t, func(t *testing.T, g *group) {
+	eachLayout(t, tier.Long, func(t *testing.T, g *group) {
 		g.keepingPages(func(file fsstate.Handle) {
 			const outage = 2 * time.Second
 			for round, at := range []uint64{3<<20 + 1, 6<<20 + 1} {
@@ -87,7 +87,7 @@ func TestAMomentWithoutStorageDelaysAWrite(t *testing.T) {
 // An operator stops the replicas while no table can be read, and starts them when the storage network works again.
 func TestAStopWithoutStorageLosesNoPage(t *testing.T) {
 	tier.Long(t)
-	eachLayout(t, func(t *testing.T, g *group) {
+	eachLayout(t, tier.Hours, func(t *testing.T, g *group) {
 		g.keepingPages(func(file fsstate.Handle) {
 			onDisks(storageAway, g.Replicas...)
 			if g.callWithin(2*time.Second, &fsstate.Write{Object: file, Offset: 3<<20 + 1, Data: []byte("x")}) == nil {
