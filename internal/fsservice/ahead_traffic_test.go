@@ -44,6 +44,7 @@ func wantReadAhead(w *world.World, f *fsservice.Follower, file fsstate.Handle, p
 
 // A reader of a large file gets most of it from the copy, and always the newest contents.
 func TestAGatewayReadsAhead(t *testing.T) {
+	tier.Long(t)
 	undisturbed(t, func(t *testing.T, w *world.World) {
 		both := []*fsservice.Follower{follower(w, "a"), follower(w, "b")}
 		ctx := w.Context()

@@ -10,6 +10,7 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/internal/fsservice"
+	"bfsd/internal/test/tier"
 	"bfsd/internal/test/world"
 	"bfsd/replica/client"
 	"bfsd/replica/transport"
@@ -30,6 +31,7 @@ func (*fastTime) AfterFunc(d time.Duration, f func()) (stop func()) {
 // A gateway has its first user an hour after its start, and that user only reads. Then the gateway restarts with an earlier clock. The new
 // process must still get promises.
 func TestAGatewayFollowsAfterItsClockWasSetBack(t *testing.T) {
+	tier.Long(t)
 	world.Run(t, backends, func(t *testing.T, w *world.World) {
 		id := w.Identity("a")
 		keys := w.Keyring(id)

@@ -139,6 +139,7 @@ func TestAReplicaSleepsThroughSeveralEpochs(t *testing.T) {
 }
 
 func TestOffersSurviveRestarts(t *testing.T) {
+	tier.Long(t)
 	simulateChanges(t, nil, func(t *testing.T, s *site) {
 		successor := s.newcomer(3)
 		s.plan(4, successor)
@@ -220,6 +221,7 @@ func TestAReplicaMakesNoOfferForALinkThatItMightRefuse(t *testing.T) {
 
 // Its first key file may be read-only, and so still be there.
 func TestAReplicaThatHasLostItsDataHasLostItsKey(t *testing.T) {
+	tier.Long(t)
 	simulateChanges(t, nil, func(t *testing.T, s *site) {
 		m := s.Replicas[2]
 		first := must(readKey(filepath.Join(m.Dir, "key")))(t)

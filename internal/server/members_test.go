@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"bfsd/internal/operator"
+	"bfsd/internal/test/tier"
 	"bfsd/replica/config"
 )
 
@@ -45,6 +46,7 @@ func TestSettingsBelongToTheState(t *testing.T) {
 
 // The replicas restart from a checkpoint that has the gateway, though their files do not.
 func TestAnAddedGatewayServesUntilItIsRemoved(t *testing.T) {
+	tier.Long(t)
 	simulate(t, func(t *testing.T, s *site) {
 		s.start(s.Cluster, 0, 1, 2, 3)
 		op := s.operator("op1")
@@ -97,6 +99,7 @@ func TestANewClusterTakesCommandsBeforeItsLastMachineComes(t *testing.T) {
 // No replica needs a restart or a new cluster.toml to refuse an old key: neither one that was down
 // meanwhile, nor one that has lost its disk. The gateway needs only the new key.
 func TestAReplacedKeyStaysRefused(t *testing.T) {
+	tier.Long(t)
 	simulate(t, func(t *testing.T, s *site) {
 		s.start(s.Cluster, 0, 1, 2, 3)
 		old := s.key("desk")
