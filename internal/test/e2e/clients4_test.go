@@ -239,7 +239,7 @@ func cutOff(t *testing.T, losesGateway int) (comeBack func()) {
 			write := m.run("cat /mnt/told")
 			m.run("echo back >/mnt/own/back")
 			if file := harness.RunScript(t, desk.Guest, fmt.Sprintf("dd if=%s/f%d iflag=direct status=none", desk.mnt, i)); write != "fails" || file != "desk\n" {
-				t.Errorf("machine %d: the write under the lost lock %s, and the file holds %q", i, write, file)
+				t.Errorf("machine %d: the write under the lost lock %s, and the file holds %q\n%s", i, write, file, m.run("cat /mnt/server.log; dmesg | tail"))
 			}
 		}
 	}

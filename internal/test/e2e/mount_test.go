@@ -34,8 +34,9 @@ umount /mnt/plain`)
 
 // inBackground is a script that starts a server in a guest, and waits until it is ready.
 func inBackground(command string) string {
-	return command + ` >/mnt/server.log 2>&1 &
-until grep -qx ready /mnt/server.log; do
+	// By default an idle server wakes a hundred times a second, which is costly in a guest.
+	return "GODEBUG=schedtrace=0 " + command + ` >/mnt/server.log 2>&1 &
+until grep -qsx ready /mnt/server.log; do
   kill -0 $! || { cat /mnt/server.log; exit 1; }
   sleep 0.1
 done

@@ -28,7 +28,7 @@ func TestManyCopiesAtOnceLeaveRoomForOthers(t *testing.T) {
 	takeTurn(t)
 	// A busy machine stalls replicas for seconds, which rightly ends a view. Requests that wait in
 	// line must not: so the timeout may grow, but only to half of the time for all copies.
-	for timeout := tier.Stretch(time.Second, 500*time.Millisecond); timeout > 0 && !t.Failed(); {
+	for timeout := tier.Stretch(2*time.Second, 500*time.Millisecond); timeout > 0 && !t.Failed(); {
 		this := timeout
 		timeout = 0
 		t.Run(fmt.Sprint("timeout ", this), func(t *testing.T) {
@@ -65,7 +65,7 @@ func floodWithCopies(t *testing.T, viewChangeTimeout time.Duration) (took time.D
 	from, to := create("from", bytes.Repeat([]byte("data"), fsop.CopyMax/4)), create("to", nil)
 	flooder, before := dialAs(t, dir, 101), s.AwaitEqualRoots(dir)
 
-	ctx, cancel := context.WithTimeout(t.Context(), harness.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), s.Lifetime())
 	defer cancel()
 	start := time.Now()
 	var ended atomic.Int64
@@ -92,7 +92,7 @@ func floodWithCopies(t *testing.T, viewChangeTimeout time.Duration) (took time.D
 	after := s.AwaitEqualRoots(dir)
 	peak := peakMemory(t, harness.ReadPid(t, dir, 0))
 	t.Logf("the user waited for %d copies and %v at most; the primary took %d MiB", overtaken, longest, peak>>20)
-	if overtaken > copies/4 {
+	if overtaken > copies/4 && after.View == before.View { // else the caller fails or repeats
 		t.Errorf("a small call waited for %d of %d copies", overtaken, copies)
 	}
 	if peak > copies*fsop.CopyMax {

@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -163,6 +164,9 @@ func TestAFullFileSystemNamesTheFewestSnapshots(t *testing.T) {
 		}
 		says(t, run("! cp /mnt/image image 2>&1; : >image; head -c 7M /mnt/image >rest"), "No space left")
 		advice := "by giving up 1 snapshot for ever: bfsd snapshot delete hour0\n"
+		u.await("the replicas to weigh their snapshots", func(all []harness.Replica) bool {
+			return !slices.ContainsFunc(all, func(r harness.Replica) bool { return r.Files == nil || r.Files.Surplus == nil })
+		})
 		says(t, u.bfsd("status"), advice, "bfsd snapshot restore")
 		doctor, _ := u.Command(t.Context(), "doctor", "--config", u.config()).CombinedOutput() // it warns
 		says(t, string(doctor), advice)

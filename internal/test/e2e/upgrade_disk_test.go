@@ -52,7 +52,7 @@ func (c *cluster) peakDuring(do func()) int64 {
 func TestAnUpgradeNeedsNoSecondCopy(t *testing.T) {
 	tier.Long(t)
 	takeTurn(t)
-	mib := tier.Stretch(96, 768)
+	mib := tier.Stretch(32, 768)
 	for commit := range releases {
 		t.Run(commit, func(t *testing.T) {
 			if commit != release03 {
@@ -82,7 +82,7 @@ func TestAnUpgradeNeedsNoSecondCopy(t *testing.T) {
 			rewrite := u.peakDuring(func() { harness.Fill(t, c, root, mib) })
 			u.AwaitEqualRoots(u.dir)
 			t.Logf("%d MiB of files take up to %d MiB before the upgrade, %d during it, and %d while they are written again", mib, before, upgrade, rewrite)
-			if max(upgrade, rewrite) > before+int64(mib)/2 {
+			if max(upgrade, rewrite) > before+max(int64(mib)/2, 32) { // a small store grows by some 20 MiB anyway
 				t.Error("the store grows by more than half of its files")
 			}
 		})

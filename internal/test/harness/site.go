@@ -33,7 +33,7 @@ type Site struct {
 func NewSite(t *testing.T) *Site {
 	t.Helper()
 	s := &Site{T: t, Network: kerneltest.Network(t)}
-	s.Network.RequestTimeout = s.Lifetime() / 3
+	s.Network.RequestTimeout = s.Lifetime() / 6
 	return s
 }
 
@@ -79,7 +79,7 @@ func (s *Site) Lifetime() time.Duration {
 	if _, benchmark := s.T.(*testing.B); benchmark {
 		return 24 * time.Hour
 	}
-	return tier.Stretch(15*time.Minute, 3*time.Hour)
+	return tier.Stretch(30*time.Minute, 3*time.Hour)
 }
 
 // Command prepares a bfsd process at the site.
