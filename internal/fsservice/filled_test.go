@@ -104,6 +104,9 @@ func fill(w *world.World, l layout, mib int) *group {
 		r.Disk.Set(func(d *crashdisk.State) { d.Content = &crashdisk.Disk{MemFS: vfs.NewMem()} })
 	}
 	g, state := &group{w, l}, filled(w.T, fsservice.FirstConfig(w.Cluster), mib).Snapshot()
+	if l == inTables {
+		g.readAtOnce()
+	}
 	at := replica.GenesisRef(w.Cluster, state.Root())
 	proof, err := replica.SignGenesis(w.Cluster, w.Identities, at)
 	w.Must(err)
@@ -112,6 +115,14 @@ func fill(w *world.World, l layout, mib int) *group {
 	w.Must(errors.Join(replica.WriteGenesis(f, proof, state), f.Close()))
 	w.Cluster.Genesis = &config.Genesis{Sequence: uint64(at.Seq), Root: config.Root(at.Root)}
 	return g
+}
+
+// readAtOnce is for tests that repair tables. Pebble then waits under its mutex for a table that
+// another goroutine opens, and simulated time would stand still if that took any.
+func (g *group) readAtOnce() {
+	for _, r := range g.Replicas {
+		r.Disk.Set(func(d *crashdisk.State) { d.Read = 0 })
+	}
 }
 
 func (g *group) genesis() string { return filepath.Join(g.Dir, "genesis") }
