@@ -1,4 +1,4 @@
-# Development tasks of bfsd. `make help` lists them.
+# Development tasks of bfsd. `make help-all` lists them.
 
 SHELL := /bin/bash -o pipefail
 BIN   := bin/bfsd
@@ -18,30 +18,35 @@ RACE := CGO_ENABLED=1
 # The race detector would wait a second at the end of each process, in case another thread is about to report. The tests end hundreds.
 export GORACE ?= atexit_sleep_ms=20
 
-# In these packages no goroutines of ours share memory: the race detector would make the tests up to ten times slower and find nothing.
-# In replica/world it makes goroutines wait so long for each other that simulated time seems to stand still.
-# internal/server gets it in make test-long.
-PLAIN := ./fsstate ./internal/backup ./internal/fsop ./internal/fssim ./internal/server ./internal/snapshots ./replica/pbft ./replica/sim ./replica/world
+# holding lists the packages whose Go files match a pattern.
+holding = $(sort $(patsubst %/,./%,$(dir $(shell grep -rlE --include='*.go' '$(1)' bench cmd deploy fsstate internal nfs replica))))
+PACKAGES = $(call holding,^func (Test|Fuzz))
+E2E := ./internal/test/e2e
 # The tests of these packages build or run programs. Go does not know what those depend on, so it must not reuse results (-count=1).
-# They, too, run without the race detector, but for cmd/bfsd.
-PROGRAMS := ./bench/andrew ./bench/capacity ./bench/null ./deploy ./deploy/helm ./internal/bench/workload ./internal/demo ./internal/test/conformance ./internal/test/e2e ./internal/test/lint
-# The long tests of these packages move so many bytes that the race detector makes each take minutes. They get it in make race.
-BULKY := ./internal/fsservice ./internal/operator ./internal/tree ./replica/client ./replica/internal/treestore ./replica/store
-RACED = $(filter-out $(PLAIN) $(PROGRAMS) ./cmd/bfsd,$(patsubst bfsd/%,./%,$(shell go list ./...)))
+PROGRAMS := ./deploy ./deploy/helm ./cmd/bfsd ./internal/test/conformance ./internal/test/wirediff ./bench/andrew ./bench/capacity ./bench/null \
+	./internal/bench/workload ./internal/demo ./internal/test/lint
+LIBRARIES = $(filter-out $(E2E) $(PROGRAMS),$(PACKAGES))
+# The race detector is for the product's packages with goroutines. Those of replica/sim share nothing, and only one test of fsstate has any.
+# replica/world would take minutes; other packages run its cluster with the detector.
+CONCURRENT = $(call holding,^\s+go \w|\.Go\b|sync\.(RW)?Mutex)
+RACED = ./cmd/bfsd $(filter-out ./bench/% ./internal/test/% ./fsstate ./replica/sim ./replica/world,$(filter $(LIBRARIES),$(CONCURRENT)))
 
 # What the releases have stored, if it lies beside the source tree. Tests open it.
 ifneq ($(wildcard ../shared/released),)
-export BFSD_RELEASED_ee8dc4c ?= $(CURDIR)/../shared/released/data
-export BFSD_RELEASED_22e4d6d ?= $(CURDIR)/../shared/released/22e4d6d/data
-export BFSD_RELEASED_542be88 ?= $(CURDIR)/../shared/released/542be88/data
-export BFSD_RELEASED_c4df344 ?= $(CURDIR)/../shared/released/c4df344/data
+export BFSD_RELEASED ?= $(CURDIR)/../shared/released
 endif
 
 .DEFAULT_GOAL := help
 
-.PHONY: help
-help: ## List the targets
-	@awk 'BEGIN {FS = ":.*## "} /^[a-z-]+:.*## / {printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+FIRST_TARGETS := build install up demo andrew quick test test-long test-hours lint clean help-all
+DESCRIBE := awk 'BEGIN {FS = ":.*\#\# "} /^[a-z-]+:.*\#\# / {printf "  make %-16s %s\n", $$1, $$2}'
+
+.PHONY: help help-all
+help:
+	@for target in $(FIRST_TARGETS); do grep "^$$target:" Makefile; done | $(DESCRIBE)
+
+help-all: ## List the other targets, too: releases, benchmarks, and parts of make test-hours
+	@$(DESCRIBE) Makefile
 
 .PHONY: build
 build: ## Build bin/bfsd, without cgo: that saves a quarter of the first build
@@ -120,79 +125,89 @@ define tier
 endef
 
 .PHONY: test
-test: build ## The tests of every package, with the race detector and, as root, kernel mounts: 8 to 21 minutes
-	$(call tier,test-race test-programs test-plain,.ci/deps)
+test: build ## The tests of every package and, as root, kernel mounts: 8 minutes at first
+	$(call tier,test-programs test-plain,.ci/deps)
 
-# The first tier has fixed seeds, also for the property tests. Only CI=true measures the packages against their budgets, because
-# Go reuses no results with -exec.
-FIRST = RAPID_SEED=1 $(GOTEST) --jsonfile bin/test.$(1).json -- -vet=off $(if $(filter true,$(CI)),-exec "'$(CURDIR)/.ci/timed'")
+# Only CI=true measures the packages' processor time, because Go reuses no results with -exec.
+TIMED = $(if $(filter true,$(CI)),-exec "'$(CURDIR)/.ci/timed'")
+# The first tier has fixed seeds, also for the property tests.
+FIRST = BFSD_TIER= RAPID_SEED=1 $(GOTEST) --jsonfile bin/test.$(1).json -- -vet=off $(TIMED)
 
-.PHONY: test-race test-programs test-plain
-test-race:
-	@$(RACE) $(call FIRST,race) -p 1 -race $(RACED)
-
+.PHONY: test-programs test-plain
 test-programs:
-	@$(call FIRST,programs) -p 1 -count=1 $(PROGRAMS)
+	@$(call FIRST,programs) -p 1 -count=1 $(E2E) $(PROGRAMS)
 
-# Of fsstate, several goroutines use the snapshots and the codec: two tests are for the race detector.
 test-plain:
-	@$(RACE) $(call FIRST,commands) -count=1 -race ./cmd/bfsd; status=$$?; \
-		$(call FIRST,plain) -p 1 $(PLAIN) || status=1; \
-		$(RACE) $(call FIRST,shared) -race -run 'SnapshotsAnswer|ConcurrentUse' ./fsstate ./internal/fsop && exit $$status
+	@$(call FIRST,plain) $(LIBRARIES)
 
 .PHONY: test-long
-test-long: build ## What make test leaves out (package tier), seeds from the commit, the benchmarks' short form and some fuzzers: 25 to 50 minutes
-	$(call tier,long-e2e long-race long-plain long-bulky long-more,.ci/long-deps)
-	for service in fs kv; do $(BIN) sim --service $$service --seeds 1000 --within 90s --from $$((16#$$(git rev-parse --short=7 HEAD || echo 1))) || exit; done
-	@$(MAKE) --no-print-directory bench-quick OBS=bin/observations
-	@.ci/fuzz 5s 1
+test-long: build ## The slow tests, the race detector, new seeds and some fuzzers: 25 minutes
+	$(call tier,long-e2e long-programs long-race long-plain long-more long-random,.ci/long-deps)
 
 # Here a failed test runs once more, alone, unless it found a data race or more than ten failed: on a busy machine real processes
 # can be too slow for a test. Both outcomes are printed. make test-long RERUNS=0 shows which tests depend on that.
 RERUNS ?= 1
-LONG = $(GOTEST) --rerun-fails=$(RERUNS) --rerun-fails-max-failures=10 --rerun-fails-abort-on-data-race --rerun-fails-run-root-test \
-	--jsonfile bin/test-long.$(1).json --packages "$(2)" -- -vet=off -count=1 -timeout 60m -p 1
-WITH_LONG = $(sort $(patsubst %/,%,$(dir $(shell grep -rl --include='*_test.go' '^\s"bfsd/internal/test/tier"' .))))
+TIER := long
+RETRIED = $(GOTEST) --rerun-fails=$(RERUNS) --rerun-fails-max-failures=10 --rerun-fails-abort-on-data-race --rerun-fails-run-root-test \
+	--jsonfile bin/test-$(TIER).$(1).json --packages "$(2)" -- -vet=off -count=1 -timeout $(if $(filter long,$(TIER)),50m,12h) -p 1 $(TIMED)
+# make test-long selects the tests that ask for it. make test-hours runs all.
+ifeq ($(TIER),long)
+LONG = long=$$($(SUITE) long) && BFSD_TIER=long $(call RETRIED,$(1),$(filter $(call holding,tier\.(Long|Pick)),$(2))) -run "$$long"
+else
+LONG = BFSD_TIER=hours $(RETRIED)
+endif
+# Where a test is several times slower than usual, it has the size of the tier below.
+BELOW = BFSD_TIER=$(if $(filter hours,$(TIER)),long)
 
-.PHONY: long-e2e long-race long-plain long-bulky long-more
+.PHONY: long-e2e long-programs long-race test-race long-plain long-more long-random
 long-e2e:
-	@long=$$($(SUITE) long) && $(call LONG,e2e,./internal/test/e2e) -run "$$long"
+	@$(call LONG,e2e,$(E2E))
 
-long-race:
-	@long=$$($(SUITE) long) && $(RACE) $(call LONG,race,$(filter-out $(PLAIN) $(PROGRAMS) $(BULKY),$(WITH_LONG))) -p 2 -race -run "$$long"
+long-programs:
+	@$(call LONG,programs,$(PROGRAMS))
 
 long-plain:
-	@long=$$($(SUITE) long) && $(call LONG,plain,$(filter-out ./internal/test/e2e,$(filter $(PLAIN) $(PROGRAMS),$(WITH_LONG)))) -run "$$long"
+	@$(call LONG,plain,$(LIBRARIES))
 
-long-bulky:
-	@long=$$($(SUITE) long) && $(call LONG,bulky,$(BULKY)) -run "$$long"
+# With several threads, the timers of simulated time crash the race detector (go.dev/issue/78156). It finds races with one, too.
+long-race test-race:
+	@$(BELOW) $(RACE) $(call RETRIED,race,$(RACED)) -race -cpu 1
+	@$(BELOW) $(RACE) $(call RETRIED,shared,./fsstate) -race -run SnapshotsAnswer
+	@BFSD_TIER=long BFSD_RACE=1 $(call RETRIED,raced,$(E2E)) -run 'SentAgainToAnotherReplica|OwnNamesAreLoopback'
 
-# BFSD_EVICT takes every page out of memory after each operation. Faulty replicas need a build tag. Two tests of cmd/bfsd read so much
-# that the race detector would take minutes. Two of internal/test/e2e need it in their replicas.
+# Faulty replicas need a build tag.
 long-more:
-	@BFSD_EVICT=1 $(call LONG,evict,./fsstate) -short -run .
-	@$(RACE) $(call LONG,faulty,./replica) -race -tags byzantine -run 'Faulty|Corrupt|Misbehaviour'
-	@$(RACE) $(call LONG,server,./internal/server) -race -run .
-	@$(call LONG,verdict,./internal/server) -tags byzantine -run 'TestStatusTells'
-	@$(call LONG,large,./cmd/bfsd) -run 'TakeLittleMemory|ChangesOnItsDisk'
-	@BFSD_RACE=1 $(call LONG,raced,./internal/test/e2e) -run 'SentAgainToAnotherReplica|OwnNamesAreLoopback'
+	@$(BELOW) $(call RETRIED,evict,./fsstate) -args -evict
+	@BFSD_TIER=$(TIER) $(call RETRIED,faulty,./replica ./internal/server) -tags byzantine -run 'Faulty|Corrupt|Misbehaviour|StatusTells'
+
+long-random:
+	for service in fs kv; do $(BIN) sim --service $$service --seeds 1000 --within $(if $(filter long,$(TIER)),30s,30m) \
+		--from $$((16#$$(git rev-parse --short=7 HEAD || echo 1))) || exit; done
+	@$(MAKE) --no-print-directory bench-quick OBS=bin/observations
+	@.ci/fuzz $(if $(filter long,$(TIER)),10s 1,1m)
+
+.PHONY: test-hours
+test-hours: build bin/debian.tar ## Every test at its full size, and every fuzzer: hours
+	$(call tier,TIER=hours long-e2e long-programs long-race long-plain long-more long-random,.ci/long-deps fio stress-ng openssh-client)
+
+# The targets with HOURS are parts of make test-hours.
+HOURS := BFSD_REQUIRE_KERNEL_CLIENT=1 BFSD_TIER=hours go test -count=1 -timeout 12h -v
 
 .PHONY: faults
 faults: deps ## The long tests with a kernel mount: faulty replicas, outages and partitions of 4 and 7, a million names, crowds of clients, lost locks
-	BFSD_REQUIRE_KERNEL_CLIENT=1 BFSD_LONG_TESTS=1 go test -tags byzantine -timeout 30m -run 'FaultyReplica' -v ./internal/test/e2e
-	BFSD_REQUIRE_KERNEL_CLIENT=1 BFSD_LONG_TESTS=1 go test -timeout 60m -run 'Outage|Partition|HugeDirectory|FailsOver|MountWaits|StartLate|MountOfFourReplicas|DuringACopy|UpIsMounted|OutliveCrowds|OwnGateways|WasCutOff|AWaitingLock|HasLostALock|OrdinaryPrograms' -v ./cmd/bfsd ./internal/test/e2e
+	$(HOURS) -run 'FaultyReplica|Outage|Partition|HugeDirectory|FailsOver|MountWaits|StartLate|MountOfFourReplicas|DuringACopy|UpIsMounted|OutliveCrowds|OwnGateways|WasCutOff|AWaitingLock|HasLostALock|OrdinaryPrograms' ./cmd/bfsd $(E2E)
 
 .PHONY: race
-race: deps ## The race detector in the benchmarks' tests, in the long tests that move many bytes, and in all processes that tests start on loopback
-	$(RACE) BFSD_RACE=1 go test -race -timeout 60m -run . ./cmd/bfsd ./internal/test/e2e ./bench/... $(BULKY)
+race: deps ## The race detector in the long tests of the programs, and in all processes that they start on loopback
+	$(RACE) BFSD_TIER=long BFSD_RACE=1 go test -race -timeout 2h ./cmd/bfsd $(E2E) ./bench/...
 
 CYCLES ?= 200
 
 .PHONY: crash
 crash: deps ## Kill random sets of replicas, up to all, under load on a kernel mount, CYCLES (200) times; damage every file of a store
-	BFSD_REQUIRE_KERNEL_CLIENT=1 BFSD_CRASH_CYCLES=$(CYCLES) go test -timeout 120m -run 'KillingReplicas' -v ./internal/test/e2e
-	BFSD_LONG_TESTS=1 go test -timeout 120m -run 'Damage|PowerCut|AnyByte' -v ./replica ./replica/store
-	BFSD_LONG_TESTS=1 go test -timeout 120m -run 'DamagedStore|NoSecondCopy' -v ./internal/test/e2e
+	BFSD_SIZE=$(CYCLES) $(HOURS) -run 'KillingReplicas' $(E2E)
+	$(HOURS) -run 'Damage|PowerCut|AnyByte' ./replica ./replica/store
+	$(HOURS) -run 'DamagedStore|NoSecondCopy' $(E2E)
 
 # A bare Debian 12. It stays until make clean.
 bin/debian.tar:
@@ -204,31 +219,33 @@ bin/debian.tar:
 .PHONY: guide
 guide: deps bin/debian.tar ## Follow docs/guide.md word by word on seven Debian machines with systemd and ssh (downloads Debian once)
 	@.ci/deps openssh-client
-	BFSD_REQUIRE_KERNEL_CLIENT=1 BFSD_GUIDE_DEBIAN=$(CURDIR)/bin/debian.tar go test -count=1 -timeout 60m -run '^(TestFirstMount|TestGuide|TestGuideFromThePackage)$$' -v ./deploy
+	$(HOURS) -run '^(TestFirstMount|TestGuide|TestGuideFromThePackage)$$' ./deploy
 
 .PHONY: conformance
 conformance: ## The long form of the conformance tests, on kernel mounts with two kernels: every case, and many random ones (make programs has the rest)
 	@.ci/deps fio stress-ng
-	BFSD_REQUIRE_KERNEL_CLIENT=1 BFSD_LONG_TESTS=1 go test -count=1 -timeout 3h -run . -skip '^TestPrograms$$' -v ./internal/test/conformance
+	$(HOURS) -skip '^TestPrograms$$' ./internal/test/conformance
 
 .PHONY: wirediff
 wirediff: ## Compare the answers of bfsd, Linux knfsd and nfs-ganesha to random NFS calls
 	@.ci/bench-deps
-	BFSD_REQUIRE_KERNEL_CLIENT=1 BFSD_LONG_TESTS=1 go test -count=1 -timeout 10m -v ./internal/test/wirediff
+	$(HOURS) ./internal/test/wirediff
 
 .PHONY: programs
 programs: ## Compare a kernel mount of four replicas with a local file system: git, make, sqlite, tar, rsync, find, fio, stress-ng, and rm -r of 100,000 files
 	@.ci/deps fio stress-ng
-	BFSD_REQUIRE_KERNEL_CLIENT=1 BFSD_LONG_TESTS=1 go test -count=1 -timeout 3h -run '^TestPrograms$$' -v ./internal/test/conformance
+	$(HOURS) -run '^TestPrograms$$' ./internal/test/conformance
 
 .PHONY: quick
-quick: ## The tests of make test that need no kernel mount, without the race detector: up to 3 minutes
+quick: ## The tests of make test that need no root and mount nothing
 	go test -vet=off -short ./...
 
+# The checkers spend much of their time collecting garbage.
 .PHONY: lint
-lint: ## go vet, golangci-lint with staticcheck, and gofumpt, at the versions of .ci/tools/go.mod; the Go API against the last release; the types on other systems
+lint: export GOGC ?= 300
+lint: ## go vet, the linters of .ci/tools/go.mod, the Go API against the last release, the types on other systems
 	go vet ./...
-	go vet -tags byzantine ./replica ./internal/server ./internal/test/e2e
+	go vet -tags byzantine ./replica ./internal/server
 	.ci/api
 	go run ./internal/test/typecheck ./cmd/bfsd darwin/arm64 freebsd/amd64 linux/arm64
 	$(TOOL) golangci-lint run ./...
@@ -240,7 +257,7 @@ fuzz: ## Run every fuzz target for FUZZTIME (5s)
 
 .PHONY: soak
 soak: ## Send damaged calls to the NFS server through its socket for SOAKTIME (5m)
-	BFSD_SOAK=$(SOAKTIME) go test -count 1 -timeout 25h -run '^TestSoak$$' -v ./nfs
+	go test -count 1 -timeout 25h -run '^TestSoak$$' -v ./nfs -soak $(SOAKTIME)
 
 # Each of these takes less than eight minutes on two idle cores. Other programs distort the figures.
 .PHONY: bench
@@ -313,8 +330,8 @@ RECOVERY_MIB ?= 1024
 
 .PHONY: bench-recovery
 bench-recovery: ## Restart a replica with 1 GiB, and transfer 1 GiB to an empty one under load; measure the log's cost (RECOVERY_MIB=64: short)
-	BFSD_REJOIN_MIB=$(RECOVERY_MIB) go test -timeout 60m -run '^$$' -bench 'Recovery' -benchtime 3x ./internal/test/e2e
-	BFSD_REJOIN_MIB=$(RECOVERY_MIB) go test -timeout 60m -run '^$$' -bench 'Load|StateTransfer' -benchtime 3x ./internal/fsservice
+	BFSD_SIZE=$(RECOVERY_MIB) go test -timeout 60m -run '^$$' -bench 'Recovery' -benchtime 3x ./internal/test/e2e
+	BFSD_SIZE=$(RECOVERY_MIB) go test -timeout 60m -run '^$$' -bench 'Load|StateTransfer' -benchtime 3x ./internal/fsservice
 	go test -timeout 60m -run '^$$' -bench 'Checkpoint' ./replica/store
 
 .PHONY: bench-null

@@ -3,6 +3,7 @@ package fsstate
 import (
 	"crypto/sha256"
 	"encoding/binary"
+	"flag"
 	"os"
 	"sync"
 	"testing"
@@ -11,11 +12,11 @@ import (
 	"bfsd/internal/tree"
 )
 
-// evicting says that all tests run with every page evicted after each operation. make test-long does that, too.
-var evicting = os.Getenv("BFSD_EVICT") != ""
+var evicting = flag.Bool("evict", false, "evict every page after each operation, as make test-long does once")
 
 func TestMain(m *testing.M) {
-	if evicting {
+	flag.Parse()
+	if *evicting {
 		betweenCalls = everything.evict
 	}
 	os.Exit(m.Run())
@@ -28,6 +29,9 @@ func keepPages(t *testing.T) {
 	betweenCalls = func(*FS) {}
 	t.Cleanup(func() { betweenCalls = before })
 }
+
+// KeepPages is keepPages for the external tests.
+var KeepPages = keepPages
 
 // everything has the pages of all file systems of the tests, because these load and restore each other's states.
 var everything = warehouse{leaves: map[[32]byte][]byte{}, of: map[weak.Pointer[tree.PageCache]]*tree.Snapshot{}}

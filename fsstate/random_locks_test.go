@@ -184,10 +184,7 @@ func (h *history) countLock(args Args, r *LockResult) {
 
 // TestRandomLocks is TestRandomHistories for locks on few files, so that more of them conflict.
 func TestRandomLocks(t *testing.T) {
-	steps := tier.Pick(10_000, 60_000)
-	if testing.Short() {
-		steps = 10_000
-	}
+	steps := tier.Stretch(10_000, 60_000)
 	const histories = 20
 	counts := map[string]int{}
 	for seed := range uint64(histories) {

@@ -68,7 +68,7 @@ func newHistory(c chooser) *history {
 		Rules: pick(c, "rules", RulesFirst, fsop.RulesData, RulesNewest),
 	}
 	h := &history{chooser: c, fs: New(cfg), model: newModel(cfg), counts: map[string]int{}}
-	if pick(c, "pages leave memory", true, false) && !evicting {
+	if pick(c, "pages leave memory", true, false) && !*evicting {
 		h.stored = new(shelf)
 		h.fs.CachePages(h.stored, 0)
 	}
@@ -402,10 +402,7 @@ func (h *history) stepWhileExporting() {
 // TestRandomHistories runs a long random history against the model. It fails unless every operation has succeeded and there were
 // many different outcomes.
 func TestRandomHistories(t *testing.T) {
-	steps := tier.Pick(10_000, 100_000)
-	if testing.Short() {
-		steps = 10_000
-	}
+	steps := tier.Pick(10_000, tier.Stretch(30_000, 100_000))
 	const histories = 20
 	counts := map[string]int{}
 	for seed := range uint64(histories) {

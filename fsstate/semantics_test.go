@@ -12,7 +12,6 @@ import (
 	"bfsd/fsstate/internal/posix"
 	"bfsd/fsstate/internal/replay"
 	"bfsd/internal/fsop"
-	"bfsd/internal/test/race"
 	"bfsd/internal/test/tier"
 	"bfsd/internal/tree"
 )
@@ -478,15 +477,9 @@ func TestReadDirCookiesAndLimits(t *testing.T) {
 func TestMillionEntries(t *testing.T) {
 	tier.Long(t)
 	keepPages(t) // it has none
-	if testing.Short() {
-		t.Skip("takes seconds")
-	}
 	w := newWorld(t, Config{})
 	root := w.root()
-	n := 1_000_000
-	if race.On {
-		n = 100_000
-	}
+	n := tier.Stretch(100_000, 1_000_000)
 	for i := range n {
 		w.apply(&Create{Dir: root, Name: fmt.Sprint(i)})
 	}

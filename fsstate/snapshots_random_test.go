@@ -18,14 +18,14 @@ import (
 
 // The random histories of random_test.go, beside snapshots that come and go. The model of a snapshot is a copy of the model.
 func TestRandomSnapshots(t *testing.T) {
-	for seed := range tier.Pick[uint64](2, 6) {
+	for seed := range tier.Pick(1, tier.Stretch[uint64](2, 6)) {
 		c := randChooser{rand.New(rand.NewPCG(seed, 2)), t}
 		cfg := Config{Seed: testSeed, Mode: 0o777, Signed: hashSigned, MayHave: modelMayHave, MaxBytes: 1 << 30, MaxInodes: 40, Rules: RulesNewest}
 		if seed%3 == 1 {
 			cfg.Rules = fsop.RulesSnapshots
 		}
 		h := &history{chooser: c, fs: New(cfg), model: newModel(cfg), counts: map[string]int{}, stored: new(shelf)}
-		if !evicting {
+		if !*evicting {
 			h.fs.CachePages(h.stored, 0)
 		}
 		h.handles = []Handle{{Ino: 1, Gen: h.model.nodes[1].attr.Gen}}

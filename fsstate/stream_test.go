@@ -19,9 +19,7 @@ import (
 // anew, which is right only if the lines of all released feature levels stay as they are.
 func TestStreamsOfAllKindsKeepTheirBytes(t *testing.T) {
 	tier.Long(t)
-	if os.Getenv("BFSD_EVICT") != "" {
-		t.Skip("the evicted pages of 80,000 operations would all stay in memory: run it without BFSD_EVICT")
-	}
+	fsstate.KeepPages(t) // the evicted pages of 100,000 operations would all stay in memory
 	const golden = "testdata/streams.golden"
 	var got strings.Builder
 	succeeded := map[fsstate.Kind]bool{}

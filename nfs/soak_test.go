@@ -1,9 +1,11 @@
 package nfs_test
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"log/slog"
@@ -11,7 +13,6 @@ import (
 	"net"
 	"os"
 	"runtime"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -19,6 +20,7 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/internal/nfsclient"
+	"bfsd/internal/test/tier"
 	"bfsd/nfs"
 	"bfsd/nfs/nfs3"
 	"bfsd/nfs/nfstest"
@@ -27,31 +29,7 @@ import (
 	"bfsd/nfs/xdr"
 )
 
-// soakTime returns the duration of TestSoak: BFSD_SOAK, such as "1h", or else a short smoke test.
-func soakTime(t *testing.T) time.Duration {
-	text := os.Getenv("BFSD_SOAK")
-	if text == "" {
-		return 2 * time.Second
-	}
-	d, err := time.ParseDuration(text)
-	if err != nil {
-		t.Fatalf("BFSD_SOAK: %v", err)
-	}
-	return d
-}
-
-// soakSeed returns BFSD_SOAK_SEED, which repeats the streams of an earlier run, or else a random seed.
-func soakSeed(t *testing.T) uint64 {
-	text := os.Getenv("BFSD_SOAK_SEED")
-	if text == "" {
-		return rand.Uint64()
-	}
-	seed, err := strconv.ParseUint(text, 10, 64)
-	if err != nil {
-		t.Fatalf("BFSD_SOAK_SEED: %v", err)
-	}
-	return seed
-}
+var soakTime = flag.Duration("soak", 0, "how long TestSoak runs; by default, the tier decides")
 
 const (
 	soakWorkers = 8
@@ -60,11 +38,11 @@ const (
 	soakFiles   = 400       // open descriptors
 )
 
-// TestSoak sends calls of every procedure to a server for BFSD_SOAK. Most are damaged, and connections are cut, left unread or
+// TestSoak sends calls of every procedure to a server for the time of -soak. Most are damaged, and connections are cut, left unread or
 // closed in the middle. Replies must still follow the RFCs, other clients must be served, the file system must stay consistent,
 // and the server must keep to its limits.
 func TestSoak(t *testing.T) {
-	seed, budget := soakSeed(t), soakTime(t)
+	seed, budget := tier.Seed(t, rand.Uint64()), cmp.Or(*soakTime, tier.Stretch(2*time.Second, 5*time.Minute))
 	g := &group{fs: fsstate.New(fsstate.Config{
 		Seed: fsstate.Seed{1}, Mode: 0o777, MaxBytes: 32 << 20, MaxInodes: 2000, Duplicates: 1000,
 		Exports: []fsstate.Export{{Path: "/"}, {Path: "/squashed", Squash: fsstate.SquashAll, AnonUID: 70}, {Path: "/readonly", ReadOnly: true}},

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"bfsd/internal/test/prereq"
 	"bfsd/replica/auth"
 )
 
@@ -28,8 +29,8 @@ func TestOnlyKeysThatAKubeletOpenedBecomePrivate(t *testing.T) {
 		{"the volume of another group", made, volume, 0o660, stranger, same, stranger, false},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			if os.Geteuid() != 0 && max(test.owner, test.group) == stranger {
-				t.Skip("only root can give files away: run the test as root")
+			if max(test.owner, test.group) == stranger {
+				prereq.Root(t) // to give files away
 			}
 			dir := t.TempDir()
 			path := filepath.Join(dir, test.file)

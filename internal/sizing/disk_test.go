@@ -5,6 +5,7 @@ import (
 
 	"bfsd/internal/doctor"
 	"bfsd/internal/terminal"
+	"bfsd/internal/test/prereq"
 	"bfsd/replica/config"
 )
 
@@ -42,7 +43,7 @@ func TestTheDefaultSizeFitsIntoHalfOfTheDisk(t *testing.T) {
 	}
 	size := sizeOnDisk(dir, 1)
 	if size == 0 {
-		t.Skip("needs 6 GiB free in TMPDIR, and the memory of a replica (docs/limits.md)")
+		prereq.Skip(t, "6 GiB free in TMPDIR, or the memory of a replica", nil)
 	}
 	const slack = 4 << 30 // other tests use the disk, too
 	if need := diskFor(size, LogBytes(&tunables)); need > free/2+slack || need+slack < free/2 {

@@ -165,7 +165,8 @@ func wantPairs(t *testing.T, s *Snapshot, want table) {
 }
 
 func TestATreeThatLeavesMemoryIsLikeOneThatStays(t *testing.T) {
-	for seed := range uint64(tier.Pick(2, 4)) {
+	tier.Long(t)
+	for seed := range uint64(tier.Stretch(2, 4)) {
 		rng, disk, model, tree := rand.New(rand.NewPCG(seed, 0)), newShelf(), New(), New()
 		tree.CachePages(disk.cache(seed % 2 << 18))
 		var since *Snapshot
@@ -223,7 +224,7 @@ func TestWhatTheIndexHasLostIsFoundAndComesFromAPeer(t *testing.T) {
 
 func TestATransferInStepsGoesOnWithAnotherState(t *testing.T) {
 	errCut := errors.New("the link is cut")
-	for seed := range uint64(tier.Pick(1, 6)) {
+	for seed := range uint64(tier.Stretch(1, 6)) {
 		rng, disk, source, tree := rand.New(rand.NewPCG(seed, 2)), newShelf(), New(), New()
 		tree.CachePages(disk.cache(0))
 		var since *Snapshot

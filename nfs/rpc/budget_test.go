@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"bfsd/internal/test/prereq"
 	"bfsd/nfs/xdr"
 )
 
@@ -369,7 +370,7 @@ func TestServer_connectionsAreSharedFairly(t *testing.T) {
 	ts := startServer(t, Limits{Conns: limit, Evict: time.Hour})
 	ctx := testContext(t)
 	if c, err := dialFrom(t, "127.0.0.2", ts.addr); err != nil {
-		t.Skipf("this machine has only one loopback address: %v", err)
+		prereq.Skip(t, "a second loopback address", err)
 	} else if err := echo(ctx, c, nil); err != nil {
 		t.Fatal(err)
 	}

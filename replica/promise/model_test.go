@@ -4,9 +4,9 @@ import (
 	"container/heap"
 	"math/bits"
 	"math/rand/v2"
-	"os"
 	"testing"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/wire"
 )
 
@@ -275,10 +275,7 @@ func (m *model) run(steps int) {
 }
 
 func TestACopyIsNeverBehindWhatOthersKnow(t *testing.T) {
-	seeds, used := uint64(100), 0
-	if os.Getenv("BFSD_LONG_TESTS") != "" {
-		seeds = 10_000
-	}
+	seeds, used := tier.Stretch[uint64](100, 10_000), 0
 	for seed := range seeds {
 		m := newModel(t, seed)
 		m.run(3000)

@@ -12,7 +12,7 @@ import (
 func TestSiegesDelayNobodyForLong(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	for seed := uint64(1); seed <= 20; seed++ {
+	for seed := uint64(1); seed <= tier.Stretch[uint64](8, 20); seed++ {
 		if _, f := Run(Options{Seed: seed, Siege: true, Scenario: KV()}); f != nil {
 			t.Errorf("seed %d: %v", seed, f)
 		}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica"
 	"bfsd/replica/pbft"
 	"bfsd/replica/transfer"
@@ -49,10 +50,8 @@ func TestTracingChangesNothing(t *testing.T) {
 
 // Safety and liveness over a fixed set of seeds, which must also cover each kind of fault.
 func TestSeeds(t *testing.T) {
-	seeds := uint64(300)
-	if testing.Short() {
-		seeds = 20
-	}
+	const enough = 300 // to meet each kind of fault
+	seeds := tier.Pick[uint64](40, enough)
 	sum := Many(context.Background(), Options{Seed: 1, Scenario: KV()}, seeds, 0, func(f *Failure) {
 		if f != nil {
 			t.Error(f)
@@ -70,12 +69,12 @@ func TestSeeds(t *testing.T) {
 		"requests with work": s.Worked, "changes of epoch": s.Epochs, "power cuts in handovers": s.Interrupted,
 		"members that skip an epoch": s.Overslept, "false links": s.FalseLinks,
 	} {
-		if count == 0 && !testing.Short() {
+		if count == 0 && seeds == enough {
 			t.Errorf("in %d runs there were no %s", seeds, what)
 		}
 	}
 	for name, count := range s.AllEpisodes() {
-		if count == 0 && !testing.Short() {
+		if count == 0 && seeds == enough {
 			t.Errorf("in %d runs there was no episode of %s", seeds, name)
 		}
 	}

@@ -107,7 +107,7 @@ func TestWideRunsAreRepeatable(t *testing.T) {
 func TestWideRefusesTimersThatAreTooShort(t *testing.T) {
 	tier.Long(t)
 	o := wideTest(0)
-	o.ViewChangeTimeout = 20 * time.Millisecond
+	o.ViewChangeTimeout, o.Calls = 20*time.Millisecond, tier.Stretch(3, o.Calls)
 	if _, err := o.Run(); err == nil || !strings.Contains(err.Error(), "timers are too short") {
 		t.Errorf("got %v", err)
 	}

@@ -39,10 +39,10 @@ func Installed(t testing.TB, what string, err error) {
 	Skip(t, what, err)
 }
 
-// Root skips the test for other users.
+// Root skips the test for other users. With -short (make quick), root counts as one of them.
 func Root(t testing.TB) {
 	t.Helper()
-	if os.Geteuid() != 0 {
+	if os.Geteuid() != 0 || testing.Short() {
 		Skip(t, "root", nil)
 	}
 }
@@ -60,10 +60,12 @@ func Skip(t testing.TB, what string, cause error) {
 }
 
 // Kernel skips the test if err says that this machine cannot make network namespaces or run kernel clients. With
-// BFSD_REQUIRE_KERNEL_CLIENT it fails the test.
+// BFSD_REQUIRE_KERNEL_CLIENT it fails the test. With -short it always skips.
 func Kernel(t testing.TB, err error) {
 	t.Helper()
 	switch {
+	case testing.Short():
+		Root(t)
 	case err == nil:
 	case os.Getenv("BFSD_REQUIRE_KERNEL_CLIENT") != "":
 		t.Fatal(err)

@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"go/ast"
-	"go/parser"
 	"go/token"
 	"io/fs"
 	"slices"
@@ -13,35 +12,16 @@ import (
 // longTests returns the names of the tests that use package tier. A use outside a test function is an error: make test would skip
 // something that make test-long does not select.
 func longTests(tree fs.FS) (names []string, err error) {
-	err = fs.WalkDir(tree, ".", func(path string, e fs.DirEntry, err error) error {
-		switch {
-		case err != nil:
-			return err
-		case e.IsDir() && path != "." && (strings.HasPrefix(e.Name(), ".") || path == "bin" || path == "bfsd-data"):
-			return fs.SkipDir
-		case !strings.HasSuffix(path, ".go"):
+	err = eachDeclaration(tree, func(files *token.FileSet, decl ast.Decl) error {
+		use := firstUse(decl)
+		if !use.IsValid() {
 			return nil
 		}
-		text, err := fs.ReadFile(tree, path)
-		if err != nil || !strings.Contains(string(text), `"bfsd/internal/test/tier"`) {
-			return err
+		name := testName(decl)
+		if !strings.HasPrefix(name, "Test") {
+			return fmt.Errorf("%v: make test-long cannot tell which test this belongs to: call package tier in the test function", files.Position(use))
 		}
-		files := token.NewFileSet()
-		file, err := parser.ParseFile(files, path, text, parser.SkipObjectResolution)
-		if err != nil {
-			return err
-		}
-		for _, decl := range file.Decls {
-			use := firstUse(decl)
-			if !use.IsValid() {
-				continue
-			}
-			f, ok := decl.(*ast.FuncDecl)
-			if !ok || f.Recv != nil || !strings.HasPrefix(f.Name.Name, "Test") || f.Name.Name == "TestMain" {
-				return fmt.Errorf("%v: make test-long cannot tell which test this belongs to: call package tier in the test function", files.Position(use))
-			}
-			names = append(names, f.Name.Name)
-		}
+		names = append(names, name)
 		return nil
 	})
 	slices.Sort(names)

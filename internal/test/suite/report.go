@@ -13,10 +13,14 @@ import (
 	"bfsd/internal/test/prereq"
 )
 
+// event is a line of go test -json.
+type event struct{ Action, Package, Test, Output string }
+
 // report sums up the events of go test -json.
 type report struct {
 	seconds map[string]float64 // the processor time of each package, as .ci/timed prints it
 	lacking map[string]int     // how many tests were skipped for lack of each thing
+	census  census
 }
 
 func (r *report) readFile(path string) error {
@@ -33,16 +37,17 @@ func (r *report) readFile(path string) error {
 
 func (r *report) read(events io.Reader) error {
 	if r.seconds == nil {
-		r.seconds, r.lacking = map[string]float64{}, map[string]int{}
+		r.seconds, r.lacking, r.census = map[string]float64{}, map[string]int{}, census{}
 	}
 	last := map[[2]string]string{} // what each test has said that it lacks
 	for d := json.NewDecoder(events); ; {
-		var e struct{ Action, Package, Test, Output string }
+		var e event
 		if err := d.Decode(&e); errors.Is(err, io.EOF) {
 			return nil
 		} else if err != nil {
 			return err
 		}
+		r.census.add(e)
 		test := [2]string{e.Package, e.Test}
 		var user, system float64
 		if _, err := fmt.Sscanf(e.Output, "processor time: %f %f", &user, &system); err == nil {

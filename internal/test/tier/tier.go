@@ -39,11 +39,14 @@ func Long(t testing.TB) {
 	}
 }
 
+// TakesHours is the message with which Hours skips.
+const TakesHours = "runs with BFSD_TIER=hours (make test-hours)"
+
 // Hours leaves a test or a subtest to make test-hours. No merge waits for it.
 func Hours(t testing.TB) {
 	t.Helper()
 	if current() < hours {
-		t.Skip("runs with BFSD_TIER=hours (make test-hours)")
+		t.Skip(TakesHours)
 	}
 }
 

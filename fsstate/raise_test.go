@@ -1,5 +1,3 @@
-//go:build bfsd_rules_next
-
 package fsstate
 
 import "testing"
