@@ -40,8 +40,8 @@
 // owner beside the operation, and executes only while that owner holds a lock on the file. The lock
 // is thus its own fencing token: a generation number would need records of clients that hold
 // nothing, and space in stateids that have none. Linux drops a lock's stateid when it is told to
-// recover, and writes on without it for a moment, so writes without a fence wait until its recovery
-// begins. The front end compares its memory with the table every 10 s, to tell the client
+// recover, and writes on without it for a moment, so writes without a fence wait for its
+// recovery. The front end compares its memory with the table every 10 s, to tell the client
 // (holdings.go).
 //
 // A client of version 4 has one name for locks, reservations, renewals and the duplicate-request

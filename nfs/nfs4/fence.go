@@ -17,7 +17,7 @@ type fence struct {
 	releases uint32     // of that record, when the fence was chosen
 }
 
-// recoveryWait is how long writes without a fence wait for a client to begin its recovery. Some clients ignore the flags.
+// recoveryWait is how long writes without a fence wait for a client to take the next step of its recovery. Some clients ignore the flags.
 const recoveryWait = 5 * time.Second
 
 // writeUnder is invoke for a WRITE or a truncation.
@@ -53,15 +53,21 @@ func writeUnder[R fsstate.Result](c *compound, f fence, args fsstate.Args) (R, s
 	return res, errExpired
 }
 
-// holdsBack reports whether a write without a fence must wait. From the moment that Linux sees a flag until its recovery begins, it sends
-// the writes of locked files with the stateid of the open, also one that was just refused.
+// holdsBack reports whether a write without a fence must wait. From the moment that Linux sees a flag, it sends the writes of locked
+// files without the lock's stateid, also one that was just refused. After a restart of the front end, that ends when its recovery
+// begins. After the loss of a lock, it ends only when Linux has opened that file again.
 func (c *compound) holdsBack() bool {
+	cs, cl := &c.s.clients, c.session.client
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	for _, f := range cs.opens.on(c.current.handle.Ino) {
+		if f.client == cl && time.Until(f.recovered) > 0 {
+			return true
+		}
+	}
 	if !c.recovers {
 		return false
 	}
-	c.s.clients.mu.Lock()
-	defer c.s.clients.mu.Unlock()
-	cl := c.session.client
 	if cl.heldBack.IsZero() {
 		cl.heldBack = time.Now()
 	}

@@ -55,7 +55,9 @@ func (c *compound) checkLocks(cl *client) status {
 		for _, b := range missing {
 			if l := b.lock; l.sequence == b.sequence && !l.releasing && b.open.isOpen() { // else the client has changed it meanwhile
 				l.held, l.lost = nil, !b.removed
-				cl.lost = cl.lost || l.lost
+				if l.lost {
+					cl.lost, b.open.recovered = true, time.Now().Add(leaseTime)
+				}
 			}
 		}
 	}

@@ -136,6 +136,26 @@ func TestARefusedWriteDoesNotPassWithTheOpenStateid(t *testing.T) {
 	})
 }
 
+// Linux tests the open, which ends the flag, and opens the file again. Only then does it give the lock up.
+func TestAWriteDoesNotPassWhileLinuxRecoversFromALostLock(t *testing.T) {
+	withTwoMachines(t, func(p *twoMachines) {
+		p.own.cutOff.Store(true)
+		p.goesAfter(time.Minute, 4*time.Minute)
+		p.own.cutOff.Store(false)
+		time.Sleep(10 * time.Second)
+		p.wants("EXPIRED", "WRITE", write(p.lock, 0, "late"))
+		p.laptop.tested(p.open)
+		p.wants("DELAY", "a WRITE after the test", write(p.open, 0, "late"))
+		p.laptop.do(okay, root, creating("other", guarded(modeAttr(0o644))), write(current, 0, "x"))
+		time.Sleep(30 * time.Second) // it has many files
+		p.wants("DELAY", "a truncation before the OPEN", setAttr(anonymous, sizeAttr(0)))
+		again := p.laptop.state(p.file, reopening(&nfsv4.OpenClaim4_CLAIM_FH{}))
+		p.wants("DELAY", "a WRITE that crosses the reply", write(anonymous, 0, "late"))
+		time.Sleep(5 * time.Second)
+		p.wants("OK", "the WRITE of another program", write(again, 0, "x"))
+	})
+}
+
 // The table has one record for adjacent ranges.
 func TestThePartOfALockThatIsNotReclaimedIsReleased(t *testing.T) {
 	withTwoMachines(t, func(p *twoMachines) {
