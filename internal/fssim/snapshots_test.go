@@ -5,11 +5,13 @@ import (
 	"testing"
 
 	"bfsd/fsstate"
+	"bfsd/internal/test/tier"
 	"bfsd/replica/sim"
 )
 
 // `bfsd sim --service snapshots` runs more seeds.
 func TestReplicasAgreeOnSnapshots(t *testing.T) {
+	tier.Long(t)
 	s, done := Snapshots(), map[string]int{}
 	s.Check = func(history []sim.Operation) string {
 		for _, o := range history {

@@ -223,6 +223,7 @@ func TestWhatTheIndexHasLostIsFoundAndComesFromAPeer(t *testing.T) {
 }
 
 func TestATransferInStepsGoesOnWithAnotherState(t *testing.T) {
+	tier.Long(t)
 	errCut := errors.New("the link is cut")
 	for seed := range uint64(tier.Stretch(1, 6)) {
 		rng, disk, source, tree := rand.New(rand.NewPCG(seed, 2)), newShelf(), New(), New()

@@ -211,6 +211,7 @@ func (l *liar) noise(n *node) []wire.Message {
 
 // TestRandomByzantine is TestRandomFaults with f Byzantine replicas, which continue to lie after the other faults end.
 func TestRandomByzantine(t *testing.T) {
+	tier.Long(t)
 	for i := range tier.Stretch((*seedsFlag+3)/4, *seedsFlag) {
 		seed := int64(i) + 1
 		if *seedFlag != 0 {
