@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/testbin"
 )
 
@@ -63,7 +64,7 @@ func TestDocumentedCommandsExist(t *testing.T) {
 	}
 	tried := map[string]bool{}
 	for _, page := range pages(t) {
-		for _, args := range documentedCommands(read(t, page)) {
+		for _, args := range documentedCommands(kit.Read(t, page)) {
 			line := strings.Join(args, " ")
 			if tried[line] {
 				continue
@@ -81,10 +82,10 @@ func TestDocumentedCommandsExist(t *testing.T) {
 
 // Documented commands put private keys outside the source tree, where nobody adds them to git.
 func TestDocumentedCommandsKeepKeysOutOfTheSourceTree(t *testing.T) {
-	compose := regexp.MustCompile(`(?m)^#   `).ReplaceAllString(read(t, "container/compose.yaml"), "")
+	compose := regexp.MustCompile(`(?m)^#   `).ReplaceAllString(kit.Read(t, "container/compose.yaml"), "")
 	texts := map[string]string{"container/compose.yaml": "```sh\n" + compose + "```\n"}
 	for _, page := range pages(t) {
-		texts[page] = read(t, page)
+		texts[page] = kit.Read(t, page)
 	}
 	found := 0
 	for name, text := range texts {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"bfsd/internal/test/kernelclient"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/prereq"
 	"bfsd/internal/test/tier"
 )
@@ -70,10 +71,10 @@ func (d *debian) install(l *lab, files, name, book string) {
 	l.t.Helper()
 	short, _, _ := strings.Cut(name, ".")
 	changes := filepath.Join(files, "changes")
-	l.write(filepath.Join(changes, "etc/hosts"), bookOf(name, book), 0o644)
-	l.write(filepath.Join(changes, "etc/hostname"), short+"\n", 0o644)
-	l.write(filepath.Join(changes, "etc/machine-id"), "", 0o444) // systemd makes one
-	l.write(filepath.Join(changes, "root/.ssh/authorized_keys"), read(l.t, d.key()+".pub"), 0o600)
+	kit.Write(l.t, filepath.Join(changes, "etc/hosts"), bookOf(name, book), 0o644)
+	kit.Write(l.t, filepath.Join(changes, "etc/hostname"), short+"\n", 0o644)
+	kit.Write(l.t, filepath.Join(changes, "etc/machine-id"), "", 0o444) // systemd makes one
+	kit.Write(l.t, filepath.Join(changes, "root/.ssh/authorized_keys"), kit.Read(l.t, d.key()+".pub"), 0o600)
 }
 
 // first returns the command that becomes a machine's first process.

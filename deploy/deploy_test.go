@@ -15,6 +15,7 @@ import (
 	"strings"
 	"testing"
 
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/prereq"
 	"bfsd/internal/test/testbin"
 	"bfsd/internal/test/tier"
@@ -30,11 +31,11 @@ var (
 func TestCommandLinesAreUnderstood(t *testing.T) {
 	var lines [][]string
 	for _, name := range []string{"bfsd-replica@.service", "bfsd-gateway.service"} {
-		for _, m := range execStart.FindAllStringSubmatch(read(t, name), -1) {
+		for _, m := range execStart.FindAllStringSubmatch(kit.Read(t, name), -1) {
 			lines = append(lines, strings.Fields(strings.ReplaceAll(m[1], "%i", "2")))
 		}
 	}
-	for _, m := range command.FindAllStringSubmatch(read(t, "container/compose.yaml"), -1) {
+	for _, m := range command.FindAllStringSubmatch(kit.Read(t, "container/compose.yaml"), -1) {
 		lines = append(lines, strings.Split(strings.ReplaceAll(m[1], `"`, ""), ", "))
 	}
 	if len(lines) != 7 {
@@ -45,7 +46,7 @@ func TestCommandLinesAreUnderstood(t *testing.T) {
 
 // A replica and a gateway on one machine are equally confined, and neither can read the other's key or memory.
 func TestServicesAreApart(t *testing.T) {
-	gateway, replica := read(t, "bfsd-gateway.service"), read(t, "bfsd-replica@.service")
+	gateway, replica := kit.Read(t, "bfsd-gateway.service"), kit.Read(t, "bfsd-replica@.service")
 	user := regexp.MustCompile(`(?m)^User=(.+)$`)
 	users := [2]string{user.FindString(gateway), user.FindString(replica)}
 	if users[0] == "" || users[1] == "" || users[0] == users[1] {
@@ -53,7 +54,7 @@ func TestServicesAreApart(t *testing.T) {
 	}
 	for _, script := range []string{"install", "package/postinst"} {
 		for _, line := range users {
-			if name := strings.TrimPrefix(line, "User="); !regexp.MustCompile(`[= ]` + name + `[ ;]`).MatchString(read(t, script)) {
+			if name := strings.TrimPrefix(line, "User="); !regexp.MustCompile(`[= ]` + name + `[ ;]`).MatchString(kit.Read(t, script)) {
 				t.Errorf("%s makes no user %s", script, name)
 			}
 		}
@@ -75,7 +76,7 @@ func TestUnitsVerify(t *testing.T) {
 	var units []string
 	for _, name := range []string{"bfsd-replica@.service", "bfsd-gateway.service", "bfsd-shutdown.service", "mnt-bfsd.mount"} {
 		unit := filepath.Join(dir, name)
-		text := strings.ReplaceAll(read(t, name), "/usr/local/bin/bfsd", binary)
+		text := strings.ReplaceAll(kit.Read(t, name), "/usr/local/bin/bfsd", binary)
 		if err := os.WriteFile(unit, []byte(text), 0o644); err != nil {
 			t.Fatal(err)
 		}
@@ -109,7 +110,7 @@ func TestImage(t *testing.T) {
 		if out, err := exec.CommandContext(t.Context(), "container/image", binary, file).CombinedOutput(); err != nil {
 			t.Fatalf("making the image: %v\n%s", err, out)
 		}
-		images[i] = []byte(read(t, file))
+		images[i] = []byte(kit.Read(t, file))
 	}
 	if !bytes.Equal(images[0], images[1]) {
 		t.Error("two images of one binary differ")
@@ -132,7 +133,7 @@ func TestImage(t *testing.T) {
 		t.Fatalf("the layer has %d bytes, the manifest says %d", len(layer), manifest.Layers[0].Size)
 	}
 	root := untar(t, layer)
-	if got := root["bfsd"]; !bytes.Equal(got.content, []byte(read(t, binary))) || got.header.Mode != 0o755 {
+	if got := root["bfsd"]; !bytes.Equal(got.content, []byte(kit.Read(t, binary))) || got.header.Mode != 0o755 {
 		t.Error("the layer does not hold the binary, executable")
 	}
 	if got := root["data/"].header; got == nil || got.Uid != 65532 || got.Mode != 0o700 {
@@ -169,13 +170,4 @@ func decode(t *testing.T, b []byte, v any) {
 	if err := json.Unmarshal(b, v); err != nil {
 		t.Fatal(err)
 	}
-}
-
-func read(t *testing.T, name string) string {
-	t.Helper()
-	b, err := os.ReadFile(name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(b)
 }

@@ -15,6 +15,7 @@ import (
 
 	"bfsd/internal/nfsclient"
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/prereq"
 	"bfsd/internal/test/tier"
 )
@@ -34,7 +35,7 @@ func guide(t *testing.T, want map[string]int) map[string][]string {
 	t.Helper()
 	parts := map[string][]string{}
 	for _, page := range guidePages {
-		for _, m := range guideBlock.FindAllStringSubmatch(read(t, page), -1) {
+		for _, m := range guideBlock.FindAllStringSubmatch(kit.Read(t, page), -1) {
 			parts[m[1]] = append(parts[m[1]], m[2])
 		}
 	}
@@ -48,12 +49,12 @@ func guide(t *testing.T, want map[string]int) map[string][]string {
 
 // The test runs every command in the chapters of the guide.
 func TestGuideHasNoOtherCommands(t *testing.T) {
-	text := read(t, "../docs/guide.md")
+	text := kit.Read(t, "../docs/guide.md")
 	begin, end := strings.Index(text, "\n## Four machines"), strings.Index(text, "\n## Keys")
 	if begin < 0 || end < begin {
 		t.Fatal("docs/guide.md has lost the chapters of the guide")
 	}
-	text = text[begin:end] + read(t, "../docs/upgrading.md") + read(t, "../docs/debian.md") + read(t, "../docs/encryption.md")
+	text = text[begin:end] + kit.Read(t, "../docs/upgrading.md") + kit.Read(t, "../docs/debian.md") + kit.Read(t, "../docs/encryption.md")
 	all, marked := len(shBlock.FindAllString(text, -1)), len(guideBlock.FindAllString(text, -1))
 	if all == 0 || all != marked {
 		t.Errorf("of %d blocks of commands in the guide %d are marked to be tested", all, marked)
@@ -155,7 +156,7 @@ func (l *lab) checkErasedKey() {
 // elsewhere returns the line with which the guide prepares a terminal for the commands of other pages.
 func elsewhere(t *testing.T) string {
 	t.Helper()
-	m := regexp.MustCompile("open another terminal in the source tree, and type `([^`]+)`").FindStringSubmatch(read(t, "../docs/guide.md"))
+	m := regexp.MustCompile("open another terminal in the source tree, and type `([^`]+)`").FindStringSubmatch(kit.Read(t, "../docs/guide.md"))
 	if m == nil {
 		t.Fatal("docs/guide.md does not say how to run the commands of other pages")
 	}
@@ -312,7 +313,7 @@ func (l *lab) logs() string {
 			l.t.Fatal(err)
 		}
 		for _, file := range found {
-			all.WriteString("--- " + name + " " + filepath.Base(file) + "\n" + read(l.t, file))
+			all.WriteString("--- " + name + " " + filepath.Base(file) + "\n" + kit.Read(l.t, file))
 		}
 	}
 	out, _, err := l.run(context.WithoutCancel(l.t.Context()), desk, "cat /var/lib/*.log", nil)

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/netlab"
 	"bfsd/internal/test/netns"
 	"bfsd/internal/test/prereq"
@@ -105,19 +106,19 @@ func TestInstallKeepsANewerClusterFile(t *testing.T) {
 		t.Errorf("after the first installation it says:\n%s", out)
 	}
 	installed := c.path("etc/bfsd/cluster.toml")
-	old := read(t, installed)
+	old := kit.Read(t, installed)
 	edited := old + "# edited\n"
-	c.write(installed, edited, 0o644)
+	kit.Write(c.t, installed, edited, 0o644)
 	c.copy(testbin.Bfsd(t))
 	if out := c.installs(true, "replica 0"); !strings.Contains(out, "/etc/bfsd/cluster.toml stays, as it is newer than /root/bfsd/cluster.toml") {
 		t.Errorf("it does not say that the file stays:\n%s", out)
 	}
-	if read(t, installed) != edited {
+	if kit.Read(t, installed) != edited {
 		t.Error("the older cluster.toml has replaced the newer one")
 	}
 	c.copy(filepath.Join(c.cluster, "cluster.toml"))
 	c.installs(true, "replica 0")
-	if read(t, installed) != old {
+	if kit.Read(t, installed) != old {
 		t.Error("a cluster.toml copied to the machine afterwards does not replace the one in use")
 	}
 }
@@ -128,14 +129,14 @@ func TestInstallLeavesAnExistingMountUnit(t *testing.T) {
 	c := newComputer(t)
 	unit := c.path("etc/systemd/system/mnt-bfsd.mount")
 	c.installs(true, "replica 0")
-	if read(t, unit) != read(t, "mnt-bfsd.mount") {
+	if kit.Read(t, unit) != kit.Read(t, "mnt-bfsd.mount") {
 		t.Error("a new machine has another mount unit")
 	}
-	earlier := strings.Replace(read(t, "mnt-bfsd.mount"), "vers=4", "vers=3,nolock,ro", 1)
-	c.write(unit, earlier, 0o644)
+	earlier := strings.Replace(kit.Read(t, "mnt-bfsd.mount"), "vers=4", "vers=3,nolock,ro", 1)
+	kit.Write(c.t, unit, earlier, 0o644)
 	c.copy("mnt-bfsd.mount") // which is newer
 	c.installs(true, "replica 0")
-	if read(t, unit) != earlier {
+	if kit.Read(t, unit) != earlier {
 		t.Error("the upgrade has changed the mount unit")
 	}
 }
@@ -146,7 +147,7 @@ func TestInstallRefusesWhatCannotRunHere(t *testing.T) {
 	c := newComputer(t)
 	c.copy(filepath.Join(c.cluster, "replica-2"))
 	damaged := filepath.Join(c.dir, "other/cluster.toml")
-	c.write(damaged, "version = 1\nreplica = 7\n", 0o644)
+	kit.Write(c.t, damaged, "version = 1\nreplica = 7\n", 0o644)
 	refused := func(args, why string) {
 		t.Helper()
 		if out := c.installs(false, args); !strings.Contains(out, "nothing has changed") || !strings.Contains(out, why) {
@@ -167,7 +168,7 @@ func TestInstallRefusesWhatCannotRunHere(t *testing.T) {
 	c.copy(filepath.Join(c.cluster, "cluster.toml"))
 	c.mustRun(exec.CommandContext(t.Context(), "cp", filepath.Join(c.here, "replica-2/key"), filepath.Join(c.here, "replica-0/key")))
 	refused("replica 0", "is the key of replica 2, not of replica 0")
-	c.write(filepath.Join(c.here, "bfsd"), "\x7fELF of another kind of machine", 0o755)
+	kit.Write(c.t, filepath.Join(c.here, "bfsd"), "\x7fELF of another kind of machine", 0o755)
 	refused("replica 0", "bfsd")
 	for _, i := range []string{"0", "2"} {
 		if _, err := os.Stat(filepath.Join(c.here, "replica-"+i, "key")); err != nil {
@@ -200,8 +201,8 @@ func TestInstallReportsAServiceThatDoesNotRun(t *testing.T) {
 func TestInstallWaitsUntilAReplicaAnswers(t *testing.T) {
 	tier.Long(t)
 	c := newComputer(t)
-	c.write(filepath.Join(c.here, "bfsd"), program("0.3", "sleep 4; exit 1"), 0o755)
-	c.write(c.path("usr/local/bfsd"), read(t, testbin.Bfsd(t)), 0o755)
+	kit.Write(c.t, filepath.Join(c.here, "bfsd"), program("0.3", "sleep 4; exit 1"), 0o755)
+	kit.Write(c.t, c.path("usr/local/bfsd"), kit.Read(t, testbin.Bfsd(t)), 0o755)
 	if out := c.installs(false, "replica 0"); !strings.Contains(out, "bfsd-replica@0 does not run") {
 		t.Errorf("it says:\n%s", out)
 	}
@@ -223,16 +224,16 @@ exec /usr/local/bfsd "$@"
 func TestInstallTellsTheNewerProgram(t *testing.T) {
 	tier.Long(t)
 	c := newComputer(t)
-	c.write(c.path("usr/local/bfsd"), read(t, testbin.Bfsd(t)), 0o755)
+	kit.Write(c.t, c.path("usr/local/bfsd"), kit.Read(t, testbin.Bfsd(t)), 0o755)
 	for _, tt := range []struct {
 		release, copied string
 		replaces        bool
 	}{{"0.9", "2026-06-02", true}, {"0.10", "2026-06-01", true}, {"0.9", "2026-06-01 00:00:00.5", true}, {"0.8", "2026-05-01", false}, {"0.9", "2026-05-01", false}} {
 		text := program(tt.release, ": copied "+tt.copied)
-		c.write(filepath.Join(c.here, "bfsd"), text, 0o755)
+		kit.Write(c.t, filepath.Join(c.here, "bfsd"), text, 0o755)
 		c.sh("a.example", "touch --date='"+tt.copied+"' bfsd/bfsd")
 		out := c.installs(true, "replica 0")
-		if replaced := read(t, c.path("usr/local/bin/bfsd")) == text; replaced != tt.replaces || strings.Contains(out, "/usr/local/bin/bfsd stays") == replaced {
+		if replaced := kit.Read(t, c.path("usr/local/bin/bfsd")) == text; replaced != tt.replaces || strings.Contains(out, "/usr/local/bin/bfsd stays") == replaced {
 			t.Errorf("release %s, copied on %s: replaced %v, want %v:\n%s", tt.release, tt.copied, replaced, tt.replaces, out)
 		}
 	}
@@ -243,8 +244,8 @@ func TestInstallLeavesAFullDiskAsItWas(t *testing.T) {
 	tier.Long(t)
 	c := newComputer(t)
 	c.installs(true, "replica 0")
-	program := read(t, c.path("usr/local/bin/bfsd"))
-	c.write(filepath.Join(c.here, "bfsd"), program+"the next release", 0o755)
+	program := kit.Read(t, c.path("usr/local/bin/bfsd"))
+	kit.Write(c.t, filepath.Join(c.here, "bfsd"), program+"the next release", 0o755)
 	// 4 MiB stay free, beside the 16 that ext4 keeps for itself.
 	if out, exit, err := c.run(t.Context(), "a.example", `sync && fallocate --length $(($(stat --file-system --format '%f * %S' /root) - (20 << 20))) /root/filler`, nil); exit != 0 || err != nil {
 		t.Fatalf("filling the disk: exit code %d, %v: %s", exit, err, out)
@@ -252,7 +253,7 @@ func TestInstallLeavesAFullDiskAsItWas(t *testing.T) {
 	if out := c.installs(false, "replica 0"); !strings.Contains(out, "No space left") || !strings.Contains(out, "/usr/local/bin/bfsd stays as it was") {
 		t.Errorf("it says:\n%s", out)
 	}
-	if read(t, c.path("usr/local/bin/bfsd")) != program {
+	if kit.Read(t, c.path("usr/local/bin/bfsd")) != program {
 		t.Error("the program is another one")
 	}
 	if _, err := os.Stat(c.path("usr/local/bin/bfsd.new")); err == nil {
@@ -263,7 +264,7 @@ func TestInstallLeavesAFullDiskAsItWas(t *testing.T) {
 // Without systemd nothing changes: the key stays beside the script, for a start by other means.
 func TestInstallRefusesAMachineWithoutSystemd(t *testing.T) {
 	c := newComputer(t)
-	c.write(c.path("usr/local/sbin/systemctl"), "#!/bin/sh\necho 'System has not been booted with systemd as init system (PID 1).' >&2\nexit 1\n", 0o755)
+	kit.Write(c.t, c.path("usr/local/sbin/systemctl"), "#!/bin/sh\necho 'System has not been booted with systemd as init system (PID 1).' >&2\nexit 1\n", 0o755)
 	if out := c.installs(false, "replica 0"); !strings.Contains(out, "nothing has changed, because this machine does not run systemd") {
 		t.Errorf("it says:\n%s", out)
 	}
@@ -289,10 +290,10 @@ install -d -o bfsd -g bfsd /var/lib/bfsd && systemctl restart bfsd-replica@0`)
 func TestInstallSurvivesAPowerCut(t *testing.T) {
 	tier.Long(t)
 	c := newComputer(t)
-	key, program, config := read(t, filepath.Join(c.here, "replica-0/key")), program("0.3", ":"), read(t, filepath.Join(c.here, "cluster.toml"))
+	key, program, config := kit.Read(t, filepath.Join(c.here, "replica-0/key")), program("0.3", ":"), kit.Read(t, filepath.Join(c.here, "cluster.toml"))
 	// The real program stays off the disk, which is copied twenty times.
 	c.sh("a.example", "cd "+c.dir+" && mv /root/bfsd/bfsd . && touch /usr/local/bfsd && mount --bind bfsd /usr/local/bfsd")
-	c.write(filepath.Join(c.here, "bfsd"), program, 0o755)
+	kit.Write(c.t, filepath.Join(c.here, "bfsd"), program, 0o755)
 	// Each of these steps is followed by a copy of what the disk has at that moment.
 	cuts := filepath.Join(c.dir, "cuts")
 	if err := os.Mkdir(cuts, 0o755); err != nil {
@@ -307,7 +308,7 @@ func TestInstallSurvivesAPowerCut(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		c.write(c.path("usr/local/sbin/"+step), fmt.Sprintf("#!/bin/sh\n%s \"$@\" || exit\n[ \"$1\" != show ] || exit 0\ncp --sparse=always %s \"$(mktemp %s/%s.XXXXXX)\"\n", original, c.disk, cuts, step), 0o755)
+		kit.Write(c.t, c.path("usr/local/sbin/"+step), fmt.Sprintf("#!/bin/sh\n%s \"$@\" || exit\n[ \"$1\" != show ] || exit 0\ncp --sparse=always %s \"$(mktemp %s/%s.XXXXXX)\"\n", original, c.disk, cuts, step), 0o755)
 	}
 	c.mustRun(exec.CommandContext(t.Context(), "sync", "--file-system", c.here))
 	installed := func(root, name string, versions ...string) bool {
@@ -332,7 +333,7 @@ func TestInstallSurvivesAPowerCut(t *testing.T) {
 			}
 			has := installed(root, "usr/local/bin/bfsd", programs...)
 			has = installed(root, "etc/bfsd/cluster.toml", configs...) && has
-			has = installed(root, "etc/systemd/system/bfsd-replica@.service", read(t, "bfsd-replica@.service")) && has
+			has = installed(root, "etc/systemd/system/bfsd-replica@.service", kit.Read(t, "bfsd-replica@.service")) && has
 			if !has && (len(programs) > 1 || strings.HasPrefix(filepath.Base(image), "systemctl")) {
 				t.Errorf("after a power cut at %s an installed file is missing", filepath.Base(image))
 			}
@@ -343,8 +344,8 @@ func TestInstallSurvivesAPowerCut(t *testing.T) {
 	c.installs(true, "replica 0")
 	examine([]string{program}, []string{config}, 10)
 
-	c.write(filepath.Join(c.here, "bfsd"), program+"the next release", 0o755)
-	c.write(filepath.Join(c.here, "cluster.toml"), config+"# the next one\n", 0o644)
+	kit.Write(c.t, filepath.Join(c.here, "bfsd"), program+"the next release", 0o755)
+	kit.Write(c.t, filepath.Join(c.here, "cluster.toml"), config+"# the next one\n", 0o644)
 	c.installs(true, "replica 0")
 	examine([]string{program, program + "the next release"}, []string{config, config + "# the next one\n"}, 8)
 }
@@ -353,9 +354,9 @@ func TestInstallSurvivesAPowerCut(t *testing.T) {
 func TestThePackageUpgradesAnInstalledReplica(t *testing.T) {
 	tier.Long(t)
 	c := newComputer(t)
-	released := read(t, testbin.Bfsd(t))
+	released := kit.Read(t, testbin.Bfsd(t))
 	old := released + "the old release"
-	c.write(filepath.Join(c.here, "bfsd"), old, 0o755)
+	kit.Write(c.t, filepath.Join(c.here, "bfsd"), old, 0o755)
 	c.installs(true, "replica 0")
 	runs := func(want, when string) {
 		t.Helper()

@@ -22,6 +22,7 @@ import (
 
 	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/kernelclient/kerneltest"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/netlab"
 )
 
@@ -124,14 +125,14 @@ func (l *lab) install(h *labHost, book string) {
 			l.mustRun(exec.CommandContext(l.t.Context(), "cp", "-a", from+"/.", mine))
 		}
 	}
-	l.write(filepath.Join(h.files, "etc/hosts"), bookOf(h.name, book), 0o644)
-	l.write(filepath.Join(h.files, "etc/hostname"), h.name+"\n", 0o644)
-	l.write(filepath.Join(h.files, "usr/local/sbin/systemctl"), read(l.t, "testdata/systemctl"), 0o755)
+	kit.Write(l.t, filepath.Join(h.files, "etc/hosts"), bookOf(h.name, book), 0o644)
+	kit.Write(l.t, filepath.Join(h.files, "etc/hostname"), h.name+"\n", 0o644)
+	kit.Write(l.t, filepath.Join(h.files, "usr/local/sbin/systemctl"), kit.Read(l.t, "testdata/systemctl"), 0o755)
 	if err := os.Symlink("systemctl", filepath.Join(h.files, "usr/local/sbin/journalctl")); err != nil {
 		l.t.Fatal(err)
 	}
 	if l.debian != nil {
-		l.write(filepath.Join(h.files, "etc/ssh/ssh_config"), l.debian.sshConfig(), 0o644)
+		kit.Write(l.t, filepath.Join(h.files, "etc/ssh/ssh_config"), l.debian.sshConfig(), 0o644)
 	}
 }
 
@@ -159,7 +160,7 @@ func (l *lab) boot(h *labHost) {
 		l.t.Fatalf("%s does not boot: %v: %s%s", h.name, err, said, &errs)
 	}
 	children := fmt.Sprintf("/proc/%d/task/%d/children", h.holder.Process.Pid, h.holder.Process.Pid)
-	if h.init, err = strconv.Atoi(strings.TrimSpace(read(l.t, children))); err != nil {
+	if h.init, err = strconv.Atoi(strings.TrimSpace(kit.Read(l.t, children))); err != nil {
 		l.t.Fatalf("the first process of %s: %v", h.name, err)
 	}
 }
@@ -213,7 +214,7 @@ func (l *lab) prepareDesk(book string) {
 	script.WriteString("mkdir -p /usr/local/bin /usr/local/sbin\ncat > /usr/local/sbin/systemctl\nchmod 755 /usr/local/sbin/systemctl\nln -s systemctl /usr/local/sbin/journalctl\n")
 	fmt.Fprintf(&script, "cat > /etc/hosts <<'END'\n%sEND\n", bookOf(desk, book))
 	var out bytes.Buffer
-	exit, err := l.guest.Exec(l.t.Context(), kernelclient.Job{Args: []string{"sh", "-euc", script.String()}, Stdin: []byte(read(l.t, "testdata/systemctl"))}, &out, &out)
+	exit, err := l.guest.Exec(l.t.Context(), kernelclient.Job{Args: []string{"sh", "-euc", script.String()}, Stdin: []byte(kit.Read(l.t, "testdata/systemctl"))}, &out, &out)
 	if err != nil || exit != 0 {
 		l.t.Fatalf("preparing %s: %v, exit code %d: %s", desk, err, exit, &out)
 	}
@@ -265,16 +266,6 @@ func (h *labHost) command(ctx context.Context, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "nsenter", append([]string{"--target", strconv.Itoa(h.init), "--mount", "--pid", "--net", "--"}, args...)...)
 	cmd.Env = []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/root"}
 	return cmd
-}
-
-func (l *lab) write(path, text string, mode os.FileMode) {
-	l.t.Helper()
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		l.t.Fatal(err)
-	}
-	if err := os.WriteFile(path, []byte(text), mode); err != nil {
-		l.t.Fatal(err)
-	}
 }
 
 func (l *lab) mustRun(cmd *exec.Cmd) {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/prereq"
 )
 
@@ -41,7 +42,7 @@ func checkLinks(t *testing.T, pages []string) {
 	t.Helper()
 	links := 0
 	for _, page := range pages {
-		for _, m := range pageLink.FindAllStringSubmatch(codeBlock.ReplaceAllString(read(t, page), ""), -1) {
+		for _, m := range pageLink.FindAllStringSubmatch(codeBlock.ReplaceAllString(kit.Read(t, page), ""), -1) {
 			if strings.Contains(m[1], "://") {
 				continue
 			}
@@ -53,7 +54,7 @@ func checkLinks(t *testing.T, pages []string) {
 			}
 			if found, err := filepath.Glob(target); err != nil || len(found) != 1 {
 				t.Errorf("%s links to %s, which does not exist", page, m[1])
-			} else if anchor != "" && !anchors(read(t, target))[anchor] {
+			} else if anchor != "" && !anchors(kit.Read(t, target))[anchor] {
 				t.Errorf("%s links to %s, but %s has no such heading", page, m[1], target)
 			}
 		}

@@ -104,11 +104,11 @@ func (w workstation) run(user uint32, script string) string {
 	// Daemons would keep a pipe open.
 	const shell = `cd; log=$(mktemp); sh -euc "$0" >"$log" 2>&1; code=$?; cat "$log"; exit $code`
 	job := kernelclient.Job{Args: []string{"sh", "-c", shell, script}, UID: user, GID: user, Stdin: bytes.Repeat([]byte(vaultPassword+"\n"), 2)}
-	var out bytes.Buffer
-	if exit, err := w.guest.Exec(ctx, job, &out, &out); err != nil || exit != 0 {
-		w.t.Fatalf("%s\n%v, exit code %d:\n%s", script, err, exit, &out)
+	out, err := w.guest.Output(ctx, job)
+	if err != nil {
+		w.t.Fatalf("%s\n%v", script, err)
 	}
-	return strings.TrimSpace(out.String())
+	return strings.TrimSpace(out)
 }
 
 // types runs a script as the user. It must succeed.

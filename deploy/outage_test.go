@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"testing"
 	"time"
+
+	"bfsd/internal/test/kit"
 )
 
 // After a power cut, the machines may come back in any order and days apart. No unit gives up meanwhile: systemd's defaults are
@@ -18,12 +20,12 @@ func TestUnitsOutlastAnOutage(t *testing.T) {
 		"mnt-bfsd.mount":        {"TimeoutSec=infinity"},
 	} {
 		for _, line := range lines {
-			if !regexp.MustCompile("(?m)^" + line + "$").MatchString(read(t, unit)) {
+			if !regexp.MustCompile("(?m)^" + line + "$").MatchString(kit.Read(t, unit)) {
 				t.Errorf("%s has no line %s", unit, line)
 			}
 		}
 	}
-	retry := regexp.MustCompile(`(?m)^Options=.*\bretry=(\d+)`).FindStringSubmatch(read(t, "mnt-bfsd.mount"))
+	retry := regexp.MustCompile(`(?m)^Options=.*\bretry=(\d+)`).FindStringSubmatch(kit.Read(t, "mnt-bfsd.mount"))
 	if retry == nil {
 		t.Fatal("mnt-bfsd.mount tries for two minutes")
 	}

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/prereq"
 )
 
@@ -55,7 +56,7 @@ func (c *shippedCluster) startPrometheus() *promServer {
 	c.t.Helper()
 	dir := c.t.TempDir()
 	for _, name := range []string{"prometheus.yml", "alerts.yml"} {
-		text := exampleHosts.Replace(speedUp(c.t, read(c.t, "prometheus/"+name)))
+		text := exampleHosts.Replace(speedUp(c.t, kit.Read(c.t, "prometheus/"+name)))
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			c.t.Fatal(err)
 		}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 )
 
@@ -26,7 +27,7 @@ func TestReleaseIsReproducible(t *testing.T) {
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Fatalf("make release: %v\n%s", err, out)
 		}
-		binaries[i] = []byte(read(t, filepath.Join(tree, "bin/release/bfsd")))
+		binaries[i] = []byte(kit.Read(t, filepath.Join(tree, "bin/release/bfsd")))
 		if bytes.Contains(binaries[i], []byte(tree)) {
 			t.Errorf("the release names the directory that it was built in, %s", tree)
 		}

@@ -11,6 +11,7 @@ import (
 
 	"bfsd/internal/nfsclient"
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/netns"
 	"bfsd/internal/test/prereq"
 	"bfsd/internal/test/testbin"
@@ -72,7 +73,7 @@ func (c *shippedCluster) launch(program string, args, env []string) *harness.Ser
 
 func (c *shippedCluster) startUnit(file, instance, program string, env ...string) *harness.Server {
 	c.t.Helper()
-	unit := read(c.t, file)
+	unit := kit.Read(c.t, file)
 	here := strings.NewReplacer("%i", instance, "/etc/bfsd", c.dir, "/var/lib/bfsd", c.dir)
 	args := strings.Fields(execStart.FindStringSubmatch(unit)[1])
 	for i := range args {

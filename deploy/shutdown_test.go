@@ -11,6 +11,7 @@ import (
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/kernelclient/kerneltest"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/prereq"
 	"bfsd/internal/test/testbin"
 	"bfsd/internal/test/tier"
@@ -166,7 +167,7 @@ func (m *systemdMachine) checkSaved(files ...string) {
 	m.t.Helper()
 	archive := filepath.Join(m.t.TempDir(), "backup.tar")
 	m.site.Run("export", "--config", m.config(), "--key", filepath.Join(m.cluster, "backup-101/key"), "--output", archive)
-	saved := untar(m.t, []byte(read(m.t, archive)))
+	saved := untar(m.t, []byte(kit.Read(m.t, archive)))
 	for _, file := range files {
 		if got := string(saved["bfsd-backup/files/"+file].content); got != "saved\n" {
 			m.t.Errorf("the last write to %s is lost: it holds %q", file, got)

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"bfsd/internal/nfsclient"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/netns"
 	"bfsd/internal/test/prereq"
 	"bfsd/internal/test/tier"
@@ -20,7 +21,7 @@ import (
 func TestFirstCommandsOfTheReadme(t *testing.T) {
 	tier.Long(t)
 	prereq.Kernel(t, netns.Available())
-	commands := shellBlock.FindAllStringSubmatch(read(t, "../README.md"), 2)
+	commands := shellBlock.FindAllStringSubmatch(kit.Read(t, "../README.md"), 2)
 	if len(commands) != 2 || !strings.Contains(commands[0][1], " URL ") || !strings.HasPrefix(commands[1][1], "mount ") {
 		t.Fatalf("the README does not begin with a command that builds and runs, and one that mounts: %q", commands)
 	}

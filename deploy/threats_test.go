@@ -7,18 +7,20 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"bfsd/internal/test/kit"
 )
 
 // Every guard in TESTING.md names at least one test, and every named test exists. .ci/mutate removes each guard, to show that a test
 // fails without it.
 func TestEveryGuardHasATest(t *testing.T) {
-	_, guards, found := strings.Cut(read(t, "../TESTING.md"), "\n## Guards")
+	_, guards, found := strings.Cut(kit.Read(t, "../TESTING.md"), "\n## Guards")
 	if !found {
 		t.Fatal("TESTING.md has no chapter of guards")
 	}
 	guards, _, _ = strings.Cut(guards, "\n## ")
 	named := regexp.MustCompile("`([a-z0-9/]+)\\.(Test\\w+)`")
-	removed := read(t, "../.ci/mutate")
+	removed := kit.Read(t, "../.ci/mutate")
 	rows, tests := 0, map[string]string{} // by package: the text of its tests
 	for line := range strings.Lines(guards) {
 		cells := strings.Split(strings.Trim(strings.TrimSpace(line), "|"), "|")

@@ -14,14 +14,9 @@ import (
 
 // twin returns a file system with the same state.
 func (h *history) twin() *FS {
-	fs := New(Config{})
 	s := h.fs.Snapshot()
 	defer s.Release()
-	if err := fs.Load(func(yield func(key, value []byte) bool) {
-		_ = s.Diff(nil, func(key, value []byte) error { yield(key, value); return nil })
-	}); err != nil {
-		h.fatalf("%v", err)
-	}
+	fs := h.load(s)
 	fs.members.Signed, fs.members.MayHave = h.fs.members.Signed, h.fs.members.MayHave
 	return fs
 }

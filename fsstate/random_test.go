@@ -315,9 +315,7 @@ func (h *history) list(cred Cred, a *ReadDir) {
 		}
 	}
 	all := map[string]uint64{".": d.attr.Ino, "..": d.parent}
-	for name, ino := range d.entries {
-		all[name] = ino
-	}
+	maps.Copy(all, d.entries)
 	if dd := cmp.Diff(all, left); dd != "" {
 		h.fatalf("listing of %v (-model +file system):\n%s", a.Dir, dd)
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"bfsd/fsstate"
+	"bfsd/internal/test/kit"
 	"bfsd/nfs"
 	"bfsd/nfs/nfs3"
 	"bfsd/nfs/nfstest"
@@ -103,7 +104,7 @@ func sent(t *testing.T, nc net.Conn, proc nfs3.Proc, args nfs3.Message) nfs3.Sta
 // newer sends a WRITE through a front end, followed by newer ones until the state has forgotten its reply.
 func (e *env) newer(f nfs3.FH, write *nfs3.WriteArgs) {
 	e.t.Helper()
-	if s := sent(e.t.(*testing.T), rawDial(e.t, e.addr), nfs3.ProcWrite, write); s != nfs3.OK {
+	if s := sent(e.t.(*testing.T), kit.DialRaw(e.t, e.addr), nfs3.ProcWrite, write); s != nfs3.OK {
 		e.t.Fatalf("retransmitted through another front end: %v", s)
 	}
 	for range 1000 {
@@ -159,7 +160,7 @@ func TestAWriteOfAFrontEndThatWasCutOffUndoesNothing(t *testing.T) {
 		}
 	})
 	f, write := first.shared()
-	late := rawDial(t, first.addr)
+	late := kit.DialRaw(t, first.addr)
 	send(t, late, encoded(nfs3.ProcWrite, write))
 	<-arrived
 	second.newer(f, write)
@@ -176,7 +177,7 @@ func TestAWriteOfAFrontEndThatWasCutOffUndoesNothing(t *testing.T) {
 func TestAWriteWhoseSecondHalfComesLateUndoesNothing(t *testing.T) {
 	first, second := frontEnds(t, ticker(), holdNothing)
 	f, write := first.shared()
-	late := rawDial(t, first.addr)
+	late := kit.DialRaw(t, first.addr)
 	if s := sent(t, late, nfs3.ProcGetAttr, &nfs3.HandleArgs{Object: f}); s != nfs3.OK {
 		t.Fatal(s)
 	}
@@ -264,7 +265,7 @@ func TestAProgramStartedAgainIsNotGivenOldAnswers(t *testing.T) {
 	create := encoded(nfs3.ProcCreate, &nfs3.CreateArgs{Where: nfs3.DirOpArgs{Dir: e.root, Name: "order"}, Mode: nfs3.Guarded})
 	create[7]++ // the last byte of the transaction id
 	for i := range 3 {
-		program := rawDial(t, e.addr)
+		program := kit.DialRaw(t, e.addr)
 		if s := sent(t, program, nfs3.ProcGetAttr, &nfs3.HandleArgs{Object: e.root}); s != nfs3.OK {
 			t.Fatal(s)
 		}
@@ -321,7 +322,7 @@ func TestAStandbyThatWasFrozenUndoesNothing(t *testing.T) {
 	asked.answered(t)
 	asleep.Store(true)
 
-	late := rawDial(t, l.Addr().String())
+	late := kit.DialRaw(t, l.Addr().String())
 	send(t, late, encoded(nfs3.ProcWrite, write))
 	second.newer(f, write)
 	close(frozen.goOn)
@@ -353,7 +354,7 @@ func TestAFrontEndNoticesNewRulesSoon(t *testing.T) {
 	time.Sleep(200 * time.Millisecond) // twice as long as calls may go without arrivals
 	create := encoded(nfs3.ProcCreate, &nfs3.CreateArgs{Where: nfs3.DirOpArgs{Dir: e.root, Name: "order"}, Mode: nfs3.Guarded})
 	for i := range 2 {
-		program := rawDial(t, e.addr)
+		program := kit.DialRaw(t, e.addr)
 		if s := sent(t, program, nfs3.ProcGetAttr, &nfs3.HandleArgs{Object: e.root}); s != nfs3.OK {
 			t.Fatal(s)
 		}

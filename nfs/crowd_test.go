@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"bfsd/internal/nfsclient"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 	"bfsd/nfs"
 	"bfsd/nfs/nfs3"
@@ -43,7 +44,7 @@ func TestThousandClients(t *testing.T) {
 		ask = append(ask, call...)
 	}
 	for range slow {
-		nc := rawDial(t, e.addr)
+		nc := kit.DialRaw(t, e.addr)
 		if err := nc.SetReadBuffer(64 << 10); err != nil {
 			t.Fatal(err)
 		}

@@ -12,6 +12,8 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/internal/nfsclient"
+	"bfsd/internal/test/kit"
+	"bfsd/internal/test/simnet"
 	"bfsd/nfs"
 	"bfsd/nfs/nfs3"
 )
@@ -45,19 +47,6 @@ func (d *downlink) Invoke(ctx context.Context, op *fsstate.Op) (fsstate.Result, 
 	}
 }
 
-// pipes is a listener for connections within the process.
-type pipes chan net.Conn
-
-func (p pipes) Accept() (net.Conn, error) {
-	if nc, ok := <-p; ok {
-		return nc, nil
-	}
-	return nil, net.ErrClosed
-}
-
-func (pipes) Close() error   { return nil }
-func (pipes) Addr() net.Addr { return &net.TCPAddr{} }
-
 // A client reads ahead: Linux before version 5.4 up to fifteen megabytes, macOS sixteen calls. A gateway's link may need more than
 // ReadTimeout for all of that. If the last calls were put off, their results would arrive in vain, in front of those to the
 // repeated calls, and the client would never get them.
@@ -66,9 +55,11 @@ func TestReadingAheadOverASlowLink(t *testing.T) {
 		const calls, size = 15, 1 << 20
 		backend := &downlink{Backend: nfs.NewLocal(fsstate.New(fsstate.Config{Mode: 0o777}), time.Now), rate: 250_000}
 		server := nfs.NewServer(backend, nfs.Config{Log: slog.New(slog.DiscardHandler)})
-		near, far := net.Pipe()
-		l := make(pipes, 1)
-		l <- far
+		const addr = "192.0.2.1:2049"
+		network := simnet.New()
+		l := network.Listen(addr)
+		near, err := network.Dial(t.Context(), addr)
+		kit.Must(t, err)
 		served := make(chan error)
 		go func() { served <- server.Serve(l) }()
 		c := nfsclient.New(near).As(0, 0)
@@ -103,7 +94,7 @@ func TestReadingAheadOverASlowLink(t *testing.T) {
 			t.Errorf("it took %v, the link needs a minute", took)
 		}
 		c.Close()
-		close(l)
+		l.Close()
 		server.Close()
 		if err := <-served; !errors.Is(err, nfs.ErrServerClosed) && !errors.Is(err, net.ErrClosed) {
 			t.Errorf("serving: %v", err)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"bfsd/internal/nfsclient"
+	"bfsd/internal/test/kit"
 	"bfsd/nfs"
 	"bfsd/nfs/mount"
 	"bfsd/nfs/nfs3"
@@ -30,19 +31,6 @@ func record(words ...uint32) []byte {
 // callTo encodes a call with AUTH_NONE.
 func callTo(prog, vers, proc uint32, args ...uint32) []byte {
 	return record(append([]uint32{0x11223344, 0, 2, prog, vers, proc, 0, 0, 0, 0}, args...)...)
-}
-
-func rawDial(t testing.TB, addr string) *net.TCPConn {
-	t.Helper()
-	nc, err := net.Dial("tcp", addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { nc.Close() })
-	if err := nc.SetDeadline(time.Now().Add(20 * time.Second)); err != nil {
-		t.Fatal(err)
-	}
-	return nc.(*net.TCPConn)
 }
 
 // Valid RPC for something that is not served gets the error of RFC 5531 §9.
@@ -76,7 +64,7 @@ func TestHostile_answered(t *testing.T) {
 		{"SUCCESS/UMNT with arguments and more", callTo(mount.Program, 3, 3, 0, 1), accepted(0)},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			nc := rawDial(t, e.addr)
+			nc := kit.DialRaw(t, e.addr)
 			for range 2 { // the connection stays open
 				if _, err := nc.Write(tc.send); err != nil {
 					t.Fatal(err)
@@ -111,7 +99,7 @@ func TestHostile_closed(t *testing.T) {
 		"text":                              []byte("SSH-2.0-OpenSSH_9.9\r\n"),
 	} {
 		t.Run(name, func(t *testing.T) {
-			nc := rawDial(t, e.addr)
+			nc := kit.DialRaw(t, e.addr)
 			if _, err := nc.Write(send); err != nil {
 				t.Fatal(err)
 			}
@@ -123,7 +111,7 @@ func TestHostile_closed(t *testing.T) {
 	}
 	t.Run("half a record, then nothing", func(t *testing.T) {
 		for _, send := range [][]byte{{0x80}, callTo(nfs3.Program, 3, 0)[:20], fragment(false, 0)} {
-			nc := rawDial(t, e.addr)
+			nc := kit.DialRaw(t, e.addr)
 			if _, err := nc.Write(send); err != nil {
 				t.Fatal(err)
 			}
@@ -137,7 +125,7 @@ func TestHostile_closed(t *testing.T) {
 	})
 	t.Run("calls, then a reset", func(t *testing.T) {
 		for range 20 {
-			nc := rawDial(t, e.addr)
+			nc := kit.DialRaw(t, e.addr)
 			if _, err := nc.Write(bytes.Repeat(callTo(nfs3.Program, 3, 0), 100)); err != nil {
 				t.Fatal(err)
 			}
@@ -154,7 +142,7 @@ func TestHostile_connectionFlood(t *testing.T) {
 	e := start(t, func(cfg *nfs.Config, _ *spy) { cfg.Limits = rpc.Limits{Conns: 20, Evict: time.Hour} })
 	var held []net.Conn
 	for range 200 {
-		held = append(held, rawDial(t, e.addr))
+		held = append(held, kit.DialRaw(t, e.addr))
 	}
 	e.attr(e.root)
 	if n := e.server.Conns(); n > 20 {

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"bfsd/internal/test/kit"
 	"bfsd/nfs"
 	"bfsd/nfs/mount"
 	"bfsd/nfs/nfs3"
@@ -36,11 +37,7 @@ func (e *env) lockCall(c *rpc.Client, p nlm.Proc, args nlm.Message) nlm.Status {
 
 func (e *env) dialRPC() *rpc.Client {
 	e.t.Helper()
-	nc, err := net.Dial("tcp", e.addr)
-	if err != nil {
-		e.t.Fatal(err)
-	}
-	c := rpc.NewClient(nc)
+	c := rpc.NewClient(kit.Dial(e.t, e.addr))
 	e.t.Cleanup(func() { c.Close() })
 	return c
 }

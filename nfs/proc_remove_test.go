@@ -8,6 +8,7 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/internal/nfsclient"
+	"bfsd/internal/test/kit"
 	"bfsd/nfs"
 	"bfsd/nfs/nfs3"
 
@@ -216,7 +217,7 @@ func TestNothingOvertakesTheRemovalOfAClosedFile(t *testing.T) {
 			return nil
 		}
 	})
-	wire := sender{rawDial(t, e.addr), make(chan struct{})}
+	wire := sender{kit.DialRaw(t, e.addr), make(chan struct{})}
 	c := nfsclient.New(wire).As(0, 0)
 	d := e.dir("d")
 	f := e.file("f", "x")

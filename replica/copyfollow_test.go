@@ -44,7 +44,7 @@ func TestACopyShowsNothingBeforeClientsThatFollowHaveLetGo(t *testing.T) {
 		var writing sync.WaitGroup
 		defer writing.Wait()
 		change := func() {
-			await(w, "promises", func() bool {
+			w.Until("promises", func() bool {
 				_, _, holds := follower.Follows()
 				return holds
 			})
@@ -52,7 +52,7 @@ func TestACopyShowsNothingBeforeClientsThatFollowHaveLetGo(t *testing.T) {
 			crashed = time.Now()
 			before := w.Replicas[3].Node().Info().Executed
 			writing.Go(func() { invoke(t, writer, "second", false) })
-			await(w, "the change", func() bool {
+			w.Until("the change", func() bool {
 				for _, n := range w.Replicas {
 					if n.Node().Info().Executed <= before {
 						return false
@@ -81,7 +81,7 @@ func TestARestartedReplicaReportsThatItsRepliesWait(t *testing.T) {
 		w.Must(w.Replicas[3].Stop())
 		stopped := time.Now()
 		w.Must(w.Replicas[3].Start())
-		await(w, "replica 3 to reply again", func() bool {
+		w.Until("replica 3 to reply again", func() bool {
 			s, err := w.Replicas[3].Node().Status(t.Context())
 			return err == nil && s.Active && !s.Muted
 		})

@@ -185,11 +185,11 @@ func TestReplicasWaitForADiskThatCannotBeRead(t *testing.T) {
 		for _, r := range w.Replicas {
 			breakDisk(r, syscall.EIO, reads, "")
 			r.Launch()
-			await(w, r.Name+" to complain", func() bool { return strings.Contains(r.Log(), "the disk cannot be read at the moment") })
+			w.Until(r.Name+" to complain", func() bool { return strings.Contains(r.Log(), "the disk cannot be read at the moment") })
 		}
 		for _, r := range w.Replicas {
 			intercept(r, nil)
-			await(w, r.Name+" to start", func() bool { return r.Node() != nil })
+			w.Until(r.Name+" to start", func() bool { return r.Node() != nil })
 			expectSound(w, r)
 			if doubt, counted := r.Node().Info().Doubt, faultCount(w, r, "unreadable"); doubt || counted == 0 {
 				t.Errorf("%s: in doubt %t, %g faults counted", r.Name, doubt, counted)
@@ -219,7 +219,7 @@ func TestSoundStoresThatWereSetAsideComeBack(t *testing.T) {
 			}
 			w.Must(w.Replicas[3].Start())
 			for _, r := range victims {
-				await(w, r.Name+" to notice that its store can be read again", func() bool { return r.Restarts() > round && r.Node() != nil })
+				w.Until(r.Name+" to notice that its store can be read again", func() bool { return r.Restarts() > round && r.Node() != nil })
 				expectSound(w, r)
 			}
 			u.write(5)
@@ -270,7 +270,7 @@ func TestASlowDiskIsReportedAndDelaysNoOtherReplica(t *testing.T) {
 		if took := time.Since(began); took > 2*store.SlowSync {
 			t.Errorf("15 files took %v beside one slow disk", took)
 		}
-		await(w, "a slow sync to be counted", func() bool { return faultCount(w, r, "slow_sync") > 0 })
+		w.Until("a slow sync to be counted", func() bool { return faultCount(w, r, "slow_sync") > 0 })
 		r.Disk.Set(func(s *crashdisk.State) { s.Flush = 0 })
 		u.write(5)
 		u.expect(25)

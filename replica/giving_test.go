@@ -31,7 +31,7 @@ func TestWaitingOperationsDoNotThrottleTransfers(t *testing.T) {
 				}
 			})
 		}
-		await(w, "end of the throttling by operations in flight", func() bool { return !w.Replicas[0].Node().ThrottlesTransfers() })
+		w.Until("end of the throttling by operations in flight", func() bool { return !w.Replicas[0].Node().ThrottlesTransfers() })
 		for before := c.Stats().Retransmissions; c.Stats().Retransmissions < before+16; time.Sleep(time.Millisecond) { // nothing announces them
 			if w.Replicas[0].Node().ThrottlesTransfers() {
 				t.Fatal("operations that are not executed throttle transfers")

@@ -110,7 +110,7 @@ func TestAStateThatTheDiskChangedIsFetchedAnew(t *testing.T) {
 				}
 				u.expect(4)
 				if tc.name == "a page" && victim.Node().StorageWay() == "tree" { // its start reads only the root
-					await(w, "the page to be repaired", func() bool { return strings.Contains(victim.Log(), "were written elsewhere") })
+					w.Until("the page to be repaired", func() bool { return strings.Contains(victim.Log(), "were written elsewhere") })
 				} else if damage := victim.Status().Damage; len(damage) == 0 || !strings.Contains(damage[0], tc.says) {
 					t.Errorf("the replica reports damage %q", damage)
 				}

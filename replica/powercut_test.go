@@ -132,7 +132,7 @@ func TestAMachineWithDurabilityOSOutlivesPowerCuts(t *testing.T) {
 // helped with ever fewer empty batches.
 func writeUntilVoting(w *world.World, u *user, r *world.Replica) {
 	w.T.Helper()
-	await(w, r.Name+" to vote again", func() bool {
+	w.Until(r.Name+" to vote again", func() bool {
 		u.write(1)
 		s := r.Status()
 		return s.Root != "" && !s.InDoubt

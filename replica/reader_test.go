@@ -47,9 +47,9 @@ func TestABackupKeyOnlyReads(t *testing.T) {
 					answered <- err
 				}()
 				newest := w.Replicas[3].Node()
-				await(w, "refusal of the request", newest.ForbadeARequest)
+				w.Until("refusal of the request", newest.ForbadeARequest)
 				if earlier > 0 {
-					await(w, "view after that of the primary that proposes it", func() bool { return newest.Info().View > 0 })
+					w.Until("view after that of the primary that proposes it", func() bool { return newest.Info().View > 0 })
 				}
 				cancel()
 				if err := <-answered; !errors.Is(err, context.Canceled) {

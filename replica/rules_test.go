@@ -166,7 +166,7 @@ func TestRulesWaitForAReplicaThatIsAway(t *testing.T) {
 		}
 		c := w.Client("user")
 		invokeMany(t, c, "without", 50)
-		await(w, "the replicas to name the one that is away", func() bool {
+		w.Until("the replicas to name the one that is away", func() bool {
 			s := w.AwaitEqual()
 			if s.Rules.InForce != 1 {
 				t.Fatalf("without replica 3: %+v", s.Rules)

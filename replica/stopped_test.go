@@ -74,7 +74,7 @@ func TestTheDiskOfAStoppedReplicaHasEverythingAcknowledged(t *testing.T) {
 				// A restarted primary leaves its view, which undoes what has not committed. Two replicas cannot begin another one.
 				w.Must(w.Replicas[0].Start())
 				w.Must(w.Replicas[1].Start())
-				await(w, "replica 0 to leave its view", func() bool { return !w.Replicas[0].Node().Info().Active })
+				w.Until("replica 0 to leave its view", func() bool { return !w.Replicas[0].Node().Info().Active })
 				w.Must(w.Replicas[0].Stop())
 				w.Must(w.Replicas[1].Stop())
 				check("restarted without a quorum", 0)
@@ -91,7 +91,7 @@ func TestAStateThatEndsWithACheckpointComesWithItsCertificate(t *testing.T) {
 			u.write(1)
 		}
 		live := w.AwaitEqual()
-		await(w, "checkpoint 32 to be durable", func() bool { stable, _ := w.Replicas[0].Node().Driver().States().Newest(); return stable.At.Seq == 32 })
+		w.Until("checkpoint 32 to be durable", func() bool { stable, _ := w.Replicas[0].Node().Driver().States().Newest(); return stable.At.Seq == 32 })
 		w.Must(w.Replicas[0].Stop())
 		_, at, frames := read(w, 0)
 		if _, err := replica.VerifyCertificate(w.Cluster, at.CheckpointRef, frames); err != nil || at.Seq != 32 || at.Signed != 32 || hex.EncodeToString(at.Root[:]) != live.Root {

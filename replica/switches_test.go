@@ -74,7 +74,7 @@ func TestAGroupWorksWithEachOptimisationOff(t *testing.T) {
 			large := strings.Repeat("l", 32<<10)
 			sent := meter(c, func(s *transport.PeerStats) uint64 { return s.BytesOut })
 			invoke(t, c, large, false)
-			await(w, "large request at every replica", func() bool { return slices.Min(sent()) >= uint64(len(large)) })
+			w.Until("large request at every replica", func() bool { return slices.Min(sent()) >= uint64(len(large)) })
 		}},
 		{"MACs", func(o *config.Optimisations) { o.MACs = false }, func(t *testing.T, w *world.World, c *client.Client) {
 			c.Close()
@@ -94,7 +94,7 @@ func TestAGroupWorksWithEachOptimisationOff(t *testing.T) {
 			op := strings.Repeat("w", 3000)
 			got := meter(c, func(s *transport.PeerStats) uint64 { return s.BytesIn })
 			invoke(t, c, op, false)
-			await(w, "result from every replica", func() bool { return slices.Min(got()) >= uint64(len(op)) })
+			w.Until("result from every replica", func() bool { return slices.Min(got()) >= uint64(len(op)) })
 		}},
 		{"tentative execution", func(o *config.Optimisations) { o.Tentative = false }, nil},
 		{"reading without order", func(o *config.Optimisations) { o.ReadOnly = false }, func(t *testing.T, w *world.World, c *client.Client) {
@@ -120,7 +120,7 @@ func TestAGroupWorksWithEachOptimisationOff(t *testing.T) {
 				w.Cluster.Tunables.RequestTimeoutMS, w.Cluster.Tunables.ViewChangeTimeoutMS = 60_000, 60_000 // no retransmissions
 				w.Start()
 				c := localClient(w)
-				await(w, "links to all replicas", func() bool {
+				w.Until("links to all replicas", func() bool {
 					for _, p := range c.Transport().Stats().Peers {
 						if !p.Connected {
 							return false

@@ -104,7 +104,7 @@ func (u *user) checkpoint() {
 		stored, _ := r.Node().Driver().States().Newest()
 		return stored.At.Seq < written
 	}
-	await(u.w, "a checkpoint", func() bool {
+	u.w.Until("a checkpoint", func() bool {
 		_, err := u.client.Invoke(u.w.Context(), fsstate.EncodeOp(&fsstate.Op{Args: &fsstate.GetAttr{Object: u.root}}), false)
 		u.w.Must(err)
 		u.w.AwaitEqual()

@@ -73,19 +73,9 @@ func eachWay(t *testing.T, o world.Options, test func(*testing.T, *world.World))
 	}
 }
 
-func await(w *world.World, what string, holds func() bool) {
-	w.T.Helper()
-	w.Await(func() error {
-		if !holds() {
-			return fmt.Errorf("still waiting for %s", what)
-		}
-		return nil
-	})
-}
-
 func awaitVoting(w *world.World, i int) {
 	w.T.Helper()
-	await(w, fmt.Sprintf("replica %d to vote", i), func() bool {
+	w.Until(fmt.Sprintf("replica %d to vote", i), func() bool {
 		s := w.Replicas[i].Status()
 		return s.Root != "" && !s.InDoubt
 	})

@@ -19,6 +19,7 @@ import (
 	"bfsd/internal/bench/workload"
 	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/kernelclient/kerneltest"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/prereq"
 	"bfsd/internal/test/testbin"
 	"bfsd/internal/test/tier"
@@ -181,11 +182,7 @@ func TestKernelClient(t *testing.T) {
 // shellProgram writes a shell script that replaces bfsd.
 func shellProgram(t *testing.T, text string) string {
 	t.Helper()
-	file := filepath.Join(t.TempDir(), "bfsd")
-	if err := os.WriteFile(file, []byte("#!/bin/sh\n"+text), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	return file
+	return kit.Write(t, filepath.Join(t.TempDir(), "bfsd"), "#!/bin/sh\n"+text, 0o700)
 }
 
 func TestServerThatFailsIsReportedWithItsOutput(t *testing.T) {

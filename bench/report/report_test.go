@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"bfsd/internal/bench/measure"
+	"bfsd/internal/test/kit"
 )
 
 const andrewText = `{"date":"2026-01-02T03:04:05Z","command":["go","run","./bench/andrew"],"workload":"andrew","client":"kernel","kernel":"uml",
@@ -45,12 +46,7 @@ func directories(t *testing.T, texts ...string) (dirs []string) {
 	t.Helper()
 	for i, text := range texts {
 		dir := filepath.Join(t.TempDir(), fmt.Sprint("run", i))
-		if err := os.Mkdir(dir, 0o755); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(filepath.Join(dir, "summary.json"), []byte(text), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		kit.Write(t, filepath.Join(dir, "summary.json"), text, 0o644)
 		dirs = append(dirs, dir)
 	}
 	return dirs
@@ -99,11 +95,7 @@ func TestOnePageTellsEverything(t *testing.T) {
 
 func checkXML(t *testing.T, file string) {
 	t.Helper()
-	text, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	d := xml.NewDecoder(bytes.NewReader(text))
+	d := xml.NewDecoder(strings.NewReader(kit.Read(t, file)))
 	for {
 		if _, err := d.Token(); errors.Is(err, io.EOF) {
 			return

@@ -21,6 +21,7 @@ import (
 
 	"bfsd/internal/nfsclient"
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/prereq"
 	"bfsd/internal/test/tier"
 	"bfsd/nfs/nfs3"
@@ -215,10 +216,5 @@ func (b *browser) screenshot(path, dir string) {
 	if err != nil {
 		b.t.Fatal(err)
 	}
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		b.t.Fatal(err)
-	}
-	if err := os.WriteFile(path, png, 0o644); err != nil {
-		b.t.Fatal(err)
-	}
+	kit.Write(b.t, path, string(png), 0o644)
 }

@@ -8,17 +8,14 @@ import (
 
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/exit"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 	"bfsd/replica/auth"
 )
 
 func passphraseFile(t *testing.T) string {
 	t.Helper()
-	path := filepath.Join(t.TempDir(), "passphrase")
-	if err := os.WriteFile(path, []byte("correct horse\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return path
+	return kit.Write(t, filepath.Join(t.TempDir(), "passphrase"), "correct horse\n", 0o600)
 }
 
 // Without --passphrase-file the passphrase is missing, not wrong.

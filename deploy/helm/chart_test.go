@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/prereq"
 	"bfsd/internal/test/tier"
 )
@@ -28,15 +29,15 @@ func TestManifestsAreTheChartsOutput(t *testing.T) {
 
 	release := strings.Fields(d.run("bin/release/bfsd --version"))[1]
 	// The kubelet repeats a mount by itself.
-	options := regexp.MustCompile(`(?m)^Options=(.*),retry=\d+,nofail$`).FindStringSubmatch(read(t, "../mnt-bfsd.mount"))[1]
-	port := regexp.MustCompile(`(?s)job_name: bfsd-gateway.*?:(\d+)"`).FindStringSubmatch(read(t, "../prometheus/prometheus.yml"))[1]
+	options := regexp.MustCompile(`(?m)^Options=(.*),retry=\d+,nofail$`).FindStringSubmatch(kit.Read(t, "../mnt-bfsd.mount"))[1]
+	port := regexp.MustCompile(`(?s)job_name: bfsd-gateway.*?:(\d+)"`).FindStringSubmatch(kit.Read(t, "../prometheus/prometheus.yml"))[1]
 	for file, want := range map[string]string{
 		"replicas.yaml":     `image: "bfsd:` + release + `"`,
 		"gateway.yaml":      "--status=0.0.0.0:" + port,
 		"volume.yaml":       "mountOptions: [" + strings.ReplaceAll(options, ",", ", ") + "]",
 		"storageclass.yaml": "mountOptions: " + options,
 	} {
-		if !strings.Contains(read(t, "../kubernetes/"+file), want) {
+		if !strings.Contains(kit.Read(t, "../kubernetes/"+file), want) {
 			t.Errorf("%s lacks %s", file, want)
 		}
 	}
@@ -65,11 +66,11 @@ func TestChartAlertsOnAMissingPod(t *testing.T) {
 	_, rule, _ := strings.Cut(d.run(template+"--set monitoring.enabled=true"), "kind: PrometheusRule\n")
 	_, rule, _ = strings.Cut(rule, "\nspec:\n")
 	rule, _, _ = strings.Cut(rule, "\n---")
-	if got, want := strings.Count(rule, "- alert:"), strings.Count(read(t, "../prometheus/alerts.yml"), "- alert:")+2; got != want {
+	if got, want := strings.Count(rule, "- alert:"), strings.Count(kit.Read(t, "../prometheus/alerts.yml"), "- alert:")+2; got != want {
 		t.Errorf("the chart has %d alerts, want %d", got, want)
 	}
-	write(t, d.path("rules.yml"), rule, 0o644)
-	write(t, d.path("test.yml"), `rule_files: [rules.yml]
+	kit.Write(t, d.path("rules.yml"), rule, 0o644)
+	kit.Write(t, d.path("test.yml"), `rule_files: [rules.yml]
 tests:
   - interval: 1m
     input_series:
@@ -99,7 +100,7 @@ func TestManifestsApplyOverThoseOfAnEarlierRelease(t *testing.T) {
 		if err != nil {
 			prereq.Skip(t, "the history (git fetch --unshallow)", err)
 		}
-		write(t, c.path("old.tar"), string(old), 0o644)
+		kit.Write(t, c.path("old.tar"), string(old), 0o644)
 		c.run("rm -rf old; mkdir old; tar -xf old.tar -C old; kubectl apply -f old/kubernetes")
 	}
 	c.run("kubectl apply --validate=strict -f deploy/kubernetes")

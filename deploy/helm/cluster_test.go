@@ -14,6 +14,7 @@ import (
 	"bfsd/internal/nfsclient"
 	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/kernelclient/kerneltest"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/netns"
 	"bfsd/internal/test/tier"
 )
@@ -26,7 +27,7 @@ func TestMain(m *testing.M) {
 // documented returns the commands that the manual marks with a name.
 func documented(t *testing.T, name string) string {
 	t.Helper()
-	block := regexp.MustCompile("(?s)<!-- test: " + name + " -->\n```sh\n(.*?)```").FindStringSubmatch(read(t, "../../docs/kubernetes.md"))
+	block := regexp.MustCompile("(?s)<!-- test: " + name + " -->\n```sh\n(.*?)```").FindStringSubmatch(kit.Read(t, "../../docs/kubernetes.md"))
 	if block == nil {
 		t.Fatalf("the manual has no block %q", name)
 	}
@@ -45,9 +46,9 @@ func TestAClusterIsInstalledDrainedAndUpgraded(t *testing.T) {
 	install(k)
 	writer := k.nfs("node-1")
 	root, err := writer.Mount(t.Context(), "/")
-	check(t, err)
+	kit.Must(t, err)
 	file, err := writer.WriteFile(t.Context(), root, "draft", []byte("words"), 0o644)
-	check(t, err)
+	kit.Must(t, err)
 
 	operate(k)
 	changeReplicas(k)
@@ -87,7 +88,7 @@ func install(k *kubelet) {
 	}
 	k.held = nil
 	k.await("all pods to be ready", func() bool { return k.ready("") == 6 })
-	check(t, k.exec(k.sandboxes["bfsd-0-0"], "wait").wait())
+	kit.Must(t, k.exec(k.sandboxes["bfsd-0-0"], "wait").wait())
 
 	apart := k.run(`kubectl -n bfsd get pods -l app.kubernetes.io/component=replica,app.kubernetes.io/name=bfsd \
 		-o jsonpath='{..podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution}'`)
@@ -101,8 +102,8 @@ func operate(k *kubelet) {
 	t := k.t
 	command := strings.TrimSpace(documented(t, "connect")) + " 7"
 	_, lines, _ := strings.Cut(k.refuses(command, "/etc/hosts"), "\n")
-	write(t, k.path("hosts"), lines, 0o644)
-	write(t, k.path("stand-in/kubectl"), "#!/bin/sh\necho \"$*\"\nexec sleep infinity\n", 0o755)
+	kit.Write(t, k.path("hosts"), lines, 0o644)
+	kit.Write(t, k.path("stand-in/kubectl"), "#!/bin/sh\necho \"$*\"\nexec sleep infinity\n", 0o755)
 	connect := k.start("PATH=~/stand-in:$PATH\n" + command)
 	call := regexp.MustCompile(`--namespace bfsd port-forward --address (\S+) pod/(\S+) (.*)\n`)
 	var calls [][]string
@@ -124,12 +125,12 @@ func operate(k *kubelet) {
 
 func changeReplicas(k *kubelet) {
 	t := k.t
-	values := read(t, k.path("bfsd-cluster/values.yaml"))
+	values := kit.Read(t, k.path("bfsd-cluster/values.yaml"))
 	for i, change := range []struct {
 		name     string
 		replicas int
 	}{{"rotate", 4}, {"replace", 4}, {"grow", 7}, {"shrink", 4}} {
-		write(t, k.path("bfsd-cluster/values.yaml"), fmt.Sprintf("%sreplica: {count: %d}\n", values, change.replicas), 0o644)
+		kit.Write(t, k.path("bfsd-cluster/values.yaml"), fmt.Sprintf("%sreplica: {count: %d}\n", values, change.replicas), 0o644)
 		script := k.start("export BFSD_CONFIG=~/bfsd-cluster/cluster.toml\n" + documented(t, change.name))
 		k.await("the end of "+change.name, script.ended)
 		if script.err != nil {
@@ -180,7 +181,7 @@ func upgrade(k *kubelet) {
 		}
 		return len(back) == 6 && script.ended()
 	})
-	check(t, script.err)
+	kit.Must(t, script.err)
 	if len(stopped) != 6 || !slices.Equal(stopped[:4], []string{"bfsd-0-0", "bfsd-1-0", "bfsd-2-0", "bfsd-3-0"}) {
 		t.Errorf("the upgrade stopped %v, want each replica once, and then the gateways", stopped)
 	}
@@ -195,7 +196,7 @@ func (k *kubelet) nfs(node string) *nfsclient.Client {
 	k.get("/apis/storage.k8s.io/v1/storageclasses/bfsd", &class)
 	port := regexp.MustCompile(`port=(\d+)`).FindStringSubmatch(strings.Join(class.MountOptions, ","))[1]
 	conn, err := k.sandboxes[node].net.Dial(k.t.Context(), net.JoinHostPort(class.Parameters.Server, port))
-	check(k.t, err)
+	kit.Must(k.t, err)
 	c := nfsclient.New(conn)
 	k.t.Cleanup(func() { c.Close() })
 	return c.As(0, 0)
@@ -204,7 +205,7 @@ func (k *kubelet) nfs(node string) *nfsclient.Client {
 // forward connects a port to that of a pod's loopback, as container runtimes do.
 func (k *kubelet) forward(from *netns.Namespace, host, port string, to *sandbox) {
 	l, err := from.Listen(k.t.Context(), net.JoinHostPort(host, port))
-	check(k.t, err)
+	kit.Must(k.t, err)
 	k.t.Cleanup(func() { l.Close() })
 	pipe := func(dst, src net.Conn) {
 		_, _ = io.Copy(dst, src) // the command notices a broken connection

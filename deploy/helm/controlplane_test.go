@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/netns"
 	"bfsd/internal/test/prereq"
 	"bfsd/internal/test/testbin"
@@ -49,14 +50,14 @@ func newDesk(t *testing.T, programs ...string) *desk {
 	t.Helper()
 	d := &desk{t: t, net: newNetwork(t), home: t.TempDir()}
 	deploy, err := filepath.Abs("..")
-	check(t, err)
-	check(t, os.Symlink(deploy, d.path("deploy")))
-	check(t, os.MkdirAll(d.path("bin/release"), 0o755))
-	check(t, os.Symlink(testbin.Bfsd(t), d.path("bin/release/bfsd")))
+	kit.Must(t, err)
+	kit.Must(t, os.Symlink(deploy, d.path("deploy")))
+	kit.Must(t, os.MkdirAll(d.path("bin/release"), 0o755))
+	kit.Must(t, os.Symlink(testbin.Bfsd(t), d.path("bin/release/bfsd")))
 	for _, name := range programs {
-		check(t, os.Symlink(prereq.Program(t, name), d.path("bin/"+name)))
+		kit.Must(t, os.Symlink(prereq.Program(t, name), d.path("bin/"+name)))
 	}
-	write(t, d.path("hosts"), "127.0.0.1 localhost\n", 0o644)
+	kit.Write(t, d.path("hosts"), "127.0.0.1 localhost\n", 0o644)
 	return d
 }
 
@@ -105,15 +106,15 @@ func newControlPlane(t *testing.T) *controlPlane {
 		TLSClientConfig: &tls.Config{InsecureSkipVerify: true},
 	}}}
 	t.Cleanup(c.client.CloseIdleConnections)
-	write(t, c.path("tokens"), c.token+",admin,admin,system:masters\n", 0o600)
-	write(t, c.path(".kube/config"), fmt.Sprintf(`apiVersion: v1
+	kit.Write(t, c.path("tokens"), c.token+",admin,admin,system:masters\n", 0o600)
+	kit.Write(t, c.path(".kube/config"), fmt.Sprintf(`apiVersion: v1
 kind: Config
 current-context: test
 contexts: [{name: test, context: {cluster: test, user: admin}}]
 clusters: [{name: test, cluster: {server: %q, insecure-skip-tls-verify: true}}]
 users: [{name: admin, user: {token: %q}}]
 `, apiServer, c.token), 0o600)
-	write(t, c.path("admission"), admission, 0o644)
+	kit.Write(t, c.path("admission"), admission, 0o644)
 	c.start("etcd --data-dir etcd --unsafe-no-fsync")
 	// The server makes apiserver.key for TLS before it reads the key for service accounts.
 	server := c.start(`kube-apiserver --etcd-servers http://127.0.0.1:2379 --bind-address 127.0.0.1 --watch-cache=false \
@@ -130,7 +131,7 @@ users: [{name: admin, user: {token: %q}}]
 
 func (c *controlPlane) call(method, path, body string) (code int, answer string) {
 	request, err := http.NewRequest(method, apiServer+path, strings.NewReader(body))
-	check(c.t, err)
+	kit.Must(c.t, err)
 	request.Header.Set("Authorization", "Bearer "+c.token)
 	if method == http.MethodPatch {
 		request.Header.Set("Content-Type", "application/merge-patch+json")
@@ -149,7 +150,7 @@ func (c *controlPlane) must(method, path, body string) string {
 
 func (c *controlPlane) get(path string, object any) {
 	c.t.Helper()
-	check(c.t, json.Unmarshal([]byte(c.must(http.MethodGet, path, "")), object))
+	kit.Must(c.t, json.Unmarshal([]byte(c.must(http.MethodGet, path, "")), object))
 }
 
 // send returns the code 0 and the error's text if there is no answer.

@@ -8,6 +8,7 @@ import (
 
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kernelclient"
+	"bfsd/internal/test/kit"
 )
 
 // drain drains a node with a replica, a gateway, and a program that writes through that gateway.
@@ -52,9 +53,9 @@ func drain(k *kubelet, node *kernelclient.Network) {
 	defer cancel()
 	client := k.nfs("node-2")
 	root, err := client.Mount(ctx, "/")
-	check(t, err)
+	kit.Must(t, err)
 	_, err = client.WriteFile(ctx, root, "later", []byte("words"), 0o644)
-	check(t, err)
+	kit.Must(t, err)
 	k.held = nil
 	k.await("all pods to be ready after the drains", func() bool { return k.ready("") == 6 })
 }
@@ -78,15 +79,15 @@ func startWriter(k *kubelet, node *kernelclient.Network) (finish func()) {
 	t, ctx := k.t, k.t.Context()
 	other := k.nfs("node-2")
 	root, err := other.Mount(ctx, "/")
-	check(t, err)
+	kit.Must(t, err)
 	stop, err := other.WriteFile(ctx, root, "stop", nil, 0o644)
-	check(t, err)
+	kit.Must(t, err)
 
 	k.forward(node.Namespace(), kernelclient.Address, "12049", k.sandboxes["node-1"]) // a guest has its own loopback
 	guest, err := node.StartGuest(ctx, kernelclient.GuestOptions{Modules: []string{"nfsv4"}})
-	check(t, err)
+	kit.Must(t, err)
 	dir, err := guest.Mount(ctx, kernelclient.MountOptions{Server: kernelclient.Address, Port: 12049, Version: 4})
-	check(t, err)
+	kit.Must(t, err)
 	var printed, complaints harness.Buffer
 	ended := make(chan error, 1)
 	go func() {
@@ -112,12 +113,12 @@ func startWriter(k *kubelet, node *kernelclient.Network) (finish func()) {
 
 	return func() {
 		awaitWrites()
-		check(t, other.WriteAt(ctx, stop, 0, []byte("now\n")))
+		kit.Must(t, other.WriteAt(ctx, stop, 0, []byte("now\n")))
 		k.await("the writer to end and unmount", func() bool { return len(ended) > 0 })
-		check(t, <-ended)
+		kit.Must(t, <-ended)
 		for _, name := range []string{"locked", "closed"} {
 			file, err := other.Lookup(ctx, root, name)
-			check(t, err)
+			kit.Must(t, err)
 			if got, err := other.ReadFile(ctx, file.Object); err != nil || string(got) != printed.String() {
 				t.Errorf("the file %s has %q (%v), want %q", name, got, err, &printed)
 			}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/netns"
 )
 
@@ -66,7 +67,7 @@ type kubelet struct {
 }
 
 func newKubelet(c *controlPlane) *kubelet {
-	check(c.t, c.net.IP(c.t.Context(), "link add pods address 02:00:00:00:00:01 type bridge", "addr add 10.244.0.1/24 dev pods", "link set pods up"))
+	kit.Must(c.t, c.net.IP(c.t.Context(), "link add pods address 02:00:00:00:00:01 type bridge", "addr add 10.244.0.1/24 dev pods", "link set pods up"))
 	return &kubelet{controlPlane: c, sandboxes: map[string]*sandbox{}, stopping: func(string) {}}
 }
 
@@ -110,8 +111,8 @@ func (k *kubelet) sync() {
 		if s.process == nil && !k.schedule(p) {
 			continue
 		}
-		write(k.t, s.root+"/etc/hosts.new", hosts, 0o644)
-		check(k.t, os.Rename(s.root+"/etc/hosts.new", s.root+"/etc/hosts"))
+		kit.Write(k.t, s.root+"/etc/hosts.new", hosts, 0o644)
+		kit.Must(k.t, os.Rename(s.root+"/etc/hosts.new", s.root+"/etc/hosts"))
 		if s.process == nil {
 			k.launch(s, p)
 		}
@@ -150,7 +151,7 @@ func (k *kubelet) launch(s *sandbox, p pod) {
 	if s.ip == "" {
 		k.addresses++
 		s.ip = fmt.Sprint("10.244.0.", 1+k.addresses)
-		check(k.t, s.net.IP(k.t.Context(), "addr add "+s.ip+"/24 dev eth0"))
+		kit.Must(k.t, s.net.IP(k.t.Context(), "addr add "+s.ip+"/24 dev eth0"))
 	}
 	k.mountDisks(s)
 	k.project(s)
@@ -162,15 +163,15 @@ func (k *kubelet) launch(s *sandbox, p pod) {
 func (k *kubelet) stop(name string) {
 	k.stopping(name)
 	s := k.sandboxes[name]
-	check(k.t, s.process.cmd.Process.Signal(syscall.SIGTERM))
+	kit.Must(k.t, s.process.cmd.Process.Signal(syscall.SIGTERM))
 	select {
 	case <-s.process.done:
-		check(k.t, s.process.err)
+		kit.Must(k.t, s.process.err)
 	case <-time.After(seconds(s.pod.Spec.TerminationGracePeriodSeconds)):
 		k.t.Fatalf("%s still runs after its grace period", name)
 	}
 	if !s.pod.Spec.HostNetwork {
-		check(k.t, s.net.IP(k.t.Context(), "addr del "+s.ip+"/24 dev eth0"))
+		kit.Must(k.t, s.net.IP(k.t.Context(), "addr del "+s.ip+"/24 dev eth0"))
 		s.ip = ""
 	}
 	s.process, s.started, s.ready, s.reported = nil, false, false, ""
@@ -207,8 +208,8 @@ func (k *kubelet) sandbox(name string) *sandbox {
 
 func (k *kubelet) addSandbox(name string, network *netns.Namespace) *sandbox {
 	s := &sandbox{net: network, root: k.path(name)}
-	check(k.t, k.net.IP(k.t.Context(), "link add "+name+" type veth peer name eth0 netns "+s.net.Path(), "link set "+name+" master pods up"))
-	check(k.t, s.net.IP(k.t.Context(), "link set eth0 up"))
+	kit.Must(k.t, k.net.IP(k.t.Context(), "link add "+name+" type veth peer name eth0 netns "+s.net.Path(), "link set "+name+" master pods up"))
+	kit.Must(k.t, s.net.IP(k.t.Context(), "link set eth0 up"))
 	k.run(fmt.Sprintf("install -D bin/release/bfsd %s/bfsd; cd %[1]s; mkdir -p proc/self; ln -s /bfsd proc/self/exe", name))
 	k.sandboxes[name] = s
 	return s

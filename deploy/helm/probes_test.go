@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net/http"
 	"time"
+
+	"bfsd/internal/test/kit"
 )
 
 // probe is a probe of one container, with its results so far.
@@ -54,7 +56,7 @@ func (k *kubelet) answers(s *sandbox, get httpGet, timeout time.Duration) bool {
 		if port.Name == get.Port {
 			url := fmt.Sprintf("http://%s:%d%s", s.ip, port.ContainerPort, get.Path)
 			request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, http.NoBody)
-			check(k.t, err)
+			kit.Must(k.t, err)
 			request.Close = true // a kubelet connects anew for each probe
 			code, _ := k.send(request)
 			return code == http.StatusOK

@@ -1,13 +1,12 @@
 package helm_test
 
 import (
-	"os"
 	"os/exec"
-	"path/filepath"
 	"syscall"
 	"testing"
 
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/netns"
 	"bfsd/internal/test/prereq"
 )
@@ -25,7 +24,7 @@ func start(t *testing.T, network *netns.Namespace, cmd *exec.Cmd) *process {
 	t.Helper()
 	p := &process{t: t, cmd: cmd, done: make(chan struct{})}
 	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr.Pdeathsig = &p.output, &p.output, syscall.SIGKILL
-	check(t, network.Do(cmd.Start))
+	kit.Must(t, network.Do(cmd.Start))
 	go func() {
 		p.err = cmd.Wait()
 		close(p.done)
@@ -66,27 +65,7 @@ func newNetwork(t *testing.T) *netns.Namespace {
 	t.Helper()
 	prereq.Kernel(t, netns.Available())
 	network, err := netns.New(t.Context())
-	check(t, err)
-	t.Cleanup(func() { check(t, network.Close()) })
+	kit.Must(t, err)
+	t.Cleanup(func() { kit.Must(t, network.Close()) })
 	return network
-}
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-func read(t *testing.T, path string) string {
-	t.Helper()
-	content, err := os.ReadFile(path)
-	check(t, err)
-	return string(content)
-}
-
-func write(t *testing.T, path, content string, mode os.FileMode) {
-	t.Helper()
-	check(t, os.MkdirAll(filepath.Dir(path), 0o755))
-	check(t, os.WriteFile(path, []byte(content), mode))
 }

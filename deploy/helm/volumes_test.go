@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+
+	"bfsd/internal/test/kit"
 )
 
 type volume struct {
@@ -37,7 +39,7 @@ func (k *kubelet) mountDisks(s *sandbox) {
 	for dir, v := range s.volumes() {
 		switch {
 		case v.EmptyDir != nil:
-			check(k.t, cmp.Or(os.RemoveAll(dir), os.Mkdir(dir, 0o777), os.Chmod(dir, 0o777)))
+			kit.Must(k.t, cmp.Or(os.RemoveAll(dir), os.Mkdir(dir, 0o777), os.Chmod(dir, 0o777)))
 			k.applyFSGroup(s, dir, "rw")
 		case v.PersistentVolumeClaim != nil:
 			k.mountClaim(s, dir, v.PersistentVolumeClaim.ClaimName)
@@ -57,7 +59,7 @@ func (k *kubelet) mountClaim(s *sandbox, dir, name string) {
 	k.get(core+"persistentvolumeclaims/"+name, &claim)
 	fresh := claim.Metadata.UID != s.claim
 	if fresh {
-		check(k.t, cmp.Or(os.RemoveAll(dir), os.Mkdir(dir, 0o755), os.Mkdir(dir+"/lost+found", 0o700)))
+		kit.Must(k.t, cmp.Or(os.RemoveAll(dir), os.Mkdir(dir, 0o755), os.Mkdir(dir+"/lost+found", 0o700)))
 		s.claim = claim.Metadata.UID
 	}
 	once := s.pod.Spec.SecurityContext.FSGroupChangePolicy == "OnRootMismatch"
@@ -95,23 +97,23 @@ func (k *kubelet) project(s *sandbox) {
 // publish replaces all files of a volume at once: each is a symbolic link through the link ..data.
 func publish[T string | []byte](k *kubelet, s *sandbox, dir string, files map[string]T, mode os.FileMode) {
 	version := ".." + rand.Text()
-	check(k.t, os.MkdirAll(filepath.Join(dir, version), 0o755))
+	kit.Must(k.t, os.MkdirAll(filepath.Join(dir, version), 0o755))
 	for name, content := range files {
-		write(k.t, filepath.Join(dir, version, name), string(content), mode)
+		kit.Write(k.t, filepath.Join(dir, version, name), string(content), mode)
 	}
 	k.applyFSGroup(s, dir, "r")
 	link := func(target, name string) {
-		check(k.t, cmp.Or(os.Symlink(target, dir+"/..new"), os.Rename(dir+"/..new", filepath.Join(dir, name))))
+		kit.Must(k.t, cmp.Or(os.Symlink(target, dir+"/..new"), os.Rename(dir+"/..new", filepath.Join(dir, name))))
 	}
 	link(version, "..data")
 	for name := range files {
 		link("..data/"+name, name)
 	}
 	entries, err := os.ReadDir(dir)
-	check(k.t, err)
+	kit.Must(k.t, err)
 	for _, e := range entries {
 		if _, ok := files[e.Name()]; !ok && e.Name() != version && e.Name() != "..data" {
-			check(k.t, os.RemoveAll(filepath.Join(dir, e.Name())))
+			kit.Must(k.t, os.RemoveAll(filepath.Join(dir, e.Name())))
 		}
 	}
 }

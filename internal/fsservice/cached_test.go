@@ -86,7 +86,7 @@ func TestAReplicaWithoutMemoryForTheChangesComesBack(t *testing.T) {
 		file := g.create(4 * interval)
 		g.Must(last.Start())
 		// It may fetch an earlier checkpoint, and execute the rest afterwards.
-		await(g.World, "a recent checkpoint", func() bool {
+		g.Until("a recent checkpoint", func() bool {
 			s := last.Status()
 			return s.Rejoin.Transfers > 0 && !s.Fetching && s.Stable+interval > s.Rejoin.Target
 		})

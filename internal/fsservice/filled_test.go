@@ -179,7 +179,7 @@ func (g *group) startThree() *world.Replica {
 // awaitTransfer waits until a replica has fetched a state.
 func (g *group) awaitTransfer(r *world.Replica) observe.Status {
 	g.T.Helper()
-	await(g.World, "a state transfer", func() bool {
+	g.Until("a state transfer", func() bool {
 		s := r.Status()
 		return s.Rejoin.Transfers > 0 && !s.Fetching
 	})

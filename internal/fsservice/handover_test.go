@@ -196,7 +196,7 @@ func TestAReplicaThatSleptThroughEpochsFetchesOnlyTheDifference(t *testing.T) {
 				}
 				s.teach(sleeper, knows)
 				s.Must(sleeper.Start())
-				await(s.World, "the state of the idle epoch", func() bool { return sleeper.Status().Root == s.Replicas[0].Status().Root })
+				s.Until("the state of the idle epoch", func() bool { return sleeper.Status().Root == s.Replicas[0].Status().Root })
 				s.verify()
 				s.fetchedAtMost(sleeper, 12)
 			})
@@ -222,7 +222,7 @@ func TestALinkMayComeDuringAStateTransfer(t *testing.T) {
 		s.Plan(s.Replicas...)
 		s.Must(late.Start())
 		s.whileWriting(func() {
-			await(s.World, "a transfer", func() bool { return late.Status().Rejoin.FetchedBytes > 4*siteFileBytes })
+			s.Until("a transfer", func() bool { return late.Status().Rejoin.FetchedBytes > 4*siteFileBytes })
 			s.Order(s.Replicas...)
 			_, err := late.Node().TransportIn(s.Context(), 1)
 			s.Must(err)
@@ -255,7 +255,7 @@ func TestANewcomerGoesOnAfterAPowerCut(t *testing.T) {
 			return nil
 		}, h)
 		h.Launch()
-		await(s.World, "a recent state", func() bool {
+		s.Until("a recent state", func() bool {
 			got := h.Published()
 			return got.Joins() && got.Epoch.Joining.Recent
 		})

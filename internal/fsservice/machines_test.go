@@ -2,7 +2,6 @@ package fsservice_test
 
 import (
 	"errors"
-	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -15,20 +14,10 @@ import (
 	"bfsd/replica"
 )
 
-func await(w *world.World, what string, holds func() bool) {
-	w.T.Helper()
-	w.Await(func() error {
-		if !holds() {
-			return fmt.Errorf("waited in vain for %s", what)
-		}
-		return nil
-	})
-}
-
 func stateOf(w *world.World, r *world.Replica) replica.Snapshot {
 	w.T.Helper()
 	var state replica.Snapshot
-	await(w, "the state of "+r.Name, func() (ok bool) {
+	w.Until("the state of "+r.Name, func() (ok bool) {
 		state, ok = r.Node().State(w.Context())
 		return ok
 	})

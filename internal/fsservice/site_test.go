@@ -158,7 +158,7 @@ func (s *site) verify() {
 		}
 	}
 	for _, h := range s.Replicas {
-		await(s.World, fmt.Sprintf("replica %d to vote with the state of replica 0", h.ID), func() bool {
+		s.Until(fmt.Sprintf("replica %d to vote with the state of replica 0", h.ID), func() bool {
 			got, want := h.Status(), s.Replicas[0].Status()
 			return got.Root != "" && got.Root == want.Root && got.Epoch.Number == want.Epoch.Number && !got.Epoch.Ending && !got.InDoubt
 		})

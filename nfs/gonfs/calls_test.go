@@ -21,7 +21,7 @@ func TestCreate(t *testing.T) {
 		status, _ := c.call(nfs3.ProcCreate, func(e *xdr.Encoder) { dirop(root, "file")(e); e.Uint32(how); rest(e) })
 		return status
 	}
-	size := func() uint64 { _, a := c.lookup(root, "file"); return a.size }
+	size := func() uint64 { _, a := c.lookup(root, "file"); return a.Size }
 	if status := create(0, noAttrs); status != 0 || size() != 7 {
 		t.Errorf("UNCHECKED of an existing file: status %d, size %d", status, size())
 	}
@@ -67,15 +67,15 @@ func TestMknod(t *testing.T) {
 			t.Errorf("%s: status %d", name, status)
 			continue
 		}
-		if a := c.getattr(h); a.kind != kind || a.mode&modeBits != 0o600 {
-			t.Errorf("%s: type %d mode %o", name, a.kind, a.mode)
+		if a := c.getattr(h); a.Type != kind || a.Mode&modeBits != 0o600 {
+			t.Errorf("%s: type %d mode %o", name, a.Type, a.Mode)
 		}
 	}
 	// A new object under a listed and removed name has its own handle.
 	old, _ := c.lookup(root, "fifo")
 	c.ok(nfs3.ProcReadDirPlus, readdirplus(root, 0, 0, 8192))
 	c.ok(nfs3.ProcRemove, dirop(root, "fifo"))
-	if status, h := mknod("fifo", nfs3.TypeFIFO, false); status != 0 || bytes.Equal(h, old) || c.getattr(h).kind != nfs3.TypeFIFO {
+	if status, h := mknod("fifo", nfs3.TypeFIFO, false); status != 0 || bytes.Equal(h, old) || c.getattr(h).Type != nfs3.TypeFIFO {
 		t.Errorf("created again: status %d, handle %x, was %x", status, h, old)
 	}
 }
@@ -275,8 +275,8 @@ func TestSymbolicLinkIsNotFollowed(t *testing.T) {
 	target := strings.Repeat("x", 1000)
 	for name, to := range map[string]string{"link": "file", "long": target} {
 		h, a := made(c.ok(nfs3.ProcSymlink, func(e *xdr.Encoder) { dirop(root, name)(e); noAttrs(e); e.String(to) }))
-		if a.kind != nfs3.TypeSymlink {
-			t.Errorf("%s: type %d", name, a.kind)
+		if a.Type != nfs3.TypeSymlink {
+			t.Errorf("%s: type %d", name, a.Type)
 		}
 		d := c.ok(nfs3.ProcReadLink, object(h))
 		readPostOp(d)

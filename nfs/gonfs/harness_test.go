@@ -14,6 +14,7 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/internal/test/kernelclient"
+	"bfsd/internal/test/kit"
 	"bfsd/nfs"
 	"bfsd/nfs/mount"
 	"bfsd/nfs/nfs3"
@@ -29,12 +30,6 @@ func TestMain(m *testing.M) {
 
 // deadline bounds all waiting in tests.
 const deadline = 20 * time.Second
-
-func testContext(t testing.TB) context.Context {
-	ctx, cancel := context.WithTimeout(context.Background(), deadline)
-	t.Cleanup(cancel)
-	return ctx
-}
 
 // counting is a backend that records the kinds of operations.
 type counting struct {
@@ -88,11 +83,7 @@ type client struct {
 }
 
 func dial(t testing.TB, addr string) *client {
-	nc, err := net.Dial("tcp", addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	c := &client{t: t, ctx: testContext(t), rpc: rpc.NewClient(nc)}
+	c := &client{t: t, ctx: kit.Within(t, deadline), rpc: rpc.NewClient(kit.Dial(t, addr))}
 	t.Cleanup(func() { c.rpc.Close() })
 	return c
 }
@@ -132,31 +123,14 @@ func (c *client) mount(path string) []byte {
 	return d.Opaque(nfs3.FHMax)
 }
 
-// attr is the part of a fattr3 used in the tests.
-type attr struct {
-	kind         nfs3.FileType
-	mode, nlink  uint32
-	size, fileid uint64
-	mtime        uint64
-}
-
-func readAttr(d *xdr.Decoder) attr {
-	a := attr{kind: nfs3.FileType(d.Uint32()), mode: d.Uint32(), nlink: d.Uint32()}
-	d.Uint64() // uid, gid
-	a.size = d.Uint64()
-	d.Uint64() // used
-	d.Uint64() // rdev
-	d.Uint64() // fsid
-	a.fileid = d.Uint64()
-	d.Uint64() // atime
-	a.mtime = d.Uint64()
-	d.Uint64() // ctime
+func readAttr(d *xdr.Decoder) (a nfs3.Fattr) {
+	a.Decode(d)
 	return a
 }
 
-func readPostOp(d *xdr.Decoder) (a attr, ok bool) {
+func readPostOp(d *xdr.Decoder) (a nfs3.Fattr, ok bool) {
 	if !d.Bool() {
-		return attr{}, false
+		return nfs3.Fattr{}, false
 	}
 	return readAttr(d), true
 }
@@ -184,13 +158,13 @@ func modeAttr(mode uint32) func(*xdr.Encoder) {
 	}
 }
 
-func (c *client) getattr(h []byte) attr {
+func (c *client) getattr(h []byte) nfs3.Fattr {
 	c.t.Helper()
 	return readAttr(c.ok(nfs3.ProcGetAttr, object(h)))
 }
 
 // lookup returns the handle and attributes of a name.
-func (c *client) lookup(dir []byte, name string) ([]byte, attr) {
+func (c *client) lookup(dir []byte, name string) ([]byte, nfs3.Fattr) {
 	c.t.Helper()
 	d := c.ok(nfs3.ProcLookup, dirop(dir, name))
 	h := d.Opaque(nfs3.FHMax)
@@ -199,9 +173,9 @@ func (c *client) lookup(dir []byte, name string) ([]byte, attr) {
 }
 
 // made decodes the results of CREATE, MKDIR, SYMLINK or MKNOD.
-func made(d *xdr.Decoder) ([]byte, attr) {
+func made(d *xdr.Decoder) ([]byte, nfs3.Fattr) {
 	if !d.Bool() {
-		return nil, attr{}
+		return nil, nfs3.Fattr{}
 	}
 	h := d.Opaque(nfs3.FHMax)
 	a, _ := readPostOp(d)
@@ -250,19 +224,6 @@ func (c *client) read(h []byte, off uint64, count uint32) (data []byte, eof bool
 func (c *client) rename(fromDir []byte, from string, toDir []byte, to string) {
 	c.t.Helper()
 	c.ok(nfs3.ProcRename, func(e *xdr.Encoder) { dirop(fromDir, from)(e); dirop(toDir, to)(e) })
-}
-
-// stream is a raw connection, for bytes that no client would send.
-func stream(t testing.TB, addr string) net.Conn {
-	nc, err := net.Dial("tcp", addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { nc.Close() })
-	if err := nc.SetDeadline(time.Now().Add(deadline)); err != nil {
-		t.Fatal(err)
-	}
-	return nc
 }
 
 // header returns a call header with AUTH_NONE.

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"bfsd/fsstate"
+	"bfsd/internal/test/kit"
 	"bfsd/nfs"
 	"bfsd/nfs/mount"
 	"bfsd/nfs/nfs3"
@@ -65,7 +66,7 @@ func TestRepliesComeBeforeTheEnd(t *testing.T) {
 	_, addr := serve(t, newBackend(), Config{})
 	root := dial(t, addr).mount("/")
 	const calls = 50
-	nc := stream(t, addr)
+	nc := kit.DialRaw(t, addr)
 	var b []byte
 	for i := range calls {
 		e := xdr.NewEncoder(header(uint32(i), nfs3.Program, 3, nfs3.ProcGetAttr))
@@ -76,7 +77,7 @@ func TestRepliesComeBeforeTheEnd(t *testing.T) {
 	if _, err := nc.Write(b); err != nil {
 		t.Fatal(err)
 	}
-	if err := nc.(*net.TCPConn).CloseWrite(); err != nil {
+	if err := nc.CloseWrite(); err != nil {
 		t.Fatal(err)
 	}
 	for i := range 2 * calls {
@@ -116,7 +117,7 @@ func FuzzServer(f *testing.F) {
 			_, _ = io.Copy(io.Discard, ours)
 		}()
 		_, _ = ours.Write(append(record(append(header(1, prog, 3, nfs3.Proc(proc)), args...)), after...))
-		if err := s.Shutdown(testContext(t)); err != nil {
+		if err := s.Shutdown(kit.Within(t, deadline)); err != nil {
 			t.Errorf("the connection does not end: %v", err)
 		}
 		<-drained

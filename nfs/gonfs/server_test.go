@@ -15,6 +15,7 @@ import (
 	gonfsrpc "github.com/willscott/go-nfs-client/nfs/rpc"
 
 	"bfsd/fsstate"
+	"bfsd/internal/test/kit"
 	"bfsd/nfs"
 	"bfsd/nfs/mount"
 	"bfsd/nfs/nfs3"
@@ -184,7 +185,7 @@ func TestLookupOfDotAndDotDot(t *testing.T) {
 		want []byte
 	}{{".", sub, sub}, {"..", sub, dir}, {"..", dir, root}, {"..", root, root}} {
 		h, a := c.lookup(test.in, test.name)
-		if !bytes.Equal(h, test.want) || a.fileid != c.getattr(test.want).fileid {
+		if !bytes.Equal(h, test.want) || a.FileID != c.getattr(test.want).FileID {
 			t.Errorf("%s in %x: handle %x, want %x", test.name, test.in, h, test.want)
 		}
 	}
@@ -223,7 +224,7 @@ func (failing) Invoke(context.Context, *fsstate.Op) (fsstate.Result, *fsstate.An
 // Without a result no correct reply is possible. The connection is closed, so that the client retransmits the call.
 func TestNoAnswerWithoutResult(t *testing.T) {
 	_, addr := serve(t, failing{}, Config{})
-	nc := stream(t, addr)
+	nc := kit.DialRaw(t, addr)
 	args := xdr.NewEncoder(header(1, nfs3.Program, 3, nfs3.ProcGetAttr))
 	args.Opaque(nfs.AppendHandle(nil, [8]byte{}, fsstate.Handle{Ino: 1, Gen: 1}))
 	if _, err := nc.Write(record(args.Bytes())); err != nil {
@@ -267,8 +268,8 @@ func TestShutdown(t *testing.T) {
 		root := dial(t, plain).mount("/")
 		h := &held{Backend: backend, entered: make(chan struct{}, 8), letGo: make(chan struct{})}
 		s, addr := serve(t, h, Config{})
-		stream(t, addr) // an idle connection
-		nc := stream(t, addr)
+		kit.DialRaw(t, addr) // an idle connection
+		nc := kit.DialRaw(t, addr)
 		getattrRoot(t, nc, root)
 		<-h.entered
 		return s, nc, h
@@ -276,7 +277,7 @@ func TestShutdown(t *testing.T) {
 	t.Run("answers the call in progress", func(t *testing.T) {
 		s, nc, h := start(t)
 		ended := make(chan error, 1)
-		go func() { ended <- s.Shutdown(testContext(t)) }()
+		go func() { ended <- s.Shutdown(kit.Within(t, deadline)) }()
 		close(h.letGo)
 		if b := readReply(t, nc); len(b) < 100 {
 			t.Errorf("reply %x", b)

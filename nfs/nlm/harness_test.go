@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"bfsd/fsstate"
+	"bfsd/internal/test/kit"
 	"bfsd/nfs/nsm"
 	"bfsd/nfs/rpc"
 	"bfsd/nfs/rpcbind"
@@ -59,9 +60,7 @@ func newSite(t testing.TB) *site { return newSiteUnder(t, fsstate.RulesNewest) }
 func newSiteUnder(t testing.TB, rules fsstate.Rules) *site {
 	t.Helper()
 	s := &site{TB: t, fs: fsstate.New(fsstate.Config{Seed: fsstate.Seed{1}, Mode: 0o777, Rules: rules}), ports: map[string]string{}}
-	var cancel context.CancelFunc
-	s.ctx, cancel = context.WithTimeout(context.Background(), time.Minute)
-	t.Cleanup(cancel)
+	s.ctx = kit.Within(t, time.Minute)
 	root := s.fs.Apply(&fsstate.Op{Args: &fsstate.Resolve{Path: "/"}}, 1).(*fsstate.LookupResult).Object
 	mode := uint32(0o666)
 	for name, fh := range map[string]*[]byte{"f": &s.file, "g": &s.other} {

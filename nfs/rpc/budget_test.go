@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/prereq"
 	"bfsd/nfs/xdr"
 )
@@ -40,7 +41,7 @@ func askBulk(t *testing.T, nc net.Conn, n int) {
 // asksOnly requests more than it reads and more than fits into the socket buffers.
 func (ts *testServer) asksOnly(t *testing.T) net.Conn {
 	t.Helper()
-	nc := dialRaw(t, ts.addr)
+	nc := kit.DialRaw(t, ts.addr)
 	if err := nc.SetReadBuffer(4 << 10); err != nil {
 		t.Fatal(err)
 	}
@@ -165,7 +166,7 @@ func TestServer_peersThatDoNotSendGiveWay(t *testing.T) {
 	ts := startServer(t, bulkLimits(20*time.Millisecond))
 	half := append(binary.BigEndian.AppendUint32(nil, 1<<31|120<<10), make([]byte, 60<<10)...)
 	for range bulkTotal/recordCost(120<<10) + 2 { // two more than there is room for
-		if _, err := dialRaw(t, ts.addr).Write(half); err != nil {
+		if _, err := kit.DialRaw(t, ts.addr).Write(half); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -185,7 +186,7 @@ func TestServer_slowPeersDoNotGiveWay(t *testing.T) {
 	ctx := testContext(t)
 	var wg sync.WaitGroup
 	for range 3 {
-		nc := dialRaw(t, ts.addr)
+		nc := kit.DialRaw(t, ts.addr)
 		askBulk(t, nc, calls)
 		wg.Go(func() {
 			want := calls * (len(mark(true, words(0, 1, 0, 0, 0, 0))) + 4 + bulkReply)
@@ -272,7 +273,7 @@ func TestServer_smallCallsAreBoundedOverAllConnections(t *testing.T) {
 		stream = append(stream, mark(true, append(callRecord(Call{XID: uint32(i), Prog: testProg, Vers: 3, Proc: procBlock}), make([]byte, size)...))...)
 	}
 	for range conns {
-		nc := dialRaw(t, ts.addr)
+		nc := kit.DialRaw(t, ts.addr)
 		go func() { _, _ = nc.Write(stream) }() // what the server does not take waits in the sockets
 	}
 	waitFor(t, "a call of each connection", func() bool { return ts.Stats().Calls >= conns })
@@ -296,7 +297,7 @@ func TestServer_recordsInPiecesDoNotWaitForEachOther(t *testing.T) {
 	record := append(callRecord(Call{Prog: testProg, Vers: 3, Proc: procNull}), make([]byte, 3*piece)...)
 	var all []net.Conn
 	for range conns {
-		nc := dialRaw(t, ts.addr)
+		nc := kit.DialRaw(t, ts.addr)
 		if _, err := nc.Write(mark(false, record[:piece])); err != nil {
 			t.Fatal(err)
 		}
@@ -318,7 +319,7 @@ func TestServer_recordsInPiecesDoNotWaitForEachOther(t *testing.T) {
 // A call that holds common memory for its record must not wait for more. No real call has much data in both directions.
 func TestServer_aLargeCallGetsNoLargeReply(t *testing.T) {
 	ts := startServer(t, bulkLimits(time.Hour))
-	nc := dialRaw(t, ts.addr)
+	nc := kit.DialRaw(t, ts.addr)
 	record := append(callRecord(Call{Prog: testProg, Vers: 3, Proc: procBulk}, bulkReply), make([]byte, 100<<10)...)
 	if _, err := nc.Write(mark(true, record)); err != nil {
 		t.Fatal(err)
@@ -334,7 +335,7 @@ func TestServer_aLargeCallGetsNoLargeReply(t *testing.T) {
 // The length of a record with several fragments is not known at first. The excess reservation is returned.
 func TestServer_fragmentsReserveNoMoreThanTheirRecord(t *testing.T) {
 	ts := startServer(t, Limits{})
-	nc := dialRaw(t, ts.addr)
+	nc := kit.DialRaw(t, ts.addr)
 	record := callRecord(Call{XID: 1, Prog: testProg, Vers: 3, Proc: procBlock})
 	stream := append(mark(false, record[:8]), mark(false, record[8:20])...)
 	if _, err := nc.Write(append(stream, mark(true, record[20:])...)); err != nil {

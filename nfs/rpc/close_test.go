@@ -8,11 +8,13 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"bfsd/internal/test/kit"
 )
 
 func TestServer_halfClosedConnectionGetsItsReplies(t *testing.T) {
 	ts := startServer(t, Limits{})
-	nc := dialRaw(t, ts.addr)
+	nc := kit.DialRaw(t, ts.addr)
 	if _, err := nc.Write(mark(true, callRecord(Call{XID: 3, Prog: testProg, Vers: 3, Proc: procBlock}))); err != nil {
 		t.Fatal(err)
 	}
@@ -56,7 +58,7 @@ func TestServer_droppedCallClosesTheConnectionAfterTheOthers(t *testing.T) {
 // Other calls in flight do not keep the connection of a dropped call open for ever.
 func TestServer_droppedCallClosesTheConnectionSoon(t *testing.T) {
 	ts := startServer(t, Limits{Linger: 10 * time.Millisecond})
-	nc := dialRaw(t, ts.addr)
+	nc := kit.DialRaw(t, ts.addr)
 	stream := mark(true, callRecord(Call{XID: 1, Prog: testProg, Vers: 3, Proc: procBlock}))
 	stream = append(stream, mark(true, callRecord(Call{XID: 2, Prog: testProg, Vers: 3, Proc: procDrop}))...)
 	if _, err := nc.Write(stream); err != nil {
@@ -88,7 +90,7 @@ func (ts *testServer) waitStopping(t *testing.T) {
 // Closing a socket with unread input resets the connection, and the peer may lose its last replies.
 func TestServer_closesWithoutReset(t *testing.T) {
 	ts := startServer(t, Limits{})
-	nc := dialRaw(t, ts.addr)
+	nc := kit.DialRaw(t, ts.addr)
 	send := func(b []byte) {
 		t.Helper()
 		if _, err := nc.Write(b); err != nil {

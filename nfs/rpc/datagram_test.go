@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"bfsd/internal/test/kit"
 	"bfsd/nfs/xdr"
 )
 
@@ -58,16 +59,9 @@ func dialUDP(t *testing.T, addr *net.UDPAddr) *net.UDPConn {
 	return nc
 }
 
-func within(t *testing.T, d time.Duration) context.Context {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), d)
-	t.Cleanup(cancel)
-	return ctx
-}
-
 func TestServePacket_answersCalls(t *testing.T) {
 	_, addr := startPackets(t, Limits{}, "127.0.0.1:0")
-	nc, ctx := dialUDP(t, addr), within(t, 10*time.Second)
+	nc, ctx := dialUDP(t, addr), kit.Within(t, 10*time.Second)
 	data := bytes.Repeat([]byte("d"), 8000)
 	got, err := CallPacket(ctx, nc, Call{Prog: testProg, Vers: 2, Proc: procEcho}, func(e *xdr.Encoder) { e.Opaque(data) })
 	if err != nil {
@@ -117,7 +111,7 @@ func TestServePacket_tellsOfArrivals(t *testing.T) {
 			t.Errorf("ServePacket = %v, want ErrServerClosed", err)
 		}
 	}()
-	nc, ctx := dialUDP(t, pc.LocalAddr().(*net.UDPAddr)), within(t, 10*time.Second)
+	nc, ctx := dialUDP(t, pc.LocalAddr().(*net.UDPAddr)), kit.Within(t, 10*time.Second)
 	for last := uint32(0); last < 3; {
 		results, err := CallPacket(ctx, nc, Call{Prog: testProg, Vers: 2}, nil)
 		if err != nil {
@@ -137,7 +131,7 @@ func TestServePacket_answersFromWhereItWasCalled(t *testing.T) {
 		_, addr := startPackets(t, Limits{}, listen)
 		for _, called := range []string{"127.0.0.1", "127.0.0.2"} {
 			nc := dialUDP(t, &net.UDPAddr{IP: net.ParseIP(called), Port: addr.Port}) // connected, so it accepts replies from that address only
-			got, err := CallPacket(within(t, 5*time.Second), nc, Call{Prog: testProg + 2, Vers: 1}, nil)
+			got, err := CallPacket(kit.Within(t, 5*time.Second), nc, Call{Prog: testProg + 2, Vers: 1}, nil)
 			if err != nil {
 				t.Fatalf("%s, called at %s: %v", listen, called, err)
 			}
@@ -199,7 +193,7 @@ func TestServePacket_dropsCallsPastTheLimit(t *testing.T) {
 		t.Errorf("%d calls run at once, limit 2", n)
 	}
 	close(ts.release)
-	if _, err := CallPacket(within(t, 10*time.Second), dialUDP(t, addr), Call{Prog: testProg, Vers: 2, Proc: procNull}, nil); err != nil {
+	if _, err := CallPacket(kit.Within(t, 10*time.Second), dialUDP(t, addr), Call{Prog: testProg, Vers: 2, Proc: procNull}, nil); err != nil {
 		t.Error(err)
 	}
 }
@@ -209,12 +203,12 @@ func TestServePacket_shutdownAnswersWhatIsInFlight(t *testing.T) {
 	nc := dialUDP(t, addr)
 	answered := make(chan error, 1)
 	go func() {
-		_, err := CallPacket(within(t, 10*time.Second), nc, Call{Prog: testProg, Vers: 2, Proc: procBlock}, nil)
+		_, err := CallPacket(kit.Within(t, 10*time.Second), nc, Call{Prog: testProg, Vers: 2, Proc: procBlock}, nil)
 		answered <- err
 	}()
 	<-ts.started
 	down := make(chan error, 1)
-	go func() { down <- ts.Shutdown(within(t, 10*time.Second)) }()
+	go func() { down <- ts.Shutdown(kit.Within(t, 10*time.Second)) }()
 	close(ts.release)
 	if err := <-answered; err != nil {
 		t.Error(err)
@@ -247,7 +241,7 @@ func TestCallPacket_asksAgain(t *testing.T) {
 			}
 		}
 	}()
-	got, err := CallPacket(within(t, 10*time.Second), dialUDP(t, pc.LocalAddr().(*net.UDPAddr)), Call{Prog: testProg, Vers: 2}, nil)
+	got, err := CallPacket(kit.Within(t, 10*time.Second), dialUDP(t, pc.LocalAddr().(*net.UDPAddr)), Call{Prog: testProg, Vers: 2}, nil)
 	if err != nil || !bytes.Equal(got, make([]byte, 4)) {
 		t.Errorf("%x, %v", got, err)
 	}
@@ -266,7 +260,7 @@ func TestHeard(t *testing.T) {
 	}
 	before := time.Now()
 	c := dialClient(t, ts.addr)
-	if _, err := c.Call(within(t, 10*time.Second), Call{Prog: testProg, Vers: 2}, nil); err != nil {
+	if _, err := c.Call(kit.Within(t, 10*time.Second), Call{Prog: testProg, Vers: 2}, nil); err != nil {
 		t.Fatal(err)
 	}
 	if got := ts.Heard(peer, "desk"); got.Before(before) {
@@ -276,7 +270,7 @@ func TestHeard(t *testing.T) {
 		t.Errorf("another machine was heard at %v", got)
 	}
 	named := Call{Prog: testProg, Vers: 2, Cred: Credential{Flavor: AuthSys, Machine: "desk"}}
-	if _, err := c.Call(within(t, 10*time.Second), named, nil); err != nil {
+	if _, err := c.Call(kit.Within(t, 10*time.Second), named, nil); err != nil {
 		t.Fatal(err)
 	}
 	if desk, other := ts.Heard(peer, "desk"), ts.Heard(peer, "laptop"); desk.Before(before) || !other.IsZero() {

@@ -4,12 +4,14 @@ import (
 	"io"
 	"testing"
 	"time"
+
+	"bfsd/internal/test/kit"
 )
 
 func TestServer_halfRecordIsGivenUp(t *testing.T) {
 	ts := startServer(t, Limits{Read: 50 * time.Millisecond, Linger: time.Millisecond})
 	for _, stream := range [][]byte{{0x80}, {0x80, 0, 1, 0}, mark(true, make([]byte, 256))[:100]} {
-		nc := dialRaw(t, ts.addr)
+		nc := kit.DialRaw(t, ts.addr)
 		if _, err := nc.Write(stream); err != nil {
 			t.Fatal(err)
 		}
@@ -21,7 +23,7 @@ func TestServer_halfRecordIsGivenUp(t *testing.T) {
 
 func TestServer_idleConnectionIsClosedOnlyWithoutCalls(t *testing.T) {
 	ts := startServer(t, Limits{Idle: 20 * time.Millisecond, Linger: time.Millisecond})
-	idle, busy := dialRaw(t, ts.addr), dialClient(t, ts.addr)
+	idle, busy := kit.DialRaw(t, ts.addr), dialClient(t, ts.addr)
 	slow := make(chan error, 1)
 	go func() {
 		_, err := busy.Call(testContext(t), Call{Prog: testProg, Vers: 3, Proc: procBlock}, nil)
@@ -32,7 +34,7 @@ func TestServer_idleConnectionIsClosedOnlyWithoutCalls(t *testing.T) {
 		if _, err := io.ReadAll(idle); err != nil {
 			t.Fatalf("idle connection: %v", err)
 		}
-		idle = dialRaw(t, ts.addr)
+		idle = kit.DialRaw(t, ts.addr)
 	}
 	if err := echo(testContext(t), busy, []byte("still served")); err != nil {
 		t.Errorf("the server does not read a connection with a call in flight: %v", err)
@@ -82,7 +84,7 @@ func (ts *testServer) letTimePass(t *testing.T) {
 
 func TestServer_boundsCallsInFlight(t *testing.T) {
 	ts := startServer(t, Limits{Calls: 3})
-	nc := dialRaw(t, ts.addr)
+	nc := kit.DialRaw(t, ts.addr)
 	var stream []byte
 	for i := range 10 {
 		stream = append(stream, mark(true, callRecord(Call{XID: uint32(i), Prog: testProg, Vers: 3, Proc: procBlock}))...)
@@ -111,7 +113,7 @@ func TestServer_slowReaderIsBoundedAndClosed(t *testing.T) {
 	const reply, share = 256 << 10, 1 << 20
 	ts := startServer(t, Limits{Bytes: share, Write: 300 * time.Millisecond})
 	bystander := dialClient(t, ts.addr)
-	nc := dialRaw(t, ts.addr)
+	nc := kit.DialRaw(t, ts.addr)
 	var stream []byte
 	for i := range 200 {
 		stream = append(stream, mark(true, callRecord(Call{XID: uint32(i), Prog: testProg, Vers: 3, Proc: procBulk}, reply))...)
@@ -148,7 +150,7 @@ func TestServer_boundsConnections(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if got, err := io.ReadAll(dialRaw(t, ts.addr)); err != nil || len(got) != 0 {
+	if got, err := io.ReadAll(kit.DialRaw(t, ts.addr)); err != nil || len(got) != 0 {
 		t.Errorf("the third connection got % x, %v; want it closed", got, err)
 	}
 	for _, c := range []*Client{a, b} {

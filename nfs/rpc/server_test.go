@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"bfsd/internal/test/kit"
 	"bfsd/nfs/xdr"
 
 	"go.uber.org/goleak"
@@ -99,34 +100,15 @@ func (ts *testServer) serve(ctx context.Context, call *Call, reply *xdr.Encoder)
 	return Success
 }
 
-func dialRaw(t *testing.T, addr string) *net.TCPConn {
-	t.Helper()
-	nc, err := net.Dial("tcp", addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { nc.Close() })
-	if err := nc.SetDeadline(time.Now().Add(20 * time.Second)); err != nil {
-		t.Fatal(err)
-	}
-	return nc.(*net.TCPConn)
-}
-
 func dialClient(t *testing.T, addr string) *Client {
 	t.Helper()
-	nc, err := net.Dial("tcp", addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	c := NewClient(nc)
+	c := NewClient(kit.Dial(t, addr))
 	t.Cleanup(func() { c.Close() })
 	return c
 }
 
 func testContext(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
-	t.Cleanup(cancel)
-	return ctx
+	return kit.Within(t, 20*time.Second)
 }
 
 func echo(ctx context.Context, c *Client, b []byte) error {
@@ -186,7 +168,7 @@ func deref[T any](err error) (zero T) {
 
 func TestServer_rpcVersionMismatchNamesTheVersions(t *testing.T) {
 	ts := startServer(t, Limits{})
-	nc := dialRaw(t, ts.addr)
+	nc := kit.DialRaw(t, ts.addr)
 	if _, err := nc.Write(mark(true, words(77, 0, 3, 0, 0, 0))); err != nil {
 		t.Fatal(err)
 	}
@@ -212,7 +194,7 @@ func TestServer_echoesEverySize(t *testing.T) {
 
 func TestServer_reassemblesFragments(t *testing.T) {
 	ts := startServer(t, Limits{})
-	nc := dialRaw(t, ts.addr)
+	nc := kit.DialRaw(t, ts.addr)
 	record := callRecord(Call{XID: 3, Prog: testProg, Vers: 3, Proc: procEcho}, 4, 0x61626364)
 	var stream []byte
 	for i, b := range record {
@@ -291,7 +273,7 @@ func TestServer_malformedStreamEndsItsConnectionOnly(t *testing.T) {
 		{"empty fragments without end", make([]byte, 4*(fragmentsMax+1))},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			nc := dialRaw(t, ts.addr)
+			nc := kit.DialRaw(t, ts.addr)
 			if _, err := nc.Write(tc.stream); err != nil {
 				t.Fatal(err)
 			}
@@ -320,7 +302,7 @@ func waitFor(t *testing.T, what string, cond func() bool) {
 // longer in flight. A different call with the same transaction id is always served.
 func TestServer_callInFlightIsNotServedTwice(t *testing.T) {
 	ts := startServer(t, Limits{Bytes: 64 << 10})
-	nc := dialRaw(t, ts.addr)
+	nc := kit.DialRaw(t, ts.addr)
 	block := mark(true, callRecord(Call{XID: 7, Prog: testProg, Vers: 3, Proc: procBlock}))
 	null := mark(true, callRecord(Call{XID: 7, Prog: testProg, Vers: 3, Proc: procNull}))
 	reply := mark(true, words(7, 1, 0, 0, 0, 0))

@@ -5,6 +5,8 @@ import (
 	"io"
 	"testing"
 	"time"
+
+	"bfsd/internal/test/kit"
 )
 
 // Each kind of misbehaviour is counted as one event.
@@ -37,7 +39,7 @@ func TestServer_countsWhatPeersDoWrong(t *testing.T) {
 	} {
 		tc.limits.Linger = time.Millisecond
 		ts := startServer(t, tc.limits)
-		nc := dialRaw(t, ts.addr)
+		nc := kit.DialRaw(t, ts.addr)
 		if _, err := nc.Write(tc.send); err != nil {
 			t.Fatal(err)
 		}
@@ -58,7 +60,7 @@ func TestServer_wellBehavedPeersAreNotCounted(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	nc := dialRaw(t, ts.addr)
+	nc := kit.DialRaw(t, ts.addr)
 	if err := nc.CloseWrite(); err != nil {
 		t.Fatal(err)
 	}

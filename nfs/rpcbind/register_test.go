@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/netns"
 	"bfsd/internal/test/prereq"
 	"bfsd/nfs/rpc"
@@ -98,7 +99,7 @@ func addrOf(s Service) string {
 }
 
 func TestRegister(t *testing.T) {
-	b, ctx := newBook(t), within(t, 10*time.Second)
+	b, ctx := newBook(t), kit.Within(t, 10*time.Second)
 	r, err := Register(ctx, b.socket, netip.MustParseAddr("0.0.0.0"), services[:1])
 	if err != nil {
 		t.Fatal(err)
@@ -117,7 +118,7 @@ func TestRegister(t *testing.T) {
 
 func TestRegister_leavesOthersAlone(t *testing.T) {
 	for _, netid := range []string{TCP, UDP} {
-		b, ctx := newBook(t), within(t, 10*time.Second)
+		b, ctx := newBook(t), kit.Within(t, 10*time.Second)
 		other := another(t)
 		other.Netid = netid
 		held := Entry{100021, 4, netid, addrOf(other), "superuser"}
@@ -135,7 +136,7 @@ func TestRegister_leavesOthersAlone(t *testing.T) {
 }
 
 func TestRegister_replacesWhoIsGone(t *testing.T) {
-	b, ctx := newBook(t), within(t, 10*time.Second)
+	b, ctx := newBook(t), kit.Within(t, 10*time.Second)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -153,7 +154,7 @@ func TestRegister_replacesWhoIsGone(t *testing.T) {
 }
 
 func TestRegister_takesBackWhatItDidWhenRefused(t *testing.T) {
-	b, ctx := newBook(t), within(t, 10*time.Second)
+	b, ctx := newBook(t), kit.Within(t, 10*time.Second)
 	b.hold(100021) // the second program in services
 	if _, err := Register(ctx, b.socket, netip.MustParseAddr("127.0.0.1"), services); err == nil || len(b.entries()) != 0 {
 		t.Errorf("%v, left: %v", err, b.entries())
@@ -181,7 +182,7 @@ func TestRegister_withRpcbind(t *testing.T) {
 		t.Log(out.String())
 	}()
 	socket := fmt.Sprintf("/proc/%d/root%s", cmd.Process.Pid, Socket)
-	call := within(t, 20*time.Second)
+	call := kit.Within(t, 20*time.Second)
 	var r *Registration
 	var err error
 	again := time.NewTicker(10 * time.Millisecond)

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"bfsd/internal/test/kit"
 	"bfsd/nfs/rpc"
 	"bfsd/nfs/xdr"
 
@@ -21,13 +22,6 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 var services = []Service{
 	{100003, 3, TCP, 2049}, {100003, 3, TCP6, 2049}, {100021, 4, TCP, 2049}, {100021, 4, UDP, 4045}, {100021, 4, UDP6, 4045},
-}
-
-func within(t *testing.T, d time.Duration) context.Context {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), d)
-	t.Cleanup(cancel)
-	return ctx
 }
 
 // serve serves programs by TCP and UDP at one port of host and returns the address.
@@ -66,11 +60,7 @@ func closed(t *testing.T, s *rpc.Server, served chan error, n int) {
 
 func dial(t *testing.T, addr netip.AddrPort) *rpc.Client {
 	t.Helper()
-	nc, err := net.Dial("tcp", addr.String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	c := rpc.NewClient(nc)
+	c := rpc.NewClient(kit.Dial(t, addr.String()))
 	t.Cleanup(func() { c.Close() })
 	return c
 }
@@ -85,7 +75,7 @@ func TestPort(t *testing.T) {
 		}{
 			{100003, 3, TCP, 2049}, {100003, 4, TCP, 0}, {100003, 3, UDP, 0}, {100021, 4, UDP, 4045}, {1, 1, TCP, 0},
 		} {
-			port, err := portAt(within(t, 10*time.Second), new(net.Dialer), addr, c.prog, c.vers, c.network)
+			port, err := portAt(kit.Within(t, 10*time.Second), new(net.Dialer), addr, c.prog, c.vers, c.network)
 			if port != c.want || (err != nil) != (c.want == 0) || err != nil && !errors.Is(err, ErrNotRegistered) {
 				t.Errorf("%s: %d version %d by %s: %d, %v; want %d", host, c.prog, c.vers, c.network, port, err, c.want)
 			}
@@ -103,7 +93,7 @@ func TestPort_byUDP(t *testing.T) {
 	served := make(chan error, 1)
 	go func() { served <- s.ServePacket(pc) }()
 	defer closed(t, s, served, 1)
-	port, err := portAt(within(t, 10*time.Second), new(net.Dialer), pc.LocalAddr().(*net.UDPAddr).AddrPort(), 100003, 3, TCP)
+	port, err := portAt(kit.Within(t, 10*time.Second), new(net.Dialer), pc.LocalAddr().(*net.UDPAddr).AddrPort(), 100003, 3, TCP)
 	if err != nil || port != 2049 {
 		t.Errorf("%d, %v", port, err)
 	}
@@ -116,14 +106,14 @@ func TestPort_nobodyThere(t *testing.T) {
 	}
 	addr := l.Addr().(*net.TCPAddr).AddrPort()
 	l.Close()
-	if port, err := portAt(within(t, 2*time.Second), new(net.Dialer), addr, 100003, 3, TCP); err == nil {
+	if port, err := portAt(kit.Within(t, 2*time.Second), new(net.Dialer), addr, 100003, 3, TCP); err == nil {
 		t.Errorf("port %d", port)
 	}
 }
 
 func TestServer(t *testing.T) {
 	addr := serve(t, "127.0.0.1", NewProgram(services))
-	c, ctx := dial(t, addr), within(t, 10*time.Second)
+	c, ctx := dial(t, addr), kit.Within(t, 10*time.Second)
 	encode := func(f func(e *xdr.Encoder)) []byte {
 		var e xdr.Encoder
 		f(&e)

@@ -36,12 +36,7 @@ func (u *crowd) runUntil(end int64, stopped ...wire.ReplicaID) {
 	c := u.c
 	for c.now < end {
 		u.collect()
-		next := c.now - c.now%(5*millisecond) + 5*millisecond
-		for _, e := range c.net {
-			next = min(next, max(e.due, c.now))
-		}
-		c.now = next
-		c.deliverAll()
+		c.deliverNext(5 * millisecond)
 		for _, n := range c.nodes {
 			if c.now%(5*millisecond) == 0 && !slices.Contains(stopped, n.id) {
 				n.step(Tick{})

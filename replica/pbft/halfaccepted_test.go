@@ -11,12 +11,7 @@ import (
 // runStaggered is runUntil with replicas that tick at different moments, as on different machines.
 func (c *cluster) runStaggered(done func() bool) {
 	for !done() {
-		next := c.now - c.now%millisecond + millisecond
-		for _, e := range c.net {
-			next = min(next, max(e.due, c.now))
-		}
-		c.now = next
-		c.deliverAll()
+		c.deliverNext(millisecond)
 		if c.now%millisecond != 0 {
 			continue
 		}

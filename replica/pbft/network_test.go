@@ -75,6 +75,16 @@ func (c *cluster) deliverAll() {
 	}
 }
 
+// deliverNext advances time to the next message or multiple of tick, and delivers what is due.
+func (c *cluster) deliverNext(tick int64) {
+	next := c.now - c.now%tick + tick
+	for _, e := range c.net {
+		next = min(next, max(e.due, c.now))
+	}
+	c.now = next
+	c.deliverAll()
+}
+
 // pass advances time in ticks of 5 ms and delivers the messages that become due.
 func (c *cluster) pass(d int64) {
 	for end := c.now + d; c.now < end; {

@@ -26,12 +26,7 @@ func (c *cluster) lan(slow func(from wire.ReplicaID, pp *wire.PrePrepare) int64)
 // runUntil lets time pass from one message or tick to the next.
 func (c *cluster) runUntil(done func() bool) {
 	for !done() {
-		next := c.now - c.now%(5*millisecond) + 5*millisecond
-		for _, e := range c.net {
-			next = min(next, max(e.due, c.now))
-		}
-		c.now = next
-		c.deliverAll()
+		c.deliverNext(5 * millisecond)
 		if c.now%(5*millisecond) != 0 {
 			continue
 		}

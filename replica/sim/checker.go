@@ -288,7 +288,7 @@ func (c *checker) signers(at wire.CheckpointRef, proof wire.Certificate) []wire.
 	var list []wire.ReplicaID
 	for _, m := range proof {
 		genuine := c.keys.VerifySignature(replicaPrincipal(m.Sender()), m.SignedBytes(), m.SignatureBytes())
-		if m.Attests(at) && genuine && !contains(list, m.Sender()) {
+		if m.Attests(at) && genuine && !slices.Contains(list, m.Sender()) {
 			list = append(list, m.Sender())
 		}
 	}

@@ -3,6 +3,7 @@ package sim
 import (
 	"encoding/binary"
 	"math/bits"
+	"slices"
 
 	"bfsd/replica/auth"
 	"bfsd/replica/wire"
@@ -38,12 +39,7 @@ func (k *keys) RequestMAC(c wire.ClientID, r wire.ReplicaID, d wire.Digest) (mac
 func (*keys) KeyNumber(wire.ClientID) uint32 { return 0 }
 
 func (k *keys) knows(c wire.ClientID) bool {
-	for _, id := range k.clients {
-		if id == c {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(k.clients, c)
 }
 
 // Sign implements auth.Keys.

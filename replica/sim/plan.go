@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 
 	"bfsd/replica/pbft"
@@ -258,17 +259,8 @@ func (p *plan) drawHabits(rng *rand.Rand) {
 	}
 }
 
-func (p *plan) isTraitor(id wire.ReplicaID) bool   { return contains(p.traitors, id) }
-func (p *plan) isForgetful(id wire.ReplicaID) bool { return contains(p.forgetful, id) }
-
-func contains(list []wire.ReplicaID, id wire.ReplicaID) bool {
-	for _, other := range list {
-		if other == id {
-			return true
-		}
-	}
-	return false
-}
+func (p *plan) isTraitor(id wire.ReplicaID) bool   { return slices.Contains(p.traitors, id) }
+func (p *plan) isForgetful(id wire.ReplicaID) bool { return slices.Contains(p.forgetful, id) }
 
 // String formats the plan as one line.
 func (p *plan) String() string {

@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 
 	"bfsd/replica/internal/invariant"
@@ -136,12 +137,7 @@ var plots = [...][]scheme{
 }
 
 func (s *siege) has(one scheme) bool {
-	for _, other := range s.schemes {
-		if other == one {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(s.schemes, one)
 }
 
 // String implements fmt.Stringer.

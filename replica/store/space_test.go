@@ -2,7 +2,6 @@ package store
 
 import (
 	"bytes"
-	"errors"
 	"math/rand/v2"
 	"os"
 	"strings"
@@ -13,15 +12,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"bfsd/internal/test/crashdisk"
+	"bfsd/internal/test/kit"
 	"bfsd/replica/wire"
 )
-
-func succeed(t *testing.T, errs ...error) {
-	t.Helper()
-	if err := errors.Join(errs...); err != nil {
-		t.Fatal(err)
-	}
-}
 
 func noVersion(wire.Seq) bool { return false }
 
@@ -45,8 +38,8 @@ func TestOneFailedReadLeaksNoBlocks(t *testing.T) {
 	told := 0
 	o := Options{Dir: "store", Durability: Disk, FS: fs, Damaged: func(error) { told++ }}
 	s, state := withBlocks(t, o), noiseState(10000, 0)
-	succeed(t, s.Checkpoint(Meta{Seq: 1}, false, state.since(nil), nil), s.db.Flush())
-	succeed(t, s.Checkpoint(Meta{Seq: 2, Size: 1}, false, func(emit func(k, v []byte) error) error {
+	kit.Must(t, s.Checkpoint(Meta{Seq: 1}, false, state.since(nil), nil), s.db.Flush())
+	kit.Must(t, s.Checkpoint(Meta{Seq: 2, Size: 1}, false, func(emit func(k, v []byte) error) error {
 		armed.Store(true)
 		return pageSet{}.since(state)(emit)
 	}, nil), s.DropVersions(noVersion), s.Close())
@@ -62,14 +55,14 @@ func TestOneFailedReadLeaksNoBlocks(t *testing.T) {
 func TestASlowReaderKeepsItsBlocks(t *testing.T) {
 	s, old := withBlocks(t, Options{Dir: "store", Durability: Disk, FS: crashdisk.New()}), noiseState(200, 0)
 	defer s.Close()
-	succeed(t, s.Checkpoint(Meta{Seq: 1}, false, old.since(nil), nil))
+	kit.Must(t, s.Checkpoint(Meta{Seq: 1}, false, old.since(nil), nil))
 	state, first := noiseState(200, 1), true
 	_, err := s.PagesOf(0, numbered(0), numbered(199), func(_, _ []byte) bool {
 		if first {
 			first = false
-			succeed(t, s.Checkpoint(Meta{Seq: 2}, false, state.since(old), nil), s.DropVersions(noVersion))
+			kit.Must(t, s.Checkpoint(Meta{Seq: 2}, false, state.since(old), nil), s.DropVersions(noVersion))
 			_, err := logPages(s, 3, bytes.Repeat([]byte{1}, 200*blockSize), pageSet{}, 0)
-			succeed(t, err)
+			kit.Must(t, err)
 		}
 		return true
 	})

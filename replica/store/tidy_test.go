@@ -7,6 +7,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 	"bfsd/replica/wire"
 )
@@ -30,7 +31,7 @@ func (unwritten) WriteAt(b []byte, _ int64) (int, error) { return len(b), nil }
 func putPages(t *testing.T, s *Store, seq wire.Seq, first, count uint32) {
 	t.Helper()
 	page := make([]byte, blockSize)
-	succeed(t, s.Update(Update{Meta: &Meta{Seq: seq}}, func(w *Writer) (err error) {
+	kit.Must(t, s.Update(Update{Meta: &Meta{Seq: seq}}, func(w *Writer) (err error) {
 		for n := first; n < first+count && err == nil; n++ {
 			err = w.Put(numbered(n), page)
 		}
@@ -43,7 +44,7 @@ func tidyAll(t *testing.T, s *Store) (steps int) {
 	for more := true; more; steps++ {
 		var err error
 		more, err = s.Tidy()
-		succeed(t, err)
+		kit.Must(t, err)
 	}
 	return steps
 }
@@ -55,23 +56,23 @@ func TestTheBlocksOfALargeFileAreFreedInSteps(t *testing.T) {
 		o := Options{Dir: t.TempDir(), Durability: Disk, FS: forgetting{vfs.Default}}
 		s := withBlocks(t, o)
 		putPages(t, s, 1, 0, pages+1)
-		succeed(t, s.Update(Update{Meta: &Meta{Seq: 2}}, func(w *Writer) error { return w.Drop(numbered(0), numbered(pages-1)) }))
+		kit.Must(t, s.Update(Update{Meta: &Meta{Seq: 2}}, func(w *Writer) error { return w.Drop(numbered(0), numbered(pages-1)) }))
 		if freed := pages + 1 - blocksNamed(s); freed > tidyStep {
 			t.Errorf("the checkpoint itself has freed %d blocks", freed)
 		}
 		putPages(t, s, 3, pages-again, again) // the file grows again
 		if restart {
-			succeed(t, s.Close())
+			kit.Must(t, s.Close())
 			s = withBlocks(t, o)
 		}
 		if steps := tidyAll(t, s); blocksNamed(s) != again+1 || !restart && steps < 3 {
 			t.Errorf("restart %t: after %d steps, %d pages have %d blocks", restart, steps, again+1, blocksNamed(s))
 		}
-		succeed(t, s.Close())
+		kit.Must(t, s.Close())
 		if s = withBlocks(t, o); s.untidy.unknown || blocksNamed(s) != again+1 {
 			t.Errorf("restart %t: the next start finds %d blocks, or searches again", restart, blocksNamed(s))
 		}
-		succeed(t, s.Close())
+		kit.Must(t, s.Close())
 	}
 }
 
@@ -89,13 +90,13 @@ func TestTheStoreStaysWithinTheAdvisedDisk(t *testing.T) {
 		after := func() {
 			most = max(most, s.Usage().Bytes)
 			tidyAll(t, s)
-			succeed(t, s.DropVersions(func(of wire.Seq) bool { return of == seq-1 || of == leased }))
+			kit.Must(t, s.DropVersions(func(of wire.Seq) bool { return of == seq-1 || of == leased }))
 			if s.KeepsTooMuch() {
 				leased = 0
-				succeed(t, s.DropVersions(func(of wire.Seq) bool { return of == seq-1 }))
+				kit.Must(t, s.DropVersions(func(of wire.Seq) bool { return of == seq-1 }))
 			}
 			if s.KeepsTooMuch() {
-				succeed(t, s.DropVersions(noVersion))
+				kit.Must(t, s.DropVersions(noVersion))
 			}
 			tidyAll(t, s)
 		}
@@ -109,7 +110,7 @@ func TestTheStoreStaysWithinTheAdvisedDisk(t *testing.T) {
 		write(0)
 		if leased = seq; remove {
 			seq++
-			succeed(t, s.Update(Update{Meta: &Meta{Seq: seq}}, func(w *Writer) error { return w.Drop(numbered(0), numbered(pages-1)) }))
+			kit.Must(t, s.Update(Update{Meta: &Meta{Seq: seq}}, func(w *Writer) error { return w.Drop(numbered(0), numbered(pages-1)) }))
 			if after(); s.Usage().Bytes > 512<<20 {
 				t.Errorf("the store takes %d MiB after the removal of all files", s.Usage().Bytes>>20)
 			}
@@ -122,7 +123,7 @@ func TestTheStoreStaysWithinTheAdvisedDisk(t *testing.T) {
 		if t.Logf("removal %t: at most %d MiB, in the end %d", remove, most>>20, end>>20); most > advised || end > size/100*115+512<<20 {
 			t.Errorf("that is too much for %d MiB of files, on a disk of %d", size>>20, advised>>20)
 		}
-		succeed(t, s.Close())
+		kit.Must(t, s.Close())
 	}
 }
 
@@ -162,12 +163,12 @@ func TestOverwrittenPagesLeaveTheDisk(t *testing.T) {
 	pages := tier.Stretch[uint32](keptLeast/blockSize+piece, 1<<18)
 	for _, how := range tier.Stretch([]string{"in order", "removed"}, []string{"in order", "scattered", "removed"}) {
 		s, err := Open(Options{Dir: t.TempDir(), Durability: Disk, Rules: 1})
-		succeed(t, err)
+		kit.Must(t, err)
 		s.KeepVersions()
 		noise, seq := noisePages(rand.NewChaCha8([32]byte{}), 256), wire.Seq(0) // too much for compression
 		update := func(fill func(*Writer) error) {
 			seq++
-			succeed(t, s.Update(Update{Meta: &Meta{Seq: seq}}, fill), s.DropVersions(func(of wire.Seq) bool { return of == seq-1 }))
+			kit.Must(t, s.Update(Update{Meta: &Meta{Seq: seq}}, fill), s.DropVersions(func(of wire.Seq) bool { return of == seq-1 }))
 			tidyAll(t, s)
 		}
 		write := func(stride uint32) {
@@ -181,7 +182,7 @@ func TestOverwrittenPagesLeaveTheDisk(t *testing.T) {
 			}
 		}
 		write(1)
-		succeed(t, s.Serve(), s.Require(1))
+		kit.Must(t, s.Serve(), s.Require(1))
 		switch how {
 		case "removed":
 			update(func(w *Writer) error { return w.Drop(numbered(0), numbered(pages-1)) })
@@ -201,6 +202,6 @@ func TestOverwrittenPagesLeaveTheDisk(t *testing.T) {
 		if t.Logf("%s: the database keeps %d MiB of %d", how, inDatabase(), pages>>8); inDatabase() > 384 {
 			t.Fail()
 		}
-		succeed(t, s.Close())
+		kit.Must(t, s.Close())
 	}
 }

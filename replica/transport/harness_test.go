@@ -5,6 +5,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -27,14 +28,8 @@ const patience = 20 * time.Second
 // eventually polls until a condition holds.
 func eventually(t testing.TB, what string, condition func() bool) {
 	t.Helper()
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
-	deadline := time.NewTimer(patience)
-	defer deadline.Stop()
-	for !condition() {
-		select {
-		case <-tick.C:
-		case <-deadline.C:
+	for began := time.Now(); !condition(); time.Sleep(time.Millisecond) {
+		if time.Since(began) > patience {
 			t.Fatalf("waited %v for: %s", patience, what)
 		}
 	}
@@ -150,12 +145,7 @@ func (in *inbox) from(p wire.Principal) []string {
 }
 
 func (in *inbox) has(p wire.Principal, frame string) bool {
-	for _, f := range in.from(p) {
-		if f == frame {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(in.from(p), frame)
 }
 
 func ignore(wire.Principal, []byte) {}

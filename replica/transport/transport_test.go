@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"bfsd/internal/test/kit"
 	"bfsd/replica/auth"
 	"bfsd/replica/wire"
 )
@@ -299,7 +300,7 @@ func TestALinkEndsWithItsKey(t *testing.T) {
 		}
 	}
 	replica := g.start(t, replicaP(0), ignore)
-	log := &logBuffer{}
+	log := &kit.Buffer{}
 	g.quick = func(c *Config) { c.Log = slog.New(slog.NewTextHandler(log, nil)) }
 	old := g.start(t, clientP(100), ignore)
 	linked := func(tr *Transport) func() bool {

@@ -1,30 +1,12 @@
 package transport
 
 import (
-	"bytes"
 	"log/slog"
 	"strings"
-	"sync"
 	"testing"
+
+	"bfsd/internal/test/kit"
 )
-
-// logBuffer collects a log written by many goroutines.
-type logBuffer struct {
-	mu  sync.Mutex
-	buf bytes.Buffer
-}
-
-func (b *logBuffer) Write(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.buf.Write(p)
-}
-
-func (b *logBuffer) String() string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.buf.String()
-}
 
 // Two members use the newest version that both support. Without one they make no link, and both logs say why.
 func TestVersions(t *testing.T) {
@@ -42,8 +24,8 @@ func TestVersions(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			g := newGroup(t, 1, "gateway")
-			speaking := func(v Versions) *logBuffer {
-				b := &logBuffer{}
+			speaking := func(v Versions) *kit.Buffer {
+				b := &kit.Buffer{}
 				g.quick = func(c *Config) {
 					c.Versions, c.Log = v, slog.New(slog.NewTextHandler(b, &slog.HandlerOptions{Level: slog.LevelDebug}))
 				}
@@ -59,7 +41,7 @@ func TestVersions(t *testing.T) {
 				return
 			}
 			eventually(t, "several attempts", func() bool { return replica.Stats().HandshakesRefused >= 3 })
-			for side, want := range map[*logBuffer][]string{
+			for side, want := range map[*kit.Buffer][]string{
 				inside:  {"no version of the protocol in common", tt.accepts.String(), "bfsd --version"},
 				outside: {"no version of the protocol in common", tt.dials.String(), "bfsd --version"},
 			} {

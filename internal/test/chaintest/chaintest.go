@@ -9,6 +9,7 @@ import (
 
 	"bfsd/internal/epoch"
 	"bfsd/internal/epoch/follow"
+	"bfsd/internal/test/kit"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
 	"bfsd/replica/wire"
@@ -45,9 +46,7 @@ func New(t testing.TB) *History {
 // Must ends the test after an error.
 func (h *History) Must(err error) {
 	h.t.Helper()
-	if err != nil {
-		h.t.Fatal(err)
-	}
+	kit.Must(h.t, err)
 }
 
 // In returns the cluster.toml of an epoch.

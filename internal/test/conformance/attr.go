@@ -3,37 +3,29 @@ package conformance
 import (
 	"errors"
 	"fmt"
+	"os"
 	"path"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
 
-func fileType(mode uint32) string {
-	switch mode & unix.S_IFMT {
-	case unix.S_IFREG:
-		return "file"
-	case unix.S_IFDIR:
-		return "dir"
-	case unix.S_IFLNK:
-		return "symlink"
-	case unix.S_IFIFO:
-		return "fifo"
-	case unix.S_IFSOCK:
-		return "socket"
-	case unix.S_IFCHR:
-		return "char"
-	case unix.S_IFBLK:
-		return "block"
-	}
-	return "unknown"
+var fileTypes = map[uint32]string{
+	unix.S_IFREG:  "file",
+	unix.S_IFDIR:  "dir",
+	unix.S_IFLNK:  "symlink",
+	unix.S_IFIFO:  "fifo",
+	unix.S_IFSOCK: "socket",
+	unix.S_IFCHR:  "char",
+	unix.S_IFBLK:  "block",
 }
 
 // describe formats the attributes that programs may rely on. The size of a directory is up to its file system.
 func describe(st *unix.Stat_t) string {
-	text := fmt.Sprintf("%s %04o nlink=%d uid=%d gid=%d", fileType(st.Mode), st.Mode&0o7777, st.Nlink, st.Uid, st.Gid)
+	text := fmt.Sprintf("%s %04o nlink=%d uid=%d gid=%d", fileTypes[st.Mode&unix.S_IFMT], st.Mode&0o7777, st.Nlink, st.Uid, st.Gid)
 	switch st.Mode & unix.S_IFMT {
 	case unix.S_IFDIR:
 	case unix.S_IFCHR, unix.S_IFBLK:
@@ -66,12 +58,9 @@ func setTimes(p string) (string, error) {
 	if err := unix.Fstatat(unix.AT_FDCWD, p, &st, unix.AT_SYMLINK_NOFOLLOW); err != nil {
 		return "", err
 	}
-	var now unix.Timespec
-	if err := unix.ClockGettime(unix.CLOCK_REALTIME, &now); err != nil {
-		return "", err
-	}
+	now := time.Now().Unix()
 	shown := func(t unix.Timespec) string {
-		if age := now.Sec - t.Sec; age > -recentSeconds && age < recentSeconds {
+		if age := now - t.Sec; age > -recentSeconds && age < recentSeconds {
 			return "now"
 		}
 		return fmt.Sprintf("%d.%09d", t.Sec, t.Nsec)
@@ -99,20 +88,11 @@ func readNames(p string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer unix.Close(fd)
-	var names []string
-	buf := make([]byte, 32<<10)
-	for {
-		n, err := unix.ReadDirent(fd, buf)
-		if err != nil {
-			return nil, err
-		}
-		if n == 0 {
-			slices.Sort(names)
-			return names, nil
-		}
-		_, _, names = unix.ParseDirent(buf[:n], -1, names)
-	}
+	dir := os.NewFile(uintptr(fd), p)
+	defer dir.Close()
+	names, err := dir.Readdirnames(0)
+	slices.Sort(names)
+	return names, err
 }
 
 // tree describes everything under a directory, which must be small.

@@ -29,7 +29,7 @@ func (p pair) compare(known []difference, met []int) []finding {
 			return []finding{{"script", err.Error()}}
 		}
 		m, r := p.mount.Outcomes[i], p.reference.Outcomes[i]
-		switch d := (&diff{p.c, &s, m, r}); {
+		switch d := (&diff{&s, m, r}); {
 		case s.Want != "" && !r.is(s.Want):
 			found = append(found, finding{name("reference", s.Op, r), fmt.Sprintf("  step %d: %s\n    reference: %v", i, short(line), r)})
 		case m == r:

@@ -9,10 +9,7 @@ import (
 // The Go runtime changes the credentials of all threads. These functions change only the calling thread's, as file servers do.
 
 func setGroups(groups []uint32) error {
-	var first unsafe.Pointer
-	if len(groups) > 0 {
-		first = unsafe.Pointer(&groups[0])
-	}
+	first := unsafe.Pointer(unsafe.SliceData(groups))
 	if _, _, errno := unix.RawSyscall(unix.SYS_SETGROUPS, uintptr(len(groups)), uintptr(first), 0); errno != 0 {
 		return errno
 	}

@@ -13,7 +13,6 @@ type difference struct {
 
 // diff is a step whose outcome differs between the mount and the reference.
 type diff struct {
-	c                *Case
 	step             *Step
 	mount, reference Outcome
 }

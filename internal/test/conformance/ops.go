@@ -1,9 +1,11 @@
 package conformance
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -25,11 +27,7 @@ func path0(call func(path string) error) op {
 
 func path1[T any](parse func(string) (T, error), call func(path string, t T) error) op {
 	return op{2, func(_ *runner, arg []string) (string, error) {
-		t, err := parse(arg[1])
-		if err != nil {
-			return "", err
-		}
-		return "", call(arg[0], t)
+		return "", with(parse, arg[1], func(t T) error { return call(arg[0], t) })
 	}}
 }
 
@@ -189,15 +187,10 @@ func moment(text string) (unix.Timespec, error) {
 		return unix.Timespec{Nsec: unix.UTIME_OMIT}, nil
 	}
 	whole, fraction, _ := strings.Cut(text, ".")
-	sec, err := strconv.ParseInt(whole, 10, 64)
-	if err != nil {
+	sec, errSec := strconv.ParseInt(whole, 10, 64)
+	nsec, errNsec := strconv.ParseInt(cmp.Or(fraction, "0"), 10, 64)
+	if errSec != nil || errNsec != nil {
 		return unix.Timespec{}, fmt.Errorf("%w: time %q", errScript, text)
-	}
-	var nsec int64
-	if fraction != "" {
-		if nsec, err = strconv.ParseInt(fraction, 10, 64); err != nil {
-			return unix.Timespec{}, fmt.Errorf("%w: time %q", errScript, text)
-		}
 	}
 	return unix.Timespec{Sec: sec, Nsec: nsec}, nil
 }
@@ -215,12 +208,8 @@ func utimens(arg []string, flags int) error {
 }
 
 func readLink(_ *runner, arg []string) (string, error) {
-	target := make([]byte, 8192)
-	n, err := unix.Readlink(arg[0], target)
-	if err != nil {
-		return "", err
-	}
-	return strconv.Quote(string(target[:n])), nil
+	target, err := os.Readlink(arg[0])
+	return strconv.Quote(target), err
 }
 
 // umask sets the mask. Scripts start with 0.
@@ -252,16 +241,7 @@ func appendTo(path, data string) error { return writeNew(path, data, unix.O_APPE
 const contentMax = 1 << 16
 
 func get(path string) (string, error) {
-	fd, err := unix.Open(path, unix.O_RDONLY|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
-	if err != nil {
-		return "", err
-	}
-	data := make([]byte, contentMax)
-	n, err := unix.Read(fd, data)
-	if err := errors.Join(err, unix.Close(fd)); err != nil {
-		return "", err
-	}
-	return show(data[:n]), nil
+	return opened(path, unix.O_RDONLY, func(fd int) (string, error) { return readUpTo(fd, contentMax) })
 }
 
 // show formats data for a transcript: short data as it is, longer data as a digest.
@@ -314,11 +294,11 @@ func closeFile(r *runner, arg []string) (string, error) {
 	return "", unix.Close(fd)
 }
 
-func count(n int, err error) (string, error) {
+func count[N int | int64](n N, err error) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return strconv.Itoa(n), nil
+	return strconv.FormatInt(int64(n), 10), nil
 }
 
 func readFD(fd int, length string) (string, error) {
@@ -326,6 +306,10 @@ func readFD(fd int, length string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	return readUpTo(fd, n)
+}
+
+func readUpTo(fd int, n int64) (string, error) {
 	data := make([]byte, n)
 	got, err := unix.Read(fd, data)
 	if err != nil {
@@ -362,11 +346,7 @@ func seek(fd int, arg []string) (string, error) {
 		return "", err
 	}
 	whence := slices.Index([]string{"set", "cur", "end", "data", "hole"}, arg[1])
-	at, err := unix.Seek(fd, offset, whence)
-	if err != nil {
-		return "", err
-	}
-	return strconv.FormatInt(at, 10), nil
+	return count(unix.Seek(fd, offset, whence))
 }
 
 // mmapWrite writes through a shared mapping of the file's first page and syncs it.

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
+	"sync"
 
 	"bfsd/internal/test/kernelclient"
 
@@ -48,19 +49,14 @@ func Handlers() map[string]kernelclient.Handler {
 
 // run runs cases on a thread of its own, because it changes the thread's user, working directory and umask. The thread ends
 // afterwards.
-func run(ctx context.Context, req *RunRequest) (*RunResult, error) {
-	type outcome struct {
-		result *RunResult
-		err    error
-	}
-	done := make(chan outcome, 1)
-	go func() {
+func run(ctx context.Context, req *RunRequest) (result *RunResult, err error) {
+	var thread sync.WaitGroup
+	thread.Go(func() {
 		runtime.LockOSThread() // never unlocked, so the thread ends
-		result, err := runHere(ctx, req)
-		done <- outcome{result, err}
-	}()
-	o := <-done
-	return o.result, o.err
+		result, err = runHere(ctx, req)
+	})
+	thread.Wait()
+	return result, err
 }
 
 func runHere(ctx context.Context, req *RunRequest) (*RunResult, error) {

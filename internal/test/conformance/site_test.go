@@ -150,15 +150,7 @@ func (c *client) runs(t *testing.T, as User, args ...string) (string, int) {
 // script runs a shell script in the guest as root. It must succeed.
 func (c *client) script(script string) string {
 	c.t.Helper()
-	var out bytes.Buffer
-	exit, err := c.guest.Script(c.t.Context(), "set -eu\n"+script, &out, &out)
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	if exit != 0 {
-		c.t.Fatalf("the script failed with status %d:\n%s\n%s", exit, script, &out)
-	}
-	return out.String()
+	return harness.RunScript(c.t, c.guest, script)
 }
 
 // plainSite returns a client with the given kernel, of an unreplicated server.
@@ -204,12 +196,5 @@ func (c *client) run(t *testing.T, cases []Case) []pair {
 
 // name joins the parts of a case's name.
 func name(parts ...any) string {
-	var b strings.Builder
-	for i, p := range parts {
-		if i > 0 {
-			b.WriteByte(' ')
-		}
-		fmt.Fprint(&b, p)
-	}
-	return b.String()
+	return strings.TrimSuffix(fmt.Sprintln(parts...), "\n")
 }

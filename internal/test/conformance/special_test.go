@@ -33,7 +33,6 @@ type specialRequest struct {
 
 // probe is the environment of a special check. The first failure ends the check.
 type probe struct {
-	ctx       context.Context
 	dir       string // the check's directory on the mount
 	elsewhere string
 	long      bool
@@ -141,7 +140,7 @@ func (p *probe) atOnce(n int, part func(i int)) {
 }
 
 // runSpecial is the guest's side.
-func runSpecial(ctx context.Context, in json.RawMessage, _ io.Writer) (result any, err error) {
+func runSpecial(_ context.Context, in json.RawMessage, _ io.Writer) (result any, err error) {
 	var req specialRequest
 	if err := json.Unmarshal(in, &req); err != nil {
 		return nil, err
@@ -151,7 +150,7 @@ func runSpecial(ctx context.Context, in json.RawMessage, _ io.Writer) (result an
 	if i < 0 {
 		return nil, fmt.Errorf("unknown special check %q", req.Name)
 	}
-	p := &probe{ctx: ctx, long: req.Long, version42: req.Version42}
+	p := &probe{long: req.Long, version42: req.Version42}
 	for _, d := range []struct {
 		parent string
 		dir    *string

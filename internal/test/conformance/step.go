@@ -1,6 +1,7 @@
 package conformance
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strconv"
@@ -140,13 +141,7 @@ type Outcome struct {
 }
 
 func (o Outcome) String() string {
-	switch {
-	case o.Err != "":
-		return o.Err
-	case o.Value != "":
-		return o.Value
-	}
-	return "ok"
+	return cmp.Or(o.Err, o.Value, "ok")
 }
 
 // Transcript is the result of a case on one file system.

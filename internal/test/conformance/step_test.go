@@ -97,10 +97,9 @@ func TestCompareFindsEveryDifference(t *testing.T) {
 }
 
 func TestKnownDifferencesAreNarrow(t *testing.T) {
-	c := &Case{Name: "c", Steps: []string{"creat f 0644"}}
 	allowed := slices.ContainsFunc(slices.Concat(differences, coldDifferences), func(d difference) bool {
 		s, err := Parse("creat f 0644")
-		return err != nil || d.Is(&diff{c, &s, Outcome{Err: "EIO"}, Outcome{}})
+		return err != nil || d.Is(&diff{&s, Outcome{Err: "EIO"}, Outcome{}})
 	})
 	if allowed {
 		t.Error("EIO is accepted as a known difference")

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -14,6 +13,7 @@ import (
 	"testing"
 
 	"bfsd/internal/exit"
+	"bfsd/internal/test/kit"
 	"bfsd/replica/config"
 	"bfsd/replica/wire"
 )
@@ -54,13 +54,9 @@ func CheckpointFrequently(t *testing.T, dir string) {
 	t.Helper()
 	file := filepath.Join(dir, "cluster.toml")
 	cluster, err := config.Load(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	cluster.Tunables.CheckpointInterval = frequently
-	if err := cluster.Save(file); err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, cluster.Save(file))
 }
 
 // ImportCluster makes a cluster from a backup and returns its directory.
@@ -82,11 +78,8 @@ func (s *Site) StartReplica(dir string, id uint32) {
 // ReadPid returns the process of a replica that runs.
 func ReadPid(t testing.TB, dir string, id uint32) int {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join(dir, fmt.Sprintf("replica-%d", id), "pid"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	pid, err := strconv.Atoi(strings.TrimSpace(string(text)))
+	text := kit.Read(t, filepath.Join(dir, fmt.Sprintf("replica-%d", id), "pid"))
+	pid, err := strconv.Atoi(strings.TrimSpace(text))
 	if err != nil {
 		t.Fatalf("the pid file of replica %d: %v", id, err)
 	}
@@ -110,13 +103,9 @@ func KeyPath(dir string, gateway wire.ClientID) string {
 func ReplicaNFSPort(t *testing.T, dir string, id int) int {
 	t.Helper()
 	cluster, err := config.Load(filepath.Join(dir, "cluster.toml"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	addr, err := netip.ParseAddrPort(cluster.Replicas[id].NFS)
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	return int(addr.Port())
 }
 
@@ -135,10 +124,7 @@ func (s *Site) ExportPolicy(dir, verb string, more ...string) (code int, stdout,
 // SetExports sets a policy, which must be accepted.
 func (s *Site) SetExports(dir, policy string) {
 	s.T.Helper()
-	file := filepath.Join(s.T.TempDir(), "policy.toml")
-	if err := os.WriteFile(file, []byte(policy), 0o600); err != nil {
-		s.T.Fatal(err)
-	}
+	file := kit.Write(s.T, filepath.Join(s.T.TempDir(), "policy.toml"), policy, 0o600)
 	if code, out, errs := s.ExportPolicy(dir, "set", file); code != exit.OK {
 		s.T.Fatalf("exit code %d: %s%s", code, out, errs)
 	}

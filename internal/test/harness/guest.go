@@ -1,19 +1,17 @@
 package harness
 
 import (
-	"bytes"
 	"testing"
 
 	"bfsd/internal/test/kernelclient"
+	"bfsd/internal/test/kit"
 )
 
 // Guest boots a kernel client, which runs until the test ends.
 func (s *Site) Guest() *kernelclient.Guest {
 	s.T.Helper()
 	g, err := s.Network.StartGuest(s.T.Context(), kernelclient.GuestOptions{Modules: []string{"nfsv4"}})
-	if err != nil {
-		s.T.Fatal(err)
-	}
+	kit.Must(s.T, err)
 	s.T.Cleanup(func() {
 		if err := g.Close(); err != nil {
 			s.T.Error("closing the guest:", err)
@@ -29,22 +27,16 @@ func (s *Site) Mount(guest *kernelclient.Guest, port int) string { return s.Moun
 func (s *Site) MountBy(version int, guest *kernelclient.Guest, port int) string {
 	s.T.Helper()
 	dir, err := guest.Mount(s.T.Context(), kernelclient.MountOptions{Server: s.Host(), Port: port, Version: version})
-	if err != nil {
-		s.T.Fatal(err)
-	}
+	kit.Must(s.T, err)
 	return dir
 }
 
 // RunScript runs a shell script that must succeed, and returns its output.
 func RunScript(t testing.TB, g *kernelclient.Guest, script string) string {
 	t.Helper()
-	var out bytes.Buffer
-	exit, err := g.Script(t.Context(), "set -eu\n"+script, &out, &out)
+	out, err := g.Output(t.Context(), kernelclient.Job{Args: []string{"sh", "-euc", script}})
 	if err != nil {
-		t.Fatalf("the script did not end:\n%s\n%s\n%v", script, &out, err)
+		t.Fatalf("the script failed:\n%s\n%v", script, err)
 	}
-	if exit != 0 {
-		t.Fatalf("the script ended with %d:\n%s\n%s", exit, script, &out)
-	}
-	return out.String()
+	return out
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"bfsd/internal/nfsclient"
+	"bfsd/internal/test/kit"
 	"bfsd/nfs/nfs3"
 )
 
@@ -26,9 +27,7 @@ func (s *Site) MountLibrary(addr string) (nfs3.FH, *nfsclient.Client) {
 	ctx, cancel := context.WithTimeout(s.T.Context(), Patience)
 	defer cancel()
 	root, err := c.Mount(ctx, "/")
-	if err != nil {
-		s.T.Fatal(err)
-	}
+	kit.Must(s.T, err)
 	return root, c
 }
 

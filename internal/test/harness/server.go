@@ -5,9 +5,10 @@ import (
 	"context"
 	"io"
 	"os/exec"
-	"sync"
 	"syscall"
 	"time"
+
+	"bfsd/internal/test/kit"
 )
 
 // Server is a running bfsd process.
@@ -78,22 +79,17 @@ type LineWatch struct {
 }
 
 func (w *LineWatch) Write(p []byte) (int, error) {
-	if w.done {
-		return len(p), nil
-	}
-	w.part = append(w.part, p...)
-	for {
-		line, rest, whole := bytes.Cut(w.part, []byte("\n"))
-		if !whole {
-			return len(p), nil
-		}
-		w.part = rest
-		if string(line) == w.Line {
-			w.done, w.part = true, nil
+	for piece := range bytes.Lines(p) {
+		w.part = append(w.part, piece...)
+		if !w.done && string(w.part) == w.Line+"\n" {
+			w.done = true
 			close(w.Seen)
-			return len(p), nil
+		}
+		if bytes.HasSuffix(piece, []byte("\n")) {
+			w.part = nil
 		}
 	}
+	return len(p), nil
 }
 
 // Stop sends SIGTERM and waits; the test fails if the process does not end cleanly.
@@ -119,27 +115,10 @@ func (srv *Server) Stop() {
 // Kill ends a process like a crash of its machine.
 func (srv *Server) Kill() {
 	srv.site.T.Helper()
-	if err := srv.Cmd.Process.Kill(); err != nil {
-		srv.site.T.Fatal(err)
-	}
+	kit.Must(srv.site.T, srv.Cmd.Process.Kill())
 	Receive(srv.site.T, "a killed process to end", srv.Ended)
 	srv.Err = nil // as it was told to
 }
 
 // Buffer is a buffer that a process writes while the test reads.
-type Buffer struct {
-	mu  sync.Mutex
-	buf bytes.Buffer
-}
-
-func (b *Buffer) Write(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.buf.Write(p)
-}
-
-func (b *Buffer) String() string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.buf.String()
-}
+type Buffer = kit.Buffer

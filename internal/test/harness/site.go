@@ -15,6 +15,7 @@ import (
 
 	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/kernelclient/kerneltest"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/loopback"
 	"bfsd/internal/test/race"
 	"bfsd/internal/test/testbin"
@@ -122,9 +123,7 @@ func FreePort(tb testing.TB) int {
 	tb.Helper()
 	const roomForReplicas = 50 // 13 of them, three ports each
 	port, err := loopback.Ports(roomForReplicas)
-	if err != nil {
-		tb.Fatal(err)
-	}
+	kit.Must(tb, err)
 	return port
 }
 

@@ -1,12 +1,14 @@
 package harness
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 	"slices"
 	"time"
 
 	"bfsd/internal/doctor"
+	"bfsd/internal/test/kit"
 	"bfsd/replica/config"
 	"bfsd/replica/observe"
 	"bfsd/replica/transport"
@@ -36,9 +38,7 @@ func (r Status) Up() (n int) {
 func (s *Site) Status(dir string) Status {
 	s.T.Helper()
 	cluster, err := config.Load(filepath.Join(dir, "cluster.toml"))
-	if err != nil {
-		s.T.Fatal(err)
-	}
+	kit.Must(s.T, err)
 	var dial transport.Dial
 	if s.Network != nil {
 		dial = s.Network.Dial
@@ -66,13 +66,8 @@ func EqualRoots(report Status, except ...uint32) bool {
 		if slices.Contains(except, r.ID) {
 			continue
 		}
-		if !r.Up {
-			return false
-		}
-		if first == nil {
-			first = r
-		}
-		if r.Root != first.Root || r.Executed != first.Executed || r.Committed != r.Executed {
+		first = cmp.Or(first, r)
+		if !r.Up || r.Root != first.Root || r.Executed != first.Executed || r.Committed != r.Executed {
 			return false
 		}
 	}

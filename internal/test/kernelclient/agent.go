@@ -3,6 +3,7 @@ package kernelclient
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -68,7 +69,7 @@ func runAgent(settings agentSettings, handlers map[string]Handler) error {
 	if err != nil {
 		return fmt.Errorf("connect to the host: %w", err)
 	}
-	a := &agent{handlers: handlers, frames: frameWriter{w: conn}, running: map[uint64]context.CancelFunc{}}
+	a := &agent{handlers: handlers, frames: frameWriter{w: conn}}
 	return a.serve(bufio.NewReader(conn))
 }
 
@@ -76,9 +77,7 @@ func runAgent(settings agentSettings, handlers map[string]Handler) error {
 type agent struct {
 	handlers map[string]Handler
 	frames   frameWriter
-
-	mu      sync.Mutex
-	running map[uint64]context.CancelFunc
+	running  sync.Map // the context.CancelFunc of each request, by its ID
 }
 
 // serve returns when the host requests it or disconnects.
@@ -95,30 +94,24 @@ func (a *agent) serve(in *bufio.Reader) error {
 		case opPowerOff:
 			return nil
 		case opCancel:
-			a.mu.Lock()
-			if cancel := a.running[req.Target]; cancel != nil {
-				cancel()
+			if cancel, ok := a.running.Load(req.Target); ok {
+				cancel.(context.CancelFunc)()
 			}
-			a.mu.Unlock()
 		default:
 			ctx, cancel := context.WithCancel(context.Background())
-			a.mu.Lock()
-			a.running[req.ID] = cancel
-			a.mu.Unlock()
-			go a.answer(ctx, req)
+			a.running.Store(req.ID, cancel)
+			go a.answer(ctx, cancel, req)
 		}
 	}
 }
 
-func (a *agent) answer(ctx context.Context, req request) {
+func (a *agent) answer(ctx context.Context, cancel context.CancelFunc, req request) {
 	last := response{ID: req.ID, Done: true}
 	if err := a.carryOut(ctx, req, &last); err != nil {
 		last.Error = err.Error()
 	}
-	a.mu.Lock()
-	a.running[req.ID]()
-	delete(a.running, req.ID)
-	a.mu.Unlock()
+	cancel()
+	a.running.Delete(req.ID)
 	if err := a.frames.write(last); err != nil {
 		// The result may exceed the limit of a frame, but the host must still learn that the request has ended.
 		_ = a.frames.write(response{ID: req.ID, Done: true, Error: err.Error()})
@@ -138,14 +131,8 @@ func (a *agent) carryOut(ctx context.Context, req request, last *response) (err 
 		return insertModules(req.Modules)
 	case req.Op == opMount && req.Mount != nil:
 		return mountNFS(*req.Mount)
-	case req.Op == opUnmount && req.Unmount != nil:
-		return unmount(*req.Unmount)
-	case req.Op == opKernelLog:
-		log, err := kernelLog()
-		if err == nil {
-			_, err = stdout.Write(log)
-		}
-		return err
+	case req.Op == opUnmount:
+		return unmount(req.Unmount)
 	case req.Op == opThreads:
 		return listThreads(stdout)
 	case req.Op == opExec && req.Exec != nil:
@@ -172,10 +159,7 @@ func execute(ctx context.Context, job Job, stdout, stderr io.Writer) (exit int, 
 		return -1, errors.New("job has no program")
 	}
 	cmd := exec.CommandContext(ctx, job.Args[0], job.Args[1:]...)
-	cmd.Dir = job.Dir
-	if cmd.Dir == "" {
-		cmd.Dir = "/"
-	}
+	cmd.Dir = cmp.Or(job.Dir, "/")
 	cmd.Env = append(os.Environ(), job.Env...)
 	cmd.Stdin = bytes.NewReader(job.Stdin)
 	cmd.Stdout, cmd.Stderr = stdout, stderr
@@ -210,11 +194,11 @@ func mountNFS(m mountRequest) error {
 	return nil
 }
 
-func unmount(u unmountRequest) error {
-	if err := unix.Unmount(u.Dir, 0); err != nil {
+func unmount(dir string) error {
+	if err := unix.Unmount(dir, 0); err != nil {
 		return err
 	}
-	return os.Remove(u.Dir)
+	return os.Remove(dir)
 }
 
 // insertModules inserts kernel modules in the given order. Modules that are already loaded are no error.

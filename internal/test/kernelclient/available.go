@@ -1,12 +1,12 @@
 package kernelclient
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 
 	"bfsd/internal/test/netns"
@@ -29,7 +29,7 @@ func (k Kind) Available() error {
 	missing := netns.MissingPackages()
 	switch {
 	case k == VM:
-		missing = append(missing, missingForVM()...)
+		missing = append(missing, netns.Missing(vmPrograms)...)
 	case k == UML, k == Auto && !nativeNFS():
 		missing = append(missing, missingForUML()...)
 	}
@@ -46,9 +46,7 @@ func (k Kind) Available() error {
 }
 
 func missingForUML() (packages []string) {
-	if _, err := exec.LookPath(umlKernel); err != nil {
-		packages = append(packages, "user-mode-linux")
-	}
+	packages = netns.Missing(map[string]string{umlKernel: "user-mode-linux"})
 	if needsXstateShim() {
 		if _, err := compiler(); err != nil {
 			packages = append(packages, "gcc")
@@ -75,15 +73,5 @@ func loadFileSystem(name string, modules ...string) bool {
 }
 
 func hasFileSystem(name string) bool {
-	list, err := os.ReadFile("/proc/filesystems")
-	if err != nil {
-		return false
-	}
-	for line := range bytes.Lines(list) {
-		fields := strings.Fields(string(line))
-		if len(fields) > 0 && fields[len(fields)-1] == name {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(strings.Fields(readProc("/proc/filesystems")), name)
 }

@@ -2,6 +2,7 @@ package kernelclient
 
 import (
 	"bytes"
+	"strings"
 	"sync"
 )
 
@@ -32,12 +33,6 @@ func (c *console) String() string {
 
 // lastLines returns at most n lines from the end of text.
 func lastLines(text string, n int) string {
-	end := len(text)
-	for ; n > 0 && end > 0; n-- {
-		end = bytes.LastIndexByte([]byte(text[:end]), '\n')
-	}
-	if end < 0 {
-		end = 0
-	}
-	return string(bytes.TrimSpace([]byte(text[end:])))
+	lines := strings.Split(text, "\n")
+	return strings.TrimSpace(strings.Join(lines[max(0, len(lines)-n):], "\n"))
 }

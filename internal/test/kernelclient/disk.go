@@ -1,7 +1,6 @@
 package kernelclient
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 )
@@ -15,10 +14,8 @@ mount -o loop,noinit_itable "$0.image" "$0"`
 // MountDisk mounts an empty ext4 file system, in the guest's memory, on a new directory below /mnt.
 // Unlike the tmpfs of Linux 6.1 it has users' extended attributes. The guest needs the module "loop".
 func (g *Guest) MountDisk(ctx context.Context, dir string) error {
-	var out bytes.Buffer
-	exit, err := g.Exec(ctx, Job{Args: []string{"sh", "-euc", mountDisk, dir}}, &out, &out)
-	if err == nil && exit != 0 {
-		return fmt.Errorf("mount a disk on %s: exit status %d: %s", dir, exit, &out)
+	if _, err := g.Output(ctx, Job{Args: []string{"sh", "-euc", mountDisk, dir}}); err != nil {
+		return fmt.Errorf("mount a disk on %s: %w", dir, err)
 	}
-	return err
+	return nil
 }

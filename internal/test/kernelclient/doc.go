@@ -3,7 +3,7 @@
 // Linux 6.10 the client creates files that it does not know without looking them up first, so tests run on an older and on the
 // newest kernel. The latter, [VM], runs in a virtual machine.
 //
-// A [Network] is a private network namespace. Servers run in it ([Network.Command], [Network.Listen]) and listen at [Address]. A
+// A [Network] is a private network namespace. Servers run in it (Command, Listen) and listen at [Address]. A
 // [Guest] is one NFS client machine on that network. It mounts ([Guest.Mount]), runs programs ([Guest.Exec], [Guest.Script]) and
 // calls functions of the caller's own program inside the guest, without a fork ([Guest.Call]). A network can have several guests.
 // Networks are isolated from each other.

@@ -1,6 +1,7 @@
 package kernelclient
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -120,7 +121,7 @@ func readProcessState(pid int) (processState, error) {
 	if err != nil {
 		return processState{}, fmt.Errorf("look at a guest's process: %w", err)
 	}
-	s := processState{waits: orDash(readProc(dir + "/wchan")), call: orDash(readProc(dir + "/syscall"))}
+	s := processState{waits: cmp.Or(readProc(dir+"/wchan"), "-"), call: cmp.Or(readProc(dir+"/syscall"), "-")}
 	// The name, in parentheses, may contain anything. After it come the state, ten other fields, user time and system time.
 	rest := strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')')+1:]))
 	if len(rest) > 12 {
@@ -142,7 +143,7 @@ func readProcessState(pid int) (processState, error) {
 			s.blocked = value
 		}
 	}
-	s.stack = orDash(strings.Join(strings.Fields(strings.ReplaceAll(readProc(dir+"/stack"), "[<0>]", "")), " "))
+	s.stack = cmp.Or(strings.Join(strings.Fields(strings.ReplaceAll(readProc(dir+"/stack"), "[<0>]", "")), " "), "-")
 	return s, nil
 }
 
@@ -153,11 +154,4 @@ func readProc(path string) string {
 		return ""
 	}
 	return strings.TrimSpace(string(text))
-}
-
-func orDash(s string) string {
-	if s == "" {
-		return "-"
-	}
-	return s
 }

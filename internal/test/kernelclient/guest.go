@@ -86,15 +86,15 @@ type Guest struct {
 	console console
 	conn    net.Conn
 	frames  frameWriter
-	exited  chan struct{} // closed when the process has ended and been waited for
-	dead    chan struct{} // closed when requests can no longer be answered; deadErr says why
+	exited  chan struct{}   // closed when the process has ended and been waited for
+	life    context.Context // ends when requests can no longer be answered; its cause says why
+	endLife context.CancelCauseFunc
 	ending  chan struct{} // closed when the guest is to be powered off, which stops repeatInterrupts
 
 	mu      sync.Mutex
 	lastID  uint64
 	pending map[uint64]*pending
 	mounts  int
-	deadErr error
 	killed  error     // why the host killed it
 	ends    sync.Once // closes ending
 }
@@ -106,16 +106,14 @@ type pending struct {
 
 // StartGuest boots a guest and waits until it answers. A boot that hangs is reported on standard error and repeated.
 func (n *Network) StartGuest(ctx context.Context, options GuestOptions) (*Guest, error) {
-	options.MemoryMiB = orDefault(options.MemoryMiB, defaultMemoryMiB)
+	options.MemoryMiB = cmp.Or(options.MemoryMiB, defaultMemoryMiB)
 	if options.BootTimeout == 0 {
 		options.BootTimeout = defaultBootTimeout
 		if options.Kind == VM {
 			options.BootTimeout *= 4
 		}
 	}
-	if options.HangGrace == 0 {
-		options.HangGrace = defaultHangGrace
-	}
+	options.HangGrace = cmp.Or(options.HangGrace, defaultHangGrace)
 	options.interruptInterval = cmp.Or(options.interruptInterval, defaultInterruptInterval)
 	options.SilenceMax = max(cmp.Or(options.SilenceMax, defaultSilenceMax), keepAlives*time.Second)
 	if options.Kind == Auto {
@@ -149,8 +147,9 @@ func (n *Network) startGuest(ctx context.Context, options GuestOptions, number i
 func (n *Network) bootGuest(ctx context.Context, options GuestOptions, number int) (*Guest, error) {
 	g := &Guest{
 		network: n, options: options, number: number,
-		exited: make(chan struct{}), dead: make(chan struct{}), ending: make(chan struct{}), pending: map[uint64]*pending{},
+		exited: make(chan struct{}), ending: make(chan struct{}), pending: map[uint64]*pending{},
 	}
+	g.life, g.endLife = context.WithCancelCause(context.Background())
 	n.mu.Lock()
 	n.guests = append(n.guests, g)
 	n.mu.Unlock()
@@ -203,7 +202,7 @@ func (n *Network) plug(ctx context.Context, g *Guest) error {
 	if g.options.Kind == VM {
 		commands = []string{"tuntap add dev " + g.wire() + " mode tap", "link set " + g.wire() + " master " + Bridge + " up"}
 	}
-	if err := n.ns.IP(ctx, commands...); err != nil {
+	if err := n.IP(ctx, commands...); err != nil {
 		return err
 	}
 	n.mu.Lock()
@@ -235,7 +234,7 @@ func (g *Guest) boot(ctx context.Context) error {
 	if g.options.Wrap != nil {
 		g.options.Wrap(g.cmd)
 	}
-	ns := g.network.ns
+	ns := g.network.namespace
 	if g.options.Host != nil {
 		ns = g.options.Host.Namespace
 	}
@@ -254,11 +253,9 @@ func (g *Guest) boot(ctx context.Context) error {
 		return err
 	}
 	if len(modules) > 0 {
-		if _, err := g.do(ctx, request{Op: opModules, Modules: modules}, nil, nil); err != nil {
-			return err
-		}
+		_, err = g.do(ctx, request{Op: opModules, Modules: modules}, nil, nil)
 	}
-	return nil
+	return err
 }
 
 // command makes the guest's process, but does not start it. It returns the kernel modules to insert.
@@ -289,10 +286,7 @@ func (g *Guest) wait() {
 	err := g.cmd.Wait()
 	g.stopFiles()
 	close(g.exited)
-	if err == nil {
-		err = errors.New("it ended")
-	}
-	g.die(fmt.Errorf("its process ended (%w)", err))
+	g.die(fmt.Errorf("its process ended (%w)", cmp.Or(err, errors.New("it ended"))))
 }
 
 // accept waits for the agent's connection.
@@ -318,8 +312,8 @@ func (g *Guest) accept(ctx context.Context, listener net.Listener) error {
 		g.frames.w = a.conn
 		go g.read()
 		return nil
-	case <-g.dead:
-		return g.death()
+	case <-g.life.Done():
+		return context.Cause(g.life)
 	case <-ctx.Done():
 		return fmt.Errorf("it did not answer in time: %w%s", ctx.Err(), g.processStates())
 	}
@@ -351,28 +345,13 @@ func (g *Guest) read() {
 func (g *Guest) die(err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.deadErr != nil {
-		return
-	}
-	if g.killed != nil {
-		err = g.killed
-	}
-	g.deadErr = err
-	close(g.dead)
-}
-
-func (g *Guest) death() error {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.deadErr
+	g.endLife(cmp.Or(g.killed, err))
 }
 
 // kill kills the guest's process.
 func (g *Guest) kill(why error) {
 	g.mu.Lock()
-	if g.killed == nil {
-		g.killed = why
-	}
+	g.killed = cmp.Or(g.killed, why)
 	g.mu.Unlock()
 	_ = g.cmd.Process.Kill() // fails if the process has already ended
 }
@@ -420,8 +399,8 @@ func (g *Guest) do(ctx context.Context, req request, stdout, stderr io.Writer) (
 			default:
 				return frame, writeErr
 			}
-		case <-g.dead:
-			return response{}, fmt.Errorf("guest %s: %s: %w%s%s", g.Address(), req.Op, g.death(), threads, g.consoleTail())
+		case <-g.life.Done():
+			return response{}, fmt.Errorf("guest %s: %s: %w%s%s", g.Address(), req.Op, context.Cause(g.life), threads, g.consoleTail())
 		case <-ended:
 			if req.Op == opThreads {
 				return response{}, ctx.Err()
@@ -433,7 +412,7 @@ func (g *Guest) do(ctx context.Context, req request, stdout, stderr io.Writer) (
 			timer := time.NewTimer(g.options.HangGrace)
 			defer timer.Stop()
 			hung = timer.C
-			_ = g.frames.write(request{Op: opCancel, Target: req.ID}) // on failure g.dead is closed, or the guest counts as hung
+			_ = g.frames.write(request{Op: opCancel, Target: req.ID}) // on failure g.life ends, or the guest counts as hung
 		case <-hung:
 			hung = nil
 			g.kill(fmt.Errorf("it hung: %s was cancelled (%w) and did not end within %v, so the guest was killed%s",
@@ -459,9 +438,7 @@ func (g *Guest) Close() error {
 	ctx, cancel := context.WithTimeout(context.Background(), g.options.HangGrace)
 	defer cancel()
 	if g.conn != nil {
-		select {
-		case <-g.dead:
-		default:
+		if g.life.Err() == nil {
 			_ = g.frames.write(request{Op: opPowerOff}) // on failure the guest is killed below
 		}
 		select {

@@ -7,8 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
-	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,12 +16,10 @@ import (
 	"testing"
 	"time"
 
+	"bfsd/fsstate"
 	"bfsd/internal/test/prereq"
 	"bfsd/internal/test/tier"
-
-	"github.com/go-git/go-billy/v5"
-	"github.com/go-git/go-billy/v5/memfs"
-	gonfs "github.com/willscott/go-nfs"
+	"bfsd/nfs"
 )
 
 // sacrificeVariable turns the test binary into a program that starts a guest, prints its process id, and waits to be killed.
@@ -51,6 +49,7 @@ func TestMain(m *testing.M) {
 			}
 			return naps, ctx.Err()
 		},
+		"log":   func(context.Context, json.RawMessage, io.Writer) (any, error) { return kernelLog() },
 		"panic": func(context.Context, json.RawMessage, io.Writer) (any, error) { panic("on purpose") },
 		"wait": func(ctx context.Context, _ json.RawMessage, _ io.Writer) (any, error) {
 			<-ctx.Done()
@@ -96,47 +95,6 @@ func startGuest(t *testing.T, n *Network, options GuestOptions) *Guest {
 	return g
 }
 
-// memoryFS adds to billy's in-memory file system the attribute changes that a writable NFS server needs.
-type memoryFS struct{ billy.Filesystem }
-
-func (memoryFS) Lchown(string, int, int) error              { return nil }
-func (memoryFS) Chown(string, int, int) error               { return nil }
-func (memoryFS) Chtimes(string, time.Time, time.Time) error { return nil }
-func (fs memoryFS) Chmod(name string, mode os.FileMode) error {
-	return fs.Filesystem.(billy.Chmod).Chmod(name, mode)
-}
-
-// OpenFile ignores O_EXCL without O_CREATE, as local file systems do. go-nfs sets it to truncate a file.
-func (fs memoryFS) OpenFile(name string, flag int, mode os.FileMode) (billy.File, error) {
-	if flag&os.O_CREATE == 0 {
-		flag &^= os.O_EXCL
-	}
-	return fs.Filesystem.OpenFile(name, flag, mode)
-}
-
-// memoryServer is a small NFS server: go-nfs with an in-memory file system. Its handles are paths.
-type memoryServer struct{ fs memoryFS }
-
-func (s memoryServer) Mount(context.Context, net.Conn, gonfs.MountRequest) (gonfs.MountStatus, billy.Filesystem, []gonfs.AuthFlavor) {
-	return gonfs.MountStatusOk, s.fs, []gonfs.AuthFlavor{gonfs.AuthFlavorUnix}
-}
-func (s memoryServer) Change(billy.Filesystem) billy.Change { return s.fs }
-
-func (memoryServer) FSStat(context.Context, billy.Filesystem, *gonfs.FSStat) error { return nil }
-
-// ToHandle pads handles to a multiple of four bytes, because go-nfs does not skip the padding of an opaque argument.
-func (memoryServer) ToHandle(_ billy.Filesystem, path []string) []byte {
-	handle := "/" + strings.Join(path, "/")
-	return []byte(handle + strings.Repeat("/", (4-len(handle)%4)%4))
-}
-
-func (s memoryServer) FromHandle(handle []byte) (billy.Filesystem, []string, error) {
-	path := strings.FieldsFunc(string(handle), func(r rune) bool { return r == '/' })
-	return s.fs, path, nil
-}
-func (memoryServer) InvalidateHandle(billy.Filesystem, []byte) error { return nil }
-func (memoryServer) HandleLimit() int                                { return 1 << 20 }
-
 // serve serves an empty file system in the network until the test ends.
 func serve(t *testing.T, n *Network) MountOptions {
 	t.Helper()
@@ -144,49 +102,30 @@ func serve(t *testing.T, n *Network) MountOptions {
 	if err != nil {
 		t.Fatal(err)
 	}
-	fs := memfs.New()
-	if err := fs.MkdirAll("export", 0o755); err != nil { // memfs does not allow writing to its root directory
-		t.Fatal(err)
-	}
-	gonfs.Log.SetLevel(gonfs.PanicLevel) // go-nfs logs missing optional features as errors
-	export, err := fs.Chroot("export")
-	if err != nil {
-		t.Fatal(err)
-	}
-	handler := memoryServer{memoryFS{export}}
+	backend := nfs.NewLocal(fsstate.New(fsstate.Config{Mode: 0o755}), time.Now)
+	server := nfs.NewServer(backend, nfs.Config{Log: slog.New(slog.DiscardHandler)})
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		_ = gonfs.Serve(listener, handler) // ends with the listener
+		_ = server.Serve(listener) // ends with Close
 	}()
 	t.Cleanup(func() {
-		listener.Close()
+		server.Close()
 		<-ended
 	})
-	return MountOptions{Server: Address, Port: port(t, listener)}
+	return MountOptions{Server: Address, Port: port(listener)}
 }
 
-func port(t *testing.T, listener net.Listener) int {
-	t.Helper()
-	address, err := netip.ParseAddrPort(listener.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	return int(address.Port())
-}
+func port(listener net.Listener) int { return listener.Addr().(*net.TCPAddr).Port }
 
 // script runs a script that must succeed and returns its output.
 func script(t *testing.T, g *Guest, text string) string {
 	t.Helper()
-	var out bytes.Buffer
-	exit, err := g.Script(t.Context(), "set -eu\n"+text, &out, &out)
+	out, err := g.Output(t.Context(), Job{Args: []string{"sh", "-euc", text}})
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("the script failed:\n%s\n%v", text, err)
 	}
-	if exit != 0 {
-		t.Fatalf("script failed with status %d:\n%s\n%s", exit, text, &out)
-	}
-	return out.String()
+	return out
 }
 
 func TestGuestMountsAndWritesThroughNFS(t *testing.T) {
@@ -275,7 +214,8 @@ func TestMountErrors(t *testing.T) {
 	if err := g.Unmount(t.Context(), mountRoot+"/nowhere"); err == nil {
 		t.Error("unmounting nothing succeeded")
 	}
-	if log, err := g.KernelLog(t.Context()); err != nil || !strings.Contains(log, "Linux version") {
+	var log []byte
+	if err := g.Call(t.Context(), "log", nil, &log, nil); err != nil || !bytes.Contains(log, []byte("Linux version")) {
 		t.Errorf("kernel log: %v, %d bytes", err, len(log))
 	}
 }
@@ -376,7 +316,7 @@ func TestHungGuestIsKilledAndReported(t *testing.T) {
 	defer listener.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
-	_, err = g.Mount(ctx, MountOptions{Server: Address, Port: port(t, listener)})
+	_, err = g.Mount(ctx, MountOptions{Server: Address, Port: port(listener)})
 	if err == nil || !strings.Contains(err.Error(), "hung") || !strings.Contains(err.Error(), "killed") {
 		t.Errorf("mount from a server that never answers: %v", err)
 	}

@@ -1,30 +1,22 @@
 package kernelclient
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
+
+	"bfsd/internal/test/netns"
 )
 
 // lockPrograms are the programs that a kernel client needs for locks over NFS version 3, with their Debian packages.
-var lockPrograms = []struct{ program, debian string }{
-	{"rpcbind", "rpcbind"}, {"rpc.statd", "nfs-common"}, {"sm-notify", "nfs-common"},
-}
+var lockPrograms = map[string]string{"rpcbind": "rpcbind", "rpc.statd": "nfs-common", "sm-notify": "nfs-common"}
 
 // LockingAvailable returns nil if StartLocking can work on this machine. Otherwise the error says what to install.
 func LockingAvailable() error {
-	var missing []string
-	for _, need := range lockPrograms {
-		if _, err := exec.LookPath(need.program); err != nil {
-			missing = append(missing, need.debian)
-		}
-	}
-	if len(missing) > 0 {
+	if missing := netns.Missing(lockPrograms); len(missing) > 0 {
 		return fmt.Errorf("locks over NFS version 3 need packages that are not installed: apt-get install %s", strings.Join(missing, " "))
 	}
 	return nil
@@ -55,15 +47,10 @@ func (g *Guest) StartLocking(ctx context.Context, state string) error {
 			return fmt.Errorf("start lock daemons: %w", err)
 		}
 	}
-	var out bytes.Buffer
 	job := Job{Args: []string{"sh", "-c", startLocking}, Env: []string{"STATE=" + state}}
-	exit, err := g.Exec(ctx, job, &out, &out)
-	if err == nil && exit != 0 {
-		_, logErr := g.Exec(ctx, Job{Args: []string{"cat", "/mnt/locking.log"}}, &out, &out)
-		err = errors.Join(fmt.Errorf("exit status %d: %s", exit, &out), logErr)
-	}
-	if err != nil {
-		return fmt.Errorf("start lock daemons in guest %s: %w", g.Address(), err)
+	if _, err := g.Output(ctx, job); err != nil {
+		log, logErr := g.Output(ctx, Job{Args: []string{"cat", "/mnt/locking.log"}})
+		return errors.Join(fmt.Errorf("start lock daemons in guest %s: %w%s", g.Address(), err, log), logErr)
 	}
 	return nil
 }

@@ -72,21 +72,14 @@ func moduleName(file string) string {
 
 // moduleFiles returns the files to insert for the named modules, in order. dir is the kernel's module directory.
 func moduleFiles(dir string, names ...string) ([]string, error) {
-	order, err := readModuleOrder(filepath.Join(dir, "modules.dep"), names...)
-	if err != nil {
-		return nil, err
-	}
-	for i := range order {
-		order[i] = filepath.Join(dir, order[i])
-	}
-	return order, nil
-}
-
-func readModuleOrder(dep string, names ...string) ([]string, error) {
-	f, err := os.Open(dep)
+	dep, err := os.Open(filepath.Join(dir, "modules.dep"))
 	if err != nil {
 		return nil, fmt.Errorf("read the order of kernel modules: %w", err)
 	}
-	defer f.Close()
-	return moduleOrder(f, names...)
+	defer dep.Close()
+	order, err := moduleOrder(dep, names...)
+	for i := range order {
+		order[i] = filepath.Join(dir, order[i])
+	}
+	return order, err
 }

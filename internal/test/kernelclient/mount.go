@@ -1,6 +1,7 @@
 package kernelclient
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"strconv"
@@ -35,11 +36,7 @@ const defaultTransferBytes = 1 << 20
 
 // source returns the device of the mount: server and path.
 func (o MountOptions) source() string {
-	export := o.Export
-	if export == "" {
-		export = "/"
-	}
-	return o.Server + ":" + export
+	return o.Server + ":" + cmp.Or(o.Export, "/")
 }
 
 // data returns the options for the kernel's NFS client (nfs(5)), which parses them itself, without mount.nfs.
@@ -53,7 +50,7 @@ func (o MountOptions) data() (string, error) {
 		}
 	}
 	server := []string{"addr=" + o.Server, "port=" + strconv.Itoa(o.Port)}
-	version := "vers=4." + strconv.Itoa(orDefault(o.Minor, 2))
+	version := "vers=4." + strconv.Itoa(cmp.Or(o.Minor, 2))
 	options := append([]string{version, "proto=tcp", "clientaddr=0.0.0.0"}, server...) // the server cannot call the client
 	if o.Version != 4 {
 		locks := "nolock"
@@ -64,7 +61,7 @@ func (o MountOptions) data() (string, error) {
 		options = append(options, "mountvers=3", "mountproto=tcp", "mountaddr="+o.Server, "mountport="+strconv.Itoa(o.mountPort()))
 	}
 	options = append(options,
-		"rsize="+strconv.Itoa(orDefault(o.ReadBytes, defaultTransferBytes)), "wsize="+strconv.Itoa(orDefault(o.WriteBytes, defaultTransferBytes)))
+		"rsize="+strconv.Itoa(cmp.Or(o.ReadBytes, defaultTransferBytes)), "wsize="+strconv.Itoa(cmp.Or(o.WriteBytes, defaultTransferBytes)))
 	if o.Soft {
 		options = append(options, "soft")
 	} else {
@@ -73,11 +70,4 @@ func (o MountOptions) data() (string, error) {
 	return strings.Join(append(options, o.Extra...), ","), nil
 }
 
-func (o MountOptions) mountPort() int { return orDefault(o.MountPort, o.Port) }
-
-func orDefault(value, fallback int) int {
-	if value == 0 {
-		return fallback
-	}
-	return value
-}
+func (o MountOptions) mountPort() int { return cmp.Or(o.MountPort, o.Port) }

@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -37,11 +35,12 @@ const bridgeMAC = "02:00:00:00:00:01"
 // Network is a private network namespace with a bridge at Address. It has no name and no file. It ends with the last process and
 // descriptor in it, even if the program that created it is killed.
 type Network struct {
+	*namespace // for Command, Listen and Dial
+
 	// RequestTimeout bounds each request to a guest whose context has no deadline; zero: no bound.
 	// Set it while no request runs.
 	RequestTimeout time.Duration
 
-	ns      *netns.Namespace
 	scratch string // directory for a symbolic link to this program and the files of user-mode Linux
 
 	mu      sync.Mutex
@@ -49,6 +48,9 @@ type Network struct {
 	used    int
 	plugged map[int]bool // the guests whose network interface exists
 }
+
+// namespace lets Network embed the type beside its method Namespace.
+type namespace = netns.Namespace
 
 // NewNetwork creates a namespace with a bridge. It fails with the error of Available if there is one.
 func NewNetwork(ctx context.Context) (*Network, error) {
@@ -64,7 +66,7 @@ func NewNetwork(ctx context.Context) (*Network, error) {
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(scratch))
 	}
-	n := &Network{ns: ns, scratch: scratch, plugged: map[int]bool{}}
+	n := &Network{namespace: ns, scratch: scratch, plugged: map[int]bool{}}
 	if err := ns.IP(ctx, "link add "+Bridge+" address "+bridgeMAC+" type bridge", "addr add "+Address+"/24 dev "+Bridge, "link set "+Bridge+" up"); err != nil {
 		return nil, errors.Join(err, n.Close())
 	}
@@ -72,22 +74,7 @@ func NewNetwork(ctx context.Context) (*Network, error) {
 }
 
 // Namespace returns the network's namespace, to connect other machines to the Bridge.
-func (n *Network) Namespace() *netns.Namespace { return n.ns }
-
-// Command is netns.Namespace.Command.
-func (n *Network) Command(ctx context.Context, name string, args ...string) *exec.Cmd {
-	return n.ns.Command(ctx, name, args...)
-}
-
-// Listen is netns.Namespace.Listen.
-func (n *Network) Listen(ctx context.Context, address string) (net.Listener, error) {
-	return n.ns.Listen(ctx, address)
-}
-
-// Dial is netns.Namespace.Dial.
-func (n *Network) Dial(ctx context.Context, address string) (net.Conn, error) {
-	return n.ns.Dial(ctx, address)
-}
+func (n *Network) Namespace() *netns.Namespace { return n.namespace }
 
 // Close stops the guests and releases the namespace. The caller must stop processes started with Command; the namespace lives as
 // long as one of them runs.
@@ -100,8 +87,8 @@ func (n *Network) Close() error {
 	for _, g := range guests {
 		errs = append(errs, g.Close())
 	}
-	if !n.ns.Closed() {
-		errs = append(errs, n.ns.Close(), os.RemoveAll(n.scratch))
+	if !n.Closed() {
+		errs = append(errs, n.namespace.Close(), os.RemoveAll(n.scratch))
 	}
 	return errors.Join(errs...)
 }

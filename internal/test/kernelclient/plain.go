@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,10 +15,10 @@ import (
 )
 
 // plain is this program without the race detector, whose shadow memory and system calls overload user-mode Linux. All networks share one build.
-// The open file outlives the scratch directory of the network that made it.
+// The copy in memory outlives the scratch directory of the network that made it.
 var plain struct {
 	sync.Mutex
-	program *os.File
+	program []byte
 }
 
 func (n *Network) plainAgent() string { return filepath.Join(n.scratch, "plain-agent") }
@@ -32,7 +31,10 @@ func buildPlainAgent(ctx context.Context, path string) error {
 		return nil
 	}
 	if plain.program != nil {
-		return copyProgram(path, plain.program)
+		if err := os.WriteFile(path+".new", plain.program, 0o700); err != nil {
+			return err
+		}
+		return os.Rename(path+".new", path) // whole or not there
 	}
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
@@ -48,21 +50,6 @@ func buildPlainAgent(ctx context.Context, path string) error {
 		return fmt.Errorf("build %s for the guest without the race detector: %w: %s", info.Path, err, bytes.TrimSpace(out))
 	}
 	var err error
-	plain.program, err = os.Open(path)
+	plain.program, err = os.ReadFile(path)
 	return err
-}
-
-func copyProgram(path string, program *os.File) error {
-	if _, err := program.Seek(0, io.SeekStart); err != nil {
-		return err
-	}
-	to, err := os.OpenFile(path+".new", os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o700)
-	if err != nil {
-		return err
-	}
-	_, err = io.Copy(to, program)
-	if err = errors.Join(err, to.Close()); err != nil {
-		return err
-	}
-	return os.Rename(path+".new", path) // whole or not there
 }

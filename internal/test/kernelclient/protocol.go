@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 )
 
@@ -20,26 +21,25 @@ const chunkBytesMax = 64 << 10
 
 // Request types.
 const (
-	opModules   = "modules"   // insert kernel modules
-	opMount     = "mount"     // mount a file system
-	opUnmount   = "unmount"   // unmount it
-	opExec      = "exec"      // run a program
-	opCall      = "call"      // call a Handler
-	opCancel    = "cancel"    // cancel the request with number Target
-	opKernelLog = "kernellog" // read the kernel log
-	opThreads   = "threads"   // say what the threads wait for
-	opPowerOff  = "poweroff"  // power the guest off
+	opModules  = "modules"  // insert kernel modules
+	opMount    = "mount"    // mount a file system
+	opUnmount  = "unmount"  // unmount it
+	opExec     = "exec"     // run a program
+	opCall     = "call"     // call a Handler
+	opCancel   = "cancel"   // cancel the request with number Target
+	opThreads  = "threads"  // say what the threads wait for
+	opPowerOff = "poweroff" // power the guest off
 )
 
 type request struct {
-	ID      uint64          `json:"id"`
-	Op      string          `json:"op"`
-	Target  uint64          `json:"target,omitempty"`
-	Modules []string        `json:"modules,omitempty"`
-	Mount   *mountRequest   `json:"mount,omitempty"`
-	Unmount *unmountRequest `json:"unmount,omitempty"`
-	Exec    *Job            `json:"exec,omitempty"`
-	Call    *callRequest    `json:"call,omitempty"`
+	ID      uint64        `json:"id"`
+	Op      string        `json:"op"`
+	Target  uint64        `json:"target,omitempty"`
+	Modules []string      `json:"modules,omitempty"`
+	Mount   *mountRequest `json:"mount,omitempty"`
+	Unmount string        `json:"unmount,omitempty"`
+	Exec    *Job          `json:"exec,omitempty"`
+	Call    *callRequest  `json:"call,omitempty"`
 }
 
 type mountRequest struct {
@@ -47,10 +47,6 @@ type mountRequest struct {
 	Dir    string `json:"dir"`
 	Data   string `json:"data"`
 	Flags  uint64 `json:"flags,omitempty"`
-}
-
-type unmountRequest struct {
-	Dir string `json:"dir"`
 }
 
 type callRequest struct {
@@ -121,8 +117,7 @@ type outputWriter struct {
 
 func (o outputWriter) Write(p []byte) (int, error) {
 	written := 0
-	for written < len(p) {
-		chunk := p[written:min(len(p), written+chunkBytesMax)]
+	for chunk := range slices.Chunk(p, chunkBytesMax) {
 		frame := response{ID: o.id, Stdout: chunk}
 		if o.stderr {
 			frame.Stdout, frame.Stderr = nil, chunk

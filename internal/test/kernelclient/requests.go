@@ -1,6 +1,7 @@
 package kernelclient
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -35,7 +36,7 @@ func (g *Guest) Mount(ctx context.Context, options MountOptions) (dir string, er
 // Unmount unmounts a directory returned by Mount. It fails while a process of the guest uses it. When it returns, all written
 // data is on the server.
 func (g *Guest) Unmount(ctx context.Context, dir string) error {
-	if _, err := g.do(ctx, request{Op: opUnmount, Unmount: &unmountRequest{Dir: dir}}, nil, nil); err != nil {
+	if _, err := g.do(ctx, request{Op: opUnmount, Unmount: dir}, nil, nil); err != nil {
 		return fmt.Errorf("unmount %s: %w", dir, err)
 	}
 	return nil
@@ -49,6 +50,17 @@ func (g *Guest) Exec(ctx context.Context, job Job, stdout, stderr io.Writer) (in
 		return -1, err
 	}
 	return last.Exit, nil
+}
+
+// Output runs a program in the guest and returns all that it prints. An exit code other than 0 is
+// an error. Errors include the output.
+func (g *Guest) Output(ctx context.Context, job Job) (string, error) {
+	var out strings.Builder
+	exit, err := g.Exec(ctx, job, &out, &out)
+	if err != nil || exit != 0 {
+		err = fmt.Errorf("%w:\n%s", cmp.Or(err, fmt.Errorf("exit status %d", exit)), &out)
+	}
+	return out.String(), err
 }
 
 // Script runs a shell script in the guest as root and returns its exit code.
@@ -73,11 +85,4 @@ func (g *Guest) Call(ctx context.Context, name string, in, out any, stdout io.Wr
 		return fmt.Errorf("decode the result of guest function %s: %w", name, err)
 	}
 	return nil
-}
-
-// KernelLog returns the guest's kernel log.
-func (g *Guest) KernelLog(ctx context.Context) (string, error) {
-	var log strings.Builder
-	_, err := g.do(ctx, request{Op: opKernelLog}, &log, nil)
-	return log.String(), err
 }

@@ -26,15 +26,7 @@ const (
 	vmTun     = "/dev/net/tun"
 )
 
-func missingForVM() (packages []string) {
-	if _, err := exec.LookPath(vmProgram); err != nil {
-		packages = append(packages, "qemu-system-x86")
-	}
-	if _, err := os.Stat(vmServer); err != nil {
-		packages = append(packages, "qemu-system-common")
-	}
-	return packages
-}
+var vmPrograms = map[string]string{vmProgram: "qemu-system-x86", vmServer: "qemu-system-common"}
 
 // vmAvailable looks for what a virtual machine needs beyond packages.
 func vmAvailable() error {
@@ -121,7 +113,7 @@ func (g *Guest) serveFiles(ctx context.Context, socket string) error {
 	files.ExtraFiles = []*os.File{file}
 	files.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setsid: true}
 	files.Stdout, files.Stderr = &g.console, &g.console
-	if err := g.network.ns.Do(files.Start); err != nil {
+	if err := g.network.Do(files.Start); err != nil {
 		return fmt.Errorf("serve the host's files to a virtual machine: %w", err)
 	}
 	g.files = files

@@ -5,6 +5,7 @@ import (
 	"go/ast"
 	"go/token"
 	"go/types"
+	"slices"
 	"strings"
 )
 
@@ -37,13 +38,11 @@ func checkDeterminism(fset *token.FileSet, files []*ast.File, info *types.Info, 
 			continue
 		}
 		for _, imp := range file.Imports {
-			for _, bad := range forbidden {
-				if imp.Path.Value == `"`+bad+`"` {
-					report(imp.Pos(), "imports "+bad)
-				}
+			if path := strings.Trim(imp.Path.Value, `"`); slices.Contains(forbidden, path) {
+				report(imp.Pos(), "imports "+path)
 			}
 		}
-		ast.Inspect(file, func(n ast.Node) bool {
+		for n := range ast.Preorder(file) {
 			switch n := n.(type) {
 			case *ast.GoStmt:
 				report(n.Pos(), "starts a goroutine")
@@ -60,8 +59,7 @@ func checkDeterminism(fset *token.FileSet, files []*ast.File, info *types.Info, 
 					report(n.Pos(), "iterates a map with "+name)
 				}
 			}
-			return true
-		})
+		}
 	}
 	return violations
 }

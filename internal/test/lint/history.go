@@ -1,6 +1,7 @@
 package lint
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"strings"
@@ -29,9 +30,7 @@ func checkHistory(file, text string) []string {
 			}
 		}
 		for _, day := range date.FindAllString(line, -1) {
-			if first == "" {
-				first = day
-			}
+			first = cmp.Or(first, day)
 			if day != first {
 				violations = append(violations, fmt.Sprintf("%s:%d: %s beside %s: a page has one date at most", file, i+1, day, first))
 			}

@@ -2,6 +2,7 @@ package lint
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -81,10 +82,5 @@ func checkImports(pkg string, imports []string) []string {
 func under(pkg, root string) bool { return pkg == root || strings.HasPrefix(pkg, root+"/") }
 
 func anyUnder(pkg string, roots []string) bool {
-	for _, root := range roots {
-		if under(pkg, root) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(roots, func(root string) bool { return under(pkg, root) })
 }

@@ -3,6 +3,7 @@ package netlab
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 
@@ -65,9 +66,7 @@ func (l *Lab) Heal(ctx context.Context) error {
 	defer l.mu.Unlock()
 	cuts := map[*Host][]*Host{}
 	for _, h := range l.hosts {
-		for to := range h.cut {
-			cuts[h] = append(cuts[h], to)
-		}
+		cuts[h] = slices.Collect(maps.Keys(h.cut))
 	}
 	return l.apply(ctx, cuts, false)
 }

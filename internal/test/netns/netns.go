@@ -11,11 +11,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/netip"
 	"os"
 	"os/exec"
 	"runtime"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -49,13 +51,17 @@ func Permitted() error {
 
 // MissingPackages lists the Debian packages that this package needs and that are not installed.
 func MissingPackages() []string {
-	var missing []string
-	for _, need := range []struct{ program, debian string }{{"ip", "iproute2"}, {"nsenter", "util-linux"}} {
-		if _, err := exec.LookPath(need.program); err != nil {
-			missing = append(missing, need.debian)
+	return Missing(map[string]string{"ip": "iproute2", "nsenter": "util-linux"})
+}
+
+// Missing takes programs with their Debian packages, and lists the packages of those not found.
+func Missing(programs map[string]string) (packages []string) {
+	for _, program := range slices.Sorted(maps.Keys(programs)) {
+		if _, err := exec.LookPath(program); err != nil {
+			packages = append(packages, programs[program])
 		}
 	}
-	return missing
+	return packages
 }
 
 // Namespace is a private network namespace. Its methods are safe for concurrent use.

@@ -18,6 +18,7 @@ import (
 	"bfsd/internal/nfsclient"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kernelclient"
+	"bfsd/internal/test/kit"
 	"bfsd/nfs"
 	"bfsd/nfs/nfs3"
 	"bfsd/nfs/nfstest"
@@ -78,7 +79,7 @@ func startKnfsd(t *testing.T, n *kernelclient.Network) *server {
 	if err != nil {
 		t.Fatal(err)
 	}
-	script := read(t, "knfsd.sh")
+	script := kit.Read(t, scripts+"knfsd.sh")
 	const export = "/mnt/export"
 	var out bytes.Buffer
 	exit, err := g.Exec(t.Context(), kernelclient.Job{
@@ -98,7 +99,7 @@ func startGanesha(t *testing.T, n *kernelclient.Network) *server {
 		t.Fatal(err)
 	}
 	var conf bytes.Buffer
-	err := template.Must(template.New("").Parse(read(t, "ganesha.conf"))).Execute(&conf, map[string]any{
+	err := template.Must(template.New("").Parse(kit.Read(t, scripts+"ganesha.conf"))).Execute(&conf, map[string]any{
 		"Port": nfsPort, "MountPort": mountPort, "Export": export, "FSAL": "VFS", "InodeBytes": 1 << 20, "Version": 4,
 	})
 	if err != nil {
@@ -107,7 +108,7 @@ func startGanesha(t *testing.T, n *kernelclient.Network) *server {
 	if err := os.WriteFile(config, conf.Bytes(), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	cmd := n.Command(context.WithoutCancel(t.Context()), "sh", "-euc", read(t, "ganesha.sh"), "ganesha", config)
+	cmd := n.Command(context.WithoutCancel(t.Context()), "sh", "-euc", kit.Read(t, scripts+"ganesha.sh"), "ganesha", config)
 	cmd.SysProcAttr.Cloneflags |= syscall.CLONE_NEWNS | syscall.CLONE_NEWPID
 	cmd.SysProcAttr.Pdeathsig = syscall.SIGKILL // ends the whole process namespace
 	if err := n.Namespace().Do(cmd.Start); err != nil {
@@ -120,15 +121,6 @@ func startGanesha(t *testing.T, n *kernelclient.Network) *server {
 	srv := connect(t, n, "ganesha", kernelclient.Address, export)
 	srv.path = export
 	return srv
-}
-
-func read(t *testing.T, script string) string {
-	t.Helper()
-	b, err := os.ReadFile(scripts + script)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(b)
 }
 
 // connect mounts from a server that may not be listening yet.

@@ -24,6 +24,17 @@ func (w *World) Await(check func() error) {
 	}
 }
 
+// Until is Await for a condition that has no more to say than what it is.
+func (w *World) Until(what string, holds func() bool) {
+	w.T.Helper()
+	w.Await(func() error {
+		if !holds() {
+			return fmt.Errorf("still waiting for %s", what)
+		}
+		return nil
+	})
+}
+
 // AwaitEqual waits until the running replicas, but for some, vote and have executed the same
 // batches with the same result. It returns the status of the first.
 func (w *World) AwaitEqual(except ...*Replica) (first observe.Status) {

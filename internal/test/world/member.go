@@ -17,6 +17,7 @@ import (
 
 	"bfsd/internal/server"
 	"bfsd/internal/test/crashdisk"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/simnet"
 	"bfsd/replica"
 	"bfsd/replica/config"
@@ -42,7 +43,7 @@ type Member struct {
 
 	w        *World
 	serve    func(*process) error
-	log      text
+	log      kit.Buffer
 	restarts atomic.Int32
 
 	mu      sync.Mutex
@@ -240,7 +241,7 @@ func (m *Member) options(p *process) server.Options {
 func (m *Member) logger(p *process) *slog.Logger {
 	return newLogger(func(line string) {
 		if !p.dead.Load() {
-			m.log.add(line)
+			fmt.Fprintln(&m.log, line)
 			m.w.Tracef("%s: %s", m.Name, line)
 		}
 	})

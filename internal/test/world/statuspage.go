@@ -43,10 +43,5 @@ func (r *Replica) Published() (status observe.Status) {
 // AwaitLog waits until the member has logged a text.
 func (m *Member) AwaitLog(text string) {
 	m.w.T.Helper()
-	m.w.Await(func() error {
-		if !strings.Contains(m.Log(), text) {
-			return fmt.Errorf("%s has not logged %q", m.Name, text)
-		}
-		return nil
-	})
+	m.w.Until(fmt.Sprintf("%s to log %q", m.Name, text), func() bool { return strings.Contains(m.Log(), text) })
 }

@@ -13,6 +13,7 @@ import (
 
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/test/crashdisk"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/simnet"
 	"bfsd/internal/test/tier"
 	"bfsd/replica"
@@ -169,9 +170,7 @@ func (w *World) Config() string { return filepath.Join(w.Dir, "cluster.toml") }
 // Must ends the test after an error.
 func (w *World) Must(err error) {
 	w.T.Helper()
-	if err != nil {
-		w.T.Fatal(err)
-	}
+	kit.Must(w.T, err)
 }
 
 // Start starts the replicas together, and then the gateways. None of them may run.

@@ -2,7 +2,6 @@ package treestore
 
 import (
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"path/filepath"
 	"runtime"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"bfsd/internal/test/kit"
 	"bfsd/internal/tree"
 	"bfsd/replica/store"
 	"bfsd/replica/wire"
@@ -33,39 +33,32 @@ func (a alone) Pairs(version uint64, from, to tree.Key, yield func(tree.Key, []b
 
 func (alone) Mend(tree.Key, tree.Digest, error) ([]byte, bool) { return nil, false }
 
-func succeed(t testing.TB, errs ...error) {
-	t.Helper()
-	if err := errors.Join(errs...); err != nil {
-		t.Fatal(err)
-	}
-}
-
 // start opens a store as a replica does.
 func start(t testing.TB, disk vfs.FS, dir string, memory uint64) *replica {
 	t.Helper()
 	s, err := store.Open(store.Options{Dir: dir, FS: disk, Durability: store.Disk, Rules: 1})
-	succeed(t, err)
-	succeed(t, s.Serve(), s.Require(1), s.Settle())
+	kit.Must(t, err)
+	kit.Must(t, s.Serve(), s.Require(1), s.Settle())
 	s.KeepVersions()
 	meta, _, err := s.Meta()
-	succeed(t, err)
+	kit.Must(t, err)
 	r := &replica{Keeper: New(s, tree.NewPageCache(alone{s}, tree.Key{Hi: 1 << 62}, memory), memory), t: t, seq: meta.Seq}
 	stored, err := r.Open(meta.Root)
-	succeed(t, err)
+	kit.Must(t, err)
 	if r.live = r.empty(); stored != nil {
 		r.live.Become(stored)
 	}
 	return r
 }
 
-func (r *replica) stop() { succeed(r.t, r.store.Close()) }
+func (r *replica) stop() { kit.Must(r.t, r.store.Close()) }
 
 // checkpoint stores the live tree, and keeps the one before, as for peers.
 func (r *replica) checkpoint() {
 	r.t.Helper()
 	r.seq++
 	s := r.live.Snapshot()
-	succeed(r.t, r.Commit(store.Meta{Seq: r.seq, Root: s.Root()}, s), r.store.DropVersions(func(of wire.Seq) bool { return of == r.seq-1 }))
+	kit.Must(r.t, r.Commit(store.Meta{Seq: r.seq, Root: s.Root()}, s), r.store.DropVersions(func(of wire.Seq) bool { return of == r.seq-1 }))
 }
 
 func heap() int64 {

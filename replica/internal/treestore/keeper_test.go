@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"bfsd/internal/test/crashdisk"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 	"bfsd/internal/tree"
 	"bfsd/replica/store"
@@ -55,10 +56,10 @@ func (r *replica) fetch(state *tree.Snapshot) (fetched int) {
 		}
 		return nodes, nil
 	}, func(uint64) {}, func() error { return nil })
-	succeed(r.t, err)
+	kit.Must(r.t, err)
 	r.seq++
 	r.live.Become(got)
-	succeed(r.t, r.Commit(store.Meta{Seq: r.seq, Root: state.Root()}, got))
+	kit.Must(r.t, r.Commit(store.Meta{Seq: r.seq, Root: state.Root()}, got))
 	return fetched
 }
 
@@ -67,7 +68,7 @@ func (r *replica) sound() {
 	r.t.Helper()
 	_, err := r.stored.Check(0, r.stored.Reader().Size())
 	all := tree.New()
-	succeed(r.t, err, r.store.Pages(func(key, value []byte) error {
+	kit.Must(r.t, err, r.store.Pages(func(key, value []byte) error {
 		all.Put(tree.ParseKey(key), value)
 		return nil
 	}))

@@ -6,6 +6,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 	"bfsd/internal/tree"
 )
@@ -38,7 +39,7 @@ func TestTheOwnStateOutlivesATransfer(t *testing.T) {
 	putPages(other, 2, 400, 3)
 	own := r.live.Snapshot()
 	_, err := r.Fetch(own, other.Root(), r.inOrder(other.Snapshot()), func(uint64) {}, func() error { return nil })
-	succeed(t, err, own.Between(nil, nil, func(_, _ []byte) error { return nil }))
+	kit.Must(t, err, own.Between(nil, nil, func(_, _ []byte) error { return nil }))
 }
 
 type almostFull struct{ vfs.FS }

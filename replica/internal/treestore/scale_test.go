@@ -12,6 +12,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 	"bfsd/internal/tree"
 	"bfsd/replica/wire"
@@ -19,7 +20,7 @@ import (
 
 func TestAStartReadsTheSameWithSixteenTimesTheFiles(t *testing.T) {
 	tier.Long(t)
-	pages := tier.Stretch(uint64(1 << 12), pagesPerFile)
+	pages := tier.Stretch(uint64(1<<12), pagesPerFile)
 	var read []int64
 	for _, pages := range []uint64{pages, 16 * pages} {
 		disk, dir := &computed{FS: vfs.Default}, t.TempDir()
@@ -76,9 +77,9 @@ func TestRandomWritesCostAtMostFiveTimesTheirSize(t *testing.T) {
 	before := r.store.Usage().Written
 	for i := range writes {
 		_, _ = noise.Read(record)
-		succeed(t, r.store.AppendPaged(r.seq+1, record[:400], []wire.Gap{{Offset: 400, Pages: record[400:]}}))
+		kit.Must(t, r.store.AppendPaged(r.seq+1, record[:400], []wire.Gap{{Offset: 400, Pages: record[400:]}}))
 		group, err := r.store.Cut()
-		succeed(t, err, r.store.Commit(group))
+		kit.Must(t, err, r.store.Commit(group))
 		if r.live.Put(keyOf(noise.Uint64()%pages), record[400:]); i%128 == 127 {
 			r.checkpoint()
 		}
@@ -115,7 +116,7 @@ func BenchmarkLargeState(b *testing.B) {
 		r.stop()
 	}
 	var u syscall.Rusage
-	succeed(b, syscall.Getrusage(syscall.RUSAGE_SELF, &u))
+	kit.Must(b, syscall.Getrusage(syscall.RUSAGE_SELF, &u))
 	if b.ReportMetric(float64(u.Maxrss)/(1<<20), "GiB-memory"); u.Maxrss<<10 > machine {
 		b.Error("the process took more than 2 GiB of memory")
 	}

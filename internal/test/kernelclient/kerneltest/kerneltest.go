@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"bfsd/internal/test/kernelclient"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/prereq"
 	"bfsd/internal/test/tier"
 )
@@ -18,9 +19,7 @@ func Network(t testing.TB, more ...func() error) *kernelclient.Network {
 		prereq.Kernel(t, available())
 	}
 	n, err := kernelclient.NewNetwork(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	n.RequestTimeout = tier.Stretch(15*time.Minute, 3*time.Hour) // a request may be a whole test suite
 	t.Cleanup(func() {
 		if err := n.Close(); err != nil {
