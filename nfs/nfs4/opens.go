@@ -173,7 +173,8 @@ func (o *opens) open(cl *client, owner string, file fsstate.Handle, access, deny
 			o.bytes += recordMemory + len(owner)
 		}
 	}
-	if time.Until(f.recovered) > recoveryWait {
+	// A recovery begins with a test, which ends cl.lost. An OPEN before that is some program's.
+	if !cl.lost && time.Until(f.recovered) > recoveryWait {
 		f.recovered = time.Now().Add(recoveryWait) // writes are still under way
 	}
 	f.id.sequence++

@@ -156,6 +156,19 @@ func TestAWriteDoesNotPassWhileLinuxRecoversFromALostLock(t *testing.T) {
 	})
 }
 
+// Another program's OPEN has waited through the outage. It is no part of the recovery.
+func TestAnOpenBeforeTheRecoveryLetsNoWritePass(t *testing.T) {
+	withTwoMachines(t, func(p *twoMachines) {
+		p.own.cutOff.Store(true)
+		p.goesAfter(time.Minute, 4*time.Minute)
+		p.own.cutOff.Store(false)
+		time.Sleep(10 * time.Second)
+		p.laptop.tested(p.laptop.state(p.file, reopening(&nfsv4.OpenClaim4_CLAIM_FH{})))
+		time.Sleep(30 * time.Second) // it has many files
+		p.wants("DELAY", "a WRITE during the recovery", write(anonymous, 0, "late"))
+	})
+}
+
 // The table has one record for adjacent ranges.
 func TestThePartOfALockThatIsNotReclaimedIsReleased(t *testing.T) {
 	withTwoMachines(t, func(p *twoMachines) {
