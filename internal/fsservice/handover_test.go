@@ -244,7 +244,7 @@ func TestANewcomerGoesOnAfterAPowerCut(t *testing.T) {
 		s.Must(s.Replicas[3].Stop())
 		s.write(100)
 		h := s.Newcomer(3)
-		next := append(s.Replicas[:3:3], h)
+		next := []*world.Replica{s.Replicas[0], s.Replicas[1], s.Replicas[2], h}
 		s.Plan(next...)
 		var half *crashdisk.Disk
 		var once sync.Once

@@ -106,7 +106,7 @@ type probed struct {
 func (p probed) within(t testing.TB, limit time.Duration) {
 	t.Helper()
 	usual := (p.total - p.longest) / time.Duration(max(1, p.calls-1))
-	if limit = max(limit, limit/(5*time.Millisecond)*usual); p.longest > limit {
+	if limit = max(limit, time.Duration(limit.Milliseconds()/5)*usual); p.longest > limit {
 		t.Errorf("a small write took %v, longer than %v; the others took %v on average", p.longest, limit, usual)
 	}
 }
