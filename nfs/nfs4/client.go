@@ -82,7 +82,8 @@ type client struct {
 	checked   time.Time        // when its locks were compared with the table; zero: they must be
 	checking  chan struct{}    // is closed when that has ended; nil: it is not going on
 	told      bool             // it has been shown the flags for what it has to recover
-	heldBack  time.Time        // when a write first had to wait for that
+	heldBack  time.Duration    // until when writes wait for that; 0: none has had to
+	clock     recoveryClock    // for heldBack and openFile.recovered
 	foreign   map[lockKey]fate // what is known of the locks whose stateids others have made
 	user      uint32           // that introduced it
 	confirmed bool

@@ -202,6 +202,11 @@ func (c *compound) executeOnce(f fence, args fsop.Args) (fsop.Result, status) {
 		c.drop = c.drop || !reads || c.ctx.Err() != nil
 		return failed(errDelay)
 	}
+	if c.session != nil {
+		c.s.clients.mu.Lock()
+		c.session.client.clock.advance()
+		c.s.clients.mu.Unlock()
+	}
 	if res.Code() == fsstate.OK && c.session != nil && c.current.set && !c.session.client.served.Load() {
 		c.session.client.served.Store(c.current.pseudo == "" && args.Kind() <= fsstate.KindStatFS) // an operation on a file
 	}

@@ -20,6 +20,18 @@ type fence struct {
 // recoveryWait is how long writes without a fence wait for a client to take the next step of its recovery. Some clients ignore the flags.
 const recoveryWait = 5 * time.Second
 
+// recoveryClock measures the time that a client has had to recover. It advances only when the file
+// system answers that client, so no outage before or behind the front end uses up a wait.
+type recoveryClock struct {
+	now      time.Duration
+	answered time.Time
+}
+
+func (k *recoveryClock) advance() {
+	const longestStep = 2 * time.Second // well below recoveryWait
+	k.now, k.answered = k.now+min(time.Since(k.answered), longestStep), time.Now()
+}
+
 // writeUnder is invoke for a WRITE or a truncation.
 func writeUnder[R fsstate.Result](c *compound, f fence, args fsstate.Args) (R, status) {
 	if !f.set && c.holdsBack() {
@@ -61,17 +73,17 @@ func (c *compound) holdsBack() bool {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	for _, f := range cs.opens.on(c.current.handle.Ino) {
-		if f.client == cl && time.Until(f.recovered) > 0 {
+		if f.client == cl && cl.clock.now < f.recovered {
 			return true
 		}
 	}
 	if !c.recovers {
 		return false
 	}
-	if cl.heldBack.IsZero() {
-		cl.heldBack = time.Now()
+	if cl.heldBack == 0 {
+		cl.heldBack = cl.clock.now + recoveryWait
 	}
-	return time.Since(cl.heldBack) < recoveryWait
+	return cl.clock.now < cl.heldBack
 }
 
 // releasedSince reports whether the owner of a fence has itself released all its locks since, and returns its present fence.

@@ -56,7 +56,7 @@ func (c *compound) checkLocks(cl *client) status {
 			if l := b.lock; l.sequence == b.sequence && !l.releasing && b.open.isOpen() { // else the client has changed it meanwhile
 				l.held, l.lost = nil, !b.removed
 				if l.lost {
-					cl.lost, b.open.recovered = true, time.Now().Add(leaseTime)
+					cl.lost, b.open.recovered = true, cl.clock.now+leaseTime
 				}
 			}
 		}

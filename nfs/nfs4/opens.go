@@ -34,7 +34,7 @@ type openFile struct {
 	verifier     *uint64               // by which it was created with attributes; nil: it was not
 	since        time.Time             // when it was opened; zero: it was reclaimed
 	removed      bool                  // the file has lost its last name
-	recovered    time.Time             // by when the client knows of a lock that it has lost here: see holdsBack
+	recovered    time.Duration         // by when the client knows of a lock that it has lost here: see holdsBack
 }
 
 // lockOwner is an owner of locks on a file.
@@ -174,8 +174,8 @@ func (o *opens) open(cl *client, owner string, file fsstate.Handle, access, deny
 		}
 	}
 	// A recovery begins with a test, which ends cl.lost. An OPEN before that is some program's.
-	if !cl.lost && time.Until(f.recovered) > recoveryWait {
-		f.recovered = time.Now().Add(recoveryWait) // writes are still under way
+	if !cl.lost {
+		f.recovered = min(f.recovered, cl.clock.now+recoveryWait) // writes are still under way
 	}
 	f.id.sequence++
 	f.access, f.deny, f.shared = f.access|modeOf(access), f.deny|modeOf(deny), f.shared || deny != 0

@@ -147,11 +147,11 @@ func TestAWriteDoesNotPassWhileLinuxRecoversFromALostLock(t *testing.T) {
 		p.laptop.tested(p.open)
 		p.wants("DELAY", "a WRITE after the test", write(p.open, 0, "late"))
 		p.laptop.do(okay, root, creating("other", guarded(modeAttr(0o644))), write(current, 0, "x"))
-		time.Sleep(30 * time.Second) // it has many files
+		p.worksFor(30 * time.Second) // it has many files
 		p.wants("DELAY", "a truncation before the OPEN", setAttr(anonymous, sizeAttr(0)))
 		again := p.laptop.state(p.file, reopening(&nfsv4.OpenClaim4_CLAIM_FH{}))
 		p.wants("DELAY", "a WRITE that crosses the reply", write(anonymous, 0, "late"))
-		time.Sleep(5 * time.Second)
+		p.worksFor(5 * time.Second)
 		p.wants("OK", "the WRITE of another program", write(again, 0, "x"))
 	})
 }
@@ -164,9 +164,46 @@ func TestAnOpenBeforeTheRecoveryLetsNoWritePass(t *testing.T) {
 		p.own.cutOff.Store(false)
 		time.Sleep(10 * time.Second)
 		p.laptop.tested(p.laptop.state(p.file, reopening(&nfsv4.OpenClaim4_CLAIM_FH{})))
-		time.Sleep(30 * time.Second) // it has many files
+		p.worksFor(30 * time.Second) // it has many files
 		p.wants("DELAY", "a WRITE during the recovery", write(anonymous, 0, "late"))
 	})
+}
+
+// worksFor lets the laptop make a call each second.
+func (p *twoMachines) worksFor(d time.Duration) {
+	for range d / time.Second {
+		time.Sleep(time.Second)
+		p.laptop.do(okay, root, lookup("f"))
+	}
+}
+
+// A client cannot recover while it is cut off, so that time must not count.
+func TestASecondOutageLetsNoWritePass(t *testing.T) {
+	for name, outage := range map[string]func(*twoMachines){
+		"of the client": func(*twoMachines) { time.Sleep(5 * time.Minute) },
+		"of its gateway": func(p *twoMachines) {
+			p.own.cutOff.Store(true)
+			for range 300 {
+				pass(time.Second, p.laptop)
+			}
+			p.own.cutOff.Store(false)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withTwoMachines(t, func(p *twoMachines) {
+				p.own.cutOff.Store(true)
+				p.goesAfter(time.Minute, 4*time.Minute)
+				p.own.cutOff.Store(false)
+				time.Sleep(10 * time.Second)
+				p.laptop.tested(p.open)
+				outage(p)
+				p.worksFor(80 * time.Second)
+				p.wants("DELAY", "a WRITE after the second outage", write(p.open, 0, "late"))
+				p.worksFor(10 * time.Second)
+				p.wants("OK", "the WRITE of a client that never recovers", write(p.open, 0, "x"))
+			})
+		})
+	}
 }
 
 // The table has one record for adjacent ranges.
@@ -197,7 +234,9 @@ func TestAClientThatIgnoresTheFlagsWritesAfterAPause(t *testing.T) {
 		p.restartGateway(0)
 		p.wants("OK", "the first WRITE", write(p.open, 0, "x"))
 		p.wants("DELAY", "a WRITE after the flag", write(p.open, 0, "x"))
-		time.Sleep(5 * time.Second)
+		time.Sleep(time.Minute)
+		p.wants("DELAY", "a WRITE after an outage", write(p.open, 0, "x"))
+		p.worksFor(3 * time.Second)
 		p.wants("OK", "a later WRITE", write(p.open, 0, "x"))
 	})
 }

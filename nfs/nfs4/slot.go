@@ -106,7 +106,7 @@ func sequence(c *compound, d *xdr.Decoder) action {
 		}
 		c.recovers = s.client.told
 		if s.client.told = s.client.lost || s.client.reclaims == reclaimsAgain; !s.client.told {
-			c.recovers, s.client.heldBack = false, time.Time{}
+			c.recovers, s.client.heldBack = false, 0
 		}
 		return ok, func(e *xdr.Encoder) {
 			e.Fixed(id[:])
