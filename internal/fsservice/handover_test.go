@@ -109,6 +109,7 @@ func (s *site) restore(b blackout) {
 func (s *site) blackouts(unsyncedPercents ...int) (all []blackout) {
 	var mu sync.Mutex
 	rng := rand.New(rand.NewPCG(1, 2))
+	replicas := s.Replicas // Order sets the field while the disks work
 	cut := func(op errorfs.Op) error {
 		if op.Kind != errorfs.OpFileSync && op.Kind != errorfs.OpFileSyncData && op.Kind != errorfs.OpRename {
 			return nil
@@ -116,7 +117,7 @@ func (s *site) blackouts(unsyncedPercents ...int) (all []blackout) {
 		mu.Lock()
 		defer mu.Unlock()
 		b := blackout{written: s.written.Load()}
-		for _, h := range s.Replicas {
+		for _, h := range replicas {
 			b.images = append(b.images, imageOf(h, vfs.CrashCloneCfg{UnsyncedDataPercent: unsyncedPercents[rng.IntN(len(unsyncedPercents))], RNG: rng}))
 		}
 		all = append(all, b)
