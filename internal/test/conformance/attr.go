@@ -6,7 +6,6 @@ import (
 	"os"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -125,7 +124,7 @@ func (t *walker) walk(at string) error {
 		}
 		line += " " + content
 	case unix.S_IFLNK:
-		target, err := readLink(nil, []string{full})
+		target, err := readLink(full)
 		if err != nil {
 			return fmt.Errorf("readlink %q: %w", at, err)
 		}
@@ -157,43 +156,41 @@ func (t *walker) walk(at string) error {
 	return errors.Join(errs...)
 }
 
-// inodeTimes holds the attributes that watch compares. Reading need not change the access time: POSIX allows relatime and noatime
-// mounts, and bfsd never changes it for reads.
-type inodeTimes struct {
-	mtime, ctime unix.Timespec
-	nlink, ino   uint64
-}
-
-func timesOf(p string) (inodeTimes, bool) {
-	var st unix.Stat_t
-	if err := unix.Lstat(p, &st); err != nil {
-		return inodeTimes{}, false
+// lstatAll returns the attributes of those paths that exist.
+func lstatAll(paths []string) map[string]*unix.Stat_t {
+	found := map[string]*unix.Stat_t{}
+	for _, p := range paths {
+		var st unix.Stat_t
+		if unix.Lstat(p, &st) == nil {
+			found[p] = &st
+		}
 	}
-	return inodeTimes{st.Mtim, st.Ctim, uint64(st.Nlink), st.Ino}, true //nolint:unconvert // narrower on other machines
+	return found
 }
 
-// changed describes how a step changed a path: "m" and "c" for times, "n" for the link count, or that the path came, went or was
-// replaced.
-func changed(before, after inodeTimes, was, is bool) string {
+// changed describes how a step changed a path: "m" and "c" for times, "n" for the link count, or
+// that the path came, went or was replaced. Reading need not change the access time: POSIX allows
+// relatime and noatime mounts, and bfsd never changes it for reads.
+func changed(before, after *unix.Stat_t) string {
 	switch {
-	case !was && !is:
+	case before == nil && after == nil:
 		return "none"
-	case !was:
+	case before == nil:
 		return "came"
-	case !is:
+	case after == nil:
 		return "went"
-	case before.ino != after.ino:
+	case before.Ino != after.Ino:
 		return "replaced"
 	}
 	text := ""
-	if before.mtime != after.mtime {
+	if before.Mtim != after.Mtim {
 		text += "m"
 	}
-	if before.ctime != after.ctime {
+	if before.Ctim != after.Ctim {
 		text += "c"
 	}
-	if before.nlink != after.nlink {
-		text += "n" + strconv.FormatUint(after.nlink, 10)
+	if before.Nlink != after.Nlink {
+		text += fmt.Sprint("n", after.Nlink)
 	}
 	return text
 }

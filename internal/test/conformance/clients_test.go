@@ -3,7 +3,6 @@ package conformance
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -18,6 +17,7 @@ import (
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/kernelclient/kerneltest"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 )
 
@@ -99,9 +99,7 @@ func checkTwoClients(t *testing.T, v version) {
 				return c.guest.Call(t.Context(), "exclusive", exclusiveRequest{dir(c), files}, &won[i], nil)
 			})
 		}
-		if err := both.Wait(); err != nil {
-			t.Fatal(err)
-		}
+		kit.Must(t, both.Wait())
 		all := slices.Sorted(slices.Values(slices.Concat(won...)))
 		if len(all) != files || len(slices.Compact(all)) != files {
 			t.Errorf("of %d files, client 0 created %d and client 1 %d", files, len(won[0]), len(won[1]))
@@ -163,11 +161,7 @@ type exclusiveRequest struct {
 }
 
 // exclusive returns the numbers of the files that this client created.
-func exclusive(_ context.Context, in json.RawMessage, _ io.Writer) (any, error) {
-	var req exclusiveRequest
-	if err := json.Unmarshal(in, &req); err != nil {
-		return nil, err
-	}
+func exclusive(_ context.Context, req exclusiveRequest, _ io.Writer) (any, error) {
 	won := []int{}
 	for i := range req.Count {
 		fd, err := unix.Open(fmt.Sprintf("%s/exclusive%d", req.Dir, i), unix.O_CREAT|unix.O_EXCL|unix.O_WRONLY|unix.O_CLOEXEC, 0o644)

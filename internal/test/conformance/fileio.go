@@ -3,7 +3,6 @@ package conformance
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -69,11 +68,7 @@ type ioFile struct {
 	step          int
 }
 
-func runFileIO(ctx context.Context, in json.RawMessage, _ io.Writer) (any, error) {
-	var req FileIORequest
-	if err := json.Unmarshal(in, &req); err != nil {
-		return nil, fmt.Errorf("history of a file: %w", err)
-	}
+func runFileIO(ctx context.Context, req FileIORequest, _ io.Writer) (any, error) {
 	f := &ioFile{req: &req}
 	if err := os.WriteFile(req.Path, nil, 0o644); err != nil {
 		return nil, err
@@ -292,10 +287,7 @@ func (f *ioFile) compareOther(*IO) error {
 		return fmt.Errorf("close: %w", err)
 	}
 	seen, err := os.ReadFile(f.req.Other)
-	if err != nil {
-		return fmt.Errorf("through the other mount: %w", err)
-	}
-	if err := differs(seen, f.model, 0); err != nil {
+	if err := errors.Join(err, differs(seen, f.model, 0)); err != nil {
 		return fmt.Errorf("through the other mount: %w", err)
 	}
 	return f.open()

@@ -1,7 +1,6 @@
 package conformance
 
 import (
-	"encoding/json"
 	"fmt"
 	"io"
 	"os"
@@ -79,11 +78,7 @@ func TestFileIOFindsWhatIsWrong(t *testing.T) {
 	dir := t.TempDir()
 	run := func(other string, steps ...IO) *FileIOResult {
 		t.Helper()
-		in, err := json.Marshal(FileIORequest{dir + "/file", other, steps})
-		if err != nil {
-			t.Fatal(err)
-		}
-		result, err := runFileIO(t.Context(), in, io.Discard)
+		result, err := runFileIO(t.Context(), FileIORequest{dir + "/file", other, steps}, io.Discard)
 		if err != nil {
 			t.Fatal(err)
 		}

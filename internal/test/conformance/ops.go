@@ -25,10 +25,13 @@ func path0(call func(path string) error) op {
 	return op{1, func(_ *runner, arg []string) (string, error) { return "", call(arg[0]) }}
 }
 
-func path1[T any](parse func(string) (T, error), call func(path string, t T) error) op {
-	return op{2, func(_ *runner, arg []string) (string, error) {
-		return "", with(parse, arg[1], func(t T) error { return call(arg[0], t) })
-	}}
+func path1[T any](parse func(string) T, call func(path string, t T) error) op {
+	return two(func(path, text string) error { return call(path, parse(text)) })
+}
+
+// query is an operation that describes the file at its only argument.
+func query(call func(path string) (string, error)) op {
+	return op{1, func(_ *runner, arg []string) (string, error) { return call(arg[0]) }}
 }
 
 func two(call func(a, b string) error) op {
@@ -60,161 +63,132 @@ func init() {
 		"linkf": two(func(a, b string) error {
 			return unix.Linkat(unix.AT_FDCWD, a, unix.AT_FDCWD, b, unix.AT_SYMLINK_FOLLOW)
 		}),
-		"symlink":  two(unix.Symlink),
-		"readlink": {1, readLink},
-		"mkfifo":   path1(octal, func(p string, m uint32) error { return unix.Mknod(p, unix.S_IFIFO|m, 0) }),
-		"mksock":   path1(octal, func(p string, m uint32) error { return unix.Mknod(p, unix.S_IFSOCK|m, 0) }),
-		"mkreg":    path1(octal, func(p string, m uint32) error { return unix.Mknod(p, unix.S_IFREG|m, 0) }),
-		"mkchr":    {4, func(_ *runner, arg []string) (string, error) { return "", mkdev(unix.S_IFCHR, arg) }},
-		"mkblk":    {4, func(_ *runner, arg []string) (string, error) { return "", mkdev(unix.S_IFBLK, arg) }},
-		"chmod":    path1(octal, unix.Chmod),
-		"chown":    {3, func(_ *runner, arg []string) (string, error) { return "", chown(arg, 0) }},
-		"lchown":   {3, func(_ *runner, arg []string) (string, error) { return "", chown(arg, unix.AT_SYMLINK_NOFOLLOW) }},
-		"truncate": path1(integer, unix.Truncate),
-		"utimens":  {3, func(_ *runner, arg []string) (string, error) { return "", utimens(arg, 0) }},
-		"lutimens": {3, func(_ *runner, arg []string) (string, error) { return "", utimens(arg, unix.AT_SYMLINK_NOFOLLOW) }},
-		"access":   path1(octal, func(p string, m uint32) error { return unix.Faccessat(unix.AT_FDCWD, p, m, 0) }),
-		"stat":     {1, func(_ *runner, arg []string) (string, error) { return stat(arg[0], 0) }},
-		"lstat":    {1, func(_ *runner, arg []string) (string, error) { return stat(arg[0], unix.AT_SYMLINK_NOFOLLOW) }},
-		"times":    {1, func(_ *runner, arg []string) (string, error) { return setTimes(arg[0]) }},
-		"statfs":   path0(func(p string) error { return unix.Statfs(p, new(unix.Statfs_t)) }),
-		"ls":       {1, func(_ *runner, arg []string) (string, error) { return list(arg[0]) }},
-		"chdir":    path0(unix.Chdir),
-		"umask":    {1, umask},
-		"creat":    path1(octal, creat),
-		"put":      two(put),
-		"get":      {1, func(_ *runner, arg []string) (string, error) { return get(arg[0]) }},
-		"append":   two(appendTo),
-		"open":     {4, openFile},
-		"close":    {1, closeFile},
-		"closeall": {0, func(r *runner, _ []string) (string, error) { r.closeAll(); return "", nil }},
-		"read":     onFD(2, func(fd int, arg []string) (string, error) { return readFD(fd, arg[0]) }),
-		"write":    onFD(2, func(fd int, arg []string) (string, error) { return count(unix.Write(fd, []byte(arg[0]))) }),
-		"pread":    onFD(3, pread),
-		"pwrite":   onFD(3, pwrite),
-		"seek":     onFD(3, seek),
-		"ftruncate": onFD(2, func(fd int, arg []string) (string, error) {
-			return "", with(integer, arg[0], func(n int64) error { return unix.Ftruncate(fd, n) })
-		}),
-		"fchmod": onFD(2, func(fd int, arg []string) (string, error) {
-			return "", with(octal, arg[0], func(m uint32) error { return unix.Fchmod(fd, m) })
-		}),
+		"symlink":     two(unix.Symlink),
+		"readlink":    query(readLink),
+		"mkfifo":      path1(octal, func(p string, m uint32) error { return unix.Mknod(p, unix.S_IFIFO|m, 0) }),
+		"mksock":      path1(octal, func(p string, m uint32) error { return unix.Mknod(p, unix.S_IFSOCK|m, 0) }),
+		"mkreg":       path1(octal, func(p string, m uint32) error { return unix.Mknod(p, unix.S_IFREG|m, 0) }),
+		"mkchr":       {4, func(_ *runner, arg []string) (string, error) { return "", mkdev(unix.S_IFCHR, arg) }},
+		"mkblk":       {4, func(_ *runner, arg []string) (string, error) { return "", mkdev(unix.S_IFBLK, arg) }},
+		"chmod":       path1(octal, unix.Chmod),
+		"chown":       {3, func(_ *runner, arg []string) (string, error) { return "", chown(arg, 0) }},
+		"lchown":      {3, func(_ *runner, arg []string) (string, error) { return "", chown(arg, unix.AT_SYMLINK_NOFOLLOW) }},
+		"truncate":    path1(integer, unix.Truncate),
+		"utimens":     {3, func(_ *runner, arg []string) (string, error) { return "", utimens(arg, 0) }},
+		"lutimens":    {3, func(_ *runner, arg []string) (string, error) { return "", utimens(arg, unix.AT_SYMLINK_NOFOLLOW) }},
+		"access":      path1(octal, func(p string, m uint32) error { return unix.Faccessat(unix.AT_FDCWD, p, m, 0) }),
+		"stat":        {1, func(_ *runner, arg []string) (string, error) { return stat(arg[0], 0) }},
+		"lstat":       {1, func(_ *runner, arg []string) (string, error) { return stat(arg[0], unix.AT_SYMLINK_NOFOLLOW) }},
+		"times":       query(setTimes),
+		"statfs":      path0(func(p string) error { return unix.Statfs(p, new(unix.Statfs_t)) }),
+		"ls":          query(list),
+		"chdir":       path0(unix.Chdir),
+		"umask":       {1, umask},
+		"creat":       path1(octal, creat),
+		"put":         two(put),
+		"get":         query(get),
+		"append":      two(appendTo),
+		"open":        {4, openFile},
+		"close":       {1, closeFile},
+		"closeall":    {0, func(r *runner, _ []string) (string, error) { r.closeAll(); return "", nil }},
+		"read":        onFD(2, func(fd int, arg []string) (string, error) { return readUpTo(fd, integer(arg[0])) }),
+		"write":       onFD(2, func(fd int, arg []string) (string, error) { return count(unix.Write(fd, []byte(arg[0]))) }),
+		"pread":       onFD(3, pread),
+		"pwrite":      onFD(3, pwrite),
+		"seek":        onFD(3, seek),
+		"ftruncate":   onFD(2, func(fd int, arg []string) (string, error) { return "", unix.Ftruncate(fd, integer(arg[0])) }),
+		"fchmod":      onFD(2, func(fd int, arg []string) (string, error) { return "", unix.Fchmod(fd, octal(arg[0])) }),
 		"fchown":      onFD(3, fchown),
 		"fstat":       onFD(1, fstat),
 		"fsync":       onFD(1, func(fd int, _ []string) (string, error) { return "", unix.Fsync(fd) }),
 		"mmapwrite":   onFD(3, mmapWrite),
 		"setxattr":    {4, setXattr},
 		"getxattr":    {3, getXattr},
-		"listxattr":   {1, listXattrs},
+		"listxattr":   query(listXattrs),
 		"removexattr": two(unix.Lremovexattr),
 		"fill":        onRange(fillRange),
 		"allocate":    onRange(allocate),
 		"punch":       onRange(punch),
-		"extents":     {1, listExtents},
+		"extents":     query(listExtents),
 		"copy":        {5, copyFileRange},
 		"watch":       {2, watch},
 		"via":         {1, via},
 	}
 }
 
-func with[T any](parse func(string) (T, error), text string, call func(T) error) error {
-	t, err := parse(text)
-	if err != nil {
-		return err
+// need ends the run after an error in a script or its runner. As an outcome the error would be the
+// same on both file systems, and go unnoticed.
+func need(errs ...error) {
+	if err := errors.Join(errs...); err != nil {
+		panic(err)
 	}
-	return call(t)
 }
 
-// errScript reports an error in a script, not in a file system.
-var errScript = errors.New("fault in the script")
-
-func octal(text string) (uint32, error) {
+func octal(text string) uint32 {
 	n, err := strconv.ParseUint(text, 8, 32)
-	if err != nil {
-		return 0, fmt.Errorf("%w: mode %q", errScript, text)
-	}
-	return uint32(n), nil
+	need(err)
+	return uint32(n)
 }
 
-func integer(text string) (int64, error) {
+func integer(text string) int64 {
 	n, err := strconv.ParseInt(text, 0, 64)
-	if err != nil {
-		return 0, fmt.Errorf("%w: number %q", errScript, text)
-	}
-	return n, nil
+	need(err)
+	return n
 }
 
-func two64(a, b string) (x, y int64, err error) {
-	x, errX := integer(a)
-	y, errY := integer(b)
-	return x, y, errors.Join(errX, errY)
+// flagBits parses names that are joined by "|".
+func flagBits(known map[string]int, text string) (flags int) {
+	for name := range strings.SplitSeq(text, "|") {
+		bits, ok := known[name]
+		if !ok {
+			panic("unknown flag " + name)
+		}
+		flags |= bits
+	}
+	return flags
 }
 
 func mkdev(kind uint32, arg []string) error {
-	mode, err := octal(arg[1])
-	if err != nil {
-		return err
-	}
-	major, minor, err := two64(arg[2], arg[3])
-	if err != nil {
-		return err
-	}
-	return unix.Mknod(arg[0], kind|mode, int(unix.Mkdev(uint32(major), uint32(minor))))
+	device := unix.Mkdev(uint32(integer(arg[2])), uint32(integer(arg[3])))
+	return unix.Mknod(arg[0], kind|octal(arg[1]), int(device))
 }
 
 func chown(arg []string, flags int) error {
-	uid, gid, err := two64(arg[1], arg[2])
-	if err != nil {
-		return err
-	}
-	return unix.Fchownat(unix.AT_FDCWD, arg[0], int(uid), int(gid), flags)
+	return unix.Fchownat(unix.AT_FDCWD, arg[0], int(integer(arg[1])), int(integer(arg[2])), flags)
 }
 
 func fchown(fd int, arg []string) (string, error) {
-	uid, gid, err := two64(arg[0], arg[1])
-	if err != nil {
-		return "", err
-	}
-	return "", unix.Fchown(fd, int(uid), int(gid))
+	return "", unix.Fchown(fd, int(integer(arg[0])), int(integer(arg[1])))
 }
 
 // moment parses a time: "now", "omit", or seconds with a fraction of nine digits.
-func moment(text string) (unix.Timespec, error) {
+func moment(text string) unix.Timespec {
 	switch text {
 	case "now":
-		return unix.Timespec{Nsec: unix.UTIME_NOW}, nil
+		return unix.Timespec{Nsec: unix.UTIME_NOW}
 	case "omit":
-		return unix.Timespec{Nsec: unix.UTIME_OMIT}, nil
+		return unix.Timespec{Nsec: unix.UTIME_OMIT}
 	}
 	whole, fraction, _ := strings.Cut(text, ".")
 	sec, errSec := strconv.ParseInt(whole, 10, 64)
 	nsec, errNsec := strconv.ParseInt(cmp.Or(fraction, "0"), 10, 64)
-	if errSec != nil || errNsec != nil {
-		return unix.Timespec{}, fmt.Errorf("%w: time %q", errScript, text)
-	}
-	return unix.Timespec{Sec: sec, Nsec: nsec}, nil
+	need(errSec, errNsec)
+	return unix.Timespec{Sec: sec, Nsec: nsec}
 }
 
 func utimens(arg []string, flags int) error {
-	atime, err := moment(arg[1])
-	if err != nil {
-		return err
-	}
-	mtime, err := moment(arg[2])
-	if err != nil {
-		return err
-	}
-	return unix.UtimesNanoAt(unix.AT_FDCWD, arg[0], []unix.Timespec{atime, mtime}, flags)
+	return unix.UtimesNanoAt(unix.AT_FDCWD, arg[0], []unix.Timespec{moment(arg[1]), moment(arg[2])}, flags)
 }
 
-func readLink(_ *runner, arg []string) (string, error) {
-	target, err := os.Readlink(arg[0])
+func readLink(path string) (string, error) {
+	target, err := os.Readlink(path)
 	return strconv.Quote(target), err
 }
 
 // umask sets the mask. Scripts start with 0.
 func umask(_ *runner, arg []string) (string, error) {
-	return "", with(octal, arg[0], func(m uint32) error { unix.Umask(int(m)); return nil })
+	unix.Umask(int(octal(arg[0])))
+	return "", nil
 }
 
 func creat(path string, mode uint32) error {
@@ -262,19 +236,7 @@ var openFlags = map[string]int{
 
 // openFile opens a file. The arguments are its name in the script, path, flags and mode.
 func openFile(r *runner, arg []string) (string, error) {
-	flags := unix.O_CLOEXEC
-	for _, f := range strings.Split(arg[2], "|") {
-		bits, ok := openFlags[f]
-		if !ok {
-			return "", fmt.Errorf("%w: flag %q", errScript, f)
-		}
-		flags |= bits
-	}
-	mode, err := octal(arg[3])
-	if err != nil {
-		return "", err
-	}
-	fd, err := unix.Open(arg[1], flags, mode)
+	fd, err := unix.Open(arg[1], flagBits(openFlags, arg[2])|unix.O_CLOEXEC, octal(arg[3]))
 	if err != nil {
 		return "", err
 	}
@@ -301,14 +263,6 @@ func count[N int | int64](n N, err error) (string, error) {
 	return strconv.FormatInt(int64(n), 10), nil
 }
 
-func readFD(fd int, length string) (string, error) {
-	n, err := integer(length)
-	if err != nil {
-		return "", err
-	}
-	return readUpTo(fd, n)
-}
-
 func readUpTo(fd int, n int64) (string, error) {
 	data := make([]byte, n)
 	got, err := unix.Read(fd, data)
@@ -319,12 +273,8 @@ func readUpTo(fd int, n int64) (string, error) {
 }
 
 func pread(fd int, arg []string) (string, error) {
-	length, offset, err := two64(arg[0], arg[1])
-	if err != nil {
-		return "", err
-	}
-	data := make([]byte, length)
-	n, err := unix.Pread(fd, data, offset)
+	data := make([]byte, integer(arg[0]))
+	n, err := unix.Pread(fd, data, integer(arg[1]))
 	if err != nil {
 		return "", err
 	}
@@ -332,68 +282,47 @@ func pread(fd int, arg []string) (string, error) {
 }
 
 func pwrite(fd int, arg []string) (string, error) {
-	offset, err := integer(arg[1])
-	if err != nil {
-		return "", err
-	}
-	return count(unix.Pwrite(fd, []byte(arg[0]), offset))
+	return count(unix.Pwrite(fd, []byte(arg[0]), integer(arg[1])))
 }
 
 // seek moves the offset relative to "set", "cur" or "end", or to the next "data" or "hole".
 func seek(fd int, arg []string) (string, error) {
-	offset, err := integer(arg[0])
-	if err != nil {
-		return "", err
-	}
 	whence := slices.Index([]string{"set", "cur", "end", "data", "hole"}, arg[1])
-	return count(unix.Seek(fd, offset, whence))
+	return count(unix.Seek(fd, integer(arg[0]), whence))
 }
 
 // mmapWrite writes through a shared mapping of the file's first page and syncs it.
 func mmapWrite(fd int, arg []string) (string, error) {
-	offset, err := integer(arg[1])
-	if err != nil {
-		return "", err
-	}
 	page, err := unix.Mmap(fd, 0, unix.Getpagesize(), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
 	if err != nil {
 		return "", err
 	}
-	copy(page[offset:], arg[0])
+	copy(page[integer(arg[1]):], arg[0])
 	return "", errors.Join(unix.Msync(page, unix.MS_SYNC), unix.Munmap(page))
 }
 
 // watch takes comma-separated paths and a step; see runner.watch.
 func watch(r *runner, arg []string) (string, error) {
 	step, err := Parse(arg[1])
-	if err != nil {
-		return "", fmt.Errorf("%w: %w", errScript, err)
-	}
-	return r.watch(strings.Split(arg[0], ","), step)
+	need(err)
+	return r.watch(strings.Split(arg[0], ","), step), nil
 }
 
 // via changes to the case's directory on another mount of the same file system. Mount 0 is the first. The number wraps around, so
 // it has no effect on a file system with one mount.
 func via(r *runner, arg []string) (string, error) {
-	n, err := integer(arg[0])
-	if err != nil || n < 0 {
-		return "", fmt.Errorf("%w: mount %q", errScript, arg[0])
-	}
+	n, err := strconv.ParseUint(arg[0], 0, 31)
+	need(err)
 	return "", unix.Chdir(r.dirs[int(n)%len(r.dirs)])
 }
 
 // coarseTick waits for the next tick of the coarse clock, which tmpfs uses for file times, so that later changes get a new time.
 // It polls because a clock cannot wake anybody.
-func coarseTick() error {
-	var start, now unix.Timespec
-	if err := unix.ClockGettime(unix.CLOCK_REALTIME_COARSE, &start); err != nil {
-		return fmt.Errorf("read the coarse clock: %w", err)
-	}
-	for now = start; now == start; {
+func coarseTick() {
+	var start unix.Timespec
+	need(unix.ClockGettime(unix.CLOCK_REALTIME_COARSE, &start))
+	for now := start; now == start; {
 		time.Sleep(time.Millisecond)
-		if err := unix.ClockGettime(unix.CLOCK_REALTIME_COARSE, &now); err != nil {
-			return fmt.Errorf("read the coarse clock: %w", err)
-		}
+		need(unix.ClockGettime(unix.CLOCK_REALTIME_COARSE, &now))
 	}
-	return nil
 }

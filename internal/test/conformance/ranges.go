@@ -20,10 +20,7 @@ func opened(path string, flags int, do func(fd int) (string, error)) (string, er
 // onRange is an operation that changes a file. Its arguments are path, offset and length.
 func onRange(call func(fd int, at, length int64) error) op {
 	return op{3, func(_ *runner, arg []string) (string, error) {
-		at, length, err := two64(arg[1], arg[2])
-		if err != nil {
-			return "", err
-		}
+		at, length := integer(arg[1]), integer(arg[2])
 		return opened(arg[0], unix.O_WRONLY, func(fd int) (string, error) { return "", call(fd, at, length) })
 	}}
 }
@@ -45,11 +42,7 @@ func fillRange(fd int, at, length int64) error {
 
 // copyFileRange takes the path and offset of the source, those of the target, and a length.
 func copyFileRange(_ *runner, arg []string) (string, error) {
-	fromAt, toAt, err := two64(arg[1], arg[3])
-	length, errLength := integer(arg[4])
-	if err := errors.Join(err, errLength); err != nil {
-		return "", err
-	}
+	fromAt, toAt, length := integer(arg[1]), integer(arg[3]), integer(arg[4])
 	return opened(arg[0], unix.O_RDONLY, func(from int) (string, error) {
 		return opened(arg[2], unix.O_WRONLY, func(to int) (string, error) {
 			return count(copyAll(from, fromAt, to, toAt, int(length)))
@@ -88,8 +81,8 @@ func extents(fd int) ([][2]int64, error) {
 	}
 }
 
-func listExtents(_ *runner, arg []string) (string, error) {
-	return opened(arg[0], unix.O_RDONLY, func(fd int) (string, error) {
+func listExtents(path string) (string, error) {
+	return opened(path, unix.O_RDONLY, func(fd int) (string, error) {
 		all, err := extents(fd)
 		return fmt.Sprint(all), err
 	})

@@ -2,7 +2,6 @@ package conformance
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -36,20 +35,14 @@ type RunResult struct {
 // Handlers returns the guest's side, for kernelclient.Agent.
 func Handlers() map[string]kernelclient.Handler {
 	return map[string]kernelclient.Handler{
-		"conformance.run": func(ctx context.Context, in json.RawMessage, _ io.Writer) (any, error) {
-			var req RunRequest
-			if err := json.Unmarshal(in, &req); err != nil {
-				return nil, fmt.Errorf("cases to run: %w", err)
-			}
-			return run(ctx, &req)
-		},
-		"conformance.fileio": runFileIO,
+		"conformance.run":    kernelclient.Typed(run),
+		"conformance.fileio": kernelclient.Typed(runFileIO),
 	}
 }
 
 // run runs cases on a thread of its own, because it changes the thread's user, working directory and umask. The thread ends
 // afterwards.
-func run(ctx context.Context, req *RunRequest) (result *RunResult, err error) {
+func run(ctx context.Context, req *RunRequest, _ io.Writer) (result any, err error) {
 	var thread sync.WaitGroup
 	thread.Go(func() {
 		runtime.LockOSThread() // never unlocked, so the thread ends
@@ -125,25 +118,20 @@ func runCase(parents []string, number int, req *RunRequest) (*Transcript, error)
 	return t, err
 }
 
-func (r *runner) steps(lines []string, t *Transcript) error {
+// steps adds the outcome of each line to t. It returns what need has raised.
+func (r *runner) steps(lines []string, t *Transcript) (err error) {
+	defer func() {
+		if fault := recover(); fault != nil {
+			err = fmt.Errorf("step %q: %v", lines[len(t.Outcomes)], fault)
+		}
+	}()
 	for _, line := range lines {
 		s, err := Parse(line)
-		if err != nil {
-			return err
-		}
+		need(err)
 		if r.forget {
-			if err := errors.Join(r.become("root"), forgetNames()); err != nil {
-				return err
-			}
+			need(r.become("root"), forgetNames())
 		}
-		if err := r.become(s.As); err != nil {
-			return err
-		}
-		value, err := r.call(s)
-		if errors.Is(err, errScript) {
-			return fmt.Errorf("step %q: %w", line, err)
-		}
-		t.Outcomes = append(t.Outcomes, outcomeOf(value, err))
+		t.Outcomes = append(t.Outcomes, r.call(s))
 	}
 	return nil
 }
@@ -151,14 +139,14 @@ func (r *runner) steps(lines []string, t *Transcript) error {
 // forgetNames makes the kernel drop the names and attributes that nothing uses (proc_sys_vm(5)).
 func forgetNames() error { return os.WriteFile("/proc/sys/vm/drop_caches", []byte("2"), 0) }
 
-func (r *runner) call(s Step) (string, error) { return ops[s.Op].call(r, s.Args) }
-
-func outcomeOf(value string, err error) Outcome {
+// call runs a step as its user.
+func (r *runner) call(s Step) Outcome {
+	need(r.become(s.As))
+	value, err := ops[s.Op].call(r, s.Args)
 	if err == nil {
 		return Outcome{Value: value}
 	}
-	var errno unix.Errno
-	if errors.As(err, &errno) {
+	if errno, ok := errors.AsType[unix.Errno](err); ok {
 		return Outcome{Err: unix.ErrnoName(errno)}
 	}
 	return Outcome{Err: err.Error()}
@@ -188,37 +176,15 @@ func (r *runner) become(name string) error {
 }
 
 // watch runs a step and describes its effect on the given paths. Root looks at the paths, with lstat.
-func (r *runner) watch(paths []string, s Step) (string, error) {
-	as := r.as
-	look := func() ([]inodeTimes, []bool, error) {
-		if err := r.become("root"); err != nil {
-			return nil, nil, err
-		}
-		times, found := make([]inodeTimes, len(paths)), make([]bool, len(paths))
-		for i, p := range paths {
-			times[i], found[i] = timesOf(p)
-		}
-		return times, found, nil
+func (r *runner) watch(paths []string, s Step) string {
+	need(r.become("root"))
+	before := lstatAll(paths)
+	coarseTick()
+	words := []string{r.call(s).String()}
+	need(r.become("root"))
+	after := lstatAll(paths)
+	for _, p := range paths {
+		words = append(words, quote(p)+"="+changed(before[p], after[p]))
 	}
-	before, was, err := look()
-	if err != nil {
-		return "", fmt.Errorf("%w: %w", errScript, err)
-	}
-	if err := errors.Join(coarseTick(), r.become(s.As)); err != nil {
-		return "", fmt.Errorf("%w: %w", errScript, err)
-	}
-	value, stepErr := r.call(s)
-	if errors.Is(stepErr, errScript) {
-		return "", stepErr
-	}
-	after, is, err := look()
-	if err = errors.Join(err, r.become(as)); err != nil {
-		return "", fmt.Errorf("%w: %w", errScript, err)
-	}
-	var b strings.Builder
-	b.WriteString(outcomeOf(value, stepErr).String())
-	for i, p := range paths {
-		b.WriteString(" " + quote(p) + "=" + changed(before[i], after[i], was[i], is[i]))
-	}
-	return b.String(), nil
+	return strings.Join(words, " ")
 }

@@ -12,12 +12,14 @@ import (
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/kernelclient/kerneltest"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 )
 
 func TestMain(m *testing.M) {
 	handlers := Handlers()
-	handlers["special"], handlers["exclusive"] = runSpecial, exclusive
+	handlers["special"] = kernelclient.Typed(runSpecial)
+	handlers["exclusive"] = kernelclient.Typed(exclusive)
 	kernelclient.Agent(handlers)
 	flag.Parse()
 	if !long() && !explicit("rapid.checks") {
@@ -65,9 +67,7 @@ type client struct {
 func startClient(t *testing.T, n *kernelclient.Network, kernel kernelclient.Kind, v version) *client {
 	t.Helper()
 	guest, err := n.StartGuest(t.Context(), kernelclient.GuestOptions{Kind: kernel, Modules: []string{"nfsv4", "loop"}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	c := &client{t: t, network: n, guest: guest, reference: "/mnt/reference", version: v}
 	c.known = c.version.known()
 	c.mount = c.mountServer()
@@ -93,9 +93,7 @@ func (c *client) mountWith(options kernelclient.MountOptions) string {
 	c.t.Helper()
 	options.Server, options.Version, options.Minor = kernelclient.Address, c.version.major, c.version.minor
 	dir, err := c.guest.Mount(c.t.Context(), options)
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	kit.Must(c.t, err)
 	return dir
 }
 
@@ -127,9 +125,7 @@ func (c *client) forgetful() *client {
 func (c *client) by42(dir string, port int, options ...string) *client {
 	c.t.Helper()
 	x := &client{t: c.t, network: c.network, guest: c.guest, reference: "/mnt/" + dir, version: version42, extended: true}
-	if err := x.guest.MountDisk(c.t.Context(), x.reference); err != nil {
-		c.t.Fatal(err)
-	}
+	kit.Must(c.t, x.guest.MountDisk(c.t.Context(), x.reference))
 	x.mount = x.mountWith(kernelclient.MountOptions{Port: port, Extra: options}) + "/" + dir
 	x.script("mkdir -p " + x.mount)
 	x.known = slices.Concat(version42.known(), coldDifferences)
@@ -141,9 +137,7 @@ func (c *client) runs(t *testing.T, as User, args ...string) (string, int) {
 	t.Helper()
 	var out bytes.Buffer
 	exit, err := c.guest.Exec(t.Context(), kernelclient.Job{Args: args, UID: as.UID, GID: as.GID, Groups: as.Groups}, &out, &out)
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	return strings.TrimSpace(out.String()), exit
 }
 
@@ -185,9 +179,7 @@ func (c *client) run(t *testing.T, cases []Case) []pair {
 	}
 	var result RunResult
 	in := RunRequest{Dirs: dirs, Cases: cases, Forget: c.forgets}
-	if err := c.guest.Call(t.Context(), "conformance.run", in, &result, nil); err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, c.guest.Call(t.Context(), "conformance.run", in, &result, nil))
 	for i, both := range result.Transcripts {
 		pairs[i] = pair{&cases[i], &both[0], &both[1]}
 	}

@@ -2,7 +2,6 @@ package conformance
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -140,11 +139,7 @@ func (p *probe) atOnce(n int, part func(i int)) {
 }
 
 // runSpecial is the guest's side.
-func runSpecial(_ context.Context, in json.RawMessage, _ io.Writer) (result any, err error) {
-	var req specialRequest
-	if err := json.Unmarshal(in, &req); err != nil {
-		return nil, err
-	}
+func runSpecial(_ context.Context, req specialRequest, _ io.Writer) (result any, err error) {
 	all := append(slices.Clone(specials), readOnly, full)
 	i := slices.IndexFunc(all, func(s special) bool { return s.name == req.Name })
 	if i < 0 {

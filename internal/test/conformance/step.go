@@ -93,20 +93,15 @@ type word struct {
 	quoted bool
 }
 
-var errQuote = errors.New("invalid quoted argument")
-
 func split(line string) ([]word, error) {
 	var words []word
 	for rest := strings.TrimSpace(line); rest != ""; rest = strings.TrimSpace(rest) {
 		if rest[0] == '"' {
 			quoted, err := strconv.QuotedPrefix(rest)
 			if err != nil {
-				return nil, errQuote
+				return nil, errors.New("invalid quoted argument")
 			}
-			text, err := strconv.Unquote(quoted)
-			if err != nil {
-				return nil, errQuote
-			}
+			text, _ := strconv.Unquote(quoted) // QuotedPrefix has checked it
 			words, rest = append(words, word{text, true}), rest[len(quoted):]
 			continue
 		}

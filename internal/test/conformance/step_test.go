@@ -28,6 +28,20 @@ func TestParse(t *testing.T) {
 	}
 }
 
+func TestFaultInAScriptIsNoOutcome(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for _, line := range []string{
+		"fly f", "chmod f 9", "truncate f x", "utimens f now then", "open 1 f r|x 0", "via -1",
+		`watch f "chmod f 9"`,
+	} {
+		var got Transcript
+		err := (&runner{as: "root"}).steps([]string{"stat f", line}, &got)
+		if err == nil || !slices.Equal(got.Outcomes, []Outcome{{Err: "ENOENT"}}) {
+			t.Errorf("%s: outcomes %v, error %v", line, got.Outcomes, err)
+		}
+	}
+}
+
 func FuzzParse(f *testing.F) {
 	f.Add("alice: open 1 f rw|creat 0644 = ok")
 	f.Add(`put "a b" "\xff=:"`)

@@ -14,11 +14,8 @@ const xattrMax = 64 << 10
 
 // setXattr takes a path, a name, the size of the value, and "any", "create" or "replace".
 func setXattr(_ *runner, arg []string) (string, error) {
-	flags, ok := map[string]int{"any": 0, "create": unix.XATTR_CREATE, "replace": unix.XATTR_REPLACE}[arg[3]]
-	if !ok {
-		return "", fmt.Errorf("%w: flag %q", errScript, arg[3])
-	}
-	return "", with(integer, arg[2], func(size int64) error { return unix.Lsetxattr(arg[0], arg[1], pattern(size), flags) })
+	flags := map[string]int{"any": 0, "create": unix.XATTR_CREATE, "replace": unix.XATTR_REPLACE}
+	return "", unix.Lsetxattr(arg[0], arg[1], pattern(integer(arg[2])), flagBits(flags, arg[3]))
 }
 
 // pattern returns bytes that depend on their number, and differ from page to page.
@@ -32,10 +29,7 @@ func pattern(size int64) []byte {
 
 // getXattr takes a path, a name and the size of the buffer. With 0 it returns the size of the value.
 func getXattr(_ *runner, arg []string) (string, error) {
-	size, err := integer(arg[2])
-	if err != nil {
-		return "", err
-	}
+	size := integer(arg[2])
 	value := make([]byte, size)
 	n, err := unix.Lgetxattr(arg[0], arg[1], value)
 	if err != nil || size == 0 {
@@ -44,8 +38,8 @@ func getXattr(_ *runner, arg []string) (string, error) {
 	return show(value[:n]), nil
 }
 
-func listXattrs(_ *runner, arg []string) (string, error) {
-	names, err := xattrNames(arg[0])
+func listXattrs(path string) (string, error) {
+	names, err := xattrNames(path)
 	return strings.Join(names, " "), err
 }
 

@@ -3,7 +3,6 @@ package e2e
 import (
 	"bufio"
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -29,11 +28,7 @@ type writing struct {
 // runCrashWriter runs in the guest. It writes a line to the journal for each change that the file system has
 // acknowledged: close and fsync have returned, or the system call whose effect is durable when it returns. A worker's
 // lines are in the order of its changes, and no two workers touch the same file.
-func runCrashWriter(_ context.Context, in json.RawMessage, stdout io.Writer) (any, error) {
-	var w writing
-	if err := json.Unmarshal(in, &w); err != nil {
-		return nil, err
-	}
+func runCrashWriter(_ context.Context, w writing, stdout io.Writer) (any, error) {
 	journal := &lineWriter{w: stdout}
 	dir := fmt.Sprintf("cycle%d", w.Cycle)
 	if err := os.Mkdir(filepath.Join(w.Mount, dir), 0o755); err != nil {

@@ -12,10 +12,11 @@ import (
 	"testing"
 
 	"bfsd/internal/test/kernelclient"
+	"bfsd/internal/test/kit"
 )
 
 func TestMain(m *testing.M) {
-	kernelclient.Agent(map[string]kernelclient.Handler{crashWriter: runCrashWriter, lockFunction: newLockFunction()})
+	kernelclient.Agent(map[string]kernelclient.Handler{crashWriter: kernelclient.Typed(runCrashWriter), lockFunction: newLockFunction()})
 	flag.Parse()
 	if err := flag.Set("test.parallel", "1000"); err != nil { // takeTurn is the limit
 		panic(err)
@@ -39,8 +40,6 @@ func takeTurn(t *testing.T) {
 func goSource(t testing.TB) string {
 	t.Helper()
 	out, err := exec.CommandContext(t.Context(), "go", "env", "GOROOT").Output()
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	return filepath.Join(strings.TrimSpace(string(out)), "src")
 }

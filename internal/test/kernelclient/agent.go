@@ -40,6 +40,17 @@ const (
 // stdout reaches the caller immediately. ctx ends with the caller's.
 type Handler func(ctx context.Context, in json.RawMessage, stdout io.Writer) (any, error)
 
+// Typed returns a Handler that decodes the argument of f.
+func Typed[In any](f func(context.Context, In, io.Writer) (any, error)) Handler {
+	return func(ctx context.Context, text json.RawMessage, stdout io.Writer) (any, error) {
+		var in In
+		if err := json.Unmarshal(text, &in); err != nil {
+			return nil, fmt.Errorf("decode the argument: %w", err)
+		}
+		return f(ctx, in, stdout)
+	}
+}
+
 // Agent must be called first in main and in TestMain of a program that starts guests. In an ordinary process it returns at once.
 // In a guest it serves the host until the guest is powered off, and never returns.
 func Agent(handlers map[string]Handler) {

@@ -26,27 +26,18 @@ const (
 )
 
 // limitSilence makes reads from a guest's connection fail after the given time without an answer.
-func limitSilence(conn net.Conn, silence time.Duration) error {
-	tcp, ok := conn.(*net.TCPConn)
-	if !ok {
-		return fmt.Errorf("detect a frozen guest: its connection is a %T, not a TCP connection", conn)
-	}
-	each := max(time.Second, silence/keepAlives)
-	if err := tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: each, Interval: each, Count: keepAlives - 1}); err != nil {
-		return fmt.Errorf("detect a frozen guest by keep-alives: %w", err)
-	}
-	raw, err := tcp.SyscallConn()
+func limitSilence(conn *net.TCPConn, silence time.Duration) error {
+	raw, err := conn.SyscallConn()
 	if err != nil {
-		return fmt.Errorf("detect a frozen guest by unacknowledged data: %w", err)
+		return err
 	}
 	var setErr error
-	err = raw.Control(func(fd uintptr) {
+	err = raw.Control(func(fd uintptr) { // for unacknowledged data
 		setErr = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(silence.Milliseconds()))
 	})
-	if err := errors.Join(err, setErr); err != nil {
-		return fmt.Errorf("detect a frozen guest by unacknowledged data: %w", err)
-	}
-	return nil
+	each := max(time.Second, silence/keepAlives)
+	probes := net.KeepAliveConfig{Enable: true, Idle: each, Interval: each, Count: keepAlives - 1}
+	return errors.Join(err, setErr, conn.SetKeepAliveConfig(probes))
 }
 
 // connectionLost explains why a guest's connection ended. For a frozen guest it adds the states of its processes.
@@ -88,10 +79,7 @@ func (g *Guest) processStates() string {
 func descendants(root int) []int {
 	found := []int{root}
 	for i := 0; i < len(found) && len(found) < processesShown; i++ {
-		lists, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", found[i]))
-		if err != nil {
-			return found
-		}
+		lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", found[i])) // the pattern is valid
 		for _, list := range lists {
 			for field := range strings.FieldsSeq(readProc(list)) {
 				if pid, err := strconv.Atoi(field); err == nil && !slices.Contains(found, pid) {

@@ -107,12 +107,10 @@ type pending struct {
 // StartGuest boots a guest and waits until it answers. A boot that hangs is reported on standard error and repeated.
 func (n *Network) StartGuest(ctx context.Context, options GuestOptions) (*Guest, error) {
 	options.MemoryMiB = cmp.Or(options.MemoryMiB, defaultMemoryMiB)
-	if options.BootTimeout == 0 {
-		options.BootTimeout = defaultBootTimeout
-		if options.Kind == VM {
-			options.BootTimeout *= 4
-		}
+	if options.Kind == VM {
+		options.BootTimeout = cmp.Or(options.BootTimeout, 4*defaultBootTimeout)
 	}
+	options.BootTimeout = cmp.Or(options.BootTimeout, defaultBootTimeout)
 	options.HangGrace = cmp.Or(options.HangGrace, defaultHangGrace)
 	options.interruptInterval = cmp.Or(options.interruptInterval, defaultInterruptInterval)
 	options.SilenceMax = max(cmp.Or(options.SilenceMax, defaultSilenceMax), keepAlives*time.Second)
@@ -122,15 +120,11 @@ func (n *Network) StartGuest(ctx context.Context, options GuestOptions) (*Guest,
 			options.Kind = Native
 		}
 	}
-	n.mu.Lock()
-	if n.used == guestsMax {
-		n.mu.Unlock()
+	used := int(n.used.Add(1))
+	if used > guestsMax {
 		return nil, fmt.Errorf("start a guest: the network has had its %d guests", guestsMax)
 	}
-	n.used++
-	number := n.used + 1
-	n.mu.Unlock()
-	return n.startGuest(ctx, options, number)
+	return n.startGuest(ctx, options, used+1)
 }
 
 // startGuest boots guest number, again if it does not answer.
@@ -187,10 +181,11 @@ func (n *Network) plug(ctx context.Context, g *Guest) error {
 	if h := g.options.Host; h != nil { // the host sees the guest's packets, and must not pass them on
 		return h.Do(func() error { return os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("0"), 0) })
 	}
-	n.mu.Lock()
-	plugged := n.plugged[g.number]
-	n.mu.Unlock()
-	if plugged {
+	exists := func() error {
+		_, err := net.InterfaceByName(g.wire())
+		return err
+	}
+	if n.Do(exists) == nil {
 		return nil
 	}
 	port := "port" + strconv.Itoa(g.number)
@@ -202,13 +197,7 @@ func (n *Network) plug(ctx context.Context, g *Guest) error {
 	if g.options.Kind == VM {
 		commands = []string{"tuntap add dev " + g.wire() + " mode tap", "link set " + g.wire() + " master " + Bridge + " up"}
 	}
-	if err := n.IP(ctx, commands...); err != nil {
-		return err
-	}
-	n.mu.Lock()
-	n.plugged[g.number] = true
-	n.mu.Unlock()
-	return nil
+	return n.IP(ctx, commands...)
 }
 
 func (g *Guest) consoleTail() string {
@@ -260,9 +249,16 @@ func (g *Guest) boot(ctx context.Context) error {
 
 // command makes the guest's process, but does not start it. It returns the kernel modules to insert.
 func (g *Guest) command(ctx context.Context, agent string) (modules []string, err error) {
-	if g.options.Kind == Native {
-		g.cmd, err = g.network.nativeCommand(ctx, agent)
+	init, err := g.network.agentLink()
+	if err != nil {
 		return nil, err
+	}
+	if g.options.Kind == Native {
+		g.cmd = nativeCommand(ctx, init, agent)
+		return nil, nil
+	}
+	if race.On {
+		init = g.network.plainAgent()
 	}
 	dir, command := umlModuleDir, g.network.umlCommand
 	if g.options.Kind == VM {
@@ -278,7 +274,7 @@ func (g *Guest) command(ctx context.Context, agent string) (modules []string, er
 	if err := g.network.plug(ctx, g); err != nil {
 		return nil, err
 	}
-	g.cmd, err = command(ctx, g, agent)
+	g.cmd, err = command(ctx, g, init, agent)
 	return modules, err
 }
 
@@ -291,32 +287,23 @@ func (g *Guest) wait() {
 
 // accept waits for the agent's connection.
 func (g *Guest) accept(ctx context.Context, listener net.Listener) error {
-	type accepted struct {
-		conn net.Conn
-		err  error
-	}
-	result := make(chan accepted, 1)
-	go func() {
-		conn, err := listener.Accept()
-		result <- accepted{conn, err}
-	}()
-	select {
-	case a := <-result:
-		if a.err != nil {
-			return fmt.Errorf("wait for its agent: %w", a.err)
-		}
-		if err := limitSilence(a.conn, g.options.SilenceMax); err != nil {
-			return errors.Join(err, a.conn.Close())
-		}
-		g.conn = a.conn
-		g.frames.w = a.conn
-		go g.read()
-		return nil
-	case <-g.life.Done():
-		return context.Cause(g.life)
-	case <-ctx.Done():
+	giveUp := func() { listener.Close() }
+	defer context.AfterFunc(ctx, giveUp)()
+	defer context.AfterFunc(g.life, giveUp)()
+	conn, err := listener.Accept()
+	if err != nil && ctx.Err() != nil {
 		return fmt.Errorf("it did not answer in time: %w%s", ctx.Err(), g.processStates())
 	}
+	if err != nil {
+		return fmt.Errorf("wait for its agent: %w", cmp.Or(context.Cause(g.life), err))
+	}
+	if err := limitSilence(conn.(*net.TCPConn), g.options.SilenceMax); err != nil {
+		return errors.Join(fmt.Errorf("detect a frozen guest: %w", err), conn.Close())
+	}
+	g.conn = conn
+	g.frames.w = conn
+	go g.read()
+	return nil
 }
 
 // read passes the agent's frames to the pending requests.
@@ -409,9 +396,7 @@ func (g *Guest) do(ctx context.Context, req request, stdout, stderr io.Writer) (
 				threads = g.Threads()
 			}
 			ended = nil
-			timer := time.NewTimer(g.options.HangGrace)
-			defer timer.Stop()
-			hung = timer.C
+			hung = time.After(g.options.HangGrace)
 			_ = g.frames.write(request{Op: opCancel, Target: req.ID}) // on failure g.life ends, or the guest counts as hung
 		case <-hung:
 			hung = nil
@@ -435,21 +420,17 @@ func (g *Guest) Close() error {
 		return nil
 	}
 	g.ends.Do(func() { close(g.ending) })
-	ctx, cancel := context.WithTimeout(context.Background(), g.options.HangGrace)
-	defer cancel()
 	if g.conn != nil {
+		defer g.conn.Close()
 		if g.life.Err() == nil {
 			_ = g.frames.write(request{Op: opPowerOff}) // on failure the guest is killed below
 		}
 		select {
 		case <-g.exited:
-		case <-ctx.Done():
+		case <-time.After(g.options.HangGrace):
 		}
 	}
 	g.kill(errors.New("it was closed"))
-	if g.conn != nil {
-		defer g.conn.Close()
-	}
 	return g.awaitExit()
 }
 

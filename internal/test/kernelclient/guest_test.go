@@ -13,10 +13,12 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"bfsd/fsstate"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/prereq"
 	"bfsd/internal/test/tier"
 	"bfsd/nfs"
@@ -27,28 +29,20 @@ const sacrificeVariable = "KERNELCLIENT_TEST_SACRIFICE"
 
 func TestMain(m *testing.M) {
 	Agent(map[string]Handler{
-		"sum": func(_ context.Context, in json.RawMessage, stdout io.Writer) (any, error) {
-			var terms []int
-			if err := json.Unmarshal(in, &terms); err != nil {
-				return nil, err
-			}
+		"sum": Typed(func(_ context.Context, terms []int, stdout io.Writer) (any, error) {
 			sum := 0
 			for _, term := range terms {
 				sum += term
 			}
 			_, err := fmt.Fprintf(stdout, "adding %d terms in process %d", len(terms), os.Getpid())
 			return sum, err
-		},
-		"naps": func(ctx context.Context, in json.RawMessage, _ io.Writer) (any, error) {
-			var naps int
-			if err := json.Unmarshal(in, &naps); err != nil {
-				return nil, err
-			}
+		}),
+		"naps": Typed(func(ctx context.Context, naps int, _ io.Writer) (any, error) {
 			for range naps {
 				time.Sleep(time.Millisecond) // each nap ends by a timer interrupt
 			}
 			return naps, ctx.Err()
-		},
+		}),
 		"log":   func(context.Context, json.RawMessage, io.Writer) (any, error) { return kernelLog() },
 		"panic": func(context.Context, json.RawMessage, io.Writer) (any, error) { panic("on purpose") },
 		"wait": func(ctx context.Context, _ json.RawMessage, _ io.Writer) (any, error) {
@@ -74,24 +68,16 @@ func newNetwork(t *testing.T) *Network {
 	t.Helper()
 	prereq.Kernel(t, Available())
 	n, err := NewNetwork(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	n.RequestTimeout = 5 * time.Minute
-	t.Cleanup(func() {
-		if err := n.Close(); err != nil {
-			t.Error("close the network:", err)
-		}
-	})
+	t.Cleanup(func() { kit.Must(t, n.Close()) })
 	return n
 }
 
 func startGuest(t *testing.T, n *Network, options GuestOptions) *Guest {
 	t.Helper()
 	g, err := n.StartGuest(t.Context(), options)
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	return g
 }
 
@@ -99,19 +85,14 @@ func startGuest(t *testing.T, n *Network, options GuestOptions) *Guest {
 func serve(t *testing.T, n *Network) MountOptions {
 	t.Helper()
 	listener, err := n.Listen(t.Context(), Address+":0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	backend := nfs.NewLocal(fsstate.New(fsstate.Config{Mode: 0o755}), time.Now)
 	server := nfs.NewServer(backend, nfs.Config{Log: slog.New(slog.DiscardHandler)})
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		_ = server.Serve(listener) // ends with Close
-	}()
+	var serving sync.WaitGroup
+	serving.Go(func() { _ = server.Serve(listener) }) // ends with Close
 	t.Cleanup(func() {
 		server.Close()
-		<-ended
+		serving.Wait()
 	})
 	return MountOptions{Server: Address, Port: port(listener)}
 }
@@ -145,9 +126,7 @@ func mountAndWrite(t *testing.T, n *Network, kind Kind) {
 	var dirs []string
 	for _, server := range []MountOptions{first, second, first} {
 		dir, err := g.Mount(t.Context(), server)
-		if err != nil {
-			t.Fatal(err)
-		}
+		kit.Must(t, err)
 		dirs = append(dirs, dir)
 	}
 	const payload = "0123456789abcdef"
@@ -162,9 +141,7 @@ func mountAndWrite(t *testing.T, n *Network, kind Kind) {
 		t.Errorf("an NFS mount remains:\n%s", left)
 	}
 	dir, err := g.Mount(t.Context(), second)
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	want := strings.Repeat(payload+"\n", 1000000/len(payload)+1)[:1000000] + "more\n"
 	if got := script(t, g, "cat "+dir+"/d/copy"); got != want {
 		t.Errorf("read back %d bytes, wrote %d", len(got), len(want))
@@ -507,9 +484,7 @@ func TestGuestEndsWhenItsProgramIsKilled(t *testing.T) {
 func inNamespace(t *testing.T, namespace string) (pids []string) {
 	t.Helper()
 	links, err := filepath.Glob("/proc/[0-9]*/ns/pid")
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	for _, link := range links {
 		if to, err := os.Readlink(link); err == nil && to == namespace {
 			pids = append(pids, strings.Split(link, "/")[2])

@@ -1,6 +1,7 @@
 package kernelclient
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -61,21 +62,13 @@ func (s agentSettings) prepare() error {
 // prepareEnvironment sets a writable temporary directory and a search path.
 func prepareEnvironment() error {
 	temp := mountRoot + "/tmp"
-	if err := os.Mkdir(temp, 0o700); err != nil {
-		return err
-	}
-	if err := os.Chmod(temp, 0o777|os.ModeSticky); err != nil {
-		return err
-	}
-	for name, value := range map[string]string{
-		"TMPDIR": temp, "HOME": temp,
-		"PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
-	} {
-		if err := os.Setenv(name, value); err != nil {
-			return err
-		}
-	}
-	return nil
+	return errors.Join(
+		os.Mkdir(temp, 0o700),
+		os.Chmod(temp, 0o777|os.ModeSticky),
+		os.Setenv("TMPDIR", temp),
+		os.Setenv("HOME", temp),
+		os.Setenv("PATH", "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"),
+	)
 }
 
 // interfaceUp sets the IPv4 address of a network interface and enables it (netdevice(7)).
@@ -89,16 +82,11 @@ func interfaceUp(name, address, mask string) error {
 	if err != nil {
 		return fmt.Errorf("bring %s up: %w", name, err)
 	}
-	for _, set := range []struct {
-		ioctl uint
-		ip    string
-	}{{unix.SIOCSIFADDR, address}, {unix.SIOCSIFNETMASK, mask}} {
-		if err := ifreq.SetInet4Addr(net.ParseIP(set.ip).To4()); err != nil {
-			return fmt.Errorf("address %s of %s: %w", set.ip, name, err)
-		}
-		if err := unix.IoctlIfreq(socket, set.ioctl, ifreq); err != nil {
-			return fmt.Errorf("set %s on %s: %w", set.ip, name, err)
-		}
+	set := func(ioctl uint, ip string) error {
+		return errors.Join(ifreq.SetInet4Addr(net.ParseIP(ip).To4()), unix.IoctlIfreq(socket, ioctl, ifreq))
+	}
+	if err := errors.Join(set(unix.SIOCSIFADDR, address), set(unix.SIOCSIFNETMASK, mask)); err != nil {
+		return fmt.Errorf("set %s/%s on %s: %w", address, mask, name, err)
 	}
 	ifreq.SetUint16(unix.IFF_UP | unix.IFF_RUNNING)
 	if err := unix.IoctlIfreq(socket, unix.SIOCSIFFLAGS, ifreq); err != nil {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -29,26 +30,21 @@ func moduleOrder(dep io.Reader, names ...string) ([]string, error) {
 		return nil, fmt.Errorf("read modules.dep: %w", err)
 	}
 	var order []string
-	const (
-		open = 1 + iota
-		placed
-	)
-	state := map[string]int{}
+	entered := map[string]bool{}
 	var place func(file string) error
 	place = func(file string) error {
-		switch state[file] {
-		case placed:
+		if slices.Contains(order, file) {
 			return nil
-		case open:
+		}
+		if entered[file] {
 			return fmt.Errorf("modules.dep: %s depends on itself", file)
 		}
-		state[file] = open
+		entered[file] = true
 		for _, need := range needs[file] {
 			if err := place(need); err != nil {
 				return err
 			}
 		}
-		state[file] = placed
 		order = append(order, file)
 		return nil
 	}

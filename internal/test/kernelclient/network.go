@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -41,12 +42,11 @@ type Network struct {
 	// Set it while no request runs.
 	RequestTimeout time.Duration
 
-	scratch string // directory for a symbolic link to this program and the files of user-mode Linux
+	scratch string       // directory for a symbolic link to this program and the files of user-mode Linux
+	used    atomic.Int32 // counts the calls of StartGuest
 
-	mu      sync.Mutex
-	guests  []*Guest
-	used    int
-	plugged map[int]bool // the guests whose network interface exists
+	mu     sync.Mutex
+	guests []*Guest
 }
 
 // namespace lets Network embed the type beside its method Namespace.
@@ -66,7 +66,7 @@ func NewNetwork(ctx context.Context) (*Network, error) {
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(scratch))
 	}
-	n := &Network{namespace: ns, scratch: scratch, plugged: map[int]bool{}}
+	n := &Network{namespace: ns, scratch: scratch}
 	if err := ns.IP(ctx, "link add "+Bridge+" address "+bridgeMAC+" type bridge", "addr add "+Address+"/24 dev "+Bridge, "link set "+Bridge+" up"); err != nil {
 		return nil, errors.Join(err, n.Close())
 	}
@@ -102,10 +102,7 @@ func removeStaleScratch(dir string) {
 	for _, path := range found {
 		pid, _, _ := strings.Cut(strings.TrimPrefix(filepath.Base(path), scratchPrefix), "-")
 		id, err := strconv.Atoi(pid)
-		if err != nil || id <= 0 {
-			continue
-		}
-		if errors.Is(unix.Kill(id, 0), unix.ESRCH) {
+		if err == nil && id > 0 && errors.Is(unix.Kill(id, 0), unix.ESRCH) {
 			_ = os.RemoveAll(path) // another program's leftovers: ignore errors
 		}
 	}

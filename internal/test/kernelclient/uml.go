@@ -14,8 +14,6 @@ import (
 
 	"golang.org/x/sys/cpu"
 	"golang.org/x/sys/unix"
-
-	"bfsd/internal/test/race"
 )
 
 //go:embed shim/xstate.c
@@ -72,14 +70,8 @@ var quickBoot = []string{
 
 // umlCommand returns the user-mode Linux process of a guest. Its init is this program, through a symbolic link without white
 // space in its path, which the kernel command line cannot contain.
-func (n *Network) umlCommand(ctx context.Context, g *Guest, agent string) (*exec.Cmd, error) {
-	init, err := n.agentLink()
-	if err != nil {
-		return nil, err
-	}
-	if race.On {
-		init = n.plainAgent()
-	}
+func (n *Network) umlCommand(ctx context.Context, g *Guest, init, agent string) (*exec.Cmd, error) {
+	var err error
 	if g.umlDir, err = os.MkdirTemp(n.scratch, "uml-"); err != nil {
 		return nil, fmt.Errorf("make a directory for the files of user-mode Linux: %w", err)
 	}
@@ -127,17 +119,13 @@ func memoryDir(shared, fallback string, mebibytes int) string {
 }
 
 // nativeCommand returns the agent as a process with its own mount and process namespaces.
-func (n *Network) nativeCommand(ctx context.Context, agent string) (*exec.Cmd, error) {
-	init, err := n.agentLink()
-	if err != nil {
-		return nil, err
-	}
+func nativeCommand(ctx context.Context, init, agent string) *exec.Cmd {
 	cmd := exec.CommandContext(context.WithoutCancel(ctx), init) // it outlives the boot context
 	cmd.Env = append(os.Environ(), agentVariable+"="+agent)
 	cmd.SysProcAttr = &syscall.SysProcAttr{
 		Pdeathsig: syscall.SIGKILL, Cloneflags: syscall.CLONE_NEWPID | syscall.CLONE_NEWNS, Setsid: true,
 	}
-	return cmd, nil
+	return cmd
 }
 
 // agentLink returns a path of this program without white space.

@@ -12,8 +12,6 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
-
-	"bfsd/internal/test/race"
 )
 
 // vmFiles holds the kernel of virtual machines, as unpacked from Debian's package by .ci/deps: boot/vmlinuz-RELEASE and
@@ -61,17 +59,10 @@ var quickVMBoot = []string{
 
 // vmCommand starts a server of the host's files, and returns the virtual machine's process, which uses them as its root. So the
 // guest's programs are the host's, as in user-mode Linux, and no disk image has to be made.
-func (n *Network) vmCommand(ctx context.Context, g *Guest, agent string) (*exec.Cmd, error) {
+func (n *Network) vmCommand(ctx context.Context, g *Guest, init, agent string) (*exec.Cmd, error) {
 	release, err := vmRelease()
 	if err != nil {
 		return nil, err
-	}
-	init, err := n.agentLink()
-	if err != nil {
-		return nil, err
-	}
-	if race.On {
-		init = n.plainAgent()
 	}
 	socket := filepath.Join(n.scratch, fmt.Sprintf("files%d", g.number))
 	if err := g.serveFiles(ctx, socket); err != nil {

@@ -62,25 +62,20 @@ func withTree(names ...string) []string { return append(tables(names...), "inter
 
 // checkImports reports every import of pkg (a path inside the module, such as "replica/pbft") that the rules forbid.
 func checkImports(pkg string, imports []string) []string {
+	i := slices.IndexFunc(importRules, func(r importRule) bool { return under(pkg, r.From) })
+	if i < 0 {
+		return nil
+	}
+	rule := importRules[i]
 	var violations []string
-	for _, rule := range importRules {
-		if !under(pkg, rule.From) {
-			continue
-		}
-		for _, imp := range imports {
-			inside, ok := strings.CutPrefix(imp, "bfsd/")
-			if !ok || under(inside, rule.From) || anyUnder(inside, rule.May) {
-				continue
-			}
+	for _, imp := range imports {
+		inside, ok := strings.CutPrefix(imp, "bfsd/")
+		within := func(root string) bool { return under(inside, root) }
+		if ok && !within(rule.From) && !slices.ContainsFunc(rule.May, within) {
 			violations = append(violations, fmt.Sprintf("%s imports %s: %s", pkg, imp, rule.Why))
 		}
-		return violations
 	}
-	return nil
+	return violations
 }
 
 func under(pkg, root string) bool { return pkg == root || strings.HasPrefix(pkg, root+"/") }
-
-func anyUnder(pkg string, roots []string) bool {
-	return slices.ContainsFunc(roots, func(root string) bool { return under(pkg, root) })
-}

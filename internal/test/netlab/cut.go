@@ -3,7 +3,6 @@ package netlab
 import (
 	"context"
 	"fmt"
-	"maps"
 	"net"
 	"slices"
 
@@ -12,28 +11,19 @@ import (
 
 // Cut drops all packets from one host to another, in this direction only, until Heal.
 func (l *Lab) Cut(ctx context.Context, from, to *Host) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.apply(ctx, map[*Host][]*Host{from: {to}}, true)
+	return l.cut(ctx, []*Host{from}, []*Host{to})
 }
 
 // Partition drops all packets between hosts of different groups, in both directions, until Heal. Hosts in no group stay
 // connected to all.
 func (l *Lab) Partition(ctx context.Context, groups ...[]*Host) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	cuts := map[*Host][]*Host{}
 	for i, group := range groups {
-		for j, others := range groups {
-			if i == j {
-				continue
-			}
-			for _, from := range group {
-				cuts[from] = append(cuts[from], others...)
-			}
+		others := slices.Delete(slices.Clone(groups), i, i+1)
+		if err := l.cut(ctx, group, slices.Concat(others...)); err != nil {
+			return err
 		}
 	}
-	return l.apply(ctx, cuts, true)
+	return nil
 }
 
 // Isolate separates some hosts, which stay connected to each other, from all the rest.
@@ -43,14 +33,7 @@ func (l *Lab) Isolate(ctx context.Context, hosts ...*Host) error {
 
 // Deafen drops all packets to a host, until Heal. Its own packets still arrive.
 func (l *Lab) Deafen(ctx context.Context, deaf *Host) error {
-	others := l.except([]*Host{deaf})
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	cuts := map[*Host][]*Host{}
-	for _, other := range others {
-		cuts[other] = []*Host{deaf}
-	}
-	return l.apply(ctx, cuts, true)
+	return l.cut(ctx, l.except([]*Host{deaf}), []*Host{deaf})
 }
 
 // except lists all other hosts, the hub included.
@@ -64,36 +47,30 @@ func (l *Lab) except(hosts []*Host) []*Host {
 func (l *Lab) Heal(ctx context.Context) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	cuts := map[*Host][]*Host{}
 	for _, h := range l.hosts {
-		cuts[h] = slices.Collect(maps.Keys(h.cut))
-	}
-	return l.apply(ctx, cuts, false)
-}
-
-// apply starts or ends cuts, with one process for each sending host.
-func (l *Lab) apply(ctx context.Context, cuts map[*Host][]*Host, lose bool) error {
-	for from, others := range cuts {
-		var commands []string
-		for _, to := range others {
-			mac := to.mac
-			if lose {
-				mac = holeMAC
-			}
-			commands = append(commands, from.neighbour(to, mac))
-		}
-		if len(commands) == 0 {
+		if len(h.heal) == 0 {
 			continue
 		}
-		if err := from.IP(ctx, commands...); err != nil {
-			return fmt.Errorf("change what %v loses: %w", from.Address, err)
+		if err := h.IP(ctx, h.heal...); err != nil {
+			return fmt.Errorf("end the cuts of %v: %w", h.Address, err)
 		}
-		for _, to := range others {
-			if lose {
-				from.cut[to] = true
-			} else {
-				delete(from.cut, to)
-			}
+		h.heal = nil
+	}
+	return nil
+}
+
+// cut drops the packets from each sender to each receiver, with one process for each sender.
+func (l *Lab) cut(ctx context.Context, senders, receivers []*Host) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, from := range senders {
+		var commands []string
+		for _, to := range receivers {
+			commands = append(commands, from.neighbour(to, holeMAC))
+			from.heal = append(from.heal, from.neighbour(to, to.mac))
+		}
+		if err := from.IP(ctx, commands...); err != nil {
+			return fmt.Errorf("cut %v off: %w", from.Address, err)
 		}
 	}
 	return nil

@@ -48,8 +48,8 @@ type Host struct {
 
 	number int
 	mac    string
-	device string // its interface on the lab's network
-	cut    map[*Host]bool
+	device string   // its interface on the lab's network
+	heal   []string // the commands that end its cuts
 }
 
 // Interface returns the name and the hardware address of the host's interface.
@@ -92,7 +92,7 @@ func On(ctx context.Context, ns *netns.Namespace, bridge string, address netip.P
 	if err != nil {
 		return nil, fmt.Errorf("make a lab: %w", err)
 	}
-	hub := &Host{Namespace: ns, Address: address.Addr(), mac: mac, device: bridge, cut: map[*Host]bool{}}
+	hub := &Host{Namespace: ns, Address: address.Addr(), mac: mac, device: bridge}
 	l := &Lab{hub: hub, bridge: bridge, bits: address.Bits(), hosts: []*Host{hub}}
 	if err := ns.IP(
 		ctx,
@@ -132,7 +132,6 @@ func (l *Lab) AddHost(ctx context.Context, address netip.Addr) (*Host, error) {
 	number := len(l.hosts)
 	h := &Host{
 		Namespace: ns, Address: address, number: number, mac: fmt.Sprintf("02:00:00:00:01:%02x", number), device: hostInterface,
-		cut: map[*Host]bool{},
 	}
 	if err := l.plug(ctx, h); err != nil {
 		return nil, errors.Join(fmt.Errorf("add host %v to a lab: %w", address, err), ns.Close())

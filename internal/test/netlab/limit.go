@@ -2,6 +2,7 @@ package netlab
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"bfsd/internal/test/netns"
@@ -9,10 +10,8 @@ import (
 
 // Limit gives a host's link a rate such as "1gbit", in each direction. It needs the kernel's token bucket filter.
 func (l *Lab) Limit(ctx context.Context, h *Host, rate string) error {
-	err := limit(ctx, h.Namespace, h.device, rate)
-	if err == nil {
-		err = limit(ctx, l.hub.Namespace, fmt.Sprintf("host%d", h.number), rate)
-	}
+	port := fmt.Sprintf("host%d", h.number)
+	err := errors.Join(limit(ctx, h.Namespace, h.device, rate), limit(ctx, l.hub.Namespace, port, rate))
 	if err != nil {
 		return fmt.Errorf("limit the link of host %v: %w", h.Address, err)
 	}
@@ -32,16 +31,12 @@ func limit(ctx context.Context, ns *netns.Namespace, device, rate string) error 
 // lab cannot cut it off.
 func (l *Lab) Join(ctx context.Context, ns *netns.Namespace, bridge, rate string) error {
 	const here, there = "uplink", "lab"
-	err := l.hub.IP(ctx, "link add "+here+" type veth peer name "+there+" netns "+ns.Path(), "link set "+here+" master "+l.bridge+" up")
-	if err == nil {
-		err = ns.IP(ctx, "link set "+there+" master "+bridge+" up")
-	}
-	if err == nil {
-		err = limit(ctx, l.hub.Namespace, here, rate)
-	}
-	if err == nil {
-		err = limit(ctx, ns, there, rate)
-	}
+	err := errors.Join(
+		l.hub.IP(ctx, "link add "+here+" type veth peer name "+there+" netns "+ns.Path(), "link set "+here+" master "+l.bridge+" up"),
+		ns.IP(ctx, "link set "+there+" master "+bridge+" up"),
+		limit(ctx, l.hub.Namespace, here, rate),
+		limit(ctx, ns, there, rate),
+	)
 	if err != nil {
 		return fmt.Errorf("connect the switch %s to a lab: %w", bridge, err)
 	}
