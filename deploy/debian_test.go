@@ -1,7 +1,6 @@
 package deploy_test
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -45,15 +44,11 @@ func (l *lab) unpackDebian() *debian {
 	_, err := os.Stat(archive)
 	prereq.Installed(l.t, "Debian (make bin/debian.tar)", err)
 	boot, err := filepath.Abs("testdata/machine")
-	if err != nil {
-		l.t.Fatal(err)
-	}
+	kit.Must(l.t, err)
 	d := &debian{root: filepath.Join(l.dir, "debian"), home: l.home(), group: fmt.Sprintf("bfsd-guide-%d", os.Getpid()), boot: boot}
-	if err := os.Mkdir(d.root, 0o755); err != nil {
-		l.t.Fatal(err)
-	}
-	l.mustRun(exec.CommandContext(l.t.Context(), "tar", "--extract", "--preserve-permissions", "--exclude=./dev/*", "--file", archive, "--directory", d.root))
-	l.mustRun(exec.CommandContext(l.t.Context(), "ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", d.key()))
+	kit.Must(l.t, os.Mkdir(d.root, 0o755))
+	outputOf(l.t, "tar", "--extract", "--preserve-permissions", "--exclude=./dev/*", "--file", archive, "--directory", d.root)
+	outputOf(l.t, "ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", d.key())
 	l.t.Cleanup(l.removeGroups) // after the machines' end
 	return d
 }
@@ -90,11 +85,8 @@ func (l *lab) bootDesk(book string) {
 	l.debian.install(l, files, desk, book)
 	script := "cp -a " + files + " /run/desk\nsetsid unshare " + newMachine + " " + strings.Join(l.debian.first("/run/desk", desk), " ") +
 		" >/run/desk.log 2>&1 </dev/null &\ntimeout 60 tail -n +1 -f /run/desk.log | grep -m 1 -x booted || { cat /run/desk.log; exit 1; }"
-	var out bytes.Buffer
-	exit, err := l.guest.Exec(l.t.Context(), kernelclient.Job{Args: []string{"sh", "-c", script}}, &out, &out)
-	if err != nil || exit != 0 {
-		l.t.Fatalf("%s does not boot: %v, exit code %d: %s", desk, err, exit, &out)
-	}
+	_, err := l.guest.Output(l.t.Context(), kernelclient.Job{Args: []string{"sh", "-c", script}})
+	kit.Must(l.t, err)
 }
 
 // awaitSystems waits until all machines accept ssh and have started everything.

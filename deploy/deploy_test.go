@@ -154,20 +154,14 @@ func untar(t *testing.T, b []byte) map[string]entry {
 		if errors.Is(err, io.EOF) {
 			return files
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		kit.Must(t, err)
 		content, err := io.ReadAll(r)
-		if err != nil {
-			t.Fatal(err)
-		}
+		kit.Must(t, err)
 		files[h.Name] = entry{h, content}
 	}
 }
 
 func decode(t *testing.T, b []byte, v any) {
 	t.Helper()
-	if err := json.Unmarshal(b, v); err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, json.Unmarshal(b, v))
 }

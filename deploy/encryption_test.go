@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 )
 
@@ -125,8 +126,6 @@ func bytesBelow(t *testing.T, root string) (all []byte) {
 		all = append(all, data...)
 		return err
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	return all
 }

@@ -123,9 +123,5 @@ func (l *lab) scrape() {
 // nft runs commands of nftables in the lab's switch.
 func (l *lab) nft(commands string) string {
 	l.t.Helper()
-	out, err := l.hub.Command(l.t.Context(), prereq.Program(l.t, "nft"), commands).CombinedOutput()
-	if err != nil {
-		l.t.Fatalf("nft %s: %v\n%s", commands, err, out)
-	}
-	return string(out)
+	return kit.Output(l.t, l.hub.Command(l.t.Context(), prereq.Program(l.t, "nft"), commands))
 }

@@ -194,9 +194,7 @@ func (l *lab) follow(tree, block string) {
 func (l *lab) typed(ctx context.Context, tree, script string) *exec.Cmd {
 	l.t.Helper()
 	caches, err := goCaches()
-	if err != nil {
-		l.t.Fatal(err)
-	}
+	kit.Must(l.t, err)
 	cmd := l.hosts[admin].command(ctx, "sh", "-euc", "cd "+tree+"\n"+script)
 	cmd.Env = slices.Concat(os.Environ(), []string{"HOME=" + l.home()}, caches, l.tools)
 	return cmd
@@ -206,9 +204,7 @@ func (l *lab) typed(ctx context.Context, tree, script string) *exec.Cmd {
 func (l *lab) home() string {
 	l.t.Helper()
 	dir := filepath.Join(l.dir, "home")
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		l.t.Fatal(err)
-	}
+	kit.Must(l.t, os.MkdirAll(dir, 0o700))
 	return dir
 }
 
@@ -232,9 +228,7 @@ func (l *lab) readThroughLaptop(name, want string) {
 	defer cancel()
 	l.sh(laptop, "timeout 60 tail -n +1 -f bfsd/gateway.log | grep -m 1 -x ready")
 	conn, err := l.hosts[laptop].Dial(ctx, "127.0.0.1:12049")
-	if err != nil {
-		l.t.Fatal(err)
-	}
+	kit.Must(l.t, err)
 	c := nfsclient.New(conn)
 	defer c.Close()
 	root, err := c.Mount(ctx, "/")
@@ -242,9 +236,7 @@ func (l *lab) readThroughLaptop(name, want string) {
 		l.t.Fatalf("%v\n%s", err, l.sh(laptop, "cat bfsd/gateway.log"))
 	}
 	file, err := c.Walk(ctx, root, name)
-	if err != nil {
-		l.t.Fatal(err)
-	}
+	kit.Must(l.t, err)
 	if data, err := c.ReadFile(ctx, file.Object); err != nil || string(data) != want {
 		l.t.Errorf("through the second gateway %s holds %q: %v", name, data, err)
 	}
@@ -309,9 +301,7 @@ func (l *lab) logs() string {
 	var all strings.Builder
 	for name, h := range l.hosts {
 		found, err := filepath.Glob(filepath.Join(h.files, "var/lib/*.log"))
-		if err != nil {
-			l.t.Fatal(err)
-		}
+		kit.Must(l.t, err)
 		for _, file := range found {
 			all.WriteString("--- " + name + " " + filepath.Base(file) + "\n" + kit.Read(l.t, file))
 		}
@@ -332,8 +322,6 @@ func sourceTree(t *testing.T) string {
 	dir := filepath.Join(t.TempDir(), "bfsd")
 	script := `git clone -q --shared .. "$1" && cd .. && git ls-files -z --cached --others --exclude-standard --deduplicate |
   while IFS= read -r -d '' f; do if [ -e "$f" ]; then printf '%s\0' "$f"; else rm -f "$1/$f"; fi; done | xargs -0 cp -a --parents -t "$1"`
-	if out, err := exec.CommandContext(t.Context(), "bash", "-euo", "pipefail", "-c", script, "bash", dir).CombinedOutput(); err != nil {
-		t.Fatalf("copying the source tree: %v\n%s", err, out)
-	}
+	kit.Output(t, exec.CommandContext(t.Context(), "bash", "-euo", "pipefail", "-c", script, "bash", dir))
 	return dir
 }

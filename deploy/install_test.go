@@ -31,29 +31,21 @@ func newComputer(t *testing.T) *computer {
 	t.Helper()
 	prereq.Kernel(t, netns.Available())
 	net, err := netlab.New(t.Context(), netip.MustParsePrefix("10.99.0.254/24"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := net.Close(); err != nil {
-			t.Error("closing the lab:", err)
-		}
-	})
+	kit.Must(t, err)
+	t.Cleanup(func() { kit.Must(t, net.Close()) })
 	host, err := net.AddHost(t.Context(), netip.MustParseAddr("10.99.0.1"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	const name = "a.example"
 	l := &lab{t: t, dir: t.TempDir(), hosts: map[string]*labHost{}}
 	c := &computer{lab: l, disk: filepath.Join(l.dir, "disk"), cluster: filepath.Join(l.dir, "cluster")}
-	l.mustRun(exec.CommandContext(t.Context(), "truncate", "--size=1G", c.disk))
-	l.mustRun(exec.CommandContext(t.Context(), "mkfs.ext4", "-q", c.disk))
+	outputOf(t, "truncate", "--size=1G", c.disk)
+	outputOf(t, "mkfs.ext4", "-q", c.disk)
 	h := &labHost{Host: host, name: name, files: c.mount(c.disk)}
 	l.hosts[name] = h
 	l.install(h, "10.99.0.1 a.example\n10.99.0.2 b.example\n10.99.0.3 c.example\n10.99.0.4 d.example\n")
 	l.boot(h)
 	c.here = filepath.Join(h.files, "root/bfsd")
-	l.mustRun(exec.CommandContext(t.Context(), testbin.Bfsd(t), "init", "--dir", c.cluster, "--hosts", "a.example,b.example,c.example,d.example", "--max-bytes", "64MiB", "--gateways", "desk,laptop"))
+	outputOf(t, testbin.Bfsd(t), "init", "--dir", c.cluster, "--hosts", "a.example,b.example,c.example,d.example", "--max-bytes", "64MiB", "--gateways", "desk,laptop")
 	c.copy(testbin.Bfsd(t), "install", "bfsd-replica@.service", "bfsd-gateway.service", "mnt-bfsd.mount", filepath.Join(c.cluster, "cluster.toml"), filepath.Join(c.cluster, "replica-0"))
 	return c
 }
@@ -62,10 +54,8 @@ func newComputer(t *testing.T) *computer {
 func (c *computer) mount(disk string) string {
 	c.t.Helper()
 	dir := disk + ".mounted"
-	if err := os.Mkdir(dir, 0o755); err != nil {
-		c.t.Fatal(err)
-	}
-	c.mustRun(exec.CommandContext(c.t.Context(), "mount", "-o", "loop", disk, dir))
+	kit.Must(c.t, os.Mkdir(dir, 0o755))
+	outputOf(c.t, "mount", "-o", "loop", disk, dir)
 	c.t.Cleanup(func() { _ = exec.Command("umount", "--lazy", dir).Run() }) // a test may have done it
 	return dir
 }
@@ -73,10 +63,8 @@ func (c *computer) mount(disk string) string {
 // copy copies files to /root/bfsd, as scp -r does.
 func (c *computer) copy(files ...string) {
 	c.t.Helper()
-	if err := os.MkdirAll(c.here, 0o700); err != nil {
-		c.t.Fatal(err)
-	}
-	c.mustRun(exec.CommandContext(c.t.Context(), "cp", slices.Concat([]string{"-r", "--preserve=mode"}, files, []string{c.here})...))
+	kit.Must(c.t, os.MkdirAll(c.here, 0o700))
+	outputOf(c.t, "cp", slices.Concat([]string{"-r", "--preserve=mode"}, files, []string{c.here})...)
 }
 
 // installs runs install on the computer and returns its output. It must succeed or fail, as wanted.
@@ -161,12 +149,12 @@ func TestInstallRefusesWhatCannotRunHere(t *testing.T) {
 	}
 	refused("replica 2", "c.example:12050 (peers) is no address of this machine")
 	c.copy(filepath.Join(c.cluster, "operator-103"))
-	c.mustRun(exec.CommandContext(t.Context(), "mv", filepath.Join(c.here, "operator-103"), filepath.Join(c.here, "replica-7")))
+	outputOf(t, "mv", filepath.Join(c.here, "operator-103"), filepath.Join(c.here, "replica-7"))
 	refused("replica 7", "the cluster has replicas 0 to 3")
 	c.copy(damaged)
 	refused("replica 0", "cluster.toml")
 	c.copy(filepath.Join(c.cluster, "cluster.toml"))
-	c.mustRun(exec.CommandContext(t.Context(), "cp", filepath.Join(c.here, "replica-2/key"), filepath.Join(c.here, "replica-0/key")))
+	outputOf(t, "cp", filepath.Join(c.here, "replica-2/key"), filepath.Join(c.here, "replica-0/key"))
 	refused("replica 0", "is the key of replica 2, not of replica 0")
 	kit.Write(c.t, filepath.Join(c.here, "bfsd"), "\x7fELF of another kind of machine", 0o755)
 	refused("replica 0", "bfsd")
@@ -310,7 +298,7 @@ func TestInstallSurvivesAPowerCut(t *testing.T) {
 		}
 		kit.Write(c.t, c.path("usr/local/sbin/"+step), fmt.Sprintf("#!/bin/sh\n%s \"$@\" || exit\n[ \"$1\" != show ] || exit 0\ncp --sparse=always %s \"$(mktemp %s/%s.XXXXXX)\"\n", original, c.disk, cuts, step), 0o755)
 	}
-	c.mustRun(exec.CommandContext(t.Context(), "sync", "--file-system", c.here))
+	outputOf(t, "sync", "--file-system", c.here)
 	installed := func(root, name string, versions ...string) bool {
 		t.Helper()
 		b, err := os.ReadFile(filepath.Join(root, name))
@@ -337,8 +325,8 @@ func TestInstallSurvivesAPowerCut(t *testing.T) {
 			if !has && (len(programs) > 1 || strings.HasPrefix(filepath.Base(image), "systemctl")) {
 				t.Errorf("after a power cut at %s an installed file is missing", filepath.Base(image))
 			}
-			c.mustRun(exec.CommandContext(t.Context(), "umount", root))
-			c.mustRun(exec.CommandContext(t.Context(), "rm", "-r", root, image))
+			outputOf(t, "umount", root)
+			outputOf(t, "rm", "-r", root, image)
 		}
 	}
 	c.installs(true, "replica 0")

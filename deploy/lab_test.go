@@ -65,19 +65,11 @@ func newLab(t *testing.T, names ...string) *lab {
 	t.Helper()
 	network := kerneltest.Network(t, kernelclient.UML.Available)
 	net, err := netlab.On(t.Context(), network.Namespace(), kernelclient.Bridge, netip.MustParsePrefix(kernelclient.Address+"/24"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := net.Close(); err != nil {
-			t.Error("closing the lab:", err)
-		}
-	})
+	kit.Must(t, err)
+	t.Cleanup(func() { kit.Must(t, net.Close()) })
 	options := kernelclient.GuestOptions{Kind: kernelclient.UML, Modules: []string{"nfsv4", "overlay"}}
 	guest, err := network.StartGuest(t.Context(), options)
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	l := &lab{t: t, dir: t.TempDir(), hosts: map[string]*labHost{}, guest: guest, hub: net.Hub()}
 	book := "127.0.0.1 localhost\n" + guest.Address() + " " + desk + "\n"
 	octets := netip.MustParseAddr(kernelclient.Address).As4()
@@ -92,9 +84,7 @@ func newLab(t *testing.T, names ...string) *lab {
 	for i, name := range names {
 		octets[3] = byte(220 + i)
 		host, err := net.AddHost(t.Context(), netip.AddrFrom4(octets))
-		if err != nil {
-			t.Fatal(err)
-		}
+		kit.Must(t, err)
 		h := &labHost{Host: host, name: name, files: filepath.Join(l.dir, name)}
 		l.hosts[name] = h
 		l.install(h, book)
@@ -118,19 +108,15 @@ func (l *lab) install(h *labHost, book string) {
 	}
 	for dir, from := range private {
 		mine := filepath.Join(h.files, dir)
-		if err := os.MkdirAll(mine, 0o755); err != nil {
-			l.t.Fatal(err)
-		}
+		kit.Must(l.t, os.MkdirAll(mine, 0o755))
 		if from != "" {
-			l.mustRun(exec.CommandContext(l.t.Context(), "cp", "-a", from+"/.", mine))
+			outputOf(l.t, "cp", "-a", from+"/.", mine)
 		}
 	}
 	kit.Write(l.t, filepath.Join(h.files, "etc/hosts"), bookOf(h.name, book), 0o644)
 	kit.Write(l.t, filepath.Join(h.files, "etc/hostname"), h.name+"\n", 0o644)
 	kit.Write(l.t, filepath.Join(h.files, "usr/local/sbin/systemctl"), kit.Read(l.t, "testdata/systemctl"), 0o755)
-	if err := os.Symlink("systemctl", filepath.Join(h.files, "usr/local/sbin/journalctl")); err != nil {
-		l.t.Fatal(err)
-	}
+	kit.Must(l.t, os.Symlink("systemctl", filepath.Join(h.files, "usr/local/sbin/journalctl")))
 	if l.debian != nil {
 		kit.Write(l.t, filepath.Join(h.files, "etc/ssh/ssh_config"), l.debian.sshConfig(), 0o644)
 	}
@@ -145,14 +131,10 @@ func (l *lab) boot(h *labHost) {
 	}
 	h.holder = h.Command(context.WithoutCancel(l.t.Context()), "unshare", append(strings.Fields(newMachine), first...)...)
 	out, err := h.holder.StdoutPipe()
-	if err != nil {
-		l.t.Fatal(err)
-	}
+	kit.Must(l.t, err)
 	var errs bytes.Buffer
 	h.holder.Stderr = &errs
-	if err := h.holder.Start(); err != nil {
-		l.t.Fatal(err)
-	}
+	kit.Must(l.t, h.holder.Start())
 	l.t.Cleanup(h.die)
 	said := make([]byte, len("booted\n"))
 	if _, err := io.ReadFull(out, said); err != nil || string(said) != "booted\n" {
@@ -213,11 +195,8 @@ func (l *lab) prepareDesk(book string) {
 	}
 	script.WriteString("mkdir -p /usr/local/bin /usr/local/sbin\ncat > /usr/local/sbin/systemctl\nchmod 755 /usr/local/sbin/systemctl\nln -s systemctl /usr/local/sbin/journalctl\n")
 	fmt.Fprintf(&script, "cat > /etc/hosts <<'END'\n%sEND\n", bookOf(desk, book))
-	var out bytes.Buffer
-	exit, err := l.guest.Exec(l.t.Context(), kernelclient.Job{Args: []string{"sh", "-euc", script.String()}, Stdin: []byte(kit.Read(l.t, "testdata/systemctl"))}, &out, &out)
-	if err != nil || exit != 0 {
-		l.t.Fatalf("preparing %s: %v, exit code %d: %s", desk, err, exit, &out)
-	}
+	_, err := l.guest.Output(l.t.Context(), kernelclient.Job{Args: []string{"sh", "-euc", script.String()}, Stdin: []byte(kit.Read(l.t, "testdata/systemctl"))})
+	kit.Must(l.t, err)
 }
 
 // run runs a command line on a host, as root in its home directory, and returns its output and exit code.
@@ -266,13 +245,6 @@ func (h *labHost) command(ctx context.Context, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "nsenter", append([]string{"--target", strconv.Itoa(h.init), "--mount", "--pid", "--net", "--"}, args...)...)
 	cmd.Env = []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/root"}
 	return cmd
-}
-
-func (l *lab) mustRun(cmd *exec.Cmd) {
-	l.t.Helper()
-	if out, err := cmd.CombinedOutput(); err != nil {
-		l.t.Fatalf("%v: %v\n%s", cmd.Args, err, out)
-	}
 }
 
 // remoteSocket is where the stand-ins for ssh and scp ask the test. It lies beside their directory.
@@ -333,20 +305,12 @@ func (l *lab) listen() {
 	l.t.Helper()
 	calls, tools := filepath.Join(l.dir, remoteSocket), filepath.Join(l.dir, "tools")
 	listener, err := net.Listen("unix", calls)
-	if err != nil {
-		l.t.Fatal(err)
-	}
+	kit.Must(l.t, err)
 	self, err := os.Executable()
-	if err != nil {
-		l.t.Fatal(err)
-	}
-	if err := os.Mkdir(tools, 0o755); err != nil {
-		l.t.Fatal(err)
-	}
+	kit.Must(l.t, err)
+	kit.Must(l.t, os.Mkdir(tools, 0o755))
 	for _, name := range []string{"ssh", "scp"} {
-		if err := os.Symlink(self, filepath.Join(tools, name)); err != nil {
-			l.t.Fatal(err)
-		}
+		kit.Must(l.t, os.Symlink(self, filepath.Join(tools, name)))
 	}
 	l.tools = []string{"PATH=" + tools + ":" + os.Getenv("PATH")}
 	l.t.Cleanup(func() { listener.Close() })

@@ -7,6 +7,7 @@ import (
 
 	"bfsd/internal/nfsclient"
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/testbin"
 	"bfsd/internal/test/tier"
 	"bfsd/nfs/nfs3"
@@ -85,13 +86,9 @@ func (c *shippedCluster) misdirectPeers() {
 	c.t.Helper()
 	file := filepath.Join(c.dir, "cluster.toml")
 	cluster, err := config.Load(file)
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	kit.Must(c.t, err)
 	for i, r := range cluster.Replicas {
 		cluster.Replicas[i].Peer = strings.Replace(r.Peer, ":12050", ":13050", 1)
 	}
-	if err := cluster.Save(file); err != nil {
-		c.t.Fatal(err)
-	}
+	kit.Must(c.t, cluster.Save(file))
 }

@@ -15,6 +15,7 @@ import (
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/kernelclient/kerneltest"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/prereq"
 	"bfsd/internal/test/testbin"
 )
@@ -51,11 +52,7 @@ func (o *office) operate(script string) string {
 	o.t.Helper()
 	cmd := o.network.Command(o.t.Context(), "sh", "-euc", script)
 	cmd.Dir, cmd.Env = o.dir, []string{"PATH=" + filepath.Dir(testbin.Bfsd(o.t)) + ":" + os.Getenv("PATH")}
-	out, err := cmd.CombinedOutput()
-	if err != nil {
-		o.t.Fatalf("%s: %v\n%s", script, err, out)
-	}
-	return string(out)
+	return kit.Output(o.t, cmd)
 }
 
 // start runs a replica or gateway until stop.
@@ -85,9 +82,7 @@ func (o *office) workstation(gateway int) workstation {
 	port := 13000 + gateway
 	o.start("gateway", "--key", fmt.Sprintf("gateway-%d/key", gateway), "--nfs", fmt.Sprintf("%s:%d", kernelclient.Address, port))
 	guest, err := o.network.StartGuest(o.t.Context(), kernelclient.GuestOptions{Kind: kernelclient.UML, Modules: []string{"nfsv4", "fuse"}})
-	if err != nil {
-		o.t.Fatal(err)
-	}
+	kit.Must(o.t, err)
 	w := workstation{o.t, guest}
 	w.run(0, fmt.Sprintf(`mkdir /mnt/bfsd
 mount -t nfs -o vers=4,hard,actimeo=0,port=%d %s:/ /mnt/bfsd

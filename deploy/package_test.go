@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/prereq"
 	"bfsd/internal/test/testbin"
 	"bfsd/internal/test/tier"
@@ -85,11 +86,7 @@ _bfsd; echo "${COMPREPLY[*]}"`
 // outputOf returns what a program prints. It must succeed.
 func outputOf(t *testing.T, program string, args ...string) string {
 	t.Helper()
-	out, err := exec.CommandContext(t.Context(), program, args...).CombinedOutput()
-	if err != nil {
-		t.Fatalf("%s %v: %v\n%s", program, args, err, out)
-	}
-	return string(out)
+	return kit.Output(t, exec.CommandContext(t.Context(), program, args...))
 }
 
 // packages is the result of buildPackages, which TestMain removes.
@@ -110,9 +107,7 @@ func buildPackages(t *testing.T) string {
 		return packages.dir
 	}
 	dir, err := os.MkdirTemp("", "bfsd-packages-") // it outlives this test
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	cmd := exec.CommandContext(t.Context(), "package/build", testbin.Bfsd(t), dir)
 	cmd.Env = append(os.Environ(), "DPKG_DEB_COMPRESSOR_TYPE=none") // xz would add seconds to each installation
 	if out, err := cmd.CombinedOutput(); err != nil {

@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -36,9 +35,7 @@ func speedUp(t *testing.T, text string) string {
 	return promDuration.ReplaceAllStringFunc(text, func(match string) string {
 		m := promDuration.FindStringSubmatch(match)
 		d, err := time.ParseDuration(m[2])
-		if err != nil {
-			t.Fatal(err)
-		}
+		kit.Must(t, err)
 		return fmt.Sprintf("%s%dms", m[1], d.Milliseconds()/speedup)
 	})
 }
@@ -57,9 +54,7 @@ func (c *shippedCluster) startPrometheus() *promServer {
 	dir := c.t.TempDir()
 	for _, name := range []string{"prometheus.yml", "alerts.yml"} {
 		text := exampleHosts.Replace(speedUp(c.t, kit.Read(c.t, "prometheus/"+name)))
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
-			c.t.Fatal(err)
-		}
+		kit.Write(c.t, filepath.Join(dir, name), text, 0o600)
 	}
 	server := c.launch(prereq.Program(c.t, "prometheus"), []string{
 		"--config.file", filepath.Join(dir, "prometheus.yml"), "--storage.tsdb.path", filepath.Join(dir, "data"),

@@ -40,16 +40,12 @@ func newShippedCluster(t *testing.T) *shippedCluster {
 	t.Helper()
 	prereq.Kernel(t, netns.Available())
 	ns, err := netns.New(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	t.Cleanup(func() { ns.Close() })
 	c := &shippedCluster{t: t, ns: ns, dir: t.TempDir()}
 	c.run("init", "--dir", c.dir, "--max-bytes", strconv.Itoa(shippedSize),
 		"--hosts", exampleHosts.Replace("a.example,b.example,c.example,d.example"))
-	if err := os.Symlink("gateway-100", filepath.Join(c.dir, "gateway")); err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, os.Symlink("gateway-100", filepath.Join(c.dir, "gateway")))
 	return c
 }
 
@@ -58,9 +54,7 @@ func (c *shippedCluster) run(args ...string) {
 	c.t.Helper()
 	cmd := c.ns.Command(c.t.Context(), testbin.Bfsd(c.t), args...)
 	cmd.Env = append(os.Environ(), "BFSD_CONFIG="+filepath.Join(c.dir, "cluster.toml"))
-	if out, err := cmd.CombinedOutput(); err != nil {
-		c.t.Fatalf("bfsd %v: %v\n%s", args, err, out)
-	}
+	kit.Output(c.t, cmd)
 }
 
 // launch runs a program until the test ends.
@@ -108,15 +102,12 @@ type gatewayUser struct {
 func (c *shippedCluster) mount() *gatewayUser {
 	c.t.Helper()
 	conn, err := c.ns.Dial(c.t.Context(), "127.0.0.1:12049")
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	kit.Must(c.t, err)
 	client := nfsclient.New(conn)
 	c.t.Cleanup(func() { client.Close() })
 	u := &gatewayUser{t: c.t, client: client.As(0, 0)}
-	if u.root, err = u.client.Mount(c.t.Context(), "/"); err != nil {
-		c.t.Fatal(err)
-	}
+	u.root, err = u.client.Mount(c.t.Context(), "/")
+	kit.Must(c.t, err)
 	return u
 }
 

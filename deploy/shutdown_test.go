@@ -79,13 +79,9 @@ func bootSystemd(t *testing.T, prepare string) *systemdMachine {
 	}
 	network := kerneltest.Network(t, kernelclient.UML.Available)
 	guest, err := network.StartGuest(t.Context(), kernelclient.GuestOptions{Kind: kernelclient.UML, Modules: []string{"nfsv4", "overlay"}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	deploy, err := os.Getwd()
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	m := &systemdMachine{t: t, site: &harness.Site{T: t, Network: network}, guest: guest, cluster: filepath.Join(t.TempDir(), "cluster")}
 	hosts := strings.Repeat(kernelclient.Address+",", 3) + guest.Address()
 	m.site.Run("init", "--dir", m.cluster, "--hosts", hosts, "--gateways", "desk", "--max-bytes", "64MiB")

@@ -8,6 +8,7 @@ import (
 
 	"bfsd/fsstate/internal/layout"
 	"bfsd/internal/fsop"
+	"bfsd/internal/test/kit"
 )
 
 // frontEnd sends calls like a connection of an NFS front end: with the last position that it has received.
@@ -38,9 +39,7 @@ func (f *frontEnd) send(kind Kind, op []byte) (r Result, late bool) {
 	}
 	f.Seen = max(f.Seen, a.Position)
 	r, err := DecodeResult(kind, result)
-	if err != nil {
-		f.Fatal(err)
-	}
+	kit.Must(f, err)
 	return r, a.Late
 }
 

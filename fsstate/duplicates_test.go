@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"bfsd/fsstate/internal/replay"
+	"bfsd/internal/test/kit"
 )
 
 // call executes an NFS call of a client machine.
@@ -21,9 +22,7 @@ func (w *world) callFrom(via FrontEnd, op *Op) Result {
 	w.Helper()
 	w.now++
 	r, err := DecodeResult(op.Args.Kind(), w.fs.ExecuteFrom(via, EncodeOp(op), w.now))
-	if err != nil {
-		w.Fatal(err)
-	}
+	kit.Must(w, err)
 	return r
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 )
 
@@ -28,9 +29,7 @@ func (w *world) exportOnly(paths ...string) {
 func (w *world) setExports(exports []Export) {
 	w.Helper()
 	order, err := EncodePolicyOrder(&PolicyOrder{Replaces: w.fs.view().Policy().Version, Exports: exports})
-	if err != nil {
-		w.Fatal(err)
-	}
+	kit.Must(w, err)
 	must[*SetPolicyResult](w, superuser, &SetPolicy{Order: order, Signature: hashSignature(PolicyOrderDomain, order)})
 }
 

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"bfsd/internal/fsop"
+	"bfsd/internal/test/kit"
 )
 
 var (
@@ -387,9 +388,7 @@ func TestLoadRebuildsTheState(t *testing.T) {
 func (w *world) takenOver(first *Snapshot) map[string]*FS {
 	w.Helper()
 	loaded, restored := New(Config{}), New(Config{})
-	if err := loaded.Load(pairsOf(w, first, nil)); err != nil {
-		w.Fatal(err)
-	}
+	kit.Must(w, loaded.Load(pairsOf(w, first, nil)))
 	if err := restoreFrom(restored, first.Root(), func(d [32]byte) ([]byte, error) {
 		b, _ := first.Node(d)
 		return b, nil

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"bfsd/internal/fsop"
+	"bfsd/internal/test/kit"
 )
 
 // Replicas of commit ee8dc4c may be in one group with this release. So under the first rules, operations on locks must give the
@@ -47,9 +48,7 @@ func lockHistory(t *testing.T, fs *FS, sum io.Writer, seed uint64, steps, proces
 		out := fs.Execute(EncodeOp(&Op{Machine: machine, Args: a}), now)
 		_, _ = sum.Write(out) // to a hash or io.Discard, which never fail
 		res, err := DecodeResult(a.Kind(), out)
-		if err != nil {
-			t.Fatal(err)
-		}
+		kit.Must(t, err)
 		return res
 	}
 	root := run("", &Resolve{Path: "/"}).(*LookupResult).Object

@@ -6,6 +6,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"bfsd/internal/fsop"
+	"bfsd/internal/test/kit"
 )
 
 // fencing is a file system with one file, and a client with a lease.
@@ -30,9 +31,7 @@ func (f *fencing) from(machine string, a *Arrival, args Args) Result {
 	f.xid++
 	_, b := CutAnswer(f.fs.ExecuteFrom(FirstGateway, AppendOp(AppendArrival(nil, a), &Op{Machine: machine, XID: f.xid, Args: args}), 2))
 	r, err := DecodeResult(args.Kind(), b)
-	if err != nil {
-		f.t.Fatal(err)
-	}
+	kit.Must(f.t, err)
 	return r
 }
 

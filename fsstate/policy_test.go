@@ -11,6 +11,7 @@ import (
 
 	"bfsd/fsstate/internal/layout"
 	"bfsd/internal/fsop"
+	"bfsd/internal/test/kit"
 )
 
 func TestSetPolicy_reservedIDs(t *testing.T) {
@@ -39,9 +40,7 @@ func (w *world) exports(exports ...Export) {
 	w.Helper()
 	w.fs.members.Signed = func(MemberKeys, []byte, []byte) bool { return true }
 	order, err := EncodePolicyOrder(&PolicyOrder{Replaces: w.fs.view().Policy().Version, Exports: exports})
-	if err != nil {
-		w.Fatal(err)
-	}
+	kit.Must(w, err)
 	r := w.do(superuser, &SetPolicy{Order: order}).(*SetPolicyResult)
 	if r.Status != OK {
 		w.Fatalf("setting the policy: %+v", r)

@@ -8,6 +8,7 @@ import (
 
 	"bfsd/fsstate/internal/layout"
 	"bfsd/internal/fsop"
+	"bfsd/internal/test/kit"
 )
 
 // plainKeys is a Judge by which a key has two bytes or more, and a signature is the hash of key and message.
@@ -84,9 +85,7 @@ func orderKey(t *testing.T, fs *FS, signer, key string) *SetKeyResult {
 func executed[R Result](t *testing.T, fs *FS, via FrontEnd, args Args) R {
 	t.Helper()
 	r, err := DecodeResult(args.Kind(), fs.ExecuteFrom(via, EncodeOp(&Op{Args: args}), 1))
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	return r.(R)
 }
 

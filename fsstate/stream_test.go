@@ -12,6 +12,7 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/internal/fsop"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 )
 
@@ -135,9 +136,7 @@ func (s *stream) step() {
 	for range oneOf(s, 1, 1, 1, 2) { // a retransmission
 		_, encoded := fsstate.CutAnswer(s.send(via, op))
 		r, err := fsstate.DecodeResult(op.Args.Kind(), encoded)
-		if err != nil {
-			s.t.Fatal(err)
-		}
+		kit.Must(s.t, err)
 		if r.Code() == fsstate.OK {
 			s.succeeded[op.Args.Kind()] = true
 			s.learn(r)

@@ -15,6 +15,7 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/internal/nfsclient"
+	"bfsd/internal/test/kit"
 	"bfsd/nfs"
 	"bfsd/nfs/nfs3"
 	"bfsd/nfs/nfstest"
@@ -26,9 +27,7 @@ import (
 func serve(t testing.TB, s *nfs.Server) *nfsclient.Client {
 	t.Helper()
 	c, err := nfsclient.Dial(context.Background(), nfstest.Serve(t, s))
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	t.Cleanup(func() { c.Close() })
 	return c
 }

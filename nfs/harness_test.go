@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"bfsd/fsstate"
 	"bfsd/internal/nfsclient"
 	"bfsd/internal/test/kernelclient"
+	"bfsd/internal/test/kit"
 	"bfsd/nfs"
 	"bfsd/nfs/nfs3"
 	"bfsd/nfs/nfstest"
@@ -85,25 +87,20 @@ func startWith(t testing.TB, fsConfig fsstate.Config, change ...func(*nfs.Config
 	}
 	e.server = nfs.NewServer(e.spy, cfg)
 	e.addr = nfstest.Serve(t, e.server)
-	var cancel context.CancelFunc
-	e.ctx, cancel = context.WithTimeout(context.Background(), 10*time.Minute)
-	t.Cleanup(cancel)
+	e.ctx = kit.Within(t, 10*time.Minute)
 	e.c = e.dial().As(0, 0)
 	e.user = e.c.As(1000, 100, 4, 24)
 	e.other = e.c.As(1001, 101)
 	var err error
-	if e.root, err = e.c.Mount(e.ctx, "/"); err != nil {
-		t.Fatal(err)
-	}
+	e.root, err = e.c.Mount(e.ctx, "/")
+	kit.Must(t, err)
 	return e
 }
 
 func (e *env) dial() *nfsclient.Client {
 	e.t.Helper()
 	c, err := nfsclient.Dial(e.ctx, e.addr)
-	if err != nil {
-		e.t.Fatal(err)
-	}
+	kit.Must(e.t, err)
 	e.t.Cleanup(func() { c.Close() })
 	return c
 }
@@ -128,9 +125,7 @@ func want(t testing.TB, err error, status nfs3.Status) {
 func ok[R any](t testing.TB) func(R, error) R {
 	return func(res R, err error) R {
 		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
+		kit.Must(t, err)
 		return res
 	}
 }
@@ -221,12 +216,5 @@ func mayReturn(p nfs3.Proc, s nfs3.Status) bool {
 		nfs3.ProcReadDirPlus: {{nfs3.ErrAcces, nfs3.ErrNotDir, nfs3.ErrBadCookie, nfs3.ErrTooSmall, nfs3.ErrNotSupp}},
 		nfs3.ProcCommit:      {{nfs3.ErrInval /* not a regular file */}},
 	}
-	for _, list := range lists[p] {
-		for _, may := range list {
-			if s == may {
-				return true
-			}
-		}
-	}
-	return false
+	return slices.Contains(slices.Concat(lists[p]...), s)
 }

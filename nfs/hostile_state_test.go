@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"bfsd/internal/nfsclient"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 	"bfsd/nfs"
 	"bfsd/nfs/nfs3"
@@ -208,8 +209,6 @@ func (e *env) patiently(call func(*nfsclient.Client) error) {
 func openFiles(t *testing.T) int {
 	t.Helper()
 	files, err := os.ReadDir("/proc/self/fd")
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	return len(files)
 }

@@ -12,6 +12,7 @@ import (
 	"bfsd/fsstate"
 	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/kernelclient/kerneltest"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 	"bfsd/nfs"
 )
@@ -31,9 +32,7 @@ func testKernelClient(t *testing.T, version int) {
 	network := kerneltest.Network(t)
 	ctx := t.Context()
 	l, err := network.Listen(ctx, kernelclient.Address+":2049")
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	var log bytes.Buffer
 	backend := nfs.NewLocal(fsstate.New(fsstate.Config{Seed: fsstate.Seed{1}}), ticker())
 	s := nfs.NewServer(backend, nfs.Config{
@@ -51,14 +50,10 @@ func testKernelClient(t *testing.T, version int) {
 		}
 	}()
 	guest, err := network.StartGuest(ctx, kernelclient.GuestOptions{Modules: []string{"nfsv4"}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	defer guest.Close()
 	dir, err := guest.Mount(ctx, kernelclient.MountOptions{Server: kernelclient.Address, Port: 2049, Version: version})
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	var out bytes.Buffer
 	job := kernelclient.Job{Args: []string{"python3", "-c", posixScript, dir}}
 	if exit, err := guest.Exec(ctx, job, &out, &out); err != nil || exit != 0 || !strings.HasSuffix(out.String(), "done\n") {

@@ -20,6 +20,7 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/internal/nfsclient"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 	"bfsd/nfs"
 	"bfsd/nfs/nfs3"
@@ -123,9 +124,7 @@ func (r *recorder) records() (records [][]byte) {
 func recordCalls(t *testing.T, addr string) (all [][]byte, large []byte) {
 	record := func() *recorder {
 		nc, err := net.Dial("tcp", addr)
-		if err != nil {
-			t.Fatal(err)
-		}
+		kit.Must(t, err)
 		return &recorder{Conn: nc}
 	}
 	files, locks := record(), record()
@@ -166,9 +165,7 @@ func recordCalls(t *testing.T, addr string) (all [][]byte, large []byte) {
 	ok[*nfs3.FSInfoRes](t)(c.FSInfo(ctx, root))
 	ok[*nfs3.PathConfRes](t)(c.PathConf(ctx, root))
 	ok[*nfs3.CommitRes](t)(c.Commit(ctx, file, 0, 0))
-	if err := errors.Join(c.Null(ctx), c.MountNull(ctx), c.Unmount(ctx, "/dir"), c.UnmountAll(ctx)); err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, c.Null(ctx), c.MountNull(ctx), c.Unmount(ctx, "/dir"), c.UnmountAll(ctx))
 	_, _ = c.Mounts(ctx)
 	_, _ = c.Exports(ctx)
 	lock := nlm.Lock{Caller: "client", FH: file, OH: []byte("1@client"), SVID: 1, Offset: 10, Length: 100}

@@ -9,6 +9,7 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/internal/fsop"
+	"bfsd/internal/test/kit"
 	"bfsd/nfs/mount"
 	"bfsd/nfs/nfs3"
 )
@@ -17,11 +18,9 @@ import (
 func stateStatuses(t *testing.T) []string {
 	t.Helper()
 	file, err := parser.ParseFile(token.NewFileSet(), "../internal/fsop/status.go", nil, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	var names []string
-	ast.Inspect(file, func(n ast.Node) bool {
+	for n := range ast.Preorder(file) {
 		if decl, ok := n.(*ast.GenDecl); ok && decl.Tok == token.CONST {
 			for _, spec := range decl.Specs {
 				for _, name := range spec.(*ast.ValueSpec).Names {
@@ -29,8 +28,7 @@ func stateStatuses(t *testing.T) []string {
 				}
 			}
 		}
-		return true
-	})
+	}
 	return names
 }
 

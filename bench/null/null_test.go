@@ -12,6 +12,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 	"bfsd/replica/config"
 )
@@ -33,9 +34,7 @@ func flags(t testing.TB, args ...string) options {
 	t.Helper()
 	var o options
 	parser, err := kong.New(&o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	if _, err := parser.Parse(args); err != nil {
 		t.Fatal(err)
 	}
@@ -117,9 +116,7 @@ func TestAMeasurementWritesWhatItFound(t *testing.T) {
 func discard(t *testing.T) *os.File {
 	t.Helper()
 	f, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	t.Cleanup(func() { f.Close() })
 	return f
 }
@@ -144,9 +141,7 @@ func TestAKilledPrimaryIsAPauseAndNotAFailure(t *testing.T) {
 func start(t *testing.T, s setting) *group {
 	t.Helper()
 	g, err := startGroup(t.Context(), t.TempDir(), s)
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	t.Cleanup(func() {
 		if err := g.stop(); err != nil {
 			t.Error(err)

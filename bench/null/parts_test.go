@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"bfsd/fsstate"
+	"bfsd/internal/test/kit"
 	"bfsd/replica/config"
 )
 
@@ -33,13 +34,9 @@ func TestSizesAreWrittenAsTheyAreRead(t *testing.T) {
 func service(t testing.TB, state int64) *nullService {
 	t.Helper()
 	cluster, _, err := config.Generate(config.Options{Replicas: []config.Addresses{{Peer: "127.0.0.1:1"}}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	s, err := newNullService(cluster, state)
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	return s
 }
 

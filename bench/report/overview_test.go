@@ -1,10 +1,11 @@
 package main
 
 import (
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"bfsd/internal/test/kit"
 )
 
 const versionsText = `{"workload":"andrew","client":"kernel","durability":"disk","baseline":"knfsd-ext4@4.2",
@@ -19,16 +20,11 @@ func report(t *testing.T, summaries ...string) (page, chart string) {
 	t.Helper()
 	dir := t.TempDir()
 	o := options{Out: filepath.Join(dir, "page"), Chart: filepath.Join(dir, "chart"), Dirs: directories(t, summaries...)}
-	if err := run(o); err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, run(o))
 	checkXML(t, o.Chart)
 	text := func(name string) string {
-		data, err := os.ReadFile(name)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return string(data)
+		data := kit.Read(t, name)
+		return data
 	}
 	return text(o.Out), text(o.Chart)
 }

@@ -19,6 +19,7 @@ import (
 	"bfsd/internal/exit"
 	"bfsd/internal/nfsclient"
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 	"bfsd/nfs/nfs3"
 	"bfsd/replica/wire"
@@ -26,11 +27,7 @@ import (
 
 func exportTo(t *testing.T, dir, archive string, more ...string) (out string) {
 	t.Helper()
-	code, out, errs := cliRun(t, append([]string{"export", "--config", filepath.Join(dir, "cluster.toml"), "--output", archive}, more...)...)
-	if code != exit.OK {
-		t.Fatalf("bfsd export exits with %d:\n%s%s", code, out, errs)
-	}
-	return out
+	return cliOK(t, append([]string{"export", "--config", filepath.Join(dir, "cluster.toml"), "--output", archive}, more...)...)
 }
 
 // found is a client's view of one name.
@@ -91,16 +88,12 @@ func plant(t *testing.T, c *nfsclient.Client, root nfs3.FH) {
 	ctx := t.Context()
 	must := func(res *nfs3.CreateRes, err error) nfs3.FH {
 		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
+		kit.Must(t, err)
 		return res.Object
 	}
 	check := func(_ any, err error) {
 		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
+		kit.Must(t, err)
 	}
 	d := must(c.Mkdir(ctx, root, "planted", nfs3.Sattr{Mode: new(uint32(0o2751)), UID: new(uint32(12)), GID: new(uint32(34))}))
 	file, err := c.WriteFile(ctx, d, "file", bytes.Repeat([]byte("0123456789abcdef"), 10_000), 0o4711)
@@ -239,9 +232,7 @@ func TestABackupUnderLoadComesBackAsACluster(t *testing.T) {
 func forged(t *testing.T, archive []byte) []byte {
 	t.Helper()
 	b, err := backup.Read(bytes.NewReader(archive), backup.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	do := func(a fsstate.Args) fsstate.Result {
 		return b.State.Apply(&fsstate.Op{Args: a}, fsstate.Time(b.Manifest.Taken.UnixNano()))
 	}
@@ -258,9 +249,7 @@ func forged(t *testing.T, archive []byte) []byte {
 		b.Manifest.Certificate[i] = wire.Encode(c)
 	}
 	var out bytes.Buffer
-	if err := backup.Write(&out, b.Manifest, b.ClusterFile, s, nil); err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, backup.Write(&out, b.Manifest, b.ClusterFile, s, nil))
 	return out.Bytes()
 }
 

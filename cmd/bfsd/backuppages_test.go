@@ -25,6 +25,7 @@ import (
 	"bfsd/internal/exit"
 	"bfsd/internal/fsservice"
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 	"bfsd/replica/config"
 )
@@ -36,13 +37,9 @@ const bigFiles = 96 << 20
 func largeBackup(t *testing.T, path string, small int) (root [32]byte) {
 	t.Helper()
 	clusterFile, err := os.ReadFile(filepath.Join(initCluster(t), "cluster.toml"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	cluster, err := config.Parse(clusterFile)
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	fs := fsstate.New(fsservice.FirstConfig(cluster))
 	now := fsstate.Time(time.Now().UnixNano())
 	do := func(a fsstate.Args) fsstate.Result {
@@ -73,13 +70,9 @@ func largeBackup(t *testing.T, path string, small int) (root [32]byte) {
 	}
 	s := fs.Snapshot()
 	f, err := os.Create(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	defer f.Close()
-	if err := backup.Write(f, backup.Manifest{Sequence: 1, Root: s.Root(), Taken: time.Now()}, clusterFile, s, nil); err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, backup.Write(f, backup.Manifest{Sequence: 1, Root: s.Root(), Taken: time.Now()}, clusterFile, s, nil))
 	return s.Root()
 }
 
@@ -119,23 +112,16 @@ func inMemory(limit int64, f func()) int64 {
 func throughPipe(t *testing.T, path string) (pipe string) {
 	t.Helper()
 	pipe = filepath.Join(t.TempDir(), "pipe")
-	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	in, err := os.Open(path)
+	kit.Must(t, err, syscall.Mkfifo(pipe, 0o600))
 	go func() {
-		out, err := os.OpenFile(pipe, os.O_WRONLY, 0)
-		if err != nil {
-			t.Error(err)
-			return
-		}
-		defer out.Close()
-		in, err := os.Open(path)
-		if err != nil {
-			t.Error(err)
-			return
-		}
 		defer in.Close()
-		if _, err := io.Copy(out, in); err != nil {
+		out, err := os.OpenFile(pipe, os.O_WRONLY, 0)
+		if err == nil {
+			defer out.Close()
+			_, err = io.Copy(out, in)
+		}
+		if err != nil {
 			t.Error(err)
 		}
 	}()
@@ -243,9 +229,7 @@ func TestAFileThatChangesOnItsDiskIsAnError(t *testing.T) {
 func contents(t *testing.T, path string) []byte {
 	t.Helper()
 	f, err := os.Open(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	defer f.Close()
 	sum, files := sha256.New(), 0
 	for in := tar.NewReader(f); ; {
@@ -253,9 +237,7 @@ func contents(t *testing.T, path string) []byte {
 		if errors.Is(err, io.EOF) && files > 0 {
 			return sum.Sum(nil)
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		kit.Must(t, err)
 		if !strings.HasPrefix(h.Name, "bfsd-backup/files/") {
 			continue
 		}

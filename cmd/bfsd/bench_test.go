@@ -14,6 +14,7 @@ import (
 
 	"bfsd/internal/exit"
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/testbin"
 	"bfsd/internal/test/tier"
 )
@@ -23,9 +24,7 @@ import (
 func benchDir(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
-	if err := os.Mkdir(filepath.Join(dir, "bfsd-bench-1"), 0o700); err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, os.Mkdir(filepath.Join(dir, "bfsd-bench-1"), 0o700))
 	t.Cleanup(func() {
 		if left, err := os.ReadDir(dir); len(left) != 1 || left[0].Name() != "bfsd-bench-1" {
 			t.Errorf("the directory holds %v (%v)", left, err)
@@ -40,9 +39,7 @@ func benchProcess(t *testing.T, cc string, args ...string) *exec.Cmd {
 	t.Helper()
 	binary, programs := testbin.Bfsd(t), t.TempDir()
 	if cc != "" {
-		if err := os.WriteFile(filepath.Join(programs, "cc"), []byte("#!/bin/sh\n"+cc), 0o700); err != nil {
-			t.Fatal(err)
-		}
+		kit.Write(t, filepath.Join(programs, "cc"), "#!/bin/sh\n"+cc, 0o700)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), harness.Patience)
 	t.Cleanup(cancel)
@@ -107,12 +104,8 @@ func TestBenchRemovesItsFilesAfterASignal(t *testing.T) {
 func startUntil(t *testing.T, cmd *exec.Cmd, text string) (stderr io.Closer) {
 	t.Helper()
 	pipe, err := cmd.StderrPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
+	kit.Must(t, cmd.Start())
 	for lines := bufio.NewScanner(pipe); !strings.Contains(lines.Text(), text); {
 		if !lines.Scan() {
 			t.Fatalf("it ended without %q: %v", text, cmd.Wait())

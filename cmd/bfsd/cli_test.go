@@ -15,6 +15,7 @@ import (
 	"bfsd/internal/exit"
 	"bfsd/internal/listen"
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 	"bfsd/replica/config"
 )
@@ -24,9 +25,19 @@ func cliRun(t testing.TB, args ...string) (code int, stdout, stderr string) {
 	ctx, cancel := context.WithTimeout(t.Context(), harness.Patience)
 	defer cancel()
 	var out bytes.Buffer
-	var errs harness.Buffer // a command may also say why it waits
+	var errs kit.Buffer // a command may also say why it waits
 	code = run(ctx, args, &out, &errs)
 	return code, out.String(), errs.String()
+}
+
+// cliOK runs a command that must succeed, and returns its standard output.
+func cliOK(t testing.TB, args ...string) string {
+	t.Helper()
+	code, out, errs := cliRun(t, args...)
+	if code != exit.OK {
+		t.Fatalf("bfsd %v exits with %d:\n%s%s", args, code, out, errs)
+	}
+	return out
 }
 
 func TestEveryCommandHasHelp(t *testing.T) {
@@ -101,10 +112,7 @@ func TestBadCommandLinesAreRefusedWithAdvice(t *testing.T) {
 func initCluster(t *testing.T) (dir string) {
 	t.Helper()
 	dir = filepath.Join(t.TempDir(), "cluster")
-	code, out, errs := cliRun(t, "init", "--dir", dir, "--hosts", "127.0.0.1,127.0.0.1,127.0.0.1,127.0.0.1", "--port", "3")
-	if code != exit.OK {
-		t.Fatalf("bfsd init exits with %d:\n%s%s", code, out, errs)
-	}
+	cliOK(t, "init", "--dir", dir, "--hosts", "127.0.0.1,127.0.0.1,127.0.0.1,127.0.0.1", "--port", "3")
 	return dir
 }
 
@@ -151,9 +159,7 @@ func TestASealedKeyNeedsItsPassphrase(t *testing.T) {
 func listenOn(t *testing.T) (addr string) {
 	t.Helper()
 	l, err := listen.TCP(t.Context(), "a test", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	t.Cleanup(func() { l.Close() })
 	return l.Addr().String()
 }

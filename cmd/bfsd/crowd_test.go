@@ -19,6 +19,7 @@ import (
 	"bfsd/internal/nfsclient"
 	"bfsd/internal/sizing"
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/prereq"
 	"bfsd/internal/test/tier"
 	"bfsd/nfs/nfs3"
@@ -146,9 +147,7 @@ func outliveCrowd(t *testing.T, gateway bool, w crowd) {
 	host, file := s.Host(), filepath.Join(dir, "cluster.toml")
 	s.Init(dir, "--max-bytes", strconv.Itoa(size))
 	cluster, err := config.Load(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	memory := sizing.MemoryNeeded(size, 1)
 	if gateway {
 		memory = sizing.GatewayMemory
@@ -177,9 +176,7 @@ func outliveCrowd(t *testing.T, gateway bool, w crowd) {
 		t.Fatal(err)
 	}
 	made, err := c.Create(t.Context(), root, "file", nfs3.Guarded, nfs3.Sattr{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	if w.stranger {
 		if code, out, errs := cliRun(t, "export-policy", "close", "--config", file); code != exit.OK {
 			t.Fatalf("closing the exports: %d\n%s%s", code, out, errs)
@@ -187,9 +184,7 @@ func outliveCrowd(t *testing.T, gateway bool, w crowd) {
 	}
 	for i := range w.halted {
 		p := replicas[2+i].Cmd.Process
-		if err := p.Signal(syscall.SIGSTOP); err != nil {
-			t.Fatal(err)
-		}
+		kit.Must(t, p.Signal(syscall.SIGSTOP))
 		defer func() { _ = p.Signal(syscall.SIGCONT) }()
 	}
 	answered, lost := w.use(t, at, made.Object)

@@ -12,6 +12,7 @@ import (
 	"bfsd/internal/backup"
 	"bfsd/internal/dump"
 	"bfsd/internal/exit"
+	"bfsd/internal/test/kit"
 	"bfsd/replica/config"
 )
 
@@ -20,13 +21,9 @@ import (
 func openedBefore(t *testing.T, path string) *os.File {
 	t.Helper()
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o666)
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	t.Cleanup(func() { f.Close() })
-	if err := f.Chmod(0o666); err != nil { // regardless of the umask
-		t.Fatal(err)
-	}
+	kit.Must(t, f.Chmod(0o666)) // regardless of the umask
 	return f
 }
 
@@ -34,9 +31,7 @@ func openedBefore(t *testing.T, path string) *os.File {
 func isSecret(t *testing.T, path string, before *os.File) {
 	t.Helper()
 	info, err := os.Stat(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	if info.Mode() != 0o600 || info.Size() == 0 {
 		t.Errorf("%s has the mode %v and %d bytes", path, info.Mode(), info.Size())
 	}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"compress/gzip"
 	"crypto/sha256"
 	"encoding/hex"
@@ -17,6 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kit"
 )
 
 var goldenBackup = flag.String("golden-backup", "", "add testdata/backup-`N`.tar.gz")
@@ -74,24 +74,11 @@ func TestEveryBackupEverMadeCanBeRestored(t *testing.T) {
 
 func unpacked(t *testing.T, archive string) string {
 	t.Helper()
-	f, err := os.Open(archive)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	in, err := gzip.NewReader(f)
-	if err != nil {
-		t.Fatal(err)
-	}
+	in, err := gzip.NewReader(strings.NewReader(kit.Read(t, archive)))
+	kit.Must(t, err)
 	data, err := io.ReadAll(io.LimitReader(in, maxGolden))
-	if err != nil {
-		t.Fatal(err)
-	}
-	path := filepath.Join(t.TempDir(), "backup.tar")
-	if err := os.WriteFile(path, data, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return path
+	kit.Must(t, err)
+	return kit.Write(t, filepath.Join(t.TempDir(), "backup.tar"), string(data), 0o600)
 }
 
 // makeGolden exports a small tree with every kind of file.
@@ -108,27 +95,12 @@ func makeGolden(t *testing.T, name string) {
 	archive := filepath.Join(t.TempDir(), "backup.tar")
 	exportTo(t, dir, archive)
 	text, err := json.MarshalIndent(digestOf(tree(t, c, root, "", nil)), "", " ")
-	if err != nil {
-		t.Fatal(err)
-	}
-	data, err := os.ReadFile(archive)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var packed bytes.Buffer
+	kit.Must(t, err)
+	var packed strings.Builder
 	w, err := gzip.NewWriterLevel(&packed, gzip.BestCompression)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := w.Write(data); err != nil {
-		t.Fatal(err)
-	}
-	if err := w.Close(); err != nil {
-		t.Fatal(err)
-	}
-	for path, content := range map[string][]byte{name + ".tar.gz": packed.Bytes(), name + ".json": append(text, '\n')} {
-		if err := os.WriteFile(path, content, 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
+	kit.Must(t, err)
+	_, err = io.WriteString(w, kit.Read(t, archive))
+	kit.Must(t, err, w.Close())
+	kit.Write(t, name+".tar.gz", packed.String(), 0o644)
+	kit.Write(t, name+".json", string(text)+"\n", 0o644)
 }

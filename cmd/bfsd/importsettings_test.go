@@ -11,6 +11,7 @@ import (
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/exit"
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 	"bfsd/replica/config"
 )
@@ -19,14 +20,9 @@ import (
 func importHere(t *testing.T, archive string, flags ...string) (_ *config.Cluster, dir, out string) {
 	t.Helper()
 	dir = filepath.Join(t.TempDir(), "new")
-	code, out, errs := cliRun(t, append([]string{"import", archive, "--dir", dir, "--hosts", harness.HostsHere()}, flags...)...)
-	if code != exit.OK {
-		t.Fatalf("bfsd import %v exits with %d: %s", flags, code, errs)
-	}
+	out = cliOK(t, append([]string{"import", archive, "--dir", dir, "--hosts", harness.HostsHere()}, flags...)...)
 	cluster, err := config.Load(filepath.Join(dir, "cluster.toml"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	return cluster, dir, out
 }
 

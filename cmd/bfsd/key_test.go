@@ -29,11 +29,7 @@ func (m *machines) rob(member string) *thief {
 
 func (m *machines) key(verb string, args ...string) (out string) {
 	m.T.Helper()
-	code, out, errs := cliRun(m.T, append([]string{"key", verb, "--config", filepath.Join(m.admin, "cluster.toml")}, args...)...)
-	if code != exit.OK {
-		m.T.Fatalf("bfsd key %s exits with %d: %s%s", verb, code, out, errs)
-	}
-	return out
+	return cliOK(m.T, append([]string{"key", verb, "--config", filepath.Join(m.admin, "cluster.toml")}, args...)...)
 }
 
 func (m *machines) gatewayWorks(name string) {

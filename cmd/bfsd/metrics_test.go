@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -13,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
 
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kit"
 	"bfsd/replica/config"
 )
 
@@ -92,11 +92,8 @@ var documentedMetric = regexp.MustCompile("^\\| `(bfsd_[a-z0-9_]+)` \\| (gauge|c
 // documented reads the tables in a section of docs/metrics.md.
 func documented(t *testing.T, section string) map[string]metric {
 	t.Helper()
-	text, err := os.ReadFile("../../docs/metrics.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, part, found := strings.Cut(string(text), "\n## "+section)
+	text := kit.Read(t, "../../docs/metrics.md")
+	_, part, found := strings.Cut(text, "\n## "+section)
 	if !found {
 		t.Fatalf("docs/metrics.md has no section %q", section)
 	}

@@ -14,6 +14,7 @@ import (
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/exit"
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kit"
 	"bfsd/replica/config"
 )
 
@@ -68,7 +69,7 @@ func TestAReplicaSaysThatItBeginsWithoutData(t *testing.T) {
 			t.Fatal(errs)
 		}
 		for i, want := range starts {
-			var out harness.Buffer
+			var out kit.Buffer
 			run(stopped, []string{"replica", "--config", filepath.Join(dir, "cluster.toml"), "--id", "2"}, &out, &out)
 			if strings.Contains(out.String(), "replica 2 has no data in "+clusterdir.Replica(dir, 2)) != want {
 				t.Errorf("durability %s, start %d: %s", durability, i, &out)

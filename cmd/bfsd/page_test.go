@@ -170,13 +170,9 @@ func TestTheStatusPageIsRightDuringACrashOfThePrimary(t *testing.T) {
 func work(t *testing.T, front string) {
 	t.Helper()
 	c, err := nfsclient.Dial(t.Context(), front)
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	root, err := c.Mount(t.Context(), "/")
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
 	ended := make(chan error, 1)
 	go func() {
@@ -213,8 +209,6 @@ func (b *browser) screenshot(path, dir string) {
 	b.t.Helper()
 	evaluate[bool](b, fmt.Sprintf(`show = () => {}; document.querySelectorAll("#findings p").forEach(p => p.textContent = p.textContent.replace(%q, "/etc/bfsd")); true`, dir))
 	png, err := chromedp.Run(b.ctx, chromedp.CaptureScreenshot())
-	if err != nil {
-		b.t.Fatal(err)
-	}
+	kit.Must(b.t, err)
 	kit.Write(b.t, path, string(png), 0o644)
 }

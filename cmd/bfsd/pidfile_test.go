@@ -13,6 +13,7 @@ import (
 
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/exit"
+	"bfsd/internal/test/kit"
 	"bfsd/replica"
 	"bfsd/replica/config"
 	"bfsd/replica/store"
@@ -22,19 +23,14 @@ import (
 func listing(t *testing.T, dir string) string {
 	t.Helper()
 	var all strings.Builder
-	if err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		info, err := d.Info()
+	err := filepath.Walk(dir, func(path string, info fs.FileInfo, err error) error {
 		if err != nil {
 			return err
 		}
 		fmt.Fprintln(&all, path, info.Mode(), info.Size(), info.ModTime())
 		return nil
-	}); err != nil {
-		t.Fatal(err)
-	}
+	})
+	kit.Must(t, err)
 	return all.String()
 }
 

@@ -65,9 +65,7 @@ func (m *machines) copyConfig(machine string) {
 func (m *machines) copyMember(machine, member string) {
 	m.T.Helper()
 	to := filepath.Join(m.dirs[machine], member)
-	if err := os.MkdirAll(to, 0o700); err != nil {
-		m.T.Fatal(err)
-	}
+	kit.Must(m.T, os.MkdirAll(to, 0o700))
 	copyFile(m.T, filepath.Join(m.admin, member, "key"), filepath.Join(to, "key"))
 }
 

@@ -53,15 +53,9 @@ func (m *machines) sealKey(member string) {
 	m.T.Helper()
 	path := filepath.Join(m.admin, member, "key")
 	id, err := auth.ReadKeyFile(path, nil)
-	if err != nil {
-		m.T.Fatal(err)
-	}
-	if err := os.Remove(path); err != nil {
-		m.T.Fatal(err)
-	}
-	if err := auth.WriteKeyFile(path, id, []byte("correct horse")); err != nil {
-		m.T.Fatal(err)
-	}
+	kit.Must(m.T, err)
+	kit.Must(m.T, os.Remove(path))
+	kit.Must(m.T, auth.WriteKeyFile(path, id, []byte("correct horse")))
 }
 
 // Where keys are sealed, new ones are sealed, too: those of operators and backups at once, and those of gateways once another

@@ -12,6 +12,7 @@ import (
 
 	"bfsd/internal/exit"
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 )
 
@@ -26,7 +27,7 @@ func TestASignalEndsACommandThatIsBlocked(t *testing.T) {
 			t.Parallel()
 			ctx, cancel := context.WithTimeout(t.Context(), harness.Patience)
 			defer cancel()
-			var errs harness.Buffer
+			var errs kit.Buffer
 			cmd := harness.Local(t).Command(ctx, strings.Fields(line)...)
 			cmd.Dir, cmd.Stderr = t.TempDir(), &errs
 			path := filepath.Join(cmd.Dir, "pipe")
@@ -52,7 +53,7 @@ func TestAnInterruptedSimulationPrintsItsSummary(t *testing.T) {
 	tier.Long(t)
 	ctx, cancel := context.WithTimeout(t.Context(), harness.Patience)
 	defer cancel()
-	var out harness.Buffer
+	var out kit.Buffer
 	cmd := harness.Local(t).Command(ctx, "sim", "--duration", "10m")
 	cmd.Stdout, cmd.Stderr = &out, &out
 	if err := cmd.Start(); err != nil {

@@ -12,6 +12,7 @@ import (
 
 	"bfsd/internal/exit"
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kit"
 	"bfsd/replica/config"
 	"bfsd/replica/observe"
 )
@@ -60,17 +61,13 @@ func answering(t *testing.T, answer http.HandlerFunc) string {
 	t.Helper()
 	conf := filepath.Join(initCluster(t), "cluster.toml")
 	cluster, err := config.Load(conf)
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	for i := range cluster.Replicas {
 		server := httptest.NewServer(answer)
 		t.Cleanup(server.Close)
 		cluster.Replicas[i].Status, cluster.Replicas[i].Peer = server.Listener.Addr().String(), listenOn(t)
 	}
-	if err := cluster.Save(conf); err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, cluster.Save(conf))
 	return conf
 }
 

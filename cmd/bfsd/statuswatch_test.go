@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"io"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -83,11 +84,7 @@ func (v *watching) await(words ...string) {
 	last := ""
 	for range 600 {
 		last = v.next()
-		all := true
-		for _, w := range words {
-			all = all && strings.Contains(last, w)
-		}
-		if all {
+		if !slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(last, w) }) {
 			return
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"bfsd/internal/exit"
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 )
 
@@ -33,7 +34,7 @@ func TestACommandWaitsForAClusterThatStarts(t *testing.T) {
 	dir := t.TempDir()
 	up, _ := harness.StartUp(s, dir)
 	up.Stop()
-	var errs harness.Buffer
+	var errs kit.Buffer
 	code := make(chan int, 1)
 	go func() {
 		code <- run(t.Context(), []string{"gateway", "add", "desk", "--config", filepath.Join(dir, "cluster.toml"), "--timeout", "1m"}, io.Discard, &errs)

@@ -88,7 +88,7 @@ func startWriter(k *kubelet, node *kernelclient.Network) (finish func()) {
 	kit.Must(t, err)
 	dir, err := guest.Mount(ctx, kernelclient.MountOptions{Server: kernelclient.Address, Port: 12049, Version: 4})
 	kit.Must(t, err)
-	var printed, complaints harness.Buffer
+	var printed, complaints kit.Buffer
 	ended := make(chan error, 1)
 	go func() {
 		switch code, err := guest.Script(ctx, "set -e; cd "+dir+"\n"+writer, &printed, &complaints); {

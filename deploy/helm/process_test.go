@@ -15,7 +15,7 @@ import (
 type process struct {
 	t      *testing.T
 	cmd    *exec.Cmd
-	output harness.Buffer
+	output kit.Buffer
 	done   chan struct{}
 	err    error // valid once done is closed
 }

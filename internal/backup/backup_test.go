@@ -17,6 +17,7 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/internal/spill"
+	"bfsd/internal/test/kit"
 )
 
 // build makes a file system by operations of the superuser.
@@ -150,9 +151,7 @@ func archive(t testing.TB, fs *fsstate.FS) []byte {
 	var buf bytes.Buffer
 	s := fs.Snapshot()
 	defer s.Release()
-	if err := Write(&buf, manifestOf(s), testCluster, s, nil); err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, Write(&buf, manifestOf(s), testCluster, s, nil))
 	return buf.Bytes()
 }
 
@@ -275,9 +274,7 @@ func TestGoReadsTheArchive(t *testing.T) {
 func content(t testing.TB, s *fsstate.Snapshot, o *fsstate.Object) []byte {
 	t.Helper()
 	data := make([]byte, o.Size)
-	if err := s.Pages(o.Ino, func(offset uint64, page []byte) error { copy(data[offset:], page); return nil }); err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, s.Pages(o.Ino, func(offset uint64, page []byte) error { copy(data[offset:], page); return nil }))
 	return data
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/internal/spill"
+	"bfsd/internal/test/kit"
 )
 
 // churn makes, overwrites, truncates and removes files.
@@ -36,9 +37,7 @@ func (b *build) archiveAfter(earlier *fsstate.Snapshot, root [32]byte) []byte {
 	s := b.fs.Snapshot()
 	m := manifestOf(s)
 	m.Checkpoint, m.Certificate = &Checkpoint{64, root, m.Certificate, earlier}, nil
-	if err := Write(&out, m, testCluster, s, nil); err != nil {
-		b.t.Fatal(err)
-	}
+	kit.Must(b.t, Write(&out, m, testCluster, s, nil))
 	return out.Bytes()
 }
 

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/prereq"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
@@ -23,9 +24,7 @@ func generate(t *testing.T) (*config.Cluster, []auth.Identity) {
 		addrs[i].Peer = fmt.Sprintf("127.0.0.1:%d", 1+i)
 	}
 	cluster, ids, err := config.Generate(config.Options{Replicas: addrs, Gateways: []string{"gateway"}, Durability: config.Disk})
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	return cluster, ids
 }
 
@@ -33,9 +32,7 @@ func generate(t *testing.T) (*config.Cluster, []auth.Identity) {
 func matches(t *testing.T, dir string) {
 	t.Helper()
 	cluster, err := config.Load(filepath.Join(dir, "cluster.toml"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	for _, home := range []string{"replica-0", "replica-1", "replica-2", "replica-3", "gateway-100"} {
 		id, err := auth.ReadKeyFile(filepath.Join(dir, home, "key"), func() ([]byte, error) { return nil, nil })
 		if err == nil {

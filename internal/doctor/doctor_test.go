@@ -19,6 +19,7 @@ import (
 
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/epoch"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/loopback"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
@@ -40,14 +41,10 @@ func newPatient(t *testing.T) *patient {
 	p := &patient{t: t}
 	addrs := make([]config.Addresses, 4)
 	free, err := loopback.Ports(len(addrs))
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	for i := range addrs {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
+		kit.Must(t, err)
 		t.Cleanup(func() { l.Close() })
 		page := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			s := p.statuses[i]
@@ -62,13 +59,9 @@ func newPatient(t *testing.T) *patient {
 		addrs[i] = config.Addresses{Peer: l.Addr().String(), NFS: net.JoinHostPort(loopback.Host(), strconv.Itoa(free+i)), Status: page.Listener.Addr().String()}
 	}
 	cluster, ids, err := config.Generate(config.Options{Replicas: addrs, Gateways: []string{"g"}, Durability: config.Disk, Limits: config.DefaultLimits()})
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	dir := filepath.Join(t.TempDir(), "c")
-	if err := clusterdir.Write(dir, cluster, ids, nil, nil); err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, clusterdir.Write(dir, cluster, ids, nil, nil))
 	p.x = &examination{file: cluster, chain: epoch.Begin(cluster), cluster: cluster, Options: Options{
 		Config: filepath.Join(dir, "cluster.toml"), Timeout: 2 * time.Second, Build: "v1",
 		Memory: func(uint64, config.Durability) (uint64, string, error) { return 1 << 36, "", nil },
@@ -246,9 +239,7 @@ func TestDoctorFindings(t *testing.T) {
 
 func (p *patient) must(err error) {
 	p.t.Helper()
-	if err != nil {
-		p.t.Fatal(err)
-	}
+	kit.Must(p.t, err)
 }
 
 func (p *patient) text() string {

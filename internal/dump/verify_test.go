@@ -14,6 +14,7 @@ import (
 	"bfsd/internal/epoch"
 	"bfsd/internal/exit"
 	"bfsd/internal/exports"
+	"bfsd/internal/test/kit"
 	"bfsd/replica"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
@@ -40,9 +41,7 @@ func firstGroup(t *testing.T) group {
 		o.Replicas = append(o.Replicas, config.Addresses{Peer: fmt.Sprint("127.0.0.1:", 7000+i), NFS: fmt.Sprint("127.0.0.1:", 8000+i)})
 	}
 	cluster, ids, err := config.Generate(o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	return group{epoch.Begin(cluster), ids[:4], ids[4]}
 }
 
@@ -92,9 +91,7 @@ func (g group) trust(t *testing.T, chain []byte) string {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "cluster.toml")
 	for name, b := range map[string][]byte{path: g.file(), clusterdir.Chain(dir, g.Cluster()): chain} {
-		if err := os.WriteFile(name, b, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		kit.Must(t, os.WriteFile(name, b, 0o600))
 	}
 	return path
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"bfsd/fsstate"
+	"bfsd/internal/test/kit"
 	"bfsd/replica/config"
 )
 
@@ -26,18 +27,14 @@ func start(t *testing.T, exports []fsstate.Export) group {
 func (g group) do(via fsstate.FrontEnd, args fsstate.Args) fsstate.Result {
 	g.Helper()
 	r, err := fsstate.DecodeResult(args.Kind(), g.fs.ExecuteFrom(via, fsstate.EncodeOp(&fsstate.Op{Machine: "127.0.0.1", Args: args}), 1))
-	if err != nil {
-		g.Fatal(err)
-	}
+	kit.Must(g, err)
 	return r
 }
 
 func (g group) set(exports []fsstate.Export) {
 	g.Helper()
 	order, err := fsstate.EncodePolicyOrder(&fsstate.PolicyOrder{Exports: exports})
-	if err != nil {
-		g.Fatal(err)
-	}
+	kit.Must(g, err)
 	if s := g.do(fsstate.FirstGateway, &fsstate.SetPolicy{Order: order}).Code(); s != fsstate.OK {
 		g.Fatalf("setting the policy: status %d", s)
 	}

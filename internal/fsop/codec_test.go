@@ -18,6 +18,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"github.com/hashicorp/go-msgpack/v2/codec"
+
+	"bfsd/internal/test/kit"
 )
 
 // sampleOps returns one operation of every kind, with every field set.
@@ -239,9 +241,7 @@ func TestGoldenEncodings(t *testing.T) {
 // plainMsgpack returns go-msgpack's own encoding, which codec_hot.go must match.
 func plainMsgpack(t testing.TB, v any) []byte {
 	var b []byte
-	if err := codec.NewEncoderBytes(&b, newMsgpack()).Encode(v); err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, codec.NewEncoderBytes(&b, newMsgpack()).Encode(v))
 	return b
 }
 
@@ -258,9 +258,7 @@ func checkOpEncoding(t testing.TB, op *Op) {
 		t.Errorf("%T is encoded as\n%x, go-msgpack gives\n%x", op.Args, got, plain)
 	}
 	want := NewArgs(op.Args.Kind())
-	if err := codec.NewDecoderBytes(plain, newMsgpack()).Decode(&plainOp{Args: want}); err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, codec.NewDecoderBytes(plain, newMsgpack()).Decode(&plainOp{Args: want}))
 	if CheckOp(op) != nil {
 		return
 	}
@@ -280,9 +278,7 @@ func checkResultEncoding(t testing.TB, kind Kind, r Result) {
 		t.Errorf("%T is encoded as\n%x, go-msgpack gives\n%x", r, got, plain)
 	}
 	want := NewResult(kind, OK)
-	if err := codec.NewDecoderBytes(plain, newMsgpack()).Decode(want); err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, codec.NewDecoderBytes(plain, newMsgpack()).Decode(want))
 	got, err := DecodeResult(kind, plain)
 	if err != nil {
 		t.Fatalf("%T: %v", r, err)

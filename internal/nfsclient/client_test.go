@@ -11,6 +11,7 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/internal/nfsclient"
+	"bfsd/internal/test/kit"
 	"bfsd/nfs"
 	"bfsd/nfs/mount"
 	"bfsd/nfs/nfs3"
@@ -30,14 +31,10 @@ func connect(t *testing.T) (context.Context, *nfsclient.Client, nfs3.FH) {
 	fs := fsstate.New(fsstate.Config{Mode: 0o777})
 	s := nfs.NewServer(nfs.NewLocal(fs, time.Now), nfs.Config{Log: slog.New(slog.DiscardHandler)})
 	c, err := nfsclient.Dial(ctx, nfstest.Serve(t, s))
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	t.Cleanup(func() { c.Close() })
 	root, err := c.Mount(ctx, "/")
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	return ctx, c, root
 }
 

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"bfsd/fsstate"
+	"bfsd/internal/test/kit"
 	"bfsd/nfs"
 	"bfsd/nfs/nfstest"
 	"bfsd/nfs/rpc"
@@ -84,9 +85,7 @@ func dial(t testing.TB, server, from string) *client {
 	t.Helper()
 	d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}}
 	nc, err := d.DialContext(t.Context(), "tcp", server)
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	c := &client{t: t, conn: rpc.NewClient(nc), name: t.Name(), verifier: 1, cred: rpc.Credential{Flavor: rpc.AuthSys, UID: 1000, GID: 100}}
 	t.Cleanup(func() { c.conn.Close() })
 	return c
@@ -133,9 +132,7 @@ func (c *client) compound(args *nfsv4.Compound4args) *nfsv4.Compound4res {
 	c.t.Helper()
 	args.Minorversion = cmp.Or(c.minor, args.Minorversion)
 	res, err := c.send(encodeArgs(c.t, args))
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	kit.Must(c.t, err)
 	return res
 }
 
@@ -267,9 +264,7 @@ func attributes(t testing.TB, a *nfsv4.Fattr4) map[int]uint64 {
 			}
 		}
 	}
-	if err := d.Finish(); err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, d.Finish())
 	return values
 }
 

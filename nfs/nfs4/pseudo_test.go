@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"bfsd/fsstate"
+	"bfsd/internal/test/kit"
 	"bfsd/nfs"
 
 	"github.com/buildbarn/go-xdr/pkg/protocols/nfsv4"
@@ -25,9 +26,7 @@ func exported(t *testing.T) (backend nfs.Backend, policy func(...fsstate.Export)
 	policy = func(exports ...fsstate.Export) {
 		t.Helper()
 		order, err := fsstate.EncodePolicyOrder(&fsstate.PolicyOrder{Replaces: version, Exports: exports})
-		if err != nil {
-			t.Fatal(err)
-		}
+		kit.Must(t, err)
 		res, _, err := backend.Invoke(t.Context(), &fsstate.Op{Args: &fsstate.SetPolicy{Order: order}})
 		if err != nil || res.Code() != fsstate.OK {
 			t.Fatal(res, err)

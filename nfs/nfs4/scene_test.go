@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"bfsd/fsstate"
+	"bfsd/internal/test/kit"
 	"bfsd/nfs"
 
 	"github.com/buildbarn/go-xdr/pkg/protocols/nfsv4"
@@ -230,9 +231,7 @@ func (s *scene) stallReads() { s.stall(fsstate.Kind.ReadOnly) }
 func (s *scene) export(exports ...fsstate.Export) {
 	s.t.Helper()
 	order, err := fsstate.EncodePolicyOrder(&fsstate.PolicyOrder{Exports: exports})
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	kit.Must(s.t, err)
 	s.server.invoke(&fsstate.SetPolicy{Order: order})
 }
 

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"bfsd/internal/test/kit"
 	"bfsd/nfs/rpc"
 
 	"github.com/google/go-cmp/cmp"
@@ -61,23 +62,15 @@ func (s *site) waitNothingToTell() {
 	g := NewServer(Config{Backend: s, Front: "B"})
 	defer f.Close()
 	defer g.Close()
-	again := time.NewTicker(10 * time.Millisecond)
-	defer again.Stop()
-	for {
+	for ; s.ctx.Err() == nil; time.Sleep(10 * time.Millisecond) {
 		a, errA := f.listGrants()
 		b, errB := g.listGrants()
-		if errA != nil || errB != nil {
-			s.Fatal(errA, errB)
-		}
+		kit.Must(s, errA, errB)
 		if len(a.Grants)+len(b.Grants) == 0 {
 			return
 		}
-		select {
-		case <-again.C:
-		case <-s.ctx.Done():
-			s.Fatal("grants are still undelivered")
-		}
 	}
+	s.Fatal("grants are still undelivered")
 }
 
 // TestGranted_once checks that a client which is slow to reply is called only once, while the front end keeps polling.

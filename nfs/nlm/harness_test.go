@@ -127,18 +127,11 @@ func (s *site) frontEndAt(host, name string, change ...func(*Config)) *frontEnd 
 	f.rpc = rpc.NewServer(rpc.Limits{}, cfg.Log, f.Programs()...)
 	l, pc := listenBoth(s, host)
 	f.addr = l.Addr().String()
-	served := make(chan error, 2)
-	go func() { served <- f.rpc.Serve(l) }()
-	go func() { served <- f.rpc.ServePacket(pc) }()
+	stop := serveBoth(s, f.rpc, l, pc)
 	f.Start()
 	f.stop = sync.OnceFunc(func() {
-		f.rpc.Close()
+		stop()
 		f.Close()
-		for range 2 {
-			if err := <-served; !errors.Is(err, rpc.ErrServerClosed) {
-				s.Errorf("serving ended with %v", err)
-			}
-		}
 	})
 	s.Cleanup(f.stop)
 	return f
@@ -149,9 +142,7 @@ func listenBoth(t testing.TB, host string) (net.Listener, *net.UDPConn) {
 	t.Helper()
 	for range 100 { // until a port is free for both
 		l, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
-		if err != nil {
-			t.Fatal(err)
-		}
+		kit.Must(t, err)
 		pc, err := net.ListenUDP("udp", &net.UDPAddr{IP: net.ParseIP(host), Port: l.Addr().(*net.TCPAddr).Port})
 		if err == nil {
 			return l, pc
@@ -160,6 +151,20 @@ func listenBoth(t testing.TB, host string) (net.Listener, *net.UDPConn) {
 	}
 	t.Fatal("no port is free for both TCP and UDP")
 	return nil, nil
+}
+
+func serveBoth(t testing.TB, s *rpc.Server, l net.Listener, pc *net.UDPConn) (stop func()) {
+	served := make(chan error, 2)
+	go func() { served <- s.Serve(l) }()
+	go func() { served <- s.ServePacket(pc) }()
+	return func() {
+		s.Close()
+		for range 2 {
+			if err := <-served; !errors.Is(err, rpc.ErrServerClosed) {
+				t.Errorf("serving ended with %v", err)
+			}
+		}
+	}
 }
 
 // heard is a call received by a client's lock manager.
@@ -194,9 +199,7 @@ func (c *client) mounts(f *frontEnd) *client {
 	c.Helper()
 	d := dialer{netip.MustParseAddr(c.addr)}
 	nc, err := d.DialContext(c.ctx, "tcp", f.addr)
-	if err != nil {
-		c.Fatal(err)
-	}
+	kit.Must(c, err)
 	c.conn = rpc.NewClient(nc)
 	c.Cleanup(func() { c.conn.Close() })
 	return c
@@ -217,17 +220,7 @@ func (c *client) listens(networks ...string) *client {
 	lockd := rpc.Program{Number: Program, Low: Version, High: Version, Serve: c.serve, Datagrams: true}
 	statd := rpc.Program{Number: nsm.Program, Low: nsm.Version, High: nsm.Version, Serve: c.tellState, Datagrams: true}
 	s := rpc.NewServer(rpc.Limits{}, slog.New(slog.DiscardHandler), rpcbind.NewProgram(services), lockd, statd)
-	served := make(chan error, 2)
-	go func() { served <- s.Serve(l) }()
-	go func() { served <- s.ServePacket(pc) }()
-	c.Cleanup(func() {
-		s.Close()
-		for range 2 {
-			if err := <-served; !errors.Is(err, rpc.ErrServerClosed) {
-				c.Errorf("serving ended with %v", err)
-			}
-		}
-	})
+	c.Cleanup(serveBoth(c, s, l, pc))
 	c.site.mu.Lock()
 	c.ports["tcp "+c.addr+":111"], c.ports["udp "+c.addr+":111"] = l.Addr().String(), l.Addr().String()
 	c.site.mu.Unlock()
@@ -378,16 +371,9 @@ func first[T any](v T, _ bool) T { return v }
 // waitHolder waits until the file's lock has the given holder.
 func (s *site) waitHolder(asks *client, want string) {
 	s.Helper()
-	again := time.NewTicker(10 * time.Millisecond)
-	defer again.Stop()
-	for {
-		got := s.holder(asks)
-		if got == want {
-			return
-		}
-		select {
-		case <-again.C:
-		case <-s.ctx.Done():
+	for got := s.holder(asks); got != want; got = s.holder(asks) {
+		time.Sleep(10 * time.Millisecond)
+		if s.ctx.Err() != nil {
 			s.Fatalf("the lock is held by %q, want %q", got, want)
 		}
 	}
@@ -405,9 +391,7 @@ func (s *site) watches(f *frontEnd, d time.Duration) {
 	s.Helper()
 	for ; d > 0; d -= time.Hour {
 		s.passes(min(d, time.Hour))
-		if err := f.renew(time.Now().Add(s.late)); err != nil {
-			s.Fatal(err)
-		}
+		kit.Must(s, f.renew(time.Now().Add(s.late)))
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"bfsd/fsstate"
+	"bfsd/internal/test/kit"
 )
 
 // leaseSite is a file system with front ends in simulated time. Its clients are of NFS version 4.1: they have a lease.
@@ -65,9 +66,7 @@ func (c *leaseClient) locks() bool {
 	f.Helper()
 	lock := &fsstate.Lock{Object: first(readFH(f.file)), Owner: fsstate.LockOwner{Client: fsstate.LockClient{Name: c.name, Via: c.via}}, Exclusive: true}
 	res, _, err := f.Invoke(f.ctx, &fsstate.Op{Machine: "192.0.2.1", Args: lock})
-	if err != nil {
-		f.Fatal(err)
-	}
+	kit.Must(f, err)
 	f.heard[c.name] = f.now
 	return res.Code() == fsstate.OK
 }

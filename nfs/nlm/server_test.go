@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"bfsd/fsstate"
+	"bfsd/internal/test/kit"
 	"bfsd/nfs/nsm"
 	"bfsd/nfs/rpc"
 	"bfsd/nfs/xdr"
@@ -352,24 +353,18 @@ func testRenew(t *testing.T, s *site) {
 		return seen
 	}
 	before := clients()
-	if err := f.renew(time.Now().Add(renewAge / 2)); err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, f.renew(time.Now().Add(renewAge/2)))
 	if d := cmp.Diff(before, clients()); d != "" {
 		t.Errorf("recently heard clients were renewed:\n%s", d)
 	}
-	if err := f.renew(time.Now().Add(renewAge + time.Minute)); err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, f.renew(time.Now().Add(renewAge+time.Minute)))
 	after := clients()
 	for name, want := range map[string]bool{"answers": true, "by udp": true, "gone": false, "calls": true, "another's": false} {
 		if renewed := after[name] > before[name]; renewed != want {
 			t.Errorf("client %q renewed: %v, want %v", name, renewed, want)
 		}
 	}
-	if err := f.renew(time.Now().Add(-2 * renewAge)); err != nil { // with a clock that is behind
-		t.Fatal(err)
-	}
+	kit.Must(t, f.renew(time.Now().Add(-2*renewAge))) // with a clock that is behind
 	if last := clients(); last["answers"] <= after["answers"] {
 		t.Error("a front end whose clock is behind lets the locks of live clients expire")
 	}

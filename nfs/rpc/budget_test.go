@@ -42,9 +42,7 @@ func askBulk(t *testing.T, nc net.Conn, n int) {
 func (ts *testServer) asksOnly(t *testing.T) net.Conn {
 	t.Helper()
 	nc := kit.DialRaw(t, ts.addr)
-	if err := nc.SetReadBuffer(4 << 10); err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, nc.SetReadBuffer(4<<10))
 	askBulk(t, nc, 200)
 	return nc
 }

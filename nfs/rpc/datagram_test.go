@@ -31,13 +31,9 @@ func startPackets(t *testing.T, limits Limits, listen string) (*testServer, *net
 		Program{Number: testProg + 2, Low: 1, High: 1, Serve: whoami, Datagrams: true},
 	)
 	addr, err := net.ResolveUDPAddr("udp", listen)
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	pc, err := net.ListenUDP("udp", addr)
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	served := make(chan error, 1)
 	go func() { served <- ts.ServePacket(pc) }()
 	t.Cleanup(func() {
@@ -52,9 +48,7 @@ func startPackets(t *testing.T, limits Limits, listen string) (*testServer, *net
 func dialUDP(t *testing.T, addr *net.UDPAddr) *net.UDPConn {
 	t.Helper()
 	nc, err := net.DialUDP("udp", nil, addr)
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	t.Cleanup(func() { nc.Close() })
 	return nc
 }

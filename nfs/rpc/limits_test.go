@@ -76,9 +76,7 @@ func (ts *testServer) letTimePass(t *testing.T) {
 	t.Helper()
 	c := dialClient(t, ts.addr)
 	for range 200 {
-		if err := echo(testContext(t), c, []byte("tick")); err != nil {
-			t.Fatal(err)
-		}
+		kit.Must(t, echo(testContext(t), c, []byte("tick")))
 	}
 }
 

@@ -54,9 +54,7 @@ func startServer(t *testing.T, limits Limits) *testServer {
 		},
 	})
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	ts.addr = l.Addr().String()
 	served := make(chan error, 1)
 	go func() { served <- ts.Serve(l) }()

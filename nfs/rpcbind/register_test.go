@@ -37,9 +37,7 @@ func newBook(t *testing.T) *book {
 	t.Helper()
 	b := &book{socket: filepath.Join(t.TempDir(), "rpcbind.sock")}
 	l, err := net.Listen("unix", b.socket)
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	s := rpc.NewServer(rpc.Limits{}, nil, rpc.Program{Number: Program, Low: 4, High: 4, Serve: b.serve})
 	served := make(chan error, 1)
 	go func() { served <- s.Serve(l) }()

@@ -32,9 +32,8 @@ func serve(t *testing.T, host string, programs ...rpc.Program) netip.AddrPort {
 	var pc *net.UDPConn
 	for { // until a port is free for both
 		var err error
-		if l, err = net.Listen("tcp", net.JoinHostPort(host, "0")); err != nil {
-			t.Fatal(err)
-		}
+		l, err = net.Listen("tcp", net.JoinHostPort(host, "0"))
+		kit.Must(t, err)
 		if pc, err = net.ListenUDP("udp", &net.UDPAddr{IP: net.ParseIP(host), Port: l.Addr().(*net.TCPAddr).Port}); err == nil {
 			break
 		}

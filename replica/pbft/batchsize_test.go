@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"bfsd/internal/test/kit"
 	"bfsd/replica/auth/authtest"
 	"bfsd/replica/wire"
 )
@@ -17,9 +18,7 @@ func burst(t *testing.T, c *cluster, primary int, number uint64) {
 		r := c.keys.Request(mallory, slot, number, 0, 0, bytes.Repeat([]byte{byte(slot)}, 1150))
 		for id := range 4 {
 			v, err := wire.DecodeRequest(r.Body())
-			if err != nil {
-				t.Fatal(err)
-			}
+			kit.Must(t, err)
 			if v.Auth = r.Auth[:id+1]; id != primary {
 				v.Auth = slices.Concat(r.Auth, make([]wire.MAC, wire.MaxReplicas-4))
 			}

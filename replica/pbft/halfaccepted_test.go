@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"bfsd/internal/test/kit"
 	"bfsd/replica/auth/authtest"
 	"bfsd/replica/wire"
 )
@@ -135,9 +136,7 @@ func (h *accomplice) begin() {
 				}
 				for _, lie := range lies {
 					v, err := n.verifier.Seal(lie)
-					if err != nil {
-						c.tb.Fatal(err)
-					}
+					kit.Must(c.tb, err)
 					c.post(envelope{from: authtest.Replica(3), to: authtest.Replica(to.id), frame: v.Raw(), msg: v.Message()})
 				}
 			}

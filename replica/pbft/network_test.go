@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"bfsd/internal/test/kit"
 	"bfsd/replica/auth"
 	"bfsd/replica/auth/authtest"
 	"bfsd/replica/wire"
@@ -43,9 +44,7 @@ func (c *cluster) deliver() bool {
 func (c *cluster) arrive(e envelope) {
 	if e.to.Role == wire.RoleClient {
 		m, err := wire.Decode(e.frame)
-		if err != nil {
-			c.tb.Fatal(err)
-		}
+		kit.Must(c.tb, err)
 		c.replies = append(c.replies, m.(*wire.Reply))
 		return
 	}

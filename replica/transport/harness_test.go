@@ -12,6 +12,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"bfsd/internal/test/kit"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
 	"bfsd/replica/wire"
@@ -49,17 +50,13 @@ func newGroup(t testing.TB, replicas int, gateways ...string) *group {
 	sockets := make(map[uint32]net.Listener)
 	for i := range uint32(replicas) {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
+		kit.Must(t, err)
 		t.Cleanup(func() { l.Close() })
 		sockets[i] = l
 		o.Replicas = append(o.Replicas, config.Addresses{Peer: l.Addr().String()})
 	}
 	c, ids, err := config.Generate(o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	g := &group{cluster: c, sockets: sockets, ids: make(map[wire.Principal]auth.Identity)}
 	for _, id := range ids {
 		g.ids[id.Principal] = id
@@ -75,9 +72,7 @@ func (g *group) keys(t testing.TB, p wire.Principal) *auth.Keyring {
 		id = g.ids[replicaP(p.ID)]
 	}
 	ring, err := g.cluster.Keyring(id)
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	return ring
 }
 
@@ -95,9 +90,7 @@ func (g *group) make(t testing.TB, p wire.Principal, handler Handler) *Transport
 		g.quick(&cfg)
 	}
 	tr, err := New(cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	t.Cleanup(tr.Close)
 	return tr
 }
@@ -110,9 +103,7 @@ func (g *group) listen(t testing.TB, id uint32) net.Listener {
 		return l
 	}
 	l, err := net.Listen("tcp", g.cluster.Replicas[id].Peer)
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	return l
 }
 

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"bfsd/internal/test/kit"
 	"bfsd/replica/auth"
 	"bfsd/replica/wire"
 )
@@ -22,9 +23,7 @@ import (
 func connectAs(t *testing.T, g *group, self wire.Principal, key ed25519.PrivateKey, change func(*tls.Config)) (*tls.Conn, error) {
 	t.Helper()
 	cert, err := newCertificate(self.String(), key, noSerial, claims{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	cfg := &tls.Config{Certificates: []tls.Certificate{cert}, InsecureSkipVerify: true, NextProtos: Spoken().names()}
 	if change != nil {
 		change(cfg)
@@ -34,9 +33,7 @@ func connectAs(t *testing.T, g *group, self wire.Principal, key ed25519.PrivateK
 		return nil, err
 	}
 	t.Cleanup(func() { conn.Close() })
-	if err := conn.SetDeadline(time.Now().Add(patience)); err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, conn.SetDeadline(time.Now().Add(patience)))
 	welcome := make([]byte, headerSize)
 	if _, err := io.ReadFull(conn, welcome); err != nil {
 		return nil, err
@@ -54,9 +51,7 @@ func privateKey(t *testing.T, g *group, p wire.Principal) ed25519.PrivateKey {
 func strangersKey(t *testing.T) ed25519.PrivateKey {
 	t.Helper()
 	_, key, err := ed25519.GenerateKey(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	return key
 }
 

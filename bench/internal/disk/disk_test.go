@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/prereq"
 )
 
@@ -13,15 +14,11 @@ func start(t *testing.T, flush time.Duration, script string) (*Model, *exec.Cmd)
 	t.Helper()
 	prereq.Kernel(t, Available(t.Context()))
 	m, err := New(flush)
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	cmd := exec.Command("sh", "-ec", script)
 	cmd.Dir = t.TempDir()
 	m.Wrap(cmd)
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, cmd.Start())
 	return m, cmd
 }
 

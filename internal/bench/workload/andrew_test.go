@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/prereq"
 	"bfsd/internal/test/tier"
 )
@@ -119,9 +120,7 @@ func testWorkload(t *testing.T, phases ...Phase) Spec {
 		phases = andrewPhases
 	}
 	w, err := Spec{Name: Andrew, Seed: 7, Scale: 2, Phases: phases}.WithCompiler(t.Context(), "auto")
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	return w
 }
 

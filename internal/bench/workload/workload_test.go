@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"bfsd/internal/test/kit"
 )
 
 func smallWorkload(t *testing.T, name string) Spec {
@@ -14,9 +16,7 @@ func smallWorkload(t *testing.T, name string) Spec {
 		return testWorkload(t)
 	}
 	kind, err := KindOf(name)
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	return Spec{Name: name, Seed: 7, Scale: 2, Phases: kind.Names()}
 }
 
@@ -36,13 +36,9 @@ func someFile(root string, w Spec) string {
 func flipBit(t *testing.T, name string) {
 	t.Helper()
 	data, err := os.ReadFile(name)
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	data[len(data)/2+9] ^= 1
-	if err := os.WriteFile(name, data, 0o644); err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, os.WriteFile(name, data, 0o644))
 }
 
 func TestVerificationFindsEveryDamage(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 )
 
@@ -114,18 +115,13 @@ func processorTimeOfOthers(s *harness.Site, dir string, but uint32) (seconds flo
 // processorTime returns a process's processor time in seconds (proc_pid_stat(5): utime and stime, in ticks of 10 ms).
 func processorTime(t testing.TB, pid int) float64 {
 	t.Helper()
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, rest, _ := strings.Cut(string(text), ") ") // after the command's name
+	text := kit.Read(t, fmt.Sprintf("/proc/%d/stat", pid))
+	_, rest, _ := strings.Cut(text, ") ") // after the command's name
 	fields := strings.Fields(rest)
 	ticks := 0
 	for _, field := range fields[11:13] {
 		n, err := strconv.Atoi(field)
-		if err != nil {
-			t.Fatal(err)
-		}
+		kit.Must(t, err)
 		ticks += n
 	}
 	return float64(ticks) / 100

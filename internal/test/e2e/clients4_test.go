@@ -12,6 +12,7 @@ import (
 
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kernelclient"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 	"bfsd/replica/config"
 )
@@ -97,9 +98,7 @@ func (m *ownMachine) seconds(command string) float64 {
 	m.t.Helper()
 	out := m.run("bash -c 'TIMEFORMAT=%R; time { " + command + "; } >/dev/null 2>&1'")
 	took, err := strconv.ParseFloat(out, 64)
-	if err != nil {
-		m.t.Fatal(err)
-	}
+	kit.Must(m.t, err)
 	return took
 }
 

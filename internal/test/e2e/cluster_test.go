@@ -14,6 +14,7 @@ import (
 
 	"bfsd/internal/goruntime"
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/netlab"
 	"bfsd/internal/test/testbin"
 	"bfsd/replica/config"
@@ -60,9 +61,7 @@ func (c *cluster) file() *config.Cluster {
 
 func (c *cluster) must(err error) {
 	c.T.Helper()
-	if err != nil {
-		c.T.Fatal(err)
-	}
+	kit.Must(c.T, err)
 }
 
 // edit changes the operator's cluster.toml, and returns it.
@@ -80,9 +79,7 @@ func (c *cluster) init(flags ...string) *cluster {
 	if c.lab != nil {
 		place = []string{"--dir", c.dir, "--hosts", addresses(c.hosts)}
 	}
-	if out, err := c.Program(c.T.Context(), c.program, slices.Concat([]string{"init"}, place, flags)...).CombinedOutput(); err != nil {
-		c.T.Fatalf("bfsd init: %v: %s", err, out)
-	}
+	kit.Output(c.T, c.Program(c.T.Context(), c.program, slices.Concat([]string{"init"}, place, flags)...))
 	return c
 }
 
@@ -170,18 +167,10 @@ func (c *cluster) metrics(id int) string {
 		return c.Network.Dial(ctx, addr)
 	}}}
 	defer web.CloseIdleConnections()
-	req, err := http.NewRequestWithContext(c.T.Context(), http.MethodGet, "http://"+c.file().Replicas[id].Status+"/metrics", nil)
-	if err != nil {
-		c.T.Fatal(err)
-	}
-	resp, err := web.Do(req)
-	if err != nil {
-		c.T.Fatal(err)
-	}
+	resp, err := web.Get("http://" + c.file().Replicas[id].Status + "/metrics")
+	kit.Must(c.T, err)
 	defer resp.Body.Close()
 	text, err := io.ReadAll(io.LimitReader(resp.Body, 1<<22))
-	if err != nil {
-		c.T.Fatal(err)
-	}
+	kit.Must(c.T, err)
 	return string(text)
 }

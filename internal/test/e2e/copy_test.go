@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 )
 
@@ -36,9 +37,7 @@ func copyThroughMount(t *testing.T, version int, trees string) {
 	if err != nil || files < 100 {
 		t.Fatalf("copied %d files (%v), want over a hundred", files, err)
 	}
-	if err := g.Unmount(t.Context(), mnt); err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, g.Unmount(t.Context(), mnt))
 	mnt = s.MountBy(version, g, harness.Port) // without cached data
 	harness.RunScript(t, g, fmt.Sprintf("cd %s; for d in %s; do diff -r --no-dereference $d %s/$d; done", src, trees, mnt))
 

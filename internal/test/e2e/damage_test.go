@@ -17,7 +17,6 @@ import (
 	"bfsd/internal/nfsclient"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/tier"
-	"bfsd/nfs/nfs3"
 )
 
 // The mount shows correct files, whatever damage the store of a stopped replica suffers. The restarted replica gets the
@@ -192,9 +191,7 @@ func changeAByte(t *testing.T, rng *rand.Rand, store string) error {
 // holds compares the files with those that a replica's own front end serves. Its error tells that the front end did not answer.
 func holds(t *testing.T, addr string, files [][]byte) error {
 	t.Helper()
-	var root nfs3.FH
-	var c *nfsclient.Client
-	root, c = harness.MountLibrary(t, addr)
+	root, c := harness.MountLibrary(t, addr)
 	for i, want := range files {
 		found, err := c.Lookup(t.Context(), root, fmt.Sprint("file", i))
 		var got []byte

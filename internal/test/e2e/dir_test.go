@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 	"bfsd/nfs/nfs3"
 )
@@ -33,9 +34,7 @@ func listWhileItChanges(t *testing.T, version int) {
 	mnt := s.MountBy(version, g, harness.Port)
 	root, c := s.MountLibrary(addr)
 	made, err := c.Mkdir(t.Context(), root, "huge", nfs3.Sattr{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	huge := made.Object
 	n := tier.Stretch(10_000, 1_000_000)
 	inParallel(t, n, func(i int) error {

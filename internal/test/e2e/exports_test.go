@@ -7,6 +7,7 @@ import (
 
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kernelclient"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 	"bfsd/nfs/nfs3"
 )
@@ -27,9 +28,7 @@ func mountExports(t *testing.T, version int) {
 	c := s.Library(s.Addr(harness.Port))
 	ctx := t.Context()
 	root, err := c.Mount(ctx, "/")
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	for name, mode := range map[string]uint32{"home": 0o1777, "pub": 0o777, "other": 0o777} {
 		made, err := c.Mkdir(ctx, root, name, nfs3.Sattr{Mode: &mode})
 		if err == nil {
@@ -38,9 +37,7 @@ func mountExports(t *testing.T, version int) {
 		if err == nil {
 			_, err = c.WriteFile(ctx, made.Object, "second", []byte("data\n"), 0o600)
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		kit.Must(t, err)
 	}
 	g := s.Guest()
 	s.SetExports(dir, fmt.Sprintf("version = 0\n[[export]]\npath = \"/home\"\nsquash = \"root\"\n[[export]]\npath = \"/pub\"\nread_only = true\nmachines = [%q]\n", g.Address()))
@@ -49,9 +46,7 @@ func mountExports(t *testing.T, version int) {
 	}
 	at := func(export string) string {
 		mnt, err := g.Mount(ctx, kernelclient.MountOptions{Server: s.Host(), Port: harness.Port, Version: version, Export: export})
-		if err != nil {
-			t.Fatal(err)
-		}
+		kit.Must(t, err)
 		return mnt
 	}
 	home, pub := at("/home"), at("/pub")

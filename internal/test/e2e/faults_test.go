@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 	"bfsd/nfs/nfs3"
 )
@@ -34,9 +35,7 @@ func outages() []outage {
 	pause := func(t *testing.T, _ *harness.Site, dir string, primary uint32) int {
 		t.Helper()
 		harness.SignalReplica(t, dir, primary, syscall.SIGSTOP)
-		resume := time.NewTimer(10 * time.Second) // the outage itself
-		defer resume.Stop()
-		<-resume.C
+		time.Sleep(10 * time.Second) // the outage itself
 		harness.SignalReplica(t, dir, primary, syscall.SIGCONT)
 		return -1
 	}
@@ -116,9 +115,7 @@ func startProbe(s *harness.Site) (stop func() probed) {
 	s.T.Helper()
 	root, c := s.MountLibrary(s.Addr(harness.Port))
 	file, err := c.WriteFile(s.T.Context(), root, "probe", nil, 0o644)
-	if err != nil {
-		s.T.Fatal(err)
-	}
+	kit.Must(s.T, err)
 	ctx, cancel := context.WithCancel(s.T.Context())
 	result := make(chan probed, 1)
 	go func() {

@@ -98,10 +98,5 @@ func (c *cluster) awaitVotes() {
 // agreed reports whether all replicas have executed the same operations, have nothing left to commit, and have the same
 // state.
 func agreed(all []harness.Replica) bool {
-	for _, r := range all {
-		if !r.Up || r.Root == "" || r.Root != all[0].Root || r.Executed != all[0].Executed || r.Committed != r.Executed {
-			return false
-		}
-	}
-	return true
+	return all[0].Root != "" && harness.EqualRoots(harness.Status{Report: doctor.Report{Replicas: all}})
 }

@@ -11,6 +11,7 @@ import (
 
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kernelclient"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 )
 
@@ -20,7 +21,7 @@ type load struct {
 	s         *harness.Site
 	guest     *kernelclient.Guest
 	stopFile  string // not on the mount, whose cache would hide it for a while
-	out, errs harness.Buffer
+	out, errs kit.Buffer
 	ended     chan struct{}
 	err       error // valid once it has ended
 }

@@ -11,6 +11,7 @@ import (
 
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 	"bfsd/replica/config"
 )
@@ -30,7 +31,7 @@ func (c *changing) interrupt(line, at string) (unfinished bool) {
 	c.T.Helper()
 	ctx, cancel := context.WithTimeout(c.T.Context(), harness.Patience)
 	defer cancel()
-	cmd, out, seen := c.Command(ctx, c.args(line)...), &harness.Buffer{}, make(chan struct{})
+	cmd, out, seen := c.Command(ctx, c.args(line)...), &kit.Buffer{}, make(chan struct{})
 	cmd.Stdout, cmd.Stderr = io.MultiWriter(out, &harness.LineWatch{Line: at, Seen: seen}), out
 	go func() {
 		select {

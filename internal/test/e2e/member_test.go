@@ -19,6 +19,7 @@ import (
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/membership"
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/testbin"
 	"bfsd/internal/test/tier"
 )
@@ -68,9 +69,7 @@ func (c *changing) expect(epoch uint64, replicas int) (l membership.Listing) {
 func (c *changing) carry(homes ...string) (dir string) {
 	c.T.Helper()
 	dir = c.T.TempDir()
-	if out, err := exec.Command("cp", append([]string{"-a", "-t", dir, c.config()}, homes...)...).CombinedOutput(); err != nil {
-		c.T.Fatalf("%v: %s", err, out)
-	}
+	kit.Output(c.T, exec.Command("cp", append([]string{"-a", "-t", dir, c.config()}, homes...)...))
 	return dir
 }
 
@@ -133,9 +132,7 @@ func (c *changing) forwardToLoopback() {
 	c.T.Helper()
 	port := strconv.Itoa(harness.Port)
 	l, err := c.Network.Listen(c.T.Context(), net.JoinHostPort(c.Host(), port))
-	if err != nil {
-		c.T.Fatal(err)
-	}
+	kit.Must(c.T, err)
 	c.T.Cleanup(func() { l.Close() })
 	pass := func(to, from net.Conn) {
 		_, _ = io.Copy(to, from) // ends with either connection

@@ -19,6 +19,7 @@ import (
 
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kernelclient"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 	"bfsd/replica/config"
 )
@@ -42,14 +43,8 @@ type trap struct {
 
 func newSwitchboard(s *harness.Site, port int, server string) *switchboard {
 	s.T.Helper()
-	var l net.Listener
-	err := s.Network.Namespace().Do(func() (err error) {
-		l, err = new(net.ListenConfig).Listen(s.T.Context(), "tcp", s.Addr(port))
-		return err
-	})
-	if err != nil {
-		s.T.Fatal(err)
-	}
+	l, err := s.Network.Listen(s.T.Context(), s.Addr(port))
+	kit.Must(s.T, err)
 	s.T.Cleanup(func() { l.Close() })
 	b := &switchboard{site: s, server: server}
 	go func() {
@@ -154,9 +149,7 @@ func (b *switchboard) loseAnswer(t *testing.T, op nfsv4.NfsOpnum4, call func() e
 		defer b.mu.Unlock()
 		b.server = server
 	}()
-	if err := <-ended; err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, <-ended)
 }
 
 // A gateway or replica is killed when it has executed a call of Linux's client by version 4, before the answer arrives. Another machine

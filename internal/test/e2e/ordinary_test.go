@@ -11,6 +11,7 @@ import (
 
 	"bfsd/internal/fsop"
 	"bfsd/internal/test/kernelclient"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/prereq"
 	"bfsd/internal/test/tier"
 )
@@ -37,9 +38,7 @@ func (d desk) prints(script, want string) {
 func (d desk) number(script string) int {
 	d.t.Helper()
 	n, err := strconv.Atoi(d.sh(script))
-	if err != nil {
-		d.t.Fatal(err)
-	}
+	kit.Must(d.t, err)
 	return n
 }
 

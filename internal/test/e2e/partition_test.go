@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/netlab"
 	"bfsd/internal/test/tier"
 )
@@ -117,9 +118,7 @@ func (p partition) test(t *testing.T) {
 
 	before := c.ask()
 	without, err := p.cut(t.Context(), c, primary)
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	time.Sleep(p.lasts / 2)
 	then := c.ask()
 	time.Sleep(p.lasts / 2)
@@ -134,9 +133,7 @@ func (p partition) test(t *testing.T) {
 				id, then[id].Committed, now[id].Committed, newest)
 		}
 	}
-	if err := c.lab.Heal(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, c.lab.Heal(t.Context()))
 	caughtUp := c.awaitCaughtUp()
 	if caughtUp > catchUpMax {
 		t.Errorf("it took %v to catch up, longer than %v", caughtUp, catchUpMax)
@@ -147,15 +144,12 @@ func (p partition) test(t *testing.T) {
 	c.await("equal roots", agreed)
 
 	// Repeat it, and end the partition when no client is active: the replicas must synchronise without any request.
-	if _, err = p.cut(t.Context(), c, c.ask()[0].Primary); err != nil {
-		t.Fatal(err)
-	}
+	_, err = p.cut(t.Context(), c, c.ask()[0].Primary)
+	kit.Must(t, err)
 	quiet := startCopies(c.Site, guest, mnt, "errors", "quiet", rest())
 	time.Sleep(p.lasts)
 	m := quiet.stop()
-	if err := c.lab.Heal(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, c.lab.Heal(t.Context()))
 	equal := c.await("equal roots", agreed)
 
 	work.compare()

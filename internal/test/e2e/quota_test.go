@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"bfsd/internal/nfsclient"
+	"bfsd/internal/test/kit"
 	"bfsd/nfs/nfs3"
 )
 
@@ -19,19 +20,13 @@ func (c *cluster) limitFiles(addr string) {
 		c.T.Errorf("quota set says: %s", out)
 	}
 	client, err := nfsclient.Dial(c.T.Context(), addr)
-	if err != nil {
-		c.T.Fatal(err)
-	}
+	kit.Must(c.T, err)
 	defer client.Close()
 	root, err := client.Mount(c.T.Context(), "/")
-	if err != nil {
-		c.T.Fatal(err)
-	}
+	kit.Must(c.T, err)
 	open := uint32(0o777)
 	shared, err := client.Mkdir(c.T.Context(), root, "shared", nfs3.Sattr{Mode: &open})
-	if err != nil {
-		c.T.Fatal(err)
-	}
+	kit.Must(c.T, err)
 	made := 0
 	for ; err == nil && made <= most; made++ {
 		_, err = client.As(uid, uid).WriteFile(c.T.Context(), shared.Object, fmt.Sprint(made), []byte("of a user"), 0o644)

@@ -27,10 +27,9 @@ func killReplica(t testing.TB, dir string, id uint32) {
 func awaitCaughtUp(s *harness.Site, dir string, id uint32, within time.Duration) (seen []observe.Rejoin) {
 	s.T.Helper()
 	deadline := time.Now().Add(within)
-	poll := time.NewTicker(50 * time.Millisecond)
-	defer poll.Stop()
+	poll := time.Tick(50 * time.Millisecond)
 	for time.Now().Before(deadline) {
-		<-poll.C // no event comes from other processes
+		<-poll // no event comes from other processes
 		report := s.Status(dir)
 		r := report.Replicas[id]
 		if !r.Up {

@@ -20,6 +20,7 @@ import (
 	"bfsd/internal/membership"
 	"bfsd/internal/nfsclient"
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/prereq"
 	"bfsd/internal/test/tier"
 	"bfsd/nfs/nfs3"
@@ -34,26 +35,16 @@ var addressInConfig = regexp.MustCompile(`(?m)^((?:peer|nfs|status) = ')[0-9.]+:
 // copyReleased copies a released cluster, whose replicas get another address.
 func copyReleased(t testing.TB, released, dir, host string) {
 	t.Helper()
-	if err := os.CopyFS(dir, os.DirFS(released)); err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, os.CopyFS(dir, os.DirFS(released)))
 	err := filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
 		if err != nil || e.IsDir() {
 			return err
 		}
 		return os.Chmod(path, 0o600)
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	file := filepath.Join(dir, "cluster.toml")
-	toml, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(file, addressInConfig.ReplaceAll(toml, []byte("${1}"+host+":")), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	kit.Write(t, file, addressInConfig.ReplaceAllString(kit.Read(t, file), "${1}"+host+":"), 0o600)
 }
 
 // pythonBytes writes a string as Python writes bytes, without the b.
@@ -182,9 +173,7 @@ func (r release) file(t *testing.T, name string) string {
 func (r release) compareFiles(t *testing.T, c *nfsclient.Client, dir nfs3.FH, listing string) {
 	t.Helper()
 	attr, err := c.GetAttr(t.Context(), dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	want, got := strings.Split(r.file(t, listing), "\n"), list(t, c, dir, &attr.Attr, ".")
 	slices.Sort(want)
 	slices.Sort(got)
@@ -208,9 +197,7 @@ type snapshotList struct {
 func (r release) compareSnapshots(t *testing.T, c *nfsclient.Client, root nfs3.FH, listed string) {
 	t.Helper()
 	var want, got snapshotList
-	if err := errors.Join(json.Unmarshal([]byte(r.file(t, "snapshots.json")), &want), json.Unmarshal([]byte(listed), &got)); err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, json.Unmarshal([]byte(r.file(t, "snapshots.json")), &want), json.Unmarshal([]byte(listed), &got))
 	if diff := cmp.Diff(want, got); diff != "" || len(want.Snapshots) == 0 {
 		t.Errorf("the list of %d snapshots (-then +now):\n%s", len(want.Snapshots), diff)
 	}

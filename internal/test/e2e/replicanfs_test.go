@@ -9,6 +9,7 @@ import (
 	"bfsd/internal/doctor"
 	"bfsd/internal/nfsclient"
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 	"bfsd/nfs/nfs3"
 )
@@ -17,9 +18,7 @@ import (
 func (c *cluster) useFrom(dial func(context.Context, string) (net.Conn, error), addr, name string) error {
 	c.T.Helper()
 	conn, err := dial(c.T.Context(), addr)
-	if err != nil {
-		c.T.Fatal(err)
-	}
+	kit.Must(c.T, err)
 	client := nfsclient.New(conn).As(0, 0)
 	defer client.Close()
 	root, err := client.Mount(c.T.Context(), "/")

@@ -11,6 +11,7 @@ import (
 
 	"bfsd/internal/nfsclient"
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kit"
 	"bfsd/nfs/nfs3"
 	"bfsd/nfs/rpc"
 	"bfsd/nfs/xdr"
@@ -23,16 +24,14 @@ type cutWire struct {
 	front   net.Conn // to the client
 	back    net.Conn // to the server
 	wg      sync.WaitGroup
-	calls   harness.Buffer
+	calls   kit.Buffer
 	replies chan []byte
 }
 
 func newCutWire(t *testing.T, server string) *cutWire {
 	t.Helper()
 	back, err := net.Dial("tcp", server)
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	client, front := net.Pipe()
 	w := &cutWire{client: nfsclient.New(client).As(1000, 100), front: front, back: back, replies: make(chan []byte, 1)}
 	w.wg.Go(func() {
@@ -80,17 +79,13 @@ func readRecord(r io.Reader) ([]byte, error) {
 func exchange(t *testing.T, server string, call []byte) []byte {
 	t.Helper()
 	nc, err := net.Dial("tcp", server)
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	defer nc.Close()
 	if _, err := nc.Write(call); err != nil {
 		t.Fatal(err)
 	}
 	reply, err := readRecord(nc)
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	return reply
 }
 

@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -14,6 +14,7 @@ import (
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/fsop"
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 	"bfsd/nfs"
 	"bfsd/replica/client"
@@ -56,9 +57,7 @@ func floodWithCopies(t *testing.T, viewChangeTimeout time.Duration) (took time.D
 	root, user := harness.MountLibrary(t, addr)
 	create := func(name string, data []byte) fsop.Handle {
 		fh, err := user.WriteFile(t.Context(), root, name, data, 0o644)
-		if err != nil {
-			t.Fatal(err)
-		}
+		kit.Must(t, err)
 		h, _ := nfs.ParseHandle(fh, [8]byte(fh))
 		return h
 	}
@@ -105,21 +104,13 @@ func floodWithCopies(t *testing.T, viewChangeTimeout time.Duration) (took time.D
 func dialAs(t *testing.T, dir string, gateway wire.ClientID) *client.Client {
 	t.Helper()
 	cluster, err := config.Load(filepath.Join(dir, "cluster.toml"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	key, err := clusterdir.ReadKey(harness.KeyPath(dir, gateway), "")
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	keys, err := cluster.Keyring(key)
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	c, err := client.DialWith(cluster, keys, client.DialOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	t.Cleanup(c.Close)
 	return c
 }
@@ -127,14 +118,9 @@ func dialAs(t *testing.T, dir string, gateway wire.ClientID) *client.Client {
 // peakMemory is the most resident memory that a process has had, in bytes.
 func peakMemory(t *testing.T, pid int) int {
 	t.Helper()
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	if err != nil {
-		t.Fatal(err)
-	}
+	_, rest, _ := strings.Cut(kit.Read(t, fmt.Sprintf("/proc/%d/status", pid)), "VmHWM:")
 	var kib int
-	_, rest, _ := bytes.Cut(status, []byte("VmHWM:"))
-	if _, err := fmt.Sscan(string(rest), &kib); err != nil {
-		t.Fatal(err)
-	}
+	_, err := fmt.Sscan(rest, &kib)
+	kit.Must(t, err)
 	return kib << 10
 }

@@ -17,6 +17,7 @@ import (
 	"bfsd/fsstate"
 	"bfsd/internal/nfsclient"
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/testbin"
 	"bfsd/internal/test/tier"
 	"bfsd/nfs/nfs3"
@@ -43,26 +44,18 @@ type partialClient struct {
 func (c *cluster) startPartialClient(keyFile string) {
 	c.T.Helper()
 	identity, err := auth.ReadKeyFile(keyFile, nil)
-	if err != nil {
-		c.T.Fatal(err)
-	}
+	kit.Must(c.T, err)
 	keys, err := c.file().Keyring(identity)
-	if err != nil {
-		c.T.Fatal(err)
-	}
+	kit.Must(c.T, err)
 	links, err := transport.New(transport.Config{
 		Self: identity.Principal, Keys: keys, Peers: transport.Peers(c.file(), identity.Principal), Dial: c.Network.Dial,
 		Handler: func(wire.Principal, []byte) {}, Log: slog.New(slog.DiscardHandler),
 	})
-	if err != nil {
-		c.T.Fatal(err)
-	}
+	kit.Must(c.T, err)
 	links.Start()
 	client := &partialClient{id: wire.ClientID(identity.Principal.ID), keys: keys, links: links, n: c.file().N()}
 	numbers, err := wire.NumbersOf(keys.KeyNumber(client.id))
-	if err != nil {
-		c.T.Fatal(err)
-	}
+	kit.Must(c.T, err)
 	client.number = numbers.At(time.Now().UnixNano())
 	ctx, cancel := context.WithCancel(context.WithoutCancel(c.T.Context()))
 	var ended sync.WaitGroup
@@ -143,18 +136,15 @@ func (c *cluster) startSteadyWrites(t *testing.T) *steadyWrites {
 	t.Helper()
 	l := &steadyWrites{t: t, c: c.Library(c.Addr(harness.Port))}
 	root, err := l.c.Mount(t.Context(), "/")
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	const small, large = 64, 24 << 10 // large ones are not part of their proposals
 	for i, size := range []int{small, small, small, large} {
 		w := &steadyWriter{size: size, every: tier.Stretch(100*time.Millisecond, 10*time.Millisecond)}
 		if size == large {
 			w.every = max(w.every, 50*time.Millisecond)
 		}
-		if w.file, err = l.c.WriteFile(t.Context(), root, fmt.Sprint("steady-", i), nil, 0o644); err != nil {
-			t.Fatal(err)
-		}
+		w.file, err = l.c.WriteFile(t.Context(), root, fmt.Sprint("steady-", i), nil, 0o644)
+		kit.Must(t, err)
 		l.writers = append(l.writers, w)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
@@ -229,9 +219,7 @@ func (l *steadyWrites) stop() {
 	l.ended.Wait()
 	for i, w := range l.writers {
 		got, err := l.c.ReadFile(l.t.Context(), w.file)
-		if err != nil {
-			l.t.Fatal(err)
-		}
+		kit.Must(l.t, err)
 		var want []byte
 		for i := range w.calls {
 			want = append(want, w.record(i)...)

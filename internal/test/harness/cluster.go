@@ -12,7 +12,6 @@ import (
 	"syscall"
 	"testing"
 
-	"bfsd/internal/exit"
 	"bfsd/internal/test/kit"
 	"bfsd/replica/config"
 	"bfsd/replica/wire"
@@ -125,7 +124,5 @@ func (s *Site) ExportPolicy(dir, verb string, more ...string) (code int, stdout,
 func (s *Site) SetExports(dir, policy string) {
 	s.T.Helper()
 	file := kit.Write(s.T, filepath.Join(s.T.TempDir(), "policy.toml"), policy, 0o600)
-	if code, out, errs := s.ExportPolicy(dir, "set", file); code != exit.OK {
-		s.T.Fatalf("exit code %d: %s%s", code, out, errs)
-	}
+	s.Run("export-policy", "set", "--config", filepath.Join(dir, "cluster.toml"), file)
 }

@@ -12,11 +12,7 @@ func (s *Site) Guest() *kernelclient.Guest {
 	s.T.Helper()
 	g, err := s.Network.StartGuest(s.T.Context(), kernelclient.GuestOptions{Modules: []string{"nfsv4"}})
 	kit.Must(s.T, err)
-	s.T.Cleanup(func() {
-		if err := g.Close(); err != nil {
-			s.T.Error("closing the guest:", err)
-		}
-	})
+	s.T.Cleanup(func() { kit.Must(s.T, g.Close()) })
 	return g
 }
 

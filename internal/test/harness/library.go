@@ -24,9 +24,7 @@ func MountLibrary(t testing.TB, addr string) (nfs3.FH, *nfsclient.Client) {
 func (s *Site) MountLibrary(addr string) (nfs3.FH, *nfsclient.Client) {
 	s.T.Helper()
 	c := s.Library(addr)
-	ctx, cancel := context.WithTimeout(s.T.Context(), Patience)
-	defer cancel()
-	root, err := c.Mount(ctx, "/")
+	root, err := c.Mount(kit.Within(s.T, Patience), "/")
 	kit.Must(s.T, err)
 	return root, c
 }

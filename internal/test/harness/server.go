@@ -15,7 +15,7 @@ import (
 type Server struct {
 	site   *Site
 	Cmd    *exec.Cmd
-	Output *Buffer
+	Output *kit.Buffer
 	Ready  chan struct{} // it has printed "ready"
 	Ended  chan struct{}
 	Err    error
@@ -26,7 +26,7 @@ type Server struct {
 // Launch runs a bfsd process until the test ends.
 func (s *Site) Launch(cmd *exec.Cmd) *Server {
 	s.T.Helper()
-	srv := &Server{site: s, Cmd: cmd, Output: &Buffer{}, Ready: make(chan struct{}), Ended: make(chan struct{})}
+	srv := &Server{site: s, Cmd: cmd, Output: &kit.Buffer{}, Ready: make(chan struct{}), Ended: make(chan struct{})}
 	cmd.Stdout, cmd.Stderr = io.MultiWriter(srv.Output, &LineWatch{Line: "ready", Seen: srv.Ready}), srv.Output
 	cmd.WaitDelay = Patience // its children may keep its output open
 	if err := cmd.Start(); err != nil {
@@ -119,6 +119,3 @@ func (srv *Server) Kill() {
 	Receive(srv.site.T, "a killed process to end", srv.Ended)
 	srv.Err = nil // as it was told to
 }
-
-// Buffer is a buffer that a process writes while the test reads.
-type Buffer = kit.Buffer

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/netns"
 	"bfsd/internal/test/prereq"
 )
@@ -24,20 +25,12 @@ func newLab(t *testing.T, hosts int) (*Lab, []*Host) {
 	t.Helper()
 	prereq.Kernel(t, netns.Available())
 	l, err := New(t.Context(), netip.MustParsePrefix("10.7.0.1/24"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := l.Close(); err != nil {
-			t.Error("closing the lab:", err)
-		}
-	})
+	kit.Must(t, err)
+	t.Cleanup(func() { kit.Must(t, l.Close()) })
 	all := []*Host{l.Hub()}
 	for i := range hosts {
 		h, err := l.AddHost(t.Context(), netip.AddrFrom4([4]byte{10, 7, 0, byte(11 + i)}))
-		if err != nil {
-			t.Fatal(err)
-		}
+		kit.Must(t, err)
 		all = append(all, h)
 	}
 	return l, all
@@ -73,18 +66,14 @@ func (r *radio) hears(to, from *Host) bool {
 	if _, err := r.sockets[from].WriteTo([]byte(word), net.UDPAddrFromAddrPort(netip.AddrPortFrom(to.Address, 7))); err != nil {
 		r.t.Fatalf("%v sends to %v: %v", from.Address, to.Address, err)
 	}
-	if err := r.sockets[to].SetReadDeadline(time.Now().Add(lost)); err != nil {
-		r.t.Fatal(err)
-	}
+	kit.Must(r.t, r.sockets[to].SetReadDeadline(time.Now().Add(lost)))
 	buf := make([]byte, 64)
 	for {
 		n, _, err := r.sockets[to].ReadFrom(buf)
 		if errors.Is(err, os.ErrDeadlineExceeded) {
 			return false
 		}
-		if err != nil {
-			r.t.Fatal(err)
-		}
+		kit.Must(r.t, err)
 		if string(buf[:n]) == word {
 			return true
 		}

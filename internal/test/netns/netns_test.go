@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"testing"
 
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/prereq"
 )
 
@@ -11,14 +12,8 @@ func newNamespace(t *testing.T) *Namespace {
 	t.Helper()
 	prereq.Kernel(t, Available())
 	n, err := New(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := n.Close(); err != nil {
-			t.Error("closing the namespace:", err)
-		}
-	})
+	kit.Must(t, err)
+	t.Cleanup(func() { kit.Must(t, n.Close()) })
 	return n
 }
 

@@ -59,9 +59,7 @@ func startBfsd(t *testing.T) *server {
 	s := nfs.NewServer(nfs.NewLocal(fs, time.Now), nfs.Config{ClusterID: [8]byte{1}, Locks: &nfs.LockConfig{}, Log: slog.New(slog.DiscardHandler)})
 	addr := nfstest.Serve(t, s)
 	c, err := nfsclient.Dial(t.Context(), addr)
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	srv := mounted(t, "bfsd", c, c, "/")
 	srv.dial = func() (net.Conn, error) { return net.Dial("tcp", addr) }
 	return srv
@@ -72,48 +70,33 @@ func startKnfsd(t *testing.T, n *kernelclient.Network) *server {
 	t.Helper()
 	disk := filepath.Join(t.TempDir(), "disk")
 	// With ea_inode an extended attribute may be larger than a block.
-	if out, err := exec.Command("mkfs.ext4", "-q", "-O", "ea_inode,^has_journal", disk, "4G").CombinedOutput(); err != nil {
-		t.Fatalf("mkfs.ext4: %v: %s", err, out)
-	}
+	kit.Output(t, exec.Command("mkfs.ext4", "-q", "-O", "ea_inode,^has_journal", disk, "4G"))
 	g, err := n.StartGuest(t.Context(), kernelclient.GuestOptions{Kind: kernelclient.UML, Modules: []string{"nfsd", "loop"}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	script := kit.Read(t, scripts+"knfsd.sh")
 	const export = "/mnt/export"
-	var out bytes.Buffer
-	exit, err := g.Exec(t.Context(), kernelclient.Job{
+	_, err = g.Output(t.Context(), kernelclient.Job{
 		Args: []string{"sh", "-euc", script},
 		Env:  []string{"EXPORT=" + export, fmt.Sprintf("MOUNT_PORT=%d", mountPort), "DISK=" + disk, "VERSION=4"},
-	}, &out, &out)
-	if err != nil || exit != 0 {
-		t.Fatalf("the setup of knfsd failed with status %d, %v: %s", exit, err, &out)
-	}
+	})
+	kit.Must(t, err)
 	return connect(t, n, "knfsd", g.Address(), export)
 }
 
 func startGanesha(t *testing.T, n *kernelclient.Network) *server {
 	t.Helper()
 	export, config := t.TempDir(), filepath.Join(t.TempDir(), "ganesha.conf")
-	if err := os.Chmod(export, 0o755); err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, os.Chmod(export, 0o755))
 	var conf bytes.Buffer
 	err := template.Must(template.New("").Parse(kit.Read(t, scripts+"ganesha.conf"))).Execute(&conf, map[string]any{
 		"Port": nfsPort, "MountPort": mountPort, "Export": export, "FSAL": "VFS", "InodeBytes": 1 << 20, "Version": 4,
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(config, conf.Bytes(), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
+	kit.Must(t, os.WriteFile(config, conf.Bytes(), 0o600))
 	cmd := n.Command(context.WithoutCancel(t.Context()), "sh", "-euc", kit.Read(t, scripts+"ganesha.sh"), "ganesha", config)
 	cmd.SysProcAttr.Cloneflags |= syscall.CLONE_NEWNS | syscall.CLONE_NEWPID
 	cmd.SysProcAttr.Pdeathsig = syscall.SIGKILL // ends the whole process namespace
-	if err := n.Namespace().Do(cmd.Start); err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, n.Namespace().Do(cmd.Start))
 	t.Cleanup(func() {
 		_ = cmd.Process.Kill() // the intended end
 		_ = cmd.Wait()

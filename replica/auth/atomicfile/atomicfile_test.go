@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"bfsd/internal/test/kit"
 	"bfsd/replica/auth/atomicfile"
 )
 
@@ -57,23 +58,17 @@ func TestFailureLeavesNoTemporaryFile(t *testing.T) {
 func expectFile(t *testing.T, path, want string, perm fs.FileMode) {
 	t.Helper()
 	got, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	if string(got) != want {
 		t.Fatalf("%s holds %q, want %q", path, got, want)
 	}
 	fi, err := os.Stat(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	if fi.Mode().Perm() != perm {
 		t.Fatalf("%s has mode %o, want %o", path, fi.Mode().Perm(), perm)
 	}
 	entries, err := os.ReadDir(filepath.Dir(path))
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	if len(entries) != 1 {
 		t.Fatalf("the directory of %s has %v: a temporary file was left", path, entries)
 	}

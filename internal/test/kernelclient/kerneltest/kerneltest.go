@@ -21,10 +21,6 @@ func Network(t testing.TB, more ...func() error) *kernelclient.Network {
 	n, err := kernelclient.NewNetwork(t.Context())
 	kit.Must(t, err)
 	n.RequestTimeout = tier.Stretch(15*time.Minute, 3*time.Hour) // a request may be a whole test suite
-	t.Cleanup(func() {
-		if err := n.Close(); err != nil {
-			t.Error("closing the network:", err)
-		}
-	})
+	t.Cleanup(func() { kit.Must(t, n.Close()) })
 	return n
 }
