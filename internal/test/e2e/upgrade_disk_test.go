@@ -52,7 +52,7 @@ func (c *cluster) peakDuring(do func()) int64 {
 func TestAnUpgradeNeedsNoSecondCopy(t *testing.T) {
 	tier.Long(t)
 	takeTurn(t)
-	mib := tier.Stretch(32, 768)
+	mib := tier.Size(t, tier.Stretch(256, 768)) // a store may keep 64 MiB of obsolete tables
 	for commit := range releases {
 		t.Run(commit, func(t *testing.T) {
 			if commit != release03 {
@@ -76,13 +76,16 @@ func TestAnUpgradeNeedsNoSecondCopy(t *testing.T) {
 				harness.Await(t, "the new feature level", func() bool { return u.inForce() == [4]uint32{newest, newest, newest, newest} }, func() string { return fmt.Sprint(u.inForce()) })
 			})
 			load.stop()
-			load.compare()
+			// The earlier release's logs and compactions count in before, and could hide a copy.
+			if after := u.peakDuring(func() { load.compare() }); after >= 2*int64(mib) {
+				t.Errorf("%d MiB of files take %d MiB after the upgrade", mib, after)
+			}
 			u.bfsd("snapshot schedule --off") // a snapshot is a second copy
 			u.bfsd("snapshot delete --all --yes")
 			rewrite := u.peakDuring(func() { harness.Fill(t, c, root, mib) })
 			u.AwaitEqualRoots(u.dir)
 			t.Logf("%d MiB of files take up to %d MiB before the upgrade, %d during it, and %d while they are written again", mib, before, upgrade, rewrite)
-			if max(upgrade, rewrite) > before+max(int64(mib)/2, 32) { // a small store grows by some 20 MiB anyway
+			if max(upgrade, rewrite) > before+int64(mib)/2 {
 				t.Error("the store grows by more than half of its files")
 			}
 		})
