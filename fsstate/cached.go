@@ -1,13 +1,7 @@
 package fsstate
 
 import (
-	"math"
-	"slices"
-
-	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/fsstate/internal/posix"
-	"bfsd/internal/fsop"
 	"bfsd/internal/tree"
 )
 
@@ -53,86 +47,6 @@ func (s *Snapshot) Summaries(since *Snapshot, emit func(key, summary []byte) err
 	}
 	var key [tree.KeyLen]byte
 	return s.sealed().Summaries(before, func(k tree.Key, summary []byte) error { return emit(k.Append(key[:0]), summary) })
-}
-
-// Away reports whether an encoded operation needs pages or nodes that are not in memory. Unless whole is set, the digest of a large
-// result is enough.
-func (fs *FS) Away(op []byte, whole bool) bool {
-	if fs.tree.Reader().AllPages() {
-		return false
-	}
-	away := false
-	return fs.tree.Reader().Waits(func(r tree.Reader) {
-		v := fs.state.reader(r)
-		away = slices.ContainsFunc(v.needs(op, whole), func(pages [2]tree.Key) bool { return v.Away(pages[0], pages[1]) })
-	}) || away
-}
-
-// Fetch reads the pages that an operation needs into memory. If that fails, the operation will find out.
-func (s *Snapshot) Fetch(op []byte) { s.fetch(op, true) }
-
-// FetchDigests is Fetch if the digest of a large result is enough.
-func (s *Snapshot) FetchDigests(op []byte) { s.fetch(op, false) }
-
-func (s *Snapshot) fetch(op []byte, whole bool) {
-	defer func() {
-		if err := recover(); err != nil {
-			if _, lost := err.(*LostPageError); !lost {
-				panic(err)
-			}
-		}
-	}()
-	v := s.view()
-	for _, pages := range v.needs(op, whole) {
-		v.Scan(pages[0], pages[1], func(tree.Key, []byte) bool { return true })
-	}
-}
-
-// needs returns the ranges of pages whose content an operation needs: all that it reads, those that it changes in part, and those
-// that it moves to a layer. It reads the nodes on the way there.
-func (v reader) needs(op []byte, whole bool) (ranges [][2]tree.Key) {
-	_, op = v.arrived(op)
-	o, err := DecodeOp(op)
-	if err != nil {
-		return nil
-	}
-	v.touch(o)
-	switch a := o.Args.(type) {
-	case *Read:
-		return v.needsToRead(&o.Cred, a, whole)
-	case *CopyRange:
-		return v.needsToCopy(a)
-	case *GetXattr:
-		var n inodes.Inode
-		if in, h := v.viewOf(a.Object); in.Load(h, &n) == OK {
-			return in.NeedsOfXattr(&n, a.Name)
-		}
-	}
-	return v.NeedsToChange(o)
-}
-
-func (v reader) needsToRead(c *Cred, a *Read, whole bool) (ranges [][2]tree.Key) {
-	if v.inPast(a) {
-		return v.needsPast(a)
-	}
-	if _, count := posix.BeginRead(v.View, c, a); count > 0 && (whole || a.Offset%PageSize != 0 || v.readPaged(c, a, false, nil) == nil) {
-		last := a.Offset + uint64(count) - 1
-		ranges = append(ranges, [2]tree.Key{layout.PageKey(a.Object.Ino, a.Offset/PageSize), layout.PageKey(a.Object.Ino, last/PageSize)})
-	}
-	return ranges
-}
-
-// needsPast is needs for a Read in a snapshot, whose pages may lie in several layers.
-func (v reader) needsPast(a *Read) (ranges [][2]tree.Key) {
-	in, h, s := v.enter(a.Object)
-	if s != OK || in.Past == nil || a.Count == 0 || a.Offset > fsop.SizeMax {
-		return nil
-	}
-	in.Locate(layout.PageKey(h.Ino, a.Offset/PageSize), layout.PageKey(h.Ino, (a.Offset+uint64(a.Count)-1)/PageSize), math.MaxInt, func(_ uint64, at tree.Key) bool {
-		ranges = inodes.AppendKey(ranges, at)
-		return true
-	})
-	return ranges
 }
 
 type pageStore struct{ of PageStore }

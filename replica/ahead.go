@@ -1,82 +1,124 @@
 package replica
 
 import (
-	"bfsd/replica/auth"
+	"slices"
+
+	"bfsd/internal/tree"
 	"bfsd/replica/pbft"
 	"bfsd/replica/wire"
 )
 
-// The event loop must not wait for a disk. So before the core sees a read whose pages have left memory, these are read in the
-// background: to the core, the request just arrives later. Requests that change a part of such a page are not held up, as agreement
-// takes longer than a good disk. In the rare case that a page is still missing, or has left memory again, the loop reads it.
+// The event loop must not wait for a disk, and only an operation knows what it will read. So the
+// loop tries each one with what is in memory. A batch that lacks something is undone, and rehearsed
+// on forks in the background, which loads its pages. A read is answered from its fork (reads.go).
 
-// ahead knows for which slots of clients pages are being read, and the slot's read that waits for that, if any. A client waits for
-// the answer before it uses a slot again, so there is one at a time.
-type ahead map[clientSlot]auth.Verified
+// effort is how a cold operation runs next. Each one follows if the one before was not enough.
+type effort int
+
+const (
+	// inParallel rehearses each request by itself, and repairs nothing.
+	inParallel effort = iota
+	// inOrder serves requests that depend on each other, and fetches pages that the disk has lost.
+	inOrder
+	// onLoop lets the loop wait: the pages do not fit into memory together, or cannot be had.
+	onLoop
+)
+
+// rehearsalsMax is the number of running rehearsals from which on none begins for a later batch.
+const rehearsalsMax = 64
+
+// ahead is what the driver knows about rehearsals. The loop owns it.
+type ahead struct {
+	effort  effort // for the next batch
+	running map[*wire.Request]bool
+	newest  map[clientSlot]uint64 // the number of the last request that was rehearsed
+}
 
 type clientSlot struct {
 	client wire.ClientID
 	slot   wire.Slot
 }
 
-// awaitPages begins to read the pages that a message's requests need. It reports whether the message will come again after that.
-func (d *Driver) awaitPages(v auth.Verified) bool {
-	if d.fetching {
-		return false
+// executeNext executes the batch that is due, if its pages are in memory, and otherwise loads them.
+// It leaves an event for the core if it has executed one.
+func (d *Driver) executeNext() {
+	e, ok := d.core.Next()
+	if !ok || !d.rules.follow(d, e.Choice) {
+		return
 	}
-	switch m := v.Message().(type) {
-	case *wire.Request:
-		if m.ReadOnly() {
-			return d.fetchPages(m, v)
-		}
-		d.fetchPages(m, auth.Verified{})
-	case *wire.PrePrepare:
-		for i, r := range m.Requests() {
-			if r != nil && v.Authentic(i) { // a faulty primary can invent others
-				d.fetchPages(r, auth.Verified{})
-			}
+	switch a := &d.ahead; {
+	case slices.ContainsFunc(e.Requests, func(r *wire.Request) bool { return a.running[r] }):
+	case d.execute(e, a.effort):
+		a.effort = inParallel
+		d.pending = append(d.pending, pbft.Proceed{Seq: e.Seq})
+		return
+	case a.effort == inParallel:
+		a.effort = inOrder
+		for _, r := range e.Requests {
+			d.rehearse(inParallel, e.Choice, r)
 		}
 	default:
+		a.effort = onLoop
+		d.rehearse(inOrder, e.Choice, e.Requests...)
 	}
-	return false
+	// Cold requests rarely come alone, and would otherwise wait for the disk one after the other.
+	for r, choice := range d.core.Upcoming() {
+		if len(d.ahead.running) >= rehearsalsMax || d.service.ChoiceRules(choice) > d.service.SupportedRules() {
+			break
+		}
+		if d.ahead.newest[clientSlot{r.Client, r.Slot}] < r.Number {
+			d.rehearse(inParallel, choice, r)
+		}
+	}
 }
 
-// fetchPages reads the pages that a request needs, and then handles the message read, if it is one. The result of any other request
-// becomes part of the state, and so needs whole pages on all replicas.
-func (d *Driver) fetchPages(r *wire.Request, read auth.Verified) bool {
-	if int64(r.Slot) >= int64(d.slots) {
-		return false // the core refuses it
+func (d *Driver) rehearse(with effort, choice []byte, requests ...*wire.Request) {
+	for _, r := range requests {
+		d.ahead.running[r], d.ahead.newest[clientSlot{r.Client, r.Slot}] = true, r.Number
 	}
-	at := clientSlot{r.Client, r.Slot}
-	if _, busy := d.ahead[at]; busy {
-		if read.Message() != nil {
-			d.ahead[at] = read
+	d.inBackground(with, requests, func(fork PagedService) {
+		for _, r := range requests {
+			fork.ExecutePaged(r.Client, r.Op, r.Pages(), choice)
 		}
-		return true
-	}
-	whole := read.Message() == nil || r.Full() || r.Replier == d.self
-	if !d.service.Away(r.Op, whole) {
+	}, func() {
+		for _, r := range requests {
+			delete(d.ahead.running, r)
+		}
+		d.drain()
+	})
+}
+
+// try runs requests on the service, unless they need its disk. They may then have run in part.
+// Without whole, the digest of a large result is enough.
+func (d *Driver) try(with effort, requests []*wire.Request, whole bool, run func()) (done bool) {
+	switch s := d.service.offers(); {
+	case with == onLoop || d.replaying:
+	case s.forks != nil:
+		return s.forks.Try(run)
+	case s.cached != nil && slices.ContainsFunc(requests, func(r *wire.Request) bool { return s.cached.Away(r.Op, whole) }):
 		return false
 	}
-	fetch := d.service.Fetch
-	if !whole {
-		fetch = d.service.FetchDigests
-	}
-	d.ahead[at] = read
-	state := d.service.Snapshot()
-	d.machine.LoadPages(func() {
-		fetch(state, r.Op)
-		state.Release()
-	}, func() {
-		next := d.ahead[at]
-		delete(d.ahead, at)
-		switch next.Message() {
-		case nil:
-		case read.Message():
-			d.Step(pbft.Received{Message: next})
-		default: // a newer one, which may need other pages
-			d.Receive(next)
-		}
-	})
+	run()
 	return true
+}
+
+// inBackground runs requests on a fork of the current state, and then calls done on the loop. run
+// ends early at a lost page. A service without forks only fetches the requests' pages.
+func (d *Driver) inBackground(with effort, requests []*wire.Request, run func(fork PagedService), done func()) {
+	s := d.service.offers()
+	if s.forks == nil {
+		state := d.service.Snapshot()
+		d.machine.LoadPages(func() {
+			for _, r := range requests {
+				s.cached.Fetch(state, r.Op)
+			}
+			state.Release()
+		}, done)
+		return
+	}
+	fork := s.forks.Fork(with == inOrder)
+	d.machine.LoadPages(func() {
+		defer tree.CatchLoss(new(error))
+		run(fork)
+	}, done)
 }

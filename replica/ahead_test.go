@@ -2,21 +2,23 @@ package replica
 
 import (
 	"log/slog"
+	"slices"
 	"testing"
 
 	"bfsd/replica/auth"
 	"bfsd/replica/auth/authtest"
 	"bfsd/replica/pbft"
+	"bfsd/replica/transfer"
 	"bfsd/replica/wire"
 )
 
-// aheadMachine keeps replies, proposals, and what it is to load.
+// aheadMachine keeps replies, and what it is to load.
 type aheadMachine struct {
 	Machine
 	replies []*wire.Reply
 	loads   []func()
 
-	proposals int
+	readings int
 }
 
 func (*aheadMachine) Now() int64                       { return 1e9 }
@@ -30,55 +32,142 @@ func (*aheadMachine) Release(Snapshot)                 {}
 func (m *aheadMachine) Send(_ wire.Principal, msg wire.Message) {
 	if r, ok := msg.(*wire.Reply); ok {
 		m.replies = append(m.replies, r)
+	} else if msg.Kind() == wire.KindReading {
+		m.readings++
 	}
 }
 
-func (m *aheadMachine) Broadcast(v auth.Verified) {
-	if v.Message().Kind() == wire.KindPrePrepare {
-		m.proposals++
-	}
-}
+func (*aheadMachine) Broadcast(auth.Verified) {}
 
 func (m *aheadMachine) LoadPages(load, done func()) {
 	m.loads = append(m.loads, func() { load(); done() })
 }
 
-// A read whose pages are on the disk does not keep the event loop from anything else. A write does not even wait itself.
-func TestTheLoopDoesNotWaitForPages(t *testing.T) {
-	keys := authtest.New(t, 4, 7, 8)
-	m := &aheadMachine{}
-	service := &coldToy{Toy: NewToy()}
-	d, err := NewDriver(DriverConfig{
-		Core:    pbft.Config{F: 1, Clients: []wire.ClientID{7, 8}, Propose: service.Propose, Check: service.Check},
-		Service: service, Machine: m, Verifier: keys.Verifier(authtest.Replica(0)), Unfollow: true, Log: slog.New(slog.DiscardHandler),
+// coldToy is a service whose state is not in memory until it is fetched.
+type coldToy struct {
+	*Toy
+	fetched bool
+	whole   []bool // what Away got
+}
+
+func (*coldToy) CachePages(PageStore, uint64) {}
+func (*coldToy) Stored(Snapshot)              {}
+func (s *coldToy) Fetch(Snapshot, []byte)     { s.fetched = true }
+
+func (s *coldToy) Away(_ []byte, whole bool) bool {
+	s.whole = append(s.whole, whole)
+	return !s.fetched
+}
+
+func (*coldToy) Summaries(_, _ Snapshot, _ func(key, summary []byte) error) error { return nil }
+
+func (*coldToy) KeyAt(Snapshot, uint64) []byte { return nil }
+
+func (*coldToy) Path(Snapshot, []byte) []wire.Digest { return nil }
+
+func (*coldToy) Between(_ Snapshot, _, _ []byte, _ func(key, value []byte) error) error { return nil }
+
+func (s *coldToy) RestoreSince(_ Snapshot, root wire.Digest, fetch transfer.Fetch, kept func(uint64), each func(key, value []byte) error) error {
+	return s.Restore(root, fetch, kept, each)
+}
+
+func (s *coldToy) LoadStored(_, pairs Pairs) error { return s.Load(pairs) }
+
+// coldBackup is replica 1 with a cold service, and with the clients 7 and 8.
+type coldBackup struct {
+	aheadMachine
+	driver *Driver
+	toy    *coldToy
+	keys   *authtest.Cluster
+}
+
+func newColdBackup(t *testing.T) *coldBackup {
+	b := &coldBackup{toy: &coldToy{Toy: NewToy()}, keys: authtest.New(t, 4, 7, 8)}
+	var err error
+	b.driver, err = NewDriver(DriverConfig{
+		Core:    pbft.Config{ID: 1, F: 1, Slots: 40, Clients: []wire.ClientID{7, 8}, Propose: b.toy.Propose, Check: b.toy.Check},
+		Service: b.toy, Machine: b, Verifier: b.keys.Verifier(authtest.Replica(1)), Unfollow: true, Log: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	d.Begin()
-	for id := range wire.ReplicaID(3) { // so that it knows that its state is as new as theirs
-		from := authtest.Replica(id + 1)
-		d.Receive(keys.Verified(from, from, authtest.Replica(0), &wire.Status{Replica: id + 1, Active: true}))
+	b.driver.Begin()
+	for _, id := range []wire.ReplicaID{0, 2, 3} { // so that it knows that its state is as new as theirs
+		b.hear(authtest.Replica(id), &wire.Status{Replica: id, Active: true})
 	}
-	send := func(c wire.ClientID, number uint64, flags wire.Flags, op string) {
-		r := keys.Request(c, 0, number, flags, 0, []byte(op))
-		d.Receive(keys.Verified(authtest.Client(c), authtest.Client(c), authtest.Replica(0), r))
+	return b
+}
+
+func (b *coldBackup) hear(from wire.Principal, m wire.Message) {
+	b.driver.Receive(b.keys.Verified(from, from, authtest.Replica(1), m))
+}
+
+func (b *coldBackup) read(c wire.ClientID, slot wire.Slot, number uint64) {
+	b.hear(authtest.Client(c), b.keys.Request(c, slot, number, wire.FlagReadOnly, 3, []byte("?")))
+}
+
+// propose sends a batch, and the vote that makes it prepare if wanted.
+func (b *coldBackup) propose(seq wire.Seq, prepared bool, r *wire.Request) {
+	m := wire.NewPrePrepare(0, seq, 0, b.toy.Propose(b.Now()), []*wire.Request{r}, []bool{true})
+	if b.hear(authtest.Replica(0), m); prepared {
+		b.hear(authtest.Replica(2), &wire.Prepare{Seq: seq, Digest: m.BatchDigest(), Replica: 2})
 	}
-	send(7, 1, wire.FlagReadOnly, "?")
-	send(7, 2, wire.FlagReadOnly, "?")
-	if len(m.replies) > 0 || len(m.loads) != 1 {
-		t.Fatalf("%d replies and %d loads, want one load for a slot", len(m.replies), len(m.loads))
+}
+
+func TestARepeatedReadAddsNoLoad(t *testing.T) {
+	b := newColdBackup(t)
+	for _, number := range []uint64{1, 1, 2} {
+		b.read(7, 0, number)
 	}
-	send(8, 1, 0, "a change")
-	if m.proposals != 1 || len(m.loads) != 2 {
-		t.Fatalf("%d proposals and %d loads, want a proposal of the change", m.proposals, len(m.loads))
+	if len(b.replies) > 0 || len(b.loads) != 1 || b.readings != 3 {
+		t.Fatalf("%d replies, %d loads and %d READINGs, want one load, and a READING for each request", len(b.replies), len(b.loads), b.readings)
 	}
-	m.loads[0]()
-	if len(m.replies) != 1 || m.replies[0].Number != 2 || string(m.replies[0].Result) != "0" {
-		t.Fatalf("%d replies, want one to the last read of the slot", len(m.replies))
+	b.loads[0]()
+	if len(b.replies) != 1 || b.replies[0].Number != 2 || string(b.replies[0].Result) != "0" || len(b.driver.reads) != 0 {
+		t.Errorf("%d replies, and %d clients still wait; want one reply to the slot's last read", len(b.replies), len(b.driver.reads))
 	}
-	m.loads[1]()
-	if len(d.ahead) != 0 {
-		t.Errorf("%d slots still wait", len(d.ahead))
+}
+
+func TestClientsShareTheDisk(t *testing.T) {
+	b := newColdBackup(t)
+	for client, want := range []int{coldReadsMax, coldReadsMax + coldReadsMax/2} {
+		for slot := range wire.Slot(50) { // ten are invalid
+			b.read(wire.ClientID(7+client), slot, 1)
+		}
+		if len(b.loads) != want {
+			t.Fatalf("%d clients have %d reads under way, want %d", client+1, len(b.loads), want)
+		}
+	}
+	for _, load := range b.loads {
+		load()
+	}
+	if len(b.replies) != 80 {
+		t.Errorf("%d of 80 reads are answered", len(b.replies))
+	}
+}
+
+// Later batches load their pages meanwhile, except for requests that a faulty primary has invented.
+func TestAColdBatchWaitsOutsideTheLoop(t *testing.T) {
+	b := newColdBackup(t)
+	b.propose(1, true, b.keys.Request(7, 0, 1, 0, 0, []byte("one")))
+	b.propose(2, true, b.keys.Request(8, 0, 1, 0, 0, []byte("two")))
+	b.propose(3, false, wire.NewRequest(8, 1, 1, 0, 0, []byte("forged")))
+	if executed := b.driver.Info().Executed; executed > 0 || len(b.loads) != 2 {
+		t.Fatalf("%d batches have executed and %d load their pages, want 0 and 2", executed, len(b.loads))
+	}
+	b.loads[1]()
+	b.loads[0]()
+	if len(b.replies) != 2 || b.replies[0].Client != 7 || len(b.loads) != 2 {
+		t.Errorf("%d replies after %d loads, want two in the batches' order", len(b.replies), len(b.loads))
+	}
+}
+
+// The result of an ordered read becomes part of the state, so all replicas need its pages, not only
+// the one that sends it.
+func TestAnOrderedReadNeedsWholePages(t *testing.T) {
+	b := newColdBackup(t)
+	b.propose(1, true, b.keys.Request(7, 0, 1, 0, 3, []byte("?")))
+	if b.read(8, 0, 1); !slices.Equal(b.toy.whole, []bool{true, false}) {
+		t.Errorf("whole pages are needed by an ordered read, and by one that replica 3 answers: %v, want [true false]", b.toy.whole)
 	}
 }

@@ -18,8 +18,6 @@ type fullService interface {
 	EpochService
 	MemberService
 	RuledService
-	pageFetcher
-	digestFetcher
 	placer
 	offers() offers
 }
@@ -30,6 +28,7 @@ type offers struct {
 
 	cached CachedService // nil: no page can leave memory
 	trees  TreeService   // nil: the store can have no index
+	forks  forker        // nil: cached says what an operation needs
 }
 
 // memberLister is what MemberService adds to KeyedService.
@@ -38,16 +37,13 @@ type memberLister interface {
 	Members() []config.Client
 }
 
-// pageFetcher is the driver's part of CachedService.
-type pageFetcher interface {
-	Away(op []byte, whole bool) bool
-	Fetch(s Snapshot, op []byte)
-}
-
-// digestFetcher is a CachedService whose digests of pages may leave memory, too.
-type digestFetcher interface {
-	// FetchDigests is Fetch if the digest of the result is enough.
-	FetchDigests(s Snapshot, op []byte)
+// forker is a service whose operations find out by themselves which pages they need (ahead.go).
+type forker interface {
+	// Try stops run at the first page that is not in memory. A stopped change must be rolled back.
+	Try(run func()) (done bool)
+	// Fork returns a copy for another goroutine, in O(1). What it reads is in memory for both. Only
+	// with repair does it ask other replicas for lost pages.
+	Fork(repair bool) PagedService
 }
 
 // placer is a Service that knows a key on the way to a node for which its Restore waits.
@@ -71,8 +67,6 @@ type parts struct {
 	KeyedService
 	RuledService
 	memberLister
-	pageFetcher
-	digestFetcher
 	placer
 }
 
@@ -84,7 +78,8 @@ func withDefaults(s Service) fullService {
 	c := &completed{Service: s}
 	c.own.cached, _ = s.(CachedService)
 	c.own.trees, _ = s.(TreeService)
-	d := defaults{s, c.own.cached}
+	c.own.forks, _ = s.(forker)
+	d := defaults{s}
 	c.PagedService, _ = part[PagedService](s, d)
 	c.FollowedService, c.own.effects = part[FollowedService](s, d)
 	c.ElidingService, c.own.eliding = part[ElidingService](s, d)
@@ -93,8 +88,6 @@ func withDefaults(s Service) fullService {
 	c.KeyedService, c.own.keys = part[KeyedService](s, d)
 	c.RuledService, c.own.rules = part[RuledService](s, d)
 	c.memberLister, _ = part[MemberService](s, d)
-	c.pageFetcher, _ = part[pageFetcher](c.own.cached, d)
-	c.digestFetcher, _ = part[digestFetcher](c.own.cached, d)
 	c.placer, _ = part[placer](s, d)
 	return c
 }
@@ -109,10 +102,7 @@ func part[T any](s Service, fallback T) (_ T, own bool) {
 
 // defaults describe a service with its whole state in memory, the configured clients and keys, and
 // no feature levels.
-type defaults struct {
-	Service
-	cached CachedService // may be nil
-}
+type defaults struct{ Service }
 
 func (d defaults) ExecutePaged(c wire.ClientID, op []byte, _ wire.Pages, choice []byte) []byte {
 	return d.Execute(c, op, choice)
@@ -121,12 +111,6 @@ func (d defaults) ExecutePaged(c wire.ClientID, op []byte, _ wire.Pages, choice 
 func (d defaults) QueryPaged(c wire.ClientID, op []byte, _ bool, _ []byte) (wire.Result, bool) {
 	b, ok := d.Query(c, op)
 	return wire.NewResult(b), ok
-}
-
-func (d defaults) FetchDigests(s Snapshot, op []byte) {
-	if d.cached != nil {
-		d.cached.Fetch(s, op)
-	}
 }
 
 func (defaults) Effects(bool) (promise.Extent, []byte) {
@@ -147,6 +131,4 @@ func (defaults) Rules() uint32                          { return 0 }
 func (defaults) SupportedRules() uint32                 { return 0 }
 func (defaults) AllowRules(_, _ uint32)                 {}
 func (defaults) ChoiceRules([]byte) uint32              { return 0 }
-func (defaults) Away([]byte, bool) bool                 { return false }
-func (defaults) Fetch(Snapshot, []byte)                 {}
 func (defaults) Place(wire.Digest) []byte               { return nil }

@@ -21,7 +21,7 @@ type Driver struct {
 	core     *pbft.Core
 	service  fullService
 	ahead    ahead
-	slots    int // of each client
+	reads    map[wire.ClientID]*coldReads
 	machine  Machine
 	verifier *auth.Verifier
 	log      *slog.Logger
@@ -32,12 +32,14 @@ type Driver struct {
 	undos     undos
 	states    *transfer.States[Snapshot]
 	fetching  bool // a state transfer is replacing the service's state
+	replaying bool // Begin is executing the log, and may wait for the disk
 
 	Old      uint64 // of the next Tick: see pbft.Tick
 	Unsynced int64  // the same
 
 	effects      pbft.Effects
 	pending      []pbft.Event
+	outcome      outcome
 	resultBuffer []byte // for the next large result: see reuse
 }
 
@@ -109,7 +111,7 @@ type DriverConfig struct {
 func NewDriver(c DriverConfig) (*Driver, error) {
 	c.Core.Defaults()
 	s := withDefaults(c.Service)
-	c.Core.Work = s.Work
+	c.Core.Work, c.Core.Gated = s.Work, true
 	if s.offers().eliding {
 		c.Core.KeptResultBytes = s.KeptResultBytes()
 	}
@@ -121,7 +123,8 @@ func NewDriver(c DriverConfig) (*Driver, error) {
 	}
 	d := &Driver{
 		self: c.Core.ID, core: pbft.New(c.Core, c.Recovered), service: s, machine: c.Machine, verifier: c.Verifier, log: c.Log,
-		states: transfer.NewStates(c.Stable), ahead: ahead{}, slots: c.Core.Slots, sealer: newSealer(c),
+		states: transfer.NewStates(c.Stable), sealer: newSealer(c), reads: map[wire.ClientID]*coldReads{},
+		ahead: ahead{running: map[*wire.Request]bool{}, newest: map[clientSlot]uint64{}},
 	}
 	d.rules = newRules(d, c)
 	d.followers.init(d, c.Term, c.Unfollow)
@@ -131,7 +134,9 @@ func NewDriver(c DriverConfig) (*Driver, error) {
 // Begin executes the log.
 func (d *Driver) Begin() {
 	d.followers.begin()
+	d.replaying = true
 	d.Step(pbft.Tick{})
+	d.replaying = false
 	d.followers.replaced(d.core.Info().Executed)
 }
 
@@ -151,9 +156,7 @@ func (d *Driver) Receive(v auth.Verified) {
 	case *wire.Seal:
 		d.sealer.hear(d, m)
 	default:
-		if !d.awaitPages(v) {
-			d.Step(pbft.Received{Message: v})
-		}
+		d.Step(pbft.Received{Message: v})
 	}
 }
 
@@ -207,7 +210,17 @@ func (d *Driver) States() *transfer.States[Snapshot] { return d.states }
 // (pbft.Executed documents the order).
 func (d *Driver) Step(ev pbft.Event) {
 	d.pending = append(d.pending, ev)
-	for i := 0; i < len(d.pending); i++ {
+	d.drain()
+}
+
+// drain handles the pending events, and executes batches whenever there are none.
+func (d *Driver) drain() {
+	for i := 0; ; i++ {
+		if i == len(d.pending) {
+			if d.executeNext(); i == len(d.pending) {
+				break
+			}
+		}
 		d.effects = d.effects[:0]
 		d.core.Step(d.machine.Now(), d.pending[i], &d.effects)
 		d.pending[i] = nil
@@ -233,7 +246,7 @@ func (d *Driver) apply(e pbft.Effect) {
 	case pbft.Reply:
 		d.followers.reply(e.Reply)
 	case pbft.Execute:
-		d.execute(e)
+		d.executed(e)
 	case pbft.Query:
 		d.pending = append(d.pending, d.answer(e))
 	case pbft.Committed:

@@ -41,15 +41,12 @@ type epochNode struct {
 	fetch  *fetcher
 	repair *repair.Fetcher
 	giving *transfer.Giver
-	loads  *eventloop.Pool // reads pages, and follows the chain
+	loads  sync.WaitGroup // jobs that read pages or follow the chain; they end once the loop has
 
 	stopping sync.Once
 	stopped  chan struct{} // closed when the loop has ended
 	replaced chan struct{} // closed when the node is in a later epoch
 }
-
-// loadersMost is how many reads a disk gets at a time from the service. Solid-state disks are faster with several.
-const loadersMost = 16
 
 // messagesPerTurn bounds the messages handled before the loop reads the clock and flushes the outbox.
 const messagesPerTurn = 128
@@ -171,7 +168,6 @@ func (e *epochNode) startJobs() {
 	e.keys.links = e.net.links
 	e.keys.admitMembers()
 	e.calls = eventloop.NewCalls(e.stopped)
-	e.loads = eventloop.NewPool(e.calls, loadersMost)
 	e.net.out = outbox.New(e.disk.store, e.net.send, e.storeFailed, e.disk.watchSync)
 	e.fetch = &fetcher{incarnation: e.incarnation, driver: e.driver, calls: e.calls, net: e.net, disk: e.disk, worker: e.worker}
 	e.giving = transfer.NewGiver((&giver{incarnation: e.incarnation, net: e.net, states: states, start: e.cluster.Epoch.Start()}).giveState)

@@ -1,34 +1,64 @@
 package replica
 
 import (
+	"fmt"
+	"slices"
+
 	"bfsd/replica/pbft"
 	"bfsd/replica/wire"
 )
 
-// execute runs a batch and stores the replies in the replicated state.
-func (d *Driver) execute(e pbft.Execute) {
-	if !d.rules.follow(d, e.Choice) {
-		return
+// outcome is what a batch has done, from its execution until the core's Execute in the next Step.
+type outcome struct {
+	of      pbft.Execute
+	results [][]byte
+	refused []wire.ClientID
+}
+
+// execute runs a batch and stores the replies in the replicated state. If the batch needs the disk,
+// it returns false and leaves the state as it was. Read leases may then have been recalled early.
+func (d *Driver) execute(e pbft.Execute, with effort) (done bool) {
+	if len(e.Requests) == 0 {
+		return true
 	}
-	if e.Tentative {
-		d.undos.keep(e.Seq-1, d.service)
-	}
-	results := make([][]byte, len(e.Requests))
-	for i, r := range e.Requests {
-		var refused bool
-		if results[i], refused = d.perform(r, e.Choice); refused {
-			d.machine.RefusedKey(r.Client)
-		} else {
-			d.followers.executed(r, i, e.Seq)
+	before := d.service.Snapshot()
+	o := outcome{of: e, results: make([][]byte, len(e.Requests))}
+	done = d.try(with, e.Requests, true, func() {
+		for i, r := range e.Requests {
+			var refused bool
+			if o.results[i], refused = d.perform(r, e.Choice); refused {
+				o.refused = append(o.refused, r.Client)
+			} else {
+				d.followers.executed(r, i, e.Seq)
+			}
+			d.service.SetReply(r.Client, r.Slot, r.Number, o.results[i])
 		}
-		d.service.SetReply(r.Client, r.Slot, r.Number, results[i])
+		d.outcome = o
+	})
+	if !done {
+		d.service.Rollback(before)
+	}
+	if !done || !e.Tentative || !d.undos.keep(e.Seq-1, before) {
+		before.Release()
+	}
+	return done
+}
+
+// executed answers the core's Execute with the outcome.
+func (d *Driver) executed(e pbft.Execute) {
+	o := d.outcome
+	if d.outcome = (outcome{}); o.of.Seq != e.Seq || o.of.Tentative != e.Tentative || !slices.Equal(o.of.Requests, e.Requests) {
+		panic(fmt.Sprintf("replica: the core executes %d requests of batch %d, and the service has run %d of batch %d", len(e.Requests), e.Seq, len(o.results), o.of.Seq))
+	}
+	for _, c := range o.refused {
+		d.machine.RefusedKey(c)
 	}
 	if d.service.Ending() != nil {
 		d.followers.replaced(e.Seq) // the SEAL waits for the end of all promises
 	}
 	d.machine.Installed(false)
-	d.machine.Executed(&e, results)
-	d.pending = append(d.pending, pbft.Executed{ID: e.ID, Results: results})
+	d.machine.Executed(&e, o.results)
+	d.pending = append(d.pending, pbft.Executed{ID: e.ID, Results: o.results})
 }
 
 // perform executes a request, unless it was made with a key that is no longer in force.
@@ -43,52 +73,4 @@ func (d *Driver) perform(r *wire.Request, choice []byte) (result []byte, refused
 func (d *Driver) staleKey(r *wire.Request) bool {
 	number, ok := d.service.KeyNumber(r.Client)
 	return ok && number != r.KeyNumber()
-}
-
-// answer executes a read-only operation, unless a state transfer is replacing the state.
-func (d *Driver) answer(e pbft.Query) pbft.Queried {
-	a := pbft.Queried{ID: e.ID}
-	switch {
-	case e.Request.AsksLastNumber():
-		a.Result, a.OK = d.lastNumber(e.Request.Client), true
-	case d.fetching:
-	case d.staleKey(e.Request):
-		a.Result, a.OK = wire.NewResult(d.service.RefuseKey(e.Request.Op)), true
-		d.machine.RefusedKey(e.Request.Client)
-	default:
-		a.Result, a.OK = d.result(e)
-		d.machine.Queried()
-	}
-	return a
-}
-
-// lastNumber returns the largest request number executed for a client; an empty result during a state transfer.
-func (d *Driver) lastNumber(of wire.ClientID) wire.Result {
-	if d.fetching {
-		return wire.NewResult(nil)
-	}
-	last := uint64(0)
-	d.service.Replies(func(c wire.ClientID, _ wire.Slot, number uint64, _ []byte) bool {
-		if c == of {
-			last = max(last, number)
-		}
-		return c <= of
-	})
-	return wire.NewResult(wire.LastNumberAnswer(last))
-}
-
-func (d *Driver) result(e pbft.Query) (wire.Result, bool) {
-	r, ok := d.service.QueryPaged(e.Request.Client, e.Request.Op, e.Whole, d.resultBuffer)
-	if len(r.Labels) > 0 {
-		d.resultBuffer = nil // in use by the result until that is sent
-	}
-	return r, ok
-}
-
-// reuse reclaims the buffer of a large result, which Machine.Send has copied into a frame. Allocating a fresh one for each
-// large read costs a replica more than the rest of that read.
-func (d *Driver) reuse(r *wire.Reply) {
-	if r.ReadOnly && len(r.Labels) > 0 {
-		d.resultBuffer = r.Result[:0]
-	}
 }

@@ -77,7 +77,12 @@ func (m *machine) Store(c pinnedState) {
 }
 
 // LoadPages implements Machine.
-func (m *machine) LoadPages(load, done func()) { m.loads.Do(load, done) }
+func (m *machine) LoadPages(load, done func()) {
+	m.loads.Go(func() {
+		load()
+		m.calls.Post(done)
+	})
+}
 
 // Release implements Machine.
 func (m *machine) Release(s Snapshot) { m.worker.jobs.Do(s.Release) }

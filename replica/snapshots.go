@@ -16,12 +16,13 @@ type undo struct {
 	state Snapshot
 }
 
-// keep freezes the state after batch seq, once.
-func (u *undos) keep(seq wire.Seq, service Service) {
+// keep takes over the state after batch seq, unless it has that one.
+func (u *undos) keep(seq wire.Seq, state Snapshot) (taken bool) {
 	if k := len(*u); k > 0 && (*u)[k-1].after >= seq {
-		return
+		return false
 	}
-	*u = append(*u, undo{seq, service.Snapshot()})
+	*u = append(*u, undo{seq, state})
+	return true
 }
 
 // committed releases the states that are obsolete once everything up to seq has committed.

@@ -24,6 +24,12 @@ func (p pageStore) Mend(key []byte, digest [32]byte, why error) (node []byte, ag
 // PageReads returns how many pages of files were read from the disk because they had left memory. It is safe on any goroutine.
 func (s *Service) PageReads() uint64 { return s.fs.PageReads() }
 
+// Try stops operations that need the disk: see fsstate.FS.Try.
+func (s *Service) Try(run func()) (done bool) { return s.fs.Try(run) }
+
+// Fork returns a copy of the service on which such operations run in the background.
+func (s *Service) Fork(repair bool) replica.PagedService { return New(s.fs.Fork(repair), s.maxSkew) }
+
 // Away implements replica.CachedService.
 func (s *Service) Away(op []byte, whole bool) bool { return s.fs.Away(op, whole) }
 

@@ -22,9 +22,6 @@ func (s *Service) Become(t *tree.Snapshot) error {
 // RulesOf implements replica.TreeService.
 func (*Service) RulesOf(t *tree.Snapshot) uint32 { return uint32(fsstate.RulesOf(t)) }
 
-// FetchDigests is Fetch for a replica that sends only the digest of the result.
-func (*Service) FetchDigests(state replica.Snapshot, op []byte) { State(state).FetchDigests(op) }
-
 // Place returns a key on the way to a node that Restore waits for, for a FETCH.
 func (s *Service) Place(d wire.Digest) []byte { return s.fs.Place(d) }
 

@@ -46,7 +46,7 @@ func (t *Tree) cut(n *node, lo, hi Key) *node {
 	}
 	changed := false
 	for i := from; i <= to; i++ {
-		kid := n.child(i)
+		kid := t.access.children(n)[i]
 		if kid == nil {
 			continue
 		}

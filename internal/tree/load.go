@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"cmp"
 	"crypto/sha256"
-	"errors"
 	"fmt"
 	"slices"
+	"sync"
 )
 
 // Index has what Changes emitted for the states that are Stored, in versions as a PageStore has. Its methods are safe on any goroutine.
@@ -72,13 +72,23 @@ func CatchLoss(err *error) {
 	}
 }
 
-// load returns the children of a node that has left memory, and keeps them there.
-func (c *PageCache) load(n *node) *[16]*node {
+// load returns the children of a node that has left memory, and keeps them there. Readers that
+// miss it together wait for the first one.
+func (c *PageCache) load(n *node, repair bool) *[16]*node {
+	mine := new(sync.WaitGroup)
+	mine.Add(1)
+	defer mine.Done()
+	for first, busy := c.loading.LoadOrStore(n, mine); busy; first, busy = c.loading.LoadOrStore(n, mine) {
+		first.(*sync.WaitGroup).Wait()
+	}
+	defer c.loading.Delete(n)
+	if kids := n.kids.Load(); kids != nil {
+		return kids
+	}
 	for {
-		kids, again, err := c.obtain(n)
+		kids, again, err := c.obtain(n, repair)
 		if err == nil {
-			n.kids.CompareAndSwap(nil, kids)
-			kids = cmp.Or(n.kids.Load(), kids)
+			n.kids.Store(kids)
 			c.grow(bytesBelow(kids), sweepSlack)
 			return kids
 		}
@@ -89,20 +99,25 @@ func (c *PageCache) load(n *node) *[16]*node {
 }
 
 // obtain returns the children of a node from the store, and what that has lost from elsewhere. After an error, again is as with Mend.
-func (c *PageCache) obtain(n *node) (kids *[16]*node, again bool, err error) {
+func (c *PageCache) obtain(n *node, repair bool) (kids *[16]*node, again bool, err error) {
 	if kids = c.readTogether(n); kids != nil {
 		return kids, false, nil
 	}
 	kids, lost := c.readRecord(n)
-	if lost != nil {
+	if lost == nil {
+		lost = c.readPairs(kids[:], n.slot().child)
+	}
+	switch {
+	case lost == nil:
+		return kids, false, nil
+	case !repair:
+		return nil, false, lost
+	case kids == nil:
 		whole, again := c.fetch(n.slot(), n.digest, lost)
 		if whole == nil {
 			return nil, again, lost
 		}
 		return whole.children(), false, nil
-	}
-	if lost = c.readPairs(kids[:], n.slot().child); lost == nil {
-		return kids, false, nil
 	}
 	for i, kid := range kids {
 		if kid.lacksPairs() {
@@ -279,34 +294,6 @@ func (c *PageCache) measure(n *node) (ok bool) {
 		return false
 	})
 	return ok
-}
-
-var errAway = errors.New("a node has left memory")
-
-// child is node.child, unless the reader must not wait for the store.
-func (r Reader) child(n *node, digit int) *node {
-	if r.resident && n.away() {
-		panic(errAway)
-	}
-	return n.child(digit)
-}
-
-// away reports whether an inner node's children are only in the index.
-func (n *node) away() bool { return n.kids.Load() == nil && n.cache != nil }
-
-// Waits reports whether a function needs nodes or pages that are not in memory. It is stopped at the first one.
-func (r Reader) Waits(read func(Reader)) (waits bool) {
-	defer func() {
-		if stop := recover(); stop != nil {
-			if err, _ := stop.(error); !errors.Is(err, errAway) {
-				panic(stop)
-			}
-			waits = true
-		}
-	}()
-	r.resident = true
-	read(r)
-	return false
 }
 
 // Check reads a part of a stored state, whatever of it is in memory, and compares it with its digests. The part begins after so many bytes of pairs,

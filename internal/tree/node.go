@@ -106,7 +106,7 @@ func (n *node) appendPairs(ps []pair, r Reader) []pair {
 			ps = append(ps, p)
 		}
 	case inner:
-		for _, kid := range n.children() {
+		for _, kid := range r.access.children(n) {
 			if kid != nil {
 				ps = kid.appendPairs(ps, r)
 			}
@@ -183,15 +183,7 @@ func newInner(epoch uint64, k Key, depth int) *node {
 }
 
 // children returns the children of an inner node, which it reads if they are away.
-func (n *node) children() *[16]*node {
-	if !n.used.Load() {
-		n.used.Store(true)
-	}
-	if kids := n.kids.Load(); kids != nil {
-		return kids
-	}
-	return n.cache.load(n)
-}
+func (n *node) children() *[16]*node { return (*access)(nil).children(n) }
 
 // child returns the child of an inner node at a digit, as children does; nil if there is none.
 func (n *node) child(digit int) *node { return n.children()[digit] }

@@ -21,6 +21,8 @@ type PageCache struct {
 	size    atomic.Uint64 // bytes of the last snapshot
 	sent    atomic.Bool   // pages have left memory
 	reads   atomic.Uint64
+	loading sync.Map                    // nodes whose children are being read, each with a *sync.WaitGroup
+	each    func(n int, do func(i int)) // see ReadInParallel
 
 	thinning sync.Mutex // taken before mu
 	mu       sync.Mutex
@@ -97,16 +99,14 @@ func (r Reader) value(n *node, last Key) []byte {
 
 // load returns a page that is not in memory.
 func (r Reader) load(n *node, last Key) *[ValueMax]byte {
-	if r.resident {
-		panic(errAway)
-	}
+	r.access.mayWait()
 	if r.pages == nil {
 		panic(&LostPageError{n.key, errors.New("it left memory, and the tree has no store")})
 	}
-	for {
+	for last = r.access.readUpTo(n.key, last); ; {
 		page, err := r.find(n, last)
 		again := false
-		if err != nil {
+		if err != nil && r.access.repairs() {
 			page, again = r.mend(n, err)
 		}
 		if page != nil {
@@ -138,7 +138,7 @@ func (r Reader) find(n *node, last Key) (page *[ValueMax]byte, err error) {
 		older, err := r.pages.stored.Pairs(version, n.key, last, func(k Key, value []byte) bool {
 			m := n
 			if k != n.key {
-				m = r.root.leaf(k)
+				m = r.leaf(k)
 			}
 			if m == n || m != nil && m.kind == paged && m.key == k && m.page.Load() == nil {
 				encoding = appendPair(append(encoding[:0], tagLeaf), k, value)

@@ -7,7 +7,7 @@ type Reader struct {
 	root  *node
 	pages *PageCache // nil: all pages are in memory
 
-	resident bool // see Waits
+	access *access
 }
 
 // Get returns the value of k.
@@ -223,7 +223,7 @@ func (r Reader) Count(lo, hi Key) (count uint64) {
 		return n.count
 	}
 	for i := range 16 {
-		count += Reader{root: r.child(n, i), resident: r.resident}.Count(lo, hi)
+		count += Reader{root: r.child(n, i), access: r.access}.Count(lo, hi)
 	}
 	return count
 }

@@ -12,6 +12,7 @@ type Tree struct {
 	pairs []pair // scratch
 	pages *PageCache
 
+	access     *access
 	forked     bool
 	converging *converger         // see Shed
 	asked      map[Digest]*wanted // see Place
@@ -30,7 +31,7 @@ func (t *Tree) CachePages(c *PageCache) { t.pages = c }
 func (t *Tree) Successor() *Tree { return &Tree{epoch: t.epoch + 1, pages: t.pages} }
 
 // Reader returns a view for reading, valid until the next change.
-func (t *Tree) Reader() Reader { return Reader{root: t.root, pages: t.pages} }
+func (t *Tree) Reader() Reader { return Reader{root: t.root, pages: t.pages, access: t.access} }
 
 // Get returns the value of k. It aliases the tree and is valid until the next change.
 func (t *Tree) Get(k Key) ([]byte, bool) { return t.Reader().Get(k) }
@@ -114,7 +115,7 @@ func (t *Tree) put(n *node, k Key, val []byte) *node {
 	if k.common(n.key) < depth {
 		return t.join(n, newSingle(t.epoch, k, val))
 	}
-	old := n.child(k.nibble(depth))
+	old := t.access.children(n)[k.nibble(depth)]
 	size, count := n.size, n.count
 	if old != nil {
 		size, count = size-old.size, count-old.count
@@ -150,7 +151,7 @@ func (t *Tree) ownInner(n *node) *node {
 		return n
 	}
 	m := newInner(t.epoch, n.key, int(n.depth))
-	*m.children(), m.size, m.count = *n.children(), n.size, n.count // shared leaves, so that a page that a snapshot reads is in memory for both
+	*m.children(), m.size, m.count = *t.access.children(n), n.size, n.count // shared leaves, so that a page that a snapshot reads is in memory for both
 	return m
 }
 

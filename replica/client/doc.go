@@ -23,8 +23,8 @@
 // the result. It waits at least half of Config.RequestTimeout if only the primary has the request,
 // otherwise all of it. A broken link or a changed vote ends that wait. It repeats the request, ever
 // more rarely, until the caller's context ends. From the first timeout on, reads are ordered, or
-// fail if they must not be. The replicas replace a primary that leaves such a request waiting
-// (package pbft). A silent primary gets no request alone until it answers.
+// fail if they must not be, unless they wait for disks (slowread.go). The replicas replace a primary
+// that leaves a request waiting (package pbft). A silent primary gets none alone until it answers.
 //
 // A read of a large file, to which replica 1, the replier, answers wrongly:
 //

@@ -19,6 +19,10 @@ func (c *membership) receive(from wire.Principal, frame []byte) {
 		c.promised(m)
 		return
 	}
+	if m, ok := v.Message().(*wire.Reading); ok && int64(m.Slot) < int64(len(c.slots)) {
+		c.hearReading(m)
+		return
+	}
 	r, ok := v.Message().(*wire.Reply)
 	if !ok || r.Client != c.cfg.ID || int64(r.Slot) >= int64(len(c.slots)) {
 		c.counters.faulty(from)
@@ -87,6 +91,7 @@ func (c *membership) settle(s *slot) {
 // vote counts a reply. The replier that was asked again may have read a later state. So its first vote stands while a quorum agrees,
 // and only the result is taken from the new reply. An ordered reply may be one more to the first request.
 func (s *slot) vote(r *wire.Reply, quorum int) {
+	s.votes.reading &^= 1 << r.Replica
 	if s.votes.asked && r.Replica == s.replier && r.ReadOnly {
 		s.votes.asked = false
 		if of := s.votes.agreed(quorum); of != nil {

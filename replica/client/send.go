@@ -90,7 +90,7 @@ func (a *call) arm(d time.Duration) {
 	a.slot.stop = a.client.cfg.Time.AfterFunc(d+time.Duration(a.client.cfg.Draw()*float64(d/8)), a.slot.wake)
 }
 
-// retransmit sends the request to all replicas after a timeout. A read becomes an ordered operation.
+// retransmit sends the request to all replicas after a timeout. A read becomes an ordered operation, unless it waits for disks.
 func (a *call) retransmit() error {
 	c := a.client
 	if a.leaves() {
@@ -101,6 +101,9 @@ func (a *call) retransmit() error {
 		a.waited = true
 		c.cfg.Log.Warn("an operation has no result yet: are 2f+1 replicas up?",
 			"client", c.cfg.ID, "slot", a.slot.id, "number", a.slot.number, "waited", waited, "view", c.views.current())
+	}
+	if reading := a.slot.takeReading(); a.reading && a.worthWaiting(reading) {
+		return a.askReaders(reading)
 	}
 	c.counters.count(&c.counters.Retransmissions)
 	a.resent++
@@ -116,10 +119,15 @@ func (a *call) retransmit() error {
 			return err
 		}
 	}
-	if !c.starting() {
+	a.backOff()
+	return a.resend()
+}
+
+// backOff doubles the time until the next retransmission.
+func (a *call) backOff() {
+	if c := a.client; !c.starting() {
 		a.wait = min(2*a.wait, 2*waitMax*c.cfg.RequestTimeout)
 	}
-	return a.resend()
 }
 
 // resend sends the request to all replicas, and asks each for the full result.

@@ -11,9 +11,10 @@ import (
 type votes struct {
 	ordered []vote
 	reads   []vote
-	isRead  bool // sent as read-only, so read-only replies count
-	asked   bool // the replier was asked again after its vote, and has not answered yet
-	settled bool // the result counts, whatever is known of its effects
+	reading replicas // that wait for their disks (slowread.go)
+	isRead  bool     // sent as read-only, so read-only replies count
+	asked   bool     // the replier was asked again after its vote, and has not answered yet
+	settled bool     // the result counts, whatever is known of its effects
 }
 
 type vote struct {
@@ -26,7 +27,7 @@ func (v *votes) init(n int) { v.ordered, v.reads = make([]vote, n), make([]vote,
 func (v *votes) reset(isRead bool) {
 	clear(v.ordered)
 	clear(v.reads)
-	v.isRead, v.asked, v.settled = isRead, false, false
+	v.isRead, v.asked, v.settled, v.reading = isRead, false, false, 0
 }
 
 // add stores a reply in place of the same replica's earlier one. The caller has checked that it belongs to this call

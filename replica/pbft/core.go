@@ -92,6 +92,8 @@ func (c *Core) Step(now int64, ev Event, out *Effects) {
 		c.onTick(ev, out)
 	case Received:
 		c.onReceived(ev.Message, out)
+	case Proceed:
+		c.onProceed(ev, out)
 	case Executed:
 		c.onExecuted(ev, out)
 	case Queried:

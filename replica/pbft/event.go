@@ -21,6 +21,10 @@ type Tick struct {
 // CHECKPOINT, VIEW-CHANGE or NEW-VIEW of a Broadcast, sends it, and returns the signed copy to the core.
 type Received struct{ Message auth.Verified }
 
+// Proceed executes the batch that Core.Next has just returned. No other effect for the service
+// comes before its Execute, so the driver may have run it already.
+type Proceed struct{ Seq wire.Seq }
+
 // Executed answers Execute with the results of its requests, in order.
 //
 // The driver runs the service while it applies effects: it applies all effects of one Step, then Steps the Executed and
@@ -35,6 +39,11 @@ type Queried struct {
 	ID     uint64 // the Query's
 	Result wire.Result
 	OK     bool
+
+	// Later says that the service needs its disk. Another Queried follows at any time, with the result
+	// in the state that the Query met, or with Again.
+	Later bool
+	Again bool // there is no result: the core repeats the Query on the current state
 }
 
 // Snapshotted answers TakeSnapshot once the root is computed; other events may come before.
@@ -67,6 +76,7 @@ type ClientReply struct {
 
 func (Tick) event()             {}
 func (Received) event()         {}
+func (Proceed) event()          {}
 func (Executed) event()         {}
 func (Queried) event()          {}
 func (Snapshotted) event()      {}

@@ -26,12 +26,13 @@ type wait struct {
 }
 
 // excuse stops the timers while this replica is not running, and so reads no messages, while it fetches a state, and while its disk
-// takes longer than a batch may.
+// takes longer than a batch may, or holds up execution.
 func (c *Core) excuse(unsynced int64) {
 	t, timeout := &c.timer, c.cfg.ViewChangeTimeout
 	gap := c.now - t.ticked
 	t.ticked, t.strain = c.now, max(0, t.strain-gap/strainFades)
-	stalled := unsynced > timeout/slackShare && (len(t.waiting) == 0 || c.now-t.waiting[0].since < stalledMost*timeout)
+	onDisk := unsynced > timeout/slackShare || c.awaitsService()
+	stalled := onDisk && (len(t.waiting) == 0 || c.now-t.waiting[0].since < stalledMost*timeout)
 	counted := tickMost
 	if stalled {
 		counted = 0

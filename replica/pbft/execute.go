@@ -1,6 +1,10 @@
 package pbft
 
-import "bfsd/replica/wire"
+import (
+	"slices"
+
+	"bfsd/replica/wire"
+)
 
 // execState is the progress of execution.
 type execState struct {
@@ -32,17 +36,9 @@ type execution struct {
 // set, and A1 lets no other batch through.
 func (c *Core) tryExecute(out *Effects) {
 	c.advanceCommitted(out)
-	for !c.fetch.wanted && !c.stopped() {
-		s := c.window.peek(c.exec.last + 1)
-		if s == nil {
-			break
-		}
-		d, ok := c.executable(s)
-		if !ok {
-			break
-		}
-		b, known := s.content(d)
-		if !known || b != nil && !c.fill(b) {
+	for {
+		s, d, b := c.nextBatch()
+		if s == nil || b != nil && c.cfg.Gated {
 			break
 		}
 		c.execute(s, d, b, out)
@@ -53,6 +49,17 @@ func (c *Core) tryExecute(out *Effects) {
 	}
 	c.runEarlyReads(out)
 	c.propose(out)
+}
+
+// nextBatch returns the slot that can execute, or nil. A null request has no batch.
+func (c *Core) nextBatch() (*slot, wire.Digest, *batch) {
+	if s := c.window.peek(c.exec.last + 1); s != nil && !c.fetch.wanted && !c.stopped() {
+		d, ok := c.executable(s)
+		if b, known := s.content(d); ok && known && (b == nil || c.fill(b)) {
+			return s, d, b
+		}
+	}
+	return nil, wire.NullDigest, nil
 }
 
 // executable returns the batch that a slot may execute.
@@ -66,8 +73,24 @@ func (c *Core) executable(s *slot) (wire.Digest, bool) {
 	return wire.NullDigest, false
 }
 
-// execute hands a batch to the service, without the requests that executed before. The client table decides that, as on
-// every other replica.
+// executionOf describes the next batch, without the requests that executed before. The client table
+// decides that, as on every other replica.
+func (c *Core) executionOf(s *slot, b *batch) Execute {
+	e := Execute{Seq: s.seq, Choice: b.choice, Tentative: !s.decided || c.exec.committed != s.seq-1}
+	for _, r := range b.requests {
+		cs := c.clients.ordered(r.Client, r.Slot)
+		if cs == nil || r.Number <= cs.last {
+			continue
+		}
+		replaces := func(o *wire.Request) bool { return o.Client == r.Client && o.Slot == r.Slot && o.Number >= r.Number }
+		if !slices.ContainsFunc(e.Requests, replaces) {
+			e.Requests = append(e.Requests, r)
+		}
+	}
+	return e
+}
+
+// execute hands a batch to the service.
 func (c *Core) execute(s *slot, d wire.Digest, b *batch, out *Effects) {
 	s.executed, s.executedAs, s.undo, s.ran = true, d, s.undo[:0], c.now
 	c.exec.last = s.seq
@@ -78,17 +101,15 @@ func (c *Core) execute(s *slot, d wire.Digest, b *batch, out *Effects) {
 		if !s.prepared || s.digest != d {
 			c.persist(s.seq, func() []byte { return executedRecord(s.seq) }, out) // replies will depend on this batch
 		}
-		run, urged := execution{seq: s.seq}, false
-		for _, r := range b.requests {
-			cs := c.clients.ordered(r.Client, r.Slot)
-			if cs == nil || r.Number <= cs.last {
-				continue
-			}
+		e := c.executionOf(s, b)
+		run, urged := execution{seq: s.seq, requests: e.Requests}, false
+		for _, r := range run.requests {
+			cs := c.clients.get(r.Client, r.Slot)
 			c.judge(cs, r, s)
 			c.elide(cs)
 			s.undo = append(s.undo, undoClient{cs, cs.last, cs.lastSeq, cs.result, cs.digest, cs.answered})
 			cs.last, cs.lastSeq, cs.result, cs.answered, cs.told = r.Number, s.seq, nil, false, toldNothing
-			run.requests, run.slots = append(run.requests, r), append(run.slots, cs)
+			run.slots = append(run.slots, cs)
 			urged = urged || cs.vouchedFor(r.Number)
 			c.paid(r)
 		}
@@ -104,8 +125,8 @@ func (c *Core) execute(s *slot, d wire.Digest, b *batch, out *Effects) {
 			}
 			run.id = c.id()
 			c.exec.running = append(c.exec.running, run)
-			tentative := !s.decided || c.exec.committed != s.seq-1
-			out.add(Execute{ID: run.id, Seq: s.seq, Choice: b.choice, Requests: run.requests, Tentative: tentative})
+			e.ID = run.id
+			out.add(e)
 			if c.stop.end == 0 {
 				c.forgetEnd()
 			}

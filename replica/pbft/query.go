@@ -51,11 +51,20 @@ func (c *Core) query(r *wire.Request, out *Effects) {
 		if c.reads[i].req.Number > r.Number {
 			return
 		}
+		if q := &c.reads[i]; !q.early && !q.done && q.req.Digest() == r.Digest() {
+			c.sayReading(r, out) // and keep the state, which is that of the others' replies
+			return
+		}
 		c.reads = slices.Delete(c.reads, i, i+1)
 	}
 	c.reads = append(c.reads, read{req: r, early: true})
 	c.shedReads()
 	c.runEarlyReads(out)
+}
+
+func (c *Core) sayReading(r *wire.Request, out *Effects) {
+	to := wire.Principal{Role: wire.RoleClient, ID: uint32(r.Client)}
+	out.add(Send{To: to, Msg: &wire.Reading{Replica: c.me, Slot: r.Slot, Number: r.Number}})
 }
 
 func (q *read) bytes() int { return q.req.Size() + len(q.result.Bytes) }
@@ -86,29 +95,31 @@ func (c *Core) shedReads() {
 }
 
 func (c *Core) onQueried(ev Queried, out *Effects) {
-	for i := range c.reads {
-		q := &c.reads[i]
-		if q.early || q.id != ev.ID {
-			continue
+	i := slices.IndexFunc(c.reads, func(q read) bool { return !q.early && q.id == ev.ID })
+	if i < 0 {
+		return // replaced, shed or undone meanwhile
+	}
+	q := &c.reads[i]
+	switch q.result = ev.Result; {
+	case ev.Later:
+		c.sayReading(q.req, out)
+	case ev.Again:
+		q.early = true
+		c.runEarlyReads(out)
+	case !ev.OK:
+		r := q.req
+		c.reads = slices.Delete(c.reads, i, i+1)
+		if cs := c.clients.get(r.Client, r.Slot); cs != nil {
+			c.orderRequest(cs, r, !c.fetch.wanted, out) // all have it, and see how long the primary takes
 		}
-		q.done, q.result = true, ev.Result
-		if !ev.OK {
-			r := q.req
-			c.reads = slices.Delete(c.reads, i, i+1)
-			if cs := c.clients.get(r.Client, r.Slot); cs != nil {
-				c.orderRequest(cs, r, !c.fetch.wanted, out) // all have it, and see how long the primary takes
-			}
-			return
-		}
-		if c.mayAnswerTentatively(q) {
-			c.answerRead(q, out)
-			c.reads = slices.Delete(c.reads, i, i+1)
-			return
-		}
+	case c.mayAnswerTentatively(q):
+		c.answerRead(q, out)
+		c.reads = slices.Delete(c.reads, i, i+1)
+	default:
+		q.done = true
 		c.flushCommits(out) // reads wait for COMMITs at all replicas: do not hold this one's back
 		c.releaseReads(out)
 		c.shedReads()
-		return
 	}
 }
 

@@ -1,4 +1,4 @@
-//go:build !bfsd_protocol_5_6 && !bfsd_protocol_6
+//go:build !bfsd_protocol_6_7 && !bfsd_protocol_7
 
 package transport
 
@@ -9,7 +9,8 @@ package transport
 //	3  replicas send each other RULES
 //	4  clients send CARRY to replicas, which pass requests on; replicas tell a client of another process with its key
 //	5  replicas send each other REFUSE and REQUEST-ACK, and no ABANDON; large frames travel in parts
+//	6  replicas send READING to clients
 const (
 	oldest = 2
-	newest = 5
+	newest = 6
 )

@@ -153,6 +153,8 @@ func decode(k Kind, b []byte) (Message, error) {
 		return plain(b, new(Follow), 4)
 	case KindPromise:
 		return plain(b, new(Promise), 5)
+	case KindReading:
+		return plain(b, new(Reading), 3)
 	case KindBlame:
 		return plain(b, new(Blame), 3)
 	case KindRefuse:

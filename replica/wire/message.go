@@ -33,6 +33,7 @@ const (
 	KindRefuse       Kind = 26
 	KindRequestAck   Kind = 27
 	KindSeal         Kind = 28
+	KindReading      Kind = 29
 )
 
 // String returns the message's name as the papers write it.
@@ -45,7 +46,7 @@ func (k Kind) String() string {
 		KindClientFetch: "CLIENT-FETCH",
 		KindQueryStable: "QUERY-STABLE", KindReplyStable: "REPLY-STABLE", KindRules: "RULES",
 		KindCarry: "CARRY", KindFollow: "FOLLOW", KindPromise: "PROMISE", KindBlame: "BLAME",
-		KindRefuse: "REFUSE", KindRequestAck: "REQUEST-ACK", KindSeal: "SEAL",
+		KindRefuse: "REFUSE", KindRequestAck: "REQUEST-ACK", KindSeal: "SEAL", KindReading: "READING",
 	}
 	if int(k) < len(names) && names[k] != "" {
 		return names[k]

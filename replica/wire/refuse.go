@@ -52,6 +52,8 @@ func Since(k Kind) int {
 		return 4
 	case KindRefuse, KindRequestAck:
 		return 5
+	case KindReading:
+		return 6
 	default:
 		return 0
 	}

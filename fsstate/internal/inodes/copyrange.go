@@ -28,8 +28,7 @@ type Copying struct {
 }
 
 // plan finds the runs, and shortens the copy so that it meets at most copyPagesMax in each file.
-// It tells visit where the source's pages lie.
-func (v View) plan(c *Copying, target *Inode, visit func(at tree.Key)) {
+func (v View) plan(c *Copying, target *Inode) {
 	most := copyPagesMax
 	first, end := span{c.To, c.To + c.Count}.pages()
 	lo, hi := layout.PageRange(target.Ino, first, min(end, layout.PagesOf(target.Size)))
@@ -38,12 +37,11 @@ func (v View) plan(c *Copying, target *Inode, visit func(at tree.Key)) {
 	}
 	upTo := func(page uint64) uint64 { return min(c.Count, max(page*fsop.PageSize, c.From)-c.From) }
 	first, end = span{c.From, c.From + c.Count}.pages()
-	looked := v.Of(c.Layer).eachPage(c.Source, first, end, func(page uint64, at tree.Key) bool {
+	looked := v.Of(c.Layer).eachPage(c.Source, first, end, func(page uint64, _ tree.Key) bool {
 		if most--; most < 0 {
 			end = page
 			return false
 		}
-		visit(at)
 		run := span{c.To + upTo(page), c.To + upTo(page+1)}
 		if last := len(c.runs) - 1; last >= 0 && c.runs[last].end == run.from {
 			c.runs[last].end = run.end
@@ -58,7 +56,7 @@ func (v View) plan(c *Copying, target *Inode, visit func(at tree.Key)) {
 // PrepareCopy shortens a copy to what one operation does, and is PrepareWrite for that.
 func (t *Table) PrepareCopy(cred *fsop.Cred, n *Inode, c *Copying) fsop.Status {
 	v, missing := t.View(), uint64(0)
-	v.plan(c, n, func(tree.Key) {})
+	v.plan(c, n)
 	for _, run := range c.runs { // they are a page apart, so no two meet the same one
 		missing += v.unpromised(n, run.extent())
 	}

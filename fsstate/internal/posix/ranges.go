@@ -88,7 +88,7 @@ type Source struct {
 // CopyRange executes fsop.CopyRange.
 func CopyRange(t *inodes.Table, c *fsop.Cred, from *Source, a *fsop.CopyRange, now fsop.Time) *fsop.RangeResult {
 	var n inodes.Inode
-	r, job := BeginCopy(t.View(), c, from, a, &n)
+	r, job := beginCopy(t.View(), c, from, a, &n)
 	if job == nil {
 		return r
 	}
@@ -100,9 +100,9 @@ func CopyRange(t *inodes.Table, c *fsop.Cred, from *Source, a *fsop.CopyRange, n
 	return r
 }
 
-// BeginCopy reads the target of a CopyRange into n, and applies the rules of copy_file_range(2).
+// beginCopy reads the target of a CopyRange into n, and applies the rules of copy_file_range(2).
 // Without a job, the result is final.
-func BeginCopy(v inodes.View, c *fsop.Cred, from *Source, a *fsop.CopyRange, n *inodes.Inode) (r *fsop.RangeResult, job *inodes.Copying) {
+func beginCopy(v inodes.View, c *fsop.Cred, from *Source, a *fsop.CopyRange, n *inodes.Inode) (r *fsop.RangeResult, job *inodes.Copying) {
 	var source inodes.Inode
 	r = openRange(v, c, a.To, n)
 	r.Status = cmp.Or(r.Status, v.Of(from.Layer).Load(from.Object, &source), readable(&source, &from.Cred))

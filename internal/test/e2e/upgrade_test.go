@@ -20,8 +20,8 @@ func TestRollingUpgrade(t *testing.T) {
 	takeTurn(t)
 	u := newCluster(harness.NewSite(t))
 	old := testbin.Bfsd(t)
-	next, foreign := testbin.Build(t, testbin.Variant{Release: "v2.0-next", Tag: "bfsd_protocol_5_6"}), testbin.Build(t, testbin.Variant{Release: "v3.0-foreign", Tag: "bfsd_protocol_6"})
-	for program, want := range map[string]string{old: "protocol versions 2 to 5\n", next: "bfsd v2.0-next", foreign: "protocol version 6\n"} {
+	next, foreign := testbin.Build(t, testbin.Variant{Release: "v2.0-next", Tag: "bfsd_protocol_6_7"}), testbin.Build(t, testbin.Variant{Release: "v3.0-foreign", Tag: "bfsd_protocol_7"})
+	for program, want := range map[string]string{old: "protocol versions 2 to 6\n", next: "bfsd v2.0-next", foreign: "protocol version 7\n"} {
 		if out, err := exec.CommandContext(t.Context(), program, "--version").CombinedOutput(); err != nil || !strings.Contains(string(out), want) {
 			t.Fatalf("bfsd --version says %s (%v), want %q in it", out, err, want)
 		}
@@ -59,8 +59,8 @@ func TestRollingUpgrade(t *testing.T) {
 	u.wait(2)
 	u.restartAs(foreign, 3)
 	for side, want := range map[*harness.Server]string{
-		u.running[3]: "this bfsd speaks version 6, the peer another",
-		u.running[2]: `peer_speaks=6 this_bfsd_speaks="versions 2 to 5"`,
+		u.running[3]: "this bfsd speaks version 7, the peer another",
+		u.running[2]: `peer_speaks=7 this_bfsd_speaks="versions 2 to 6"`,
 	} {
 		harness.Await(t, "the log to say "+want, func() bool { return strings.Contains(side.Output.String(), want) }, side.Output.String)
 	}

@@ -1,5 +1,5 @@
 // Package eventloop has what surrounds a replica's event loop: Calls brings functions to it, Queue
-// and Pool take slow work from it, and Ticker wakes it. The package does not know what the
+// takes slow work from it, and Ticker wakes it. The package does not know what the
 // functions do. Start reading at Calls.
 package eventloop
 

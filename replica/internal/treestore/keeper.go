@@ -34,6 +34,7 @@ const stepLeast, stepMost = 64 << 10, 32 << 20
 // New makes a store the index of a cache that may take so much memory.
 func New(s *store.Store, pages *tree.PageCache, memory uint64) *Keeper {
 	pages.UseIndex(index{s})
+	pages.ReadInParallel(make(readers, readersMax).each)
 	return &Keeper{store: s, pages: pages, step: int(min(max(memory/4, stepLeast), stepMost))}
 }
 

@@ -1,9 +1,9 @@
-//go:build bfsd_protocol_6
+//go:build bfsd_protocol_7
 
 package transport
 
 // Only for the test of a rolling upgrade: a release that no longer speaks its predecessor's version.
 const (
-	oldest = 6
-	newest = 6
+	oldest = 7
+	newest = 7
 )

@@ -1,9 +1,9 @@
-//go:build bfsd_protocol_5_6
+//go:build bfsd_protocol_6_7
 
 package transport
 
 // Only for the test of a rolling upgrade: a release with one more version than its predecessor, but no other change.
 const (
-	oldest = 5
-	newest = 6
+	oldest = 6
+	newest = 7
 )
