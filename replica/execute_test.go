@@ -28,14 +28,14 @@ func (s pagedToy) QueryPaged(c wire.ClientID, op []byte, _ bool, buffer []byte) 
 // A large result owns its buffer until it is sent. Then the next large result reuses it, whatever small ones come in
 // between.
 func TestTheBufferOfALargeResultIsReused(t *testing.T) {
-	d := &Driver{service: withDefaults(pagedToy{NewToy()})}
+	d := &Driver{service: withDefaults(pagedToy{NewToy()}), machine: new(aheadMachine)}
 	query := func(op string) *wire.Reply {
 		t.Helper()
-		r, ok := d.result(pbft.Query{Request: wire.NewRequest(1, 0, 1, wire.FlagReadOnly, 0, []byte(op)), Whole: true})
-		if !ok {
+		a := d.answer(pbft.Query{Request: wire.NewRequest(1, 0, 1, wire.FlagReadOnly, 0, []byte(op)), Whole: true})
+		if !a.OK {
 			t.Fatalf("%s: no answer", op)
 		}
-		return &wire.Reply{ReadOnly: true, Result: r.Bytes, Labels: r.Labels}
+		return &wire.Reply{ReadOnly: true, Result: a.Result.Bytes, Labels: a.Result.Labels}
 	}
 	first, second := query("large"), query("large")
 	if &first.Result[0] == &second.Result[0] {

@@ -82,7 +82,9 @@ func keyedRequest(t *testing.T, client wire.ClientID, key uint32, op string) *wi
 // ran executes a batch and returns the results.
 func (e *epochNode) ran(seq wire.Seq, requests ...*wire.Request) (results []string) {
 	e.driver.pending = nil
-	e.driver.execute(pbft.Execute{Seq: seq, Tentative: true, Requests: requests})
+	batch := pbft.Execute{Seq: seq, Tentative: true, Requests: requests}
+	e.driver.execute(batch, inParallel)
+	e.driver.executed(batch)
 	for _, r := range e.driver.pending[0].(pbft.Executed).Results {
 		results = append(results, string(r))
 	}

@@ -100,12 +100,17 @@ func fill(w *world.World, l layout, mib int) *group {
 	if l == inTables {
 		w.Cluster.Rules, w.Cluster.Exports = 0, nil
 	}
-	for _, r := range w.Replicas { // a disk that can lose power copies a whole file at each sync
-		r.Disk.Set(func(d *crashdisk.State) { d.Content = &crashdisk.Disk{MemFS: vfs.NewMem()} })
-	}
-	g, state := &group{w, l}, filled(w.T, fsservice.FirstConfig(w.Cluster), mib).Snapshot()
+	g := &group{w, l}
 	if l == inTables {
 		g.readAtOnce()
+	}
+	return g.beginWith(filled(w.T, fsservice.FirstConfig(w.Cluster), mib).Snapshot())
+}
+
+func (g *group) beginWith(state replica.Snapshot) *group {
+	w := g.World
+	for _, r := range w.Replicas { // a disk that can lose power copies a whole file at each sync
+		r.Disk.Set(func(d *crashdisk.State) { d.Content = &crashdisk.Disk{MemFS: vfs.NewMem()} })
 	}
 	at := replica.GenesisRef(w.Cluster, state.Root())
 	proof, err := replica.SignGenesis(w.Cluster, w.Identities, at)

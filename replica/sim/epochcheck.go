@@ -33,9 +33,9 @@ func (c *checker) mayEnd(seq wire.Seq) {
 	model.EnterEpoch(next.cluster.Epoch.Number, next.plan.n)
 }
 
-// withinEpoch checks a batch that is about to execute, even tentatively.
+// withinEpoch checks a batch that has just executed, even tentatively.
 func (c *checker) withinEpoch(n *node, e pbft.Execute) {
-	if s, ok := n.service.(*ledgerKV); ok && (e.Seq-1)%wire.Seq(c.w.plan.core.CheckpointInterval) == 0 && s.Ending() != nil {
+	if s, ok := n.service.(*ledgerKV); ok && (e.Seq-1)%wire.Seq(c.w.plan.core.CheckpointInterval) == 0 && s.late >= len(e.Requests) {
 		c.w.broken(invariant.WithinEpoch, "r%d executes batch %d on the last state of its epoch", n.id, e.Seq)
 	}
 }

@@ -18,6 +18,7 @@ type ledgerKV struct {
 	*kvService
 	ledgers *ledgers
 	at      epoch.Context
+	late    int // so many of the last operations have met the order that ends the epoch
 }
 
 var _ replica.EpochService = (*ledgerKV)(nil)
@@ -70,6 +71,9 @@ func (s *ledgerKV) ledger() *epoch.Ledger {
 
 // Execute implements replica.Service.
 func (s *ledgerKV) Execute(c wire.ClientID, op, choice []byte) []byte {
+	if s.late++; s.Ending() == nil {
+		s.late = 0
+	}
 	result := s.kvService.Execute(c, op, choice)
 	if !bytes.HasPrefix(op, []byte("e ")) {
 		return result

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -40,9 +39,6 @@ var checksOff = []struct {
 	job
 	where func(hardware) bool
 }{
-	// The event loop waits for cold reads.
-	{promptWrites, coldFiles, func(h hardware) bool { return h.read > 2*time.Millisecond }},
-	{steadyViews, coldFiles, func(h hardware) bool { return h.read > 4*time.Millisecond }},
 	// Replicas ask again for bodies that are still on a slow link, which then carries nothing else.
 	{singleBodies, narrowWrites, func(h hardware) bool { return !h.narrowPrimary || h.narrow < 3e6 }},
 	{promptWrites, narrowWrites, func(h hardware) bool { return h.narrowPrimary && h.narrow < 3e6 }},
@@ -51,19 +47,8 @@ var checksOff = []struct {
 
 // hardware is what those failures depend on.
 type hardware struct {
-	read          time.Duration // of the slowest disk that a change must wait for
-	narrow        float64       // the narrow link's bytes per second
-	narrowPrimary bool          // it is the primary's
-}
-
-func (w *life) hardware() hardware {
-	var reads []time.Duration
-	for _, r := range w.Replicas {
-		reads = append(reads, r.Disk.State().Read)
-	}
-	slices.Sort(reads)
-	p := primary(w.World)
-	return hardware{max(p.Disk.State().Read, reads[w.Cluster.Quorum()-1]), w.NarrowRate, p == w.Narrow}
+	narrow        float64 // the narrow link's bytes per second
+	narrowPrimary bool    // it is the primary's
 }
 
 // checkService does the jobs. Nothing may have gone wrong, or have read the aged files.
@@ -71,7 +56,7 @@ func (w *life) checkService(c *clerk) {
 	bystander, large := open(w.World, 1, "bystander"), open(w.World, 0, "large")
 	w.Must(bystander.write(0, 1))
 	do := func(j job, written int, work func() error) {
-		h := w.hardware()
+		h := hardware{w.NarrowRate, primary(w.World) == w.Narrow}
 		failed := w.watch(bystander, written, work)
 		w.T.Logf("%s on %+v fails: %v", j, h, failed)
 		for _, off := range checksOff {
