@@ -142,3 +142,10 @@ func (r Rules) KeepsReply(size int) bool { return r < rulesReplies || size <= Ke
 //   - a file outlives its last name (removed.go),
 //   - StatFS shows the caller's quota.
 const RulesXattrs Rules = 4
+
+// RulesReach is the version from which
+//
+//   - listings and steps of Upkeep read few scattered inodes (inodes/reach.go),
+//   - users' changes count no files for quotas,
+//   - other operations than CopyRange count as work (work.go).
+const RulesReach Rules = 5

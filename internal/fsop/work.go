@@ -1,31 +1,58 @@
 package fsop
 
-// Work bounds the bytes that an operation writes without carrying them. Replicas and front ends
-// count them like the data of a Write.
+import "cmp"
+
+// Work bounds the bytes that a change moves without carrying them. Replicas and front ends count
+// them like the data of a Write. A read has none unless it is ordered: see EncodedWork.
 func (op *Op) Work() int {
-	switch a, copies := op.Args.(*CopyRange); {
-	case !copies:
+	if op.Args.Kind().ReadOnly() {
 		return 0
-	case a.Length == 0:
-		return CopyMax
-	default:
-		return int(min(a.Length, CopyMax))
 	}
+	return work(op.Args)
 }
 
-// EncodedWork is Op.Work for an encoded operation, which may have an arrival. An invalid one has
-// none.
-func EncodedWork(b []byte) int {
-	const arrayOf5, fixintMax = 0x95, 0x7f
+// heavy is the kinds that work knows, with the rules from which replicas count them.
+var heavy = [KindEnd]Rules{
+	KindCopyRange: RulesXattrs, KindDeallocate: RulesReach, KindUpkeep: RulesReach,
+	KindRead: RulesReach, KindReadDir: RulesReach, KindObserve: RulesReach,
+	KindFindRemoved: RulesReach, KindKeepRemoved: RulesReach,
+	KindDiffSnapshots: RulesReach, KindWeighSnapshots: RulesReach, KindListNames: RulesReach,
+}
+
+// work counts a full step through scattered inodes like the largest Write.
+func work(args Args) int {
+	switch a := args.(type) {
+	case *CopyRange:
+		return int(min(cmp.Or(a.Length, CopyMax), CopyMax))
+	case *Deallocate: // snapshots keep the pages
+		return int(min(a.Length, IOMax))
+	case *Read:
+		return int(min(a.Count, IOMax))
+	case *FindRemoved:
+		return len(a.Objects) * (IOMax / RemovedMax)
+	case *KeepRemoved:
+		return len(a.Objects) * (IOMax / RemovedMax)
+	case *ReadDir, *Observe, *ListNames: // most directories are small
+		return IOMax / 4
+	case *Upkeep, *DiffSnapshots, *WeighSnapshots:
+		return IOMax
+	}
+	return 0
+}
+
+// EncodedWork is the work of an ordered operation, which may have an arrival. An invalid one has
+// none. It depends on the rules, because a primary of an earlier release counts fewer kinds.
+func EncodedWork(b []byte, rules Rules) int {
+	const arrayOf5 = 0x95
 	// Replicas ask this of every request. Its kind is the third byte, unless a faulty client has
 	// chosen another encoding.
 	_, b = CutArrival(b)
-	if len(b) > 2 && b[1] == arrayOf5 && b[2] <= fixintMax && Kind(b[2]) != KindCopyRange {
+	if len(b) > 2 && b[1] == arrayOf5 && Kind(b[2]) < KindEnd && heavy[b[2]] == 0 {
 		return 0
 	}
 	op, err := DecodeOp(b)
-	if err != nil {
+	if err != nil || rules < heavy[op.Args.Kind()] {
 		return 0
 	}
-	return op.Work()
+	return work(op.Args)
 }

@@ -9,8 +9,22 @@ import (
 func TestTheWorkOfACopyIsItsLength(t *testing.T) {
 	for length, want := range map[uint64]int{0: CopyMax, 100: 100, math.MaxInt64: CopyMax} {
 		op := AppendOp(AppendArrival(nil, &Arrival{}), &Op{Args: &CopyRange{Length: length}})
-		if got := EncodedWork(op); got != want {
+		if got := EncodedWork(op, RulesXattrs); got != want {
 			t.Errorf("a copy of %d bytes counts as %d, want %d", length, got, want)
+		}
+	}
+}
+
+func TestHeavyOperationsAreWorkFromTheirRulesOn(t *testing.T) {
+	files := make([]Handle, RemovedMax)
+	for _, args := range []Args{
+		&Deallocate{Length: SizeMax}, &Upkeep{}, &Read{Count: IOMax}, &ReadDir{}, &Observe{}, &ListNames{},
+		&FindRemoved{Objects: files}, &KeepRemoved{Objects: files}, &DiffSnapshots{}, &WeighSnapshots{},
+	} {
+		op := &Op{Args: args}
+		before, now := EncodedWork(EncodeOp(op), RulesReach-1), EncodedWork(EncodeOp(op), RulesReach)
+		if before != 0 || now < IOMax/4 || now > IOMax || (op.Work() == 0) != args.Kind().ReadOnly() {
+			t.Errorf("%T counts as %d bytes, by earlier rules as %d, and for a front end as %d", args, now, before, op.Work())
 		}
 	}
 }
@@ -25,9 +39,9 @@ func FuzzNoEncodingHidesWork(f *testing.F) {
 		want := 0
 		_, rest := CutArrival(b)
 		if op, err := DecodeOp(rest); err == nil {
-			want = op.Work()
+			want = work(op.Args)
 		}
-		if got := EncodedWork(b); got != want {
+		if got := EncodedWork(b, RulesNewest); got != want {
 			t.Errorf("it counts as %d bytes, and writes up to %d", got, want)
 		}
 	})

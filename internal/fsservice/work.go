@@ -7,11 +7,5 @@ import (
 
 var _ replica.WorkService = (*Service)(nil)
 
-// Work implements replica.WorkService. Earlier rules refuse a copy, and a primary of an earlier
-// release fills its batches without knowing of work.
-func (s *Service) Work(op []byte) int {
-	if fsop.Rules(s.Rules()) < fsop.RulesXattrs {
-		return 0
-	}
-	return fsop.EncodedWork(op)
-}
+// Work implements replica.WorkService.
+func (s *Service) Work(op []byte) int { return fsop.EncodedWork(op, fsop.Rules(s.Rules())) }
