@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"bfsd/bench/internal/disk"
+	"bfsd/bench/internal/result"
 	"bfsd/internal/bench/compare"
 	"bfsd/internal/bench/measure"
 	"bfsd/internal/bench/workload"
@@ -21,7 +22,7 @@ type benchmark struct {
 	options  options
 	workload workload.Spec
 	targets  []target
-	skipped  []skipped
+	skipped  []result.Skipped
 	faults   []fault // for bfs; the other targets run without faults
 	binaries map[build]string
 	machine  measure.Machine

@@ -9,47 +9,35 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
-
-	"bfsd/internal/child"
 )
 
 // startBfsd starts bfsd as one of the targets.
-func startBfsd(ctx context.Context, b *benchmark, l launcher, t trial) (*server, error) {
-	s, err := b.newServer(ctx, l, t.target.name)
-	if err != nil {
-		return nil, err
-	}
-	binary, args, env := b.binaries[t.build()], []string{"plain", "--nfs", s.address()}, []string(nil)
+func startBfsd(ctx context.Context, b *benchmark, s *server, t trial) (err error) {
+	// The end of the run's context must not kill the server while the client still uses it; stop ends it.
+	ctx = context.WithoutCancel(ctx)
+	s.Binary, s.Dir = b.binaries[t.build()], filepath.Join(s.dir, "cluster")
 	if t.fault.byzantine != nil {
-		env = []string{"BFSD_BYZANTINE=" + t.fault.byzantine(b.options)}
+		s.Env = []string{"BFSD_BYZANTINE=" + t.fault.byzantine(b.options)}
 	}
-	s.binary = binary
+	args := []string{"plain", "--nfs", s.address()}
 	switch t.target.name {
 	case targetBFS:
-		if err := b.makeDir(s); err != nil {
-			return nil, err
-		}
 		s.statusPort = s.port + 1 + 4*b.options.Replicas // beyond the three ports of each replica
-		if b.apart != nil {
-			return b.apart.start(ctx, b, s, binary, env)
-		}
 		args = []string{
-			"up", "--dir", s.clusterDir(), "--nfs", s.address(), "--status", s.statusAddress(),
+			"up", "--dir", s.Dir, "--nfs", s.address(), "--status", s.statusAddress(),
 			"--replicas", strconv.Itoa(b.options.Replicas), "--durability", b.options.Durability,
+		}
+		if b.apart != nil {
+			if err := b.apart.startReplicas(ctx, b, s); err != nil {
+				return err
+			}
+			args = []string{"gateway", "--config", s.Config(), "--key", filepath.Join(s.Dir, "gateway-100", "key"), "--nfs", s.address(), "--status", s.statusAddress()}
 		}
 	case targetGoNFS:
 		args = append(args, "--frontend", "go-nfs")
 	}
-	// The end of the run's context must not kill the server while the client still uses it; stop ends it.
-	cmd := l.command(context.WithoutCancel(ctx), binary, args...)
-	if env != nil {
-		cmd.Env = append(os.Environ(), env...)
-	}
-	if s.process, err = child.Start(t.target.name, cmd, nil); err != nil {
-		return nil, errors.Join(err, s.clean())
-	}
-	s.halt = func() error { return s.process.Stop(stopTimeout) }
-	return s, nil
+	s.process, err = s.Start(t.target.name, s.Bfsd(ctx, args...))
+	return err
 }
 
 // build is one of the binaries of bfsd that trials need. The replicas of a byzantine one can misbehave on request.

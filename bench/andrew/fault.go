@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"time"
 
+	"bfsd/bench/internal/launch"
 	"bfsd/internal/bench/workload"
 )
 
@@ -48,8 +49,7 @@ var faults = []fault{
 		name: "crashed-backup", about: "a backup was killed before the run",
 		lost: last,
 		begin: func(ctx context.Context, i *injection) error {
-			_, err := i.cluster.kill(ctx, i.cluster.n()-1)
-			return err
+			return i.cluster.server.Kill(ctx, i.cluster.n()-1)
 		},
 	},
 	{
@@ -60,8 +60,7 @@ var faults = []fault{
 				return err
 			}
 			i.lose(id)
-			_, err = i.cluster.kill(ctx, id)
-			return err
+			return i.cluster.server.Kill(ctx, id)
 		},
 	},
 	{
@@ -102,18 +101,17 @@ var faults = []fault{
 	{
 		name: "catching-up", about: fmt.Sprintf("a backup that missed %d MiB comes back in the middle of the run and fetches them", ballastBlocks*workload.BlockBytes>>20),
 		begin:  missState,
-		strike: func(_ context.Context, i *injection) error { return i.comeBack(i.cluster.n()-1, i.absent) },
+		strike: func(_ context.Context, i *injection) error { return i.comeBack(i.cluster.n() - 1) },
 	},
 	{
 		name: "restarting", about: "from the middle of the run on, a backup is killed and started again, over and over",
 		strike: func(ctx context.Context, i *injection) error {
 			id := i.cluster.n() - 1
 			for ctx.Err() == nil {
-				h, err := i.cluster.kill(i.whole, id)
-				if err != nil {
+				if err := i.cluster.server.Kill(i.whole, id); err != nil {
 					return err
 				}
-				if err := i.comeBack(id, h); err != nil {
+				if err := i.comeBack(id); err != nil {
 					return err
 				}
 			}
@@ -124,11 +122,10 @@ var faults = []fault{
 		name: "recovering", about: "from the middle of the run on, every replica in turn, the primary too, is killed and started again, each when the one before votes: proactive recovery without its pauses",
 		strike: func(ctx context.Context, i *injection) error {
 			for id := 0; id < i.cluster.n() && ctx.Err() == nil; id++ {
-				h, err := i.cluster.kill(i.whole, id)
-				if err != nil {
+				if err := i.cluster.server.Kill(i.whole, id); err != nil {
 					return err
 				}
-				if err := i.comeBack(id, h); err != nil {
+				if err := i.comeBack(id); err != nil {
 					return err
 				}
 				if err := i.cluster.awaitVoting(i.whole, id); err != nil {
@@ -149,8 +146,8 @@ var faults = []fault{
 }
 
 // missState stops a backup and writes the state that it will have to fetch.
-func missState(ctx context.Context, i *injection) (err error) {
-	if i.absent, err = i.cluster.kill(ctx, i.cluster.n()-1); err != nil {
+func missState(ctx context.Context, i *injection) error {
+	if err := i.cluster.server.Kill(ctx, i.cluster.n()-1); err != nil {
 		return err
 	}
 	fs, err := newNFSFS(ctx, i.cluster.server)
@@ -170,7 +167,7 @@ func storm(ctx context.Context, i *injection) error {
 			return err
 		}
 		err = i.stopped(id, func() error {
-			return await(i.whole, fmt.Sprintf("a view after %d", view), func() (bool, error) {
+			return launch.Await(i.whole, equalTimeout, fmt.Sprintf("a view after %d", view), func(context.Context) (bool, error) {
 				now, err := i.cluster.view(i.whole)
 				return err == nil && now > view || ctx.Err() != nil, nil
 			})
@@ -222,11 +219,11 @@ func faultNames() (names []string) {
 
 // stopped runs during while a replica is stopped.
 func (i *injection) stopped(id int, during func() error) (err error) {
-	if err := i.cluster.signal(id, syscall.SIGSTOP); err != nil {
+	if _, err := i.cluster.server.Signal(id, syscall.SIGSTOP); err != nil {
 		return err
 	}
 	defer func() {
-		if cont := i.cluster.signal(id, syscall.SIGCONT); err == nil {
+		if _, cont := i.cluster.server.Signal(id, syscall.SIGCONT); err == nil {
 			err = cont
 		}
 	}()

@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"bfsd/internal/bench/workload"
-	"bfsd/internal/child"
 	"bfsd/internal/test/testbin"
 	"bfsd/internal/test/tier"
 )
@@ -32,7 +31,7 @@ type fakeCluster struct {
 func (f *fakeCluster) cluster(t *testing.T) *cluster {
 	t.Helper()
 	f.asked = make([]int, len(f.states))
-	k := &cluster{f: (len(f.states) - 1) / 3, http: http.DefaultClient, started: make([]*child.Process, len(f.states))}
+	k := &cluster{f: (len(f.states) - 1) / 3, http: http.DefaultClient}
 	for id := range f.states {
 		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			f.mu.Lock()

@@ -8,11 +8,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"text/template"
 
 	"bfsd/internal/bench/workload"
-	"bfsd/internal/child"
 	"bfsd/internal/test/kernelclient"
 )
 
@@ -60,37 +60,18 @@ func notInstalled(debian string) error {
 	return fmt.Errorf("the Debian package %s is not installed (make bench-deps installs it)", debian)
 }
 
-func startGaneshaMem(ctx context.Context, b *benchmark, l launcher, t trial) (*server, error) {
-	return b.startGanesha(ctx, l, t.target, "MEM")
-}
-
-func startGaneshaVFS(ctx context.Context, b *benchmark, l launcher, t trial) (*server, error) {
-	return b.startGanesha(ctx, l, t.target, "VFS")
-}
-
 // startGanesha starts Ganesha with its own directory, which only the FSAL named VFS uses.
-func (b *benchmark) startGanesha(ctx context.Context, l launcher, t target, fsal string) (*server, error) {
-	s, err := b.newServer(ctx, l, t.name)
-	if err != nil {
-		return nil, err
+func startGanesha(ctx context.Context, _ *benchmark, s *server, t trial) (err error) {
+	s.mountPort, s.export = s.port+1, filepath.Join(s.dir, "export")
+	config, fsal := filepath.Join(s.dir, "ganesha.conf"), strings.ToUpper(strings.TrimPrefix(s.name, "ganesha-"))
+	if err := writeGaneshaConfig(config, s, fsal, t.target.version); err != nil {
+		return err
 	}
-	s.mountPort = s.port + 1
-	if err := b.makeDir(s); err != nil {
-		return nil, err
-	}
-	s.export = filepath.Join(s.dir, "export")
-	config := filepath.Join(s.dir, "ganesha.conf")
-	if err := writeGaneshaConfig(config, s, fsal, t.version); err != nil {
-		return nil, errors.Join(err, s.clean())
-	}
-	cmd := l.command(context.WithoutCancel(ctx), "sh", "-euc", ganeshaScript, "ganesha", config)
+	cmd := s.Command(context.WithoutCancel(ctx), "sh", "-euc", ganeshaScript, "ganesha", config)
 	cmd.SysProcAttr.Cloneflags |= syscall.CLONE_NEWNS | syscall.CLONE_NEWPID
 	cmd.SysProcAttr.Pdeathsig = syscall.SIGKILL // the death of its first process ends the whole process namespace
-	if s.process, err = child.Start(t.name, cmd, nil); err != nil {
-		return nil, errors.Join(err, s.clean())
-	}
-	s.halt = func() error { return s.process.Stop(stopTimeout) }
-	return s, nil
+	s.process, err = s.Start(s.name, cmd)
+	return err
 }
 
 func writeGaneshaConfig(file string, s *server, fsal string, version int) error {

@@ -16,7 +16,6 @@ type injection struct {
 	struck  workload.Phase
 	whole   context.Context // the run's; a strike's context ends with the workload
 	lost    []int           // replicas that stay faulty
-	absent  how             // how to restart the missing replica
 	view    uint64          // before the run
 
 	started bool // the strike
@@ -90,23 +89,24 @@ func (i *injection) compare(ctx context.Context, o *observation) error {
 	return err
 }
 
-// release ends a strike that still runs, and the processes started for the fault.
+// release ends a strike that still runs.
 func (i *injection) release() error {
 	var err error
 	if i.started {
 		err = i.finish()
 	}
 	i.cancel()
-	return errors.Join(err, i.cluster.stop())
+	return err
 }
 
 // comeBack restarts a replica and waits until it has the state, even after the end of the workload.
-func (i *injection) comeBack(id int, h how) error {
+func (i *injection) comeBack(id int) error {
 	start := time.Now()
-	if err := i.cluster.restart(i.whole, id, h); err != nil {
+	p, err := i.cluster.server.Restart(i.whole, id)
+	if err != nil {
 		return err
 	}
-	if err := i.cluster.awaitCaughtUp(i.whole, id); err != nil {
+	if err := i.cluster.awaitCaughtUp(i.whole, id, p); err != nil {
 		return err
 	}
 	i.recovered = max(i.recovered, time.Since(start))

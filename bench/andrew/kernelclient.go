@@ -67,6 +67,16 @@ type guestArgument struct {
 	Workload   workload.Spec `json:"workload"`
 }
 
+func decoding[T any](f func(context.Context, T, io.Writer) (any, error)) kernelclient.Handler {
+	return func(ctx context.Context, in json.RawMessage, stdout io.Writer) (any, error) {
+		var arg T
+		if err := json.Unmarshal(in, &arg); err != nil {
+			return nil, err
+		}
+		return f(ctx, arg, stdout)
+	}
+}
+
 func guestHandlers() map[string]kernelclient.Handler {
 	goOn := make(chan struct{}, 1) // ends the wait at a step
 	return map[string]kernelclient.Handler{
@@ -74,11 +84,7 @@ func guestHandlers() map[string]kernelclient.Handler {
 			goOn <- struct{}{}
 			return struct{}{}, nil
 		},
-		handlerRun: func(ctx context.Context, in json.RawMessage, stdout io.Writer) (any, error) {
-			var arg guestArgument
-			if err := json.Unmarshal(in, &arg); err != nil {
-				return nil, err
-			}
+		handlerRun: decoding(func(ctx context.Context, arg guestArgument, stdout io.Writer) (any, error) {
 			fs, root := workload.NewOSFS(arg.MountPoint), filepath.Join(arg.MountPoint, runDir)
 			if err := fs.Mkdir(root); err != nil {
 				return nil, fmt.Errorf("make %s: %w", root, err)
@@ -92,21 +98,11 @@ func guestHandlers() map[string]kernelclient.Handler {
 					}
 				}
 			})
-		},
-		handlerWarm: func(ctx context.Context, in json.RawMessage, _ io.Writer) (any, error) {
-			var w workload.Spec
-			if err := json.Unmarshal(in, &w); err != nil {
-				return nil, err
-			}
-			return nil, warmUp(ctx, w)
-		},
-		handlerVerify: func(ctx context.Context, in json.RawMessage, _ io.Writer) (any, error) {
-			var arg guestArgument
-			if err := json.Unmarshal(in, &arg); err != nil {
-				return nil, err
-			}
+		}),
+		handlerWarm: decoding(func(ctx context.Context, w workload.Spec, _ io.Writer) (any, error) { return nil, warmUp(ctx, w) }),
+		handlerVerify: decoding(func(ctx context.Context, arg guestArgument, _ io.Writer) (any, error) {
 			return workload.Verify(ctx, workload.NewOSFS(arg.MountPoint), filepath.Join(arg.MountPoint, runDir), arg.Workload)
-		},
+		}),
 	}
 }
 
@@ -161,7 +157,7 @@ func (s *kernelSession) Run(ctx context.Context, w workload.Spec, tell func(work
 	var m workload.Measurement
 	err := s.guest.Call(ctx, handlerRun, s.argument(w), &m, lineWriter(func(line string) {
 		p, at, _ := strings.Cut(line, " ")
-		tell(workload.Mark{Phase: workload.Phase(p), Point: workload.Point(at)})
+		tell(workload.Mark{Phase: p, Point: workload.Point(at)})
 		if workload.Point(at).Waits() {
 			if err := s.guest.Call(ctx, handlerGoOn, nil, nil, nil); err != nil {
 				fail(err)

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"time"
 
 	"bfsd/internal/test/kernelclient"
 )
@@ -45,43 +46,38 @@ func missingKnfsd(o options) error {
 }
 
 // startKnfsd boots a guest in the launcher's network that serves a tmpfs, or ext4.
-func startKnfsd(ctx context.Context, b *benchmark, l launcher, t trial) (*server, error) {
-	s, err := b.newServer(ctx, l, t.target.name)
-	if err != nil {
-		return nil, err
-	}
+func startKnfsd(ctx context.Context, b *benchmark, s *server, t trial) error {
 	s.mountPort, s.export = knfsdMountPort, knfsdExport
 	s.export4 = "/" // because of fsid=0
 	image := ""
 	if t.target.name == targetKnfsdExt4 {
-		if err := b.makeDir(s); err != nil {
-			return nil, err
-		}
 		image = filepath.Join(s.dir, "disk")
+	}
+	if image != "" && !s.again {
 		if err := makeExt4(ctx, image); err != nil {
-			return nil, errors.Join(err, s.clean())
+			return err
 		}
 	}
-	guest, err := l.network.StartGuest(ctx, kernelclient.GuestOptions{
-		Kind: b.options.knfsdKind(), MemoryMiB: b.options.MemoryMiB, Modules: []string{"nfsd", "loop"}, Host: l.remote, Wrap: b.wrap,
+	guest, err := s.launcher.network.StartGuest(ctx, kernelclient.GuestOptions{
+		Kind: b.options.knfsdKind(), MemoryMiB: b.options.MemoryMiB, Modules: []string{"nfsd", "loop"}, Host: s.launcher.remote, Wrap: b.wrap,
 	})
 	if err != nil {
-		return nil, errors.Join(err, s.clean())
+		return err
 	}
-	s.halt, s.host = guest.Close, guest.Address()
+	s.host = guest.Address()
 	if guest.Kind() == kernelclient.Native {
 		s.flushes = func() (uint64, error) { return loopFlushes(ctx, guest) }
-		s.halt = func() error { // the kernel's threads would outlive the guest
-			_, err := shell(context.WithoutCancel(ctx), guest, "[ ! -e /proc/fs/nfsd/threads ] || { rpc.nfsd 0; exportfs -f; }") //nolint:misspell // a program
-			return errors.Join(err, guest.Close())
-		}
+	}
+	// This machine's kernel threads would outlive the guest. A journal's replay would warm the next start.
+	s.unplug = func() error {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
+		defer cancel()
+		_, err := shell(ctx, guest, "[ ! -e /proc/fs/nfsd/threads ] || { rpc.nfsd 0; exportfs -f; umount -l "+knfsdExport+"; }") //nolint:misspell // a program
+		return errors.Join(err, guest.Close())
 	}
 	_, err = shell(ctx, guest, knfsdScript, "KIND="+string(guest.Kind()), "EXPORT="+knfsdExport, "DISK="+image,
 		fmt.Sprint("MOUNT_PORT=", knfsdMountPort), fmt.Sprint("VERSION=", t.target.version))
-	if err != nil {
-		return nil, errors.Join(fmt.Errorf("set the server up: %w", err), s.stop())
-	}
-	return s, nil
+	return err
 }
 
 // loopFlushes counts the flushes of the export's loop device. Each one syncs the file below it.
@@ -95,13 +91,8 @@ func loopFlushes(ctx context.Context, guest *kernelclient.Guest) (uint64, error)
 
 // shell runs a script in a guest, and returns its output.
 func shell(ctx context.Context, guest *kernelclient.Guest, script string, env ...string) (string, error) {
-	var out bytes.Buffer
-	exit, err := guest.Exec(ctx, kernelclient.Job{Args: []string{"sh", "-euc", script}, Env: env}, &out, &out)
-	text := strings.TrimSpace(out.String())
-	if err == nil && exit != 0 {
-		err = fmt.Errorf("exit status %d: %s", exit, text)
-	}
-	return text, err
+	out, err := guest.Output(ctx, kernelclient.Job{Args: []string{"sh", "-euc", script}, Env: env})
+	return strings.TrimSpace(out), err
 }
 
 func makeExt4(ctx context.Context, file string) error {

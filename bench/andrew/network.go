@@ -5,12 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 
-	"bfsd/internal/child"
+	"bfsd/bench/internal/launch"
 	"bfsd/internal/goruntime"
 	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/netlab"
@@ -59,48 +58,23 @@ func (a *apart) launcher(n *kernelclient.Network) launcher {
 	return l
 }
 
-// start starts a cluster with a replica on each host, and a gateway on the client's.
-func (a *apart) start(ctx context.Context, b *benchmark, s *server, binary string, env []string) (*server, error) {
-	ctx = context.WithoutCancel(ctx)
+// startReplicas starts a replica on each host.
+func (a *apart) startReplicas(ctx context.Context, b *benchmark, s *server) (err error) {
 	var addresses []string
 	for _, h := range a.hosts {
 		addresses = append(addresses, h.Address.String())
 	}
-	out, err := s.launcher.command(ctx, binary, "init", "--dir", s.clusterDir(), "--durability", b.options.Durability, "--hosts", strings.Join(addresses, ",")).CombinedOutput()
-	if err != nil {
-		return nil, errors.Join(fmt.Errorf("make a cluster: %w: %s", err, out), s.clean())
+	if !s.again {
+		err = s.Run(ctx, "init", "--dir", s.Dir, "--durability", b.options.Durability, "--hosts", strings.Join(addresses, ","))
 	}
-	config := filepath.Join(s.clusterDir(), "cluster.toml")
-	var replicas []*child.Process
-	s.halt = func() error {
-		var errs []error
-		if s.process != nil {
-			errs = append(errs, s.process.Stop(stopTimeout))
-		}
-		for _, p := range replicas {
-			if p.Running() == nil { // a fault may have ended it
-				errs = append(errs, p.Stop(stopTimeout))
-			}
-		}
-		return errors.Join(errs...)
-	}
-	env = append(goruntime.Environ(len(a.hosts)+1), env...) // the hosts share this machine's cores
-	for i, h := range a.hosts {
-		cmd := h.Command(ctx, binary, "replica", "--config", config, "--id", strconv.Itoa(i))
-		cmd.Env = env
+	s.Env = append(goruntime.Environ(len(a.hosts)+1), s.Env...) // the hosts share this machine's cores
+	for i := 0; i < len(a.hosts) && err == nil; i++ {
+		cmd := a.hosts[i].Command(ctx, s.Binary, "replica", "--config", s.Config(), "--id", strconv.Itoa(i))
+		cmd.Env = s.Env
 		b.wrap(cmd)
-		p, err := child.Start(fmt.Sprintf("replica %d", i), cmd, nil)
-		if err != nil {
-			return nil, errors.Join(err, s.stop())
-		}
-		replicas = append(replicas, p)
+		_, err = s.Start(launch.ReplicaName(i), cmd)
 	}
-	gateway := s.launcher.command(ctx, binary, "gateway", "--config", config, "--key", filepath.Join(s.clusterDir(), "gateway-100", "key"), "--nfs", s.address(), "--status", s.statusAddress())
-	gateway.Env = env
-	if s.process, err = child.Start("gateway", gateway, nil); err != nil {
-		return nil, errors.Join(err, s.stop())
-	}
-	return s, nil
+	return err
 }
 
 // checkNetwork refuses what --network cannot measure.

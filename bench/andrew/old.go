@@ -3,12 +3,12 @@ package main
 import (
 	"fmt"
 	"io"
+	"maps"
 	"slices"
-	"strings"
-	"text/tabwriter"
+	"strconv"
 
+	"bfsd/bench/internal/result"
 	"bfsd/internal/bench/measure"
-	"bfsd/internal/bench/workload"
 )
 
 // oldSuffix marks the runs of the version of bfsd that --old names.
@@ -69,9 +69,7 @@ const (
 // times returns a run's times by name.
 func (o observation) times() map[string]float64 {
 	times := map[string]float64{timeTotal: o.Total, timePause: o.LongestPause}
-	for p, seconds := range o.Phases {
-		times[string(p)] = seconds
-	}
+	maps.Copy(times, o.Phases)
 	return times
 }
 
@@ -81,25 +79,15 @@ func (s *summary) printAgainstOld(w io.Writer) error {
 	if len(compared) == 0 {
 		return nil
 	}
-	var names []string
-	for _, p := range (workload.Spec{Name: s.Workload}).Kind().Names() {
-		if compared[0].AgainstOld[string(p)] != nil {
-			names = append(names, string(p))
-		}
-	}
-	names = append(names, timeTotal, timePause)
+	names := append((*result.Files)(s).Phases(), timeTotal, timePause)
 	fmt.Fprint(w, "\ntime relative to the old version: median of the pairs of runs (from six pairs on, its 95 % confidence interval)\n\n")
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintf(table, "\tpairs\t%s\t\n", strings.Join(names, "\t"))
+	var rows [][]string
 	for _, t := range compared {
-		fmt.Fprintf(table, "%s\t%d\t", t.name(), t.AgainstOld[timeTotal].Pairs)
+		row := []string{title(t), strconv.Itoa(t.AgainstOld[timeTotal].Pairs)}
 		for _, name := range names {
-			fmt.Fprintf(table, "%s\t", t.AgainstOld[name].Cell())
+			row = append(row, t.AgainstOld[name].Cell())
 		}
-		fmt.Fprintln(table)
+		rows = append(rows, row)
 	}
-	if err := table.Flush(); err != nil {
-		return fmt.Errorf("print the comparison with the old version: %w", err)
-	}
-	return nil
+	return result.Print(w, append([]string{"", "pairs"}, names...), rows)
 }

@@ -11,18 +11,15 @@ import (
 	"strconv"
 	"time"
 
+	"bfsd/bench/internal/launch"
 	"bfsd/internal/child"
 	"bfsd/internal/nfsclient"
 	"bfsd/nfs/nfs3"
 )
 
-const (
-	readyTimeout  = time.Minute
-	probeInterval = 20 * time.Millisecond
-)
-
 // server is a started target.
 type server struct {
+	launch.Group
 	name     string
 	launcher launcher
 	host     string
@@ -32,39 +29,34 @@ type server struct {
 	export    string
 	export4   string // the path by NFS version 4, if it is another
 
-	process *child.Process // nil if the server is a guest
-	halt    func() error   // stops it
+	process *child.Process // that serves NFS; nil if the server is a guest
+	unplug  func() error   // stops the guest, if one runs
+	again   bool           // it has run before, and keeps those data
 	// flushes counts the syncs of a server in this machine's kernel; nil for the others.
 	flushes func() (uint64, error)
-	dir     string // its data on disk; "" if there are none
+	dir     string // its data on disk
 	keep    bool
-	binary  string // of bfsd, if the server is one
 
 	statusPort int // of the gateway of bfs
 }
 
-// newServer prepares a server at a free port of the launcher's host.
-func (b *benchmark) newServer(ctx context.Context, l launcher, name string) (*server, error) {
+// startServer starts a new server at a free port of the launcher's host.
+func (b *benchmark) startServer(ctx context.Context, l launcher, t trial) (*server, error) {
 	port, err := l.port(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return &server{name: name, launcher: l, host: l.host, port: port, mountPort: port, export: "/", keep: b.options.Keep}, nil
-}
-
-func (b *benchmark) startServer(ctx context.Context, l launcher, t trial) (*server, error) {
-	command := l.command
-	l.command = func(ctx context.Context, name string, args ...string) *exec.Cmd {
-		cmd := command(ctx, name, args...)
+	s := &server{name: t.target.name, launcher: l, host: l.host, port: port, mountPort: port, export: "/", keep: b.options.Keep}
+	s.Command = func(ctx context.Context, name string, args ...string) *exec.Cmd {
+		cmd := l.command(ctx, name, args...)
 		b.wrap(cmd)
 		return cmd
 	}
-	s, err := t.target.start(ctx, b, l, t)
-	if err != nil {
-		return nil, fmt.Errorf("start %s: %w", t.target.name, err)
+	if err := b.makeDir(s); err != nil {
+		return nil, err
 	}
-	if err := s.waitReady(ctx); err != nil {
-		return nil, errors.Join(fmt.Errorf("start %s: %w%s", t.target.name, err, s.output()), s.stop())
+	if err := b.boot(ctx, s, t); err != nil {
+		return nil, errors.Join(fmt.Errorf("start %s: %w", s.name, err), s.stop())
 	}
 	return s, nil
 }
@@ -113,47 +105,44 @@ func (s *server) library(ctx context.Context) (c *nfsclient.Client, root nfs3.FH
 	return c, root, nil
 }
 
-// waitReady waits until a client can mount.
-func (s *server) waitReady(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
-	defer cancel()
-	var ended <-chan struct{} // of the process, if there is one
-	if s.process != nil {
-		ended = s.process.Ended
+// boot starts a server's processes, and waits until a client can mount.
+func (b *benchmark) boot(ctx context.Context, s *server, t trial) error {
+	if err := t.target.start(ctx, b, s, t); err != nil {
+		return err
 	}
-	tick := time.NewTicker(probeInterval)
-	defer tick.Stop()
-	for {
-		c, _, err := s.library(ctx)
-		if err == nil {
-			return c.Close()
+	s.again = true
+	var refused error
+	err := launch.Await(ctx, time.Minute, "a mount", func(ctx context.Context) (bool, error) {
+		var c *nfsclient.Client
+		if c, _, refused = s.library(ctx); refused == nil {
+			return true, c.Close()
+		} else if s.process == nil {
+			return false, nil
 		}
-		select {
-		case <-tick.C:
-		case <-ended:
-			return fmt.Errorf("it ended before it answered (%s)", s.process.How())
-		case <-ctx.Done():
-			return fmt.Errorf("it does not answer at %s: %w", s.address(), err)
-		}
+		return false, s.process.Running()
+	})
+	if err == nil {
+		return nil
 	}
+	if s.process != nil && s.process.Running() == nil {
+		err = fmt.Errorf("%w\nits output:\n%s", err, s.process.LastWords(30))
+	}
+	return fmt.Errorf("it does not answer at %s: %w", s.address(), errors.Join(refused, err))
 }
 
-// output is the end of the process's output, for error messages.
-func (s *server) output() string {
-	if s.process == nil {
-		return ""
+// halt stops the server, if it runs.
+func (s *server) halt() error {
+	if unplug := s.unplug; unplug != nil {
+		s.unplug = nil
+		return unplug()
 	}
-	return "\nits output:\n" + s.process.LastWords(30)
+	return s.Stop()
 }
 
 // stop stops the server and removes its data.
-func (s *server) stop() error { return errors.Join(s.halt(), s.clean()) }
-
-func (s *server) clean() error {
-	if s.dir == "" || s.keep {
-		return nil
+func (s *server) stop() error {
+	if s.keep {
+		return s.halt()
 	}
-	return os.RemoveAll(s.dir)
+	return errors.Join(s.halt(), os.RemoveAll(s.dir))
 }
-
-func (s *server) clusterDir() string { return filepath.Join(s.dir, "cluster") }

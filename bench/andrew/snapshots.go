@@ -2,8 +2,6 @@ package main
 
 import (
 	"context"
-	"fmt"
-	"path/filepath"
 	"strconv"
 )
 
@@ -39,9 +37,5 @@ func turnTheHour(_ context.Context, i *injection) error {
 // snapshot runs a command of bfsd snapshot.
 func (i *injection) snapshot(command string, n int) error {
 	s := i.cluster.server
-	out, err := s.launcher.command(i.whole, s.binary, "snapshot", command, strconv.Itoa(n), "--config", filepath.Join(s.clusterDir(), "cluster.toml")).CombinedOutput()
-	if err != nil {
-		return fmt.Errorf("bfsd snapshot %s: %w: %s", command, err, out)
-	}
-	return nil
+	return s.Run(i.whole, "snapshot", command, strconv.Itoa(n), "--config", s.Config())
 }

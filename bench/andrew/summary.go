@@ -3,76 +3,17 @@ package main
 import (
 	"fmt"
 	"slices"
-	"time"
 
-	"bfsd/internal/bench/compare"
+	"bfsd/bench/internal/result"
 	"bfsd/internal/bench/measure"
 	"bfsd/internal/bench/workload"
 )
 
-// targetSummary summarises a target's successful runs.
-type targetSummary struct {
-	Target           string                                `json:"target"`
-	Fault            string                                `json:"fault"`
-	Replicas         int                                   `json:"replicas"`
-	Durability       string                                `json:"durability"`
-	Runs             int                                   `json:"runs"`
-	Failed           int                                   `json:"failed"`
-	Phases           map[workload.Phase]*measure.Statistic `json:"phases"`
-	Rates            map[workload.Phase]*measure.Statistic `json:"rates,omitempty"` // per second; summary.Units has the units
-	Total            *measure.Statistic                    `json:"total"`
-	TotalWithoutMake *measure.Statistic                    `json:"total_without_make"`
-	LongestPause     *measure.Statistic                    `json:"longest_pause"`
-	RPCs             *measure.Statistic                    `json:"rpcs,omitempty"`
-	Probe            *measure.Statistic                    `json:"probe,omitempty"`         // the prober's median call
-	Recovered        *measure.Statistic                    `json:"recovered,omitempty"`     // of a restarted replica
-	ViewChanges      *measure.Statistic                    `json:"view_changes,omitempty"`  // of bfs
-	ReplicaCalls     *measure.Statistic                    `json:"replica_calls,omitempty"` // see traffic
-	ReplicaBytes     *measure.Statistic                    `json:"replica_bytes,omitempty"`
-	// SyncsPerChange counts those of all the target's processes; see checkSyncs.
-	SyncsPerChange compare.Syncs `json:"syncs_per_change,omitempty"`
-	// ToNormal is the ratio of the total to that of the same target without a fault.
-	ToNormal *float64 `json:"to_normal,omitempty"`
-	// AgainstOld compares each phase, the total and the longest pause with the version that --old names.
-	AgainstOld map[string]*measure.Paired `json:"against_old,omitempty"`
-}
-
-// summary is DIR/summary.json.
-type summary struct {
-	Date       time.Time                 `json:"date"`
-	Command    []string                  `json:"command"`
-	Workload   string                    `json:"workload"`
-	Client     string                    `json:"client"`
-	Kernel     string                    `json:"kernel,omitempty"`
-	Network    string                    `json:"network,omitempty"`
-	Latency    string                    `json:"latency,omitempty"`
-	Flush      string                    `json:"flush,omitempty"`
-	Scale      int                       `json:"scale"`
-	Durability string                    `json:"durability"`
-	Compiler   string                    `json:"compiler,omitempty"`
-	Baseline   string                    `json:"baseline,omitempty"`
-	Files      int                       `json:"files"`
-	Bytes      int64                     `json:"bytes"`
-	Units      map[workload.Phase]string `json:"units,omitempty"` // of rates
-	// About describes each target and fault.
-	About    map[string]string  `json:"about"`
-	Settings *settings          `json:"settings,omitempty"` // of the last cluster
-	Targets  []targetSummary    `json:"targets"`
-	Notes    []string           `json:"notes,omitempty"` // what flatters a target
-	Skipped  []skipped          `json:"skipped,omitempty"`
-	Load     *measure.Statistic `json:"load"` // load averages over the minute before each run
-	Machine  measure.Machine    `json:"machine"`
-}
-
-// settings are the cluster's settings that influence the figures.
-type settings struct {
-	CheckpointInterval  uint64 `json:"checkpoint_interval"` // in batches
-	BatchRequests       int    `json:"batch_requests"`
-	BatchBytes          int    `json:"batch_bytes"`
-	BatchWindow         int    `json:"batch_window"`
-	ViewChangeTimeoutMS int    `json:"view_change_timeout_ms"`
-	Processes           int    `json:"processes"` // number of replicas and gateways
-}
+type (
+	summary       result.Files
+	targetSummary = result.Target
+	settings      = result.Settings
+)
 
 // about describes what was run.
 func (b *benchmark) about() map[string]string {
@@ -142,7 +83,7 @@ func summarize(observations []observation, baseline string) []targetSummary {
 	for i := range summaries {
 		s := &summaries[i]
 		if base := find(baseline); base != nil {
-			s.compare(base)
+			setRatios(s, base)
 		}
 		if normal := find(s.Target); normal != nil && s.Fault != faultNone && s.Total != nil && normal.Total != nil {
 			ratio := s.Total.Median / normal.Total.Median
@@ -197,7 +138,7 @@ func summarizeTarget(runs []observation) targetSummary {
 	return s
 }
 
-func (s *targetSummary) compare(base *targetSummary) {
+func setRatios(s, base *targetSummary) {
 	for p, stat := range s.Phases {
 		stat.Compare(base.Phases[p])
 	}

@@ -3,21 +3,25 @@ package main
 import (
 	"fmt"
 	"io"
-	"slices"
 	"strings"
-	"text/tabwriter"
 
+	"bfsd/bench/internal/result"
 	"bfsd/internal/bench/compare"
-	"bfsd/internal/bench/measure"
-	"bfsd/internal/bench/workload"
 )
 
 // print writes a readable summary: a table of the targets, and one of the faults if there are any.
 func (s *summary) print(w io.Writer) error {
 	s.printHead(w)
-	normal := slices.DeleteFunc(slices.Clone(s.Targets), func(t targetSummary) bool { return t.Fault != faultNone })
+	head := []string{""}
+	var normal []*targetSummary
+	for _, t := range s.Targets {
+		if t.Fault == faultNone {
+			head, normal = append(head, title(t)), append(normal, &t)
+		}
+	}
 	if len(normal) > 0 {
-		if err := s.printTargets(w, normal); err != nil {
+		fmt.Fprintln(w)
+		if err := result.Print(w, head, (*result.Files)(s).Rows(normal)); err != nil {
 			return err
 		}
 	}
@@ -35,7 +39,7 @@ func (s *summary) print(w io.Writer) error {
 	}
 	for _, t := range s.Targets {
 		if t.Failed > 0 {
-			fmt.Fprintf(w, "%s: %d of %d runs FAILED and are not in the figures; see observations.jsonl\n", t.name(), t.Failed, t.Runs)
+			fmt.Fprintf(w, "%s: %d of %d runs FAILED and are not in the figures; see observations.jsonl\n", title(t), t.Failed, t.Runs)
 		}
 	}
 	return nil
@@ -88,8 +92,8 @@ func (s *summary) printHead(w io.Writer) {
 	fmt.Fprint(w, "\n")
 }
 
-// name is the target's name for readers.
-func (s *targetSummary) name() string {
+// title is the target's name for readers.
+func title(s targetSummary) string {
 	name := s.Target
 	if s.Replicas > 0 {
 		name += fmt.Sprintf(" (%d replicas, %s)", s.Replicas, s.Durability)
@@ -100,72 +104,9 @@ func (s *targetSummary) name() string {
 	return name
 }
 
-// quantity is a row of the table of targets.
-type quantity struct {
-	name   string
-	of     func(t targetSummary) *measure.Statistic
-	format string
-}
-
-func (s *summary) quantities() []quantity {
-	var list []quantity
-	for _, kind := range workload.Kinds {
-		for _, p := range kind.Names() {
-			list = append(list,
-				quantity{string(p), func(t targetSummary) *measure.Statistic { return t.Phases[p] }, "%.3f"},
-				quantity{kind.Unit(p), func(t targetSummary) *measure.Statistic { return t.Rates[p] }, "%.1f"})
-		}
-	}
-	list = append(list, quantity{"total", func(t targetSummary) *measure.Statistic { return t.Total }, "%.3f"})
-	if s.Compiler != "" {
-		list = append(list, quantity{"without Make", func(t targetSummary) *measure.Statistic { return t.TotalWithoutMake }, "%.3f"})
-	}
-	return append(list,
-		quantity{"longest pause", func(t targetSummary) *measure.Statistic { return t.LongestPause }, "%.4f"},
-		quantity{"prober's median", func(t targetSummary) *measure.Statistic { return t.Probe }, "%.4f"},
-		quantity{"view changes", func(t targetSummary) *measure.Statistic { return t.ViewChanges }, "%.0f"},
-		quantity{"calls to replicas", func(t targetSummary) *measure.Statistic { return t.ReplicaCalls }, "%.0f"},
-		quantity{"their bytes", func(t targetSummary) *measure.Statistic { return t.ReplicaBytes }, "%.0f"},
-		quantity{"RPCs", func(t targetSummary) *measure.Statistic { return t.RPCs }, "%.0f"})
-}
-
-func (s *summary) printTargets(w io.Writer, targets []targetSummary) error {
-	fmt.Fprintln(w)
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
-	head := []string{""}
-	for _, t := range targets {
-		head = append(head, t.name())
-	}
-	fmt.Fprintln(table, strings.Join(head, "\t")+"\t")
-	for _, q := range s.quantities() {
-		cells := []string{q.name}
-		measured := false
-		for _, t := range targets {
-			stat := q.of(t)
-			measured = measured || stat != nil
-			cells = append(cells, stat.Cell(q.format))
-		}
-		if measured {
-			fmt.Fprintln(table, strings.Join(cells, "\t")+"\t")
-		}
-	}
-	if slices.ContainsFunc(targets, func(t targetSummary) bool { return t.SyncsPerChange > 0 }) {
-		fmt.Fprint(table, "syncs per change\t")
-		for _, t := range targets {
-			fmt.Fprint(table, t.SyncsPerChange, "\t")
-		}
-		fmt.Fprintln(table)
-	}
-	if err := table.Flush(); err != nil {
-		return fmt.Errorf("print the table: %w", err)
-	}
-	return nil
-}
-
 func (s *summary) printFaults(w io.Writer) error {
 	fmt.Fprint(w, "\nbfs under faults; ×× is the ratio to its total without one\n\n")
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(table, "fault\ttotal\t××\tlongest pause\tviews\tback after\tverified\t")
+	var rows [][]string
 	for _, t := range s.Targets {
 		if t.Replicas == 0 || strings.HasSuffix(t.Target, oldSuffix) {
 			continue
@@ -174,11 +115,10 @@ func (s *summary) printFaults(w io.Writer) error {
 		if t.ToNormal != nil {
 			toNormal = fmt.Sprintf("%.2f", *t.ToNormal)
 		}
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%d of %d\t\n", t.Fault, t.Total.Cell("%.3f"), toNormal, t.LongestPause.Cell("%.3f"),
-			t.ViewChanges.Cell("%.0f"), t.Recovered.Cell("%.2f"), t.Runs-t.Failed, t.Runs)
+		rows = append(rows, []string{
+			t.Fault, t.Total.Cell("%.3f"), toNormal, t.LongestPause.Cell("%.3f"),
+			t.ViewChanges.Cell("%.0f"), t.Recovered.Cell("%.2f"), fmt.Sprintf("%d of %d", t.Runs-t.Failed, t.Runs),
+		})
 	}
-	if err := table.Flush(); err != nil {
-		return fmt.Errorf("print the table of faults: %w", err)
-	}
-	return nil
+	return result.Print(w, []string{"fault", "total", "××", "longest pause", "views", "back after", "verified"}, rows)
 }

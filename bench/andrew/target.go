@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"bfsd/bench/internal/result"
 )
 
 // Names of targets.
@@ -40,8 +42,8 @@ type target struct {
 	private bool
 	// missing returns why the target cannot run here or with this workload; nil: it always can.
 	missing func(o options) error
-	// start starts it. The returned server may not answer yet.
-	start func(ctx context.Context, b *benchmark, l launcher, t trial) (*server, error)
+	// start starts it. The server may not answer yet.
+	start func(ctx context.Context, b *benchmark, s *server, t trial) error
 }
 
 var targets = []target{
@@ -50,11 +52,11 @@ var targets = []target{
 	{name: targetGoNFS, about: "bfsd's file system without replication behind willscott/go-nfs, in memory", durability: durabilityMemory, start: startBfsd},
 	{
 		name: targetGaneshaMem, about: "nfs-ganesha, files in its memory", durability: durabilityMemory, private: true,
-		missing: missingGaneshaMem, start: startGaneshaMem,
+		missing: missingGaneshaMem, start: startGanesha,
 	},
 	{
 		name: targetGaneshaVFS, about: "nfs-ganesha on a directory of this machine; it syncs data, but not names", durability: durabilityOS, private: true,
-		missing: missingGaneshaVFS, start: startGaneshaVFS,
+		missing: missingGaneshaVFS, start: startGanesha,
 	},
 	{
 		name: targetKnfsd, about: "the Linux kernel's server, on tmpfs", durability: durabilityMemory, private: true,
@@ -136,14 +138,8 @@ func (t target) syncs(o options) bool {
 	return t.promises(o) == durabilityDisk || t.name == targetGaneshaVFS
 }
 
-// skipped is a target that cannot run here.
-type skipped struct {
-	Target string `json:"target"`
-	Reason string `json:"reason"`
-}
-
 // choose returns the targets to run, and those that cannot run here, with the reason.
-func (o options) choose() (chosen []target, left []skipped, err error) {
+func (o options) choose() (chosen []target, left []result.Skipped, err error) {
 	for _, name := range o.Targets {
 		t, err := findTarget(name)
 		if err != nil {
@@ -151,7 +147,7 @@ func (o options) choose() (chosen []target, left []skipped, err error) {
 		}
 		if t.missing != nil {
 			if err := t.missing(o); err != nil {
-				left = append(left, skipped{name, err.Error()})
+				left = append(left, result.Skipped{Target: name, Reason: err.Error()})
 				continue
 			}
 		}

@@ -9,17 +9,17 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
+	"os/exec"
 	"os/signal"
 	"path/filepath"
 	"syscall"
 	"time"
 
-	"bfsd/internal/hole"
-
 	"github.com/alecthomas/kong"
 	"github.com/dustin/go-humanize"
+
+	"bfsd/bench/internal/launch"
 )
 
 type options struct {
@@ -68,7 +68,10 @@ func (o options) run(ctx context.Context, out io.Writer) (err error) {
 		count: int(max(1, size/fileSize)), size: int(fileSize), random: o.Random * pageSize / 100,
 		written: map[int]uint64{}, changed: map[[2]int][]change{},
 	}
-	c := &cluster{bfsd: o.Bfsd, dir: filepath.Join(o.Dir, "cluster"), addr: o.Addr, size: size + size/4 + 2*fileSize, memory: memory, threads: o.Threads, files: f}
+	c := &cluster{addr: o.Addr, size: size + size/4 + 2*fileSize, files: f, Group: launch.Group{
+		Command: exec.CommandContext, Binary: o.Bfsd, Dir: filepath.Join(o.Dir, "cluster"),
+		Env: []string{fmt.Sprintf("GOMEMLIMIT=%.0f", heapShare*float64(memory)), fmt.Sprint("GOMAXPROCS=", o.Threads)},
+	}}
 	defer func() {
 		if err = errors.Join(err, c.stop()); err == nil {
 			err = os.RemoveAll(o.Dir)
@@ -85,7 +88,7 @@ func (o options) run(ctx context.Context, out io.Writer) (err error) {
 		{"change parts of pages", func(ctx context.Context) (string, error) { return f.changes(ctx, o.Calls) }},
 		{"read large files", func(ctx context.Context) (string, error) { return f.besides(ctx, o.Addr) }},
 		{"rewrite " + humanize.IBytes(uint64(missed)*fileSize) + " without a replica", func(ctx context.Context) (string, error) {
-			if err := c.stopReplica(ctx); err != nil {
+			if err := c.Kill(ctx, awayID); err != nil {
 				return "", err
 			}
 			return "", f.write(ctx, missed)
@@ -108,7 +111,7 @@ func (o options) run(ctx context.Context, out io.Writer) (err error) {
 	if o.Cold {
 		steps = append(steps[:2],
 			step{"pass some checkpoints", func(ctx context.Context) (string, error) { return f.changes(ctx, 300) }},
-			step{"stop", func(context.Context) (string, error) { return "", errors.Join(c.stop(), uncache(c.dir)) }},
+			step{"stop", func(context.Context) (string, error) { return "", errors.Join(c.stop(), launch.Uncache(c.Dir)) }},
 			step{"start again", c.start},
 			step{"read everything", func(ctx context.Context) (string, error) {
 				return rate(written, func() error { return f.verifyFiles(ctx, f.count) })
@@ -117,7 +120,7 @@ func (o options) run(ctx context.Context, out io.Writer) (err error) {
 	if o.Small > 0 {
 		steps = o.smallSteps(c)
 	}
-	w := &watch{out: out, dir: o.Dir, store: filepath.Join(c.dir, "replica-0", "store"), limit: float64(memory)}
+	w := &watch{out: out, dir: o.Dir, store: filepath.Join(c.Dir, "replica-0", "store"), limit: float64(memory)}
 	for _, s := range steps {
 		if err := w.step(s.name, func() (string, error) { return s.do(ctx) }); err != nil {
 			return fmt.Errorf("%w; %s has the replicas' logs", err, o.Dir)
@@ -130,20 +133,4 @@ func rate(bytes float64, do func() error) (string, error) {
 	began := time.Now()
 	err := do()
 	return fmt.Sprintf("%.0f MiB/s", bytes/(1<<20)/time.Since(began).Seconds()), err
-}
-
-// uncache takes the files below a directory out of the kernel's cache.
-func uncache(dir string) error {
-	return filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
-		if err != nil || !d.Type().IsRegular() {
-			return err
-		}
-		f, err := os.Open(path)
-		if err != nil {
-			return err
-		}
-		err = f.Sync()
-		hole.Uncache(f, 0, 0)
-		return errors.Join(err, f.Close())
-	})
 }

@@ -47,7 +47,7 @@ func (o options) smallSteps(c *cluster) []step {
 		{"start again", c.start},
 		{"read at random", reads},
 		{"fetch them all", func(ctx context.Context) (string, error) {
-			if err := errors.Join(c.stopReplica(ctx), os.RemoveAll(filepath.Join(c.awayDir(), "store")), os.Remove(filepath.Join(c.dir, "genesis"))); err != nil {
+			if err := errors.Join(c.Kill(ctx, awayID), os.RemoveAll(filepath.Join(clusterdir.Replica(c.Dir, awayID), "store")), os.Remove(filepath.Join(c.Dir, "genesis"))); err != nil {
 				return "", err
 			}
 			return c.startReplica(ctx)
@@ -112,8 +112,8 @@ func (s smallFiles) found() error {
 	if err != nil {
 		return err
 	}
-	return clusterdir.Write(s.dir, cluster, ids, nil, func() error {
-		f, err := os.Create(filepath.Join(s.dir, "genesis"))
+	return clusterdir.Write(s.Dir, cluster, ids, nil, func() error {
+		f, err := os.Create(filepath.Join(s.Dir, "genesis"))
 		if err != nil {
 			return err
 		}
@@ -121,24 +121,11 @@ func (s smallFiles) found() error {
 	})
 }
 
-// directoryOf looks up the directory of a file.
-func (s smallFiles) directoryOf(ctx context.Context, n int) (nfs3.FH, error) {
-	found, err := s.files.nfs.Lookup(ctx, s.files.root, fmt.Sprint("dir", n/perDirectory))
-	if err != nil {
-		return nil, err
-	}
-	return found.Object, nil
-}
-
 // reads looks up and reads some files, one after the other.
 func (s smallFiles) reads(ctx context.Context, calls int) (string, error) {
 	return latencies(calls, func() error {
 		n, got := rand.IntN(s.count), make([]byte, smallSize)
-		dir, err := s.directoryOf(ctx, n)
-		if err != nil {
-			return err
-		}
-		found, err := s.files.nfs.Lookup(ctx, dir, fmt.Sprint("file", n))
+		found, err := s.files.nfs.Walk(ctx, s.files.root, fmt.Sprint("dir", n/perDirectory, "/file", n))
 		if err == nil {
 			_, err = s.files.nfs.ReadAt(ctx, found.Object, got, 0)
 		}
@@ -156,11 +143,11 @@ func (s smallFiles) add(ctx context.Context, count int) (string, error) {
 	began := time.Now()
 	for n := range count {
 		g.Go(func() error {
-			dir, err := s.directoryOf(ctx, rand.IntN(s.count))
+			dir, err := s.files.nfs.Lookup(ctx, s.files.root, fmt.Sprint("dir", rand.IntN(s.count)/perDirectory))
 			if err != nil {
 				return err
 			}
-			made, err := s.files.nfs.Create(ctx, dir, fmt.Sprint("new", n), nfs3.Unchecked, nfs3.Sattr{})
+			made, err := s.files.nfs.Create(ctx, dir.Object, fmt.Sprint("new", n), nfs3.Unchecked, nfs3.Sattr{})
 			if err != nil {
 				return err
 			}

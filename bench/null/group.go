@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"bfsd/bench/internal/launch"
 	"bfsd/internal/goruntime"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
@@ -34,9 +35,6 @@ type group struct {
 	servers []*member
 	load    *member
 }
-
-// agreePoll is the interval at which replicas are asked whether they agree.
-const agreePoll = 2 * time.Millisecond
 
 // startGroup makes a cluster in a new directory under scratch, starts its processes, and waits until all are linked to
 // each other.
@@ -173,24 +171,15 @@ func (g *group) agree(ctx context.Context, minView uint64) (observe.Status, erro
 	if g.plain() {
 		return observe.Status{}, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	again := time.NewTicker(agreePoll)
-	defer again.Stop()
-	for {
-		all, err := g.statuses(ctx)
-		if err != nil {
-			return observe.Status{}, err
-		}
-		if agreed(all, minView) {
-			return all[0], nil
-		}
-		select {
-		case <-again.C:
-		case <-ctx.Done():
-			return observe.Status{}, fmt.Errorf("the replicas do not come to agree: %+v", all)
-		}
+	var all []observe.Status
+	err := launch.Await(ctx, callTimeout, "equal states", func(ctx context.Context) (_ bool, err error) {
+		all, err = g.statuses(ctx)
+		return agreed(all, minView), err
+	})
+	if err != nil {
+		return observe.Status{}, fmt.Errorf("the replicas do not come to agree: %w: %+v", err, all)
 	}
+	return all[0], nil
 }
 
 func (g *group) statuses(ctx context.Context) ([]observe.Status, error) {

@@ -5,6 +5,8 @@ import (
 	"io"
 	"strconv"
 	"strings"
+
+	"bfsd/bench/internal/result"
 )
 
 // tables writes all results as Markdown.
@@ -44,9 +46,9 @@ func (s *summary) tables(w io.Writer) {
 // groupTables compares groups of several sizes with the unreplicated server: latency with the fewest clients,
 // throughput with each number of clients, and processor time with the most.
 func groupTables(w io.Writer, entries []*entry) {
-	targets := distinct(entries, func(e *entry) int { return e.Replicas })
-	clients := distinct(entries, func(e *entry) int { return e.Clients })
-	rows := distinct(entries, func(e *entry) workloadKey { return e.workload() })
+	targets := result.Distinct(entries, func(e *entry) int { return e.Replicas })
+	clients := result.Distinct(entries, func(e *entry) int { return e.Clients })
+	rows := result.Distinct(entries, func(e *entry) workloadKey { return e.workload() })
 	table := func(title, unit string, clients []int, cell func(*entry) string) {
 		fmt.Fprintf(w, "\n**%s**, × is the ratio to the unreplicated server in the same run\n\n", title)
 		head := []string{unit, "clients"}
@@ -93,10 +95,10 @@ func groupName(replicas int) string {
 
 // switchTables writes a table for each operation, with each optimisation off and all on.
 func switchTables(w io.Writer, entries []*entry) {
-	clients := distinct(entries, func(e *entry) int { return e.Clients })
+	clients := result.Distinct(entries, func(e *entry) int { return e.Clients })
 	few, many := clients[0], clients[len(clients)-1]
-	offs := distinct(entries, func(e *entry) string { return e.Off })
-	for _, row := range distinct(entries, func(e *entry) workloadKey { return e.workload() }) {
+	offs := result.Distinct(entries, func(e *entry) string { return e.Off })
+	for _, row := range result.Distinct(entries, func(e *entry) workloadKey { return e.workload() }) {
 		fmt.Fprintf(w, "\n**Each optimisation off: %s**, n = %d; × is the ratio to all on in the same run (smallest–largest)\n\n", row, entries[0].Replicas)
 		header(w, []string{
 			"off", "p50 µs, " + plural(few), "operations per second, " + plural(many),
@@ -202,19 +204,6 @@ func header(w io.Writer, cells []string) {
 }
 
 func line(w io.Writer, cells []string) { fmt.Fprintln(w, "| "+strings.Join(cells, " | ")+" |") }
-
-// distinct returns the distinct values of a property, in the order of first appearance.
-func distinct[T comparable](entries []*entry, of func(*entry) T) []T {
-	var values []T
-	seen := map[T]bool{}
-	for _, e := range entries {
-		if v := of(e); !seen[v] {
-			seen[v] = true
-			values = append(values, v)
-		}
-	}
-	return values
-}
 
 // find returns the first matching entry, or nil.
 func find(entries []*entry, is func(*entry) bool) *entry {

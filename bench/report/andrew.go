@@ -5,13 +5,11 @@ import (
 	"slices"
 	"strings"
 
+	"bfsd/bench/internal/result"
 	"bfsd/internal/bench/measure"
 )
 
 const noFault = "none"
-
-// phaseOrder is the order of all workloads' phases.
-var phaseOrder = append(slices.Clone(andrewPhases), "Create", "Transactions", "Delete", "Write", "Read", "Cp")
 
 // normal returns the targets without a fault.
 func (s *andrewSummary) normal() []*andrewTarget {
@@ -47,8 +45,8 @@ func (s *andrewSummary) where(keep func(*andrewTarget) bool) (list []*andrewTarg
 	return list
 }
 
-// failures is the warning that follows the target's name, or "".
-func (t *andrewTarget) failures() string {
+// failuresOf is the warning that follows the target's name, or "".
+func failuresOf(t *andrewTarget) string {
 	if t.Failed == 0 {
 		return ""
 	}
@@ -65,15 +63,7 @@ func (s *andrewSummary) notes() []string {
 	return append([]string{model}, s.Notes...)
 }
 
-// phases lists the measured phases.
-func (s *andrewSummary) phases() (list []string) {
-	for _, p := range phaseOrder {
-		if slices.ContainsFunc(s.Targets, func(t andrewTarget) bool { return t.Phases[p] != nil }) {
-			list = append(list, p)
-		}
-	}
-	return list
-}
+func (s *andrewSummary) phases() []string { return (*result.Files)(s).Phases() }
 
 // andrewSection shows one result of bench/andrew.
 func andrewSection(m *measurement) (*section, error) {
@@ -153,37 +143,9 @@ func (s *andrewSummary) targetTable() *table {
 	t := &table{Caption: "Seconds: median (min–max) of interleaved runs" + s.ratioNote() + ". Every run was verified.", Head: []string{""}}
 	targets := s.normal()
 	for _, target := range targets {
-		t.Head = append(t.Head, target.name()+target.failures())
+		t.Head = append(t.Head, nameOf(target)+failuresOf(target))
 	}
-	row := func(name, format string, of func(*andrewTarget) *measure.Statistic) {
-		cells := []string{name}
-		for _, target := range targets {
-			cells = append(cells, of(target).Cell(format))
-		}
-		if slices.ContainsFunc(cells[1:], func(cell string) bool { return cell != "-" }) {
-			t.Rows = append(t.Rows, cells)
-		}
-	}
-	for _, p := range s.phases() {
-		row(p, "%.3f", func(t *andrewTarget) *measure.Statistic { return t.Phases[p] })
-		if unit := s.Units[p]; unit != "" {
-			row(p+", "+unit, "%.1f", func(t *andrewTarget) *measure.Statistic { return t.Rates[p] })
-		}
-	}
-	row("total", "%.3f", func(t *andrewTarget) *measure.Statistic { return t.Total })
-	if s.Compiler != "" {
-		row("without Make", "%.3f", func(t *andrewTarget) *measure.Statistic { return t.TotalWithoutMake })
-	}
-	row("longest pause", "%.3f", func(t *andrewTarget) *measure.Statistic { return t.LongestPause })
-	row("a prober's median write", "%.4f", func(t *andrewTarget) *measure.Statistic { return t.Probe })
-	row("calls", "%.0f", func(t *andrewTarget) *measure.Statistic { return t.RPCs })
-	if slices.ContainsFunc(targets, func(t *andrewTarget) bool { return t.SyncsPerChange > 0 }) {
-		cells := []string{"syncs per change"}
-		for _, target := range targets {
-			cells = append(cells, target.SyncsPerChange.String())
-		}
-		t.Rows = append(t.Rows, cells)
-	}
+	t.Rows = (*result.Files)(s).Rows(targets)
 	return t
 }
 
@@ -204,7 +166,7 @@ func (s *andrewSummary) phaseChart(base *andrewTarget) barChart {
 		if t == base {
 			continue
 		}
-		row := series{name: t.name()}
+		row := series{name: nameOf(t)}
 		for _, p := range s.phases() {
 			row.values = append(row.values, relative(t.Phases[p], base.Phases[p]))
 		}
@@ -239,7 +201,7 @@ func (s *andrewSummary) drawRates(sec *section, dir string) error {
 	for _, u := range units {
 		c := barChart{title: fmt.Sprintf("%s, %s client, scale %d (median, range)", s.Workload, s.client(), s.Scale), unit: u, groups: byUnit[u]}
 		for _, t := range s.normal() {
-			row := series{name: t.name()}
+			row := series{name: nameOf(t)}
 			for _, p := range byUnit[u] {
 				row.values = append(row.values, t.Rates[p])
 			}
@@ -264,7 +226,7 @@ func (s *andrewSummary) showFaults(sec *section, name, target string) error {
 	return sec.draw(name+"-pauses", pauses)
 }
 
-func (t *andrewTarget) faultName() string {
+func faultOf(t *andrewTarget) string {
 	if t.Fault == noFault {
 		return "healthy"
 	}
@@ -280,7 +242,7 @@ func (s *andrewSummary) faultTable(runs []*andrewTarget) *table {
 	t.Head = append(t.Head, s.phases()...)
 	t.Head = append(t.Head, "total", "slowdown", "longest pause", "view changes", "replica back after", "runs verified")
 	for _, target := range runs {
-		row := []string{target.faultName(), s.About[target.Fault]}
+		row := []string{faultOf(target), s.About[target.Fault]}
 		for _, p := range s.phases() {
 			row = append(row, target.Phases[p].Cell("%.2f"))
 		}
@@ -298,7 +260,7 @@ func (s *andrewSummary) faultChart(title string, runs []*andrewTarget, of func(*
 	c := barChart{title: fmt.Sprintf("%s: %s (%s, %s client; median, range)", runs[0].Target, title, s.Workload, s.client()), unit: "seconds"}
 	row := series{name: runs[0].Target}
 	for _, t := range runs {
-		c.groups = append(c.groups, t.faultName())
+		c.groups = append(c.groups, faultOf(t))
 		row.values = append(row.values, of(t))
 	}
 	c.series = []series{row}

@@ -27,9 +27,9 @@ var workloadNames = map[string]string{
 
 var versionSuffix = regexp.MustCompile(`@(4\.\d)`)
 
-// server splits the target's name into the server and the version of NFS. The version is "" for a
+// serverOf splits the target's name into the server and the version of NFS. The version is "" for a
 // directory that the user mounted.
-func (t *andrewTarget) server() (name, version string) {
+func serverOf(t *andrewTarget) (name, version string) {
 	if dir, ok := strings.CutPrefix(t.Target, "path:"); ok {
 		return dir, ""
 	}
@@ -39,8 +39,8 @@ func (t *andrewTarget) server() (name, version string) {
 	return t.Target, "3"
 }
 
-// name labels a target in tables, with the name that the command line has.
-func (t *andrewTarget) name() string {
+// nameOf labels a target in tables, with the name that the command line has.
+func nameOf(t *andrewTarget) string {
 	if t.Replicas > 0 {
 		return fmt.Sprintf("%s (%d replicas, %s)", t.Target, t.Replicas, t.Durability)
 	}
@@ -49,7 +49,7 @@ func (t *andrewTarget) name() string {
 
 // readableName labels a target in a chart that stands alone. It adds what s.conditions leaves open.
 func (s *andrewSummary) readableName(t *andrewTarget) string {
-	server, version := t.server()
+	server, version := serverOf(t)
 	name := cmp.Or(serverNames[server], server)
 	if t.Replicas > 0 {
 		name += fmt.Sprintf(", %d replicas", t.Replicas)
@@ -66,7 +66,7 @@ func (s *andrewSummary) readableName(t *andrewTarget) string {
 // versions lists the targets' versions of NFS.
 func (s *andrewSummary) versions() (list []string) {
 	for i := range s.Targets {
-		if _, version := s.Targets[i].server(); version != "" {
+		if _, version := serverOf(&s.Targets[i]); version != "" {
 			list = append(list, version)
 		}
 	}

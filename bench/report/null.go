@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 
+	"bfsd/bench/internal/result"
 	"bfsd/internal/bench/measure"
 )
 
@@ -18,10 +19,10 @@ func nullSection(m *measurement) (*section, error) {
 	if s.Echo != nil {
 		sec.Facts = append(sec.Facts, fact{"TCP echo on this machine, p50", s.Echo.Cell("%.6f") + " s"})
 	}
-	for _, part := range s.parts() {
+	for _, part := range result.Distinct(s.Entries, func(e nullEntry) string { return e.Part }) {
 		sec.add(s.table(part))
 	}
-	for _, mode := range s.modes() {
+	for _, mode := range result.Distinct(s.Entries, func(e nullEntry) string { return e.Mode }) {
 		c := s.throughputChart(mode)
 		if len(c.lines) == 0 {
 			continue
@@ -31,24 +32,6 @@ func nullSection(m *measurement) (*section, error) {
 		}
 	}
 	return sec, nil
-}
-
-func (s *nullSummary) parts() (list []string) {
-	for _, e := range s.Entries {
-		if !slices.Contains(list, e.Part) {
-			list = append(list, e.Part)
-		}
-	}
-	return list
-}
-
-func (s *nullSummary) modes() (list []string) {
-	for _, e := range s.Entries {
-		if !slices.Contains(list, e.Mode) {
-			list = append(list, e.Mode)
-		}
-	}
-	return list
 }
 
 func (e *nullEntry) name() string {

@@ -51,16 +51,16 @@ func (s *andrewSummary) overview() *overview {
 	}
 	longest := 0.0
 	for _, t := range s.normal() {
-		longest = max(longest, t.seconds())
+		longest = max(longest, secondsOf(t))
 	}
 	if longest == 0 {
 		return c
 	}
 	for _, t := range s.normal() {
-		bar := stackedBar{Name: s.readableName(t) + t.failures(), Y: c.Height}
-		if t.seconds() > 0 {
-			bar.Total = fmt.Sprintf("%.2f s", t.seconds())
-			bar.stack(t, c.Legend, overviewBar*t.seconds()/longest)
+		bar := stackedBar{Name: s.readableName(t) + failuresOf(t), Y: c.Height}
+		if secondsOf(t) > 0 {
+			bar.Total = fmt.Sprintf("%.2f s", secondsOf(t))
+			bar.stack(t, c.Legend, overviewBar*secondsOf(t)/longest)
 			if t == s.baseline() {
 				bar.Ratio = "baseline"
 			} else if t.Total.Ratio != nil {
@@ -73,8 +73,8 @@ func (s *andrewSummary) overview() *overview {
 	return c
 }
 
-// seconds is the median total, or 0 if no run succeeded.
-func (t *andrewTarget) seconds() float64 {
+// secondsOf is the median total, or 0 if no run succeeded.
+func secondsOf(t *andrewTarget) float64 {
 	if t.Total == nil {
 		return 0
 	}

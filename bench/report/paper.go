@@ -19,7 +19,7 @@ var paperAndrew = []struct {
 
 // paperBaseline names and describes the paper's server that corresponds to our baseline.
 func paperBaseline(ours *andrewTarget) (name, about string) {
-	if server, _ := ours.server(); server == "plain" || server == "go-nfs" {
+	if server, _ := serverOf(ours); server == "plain" || server == "go-nfs" {
 		return "BFS-nr", "the same file system without replication"
 	}
 	return "NFS-std", "an ordinary NFS server"
@@ -51,7 +51,7 @@ func paperTable(s *andrewSummary, ours *andrewTarget) *table {
 		t.Rows = append(t.Rows, row)
 	}
 	for _, target := range s.normal() {
-		row := []string{"ours: " + target.name()}
+		row := []string{"ours: " + nameOf(target)}
 		for _, p := range andrewPhases {
 			row = append(row, ratioOf(target.Phases[p]))
 		}

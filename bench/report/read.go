@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"bfsd/internal/bench/compare"
+	"bfsd/bench/internal/result"
 	"bfsd/internal/bench/measure"
 )
 
@@ -27,63 +27,13 @@ type measurement struct {
 	head   head
 	andrew *andrewSummary
 	null   *nullSummary
-	wan    *wanSummary
+	wan    *result.WideArea
 }
 
-// andrewSummary has the used fields of bench/andrew's summary.
-type andrewSummary struct {
-	Workload   string             `json:"workload"` // "" in old files, when there was only one
-	Client     string             `json:"client"`
-	Kernel     string             `json:"kernel"`
-	Network    string             `json:"network"`
-	Latency    string             `json:"latency"`
-	Flush      string             `json:"flush"` // of each server's modelled disk; "": a real disk
-	Notes      []string           `json:"notes"` // what flatters either side
-	Scale      int                `json:"scale"`
-	Durability string             `json:"durability"`
-	Compiler   string             `json:"compiler"`
-	Baseline   string             `json:"baseline"`
-	Files      int                `json:"files"`
-	Bytes      int64              `json:"bytes"`
-	Units      map[string]string  `json:"units"`
-	About      map[string]string  `json:"about"`
-	Settings   *andrewSettings    `json:"settings"`
-	Load       *measure.Statistic `json:"load"`
-	Targets    []andrewTarget     `json:"targets"`
-	Skipped    []struct {
-		Target string `json:"target"`
-		Reason string `json:"reason"`
-	} `json:"skipped"`
-}
-
-type andrewSettings struct {
-	CheckpointInterval  uint64 `json:"checkpoint_interval"`
-	BatchRequests       int    `json:"batch_requests"`
-	BatchBytes          int    `json:"batch_bytes"`
-	BatchWindow         int    `json:"batch_window"`
-	ViewChangeTimeoutMS int    `json:"view_change_timeout_ms"`
-	Processes           int    `json:"processes"`
-}
-
-type andrewTarget struct {
-	Target           string                        `json:"target"`
-	Fault            string                        `json:"fault"`
-	Replicas         int                           `json:"replicas"`
-	Durability       string                        `json:"durability"`
-	Runs             int                           `json:"runs"`
-	Failed           int                           `json:"failed"`
-	Phases           map[string]*measure.Statistic `json:"phases"`
-	Rates            map[string]*measure.Statistic `json:"rates"`
-	Total            *measure.Statistic            `json:"total"`
-	TotalWithoutMake *measure.Statistic            `json:"total_without_make"`
-	LongestPause     *measure.Statistic            `json:"longest_pause"`
-	Probe            *measure.Statistic            `json:"probe"`
-	Recovered        *measure.Statistic            `json:"recovered"`
-	ViewChanges      *measure.Statistic            `json:"view_changes"`
-	RPCs             *measure.Statistic            `json:"rpcs"`
-	SyncsPerChange   compare.Syncs                 `json:"syncs_per_change"`
-	ToNormal         *float64                      `json:"to_normal"`
-}
+type (
+	andrewSummary result.Files
+	andrewTarget  = result.Target
+)
 
 // nullSummary has the used fields of bench/null's summary.
 type nullSummary struct {
@@ -109,29 +59,6 @@ type nullEntry struct {
 	P99        *measure.Statistic `json:"p99"`
 	P999       *measure.Statistic `json:"p999"`
 	Throughput *measure.Statistic `json:"throughput"`
-}
-
-// wanSummary has the used fields of bench/wan's summary.
-type wanSummary struct {
-	Source  string     `json:"source"`
-	Regions []string   `json:"regions"`
-	Groups  []wanGroup `json:"groups"`
-}
-
-type wanGroup struct {
-	F        int        `json:"f"`
-	Replicas int        `json:"replicas"`
-	Primary  string     `json:"primary"`
-	Entries  []wanEntry `json:"entries"`
-}
-
-type wanEntry struct {
-	Load   string  `json:"load"`
-	Region string  `json:"region"`
-	Op     string  `json:"op"`
-	Calls  int     `json:"calls"`
-	P50    float64 `json:"p50"`
-	P99    float64 `json:"p99"`
 }
 
 // read reads a directory's summary. It returns os.ErrNotExist if there is none.
@@ -169,14 +96,14 @@ func parse(text []byte) (m measurement, err error) {
 	case has("targets"):
 		m.andrew = &andrewSummary{}
 		err = json.Unmarshal(text, m.andrew)
-		if m.andrew.Workload == "" {
+		if m.andrew.Workload == "" { // in old files, when there was only one
 			m.andrew.Workload = "andrew"
 		}
 	case has("entries"):
 		m.null = &nullSummary{}
 		err = json.Unmarshal(text, m.null)
 	case has("groups") && has("regions"):
-		m.wan = &wanSummary{}
+		m.wan = &result.WideArea{}
 		err = json.Unmarshal(text, m.wan)
 	default:
 		err = errors.New("this is not a summary of bench/andrew, bench/null or bench/wan")

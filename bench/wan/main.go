@@ -19,6 +19,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"bfsd/bench/internal/result"
 	"bfsd/internal/bench/measure"
 )
 
@@ -87,7 +88,9 @@ func run(ctx context.Context, o options, out io.Writer) (err error) {
 			}
 		}
 		s.Groups = append(s.Groups, g)
-		if err := g.print(out); err != nil {
+		caption, head, rows := g.Table()
+		fmt.Fprintf(out, "\n%s\n\n", caption)
+		if err := result.Print(out, head, rows); err != nil {
 			return err
 		}
 	}

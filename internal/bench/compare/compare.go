@@ -91,7 +91,7 @@ type row struct {
 func rows(kind workload.Kind) (all []row) {
 	for _, p := range kind.Names() {
 		all = append(all,
-			row{string(p), 3, func(c Column) *measure.Statistic { return c.Phases[p] }},
+			row{p, 3, func(c Column) *measure.Statistic { return c.Phases[p] }},
 			row{"  " + kind.Unit(p), 1, func(c Column) *measure.Statistic { return c.Rates[p] }})
 	}
 	return append(all, row{"total", 3, func(c Column) *measure.Statistic { return c.Total }})

@@ -35,7 +35,7 @@ func (a *andrew) run(ctx context.Context, r *phaseRun, p Phase) (float64, error)
 		case PhaseMake:
 			return a.make(ctx, r, dir)
 		default:
-			panic("andrew has no phase " + string(p))
+			panic("andrew has no phase " + p)
 		}
 	})
 }

@@ -53,7 +53,7 @@ func (m *postmark) run(ctx context.Context, r *phaseRun, p Phase) (float64, erro
 		half := (len(m.pool) + 1) / 2
 		return float64(half), r.each(ctx, p, half, func(i int) error { return m.remove(r, i) })
 	default:
-		panic("postmark has no phase " + string(p))
+		panic("postmark has no phase " + p)
 	}
 }
 

@@ -42,10 +42,10 @@ func (s *sequential) run(ctx context.Context, r *phaseRun, p Phase) (float64, er
 	case PhaseRead:
 		err = s.read(ctx, r, name, each)
 	default:
-		panic("sequential has no phase " + string(p))
+		panic("sequential has no phase " + p)
 	}
 	for i, seconds := range pauses {
-		r.took(string(p), fmt.Sprintf("%s block %d", name, i), seconds)
+		r.took(p, fmt.Sprintf("%s block %d", name, i), seconds)
 	}
 	return float64(s.blocks()), err
 }

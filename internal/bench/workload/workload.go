@@ -9,7 +9,7 @@ import (
 )
 
 // Phase names a part of a workload that is timed by itself. No two workloads share a name.
-type Phase string
+type Phase = string
 
 // The phases of Andrew, Postmark, Sequential and LargeCopy.
 const (
@@ -98,12 +98,12 @@ func (k Kind) Choose(names []string) ([]Phase, error) {
 	}
 	var chosen []Phase
 	for _, p := range k.Names() {
-		if slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(strings.TrimSpace(name), string(p)) }) {
+		if slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(strings.TrimSpace(name), p) }) {
 			chosen = append(chosen, p)
 		}
 	}
 	for _, name := range names {
-		if !slices.ContainsFunc(k.Names(), func(p Phase) bool { return strings.EqualFold(strings.TrimSpace(name), string(p)) }) {
+		if !slices.ContainsFunc(k.Names(), func(p Phase) bool { return strings.EqualFold(strings.TrimSpace(name), p) }) {
 			return nil, fmt.Errorf("no phase of the workload %s is called %q; there are %v", k.name, name, k.Names())
 		}
 	}

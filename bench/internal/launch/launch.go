@@ -1,0 +1,137 @@
+// Package launch starts, kills and stops the processes of a server that a benchmark measures.
+package launch
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"bfsd/internal/bench/workload"
+	"bfsd/internal/child"
+	"bfsd/internal/goruntime"
+	"bfsd/internal/sizing"
+	"bfsd/replica/config"
+)
+
+// Group is a server's processes. Only one goroutine at a time may use it.
+type Group struct {
+	Command func(ctx context.Context, name string, args ...string) *exec.Cmd // on the server's host
+	Binary  string                                                           // of bfsd
+	Dir     string                                                           // of the cluster
+	Env     []string                                                         // added for each bfsd
+
+	running []*child.Process
+}
+
+// Config is the path of cluster.toml.
+func (g *Group) Config() string { return filepath.Join(g.Dir, "cluster.toml") }
+
+// Bfsd prepares a process of bfsd.
+func (g *Group) Bfsd(ctx context.Context, args ...string) *exec.Cmd {
+	cmd := g.Command(ctx, g.Binary, args...)
+	cmd.Env = append(os.Environ(), g.Env...)
+	return cmd
+}
+
+// Run runs bfsd to its end.
+func (g *Group) Run(ctx context.Context, args ...string) error {
+	if out, err := g.Bfsd(ctx, args...).CombinedOutput(); err != nil {
+		return fmt.Errorf("bfsd %s: %w: %s", args[0], err, out)
+	}
+	return nil
+}
+
+// Start starts a process that runs until Stop. The context of cmd must not end before.
+func (g *Group) Start(name string, cmd *exec.Cmd) (*child.Process, error) {
+	p, err := child.Start(name, cmd, nil)
+	if err == nil {
+		g.running = append(g.running, p)
+	}
+	return p, err
+}
+
+// ReplicaName is the name by which Kill knows a replica that Start has started.
+func ReplicaName(id int) string { return fmt.Sprint("replica ", id) }
+
+// Restart starts a killed replica as bfsd up does.
+func (g *Group) Restart(ctx context.Context, id int) (*child.Process, error) {
+	c, err := config.Load(g.Config())
+	if err != nil {
+		return nil, err
+	}
+	cmd := g.Command(context.WithoutCancel(ctx), g.Binary, "replica", "--config", g.Config(), "--id", strconv.Itoa(id))
+	cmd.Env = slices.Concat(goruntime.Environ(c.N()+1), sizing.SharedMemory(c), g.Env)
+	return g.Start(ReplicaName(id), cmd)
+}
+
+// Signal sends a signal to a replica.
+func (g *Group) Signal(id int, signal syscall.Signal) (pid int, err error) {
+	text, err := os.ReadFile(filepath.Join(g.Dir, fmt.Sprint("replica-", id), "pid"))
+	if err != nil {
+		return 0, fmt.Errorf("find the process of replica %d: %w", id, err)
+	}
+	if pid, err = strconv.Atoi(strings.TrimSpace(string(text))); err != nil || pid <= 1 {
+		return 0, fmt.Errorf("find the process of replica %d: its pid file says %q", id, text)
+	}
+	return pid, os.NewSyscallError("signal "+ReplicaName(id), syscall.Kill(pid, signal))
+}
+
+// Kill kills a replica, as in a crash.
+func (g *Group) Kill(ctx context.Context, id int) error {
+	pid, err := g.Signal(id, syscall.SIGKILL)
+	if err != nil {
+		return err
+	}
+	g.running = slices.DeleteFunc(g.running, func(p *child.Process) bool { return p.Name == ReplicaName(id) })
+	// The replica holds its directory until its parent has waited for it.
+	return Await(ctx, time.Minute, "the end of "+ReplicaName(id), func(context.Context) (bool, error) {
+		return errors.Is(syscall.Kill(pid, 0), syscall.ESRCH), nil
+	})
+}
+
+// Stop ends the processes, the newest first.
+func (g *Group) Stop() (err error) {
+	for _, p := range slices.Backward(g.running) {
+		err = errors.Join(err, p.Stop(time.Minute))
+	}
+	g.running = nil
+	return err
+}
+
+// Await polls until a condition holds or fails, as no event comes from other processes.
+func Await(ctx context.Context, timeout time.Duration, what string, holds func(context.Context) (bool, error)) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	for {
+		if ok, err := holds(ctx); err != nil || ok {
+			return err
+		}
+		select {
+		case <-time.After(20 * time.Millisecond):
+		case <-ctx.Done():
+			return fmt.Errorf("wait for %s: %w", what, ctx.Err())
+		}
+	}
+}
+
+// Uncache takes the files below a directory out of the kernel's cache.
+func Uncache(dir string) error {
+	return filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+		if err == nil && d.Type().IsRegular() {
+			err = workload.NewSharedOSFS("").Forget(path)
+		}
+		if errors.Is(err, fs.ErrNotExist) { // a running server has removed it
+			return nil
+		}
+		return err
+	})
+}

@@ -1,0 +1,129 @@
+package result
+
+import (
+	"slices"
+	"time"
+
+	"bfsd/internal/bench/compare"
+	"bfsd/internal/bench/measure"
+	"bfsd/internal/bench/workload"
+)
+
+// Target summarises a target's successful runs.
+type Target struct {
+	Target           string                                `json:"target"`
+	Fault            string                                `json:"fault"`
+	Replicas         int                                   `json:"replicas"`
+	Durability       string                                `json:"durability"`
+	Runs             int                                   `json:"runs"`
+	Failed           int                                   `json:"failed"`
+	Phases           map[workload.Phase]*measure.Statistic `json:"phases"`
+	Rates            map[workload.Phase]*measure.Statistic `json:"rates,omitempty"` // per second; Files.Units has the units
+	Total            *measure.Statistic                    `json:"total"`
+	TotalWithoutMake *measure.Statistic                    `json:"total_without_make"`
+	LongestPause     *measure.Statistic                    `json:"longest_pause"`
+	RPCs             *measure.Statistic                    `json:"rpcs,omitempty"`
+	Probe            *measure.Statistic                    `json:"probe,omitempty"`         // the prober's median call
+	Recovered        *measure.Statistic                    `json:"recovered,omitempty"`     // of a restarted replica
+	ViewChanges      *measure.Statistic                    `json:"view_changes,omitempty"`  // of bfs
+	ReplicaCalls     *measure.Statistic                    `json:"replica_calls,omitempty"` // of the gateway
+	ReplicaBytes     *measure.Statistic                    `json:"replica_bytes,omitempty"`
+	// SyncsPerChange counts those of all the target's processes.
+	SyncsPerChange compare.Syncs `json:"syncs_per_change,omitempty"`
+	// ToNormal is the ratio of the total to that of the same target without a fault.
+	ToNormal *float64 `json:"to_normal,omitempty"`
+	// AgainstOld compares each phase, the total and the longest pause with the version that --old names.
+	AgainstOld map[string]*measure.Paired `json:"against_old,omitempty"`
+}
+
+// Files is the summary of bench/andrew.
+type Files struct {
+	Date       time.Time                 `json:"date"`
+	Command    []string                  `json:"command"`
+	Workload   string                    `json:"workload"`
+	Client     string                    `json:"client"`
+	Kernel     string                    `json:"kernel,omitempty"`
+	Network    string                    `json:"network,omitempty"`
+	Latency    string                    `json:"latency,omitempty"`
+	Flush      string                    `json:"flush,omitempty"`
+	Scale      int                       `json:"scale"`
+	Durability string                    `json:"durability"`
+	Compiler   string                    `json:"compiler,omitempty"`
+	Baseline   string                    `json:"baseline,omitempty"`
+	Files      int                       `json:"files"`
+	Bytes      int64                     `json:"bytes"`
+	Units      map[workload.Phase]string `json:"units,omitempty"` // of rates
+	// About describes each target and fault.
+	About    map[string]string  `json:"about"`
+	Settings *Settings          `json:"settings,omitempty"` // of the last cluster
+	Targets  []Target           `json:"targets"`
+	Notes    []string           `json:"notes,omitempty"` // what flatters a target
+	Skipped  []Skipped          `json:"skipped,omitempty"`
+	Load     *measure.Statistic `json:"load"` // load averages over the minute before each run
+	Machine  measure.Machine    `json:"machine"`
+}
+
+// Settings are the cluster's settings that influence the figures.
+type Settings struct {
+	CheckpointInterval  uint64 `json:"checkpoint_interval"` // in batches
+	BatchRequests       int    `json:"batch_requests"`
+	BatchBytes          int    `json:"batch_bytes"`
+	BatchWindow         int    `json:"batch_window"`
+	ViewChangeTimeoutMS int    `json:"view_change_timeout_ms"`
+	Processes           int    `json:"processes"` // number of replicas and gateways
+}
+
+// Skipped is a target that cannot run here.
+type Skipped struct {
+	Target string `json:"target"`
+	Reason string `json:"reason"`
+}
+
+// Phases lists the measured phases, in the order in which they run.
+func (s *Files) Phases() (list []workload.Phase) {
+	for _, kind := range workload.Kinds {
+		for _, p := range kind.Names() {
+			if slices.ContainsFunc(s.Targets, func(t Target) bool { return t.Phases[p] != nil }) {
+				list = append(list, p)
+			}
+		}
+	}
+	return list
+}
+
+// Rows has a row for each measured quantity: its name, and a cell for each target.
+func (s *Files) Rows(targets []*Target) (rows [][]string) {
+	row := func(name, format string, of func(*Target) *measure.Statistic) {
+		cells := []string{name}
+		for _, target := range targets {
+			cells = append(cells, of(target).Cell(format))
+		}
+		if slices.ContainsFunc(cells[1:], func(cell string) bool { return cell != "-" }) {
+			rows = append(rows, cells)
+		}
+	}
+	for _, p := range s.Phases() {
+		row(p, "%.3f", func(t *Target) *measure.Statistic { return t.Phases[p] })
+		if unit := s.Units[p]; unit != "" {
+			row(p+", "+unit, "%.1f", func(t *Target) *measure.Statistic { return t.Rates[p] })
+		}
+	}
+	row("total", "%.3f", func(t *Target) *measure.Statistic { return t.Total })
+	if s.Compiler != "" {
+		row("without Make", "%.3f", func(t *Target) *measure.Statistic { return t.TotalWithoutMake })
+	}
+	row("longest pause", "%.4f", func(t *Target) *measure.Statistic { return t.LongestPause })
+	row("prober's median", "%.4f", func(t *Target) *measure.Statistic { return t.Probe })
+	row("view changes", "%.0f", func(t *Target) *measure.Statistic { return t.ViewChanges })
+	row("calls to replicas", "%.0f", func(t *Target) *measure.Statistic { return t.ReplicaCalls })
+	row("their bytes", "%.0f", func(t *Target) *measure.Statistic { return t.ReplicaBytes })
+	row("RPCs", "%.0f", func(t *Target) *measure.Statistic { return t.RPCs })
+	if slices.ContainsFunc(targets, func(t *Target) bool { return t.SyncsPerChange > 0 }) {
+		cells := []string{"syncs per change"}
+		for _, target := range targets {
+			cells = append(cells, target.SyncsPerChange.String())
+		}
+		rows = append(rows, cells)
+	}
+	return rows
+}
