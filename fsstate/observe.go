@@ -4,6 +4,8 @@ import (
 	"bfsd/fsstate/internal/export"
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
+	"bfsd/fsstate/internal/posix"
+	"bfsd/internal/fsop"
 	"bfsd/internal/tree"
 )
 
@@ -75,7 +77,7 @@ func (v reader) observeWay(via FrontEnd, n *inodes.Inode, b []byte) []byte {
 // observeEntries appends a directory's entries with their attributes; false if the front end may not see them all, or if
 // they take more than limit bytes.
 func (v reader) observeEntries(via FrontEnd, dir *inodes.Inode, b []byte, limit int) (whole []byte, ok bool) {
-	if limit == 0 || dir.Size > uint64(limit) || !export.MayBeListed(v.View, via, dir) || !v.mayFit(dir, limit) {
+	if limit == 0 || dir.Size > uint64(limit) || !export.MayBeListed(v.View, via, dir) || !v.loadIfFits(dir, limit) {
 		return nil, false
 	}
 	whole, limit, ok = b, limit+len(b), true
@@ -99,18 +101,25 @@ func (v reader) observeEntries(via FrontEnd, dir *inodes.Inode, b []byte, limit 
 	return whole, ok
 }
 
-// mayFit reports whether the names of a directory leave room for their attributes. It reads no inode, because each of those may take a search on the disk.
-func (v reader) mayFit(dir *inodes.Inode, limit int) (fits bool) {
+// loadIfFits loads a directory's inodes, unless its names leave no space for them, or they are too
+// scattered: each may take a search on the disk.
+func (v reader) loadIfFits(dir *inodes.Inode, limit int) (fits bool) {
 	const attributes = layout.FactHead + inodes.InodeLen
 	if v.State.Policy != nil { // it may hide the attributes of subdirectories
 		limit += int(dir.Nlink) * attributes
 	}
-	fits = true
+	var inos []uint64
+	fits, runs := true, map[uint64]bool{}
 	lo, hi := layout.EntryRange(dir.Ino, 0)
 	v.Scan(lo, hi, func(_ tree.Key, entry []byte) bool {
-		fits = limit >= 0
+		ino, _, _ := inodes.ParseEntry(entry)
+		inos, runs[ino/inodes.RunLength] = append(inos, ino), true
+		fits = limit >= 0 && (len(runs) <= posix.ListedMax || v.State.Rules < fsop.RulesReach)
 		limit -= layout.FactHead + len(entry) + attributes
 		return fits
 	})
+	if fits {
+		v.Each(len(inos), func(i int) { v.Has(layout.InodeKey(inos[i])) })
+	}
 	return fits
 }

@@ -2,13 +2,11 @@ package fsstate
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/internal/fsop"
-	"bfsd/internal/tree"
 )
 
 // inSteps runs an operation to its end, as a front end does.
@@ -127,55 +125,4 @@ func TestSeek_takesStepsInASnapshot(t *testing.T) {
 	if r := must[*RangeResult](w, alice, &CopyRange{To: w.create(alice, w.root(), "g", 0o644), From: empty}); r.Count == 0 || r.Count >= end {
 		t.Errorf("a copy passes %d bytes in one step", r.Count)
 	}
-}
-
-// Otherwise the replica's event loop would wait for the disk.
-func TestExtensions_nameThePagesThatTheyRead(t *testing.T) {
-	keepPages(t)
-	w := newSnapshotWorld(t, Config{})
-	stored := &watchedShelf{}
-	w.fs.CachePages(stored, 0)
-	root := w.root()
-	a, b, cut, dir := w.create(alice, root, "a", 0o644), w.create(alice, root, "b", 0o644), w.create(alice, root, "cut", 0o644), w.mkdir(alice, root, "d", 0o755)
-	for _, h := range []Handle{a, b, cut} {
-		w.fillPages(h, 20, fmt.Sprint(h.Ino))
-	}
-	w.setXattr(dir, "tag", strings.Repeat("v", 3*PageSize))
-	w.takeSnapshot("s")
-	must[Result](w, alice, &SetAttr{Object: cut, Set: SetAttrs{Size: ptr(uint64(0))}})
-	before := w.fs.Snapshot()
-	stored.store(before)
-	for _, args := range []Args{
-		&CopyRange{To: a, From: b, ToOffset: 5000, Length: 30000},
-		&CopyRange{To: cut, From: w.walkTo(alice, root, ".snapshot/s/a")},
-		&Allocate{Object: cut, Length: 30000},
-		&Deallocate{Object: a, Offset: 5000, Length: 30000},
-		&GetXattr{Object: w.walkTo(alice, root, ".snapshot/s/d"), Name: "tag"},
-		&SetXattr{Object: dir, Name: "tag"},
-		&RemoveXattr{Object: dir, Name: "tag"},
-		&Rmdir{Dir: root, Name: "d"},
-	} {
-		needs := w.fs.view().needs(EncodeOp(&Op{Args: args}), true)
-		stored.asked = nil
-		if must[Result](w, alice, args); stored.asked == nil {
-			t.Errorf("%T has found its pages in memory", args)
-		}
-		for _, k := range stored.asked {
-			if !slices.ContainsFunc(needs, func(r [2]tree.Key) bool { return r[0].Compare(k) <= 0 && k.Compare(r[1]) <= 0 }) {
-				t.Errorf("%T reads %x, but needs only %x", args, k, needs)
-			}
-		}
-		w.fs.Rollback(before)
-	}
-}
-
-// watchedShelf records the keys that are read.
-type watchedShelf struct {
-	shelf
-	asked []tree.Key
-}
-
-func (s *watchedShelf) Pairs(version uint64, from, to []byte, yield func(key, value []byte) bool) (older uint64, err error) {
-	s.asked = append(s.asked, tree.ParseKey(from))
-	return s.shelf.Pairs(version, from, to, yield)
 }

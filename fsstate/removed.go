@@ -8,6 +8,7 @@ import (
 // findRemoved answers FindRemoved. A front end learns nothing of files that it does not serve.
 func (v reader) findRemoved(via FrontEnd, files []Handle) *RemovedResult {
 	r, in := new(RemovedResult), v.Remembering()
+	v.Each(len(files), func(i int) { v.AnyInode(files[i].Ino, new(inodes.Inode)) })
 	for _, h := range files {
 		var n inodes.Inode
 		if in.Load(h.Removed(), &n) == OK && n.Removed && export.ServedBy(in, via, &n) {

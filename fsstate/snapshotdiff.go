@@ -35,11 +35,15 @@ func diffSnapshots(v inodes.View, a *DiffSnapshots) *DiffSnapshotsResult {
 		return &DiffSnapshotsResult{Head: Head{Status: EINVAL}}
 	}
 	d := differ{from, to, &DiffSnapshotsResult{Cursor: a.Cursor}, inspectedMax}
+	if v.State.Rules >= fsop.RulesReach {
+		d.budget /= 4
+	}
 	for at := &d.r.Cursor; d.budget > 0 && !d.r.Done; d.budget-- {
 		if at.Slot == 0 {
 			at.Ino, at.Slot = d.nextInode(at.Ino), layout.SlotPage
 			d.r.Done = at.Ino > fsop.InoLast
 		} else {
+			v.ReadAhead(at.Ino, from.Past.ID, true, func() []uint64 { return v.InLayer(from.Past.ID, at.Ino) })
 			at.Slot = d.compare(at.Ino, at.Slot)
 		}
 	}
@@ -115,6 +119,9 @@ func (d *differ) comparePages(ino, from, end uint64) (next uint64, differs bool)
 
 func (d *differ) compareEntries(dir, from uint64) (next uint64) {
 	slots, next := d.from.Suspects(dir, d.to.Past, from, layout.SlotEntryMax+1, max(0, d.budget)/2+1)
+	for _, v := range [...]inodes.View{d.from, d.to} {
+		v.Each(len(slots), func(i int) { entryAt(v, dir, slots[i]) })
+	}
 	for _, lo := range slots {
 		d.budget -= 2
 		oldName, before := entryAt(d.from, dir, lo)

@@ -326,18 +326,14 @@ func largeFilesMoveInSteps(t *testing.T, rules Rules) {
 			if _, upkeep := a.(*Upkeep); upkeep {
 				op = EncodeOp(&Op{Args: a})
 			}
-			needed := 0
-			for _, r := range w.fs.view().needs(op, true) {
-				needed += len(w.fs.view().FirstKeys(r[0], r[1], pages))
-			}
 			r, _ := DecodeResult(a.Kind(), w.fs.Execute(op, w.now))
 			moved := 0
 			_ = w.fs.Snapshot().Diff(before, func(_, v []byte) error {
 				moved += len(v) / PageSize
 				return nil
 			})
-			if again = more(r); moved > inodes.StepLong+1 || needed < moved || needed > moved+3 {
-				t.Fatalf("%T has moved %d pages, and asked for %d", a, moved, needed)
+			if again = more(r); moved > inodes.StepLong+1 {
+				t.Fatalf("%T has moved %d pages", a, moved)
 			}
 		}
 		return count

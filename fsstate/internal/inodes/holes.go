@@ -99,6 +99,7 @@ func (t *Table) Punch(n *Inode, from, to uint64, most int) (done bool) {
 	if done = len(keys) <= most; !done {
 		keys, end, edges = keys[:most], keys[most].Lo-layout.SlotPage, nil
 	}
+	t.View().readPages(keys)
 	for _, k := range keys {
 		t.preserve(&s, k)
 		t.forget(s.last(), absentBit|k.Lo) // as in deletePair

@@ -39,9 +39,9 @@ func (v View) FirstKeys(lo, hi tree.Key, most int) (keys []tree.Key) {
 	return keys
 }
 
-// Merge takes so many pairs out of the layers of deleted snapshots.
+// Merge takes at most so many pairs out of the layers of deleted snapshots.
 func (t *Table) Merge(pairs int) {
-	for ; pairs > 0; pairs-- {
+	for places := new(reach); pairs > 0 && !places.spent(t.View()); pairs-- {
 		deleted, older := t.State.Snapshots.merging()
 		if deleted == nil {
 			return
@@ -53,6 +53,9 @@ func (t *Table) Merge(pairs int) {
 			continue
 		}
 		from := version{ino: first[0].Hi & fsop.InoLast, layer: deleted.ID}
+		t.View().ReadAhead(from.ino, deleted.ID, older != nil, func() []uint64 { return t.View().InLayer(deleted.ID, from.ino) })
+		places.visit(t.View(), from.ino)
+		places.extra += int(min(t.View().Count(from.key(0), from.key(^uint64(0))), StepLong/2)) / RunLength // its keys hide the next inodes
 		found := t.View().versions(from.ino, deleted.ID, deleted.ID)
 		if found != nil { // else fsck reports it
 			from = found[0]
@@ -64,7 +67,8 @@ func (t *Table) Merge(pairs int) {
 			t.cutTail(&from, 0, layout.PageMax)
 			t.deleteVersion(&from)
 		} else {
-			pairs -= t.mergeInode(&from, older.ID, pairs)
+			moved := t.mergeInode(&from, older.ID, pairs)
+			pairs, places.paged = pairs-moved, places.paged+min(moved, 1)
 		}
 		if n := new(Inode); t.View().isRemoved(from.ino, n) { // another layer shares its pages, or none
 			t.enqueue(n, t.dequeue(n))
@@ -83,6 +87,7 @@ func (t *Table) mergeInode(from *version, older uint64, most int) int {
 	}
 	from.bytes -= fsop.PageSize * t.tree.DeleteRange(from.key(layout.SlotPage+to.bound), from.key(layout.SlotPage+layout.PageMax))
 	keys := t.View().FirstKeys(from.key(layout.SlotPage), from.key(^uint64(0)), most)
+	t.View().readPages(slices.DeleteFunc(slices.Clone(keys), func(k tree.Key) bool { return t.View().decides(&to, k.Lo) }))
 	for _, k := range keys {
 		needed := !t.View().decides(&to, k.Lo&^absentBit)
 		var value []byte

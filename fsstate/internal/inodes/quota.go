@@ -13,14 +13,14 @@ import (
 // everything else with an inode count as files.
 //
 // While there is no quota, nothing is counted. The first one begins a count of the files that
-// exist. That must not stop the group, so each change counts some more inodes, in order of their
+// exist. That must not stop the group, so each Upkeep counts some more inodes, in order of their
 // numbers. Those that have been counted are kept up to date (recount), and quotas apply once all
 // have been.
 
 const (
-	// CountedAtOnce is how many inodes each change counts.
+	// CountedAtOnce is how many inodes each change counts before RulesReach.
 	CountedAtOnce = 100
-	// CountedByOrder is how many a command about quotas counts.
+	// CountedByOrder is how many a command about quotas counts at most.
 	CountedByOrder = 5000
 
 	// SillyMax bounds a name that clients give to an open file, in bytes. Longer ones count for a
@@ -182,7 +182,8 @@ func (t *Table) countFiles(most int) {
 // eachInode calls visit for at most so many inodes after a number. It returns how far it has come:
 // InoMax if there are no more.
 func (t *Table) eachInode(ino uint64, most int, visit func(*Inode)) uint64 {
-	for range most {
+	for places := new(reach); most > 0 && !places.spent(t.View()); most-- {
+		t.View().ReadAhead(ino+1, noLayer, false, func() []uint64 { return numbersFrom(ino + 1) })
 		next := t.View().FirstKeys(layout.InodeKey(ino+1), tree.Key{Hi: fsop.InoLast, Lo: ^uint64(0)}, 1)
 		if next == nil {
 			return layout.InoMax
@@ -191,6 +192,7 @@ func (t *Table) eachInode(ino uint64, most int, visit func(*Inode)) uint64 {
 		if ino = next[0].Hi; t.View().Inode(ino, &n) {
 			visit(&n)
 		}
+		places.visit(t.View(), ino)
 	}
 	return ino
 }

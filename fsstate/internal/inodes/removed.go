@@ -118,13 +118,21 @@ func (v View) inTheWay() *removal {
 }
 
 // eraseRemoved erases the files that next returns, for as long as it takes to move so many pages.
-func (t *Table) eraseRemoved(next func(View) *removal, pages int) {
-	for pages > 0 {
+func (t *Table) eraseRemoved(next func(View) *removal, pages int, places reach) {
+	for pages > 0 && !places.spent(t.View()) {
 		var n Inode
-		r := next(t.View())
-		if r == nil || !t.View().isRemoved(r.ino, &n) { // the second is for fsck to report
+		v := t.View()
+		r := next(v)
+		if r == nil {
 			return
 		}
+		v.ReadAhead(r.ino, r.layer, false, func() []uint64 {
+			return v.inodesAt(removalKey(r.place), removalKey(r.place|placeMask), func(k tree.Key) uint64 { return v.removalAt(k.Lo).ino })
+		})
+		if !v.isRemoved(r.ino, &n) { // for fsck to report
+			return
+		}
+		places.visit(v, r.ino)
 		pages -= 1 + t.dropXattrs(&n)
 		t.Erase(&n)
 	}
@@ -132,5 +140,5 @@ func (t *Table) eraseRemoved(next func(View) *removal, pages int) {
 
 // EraseAllRemoved erases the removed files of a state that has no clients.
 func (t *Table) EraseAllRemoved() {
-	t.eraseRemoved(func(v View) *removal { return v.oldest(queues[:]...) }, math.MaxInt)
+	t.eraseRemoved(func(v View) *removal { return v.oldest(queues[:]...) }, math.MaxInt, reach{unbounded: true})
 }

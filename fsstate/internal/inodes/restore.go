@@ -130,6 +130,8 @@ type restoring struct {
 	names     []string // of the live path
 	elsewhere bool     // that is not the path in the snapshot
 	budget    int
+	places    reach
+	listed    uint64 // the directory of the last entry
 }
 
 // then returns the view of the snapshot.
@@ -151,7 +153,7 @@ func (t *Table) continueRestore() {
 		o.Path = o.To
 	}
 	j.names, _ = pathNames(o.Path)
-	for j.job.Wants = (need{}); j.budget > 0 && j.job.Wants == (need{}) && j.job.Progress.State.Running(); j.budget -= costOfLook {
+	for j.job.Wants = (need{}); j.budget > 0 && !j.places.spent(t.View()) && j.job.Wants == (need{}) && j.job.Progress.State.Running(); j.budget -= costOfLook {
 		j.act()
 	}
 	t.tree.Put(restoreKey, fsop.AppendValue(nil, &j.job))

@@ -117,6 +117,9 @@ func (j *restoring) copyPages(n, old *Inode) bool {
 	} else {
 		slots, next = j.View().slots(append(j.View().sources(old.Ino, j.layer.ID), n.Ino), from, end, most)
 	}
+	j.places.paged += min(len(slots), 1)
+	j.then().readPages(keysAt(old.Ino, slots))
+	j.View().readPages(keysAt(n.Ino, slots))
 	for _, lo := range slots {
 		if f.Page = lo - layout.SlotPage; !j.copyPage(n, old, f.Page) {
 			return false

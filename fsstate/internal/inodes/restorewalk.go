@@ -1,6 +1,8 @@
 package inodes
 
 import (
+	"slices"
+
 	"bfsd/fsstate/internal/layout"
 	"bfsd/internal/fsop"
 )
@@ -62,6 +64,7 @@ func (j *restoring) next(v View, dir uint64) (slot uint64, name string, ino uint
 	if j.onPath() && after == 0 {
 		name = j.names[j.job.Depth]
 		if slot, ino, found := v.Find(dir, name); found {
+			j.places.extra += unforeseen
 			return slot, name, ino
 		}
 		return layout.SlotEntryMax, name, 0
@@ -80,7 +83,25 @@ func (j *restoring) next(v View, dir uint64) (slot uint64, name string, ino uint
 	}
 	b, _ := v.Get(layout.EntryKey(dir, slots[0]))
 	ino, text, _ := ParseEntry(b)
+	j.meet(v, dir, ino)
 	return slots[0], string(text), ino
+}
+
+// meet counts the inode of an entry. The next ones are the directory's other entries, and in a tree
+// that was made at once its neighbors. A directory that leads elsewhere cannot be foreseen.
+func (j *restoring) meet(v View, dir, ino uint64) {
+	j.View().ReadAhead(ino, j.layer.ID, v.Past != nil, func() (next []uint64) {
+		v.Entries(dir, j.job.At.Slot, func(_ []byte, _, ino uint64) bool {
+			next = append(next, ino)
+			return len(next) < placesMax
+		})
+		return append(next, numbersFrom(ino-ino%near)...)
+	})
+	if dir != j.listed && j.listed != 0 && !slices.ContainsFunc(j.places.runs, func(run uint64) bool { return run/placesMax == ino/near }) {
+		j.places.extra += unforeseen
+	}
+	j.listed = dir
+	j.places.visit(v, ino)
 }
 
 // fixed reports whether the policy needs a directory where it is.

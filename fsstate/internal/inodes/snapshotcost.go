@@ -27,6 +27,9 @@ func (v View) WeighSnapshots(a *fsop.WeighSnapshots) *fsop.WeighSnapshotsResult 
 		return &fsop.WeighSnapshotsResult{Head: fsop.Head{Status: fsop.EINVAL}}
 	}
 	s := scale{View: v, index: map[[2]int]int{}, budget: weighedMax}
+	if v.State.Rules >= fsop.RulesReach {
+		s.budget /= 8
+	}
 	v.State.Snapshots.Find(func(l *Layer) bool {
 		s.layers, r.Names = append(s.layers, l), append(r.Names, l.Name)
 		return false

@@ -26,13 +26,15 @@ type sweeping struct {
 	Compare   bool // with the next version
 }
 
+var lastSweepKey = tree.Key{Hi: layout.SnapshotTag, Lo: 1<<63 - 1}
+
 func sweepKey(layer, ino uint64) tree.Key {
 	return tree.Key{Hi: layout.SnapshotTag, Lo: 1<<62 | LayerBits(layer) | ino}
 }
 
 // nextSweep returns the first sweep that waits for Upkeep.
 func (v View) nextSweep() (k tree.Key, job sweeping, ok bool) {
-	v.Scan(sweepKey(0, 0), tree.Key{Hi: layout.SnapshotTag, Lo: 1<<63 - 1}, func(at tree.Key, b []byte) bool {
+	v.Scan(sweepKey(0, 0), lastSweepKey, func(at tree.Key, b []byte) bool {
 		if k, ok = at, true; fsop.DecodeAll(b, &job) != nil || job.End > layout.PageMax {
 			job = sweeping{}
 		}
@@ -65,12 +67,16 @@ func (t *Table) beginSweep(w *version, job sweeping, most int) {
 }
 
 // continueSweeps does the work of moving so many pages. No layer of a deleted snapshot may be left.
-func (t *Table) continueSweeps(pages int) {
-	for pages > 0 {
+func (t *Table) continueSweeps(pages int, places reach) {
+	for pages > 0 && !places.spent(t.View()) {
 		k, job, ok := t.View().nextSweep()
 		if !ok {
 			return
 		}
+		t.View().ReadAhead(k.Lo&fsop.InoLast, job.Layer, job.Compare, func() []uint64 {
+			return t.View().inodesAt(k, lastSweepKey, func(k tree.Key) uint64 { return k.Lo })
+		})
+		places.visit(t.View(), k.Lo&fsop.InoLast)
 		t.tree.Delete(k)
 		pages--
 		found := t.View().versions(k.Lo&fsop.InoLast, job.Layer, job.Layer)
@@ -82,6 +88,7 @@ func (t *Table) continueSweeps(pages int) {
 			next, compared := t.rejoin(w, job.From, job.End, pages/2+1)
 			next, _ = t.sweepTail(w, job.From, next, SweptAtOnce*StepLong)
 			job.From, pages = next, pages-2*compared
+			places.paged += min(compared, 1)
 		} else {
 			next, seen := t.sweepTail(w, job.From, job.End, SweptAtOnce*(pages+1))
 			job.From, pages = next, pages-seen/SweptAtOnce
@@ -99,7 +106,7 @@ func (t *Table) sweepIfFull() {
 	}
 	deleted, _ := t.State.Snapshots.merging()
 	if _, job, ok := t.View().nextSweep(); ok && !job.Compare && deleted == nil {
-		t.continueSweeps(copyPagesMax / SweptAtOnce)
+		t.continueSweeps(copyPagesMax/SweptAtOnce, reach{unbounded: true})
 	}
 }
 
@@ -138,6 +145,8 @@ func (t *Table) rejoin(w *version, from, end uint64, most int) (next uint64, com
 		sources, both = sources[:1], min(both, w.bound)
 	}
 	slots, next := t.View().slots(sources, layout.SlotPage+from, layout.SlotPage+both, most)
+	t.View().since(w.layer).readPages(keysAt(w.ino, slots))
+	t.View().since(w.layer + 1).readPages(keysAt(w.ino, slots))
 	for _, lo := range slots {
 		k := tree.Key{Hi: w.ino, Lo: lo}
 		mine, has := t.tree.Get(w.key(lo))

@@ -60,15 +60,17 @@ func (t *Table) Begin(arrival *fsop.Arrival, agreed fsop.Time) fsop.Time {
 	now := t.State.Tick(agreed)
 	t.ageRemoved()
 	t.beginSchedule()
-	t.countFiles(CountedAtOnce)
+	if t.State.Rules < fsop.RulesReach {
+		t.countFiles(CountedAtOnce)
+	}
 	return now
 }
 
 // End follows every change. Removed files give way to what it has added. Expired ones go faster
 // than changes can remove files, even on a server without Upkeep.
 func (t *Table) End() {
-	t.eraseRemoved(View.inTheWay, 2*copyPagesMax)
-	t.eraseRemoved(View.expired, 2)
+	t.eraseRemoved(View.inTheWay, 2*copyPagesMax, reach{unbounded: true})
+	t.eraseRemoved(View.expired, 2, reach{})
 	t.sweepIfFull()
 }
 

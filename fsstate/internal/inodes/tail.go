@@ -75,6 +75,7 @@ func (t *Table) ClearTails(n *Inode, size uint64, most int) bool {
 		if len(keys) > most {
 			to = keys[most].Lo - layout.SlotPage
 		}
+		t.View().readPages(keys)
 		for _, k := range keys[:min(most, len(keys))] {
 			if !t.tree.Reader().Has(w.key(k.Lo)) && !t.tree.Reader().Has(w.key(absentBit|k.Lo)) {
 				page, _ := t.tree.Get(k)

@@ -18,10 +18,10 @@ func (t *Table) Upkeep() *fsop.UpkeepResult {
 	if deleted, _ := t.State.Snapshots.merging(); deleted != nil {
 		t.Merge(t.Step())
 	} else {
-		t.continueSweeps(t.Step())
+		t.continueSweeps(t.Step(), reach{})
 	}
 	t.continueRestore()
-	t.eraseRemoved(View.expired, t.Step())
+	t.eraseRemoved(View.expired, t.Step(), reach{})
 	t.countFiles(4 * t.Step())
 	return &fsop.UpkeepResult{More: t.View().NeedsUpkeep(t.State.WallTime())}
 }

@@ -16,6 +16,9 @@ const (
 // listMax bounds the encoded entries of one listing, whatever the caller's limits allow.
 const listMax = fsop.IOMax
 
+// ListedMax bounds the inodes that a listing reads, because each may take a search on the disk.
+const ListedMax = 512
+
 // The most bytes that an entry takes in an encoded ReadDirResult, without its name.
 const (
 	listEntryMax     = 40
@@ -54,6 +57,14 @@ func List(v inodes.View, c *fsop.Cred, dir *inodes.Inode, a *fsop.ReadDir, fill 
 	l := Listing{v: v, a: a, R: &fsop.ReadDirResult{Dir: dir.Attr()}}
 	l.plus = a.Plus && (v.State.Rules < fsop.RulesFences || dir.Permits(c, inodes.MayExec)) // a handle leads past the permission to search
 	l.R.EOF = fill(&l)
+	if l.plus {
+		v.Each(len(l.R.Entries), func(i int) {
+			var n inodes.Inode
+			if e := &l.R.Entries[i]; e.Attr == nil && v.Inode(e.Ino, &n) {
+				e.Gen, e.Attr = n.Gen, n.Attr()
+			}
+		})
+	}
 	if len(l.R.Entries) == 0 && !l.R.EOF {
 		l.R.Status = fsop.EINVAL
 		if l.skipped != 0 {
@@ -92,7 +103,7 @@ func (l *Listing) Add(name []byte, cookie, ino uint64) bool {
 	if l.a.Plus {
 		size = uint64(listEntryPlusMax + len(name))
 	}
-	if l.bytes+size > listMax {
+	if l.bytes+size > listMax || l.plus && len(l.R.Entries) == ListedMax && l.v.State.Rules >= fsop.RulesReach {
 		return false
 	}
 	spent := l.spent
@@ -106,13 +117,6 @@ func (l *Listing) Add(name []byte, cookie, ino uint64) bool {
 		}
 	}
 	l.spent, l.bytes = spent, l.bytes+size
-	e := fsop.DirEntry{Name: string(name), Cookie: cookie, Ino: ino}
-	if l.plus {
-		var n inodes.Inode
-		if l.v.Inode(ino, &n) {
-			e.Gen, e.Attr = n.Gen, n.Attr()
-		}
-	}
-	l.R.Entries = append(l.R.Entries, e)
+	l.R.Entries = append(l.R.Entries, fsop.DirEntry{Name: string(name), Cookie: cookie, Ino: ino})
 	return true
 }

@@ -1,0 +1,118 @@
+package inodes
+
+import (
+	"slices"
+
+	"bfsd/fsstate/internal/layout"
+	"bfsd/internal/fsop"
+	"bfsd/internal/tree"
+)
+
+// All later changes wait while a step reads from the disk. So it reads in few places, and in these
+// at the same time. The first decides results, and depends only on the state. The second decides
+// none, and depends on what is in memory.
+const (
+	// RunLength is how many consecutive inode numbers are one place: small files share their reads.
+	RunLength = 16
+	// placeBytes is the size above which a file is a place of its own.
+	placeBytes = 32 << 10
+	// placesMax bounds the places of a step.
+	placesMax = 16
+	// unforeseen is how many places one counts for if it cannot be read ahead.
+	unforeseen = placesMax / 2
+	// near is how many consecutive inode numbers are read ahead together.
+	near = placesMax * RunLength
+
+	noLayer = ^uint64(0)
+)
+
+// reach counts the places of one step of a job.
+type reach struct {
+	unbounded bool // a change must be able to free as much as it has added
+
+	runs  []uint64
+	extra int
+	paged int // the files whose contents it reads, which neighbors do not share
+}
+
+// spent reports whether the step must end.
+func (r *reach) spent(v View) bool {
+	return !r.unbounded && v.State.Rules >= fsop.RulesReach && max(len(r.runs)+r.extra, r.paged/2) >= placesMax
+}
+
+// visit counts an inode.
+func (r *reach) visit(v View, ino uint64) {
+	switch n := new(Inode); {
+	case r.unbounded:
+	case !slices.Contains(r.runs, ino/RunLength):
+		r.runs = append(r.runs, ino/RunLength)
+	case v.AnyInode(ino, n) && n.Used > placeBytes:
+		r.extra++
+	}
+}
+
+// ReadAhead loads the inodes that a job will probably visit next, if ino is not in memory. It
+// includes their first version from a layer on, and with pages a first page that was overwritten.
+func (v View) ReadAhead(ino, layer uint64, pages bool, next func() []uint64) {
+	load := func(r tree.Reader, ino uint64) {
+		r.Count(layout.InodeKey(ino), layout.PageKey(ino, 0)) // it reads the siblings, as a change does
+		for _, k := range (View{Reader: r}).FirstKeys(versionKey(ino, layer), versionKey(ino, noLayer-1), 1) {
+			if old := layout.PageKey(LayerBits(k.Lo)|ino, 0); r.Has(tree.Key{Hi: old.Hi}) && pages {
+				if _, overwritten := r.Get(old); overwritten {
+					r.Get(layout.PageKey(ino, 0))
+				}
+			}
+		}
+	}
+	if !v.Waits(func(r tree.Reader) { load(r, ino) }) {
+		return
+	}
+	all := slices.Compact(append([]uint64{ino}, next()...))
+	runs := slices.CompactFunc(slices.Clone(all), func(a, b uint64) bool { return a/RunLength == b/RunLength })
+	for _, list := range [...][]uint64{runs, all} { // readers of one run would wait for each other
+		v.Each(min(len(list), placesMax), func(i int) { load(v.Reader, list[i]) })
+	}
+}
+
+// readPages loads some pages of a file, given in order, with one read for each row of them.
+func (v View) readPages(keys []tree.Key) {
+	v.Each(len(keys), func(first int) {
+		if first > 0 && keys[first].Lo == keys[first-1].Lo+1 {
+			return
+		}
+		last := first
+		for last+1 < len(keys) && keys[last+1].Lo == keys[last].Lo+1 {
+			last++
+		}
+		v.Scan(keys[first], keys[last], func(tree.Key, []byte) bool { return true })
+	})
+}
+
+func keysAt(ino uint64, slots []uint64) (keys []tree.Key) {
+	for _, lo := range slots {
+		keys = append(keys, tree.Key{Hi: ino, Lo: lo})
+	}
+	return keys
+}
+
+// inodesAt returns the inodes that the first keys of a range stand for.
+func (v View) inodesAt(lo, hi tree.Key, of func(tree.Key) uint64) (list []uint64) {
+	for _, k := range v.FirstKeys(lo, hi, 4*placesMax) {
+		list = append(list, of(k)&fsop.InoLast)
+	}
+	return list
+}
+
+// InLayer returns the first inodes of a layer, from one on.
+func (v View) InLayer(id, ino uint64) []uint64 {
+	lo, hi := LayerKeys(id)
+	return v.inodesAt(tree.Key{Hi: lo.Hi | ino}, hi, func(k tree.Key) uint64 { return k.Hi })
+}
+
+// numbersFrom returns inode numbers up to the next multiple of near.
+func numbersFrom(ino uint64) (list []uint64) {
+	for i := range near - ino%near {
+		list = append(list, ino+i)
+	}
+	return list
+}
