@@ -7,40 +7,53 @@ import (
 	"bfsd/fsstate"
 	"bfsd/internal/fsservice"
 	"bfsd/replica"
+	"bfsd/replica/client"
 )
 
 const (
-	upkeepLook = time.Second // between two looks at the state
+	// upkeepTurn is for how long one replica orders steps. If all did so at once, a user's change
+	// would wait for the reads of all their steps. Wrong clocks cost no more than that.
+	upkeepTurn = 250 * time.Millisecond
 	// upkeepPause follows an Upkeep that has left nothing to do. If this replica's clock is ahead,
-	// it would otherwise order one each second.
+	// it would otherwise order one in each turn.
 	upkeepPause = 5 * time.Second
 )
 
 // keepUp has the group take scheduled snapshots, free the room of deleted ones and count files for
 // quotas (fsstate.Upkeep), until ctx ends. Every replica does so, because any may be faulty.
-func keepUp(ctx context.Context, state func(context.Context) (replica.Snapshot, bool), front invoker, now func() time.Time) {
-	for wait := upkeepLook; ; {
+func keepUp(ctx context.Context, state func(context.Context) (replica.Snapshot, bool), front *client.Client, now func() time.Time) {
+	for wait := upkeepTurn; ; {
 		select {
 		case <-ctx.Done():
 			return
 		case <-time.After(wait):
 		}
-		wait = upkeepLook
+		if wait = untilTurn(time.Now(), int(front.Transport().Self().ID), front.Cluster().N()); wait > 0 {
+			continue
+		}
+		wait = upkeepTurn
 		frozen, ok := state(ctx)
 		if !ok {
 			continue
 		}
-		more := fsservice.State(frozen).NeedsUpkeep(fsstate.Time(now().UnixNano()))
+		due := fsservice.State(frozen).NeedsUpkeep(fsstate.Time(now().UnixNano()))
 		frozen.Release()
-		for more {
-			began := time.Now()
-			r, err := execute[*fsstate.UpkeepResult](ctx, front, &fsstate.Upkeep{})
-			wait, more = upkeepPause, err == nil && r.More
-			select { // users' changes get most of the time
-			case <-ctx.Done():
-				return
-			case <-time.After(min(4*time.Since(began), upkeepLook)):
-			}
+		if !due {
+			continue
+		}
+		began := time.Now()
+		r, err := execute[*fsstate.UpkeepResult](ctx, front, &fsstate.Upkeep{})
+		if wait = upkeepPause; err == nil && r.More {
+			wait = min(time.Since(began)/4, upkeepTurn) // for users' changes
 		}
 	}
+}
+
+// untilTurn returns the time until one of n replicas has its turn; 0 if it has.
+func untilTurn(now time.Time, id, n int) time.Duration {
+	round := time.Duration(n) * upkeepTurn
+	if since := (now.Sub(now.Truncate(round)) + time.Duration(id)*upkeepTurn) % round; since >= upkeepTurn {
+		return round - since
+	}
+	return 0
 }
