@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io/fs"
@@ -218,18 +219,15 @@ func (v roomVoter) vote(ctx context.Context) bool {
 }
 
 // nextVote returns the vote for a disk with the given room in a file system that can take size
-// bytes, after the vote last; 0 means no limit. It ignores small changes, which the estimate's
-// reserve covers.
+// bytes, after the vote last; 0 means no limit. It ignores small changes. The estimate reserves an
+// eighth of the disk, of which the index, kept versions and gaps may take two thirds.
 func nextVote(last, room, size uint64) uint64 {
-	const part = 8
-	before := last
-	if last == 0 {
-		before = size
-	}
+	const lossPart, gainPart = 32, 8
+	before := cmp.Or(last, size)
 	switch {
 	case room >= size:
 		return 0
-	case room > before-before/part && room < before+before/part:
+	case room > before-before/lossPart && room < before+before/gainPart:
 		return last
 	}
 	return room

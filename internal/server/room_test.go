@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/doctor"
 	"bfsd/internal/fsservice"
+	"bfsd/internal/sizing"
 	"bfsd/internal/test/prereq"
 	"bfsd/replica"
 	"bfsd/replica/config"
@@ -56,9 +58,9 @@ func TestVotesFollowTheDisk(t *testing.T) {
 			{2 * size, 0, 0},
 			{size * 3 / 2, size * 3 / 2, 1}, // for restores
 			{size, size, 2},
-			{size - size/16, size, 2},
+			{size - size/64, size, 2},
 			{size / 2, size / 2, 3},
-			{size/2 - size/32, size / 2, 3},
+			{size/2 - size/128, size / 2, 3},
 			{size / 4, size / 4, 4},
 			{0, size / 4, 4},
 			{1, 1, 5},
@@ -149,5 +151,34 @@ func TestUnknownDisksHaveRoom(t *testing.T) {
 	cluster := &config.Cluster{Durability: config.OS, Tunables: config.DefaultTunables()}
 	if room, err := (replicaDisk{cluster, dir}).room(); err != nil || room < 1<<50 {
 		t.Errorf("there is room for %d bytes, %v", room, err)
+	}
+}
+
+// The file system must be full before the disk is. The disk is a little smaller than advised, or
+// other programs have taken a tenth of it since the last vote.
+func TestTheLimitInForceFitsTheDisk(t *testing.T) {
+	const gib = 1 << 30
+	tunables := config.DefaultTunables()
+	for _, c := range []struct {
+		size  uint64
+		disks []uint64 // one after the other
+	}{
+		{1024, []uint64{1172}},
+		{1024, []uint64{1136}}, // the largest shortfall that gets no vote
+		{1024, []uint64{1030}},
+		{500, []uint64{503}},
+		{100, []uint64{104}},
+		{2048, []uint64{1000, 880}},
+	} {
+		var vote, disk uint64
+		for _, disk = range c.disks {
+			vote = nextVote(vote, sizing.RoomFor(disk*gib, sizing.LogBytes(&tunables)), c.size*gib)
+		}
+		limit := cmp.Or(vote, c.size*gib)
+		index, kept := limit/1024*14+256<<20+limit/64, 512<<20+limit/16 // replica/store: space.go, versions.go
+		if limit+index+kept > disk*gib {
+			t.Errorf("size %d GiB, disk %v GiB: users may store %d GiB, which take %d with index and gaps, and %d while a backup keeps a version",
+				c.size, c.disks, limit/gib, (limit+index)/gib, (limit+index+kept)/gib)
+		}
 	}
 }
