@@ -6,6 +6,7 @@ import (
 	"errors"
 	"os"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"bfsd/replica/config"
@@ -20,17 +21,17 @@ func (n *Node) Status(ctx context.Context) (observe.Status, error) {
 		return n.loading.Status(n.self, string(n.cluster.Durability)), nil
 	}
 	var s observe.Status
-	var state Snapshot
-	e := n.onLoop(ctx, func(e *epochNode) {
+	e, state := n.snapshotIf(ctx, func(e *epochNode) bool {
 		info := e.driver.core.Info()
 		n.observer.Look(e.driver.core)
-		s, state = n.baseStatus(e.cluster.Epoch.Number), nil
+		s = n.baseStatus(e.cluster.Epoch.Number)
 		s.View, s.Primary, s.Active = uint64(info.View), uint32(info.Primary), info.Active
 		s.Executed, s.Committed, s.Stable = uint64(info.Executed), uint64(info.Committed), uint64(info.Stable.Seq)
 		s.InDoubt, s.DoubtUntil, s.Muted = info.Doubt, uint64(info.Until), e.driver.followers.muted()
 		if s.Fetching = e.driver.core.LacksState(); !s.Fetching {
-			state, s.Epoch.Ending = n.service.Snapshot(), n.service.Ending() != nil
+			s.Epoch.Ending = n.service.Ending() != nil
 		}
+		return !s.Fetching
 	})
 	if e == nil {
 		return observe.Status{}, errors.New("asking the replica for its status: it does not answer, or is stopping")
@@ -137,16 +138,35 @@ func (n *Node) State(ctx context.Context) (_ Snapshot, ok bool) {
 	if !n.replayed.Load() { // the loop is busy with its log
 		return nil, false
 	}
-	var state Snapshot // no named result: the loop may set it after a cancelled call has returned
-	asked := n.onLoop(ctx, func(e *epochNode) {
-		if !e.driver.fetching {
-			state = n.service.Snapshot()
+	_, state := n.snapshotIf(ctx, func(e *epochNode) bool { return !e.driver.fetching })
+	return state, state != nil
+}
+
+// snapshotIf is onLoop that also takes a snapshot if f returns true. The loop may still do so after
+// a cancelled call has returned: whichever of the two comes last releases it.
+func (n *Node) snapshotIf(ctx context.Context, f func(*epochNode) bool) (*epochNode, Snapshot) {
+	var taken atomic.Pointer[Snapshot]
+	var abandoned atomic.Bool
+	release := func() {
+		if state := taken.Swap(nil); state != nil {
+			(*state).Release()
+		}
+	}
+	e := n.onLoop(ctx, func(e *epochNode) {
+		release() // that of an epoch which has ended during the call
+		if f(e) {
+			taken.Store(new(n.service.Snapshot()))
+		}
+		if abandoned.Load() {
+			release()
 		}
 	})
-	if asked == nil {
-		return nil, false
+	if state := taken.Load(); e != nil && state != nil {
+		return e, *state
 	}
-	return state, state != nil
+	abandoned.Store(true)
+	release()
+	return e, nil
 }
 
 // HoldStore keeps the stored checkpoint readable until done, for a caller that reads a State for long.

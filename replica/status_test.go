@@ -1,0 +1,59 @@
+package replica_test
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+
+	"bfsd/internal/test/world"
+	"bfsd/replica"
+	"bfsd/replica/config"
+)
+
+// interrupted is a service that runs a function within its next Snapshot, and counts the releases
+// of that snapshot.
+type interrupted struct {
+	replica.Service
+	during   atomic.Pointer[func()]
+	released atomic.Int32
+}
+
+func (s *interrupted) Snapshot() replica.Snapshot {
+	if f := s.during.Swap(nil); f != nil {
+		(*f)()
+		return countedSnapshot{s.Service.Snapshot(), &s.released}
+	}
+	return s.Service.Snapshot()
+}
+
+type countedSnapshot struct {
+	replica.Snapshot
+	released *atomic.Int32
+}
+
+func (s countedSnapshot) Release() { s.released.Add(1) }
+
+func TestACancelledCallReleasesItsSnapshot(t *testing.T) {
+	o := toys(config.Memory, 8)
+	o.Service = func() replica.Service { return &interrupted{Service: replica.NewToy()} }
+	world.Run(t, o, func(t *testing.T, w *world.World) {
+		awaitVoting(w, 0)
+		n := w.Replicas[0].Node()
+		service := n.Service().(*interrupted)
+		for name, call := range map[string]func(context.Context){
+			"State":  func(ctx context.Context) { n.State(ctx) },
+			"Status": func(ctx context.Context) { _, _ = n.Status(ctx) },
+		} {
+			ctx, cancel := context.WithCancel(t.Context())
+			returned := make(chan struct{})
+			service.during.Store(new(func() { cancel(); <-returned }))
+			call(ctx)
+			close(returned)
+			synctest.Wait()
+			if got := service.released.Swap(0); got != 1 {
+				t.Errorf("the snapshot of %s was released %d times", name, got)
+			}
+		}
+	})
+}
