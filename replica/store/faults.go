@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"sync"
+	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -32,6 +33,7 @@ type faults struct {
 	dir      string
 	readOnly bool
 	mend     func(error) // Options.Damaged
+	gone     atomic.Bool // the directory is: see vital.create
 
 	mu      sync.Mutex
 	opening error // the first one before Serve
@@ -43,6 +45,10 @@ type faults struct {
 func (f *faults) background(err error) {
 	if errors.Is(err, pebble.ErrCancelledCompaction) || !f.isServing(err) {
 		return // a checkpoint has replaced what was being written; Pebble writes the rest again
+	}
+	if errors.Is(err, os.ErrNotExist) { // no repair brings a file back, and Pebble would try it for ever
+		f.log.Fatalf("a file of %s is gone: %v", f.dir, err)
+		return
 	}
 	if f.mend != nil && damagedFile(err) != "" {
 		f.mend(err)
@@ -57,7 +63,11 @@ func (f *faults) background(err error) {
 
 // corruption handles Pebble's report of a damaged file.
 func (f *faults) corruption(info pebble.DataCorruptionInfo) {
-	f.background(&os.PathError{Op: "read", Path: info.Path, Err: pebble.ErrCorruption})
+	var err error = &os.PathError{Op: "read", Path: info.Path, Err: pebble.ErrCorruption}
+	if errors.Is(info.Details, os.ErrNotExist) {
+		err = fmt.Errorf("%w: %w", err, os.ErrNotExist)
+	}
+	f.background(err)
 }
 
 // isServing reports whether an error is fatal at once. Before Serve, damage is stored for Serve to return. Write errors

@@ -24,7 +24,7 @@ const (
 
 // ownNames are the files of a store: Pebble's, and ours. Its disk may have others, which must stay where they are.
 var ownNames = regexp.MustCompile(`^(\d+\.(sst|log|blob)|(MANIFEST|OPTIONS)-\d+|marker\..+|.+\.dbtmp|LOCK|` +
-	strings.Join([]string{markName + `(\.new)?`, condemnedName, spillName, blocksName, cacheName, tornName + `\d+`}, "|") + `)$`)
+	strings.Join([]string{markName + `(\.new)?`, condemnedName, witnessName, spillName, blocksName, cacheName, tornName + `\d+`}, "|") + `)$`)
 
 // Foreign reports whether a name in a store's directory is no part of the store.
 func Foreign(name string) bool { return !ownNames.MatchString(name) }

@@ -12,6 +12,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+
+	"bfsd/internal/test/kit"
 )
 
 // The store is a symbolic link to a larger disk. When it is damaged, the new one, which gets all files, must be on that disk, too.
@@ -148,4 +150,23 @@ func TestAMountPointsOutdatedStoreIsNotTakenBack(t *testing.T) {
 	if _, err := mem.Stat("store/store.damaged-2/" + markName); err != nil {
 		t.Error(err)
 	}
+}
+
+// A store with a disk of its own is found damaged during a repair, and set aside. Its successor
+// must open.
+func TestTheListOfARepairIsSetAsideWithItsStore(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "store")
+	kit.Must(t, os.Symlink(t.TempDir(), dir))
+	s := withBlocks(t, Options{Dir: dir, Durability: Disk})
+	appendRecords(t, s, 1, 3)
+	kit.Must(t, flush(s), s.writeWitness(0)) // as replace leaves it when Pebble has dropped votes
+	s.faults.condemn(errDropped)
+	kit.Must(t, s.Close())
+	damage := &DamageError{Kind: KindDatabase, What: errDropped.Error()}
+	_, err := SetAside(nil, dir, damage)
+	kit.Must(t, err)
+	if s, err = Open(Options{Dir: dir, Durability: Disk, Lost: damage}); err != nil {
+		t.Fatalf("the new, empty store: %v", err)
+	}
+	kit.Must(t, s.Close())
 }

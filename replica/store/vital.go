@@ -1,6 +1,11 @@
 package store
 
-import "github.com/cockroachdb/pebble/v2/vfs"
+import (
+	"errors"
+	"os"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
 
 // vital is Pebble's way to write files. Every failed write ends the replica (Options.Fatal), and does so before Pebble
 // hears of it: if the log fails while Pebble begins another log file, Pebble ends the process with "unlock of unlocked
@@ -23,9 +28,14 @@ func (v vital) create(try func() (vfs.File, error)) (vfs.File, error) {
 	f, err := try()
 	if err != nil {
 		v.faults.write(err)
-		if f, err = try(); err != nil {
-			return nil, err
-		}
+		f, err = try()
+	}
+	if errors.Is(err, os.ErrNotExist) { // Pebble would panic, or repeat its flush for ever
+		v.faults.gone.Store(true)
+		f, err = vfs.NewMem().Create("discarded", vfs.WriteCategoryUnspecified)
+	}
+	if err != nil {
+		return nil, err
 	}
 	return vitalFile{f, v.faults}, nil
 }
@@ -39,6 +49,9 @@ type vitalFile struct {
 }
 
 func (f vitalFile) Write(b []byte) (int, error) {
+	if f.faults.gone.Load() { // a manifest that was only moved must name no discarded table
+		return len(b), nil
+	}
 	if _, err := f.File.Write(b); err != nil {
 		f.faults.write(err)
 	}
