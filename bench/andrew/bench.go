@@ -124,7 +124,7 @@ func (b *benchmark) round(run int) (list []trial) {
 }
 
 func newWorkload(ctx context.Context, o options, phases []workload.Phase) (workload.Spec, error) {
-	w := workload.Spec{Name: o.Workload, Seed: o.Seed, Scale: o.Scale, Phases: phases, Warm: o.Warm, Steps: o.Old != ""}
+	w := workload.Spec{Name: o.Workload, Seed: o.Seed, Scale: o.Scale, Phases: phases, Warm: o.Warm, Steps: o.Old != "", Aged: o.Workload == workload.Cold}
 	return w.WithCompiler(ctx, o.Compiler)
 }
 

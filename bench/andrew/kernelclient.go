@@ -86,7 +86,7 @@ func guestHandlers() map[string]kernelclient.Handler {
 		},
 		handlerRun: decoding(func(ctx context.Context, arg guestArgument, stdout io.Writer) (any, error) {
 			fs, root := workload.NewOSFS(arg.MountPoint), filepath.Join(arg.MountPoint, runDir)
-			if err := fs.Mkdir(root); err != nil {
+			if err := os.MkdirAll(root, 0o755); err != nil {
 				return nil, fmt.Errorf("make %s: %w", root, err)
 			}
 			return workload.Run(ctx, fs, root, arg.Workload, func(m workload.Mark) {
@@ -118,7 +118,7 @@ func warmUp(ctx context.Context, w workload.Spec) error {
 	if err := touchMemory(filepath.Join(root, "touched"), size*cachedPerByte); err != nil {
 		return err
 	}
-	w.Scale = 1
+	w.Scale, w.Aged = 1, false
 	if _, err := workload.Run(ctx, workload.NewOSFS(""), root, w, func(workload.Mark) {}); err != nil {
 		return fmt.Errorf("warm up: %w", err)
 	}

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"time"
 
@@ -112,7 +113,7 @@ func (b *benchmark) measure(ctx context.Context, o *observation, s session, srv 
 // probes reports whether a prober runs. It does so in runs without a fault too, as they are compared.
 func (b *benchmark) probes() bool {
 	for _, f := range b.faults {
-		if f.name != faultNone || b.options.Prober {
+		if f.name != faultNone || b.options.Prober || b.workload.Aged {
 			return b.options.Probe > 0
 		}
 	}
@@ -148,6 +149,11 @@ func (b *benchmark) attach(ctx context.Context, o *observation, t trial) (s sess
 		return nil, nil, nil, err
 	}
 	o.StartSeconds = time.Since(start).Seconds()
+	if o.Workload == workload.Cold {
+		if err := b.ageAndRestart(ctx, srv, t); err != nil {
+			return nil, nil, nil, errors.Join(fmt.Errorf("age and restart %s: %w", srv.name, err), srv.stop())
+		}
+	}
 	if o.Client == clientKernel {
 		o.Kernel = string(b.kernel.guest.Kind())
 		s, err = b.kernel.session(ctx, srv, t.target.version, t.target.minor)

@@ -362,6 +362,7 @@ func TestFlags(t *testing.T) {
 		"names no target":             func(o *options) { o.Targets = nil },
 		"is a mount already":          func(o *options) { o.Targets, o.Client = []string{"path:/tmp"}, clientLibrary },
 		"needs --client kernel":       func(o *options) { o.Workload, o.Client = workload.LargeCopy, clientLibrary },
+		"loses its files":             func(o *options) { o.Workload, o.Durability = workload.Cold, durabilityDisk },
 		"has NFS version 3 only":      func(o *options) { o.Targets, o.Client = []string{"bfs@4.2"}, clientLibrary },
 		"is not among the targets":    func(o *options) { o.Baseline = "knfsd" },
 		"--flush must be":             func(o *options) { o.Flush = -1 },

@@ -23,6 +23,7 @@ var workloadNames = map[string]string{
 	"postmark":   "Small files",
 	"sequential": "Large file",
 	"cp":         "Copy of a large file",
+	"cold":       "Aged files after a restart",
 }
 
 var versionSuffix = regexp.MustCompile(`@(4\.\d)`)

@@ -93,7 +93,7 @@ func Run(ctx context.Context, fs FileSystem, root string, w Spec, tell func(Mark
 		m: &Measurement{Phases: map[Phase]float64{}, PhaseRPCs: map[Phase]uint64{}, Rates: map[Phase]float64{}},
 	}
 	s := w.script()
-	if p, prepares := s.(preparer); prepares {
+	if p, prepares := s.(preparer); prepares && !w.Aged {
 		if err := p.prepare(ctx, fs, root); err != nil {
 			return nil, fmt.Errorf("prepare the workload: %w", err)
 		}

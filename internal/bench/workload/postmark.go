@@ -167,6 +167,11 @@ func (m *postmark) replay() {
 
 func (m *postmark) verify(ctx context.Context, fs FileSystem, root string) (v Verification, err error) {
 	m.replay()
+	err = m.verifyPool(ctx, fs, root, &v)
+	return v, err
+}
+
+func (m *postmark) verifyPool(ctx context.Context, fs FileSystem, root string, v *Verification) error {
 	names := make([][]string, m.w.Scale)
 	for _, f := range m.pool {
 		dir := f.number % m.w.Scale
@@ -174,16 +179,16 @@ func (m *postmark) verify(ctx context.Context, fs FileSystem, root string) (v Ve
 	}
 	for i, want := range names {
 		if err := verifyDir(fs, poolDir(root, i), want); err != nil {
-			return v, err
+			return err
 		}
 	}
 	for _, f := range m.pool {
 		if err := ctx.Err(); err != nil {
-			return v, err
+			return err
 		}
 		if err := v.file(fs, m.name(root, f), func(data []byte) error { return m.compare(f, data) }); err != nil {
-			return v, err
+			return err
 		}
 	}
-	return v, nil
+	return nil
 }

@@ -11,7 +11,7 @@ import (
 // Phase names a part of a workload that is timed by itself. No two workloads share a name.
 type Phase = string
 
-// The phases of Andrew, Postmark, Sequential and LargeCopy.
+// The phases of Andrew, Postmark, Sequential, LargeCopy and Cold.
 const (
 	PhaseMakeDir Phase = "MakeDir"
 	PhaseCopy    Phase = "Copy"
@@ -27,6 +27,11 @@ const (
 	PhaseRead  Phase = "Read"
 
 	PhaseCp Phase = "Cp"
+
+	PhaseFind Phase = "Find"
+	PhaseLs   Phase = "Ls"
+	PhaseGrep Phase = "Grep"
+	PhaseRm   Phase = "Rm"
 )
 
 // Names of the workloads.
@@ -35,6 +40,7 @@ const (
 	Postmark   = "postmark"
 	Sequential = "sequential"
 	LargeCopy  = "cp"
+	Cold       = "cold"
 )
 
 // phaseKind describes a phase.
@@ -72,13 +78,19 @@ var Kinds = []Kind{
 		{name: PhaseRead, after: []Phase{PhaseWrite}, unit: "MiB/s"},
 	}, PhaseWrite},
 	{LargeCopy, []phaseKind{{name: PhaseCp, unit: "MiB/s"}}, PhaseCp},
+	{Cold, []phaseKind{
+		{name: PhaseFind, unit: "files/s"},
+		{name: PhaseLs, unit: "files/s"},
+		{name: PhaseGrep, unit: "files/s"},
+		{name: PhaseRm, unit: "files/s"},
+	}, PhaseGrep},
 }
 
 // KindOf finds a workload by its name.
 func KindOf(name string) (Kind, error) {
 	i := slices.IndexFunc(Kinds, func(k Kind) bool { return k.name == name })
 	if i < 0 {
-		return Kind{}, fmt.Errorf("no workload is called %q; there are %s, %s, %s and %s", name, Andrew, Postmark, Sequential, LargeCopy)
+		return Kind{}, fmt.Errorf("no workload is called %q; there are %s, %s, %s, %s and %s", name, Andrew, Postmark, Sequential, LargeCopy, Cold)
 	}
 	return Kinds[i], nil
 }
@@ -139,6 +151,7 @@ type Spec struct {
 	Phases   []Phase  `json:"phases"`            // measured ones; required earlier ones run unmeasured
 	Warm     int      `json:"warm,omitempty"`    // times that it runs before the measurement
 	Steps    bool     `json:"steps,omitempty"`   // it reports steps, at which its observer may let it wait
+	Aged     bool     `json:"aged,omitempty"`    // Age has made its files
 	Compiler compiler `json:"compiler"`          // of andrew
 	Outputs  []Output `json:"outputs,omitempty"` // of one copy of andrew's tree
 }
@@ -208,6 +221,8 @@ func (w Spec) script() script {
 		return newSequential(w)
 	case LargeCopy:
 		return largeCopy{newSequential(w)}
+	case Cold:
+		return newCold(w)
 	default:
 		return newAndrew(w)
 	}

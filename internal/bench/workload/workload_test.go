@@ -128,7 +128,7 @@ func TestWorkloadsMeasure(t *testing.T) {
 			if !slices.Equal(marks, want) {
 				t.Errorf("told of %v, want %v", marks, want)
 			}
-			if kind.name != LargeCopy && (m.LongestPause <= 0 || m.LongestPause > m.Total || m.Operations == 0) {
+			if kind.name != LargeCopy && kind.name != Cold && (m.LongestPause <= 0 || m.LongestPause > m.Total || m.Operations == 0) {
 				t.Errorf("longest pause %v (%s) of %d operations in %v s", m.LongestPause, m.LongestPauseOp, m.Operations, m.Total)
 			}
 			if !slices.Contains(kind.Names(), kind.Struck) {

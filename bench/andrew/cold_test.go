@@ -1,0 +1,21 @@
+package main
+
+import (
+	"io"
+	"testing"
+	"time"
+
+	"bfsd/internal/bench/workload"
+	"bfsd/internal/test/tier"
+)
+
+func TestAgedFilesAreMeasuredAfterARestart(t *testing.T) {
+	tier.Long(t)
+	o := once(t, workload.Cold, 1, tier.Stretch([]string{"bfs@4.2"}, []string{"bfs@4.2", "knfsd-ext4@4.2"})...)
+	o.Probe = 20 * time.Millisecond
+	for _, got := range summaryOf(t, o, io.Discard).Targets {
+		if len(got.Rates) != 4 || got.Probe == nil || got.LongestPause == nil {
+			t.Errorf("%+v, want four phases beside a prober", got)
+		}
+	}
+}
