@@ -27,7 +27,8 @@ func ReadCheckpoint(cluster *config.Cluster, s *store.Store, service Service) (a
 }
 
 // ReadStopped is ReadCheckpoint that calls signed while the service has the state of the checkpoint,
-// before later batches execute. It does not if the store has no checkpoint.
+// before later batches execute. It does not if the store has no checkpoint, or has lost pages of it
+// (store.Options.Salvage).
 func ReadStopped(cluster *config.Cluster, s *store.Store, service Service, signed func(at wire.CheckpointRef, certificate [][]byte)) (at Stored, frames [][]byte, err error) {
 	log, err := s.Records()
 	if err != nil {
@@ -57,7 +58,9 @@ func ReadStopped(cluster *config.Cluster, s *store.Store, service Service, signe
 	if err != nil {
 		return at, nil, err
 	}
-	if ok {
+	if s.Salvaged() {
+		at.Signed = 0
+	} else if ok {
 		signed(at.CheckpointRef, frames)
 	}
 	last, missing, err := replay(cluster, service, at.CheckpointRef, log)
@@ -65,7 +68,7 @@ func ReadStopped(cluster *config.Cluster, s *store.Store, service Service, signe
 		return at, nil, err
 	}
 	at.Missing = missing
-	if last > at.Seq {
+	if last > at.Seq || s.Salvaged() {
 		state := service.Snapshot()
 		defer state.Release()
 		at.CheckpointRef, frames = wire.CheckpointRef{Seq: last, Root: state.Root()}, nil
@@ -88,7 +91,7 @@ func readStable(cluster *config.Cluster, s *store.Store, service Service, at wir
 	}
 	state := service.Snapshot()
 	defer state.Release()
-	if root := state.Root(); root != at.Root {
+	if root := state.Root(); root != at.Root && !s.Salvaged() {
 		return nil, fmt.Errorf("checkpoint %d: the pages' root is %x, the certificate's %x: the disk has changed them, or the replica was stopped during a state transfer", at.Seq, root[:], at.Root[:])
 	}
 	return EncodeCertificate(proof), nil

@@ -51,6 +51,9 @@ func (c exportCmd) Run(p *process) error {
 	if len(problems) > 0 {
 		return fmt.Errorf("the backup is written, but the file system that the replicas agreed on is not sound, and bfsd import will refuse it; the first of %d problems: %w", len(problems), problems[0])
 	}
+	if done.Lost > 0 {
+		return fmt.Errorf("the backup is written, but has zeros for %s that replica %d's disk has lost, as listed above; back up another replica's disk, too", terminal.Size(done.Lost), *c.Stopped)
+	}
 	return nil
 }
 

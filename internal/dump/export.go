@@ -51,14 +51,15 @@ type Export struct {
 	Log      *slog.Logger
 }
 
-// Exported describes a complete archive. It is a good backup only if At.Missing is 0 and there are
-// no Problems.
+// Exported describes a complete archive. It is a good backup only if At.Missing and Lost are 0, and
+// there are no Problems.
 type Exported struct {
 	At       replica.Stored // the state that was read
 	Signers  Signers        // of At
 	Root     [32]byte       // of the archive: that of At, unless it has a single snapshot
 	Bytes    uint64         // of the archive
 	Files    uint64
+	Lost     uint64  // bytes in bad blocks, for which the archive has zeros
 	Problems []error // broken invariants of the file system
 }
 
@@ -105,6 +106,10 @@ func (c Export) archive(ctx context.Context, from origin, clusterFile []byte, st
 	}
 	s := state.Snapshot()
 	defer s.Release()
+	lost, err := from.lost.report(s, c.Tell)
+	if err != nil {
+		return nil, err
+	}
 	manifest := backup.Manifest{Sequence: uint64(at.Seq), Root: at.Root, Certificate: from.certificate, Chain: from.encodeLinks(), Taken: time.Now()}
 	if c.Snapshot != "" {
 		// The copy of a snapshot has no settings, so only this file names the gateways for import.
@@ -130,7 +135,7 @@ func (c Export) archive(ctx context.Context, from origin, clusterFile []byte, st
 	if err != nil {
 		return nil, err
 	}
-	done := &Exported{At: at, Signers: signers, Root: manifest.Root, Bytes: size, Problems: problems}
+	done := &Exported{At: at, Signers: signers, Root: manifest.Root, Bytes: size, Lost: lost, Problems: problems}
 	_, done.Files = s.Usage()
 	return done, nil
 }
@@ -177,6 +182,7 @@ type origin struct {
 	stored      replica.Stored
 	certificate [][]byte           // empty if a link proves the state, or nothing does
 	checkpoint  *backup.Checkpoint // the state before a stopped replica's log, or nil
+	lost        losses
 }
 
 // fill gets the state. Its files can be read until done is called.
@@ -193,7 +199,8 @@ func (c Export) fill(ctx context.Context, file *config.Cluster, state *fsstate.F
 	if err != nil {
 		return from, done, err
 	}
-	s, closeStore, err := disk.open(c.Log)
+	from.lost = losses{}
+	s, closeStore, err := disk.open(c.Log, from.lost.add)
 	if err != nil {
 		return from, done, err
 	}

@@ -44,8 +44,8 @@ func findStopped(file *config.Cluster, clusterFile, dir, flag string, id uint32)
 }
 
 // open opens the store, and keeps the replica from starting until done is called. Nothing is
-// changed.
-func (r stopped) open(log *slog.Logger) (s *store.Store, done func(), err error) {
+// changed. salvage is that of store.Options.
+func (r stopped) open(log *slog.Logger, salvage func(key []byte)) (s *store.Store, done func(), err error) {
 	storeDir := filepath.Join(r.dir, "store")
 	if _, err := os.Stat(storeDir); err != nil {
 		return nil, nil, fmt.Errorf("looking for replica %d's data: %w; --dir DIR says where they are", r.id, err)
@@ -56,7 +56,7 @@ func (r stopped) open(log *slog.Logger) (s *store.Store, done func(), err error)
 	}
 	s, err = store.Open(store.Options{
 		Dir: storeDir, Durability: store.Durability(r.file.Durability), Log: log, ReadOnly: true,
-		Owner: replica.StoreOwner(r.file, r.id),
+		Owner: replica.StoreOwner(r.file, r.id), Salvage: salvage,
 	})
 	if err != nil {
 		release()
@@ -89,7 +89,7 @@ func CheckStopped(log *slog.Logger, cluster *config.Cluster, clusterFile, dir st
 	if cluster.Durability == config.Memory {
 		return nil, errors.New("the cluster's durability is memory: there is nothing on disk to check")
 	}
-	s, done, err := disk.open(log)
+	s, done, err := disk.open(log, nil)
 	if err != nil {
 		return nil, err
 	}

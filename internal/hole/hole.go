@@ -6,3 +6,7 @@ func Punch(f interface{ Fd() uintptr }, offset, length int64) { punch(f.Fd(), of
 
 // Uncache takes a synced part of a file out of the kernel's cache, if the kernel can.
 func Uncache(f interface{ Fd() uintptr }, offset, length int64) { uncache(f.Fd(), offset, length) }
+
+// WriteInPlace turns copy-on-write off for an empty file, as chattr +C does. Otherwise btrfs keeps
+// a whole extent while any block of it is in use. Other files and file systems stay as they are.
+func WriteInPlace(f interface{ Fd() uintptr }) { writeInPlace(f.Fd()) }

@@ -5,3 +5,5 @@ package hole
 func punch(uintptr, int64, int64) {}
 
 func uncache(uintptr, int64, int64) {}
+
+func writeInPlace(uintptr) {}

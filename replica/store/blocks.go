@@ -69,10 +69,11 @@ var errChanged = errors.New("it has other bytes than were written")
 // blocks is the file, and what is free in it.
 type blocks struct {
 	space
-	log    blockLog
-	faults *faults
-	path   string
-	cut    bool // at Open the file ended before a block of the checkpoint, so a start must not take the pages for granted
+	log     blockLog
+	salvage salvage
+	faults  *faults
+	path    string
+	cut     bool // at Open the file ended before a block of the checkpoint, so a start must not take the pages for granted
 
 	file    vfs.File // set before on
 	on      atomic.Bool
@@ -99,6 +100,7 @@ func (s *Store) openBlocks(readOnly bool) (err error) {
 			b.file, err = vfs.NewMemFile(nil), nil
 		}
 	} else if b.file, err = s.fs.OpenReadWrite(b.path, vfs.WriteCategoryUnspecified); err == nil {
+		hole.WriteInPlace(b.file)
 		err = syncDir(s.fs, s.dir)
 	}
 	if err == nil {
@@ -115,6 +117,7 @@ func (s *Store) openBlocks(readOnly bool) (err error) {
 	}
 	b.mu.Unlock()
 	b.on.Store(true)
+	b.setReach(b.bytes() / blockSize)
 	return nil
 }
 
@@ -168,10 +171,11 @@ func (b *blocks) vital(err error) error {
 // read fills pages from their places. It returns how many are good before the first bad one, and why that is bad.
 func (b *blocks) read(places []place, pages []byte) (good int, bad *blockError) {
 	_ = runs(places, func(from, to int) error { // random writes scatter a file, and the disk should work on all its pieces at once
-		if to-from == len(places) {
-			return nil
+		if to-from < len(places) {
+			// Only advice. On Linux even a success is an error, Errno(0).
+			_ = b.file.Prefetch(int64(places[from].block*blockSize), int64((to-from)*blockSize))
 		}
-		return b.file.Prefetch(int64(places[from].block*blockSize), int64((to-from)*blockSize))
+		return nil
 	})
 	_ = runs(places, func(from, to int) error { // bad tells
 		n, err := b.file.ReadAt(pages[from*blockSize:to*blockSize], int64(places[from].block*blockSize))
@@ -209,6 +213,7 @@ func (b *blocks) trim() (more bool) {
 		hole.Punch(b.file, int64(e.first*blockSize), int64(e.count*blockSize))
 	}
 	b.commit(b.checkpoint())
+	b.setReach(b.bytes() / blockSize)
 	return more
 }
 

@@ -173,8 +173,10 @@ func (s *Store) verify(o Options, found *findings, stable wire.Seq) error {
 	if err != nil {
 		return err
 	}
-	torn, err := s.takeLogsBlocks(stable)
-	if err != nil {
+	torn := ""
+	if o.ReadOnly && o.Salvage != nil {
+		s.blocks.salvage.tell = o.Salvage
+	} else if torn, err = s.takeLogsBlocks(stable); err != nil {
 		return err
 	}
 	lost, kind := "", KindMark

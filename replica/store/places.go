@@ -183,7 +183,7 @@ func (s *Store) eachBlock(iter *pebble.Iterator, wanted func(key []byte) bool, y
 		if len(pages) < len(places)*blockSize {
 			pages = make([]byte, len(places)*blockSize)
 		}
-		good, bad := s.blocks.read(places, pages)
+		good, bad := s.blocks.readPages(keys, places, pages)
 		for i := range good {
 			if !yield(keys[i], pages[i*blockSize:][:blockSize]) {
 				return nil

@@ -18,8 +18,29 @@ type space struct {
 	logged  bitmap
 	writing bitmap // by a checkpoint or a repair, or being given back to the host
 	backed  bitmap // the host may have given them room
-	from    []int  // by chunk: no word before this one has a free block
-	full    int    // no chunk before this one has
+	narrow  cursor // for any free block
+	wide    cursor // for 64 in a row
+	reach   uint64 // no wide gap from this block on is preferred to a narrow one
+}
+
+// cursor says where a search for some kind of gap continues.
+type cursor struct {
+	from []int // by chunk: no such gap begins before this word
+	full int   // nor before this chunk
+}
+
+// find returns the first block of the lowest gap. begins returns its bit in a word, or 64.
+func (c *cursor) find(begins func(i, word int) int) uint64 {
+	for ; ; c.full++ {
+		if c.full == len(c.from) {
+			c.from = append(c.from, 0)
+		}
+		for word := &c.from[c.full]; *word < chunkWords; *word++ {
+			if bit := begins(c.full, *word); bit < 64 {
+				return uint64(c.full*chunkBlocks + *word*64 + bit)
+			}
+		}
+	}
 }
 
 // taken returns the blocks of a word that are not free. The caller holds mu.
@@ -43,31 +64,52 @@ func (s *space) taken(i, word int) (set uint64) {
 	return set
 }
 
-// allocate adds the lowest free blocks to one of s's own bitmaps, and returns them. So the file is no longer than the most blocks that
-// were in use at a time.
+func (s *space) anyGap(i, word int) int { return bits.TrailingZeros64(^s.taken(i, word)) }
+
+func (s *space) wideGap(i, word int) int {
+	bit := bits.Len64(s.taken(i, word))
+	if next := word + 1; bit < 64 && bits.TrailingZeros64(s.taken(i+next/chunkWords, next%chunkWords)) >= bit {
+		return bit
+	}
+	return 64
+}
+
+// longRun is how many pages of one write are kept out of the gaps that small files have left.
+const longRun = 16
+
+// allocate adds the lowest free blocks to one of s's own bitmaps, and returns them. A long run takes
+// the lowest wide gaps instead, while there are any within reach.
 func (s *space) allocate(to *bitmap, count int) (list []uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for i := s.full; count > 0; i = s.full {
-		if i == len(s.from) {
-			s.from = append(s.from, 0)
+	for block := uint64(0); len(list) < count; block++ {
+		if list == nil || s.taken(int(block/chunkBlocks), int(block%chunkBlocks/64))>>(block%64)&1 == 1 {
+			if count >= longRun {
+				block = s.wide.find(s.wideGap)
+			}
+			if count < longRun || block >= s.reach {
+				block = s.narrow.find(s.anyGap)
+			}
 		}
-		if s.from[i] == chunkWords {
-			s.full++
-			continue
-		}
-		free := ^s.taken(i, s.from[i])
-		for ; free != 0 && count > 0; free, count = free&(free-1), count-1 {
-			block := uint64(i*chunkBlocks + s.from[i]*64 + bits.TrailingZeros64(free))
-			to.set(block, true, nil)
-			s.backed.set(block, true, nil)
-			list = append(list, block)
-		}
-		if free == 0 {
-			s.from[i]++
-		}
+		to.set(block, true, nil)
+		s.backed.set(block, true, nil)
+		list = append(list, block)
 	}
 	return list
+}
+
+// setReach bounds what skipped gaps cost, given the blocks that the file takes of the disk. They may
+// double its length. But they are filled first if the host has not taken them back: the advised
+// size of a disk has space for spareBlocks, and for one in gapsPart.
+func (s *space) setReach(onDisk uint64) {
+	const gapsPart, reachMost = 64, 15 << 40 / blockSize // a file on ext4 ends at 16 TiB
+	stored, kept := s.checkpoint().count(), s.keptOnly()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.reach = min(2*stored, reachMost)
+	if onDisk > stored+kept+s.logged.count()+spareBlocks+stored/gapsPart {
+		s.reach = 0
+	}
 }
 
 // mark adds blocks to one of s's own bitmaps, or removes them.
@@ -83,8 +125,10 @@ func (s *space) mark(in *bitmap, member bool, blocks ...uint64) {
 
 // search makes allocate look at a chunk again. The caller holds mu.
 func (s *space) search(i int) {
-	if i < len(s.from) {
-		s.from[i], s.full = 0, min(s.full, i)
+	for _, c := range []*cursor{&s.narrow, &s.wide} {
+		if i < len(c.from) {
+			c.from[i], c.full = 0, min(c.full, i)
+		}
 	}
 }
 

@@ -39,6 +39,9 @@ type Options struct {
 	// Damaged is called when a table turns out to be damaged while the store is in use, with an error for Rewrite. It must not use the
 	// store before it returns. nil: the store is condemned, which is fatal.
 	Damaged func(error)
+	// Salvage makes a ReadOnly store read past bad blocks. Records leaves their records out. Their
+	// pages read as zeros, and Salvage gets the key of each, once. It must not use the store.
+	Salvage func(key []byte)
 
 	blockSize int // of tables, for tests: Pebble takes a second to look what is wrong with a damaged one of the usual size
 }
@@ -303,7 +306,9 @@ func (s *Store) Records() ([][]byte, error) {
 		case !paged:
 			data = slices.Clone(data)
 		default:
-			if data, err = s.blocks.readPaged(seq, data, func(loggedRun) {}); err != nil {
+			if data, err = s.blocks.readPaged(seq, data, func(loggedRun) {}); err != nil && s.blocks.salvage.tell != nil {
+				return nil
+			} else if err != nil {
 				return s.unreadable(fmt.Errorf("reading the log: %w", err))
 			}
 		}
