@@ -55,7 +55,8 @@ func (t *Table) Merge(pairs int) {
 		from := version{ino: first[0].Hi & fsop.InoLast, layer: deleted.ID}
 		t.View().ReadAhead(from.ino, deleted.ID, older != nil, func() []uint64 { return t.View().InLayer(deleted.ID, from.ino) })
 		places.visit(t.View(), from.ino)
-		places.extra += int(min(t.View().Count(from.key(0), from.key(^uint64(0))), StepLong/2)) / RunLength // its keys hide the next inodes
+		// Its keys hide the next inodes from ReadAhead.
+		places.extra += int(min(t.View().Count(from.key(0), from.key(^uint64(0))), StepLong/2)) / RunLength
 		found := t.View().versions(from.ino, deleted.ID, deleted.ID)
 		if found != nil { // else fsck reports it
 			from = found[0]

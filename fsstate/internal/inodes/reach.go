@@ -8,14 +8,14 @@ import (
 	"bfsd/internal/tree"
 )
 
-// All later changes wait while a step reads from the disk. So it reads in few places, and in these
-// at the same time. The first decides results, and depends only on the state. The second decides
-// none, and depends on what is in memory.
+// All later changes wait while a step reads from the disk. So a step reads in few places (reach),
+// and in parallel (ReadAhead). The count decides results, and depends only on the state. Reading
+// ahead depends on what is in memory, and must decide none.
 const (
 	// RunLength is how many consecutive inode numbers are one place: small files share their reads.
 	RunLength = 16
-	// placeBytes is the size above which a file is a place of its own.
-	placeBytes = 32 << 10
+	// smallPages is the size above which a file, with its tails, is a place of its own.
+	smallPages = 16
 	// placesMax bounds the places of a step.
 	placesMax = 16
 	// unforeseen is how many places one counts for if it cannot be read ahead.
@@ -31,7 +31,7 @@ type reach struct {
 	unbounded bool // a change must be able to free as much as it has added
 
 	runs  []uint64
-	extra int
+	extra int // further places
 	paged int // the files whose contents it reads, which neighbors do not share
 }
 
@@ -42,11 +42,11 @@ func (r *reach) spent(v View) bool {
 
 // visit counts an inode.
 func (r *reach) visit(v View, ino uint64) {
-	switch n := new(Inode); {
+	switch {
 	case r.unbounded:
 	case !slices.Contains(r.runs, ino/RunLength):
 		r.runs = append(r.runs, ino/RunLength)
-	case v.AnyInode(ino, n) && n.Used > placeBytes:
+	case v.Count(layout.PageRange(ino, 0, layout.PageMax)) > smallPages:
 		r.extra++
 	}
 }

@@ -1,0 +1,306 @@
+package fsstate
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"bfsd/fsstate/internal/inodes"
+	"bfsd/fsstate/internal/posix"
+	"bfsd/internal/fsop"
+	"bfsd/internal/test/tier"
+	"bfsd/internal/tree"
+)
+
+// coldDisk has one state. As in a replica's store, records and small pairs lie in blocks, which stay
+// in a cache, and pages lie apart.
+type coldDisk struct {
+	pairs, records, pages diskTable
+	seek                  time.Duration
+	reads                 atomic.Int64
+}
+
+type diskTable struct {
+	keys, values [][]byte
+	blocks       []int
+	size         int
+	arrives      sync.Map // by block
+}
+
+func (t *diskTable) add(k, v []byte) error {
+	t.keys, t.values = append(t.keys, bytes.Clone(k)), append(t.values, bytes.Clone(v))
+	t.blocks, t.size = append(t.blocks, t.size/PageSize), t.size+len(k)+len(v)
+	return nil
+}
+
+func (d *coldDisk) Put(k, v []byte) error {
+	if len(v) >= tree.PageMin {
+		return d.pages.add(k, v)
+	}
+	return d.pairs.add(k, v)
+}
+
+func (d *coldDisk) PutRecord(k, v []byte) error               { return d.records.add(k, v) }
+func (*coldDisk) Drop(_, _ []byte) error                      { return errors.ErrUnsupported }
+func (*coldDisk) DropRecords(_, _ []byte) error               { return errors.ErrUnsupported }
+func (*coldDisk) Mend([]byte, [32]byte, error) ([]byte, bool) { return nil, false }
+
+func (d *coldDisk) scan(t *diskTable, from, to []byte, yield func(k, v []byte) bool) (uint64, error) {
+	d.reads.Add(1)
+	due := time.Now().Add(d.seek)
+	i, _ := slices.BinarySearchFunc(t.keys, from, bytes.Compare)
+	for more := true; more && i < len(t.keys) && bytes.Compare(t.keys[i], to) <= 0; i++ {
+		at, _ := t.arrives.LoadOrStore(t.blocks[i], due)
+		time.Sleep(time.Until(at.(time.Time)))
+		more = yield(t.keys[i], t.values[i])
+	}
+	return 0, nil
+}
+
+func (d *coldDisk) Pairs(_ uint64, from, to []byte, yield func(k, v []byte) bool) (uint64, error) {
+	return d.scan(&d.pages, from, to, yield)
+}
+
+func (d *coldDisk) Small(_ uint64, from, to []byte, yield func(k, v []byte) bool) (uint64, error) {
+	return d.scan(&d.pairs, from, to, yield)
+}
+
+func (d *coldDisk) Records(_ uint64, from, to []byte, yield func(k, v []byte) bool) (uint64, error) {
+	return d.scan(&d.records, from, to, yield)
+}
+
+func (w *world) onDisk() *coldDisk {
+	d := new(coldDisk)
+	if err := w.fs.Snapshot().Tree().Changes(nil, true, d); err != nil {
+		w.Fatal(err)
+	}
+	return d
+}
+
+// restarted returns a twin that reads from a disk with the present state, 16 times at once.
+func (w *world) restarted(d *coldDisk) *FS {
+	fs := New(Config{Signed: hashSigned})
+	fs.CachePages(d, 1<<30)
+	fs.PageCache().UseIndex(d)
+	fs.PageCache().ReadInParallel(func(n int, do func(int)) {
+		var all sync.WaitGroup
+		var next atomic.Int64
+		for range min(n, 16) {
+			all.Go(func() {
+				for i := int(next.Add(1)); i <= n; i = int(next.Add(1)) {
+					do(i - 1)
+				}
+			})
+		}
+		all.Wait()
+	})
+	state, err := fs.PageCache().Open(w.fs.Snapshot().Tree().Stub())
+	if err == nil {
+		err = fs.Become(state)
+	}
+	if err != nil {
+		w.Fatal(err)
+	}
+	return fs
+}
+
+// doCold runs an operation in the world, and on its twin as a replica does.
+func (w *world) doCold(twin *FS, d *coldDisk, args Args) (r Result, wasCold bool) {
+	w.Helper()
+	r = w.do(superuser, args)
+	op, before := EncodeOp(&Op{Args: args}), twin.Snapshot()
+	var got []byte
+	try := func() bool {
+		reads := d.reads.Load()
+		done := twin.Try(func() { got = twin.Execute(op, w.now) })
+		if d.reads.Load() != reads {
+			w.Fatalf("%T has read from the disk while it was tried", args)
+		}
+		return done
+	}
+	if wasCold = !try(); wasCold {
+		twin.Rollback(before)
+		if twin.Fork(false).Execute(op, w.now); !try() {
+			w.Fatalf("%T is still cold after it has run on a fork", args)
+		}
+	}
+	if !bytes.Equal(got, EncodeResult(r)) || twin.Root() != w.fs.Root() {
+		w.Fatalf("%T has another result or effect on a cold state", args)
+	}
+	return r, wasCold
+}
+
+func TestEveryOperationRunsOnAColdState(t *testing.T) {
+	keepPages(t)
+	w := newSnapshotWorld(t, Config{})
+	root := w.root()
+	dir := w.mkdir(alice, root, "top", 0o755)
+	empty, link := w.mkdir(alice, dir, "dir", 0o755), must[*CreateResult](w, alice, &Symlink{Dir: dir, Name: "link", Target: strings.Repeat("t", PathMax)}).Object
+	file, other, cut := w.create(alice, dir, "name", 0o644), w.create(alice, dir, "other", 0o644), w.create(alice, dir, "cut", 0o644)
+	for _, h := range []Handle{file, other, cut} {
+		w.fillPages(h, 100, fmt.Sprint(h.Ino))
+	}
+	w.setXattr(empty, "tag", strings.Repeat("v", 3*PageSize))
+	w.takeSnapshot("s")
+	w.takeSnapshot("deleted")
+	w.fillPages(other, 3, "x")
+	must[Result](w, alice, &SetAttr{Object: cut, Set: SetAttrs{Size: ptr(uint64(0))}})
+	must[Result](w, superuser, signedSnapshotOrder(w.fs, SnapshotOrder{Delete: []string{"deleted"}}))
+	removed, past := []Handle{w.removedFile("removed", 2)}, w.walkTo(alice, dir, ".snapshot/s/other")
+	all := []Args{
+		&Create{Dir: empty, Name: "new"}, &Mkdir{Dir: empty, Name: "new"}, &Link{Object: file, Dir: empty, Name: "new"},
+		&Symlink{Dir: empty, Name: "new", Target: "to"}, &Mknod{Dir: empty, Name: "new", Type: TypeFIFO},
+		&CopyRange{To: file, From: other, ToOffset: 5000, Length: 30000}, &CopyRange{To: cut, From: past},
+		&Allocate{Object: cut, Length: 30000}, &Deallocate{Object: file, Offset: 5000, Length: 30000}, &Seek{Object: past},
+		&GetXattr{Object: w.walkTo(alice, dir, ".snapshot/s/dir"), Name: "tag"},
+		&SetXattr{Object: empty, Name: "tag"}, &RemoveXattr{Object: empty, Name: "tag"},
+		&FindRemoved{Objects: removed}, &KeepRemoved{Objects: removed}, &Resolve{Path: "/top/name"},
+		&DiffSnapshots{From: "s"}, &WeighSnapshots{}, &ListNames{Ino: dir.Ino}, w.firstQuota(),
+		signedSnapshotCommand(w.fs, SnapshotCommand{Restore: &RestoreOrder{Snapshot: "s", Path: "/top", Undo: "undo"}}),
+	}
+	for _, h := range []Handle{dir, file, link, past} {
+		for _, op := range goldenOps(t) {
+			if onHandle(op.Args, h); fsop.ObjectsOf(op.Args)[0] != nil {
+				*fsop.ObjectsOf(op.Args)[0] = h
+			}
+			all = append(all, op.Args)
+		}
+	}
+	disk, before := w.onDisk(), w.fs.Snapshot()
+	var ran, succeededCold [fsop.KindEnd]bool
+	for _, args := range all {
+		r, cold := w.doCold(w.restarted(disk), disk, args)
+		k := args.Kind()
+		ran[k], succeededCold[k] = true, succeededCold[k] || cold && r.Code() == OK
+		w.fs.Rollback(before)
+	}
+	for k := KindNone + 1; k < fsop.KindEnd; k++ {
+		if onFiles := fsop.ObjectsOf(fsop.NewArgs(k))[0] != nil; !ran[k] || onFiles && !succeededCold[k] {
+			t.Errorf("%v needs a sample, which succeeds and reads from the disk if it names a file", k)
+		}
+	}
+}
+
+func (w *world) firstQuota() *SetQuota {
+	order := EncodeQuotaOrder(&QuotaOrder{Users: []UserQuota{{UID: 7, MaxFiles: 1}}})
+	return &SetQuota{Order: order, Signature: hashSignature(QuotaOrderDomain, order)}
+}
+
+func TestAStepOfUpkeepWaitsForFewReads(t *testing.T) {
+	tier.Long(t)
+	keepPages(t)
+	const files, roundsMax = 128, 20
+	for _, shape := range []struct {
+		name                           string
+		apart, pages, inDir, stepsMost int
+	}{
+		{"an unpacked tree", 1, 1, 8, 12},
+		{"mails", 20, 1, files, 24},
+		{"scattered directories", 20, 1, 2, 80},
+		{"photographs", 1, 20, files, 32},
+	} {
+		w := newSnapshotWorld(t, Config{})
+		top, rest := w.mkdir(alice, w.root(), "top", 0o755), w.mkdir(alice, w.root(), "rest", 0o755)
+		var dirs, all []Handle
+		for i := range files {
+			if i%shape.inDir == 0 {
+				dirs = append(dirs, w.mkdir(alice, top, fmt.Sprint(i), 0o755))
+			}
+			all = append(all, w.create(alice, dirs[i/shape.inDir], fmt.Sprint(i), 0o644))
+			w.fillPages(all[i], shape.pages, "a")
+			for j := range shape.apart - 1 {
+				w.write(alice, w.create(alice, rest, fmt.Sprint(i, j), 0o644), 0, strings.Repeat("r", 1000))
+			}
+		}
+		job := func(name string, first Args) {
+			synctest.Test(t, func(t *testing.T) {
+				disk, steps, longest := w.onDisk(), 0, time.Duration(0)
+				twin := w.restarted(disk)
+				disk.seek = time.Second
+				for args := first; steps == 0 || w.fs.view().NeedsUpkeep(w.now); args = new(Upkeep) {
+					began := time.Now()
+					if r, _ := w.doCold(twin, disk, args); r.Code() != OK {
+						t.Fatalf("%s: status %d", name, r.Code())
+					}
+					steps, longest = steps+1, max(longest, time.Since(began))
+				}
+				t.Logf("%s, %s: %d steps of up to %d rounds; %d reads", shape.name, name, steps, longest/disk.seek, disk.reads.Load())
+				if longest > roundsMax*disk.seek || steps > shape.stepsMost {
+					t.Errorf("want %d steps of %d rounds at most", shape.stepsMost, roundsMax)
+				}
+			})
+		}
+		deletion := func(name string) Args { return signedSnapshotOrder(w.fs, SnapshotOrder{Delete: []string{name}}) }
+		w.takeSnapshot("older")
+		w.takeSnapshot("newer")
+		for _, h := range all {
+			w.fillPages(h, 1, "b")
+		}
+		job("a merge", deletion("newer"))
+		job("a restore", signedSnapshotCommand(w.fs, SnapshotCommand{Restore: &RestoreOrder{Snapshot: "older", Path: "/top", Undo: "undo"}}))
+		job("sweeps", deletion("undo"))
+		job("counting", w.firstQuota())
+		for i := range files {
+			must[Result](w, alice, &Remove{Dir: dirs[i/shape.inDir], Name: fmt.Sprint(i)})
+		}
+		w.idle(fsop.RemovedFor + 10*fsop.Second)
+		w.now += fsop.Minute
+		job("the expiry of removed files", &Upkeep{})
+		job("the last snapshot's deletion", deletion("older"))
+		if w.sound(); w.fs.state.Held != 0 || w.kept(all[files-1]) {
+			t.Errorf("%s: a removed file is left, or %d bytes of snapshots", shape.name, w.fs.state.Held)
+		}
+	}
+}
+
+func TestListingsReadFewInodes(t *testing.T) {
+	keepPages(t)
+	w := newWorld(t, Config{Rules: fsop.RulesReach - 1})
+	const files = posix.ListedMax + 1
+	dense, scattered := w.mkdir(alice, w.root(), "dense", 0o755), w.mkdir(alice, w.root(), "scattered", 0o755)
+	for i := range files {
+		w.create(alice, dense, fmt.Sprint(i), 0o644)
+	}
+	for i := range files {
+		w.fs.state.NextIno += inodes.RunLength
+		w.create(alice, scattered, fmt.Sprint(i), 0o644)
+	}
+	listed := func(plus bool) int {
+		return len(must[*ReadDirResult](w, alice, &ReadDir{Dir: dense, Plus: plus}).Entries)
+	}
+	cached := func(dir Handle) bool {
+		return must[*ObserveResult](w, alice, &Observe{Object: dir, Entries: ObserveMax}).Whole
+	}
+	if listed(true) != 2+files || !cached(scattered) {
+		t.Error("earlier rules have shorter listings than they had")
+	}
+	w.fs.Raise(fsop.RulesReach)
+	if listed(true) != posix.ListedMax || listed(false) != 2+files {
+		t.Errorf("%d entries with attributes, and %d without", listed(true), listed(false))
+	}
+	if !cached(dense) || cached(scattered) {
+		t.Errorf("a cache gets neighbors: %v, and scattered files: %v", cached(dense), cached(scattered))
+	}
+}
+
+func TestAWriteFreesItsSpaceHoweverScatteredRemovedFilesAre(t *testing.T) {
+	const files = 100
+	w := newSnapshotWorld(t, Config{MaxBytes: (files + 3) * PageSize})
+	var removed []Handle
+	for range files {
+		w.fs.state.NextIno += inodes.RunLength
+		removed = append(removed, w.removedFile("small", 1))
+	}
+	keptBefore := w.kept(removed[0])
+	w.fillPages(w.create(alice, w.root(), "large", 0o644), files, "a")
+	if !keptBefore || w.kept(removed[files-4]) {
+		t.Error("removed files did not stay until the write, or have stayed in its way")
+	}
+}
