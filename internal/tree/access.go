@@ -105,19 +105,19 @@ func (a *access) readUpTo(first, last Key) Key {
 }
 
 // children returns the children of an inner node, which it reads if they are away.
-func (a *access) children(n *node) *[16]*node {
+func (a *access) children(n *node) *[16]*node { return a.childrenFor(n, allDigits) }
+
+// child returns the child of an inner node at a digit; nil if there is none.
+func (r Reader) child(n *node, digit int) *node { return r.access.childrenFor(n, digit)[digit] }
+
+// childrenFor is children, but those at other digits may be unread.
+func (a *access) childrenFor(n *node, digit int) *[16]*node {
 	if !n.used.Load() {
 		n.used.Store(true)
 	}
-	if kids := n.kids.Load(); kids != nil {
+	if kids := n.kids.Load(); n.suffice(kids, digit) {
 		return kids
 	}
 	a.mayWait()
-	return n.cache.load(n, a.repairs())
+	return n.cache.load(n, digit, a.repairs())
 }
-
-// child returns the child of an inner node at a digit; nil if there is none.
-func (r Reader) child(n *node, digit int) *node { return r.access.children(n)[digit] }
-
-// away reports whether an inner node's children are only in the index.
-func (n *node) away() bool { return n.kids.Load() == nil && n.cache != nil }

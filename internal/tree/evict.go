@@ -41,24 +41,34 @@ func (c *PageCache) admit(pages []*node) {
 	full := c.resident.len() > room
 	c.mu.Unlock()
 	if full {
-		c.sent.Store(true)
-		c.thin(func(r *resident) { r.shrink(room - room/8) })
+		c.thin(nil)
 	}
 }
 
-// thin lets a function change the resident pages. Others may add pages meanwhile.
-func (c *PageCache) thin(change func(*resident)) {
-	c.thinning.Lock()
-	defer c.thinning.Unlock()
+// thin retires the pages that a state lacks, if one is given, and shrinks all to their room. Others
+// may add pages meanwhile, and leave those to the next call.
+func (c *PageCache) thin(newest *node) {
+	if !c.thinning.TryLock() {
+		return
+	}
 	c.mu.Lock()
 	r := c.resident
 	c.resident = resident{}
 	c.mu.Unlock()
-	r.replaced = slices.DeleteFunc(r.replaced, func(p weak.Pointer[node]) bool { return p.Value() == nil })
-	change(&r)
-	c.mu.Lock()
-	c.resident = resident{append(r.current, c.resident.current...), r.replaced}
-	c.mu.Unlock()
+	c.run(int64(r.len()), func() {
+		defer c.thinning.Unlock()
+		r.replaced = slices.DeleteFunc(r.replaced, func(p weak.Pointer[node]) bool { return p.Value() == nil })
+		if newest != nil {
+			r.retire(newest)
+		}
+		if room := c.room(); r.len() > room {
+			c.sent.Store(true)
+			r.shrink(room - room/8)
+		}
+		c.mu.Lock()
+		c.resident = resident{append(r.current, c.resident.current...), r.replaced}
+		c.mu.Unlock()
+	})
 }
 
 // shrink moves pages out of memory until so many are left: replaced ones first, then those that were not used since the last time.
@@ -120,7 +130,7 @@ func (s *Snapshot) Stored() {
 	}
 	c.mu.Unlock()
 	if due {
-		c.thin(func(r *resident) { r.retire(root) })
+		c.thin(root)
 	}
 	c.admit(pages)
 }

@@ -35,7 +35,7 @@ func lostPairs(s slot, err error) *DamageError {
 
 // UseIndex lets all stored subtrees leave memory, not only pages. It comes before any other use of the cache.
 func (c *PageCache) UseIndex(index Index) {
-	c.index, c.nodes.limit = index, min(int64(c.limit)*ValueMax/2, nodesMost)
+	c.index, c.nodes.limit = index, int64(c.limit)*ValueMax/2
 }
 
 // Open returns the stored state that has a stub. It reads only what never leaves memory. The error is a *LostPageError if that is lost.
@@ -72,9 +72,25 @@ func CatchLoss(err *error) {
 	}
 }
 
-// load returns the children of a node that has left memory, and keeps them there. Readers that
-// miss it together wait for the first one.
-func (c *PageCache) load(n *node, repair bool) *[16]*node {
+// unread stands for a small leaf that nobody has needed since its parent came from the index. The
+// leaves of a node may be sixteen files with 32 KiB, of which a listing needs one inode. Only stored
+// nodes have such children.
+var unread = new(node)
+
+// allDigits asks for all children of a node.
+const allDigits = -1
+
+// suffice reports whether a node's children in memory include the one at a digit.
+func (n *node) suffice(kids *[16]*node, digit int) bool {
+	if digit == allDigits {
+		return kids != nil && (!n.stored.Load() || !slices.Contains(kids[:], unread))
+	}
+	return kids != nil && kids[digit] != unread
+}
+
+// load is childrenFor for a node whose children do not suffice, and keeps them in memory. Readers
+// that miss it together wait for the first one.
+func (c *PageCache) load(n *node, digit int, repair bool) *[16]*node {
 	mine := new(sync.WaitGroup)
 	mine.Add(1)
 	defer mine.Done()
@@ -82,14 +98,18 @@ func (c *PageCache) load(n *node, repair bool) *[16]*node {
 		first.(*sync.WaitGroup).Wait()
 	}
 	defer c.loading.Delete(n)
-	if kids := n.kids.Load(); kids != nil {
-		return kids
+	had := n.kids.Load()
+	if n.suffice(had, digit) {
+		return had
+	}
+	if had != nil || c.pins(n) { // after a second miss, more are likely
+		digit = allDigits
 	}
 	for {
-		kids, again, err := c.obtain(n, repair)
+		kids, again, err := c.obtain(n, had, digit, repair)
 		if err == nil {
 			n.kids.Store(kids)
-			c.grow(bytesBelow(kids), sweepSlack)
+			c.grow(bytesOf(kids)-bytesOf(had), sweepSlack)
 			return kids
 		}
 		if !again {
@@ -98,13 +118,18 @@ func (c *PageCache) load(n *node, repair bool) *[16]*node {
 	}
 }
 
-// obtain returns the children of a node from the store, and what that has lost from elsewhere. After an error, again is as with Mend.
-func (c *PageCache) obtain(n *node, repair bool) (kids *[16]*node, again bool, err error) {
-	if kids = c.readTogether(n); kids != nil {
-		return kids, false, nil
-	}
+// obtain returns the children that a node had, and those that load wants: from the store, and what
+// that has lost from elsewhere. After an error, again is as with Mend.
+func (c *PageCache) obtain(n *node, had *[16]*node, digit int, repair bool) (kids *[16]*node, again bool, err error) {
 	kids, lost := c.readRecord(n)
 	if lost == nil {
+		for i, kid := range kids {
+			if had != nil && had[i] != unread {
+				kids[i] = had[i]
+			} else if digit != allDigits && digit != i && kid.lacksPairs() {
+				kids[i] = unread
+			}
+		}
 		lost = c.readPairs(kids[:], n.slot().child)
 	}
 	switch {
@@ -128,50 +153,6 @@ func (c *PageCache) obtain(n *node, repair bool) (kids *[16]*node, again bool, e
 		}
 	}
 	return kids, false, nil
-}
-
-// A subtree with at most so many pages, or so many bytes, is read at once. A large read of a file, or a listing of the files that were made together, so
-// needs two searches instead of thirty. That hardly slows down the reader of one pair.
-const (
-	togetherPages = 256
-	togetherBytes = 128 << 10
-)
-
-// readTogether returns the children of a node with everything below them, from the newest version. It returns nil if that is too much, or fails.
-func (c *PageCache) readTogether(n *node) *[16]*node {
-	if n.size > togetherBytes && (n.count > togetherPages || n.size < n.count*leafMax) {
-		return nil
-	}
-	records := map[string][]byte{}
-	if _, err := c.index.Records(0, n.slot().firstRecord(), n.slot().recordKey(), func(key, record []byte) bool {
-		records[string(key)] = bytes.Clone(record)
-		return uint64(len(records)) < n.count // else they are another state's
-	}); err != nil {
-		return nil
-	}
-	var leaves []*node
-	var slots []slot
-	var expand func(n *node) *[16]*node
-	expand = func(n *node) *[16]*node {
-		kids, err := c.parseRecord(n, records[string(n.slot().recordKey())])
-		if err != nil {
-			return nil
-		}
-		for i, kid := range kids {
-			if kid != nil && kid.kind == inner {
-				kid.kids.Store(expand(kid))
-			}
-			if kid != nil && kid.kids.Load() == nil {
-				leaves, slots = append(leaves, kid), append(slots, n.slot().child(i))
-			}
-		}
-		return kids
-	}
-	kids := expand(n)
-	if c.readPairs(leaves, func(i int) slot { return slots[i] }) != nil {
-		return nil
-	}
-	return kids
 }
 
 // readRecord returns the children of a node from the store. Small leaves still lack their pairs.
@@ -224,6 +205,9 @@ func (c *PageCache) readPairs(nodes []*node, slotOf func(i int) slot) *DamageErr
 					finish()
 				}
 				encoding = appendPair(encoding, k, value)
+				if at == last { // a look at the next pair could cost another read
+					return uint64(len(encoding)) <= nodes[last].size
+				}
 				return len(encoding) <= 1+leafMax
 			})
 			if finish(); anyLackPairs(nodes[first:last+1]) && (err != nil || older == 0) {

@@ -42,7 +42,7 @@ type node struct {
 	count  uint64 // pairs below
 	key    Key
 	data   []byte
-	kids   atomic.Pointer[[16]*node]      // nil: a leaf, or away (load.go)
+	kids   atomic.Pointer[[16]*node]      // nil: a leaf, or away; some may be unread (load.go)
 	cache  *PageCache                     // set before the children first go away
 	page   atomic.Pointer[[ValueMax]byte] // nil: it left memory (PageCache), after it was stored and hashed
 	digest Digest
@@ -155,10 +155,11 @@ func (n *node) leaf(k Key) *node { return Reader{root: n}.leaf(k) }
 func (r Reader) leaf(k Key) *node {
 	n := r.root
 	for n != nil && n.kind == inner {
-		if n.away() && !n.slot().has(k) {
+		digit := k.nibble(int(n.depth))
+		if !n.suffice(n.kids.Load(), digit) && !n.slot().has(k) {
 			return nil
 		}
-		n = r.child(n, k.nibble(int(n.depth))) // k may differ from n's prefix, but then it differs from every key below too
+		n = r.child(n, digit) // k may differ from n's prefix, but then it differs from every key below too
 	}
 	return n
 }

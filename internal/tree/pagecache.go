@@ -23,6 +23,7 @@ type PageCache struct {
 	reads   atomic.Uint64
 	loading sync.Map                    // nodes whose children are being read, each with a *sync.WaitGroup
 	each    func(n int, do func(i int)) // see ReadInParallel
+	apart   func(walk func())           // see WalkApart
 
 	thinning sync.Mutex // taken before mu
 	mu       sync.Mutex

@@ -138,7 +138,8 @@ func (n *node) withoutDigests() *node {
 		return m
 	}
 	kids := n.kids.Load()
-	if kids == nil { // each read from the index compares it with its digest
+	if !n.suffice(kids, allDigits) { // each read from the index compares it with its digest
+		n.kids.Store(nil)
 		return n
 	}
 	m := newInner(nobodys, n.key, int(n.depth))

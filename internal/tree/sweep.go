@@ -11,8 +11,11 @@ import (
 // The walk comes when the nodes may have grown by a quarter of their room, so its cost for each node that arrives is constant.
 
 const (
-	// nodesMost bounds the memory for nodes, and so the time of a walk: some 0.1 s.
-	nodesMost = 512 << 20
+	// driftLeast is how many bytes of nodes may arrive before a walk finds out how many of them have
+	// only replaced others. Until then they take memory from pages.
+	driftLeast = 512 << 20
+	// walkMost is how many nodes or pages a caller visits itself, in some 20 ms. See WalkApart.
+	walkMost = 1 << 19
 	// sweepSlack is by how much a reader may exceed the room, so that it can finish with a path however small that is.
 	sweepSlack = 1 << 20
 	// The bytes that the allocator gives for a node, and for the array of its children.
@@ -23,11 +26,27 @@ const (
 type nodeRoom struct {
 	limit int64
 	taken atomic.Int64         // at the last walk, and what has arrived since
+	found atomic.Int64         // at the last walk
 	live  atomic.Pointer[node] // the root of the writer's last snapshot
 
-	mu     sync.Mutex // held during a walk, which waits for no disk
+	walking sync.Mutex // held during a walk, which waits for no disk
+	walk    uint32     // the number of the last one
+
+	mu     sync.Mutex
 	states []weak.Pointer[Snapshot]
-	walk   uint32 // the number of the last one
+}
+
+// WalkApart keeps long walks from pausing readers and checkpoints: start runs one on another
+// goroutine. It comes before any use of the cache.
+func (c *PageCache) WalkApart(start func(walk func())) { c.apart = start }
+
+// run runs or starts a walk over about so many nodes.
+func (c *PageCache) run(nodes int64, walk func()) {
+	if nodes > walkMost && c.apart != nil {
+		c.apart(walk)
+		return
+	}
+	walk()
 }
 
 // watch makes walks include a state, until it is released.
@@ -46,34 +65,47 @@ func (c *PageCache) watch(s *Snapshot) {
 // ownBytes returns the memory of a node without its children and its page.
 func (n *node) ownBytes() int64 { return nodeSize + int64(cap(n.data)) }
 
-// bytesBelow returns the memory of some children that have just been read.
-func bytesBelow(kids *[16]*node) int64 {
+// bytesOf returns the memory of some children, without theirs.
+func bytesOf(kids *[16]*node) int64 {
+	if kids == nil {
+		return 0
+	}
 	bytes := int64(arraySize)
 	for _, kid := range kids {
-		if kid == nil {
-			continue
-		}
-		bytes += kid.ownBytes()
-		if theirs := kid.kids.Load(); theirs != nil {
-			bytes += bytesBelow(theirs)
+		if kid != nil && kid != unread {
+			bytes += kid.ownBytes()
 		}
 	}
 	return bytes
 }
 
+// pins reports whether a node's children must all be in memory. Readers that cannot wait for a disk
+// need the first pair, and those after the key last.
+func (c *PageCache) pins(n *node) bool {
+	return n.key == Key{} || n.slot().last().Compare(c.last) > 0
+}
+
 // grow notes nodes that have come into memory, and moves others out if they exceed their room by more than slack.
 func (c *PageCache) grow(bytes, slack int64) {
 	r := &c.nodes
-	if r.taken.Add(bytes) <= r.limit+slack || !r.mu.TryLock() {
-		return
+	taken, found := r.taken.Add(bytes), r.found.Load()
+	if taken > min(r.limit+slack, found+max(found/4, driftLeast)) && r.walking.TryLock() {
+		c.run(taken/nodeSize, c.sweepNodes)
 	}
-	defer r.mu.Unlock()
+}
+
+// sweepNodes measures the nodes, and shrinks them to their room. It releases the lock walking.
+func (c *PageCache) sweepNodes() {
+	r := &c.nodes
+	defer r.walking.Unlock()
 	before, roots := r.taken.Load(), []*node{r.live.Load()}
+	r.mu.Lock()
 	for _, p := range r.states {
 		if s := p.Value(); s != nil {
 			roots = append(roots, s.root.Load())
 		}
 	}
+	r.mu.Unlock()
 	room := r.limit - r.limit/4
 	w := sweep{cache: c}
 	w.all(roots) // only measures
@@ -84,6 +116,7 @@ func (c *PageCache) grow(bytes, slack int64) {
 			break // the rest is not stored
 		}
 	}
+	r.found.Store(w.left)
 	r.taken.Add(min(w.left, room) - before)
 }
 
@@ -112,20 +145,19 @@ func (w *sweep) node(n *node, edge bool) (had bool) {
 		return kids != nil
 	}
 	n.walk = c.nodes.walk
-	bytes, lowest := int64(arraySize), true
+	bytes, lowest := bytesOf(kids), true
 	last := len(kids) - 1
 	for kids[last] == nil {
 		last--
 	}
 	for i, kid := range kids {
 		if kid != nil {
-			bytes += kid.ownBytes()
 			lowest = !w.node(kid, edge && i == last) && lowest
 		}
 	}
-	// Readers that cannot wait for a disk need the first pair, and those after the key last. While an index is being made, the store has more pairs
-	// in the last leaf's slot than the tree, so that leaf could not come back.
-	stays := edge || n.key == Key{} || n.slot().last().Compare(c.last) > 0 || !n.stored.Load() || n.state.Load() != hashed
+	// While an index is being made, the store has more pairs in the last leaf's slot than the tree,
+	// so that leaf could not come back.
+	stays := edge || c.pins(n) || !n.stored.Load() || n.state.Load() != hashed
 	if stays || !lowest || w.excess <= 0 || w.spare && n.used.Swap(false) {
 		w.left += bytes
 		return true

@@ -126,6 +126,7 @@ func spanOf(prefix byte, from, to []byte) pebble.KeyRange {
 // Salvage removes the pages that are damaged, so that Pages gives all others. The index is of no use afterwards. A disk that only cannot be read
 // loses nothing.
 func (s *Store) Salvage() error {
+	s.emptyCache()
 	err := s.salvageTables()
 	if err == nil {
 		err = s.salvageBlocks()

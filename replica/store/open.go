@@ -37,7 +37,7 @@ func Open(o Options) (*Store, error) {
 	s := &Store{dir: o.Dir, fs: o.FS, kept: map[byte][]byte{}, spillAt: checkpointMemory, writing: make(chan struct{}, 1)}
 	s.requiring = make(chan struct{}, 1)
 	s.durability, s.rules, s.blocks.log = o.Durability, o.Rules, newBlockLog()
-	s.blockSize = cmp.Or(o.blockSize, 32<<10) // pages have 4 KiB, and are read one after the other
+	s.blockSize = cmp.Or(o.blockSize, tableBlockSize)
 	s.faults = &faults{log: pebbleLog{log: o.Log}, fs: o.FS, dir: o.Dir, readOnly: o.ReadOnly, mend: o.Damaged}
 	if o.Fatal != nil {
 		s.faults.log.fatal = func(err error) {
@@ -253,7 +253,7 @@ func (s *Store) openDatabase(o Options, found *findings) (err error) {
 		}
 	}()
 	s.options = &pebble.Options{
-		FS:                 frugal{vital{s.fs, s.faults}},
+		FS:                 frugal{vital{readingAhead{s.fs}, s.faults}},
 		FormatMajorVersion: databaseFormat,
 		Logger:             s.faults.log,
 		ReadOnly:           o.ReadOnly,
@@ -263,8 +263,10 @@ func (s *Store) openDatabase(o Options, found *findings) (err error) {
 			WALCreated: func(pebble.WALCreateInfo) { s.tally.began.Store(true) },
 		},
 		MemTableSize: s.memTableSize(),
-		CacheSize:    1, // none: the service caches pages, and a cached block would hide a damaged sector from the scrub
 	}
+	memTables := 2 * int(s.options.MemTableSize) // of a busy store; Pebble takes them from the cache
+	s.options.Cache = pebble.NewCache(cacheSize + int64(memTables))
+	defer s.options.Cache.Unref() // the database has its own reference
 	for i := range s.options.Levels {
 		s.options.Levels[i].BlockSize = s.blockSize
 	}
@@ -273,6 +275,9 @@ func (s *Store) openDatabase(o Options, found *findings) (err error) {
 	s.spillAt = min(s.spillAt, int(s.options.MemTableSize/4))
 	for torn := 1; ; torn++ {
 		if s.db, err = pebble.Open(s.dir, s.options); err == nil {
+			if o.ReadOnly { // it will never have more memtables
+				s.options.Cache.Reserve(max(0, memTables-int(s.db.Metrics().MemTable.Size)))
+			}
 			return nil
 		}
 		if o.Durability != OS || o.ReadOnly || !isTorn(err) {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -74,9 +75,10 @@ type Store struct {
 	viewRecord uint64        // the place of the newest record of batch 0 that was appended
 	viewKept   atomic.Uint64 // the place of the newest one that is durable: older ones are superfluous
 
-	writing   chan struct{}         // holds a token while a batch goes into the database: see write
-	tally     tally                 // used with that token
-	failed    atomic.Pointer[error] // the first that Fatal got
+	writing   chan struct{}             // holds a token while a batch goes into the database: see write
+	tally     tally                     // used with that token
+	failed    atomic.Pointer[error]     // the first that Fatal got
+	emptied   atomic.Pointer[time.Time] // see emptyCache
 	versions  versions
 	untidy    untidy
 	shadowed  uint64         // see shadow

@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -165,7 +166,11 @@ func (s *Store) read(version uint64, from func(pebble.Reader) error) (older uint
 		source, of = old.pages, old.of
 		defer func() { err = errors.Join(err, s.versions.unuse(old)) }()
 	}
+	if at := s.emptied.Load(); at == nil || time.Since(*at) > cacheAge {
+		s.emptyCache()
+	}
 	if err := from(source); err != nil {
+		s.emptyCache() // a repair must see what else the disk has lost
 		return 0, fmt.Errorf("reading pages of the state: %w", err)
 	}
 	return uint64(s.versions.older(of)), nil

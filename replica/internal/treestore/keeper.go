@@ -35,6 +35,7 @@ const stepLeast, stepMost = 64 << 10, 32 << 20
 func New(s *store.Store, pages *tree.PageCache, memory uint64) *Keeper {
 	pages.UseIndex(index{s})
 	pages.ReadInParallel(make(readers, readersMax).each)
+	pages.WalkApart(func(walk func()) { go walk() })
 	return &Keeper{store: s, pages: pages, step: int(min(max(memory/4, stepLeast), stepMost))}
 }
 

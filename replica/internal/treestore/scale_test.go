@@ -40,7 +40,8 @@ func TestAStartReadsTheSameWithSixteenTimesTheFiles(t *testing.T) {
 		}
 		r.stop()
 	}
-	if t.Logf("a start reads %d bytes with %d MiB, and %d with 16 times that", read[0], pages>>8, read[1]); read[1] > 2*read[0] {
+	const block = 5 << 10 // of a table: the smaller start reads hardly more than one
+	if t.Logf("a start reads %d bytes with %d MiB, and %d with 16 times that", read[0], pages>>8, read[1]); read[1] > 2*(read[0]+block) {
 		t.Error("that is more than twice as much")
 	}
 }
