@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"bfsd/bench/internal/launch"
+	"bfsd/bench/internal/result"
 	"bfsd/internal/bench/workload"
 )
 
@@ -183,10 +184,8 @@ func storm(ctx context.Context, i *injection) error {
 
 // pause waits until the time is over or the workload has ended.
 func pause(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
 	select {
-	case <-timer.C:
+	case <-time.After(d):
 	case <-ctx.Done():
 	}
 }
@@ -210,12 +209,7 @@ func chooseFaults(names []string) ([]fault, error) {
 	return chosen, nil
 }
 
-func faultNames() (names []string) {
-	for _, f := range faults {
-		names = append(names, f.name)
-	}
-	return names
-}
+func faultNames() []string { return result.Distinct(faults, func(f fault) string { return f.name }) }
 
 // stopped runs during while a replica is stopped.
 func (i *injection) stopped(id int, during func() error) (err error) {

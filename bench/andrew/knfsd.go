@@ -24,7 +24,7 @@ var knfsdScript string
 const (
 	knfsdExport    = "/run/export"
 	knfsdMountPort = 20048
-	knfsdDiskBytes = 8 << 30 // a sparse file
+	knfsdDiskSize  = "8G" // a sparse file
 )
 
 // knfsdKind is the kernel that serves: this machine's if it can. Its threads sync without system
@@ -96,16 +96,9 @@ func shell(ctx context.Context, guest *kernelclient.Guest, script string, env ..
 }
 
 func makeExt4(ctx context.Context, file string) error {
-	f, err := os.OpenFile(file, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
-	if err == nil {
-		err = errors.Join(f.Truncate(knfsdDiskBytes), f.Close())
-	}
-	if err != nil {
-		return fmt.Errorf("make a disk: %w", err)
-	}
 	// The journal and the inodes are written now. Otherwise the host would allocate their blocks
 	// during the measured syncs, as no real disk does.
-	mkfs := exec.CommandContext(ctx, "mkfs.ext4", "-q", "-F", "-E", "nodiscard,lazy_itable_init=0,lazy_journal_init=0", file)
+	mkfs := exec.CommandContext(ctx, "mkfs.ext4", "-q", "-F", "-E", "nodiscard,lazy_itable_init=0,lazy_journal_init=0", file, knfsdDiskSize)
 	mkfs.Env = append(os.Environ(), "UNIX_IO_NOZEROOUT=1")
 	if out, err := mkfs.CombinedOutput(); err != nil {
 		return fmt.Errorf("make a file system on a disk: %w: %s", err, bytes.TrimSpace(out))

@@ -5,14 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/signal"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/alecthomas/kong"
 
+	"bfsd/bench/internal/launch"
 	"bfsd/internal/bench/workload"
 	"bfsd/internal/test/kernelclient"
 )
@@ -59,25 +58,9 @@ With the kernel client, the phase Make of andrew runs a compiler on the mount. W
 
 func main() {
 	kernelclient.Agent(guestHandlers()) // never returns in the kernel client
-	if err := run(); err != nil {
-		fmt.Fprintln(os.Stderr, "andrew:", err)
-		os.Exit(1)
-	}
-}
-
-func run() error {
 	var o options
 	kong.Parse(&o, kong.Name("andrew"), kong.Description(description), kong.Vars{"faults": strings.Join(faultNames(), ", "), "targets": targetHelp()})
-	// A closed terminal or pipe must not leave servers and their disks behind. SIGPIPE stops nothing,
-	// as sockets raise it too. It is not ignored, as the servers would inherit that.
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
-	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
-	if !signal.Ignored(syscall.SIGHUP) { // by nohup
-		signals = append(signals, syscall.SIGHUP)
-	}
-	ctx, stop := signal.NotifyContext(context.Background(), signals...)
-	defer stop()
-	return runBenchmark(ctx, o, os.Stdout, os.Stderr)
+	launch.Main("andrew", func(ctx context.Context) error { return runBenchmark(ctx, o, os.Stdout, os.Stderr) })
 }
 
 // check rejects flags that cannot be run, and returns the phases.

@@ -33,11 +33,7 @@ func (fs *nfsFS) dir(name string) (nfs3.FH, error) {
 	if fh, ok := fs.dirs[name]; ok {
 		return fh, nil
 	}
-	parent, err := fs.dir(path.Dir(name))
-	if err != nil {
-		return nil, err
-	}
-	found, err := fs.client.Lookup(fs.ctx, parent, path.Base(name))
+	found, err := fs.lookup(name)
 	if err != nil {
 		return nil, err
 	}

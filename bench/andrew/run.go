@@ -19,7 +19,10 @@ func (b *benchmark) run(ctx context.Context, o *observation, t trial, tell func(
 	}
 	defer func() { err = errors.Join(err, detach()) }()
 	if t.target.name != targetBFS {
-		return b.work(ctx, o, s, srv, tell)
+		if err := b.measure(ctx, o, s, srv, nil, tell); err != nil {
+			return err
+		}
+		return b.verify(ctx, o, s)
 	}
 	i, err := inject(ctx, srv, t.fault, b.workload.Kind().Struck)
 	if err != nil {
@@ -32,15 +35,7 @@ func (b *benchmark) run(ctx context.Context, o *observation, t trial, tell func(
 	return b.workUnder(ctx, o, s, srv, i, tell)
 }
 
-// work runs the workload and verifies it.
-func (b *benchmark) work(ctx context.Context, o *observation, s session, srv *server, tell func(workload.Mark)) error {
-	if err := b.measure(ctx, o, s, srv, nil, tell); err != nil {
-		return err
-	}
-	return b.verify(ctx, o, s)
-}
-
-// workUnder is work with a fault in the cluster. It compares the correct replicas' states at the end.
+// workUnder measures and verifies a cluster with a fault. It compares the correct replicas' states at the end.
 func (b *benchmark) workUnder(ctx context.Context, o *observation, s session, srv *server, i *injection, tell func(workload.Mark)) error {
 	var counted *cluster
 	if o.Fault == faultNone { // a replica's counters end with it
@@ -56,12 +51,7 @@ func (b *benchmark) workUnder(ctx context.Context, o *observation, s session, sr
 	if err := b.verify(ctx, o, s); err != nil {
 		return err
 	}
-	o.Verified = false // until the states are compared too
-	if err := i.compare(ctx, o); err != nil {
-		return err
-	}
-	o.Verified = true
-	return nil
+	return i.compare(ctx, o)
 }
 
 // measure runs the workload, with a prober beside it if faults are measured. It counts the traffic

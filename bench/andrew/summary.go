@@ -54,18 +54,10 @@ func baseline(observations []observation, chosen string, targets []string) strin
 // baseline if that has runs.
 func summarize(observations []observation, baseline string) []targetSummary {
 	type key struct{ target, fault string }
-	var order []key
-	groups := map[key][]observation{}
-	for _, o := range observations {
-		k := key{o.Target, o.Fault}
-		if groups[k] == nil {
-			order = append(order, k)
-		}
-		groups[k] = append(groups[k], o)
-	}
+	keyOf := func(o observation) key { return key{o.Target, o.Fault} }
 	var summaries []targetSummary
-	for _, k := range order {
-		all := groups[k]
+	for _, k := range result.Distinct(observations, keyOf) {
+		all := slices.DeleteFunc(slices.Clone(observations), func(o observation) bool { return keyOf(o) != k })
 		good := slices.DeleteFunc(slices.Clone(all), func(o observation) bool { return !o.Verified })
 		s := summarizeTarget(good)
 		s.Target, s.Fault, s.Replicas, s.Durability = k.target, k.fault, all[0].Replicas, all[0].Durability

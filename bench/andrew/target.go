@@ -108,12 +108,7 @@ func findTarget(name string) (target, error) {
 	return t, nil
 }
 
-func targetNames() (names []string) {
-	for _, t := range targets {
-		names = append(names, t.name)
-	}
-	return names
-}
+func targetNames() []string { return result.Distinct(targets, func(t target) string { return t.name }) }
 
 // targetHelp lists the targets with descriptions, for --help.
 func targetHelp() string {

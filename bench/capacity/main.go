@@ -11,9 +11,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"os/signal"
 	"path/filepath"
-	"syscall"
 	"time"
 
 	"github.com/alecthomas/kong"
@@ -39,13 +37,7 @@ type options struct {
 func main() {
 	var o options
 	kong.Parse(&o, kong.Name("capacity"), kong.Description("Measures a cluster with more files than memory."))
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	err := o.run(ctx, os.Stdout)
-	stop()
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "capacity:", err)
-		os.Exit(1)
-	}
+	launch.Main("capacity", func(ctx context.Context) error { return o.run(ctx, os.Stdout) })
 }
 
 // step is a part of the benchmark. It returns what it has measured beside its time.
@@ -79,6 +71,9 @@ func (o options) run(ctx context.Context, out io.Writer) (err error) {
 	}()
 	written, missed := float64(f.count*f.size), (f.count+15)/16
 	reads := func(ctx context.Context) (string, error) { return f.reads(ctx, o.Calls) }
+	readAll := step{"read everything", func(ctx context.Context) (string, error) {
+		return rate(written, func() error { return f.verifyFiles(ctx, f.count) })
+	}}
 	steps := []step{
 		{"start", c.start},
 		{"write " + humanize.IBytes(uint64(written)), func(ctx context.Context) (string, error) {
@@ -104,18 +99,14 @@ func (o options) run(ctx context.Context, out io.Writer) (err error) {
 			step{"export", func(ctx context.Context) (string, error) { return c.export(ctx, tar) }},
 			step{"import into a new cluster", func(ctx context.Context) (string, error) { return c.restore(ctx, tar) }},
 			step{"start it", c.start},
-			step{"read everything", func(ctx context.Context) (string, error) {
-				return rate(written, func() error { return f.verifyFiles(ctx, f.count) })
-			}})
+			readAll)
 	}
 	if o.Cold {
 		steps = append(steps[:2],
 			step{"pass some checkpoints", func(ctx context.Context) (string, error) { return f.changes(ctx, 300) }},
 			step{"stop", func(context.Context) (string, error) { return "", errors.Join(c.stop(), launch.Uncache(c.Dir)) }},
 			step{"start again", c.start},
-			step{"read everything", func(ctx context.Context) (string, error) {
-				return rate(written, func() error { return f.verifyFiles(ctx, f.count) })
-			}})
+			readAll)
 	}
 	if o.Small > 0 {
 		steps = o.smallSteps(c)

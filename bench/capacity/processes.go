@@ -70,13 +70,9 @@ func memory(parent int) (bytes []float64) {
 	return bytes
 }
 
-func field(status, name string) int {
+func field(status, name string) (n int) {
 	_, rest, _ := strings.Cut(status, "\n"+name)
-	words := strings.Fields(rest)
-	if len(words) == 0 {
-		return 0
-	}
-	n, _ := strconv.Atoi(words[0]) // 0 if it is none
+	_, _ = fmt.Sscan(rest, &n) // 0 if it is none
 	return n
 }
 

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"bfsd/bench/internal/launch"
+	"bfsd/internal/clusterdir"
 	"bfsd/internal/goruntime"
-	"bfsd/replica/auth"
 	"bfsd/replica/config"
 	"bfsd/replica/observe"
 )
@@ -57,8 +57,7 @@ func startGroup(ctx context.Context, scratch string, s setting) (_ *group, err e
 	if err != nil {
 		return nil, err
 	}
-	ids, err := g.makeCluster(listeners)
-	if err != nil {
+	if err := g.makeCluster(listeners); err != nil {
 		return nil, err
 	}
 	env := goruntime.Environ(len(listeners) + 1)
@@ -72,7 +71,7 @@ func startGroup(ctx context.Context, scratch string, s setting) (_ *group, err e
 			return nil, err
 		}
 	}
-	if err := g.startLoad(ctx, ids[len(listeners):], env); err != nil {
+	if err := g.startLoad(ctx, env); err != nil {
 		return nil, err
 	}
 	_, err = g.agree(ctx, 0)
@@ -94,7 +93,7 @@ func (g *group) listen(ctx context.Context) ([]*net.TCPListener, error) {
 	return listeners, nil
 }
 
-func (g *group) makeCluster(listeners []*net.TCPListener) ([]auth.Identity, error) {
+func (g *group) makeCluster(listeners []*net.TCPListener) error {
 	o := config.Options{Durability: g.durability, Limits: config.DefaultLimits()}
 	o.Limits.MaxBytes = max(o.Limits.MaxBytes, 2*uint64(g.state))
 	for _, l := range listeners {
@@ -105,29 +104,17 @@ func (g *group) makeCluster(listeners []*net.TCPListener) ([]auth.Identity, erro
 	}
 	cluster, ids, err := config.Generate(o)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	g.cluster = cluster
 	if g.interval > 0 {
 		cluster.Tunables.CheckpointInterval = uint64(g.interval)
 	}
 	switchOff(&cluster.Optimisations, g.off)
-	if err := cluster.Save(g.configPath()); err != nil {
-		return nil, err
-	}
-	for _, id := range ids {
-		if err := auth.WriteKeyFile(g.keyPath(id), id, nil); err != nil {
-			return nil, err
-		}
-	}
-	return ids, nil
+	return clusterdir.Write(g.dir, cluster, ids, nil, func() error { return nil })
 }
 
 func (g *group) configPath() string { return filepath.Join(g.dir, "cluster.toml") }
-
-func (g *group) keyPath(id auth.Identity) string {
-	return filepath.Join(g.dir, config.KeyFileName(id.Principal))
-}
 
 func (g *group) startServer(i int, l *net.TCPListener, env []string) error {
 	socket, err := l.File()
@@ -145,15 +132,15 @@ func (g *group) startServer(i int, l *net.TCPListener, env []string) error {
 	}
 	g.servers = append(g.servers, c)
 	return c.send(memberSpec{
-		Config: g.configPath(), Key: filepath.Join(g.dir, fmt.Sprintf("replica-%d.key", i)),
+		Config: g.configPath(), Key: filepath.Join(clusterdir.Replica(g.dir, g.cluster.Replicas[i].ID), "key"),
 		Store: filepath.Join(g.dir, fmt.Sprintf("store-%d", i)), State: g.state,
 	})
 }
 
-func (g *group) startLoad(ctx context.Context, gateways []auth.Identity, env []string) error {
+func (g *group) startLoad(ctx context.Context, env []string) error {
 	spec := loadSpec{Config: g.configPath(), Plain: g.plain()}
-	for _, id := range gateways {
-		spec.Keys = append(spec.Keys, g.keyPath(id))
+	for i := range g.gateways {
+		spec.Keys = append(spec.Keys, filepath.Join(clusterdir.Client(g.dir, &g.cluster.Clients[i]), "key"))
 	}
 	for _, c := range g.servers {
 		spec.Pids = append(spec.Pids, c.Cmd.Process.Pid)

@@ -2,13 +2,12 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"os"
-	"os/signal"
-	"syscall"
 	"time"
 
 	"github.com/alecthomas/kong"
+
+	"bfsd/bench/internal/launch"
 )
 
 // options are the flags.
@@ -38,13 +37,7 @@ const description = `Measures the cost of agreement with null operations (TOCS Â
 All processes run on this machine. Every result is checked, and after every measurement the replicas must have equal roots; a failure makes the exit status 1. Figures are medians of interleaved runs, and ratios inside one invocation; do not compare across machines or invocations. The tables are printed as Markdown.`
 
 func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	err := run(ctx)
-	stop()
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "null:", err)
-		os.Exit(1)
-	}
+	launch.Main("null", run)
 }
 
 func run(ctx context.Context) error {

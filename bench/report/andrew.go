@@ -17,13 +17,9 @@ func (s *andrewSummary) normal() []*andrewTarget {
 }
 
 // faulted lists the names of the targets that ran with a fault.
-func (s *andrewSummary) faulted() (names []string) {
-	for _, t := range s.Targets {
-		if t.Fault != noFault && !slices.Contains(names, t.Target) {
-			names = append(names, t.Target)
-		}
-	}
-	return names
+func (s *andrewSummary) faulted() []string {
+	runs := s.where(func(t *andrewTarget) bool { return t.Fault != noFault })
+	return result.Distinct(runs, func(t *andrewTarget) string { return t.Target })
 }
 
 // baseline returns the target that ratios refer to, or nil.
@@ -80,10 +76,8 @@ func andrewSection(m *measurement) (*section, error) {
 			return nil, err
 		}
 	}
-	if len(s.Units) > 0 {
-		if err := s.drawRates(sec, m.dir); err != nil {
-			return nil, err
-		}
+	if err := s.drawRates(sec, m.dir); err != nil {
+		return nil, err
 	}
 	for i, target := range s.faulted() {
 		name := m.dir
@@ -186,23 +180,15 @@ func relative(s, base *measure.Statistic) *measure.Statistic {
 
 // drawRates draws the phases' rates, with a chart for each unit.
 func (s *andrewSummary) drawRates(sec *section, dir string) error {
-	byUnit := map[string][]string{}
-	var units []string
-	for _, p := range s.phases() {
-		u := s.Units[p]
+	for _, u := range result.Distinct(s.phases(), func(p string) string { return s.Units[p] }) {
 		if u == "" {
 			continue
 		}
-		if byUnit[u] == nil {
-			units = append(units, u)
-		}
-		byUnit[u] = append(byUnit[u], p)
-	}
-	for _, u := range units {
-		c := barChart{title: fmt.Sprintf("%s, %s client, scale %d (median, range)", s.Workload, s.client(), s.Scale), unit: u, groups: byUnit[u]}
+		phases := slices.DeleteFunc(s.phases(), func(p string) bool { return s.Units[p] != u })
+		c := barChart{title: fmt.Sprintf("%s, %s client, scale %d (median, range)", s.Workload, s.client(), s.Scale), unit: u, groups: phases}
 		for _, t := range s.normal() {
 			row := series{name: nameOf(t)}
-			for _, p := range byUnit[u] {
+			for _, p := range phases {
 				row.values = append(row.values, t.Rates[p])
 			}
 			c.series = append(c.series, row)

@@ -13,12 +13,11 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/signal"
-	"syscall"
 	"time"
 
 	"github.com/alecthomas/kong"
 
+	"bfsd/bench/internal/launch"
 	"bfsd/bench/internal/result"
 	"bfsd/internal/bench/measure"
 )
@@ -38,13 +37,7 @@ const callsMax = 100_000
 func main() {
 	var o options
 	kong.Parse(&o, kong.Name("wan"), kong.Description("Estimates the latency of ordered and read-only operations from each region when the replicas are in different regions of the world, in the simulator."))
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	err := run(ctx, o, os.Stdout)
-	stop()
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "wan:", err)
-		os.Exit(1)
-	}
+	launch.Main("wan", func(ctx context.Context) error { return run(ctx, o, os.Stdout) })
 }
 
 func (o options) check() error {

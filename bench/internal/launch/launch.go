@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -74,7 +75,7 @@ func (g *Group) Restart(ctx context.Context, id int) (*child.Process, error) {
 }
 
 // Signal sends a signal to a replica.
-func (g *Group) Signal(id int, signal syscall.Signal) (pid int, err error) {
+func (g *Group) Signal(id int, sig syscall.Signal) (pid int, err error) {
 	text, err := os.ReadFile(filepath.Join(g.Dir, fmt.Sprint("replica-", id), "pid"))
 	if err != nil {
 		return 0, fmt.Errorf("find the process of replica %d: %w", id, err)
@@ -82,7 +83,7 @@ func (g *Group) Signal(id int, signal syscall.Signal) (pid int, err error) {
 	if pid, err = strconv.Atoi(strings.TrimSpace(string(text))); err != nil || pid <= 1 {
 		return 0, fmt.Errorf("find the process of replica %d: its pid file says %q", id, text)
 	}
-	return pid, os.NewSyscallError("signal "+ReplicaName(id), syscall.Kill(pid, signal))
+	return pid, os.NewSyscallError("signal "+ReplicaName(id), syscall.Kill(pid, sig))
 }
 
 // Kill kills a replica, as in a crash.
@@ -134,4 +135,22 @@ func Uncache(dir string) error {
 		}
 		return err
 	})
+}
+
+// Main runs a benchmark until it ends or a signal stops it, and exits with 1 after an error.
+func Main(name string, run func(context.Context) error) {
+	// A closed terminal or pipe must not leave servers and their disks behind. SIGPIPE stops nothing,
+	// as sockets raise it too. It is not ignored, as the servers would inherit that.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
+	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
+	if !signal.Ignored(syscall.SIGHUP) { // by nohup
+		signals = append(signals, syscall.SIGHUP)
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), signals...)
+	err := run(ctx)
+	stop()
+	if err != nil {
+		fmt.Fprintln(os.Stderr, name+":", err)
+		os.Exit(1)
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -99,16 +100,12 @@ func Run(ctx context.Context, fs FileSystem, root string, w Spec, tell func(Mark
 		}
 	}
 	tell(Mark{Point: Ready})
-	measured := map[Phase]bool{}
-	for _, p := range w.Phases {
-		measured[p] = true
-	}
 	for _, p := range w.Kind().Names() {
 		if !w.Needs(p) {
 			continue
 		}
 		r.step(p)
-		r.measuring, r.paused = measured[p], 0
+		r.measuring, r.paused = slices.Contains(w.Phases, p), 0
 		before, counted := fs.RPCs()
 		start := time.Now()
 		things, err := s.run(ctx, r, p)
@@ -116,7 +113,7 @@ func Run(ctx context.Context, fs FileSystem, root string, w Spec, tell func(Mark
 			return nil, fmt.Errorf("phase %s: %w", p, err)
 		}
 		elapsed := (time.Since(start) - r.paused).Seconds()
-		if !measured[p] {
+		if !r.measuring {
 			continue
 		}
 		r.m.Phases[p] = elapsed

@@ -123,13 +123,7 @@ func (k Kind) Choose(names []string) ([]Phase, error) {
 }
 
 // Unit is the unit of a phase's rate.
-func (k Kind) Unit(p Phase) string {
-	i := slices.IndexFunc(k.phases, func(kind phaseKind) bool { return kind.name == p })
-	if i < 0 {
-		return ""
-	}
-	return k.phases[i].unit
-}
+func (k Kind) Unit(p Phase) string { return k.Units()[p] }
 
 // Units maps the phases that have a rate to their units.
 func (k Kind) Units() map[Phase]string {
