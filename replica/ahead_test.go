@@ -118,6 +118,8 @@ func TestARepeatedReadAddsNoLoad(t *testing.T) {
 	b := newColdBackup(t)
 	for _, number := range []uint64{1, 1, 2} {
 		b.read(7, 0, number)
+		b.driver.Step(pbft.Tick{})
+		b.driver.Step(pbft.Tick{})
 	}
 	if len(b.replies) > 0 || len(b.loads) != 1 || b.readings != 3 {
 		t.Fatalf("%d replies, %d loads and %d READINGs, want one load, and a READING for each request", len(b.replies), len(b.loads), b.readings)

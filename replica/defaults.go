@@ -41,7 +41,7 @@ type memberLister interface {
 type forker interface {
 	// Try stops run at the first page that is not in memory. A stopped change must be rolled back.
 	Try(run func()) (done bool)
-	// Fork returns a copy for another goroutine, in O(1). What it reads is in memory for both. Only
+	// Fork returns a copy for another goroutine, in O(1). Both share the pages that it reads. Only
 	// with repair does it ask other replicas for lost pages.
 	Fork(repair bool) PagedService
 }

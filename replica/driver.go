@@ -248,7 +248,7 @@ func (d *Driver) apply(e pbft.Effect) {
 	case pbft.Execute:
 		d.executed(e)
 	case pbft.Query:
-		d.pending = append(d.pending, d.answer(e))
+		d.answer(e)
 	case pbft.Committed:
 		d.undos.committed(e.Seq)
 	case pbft.Rollback:

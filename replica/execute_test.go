@@ -31,7 +31,8 @@ func TestTheBufferOfALargeResultIsReused(t *testing.T) {
 	d := &Driver{service: withDefaults(pagedToy{NewToy()}), machine: new(aheadMachine)}
 	query := func(op string) *wire.Reply {
 		t.Helper()
-		a := d.answer(pbft.Query{Request: wire.NewRequest(1, 0, 1, wire.FlagReadOnly, 0, []byte(op)), Whole: true})
+		d.answer(pbft.Query{Request: wire.NewRequest(1, 0, 1, wire.FlagReadOnly, 0, []byte(op)), Whole: true})
+		a := d.pending[len(d.pending)-1].(pbft.Queried)
 		if !a.OK {
 			t.Fatalf("%s: no answer", op)
 		}

@@ -25,7 +25,7 @@ type queuedRead struct {
 }
 
 // answer executes a read-only operation, unless a state transfer is replacing the state.
-func (d *Driver) answer(e pbft.Query) pbft.Queried {
+func (d *Driver) answer(e pbft.Query) {
 	a, r := pbft.Queried{ID: e.ID}, e.Request
 	read := func() { a.Result, a.OK = d.service.QueryPaged(r.Client, r.Op, e.Whole, d.resultBuffer) }
 	switch {
@@ -41,10 +41,10 @@ func (d *Driver) answer(e pbft.Query) pbft.Queried {
 		}
 		d.machine.Queried()
 	default:
-		a.Later = true
 		d.readCold(e)
+		return
 	}
-	return a
+	d.pending = append(d.pending, a)
 }
 
 func (c *coldReads) effort(slot wire.Slot) effort {

@@ -78,9 +78,9 @@ type ElidingService interface {
 // WorkService is a Service in which a small operation may write much, such as a copy.
 type WorkService interface {
 	Service
-	// Work bounds the bytes that an operation writes without carrying them. The replicas count them
-	// like bytes of the request, so they must agree on them, and they may be a few times wire.MaxOp
-	// at most. Work is also called during a Restore.
+	// Work bounds the bytes that an operation reads or writes without carrying them. The replicas
+	// count them like bytes of the request, so they must agree on them, and they may be a few times
+	// wire.MaxOp at most. Work is also called during a Restore.
 	Work(op []byte) int
 }
 

@@ -35,15 +35,13 @@ type Executed struct {
 }
 
 // Queried answers Query. If OK is false, the operation needs ordering, and the core orders it.
+// If the service needs its disk, it may come at any later time, with the result in the state that the
+// Query met.
 type Queried struct {
 	ID     uint64 // the Query's
 	Result wire.Result
 	OK     bool
-
-	// Later says that the service needs its disk. Another Queried follows at any time, with the result
-	// in the state that the Query met, or with Again.
-	Later bool
-	Again bool // there is no result: the core repeats the Query on the current state
+	Again  bool // there is no result: the core repeats the Query on the current state
 }
 
 // Snapshotted answers TakeSnapshot once the root is computed; other events may come before.

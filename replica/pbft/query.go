@@ -15,6 +15,7 @@ type read struct {
 	done   bool
 	result wire.Result
 	early  bool // waits to run: the state is below the read floor
+	told   bool // its client has got READING for the last copy of the request
 }
 
 // raiseReadFloor makes later reads see at least the state after batch seq, because clients may have replies of this
@@ -52,7 +53,7 @@ func (c *Core) query(r *wire.Request, out *Effects) {
 			return
 		}
 		if q := &c.reads[i]; !q.early && !q.done && q.req.Digest() == r.Digest() {
-			c.sayReading(r, out) // and keep the state, which is that of the others' replies
+			q.told = false // it keeps its state, which is that of the others' replies
 			return
 		}
 		c.reads = slices.Delete(c.reads, i, i+1)
@@ -62,9 +63,15 @@ func (c *Core) query(r *wire.Request, out *Effects) {
 	c.runEarlyReads(out)
 }
 
-func (c *Core) sayReading(r *wire.Request, out *Effects) {
-	to := wire.Principal{Role: wire.RoleClient, ID: uint32(r.Client)}
-	out.add(Send{To: to, Msg: &wire.Reading{Replica: c.me, Slot: r.Slot, Number: r.Number}})
+// tickReads tells clients of the reads that wait for the disk. On a fast one most end before a Tick.
+func (c *Core) tickReads(out *Effects) {
+	for i := range c.reads {
+		if q := &c.reads[i]; !q.early && !q.done && !q.told {
+			q.told = true
+			to := wire.Principal{Role: wire.RoleClient, ID: uint32(q.req.Client)}
+			out.add(Send{To: to, Msg: &wire.Reading{Replica: c.me, Slot: q.req.Slot, Number: q.req.Number}})
+		}
+	}
 }
 
 func (q *read) bytes() int { return q.req.Size() + len(q.result.Bytes) }
@@ -101,8 +108,6 @@ func (c *Core) onQueried(ev Queried, out *Effects) {
 	}
 	q := &c.reads[i]
 	switch q.result = ev.Result; {
-	case ev.Later:
-		c.sayReading(q.req, out)
 	case ev.Again:
 		q.early = true
 		c.runEarlyReads(out)

@@ -42,6 +42,7 @@ func (c *Core) onTick(ev Tick, out *Effects) {
 	if !c.resumed {
 		c.resume(out)
 	}
+	c.tickReads(out)
 	c.tickExpiry(out)
 	c.tickRejoin(out)
 	if c.vc.owed && !c.active {
