@@ -199,7 +199,6 @@ func (s *Store) eachBlock(iter *pebble.Iterator, wanted func(key []byte) bool, y
 
 // scanBlocks is eachBlock for the stored checkpoint's pages from a key on.
 func (s *Store) scanBlocks(from []byte, wanted func(key []byte) bool, yield func(key, page []byte) bool) error {
-	s.emptyCache() // its callers look for damage
 	defer s.blocks.hold()()
 	iter, err := s.db.NewIter(&pebble.IterOptions{LowerBound: append([]byte{prefixPlace}, from...), UpperBound: []byte{prefixPlace + 1}})
 	if err != nil {

@@ -326,6 +326,7 @@ func (s *Store) Scrub(from []byte, size int) error {
 			return most > 0
 		}
 	}
+	s.emptyCache()
 	err := s.readThrough(append([]byte{prefixState}, from...), []byte{prefixState + 1}, upTo(size))
 	if err == nil {
 		err = s.readThrough(append([]byte{prefixSummary}, from...), []byte{prefixSummary + 1}, upTo(size/summaryPart+1))
