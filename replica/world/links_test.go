@@ -1,12 +1,14 @@
 package world
 
 import (
+	"bytes"
 	"fmt"
 	"testing"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"bfsd/fsstate"
 	"bfsd/internal/test/simnet"
 	"bfsd/internal/test/tier"
 	"bfsd/internal/test/world"
@@ -91,14 +93,26 @@ func TestLargeWritesFillTheLink(t *testing.T) {
 	}
 }
 
-// Large results that queue for the gateway's link come once.
+// Large results that queue for a client's link come once. That ends where the queue outlasts the
+// request timeout, as it does here if a gateway adds its read-ahead.
 func TestLargeReadsFillTheLink(t *testing.T) {
 	tier.Long(t)
 	overLinks(t, gigabit, func(t *testing.T, w *world.World, f file) {
 		callAll(w, f.write)
-		if took, needed := callAll(w, open(w, 1, "large").read), timeFor(largeBytes, gigabit); took > needed*5/4 {
-			_, received := w.Gateways[1].Machine.Traffic()
-			t.Errorf("the reads took %v, the gateway's link needs %v; it got %d MiB for %d", took, needed, received>>20, largeBytes>>20)
+		user := w.Client("user")
+		root, err := world.Call[*fsstate.LookupResult](w.Context(), user, &fsstate.Resolve{Path: "/"})
+		w.Must(err)
+		large, err := world.Call[*fsstate.LookupResult](w.Context(), user, &fsstate.Lookup{Dir: root.Object, Name: "large"})
+		w.Must(err)
+		took := callAll(w, func(at, size int) error {
+			r, err := world.Call[*fsstate.ReadResult](w.Context(), user, &fsstate.Read{Object: large.Object, Offset: uint64(at), Count: uint32(size)})
+			if err == nil && !bytes.Equal(r.Data, noise(at, size)) {
+				err = fmt.Errorf("the bytes at %d have changed", at)
+			}
+			return err
+		})
+		if needed := timeFor(largeBytes, gigabit); took > needed*5/4 {
+			t.Errorf("the reads took %v, the client's link needs %v; %d results were asked for again", took, needed, user.Stats().MissingResults)
 		}
 	})
 }
