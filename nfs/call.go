@@ -15,12 +15,13 @@ import (
 
 // call is an NFS or MOUNT call being served.
 type call struct {
-	s    *Server
-	ctx  context.Context // ends with the connection
-	rpc  *rpc.Call
-	proc nfs3.Proc // mountProc for MOUNT
-	came time.Time
-	drop bool // send no reply
+	s       *Server
+	ctx     context.Context // ends with the connection
+	rpc     *rpc.Call
+	proc    nfs3.Proc // mountProc for MOUNT
+	came    time.Time
+	drop    bool        // send no reply
+	refusal nfs3.Status // for a handle that is not from this cluster
 }
 
 // procedure decodes a call's arguments, runs it, and encodes its results.
@@ -137,6 +138,9 @@ func replyBound(rc *rpc.Call) int {
 // invoke runs one operation. The result is never nil; after a failure it is empty, and the status is the one for the client. If
 // c.drop is set, the client must get no reply at all.
 func invoke[R fsstate.Result](c *call, args fsstate.Args) (R, nfs3.Status) {
+	if c.refusal != nfs3.OK {
+		return fsstate.NewResult(args.Kind(), fsstate.EIO).(R), c.refusal
+	}
 	op := opcall.New(c.rpc, args)
 	res, err := c.s.run(c.ctx, c.rpc, c.came, &op)
 	if err != nil {

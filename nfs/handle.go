@@ -2,7 +2,6 @@ package nfs
 
 import (
 	"encoding/binary"
-	"slices"
 
 	"bfsd/fsstate"
 	"bfsd/nfs/nfs3"
@@ -34,11 +33,16 @@ func (s *Server) fh(h fsstate.Handle) nfs3.FH {
 
 func (s *Server) handle(fh nfs3.FH) (fsstate.Handle, bool) { return ParseHandle(fh, s.cfg.ClusterID) }
 
-// notOurs is the status for handles of which one is not from this cluster. Those of the right length are from another, such as the one
-// that was here before: programs know ESTALE, but Linux shows BADHANDLE as "Unknown error 521".
-func notOurs(handles ...nfs3.FH) nfs3.Status {
-	if slices.ContainsFunc(handles, func(fh nfs3.FH) bool { return len(fh) != handleSize }) {
-		return nfs3.ErrBadHandle
+// handle decodes a handle among the call's arguments. If it is not from this cluster, invoke
+// refuses the call. Handles of the right length are from another, such as the one that was here
+// before: programs know ESTALE, but Linux shows BADHANDLE as "Unknown error 521".
+func (c *call) handle(fh nfs3.FH) fsstate.Handle {
+	h, ours := c.s.handle(fh)
+	switch {
+	case len(fh) != handleSize:
+		c.refusal = nfs3.ErrBadHandle
+	case !ours && c.refusal == nfs3.OK:
+		c.refusal = nfs3.ErrStale
 	}
-	return nfs3.ErrStale
+	return h
 }

@@ -7,12 +7,7 @@ import (
 
 // getAttr is GETATTR (RFC 1813 §3.3.1).
 func getAttr(c *call, a *nfs3.HandleArgs, r *nfs3.GetAttrRes) {
-	h, ok := c.s.handle(a.Object)
-	if !ok {
-		r.Status = notOurs(a.Object)
-		return
-	}
-	res, status := invoke[*fsstate.GetAttrResult](c, &fsstate.GetAttr{Object: h})
+	res, status := invoke[*fsstate.GetAttrResult](c, &fsstate.GetAttr{Object: c.handle(a.Object)})
 	r.Status = status
 	if status == nfs3.OK {
 		r.Attr = *c.s.fattr(&res.Attr)
@@ -21,15 +16,9 @@ func getAttr(c *call, a *nfs3.HandleArgs, r *nfs3.GetAttrRes) {
 
 // setAttr is SETATTR (RFC 1813 §3.3.2).
 func setAttr(c *call, a *nfs3.SetAttrArgs, r *nfs3.WccRes) {
-	h, ok := c.s.handle(a.Object)
-	if !ok {
-		r.Status = notOurs(a.Object)
-		return
-	}
-	op := &fsstate.SetAttr{Object: h, Set: setAttrs(&a.Attr)}
+	op := &fsstate.SetAttr{Object: c.handle(a.Object), Set: setAttrs(&a.Attr)}
 	if a.Guard != nil {
-		ctime := stateTime(*a.Guard)
-		op.Guard = &ctime
+		op.Guard = new(stateTime(*a.Guard))
 	}
 	res, status := invoke[*fsstate.SetAttrResult](c, op)
 	r.Status, r.Wcc = status, c.s.wcc(res.Wcc)
@@ -38,23 +27,13 @@ func setAttr(c *call, a *nfs3.SetAttrArgs, r *nfs3.WccRes) {
 // access is ACCESS (RFC 1813 §3.3.4).
 func access(c *call, a *nfs3.AccessArgs, r *nfs3.AccessRes) {
 	const known = nfs3.AccessExecute<<1 - 1 // the file system also has the bits of version 4.2
-	h, ok := c.s.handle(a.Object)
-	if !ok {
-		r.Status = notOurs(a.Object)
-		return
-	}
-	res, status := invoke[*fsstate.AccessResult](c, &fsstate.Access{Object: h, Mask: a.Access & known})
+	res, status := invoke[*fsstate.AccessResult](c, &fsstate.Access{Object: c.handle(a.Object), Mask: a.Access & known})
 	r.Status, r.Attr, r.Access = status, c.s.fattr(res.Attr), res.Granted
 }
 
 // fsStat is FSSTAT (RFC 1813 §3.3.18). The totals depend on the caller's quota.
 func fsStat(c *call, a *nfs3.HandleArgs, r *nfs3.FSStatRes) {
-	h, ok := c.s.handle(a.Object)
-	if !ok {
-		r.Status = notOurs(a.Object)
-		return
-	}
-	res, status := invoke[*fsstate.StatFSResult](c, &fsstate.StatFS{Object: h})
+	res, status := invoke[*fsstate.StatFSResult](c, &fsstate.StatFS{Object: c.handle(a.Object)})
 	*r = nfs3.FSStatRes{
 		Status: status,
 		Attr:   c.s.fattr(res.Attr),
@@ -97,11 +76,7 @@ func pathConf(c *call, a *nfs3.HandleArgs, r *nfs3.PathConfRes) {
 
 // attrOf gets the attributes of an object.
 func (c *call) attrOf(fh nfs3.FH) (*nfs3.Fattr, nfs3.Status) {
-	h, ok := c.s.handle(fh)
-	if !ok {
-		return nil, notOurs(fh)
-	}
-	res, status := invoke[*fsstate.GetAttrResult](c, &fsstate.GetAttr{Object: h})
+	res, status := invoke[*fsstate.GetAttrResult](c, &fsstate.GetAttr{Object: c.handle(fh)})
 	if status != nfs3.OK {
 		return nil, status
 	}

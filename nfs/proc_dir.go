@@ -9,13 +9,8 @@ import (
 
 // readDir is READDIR (RFC 1813 §3.3.16). READDIR3resok takes at most count bytes.
 func readDir(c *call, a *nfs3.ReadDirArgs, r *nfs3.ReadDirRes) {
-	dir, ok := c.s.handle(a.Dir)
-	if !ok {
-		r.Status = notOurs(a.Dir)
-		return
-	}
 	res, status := invoke[*fsstate.ReadDirResult](c, &fsstate.ReadDir{
-		Dir:    dir,
+		Dir:    c.handle(a.Dir),
 		Cookie: a.Cookie,
 		Verf:   binary.BigEndian.Uint64(a.CookieVerf[:]),
 		Limits: [2]fsstate.DirLimit{{Bytes: entriesRoom(a.Count), PerEntry: nfs3.EntrySize}},
@@ -35,13 +30,8 @@ const entryMax = nfs3.EntrySize + (fsstate.NameMax+3)&^3
 // attributes and handles at most dircount. A dircount too small for one entry is raised, as on other servers, because some
 // clients send meaningless values.
 func readDirPlus(c *call, a *nfs3.ReadDirPlusArgs, r *nfs3.ReadDirPlusRes) {
-	dir, ok := c.s.handle(a.Dir)
-	if !ok {
-		r.Status = notOurs(a.Dir)
-		return
-	}
 	res, status := invoke[*fsstate.ReadDirResult](c, &fsstate.ReadDir{
-		Dir:    dir,
+		Dir:    c.handle(a.Dir),
 		Cookie: a.Cookie,
 		Verf:   binary.BigEndian.Uint64(a.CookieVerf[:]),
 		Plus:   true,

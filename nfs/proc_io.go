@@ -7,12 +7,7 @@ import (
 
 // read is READ (RFC 1813 §3.3.6). A call for more than rtmax bytes gets rtmax bytes, which the RFC allows.
 func read(c *call, a *nfs3.ReadArgs, r *nfs3.ReadRes) {
-	h, ok := c.s.handle(a.File)
-	if !ok {
-		r.Status = notOurs(a.File)
-		return
-	}
-	op := &fsstate.Read{Object: h, Offset: a.Offset, Count: min(a.Count, fsstate.IOMax)}
+	op := &fsstate.Read{Object: c.handle(a.File), Offset: a.Offset, Count: min(a.Count, fsstate.IOMax)}
 	res, status := invoke[*fsstate.ReadResult](c, op)
 	*r = nfs3.ReadRes{
 		Status: status,
@@ -26,12 +21,7 @@ func read(c *call, a *nfs3.ReadArgs, r *nfs3.ReadRes) {
 // write is WRITE (RFC 1813 §3.3.7). The backend's result means that the data is stable, so the reply is always FILE_SYNC. A call
 // with more than wtmax bytes writes the first wtmax and returns that count.
 func write(c *call, a *nfs3.WriteArgs, r *nfs3.WriteRes) {
-	h, ok := c.s.handle(a.File)
-	if !ok {
-		r.Status = notOurs(a.File)
-		return
-	}
-	op := &fsstate.Write{Object: h, Offset: a.Offset, Data: a.Data[:min(len(a.Data), fsstate.IOMax)]}
+	op := &fsstate.Write{Object: c.handle(a.File), Offset: a.Offset, Data: a.Data[:min(len(a.Data), fsstate.IOMax)]}
 	res, status := invoke[*fsstate.WriteResult](c, op)
 	*r = nfs3.WriteRes{
 		Status:    status,

@@ -13,122 +13,85 @@ func clip(name string, limit int) string { return name[:min(len(name), limit+1)]
 
 // lookup is LOOKUP (RFC 1813 §3.3.3).
 func lookup(c *call, a *nfs3.DirOpArgs, r *nfs3.LookupRes) {
-	dir, ok := c.s.handle(a.Dir)
-	if !ok {
-		r.Status = notOurs(a.Dir)
-		return
-	}
-	res, status := invoke[*fsstate.LookupResult](c, &fsstate.Lookup{Dir: dir, Name: clip(a.Name, fsstate.NameMax)})
+	res, status := invoke[*fsstate.LookupResult](c, &fsstate.Lookup{Dir: c.handle(a.Dir), Name: clip(a.Name, fsstate.NameMax)})
 	*r = nfs3.LookupRes{Status: status, Object: c.s.fh(res.Object), Attr: c.s.fattr(res.Attr), Dir: c.s.fattr(res.Dir)}
 }
 
 // readLink is READLINK (RFC 1813 §3.3.5).
 func readLink(c *call, a *nfs3.HandleArgs, r *nfs3.ReadLinkRes) {
-	h, ok := c.s.handle(a.Object)
-	if !ok {
-		r.Status = notOurs(a.Object)
-		return
-	}
-	res, status := invoke[*fsstate.ReadLinkResult](c, &fsstate.ReadLink{Object: h})
+	res, status := invoke[*fsstate.ReadLinkResult](c, &fsstate.ReadLink{Object: c.handle(a.Object)})
 	*r = nfs3.ReadLinkRes{Status: status, Attr: c.s.fattr(res.Attr), Target: res.Target}
 }
 
 // create is CREATE (RFC 1813 §3.3.8).
 func create(c *call, a *nfs3.CreateArgs, r *nfs3.CreateRes) {
-	c.make(a.Where.Dir, r, func(dir fsstate.Handle) fsstate.Args {
-		op := &fsstate.Create{Dir: dir, Name: clip(a.Where.Name, fsstate.NameMax)}
-		switch a.Mode {
-		case nfs3.Unchecked:
-			op.How, op.Set = fsstate.Unchecked, setAttrs(&a.Attr)
-		case nfs3.Guarded:
-			op.How, op.Set = fsstate.Guarded, setAttrs(&a.Attr)
-		case nfs3.Exclusive:
-			op.How, op.Verf = fsstate.Exclusive, binary.BigEndian.Uint64(a.Verf[:])
-		}
-		return op
-	})
+	op := &fsstate.Create{Dir: c.handle(a.Where.Dir), Name: clip(a.Where.Name, fsstate.NameMax)}
+	switch a.Mode {
+	case nfs3.Unchecked:
+		op.How, op.Set = fsstate.Unchecked, setAttrs(&a.Attr)
+	case nfs3.Guarded:
+		op.How, op.Set = fsstate.Guarded, setAttrs(&a.Attr)
+	case nfs3.Exclusive:
+		op.How, op.Verf = fsstate.Exclusive, binary.BigEndian.Uint64(a.Verf[:])
+	}
+	c.make(r, op)
 }
 
 // mkdir is MKDIR (RFC 1813 §3.3.9).
 func mkdir(c *call, a *nfs3.MkdirArgs, r *nfs3.CreateRes) {
-	c.make(a.Where.Dir, r, func(dir fsstate.Handle) fsstate.Args {
-		return &fsstate.Mkdir{Dir: dir, Name: clip(a.Where.Name, fsstate.NameMax), Set: setAttrs(&a.Attr)}
-	})
+	c.make(r, &fsstate.Mkdir{Dir: c.handle(a.Where.Dir), Name: clip(a.Where.Name, fsstate.NameMax), Set: setAttrs(&a.Attr)})
 }
 
 // symlink is SYMLINK (RFC 1813 §3.3.10).
 func symlink(c *call, a *nfs3.SymlinkArgs, r *nfs3.CreateRes) {
-	c.make(a.Where.Dir, r, func(dir fsstate.Handle) fsstate.Args {
-		return &fsstate.Symlink{
-			Dir:    dir,
-			Name:   clip(a.Where.Name, fsstate.NameMax),
-			Set:    setAttrs(&a.Attr),
-			Target: clip(a.Target, fsstate.PathMax),
-		}
+	c.make(r, &fsstate.Symlink{
+		Dir:    c.handle(a.Where.Dir),
+		Name:   clip(a.Where.Name, fsstate.NameMax),
+		Set:    setAttrs(&a.Attr),
+		Target: clip(a.Target, fsstate.PathMax),
 	})
 }
 
 // mknod is MKNOD (RFC 1813 §3.3.11). The file system refuses types that MKNOD cannot make or that do not exist.
 func mknod(c *call, a *nfs3.MknodArgs, r *nfs3.CreateRes) {
-	c.make(a.Where.Dir, r, func(dir fsstate.Handle) fsstate.Args {
-		op := &fsstate.Mknod{
-			Dir:   dir,
-			Name:  clip(a.Where.Name, fsstate.NameMax),
-			Set:   setAttrs(&a.Attr),
-			Major: a.Spec.Major,
-			Minor: a.Spec.Minor,
-		}
-		if a.Type <= nfs3.TypeFIFO {
-			op.Type = fsstate.FileType(a.Type) // same numbering
-		}
-		return op
-	})
+	op := &fsstate.Mknod{
+		Dir:   c.handle(a.Where.Dir),
+		Name:  clip(a.Where.Name, fsstate.NameMax),
+		Set:   setAttrs(&a.Attr),
+		Major: a.Spec.Major,
+		Minor: a.Spec.Minor,
+	}
+	if a.Type <= nfs3.TypeFIFO {
+		op.Type = fsstate.FileType(a.Type) // same numbering
+	}
+	c.make(r, op)
 }
 
 // make runs an operation that creates an object in a directory.
-func (c *call) make(where nfs3.FH, r *nfs3.CreateRes, op func(dir fsstate.Handle) fsstate.Args) {
-	dir, ok := c.s.handle(where)
-	if !ok {
-		r.Status = notOurs(where)
-		return
-	}
-	res, status := invoke[*fsstate.CreateResult](c, op(dir))
+func (c *call) make(r *nfs3.CreateRes, op fsstate.Args) {
+	res, status := invoke[*fsstate.CreateResult](c, op)
 	*r = nfs3.CreateRes{Status: status, Object: c.s.fh(res.Object), Attr: c.s.fattr(res.Attr), Dir: c.s.wcc(res.Dir)}
 }
 
 // remove is REMOVE (RFC 1813 §3.3.12).
 func remove(c *call, a *nfs3.DirOpArgs, r *nfs3.WccRes) {
-	c.unmake(a.Dir, r, func(dir fsstate.Handle) fsstate.Args {
-		return &fsstate.Remove{Dir: dir, Name: clip(a.Name, fsstate.NameMax)}
-	})
+	c.unmake(r, &fsstate.Remove{Dir: c.handle(a.Dir), Name: clip(a.Name, fsstate.NameMax)})
 }
 
 // rmdir is RMDIR (RFC 1813 §3.3.13).
 func rmdir(c *call, a *nfs3.DirOpArgs, r *nfs3.WccRes) {
-	c.unmake(a.Dir, r, func(dir fsstate.Handle) fsstate.Args {
-		return &fsstate.Rmdir{Dir: dir, Name: clip(a.Name, fsstate.NameMax)}
-	})
+	c.unmake(r, &fsstate.Rmdir{Dir: c.handle(a.Dir), Name: clip(a.Name, fsstate.NameMax)})
 }
 
 // unmake runs an operation that removes a name from a directory.
-func (c *call) unmake(where nfs3.FH, r *nfs3.WccRes, op func(dir fsstate.Handle) fsstate.Args) {
-	dir, ok := c.s.handle(where)
-	if !ok {
-		r.Status = notOurs(where)
-		return
-	}
-	res, status := invoke[*fsstate.RemoveResult](c, op(dir))
+func (c *call) unmake(r *nfs3.WccRes, op fsstate.Args) {
+	res, status := invoke[*fsstate.RemoveResult](c, op)
 	r.Status, r.Wcc = status, c.s.wcc(res.Dir)
 }
 
 // rename is RENAME (RFC 1813 §3.3.14).
 func rename(c *call, a *nfs3.RenameArgs, r *nfs3.RenameRes) {
-	from, ok1 := c.s.handle(a.From.Dir)
-	to, ok2 := c.s.handle(a.To.Dir)
-	if !ok1 || !ok2 {
-		r.Status = notOurs(a.From.Dir, a.To.Dir)
-		return
-	}
+	from, to := c.handle(a.From.Dir), c.handle(a.To.Dir)
 	res, status := invoke[*fsstate.RenameResult](c, &fsstate.Rename{
 		FromDir: from, FromName: clip(a.From.Name, fsstate.NameMax),
 		ToDir: to, ToName: clip(a.To.Name, fsstate.NameMax),
@@ -138,12 +101,7 @@ func rename(c *call, a *nfs3.RenameArgs, r *nfs3.RenameRes) {
 
 // link is LINK (RFC 1813 §3.3.15).
 func link(c *call, a *nfs3.LinkArgs, r *nfs3.LinkRes) {
-	h, ok1 := c.s.handle(a.File)
-	dir, ok2 := c.s.handle(a.Link.Dir)
-	if !ok1 || !ok2 {
-		r.Status = notOurs(a.File, a.Link.Dir)
-		return
-	}
+	h, dir := c.handle(a.File), c.handle(a.Link.Dir)
 	res, status := invoke[*fsstate.LinkResult](c, &fsstate.Link{Object: h, Dir: dir, Name: clip(a.Link.Name, fsstate.NameMax)})
 	*r = nfs3.LinkRes{Status: status, Attr: c.s.fattr(res.Attr), Dir: c.s.wcc(res.Dir)}
 }

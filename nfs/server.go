@@ -1,6 +1,7 @@
 package nfs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -74,15 +75,11 @@ type Server struct {
 
 // NewServer returns a server that runs operations on backend.
 func NewServer(backend Backend, cfg Config) *Server {
-	if cfg.MaxFileSize == 0 {
-		cfg.MaxFileSize = 1<<63 - 1
-	}
+	cfg.MaxFileSize = cmp.Or(cfg.MaxFileSize, 1<<63-1)
 	if cfg.ReadTimeout <= 0 {
 		cfg.ReadTimeout = 30 * time.Second
 	}
-	if cfg.Log == nil {
-		cfg.Log = slog.Default()
-	}
+	cfg.Log = cmp.Or(cfg.Log, slog.Default())
 	if cfg.Limits.Record <= 0 {
 		cfg.Limits.Record = fsstate.IOMax + 16<<10
 	}

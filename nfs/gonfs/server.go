@@ -1,6 +1,7 @@
 package gonfs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -57,9 +58,7 @@ func New(backend nfs.Backend, cfg Config) *Server {
 	if cfg.CallTimeout <= 0 {
 		cfg.CallTimeout = 30 * time.Second
 	}
-	if cfg.Log == nil {
-		cfg.Log = slog.Default()
-	}
+	cfg.Log = cmp.Or(cfg.Log, slog.Default())
 	s := &Server{backend: backend, cfg: cfg, conns: make(map[rpc.ConnID]*conn)}
 	s.Server = rpc.NewServer(rpc.Limits{Conns: connsMax, Calls: 1, Record: recordMax}, cfg.Log,
 		rpc.Program{Number: nfs3.Program, Low: nfs3.Version, High: nfs3.Version, Serve: s.serveNFS},

@@ -224,13 +224,11 @@ func decodeSattr(d *xdr.Decoder) Sattr {
 	var s Sattr
 	for _, field := range []**uint32{&s.Mode, &s.UID, &s.GID} {
 		if d.Bool() {
-			v := d.Uint32()
-			*field = &v
+			*field = new(d.Uint32())
 		}
 	}
 	if d.Bool() {
-		v := d.Uint64()
-		s.Size = &v
+		s.Size = new(d.Uint64())
 	}
 	s.Atime = decodeSetTime(d)
 	s.Mtime = decodeSetTime(d)
@@ -292,8 +290,7 @@ func (a *SetAttrArgs) Encode(e *xdr.Encoder) {
 func (a *SetAttrArgs) Decode(d *xdr.Decoder) {
 	*a = SetAttrArgs{Object: decodeFH(d), Attr: decodeSattr(d)}
 	if d.Bool() {
-		t := decodeTime(d)
-		a.Guard = &t
+		a.Guard = new(decodeTime(d))
 	}
 }
 

@@ -72,17 +72,6 @@ type Entry struct {
 	Object FH     // READDIRPLUS only
 }
 
-func (n *Entry) encode(e *xdr.Encoder) {
-	e.Bool(true) // another entry follows
-	e.Uint64(n.FileID)
-	e.String(n.Name)
-	e.Uint64(n.Cookie)
-}
-
-func decodeEntry(d *xdr.Decoder) Entry {
-	return Entry{FileID: d.Uint64(), Name: d.String(nameLimit), Cookie: d.Uint64()}
-}
-
 // ReadDirRes is READDIR3res (RFC 1813 §3.3.16).
 type ReadDirRes struct {
 	Status
@@ -93,32 +82,10 @@ type ReadDirRes struct {
 }
 
 // Encode implements Message.
-func (r *ReadDirRes) Encode(e *xdr.Encoder) {
-	e.Uint32(uint32(r.Status))
-	encodePostOp(e, r.Dir)
-	if r.Status != OK {
-		return
-	}
-	e.Fixed(r.CookieVerf[:])
-	for i := range r.Entries {
-		r.Entries[i].encode(e)
-	}
-	e.Bool(false)
-	e.Bool(r.EOF)
-}
+func (r *ReadDirRes) Encode(e *xdr.Encoder) { (*ReadDirPlusRes)(r).encode(e, false) }
 
 // Decode implements Message.
-func (r *ReadDirRes) Decode(d *xdr.Decoder) {
-	*r = ReadDirRes{Status: Status(d.Uint32()), Dir: decodePostOp(d)}
-	if r.Status != OK {
-		return
-	}
-	copy(r.CookieVerf[:], d.Fixed(CookieVerfSize))
-	for d.Bool() {
-		r.Entries = append(r.Entries, decodeEntry(d))
-	}
-	r.EOF = d.Bool()
-}
+func (r *ReadDirRes) Decode(d *xdr.Decoder) { (*ReadDirPlusRes)(r).decode(d, false) }
 
 // ReadDirPlusRes is READDIRPLUS3res (RFC 1813 §3.3.17).
 type ReadDirPlusRes struct {
@@ -130,7 +97,9 @@ type ReadDirPlusRes struct {
 }
 
 // Encode implements Message.
-func (r *ReadDirPlusRes) Encode(e *xdr.Encoder) {
+func (r *ReadDirPlusRes) Encode(e *xdr.Encoder) { r.encode(e, true) }
+
+func (r *ReadDirPlusRes) encode(e *xdr.Encoder, plus bool) {
 	e.Uint32(uint32(r.Status))
 	encodePostOp(e, r.Dir)
 	if r.Status != OK {
@@ -139,25 +108,34 @@ func (r *ReadDirPlusRes) Encode(e *xdr.Encoder) {
 	e.Fixed(r.CookieVerf[:])
 	for i := range r.Entries {
 		n := &r.Entries[i]
-		n.encode(e)
-		encodePostOp(e, n.Attr)
-		encodePostOpFH(e, n.Object)
+		e.Bool(true) // another entry follows
+		e.Uint64(n.FileID)
+		e.String(n.Name)
+		e.Uint64(n.Cookie)
+		if plus {
+			encodePostOp(e, n.Attr)
+			encodePostOpFH(e, n.Object)
+		}
 	}
 	e.Bool(false)
 	e.Bool(r.EOF)
 }
 
 // Decode implements Message.
-func (r *ReadDirPlusRes) Decode(d *xdr.Decoder) {
+func (r *ReadDirPlusRes) Decode(d *xdr.Decoder) { r.decode(d, true) }
+
+func (r *ReadDirPlusRes) decode(d *xdr.Decoder, plus bool) {
 	*r = ReadDirPlusRes{Status: Status(d.Uint32()), Dir: decodePostOp(d)}
 	if r.Status != OK {
 		return
 	}
 	copy(r.CookieVerf[:], d.Fixed(CookieVerfSize))
 	for d.Bool() {
-		n := decodeEntry(d)
-		n.Attr = decodePostOp(d)
-		n.Object = decodePostOpFH(d)
+		n := Entry{FileID: d.Uint64(), Name: d.String(nameLimit), Cookie: d.Uint64()}
+		if plus {
+			n.Attr = decodePostOp(d)
+			n.Object = decodePostOpFH(d)
+		}
 		r.Entries = append(r.Entries, n)
 	}
 	r.EOF = d.Bool()

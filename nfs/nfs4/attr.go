@@ -412,44 +412,33 @@ func setAttr(c *compound, d *xdr.Decoder) action {
 	}
 }
 
-// sameAttrs compares the current object's attributes with given ones, for VERIFY and NVERIFY (RFC 8881 §18.31 and §18.15).
-func sameAttrs(c *compound, d *xdr.Decoder) func() (same bool, result status) {
+// compareAttrs compares the current object's attributes with given ones, for VERIFY and NVERIFY (RFC 8881 §18.31 and §18.15).
+func compareAttrs(c *compound, d *xdr.Decoder, ifSame, otherwise status) action {
 	set, values := decodeBitmap(d), d.Opaque(anyLen)
-	return func() (bool, status) {
+	return func() (status, body) {
 		switch {
 		case set.and(&c.version.supported) != set:
-			return false, errAttrNotSupp
+			return errAttrNotSupp, nil
 		case set.has(attrReadDirError), set.and(&writeOnly) != (bitmap{}):
-			return false, errInval
+			return errInval, nil
 		}
 		f, result := c.facts(set)
 		if result != ok {
-			return false, result
+			return result, nil
 		}
 		e := xdr.NewEncoder(nil)
 		set.each(func(a attribute) { f.value(e, c, a) })
-		return string(e.Bytes()) == string(values), ok
+		if string(e.Bytes()) == string(values) {
+			return ifSame, nil
+		}
+		return otherwise, nil
 	}
 }
 
 func verify(c *compound, d *xdr.Decoder) action {
-	compare := sameAttrs(c, d)
-	return func() (status, body) {
-		same, result := compare()
-		if result == ok && !same {
-			result = errNotSame
-		}
-		return result, nil
-	}
+	return compareAttrs(c, d, ok, errNotSame)
 }
 
 func nVerify(c *compound, d *xdr.Decoder) action {
-	compare := sameAttrs(c, d)
-	return func() (status, body) {
-		same, result := compare()
-		if result == ok && same {
-			result = errSame
-		}
-		return result, nil
-	}
+	return compareAttrs(c, d, errSame, ok)
 }

@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -125,9 +126,7 @@ type Server struct {
 
 // NewServer returns a server of programs with different numbers. log defaults to slog.Default().
 func NewServer(limits Limits, log *slog.Logger, programs ...Program) *Server {
-	if log == nil {
-		log = slog.Default()
-	}
+	log = cmp.Or(log, slog.Default())
 	limits = limits.withDefaults()
 	s := &Server{
 		programs:  make(map[uint32]Program, len(programs)),
