@@ -60,12 +60,7 @@ type exportPolicyShowCmd struct {
 	JSON bool `name:"json" help:"Print one JSON object instead of TOML."`
 }
 
-func (c exportPolicyShowCmd) Run(p *process) error {
-	o, err := c.open(p)
-	if err != nil {
-		return err
-	}
-	defer o.Close()
+func (c exportPolicyShowCmd) operate(p *process, o *operator.Operator) error {
 	if _, err := o.Clients(); err != nil { // the names in cluster.toml may be outdated
 		return err
 	}
@@ -111,12 +106,7 @@ func (exportPolicySetCmd) Help() string {
 	return `Without an [[export]] of its own, a directory belongs to the exported one above it, whose clients can then use it. So the command refuses a policy that opens a directory only by what it leaves out. Close the directory with front_ends = ["(none)"] instead, or add --open if its clients should have these rights.`
 }
 
-func (c exportPolicySetCmd) Run(p *process) error {
-	o, err := c.open(p)
-	if err != nil {
-		return err
-	}
-	defer o.Close()
+func (c exportPolicySetCmd) operate(p *process, o *operator.Operator) error {
 	data, err := readPolicyFile(c.File)
 	if err != nil {
 		return err
@@ -176,12 +166,7 @@ func (exportPolicyCloseCmd) Help() string {
 	return `A replica's own NFS address needs no key: any client that reaches it can act as any user. This command limits every export to the cluster's gateways and the clients in --machines. Mounts through gateways continue; mounts of replicas get "permission denied". A gateway on a network address needs no key either: the command names those that serve every machine.`
 }
 
-func (c exportPolicyCloseCmd) Run(p *process) error {
-	o, err := c.open(p)
-	if err != nil {
-		return err
-	}
-	defer o.Close()
+func (c exportPolicyCloseCmd) operate(p *process, o *operator.Operator) error {
 	closed, version, err := o.CloseExports(c.Machines)
 	if err != nil {
 		return err

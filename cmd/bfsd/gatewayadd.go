@@ -8,6 +8,7 @@ import (
 
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/listen"
+	"bfsd/internal/operator"
 	"bfsd/internal/terminal"
 	"bfsd/replica/config"
 )
@@ -99,12 +100,7 @@ func (gatewayRemoveCmd) Help() string {
 	return `The replicas refuse the client from the next operation on, whatever cluster.toml says, and never reuse its number. No restart is needed.`
 }
 
-func (c gatewayRemoveCmd) Run(p *process) error {
-	o, err := c.open(p)
-	if err != nil {
-		return err
-	}
-	defer o.Close()
+func (c gatewayRemoveCmd) operate(p *process, o *operator.Operator) error {
 	removed, err := o.RemoveClient(c.Member)
 	if err != nil {
 		return err

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
+	"bfsd/internal/operator"
 	"bfsd/internal/terminal"
 )
 
@@ -17,12 +18,7 @@ func (gatewayListCmd) Help() string {
 	return `Asks the replicas, so the list is right even if this machine's cluster.toml is outdated. It has the clients that may connect, whether they run or not.`
 }
 
-func (c gatewayListCmd) Run(p *process) error {
-	o, err := c.open(p)
-	if err != nil {
-		return err
-	}
-	defer o.Close()
+func (c gatewayListCmd) operate(p *process, o *operator.Operator) error {
 	members, err := o.Members()
 	if err != nil {
 		return err

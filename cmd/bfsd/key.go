@@ -39,12 +39,7 @@ type keyShowCmd struct {
 	JSON bool `name:"json" help:"Print one JSON object instead of a table."`
 }
 
-func (c keyShowCmd) Run(p *process) error {
-	o, err := c.open(p)
-	if err != nil {
-		return err
-	}
-	defer o.Close()
+func (c keyShowCmd) operate(p *process, o *operator.Operator) error {
 	keys, err := o.Keys()
 	if err != nil {
 		return err

@@ -21,6 +21,7 @@ import (
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/exit"
 	"bfsd/internal/goruntime"
+	"bfsd/internal/operator"
 	"bfsd/internal/terminal"
 )
 
@@ -197,7 +198,7 @@ func (c *command) execute(ctx context.Context, stdout, stderr io.Writer) (code i
 			clusterdir.WarnOfOpenPassphrase(flag.Target.String(), p.log)
 		}
 	}
-	if err := c.Run(p); err != nil {
+	if err := c.dispatch(p); err != nil {
 		text := err.Error()
 		if ctx.Err() != nil {
 			text = strings.ReplaceAll(text, context.Canceled.Error(), "interrupted")
@@ -206,6 +207,25 @@ func (c *command) execute(ctx context.Context, stdout, stderr io.Writer) (code i
 		return exit.Code(err)
 	}
 	return exit.OK
+}
+
+// An operatorCommand needs nothing before it connects. It has these methods instead of Run.
+type operatorCommand interface {
+	open(*process) (*operator.Operator, error)
+	operate(*process, *operator.Operator) error
+}
+
+func (c *command) dispatch(p *process) error {
+	selected, ok := c.Selected().Target.Interface().(operatorCommand)
+	if !ok {
+		return c.Run(p)
+	}
+	o, err := selected.open(p)
+	if err != nil {
+		return err
+	}
+	defer o.Close()
+	return selected.operate(p, o)
 }
 
 type versionCmd struct{}

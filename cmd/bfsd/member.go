@@ -8,6 +8,7 @@ import (
 
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/membership"
+	"bfsd/internal/operator"
 	"bfsd/internal/terminal"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
@@ -144,12 +145,7 @@ func (c memberRotateCmd) Run(p *process) error {
 
 type memberCancelCmd struct{ operatorFlags }
 
-func (c memberCancelCmd) Run(p *process) error {
-	o, err := c.open(p)
-	if err != nil {
-		return err
-	}
-	defer o.Close()
+func (c memberCancelCmd) operate(p *process, o *operator.Operator) error {
 	return membership.Cancel(p.ctx, o, c.changeOptions(p))
 }
 

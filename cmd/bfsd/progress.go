@@ -1,22 +1,19 @@
 package main
 
 import (
-	"os"
 	"time"
 
 	"github.com/schollz/progressbar/v3"
-	"golang.org/x/term"
 )
 
 // progress is a progress bar on stderr. Its bar is nil if that is no terminal.
 type progress struct{ bar *progressbar.ProgressBar }
 
 func newProgress(p *process, total int64, what string, options ...progressbar.Option) *progress {
-	f, ok := p.stderr.(*os.File)
-	if !ok || !term.IsTerminal(int(f.Fd())) {
+	if !isTerminal(p.stderr) {
 		return &progress{}
 	}
-	return &progress{progressbar.NewOptions64(total, append(options, progressbar.OptionSetWriter(f), progressbar.OptionSetDescription(what),
+	return &progress{progressbar.NewOptions64(total, append(options, progressbar.OptionSetWriter(p.stderr), progressbar.OptionSetDescription(what),
 		progressbar.OptionSetPredictTime(true), progressbar.OptionClearOnFinish(), progressbar.OptionThrottle(100*time.Millisecond))...)}
 }
 
@@ -26,15 +23,8 @@ func (b *progress) finish() {
 	}
 }
 
-// byteBar shows the progress, rate and remaining time of a transfer.
-type byteBar struct{ *progress }
-
-func newByteBar(p *process, what string) byteBar {
-	return byteBar{newProgress(p, -1, what, progressbar.OptionShowBytes(true), progressbar.OptionFullWidth())}
-}
-
 // set shows done of total bytes; total is 0 while it is unknown.
-func (b byteBar) set(done, total uint64) {
+func (b *progress) set(done, total uint64) {
 	if b.bar == nil {
 		return
 	}
@@ -48,6 +38,6 @@ func (b byteBar) set(done, total uint64) {
 
 // byteProgress implements dump.Progress.
 func (p *process) byteProgress(what string) (set func(done, total uint64), finish func()) {
-	bar := newByteBar(p, what)
+	bar := newProgress(p, -1, what, progressbar.OptionShowBytes(true), progressbar.OptionFullWidth())
 	return bar.set, bar.finish
 }

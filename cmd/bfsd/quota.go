@@ -13,6 +13,7 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/internal/exit"
+	"bfsd/internal/operator"
 	"bfsd/internal/parse"
 	"bfsd/internal/terminal"
 )
@@ -39,12 +40,7 @@ type quotaShowCmd struct {
 	JSON bool `name:"json" help:"Print one JSON object instead of tables."`
 }
 
-func (c quotaShowCmd) Run(p *process) error {
-	o, err := c.open(p)
-	if err != nil {
-		return err
-	}
-	defer o.Close()
+func (c quotaShowCmd) operate(p *process, o *operator.Operator) error {
 	now, err := o.Quotas()
 	if err != nil {
 		return err
@@ -122,12 +118,8 @@ func describeQuotas(now *fsstate.GetQuotaResult) quotaReport {
 func printQuotas(p *process, users []fsstate.Owner, now *fsstate.GetQuotaResult) error {
 	w := tabwriter.NewWriter(p.stdout, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "user\tbytes\tat most\tfiles\tat most")
-	exempt := func(most uint64) uint64 { // the default and the superuser have no default themselves
-		if most == 0 {
-			return fsstate.Unlimited
-		}
-		return most
-	}
+	// The default and the superuser have no default themselves.
+	exempt := func(most uint64) uint64 { return cmp.Or(most, fsstate.Unlimited) }
 	for _, u := range users {
 		q := u.UserQuota
 		if q.UID == 0 {
@@ -265,12 +257,7 @@ func changeLimit(most *uint64, flag, text string, read func(string) (uint64, err
 
 type quotaOffCmd struct{ operatorFlags }
 
-func (c quotaOffCmd) Run(p *process) error {
-	o, err := c.open(p)
-	if err != nil {
-		return err
-	}
-	defer o.Close()
+func (c quotaOffCmd) operate(p *process, o *operator.Operator) error {
 	if err := o.EndQuotas(); err != nil {
 		return err
 	}

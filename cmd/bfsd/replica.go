@@ -78,7 +78,7 @@ func (c replicaCmd) explainKey(p *process, cluster *config.Cluster, err error) e
 	if !missing && int64(c.ID) < int64(cluster.N()) {
 		return err
 	}
-	if epochs, err := clusterdir.Follow(p.ctx, c.Config); err == nil {
+	if epochs, err := clusterdir.Follow(p.ctx, c.Config, nil); err == nil {
 		cluster = epochs.Chain().Cluster()
 	}
 	switch {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -54,9 +55,7 @@ func (c simCmd) Run(p *process) error {
 		return exit.With(exit.Usage, errors.New("--trace needs --seed: it traces one run"))
 	}
 	o.Seed = c.From
-	if c.Seeds == 0 {
-		c.Seeds = 1000
-	}
+	c.Seeds = cmp.Or(c.Seeds, 1000)
 	return c.many(p, o)
 }
 
@@ -140,8 +139,5 @@ func describeEpisodes(s sim.Stats) string {
 			list = append(list, fmt.Sprintf("%d of %s", count, name))
 		}
 	}
-	if list == nil {
-		return "none"
-	}
-	return strings.Join(list, ", ")
+	return cmp.Or(strings.Join(list, ", "), "none")
 }

@@ -44,12 +44,7 @@ type snapshotListCmd struct {
 	JSON bool `name:"json" help:"Print one JSON object instead of a table."`
 }
 
-func (c snapshotListCmd) Run(p *process) error {
-	o, err := c.open(p)
-	if err != nil {
-		return err
-	}
-	defer o.Close()
+func (c snapshotListCmd) operate(p *process, o *operator.Operator) error {
 	now, err := o.Snapshots()
 	if err != nil {
 		return err
@@ -178,12 +173,7 @@ type snapshotKeepCmd struct {
 	operatorFlags
 }
 
-func (c snapshotKeepCmd) Run(p *process) error {
-	o, err := c.open(p)
-	if err != nil {
-		return err
-	}
-	defer o.Close()
+func (c snapshotKeepCmd) operate(p *process, o *operator.Operator) error {
 	if err := o.CommandSnapshots(func(now *fsstate.GetSnapshotsResult, command *fsstate.SnapshotCommand) error {
 		command.Keep = c.Name
 		_, err := operator.FindSnapshot(now, c.Name)

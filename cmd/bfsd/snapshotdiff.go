@@ -40,12 +40,7 @@ var typeWords = map[fsstate.FileType]string{
 	fsstate.TypeChar: "character", fsstate.TypeSocket: "socket", fsstate.TypeFIFO: "fifo",
 }
 
-func (c snapshotDiffCmd) Run(p *process) error {
-	o, err := c.open(p)
-	if err != nil {
-		return err
-	}
-	defer o.Close()
+func (c snapshotDiffCmd) operate(p *process, o *operator.Operator) error {
 	if err := c.check(o); err != nil {
 		return err
 	}

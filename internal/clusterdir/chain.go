@@ -25,14 +25,14 @@ func Chain(dir string, cluster *config.Cluster) string {
 
 // Follow reads a cluster.toml, and finds the current replicas. If none answers, they are the newest
 // that this machine knows.
-func Follow(ctx context.Context, configPath string) (*follow.Keeper, error) {
+func Follow(ctx context.Context, configPath string, dial transport.Dial) (*follow.Keeper, error) {
 	file, err := config.Load(configPath)
 	if err != nil {
 		return nil, err
 	}
 	epochs, err := OpenChain(file, configPath)
 	if err == nil {
-		Refresh(ctx, epochs, nil)
+		Refresh(ctx, epochs, dial)
 	}
 	return epochs, err
 }

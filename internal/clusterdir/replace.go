@@ -64,7 +64,7 @@ func clusterIn(ctx context.Context, dir string) (path string, cluster *config.Cl
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
 		return "", nil, fmt.Errorf("--dir %s holds no cluster.toml: name the directory that bfsd init made", dir)
 	}
-	epochs, err := Follow(ctx, path)
+	epochs, err := Follow(ctx, path, nil)
 	if err != nil {
 		return "", nil, err
 	}
@@ -142,10 +142,7 @@ func (r ClientReplacement) Make(ctx context.Context, log *slog.Logger) (*config.
 	}
 	who := wire.Principal{Role: wire.RoleClient, ID: uint32(r.ID)}
 	home := Client(r.Dir, &cluster.Clients[i])
-	passphrase := r.Passphrase
-	if cluster.Clients[i].Backup || cluster.Clients[i].Operator {
-		passphrase = r.Personal
-	}
+	passphrase := ByRole(cluster, r.Passphrase, r.Personal)(who)
 	warnOfClearText(log, home, passphrase)
 	if err := Rekey(cluster, path, who, &cluster.Clients[i].Key, home, passphrase); err != nil {
 		return nil, nil, err

@@ -1,6 +1,7 @@
 package dump
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -235,7 +236,7 @@ func (c Export) place() string {
 
 // copy copies the state of a running cluster.
 func (c Export) copy(ctx context.Context, file *config.Cluster, service *fsservice.Service) (origin, error) {
-	epochs, err := clusterdir.Follow(ctx, c.Config)
+	epochs, err := clusterdir.Follow(ctx, c.Config, nil)
 	if err != nil {
 		return origin{}, err
 	}
@@ -244,10 +245,7 @@ func (c Export) copy(ctx context.Context, file *config.Cluster, service *fsservi
 	if client < 0 {
 		return origin{}, fmt.Errorf("%s names no client for backups: make one (%s gateway add backup --backup --config %s)", c.Config, terminal.OwnName(), terminal.Quote(c.Config))
 	}
-	path := c.Key
-	if path == "" {
-		path = filepath.Join(clusterdir.Client(filepath.Dir(c.Config), &cluster.Clients[client]), "key")
-	}
+	path := cmp.Or(c.Key, filepath.Join(clusterdir.Client(filepath.Dir(c.Config), &cluster.Clients[client]), "key"))
 	release, err := clusterdir.LockKey(path, "backup", "bfsd export")
 	if err != nil {
 		return origin{}, err

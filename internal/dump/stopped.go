@@ -1,6 +1,7 @@
 package dump
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -29,9 +30,7 @@ type stopped struct {
 // findStopped also finds a retired replica. dir is the replica's directory; "" is the one beside
 // cluster.toml. flag is the one that gave id.
 func findStopped(file *config.Cluster, clusterFile, dir, flag string, id uint32) (stopped, error) {
-	if dir == "" {
-		dir = clusterdir.Replica(filepath.Dir(clusterFile), wire.ReplicaID(id))
-	}
+	dir = cmp.Or(dir, clusterdir.Replica(filepath.Dir(clusterFile), wire.ReplicaID(id)))
 	stored, err := follow.Open(file, clusterdir.Chain(dir, file))
 	if err != nil {
 		return stopped{}, err

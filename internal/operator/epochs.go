@@ -1,31 +1,15 @@
 package operator
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
 
 	"bfsd/fsstate"
-	"bfsd/internal/clusterdir"
 	"bfsd/internal/epoch"
-	"bfsd/internal/epoch/follow"
 	"bfsd/internal/fsservice"
 	"bfsd/replica/config"
 )
-
-// openChain finds the current replicas, however old cluster.toml is.
-func openChain(ctx context.Context, options Options) (*follow.Keeper, error) {
-	file, err := config.Load(options.Config)
-	if err != nil {
-		return nil, err
-	}
-	epochs, err := clusterdir.OpenChain(file, options.Config)
-	if err == nil {
-		clusterdir.Refresh(ctx, epochs, options.Dial)
-	}
-	return epochs, err
-}
 
 // inEpoch returns a copy of a cluster file that has the replicas of now.
 func inEpoch(file, now *config.Cluster) *config.Cluster {

@@ -60,7 +60,7 @@ type group interface {
 
 // Open connects to the cluster. ctx limits all calls.
 func Open(ctx context.Context, options Options) (*Operator, error) {
-	epochs, err := openChain(ctx, options)
+	epochs, err := clusterdir.Follow(ctx, options.Config, options.Dial)
 	if err != nil {
 		return nil, err
 	}
