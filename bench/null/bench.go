@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -207,10 +208,7 @@ func runLine(o *observation, runs int) string {
 
 // portable removes this machine's paths from a message.
 func (b *benchmark) portable(text string) string {
-	scratch := b.options.Scratch
-	if scratch == "" {
-		scratch = os.TempDir()
-	}
+	scratch := cmp.Or(b.options.Scratch, os.TempDir())
 	text = strings.ReplaceAll(text, filepath.Clean(scratch), "SCRATCH")
 	if self, err := os.Executable(); err == nil {
 		text = strings.ReplaceAll(text, self, "null")

@@ -2,9 +2,7 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"os"
 	"time"
 
@@ -95,22 +93,9 @@ func runLoad(ctx context.Context, c *console) error {
 		return c.reply(nil, err)
 	}
 	defer l.close()
-	if err := c.reply(struct{}{}, nil); err != nil {
-		return err
-	}
-	for {
-		var order loadOrder
-		if err := c.next(&order); err != nil {
-			if errors.Is(err, io.EOF) {
-				return nil
-			}
-			return err
-		}
-		report, err := l.window(ctx, &order, func() error { return c.event(eventMeasuring) })
-		if err := c.reply(report, err); err != nil {
-			return err
-		}
-	}
+	return serveOrders(c, func(order *loadOrder) (any, error) {
+		return l.window(ctx, order, func() error { return c.event(eventMeasuring) })
+	})
 }
 
 // openLoad connects the clients and waits until all their links are up: while a replica is unreachable, requests take

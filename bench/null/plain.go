@@ -8,6 +8,7 @@ import (
 	"io"
 	"sync"
 
+	"bfsd/replica"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
 	"bfsd/replica/transport"
@@ -41,21 +42,13 @@ func runPlain(c *console) error {
 }
 
 func openPlain(spec *memberSpec) (*transport.Transport, error) {
-	cluster, keys, err := spec.open()
+	o, err := spec.open()
 	if err != nil {
 		return nil, err
 	}
-	service, err := newNullService(cluster, spec.State)
-	if err != nil {
-		return nil, err
-	}
-	l, err := inheritedListener()
-	if err != nil {
-		return nil, err
-	}
-	s := &plainServer{service: service}
+	s := &plainServer{service: o.Service}
 	s.links, err = transport.New(transport.Config{
-		Self: keys.Self(), Keys: keys, Peers: transport.Peers(cluster, keys.Self()), Listener: l, Handler: s.receive, Log: quiet(),
+		Self: o.Keys.Self(), Keys: o.Keys, Peers: transport.Peers(o.Cluster, o.Keys.Self()), Listener: o.Listener, Handler: s.receive, Log: o.Log,
 	})
 	if err != nil {
 		return nil, err
@@ -67,7 +60,7 @@ func openPlain(spec *memberSpec) (*transport.Transport, error) {
 type plainServer struct {
 	links   *transport.Transport
 	mu      sync.Mutex // one operation at a time, as in a group
-	service *nullService
+	service replica.Service
 }
 
 func (s *plainServer) receive(from wire.Principal, frame []byte) {

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"io"
 	"time"
 
 	"bfsd/replica"
@@ -26,45 +25,19 @@ func runReplica(ctx context.Context, c *console) error {
 	ctx, stop := context.WithCancel(ctx)
 	ended := make(chan error, 1)
 	go func() { ended <- node.Run(ctx) }()
-	err = serveStatus(ctx, c, node)
+	err = serveOrders(c, func(*string) (any, error) {
+		asked, cancel := context.WithTimeout(ctx, statusTimeout)
+		defer cancel()
+		return node.Status(asked)
+	})
 	stop()
 	return errors.Join(err, <-ended)
 }
 
 func openReplica(spec *memberSpec) (*replica.Node, error) {
-	cluster, keys, err := spec.open()
+	o, err := spec.open()
 	if err != nil {
 		return nil, err
 	}
-	service, err := newNullService(cluster, spec.State)
-	if err != nil {
-		return nil, err
-	}
-	l, err := inheritedListener()
-	if err != nil {
-		return nil, err
-	}
-	return replica.Open(replica.Options{Cluster: cluster, Keys: keys, Service: service, StoreDir: spec.Store, Listener: l, Log: quiet()})
-}
-
-// serveStatus reports that the replica is open, and then answers status orders.
-func serveStatus(ctx context.Context, c *console, node *replica.Node) error {
-	if err := c.reply(struct{}{}, nil); err != nil {
-		return err
-	}
-	for {
-		var order string
-		if err := c.next(&order); err != nil {
-			if errors.Is(err, io.EOF) {
-				return nil
-			}
-			return err
-		}
-		asked, cancel := context.WithTimeout(ctx, statusTimeout)
-		status, err := node.Status(asked)
-		cancel()
-		if err := c.reply(status, err); err != nil {
-			return err
-		}
-	}
+	return replica.Open(o)
 }

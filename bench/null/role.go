@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 
+	"bfsd/replica"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
 )
@@ -99,6 +100,21 @@ func (c *console) reply(v any, err error) error {
 	return c.out.Encode(answer{Value: text})
 }
 
+// serveOrders reports that the process is ready, and then answers orders until they end.
+func serveOrders[O any](c *console, do func(order *O) (any, error)) error {
+	err := c.reply(struct{}{}, nil)
+	for err == nil {
+		var order O
+		if err = c.next(&order); err == nil {
+			err = c.reply(do(&order))
+		}
+	}
+	if errors.Is(err, io.EOF) {
+		return nil
+	}
+	return err
+}
+
 // runRole is the whole program in another role.
 func runRole(ctx context.Context, role string, in io.Reader, out io.Writer) error {
 	c, ctx := openConsole(ctx, in, out)
@@ -118,14 +134,20 @@ func quiet() *slog.Logger {
 	return slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
 }
 
-// member opens the cluster file and the member's keys.
-func (s *memberSpec) open() (*config.Cluster, *auth.Keyring, error) {
-	cluster, err := config.Load(s.Config)
-	if err != nil {
-		return nil, nil, err
+// open prepares what both kinds of server need.
+func (s *memberSpec) open() (o replica.Options, err error) {
+	o.StoreDir, o.Log = s.Store, quiet()
+	if o.Cluster, err = config.Load(s.Config); err != nil {
+		return o, err
 	}
-	keys, err := openKeys(cluster, s.Key)
-	return cluster, keys, err
+	if o.Keys, err = openKeys(o.Cluster, s.Key); err != nil {
+		return o, err
+	}
+	if o.Service, err = newNullService(o.Cluster, s.State); err != nil {
+		return o, err
+	}
+	o.Listener, err = inheritedListener()
+	return o, err
 }
 
 func openKeys(cluster *config.Cluster, path string) (*auth.Keyring, error) {

@@ -1,8 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -26,12 +28,7 @@ func (s *summary) tables(w io.Writer) {
 	}{
 		{partGroups, groupTables}, {partSwitches, switchTables}, {partViewChange, viewChangeTable}, {partCheckpoint, s.checkpointTable},
 	} {
-		var entries []*entry
-		for _, e := range s.Entries {
-			if e.Part == part.name {
-				entries = append(entries, e)
-			}
-		}
+		entries := slices.DeleteFunc(slices.Clone(s.Entries), func(e *entry) bool { return e.Part != part.name })
 		if len(entries) > 0 {
 			part.table(w, entries)
 		}
@@ -60,30 +57,21 @@ func groupTables(w io.Writer, entries []*entry) {
 			for _, c := range clients {
 				cells := []string{row.String(), strconv.Itoa(c)}
 				for _, n := range targets {
-					cells = append(cells, cell(find(entries, func(e *entry) bool { return e.workload() == row && e.Clients == c && e.Replicas == n })))
+					e := find(entries, func(e *entry) bool { return e.workload() == row && e.Clients == c && e.Replicas == n })
+					cells = append(cells, cell(cmp.Or(e, &entry{})))
 				}
 				line(w, cells)
 			}
 		}
 	}
 	table("Latency", "µs: p50, p99, p99.9", clients[:1], func(e *entry) string {
-		if e == nil || e.P50 == nil {
+		if e.P50 == nil {
 			return "–"
 		}
 		return fmt.Sprintf("%s, %.0f, %.0f", e.P50.cell(1e6), e.P99.Median*1e6, e.P999.Median*1e6)
 	})
-	table("Throughput", "operations per second", clients, func(e *entry) string {
-		if e == nil {
-			return "–"
-		}
-		return e.Throughput.cell(1)
-	})
-	table("Processor time of one operation, all processes", "µs", clients[len(clients)-1:], func(e *entry) string {
-		if e == nil {
-			return "–"
-		}
-		return e.CPUPerOp.cell(1e6)
-	})
+	table("Throughput", "operations per second", clients, func(e *entry) string { return e.Throughput.cell(1) })
+	table("Processor time of one operation, all processes", "µs", clients[len(clients)-1:], func(e *entry) string { return e.CPUPerOp.cell(1e6) })
 }
 
 func groupName(replicas int) string {

@@ -7,9 +7,10 @@ import (
 	"html/template"
 	"io"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
+
+	"bfsd/bench/internal/result"
 )
 
 //go:embed page.html
@@ -75,13 +76,9 @@ func newPage(all []measurement) (*page, error) {
 		if m.head.Date.After(p.Date) {
 			p.Date = m.head.Date
 		}
-		if !slices.Contains(p.Machines, sec.Machine) {
-			p.Machines = append(p.Machines, sec.Machine)
-		}
-		if !slices.Contains(p.Commits, sec.Commit) {
-			p.Commits = append(p.Commits, sec.Commit)
-		}
 	}
+	p.Machines = result.Distinct(p.Sections, func(s *section) string { return s.Machine })
+	p.Commits = result.Distinct(p.Sections, func(s *section) string { return s.Commit })
 	if s := firstWorkload(all); s != nil {
 		if err := p.Overview.draw("overview", s.overview()); err != nil {
 			return nil, err

@@ -36,8 +36,7 @@ func (s *Statistic) Compare(base *Statistic) {
 	if s == nil || base == nil || base.Median == 0 {
 		return
 	}
-	ratio := s.Median / base.Median
-	s.Ratio = &ratio
+	s.Ratio = new(s.Median / base.Median)
 }
 
 // Cell formats the statistic for a table: median (min–max) ×ratio; a dash for none.

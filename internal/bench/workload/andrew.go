@@ -41,10 +41,7 @@ func (a *andrew) run(ctx context.Context, r *phaseRun, p Phase) (float64, error)
 }
 
 func (a *andrew) makeDir(r *phaseRun, dir string) error {
-	if err := r.timed("mkdir", dir, func() error { return r.fs.Mkdir(dir) }); err != nil {
-		return err
-	}
-	for _, name := range a.tree.Dirs {
+	for _, name := range append([]string{"."}, a.tree.Dirs...) {
 		name := path.Join(dir, name)
 		if err := r.timed("mkdir", name, func() error { return r.fs.Mkdir(name) }); err != nil {
 			return err

@@ -25,24 +25,12 @@ type rawCalls struct{}
 const atCWD = ^uintptr(99)
 
 func (rawCalls) mkdir(path string) error {
-	name, err := unix.BytePtrFromString(path)
-	if err != nil {
-		return err
-	}
-	_, err = raw(func() (uintptr, uintptr, unix.Errno) {
-		return unix.RawSyscall(unix.SYS_MKDIRAT, atCWD, uintptr(unsafe.Pointer(name)), 0o755)
-	})
+	_, err := atPath(unix.SYS_MKDIRAT, path, 0o755, 0)
 	return err
 }
 
 func (rawCalls) unlink(path string) error {
-	name, err := unix.BytePtrFromString(path)
-	if err != nil {
-		return err
-	}
-	_, err = raw(func() (uintptr, uintptr, unix.Errno) {
-		return unix.RawSyscall(unix.SYS_UNLINKAT, atCWD, uintptr(unsafe.Pointer(name)), 0)
-	})
+	_, err := atPath(unix.SYS_UNLINKAT, path, 0, 0)
 	return err
 }
 
@@ -63,13 +51,17 @@ func (rawCalls) lstat(path string) (FileInfo, error) {
 }
 
 func (rawCalls) open(path string, flags int) (int, error) {
+	return atPath(unix.SYS_OPENAT, path, uintptr(flags|unix.O_CLOEXEC|unix.O_LARGEFILE), 0o644)
+}
+
+// atPath makes a call whose arguments are the working directory, a path, and up to two numbers.
+func atPath(call uintptr, path string, a, b uintptr) (int, error) {
 	name, err := unix.BytePtrFromString(path)
 	if err != nil {
 		return 0, err
 	}
-	flags |= unix.O_CLOEXEC | unix.O_LARGEFILE
 	return raw(func() (uintptr, uintptr, unix.Errno) {
-		return unix.RawSyscall6(unix.SYS_OPENAT, atCWD, uintptr(unsafe.Pointer(name)), uintptr(flags), 0o644, 0, 0)
+		return unix.RawSyscall6(call, atCWD, uintptr(unsafe.Pointer(name)), a, b, 0, 0)
 	})
 }
 

@@ -125,7 +125,7 @@ func (g *generator) module(number int, name string) module {
 		}
 	}
 	var header, source strings.Builder
-	fmt.Fprintf(&source, "%s %s: module %d of a generated tree.\n", g.comment(), name, number)
+	fmt.Fprintf(&source, "// %s: module %d of a generated tree.\n", name, number)
 	if g.lang == langC {
 		fmt.Fprintf(&header, "#ifndef M%d_H\n#define M%d_H\n", number, number)
 		fmt.Fprintf(&source, "#include \"%s.h\"\n", name)
@@ -141,7 +141,7 @@ func (g *generator) module(number int, name string) module {
 		g.function(&source, function, local, uses)
 		local = append(local, function)
 		if g.lang == langC {
-			fmt.Fprintf(&header, "%s %s\nlong %s(long a, long b);\n", g.comment(), g.sentence(), function)
+			fmt.Fprintf(&header, "// %s\nlong %s(long a, long b);\n", g.sentence(), function)
 		}
 	}
 	if g.lang == langC {
@@ -151,12 +151,10 @@ func (g *generator) module(number int, name string) module {
 	return module{[]byte(header.String()), []byte(source.String())}
 }
 
-func (g *generator) comment() string { return "//" }
-
 // function writes a function of two integers: some statements, a loop, and calls of existing
 // functions.
 func (g *generator) function(w *strings.Builder, name string, local []string, uses []export) {
-	fmt.Fprintf(w, "\n%s %s\n", g.comment(), g.sentence())
+	fmt.Fprintf(w, "\n// %s\n", g.sentence())
 	end := ";"
 	if g.lang == langC {
 		fmt.Fprintf(w, "long %s(long a, long b)\n{\n\tlong t = a ^ %dL;\n\tlong i;\n", name, g.rng.IntN(1<<30))
