@@ -77,7 +77,7 @@ func (e *entry) records() string {
 	if !plain(e.link) {
 		add("linkpath", e.link)
 	}
-	if seconds, nanos := splitTime(e.mtime); nanos != 0 || seconds < 0 || seconds > sizeMax {
+	if e.mtime%1e9 != 0 || e.mtime < 0 || e.mtime/1e9 > sizeMax {
 		add("mtime", formatTime(e.mtime))
 	}
 	if !e.sparse && !plain(e.path) {
@@ -102,32 +102,13 @@ var keyEscaper = strings.NewReplacer("%", "%25", "=", "%3D")
 func record(key, value string) string {
 	rest := len(key) + len(value) + len(" =\n")
 	size := rest + len(strconv.Itoa(rest))
-	if s := rest + len(strconv.Itoa(size)); s != size {
-		size = s
-	}
+	size = rest + len(strconv.Itoa(size)) // its own digits may have added one
 	return fmt.Sprintf("%d %s=%s\n", size, key, value)
 }
 
 // plain reports whether a name fits into a plain header.
 func plain(name string) bool {
-	if len(name) > nameMax {
-		return false
-	}
-	for i := range len(name) {
-		if name[i] >= 0x80 {
-			return false
-		}
-	}
-	return true
-}
-
-// splitTime returns whole seconds, rounded down, and the remaining nanoseconds.
-func splitTime(t int64) (seconds, nanos int64) {
-	seconds, nanos = t/1e9, t%1e9
-	if nanos < 0 {
-		seconds, nanos = seconds-1, nanos+1e9
-	}
-	return seconds, nanos
+	return len(name) <= nameMax && !strings.ContainsFunc(name, func(r rune) bool { return r >= utf8.RuneSelf })
 }
 
 // formatTime formats a time as decimal seconds.
@@ -157,11 +138,7 @@ func (e *entry) block() []byte {
 	octal(b[108:116], fits(uint64(e.uid), idMax))
 	octal(b[116:124], fits(uint64(e.gid), idMax))
 	octal(b[124:136], fits(e.size, sizeMax))
-	if seconds, _ := splitTime(e.mtime); seconds >= 0 {
-		octal(b[136:148], fits(uint64(seconds), sizeMax))
-	} else {
-		octal(b[136:148], 0)
-	}
+	octal(b[136:148], fits(uint64(max(e.mtime, 0)/1e9), sizeMax))
 	b[156] = e.typ
 	if plain(e.link) {
 		copy(b[157:257], e.link)

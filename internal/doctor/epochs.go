@@ -11,13 +11,8 @@ import (
 )
 
 // ahead counts the replicas that claim a later epoch.
-func (s Report) ahead() (n int) {
-	for _, r := range s.Replicas {
-		if r.Outside == observe.OutsideAhead {
-			n++
-		}
-	}
-	return n
+func (s Report) ahead() int {
+	return len(s.where(func(r *Replica) bool { return r.Outside == observe.OutsideAhead }))
 }
 
 // Stale reports that a correct replica has left the report's epoch, so the report says nothing
@@ -77,13 +72,10 @@ func (s Report) absentGateways(cluster *config.Cluster) string {
 // howToReplace returns the command that gives a replica's place to a new machine. bfsd member needs
 // a quorum of the others, at a feature level with epochs.
 func (s Report) howToReplace(cluster *config.Cluster, id uint32) string {
-	able := 0
-	for _, r := range s.Replicas {
-		if r.ID != id && r.Up && (s.Epoch > 0 || r.Rules != nil && r.Rules.InForce >= uint32(fsop.RulesEpochs)) {
-			able++
-		}
-	}
-	if able < cluster.Quorum() || !slices.ContainsFunc(cluster.Clients, func(c config.Client) bool { return c.Operator }) {
+	able := s.where(func(r *Replica) bool {
+		return r.ID != id && r.Up && (s.Epoch > 0 || r.Rules != nil && r.Rules.InForce >= uint32(fsop.RulesEpochs))
+	})
+	if len(able) < cluster.Quorum() || !slices.ContainsFunc(cluster.Clients, func(c config.Client) bool { return c.Operator }) {
 		return fmt.Sprintf("bfsd init --replace %d --dir DIR (read docs/configuration.md first)", id)
 	}
 	return fmt.Sprintf("bfsd member replace %d --host HOST", id)

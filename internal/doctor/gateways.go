@@ -69,13 +69,8 @@ func (r *Replica) listsAllGateways() bool {
 
 // KnowsGateways reports whether a quorum has told of its gateways, and judged them by its state.
 func (s Report) KnowsGateways(f int) bool {
-	told := 0
-	for _, r := range s.Replicas {
-		if r.Gateways != nil && !r.Fetching {
-			told++
-		}
-	}
-	return told > 2*f
+	told := s.where(func(r *Replica) bool { return r.Gateways != nil && !r.Fetching })
+	return len(told) > 2*f
 }
 
 const openGatewayAdvice = "If only its own machine mounts it, start it with --nfs 127.0.0.1:PORT. In a container with its own network, keep --nfs and publish the port on 127.0.0.1. " +

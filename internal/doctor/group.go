@@ -30,12 +30,7 @@ func (x *examination) judge(all Report) {
 	if all.Stale(x.cluster.F()) {
 		return
 	}
-	answering := 0
-	for _, r := range all.Replicas {
-		if r.peerErr == nil || r.Up {
-			answering++
-		}
-	}
+	answering := len(all.where(func(r *Replica) bool { return r.peerErr == nil || r.Up }))
 	for i := range all.Replicas {
 		x.reach(i, &all.Replicas[i], startAll(x.Config, answering))
 	}

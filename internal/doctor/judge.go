@@ -17,13 +17,17 @@ import (
 
 // up is the number of replicas that run and have a link. The verdict says which of them count.
 func (s Report) up() int {
-	up := 0
+	return len(s.where(func(r *Replica) bool { return r.Up && !s.alone(r) }))
+}
+
+// where lists the replicas of which something holds.
+func (s Report) where(holds func(*Replica) bool) (ids []uint32) {
 	for i := range s.Replicas {
-		if r := &s.Replicas[i]; r.Up && !s.alone(r) {
-			up++
+		if r := &s.Replicas[i]; holds(r) {
+			ids = append(ids, r.ID)
 		}
 	}
-	return up
+	return ids
 }
 
 // alone reports that a replica runs but has no link to any other.
@@ -32,13 +36,8 @@ func (s Report) alone(r *Replica) bool {
 }
 
 // Answering is the number of replicas that run in the report's epoch.
-func (s Report) Answering() (n int) {
-	for i := range s.Replicas {
-		if s.Replicas[i].Up {
-			n++
-		}
-	}
-	return n
+func (s Report) Answering() int {
+	return len(s.where(func(r *Replica) bool { return r.Up }))
 }
 
 // files is the median of the file system's usage that replicas report.
@@ -83,13 +82,8 @@ func (s Report) smallDisks() string {
 }
 
 // open lists the replicas that report that anybody can use files at their NFS address.
-func (s Report) open() (ids []uint32) {
-	for _, r := range s.Replicas {
-		if r.OpenNFS {
-			ids = append(ids, r.ID)
-		}
-	}
-	return ids
+func (s Report) open() []uint32 {
+	return s.where(func(r *Replica) bool { return r.OpenNFS })
 }
 
 // numbered formats ids as "replica 2" or "replicas 0, 1, 3".
@@ -121,12 +115,9 @@ func (s Report) sharedKeys(cluster *config.Cluster) (lines []string) {
 }
 
 func (s Report) seeShared(client uint32) (replicas int) {
-	for _, r := range s.Replicas {
-		if slices.ContainsFunc(r.SharedKeys, func(k observe.SharedKey) bool { return k.Client == client }) {
-			replicas++
-		}
-	}
-	return replicas
+	return len(s.where(func(r *Replica) bool {
+		return slices.ContainsFunc(r.SharedKeys, func(k observe.SharedKey) bool { return k.Client == client })
+	}))
 }
 
 // followers names the front ends that have promises of 2f+1 replicas.

@@ -68,19 +68,9 @@ func dialPeers(ctx context.Context, cluster *config.Cluster, timeout time.Durati
 	return failures
 }
 
-// blocked lists the replicas that run, but whose peer address this machine cannot reach.
-func (s Report) blocked() (ids []uint32) {
-	for _, r := range s.Replicas {
-		if r.Up && r.PeerError != "" {
-			ids = append(ids, r.ID)
-		}
-	}
-	return ids
-}
-
 // blockedNote says what blocked peer addresses mean on this machine; "" if there are none.
 func (s Report) blockedNote(f int) string {
-	ids := s.blocked()
+	ids := s.where(func(r *Replica) bool { return r.Up && r.PeerError != "" })
 	if len(ids) == 0 {
 		return ""
 	}

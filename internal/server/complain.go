@@ -32,9 +32,7 @@ func complain(ctx context.Context, front *client.Client) error {
 				return err
 			}
 		}
-		select {
-		case <-look.C:
-		case <-ctx.Done():
+		if !receive(ctx, look.C) {
 			return nil
 		}
 	}

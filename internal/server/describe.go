@@ -95,9 +95,7 @@ func warnOfOpenDoor(ctx context.Context, node *replica.Node, configPath, addr st
 				log.Info("the export policy restricts who can use the NFS address", "addr", addr)
 			}
 		}
-		select {
-		case <-again.C:
-		case <-ctx.Done():
+		if !receive(ctx, again.C) {
 			return
 		}
 	}

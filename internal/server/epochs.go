@@ -24,10 +24,8 @@ func (r *incarnation) during(ctx context.Context) (context.Context, *epoch.Chain
 	chain := r.epochs.Chain()
 	ctx, cancel := context.WithCancel(ctx)
 	go func() {
-		select {
-		case <-r.epochs.Left(chain.Epoch()):
+		if receive(ctx, r.epochs.Left(chain.Epoch())) {
 			cancel()
-		case <-ctx.Done():
 		}
 	}()
 	return ctx, chain, cancel

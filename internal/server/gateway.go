@@ -168,9 +168,7 @@ func endIfCloned(ctx context.Context, front *client.Client, key string) error {
 			return fmt.Errorf("another process uses the key %s, perhaps on a machine that was cloned with this one; the replicas serve only that one, as it started first; "+
 				"give this machine its own key, or stop the other (bfsd doctor shows its address)", key)
 		}
-		select {
-		case <-look.C:
-		case <-ctx.Done():
+		if !receive(ctx, look.C) {
 			return nil
 		}
 	}

@@ -91,12 +91,7 @@ func (w *watchdog) run(ctx context.Context) error {
 	begin := w.next(w.now())
 	tick := time.NewTicker(min(watchdogPoll, w.slot()/4))
 	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		}
+	for receive(ctx, tick.C) {
 		now := w.now()
 		if begin.Sub(now) > w.period { // the clock was set back
 			begin = w.next(now)
@@ -119,6 +114,7 @@ func (w *watchdog) run(ctx context.Context) error {
 		w.log.Info("proactive recovery: restarting", "replica", w.id, "period", w.period)
 		return errRecover
 	}
+	return nil
 }
 
 // due reports whether to restart in the slot that has begun. For half a slot it waits for all

@@ -279,12 +279,10 @@ func (r *incarnation) nodeOptions(ctx context.Context, cluster *config.Cluster, 
 // startBackground starts the work that no client asks for.
 func (r *incarnation) startBackground(ctx context.Context, group *errgroup.Group) {
 	group.Go(func() error {
-		select {
-		case <-r.node.Reopen():
+		if receive(ctx, r.node.Reopen()) {
 			return errRecover
-		case <-ctx.Done():
-			return nil
 		}
+		return nil
 	})
 	group.Go(func() error { return r.eachEpoch(ctx, r.workIn) })
 	spawn(group, func() { takeNewRules(ctx, r.service, r.front) })

@@ -164,12 +164,7 @@ type roomVoter struct {
 
 // run votes whenever the estimate has changed considerably, until ctx ends.
 func (v roomVoter) run(ctx context.Context) {
-	for wait := roomLook; ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(wait):
-		}
+	for wait := roomLook; pause(ctx, wait); {
 		wait = roomLook
 		if v.vote(ctx) {
 			wait = roomPause

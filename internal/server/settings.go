@@ -31,12 +31,7 @@ func (o ordered) Invoke(ctx context.Context, op []byte, _ bool) ([]byte, error) 
 func takeNewRules(ctx context.Context, service *fsservice.Service, front invoker) {
 	tick := time.NewTicker(settingsRetry)
 	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for receive(ctx, tick.C) {
 		if service.RulesAwaitBatch() {
 			_, _ = execute[*fsstate.GetKeysResult](ctx, ordered{front}, &fsstate.GetKeys{})
 		}
@@ -50,12 +45,7 @@ func takeNewRules(ctx context.Context, service *fsservice.Service, front invoker
 func voteForSettings(ctx context.Context, cluster *config.Cluster, service *fsservice.Service, front invoker, log *slog.Logger) {
 	tick := time.NewTicker(settingsRetry)
 	defer tick.Stop()
-	for voted := false; !voted; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for voted := false; !voted && receive(ctx, tick.C); {
 		if !service.KnowsSettings() {
 			continue
 		}

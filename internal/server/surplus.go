@@ -60,12 +60,7 @@ func (f *surplusFinder) of(files *observe.FileUse) *observe.Surplus {
 
 // run answers until ctx ends.
 func (f *surplusFinder) run(ctx context.Context, node *replica.Node) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-f.asked:
-		}
+	for receive(ctx, f.asked) {
 		frozen, ok := node.State(ctx)
 		if !ok {
 			continue
@@ -74,10 +69,8 @@ func (f *surplusFinder) run(ctx context.Context, node *replica.Node) {
 		f.find(fsservice.State(frozen))
 		frozen.Release()
 		done()
-		select {
-		case <-ctx.Done():
+		if !pause(ctx, surplusPause*time.Since(began)) {
 			return
-		case <-time.After(surplusPause * time.Since(began)):
 		}
 	}
 }

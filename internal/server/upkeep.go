@@ -22,12 +22,7 @@ const (
 // keepUp has the group take scheduled snapshots, free the room of deleted ones and count files for
 // quotas (fsstate.Upkeep), until ctx ends. Every replica does so, because any may be faulty.
 func keepUp(ctx context.Context, state func(context.Context) (replica.Snapshot, bool), front *client.Client, now func() time.Time) {
-	for wait := upkeepTurn; ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(wait):
-		}
+	for wait := upkeepTurn; pause(ctx, wait); {
 		if wait = untilTurn(time.Now(), int(front.Transport().Self().ID), front.Cluster().N()); wait > 0 {
 			continue
 		}

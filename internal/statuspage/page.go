@@ -1,6 +1,7 @@
 package statuspage
 
 import (
+	"cmp"
 	"context"
 	"embed"
 	"io/fs"
@@ -37,9 +38,7 @@ var static embed.FS
 
 // Handler serves the page at /, its scripts and style, and its data.
 func Handler(cfg Config) http.Handler {
-	if cfg.Log == nil {
-		cfg.Log = slog.Default()
-	}
+	cfg.Log = cmp.Or(cfg.Log, slog.Default())
 	g := newGatherer(cfg)
 	mux := http.NewServeMux()
 	files, err := fs.Sub(static, "static")

@@ -1,6 +1,7 @@
 package supervisor
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -48,10 +49,7 @@ func (c *Cluster) load(ctx context.Context, host, nfsAddr string) (*config.Clust
 }
 
 func (c *Cluster) newCluster(ctx context.Context, host string, port int) (*config.Cluster, error) {
-	n := c.Replicas
-	if n == 0 {
-		n = 4
-	}
+	n := cmp.Or(c.Replicas, 4)
 	if !slices.Contains(clusterdir.GroupSizes, n) { // checked before the search for ports, so that a huge N fails at once
 		return nil, exit.With(exit.Usage, fmt.Errorf("--replicas %d: want 3f+1 of them, one of %v, to tolerate f faulty ones", n, clusterdir.GroupSizes))
 	}

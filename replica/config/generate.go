@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"crypto/rand"
 	"fmt"
 	"slices"
@@ -36,9 +37,7 @@ func Generate(o Options) (*Cluster, []auth.Identity, error) {
 		Optimisations: AllOptimisations(), Recovery: o.Recovery, Exports: o.Exports,
 	}
 	rand.Read(c.Seed[:])
-	if c.Durability == "" {
-		c.Durability = Disk
-	}
+	c.Durability = cmp.Or(c.Durability, Disk)
 	if c.Limits == (Limits{}) {
 		c.Limits = DefaultLimits()
 	}

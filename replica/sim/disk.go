@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"slices"
+
 	"bfsd/replica"
 	"bfsd/replica/pbft"
 	"bfsd/replica/transfer"
@@ -52,13 +54,8 @@ func (d *disk) synced(to uint64) {
 // crash loses the unsynced records, except the first survivors ones, which had reached the platter.
 func (d *disk) crash(survivors uint64) {
 	last := min(d.durable+survivors, d.appended)
-	kept := d.log[:0:0]
-	for _, r := range d.log {
-		if r.n <= last {
-			kept = append(kept, r)
-		}
-	}
-	d.log, d.appended = kept, last
+	d.log = slices.DeleteFunc(slices.Clone(d.log), func(r logRecord) bool { return r.n > last })
+	d.appended = last
 	d.synced(last)
 }
 
@@ -72,13 +69,9 @@ func (d *disk) adopt(c *checkpoint) {
 			view = r.n
 		}
 	}
-	kept := d.log[:0:0]
-	for _, r := range d.log {
-		if r.seq > c.At.Seq || r.seq == 0 && r.n >= view {
-			kept = append(kept, r)
-		}
-	}
-	d.log = kept
+	d.log = slices.DeleteFunc(slices.Clone(d.log), func(r logRecord) bool {
+		return r.seq <= c.At.Seq && (r.seq != 0 || r.n < view)
+	})
 }
 
 // records returns the log for a restart.

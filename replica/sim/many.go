@@ -77,10 +77,6 @@ func ManyUntil(ctx context.Context, abandon <-chan struct{}, o Options, n uint64
 	defer mu.Unlock()
 	final = true
 	sum.Took = time.Since(began)
-	sortFailures(sum.Failures)
+	slices.SortFunc(sum.Failures, func(a, b *Failure) int { return cmp.Compare(a.Seed, b.Seed) })
 	return sum
-}
-
-func sortFailures(list []*Failure) {
-	slices.SortFunc(list, func(a, b *Failure) int { return cmp.Compare(a.Seed, b.Seed) })
 }

@@ -3,6 +3,7 @@ package sim
 import (
 	"encoding/binary"
 	"math/rand/v2"
+	"slices"
 
 	"bfsd/replica"
 	"bfsd/replica/auth"
@@ -209,12 +210,7 @@ func (n *node) forget() {
 		n.w.tracef("r%d loses its disk", n.id)
 		n.disk = newDisk(nil)
 	case 2, 3:
-		kept := n.disk.log[:0:0]
-		for _, r := range n.disk.log {
-			if n.rng.IntN(3) > 0 {
-				kept = append(kept, r)
-			}
-		}
+		kept := slices.DeleteFunc(slices.Clone(n.disk.log), func(logRecord) bool { return n.rng.IntN(3) == 0 })
 		n.w.tracef("r%d loses %d of %d records", n.id, len(n.disk.log)-len(kept), len(n.disk.log))
 		n.disk.log = kept
 	default:

@@ -145,11 +145,7 @@ func (r *rogue) emit(frame []byte, to []bool) {
 }
 
 func (r *rogue) all() []bool {
-	to := make([]bool, r.w.plan.n)
-	for i := range to {
-		to[i] = true
-	}
-	return to
+	return slices.Repeat([]bool{true}, r.w.plan.n)
 }
 
 func (r *rogue) some() []bool {

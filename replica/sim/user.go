@@ -6,6 +6,7 @@ import (
 	"iter"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 
 	"bfsd/internal/epoch"
 	"bfsd/replica/client"
@@ -102,12 +103,7 @@ func (u *user) end() {
 func (u *user) restart() {
 	u.w.tracef("c%d restarts", u.id)
 	u.w.stats.Restarts++
-	var busy []*session
-	for _, s := range u.sessions {
-		if s.open {
-			busy = append(busy, s)
-		}
-	}
+	busy := slices.DeleteFunc(slices.Clone(u.sessions), func(s *session) bool { return !s.open })
 	u.end()
 	u.skew = 0
 	if u.own.IntN(3) == 0 && !u.w.plan.core.NoReadOnly { // or it could not ask for its last number
