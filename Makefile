@@ -125,7 +125,7 @@ define tier
 endef
 
 .PHONY: test
-test: build ## The tests of every package and, as root, kernel mounts: 8 minutes at first
+test: build ## The tests of every package and, as root, kernel mounts: up to 11 minutes at first
 	$(call tier,test-programs test-plain,.ci/deps)
 
 # Only CI=true measures the packages' processor time, because Go reuses no results with -exec.
