@@ -96,6 +96,7 @@ func (w *worker) enterEpoch(e config.Epoch, first Snapshot) error {
 	w.writing.Lock()
 	defer w.writing.Unlock()
 	if err := w.disk.store.EnterEpoch(e.Number); err != nil {
+		w.storeFailed(err)
 		return err
 	}
 	return w.disk.dropStaleSpare()
