@@ -58,7 +58,10 @@ func TestTheBackupOfADiskWithABadBlockHasEverythingElse(t *testing.T) {
 				t.Errorf("the backup of replica %d lacks file %d", id, i)
 			}
 		}
-		harness.ImportCluster(t, archive)
+		code, out, errs := cliRun(t, "import", "--dir", filepath.Join(t.TempDir(), "new"), archive)
+		if code != exit.OK || strings.Contains(out, "DAMAGED") != (tc.damaged == stored) {
+			t.Errorf("the import of replica %d's backup exits with %d, and must say whether it has zeros: %s%s", id, code, out, errs)
+		}
 		if code, _, _ := cliRun(t, "fsck", "--config", dir+"/cluster.toml", "--id", fmt.Sprint(id)); code == exit.OK {
 			t.Errorf("fsck finds no damage at replica %d", id)
 		}

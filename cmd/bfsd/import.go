@@ -101,8 +101,12 @@ func (c importCmd) printSummary(p *process, b *backup.Backup, old *config.Cluste
 	s := b.State.Snapshot()
 	defer s.Release()
 	bytes, files := s.Usage()
-	fmt.Fprintf(p.stdout, "%s: sound; cluster %v, checkpoint %d, taken %s; %d inodes, %s\n  root %x\n  %s\n",
-		c.Archive, old.ID, m.Sequence, m.Taken.Local().Format(time.DateTime), files, terminal.Size(bytes), m.Root[:], by)
+	verdict := "sound"
+	if m.Lost > 0 {
+		verdict = fmt.Sprintf("DAMAGED: it has zeros for %s that the exported disk had lost", terminal.Size(m.Lost))
+	}
+	fmt.Fprintf(p.stdout, "%s: %s; cluster %v, checkpoint %d, taken %s; %d inodes, %s\n  root %x\n  %s\n",
+		c.Archive, verdict, old.ID, m.Sequence, m.Taken.Local().Format(time.DateTime), files, terminal.Size(bytes), m.Root[:], by)
 	if b.Undone {
 		p.tell(fmt.Sprintf("WARNING: --trust leaves out the changes after checkpoint %d, which only one replica's disk had and nobody signed. "+
 			"The files that tar unpacks have them, and are not proved. To restore them too, if you trust that disk, import without --trust", m.Sequence))

@@ -17,6 +17,7 @@ type Manifest struct {
 	Root        [32]byte // of its state
 	Certificate [][]byte // proof of Root: opaque here
 	Taken       time.Time
+	Lost        uint64      // bytes in bad blocks, for which the archive has zeros
 	Checkpoint  *Checkpoint // nil, unless unsigned changes follow a signed state
 	Chain       []byte      // the links between the cluster's epochs: opaque here, and an entry of its own
 }
@@ -36,6 +37,7 @@ type manifestFile struct {
 	Format  string    `toml:"format"`
 	Version int       `toml:"version" comment:"Format of this archive."`
 	Taken   time.Time `toml:"taken" comment:"When bfsd export ran, by its machine's clock."`
+	Lost    uint64    `toml:"lost_bytes,omitempty" comment:"The disk had bad blocks. So many bytes are zeros instead."`
 	stateFile
 	Checkpoint *stateFile `toml:"checkpoint,omitempty" comment:"Nobody signed the state above. The entry undo leads back to this one, which bfsd import --trust restores."`
 }
@@ -77,7 +79,7 @@ func (f *stateFile) decode() (*Checkpoint, error) {
 
 func (m *Manifest) encode(chained bool) ([]byte, error) {
 	f := manifestFile{
-		Format: format, Version: version, Taken: m.Taken.UTC().Truncate(time.Second),
+		Format: format, Version: version, Taken: m.Taken.UTC().Truncate(time.Second), Lost: m.Lost,
 		stateFile: encodeState(m.Sequence, m.Root, m.Certificate),
 	}
 	if chained {
@@ -112,7 +114,7 @@ func decodeManifest(b []byte) (_ *Manifest, chained bool, _ error) {
 	if err != nil {
 		return nil, false, err
 	}
-	m := &Manifest{Sequence: c.Sequence, Root: c.Root, Certificate: c.Certificate, Taken: f.Taken}
+	m := &Manifest{Sequence: c.Sequence, Root: c.Root, Certificate: c.Certificate, Taken: f.Taken, Lost: f.Lost}
 	if f.Checkpoint != nil {
 		if m.Checkpoint, err = f.Checkpoint.decode(); err != nil {
 			return nil, false, err

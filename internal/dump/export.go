@@ -111,7 +111,7 @@ func (c Export) archive(ctx context.Context, from origin, clusterFile []byte, st
 	if err != nil {
 		return nil, err
 	}
-	manifest := backup.Manifest{Sequence: uint64(at.Seq), Root: at.Root, Certificate: from.certificate, Chain: from.encodeLinks(), Taken: time.Now()}
+	manifest := backup.Manifest{Sequence: uint64(at.Seq), Root: at.Root, Certificate: from.certificate, Chain: from.encodeLinks(), Taken: time.Now(), Lost: lost}
 	if c.Snapshot != "" {
 		// The copy of a snapshot has no settings, so only this file names the gateways for import.
 		if clusterFile, err = withSettings(from.file, state).Encode(); err != nil {

@@ -37,5 +37,6 @@ func (l losses) report(s *fsstate.Snapshot, tell func(string)) (total uint64, er
 	if others > 0 {
 		tell(fmt.Sprintf("DAMAGED: %s of snapshots, removed files or the cluster's own records", terminal.Size(others)))
 	}
+	tell("WARNING: files that were copied or restored since the replica's last checkpoint may have these zeros, too. No root proves the other files: they may be of two moments if the replica stopped during a state transfer")
 	return total, err
 }
