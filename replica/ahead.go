@@ -29,7 +29,8 @@ const rehearsalsMax = 64
 
 // ahead is what the driver knows about rehearsals. The loop owns it.
 type ahead struct {
-	effort  effort // for the next batch
+	batch   wire.Seq // the last one that was due
+	effort  effort   // for that one
 	running map[*wire.Request]bool
 	newest  map[clientSlot]uint64 // the number of the last request that was rehearsed
 }
@@ -45,6 +46,9 @@ func (d *Driver) executeNext() {
 	e, ok := d.core.Next()
 	if !ok || !d.rules.follow(d, e.Choice) {
 		return
+	}
+	if d.ahead.batch != e.Seq {
+		d.ahead.batch, d.ahead.effort = e.Seq, inParallel
 	}
 	switch a := &d.ahead; {
 	case slices.ContainsFunc(e.Requests, func(r *wire.Request) bool { return a.running[r] }):

@@ -124,7 +124,9 @@ func TestTheOrderDecidesWhichKeyIsInForce(t *testing.T) {
 	inForce(s.public[2], 2)
 
 	for read, want := range map[*wire.Request]string{keyedRequest(t, 100, 1, "?"): "refused", keyedRequest(t, 100, 2, "?"): "9", keyedRequest(t, 101, 0, "?"): "9"} {
-		if a := n.driver.answer(pbft.Query{Request: read}); !a.OK || string(a.Result.Bytes) != want {
+		n.driver.pending = nil
+		n.driver.answer(pbft.Query{Request: read})
+		if a := n.driver.pending[0].(pbft.Queried); !a.OK || string(a.Result.Bytes) != want {
 			t.Errorf("a read with key %d of client %d: %q, %v, want %q", read.KeyNumber(), read.Client, a.Result, a.OK, want)
 		}
 	}

@@ -2,6 +2,7 @@ package client
 
 import (
 	"math/bits"
+	"slices"
 
 	"bfsd/replica/wire"
 )
@@ -39,7 +40,7 @@ func (a *call) worthWaiting(reading replicas) bool {
 			return false
 		}
 	}
-	return reading != 0 && a.lacks == wantReplies
+	return reading != 0 && a.lacks == wantReplies && !a.slot.hasOrderedReply()
 }
 
 // askReaders repeats the read to the replicas that are at it, in case their replies get lost.
@@ -63,4 +64,11 @@ func (a *call) askReaders(reading replicas) error {
 	a.backOff()
 	a.awaitReplies(a.wait)
 	return nil
+}
+
+// hasOrderedReply reports whether a replica says that the read has been ordered.
+func (s *slot) hasOrderedReply() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.ContainsFunc(s.votes.ordered, func(v vote) bool { return v.cast })
 }

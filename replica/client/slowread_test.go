@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -36,6 +37,43 @@ func TestAReadIsOrderedOnlyIfRepliesCannotCome(t *testing.T) {
 				}
 				if took := time.Since(began) - time.Second; ordered > 0 && took > 400*time.Millisecond {
 					t.Errorf("it was ordered after %v", took)
+				}
+			})
+		})
+	}
+}
+
+// Replica 0 cannot read (it fetches a state), and has the read ordered. Replica 1's ordered reply
+// is lost once. Replica 3 is faulty, or its disk hangs.
+func TestOneReaderCannotStopRetransmissions(t *testing.T) {
+	for name, says := range map[string]bool{"silent": false, "reading": true} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				g := newGroup(t, 4)
+				c := g.connect(nil)
+				g.introduce(c)
+				lost := false
+				g.change(func() {
+					g.query = func(_ []byte, at wire.ReplicaID) ([]byte, bool) { return []byte("v"), at != 0 }
+					g.lie[3] = nothing
+					g.lie[1] = func(r *wire.Reply) []*wire.Reply {
+						if !r.ReadOnly && !lost {
+							lost = true
+							return nil
+						}
+						return []*wire.Reply{r}
+					}
+					g.lose = func(to wire.ReplicaID, r *wire.Request) bool {
+						if to == 3 && says {
+							g.deliver(3, wire.Encode(&wire.Reading{Replica: 3, Slot: r.Slot, Number: r.Number}))
+						}
+						return to == 3
+					}
+				})
+				ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
+				defer cancel()
+				if _, err := c.Call(ctx, Operation{Op: []byte("x"), ReadOnly: true}); err != nil {
+					t.Fatalf("no result in ten minutes: %v", err)
 				}
 			})
 		})
