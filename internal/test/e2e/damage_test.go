@@ -58,13 +58,16 @@ func TestAReplicaProcessWithADamagedStoreComesBack(t *testing.T) {
 		}
 		return best
 	}
-	flip := func(pattern string, from float64) error {
+	flip := func(pattern string, every int) error { // from the middle on
 		path := largest(pattern)
 		b, err := os.ReadFile(path)
 		if err != nil {
 			return err
 		}
-		b[int(from*float64(len(bytes.TrimRight(b, "\x00"))))] ^= 0x10 // a log has zeros for records to come
+		end := len(bytes.TrimRight(b, "\x00")) // a log has zeros for records to come
+		for at := end / 2; at < end; at += every {
+			b[at] ^= 0x10
+		}
 		return os.WriteFile(path, b, 0o600)
 	}
 	launch := func() *harness.Server {
@@ -88,9 +91,10 @@ func TestAReplicaProcessWithADamagedStoreComesBack(t *testing.T) {
 	// because a start does not read everything.
 	const table = `\.sst|table|checksum|corrupt`
 	cases := []damageCase{
-		{"a bit in its log", func() error { return flip("*.log", 0.5) }, "log|WAL"},
+		{"a bit in its log", func() error { return flip("*.log", 1<<30) }, "log|WAL"},
 		// A table ends with the state. It begins with records of the log, mostly outdated ones that nothing reads any more.
-		{"a bit in a table", func() error { makeTable(); return flip("*.sst", 0.9) }, table},
+		// A start reads only a few small blocks of it, so each gets a bad bit.
+		{"bits in a table", func() error { makeTable(); return flip("*.sst", 256) }, table},
 		{"its high-water mark gone", func() error { return os.Remove(filepath.Join(store, "high-water")) }, "high-water|" + table},
 		{"its manifest cut", func() error { return os.Truncate(largest("MANIFEST-*"), 40) }, ""},
 		{"nothing left", func() error { return os.RemoveAll(store) }, ""},
