@@ -58,7 +58,8 @@ func TestTheBackupOfADiskWithABadBlockHasEverythingElse(t *testing.T) {
 				t.Errorf("the backup of replica %d lacks file %d", id, i)
 			}
 		}
-		code, out, errs := cliRun(t, "import", "--dir", filepath.Join(t.TempDir(), "new"), archive)
+		harness.ImportCluster(t, archive)
+		code, out, errs := cliRun(t, "import", "--check", archive)
 		if code != exit.OK || strings.Contains(out, "DAMAGED") != (tc.damaged == stored) {
 			t.Errorf("the import of replica %d's backup exits with %d, and must say whether it has zeros: %s%s", id, code, out, errs)
 		}
