@@ -13,7 +13,6 @@ import (
 	"bfsd/internal/test/world"
 	"bfsd/replica"
 	"bfsd/replica/config"
-	"bfsd/replica/pbft"
 	"bfsd/replica/wire"
 )
 
@@ -28,7 +27,7 @@ type memory struct {
 // remembered replays a node's log, as Run does first.
 func remembered(n *replica.Node) (_ memory, err error) {
 	defer fsservice.CatchLostPage(&err)
-	n.Driver().Step(pbft.Tick{})
+	n.Driver().Begin()
 	info := n.Driver().Info()
 	s := n.Service().Snapshot()
 	defer s.Release()
