@@ -92,7 +92,14 @@ func (m *machine) Fetch(e pbft.FetchState) { m.fetch.start(e) }
 
 // Rejoined implements Machine.
 func (m *machine) Rejoined() {
-	if m.disk.store != nil {
+	switch core := m.driver.core; {
+	case m.disk.store == nil:
+	case m.net.early && core.FirstLife() && core.Info().Primary == m.self && !core.LacksState():
+		// Proposals leave before their records. If the store still passed for new after a power cut,
+		// the primary would propose their numbers again, and be reported as a liar.
+		m.net.out.Then(m.worker.clearDoubt)
+		m.net.out.Flush()
+	default:
 		m.net.out.Then(func() { m.worker.jobs.Do(m.worker.clearDoubt) })
 	}
 }

@@ -15,7 +15,8 @@ import (
 // and writes checkpoints.
 //
 // The protocol bounds the queue: jobs come once per checkpoint interval, and the window holds two
-// intervals. The fetcher's goroutine takes writing, too; the loop never does.
+// intervals. The fetcher's goroutine takes writing, too. The loop does so only in
+// machine.Rejoined, while no state is being fetched.
 type worker struct {
 	*incarnation
 	disk   *storage
@@ -191,7 +192,7 @@ func (w *worker) adopt(c pinnedState, written, last bool) {
 	}
 }
 
-// clearDoubt records in the store that nothing is in doubt any more. It runs on the worker.
+// clearDoubt records in the store that nothing is in doubt any more.
 func (w *worker) clearDoubt() {
 	w.writing.Lock()
 	defer w.writing.Unlock()
