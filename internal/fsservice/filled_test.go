@@ -102,7 +102,7 @@ func fill(w *world.World, l layout, mib int) *group {
 	}
 	g := &group{w, l}
 	if l == inTables {
-		g.readAtOnce()
+		g.instantDisks()
 	}
 	return g.beginWith(filled(w.T, fsservice.FirstConfig(w.Cluster), mib).Snapshot())
 }
@@ -122,11 +122,11 @@ func (g *group) beginWith(state replica.Snapshot) *group {
 	return g
 }
 
-// readAtOnce is for tests that repair tables. Pebble then waits under its mutex for a table that
-// another goroutine opens, and simulated time would stand still if that took any.
-func (g *group) readAtOnce() {
+// instantDisks is for tests that repair tables. Pebble then waits under its mutex for a table that
+// another goroutine opens, or for its log, and simulated time would stand still if that took any.
+func (g *group) instantDisks() {
 	for _, r := range g.Replicas {
-		r.Disk.Set(func(d *crashdisk.State) { d.Read = 0 })
+		r.Disk.Set(func(d *crashdisk.State) { d.Read, d.Flush = 0, 0 })
 	}
 }
 

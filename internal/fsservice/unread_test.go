@@ -45,7 +45,7 @@ func (g *group) pages() map[string]bool {
 
 // keepingPages runs the replicas during a fault, which must cost neither a page nor a restart.
 func (g *group) keepingPages(fault func(file fsstate.Handle)) {
-	g.readAtOnce()
+	g.instantDisks()
 	g.store(g.Replicas...)
 	before := g.pages()
 	g.Start()
