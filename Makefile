@@ -141,7 +141,7 @@ test-plain:
 	@$(call FIRST,plain) $(LIBRARIES)
 
 .PHONY: test-long
-test-long: build ## The slow tests, the race detector, new seeds and some fuzzers: 25 minutes
+test-long: build ## The slow tests, the race detector, new seeds and some fuzzers: 40 minutes
 	$(call tier,long-e2e long-programs long-race long-plain long-more long-random,.ci/long-deps)
 
 # Here a failed test runs once more, alone, unless it found a data race or more than ten failed: on a busy machine real processes
