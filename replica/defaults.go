@@ -27,7 +27,6 @@ type offers struct {
 	keys, rules, effects, eliding, epochs bool
 
 	cached CachedService // nil: no page can leave memory
-	trees  TreeService   // nil: the store can have no index
 	forks  forker        // nil: cached says what an operation needs
 }
 
@@ -77,7 +76,6 @@ func (c *completed) offers() offers { return c.own }
 func withDefaults(s Service) fullService {
 	c := &completed{Service: s}
 	c.own.cached, _ = s.(CachedService)
-	c.own.trees, _ = s.(TreeService)
 	c.own.forks, _ = s.(forker)
 	d := defaults{s}
 	c.PagedService, _ = part[PagedService](s, d)

@@ -16,7 +16,7 @@
 // A store keeps the state that its log begins with until there is a checkpoint (beginning.go),
 // because that state was made from a cluster.toml that may have changed.
 //
-// A start reads the root (kept.go), and compares it with the checkpoint's certificate. It reads all
+// A start reads the root (treelayout.go), and compares it with the checkpoint's certificate. It reads all
 // files, and builds the index from them, only after an earlier release has used the store, or if
 // something was lost that no peer could send.
 //

@@ -34,10 +34,10 @@ func (n *Node) StartFetch(ctx context.Context, e pbft.FetchState) bool {
 
 // StorageWay names the way in which the node keeps its state.
 func (n *Node) StorageWay() string {
-	switch {
-	case n.disk.keeper != nil:
+	switch n.disk.layout.(type) {
+	case *treeLayout:
 		return "tree"
-	case n.disk.cached != nil:
+	case pagedLayout:
 		return "cached pages"
 	}
 	return "all in memory"

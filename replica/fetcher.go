@@ -49,9 +49,8 @@ func (f *fetcher) start(e pbft.FetchState) {
 	f.stop, f.ended = stop, make(chan struct{})
 	f.generation++
 	generation, ended := f.generation, f.ended
-	toTree := new(bool)
 	d := transfer.NewFetcher(e.Root, e.Sources, f.worker.cache, func(to wire.ReplicaID, digests []wire.Digest) {
-		digests = transfer.WithPlaces(digests, func(d wire.Digest) []byte { return f.disk.placeOf(d, *toTree) })
+		digests = transfer.WithPlaces(digests, f.disk.layout.place)
 		f.net.send(replicaPrincipal(to), wire.Encode(&wire.Fetch{Replica: f.self, Root: e.Root, Digests: digests}))
 	})
 	d.Linked = func(id wire.ReplicaID) bool { return f.net.links.Connected(replicaPrincipal(id)) }
@@ -59,7 +58,7 @@ func (f *fetcher) start(e pbft.FetchState) {
 	go func() {
 		defer close(ended)
 		defer f.disk.stopAtLostPage()
-		ev := f.restore(ctx, e, d, toTree)
+		ev := f.restore(ctx, e, d)
 		if ev == nil {
 			return // replaced, or the node is stopping
 		}
@@ -72,12 +71,12 @@ func (f *fetcher) start(e pbft.FetchState) {
 }
 
 // restore fetches the state and returns the event that answers e; nil if ctx ended.
-func (f *fetcher) restore(ctx context.Context, e pbft.FetchState, d *transfer.Fetcher, toTree *bool) pbft.Event {
+func (f *fetcher) restore(ctx context.Context, e pbft.FetchState, d *transfer.Fetcher) pbft.Event {
 	defer f.download.CompareAndSwap(d, nil) // late answers are for nobody, and would stay in memory
 	began := time.Now()
 	f.awaitLinks(ctx)
 	e.Proof = f.driver.Attest(e)
-	err := f.worker.transfer(ctx, e, d, toTree)
+	err := f.worker.transfer(ctx, e, d)
 	if ctx.Err() != nil || errors.Is(err, ErrReopen) {
 		return nil
 	}

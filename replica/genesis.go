@@ -10,7 +10,6 @@ import (
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
 	"bfsd/replica/internal/genesis"
-	"bfsd/replica/internal/treestore"
 	"bfsd/replica/observe"
 	"bfsd/replica/pbft"
 	"bfsd/replica/store"
@@ -80,26 +79,15 @@ func (st *storage) begin(path string) (rec pbft.Recovered, stable *pinnedState, 
 	if err == nil && st.store == nil {
 		s, err = loadGenesis(st.loading.Pages(g.Pairs), st.service, at, nil)
 	} else if err == nil {
-		st.cachePages()
-		var unread error
+		st.chooseLayout()
+		var unwritten bool
 		meta := store.Meta{Seq: at.Seq, Root: at.Root, Certificate: encodeProof(proof)}
-		if st.keeper == nil {
-			err = st.store.Checkpoint(meta, true, func(emit func(key, value []byte) error) error {
-				s, unread = loadGenesis(st.loading.Pages(g.Pairs), st.service, at, emit)
-				return unread
-			}, nil)
-		} else if s, err = st.fillTree(st.loading.Pages(g.Pairs), meta); !errors.As(err, new(treestore.WriteError)) {
-			unread = err
-		}
-		if err != nil && unread == nil {
+		if s, unwritten, err = st.layout.fill(st.loading.Pages(g.Pairs), meta); unwritten {
 			return rec, nil, err
 		}
 	}
 	if err != nil {
 		return rec, nil, fmt.Errorf("reading the first state of the cluster from %s: %w; copy it once more from where bfsd import wrote it", path, err)
-	}
-	if st.cached != nil {
-		st.cached.Stored(s)
 	}
 	rec = pbft.Recovered{Stable: at, Proof: proof, Replies: ClientTable(st.service)}
 	return rec, &pinnedState{At: at, Proof: proof, State: s}, nil

@@ -167,11 +167,11 @@ func (j *newcomer) catchUp(ctx context.Context, remote *transfer.Remote) error {
 	if at.Seq < j.oldest {
 		return fmt.Errorf("the replicas have checkpoint %d, and the store has parts of %d", at.Seq, j.oldest)
 	}
-	began, toTree := time.Now(), new(bool)
-	d := remote.Fetcher(at.Root, sources, j.worker.cache, func(d wire.Digest) []byte { return j.disk.placeOf(d, *toTree) })
+	began := time.Now()
+	d := remote.Fetcher(at.Root, sources, j.worker.cache, j.disk.layout.place)
 	j.fetches(true)
 	defer j.fetches(false)
-	err = j.worker.transfer(ctx, pbft.FetchState{Seq: at.Seq, Root: at.Root, Proof: proof}, d, toTree)
+	err = j.worker.transfer(ctx, pbft.FetchState{Seq: at.Seq, Root: at.Root, Proof: proof}, d)
 	if err == nil {
 		j.has(at.Seq, time.Since(began) > recentWithin && d.Bytes.Load() > recentBytes)
 	}

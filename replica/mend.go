@@ -75,33 +75,27 @@ func (m *mends) rewrite(key []byte, why error) {
 	})
 }
 
+const repairPutOff = "the pages in a damaged part of the disk cannot be written elsewhere yet"
+
 // rewrite writes the pages of a damaged table again, from the state that the store should have.
 func (w *worker) rewrite(key []byte, why error) {
 	w.writing.Lock()
 	defer w.writing.Unlock()
-	const later = "the pages in a damaged part of the disk cannot be written elsewhere yet"
 	if key != nil { // a repair that fails stops the replica, so a page waits while the disk is away
 		if _, _, err := w.disk.store.Meta(); store.IsUnread(err) {
-			w.log.Warn(later, "replica", w.self, "err", err)
+			w.log.Warn(repairPutOff, "replica", w.self, "err", err)
 			return
 		}
 	}
-	wrote, err := uint64(0), store.ErrNotPages
-	switch {
-	case w.disk.keeper != nil:
-		wrote, err = w.disk.keeper.Repair(key, why)
-		defer w.tidy()
-	case w.persisted == nil:
-		return // the next checkpoint replaces everything
-	case w.disk.cached != nil:
-		wrote, err = w.disk.store.Rewrite(key, why, func(from, to []byte, emit func(key, value []byte) error) error {
-			return w.disk.cached.Between(w.persisted, from, to, emit)
-		})
-	}
+	w.disk.layout.repair(w, key, why)
+}
+
+// repaired acts on the result of a repair.
+func (w *worker) repaired(why error, wrote uint64, err error) {
 	var lost LostPage
 	switch {
 	case errors.As(err, &lost): // perhaps the disk is only away for a moment: what it has must stay
-		w.log.Warn(later, "replica", w.self, "err", err)
+		w.log.Warn(repairPutOff, "replica", w.self, "err", err)
 	case errors.Is(err, store.ErrNotPages):
 		w.disk.store.Condemn(why)
 		w.storeFailed(why)

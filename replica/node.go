@@ -33,7 +33,8 @@ type Options struct {
 	Genesis  string        // file with the cluster's initial state, if its configuration names one
 	StoreDir string        // for the log and the checkpoints; unused with durability memory
 	StoreFS  vfs.FS        // nil: the operating system's; tests inject faults
-	// PageMemory is how many bytes of stored pages stay in memory, if the service can do without the others. 0: all.
+	// PageMemory is how many bytes of stored pages stay in memory, if the service can do without the others.
+	// 0 means all, which is deprecated: the store then has no index.
 	PageMemory uint64
 	Listener   net.Listener // for peers and clients; the node closes it
 	// Dial connects to other replicas; nil: by TCP.
@@ -198,10 +199,7 @@ func (n *Node) finishStart(ctx context.Context, core pbft.Info) {
 	n.loading.Begin(observe.RejoinNone, 0)
 	n.replayed.Store(true)
 	go n.disk.watchSpare(ctx)
-	if n.disk.keeper != nil {
-		n.worker.jobs.Do(n.worker.goOnTidying)
-	}
-	n.scrubbing.Go(func() { n.disk.scrub(ctx, n.worker.states) })
+	n.scrubbing.Go(func() { n.disk.layout.maintain(ctx, n.worker) })
 	if !n.disk.joins && (n.cluster.Genesis != nil || n.disk.store != nil && n.disk.store.Usage().Bytes >= worthFreeing) {
 		go debug.FreeOSMemory() // reading the store takes several times the size of the log
 	}

@@ -113,16 +113,14 @@ func (st *storage) recoverState(genesis string) (rec pbft.Recovered, stable *pin
 			err = st.loadBeginning()
 		}
 		if err == nil {
-			st.cachePages()
-		}
-		if err == nil && st.keeper != nil {
-			_, _ = st.keeper.Open(wire.Digest{}) // what a transfer has left; without it, the next one begins anew
+			st.chooseLayout()
+			st.layout.resume()
 		}
 	}
 	if err != nil || !ok {
 		return rec, nil, err
 	}
-	st.cachePages()
+	st.chooseLayout()
 	rec.Stable = wire.CheckpointRef{Seq: meta.Seq, Root: meta.Root}
 	if rec.Proof, err = st.decodeProof(rec.Stable, meta.Certificate); err != nil {
 		return rec, nil, st.store.Unusable("%w", err)
@@ -131,7 +129,7 @@ func (st *storage) recoverState(genesis string) (rec pbft.Recovered, stable *pin
 		return rec, nil, err
 	}
 	st.loading.Begin(observe.RejoinLoading, meta.Size)
-	if err := st.load(meta); errors.Is(err, ErrRules) || store.IsUnread(err) {
+	if err := st.layout.load(meta); errors.Is(err, ErrRules) || store.IsUnread(err) {
 		return rec, nil, err
 	} else if err != nil {
 		st.lacks(meta.Seq, err)

@@ -17,10 +17,11 @@ const (
 	scrubPause  = time.Hour          // at most, because a small state may grow
 )
 
-// scrub reads the stored state, step by step, until ctx ends.
-func (st *storage) scrub(ctx context.Context, states *transfer.States[Snapshot]) {
+// scrub reads the stored state, step by step, until ctx ends. check reads the part that begins
+// after so many bytes. With an error it returns a key near the damage.
+func (st *storage) scrub(ctx context.Context, states *transfer.States[Snapshot], check func(s Snapshot, after uint64) ([]byte, error)) {
 	walk := scrubWalk{lead: scrubPeriod / time.Duration(st.cluster.N()) * time.Duration(st.self)}
-	for took := time.Duration(0); st.cached != nil; { // otherwise a start reads everything
+	for took := time.Duration(0); ; {
 		pause := scrubPause
 		if stable, ok := states.Newest(); ok {
 			pause = min(pause, scrubPace(stable.State.Size()))
@@ -34,7 +35,7 @@ func (st *storage) scrub(ctx context.Context, states *transfer.States[Snapshot])
 		}
 		if stable, ok := states.Newest(); ok {
 			began := time.Now()
-			if key, err := st.scrubPart(stable.State, walk.next(st.clock(), stable.State.Size())); err != nil {
+			if key, err := check(stable.State, walk.next(st.clock(), stable.State.Size())); err != nil {
 				st.mends.rewrite(key, err)
 			}
 			took = time.Since(began)
@@ -62,14 +63,4 @@ func (w *scrubWalk) next(now time.Time, size uint64) uint64 {
 	}
 	w.end = after + scrubStep
 	return after
-}
-
-// scrubPart reads the part of a stored state that begins after so many bytes. With an error it returns a key near the damage.
-func (st *storage) scrubPart(state Snapshot, after uint64) (key []byte, err error) {
-	if st.trees != nil {
-		k, err := st.trees.Tree(state).Check(after, scrubStep)
-		return k.Append(nil), err
-	}
-	key = st.cached.KeyAt(state, after)
-	return key, st.store.Scrub(key, scrubStep)
 }

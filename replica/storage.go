@@ -2,19 +2,18 @@ package replica
 
 import (
 	"cmp"
+	"context"
 
-	"bfsd/replica/internal/treestore"
 	"bfsd/replica/store"
 	"bfsd/replica/transfer"
 	"bfsd/replica/wire"
 )
 
 // storage keeps the service's state in the store: it restores the state at the start (recover.go,
-// spare.go, genesis.go), and lets pages leave memory (pages.go, kept.go).
+// spare.go, genesis.go), and has the layout that the service allows.
 //
 // Only Open assigns the fields, so any goroutine may read them afterwards. From then on the outbox
-// writes the log, and the holder of worker.writing writes the checkpoints. keeper and trees are set
-// together, and only with cached, which is set only with store.
+// writes the log, and the holder of worker.writing writes the checkpoints.
 type storage struct {
 	*incarnation
 	store   *store.Store        // nil: durability memory
@@ -24,11 +23,41 @@ type storage struct {
 	spare   spare
 	syncs   syncTimes
 
-	pageMemory uint64            // see Options
-	cached     CachedService     // nil: the whole state stays in memory
-	trees      TreeService       // nil: the store has no index
-	keeper     *treestore.Keeper // guarded by worker.writing
+	pageMemory uint64 // see Options
+	layout     layout // wholeLayout if there is no store
 	mends      mends
+}
+
+// layout is a way to keep a state in the store. bfsd uses treeLayout. The other two, pagedLayout
+// and wholeLayout, serve programs that were written for earlier releases.
+type layout interface {
+	// A start calls one of these three. load gives the service the stored checkpoint. resume takes
+	// up a store that has none. fill gives both the cluster's first state; unwritten says that the
+	// error is the store's.
+	load(meta store.Meta) error
+	resume()
+	fill(pairs Pairs, meta store.Meta) (s Snapshot, unwritten bool, err error)
+
+	// transferCache makes the cache for interrupted transfers.
+	transferCache() *transfer.Cache
+	// maintain does the background work, until ctx ends.
+	maintain(ctx context.Context, w *worker)
+	// place returns a key on the way to a node that a transfer waits for, or nil. It runs on the
+	// transfer's goroutine.
+	place(d wire.Digest) []byte
+
+	// The remaining methods need worker.writing.
+
+	// checkpoint stores a state. since is the stored one; nil: none is.
+	checkpoint(meta store.Meta, s, since Snapshot) error
+	// stored says that a state is stored and pinned, so earlier ones may go.
+	stored(w *worker, s Snapshot)
+	// streams reports whether fetch can take a checkpoint. Otherwise it is fetched into memory.
+	streams(w *worker, seq wire.Seq) bool
+	// fetch stores a checkpoint while it arrives, and makes it the service's state.
+	fetch(ctx context.Context, w *worker, meta store.Meta, d *transfer.Fetcher) (Snapshot, error)
+	// repair writes a damaged part again. key is one of its pages, or nil.
+	repair(w *worker, key []byte, why error)
 }
 
 func newStorage(i *incarnation, o Options) *storage {
@@ -36,25 +65,29 @@ func newStorage(i *incarnation, o Options) *storage {
 	st.joins = o.Keys != nil && o.Keys.Self().Role == wire.RoleClient
 	st.spare.patience = cmp.Or(o.ReadPatience, readPatience)
 	st.mends = mends{incarnation: i, disk: st}
+	st.layout = wholeLayout{st}
 	return st
+}
+
+// chooseLayout lets pages leave memory, if the service can do without them. From here on, the pages
+// of a Stored state must be in the store.
+func (st *storage) chooseLayout() {
+	offers := st.service.offers()
+	if offers.cached == nil || st.pageMemory == 0 {
+		return
+	}
+	st.store.KeepVersions()
+	offers.cached.CachePages(&st.mends, st.pageMemory)
+	if trees, ok := offers.cached.(TreeService); ok {
+		st.layout = newTreeLayout(st, trees)
+	} else {
+		st.layout = pagedLayout{wholeLayout{st}, offers.cached}
+	}
 }
 
 // founding reports whether a replica without a checkpoint starts from the cluster's first state.
 // Otherwise it fetches one.
 func (st *storage) founding() bool { return st.cluster.Epoch.Number == 0 && !st.joins }
-
-// transferCache makes the cache for interrupted transfers: with the store, or in memory if there is
-// none. A store with an index needs none.
-func (st *storage) transferCache() *transfer.Cache {
-	if st.keeper != nil {
-		transfer.NewCache(st.store.TransferCache()).Clear() // an earlier release may have left it
-		return transfer.NoCache()
-	}
-	if st.store == nil {
-		return transfer.NewCache(nil, "")
-	}
-	return transfer.NewCache(st.store.TransferCache())
-}
 
 func (st *storage) closeStore() error {
 	if st.store == nil {

@@ -48,7 +48,7 @@ func (l lock) lockUntil(ctx context.Context) error {
 }
 
 func newWorker(disk *storage, states *transfer.States[Snapshot]) *worker {
-	w := &worker{incarnation: disk.incarnation, disk: disk, states: states, cache: disk.transferCache(), writing: make(lock, 1)}
+	w := &worker{incarnation: disk.incarnation, disk: disk, states: states, cache: disk.layout.transferCache(), writing: make(lock, 1)}
 	if stable, ok := states.Newest(); ok {
 		w.persisted, w.at = stable.State, stable.At.Seq
 	} else {
@@ -75,9 +75,9 @@ func (w *worker) await(ctx context.Context, job func() error) error {
 
 // transfer fetches a checkpoint, and makes it the stable state. The caller has exclusive use of the
 // service.
-func (w *worker) transfer(ctx context.Context, e pbft.FetchState, d *transfer.Fetcher, toTree *bool) error {
+func (w *worker) transfer(ctx context.Context, e pbft.FetchState, d *transfer.Fetcher) error {
 	w.observer.Fetching(&d.Progress, e.Seq)
-	s, written, err := w.fetch(ctx, e, d, toTree)
+	s, written, err := w.fetch(ctx, e, d)
 	w.observer.Fetched(&d.Progress, err == nil)
 	if err != nil {
 		return err
@@ -89,68 +89,28 @@ func (w *worker) transfer(ctx context.Context, e pbft.FetchState, d *transfer.Fe
 	})
 }
 
-// fetch is restore with what a download brings. It sets toTree before it asks for anything, if the keeper takes the nodes.
-func (w *worker) fetch(ctx context.Context, e pbft.FetchState, d *transfer.Fetcher, toTree *bool) (s Snapshot, written bool, err error) {
+// fetch gives the service the state that a download brings. written says that the store has it,
+// too. The loop waits for fetch after cancelling ctx, so it must not wait for a checkpoint that is
+// being written.
+func (w *worker) fetch(ctx context.Context, e pbft.FetchState, d *transfer.Fetcher) (s Snapshot, written bool, err error) {
 	if err := w.writing.lockUntil(ctx); err != nil {
 		return nil, false, err
 	}
-	if *toTree = w.disk.keeper != nil && e.Seq > w.at; *toTree {
+	if w.disk.layout.streams(w, e.Seq) {
 		defer w.writing.Unlock()
-		if s, err = w.fetchTree(ctx, store.Meta{Seq: e.Seq, Root: e.Root, Certificate: encodeProof(e.Proof)}, d); err == nil {
+		if s, err = w.disk.layout.fetch(ctx, w, store.Meta{Seq: e.Seq, Root: e.Root, Certificate: encodeProof(e.Proof)}, d); err == nil {
 			w.persisted, w.at = s, e.Seq
 		}
 		return s, err == nil, err
 	}
 	w.writing.Unlock()
-	return w.restore(ctx, e, func(since Snapshot, each func(key, value []byte) error) error {
-		return d.Restore(ctx, func(fetch transfer.Fetch, kept func(bytes uint64)) error {
-			if since != nil {
-				return w.disk.cached.RestoreSince(since, e.Root, fetch, kept, each)
-			}
-			return w.service.Restore(e.Root, fetch, kept, each)
-		})
+	err = d.Restore(ctx, func(fetch transfer.Fetch, kept func(bytes uint64)) error {
+		return w.service.Restore(e.Root, fetch, kept, nil)
 	})
-}
-
-// restore runs the service's restore and returns the new state. Pages are written to the store as they arrive, so that they need no
-// memory: all of them, or those that have changed since the stored state. They become visible atomically, with the certificate, once the whole state has been
-// checked; a crash before that leaves none of it (store.Checkpoint). It runs on the fetcher's goroutine, which has
-// exclusive use of the service. The loop waits for it after cancelling ctx, so it must not wait for a checkpoint that is being
-// written.
-func (w *worker) restore(ctx context.Context, e pbft.FetchState, restore func(since Snapshot, each func(key, value []byte) error) error) (s Snapshot, written bool, err error) {
-	if err := w.writing.lockUntil(ctx); err != nil {
-		return nil, false, err
-	}
-	since := w.persisted
-	if w.disk.store == nil || since != nil && (w.disk.cached == nil || e.Seq <= w.at) { // the last: a repair of the memory
-		w.writing.Unlock()
-		if err := restore(nil, nil); err != nil {
-			return nil, false, err
-		}
-		return w.service.Snapshot(), false, nil
-	}
-	defer w.writing.Unlock()
-	meta := store.Meta{Seq: e.Seq, Root: e.Root, Certificate: encodeProof(e.Proof)}
-	var failed, unwritten error
-	err = w.disk.store.Checkpoint(meta, since == nil, func(emit func(key, value []byte) error) error {
-		failed = restore(since, func(key, value []byte) error {
-			unwritten = emit(key, value)
-			return unwritten
-		})
-		if failed == nil {
-			s = w.service.Snapshot()
-		}
-		return failed
-	}, nil)
-	if failed != nil && unwritten == nil {
-		return nil, false, failed
-	}
 	if err != nil {
-		w.storeFailed(err)
 		return nil, false, err
 	}
-	w.persisted, w.at = s, e.Seq
-	return s, true, nil
+	return w.service.Snapshot(), false, nil
 }
 
 // adopt makes c the stable state: it stores it, unless that was done, and pins it for peers. It runs on the worker.
@@ -166,7 +126,7 @@ func (w *worker) adopt(c pinnedState, written, last bool) {
 	if w.disk.store != nil && !written {
 		meta := store.Meta{Seq: at.Seq, Root: at.Root, Size: s.Size(), Certificate: encodeProof(c.Proof)}
 		since, began := w.persisted, time.Now()
-		if err := w.disk.checkpoint(meta, s, since); err != nil {
+		if err := w.disk.layout.checkpoint(meta, s, since); err != nil {
 			w.storeFailed(err)
 			return
 		}
@@ -182,14 +142,8 @@ func (w *worker) adopt(c pinnedState, written, last bool) {
 	for _, dropped := range w.states.Pin(c, time.Now()) {
 		dropped.Release()
 	}
-	if err := w.stored(s); err != nil {
-		w.storeFailed(err)
-		return
-	}
+	w.disk.layout.stored(w, s)
 	w.cache.Clear()
-	if w.disk.keeper != nil {
-		w.tidy()
-	}
 }
 
 // clearDoubt records in the store that nothing is in doubt any more.

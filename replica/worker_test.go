@@ -16,6 +16,20 @@ import (
 	"bfsd/replica/wire"
 )
 
+// scriptedToy is a service whose transfers do what a test says.
+type scriptedToy struct {
+	*coldToy
+	script func(since Snapshot, each func(key, value []byte) error) error
+}
+
+func (s *scriptedToy) Restore(_ wire.Digest, _ transfer.Fetch, _ func(uint64), each func(key, value []byte) error) error {
+	return s.script(nil, each)
+}
+
+func (s *scriptedToy) RestoreSince(since Snapshot, _ wire.Digest, _ transfer.Fetch, _ func(uint64), each func(key, value []byte) error) error {
+	return s.script(since, each)
+}
+
 // Pages are written while they arrive. Until the whole state has been checked, neither a failure nor a crash may leave
 // any of them in the store. Then all appear at once, with the certificate.
 func TestAStateWrittenDuringItsTransferAppearsAtomically(t *testing.T) {
@@ -29,10 +43,11 @@ func TestAStateWrittenDuringItsTransferAppearsAtomically(t *testing.T) {
 		}
 		return s
 	}
-	service := NewToy()
+	service := &scriptedToy{coldToy: &coldToy{Toy: NewToy()}}
 	st := &storage{store: open(disk), incarnation: &incarnation{
 		service: withDefaults(service), observer: observe.New(observe.Config{}), log: slog.New(slog.DiscardHandler),
 	}}
+	st.layout = wholeLayout{st}
 	w := newWorker(st, transfer.NewStates[Snapshot](nil))
 	defer func() {
 		w.jobs.Close()
@@ -61,7 +76,11 @@ func TestAStateWrittenDuringItsTransferAppearsAtomically(t *testing.T) {
 	}
 	gone := errors.New("no source is left")
 	e := pbft.FetchState{Seq: 128, Root: wire.Digest{7}}
-	if _, _, err := w.restore(t.Context(), e, func(_ Snapshot, each func(key, value []byte) error) error {
+	restore := func(script func(Snapshot, func(key, value []byte) error) error) (Snapshot, bool, error) {
+		service.script = script
+		return w.fetch(t.Context(), e, transfer.NewFetcher(e.Root, nil, transfer.NoCache(), nil))
+	}
+	if _, _, err := restore(func(_ Snapshot, each func(key, value []byte) error) error {
 		return errors.Join(pages(each), gone)
 	}); !errors.Is(err, gone) {
 		t.Errorf("a transfer that failed: %v", err)
@@ -69,7 +88,7 @@ func TestAStateWrittenDuringItsTransferAppearsAtomically(t *testing.T) {
 	holdsNothing("after a transfer that failed", st.store)
 
 	var cut vfs.FS
-	_, written, err := w.restore(t.Context(), e, func(_ Snapshot, each func(key, value []byte) error) error {
+	_, written, err := restore(func(_ Snapshot, each func(key, value []byte) error) error {
 		if err := pages(each); err != nil {
 			return err
 		}
@@ -98,9 +117,9 @@ func TestAStateWrittenDuringItsTransferAppearsAtomically(t *testing.T) {
 	}
 
 	// A later transfer writes its changes alone, if pages may leave memory. One that repairs the same state writes nothing.
-	st.cached, e.Seq = &coldToy{Toy: service}, 256
+	st.layout, e.Seq = pagedLayout{wholeLayout{st}, service}, 256
 	for _, writes := range []bool{true, false} {
-		_, written, err := w.restore(t.Context(), e, func(since Snapshot, each func(key, value []byte) error) error {
+		_, written, err := restore(func(since Snapshot, each func(key, value []byte) error) error {
 			if (each != nil) != writes || (since != nil) != writes {
 				t.Fatalf("changes are to be written: %t, since %v; want %t", each != nil, since, writes)
 			}

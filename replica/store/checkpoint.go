@@ -34,6 +34,8 @@ func (s *Store) spillDir() string { return s.fs.PathJoin(s.dir, spillName) }
 // in key order, with a nil value for a deleted page (all keys must then have one length); if wholly is set, it emits all pages instead. summaries may be nil; it is called
 // after diff. After an error or a crash the older checkpoint remains. Records of batches up to meta.Seq are deleted, and all but
 // the newest record of batch 0.
+//
+// Deprecated: use Update, which also writes the index.
 func (s *Store) Checkpoint(meta Meta, wholly bool, diff func(emit func(key, value []byte) error) error, summaries Summaries) error {
 	return s.update(&meta, wholly, func(c change) error {
 		if err := diff(c.put); err != nil {

@@ -21,6 +21,8 @@ var ErrNotPages = errors.New("more than pages of the state may be damaged")
 // tells of the damage, and key one of the pages, if it is known. pages emits all from one key to another, both included; these may be
 // beginnings of keys. If the damage may concern more than pages, Rewrite changes nothing and returns ErrNotPages. It returns how many
 // bytes the pages have.
+//
+// Deprecated: use Repair.
 func (s *Store) Rewrite(key []byte, why error, pages func(from, to []byte, emit func(key, value []byte) error) error) (wrote uint64, err error) {
 	return s.Repair(Repair{From: key, To: key, Why: why, Pages: pages})
 }
@@ -319,6 +321,8 @@ func (s *Store) Condemn(why error) {
 }
 
 // Scrub reads pages of the checkpoint from a key on: about so many bytes of those in the database, as many of those in blocks, and their summaries.
+//
+// Deprecated: a store with an index is checked through its tree.
 func (s *Store) Scrub(from []byte, size int) error {
 	upTo := func(most int) func(key, value []byte) bool {
 		return func(key, value []byte) bool {

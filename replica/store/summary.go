@@ -16,6 +16,8 @@ import (
 // say to which checkpoint they belong. If the stored one is another, a start reads all pages, and the next checkpoint writes all summaries.
 
 // Summaries emits the summaries that changed since the stored checkpoint, in key order, with nil for a deleted one; or all, if all is set.
+//
+// Deprecated: the index has replaced summaries.
 type Summaries func(all bool, emit func(key, summary []byte) error) error
 
 // summarized reports whether there are the summaries of a checkpoint.
@@ -30,6 +32,8 @@ func summariesOf(meta Meta) []byte {
 
 // EachSummary calls yield for each summary of a page of the checkpoint, in key order; there may be none. The slices are valid only during
 // the call.
+//
+// Deprecated: the index has replaced summaries.
 func (s *Store) EachSummary(yield func(key, summary []byte) error) error {
 	if s.blocks.cut {
 		return s.unreadable(fmt.Errorf("the file %s is gone, or has lost its end", blocksName))
@@ -53,6 +57,8 @@ func (s *Store) EachSummary(yield func(key, summary []byte) error) error {
 const seekFrom = 16
 
 // Unsummarized is Pages without those that EachSummary tells of, in any order.
+//
+// Deprecated: the index has replaced summaries.
 func (s *Store) Unsummarized(yield func(key, value []byte) error) error {
 	meta, _, err := s.Meta()
 	if err != nil {

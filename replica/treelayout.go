@@ -27,19 +27,64 @@ type TreeService interface {
 	RulesOf(t *tree.Snapshot) uint32
 }
 
+// treeLayout is the layout of a TreeService.
+type treeLayout struct {
+	*storage
+	trees    TreeService
+	keeper   *treestore.Keeper // guarded by worker.writing
+	fetching bool              // fetch is running; only the goroutine of the current transfer uses it
+}
+
+func newTreeLayout(st *storage, trees TreeService) *treeLayout {
+	keeper := treestore.New(st.store, trees.PageCache(), st.pageMemory)
+	keeper.RulesOf = func(t *tree.Snapshot) uint32 { return min(trees.RulesOf(t), st.service.SupportedRules()) }
+	return &treeLayout{storage: st, trees: trees, keeper: keeper}
+}
+
+// resume opens what a transfer has left. If that fails, the next one begins anew.
+func (l *treeLayout) resume() { _, _ = l.keeper.Open(wire.Digest{}) }
+
+func (l *treeLayout) transferCache() *transfer.Cache {
+	transfer.NewCache(l.store.TransferCache()).Clear() // an earlier release may have left it
+	return transfer.NoCache()
+}
+
+func (l *treeLayout) maintain(ctx context.Context, w *worker) {
+	w.jobs.Do(w.goOnTidying)
+	l.scrub(ctx, w.states, func(s Snapshot, after uint64) ([]byte, error) {
+		k, err := l.trees.Tree(s).Check(after, scrubStep)
+		return k.Append(nil), err
+	})
+}
+
+func (l *treeLayout) checkpoint(meta store.Meta, s, _ Snapshot) error {
+	return l.keeper.Commit(meta, l.trees.Tree(s))
+}
+
+func (l *treeLayout) stored(w *worker, s Snapshot) {
+	l.trees.Stored(s)
+	w.tidy()
+}
+
+func (l *treeLayout) repair(w *worker, key []byte, why error) {
+	wrote, err := l.keeper.Repair(key, why)
+	w.repaired(why, wrote, err)
+	w.tidy()
+}
+
 // errUnfinished says that a state transfer has replaced parts of the stored checkpoint, or is to bring those that an earlier start found damaged.
 var errUnfinished = errors.New("the store has parts of a state, and waits for the rest")
 
-// openTree makes the stored checkpoint the service's state, unless the store has only parts of it.
-func (st *storage) openTree(meta store.Meta) error {
-	t, err := st.keeper.Open(meta.Root)
+// load makes the stored checkpoint the service's state, unless the store has only parts of it.
+func (l *treeLayout) load(meta store.Meta) error {
+	t, err := l.keeper.Open(meta.Root)
 	if t != nil && t.Root() != meta.Root {
 		return errUnfinished
 	}
 	if t == nil && !store.IsUnread(err) {
-		st.log.Info("the store has no usable index, so all files are read once", "replica", st.self, "err", err)
-		st.loading.Begin(observe.RejoinLoading, meta.Size)
-		t, err = st.keeper.Rebuild(meta.Root, st.loading.Pages)
+		l.log.Info("the store has no usable index, so all files are read once", "replica", l.self, "err", err)
+		l.loading.Begin(observe.RejoinLoading, meta.Size)
+		t, err = l.keeper.Rebuild(meta.Root, l.loading.Pages)
 	}
 	if err != nil {
 		return err
@@ -47,7 +92,7 @@ func (st *storage) openTree(meta store.Meta) error {
 	if root := t.Root(); root != meta.Root {
 		return fmt.Errorf("their root is %x, the certificate says %x", root[:], meta.Root[:])
 	}
-	return st.trees.Become(t)
+	return l.trees.Become(t)
 }
 
 // transferReserve is the free disk space that a transfer leaves if it can, for the log and the database's rewriting.
@@ -56,16 +101,20 @@ const transferReserve = 1 << 30
 // errNoRoom ends a transfer that replaces more than the disk may keep of the old state.
 var errNoRoom = errors.New("the disk has no room for the old state beside the new one")
 
-// fetchTree is worker.restore for a TreeService. The caller holds writing. The service keeps its old state until the new one is complete, and
-// finds it in a kept version of the store.
-func (w *worker) fetchTree(ctx context.Context, meta store.Meta, d *transfer.Fetcher) (Snapshot, error) {
+func (*treeLayout) streams(w *worker, seq wire.Seq) bool { return seq > w.at }
+
+// fetch leaves the service its old state, in a kept version of the store, until the new one is
+// complete.
+func (l *treeLayout) fetch(ctx context.Context, w *worker, meta store.Meta, d *transfer.Fetcher) (Snapshot, error) {
+	l.fetching = true
+	defer func() { l.fetching = false }()
 	own := w.service.Snapshot()
 	defer own.Release()
 	var t *tree.Snapshot
 	err := d.Restore(ctx, func(fetch transfer.Fetch, kept func(bytes uint64)) (err error) {
 		var wanted []wire.Digest
 		var nodes []tree.Node
-		t, err = w.disk.keeper.Fetch(w.disk.trees.Tree(own), meta.Root, func(more []tree.Digest) ([]tree.Node, error) {
+		t, err = l.keeper.Fetch(l.trees.Tree(own), meta.Root, func(more []tree.Digest) ([]tree.Node, error) {
 			wanted, nodes = wanted[:0], nodes[:0]
 			for _, digest := range more {
 				wanted = append(wanted, digest)
@@ -79,10 +128,10 @@ func (w *worker) fetchTree(ctx context.Context, meta store.Meta, d *transfer.Fet
 		return err
 	})
 	if err == nil {
-		err = w.disk.trees.Become(t)
+		err = l.trees.Become(t)
 	}
 	if err == nil {
-		err = w.disk.keeper.Commit(meta, t)
+		err = l.keeper.Commit(meta, t)
 	}
 	switch {
 	case err == nil:
@@ -142,25 +191,28 @@ func (w *worker) goOnTidying() {
 	}
 }
 
-// placeOf returns a key on the way to a node that a transfer waits for; nil if the service does not tell. toStore says whether fetchTree waits.
-func (st *storage) placeOf(d wire.Digest, toStore bool) []byte {
-	if toStore {
-		return st.keeper.Place(d)
+func (l *treeLayout) place(d wire.Digest) []byte {
+	if l.fetching {
+		return l.keeper.Place(d)
 	}
-	return st.service.Place(d)
+	return l.service.Place(d)
 }
 
-// fillTree is loadGenesis for a TreeService, and stores the state.
-func (st *storage) fillTree(pairs Pairs, meta store.Meta) (Snapshot, error) {
-	t, err := st.keeper.Fill(pairs)
+func (l *treeLayout) fill(pairs Pairs, meta store.Meta) (s Snapshot, unwritten bool, err error) {
+	t, err := l.keeper.Fill(pairs)
 	if err != nil {
-		return nil, err
+		return nil, errors.As(err, new(treestore.WriteError)), err
 	}
 	if root := t.Root(); root != meta.Root {
-		return nil, modifiedGenesis(root, meta.Root)
+		return nil, false, modifiedGenesis(root, meta.Root)
 	}
-	if err := st.trees.Become(t); err != nil {
-		return nil, err
+	if err := l.trees.Become(t); err != nil {
+		return nil, false, err
 	}
-	return st.service.Snapshot(), st.keeper.Commit(meta, t)
+	s = l.service.Snapshot()
+	if err := l.keeper.Commit(meta, t); err != nil {
+		return nil, true, err
+	}
+	l.trees.Stored(s)
+	return s, false, nil
 }
