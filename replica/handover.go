@@ -20,7 +20,7 @@ var ErrRetired = errors.New("the replica is no member of the group any more")
 // ErrReopen is how Join says what Node.Reopen does: the replica should be started anew.
 var ErrReopen = errors.New("the replica must start anew")
 
-// handOver takes the node to the newest epoch of its chain (PROTOCOL.md, "The start"). The link may
+// handOver takes the node to the newest epoch of its chain (epoch/README.md, "The start"). The link may
 // have come at any moment, so the replica may be far behind, or in a state transfer.
 func (n *Node) handOver(ctx context.Context) error {
 	old := n.epoch()

@@ -7,7 +7,7 @@ import (
 	"bfsd/replica/wire"
 )
 
-// sealer ends an epoch: it signs this replica's SEAL, and makes a link of a quorum's (PROTOCOL.md,
+// sealer ends an epoch: it signs this replica's SEAL, and makes a link of a quorum's (epoch/README.md,
 // "The seal"). It stores nothing: after a restart, the stored state leads to the same SEAL.
 type sealer struct {
 	signer   epoch.Signer

@@ -11,7 +11,7 @@ import (
 
 // sendFirst sends the request for the first time: a read-only or large one to all replicas, perhaps through a carrier
 // (carry.go), any other only to the primary, which suffices in the normal case (TOCS §4.2, §6.1), or to all as witnesses of
-// the primary's speed (pbft/pace.go). If the primary seems unreachable, all replicas get the request marked as a
+// the primary's speed (pacemaker/pace.go). If the primary seems unreachable, all replicas get the request marked as a
 // retransmission, which makes them tell the primary about it, and replace it if it leaves the request waiting.
 func (a *call) sendFirst() error {
 	c := a.client

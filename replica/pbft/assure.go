@@ -5,27 +5,11 @@ import "bfsd/replica/wire"
 // A primary proposes large requests, those that a replica has relayed, and those of doubtful clients, only when 2f+1 replicas have them, so that no client can make a proposal
 // stall: see "Which requests are proposed" in PROTOCOL.md.
 
-// caution is a time in which a primary proposes assured requests only. Each one lasts twice as long as the one before.
-type caution struct {
-	until int64
-	times int
-}
-
-// cautionDoublings bounds the doubling: cautions last from 2 to 128 view-change timeouts.
-const cautionDoublings = 6
-
-func (a *caution) begin(now, timeout int64) {
-	a.until = now + 2*timeout<<a.times
-	a.times = min(a.times+1, cautionDoublings)
-}
-
 // assured reports whether this primary may propose a request.
 func (c *Core) assured(cs *clientSlot, r *wire.Request) bool {
-	until, doubtful := c.clients.account(cs.client).caution.until, false
-	if c.acksCome() {
-		until, doubtful = max(until, c.caution.until), r.Large(c.cfg.InlineBytes) || cs.relayed
-	}
-	if !doubtful && c.now >= until {
+	cautioned, allCautioned := c.pace.Cautious(cs.client)
+	doubtful := allCautioned || r.Large(c.cfg.InlineBytes) || cs.relayed
+	if !cautioned && (!doubtful || !c.acksCome()) {
 		return true
 	}
 	have, v := 1, vouch{r.Number, r.Digest()}

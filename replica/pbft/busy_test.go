@@ -202,8 +202,8 @@ func TestABackupThatLagsBehindABusyClientKeepsItsPrimary(t *testing.T) {
 	for number := uint64(1); number <= 50; number++ {
 		c.request(c.keys.Request(alice, 0, number, wire.FlagFullReply, 0, []byte("a call")), c.all()...)
 		c.pass(timeout / 25)
-		if timer := &c.nodes[3].core.timer; timer.deadline != 0 && timer.deadline-c.now < timeout/2 {
-			t.Fatalf("after %d calls, of which each took a tenth of the timeout, the primary has %d ms left", number, (timer.deadline-c.now)/millisecond)
+		if deadline := c.nodes[3].deadline(); deadline != 0 && deadline-c.now < timeout/2 {
+			t.Fatalf("after %d calls, of which each took a tenth of the timeout, the primary has %d ms left", number, (deadline-c.now)/millisecond)
 		}
 	}
 	if core := c.nodes[3].core; core.view != 0 || core.exec.committed < 45 {

@@ -18,12 +18,7 @@ type account struct {
 	debt int
 	at   int64 // when the debt was computed
 
-	lost      int64 // the time that the primary has cost this client (pace.go)
-	lostUntil int64 // the end of the last delay that counts
-
-	caution   caution
-	waiting   int    // bytes of the requests in its slots
-	refusedBy uint64 // the set of replicas that have named it in a REFUSE since the last caution
+	waiting int // bytes of the requests in its slots
 }
 
 // onCarry passes a request on, and takes it like one that its client sent directly.

@@ -71,13 +71,14 @@ func (c *Core) checkSlot(s *slot) error {
 }
 
 func (c *Core) checkProgress() error {
+	deadline, _ := c.pace.Timer()
 	switch e := &c.exec; {
 	case e.committed > e.last || !c.fetch.wanted && (e.committed < c.window.low || e.last > c.window.high()):
 		return invariant.Tentative.Broken("it has committed %d and executed %d, in the window above %d", e.committed, e.last, c.window.low)
 	case c.window.low < c.cfg.Start.Seq || c.stop.end != 0 && e.last > c.stop.end:
 		return invariant.WithinEpoch.Broken("it votes above %d and has executed %d, in an epoch from %d to %d", c.window.low, e.last, c.cfg.Start.Seq, c.stop.end)
-	case c.resumed && c.active && len(c.timer.waiting) > 0 && c.timer.deadline == 0:
-		return invariant.TimerRuns.Broken("%d requests wait in view %d, and no timer runs", len(c.timer.waiting), c.view)
+	case c.resumed && c.active && len(c.pace.Waiting()) > 0 && deadline == 0:
+		return invariant.TimerRuns.Broken("%d requests wait in view %d, and no timer runs", len(c.pace.Waiting()), c.view)
 	}
 	return nil
 }
@@ -117,8 +118,8 @@ func (c *Core) checkTables(held int) error {
 
 // checkClaims looks for messages that should have expired. Only a Tick can drop them.
 func (c *Core) checkClaims() error {
-	before := c.timer.ticked - c.cfg.ClaimLifetime()
-	if before <= 0 || c.now != c.timer.ticked {
+	before := c.ticked - c.cfg.ClaimLifetime()
+	if before <= 0 || c.now != c.ticked {
 		return nil
 	}
 	for _, cs := range c.clients.all {
@@ -148,7 +149,7 @@ func (c *Core) oldClaim(id wire.ReplicaID, before int64) wire.Kind {
 		}
 	}
 	switch {
-	case old(c.refuse.by[id]):
+	case c.pace.RefusedBefore(id, before):
 		return wire.KindRefuse
 	case c.vc.received[id] != nil && c.vc.heard[id] < before:
 		return wire.KindViewChange

@@ -3,6 +3,7 @@ package pbft
 import (
 	"slices"
 
+	"bfsd/replica/pbft/internal/pacemaker"
 	"bfsd/replica/wire"
 )
 
@@ -55,15 +56,10 @@ type clientSlot struct {
 	asked    wire.Digest // the last request that it sent to the backups as the primary, or asked the primary for
 	queued   bool        // primary: in the queue
 
-	vouches  []vouch  // by replica: the latest VOUCH
-	heard    []int64  // by replica: when that last came; nil: none ever has
-	vouched  int64    // when this replica vouched
-	since    int64    // when a quorum began to wait
-	excused  int64    // how much of that time this replica was held up itself (excuse.go)
-	reminded bool     // the others were reminded of that
-	high     wire.Seq // the high water mark at that time
-	waiting  vouch    // the request that a quorum vouched for; not final while the slot is in timerState.waiting
-	entered  uint64   // the number with which the slot has entered the queue of the timer
+	vouches []vouch // by replica: the latest VOUCH
+	heard   []int64 // by replica: when that last came; nil: none ever has
+	vouched int64   // when this replica vouched
+	wait    pacemaker.Wait
 }
 
 // told is what a replica has sent of a reply. The rest it sends when it is asked.
@@ -101,7 +97,7 @@ func newClientTable(clients []wire.ClientID, slots, n int) clientTable {
 func (t *clientTable) add(id wire.ClientID) {
 	row := make([]clientSlot, t.slots)
 	for j := range row {
-		row[j] = clientSlot{client: id, slot: wire.Slot(j), vouches: make([]vouch, t.n)}
+		row[j] = clientSlot{client: id, slot: wire.Slot(j), vouches: make([]vouch, t.n), wait: pacemaker.NewWait(id, wire.Slot(j))}
 		t.all = append(t.all, &row[j])
 	}
 	t.index[id] = len(t.rows)

@@ -33,7 +33,7 @@ type Config struct {
 	StatusInterval    int64 // between STATUS messages while something is missing
 	IdleStatusEvery   int   // an idle group sends STATUS once in this many intervals
 	FetchDelay        int64 // how long to wait for a missing body before fetching it
-	RefuseDelay       int64 // how long a backup waits until it can accept a proposal before it refuses it (refuse.go)
+	RefuseDelay       int64 // how long a backup waits until it can accept a proposal before it refuses it (pacemaker/refuse.go)
 
 	Gated     bool // the driver says when each batch executes (gate.go)
 	LeaveGaps bool // the driver takes Persist.Gaps, which saves a copy of each page

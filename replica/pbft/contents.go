@@ -16,7 +16,7 @@ func (c *Core) addContent(s *slot, d wire.Digest, content []byte, w *wire.Batch)
 	}
 	b := newBatch(d, content, w, c.cfg.BatchBytes)
 	s.contents = append(s.contents, b)
-	if s.decided && s.decision == d || s.backed != 0 && s.digest == d || s.wanted == d {
+	if s.decided && s.decision == d || s.backed && s.digest == d || s.wanted == d {
 		s.liftSizeLimit(d)
 	}
 	c.fill(b)
@@ -143,7 +143,7 @@ func (c *Core) fetchMissing(hint wire.ReplicaID, out *Effects) {
 // client may need.
 func (c *Core) needsVote(s *slot) bool {
 	_, told := s.content(s.digest)
-	return s.backed != 0 && !s.planned && c.now-s.backed > 3*c.usualReaction(c.cfg.F)+paceFloor &&
+	return s.backed && !s.planned && c.pace.Overdue(&s.timing) &&
 		(!told || !s.decided && count(s.prepares, c.view, s.digest) < c.cfg.quorum())
 }
 

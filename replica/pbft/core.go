@@ -3,6 +3,7 @@ package pbft
 import (
 	"fmt"
 
+	"bfsd/replica/pbft/internal/pacemaker"
 	"bfsd/replica/wire"
 )
 
@@ -29,12 +30,9 @@ type Core struct {
 	reads  []read
 	ckpt   checkpointState
 	vc     viewChangeState
-	timer  timerState
 	status statusState
-	pace   paceState
-	refuse refuseState
+	pace   *pacemaker.Pacemaker
 
-	caution  caution
 	old      uint64 // Tick.Old
 	outgrown bool   // the log has votes of a void ballot in the current view (legacy.go)
 	fetch    transferState
@@ -43,6 +41,8 @@ type Core struct {
 
 	rejoin rejoinState
 
+	ticked    int64 // the last Tick
+	pursued   int64 // when this replica last pursued the waiting requests
 	swept     int64 // when claims last expired (expiry.go)
 	resumed   bool
 	restarted bool // the store is not new: this replica may have proposed a batch that its log lacks (early.go)
@@ -69,16 +69,16 @@ func New(cfg Config, rec Recovered) *Core {
 	c.ckpt = newCheckpointState(c.n)
 	c.vc.received = make([]*wire.ViewChange, c.n)
 	c.vc.heard = make([]int64, c.n)
-	c.vc.strays = make([]stray, c.n)
 	c.vc.shared = make([]int64, c.n)
 	c.status.answered = make([]answered, c.n)
 	c.status.heard = make([]peerStatus, c.n)
 	c.status.served = make([]int, c.n)
 	c.asked.init(c.n)
 	c.status.contact = make([]int64, c.n)
-	c.timer.timeout = cfg.ViewChangeTimeout
-	c.refuse.by = make([]vote, c.n)
-	c.pace.init(c.n, cfg.ViewChangeTimeout)
+	c.pace = pacemaker.New(pacemaker.Config{
+		ID: cfg.ID, F: cfg.F, BatchWindow: cfg.BatchWindow, FullBatch: c.fullBatch(),
+		Timeout: cfg.ViewChangeTimeout, StatusInterval: cfg.StatusInterval, RefuseDelay: cfg.RefuseDelay,
+	}, facts{c})
 	c.recover(rec)
 	return c
 }
@@ -135,7 +135,7 @@ func (c *Core) Info() Info {
 	info := Info{
 		View: c.view, Primary: c.primary(c.view), Active: c.active, Executed: c.exec.last, Committed: c.exec.committed,
 		Stable: c.ckpt.stable, Low: c.window.low, High: c.window.high(), Fetching: c.fetch.active,
-		InFlight: c.inFlight(), Queued: len(c.order.queue), Waiting: len(c.timer.waiting), Doubt: c.rejoin.doubt,
+		InFlight: c.inFlight(), Queued: len(c.order.queue), Waiting: len(c.pace.Waiting()), Doubt: c.rejoin.doubt,
 	}
 	if c.rejoin.doubt && c.rejoin.estimated {
 		info.Until = c.rejoin.until

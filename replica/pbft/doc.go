@@ -10,8 +10,11 @@
 // Start reading at event.go and effect.go, the contract with the driver, then core.go, then the
 // normal case in the order of a request's life: request.go, pending.go, normal.go, slot.go,
 // execute.go, checkpoint.go. The rest repairs: status.go and contents.go (retransmission),
-// viewchange.go, newview.go, timers.go, transfer.go, refuse.go, restart.go, rejoin.go. PROTOCOL.md
-// describes the protocol, its differences from the paper, and the invariants that check.go tests.
+// viewchange.go, newview.go, transfer.go, restart.go, rejoin.go. PROTOCOL.md maps the paper to
+// functions, and has the differences and the invariants that check.go tests.
+//
+// The core decides what a replica may vote for. Package internal/pacemaker decides when it gives up
+// on a primary: it reads facts.go, and acts only through advice.go.
 //
 // # Reasons
 //
@@ -20,7 +23,7 @@
 //
 // A primary proposes only what the others can accept. Requests that a client may have kept from
 // them wait until 2f+1 replicas have them (assure.go), and a proposal that too few can accept ends
-// its view at once (refuse.go). The alternative, to turn such a proposal into a null request within
+// its view at once (pacemaker/refuse.go). The alternative, to turn such a proposal into a null request within
 // its view, needs a second ballot for each number; clients' signatures would cost two thirds of the
 // throughput.
 //

@@ -7,7 +7,7 @@ import "bfsd/replica/wire"
 // recorded the batch, and the safety proofs need only that.
 //
 // A primary that stops before the record is durable does not remember its proposal, and could propose another batch for the same number. So
-// a restarted primary proposes nothing more in its view and leaves it; the others follow at once (stray.go).
+// a restarted primary proposes nothing more in its view and leaves it; the others follow at once (pacemaker/stray.go).
 
 // sendPrepare sends this replica's vote. It may have gone to another proposal than the one that prepares (followCommits).
 func (c *Core) sendPrepare(s *slot, out *Effects) {

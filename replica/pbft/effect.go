@@ -1,6 +1,9 @@
 package pbft
 
-import "bfsd/replica/wire"
+import (
+	"bfsd/replica/pbft/internal/pacemaker"
+	"bfsd/replica/wire"
+)
 
 // Effects are the effects of a Step, which the driver applies in order. A Persist must be durable before any later
 // Send, Broadcast or Reply leaves, in this Step or a later one; the driver may sync many Persists at once while those
@@ -194,17 +197,17 @@ type Reason uint8
 
 // The reasons.
 const (
-	ReasonNone        Reason = iota
-	ReasonTimeout            // a request that a quorum vouched for did not execute in time
-	ReasonStalled            // a proposed batch did not commit
-	ReasonJoined             // f+1 other replicas asked for a later view
-	ReasonRejoining          // the primary, or a replica asking for the next view, rejoins after forgetting its votes
-	ReasonPrimaryLeft        // the primary itself asked for the next view
-	ReasonStray              // another replica has been alone in the next view for long
-	ReasonRestarted          // this replica is the primary, has restarted, and may have proposed a batch that its log lacks
-	ReasonSlow               // 2f+1 replicas find the primary too slow
-	ReasonLost               // 2f+1 replicas have lost the primary
-	ReasonRefused            // f+1 replicas cannot accept a proposal
+	ReasonNone        = Reason(pacemaker.Stay)
+	ReasonTimeout     = Reason(pacemaker.Timeout)     // a request that a quorum vouched for did not execute in time
+	ReasonStalled     = Reason(pacemaker.Stalled)     // a proposed batch did not commit
+	ReasonJoined      = Reason(pacemaker.Joined)      // f+1 other replicas asked for a later view
+	ReasonRejoining   = Reason(pacemaker.Rejoining)   // the primary, or a replica asking for the next view, rejoins after forgetting its votes
+	ReasonPrimaryLeft = Reason(pacemaker.PrimaryLeft) // the primary itself asked for the next view
+	ReasonStray       = Reason(pacemaker.Stray)       // another replica has been alone in the next view for long
+	ReasonRestarted   = Reason(pacemaker.Restarted)   // this replica is the primary, has restarted, and may have proposed a batch that its log lacks
+	ReasonSlow        = Reason(pacemaker.Slow)        // 2f+1 replicas find the primary too slow
+	ReasonLost        = Reason(pacemaker.Lost)        // 2f+1 replicas have lost the primary
+	ReasonRefused     = Reason(pacemaker.Refused)     // f+1 replicas cannot accept a proposal
 )
 
 var reasonNames = [...]string{

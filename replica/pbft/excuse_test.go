@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"bfsd/replica/pbft/internal/pacemaker"
 	"bfsd/replica/wire"
 )
 
@@ -63,7 +64,7 @@ func TestOwnDelaysExcuseThePrimaryForNoLonger(t *testing.T) {
 		{"usual disks", 10 * millisecond, 0, timeout, timeout + 2*tick},
 		{"slow disks", 200 * millisecond, 0, timeout + 150*millisecond, timeout + 200*millisecond},
 		{"disks that stall", 5000 * millisecond, 0, 5000 * millisecond, 5000*millisecond + timeout},
-		{"disks that never return", 1 << 50, 0, stalledMost * timeout, (stalledMost + 1) * timeout},
+		{"disks that never return", 1 << 50, 0, pacemaker.StalledMost * timeout, (pacemaker.StalledMost + 1) * timeout},
 		{"a fourth of a processor", 0, 35 * millisecond, 3 * timeout, 5 * timeout},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

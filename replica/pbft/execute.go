@@ -92,12 +92,12 @@ func (c *Core) executionOf(s *slot, b *batch) Execute {
 
 // execute hands a batch to the service.
 func (c *Core) execute(s *slot, d wire.Digest, b *batch, out *Effects) {
-	s.executed, s.executedAs, s.undo, s.ran = true, d, s.undo[:0], c.now
+	s.executed, s.executedAs, s.undo = true, d, s.undo[:0]
 	c.exec.last = s.seq
+	worked := 0
 	if b != nil {
 		work := c.batchWork(b)
-		s.roomy = c.roomy(b, work)
-		c.pace.arrived = max(c.pace.arrived, s.backed)
+		c.pace.Executing(&s.timing, facts{c}.roomy(b, work))
 		if !s.prepared || s.digest != d {
 			c.persist(s.seq, func() []byte { return executedRecord(s.seq) }, out) // replies will depend on this batch
 		}
@@ -105,16 +105,15 @@ func (c *Core) execute(s *slot, d wire.Digest, b *batch, out *Effects) {
 		run, urged := execution{seq: s.seq, requests: e.Requests}, false
 		for _, r := range run.requests {
 			cs := c.clients.get(r.Client, r.Slot)
-			c.judge(cs, r, s)
+			if (facts{c}).witnessed(cs, r, s) {
+				c.pace.Served(&cs.wait, r.Number, s.seq)
+			}
 			c.elide(cs)
 			s.undo = append(s.undo, undoClient{cs, cs.last, cs.lastSeq, cs.result, cs.digest, cs.answered})
 			cs.last, cs.lastSeq, cs.result, cs.answered, cs.told = r.Number, s.seq, nil, false, toldNothing
 			run.slots = append(run.slots, cs)
 			urged = urged || cs.vouchedFor(r.Number)
 			c.paid(r)
-		}
-		if work > 0 && len(run.requests) > 0 {
-			c.pace.busyUntil = max(c.pace.busyUntil, c.now+c.workTime(work))
 		}
 		if urged {
 			c.flushCommits(out) // the slot's next request waits for the commit (admit, vouch)
@@ -123,7 +122,7 @@ func (c *Core) execute(s *slot, d wire.Digest, b *batch, out *Effects) {
 			if c.exec.unsaved == 0 {
 				c.exec.unsaved = c.now
 			}
-			run.id = c.id()
+			run.id, worked = c.id(), work
 			c.exec.running = append(c.exec.running, run)
 			e.ID = run.id
 			out.add(e)
@@ -132,6 +131,7 @@ func (c *Core) execute(s *slot, d wire.Digest, b *batch, out *Effects) {
 			}
 		}
 	}
+	c.pace.Executed(&s.timing, worked)
 	if s.seq%wire.Seq(c.cfg.CheckpointInterval) == 0 {
 		c.snapshot(s.seq, out)
 	}
@@ -153,7 +153,9 @@ func (c *Core) advanceCommitted(out *Effects) {
 			break
 		}
 		c.exec.committed = s.seq
-		c.viewWorks(s)
+		if (facts{c}).fresh(s) && s.digest == s.decision {
+			c.pace.ViewWorks()
+		}
 		c.finalise(s, out)
 	}
 	if c.exec.committed == before {
@@ -162,7 +164,7 @@ func (c *Core) advanceCommitted(out *Effects) {
 	out.add(Committed{Seq: c.exec.committed})
 	c.sendCheckpoints(out)
 	c.releaseReads(out)
-	c.progressed()
+	c.pace.Progressed()
 }
 
 // finalise drops the undo data of a committed batch, and the requests that it answered.

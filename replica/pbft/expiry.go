@@ -37,7 +37,7 @@ func (c *Core) tickExpiry(out *Effects) {
 			c.expirePeer(id, before)
 		}
 	}
-	c.refuse.by[c.me].expire(before)
+	c.pace.Expire(before)
 	c.expireClients(before, out)
 }
 
@@ -52,7 +52,6 @@ func (c *Core) expirePeer(id wire.ReplicaID, before int64) {
 		s.commits[id].expire(before)
 		s.decideds[id].expire(before)
 	}
-	c.refuse.by[id].expire(before)
 	if c.vc.heard[id] < before {
 		c.vc.received[id] = nil
 	}
@@ -76,10 +75,6 @@ func (v *vote) expire(before int64) {
 
 func (c *Core) expireClients(before int64, out *Effects) {
 	c.bodies.expire(before)
-	c.refuse.named = 0
-	for i := range c.clients.accounts {
-		c.clients.accounts[i].refusedBy = 0
-	}
 	for _, cs := range c.clients.all {
 		if cs.pending != nil && cs.came < before {
 			c.dropPending(cs, out)

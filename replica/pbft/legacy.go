@@ -32,7 +32,7 @@ func (c *Core) onAbandon(m *wire.Abandon, out *Effects) {
 			}
 		}
 	}
-	c.onRefuse(refuse, out)
+	c.takeAdvice(c.pace.OnRefuse(refuse), out)
 }
 
 // acksCome reports whether all replicas that run send REQUEST-ACK. Otherwise a primary could wait in vain: the quorum that works may

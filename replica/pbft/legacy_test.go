@@ -15,7 +15,7 @@ func likeRelease02(n *node, _ wire.Principal, m wire.Message) []wire.Message {
 	case *wire.Refuse:
 		var all []wire.Message
 		for s := range n.core.incomplete() {
-			if b, _ := s.content(s.digest); n.core.refuses(s) && b != nil {
+			if b, _ := s.content(s.digest); !s.backed && b != nil {
 				all = append(all, &wire.Abandon{View: n.core.view, Seq: s.seq, Digest: s.digest, Replica: n.id, Doubted: b.digests})
 			}
 		}

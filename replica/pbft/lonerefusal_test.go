@@ -10,7 +10,7 @@ import (
 func (c *cluster) refuses(id wire.ReplicaID, lacks wire.Digest) {
 	own := &wire.Refuse{Replica: id, Stuck: true, Lacks: lacks}
 	c.nodes[id].broadcast(own)
-	c.nodes[id].core.onRefuse(own, new(Effects))
+	c.nodes[id].core.pace.OnRefuse(own)
 	c.nodes[id].cut()
 	c.pass(5 * millisecond)
 }

@@ -8,6 +8,7 @@ import (
 
 	"bfsd/internal/test/tier"
 	"bfsd/replica/auth/authtest"
+	"bfsd/replica/pbft/internal/pacemaker"
 	"bfsd/replica/wire"
 )
 
@@ -42,7 +43,7 @@ func TestANewClusterStartedOneByOneIsReady(t *testing.T) {
 				pass(rng.Int64N(1500 * millisecond))
 			}
 			loss = 0
-			pass((strayPatience + 1) * 500 * millisecond)
+			pass((pacemaker.StrayPatience + 1) * 500 * millisecond)
 			for _, n := range c.nodes {
 				if i := n.core.Info(); !i.Active || i.Doubt || i.View != c.nodes[0].core.Info().View {
 					for _, n := range c.nodes {
@@ -97,7 +98,7 @@ func TestAPrimaryThatLeavesItsViewIsFollowed(t *testing.T) {
 	}
 }
 
-// The others follow a replica that is alone in the next view, even in an idle group: first after strayPatience, and
+// The others follow a replica that is alone in the next view, even in an idle group: first after pacemaker.StrayPatience, and
 // then after growing intervals, because it may be faulty. If it shows its VIEW-CHANGE to one other alone, the rest
 // follow that one.
 func TestAStrayIsFollowed(t *testing.T) {
@@ -111,7 +112,7 @@ func TestAStrayIsFollowed(t *testing.T) {
 			return []int64{0}
 		}
 		stray := c.nodes[3]
-		for visit, least := range []int64{strayPatience * 500 * millisecond, 10_000 * millisecond, 20_000 * millisecond} {
+		for visit, least := range []int64{pacemaker.StrayPatience * 500 * millisecond, 10_000 * millisecond, 20_000 * millisecond} {
 			view := stray.core.Info().View + 1
 			stray.leaveView(view)
 			began := c.now
@@ -159,7 +160,7 @@ func TestAReplicaInDoubtFollowsNoOther(t *testing.T) {
 		}
 		n.start()
 		c.nodes[who].leaveView(1)
-		c.pass((strayPatience + 2) * 500 * millisecond)
+		c.pass((pacemaker.StrayPatience + 2) * 500 * millisecond)
 		if i := n.core.Info(); !i.Doubt || !i.Active || i.View != 0 || asked > 0 {
 			t.Errorf("replica %d left: replica 3 sent %d VIEW-CHANGEs: %+v", who, asked, i)
 		}
@@ -188,8 +189,8 @@ func TestANewReplicaThatReturnsToViewZeroRunsItsTimer(t *testing.T) {
 	}
 	n.core.rejoin.answers[1] = nil // in larger groups further replicas answer
 	answer(1, true, true)
-	if i := n.core.Info(); i.View != 0 || !i.Active || n.core.timer.deadline == 0 {
-		t.Errorf("deadline %d: %+v", n.core.timer.deadline, i)
+	if i := n.core.Info(); i.View != 0 || !i.Active || n.deadline() == 0 {
+		t.Errorf("deadline %d: %+v", n.deadline(), i)
 	}
 }
 

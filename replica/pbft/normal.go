@@ -1,7 +1,6 @@
 package pbft
 
 import (
-	"cmp"
 	"slices"
 
 	"bfsd/replica/auth"
@@ -179,14 +178,14 @@ func (c *Core) tryAccept(s *slot, out *Effects) {
 	if !c.active || !s.proposed || s.accepted || !c.mayVote(s.seq) {
 		return
 	}
-	if s.backed == 0 && max(count(s.prepares, c.view, s.digest), count(s.commits, c.view, s.digest)) >= c.cfg.weak() {
-		s.backed = c.now
+	if !s.backed && max(count(s.prepares, c.view, s.digest), count(s.commits, c.view, s.digest)) >= c.cfg.weak() {
+		c.back(s)
 	}
 	b, known := s.content(s.digest)
 	if !known || b != nil && !c.fill(b) {
 		return
 	}
-	if b != nil && (s.backed == 0 && c.overworks(s.seq, b) || !c.requestsAuthentic(s, b, out)) {
+	if b != nil && (!s.backed && c.overworks(s.seq, b) || !c.requestsAuthentic(s, b, out)) {
 		return
 	}
 	c.accept(s, b, out)
@@ -200,7 +199,7 @@ func (c *Core) tryAccept(s *slot, out *Effects) {
 // f+1 replicas vouch for it, by VOUCH or by having pre-prepared the batch (TOCS §4.3). This replica's own VOUCH is enough, because it
 // had one of these reasons.
 func (c *Core) requestsAuthentic(s *slot, b *batch, out *Effects) bool {
-	if s.backed != 0 {
+	if s.backed {
 		return true
 	}
 	for i, r := range b.requests {
@@ -223,17 +222,26 @@ func (c *Core) requestsAuthentic(s *slot, b *batch, out *Effects) bool {
 // accept pre-prepares a proposal. The record precedes the vote.
 func (c *Core) accept(s *slot, b *batch, out *Effects) {
 	s.accepted = true
-	s.backed = cmp.Or(s.backed, c.now)
+	if !s.backed {
+		c.back(s)
+	}
 	e := wire.PreparedEntry{Seq: s.seq, Digest: s.digest, View: c.view}
 	if s.enterQ(e) || b != nil && !b.logged { // otherwise votePlan recorded it with this replica's NEW-VIEW
 		c.persistBatch(recordAccepted, e, b, out)
 	}
 	c.cast(s.prepares, c.me, c.view, s.digest)
-	if s.unsure != nil && c.now-s.since > c.tolerance() {
-		m := &wire.Refuse{View: c.view, Replica: c.me, Clients: []wire.ClientID{s.unsure.Client}}
-		out.add(Broadcast{Msg: m})
-		c.onRefuse(m, out)
+	if s.unsure == nil {
+		return
 	}
+	if m := c.pace.Authenticated(s.facts(), s.unsure.Client); m != nil {
+		out.add(Broadcast{Msg: m})
+	}
+}
+
+// back notes that a correct replica has accepted a slot's proposal.
+func (c *Core) back(s *slot) {
+	s.backed = c.now != 0
+	c.pace.Backed(&s.timing)
 }
 
 func (c *Core) onPrepare(m *wire.Prepare, out *Effects) {
@@ -250,7 +258,7 @@ func (c *Core) onPrepare(m *wire.Prepare, out *Effects) {
 	if !c.cast(s.prepares, m.Replica, m.View, m.Digest) || m.View != c.view || !c.active {
 		return
 	}
-	c.noteReaction(m.Replica, s)
+	c.pace.Answered(m.Replica, s.facts())
 	if count(s.prepares, c.view, m.Digest) >= c.cfg.weak() {
 		c.order.newest = max(c.order.newest, m.Seq)
 		if !s.accepted && !s.executed && s.digest != m.Digest && m.Digest != wire.NullDigest { // null: a void ballot (legacy.go)
@@ -263,16 +271,6 @@ func (c *Core) onPrepare(m *wire.Prepare, out *Effects) {
 		c.flushCommits(out) // its sender needs them
 	}
 	c.tryExecute(out)
-}
-
-// voteTime is how long a correct primary's proposal may wait for votes when some have gone to another one. A faulty primary can spend votes of
-// correct backups in this way, and let the rest wait for those of faulty replicas. So a proposal that waits longer counts as late (judge).
-func (c *Core) voteTime(s *slot) int64 {
-	most := 2 * c.usualReaction(c.cfg.F-1)
-	if b, _ := s.content(s.digest); b != nil && slices.ContainsFunc(b.requests, func(r *wire.Request) bool { return r.Large(c.cfg.InlineBytes) }) {
-		most = max(most, c.slack()) // a backup may have to fetch it
-	}
-	return most
 }
 
 // checkPrepared looks for a prepared certificate: the PRE-PREPARE and 2f matching PREPAREs of different backups (TOCS §4.3), or f+1 COMMITs.
@@ -288,7 +286,9 @@ func (c *Core) checkPrepared(s *slot, out *Effects) {
 	c.cast(s.commits, c.me, c.view, s.digest)
 	c.sendCommit(s, out)
 	if slices.ContainsFunc(s.prepares, func(v vote) bool { return v.set && v.view == c.view && v.digest != s.digest }) {
-		s.backed = max(s.backed, c.now-c.voteTime(s))
+		b, _ := s.content(s.digest)
+		large := func(r *wire.Request) bool { return r.Large(c.cfg.InlineBytes) }
+		c.pace.Contested(&s.timing, b != nil && slices.ContainsFunc(b.requests, large))
 		c.flushCommits(out) // a replica that got another proposal needs them
 	}
 	c.checkCommitted(s, c.view, s.digest, out)
@@ -345,7 +345,8 @@ func (c *Core) followCommits(from wire.ReplicaID, s *slot, v wire.View, d wire.D
 		return
 	}
 	if !s.proposed || s.digest != d {
-		s.proposed, s.digest, s.accepted, s.backed, s.unsure, s.fetchAt, s.asks = true, d, false, 0, nil, 0, 0
+		s.proposed, s.digest, s.accepted, s.backed, s.unsure, s.fetchAt, s.asks = true, d, false, false, nil, 0, 0
+		s.timing.Dropped()
 		c.fetchMissing(from, out)
 	}
 	c.tryAccept(s, out)

@@ -168,9 +168,10 @@ func TestAPrimaryCannotLengthenTheTimeout(t *testing.T) {
 		if c.nodes[3].core.view > 0 {
 			break
 		}
-		shortest := c.nodes[1].core.timer.timeout
+		_, shortest := c.nodes[1].core.pace.Timer()
 		for _, n := range c.nodes[1:] {
-			shortest = min(shortest, n.core.timer.timeout)
+			_, own := n.core.pace.Timer()
+			shortest = min(shortest, own)
 		}
 		delay = max(delay, shortest*95/100)
 		if round%10 == 0 {
@@ -222,7 +223,7 @@ func TestABusyPrimaryStays(t *testing.T) {
 		for end := c.now + 100*millisecond; c.now < end; {
 			u.runUntil(c.now + 1)
 			for _, n := range c.nodes {
-				worst = max(worst, n.core.mostLost())
+				worst = max(worst, n.core.pace.MostLost())
 			}
 		}
 		t.Logf("%d slots: call %d of the first, at worst %d µs lost", slots, u.number[0], worst/microsecond)
@@ -288,33 +289,30 @@ func TestAClientCannotRemoveACorrectPrimary(t *testing.T) {
 func TestOnlySlowPrimariesInARowRaiseTheTolerance(t *testing.T) {
 	c := newCluster(t, 1, nil, alice)
 	core := c.nodes[1].core
-	usual := core.tolerance()
+	usual := core.pace.Tolerance()
 	for range 5 {
 		c.endSlowView(core)
-		if core.tolerance() != usual {
-			t.Fatalf("the tolerance has risen from %d to %d", usual, core.tolerance())
+		if core.pace.Tolerance() != usual {
+			t.Fatalf("the tolerance has risen from %d to %d", usual, core.pace.Tolerance())
 		}
 		c.now += 24 * 3600 * 1000 * millisecond
 		c.nodes[1].step(Tick{})
 	}
 	c.endSlowView(core)
 	c.endSlowView(core)
-	if core.tolerance() != 2*usual {
-		t.Errorf("after two slow primaries in a row the tolerance has risen from %d to %d", usual, core.tolerance())
+	if core.pace.Tolerance() != 2*usual {
+		t.Errorf("after two slow primaries in a row the tolerance has risen from %d to %d", usual, core.pace.Tolerance())
 	}
 }
 
 // endSlowView lets a replica leave its view on the word of all others.
 func (c *cluster) endSlowView(core *Core) {
-	core.now = c.now
+	core.now, core.active = c.now, true
 	var out Effects
-	for _, id := range c.all() {
-		if wire.ReplicaID(id) != core.me {
-			core.pace.blames[id] = blamed{view: core.view, at: c.now}
-		}
+	view := core.view
+	for id := range wire.ReplicaID(core.n) {
+		core.takeAdvice(core.pace.OnBlame(&wire.Blame{View: view, Replica: id}), &out)
 	}
-	core.active = true
-	core.blame(false, &out)
 }
 
 // A backup loses its link to the correct primary for a moment, and a faulty one sends its BLAME to that backup alone. The

@@ -7,6 +7,7 @@ import (
 
 	"bfsd/internal/test/tier"
 	"bfsd/replica/auth/authtest"
+	"bfsd/replica/pbft/internal/pacemaker"
 	"bfsd/replica/wire"
 )
 
@@ -215,7 +216,7 @@ func TestOnlyFreshBlamesOfABackupAndAnotherEndAView(t *testing.T) {
 		c.pass(20 * millisecond)
 	}
 	blame(3)
-	c.pass(2 * blameLasts * 100 * millisecond)
+	c.pass(2 * pacemaker.BlameLasts * 100 * millisecond)
 	blame(2)
 	blame(0)
 	for _, n := range c.nodes {

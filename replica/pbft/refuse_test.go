@@ -32,7 +32,7 @@ func (c *cluster) partial(client wire.ClientID, number uint64, convinced ...wire
 // cautious reports whether all correct replicas want a client's requests assured.
 func (c *cluster) cautious(client wire.ClientID) bool {
 	for _, n := range c.nodes {
-		if !n.byzantine && n.core.now >= n.core.clients.account(client).caution.until {
+		if own, _ := n.core.pace.Cautious(client); !n.byzantine && !own {
 			return false
 		}
 	}
@@ -245,7 +245,7 @@ func TestNoReplicaLeavesAloneForMissingBodies(t *testing.T) {
 		m := &wire.Refuse{Replica: from, Stuck: true, Lacks: wire.Digest{batch}}
 		for _, id := range to {
 			var out Effects
-			c.nodes[id].core.onRefuse(m, &out)
+			c.nodes[id].core.takeAdvice(c.nodes[id].core.pace.OnRefuse(m), &out)
 			for _, e := range out {
 				c.nodes[id].apply(e)
 			}
@@ -293,7 +293,7 @@ func TestARefusalShownToOneReplicaLeadsNobodyAway(t *testing.T) {
 		c.silence(3)
 		own := &wire.Refuse{Replica: stuck, Stuck: true, Lacks: wire.Digest{'X'}}
 		c.nodes[stuck].broadcast(own)
-		c.nodes[stuck].core.onRefuse(own, new(Effects))
+		c.nodes[stuck].core.pace.OnRefuse(own)
 		c.nodes[stuck].cut()
 		c.says(3, &wire.Refuse{Replica: 3, Stuck: true}, 2)
 		c.pass(50 * millisecond)

@@ -209,7 +209,7 @@ func (c *Core) startAsNew(out *Effects) {
 	if r.owing { // perhaps from before a restart
 		c.leaveView(0, out)
 		c.active, c.vc.proposed = true, 0
-		c.restartTimer(c.now)
+		c.pace.ViewResumed()
 	}
 	if changed {
 		c.persistView(out)

@@ -33,7 +33,7 @@ func TestAPrimaryTakesTheRequestThatTheBackupsHave(t *testing.T) {
 	c, u := besideAFaultyClient(t)
 	u.calls(20)
 	for _, n := range c.nodes {
-		n.core.clients.account(bob).caution.begin(n.core.now, n.core.cfg.ViewChangeTimeout)
+		n.core.pace.Caution(bob)
 	}
 	c.request(c.partial(bob, 1, 0), 0)
 	u.call()

@@ -23,9 +23,9 @@ func (c *Core) onReceived(v auth.Verified, out *Effects) {
 	case *wire.Commit:
 		c.onCommit(m.Replica, m.View, m.Seq, m.Digest, out)
 	case *wire.Blame:
-		c.onBlame(m, out)
+		c.takeAdvice(c.pace.OnBlame(m), out)
 	case *wire.Refuse:
-		c.onRefuse(m, out)
+		c.takeAdvice(c.pace.OnRefuse(m), out)
 	case *wire.Abandon:
 		c.onAbandon(m, out)
 	case *wire.RequestAck:
@@ -100,7 +100,7 @@ func (c *Core) orderRequest(cs *clientSlot, r *wire.Request, direct bool, out *E
 	} else if admitted && (!direct || r.Large(c.cfg.InlineBytes)) {
 		c.acknowledge(r, out)
 	}
-	// The client retransmits, takes this replica for the primary, or wants a witness of the primary's speed (pace.go).
+	// The client retransmits, takes this replica for the primary, or wants a witness of the primary's speed (pacemaker/pace.go).
 	// Large requests go to all replicas the first time.
 	if direct && admitted && (again || r.Full() || !r.Large(c.cfg.InlineBytes) && !c.isPrimary()) {
 		c.vouch(cs, vouch{r.Number, r.Digest()}, out)
@@ -115,8 +115,8 @@ func (c *Core) orderRequest(cs *clientSlot, r *wire.Request, direct bool, out *E
 // not to others, or make the primary drop the request for which the backups' timers run.
 func (c *Core) reservedFor(cs *clientSlot) (v vouch, reserved bool) {
 	free := max(cs.last, cs.proposed)
-	if cs.waiting.number > free {
-		return cs.waiting, true
+	if v = c.awaited(cs); v.number > free {
+		return v, true
 	}
 	v = cs.vouches[c.me]
 	return v, v.number > free && c.now-cs.vouched < c.cfg.ViewChangeTimeout/2
@@ -155,7 +155,7 @@ func (c *Core) onVouch(m *wire.Vouch, out *Effects) {
 	if m.Number == cs.last {
 		c.flushCommits(out) // executed, and waiting for COMMITs alone
 	}
-	c.startWaiting(cs)
+	c.pace.Vouched(&cs.wait)
 	c.support(cs, m.Replica, repeated, out)
 	c.propose(out)
 }

@@ -257,7 +257,7 @@ func (c *Core) resume(out *Effects) {
 	case c.mayHaveProposed(), c.outgrown:
 		c.startViewChange(c.view+1, ReasonRestarted, out)
 	default:
-		c.restartTimer(c.now)
+		c.pace.ViewResumed()
 	}
 	c.sendStatus(out)
 	for s := range c.window.above(0) {

@@ -71,7 +71,7 @@ func TestBackupsWaitForAllCopiesOfARequest(t *testing.T) {
 		c.request(again, 1, 3)
 		c.spend(20 * millisecond)
 		for _, id := range []int{1, 2, 3} {
-			if len(c.nodes[id].core.timer.waiting) == 0 {
+			if len(c.nodes[id].core.pace.Waiting()) == 0 {
 				t.Errorf("first copy to %v: replica %d does not know that a quorum waits", first, id)
 			}
 		}
@@ -89,7 +89,7 @@ func TestARequestWithoutRoomIsNotFetchedAgainAtOnce(t *testing.T) {
 		}
 		return []int64{100 * microsecond}
 	}
-	c.nodes[0].core.clients.account(bob).caution.begin(c.now, c.cfg.ViewChangeTimeout)
+	c.nodes[0].core.pace.Caution(bob)
 	r := c.keys.Request(bob, 0, 1, wire.FlagFullReply, 0, []byte("for the primary"))
 	for _, id := range []int{1, 2, 3} {
 		r.Auth[id][0] ^= 1

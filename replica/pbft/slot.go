@@ -4,12 +4,14 @@ import (
 	"math"
 	"slices"
 
+	"bfsd/replica/pbft/internal/pacemaker"
 	"bfsd/replica/wire"
 )
 
 // slot is the state of one sequence number in the window.
 type slot struct {
-	seq wire.Seq
+	seq    wire.Seq
+	timing pacemaker.Timing
 
 	// The proposal of the core's view, from a PRE-PREPARE or a NEW-VIEW.
 	proposed bool
@@ -19,7 +21,7 @@ type slot struct {
 	fetchAt  int64 // when to fetch its missing parts; 0: at once
 	asks     int   // how often they were fetched
 	asked    wire.ReplicaID
-	backed   int64         // when this replica accepted it or learned that f+1 have, which proves its requests authentic; 0: neither
+	backed   bool          // this replica or f+1 others have accepted it, which proves its requests authentic
 	unsure   *wire.Request // the first one in it that this replica could not authenticate at first
 	accepted bool          // all bodies present and authentic, durably recorded, PREPARE sent
 	prepared bool          // prepared certificate of this view, durably recorded, COMMIT sent
@@ -33,8 +35,6 @@ type slot struct {
 
 	// Execution.
 	executed   bool
-	ran        int64 // when it executed
-	roomy      bool  // another small request would have fitted in
 	executedAs wire.Digest
 	undo       []undoClient
 
@@ -90,7 +90,8 @@ func count(votes []vote, v wire.View, d wire.Digest) int {
 
 // leaveView drops the proposal; votes stay, because they carry their view.
 func (s *slot) leaveView() {
-	s.proposed, s.planned, s.accepted, s.prepared, s.backed, s.unsure = false, false, false, false, 0, nil
+	s.proposed, s.planned, s.accepted, s.prepared, s.backed, s.unsure = false, false, false, false, false, nil
+	s.timing.Dropped()
 	s.digest, s.wanted = wire.NullDigest, wire.NullDigest
 	s.trim()
 }

@@ -17,12 +17,3 @@ func (c *Core) greet(m *wire.QueryStable, out *Effects) {
 		c.send(m.Replica, c.queryStable(), out)
 	}
 }
-
-// yieldWithoutState leaves the view if requests wait only because its primary is still fetching its
-// first state. The others follow at once. Most fetches end before the batch window is full.
-func (c *Core) yieldWithoutState(out *Effects) {
-	lacking := c.cfg.Start.Seq > 0 && c.fetch.wanted && c.exec.last == c.cfg.Start.Seq
-	if lacking && !c.rejoin.doubt && len(c.order.queue) > 0 && c.inFlight() >= c.cfg.BatchWindow {
-		c.startViewChange(c.view+1, ReasonRejoining, out)
-	}
-}

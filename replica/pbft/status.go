@@ -109,7 +109,7 @@ func (c *Core) tickStatus(out *Effects) {
 
 // lacking reports whether this replica waits for anything from its peers.
 func (c *Core) lacking() bool {
-	return !c.active || c.fetch.active || c.rejoin.doubt || c.exec.committed < c.order.newest || !c.isComplete() || len(c.timer.waiting) > 0 ||
+	return !c.active || c.fetch.active || c.rejoin.doubt || c.exec.committed < c.order.newest || !c.isComplete() || len(c.pace.Waiting()) > 0 ||
 		len(c.ckpt.mine) > 0 && c.ckpt.mine[0].sent || // not stable yet
 		c.peers(func(p peerStatus) bool { return p.executed > c.exec.committed || p.view > c.view }) > 0
 }
@@ -289,3 +289,10 @@ func (c *Core) onDecided(m *wire.Decided, out *Effects) {
 		c.fetchMissing(m.Replica, out)
 	}
 }
+
+// hasBit and setBit address a STATUS bitmap: bit i stands for sequence number low+1+i.
+func hasBit(bits []byte, i wire.Seq) bool {
+	return i/8 < wire.Seq(len(bits)) && bits[i/8]&(1<<(i%8)) != 0
+}
+
+func setBit(bits []byte, i wire.Seq) { bits[i/8] |= 1 << (i % 8) }

@@ -2,7 +2,7 @@ package pbft
 
 import "bfsd/replica/wire"
 
-// An epoch ends at the first multiple of K whose state has the order for a later one (PROTOCOL.md,
+// An epoch ends at the first multiple of K whose state has the order for a later one (epoch/README.md,
 // "The stop"). Only the service knows that, and it runs behind the core while a Step collects
 // effects. So the core asks when a Step begins, and waits at each multiple of K until it has asked.
 

@@ -9,7 +9,7 @@ import (
 	"bfsd/replica/wire"
 )
 
-// Replicas ask for the next view now and then, without need, and the others follow (stray.go): a primary at once, as in
+// Replicas ask for the next view now and then, without need, and the others follow (pacemaker/stray.go): a primary at once, as in
 // a rolling restart, or replica 3 after a while. In between the group is idle, or works without retransmissions. The
 // crash of a primary must then cost no more time than in view 0. That holds, too, if replica 0 begins none of its views.
 func TestTheTimeoutFallsBack(t *testing.T) {
@@ -108,7 +108,7 @@ func TestCheckpointsShowAReplicaThatItLags(t *testing.T) {
 		c.request(c.keys.Request(alice, 0, number, 0, 0, []byte("x")), 0)
 		c.awaitResult(number)
 	}
-	if c.until(1000*millisecond, func() bool { return c.nodes[3].core.lagIsLocal() }); !c.nodes[3].core.lagIsLocal() {
+	if c.until(1000*millisecond, func() bool { return c.nodes[3].core.pace.Lags() }); !c.nodes[3].core.pace.Lags() {
 		t.Error("the replica does not notice that it lags")
 	}
 }

@@ -97,7 +97,7 @@ func (c *Core) onStateFetched(ev StateFetched, out *Effects) {
 	}
 	c.checkRejoined(out)
 	c.repeatReads(out)
-	c.progressed()
+	c.pace.Progressed()
 	c.tryExecute(out)
 	c.checkStable(out)
 }

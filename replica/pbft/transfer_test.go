@@ -88,14 +88,15 @@ func TestTheTimeOfAStateTransferIsNotThePrimarys(t *testing.T) {
 	core, timeout := c.nodes[1].core, c.cfg.ViewChangeTimeout
 	c.request(c.keys.Request(alice, 0, 1, wire.FlagFullReply, 0, []byte("a call")), c.all()...)
 	c.pass(timeout / 10)
-	deadline := core.timer.deadline
+	deadline, _ := core.pace.Timer()
 	if deadline == 0 {
 		t.Fatal("no timer runs for the request")
 	}
 	core.fetch.active = true
 	c.pass(timeout / 2)
 	core.fetch.active = false
-	if later := core.timer.deadline - deadline; later < timeout*4/10 || later > timeout*6/10 {
+	moved, _ := core.pace.Timer()
+	if later := moved - deadline; later < timeout*4/10 || later > timeout*6/10 {
 		t.Errorf("after a transfer of %d ms the primary has %d ms more", timeout/2/millisecond, later/millisecond)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"bfsd/replica/pbft/internal/pacemaker"
 	"bfsd/replica/wire"
 )
 
@@ -15,7 +16,7 @@ type viewChangeState struct {
 	latest   *wire.NewView      // of the latest view known to have begun; nil: view 0 (evidence.go)
 	shared   []int64            // by replica: when this replica last sent that peer the NEW-VIEW in latest
 	proposed wire.View          // the last view for which this replica sent NEW-VIEW
-	strays   []stray            // by replica
+	due      bool               // 2f+1 replicas have asked for the view for which this one waits
 	owed     bool               // the VIEW-CHANGE for the current view is still to be sent
 }
 
@@ -25,7 +26,7 @@ func (c *Core) startViewChange(v wire.View, why Reason, out *Effects) {
 	if c.primary(c.view) == c.me {
 		c.handOver(c.primary(v), out)
 	}
-	c.endTurn(why)
+	c.pace.ViewFailed(pacemaker.Reason(why))
 	c.leaveView(v, out)
 	c.persistView(out)
 	out.add(Trace{Event: TraceViewChange, View: c.view, Replica: c.primary(v), Reason: why})
@@ -38,10 +39,9 @@ func (c *Core) leaveView(v wire.View, out *Effects) {
 	if v < c.view {
 		c.rejoin.retracted, c.rejoin.retractedAt = max(c.rejoin.retracted, c.view), c.window.high()
 	}
-	c.view, c.active = v, false
+	c.view, c.active, c.vc.due = v, false, false
 	c.vc.newView, c.rejoin.owing = nil, false
-	c.forgetPace()
-	c.timer.deadline = 0
+	c.pace.ViewLeft()
 	c.order.newest, c.order.next = c.exec.committed, c.window.low+1
 	c.order.queue = c.order.queue[:0]
 	for _, cs := range c.clients.all {
@@ -100,7 +100,7 @@ func (c *Core) onViewChange(m *wire.ViewChange, out *Effects) {
 		return
 	}
 	c.vc.received[m.Replica], c.vc.heard[m.Replica] = m, c.now
-	c.followStrays(out)
+	c.takeAdvice(c.pace.CheckStrays(), out)
 	c.joinViewChange(out)
 	c.considerNewView(out)
 }
@@ -124,10 +124,9 @@ func (c *Core) considerNewView(out *Effects) {
 	if c.active {
 		return
 	}
-	if c.timer.deadline == 0 && c.reachedView() >= c.cfg.quorum() {
-		c.forgetPace()
-		c.timer.turn = c.now
-		c.timer.deadline = c.turnEnds()
+	if !c.vc.due && c.reachedView() >= c.cfg.quorum() {
+		c.vc.due = true
+		c.pace.ViewDue()
 	}
 	vcs := c.viewChanges()
 	if len(vcs) < c.cfg.quorum() || c.primary(c.view) != c.me || c.vc.proposed >= c.view || c.rejoin.doubt {
@@ -147,12 +146,6 @@ func (c *Core) considerNewView(out *Effects) {
 	c.persistView(out)
 	c.votePlan(plan, out)
 	out.add(Broadcast{Msg: &wire.NewView{View: c.view, ViewChanges: vcs, Start: plan.start, Plan: plan.digests, Replica: c.me}})
-}
-
-// hasLeft reports whether a replica has asked for a later view than this one's.
-func (c *Core) hasLeft(id wire.ReplicaID) bool {
-	m := c.vc.received[id]
-	return m != nil && m.View > c.view
 }
 
 // reachedView counts the replicas that left all views below the current one.
@@ -241,9 +234,7 @@ func (c *Core) onNewView(m *wire.NewView, out *Effects) {
 	case !c.valid(m, out):
 		return
 	}
-	if c.timer.turn += c.slack(); m.View > c.view || c.timer.deadline == 0 || c.timer.turn > c.now {
-		c.timer.turn = c.now // otherwise the NEW-VIEW came late, which takes from the primary's time
-	}
+	c.pace.ViewAnnounced(m.View)
 	c.leaveView(m.View, out)
 	c.advanceToStart(m.Start, m.ViewChanges, out)
 	c.active, c.vc.newView, c.vc.latest = true, m, m
@@ -251,7 +242,6 @@ func (c *Core) onNewView(m *wire.NewView, out *Effects) {
 		c.vc.proposed = m.View
 	}
 	c.persistView(out)
-	c.refuse.at, c.timer.stalledSince = 0, c.now
 	c.trace(TraceNewView, m.Start.Seq, m.Start.Root, m.Replica, out)
 	c.setPlan(m, 0)
 	for i := range m.Plan {
@@ -261,7 +251,7 @@ func (c *Core) onNewView(m *wire.NewView, out *Effects) {
 	}
 	c.exec.readFloor = min(c.exec.readFloor, max(c.exec.committed, c.exec.shown, m.Start.Seq+wire.Seq(len(m.Plan))))
 	c.requeue(out)
-	c.timer.deadline = c.turnEnds()
+	c.pace.ViewBegun()
 	c.fetchMissing(m.Replica, out)
 	c.tryExecute(out)
 }
@@ -286,7 +276,8 @@ func (c *Core) setPlan(m *wire.NewView, above wire.Seq) {
 		s := c.window.slot(seq)
 		c.setProposal(s, d)
 		s.liftSizeLimit(d)
-		s.planned, s.backed, s.fetchAt = true, c.now, c.now // f+1 replicas have accepted it (A2); no peer sends the content unasked
+		s.planned, s.fetchAt = true, c.now // no peer sends the content unasked
+		c.back(s)                          // f+1 replicas have accepted it (A2)
 		c.cast(s.prepares, m.Replica, m.View, d)
 	}
 	end := m.Start.Seq + wire.Seq(len(m.Plan))

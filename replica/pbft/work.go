@@ -44,14 +44,6 @@ func (c *Core) overworks(seq wire.Seq, b *batch) bool {
 	return seq%c.stride(work) != 0 || len(b.requests) > 1 && work > c.cfg.BatchBytes
 }
 
-// workTime is how long so much work may take.
-func (c *Core) workTime(work int) int64 {
-	if work == 0 {
-		return 0 // the usual case, and slack allocates
-	}
-	return c.slack() * int64(work) / int64(c.fullBatch())
-}
-
 // bulky reports whether a request may not fit into a batch that has room for a small one.
 func (c *Core) bulky(r *wire.Request) bool {
 	work := c.work(r)

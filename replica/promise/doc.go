@@ -1,6 +1,6 @@
 // Package promise lets clients answer reads from copies without becoming inconsistent. Replicas
 // promise such a client that nobody learns of another client's change before the client has stopped
-// using its copy. PROTOCOL.md, "Clients that follow", has the rules and their proof.
+// using its copy. README.md has the rules and their proof.
 //
 // A Giver makes a replica's promises, a Holder counts a client's, and a Ledger decides what a
 // client may put into its copy and answer from it. All three are deterministic: callers pass the

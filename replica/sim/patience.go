@@ -13,7 +13,7 @@ const (
 	serviceRetries = 5
 	lateRetries    = 17
 	// recoveryTimeouts bounds the whole group's recovery: a replica that left a view alone is followed at growing
-	// intervals (pbft/stray.go).
+	// intervals (pacemaker/stray.go).
 	recoveryTimeouts = 2000
 	// churnTimeouts bounds an operation after many successive view changes, which have doubled the timeouts.
 	churnTimeouts = 1000

@@ -18,7 +18,7 @@ var deterministic = map[string][]string{
 	"bfsd/internal/msgpack": impure,
 	"bfsd/internal/tree":    impure,
 	"bfsd/replica/peers":    impure,
-	"bfsd/replica/pbft":     append([]string{"sync", "sync/atomic", "unsafe"}, impure...),
+	"bfsd/replica/pbft/...": append([]string{"sync", "sync/atomic", "unsafe"}, impure...),
 }
 
 var impure = []string{

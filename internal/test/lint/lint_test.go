@@ -61,8 +61,10 @@ func TestTheDeterministicPackagesAreDeterministic(t *testing.T) {
 	seen := map[string]bool{}
 	for _, pkg := range load(t, mode, slices.Sorted(maps.Keys(deterministic))...) {
 		pattern := pkg.PkgPath
-		if under(pattern, "bfsd/fsstate") {
-			pattern = "bfsd/fsstate/..."
+		for tree := range deterministic {
+			if root, ok := strings.CutSuffix(tree, "/..."); ok && under(pkg.PkgPath, root) {
+				pattern = tree
+			}
 		}
 		seen[pattern] = true
 		for _, v := range checkDeterminism(pkg.Fset, pkg.Syntax, pkg.TypesInfo, deterministic[pattern]) {
@@ -99,7 +101,7 @@ func clean(s []int) { for range s {} }
 	if _, err := conf.Check("p", fset, []*ast.File{file}, info); err != nil {
 		t.Fatal(err)
 	}
-	got := strings.Join(checkDeterminism(fset, []*ast.File{file}, info, deterministic["bfsd/replica/pbft"]), "\n")
+	got := strings.Join(checkDeterminism(fset, []*ast.File{file}, info, deterministic["bfsd/replica/pbft/..."]), "\n")
 	for _, want := range []string{
 		"imports time", "uses a channel", "ranges over a map", "iterates a map with maps.Keys", "starts a goroutine", "selects",
 	} {

@@ -1,0 +1,115 @@
+package pbft
+
+import (
+	"bfsd/replica/pbft/internal/pacemaker"
+	"bfsd/replica/wire"
+)
+
+// facts implements pacemaker.Core, which documents the exported methods. No method changes the core.
+type facts struct{ *Core }
+
+func (c facts) Progress() pacemaker.Progress {
+	return pacemaker.Progress{
+		Now: c.now, View: c.view, Primary: c.primary(c.view), Active: c.active, Due: c.active || c.vc.due,
+		Doubt: c.rejoin.doubt, Fetching: c.fetch.active, Old: c.old,
+		Committed: c.exec.committed, Proposed: c.order.newest, Low: c.window.low, High: c.window.high(),
+	}
+}
+
+func (c facts) Peer(id wire.ReplicaID) pacemaker.Peer {
+	p := pacemaker.Peer{Heard: c.status.contact[id], Executed: c.status.heard[id].executed}
+	if m := c.vc.received[id]; m != nil {
+		g := &c.rejoin.rejoiners[id]
+		rejoins := g.nonce != 0 && !g.readmitted && g.until != 0
+		p.Wants, p.Rejoined = m.View, rejoins && m.Stable >= g.until
+	}
+	return p
+}
+
+func (c facts) Batch(seq wire.Seq) (pacemaker.Batch, bool) {
+	if s := c.window.find(seq); s != nil {
+		return s.facts(), true
+	}
+	return pacemaker.Batch{}, false
+}
+
+func (s *slot) facts() pacemaker.Batch {
+	return pacemaker.Batch{Proposed: s.proposed, Planned: s.planned, Since: s.since, Timing: s.timing}
+}
+
+func (c facts) Unaccepted() (list []pacemaker.Proposal) {
+	for s := range c.incomplete() {
+		supported := s.accepted || s.decided || s.backed
+		if !s.proposed || supported || !c.mayVote(s.seq) {
+			continue
+		}
+		b, _ := s.content(s.digest)
+		lacksBodies := b == nil || b.missing > 0
+		if lacksBodies && (!c.acksCome() || c.now-s.since < c.patience()) {
+			continue // they may be on their way, or the primary may be one that does not wait for them
+		}
+		open := pacemaker.Proposal{Digest: s.digest, Since: s.since}
+		for i := 0; b != nil && i < len(b.requests); i++ {
+			if r := b.requests[i]; r != nil && !b.authentic[i] {
+				open.Unauthentic = append(open.Unauthentic, r.Client)
+			}
+		}
+		list = append(list, open)
+	}
+	return list
+}
+
+func (c facts) Knows(id wire.ClientID) bool { return c.clients.get(id, 0) != nil }
+
+func (c facts) Final(r pacemaker.RequestID) bool {
+	return c.clients.get(r.Client, r.Slot).isFinal(r.Number, c.exec.committed)
+}
+
+func (c facts) Vouched(r pacemaker.RequestID) (next pacemaker.RequestID, same, found bool) {
+	cs := c.clients.get(r.Client, r.Slot)
+	number := cs.last
+	if number > 0 && !cs.isFinal(number, c.exec.committed) {
+		number-- // executed, but not committed
+	}
+	v, found := cs.quorumVouch(number, c.cfg.quorum())
+	same = cs.one(vouch{r.Number, r.Digest}) == cs.one(v)
+	r.Number, r.Digest = v.number, v.digest
+	return r, same, found
+}
+
+func (c facts) Request(id pacemaker.RequestID) pacemaker.Request {
+	cs, r := c.clients.get(id.Client, id.Slot), c.bodies.get(id.Digest)
+	v, vouched := cs.quorumVouch(id.Number-1, c.cfg.quorum())
+	missing := v.number > cs.last && c.bodies.get(v.digest) == nil
+	return pacemaker.Request{Forsaken: !vouched || missing, Small: r != nil && !c.bulky(r), Work: c.work(r)}
+}
+
+// witnessed reports whether this backup can tell how long the primary took for a request. It must
+// have vouched for it. The body of a large one may have reached the primary last.
+func (c facts) witnessed(cs *clientSlot, r *wire.Request, s *slot) bool {
+	return cs.vouches[c.me].number == r.Number && !c.bulky(r) && c.fresh(s) && !c.isPrimary()
+}
+
+// fresh reports whether the current primary has proposed a batch, and not just inherited it.
+func (c facts) fresh(s *slot) bool { return c.active && s.proposed && !s.planned }
+
+// roomy reports whether a batch had room for another small request. The primary also counts
+// authenticators.
+func (c facts) roomy(b *batch, work int) bool {
+	size := c.cfg.InlineBytes + work
+	for _, r := range b.requests {
+		size += r.BodySize() + wire.MACSize*wire.MaxReplicas
+	}
+	return len(b.requests) < c.cfg.BatchRequests && size <= c.cfg.BatchBytes
+}
+
+// unable reports whether this replica cannot serve as the primary of its view. It holds only during
+// a Tick, because the core's own NEW-VIEW comes back before that.
+func (c facts) unable() bool {
+	if !c.active { // it may have sent a NEW-VIEW that it has forgotten
+		return c.vc.proposed >= c.view && !c.rejoin.owing
+	}
+	// Most fetches of an epoch's first state end before the batch window is full.
+	stateless := c.cfg.Start.Seq > 0 && c.fetch.wanted && c.exec.last == c.cfg.Start.Seq
+	return stateless && len(c.order.queue) > 0 && c.inFlight() >= c.cfg.BatchWindow
+}

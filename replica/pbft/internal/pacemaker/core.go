@@ -1,0 +1,106 @@
+package pacemaker
+
+import "bfsd/replica/wire"
+
+// Core is all that the pacemaker reads of the protocol. It returns values, and changes nothing.
+type Core interface {
+	Progress() Progress
+	Peer(id wire.ReplicaID) Peer
+	// Batch describes a number in the window, or shortly below it.
+	Batch(seq wire.Seq) (b Batch, known bool)
+	// Unaccepted lists the proposals for which this replica may vote, but which it cannot accept,
+	// except those whose bodies are on their way.
+	Unaccepted() []Proposal
+
+	// Knows reports whether the core has a client in its table.
+	Knows(id wire.ClientID) bool
+	// Final reports whether a request, or a later one in its slot, has executed and committed.
+	Final(r RequestID) bool
+	// Vouched finds a request in the slot of r that is not final, and for which a quorum vouches.
+	// same: it is r, or a retransmission of r.
+	Vouched(r RequestID) (next RequestID, same, found bool)
+	Request(r RequestID) Request
+}
+
+// Progress says where this replica stands.
+type Progress struct {
+	Now       int64
+	View      wire.View
+	Primary   wire.ReplicaID
+	Active    bool // the view has begun
+	Due       bool // it has begun or should: 2f+1 replicas have asked for it
+	Doubt     bool // this replica may have forgotten votes
+	Fetching  bool // a state transfer runs
+	Committed wire.Seq
+	Proposed  wire.Seq // the highest number that is known to be proposed in the view
+	Low, High wire.Seq
+	Old       uint64 // the set of replicas of release 0.2
+}
+
+// Peer is what a replica has last said.
+type Peer struct {
+	Heard    int64 // when any message came; 0: never
+	Executed wire.Seq
+	Wants    wire.View // by a VIEW-CHANGE; 0: none
+	Rejoined bool      // that message ends its rejoining, and the group has not yet followed it
+}
+
+// Batch describes a sequence number.
+type Batch struct {
+	Proposed bool
+	Planned  bool  // by a NEW-VIEW
+	Since    int64 // when the proposal came
+	Timing   Timing
+}
+
+// Proposal is a batch that this replica cannot accept.
+type Proposal struct {
+	Digest      wire.Digest
+	Since       int64
+	Unauthentic []wire.ClientID // the senders of the requests whose MACs fail here
+}
+
+// RequestID names a request. The number 0 names only a slot.
+type RequestID struct {
+	Client wire.ClientID
+	Slot   wire.Slot
+	Number uint64
+	Digest wire.Digest
+}
+
+// Request describes a request for which a quorum has vouched.
+type Request struct {
+	Forsaken bool // the quorum is gone, or the request is nowhere to be had
+	Small    bool // it is known to fit into every batch that has room
+	Work     int  // the bytes that it writes without carrying them
+}
+
+// Advice is one thing that the core should do, or nothing. The core may decline, so the pacemaker
+// counts a message of its own only when the core reports it, like those of others.
+type Advice struct {
+	Probe  bool         // write a record without meaning, to see how long the disk takes
+	Refuse *wire.Refuse // send this
+	Join   bool         // send a REFUSE of the view that names nothing
+	Blame  *wire.Blame  // send this
+
+	Leave   Reason // ask for the next view
+	Readmit uint64 // with Leave: the set of replicas that have rejoined there
+}
+
+// Reason is why a replica leaves a view.
+type Reason uint8
+
+// The reasons, which pbft.Reason explains. Joined and Restarted are never advised.
+const (
+	Stay Reason = iota
+	Timeout
+	Stalled
+	Joined
+	Rejoining
+	PrimaryLeft
+	Stray
+	Restarted
+	Slow
+	Lost
+	Refused
+)

@@ -1,0 +1,69 @@
+package pacemaker
+
+import (
+	"slices"
+
+	"bfsd/replica/wire"
+)
+
+// reactionsKept is how many answers of a replica count.
+const reactionsKept = 16
+
+// reactions are the latest times that a replica took to answer a proposal. They are the measure for
+// the primary, because a busy machine and a slow network delay both alike.
+type reactions struct {
+	took  [reactionsKept]int64
+	count int
+	usual int64 // the lower quartile of took
+}
+
+func (r *reactions) add(took int64) {
+	r.took[r.count%reactionsKept] = took
+	r.count++
+	sorted, known := r.took, min(r.count, reactionsKept)
+	slices.Sort(sorted[:known])
+	r.usual = sorted[known/4]
+}
+
+// Answered reports a replica's first PREPARE for a batch of this view. One that blames the primary
+// may be the last to get its proposals, and counts as fast.
+func (p *Pacemaker) Answered(from wire.ReplicaID, b Batch) {
+	at := p.core.Progress()
+	if b.Planned || from == at.Primary {
+		return
+	}
+	took := int64(0) // its answer overtook the proposal
+	if b.Proposed && !p.blames(at, from) {
+		took = at.Now - b.Since
+	}
+	p.peers[from].reactions.add(took)
+}
+
+// usualReaction is how long backups take to answer a proposal, without the slowest ones.
+func (p *Pacemaker) usualReaction(without int) int64 {
+	at, others := p.core.Progress(), make([]int64, 0, wire.MaxReplicas)
+	for id := range wire.ReplicaID(len(p.peers)) {
+		switch {
+		case id == p.cfg.ID || id == at.Primary:
+		case at.Active && p.hasLeft(id): // it answers no more, and counts like one that blames
+			others = append(others, 0)
+		default:
+			others = append(others, p.peers[id].reactions.usual)
+		}
+	}
+	slices.Sort(others)
+	return others[len(others)-1-without]
+}
+
+// voteTime is how long a quorum may take to answer a proposal. The slowest f backups do not count:
+// a faulty one could make the timeouts long, and then be a mute primary.
+func (p *Pacemaker) voteTime() int64 { return 3 * p.usualReaction(p.cfg.F) }
+
+// slack is how long a batch or a NEW-VIEW may take.
+func (p *Pacemaker) slack() int64 { return max(p.cfg.Timeout/slackShare, p.voteTime()) }
+
+// workTime is how long the service may take to write so many bytes.
+func (p *Pacemaker) workTime(work int) int64 { return p.slack() * int64(work) / int64(p.cfg.FullBatch) }
+
+// Overdue reports whether a batch that is backed should have prepared by now.
+func (p *Pacemaker) Overdue(t *Timing) bool { return p.now()-t.arrived > p.voteTime()+paceFloor }
