@@ -240,7 +240,7 @@ func (c *Core) accept(s *slot, b *batch, out *Effects) {
 
 // back notes that a correct replica has accepted a slot's proposal.
 func (c *Core) back(s *slot) {
-	s.backed = c.now != 0
+	s.backed = true
 	c.pace.Backed(&s.timing)
 }
 
