@@ -8,7 +8,7 @@ import (
 // takeAdvice does what the pacemaker advises if that is safe, so no proof depends on the pacemaker.
 // It may leave the view: its caller must not be in the middle of a vote.
 func (c *Core) takeAdvice(a pacemaker.Advice, out *Effects) {
-	switch {
+	switch a = c.pace.Distort(a); {
 	case a.Probe:
 		c.persist(c.window.high(), func() []byte { return executedRecord(0) }, out)
 	case a.Refuse != nil:

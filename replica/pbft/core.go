@@ -104,6 +104,8 @@ func (c *Core) Step(now int64, ev Event, out *Effects) {
 		c.onStateFetched(ev, out)
 	case StateUnavailable:
 		c.onStateUnavailable(ev, out)
+	case pacemaker.Dice:
+		c.pace.Mislead(ev)
 	default:
 		panic(fmt.Sprintf("pbft: unknown event %T", ev))
 	}

@@ -146,7 +146,7 @@ func (p *plan) calmDown() {
 	p.crashes, p.powerCuts, p.pauses, p.partitions = false, false, false, false
 	p.loss, p.twice, p.spike, p.late = 0, 0, 0, nil
 	p.forgetful, p.stayDown = nil, 0
-	p.goal, p.restarting = 0, false
+	p.goal, p.restarting, p.misled = 0, false, 0
 }
 
 // live runs the episodes.

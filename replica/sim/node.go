@@ -143,6 +143,9 @@ func (n *node) start() {
 		return
 	}
 	n.driver.Begin()
+	if n.w.plan.misled > 0 {
+		n.driver.Step(dice{Rand: n.rng, w: n.w})
+	}
 	n.tick(n.life)
 }
 

@@ -38,6 +38,7 @@ type plan struct {
 	blameless bool // nobody is faulty: no timer may end a view
 	crowd     bool // the faulty clients are hundreds
 	working   bool // some requests have work (pbft/work.go)
+	misled    int  // one in so many decisions of the pacemakers is random; 0: none
 	epochPlan
 
 	traitors  []wire.ReplicaID // Byzantine, until an episode moves the faults
@@ -101,6 +102,8 @@ func draw(rng *rand.Rand, o Options) plan {
 		p.drawBlameless(rng)
 	case p.secret>>30%40 == 0:
 		p.crowd, p.rogues, p.squeezing = true, 100+rng.IntN(200), false
+	case p.secret>>40%16 == 0:
+		p.mislead()
 	}
 	p.core.Clients = make([]wire.ClientID, p.clients+p.rogues)
 	for i := range p.core.Clients {
@@ -306,6 +309,7 @@ func (p *plan) String() string {
 		{"following", p.following},
 		{"linked", p.linked},
 		{"restarting", p.restarting},
+		{"random-advice", p.misled > 0},
 		{"work", p.working},
 		{"handover-cuts", p.cuts},
 		{"sleepers", p.sleepers},

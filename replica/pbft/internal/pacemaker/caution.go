@@ -31,7 +31,7 @@ type cautions struct {
 // Cautious reports whether a caution is in force for a client, and whether one is for all.
 func (p *Pacemaker) Cautious(id wire.ClientID) (own, all bool) {
 	now := p.now()
-	return now < p.client(id).caution.until, now < p.cautions.all.until
+	return p.answer(now < p.client(id).caution.until), p.answer(now < p.cautions.all.until)
 }
 
 // Caution begins the next caution for a client.
@@ -41,7 +41,7 @@ func (p *Pacemaker) Caution(id wire.ClientID) { p.client(id).caution.begin(p.now
 // that took long, it returns a REFUSE that names the client, and which can end no view.
 func (p *Pacemaker) Authenticated(b Batch, id wire.ClientID) *wire.Refuse {
 	at := p.core.Progress()
-	if at.Now-b.Since <= p.Tolerance() {
+	if p.answer(at.Now-b.Since <= p.Tolerance()) {
 		return nil
 	}
 	m := &wire.Refuse{View: at.View, Replica: p.cfg.ID, Clients: []wire.ClientID{id}}

@@ -22,6 +22,7 @@ type Config struct {
 type Pacemaker struct {
 	cfg  Config
 	core Core
+	dice Dice // nil outside the simulator
 
 	timer    timer
 	waiting  []*Wait // FIFO, without duplicates

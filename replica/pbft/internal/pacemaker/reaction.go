@@ -66,4 +66,6 @@ func (p *Pacemaker) slack() int64 { return max(p.cfg.Timeout/slackShare, p.voteT
 func (p *Pacemaker) workTime(work int) int64 { return p.slack() * int64(work) / int64(p.cfg.FullBatch) }
 
 // Overdue reports whether a batch that is backed should have prepared by now.
-func (p *Pacemaker) Overdue(t *Timing) bool { return p.now()-t.arrived > p.voteTime()+paceFloor }
+func (p *Pacemaker) Overdue(t *Timing) bool {
+	return p.answer(p.now()-t.arrived > p.voteTime()+paceFloor)
+}

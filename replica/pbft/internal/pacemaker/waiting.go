@@ -22,16 +22,27 @@ type Wait struct {
 func NewWait(c wire.ClientID, s wire.Slot) Wait { return Wait{request: RequestID{Client: c, Slot: s}} }
 
 // Waiting returns the queue, which the caller must not change.
-func (p *Pacemaker) Waiting() []*Wait { return p.waiting }
+func (p *Pacemaker) Waiting() []*Wait {
+	if p.errs() {
+		return nil
+	}
+	return p.waiting
+}
 
 // Awaited returns the last request of a slot for which a quorum has waited.
-func (p *Pacemaker) Awaited(w *Wait) RequestID { return w.request }
+func (p *Pacemaker) Awaited(w *Wait) RequestID {
+	r := w.request
+	if p.errs() {
+		r.Number += uint64(p.dice.IntN(3)) - 1
+	}
+	return r
+}
 
 // Remind reports, once for a request, that it has waited for half a timeout.
 func (p *Pacemaker) Remind(w *Wait) bool {
 	due := !w.reminded && p.now()-w.since >= p.cfg.Timeout/2
 	w.reminded = w.reminded || due
-	return due
+	return p.answer(due)
 }
 
 // Vouched reports a VOUCH for a slot. The slot keeps its place in the queue if later requests get a

@@ -1,0 +1,32 @@
+package sim
+
+import (
+	"testing"
+
+	"bfsd/internal/test/tier"
+)
+
+// BFSD_SIZE is the number of storms, and BFSD_SEED the first seed.
+func TestRandomAdviceIsSafe(t *testing.T) {
+	t.Parallel()
+	runs := tier.Size(t, tier.Pick(10, tier.Stretch(100, 20_000)))
+	var sum Stats
+	for seed, left := tier.Seed(t, 1), runs; left > 0; seed++ {
+		o := Options{Seed: seed, Scenario: KV()}
+		p := draw(stream(seed, streamPlan), o)
+		if len(p.episodes) > 0 || p.harmless {
+			continue
+		}
+		left--
+		p.drawLater(stream(seed, streamLater))
+		p.mislead()
+		stats, f := run(o, p)
+		if sum.Add(stats); f != nil {
+			t.Error(f)
+		}
+	}
+	if sum.NewViews < 15*int64(runs) {
+		t.Errorf("%d runs have only %d new views: the advice has no effect", runs, sum.NewViews)
+	}
+	t.Logf("%+v", sum)
+}
