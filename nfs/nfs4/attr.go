@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"bfsd/fsstate"
+	"bfsd/nfs/nfs4/internal/clients"
 	"bfsd/nfs/xdr"
 )
 
@@ -184,7 +185,7 @@ func (f *facts) value(e *xdr.Encoder, c *compound, a attribute) {
 		e.Uint64(binary.BigEndian.Uint64(c.s.cfg.Cluster[:]))
 		e.Uint64(0)
 	case attrLeaseTime:
-		e.Uint32(uint32(leaseTime.Seconds()))
+		e.Uint32(uint32(clients.LeaseTime.Seconds()))
 	case attrFH:
 		e.Opaque(f.fh)
 	case attrFileID, attrMountedOn:
@@ -254,9 +255,9 @@ func (v *minorVersion) decodeAttrs(d *xdr.Decoder) (a newAttrs) {
 		}
 		switch number {
 		case attrSize:
-			a.set.Size = ptr(values.Uint64())
+			a.set.Size = new(values.Uint64())
 		case attrMode:
-			if a.set.Mode = ptr(values.Uint32()); *a.set.Mode&^modeBits != 0 {
+			if a.set.Mode = new(values.Uint32()); *a.set.Mode&^modeBits != 0 {
 				a.result = errInval
 			}
 		case attrOwner:
@@ -279,8 +280,6 @@ func (v *minorVersion) decodeAttrs(d *xdr.Decoder) (a newAttrs) {
 	return a
 }
 
-func ptr[T any](v T) *T { return &v }
-
 // id decodes an owner or a group. This server has no list of users: it knows numbers, root and nobody, each with any domain.
 func (a *newAttrs) id(d *xdr.Decoder) *uint32 {
 	name, _, _ := strings.Cut(d.String(opaqueMax), "@")
@@ -294,7 +293,7 @@ func (a *newAttrs) id(d *xdr.Decoder) *uint32 {
 	if err != nil {
 		a.result = errBadOwner
 	}
-	return ptr(uint32(n))
+	return new(uint32(n))
 }
 
 func (a *newAttrs) time(d *xdr.Decoder) fsstate.SetTime {
@@ -362,10 +361,7 @@ func getAttr(c *compound, d *xdr.Decoder) action {
 		}
 		set := asked.and(&c.version.supported)
 		f, result := c.facts(set)
-		if result != ok {
-			return result, nil
-		}
-		return ok, func(e *xdr.Encoder) { f.encode(e, c, set) }
+		return result, func(e *xdr.Encoder) { f.encode(e, c, set) }
 	}
 }
 
@@ -375,32 +371,9 @@ func setAttr(c *compound, d *xdr.Decoder) action {
 	a := c.version.decodeAttrs(d)
 	ahead := *d
 	next := op(ahead.Uint32())
+	c.require(a.result)
 	return func() (status, body) {
-		if a.result != ok {
-			return a.result, nil
-		}
-		var under fence
-		if a.set.Size != nil {
-			var result status
-			under, result = c.mayUse(id, shareWrite)
-			if result == errOpenMode && a.fromOpening(next) {
-				var granted uint32
-				if granted, result = c.grants(fsstate.AccessModify); result == ok && granted == 0 {
-					result = errAccess
-				}
-			}
-			if result != ok {
-				return result, nil
-			}
-		}
-		run := invokeUnder[*fsstate.SetAttrResult]
-		if a.set.Size != nil {
-			run = writeUnder[*fsstate.SetAttrResult]
-		}
-		res, result := run(c, under, &fsstate.SetAttr{Object: c.current.handle, Set: a.set})
-		if a.set.Size != nil {
-			result = c.notRegular(result)
-		}
+		res, result := c.setAttrs(id, &a, next)
 		if (result == errPerm || result == errROFS) && c.marksRead(a.set, next) {
 			result = errAccess
 		}
@@ -410,6 +383,26 @@ func setAttr(c *compound, d *xdr.Decoder) action {
 		c.current.attr = res.Wcc.After
 		return ok, a.named.encode
 	}
+}
+
+// setAttrs sets attributes of the current object. A new size follows the rules of WRITE.
+func (c *compound) setAttrs(id clients.StateID, a *newAttrs, next op) (*fsstate.SetAttrResult, status) {
+	args := &fsstate.SetAttr{Object: c.current.handle, Set: a.set}
+	if a.set.Size == nil {
+		return invoke[*fsstate.SetAttrResult](c, args)
+	}
+	under, result := c.mayUse(id, shareWrite)
+	if result == errOpenMode && a.fromOpening(next) {
+		var granted uint32
+		if granted, result = c.grants(fsstate.AccessModify); result == ok && granted == 0 {
+			result = errAccess
+		}
+	}
+	if result != ok {
+		return nil, result
+	}
+	res, result := writeUnder[*fsstate.SetAttrResult](c, under, args)
+	return res, c.notRegular(result)
 }
 
 // compareAttrs compares the current object's attributes with given ones, for VERIFY and NVERIFY (RFC 8881 §18.31 and §18.15).

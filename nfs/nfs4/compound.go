@@ -1,47 +1,31 @@
 package nfs4
 
 import (
-	"context"
 	"time"
 
 	"bfsd/fsstate"
 	"bfsd/internal/fsop"
 	"bfsd/nfs/internal/opcall"
+	"bfsd/nfs/nfs4/internal/clients"
 	"bfsd/nfs/rpc"
 	"bfsd/nfs/xdr"
 )
-
-// opsMax is the most operations in a COMPOUND. Linux sends 8 at most.
-const opsMax = 63
 
 // compound is a COMPOUND being served.
 type compound struct {
 	request
 
 	s     *Server
-	ctx   context.Context
 	call  *rpc.Call
 	reply *xdr.Encoder
 	came  time.Time
-	drop  bool // send no reply: a change may or may not have been made, and the client repeats the call
-
-	unsure     bool // the replicas have not said whether their feature level has the minor version
-	opensAnew  bool // the operation in progress is an OPEN that reclaims nothing
-	unrecorded bool // the call relies on an open of which this front end has no record
+	state clients.Call
 
 	current, saved object
 
-	session              *session
-	slot                 *slot
-	slotNumber, sequence uint32
-	limit                int    // of the reply, in bytes
-	tooBig               status // if it would be longer
-	index                int    // of the operation in progress
-	tries                uint16 // of the same change: each is another one to the file system
-	repeated             bool   // the call may have been executed before
-	recovers             bool   // an earlier reply has told the client to recover its state, and it has not begun
-	keeps                bool   // a repetition gets the same reply: something may be different now, or the client wants it so
-	replay               []byte // the reply to the same call, which came before
+	index  int    // of the operation in progress
+	unsure bool   // the replicas have not said whether their feature level has the minor version
+	replay []byte // the reply to the same call, which came before
 }
 
 // object is what a file handle stands for: an object of the file system, or a directory that only leads to exports (pseudo.go).
@@ -49,17 +33,19 @@ type object struct {
 	handle  fsstate.Handle
 	pseudo  string // path of such a directory; "": it is none
 	set     bool
-	attr    *fsstate.Attr // as the last operation of this COMPOUND returned them; nil: unknown
-	stateID stateID       // "the current stateid" (RFC 8881 §16.2.3.1.2)
+	attr    *fsstate.Attr   // as the last operation of this COMPOUND returned them; nil: unknown
+	stateID clients.StateID // "the current stateid" (RFC 8881 §16.2.3.1.2)
 }
 
 // action runs an operation whose arguments are decoded. body encodes what follows the status in the reply; nil: nothing does.
+// An error ends the COMPOUND: the current object no longer matters, and only DENIED has its body.
 type (
 	action = func() (status, body)
 	body   = func(*xdr.Encoder)
 )
 
 type operation struct {
+	name string // the RFC's
 	// decode decodes the arguments, before any operation runs. Of the compound it may read the call
 	// and add to the intent. The action must not use d.
 	decode func(c *compound, d *xdr.Decoder) action
@@ -81,62 +67,62 @@ const (
 
 // operations is indexed by the numbers of the operations.
 var operations = [opLast + 1]operation{
-	opAccess:            {decode: access, needs: anyCurrent},
-	opClose:             {decode: closeFile, needs: file},
-	opCommit:            {decode: commit, needs: file},
-	opCreate:            {decode: create, needs: current},
-	opGetAttr:           {decode: getAttr, needs: anyCurrent},
-	opGetFH:             {decode: getFH, needs: anyCurrent},
-	opLink:              {decode: link, needs: both},
-	opLock:              {decode: lock, needs: file},
-	opLockT:             {decode: lockTest, needs: file},
-	opLockU:             {decode: lockUndo, needs: file},
-	opLookup:            {decode: lookup, needs: anyCurrent},
-	opLookupP:           {decode: lookupParent, needs: anyCurrent},
-	opNVerify:           {decode: nVerify, needs: anyCurrent},
-	opOpen:              {decode: open, needs: anyCurrent},
-	opOpenDowngrade:     {decode: openDowngrade, needs: file},
-	opPutFH:             {decode: putFH},
-	opPutPubFH:          {decode: putRootFH},
-	opPutRootFH:         {decode: putRootFH},
-	opRead:              {decode: read, needs: file},
-	opReadDir:           {decode: readDir, needs: anyCurrent},
-	opReadLink:          {decode: readLink, needs: anyCurrent},
-	opRemove:            {decode: remove, needs: current},
-	opRename:            {decode: rename, needs: both},
-	opRestoreFH:         {decode: restoreFH},
-	opSaveFH:            {decode: saveFH, needs: anyCurrent},
-	opSecInfo:           {decode: secInfo, needs: anyCurrent},
-	opSetAttr:           {decode: setAttr, needs: current},
-	opVerify:            {decode: verify, needs: anyCurrent},
-	opWrite:             {decode: write, needs: file},
-	opBackchannelCtl:    {decode: backchannelCtl},
-	opBindConnToSession: {decode: bindConnToSession, alone: true},
-	opExchangeID:        {decode: exchangeID, alone: true},
-	opCreateSession:     {decode: createSession, alone: true},
-	opDestroySession:    {decode: destroySession, alone: true},
-	opFreeStateID:       {decode: freeStateID},
-	opGetDirDelegation:  {decode: getDirDelegation, needs: anyCurrent},
-	opSecInfoNoName:     {decode: secInfoNoName, needs: anyCurrent},
-	opSequence:          {decode: sequence},
-	opSetSSV:            {decode: setSSV},
-	opTestStateID:       {decode: testStateID},
-	opDestroyClientID:   {decode: destroyClientID, alone: true},
-	opReclaimComplete:   {decode: reclaimComplete},
-	opAllocate:          {decode: allocate, needs: file},
-	opCopy:              {decode: copyRange, needs: file},
-	opDeallocate:        {decode: deallocate, needs: file},
-	opSeek:              {decode: seek, needs: file},
-	opGetXattr:          {decode: getXattr, needs: anyCurrent},
-	opSetXattr:          {decode: setXattr, needs: current},
-	opListXattrs:        {decode: listXattrs, needs: anyCurrent},
-	opRemoveXattr:       {decode: removeXattr, needs: current},
+	opAccess:            {name: "ACCESS", decode: access, needs: anyCurrent},
+	opClose:             {name: "CLOSE", decode: closeFile, needs: file},
+	opCommit:            {name: "COMMIT", decode: commit, needs: file},
+	opCreate:            {name: "CREATE", decode: create, needs: current},
+	opGetAttr:           {name: "GETATTR", decode: getAttr, needs: anyCurrent},
+	opGetFH:             {name: "GETFH", decode: getFH, needs: anyCurrent},
+	opLink:              {name: "LINK", decode: link, needs: both},
+	opLock:              {name: "LOCK", decode: lock, needs: file},
+	opLockT:             {name: "LOCKT", decode: lockTest, needs: file},
+	opLockU:             {name: "LOCKU", decode: lockUndo, needs: file},
+	opLookup:            {name: "LOOKUP", decode: lookup, needs: anyCurrent},
+	opLookupP:           {name: "LOOKUPP", decode: lookupParent, needs: anyCurrent},
+	opNVerify:           {name: "NVERIFY", decode: nVerify, needs: anyCurrent},
+	opOpen:              {name: "OPEN", decode: open, needs: anyCurrent},
+	opOpenDowngrade:     {name: "OPEN_DOWNGRADE", decode: openDowngrade, needs: file},
+	opPutFH:             {name: "PUTFH", decode: putFH},
+	opPutPubFH:          {name: "PUTPUBFH", decode: putRootFH},
+	opPutRootFH:         {name: "PUTROOTFH", decode: putRootFH},
+	opRead:              {name: "READ", decode: read, needs: file},
+	opReadDir:           {name: "READDIR", decode: readDir, needs: anyCurrent},
+	opReadLink:          {name: "READLINK", decode: readLink, needs: anyCurrent},
+	opRemove:            {name: "REMOVE", decode: remove, needs: current},
+	opRename:            {name: "RENAME", decode: rename, needs: both},
+	opRestoreFH:         {name: "RESTOREFH", decode: restoreFH},
+	opSaveFH:            {name: "SAVEFH", decode: saveFH, needs: anyCurrent},
+	opSecInfo:           {name: "SECINFO", decode: secInfo, needs: anyCurrent},
+	opSetAttr:           {name: "SETATTR", decode: setAttr, needs: current},
+	opVerify:            {name: "VERIFY", decode: verify, needs: anyCurrent},
+	opWrite:             {name: "WRITE", decode: write, needs: file},
+	opBackchannelCtl:    {name: "BACKCHANNEL_CTL", decode: backchannelCtl},
+	opBindConnToSession: {name: "BIND_CONN_TO_SESSION", decode: bindConnToSession, alone: true},
+	opExchangeID:        {name: "EXCHANGE_ID", decode: exchangeID, alone: true},
+	opCreateSession:     {name: "CREATE_SESSION", decode: createSession, alone: true},
+	opDestroySession:    {name: "DESTROY_SESSION", decode: destroySession, alone: true},
+	opFreeStateID:       {name: "FREE_STATEID", decode: freeStateID},
+	opGetDirDelegation:  {name: "GET_DIR_DELEGATION", decode: getDirDelegation, needs: anyCurrent},
+	opSecInfoNoName:     {name: "SECINFO_NO_NAME", decode: secInfoNoName, needs: anyCurrent},
+	opSequence:          {name: "SEQUENCE", decode: sequence},
+	opSetSSV:            {name: "SET_SSV", decode: setSSV},
+	opTestStateID:       {name: "TEST_STATEID", decode: testStateID},
+	opDestroyClientID:   {name: "DESTROY_CLIENTID", decode: destroyClientID, alone: true},
+	opReclaimComplete:   {name: "RECLAIM_COMPLETE", decode: reclaimComplete},
+	opAllocate:          {name: "ALLOCATE", decode: allocate, needs: file},
+	opCopy:              {name: "COPY", decode: copyRange, needs: file},
+	opDeallocate:        {name: "DEALLOCATE", decode: deallocate, needs: file},
+	opSeek:              {name: "SEEK", decode: seek, needs: file},
+	opGetXattr:          {name: "GETXATTR", decode: getXattr, needs: anyCurrent},
+	opSetXattr:          {name: "SETXATTR", decode: setXattr, needs: current},
+	opListXattrs:        {name: "LISTXATTRS", decode: listXattrs, needs: anyCurrent},
+	opRemoveXattr:       {name: "REMOVEXATTR", decode: removeXattr, needs: current},
 }
 
 // run runs one operation.
 func (c *compound) run(index int) (status, body) {
 	number, act := c.steps[index].number, c.steps[index].act
-	c.index, c.opensAnew = index, false
+	c.index, c.state.OpensAnew = index, false
 	if number < opFirst || number > c.version.lastOp {
 		return errOpIllegal, nil
 	}
@@ -144,9 +130,9 @@ func (c *compound) run(index int) (status, body) {
 	switch {
 	case index > 0 && number == opSequence:
 		return errSequencePos, nil
-	case c.session == nil && number != opSequence && !o.alone:
+	case !c.state.InSession() && number != opSequence && !o.alone:
 		return errOpNotInSession, nil
-	case c.session == nil && o.alone && c.ops > 1:
+	case !c.state.InSession() && o.alone && c.ops > 1:
 		return errNotOnlyOp, nil
 	case o.decode == nil:
 		return errNotSupp, nil
@@ -160,23 +146,31 @@ func (c *compound) run(index int) (status, body) {
 		return errIsDir, nil
 	case o.needs >= current && c.current.pseudo != "", o.needs == both && c.saved.pseudo != "":
 		return errROFS, nil // the directories that lead to exports contain nothing else, and do not change
+	case c.steps[index].invalid != ok:
+		return c.steps[index].invalid, nil
 	}
-	return act()
+	result, body := act()
+	namesHolder := result == errDenied && (number == opLock || number == opLockT)
+	if result != ok && !namesHolder {
+		return result, nil
+	}
+	return result, body
 }
 
 // invoke runs a file-system operation. The result is never nil.
 func invoke[R fsstate.Result](c *compound, args fsstate.Args) (R, status) {
-	return invokeUnder[R](c, fence{}, args)
-}
-
-// invokeUnder is invoke for a change that the file system refuses with EXPIRED if the owner has lost its locks on the file.
-func invokeUnder[R fsstate.Result](c *compound, f fence, args fsstate.Args) (R, status) {
-	res, result := c.execute(f, args)
+	res, result := c.state.Execute(args)
 	return res.(R), result
 }
 
-// executeOnce gives the backend one operation, as a part of this call.
-func (c *compound) executeOnce(f fence, args fsop.Args) (fsop.Result, status) {
+// writeUnder is invoke for a change of the current file's data, under a fence from mayUse.
+func writeUnder[R fsstate.Result](c *compound, f clients.Fence, args fsstate.Args) (R, status) {
+	res, result := c.state.Write(c.current.handle, f, args)
+	return res.(R), result
+}
+
+// ExecuteOnce gives the backend one operation, as a part of this call.
+func (c *compound) ExecuteOnce(f clients.Fence, args fsop.Args) (fsop.Result, status) {
 	failed := func(result status) (fsop.Result, status) { return fsop.NewResult(args.Kind(), fsop.EIO), result }
 	o := opcall.New(c.call, args)
 	o.XID = 0
@@ -184,31 +178,27 @@ func (c *compound) executeOnce(f fence, args fsop.Args) (fsop.Result, status) {
 	if !reads {
 		c.current.attr, c.saved.attr = nil, nil
 	}
-	if !reads && c.session != nil {
+	if !reads && c.state.InSession() {
 		if c.room(c.index+1) < changeReply {
-			return failed(c.tooBig)
+			return failed(c.state.TooBig)
 		}
-		c.keeps = true
-		o.Caller, o.XID = c.change()
-		if result := c.s.inForce(c.ctx, c.call, fsop.RulesFences); result == errDelay {
-			c.drop = true // another copy of the call may have been executed
+		c.state.Keeps = true
+		o.Caller, o.XID = c.state.Change(c.index)
+		if result := c.s.inForce(c.state.Ctx, c.call, fsop.RulesFences); result == errDelay {
+			c.state.Drop = true // another copy of the call may have been executed
 			return failed(result)
 		} else if result == ok {
-			o.Arrival = &fsstate.Arrival{Client: c.session.client.name, Fenced: f.set, Owner: f.key.owner}
+			o.Arrival = c.state.Arrival(f)
 		}
 	}
-	res, err := c.s.cfg.Invoke(c.ctx, c.call, c.came, &o)
+	res, err := c.s.cfg.Invoke(c.state.Ctx, c.call, c.came, &o)
 	if err != nil {
-		c.drop = c.drop || !reads || c.ctx.Err() != nil
+		c.state.Drop = c.state.Drop || !reads || c.state.Ctx.Err() != nil
 		return failed(errDelay)
 	}
-	if c.session != nil {
-		c.s.clients.mu.Lock()
-		c.session.client.clock.advance()
-		c.s.clients.mu.Unlock()
-	}
-	if res.Code() == fsstate.OK && c.session != nil && c.current.set && !c.session.client.served.Load() {
-		c.session.client.served.Store(c.current.pseudo == "" && args.Kind() <= fsstate.KindStatFS) // an operation on a file
+	onFile := c.current.set && c.current.pseudo == "" && args.Kind() <= fsstate.KindStatFS
+	if res.Code() == fsstate.OK && c.state.InSession() && onFile {
+		c.state.UsedExport()
 	}
 	return res, statusOf(res.Code())
 }

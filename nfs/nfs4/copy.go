@@ -2,6 +2,7 @@ package nfs4
 
 import (
 	"bfsd/internal/fsop"
+	"bfsd/nfs/nfs4/internal/clients"
 	"bfsd/nfs/xdr"
 )
 
@@ -35,10 +36,7 @@ func copyRange(c *compound, d *xdr.Decoder) action {
 		if result == errInval {
 			result = c.onSaved(func() status { return c.notRegular(errInval) })
 		}
-		if result != ok {
-			return result, nil
-		}
-		return ok, func(e *xdr.Encoder) {
+		return result, func(e *xdr.Encoder) {
 			e.Uint32(0) // stateids for a callback
 			e.Uint64(count)
 			e.Uint32(fileSync)
@@ -50,7 +48,7 @@ func copyRange(c *compound, d *xdr.Decoder) action {
 }
 
 // mayCopyFrom checks the source of a copy and its stateid.
-func (c *compound) mayCopyFrom(id stateID) status {
+func (c *compound) mayCopyFrom(id clients.StateID) status {
 	switch {
 	case !c.saved.set:
 		return errNoFileHandle
@@ -74,7 +72,7 @@ func (c *compound) onSaved(check func() status) status {
 
 // copyInSteps copies the beginning of a range. After some progress an error only shortens the
 // count, and the client meets it with its next call.
-func (c *compound) copyInSteps(to stateID, whole fsop.CopyRange) (done uint64, result status) {
+func (c *compound) copyInSteps(to clients.StateID, whole fsop.CopyRange) (done uint64, result status) {
 	for range copySteps {
 		step := whole
 		step.FromOffset += done

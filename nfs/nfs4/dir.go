@@ -37,7 +37,7 @@ func readDir(c *compound, d *xdr.Decoder) action {
 		set := asked.and(&c.version.supported)
 		room, short := int(most), errTooSmall
 		if left := c.room(c.index+1) - 8; left < room { // without the operation's number and status
-			room, short = left, c.tooBig
+			room, short = left, c.state.TooBig
 		}
 		if room -= listSize; room < 0 {
 			return short, nil
@@ -61,10 +61,7 @@ func readDir(c *compound, d *xdr.Decoder) action {
 		if result == errInval {
 			result = short
 		}
-		if result != ok {
-			return result, nil
-		}
-		return ok, func(e *xdr.Encoder) { c.encodeListing(e, res, set, fs) }
+		return result, func(e *xdr.Encoder) { c.encodeListing(e, res, set, fs) }
 	}
 }
 

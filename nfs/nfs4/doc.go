@@ -24,11 +24,9 @@
 // something are in the lock table as well, where they exclude each other whatever front end they
 // use. Permissions are checked at each READ and WRITE, as in version 3.
 //
-// The table alone decides whether a lock is lost: changes under a lock are fenced there (fence.go),
-// and this front end's memory of locks is a cache (holdings.go). A client that waits for a lock is
-// called back (waiters.go, callback.go).
-//
-// An open file outlives its last name (removed.go).
+// Package internal/clients owns the records of all this, and their mutex. There, changes under a
+// lock are fenced (fence.go), the memory of locks is a cache (holdings.go), a client that waits for
+// a lock is called back (waiters.go), and an open file outlives its last name (removed.go).
 //
 // Start with Server.Serve (server.go), then request.go, which decodes a call, and compound.go,
 // which has the table of operations.

@@ -28,10 +28,7 @@ func access(c *compound, d *xdr.Decoder) action {
 		if c.current.pseudo == "" {
 			granted, result = c.grants(mask)
 		}
-		if result != ok {
-			return result, nil
-		}
-		return ok, func(e *xdr.Encoder) {
+		return result, func(e *xdr.Encoder) {
 			e.Uint32(mask)
 			e.Uint32(granted)
 		}
@@ -51,7 +48,7 @@ func read(c *compound, d *xdr.Decoder) action {
 		}
 		room := c.room(c.index+1) - readReply
 		if room <= 0 {
-			return c.tooBig, nil
+			return c.state.TooBig, nil
 		}
 		count = min(count, uint32(room), fsstate.IOMax)
 		res, result := invoke[*fsstate.ReadResult](c, &fsstate.Read{Object: c.current.handle, Offset: offset, Count: count})

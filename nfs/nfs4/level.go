@@ -31,7 +31,7 @@ func (s *Server) inForce(ctx context.Context, call *rpc.Call, level fsop.Rules) 
 		if p.level < level {
 			break
 		}
-		switch res, result := ask[fsop.Result](ctx, s, call, p.query); {
+		switch res, result := s.ask(ctx, call, p.query); {
 		case result == ok:
 			s.level.CompareAndSwap(known, uint32(p.level))
 			return ok
@@ -44,12 +44,12 @@ func (s *Server) inForce(ctx context.Context, call *rpc.Call, level fsop.Rules) 
 
 // ask runs an operation of the front end's own, which may be repeated, with the rights of a call.
 // The result is never nil.
-func ask[R fsop.Result](ctx context.Context, s *Server, call *rpc.Call, args fsop.Args) (R, status) {
+func (s *Server) ask(ctx context.Context, call *rpc.Call, args fsop.Args) (fsop.Result, status) {
 	op := opcall.New(call, args)
 	op.XID = 0
 	res, err := s.cfg.Invoke(ctx, call, time.Now(), &op)
 	if err != nil {
-		return fsop.NewResult(args.Kind(), fsop.EIO).(R), errDelay
+		return fsop.NewResult(args.Kind(), fsop.EIO), errDelay
 	}
-	return res.(R), statusOf(res.Code())
+	return res, statusOf(res.Code())
 }

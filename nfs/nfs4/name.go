@@ -1,6 +1,7 @@
 package nfs4
 
 import (
+	"path"
 	"slices"
 	"strings"
 
@@ -13,6 +14,13 @@ import (
 type name string
 
 func decodeName(d *xdr.Decoder) name { return name(d.String(nameLimit)) }
+
+// decodeEntry is decodeName for an operation that checks the name before anything else.
+func (c *compound) decodeEntry(d *xdr.Decoder) name {
+	n := decodeName(d)
+	c.require(n.check())
+	return n
+}
 
 // check refuses names that no entry can have (RFC 8881 §18.13).
 func (n name) check() status {
@@ -113,26 +121,21 @@ func restoreFH(c *compound, _ *xdr.Decoder) action {
 
 // lookup is LOOKUP (RFC 8881 §18.13).
 func lookup(c *compound, d *xdr.Decoder) action {
-	n := decodeName(d)
-	return func() (status, body) {
-		if result := n.check(); result != ok {
-			return result, nil
-		}
-		if c.current.pseudo != "" {
-			return c.enter(join(c.current.pseudo, string(n))), nil
-		}
-		return c.lookUp(n.clipped()), nil
-	}
+	n := c.decodeEntry(d)
+	return func() (status, body) { return c.lookUp(n), nil }
 }
 
 // lookUp makes an entry of the current directory the current object.
-func (c *compound) lookUp(n string) status {
-	res, result := invoke[*fsstate.LookupResult](c, &fsstate.Lookup{Dir: c.current.handle, Name: n})
+func (c *compound) lookUp(n name) status {
+	if c.current.pseudo != "" {
+		return c.enter(path.Join(c.current.pseudo, string(n)))
+	}
+	res, result := invoke[*fsstate.LookupResult](c, &fsstate.Lookup{Dir: c.current.handle, Name: n.clipped()})
 	switch {
 	case result == errNotDir && res.Dir != nil && res.Dir.Type == fsstate.TypeSymlink:
 		return errSymlink
 	case result == errAccess:
-		return c.passThrough(n)
+		return c.passThrough(n.clipped())
 	case result != ok:
 		return result
 	}
@@ -160,7 +163,7 @@ func (c *compound) goUp() status {
 	if below.pseudo == "/" {
 		return errNoEnt
 	}
-	return c.enter(join(below.pseudo, ".."))
+	return c.enter(path.Join(below.pseudo, ".."))
 }
 
 // create is CREATE (RFC 8881 §18.4), for everything but regular files.
@@ -175,14 +178,9 @@ func create(c *compound, d *xdr.Decoder) action {
 		major, minor = d.Uint32(), d.Uint32()
 	default:
 	}
-	n, a := decodeName(d), c.version.decodeAttrs(d)
+	n, a := c.decodeEntry(d), c.version.decodeAttrs(d)
+	c.require(a.result)
 	return func() (status, body) {
-		if result := n.check(); result != ok {
-			return result, nil
-		}
-		if a.result != ok {
-			return a.result, nil
-		}
 		dir, entry := c.current.handle, n.clipped()
 		var args fsstate.Args
 		switch t := fsstate.FileType(min(kind, 255)); t {
@@ -196,11 +194,8 @@ func create(c *compound, d *xdr.Decoder) action {
 			return errBadType, nil
 		}
 		res, result := invoke[*fsstate.CreateResult](c, args)
-		if result != ok {
-			return result, nil
-		}
 		c.setTo(res.Object, res.Attr)
-		return ok, func(e *xdr.Encoder) {
+		return result, func(e *xdr.Encoder) {
 			encodeChange(e, &res.Dir)
 			a.named.encode(e)
 		}
@@ -209,18 +204,15 @@ func create(c *compound, d *xdr.Decoder) action {
 
 // remove is REMOVE (RFC 8881 §18.25), also of directories.
 func remove(c *compound, d *xdr.Decoder) action {
-	n := decodeName(d)
+	n := c.decodeEntry(d)
 	c.willRemove(n)
 	return func() (status, body) {
-		if result := n.check(); result != ok {
-			return result, nil
-		}
 		dir, entry := c.current.handle, n.clipped()
 		attempts := []fsstate.Args{&fsstate.Remove{Dir: dir, Name: entry}, &fsstate.Rmdir{Dir: dir, Name: entry}}
 		found, result := invoke[*fsstate.LookupResult](c, &fsstate.Lookup{Dir: dir, Name: entry})
 		// The entry may change its type meanwhile. If it is gone, a lost reply may be the reason: the file system then repeats the result,
 		// whichever of the two it was. So for a repeated call, the one that cannot remove the present entry comes first.
-		if (found.Attr != nil && found.Attr.Type == fsstate.TypeDirectory) != c.repeated {
+		if (found.Attr != nil && found.Attr.Type == fsstate.TypeDirectory) != c.state.Repeated {
 			slices.Reverse(attempts)
 		}
 		var res *fsstate.RemoveResult
@@ -230,22 +222,14 @@ func remove(c *compound, d *xdr.Decoder) action {
 			}
 			res, result = invoke[*fsstate.RemoveResult](c, attempts[i])
 		}
-		if result != ok {
-			return result, nil
-		}
-		return ok, func(e *xdr.Encoder) { encodeChange(e, &res.Dir) }
+		return result, func(e *xdr.Encoder) { encodeChange(e, &res.Dir) }
 	}
 }
 
 // rename is RENAME (RFC 8881 §18.26).
 func rename(c *compound, d *xdr.Decoder) action {
-	from, to := decodeName(d), decodeName(d)
+	from, to := c.decodeEntry(d), c.decodeEntry(d)
 	return func() (status, body) {
-		for _, n := range []name{from, to} {
-			if result := n.check(); result != ok {
-				return result, nil
-			}
-		}
 		res, result := invoke[*fsstate.RenameResult](c, &fsstate.Rename{
 			FromDir: c.saved.handle, FromName: from.clipped(), ToDir: c.current.handle, ToName: to.clipped(),
 		})
@@ -253,10 +237,7 @@ func rename(c *compound, d *xdr.Decoder) action {
 		if result == errIsDir || result == errNotDir && isDir(&res.From) && isDir(&res.To) {
 			result = errExist // a directory in place of something else, or the other way round
 		}
-		if result != ok {
-			return result, nil
-		}
-		return ok, func(e *xdr.Encoder) {
+		return result, func(e *xdr.Encoder) {
 			encodeChange(e, &res.From)
 			encodeChange(e, &res.To)
 		}
@@ -265,16 +246,10 @@ func rename(c *compound, d *xdr.Decoder) action {
 
 // link is LINK (RFC 8881 §18.9).
 func link(c *compound, d *xdr.Decoder) action {
-	n := decodeName(d)
+	n := c.decodeEntry(d)
 	return func() (status, body) {
-		if result := n.check(); result != ok {
-			return result, nil
-		}
 		res, result := invoke[*fsstate.LinkResult](c, &fsstate.Link{Object: c.saved.handle, Dir: c.current.handle, Name: n.clipped()})
-		if result != ok {
-			return result, nil
-		}
-		return ok, func(e *xdr.Encoder) { encodeChange(e, &res.Dir) }
+		return result, func(e *xdr.Encoder) { encodeChange(e, &res.Dir) }
 	}
 }
 
@@ -288,27 +263,14 @@ func readLink(c *compound, _ *xdr.Decoder) action {
 		if result == errInval {
 			result = errWrongType
 		}
-		if result != ok {
-			return result, nil
-		}
-		return ok, func(e *xdr.Encoder) { e.String(res.Target) }
+		return result, func(e *xdr.Encoder) { e.String(res.Target) }
 	}
 }
 
 // secInfo is SECINFO (RFC 8881 §18.29).
 func secInfo(c *compound, d *xdr.Decoder) action {
-	n := decodeName(d)
-	return func() (status, body) {
-		result := n.check()
-		switch {
-		case result != ok:
-		case c.current.pseudo != "":
-			result = c.enter(join(c.current.pseudo, string(n)))
-		default:
-			result = c.lookUp(n.clipped())
-		}
-		return c.flavors(result)
-	}
+	n := c.decodeEntry(d)
+	return func() (status, body) { return c.flavors(c.lookUp(n)) }
 }
 
 // secInfoNoName is SECINFO_NO_NAME (RFC 8881 §18.45).
@@ -325,15 +287,11 @@ func secInfoNoName(c *compound, d *xdr.Decoder) action {
 
 // flavors lists how calls may be authenticated, if the object was found. The current file handle ends with that.
 func (c *compound) flavors(found status) (status, body) {
-	switch found {
-	case ok:
-	case errSymlink:
+	if found == errSymlink {
 		return errNotDir, nil
-	default:
-		return found, nil
 	}
 	c.current = object{}
-	return ok, func(e *xdr.Encoder) {
+	return found, func(e *xdr.Encoder) {
 		e.Uint32(1)
 		e.Uint32(uint32(rpc.AuthSys))
 	}

@@ -1,9 +1,8 @@
 package nfs4
 
 import (
-	"time"
-
 	"bfsd/fsstate"
+	"bfsd/nfs/nfs4/internal/clients"
 	"bfsd/nfs/xdr"
 )
 
@@ -24,17 +23,14 @@ const (
 
 // openArgs are the arguments of OPEN.
 type openArgs struct {
-	access, deny uint32
+	clients.OpenArgs
 	wants        uint32 // a delegation
-	owner        string
 	creates      bool
 	how          fsstate.CreateHow
 	attrs        newAttrs
 	verifier     uint64
-	verified     bool // an exclusive creation with attributes
 	unattributed bool // an exclusive creation that cannot have attributes, which is not for sessions that persist
 	byName       bool // in the current directory; otherwise the current file itself
-	reclaims     bool // what was open before what the client takes for a restart
 	name         name
 	delegated    status // refuses an open that depends on a delegation, which nobody has
 	looks        bool   // the client opens a name that it does not know, and asks in the same call what it may do with the file
@@ -49,10 +45,10 @@ func (a *openArgs) decode(d *xdr.Decoder, v *minorVersion) {
 		claimHandle, claimDelegatedHandle, claimDelegatedHandleBefore = 4, 5, 6
 	)
 	d.Uint32()
-	a.access, a.deny = d.Uint32(), d.Uint32()
-	a.access, a.wants = a.access&accessMask, a.access&wantMask
+	a.Access, a.Deny = d.Uint32(), d.Uint32()
+	a.Access, a.wants = a.Access&accessMask, a.Access&wantMask
 	d.Uint64()
-	a.owner = d.String(opaqueMax)
+	a.Owner = d.String(opaqueMax)
 	if a.creates = d.Enum(2) == 1; a.creates {
 		switch d.Enum(4) {
 		case unchecked:
@@ -64,7 +60,7 @@ func (a *openArgs) decode(d *xdr.Decoder, v *minorVersion) {
 		case exclusiveWithAttrs:
 			a.how, a.verifier = fsstate.Exclusive, d.Uint64()
 			if a.attrs = v.decodeAttrs(d); a.attrs.named != (bitmap{}) { // the file system keeps no verifier beside attributes
-				a.how, a.verified = fsstate.Guarded, true
+				a.how, a.Verifier = fsstate.Guarded, &a.verifier
 			}
 		}
 	}
@@ -72,7 +68,7 @@ func (a *openArgs) decode(d *xdr.Decoder, v *minorVersion) {
 	case claimNull:
 		a.byName, a.name = true, decodeName(d)
 	case claimPrevious:
-		a.reclaims = true
+		a.Reclaims = true
 		d.Uint32()
 	case claimHandle:
 	case claimDelegated:
@@ -105,7 +101,6 @@ func open(c *compound, d *xdr.Decoder) action {
 		if result := c.check(&a); result != ok {
 			return result, nil
 		}
-		c.opensAnew, c.unrecorded = !a.reclaims, a.reclaims
 		dir, exists, result := c.find(&a)
 		if result == ok && exists {
 			result = c.mayOpen(&a)
@@ -113,32 +108,15 @@ func open(c *compound, d *xdr.Decoder) action {
 		if result != ok {
 			return result, nil
 		}
-		end, result := c.turn()
-		if result != ok {
-			return result, nil
+		a.Truncates = exists && a.truncates()
+		opened, result := c.state.Open(c.current.handle, a.OpenArgs)
+		if c.current.stateID = opened.ID; a.Truncates {
+			c.current.attr, a.attrs.named = opened.Attr, bitmapOf(attrSize)
 		}
-		defer end()
-		if result = c.reserve(&a, exists && a.truncates()); result != ok {
-			return result, nil
-		}
-		cs := &c.s.clients
-		cs.mu.Lock()
-		defer cs.mu.Unlock()
-		id := cs.opens.open(c.session.client, a.owner, c.current.handle, a.access, a.deny)
-		if f := cs.opens.of(c.session.client, a.owner, c.current.handle.Ino); f != nil && a.verified {
-			f.verifier = &a.verifier
-		} else if f != nil && a.reclaims {
-			f.since = time.Time{}
-		}
-		c.current.stateID, c.keeps = id, true
-		flags := uint32(posixLocks)
-		if c.session.back.wanted {
-			flags |= notifiesLocks
-		}
-		return ok, func(e *xdr.Encoder) {
-			id.encode(e)
+		return result, func(e *xdr.Encoder) {
+			encodeStateID(e, opened.ID)
 			encodeChange(e, dir)
-			e.Uint32(flags)
+			e.Uint32(posixLocks | flagIf(opened.Notifies, notifiesLocks))
 			a.attrs.named.encode(e)
 			a.encodeDelegation(e)
 		}
@@ -174,17 +152,14 @@ func (c *compound) check(a *openArgs) status {
 	switch {
 	case a.delegated != ok:
 		return a.delegated
-	case a.access == 0, (a.access|a.deny)&^shareBoth != 0, a.creates && !a.byName, a.unattributed && c.session.persists:
+	case a.Access == 0, (a.Access|a.Deny)&^shareBoth != 0, a.creates && !a.byName, a.unattributed && c.state.Persists():
 		return errInval
 	case a.attrs.result != ok:
 		return a.attrs.result
+	case a.byName && a.name.check() != ok:
+		return a.name.check()
 	}
-	if a.byName {
-		if result := a.name.check(); result != ok {
-			return result
-		}
-	}
-	return c.mayClaim(a.reclaims)
+	return c.state.BeginOpen(a.Reclaims)
 }
 
 // find makes the file to open the current object, and creates it if that is wanted. It returns how the directory has changed, and whether
@@ -198,7 +173,7 @@ func (c *compound) find(a *openArgs) (dir *fsstate.Wcc, exists bool, result stat
 		return dir, true, ok
 	}
 	if c.current.pseudo != "" {
-		if result = c.enter(join(c.current.pseudo, string(a.name))); result == ok {
+		if result = c.lookUp(a.name); result == ok {
 			result = errIsDir
 		} else if a.creates {
 			result = errROFS
@@ -206,21 +181,21 @@ func (c *compound) find(a *openArgs) (dir *fsstate.Wcc, exists bool, result stat
 		return dir, true, result
 	}
 	// A file that exists needs no change to be opened, so the file system need not order one. But it may have been created by this call.
-	parent, creates := c.current.handle, a.creates && (a.how != fsstate.Unchecked || c.repeated)
+	parent, creates := c.current.handle, a.creates && (a.how != fsstate.Unchecked || c.state.Repeated)
 	for range 2 {
 		if creates {
 			dir, result = c.create(parent, a)
-			if result != errExist || a.how != fsstate.Unchecked && !a.verified {
+			if result != errExist || a.how != fsstate.Unchecked && a.Verifier == nil {
 				return dir, false, result
 			}
 		}
 		res, result := invoke[*fsstate.LookupResult](c, &fsstate.Lookup{Dir: parent, Name: a.name.clipped()})
 		switch {
-		case result == ok && a.verified && !c.s.clients.created(c.session.client, res.Object.Ino, a.verifier):
+		case result == ok && a.Verifier != nil && !c.state.HasCreated(res.Object.Ino, a.verifier):
 			return dir, false, errExist
 		case result == ok:
 			c.setTo(res.Object, res.Attr)
-			return &fsstate.Wcc{Before: &fsstate.PreAttr{Ctime: res.Dir.Ctime}, After: res.Dir}, !a.verified, ok
+			return &fsstate.Wcc{Before: &fsstate.PreAttr{Ctime: res.Dir.Ctime}, After: res.Dir}, a.Verifier == nil, ok
 		case !a.creates || result != errNoEnt:
 			return dir, false, result
 		}
@@ -250,7 +225,7 @@ func (c *compound) mayOpen(a *openArgs) status {
 	default:
 		return result
 	}
-	if a.reclaims {
+	if a.Reclaims {
 		return ok // the client was allowed to open it, which the file's mode need not show
 	}
 	granted, result := c.grants(accessAll)
@@ -260,125 +235,25 @@ func (c *compound) mayOpen(a *openArgs) status {
 	if a.truncates() {
 		runs = fsstate.AccessRead
 	}
-	if a.access&shareRead != 0 && granted&runs == 0 || (a.access&shareWrite != 0 || a.truncates()) && granted&fsstate.AccessModify == 0 {
+	if a.Access&shareRead != 0 && granted&runs == 0 || (a.Access&shareWrite != 0 || a.truncates()) && granted&fsstate.AccessModify == 0 {
 		return errAccess
 	}
 	return ok
-}
-
-// reserve checks the open against others of the current file, notes in the lock table what it denies, and then truncates the file if that
-// is wanted.
-func (c *compound) reserve(a *openArgs, truncates bool) status {
-	cs, cl, inode, sharer := &c.s.clients, c.session.client, c.current.handle.Ino, openStateID([3]byte{}, 0, a.owner).sharer()
-	cs.mu.Lock()
-	var access, deny uint32 // of the owner's earlier open
-	var replaced *openFile
-	if f := cs.opens.of(cl, a.owner, inode); f != nil {
-		if access, deny = f.access.all(), f.deny.all(); a.reclaims {
-			replaced = f
-		}
-	}
-	denied := cs.opens.denied(replaced, inode, a.access, a.deny)
-	cs.mu.Unlock()
-	if denied {
-		return errShareDenied
-	}
-	if deny|a.deny != 0 {
-		if result := c.share(c.current.handle, sharer, access|a.access, deny|a.deny); result != ok {
-			return result
-		}
-	}
-	if !truncates {
-		return ok
-	}
-	a.attrs.named = bitmapOf(attrSize)
-	set, result := invoke[*fsstate.SetAttrResult](c, &fsstate.SetAttr{Object: c.current.handle, Set: fsstate.SetAttrs{Size: ptr(uint64(0))}})
-	if result == ok {
-		c.current.attr = set.Wcc.After
-	} else if deny|a.deny != 0 && !c.drop {
-		c.share(c.current.handle, sharer, access, deny)
-	}
-	return result
 }
 
 // closeFile is CLOSE (RFC 8881 §18.2). It releases the locks that belong to the open.
 func closeFile(c *compound, d *xdr.Decoder) action {
 	d.Uint32()
 	id := decodeStateID(d)
-	return c.inTurn(func() (status, body) {
-		has, result := c.claimToEnd(kindOpen, id)
-		if result != ok {
-			return result, nil
-		}
-		if result := c.release(&has); result != ok {
-			return result, nil
-		}
-		c.current.stateID, c.keeps = closedID, true
-		return ok, closedID.encode
-	})
+	return func() (status, body) { return c.returnID(closedID, c.state.Close(c.current.handle, c.named(id))) }
 }
 
-// release gives up the locks and reservations that belong to an open. A removed file has none.
-func (c *compound) release(has *claim) status {
-	cs := &c.s.clients
-	cs.mu.Lock()
-	owners := has.open.holders()
-	for _, owner := range owners {
-		has.open.locks[owner].releasing = true
-	}
-	cs.mu.Unlock()
-	for _, owner := range owners {
-		if _, result := c.unlock(has.file, fence{key: lockKey{owner: owner}}, fsstate.LockRange{}); result != ok && result != errStale {
-			return result
-		}
-	}
-	if has.open == nil || has.open.shared { // another front end knows whether it denies something
-		if result := c.share(has.file, has.id.sharer(), 0, 0); result != ok && result != errStale {
-			return result
-		}
-	}
-	if has.open != nil {
-		cs.mu.Lock()
-		defer cs.mu.Unlock()
-		cs.opens.close(has.open)
-	}
-	return ok
-}
-
-// openDowngrade is OPEN_DOWNGRADE (RFC 8881 §18.18). The owner may only keep what some of its opens asked for.
+// openDowngrade is OPEN_DOWNGRADE (RFC 8881 §18.18).
 func openDowngrade(c *compound, d *xdr.Decoder) action {
 	id := decodeStateID(d)
 	d.Uint32()
 	access, deny := d.Uint32()&accessMask, d.Uint32()
-	return c.inTurn(func() (status, body) {
-		has, result := c.claimOf(kindOpen, id)
-		switch {
-		case result != ok:
-			return result, nil
-		case access == 0, (access|deny)&^shareBoth != 0:
-			return errInval, nil
-		case has.open == nil:
-			has.id.sequence++
-			c.current.stateID = has.id
-			return ok, has.id.encode
-		}
-		cs, f := &c.s.clients, has.open
-		cs.mu.Lock()
-		accesses, denies := f.access.within(access), f.deny.within(deny)
-		cs.mu.Unlock()
-		if accesses.all() != access || denies.all() != deny {
-			return errInval, nil
-		}
-		if has.deny != 0 {
-			if result := c.share(has.file, f.id.sharer(), access, deny); result != ok {
-				return result, nil
-			}
-		}
-		cs.mu.Lock()
-		defer cs.mu.Unlock()
-		f.access, f.deny = accesses, denies
-		f.id.sequence++
-		c.current.stateID, c.keeps = f.id, true
-		return ok, c.current.stateID.encode
-	})
+	return func() (status, body) {
+		return c.returnID(c.state.Downgrade(c.current.handle, c.named(id), access, deny))
+	}
 }

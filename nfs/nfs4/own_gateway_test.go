@@ -144,9 +144,7 @@ func TestAMachineThatComesBackCannotUseALostLock(t *testing.T) {
 
 func TestAMachineThatOnlyReadsLearnsOfALostLock(t *testing.T) {
 	withTwoMachines(t, func(p *twoMachines) {
-		p.own.cutOff.Store(true)
-		p.goesAfter(time.Minute, 4*time.Minute)
-		p.own.cutOff.Store(false)
+		p.losesLock()
 		time.Sleep(10 * time.Second)
 		p.wants("EXPIRED", "READ", read(p.lock, 0, 1))
 	})

@@ -1,6 +1,10 @@
 package nfs4
 
-import "fmt"
+import (
+	"fmt"
+
+	"bfsd/nfs/nfs4/internal/clients"
+)
 
 // The RPC program and its version (RFC 8881 §18).
 const (
@@ -13,7 +17,6 @@ const (
 	fhMax        = 128
 	opaqueMax    = 1024 // of owners (NFS4_OPAQUE_LIMIT)
 	verifierSize = 8
-	sessionSize  = 16
 	otherSize    = 12 // of a stateid
 	tagMax       = 1024
 	bitmapMax    = 8       // words
@@ -84,36 +87,25 @@ const (
 	opIllegal = op(10044)
 )
 
-var opNames = map[op]string{
-	opAccess: "ACCESS", opClose: "CLOSE", opCommit: "COMMIT", opCreate: "CREATE", opGetAttr: "GETATTR", opGetFH: "GETFH", opLink: "LINK",
-	opLock: "LOCK", opLockT: "LOCKT", opLockU: "LOCKU", opLookup: "LOOKUP", opLookupP: "LOOKUPP", opNVerify: "NVERIFY", opOpen: "OPEN",
-	opOpenDowngrade: "OPEN_DOWNGRADE", opPutFH: "PUTFH", opPutPubFH: "PUTPUBFH", opPutRootFH: "PUTROOTFH", opRead: "READ",
-	opReadDir: "READDIR", opReadLink: "READLINK", opRemove: "REMOVE", opRename: "RENAME", opRestoreFH: "RESTOREFH", opSaveFH: "SAVEFH",
-	opSecInfo: "SECINFO", opSetAttr: "SETATTR", opVerify: "VERIFY", opWrite: "WRITE", opBackchannelCtl: "BACKCHANNEL_CTL",
-	opBindConnToSession: "BIND_CONN_TO_SESSION", opExchangeID: "EXCHANGE_ID", opCreateSession: "CREATE_SESSION",
-	opDestroySession: "DESTROY_SESSION", opFreeStateID: "FREE_STATEID", opGetDirDelegation: "GET_DIR_DELEGATION",
-	opSecInfoNoName: "SECINFO_NO_NAME", opSequence: "SEQUENCE", opTestStateID: "TEST_STATEID", opDestroyClientID: "DESTROY_CLIENTID",
-	opSetSSV: "SET_SSV", opReclaimComplete: "RECLAIM_COMPLETE", opIllegal: "ILLEGAL",
-	opAllocate: "ALLOCATE", opCopy: "COPY", opDeallocate: "DEALLOCATE", opSeek: "SEEK",
-	opGetXattr: "GETXATTR", opSetXattr: "SETXATTR", opListXattrs: "LISTXATTRS", opRemoveXattr: "REMOVEXATTR",
-}
-
 // String returns the RFC's name, and "OTHER" for operations that this server does not have.
 func (o op) String() string {
-	if name := opNames[o]; name != "" {
-		return name
+	switch {
+	case o == opIllegal:
+		return "ILLEGAL"
+	case o <= opLast && operations[o].name != "":
+		return operations[o].name
 	}
 	return "OTHER"
 }
 
 // status is the outcome of an operation (RFC 8881 §15).
-type status uint32
+type status = clients.Status
 
-// The statuses that this server returns.
+// The statuses that this server returns. Package clients has those that only it decides on.
 const (
-	ok                   status = 0
-	errPerm              status = 1
-	errNoEnt             status = 2
+	ok                   status = clients.OK
+	errPerm              status = clients.ErrPerm
+	errNoEnt             status = clients.ErrNoEnt
 	errIO                status = 5
 	errNXIO              status = 6
 	errAccess            status = 13
@@ -121,7 +113,7 @@ const (
 	errXDev              status = 18
 	errNotDir            status = 20
 	errIsDir             status = 21
-	errInval             status = 22
+	errInval             status = clients.ErrInval
 	errFBig              status = 27
 	errNoSpc             status = 28
 	errROFS              status = 30
@@ -129,50 +121,33 @@ const (
 	errNameTooLong       status = 63
 	errNotEmpty          status = 66
 	errDQuot             status = 69
-	errStale             status = 70
+	errStale             status = clients.ErrStale
 	errBadHandle         status = 10001
 	errBadCookie         status = 10003
 	errNotSupp           status = 10004
 	errTooSmall          status = 10005
 	errServerFault       status = 10006
 	errBadType           status = 10007
-	errDelay             status = 10008
+	errDelay             status = clients.ErrDelay
 	errSame              status = 10009
-	errDenied            status = 10010
-	errExpired           status = 10011
-	errLocked            status = 10012
-	errGrace             status = 10013
-	errShareDenied       status = 10015
-	errClientIDInUse     status = 10017
+	errDenied            status = clients.ErrDenied
+	errExpired           status = clients.ErrExpired
 	errNoFileHandle      status = 10020
 	errMinorVersMismatch status = 10021
-	errStaleClientID     status = 10022
-	errOldStateID        status = 10024
-	errBadStateID        status = 10025
-	errNotSame           status = 10027
+	errBadStateID        status = clients.ErrBadStateID
+	errNotSame           status = clients.ErrNotSame
 	errSymlink           status = 10029
 	errAttrNotSupp       status = 10032
-	errNoGrace           status = 10033
 	errReclaimBad        status = 10034
 	errBadXDR            status = 10036
-	errLocksHeld         status = 10037
-	errOpenMode          status = 10038
+	errOpenMode          status = clients.ErrOpenMode
 	errBadOwner          status = 10039
 	errBadName           status = 10041
 	errOpIllegal         status = 10044
 	errDeadlock          status = 10045
-	errBadSession        status = 10052
-	errBadSlot           status = 10053
-	errCompleteAlready   status = 10054
-	errSeqMisordered     status = 10063
 	errSequencePos       status = 10064
-	errReqTooBig         status = 10065
-	errRepTooBig         status = 10066
-	errRepTooBigToCache  status = 10067
-	errTooManyOps        status = 10070
 	errOpNotInSession    status = 10071
-	errClientIDBusy      status = 10074
-	errSeqFalseRetry     status = 10076
+	errSeqFalseRetry     status = clients.ErrSeqFalseRetry
 	errEncrAlgUnsupp     status = 10079
 	errNotOnlyOp         status = 10081
 	errWrongType         status = 10083
@@ -186,20 +161,20 @@ var statusNames = map[status]string{
 	errIsDir: "ISDIR", errInval: "INVAL", errFBig: "FBIG", errNoSpc: "NOSPC", errROFS: "ROFS", errMLink: "MLINK", errNameTooLong: "NAMETOOLONG",
 	errNotEmpty: "NOTEMPTY", errDQuot: "DQUOT", errStale: "STALE", errBadHandle: "BADHANDLE", errBadCookie: "BAD_COOKIE", errNotSupp: "NOTSUPP",
 	errTooSmall: "TOOSMALL", errServerFault: "SERVERFAULT", errBadType: "BADTYPE", errDelay: "DELAY", errSame: "SAME", errDenied: "DENIED",
-	errShareDenied: "SHARE_DENIED", errNoGrace: "NO_GRACE", errNoFileHandle: "NOFILEHANDLE", errMinorVersMismatch: "MINOR_VERS_MISMATCH",
-	errStaleClientID: "STALE_CLIENTID", errOldStateID: "OLD_STATEID", errBadStateID: "BAD_STATEID", errNotSame: "NOT_SAME", errSymlink: "SYMLINK",
-	errAttrNotSupp: "ATTRNOTSUPP", errBadXDR: "BADXDR", errLocksHeld: "LOCKS_HELD", errOpenMode: "OPENMODE", errBadOwner: "BADOWNER",
-	errBadName: "BADNAME", errOpIllegal: "OP_ILLEGAL", errDeadlock: "DEADLOCK", errBadSession: "BADSESSION", errBadSlot: "BADSLOT",
-	errSeqMisordered: "SEQ_MISORDERED", errSequencePos: "SEQUENCE_POS", errTooManyOps: "TOO_MANY_OPS",
-	errOpNotInSession: "OP_NOT_IN_SESSION", errClientIDBusy: "CLIENTID_BUSY", errSeqFalseRetry: "SEQ_FALSE_RETRY", errNotOnlyOp: "NOT_ONLY_OP",
-	errWrongType: "WRONG_TYPE", errLocked: "LOCKED", errExpired: "EXPIRED", errGrace: "GRACE", errClientIDInUse: "CLID_INUSE", errCompleteAlready: "COMPLETE_ALREADY",
-	errReqTooBig: "REQ_TOO_BIG", errRepTooBig: "REP_TOO_BIG", errRepTooBigToCache: "REP_TOO_BIG_TO_CACHE",
+	clients.ErrShareDenied: "SHARE_DENIED", clients.ErrNoGrace: "NO_GRACE", errNoFileHandle: "NOFILEHANDLE", errMinorVersMismatch: "MINOR_VERS_MISMATCH",
+	clients.ErrStaleClientID: "STALE_CLIENTID", clients.ErrOldStateID: "OLD_STATEID", errBadStateID: "BAD_STATEID", errNotSame: "NOT_SAME", errSymlink: "SYMLINK",
+	errAttrNotSupp: "ATTRNOTSUPP", errBadXDR: "BADXDR", clients.ErrLocksHeld: "LOCKS_HELD", errOpenMode: "OPENMODE", errBadOwner: "BADOWNER",
+	errBadName: "BADNAME", errOpIllegal: "OP_ILLEGAL", errDeadlock: "DEADLOCK", clients.ErrBadSession: "BADSESSION", clients.ErrBadSlot: "BADSLOT",
+	clients.ErrSeqMisordered: "SEQ_MISORDERED", errSequencePos: "SEQUENCE_POS", clients.ErrTooManyOps: "TOO_MANY_OPS",
+	errOpNotInSession: "OP_NOT_IN_SESSION", clients.ErrClientIDBusy: "CLIENTID_BUSY", errSeqFalseRetry: "SEQ_FALSE_RETRY", errNotOnlyOp: "NOT_ONLY_OP",
+	errWrongType: "WRONG_TYPE", clients.ErrLocked: "LOCKED", errExpired: "EXPIRED", clients.ErrGrace: "GRACE", clients.ErrClientIDInUse: "CLID_INUSE", clients.ErrCompleteAlready: "COMPLETE_ALREADY",
+	clients.ErrReqTooBig: "REQ_TOO_BIG", clients.ErrRepTooBig: "REP_TOO_BIG", clients.ErrRepTooBigToCache: "REP_TOO_BIG_TO_CACHE",
 	errEncrAlgUnsupp: "ENCR_ALG_UNSUPP", errReclaimBad: "RECLAIM_BAD",
 	errNXIO: "NXIO", errUnionNotSupp: "UNION_NOTSUPP", errNoXattr: "NOXATTR", errXattrTooBig: "XATTR2BIG",
 }
 
-// String returns the RFC's name without its prefix.
-func (s status) String() string {
+// statusName returns the RFC's name without its prefix.
+func statusName(s status) string {
 	if name := statusNames[s]; name != "" {
 		return name
 	}

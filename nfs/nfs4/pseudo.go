@@ -1,6 +1,7 @@
 package nfs4
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"hash/crc32"
@@ -20,9 +21,6 @@ import (
 const pseudoMark = "to export"
 
 func isPseudo(fh []byte) bool { return strings.HasPrefix(string(fh), pseudoMark) }
-
-// join appends a name to a path, or goes up with "..".
-func join(dir, name string) string { return path.Join(dir, name) }
 
 func pseudoHandle(dir string) []byte {
 	sum := sha256.Sum256([]byte(dir))
@@ -71,9 +69,6 @@ func (c *compound) enter(to string) status {
 // exportsBelow returns the next names on the ways from a directory to exports, in alphabetical order.
 func (c *compound) exportsBelow(dir string) (names []string, result status) {
 	res, result := invoke[*fsstate.ListExportsResult](c, &fsstate.ListExports{})
-	if result != ok {
-		return nil, result
-	}
 	above := strings.TrimSuffix(dir, "/") + "/"
 	for _, export := range res.Exports {
 		if rest, below := strings.CutPrefix(path.Clean(export.Path), above); below && rest != "" {
@@ -82,7 +77,7 @@ func (c *compound) exportsBelow(dir string) (names []string, result status) {
 		}
 	}
 	slices.Sort(names)
-	return slices.Compact(names), ok
+	return slices.Compact(names), result
 }
 
 // ownExports returns the paths of the exports that are open to the caller's machine.
@@ -98,12 +93,6 @@ func (c *compound) ownExports() (paths []string, result status) {
 		}
 	}
 	return paths, result
-}
-
-// hasExport reports whether the caller's machine may use any export, as far as the file system says now.
-func (c *compound) hasExport() bool {
-	paths, _ := c.ownExports()
-	return len(paths) > 0
 }
 
 // spaceBelow returns the totals of the first export below a directory: df leaves out a file system that has no blocks.
@@ -154,23 +143,17 @@ func (c *compound) passThrough(entry string) status {
 // exportedAt returns the path of an exported directory; "/" if it is none.
 func (c *compound) exportedAt(h fsstate.Handle) (at string, result status) {
 	res, result := invoke[*fsstate.ListExportsResult](c, &fsstate.ListExports{})
-	if result != ok {
-		return "", result
-	}
 	for _, export := range res.Exports {
 		if found, result := invoke[*fsstate.LookupResult](c, &fsstate.Resolve{Path: export.Path}); result == ok && found.Object == h {
 			return path.Clean(export.Path), ok
 		}
 	}
-	return "/", ok
+	return "/", result
 }
 
 // putPseudo finds the directory of a handle.
 func (c *compound) putPseudo(fh []byte) status {
 	res, result := invoke[*fsstate.ListExportsResult](c, &fsstate.ListExports{})
-	if result != ok {
-		return result
-	}
 	for _, export := range res.Exports {
 		for dir := path.Clean(export.Path); ; dir = path.Dir(dir) {
 			if string(pseudoHandle(dir)) == string(fh) {
@@ -181,7 +164,7 @@ func (c *compound) putPseudo(fh []byte) status {
 			}
 		}
 	}
-	return errStale
+	return cmp.Or(result, errStale)
 }
 
 // listPseudo is READDIR of a directory that leads to exports. The entries have room for so many bytes; short is the status if none fits.
@@ -190,12 +173,12 @@ func (c *compound) listPseudo(cookie uint64, set bitmap, room int, short status)
 	if result != ok {
 		return result, nil
 	}
-	set = set.and(ptr(union(ofListing, bitmapOf(attrType, attrMode, attrLinks, attrOwner, attrGroup, attrChange, attrSize, attrFSID))))
+	set = set.and(new(union(ofListing, bitmapOf(attrType, attrMode, attrLinks, attrOwner, attrGroup, attrChange, attrSize, attrFSID))))
 	dir := c.current
 	listing := &fsstate.ReadDirResult{EOF: true}
 	for i, n := range names {
 		if number := firstCookie + uint64(i); number > cookie {
-			result := c.enter(join(dir.pseudo, n))
+			result := c.enter(path.Join(dir.pseudo, n))
 			f, known := c.facts(bitmap{})
 			switch {
 			case result == errDelay, known == errDelay:

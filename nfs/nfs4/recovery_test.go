@@ -139,9 +139,7 @@ func TestARefusedWriteDoesNotPassWithTheOpenStateid(t *testing.T) {
 // Linux tests the open, which ends the flag, and opens the file again. Only then does it give the lock up.
 func TestAWriteDoesNotPassWhileLinuxRecoversFromALostLock(t *testing.T) {
 	withTwoMachines(t, func(p *twoMachines) {
-		p.own.cutOff.Store(true)
-		p.goesAfter(time.Minute, 4*time.Minute)
-		p.own.cutOff.Store(false)
+		p.losesLock()
 		time.Sleep(10 * time.Second)
 		p.wants("EXPIRED", "WRITE", write(p.lock, 0, "late"))
 		p.laptop.tested(p.open)
@@ -159,14 +157,19 @@ func TestAWriteDoesNotPassWhileLinuxRecoversFromALostLock(t *testing.T) {
 // Another program's OPEN has waited through the outage. It is no part of the recovery.
 func TestAnOpenBeforeTheRecoveryLetsNoWritePass(t *testing.T) {
 	withTwoMachines(t, func(p *twoMachines) {
-		p.own.cutOff.Store(true)
-		p.goesAfter(time.Minute, 4*time.Minute)
-		p.own.cutOff.Store(false)
+		p.losesLock()
 		time.Sleep(10 * time.Second)
 		p.laptop.tested(p.laptop.state(p.file, reopening(&nfsv4.OpenClaim4_CLAIM_FH{})))
 		p.worksFor(30 * time.Second) // it has many files
 		p.wants("DELAY", "a WRITE during the recovery", write(anonymous, 0, "late"))
 	})
+}
+
+// losesLock cuts the laptop off until the desk has its lock.
+func (p *twoMachines) losesLock() {
+	p.own.cutOff.Store(true)
+	p.goesAfter(time.Minute, 4*time.Minute)
+	p.own.cutOff.Store(false)
 }
 
 // worksFor lets the laptop make a call each second.
@@ -191,9 +194,7 @@ func TestASecondOutageLetsNoWritePass(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			withTwoMachines(t, func(p *twoMachines) {
-				p.own.cutOff.Store(true)
-				p.goesAfter(time.Minute, 4*time.Minute)
-				p.own.cutOff.Store(false)
+				p.losesLock()
 				time.Sleep(10 * time.Second)
 				p.laptop.tested(p.open)
 				outage(p)

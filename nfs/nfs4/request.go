@@ -1,7 +1,10 @@
 package nfs4
 
 import (
+	"cmp"
+
 	"bfsd/fsstate"
+	"bfsd/nfs/nfs4/internal/clients"
 	"bfsd/nfs/rpc"
 	"bfsd/nfs/xdr"
 )
@@ -9,7 +12,7 @@ import (
 // request is the decoded arguments of a COMPOUND (RFC 8881 §16.2.1). It aliases the call's Args.
 //
 // steps has every operation that can be reached. It ends with the first one that cannot be decoded,
-// which fails when its turn comes, or after opsMax: no session allows more, so a longer COMPOUND
+// which fails when its turn comes, or after clients.OpsMax: no session allows more, so a longer COMPOUND
 // fails at its first operation. That also bounds a request's memory, whatever count a call claims.
 type request struct {
 	garbage bool // the header is malformed; there are no steps
@@ -22,13 +25,15 @@ type request struct {
 	intent  Intent
 	begun   bool // an operation other than SEQUENCE and PUTFH is decoded
 
-	interServer bool // a COPY has its source on another server
+	interServer bool   // a COPY has its source on another server
+	invalid     status // of the first failed check of arguments; no later operation runs
 }
 
 // step is an operation of a COMPOUND.
 type step struct {
-	number op
-	act    action // nil: the operation is unknown or unsupported, or its arguments are malformed
+	number  op
+	invalid status // if not ok, the operation fails with it instead of running
+	act     action // nil: the operation is unknown or unsupported, or its arguments are malformed
 }
 
 // decoded returns the COMPOUND that Prepare has left in a call, or else decodes it. Only the
@@ -44,7 +49,7 @@ func decoded(call *rpc.Call) *compound {
 		return c
 	}
 	c.steps = c.few[:0]
-	for range min(c.ops, opsMax) {
+	for range min(c.ops, clients.OpsMax) {
 		s := c.decodeStep(d)
 		if c.steps = append(c.steps, s); s.act == nil {
 			break
@@ -66,13 +71,16 @@ func (c *compound) decodeStep(d *xdr.Decoder) step {
 		c.intent.Looks = number == opGetAttr || number == opLookup || number == opAccess || number == opOpen || number == opReadDir
 		c.begun = true
 	}
-	return step{number, act}
+	return step{number, c.invalid, act}
 }
+
+// require makes the operation being decoded fail unless a check of its arguments says ok.
+func (c *compound) require(check status) { c.invalid = cmp.Or(c.invalid, check) }
 
 // willReturn records that the operation being decoded asks for up to n bytes.
 func (c *compound) willReturn(n uint32) {
 	if len(c.call.Args) <= bulkCall {
-		c.intent.Reply = min(c.intent.Reply+int(min(n, fsstate.IOMax)), int(channelMax.response))
+		c.intent.Reply = min(c.intent.Reply+int(min(n, fsstate.IOMax)), clients.RecordMax)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/internal/fsop"
+	"bfsd/nfs/nfs4/internal/clients"
 	"bfsd/nfs/rpc"
 	"bfsd/nfs/xdr"
 )
@@ -44,7 +45,7 @@ type Config struct {
 // Server serves NFS versions 4.1 and 4.2.
 type Server struct {
 	cfg     Config
-	clients clients
+	clients *clients.Registry
 	level   atomic.Uint32 // a feature level that is known to be in force
 	old     sync.Once     // logs a call of version 4.0
 }
@@ -52,9 +53,12 @@ type Server struct {
 // NewServer returns a server.
 func NewServer(cfg Config) *Server {
 	s := &Server{cfg: cfg}
-	s.clients.init(cfg.Front)
+	s.clients = clients.New(clients.Config{Front: cfg.Front, CheckLeases: cfg.CheckLeases, Ask: s.ask, Notify: s.notifyLock})
 	return s
 }
+
+// Heard returns when a client last called, by its name in the lock table. known: it is a client of this version.
+func (s *Server) Heard(name string) (at time.Time, known bool) { return s.clients.Heard(name) }
 
 // The procedures (RFC 8881 §16).
 const (
@@ -102,15 +106,21 @@ func (s *Server) compound(ctx context.Context, call *rpc.Call, reply *xdr.Encode
 		return rpc.Success
 	}
 	c.unsure = served == errDelay && c.minor > 1
-	c.s, c.ctx, c.call, c.reply, c.came = s, ctx, call, reply, time.Now()
-	defer c.end()
+	c.s, c.call, c.reply, c.came = s, call, reply, time.Now()
+	var via string
+	if s.cfg.Private(call.Peer) {
+		via = s.cfg.Via
+	}
+	c.state = s.clients.Begin(ctx, call, via, c)
+	var kept []byte // for a repetition of the call
+	defer func() { c.state.End(kept) }()
 	result, done := ok, 0
 	for done < len(c.steps) && result == ok {
 		began, at := time.Now(), reply.Len()
 		number := c.steps[done].number
 		var body func(*xdr.Encoder)
 		result, body = c.run(done)
-		if c.drop {
+		if c.state.Drop {
 			return rpc.Drop
 		}
 		if c.replay != nil {
@@ -122,18 +132,20 @@ func (s *Server) compound(ctx context.Context, call *rpc.Call, reply *xdr.Encode
 			number = opIllegal
 		}
 		encodeResult(reply, number, result, body)
-		if done++; c.session != nil && (result == ok || body != nil) && c.room(done) < 0 { // a bare error has its room
+		if done++; c.state.InSession() && (result == ok || body != nil) && c.room(done) < 0 { // a bare error has its room
 			reply.Truncate(at)
-			result = c.tooBig
+			result = c.state.TooBig
 			encodeResult(reply, number, result, nil)
 		}
 		if s.cfg.Observe != nil {
-			s.cfg.Observe(number.String(), result.String(), time.Since(began))
+			s.cfg.Observe(number.String(), statusName(result), time.Since(began))
 		}
 	}
 	reply.PutUint32(start, uint32(result))
 	reply.PutUint32(count, uint32(done))
-	c.keep(reply, start)
+	if c.state.Keeps && reply.Len()-start <= clients.ReplyMax {
+		kept = reply.Bytes()[start:]
+	}
 	return rpc.Success
 }
 

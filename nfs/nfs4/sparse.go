@@ -2,6 +2,7 @@ package nfs4
 
 import (
 	"bfsd/internal/fsop"
+	"bfsd/nfs/nfs4/internal/clients"
 	"bfsd/nfs/xdr"
 )
 
@@ -18,10 +19,7 @@ func seek(c *compound, d *xdr.Decoder) action {
 			return result, nil
 		}
 		res, result := invoke[*fsop.SeekResult](c, &fsop.Seek{Object: c.current.handle, Offset: offset, Hole: what == hole})
-		if result != ok {
-			return c.notRegular(result), nil
-		}
-		return ok, func(e *xdr.Encoder) {
+		return c.notRegular(result), func(e *xdr.Encoder) {
 			e.Bool(res.EOF)
 			e.Uint64(res.Offset)
 		}
@@ -47,7 +45,7 @@ func deallocate(c *compound, d *xdr.Decoder) action {
 }
 
 // changeRange changes the current file under a stateid, by the rules of WRITE.
-func (c *compound) changeRange(id stateID, args fsop.Args) (count uint64, result status) {
+func (c *compound) changeRange(id clients.StateID, args fsop.Args) (count uint64, result status) {
 	under, result := c.mayUse(id, shareWrite)
 	if result != ok {
 		return 0, result

@@ -7,47 +7,39 @@ import (
 	"bfsd/nfs/xdr"
 )
 
-// decodeXattrName decodes the name of an extended attribute, and says whether a file can have it.
-func decodeXattrName(d *xdr.Decoder) (string, status) {
+// decodeXattrName decodes the name of an extended attribute, and requires that a file can have it.
+func (c *compound) decodeXattrName(d *xdr.Decoder) string {
 	whole := d.Opaque(anyLen)
 	name := string(whole[:min(len(whole), fsop.XattrNameMax+1)])
 	if err := fsop.CheckXattrName(name); err != nil {
-		return "", statusOf(err.Status)
+		c.require(statusOf(err.Status))
 	}
-	return name, ok
+	return name
 }
 
 // getXattr is GETXATTR (RFC 8276 §8.4.1).
 func getXattr(c *compound, d *xdr.Decoder) action {
-	name, valid := decodeXattrName(d)
+	name := c.decodeXattrName(d)
 	c.willReturn(fsop.XattrValueMax)
 	return func() (status, body) {
-		switch {
-		case valid != ok:
-			return valid, nil
-		case c.current.pseudo != "":
+		if c.current.pseudo != "" {
 			return errNoXattr, nil
 		}
 		res, result := invoke[*fsop.GetXattrResult](c, &fsop.GetXattr{Object: c.current.handle, Name: name})
-		if result != ok {
-			return result, nil
-		}
-		return ok, func(e *xdr.Encoder) { e.Opaque(res.Value) }
+		return result, func(e *xdr.Encoder) { e.Opaque(res.Value) }
 	}
 }
 
 // setXattr is SETXATTR (RFC 8276 §8.4.2).
 func setXattr(c *compound, d *xdr.Decoder) action {
 	how := d.Uint32()
-	name, valid := decodeXattrName(d)
+	if how > uint32(fsop.XattrReplace) { // same numbering
+		c.require(errInval)
+	}
+	name := c.decodeXattrName(d)
 	value := d.Opaque(anyLen)
 	return func() (status, body) {
-		switch {
-		case how > uint32(fsop.XattrReplace): // same numbering
-			return errInval, nil
-		case valid != ok:
-			return valid, nil
-		case len(value) > fsop.XattrValueMax:
+		if len(value) > fsop.XattrValueMax {
 			return errXattrTooBig, nil
 		}
 		// The backend may keep the value, and the call's buffer is used again.
@@ -57,22 +49,16 @@ func setXattr(c *compound, d *xdr.Decoder) action {
 
 // removeXattr is REMOVEXATTR (RFC 8276 §8.4.4).
 func removeXattr(c *compound, d *xdr.Decoder) action {
-	name, valid := decodeXattrName(d)
+	name := c.decodeXattrName(d)
 	return func() (status, body) {
-		if valid != ok {
-			return valid, nil
-		}
 		return c.changeXattr(&fsop.RemoveXattr{Object: c.current.handle, Name: name})
 	}
 }
 
 func (c *compound) changeXattr(args fsop.Args) (status, body) {
 	res, result := invoke[*fsop.SetAttrResult](c, args)
-	if result != ok {
-		return result, nil
-	}
 	c.current.attr = res.Wcc.After
-	return ok, func(e *xdr.Encoder) { encodeChange(e, &res.Wcc) }
+	return result, func(e *xdr.Encoder) { encodeChange(e, &res.Wcc) }
 }
 
 const (

@@ -47,6 +47,7 @@ var importRules = []importRule{
 	{"nfs/mount", []string{"nfs/xdr", "nfs/nfs3"}, "RFC 1813's types know no backend"},
 	{"nfs/rpcbind", []string{"nfs/xdr", "nfs/rpc"}, "finding ports knows no program"},
 	{"nfs/nsm", []string{"nfs/xdr", "nfs/rpc"}, "news of restarts know no locks"},
+	{"nfs/nfs4/internal/clients", []string{"nfs/rpc", "nfs/internal", "fsstate", "internal/fsop"}, "the state of clients knows no XDR"},
 	{"nfs", []string{"nfs", "fsstate", "internal/fsop"}, "the front end knows no replicas"},
 }
 

@@ -1,4 +1,4 @@
-package nfs4
+package clients
 
 import (
 	"math"
@@ -7,7 +7,8 @@ import (
 	"bfsd/fsstate"
 )
 
-// ranges is a set of bytes of a file, as ranges with gaps between them. It has no more of them than the lock table has locks.
+// ranges is a set of bytes of a file, as ranges with gaps between them. It has no more of them than
+// the lock table has locks.
 type ranges []byteRange
 
 type byteRange struct{ first, last uint64 }

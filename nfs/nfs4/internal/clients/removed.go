@@ -1,4 +1,4 @@
-package nfs4
+package clients
 
 import (
 	"context"
@@ -49,20 +49,20 @@ func (set removedSet) apply(args fsop.Args) fsop.Args {
 }
 
 // execute is executeOnce, and follows open files beyond their removal.
-func (c *compound) execute(f fence, args fsop.Args) (fsop.Result, status) {
-	if c.session == nil || c.opensAnew || args.Kind() == fsop.KindLink {
+func (c *Call) execute(f Fence, args fsop.Args) (fsop.Result, Status) {
+	if c.session == nil || c.OpensAnew || args.Kind() == fsop.KindLink {
 		return c.executeOnce(f, args)
 	}
 	var set removedSet
-	if c.session.client.hasRemoved.Load() && !c.repeated { // an earlier copy may have come before the removal
+	if c.session.client.hasRemoved && !c.Repeated { // an earlier copy may have come before the removal
 		_, set = c.opened(args)
 	}
 	res, result := c.executeOnce(f, set.apply(args))
-	for i := 0; result == errStale && i < len(set); i++ { // each object may go in turn
+	for i := 0; result == ErrStale && i < len(set); i++ { // each object may go in turn
 		found, known := c.findRemoved(args)
 		if !known {
-			c.drop = c.drop || !args.Kind().ReadOnly() // another copy of the call may have been executed
-			return res, errDelay
+			c.Drop = c.Drop || !args.Kind().ReadOnly() // another copy of the call may have been executed
+			return res, ErrDelay
 		}
 		if found == set {
 			break
@@ -75,16 +75,14 @@ func (c *compound) execute(f fence, args fsop.Args) (fsop.Result, status) {
 
 // opened says which of an operation's objects the client may have open, and which of these are
 // known to be removed. This front end has no record of an open before the client has reclaimed it.
-func (c *compound) opened(args fsop.Args) (open [2]bool, removed removedSet) {
-	cs, cl := &c.s.clients, c.session.client
-	cs.mu.Lock()
-	defer cs.mu.Unlock()
+func (c *Call) opened(args fsop.Args) (open [2]bool, removed removedSet) {
+	cl := c.session.client
 	for i, h := range objectsOf(args) {
 		if h == nil || h.InSnapshot() {
 			continue
 		}
 		open[i] = c.unrecorded || cl.reclaims == reclaimsAgain
-		for _, f := range cs.opens.on(h.Ino) {
+		for _, f := range c.reg.opens.on(h.Ino) {
 			if f.client == cl && f.file == *h {
 				open[i], removed[i] = true, removed[i] || f.removed
 			}
@@ -95,43 +93,40 @@ func (c *compound) opened(args fsop.Args) (open [2]bool, removed removedSet) {
 
 // findRemoved asks which open files of an operation are removed and still exist, and remembers it.
 // A restore from a snapshot can bring one back.
-func (c *compound) findRemoved(args fsop.Args) (set removedSet, known bool) {
-	cs, cl := &c.s.clients, c.session.client
+func (c *Call) findRemoved(args fsop.Args) (set removedSet, known bool) {
+	cl := c.session.client
 	open, _ := c.opened(args)
 	for i, h := range objectsOf(args) {
 		if !open[i] {
 			continue
 		}
-		_, result := c.executeOnce(fence{}, &fsop.GetAttr{Object: h.Removed()})
-		if result == errDelay {
+		_, result := c.executeOnce(Fence{}, &fsop.GetAttr{Object: h.Removed()})
+		if result == ErrDelay {
 			return set, false
 		}
-		if set[i] = result != errStale; set[i] {
-			cl.hasRemoved.Store(true)
-		}
-		cs.mu.Lock()
-		for _, f := range cs.opens.on(h.Ino) {
+		set[i] = result != ErrStale
+		cl.hasRemoved = cl.hasRemoved || set[i]
+		for _, f := range c.reg.opens.on(h.Ino) {
 			if f.file == *h {
 				f.removed = set[i]
 			}
 		}
-		cs.mu.Unlock()
 	}
 	return set, true
 }
 
 // askOpen is ask for a query about one file that a client has open.
-func askOpen(ctx context.Context, s *Server, call *rpc.Call, args fsop.Args) status {
-	_, result := ask[fsop.Result](ctx, s, call, args)
-	if result == errStale {
-		_, result = ask[fsop.Result](ctx, s, call, removedSet{true}.apply(args))
+func (r *Registry) askOpen(ctx context.Context, call *rpc.Call, args fsop.Args) Status {
+	_, result := ask[fsop.Result](ctx, r, call, args)
+	if result == ErrStale {
+		_, result = ask[fsop.Result](ctx, r, call, removedSet{true}.apply(args))
 	}
 	return result
 }
 
-// keepOpenFiles starts a renewal of the client's open files, if one is due. clients.mu is locked.
-func (c *compound) keepOpenFiles() {
-	s, cl, conn := c.s, c.session.client, c.call.Origin.Back()
+// keepOpenFiles starts a renewal of the client's open files, if one is due.
+func (c *Call) keepOpenFiles() {
+	r, cl, conn := c.reg, c.session.client, c.call.Origin.Back()
 	if cl.keeping || cl.heard.Sub(cl.kept) < keepPause || !conn.Open() {
 		return
 	}
@@ -147,9 +142,9 @@ func (c *compound) keepOpenFiles() {
 	}
 	call := &rpc.Call{Cred: c.call.Cred, Peer: c.call.Peer, Origin: c.call.Origin}
 	go func() {
-		answered := s.keepRemoved(conn.Context(), call, slices.Collect(maps.Keys(files)))
-		s.clients.mu.Lock()
-		defer s.clients.mu.Unlock()
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		answered := r.keepRemoved(conn.Context(), call, slices.Collect(maps.Keys(files)))
 		if cl.keeping = false; !answered {
 			cl.kept = time.Time{}
 		}
@@ -157,13 +152,13 @@ func (c *compound) keepOpenFiles() {
 }
 
 // keepRemoved renews those of the files that are removed. Only these cost an agreement.
-func (s *Server) keepRemoved(ctx context.Context, call *rpc.Call, files []fsop.Handle) (answered bool) {
+func (r *Registry) keepRemoved(ctx context.Context, call *rpc.Call, files []fsop.Handle) (answered bool) {
 	for some := range slices.Chunk(files, fsop.RemovedMax) {
-		found, result := ask[*fsop.RemovedResult](ctx, s, call, &fsop.FindRemoved{Objects: some})
+		found, result := ask[*fsop.RemovedResult](ctx, r, call, &fsop.FindRemoved{Objects: some})
 		if len(found.Objects) > 0 {
-			_, result = ask[*fsop.RemovedResult](ctx, s, call, &fsop.KeepRemoved{Objects: found.Objects})
+			_, result = ask[*fsop.RemovedResult](ctx, r, call, &fsop.KeepRemoved{Objects: found.Objects})
 		}
-		if result == errDelay {
+		if result == ErrDelay {
 			return false
 		}
 	}

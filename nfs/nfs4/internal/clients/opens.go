@@ -1,4 +1,4 @@
-package nfs4
+package clients
 
 import (
 	"slices"
@@ -8,26 +8,29 @@ import (
 )
 
 const (
-	// opensMemory bounds the bytes of the opens and lock owners that a front end remembers. Further ones are as good, but not checked.
+	// opensMemory bounds the bytes of the opens and lock owners that a front end remembers. Further
+	// ones are as good, but not checked.
 	opensMemory = 32 << 20
 	// recordMemory is what one of them takes beside the name of its owner.
 	recordMemory = 256
 )
 
-// opens holds the files that clients have open through this front end. clients.mu guards it.
+// opens holds the files that clients have open through this front end. An open is in byFile exactly
+// while it is in client.opens. bytes counts these, their lock owners and client.foreign.
 type opens struct {
 	byFile map[uint64][]*openFile // by shortInode; client.opens has them by number
 	bytes  int
-	turns  map[uint64]chan struct{} // by inode: see compound.turn
+	turns  map[uint64]chan struct{} // by inode: see Call.takeTurn
 	last   uint32                   // number
 }
 
-// openFile is what an owner has open on a file. Further opens of the owner extend it (RFC 8881 §9.8).
+// openFile is what an owner has open on a file. Further opens of the owner extend it (RFC 8881
+// §9.8).
 type openFile struct {
 	client       *client
 	owner        string
 	file         fsstate.Handle
-	id           stateID
+	id           StateID
 	access, deny modes                 // no access: the client was silent, and another has taken the file
 	shared       bool                  // the lock table may know what it denies
 	locks        map[uint32]*lockOwner // by number; nil: none
@@ -37,7 +40,7 @@ type openFile struct {
 	recovered    time.Duration         // by when the client knows of a lock that it has lost here: see holdsBack
 }
 
-// lockOwner is an owner of locks on a file.
+// lockOwner is an owner of locks on a file. held changes only after the lock table has.
 type lockOwner struct {
 	name      string // the client's own for it
 	sequence  uint32 // of its stateid
@@ -49,44 +52,24 @@ type lockOwner struct {
 
 func (o *opens) full() bool { return o.bytes >= opensMemory }
 
-// turn makes the calls that change the opens and locks of the current file run one after the other: each checks this front end's
-// records, waits for the file system, and then changes the records. The caller must call end.
-func (c *compound) turn() (end func(), result status) {
-	cs, inode := &c.s.clients, c.current.handle.Ino
-	for {
-		cs.mu.Lock()
-		before := cs.opens.turns[inode]
-		if before == nil {
-			mine := make(chan struct{})
-			cs.opens.turns[inode] = mine
-			cs.mu.Unlock()
-			return func() {
-				cs.mu.Lock()
-				defer cs.mu.Unlock()
-				delete(cs.opens.turns, inode)
-				close(mine)
-			}, ok
-		}
-		cs.mu.Unlock()
-		select {
-		case <-before:
-		case <-c.ctx.Done():
-			c.drop = true
-			return nil, errDelay
+// takeTurn makes the calls that change the opens and locks of a file run one after the other: each
+// checks the records, waits for the file system, and then changes the records. Unless it reports
+// false, the caller must call endTurn.
+func (c *Call) takeTurn(file fsstate.Handle) bool {
+	turns := c.reg.opens.turns
+	for turns[file.Ino] != nil {
+		if !c.await(turns[file.Ino]) {
+			c.Drop = true
+			return false
 		}
 	}
+	turns[file.Ino] = make(chan struct{})
+	return true
 }
 
-// inTurn makes an action wait for its turn.
-func (c *compound) inTurn(act action) action {
-	return func() (status, body) {
-		end, result := c.turn()
-		if result != ok {
-			return result, nil
-		}
-		defer end()
-		return act()
-	}
+func (c *Call) endTurn(file fsstate.Handle) {
+	close(c.reg.opens.turns[file.Ino])
+	delete(c.reg.opens.turns, file.Ino)
 }
 
 // isOpen is false once the file is closed or forgotten, and if there was no room for it.
@@ -94,6 +77,8 @@ func (f *openFile) isOpen() bool { return f != nil && f.client.opens[f.id.number
 
 // modes is a set of values of share_access or share_deny: bit v stands for value v.
 type modes uint8
+
+const shareBoth = fsstate.ShareRead | fsstate.ShareWrite
 
 func modeOf(v uint32) modes { return 1 << (v & shareBoth) }
 
@@ -136,23 +121,14 @@ func (o *opens) of(cl *client, owner string, inode uint64) *openFile {
 	return nil
 }
 
-// created reports whether a client has created a file with a verifier, and has it open.
-func (cs *clients) created(cl *client, inode, verifier uint64) bool {
-	cs.mu.Lock()
-	defer cs.mu.Unlock()
-	return slices.ContainsFunc(cs.opens.on(inode), func(f *openFile) bool {
-		return f.client == cl && f.verifier != nil && *f.verifier == verifier
-	})
-}
-
-// denied reports whether an open conflicts with what is open already, also of the same owner (RFC 8881 §9.7), except for one that it
-// replaces. Opens of clients that are no longer heard give way.
+// denied reports whether an open conflicts with what is open already, also of the same owner (RFC
+// 8881 §9.7), except for one that it replaces. Opens of clients that are no longer heard give way.
 func (o *opens) denied(replaced *openFile, inode uint64, access, deny uint32) bool {
 	for _, f := range o.on(inode) {
 		if f == replaced || f.deny.all()&access == 0 && f.access.all()&deny == 0 {
 			continue
 		}
-		if time.Since(f.client.heard) <= leaseTime {
+		if f.client.alive() {
 			return true
 		}
 		f.access, f.deny = 0, 0
@@ -160,8 +136,8 @@ func (o *opens) denied(replaced *openFile, inode uint64, access, deny uint32) bo
 	return false
 }
 
-// open records an open.
-func (o *opens) open(cl *client, owner string, file fsstate.Handle, access, deny uint32) stateID {
+// open records an open, if there is space.
+func (o *opens) open(cl *client, owner string, file fsstate.Handle, access, deny uint32) *openFile {
 	f := o.of(cl, owner, file.Ino)
 	if f == nil {
 		for o.last++; cl.opens[o.last] != nil; o.last++ { // numbers wrap around
@@ -177,9 +153,9 @@ func (o *opens) open(cl *client, owner string, file fsstate.Handle, access, deny
 	if !cl.lost {
 		f.recovered = min(f.recovered, cl.clock.now+recoveryWait) // writes are still under way
 	}
-	f.id.sequence++
+	f.id.Sequence++
 	f.access, f.deny, f.shared = f.access|modeOf(access), f.deny|modeOf(deny), f.shared || deny != 0
-	return f.id
+	return f
 }
 
 func (o *opens) close(f *openFile) {
@@ -207,6 +183,16 @@ func (o *opens) closeAll(cl *client) {
 	cl.foreign = nil
 }
 
+// lockOwner returns the lock owner that a key names, and its open; nil: none is known.
+func (o *opens) lockOwner(cl *client, key lockKey) (*openFile, *lockOwner) {
+	for _, f := range o.byFile[key.inode] {
+		if l := f.locks[key.owner]; l != nil && f.client == cl {
+			return f, l
+		}
+	}
+	return nil, nil
+}
+
 // holders returns the numbers of the lock owners that may hold locks.
 func (f *openFile) holders() (owners []uint32) {
 	if f == nil {
@@ -218,15 +204,4 @@ func (f *openFile) holders() (owners []uint32) {
 		}
 	}
 	return owners
-}
-
-// lockOwner returns the lock owner that a stateid names, and its open; nil: none is known.
-func (o *opens) lockOwner(cl *client, id stateID) (*openFile, *lockOwner) {
-	owner, inode := id.lockOwner()
-	for _, f := range o.byFile[inode] {
-		if l := f.locks[owner]; l != nil && f.client == cl {
-			return f, l
-		}
-	}
-	return nil, nil
 }

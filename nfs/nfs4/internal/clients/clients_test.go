@@ -1,0 +1,87 @@
+package clients
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+
+	"bfsd/fsstate"
+	"bfsd/internal/fsop"
+	"bfsd/nfs/rpc"
+)
+
+// granting is a file system that grants everything; a reservation only once the channel is closed.
+type granting chan struct{}
+
+func (g granting) ExecuteOnce(_ Fence, args fsop.Args) (fsop.Result, Status) {
+	if _, reserves := args.(*fsop.Share); reserves {
+		<-g
+	}
+	return fsop.NewResult(args.Kind(), fsop.OK), OK
+}
+
+func expect(t *testing.T, what string, got, want Status) {
+	t.Helper()
+	if got != want {
+		t.Errorf("%s: status %d, want %d", what, got, want)
+	}
+}
+
+// mount returns the first call in the session of a new client.
+func mount(ctx context.Context, t *testing.T, r *Registry, name string, fs granting) *Call {
+	c := r.Begin(ctx, &rpc.Call{}, "", fs)
+	cl, _ := c.ExchangeID([]byte(name), nil, false, true)
+	s, _ := c.CreateSession(cl.ID, cl.Sequence, Terms{Fore: channelMax}, Callback{})
+	_, result := c.Sequence(SequenceArgs{Session: s.ID, Sequence: 1}, Sizes{})
+	expect(t, "SEQUENCE", result, OK)
+	expect(t, "RECLAIM_COMPLETE", c.ReclaimComplete(false), OK)
+	return &c
+}
+
+func TestAWaitForTheFileSystemHoldsUpOnlyItsFile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, fs := New(Config{}), make(granting)
+		open := func(ctx context.Context, name string, inode uint64, deny uint32, want Status) {
+			_, result := mount(ctx, t, r, name, fs).Open(fsstate.Handle{Ino: inode}, OpenArgs{Access: shareBoth, Deny: deny})
+			expect(t, name, result, want)
+		}
+		go open(t.Context(), "the first open", 1, shareBoth, OK)
+		synctest.Wait()
+		go open(t.Context(), "an open behind it", 1, 0, ErrShareDenied)
+		open(t.Context(), "an open of another file", 2, 0, OK)
+		ended, cancel := context.WithCancel(t.Context())
+		cancel()
+		open(ended, "an open whose connection has ended", 1, 0, ErrDelay)
+		close(fs)
+		synctest.Wait()
+	})
+}
+
+func TestAClientThatEndsLeavesNoMemory(t *testing.T) {
+	r, file := New(Config{}), fsstate.Handle{Ino: 1}
+	c := mount(t.Context(), t, r, "desk", nil)
+	opened, _ := c.Open(file, OpenArgs{Owner: "opener", Access: shareBoth})
+	lock, _, _ := c.LockRange(file, opened.ID, LockArgs{Lock: Lock{Owner: "locker"}, First: true})
+	expect(t, "FREE_STATEID", c.FreeStateID(lock), ErrLocksHeld)
+	expect(t, "CLOSE", c.Close(file, opened.ID), OK)
+	c.End([]byte("reply"))
+	expect(t, "DESTROY_SESSION", r.DestroySession(c.Session()), OK)
+	expect(t, "DESTROY_CLIENTID", r.DestroyClient(c.session.client.id), OK)
+	if o := r.opens; r.kept != 0 || o.bytes != 0 || len(o.byFile)+len(o.turns)+len(r.byLife) > 0 {
+		t.Errorf("left: %d bytes of replies, %d clients, opens %+v", r.kept, len(r.byLife), o)
+	}
+}
+
+func TestOpensPastTheBoundWorkWithoutARecord(t *testing.T) {
+	r := New(Config{})
+	c := mount(t.Context(), t, r, "desk", nil)
+	for inode := range uint64(opensMemory>>20 + 8) {
+		file := fsstate.Handle{Ino: inode}
+		opened, _ := c.Open(file, OpenArgs{Owner: string(make([]byte, 1<<20-recordMemory)), Access: shareBoth})
+		_, result := c.MayUse(file, opened.ID, fsstate.ShareWrite)
+		expect(t, "WRITE", result, OK)
+	}
+	if r.opens.bytes != opensMemory {
+		t.Errorf("opens take %d bytes, want %d", r.opens.bytes, opensMemory)
+	}
+}
