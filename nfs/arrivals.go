@@ -26,7 +26,7 @@ type arrivals struct {
 	start sync.Once
 	ctx   context.Context
 	stop  context.CancelFunc
-	over  chan struct{}
+	polls sync.WaitGroup
 }
 
 // firstAnswer is the state's first answer since its rules accept arrivals, or its latest one before that.
@@ -51,26 +51,19 @@ const (
 )
 
 func newArrivals(backend Backend, server *rpc.Server, log *slog.Logger) *arrivals {
-	a := &arrivals{backend: backend, rpc: server, log: log, asking: make(chan struct{}, 1), over: make(chan struct{})}
+	a := &arrivals{backend: backend, rpc: server, log: log, asking: make(chan struct{}, 1)}
 	a.ctx, a.stop = context.WithCancel(context.Background())
 	a.latest.Store(newFirstAnswer())
 	return a
 }
 
 // follow polls the position until close.
-func (a *arrivals) follow() {
-	a.start.Do(func() {
-		go func() {
-			defer close(a.over)
-			a.run()
-		}()
-	})
-}
+func (a *arrivals) follow() { a.start.Do(func() { a.polls.Go(a.run) }) }
 
 func (a *arrivals) close() {
 	a.stop()
-	a.start.Do(func() { close(a.over) }) // it never ran
-	<-a.over
+	a.start.Do(func() {}) // later calls of follow do nothing
+	a.polls.Wait()
 }
 
 // run also polls while no client is connected. The kernel accepts connections for a frozen process, and calls that a client sends

@@ -10,11 +10,13 @@ import (
 	"bfsd/nfs/nfs3"
 )
 
+type load struct {
+	name     string
+	parallel int
+}
+
 func BenchmarkGETATTR(b *testing.B) {
-	for _, tc := range []struct {
-		name     string
-		parallel int
-	}{{"one at a time", 1}, {"64 in flight", 64}} {
+	for _, tc := range []load{{"one at a time", 1}, {"64 in flight", 64}} {
 		b.Run(tc.name, func(b *testing.B) {
 			e := start(b)
 			inFlight(b, tc.parallel, func() error {
@@ -26,10 +28,7 @@ func BenchmarkGETATTR(b *testing.B) {
 }
 
 func BenchmarkREAD(b *testing.B) {
-	for _, tc := range []struct {
-		name     string
-		parallel int
-	}{{"1 MiB, one at a time", 1}, {"1 MiB, 8 in flight", 8}} {
+	for _, tc := range []load{{"1 MiB, one at a time", 1}, {"1 MiB, 8 in flight", 8}} {
 		b.Run(tc.name, func(b *testing.B) {
 			e := start(b)
 			fh := e.file("f", string(random(1<<20)))
@@ -49,10 +48,7 @@ func BenchmarkREAD(b *testing.B) {
 }
 
 func BenchmarkWRITE(b *testing.B) {
-	for _, tc := range []struct {
-		name     string
-		parallel int
-	}{{"1 MiB, one at a time", 1}, {"1 MiB, 8 in flight", 8}} {
+	for _, tc := range []load{{"1 MiB, one at a time", 1}, {"1 MiB, 8 in flight", 8}} {
 		b.Run(tc.name, func(b *testing.B) {
 			e := start(b)
 			fh := e.file("f", "")

@@ -81,10 +81,3 @@ func (s *Server) Services(port uint16, packets bool) []rpcbind.Service {
 	}
 	return list
 }
-
-// closeLocks stops the lock manager's calls to clients. No call of a client may be in progress.
-func (s *Server) closeLocks() {
-	if s.locks != nil {
-		s.locks.Close()
-	}
-}

@@ -53,29 +53,26 @@ func (s *Server) mountCall(ctx context.Context, rc *rpc.Call, args nfs3.Message,
 		return rpc.GarbageArgs, 0
 	}
 	c := &call{s: s, ctx: ctx, rpc: rc, proc: mountProc}
-	status := mount.OK
+	res, status := mount.NewRes(mount.ProcNull), mount.OK
 	switch mount.Proc(rc.Proc) {
 	case mount.ProcMnt:
-		res := c.mnt(args.(*mount.PathArgs).Path)
-		if c.drop {
-			return rpc.Drop, 0
-		}
-		res.Encode(reply)
-		status = res.Status
+		mounted := c.mnt(args.(*mount.PathArgs).Path)
+		res, status = mounted, mounted.Status
 	case mount.ProcDump:
-		(&mount.DumpRes{Mounts: c.mounts()}).Encode(reply)
+		res = &mount.DumpRes{Mounts: c.mounts()}
 	case mount.ProcUmnt:
-		s.mounts.remove(mount.Mount{Host: c.machine(), Path: cleanPath(args.(*mount.PathArgs).Path)})
+		gone := mount.Mount{Host: c.machine(), Path: cleanPath(args.(*mount.PathArgs).Path)}
+		s.mounts.remove(func(m mount.Mount) bool { return m == gone })
 	case mount.ProcUmntAll:
-		s.mounts.removeHost(c.machine())
+		s.mounts.remove(func(m mount.Mount) bool { return m.Host == c.machine() })
 	case mount.ProcExport:
-		res := c.exports()
-		if c.drop {
-			return rpc.Drop, 0
-		}
-		res.Encode(reply)
+		res = c.exports()
 	case mount.ProcNull:
 	}
+	if c.drop {
+		return rpc.Drop, 0
+	}
+	res.Encode(reply)
 	return rpc.Success, status
 }
 
@@ -85,7 +82,7 @@ func (c *call) mnt(dirpath string) *mount.MntRes {
 	switch {
 	case status == nfs3.ErrJukebox: // MOUNT has no such status: drop the call, and the client retries after reconnecting
 		c.drop = true
-		return nil
+		return &mount.MntRes{}
 	case status != nfs3.OK:
 		return &mount.MntRes{Status: mountStatus(status)}
 	case res.Attr == nil:
@@ -158,16 +155,10 @@ func (l *mountList) add(m mount.Mount) {
 	l.list = append(l.list, m)
 }
 
-func (l *mountList) remove(m mount.Mount) {
+func (l *mountList) remove(matches func(mount.Mount) bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.list = slices.DeleteFunc(l.list, func(have mount.Mount) bool { return have == m })
-}
-
-func (l *mountList) removeHost(host string) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.list = slices.DeleteFunc(l.list, func(have mount.Mount) bool { return have.Host == host })
+	l.list = slices.DeleteFunc(l.list, matches)
 }
 
 func (l *mountList) all() []mount.Mount {

@@ -90,7 +90,6 @@ func (p *patience) end() {
 	}
 }
 
-// Deadline implements context.Context, as do Done and Err. The parent's deadline is the only one that is certain.
-func (p *patience) Deadline() (time.Time, bool) { return p.Context.Deadline() }
-func (p *patience) Done() <-chan struct{}       { return p.real().Done() }
-func (p *patience) Err() error                  { return context.Cause(p.real()) }
+// Done implements context.Context, as does Err. Only the parent's deadline is certain.
+func (p *patience) Done() <-chan struct{} { return p.real().Done() }
+func (p *patience) Err() error            { return context.Cause(p.real()) }

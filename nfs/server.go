@@ -117,18 +117,22 @@ func (s *Server) Serve(l net.Listener) error {
 
 // Shutdown stops accepting calls, answers those in flight and closes all connections. When ctx ends it closes them at once.
 func (s *Server) Shutdown(ctx context.Context) error {
-	err := s.rpc.Shutdown(ctx)
-	s.arrivals.close()
-	s.closeLocks()
-	return err
+	defer s.stop()
+	return s.rpc.Shutdown(ctx)
 }
 
 // Close closes all connections and cancels the calls in flight.
 func (s *Server) Close() error {
-	err := s.rpc.Close()
+	defer s.stop()
+	return s.rpc.Close()
+}
+
+// stop ends the work in the background. No call of a client may be in progress.
+func (s *Server) stop() {
 	s.arrivals.close()
-	s.closeLocks()
-	return err
+	if s.locks != nil {
+		s.locks.Close()
+	}
 }
 
 // Conns returns the number of open connections.

@@ -68,22 +68,8 @@ func statusFor(p nfs3.Proc, s fsstate.Status) nfs3.Status {
 // mountStatus maps the status of MNT (RFC 1813 §5.1.5).
 func mountStatus(s nfs3.Status) mount.Status {
 	switch s {
-	case nfs3.OK:
-		return mount.OK
-	case nfs3.ErrPerm:
-		return mount.ErrPerm
-	case nfs3.ErrNoEnt:
-		return mount.ErrNoEnt
-	case nfs3.ErrIO:
-		return mount.ErrIO
-	case nfs3.ErrAcces:
-		return mount.ErrAcces
-	case nfs3.ErrNotDir:
-		return mount.ErrNotDir
-	case nfs3.ErrInval:
-		return mount.ErrInval
-	case nfs3.ErrNameTooLong:
-		return mount.ErrNameTooLong
+	case nfs3.OK, nfs3.ErrPerm, nfs3.ErrNoEnt, nfs3.ErrIO, nfs3.ErrAcces, nfs3.ErrNotDir, nfs3.ErrInval, nfs3.ErrNameTooLong:
+		return mount.Status(s) // same numbering
 	default:
 		return mount.ErrServerFault
 	}

@@ -126,16 +126,10 @@ type CommitArgs struct {
 }
 
 // Encode implements Message.
-func (a *CommitArgs) Encode(e *xdr.Encoder) {
-	e.Opaque(a.File)
-	e.Uint64(a.Offset)
-	e.Uint32(a.Count)
-}
+func (a *CommitArgs) Encode(e *xdr.Encoder) { (*ReadArgs)(a).Encode(e) }
 
 // Decode implements Message.
-func (a *CommitArgs) Decode(d *xdr.Decoder) {
-	*a = CommitArgs{File: decodeFH(d), Offset: d.Uint64(), Count: d.Uint32()}
-}
+func (a *CommitArgs) Decode(d *xdr.Decoder) { (*ReadArgs)(a).Decode(d) }
 
 // CommitRes is COMMIT3res (RFC 1813 §3.3.21).
 type CommitRes struct {

@@ -60,15 +60,41 @@ const (
 // ProcEnd is one past the last procedure.
 const ProcEnd = 22
 
-var procNames = [ProcEnd]string{
-	"NULL", "GETATTR", "SETATTR", "LOOKUP", "ACCESS", "READLINK", "READ", "WRITE", "CREATE", "MKDIR", "SYMLINK", "MKNOD",
-	"REMOVE", "RMDIR", "RENAME", "LINK", "READDIR", "READDIRPLUS", "FSSTAT", "FSINFO", "PATHCONF", "COMMIT",
+// procs has the name of each procedure, and the types of its arguments and results.
+var procs = [ProcEnd]struct {
+	name      string
+	args, res func() Message
+}{
+	ProcNull:        {"NULL", empty[Void], empty[Void]},
+	ProcGetAttr:     {"GETATTR", empty[HandleArgs], empty[GetAttrRes]},
+	ProcSetAttr:     {"SETATTR", empty[SetAttrArgs], empty[WccRes]},
+	ProcLookup:      {"LOOKUP", empty[DirOpArgs], empty[LookupRes]},
+	ProcAccess:      {"ACCESS", empty[AccessArgs], empty[AccessRes]},
+	ProcReadLink:    {"READLINK", empty[HandleArgs], empty[ReadLinkRes]},
+	ProcRead:        {"READ", empty[ReadArgs], empty[ReadRes]},
+	ProcWrite:       {"WRITE", empty[WriteArgs], empty[WriteRes]},
+	ProcCreate:      {"CREATE", empty[CreateArgs], empty[CreateRes]},
+	ProcMkdir:       {"MKDIR", empty[MkdirArgs], empty[CreateRes]},
+	ProcSymlink:     {"SYMLINK", empty[SymlinkArgs], empty[CreateRes]},
+	ProcMknod:       {"MKNOD", empty[MknodArgs], empty[CreateRes]},
+	ProcRemove:      {"REMOVE", empty[DirOpArgs], empty[WccRes]},
+	ProcRmdir:       {"RMDIR", empty[DirOpArgs], empty[WccRes]},
+	ProcRename:      {"RENAME", empty[RenameArgs], empty[RenameRes]},
+	ProcLink:        {"LINK", empty[LinkArgs], empty[LinkRes]},
+	ProcReadDir:     {"READDIR", empty[ReadDirArgs], empty[ReadDirRes]},
+	ProcReadDirPlus: {"READDIRPLUS", empty[ReadDirPlusArgs], empty[ReadDirPlusRes]},
+	ProcFSStat:      {"FSSTAT", empty[HandleArgs], empty[FSStatRes]},
+	ProcFSInfo:      {"FSINFO", empty[HandleArgs], empty[FSInfoRes]},
+	ProcPathConf:    {"PATHCONF", empty[HandleArgs], empty[PathConfRes]},
+	ProcCommit:      {"COMMIT", empty[CommitArgs], empty[CommitRes]},
 }
+
+func empty[T any]() Message { return any(new(T)).(Message) }
 
 // String returns the RFC's name.
 func (p Proc) String() string {
 	if p < ProcEnd {
-		return procNames[p]
+		return procs[p].name
 	}
 	return fmt.Sprintf("procedure %d", uint32(p))
 }
@@ -97,80 +123,16 @@ func (*Void) Decode(*xdr.Decoder) {}
 
 // NewArgs returns empty arguments for a procedure, or nil if it does not exist.
 func NewArgs(p Proc) Message {
-	switch p {
-	case ProcNull:
-		return new(Void)
-	case ProcGetAttr, ProcReadLink, ProcFSStat, ProcFSInfo, ProcPathConf:
-		return new(HandleArgs)
-	case ProcSetAttr:
-		return new(SetAttrArgs)
-	case ProcLookup, ProcRemove, ProcRmdir:
-		return new(DirOpArgs)
-	case ProcAccess:
-		return new(AccessArgs)
-	case ProcRead:
-		return new(ReadArgs)
-	case ProcWrite:
-		return new(WriteArgs)
-	case ProcCreate:
-		return new(CreateArgs)
-	case ProcMkdir:
-		return new(MkdirArgs)
-	case ProcSymlink:
-		return new(SymlinkArgs)
-	case ProcMknod:
-		return new(MknodArgs)
-	case ProcRename:
-		return new(RenameArgs)
-	case ProcLink:
-		return new(LinkArgs)
-	case ProcReadDir:
-		return new(ReadDirArgs)
-	case ProcReadDirPlus:
-		return new(ReadDirPlusArgs)
-	case ProcCommit:
-		return new(CommitArgs)
+	if p < ProcEnd {
+		return procs[p].args()
 	}
 	return nil
 }
 
 // NewRes returns empty results for a procedure, or nil if it does not exist.
 func NewRes(p Proc) Message {
-	switch p {
-	case ProcNull:
-		return new(Void)
-	case ProcGetAttr:
-		return new(GetAttrRes)
-	case ProcSetAttr, ProcRemove, ProcRmdir:
-		return new(WccRes)
-	case ProcLookup:
-		return new(LookupRes)
-	case ProcAccess:
-		return new(AccessRes)
-	case ProcReadLink:
-		return new(ReadLinkRes)
-	case ProcRead:
-		return new(ReadRes)
-	case ProcWrite:
-		return new(WriteRes)
-	case ProcCreate, ProcMkdir, ProcSymlink, ProcMknod:
-		return new(CreateRes)
-	case ProcRename:
-		return new(RenameRes)
-	case ProcLink:
-		return new(LinkRes)
-	case ProcReadDir:
-		return new(ReadDirRes)
-	case ProcReadDirPlus:
-		return new(ReadDirPlusRes)
-	case ProcFSStat:
-		return new(FSStatRes)
-	case ProcFSInfo:
-		return new(FSInfoRes)
-	case ProcPathConf:
-		return new(PathConfRes)
-	case ProcCommit:
-		return new(CommitRes)
+	if p < ProcEnd {
+		return procs[p].res()
 	}
 	return nil
 }

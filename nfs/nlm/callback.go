@@ -75,9 +75,10 @@ func (s *Server) answerLater(rc *rpc.Call, proc Proc, res Message) {
 	message := bytes.Clone(e.Bytes()) // res refers to the call's arguments, which are invalid after the return
 	s.wg.Go(func() {
 		defer s.answers.end(peer)
-		_, err := s.reach(s.ctx, peer, local, lockManager, func(ctx context.Context, nc net.Conn, network string) ([]byte, error) {
+		call := clientCall(proc)
+		_, err := s.reach(s.ctx, peer, local, call, func(ctx context.Context, nc net.Conn, network string) ([]byte, error) {
 			defer nc.Close()
-			return nil, rpc.Send(ctx, nc, network == rpcbind.UDP, clientCall(proc), func(e *xdr.Encoder) { e.Fixed(message) })
+			return nil, rpc.Send(ctx, nc, network == rpcbind.UDP, call, func(e *xdr.Encoder) { e.Fixed(message) })
 		})
 		if err != nil {
 			s.cfg.Log.Debug("cannot deliver a result to a client", "procedure", proc.String(), "client", peer, "err", err)
@@ -85,13 +86,9 @@ func (s *Server) answerLater(rc *rpc.Call, proc Proc, res Message) {
 	})
 }
 
-func (s *Server) callClient(ctx context.Context, client, local netip.Addr, proc Proc, args func(*xdr.Encoder)) ([]byte, error) {
-	return s.exchange(ctx, client, local, clientCall(proc), args)
-}
-
 // exchange calls a program on a client's machine (see reach) and returns the results.
 func (s *Server) exchange(ctx context.Context, client, local netip.Addr, call rpc.Call, args func(*xdr.Encoder)) ([]byte, error) {
-	return s.reach(ctx, client, local, program{call.Prog, call.Vers}, func(ctx context.Context, nc net.Conn, network string) ([]byte, error) {
+	return s.reach(ctx, client, local, call, func(ctx context.Context, nc net.Conn, network string) ([]byte, error) {
 		ctx, cancel := context.WithTimeout(ctx, replyTimeout)
 		defer cancel()
 		if network == rpcbind.UDP {
@@ -104,19 +101,14 @@ func (s *Server) exchange(ctx context.Context, client, local netip.Addr, call rp
 	})
 }
 
-// program is an RPC program on a client's machine.
-type program struct{ number, version uint32 }
-
-var lockManager = program{Program, Version}
-
 func clientCall(proc Proc) rpc.Call {
 	return rpc.Call{Prog: Program, Vers: Version, Proc: uint32(proc), Cred: rpc.Credential{Flavor: rpc.AuthSys, Machine: hostName()}}
 }
 
-// reach connects to a program on a client's machine and passes the connection to use. It tries TCP, then UDP, from the address
+// reach connects to a call's program on a client's machine and passes the connection to use. It tries TCP, then UDP, from the address
 // local if that is valid. An error that wraps rpc.ErrNotSent means that the client cannot have received the call.
 func (s *Server) reach(
-	ctx context.Context, client, local netip.Addr, p program, use func(ctx context.Context, nc net.Conn, network string) ([]byte, error),
+	ctx context.Context, client, local netip.Addr, call rpc.Call, use func(ctx context.Context, nc net.Conn, network string) ([]byte, error),
 ) ([]byte, error) {
 	if !client.IsValid() {
 		return nil, errors.Join(rpc.ErrNotSent, errors.New("the client's address is unknown"))
@@ -124,7 +116,7 @@ func (s *Server) reach(
 	d := s.cfg.Dial(local)
 	var failed error
 	for _, network := range [...]string{rpcbind.TCP, rpcbind.UDP} {
-		nc, err := dialClient(ctx, d, network, client, p)
+		nc, err := dialClient(ctx, d, network, client, call)
 		var results []byte
 		if err == nil {
 			results, err = use(ctx, nc, network)
@@ -140,10 +132,10 @@ func (s *Server) reach(
 // errNoPorts means that the client's machine is off or behind a firewall.
 var errNoPorts = errors.New("nlm: the client's port mapper did not answer")
 
-func dialClient(ctx context.Context, d rpcbind.Dialer, network string, client netip.Addr, p program) (net.Conn, error) {
+func dialClient(ctx context.Context, d rpcbind.Dialer, network string, client netip.Addr, call rpc.Call) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, findTimeout)
 	defer cancel()
-	port, err := rpcbind.Port(ctx, d, client, p.number, p.version, network)
+	port, err := rpcbind.Port(ctx, d, client, call.Prog, call.Vers, network)
 	if errors.Is(err, rpcbind.ErrNotRegistered) {
 		return nil, errors.Join(rpc.ErrNotSent, err)
 	}

@@ -35,10 +35,6 @@ type grants struct {
 	delivering map[uint64]struct{} // by LockGrant.ID
 }
 
-func (g *grants) init() {
-	g.pollNow, g.delivering = make(chan struct{}, 1), make(map[uint64]struct{})
-}
-
 // poll makes run poll at once: a client has begun to wait, or was granted a lock.
 func (g *grants) poll() {
 	select {
@@ -54,27 +50,20 @@ func (g *grants) run(s *Server) {
 	for s.ctx.Err() == nil {
 		res, err := s.listGrants()
 		var next <-chan time.Time
-		var timer *time.Timer
 		switch {
 		case err != nil:
 			s.cfg.Log.Debug("cannot list granted locks", "err", err)
-			timer = time.NewTimer(pollRetry)
+			next = time.After(pollRetry)
 		case res.Waiting || res.More || len(res.Grants) > 0:
 			g.deliver(s, res.Grants)
-			timer = time.NewTimer(interval)
+			next = time.After(interval)
 			interval = min(2*interval, pollMax)
-		}
-		if timer != nil {
-			next = timer.C
 		}
 		select {
 		case <-next:
 		case <-g.pollNow:
 			interval = pollMin
 		case <-s.ctx.Done():
-		}
-		if timer != nil {
-			timer.Stop()
 		}
 	}
 }
@@ -95,18 +84,13 @@ func (s *Server) listGrants() (*fsstate.LockGrantsResult, error) {
 
 // deliver starts callbacks for the grants that have none yet.
 func (g *grants) deliver(s *Server, list []fsstate.LockGrant) {
-	for i := range list {
-		grant := list[i]
-		g.mu.Lock()
-		_, busy := g.delivering[grant.ID]
-		busy = busy || len(g.delivering) >= deliveriesMax
-		if !busy {
-			g.delivering[grant.ID] = struct{}{}
-		}
-		g.mu.Unlock()
-		if busy {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, grant := range list {
+		if _, busy := g.delivering[grant.ID]; busy || len(g.delivering) >= deliveriesMax {
 			continue
 		}
+		g.delivering[grant.ID] = struct{}{}
 		s.wg.Go(func() {
 			s.tell(&grant)
 			g.mu.Lock()
@@ -166,16 +150,13 @@ func (s *Server) callGranted(g *fsstate.LockGrant) (Status, error) {
 	if err != nil {
 		return 0, errors.Join(rpc.ErrNotSent, err)
 	}
-	local, err := netip.ParseAddr(g.Server)
-	if err != nil {
-		local = netip.Addr{}
-	}
+	local, _ := netip.ParseAddr(g.Server) // not valid if it is unknown
 	args := &TestArgs{Exclusive: g.Exclusive, Lock: Lock{
 		Caller: g.Owner.Client.Name, FH: s.cfg.FH(g.Object), OH: []byte(g.Owner.OH), SVID: g.Owner.SVID,
 		Offset: g.Range.Offset, Length: g.Range.Length,
 	}}
 	args.Cookie = fmt.Appendf(nil, "%016x", g.ID)
-	results, err := s.callClient(s.ctx, client, local, ProcGranted, args.Encode)
+	results, err := s.exchange(s.ctx, client, local, clientCall(ProcGranted), args.Encode)
 	var accept *rpc.AcceptError
 	var denied *rpc.DeniedError
 	if errors.As(err, &accept) || errors.As(err, &denied) { // not executed

@@ -143,6 +143,6 @@ func (s *Server) alive(ctx context.Context, c *fsstate.LockLife, now time.Time) 
 	case told, errors.Is(err, errNoPorts): // the address belongs to another machine, or the lock manager cannot be found either
 		return false
 	}
-	_, err = s.callClient(ctx, addr, netip.Addr{}, ProcNull, nil)
+	_, err = s.exchange(ctx, addr, netip.Addr{}, clientCall(ProcNull), nil)
 	return err == nil
 }

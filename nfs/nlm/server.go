@@ -81,7 +81,7 @@ func NewServer(cfg Config) *Server {
 	}
 	s := &Server{cfg: cfg, refused: make(chan struct{}, 1), checks: make(chan chan struct{})}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
-	s.grants.init()
+	s.grants = grants{pollNow: make(chan struct{}, 1), delivering: make(map[uint64]struct{})}
 	return s
 }
 

@@ -73,23 +73,10 @@ func (c *StatChange) Encode(e *xdr.Encoder) {
 // Decode reads the argument.
 func (c *StatChange) Decode(d *xdr.Decoder) { *c = StatChange{d.String(nameMax), d.Uint32()} }
 
-// myID is my_id: a lock manager and the procedure by which it wants to be notified.
-type myID struct {
-	Name             string
-	Prog, Vers, Proc uint32
-}
-
-// Encode appends the structure.
-func (m *myID) Encode(e *xdr.Encoder) {
-	e.String(m.Name)
-	e.Uint32(m.Prog)
-	e.Uint32(m.Vers)
-	e.Uint32(m.Proc)
-}
-
-// Decode reads the structure.
-func (m *myID) Decode(d *xdr.Decoder) {
-	*m = myID{d.String(nameMax), d.Uint32(), d.Uint32(), d.Uint32()}
+// skipMyID skips my_id: a lock manager, and the program, version and procedure that notify it.
+func skipMyID(d *xdr.Decoder) {
+	d.String(nameMax)
+	d.Fixed(3 * 4)
 }
 
 // NewProgram returns the service. notify is called when a machine reports a restart; if it fails, the call gets no reply, so that
@@ -106,7 +93,6 @@ type server struct {
 
 func (s server) serve(ctx context.Context, call *rpc.Call, reply *xdr.Encoder) rpc.Outcome {
 	d := xdr.NewDecoder(call.Args)
-	var id myID
 	switch Proc(call.Proc) {
 	case ProcNull, ProcSimuCrash: // SM_SIMU_CRASH is ignored: others must not declare this server crashed
 	case ProcStat:
@@ -114,23 +100,20 @@ func (s server) serve(ctx context.Context, call *rpc.Call, reply *xdr.Encoder) r
 		(&StatRes{statFail, s.state}).Encode(reply)
 	case ProcMon:
 		d.String(nameMax)
-		id.Decode(d)
+		skipMyID(d)
 		d.Fixed(privLen)
 		(&StatRes{statFail, s.state}).Encode(reply)
 	case ProcUnmon:
 		d.String(nameMax)
-		id.Decode(d)
+		skipMyID(d)
 		reply.Uint32(s.state)
 	case ProcUnmonAll:
-		id.Decode(d)
+		skipMyID(d)
 		reply.Uint32(s.state)
 	case ProcNotify:
 		var c StatChange
 		c.Decode(d)
-		if d.Finish() != nil {
-			return rpc.GarbageArgs
-		}
-		if s.notify(ctx, call, c) != nil {
+		if d.Finish() == nil && s.notify(ctx, call, c) != nil {
 			return rpc.Drop
 		}
 	default:

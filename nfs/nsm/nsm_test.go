@@ -19,7 +19,6 @@ func encode(f func(e *xdr.Encoder)) []byte {
 }
 
 func TestProgram(t *testing.T) {
-	me := myID{"host", 100021, 4, 16}
 	failAnswer := []byte{0, 0, 0, 1, 0, 0, 0, 9}
 	state := []byte{0, 0, 0, 9}
 	var told []StatChange
@@ -41,9 +40,9 @@ func TestProgram(t *testing.T) {
 	}{
 		{"null", ProcNull, nil, rpc.Success, nil},
 		{"stat", ProcStat, encode(func(e *xdr.Encoder) { e.String("x") }), rpc.Success, failAnswer},
-		{"mon", ProcMon, encode(func(e *xdr.Encoder) { e.String("x"); me.Encode(e); e.Fixed(make([]byte, 16)) }), rpc.Success, failAnswer},
-		{"unmon", ProcUnmon, encode(func(e *xdr.Encoder) { e.String("x"); me.Encode(e) }), rpc.Success, state},
-		{"unmon all", ProcUnmonAll, encode(me.Encode), rpc.Success, state},
+		{"mon", ProcMon, encode(func(e *xdr.Encoder) { e.String("x"); myID(e); e.Fixed(make([]byte, 16)) }), rpc.Success, failAnswer},
+		{"unmon", ProcUnmon, encode(func(e *xdr.Encoder) { e.String("x"); myID(e) }), rpc.Success, state},
+		{"unmon all", ProcUnmonAll, encode(myID), rpc.Success, state},
 		{"simulated crash", ProcSimuCrash, nil, rpc.Success, nil},
 		{"notify", ProcNotify, encode(change.Encode), rpc.Success, nil},
 		{"notify and more", ProcNotify, encode(func(e *xdr.Encoder) { change.Encode(e); e.Uint32(1) }), rpc.GarbageArgs, nil},
@@ -69,7 +68,7 @@ func TestProgram(t *testing.T) {
 // FuzzProgram calls every procedure with random arguments.
 func FuzzProgram(f *testing.F) {
 	f.Add(uint32(ProcNotify), encode((&StatChange{"client", 5}).Encode))
-	f.Add(uint32(ProcUnmonAll), encode((&myID{"host", 100021, 4, 16}).Encode))
+	f.Add(uint32(ProcUnmonAll), encode(myID))
 	f.Fuzz(func(t *testing.T, proc uint32, b []byte) {
 		p := NewProgram(1, func(_ context.Context, _ *rpc.Call, c StatChange) error {
 			if len(c.Name) > nameMax {
@@ -79,4 +78,11 @@ func FuzzProgram(f *testing.F) {
 		})
 		p.Serve(t.Context(), &rpc.Call{Proc: proc, Args: b}, new(xdr.Encoder))
 	})
+}
+
+func myID(e *xdr.Encoder) {
+	e.String("host")
+	e.Uint32(100021)
+	e.Uint32(4)
+	e.Uint32(16)
 }

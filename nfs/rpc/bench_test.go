@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"bfsd/internal/test/kit"
 	"bfsd/nfs/xdr"
 )
 
@@ -18,16 +19,10 @@ func BenchmarkNull(b *testing.B) {
 		b.Run(tc.name, func(b *testing.B) {
 			s := NewServer(Limits{}, nil, Program{Number: testProg, Low: 3, High: 3, Serve: func(context.Context, *Call, *xdr.Encoder) Outcome { return Success }})
 			l, err := net.Listen("tcp", "127.0.0.1:0")
-			if err != nil {
-				b.Fatal(err)
-			}
+			kit.Must(b, err)
 			go s.Serve(l) //nolint:errcheck // ends with Close
 			defer s.Close()
-			nc, err := net.Dial("tcp", l.Addr().String())
-			if err != nil {
-				b.Fatal(err)
-			}
-			c := NewClient(nc)
+			c := NewClient(kit.Dial(b, l.Addr().String()))
 			defer c.Close()
 			var left atomic.Int64
 			left.Store(int64(b.N))

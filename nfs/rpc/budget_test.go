@@ -33,9 +33,7 @@ func askBulk(t *testing.T, nc net.Conn, n int) {
 	for i := range n {
 		stream = append(stream, mark(true, callRecord(Call{XID: uint32(i), Prog: testProg, Vers: 3, Proc: procBulk}, bulkReply))...)
 	}
-	if _, err := nc.Write(stream); err != nil {
-		t.Fatal(err)
-	}
+	send(t, nc, stream)
 }
 
 // asksOnly requests more than it reads and more than fits into the socket buffers.
@@ -85,9 +83,7 @@ func TestServer_smallCallsDoNotWaitForBulkMemory(t *testing.T) {
 	waitFor(t, "the bystander's bulk call to wait", func() bool { return ts.Count(EventMemory) > waited })
 	other := dialClient(t, ts.addr)
 	for range 100 {
-		if err := echo(ctx, other, pattern(8<<10)); err != nil {
-			t.Fatal(err)
-		}
+		kit.Must(t, echo(ctx, other, pattern(8<<10)))
 	}
 	select {
 	case err := <-large:
@@ -132,9 +128,7 @@ func TestServer_peersThatDoNotReadLeaveRoom(t *testing.T) {
 	}
 	c := dialClient(t, ts.addr)
 	for range 20 {
-		if err := bulk(testContext(t), c); err != nil {
-			t.Fatal(err)
-		}
+		kit.Must(t, bulk(testContext(t), c))
 	}
 	if n := ts.Count(EventMemory); n != 0 {
 		t.Errorf("calls had to wait %d times for common memory", n)
@@ -150,9 +144,7 @@ func TestServer_peersThatDoNotReadGiveWay(t *testing.T) {
 	ts.hog(t)
 	c := dialClient(t, ts.addr)
 	for range 3 {
-		if err := bulk(testContext(t), c); err != nil {
-			t.Fatal(err)
-		}
+		kit.Must(t, bulk(testContext(t), c))
 	}
 	if ts.Count(EventStalled) == 0 {
 		t.Error("there was room without closing a connection: the test proves nothing")
@@ -169,9 +161,7 @@ func TestServer_peersThatDoNotSendGiveWay(t *testing.T) {
 		}
 	}
 	waitFor(t, "all bulk memory to be taken", func() bool { return ts.Stats().Bulk+recordCost(120<<10) > bulkTotal })
-	if err := bulk(testContext(t), dialClient(t, ts.addr)); err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, bulk(testContext(t), dialClient(t, ts.addr)))
 	if ts.Count(EventStalled) == 0 {
 		t.Error("there was room without closing a connection: the test proves nothing")
 	}
@@ -296,16 +286,12 @@ func TestServer_recordsInPiecesDoNotWaitForEachOther(t *testing.T) {
 	var all []net.Conn
 	for range conns {
 		nc := kit.DialRaw(t, ts.addr)
-		if _, err := nc.Write(mark(false, record[:piece])); err != nil {
-			t.Fatal(err)
-		}
+		send(t, nc, mark(false, record[:piece]))
 		all = append(all, nc)
 	}
 	waitFor(t, "a record to wait for memory", func() bool { return ts.Count(EventMemory) > 0 })
 	for _, nc := range all {
-		if _, err := nc.Write(append(mark(false, record[piece:2*piece]), mark(true, record[2*piece:])...)); err != nil {
-			t.Fatal(err)
-		}
+		send(t, nc, append(mark(false, record[piece:2*piece]), mark(true, record[2*piece:])...))
 	}
 	for i, nc := range all {
 		if _, err := io.ReadFull(nc, make([]byte, 28)); err != nil {
@@ -319,9 +305,7 @@ func TestServer_aLargeCallGetsNoLargeReply(t *testing.T) {
 	ts := startServer(t, bulkLimits(time.Hour))
 	nc := kit.DialRaw(t, ts.addr)
 	record := append(callRecord(Call{Prog: testProg, Vers: 3, Proc: procBulk}, bulkReply), make([]byte, 100<<10)...)
-	if _, err := nc.Write(mark(true, record)); err != nil {
-		t.Fatal(err)
-	}
+	send(t, nc, mark(true, record))
 	if got, err := io.ReadAll(nc); len(got) > 0 || err != nil {
 		t.Errorf("the server sent %d bytes, %v; want a closed connection", len(got), err)
 	}
@@ -336,9 +320,7 @@ func TestServer_fragmentsReserveNoMoreThanTheirRecord(t *testing.T) {
 	nc := kit.DialRaw(t, ts.addr)
 	record := callRecord(Call{XID: 1, Prog: testProg, Vers: 3, Proc: procBlock})
 	stream := append(mark(false, record[:8]), mark(false, record[8:20])...)
-	if _, err := nc.Write(append(stream, mark(true, record[20:])...)); err != nil {
-		t.Fatal(err)
-	}
+	send(t, nc, append(stream, mark(true, record[20:])...))
 	<-ts.started
 	if st := ts.Stats(); st.Bytes != callCost+recordCost(len(record)) {
 		t.Errorf("a call of %d bytes in three fragments uses %+v", len(record), st)

@@ -118,11 +118,9 @@ func (c *Client) register(got chan answer) (uint32, error) {
 	if c.err != nil {
 		return 0, c.err
 	}
-	for {
+	c.xid++
+	for c.pending[c.xid] != nil {
 		c.xid++
-		if _, taken := c.pending[c.xid]; !taken {
-			break
-		}
 	}
 	c.pending[c.xid] = got
 	c.calls++
@@ -149,14 +147,19 @@ func (c *Client) fail(err error) {
 	}
 }
 
-func (c *Client) write(ctx context.Context, call *Call, args func(*xdr.Encoder)) error {
+// recordOf encodes a call behind a record mark. args may be nil.
+func recordOf(call *Call, args func(*xdr.Encoder)) *xdr.Encoder {
 	e := xdr.NewEncoder(make([]byte, headerLen, 512))
 	encodeCall(e, call)
 	if args != nil {
 		args(e)
 	}
 	e.PutUint32(0, lastFragment|uint32(e.Len()-headerLen))
+	return e
+}
 
+func (c *Client) write(ctx context.Context, call *Call, args func(*xdr.Encoder)) error {
+	e := recordOf(call, args)
 	select {
 	case <-c.turn:
 	case <-ctx.Done():

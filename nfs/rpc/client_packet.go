@@ -19,12 +19,7 @@ const packetRetry = 500 * time.Millisecond
 // comes or ctx ends; without a deadline that may be for ever. The caller may keep the results.
 func CallPacket(ctx context.Context, nc net.Conn, call Call, args func(*xdr.Encoder)) ([]byte, error) {
 	call.XID = rand.Uint32()
-	var e xdr.Encoder
-	encodeCall(&e, &call)
-	if args != nil {
-		args(&e)
-	}
-	message := e.Bytes()
+	message := recordOf(&call, args).Bytes()[headerLen:]
 	if len(message) > datagramMax {
 		return nil, fmt.Errorf("send call: %d bytes exceed the datagram limit of %d", len(message), datagramMax)
 	}

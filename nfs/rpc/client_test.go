@@ -14,11 +14,7 @@ func TestClient_contextEndsACall(t *testing.T) {
 	ts := startServer(t, Limits{})
 	c := dialClient(t, ts.addr)
 	ctx, cancel := context.WithCancel(testContext(t))
-	slow := make(chan error, 1)
-	go func() {
-		_, err := c.Call(ctx, Call{Prog: testProg, Vers: 3, Proc: procBlock}, nil)
-		slow <- err
-	}()
+	slow := startCall(ctx, c, procBlock)
 	<-ts.started
 	cancel()
 	if err := <-slow; !errors.Is(err, context.Canceled) {
@@ -62,11 +58,7 @@ func TestClient_doReusesMemoryOnlyAfterUse(t *testing.T) {
 func TestClient_closeEndsCalls(t *testing.T) {
 	ts := startServer(t, Limits{})
 	c := dialClient(t, ts.addr)
-	slow := make(chan error, 1)
-	go func() {
-		_, err := c.Call(testContext(t), Call{Prog: testProg, Vers: 3, Proc: procBlock}, nil)
-		slow <- err
-	}()
+	slow := startCall(testContext(t), c, procBlock)
 	<-ts.started
 	c.Close()
 	if err := <-slow; !errors.Is(err, ErrClientClosed) {

@@ -15,13 +15,9 @@ import (
 func TestServer_halfClosedConnectionGetsItsReplies(t *testing.T) {
 	ts := startServer(t, Limits{})
 	nc := kit.DialRaw(t, ts.addr)
-	if _, err := nc.Write(mark(true, callRecord(Call{XID: 3, Prog: testProg, Vers: 3, Proc: procBlock}))); err != nil {
-		t.Fatal(err)
-	}
+	send(t, nc, mark(true, callRecord(Call{XID: 3, Prog: testProg, Vers: 3, Proc: procBlock})))
 	<-ts.started
-	if err := nc.CloseWrite(); err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, nc.CloseWrite())
 	ts.letTimePass(t) // the server must see the end of the stream before the reply
 	ts.release <- struct{}{}
 	want := mark(true, words(3, 1, 0, 0, 0, 0))
@@ -34,17 +30,9 @@ func TestServer_droppedCallClosesTheConnectionAfterTheOthers(t *testing.T) {
 	ts := startServer(t, Limits{Linger: time.Minute})
 	c := dialClient(t, ts.addr)
 	ctx := testContext(t)
-	slow := make(chan error, 1)
-	go func() {
-		_, err := c.Call(ctx, Call{Prog: testProg, Vers: 3, Proc: procBlock}, nil)
-		slow <- err
-	}()
+	slow := startCall(ctx, c, procBlock)
 	<-ts.started
-	dropped := make(chan error, 1)
-	go func() {
-		_, err := c.Call(ctx, Call{Prog: testProg, Vers: 3, Proc: procDrop}, nil)
-		dropped <- err
-	}()
+	dropped := startCall(ctx, c, procDrop)
 	ts.waitStopping(t)
 	ts.release <- struct{}{}
 	if err := <-slow; err != nil {
@@ -61,9 +49,7 @@ func TestServer_droppedCallClosesTheConnectionSoon(t *testing.T) {
 	nc := kit.DialRaw(t, ts.addr)
 	stream := mark(true, callRecord(Call{XID: 1, Prog: testProg, Vers: 3, Proc: procBlock}))
 	stream = append(stream, mark(true, callRecord(Call{XID: 2, Prog: testProg, Vers: 3, Proc: procDrop}))...)
-	if _, err := nc.Write(stream); err != nil {
-		t.Fatal(err)
-	}
+	send(t, nc, stream)
 	if got, err := io.ReadAll(nc); len(got) != 0 {
 		t.Errorf("% x, %v; want a closed connection", got, err)
 	}
@@ -76,10 +62,7 @@ func (ts *testServer) waitStopping(t *testing.T) {
 		ts.mu.Lock()
 		defer ts.mu.Unlock()
 		for c := range ts.conns {
-			c.mu.Lock()
-			stopping := c.stopping
-			c.mu.Unlock()
-			if stopping {
+			if c.isStopping() {
 				return true
 			}
 		}
@@ -91,17 +74,11 @@ func (ts *testServer) waitStopping(t *testing.T) {
 func TestServer_closesWithoutReset(t *testing.T) {
 	ts := startServer(t, Limits{})
 	nc := kit.DialRaw(t, ts.addr)
-	send := func(b []byte) {
-		t.Helper()
-		if _, err := nc.Write(b); err != nil {
-			t.Fatal(err)
-		}
-	}
-	send(mark(true, callRecord(Call{XID: 1, Prog: testProg, Vers: 3, Proc: procBlock})))
+	send(t, nc, mark(true, callRecord(Call{XID: 1, Prog: testProg, Vers: 3, Proc: procBlock})))
 	<-ts.started
-	send(mark(true, callRecord(Call{XID: 2, Prog: testProg, Vers: 3, Proc: procDrop})))
+	send(t, nc, mark(true, callRecord(Call{XID: 2, Prog: testProg, Vers: 3, Proc: procDrop})))
 	ts.waitStopping(t)
-	send(make([]byte, 64<<10)) // remains unread
+	send(t, nc, make([]byte, 64<<10)) // remains unread
 	ts.release <- struct{}{}
 	want := mark(true, words(1, 1, 0, 0, 0, 0))
 	if got, err := io.ReadAll(nc); err != nil || !bytes.Equal(got, want) {
@@ -113,11 +90,7 @@ func TestServer_shutdownAnswersCallsInFlight(t *testing.T) {
 	ts := startServer(t, Limits{})
 	c := dialClient(t, ts.addr)
 	ctx := testContext(t)
-	slow := make(chan error, 1)
-	go func() {
-		_, err := c.Call(ctx, Call{Prog: testProg, Vers: 3, Proc: procBlock}, nil)
-		slow <- err
-	}()
+	slow := startCall(ctx, c, procBlock)
 	<-ts.started
 	done := make(chan error, 1)
 	go func() { done <- ts.Shutdown(ctx) }()
@@ -138,11 +111,7 @@ func TestServer_shutdownAnswersCallsInFlight(t *testing.T) {
 func TestServer_shutdownGivesUpWithItsContext(t *testing.T) {
 	ts := startServer(t, Limits{})
 	c := dialClient(t, ts.addr)
-	slow := make(chan error, 1)
-	go func() {
-		_, err := c.Call(testContext(t), Call{Prog: testProg, Vers: 3, Proc: procBlock}, nil)
-		slow <- err
-	}()
+	slow := startCall(testContext(t), c, procBlock)
 	<-ts.started
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()

@@ -68,22 +68,19 @@ type conn struct {
 func newConn(s *Server, nc net.Conn) *conn {
 	c := &conn{srv: s, nc: nc, id: newConnID(nc), idle: time.Now(), running: make(map[uint32]*bufpool.Buffer)}
 	c.freed.L = &c.mu
-	c.peer = peerOf(nc)
-	if a, ok := nc.LocalAddr().(*net.TCPAddr); ok {
-		c.local = a.AddrPort().Addr().Unmap()
-	}
+	c.peer, c.local = hostOf(nc.RemoteAddr()), hostOf(nc.LocalAddr())
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
 	c.reading, c.stopReading = context.WithCancel(c.ctx)
 	c.reader = newRecordReader(watchedReader{c}, &s.pool, s.limits.Record, c.reserveRecord)
 	return c
 }
 
-// peerOf returns the remote address of a connection, or the zero Addr.
-func peerOf(nc net.Conn) (peer netip.Addr) {
-	if a, ok := nc.RemoteAddr().(*net.TCPAddr); ok {
-		peer = a.AddrPort().Addr().Unmap()
+// hostOf returns the IP address at one end of a connection, or the zero Addr.
+func hostOf(end net.Addr) netip.Addr {
+	if a, ok := end.(*net.TCPAddr); ok {
+		return a.AddrPort().Addr().Unmap()
 	}
-	return peer
+	return netip.Addr{}
 }
 
 // run reads the connection until it ends, or another worker reads on.
@@ -244,8 +241,8 @@ func (c *conn) read() error {
 			continue
 		}
 		c.handlers.Add(1)
-		if p, ok := c.srv.programs[call.Prog]; ok && t.deny == nil && p.InOrder != nil && call.Vers >= p.Low && call.Vers <= p.High {
-			call.Place = p.InOrder(call)
+		if t.deny == nil {
+			c.srv.arrived(call)
 		}
 		if t.cost.bulk > 0 || c.reader.buffered() {
 			c.srv.start(&t)

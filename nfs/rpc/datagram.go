@@ -23,24 +23,12 @@ type packetSource struct {
 // It closes pc. Calls past Limits.Datagrams are dropped; clients retransmit calls that get no reply. It returns ErrServerClosed
 // after Shutdown or Close, or else the error that ended receiving.
 func (s *Server) ServePacket(pc *net.UDPConn) error {
-	s.mu.Lock()
-	if s.closing {
-		s.mu.Unlock()
-		pc.Close()
+	if !s.adopt(pc, func() { _ = pc.SetReadDeadline(time.Unix(1, 0)) }) { // fails only if closed
 		return ErrServerClosed
 	}
-	s.packets[pc] = struct{}{}
-	s.wg.Add(1)
-	s.mu.Unlock()
+	defer s.abandon(pc)
 	var handlers sync.WaitGroup
-	defer s.wg.Done()
-	defer func() {
-		handlers.Wait()
-		pc.Close()
-		s.mu.Lock()
-		delete(s.packets, pc)
-		s.mu.Unlock()
-	}()
+	defer handlers.Wait()
 	socket, err := newPacketSocket(pc)
 	if err != nil {
 		return fmt.Errorf("prepare to receive datagrams on %v: %w", pc.LocalAddr(), err)
@@ -63,7 +51,7 @@ func (s *Server) ServePacket(pc *net.UDPConn) error {
 			call, deny, err := parseCall(record.B)
 			call.Peer, call.Local, call.Datagram = from.peer.Addr().Unmap(), from.local.Unmap(), true
 			if err == nil && deny == nil {
-				s.packetArrived(&call)
+				s.arrived(&call)
 			}
 			handlers.Go(func() {
 				if err == nil { // anything but a call gets no reply, or forged packets could make two servers talk to each other
@@ -84,13 +72,6 @@ func (s *Server) ServePacket(pc *net.UDPConn) error {
 func passing(err error) bool {
 	var network net.Error
 	return errors.As(err, &network) && !network.Timeout()
-}
-
-// packetArrived passes a call to Program.InOrder before the next one is read.
-func (s *Server) packetArrived(call *Call) {
-	if p, ok := s.programs[call.Prog]; ok && p.Datagrams && p.InOrder != nil && call.Vers >= p.Low && call.Vers <= p.High {
-		call.Place = p.InOrder(call)
-	}
 }
 
 // answerPacket serves one call, or says why it is denied.

@@ -145,16 +145,10 @@ func TestServePacket_isSilentOnWhatIsNoCall(t *testing.T) {
 	encodeAccepted(&reply, 7, Success, 0, 0)
 	whole := callRecord(Call{XID: 1, Prog: testProg, Vers: 2, Proc: procNull})
 	for _, b := range [][]byte{{}, {1}, reply.Bytes(), whole[:20], bytes.Repeat([]byte("x"), datagramMax+1)} {
-		if _, err := nc.Write(b); err != nil {
-			t.Fatal(err)
-		}
+		send(t, nc, b)
 	}
-	if _, err := nc.Write(callRecord(Call{XID: 99, Prog: testProg, Vers: 2, Proc: procNull})); err != nil {
-		t.Fatal(err)
-	}
-	if err := nc.SetReadDeadline(time.Now().Add(10 * time.Second)); err != nil {
-		t.Fatal(err)
-	}
+	send(t, nc, callRecord(Call{XID: 99, Prog: testProg, Vers: 2, Proc: procNull}))
+	kit.Must(t, nc.SetReadDeadline(time.Now().Add(10*time.Second)))
 	buf := make([]byte, 100)
 	n, err := nc.Read(buf)
 	if err != nil {
@@ -164,9 +158,7 @@ func TestServePacket_isSilentOnWhatIsNoCall(t *testing.T) {
 		t.Errorf("first reply: xid %d, %v, %v", xid, failure, bad)
 	}
 	ts.Close() // returns when all replies have been sent
-	if err := nc.SetReadDeadline(time.Now().Add(50 * time.Millisecond)); err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, nc.SetReadDeadline(time.Now().Add(50*time.Millisecond)))
 	if n, err := nc.Read(buf); err == nil {
 		t.Errorf("another reply, of %d bytes", n)
 	}
@@ -177,9 +169,7 @@ func TestServePacket_dropsCallsPastTheLimit(t *testing.T) {
 	ts, addr := startPackets(t, Limits{Datagrams: 2}, "127.0.0.1:0")
 	nc := dialUDP(t, addr)
 	for xid := range uint32(10) {
-		if _, err := nc.Write(callRecord(Call{XID: xid, Prog: testProg, Vers: 2, Proc: procBlock})); err != nil {
-			t.Fatal(err)
-		}
+		send(t, nc, callRecord(Call{XID: xid, Prog: testProg, Vers: 2, Proc: procBlock}))
 	}
 	<-ts.started
 	<-ts.started

@@ -6,6 +6,14 @@ import (
 	"runtime/debug"
 )
 
+// arrived passes a call to Program.InOrder before the next one is read.
+func (s *Server) arrived(call *Call) {
+	p := s.programs[call.Prog]
+	if p.InOrder != nil && (p.Datagrams || !call.Datagram) && call.Vers >= p.Low && call.Vers <= p.High {
+		call.Place = p.InOrder(call)
+	}
+}
+
 // dispatch passes a call to its program and encodes the header of the reply.
 func (s *Server) dispatch(ctx context.Context, call *Call, r *reply) Outcome {
 	start := r.enc.Len()

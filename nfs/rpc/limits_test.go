@@ -12,9 +12,7 @@ func TestServer_halfRecordIsGivenUp(t *testing.T) {
 	ts := startServer(t, Limits{Read: 50 * time.Millisecond, Linger: time.Millisecond})
 	for _, stream := range [][]byte{{0x80}, {0x80, 0, 1, 0}, mark(true, make([]byte, 256))[:100]} {
 		nc := kit.DialRaw(t, ts.addr)
-		if _, err := nc.Write(stream); err != nil {
-			t.Fatal(err)
-		}
+		send(t, nc, stream)
 		if b, err := io.ReadAll(nc); len(b) != 0 || err != nil {
 			t.Errorf("the server sent % x, %v; want a closed connection", b, err)
 		}
@@ -24,11 +22,7 @@ func TestServer_halfRecordIsGivenUp(t *testing.T) {
 func TestServer_idleConnectionIsClosedOnlyWithoutCalls(t *testing.T) {
 	ts := startServer(t, Limits{Idle: 20 * time.Millisecond, Linger: time.Millisecond})
 	idle, busy := kit.DialRaw(t, ts.addr), dialClient(t, ts.addr)
-	slow := make(chan error, 1)
-	go func() {
-		_, err := busy.Call(testContext(t), Call{Prog: testProg, Vers: 3, Proc: procBlock}, nil)
-		slow <- err
-	}()
+	slow := startCall(testContext(t), busy, procBlock)
 	<-ts.started
 	for range 3 { // three idle times in a row, all during the call
 		if _, err := io.ReadAll(idle); err != nil {
@@ -87,9 +81,7 @@ func TestServer_boundsCallsInFlight(t *testing.T) {
 	for i := range 10 {
 		stream = append(stream, mark(true, callRecord(Call{XID: uint32(i), Prog: testProg, Vers: 3, Proc: procBlock}))...)
 	}
-	if _, err := nc.Write(stream); err != nil {
-		t.Fatal(err)
-	}
+	send(t, nc, stream)
 	for range 3 {
 		<-ts.started
 	}
@@ -116,9 +108,7 @@ func TestServer_slowReaderIsBoundedAndClosed(t *testing.T) {
 	for i := range 200 {
 		stream = append(stream, mark(true, callRecord(Call{XID: uint32(i), Prog: testProg, Vers: 3, Proc: procBulk}, reply))...)
 	}
-	if _, err := nc.Write(stream); err != nil {
-		t.Fatal(err)
-	}
+	send(t, nc, stream)
 	waitFor(t, "both connections to be accepted", func() bool { return ts.Conns() == 2 })
 	most := 0
 	waitFor(t, "the slow reader's connection to be closed", func() bool {
@@ -144,9 +134,7 @@ func TestServer_boundsConnections(t *testing.T) {
 	a, b := dialClient(t, ts.addr), dialClient(t, ts.addr)
 	ctx := testContext(t)
 	for _, c := range []*Client{a, b} {
-		if err := echo(ctx, c, nil); err != nil {
-			t.Fatal(err)
-		}
+		kit.Must(t, echo(ctx, c, nil))
 	}
 	if got, err := io.ReadAll(kit.DialRaw(t, ts.addr)); err != nil || len(got) != 0 {
 		t.Errorf("the third connection got % x, %v; want it closed", got, err)
@@ -165,9 +153,7 @@ func TestServer_evictsTheLongestIdleConnection(t *testing.T) {
 	go busy.Call(ctx, Call{Prog: testProg, Vers: 3, Proc: procBlock}, nil) //nolint:errcheck // ends with the server
 	<-ts.started
 	idle := dialClient(t, ts.addr)
-	if err := echo(ctx, idle, nil); err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, echo(ctx, idle, nil))
 	waitFor(t, "the server to know that the reply has left", func() bool {
 		ts.mu.Lock()
 		defer ts.mu.Unlock()

@@ -41,22 +41,14 @@ const (
 	Drop Outcome = 1<<32 - 1
 )
 
+var outcomeNames = [...]string{"SUCCESS", "PROG_UNAVAIL", "PROG_MISMATCH", "PROC_UNAVAIL", "GARBAGE_ARGS", "SYSTEM_ERR"}
+
 // String returns the RFC's name.
 func (o Outcome) String() string {
-	switch o {
-	case Success:
-		return "SUCCESS"
-	case ProgUnavail:
-		return "PROG_UNAVAIL"
-	case ProgMismatch:
-		return "PROG_MISMATCH"
-	case ProcUnavail:
-		return "PROC_UNAVAIL"
-	case GarbageArgs:
-		return "GARBAGE_ARGS"
-	case SystemErr:
-		return "SYSTEM_ERR"
-	case Drop:
+	switch {
+	case o <= SystemErr:
+		return outcomeNames[o]
+	case o == Drop:
 		return "drop"
 	}
 	return fmt.Sprintf("accept_stat %d", uint32(o))

@@ -14,11 +14,7 @@ import (
 // guaranteed.
 func Send(ctx context.Context, nc net.Conn, packet bool, call Call, args func(*xdr.Encoder)) error {
 	call.XID = rand.Uint32()
-	e := xdr.NewEncoder(make([]byte, headerLen, 512))
-	encodeCall(e, &call)
-	args(e)
-	e.PutUint32(0, lastFragment|uint32(e.Len()-headerLen))
-	message := e.Bytes()
+	message := recordOf(&call, args).Bytes()
 	if packet {
 		message = message[headerLen:]
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"net/netip"
@@ -59,39 +60,23 @@ type Limits struct {
 }
 
 func (l Limits) withDefaults() Limits {
-	for _, f := range []struct {
-		field *int
-		value int
-	}{
-		{&l.Conns, 1024},
-		{&l.Calls, 256},
-		{&l.Bytes, 32 << 20},
-		{&l.Total, 256 << 20},
-		{&l.Record, 1<<20 + 16<<10},
-		{&l.Datagrams, 256},
-	} {
-		if *f.field <= 0 {
-			*f.field = f.value
-		}
-	}
-	for _, f := range []struct {
-		field *time.Duration
-		value time.Duration
-	}{
-		{&l.Idle, 6 * time.Minute},
-		{&l.Evict, 5 * time.Second},
-		{&l.Read, time.Minute},
-		{&l.Write, time.Minute},
-		{&l.Stall, 5 * time.Second},
-		{&l.Linger, time.Second},
-	} {
-		if *f.field <= 0 {
-			*f.field = f.value
-		}
-	}
+	l.Conns = orDefault(l.Conns, 1024)
+	l.Calls = orDefault(l.Calls, 256)
+	l.Bytes = orDefault(l.Bytes, 32<<20)
+	l.Total = orDefault(l.Total, 256<<20)
+	l.Record = orDefault(l.Record, 1<<20+16<<10)
+	l.Datagrams = orDefault(l.Datagrams, 256)
+	l.Idle = orDefault(l.Idle, 6*time.Minute)
+	l.Evict = orDefault(l.Evict, 5*time.Second)
+	l.Read = orDefault(l.Read, time.Minute)
+	l.Write = orDefault(l.Write, time.Minute)
+	l.Stall = orDefault(l.Stall, 5*time.Second)
+	l.Linger = orDefault(l.Linger, time.Second)
 	l.Total = max(l.Total, 2*recordCost(l.Record)) // a smaller one would not admit the largest record
 	return l
 }
+
+func orDefault[T int | time.Duration](limit, otherwise T) T { return cmp.Or(max(limit, 0), otherwise) }
 
 // ErrServerClosed is returned by Serve after Shutdown or Close.
 var ErrServerClosed = errors.New("rpc: server closed")
@@ -107,13 +92,12 @@ type Server struct {
 	ctx    context.Context // parent of every call's context; ends with Close
 	cancel context.CancelFunc
 
-	mu        sync.Mutex
-	closing   bool // accept no listeners, connections or calls
-	listeners map[net.Listener]struct{}
-	conns     map[*conn]struct{}
-	packets   map[*net.UDPConn]struct{}
-	mark      uint64         // the last one set: see Mark
-	wg        sync.WaitGroup // Serve and ServePacket calls, and connections
+	mu      sync.Mutex
+	closing bool                 // accept no listeners, connections or calls
+	sockets map[io.Closer]func() // those being served, and what interrupts the wait for each
+	conns   map[*conn]struct{}
+	mark    uint64         // the last one set: see Mark
+	wg      sync.WaitGroup // Serve and ServePacket calls, and connections
 
 	common     *semaphore.Weighted // semaphore of Limits.Total bytes
 	bulk       atomic.Int64        // acquired from common
@@ -133,9 +117,8 @@ func NewServer(limits Limits, log *slog.Logger, programs ...Program) *Server {
 		limits:    limits,
 		common:    semaphore.NewWeighted(int64(limits.Total)),
 		log:       log,
-		listeners: make(map[net.Listener]struct{}),
+		sockets:   make(map[io.Closer]func()),
 		conns:     make(map[*conn]struct{}),
-		packets:   make(map[*net.UDPConn]struct{}),
 		datagrams: make(chan struct{}, limits.Datagrams),
 	}
 	for _, p := range programs {
@@ -152,23 +135,10 @@ func NewServer(limits Limits, log *slog.Logger, programs ...Program) *Server {
 // Serve accepts connections from l until the server is closed, and closes l. It returns ErrServerClosed after Shutdown or Close,
 // or else the error that ended accepting.
 func (s *Server) Serve(l net.Listener) error {
-	s.mu.Lock()
-	if s.closing {
-		s.mu.Unlock()
-		l.Close()
+	if !s.adopt(l, func() { l.Close() }) {
 		return ErrServerClosed
 	}
-	s.listeners[l] = struct{}{}
-	s.wg.Add(1)
-	s.mu.Unlock()
-	defer s.wg.Done()
-	defer func() {
-		l.Close()
-		s.mu.Lock()
-		delete(s.listeners, l)
-		s.mu.Unlock()
-	}()
-
+	defer s.abandon(l)
 	var delay time.Duration
 	for {
 		nc, err := l.Accept()
@@ -193,6 +163,27 @@ func (s *Server) Serve(l net.Listener) error {
 	}
 }
 
+// adopt makes the server's end wait until a socket is abandoned. A closing server closes it.
+func (s *Server) adopt(socket io.Closer, interrupt func()) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closing {
+		socket.Close()
+		return false
+	}
+	s.sockets[socket] = interrupt
+	s.wg.Add(1)
+	return true
+}
+
+func (s *Server) abandon(socket io.Closer) {
+	socket.Close()
+	s.mu.Lock()
+	delete(s.sockets, socket)
+	s.mu.Unlock()
+	s.wg.Done()
+}
+
 // transient reports whether accepting may succeed later: the process has no free descriptors, or the peer has gone.
 func transient(err error) bool {
 	// Temporary is deprecated for being vague, but for Accept it is well defined.
@@ -209,7 +200,7 @@ func (s *Server) isClosing() bool {
 // admit serves a connection, or refuses it if there are too many.
 func (s *Server) admit(nc net.Conn) {
 	s.mu.Lock()
-	if s.closing || len(s.conns) >= s.limits.Conns && !s.evictLocked(peerOf(nc)) {
+	if s.closing || len(s.conns) >= s.limits.Conns && !s.evictLocked(hostOf(nc.RemoteAddr())) {
 		closing := s.closing
 		s.mu.Unlock()
 		nc.Close()
@@ -350,13 +341,10 @@ func (s *Server) stop(end func(*conn)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.closing = true
-	for l := range s.listeners {
-		l.Close()
+	for _, interrupt := range s.sockets {
+		interrupt()
 	}
 	for c := range s.conns {
 		end(c)
-	}
-	for pc := range s.packets {
-		_ = pc.SetReadDeadline(time.Unix(1, 0)) // fails only on a closed socket
 	}
 }

@@ -105,6 +105,22 @@ func dialClient(t *testing.T, addr string) *Client {
 	return c
 }
 
+func send(t testing.TB, nc net.Conn, b []byte) {
+	t.Helper()
+	_, err := nc.Write(b)
+	kit.Must(t, err)
+}
+
+// startCall makes a call in the background.
+func startCall(ctx context.Context, c *Client, proc uint32) <-chan error {
+	ended := make(chan error, 1)
+	go func() {
+		_, err := c.Call(ctx, Call{Prog: testProg, Vers: 3, Proc: proc}, nil)
+		ended <- err
+	}()
+	return ended
+}
+
 func testContext(t *testing.T) context.Context {
 	return kit.Within(t, 20*time.Second)
 }
@@ -167,9 +183,7 @@ func deref[T any](err error) (zero T) {
 func TestServer_rpcVersionMismatchNamesTheVersions(t *testing.T) {
 	ts := startServer(t, Limits{})
 	nc := kit.DialRaw(t, ts.addr)
-	if _, err := nc.Write(mark(true, words(77, 0, 3, 0, 0, 0))); err != nil {
-		t.Fatal(err)
-	}
+	send(t, nc, mark(true, words(77, 0, 3, 0, 0, 0)))
 	want := mark(true, words(77, 1, 1, 0, 2, 2))
 	got := make([]byte, len(want))
 	if _, err := io.ReadFull(nc, got); err != nil || !bytes.Equal(got, want) {
@@ -198,9 +212,7 @@ func TestServer_reassemblesFragments(t *testing.T) {
 	for i, b := range record {
 		stream = append(stream, mark(i == len(record)-1, []byte{b})...)
 	}
-	if _, err := nc.Write(stream); err != nil {
-		t.Fatal(err)
-	}
+	send(t, nc, stream)
 	want := mark(true, words(3, 1, 0, 0, 0, 0, 4, 0x61626364))
 	got := make([]byte, len(want))
 	if _, err := io.ReadFull(nc, got); err != nil || !bytes.Equal(got, want) {
@@ -212,16 +224,10 @@ func TestServer_slowCallDoesNotBlockOthers(t *testing.T) {
 	ts := startServer(t, Limits{})
 	c := dialClient(t, ts.addr)
 	ctx := testContext(t)
-	slow := make(chan error, 1)
-	go func() {
-		_, err := c.Call(ctx, Call{Prog: testProg, Vers: 3, Proc: procBlock}, nil)
-		slow <- err
-	}()
+	slow := startCall(ctx, c, procBlock)
 	<-ts.started
 	for range 100 {
-		if err := echo(ctx, c, []byte("fast")); err != nil {
-			t.Fatal(err)
-		}
+		kit.Must(t, echo(ctx, c, []byte("fast")))
 	}
 	select {
 	case err := <-slow:
@@ -272,9 +278,7 @@ func TestServer_malformedStreamEndsItsConnectionOnly(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			nc := kit.DialRaw(t, ts.addr)
-			if _, err := nc.Write(tc.stream); err != nil {
-				t.Fatal(err)
-			}
+			send(t, nc, tc.stream)
 			if b, err := io.ReadAll(nc); len(b) != 0 || err != nil {
 				t.Errorf("the server sent % x, %v; want a closed connection", b, err)
 			}
@@ -311,23 +315,17 @@ func TestServer_callInFlightIsNotServedTwice(t *testing.T) {
 			t.Fatalf("% x, %v", got, err)
 		}
 	}
-	send := func(b []byte) {
-		t.Helper()
-		if _, err := nc.Write(b); err != nil {
-			t.Fatal(err)
-		}
-	}
-	send(block)
+	send(t, nc, block)
 	<-ts.started
-	send(bytes.Repeat(block, 200)) // more than the limit on calls in flight
-	send(null)
+	send(t, nc, bytes.Repeat(block, 200)) // more than the limit on calls in flight
+	send(t, nc, null)
 	expect(1) // the reply to null; the retransmissions were read before it
 	if n := ts.running.Load(); n != 1 {
 		t.Errorf("the call runs %d times at once", n)
 	}
 	ts.release <- struct{}{}
 	expect(1)
-	send(block)
+	send(t, nc, block)
 	<-ts.started
 	ts.release <- struct{}{}
 	expect(1)

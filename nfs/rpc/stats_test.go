@@ -40,9 +40,7 @@ func TestServer_countsWhatPeersDoWrong(t *testing.T) {
 		tc.limits.Linger = time.Millisecond
 		ts := startServer(t, tc.limits)
 		nc := kit.DialRaw(t, ts.addr)
-		if _, err := nc.Write(tc.send); err != nil {
-			t.Fatal(err)
-		}
+		send(t, nc, tc.send)
 		waitFor(t, tc.event.String(), func() bool { return ts.Count(tc.event) == 1 })
 		for _, e := range Events() {
 			if e != tc.event && ts.Count(e) != 0 {
@@ -56,14 +54,10 @@ func TestServer_wellBehavedPeersAreNotCounted(t *testing.T) {
 	ts := startServer(t, Limits{})
 	c := dialClient(t, ts.addr)
 	for _, n := range []int{0, 100, 100_000, 1 << 20} {
-		if err := echo(testContext(t), c, pattern(n)); err != nil {
-			t.Fatal(err)
-		}
+		kit.Must(t, echo(testContext(t), c, pattern(n)))
 	}
 	nc := kit.DialRaw(t, ts.addr)
-	if err := nc.CloseWrite(); err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, nc.CloseWrite())
 	if _, err := io.ReadAll(nc); err != nil {
 		t.Fatal(err)
 	}

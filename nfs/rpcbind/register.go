@@ -60,14 +60,8 @@ func Register(ctx context.Context, socket string, host netip.Addr, services []Se
 	}
 	r := &Registration{socket: socket}
 	err := r.with(ctx, func(c *rpc.Client) error {
-		stale, err := stale(ctx, c, entries)
-		if err != nil {
+		if err := unsetStale(ctx, c, entries); err != nil {
 			return err
-		}
-		for i := range stale {
-			if _, err := change(ctx, c, ProcUnset, &stale[i]); err != nil {
-				return err
-			}
 		}
 		for i := range entries {
 			e := &entries[i]
@@ -94,14 +88,7 @@ func Register(ctx context.Context, socket string, host netip.Addr, services []Se
 
 // Close removes the registrations.
 func (r *Registration) Close(ctx context.Context) error {
-	err := r.with(ctx, func(c *rpc.Client) error {
-		for i := range r.entries {
-			if _, err := change(ctx, c, ProcUnset, &r.entries[i]); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
+	err := r.with(ctx, func(c *rpc.Client) error { return unset(ctx, c, r.entries) })
 	if err != nil {
 		return fmt.Errorf("unregister from rpcbind at %s: %w", r.socket, err)
 	}
@@ -118,16 +105,16 @@ func (r *Registration) with(ctx context.Context, f func(c *rpc.Client) error) er
 	return f(c)
 }
 
-// stale returns the conflicting entries of dead servers.
-func stale(ctx context.Context, c *rpc.Client, entries []Entry) ([]Entry, error) {
+// unsetStale removes the conflicting entries of dead servers.
+func unsetStale(ctx context.Context, c *rpc.Client, entries []Entry) error {
 	results, err := c.Call(ctx, rpc.Call{Prog: Program, Vers: VersionRpcb4, Proc: uint32(ProcDump)}, nil)
 	if err != nil {
-		return nil, fmt.Errorf("list registrations: %w", err)
+		return fmt.Errorf("list registrations: %w", err)
 	}
 	d := xdr.NewDecoder(results)
 	have := decodeList[Entry](d)
 	if err := d.Finish(); err != nil {
-		return nil, fmt.Errorf("list registrations: %w", err)
+		return fmt.Errorf("list registrations: %w", err)
 	}
 	var stale []Entry
 	for _, e := range entries {
@@ -136,11 +123,20 @@ func stale(ctx context.Context, c *rpc.Client, entries []Entry) ([]Entry, error)
 			continue
 		}
 		if answers(ctx, &have[at]) {
-			return nil, &TakenError{have[at]}
+			return &TakenError{have[at]}
 		}
 		stale = append(stale, have[at])
 	}
-	return stale, nil
+	return unset(ctx, c, stale)
+}
+
+func unset(ctx context.Context, c *rpc.Client, entries []Entry) error {
+	for i := range entries {
+		if _, err := change(ctx, c, ProcUnset, &entries[i]); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // answers reports whether a registered program replies to its procedure 0, even with an error.
