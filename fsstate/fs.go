@@ -9,6 +9,7 @@ import (
 	"bfsd/fsstate/internal/lock"
 	"bfsd/fsstate/internal/member"
 	"bfsd/fsstate/internal/replay"
+	"bfsd/fsstate/internal/restore"
 	"bfsd/internal/tree"
 )
 
@@ -117,6 +118,7 @@ func (fs *FS) use(t *tree.Tree, members member.Config) {
 	fs.replies = replay.NewCache(layout.PartOf(t, "replay"), &s.Super)
 	fs.members = member.NewTable(members, layout.PartOf(t, "member"), &s.Roster, &s.Super, &fs.effects)
 	fs.admin = admin.Tables{Files: fs.files, Members: fs.members, Exports: layout.PartOf(t, "export")}
+	fs.admin.Restores = restore.Restorer{Table: fs.files, Keys: layout.RestorePart(t), Effects: &fs.effects}
 }
 
 // New makes a file system that holds an empty root directory.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"bfsd/fsstate/internal/export"
-	"bfsd/fsstate/internal/inodes"
+	"bfsd/fsstate/internal/fsck"
 	"bfsd/fsstate/internal/lock"
 	"bfsd/fsstate/internal/member"
 	"bfsd/fsstate/internal/replay"
@@ -25,7 +25,7 @@ func Check(s *Snapshot) []error {
 	}
 	v := s.state.reader(s.sealed().Reader())
 	v.State.Check(v.Reader, report)
-	inodes.Check(v.View, report)
+	fsck.Check(v.View, report)
 	replay.Check(v.Reader, &v.State.Super, report)
 	lock.Check(v.locks(), report)
 	member.Check(v.Reader, report)

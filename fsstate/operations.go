@@ -1,10 +1,12 @@
 package fsstate
 
 import (
+	"bfsd/fsstate/internal/diff"
 	"bfsd/fsstate/internal/export"
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/member"
 	"bfsd/fsstate/internal/posix"
+	"bfsd/fsstate/internal/restore"
 	"bfsd/internal/fsop"
 )
 
@@ -29,7 +31,7 @@ type request struct {
 var handlers = [fsop.KindEnd]handler{
 	KindGetAttr:  reading(func(v reader, _ request, a *GetAttr) Result { return posix.GetAttr(v.View, a) }),
 	KindReadLink: reading(func(v reader, _ request, a *ReadLink) Result { return posix.ReadLink(v.View, a) }),
-	KindStatFS:   reading(func(v reader, c request, a *StatFS) Result { return v.StatFS(&c.op.Cred, a) }),
+	KindStatFS:   reading(func(v reader, c request, a *StatFS) Result { return posix.StatFS(v.View, &c.op.Cred, a) }),
 	KindLookup:   reading(func(v reader, c request, a *Lookup) Result { return posix.Lookup(v.View, &c.op.Cred, a) }),
 	KindAccess:   reading(func(v reader, c request, a *Access) Result { return posix.Access(v.View, &c.op.Cred, a) }),
 	KindRead:     reading(func(v reader, c request, a *Read) Result { return posix.Read(v.View, &c.op.Cred, a) }),
@@ -85,7 +87,7 @@ var handlers = [fsop.KindEnd]handler{
 	KindVoteSettings:     changing(func(fs *FS, c request, a *VoteSettings) Result { return fs.members.VoteSettings(c.who.Via, a) }),
 	KindVoteRoom:         changing(func(fs *FS, c request, a *VoteRoom) Result { return fs.members.VoteRoom(c.who.Via, a) }),
 	KindChangeLedger:     changing(func(fs *FS, c request, a *ChangeLedger) Result { return fs.members.ChangeLedger(c.who.Via, a) }),
-	KindUpkeep:           changing(func(fs *FS, _ request, _ *Upkeep) Result { return fs.files.Upkeep() }),
+	KindUpkeep:           changing(func(fs *FS, _ request, _ *Upkeep) Result { return fs.admin.Upkeep() }),
 
 	KindGetPolicy:    reading(func(v reader, _ request, _ *GetPolicy) Result { return export.GetPolicy(v.View) }),
 	KindGetSnapshots: reading(func(v reader, _ request, _ *GetSnapshots) Result { return v.GetSnapshots() }),
@@ -95,10 +97,10 @@ var handlers = [fsop.KindEnd]handler{
 	KindGetSettings:  reading(func(v reader, _ request, _ *GetSettings) Result { return v.members.GetSettings(&v.State.Super) }),
 
 	KindGetQuota:          forOperators(inodes.View.GetQuota),
-	KindDescribeSnapshots: forOperators(inodes.View.DescribeSnapshots),
-	KindDiffSnapshots:     forOperators(diffSnapshots),
-	KindListNames:         forOperators(listNames),
-	KindWeighSnapshots:    forOperators(inodes.View.WeighSnapshots),
+	KindDescribeSnapshots: forOperators(restore.Describe),
+	KindDiffSnapshots:     forOperators(diff.Snapshots),
+	KindListNames:         forOperators(diff.ListNames),
+	KindWeighSnapshots:    forOperators(diff.Weigh),
 }
 
 func changing[A Args](change func(*FS, request, A) Result) handler {

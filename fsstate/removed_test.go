@@ -4,13 +4,14 @@ import (
 	"strings"
 	"testing"
 
+	"bfsd/fsstate/internal/admin"
 	"bfsd/internal/fsop"
 )
 
 // idle lets time pass in which only the replicas work. It returns the number of their Upkeeps.
 func (w *world) idle(length Time) (upkeeps int) {
 	for end := w.now + length; w.now < end; w.now += fsop.Second {
-		if w.fs.view().NeedsUpkeep(w.now) {
+		if admin.NeedsUpkeep(w.fs.view().View, w.now) {
 			w.keepUp()
 			upkeeps++
 		}

@@ -2,68 +2,21 @@ package fsstate
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
+	"bfsd/fsstate/internal/restore"
 )
 
-// Package snapshots has the model of restores.
+// These tests cover restores together with disks, exports and signatures. Package restore has those
+// that need only files, and package snapshots the model.
 
 func (w *world) restore(snapshot, path, undo string) *DescribeSnapshotsResult {
 	w.Helper()
 	w.command(SnapshotCommand{Restore: &RestoreOrder{Snapshot: snapshot, Path: path, Undo: undo}})
 	w.keepUp()
 	return must[*DescribeSnapshotsResult](w, superuser, &DescribeSnapshots{})
-}
-
-func TestRestoringRemovedAndTruncatedFilesCopiesNothing(t *testing.T) {
-	w := newSnapshotWorld(t, Config{MaxBytes: 8 << 20})
-	root := w.root()
-	removed, cut := w.create(alice, root, "removed", 0o644), w.create(alice, root, "cut", 0o644)
-	w.fillPages(removed, 3*inodes.StepLong, "a")
-	w.fillPages(cut, 2*inodes.StepLong, "b")
-	w.takeSnapshot("s")
-	must[*RemoveResult](w, alice, &Remove{Dir: root, Name: "removed"})
-	must[*SetAttrResult](w, alice, &SetAttr{Object: cut, Set: SetAttrs{Size: ptr(uint64(0))}})
-	w.takeSnapshot("between")
-	if p := w.restore("s", "/", "undo").Progress; p != (RestoreProgress{State: RestoreDone, Checked: 3, Restored: 2}) || w.fs.state.Held > PageSize {
-		t.Errorf("%+v, and the snapshots hold %d bytes", p, w.fs.state.Held)
-	}
-	if got := w.read(removed, 2*IOMax, 1) + w.read(cut, IOMax, 1); got != "ab" {
-		t.Errorf("the files' old handles read %q", got)
-	}
-	if names := w.names(alice, w.walkTo(alice, root, ".snapshot/between")); fmt.Sprint(names) != "[cut]" {
-		t.Errorf("the snapshot in between has %s", names)
-	}
-}
-
-// The file system is full of a file's old and new pages. Deleting the snapshots of the damage brings the use back to what it was.
-func TestARestoreOverdrawsAFullFileSystemUntilItsUndoIsDeleted(t *testing.T) {
-	const pages = 3 * inodes.StepLong
-	for _, truncated := range []bool{false, true} {
-		w := newSnapshotWorld(t, Config{MaxBytes: 2*pages*PageSize + 128<<10})
-		file := w.create(alice, w.root(), "f", 0o644)
-		w.fillPages(file, pages, "a")
-		w.takeSnapshot("s")
-		if truncated {
-			must[*SetAttrResult](w, alice, &SetAttr{Object: file, Set: SetAttrs{Size: ptr(uint64(0))}})
-		}
-		w.fillPages(file, pages, "x")
-		w.takeSnapshot("between")
-		if p := w.restore("s", "/f", "undo").Progress; p.State != RestoreDone || w.fs.state.Used()/PageSize != 3*pages {
-			t.Errorf("%+v, with %d bytes in use", p, w.fs.state.Used())
-		}
-		w.deleteSnapshots("undo", "between")
-		if w.fs.state.Held > PageSize {
-			t.Errorf("a snapshot of the same bytes holds %d", w.fs.state.Held)
-		}
-		w.fillPages(file, pages, "y")
-		if got := w.read(w.walkTo(alice, w.root(), ".snapshot/s/f"), 2*IOMax, IOMax); got != strings.Repeat("a", IOMax) {
-			t.Error("the snapshot has changed")
-		}
-	}
 }
 
 func TestARestoreWaitsForTheDisks(t *testing.T) {
@@ -102,7 +55,7 @@ func TestARestoreLeavesExportsAndNewFiles(t *testing.T) {
 	if _, again, _ := w.fs.Effects(false); !again {
 		t.Error("gateways are not told")
 	}
-	if p := w.fs.view().DescribeSnapshots(nil).Progress; p.Skipped != 1 || w.walkTo(bob, root, "taken") != mine || w.names(alice, exported) != nil {
+	if p := restore.Describe(w.fs.view().View, nil).Progress; p.Skipped != 1 || w.walkTo(bob, root, "taken") != mine || w.names(alice, exported) != nil {
 		t.Errorf("%+v; the export has %s", p, w.names(alice, exported))
 	}
 }
@@ -141,20 +94,6 @@ func TestRestoresAreRefusedWithAReason(t *testing.T) {
 	}
 }
 
-func TestADiffLooksOnlyAtWhatChanged(t *testing.T) {
-	w := newSnapshotWorld(t, Config{})
-	root := w.root()
-	for i := range 3 * inspectedMax {
-		w.fs.Apply(&Op{Args: &Create{Dir: root, Name: fmt.Sprint(i)}}, w.now)
-	}
-	w.fillPages(w.walkTo(alice, root, "7"), 4*inodes.StepLong, "a")
-	w.takeSnapshot("s")
-	must[*RenameResult](w, alice, &Rename{FromDir: root, FromName: "7", ToDir: root, ToName: "large"})
-	if r := must[*DiffSnapshotsResult](w, superuser, &DiffSnapshots{From: "s"}); !r.Done || len(r.Names) != 2 || len(r.Files) != 0 {
-		t.Errorf("one operation gives %+v", r)
-	}
-}
-
 func TestGatewaysLearnNothingFromOperatorsQuestions(t *testing.T) {
 	fs, _ := withQuotas(t)
 	fs.Raise(RulesNewest)
@@ -171,28 +110,13 @@ func TestACopyThatDoesNotFitSaysSoAndCanBeUndone(t *testing.T) {
 	w.fillPages(w.create(alice, root, "f", 0o644), 3*inodes.StepLong, "a")
 	w.takeSnapshot("s")
 	w.command(SnapshotCommand{Restore: &RestoreOrder{Snapshot: "s", Path: "/", To: "/old", Undo: "undo"}})
-	if w.keepUp(); !w.fs.view().DescribeSnapshots(nil).TooLarge {
-		t.Errorf("%+v", w.fs.view().DescribeSnapshots(nil))
+	if w.keepUp(); !restore.Describe(w.fs.view().View, nil).TooLarge {
+		t.Errorf("%+v", restore.Describe(w.fs.view().View, nil))
 	}
 	w.command(SnapshotCommand{Cancel: true})
 	w.refuses(superuser, ENOENT, signedSnapshotCommand(w.fs, SnapshotCommand{Restore: &RestoreOrder{Snapshot: "s", Path: "/old", Undo: "again"}}))
 	if p := w.restore("undo", "/old", "again").Progress; p.State != RestoreDone || p.Skipped > 0 || fmt.Sprint(w.names(alice, root)) != "[f]" {
 		t.Errorf("after %+v there are %s", p, w.names(alice, root))
-	}
-}
-
-func TestUndoingARestoreRemovesTheDirectoriesThatItMade(t *testing.T) {
-	w := newSnapshotWorld(t, Config{})
-	root := w.root()
-	dir := w.mkdir(alice, root, "d", 0o755)
-	w.create(alice, dir, "f", 0o644)
-	w.takeSnapshot("s")
-	must[*RemoveResult](w, alice, &Remove{Dir: dir, Name: "f"})
-	must[*RemoveResult](w, alice, &Rmdir{Dir: root, Name: "d"})
-	w.restore("s", "/d/f", "undo")
-	w.create(bob, root, "work", 0o644)
-	if w.restore("undo", "/d/f", "again"); fmt.Sprint(w.names(alice, root)) != "[work]" {
-		t.Errorf("there are %s", w.names(alice, root))
 	}
 }
 

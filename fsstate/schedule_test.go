@@ -7,14 +7,14 @@ import (
 
 	"pgregory.net/rapid"
 
-	"bfsd/fsstate/internal/inodes"
+	"bfsd/fsstate/internal/admin"
 	"bfsd/internal/fsop"
 )
 
 func TestNamesOfScheduledSnapshotsAreTimesInUTC(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		at := time.Unix(60*rapid.Int64Range(0, int64(fsop.AgreedMax/fsop.Minute)).Draw(t, "minute"), 0).UTC()
-		if got, want := inodes.NameAt(Time(at.UnixNano())), at.Format("2006-01-02-1504"); got != want {
+		if got, want := admin.NameAt(Time(at.UnixNano())), at.Format("2006-01-02-1504"); got != want {
 			t.Fatalf("%s, want %s", got, want)
 		}
 	})
@@ -55,7 +55,7 @@ func keepsHoursDaysAndWeeks(t *testing.T, rules Rules) {
 	w.now = at("2026-12-24 14:05") // they are set right
 	w.keepUp()
 	if s := w.fs.state.Snapshots; s.Newest().Name != "2026-12-24-1405" || s.Due != at("2026-12-24 14:30") {
-		t.Errorf("the newest snapshot is %s, and the next is due at %s", s.Newest().Name, inodes.NameAt(s.Due))
+		t.Errorf("the newest snapshot is %s, and the next is due at %s", s.Newest().Name, admin.NameAt(s.Due))
 	}
 }
 

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
 	"bfsd/fsstate/internal/posix"
 	"bfsd/fsstate/internal/replay"
@@ -516,86 +515,17 @@ func TestResolve(t *testing.T) {
 	w.refuses(bob, EACCES, &Resolve{Path: "/export/sub"})
 }
 
-// TestCheckFinds corrupts a sound state in every way that Check detects.
-func TestCheckFinds(t *testing.T) {
-	inodeEdit := func(edit func(n *inodes.Inode)) func(fs *FS, h Handle) {
-		return func(fs *FS, h Handle) {
-			var n inodes.Inode
-			fs.view().Inode(h.Ino, &n)
-			edit(&n)
-			fs.files.Put(&n)
-		}
-	}
-	for name, c := range map[string]struct {
-		of    string
-		spoil func(fs *FS, h Handle)
-		want  string
-	}{
-		"link count":        {"/d/f", inodeEdit(func(n *inodes.Inode) { n.Nlink++ }), "nlink 2, but 1 names"},
-		"directory's count": {"/d", inodeEdit(func(n *inodes.Inode) { n.Nlink++ }), "nlink 4 with 1 directories"},
-		"parent":            {"/d/sub", inodeEdit(func(n *inodes.Inode) { n.Parent = 1 }), "but its parent is 1"},
-		"used":              {"/d/f", inodeEdit(func(n *inodes.Inode) { n.Used += PageSize }), "with 3 pages"},
-		"reserved":          {"/d/f", inodeEdit(func(n *inodes.Inode) { n.Reserved = PageSize }), "its extents have 0 in holes"},
-		"extent":            {"/d/f", func(fs *FS, h Handle) { fs.tree.Put(layout.EntryKey(h.Ino, layout.SlotExtent+99), make([]byte, 8)) }, "misplaced extent"},
-		"size below a page": {"/d/f", inodeEdit(func(n *inodes.Inode) { n.Size = 100 }), "but its size is 100"},
-		"directory's size":  {"/d", inodeEdit(func(n *inodes.Inode) { n.Size++ }), "its entries are charged"},
-		"generation":        {"/d/f", inodeEdit(func(n *inodes.Inode) { n.Gen++ }), "wrong generation"},
-		"type":              {"/d/f", inodeEdit(func(n *inodes.Inode) { n.Type = 9 }), "type 9"},
-		"time":              {"/d/f", inodeEdit(func(n *inodes.Inode) { n.Ctime = 1 << 50 }), "after the last change"},
-		"link target":       {"/d/s", inodeEdit(func(n *inodes.Inode) { n.Size++ }), "target of 6 bytes"},
-		"record":            {"/d/f", func(fs *FS, h Handle) { fs.tree.Put(layout.InodeKey(h.Ino), []byte("short")) }, "invalid record"},
-		"orphan inode": {"/d", func(fs *FS, h Handle) {
-			slot, _, _ := fs.view().Find(h.Ino, "f")
-			fs.tree.Delete(layout.EntryKey(h.Ino, slot))
-		}, "nlink 1, but 0 names"},
-		"dangling entry": {"/d/f", func(fs *FS, h Handle) { fs.files.Erase(&inodes.Inode{Ino: h.Ino}) }, "missing inode"},
-		"orphan page":    {"/d/f", func(fs *FS, h Handle) { fs.tree.Put(layout.PageKey(h.Ino+100, 5), []byte("x")) }, "missing, but has a pair"},
-		"entry's place": {"/d", func(fs *FS, h Handle) {
-			fs.tree.Put(layout.EntryKey(h.Ino, layout.SlotEntry+5), append(make([]byte, 7), 1, 'x'))
-		}, "instead of"},
-		"entry twice": {"/d", func(fs *FS, h Handle) {
-			slot, ino, _ := fs.view().Find(h.Ino, "f")
-			fs.files.AddEntry(&inodes.Inode{Ino: h.Ino}, slot+1, "f", ino)
-		}, "duplicate entry"},
-		"malformed entry": {"/d", func(fs *FS, h Handle) {
-			fs.tree.Put(layout.EntryKey(h.Ino, layout.SlotEntry+5), append(make([]byte, 8), "a/b"...))
-		}, "is malformed"},
-		"device with a page": {"/fifo", func(fs *FS, h Handle) { fs.tree.Put(layout.PageKey(h.Ino, 0), []byte("x")) }, "but a pair at"},
-		"inode counter":      {"/", func(fs *FS, _ Handle) { fs.state.Inodes++ }, "counts 7 inodes, there are 6"},
-		"byte counter":       {"/", func(fs *FS, _ Handle) { fs.state.Bytes-- }, "the inodes use"},
-		"quota":              {"/", func(fs *FS, _ Handle) { fs.state.BytesMax = 10 }, "exceed the quota"},
-		"next inode":         {"/", func(fs *FS, _ Handle) { fs.state.NextIno = 3 }, "not below the next"},
-		"superblock":         {"/", func(fs *FS, _ Handle) { fs.flush(); fs.tree.Delete(tree.Key{}) }, "no valid superblock"},
-		"root":               {"/", func(fs *FS, _ Handle) { fs.tree.Delete(layout.InodeKey(layout.RootIno)) }, "no root directory"},
-		"reply":              {"/", func(fs *FS, _ Handle) { fs.tree.Delete(replay.SessionKey(1, 1, 1)) }, "reply to client 1 slot 1"},
-		"cycle": {"/d", func(fs *FS, h Handle) {
-			var sub, root inodes.Inode
-			_, ino, _ := fs.view().Find(h.Ino, "sub")
-			fs.view().Inode(ino, &sub)
-			fs.view().Inode(layout.RootIno, &root)
-			slot, _, _ := fs.view().Find(layout.RootIno, "d")
-			fs.files.RemoveEntry(&root, slot, "d")
-			fs.files.Put(&root)
-			slot, _, _ = fs.view().Find(ino, "d")
-			fs.files.AddEntry(&sub, slot, "d", h.Ino)
-			fs.files.Put(&sub)
-			inodeEdit(func(n *inodes.Inode) { n.Parent = ino })(fs, h)
-		}, "cannot be reached from the root"},
+// Package fsck has the findings about files.
+func TestCheckFindsInEachTable(t *testing.T) {
+	for want, lost := range map[string]tree.Key{
+		"no valid superblock": {}, "no root directory": layout.InodeKey(layout.RootIno), "reply to client 1 slot 1": replay.SessionKey(1, 1, 1),
 	} {
 		w := newWorld(t, Config{})
-		d := w.mkdir(alice, w.root(), "d", 0o755)
-		w.write(alice, w.create(alice, d, "f", 0o644), 0, strings.Repeat("x", 3*PageSize))
-		w.mkdir(alice, d, "sub", 0o755)
-		must[*CreateResult](w, alice, &Symlink{Dir: d, Name: "s", Target: "target"})
-		must[*CreateResult](w, alice, &Mknod{Dir: w.root(), Name: "fifo", Type: TypeFIFO})
 		w.fs.SetSession(1, 1, 1, make([]byte, 10_000))
-		h := must[*LookupResult](w, superuser, &Resolve{Path: c.of}).Object
-		if bad := Check(w.fs.Snapshot()); bad != nil {
-			t.Fatalf("%s: not sound to begin with: %v", name, bad)
-		}
-		c.spoil(w.fs, h)
-		if err := errors.Join(Check(w.fs.Snapshot())...); err == nil || !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: found %v, want %q", name, err, c.want)
+		w.sound()
+		w.fs.tree.Delete(lost)
+		if err := errors.Join(Check(w.fs.Snapshot())...); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("found %v, want %q", err, want)
 		}
 	}
 }

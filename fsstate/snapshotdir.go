@@ -17,7 +17,7 @@ func (v reader) querySnapshotDir(who export.Caller, op *Op, in Handle) Result {
 	case *GetAttr:
 		return &GetAttrResult{Attr: *n.Attr()}
 	case *Access:
-		return &AccessResult{Attr: n.Attr(), Granted: v.Grants(n, &op.Cred) & a.Mask & (AccessRead | AccessLookup | AccessXattrRead | AccessXattrList)}
+		return &AccessResult{Attr: n.Attr(), Granted: posix.Grants(v.View, n, &op.Cred) & a.Mask & (AccessRead | AccessLookup | AccessXattrRead | AccessXattrList)}
 	case *Lookup:
 		return v.lookupSnapshot(who, &op.Cred, &dir, a.Name)
 	case *ReadDir:

@@ -3,6 +3,7 @@ package fsstate
 import (
 	"fmt"
 
+	"bfsd/fsstate/internal/admin"
 	"bfsd/fsstate/internal/member"
 	"bfsd/fsstate/internal/replay"
 	"bfsd/internal/fsop"
@@ -91,7 +92,7 @@ func (s *Snapshot) SettingsVotes(replicas int) (votes int) {
 func (s *Snapshot) Snapshots() *GetSnapshotsResult { return s.view().GetSnapshots() }
 
 // NeedsUpkeep reports whether an Upkeep at a time would have work.
-func (s *Snapshot) NeedsUpkeep(now Time) bool { return s.view().NeedsUpkeep(now) }
+func (s *Snapshot) NeedsUpkeep(now Time) bool { return admin.NeedsUpkeep(s.view().View, now) }
 
 // EnterEpoch says in which epoch, with how many replicas, later operations execute. It changes no
 // stored byte, and holds for every state that the file system loads or rolls back to.

@@ -16,7 +16,7 @@ type SnapshotCommand struct {
 	Restore   *RestoreOrder
 }
 
-// RestoreOrder makes the live files at a path what they were in a snapshot (inodes/restore.go).
+// RestoreOrder makes the live files at a path what they were in a snapshot (package restore).
 type RestoreOrder struct {
 	Snapshot string
 	// Path is absolute, without "." and ".."; symbolic links are not followed. The snapshot must

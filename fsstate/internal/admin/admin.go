@@ -1,17 +1,21 @@
 package admin
 
 import (
+	"slices"
+
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
 	"bfsd/fsstate/internal/member"
+	"bfsd/fsstate/internal/restore"
 	"bfsd/internal/fsop"
 )
 
 // Tables are the tables of one state.
 type Tables struct {
-	Files   *inodes.Table
-	Members *member.Table
-	Exports layout.Part // the keys of package export
+	Files    *inodes.Table
+	Members  *member.Table
+	Exports  layout.Part // the keys of package export
+	Restores restore.Restorer
 }
 
 // SetQuota executes fsop.SetQuota.
@@ -29,16 +33,65 @@ func (t *Tables) SetSnapshots(a *fsop.SetSnapshots) *fsop.SetSnapshotsResult {
 	var o fsop.SnapshotOrder
 	s := t.Members.DecodeOrder(fsop.SnapshotOrderDomain, a.Order, a.Signature, &o)
 	if s == fsop.OK {
-		s = t.Files.OrderSnapshots(&o)
+		s = t.orderSnapshots(&o)
 	}
 	return &fsop.SetSnapshotsResult{Head: fsop.Head{Status: s}, Version: t.Files.State.SnapshotsVersion()}
+}
+
+// orderSnapshots executes an operator's command, whose signature has been verified.
+func (t *Tables) orderSnapshots(o *fsop.SnapshotOrder) fsop.Status {
+	before := t.Files.State.Snapshots
+	switch {
+	case o.Replaces != t.Files.State.SnapshotsVersion():
+		return fsop.ENOTSYNC
+	case o.Create != "" && fsop.CheckSnapshotName(o.Create) != nil, o.Schedule != nil && o.Schedule.Check() != nil:
+		return fsop.EINVAL
+	case slices.ContainsFunc(o.Delete, func(name string) bool { return before.Called(name) == nil }):
+		return fsop.ENOENT
+	case o.Create != "" && before.MayTake(o.Create) != fsop.OK:
+		return before.MayTake(o.Create)
+	}
+	s := t.Files.ChangeSnapshots()
+	for _, name := range o.Delete {
+		if l := s.Called(name); l != nil { // a name may be there twice
+			t.Files.DeleteSnapshot(s, l)
+		}
+	}
+	if o.Create != "" {
+		t.Files.TakeSnapshot(s, o.Create, false)
+	}
+	if o.Schedule != nil {
+		s.Schedule, s.Due = *o.Schedule, fsop.NextDue(*o.Schedule, t.Files.State.WallTime())
+	}
+	s.Version++
+	t.Files.PutSnapshotsHead(s)
+	return fsop.OK
 }
 
 // CommandSnapshots executes fsop.CommandSnapshots.
 func (t *Tables) CommandSnapshots(a *fsop.CommandSnapshots) *fsop.CommandSnapshotsResult {
 	var c fsop.SnapshotCommand
-	if s := t.Members.DecodeOrder(fsop.SnapshotCommandDomain, a.Command, a.Signature, &c); s != fsop.OK {
-		return &fsop.CommandSnapshotsResult{Head: fsop.Head{Status: s}}
+	r := new(fsop.CommandSnapshotsResult)
+	r.Status = t.Members.DecodeOrder(fsop.SnapshotCommandDomain, a.Command, a.Signature, &c)
+	switch {
+	case r.Status != fsop.OK:
+	case c.Replaces != t.Files.State.SnapshotsVersion():
+		r.Status = fsop.ENOTSYNC
+	case c.Keep != "":
+		r.Status = t.Files.KeepSnapshot(c.Keep)
+	case c.Directory != "":
+		r.Status = t.Files.NameSnapshotDir(c.Directory)
+	case c.Cancel:
+		t.Restores.Cancel()
+	case c.Restore != nil:
+		t.Restores.Start(c.Restore, r)
+	default:
+		r.Status = fsop.EINVAL
 	}
-	return t.Files.CommandSnapshots(&c)
+	if r.Status == fsop.OK {
+		s := t.Files.ChangeSnapshots()
+		s.Version++
+		t.Files.PutSnapshotsHead(s)
+	}
+	return r
 }

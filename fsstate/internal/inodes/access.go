@@ -49,31 +49,6 @@ func (n *Inode) PermitsWrite(c *fsop.Cred) bool {
 	return c.UID == n.UID || n.Permits(c, MayWrite)
 }
 
-// Grants returns the bits of Access that a credential has.
-func (v View) Grants(n *Inode, c *fsop.Cred) uint32 {
-	read, write, exec := n.Permits(c, MayRead), n.Permits(c, MayWrite), n.Permits(c, MayExec)
-	granted := uint32(0)
-	grant := func(ok bool, bits uint32) {
-		if ok {
-			granted |= bits
-		}
-	}
-	grant(read, fsop.AccessRead)
-	if n.Type == fsop.TypeDirectory {
-		grant(exec, fsop.AccessLookup)
-		grant(write, fsop.AccessModify|fsop.AccessExtend|fsop.AccessDelete)
-	} else {
-		grant(write, fsop.AccessModify|fsop.AccessExtend)
-		grant(exec, fsop.AccessExecute)
-	}
-	if v.State.Rules >= fsop.RulesXattrs && n.TakesXattrs() {
-		grant(true, fsop.AccessXattrList)
-		grant(read, fsop.AccessXattrRead)
-		grant(n.MayWriteXattrs(c) == fsop.OK, fsop.AccessXattrWrite)
-	}
-	return granted
-}
-
 // TakesXattrs reports whether an inode can have extended attributes. The mode of other types says
 // who may use a device or a socket, not who may take space (xattr(7)).
 func (n *Inode) TakesXattrs() bool { return n.Type == fsop.TypeRegular || n.Type == fsop.TypeDirectory }

@@ -107,7 +107,7 @@ func (s *State) disksHaveShrunk() bool {
 // anew. But a snapshot may find a page half written, so such copies get a margin beyond the limit.
 func (v View) promises(n *Inode, e extent, kept uint64) bool {
 	s := v.State
-	return v.isAllocated(n, e) && !s.disksHaveShrunk() && !exceeds(s.Used(), kept, s.Limit()+s.Limit()/marginPart)
+	return v.isAllocated(n, e) && !s.disksHaveShrunk() && !Exceeds(s.Used(), kept, s.Limit()+s.Limit()/marginPart)
 }
 
 func (t *Table) reserve(n *Inode, bytes uint64) {
@@ -209,21 +209,21 @@ func (t *Table) deletePages(n *Inode, e extent) {
 	t.reserve(n, t.View().reserved(n, e))
 }
 
-// allocated verifies the extents of an inode, which has so many pairs for them.
-func (c *checker) allocated(n *Inode, pairs int) {
+// CheckExtents verifies the extents of an inode, which has so many pairs for them.
+func (v View) CheckExtents(n *Inode, pairs int, report layout.Report) {
 	if pairs == 0 && n.Reserved == 0 {
 		return
 	}
-	list := c.extents(n, wholeFile)
-	if pairs != len(list) || pairs > ExtentsMax || n.Type != fsop.TypeRegular || c.State.Rules < fsop.RulesReserve {
-		c.report("inode %d: type %d at feature level %d, with %d extents in %d pairs", n.Ino, n.Type, c.State.Rules, len(list), pairs)
+	list := v.extents(n, wholeFile)
+	if pairs != len(list) || pairs > ExtentsMax || n.Type != fsop.TypeRegular || v.State.Rules < fsop.RulesReserve {
+		report("inode %d: type %d at feature level %d, with %d extents in %d pairs", n.Ino, n.Type, v.State.Rules, len(list), pairs)
 	}
 	for i, e := range list {
 		if e.first >= e.end || e.end > layout.PagesOf(n.Size) || i > 0 && e.first <= list[i-1].end {
-			c.report("file %d: size %d, with a misplaced extent from page %d up to %d", n.Ino, n.Size, e.first, e.end)
+			report("file %d: size %d, with a misplaced extent from page %d up to %d", n.Ino, n.Size, e.first, e.end)
 		}
 	}
-	if holes := c.reserved(n, wholeFile); holes != n.Reserved {
-		c.report("file %d: %d bytes are reserved, but its extents have %d in holes", n.Ino, n.Reserved, holes)
+	if holes := v.reserved(n, wholeFile); holes != n.Reserved {
+		report("file %d: %d bytes are reserved, but its extents have %d in holes", n.Ino, n.Reserved, holes)
 	}
 }

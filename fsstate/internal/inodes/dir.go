@@ -1,6 +1,7 @@
 package inodes
 
 import (
+	"cmp"
 	"encoding/binary"
 
 	"bfsd/fsstate/internal/layout"
@@ -77,7 +78,7 @@ func (v View) Search(c *fsop.Cred, dir *Inode, name string, n *Inode) fsop.Statu
 func (t *Table) AddEntry(dir *Inode, slot uint64, name string, ino uint64) {
 	t.SetEntry(dir, slot, name, ino)
 	t.charge(dir, EntryCharge(name))
-	dir.Size = dir.contentBytes()
+	dir.Size = dir.ContentBytes()
 }
 
 // RemoveEntry removes the entry that a directory has at a slot, and frees its charge.
@@ -85,7 +86,7 @@ func (t *Table) RemoveEntry(dir *Inode, slot uint64, name string) {
 	t.deletePair(layout.EntryKey(dir.Ino, slot))
 	t.effects.Note(layout.EntryKey(dir.Ino, slot))
 	t.discharge(dir, EntryCharge(name))
-	dir.Size = dir.contentBytes()
+	dir.Size = dir.ContentBytes()
 }
 
 // TouchDir stores a directory whose entries have changed.
@@ -94,24 +95,29 @@ func (t *Table) TouchDir(dir *Inode, now fsop.Time) {
 	t.Put(dir)
 }
 
+// Follow looks up a path from the root, as the superuser. It also returns how many of the names it
+// has tried.
+func (v View) Follow(path string) (at Inode, tried int, s fsop.Status) {
+	if !v.Inode(layout.RootIno, &at) {
+		return at, 0, fsop.EIO
+	}
+	for name, rest := fsop.CutPath(path); name != "" && s == fsop.OK; name, rest = fsop.CutPath(rest) {
+		dir := at
+		if dir.Type != fsop.TypeDirectory {
+			return at, tried, fsop.ENOTDIR
+		}
+		tried, s = tried+1, v.Search(&fsop.Cred{}, &dir, name, &at)
+	}
+	return at, tried, s
+}
+
 // DirectoryAt returns the inode number of the directory at a path.
 func (v View) DirectoryAt(path string) (uint64, fsop.Status) {
-	var at, next Inode
-	if !v.Inode(layout.RootIno, &at) {
-		return 0, fsop.EIO
+	at, _, s := v.Follow(path)
+	if s != fsop.OK || at.Type != fsop.TypeDirectory {
+		return 0, cmp.Or(s, fsop.ENOTDIR)
 	}
-	for {
-		var name string
-		if name, path = fsop.CutPath(path); name == "" {
-			return at.Ino, fsop.OK
-		}
-		if s := v.Search(&fsop.Cred{}, &at, name, &next); s != fsop.OK {
-			return 0, s
-		}
-		if at = next; at.Type != fsop.TypeDirectory {
-			return 0, fsop.ENOTDIR
-		}
-	}
+	return at.Ino, fsop.OK
 }
 
 // SetEntry lets a name that a directory has at a slot lead to another inode.

@@ -4,6 +4,7 @@
 //
 // It owns the keys of inodes and layers, and those of the tags from layout.RemovedTag to QuotaTag.
 // It knows no front ends and no locks, and leaves it to package posix whether a change is allowed.
+// Packages restore, diff and fsck build on it; layout.RestorePart has the keys that it leaves out.
 //
 // Start reading at view.go and table.go, then snapshots.go.
 //
@@ -26,13 +27,7 @@
 // name, so the directory cannot appear later. A directory's owner may make a real entry with its
 // name, but that alone is not enough: programs that look before they make a directory never ask.
 //
-// A restore is a job in the state (restore.go), which removes what differs and then brings the old
-// inodes back under their numbers. So it needs no search for renamed files, and the file system is
-// sound after each step. A page can be shared only by neighboring snapshots, so overwritten pages
-// are copied while the snapshot for the undo exists, if need be beyond the size of the file system.
-// Sharing across snapshots would turn each inode's chain of versions into a tree.
-//
-// Work that nobody asks for is an operation (upkeep.go, internal/server). The state has no
+// Work that nobody asks for is an operation (admin/upkeep.go, internal/server). The state has no
 // timers, so each replica orders an Upkeep while a snapshot is due, a deleted one holds space, a
 // restore runs, removed files age, or files are to be counted for quotas. Each does a bounded part,
 // and nothing before its time.

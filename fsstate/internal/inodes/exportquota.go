@@ -1,7 +1,6 @@
 package inodes
 
 import (
-	"encoding/binary"
 	"slices"
 
 	"bfsd/fsstate/internal/layout"
@@ -30,24 +29,22 @@ var exportQuotasKey = tree.Key{Hi: layout.AccountTag}
 // accountKey is the key of the exported directory that an inode counts for.
 func accountKey(ino uint64) tree.Key { return tree.Key{Hi: layout.AccountTag, Lo: ino} }
 
-// exportKey is the key of an exported directory's ownership.
-func exportKey(dir uint64) tree.Key { return tree.Key{Hi: layout.AccountTag, Lo: 1<<63 | dir} }
-
-func (v View) number(k tree.Key) (n uint64, ok bool) {
-	if b, _ := v.Get(k); len(b) == 8 {
-		return binary.BigEndian.Uint64(b), true
-	}
-	return 0, false
+// Number reads a value that is one number.
+func (v View) Number(k tree.Key) (n uint64, ok bool) {
+	b, _ := v.Get(k)
+	ok = layout.ParseNumbers(b, &n)
+	return n, ok
 }
 
-func (t *Table) putNumber(k tree.Key, n uint64) {
-	var b [8]byte
-	t.tree.Put(k, binary.BigEndian.AppendUint64(b[:0], n))
+func (t *Table) putNumbers(k tree.Key, fields ...*uint64) {
+	t.tree.Put(k, layout.AppendNumbers(t.page[:0], fields...))
 }
+
+func (t *Table) putNumber(k tree.Key, n uint64) { t.putNumbers(k, &n) }
 
 // addNumber adds to a number modulo 2^64. A number that is 0 has no pair.
 func (t *Table) addNumber(k tree.Key, more uint64) {
-	if n, _ := t.View().number(k); n+more != 0 {
+	if n, _ := t.View().Number(k); n+more != 0 {
 		t.putNumber(k, n+more)
 	} else {
 		t.tree.Delete(k)
@@ -55,7 +52,7 @@ func (t *Table) addNumber(k tree.Key, more uint64) {
 }
 
 func (v View) loadExportQuotas() (q exportQuotas) {
-	q.counted, q.on = v.number(exportQuotasKey)
+	q.counted, q.on = v.Number(exportQuotasKey)
 	return q
 }
 
@@ -65,38 +62,38 @@ func (t *Table) recountExport(ino uint64, before, after *Inode) {
 		return
 	}
 	if before == nil {
-		dir, _ := t.View().number(accountKey(after.Parent))
+		dir, _ := t.View().Number(accountKey(after.Parent))
 		t.account(after, dir)
 		return
 	}
-	dir, ok := t.View().number(accountKey(ino))
+	dir, ok := t.View().Number(accountKey(ino))
 	if !ok {
 		return
 	}
-	o := t.View().ownership(exportKey(dir))
-	if o.bytes -= before.Used; after != nil {
-		o.bytes += after.Used
+	o := t.View().ownership(layout.ExportKey(dir))
+	if o.Bytes -= before.Used; after != nil {
+		o.Bytes += after.Used
 	} else {
-		o.files--
+		o.Files--
 		t.tree.Delete(accountKey(ino))
 	}
-	t.putOwnership(exportKey(dir), o)
+	t.putOwnership(layout.ExportKey(dir), o)
 }
 
 // account counts an inode for an exported directory; 0: for none.
 func (t *Table) account(n *Inode, dir uint64) {
 	if dir != 0 {
 		t.putNumber(accountKey(n.Ino), dir)
-		t.own(exportKey(dir), n)
+		t.own(layout.ExportKey(dir), n)
 	}
 }
 
-// reaccount counts a stored file for the export that it belongs to, after its names have changed.
-func (t *Table) reaccount(n *Inode) {
+// Reaccount counts a stored file for the export that it belongs to, after its names have changed.
+func (t *Table) Reaccount(n *Inode) {
 	if q := &t.State.exportQuotas; !q.on || n.Ino > q.counted || t.State.Rules < fsop.RulesRestore {
 		return
 	}
-	was, _ := t.View().number(accountKey(n.Ino))
+	was, _ := t.View().Number(accountKey(n.Ino))
 	if dir := t.View().countsLikeItsDirectories(n); dir != was {
 		t.recountExport(n.Ino, n, nil)
 		t.account(n, dir)
@@ -115,7 +112,7 @@ func (v View) countsLikeItsDirectories(n *Inode) (region uint64) {
 		if p == nil || dir > v.State.exportQuotas.counted {
 			return v.Remembering().countsFor(n)
 		}
-		if r, _ := v.number(accountKey(dir)); p.Regions[r] != nil && (region == 0 || p.Regions[r][0] < p.Regions[region][0]) {
+		if r, _ := v.Number(accountKey(dir)); p.Regions[r] != nil && (region == 0 || p.Regions[r][0] < p.Regions[region][0]) {
 			region = r
 		}
 	}
@@ -177,8 +174,8 @@ func (v View) ExportUse() (list []fsop.ExportUse) {
 		return nil
 	}
 	for _, e := range v.ExportedDirs() {
-		o := v.ownership(exportKey(e.Dir))
-		list = append(list, fsop.ExportUse{Quota: fsop.ExportQuota{Path: e.Path, MaxBytes: o.bytesMax, MaxFiles: o.filesMax}, Bytes: o.bytes, Files: o.files})
+		o := v.ownership(layout.ExportKey(e.Dir))
+		list = append(list, fsop.ExportUse{Quota: fsop.ExportQuota{Path: e.Path, MaxBytes: o.BytesMax, MaxFiles: o.FilesMax}, Bytes: o.Bytes, Files: o.Files})
 	}
 	return list
 }
@@ -203,9 +200,9 @@ func (t *Table) limitExport(q fsop.ExportQuota) {
 		t.State.exportQuotas.on = true
 		t.putNumber(exportQuotasKey, 0)
 	}
-	o := t.View().ownership(exportKey(dir))
-	o.bytesMax, o.filesMax = q.MaxBytes, q.MaxFiles
-	t.putOwnership(exportKey(dir), o)
+	o := t.View().ownership(layout.ExportKey(dir))
+	o.BytesMax, o.FilesMax = q.MaxBytes, q.MaxFiles
+	t.putOwnership(layout.ExportKey(dir), o)
 }
 
 // restartExportQuotas forgets all counts, and puts those of some earlier quotas in force whose
@@ -220,59 +217,21 @@ func (t *Table) restartExportQuotas(earlier []fsop.ExportUse) {
 	}
 }
 
-// exportOwnership returns how much the export that an inode counts for has and may have; the zero
+// ExportOwnership returns how much the export that an inode counts for has and may have; the zero
 // value if no quota applies.
-func (v View) exportOwnership(ino uint64) ownership {
+func (v View) ExportOwnership(ino uint64) layout.Ownership {
 	if q := &v.State.exportQuotas; !q.on || q.counting() {
-		return ownership{}
+		return layout.Ownership{}
 	}
-	dir, _ := v.number(accountKey(ino))
-	return v.ownership(exportKey(dir))
+	dir, _ := v.Number(accountKey(ino))
+	return v.ownership(layout.ExportKey(dir))
 }
 
 // MayGrow checks whether the export of an inode may have so much more. The superuser is no
 // exception.
 func (t *Table) MayGrow(ino, bytes, files uint64) fsop.Status {
-	if o := t.View().exportOwnership(ino); exceeds(o.bytes, bytes, o.bytesMax) || exceeds(o.files, files, o.filesMax) {
+	if o := t.View().ExportOwnership(ino); Exceeds(o.Bytes, bytes, o.BytesMax) || Exceeds(o.Files, files, o.FilesMax) {
 		return fsop.EDQUOT
 	}
 	return fsop.OK
-}
-
-// withinQuota returns the size and the free part of a file system as an export with a quota sees
-// them.
-func withinQuota(total, free, used, most uint64) (size, left uint64) {
-	if most == 0 {
-		return total, free
-	}
-	left = min(free, most-min(used, most))
-	return used + left, left
-}
-
-// ifTighter is withinQuota if the quota leaves no more than is free.
-func ifTighter(total, free, used, most uint64) (size, left uint64) {
-	if most-min(used, most) > free {
-		return total, free
-	}
-	return withinQuota(total, free, used, most)
-}
-
-// StatFS answers fsop.StatFS with the limit that the caller would meet first.
-func (v View) StatFS(c *fsop.Cred, a *fsop.StatFS) *fsop.StatFSResult {
-	var n Inode
-	if s := v.Load(a.Object, &n); s != fsop.OK {
-		return &fsop.StatFSResult{Head: fsop.Head{Status: s}}
-	}
-	r, o := &fsop.StatFSResult{Attr: n.Attr()}, v.exportOwnership(n.Ino)
-	if n.Removed {
-		o = v.exportOwnership(v.removal(&n).export)
-	}
-	r.TotalBytes, r.FreeBytes = withinQuota(v.State.Total(), v.State.Available(), o.bytes, o.bytesMax)
-	r.TotalFiles, r.FreeFiles = withinQuota(v.State.InodesMax, v.State.InodesMax-min(v.State.Inodes, v.State.InodesMax), o.files, o.filesMax)
-	if v.State.Rules >= fsop.RulesXattrs {
-		o = v.quotaOf(c, c.UID)
-		r.TotalBytes, r.FreeBytes = ifTighter(r.TotalBytes, r.FreeBytes, o.bytes, o.bytesMax)
-		r.TotalFiles, r.FreeFiles = ifTighter(r.TotalFiles, r.FreeFiles, o.files, o.filesMax)
-	}
-	return r
 }

@@ -61,7 +61,7 @@ func (v View) loadFormerPolicy(layer uint64) (_ *Policy, ok bool) {
 // passPolicyOn takes the policy from a layer that is about to go, and gives it to the one before if
 // that has none.
 func (t *Table) passPolicyOn(s *snapshots, id uint64) {
-	if i, _ := s.layerOf(id); s.Layers[i].policy != nil {
+	if i, _ := s.LayerOf(id); s.Layers[i].policy != nil {
 		if i > 0 && s.Layers[i-1].policy == nil {
 			t.putFormerPolicy(&s.Layers[i-1], s.Layers[i].policy.Policy)
 		}

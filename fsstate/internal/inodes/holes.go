@@ -41,7 +41,7 @@ func (v View) NextData(n *Inode, first uint64) (page uint64, found bool) {
 // NextHole is NextData for a page that is missing. The one after the file's end is.
 func (v View) NextHole(n *Inode, first uint64) (page uint64, found bool) {
 	end := layout.PagesOf(n.Size)
-	if n.contentBytes() == end*fsop.PageSize {
+	if n.ContentBytes() == end*fsop.PageSize {
 		return end, true
 	}
 	if page = first; v.Past != nil {

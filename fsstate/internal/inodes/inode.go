@@ -35,7 +35,7 @@ type Inode struct {
 // The lengths of a record, in bytes.
 const (
 	InodeLen    = 72
-	InodeLenMax = InodeLen + 8 + 4 + 8 // parseVersion needs it below InodeLen + versionExtra
+	InodeLenMax = InodeLen + 8 + 4 + 8 // ParseVersion needs it below InodeLen + versionExtra
 )
 
 func (n *Inode) hasExtra() bool {
@@ -114,8 +114,8 @@ func (n *Inode) Decode(ino uint64, b []byte) bool {
 	return len(b) == 0
 }
 
-// contentBytes returns the charge for an inode's pages, entries or target.
-func (n *Inode) contentBytes() uint64 { return n.Used - n.Xattrs - n.Reserved }
+// ContentBytes returns the charge for an inode's pages, entries or target.
+func (n *Inode) ContentBytes() uint64 { return n.Used - n.Xattrs - n.Reserved }
 
 // Handle returns the handle by which clients name the live inode.
 func (n *Inode) Handle() fsop.Handle {

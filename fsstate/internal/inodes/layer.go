@@ -41,23 +41,23 @@ func LayerKeys(id uint64) (lo, hi tree.Key) {
 	return tree.Key{Hi: LayerBits(id)}, tree.Key{Hi: LayerBits(id) | fsop.InoLast, Lo: ^uint64(0)}
 }
 
-// version is an inode as it was when a layer's snapshot was taken.
-type version struct {
-	ino, layer uint64
+// Version is an inode as it was when a layer's snapshot was taken.
+type Version struct {
+	Ino, Layer uint64
 
-	// bound is the first page from which the version has only the pages in its layer. So pages that
+	// Bound is the first page from which the version has only the pages in its layer. So pages that
 	// are appended to a file, or written after a truncation, cost nothing.
-	bound uint64
-	// left is the number of pages in its tail: the live keys of the pages from one up to end, which
+	Bound uint64
+	// Left is the number of pages in its tail: the live keys of the pages from one up to end, which
 	// the live file no longer has (tail.go).
-	left, from, end uint64
-	// copied is the number of pages that a restore has copied back while this version was the
+	Left, From, End uint64
+	// Copied is the number of pages that a restore has copied back while this version was the
 	// newest, and lender the oldest layer that they came from. That layer needs its own only while
 	// there are snapshots in between (sweep.go).
-	copied, lender uint64
+	Copied, Lender uint64
 
-	bytes  uint64 // charged for all of this
-	record []byte // with a link count of 0: the inode did not exist, and a restore has brought it back since
+	Bytes  uint64 // charged for all of this
+	Record []byte // with a link count of 0: the inode did not exist, and a restore has brought it back since
 
 	charged uint64 // bytes, as the layer's sum has them
 }
@@ -69,42 +69,43 @@ const (
 	versionExtra = 4 * 8
 )
 
-func versionKey(ino, layer uint64) tree.Key { return tree.Key{Hi: versionTag | ino, Lo: layer} }
+// VersionKey is the key of an inode's version in a layer.
+func VersionKey(ino, layer uint64) tree.Key { return tree.Key{Hi: versionTag | ino, Lo: layer} }
 
-// key returns where the layer has the inode's pair lo.
-func (w *version) key(lo uint64) tree.Key { return tree.Key{Hi: LayerBits(w.layer) | w.ino, Lo: lo} }
+// Key returns where the layer has the inode's pair lo.
+func (w *Version) Key(lo uint64) tree.Key { return tree.Key{Hi: LayerBits(w.Layer) | w.Ino, Lo: lo} }
 
 // hides reports whether the version has no pair lo, unless its own layer has it.
-func (w *version) hides(lo uint64) bool { return layout.IsPage(lo) && lo >= layout.SlotPage+w.bound }
+func (w *Version) hides(lo uint64) bool { return layout.IsPage(lo) && lo >= layout.SlotPage+w.Bound }
 
-// parseVersion reads a version, whose record aliases b.
-func parseVersion(k tree.Key, b []byte) (w version, ok bool) {
+// ParseVersion reads a version, whose record aliases b.
+func ParseVersion(k tree.Key, b []byte) (w Version, ok bool) {
 	if len(b) < versionHead+InodeLen {
 		return w, false
 	}
 	u := binary.BigEndian.Uint64
-	w = version{ino: k.Hi & fsop.InoLast, layer: k.Lo, bound: min(u(b), layout.PageMax), left: u(b[8:]), bytes: u(b[16:]), charged: u(b[16:]), record: b[versionHead:]}
-	if b = w.record; len(b) >= versionExtra+InodeLen {
-		w.from, w.end, w.copied, w.lender, w.record = min(u(b), layout.PageMax), min(u(b[8:]), layout.PageMax), u(b[16:]), u(b[24:]), b[versionExtra:]
+	w = Version{Ino: k.Hi & fsop.InoLast, Layer: k.Lo, Bound: min(u(b), layout.PageMax), Left: u(b[8:]), Bytes: u(b[16:]), charged: u(b[16:]), Record: b[versionHead:]}
+	if b = w.Record; len(b) >= versionExtra+InodeLen {
+		w.From, w.End, w.Copied, w.Lender, w.Record = min(u(b), layout.PageMax), min(u(b[8:]), layout.PageMax), u(b[16:]), u(b[24:]), b[versionExtra:]
 	}
 	return w, true
 }
 
-// withTail gives a tail to the version of an inode that was removed by the rules before
+// WithTail gives a tail to the version of an inode that was removed by the rules before
 // RulesRestore. Its pages are all those below its bound.
-func (w *version) withTail() {
-	if w.left > 0 && w.end == 0 {
-		w.bound, w.end = 0, w.bound
+func (w *Version) WithTail() {
+	if w.Left > 0 && w.End == 0 {
+		w.Bound, w.End = 0, w.Bound
 	}
 }
 
-// versions returns an inode's versions in the layers from one to another, the oldest first. They
+// Versions returns an inode's versions in the layers from one to another, the oldest first. They
 // are valid after changes, too.
-func (v View) versions(ino, from, to uint64) (list []version) {
-	v.Reader.Scan(versionKey(ino, from), versionKey(ino, to), func(k tree.Key, b []byte) bool {
-		if w, ok := parseVersion(k, append([]byte(nil), b...)); ok {
+func (v View) Versions(ino, from, to uint64) (list []Version) {
+	v.Reader.Scan(VersionKey(ino, from), VersionKey(ino, to), func(k tree.Key, b []byte) bool {
+		if w, ok := ParseVersion(k, append([]byte(nil), b...)); ok {
 			if v.State.Rules >= fsop.RulesRestore {
-				w.withTail()
+				w.WithTail()
 			}
 			list = append(list, w)
 		}
@@ -114,44 +115,44 @@ func (v View) versions(ino, from, to uint64) (list []version) {
 }
 
 // newVersion begins a version, which putVersion stores.
-func (t *Table) newVersion(ino, layer, bound uint64, record []byte) version {
-	w := version{ino: ino, layer: layer, bound: bound, bytes: VersionCharge, record: append([]byte(nil), record...)}
-	t.tree.Put(w.key(0), layerMark)
+func (t *Table) newVersion(ino, layer, bound uint64, record []byte) Version {
+	w := Version{Ino: ino, Layer: layer, Bound: bound, Bytes: VersionCharge, Record: append([]byte(nil), record...)}
+	t.tree.Put(w.Key(0), layerMark)
 	return w
 }
 
-func (t *Table) putVersion(w *version) {
-	if w.left == 0 {
-		w.from, w.end = 0, 0
+func (t *Table) putVersion(w *Version) {
+	if w.Left == 0 {
+		w.From, w.End = 0, 0
 	}
 	var buf [versionHead + versionExtra + InodeLenMax]byte
-	b, numbers := buf[:0], []uint64{w.bound, w.left, w.bytes, w.from, w.end, w.copied, w.lender}
-	if w.end == 0 && w.copied == 0 {
+	b, numbers := buf[:0], []uint64{w.Bound, w.Left, w.Bytes, w.From, w.End, w.Copied, w.Lender}
+	if w.End == 0 && w.Copied == 0 {
 		numbers = numbers[:3]
 	}
 	for _, n := range numbers {
 		b = binary.BigEndian.AppendUint64(b, n)
 	}
-	t.tree.Put(versionKey(w.ino, w.layer), append(b, w.record...))
-	t.hold(w.layer, w.charged, w.bytes)
-	w.charged = w.bytes
+	t.tree.Put(VersionKey(w.Ino, w.Layer), append(b, w.Record...))
+	t.hold(w.Layer, w.charged, w.Bytes)
+	w.charged = w.Bytes
 }
 
 // deleteVersion deletes a version with all that its layer has of the inode.
-func (t *Table) deleteVersion(w *version) {
-	t.tree.DeleteRange(w.key(0), w.key(^uint64(0)))
-	t.tree.Delete(versionKey(w.ino, w.layer))
-	t.hold(w.layer, w.charged, 0)
+func (t *Table) deleteVersion(w *Version) {
+	t.tree.DeleteRange(w.Key(0), w.Key(^uint64(0)))
+	t.tree.Delete(VersionKey(w.Ino, w.Layer))
+	t.hold(w.Layer, w.charged, 0)
 }
 
-// decides reports whether the version says what the inode's pair lo is, so that newer layers and
+// Decides reports whether the version says what the inode's pair lo is, so that newer layers and
 // the live files do not matter.
-func (v View) decides(w *version, lo uint64) bool {
-	return w.hides(lo) || v.Has(w.key(lo)) || v.Has(w.key(absentBit|lo))
+func (v View) Decides(w *Version, lo uint64) bool {
+	return w.hides(lo) || v.Has(w.Key(lo)) || v.Has(w.Key(absentBit|lo))
 }
 
-// layerCharge is the charge for a pair in a layer.
-func layerCharge(lo uint64, size int) uint64 {
+// LayerCharge is the charge for a pair in a layer.
+func LayerCharge(lo uint64, size int) uint64 {
 	if layout.IsPage(lo) {
 		return fsop.PageSize
 	}
@@ -159,29 +160,47 @@ func layerCharge(lo uint64, size int) uint64 {
 }
 
 // keep puts a pair into a version's layer. value may alias the tree.
-func (t *Table) keep(w *version, lo uint64, value []byte) {
-	t.tree.Put(w.key(lo), t.page[:copy(t.page[:], value)])
-	w.bytes += layerCharge(lo, len(value))
+func (t *Table) keep(w *Version, lo uint64, value []byte) {
+	t.tree.Put(w.Key(lo), t.page[:copy(t.page[:], value)])
+	w.Bytes += LayerCharge(lo, len(value))
 }
 
 // forget deletes a pair or a mark from a version's layer, if it is there.
-func (t *Table) forget(w *version, lo uint64) {
+func (t *Table) forget(w *Version, lo uint64) {
 	var value []byte
 	if !layout.IsPage(lo) { // a page is charged without its length
-		value, _ = t.tree.Get(w.key(lo))
+		value, _ = t.tree.Get(w.Key(lo))
 	}
-	if t.tree.Delete(w.key(lo)) {
-		w.bytes -= layerCharge(lo, len(value))
+	if t.tree.Delete(w.Key(lo)) {
+		w.Bytes -= LayerCharge(lo, len(value))
 	}
 }
 
-// leftCharge is the charge for so many of the pages that a version has left: as much as they took
+// LeftCharge is the charge for so many of the pages that a version has left: as much as they took
 // while the inode existed.
-func (w *version) leftCharge(pages uint64) uint64 {
-	if n := new(Inode); n.Decode(w.ino, w.record) && n.Type == fsop.TypeSymlink {
+func (w *Version) LeftCharge(pages uint64) uint64 {
+	if n := new(Inode); n.Decode(w.Ino, w.Record) && n.Type == fsop.TypeSymlink {
 		return pages * n.Used
 	}
 	return pages * fsop.PageSize
 }
 
 const versionTag = 1 << 62
+
+// ChargeAt returns how many bytes a version is charged for one of the inode's pairs.
+func (v View) ChargeAt(w *Version, lo uint64) (bytes uint64) {
+	if w.InTail(lo-layout.SlotPage) && v.Has(tree.Key{Hi: w.Ino, Lo: lo}) {
+		bytes = w.LeftCharge(1)
+	}
+	switch {
+	case v.Has(w.Key(absentBit | lo)):
+		bytes += LayerCharge(absentBit, len(layerMark))
+	case !v.Has(w.Key(lo)):
+	case layout.IsPage(lo):
+		bytes += fsop.PageSize
+	default:
+		value, _ := v.Get(w.Key(lo))
+		bytes += LayerCharge(lo, len(value))
+	}
+	return bytes
+}

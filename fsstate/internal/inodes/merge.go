@@ -14,9 +14,9 @@ import (
 // the next older layer takes each pair that it does not decide itself. After each step they show
 // the same files as before.
 
-// merging returns the oldest layer of a deleted snapshot, and the one before it, whose snapshot
+// Merging returns the oldest layer of a deleted snapshot, and the one before it, whose snapshot
 // therefore exists. Either may be nil.
-func (s *snapshots) merging() (deleted, older *Layer) {
+func (s *snapshots) Merging() (deleted, older *Layer) {
 	if s == nil {
 		return nil, nil
 	}
@@ -41,8 +41,8 @@ func (v View) FirstKeys(lo, hi tree.Key, most int) (keys []tree.Key) {
 
 // Merge takes at most so many pairs out of the layers of deleted snapshots.
 func (t *Table) Merge(pairs int) {
-	for places := new(reach); pairs > 0 && !places.spent(t.View()); pairs-- {
-		deleted, older := t.State.Snapshots.merging()
+	for places := new(Reach); pairs > 0 && !places.Spent(t.View()); pairs-- {
+		deleted, older := t.State.Snapshots.Merging()
 		if deleted == nil {
 			return
 		}
@@ -52,16 +52,16 @@ func (t *Table) Merge(pairs int) {
 			t.dropLayer(deleted.ID)
 			continue
 		}
-		from := version{ino: first[0].Hi & fsop.InoLast, layer: deleted.ID}
-		t.View().ReadAhead(from.ino, deleted.ID, older != nil, func() []uint64 { return t.View().InLayer(deleted.ID, from.ino) })
-		places.visit(t.View(), from.ino)
+		from := Version{Ino: first[0].Hi & fsop.InoLast, Layer: deleted.ID}
+		t.View().ReadAhead(from.Ino, deleted.ID, older != nil, func() []uint64 { return t.View().InLayer(deleted.ID, from.Ino) })
+		places.Visit(t.View(), from.Ino)
 		// Its keys hide the next inodes from ReadAhead.
-		places.extra += int(min(t.View().Count(from.key(0), from.key(^uint64(0))), StepLong/2)) / RunLength
-		found := t.View().versions(from.ino, deleted.ID, deleted.ID)
+		places.extra += int(min(t.View().Count(from.Key(0), from.Key(^uint64(0))), StepLong/2)) / RunLength
+		found := t.View().Versions(from.Ino, deleted.ID, deleted.ID)
 		if found != nil { // else fsck reports it
 			from = found[0]
 		}
-		if found == nil || older == nil || from.ino >= older.NextIno {
+		if found == nil || older == nil || from.Ino >= older.NextIno {
 			if t.State.Rules < fsop.RulesRestore {
 				t.cutLeft(&from, 0)
 			}
@@ -69,9 +69,9 @@ func (t *Table) Merge(pairs int) {
 			t.deleteVersion(&from)
 		} else {
 			moved := t.mergeInode(&from, older.ID, pairs)
-			pairs, places.paged = pairs-moved, places.paged+min(moved, 1)
+			pairs, places.Paged = pairs-moved, places.Paged+min(moved, 1)
 		}
-		if n := new(Inode); t.View().isRemoved(from.ino, n) { // another layer shares its pages, or none
+		if n := new(Inode); t.View().IsRemoved(from.Ino, n) { // another layer shares its pages, or none
 			t.enqueue(n, t.dequeue(n))
 		}
 	}
@@ -79,29 +79,29 @@ func (t *Table) Merge(pairs int) {
 
 // mergeInode moves at most so many pairs of a version to an older layer, and with the last one the
 // version itself. It returns their number.
-func (t *Table) mergeInode(from *version, older uint64, most int) int {
-	var to version
-	if found := t.View().versions(from.ino, older, older); found != nil {
+func (t *Table) mergeInode(from *Version, older uint64, most int) int {
+	var to Version
+	if found := t.View().Versions(from.Ino, older, older); found != nil {
 		to = found[0]
 	} else {
-		to = t.newVersion(from.ino, older, layout.PageMax, from.record) // a bound would hide the pages that have not come yet
+		to = t.newVersion(from.Ino, older, layout.PageMax, from.Record) // a bound would hide the pages that have not come yet
 	}
-	from.bytes -= fsop.PageSize * t.tree.DeleteRange(from.key(layout.SlotPage+to.bound), from.key(layout.SlotPage+layout.PageMax))
-	keys := t.View().FirstKeys(from.key(layout.SlotPage), from.key(^uint64(0)), most)
-	t.View().readPages(slices.DeleteFunc(slices.Clone(keys), func(k tree.Key) bool { return t.View().decides(&to, k.Lo) }))
+	from.Bytes -= fsop.PageSize * t.tree.DeleteRange(from.Key(layout.SlotPage+to.Bound), from.Key(layout.SlotPage+layout.PageMax))
+	keys := t.View().FirstKeys(from.Key(layout.SlotPage), from.Key(^uint64(0)), most)
+	t.View().readPages(slices.DeleteFunc(slices.Clone(keys), func(k tree.Key) bool { return t.View().Decides(&to, k.Lo) }))
 	for _, k := range keys {
-		needed := !t.View().decides(&to, k.Lo&^absentBit)
+		needed := !t.View().Decides(&to, k.Lo&^absentBit)
 		var value []byte
 		if needed || !layout.IsPage(k.Lo) { // a page is charged without its length
 			value, _ = t.tree.Get(k)
 		}
-		from.bytes -= layerCharge(k.Lo, len(value))
+		from.Bytes -= LayerCharge(k.Lo, len(value))
 		if needed {
 			t.keep(&to, k.Lo, value)
 		}
 		t.tree.Delete(k)
 		if lo := k.Lo &^ absentBit; !layout.IsPage(lo) && t.State.Rules >= fsop.RulesRestore {
-			t.forgetIfUndone(&to, lo, from.layer)
+			t.forgetIfUndone(&to, lo, from.Layer)
 		}
 	}
 	switch {
@@ -111,8 +111,8 @@ func (t *Table) mergeInode(from *version, older uint64, most int) int {
 		t.inherit(&to, from)
 		t.deleteVersion(from)
 	default:
-		to.bound, to.left, to.bytes = min(to.bound, from.bound), from.left, to.bytes+to.leftCharge(from.left)
-		t.cutLeft(&to, to.bound)
+		to.Bound, to.Left, to.Bytes = min(to.Bound, from.Bound), from.Left, to.Bytes+to.LeftCharge(from.Left)
+		t.cutLeft(&to, to.Bound)
 		t.deleteVersion(from)
 	}
 	t.putVersion(&to)
@@ -122,34 +122,34 @@ func (t *Table) mergeInode(from *version, older uint64, most int) int {
 // forgetIfUndone deletes an entry or its mark from a version if the layers after a later one show
 // the same, such as a name that came and went. There is no version in between, and the later one no
 // longer has the entry.
-func (t *Table) forgetIfUndone(w *version, lo, later uint64) {
-	mine, has := t.tree.Get(w.key(lo))
-	if next, exists := t.View().since(later + 1).Get(tree.Key{Hi: w.ino, Lo: lo}); has == exists && bytes.Equal(mine, next) {
+func (t *Table) forgetIfUndone(w *Version, lo, later uint64) {
+	mine, has := t.tree.Get(w.Key(lo))
+	if next, exists := t.View().since(later + 1).Get(tree.Key{Hi: w.Ino, Lo: lo}); has == exists && bytes.Equal(mine, next) {
 		t.forget(w, lo)
 		t.forget(w, absentBit|lo)
 	}
 }
 
 // inherit gives a version the bound and the tail of the next one, whose pairs it has taken.
-func (t *Table) inherit(to, from *version) {
-	t.cutTail(from, to.bound, layout.PageMax)
-	to.extendTail(from.from, min(from.end, to.bound), from.left)
-	job := sweeping{From: from.bound, End: to.bound}
-	to.bound = min(to.bound, from.bound)
-	repaid := from.copied > 0 && to.layer <= from.lender
+func (t *Table) inherit(to, from *Version) {
+	t.cutTail(from, to.Bound, layout.PageMax)
+	to.extendTail(from.From, min(from.End, to.Bound), from.Left)
+	job := sweeping{From: from.Bound, End: to.Bound}
+	to.Bound = min(to.Bound, from.Bound)
+	repaid := from.Copied > 0 && to.Layer <= from.Lender
 	if pending, ok := t.View().pendingSweep(from); repaid || ok && pending.Compare {
 		job = sweeping{End: layout.PageMax, Compare: true}
 	}
 	if !repaid {
-		to.borrow(from.copied, from.lender)
+		to.borrow(from.Copied, from.Lender)
 	}
 	t.beginSweep(to, job, 0)
 }
 
 // borrow records that a restore has copied so many pages from an older layer.
-func (w *version) borrow(pages, lender uint64) {
+func (w *Version) borrow(pages, lender uint64) {
 	if pages > 0 {
-		w.copied, w.lender = w.copied+pages, min(lender, cmp.Or(w.lender, lender))
+		w.Copied, w.Lender = w.Copied+pages, min(lender, cmp.Or(w.Lender, lender))
 	}
 }
 

@@ -59,10 +59,10 @@ func (v View) getPast(k tree.Key) (value []byte, ok bool) {
 		}
 		return nil, false
 	}
-	v.Reader.Scan(versionKey(k.Hi, v.Past.ID), versionKey(k.Hi, ^uint64(0)), func(k tree.Key, b []byte) bool {
-		var w version
-		w, ok = parseVersion(k, b)
-		value = w.record
+	v.Reader.Scan(VersionKey(k.Hi, v.Past.ID), VersionKey(k.Hi, ^uint64(0)), func(k tree.Key, b []byte) bool {
+		var w Version
+		w, ok = ParseVersion(k, b)
+		value = w.Record
 		return false
 	})
 	if ok {
@@ -94,10 +94,10 @@ func (v View) Locate(lo, hi tree.Key, most int, yield func(lo uint64, at tree.Ke
 	if lo.Hi >= v.Past.NextIno {
 		return 0
 	}
-	versions := v.versions(lo.Hi, v.Past.ID, ^uint64(0))
+	versions := v.Versions(lo.Hi, v.Past.ID, ^uint64(0))
 	var found []tree.Key // of each pair, in the order of the layers
 	for from, last := lo.Lo, min(hi.Lo, layout.SlotEntryMax); from <= last; {
-		to, bound := last, version{bound: layout.PageMax}
+		to, bound := last, Version{Bound: layout.PageMax}
 		found = found[:0]
 		look := func(hi, bit, first, last uint64) {
 			count := 0
@@ -114,12 +114,12 @@ func (v View) Locate(lo, hi tree.Key, most int, yield func(lo uint64, at tree.Ke
 		}
 		for i := range versions {
 			w := &versions[i]
-			look(w.key(0).Hi, 0, from, to)
-			look(w.key(0).Hi, absentBit, from, to)
-			if w.end > 0 {
-				look(lo.Hi, 0, max(from, layout.SlotPage+w.from), min(to, layout.SlotPage+w.end-1))
+			look(w.Key(0).Hi, 0, from, to)
+			look(w.Key(0).Hi, absentBit, from, to)
+			if w.End > 0 {
+				look(lo.Hi, 0, max(from, layout.SlotPage+w.From), min(to, layout.SlotPage+w.End-1))
 			}
-			bound.bound = min(bound.bound, w.bound)
+			bound.Bound = min(bound.Bound, w.Bound)
 		}
 		look(lo.Hi, 0, from, to)
 		slices.SortStableFunc(found, func(a, b tree.Key) int { return cmp.Compare(a.Lo&^absentBit, b.Lo&^absentBit) })
@@ -136,18 +136,18 @@ func (v View) Locate(lo, hi tree.Key, most int, yield func(lo uint64, at tree.Ke
 	return 0
 }
 
-// sources returns the Hi of all keys at which the layers from one on, and the live files, may have
+// Sources returns the Hi of all keys at which the layers from one on, and the live files, may have
 // an inode's pairs.
-func (v View) sources(ino, layer uint64) (list []uint64) {
-	for _, w := range v.versions(ino, layer, ^uint64(0)) {
-		list = append(list, w.key(0).Hi)
+func (v View) Sources(ino, layer uint64) (list []uint64) {
+	for _, w := range v.Versions(ino, layer, ^uint64(0)) {
+		list = append(list, w.Key(0).Hi)
 	}
 	return append(list, ino)
 }
 
-// slots returns the first Los from one up to end, so many at most, at which any source has a pair
+// Slots returns the first Los from one up to end, so many at most, at which any source has a pair
 // or a mark. next is the Lo to go on with.
-func (v View) slots(sources []uint64, from, end uint64, most int) (list []uint64, next uint64) {
+func (v View) Slots(sources []uint64, from, end uint64, most int) (list []uint64, next uint64) {
 	for _, hi := range sources {
 		for _, bit := range [...]uint64{0, absentBit} {
 			keys := v.FirstKeys(tree.Key{Hi: hi, Lo: bit | from}, tree.Key{Hi: hi, Lo: bit | (end - 1)}, most+1)
@@ -167,24 +167,24 @@ func (v View) slots(sources []uint64, from, end uint64, most int) (list []uint64
 	return list[:below], end
 }
 
-// Suspects is slots for the pairs in which an inode of a snapshot's view may differ from itself in
+// Suspects is Slots for the pairs in which an inode of a snapshot's view may differ from itself in
 // a later snapshot; nil: in the live files. They are either pages or entries. Their number depends
 // on the changes in between, not on the size.
 func (v View) Suspects(ino uint64, later *Layer, from, end uint64, most int) (list []uint64, next uint64) {
 	var sources []uint64
 	bound := uint64(layout.PageMax)
-	for _, w := range v.versions(ino, v.Past.ID, ^uint64(0)) {
-		if later == nil || w.layer < later.ID {
-			sources, bound = append(sources, w.key(0).Hi), min(bound, w.bound)
+	for _, w := range v.Versions(ino, v.Past.ID, ^uint64(0)) {
+		if later == nil || w.Layer < later.ID {
+			sources, bound = append(sources, w.Key(0).Hi), min(bound, w.Bound)
 		}
 	}
 	switch {
 	case ino >= v.Past.NextIno, layout.IsPage(from) && from >= layout.SlotPage+bound:
-		sources = v.sources(ino, v.Past.ID)
+		sources = v.Sources(ino, v.Past.ID)
 	case layout.IsPage(from):
 		end = min(end, layout.SlotPage+bound)
 	}
-	return v.slots(sources, from, end, most)
+	return v.Slots(sources, from, end, most)
 }
 
 // ListKeysMax bounds the keys that a listing in a snapshot looks at: it has to pass all entries

@@ -17,6 +17,9 @@ import (
 const (
 	StepLong  = fsop.IOMax / fsop.PageSize
 	StepShort = StepLong / 8
+
+	// CostOfChange is how many looks at a key take as long as changing a name, an inode or a page.
+	CostOfChange = 8
 )
 
 // Step returns how many pairs the current operation may move.
@@ -32,7 +35,7 @@ func (t *Table) Step() int {
 // values go to the last of them, which no newer one can contradict.
 type sharing struct {
 	newest   *Layer // nil: no snapshot has the inode
-	versions []version
+	versions []Version
 }
 
 func (v View) sharing(ino uint64) sharing {
@@ -40,8 +43,8 @@ func (v View) sharing(ino uint64) sharing {
 	if l == nil || ino >= l.NextIno {
 		return sharing{}
 	}
-	s := sharing{l, v.versions(ino, l.ID, ^uint64(0))}
-	if n := new(Inode); s.versions == nil && v.isRemoved(ino, n) {
+	s := sharing{l, v.Versions(ino, l.ID, ^uint64(0))}
+	if n := new(Inode); s.versions == nil && v.IsRemoved(ino, n) {
 		return v.sharingRemoved(ino)
 	}
 	return s
@@ -50,7 +53,7 @@ func (v View) sharing(ino uint64) sharing {
 // sharingRemoved is sharing for a file that was removed before the newest snapshot. Its removal has
 // left it a version, unless no snapshot had it. The snapshots after that version do not have it.
 func (v View) sharingRemoved(ino uint64) (s sharing) {
-	last, ok := v.FromEnd(versionKey(ino, 0), versionKey(ino, ^uint64(0)), 0)
+	last, ok := v.FromEnd(VersionKey(ino, 0), VersionKey(ino, ^uint64(0)), 0)
 	v.State.Snapshots.Find(func(l *Layer) bool {
 		if ok && l.ID <= last.Lo && ino < l.NextIno {
 			s.newest = l
@@ -58,12 +61,12 @@ func (v View) sharingRemoved(ino uint64) (s sharing) {
 		return l.ID >= last.Lo
 	})
 	if s.newest != nil {
-		s.versions = v.versions(ino, s.newest.ID, last.Lo)
+		s.versions = v.Versions(ino, s.newest.ID, last.Lo)
 	}
 	return s
 }
 
-func (s *sharing) last() *version { return &s.versions[len(s.versions)-1] }
+func (s *sharing) last() *Version { return &s.versions[len(s.versions)-1] }
 
 // bound returns the first page from which no snapshot shares a page with the live file n.
 func (s *sharing) bound(n *Inode) uint64 {
@@ -75,14 +78,14 @@ func (s *sharing) bound(n *Inode) uint64 {
 	}
 	bound := uint64(layout.PageMax)
 	for i := range s.versions {
-		bound = min(bound, s.versions[i].bound)
+		bound = min(bound, s.versions[i].Bound)
 	}
 	return bound
 }
 
 // shares reports whether a snapshot would see a change to the inode's pair lo.
 func (v View) shares(s *sharing, lo uint64) bool {
-	return s.newest != nil && !slices.ContainsFunc(s.versions, func(w version) bool { return v.decides(&w, lo) })
+	return s.newest != nil && !slices.ContainsFunc(s.versions, func(w Version) bool { return v.Decides(&w, lo) })
 }
 
 // preserveInode keeps the record that an inode has in the tree. After it, a shared inode has a
@@ -97,7 +100,7 @@ func (t *Table) preserveInode(ino uint64) sharing {
 	if !n.Decode(ino, record) {
 		return sharing{} // an entry without its inode, which fsck reports
 	}
-	s.versions = []version{t.newVersion(ino, s.newest.ID, layout.PagesOf(n.Size), record)}
+	s.versions = []Version{t.newVersion(ino, s.newest.ID, layout.PagesOf(n.Size), record)}
 	t.putVersion(s.last())
 	return s
 }

@@ -2,7 +2,6 @@ package inodes
 
 import (
 	"cmp"
-	"encoding/binary"
 
 	"bfsd/fsstate/internal/layout"
 	"bfsd/internal/fsop"
@@ -39,13 +38,6 @@ type quotas struct {
 
 func (q *quotas) counting() bool { return q.on && q.counted < layout.InoMax }
 
-// ownership is how much a user owns, and may own. 0 means as much as EveryUser.
-type ownership struct {
-	bytes, files, bytesMax, filesMax uint64
-
-	links uint64 // the names of a user's files beyond the first of each; stored unless 0
-}
-
 // links returns what an inode adds to its owner's links.
 func (s *State) links(n *Inode) uint64 {
 	if s.Rules < fsop.RulesRestore || n.Type == fsop.TypeDirectory {
@@ -54,65 +46,36 @@ func (s *State) links(n *Inode) uint64 {
 	return uint64(n.Nlink) - 1
 }
 
-const (
-	quotasLen = 5 * 8
-	ownerLen  = 4 * 8
-)
+func (v View) owner(uid uint32) layout.Ownership { return v.ownership(layout.OwnerKey(uid)) }
 
-var quotasKey = tree.Key{Hi: layout.QuotaTag, Lo: 1 << 32}
-
-func ownerKey(uid uint32) tree.Key { return tree.Key{Hi: layout.QuotaTag, Lo: uint64(uid)} }
-
-func parseOwner(b []byte) (o ownership, ok bool) {
-	u := binary.BigEndian.Uint64
-	if len(b) == ownerLen+8 {
-		o.links = u(b[ownerLen:])
-	} else if len(b) != ownerLen {
-		return o, false
-	}
-	return ownership{u(b), u(b[8:]), u(b[16:]), u(b[24:]), o.links}, true
-}
-
-func (v View) owner(uid uint32) ownership { return v.ownership(ownerKey(uid)) }
-
-func (v View) ownership(k tree.Key) ownership {
+func (v View) ownership(k tree.Key) layout.Ownership {
 	b, _ := v.Get(k)
-	o, _ := parseOwner(b)
+	o, _ := layout.ParseOwner(b)
 	return o
 }
 
-func (t *Table) putOwnership(k tree.Key, o ownership) {
-	if o == (ownership{}) {
+func (t *Table) putOwnership(k tree.Key, o layout.Ownership) {
+	if o == (layout.Ownership{}) {
 		t.tree.Delete(k)
 		return
 	}
-	var b [ownerLen + 8]byte
-	for i, n := range [...]uint64{o.bytes, o.files, o.bytesMax, o.filesMax, o.links} {
-		binary.BigEndian.PutUint64(b[8*i:], n)
-	}
-	t.tree.Put(k, b[:ownerLen+8*min(o.links, 1)])
+	t.putNumbers(k, o.Fields()...)
 }
 
 func (t *Table) putQuotas(q quotas) {
 	t.State.quotas = q
-	var b [quotasLen]byte
 	on := uint64(0)
 	if q.on {
 		on = 1
 	}
-	for i, n := range [...]uint64{q.version, on, q.counted, q.bytes, q.files} {
-		binary.BigEndian.PutUint64(b[8*i:], n)
-	}
-	t.tree.Put(quotasKey, b[:])
+	t.putNumbers(layout.QuotasKey, &q.version, &on, &q.counted, &q.bytes, &q.files)
 }
 
 func (v View) loadQuotas() (q quotas) {
-	b, _ := v.Get(quotasKey)
-	if len(b) != quotasLen {
-		return q
-	}
-	u := binary.BigEndian.Uint64
-	return quotas{u(b), u(b[8:]) == 1, u(b[16:]), u(b[24:]), u(b[32:])}
+	var on uint64
+	layout.GetNumbers(v.Reader, layout.QuotasKey, &q.version, &on, &q.counted, &q.bytes, &q.files)
+	q.on = on == 1
+	return q
 }
 
 // recount updates the owners and the export of an inode that is about to get a new record; nil: it
@@ -136,29 +99,44 @@ func (t *Table) recount(ino uint64, after *Inode) {
 	}
 	if before != nil {
 		o := t.View().owner(before.UID)
-		o.bytes, o.files, o.links = o.bytes-before.Used, o.files-1, o.links-t.State.links(before)
-		t.putOwnership(ownerKey(before.UID), o)
+		o.Bytes, o.Files, o.Links = o.Bytes-before.Used, o.Files-1, o.Links-t.State.links(before)
+		t.putOwnership(layout.OwnerKey(before.UID), o)
 	}
 	if after != nil {
-		t.own(ownerKey(after.UID), after)
+		t.own(layout.OwnerKey(after.UID), after)
 	}
 }
 
 // own counts an inode to a user or an export.
 func (t *Table) own(k tree.Key, n *Inode) {
-	o := t.View().ownership(k)
-	o.bytes, o.files = o.bytes+n.Used, o.files+1
+	t.putOwnership(k, t.State.plus(t.View().ownership(k), k, n))
+}
+
+// plus returns the ownership at a key with one more inode.
+func (s *State) plus(o layout.Ownership, k tree.Key, n *Inode) layout.Ownership {
+	o.Bytes, o.Files = o.Bytes+n.Used, o.Files+1
 	if k.Hi == layout.QuotaTag {
-		o.links += t.State.links(n)
+		o.Links += s.links(n)
 	}
-	t.putOwnership(k, o)
+	return o
+}
+
+// Tally adds a live inode to the ownerships that must have counted it by now, by their keys.
+func (v View) Tally(owners map[tree.Key]layout.Ownership, n *Inode) {
+	add := func(k tree.Key) { owners[k] = v.State.plus(owners[k], k, n) }
+	if q := v.State.quotas; q.on && n.Ino <= q.counted {
+		add(layout.OwnerKey(n.UID))
+	}
+	if dir, ok := v.Number(accountKey(n.Ino)); ok {
+		add(layout.ExportKey(dir))
+	}
 }
 
 // RestartCounts counts all files anew, because RulesRestore have come into force.
 func (t *Table) RestartCounts() {
 	if q := t.State.quotas; q.on {
 		users := t.View().quotaList()
-		t.tree.DeleteRange(ownerKey(0), quotasKey)
+		t.tree.DeleteRange(layout.OwnerKey(0), layout.QuotasKey)
 		t.limitUsers(quotas{version: q.version}, users)
 	}
 	if t.State.exportQuotas.on {
@@ -171,7 +149,7 @@ func (t *Table) RestartCounts() {
 // done.
 func (t *Table) countFiles(most int) {
 	if q := t.State.quotas; q.counting() {
-		q.counted = t.eachInode(q.counted, most, func(n *Inode) { t.own(ownerKey(n.UID), n) })
+		q.counted = t.eachInode(q.counted, most, func(n *Inode) { t.own(layout.OwnerKey(n.UID), n) })
 		t.putQuotas(q)
 	}
 	if t.State.exportQuotas.counting() {
@@ -182,7 +160,7 @@ func (t *Table) countFiles(most int) {
 // eachInode calls visit for at most so many inodes after a number. It returns how far it has come:
 // InoMax if there are no more.
 func (t *Table) eachInode(ino uint64, most int, visit func(*Inode)) uint64 {
-	for places := new(reach); most > 0 && !places.spent(t.View()); most-- {
+	for places := new(Reach); most > 0 && !places.Spent(t.View()); most-- {
 		t.View().ReadAhead(ino+1, noLayer, false, func() []uint64 { return numbersFrom(ino + 1) })
 		next := t.View().FirstKeys(layout.InodeKey(ino+1), tree.Key{Hi: fsop.InoLast, Lo: ^uint64(0)}, 1)
 		if next == nil {
@@ -192,64 +170,34 @@ func (t *Table) eachInode(ino uint64, most int, visit func(*Inode)) uint64 {
 		if ino = next[0].Hi; t.View().Inode(ino, &n) {
 			visit(&n)
 		}
-		places.visit(t.View(), ino)
+		places.Visit(t.View(), ino)
 	}
 	return ino
 }
 
-// quotaOf returns how much a user owns, and the limits that apply to a caller. The superuser may
+// QuotaOf returns how much a user owns, and the limits that apply to a caller. The superuser may
 // exceed quotas.
-func (v View) quotaOf(c *fsop.Cred, uid uint32) ownership {
+func (v View) QuotaOf(c *fsop.Cred, uid uint32) layout.Ownership {
 	q := v.State.quotas
 	if !q.on || q.counting() || fsop.IsRoot(c) {
-		return ownership{}
+		return layout.Ownership{}
 	}
 	o := v.owner(uid)
 	if uid != 0 {
-		o.bytesMax, o.filesMax = cmp.Or(o.bytesMax, q.bytes), cmp.Or(o.filesMax, q.files)
+		o.BytesMax, o.FilesMax = cmp.Or(o.BytesMax, q.bytes), cmp.Or(o.FilesMax, q.files)
 	}
 	return o
 }
 
 // MayOwn checks whether a user may own so much more.
 func (t *Table) MayOwn(c *fsop.Cred, uid uint32, bytes, files uint64) fsop.Status {
-	if o := t.View().quotaOf(c, uid); exceeds(o.bytes, bytes, o.bytesMax) || exceeds(o.files, files, o.filesMax) {
+	if o := t.View().QuotaOf(c, uid); Exceeds(o.Bytes, bytes, o.BytesMax) || Exceeds(o.Files, files, o.FilesMax) {
 		return fsop.EDQUOT
 	}
 	return fsop.OK
 }
 
-// MayMake checks whether a new inode may have its owner and export, and its name a place in a
-// directory.
-func (t *Table) MayMake(c *fsop.Cred, dir, n *Inode, name, bytes uint64) fsop.Status {
-	if s := t.MayGrow(dir.Ino, name+bytes, 1); s != fsop.OK {
-		return s
-	}
-	if n.UID == dir.UID {
-		return t.MayOwn(c, n.UID, name+bytes, 1)
-	}
-	if s := t.MayOwn(c, dir.UID, name, 0); s != fsop.OK {
-		return s
-	}
-	return cmp.Or(t.MayOwn(c, n.UID, bytes, 1), t.MayName(c, dir, n, 1))
-}
-
-// NameChargeMax is the charge for an entry with the longest name.
-const NameChargeMax = 32 + fsop.NameMax
-
-// MayName checks whether an inode may get a name in a directory, while its owner gets so many more
-// names. A name counts for the owner of its directory, who may have no quota, as in /tmp. So all
-// names of the inode's owner, were they the longest, must fit that user's quota.
-func (t *Table) MayName(c *fsop.Cred, dir, n *Inode, more uint64) fsop.Status {
-	if t.State.Rules < fsop.RulesRestore || dir.UID == n.UID {
-		return fsop.OK
-	}
-	if o := t.View().quotaOf(c, n.UID); exceeds(0, (o.files+o.links+more)*NameChargeMax, o.bytesMax) {
-		return fsop.EDQUOT
-	}
-	return fsop.OK
-}
-
-func exceeds(used, more, most uint64) bool {
+// Exceeds reports whether using more would go beyond a limit; 0 is none.
+func Exceeds(used, more, most uint64) bool {
 	return more > 0 && most > 0 && (used > most || more > most-used)
 }

@@ -3,6 +3,7 @@ package inodes
 import (
 	"slices"
 
+	"bfsd/fsstate/internal/layout"
 	"bfsd/internal/fsop"
 	"bfsd/internal/tree"
 )
@@ -21,7 +22,7 @@ func (t *Table) OrderQuotas(o *fsop.QuotaOrder) fsop.Status {
 		return fsop.ENOENT
 	}
 	if o.Off {
-		t.tree.DeleteRange(ownerKey(0), quotasKey)
+		t.tree.DeleteRange(layout.OwnerKey(0), layout.QuotasKey)
 		q = quotas{}
 		t.restartExportQuotas(nil)
 	}
@@ -43,8 +44,8 @@ func (t *Table) limitUsers(q quotas, users []fsop.UserQuota) {
 			continue
 		}
 		o := t.View().owner(u.UID)
-		o.bytesMax, o.filesMax = u.MaxBytes, u.MaxFiles
-		t.putOwnership(ownerKey(u.UID), o)
+		o.BytesMax, o.FilesMax = u.MaxBytes, u.MaxFiles
+		t.putOwnership(layout.OwnerKey(u.UID), o)
 	}
 	t.putQuotas(q)
 }
@@ -54,9 +55,9 @@ func (v View) quotaList() (list []fsop.UserQuota) {
 	if q := v.State.quotas; q.on {
 		list = append(list, fsop.UserQuota{UID: fsop.EveryUser, MaxBytes: q.bytes, MaxFiles: q.files})
 	}
-	v.Scan(ownerKey(0), ownerKey(fsop.EveryUser), func(k tree.Key, b []byte) bool {
-		if o, ok := parseOwner(b); ok && (o.bytesMax > 0 || o.filesMax > 0) {
-			list = append(list, fsop.UserQuota{UID: uint32(k.Lo), MaxBytes: o.bytesMax, MaxFiles: o.filesMax})
+	v.Scan(layout.OwnerKey(0), layout.OwnerKey(fsop.EveryUser), func(k tree.Key, b []byte) bool {
+		if o, ok := layout.ParseOwner(b); ok && (o.BytesMax > 0 || o.FilesMax > 0) {
+			list = append(list, fsop.UserQuota{UID: uint32(k.Lo), MaxBytes: o.BytesMax, MaxFiles: o.FilesMax})
 		}
 		return true
 	})
@@ -74,12 +75,12 @@ func (v View) GetQuota(a *fsop.GetQuota) *fsop.GetQuotaResult {
 	if e := v.State.exportQuotas; e.on {
 		r.Counted = min(r.Counted, e.counted)
 	}
-	v.Scan(ownerKey(a.From), ownerKey(fsop.EveryUser), func(k tree.Key, b []byte) bool {
+	v.Scan(layout.OwnerKey(a.From), layout.OwnerKey(fsop.EveryUser), func(k tree.Key, b []byte) bool {
 		if r.More = len(r.Users) == fsop.QuotaUsersMax; r.More {
 			return false
 		}
-		if o, ok := parseOwner(b); ok {
-			r.Users = append(r.Users, fsop.Owner{UserQuota: fsop.UserQuota{UID: uint32(k.Lo), MaxBytes: o.bytesMax, MaxFiles: o.filesMax}, Bytes: o.bytes, Files: o.files})
+		if o, ok := layout.ParseOwner(b); ok {
+			r.Users = append(r.Users, fsop.Owner{UserQuota: fsop.UserQuota{UID: uint32(k.Lo), MaxBytes: o.BytesMax, MaxFiles: o.FilesMax}, Bytes: o.Bytes, Files: o.Files})
 		}
 		return true
 	})

@@ -8,7 +8,7 @@ import (
 	"bfsd/internal/tree"
 )
 
-// All later changes wait while a step reads from the disk. So a step reads in few places (reach),
+// All later changes wait while a step reads from the disk. So a step reads in few places (Reach),
 // and in parallel (ReadAhead). The count decides results, and depends only on the state. Reading
 // ahead depends on what is in memory, and must decide none.
 const (
@@ -16,32 +16,32 @@ const (
 	RunLength = 16
 	// smallPages is the size above which a file, with its tails, is a place of its own.
 	smallPages = 16
-	// placesMax bounds the places of a step.
-	placesMax = 16
+	// PlacesMax bounds the places of a step.
+	PlacesMax = 16
 	// unforeseen is how many places one counts for if it cannot be read ahead.
-	unforeseen = placesMax / 2
+	unforeseen = PlacesMax / 2
 	// near is how many consecutive inode numbers are read ahead together.
-	near = placesMax * RunLength
+	near = PlacesMax * RunLength
 
 	noLayer = ^uint64(0)
 )
 
-// reach counts the places of one step of a job.
-type reach struct {
+// Reach counts the places of one step of a job.
+type Reach struct {
 	unbounded bool // a change must be able to free as much as it has added
 
 	runs  []uint64
 	extra int // further places
-	paged int // the files whose contents it reads, which neighbors do not share
+	Paged int // the files whose contents it reads, which neighbors do not share
 }
 
-// spent reports whether the step must end.
-func (r *reach) spent(v View) bool {
-	return !r.unbounded && v.State.Rules >= fsop.RulesReach && max(len(r.runs)+r.extra, r.paged/2) >= placesMax
+// Spent reports whether the step must end.
+func (r *Reach) Spent(v View) bool {
+	return !r.unbounded && v.State.Rules >= fsop.RulesReach && max(len(r.runs)+r.extra, r.Paged/2) >= PlacesMax
 }
 
-// visit counts an inode.
-func (r *reach) visit(v View, ino uint64) {
+// Visit counts an inode.
+func (r *Reach) Visit(v View, ino uint64) {
 	switch {
 	case r.unbounded:
 	case !slices.Contains(r.runs, ino/RunLength):
@@ -51,12 +51,23 @@ func (r *reach) visit(v View, ino uint64) {
 	}
 }
 
+// Jump counts a place that could not be read ahead.
+func (r *Reach) Jump() { r.extra += unforeseen }
+
+// Near reports whether the step has visited one of an inode's Neighbors.
+func (r *Reach) Near(ino uint64) bool {
+	return slices.ContainsFunc(r.runs, func(run uint64) bool { return run/PlacesMax == ino/near })
+}
+
+// Neighbors returns the inode numbers that are read ahead together with one.
+func Neighbors(ino uint64) []uint64 { return numbersFrom(ino - ino%near) }
+
 // ReadAhead loads the inodes that a job will probably visit next, if ino is not in memory. It
 // includes their first version from a layer on, and with pages a first page that was overwritten.
 func (v View) ReadAhead(ino, layer uint64, pages bool, next func() []uint64) {
 	load := func(r tree.Reader, ino uint64) {
 		r.Count(layout.InodeKey(ino), layout.PageKey(ino, 0)) // it reads the siblings, as a change does
-		for _, k := range (View{Reader: r}).FirstKeys(versionKey(ino, layer), versionKey(ino, noLayer-1), 1) {
+		for _, k := range (View{Reader: r}).FirstKeys(VersionKey(ino, layer), VersionKey(ino, noLayer-1), 1) {
 			if old := layout.PageKey(LayerBits(k.Lo)|ino, 0); r.Has(tree.Key{Hi: old.Hi}) && pages {
 				if _, overwritten := r.Get(old); overwritten {
 					r.Get(layout.PageKey(ino, 0))
@@ -70,7 +81,7 @@ func (v View) ReadAhead(ino, layer uint64, pages bool, next func() []uint64) {
 	all := slices.Compact(append([]uint64{ino}, next()...))
 	runs := slices.CompactFunc(slices.Clone(all), func(a, b uint64) bool { return a/RunLength == b/RunLength })
 	for _, list := range [...][]uint64{runs, all} { // readers of one run would wait for each other
-		v.Each(min(len(list), placesMax), func(i int) { load(v.Reader, list[i]) })
+		v.Each(min(len(list), PlacesMax), func(i int) { load(v.Reader, list[i]) })
 	}
 }
 
@@ -88,16 +99,18 @@ func (v View) readPages(keys []tree.Key) {
 	})
 }
 
-func keysAt(ino uint64, slots []uint64) (keys []tree.Key) {
+// ReadSlots loads the pages of a file at some slots, given in order.
+func (v View) ReadSlots(ino uint64, slots []uint64) {
+	var keys []tree.Key
 	for _, lo := range slots {
 		keys = append(keys, tree.Key{Hi: ino, Lo: lo})
 	}
-	return keys
+	v.readPages(keys)
 }
 
 // inodesAt returns the inodes that the first keys of a range stand for.
 func (v View) inodesAt(lo, hi tree.Key, of func(tree.Key) uint64) (list []uint64) {
-	for _, k := range v.FirstKeys(lo, hi, 4*placesMax) {
+	for _, k := range v.FirstKeys(lo, hi, 4*PlacesMax) {
 		list = append(list, of(k)&fsop.InoLast)
 	}
 	return list

@@ -47,7 +47,7 @@ func (v View) Region(n *Inode) (dir uint64, ok bool) {
 		if at.Parent == 0 && v.State.Rules >= fsop.RulesAccess {
 			return v.firstRegion(n)
 		}
-		if !v.Inode(v.FirstParent(n), &at) && (!n.Removed || !v.Inode(v.removal(n).export, &at)) {
+		if !v.Inode(v.FirstParent(n), &at) && (!n.Removed || !v.Inode(v.removal(n).Export, &at)) {
 			return 0, false
 		}
 	}

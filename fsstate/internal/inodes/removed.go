@@ -18,35 +18,36 @@ import (
 // They age in ticks. A change adds one if tickLength has passed since the last, but never two. So
 // an outage or a jump of the clocks costs them one tick.
 
+// The length of a tick, and for how many a removed file is kept.
 const (
 	tickLength = 30 * fsop.Second
-	ticksKept  = uint64(fsop.RemovedFor/tickLength) + 1 // the first may come at once
+	TicksKept  = uint64(fsop.RemovedFor/tickLength) + 1 // the first may come at once
 )
 
-// isRemoved reads a removed file into n, and reports whether there is one.
-func (v View) isRemoved(ino uint64, n *Inode) bool {
-	return v.State.removed.files > 0 && v.AnyInode(ino, n) && n.Removed
+// IsRemoved reads a removed file into n, and reports whether there is one.
+func (v View) IsRemoved(ino uint64, n *Inode) bool {
+	return v.State.Removed.Files > 0 && v.AnyInode(ino, n) && n.Removed
 }
 
 // keepRemoved stores a regular file that has lost its last name.
 func (t *Table) keepRemoved(n *Inode, now fsop.Time) {
-	r := removal{export: layout.RootIno}
+	r := layout.Removal{Export: layout.RootIno}
 	if t.State.Policy != nil {
-		r.export, _ = t.View().Region(n)
+		r.Export, _ = t.View().Region(n)
 	}
 	t.onErase(n.Ino, true)
 	t.preserveInode(n.Ino)
 	t.recount(n.Ino, nil)
 	t.uncount(n)
 	n.Removed, n.Exclusive, n.Nlink, n.Ctime = true, false, 0, now
-	if t.State.removed.files == 0 {
-		t.State.removed.ticked = uint64(t.State.Last)
+	if t.State.Removed.Files == 0 {
+		t.State.Removed.Ticked = uint64(t.State.Last)
 	}
 	t.enqueueLast(n, r, 0)
 }
 
 // Renew stores a removed file, and keeps it for fsop.RemovedFor from now on.
-func (t *Table) Renew(n *Inode) { t.enqueueLast(n, t.dequeue(n), queueRenewed) }
+func (t *Table) Renew(n *Inode) { t.enqueueLast(n, t.dequeue(n), layout.QueueRenewed) }
 
 // sharedBytes returns how many bytes of a removed file's pages snapshots would keep if it went, and
 // their layer. Beyond a step it takes each page of that layer for an overwritten one, so the result
@@ -59,80 +60,80 @@ func (v View) sharedBytes(n *Inode) (bytes, layer uint64) {
 	w, end := s.last(), min(s.bound(n), layout.PagesOf(n.Size))
 	lo, hi := layout.PageRange(n.Ino, 0, end)
 	pages := v.Count(lo, hi)
-	slots, next := v.slots([]uint64{w.key(0).Hi}, lo.Lo, hi.Lo+1, StepLong)
+	slots, next := v.Slots([]uint64{w.Key(0).Hi}, lo.Lo, hi.Lo+1, StepLong)
 	for _, lo := range slots {
 		if v.Has(tree.Key{Hi: n.Ino, Lo: lo}) {
 			pages--
 		}
 	}
-	pages -= min(pages, v.Count(w.key(next), w.key(hi.Lo))+v.Count(w.key(absentBit|next), w.key(absentBit|hi.Lo)))
-	return pages * fsop.PageSize, w.layer
+	pages -= min(pages, v.Count(w.Key(next), w.Key(hi.Lo))+v.Count(w.Key(absentBit|next), w.Key(absentBit|hi.Lo)))
+	return pages * fsop.PageSize, w.Layer
 }
 
 // mayGrowRemoved is mayStore for a removed file. It grows only while it fits into the free space,
 // and while all renewed files of its owner and of its export fit into what their quotas leave.
 func (t *Table) mayGrowRemoved(c *fsop.Cred, n *Inode, bytes, kept uint64) fsop.Status {
 	r := t.View().removal(n)
-	if !t.State.Fits(r.frees() + layout.PagesOf(bytes)*fsop.PageSize + kept) {
+	if !t.State.Fits(r.Frees() + layout.PagesOf(bytes)*fsop.PageSize + kept) {
 		return fsop.ENOSPC
 	}
-	if r.place&queueRenewed == 0 {
-		bytes += r.used
+	if r.Place&layout.QueueRenewed == 0 {
+		bytes += r.Used
 	}
-	ofOwner, _ := t.View().number(r.sumKeys()[0])
-	ofExport, _ := t.View().number(r.sumKeys()[1])
-	return cmp.Or(t.MayGrow(r.export, ofExport+bytes, 0), t.MayOwn(c, n.UID, ofOwner+bytes, 0))
+	ofOwner, _ := t.View().Number(r.SumKeys()[0])
+	ofExport, _ := t.View().Number(r.SumKeys()[1])
+	return cmp.Or(t.MayGrow(r.Export, ofExport+bytes, 0), t.MayOwn(c, n.UID, ofOwner+bytes, 0))
 }
 
-func (f *removedFiles) tickIsDue(last fsop.Time) bool {
-	return f.files > 0 && last-fsop.Time(f.ticked) >= tickLength
+func (s *State) tickIsDue(last fsop.Time) bool {
+	return s.Removed.Files > 0 && last-fsop.Time(s.Removed.Ticked) >= tickLength
 }
 
 func (t *Table) ageRemoved() {
-	if f := &t.State.removed; f.tickIsDue(t.State.Last) {
-		f.ticks, f.ticked = f.ticks+1, uint64(t.State.Last)
+	if f := &t.State.Removed; t.State.tickIsDue(t.State.Last) {
+		f.Ticks, f.Ticked = f.Ticks+1, uint64(t.State.Last)
 		t.putRemovedFiles()
 	}
 }
 
 // expired returns the oldest removed file if its time is over, otherwise nil.
-func (v View) expired() *removal {
-	if f := &v.State.removed; f.ticks < ticksKept {
+func (v View) expired() *layout.Removal {
+	if f := &v.State.Removed; f.Ticks < TicksKept {
 		return nil
 	}
-	if r := v.oldest(queues[:]...); r != nil && r.until <= v.State.removed.ticks {
+	if r := v.oldest(queues[:]...); r != nil && r.Until <= v.State.Removed.Ticks {
 		return r
 	}
 	return nil
 }
 
 // inTheWay returns the removed file that must go next because space or inodes are short, or nil.
-func (v View) inTheWay() *removal {
+func (v View) inTheWay() *layout.Removal {
 	switch s := v.State; {
-	case s.removed.bytes > s.Available():
-		return cmp.Or(v.oldest(queueFrees), v.oldest(queueRenewed|queueFrees))
-	case exceeds(s.Inodes, s.removed.files, s.InodesMax):
-		return cmp.Or(v.oldest(0, queueFrees), v.oldest(queueRenewed, queueRenewed|queueFrees))
+	case s.Removed.Bytes > s.Available():
+		return cmp.Or(v.oldest(layout.QueueFrees), v.oldest(layout.QueueRenewed|layout.QueueFrees))
+	case Exceeds(s.Inodes, s.Removed.Files, s.InodesMax):
+		return cmp.Or(v.oldest(0, layout.QueueFrees), v.oldest(layout.QueueRenewed, layout.QueueRenewed|layout.QueueFrees))
 	}
 	return nil
 }
 
 // eraseRemoved erases the files that next returns, for as long as it takes to move so many pages.
-func (t *Table) eraseRemoved(next func(View) *removal, pages int, places reach) {
-	for pages > 0 && !places.spent(t.View()) {
+func (t *Table) eraseRemoved(next func(View) *layout.Removal, pages int, places Reach) {
+	for pages > 0 && !places.Spent(t.View()) {
 		var n Inode
 		v := t.View()
 		r := next(v)
 		if r == nil {
 			return
 		}
-		v.ReadAhead(r.ino, r.layer, false, func() []uint64 {
-			return v.inodesAt(removalKey(r.place), removalKey(r.place|placeMask), func(k tree.Key) uint64 { return v.removalAt(k.Lo).ino })
+		v.ReadAhead(r.Ino, r.Layer, false, func() []uint64 {
+			return v.inodesAt(layout.RemovalKey(r.Place), layout.RemovalKey(r.Place|layout.PlaceMask), func(k tree.Key) uint64 { return layout.RemovalAt(v.Reader, k.Lo).Ino })
 		})
-		if !v.isRemoved(r.ino, &n) { // for fsck to report
+		if !v.IsRemoved(r.Ino, &n) { // for fsck to report
 			return
 		}
-		places.visit(v, r.ino)
+		places.Visit(v, r.Ino)
 		pages -= 1 + t.dropXattrs(&n)
 		t.Erase(&n)
 	}
@@ -140,5 +141,5 @@ func (t *Table) eraseRemoved(next func(View) *removal, pages int, places reach) 
 
 // EraseAllRemoved erases the removed files of a state that has no clients.
 func (t *Table) EraseAllRemoved() {
-	t.eraseRemoved(func(v View) *removal { return v.oldest(queues[:]...) }, math.MaxInt, reach{unbounded: true})
+	t.eraseRemoved(func(v View) *layout.Removal { return v.oldest(queues[:]...) }, math.MaxInt, Reach{unbounded: true})
 }

@@ -10,8 +10,8 @@ import (
 // SnapshotDirBits is what its handle adds to the inode number of the directory that it is in.
 const SnapshotDirBits = 1 << 62
 
-// dirName returns the name of that directory.
-func (s *snapshots) dirName() string {
+// DirName returns the name of that directory.
+func (s *snapshots) DirName() string {
 	if s == nil {
 		return fsop.SnapshotDir
 	}
@@ -21,7 +21,7 @@ func (s *snapshots) dirName() string {
 // SnapshotDirSalt is what its handle adds to the generation, so that clients' handles go stale with
 // a name.
 func (v View) SnapshotDirSalt() uint64 {
-	if name := v.State.Snapshots.dirName(); name != fsop.SnapshotDir {
+	if name := v.State.Snapshots.DirName(); name != fsop.SnapshotDir {
 		return layout.EntrySlot(&v.State.Seed, name)
 	}
 	return 0
@@ -36,7 +36,7 @@ func (v View) HasSnapshotDirs() bool {
 
 // IsSnapshotDir reports whether a name that a directory does not have stands for its snapshots.
 func (v View) IsSnapshotDir(name string) bool {
-	return name == v.State.Snapshots.dirName() && v.Past == nil && v.HasSnapshotDirs()
+	return name == v.State.Snapshots.DirName() && v.Past == nil && v.HasSnapshotDirs()
 }
 
 // Reserves reports whether a user may not make an entry with a name in a directory. Only its owner

@@ -2,45 +2,11 @@ package inodes
 
 import "bfsd/internal/fsop"
 
-// OrderSnapshots executes an operator's command, whose signature has been verified.
-func (t *Table) OrderSnapshots(o *fsop.SnapshotOrder) fsop.Status {
-	if s := t.State.Snapshots.mayOrder(o, t.State.SnapshotsVersion()); s != fsop.OK {
-		return s
-	}
-	s := t.ChangeSnapshots()
-	for _, name := range o.Delete {
-		if l := s.Called(name); l != nil { // a name may be there twice
-			t.deleteSnapshot(s, l)
-		}
-	}
-	if o.Create != "" {
-		t.takeSnapshot(s, o.Create, false)
-	}
-	if o.Schedule != nil {
-		s.Schedule, s.Due = *o.Schedule, fsop.NextDue(*o.Schedule, t.State.WallTime())
-	}
-	s.Version++
-	t.PutSnapshotsHead(s)
-	return fsop.OK
-}
-
-func (s *snapshots) mayOrder(o *fsop.SnapshotOrder, version uint64) fsop.Status {
-	if o.Replaces != version {
-		return fsop.ENOTSYNC
-	}
-	if o.Create != "" && fsop.CheckSnapshotName(o.Create) != nil || o.Schedule != nil && o.Schedule.Check() != nil {
-		return fsop.EINVAL
-	}
-	for _, name := range o.Delete {
-		if s.Called(name) == nil {
-			return fsop.ENOENT
-		}
-	}
-	if o.Create == "" || s == nil {
-		return fsop.OK
-	}
+// MayTake checks whether an operator may take a snapshot with a valid name.
+func (s *snapshots) MayTake(name string) fsop.Status {
 	switch {
-	case s.Called(o.Create) != nil:
+	case s == nil:
+	case s.Called(name) != nil:
 		return fsop.EEXIST
 	case s.byHand() >= fsop.SnapshotsByHandMax:
 		return fsop.EFBIG
@@ -61,7 +27,7 @@ func (v View) GetSnapshots() *fsop.GetSnapshotsResult {
 		if l := &s.Layers[i]; l.Deleted {
 			r.Freeing++
 		} else {
-			r.Snapshots = append(r.Snapshots, fsop.SnapshotInfo{Name: l.Name, Taken: l.Taken, Scheduled: l.Scheduled, Bytes: v.heldBy(l.ID)})
+			r.Snapshots = append(r.Snapshots, fsop.SnapshotInfo{Name: l.Name, Taken: l.Taken, Scheduled: l.Scheduled, Bytes: v.HeldBy(l.ID)})
 		}
 	}
 	if _, _, sweeps := v.nextSweep(); sweeps {
@@ -70,34 +36,8 @@ func (v View) GetSnapshots() *fsop.GetSnapshotsResult {
 	return r
 }
 
-// CommandSnapshots executes an operator's command, whose signature has been verified.
-func (t *Table) CommandSnapshots(c *fsop.SnapshotCommand) *fsop.CommandSnapshotsResult {
-	r := new(fsop.CommandSnapshotsResult)
-	switch {
-	case c.Replaces != t.State.SnapshotsVersion():
-		r.Status = fsop.ENOTSYNC
-	case c.Keep != "":
-		r.Status = t.keepSnapshot(c.Keep)
-	case c.Directory != "":
-		r.Status = t.nameSnapshotDir(c.Directory)
-	case c.Cancel:
-		if job, running := t.View().restore(); running {
-			t.endRestore(&job, fsop.RestoreCancelled)
-		}
-	case c.Restore != nil:
-		t.beginRestore(c.Restore, r)
-	default:
-		r.Status = fsop.EINVAL
-	}
-	if r.Status == fsop.OK {
-		s := t.ChangeSnapshots()
-		s.Version++
-		t.PutSnapshotsHead(s)
-	}
-	return r
-}
-
-func (t *Table) keepSnapshot(name string) fsop.Status {
+// KeepSnapshot exempts a snapshot from the schedule. The caller stores the head.
+func (t *Table) KeepSnapshot(name string) fsop.Status {
 	switch l := t.State.Snapshots.Called(name); {
 	case l == nil:
 		return fsop.ENOENT
@@ -110,7 +50,8 @@ func (t *Table) keepSnapshot(name string) fsop.Status {
 	return fsop.OK
 }
 
-func (t *Table) nameSnapshotDir(name string) fsop.Status {
+// NameSnapshotDir renames the hidden directory. The caller stores the head.
+func (t *Table) NameSnapshotDir(name string) fsop.Status {
 	if fsop.CheckSnapshotDir(name) != nil {
 		return fsop.EINVAL
 	}
@@ -118,16 +59,6 @@ func (t *Table) nameSnapshotDir(name string) fsop.Status {
 	t.tree.Put(DirectoryKey, []byte(name))
 	t.effects.Invalidate() // copies must learn which lookups they cannot answer
 	return fsop.OK
-}
-
-// DescribeSnapshots answers fsop.DescribeSnapshots.
-func (v View) DescribeSnapshots(*fsop.DescribeSnapshots) *fsop.DescribeSnapshotsResult {
-	job, running := v.restore()
-	return &fsop.DescribeSnapshotsResult{
-		Directory: v.State.Snapshots.dirName(), Order: v.restoreOrder(&job), Progress: job.Progress,
-		Waiting: running && !v.State.roomToRestore(job.Wants), Free: v.State.Available(),
-		TooLarge: running && !v.State.roomToRestore(need{Live: job.Wants.Live, Inodes: job.Wants.Inodes}),
-	}
 }
 
 // SnapshotsVersion returns the number of commands about snapshots so far.

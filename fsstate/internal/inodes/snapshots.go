@@ -26,8 +26,7 @@ import (
 // (tail.go).
 //
 // Users reach snapshots through the directory .snapshot (snapshotdir.go, fsstate/pasthandle.go).
-// Operators' orders (snapshotop.go) and the schedule (schedule.go) take and delete them. Operators
-// also restore (restore.go), compare (fsstate/snapshotdiff.go) and weigh them (snapshotcost.go).
+// Package admin takes and deletes them, by operators' commands and by the schedule.
 
 // snapshots is the part of the State about snapshots, nil until there is a schedule or an order. It
 // is immutable.
@@ -141,9 +140,9 @@ func (t *Table) PutSnapshotsHead(s *snapshots) {
 	t.tree.Put(snapshotsKey, fsop.AppendValue(nil, &s.snapshotsHead))
 }
 
-// takeSnapshot adds a snapshot of the present files. The caller has checked the name and LayersMax,
+// TakeSnapshot adds a snapshot of the present files. The caller has checked the name and LayersMax,
 // and stores the head.
-func (t *Table) takeSnapshot(s *snapshots, name string, scheduled bool) {
+func (t *Table) TakeSnapshot(s *snapshots, name string, scheduled bool) {
 	s.LastID++
 	for slices.ContainsFunc(s.Layers, func(l Layer) bool { return LayerBits(l.ID) == LayerBits(s.LastID) }) {
 		s.LastID++
@@ -157,15 +156,15 @@ func (t *Table) takeSnapshot(s *snapshots, name string, scheduled bool) {
 	t.tree.Put(layerKey(l.ID), fsop.AppendValue(nil, &l))
 }
 
-// deleteSnapshot hides a snapshot of s at once. Upkeep frees its room. The caller stores the head.
-func (t *Table) deleteSnapshot(s *snapshots, l *Layer) {
+// DeleteSnapshot hides a snapshot of s at once. Upkeep frees its room. The caller stores the head.
+func (t *Table) DeleteSnapshot(s *snapshots, l *Layer) {
 	l.Deleted, s.Changed = true, t.State.WallTime()
 	t.tree.Put(layerKey(l.ID), fsop.AppendValue(nil, l))
 }
 
-// heldBy returns how many bytes a layer is charged.
-func (v View) heldBy(id uint64) uint64 {
-	bytes, _ := v.number(heldKey(id))
+// HeldBy returns how many bytes a layer is charged.
+func (v View) HeldBy(id uint64) uint64 {
+	bytes, _ := v.Number(heldKey(id))
 	return bytes
 }
 
@@ -194,7 +193,7 @@ func (v View) loadSnapshots() (s *snapshots, held uint64, err error) {
 		if ok {
 			l.policy, ok = v.loadFormerPolicy(l.ID)
 		}
-		s.Layers, held = append(s.Layers, l), held+v.heldBy(l.ID)
+		s.Layers, held = append(s.Layers, l), held+v.HeldBy(l.ID)
 		return ok
 	})
 	name, named := v.Get(DirectoryKey)
@@ -204,8 +203,8 @@ func (v View) loadSnapshots() (s *snapshots, held uint64, err error) {
 	return s, held, nil
 }
 
-// layerOf returns the index of the layer with a number.
-func (s *snapshots) layerOf(id uint64) (int, bool) {
+// LayerOf returns the index of the layer with a number.
+func (s *snapshots) LayerOf(id uint64) (int, bool) {
 	if s == nil {
 		return 0, false
 	}

@@ -1,6 +1,8 @@
 package inodes
 
 import (
+	"math"
+
 	"bfsd/fsstate/internal/layout"
 	"bfsd/internal/fsop"
 	"bfsd/internal/tree"
@@ -17,15 +19,11 @@ func (t *Table) preserveEnd(n *Inode, first uint64) {
 	if first >= end {
 		return
 	}
-	var pages []tree.Key
-	t.tree.Reader().Keys(layout.PageKey(n.Ino, first), layout.PageKey(n.Ino, end-1), func(k tree.Key) bool {
-		pages = append(pages, k)
-		return true
-	})
-	for _, k := range pages {
+	lo, hi := layout.PageRange(n.Ino, first, end)
+	for _, k := range t.View().FirstKeys(lo, hi, math.MaxInt) {
 		t.preserve(&s, k)
 	}
-	s.last().bound = first
+	s.last().Bound = first
 	t.putVersion(s.last())
 }
 
@@ -49,17 +47,17 @@ func (t *Table) preserveErased(n *Inode) tree.Key {
 		return layout.PageKey(n.Ino, 0)
 	}
 	w, bound := s.last(), s.bound(n)
-	w.left = layout.PagesOf(n.Used)
-	w.bytes += w.leftCharge(w.left)
+	w.Left = layout.PagesOf(n.Used)
+	w.Bytes += w.LeftCharge(w.Left)
 	t.cutLeft(w, bound)
 	t.putVersion(w)
 	return layout.PageKey(n.Ino, bound)
 }
 
 // cutLeft deletes the pages that a version has left at their live keys, from one on.
-func (t *Table) cutLeft(w *version, first uint64) {
-	if w.left > 0 {
-		gone := t.tree.DeleteRange(layout.PageKey(w.ino, first), layout.PageKey(w.ino, layout.PageMax))
-		w.left, w.bytes = w.left-gone, w.bytes-w.leftCharge(gone)
+func (t *Table) cutLeft(w *Version, first uint64) {
+	if w.Left > 0 {
+		gone := t.tree.DeleteRange(layout.PageKey(w.Ino, first), layout.PageKey(w.Ino, layout.PageMax))
+		w.Left, w.Bytes = w.Left-gone, w.Bytes-w.LeftCharge(gone)
 	}
 }

@@ -44,15 +44,15 @@ func (v View) nextSweep() (k tree.Key, job sweeping, ok bool) {
 }
 
 // pendingSweep returns what is left to sweep of a version.
-func (v View) pendingSweep(w *version) (job sweeping, ok bool) {
-	b, ok := v.Get(sweepKey(w.layer, w.ino))
-	ok = ok && fsop.DecodeAll(b, &job) == nil && job.Layer == w.layer
+func (v View) pendingSweep(w *Version) (job sweeping, ok bool) {
+	b, ok := v.Get(sweepKey(w.Layer, w.Ino))
+	ok = ok && fsop.DecodeAll(b, &job) == nil && job.Layer == w.Layer
 	return job, ok
 }
 
 // beginSweep looks at so many keys at most, and leaves the rest to Upkeep. The caller stores the
 // version.
-func (t *Table) beginSweep(w *version, job sweeping, most int) {
+func (t *Table) beginSweep(w *Version, job sweeping, most int) {
 	if most > 0 {
 		job.From, _ = t.sweepTail(w, job.From, job.End, most)
 	}
@@ -62,13 +62,13 @@ func (t *Table) beginSweep(w *version, job sweeping, most int) {
 	if earlier, ok := t.View().pendingSweep(w); ok {
 		job = sweeping{From: min(job.From, earlier.From), End: max(job.End, earlier.End), Compare: job.Compare || earlier.Compare}
 	}
-	job.Layer = w.layer
-	t.tree.Put(sweepKey(w.layer, w.ino), fsop.AppendValue(nil, &job))
+	job.Layer = w.Layer
+	t.tree.Put(sweepKey(w.Layer, w.Ino), fsop.AppendValue(nil, &job))
 }
 
 // continueSweeps does the work of moving so many pages. No layer of a deleted snapshot may be left.
-func (t *Table) continueSweeps(pages int, places reach) {
-	for pages > 0 && !places.spent(t.View()) {
+func (t *Table) continueSweeps(pages int, places Reach) {
+	for pages > 0 && !places.Spent(t.View()) {
 		k, job, ok := t.View().nextSweep()
 		if !ok {
 			return
@@ -76,10 +76,10 @@ func (t *Table) continueSweeps(pages int, places reach) {
 		t.View().ReadAhead(k.Lo&fsop.InoLast, job.Layer, job.Compare, func() []uint64 {
 			return t.View().inodesAt(k, lastSweepKey, func(k tree.Key) uint64 { return k.Lo })
 		})
-		places.visit(t.View(), k.Lo&fsop.InoLast)
+		places.Visit(t.View(), k.Lo&fsop.InoLast)
 		t.tree.Delete(k)
 		pages--
-		found := t.View().versions(k.Lo&fsop.InoLast, job.Layer, job.Layer)
+		found := t.View().Versions(k.Lo&fsop.InoLast, job.Layer, job.Layer)
 		if found == nil || job.From >= job.End {
 			continue
 		}
@@ -88,7 +88,7 @@ func (t *Table) continueSweeps(pages int, places reach) {
 			next, compared := t.rejoin(w, job.From, job.End, pages/2+1)
 			next, _ = t.sweepTail(w, job.From, next, SweptAtOnce*StepLong)
 			job.From, pages = next, pages-2*compared
-			places.paged += min(compared, 1)
+			places.Paged += min(compared, 1)
 		} else {
 			next, seen := t.sweepTail(w, job.From, job.End, SweptAtOnce*(pages+1))
 			job.From, pages = next, pages-seen/SweptAtOnce
@@ -104,21 +104,21 @@ func (t *Table) sweepIfFull() {
 	if t.State.Available() >= fsop.CopyMax {
 		return
 	}
-	deleted, _ := t.State.Snapshots.merging()
+	deleted, _ := t.State.Snapshots.Merging()
 	if _, job, ok := t.View().nextSweep(); ok && !job.Compare && deleted == nil {
-		t.continueSweeps(copyPagesMax/SweptAtOnce, reach{unbounded: true})
+		t.continueSweeps(copyPagesMax/SweptAtOnce, Reach{unbounded: true})
 	}
 }
 
 // sweepTail sweeps the pages beyond a version's bound. It returns the page to go on with, and how
 // many it has looked at.
-func (t *Table) sweepTail(w *version, from, end uint64, most int) (next uint64, seen int) {
-	if from = max(from, w.bound); from >= end {
+func (t *Table) sweepTail(w *Version, from, end uint64, most int) (next uint64, seen int) {
+	if from = max(from, w.Bound); from >= end {
 		return end, 0
 	}
-	slots, next := t.View().slots([]uint64{w.key(0).Hi}, layout.SlotPage+from, layout.SlotPage+end, most)
+	slots, next := t.View().Slots([]uint64{w.Key(0).Hi}, layout.SlotPage+from, layout.SlotPage+end, most)
 	for _, lo := range slots {
-		if page := lo - layout.SlotPage; w.inTail(page) {
+		if page := lo - layout.SlotPage; w.InTail(page) {
 			t.cutTail(w, page, page+1)
 		}
 		t.forget(w, absentBit|lo)
@@ -128,37 +128,37 @@ func (t *Table) sweepTail(w *version, from, end uint64, most int) (next uint64, 
 
 // rejoin lets a version share those pages with the next one that are the same in both. It returns
 // the page to go on with, and how many it has compared.
-func (t *Table) rejoin(w *version, from, end uint64, most int) (next uint64, compared int) {
+func (t *Table) rejoin(w *Version, from, end uint64, most int) (next uint64, compared int) {
 	var own, later Inode
-	if !t.View().since(w.layer).Inode(w.ino, &own) || !t.View().since(w.layer+1).Inode(w.ino, &later) {
+	if !t.View().since(w.Layer).Inode(w.Ino, &own) || !t.View().since(w.Layer+1).Inode(w.Ino, &later) {
 		return end, 0
 	}
 	both := min(end, layout.PagesOf(own.Size), layout.PagesOf(later.Size))
-	if w.left > 0 {
-		both = min(both, w.from)
+	if w.Left > 0 {
+		both = min(both, w.From)
 	}
-	if from >= both || from > w.bound {
+	if from >= both || from > w.Bound {
 		return end, 0
 	}
-	sources := t.View().sources(w.ino, w.layer)
-	if from < w.bound {
-		sources, both = sources[:1], min(both, w.bound)
+	sources := t.View().Sources(w.Ino, w.Layer)
+	if from < w.Bound {
+		sources, both = sources[:1], min(both, w.Bound)
 	}
-	slots, next := t.View().slots(sources, layout.SlotPage+from, layout.SlotPage+both, most)
-	t.View().since(w.layer).readPages(keysAt(w.ino, slots))
-	t.View().since(w.layer + 1).readPages(keysAt(w.ino, slots))
+	slots, next := t.View().Slots(sources, layout.SlotPage+from, layout.SlotPage+both, most)
+	t.View().since(w.Layer).ReadSlots(w.Ino, slots)
+	t.View().since(w.Layer+1).ReadSlots(w.Ino, slots)
 	for _, lo := range slots {
-		k := tree.Key{Hi: w.ino, Lo: lo}
-		mine, has := t.tree.Get(w.key(lo))
-		switch page, exists := t.View().since(w.layer + 1).Get(k); {
+		k := tree.Key{Hi: w.Ino, Lo: lo}
+		mine, has := t.tree.Get(w.Key(lo))
+		switch page, exists := t.View().since(w.Layer + 1).Get(k); {
 		case has == exists && bytes.Equal(mine, page):
 			t.forget(w, lo)
 			t.forget(w, absentBit|lo)
 		case !has && w.hides(lo): // the hole would fill
-			w.bound = lo - layout.SlotPage
+			w.Bound = lo - layout.SlotPage
 			return end, len(slots)
 		}
 	}
-	w.bound = max(w.bound, next-layout.SlotPage)
+	w.Bound = max(w.Bound, next-layout.SlotPage)
 	return next - layout.SlotPage, len(slots)
 }

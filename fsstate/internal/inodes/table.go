@@ -16,14 +16,14 @@ type State struct {
 	Snapshots    *snapshots
 	quotas       quotas
 	exportQuotas exportQuotas
-	removed      removedFiles
+	Removed      layout.RemovedFiles
 }
 
 // Load reads quotas, removed files and snapshots from a tree. The superblock must be set.
 func (s *State) Load(r tree.Reader) (err error) {
 	v := View{Reader: r, State: s}
 	s.quotas, s.exportQuotas = v.loadQuotas(), v.loadExportQuotas()
-	v.getNumbers(removedKey, s.removed.fields())
+	layout.GetNumbers(v.Reader, layout.RemovedKey, s.Removed.Fields()...)
 	s.Snapshots, s.Held, err = v.loadSnapshots()
 	return err
 }
@@ -69,8 +69,8 @@ func (t *Table) Begin(arrival *fsop.Arrival, agreed fsop.Time) fsop.Time {
 // End follows every change. Removed files give way to what it has added. Expired ones go faster
 // than changes can remove files, even on a server without Upkeep.
 func (t *Table) End() {
-	t.eraseRemoved(View.inTheWay, 2*copyPagesMax, reach{unbounded: true})
-	t.eraseRemoved(View.expired, 2, reach{})
+	t.eraseRemoved(View.inTheWay, 2*copyPagesMax, Reach{unbounded: true})
+	t.eraseRemoved(View.expired, 2, Reach{})
 	t.sweepIfFull()
 }
 
@@ -140,7 +140,7 @@ func (t *Table) Unlink(n *Inode, dir uint64, now fsop.Time) {
 	n.Ctime = now
 	t.RemoveName(n, dir)
 	t.Put(n)
-	t.reaccount(n)
+	t.Reaccount(n)
 }
 
 // Erase removes an inode with everything it holds, even if a client has it open.

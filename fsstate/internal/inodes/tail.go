@@ -13,7 +13,8 @@ import (
 // inode do not overlap, and the newer version has the lower pages. Before the file grows over a
 // page of a tail, the page moves to its layer.
 
-func (w *version) inTail(page uint64) bool { return w.from <= page && page < w.end }
+// InTail reports whether a page lies within the range of the version's tail.
+func (w *Version) InTail(page uint64) bool { return w.From <= page && page < w.End }
 
 // cut takes the pages from first on away from a file, whose size is still the old one. It returns
 // their number.
@@ -25,7 +26,7 @@ func (t *Table) cut(n *Inode, first uint64) (gone uint64) {
 		return gone
 	}
 	w, left := s.last(), t.tree.Reader().Count(layout.PageRange(n.Ino, first, shared))
-	w.bound = first
+	w.Bound = first
 	w.extendTail(first, shared, left)
 	t.beginSweep(w, sweeping{From: first, End: shared}, SweptAtOnce*t.Step())
 	t.putVersion(w)
@@ -33,17 +34,17 @@ func (t *Table) cut(n *Inode, first uint64) (gone uint64) {
 }
 
 // extendTail adds so many pages to a tail, which all lie below it.
-func (w *version) extendTail(from, end, pages uint64) {
+func (w *Version) extendTail(from, end, pages uint64) {
 	if pages > 0 {
-		w.from, w.end = from, max(w.end, end)
-		w.left, w.bytes = w.left+pages, w.bytes+w.leftCharge(pages)
+		w.From, w.End = from, max(w.End, end)
+		w.Left, w.Bytes = w.Left+pages, w.Bytes+w.LeftCharge(pages)
 	}
 }
 
 // cutTail deletes the pages of a tail from one up to end.
-func (t *Table) cutTail(w *version, from, end uint64) {
-	if gone := t.tree.DeleteRange(layout.PageRange(w.ino, max(from, w.from), min(end, w.end))); gone > 0 {
-		w.left, w.bytes = w.left-gone, w.bytes-w.leftCharge(gone)
+func (t *Table) cutTail(w *Version, from, end uint64) {
+	if gone := t.tree.DeleteRange(layout.PageRange(w.Ino, max(from, w.From), min(end, w.End))); gone > 0 {
+		w.Left, w.Bytes = w.Left-gone, w.Bytes-w.LeftCharge(gone)
 	}
 }
 
@@ -65,25 +66,25 @@ func (t *Table) ClearTails(n *Inode, size uint64, most int) bool {
 	if end <= layout.PagesOf(n.Size) || !t.View().hasTail(n) {
 		return true
 	}
-	for _, w := range slices.Backward(t.View().versions(n.Ino, 0, ^uint64(0))) {
-		if w.left == 0 || w.from >= end {
+	for _, w := range slices.Backward(t.View().Versions(n.Ino, 0, ^uint64(0))) {
+		if w.Left == 0 || w.From >= end {
 			continue
 		}
-		to := min(end, w.end)
-		lo, hi := layout.PageRange(n.Ino, w.from, to)
+		to := min(end, w.End)
+		lo, hi := layout.PageRange(n.Ino, w.From, to)
 		keys := t.View().FirstKeys(lo, hi, most+1)
 		if len(keys) > most {
 			to = keys[most].Lo - layout.SlotPage
 		}
 		t.View().readPages(keys)
 		for _, k := range keys[:min(most, len(keys))] {
-			if !t.tree.Reader().Has(w.key(k.Lo)) && !t.tree.Reader().Has(w.key(absentBit|k.Lo)) {
+			if !t.tree.Reader().Has(w.Key(k.Lo)) && !t.tree.Reader().Has(w.Key(absentBit|k.Lo)) {
 				page, _ := t.tree.Get(k)
 				t.keep(&w, k.Lo, page)
 			}
 		}
-		t.cutTail(&w, w.from, to)
-		w.from = to
+		t.cutTail(&w, w.From, to)
+		w.From = to
 		t.putVersion(&w)
 		if most -= len(keys); most < 0 {
 			return false
@@ -104,28 +105,15 @@ func (s *State) roomToFree() bool { return s.Used() < s.Limit()+s.Limit()/8 }
 
 // regainable returns the tail that a live file can take back as it lies, and the versions after it.
 // There is none if the file has been longer since.
-func (v View) regainable(n *Inode) []version {
-	all := v.versions(n.Ino, 0, ^uint64(0))
+func (v View) regainable(n *Inode) []Version {
+	all := v.Versions(n.Ino, 0, ^uint64(0))
 	for i, w := range slices.Backward(all) {
 		switch {
-		case w.left > 0 && w.bound == w.from:
+		case w.Left > 0 && w.Bound == w.From:
 			return all[i:]
-		case w.left > 0 || w.bound < layout.PagesOf(n.Size):
+		case w.Left > 0 || w.Bound < layout.PagesOf(n.Size):
 			return nil
 		}
 	}
 	return nil
-}
-
-// regain makes the pages of a tail up to end, which are so many, live again. The inode has been
-// preserved. The snapshots after the tail's share them too, but beyond their sizes.
-func (t *Table) regain(n *Inode, versions []version, end, pages uint64) {
-	w := &versions[0]
-	w.from, w.left, w.bytes = end, w.left-pages, w.bytes-w.leftCharge(pages)
-	for i := range versions {
-		versions[i].bound = max(versions[i].bound, end)
-		t.putVersion(&versions[i])
-	}
-	t.charge(n, w.leftCharge(pages))
-	n.Size = min(end*fsop.PageSize, fsop.SizeMax)
 }

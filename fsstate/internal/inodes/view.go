@@ -24,7 +24,7 @@ func (v View) AnyInode(ino uint64, n *Inode) bool {
 		return false
 	}
 	b, ok := v.Get(layout.InodeKey(ino))
-	ok = ok && n.Decode(ino, b) && (v.Past == nil || n.Nlink > 0) // see version.record
+	ok = ok && n.Decode(ino, b) && (v.Past == nil || n.Nlink > 0) // see Version.Record
 	if ok && v.Past != nil {                                      // snapshots reserve nothing
 		n.Used, n.Reserved = n.Used-n.Reserved, 0
 	}

@@ -121,12 +121,12 @@ func (v View) SameXattrs(old *Inode, later View, n *Inode) (same bool, cost int)
 		}
 	}
 	equal := func(a, b fsop.Xattr) bool { return a.Name == b.Name && bytes.Equal(a.Value, b.Value) }
-	return slices.EqualFunc(v.Xattrs(old), later.Xattrs(n), equal), 2 * n.xattrCost()
+	return slices.EqualFunc(v.Xattrs(old), later.Xattrs(n), equal), 2 * n.XattrCost()
 }
 
-// xattrCost returns how many pages take as long to move as an inode's extended attributes. Many
+// XattrCost returns how many pages take as long to move as an inode's extended attributes. Many
 // small ones cost more than their bytes.
-func (n *Inode) xattrCost() int {
+func (n *Inode) XattrCost() int {
 	return int(n.Xattrs/fsop.PageSize + min(n.Xattrs/(4*pairCharge), fsop.XattrsMax))
 }
 
@@ -166,39 +166,39 @@ func (t *Table) RemoveXattr(n *Inode, x XattrName) {
 	n.Xattrs -= x.charge()
 }
 
-// dropXattrs removes all attributes of an inode, and returns the cost as xattrCost does.
+// dropXattrs removes all attributes of an inode, and returns the cost as XattrCost does.
 func (t *Table) dropXattrs(n *Inode) (cost int) {
 	if n.Xattrs > 0 && t.View().sharing(n.Ino).newest == nil {
 		t.tree.DeleteRange(layout.XattrRange(n.Ino))
 		t.discharge(n, n.Xattrs)
 		n.Xattrs = 0
 	}
-	cost = n.xattrCost()
+	cost = n.XattrCost()
 	for _, x := range t.View().XattrNames(n) {
 		t.RemoveXattr(n, x)
 	}
 	return cost
 }
 
-// xattrs verifies an inode's extended attributes, given the lengths of their pairs by Lo.
-func (c *checker) xattrs(n *Inode, lengths map[uint64]int) {
+// CheckXattrs verifies an inode's extended attributes, given the lengths of their pairs by Lo.
+func (v View) CheckXattrs(n *Inode, lengths map[uint64]int, report layout.Report) {
 	var pairs, charge, size uint64
-	list := c.XattrNames(n)
+	list := v.XattrNames(n)
 	for i, x := range list {
 		if _, twice := FindXattr(list[:i], x.Name); twice || fsop.CheckXattrName(x.Name) != nil {
-			c.report("inode %d: extended attribute %q is invalid, or there twice", n.Ino, x.Name)
+			report("inode %d: extended attribute %q is invalid, or there twice", n.Ino, x.Name)
 		}
 		for part := range layout.PagesOf(x.Size) {
 			if has := lengths[x.valueKey(n.Ino, part).Lo]; uint64(has) != min(fsop.PageSize, x.Size-part*fsop.PageSize) {
-				c.report("inode %d: extended attribute %q of %d bytes has %d in part %d", n.Ino, x.Name, x.Size, has, part)
+				report("inode %d: extended attribute %q of %d bytes has %d in part %d", n.Ino, x.Name, x.Size, has, part)
 			}
 		}
 		pairs, charge, size = pairs+1+layout.PagesOf(x.Size), charge+x.charge(), size+uint64(len(x.Name))+x.Size
 	}
 	if pairs != uint64(len(lengths)) || charge != n.Xattrs {
-		c.report("inode %d: extended attributes are charged %d bytes and have %d pairs, but take %d and %d", n.Ino, n.Xattrs, len(lengths), charge, pairs)
+		report("inode %d: extended attributes are charged %d bytes and have %d pairs, but take %d and %d", n.Ino, n.Xattrs, len(lengths), charge, pairs)
 	}
-	if size > fsop.XattrBytesMax || size > 0 && (!n.TakesXattrs() || c.State.Rules < fsop.RulesXattrs) {
-		c.report("inode %d: type %d at feature level %d, but %d bytes of extended attributes", n.Ino, n.Type, c.State.Rules, size)
+	if size > fsop.XattrBytesMax || size > 0 && (!n.TakesXattrs() || v.State.Rules < fsop.RulesXattrs) {
+		report("inode %d: type %d at feature level %d, but %d bytes of extended attributes", n.Ino, n.Type, v.State.Rules, size)
 	}
 }

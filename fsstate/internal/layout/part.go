@@ -30,6 +30,7 @@ var Ranges = [...]Range{
 type Part struct {
 	tree *tree.Tree
 	keys Range
+	only [][2]uint64 // unless nil, the ranges of Lo that it has of these
 }
 
 // PartOf returns the part of an owner in Ranges. It panics for inodes, whose keys only an
@@ -38,11 +39,17 @@ func PartOf(t *tree.Tree, owner string) Part {
 	if owner == "inodes" {
 		panic("fsstate: no part has the keys of files")
 	}
-	return Part{t, Ranges[slices.IndexFunc(Ranges[:], func(r Range) bool { return r.Owner == owner })]}
+	return Part{t, Ranges[slices.IndexFunc(Ranges[:], func(r Range) bool { return r.Owner == owner })], nil}
+}
+
+// RestorePart returns the keys of a restore's own records, which lie between those of snapshots.
+func RestorePart(t *tree.Tree) Part {
+	return Part{t, Range{"restore", SnapshotTag, SnapshotTag}, [][2]uint64{{1<<62 | 1, 1<<62 | 3}, {13 << 60, 14<<60 | fsop.InoLast}}}
 }
 
 func (p *Part) mustOwn(lo, hi tree.Key) {
-	if lo.Hi < p.keys.First || hi.Hi > p.keys.Last {
+	within := p.only == nil || slices.ContainsFunc(p.only, func(r [2]uint64) bool { return r[0] <= lo.Lo && hi.Lo <= r[1] })
+	if lo.Hi < p.keys.First || hi.Hi > p.keys.Last || !within {
 		panic(fmt.Sprintf("fsstate: %s changes the keys from %x to %x, which are not all its own", p.keys.Owner, lo, hi))
 	}
 }

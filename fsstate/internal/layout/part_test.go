@@ -21,7 +21,7 @@ func TestEachRangeOfKeysHasOneOwner(t *testing.T) {
 func TestAPartChangesNoForeignKey(t *testing.T) {
 	pairs, file, own := tree.New(), InodeKey(RootIno), tree.Key{Hi: LockTag}
 	pairs.Put(file, []byte("inode"))
-	part := PartOf(pairs, "lock")
+	part, restore := PartOf(pairs, "lock"), RestorePart(pairs)
 	part.Put(own, []byte("lock"))
 	before := pairs.Root()
 	for name, change := range map[string]func(){
@@ -29,6 +29,7 @@ func TestAPartChangesNoForeignKey(t *testing.T) {
 		"Delete":      func() { part.Delete(file) },
 		"DeleteRange": func() { part.DeleteRange(own, tree.Key{Hi: QuotaTag}) },
 		"PutLong":     func() { part.PutLong(file, own, nil) },
+		"a snapshot":  func() { restore.Put(tree.Key{Hi: SnapshotTag, Lo: 1}, []byte("layer")) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			defer func() {

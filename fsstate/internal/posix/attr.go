@@ -167,7 +167,7 @@ func Access(v inodes.View, c *fsop.Cred, a *fsop.Access) *fsop.AccessResult {
 	if s := v.Load(a.Object, &n); s != fsop.OK {
 		return &fsop.AccessResult{Head: fsop.Head{Status: s}}
 	}
-	return &fsop.AccessResult{Attr: n.Attr(), Granted: v.Grants(&n, c) & a.Mask}
+	return &fsop.AccessResult{Attr: n.Attr(), Granted: Grants(v, &n, c) & a.Mask}
 }
 
 // shrinkStep truncates a file part of the way, and returns true, if the whole way is too much for
@@ -187,4 +187,29 @@ func shrinkStep(t *inodes.Table, c *fsop.Cred, n *inodes.Inode, a *fsop.SetAttr,
 	}
 	t.Put(n)
 	return true
+}
+
+// Grants returns the bits of Access that a credential has.
+func Grants(v inodes.View, n *inodes.Inode, c *fsop.Cred) uint32 {
+	read, write, exec := n.Permits(c, inodes.MayRead), n.Permits(c, inodes.MayWrite), n.Permits(c, inodes.MayExec)
+	granted := uint32(0)
+	grant := func(ok bool, bits uint32) {
+		if ok {
+			granted |= bits
+		}
+	}
+	grant(read, fsop.AccessRead)
+	if n.Type == fsop.TypeDirectory {
+		grant(exec, fsop.AccessLookup)
+		grant(write, fsop.AccessModify|fsop.AccessExtend|fsop.AccessDelete)
+	} else {
+		grant(write, fsop.AccessModify|fsop.AccessExtend)
+		grant(exec, fsop.AccessExecute)
+	}
+	if v.State.Rules >= fsop.RulesXattrs && n.TakesXattrs() {
+		grant(true, fsop.AccessXattrList)
+		grant(read, fsop.AccessXattrRead)
+		grant(n.MayWriteXattrs(c) == fsop.OK, fsop.AccessXattrWrite)
+	}
+	return granted
 }

@@ -169,7 +169,7 @@ func makeInode(t *inodes.Table, c *fsop.Cred, p *place, n *inodes.Inode, set *fs
 	if p.slot == 0 || t.State.Inodes >= t.State.InodesMax || t.State.NextIno > fsop.InoLast || !t.State.Fits(inodes.EntryCharge(p.name)+uint64(len(target))) {
 		return p.failed(fsop.ENOSPC)
 	}
-	if s := t.MayMake(c, &p.dir, n, inodes.EntryCharge(p.name), uint64(len(target))); s != fsop.OK {
+	if s := mayMake(t, c, &p.dir, n, inodes.EntryCharge(p.name), uint64(len(target))); s != fsop.OK {
 		return p.failed(s)
 	}
 	t.Create(&p.dir, p.slot, p.name, n, target)

@@ -119,7 +119,7 @@ func mayRename(t *inodes.Table, c *fsop.Cred, a *fsop.Rename, m *move) fsop.Stat
 	grows := more - min(more, less)
 	if m.to.UID == m.from.UID {
 		more = grows
-	} else if s := t.MayName(c, m.to, &m.src.n, 0); s != fsop.OK {
+	} else if s := mayName(t, c, m.to, &m.src.n, 0); s != fsop.OK {
 		return s
 	}
 	return cmp.Or(t.MayGrow(m.to.Ino, grows, 0), t.MayOwn(c, m.to.UID, more, 0))
@@ -207,7 +207,7 @@ func Link(t *inodes.Table, c *fsop.Cred, a *fsop.Link, now fsop.Time) *fsop.Link
 		case p.slot == 0 || !t.State.Fits(inodes.EntryCharge(a.Name)):
 			s = fsop.ENOSPC
 		default:
-			s = cmp.Or(t.MayGrow(p.dir.Ino, inodes.EntryCharge(a.Name), 0), t.MayOwn(c, p.dir.UID, inodes.EntryCharge(a.Name), 0), t.MayName(c, &p.dir, &n, 1))
+			s = cmp.Or(t.MayGrow(p.dir.Ino, inodes.EntryCharge(a.Name), 0), t.MayOwn(c, p.dir.UID, inodes.EntryCharge(a.Name), 0), mayName(t, c, &p.dir, &n, 1))
 		}
 	}
 	if s != fsop.OK {

@@ -1,9 +1,14 @@
-package inodes
+// Package fsck verifies the pairs of package inodes against each other: records, names, pages,
+// quotas, removed files and the layers of snapshots. It changes nothing, and knows no other table.
+//
+// Start reading at fsck.go.
+package fsck
 
 import (
 	"cmp"
 	"slices"
 
+	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
 	"bfsd/internal/fsop"
 	"bfsd/internal/tree"
@@ -11,8 +16,8 @@ import (
 
 // Check verifies inodes, names, pages, quotas and snapshots. It takes 32 bytes of memory for each
 // inode, and reads no contents.
-func Check(v View, report layout.Report) {
-	c := checker{View: v, report: report, several: map[checkedName]uint32{}, owners: map[tree.Key]ownership{}, lengths: map[uint64]int{}}
+func Check(v inodes.View, report layout.Report) {
+	c := checker{View: v, report: report, several: map[checkedName]uint32{}, owners: map[tree.Key]layout.Ownership{}, lengths: map[uint64]int{}}
 	c.inodes = make([]checked, 0, min(v.State.Inodes, c.Len()))
 	c.ScanBut(tree.Key{Lo: 1}, tree.Key{Hi: fsop.InoLast, Lo: ^uint64(0)}, c.unread, c.pair)
 	c.closeInode()
@@ -21,11 +26,12 @@ func Check(v View, report layout.Report) {
 	c.totals()
 	c.quotas()
 	c.layers()
-	report.Stray(v.Reader, tree.Key{Hi: layout.QuotaTag, Lo: quotasKey.Lo + 1}, tree.Key{Hi: layout.RoomTag})
+	report.Stray(v.Reader, tree.Key{Hi: layout.QuotaTag, Lo: layout.QuotasKey.Lo + 1}, tree.Key{Hi: layout.RoomTag})
 }
 
+// checker is a Check in progress. It meets the pairs in key order, so an inode's record comes first.
 type checker struct {
-	View
+	inodes.View
 	report layout.Report
 
 	inodes  []checked // by number
@@ -38,11 +44,11 @@ type checker struct {
 	charge   uint64 // of its entries
 	previous uint64 // slot of its last entry
 	run      []string
-	lengths  map[uint64]int         // of the pairs of its extended attributes
-	bytes    uint64                 // of all inodes
-	owners   map[tree.Key]ownership // of users and exports
-	tailsOf  uint64                 // the inode that tails belongs to
-	tails    []version
+	lengths  map[uint64]int                // of the pairs of its extended attributes
+	bytes    uint64                        // of all inodes
+	owners   map[tree.Key]layout.Ownership // of users and exports
+	tailsOf  uint64                        // the inode that tails belongs to
+	tails    []inodes.Version
 }
 
 // checked is what is kept of an inode.
@@ -108,12 +114,12 @@ func (c *checker) linksMax(t fsop.FileType) uint32 {
 }
 
 func (c *checker) openInode(ino uint64, b []byte) {
-	var n Inode
+	var n inodes.Inode
 	if !n.Decode(ino, b) {
 		c.report("inode %d: invalid record of %d bytes", ino, len(b))
 		return
 	}
-	if n.Type < fsop.TypeRegular || n.Type > fsop.TypeFIFO || n.Mode > ModeMask || (n.Nlink == 0) != n.Removed || n.Nlink > c.linksMax(n.Type) {
+	if n.Type < fsop.TypeRegular || n.Type > fsop.TypeFIFO || n.Mode > inodes.ModeMask || (n.Nlink == 0) != n.Removed || n.Nlink > c.linksMax(n.Type) {
 		c.report("inode %d: type %d mode %o nlink %d", ino, n.Type, n.Mode, n.Nlink)
 	}
 	if c.State.Secret == (fsop.Seed{}) && n.Gen != layout.Generation(&c.State.Seed, ino) {
@@ -131,18 +137,7 @@ func (c *checker) openInode(ino uint64, b []byte) {
 		return
 	}
 	c.bytes += n.Used
-	if q := c.State.quotas; q.on && ino <= q.counted {
-		c.own(ownerKey(n.UID), &n, c.State.links(&n))
-	}
-	if dir, ok := c.number(accountKey(ino)); ok {
-		c.own(exportKey(dir), &n, 0)
-	}
-}
-
-func (c *checker) own(k tree.Key, n *Inode, links uint64) {
-	o := c.owners[k]
-	o.bytes, o.files, o.links = o.bytes+n.Used, o.files+1, o.links+links
-	c.owners[k] = o
+	c.Tally(c.owners, &n)
 }
 
 // closeInode compares an inode with its pairs, after the last of them.
@@ -154,19 +149,19 @@ func (c *checker) closeInode() {
 	if !ok {
 		return
 	}
-	var n Inode
+	var n inodes.Inode
 	if !c.AnyInode(last.ino, &n) {
 		return // reported
 	}
-	c.xattrs(&n, c.lengths)
-	c.allocated(&n, ranges)
+	c.CheckXattrs(&n, c.lengths, c.report)
+	c.CheckExtents(&n, ranges, c.report)
 	switch n.Type {
 	case fsop.TypeRegular:
-		if n.Size > fsop.SizeMax || n.contentBytes() != pages*fsop.PageSize {
+		if n.Size > fsop.SizeMax || n.ContentBytes() != pages*fsop.PageSize {
 			c.report("file %d: size %d, used %d with %d pages", n.Ino, n.Size, n.Used, pages)
 		}
 	case fsop.TypeDirectory:
-		if n.Size != charge || n.contentBytes() != charge {
+		if n.Size != charge || n.ContentBytes() != charge {
 			c.report("directory %d: size %d, used %d, its entries are charged %d", n.Ino, n.Size, n.Used, charge)
 		}
 	case fsop.TypeSymlink:
@@ -200,7 +195,7 @@ func (c *checker) unread(k tree.Key, size int) bool {
 
 func (c *checker) page(ino, page uint64, size int) {
 	c.pages++
-	var n Inode
+	var n inodes.Inode
 	if !c.AnyInode(ino, &n) {
 		return
 	}
@@ -214,7 +209,7 @@ func (c *checker) page(ino, page uint64, size int) {
 }
 
 func (c *checker) entry(dir, slot uint64, b []byte) {
-	_, name, ok := ParseEntry(b)
+	_, name, ok := inodes.ParseEntry(b)
 	if !ok || fsop.IsDot(string(name)) || fsop.CheckName(string(name)) != nil {
 		c.report("directory %d: entry %#x is malformed: %q", dir, slot, b)
 		return
@@ -226,14 +221,12 @@ func (c *checker) entry(dir, slot uint64, b []byte) {
 	if c.previous>>layout.CollisionBits != slot>>layout.CollisionBits {
 		c.run = c.run[:0]
 	}
-	for _, other := range c.run {
-		if other == string(name) {
-			c.report("directory %d: duplicate entry %q", dir, name)
-		}
+	if slices.Contains(c.run, string(name)) {
+		c.report("directory %d: duplicate entry %q", dir, name)
 	}
 	c.run = append(c.run, string(name))
 	c.previous = slot
-	c.charge += EntryCharge(string(name))
+	c.charge += inodes.EntryCharge(string(name))
 }
 
 // at returns the index of an inode.
@@ -249,7 +242,7 @@ func (c *checker) names(yield func(int, checkedName) bool) {
 			continue
 		}
 		c.Scan(tree.Key{Hi: dir.ino, Lo: layout.SlotXattrEnd}, tree.Key{Hi: dir.ino, Lo: ^uint64(0)}, func(_ tree.Key, b []byte) bool {
-			if ino, name, ok := ParseEntry(b); ok && !fsop.IsDot(string(name)) && fsop.CheckName(string(name)) == nil {
+			if ino, name, ok := inodes.ParseEntry(b); ok && !fsop.IsDot(string(name)) && fsop.CheckName(string(name)) == nil {
 				more = yield(i, checkedName{dir.ino, ino})
 			}
 			return more
@@ -278,10 +271,9 @@ func (c *checker) links() {
 		if n.parent != name.dir {
 			c.report("inode %d: has an entry in directory %d, but its parent is %d", n.ino, name.dir, n.parent)
 		}
-		if n.typ != fsop.TypeDirectory {
-			continue
+		if n.typ == fsop.TypeDirectory {
+			c.inodes[dir].subdirs++
 		}
-		c.inodes[dir].subdirs++
 	}
 	for i := range c.inodes {
 		n := &c.inodes[i]
@@ -306,7 +298,7 @@ func (c *checker) links() {
 		if n.parent != 0 || n.typ == fsop.TypeDirectory {
 			continue
 		}
-		c.Scan(NamesKey(n.ino, 0), tree.Key{Hi: n.ino, Lo: layout.SlotEntryMax}, func(k tree.Key, _ []byte) bool {
+		c.Scan(inodes.NamesKey(n.ino, 0), tree.Key{Hi: n.ino, Lo: layout.SlotEntryMax}, func(k tree.Key, _ []byte) bool {
 			dir := k.Lo &^ layout.SlotEntry
 			if missing := c.several[checkedName{dir, n.ino}]; missing != 0 {
 				c.report("inode %d: %d names in directory %d are missing", n.ino, missing, dir)
@@ -369,16 +361,16 @@ func (c *checker) totals() {
 func (c *checker) quotas() {
 	compare := func(what string, lo, hi tree.Key) {
 		c.Scan(lo, hi, func(k tree.Key, b []byte) bool {
-			o, ok := parseOwner(b)
-			if has := c.owners[k]; !ok || o.bytes != has.bytes || o.files != has.files || o.links != has.links {
-				c.report("%s %d: counted with %d bytes in %d files, but owns %d in %d", what, k.Lo-lo.Lo, o.bytes, o.files, has.bytes, has.files)
+			o, ok := layout.ParseOwner(b)
+			if has := c.owners[k]; !ok || o.Bytes != has.Bytes || o.Files != has.Files || o.Links != has.Links {
+				c.report("%s %d: counted with %d bytes in %d files, but owns %d in %d", what, k.Lo-lo.Lo, o.Bytes, o.Files, has.Bytes, has.Files)
 			}
 			delete(c.owners, k)
 			return true
 		})
 	}
-	compare("user", ownerKey(0), ownerKey(fsop.EveryUser))
-	compare("exported directory", exportKey(0), exportKey(layout.InoMax))
+	compare("user", layout.OwnerKey(0), layout.OwnerKey(fsop.EveryUser))
+	compare("exported directory", layout.ExportKey(0), layout.ExportKey(layout.InoMax))
 	if len(c.owners) > 0 {
 		c.report("%d users or exports own files that are not counted", len(c.owners))
 	}

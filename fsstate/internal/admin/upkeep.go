@@ -1,47 +1,55 @@
-package inodes
+package admin
 
 import (
 	"fmt"
 	"slices"
 
+	"bfsd/fsstate/internal/inodes"
+	"bfsd/fsstate/internal/restore"
 	"bfsd/internal/fsop"
 )
 
-// due reports whether the schedule wants a snapshot. It also does if clocks were more than an hour
-// ahead and have been set right.
-func (s *snapshots) due(now fsop.Time) bool {
-	return s != nil && s.Due != 0 && (now >= s.Due || now < s.Due-fsop.Interval(s.Schedule)-fsop.Hour)
+// NeedsUpkeep reports whether Upkeep would have work at a time.
+func NeedsUpkeep(v inodes.View, now fsop.Time) bool {
+	_, restoring := restore.Running(v)
+	return restoring || due(v, now) || v.HasChores(now)
 }
 
-// beginSchedule gives the schedule of a new file system its first due time, once the state knows
-// the time.
-func (t *Table) beginSchedule() {
-	if s := t.State.Snapshots; s != nil && s.Due == 0 && s.Schedule.Every > 0 {
-		s = t.ChangeSnapshots()
-		s.Due = fsop.NextDue(s.Schedule, t.State.WallTime())
-		t.PutSnapshotsHead(s)
-	}
+// Upkeep executes fsop.Upkeep.
+func (t *Tables) Upkeep() *fsop.UpkeepResult {
+	t.followSchedule()
+	t.Files.FreeLayers()
+	t.Restores.Continue()
+	t.Files.Tidy()
+	return &fsop.UpkeepResult{More: NeedsUpkeep(t.Files.View(), t.Files.State.WallTime())}
+}
+
+// due reports whether the schedule wants a snapshot. It also does if clocks were more than an hour
+// ahead and have been set right.
+func due(v inodes.View, now fsop.Time) bool {
+	s := v.State.Snapshots
+	return s != nil && s.Due != 0 && (now >= s.Due || now < s.Due-fsop.Interval(s.Schedule)-fsop.Hour)
 }
 
 // followSchedule takes the snapshot that is due, and deletes those that the schedule no longer
 // keeps. After an outage it takes only one.
-func (t *Table) followSchedule() {
-	now := t.State.WallTime()
-	if !t.State.Snapshots.due(now) {
+func (t *Tables) followSchedule() {
+	now := t.Files.State.WallTime()
+	if !due(t.Files.View(), now) {
 		return
 	}
-	full := len(t.State.Snapshots.Layers) == fsop.LayersMax
-	if deleted, _ := t.State.Snapshots.merging(); full && (deleted != nil || t.State.Rules < fsop.RulesRestore) { // merge makes room first
+	full := len(t.Files.State.Snapshots.Layers) == fsop.LayersMax
+	if deleted, _ := t.Files.State.Snapshots.Merging(); full && (deleted != nil || t.Files.State.Rules < fsop.RulesRestore) { // merge makes room first
 		return
 	}
-	s, name := t.ChangeSnapshots(), NameAt(now)
-	for n := 2; s.Called(name) != nil && t.State.Rules >= fsop.RulesRestore; n++ { // clocks were set back
+	s, name := t.Files.ChangeSnapshots(), NameAt(now)
+	for n := 2; s.Called(name) != nil && t.Files.State.Rules >= fsop.RulesRestore; n++ { // clocks were set back
 		name = fmt.Sprintf("%s-%d", NameAt(now), n)
 	}
 	if s.Called(name) == nil && !full {
-		t.takeSnapshot(s, name, true)
+		t.Files.TakeSnapshot(s, name, true)
 	}
-	var scheduled []*Layer // the newest first
+	var scheduled []*inodes.Layer // the newest first
 	var times []fsop.Time
 	for i := range slices.Backward(s.Layers) {
 		if l := &s.Layers[i]; l.Scheduled && !l.Deleted {
@@ -49,17 +57,17 @@ func (t *Table) followSchedule() {
 		}
 	}
 	stays := fsop.Keeps(s.Schedule, times)
-	if t.State.Rules >= fsop.RulesRestore {
+	if t.Files.State.Rules >= fsop.RulesRestore {
 		stays = fsop.Retains(s.Schedule, times, now)
 	}
-	restore, restoring := t.View().restore()
+	restoring, _ := restore.Running(t.Files.View())
 	for i, l := range scheduled {
-		if !stays[i] && (!restoring || restore.Layer != l.ID) {
-			t.deleteSnapshot(s, l)
+		if !stays[i] && l.ID != restoring {
+			t.Files.DeleteSnapshot(s, l)
 		}
 	}
 	s.Due = fsop.NextDue(s.Schedule, now)
-	t.PutSnapshotsHead(s)
+	t.Files.PutSnapshotsHead(s)
 }
 
 // NameAt returns the name of a scheduled snapshot: date and time in UTC, such as 2026-12-21-1300.

@@ -1,8 +1,7 @@
-package inodes
+package restore
 
 import (
-	"slices"
-
+	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
 	"bfsd/internal/fsop"
 )
@@ -17,7 +16,7 @@ type visit struct {
 
 // act does the next thing.
 func (j *restoring) act() {
-	var dir Inode
+	var dir inodes.Inode
 	switch {
 	case j.job.File.Live != 0:
 		j.fill()
@@ -37,7 +36,7 @@ func (j *restoring) onPath() bool { return j.job.Depth < uint64(len(j.names)) }
 func (j *restoring) aboveTop() bool { return j.job.Depth+1 < uint64(len(j.names)) }
 
 func (j *restoring) descend(to visit) {
-	j.tree.Put(visitKey(j.job.Depth), fsop.AppendValue(nil, &j.job.At))
+	j.Keys.Put(visitKey(j.job.Depth), fsop.AppendValue(nil, &j.job.At))
 	j.job.Depth, j.job.At = j.job.Depth+1, to
 }
 
@@ -47,7 +46,7 @@ func (j *restoring) ascend() {
 	switch {
 	case r.Depth > 0:
 		r.Depth, r.At = r.Depth-1, visit{}
-		if b, _ := j.tree.Get(visitKey(r.Depth)); fsop.DecodeAll(b, &r.At) != nil {
+		if b, _ := j.Keys.Get(visitKey(r.Depth)); fsop.DecodeAll(b, &r.At) != nil {
 			j.endRestore(r, fsop.RestoreCancelled)
 		}
 	case r.Progress.State == fsop.RestoreRemoving && r.Source != 0:
@@ -59,12 +58,12 @@ func (j *restoring) ascend() {
 
 // next returns the entry after the visit's slot in a directory of a view. ino is 0 if that slot has
 // none, and slot is 0 after the last.
-func (j *restoring) next(v View, dir uint64) (slot uint64, name string, ino uint64) {
+func (j *restoring) next(v inodes.View, dir uint64) (slot uint64, name string, ino uint64) {
 	after := j.job.At.Slot
 	if j.onPath() && after == 0 {
 		name = j.names[j.job.Depth]
 		if slot, ino, found := v.Find(dir, name); found {
-			j.places.extra += unforeseen
+			j.places.Jump()
 			return slot, name, ino
 		}
 		return layout.SlotEntryMax, name, 0
@@ -74,41 +73,41 @@ func (j *restoring) next(v View, dir uint64) (slot uint64, name string, ino uint
 	}
 	sources := []uint64{dir}
 	if v.Past != nil {
-		sources = v.sources(dir, v.Past.ID)
-		j.budget -= len(sources) / CostOfChange
+		sources = v.Sources(dir, v.Past.ID)
+		j.budget -= len(sources) / inodes.CostOfChange
 	}
-	slots, _ := v.slots(sources, max(layout.SlotEntry, after+1), layout.SlotEntryMax+1, 1)
+	slots, _ := v.Slots(sources, max(layout.SlotEntry, after+1), layout.SlotEntryMax+1, 1)
 	if len(slots) == 0 {
 		return 0, "", 0
 	}
 	b, _ := v.Get(layout.EntryKey(dir, slots[0]))
-	ino, text, _ := ParseEntry(b)
+	ino, text, _ := inodes.ParseEntry(b)
 	j.meet(v, dir, ino)
 	return slots[0], string(text), ino
 }
 
 // meet counts the inode of an entry. The next ones are the directory's other entries, and in a tree
 // that was made at once its neighbors. A directory that leads elsewhere cannot be foreseen.
-func (j *restoring) meet(v View, dir, ino uint64) {
+func (j *restoring) meet(v inodes.View, dir, ino uint64) {
 	j.View().ReadAhead(ino, j.layer.ID, v.Past != nil, func() (next []uint64) {
 		v.Entries(dir, j.job.At.Slot, func(_ []byte, _, ino uint64) bool {
 			next = append(next, ino)
-			return len(next) < placesMax
+			return len(next) < inodes.PlacesMax
 		})
-		return append(next, numbersFrom(ino-ino%near)...)
+		return append(next, inodes.Neighbors(ino)...)
 	})
-	if dir != j.listed && j.listed != 0 && !slices.ContainsFunc(j.places.runs, func(run uint64) bool { return run/placesMax == ino/near }) {
-		j.places.extra += unforeseen
+	if dir != j.listed && j.listed != 0 && !j.places.Near(ino) {
+		j.places.Jump()
 	}
 	j.listed = dir
-	j.places.visit(v, ino)
+	j.places.Visit(v, ino)
 }
 
 // fixed reports whether the policy needs a directory where it is.
 func (j *restoring) fixed(dir uint64) bool { return j.State.Policy != nil && j.State.Policy.Ways[dir] }
 
 // removeNext deals with the next live name of a directory in the first walk.
-func (j *restoring) removeNext(dir *Inode) {
+func (j *restoring) removeNext(dir *inodes.Inode) {
 	at := &j.job.At
 	slot, name, ino := j.next(j.View(), dir.Ino)
 	if slot == 0 || j.elsewhere {
@@ -119,13 +118,13 @@ func (j *restoring) removeNext(dir *Inode) {
 		return
 	}
 	at.Slot = slot
-	var n, old Inode
+	var n, old inodes.Inode
 	if ino >= j.job.Born || !j.View().Inode(ino, &n) {
 		return
 	}
 	j.job.Progress.Checked++
 	if _, source, found := j.then().Find(at.Source, name); !found || !j.then().Inode(source, &old) {
-		old = Inode{}
+		old = inodes.Inode{}
 	}
 	switch {
 	case n.Type == fsop.TypeDirectory && old.Type == fsop.TypeDirectory && (old.Ino == ino || j.aboveTop() || j.fixed(ino)):
@@ -138,17 +137,17 @@ func (j *restoring) removeNext(dir *Inode) {
 		j.Unlink(&n, dir.Ino, j.State.WallTime())
 		j.removed(dir)
 	case old.Nlink > 1:
-		j.putNumber(linkedKey(ino), ino)
+		j.Keys.Put(linkedKey(ino), layout.AppendNumbers(nil, &ino))
 	}
 }
 
 // removeDirectory removes the empty directory that the walk has just left, unless somebody has
 // moved it.
-func (j *restoring) removeDirectory(n *Inode) {
-	var dir Inode
-	b, _ := j.tree.Get(layout.EntryKey(j.job.At.Live, j.job.At.Slot))
-	if ino, name, _ := ParseEntry(b); ino == n.Ino && j.View().Inode(j.job.At.Live, &dir) && dir.Ino == n.Parent {
-		j.budget -= CostOfChange * n.xattrCost()
+func (j *restoring) removeDirectory(n *inodes.Inode) {
+	var dir inodes.Inode
+	b, _ := j.View().Get(layout.EntryKey(j.job.At.Live, j.job.At.Slot))
+	if ino, name, _ := inodes.ParseEntry(b); ino == n.Ino && j.View().Inode(j.job.At.Live, &dir) && dir.Ino == n.Parent {
+		j.budget -= inodes.CostOfChange * n.XattrCost()
 		j.RemoveEntry(&dir, j.job.At.Slot, string(name))
 		j.Erase(n)
 		dir.Nlink--
@@ -156,17 +155,17 @@ func (j *restoring) removeDirectory(n *Inode) {
 	}
 }
 
-func (j *restoring) removed(dir *Inode) {
+func (j *restoring) removed(dir *inodes.Inode) {
 	j.TouchDir(dir, j.State.WallTime())
 	j.job.Progress.Removed++
-	j.budget -= CostOfChange
+	j.budget -= inodes.CostOfChange
 }
 
 // placeNext deals with the next name of the snapshot's directory in the second walk.
-func (j *restoring) placeNext(dir *Inode) {
+func (j *restoring) placeNext(dir *inodes.Inode) {
 	at := &j.job.At
 	slot, name, source := j.next(j.then(), at.Source)
-	var old, n Inode
+	var old, n inodes.Inode
 	if at.Own && (at.Slot == 0 || slot == 0) && j.then().Inode(at.Source, &old) { // closed before it is filled, and its times afterwards
 		before := *dir
 		if !j.copyXattrs(dir, &old) {
@@ -190,7 +189,7 @@ func (j *restoring) placeNext(dir *Inode) {
 			return
 		}
 	} else if !taken || !j.View().Inode(ino, &n) {
-		n = Inode{}
+		n = inodes.Inode{}
 	}
 	at.Slot = slot
 	if known || j.onPath() {
@@ -201,7 +200,7 @@ func (j *restoring) placeNext(dir *Inode) {
 
 // enter goes on with the live inode that has the name of an old one. ours says that the restore has
 // given it that name.
-func (j *restoring) enter(n, old *Inode, ours bool) {
+func (j *restoring) enter(n, old *inodes.Inode, ours bool) {
 	switch {
 	case n.Type == fsop.TypeDirectory && j.aboveTop():
 		j.descend(visit{Live: n.Ino, Source: old.Ino, Own: ours})
@@ -211,10 +210,10 @@ func (j *restoring) enter(n, old *Inode, ours bool) {
 		j.job.Progress.Skipped++
 	default:
 		if old.Nlink > 1 {
-			if linked, _ := j.View().number(linkedKey(old.Ino)); linked == linkedDone|n.Ino {
+			if linked, _ := j.View().Number(linkedKey(old.Ino)); linked == linkedDone|n.Ino {
 				return
 			}
-			j.putNumber(linkedKey(old.Ino), linkedDone|n.Ino)
+			j.Keys.Put(linkedKey(old.Ino), layout.AppendNumbers(nil, new(linkedDone|n.Ino)))
 		}
 		if j.job.File = (filling{Live: n.Ino, Source: old.Ino, Counted: ours}); n.Type == fsop.TypeSymlink {
 			j.fill() // it is invalid without its target
@@ -227,9 +226,9 @@ const linkedDone = 1 << 63
 
 // bringBack gives a directory a name for an old inode, and reads the live one into n. It reports
 // whether there was space.
-func (j *restoring) bringBack(dir *Inode, slot uint64, name string, old, n *Inode) bool {
+func (j *restoring) bringBack(dir *inodes.Inode, slot uint64, name string, old, n *inodes.Inode) bool {
 	now, linked := j.State.WallTime(), j.findLinked(dir, old, n)
-	wanted := need{Live: EntryCharge(name)}
+	wanted := inodes.Need{Live: inodes.EntryCharge(name)}
 	if !linked {
 		wanted.Inodes = 1
 	}
@@ -246,29 +245,31 @@ func (j *restoring) bringBack(dir *Inode, slot uint64, name string, old, n *Inod
 		n.Ctime = now
 		j.AddName(n, dir.Ino)
 		j.Put(n)
-		j.reaccount(n)
+		j.Reaccount(n)
 	} else {
-		j.makeLike(n, old, dir)
+		j.budget -= inodes.CostOfChange * j.Revive(n, old, dir, j.elsewhere)
 	}
 	j.AddEntry(dir, slot, name, n.Ino)
 	j.TouchDir(dir, now)
 	j.job.Progress.Restored++
-	j.budget -= CostOfChange
+	j.budget -= inodes.CostOfChange
 	return true
 }
 
 // findLinked reads the live inode that stands for a hard-linked old one into n, and reports whether
 // there is one that may get another name. Outside the restored tree that is only the file itself,
 // unchanged and in the same export.
-func (j *restoring) findLinked(dir, old, n *Inode) bool {
+func (j *restoring) findLinked(dir, old, n *inodes.Inode) bool {
 	v := j.View()
 	if old.Type == fsop.TypeDirectory || old.Nlink == 1 {
 		return false
 	}
-	if linked, ok := v.number(linkedKey(old.Ino)); ok {
+	if linked, ok := v.Number(linkedKey(old.Ino)); ok {
 		return v.Inode(linked&fsop.InoLast, n) && n.Type == old.Type && n.Nlink < fsop.LinkMax
 	}
-	if j.elsewhere || !v.Inode(old.Ino, n) || n.Nlink >= fsop.LinkMax || !n.SameAttributes(old) || n.Size != old.Size || n.Atime != old.Atime || !j.sameXattrs(n, old) {
+	linkable := !j.elsewhere && v.Inode(old.Ino, n) && n.Nlink < fsop.LinkMax
+	unchanged := n.SameAttributes(old) && n.Size == old.Size && n.Atime == old.Atime
+	if !linkable || !unchanged || !j.sameXattrs(n, old) {
 		return false
 	}
 	if end := layout.SlotPage + layout.PagesOf(n.Size); n.Size > 0 {
@@ -279,47 +280,11 @@ func (j *restoring) findLinked(dir, old, n *Inode) bool {
 	if v.State.Policy == nil || v.State.Policy.WholeTree() {
 		return true
 	}
-	j.budget -= RegionDepthMax / CostOfChange
+	j.budget -= inodes.RegionDepthMax / inodes.CostOfChange
 	if n.Parent == 0 {
 		j.budget = 0 // see RegionSearchMax
 	}
 	here, _ := v.Region(dir)
 	there, _ := v.Region(n)
 	return here == there
-}
-
-// makeLike stores an empty inode for an old one, in a directory. It has the old number if that is
-// free.
-func (j *restoring) makeLike(n, old, dir *Inode) {
-	if j.View().isRemoved(old.Ino, n) && (!j.elsewhere || n.Extra&queueRenewed == 0) { // a copy elsewhere spares an open file
-		j.budget -= CostOfChange * j.dropXattrs(n)
-		if j.elsewhere || n.Gen != old.Gen {
-			j.Erase(n)
-		} else { // it keeps its handle, and a program that lost its lock would get EIO
-			j.erasePairs(n)
-		}
-	}
-	*n = *old
-	n.Nlink, n.Size, n.Used, n.Xattrs, n.Parent, n.Ctime = 1, 0, 0, 0, dir.Ino, j.State.WallTime()
-	j.State.Written(n)
-	if n.Type == fsop.TypeDirectory {
-		n.Nlink, dir.Nlink = 2, dir.Nlink+1
-	}
-	if j.tree.Reader().Has(layout.InodeKey(old.Ino)) {
-		n.Ino = j.State.NextIno
-		j.State.NextIno++
-	} else if s := j.View().sharing(n.Ino); len(s.versions) == 0 { // the snapshots since its removal must not see it
-		gone := *old
-		gone.Nlink, gone.Size = 0, 0
-		w := j.newVersion(n.Ino, s.newest.ID, 0, gone.Encode(new([InodeLenMax]byte)))
-		j.putVersion(&w)
-	}
-	// A file that returns to its place keeps its handle, for programs that have it open under
-	// another name. A directory cannot: Linux takes one that it has removed for dead, as long as
-	// any process is in it.
-	if n.Ino != old.Ino || n.Type == fsop.TypeDirectory || j.elsewhere {
-		n.Gen = j.newGeneration(n.Ino)
-	}
-	j.State.Inodes++
-	j.Put(n)
 }

@@ -1,4 +1,7 @@
-package fsstate
+// Package diff answers the operators' questions about snapshots: what has changed between two
+// (diff.go), and how much space deleting some would free (weigh.go). It changes nothing. Each answer
+// is a bounded part with a cursor, and internal/snapshots puts the parts together.
+package diff
 
 import (
 	"bytes"
@@ -21,20 +24,21 @@ func side(v inodes.View, name string) (inodes.View, bool) {
 // differ is a DiffSnapshots in progress.
 type differ struct {
 	from, to inodes.View
-	r        *DiffSnapshotsResult
+	r        *fsop.DiffSnapshotsResult
 	budget   int
 }
 
-func diffSnapshots(v inodes.View, a *DiffSnapshots) *DiffSnapshotsResult {
+// Snapshots answers fsop.DiffSnapshots.
+func Snapshots(v inodes.View, a *fsop.DiffSnapshots) *fsop.DiffSnapshotsResult {
 	from, _ := side(v, a.From)
 	to, ok := side(v, a.To)
 	switch {
 	case from.Past == nil || !ok:
-		return &DiffSnapshotsResult{Head: Head{Status: ENOENT}}
+		return &fsop.DiffSnapshotsResult{Head: fsop.Head{Status: fsop.ENOENT}}
 	case to.Past != nil && to.Past.ID < from.Past.ID, a.Cursor.Ino > fsop.InoLast, a.Cursor.Slot > layout.SlotEntryMax:
-		return &DiffSnapshotsResult{Head: Head{Status: EINVAL}}
+		return &fsop.DiffSnapshotsResult{Head: fsop.Head{Status: fsop.EINVAL}}
 	}
-	d := differ{from, to, &DiffSnapshotsResult{Cursor: a.Cursor}, inspectedMax}
+	d := differ{from, to, &fsop.DiffSnapshotsResult{Cursor: a.Cursor}, inspectedMax}
 	if v.State.Rules >= fsop.RulesReach {
 		d.budget /= 4
 	}
@@ -74,9 +78,9 @@ func (d *differ) nextInode(ino uint64) uint64 {
 func (d *differ) compare(ino, slot uint64) uint64 {
 	var a, b inodes.Inode
 	before, after := d.from.Inode(ino, &a), d.to.Inode(ino, &b)
-	changed := ChangedFile{File: FileRef{Ino: ino, Type: b.Type, Parent: b.Parent}}
+	changed := fsop.ChangedFile{File: fsop.FileRef{Ino: ino, Type: b.Type, Parent: b.Parent}}
 	switch {
-	case before && a.Type == TypeDirectory || after && b.Type == TypeDirectory:
+	case before && a.Type == fsop.TypeDirectory || after && b.Type == fsop.TypeDirectory:
 		if slot < layout.SlotEntry && before && after && (!a.SameRights(&b) || !d.sameXattrs(&a, &b)) {
 			d.r.Files = append(d.r.Files, changed)
 		}
@@ -129,49 +133,50 @@ func (d *differ) compareEntries(dir, from uint64) (next uint64) {
 		switch {
 		case oldName == name && before.Ino == after.Ino:
 		case before.Ino == 0:
-			d.r.Names = append(d.r.Names, ChangedName{Dir: dir, Name: name, Before: before, After: after})
+			d.r.Names = append(d.r.Names, fsop.ChangedName{Dir: dir, Name: name, Before: before, After: after})
 		case after.Ino == 0 || oldName == name:
-			d.r.Names = append(d.r.Names, ChangedName{Dir: dir, Name: oldName, Before: before, After: after})
+			d.r.Names = append(d.r.Names, fsop.ChangedName{Dir: dir, Name: oldName, Before: before, After: after})
 		default: // two names with one hash
-			d.r.Names = append(d.r.Names, ChangedName{Dir: dir, Name: oldName, Before: before, After: FileRef{}}, ChangedName{Dir: dir, Name: name, Before: FileRef{}, After: after})
+			d.r.Names = append(d.r.Names, fsop.ChangedName{Dir: dir, Name: oldName, Before: before, After: fsop.FileRef{}}, fsop.ChangedName{Dir: dir, Name: name, Before: fsop.FileRef{}, After: after})
 		}
 	}
 	return next & layout.SlotEntryMax
 }
 
 // entryAt returns the entry of a directory at a slot; the zero values if there is none.
-func entryAt(v inodes.View, dir, slot uint64) (string, FileRef) {
+func entryAt(v inodes.View, dir, slot uint64) (string, fsop.FileRef) {
 	var n inodes.Inode
 	b, _ := v.Get(layout.EntryKey(dir, slot))
 	if ino, name, ok := inodes.ParseEntry(b); ok && v.Inode(ino, &n) {
-		return string(name), FileRef{Ino: ino, Type: n.Type, Parent: n.Parent}
+		return string(name), fsop.FileRef{Ino: ino, Type: n.Type, Parent: n.Parent}
 	}
-	return "", FileRef{}
+	return "", fsop.FileRef{}
 }
 
-func listNames(v inodes.View, a *ListNames) *ListNamesResult {
+// ListNames answers fsop.ListNames.
+func ListNames(v inodes.View, a *fsop.ListNames) *fsop.ListNamesResult {
 	var n inodes.Inode
 	in, ok := side(v, a.Snapshot)
 	if !ok {
-		return &ListNamesResult{Head: Head{Status: ENOENT}}
+		return &fsop.ListNamesResult{Head: fsop.Head{Status: fsop.ENOENT}}
 	}
 	if !in.Inode(a.Ino, &n) {
-		return &ListNamesResult{Head: Head{Status: ESTALE}}
+		return &fsop.ListNamesResult{Head: fsop.Head{Status: fsop.ESTALE}}
 	}
-	r := &ListNamesResult{Parent: n.Parent, Slot: NoNames}
-	if a.Slot >= NoNames {
+	r := &fsop.ListNamesResult{Parent: n.Parent, Slot: fsop.NoNames}
+	if a.Slot >= fsop.NoNames {
 		return r
 	}
 	add := func(k tree.Key, b []byte) bool {
-		e := DirEntry{Ino: k.Lo &^ layout.SlotEntry}
-		if n.Type == TypeDirectory {
+		e := fsop.DirEntry{Ino: k.Lo &^ layout.SlotEntry}
+		if n.Type == fsop.TypeDirectory {
 			ino, name, _ := inodes.ParseEntry(b)
-			e = DirEntry{Ino: ino, Name: string(name)}
+			e = fsop.DirEntry{Ino: ino, Name: string(name)}
 		}
 		if r.Names = append(r.Names, e); len(r.Names) == inspectedMax {
 			r.Slot = k.Lo
 		}
-		return r.Slot == NoNames
+		return r.Slot == fsop.NoNames
 	}
 	if lo, hi := layout.EntryRange(n.Ino, a.Slot); in.Past == nil {
 		in.Scan(lo, hi, add)

@@ -1,10 +1,11 @@
-package inodes
+package restore
 
 import (
 	"cmp"
 	"slices"
 	"strings"
 
+	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
 	"bfsd/internal/fsop"
 )
@@ -17,37 +18,18 @@ func pathNames(path string) (names []string, ok bool) {
 	return names, strings.HasPrefix(path, "/") && len(path) <= fsop.PathMax && !slices.ContainsFunc(names, invalid)
 }
 
-// follow looks up names from the root. It returns the last inode that it has reached, and the path
-// of the names that it has tried.
-func (v View) follow(names []string) (at Inode, path string, s fsop.Status) {
-	if !v.Inode(layout.RootIno, &at) {
-		return at, "/", fsop.EIO
-	}
-	for _, name := range names {
-		if at.Type != fsop.TypeDirectory {
-			return at, path, fsop.ENOTDIR
-		}
-		path += "/" + name
-		dir := at
-		if s = v.Search(&fsop.Cred{}, &dir, name, &at); s != fsop.OK {
-			return dir, path, s
-		}
-	}
-	return at, path, fsop.OK
-}
-
 // checkPaths returns the inode to restore, or says in r what is wrong with a path.
-func (v View) checkPaths(l *Layer, o *fsop.RestoreOrder, r *fsop.CommandSnapshotsResult) (source uint64) {
+func checkPaths(v inodes.View, l *inodes.Layer, o *fsop.RestoreOrder, r *fsop.CommandSnapshotsResult) (source uint64) {
 	names, ok := pathNames(o.Path)
 	if !ok {
 		r.Status, r.Failed = fsop.EINVAL, fsop.Clipped(o.Path)
 		return 0
 	}
-	n, path, s := v.Of(l).follow(names)
+	n, tried, s := v.Of(l).Follow(o.Path)
 	if s != fsop.OK {
-		job, _ := v.restore()
-		if last := v.restoreOrder(&job); o.Snapshot != last.Undo || o.Path != cmp.Or(last.To, last.Path) || o.To != "" {
-			r.Status, r.Failed = s, path
+		job, _ := load(v)
+		if last := restoreOrder(v, &job); o.Snapshot != last.Undo || o.Path != cmp.Or(last.To, last.Path) || o.To != "" {
+			r.Status, r.Failed = s, "/"+strings.Join(names[:tried], "/")
 		}
 		return 0
 	}
@@ -57,15 +39,15 @@ func (v View) checkPaths(l *Layer, o *fsop.RestoreOrder, r *fsop.CommandSnapshot
 			return 0
 		}
 	}
-	_, path, s = v.follow(names)
+	_, tried, s = v.Follow(cmp.Or(o.To, o.Path))
 	switch {
 	case o.To != "" && s == fsop.OK:
 		r.Status, r.Failed, r.Live = fsop.EEXIST, "/"+strings.Join(names, "/"), true
-	case s == fsop.OK, s == fsop.ENOENT && (o.To == "" || strings.Count(path, "/") == len(names)):
+	case s == fsop.OK, s == fsop.ENOENT && (o.To == "" || tried == len(names)):
 	default:
-		r.Status, r.Failed, r.Live = s, path, true
+		r.Status, r.Failed, r.Live = s, "/"+strings.Join(names[:tried], "/"), true
 	}
-	if left := v.exportLeft(l, o); r.Status == fsop.OK && left != "" && !o.Open {
+	if left := exportLeft(v, l, o); r.Status == fsop.OK && left != "" && !o.Open {
 		r.Status, r.Failed = fsop.EXDEV, left
 	}
 	return n.Ino
@@ -74,12 +56,12 @@ func (v View) checkPaths(l *Layer, o *fsop.RestoreOrder, r *fsop.CommandSnapshot
 // exportLeft returns the path of an export whose files a restore would put into another; "" if
 // there is none. A directory that is still there after the end of its export does not count: an
 // operator has opened it already.
-func (v View) exportLeft(l *Layer, o *fsop.RestoreOrder) string {
+func exportLeft(v inodes.View, l *inodes.Layer, o *fsop.RestoreOrder) string {
 	now, then := v.State.Policy, v.Of(l).FormerPolicy()
 	if now == nil {
 		return ""
 	}
-	from := then.exportAt(o.Path)
+	from := exportAt(then, o.Path)
 	for _, e := range then.Exports {
 		ended := !slices.ContainsFunc(now.Exports, func(o fsop.Export) bool { return o.Path == e.Path }) && !v.Has(layout.InodeKey(e.Dir))
 		if ended && (e.Path == from || isBelow(e.Path, o.Path)) {
@@ -89,7 +71,7 @@ func (v View) exportLeft(l *Layer, o *fsop.RestoreOrder) string {
 	if o.To == "" {
 		return ""
 	}
-	from, to := now.exportAt(o.Path), now.exportAt(o.To)
+	from, to := exportAt(now, o.Path), exportAt(now, o.To)
 	for _, e := range now.Exports {
 		if e.Path != to && (e.Path == from || isBelow(e.Path, o.Path)) {
 			return e.Path
@@ -106,7 +88,7 @@ func isBelow(path, top string) bool {
 }
 
 // exportAt returns the path of the export that a path belongs to; "" if there is none.
-func (p *Policy) exportAt(path string) (export string) {
+func exportAt(p *inodes.Policy, path string) (export string) {
 	for _, e := range p.Exports {
 		if isBelow(path, e.Path) && len(e.Path) > len(export) {
 			export = e.Path

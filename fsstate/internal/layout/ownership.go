@@ -1,0 +1,30 @@
+package layout
+
+import "bfsd/internal/tree"
+
+// Ownership is how much a user owns, and may own. 0 means as much as EveryUser.
+type Ownership struct {
+	Bytes, Files, BytesMax, FilesMax uint64
+
+	Links uint64 // the names of a user's files beyond the first of each; stored unless 0
+}
+
+// QuotasKey is the key of what all users' quotas have in common. It is the last of its tag.
+var QuotasKey = tree.Key{Hi: QuotaTag, Lo: 1 << 32}
+
+// OwnerKey is the key of a user's ownership.
+func OwnerKey(uid uint32) tree.Key { return tree.Key{Hi: QuotaTag, Lo: uint64(uid)} }
+
+// ExportKey is the key of an exported directory's ownership.
+func ExportKey(dir uint64) tree.Key { return tree.Key{Hi: AccountTag, Lo: 1<<63 | dir} }
+
+// Fields returns the stored numbers, in order.
+func (o *Ownership) Fields() []*uint64 {
+	return []*uint64{&o.Bytes, &o.Files, &o.BytesMax, &o.FilesMax, &o.Links}[:4+min(o.Links, 1)]
+}
+
+// ParseOwner reads the record of an ownership.
+func ParseOwner(b []byte) (o Ownership, ok bool) {
+	ok = ParseNumbers(b, o.Fields()...) || ParseNumbers(b, append(o.Fields(), &o.Links)...)
+	return o, ok
+}

@@ -1,0 +1,78 @@
+package posix
+
+import (
+	"cmp"
+
+	"bfsd/fsstate/internal/inodes"
+	"bfsd/fsstate/internal/layout"
+	"bfsd/internal/fsop"
+)
+
+// mayMake checks whether a new inode may have its owner and export, and its name a place in a
+// directory.
+func mayMake(t *inodes.Table, c *fsop.Cred, dir, n *inodes.Inode, name, bytes uint64) fsop.Status {
+	if s := t.MayGrow(dir.Ino, name+bytes, 1); s != fsop.OK {
+		return s
+	}
+	if n.UID == dir.UID {
+		return t.MayOwn(c, n.UID, name+bytes, 1)
+	}
+	if s := t.MayOwn(c, dir.UID, name, 0); s != fsop.OK {
+		return s
+	}
+	return cmp.Or(t.MayOwn(c, n.UID, bytes, 1), mayName(t, c, dir, n, 1))
+}
+
+// NameChargeMax is the charge for an entry with the longest name.
+const NameChargeMax = 32 + fsop.NameMax
+
+// mayName checks whether an inode may get a name in a directory, while its owner gets so many more
+// names. A name counts for the owner of its directory, who may have no quota, as in /tmp. So all
+// names of the inode's owner, were they the longest, must fit that user's quota.
+func mayName(t *inodes.Table, c *fsop.Cred, dir, n *inodes.Inode, more uint64) fsop.Status {
+	if t.State.Rules < fsop.RulesRestore || dir.UID == n.UID {
+		return fsop.OK
+	}
+	if o := t.View().QuotaOf(c, n.UID); inodes.Exceeds(0, (o.Files+o.Links+more)*NameChargeMax, o.BytesMax) {
+		return fsop.EDQUOT
+	}
+	return fsop.OK
+}
+
+// withinQuota returns the size and the free part of a file system as an export with a quota sees
+// them.
+func withinQuota(total, free, used, most uint64) (size, left uint64) {
+	if most == 0 {
+		return total, free
+	}
+	left = min(free, most-min(used, most))
+	return used + left, left
+}
+
+// ifTighter is withinQuota if the quota leaves no more than is free.
+func ifTighter(total, free, used, most uint64) (size, left uint64) {
+	if most-min(used, most) > free {
+		return total, free
+	}
+	return withinQuota(total, free, used, most)
+}
+
+// StatFS answers fsop.StatFS with the limit that the caller would meet first.
+func StatFS(v inodes.View, c *fsop.Cred, a *fsop.StatFS) *fsop.StatFSResult {
+	var n inodes.Inode
+	if s := v.Load(a.Object, &n); s != fsop.OK {
+		return &fsop.StatFSResult{Head: fsop.Head{Status: s}}
+	}
+	r, o := &fsop.StatFSResult{Attr: n.Attr()}, v.ExportOwnership(n.Ino)
+	if n.Removed {
+		o = v.ExportOwnership(layout.RemovalAt(v.Reader, n.Extra).Export)
+	}
+	r.TotalBytes, r.FreeBytes = withinQuota(v.State.Total(), v.State.Available(), o.Bytes, o.BytesMax)
+	r.TotalFiles, r.FreeFiles = withinQuota(v.State.InodesMax, v.State.InodesMax-min(v.State.Inodes, v.State.InodesMax), o.Files, o.FilesMax)
+	if v.State.Rules >= fsop.RulesXattrs {
+		o = v.QuotaOf(c, c.UID)
+		r.TotalBytes, r.FreeBytes = ifTighter(r.TotalBytes, r.FreeBytes, o.Bytes, o.BytesMax)
+		r.TotalFiles, r.FreeFiles = ifTighter(r.TotalFiles, r.FreeFiles, o.Files, o.FilesMax)
+	}
+	return r
+}
