@@ -4,15 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
 
 	"bfsd/bench/internal/launch"
 	"bfsd/internal/child"
-	"bfsd/internal/doctor"
+	"bfsd/internal/statuspage"
 	"bfsd/replica/config"
 	"bfsd/replica/observe"
 )
@@ -22,7 +20,6 @@ type cluster struct {
 	server *server
 	f      int
 	status []string // addresses of the replicas' status pages
-	http   *http.Client
 
 	settings *settings
 }
@@ -37,14 +34,7 @@ func newCluster(s *server) (*cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	dial := s.launcher.dial
-	k := &cluster{
-		server: s, f: c.F(),
-		http: &http.Client{Timeout: statusTimeout, Transport: &http.Transport{
-			DisableKeepAlives: true,
-			DialContext:       func(ctx context.Context, _, address string) (net.Conn, error) { return dial(ctx, address) },
-		}},
-	}
+	k := &cluster{server: s, f: c.F()}
 	t := c.Tunables
 	k.settings = &settings{
 		CheckpointInterval: t.CheckpointInterval, BatchRequests: t.BatchRequests, BatchBytes: t.BatchBytes, BatchWindow: t.BatchWindow,
@@ -61,7 +51,9 @@ func (k *cluster) n() int { return len(k.status) }
 type replicaStatus = observe.Status
 
 func (k *cluster) ask(ctx context.Context, id int) (replicaStatus, error) {
-	s, err := doctor.Fetch(ctx, k.http, k.status[id])
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	s, err := statuspage.Status(ctx, k.server.launcher.dial, k.status[id])
 	if err != nil {
 		return s, fmt.Errorf("ask replica %d for its status: %w", id, err)
 	}

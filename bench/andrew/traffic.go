@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"fmt"
+	"net"
 	"net/http"
 	"strconv"
 	"strings"
@@ -42,7 +43,10 @@ func (k *cluster) metric(ctx context.Context, address, name, label string) (sum 
 	if err != nil {
 		return 0, err
 	}
-	patient := http.Client{Transport: k.http.Transport, Timeout: time.Minute}
+	dial := func(ctx context.Context, _, address string) (net.Conn, error) {
+		return k.server.launcher.dial(ctx, address)
+	}
+	patient := http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: dial}, Timeout: time.Minute}
 	response, err := patient.Do(request)
 	if err != nil {
 		return 0, fmt.Errorf("read %s: %w", name, err)

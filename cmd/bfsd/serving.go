@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
+	"bfsd/internal/doctor"
 	"bfsd/internal/server"
 	"bfsd/replica/config"
 )
@@ -26,7 +27,7 @@ func (f frontendFlags) frontend() server.Frontend {
 
 // options are those of a replica or gateway on this machine's network.
 func (f frontendFlags) options(p *process, cluster *config.Cluster, path string) server.Options {
-	return server.Options{Cluster: cluster, Config: path, Frontend: f.frontend(), Metrics: newRegistry(), Log: p.log, Loading: p.loading}
+	return server.Options{Cluster: cluster, Config: path, Frontend: f.frontend(), Metrics: newRegistry(), Log: p.log, Loading: p.loading, Diagnose: doctor.ForPage(path)}
 }
 
 // newRegistry returns a registry with the metrics that every process has.

@@ -20,6 +20,7 @@ import (
 	"bfsd/internal/goruntime"
 	"bfsd/internal/supervisor"
 	"bfsd/internal/test/loopback"
+	"bfsd/internal/verdict"
 )
 
 const (
@@ -109,7 +110,7 @@ func (c *cluster) startLiar(ctx context.Context, id int) error {
 		return err
 	}
 	// bfsd wait accepts no liar.
-	if err := c.awaitStatus(ctx, func(r doctor.Report) error { return doctor.Ready(r.Replicas[id].Status, 1) }); err != nil {
+	if err := c.awaitStatus(ctx, func(r doctor.Report) error { return verdict.Ready(r.Replicas[id].Status, 1) }); err != nil {
 		return err
 	}
 	return c.awaitLinks(ctx)

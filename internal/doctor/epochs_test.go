@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"bfsd/internal/epoch"
+	"bfsd/internal/verdict"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
 	"bfsd/replica/observe"
@@ -53,7 +54,7 @@ func TestReplicasOutsideTheEpochCountForNoQuorum(t *testing.T) {
 		if missing := report.Unready([]uint32{0, 1, 2, 3}, 0); len(missing) != 1 || !strings.Contains(missing[0], want) {
 			t.Errorf("wait says %q, want %q", missing, want)
 		}
-		if s := p.statuses[3]; (s.Joins() || s.Retired()) && Ready(s, 1) == nil {
+		if s := p.statuses[3]; (s.Joins() || s.Retired()) && verdict.Ready(s, 1) == nil {
 			t.Errorf("a process that %s is ready", want)
 		}
 	}

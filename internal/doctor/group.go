@@ -206,7 +206,7 @@ func (x *examination) states(s Report) {
 		x.find(Warning, "files", makeRoom(files), "the file system is nearly full: %v", files)
 	}
 	if open := s.open(); len(open) > 0 {
-		x.find(Warning, numbered(open), fmt.Sprintf(closeAdvice, terminal.Quote(x.Config)), OpenDoor)
+		x.find(Warning, numbered(open), fmt.Sprintf(closeAdvice, terminal.Quote(x.Config)), verdict.OpenDoor)
 	}
 	x.findings = append(x.findings, s.gatewayFaults(x.cluster)...)
 	x.accused(&s)

@@ -162,8 +162,4 @@ func outdatedKeys(k *observe.KeyStatus) string {
 // keysListed limits the clients that are listed.
 const keysListed = 16
 
-const (
-	// OpenDoor is the danger of an export policy without restrictions.
-	OpenDoor    = "anybody who reaches its NFS address can read and change files, as any user"
-	closeAdvice = "To let only gateways in: bfsd export-policy close --config %s, with the operator's key."
-)
+const closeAdvice = "To let only gateways in: bfsd export-policy close --config %s, with the operator's key."

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"net"
 	"os"
 	"slices"
@@ -12,10 +11,10 @@ import (
 	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/listen"
+	"bfsd/internal/sizing"
+	"bfsd/internal/statuspage"
 	"bfsd/internal/terminal"
 	"bfsd/replica/config"
 )
@@ -29,17 +28,7 @@ type machine struct {
 }
 
 func thisMachine() machine {
-	return machine{openFiles: listen.FilesAllowed, free: FreeSpace, sync: syncTime, now: time.Now}
-}
-
-// FreeSpace is the number of bytes that are free on the file system of a directory.
-func FreeSpace(dir string) (uint64, error) {
-	var s unix.Statfs_t
-	err := unix.Statfs(dir, &s)
-	if s.Blocks == 0 { // a tmpfs without a limit, ramfs, or a file system that does not know its size
-		return math.MaxInt64, err
-	}
-	return availableBytes(&s), err
+	return machine{openFiles: listen.FilesAllowed, free: sizing.FreeSpace, sync: syncTime, now: time.Now}
 }
 
 // syncTime writes and syncs a small file several times, and returns the median time.
@@ -192,7 +181,7 @@ func (x *examination) runsHere(ctx context.Context, me config.Replica) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, x.Timeout)
 	defer cancel()
-	status, err := Fetch(ctx, askReplicas, page)
+	status, err := statuspage.Status(ctx, nil, page)
 	return err == nil && status.PID != 0 && status.ID == uint32(me.ID)
 }
 

@@ -126,7 +126,7 @@ func (s Report) Print(w io.Writer, cluster *config.Cluster, path string) error {
 		fmt.Fprintf(w, "\n%s\n  %s\n", line, sharedKeyAdvice)
 	}
 	if open := s.open(); len(open) > 0 {
-		fmt.Fprintf(w, "\nopen door at %s: %s\n  "+closeAdvice+"\n", numbered(open), OpenDoor, terminal.Quote(path))
+		fmt.Fprintf(w, "\nopen door at %s: %s\n  "+closeAdvice+"\n", numbered(open), verdict.OpenDoor, terminal.Quote(path))
 	}
 	wrong, _ := s.clocks(cluster.F(), cluster.Tunables.ClockSkew())
 	for _, found := range slices.Concat(s.epochFaults(cluster), s.gatewayFaults(cluster), wrong) {

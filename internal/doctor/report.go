@@ -2,8 +2,6 @@ package doctor
 
 import (
 	"context"
-	"net"
-	"net/http"
 	"reflect"
 	"sync"
 	"time"
@@ -42,9 +40,6 @@ type Replica struct {
 	clock   clockReading
 }
 
-// statusBytesMax limits a replica's answer, and so its memory in this process.
-const statusBytesMax = 1 << 16
-
 // Ask asks all replicas for their status, concurrently.
 func Ask(ctx context.Context, cluster *config.Cluster, timeout time.Duration) Report {
 	return AskOver(ctx, nil, cluster, timeout)
@@ -52,20 +47,13 @@ func Ask(ctx context.Context, cluster *config.Cluster, timeout time.Duration) Re
 
 // AskOver is Ask over a given network; nil is the machine's.
 func AskOver(ctx context.Context, dial transport.Dial, cluster *config.Cluster, timeout time.Duration) Report {
-	client := *askReplicas
-	if dial != nil {
-		client.Transport = &http.Transport{
-			DisableKeepAlives: true,
-			DialContext:       func(ctx context.Context, _, addr string) (net.Conn, error) { return dial(ctx, addr) },
-		}
-	}
-	return askAll(ctx, &client, cluster, timeout, time.Now)
+	return askAll(ctx, dial, cluster, timeout, time.Now)
 }
 
 func survey(ctx context.Context, cluster *config.Cluster, timeout time.Duration, now func() time.Time) Report {
 	dialed := make(chan []error, 1)
 	go func() { dialed <- dialPeers(ctx, cluster, timeout) }()
-	report := askAll(ctx, askReplicas, cluster, timeout, now)
+	report := askAll(ctx, nil, cluster, timeout, now)
 	for i, err := range <-dialed {
 		if err != nil {
 			report.Replicas[i].peerErr, report.Replicas[i].PeerError = err, terminal.Printable(err.Error())
@@ -77,14 +65,14 @@ func survey(ctx context.Context, cluster *config.Cluster, timeout time.Duration,
 	return report
 }
 
-func askAll(ctx context.Context, client *http.Client, cluster *config.Cluster, timeout time.Duration, now func() time.Time) Report {
+func askAll(ctx context.Context, dial transport.Dial, cluster *config.Cluster, timeout time.Duration, now func() time.Time) Report {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	report := Report{Replicas: make([]Replica, cluster.N()), Epoch: cluster.Epoch.Number}
 	var wg sync.WaitGroup
 	for i, r := range cluster.Replicas {
 		wg.Go(func() {
-			said := ask(ctx, client, r.Status, now)
+			said := ask(ctx, dial, r.Status, now)
 			said.ID = uint32(i) // not the id that the replica claims
 			if why := said.OutsideOf(report.Epoch); why != "" && said.Error == "" {
 				// Its words about others concern another group.
@@ -101,27 +89,15 @@ func askAll(ctx context.Context, client *http.Client, cluster *config.Cluster, t
 	return report
 }
 
-// askReplicas follows no redirects: a faulty replica could make this machine send requests anywhere.
-var askReplicas = &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
-
 // ask queries a replica's status address. Text in the answer, which may be a faulty replica's, is made safe for a
 // terminal.
-func ask(ctx context.Context, client *http.Client, addr string, now func() time.Time) Replica {
-	if addr == "" {
-		return Replica{Error: "it has no status address"}
-	}
+func ask(ctx context.Context, dial transport.Dial, addr string, now func() time.Time) Replica {
 	asked, began := now(), time.Now()
-	status, err := Fetch(ctx, client, addr)
+	status, err := statuspage.Status(ctx, dial, addr)
 	if err != nil {
 		return Replica{Error: terminal.Printable(err.Error())}
 	}
 	clock := readClock(status.ClockMs, asked, time.Since(began))
 	terminal.MakePrintable(reflect.ValueOf(&status))
 	return Replica{Status: status, Up: !status.Rejoin.How.Starting(), clock: clock}
-}
-
-// Fetch gets the status that a replica serves at an address.
-func Fetch(ctx context.Context, client *http.Client, addr string) (s observe.Status, err error) {
-	err = statuspage.Get(ctx, client, addr, "/status", statusBytesMax, &s)
-	return s, err
 }

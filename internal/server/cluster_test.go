@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"bfsd/internal/clusterdir"
-	"bfsd/internal/doctor"
 	"bfsd/internal/nfsclient"
 	"bfsd/internal/operator"
 	"bfsd/internal/test/world"
+	"bfsd/internal/verdict"
 	"bfsd/nfs/nfs3"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
@@ -145,7 +145,7 @@ func (s *site) awaitAgreement() {
 		for id, r := range s.Replicas {
 			now := r.Status()
 			root = cmp.Or(root, now.Root)
-			if doctor.Ready(now, 1) != nil || now.InDoubt || now.Root != root {
+			if verdict.Ready(now, 1) != nil || now.InDoubt || now.Root != root {
 				return fmt.Errorf("replica %d is not ready with the root %s: %+v", id, root, now)
 			}
 		}

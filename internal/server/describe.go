@@ -7,12 +7,12 @@ import (
 	"time"
 
 	"bfsd/fsstate"
-	"bfsd/internal/doctor"
 	"bfsd/internal/epoch"
 	"bfsd/internal/epoch/follow"
 	"bfsd/internal/exports"
 	"bfsd/internal/fsservice"
 	"bfsd/internal/terminal"
+	"bfsd/internal/verdict"
 	"bfsd/replica"
 	"bfsd/replica/observe"
 	"bfsd/replica/transport"
@@ -90,7 +90,7 @@ func warnOfOpenDoor(ctx context.Context, node *replica.Node, configPath, addr st
 	for {
 		if s, err := node.Status(ctx); err == nil && s.OpenNFS != open {
 			if open = s.OpenNFS; open {
-				log.Warn(doctor.OpenDoor, "addr", addr, "close_it_with", "bfsd export-policy close --config "+terminal.Quote(configPath))
+				log.Warn(verdict.OpenDoor, "addr", addr, "close_it_with", "bfsd export-policy close --config "+terminal.Quote(configPath))
 			} else {
 				log.Info("the export policy restricts who can use the NFS address", "addr", addr)
 			}

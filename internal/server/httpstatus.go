@@ -8,9 +8,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"bfsd/internal/doctor"
 	"bfsd/internal/metrics"
 	"bfsd/internal/statuspage"
+	"bfsd/internal/verdict"
 	"bfsd/replica"
 	"bfsd/replica/config"
 	"bfsd/replica/observe"
@@ -97,7 +97,7 @@ func serveStatus(ctx context.Context, l net.Listener, node *statusSource, page s
 		if err != nil {
 			return err
 		}
-		return doctor.Ready(status, node.current().F())
+		return verdict.Ready(status, node.current().F())
 	})
 	mux.Handle("GET /status", statuspage.JSON(page.Log, func(ctx context.Context) (any, error) { return node.Status(ctx) }))
 	mux.Handle("GET /api/replica", statuspage.JSON(page.Log, func(ctx context.Context) (any, error) { return node.Watch(ctx) }))

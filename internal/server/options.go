@@ -8,7 +8,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"bfsd/internal/clusterdir"
-	"bfsd/internal/doctor"
 	"bfsd/internal/epoch/follow"
 	"bfsd/internal/listen"
 	"bfsd/internal/statuspage"
@@ -19,7 +18,7 @@ import (
 // Listen opens a listener; what names its purpose in errors.
 type Listen func(ctx context.Context, what, addr string) (net.Listener, error)
 
-// Options are what replicas and gateways have in common. Only Listen and Dial may be missing.
+// Options are what replicas and gateways have in common. Only the functions may be missing.
 // Nothing that they point to may be shared with another server, except the log.
 type Options struct {
 	Cluster  *config.Cluster // as in cluster.toml: later epochs have other replicas
@@ -28,8 +27,9 @@ type Options struct {
 	Metrics  *prometheus.Registry // the server adds its own, and serves all
 	Log      *slog.Logger
 
-	Listen Listen         // opens the ports for peers, NFS and status; nil: the machine's
-	Dial   transport.Dial // connects to replicas' peer ports; nil: by TCP
+	Listen   Listen              // opens the ports for peers, NFS and status; nil: the machine's
+	Dial     transport.Dial      // connects to replicas' peer ports; nil: by TCP
+	Diagnose statuspage.Diagnose // nil: the status page has neither findings nor gateways
 
 	// Loading, unless nil, is called before a step that ignores the context, and done after it.
 	// The step survives a crash, so the process may call cleanup and exit meanwhile.
@@ -47,7 +47,7 @@ func (o Options) listen(ctx context.Context, what, addr string) (net.Listener, e
 func (o Options) statusPage(name string, load *statuspage.Load, epochs *follow.Keeper) statuspage.Config {
 	return statuspage.Config{
 		Cluster: o.Cluster, Current: func() *config.Cluster { return epochs.Chain().Cluster() },
-		Name: name, Log: o.Log, Calls: load, Diagnose: doctor.ForPage(o.Config),
+		Name: name, Log: o.Log, Calls: load, Diagnose: o.Diagnose,
 	}
 }
 

@@ -7,13 +7,15 @@ import (
 	"log/slog"
 	"os"
 	"slices"
+	"sync"
 	"syscall"
 	"time"
 
-	"bfsd/internal/doctor"
+	"bfsd/internal/statuspage"
 	"bfsd/internal/verdict"
 	"bfsd/replica"
 	"bfsd/replica/config"
+	"bfsd/replica/observe"
 	"bfsd/replica/transport"
 	"bfsd/replica/wire"
 )
@@ -57,9 +59,26 @@ func newWatchdog(cluster *config.Cluster, id wire.ReplicaID, node *replica.Node,
 			if err != nil {
 				return 0
 			}
-			return reliable(s.Linked, doctor.AskOver(ctx, dial, cluster, min(watchdogPoll, cluster.Recovery.Period()/100)).Verdict)
+			return reliable(s.Linked, judgeGroup(ctx, dial, cluster, min(watchdogPoll, cluster.Recovery.Period()/100)))
 		},
 	}
+}
+
+// judgeGroup asks all replicas for their status, concurrently.
+func judgeGroup(ctx context.Context, dial transport.Dial, cluster *config.Cluster, timeout time.Duration) verdict.Verdict {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	statuses := make([]*observe.Status, cluster.N())
+	var asking sync.WaitGroup
+	for id, r := range cluster.Replicas {
+		asking.Go(func() {
+			if s, err := statuspage.Status(ctx, dial, r.Status); err == nil {
+				s.ID, statuses[id] = uint32(id), &s // not the id that the replica claims
+			}
+		})
+	}
+	asking.Wait()
+	return verdict.Judge(cluster.Epoch.Number, statuses)
 }
 
 // reliable counts the linked replicas that can do without this one. A link suffices where the status

@@ -15,7 +15,6 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/internal/clusterdir"
-	"bfsd/internal/doctor"
 	"bfsd/internal/fsservice"
 	"bfsd/internal/sizing"
 	"bfsd/internal/terminal"
@@ -65,7 +64,7 @@ func (d replicaDisk) watched() func() (uint64, error) {
 	var free, room uint64
 	var at time.Time
 	return func() (uint64, error) {
-		now, err := doctor.FreeSpace(d.dir)
+		now, err := sizing.FreeSpace(d.dir)
 		if err != nil {
 			return 0, fmt.Errorf("measuring the disk of %s: %w", d.dir, err)
 		}
@@ -89,7 +88,7 @@ func (d replicaDisk) share() (uint64, error) {
 		return 0, err
 	}
 	own := filepath.Join(dir, "store")
-	all, err := doctor.FreeSpace(own)
+	all, err := sizing.FreeSpace(own)
 	if err != nil {
 		return 0, err
 	}

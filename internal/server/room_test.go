@@ -16,7 +16,6 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/internal/clusterdir"
-	"bfsd/internal/doctor"
 	"bfsd/internal/fsservice"
 	"bfsd/internal/sizing"
 	"bfsd/internal/test/prereq"
@@ -106,7 +105,7 @@ func TestStoresOfOneDisk(t *testing.T) {
 		t.Errorf("a store of 1 MiB takes %d bytes", taken)
 	}
 	t.Chdir(own)
-	free, err := doctor.FreeSpace(own)
+	free, err := sizing.FreeSpace(own)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,10 +1,12 @@
 package sizing
 
 import (
+	"math"
 	"os"
 	"path/filepath"
 
-	"bfsd/internal/doctor"
+	"golang.org/x/sys/unix"
+
 	"bfsd/replica/config"
 )
 
@@ -44,7 +46,7 @@ const shortestInterval = 8
 // CheckpointInterval is the setting for a new cluster whose replicas all have their data in dir. It
 // is shorter on a small disk, so that the log leaves room for files.
 func CheckpointInterval(t *config.Tunables, dir string, replicas int) uint64 {
-	free, err := doctor.FreeSpace(existing(dir))
+	free, err := FreeSpace(existing(dir))
 	if err != nil {
 		return t.CheckpointInterval
 	}
@@ -69,7 +71,7 @@ func existing(dir string) string {
 // half of the free space has room for, in whole GiB. It is 0 if that is none, or if the machine has
 // too little memory for replicas that read from their disks.
 func sizeOnDisk(dir string, replicas int) uint64 {
-	free, err := doctor.FreeSpace(existing(dir))
+	free, err := FreeSpace(existing(dir))
 	if err != nil {
 		return 0
 	}
@@ -79,4 +81,14 @@ func sizeOnDisk(dir string, replicas int) uint64 {
 		return 0
 	}
 	return size
+}
+
+// FreeSpace is the number of bytes that are free on the file system of a directory.
+func FreeSpace(dir string) (uint64, error) {
+	var s unix.Statfs_t
+	err := unix.Statfs(dir, &s)
+	if s.Blocks == 0 { // a tmpfs without a limit, ramfs, or a file system that does not know its size
+		return math.MaxInt64, err
+	}
+	return availableBytes(&s), err
 }

@@ -3,7 +3,6 @@ package sizing
 import (
 	"testing"
 
-	"bfsd/internal/doctor"
 	"bfsd/internal/terminal"
 	"bfsd/internal/test/prereq"
 	"bfsd/replica/config"
@@ -37,7 +36,7 @@ func TestTheDiskThatInitNamesIsEnough(t *testing.T) {
 
 func TestTheDefaultSizeFitsIntoHalfOfTheDisk(t *testing.T) {
 	dir, tunables := t.TempDir(), config.DefaultTunables()
-	free, err := doctor.FreeSpace(dir)
+	free, err := FreeSpace(dir)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,8 +7,12 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"net/http"
 	"net/url"
+
+	"bfsd/replica/observe"
+	"bfsd/replica/transport"
 )
 
 // JSON serves what get returns, at a status address.
@@ -56,4 +60,24 @@ func Get(ctx context.Context, client *http.Client, addr, path string, most int64
 		return fmt.Errorf("its answer is invalid: %w", err)
 	}
 	return nil
+}
+
+// statusBytesMax limits a replica's answer, and so its memory in this process.
+const statusBytesMax = 1 << 16
+
+// Status gets the status that a replica serves at an address. dial is the network; nil: the
+// machine's. It follows no redirects: a faulty replica could make this machine send requests anywhere.
+func Status(ctx context.Context, dial transport.Dial, addr string) (s observe.Status, err error) {
+	if addr == "" {
+		return s, errors.New("it has no status address")
+	}
+	client := &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	if dial != nil {
+		client.Transport = &http.Transport{
+			DisableKeepAlives: true,
+			DialContext:       func(ctx context.Context, _, addr string) (net.Conn, error) { return dial(ctx, addr) },
+		}
+	}
+	err = Get(ctx, client, addr, "/status", statusBytesMax, &s)
+	return s, err
 }

@@ -85,3 +85,28 @@ func outside(s *observe.Status, epoch uint64) Replica {
 		return because(Outside, "claims epoch %d, for which this machine has no proof", s.EpochNumber())
 	}
 }
+
+// Ready judges a replica by its own status. It needs no goal: the replica learns over its links how
+// far the others are, and reports a lag in Rejoin.
+func Ready(s observe.Status, f int) error { return Own(&s, s.EpochNumber(), f).CaughtUp(&s, 0) }
+
+// CaughtUp fails unless the replica counts, knows of no lag, and has committed batch goal. The
+// verdict alone allows a short lag, which a caller that can wait should not accept.
+func (r Replica) CaughtUp(s *observe.Status, goal uint64) error {
+	switch {
+	case s.Rejoin.How != observe.RejoinNone && !r.Is(Outside):
+		return fmt.Errorf("replica %d %v", s.ID, s.Rejoin)
+	case r.Is(Suspected):
+		return fmt.Errorf("replica %d %s; after a repair that can last 15 minutes or more: see docs/monitoring.md", s.ID, r.Why)
+	case r.Is(Contradicted):
+		return fmt.Errorf("replica %d %s; that gateway may be the faulty one: bfsd doctor has advice", s.ID, r.Why)
+	case !r.Is(Good):
+		return fmt.Errorf("replica %d %s", s.ID, r.Why)
+	case s.Committed < goal:
+		return fmt.Errorf("replica %d has committed batch %d, the group had committed %d", s.ID, s.Committed, goal)
+	}
+	return nil
+}
+
+// OpenDoor is the danger of a replica whose export policy has no restrictions.
+const OpenDoor = "anybody who reaches its NFS address can read and change files, as any user"

@@ -6,11 +6,11 @@ import (
 	"strings"
 	"testing"
 
-	"bfsd/internal/doctor"
 	"bfsd/internal/nfsclient"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
+	"bfsd/internal/verdict"
 	"bfsd/nfs/nfs3"
 )
 
@@ -52,7 +52,7 @@ func TestReplicasOnANetworkServeOnlyWhomTheOperatorNames(t *testing.T) {
 		t.Errorf("the policy is for everybody, and yet: %v", err)
 	}
 	for _, command := range []string{"status", "doctor"} {
-		if out := c.bfsd(command); !strings.Contains(out, "replicas 0, 1, 2, 3: "+doctor.OpenDoor) || !strings.Contains(out, "bfsd export-policy close --config "+c.dir) {
+		if out := c.bfsd(command); !strings.Contains(out, "replicas 0, 1, 2, 3: "+verdict.OpenDoor) || !strings.Contains(out, "bfsd export-policy close --config "+c.dir) {
 			t.Errorf("%s does not name the open door and how to close it:\n%s", command, out)
 		}
 	}

@@ -44,6 +44,11 @@ var importRules = []importRule{
 	{"internal/epoch", []string{"replica/wire", "replica/auth", "replica/config"}, "the rules of epochs know neither network nor service"},
 	{"replica/sim", []string{"replica", "internal/tree", "internal/epoch"}, "the simulator knows no file system"},
 	{"replica", []string{"replica", "internal/tree", "internal/epoch"}, "the protocol knows no file system"},
+	{"internal/sizing", []string{"replica/config", "internal/goruntime", "internal/listen", "internal/terminal"}, "sizes need no running cluster"},
+	{"internal/server", []string{
+		"fsstate", "nfs", "replica", "internal/clusterdir", "internal/epoch", "internal/exit", "internal/exports", "internal/fsop", "internal/fsservice",
+		"internal/listen", "internal/metrics", "internal/sizing", "internal/snapshots", "internal/statuspage", "internal/terminal", "internal/verdict",
+	}, "a server needs neither doctor nor the other commands"},
 	{"nfs/xdr", nil, "XDR knows no program"},
 	{"nfs/rpc", []string{"nfs/xdr", "nfs/internal"}, "RPC knows no program"},
 	{"nfs/nfs3", []string{"nfs/xdr"}, "RFC 1813's types know no backend"},

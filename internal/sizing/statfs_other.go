@@ -1,6 +1,6 @@
 //go:build !linux
 
-package doctor
+package sizing
 
 import "golang.org/x/sys/unix"
 

@@ -1,4 +1,4 @@
-package doctor
+package sizing
 
 import "golang.org/x/sys/unix"
 
