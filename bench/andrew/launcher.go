@@ -4,9 +4,8 @@ import (
 	"context"
 	"net"
 	"os/exec"
-	"syscall"
-	"time"
 
+	"bfsd/bench/internal/launch"
 	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/loopback"
 	"bfsd/internal/test/netlab"
@@ -22,9 +21,6 @@ type launcher struct {
 	dial    func(ctx context.Context, address string) (net.Conn, error)
 }
 
-// stopTimeout is the time that a server has to end.
-const stopTimeout = 20 * time.Second
-
 // localLauncher runs servers on the loopback interface of this machine.
 func localLauncher() launcher {
 	return launcher{
@@ -33,13 +29,7 @@ func localLauncher() launcher {
 			const roomForReplicas = 50
 			return loopback.Ports(roomForReplicas)
 		},
-		command: func(ctx context.Context, name string, args ...string) *exec.Cmd {
-			cmd := exec.CommandContext(ctx, name, args...)
-			cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM, Setpgid: true}
-			cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
-			cmd.WaitDelay = stopTimeout
-			return cmd
-		},
+		command: launch.Local,
 		dial: func(ctx context.Context, address string) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, "tcp", address)
 		},

@@ -53,7 +53,7 @@ func runBenchmark(ctx context.Context, o options, out io.Writer, progressOut *os
 
 // run executes the plan once. ok is false if a measurement failed.
 func (b *benchmark) run(ctx context.Context, run int) (ok bool, err error) {
-	echo := observation{Run: run, Target: targetEcho, Fault: faultNone, Clients: 1, Op: fmt.Sprintf("%d/%d", echoBytes, echoBytes)}
+	echo := observation{Run: run, key: key{Target: targetEcho, Fault: faultNone, Clients: 1, Op: fmt.Sprintf("%d/%d", echoBytes, echoBytes)}}
 	b.stamp(&echo)
 	if echo.Latency, err = tcpEcho(ctx, min(echoDuration, b.options.Duration)); err != nil {
 		return false, err
@@ -82,7 +82,8 @@ func (b *benchmark) step(ctx context.Context, run int, s *step) (ok bool, err er
 	done := 0
 	defer func() { b.progress.StepsDone(len(s.measurements) - done) }()
 	b.progress.Starting(fmt.Sprintf("run %d/%d %s", run, b.options.Runs, s.setting.label()))
-	g, runErr := startGroup(ctx, b.options.Scratch, s.setting)
+	g := &group{setting: s.setting}
+	runErr := g.start(ctx, b.options.Scratch)
 	for i := range s.measurements {
 		m := &s.measurements[i]
 		o := b.describe(run, s, m)
@@ -93,10 +94,10 @@ func (b *benchmark) step(ctx context.Context, run int, s *step) (ok bool, err er
 			break // interrupted: neither a result nor a failure
 		}
 		if runErr != nil {
-			o.Verified, o.Error = false, b.portable(runErr.Error())
+			o.Verified, o.Error = false, b.portable(errors.Join(runErr, g.Stop()).Error()) // Stop has the last words of the dead
 		}
 		if err := b.record.Record(o); err != nil {
-			return false, errors.Join(err, stopGroup(g))
+			return false, errors.Join(err, g.stop())
 		}
 		b.progress.RunDone(runLine(&o, b.options.Runs))
 		b.progress.StepsDone(1)
@@ -105,26 +106,21 @@ func (b *benchmark) step(ctx context.Context, run int, s *step) (ok bool, err er
 			break
 		}
 	}
-	stopErr := stopGroup(g)
+	stopErr := g.stop()
 	if runErr == nil && stopErr != nil {
 		return false, stopErr
 	}
 	return runErr == nil || ctx.Err() != nil, nil
 }
 
-func stopGroup(g *group) error {
-	if g == nil {
-		return nil
-	}
-	return g.stop()
-}
-
 // describe fills an observation with the parameters of a measurement.
 func (b *benchmark) describe(run int, s *step, m *measurement) observation {
 	o := observation{
-		Run: run, Part: s.part, Target: targetGroup, Replicas: s.setting.replicas, Off: s.setting.off, Fault: faultNone,
-		Durability: string(s.setting.durability), Gateways: s.setting.gateways, Interval: s.setting.interval, StateMiB: s.setting.state >> 20,
-		Mode: m.mode, Op: m.size.String(), Clients: m.clients,
+		Run: run, Durability: string(s.setting.durability), Gateways: s.setting.gateways,
+		key: key{
+			Part: s.part, Target: targetGroup, Replicas: s.setting.replicas, Off: s.setting.off, Fault: faultNone,
+			Interval: s.setting.interval, StateMiB: s.setting.state >> 20, Mode: m.mode, Op: m.size.String(), Clients: m.clients,
+		},
 	}
 	if s.setting.replicas == 0 {
 		o.Target, o.Durability = targetPlain, "memory"
@@ -138,34 +134,33 @@ func (b *benchmark) describe(run int, s *step, m *measurement) observation {
 
 // measure makes and verifies one measurement in the group.
 func (g *group) measure(ctx context.Context, m *measurement, o *observation) error {
-	ctx, done := g.watch(ctx)
-	defer done()
 	before, err := g.agree(ctx, 0)
 	if err != nil {
 		return err
 	}
-	order := loadOrder{
+	order := LoadOrder{
 		Clients: m.clients, ReadOnly: m.mode == modeReadOnly, Args: m.size.args, Result: m.size.result, Pages: m.pages,
 		Warmup: g.warmup, Duration: m.duration, CPU: !m.kill, Executed: before.Executed, Interval: uint64(g.interval),
 	}
-	if err := g.load.send(order); err != nil {
-		return err
-	}
-	event, err := g.load.receive(ctx, &o.loadReport)
-	if err != nil {
-		return err
-	}
-	if event != eventMeasuring {
-		return fmt.Errorf("the clients said %q instead of that they measure", event)
-	}
-	minView := uint64(0)
-	if m.kill {
-		if err := g.servers[before.Primary].kill(); err != nil {
-			return err
+	var report LoadReport
+	measured := g.load.Go("role.Measure", order, &report, nil)
+	warm, minView := g.load.Go("role.AwaitWarmup", nil, nil, nil), uint64(0)
+	for alive := time.Tick(time.Second); measured != nil && err == nil; {
+		select {
+		case <-warm.Done:
+			if m.kill {
+				g.servers[before.Primary], minView = nil, before.View+1
+				err = g.Kill(ctx, int(before.Primary))
+			}
+		case <-measured.Done:
+			o.LoadReport, err, measured = report, measured.Error, nil
+		case <-alive:
+			err = g.Running()
+		case <-ctx.Done():
+			err = ctx.Err()
 		}
-		minView = before.View + 1
 	}
-	if _, err := g.load.receive(ctx, &o.loadReport); err != nil {
+	if err != nil {
 		return err
 	}
 	after, err := g.agree(ctx, minView)

@@ -20,15 +20,3 @@ func cpuTime(pid int) (time.Duration, error) {
 	}
 	return time.Duration(t.Nano()), nil
 }
-
-// cpuTimes is cpuTime for several processes.
-func cpuTimes(pids []int) ([]time.Duration, error) {
-	times := make([]time.Duration, len(pids))
-	for i, pid := range pids {
-		var err error
-		if times[i], err = cpuTime(pid); err != nil {
-			return nil, err
-		}
-	}
-	return times, nil
-}

@@ -5,13 +5,18 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/rpc"
+	"net/rpc/jsonrpc"
 	"os"
-	"path/filepath"
+	"strconv"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"bfsd/bench/internal/launch"
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/goruntime"
+	"bfsd/internal/test/loopback"
 	"bfsd/replica/config"
 	"bfsd/replica/observe"
 )
@@ -30,74 +35,59 @@ type setting struct {
 // group is a running group of replicas, or the unreplicated server, with the process of its clients.
 type group struct {
 	setting
-	dir     string
-	cluster *config.Cluster
-	servers []*member
-	load    *member
+	launch.Group
+	servers []*rpc.Client // nil for a killed one
+	load    *rpc.Client
+	pids    []int
 }
 
-// startGroup makes a cluster in a new directory under scratch, starts its processes, and waits until all are linked to
-// each other.
-func startGroup(ctx context.Context, scratch string, s setting) (_ *group, err error) {
-	g := &group{setting: s}
-	if g.dir, err = os.MkdirTemp(scratch, "bench-null-"); err != nil {
-		return nil, fmt.Errorf("making a directory for a cluster: %w", err)
+// start makes a cluster in a new directory under scratch, starts its processes, and waits until all
+// are linked to each other. The caller must stop the group, even after an error.
+func (g *group) start(ctx context.Context, scratch string) (err error) {
+	if g.Dir, err = os.MkdirTemp(scratch, "bench-null-"); err != nil {
+		return fmt.Errorf("making a directory for a cluster: %w", err)
 	}
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, g.stop())
+	g.servers = make([]*rpc.Client, max(1, g.replicas))
+	if err := g.makeCluster(); err != nil {
+		return err
+	}
+	var opening errgroup.Group
+	for id := range g.servers {
+		name := launch.ReplicaName(id)
+		if g.plain() {
+			name = "the unreplicated server"
 		}
-	}()
-	listeners, err := g.listen(ctx)
-	defer func() {
-		for _, l := range listeners {
-			l.Close() // the processes have copies
+		if g.servers[id], err = g.spawn(ctx, name); err != nil {
+			return err
 		}
-	}()
-	if err != nil {
-		return nil, err
+		opening.Go(func() error {
+			return call(ctx, g.servers[id], "Serve", Spec{Config: g.Config(), ID: id, State: g.state}, nil)
+		})
 	}
-	if err := g.makeCluster(listeners); err != nil {
-		return nil, err
+	if err := opening.Wait(); err != nil {
+		return err
 	}
-	env := goruntime.Environ(len(listeners) + 1)
-	for i, l := range listeners {
-		if err := g.startServer(i, l, env); err != nil {
-			return nil, err
-		}
+	if g.load, err = g.spawn(ctx, "the clients"); err != nil {
+		return err
 	}
-	for _, c := range g.servers {
-		if _, err := c.receive(ctx, &struct{}{}); err != nil {
-			return nil, err
-		}
-	}
-	if err := g.startLoad(ctx, env); err != nil {
-		return nil, err
+	if err := call(ctx, g.load, "Connect", Spec{Config: g.Config(), Pids: g.pids[:len(g.servers)]}, nil); err != nil {
+		return err
 	}
 	_, err = g.agree(ctx, 0)
-	return g, err
+	return err
 }
 
 func (g *group) plain() bool { return g.replicas == 0 }
 
-// listen opens the servers' listening sockets, which they inherit.
-func (g *group) listen(ctx context.Context) ([]*net.TCPListener, error) {
-	var listeners []*net.TCPListener
-	for range max(1, g.replicas) {
-		l, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
-		if err != nil {
-			return listeners, fmt.Errorf("listening for a server: %w", err)
-		}
-		listeners = append(listeners, l.(*net.TCPListener))
+func (g *group) makeCluster() error {
+	port, err := loopback.Ports(len(g.servers))
+	if err != nil {
+		return err
 	}
-	return listeners, nil
-}
-
-func (g *group) makeCluster(listeners []*net.TCPListener) error {
 	o := config.Options{Durability: g.durability, Limits: config.DefaultLimits()}
 	o.Limits.MaxBytes = max(o.Limits.MaxBytes, 2*uint64(g.state))
-	for _, l := range listeners {
-		o.Replicas = append(o.Replicas, config.Addresses{Peer: l.Addr().String()})
+	for id := range g.servers {
+		o.Replicas = append(o.Replicas, config.Addresses{Peer: net.JoinHostPort(loopback.Host(), strconv.Itoa(port+id))})
 	}
 	for i := range g.gateways {
 		o.Gateways = append(o.Gateways, fmt.Sprintf("clients-%d", i))
@@ -106,50 +96,38 @@ func (g *group) makeCluster(listeners []*net.TCPListener) error {
 	if err != nil {
 		return err
 	}
-	g.cluster = cluster
 	if g.interval > 0 {
 		cluster.Tunables.CheckpointInterval = uint64(g.interval)
 	}
 	switchOff(&cluster.Optimisations, g.off)
-	return clusterdir.Write(g.dir, cluster, ids, nil, func() error { return nil })
+	return clusterdir.Write(g.Dir, cluster, ids, nil, func() error { return nil })
 }
 
-func (g *group) configPath() string { return filepath.Join(g.dir, "cluster.toml") }
-
-func (g *group) startServer(i int, l *net.TCPListener, env []string) error {
-	socket, err := l.File()
-	if err != nil {
-		return fmt.Errorf("handing a socket to a server: %w", err)
+// spawn starts this program as a role.
+func (g *group) spawn(ctx context.Context, name string) (*rpc.Client, error) {
+	self, err := os.Executable()
+	cmd := launch.Local(context.WithoutCancel(ctx), self)
+	cmd.Env = append(goruntime.Environ(len(g.servers)+1), roleVariable+"="+name)
+	in, inErr := cmd.StdinPipe()
+	out, outErr := cmd.StdoutPipe()
+	if err := errors.Join(err, inErr, outErr); err != nil {
+		return nil, fmt.Errorf("starting %s: %w", name, err)
 	}
-	defer socket.Close()
-	name, role := fmt.Sprintf("replica %d", i), roleReplica
-	if g.plain() {
-		name, role = "the unreplicated server", rolePlain
+	if _, err := g.Start(name, cmd); err != nil {
+		return nil, err
 	}
-	c, err := startMember(name, role, env, socket)
-	if err != nil {
-		return err
-	}
-	g.servers = append(g.servers, c)
-	return c.send(memberSpec{
-		Config: g.configPath(), Key: filepath.Join(clusterdir.Replica(g.dir, g.cluster.Replicas[i].ID), "key"),
-		Store: filepath.Join(g.dir, fmt.Sprintf("store-%d", i)), State: g.state,
-	})
+	g.pids = append(g.pids, cmd.Process.Pid)
+	return jsonrpc.NewClient(pipes{out, in}), nil
 }
 
-func (g *group) startLoad(ctx context.Context, env []string) error {
-	spec := loadSpec{Config: g.configPath(), Plain: g.plain()}
-	for i := range g.gateways {
-		spec.Keys = append(spec.Keys, filepath.Join(clusterdir.Client(g.dir, &g.cluster.Clients[i]), "key"))
+// call calls a method of a role. After an error the result may still be written, and must not be read.
+func call(ctx context.Context, role *rpc.Client, method string, args, result any) error {
+	select {
+	case c := <-role.Go("role."+method, args, result, nil).Done:
+		return c.Error
+	case <-ctx.Done():
+		return ctx.Err()
 	}
-	for _, c := range g.servers {
-		spec.Pids = append(spec.Pids, c.Cmd.Process.Pid)
-	}
-	var err error
-	if g.load, err = startMember("the clients", roleLoad, env, nil); err != nil {
-		return err
-	}
-	return g.load.ask(ctx, spec, &struct{}{})
 }
 
 // agree waits until all running replicas are in a view from minView on, are linked to each other, and have executed and
@@ -172,11 +150,11 @@ func (g *group) agree(ctx context.Context, minView uint64) (observe.Status, erro
 func (g *group) statuses(ctx context.Context) ([]observe.Status, error) {
 	var all []observe.Status
 	for _, c := range g.servers {
-		if c.killed.Load() {
+		if c == nil {
 			continue
 		}
 		var s observe.Status
-		if err := c.ask(ctx, "status", &s); err != nil {
+		if err := call(ctx, c, "Status", nil, &s); err != nil {
 			return nil, err
 		}
 		all = append(all, s)
@@ -195,35 +173,5 @@ func agreed(all []observe.Status, minView uint64) bool {
 	return true
 }
 
-// watch returns a context that also ends if a server dies without being killed on purpose.
-func (g *group) watch(ctx context.Context) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	for _, c := range g.servers {
-		go func() {
-			select {
-			case <-c.Ended:
-				if !c.killed.Load() {
-					cancel(c.Running())
-				}
-			case <-ctx.Done():
-			}
-		}()
-	}
-	return ctx, func() { cancel(nil) }
-}
-
 // stop ends all processes and removes the directory.
-func (g *group) stop() error {
-	all := g.servers
-	if g.load != nil {
-		all = append(all, g.load)
-	}
-	for _, c := range all {
-		c.in.Close() // all processes shut down concurrently
-	}
-	var err error
-	for _, c := range all {
-		err = errors.Join(err, c.stop())
-	}
-	return errors.Join(err, os.RemoveAll(g.dir))
-}
+func (g *group) stop() error { return errors.Join(g.Stop(), os.RemoveAll(g.Dir)) }

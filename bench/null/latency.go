@@ -30,12 +30,12 @@ func latencyOf(h *hdrhistogram.Histogram) latency {
 
 // callTimes has the durations of one caller's calls.
 type callTimes struct {
-	order     *loadOrder
+	order     *LoadOrder
 	after     *hdrhistogram.Histogram // calls right after a checkpoint
 	otherwise *hdrhistogram.Histogram // all others, or all calls if they are not separated
 }
 
-func newCallTimes(order *loadOrder) *callTimes {
+func newCallTimes(order *LoadOrder) *callTimes {
 	t := &callTimes{order: order, otherwise: histogram()}
 	if order.apart() {
 		t.after = histogram()
@@ -44,7 +44,7 @@ func newCallTimes(order *loadOrder) *callTimes {
 }
 
 // apart reports whether calls right after a checkpoint can be separated from the others.
-func (o *loadOrder) apart() bool { return o.Clients == 1 && o.Interval >= 2*batchesAfter }
+func (o *LoadOrder) apart() bool { return o.Clients == 1 && o.Interval >= 2*batchesAfter }
 
 // record adds the duration of a caller's call; number is counted from 1.
 func (t *callTimes) record(number uint64, took time.Duration) error {
@@ -59,7 +59,7 @@ func (t *callTimes) record(number uint64, took time.Duration) error {
 }
 
 // mergeTimes adds the durations of all callers to the report.
-func mergeTimes(all []*callTimes, r *loadReport) {
+func mergeTimes(all []*callTimes, r *LoadReport) {
 	after, otherwise := histogram(), histogram()
 	for _, t := range all {
 		otherwise.Merge(t.otherwise)

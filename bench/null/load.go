@@ -2,26 +2,20 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"os"
+	"path/filepath"
 	"time"
 
+	"bfsd/bench/internal/launch"
+	"bfsd/internal/clusterdir"
 	"bfsd/replica/auth"
 	"bfsd/replica/client"
 	"bfsd/replica/config"
 	"bfsd/replica/transport"
 )
 
-// loadSpec describes the clients and their servers.
-type loadSpec struct {
-	Config string   `json:"config"`
-	Keys   []string `json:"keys"`  // of the gateways: each is a client of the protocol with its own links
-	Plain  bool     `json:"plain"` // call the unreplicated server
-	Pids   []int    `json:"pids"`  // the servers' processes
-}
-
-// loadOrder requests one window of measurement.
-type loadOrder struct {
+// LoadOrder requests one window of measurement.
+type LoadOrder struct {
 	Clients  int           `json:"clients"` // concurrent calls
 	ReadOnly bool          `json:"read_only"`
 	Args     int           `json:"args"`
@@ -41,11 +35,8 @@ type loadOrder struct {
 // takes a few milliseconds.
 const batchesAfter = 16
 
-// eventMeasuring tells the benchmark that the warm-up is over.
-const eventMeasuring = "measuring"
-
-// loadReport is the result. Times are in seconds.
-type loadReport struct {
+// LoadReport is the result. Times are in seconds.
+type LoadReport struct {
 	Seconds    float64 `json:"seconds"`
 	Operations int64   `json:"operations"`
 	Calls      int64   `json:"calls"` // operations, plus those of the warm-up and the end
@@ -66,92 +57,45 @@ type loadReport struct {
 type invoker interface {
 	Invoke(ctx context.Context, op []byte, readOnly bool) ([]byte, error)
 	Transport() *transport.Transport
-	Close()
 }
 
 // load is the process with all clients.
 type load struct {
 	cluster *config.Cluster
-	pids    []int // the servers', then this process's
+	pids    []int // the servers'
 	clients []invoker
 }
 
-const (
-	// callTimeout limits a single call, a view change included.
-	callTimeout = 30 * time.Second
-	// linkPoll is the interval at which the clients check their links.
-	linkPoll = 2 * time.Millisecond
-)
-
-func runLoad(ctx context.Context, c *console) error {
-	var spec loadSpec
-	if err := c.next(&spec); err != nil {
-		return err
-	}
-	l, err := openLoad(ctx, &spec)
-	if err != nil {
-		return c.reply(nil, err)
-	}
-	defer l.close()
-	return serveOrders(c, func(order *loadOrder) (any, error) {
-		return l.window(ctx, order, func() error { return c.event(eventMeasuring) })
-	})
-}
+// callTimeout limits a single call, a view change included.
+const callTimeout = 30 * time.Second
 
 // openLoad connects the clients and waits until all their links are up: while a replica is unreachable, requests take
 // other paths.
-func openLoad(ctx context.Context, spec *loadSpec) (*load, error) {
+func openLoad(ctx context.Context, spec Spec) (*load, error) {
 	cluster, err := config.Load(spec.Config)
 	if err != nil {
 		return nil, err
 	}
-	l := &load{cluster: cluster, pids: append(spec.Pids, os.Getpid())}
-	for _, path := range spec.Keys {
-		keys, err := openKeys(cluster, path)
+	l := &load{cluster: cluster, pids: spec.Pids}
+	for _, gateway := range cluster.Clients {
+		keys, err := openKeys(cluster, clusterdir.Client(filepath.Dir(spec.Config), &gateway))
 		if err != nil {
-			l.close()
 			return nil, err
 		}
-		c, err := dial(cluster, keys, spec.Plain)
+		c, err := dial(cluster, keys)
 		if err != nil {
-			l.close()
 			return nil, err
 		}
 		l.clients = append(l.clients, c)
 	}
-	if err := l.awaitLinks(ctx); err != nil {
-		l.close()
-		return nil, err
-	}
-	return l, nil
+	return l, launch.Await(ctx, callTimeout, "links to all servers", func(context.Context) (bool, error) { return l.linked(), nil })
 }
 
-func dial(cluster *config.Cluster, keys *auth.Keyring, plain bool) (invoker, error) {
-	if plain {
+func dial(cluster *config.Cluster, keys *auth.Keyring) (invoker, error) {
+	if cluster.N() == 1 {
 		return dialPlain(cluster, keys)
 	}
 	return client.Dial(cluster, keys, quiet())
-}
-
-func (l *load) close() {
-	for _, c := range l.clients {
-		c.Close()
-	}
-}
-
-func (l *load) awaitLinks(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	again := time.NewTicker(linkPoll)
-	defer again.Stop()
-	for !l.linked() {
-		select {
-		case <-again.C:
-		case <-ctx.Done():
-			return fmt.Errorf("waiting for links to all servers: %w", ctx.Err())
-		}
-	}
-	return nil
 }
 
 func (l *load) linked() bool {
@@ -170,14 +114,15 @@ func (l *load) cpu(wanted bool) (servers, own time.Duration, err error) {
 	if !wanted {
 		return 0, 0, nil
 	}
-	times, err := cpuTimes(l.pids)
-	if err != nil {
-		return 0, 0, err
-	}
-	for _, t := range times[:len(times)-1] {
+	for _, pid := range l.pids {
+		t, err := cpuTime(pid)
+		if err != nil {
+			return 0, 0, err
+		}
 		servers += t
 	}
-	return servers, times[len(times)-1], nil
+	own, err = cpuTime(os.Getpid())
+	return servers, own, err
 }
 
 // counts are the counters of a group's clients; they are 0 for the unreplicated server.

@@ -41,8 +41,8 @@ func main() {
 }
 
 func run(ctx context.Context) error {
-	if role := os.Getenv(roleVariable); role != "" {
-		return runRole(ctx, role, os.Stdin, os.Stdout)
+	if os.Getenv(roleVariable) != "" {
+		return runRole(ctx)
 	}
 	var o options
 	kong.Parse(&o, kong.Name("null"), kong.Description(description))

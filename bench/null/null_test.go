@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -56,9 +57,7 @@ func TestAMeasurementWritesWhatItFound(t *testing.T) {
 		t.Fatalf("%v\n%s", err, lines)
 	}
 	text, err := os.ReadFile(filepath.Join(out, "observations.jsonl"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	parts := map[string]int{}
 	for line := range bytes.Lines(text) {
 		var ob observation
@@ -79,9 +78,7 @@ func TestAMeasurementWritesWhatItFound(t *testing.T) {
 		t.Errorf("observations of each part: %v, want %v", parts, want)
 	}
 	summaryText, err := os.ReadFile(filepath.Join(out, "summary.json"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	var s summary
 	if err := json.Unmarshal(summaryText, &s); err != nil {
 		t.Fatal(err)
@@ -140,20 +137,20 @@ func TestAKilledPrimaryIsAPauseAndNotAFailure(t *testing.T) {
 
 func start(t *testing.T, s setting) *group {
 	t.Helper()
-	g, err := startGroup(t.Context(), t.TempDir(), s)
-	kit.Must(t, err)
+	g, scratch := &group{setting: s}, t.TempDir()
 	t.Cleanup(func() {
 		if err := g.stop(); err != nil {
 			t.Error(err)
 		}
 	})
+	kit.Must(t, g.start(t.Context(), scratch))
 	return g
 }
 
 // If a group dies during a measurement, that is reported at once, and the rest of the plan continues.
 func TestAMeasurementThatFailsIsRecordedAsSuch(t *testing.T) {
 	g := start(t, setting{durability: config.Memory, gateways: 1})
-	killed := time.AfterFunc(50*time.Millisecond, func() { _ = g.servers[0].Cmd.Process.Kill() }) // unannounced to the measurement
+	killed := time.AfterFunc(50*time.Millisecond, func() { _ = syscall.Kill(g.pids[0], syscall.SIGKILL) }) // unannounced to the measurement
 	defer killed.Stop()
 	begun := time.Now()
 	var o observation
@@ -161,30 +158,27 @@ func TestAMeasurementThatFailsIsRecordedAsSuch(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "the unreplicated server has ended") || o.Verified {
 		t.Fatalf("without a server: verified %v, %v; want an error", o.Verified, err)
 	}
-	g.servers[0].killed.Store(true) // announce it
+	_ = g.Stop() // it reports the death again
 	if took := time.Since(begun); took > 20*time.Second {
 		t.Errorf("that took %v", took)
 	}
-	entries, _ := summarize([]observation{{Part: partGroups, Target: targetPlain, Run: 1, Error: err.Error()}})
+	entries, _ := summarize([]observation{{key: key{Part: partGroups, Target: targetPlain}, Run: 1, Error: err.Error()}})
 	if len(entries) != 1 || entries[0].Failed != 1 || entries[0].P50 != nil {
 		t.Errorf("summarized as %+v", entries)
 	}
 }
 
 func TestARoleThatCannotStartSaysWhy(t *testing.T) {
-	for _, role := range []string{roleReplica, rolePlain, roleLoad} {
-		c, err := startMember("the "+role, role, os.Environ(), nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		err = c.ask(t.Context(), memberSpec{Config: filepath.Join(t.TempDir(), "none.toml")}, &struct{}{})
+	var g group
+	c, err := g.spawn(t.Context(), "a role")
+	kit.Must(t, err)
+	for _, method := range []string{"Serve", "Connect"} {
+		err := call(t.Context(), c, method, Spec{Config: filepath.Join(t.TempDir(), "none.toml")}, nil)
 		if err == nil || !strings.Contains(err.Error(), "none.toml") {
-			t.Errorf("%s without a cluster file: %v", role, err)
-		}
-		if err := c.stop(); err != nil {
-			t.Error(err)
+			t.Errorf("%s without a cluster file: %v", method, err)
 		}
 	}
+	kit.Must(t, g.stop())
 }
 
 func TestFlagsThatCannotBeCarriedOutAreRefused(t *testing.T) {
@@ -212,9 +206,7 @@ func TestFlagsThatCannotBeCarriedOutAreRefused(t *testing.T) {
 	}
 	o := flags(t)
 	steps, err := o.plan()
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	if len(steps) != 4+10+3+6 {
 		t.Errorf("the default plan has %d groups: want 4 for groups, 10 for switches, 3 for view-change, 6 for checkpoint", len(steps))
 	}

@@ -19,21 +19,12 @@ const (
 
 // observation is one line of observations.jsonl: one measurement. Times are in seconds.
 type observation struct {
-	Date       time.Time `json:"date"`
-	Run        int       `json:"run"` // from 1
-	Part       string    `json:"part"`
-	Target     string    `json:"target"`
-	Replicas   int       `json:"replicas"` // 0: not replicated
-	Off        string    `json:"switched_off,omitempty"`
-	Fault      string    `json:"fault"`
-	Durability string    `json:"durability"`
-	Gateways   int       `json:"gateways"`
-	Interval   int       `json:"checkpoint_interval,omitempty"`
-	StateMiB   int64     `json:"state_mib"`
-	Mode       string    `json:"mode"`
-	Op         string    `json:"op"`
-	Clients    int       `json:"clients"`
-	loadReport
+	Date time.Time `json:"date"`
+	Run  int       `json:"run"` // from 1
+	key
+	Durability string `json:"durability"`
+	Gateways   int    `json:"gateways"`
+	LoadReport
 	Throughput  float64 `json:"throughput"`              // operations per second
 	CPUPerOp    float64 `json:"cpu_per_op"`              // of all processes; 0 if not measured
 	OpsPerBatch float64 `json:"ops_per_batch,omitempty"` // of ordered operations

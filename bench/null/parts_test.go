@@ -62,22 +62,16 @@ func TestTheNullServiceAnswersWithoutLookingAtItsState(t *testing.T) {
 
 func TestReplicasFillTheirStateAlike(t *testing.T) {
 	cluster, _, err := config.Generate(config.Options{Replicas: []config.Addresses{{Peer: "127.0.0.1:1"}}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	const state = 3<<20 + 4096
 	var roots [2][32]byte
 	for i := range roots {
 		s, err := newNullService(cluster, state)
-		if err != nil {
-			t.Fatal(err)
-		}
+		kit.Must(t, err)
 		roots[i] = s.Snapshot().Root()
 		// The clients know the file's handle without asking.
 		next, err := (&load{cluster: cluster}).writes(state/pageBytes, 7)
-		if err != nil {
-			t.Fatal(err)
-		}
+		kit.Must(t, err)
 		op, check := next()
 		if err := check(s.Execute(1, op, s.Propose(time.Now().UnixNano()))); err != nil {
 			t.Error(err)
@@ -110,21 +104,17 @@ func FuzzService(f *testing.F) {
 
 func TestProcessorTimeIsThatOfTheProcess(t *testing.T) {
 	before, err := cpuTime(os.Getpid())
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	const burn = 20 * time.Millisecond
 	for {
 		after, err := cpuTime(os.Getpid())
-		if err != nil {
-			t.Fatal(err)
-		}
+		kit.Must(t, err)
 		if after-before >= burn { // by the work of this loop
 			break
 		}
 	}
 	for _, pid := range []int{0, -1, 1 << 22, 1 << 30} {
-		if _, err := cpuTimes([]int{os.Getpid(), pid}); err == nil || !strings.Contains(err.Error(), fmt.Sprintf("process %d", pid)) {
+		if _, err := cpuTime(pid); err == nil || !strings.Contains(err.Error(), fmt.Sprintf("process %d", pid)) {
 			t.Errorf("the time of process %d, which does not exist: %v", pid, err)
 		}
 	}
@@ -144,7 +134,7 @@ func TestTheLongestPauseIsBetweenTwoCallsOrAtTheEnd(t *testing.T) {
 }
 
 func TestCallsThatFollowACheckpointAreToldApart(t *testing.T) {
-	order := &loadOrder{Clients: 1, Executed: 100, Interval: 64}
+	order := &LoadOrder{Clients: 1, Executed: 100, Interval: 64}
 	times := newCallTimes(order)
 	for number := uint64(1); number <= 128; number++ { // batches 101 to 228; checkpoints at 128 and 192
 		took := time.Microsecond
@@ -155,22 +145,20 @@ func TestCallsThatFollowACheckpointAreToldApart(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	var r loadReport
+	var r LoadReport
 	mergeTimes([]*callTimes{times}, &r)
 	if r.Operations != 128 || r.AfterCheckpoint == nil || r.AfterCheckpoint.P50 < 900e-6 || r.Otherwise.Max > 2e-6 {
 		t.Errorf("%d operations, after a checkpoint %+v, otherwise %+v", r.Operations, r.AfterCheckpoint, r.Otherwise)
 	}
-	if (&loadOrder{Clients: 2, Interval: 64}).apart() || (&loadOrder{Clients: 1, Interval: 16}).apart() || (&loadOrder{Clients: 1}).apart() {
+	if (&LoadOrder{Clients: 2, Interval: 64}).apart() || (&LoadOrder{Clients: 1, Interval: 16}).apart() || (&LoadOrder{Clients: 1}).apart() {
 		t.Error("calls are told apart where they cannot be")
 	}
 }
 
 // seen is an observation with a latency of this many microseconds, and figures that follow from it.
 func seen(run int, k key, micros float64) observation {
-	o := observation{
-		Run: run, Part: k.Part, Target: k.Target, Replicas: k.Replicas, Off: k.Off, Fault: faultNone, Interval: k.Interval,
-		StateMiB: k.StateMiB, Mode: modeOrdered, Op: "0/0", Clients: max(1, k.Clients), Verified: true, Throughput: 1e6 / micros, CPUPerOp: micros / 1e6,
-	}
+	k.Fault, k.Mode, k.Op, k.Clients = faultNone, modeOrdered, "0/0", max(1, k.Clients)
+	o := observation{Run: run, key: k, Verified: true, Throughput: 1e6 / micros, CPUPerOp: micros / 1e6}
 	o.Latency.P50, o.Latency.P99, o.Latency.P999, o.Latency.Max = micros/1e6, micros/1e6, micros/1e6, micros/1e6
 	return o
 }
@@ -184,7 +172,7 @@ func TestRatiosAreTakenWithinARun(t *testing.T) {
 	// In the second run the machine was slower for both targets. The medians over all runs would hide that the ratio is 2.
 	entries, echo := summarize([]observation{
 		seen(1, on, 100), seen(1, off, 200), seen(2, on, 1000), seen(2, off, 2000), seen(3, on, 100), seen(3, off, 300), seen(4, on, 100), broken,
-		{Target: targetEcho, loadReport: loadReport{Latency: latency{P50: 16e-6}}, Verified: true},
+		{key: key{Target: targetEcho}, LoadReport: LoadReport{Latency: latency{P50: 16e-6}}, Verified: true},
 	})
 	if len(entries) != 2 || echo == nil || echo.Median != 16e-6 {
 		t.Fatalf("%d entries, echo %+v", len(entries), echo)
@@ -222,9 +210,7 @@ func TestTheCostOfACheckpointIsSolvedFor(t *testing.T) {
 
 func TestPathsOfTheMachineAreNotWritten(t *testing.T) {
 	self, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	b := &benchmark{options: options{Scratch: "/somewhere/scratch/"}}
 	got := b.portable("open /somewhere/scratch/bench-null-1/cluster.toml: " + self + " is gone")
 	if got != "open SCRATCH/bench-null-1/cluster.toml: null is gone" {

@@ -3,9 +3,7 @@ package main
 import (
 	"context"
 	"encoding/binary"
-	"errors"
 	"fmt"
-	"io"
 	"sync"
 
 	"bfsd/replica"
@@ -20,41 +18,17 @@ import (
 // operation. The answer has the number and the result.
 const callHead = 5
 
-// runPlain runs the unreplicated server. It accepts no orders.
-func runPlain(c *console) error {
-	var spec memberSpec
-	if err := c.next(&spec); err != nil {
-		return err
-	}
-	links, err := openPlain(&spec)
-	if err != nil {
-		return c.reply(nil, err)
-	}
-	defer links.Close()
-	if err := c.reply(struct{}{}, nil); err != nil {
-		return err
-	}
-	var order string
-	if err := c.next(&order); !errors.Is(err, io.EOF) {
-		return errors.Join(err, errors.New("the unreplicated server takes no orders"))
-	}
-	return nil
-}
-
-func openPlain(spec *memberSpec) (*transport.Transport, error) {
-	o, err := spec.open()
-	if err != nil {
-		return nil, err
-	}
+// servePlain starts the unreplicated server, which runs until the process ends.
+func servePlain(o replica.Options) (err error) {
 	s := &plainServer{service: o.Service}
 	s.links, err = transport.New(transport.Config{
 		Self: o.Keys.Self(), Keys: o.Keys, Peers: transport.Peers(o.Cluster, o.Keys.Self()), Listener: o.Listener, Handler: s.receive, Log: o.Log,
 	})
 	if err != nil {
-		return nil, err
+		return err
 	}
 	s.links.Start()
-	return s.links, nil
+	return nil
 }
 
 type plainServer struct {
@@ -149,6 +123,3 @@ func (c *plainClient) Invoke(ctx context.Context, op []byte, readOnly bool) ([]b
 
 // Transport returns the client's links.
 func (c *plainClient) Transport() *transport.Transport { return c.links }
-
-// Close ends the links.
-func (c *plainClient) Close() { c.links.Close() }

@@ -2,131 +2,113 @@ package main
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
-	"fmt"
 	"io"
 	"log/slog"
 	"net"
+	"net/rpc"
+	"net/rpc/jsonrpc"
 	"os"
+	"path/filepath"
 
+	"bfsd/internal/clusterdir"
 	"bfsd/replica"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
+	"bfsd/replica/observe"
 )
 
-// A measurement's processes are this program in other roles. The first line on standard input describes the role, and
-// each further one is an order, answered by a line on standard output. Lines are JSON. A process ends at the end of its
-// input, so none outlives the benchmark.
-const (
-	roleVariable = "BFSD_BENCH_NULL_ROLE"
+// roleVariable, if set, makes this program one of a measurement's processes.
+const roleVariable = "BFSD_BENCH_NULL_ROLE"
 
-	roleReplica = "replica" // one replica of a group
-	rolePlain   = "plain"   // the unreplicated server
-	roleLoad    = "load"    // the clients
-)
-
-// listenerFD is the descriptor of the listening socket that a server inherits. So its port is known and reserved before
-// it starts.
-const listenerFD = 3
-
-// memberSpec describes a member of a cluster.
-type memberSpec struct {
-	Config string `json:"config"` // cluster.toml
-	Key    string `json:"key"`    // the member's private key
-	Store  string `json:"store"`  // where a replica's log goes, unless durability is memory
-	State  int64  `json:"state"`  // bytes of files in the state
+// role is such a process. The benchmark calls its exported methods by JSON-RPC over standard input
+// and output: first Serve or Connect, which decides what it is.
+type role struct {
+	ctx       context.Context // ends with the process
+	node      *replica.Node
+	ended     chan error // gets the end of node
+	load      *load
+	measuring chan struct{} // gets the end of each warm-up
 }
 
-// answer is a line of output: an error, or a value.
-type answer struct {
-	Error string          `json:"error,omitempty"`
-	Event string          `json:"event,omitempty"` // an event before the answer
-	Value json.RawMessage `json:"value,omitempty"`
+type pipes struct {
+	io.Reader
+	io.WriteCloser
 }
 
-// console connects a role to the benchmark.
-type console struct {
-	orders chan json.RawMessage // closed at the end of the input
-	err    error                // the reason; set before orders is closed
-	out    *json.Encoder
-}
-
-// openConsole returns the console, and a context that ends with the input, as nobody needs the process afterwards.
-func openConsole(ctx context.Context, in io.Reader, out io.Writer) (*console, context.Context) {
-	c := &console{orders: make(chan json.RawMessage), out: json.NewEncoder(out)}
-	ctx, cancel := context.WithCancel(ctx)
-	go func() {
-		defer cancel()
-		defer close(c.orders)
-		lines := json.NewDecoder(in)
-		for {
-			var order json.RawMessage
-			if c.err = lines.Decode(&order); c.err != nil {
-				return
-			}
-			c.orders <- order
-		}
-	}()
-	return c, ctx
-}
-
-// next reads the next order, or returns io.EOF when the process has to end.
-func (c *console) next(v any) error {
-	order, ok := <-c.orders
-	if !ok && errors.Is(c.err, io.EOF) {
-		return io.EOF
+// runRole answers the benchmark until ctx ends, or the replica fails.
+func runRole(ctx context.Context) error {
+	r := &role{ctx: ctx, ended: make(chan error, 1), measuring: make(chan struct{}, 1)}
+	if err := rpc.RegisterName("role", r); err != nil {
+		return err
 	}
-	if !ok {
-		return fmt.Errorf("reading an order of the benchmark: %w", c.err)
-	}
-	if err := json.Unmarshal(order, v); err != nil {
-		return fmt.Errorf("reading an order of the benchmark: %w", err)
-	}
-	return nil
-}
-
-func (c *console) event(what string) error { return c.out.Encode(answer{Event: what}) }
-
-// reply answers an order with a value or an error.
-func (c *console) reply(v any, err error) error {
-	if err != nil {
-		return c.out.Encode(answer{Error: err.Error()})
-	}
-	text, err := json.Marshal(v)
-	if err != nil {
-		return fmt.Errorf("encoding an answer: %w", err)
-	}
-	return c.out.Encode(answer{Value: text})
-}
-
-// serveOrders reports that the process is ready, and then answers orders until they end.
-func serveOrders[O any](c *console, do func(order *O) (any, error)) error {
-	err := c.reply(struct{}{}, nil)
-	for err == nil {
-		var order O
-		if err = c.next(&order); err == nil {
-			err = c.reply(do(&order))
-		}
-	}
-	if errors.Is(err, io.EOF) {
+	go jsonrpc.ServeConn(pipes{os.Stdin, os.Stdout})
+	select {
+	case err := <-r.ended:
+		return err
+	case <-ctx.Done(): // the cluster is about to be deleted, so nothing needs closing
 		return nil
 	}
+}
+
+// Spec describes a process.
+type Spec struct {
+	Config string // cluster.toml; with one replica, that is the unreplicated server
+	ID     int    // of a server
+	State  int64  // bytes of files in a server's state
+	Pids   []int  // for the clients: the servers' processes
+}
+
+// Serve starts the unreplicated server, or a replica. That is like bfsd replica, but has the null
+// service and no NFS.
+func (r *role) Serve(s Spec, _ *struct{}) error {
+	cluster, err := config.Load(s.Config)
+	if err != nil {
+		return err
+	}
+	me := cluster.Replicas[s.ID]
+	home := clusterdir.Replica(filepath.Dir(s.Config), me.ID)
+	o := replica.Options{Cluster: cluster, StoreDir: filepath.Join(home, "store"), Log: quiet()}
+	if o.Listener, err = new(net.ListenConfig).Listen(r.ctx, "tcp", me.Peer); err != nil {
+		return err
+	}
+	if o.Keys, err = openKeys(cluster, home); err != nil {
+		return err
+	}
+	if o.Service, err = newNullService(cluster, s.State); err != nil {
+		return err
+	}
+	if cluster.N() == 1 {
+		return servePlain(o)
+	}
+	if r.node, err = replica.Open(o); err != nil {
+		return err
+	}
+	go func() { r.ended <- r.node.Run(r.ctx) }()
+	return clusterdir.SavePid(home, os.Getpid())
+}
+
+// Status returns that of the replica.
+func (r *role) Status(_ struct{}, s *observe.Status) (err error) {
+	*s, err = r.node.Status(r.ctx)
 	return err
 }
 
-// runRole is the whole program in another role.
-func runRole(ctx context.Context, role string, in io.Reader, out io.Writer) error {
-	c, ctx := openConsole(ctx, in, out)
-	switch role {
-	case roleReplica:
-		return runReplica(ctx, c)
-	case rolePlain:
-		return runPlain(c)
-	case roleLoad:
-		return runLoad(ctx, c)
-	}
-	return fmt.Errorf("%s is %q: this program has no such role; it sets that variable itself", roleVariable, role)
+// Connect makes this the process of the clients.
+func (r *role) Connect(s Spec, _ *struct{}) (err error) {
+	r.load, err = openLoad(r.ctx, s)
+	return err
+}
+
+// Measure lets the clients make one measurement. A call of AwaitWarmup must accompany it.
+func (r *role) Measure(order *LoadOrder, report **LoadReport) (err error) {
+	*report, err = r.load.window(r.ctx, order, r.measuring)
+	return err
+}
+
+// AwaitWarmup returns once the calls of a measurement count.
+func (r *role) AwaitWarmup(struct{}, *struct{}) error {
+	<-r.measuring
+	return nil
 }
 
 // quiet logs like a production replica by default.
@@ -134,36 +116,10 @@ func quiet() *slog.Logger {
 	return slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
 }
 
-// open prepares what both kinds of server need.
-func (s *memberSpec) open() (o replica.Options, err error) {
-	o.StoreDir, o.Log = s.Store, quiet()
-	if o.Cluster, err = config.Load(s.Config); err != nil {
-		return o, err
-	}
-	if o.Keys, err = openKeys(o.Cluster, s.Key); err != nil {
-		return o, err
-	}
-	if o.Service, err = newNullService(o.Cluster, s.State); err != nil {
-		return o, err
-	}
-	o.Listener, err = inheritedListener()
-	return o, err
-}
-
-func openKeys(cluster *config.Cluster, path string) (*auth.Keyring, error) {
-	identity, err := auth.ReadKeyFile(path, func() ([]byte, error) { return nil, nil })
+func openKeys(cluster *config.Cluster, home string) (*auth.Keyring, error) {
+	identity, err := auth.ReadKeyFile(filepath.Join(home, "key"), func() ([]byte, error) { return nil, nil })
 	if err != nil {
 		return nil, err
 	}
 	return cluster.Keyring(identity)
-}
-
-func inheritedListener() (net.Listener, error) {
-	file := os.NewFile(listenerFD, "listener")
-	defer file.Close()
-	l, err := net.FileListener(file)
-	if err != nil {
-		return nil, fmt.Errorf("taking over the listening socket: %w", err)
-	}
-	return l, nil
 }

@@ -18,7 +18,7 @@ type figure struct {
 type key struct {
 	Part     string `json:"part"`
 	Target   string `json:"target"`
-	Replicas int    `json:"replicas"`
+	Replicas int    `json:"replicas"` // 0: not replicated
 	Off      string `json:"switched_off,omitempty"`
 	Fault    string `json:"fault"`
 	Interval int    `json:"checkpoint_interval,omitempty"`
@@ -26,10 +26,6 @@ type key struct {
 	Mode     string `json:"mode"`
 	Op       string `json:"op"`
 	Clients  int    `json:"clients"`
-}
-
-func keyOf(o *observation) key {
-	return key{o.Part, o.Target, o.Replicas, o.Off, o.Fault, o.Interval, o.StateMiB, o.Mode, o.Op, o.Clients}
 }
 
 // baseline is the measurement to compare with: the unreplicated server, all optimisations on, or the longest checkpoint
@@ -106,7 +102,7 @@ func summarize(observations []observation) (entries []*entry, echo *measure.Stat
 			echoes = append(echoes, o.Latency.P50)
 			continue
 		}
-		k := keyOf(o)
+		k := o.key
 		e := byKey[k]
 		if e == nil {
 			e = &entry{key: k}

@@ -14,7 +14,7 @@ import (
 // window is one measurement. Its callers call without a break (a closed loop, as in TOCS §8.1), from before its start
 // until after its end. Only calls that end within it count. It lasts until at least one has.
 type window struct {
-	order   *loadOrder
+	order   *LoadOrder
 	phase   atomic.Int32
 	begun   time.Time    // of the window
 	last    atomic.Int64 // end of the last call, in nanoseconds since begun
@@ -30,7 +30,7 @@ const (
 	phaseOver
 )
 
-func (l *load) window(ctx context.Context, order *loadOrder, measuring func() error) (*loadReport, error) {
+func (l *load) window(ctx context.Context, order *LoadOrder, measuring chan<- struct{}) (*LoadReport, error) {
 	workloads := make([]workload, order.Clients)
 	for i := range workloads {
 		var err error
@@ -70,7 +70,7 @@ func (l *load) window(ctx context.Context, order *loadOrder, measuring func() er
 }
 
 // measure waits for the duration of the window, and measures the processes' work in it.
-func (l *load) measure(ctx context.Context, w *window, measuring func() error) (*loadReport, error) {
+func (l *load) measure(ctx context.Context, w *window, measuring chan<- struct{}) (*LoadReport, error) {
 	if err := wait(ctx, w.order.Warmup); err != nil {
 		return nil, err
 	}
@@ -81,9 +81,7 @@ func (l *load) measure(ctx context.Context, w *window, measuring func() error) (
 	fallbacks, retransmissions := l.counts()
 	w.begun = time.Now()
 	w.phase.Store(phaseMeasuring)
-	if err := measuring(); err != nil {
-		return nil, err
-	}
+	measuring <- struct{}{}
 	if err := wait(ctx, w.order.Duration); err != nil {
 		return nil, err
 	}
@@ -94,7 +92,7 @@ func (l *load) measure(ctx context.Context, w *window, measuring func() error) (
 	}
 	w.phase.Store(phaseOver)
 	w.ended() // a pause up to the window's end counts too
-	r := &loadReport{Seconds: time.Since(w.begun).Seconds()}
+	r := &LoadReport{Seconds: time.Since(w.begun).Seconds()}
 	serversAfter, ownAfter, err := l.cpu(w.order.CPU)
 	if err != nil {
 		return nil, err
@@ -155,7 +153,7 @@ func (w *window) ended() {
 // workload returns the next operation, and a check for its result. The operation is valid until the next call.
 type workload func() (op []byte, check func(result []byte) error)
 
-func (l *load) workload(order *loadOrder, caller int) (workload, error) {
+func (l *load) workload(order *LoadOrder, caller int) (workload, error) {
 	if order.Pages > 0 {
 		return l.writes(order.Pages, uint64(caller))
 	}

@@ -33,6 +33,16 @@ type Group struct {
 	running []*child.Process
 }
 
+// Local is the Command for this machine. The process does not outlive the benchmark, and a
+// terminal's Ctrl-C does not reach it.
+func Local(ctx context.Context, name string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, name, args...)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM, Setpgid: true}
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
+	cmd.WaitDelay = 20 * time.Second
+	return cmd
+}
+
 // Config is the path of cluster.toml.
 func (g *Group) Config() string { return filepath.Join(g.Dir, "cluster.toml") }
 
@@ -97,6 +107,14 @@ func (g *Group) Kill(ctx context.Context, id int) error {
 	return Await(ctx, time.Minute, "the end of "+ReplicaName(id), func(context.Context) (bool, error) {
 		return errors.Is(syscall.Kill(pid, 0), syscall.ESRCH), nil
 	})
+}
+
+// Running fails if a process has ended, other than by Kill.
+func (g *Group) Running() (err error) {
+	for _, p := range g.running {
+		err = errors.Join(err, p.Running())
+	}
+	return err
 }
 
 // Stop ends the processes, the newest first.
