@@ -286,9 +286,7 @@ func TestABackupKeepsHandlesSecret(t *testing.T) {
 	if err := fs.Refound(Config{}, nil); err != nil {
 		t.Fatal(err)
 	}
-	if bad := Check(fs.Snapshot()); bad != nil {
-		t.Error(bad)
-	}
+	wantSound(t, fs.Snapshot())
 	w.fs = fs
 	made := w.mkdir(alice, w.root(), "new", 0o755)
 	if made.Gen == layout.Generation(&testSeed, made.Ino) {

@@ -95,9 +95,7 @@ func TestRefoundKeepsOnlyTheFiles(t *testing.T) {
 		if err := one.Refound(Config{Duplicates: 7}, nil); err != nil {
 			t.Fatal(err)
 		}
-		for _, err := range Check(one.Snapshot()) {
-			t.Error(err)
-		}
+		wantSound(t, one.Snapshot())
 		one.Sessions(func(client, slot uint32, _ uint64, _ []byte) bool {
 			t.Errorf("the reply to client %d slot %d remains", client, slot)
 			return true

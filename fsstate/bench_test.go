@@ -301,37 +301,25 @@ func heap() uint64 {
 
 // BenchmarkMemory reports the memory of an empty file with its directory entry, and the overhead of bulk data.
 func BenchmarkMemory(b *testing.B) {
-	b.Run("emptyFiles", func(b *testing.B) {
-		for b.Loop() {
-			before := heap()
-			w := newWorld(b, Config{MaxInodes: 1 << 40})
-			dir := w.root()
-			const n = 200_000
-			for i := range n {
-				if i%1000 == 0 {
-					dir = w.apply(&Mkdir{Dir: w.root(), Name: fmt.Sprint("d", i)})
+	for _, name := range []string{"emptyFiles", "oneDirectory"} {
+		b.Run(name, func(b *testing.B) {
+			for b.Loop() {
+				before := heap()
+				w := newWorld(b, Config{MaxInodes: 1 << 40})
+				dir := w.root()
+				const n = 200_000
+				for i := range n {
+					if i%1000 == 0 && name != "oneDirectory" {
+						dir = w.apply(&Mkdir{Dir: w.root(), Name: fmt.Sprint("d", i)})
+					}
+					w.apply(&Create{Dir: dir, Name: benchName(i)})
 				}
-				w.apply(&Create{Dir: dir, Name: benchName(i)})
+				w.fs.Root()
+				b.ReportMetric(float64(heap()-before)/n, "B/file")
+				runtime.KeepAlive(w)
 			}
-			w.fs.Root()
-			b.ReportMetric(float64(heap()-before)/n, "B/file")
-			runtime.KeepAlive(w)
-		}
-	})
-	b.Run("oneDirectory", func(b *testing.B) {
-		for b.Loop() {
-			before := heap()
-			w := newWorld(b, Config{MaxInodes: 1 << 40})
-			dir := w.root()
-			const n = 200_000
-			for i := range n {
-				w.apply(&Create{Dir: dir, Name: benchName(i)})
-			}
-			w.fs.Root()
-			b.ReportMetric(float64(heap()-before)/n, "B/file")
-			runtime.KeepAlive(w)
-		}
-	})
+		})
+	}
 	b.Run("bulk", func(b *testing.B) {
 		for b.Loop() {
 			before := heap()

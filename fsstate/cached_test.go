@@ -94,9 +94,7 @@ func TestNoPageIsReadForItsLength(t *testing.T) {
 	fs.CachePages(stored, 0)
 	s := fs.Snapshot()
 	stored.store(s)
-	if problems := Check(s); len(problems) > 0 {
-		t.Error(problems)
-	}
+	wantSound(t, s)
 	size := uint64(0)
 	if err := s.PageSizes(file.Ino, func(offset, n uint64) {
 		if offset != size {

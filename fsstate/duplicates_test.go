@@ -27,6 +27,13 @@ func (w *world) callFrom(via FrontEnd, op *Op) Result {
 }
 
 // sound fails the test if the state violates an invariant.
+func wantSound(t testing.TB, s *Snapshot) {
+	t.Helper()
+	if bad := Check(s); bad != nil {
+		t.Error(bad)
+	}
+}
+
 func (w *world) sound() {
 	w.Helper()
 	if bad := Check(w.fs.Snapshot()); bad != nil {

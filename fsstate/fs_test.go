@@ -249,9 +249,7 @@ func TestSnapshotsAnswerWhileTheStateChanges(t *testing.T) {
 			if !bytes.Equal(gotRead, wantRead) || !bytes.Equal(gotList, wantList) {
 				t.Errorf("snapshot %d answers differently from its state", i)
 			}
-			if bad := Check(snap); bad != nil {
-				t.Error(bad)
-			}
+			wantSound(t, snap)
 			snap.Root()
 			snap.Release()
 		})

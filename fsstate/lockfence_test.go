@@ -48,9 +48,7 @@ func (f *fencing) holds(want ...Holding) {
 	if d := cmp.Diff(want, f.from("", nil, &LockHeld{Client: f.client}).(*LockHeldResult).Holdings); d != "" {
 		f.t.Errorf("the holdings (-want +got):\n%s", d)
 	}
-	if errs := Check(f.fs.Snapshot()); len(errs) > 0 {
-		f.t.Error(errs)
-	}
+	wantSound(f.t, f.fs.Snapshot())
 }
 
 func (f *fencing) write(machine string, svid uint32) Status {

@@ -33,9 +33,7 @@ func (w *world) reports(via FrontEnd, after Time, clients ...uint64) {
 	if r, err := DecodeResult(KindLockRenew, w.fs.ExecuteFrom(via, op, w.now)); err != nil || r.Code() != OK {
 		w.Fatal(r, err)
 	}
-	if bad := Check(w.fs.Snapshot()); bad != nil {
-		w.Fatal(bad)
-	}
+	w.sound()
 }
 
 func TestALapsedClientLosesItsLockWhenSomebodyAsks(t *testing.T) {

@@ -143,9 +143,7 @@ func TestQuotasApplyOnceAllFilesAreCounted(t *testing.T) {
 	if allowed < 5 || allowed > 15 || now.Counted != now.Last || len(now.Users) != 2 || now.Users[1].Files != uint64(made-1) {
 		t.Errorf("%d more files were made; the quotas are %+v", allowed, now)
 	}
-	if bad := Check(fs.Snapshot()); bad != nil {
-		t.Error(bad)
-	}
+	wantSound(t, fs.Snapshot())
 	if s := setQuota(t, fs, true); s != OK || create() != OK || len(getQuota(t, fs).Users) != 0 {
 		t.Errorf("after their end: status %d, and %+v", s, getQuota(t, fs))
 	}
@@ -160,9 +158,7 @@ func TestQuotasComeWithABackup(t *testing.T) {
 	if err := fs.Refound(Config{Rules: fsop.RulesQuotas}, func(id FrontEnd) FrontEnd { return id }); err != nil {
 		t.Fatal(err)
 	}
-	if bad := Check(fs.Snapshot()); bad != nil {
-		t.Error(bad)
-	}
+	wantSound(t, fs.Snapshot())
 	for i, want := range []Status{OK, EDQUOT} {
 		if s := fs.Apply(&Op{Cred: Cred{UID: 1000}, Args: &Create{Dir: root, Name: fmt.Sprint(i)}}, 1).Code(); s != want {
 			t.Errorf("file %d: status %d, want %d", i, s, want)
@@ -236,9 +232,7 @@ func TestNamesCountForAQuota(t *testing.T) {
 				t.Errorf("%s: %T at the quota: status %d", tc.what, a, s)
 			}
 		}
-		if bad := Check(fs.Snapshot()); bad != nil {
-			t.Error(bad)
-		}
+		wantSound(t, fs.Snapshot())
 	}
 }
 

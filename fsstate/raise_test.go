@@ -11,9 +11,7 @@ func TestARaiseBelongsToTheState(t *testing.T) {
 	if before.Root() == after.Root() || after.Rules() != RulesNewest {
 		t.Error("the raise is not under the root")
 	}
-	if bad := Check(after); bad != nil {
-		t.Error(bad)
-	}
+	wantSound(t, after)
 	loaded := New(Config{})
 	if err := loaded.Load(func(yield func(key, value []byte) bool) {
 		_ = after.Diff(nil, func(k, v []byte) error { yield(k, v); return nil })

@@ -195,18 +195,7 @@ func TestRandomLocks(t *testing.T) {
 			if i%89 == 0 {
 				h.churn()
 			}
-			switch {
-			case i%97 == 0:
-				h.save()
-				if len(h.saved) > 4 {
-					h.saved[0].snap.Release()
-					h.saved = h.saved[1:]
-				}
-			case i%211 == 0:
-				h.rollback()
-			case i%101 == 0:
-				h.audit()
-			}
+			h.interlude(i, 101)
 		}
 		h.audit()
 		if t.Failed() {

@@ -408,18 +408,7 @@ func TestRandomHistories(t *testing.T) {
 		h.counts = counts
 		for i := range steps / histories {
 			h.step()
-			switch {
-			case i%97 == 0:
-				h.save()
-				if len(h.saved) > 4 {
-					h.saved[0].snap.Release()
-					h.saved = h.saved[1:]
-				}
-			case i%211 == 0:
-				h.rollback()
-			case i%499 == 0:
-				h.audit()
-			}
+			h.interlude(i, 499)
 		}
 		h.audit()
 		if t.Failed() {
@@ -474,4 +463,20 @@ func TestRapidHistories(t *testing.T) {
 		}
 		h.audit()
 	})
+}
+
+// interlude saves the state, rolls it back or audits it after some of the steps.
+func (h *history) interlude(i, auditEvery int) {
+	switch {
+	case i%97 == 0:
+		h.save()
+		if len(h.saved) > 4 {
+			h.saved[0].snap.Release()
+			h.saved = h.saved[1:]
+		}
+	case i%211 == 0:
+		h.rollback()
+	case i%auditEvery == 0:
+		h.audit()
+	}
 }

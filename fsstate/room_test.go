@@ -14,9 +14,7 @@ func voteRoom(t *testing.T, fs *FS, size uint64, replicas ...FrontEnd) (last *Vo
 		if last = executed[*VoteRoomResult](t, fs, via, &VoteRoom{Bytes: size}); last.Status != OK {
 			t.Fatalf("the vote of replica %d: %+v", via, last)
 		}
-		if bad := Check(fs.Snapshot()); bad != nil {
-			t.Error(bad)
-		}
+		wantSound(t, fs.Snapshot())
 	}
 	return last
 }
@@ -152,9 +150,7 @@ func TestTheRoomBelongsToTheState(t *testing.T) {
 	if err := fs.Refound(Config{Rules: fsop.RulesData}, nil); err != nil || fs.Snapshot().Room() != 0 || fs.Snapshot().RoomVote(2) != 0 {
 		t.Errorf("another cluster has the limit %d, %v", fs.Snapshot().Room(), err)
 	}
-	if bad := Check(fs.Snapshot()); bad != nil {
-		t.Error(bad)
-	}
+	wantSound(t, fs.Snapshot())
 }
 
 // Under the first rules there is no such operation, bit for bit.

@@ -327,9 +327,7 @@ func TestRename(t *testing.T) {
 	if *r.From.After != w.attr(a) || w.attr(file).Nlink != 2 || w.fs.Root() == before {
 		t.Error("renaming one name of a file to another must only advance the time")
 	}
-	if bad := Check(w.fs.Snapshot()); bad != nil {
-		t.Error(bad)
-	}
+	wantSound(t, w.fs.Snapshot())
 }
 
 func TestMovingADirectoryNeedsWritePermissionOnIt(t *testing.T) {

@@ -61,9 +61,7 @@ func vote(t *testing.T, fs *FS, c Configuration, replicas ...FrontEnd) (last *Vo
 		if last = executed[*VoteSettingsResult](t, fs, via, &VoteSettings{Configuration: c}); last.Status != OK {
 			t.Fatalf("the vote of replica %d: %+v", via, last)
 		}
-		if bad := Check(fs.Snapshot()); bad != nil {
-			t.Error(bad)
-		}
+		wantSound(t, fs.Snapshot())
 	}
 	return last
 }
@@ -177,9 +175,7 @@ func TestOrdersChangeTheSettings(t *testing.T) {
 	if got := executed[*GetSettingsResult](t, fs, 100, &GetSettings{}); got.Settings.Version != 4 || len(got.Settings.Members) != 2 || got.MaxBytes != 1<<21 {
 		t.Errorf("%+v", got)
 	}
-	if bad := Check(fs.Snapshot()); bad != nil {
-		t.Error(bad)
-	}
+	wantSound(t, fs.Snapshot())
 	if same := reloaded(t, fs); same.Settings().Version != 4 {
 		t.Errorf("loaded: %+v", same.Settings())
 	}

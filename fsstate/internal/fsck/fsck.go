@@ -39,10 +39,11 @@ type checker struct {
 
 	several map[checkedName]uint32 // hard-linked files: how many names in a directory have not been found yet
 
-	pages    uint64 // of the current inode
-	ranges   int    // the pairs of its extents
-	charge   uint64 // of its entries
-	previous uint64 // slot of its last entry
+	current  inodes.Inode // the last valid record; its number is 0 before the first
+	pages    uint64       // of the current inode
+	ranges   int          // the pairs of its extents
+	charge   uint64       // of its entries
+	previous uint64       // slot of its last entry
 	run      []string
 	lengths  map[uint64]int                // of the pairs of its extended attributes
 	bytes    uint64                        // of all inodes
@@ -70,8 +71,8 @@ func (c *checker) pair(k tree.Key, b []byte) bool {
 		c.openInode(k.Hi, b)
 		return true
 	}
-	n, ok := c.current()
-	if !ok || n.ino != k.Hi {
+	n := &c.current
+	if n.Ino == 0 || n.Ino != k.Hi {
 		if !c.leftBehind(k) {
 			c.report("inode %d: missing, but has a pair at %#x", k.Hi, k.Lo)
 		}
@@ -82,28 +83,21 @@ func (c *checker) pair(k tree.Key, b []byte) bool {
 		c.lengths[k.Lo] = len(b)
 	case layout.IsExtent(k.Lo):
 		c.ranges++
-	case n.typ == fsop.TypeDirectory:
-		c.entry(n.ino, k.Lo, b)
+	case n.Type == fsop.TypeDirectory:
+		c.entry(n.Ino, k.Lo, b)
 	case k.Lo >= layout.SlotEntry:
 		dir := k.Lo &^ layout.SlotEntry
-		if len(b) != 4 || k.Lo > layout.SlotEntryMax || n.parent != 0 {
-			c.report("inode %d: one name, in directory %d, but a count of names %x for directory %d", n.ino, n.parent, b, dir)
+		if len(b) != 4 || k.Lo > layout.SlotEntryMax || n.Parent != 0 {
+			c.report("inode %d: one name, in directory %d, but a count of names %x for directory %d", n.Ino, n.Parent, b, dir)
 			break
 		}
-		c.several[checkedName{dir, n.ino}] = c.NamesIn(n.ino, dir)
-	case n.typ == fsop.TypeRegular, n.typ == fsop.TypeSymlink:
-		c.page(n.ino, k.Lo-layout.SlotPage, len(b))
+		c.several[checkedName{dir, n.Ino}] = c.NamesIn(n.Ino, dir)
+	case n.Type == fsop.TypeRegular, n.Type == fsop.TypeSymlink:
+		c.page(n, k.Lo-layout.SlotPage, len(b))
 	default:
-		c.report("inode %d: type %d, but a pair at %#x", k.Hi, n.typ, k.Lo)
+		c.report("inode %d: type %d, but a pair at %#x", k.Hi, n.Type, k.Lo)
 	}
 	return true
-}
-
-func (c *checker) current() (*checked, bool) {
-	if len(c.inodes) == 0 {
-		return nil, false
-	}
-	return &c.inodes[len(c.inodes)-1], true
 }
 
 func (c *checker) linksMax(t fsop.FileType) uint32 {
@@ -131,6 +125,7 @@ func (c *checker) openInode(ino uint64, b []byte) {
 	if n.Ctime > c.State.Last {
 		c.report("inode %d: ctime %d is after the last change, %d", ino, n.Ctime, c.State.Last)
 	}
+	c.current = n
 	c.inodes = append(c.inodes, checked{ino: ino, parent: n.Parent, typ: n.Type, nlink: n.Nlink})
 	if n.Removed {
 		c.removed++
@@ -145,13 +140,9 @@ func (c *checker) closeInode() {
 	defer clear(c.lengths)
 	pages, ranges, charge := c.pages, c.ranges, c.charge
 	c.pages, c.ranges, c.charge, c.previous, c.run = 0, 0, 0, 0, c.run[:0]
-	last, ok := c.current()
-	if !ok {
+	n := c.current
+	if n.Ino == 0 {
 		return
-	}
-	var n inodes.Inode
-	if !c.AnyInode(last.ino, &n) {
-		return // reported
 	}
 	c.CheckXattrs(&n, c.lengths, c.report)
 	c.CheckExtents(&n, ranges, c.report)
@@ -178,33 +169,28 @@ func (c *checker) closeInode() {
 
 // unread checks a page if its length is enough for that.
 func (c *checker) unread(k tree.Key, size int) bool {
-	n, ok := c.current()
-	if !ok || n.ino != k.Hi {
+	n := &c.current
+	if n.Ino == 0 || n.Ino != k.Hi {
 		return c.leftBehind(k)
 	}
 	if layout.IsXattr(k.Lo) {
 		c.lengths[k.Lo] = size
 		return true
 	}
-	if n.typ != fsop.TypeRegular || !layout.IsPage(k.Lo) {
+	if n.Type != fsop.TypeRegular || !layout.IsPage(k.Lo) {
 		return false
 	}
-	c.page(n.ino, k.Lo-layout.SlotPage, size)
+	c.page(n, k.Lo-layout.SlotPage, size)
 	return true
 }
 
-func (c *checker) page(ino, page uint64, size int) {
+func (c *checker) page(n *inodes.Inode, page uint64, size int) {
+	if page >= layout.PagesOf(n.Size) && c.leftBehind(layout.PageKey(n.Ino, page)) {
+		return
+	}
 	c.pages++
-	var n inodes.Inode
-	if !c.AnyInode(ino, &n) {
-		return
-	}
-	if page >= layout.PagesOf(n.Size) && c.leftBehind(layout.PageKey(ino, page)) {
-		c.pages--
-		return
-	}
 	if page > layout.PageMax || size == 0 || page*fsop.PageSize+uint64(size) > n.Size {
-		c.report("inode %d: page %d of %d bytes, but its size is %d", ino, page, size, n.Size)
+		c.report("inode %d: page %d of %d bytes, but its size is %d", n.Ino, page, size, n.Size)
 	}
 }
 

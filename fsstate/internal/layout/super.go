@@ -48,19 +48,18 @@ const (
 // ErrSuper says that bytes are no record of a superblock.
 var ErrSuper = errors.New("no valid superblock")
 
+func (s *Super) counters() []*uint64 {
+	return []*uint64{&s.NextIno, &s.Bytes, &s.Inodes, &s.BytesMax, &s.InodesMax, &s.DupMax, &s.DupCount, &s.DupNext, &s.DupHand}
+}
+
 // Encode returns the record, in the format of the feature level in force.
 func (s *Super) Encode() []byte {
 	magic := superMagic
 	if s.Rules > fsop.RulesFirst {
 		magic = superMagicRules
 	}
-	b := make([]byte, 0, superLenAccess)
-	for _, v := range [...]uint64{
-		magic, uint64(s.Last), s.NextIno, s.Bytes, s.Inodes, s.BytesMax, s.InodesMax,
-		s.DupMax, s.DupCount, s.DupNext, s.DupHand,
-	} {
-		b = binary.BigEndian.AppendUint64(b, v)
-	}
+	b := AppendNumbers(make([]byte, 0, superLenAccess), &magic, new(uint64(s.Last)))
+	b = AppendNumbers(b, s.counters()...)
 	b = append(b, s.Seed[:]...)
 	if s.Rules > fsop.RulesFirst {
 		b = binary.BigEndian.AppendUint32(b, uint32(s.Rules))
@@ -101,11 +100,7 @@ func (s *Super) Decode(b []byte) error {
 	default:
 		return ErrSuper
 	}
-	for i, p := range [...]*uint64{
-		&s.NextIno, &s.Bytes, &s.Inodes, &s.BytesMax, &s.InodesMax, &s.DupMax, &s.DupCount, &s.DupNext, &s.DupHand,
-	} {
-		*p = binary.BigEndian.Uint64(b[8*(i+2):])
-	}
+	ParseNumbers(b[2*8:11*8], s.counters()...)
 	s.Last = fsop.Time(binary.BigEndian.Uint64(b[8:]))
 	copy(s.Seed[:], b[SuperLen-len(s.Seed):SuperLen])
 	return nil

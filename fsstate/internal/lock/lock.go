@@ -282,17 +282,10 @@ func (v View) Test(op *fsop.Op, a *fsop.LockTest) *fsop.LockTestResult {
 
 // before orders locks by where they begin, then by owner.
 func (h *heldLock) before(o *heldLock) bool {
-	switch {
-	case h.first != o.first:
-		return h.first < o.first
-	case h.owner.client != o.owner.client:
-		return h.owner.client < o.owner.client
-	case h.owner.svid != o.owner.svid:
-		return h.owner.svid < o.owner.svid
-	case h.owner.oh != o.owner.oh:
-		return h.owner.oh < o.owner.oh
-	}
-	return h.owner.server < o.owner.server
+	return cmp.Or(
+		cmp.Compare(h.first, o.first), cmp.Compare(h.owner.client, o.owner.client), cmp.Compare(h.owner.svid, o.owner.svid),
+		cmp.Compare(h.owner.oh, o.owner.oh), cmp.Compare(h.owner.server, o.owner.server),
+	) < 0
 }
 
 // rangeOf returns the range from a first to a last byte. The highest possible last byte stands for

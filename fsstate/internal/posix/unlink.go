@@ -31,60 +31,51 @@ func openVictim(t *inodes.Table, c *fsop.Cred, dir *inodes.Inode, name string, v
 
 // Remove executes fsop.Remove.
 func Remove(t *inodes.Table, c *fsop.Cred, a *fsop.Remove, now fsop.Time) *fsop.RemoveResult {
-	var dir inodes.Inode
-	wcc, s := openDir(t, a.Dir, &dir)
-	if s == fsop.OK && fsop.IsDot(a.Name) {
-		s = fsop.EACCES // as Linux nfsd_unlink
-	}
-	var v victim
-	if s == fsop.OK {
-		s = openVictim(t, c, &dir, a.Name, &v)
-	}
-	switch {
-	case s != fsop.OK:
-	case !mayRemove(&v.n, c, &dir):
-		s = fsop.EPERM
-	case v.n.Type == fsop.TypeDirectory:
-		s = fsop.EISDIR
-	}
-	if s != fsop.OK {
-		return &fsop.RemoveResult{Head: fsop.Head{Status: s}, Dir: wcc}
-	}
-	t.RemoveEntry(&dir, v.slot, v.name)
-	t.Unlink(&v.n, dir.Ino, now)
-	t.TouchDir(&dir, now)
-	wcc.After = dir.Attr()
-	return &fsop.RemoveResult{Dir: wcc}
+	return unlinkAt(t, c, a.Dir, a.Name, false, now)
 }
 
 // Rmdir executes fsop.Rmdir.
 func Rmdir(t *inodes.Table, c *fsop.Cred, a *fsop.Rmdir, now fsop.Time) *fsop.RemoveResult {
+	return unlinkAt(t, c, a.Dir, a.Name, true, now)
+}
+
+// unlinkAt is unlinkat(2), and rmdir its flag AT_REMOVEDIR.
+func unlinkAt(t *inodes.Table, c *fsop.Cred, h fsop.Handle, name string, rmdir bool, now fsop.Time) *fsop.RemoveResult {
 	var dir inodes.Inode
-	wcc, s := openDir(t, a.Dir, &dir)
-	if s == fsop.OK && fsop.IsDot(a.Name) { // RFC 1813 §3.3.13
-		if s = fsop.EINVAL; a.Name == ".." {
-			s = fsop.EEXIST
-		}
-	}
 	var v victim
-	if s == fsop.OK {
-		s = openVictim(t, c, &dir, a.Name, &v)
-	}
+	wcc, s := openDir(t, h, &dir)
 	switch {
+	case s != fsop.OK:
+	case !fsop.IsDot(name):
+		s = openVictim(t, c, &dir, name, &v)
+	case !rmdir:
+		s = fsop.EACCES // as Linux nfsd_unlink
+	case name == ".": // RFC 1813 §3.3.13
+		s = fsop.EINVAL
+	default:
+		s = fsop.EEXIST
+	}
+	switch isDir := v.n.Type == fsop.TypeDirectory; {
 	case s != fsop.OK:
 	case !mayRemove(&v.n, c, &dir):
 		s = fsop.EPERM
-	case v.n.Type != fsop.TypeDirectory:
+	case isDir && !rmdir:
+		s = fsop.EISDIR
+	case !isDir && rmdir:
 		s = fsop.ENOTDIR
-	case v.n.Size != 0:
+	case isDir && v.n.Size != 0:
 		s = fsop.ENOTEMPTY
 	}
 	if s != fsop.OK {
 		return &fsop.RemoveResult{Head: fsop.Head{Status: s}, Dir: wcc}
 	}
 	t.RemoveEntry(&dir, v.slot, v.name)
-	t.Erase(&v.n)
-	dir.Nlink--
+	if rmdir {
+		t.Erase(&v.n)
+		dir.Nlink--
+	} else {
+		t.Unlink(&v.n, dir.Ino, now)
+	}
 	t.TouchDir(&dir, now)
 	wcc.After = dir.Attr()
 	return &fsop.RemoveResult{Dir: wcc}
