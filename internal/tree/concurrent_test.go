@@ -92,6 +92,7 @@ func TestDistrustFindsAFlippedBit(t *testing.T) {
 	if tr.Root() == root {
 		t.Fatal("the root does not show the flipped bit")
 	}
+	tr.root.leaf(Key{Hi: 5, Lo: 77}).key.Hi ^= 2 // and one of its key
 	fetched := 0
 	if err := restoreFrom(tr, root, func(ds []Digest) ([][]byte, error) {
 		var nodes [][]byte

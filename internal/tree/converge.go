@@ -3,11 +3,29 @@ package tree
 import (
 	"container/heap"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"slices"
 )
 
-// Converge changes the content until it has the given root. fetch and kept are as for Restore. Unlike Restore it needs no memory for the
+var (
+	errUnasked   = errors.New("received a node that was not requested")
+	errSilent    = errors.New("received none of the requested nodes")
+	errMalformed = errors.New("not the encoding of a node")
+	errShape     = errors.New("not the canonical shape")
+)
+
+// askedMax bounds how many nodes are requested at a time.
+const askedMax = 2048
+
+// Node is the encoding of a node with its digest. Its provider has verified the digest: only the provider knows where the bytes
+// came from and can react to a forgery, and once is enough.
+type Node struct {
+	Digest   Digest
+	Encoding []byte // may be reused from the next call on
+}
+
+// Converge changes the content until it has the given root. fetch and kept are as for Restore. It needs no memory for the
 // state: it puts each leaf into the tree as it arrives, and tells changed about how many bytes that took. changed may take and store a snapshot.
 // After an error the tree has a mixture of both contents, from which the next call goes on, also towards another root.
 func (t *Tree) Converge(root Digest, fetch func(more []Digest) ([]Node, error), kept func(bytes uint64), changed func(bytes int) error) error {
@@ -77,10 +95,38 @@ func (n *node) apart() *node {
 	return m
 }
 
+// wanted is a missing node, and the keys that it may have.
+type wanted struct {
+	slot
+	digest Digest
+	came   bool
+}
+
+// lowestFirst is a heap of missing nodes. Lower keys come first, so the beginning of the content is complete early, and few nodes
+// are pending however large the tree is.
+type lowestFirst []*wanted
+
+func (l lowestFirst) Len() int           { return len(l) }
+func (l lowestFirst) Less(i, j int) bool { return l[i].prefix.Compare(l[j].prefix) < 0 }
+func (l lowestFirst) Swap(i, j int)      { l[i], l[j] = l[j], l[i] }
+
+// Push implements heap.Interface.
+func (l *lowestFirst) Push(w any) { *l = append(*l, w.(*wanted)) }
+
+// Pop implements heap.Interface.
+func (l *lowestFirst) Pop() any {
+	last := len(*l) - 1
+	w := (*l)[last]
+	(*l)[last] = nil
+	*l = (*l)[:last]
+	return w
+}
+
 type converger struct {
 	tree *Tree
 	kept func(bytes uint64)
 	todo lowestFirst
+	sent []*wanted // the values of tree.asked
 	h    hasher
 }
 
@@ -96,7 +142,7 @@ func (c *converger) run(root Digest, fetch func(more []Digest) ([]Node, error), 
 			if asked[w.digest] != nil {
 				return errShape
 			}
-			asked[w.digest], more = w, append(more, w.digest)
+			asked[w.digest], more, c.sent = w, append(more, w.digest), append(c.sent, w)
 		}
 		if len(asked) == 0 {
 			return nil
@@ -115,11 +161,13 @@ func (c *converger) run(root Digest, fetch func(more []Digest) ([]Node, error), 
 				return fmt.Errorf("node %x: %w", n.Digest[:4], errUnasked)
 			}
 			delete(asked, n.Digest)
+			w.came = true
 			if err := c.take(w.slot, n); err != nil {
 				return fmt.Errorf("node %x: %w", n.Digest[:4], err)
 			}
 			bytes += nodeSize + len(n.Encoding)
 		}
+		c.sent = slices.DeleteFunc(c.sent, func(w *wanted) bool { return w.came })
 		if err := changed(bytes); err != nil {
 			return err
 		}

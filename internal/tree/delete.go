@@ -51,7 +51,11 @@ func (t *Tree) cut(n *node, lo, hi Key) *node {
 			continue
 		}
 		size, count := kid.size, kid.count
-		after := t.cut(kid, lo, hi)
+		var after *node
+		// A child inside the range goes unread, so a transfer can replace one with corrupted keys.
+		if in := n.slot().child(i); lo.Compare(in.prefix) > 0 || hi.Compare(in.last()) < 0 {
+			after = t.cut(kid, lo, hi)
+		}
 		if after != nil && after.count == count {
 			continue
 		}

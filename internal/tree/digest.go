@@ -109,3 +109,39 @@ func (n *node) appendEncoding(b []byte, r Reader) []byte {
 	binary.BigEndian.PutUint16(b[start+innerHead-2:], present)
 	return b
 }
+
+// Distrust discards all cached digests, so the next Root or Restore hashes all content again. This finds corrupted memory, and
+// Restore repairs it. The cost depends on the number of nodes, not on their content. Snapshots are not affected.
+func (t *Tree) Distrust() {
+	t.root = t.root.withoutDigests()
+}
+
+// withoutDigests returns copies of the nodes over the same bytes. Their epoch is no writer's, so the writer copies them before it
+// changes anything.
+func (n *node) withoutDigests() *node {
+	if n == nil {
+		return nil
+	}
+	if n.kind != inner {
+		m := &node{kind: n.kind, epoch: nobodys, size: n.size, count: n.count, key: n.key, data: n.data}
+		if n.kind == paged {
+			m.page.Store(n.page.Load())
+		}
+		if n.kind == paged && m.page.Load() == nil { // each read from the store compares the page with this digest
+			m.digest = n.digest
+			m.state.Store(hashed)
+		}
+		return m
+	}
+	kids := n.kids.Load()
+	if !n.suffice(kids, allDigits) { // each read from the index compares it with its digest
+		n.kids.Store(nil)
+		return n
+	}
+	m := newInner(nobodys, n.key, int(n.depth))
+	m.size, m.count = n.size, n.count
+	for i, kid := range kids {
+		m.children()[i] = kid.withoutDigests()
+	}
+	return m
+}

@@ -253,3 +253,18 @@ func newBucket(epoch uint64, ps []pair, size uint64) *node {
 	}
 	return n
 }
+
+// bounds returns two keys between which the tree has a node's keys, and no others.
+func (n *node) bounds() (first, last Key) {
+	switch n.kind {
+	case inner:
+		return n.key, n.key.last(int(n.depth))
+	case bucket:
+		for at := 0; at < len(n.data); {
+			last, _, at = pairAt(n.data, at)
+		}
+		return n.anyKey(), last
+	case single, paged:
+	}
+	return n.key, n.key
+}

@@ -245,17 +245,18 @@ func TestBadSummariesAreRefused(t *testing.T) {
 
 // A tree that is fetched from a peer does not collect the pages that its owner stores as they come.
 func TestFetchedPagesLeaveMemoryAtOnce(t *testing.T) {
-	peer, want, _ := pagesOf(1000, 1000)
+	const pages = 4 * askedMax
+	peer, want, _ := pagesOf(pages, pages)
 	state := peer.Snapshot()
 	tr, stored := New(), &shelves{states: []map[Key][]byte{{}}}
 	tr.CachePages(NewPageCache(stored, Key{}.last(0), 100*ValueMax))
-	var asked []Digest
-	if err := tr.Restore(state.Root(), func(more []Digest) (nodes []Node, err error) {
-		asked = append(asked, more...)
-		n, _ := state.Node(asked[0])
-		nodes, asked = []Node{{asked[0], n}}, asked[1:]
-		return nodes, nil
-	}, func(uint64) {}, func(k Key, val []byte) error {
+	fetched := 0
+	if err := tr.Restore(state.Root(), fetchFrom(state, func(asked int) int {
+		if fetched++; fetched%64 == 0 && tr.root.inMemory() > askedMax {
+			t.Fatalf("%d pages are in memory after %d nodes", tr.root.inMemory(), fetched)
+		}
+		return fetched % min(7, asked) // not quite in order
+	}), func(uint64) {}, func(k Key, val []byte) error {
 		stored.states[0][k] = bytes.Clone(val)
 		return nil
 	}); err != nil {
