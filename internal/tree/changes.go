@@ -61,11 +61,8 @@ func (c *changes) nodes(a, b *node) error {
 		return c.to.DropRecords(a.slot().firstRecord(), a.slot().recordKey())
 	}
 	top := around(a, b)
-	was, is := a.split(top), b.split(top)
-	for i := range 16 {
-		if err := c.nodes(was[i], is[i]); err != nil {
-			return err
-		}
+	if err := eachPart(top, a, b, c.nodes); err != nil {
+		return err
 	}
 	switch {
 	case isInner(b) && b.slot() == top:
@@ -136,22 +133,10 @@ func (c *changes) leaves(a, b *node) error {
 	} else if b != nil {
 		is = b.appendPairs(nil, c.reader)
 	}
-	for len(was) > 0 || len(is) > 0 {
-		var p pair
-		if len(is) == 0 || len(was) > 0 && was[0].key.Compare(is[0].key) < 0 {
-			p, was = pair{key: was[0].key}, was[1:]
-		} else if p, is = is[0], is[1:]; len(was) > 0 && was[0].key == p.key {
-			same := a.kind != paged && bytes.Equal(was[0].val, p.val)
-			if was = was[1:]; same {
-				continue
-			}
-		}
-		c.key = p.key.Append(c.key[:0])
-		if err := c.to.Put(c.key, p.val); err != nil {
-			return err
-		}
-	}
-	return nil
+	return diffPairs(was, is, func(k Key, val []byte) error {
+		c.key = k.Append(c.key[:0])
+		return c.to.Put(c.key, val)
+	})
 }
 
 // Records calls emit for the records from one key to another, both included, in key order.

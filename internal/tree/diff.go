@@ -24,37 +24,11 @@ func (c *PageCache) pairs(n *node, values bool, yield func(k Key, val []byte) bo
 	r := Reader{root: n, pages: c}
 	if values {
 		// Read-ahead finds no page that it wants beyond n, and would search the rest of the store.
-		last := Key{}.last(0)
-		switch n.kind {
-		case paged:
-			last = n.key
-		case inner:
-			last = n.key.last(int(n.depth))
-		case single, bucket: // they have no pages
-		}
+		_, last := n.bounds()
 		r.Scan(Key{}, last, yield)
 		return
 	}
 	r.Keys(Key{}, Key{}.last(0), func(k Key) bool { return yield(k, nil) })
-}
-
-// same reports whether a key that two subtrees have keeps its value. It reads an old page only if neither length nor digests tell.
-func (d *differ) same(a, b *node, k Key, after []byte) (same bool) {
-	old, fresh := a.leaf(k), b.leaf(k)
-	switch {
-	case old == fresh:
-		return true
-	case old.kind != paged && fresh.kind != paged:
-	case old.kind != fresh.kind || old.size != fresh.size:
-		return false
-	case old.state.Load() == hashed:
-		return old.digest == rootDigest(fresh)
-	}
-	d.each(old, true, func(at Key, before []byte) bool {
-		same = at == k && bytes.Equal(before, after)
-		return at != k
-	})
-	return same
 }
 
 // nodes emits the difference between two subtrees, either of which may be nil.
@@ -63,109 +37,70 @@ func (d *differ) nodes(a, b *node) error {
 	case a == b || a.sameDigest(b):
 		return nil
 	case a == nil:
-		return d.all(b, true, d.emit)
+		return d.all(b, true)
 	case b == nil:
-		return d.all(a, false, d.emit)
-	case a.kind != inner || b.kind != inner:
-		return d.merge(a, b)
+		return d.all(a, false)
+	case a.kind != inner && b.kind != inner:
+		return d.leaves(a, b)
 	}
-	return d.inners(a, b)
+	return eachPart(around(a, b), a, b, d.nodes)
+}
+
+// eachPart calls compare for the keys of two nodes, by the digit that follows a slot with all of
+// them. A part may be nil, or a piece of a bucket.
+func eachPart(top slot, a, b *node, compare func(a, b *node) error) error {
+	was, is := a.split(top), b.split(top)
+	for i := range was {
+		if err := compare(was[i], is[i]); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (n *node) sameDigest(m *node) bool {
 	return n != nil && m != nil && n.state.Load() == hashed && m.state.Load() == hashed && n.digest == m.digest
 }
 
-// inners emits the difference between two inner nodes, whose prefixes may differ.
-func (d *differ) inners(a, b *node) error {
-	shared := min(a.key.common(b.key), int(a.depth), int(b.depth))
-	aEnds, bEnds := shared == int(a.depth), shared == int(b.depth) // whether its prefix contains the other node
-	switch {
-	case !aEnds && !bEnds: // disjoint
-		if a.key.Compare(b.key) < 0 {
-			if err := d.nodes(a, nil); err != nil {
-				return err
+// leaves is nodes for two leaves. Pages are compared by their digests, so the old one is not read.
+func (d *differ) leaves(a, b *node) error {
+	if a.kind == paged && b.kind == paged && rootDigest(a) == rootDigest(b) {
+		return nil
+	}
+	list := func(n *node, values bool) (ps []pair) {
+		d.each(n, values, func(k Key, val []byte) bool {
+			ps = append(ps, pair{k, val})
+			return true
+		})
+		return ps
+	}
+	return diffPairs(list(a, a.kind != paged), list(b, true), d.emit)
+}
+
+// diffPairs emits the difference between sorted pairs. An old one without a value has changed.
+func diffPairs(was, is []pair, emit func(k Key, val []byte) error) error {
+	for len(was) > 0 || len(is) > 0 {
+		var p pair
+		if len(is) == 0 || len(was) > 0 && was[0].key.Compare(is[0].key) < 0 {
+			p, was = pair{key: was[0].key}, was[1:]
+		} else if p, is = is[0], is[1:]; len(was) > 0 && was[0].key == p.key {
+			same := was[0].val != nil && bytes.Equal(was[0].val, p.val)
+			if was = was[1:]; same {
+				continue
 			}
-			return d.nodes(nil, b)
 		}
-		if err := d.nodes(nil, b); err != nil {
+		if err := emit(p.key, p.val); err != nil {
 			return err
-		}
-		return d.nodes(a, nil)
-	case aEnds && bEnds:
-		for i := range 16 {
-			if err := d.nodes(a.child(i), b.child(i)); err != nil {
-				return err
-			}
-		}
-	case aEnds: // all of b is below one digit of a
-		for i := range 16 {
-			var below *node
-			if i == b.key.nibble(shared) {
-				below = b
-			}
-			if err := d.nodes(a.child(i), below); err != nil {
-				return err
-			}
-		}
-	default:
-		for i := range 16 {
-			var below *node
-			if i == a.key.nibble(shared) {
-				below = a
-			}
-			if err := d.nodes(below, b.child(i)); err != nil {
-				return err
-			}
 		}
 	}
 	return nil
 }
 
-// merge emits the difference between two subtrees of which one at least is a leaf. Of the old one it needs only the keys: a large file that is
-// emptied becomes a leaf.
-func (d *differ) merge(a, b *node) error {
-	both := func(k Key, val []byte) error {
-		if d.same(a, b, k, val) {
-			return nil
-		}
-		return d.emit(k, val)
-	}
-	leaf, other, leafIsNew := a, b, a.kind == inner
-	if leafIsNew {
-		leaf, other = b, a
-	}
-	var ps []pair // old ones have no values, as removals do
-	d.each(leaf, leafIsNew, func(k Key, val []byte) bool {
-		ps = append(ps, pair{k, val})
-		return true
-	})
-	err := d.all(other, !leafIsNew, func(k Key, val []byte) error {
-		for ; len(ps) > 0 && ps[0].key.Compare(k) < 0; ps = ps[1:] {
-			if err := d.emit(ps[0].key, ps[0].val); err != nil {
-				return err
-			}
-		}
-		if len(ps) == 0 || ps[0].key != k {
-			return d.emit(k, val)
-		}
-		if leafIsNew {
-			val = ps[0].val
-		}
-		ps = ps[1:]
-		return both(k, val)
-	})
-	for ; len(ps) > 0 && err == nil; ps = ps[1:] {
-		err = d.emit(ps[0].key, ps[0].val)
-	}
-	return err
-}
-
 // all calls emit for every pair below n, in order. Without values, they count as removed.
-func (d *differ) all(n *node, values bool, emit func(k Key, val []byte) error) error {
+func (d *differ) all(n *node, values bool) error {
 	var err error
 	d.each(n, values, func(k Key, val []byte) bool {
-		err = emit(k, val)
+		err = d.emit(k, val)
 		return err == nil
 	})
 	return err
