@@ -1,6 +1,7 @@
 package store
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -11,15 +12,10 @@ import (
 
 // KeepBeginning stores the state that the log starts from, which is small.
 func (s *Store) KeepBeginning(root [32]byte, pairs func(emit func(key, value []byte) error) error) error {
-	b := s.db.NewBatch()
-	defer b.Close()
-	err := b.Set([]byte{prefixBeginning}, root[:], nil)
-	if err == nil {
-		err = pairs(func(key, value []byte) error { return b.Set(append([]byte{prefixBeginning}, key...), value, nil) })
-	}
-	if err == nil {
-		err = s.write(b, pebble.Sync)
-	}
+	err := s.change(func(b *pebble.Batch) error {
+		set := func(key, value []byte) error { return b.Set(append([]byte{prefixBeginning}, key...), value, nil) }
+		return errors.Join(set(nil, root[:]), pairs(set))
+	})
 	if err != nil {
 		return fmt.Errorf("storing the state that the log begins with: %w", err)
 	}

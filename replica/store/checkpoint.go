@@ -157,7 +157,7 @@ func (c change) commit(meta *Meta) error {
 	case meta == nil:
 		return s.change(fill)
 	case !large:
-		if err := s.dropRecords(*meta, fill); err != nil {
+		if err := s.change(func(b *pebble.Batch) error { return errors.Join(fill(b), s.dropRecords(b, meta.Seq)) }); err != nil {
 			return err
 		}
 		return markStable()
@@ -167,7 +167,7 @@ func (c change) commit(meta *Meta) error {
 		err = markStable()
 	}
 	if err == nil {
-		err = s.dropRecords(*meta, nil)
+		err = s.change(func(b *pebble.Batch) error { return s.dropRecords(b, meta.Seq) })
 	}
 	return err
 }
@@ -218,26 +218,14 @@ func (c change) ingest(meta *Meta) (err error) {
 	}
 	tables := slices.Concat(p.tables, c.index.tables, c.places.out.tables)
 	if span := c.replaced(); span.Start != nil {
-		return p.store.replaceAt(meta, span, tables)
+		return p.store.replace(meta, span, tables)
 	}
 	return p.store.db.Ingest(context.Background(), tables)
 }
 
-// dropRecords deletes the records that a checkpoint makes obsolete, in the same batch as the changes made by fill.
-func (s *Store) dropRecords(meta Meta, fill func(*pebble.Batch) error) error {
-	b := s.db.NewBatch()
-	defer b.Close()
-	if fill != nil {
-		if err := fill(b); err != nil {
-			return err
-		}
-	}
-	// Only the newest durable record of batch 0 matters.
-	if err := b.DeleteRange(recordKey(0, 0), recordKey(0, s.viewKept.Load()), nil); err != nil {
-		return err
-	}
-	if err := b.DeleteRange(recordKey(1, 0), recordKey(meta.Seq+1, 0), nil); err != nil {
-		return err
-	}
-	return s.write(b, pebble.Sync)
+// dropRecords deletes the records that a checkpoint makes obsolete. Of batch 0, only the newest
+// durable one matters.
+func (s *Store) dropRecords(b *pebble.Batch, upTo wire.Seq) error {
+	return errors.Join(b.DeleteRange(recordKey(0, 0), recordKey(0, s.viewKept.Load()), nil),
+		b.DeleteRange(recordKey(1, 0), recordKey(upTo+1, 0), nil))
 }

@@ -223,24 +223,22 @@ func (s *Store) verify(o Options, found *findings, stable wire.Seq) error {
 // note stores a doubt, if there is one, together with the given keys and values. After a loss it deletes the log,
 // because the remaining records must not pass for a complete one.
 func (s *Store) note(c Condition, pairs ...[2][]byte) error {
-	b := s.db.NewBatch()
-	defer b.Close()
-	var errs []error
-	for _, p := range pairs {
-		if p[1] != nil {
-			errs = append(errs, b.Set(p[0], p[1], nil))
+	err := s.change(func(b *pebble.Batch) error {
+		var errs []error
+		for _, p := range pairs {
+			if p[1] != nil {
+				errs = append(errs, b.Set(p[0], p[1], nil))
+			}
 		}
-	}
-	if c.Doubtful() {
-		errs = append(errs, b.Set([]byte{prefixDoubt}, c.encode(), nil))
-	}
-	if c.Lost != "" {
-		errs = append(errs, b.DeleteRange([]byte{prefixRecord}, []byte{prefixRecord + 1}, nil), s.forgetGaps(b))
-	}
-	if err := errors.Join(errs...); err != nil {
-		return fmt.Errorf("noting the store's condition: %w", err)
-	}
-	if err := s.write(b, pebble.Sync); err != nil {
+		if c.Doubtful() {
+			errs = append(errs, b.Set([]byte{prefixDoubt}, c.encode(), nil))
+		}
+		if c.Lost != "" {
+			errs = append(errs, b.DeleteRange([]byte{prefixRecord}, []byte{prefixRecord + 1}, nil), s.forgetGaps(b))
+		}
+		return errors.Join(errs...)
+	})
+	if err != nil {
 		return fmt.Errorf("noting the store's condition: %w", err)
 	}
 	s.condition = c

@@ -107,20 +107,10 @@ func (s *Store) SmallOf(version uint64, from, to []byte, yield func(key, value [
 
 func (s *Store) rangeOf(prefix byte, version uint64, from, to []byte, yield func(key, value []byte) bool) (older uint64, err error) {
 	return s.read(version, func(source pebble.Reader) error {
-		span := spanOf(prefix, from, to)
-		iter, err := source.NewIter(&pebble.IterOptions{LowerBound: span.Start, UpperBound: span.End})
-		if err != nil {
-			return err
-		}
-		for ok := iter.First(); ok && yield(iter.Key()[1:], iter.Value()) && !bytes.Equal(iter.Key()[1:], to); ok = iter.Next() {
-		}
-		return iter.Close()
+		return readThrough(source, spanOf(prefix, from, to), func(key, value []byte) bool {
+			return yield(key[1:], value) && !bytes.Equal(key[1:], to)
+		})
 	})
-}
-
-// spanOf returns the keys under a prefix from one to another, both included.
-func spanOf(prefix byte, from, to []byte) pebble.KeyRange {
-	return pebble.KeyRange{Start: append([]byte{prefix}, from...), End: append(append([]byte{prefix}, to...), 0)}
 }
 
 // Salvage removes the pages that are damaged, so that Pages gives all others. The index is of no use afterwards. A disk that only cannot be read
@@ -139,7 +129,7 @@ func (s *Store) Salvage() error {
 
 func (s *Store) salvageTables() error {
 	for from := []byte{prefixState}; ; {
-		why := s.readThrough(from, []byte{prefixPlace + 1}, func(_, _ []byte) bool { return true })
+		why := readThrough(s.db, pebble.KeyRange{Start: from, End: []byte{prefixPlace + 1}}, func(_, _ []byte) bool { return true })
 		if !pebble.IsCorruptionError(why) {
 			return why
 		}
@@ -150,7 +140,7 @@ func (s *Store) salvageTables() error {
 		if err := s.noteLeak(); err != nil {
 			return err
 		}
-		if err := s.replace(pebble.KeyRange{Start: first, End: append(bytes.Clone(last), 0)}, nil); err != nil {
+		if err := s.replace(nil, pebble.KeyRange{Start: first, End: append(bytes.Clone(last), 0)}, nil); err != nil {
 			return err
 		}
 		if bytes.Compare(first, from) < 0 {
@@ -164,22 +154,19 @@ func (s *Store) salvageBlocks() error {
 		return nil
 	}
 	err := s.update(nil, false, func(c change) error {
-		iter, err := s.db.NewIter(&pebble.IterOptions{LowerBound: []byte{prefixPlace}, UpperBound: []byte{prefixPlace + 1}})
-		if err != nil {
-			return err
-		}
 		page := make([]byte, blockSize)
-		for iter.First(); err == nil && iter.Valid(); iter.Next() {
-			at, ok := parsePlace(iter.Value())
-			if !ok {
-				err = c.put(iter.Key()[1:], nil)
+		var err error
+		unread := readThrough(s.db, under(prefixPlace, nil), func(key, value []byte) bool {
+			if at, ok := parsePlace(value); !ok {
+				err = c.put(key[1:], nil)
 			} else if _, bad := s.blocks.read([]place{at}, page); bad != nil && passing(bad) {
 				err = bad
 			} else if bad != nil {
-				err = c.put(iter.Key()[1:], nil)
+				err = c.put(key[1:], nil)
 			}
-		}
-		return errors.Join(err, iter.Close())
+			return err == nil
+		})
+		return errors.Join(err, unread)
 	})
 	s.blocks.cut = s.blocks.cut && err != nil
 	return err

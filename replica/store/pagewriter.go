@@ -44,11 +44,7 @@ func (r *run) add(g page) (cut bool) {
 	}
 	r.size += len(g.value)
 	r.next = append(r.next[:0], g.key...)
-	for i := len(r.next) - 1; i >= 0; i-- {
-		if r.next[i]++; r.next[i] != 0 {
-			break
-		}
-	}
+	increment(r.next)
 	return long != (r.size > runLeast)
 }
 

@@ -200,43 +200,33 @@ func (s *Store) eachBlock(iter *pebble.Iterator, wanted func(key []byte) bool, y
 // scanBlocks is eachBlock for the stored checkpoint's pages from a key on.
 func (s *Store) scanBlocks(from []byte, wanted func(key []byte) bool, yield func(key, page []byte) bool) error {
 	defer s.blocks.hold()()
-	iter, err := s.db.NewIter(&pebble.IterOptions{LowerBound: append([]byte{prefixPlace}, from...), UpperBound: []byte{prefixPlace + 1}})
-	if err != nil {
-		return err
-	}
-	iter.First()
-	return errors.Join(s.eachBlock(iter, wanted, yield), iter.Close())
+	return iterate(s.db, under(prefixPlace, from), func(iter *pebble.Iterator) error {
+		iter.First()
+		return s.eachBlock(iter, wanted, yield)
+	})
 }
 
 // Pages calls yield for each page of the checkpoint, in key order. The slices are valid only during the call.
 func (s *Store) Pages(yield func(key, value []byte) error) error {
-	small, err := s.db.NewIter(&pebble.IterOptions{LowerBound: []byte{prefixState}, UpperBound: []byte{prefixState + 1}})
-	if err != nil {
-		return s.unreadable(fmt.Errorf("reading the checkpoint's pages: %w", err))
-	}
-	defer small.Close()
-	var refused error
-	upTo := func(key []byte) bool { // nil: to the end
-		for ; refused == nil && small.Valid() && (key == nil || bytes.Compare(small.Key()[1:], key) <= 0); small.Next() {
-			if !bytes.Equal(small.Key()[1:], key) { // a repair may have left it in both
-				refused = yield(small.Key()[1:], small.Value())
+	return s.readAll("the checkpoint's pages", yield, func(give func(key, value []byte) bool) error {
+		return iterate(s.db, under(prefixState, nil), func(small *pebble.Iterator) error {
+			upTo := func(key []byte) bool { // nil: to the end
+				for ; small.Valid() && (key == nil || bytes.Compare(small.Key()[1:], key) <= 0); small.Next() {
+					// A repair may have left a page in both.
+					if !bytes.Equal(small.Key()[1:], key) && !give(small.Key()[1:], small.Value()) {
+						return false
+					}
+				}
+				return small.Error() == nil
 			}
-		}
-		return refused == nil && small.Error() == nil
-	}
-	small.First()
-	if err = s.scanBlocks(nil, nil, func(key, page []byte) bool {
-		if upTo(key) {
-			refused = yield(key, page)
-		}
-		return refused == nil && small.Error() == nil
-	}); err == nil {
-		upTo(nil)
-	}
-	if err = errors.Join(err, small.Error()); err != nil && refused == nil {
-		return s.unreadable(fmt.Errorf("reading the checkpoint's pages: %w", err))
-	}
-	return refused
+			small.First()
+			err := s.scanBlocks(nil, nil, func(key, page []byte) bool { return upTo(key) && give(key, page) })
+			if err == nil {
+				upTo(nil)
+			}
+			return err
+		})
+	})
 }
 
 // blockPagesOf is PagesOf for pages in blocks. found is false if the first one is not in a block.
@@ -246,14 +236,13 @@ func (s *Store) blockPagesOf(source pebble.Reader, from, to []byte, yield func(k
 	}
 	defer s.blocks.hold()()
 	first := append([]byte{prefixPlace}, from...)
-	iter, err := source.NewIter(&pebble.IterOptions{LowerBound: first, UpperBound: append(append([]byte{prefixPlace}, to...), 0)})
-	if err != nil {
-		return false, err
-	}
-	if found = iter.SeekGEWithLimit(first, append(first, 0)) == pebble.IterValid && bytes.Equal(iter.Key(), first); found {
-		err = s.eachBlock(iter, nil, yield)
-	}
-	return found, errors.Join(err, iter.Close())
+	err = iterate(source, spanOf(prefixPlace, from, to), func(iter *pebble.Iterator) error {
+		if found = iter.SeekGEWithLimit(first, append(first, 0)) == pebble.IterValid && bytes.Equal(iter.Key(), first); !found {
+			return nil
+		}
+		return s.eachBlock(iter, nil, yield)
+	})
+	return found, err
 }
 
 // hasPlace reports whether the stored checkpoint has a page in a block.
@@ -317,7 +306,7 @@ func (s *Store) placeAgain(span *pebble.KeyRange, pages func(emit func(key, valu
 	switch {
 	case err != nil:
 	case span != nil:
-		err = s.replace(*span, p.out.tables)
+		err = s.replace(nil, *span, p.out.tables)
 	case p.out.large():
 		err = s.db.Ingest(context.Background(), p.out.tables)
 	}

@@ -124,9 +124,9 @@ func (s *Store) rewriteTable(from, to []byte, r Repair) (wrote uint64, err error
 		err = p.end()
 	}
 	if err == nil && p.total == 0 {
-		err = s.replace(span, nil)
+		err = s.replace(nil, span, nil)
 	} else if err == nil {
-		err = s.replace(span, p.tables)
+		err = s.replace(nil, span, p.tables)
 	}
 	if err = errors.Join(err, p.abandon()); err != nil {
 		return 0, fmt.Errorf("writing damaged pages again: %w", err)
@@ -136,12 +136,8 @@ func (s *Store) rewriteTable(from, to []byte, r Repair) (wrote uint64, err error
 
 // replace replaces the pages and summaries in a span by those of some tables. Pebble may drop other pairs with them (readableBeside), also if a
 // read fails only when it looks itself. A store that has lost votes so is condemned.
-func (s *Store) replace(span pebble.KeyRange, tables []string) error {
-	return s.replaceAt(nil, span, tables)
-}
-
-// replaceAt is replace for tables that may have a new checkpoint's description.
-func (s *Store) replaceAt(meta *Meta, span pebble.KeyRange, tables []string) error {
+// meta is the new checkpoint's description, if the tables have one.
+func (s *Store) replace(meta *Meta, span pebble.KeyRange, tables []string) error {
 	stored, _, err := s.Meta()
 	if err == nil {
 		err = s.readableBeside(span)
@@ -331,9 +327,9 @@ func (s *Store) Scrub(from []byte, size int) error {
 		}
 	}
 	s.emptyCache()
-	err := s.readThrough(append([]byte{prefixState}, from...), []byte{prefixState + 1}, upTo(size))
+	err := readThrough(s.db, under(prefixState, from), upTo(size))
 	if err == nil {
-		err = s.readThrough(append([]byte{prefixSummary}, from...), []byte{prefixSummary + 1}, upTo(size/summaryPart+1))
+		err = readThrough(s.db, under(prefixSummary, from), upTo(size/summaryPart+1))
 	}
 	if err == nil {
 		err = s.scanBlocks(from, nil, upTo(size))
@@ -346,14 +342,3 @@ func (s *Store) Scrub(from []byte, size int) error {
 
 // summaryPart is less than how many times a page is longer than its summary.
 const summaryPart = 16
-
-// readThrough calls yield for the pairs from one key up to another, until it returns false.
-func (s *Store) readThrough(from, end []byte, yield func(key, value []byte) bool) error {
-	iter, err := s.db.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: end})
-	if err != nil {
-		return err
-	}
-	for ok := iter.First(); ok && yield(iter.Key(), iter.Value()); ok = iter.Next() {
-	}
-	return iter.Close()
-}

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -320,12 +321,7 @@ func (s *Store) Records() ([][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	slices.SortFunc(records, func(a, b record) int {
-		if a.n < b.n {
-			return -1
-		}
-		return 1
-	})
+	slices.SortFunc(records, func(a, b record) int { return cmp.Compare(a.n, b.n) })
 	out := make([][]byte, len(records))
 	for i, r := range records {
 		out[i] = r.data
@@ -366,23 +362,6 @@ func (s *Store) eachRecord(yield func(seq wire.Seq, n uint64, data []byte, paged
 		}
 		return yield(wire.Seq(binary.BigEndian.Uint64(key[1:])), binary.BigEndian.Uint64(key[9:]), value, paged)
 	})
-}
-
-func (s *Store) scan(prefix byte, what string, yield func(key, value []byte) error) error {
-	iter, err := s.db.NewIter(&pebble.IterOptions{LowerBound: []byte{prefix}, UpperBound: []byte{prefix + 1}})
-	if err != nil {
-		return s.unreadable(fmt.Errorf("reading %s: %w", what, err))
-	}
-	defer iter.Close()
-	for ok := iter.First(); ok; ok = iter.Next() {
-		if err := yield(iter.Key(), iter.Value()); err != nil {
-			return err
-		}
-	}
-	if err := iter.Error(); err != nil {
-		return s.unreadable(fmt.Errorf("reading %s: %w", what, err))
-	}
-	return nil
 }
 
 func recordKey(seq wire.Seq, n uint64) []byte {

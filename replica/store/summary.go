@@ -3,7 +3,6 @@ package store
 import (
 	"bytes"
 	"encoding/binary"
-	"errors"
 	"fmt"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -53,9 +52,6 @@ func (s *Store) EachSummary(yield func(key, summary []byte) error) error {
 	})
 }
 
-// seekFrom is how many pages in a row it takes to pass them by a search instead of one by one.
-const seekFrom = 16
-
 // Unsummarized is Pages without those that EachSummary tells of, in any order.
 //
 // Deprecated: the index has replaced summaries.
@@ -69,60 +65,41 @@ func (s *Store) Unsummarized(yield func(key, value []byte) error) error {
 	} else if !ok {
 		return s.Pages(yield)
 	}
-	pages, err1 := s.db.NewIter(&pebble.IterOptions{LowerBound: []byte{prefixState}, UpperBound: []byte{prefixState + 1}})
-	summaries, err2 := s.db.NewIter(&pebble.IterOptions{LowerBound: []byte{prefixSummary, 0}, UpperBound: []byte{prefixSummary + 1}})
-	if err := errors.Join(err1, err2); err != nil {
-		return s.unreadable(fmt.Errorf("reading the checkpoint's pages: %w", err))
-	}
-	defer pages.Close()
-	defer summaries.Close()
-	known := summaries.First()
-	for ok := pages.First(); ok; {
-		for known && bytes.Compare(summaries.Key()[1:], pages.Key()[1:]) < 0 {
-			known = summaries.Next() // the page is missing, which its reader will find out
-		}
-		if !known || !bytes.Equal(summaries.Key()[1:], pages.Key()[1:]) {
-			if err := yield(pages.Key()[1:], pages.Value()); err != nil {
-				return err
-			}
-			ok = pages.Next()
-			continue
-		}
-		next, run := bytes.Clone(pages.Key()), 0
-		for known && bytes.Equal(summaries.Key()[1:], next[1:]) {
-			increment(next)
-			known, run = summaries.Next(), run+1
-		}
-		if run >= seekFrom {
-			ok = pages.SeekGE(next)
-			continue
-		}
-		for ok && bytes.Compare(pages.Key(), next) < 0 {
-			ok = pages.Next()
-		}
-	}
-	if err := errors.Join(pages.Error(), summaries.Error()); err != nil {
-		return s.unreadable(fmt.Errorf("reading the checkpoint's pages: %w", err))
-	}
-	return s.unsummarizedBlocks(summaries, yield)
+	return s.readAll("the checkpoint's pages", yield, func(give func(key, value []byte) bool) error {
+		return iterate(s.db, under(prefixSummary, []byte{0}), func(summaries *pebble.Iterator) error {
+			return s.unsummarized(summaries, give)
+		})
+	})
 }
 
-// unsummarizedBlocks is Unsummarized for the pages in blocks.
-func (s *Store) unsummarizedBlocks(summaries *pebble.Iterator, yield func(key, value []byte) error) (refused error) {
-	summaries.First()
-	err := s.scanBlocks(nil, func(key []byte) bool {
+// unsummarized gives the pages in the database that have no summary, and then those in blocks.
+func (s *Store) unsummarized(summaries *pebble.Iterator, give func(key, value []byte) bool) error {
+	known := func(key []byte) bool { // for ascending keys
 		for summaries.Valid() && bytes.Compare(summaries.Key()[1:], key) < 0 {
 			summaries.Next()
 		}
-		return summaries.Error() == nil && (!summaries.Valid() || !bytes.Equal(summaries.Key()[1:], key))
-	}, func(key, page []byte) bool {
-		refused = yield(key, page)
-		return refused == nil
-	})
-	if err = errors.Join(err, summaries.Error()); err != nil {
-		return s.unreadable(fmt.Errorf("reading the checkpoint's pages: %w", err))
+		return summaries.Valid() && bytes.Equal(summaries.Key()[1:], key)
 	}
-	return refused
+	summaries.First()
+	err := iterate(s.db, under(prefixState, nil), func(pages *pebble.Iterator) error {
+		for ok := pages.First(); ok; {
+			next := bytes.Clone(pages.Key())
+			for known(next[1:]) {
+				increment(next)
+			}
+			if bytes.Equal(next, pages.Key()) {
+				ok = give(next[1:], pages.Value()) && pages.Next()
+			} else {
+				ok = pages.SeekGE(next)
+			}
+		}
+		return summaries.Error()
+	})
+	if err != nil {
+		return err
+	}
+	summaries.First()
+	return s.scanBlocks(nil, func(key []byte) bool { return !known(key) && summaries.Error() == nil }, give)
 }
 
 // increment makes a key the next one of its length.

@@ -135,14 +135,12 @@ func (s *Store) PagesOf(version uint64, from, to []byte, yield func(key, value [
 			return err
 		}
 		span := spanOf(prefixState, from, to)
-		iter, err := source.NewIter(&pebble.IterOptions{LowerBound: span.Start, UpperBound: span.End})
-		if err != nil {
-			return err
-		}
-		// Without the limit, a search for a page of a large file that was deleted since would visit all its deleted pages.
-		for ok := iter.SeekGEWithLimit(span.Start, append(span.Start, 0)) == pebble.IterValid; ok && yield(iter.Key()[1:], iter.Value()); ok = iter.Next() {
-		}
-		return iter.Close()
+		return iterate(source, span, func(iter *pebble.Iterator) error {
+			// Without the limit, a search for a page of a large file that was deleted since would visit all its deleted pages.
+			for ok := iter.SeekGEWithLimit(span.Start, append(span.Start, 0)) == pebble.IterValid; ok && yield(iter.Key()[1:], iter.Value()); ok = iter.Next() {
+			}
+			return nil
+		})
 	})
 }
 

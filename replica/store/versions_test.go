@@ -1,12 +1,16 @@
 package store
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"testing"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"bfsd/internal/test/crashdisk"
+	"bfsd/internal/test/kit"
 	"bfsd/replica/wire"
 )
 
@@ -118,4 +122,20 @@ func TestARepairedCheckpointIsKept(t *testing.T) {
 	if _, err := s.PagesOf(1, []byte("page"), []byte("page"), func(_, value []byte) bool { got = string(value); return false }); err != nil || got != "repaired" {
 		t.Errorf("checkpoint 1 has the page %q: %v", got, err)
 	}
+}
+
+// A tree panics in yield if it needs a node that is lost.
+func TestAReaderThatPanicsLeavesNoIteratorOpen(t *testing.T) {
+	s := withBlocks(t, Options{Dir: "store", Durability: Disk, FS: vfs.NewMem()})
+	kit.Must(t, s.Update(Update{Meta: &Meta{Seq: 1}}, func(w *Writer) error {
+		return errors.Join(w.Put([]byte("a"), make([]byte, blockSize)), w.Put([]byte("b"), []byte("small")))
+	}), s.db.Flush())
+	for _, key := range []string{"a", "b"} {
+		func() {
+			defer func() { _ = recover() }()
+			_, err := s.PagesOf(0, []byte(key), []byte(key), func(_, _ []byte) bool { panic("lost") })
+			t.Errorf("page %s was not found: %v", key, err)
+		}()
+	}
+	kit.Must(t, s.Close())
 }

@@ -25,14 +25,11 @@ var errDropped = errors.New("a read has failed while pages were replaced, and th
 // keysBeforePages returns the keys of the votes, and those that stand alone among them. Only a
 // checkpoint deletes any.
 func (s *Store) keysBeforePages() (keys []string, err error) {
-	iter, err := s.db.NewIter(&pebble.IterOptions{LowerBound: []byte{prefixEnd}, UpperBound: []byte{prefixState}})
-	if err != nil {
-		return nil, err
-	}
-	for ok := iter.First(); ok; ok = iter.Next() {
-		keys = append(keys, string(iter.Key()))
-	}
-	return keys, iter.Close()
+	err = readThrough(s.db, pebble.KeyRange{Start: []byte{prefixEnd}, End: []byte{prefixState}}, func(key, _ []byte) bool {
+		keys = append(keys, string(key))
+		return true
+	})
+	return keys, err
 }
 
 // writeWitness lists the keys that must outlive a replacement, after which the checkpoint is seq.
