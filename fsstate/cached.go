@@ -40,13 +40,10 @@ type LostPageError = tree.LostPageError
 func (s *Snapshot) Stored() { s.sealed().Stored() }
 
 // Summaries calls emit, as Diff does, for what LoadStored needs of each page that may leave memory. It reads no pages.
+//
+// Deprecated: only a store without an index needs it.
 func (s *Snapshot) Summaries(since *Snapshot, emit func(key, summary []byte) error) error {
-	var before *tree.Snapshot
-	if since != nil {
-		before = since.sealed()
-	}
-	var key [tree.KeyLen]byte
-	return s.sealed().Summaries(before, func(k tree.Key, summary []byte) error { return emit(k.Append(key[:0]), summary) })
+	return s.sealed().Summaries(since.sealed(), tree.Encoding(emit))
 }
 
 type pageStore struct{ of PageStore }

@@ -102,19 +102,12 @@ func (fs *FS) Restore(root [32]byte, fetch func(more [][32]byte) ([]Node, error)
 
 // RestoreSince is Restore for a caller that has stored an earlier state, whose Root is known: each
 // is given the changes since then.
+//
+// Deprecated: only a store without an index needs it.
 func (fs *FS) RestoreSince(since *Snapshot, root [32]byte, fetch func(more [][32]byte) ([]Node, error), kept func(bytes uint64), each func(key, value []byte) error) error {
-	var stored *tree.Snapshot
-	if since != nil {
-		stored = since.sealed()
-	}
-	var tell func(k tree.Key, value []byte) error
-	if each != nil {
-		var key [tree.KeyLen]byte
-		tell = func(k tree.Key, value []byte) error { return each(k.Append(key[:0]), value) }
-	}
 	old := fs.Snapshot()
 	defer old.Release()
-	err := fs.tree.RestoreSince(stored, root, fetch, kept, tell)
+	err := fs.tree.RestoreSince(since.sealed(), root, fetch, kept, tree.Encoding(each))
 	if err == nil {
 		err = fs.reload(fs.tree)
 	}
@@ -138,6 +131,8 @@ func (fs *FS) Load(pairs iter.Seq2[[]byte, []byte]) error {
 
 // LoadStored is Load for a state whose Summaries are known, and all pairs that have none. It must
 // come after CachePages.
+//
+// Deprecated: only a store without an index needs it.
 func (fs *FS) LoadStored(summaries, pairs iter.Seq2[[]byte, []byte]) error {
 	fresh := fs.tree.Successor()
 	for k, summary := range summaries {

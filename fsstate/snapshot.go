@@ -31,8 +31,11 @@ func (fs *FS) Rollback(s *Snapshot) {
 }
 
 // sealed returns the tree with its current superblock. Most snapshots are only kept for a rollback and never read, so the
-// superblock is written on first use, on any goroutine.
+// superblock is written on first use, on any goroutine. It returns nil for nil.
 func (s *Snapshot) sealed() *tree.Snapshot {
+	if s == nil {
+		return nil
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.whole == nil {
@@ -58,12 +61,7 @@ func (s *Snapshot) Size() uint64 { return s.tree.Reader().Size() }
 // Diff calls emit for every pair in which this snapshot differs from an earlier one of the same FS (nil: an empty one), in key
 // order; a nil value means the key was removed. It costs O(changes). The slices are valid during the call.
 func (s *Snapshot) Diff(since *Snapshot, emit func(key, value []byte) error) error {
-	var before *tree.Snapshot
-	if since != nil {
-		before = since.sealed()
-	}
-	var key [tree.KeyLen]byte
-	return s.sealed().Diff(before, func(k tree.Key, value []byte) error { return emit(k.Append(key[:0]), value) })
+	return s.sealed().Diff(since.sealed(), tree.Encoding(emit))
 }
 
 // Query answers a read-only operation from the frozen state; ok is false if op is not read-only.

@@ -112,19 +112,7 @@ func (l *treeLayout) fetch(ctx context.Context, w *worker, meta store.Meta, d *t
 	defer own.Release()
 	var t *tree.Snapshot
 	err := d.Restore(ctx, func(fetch transfer.Fetch, kept func(bytes uint64)) (err error) {
-		var wanted []wire.Digest
-		var nodes []tree.Node
-		t, err = l.keeper.Fetch(l.trees.Tree(own), meta.Root, func(more []tree.Digest) ([]tree.Node, error) {
-			wanted, nodes = wanted[:0], nodes[:0]
-			for _, digest := range more {
-				wanted = append(wanted, digest)
-			}
-			got, err := fetch(wanted)
-			for _, node := range got {
-				nodes = append(nodes, tree.Node{Digest: node.Digest, Encoding: node.Encoding})
-			}
-			return nodes, err
-		}, kept, w.makeRoom)
+		t, err = l.keeper.Fetch(l.trees.Tree(own), meta.Root, tree.Fetching(fetch), kept, w.makeRoom)
 		return err
 	})
 	if err == nil {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"bfsd/fsstate"
+	"bfsd/internal/tree"
 	"bfsd/replica"
 	"bfsd/replica/transfer"
 	"bfsd/replica/wire"
@@ -113,20 +114,8 @@ func (s *Service) Restore(root wire.Digest, fetch transfer.Fetch, kept func(byte
 
 // RestoreSince implements replica.CachedService.
 func (s *Service) RestoreSince(since replica.Snapshot, root wire.Digest, fetch transfer.Fetch, kept func(bytes uint64), each func(key, value []byte) error) error {
-	var wanted []wire.Digest
-	var nodes []fsstate.Node
 	defer s.noteRules()
-	return rulesError(s.fs.RestoreSince(stateOrNil(since), root, func(more [][32]byte) ([]fsstate.Node, error) {
-		wanted, nodes = wanted[:0], nodes[:0]
-		for _, d := range more {
-			wanted = append(wanted, d)
-		}
-		got, err := fetch(wanted)
-		for _, n := range got {
-			nodes = append(nodes, fsstate.Node{Digest: n.Digest, Encoding: n.Encoding})
-		}
-		return nodes, err
-	}, kept, each))
+	return rulesError(s.fs.RestoreSince(stateOrNil(since), root, tree.Fetching(fetch), kept, each)) //nolint:staticcheck // CachedService has it
 }
 
 // snapshot adapts fsstate's snapshot to replica's types.

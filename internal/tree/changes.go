@@ -27,13 +27,9 @@ func (s *Snapshot) Changes(since *Snapshot, pairs bool, to Writer) error {
 }
 
 func (c *changes) between(since, s *Snapshot) error {
-	var before *node
-	if since != nil {
-		since.Root()
-		before = since.root.Load()
-	}
+	rootDigest(since.top())
 	s.Root()
-	return c.nodes(before, s.root.Load())
+	return c.nodes(since.top(), s.root.Load())
 }
 
 type changes struct {

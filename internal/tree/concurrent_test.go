@@ -93,21 +93,14 @@ func TestDistrustFindsAFlippedBit(t *testing.T) {
 		t.Fatal("the root does not show the flipped bit")
 	}
 	tr.root.leaf(Key{Hi: 5, Lo: 77}).key.Hi ^= 2 // and one of its key
-	fetched := 0
-	if err := restoreFrom(tr, root, func(ds []Digest) ([][]byte, error) {
-		var nodes [][]byte
-		for _, d := range ds {
-			n, _ := good.Node(d)
-			nodes, fetched = append(nodes, n), fetched+1
-		}
-		return nodes, nil
-	}); err != nil {
+	var fetched []Digest
+	if err := restoreFrom(tr, root, nodesOf(good, &fetched)); err != nil {
 		t.Fatal(err)
 	}
 	if page, _ = tr.Get(Key{Hi: 5, Lo: 77}); page[99] != 0 || tr.Root() != root {
 		t.Error("the page was not repaired")
 	}
-	if fetched > 5 {
-		t.Errorf("fetched %d nodes for one page", fetched)
+	if len(fetched) > 5 {
+		t.Errorf("fetched %d nodes for one page", len(fetched))
 	}
 }

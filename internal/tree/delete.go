@@ -11,10 +11,7 @@ func (t *Tree) DeleteRange(lo, hi Key) uint64 {
 	}
 	before := t.root.count
 	t.root = t.cut(t.root, lo, hi)
-	if t.root == nil {
-		return before
-	}
-	return before - t.root.count
+	return before - t.Reader().Len()
 }
 
 // cut returns n without the keys from lo to hi; n itself if it has none of them.
@@ -29,21 +26,10 @@ func (t *Tree) cut(n *node, lo, hi Key) *node {
 		return t.cutBucket(n, lo, hi)
 	case inner:
 	}
-	depth := int(n.depth)
-	first, last := n.key, n.key.last(depth)
-	if last.Compare(lo) < 0 || first.Compare(hi) > 0 {
-		return n
-	}
-	if lo.Compare(first) <= 0 && last.Compare(hi) <= 0 {
+	if n.slot().within(lo, hi) {
 		return nil
 	}
-	from, to := 0, 15
-	if lo.Compare(first) > 0 {
-		from = lo.nibble(depth)
-	}
-	if hi.Compare(last) < 0 {
-		to = hi.nibble(depth)
-	}
+	from, to := n.slot().digitsIn(lo, hi)
 	changed := false
 	for i := from; i <= to; i++ {
 		kid := t.access.children(n)[i]
@@ -53,7 +39,7 @@ func (t *Tree) cut(n *node, lo, hi Key) *node {
 		size, count := kid.size, kid.count
 		var after *node
 		// A child inside the range goes unread, so a transfer can replace one with corrupted keys.
-		if in := n.slot().child(i); lo.Compare(in.prefix) > 0 || hi.Compare(in.last()) < 0 {
+		if !n.slot().child(i).within(lo, hi) {
 			after = t.cut(kid, lo, hi)
 		}
 		if after != nil && after.count == count {

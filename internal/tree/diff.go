@@ -6,12 +6,8 @@ import "bytes"
 // nil value means the key was removed. It skips shared subtrees, so its cost is that of the changes. It stops at emit's first
 // error and returns it.
 func (s *Snapshot) Diff(since *Snapshot, emit func(k Key, val []byte) error) error {
-	var before *node
-	if since != nil {
-		before = since.root.Load()
-	}
 	d := differ{emit: emit, each: s.pages.pairs}
-	return d.nodes(before, s.root.Load())
+	return d.nodes(since.top(), s.root.Load())
 }
 
 type differ struct {

@@ -30,8 +30,11 @@ func rootDigest(n *node) Digest {
 	if n == nil {
 		return emptyDigest()
 	}
+	if n.state.Load() == hashed {
+		return n.digest // without clearing a buffer
+	}
 	var h hasher
-	return h.digest(n)
+	return h.compute(n)
 }
 
 // hasher computes digests of nodes with one buffer.
@@ -98,12 +101,7 @@ func (n *node) appendEncoding(b []byte, r Reader) []byte {
 			continue
 		}
 		present |= 1 << i
-		if kid.state.Load() == hashed {
-			b = append(b, kid.digest[:]...)
-			continue
-		}
-		var other hasher // another goroutine is about to store this digest
-		d := other.digest(kid)
+		d := rootDigest(kid) // cached, unless another goroutine is about to store it
 		b = append(b, d[:]...)
 	}
 	binary.BigEndian.PutUint16(b[start+innerHead-2:], present)

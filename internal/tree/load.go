@@ -160,7 +160,9 @@ func (c *PageCache) readRecord(n *node) (kids *[16]*node, lost *DamageError) {
 	own := n.slot().recordKey()
 	for version := uint64(0); kids == nil; {
 		older, err := c.index.Records(version, own, own, func(_, record []byte) bool {
-			kids, _ = c.parseRecord(n, record) // another version may have the right one
+			if all, size, count := c.parseRecord(n, record); size == n.size && count == n.count {
+				kids = all // else another version may have the right one
+			}
 			return false
 		})
 		if kids == nil && (err != nil || older == 0) {
@@ -260,24 +262,13 @@ func (c *PageCache) fetch(in slot, d Digest, why *DamageError) (n *node, again b
 }
 
 // measure sets the size and count of a node from its record, and reports whether the store has that.
-func (c *PageCache) measure(n *node) (ok bool) {
+func (c *PageCache) measure(n *node) bool {
 	own := n.slot().recordKey()
-	_, _ = c.index.Records(0, own, own, func(_, record []byte) bool { // ok tells
-		s := stubs{rest: record}
-		present := s.bytes(2)
-		for i := range 16 {
-			if present[1-i/8]&(1<<(i%8)) != 0 {
-				kid := s.next(n.slot().child(i), c)
-				n.size, n.count = n.size+kid.size, n.count+kid.count
-			}
-		}
-		if _, err := c.parseRecord(n, record); err != nil {
-			n.size, n.count = 0, 0
-		}
-		ok = n.count > 0
+	_, _ = c.index.Records(0, own, own, func(_, record []byte) bool { // the count tells
+		_, n.size, n.count = c.parseRecord(n, record)
 		return false
 	})
-	return ok
+	return n.count > 0
 }
 
 // Check reads a part of a stored state, whatever of it is in memory, and compares it with its digests. The part begins after so many bytes of pairs,

@@ -176,7 +176,7 @@ func (r Reader) Rescue(lo, hi Key, yield func(k Key, val []byte) bool) (lost *Lo
 	}()
 	var why error // of the last page that the store has lost
 	after := 0
-	r.leaves(lo, hi, func(n *node) (more bool) {
+	r.leaves(lo, hi, func(n *node) bool {
 		if n.kind == paged {
 			page := n.page.Load()
 			if page == nil && why != nil && after < damagedMost { // a damaged block can take seconds to read
@@ -195,12 +195,10 @@ func (r Reader) Rescue(lo, hi Key, yield func(k Key, val []byte) bool) (lost *Lo
 			}
 			return yield(n.key, page[:n.size-pairHead])
 		}
-		more = true
-		Reader{root: n, pages: r.pages}.Scan(lo, hi, func(k Key, val []byte) bool {
-			more = yield(k, val)
-			return more
-		})
-		return more
+		if n.kind == single {
+			return yield(n.key, n.data)
+		}
+		return n.scanBucket(lo, hi, yield)
 	})
 	return lost
 }

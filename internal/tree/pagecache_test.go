@@ -307,18 +307,13 @@ func TestARestoreGoesOnWhereAnotherStopped(t *testing.T) {
 		want[k] = bytes.Repeat([]byte{byte(attempts), 9}, ValueMax/2)
 		peer.Put(k, want[k])
 		state := peer.Snapshot()
-		var asked []Digest
-		began := fetched
+		began, fetch := fetched, fetchFrom(state, func(asked int) int { return fetched % min(7, asked) })
 		err = tr.Restore(state.Root(), func(more []Digest) ([]Node, error) {
-			if asked = append(asked, more...); fetched-began > 2*askedMax {
+			if fetched-began > 2*askedMax {
 				return nil, gone
 			}
-			i := fetched % min(7, len(asked)) // not quite in order
-			d := asked[i]
-			n, _ := state.Node(d)
-			asked = slices.Delete(asked, i, i+1)
 			fetched++
-			return []Node{{d, n}}, nil
+			return fetch(more)
 		}, func(uint64) {}, func(k Key, val []byte) error {
 			stored[k] = append(stored[k], bytes.Clone(val))
 			return nil

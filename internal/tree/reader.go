@@ -28,14 +28,10 @@ func (r Reader) Get(k Key) ([]byte, bool) {
 }
 
 // Scan calls yield for every pair from lo to hi, both included, in key order, until it returns false.
-func (r Reader) Scan(lo, hi Key, yield func(k Key, val []byte) bool) { r.scan(lo, hi, nil, yield) }
+func (r Reader) Scan(lo, hi Key, yield func(k Key, val []byte) bool) { r.ScanBut(lo, hi, nil, yield) }
 
 // ScanBut is Scan without the pages for which skip returns true, given their length. It does not read those.
 func (r Reader) ScanBut(lo, hi Key, skip func(k Key, size int) bool, yield func(k Key, val []byte) bool) {
-	r.scan(lo, hi, skip, yield)
-}
-
-func (r Reader) scan(lo, hi Key, skip func(k Key, size int) bool, yield func(k Key, val []byte) bool) {
 	r.leaves(lo, hi, func(n *node) bool {
 		if n.kind == paged && skip != nil {
 			return skip(n.key, int(n.size-pairHead)) || yield(n.key, r.value(n, n.key)) // the next ones may be skipped
@@ -43,16 +39,20 @@ func (r Reader) scan(lo, hi Key, skip func(k Key, size int) bool, yield func(k K
 		if n.kind != bucket {
 			return yield(n.key, r.value(n, hi))
 		}
-		at, _ := seek(n.data, lo)
-		for at < len(n.data) {
-			k, val, next := pairAt(n.data, at)
-			if k.Compare(hi) > 0 || !yield(k, val) {
-				return false
-			}
-			at = next
-		}
-		return true
+		return n.scanBucket(lo, hi, yield)
 	})
+}
+
+// scanBucket is Scan for a bucket. It reports whether later leaves are wanted.
+func (n *node) scanBucket(lo, hi Key, yield func(k Key, val []byte) bool) bool {
+	for at, _ := seek(n.data, lo); at < len(n.data); {
+		k, val, next := pairAt(n.data, at)
+		if k.Compare(hi) > 0 || !yield(k, val) {
+			return false
+		}
+		at = next
+	}
+	return true
 }
 
 // Keys is Scan without values: it reads no pages.
@@ -61,14 +61,7 @@ func (r Reader) Keys(lo, hi Key, yield func(k Key) bool) {
 		if n.kind != bucket {
 			return yield(n.key)
 		}
-		for at, _ := seek(n.data, lo); at < len(n.data); {
-			k, _, next := pairAt(n.data, at)
-			if k.Compare(hi) > 0 || !yield(k) {
-				return false
-			}
-			at = next
-		}
-		return true
+		return n.scanBucket(lo, hi, func(k Key, _ []byte) bool { return yield(k) })
 	})
 }
 
@@ -103,7 +96,7 @@ func (r Reader) fromEnd(n *node, lo, hi Key, more *int) (k Key, ok bool) {
 		*more -= len(keys)
 		return k, false
 	}
-	if n.key.last(int(n.depth)).Compare(lo) < 0 || n.key.Compare(hi) > 0 {
+	if from, to := n.slot().digitsIn(lo, hi); from > to {
 		return k, false
 	}
 	for i := 15; i >= 0 && !ok; i-- {
@@ -163,21 +156,7 @@ func (r Reader) leavesOf(n *node, lo, hi Key, yield func(*node) bool) bool {
 		return yield(n)
 	case inner:
 	}
-	depth := int(n.depth)
-	first, last := n.key, n.key.last(depth)
-	if last.Compare(lo) < 0 {
-		return true
-	}
-	if first.Compare(hi) > 0 {
-		return false
-	}
-	from, to := 0, 15
-	if lo.Compare(first) > 0 {
-		from = lo.nibble(depth)
-	}
-	if hi.Compare(last) < 0 {
-		to = hi.nibble(depth)
-	}
+	from, to := n.slot().digitsIn(lo, hi)
 	for i := from; i <= to; i++ {
 		if kid := r.child(n, i); kid != nil && !r.leavesOf(kid, lo, hi, yield) {
 			return false
@@ -215,14 +194,13 @@ func (r Reader) Count(lo, hi Key) (count uint64) {
 		})
 		return count
 	}
-	first, last := n.key, n.key.last(int(n.depth))
-	if last.Compare(lo) < 0 || first.Compare(hi) > 0 {
-		return 0
-	}
-	if lo.Compare(first) <= 0 && last.Compare(hi) <= 0 {
+	if n.slot().within(lo, hi) {
 		return n.count
 	}
-	for i := range 16 {
+	if from, to := n.slot().digitsIn(lo, hi); from > to {
+		return 0
+	}
+	for i := range 16 { // also those outside the range: callers count to load what a change will need
 		count += Reader{root: r.child(n, i), access: r.access}.Count(lo, hi)
 	}
 	return count

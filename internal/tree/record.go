@@ -32,6 +32,24 @@ func (s slot) last() Key            { return s.prefix.last(s.digits) }
 func (s slot) has(k Key) bool       { return k.first(s.digits) == s.prefix }
 func (s slot) child(digit int) slot { return slot{s.prefix.child(s.digits, digit), s.digits + 1} }
 
+// within reports whether all keys of a slot are from lo to hi, both included.
+func (s slot) within(lo, hi Key) bool { return lo.Compare(s.prefix) <= 0 && s.last().Compare(hi) <= 0 }
+
+// digitsIn returns the first and last child with keys from lo to hi; from > to if there is none.
+func (s slot) digitsIn(lo, hi Key) (from, to int) {
+	last := s.last()
+	if last.Compare(lo) < 0 || s.prefix.Compare(hi) > 0 {
+		return 0, -1
+	}
+	if lo.Compare(s.prefix) > 0 {
+		from = lo.nibble(s.digits)
+	}
+	if hi.Compare(last) < 0 {
+		return from, hi.nibble(s.digits)
+	}
+	return from, 15
+}
+
 // slot returns the keys below an inner node.
 func (n *node) slot() slot { return slot{n.key, int(n.depth)} }
 
@@ -113,22 +131,22 @@ func (s *stubs) next(in slot, c *PageCache) *node {
 	return n
 }
 
-// parseRecord returns the children of an inner node, if a record is its own. Small leaves still lack their pairs.
-func (c *PageCache) parseRecord(n *node, record []byte) (*[16]*node, error) {
+// parseRecord returns the children of an inner node and their totals, or zeros if a record has
+// other digests. Small leaves still lack their pairs.
+func (c *PageCache) parseRecord(n *node, record []byte) (_ *[16]*node, size, count uint64) {
 	s, kids := stubs{rest: record}, new([16]*node)
 	present := s.bytes(2)
 	encoding := append(n.key.Append(append(make([]byte, 0, innerLenMax), tagInner, n.depth)), present...)
-	var size, count uint64
 	for i := range kids {
 		if binary.BigEndian.Uint16(present)&(1<<i) != 0 {
 			kid := s.next(n.slot().child(i), c)
 			kids[i], size, count, encoding = kid, size+kid.size, count+kid.count, append(encoding, kid.digest[:]...)
 		}
 	}
-	if s.bad || len(s.rest) > 0 || size != n.size || count != n.count || sha256.Sum256(encoding) != n.digest {
-		return nil, errRecord
+	if s.bad || len(s.rest) > 0 || sha256.Sum256(encoding) != n.digest {
+		return nil, 0, 0
 	}
-	return kids, nil
+	return kids, size, count
 }
 
 // lacksPairs reports whether a node is a small leaf from a stub that fill has not completed.

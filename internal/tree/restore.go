@@ -18,20 +18,22 @@ func (t *Tree) Restore(root Digest, fetch func(more []Digest) ([]Node, error), k
 // RestoreSince is Restore for a caller that has the pairs of an earlier snapshot, whose Root is known. each, which must not be nil, is given the changes since
 // then, as by Diff. So its cost is that of the changes.
 func (t *Tree) RestoreSince(since *Snapshot, root Digest, fetch func(more []Digest) ([]Node, error), kept func(bytes uint64), each func(k Key, val []byte) error) error {
-	if t.pages != nil && t.pages.scratch != nil {
-		return t.restoreToScratch(root, fetch, kept)
-	}
 	result := t.root
-	defer func() { t.root = result }() // also if a page is lost
 	if t.came != nil {
 		t.root = t.came
 	}
+	if t.pages != nil && t.pages.scratch != nil { // what arrives replaces the old content there
+		defer func() { t.came = t.root }()
+		return t.Converge(root, fetch, kept, func(bytes int) error {
+			t.mustSpill(Key{}, bytes)
+			return nil
+		})
+	}
+	defer func() { t.root = result }() // also if a page is lost
 	t.epoch++
-	out := stream{tree: t, epoch: t.epoch, each: each}
+	out := stream{tree: t, epoch: t.epoch, each: each, since: since.top()}
 	if t.resumes {
 		out.since = t.root
-	} else if since != nil {
-		out.since = since.root.Load()
 	}
 	err := t.Converge(root, fetch, kept, func(int) error { return out.advance() })
 	if err != nil && !t.resumes {

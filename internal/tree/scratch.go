@@ -48,19 +48,6 @@ func (t *Tree) spill(bytes int) error {
 	return nil
 }
 
-// restoreToScratch is Restore for a tree with a Scratch. It goes on from what the last one brought,
-// which has replaced the old content there.
-func (t *Tree) restoreToScratch(root Digest, fetch func(more []Digest) ([]Node, error), kept func(bytes uint64)) error {
-	if t.came != nil {
-		t.root = t.came
-	}
-	defer func() { t.came = t.root }()
-	return t.Converge(root, fetch, kept, func(bytes int) error {
-		t.mustSpill(Key{}, bytes)
-		return nil
-	})
-}
-
 // mustSpill is spill that panics with a *LostPageError: the tree is of no use after a failure.
 func (t *Tree) mustSpill(near Key, bytes int) {
 	if err := t.spill(bytes); err != nil {

@@ -28,6 +28,14 @@ func newSnapshot(root *node, pages *PageCache) *Snapshot {
 	return s
 }
 
+// top returns the root. A nil snapshot is the empty state.
+func (s *Snapshot) top() *node {
+	if s == nil {
+		return nil
+	}
+	return s.root.Load()
+}
+
 // Reader returns a view for reading.
 func (s *Snapshot) Reader() Reader { return Reader{root: s.root.Load(), pages: s.pages} }
 
@@ -74,20 +82,13 @@ func (r Reader) encode(n *node) ([]byte, bool) {
 
 // at returns the node with a digest on the way to a key; nil if there is none.
 func (n *node) at(d Digest, place Key) *node {
-	for n != nil && !n.hasDigest(d) {
+	for n != nil && rootDigest(n) != d {
 		if n.kind != inner {
 			return nil
 		}
 		n = n.child(place.nibble(int(n.depth)))
 	}
 	return n
-}
-
-func (n *node) hasDigest(d Digest) bool {
-	if n.state.Load() == hashed {
-		return n.digest == d
-	}
-	return rootDigest(n) == d
 }
 
 // Node is NodeAt for peers that name no places. A peer that restores asks from the root downwards, so for a few changes it is enough to

@@ -18,12 +18,8 @@ func (s *Snapshot) Summaries(since *Snapshot, emit func(k Key, summary []byte) e
 	if s.pages == nil {
 		return nil
 	}
-	var before *node
-	if since != nil {
-		before = since.root.Load()
-	}
 	d := differ{emit: emit, each: s.pages.summaries}
-	return d.nodes(before, s.root.Load())
+	return d.nodes(since.top(), s.root.Load())
 }
 
 func (c *PageCache) summaries(n *node, values bool, yield func(k Key, val []byte) bool) {

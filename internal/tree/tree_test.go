@@ -358,28 +358,32 @@ func restoreFrom(tr *Tree, root Digest, source func([]Digest) ([][]byte, error))
 	return err
 }
 
-func restore(t *rapid.T, a, b frozen) {
-	tr := New()
-	for k, v := range a.want {
-		tr.Put(k, v)
-	}
-	tr.Root()
-	fetched := 0
-	if rapid.Bool().Draw(t, "distrust") {
-		tr.Distrust()
-	}
-	if err := restoreFrom(tr, b.root, func(ds []Digest) ([][]byte, error) {
-		var nodes [][]byte
+// nodesOf is a source with a state's nodes, which notes what it is asked for.
+func nodesOf(s *Snapshot, asked *[]Digest) func([]Digest) ([][]byte, error) {
+	return func(ds []Digest) (nodes [][]byte, _ error) {
+		*asked = append(*asked, ds...)
 		for _, d := range ds {
-			fetched++
-			n, ok := b.snap.Node(d)
+			n, ok := s.Node(d)
 			if !ok {
 				return nil, errors.New("the source does not have the node")
 			}
 			nodes = append(nodes, n)
 		}
 		return nodes, nil
-	}); err != nil {
+	}
+}
+
+func restore(t *rapid.T, a, b frozen) {
+	tr := New()
+	for k, v := range a.want {
+		tr.Put(k, v)
+	}
+	tr.Root()
+	var fetched []Digest
+	if rapid.Bool().Draw(t, "distrust") {
+		tr.Distrust()
+	}
+	if err := restoreFrom(tr, b.root, nodesOf(b.snap, &fetched)); err != nil {
 		t.Fatal(err)
 	}
 	if tr.Root() != b.root || !equal(contents(tr.Reader()), b.want) {
@@ -390,8 +394,8 @@ func restore(t *rapid.T, a, b frozen) {
 			t.Fatal(err)
 		}
 	}
-	if a.root == b.root && fetched != 0 {
-		t.Fatalf("fetched %d nodes that it already had", fetched)
+	if a.root == b.root && len(fetched) != 0 {
+		t.Fatalf("fetched %d nodes that it already had", len(fetched))
 	}
 	tr.Put(Key{1, 1}, []byte("on"))
 	want := maps.Clone(b.want)
@@ -410,15 +414,7 @@ func TestNodesAreFoundInAnyOrder(t *testing.T) {
 	s := tr.Snapshot()
 	var digests []Digest
 	fresh := New()
-	if err := restoreFrom(fresh, s.Root(), func(ds []Digest) ([][]byte, error) {
-		var nodes [][]byte
-		for _, d := range ds {
-			n, _ := s.Node(d)
-			nodes = append(nodes, n)
-		}
-		digests = append(digests, ds...)
-		return nodes, nil
-	}); err != nil {
+	if err := restoreFrom(fresh, s.Root(), nodesOf(s, &digests)); err != nil {
 		t.Fatal(err)
 	}
 	again := tr.Snapshot()

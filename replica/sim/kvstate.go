@@ -60,20 +60,12 @@ func (s *kvService) Replies(yield func(c wire.ClientID, slot wire.Slot, number u
 
 // Load implements replica.Service.
 func (s *kvService) Load(pairs replica.Pairs) error {
-	return s.LoadStored(func(func(key, summary []byte) error) error { return nil }, pairs)
-}
-
-// LoadStored implements replica.CachedService.
-func (s *kvService) LoadStored(summaries, pairs replica.Pairs) error {
 	fresh := s.tree.Successor()
-	if err := summaries(func(key, summary []byte) error { return fresh.PutSummary(tree.ParseKey(key), summary) }); err != nil {
-		return err
-	}
 	err := pairs(func(key, value []byte) error {
 		if len(key) != tree.KeyLen || len(value) <= partPad || len(value) > tree.ValueMax {
 			return fmt.Errorf("loading a pair: a key of %d bytes with a value of %d", len(key), len(value))
 		}
-		fresh.PutStored(tree.ParseKey(key), value)
+		fresh.Put(tree.ParseKey(key), value)
 		return nil
 	})
 	if err == nil {
@@ -100,32 +92,21 @@ func (s *kvService) Rollback(to replica.Snapshot) {
 
 // Restore implements replica.Service.
 func (s *kvService) Restore(root wire.Digest, fetch transfer.Fetch, kept func(uint64), each func(key, value []byte) error) error {
-	return s.RestoreSince(nil, root, fetch, kept, each)
+	defer s.reload()
+	return s.tree.Restore(root, checked(fetch), kept, tree.Encoding(each))
 }
 
 // checked checks the nodes again, to catch a transfer that lets a forged one pass.
 func checked(fetch transfer.Fetch) func(more []tree.Digest) ([]tree.Node, error) {
-	return func(more []tree.Digest) (nodes []tree.Node, err error) {
-		wanted := make([]wire.Digest, len(more))
-		for i, d := range more {
-			wanted[i] = d
-		}
-		got, err := fetch(wanted)
-		for _, n := range got {
+	return tree.Fetching(func(wanted []wire.Digest) ([]transfer.Node, error) {
+		nodes, err := fetch(wanted)
+		for _, n := range nodes {
 			if sha256.Sum256(n.Encoding) != n.Digest {
 				return nil, fmt.Errorf("node %v is not the one asked for", n.Digest)
 			}
-			nodes = append(nodes, tree.Node{Digest: n.Digest, Encoding: n.Encoding})
 		}
 		return nodes, err
-	}
-}
-
-func encodingKeys(emit func(key, value []byte) error) func(tree.Key, []byte) error {
-	if emit == nil {
-		return nil
-	}
-	return func(k tree.Key, value []byte) error { return emit(k.Append(nil), value) }
+	})
 }
 
 // kvSnapshot is a frozen kvService.
@@ -143,7 +124,7 @@ func (k kvSnapshot) Size() uint64 { return k.tree.Reader().Size() }
 // Diff implements replica.Snapshot.
 func (k kvSnapshot) Diff(since replica.Snapshot, emit func(key, value []byte) error) error {
 	before, _ := since.(kvSnapshot)
-	return k.tree.Diff(before.tree, encodingKeys(emit))
+	return k.tree.Diff(before.tree, tree.Encoding(emit))
 }
 
 // Release implements replica.Snapshot.
