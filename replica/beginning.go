@@ -10,9 +10,9 @@ func (st *storage) loadBeginning() error {
 	if err != nil {
 		return err
 	}
-	s := st.service.Snapshot()
-	defer func() { s.Release() }()
 	if root == nil {
+		s := st.service.Snapshot()
+		defer s.Release()
 		return st.store.KeepBeginning(s.Root(), func(emit func(key, value []byte) error) error { return s.Diff(nil, emit) })
 	}
 	if err := st.service.Load(st.store.BeginningPages); errors.Is(err, ErrRules) {
@@ -20,9 +20,7 @@ func (st *storage) loadBeginning() error {
 	} else if err != nil {
 		return st.store.Unusable("the state that the log begins with: %w", err)
 	}
-	s.Release()
-	s = st.service.Snapshot()
-	if got := s.Root(); string(got[:]) != string(root) {
+	if got := rootOf(st.service); string(got[:]) != string(root) {
 		return st.store.Unusable("the state that the log begins with: its root is %x, expected %x: the disk has changed it", got[:], root)
 	}
 	return nil

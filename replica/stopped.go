@@ -69,11 +69,15 @@ func ReadStopped(cluster *config.Cluster, s *store.Store, service Service, signe
 	}
 	at.Missing = missing
 	if last > at.Seq || s.Salvaged() {
-		state := service.Snapshot()
-		defer state.Release()
-		at.CheckpointRef, frames = wire.CheckpointRef{Seq: last, Root: state.Root()}, nil
+		at.CheckpointRef, frames = wire.CheckpointRef{Seq: last, Root: rootOf(service)}, nil
 	}
 	return at, frames, nil
+}
+
+func rootOf(service Service) wire.Digest {
+	state := service.Snapshot()
+	defer state.Release()
+	return state.Root()
 }
 
 // readStable loads a service from the stored checkpoint, and returns the valid part of its certificate.
@@ -89,9 +93,7 @@ func readStable(cluster *config.Cluster, s *store.Store, service Service, at wir
 	if err := service.Load(s.Pages); err != nil {
 		return nil, fmt.Errorf("reading the pages of checkpoint %d: %w", at.Seq, err)
 	}
-	state := service.Snapshot()
-	defer state.Release()
-	if root := state.Root(); root != at.Root && !s.Salvaged() {
+	if root := rootOf(service); root != at.Root && !s.Salvaged() {
 		return nil, fmt.Errorf("checkpoint %d: the pages' root is %x, the certificate's %x: the disk has changed them, or the replica was stopped during a state transfer", at.Seq, root[:], at.Root[:])
 	}
 	return EncodeCertificate(proof), nil
@@ -106,9 +108,7 @@ func readBeginning(s *store.Store, service Service) error {
 	if err := service.Load(s.BeginningPages); err != nil {
 		return fmt.Errorf("reading the state that the log begins with: %w", err)
 	}
-	state := service.Snapshot()
-	defer state.Release()
-	if got := state.Root(); string(got[:]) != string(root) {
+	if got := rootOf(service); string(got[:]) != string(root) {
 		return fmt.Errorf("the state that the log begins with: its root is %x, expected %x: the disk has changed it", got[:], root)
 	}
 	return nil

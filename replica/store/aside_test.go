@@ -48,10 +48,7 @@ func setAside(t *testing.T, fs vfs.FS, away *atomic.Bool) *Store {
 		t.Fatal(err)
 	}
 	away.Store(false)
-	s, err := Open(Options{Dir: "store", Durability: Disk, FS: fs, Lost: damage})
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := mustOpen(t, Options{Dir: "store", Durability: Disk, FS: fs, Lost: damage})
 	return s
 }
 

@@ -69,10 +69,7 @@ func pageSetOf(s *Store) (pageSet, error) {
 func withBlocks(t testing.TB, o Options) *Store {
 	t.Helper()
 	o.Rules = 1
-	s, err := Open(o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := mustOpen(t, o)
 	if err := errors.Join(s.Serve(), s.Require(1), s.Settle()); err != nil {
 		t.Fatal(err)
 	}

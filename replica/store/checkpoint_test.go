@@ -135,10 +135,7 @@ func TestAnUnfinishedCheckpointIsRemoved(t *testing.T) {
 	if !there() {
 		t.Fatal("the crash left nothing")
 	}
-	looking, err := Open(Options{Dir: s.dir, Durability: Disk, FS: left, ReadOnly: true})
-	if err != nil {
-		t.Fatal(err)
-	}
+	looking := mustOpen(t, Options{Dir: s.dir, Durability: Disk, FS: left, ReadOnly: true})
 	if got := pages(t, looking); got["a"] != "1" || len(got) != 1 {
 		t.Errorf("the read-only store has pages %v", got)
 	}
@@ -207,10 +204,7 @@ func TestALargeCheckpointTakesLittleMemory(t *testing.T) {
 func TestNewPagesOfALargeFileNeedNoCompaction(t *testing.T) {
 	tier.Long(t)
 	const checkpoints, pages = 4, 2 * runLeast / 4096
-	s, err := Open(Options{Dir: "/store", Durability: Disk, FS: vfs.NewMem()})
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := mustOpen(t, Options{Dir: "/store", Durability: Disk, FS: vfs.NewMem()})
 	defer s.Close()
 	s.spillAt = runLeast / 2
 	for n := range checkpoints {

@@ -82,10 +82,7 @@ func TestAPowerCutAtAnyMomentLosesNothingThatWasPromised(t *testing.T) {
 		rng := rand.New(rand.NewPCG(uint64(round), 7))
 		c := &crasher{fs: crashdisk.New(), rng: rng, every: 1 + rng.IntN(40), left: 1}
 		c.promised.pages = map[string]string{}
-		s, err := Open(Options{Dir: "store", Durability: Disk, FS: errorfs.Wrap(c.fs, c)})
-		if err != nil {
-			t.Fatal(err)
-		}
+		s := mustOpen(t, Options{Dir: "store", Durability: Disk, FS: errorfs.Wrap(c.fs, c)})
 		live(t, s, c, rand.New(rand.NewPCG(uint64(round), 8)))
 		if err := s.Close(); err != nil {
 			t.Fatal(err)
@@ -130,10 +127,7 @@ func TestAPowerCutAfterAMarkerLeavesWhatItNames(t *testing.T) {
 	tier.Long(t)
 	c := &markerCrasher{fs: crashdisk.New(), rng: rand.New(rand.NewPCG(1, 9))}
 	for life := range 5 {
-		s, err := Open(Options{Dir: "store", Durability: Disk, FS: errorfs.Wrap(c.fs, c)})
-		if err != nil {
-			t.Fatal(err)
-		}
+		s := mustOpen(t, Options{Dir: "store", Durability: Disk, FS: errorfs.Wrap(c.fs, c)})
 		if err := errors.Join(s.Serve(), s.Settle(), s.Close()); err != nil {
 			t.Fatal(err)
 		}

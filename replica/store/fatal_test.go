@@ -62,10 +62,7 @@ func TestNothingChangesAfterAFailedWrite(t *testing.T) {
 		}
 		return nil
 	}))
-	s, err := Open(Options{Dir: "store", Durability: Disk, FS: fs, Fatal: func(error) {}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := mustOpen(t, Options{Dir: "store", Durability: Disk, FS: fs, Fatal: func(error) {}})
 	defer s.Close()
 	if err := s.Serve(); err != nil {
 		t.Fatal(err)

@@ -32,7 +32,7 @@ func Open(o Options) (*Store, error) {
 	}
 	o.FS = orderly{o.FS}
 	if o.Durability == OS {
-		o.FS = unsynced{o.FS}
+		o.FS = unsynced(o.FS)
 	}
 	s := &Store{dir: o.Dir, fs: o.FS, kept: map[byte][]byte{}, spillAt: checkpointMemory, writing: make(chan struct{}, 1)}
 	s.requiring = make(chan struct{}, 1)
@@ -253,7 +253,7 @@ func (s *Store) openDatabase(o Options, found *findings) (err error) {
 		}
 	}()
 	s.options = &pebble.Options{
-		FS:                 frugal{vital{readingAhead{s.fs}, s.faults}},
+		FS:                 frugal(vital{readingAhead{s.fs}, s.faults}),
 		FormatMajorVersion: databaseFormat,
 		Logger:             s.faults.log,
 		ReadOnly:           o.ReadOnly,

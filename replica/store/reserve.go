@@ -1,37 +1,17 @@
 package store
 
-import (
-	"strings"
-
-	"github.com/cockroachdb/pebble/v2/vfs"
-)
+import "github.com/cockroachdb/pebble/v2/vfs"
 
 // frugal is a file system whose log files reserve little unused space. Pebble preallocates each log at its full size,
 // here 70 MiB, and keeps several: four replicas took 283 MB for an empty file system, and 2.3 GB for one of 33 MB.
-type frugal struct{ vfs.FS }
-
-func (f frugal) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	return reserved(name)(f.FS.Create(name, c))
-}
-
-func (f frugal) ReuseForWrite(old, name string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	return reserved(name)(f.FS.ReuseForWrite(old, name, c))
-}
-
-// Unwrap implements vfs.FS.
-func (f frugal) Unwrap() vfs.FS { return f.FS }
-
-func reserved(name string) func(vfs.File, error) (vfs.File, error) {
-	return func(f vfs.File, err error) (vfs.File, error) {
-		if err != nil || !strings.HasSuffix(name, ".log") {
-			return f, err
-		}
+func frugal(fs vfs.FS) vfs.FS {
+	return &logFiles{fs, func(f vfs.File) vfs.File {
 		r := &reservingFile{File: f}
 		if info, err := f.Stat(); err == nil { // Pebble uses old logs again
 			r.size = info.Size()
 		}
-		return r, nil
-	}
+		return r
+	}}
 }
 
 // reserveStep is how much space a log reserves at a time, so that most syncs need not wait for block allocation.

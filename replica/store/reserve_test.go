@@ -32,10 +32,7 @@ func taken(t *testing.T, dir string) (bytes int64) {
 
 func TestASmallStoreUsesLittleDiskSpace(t *testing.T) {
 	dir := t.TempDir()
-	s, err := Open(Options{Dir: dir, Durability: Disk})
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := mustOpen(t, Options{Dir: dir, Durability: Disk})
 	defer s.Close()
 	const records, size, spare = 12, 1 << 20, 24 << 20
 	for seq := range wire.Seq(records) {
@@ -51,10 +48,7 @@ func TestASmallStoreUsesLittleDiskSpace(t *testing.T) {
 // Most syncs need not wait for a new size of the file.
 func TestTheLogGrowsByManyRecordsAtATime(t *testing.T) {
 	dir := t.TempDir()
-	s, err := Open(Options{Dir: dir, Durability: Disk})
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := mustOpen(t, Options{Dir: dir, Durability: Disk})
 	defer s.Close()
 	const records, most = 400, 3 // 400 records take 110 KB
 	sizes := map[int64]bool{}

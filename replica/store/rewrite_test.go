@@ -62,10 +62,7 @@ func TestDamageOfMoreThanPagesIsNotOverlooked(t *testing.T) {
 	} {
 		for _, key := range [][]byte{nil, []byte("5")} {
 			fs := crashdisk.New()
-			s, err := Open(Options{Dir: "store", Durability: Disk, FS: fs, Damaged: func(error) {}})
-			if err != nil {
-				t.Fatal(err)
-			}
+			s := mustOpen(t, Options{Dir: "store", Durability: Disk, FS: fs, Damaged: func(error) {}})
 			pages := func(emit func(key, value []byte) error) error {
 				for i := range 10 {
 					if err := emit(fmt.Append(nil, i), []byte("page")); err != nil {
@@ -118,10 +115,7 @@ func TestNoVoteIsLostWithAPage(t *testing.T) {
 	} {
 		for _, votes := range []int{2, 3} { // two fill a block
 			fs := crashdisk.New()
-			s, err := Open(Options{Dir: "store", Durability: Disk, FS: fs, Damaged: func(error) {}})
-			if err != nil {
-				t.Fatal(err)
-			}
+			s := mustOpen(t, Options{Dir: "store", Durability: Disk, FS: fs, Damaged: func(error) {}})
 			if err := errors.Join(s.Serve(), s.Checkpoint(Meta{Seq: 1}, true, pages, nil)); err != nil {
 				t.Fatal(err)
 			}
@@ -189,10 +183,7 @@ func TestLostSummariesAreWrittenAgain(t *testing.T) {
 		t.Fatalf("%v are damaged", damaged)
 	}
 	var found []error
-	s, err := Open(Options{Dir: "store", Durability: Disk, FS: fs, Damaged: func(err error) { found = append(found, err) }})
-	if err != nil {
-		t.Fatal(err)
-	}
+	s = mustOpen(t, Options{Dir: "store", Durability: Disk, FS: fs, Damaged: func(err error) { found = append(found, err) }})
 	defer s.Close()
 	if err := s.Serve(); err != nil {
 		t.Fatal(err)
@@ -234,10 +225,7 @@ func TestATableThatIsGoneNeedsNothing(t *testing.T) {
 // A sector may go bad after a scrub has read it.
 func TestEachScrubReadsTheDisk(t *testing.T) {
 	fs := vfs.NewMem()
-	s, err := Open(Options{Dir: "store", Durability: Disk, FS: fs, Damaged: func(error) {}, blockSize: 1 << 10})
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := mustOpen(t, Options{Dir: "store", Durability: Disk, FS: fs, Damaged: func(error) {}, blockSize: 1 << 10})
 	defer s.Close()
 	s.spillAt = 1
 	if err := errors.Join(s.Serve(), appendRun(s, 0, 20), s.db.Flush(), s.Scrub(nil, 1<<20)); err != nil {

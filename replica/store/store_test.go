@@ -12,15 +12,19 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"bfsd/internal/test/crashdisk"
+	"bfsd/internal/test/kit"
 	"bfsd/replica/wire"
 )
 
 func open(t *testing.T, fs vfs.FS, d Durability) *Store {
 	t.Helper()
-	s, err := Open(Options{Dir: "store", Durability: d, FS: fs, blockSize: 4 << 10})
-	if err != nil {
-		t.Fatal(err)
-	}
+	return mustOpen(t, Options{Dir: "store", Durability: d, FS: fs, blockSize: 4 << 10})
+}
+
+func mustOpen(t testing.TB, o Options) *Store {
+	t.Helper()
+	s, err := Open(o)
+	kit.Must(t, err)
 	return s
 }
 

@@ -16,10 +16,7 @@ import (
 func TestTheScrubReadsSummaries(t *testing.T) {
 	const pages = 3000
 	fs := crashdisk.New()
-	s, err := Open(Options{Dir: "store", Durability: Disk, FS: fs, Damaged: func(error) {}, blockSize: 1 << 10})
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := mustOpen(t, Options{Dir: "store", Durability: Disk, FS: fs, Damaged: func(error) {}, blockSize: 1 << 10})
 	defer s.Close()
 	s.spillAt = 1
 	each := func(emit func(key, value []byte) error) error {

@@ -15,25 +15,33 @@ import (
 // which waits for the write, and the sync itself is skipped.
 //
 // All other files are synced, which no call waits for. So a power cut costs the end of the log, and not the whole store.
-type unsynced struct{ vfs.FS }
-
-func (u unsynced) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	return unsyncedLog(name)(u.FS.Create(name, c))
+func unsynced(fs vfs.FS) vfs.FS {
+	return &logFiles{fs, func(f vfs.File) vfs.File { return unsyncedFile{f} }}
 }
 
-func (u unsynced) ReuseForWrite(old, name string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	return unsyncedLog(name)(u.FS.ReuseForWrite(old, name, c))
+// logFiles is a file system that wraps the files of the log.
+type logFiles struct {
+	vfs.FS
+	wrap func(vfs.File) vfs.File
+}
+
+func (l *logFiles) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	return l.opened(name)(l.FS.Create(name, c))
+}
+
+func (l *logFiles) ReuseForWrite(old, name string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	return l.opened(name)(l.FS.ReuseForWrite(old, name, c))
 }
 
 // Unwrap implements vfs.FS.
-func (u unsynced) Unwrap() vfs.FS { return u.FS }
+func (l *logFiles) Unwrap() vfs.FS { return l.FS }
 
-func unsyncedLog(name string) func(vfs.File, error) (vfs.File, error) {
+func (l *logFiles) opened(name string) func(vfs.File, error) (vfs.File, error) {
 	return func(f vfs.File, err error) (vfs.File, error) {
 		if err != nil || !strings.HasSuffix(name, ".log") {
 			return f, err
 		}
-		return unsyncedFile{f}, nil
+		return l.wrap(f), nil
 	}
 }
 

@@ -21,10 +21,7 @@ func TestDiskUsageLevelsOff(t *testing.T) {
 		limit = 4*(64<<20) + 4*state // a memtable has 64 MiB
 	)
 	dir := t.TempDir()
-	s, err := Open(Options{Dir: dir, Durability: OS})
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := mustOpen(t, Options{Dir: dir, Durability: OS})
 	defer s.Close()
 	noise, rng := rand.NewChaCha8([32]byte{1}), rand.New(rand.NewPCG(1, 1))
 	page := make([]byte, 4096)

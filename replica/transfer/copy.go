@@ -118,7 +118,7 @@ func (c *copier) upToDate(ctx context.Context) (Copied, error) {
 	}
 	number := c.calls.Stats().LastNumber
 	// Checkpoints that already exist are probably older than the probe and not worth fetching.
-	if err := c.await(ctx, func() bool { return c.replied() > c.cluster.F() }); err != nil {
+	if err := c.await(ctx, func() bool { return len(c.replied()) > c.cluster.F() }); err != nil {
 		return Copied{}, fmt.Errorf("waiting for f+1 replicas to report their newest checkpoint: %w; is backup = true for client %d in the cluster.toml of the replicas?", err, c.self)
 	}
 	ref, _ := c.certified(0)
@@ -153,11 +153,11 @@ func (c *copier) newest(ctx context.Context) (Copied, error) {
 		var since time.Time
 		err := c.await(ctx, func() bool {
 			ref, proof = c.certified(0) // after an outage the same again, because an idle group has no newer one
-			found := ref.Seq > 0 && c.replied() > 0
+			found := ref.Seq > 0 && len(c.replied()) > 0
 			if found && since.IsZero() {
 				since = time.Now()
 			}
-			return found && (c.replied() == c.cluster.N() || time.Since(since) > copyGrace)
+			return found && (len(c.replied()) == c.cluster.N() || time.Since(since) > copyGrace)
 		})
 		if err != nil {
 			return Copied{}, errors.Join(fmt.Errorf("waiting for a stable checkpoint: %w", err), lost)

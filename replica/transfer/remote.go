@@ -1,9 +1,11 @@
 package transfer
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -41,9 +43,9 @@ type Remote struct {
 	watching sync.WaitGroup
 
 	mu       sync.Mutex
-	signed   [][]*wire.Checkpoint // by replica: its CHECKPOINTs, newest last
-	answered []bool               // by replica: it reported its newest stable checkpoint
-	news     chan struct{}        // holds a token after signed or answered changed
+	signed   [][]*wire.Checkpoint    // by replica: its CHECKPOINTs, newest last
+	answered map[wire.ReplicaID]bool // those that reported their newest stable checkpoint
+	news     chan struct{}           // holds a token after signed or answered changed
 }
 
 // Connect begins to link a client to the replicas. The context that it returns also ends with their
@@ -60,7 +62,7 @@ func Connect(ctx context.Context, o RemoteOptions) (*Remote, context.Context, er
 	}
 	r := &Remote{
 		cluster: o.Cluster, self: wire.ClientID(self.ID), log: o.Log, verifier: auth.NewVerifier(self, n, keys),
-		signed: make([][]*wire.Checkpoint, n), answered: make([]bool, n), news: make(chan struct{}, 1),
+		signed: make([][]*wire.Checkpoint, n), answered: map[wire.ReplicaID]bool{}, news: make(chan struct{}, 1),
 	}
 	r.links, err = transport.New(transport.Config{
 		Self: self, Keys: keys, Peers: transport.Peers(o.Cluster, self), Handler: r.receive, Log: o.Log, Dial: o.Dial,
@@ -105,18 +107,11 @@ func (r *Remote) Client() *client.Client { return r.calls }
 // Newest waits until a quorum has reported its stable checkpoints. It returns the newest proven
 // one, which is zero in a young cluster, and the replicas that have answered.
 func (r *Remote) Newest(ctx context.Context) (at wire.CheckpointRef, proof wire.Certificate, from []wire.ReplicaID, err error) {
-	if err := r.await(ctx, func() bool { return r.replied() >= r.cluster.Quorum() }); err != nil {
+	if err := r.await(ctx, func() bool { return len(r.replied()) >= r.cluster.Quorum() }); err != nil {
 		return at, nil, nil, err
 	}
 	at, proof = r.certified(0)
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for i, yes := range r.answered {
-		if yes {
-			from = append(from, wire.ReplicaID(i))
-		}
-	}
-	return at, proof, from, nil
+	return at, proof, r.replied(), nil
 }
 
 // Fetcher begins to fetch a state, in place of the previous one. place is as for WithPlaces.
@@ -165,10 +160,6 @@ func (r *Remote) heard(id wire.ReplicaID) {
 	r.mu.Lock()
 	r.answered[id] = true
 	r.mu.Unlock()
-	r.tell()
-}
-
-func (r *Remote) tell() {
 	select {
 	case r.news <- struct{}{}:
 	default:
@@ -180,16 +171,11 @@ func (r *Remote) note(m *wire.Checkpoint) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	list := r.signed[m.Replica]
-	at := len(list)
-	for at > 0 && list[at-1].Seq > m.Seq {
-		at--
-	}
-	if at > 0 && list[at-1].Seq == m.Seq {
+	at, known := slices.BinarySearchFunc(list, m, func(a, b *wire.Checkpoint) int { return cmp.Compare(a.Seq, b.Seq) })
+	if known {
 		return
 	}
-	list = append(list, nil)
-	copy(list[at+1:], list[at:])
-	list[at] = m
+	list = slices.Insert(list, at, m)
 	r.signed[m.Replica] = list[max(0, len(list)-copyKept):]
 }
 
@@ -235,17 +221,11 @@ func (r *Remote) ask() {
 	}
 }
 
-// replied counts the replicas that have answered since await began.
-func (r *Remote) replied() int {
+// replied returns the replicas that have answered since await began.
+func (r *Remote) replied() []wire.ReplicaID {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	count := 0
-	for _, yes := range r.answered {
-		if yes {
-			count++
-		}
-	}
-	return count
+	return slices.Sorted(maps.Keys(r.answered))
 }
 
 // await polls the replicas until a condition holds.
@@ -260,7 +240,7 @@ func (r *Remote) await(ctx context.Context, holds func() bool) error {
 		select {
 		case <-r.news:
 		case <-again.C:
-			if r.replied() < r.cluster.N() {
+			if len(r.replied()) < r.cluster.N() {
 				r.ask()
 			}
 		case <-ctx.Done():
