@@ -9,9 +9,6 @@ const (
 	// tickMost is how much of the time between two ticks counts. In the rest this replica had no
 	// processor.
 	tickMost = int64(10e6)
-	// stoppedShare is the pause between two ticks that also ends the measuring of the primary's
-	// speed, as a share of the timeout. An idle replica ticks rarely.
-	stoppedShare = 4
 	// StalledMost is how long a slow disk may excuse the primary for one request, in timeouts. A
 	// faulty primary can keep the disks busy.
 	StalledMost = 32
@@ -52,7 +49,7 @@ func (p *Pacemaker) excuse(at Progress, onDisk bool) {
 	if onDisk && (len(p.waiting) == 0 || at.Now-p.waiting[0].since < StalledMost*p.cfg.Timeout) {
 		counted = 0
 	}
-	if gap > p.cfg.Timeout/stoppedShare || at.Active && at.Fetching {
+	if at.Active && at.Fetching {
 		p.pace.since, counted = at.Now, 0
 	}
 	if gap -= counted; gap <= 0 {
