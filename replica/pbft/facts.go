@@ -12,7 +12,7 @@ func (c facts) Progress() pacemaker.Progress {
 	return pacemaker.Progress{
 		Now: c.now, View: c.view, Primary: c.primary(c.view), Active: c.active, Due: c.active || c.vc.due,
 		Doubt: c.rejoin.doubt, Fetching: c.fetch.active, Old: c.old,
-		Committed: c.exec.committed, Proposed: c.order.newest, Low: c.window.low, High: c.window.high(),
+		Committed: c.exec.committed, Proposed: c.order.newest, High: c.window.high(),
 	}
 }
 

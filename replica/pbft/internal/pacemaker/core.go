@@ -33,7 +33,7 @@ type Progress struct {
 	Fetching  bool // a state transfer runs
 	Committed wire.Seq
 	Proposed  wire.Seq // the highest number that is known to be proposed in the view
-	Low, High wire.Seq
+	High      wire.Seq
 	Old       uint64 // the set of replicas of release 0.2
 }
 

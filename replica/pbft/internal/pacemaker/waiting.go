@@ -99,7 +99,7 @@ func (p *Pacemaker) Progressed() {
 // could serve one faulty client after the other, each just in time, and nobody else.
 func (p *Pacemaker) credit(at Progress) int64 {
 	b, known := p.core.Batch(at.Committed)
-	if !known || at.Committed <= at.Low || len(p.waiting) == 0 {
+	if !known || len(p.waiting) == 0 {
 		return at.Now
 	}
 	next := p.waiting[0]
