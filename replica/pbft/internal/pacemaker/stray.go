@@ -35,9 +35,6 @@ func (p *Pacemaker) CheckTurn(unable bool) Advice {
 // its view, even before that has begun.
 func (p *Pacemaker) CheckStrays() Advice {
 	at := p.core.Progress()
-	if at.Doubt {
-		return Advice{} // a stray's time begins when this replica can follow it
-	}
 	for id := range wire.ReplicaID(len(p.peers)) {
 		other, s := p.core.Peer(id), &p.peers[id].stray
 		counts := at.Active || at.Due && id == at.Primary
