@@ -89,7 +89,7 @@ func TestOwnDelaysExcuseThePrimaryForNoLonger(t *testing.T) {
 	}
 }
 
-// All machines are overloaded, but not at the same moments. Replica 3 is held up first, and then waits for the others for longer than a timeout.
+// All machines are overloaded, but not at the same moments. Each is held up first, and then waits for the others for longer than a timeout.
 func TestAReplicaThatWasHeldUpExpectsTheSameOfOthers(t *testing.T) {
 	const timeout = 500 * millisecond
 	for held, want := range map[int64]wire.View{0: 1, 200 * millisecond: 0} {
@@ -99,10 +99,8 @@ func TestAReplicaThatWasHeldUpExpectsTheSameOfOthers(t *testing.T) {
 		began := c.now
 		c.unsynced = func(*node) int64 { return (c.now - began) * min(1, max(0, began+held-c.now)) }
 		c.route = func(e envelope) []int64 {
-			if k := e.msg.Kind(); e.to.ID == 3 && (k == wire.KindPrepare || k == wire.KindCommit || k == wire.KindDecided) {
+			if k := e.msg.Kind(); k == wire.KindPrepare || k == wire.KindCommit {
 				return []int64{max(0, began+held+timeout+100*millisecond-c.now)}
-			} else if e.to.ID == 3 && k == wire.KindStatus && e.from.ID != 0 {
-				return nil // or it would know that it lags
 			}
 			return []int64{millisecond}
 		}

@@ -20,7 +20,9 @@ func TestNoRefusalCountsTwiceOrForOneReplicaAlone(t *testing.T) {
 	for name, before := range map[string]func(c *cluster){
 		"the others have forgotten that": func(c *cluster) {
 			c.refuses(2, wire.NullDigest)
-			c.pass(2 * c.nodes[0].core.cfg.ClaimLifetime())
+			c.pass(2 * c.cfg.ViewChangeTimeout)
+			c.nodes[0].start()
+			c.nodes[1].start()
 			c.refuses(1, wire.Digest{'X'})
 		},
 		"the liar poses as an old release": func(c *cluster) {

@@ -285,33 +285,20 @@ func TestAClientCannotRemoveACorrectPrimary(t *testing.T) {
 	}
 }
 
-// Two slow primaries with a day between them are not two in a row.
+// In a network that makes every primary look slow, the third one stays. An hour later the count
+// begins again.
 func TestOnlySlowPrimariesInARowRaiseTheTolerance(t *testing.T) {
-	c := newCluster(t, 1, nil, alice)
-	core := c.nodes[1].core
-	usual := core.pace.Tolerance()
-	for range 5 {
-		c.endSlowView(core)
-		if core.pace.Tolerance() != usual {
-			t.Fatalf("the tolerance has risen from %d to %d", usual, core.pace.Tolerance())
+	s := newScene(t, 1)
+	s.route = func(e envelope) []int64 {
+		if e.proposes() {
+			return []int64{25 * millisecond}
 		}
-		c.now += 24 * 3600 * 1000 * millisecond
-		c.nodes[1].step(Tick{})
+		return []int64{5 * millisecond}
 	}
-	c.endSlowView(core)
-	c.endSlowView(core)
-	if core.pace.Tolerance() != 2*usual {
-		t.Errorf("after two slow primaries in a row the tolerance has risen from %d to %d", usual, core.pace.Tolerance())
-	}
-}
-
-// endSlowView lets a replica leave its view on the word of all others.
-func (c *cluster) endSlowView(core *Core) {
-	core.now, core.active = c.now, true
-	var out Effects
-	view := core.view
-	for id := range wire.ReplicaID(core.n) {
-		core.takeAdvice(core.pace.OnBlame(&wire.Blame{View: view, Replica: id}), &out)
+	for _, view := range []wire.View{2, 4} {
+		s.calls(150)
+		s.mustReach(view, 100*millisecond)
+		s.now += never
 	}
 }
 
