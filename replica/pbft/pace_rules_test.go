@@ -210,10 +210,8 @@ func TestAMutePrimaryCostsOneTimeoutAfter(t *testing.T) {
 			s.leave(0)
 		},
 	}, func(s *scene) {
-		primary := s.currentPrimary()
-		s.delay(never, func(e envelope) bool {
-			return e.is(wire.KindPrePrepare, wire.KindViewChange) && int(e.from.ID) == primary
-		})
+		p := s.currentPrimary()
+		s.delay(never, func(e envelope) bool { return e.is(wire.KindPrePrepare, wire.KindViewChange) && int(e.from.ID) == p })
 		s.call(600*millisecond, s.all()...)
 	})
 }
