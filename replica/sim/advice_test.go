@@ -12,7 +12,10 @@ func TestRandomAdviceIsSafe(t *testing.T) {
 	runs := tier.Size(t, tier.Pick(10, tier.Stretch(100, 20_000)))
 	var sum Stats
 	for seed, left := tier.Seed(t, 1), runs; left > 0; seed++ {
-		o := Options{Seed: seed, Scenario: KV()}
+		o := Options{Seed: seed, F: 1, Scenario: KV()}
+		if seed%16 == 0 {
+			o.F = 0 // any size; the view changes of large groups take much longer
+		}
 		p := draw(stream(seed, streamPlan), o)
 		if len(p.episodes) > 0 || p.harmless {
 			continue
