@@ -37,7 +37,8 @@ type Core struct {
 	outgrown bool   // the log has votes of a void ballot in the current view (legacy.go)
 	fetch    transferState
 
-	late []logRecord // recovered, beyond the window
+	late     []logRecord // recovered, beyond the window
+	replayTo wire.Seq    // the last decision in the recovered log
 
 	rejoin rejoinState
 

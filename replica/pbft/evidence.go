@@ -84,7 +84,7 @@ func supersedes(m, latest *wire.NewView) bool {
 
 // shareNewView sends a peer the latest NEW-VIEW when a view change takes long. If the peer's VIEW-CHANGE lacks it, its next one will not.
 func (c *Core) shareNewView(peer wire.ReplicaID, out *Effects) {
-	if c.vc.latest != nil && c.now-max(c.pace.Since(), c.vc.shared[peer]) >= c.cfg.ViewChangeTimeout {
+	if c.vc.latest != nil && c.now-max(c.vc.wasActive, c.vc.shared[peer]) >= c.cfg.ViewChangeTimeout {
 		c.vc.shared[peer] = c.now
 		c.send(peer, c.vc.latest, out)
 	}

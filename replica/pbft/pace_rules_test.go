@@ -144,7 +144,7 @@ func TestACorrectPrimaryOutlasts(t *testing.T) {
 		"a slow start": func(s *scene) {
 			s.cluster = newCluster(s.tb, 1, func(cfg *Config) { cfg.Volatile = true }, alice) // all in doubt
 			s.delay(1000*millisecond, func(e envelope) bool { return e.is(wire.KindReplyStable) })
-			s.request(s.keys.Request(alice, 0, 1, wire.FlagFullReply, 0, make([]byte, 20_000)), s.all()...)
+			s.request(s.keys.Request(alice, 0, 1, wire.FlagFullReply, 0, []byte("a call")), s.all()...)
 		},
 		"a suspension": func(s *scene) {
 			s.delay(1001*millisecond, envelope.proposes)

@@ -98,6 +98,7 @@ func (c *Core) recoverRecord(r logRecord) bool {
 	c.outgrown = c.outgrown || c.votedVoid(r)
 	if f, ok := r.fields.(*decidedFields); ok {
 		c.recoverDecided(f)
+		c.replayTo = max(c.replayTo, r.seq)
 	}
 	switch {
 	case r.seq > c.window.high():

@@ -16,7 +16,9 @@ func (c *Core) onTick(ev Tick, out *Effects) {
 	c.tickReads(out)
 	c.tickExpiry(out)
 	c.tickRejoin(out)
-	if c.vc.owed && !c.active {
+	if c.active {
+		c.vc.wasActive = c.now
+	} else if c.vc.owed {
 		c.sendViewChange(out)
 	}
 	c.tickCommits(out)
@@ -37,6 +39,7 @@ func (c *Core) onTick(ev Tick, out *Effects) {
 		c.pursueWaiting(out)
 	}
 	c.retryIncomplete(out)
+	c.followLog(out)
 	c.checkBehind(out)
 	c.tickStatus(out)
 	c.tryExecute(out)

@@ -21,7 +21,7 @@ type transferState struct {
 // their logs. The latest NEW-VIEW shows such a state, too: a replica that restarts while it fetches that has no CHECKPOINTs any more, and
 // those who sent them may be gone.
 func (c *Core) checkBehind(out *Effects) {
-	if c.fetch.active {
+	if c.fetch.active || c.replaying() {
 		return
 	}
 	ref, proof := c.certified(c.exec.committed, wire.MaxNumber, c.cfg.weak())

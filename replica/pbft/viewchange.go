@@ -10,14 +10,15 @@ import (
 
 // viewChangeState is the state of the view-change protocol (TOCS §4.5).
 type viewChangeState struct {
-	received []*wire.ViewChange // by replica: the one for the latest view
-	heard    []int64            // by replica: when that last came
-	newView  *wire.NewView      // the one that started the current view; nil in view 0 and while not active
-	latest   *wire.NewView      // of the latest view known to have begun; nil: view 0 (evidence.go)
-	shared   []int64            // by replica: when this replica last sent that peer the NEW-VIEW in latest
-	proposed wire.View          // the last view for which this replica sent NEW-VIEW
-	due      bool               // 2f+1 replicas have asked for the view for which this one waits
-	owed     bool               // the VIEW-CHANGE for the current view is still to be sent
+	received  []*wire.ViewChange // by replica: the one for the latest view
+	heard     []int64            // by replica: when that last came
+	newView   *wire.NewView      // the one that started the current view; nil in view 0 and while not active
+	latest    *wire.NewView      // of the latest view known to have begun; nil: view 0 (evidence.go)
+	shared    []int64            // by replica: when this replica last sent that peer the NEW-VIEW in latest
+	wasActive int64              // the last Tick in a view that had begun
+	proposed  wire.View          // the last view for which this replica sent NEW-VIEW
+	due       bool               // 2f+1 replicas have asked for the view for which this one waits
+	owed      bool               // the VIEW-CHANGE for the current view is still to be sent
 }
 
 // startViewChange leaves the view: tentative executions are undone, and until the next view begins the replica only
@@ -137,7 +138,7 @@ func (c *Core) considerNewView(out *Effects) {
 		vcs = all[:k]
 		plan, ok = computeNewView(vcs, c.cfg.F, c.cfg.window())
 	}
-	if !ok || !c.conditionA3(plan, vcs, out) {
+	if !ok || plan.start.Seq > c.exec.committed && c.replaying() || !c.conditionA3(plan, vcs, out) {
 		return
 	}
 	// Recorded first: a restarted primary must not start the same view with another plan. If no replica received this
@@ -230,6 +231,8 @@ func (c *Core) onNewView(m *wire.NewView, out *Effects) {
 		return
 	case m.View < c.view:
 		c.learnNewView(m, out)
+		return
+	case m.Start.Seq > c.exec.committed && c.replaying(): // peers send it again
 		return
 	case !c.valid(m, out):
 		return

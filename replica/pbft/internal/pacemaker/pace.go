@@ -127,9 +127,6 @@ func (p *Pacemaker) MostLost() (most int64) {
 	return most
 }
 
-// Since is when this replica began to watch the primary of its view.
-func (p *Pacemaker) Since() int64 { return p.pace.since }
-
 // forgetPace begins with another primary, which answers only for what comes later.
 func (p *Pacemaker) forgetPace() {
 	p.pace.since, p.blame = p.now(), blameState{}

@@ -29,7 +29,7 @@ func (p *Pacemaker) CheckTimer(owed wire.Seq) Advice {
 	t, at := &p.timer, p.core.Progress()
 	if at.Doubt {
 		// This replica may itself be the primary: requests get a full timeout once it has rejoined.
-		t.stalledSince = at.Now
+		t.stalledSince, p.pace.since = at.Now, at.Now
 		if t.deadline != 0 {
 			t.deadline = at.Now + t.timeout
 		}
