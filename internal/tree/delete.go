@@ -37,11 +37,7 @@ func (t *Tree) cut(n *node, lo, hi Key) *node {
 			continue
 		}
 		size, count := kid.size, kid.count
-		var after *node
-		// A child inside the range goes unread, so a transfer can replace one with corrupted keys.
-		if !n.slot().child(i).within(lo, hi) {
-			after = t.cut(kid, lo, hi)
-		}
+		after := t.cut(kid, lo, hi)
 		if after != nil && after.count == count {
 			continue
 		}

@@ -31,6 +31,7 @@ func (t *Tree) RestoreSince(since *Snapshot, root Digest, fetch func(more []Dige
 	}
 	defer func() { t.root = result }() // also if a page is lost
 	t.epoch++
+	t.root = t.prune(t.root, slot{})
 	out := stream{tree: t, epoch: t.epoch, each: each, since: since.top()}
 	if t.resumes {
 		out.since = t.root
@@ -46,6 +47,41 @@ func (t *Tree) RestoreSince(since *Snapshot, root Digest, fetch func(more []Dige
 		result, t.came = t.root, nil
 	}
 	return err
+}
+
+// prune returns n without the nodes whose keys were corrupted in memory. Converge edits the tree in
+// place, so it relies on their order.
+func (t *Tree) prune(n *node, in slot) *node {
+	if n == nil || !n.fits(in) {
+		return nil
+	}
+	kids := n.kids.Load()
+	if n.kind != inner || !n.suffice(kids, allDigits) { // each read from the index checks the keys
+		return n
+	}
+	m := n
+	for i, kid := range kids {
+		if left := t.prune(kid, n.slot().child(i)); left != kid {
+			m = t.ownInner(m)
+			m.children()[i], m.size, m.count = nil, m.size-kid.size, m.count-kid.count
+			if left != nil {
+				m.adopt(left)
+			}
+		}
+	}
+	if m == n {
+		return n
+	}
+	return t.canonical(m)
+}
+
+// fits reports whether a node's own keys are valid for a slot.
+func (n *node) fits(in slot) bool {
+	if n.kind == bucket {
+		_, err := countPairs(n.data, in)
+		return err == nil
+	}
+	return in.has(n.key) && (n.kind != inner || n.slot().has(n.key))
 }
 
 // ResumeRestores makes a Restore go on where failed ones have stopped. The pages that each was given must stay in the page store, then:

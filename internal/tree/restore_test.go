@@ -3,6 +3,7 @@ package tree
 import (
 	"bytes"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"testing"
 
@@ -85,5 +86,38 @@ func TestARestoreCostsAsMuchAsItsChanges(t *testing.T) {
 	})
 	if err != nil || told != changed || stored.reads > 0 || tr.root.inMemory() > 0 {
 		t.Errorf("for %d changed pages %d were told, %d read, and %d are in memory: %v", changed, told, stored.reads, tr.root.inMemory(), err)
+	}
+}
+
+// One bit of a key flips in memory, in any kind of node, and the peer has moved on since.
+func TestRestoreRepairsACorruptedKey(t *testing.T) {
+	for seed := range uint64(300) {
+		rnd := rand.New(rand.NewPCG(seed, 1))
+		tr, peer, all := New(), New(), make([]Key, 40)
+		for i := range all {
+			all[i] = Key{rnd.Uint64N(20), rnd.Uint64N(40)}
+			val := make([]byte, []int{10, 72, 300, 900, ValueMax}[rnd.IntN(5)])
+			tr.Put(all[i], val)
+			if rnd.IntN(3) > 0 {
+				peer.Put(all[i], val)
+			}
+		}
+		n := tr.root
+		for n.kind == inner && rnd.IntN(5) > 0 {
+			n = n.child(all[0].nibble(int(n.depth)))
+		}
+		if n.kind == bucket {
+			at, _ := seek(n.data, all[0])
+			n.data[at+rnd.IntN(KeyLen)] ^= 1 << rnd.IntN(8)
+		} else {
+			n.key.Hi ^= 1 << rnd.IntN(12)
+		}
+		tr.Distrust()
+		if err := restoreFrom(tr, peer.Root(), nodesOf(peer.Snapshot(), new([]Digest))); err != nil {
+			t.Fatalf("seed %d: %v", seed, err)
+		}
+		if !equal(contents(tr.Reader()), contents(peer.Reader())) {
+			t.Fatalf("seed %d: the content is not the peer's", seed)
+		}
 	}
 }
