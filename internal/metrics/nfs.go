@@ -33,21 +33,17 @@ func (m *NFS) Observe(i nfs.CallInfo) {
 
 // Register registers these metrics and the server's own counters.
 func (m *NFS) Register(reg prometheus.Registerer, s *nfs.Server) {
-	gauge := func(name, help string, value func(rpc.Stats) int) prometheus.Collector {
-		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 { return float64(value(s.Stats())) })
-	}
-	all := []prometheus.Collector{
-		m.calls, m.seconds,
-		gauge("bfsd_nfs_connections", "Open connections of NFS clients.", func(st rpc.Stats) int { return st.Conns }),
-		gauge("bfsd_nfs_calls_in_flight", "Calls that are being received, served or answered.", func(st rpc.Stats) int { return st.Calls }),
-		gauge("bfsd_nfs_reserved_bytes", "Memory reserved for them.", func(st rpc.Stats) int { return st.Bytes }),
-		gauge("bfsd_nfs_reserved_bulk_bytes", "Of this, what is for bulk data and shared by all connections.", func(st rpc.Stats) int { return st.Bulk }),
-	}
+	reg.MustRegister(m.calls, m.seconds, collector{func(out chan<- prometheus.Metric) {
+		st := s.Stats()
+		out <- gauge("bfsd_nfs_connections", "Open connections of NFS clients.", float64(st.Conns))
+		out <- gauge("bfsd_nfs_calls_in_flight", "Calls that are being received, served or answered.", float64(st.Calls))
+		out <- gauge("bfsd_nfs_reserved_bytes", "Memory reserved for them.", float64(st.Bytes))
+		out <- gauge("bfsd_nfs_reserved_bulk_bytes", "Of this, what is for bulk data and shared by all connections.", float64(st.Bulk))
+	}})
 	for _, e := range rpc.Events() {
-		all = append(all, prometheus.NewCounterFunc(prometheus.CounterOpts{
+		reg.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: "bfsd_nfs_events_total", Help: "What well-behaved NFS clients do not do, or what had to be done about it, by reason.",
 			ConstLabels: prometheus.Labels{"reason": e.String()},
 		}, func() float64 { return float64(s.Count(e)) }))
 	}
-	reg.MustRegister(all...)
 }

@@ -18,51 +18,26 @@ const (
 	usersReadMax     = 100_000 // those with the lowest ids
 )
 
-var (
-	limitedUsers = prometheus.NewDesc("bfsd_quota_users", "Users to whom a limit applies, including those without series of their own.", nil, nil)
-	userQuotas   = newQuotaMetrics("user", "uid")
-	exportQuotas = newQuotaMetrics("export", "export")
-)
-
-// quotaMetrics are the metrics of users, or those of exports.
-type quotaMetrics struct{ bytes, bytesMax, files, filesMax *prometheus.Desc }
-
-func newQuotaMetrics(whose, label string) quotaMetrics {
-	desc := func(name, help string) *prometheus.Desc {
-		return prometheus.NewDesc("bfsd_quota_"+whose+"_"+name, help, []string{label}, nil)
-	}
-	return quotaMetrics{
-		bytes:    desc("bytes", "Bytes that count for the "+whose+"."),
-		bytesMax: desc("limit_bytes", "Bytes that the "+whose+" may have; absent if there is no limit."),
-		files:    desc("files", "Files, directories and links that count for the "+whose+"."),
-		filesMax: desc("limit_files", "Files that the "+whose+" may have; absent if there is no limit."),
-	}
-}
-
-func (m quotaMetrics) describe(out chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{m.bytes, m.bytesMax, m.files, m.filesMax} {
-		out <- d
-	}
-}
-
-func (m quotaMetrics) collect(out chan<- prometheus.Metric, u quotaUse) {
-	send := func(d *prometheus.Desc, n uint64) {
-		out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, float64(n), u.label)
-	}
-	send(m.bytes, u.bytes)
-	send(m.files, u.files)
-	if u.bytesMax > 0 {
-		send(m.bytesMax, u.bytesMax)
-	}
-	if u.filesMax > 0 {
-		send(m.filesMax, u.filesMax)
-	}
-}
-
 // quotaUse is how much a user or export has and may have. A limit of 0 is none.
 type quotaUse struct {
 	label                            string
 	bytes, bytesMax, files, filesMax uint64
+}
+
+// collect sends the metrics of a user or an export.
+func (u quotaUse) collect(out chan<- prometheus.Metric, whose, label string) {
+	send := func(name, help string, n uint64) {
+		desc := prometheus.NewDesc("bfsd_quota_"+whose+"_"+name, help, []string{label}, nil)
+		out <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(n), u.label)
+	}
+	send("bytes", "Bytes that count for the "+whose+".", u.bytes)
+	send("files", "Files, directories and links that count for the "+whose+".", u.files)
+	if u.bytesMax > 0 {
+		send("limit_bytes", "Bytes that the "+whose+" may have; absent if there is no limit.", u.bytesMax)
+	}
+	if u.filesMax > 0 {
+		send("limit_files", "Files that the "+whose+" may have; absent if there is no limit.", u.filesMax)
+	}
 }
 
 func (u quotaUse) limited() bool { return u.bytesMax > 0 || u.filesMax > 0 }
@@ -91,14 +66,14 @@ func collectQuotas(out chan<- prometheus.Metric, quotas func(from uint32) *fssta
 			u.label = strconv.Quote(u.label)
 		}
 		if u.limited() {
-			exportQuotas.collect(out, u)
+			u.collect(out, "export", "export")
 		}
 	}
 	users := usersWithLimits(first, quotas)
-	out <- prometheus.MustNewConstMetric(limitedUsers, prometheus.GaugeValue, float64(len(users)))
+	out <- gauge("bfsd_quota_users", "Users to whom a limit applies, including those without series of their own.", float64(len(users)))
 	slices.SortStableFunc(users, func(a, b quotaUse) int { return cmp.Compare(b.share(), a.share()) })
 	for _, u := range users[:min(len(users), usersExportedMax)] {
-		userQuotas.collect(out, u)
+		u.collect(out, "user", "uid")
 	}
 }
 

@@ -8,23 +8,17 @@ import (
 	"bfsd/fsstate"
 )
 
-var (
-	snapshotAge      = prometheus.NewDesc("bfsd_snapshot_age_seconds", "Age of the newest snapshot; absent if there is none.", nil, nil)
-	snapshotInterval = prometheus.NewDesc("bfsd_snapshot_interval_seconds", "Time between two scheduled snapshots; 0 if there is no schedule.", nil, nil)
-	snapshotOverdue  = prometheus.NewDesc("bfsd_snapshot_overdue_seconds", "Time since the next scheduled snapshot was due; 0 if none is due.", nil, nil)
-)
-
 // collectSchedule sends the metrics of snapshots at a time. Age and interval do not tell whether a
 // snapshot is overdue: the schedule may be newer than the newest snapshot, or there may be none.
 func collectSchedule(out chan<- prometheus.Metric, s *fsstate.GetSnapshotsResult, now fsstate.Time) {
 	since := func(t fsstate.Time) float64 { return time.Duration(now - min(t, now)).Seconds() }
 	if n := len(s.Snapshots); n > 0 {
-		out <- prometheus.MustNewConstMetric(snapshotAge, prometheus.GaugeValue, since(s.Snapshots[n-1].Taken))
+		out <- gauge("bfsd_snapshot_age_seconds", "Age of the newest snapshot; absent if there is none.", since(s.Snapshots[n-1].Taken))
 	}
 	overdue := 0.0
 	if s.Due != 0 {
 		overdue = since(s.Due)
 	}
-	out <- prometheus.MustNewConstMetric(snapshotInterval, prometheus.GaugeValue, float64(s.Schedule.Every))
-	out <- prometheus.MustNewConstMetric(snapshotOverdue, prometheus.GaugeValue, overdue)
+	out <- gauge("bfsd_snapshot_interval_seconds", "Time between two scheduled snapshots; 0 if there is no schedule.", float64(s.Schedule.Every))
+	out <- gauge("bfsd_snapshot_overdue_seconds", "Time since the next scheduled snapshot was due; 0 if none is due.", overdue)
 }
