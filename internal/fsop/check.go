@@ -1,6 +1,7 @@
 package fsop
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 )
@@ -19,6 +20,22 @@ func (e *OpError) Error() string { return "fsstate: refuse operation: " + e.What
 
 func refuse(s Status, format string, args ...any) *OpError {
 	return &OpError{Status: s, What: fmt.Sprintf(format, args...)}
+}
+
+// atMost refuses a number above a limit. what has a verb for the number.
+func atMost[N int | uint32](limit N, s Status, what string, n N) *OpError {
+	if n > limit {
+		return refuse(s, what+", %d at most", n, limit)
+	}
+	return nil
+}
+
+// checkSigned bounds an operator's order and its signature.
+func checkSigned(what string, order []byte, limit int, signature []byte) *OpError {
+	if len(order) > limit || len(signature) > SignatureMax {
+		return refuse(EBADOP, "%s of %d bytes with a signature of %d", what, len(order), len(signature))
+	}
+	return nil
 }
 
 // Valid is CheckOp with a plain error.
@@ -46,41 +63,11 @@ func CheckOp(op *Op) *OpError {
 	return op.Args.Kind().operation().check(op.Args)
 }
 
-func (a *Read) check() *OpError {
-	if a.Count > IOMax {
-		return refuse(EINVAL, "read of %d bytes, %d at most", a.Count, IOMax)
-	}
-	return nil
-}
-
-func (a *Write) check() *OpError {
-	if len(a.Data) > IOMax {
-		return refuse(EINVAL, "write of %d bytes, %d at most", len(a.Data), IOMax)
-	}
-	return nil
-}
-
 func (a *Create) check() *OpError {
 	if a.How > Exclusive {
 		return refuse(EBADOP, "create mode %d", a.How)
 	}
-	return firstError(CheckName(a.Name), a.Set.check())
-}
-
-func (a *Resolve) check() *OpError {
-	if len(a.Path) > PathMax {
-		return refuse(ENAMETOOLONG, "path of %d bytes, %d at most", len(a.Path), PathMax)
-	}
-	return nil
-}
-
-func firstError(errs ...*OpError) *OpError {
-	for _, err := range errs {
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	return cmp.Or(CheckName(a.Name), a.Set.check())
 }
 
 // NoID is not a valid user or group id: chown(2) takes it as "unchanged". A Linux client treats
@@ -132,15 +119,8 @@ func Silly(name string) bool { return len(name) > len(".nfs") && strings.HasPref
 
 // CutPath returns the first component of a path, "" if it has none, and the rest.
 func CutPath(path string) (name, rest string) {
-	for path != "" && path[0] == '/' {
-		path = path[1:]
-	}
-	for i := range len(path) {
-		if path[i] == '/' {
-			return path[:i], path[i:]
-		}
-	}
-	return path, ""
+	name, rest, _ = strings.Cut(strings.TrimLeft(path, "/"), "/")
+	return name, rest
 }
 
 // IsDot reports whether a name is "." or "..".

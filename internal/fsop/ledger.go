@@ -55,10 +55,3 @@ func (*GetLedger) Kind() Kind { return KindGetLedger }
 
 // Kind implements Args.
 func (*ChangeLedger) Kind() Kind { return KindChangeLedger }
-
-func (a *ChangeLedger) check() *OpError {
-	if len(a.Command) > LedgerSizeMax {
-		return refuse(EINVAL, "a command of %d bytes, %d at most", len(a.Command), LedgerSizeMax)
-	}
-	return nil
-}

@@ -1,5 +1,7 @@
 package fsop
 
+import "cmp"
+
 // LockHeld lists what a client with a lease holds on the files that the front end serves.
 type LockHeld struct {
 	Client LockClient
@@ -38,10 +40,7 @@ func (*LockHeld) Kind() Kind { return KindLockHeld }
 func (*LockForget) Kind() Kind { return KindLockForget }
 
 func (a *LockForget) check() *OpError {
-	if len(a.Holdings) > LockForgetMax {
-		return refuse(EBADOP, "%d holdings to release, %d at most", len(a.Holdings), LockForgetMax)
-	}
-	return a.Client.check()
+	return cmp.Or(atMost(LockForgetMax, EBADOP, "%d holdings to release", len(a.Holdings)), a.Client.check())
 }
 
 const (

@@ -1,6 +1,9 @@
 package fsop
 
-import "hash/crc32"
+import (
+	"cmp"
+	"hash/crc32"
+)
 
 // Byte-range locks and share reservations, for NFS version 3 clients and their lock protocol, NLM
 // version 4 (X/Open, "Protocols for Interworking: XNFS", chapter 10). They are replicated state
@@ -293,10 +296,7 @@ func (c *LockClient) check() *OpError {
 }
 
 func (o *LockOwner) check() *OpError {
-	if len(o.OH) > lockOwnerMax {
-		return refuse(EBADOP, "lock owner of %d bytes, %d at most", len(o.OH), lockOwnerMax)
-	}
-	return o.Client.check()
+	return cmp.Or(atMost(lockOwnerMax, EBADOP, "lock owner of %d bytes", len(o.OH)), o.Client.check())
 }
 
 func (a *Lock) check() *OpError {
@@ -313,23 +313,9 @@ func (a *Share) check() *OpError {
 	return a.Owner.check()
 }
 
-func (a *LockGrants) check() *OpError {
-	if len(a.Front) > LockNameMax {
-		return refuse(EBADOP, "front end's name of %d bytes, %d at most", len(a.Front), LockNameMax)
-	}
-	return nil
-}
-
 func (a *LockAnswer) check() *OpError {
 	if a.Answer > GrantUndelivered {
 		return refuse(EBADOP, "unknown answer %d to a grant", a.Answer)
-	}
-	return nil
-}
-
-func (a *LockRenew) check() *OpError {
-	if len(a.Clients) > LockListMax {
-		return refuse(EBADOP, "%d clients to renew, %d at most", len(a.Clients), LockListMax)
 	}
 	return nil
 }

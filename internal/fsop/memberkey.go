@@ -72,10 +72,3 @@ func (*SetKey) Kind() Kind { return KindSetKey }
 func (*GetKeys) Kind() Kind { return KindGetKeys }
 
 const keyOrderMax = MemberKeyMax + 64 // bytes
-
-func (a *SetKey) check() *OpError {
-	if len(a.Order) > keyOrderMax || len(a.Signature) > SignatureMax {
-		return refuse(EBADOP, "key order of %d bytes with a signature of %d", len(a.Order), len(a.Signature))
-	}
-	return nil
-}

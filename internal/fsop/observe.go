@@ -26,13 +26,6 @@ type ObserveResult struct {
 // Kind implements Args.
 func (*Observe) Kind() Kind { return KindObserve }
 
-func (a *Observe) check() *OpError {
-	if a.Entries > ObserveMax {
-		return refuse(EINVAL, "entries of up to %d bytes, %d at most", a.Entries, ObserveMax)
-	}
-	return nil
-}
-
 // Relative is an object that an answer depends on, with its directory; Parent is 0 if it has
 // several.
 type Relative struct {

@@ -121,12 +121,12 @@ func (op *Op) Rest(r Result) *Op {
 	if r.Code() != EAGAIN {
 		return nil
 	}
-	if a, ok := op.Args.(*ReadDir); ok {
+	switch a := op.Args.(type) {
+	case *ReadDir:
 		rest, args := *op, *a
 		args.Cookie, rest.Args = r.(*ReadDirResult).Verf, &args
 		return &rest
-	}
-	if a, ok := op.Args.(*Seek); ok {
+	case *Seek:
 		rest, args := *op, *a
 		args.Offset, rest.Args = r.(*SeekResult).Offset, &args
 		return &rest

@@ -1,5 +1,7 @@
 package fsop
 
+import "cmp"
+
 // operations describes each kind: its name, what it may change, the objects that decide its export,
 // and the limits of its arguments. Decoders and empty results follow from the types.
 // fsstate/operations.go has the handlers.
@@ -19,20 +21,22 @@ var operations = [KindEnd]operation{
 	// Reading does not change atime, as with noatime: otherwise every read would have to be
 	// ordered.
 	KindRead: describe[Read, ReadResult]("Read", changesNothing,
-		func(a *Read) objects { return objects{&a.Object} }, (*Read).check),
+		func(a *Read) objects { return objects{&a.Object} },
+		func(a *Read) *OpError { return atMost(IOMax, EINVAL, "read of %d bytes", a.Count) }),
 	KindWrite: describe[Write, WriteResult]("Write", changesFiles,
-		func(a *Write) objects { return objects{&a.Object} }, (*Write).check),
+		func(a *Write) objects { return objects{&a.Object} },
+		func(a *Write) *OpError { return atMost(IOMax, EINVAL, "write of %d bytes", len(a.Data)) }),
 	KindCreate: describe[Create, CreateResult]("Create", changesFiles,
 		func(a *Create) objects { return objects{&a.Dir} }, (*Create).check),
 	KindMkdir: describe[Mkdir, CreateResult]("Mkdir", changesFiles,
 		func(a *Mkdir) objects { return objects{&a.Dir} },
-		func(a *Mkdir) *OpError { return firstError(CheckName(a.Name), a.Set.check()) }),
+		func(a *Mkdir) *OpError { return cmp.Or(CheckName(a.Name), a.Set.check()) }),
 	KindSymlink: describe[Symlink, CreateResult]("Symlink", changesFiles,
 		func(a *Symlink) objects { return objects{&a.Dir} },
-		func(a *Symlink) *OpError { return firstError(CheckName(a.Name), a.Set.check(), checkTarget(a.Target)) }),
+		func(a *Symlink) *OpError { return cmp.Or(CheckName(a.Name), a.Set.check(), checkTarget(a.Target)) }),
 	KindMknod: describe[Mknod, CreateResult]("Mknod", changesFiles,
 		func(a *Mknod) objects { return objects{&a.Dir} },
-		func(a *Mknod) *OpError { return firstError(CheckName(a.Name), a.Set.check()) }),
+		func(a *Mknod) *OpError { return cmp.Or(CheckName(a.Name), a.Set.check()) }),
 	KindRemove: describe[Remove, RemoveResult]("Remove", changesFiles,
 		func(a *Remove) objects { return objects{&a.Dir} },
 		func(a *Remove) *OpError { return CheckName(a.Name) }),
@@ -41,7 +45,7 @@ var operations = [KindEnd]operation{
 		func(a *Rmdir) *OpError { return CheckName(a.Name) }),
 	KindRename: describe[Rename, RenameResult]("Rename", changesFiles,
 		func(a *Rename) objects { return objects{&a.FromDir, &a.ToDir} },
-		func(a *Rename) *OpError { return firstError(CheckName(a.FromName), CheckName(a.ToName)) }),
+		func(a *Rename) *OpError { return cmp.Or(CheckName(a.FromName), CheckName(a.ToName)) }),
 	KindLink: describe[Link, LinkResult]("Link", changesFiles,
 		func(a *Link) objects { return objects{&a.Object, &a.Dir} },
 		func(a *Link) *OpError { return CheckName(a.Name) }),
@@ -49,7 +53,8 @@ var operations = [KindEnd]operation{
 		func(a *ReadDir) objects { return objects{&a.Dir} }, nil),
 	KindStatFS: describe[StatFS, StatFSResult]("StatFS", changesNothing,
 		func(a *StatFS) objects { return objects{&a.Object} }, nil),
-	KindResolve: describe[Resolve, LookupResult]("Resolve", changesNothing, nil, (*Resolve).check),
+	KindResolve: describe[Resolve, LookupResult]("Resolve", changesNothing, nil,
+		func(a *Resolve) *OpError { return atMost(PathMax, ENAMETOOLONG, "path of %d bytes", len(a.Path)) }),
 	KindLock: describe[Lock, LockResult]("Lock", changesLocks,
 		func(a *Lock) objects { return objects{&a.Object} }, (*Lock).check),
 	KindLockTest: describe[LockTest, LockTestResult]("LockTest", changesNothing,
@@ -68,32 +73,50 @@ var operations = [KindEnd]operation{
 		func(a *Unshare) *OpError { return a.Owner.check() }),
 	KindLockRelease: describe[LockRelease, LockResult]("LockRelease", changesLocks, nil,
 		func(a *LockRelease) *OpError { return a.Client.check() }),
-	KindLockGrants: describe[LockGrants, LockGrantsResult]("LockGrants", changesNothing, nil, (*LockGrants).check),
+	KindLockGrants: describe[LockGrants, LockGrantsResult]("LockGrants", changesNothing, nil,
+		func(a *LockGrants) *OpError {
+			return atMost(LockNameMax, EBADOP, "front end's name of %d bytes", len(a.Front))
+		}),
 	// LockAnswer names no objects: front ends must be able to report a callback even if the export
 	// has been closed meanwhile.
 	KindLockAnswer:  describe[LockAnswer, LockResult]("LockAnswer", changesLocks, nil, (*LockAnswer).check),
 	KindLockClients: describe[LockClients, LockClientsResult]("LockClients", changesNothing, nil, nil),
 	KindLockLives:   from(RulesLocks, describe[LockLives, LockLivesResult]("LockLives", changesNothing, nil, nil)),
-	KindLockRenew:   describe[LockRenew, LockResult]("LockRenew", changesLocks, nil, (*LockRenew).check),
+	KindLockRenew: describe[LockRenew, LockResult]("LockRenew", changesLocks, nil,
+		func(a *LockRenew) *OpError { return atMost(LockListMax, EBADOP, "%d clients to renew", len(a.Clients)) }),
 	KindLockHeld: from(RulesFences, describe[LockHeld, LockHeldResult]("LockHeld", changesNothing, nil,
 		func(a *LockHeld) *OpError { return a.Client.check() })),
-	KindLockForget:        from(RulesFences, describe[LockForget, LockResult]("LockForget", changesLocks, nil, (*LockForget).check)),
-	KindSetPolicy:         describe[SetPolicy, SetPolicyResult]("SetPolicy", changesRights, nil, (*SetPolicy).check),
-	KindGetPolicy:         describe[GetPolicy, GetPolicyResult]("GetPolicy", changesNothing, nil, nil),
-	KindListExports:       describe[ListExports, ListExportsResult]("ListExports", changesNothing, nil, nil),
-	KindSetKey:            describe[SetKey, SetKeyResult]("SetKey", changesRights, nil, (*SetKey).check),
-	KindGetKeys:           describe[GetKeys, GetKeysResult]("GetKeys", changesNothing, nil, nil),
-	KindSetSettings:       from(RulesSettings, describe[SetSettings, SetSettingsResult]("SetSettings", changesRights, nil, (*SetSettings).check)),
-	KindGetSettings:       from(RulesSettings, describe[GetSettings, GetSettingsResult]("GetSettings", changesNothing, nil, nil)),
-	KindVoteSettings:      from(RulesSettings, describe[VoteSettings, VoteSettingsResult]("VoteSettings", changesRights, nil, (*VoteSettings).check)),
-	KindVoteRoom:          from(RulesData, describe[VoteRoom, VoteRoomResult]("VoteRoom", changesRights, nil, nil)),
-	KindObserve:           from(RulesData, describe[Observe, ObserveResult]("Observe", changesNothing, nil, (*Observe).check)),
-	KindSetQuota:          from(RulesQuotas, describe[SetQuota, SetQuotaResult]("SetQuota", changesRights, nil, (*SetQuota).check)),
-	KindGetQuota:          from(RulesQuotas, describe[GetQuota, GetQuotaResult]("GetQuota", changesNothing, nil, nil)),
-	KindSetSnapshots:      from(RulesSnapshots, describe[SetSnapshots, SetSnapshotsResult]("SetSnapshots", changesRights, nil, (*SetSnapshots).check)),
-	KindGetSnapshots:      from(RulesSnapshots, describe[GetSnapshots, GetSnapshotsResult]("GetSnapshots", changesNothing, nil, nil)),
-	KindUpkeep:            from(RulesSnapshots, describe[Upkeep, UpkeepResult]("Upkeep", changesRights, nil, nil)),
-	KindCommandSnapshots:  from(RulesRestore, describe[CommandSnapshots, CommandSnapshotsResult]("CommandSnapshots", changesRights, nil, (*CommandSnapshots).check)),
+	KindLockForget: from(RulesFences, describe[LockForget, LockResult]("LockForget", changesLocks, nil, (*LockForget).check)),
+	KindSetPolicy: describe[SetPolicy, SetPolicyResult]("SetPolicy", changesRights, nil,
+		func(a *SetPolicy) *OpError { return checkSigned("export policy", a.Order, PolicySizeMax, a.Signature) }),
+	KindGetPolicy:   describe[GetPolicy, GetPolicyResult]("GetPolicy", changesNothing, nil, nil),
+	KindListExports: describe[ListExports, ListExportsResult]("ListExports", changesNothing, nil, nil),
+	KindSetKey: describe[SetKey, SetKeyResult]("SetKey", changesRights, nil,
+		func(a *SetKey) *OpError { return checkSigned("key order", a.Order, keyOrderMax, a.Signature) }),
+	KindGetKeys: describe[GetKeys, GetKeysResult]("GetKeys", changesNothing, nil, nil),
+	KindSetSettings: from(RulesSettings, describe[SetSettings, SetSettingsResult]("SetSettings", changesRights, nil,
+		func(a *SetSettings) *OpError { return checkSigned("settings", a.Order, SettingsSizeMax, a.Signature) })),
+	KindGetSettings: from(RulesSettings, describe[GetSettings, GetSettingsResult]("GetSettings", changesNothing, nil, nil)),
+	KindVoteSettings: from(RulesSettings, describe[VoteSettings, VoteSettingsResult]("VoteSettings", changesRights, nil,
+		func(a *VoteSettings) *OpError {
+			return atMost(MembersMax, EBADOP, "%d members", len(a.Configuration.Members))
+		})),
+	KindVoteRoom: from(RulesData, describe[VoteRoom, VoteRoomResult]("VoteRoom", changesRights, nil, nil)),
+	KindObserve: from(RulesData, describe[Observe, ObserveResult]("Observe", changesNothing, nil,
+		func(a *Observe) *OpError { return atMost(ObserveMax, EINVAL, "entries of up to %d bytes", a.Entries) })),
+	KindSetQuota: from(RulesQuotas, describe[SetQuota, SetQuotaResult]("SetQuota", changesRights, nil,
+		func(a *SetQuota) *OpError { return checkSigned("quotas", a.Order, quotaOrderMax, a.Signature) })),
+	KindGetQuota: from(RulesQuotas, describe[GetQuota, GetQuotaResult]("GetQuota", changesNothing, nil, nil)),
+	KindSetSnapshots: from(RulesSnapshots, describe[SetSnapshots, SetSnapshotsResult]("SetSnapshots", changesRights, nil,
+		func(a *SetSnapshots) *OpError {
+			return checkSigned("an order about snapshots", a.Order, snapshotOrderMax, a.Signature)
+		})),
+	KindGetSnapshots: from(RulesSnapshots, describe[GetSnapshots, GetSnapshotsResult]("GetSnapshots", changesNothing, nil, nil)),
+	KindUpkeep:       from(RulesSnapshots, describe[Upkeep, UpkeepResult]("Upkeep", changesRights, nil, nil)),
+	KindCommandSnapshots: from(RulesRestore, describe[CommandSnapshots, CommandSnapshotsResult]("CommandSnapshots", changesRights, nil,
+		func(a *CommandSnapshots) *OpError {
+			return checkSigned("a command about snapshots", a.Command, snapshotCommandMax, a.Signature)
+		})),
 	KindDescribeSnapshots: from(RulesRestore, describe[DescribeSnapshots, DescribeSnapshotsResult]("DescribeSnapshots", changesNothing, nil, nil)),
 	KindDiffSnapshots:     from(RulesRestore, describe[DiffSnapshots, DiffSnapshotsResult]("DiffSnapshots", changesNothing, nil, nil)),
 	KindListNames:         from(RulesRestore, describe[ListNames, ListNamesResult]("ListNames", changesNothing, nil, nil)),
@@ -124,6 +147,9 @@ var operations = [KindEnd]operation{
 		func(a *FindRemoved) *OpError { return checkRemoved(a.Objects) })),
 	KindKeepRemoved: from(RulesXattrs, describe[KeepRemoved, RemovedResult]("KeepRemoved", changesLocks, nil,
 		func(a *KeepRemoved) *OpError { return checkRemoved(a.Objects) })),
-	KindGetLedger:    from(RulesEpochs, describe[GetLedger, GetLedgerResult]("GetLedger", changesNothing, nil, nil)),
-	KindChangeLedger: from(RulesEpochs, describe[ChangeLedger, ChangeLedgerResult]("ChangeLedger", changesRights, nil, (*ChangeLedger).check)),
+	KindGetLedger: from(RulesEpochs, describe[GetLedger, GetLedgerResult]("GetLedger", changesNothing, nil, nil)),
+	KindChangeLedger: from(RulesEpochs, describe[ChangeLedger, ChangeLedgerResult]("ChangeLedger", changesRights, nil,
+		func(a *ChangeLedger) *OpError {
+			return atMost(LedgerSizeMax, EINVAL, "a command of %d bytes", len(a.Command))
+		})),
 }

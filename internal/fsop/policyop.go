@@ -72,10 +72,3 @@ func (*GetPolicy) Kind() Kind { return KindGetPolicy }
 
 // Kind implements Args.
 func (*ListExports) Kind() Kind { return KindListExports }
-
-func (a *SetPolicy) check() *OpError {
-	if len(a.Order) > PolicySizeMax || len(a.Signature) > SignatureMax {
-		return refuse(EBADOP, "export policy of %d bytes with a signature of %d", len(a.Order), len(a.Signature))
-	}
-	return nil
-}

@@ -93,13 +93,6 @@ func (*SetQuota) Kind() Kind { return KindSetQuota }
 // Kind implements Args.
 func (*GetQuota) Kind() Kind { return KindGetQuota }
 
-func (a *SetQuota) check() *OpError {
-	if len(a.Order) > quotaOrderMax || len(a.Signature) > SignatureMax {
-		return refuse(EBADOP, "quotas of %d bytes with a signature of %d", len(a.Order), len(a.Signature))
-	}
-	return nil
-}
-
 // Limits returns the limits that apply to a user with a quota: the user's own, or else those for
 // EveryUser, from which the superuser is exempt. 0 means no limit.
 func (r *GetQuotaResult) Limits(q UserQuota) (bytes, files uint64) {

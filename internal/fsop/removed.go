@@ -37,8 +37,5 @@ func (*FindRemoved) Kind() Kind { return KindFindRemoved }
 func (*KeepRemoved) Kind() Kind { return KindKeepRemoved }
 
 func checkRemoved(files []Handle) *OpError {
-	if len(files) > RemovedMax {
-		return refuse(EINVAL, "%d handles, %d at most", len(files), RemovedMax)
-	}
-	return nil
+	return atMost(RemovedMax, EINVAL, "%d handles", len(files))
 }

@@ -31,15 +31,12 @@ func (s Schedule) recent(snapshots int) []bool {
 func Retains(s Schedule, list []Time, now Time) []bool {
 	recent := s.recent(len(list))
 	stays := slices.Clone(recent)
-	complete := s.retainAt(list, now, stays)
-	latest := 0 // by its time
-	for i, taken := range list {
-		if taken > list[latest] {
-			latest = i
-		}
+	if len(list) == 0 {
+		return stays
 	}
+	complete := s.retainAt(list, now, stays)
 	// Snapshots from the future count until the present clock has made a whole history of its own.
-	if len(list) > 0 && (!complete || slices.Contains(stays[latest:], true)) {
+	if latest := slices.Index(list, slices.Max(list)); !complete || slices.Contains(stays[latest:], true) {
 		s.retainAt(list, list[latest], stays)
 	}
 	for i := 0; i+1 < len(list) && recent[i]; i++ {

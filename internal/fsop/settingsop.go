@@ -73,20 +73,6 @@ func (*GetSettings) Kind() Kind { return KindGetSettings }
 // Kind implements Args.
 func (*VoteSettings) Kind() Kind { return KindVoteSettings }
 
-func (a *SetSettings) check() *OpError {
-	if len(a.Order) > SettingsSizeMax || len(a.Signature) > SignatureMax {
-		return refuse(EBADOP, "settings of %d bytes with a signature of %d", len(a.Order), len(a.Signature))
-	}
-	return nil
-}
-
-func (a *VoteSettings) check() *OpError {
-	if n := len(a.Configuration.Members); n > MembersMax {
-		return refuse(EBADOP, "%d members, %d at most", n, MembersMax)
-	}
-	return nil
-}
-
 // VoteRoom says how many charged bytes the disk of a replica has room for. Only the replica's own
 // front end may send it; the vote counts until the next one. Equal disks fill at the same time, and
 // with full disks no operation can be ordered, not even a removal. So the file system is full

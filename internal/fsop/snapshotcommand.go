@@ -68,13 +68,6 @@ func (*CommandSnapshots) Kind() Kind { return KindCommandSnapshots }
 // Kind implements Args.
 func (*DescribeSnapshots) Kind() Kind { return KindDescribeSnapshots }
 
-func (a *CommandSnapshots) check() *OpError {
-	if len(a.Command) > snapshotCommandMax || len(a.Signature) > SignatureMax {
-		return refuse(EBADOP, "a command about snapshots of %d bytes with a signature of %d", len(a.Command), len(a.Signature))
-	}
-	return nil
-}
-
 // RestoreState says how far a restore is.
 type RestoreState uint8
 

@@ -74,13 +74,6 @@ func (*SetSnapshots) Kind() Kind { return KindSetSnapshots }
 // Kind implements Args.
 func (*GetSnapshots) Kind() Kind { return KindGetSnapshots }
 
-func (a *SetSnapshots) check() *OpError {
-	if len(a.Order) > snapshotOrderMax || len(a.Signature) > SignatureMax {
-		return refuse(EBADOP, "an order about snapshots of %d bytes with a signature of %d", len(a.Order), len(a.Signature))
-	}
-	return nil
-}
-
 // CheckSnapshotName says why a snapshot cannot have a name. Names need no quotes in a shell, and do
 // not look like options.
 func CheckSnapshotName(name string) error {

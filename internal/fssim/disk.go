@@ -3,7 +3,9 @@ package fssim
 import (
 	"bytes"
 	"slices"
+	"time"
 
+	"bfsd/fsstate"
 	"bfsd/internal/fsservice"
 	"bfsd/replica"
 	"bfsd/replica/transfer"
@@ -18,7 +20,8 @@ type onDisk struct {
 	last   replica.Snapshot    // the state that values has
 }
 
-func newOnDisk(s *fsservice.Service) *onDisk {
+func newOnDisk(c fsstate.Config) *onDisk {
+	s := fsservice.New(fsstate.New(c), time.Second)
 	d := &onDisk{Service: s, values: map[string][][]byte{}}
 	s.CachePages(d, 0)
 	return d

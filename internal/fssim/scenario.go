@@ -6,10 +6,9 @@ import (
 	"bytes"
 	"fmt"
 	"math/rand/v2"
-	"time"
+	"slices"
 
 	"bfsd/fsstate"
-	"bfsd/internal/fsservice"
 	"bfsd/replica"
 	"bfsd/replica/sim"
 	"bfsd/replica/wire"
@@ -21,8 +20,7 @@ func Scenario() sim.Scenario {
 	return sim.Scenario{
 		Name: "fs",
 		New: func() replica.Service {
-			fs := fsstate.New(fsstate.Config{MaxBytes: 8 << 20, MaxInodes: 64, Mode: 0o777, Duplicates: 16})
-			return newOnDisk(fsservice.New(fs, time.Second))
+			return newOnDisk(fsstate.Config{MaxBytes: 8 << 20, MaxInodes: 64, Mode: 0o777, Duplicates: 16})
 		},
 		Workload: func(rng *rand.Rand, c wire.ClientID, s wire.Slot) sim.Workload {
 			return &fileLoad{rng: rng, cred: fsstate.Cred{UID: uint32(c), GID: 100}, machine: fmt.Sprintf("10.0.%d.%d", c, s), reads: rng.IntN(4)}
@@ -52,8 +50,6 @@ type fileLoad struct {
 	extended bool   // the file system has the operations of extensions.go
 	sent     []byte // the last operation, if it may have changed something
 	asked    fsstate.Kind
-	into     bool // the last operation's object is a directory
-	root     fsstate.Handle
 	dirs     []fsstate.Handle
 	files    []fsstate.Handle
 }
@@ -85,35 +81,29 @@ func (l *fileLoad) learn(last []byte) {
 	if err != nil || r.Code() != fsstate.OK {
 		return
 	}
-	var h fsstate.Handle
 	switch r := r.(type) {
 	case *fsstate.LookupResult:
-		h = r.Object
 		if l.asked == fsstate.KindResolve {
-			l.root, l.dirs = h, []fsstate.Handle{h}
+			l.dirs = []fsstate.Handle{r.Object}
 			return
 		}
-		l.into = r.Attr != nil && r.Attr.Type == fsstate.TypeDirectory
+		l.keep(r.Object, r.Attr != nil && r.Attr.Type == fsstate.TypeDirectory)
 	case *fsstate.CreateResult:
-		h = r.Object
-		l.into = l.asked == fsstate.KindMkdir
-	default:
-		return
-	}
-	const remembered = 6
-	if l.into {
-		l.dirs = keep(l.dirs, h, remembered)
-	} else {
-		l.files = keep(l.files, h, remembered)
+		l.keep(r.Object, l.asked == fsstate.KindMkdir)
 	}
 }
 
 // keep adds a handle to a list of limited length. The first handle stays; in the list of directories that is the root.
-func keep(list []fsstate.Handle, h fsstate.Handle, limit int) []fsstate.Handle {
-	if len(list) == limit {
-		list = append(list[:1], list[2:]...)
+func (l *fileLoad) keep(h fsstate.Handle, directory bool) {
+	const remembered = 6
+	list := &l.files
+	if directory {
+		list = &l.dirs
 	}
-	return append(list, h)
+	if len(*list) == remembered {
+		*list = slices.Delete(*list, 1, 2)
+	}
+	*list = append(*list, h)
 }
 
 func (l *fileLoad) args() fsstate.Args {

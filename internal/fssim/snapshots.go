@@ -3,10 +3,8 @@ package fssim
 import (
 	"fmt"
 	"math/rand/v2"
-	"time"
 
 	"bfsd/fsstate"
-	"bfsd/internal/fsservice"
 	"bfsd/replica"
 	"bfsd/replica/sim"
 	"bfsd/replica/wire"
@@ -19,11 +17,10 @@ func Snapshots() sim.Scenario {
 	files := s.Workload
 	s.Name = "snapshots"
 	s.New = func() replica.Service {
-		fs := fsstate.New(fsstate.Config{
+		return newOnDisk(fsstate.Config{
 			MaxBytes: 128 << 10, MaxInodes: 64, Mode: 0o777, Duplicates: 16, Rules: fsstate.RulesNewest,
 			Signed: func(_ fsstate.MemberKeys, _, signature []byte) bool { return len(signature) > 0 },
 		})
-		return newOnDisk(fsservice.New(fs, time.Second))
 	}
 	s.Workload = func(rng *rand.Rand, c wire.ClientID, slot wire.Slot) sim.Workload {
 		l := files(rng, c, slot).(*fileLoad)

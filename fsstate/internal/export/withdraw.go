@@ -46,7 +46,7 @@ func Withdraw(v inodes.View, who Caller, args fsop.Args, r fsop.Result) fsop.Res
 	case *fsop.ReadDir:
 		withdrawEntries(v, who, a, r.(*fsop.ReadDirResult))
 	case *fsop.Access:
-		return withdrawAccess(v, who, a, r.(*fsop.AccessResult))
+		withdrawAccess(v, who, a, r.(*fsop.AccessResult))
 	}
 	return r
 }
@@ -90,12 +90,11 @@ func withdrawEntries(v inodes.View, who Caller, a *fsop.ReadDir, r *fsop.ReadDir
 // withdrawAccess clears the rights to change what is in a read-only export. From RulesAccess on it
 // leaves them to FIFOs, sockets and devices, because writing to these changes nothing here (Linux
 // sb_permission).
-func withdrawAccess(v inodes.View, who Caller, a *fsop.Access, r *fsop.AccessResult) *fsop.AccessResult {
+func withdrawAccess(v inodes.View, who Caller, a *fsop.Access, r *fsop.AccessResult) {
 	if v.State.Rules >= fsop.RulesAccess && fsop.IsSpecial(r.Attr.Type) {
-		return r
+		return
 	}
 	if export, s := Of(v, who, a); s == fsop.OK && export != nil && export.ReadOnly {
 		r.Granted &^= fsop.AccessModify | fsop.AccessExtend | fsop.AccessDelete | fsop.AccessXattrWrite
 	}
-	return r
 }

@@ -93,7 +93,7 @@ func (k *lockChecker) record(key tree.Key, b []byte) bool {
 
 // endFile compares the records on a file with each other, after the last of them.
 func (k *lockChecker) endFile() {
-	held := k.heldOn(k.ino, 0, fsop.SizeMax)
+	held := k.heldOn(k.ino)
 	slices.SortStableFunc(held, func(a, b heldLock) int { return cmp.Compare(a.first, b.first) })
 	for i := range held {
 		a := &held[i]
@@ -105,8 +105,9 @@ func (k *lockChecker) endFile() {
 			}
 		}
 	}
-	for _, r := range k.requestsOn(k.ino) {
-		if !r.granted && !k.blocked(held, &r) {
+	for id, b := range k.recordsOn(k.ino, lockWanted) {
+		var r lockRequest
+		if r.decode(id, b) && !r.granted && !slices.ContainsFunc(held, func(h heldLock) bool { return h.conflicts(&r.heldLock) }) {
 			k.report("lock table: request %d on file %d waits for nothing", r.id, k.ino)
 		}
 	}
@@ -119,15 +120,6 @@ func (k *lockChecker) endFile() {
 			}
 		}
 	}
-}
-
-func (k *lockChecker) blocked(held []heldLock, r *lockRequest) bool {
-	for i := range held {
-		if held[i].conflicts(&r.heldLock) {
-			return true
-		}
-	}
-	return false
 }
 
 func (k *lockChecker) client(key tree.Key, b []byte) bool {

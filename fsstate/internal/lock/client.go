@@ -82,9 +82,7 @@ func (l *locking) count(ino, client uint64, by int64) {
 	if n += uint64(by); n == 0 {
 		l.tree.Delete(key)
 	} else {
-		var b [8]byte
-		binary.BigEndian.PutUint64(b[:], n)
-		l.tree.Put(key, b[:])
+		l.tree.Put(key, binary.BigEndian.AppendUint64(l.page[:0], n))
 	}
 	var c lockClient
 	if !l.view().lockClient(client, &c) {
@@ -105,7 +103,7 @@ func (l *locking) room(client, n uint64) bool {
 		l.reapOldest()
 	}
 	t := l.view().lockTotals()
-	if t.records+n > RecordsMax || t.nextID > lockIDLimit-n || t.nextClient > lockLowMask {
+	if t.records+n > RecordsMax || t.nextID > lockIDMask-n || t.nextClient > lockLowMask {
 		return false
 	}
 	var c lockClient
@@ -176,12 +174,7 @@ func (table *Table) DropFile(ino uint64, kept bool) {
 	if ino > lockLowMask {
 		return
 	}
-	found := false
-	table.view().Scan(tree.Key{Hi: lockFiles | ino}, tree.Key{Hi: lockFiles | ino, Lo: ^uint64(0)}, func(tree.Key, []byte) bool {
-		found = true
-		return false
-	})
-	if found {
+	if table.view().anyPair(tree.Key{Hi: lockFiles | ino}, tree.Key{Hi: lockFiles | ino, Lo: ^uint64(0)}) {
 		l := locking{Table: table, now: table.state.Last}
 		l.dropOn(ino, func(number uint64) bool {
 			var c lockClient

@@ -101,15 +101,6 @@ func (l *locking) expired(f *fileLocks, want *heldLock) (dead []uint64) {
 	return dead
 }
 
-// firstExpired returns the lower of two clients' numbers. dead is that of an expired client, or 0;
-// client counts only if it has expired.
-func (l *locking) firstExpired(dead, client uint64) uint64 {
-	if dead != 0 && dead <= client || !l.hasExpired(client) {
-		return dead
-	}
-	return client
-}
-
 // makeRoom drops expired clients if the table has no room for n more records. An operation must
 // call it before it looks for conflicts, because waiting requests take what the clients leave. By
 // the first rules, room does this.
@@ -117,9 +108,8 @@ func (l *locking) makeRoom(n uint64) {
 	if l.state.Rules < fsop.RulesLocks || l.hasRoom(n) {
 		return
 	}
+	hand := l.reapAfter(l.view().lockTotals().hand, n)
 	t := l.view().lockTotals()
-	hand := l.reapAfter(t.hand, n)
-	t = l.view().lockTotals()
 	t.hand = hand
 	l.putLockTotals(t)
 }

@@ -65,26 +65,24 @@ func (v View) fileLocksOf(ino, client uint64, svid uint32) *fileLocks {
 func (v View) fileLocksIf(ino uint64, wanted func(*heldLock) bool) *fileLocks {
 	f := &fileLocks{rules: v.State.Rules}
 	var fixed heldLock
-	v.scanLocks(ino, lockHeld, func(id uint64, b []byte) bool {
+	for id, b := range v.recordsOn(ino, lockHeld) {
 		if !fixed.decodeFixed(id, b) || !wanted(&fixed) {
-			return true
+			continue
 		}
 		if h := new(heldLock); h.decode(id, b) {
 			h.owner = identity(v.State, h.owner)
 			f.addHeld(h)
 		}
-		return true
-	})
-	v.scanLocks(ino, lockWanted, func(id uint64, b []byte) bool {
+	}
+	for id, b := range v.recordsOn(ino, lockWanted) {
 		if !fixed.decodeFixed(id, b) || !wanted(&fixed) {
-			return true
+			continue
 		}
 		if r := new(lockRequest); r.decode(id, b) {
 			r.owner = identity(v.State, r.owner)
 			f.addRequest(r)
 		}
-		return true
-	})
+	}
 	return f
 }
 

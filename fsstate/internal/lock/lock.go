@@ -31,10 +31,7 @@ func (table *Table) Lock(via fsop.FrontEnd, op *fsop.Op, a *fsop.Lock, now fsop.
 	l := locking{Table: table, via: via, now: now}
 	first, last, s := fsop.Bounds(a.Range)
 	var n inodes.Inode
-	if s == fsop.OK {
-		s = table.view().Lockable(&op.Cred, a.Object, &n)
-	}
-	if s != fsop.OK {
+	if s = cmp.Or(s, table.view().Lockable(&op.Cred, a.Object, &n)); s != fsop.OK {
 		return l.result(s)
 	}
 	client := l.clientOf(op.Machine, &a.Owner.Client, a.State)
@@ -203,10 +200,7 @@ func (table *Table) Unlock(op *fsop.Op, a *fsop.Unlock, now fsop.Time) *fsop.Loc
 	l := locking{Table: table, now: now}
 	first, last, s := fsop.Bounds(a.Range)
 	var n inodes.Inode
-	if s == fsop.OK {
-		s = table.view().Load(a.Object, &n)
-	}
-	if s != fsop.OK {
+	if s = cmp.Or(s, table.view().Load(a.Object, &n)); s != fsop.OK {
 		return l.result(s)
 	}
 	owner := l.ownerOf(op, &a.Owner, n.Ino)
@@ -251,10 +245,7 @@ func (l *locking) release(ino uint64, owner lockOwner, first, last uint64) {
 func (v View) Test(op *fsop.Op, a *fsop.LockTest) *fsop.LockTestResult {
 	first, last, s := fsop.Bounds(a.Range)
 	var n inodes.Inode
-	if s == fsop.OK {
-		s = v.Lockable(&op.Cred, a.Object, &n)
-	}
-	if s != fsop.OK {
+	if s = cmp.Or(s, v.Lockable(&op.Cred, a.Object, &n)); s != fsop.OK {
 		return &fsop.LockTestResult{Head: fsop.Head{Status: s}}
 	}
 	want := heldLock{owner: v.lockOwner(op, &a.Owner, n.Ino), exclusive: a.Exclusive, first: first, last: last}

@@ -3,6 +3,7 @@ package lock
 import (
 	"crypto/sha256"
 	"encoding/binary"
+	"iter"
 
 	"bfsd/fsstate/internal/layout"
 	"bfsd/internal/fsop"
@@ -34,12 +35,11 @@ const (
 
 	lockLowMask = 1<<56 - 1 // of inode and client numbers: a million a second for two thousand years
 
-	lockHeld    = 0 << 62
-	lockWanted  = 1 << 62
-	lockShared  = 2 << 62
-	lockKind    = 3 << 62
-	lockIDMask  = 1<<62 - 1
-	lockIDLimit = lockIDMask
+	lockHeld   = 0 << 62
+	lockWanted = 1 << 62
+	lockShared = 2 << 62
+	lockKind   = 3 << 62
+	lockIDMask = 1<<62 - 1
 )
 
 // Limits of the lock table. Granting a request may exceed them by up to two locks, for those that
@@ -298,20 +298,31 @@ func (h *shareLock) decode(id uint64, b []byte) bool {
 	return true
 }
 
-// scanLocks calls yield for the records of one kind on a file, in order of their ids.
-func (v View) scanLocks(ino, kind uint64, yield func(id uint64, b []byte) bool) {
-	if ino > lockLowMask {
-		return
+// recordsOn yields the records of one kind on a file, in order of their ids.
+func (v View) recordsOn(ino, kind uint64) iter.Seq2[uint64, []byte] {
+	return func(yield func(id uint64, b []byte) bool) {
+		if ino > lockLowMask {
+			return
+		}
+		v.Scan(lockFileKey(ino, kind, 0), lockFileKey(ino, kind, lockIDMask), func(k tree.Key, b []byte) bool {
+			return yield(k.Lo&lockIDMask, b)
+		})
 	}
-	v.Scan(lockFileKey(ino, kind, 0), lockFileKey(ino, kind, lockIDMask), func(k tree.Key, b []byte) bool {
-		return yield(k.Lo&lockIDMask, b)
-	})
 }
 
-// heldOn returns the locks on a file that overlap a range or are adjacent to it, by id.
-func (v View) heldOn(ino, first, last uint64) []heldLock {
+// anyPair reports whether there are pairs from one key to another. It reads less than Count.
+func (v View) anyPair(lo, hi tree.Key) (found bool) {
+	v.Scan(lo, hi, func(tree.Key, []byte) bool {
+		found = true
+		return false
+	})
+	return found
+}
+
+// heldOn returns the locks on a file, by id.
+func (v View) heldOn(ino uint64) []heldLock {
 	var all []heldLock
-	v.eachHeld(ino, max(first, 1)-1, min(last, fsop.SizeMax-1)+1, func(h *heldLock, record []byte) {
+	v.eachHeld(ino, 0, fsop.SizeMax, func(h *heldLock, record []byte) {
 		if h.decode(h.id, record) {
 			all = append(all, *h)
 		}
@@ -323,36 +334,21 @@ func (v View) heldOn(ino, first, last uint64) []heldLock {
 // fixed part of each record.
 func (v View) eachHeld(ino, first, last uint64, yield func(h *heldLock, record []byte)) {
 	var h heldLock
-	v.scanLocks(ino, lockHeld, func(id uint64, b []byte) bool {
+	for id, b := range v.recordsOn(ino, lockHeld) {
 		if h.decodeFixed(id, b) && h.overlaps(first, last) {
 			yield(&h, b)
 		}
-		return true
-	})
-}
-
-// requestsOn returns the requests on a file, in order of arrival.
-func (v View) requestsOn(ino uint64) []lockRequest {
-	var all []lockRequest
-	v.scanLocks(ino, lockWanted, func(id uint64, b []byte) bool {
-		var r lockRequest
-		if r.decode(id, b) {
-			all = append(all, r)
-		}
-		return true
-	})
-	return all
+	}
 }
 
 func (v View) sharesOn(ino uint64) []shareLock {
 	var all []shareLock
-	v.scanLocks(ino, lockShared, func(id uint64, b []byte) bool {
+	for id, b := range v.recordsOn(ino, lockShared) {
 		var h shareLock
 		if h.decode(id, b) {
 			all = append(all, h)
 		}
-		return true
-	})
+	}
 	return all
 }
 

@@ -44,8 +44,8 @@ type otherShares struct {
 	count   int
 }
 
-// sharesAgainst looks for reservations that conflict with a new one. dead is an expired client with
-// such a reservation, 0 if there is none.
+// sharesAgainst looks for reservations that conflict with a new one. dead is the lowest expired
+// client with such a reservation, 0 if there is none.
 func (l *locking) sharesAgainst(ino uint64, want *shareLock) (old otherShares, dead uint64) {
 	for _, h := range l.view().sharesOn(ino) {
 		old.count++
@@ -54,7 +54,9 @@ func (l *locking) sharesAgainst(ino uint64, want *shareLock) (old otherShares, d
 			old.own = h.id
 		case h.access&want.deny != 0 || h.deny&want.access != 0:
 			old.against = true
-			dead = l.firstExpired(dead, h.owner.client)
+			if c := h.owner.client; (dead == 0 || c < dead) && l.hasExpired(c) {
+				dead = c
+			}
 		}
 	}
 	return old, dead

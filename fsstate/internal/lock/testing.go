@@ -24,7 +24,7 @@ func (v View) Records() uint64 { return v.lockTotals().records }
 
 // Holders returns the locks on a file, the oldest first.
 func (v View) Holders(ino uint64) (all []fsop.LockHolder) {
-	for _, h := range v.heldOn(ino, 0, fsop.SizeMax) {
+	for _, h := range v.heldOn(ino) {
 		owner, _ := v.named(&h)
 		all = append(all, fsop.LockHolder{Owner: owner, Range: rangeOf(h.first, h.last), Exclusive: h.exclusive})
 	}

@@ -141,10 +141,7 @@ func (table *Table) Cancel(op *fsop.Op, a *fsop.LockCancel, now fsop.Time) *fsop
 	l := locking{Table: table, now: now}
 	first, last, s := fsop.Bounds(a.Range)
 	var n inodes.Inode
-	if s == fsop.OK {
-		s = table.view().Load(a.Object, &n)
-	}
-	if s != fsop.OK {
+	if s = cmp.Or(s, table.view().Load(a.Object, &n)); s != fsop.OK {
 		return l.result(s)
 	}
 	owner := l.ownerOf(op, &a.Owner, n.Ino)
@@ -277,21 +274,12 @@ func (l *locking) deadlock(owner lockOwner, blockers []lockOwner) bool {
 	return false
 }
 
-// hasRequests reports whether there are requests on a file, waiting or granted.
-func (v View) hasRequests(ino uint64) (found bool) {
-	v.scanLocks(ino, lockWanted, func(uint64, []byte) bool {
-		found = true
-		return false
-	})
-	return found
-}
-
 // waitsFor calls found for the owners that block an owner's requests, on all files, until found
 // returns false.
 func (l *locking) waitsFor(owner lockOwner, effort *int, found func(lockOwner) (more bool)) {
 	l.view().Scan(IndexKey(owner.client, 0), IndexKey(owner.client, ^uint64(0)), func(k tree.Key, _ []byte) bool {
 		f := l.knownFile(k.Lo)
-		if f == nil && l.view().hasRequests(k.Lo) {
+		if f == nil && l.view().anyPair(lockFileKey(k.Lo, lockWanted, 0), lockFileKey(k.Lo, lockWanted, lockIDMask)) {
 			f = l.view().fileLocks(k.Lo) // not cached, because a client may have locks on thousands of files
 		}
 		if f == nil {

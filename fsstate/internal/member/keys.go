@@ -25,36 +25,7 @@ type memberKeys struct {
 	keys    []fsop.MemberKey // by member
 }
 
-func (t *memberKeys) search(member fsop.FrontEnd) (int, bool) {
-	return slices.BinarySearchFunc(t.keys, member, func(k fsop.MemberKey, m fsop.FrontEnd) int { return cmp.Compare(k.Member, m) })
-}
-
-// find is a MemberKeys.
-func (t *memberKeys) find(member fsop.FrontEnd) (fsop.MemberKey, bool) {
-	if t == nil {
-		return fsop.MemberKey{}, false
-	}
-	i, ok := t.search(member)
-	if !ok {
-		return fsop.MemberKey{}, false
-	}
-	return t.keys[i], true
-}
-
-// with returns the table after an order.
-func (t *memberKeys) with(k fsop.MemberKey) *memberKeys {
-	next := &memberKeys{version: k.Version}
-	if t != nil {
-		next.keys = slices.Clone(t.keys)
-	}
-	i, ok := next.search(k.Member)
-	if ok {
-		next.keys[i] = k
-	} else {
-		next.keys = slices.Insert(next.keys, i, k)
-	}
-	return next
-}
+func byMember(k fsop.MemberKey, m fsop.FrontEnd) int { return cmp.Compare(k.Member, m) }
 
 // MemberKeys returns the number of replacements so far, and the keys that they have given, by
 // member.
@@ -74,10 +45,11 @@ func (t *Table) storeKey(k fsop.MemberKey) {
 	b := binary.BigEndian.AppendUint64(nil, k.Version)
 	b = binary.BigEndian.AppendUint32(b, k.Number)
 	t.tree.Put(memberRecordKey(k.Member), append(b, k.Key...))
-	t.roster.keys = t.roster.keys.with(k)
+	_, keys := t.roster.MemberKeys()
+	keys = slices.DeleteFunc(slices.Clone(keys), func(old fsop.MemberKey) bool { return old.Member == k.Member })
+	i, _ := slices.BinarySearchFunc(keys, k.Member, byMember)
+	t.roster.keys = &memberKeys{k.Version, slices.Insert(keys, i, k)}
 }
-
-var errMemberKeys = errors.New("invalid table of members' keys")
 
 // loadKeys reads the table from the tree.
 func loadKeys(r tree.Reader) (*memberKeys, error) {
@@ -98,7 +70,7 @@ func loadKeys(r tree.Reader) (*memberKeys, error) {
 		return valid
 	})
 	if !valid {
-		return nil, errMemberKeys
+		return nil, errors.New("invalid table of members' keys")
 	}
 	if len(t.keys) == 0 {
 		return nil, nil
@@ -130,7 +102,7 @@ func (t *Table) SetKey(a *fsop.SetKey) *fsop.SetKeyResult {
 	case t.roster.Settings != nil:
 		r.Status = t.memberMayHave(o.Member, o.Key)
 	default:
-		r.Status = t.MayHave(t.roster.keys.find, o.Member, o.Key)
+		r.Status = t.MayHave(t.roster.Key, o.Member, o.Key)
 	}
 	if r.Status != fsop.OK {
 		return r
@@ -148,4 +120,10 @@ func (ro *Roster) GetKeys() *fsop.GetKeysResult {
 }
 
 // Key returns the key that a member has by an order; false if it has none.
-func (ro *Roster) Key(member fsop.FrontEnd) (fsop.MemberKey, bool) { return ro.keys.find(member) }
+func (ro *Roster) Key(member fsop.FrontEnd) (fsop.MemberKey, bool) {
+	_, keys := ro.MemberKeys()
+	if i, ok := slices.BinarySearchFunc(keys, member, byMember); ok {
+		return keys[i], true
+	}
+	return fsop.MemberKey{}, false
+}

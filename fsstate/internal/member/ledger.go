@@ -39,7 +39,7 @@ func (t *Table) changeLedger(via fsop.FrontEnd, command []byte) fsop.Status {
 	if before == nil {
 		before, _ = t.DecodeLedger(nil)
 	}
-	members := normal(fsop.Configuration{Members: t.roster.Settings.Members}, t.roster.keys.find).Members
+	members := normal(fsop.Configuration{Members: t.roster.Settings.Members}, t.roster.Key).Members
 	b, status := before.Apply(t.Epoch, t.Replicas, members, via, command)
 	if status != fsop.OK {
 		return status

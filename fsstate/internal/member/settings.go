@@ -36,8 +36,7 @@ func checkMembers(members []fsop.Member) error {
 	}
 	names := make(map[string]bool, len(members))
 	last := fsop.FirstGateway - 1
-	for i := range members {
-		m := &members[i]
+	for _, m := range members {
 		if m.ID <= last || m.ID >= fsop.NoFrontEnd || m.Name == "" || len(m.Name) > memberNameMax || names[m.Name] || len(m.Key) == 0 || len(m.Key) > fsop.MemberKeyMax {
 			return errors.New("a member's number, name or key is missing, invalid or duplicate")
 		}
@@ -48,7 +47,7 @@ func checkMembers(members []fsop.Member) error {
 
 // KeyOf returns the current key of a member.
 func (ro *Roster) KeyOf(m *fsop.Member) []byte {
-	if k, ok := ro.keys.find(m.ID); ok {
+	if k, ok := ro.Key(m.ID); ok {
 		return k.Key
 	}
 	return m.Key
@@ -69,9 +68,8 @@ func (t *Table) keyIsFree(key []byte) fsop.Status {
 	if !t.Judge.Valid(key) {
 		return fsop.EINVAL
 	}
-	for i := range t.roster.Settings.Members {
-		m := &t.roster.Settings.Members[i]
-		if t.Judge.Shared(key, m.Key) || t.Judge.Shared(key, t.roster.KeyOf(m)) {
+	for _, m := range t.roster.Settings.Members {
+		if t.Judge.Shared(key, m.Key) || t.Judge.Shared(key, t.roster.KeyOf(&m)) {
 			return fsop.EEXIST
 		}
 	}
@@ -97,7 +95,7 @@ func (t *Table) memberMayHave(member fsop.FrontEnd, key []byte) fsop.Status {
 // files still have it. Operators that orders added are the exception: they go when the files get
 // other operators. That is how the owner of the machines revokes a stolen operator's key.
 func take(s *fsop.Settings, c fsop.Configuration, keys fsop.MemberKeys) {
-	others := !slices.EqualFunc(operators(s.Taken.Members), operators(c.Members), func(a, b fsop.Member) bool { return sameMember(&a, &b) })
+	others := !slices.EqualFunc(operators(s.Taken.Members), operators(c.Members), sameMember)
 	s.Removed = slices.Clone(s.Removed)
 	next := make([]fsop.Member, 0, len(c.Members))
 	for _, m := range s.Members {
@@ -119,7 +117,7 @@ func take(s *fsop.Settings, c fsop.Configuration, keys fsop.MemberKeys) {
 			if !before && !taken && !slices.Contains(s.Removed, m.ID) {
 				next = slices.Insert(next, at, m)
 			}
-		case before && !sameMember(&m, &s.Taken.Members[i]), !before && m.Name == next[at].Name:
+		case before && !sameMember(m, s.Taken.Members[i]), !before && m.Name == next[at].Name:
 			if taken {
 				m.Name = next[at].Name
 			}
@@ -129,16 +127,11 @@ func take(s *fsop.Settings, c fsop.Configuration, keys fsop.MemberKeys) {
 	s.Members, s.Taken = next, c
 }
 
-func operators(members []fsop.Member) (out []fsop.Member) {
-	for _, m := range members {
-		if m.Operator {
-			out = append(out, m)
-		}
-	}
-	return out
+func operators(members []fsop.Member) []fsop.Member {
+	return slices.DeleteFunc(slices.Clone(members), func(m fsop.Member) bool { return !m.Operator })
 }
 
-func sameMember(m *fsop.Member, o *fsop.Member) bool {
+func sameMember(m, o fsop.Member) bool {
 	return m.ID == o.ID && m.Name == o.Name && m.Backup == o.Backup && m.Operator == o.Operator && m.Number == o.Number && bytes.Equal(m.Key, o.Key)
 }
 
@@ -163,8 +156,6 @@ func checkSettings(s *fsop.Settings) error {
 	return errors.Join(checkMembers(s.Members), checkMembers(s.Taken.Members))
 }
 
-var errSettings = errors.New("invalid settings")
-
 // loadSettings reads the settings from the tree; nil if there are none.
 func loadSettings(r tree.Reader) (*fsop.Settings, error) {
 	b := loadParts(r, 0)
@@ -173,7 +164,7 @@ func loadSettings(r tree.Reader) (*fsop.Settings, error) {
 	}
 	s := new(fsop.Settings)
 	if fsop.DecodeAll(b, s) != nil || s.Version == 0 || checkSettings(s) != nil {
-		return nil, errSettings
+		return nil, errors.New("invalid settings")
 	}
 	return s, nil
 }

@@ -85,7 +85,7 @@ func (t *Table) VoteSettings(via fsop.FrontEnd, a *fsop.VoteSettings) *fsop.Vote
 		r.Status = fsop.EPERM
 		return r
 	}
-	configured := normal(a.Configuration, t.roster.keys.find)
+	configured := normal(a.Configuration, t.roster.Key)
 	vote := fsop.AppendValue(nil, &a.Configuration)
 	if checkMembers(configured.Members) != nil || len(vote) > fsop.SettingsSizeMax {
 		r.Status = fsop.EINVAL
@@ -97,7 +97,7 @@ func (t *Table) VoteSettings(via fsop.FrontEnd, a *fsop.VoteSettings) *fsop.Vote
 	}
 	r.Version = next.Version
 	sum := configured.Digest()
-	if r.Taken = r.Version > 0 && normal(next.Taken, t.roster.keys.find).Digest() == sum; r.Taken {
+	if r.Taken = r.Version > 0 && normal(next.Taken, t.roster.Key).Digest() == sum; r.Taken {
 		t.storeParts(voteOf(via), nil)
 		return r
 	}
@@ -106,7 +106,7 @@ func (t *Table) VoteSettings(via fsop.FrontEnd, a *fsop.VoteSettings) *fsop.Vote
 		return r
 	}
 	next.Version++
-	take(next, configured, t.roster.keys.find)
+	take(next, configured, t.roster.Key)
 	if r.Status = t.storeSettings(next); r.Status != fsop.OK {
 		return r
 	}
@@ -129,7 +129,7 @@ func (t *Table) votesFor(sum [32]byte) int {
 	votes := 0
 	for i := range t.Replicas {
 		var c fsop.Configuration
-		if b := loadParts(t.tree.Reader(), voteOf(fsop.FrontEnd(i))); b != nil && fsop.DecodeAll(b, &c) == nil && normal(c, t.roster.keys.find).Digest() == sum {
+		if b := loadParts(t.tree.Reader(), voteOf(fsop.FrontEnd(i))); b != nil && fsop.DecodeAll(b, &c) == nil && normal(c, t.roster.Key).Digest() == sum {
 			votes++
 		}
 	}

@@ -73,7 +73,7 @@ func (t *Table) DecodeOrder(domain string, order, signature []byte, into any) fs
 		}
 	case t.super.Rules.KnowSettings() && t.Replicas > 0:
 		return fsop.EAGAIN // replicas' configurations may differ; the state will soon say who the operators are
-	case t.Signed == nil || !t.Signed(t.roster.keys.find, message, signature):
+	case t.Signed == nil || !t.Signed(t.roster.Key, message, signature):
 		return fsop.EPERM
 	}
 	if fsop.DecodeAll(order, into) != nil {

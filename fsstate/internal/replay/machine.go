@@ -149,7 +149,6 @@ func (c *Cache) makeRoom() {
 			if !ok {
 				return
 			}
-			c.super.DupHand = machine
 			if i == 0 || m.oldest() < victim.oldest() {
 				from, victim = machine, m
 			}
@@ -179,7 +178,6 @@ func (c *Cache) sweep() {
 		if !ok {
 			return
 		}
-		c.super.DupHand = machine
 		if full := c.super.DupCount > c.super.DupMax; full || c.super.Last-m.olderLast > DupWindow {
 			c.evictOlder(machine, &m)
 		}
@@ -194,7 +192,7 @@ func (c *Cache) sweep() {
 	}
 }
 
-// nextDupMachine returns the machine after the one examined last.
+// nextDupMachine moves the hand to the machine after the one examined last, and returns that.
 func (c *Cache) nextDupMachine() (machine uint64, m DupMachine, ok bool) {
 	for _, from := range [...]uint64{c.super.DupHand + 1, 0} {
 		c.tree.Reader().Scan(dupMachineKey(min(from, layout.HashMask)), dupMachineKey(layout.HashMask), func(k tree.Key, b []byte) bool {
@@ -203,6 +201,7 @@ func (c *Cache) nextDupMachine() (machine uint64, m DupMachine, ok bool) {
 			return false
 		})
 		if ok {
+			c.super.DupHand = machine
 			break
 		}
 	}

@@ -44,8 +44,6 @@ func Replies(r tree.Reader, yield func(client, slot uint32, number uint64, reply
 	})
 }
 
-const sessionPartMax = 1<<32 - 1
-
 // SessionKey is the key of a part of the reply to a client's slot.
 func SessionKey(client, slot, part uint32) tree.Key {
 	return tree.Key{Hi: layout.SessionTag | uint64(client), Lo: uint64(slot)<<32 | uint64(part)}
@@ -68,6 +66,6 @@ func (c *Cache) SetReply(client, slot uint32, number uint64, reply []byte) {
 		rest = rest[n:]
 	}
 	if int(parts) < before {
-		c.tree.DeleteRange(SessionKey(client, slot, parts), SessionKey(client, slot, sessionPartMax))
+		c.tree.DeleteRange(SessionKey(client, slot, parts), SessionKey(client, slot, ^uint32(0)))
 	}
 }
