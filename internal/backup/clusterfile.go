@@ -3,7 +3,8 @@ package backup
 import (
 	"bytes"
 	"crypto/sha256"
-	"encoding/hex"
+	"fmt"
+	"slices"
 )
 
 // The replicas sign the state, but not the cluster.toml beside it: a wrong bit there could give a gateway another's
@@ -40,8 +41,5 @@ func unseal(manifest, copied []byte) (file []byte, err error) {
 }
 
 func digestLine(manifest, lines []byte) []byte {
-	h := sha256.New()
-	h.Write(manifest)
-	h.Write(lines)
-	return []byte(sealTail + hex.EncodeToString(h.Sum(nil)) + "\n")
+	return fmt.Appendf(nil, "%s%x\n", sealTail, sha256.Sum256(slices.Concat(manifest, lines)))
 }

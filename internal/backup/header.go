@@ -117,10 +117,7 @@ func formatTime(t int64) string {
 	if t < 0 {
 		sign, whole, nanos = "-", -uint64(t)/1e9, -uint64(t)%1e9
 	}
-	if nanos == 0 {
-		return sign + strconv.FormatUint(whole, 10)
-	}
-	return sign + strconv.FormatUint(whole, 10) + "." + strings.TrimRight(fmt.Sprintf("%09d", nanos), "0")
+	return strings.TrimSuffix(strings.TrimRight(fmt.Sprintf("%s%d.%09d", sign, whole, nanos), "0"), ".")
 }
 
 // block returns the plain header. Values that do not fit are in the extended one.
@@ -193,3 +190,8 @@ func checksum(b []byte) {
 
 // padding is the number of bytes up to the next block boundary.
 func padding(size uint64) uint64 { return -size % blockSize }
+
+// trailer is the number of zeros that end an archive: two blocks, and the rest of their record.
+func trailer(size uint64) uint64 {
+	return 2*blockSize + (recordSize-(size+2*blockSize)%recordSize)%recordSize
+}

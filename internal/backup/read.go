@@ -266,32 +266,31 @@ func (a *reader) skeleton(taken int64) error {
 
 // pairs reads pairs with this total size, in ascending order.
 func (a *reader) pairs(size uint64, yield func(key, value []byte) bool) (count int, err error) {
-	const head = tree.KeyLen + 2
-	var buf [head + tree.ValueMax]byte
+	var buf [pairHead + tree.ValueMax]byte
 	var last [tree.KeyLen]byte
 	for ; size > 0; count++ {
-		if size < head {
+		if size < pairHead {
 			return count, damaged("its state ends within a pair")
 		}
-		if err := a.full(buf[:head]); err != nil {
+		if err := a.full(buf[:pairHead]); err != nil {
 			return count, err
 		}
 		length := uint64(binary.BigEndian.Uint16(buf[tree.KeyLen:]))
-		if length > tree.ValueMax || length > size-head {
+		if length > tree.ValueMax || length > size-pairHead {
 			return count, damaged("its state holds a value of %d bytes", length)
 		}
-		if err := a.full(buf[head : head+length]); err != nil {
+		if err := a.full(buf[pairHead : pairHead+length]); err != nil {
 			return count, err
 		}
 		if count > 0 && bytes.Compare(last[:], buf[:tree.KeyLen]) >= 0 {
 			return count, damaged("its state is out of order")
 		}
 		copy(last[:], buf[:])
-		size -= head + length
-		if err := a.keep(buf[:tree.KeyLen], buf[head:head+length]); err != nil {
+		size -= pairHead + length
+		if err := a.keep(buf[:tree.KeyLen], buf[pairHead:pairHead+length]); err != nil {
 			return count, err
 		}
-		if !yield(buf[:tree.KeyLen], buf[head:head+length]) {
+		if !yield(buf[:tree.KeyLen], buf[pairHead:pairHead+length]) {
 			return count, nil // Load returns the reason
 		}
 	}
@@ -308,13 +307,8 @@ func (a *reader) object(o *fsstate.Object, want *entry) error {
 		return h.is(want)
 	}
 	want.size = h.size
-	if h.size == o.Size {
-		if h.is(want) == nil {
-			if err := a.file(o.Ino, run{0, o.Size}); err != nil {
-				return err
-			}
-			return a.padding()
-		}
+	if h.size == o.Size && h.is(want) == nil {
+		return a.file(o.Ino, run{0, o.Size})
 	}
 	want.sparse = true
 	if err := h.is(want); err != nil {
@@ -336,12 +330,7 @@ func (a *reader) sparse(o *fsstate.Object, size uint64) error {
 	if mapSize+stored != size {
 		return damaged("the map of file %d covers %d bytes, but its entry has %d", o.Ino, stored, size-min(size, mapSize))
 	}
-	for _, r := range runs {
-		if err := a.file(o.Ino, r); err != nil {
-			return err
-		}
-	}
-	return a.padding()
+	return a.file(o.Ino, runs...)
 }
 
 // sparseMap reads the map of a sparse file from an entry of the given size. It accepts only the exact output of
@@ -410,24 +399,27 @@ func (a *reader) number() (uint64, error) {
 	return n, nil
 }
 
-func (a *reader) file(ino uint64, r run) error {
-	for r.size > 0 {
-		page := a.page[:min(r.size, fsstate.PageSize)]
-		if err := a.full(page); err != nil {
-			return err
-		}
-		if !a.o.Check && !a.fs.HasPage(ino, r.offset) {
-			if err := a.keep(fsstate.PageKey(ino, r.offset), page); err != nil {
+// file reads the stored pieces of a file, and the padding after them.
+func (a *reader) file(ino uint64, runs ...run) error {
+	for _, r := range runs {
+		for r.size > 0 {
+			page := a.page[:min(r.size, fsstate.PageSize)]
+			if err := a.full(page); err != nil {
 				return err
 			}
+			if !a.o.Check && !a.fs.HasPage(ino, r.offset) {
+				if err := a.keep(fsstate.PageKey(ino, r.offset), page); err != nil {
+					return err
+				}
+			}
+			if err := a.fs.PutPage(ino, r.offset, page); err != nil {
+				return fmt.Errorf("%w: %w", ErrDamaged, err)
+			}
+			r.offset += uint64(len(page))
+			r.size -= uint64(len(page))
 		}
-		if err := a.fs.PutPage(ino, r.offset, page); err != nil {
-			return fmt.Errorf("%w: %w", ErrDamaged, err)
-		}
-		r.offset += uint64(len(page))
-		r.size -= uint64(len(page))
 	}
-	return nil
+	return a.padding()
 }
 
 // keep remembers where the value is that was read last.
@@ -441,16 +433,8 @@ func (a *reader) keep(key, value []byte) error {
 
 // end reads the final zeros, and checks that nothing follows.
 func (a *reader) end() error {
-	missing := recordSize - a.read%recordSize
-	if missing < 2*blockSize {
-		missing += recordSize
-	}
-	rest, err := a.bytes(missing)
-	if err != nil {
+	if err := a.zeros(trailer(a.read), "there are data where it should end"); err != nil {
 		return err
-	}
-	if !zero(rest) {
-		return damaged("there are data where it should end")
 	}
 	switch _, err := a.in.ReadByte(); {
 	case err == nil:
@@ -461,17 +445,17 @@ func (a *reader) end() error {
 	return nil
 }
 
-func zero(b []byte) bool { return len(bytes.Trim(b, "\x00")) == 0 }
+// zeros reads n bytes that must be zero.
+func (a *reader) zeros(n uint64, otherwise string) error {
+	b, err := a.bytes(n)
+	if len(bytes.Trim(b, "\x00")) > 0 {
+		return damaged("%s", otherwise)
+	}
+	return err
+}
 
 func (a *reader) padding() error {
-	rest, err := a.bytes(padding(a.read))
-	if err != nil {
-		return err
-	}
-	if !zero(rest) {
-		return damaged("the padding after an entry is not zero")
-	}
-	return nil
+	return a.zeros(padding(a.read), "the padding after an entry is not zero")
 }
 
 // bytes reads n bytes. It allocates memory only as data arrive, because n may come from a forged header.

@@ -24,19 +24,13 @@ const removed = 0xffff
 
 // undo writes the pairs in which a checkpoint differs from the state, and their digest.
 func (a *writer) undo(to *Checkpoint, taken int64) error {
-	size := uint64(sha256.Size)
-	if err := to.State.Diff(a.state, func(_, value []byte) error {
-		size += uint64(pairHead + len(value))
-		return nil
-	}); err != nil {
-		return err
-	}
-	if err := a.write(metaEntry(undoPath, taken, size).header()); err != nil {
+	pairs := func(yield func(key, value []byte) error) error { return to.State.Diff(a.state, yield) }
+	if err := a.pairsHeader(metaEntry(undoPath, taken, sha256.Size), pairs); err != nil {
 		return err
 	}
 	sum := sha256.New()
 	var pair []byte
-	if err := to.State.Diff(a.state, func(key, value []byte) error {
+	if err := pairs(func(key, value []byte) error {
 		length := uint16(len(value))
 		if value == nil {
 			length = removed

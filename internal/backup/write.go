@@ -2,7 +2,6 @@ package backup
 
 import (
 	"bufio"
-	"bytes"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -57,10 +56,7 @@ func (a *writer) all(m Manifest, manifest, clusterFile []byte) error {
 			continue
 		}
 		head := metaEntry(e.path, taken, uint64(len(e.data)))
-		if err := a.write(head.header(), e.data); err != nil {
-			return err
-		}
-		if err := a.pad(); err != nil {
+		if err := a.write(head.header(), e.data, make([]byte, padding(head.size))); err != nil {
 			return err
 		}
 	}
@@ -75,9 +71,7 @@ func (a *writer) all(m Manifest, manifest, clusterFile []byte) error {
 			return err
 		}
 	}
-	end := 2 * blockSize
-	end += (recordSize - int((a.written+uint64(end))%recordSize)) % recordSize
-	if err := a.write(make([]byte, end)); err != nil {
+	if err := a.write(make([]byte, trailer(a.written))); err != nil {
 		return err
 	}
 	return a.out.Flush()
@@ -88,16 +82,20 @@ func metaEntry(path string, taken int64, size uint64) *entry {
 	return &entry{path: path, typ: typeFile, mode: 0o600, mtime: taken, size: size}
 }
 
-// skeleton writes the pairs, after a first pass for their total size.
-func (a *writer) skeleton(taken int64) error {
-	size := uint64(0)
-	if err := a.state.Skeleton(func(key, value []byte) error {
-		size += uint64(len(key) + 2 + len(value))
+// pairsHeader writes the header of an entry, after a first pass that adds some pairs to its size.
+func (a *writer) pairsHeader(e *entry, pairs func(yield func(key, value []byte) error) error) error {
+	if err := pairs(func(_, value []byte) error {
+		e.size += uint64(pairHead + len(value))
 		return nil
 	}); err != nil {
 		return err
 	}
-	if err := a.write(metaEntry(statePath, taken, size).header()); err != nil {
+	return a.write(e.header())
+}
+
+// skeleton writes the pairs.
+func (a *writer) skeleton(taken int64) error {
+	if err := a.pairsHeader(metaEntry(statePath, taken, 0), a.state.Skeleton); err != nil {
 		return err
 	}
 	if err := a.state.Skeleton(func(key, value []byte) error {
@@ -177,7 +175,7 @@ func encodeMap(runs []run, size uint64) []byte {
 		b = strconv.AppendUint(append(b, '\n'), r.size, 10)
 	}
 	b = append(b, '\n')
-	return append(b, bytes.Repeat([]byte{0}, int(padding(uint64(len(b)))))...)
+	return append(b, make([]byte, padding(uint64(len(b))))...)
 }
 
 func (a *writer) write(parts ...[]byte) error {

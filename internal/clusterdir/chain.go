@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -62,10 +63,8 @@ func OpenChain(file *config.Cluster, configPath string) (*follow.Keeper, error) 
 // in the directories there, and in those of the systemd units. All addresses in that file may be
 // gone by now.
 func LearnNearby(epochs *follow.Keeper, configPath string) error {
-	dirs := []string{filepath.Dir(configPath), "/var/lib/bfsd-gateway"}
-	for _, parent := range []string{filepath.Dir(configPath), "/var/lib/bfsd"} {
-		dirs = append(dirs, subdirectories(parent)...)
-	}
+	here := filepath.Dir(configPath)
+	dirs := slices.Concat([]string{here, "/var/lib/bfsd-gateway"}, subdirectories(here), subdirectories("/var/lib/bfsd"))
 	for _, dir := range dirs {
 		if err := learn(epochs, Chain(dir, epochs.Chain().Cluster())); err != nil {
 			return err
@@ -99,23 +98,16 @@ func learn(epochs *follow.Keeper, path string) error {
 	lines := bufio.NewScanner(f)
 	lines.Buffer(nil, epoch.EncodedMax+1)
 	for lines.Scan() {
-		if link := nextLink(epochs.Chain(), lines.Bytes()); link != nil {
+		link, err := epoch.DecodeLink(lines.Bytes())
+		chain := epochs.Chain()
+		if err != nil || link.Order.Epoch != chain.Epoch()+1 {
+			continue
+		}
+		if _, err := chain.Extend(link); err == nil { // the valid link that ends the newest epoch
 			if err := epochs.Adopt(link); err != nil {
 				return err
 			}
 		}
 	}
 	return nil
-}
-
-// nextLink returns nil unless a line has the valid link that ends the chain's newest epoch.
-func nextLink(chain *epoch.Chain, line []byte) *epoch.Link {
-	link, err := epoch.DecodeLink(line)
-	if err != nil || link.Order.Epoch != chain.Epoch()+1 {
-		return nil
-	}
-	if _, err := chain.Extend(link); err != nil {
-		return nil
-	}
-	return link
 }

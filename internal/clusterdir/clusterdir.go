@@ -164,26 +164,22 @@ func Rekey(cluster *config.Cluster, path string, who wire.Principal, key *auth.P
 // InstallKey makes a file in a member's directory its key, and renames the old one.
 func InstallKey(home, file string, who wire.Principal) error {
 	defer exit.Hold()()
-	if err := setKeyAside(home, who); err != nil {
-		return err
+	key := filepath.Join(home, "key")
+	if err := os.Rename(key, nameAside(key)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("setting the old key of %v aside: %w", who, err)
 	}
-	if err := os.Rename(file, filepath.Join(home, "key")); err != nil {
+	if err := os.Rename(file, key); err != nil {
 		return fmt.Errorf("putting the new key of %v in its place: %w", who, err)
 	}
 	return nil
 }
 
-// setKeyAside renames a member's old key, if it is here.
-func setKeyAside(home string, who wire.Principal) error {
-	key := filepath.Join(home, "key")
+// nameAside returns an unused name for an old key.
+func nameAside(key string) string {
 	for i := 1; ; i++ {
 		old := fmt.Sprintf("%s.replaced-%d", key, i)
-		if _, err := os.Lstat(old); err == nil {
-			continue
+		if _, err := os.Lstat(old); err != nil {
+			return old
 		}
-		if err := os.Rename(key, old); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("setting the old key of %v aside: %w", who, err)
-		}
-		return nil
 	}
 }

@@ -64,7 +64,7 @@ func (k *ReplicaKeys) Erase(number uint64, s Standing) error {
 			err = errors.Join(err, h.erase(key))
 		}
 	}
-	k.set(h)
+	k.held.Store(&h)
 	return errors.Join(err, k.eraseMade(func(key storedKey) bool { return key.epoch <= number && key.path != s.KeyFile }))
 }
 
@@ -96,7 +96,7 @@ func (k *ReplicaKeys) eraseMade(old func(storedKey) bool) (err error) {
 		}
 	}
 	h.made = slices.DeleteFunc(slices.Clone(h.made), old)
-	k.set(h)
+	k.held.Store(&h)
 	return err
 }
 

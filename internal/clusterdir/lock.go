@@ -88,12 +88,11 @@ func SavePid(dir string, pid int) error {
 
 // WritePid writes dir/pid, for operators and scripts.
 func WritePid(dir string) (remove func(), err error) {
-	path := filepath.Join(dir, "pid")
 	if err := SavePid(dir, os.Getpid()); err != nil {
 		return nil, err
 	}
 	return func() {
-		if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := removeIfThere(filepath.Join(dir, "pid")); err != nil {
 			fmt.Fprintf(os.Stderr, "bfsd: removing the pid file: %v\n", err)
 		}
 	}, nil

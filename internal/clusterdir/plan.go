@@ -148,7 +148,7 @@ func (c Plan) Create(limits config.Limits, passphrase, personal []byte) (*config
 func ByRole(cluster *config.Cluster, passphrase, personal []byte) func(wire.Principal) []byte {
 	return func(who wire.Principal) []byte {
 		if slices.ContainsFunc(cluster.Clients, func(g config.Client) bool {
-			return who == wire.Principal{Role: wire.RoleClient, ID: uint32(g.ID)} && (g.Backup || g.Operator)
+			return who == wire.Principal{Role: wire.RoleClient, ID: uint32(g.ID)} && !g.IsGateway()
 		}) {
 			return personal
 		}

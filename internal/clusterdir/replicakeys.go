@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"bfsd/internal/epoch"
 	"bfsd/replica/auth"
@@ -32,8 +33,7 @@ type ReplicaKeys struct {
 	writing sync.Mutex // held while files change, and guards erased
 	erased  uint64     // the epoch of the last Erase
 
-	mu   sync.Mutex // guards held, and is never held while waiting for the disk
-	held heldKeys
+	held atomic.Pointer[heldKeys] // changes under writing; readers never wait for the disk
 }
 
 // heldKeys is immutable.
@@ -66,8 +66,9 @@ type past struct {
 // is fs.ErrNotExist if keyFile is missing and the directory has seen no change of replicas.
 func ReadReplicaKeys(cluster *config.Cluster, id wire.ReplicaID, dir, keyFile, passphraseFile string) (*ReplicaKeys, error) {
 	k := &ReplicaKeys{id: id, cluster: cluster.ID, dir: dir}
+	var h heldKeys
 	if text, err := os.ReadFile(k.path(pastFile)); err == nil {
-		if err := json.Unmarshal(text, &k.held.past); err != nil {
+		if err := json.Unmarshal(text, &h.past); err != nil {
 			return nil, fmt.Errorf("%s is damaged; delete it: %w", k.path(pastFile), err)
 		}
 	}
@@ -80,15 +81,16 @@ func ReadReplicaKeys(cluster *config.Cluster, id wire.ReplicaID, dir, keyFile, p
 		if err := k.read(&key, cluster, passphraseFile); err != nil {
 			return nil, err
 		}
-		k.held.made = append(k.held.made, key)
+		h.made = append(h.made, key)
 	}
 	given := &storedKey{path: keyFile}
 	switch err := k.read(given, cluster, passphraseFile); {
 	case err == nil:
-		k.held.given = given
-	case !errors.Is(err, fs.ErrNotExist) || Sealed(keyFile) || len(k.held.made) == 0 && k.held.past == past{}:
+		h.given = given
+	case !errors.Is(err, fs.ErrNotExist) || Sealed(keyFile) || len(h.made) == 0 && h.past == past{}:
 		return nil, err
 	}
+	k.held.Store(&h)
 	return k, nil
 }
 
@@ -128,18 +130,7 @@ func (k *ReplicaKeys) path(name string) string {
 // ID is the number of the replica.
 func (k *ReplicaKeys) ID() wire.ReplicaID { return k.id }
 
-func (k *ReplicaKeys) now() heldKeys {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return k.held
-}
-
-// set needs k.writing.
-func (k *ReplicaKeys) set(h heldKeys) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.held = h
-}
+func (k *ReplicaKeys) now() heldKeys { return *k.held.Load() }
 
 // find returns nil for a key that is not held.
 func (h heldKeys) find(public auth.PublicKey) *storedKey {
@@ -200,7 +191,7 @@ func (k *ReplicaKeys) Offer(plan *epoch.Order, version uint64) (auth.PublicKey, 
 	}
 	_ = syncPath(filepath.Join(k.dir, "..")) // the directory may be new; a parent that cannot be read did not get it from us
 	h.made = append(slices.Clip(h.made), key)
-	k.set(h)
+	k.held.Store(&h)
 	return key.public, nil
 }
 

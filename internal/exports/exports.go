@@ -3,6 +3,8 @@
 package exports
 
 import (
+	"cmp"
+
 	"bfsd/fsstate"
 	"bfsd/replica/config"
 	"bfsd/replica/wire"
@@ -40,13 +42,8 @@ func State(cluster *config.Cluster, exports []config.Export) []fsstate.Export {
 			x.Squash = fsstate.SquashAll
 		}
 		if x.Squash != fsstate.SquashNone {
-			x.AnonUID, x.AnonGID = config.Nobody, config.Nobody
-			if e.AnonUID != nil {
-				x.AnonUID = *e.AnonUID
-			}
-			if e.AnonGID != nil {
-				x.AnonGID = *e.AnonGID
-			}
+			nobody := uint32(config.Nobody)
+			x.AnonUID, x.AnonGID = *cmp.Or(e.AnonUID, &nobody), *cmp.Or(e.AnonGID, &nobody)
 		}
 		for _, name := range e.FrontEnds {
 			id, _ := cluster.ExportedTo(name)

@@ -51,7 +51,7 @@ func Admit(exports []fsstate.Export, gateways []fsstate.FrontEnd, id fsstate.Fro
 // least returns the gateway that may do no more in an exported directory than any other. It returns id if there is none, or if
 // id may do as much without being named.
 func (p *policy) least(dir string, gateways []fsstate.FrontEnd, id fsstate.FrontEnd) fsstate.FrontEnd {
-	here, from := p.at(dir), p.origins(addresses(p.exports))
+	here, from := p.at(dir), p.origins()
 	noMore := func(a, b fsstate.FrontEnd) bool {
 		a1, b1 := here&p.through(a), here&p.through(b)
 		return !slices.ContainsFunc(from, func(set uint64) bool { return !givesNoMore(p.first(a1&set), p.first(b1&set)) })
@@ -177,6 +177,13 @@ func OpenReplicas(cluster *config.Cluster, exports []fsstate.Export) (ids []uint
 	return ids
 }
 
+// ThroughReplicas reports whether some export can be used at a replica's own NFS address.
+func ThroughReplicas(exports []config.Export) bool {
+	return slices.ContainsFunc(exports, func(e config.Export) bool {
+		return len(e.FrontEnds) == 0 || slices.ContainsFunc(e.FrontEnds, config.IsReplica)
+	})
+}
+
 // AdmitsAll reports whether every machine that reaches a front end may use some export.
 func AdmitsAll(exports []fsstate.Export, via fsstate.FrontEnd) bool {
 	return slices.ContainsFunc(exports, func(e fsstate.Export) bool {
@@ -186,14 +193,11 @@ func AdmitsAll(exports []fsstate.Export, via fsstate.FrontEnd) bool {
 
 // forEverybody reports whether an export is for all IPv4 or all IPv6 addresses.
 func forEverybody(e *fsstate.Export) bool {
-	if len(e.Machines) == 0 {
-		return true
-	}
 	p := newPolicy([]fsstate.Export{*e})
 	for _, first := range []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()} {
 		// A network that is not in the list would begin at the first address, or behind a network in the list.
 		missing := func(a netip.Addr) bool { return a.IsValid() && a.Is4() == first.Is4() && p.from(a) == 0 }
-		if !missing(first) && !slices.ContainsFunc(addresses(p.exports), missing) {
+		if !missing(first) && !slices.ContainsFunc(addresses(p.networks), missing) {
 			return true
 		}
 	}

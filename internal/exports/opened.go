@@ -51,9 +51,8 @@ func Opened(before, after []fsstate.Export) *Opening {
 
 // everyone returns clients of each kind.
 func everyone(old, now *policy) (all []clients) {
-	both := slices.Concat(old.exports, now.exports)
 	frontEnds := []fsstate.FrontEnd{fsstate.LocalFrontEnd}
-	for _, e := range both {
+	for _, e := range slices.Concat(old.exports, now.exports) {
 		frontEnds = append(frontEnds, e.FrontEnds...)
 	}
 	type sets struct{ before, after uint64 }
@@ -70,7 +69,7 @@ func everyone(old, now *policy) (all []clients) {
 		}
 	}
 	clear(seen)
-	for _, a := range addresses(both) {
+	for _, a := range addresses(slices.Concat(old.networks, now.networks)) {
 		if s := (sets{old.from(a), now.from(a)}); first(s) {
 			from = append(from, clients{machine: a, before: s.before, after: s.after})
 		}

@@ -52,9 +52,9 @@ func (p *policy) from(a netip.Addr) uint64 {
 	})
 }
 
-// origins returns the different results of from for some addresses.
-func (p *policy) origins(addresses []netip.Addr) (sets []uint64) {
-	for _, a := range addresses {
+// origins returns the different results of from.
+func (p *policy) origins() (sets []uint64) {
+	for _, a := range addresses(p.networks) {
 		if set := p.from(a); !slices.Contains(sets, set) {
 			sets = append(sets, set)
 		}
@@ -83,14 +83,10 @@ func (p *policy) first(set uint64) *fsstate.Export {
 
 // addresses returns an address from each part of the address space that the exports treat alike: the first one of each
 // network, the first one behind it, and one in no network.
-func addresses(exports []fsstate.Export) []netip.Addr {
+func addresses(networks [][]netip.Prefix) []netip.Addr {
 	list := []netip.Addr{{}}
-	for i := range exports {
-		for _, m := range exports[i].Machines {
-			if n, err := netip.ParsePrefix(m); err == nil {
-				list = append(list, n.Addr(), last(n).Next())
-			}
-		}
+	for _, n := range slices.Concat(networks...) {
+		list = append(list, n.Addr(), last(n).Next())
 	}
 	slices.SortFunc(list, netip.Addr.Compare)
 	return slices.Compact(list)

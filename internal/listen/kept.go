@@ -35,9 +35,6 @@ func Keep(log *slog.Logger, addrs ...string) *Keeper {
 		return k
 	}
 	n, err := strconv.Atoi(os.Getenv("LISTEN_FDS"))
-	wanted := func(l net.Listener) bool {
-		return slices.ContainsFunc(addrs, func(addr string) bool { return isAt(l, addr) })
-	}
 	for fd := firstKept; fd < firstKept+n; fd++ {
 		file := os.NewFile(uintptr(fd), keptName)
 		l, listenErr := net.FileListener(file)
@@ -45,7 +42,7 @@ func Keep(log *slog.Logger, addrs ...string) *Keeper {
 		if listenErr != nil {
 			continue
 		}
-		if wanted(l) {
+		if slices.ContainsFunc(addrs, func(addr string) bool { return isAt(l, addr) }) {
 			k.kept = append(k.kept, l)
 		} else {
 			err = errors.Join(err, l.Close())

@@ -57,8 +57,7 @@ func listenError(what, addr string, err error) error {
 	if _, port, err := net.SplitHostPort(addr); err != nil || !isPort(port) {
 		return fmt.Errorf("listening for %s on %s: want HOST:PORT, with a port from 1 to 65535, such as 127.0.0.1:12049", what, addr)
 	}
-	var dns *net.DNSError
-	if errors.As(err, &dns) {
+	if _, ok := errors.AsType[*net.DNSError](err); ok {
 		return fmt.Errorf("listening for %s on %s: no address is known for that name; correct it, or use an address that ip address shows: %w", what, addr, err)
 	}
 	return fmt.Errorf("listening for %s on %s: %w", what, addr, err)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"net/netip"
+	"runtime"
 
 	"bfsd/nfs/nlm"
 	"bfsd/nfs/rpcbind"
@@ -16,22 +17,31 @@ import (
 // clients call is in the namespace: the gateway connects to replicas from the process's own.
 type Space string
 
+// inside creates a socket on a thread inside a namespace.
+func inside[S any](s Space, open func() (S, error)) (made S, err error) {
+	if s == "" {
+		return open()
+	}
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		runtime.LockOSThread() // never unlocked, so the thread ends with this goroutine and is not reused
+		if err = s.enter(); err == nil {
+			made, err = open()
+		}
+	}()
+	<-done
+	return made, err
+}
+
 // TCP is like the function TCP.
-func (s Space) TCP(ctx context.Context, what, addr string) (l net.Listener, err error) {
-	err = s.do(func() (err error) {
-		l, err = TCP(ctx, what, addr)
-		return err
-	})
-	return l, err
+func (s Space) TCP(ctx context.Context, what, addr string) (net.Listener, error) {
+	return inside(s, func() (net.Listener, error) { return TCP(ctx, what, addr) })
 }
 
 // UDP opens a socket; what names its purpose in errors.
-func (s Space) UDP(ctx context.Context, what string, addr netip.AddrPort) (pc *net.UDPConn, err error) {
-	err = s.do(func() (err error) {
-		pc, err = listenUDP(ctx, what, addr)
-		return err
-	})
-	return pc, err
+func (s Space) UDP(ctx context.Context, what string, addr netip.AddrPort) (*net.UDPConn, error) {
+	return inside(s, func() (*net.UDPConn, error) { return listenUDP(ctx, what, addr) })
 }
 
 // Dialer connects to clients from the namespace.
@@ -46,10 +56,6 @@ type spaceDialer struct {
 
 // DialContext implements rpcbind.Dialer. The address must be an IP address: a name would be resolved on another thread,
 // outside the namespace.
-func (d spaceDialer) DialContext(ctx context.Context, network, address string) (c net.Conn, err error) {
-	err = d.space.do(func() (err error) {
-		c, err = d.Dialer.DialContext(ctx, network, address)
-		return err
-	})
-	return c, err
+func (d spaceDialer) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
+	return inside(d.space, func() (net.Conn, error) { return d.Dialer.DialContext(ctx, network, address) })
 }

@@ -4,9 +4,4 @@ package listen
 
 import "errors"
 
-func (s Space) do(f func() error) error {
-	if s != "" {
-		return errors.New("--netns: only Linux has network namespaces")
-	}
-	return f()
-}
+func (Space) enter() error { return errors.New("--netns: only Linux has network namespaces") }

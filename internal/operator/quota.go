@@ -110,7 +110,7 @@ func (o *Operator) orderQuotas(uid uint32, fill func(*fsstate.GetQuotaResult, *f
 			return err
 		case r.Status == fsstate.ENOTSYNC:
 		case r.Status == fsstate.EPERM:
-			return fmt.Errorf("the replicas refuse orders from %v: it is not an operator", o.keys.Self())
+			return o.notAnOperator()
 		case r.Status == fsstate.ENOENT:
 			return fmt.Errorf("%s is not exported, and only exported directories have quotas: bfsd export-policy show lists them", order.Exports[0].Path)
 		case r.Status != fsstate.OK:

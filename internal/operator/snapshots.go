@@ -57,13 +57,6 @@ func (o *Operator) OrderSnapshots(fill func(*fsstate.GetSnapshotsResult, *fsstat
 			}
 			return o.Snapshots()
 		case fsstate.ENOTSYNC, fsstate.ENOENT: // the schedule deletes snapshots without a new version
-		case fsstate.EAGAIN:
-			if now.Freeing == 0 {
-				return nil, errors.New("the replicas have not agreed yet on who the operators are: try again when bfsd wait has ended")
-			}
-			if _, err := o.awaitRoom(freeing); err != nil {
-				return nil, err
-			}
 		default:
 			return nil, o.snapshotsRefused(r.Status, order.Create)
 		}
@@ -74,7 +67,7 @@ func (o *Operator) OrderSnapshots(fill func(*fsstate.GetSnapshotsResult, *fsstat
 func (o *Operator) snapshotsRefused(s fsstate.Status, name string) error {
 	switch s {
 	case fsstate.EPERM:
-		return fmt.Errorf("the replicas refuse orders from %v: it is not an operator", o.keys.Self())
+		return o.notAnOperator()
 	case fsstate.EEXIST:
 		return fmt.Errorf("there is a snapshot %q already: choose another name", name)
 	case fsstate.EFBIG:

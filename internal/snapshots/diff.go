@@ -78,7 +78,6 @@ type differ struct {
 // names finds what was added, removed and renamed.
 func (d *differ) names() {
 	d.added = map[string]int{}
-	var removed []Change
 	for _, ino := range slices.Sorted(maps.Keys(d.gained)) {
 		lost, gained := d.before.paths(d.lost[ino]), d.after.paths(d.gained[ino])
 		typ := d.gained[ino][0].typ
@@ -93,14 +92,12 @@ func (d *differ) names() {
 	for _, ino := range slices.Sorted(maps.Keys(d.lost)) {
 		lost := d.before.paths(d.lost[ino])
 		for _, path := range lost[min(len(lost), len(d.gained[ino])):] {
-			removed = append(removed, Change{Kind: Removed, Type: d.lost[ino][0].typ, Path: path})
-		}
-	}
-	for _, c := range removed {
-		if i, ok := d.added[c.Path]; ok && d.changes[i].Type == c.Type && c.Type != fsstate.TypeDirectory { // as editors save
-			d.changes[i].Kind = Changed
-		} else {
-			d.changes = append(d.changes, c)
+			c := Change{Kind: Removed, Type: d.lost[ino][0].typ, Path: path}
+			if i, ok := d.added[c.Path]; ok && d.changes[i].Type == c.Type && c.Type != fsstate.TypeDirectory { // as editors save
+				d.changes[i].Kind = Changed
+			} else {
+				d.changes = append(d.changes, c)
+			}
 		}
 	}
 }

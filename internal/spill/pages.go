@@ -181,9 +181,4 @@ func (p *Pages) Release(key, value []byte) {
 }
 
 // Close frees the memory and the disk space. It may be called again.
-func (p *Pages) Close() error {
-	if p.temp == nil {
-		return p.index.Close()
-	}
-	return errors.Join(p.index.Close(), p.temp.close())
-}
+func (p *Pages) Close() error { return errors.Join(p.index.Close(), p.temp.close()) }

@@ -56,7 +56,7 @@ func (t *temp) free(e extent) {
 }
 
 func (t *temp) close() error {
-	if t.file == nil {
+	if t == nil || t.file == nil {
 		return nil
 	}
 	return t.file.Close()

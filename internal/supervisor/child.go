@@ -11,7 +11,6 @@ import (
 	"strings"
 	"sync"
 	"syscall"
-	"time"
 
 	"bfsd/internal/child"
 	"bfsd/internal/clusterdir"
@@ -85,11 +84,11 @@ func (c *clusterProcess) commandLine() string {
 
 // stopProcesses stops all processes at the same time, and kills those still running after the grace
 // period.
-func stopProcesses(running []*clusterProcess, grace time.Duration) {
+func stopProcesses(running []*clusterProcess) {
 	var wg sync.WaitGroup
 	for _, c := range running {
 		wg.Go(func() {
-			_ = c.Stop(grace) // Watch has reported an early end
+			_ = c.Stop(stopGrace) // Watch has reported an early end
 			c.removePid()
 		})
 	}

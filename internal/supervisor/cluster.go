@@ -7,10 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"path/filepath"
 	"slices"
-	"strconv"
 
 	"bfsd/fsstate"
 	"bfsd/internal/clusterdir"
@@ -20,15 +18,7 @@ import (
 )
 
 // load loads the cluster, or creates it. The directory must be locked.
-func (c *Cluster) load(ctx context.Context, host, nfsAddr string) (*config.Cluster, error) {
-	_, portText, err := net.SplitHostPort(nfsAddr)
-	if err != nil {
-		return nil, fmt.Errorf("the NFS address %q: %w", nfsAddr, err)
-	}
-	port, err := strconv.Atoi(portText)
-	if err != nil {
-		return nil, fmt.Errorf("the NFS address %q: %w", nfsAddr, err)
-	}
+func (c *Cluster) load(ctx context.Context, host string, port int) (_ *config.Cluster, err error) {
 	c.file, err = config.Load(c.configPath())
 	created := errors.Is(err, fs.ErrNotExist)
 	if created {
@@ -111,9 +101,7 @@ func (c *Cluster) adapt(ctx context.Context, cluster *config.Cluster, host strin
 // other files.
 func (c *Cluster) adaptDurability(cluster *config.Cluster) (changed bool, err error) {
 	before := cluster.Durability
-	if c.Durability != "" {
-		cluster.Durability = c.Durability
-	}
+	cluster.Durability = cmp.Or(c.Durability, before)
 	if before != config.Memory && cluster.Durability != config.Memory {
 		return cluster.Durability != before, nil
 	}

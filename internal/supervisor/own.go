@@ -96,7 +96,7 @@ func (c *Cluster) makeWayFor(newcomer clusterdir.Home, earlier []*clusterProcess
 		_, standing, _ := c.standing(p.home)
 		done := standing.Role == clusterdir.Retired || p.home.Dir == newcomer.Dir || standing.Role == clusterdir.Newcomer && p.home.ID == newcomer.ID
 		if done {
-			stopProcesses([]*clusterProcess{p}, stopGrace)
+			stopProcesses([]*clusterProcess{p})
 		}
 		return done
 	})

@@ -37,8 +37,7 @@ const frontEndGrace = 10 * time.Second
 func awaitFrontEnds(ctx context.Context, cluster *config.Cluster, replicas []*clusterProcess) {
 	ctx, cancel := context.WithTimeout(ctx, frontEndGrace)
 	defer cancel()
-	again := time.NewTicker(20 * time.Millisecond)
-	defer again.Stop()
+	again := time.Tick(20 * time.Millisecond)
 	for _, process := range replicas {
 		r := cluster.Replicas[process.home.ID]
 		for r.NFS != "" && process.Running() == nil {
@@ -49,7 +48,7 @@ func awaitFrontEnds(ctx context.Context, cluster *config.Cluster, replicas []*cl
 				break
 			}
 			select {
-			case <-again.C:
+			case <-again:
 			case <-ctx.Done():
 				return
 			}
@@ -89,8 +88,7 @@ func waitReady(ctx context.Context, stderr io.Writer, addr string, running []*cl
 	loading := ""
 	over := time.NewTimer(timeout)
 	defer over.Stop()
-	again := time.NewTicker(20 * time.Millisecond)
-	defer again.Stop()
+	again := time.Tick(20 * time.Millisecond)
 	for {
 		lastErr := FirstCall(ctx, addr)
 		if lastErr == nil {
@@ -106,7 +104,7 @@ func waitReady(ctx context.Context, stderr io.Writer, addr string, running []*cl
 			}
 		}
 		select {
-		case <-again.C:
+		case <-again:
 		case <-ctx.Done():
 			return errors.New("starting the cluster: stopped before it was ready")
 		case <-over.C:

@@ -93,7 +93,7 @@ func (c *Cluster) prepare(ctx context.Context, host string) error {
 		return err
 	}
 	c.NFS = probe.Addr().String()
-	c.Config, err = c.load(ctx, host, c.NFS)
+	c.Config, err = c.load(ctx, host, probe.Addr().(*net.TCPAddr).Port)
 	if err != nil {
 		probe.Close()
 		return err
@@ -112,7 +112,7 @@ const stopGrace = 10 * time.Second
 
 // Close stops the processes, waits for them, and unlocks the directory.
 func (c *Cluster) Close() {
-	stopProcesses(c.running, stopGrace)
+	stopProcesses(c.running)
 	if c.hold != nil {
 		c.hold.Close()
 		c.lifeline.Close()
@@ -126,7 +126,6 @@ var ErrNoGateway = errors.New("no gateway is left")
 // Start starts the processes, and returns once the cluster answers. Call it once. Processes may run
 // after an error too, until Close.
 func (c *Cluster) Start(ctx context.Context) error {
-	cluster := c.Config
 	var err error
 	if c.lifeline, c.hold, err = os.Pipe(); err != nil {
 		return fmt.Errorf("making the processes' lifeline: %w", err)
@@ -136,20 +135,20 @@ func (c *Cluster) Start(ctx context.Context) error {
 			return err
 		}
 	}
-	gateway := c.gateway(cluster)
+	gateway := c.gateway()
 	if gateway == "" { // a new one needs running replicas
 		return ErrNoGateway
 	}
 	if err := c.start("the gateway", clusterdir.Home{Dir: gateway}, "gateway", "--config="+c.configPath(), "--key="+filepath.Join(gateway, "key"), "--nfs", c.NFS, "--status", c.Status, "--rpcbind", c.Frontend.Rpcbind); err != nil {
 		return err
 	}
-	if err := waitReady(ctx, c.Stderr, c.NFS, c.running, cluster, startTimeout); err != nil {
+	if err := waitReady(ctx, c.Stderr, c.NFS, c.running, c.Config, startTimeout); err != nil {
 		return err
 	}
 	if err := giveRoot(ctx, c.NFS); err != nil {
 		c.Log.Warn("the root directory still belongs to root: giving it to this user failed", "err", err)
 	}
-	awaitFrontEnds(ctx, cluster, c.running[:len(c.own)])
+	awaitFrontEnds(ctx, c.Config, c.running[:len(c.own)])
 	return nil
 }
 
@@ -171,10 +170,10 @@ func (c *Cluster) Current() *config.Cluster {
 
 // gateway returns the directory of the first gateway that the cluster accepts and whose key is
 // here; "" if there is none.
-func (c *Cluster) gateway(cluster *config.Cluster) string {
-	for i := range cluster.Clients {
-		home := clusterdir.Client(c.Dir, &cluster.Clients[i])
-		if _, err := os.Stat(filepath.Join(home, "key")); err == nil && cluster.Clients[i].IsGateway() {
+func (c *Cluster) gateway() string {
+	for _, client := range c.Config.Clients {
+		home := clusterdir.Client(c.Dir, &client)
+		if _, err := os.Stat(filepath.Join(home, "key")); err == nil && client.IsGateway() {
 			return home
 		}
 	}
@@ -188,14 +187,13 @@ const watchEvery = 250 * time.Millisecond
 // others go on: the group without a replica, or the replicas, which hold the files, without the
 // gateway. It fails when none is left. It also starts the newcomers that bfsd member prepares.
 func (c *Cluster) Watch(ctx context.Context) error {
-	look := time.NewTicker(watchEvery)
-	defer look.Stop()
+	look := time.Tick(watchEvery)
 	reported, newcomers := map[*clusterProcess]bool{}, map[auth.PublicKey]bool{}
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-look.C:
+		case <-look:
 		}
 		c.startNewcomers(newcomers)
 		for _, ch := range c.running {

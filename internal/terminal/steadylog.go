@@ -62,16 +62,15 @@ func (l *SteadyLog) run() {
 // Flush returns when everything is written, or after steadyLogGrace, so that a process without a
 // reader can end.
 func (l *SteadyLog) Flush() {
-	over := time.NewTimer(steadyLogGrace)
-	defer over.Stop()
+	over := time.After(steadyLogGrace)
 	written := make(chan struct{})
 	select {
 	case l.queue <- logged{written: written}:
-	case <-over.C:
+	case <-over:
 		return
 	}
 	select {
 	case <-written:
-	case <-over.C:
+	case <-over:
 	}
 }

@@ -46,9 +46,7 @@ func Printable(text string) string {
 func MakePrintable(v reflect.Value) {
 	switch v.Kind() { //nolint:exhaustive // others hold no text
 	case reflect.Pointer:
-		if !v.IsNil() {
-			MakePrintable(v.Elem())
-		}
+		MakePrintable(v.Elem()) // of nil, that has no kind
 	case reflect.Struct:
 		for i := range v.NumField() {
 			MakePrintable(v.Field(i))

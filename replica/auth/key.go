@@ -26,7 +26,7 @@ const (
 
 // String returns the text form: the prefix, then base64url of both keys and a checksum.
 func (k PublicKey) String() string {
-	raw := append(k.Sign[:], k.Exchange[:]...)
+	raw := k.Bytes()
 	sum := sha256.Sum256(raw)
 	return publicKeyPrefix + base64.RawURLEncoding.EncodeToString(append(raw, sum[:publicKeyChecksum]...))
 }
@@ -92,10 +92,7 @@ func (k *PrivateKey) raw() []byte { return append(k.sign.Seed(), k.exchange.Byte
 
 // Public returns the public keys.
 func (k *PrivateKey) Public() PublicKey {
-	var pub PublicKey
-	copy(pub.Sign[:], k.sign[ed25519.SeedSize:])
-	copy(pub.Exchange[:], k.exchange.PublicKey().Bytes())
-	return pub
+	return PublicKey{Sign: [32]byte(k.sign[ed25519.SeedSize:]), Exchange: [32]byte(k.exchange.PublicKey().Bytes())}
 }
 
 // String identifies the key by its public half.

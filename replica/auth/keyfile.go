@@ -177,11 +177,28 @@ func WriteKeyFile(path string, id Identity, passphrase []byte) error {
 	return nil
 }
 
-// ReadKeyFile reads a key file. It refuses one that other users can access.
+// ReadKeyFile reads a key file. It refuses one that other users can access. It checks the
+// permissions of the open file, not of its name, so that the file cannot be swapped in between.
 func ReadKeyFile(path string, passphrase func() ([]byte, error)) (Identity, error) {
-	data, err := readSecretFile(path)
+	f, err := os.Open(path)
 	if err != nil {
-		return Identity{}, err
+		return Identity{}, fmt.Errorf("opening a private key: %w", err)
+	}
+	defer f.Close()
+	fi, err := f.Stat()
+	if err != nil {
+		return Identity{}, fmt.Errorf("opening a private key: %w", err)
+	}
+	if !fi.Mode().IsRegular() {
+		return Identity{}, fmt.Errorf("private key %s is not a regular file", path)
+	}
+	if !Private(fi) {
+		return Identity{}, fmt.Errorf("private key %s may be used by others than its owner (mode %04o): make it private with: chmod 600 %s; "+
+			"if somebody may have read it, replace the key", path, fi.Mode().Perm(), terminal.Quote(path))
+	}
+	data, err := io.ReadAll(io.LimitReader(f, keyFileMax+1))
+	if err != nil {
+		return Identity{}, fmt.Errorf("reading a private key: %w", err)
 	}
 	id, err := DecodeKeyFile(data, passphrase)
 	if err != nil {
@@ -206,30 +223,4 @@ func Private(fi fs.FileInfo) bool {
 		owner = int(st.Uid)
 	}
 	return private(fi.Mode().Perm(), owner, os.Geteuid())
-}
-
-// readSecretFile checks the permissions of the open file, not of its name, so that the file cannot be swapped in
-// between.
-func readSecretFile(path string) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, fmt.Errorf("opening a private key: %w", err)
-	}
-	defer f.Close()
-	fi, err := f.Stat()
-	if err != nil {
-		return nil, fmt.Errorf("opening a private key: %w", err)
-	}
-	if !fi.Mode().IsRegular() {
-		return nil, fmt.Errorf("private key %s is not a regular file", path)
-	}
-	if !Private(fi) {
-		return nil, fmt.Errorf("private key %s may be used by others than its owner (mode %04o): make it private with: chmod 600 %s; "+
-			"if somebody may have read it, replace the key", path, fi.Mode().Perm(), terminal.Quote(path))
-	}
-	data, err := io.ReadAll(io.LimitReader(f, keyFileMax+1))
-	if err != nil {
-		return nil, fmt.Errorf("reading a private key: %w", err)
-	}
-	return data, nil
 }

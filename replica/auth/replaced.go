@@ -73,11 +73,9 @@ func (k *Keyring) othersOf(keys []ClientKey, all bool) (*others, error) {
 		}
 	}
 	for _, m := range k.members {
-		if m.Principal.Role == wire.RoleClient {
-			_, inReplica := o.public[wire.Principal{Role: wire.RoleReplica, ID: m.Principal.ID}]
-			if !all || inReplica {
-				clients[wire.ClientID(m.Principal.ID)] = ClientKey{wire.ClientID(m.Principal.ID), m.Number, m.Key}
-			}
+		_, inReplica := o.public[wire.Principal{Role: wire.RoleReplica, ID: m.Principal.ID}]
+		if m.Principal.Role == wire.RoleClient && (!all || inReplica) {
+			clients[wire.ClientID(m.Principal.ID)] = ClientKey{wire.ClientID(m.Principal.ID), m.Number, m.Key}
 		}
 	}
 	for _, c := range keys {

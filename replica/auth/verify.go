@@ -74,12 +74,10 @@ func (v *Verifier) Verify(from wire.Principal, frame []byte) (Verified, error) {
 	if err != nil {
 		return Verified{}, fmt.Errorf("message from %v: %w", from, err)
 	}
-	out := Verified{from: from, message: m, raw: frame}
 	if err := v.origin(from, m); err != nil {
 		return Verified{}, fmt.Errorf("%v from %v: %w: %w", m.Kind(), from, ErrUnverified, err)
 	}
-	out.authentic = v.authenticate(m)
-	return out, nil
+	return Verified{from: from, message: m, raw: frame, authentic: v.authenticate(m)}, nil
 }
 
 // origin checks the sender of a message, but not the requests inside.
@@ -105,10 +103,9 @@ func (v *Verifier) origin(from wire.Principal, m wire.Message) error {
 			return fmt.Errorf("it claims to be from replica %d", m.Sender())
 		}
 		return nil
-	}
-	if c, ok := m.(wire.FromClient); ok {
-		if from.Role != wire.RoleClient || from.ID != uint32(c.Origin()) {
-			return fmt.Errorf("it claims to be from client %d", c.Origin())
+	case wire.FromClient:
+		if from.Role != wire.RoleClient || from.ID != uint32(m.Origin()) {
+			return fmt.Errorf("it claims to be from client %d", m.Origin())
 		}
 		return nil
 	}

@@ -45,12 +45,14 @@ func (s Seed) String() string { return hex.EncodeToString(s[:]) }
 func (s Seed) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
 // UnmarshalText implements encoding.TextUnmarshaler.
-func (s *Seed) UnmarshalText(text []byte) error {
-	if len(text) != hex.EncodedLen(len(s)) {
-		return fmt.Errorf("a seed is %d hex digits, this is %d bytes long", hex.EncodedLen(len(s)), len(text))
+func (s *Seed) UnmarshalText(text []byte) error { return decodeHex("seed", s[:], text) }
+
+func decodeHex(what string, into, text []byte) error {
+	if len(text) != hex.EncodedLen(len(into)) {
+		return fmt.Errorf("a %s is %d hex digits, this is %d bytes long", what, hex.EncodedLen(len(into)), len(text))
 	}
-	if _, err := hex.Decode(s[:], text); err != nil {
-		return fmt.Errorf("a seed is %d hex digits: %w", hex.EncodedLen(len(s)), err)
+	if _, err := hex.Decode(into, text); err != nil {
+		return fmt.Errorf("a %s is %d hex digits: %w", what, hex.EncodedLen(len(into)), err)
 	}
 	return nil
 }
@@ -84,15 +86,7 @@ func (r Root) String() string { return hex.EncodeToString(r[:]) }
 func (r Root) MarshalText() ([]byte, error) { return []byte(r.String()), nil }
 
 // UnmarshalText implements encoding.TextUnmarshaler.
-func (r *Root) UnmarshalText(text []byte) error {
-	if len(text) != hex.EncodedLen(len(r)) {
-		return fmt.Errorf("a root is %d hex digits, this is %d bytes long", hex.EncodedLen(len(r)), len(text))
-	}
-	if _, err := hex.Decode(r[:], text); err != nil {
-		return fmt.Errorf("a root is %d hex digits: %w", hex.EncodedLen(len(r)), err)
-	}
-	return nil
-}
+func (r *Root) UnmarshalText(text []byte) error { return decodeHex("root", r[:], text) }
 
 // Durability is what a replica waits for before it sends a message that depends on its log.
 type Durability string

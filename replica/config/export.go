@@ -1,7 +1,6 @@
 package config
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -137,8 +136,9 @@ func (c *Cluster) validateExports(v *validation, exports []Export) {
 	if len(exports) > exportsMax {
 		v.failf("there are %d [[export]] entries, at most %d are allowed", len(exports), exportsMax)
 	}
-	for i := range exports {
-		e := &exports[i]
+	dirs := 0 // an upper bound for the number of directories in the paths
+	for i, e := range exports {
+		dirs += strings.Count(e.Path, "/")
 		where := fmt.Sprintf("[[export]] entry %d (%s)", i+1, clip(e.Path))
 		if !path.IsAbs(e.Path) || path.Clean(e.Path) != e.Path || strings.ContainsRune(e.Path, 0) || len(e.Path) > 4095 {
 			v.failf("%s: path must be absolute, without . and .. and without a slash at the end", where)
@@ -170,25 +170,13 @@ func (c *Cluster) validateExports(v *validation, exports []Export) {
 			}
 		}
 	}
-	if dirs := exportedDirectories(exports); uint64(dirs) >= c.Limits.MaxInodes {
+	if uint64(dirs) >= c.Limits.MaxInodes {
 		v.failf("the [[export]] entries need %d directories, limits.max_inodes is %d", dirs, c.Limits.MaxInodes)
 	}
 }
 
-// exportedDirectories is an upper bound for the number of directories in the exports' paths.
-func exportedDirectories(exports []Export) int {
-	n := 0
-	for i := range exports {
-		n += strings.Count(exports[i].Path, "/")
-	}
-	return n
-}
-
 // ParseExportPolicy decodes an export policy for this cluster and checks it.
 func (c *Cluster) ParseExportPolicy(data []byte) (*ExportPolicy, error) {
-	if len(data) > maxFile {
-		return nil, fmt.Errorf("it is larger than %d bytes", maxFile)
-	}
 	p := &ExportPolicy{}
 	if err := decode(data, p, func() bool { return true }); err != nil {
 		return nil, err
@@ -219,9 +207,9 @@ func (c *Cluster) CheckExports(exports []Export) error {
 
 // Encode returns the contents of a policy file.
 func (p *ExportPolicy) Encode() ([]byte, error) {
-	var buf bytes.Buffer
-	if err := toml.NewEncoder(&buf).Encode(p); err != nil {
+	data, err := toml.Marshal(p)
+	if err != nil {
 		return nil, fmt.Errorf("encoding an export policy: %w", err)
 	}
-	return buf.Bytes(), nil
+	return data, nil
 }

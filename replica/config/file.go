@@ -49,9 +49,6 @@ func Load(path string) (*Cluster, error) {
 // Parse decodes and validates a cluster file. Missing limits, tunables and optimisations get their defaults. An unknown
 // field is an error, because it is probably misspelled.
 func Parse(data []byte) (*Cluster, error) {
-	if len(data) > maxFile {
-		return nil, fmt.Errorf("it is larger than %d bytes", maxFile)
-	}
 	c := &Cluster{Durability: Disk, Limits: DefaultLimits(), Tunables: DefaultTunables(), Optimisations: AllOptimisations()}
 	c.Optimisations.EarlyPropose = false // the builds that wrote files without it did not have it, and all members must agree
 	if err := decode(data, c, func() bool { return c.Rules >= strictFrom }); err != nil {
@@ -69,6 +66,9 @@ func Parse(data []byte) (*Cluster, error) {
 // decode parses TOML as saved by editors on any system. strict says, once into is filled, whether
 // an ambiguous line is an error.
 func decode(data []byte, into any, strict func() bool) error {
+	if len(data) > maxFile {
+		return fmt.Errorf("it is larger than %d bytes", maxFile)
+	}
 	data = bytes.TrimPrefix(data, []byte("\ufeff")) // byte-order mark, written by Notepad
 	if bytes.HasPrefix(data, []byte{0xff, 0xfe}) || bytes.HasPrefix(data, []byte{0xfe, 0xff}) {
 		return errors.New("it is text in UTF-16: save it as UTF-8")
@@ -103,8 +103,7 @@ var forms = map[string]string{
 
 // explain turns a decoder error into one that names the line and the field.
 func explain(err error) error {
-	var unknown *toml.StrictMissingError
-	if errors.As(err, &unknown) {
+	if unknown, ok := errors.AsType[*toml.StrictMissingError](err); ok {
 		problems := make([]error, 0, len(unknown.Errors))
 		for i := range unknown.Errors {
 			e := &unknown.Errors[i]
@@ -113,8 +112,7 @@ func explain(err error) error {
 		}
 		return errors.Join(problems...)
 	}
-	var wrong *toml.DecodeError
-	if errors.As(err, &wrong) {
+	if wrong, ok := errors.AsType[*toml.DecodeError](err); ok {
 		line, column := wrong.Position()
 		if key := strings.Join(wrong.Key(), "."); key != "" {
 			if m := wrongType.FindStringSubmatch(err.Error()); m != nil && forms[m[1]] != "" {

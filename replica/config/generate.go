@@ -38,12 +38,8 @@ func Generate(o Options) (*Cluster, []auth.Identity, error) {
 	}
 	rand.Read(c.Seed[:])
 	c.Durability = cmp.Or(c.Durability, Disk)
-	if c.Limits == (Limits{}) {
-		c.Limits = DefaultLimits()
-	}
-	if c.Tunables == (Tunables{}) {
-		c.Tunables = DefaultTunables()
-	}
+	c.Limits = cmp.Or(c.Limits, DefaultLimits())
+	c.Tunables = cmp.Or(c.Tunables, DefaultTunables())
 	identities := make([]auth.Identity, 0, len(o.Replicas)+len(o.Gateways))
 	member := func(role wire.Role, id uint32) auth.PublicKey {
 		key := auth.GenerateKey()

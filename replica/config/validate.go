@@ -177,11 +177,8 @@ func (c *Cluster) validateReplicas(v *validation) {
 		if _, err := netip.ParseAddr(r.Listen); r.Listen != "" && err != nil {
 			v.failf("replica %d: listen is %q: it must be an IP address of its machine, or 0.0.0.0 for all", r.ID, clip(r.Listen))
 		}
-		for _, a := range []struct {
-			field, addr string
-			optional    bool
-		}{{"peer", r.Peer, false}, {"nfs", r.NFS, true}, {"status", r.Status, true}} {
-			if a.addr == "" && a.optional {
+		for _, a := range []struct{ field, addr string }{{"peer", r.Peer}, {"nfs", r.NFS}, {"status", r.Status}} {
+			if a.addr == "" && a.field != "peer" {
 				continue
 			}
 			field := fmt.Sprintf("replica %d: %s", r.ID, a.field)

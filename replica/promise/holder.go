@@ -19,14 +19,13 @@ type Holder struct {
 	sent   [sentKept]question
 	grants []grant // by replica
 
-	following bool
-	epoch     uint64   // counts the times when the copy became useless
-	since     wire.Seq // the copy has all changes of other clients up to this batch
-	reached   wire.Seq // the group has executed this batch
-	began     int64    // when the epoch began
-	quiet     int64    // the pause after the last epoch
-	until     int64    // the end of that pause
-	recalls   uint64
+	epoch   uint64   // counts the times when the copy became useless
+	since   wire.Seq // the copy has all changes of other clients up to this batch
+	reached wire.Seq // the group has executed this batch
+	began   int64    // when the epoch began
+	quiet   int64    // the pause after the last epoch
+	until   int64    // the end of that pause
+	recalls uint64
 }
 
 // question is a FOLLOW without LetGo.
@@ -143,7 +142,6 @@ func (h *Holder) begin(now int64) {
 	if since > max(h.reached, changed[len(changed)-1-h.f]) {
 		return
 	}
-	h.following = true
 	h.epoch++
 	h.since, h.began = since, now
 }
@@ -152,7 +150,7 @@ func (g *grant) inForce(now, term int64) bool { return g.number > 0 && now < g.a
 
 // Holds reports whether the client may use its copy at this moment.
 func (h *Holder) Holds(now int64) bool {
-	if !h.following {
+	if h.epoch == 0 {
 		return false
 	}
 	count := 0

@@ -62,10 +62,7 @@ func writeTemp(path string, data []byte, perm fs.FileMode) (name string, err err
 	if err := f.Sync(); err != nil {
 		return "", err
 	}
-	if err := f.Close(); err != nil {
-		return "", err
-	}
-	return f.Name(), nil
+	return f.Name(), f.Close()
 }
 
 func syncDir(dir string) error {
