@@ -31,7 +31,7 @@ type benchmark struct {
 	progress *measure.Progress
 	network  *kernelclient.Network // nil until it is needed, and after a failure
 	apart    *apart                // the hosts in that network; nil without --network
-	kernel   *kernelClient         // the client in that network; nil likewise
+	kernel   *kernelclient.Guest   // the client in that network; nil likewise
 	beside   *benchmark            // for the second of two twins that take turns: it has a network and a client of its own
 	out      io.Writer
 

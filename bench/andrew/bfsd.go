@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
+
+	"bfsd/internal/bench/mounted"
 )
 
 // startBfsd starts bfsd as one of the targets.
@@ -19,19 +22,19 @@ func startBfsd(ctx context.Context, b *benchmark, s *server, t trial) (err error
 	if t.fault.byzantine != nil {
 		s.Env = []string{"BFSD_BYZANTINE=" + t.fault.byzantine(b.options)}
 	}
-	args := []string{"plain", "--nfs", s.address()}
+	args := []string{"plain", "--nfs", s.address(s.port)}
 	switch t.target.name {
 	case targetBFS:
-		s.statusPort = s.port + 1 + 4*b.options.Replicas // beyond the three ports of each replica
+		s.status = s.address(s.port + 1 + 4*b.options.Replicas) // beyond the three ports of each replica
 		args = []string{
-			"up", "--dir", s.Dir, "--nfs", s.address(), "--status", s.statusAddress(),
+			"up", "--dir", s.Dir, "--nfs", s.address(s.port), "--status", s.status,
 			"--replicas", strconv.Itoa(b.options.Replicas), "--durability", b.options.Durability,
 		}
 		if b.apart != nil {
 			if err := b.apart.startReplicas(ctx, b, s); err != nil {
 				return err
 			}
-			args = []string{"gateway", "--config", s.Config(), "--key", filepath.Join(s.Dir, "gateway-100", "key"), "--nfs", s.address(), "--status", s.statusAddress()}
+			args = []string{"gateway", "--config", s.Config(), "--key", filepath.Join(s.Dir, "gateway-100", "key"), "--nfs", s.address(s.port), "--status", s.status}
 		}
 	case targetGoNFS:
 		args = append(args, "--frontend", "go-nfs")
@@ -47,10 +50,8 @@ func (t trial) build() build { return build{t.target.old, t.fault.byzantine != n
 
 // build builds the binaries once for all runs. clean removes them.
 func (b *benchmark) build(ctx context.Context, log io.Writer) (clean func() error, err error) {
-	dir, err := os.MkdirTemp(b.options.Scratch, "andrew-build-")
-	if err == nil {
-		dir, err = filepath.Abs(dir) // the old version is built in its own directory
-	}
+	// The path is absolute, as the old version is built in its own directory.
+	dir, err := mounted.MakeDirectory(cmp.Or(b.options.Scratch, os.TempDir()), "andrew-build-")
 	if err != nil {
 		return nil, fmt.Errorf("make a directory for the build: %w", err)
 	}
@@ -67,17 +68,12 @@ func (b *benchmark) build(ctx context.Context, log io.Writer) (clean func() erro
 		if t.target.old {
 			binary, source, advice = binary+"-old", b.options.Old, "--old must name a checkout of it"
 		}
-		if err := buildBfsd(ctx, source, tags, binary, log); err != nil {
+		cmd := exec.CommandContext(ctx, "go", "build", "-tags", tags, "-o", binary, "bfsd/cmd/bfsd")
+		cmd.Dir, cmd.Stderr = source, log
+		if err := cmd.Run(); err != nil {
 			return nil, errors.Join(fmt.Errorf("build bfsd (%s): %w", advice, err), os.RemoveAll(dir))
 		}
 		b.binaries[t.build()] = binary
 	}
 	return func() error { return os.RemoveAll(dir) }, nil
-}
-
-// buildBfsd builds the server of a checkout; "" is that of the working directory.
-func buildBfsd(ctx context.Context, checkout, tags, binary string, log io.Writer) error {
-	cmd := exec.CommandContext(ctx, "go", "build", "-tags", tags, "-o", binary, "bfsd/cmd/bfsd")
-	cmd.Dir, cmd.Stderr = checkout, log
-	return cmd.Run()
 }

@@ -48,9 +48,7 @@ func newCluster(s *server) (*cluster, error) {
 
 func (k *cluster) n() int { return len(k.status) }
 
-type replicaStatus = observe.Status
-
-func (k *cluster) ask(ctx context.Context, id int) (replicaStatus, error) {
+func (k *cluster) ask(ctx context.Context, id int) (observe.Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	s, err := statuspage.Status(ctx, k.server.launcher.dial, k.status[id])

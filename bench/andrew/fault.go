@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -60,7 +61,7 @@ var faults = []fault{
 			if err != nil {
 				return err
 			}
-			i.lose(id)
+			i.lost = append(i.lost, id) // a strike ends before this is read
 			return i.cluster.server.Kill(ctx, id)
 		},
 	},
@@ -71,7 +72,10 @@ var faults = []fault{
 			if err != nil {
 				return err
 			}
-			return i.stopped(id, func() error { pause(ctx, outage); return nil })
+			return i.stopped(id, func() error {
+				_ = launch.Sleep(ctx, outage) // the workload may end sooner
+				return nil
+			})
 		},
 	},
 	{
@@ -106,27 +110,18 @@ var faults = []fault{
 	},
 	{
 		name: "restarting", about: "from the middle of the run on, a backup is killed and started again, over and over",
-		strike: func(ctx context.Context, i *injection) error {
-			id := i.cluster.n() - 1
-			for ctx.Err() == nil {
-				if err := i.cluster.server.Kill(i.whole, id); err != nil {
-					return err
-				}
-				if err := i.comeBack(id); err != nil {
-					return err
-				}
+		strike: func(ctx context.Context, i *injection) (err error) {
+			for ctx.Err() == nil && err == nil {
+				err = i.restart(i.cluster.n() - 1)
 			}
-			return nil
+			return err
 		},
 	},
 	{
 		name: "recovering", about: "from the middle of the run on, every replica in turn, the primary too, is killed and started again, each when the one before votes: proactive recovery without its pauses",
 		strike: func(ctx context.Context, i *injection) error {
 			for id := 0; id < i.cluster.n() && ctx.Err() == nil; id++ {
-				if err := i.cluster.server.Kill(i.whole, id); err != nil {
-					return err
-				}
-				if err := i.comeBack(id); err != nil {
+				if err := i.restart(id); err != nil {
 					return err
 				}
 				if err := i.cluster.awaitVoting(i.whole, id); err != nil {
@@ -177,17 +172,9 @@ func storm(ctx context.Context, i *injection) error {
 			return err
 		}
 		i.count++
-		pause(ctx, stormRespite)
+		_ = launch.Sleep(ctx, stormRespite) // the workload may end sooner
 	}
 	return nil
-}
-
-// pause waits until the time is over or the workload has ended.
-func pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
 }
 
 // chooseFaults finds faults by name; "all" means all, and an empty list none.
@@ -195,31 +182,22 @@ func chooseFaults(names []string) ([]fault, error) {
 	if len(names) == 0 {
 		names = []string{faultNone}
 	}
-	var chosen []fault
-	for _, f := range faults {
-		if slices.Contains(names, "all") || slices.Contains(names, f.name) {
-			chosen = append(chosen, f)
-		}
-	}
 	for _, name := range names {
 		if name != "all" && !slices.ContainsFunc(faults, func(f fault) bool { return f.name == name }) {
 			return nil, fmt.Errorf("no fault is called %q; there are all and %s", name, strings.Join(faultNames(), ", "))
 		}
 	}
-	return chosen, nil
+	return result.Where(faults, func(f fault) bool { return slices.Contains(names, "all") || slices.Contains(names, f.name) }), nil
 }
 
 func faultNames() []string { return result.Distinct(faults, func(f fault) string { return f.name }) }
 
 // stopped runs during while a replica is stopped.
-func (i *injection) stopped(id int, during func() error) (err error) {
+func (i *injection) stopped(id int, during func() error) error {
 	if _, err := i.cluster.server.Signal(id, syscall.SIGSTOP); err != nil {
 		return err
 	}
-	defer func() {
-		if _, cont := i.cluster.server.Signal(id, syscall.SIGCONT); err == nil {
-			err = cont
-		}
-	}()
-	return during()
+	err := during()
+	_, contErr := i.cluster.server.Signal(id, syscall.SIGCONT)
+	return cmp.Or(err, contErr)
 }

@@ -19,12 +19,13 @@ import (
 	"bfsd/internal/bench/workload"
 	"bfsd/internal/test/testbin"
 	"bfsd/internal/test/tier"
+	"bfsd/replica/observe"
 )
 
 // fakeCluster is a cluster whose replicas report given states.
 type fakeCluster struct {
 	mu     sync.Mutex
-	states []*replicaStatus // nil: it answers with an error
+	states []*observe.Status // nil: it answers with an error
 	asked  []int
 }
 
@@ -51,23 +52,23 @@ func (f *fakeCluster) cluster(t *testing.T) *cluster {
 	return k
 }
 
-func at(executed uint64, root string) *replicaStatus {
-	return &replicaStatus{Executed: executed, Committed: executed, Root: root}
+func at(executed uint64, root string) *observe.Status {
+	return &observe.Status{Executed: executed, Committed: executed, Root: root}
 }
 
 func TestReplicasWithOtherStatesAreNoticed(t *testing.T) {
 	for _, test := range []struct {
 		name   string
-		states []*replicaStatus
+		states []*observe.Status
 		except []int
 		want   string // "" if the states are equal
 		n      int
 	}{
-		{"equal", []*replicaStatus{at(7, "aa"), at(7, "aa"), at(7, "aa"), at(7, "aa")}, nil, "", 4},
-		{"one is crashed", []*replicaStatus{at(7, "aa"), at(7, "aa"), at(7, "aa"), nil}, []int{3}, "", 3},
-		{"one lies and is left out", []*replicaStatus{at(7, "aa"), at(7, "xx"), at(7, "aa"), at(7, "aa")}, []int{1}, "", 3},
-		{"one is another", []*replicaStatus{at(7, "aa"), at(7, "aa"), at(7, "bb"), at(7, "aa")}, nil, "replica 2 has executed 7, committed 7, root bb", 0},
-		{"all others are excepted", []*replicaStatus{at(7, "aa")}, []int{0}, "wait for", 0},
+		{"equal", []*observe.Status{at(7, "aa"), at(7, "aa"), at(7, "aa"), at(7, "aa")}, nil, "", 4},
+		{"one is crashed", []*observe.Status{at(7, "aa"), at(7, "aa"), at(7, "aa"), nil}, []int{3}, "", 3},
+		{"one lies and is left out", []*observe.Status{at(7, "aa"), at(7, "xx"), at(7, "aa"), at(7, "aa")}, []int{1}, "", 3},
+		{"one is another", []*observe.Status{at(7, "aa"), at(7, "aa"), at(7, "bb"), at(7, "aa")}, nil, "replica 2 has executed 7, committed 7, root bb", 0},
+		{"all others are excepted", []*observe.Status{at(7, "aa")}, []int{0}, "wait for", 0},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
@@ -82,14 +83,14 @@ func TestReplicasWithOtherStatesAreNoticed(t *testing.T) {
 
 // The comparison waits for replicas that have executed less, have not committed what they executed, or fetch the state.
 func TestReplicasThatLagAreAwaited(t *testing.T) {
-	for name, lagging := range map[string]*replicaStatus{
+	for name, lagging := range map[string]*observe.Status{
 		"behind":      at(6, "0a"),
 		"uncommitted": {Executed: 7, Committed: 6, Root: "aa"},
 		"fetching":    {Executed: 7, Committed: 7, Fetching: true},
 		"down":        nil,
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := &fakeCluster{states: []*replicaStatus{at(7, "aa"), at(7, "aa"), at(7, "aa"), lagging}}
+			f := &fakeCluster{states: []*observe.Status{at(7, "aa"), at(7, "aa"), at(7, "aa"), lagging}}
 			k := f.cluster(t)
 			caughtUp := make(chan struct{})
 			go func() {
@@ -119,22 +120,22 @@ func TestReplicasThatLagAreAwaited(t *testing.T) {
 // A faulty replica cannot make the benchmark report a view that no correct one has reached, nor can f silent ones hide
 // the view.
 func TestViewIsThatOfACorrectReplica(t *testing.T) {
-	view := func(v uint64) *replicaStatus { return &replicaStatus{View: v} }
+	view := func(v uint64) *observe.Status { return &observe.Status{View: v} }
 	for _, test := range []struct {
-		states  []*replicaStatus
+		states  []*observe.Status
 		view    uint64
 		primary int
 	}{
-		{[]*replicaStatus{view(5), view(5), view(99), view(4)}, 5, 1},
-		{[]*replicaStatus{view(5), nil, view(6), view(6)}, 6, 2},
-		{[]*replicaStatus{view(0), view(0), view(0), view(7)}, 0, 0},
+		{[]*observe.Status{view(5), view(5), view(99), view(4)}, 5, 1},
+		{[]*observe.Status{view(5), nil, view(6), view(6)}, 6, 2},
+		{[]*observe.Status{view(0), view(0), view(0), view(7)}, 0, 0},
 	} {
 		id, v, err := (&fakeCluster{states: test.states}).cluster(t).primary(t.Context())
 		if id != test.primary || v != test.view || err != nil {
 			t.Errorf("view %d, primary %d, %v; want %d, %d", v, id, err, test.view, test.primary)
 		}
 	}
-	if _, err := (&fakeCluster{states: []*replicaStatus{nil, nil, nil, view(1)}}).cluster(t).view(t.Context()); err == nil {
+	if _, err := (&fakeCluster{states: []*observe.Status{nil, nil, nil, view(1)}}).cluster(t).view(t.Context()); err == nil {
 		t.Error("one replica was believed")
 	}
 }

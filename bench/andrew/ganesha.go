@@ -1,12 +1,12 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	_ "embed"
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -14,6 +14,7 @@ import (
 
 	"bfsd/internal/bench/workload"
 	"bfsd/internal/test/kernelclient"
+	"bfsd/internal/test/netns"
 )
 
 // ganeshaScript is the first process of a server's own process and mount namespaces, so that nothing outlives it and nothing
@@ -41,16 +42,10 @@ func missingGaneshaVFS(options) error { return missingGanesha("vfs") }
 
 // missingGanesha names the packages that are missing for this file system abstraction layer (FSAL).
 func missingGanesha(fsal string) error {
-	for program, debian := range map[string]string{"ganesha.nfsd": "nfs-ganesha", "rpcbind": "rpcbind"} {
-		if _, err := exec.LookPath(program); err != nil {
-			return notInstalled(debian)
-		}
+	if missing := netns.Missing(map[string]string{"ganesha.nfsd": "nfs-ganesha", "rpcbind": "rpcbind"}); len(missing) > 0 {
+		return notInstalled(missing[0])
 	}
-	found, err := filepath.Glob("/usr/lib/*/ganesha/libfsal" + fsal + ".so")
-	if err != nil {
-		return err
-	}
-	if len(found) == 0 {
+	if found, _ := filepath.Glob("/usr/lib/*/ganesha/libfsal" + fsal + ".so"); len(found) == 0 { // the pattern is valid
 		return notInstalled("nfs-ganesha-" + fsal)
 	}
 	return kernelclient.Available()
@@ -78,14 +73,11 @@ func writeGaneshaConfig(file string, s *server, fsal string, version int) error 
 	if err := os.Mkdir(s.export, 0o755); err != nil {
 		return fmt.Errorf("make a directory for Ganesha to export: %w", err)
 	}
-	f, err := os.Create(file)
-	if err != nil {
-		return fmt.Errorf("write Ganesha's configuration: %w", err)
-	}
-	err = template.Must(template.New("").Parse(ganeshaConfig)).Execute(f, map[string]any{
+	var text bytes.Buffer
+	err := template.Must(template.New("").Parse(ganeshaConfig)).Execute(&text, map[string]any{
 		"Port": s.port, "MountPort": s.mountPort, "Export": s.export, "FSAL": fsal, "InodeBytes": memInodeBytes, "Version": version,
 	})
-	if err = errors.Join(err, f.Close()); err != nil {
+	if err = errors.Join(err, os.WriteFile(file, text.Bytes(), 0o666)); err != nil {
 		return fmt.Errorf("write Ganesha's configuration: %w", err)
 	}
 	return nil

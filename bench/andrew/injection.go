@@ -48,9 +48,6 @@ func inject(ctx context.Context, s *server, f fault, struck workload.Phase) (*in
 	return i, nil
 }
 
-// lose marks a replica as faulty until the end. A strike may call it, as it ends before the marks are read.
-func (i *injection) lose(id int) { i.lost = append(i.lost, id) }
-
 // tell starts the strike at the right mark of the workload, and returns at once.
 func (i *injection) tell(m workload.Mark) {
 	if i.fault.strike == nil || i.started || m != (workload.Mark{Phase: i.struck, Point: workload.PhaseMiddle}) {
@@ -91,12 +88,11 @@ func (i *injection) compare(ctx context.Context, o *observation) error {
 
 // release ends a strike that still runs.
 func (i *injection) release() error {
-	var err error
-	if i.started {
-		err = i.finish()
-	}
 	i.cancel()
-	return err
+	if i.started {
+		return i.finish()
+	}
+	return nil
 }
 
 // comeBack restarts a replica and waits until it has the state, even after the end of the workload.
@@ -112,4 +108,11 @@ func (i *injection) comeBack(id int) error {
 	i.recovered = max(i.recovered, time.Since(start))
 	i.count++
 	return nil
+}
+
+func (i *injection) restart(id int) error {
+	if err := i.cluster.server.Kill(i.whole, id); err != nil {
+		return err
+	}
+	return i.comeBack(id)
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -18,31 +17,27 @@ import (
 	"bfsd/internal/test/kernelclient"
 )
 
-// kernelClient is a machine with the Linux NFS client, in a private network with the servers.
-type kernelClient struct {
-	guest *kernelclient.Guest
-}
-
-func newKernelClient(ctx context.Context, network *kernelclient.Network, memoryMiB int, w workload.Spec) (*kernelClient, error) {
+// newKernelClient boots a machine with the Linux NFS client, in the servers' private network.
+func newKernelClient(ctx context.Context, network *kernelclient.Network, memoryMiB int, w workload.Spec) (*kernelclient.Guest, error) {
 	guest, err := network.StartGuest(ctx, kernelclient.GuestOptions{MemoryMiB: memoryMiB, Modules: []string{"nfsv4"}})
 	if err != nil {
 		return nil, err
 	}
-	if err := guest.Call(ctx, handlerWarm, w.WithoutData(), nil, nil); err != nil {
+	if err := guest.Call(ctx, handlerWarm, w, nil, nil); err != nil {
 		return nil, errors.Join(err, guest.Close())
 	}
-	return &kernelClient{guest}, nil
+	return guest, nil
 }
 
-func (c *kernelClient) session(ctx context.Context, s *server, version, minor int) (session, error) {
-	k := &kernelSession{guest: c.guest, options: kernelclient.MountOptions{
+func newKernelSession(ctx context.Context, guest *kernelclient.Guest, s *server, version, minor int) (*kernelSession, error) {
+	k := &kernelSession{guest: guest, options: kernelclient.MountOptions{
 		Server: s.host, Port: s.port, MountPort: s.mountPort, Export: s.export, Version: version, Minor: minor,
 	}}
 	if version == 4 && s.export4 != "" {
 		k.options.Export = s.export4
 	}
 	var err error
-	k.dir, err = c.guest.Mount(ctx, k.options)
+	k.dir, err = guest.Mount(ctx, k.options)
 	return k, err
 }
 
@@ -67,16 +62,6 @@ type guestArgument struct {
 	Workload   workload.Spec `json:"workload"`
 }
 
-func decoding[T any](f func(context.Context, T, io.Writer) (any, error)) kernelclient.Handler {
-	return func(ctx context.Context, in json.RawMessage, stdout io.Writer) (any, error) {
-		var arg T
-		if err := json.Unmarshal(in, &arg); err != nil {
-			return nil, err
-		}
-		return f(ctx, arg, stdout)
-	}
-}
-
 func guestHandlers() map[string]kernelclient.Handler {
 	goOn := make(chan struct{}, 1) // ends the wait at a step
 	return map[string]kernelclient.Handler{
@@ -84,7 +69,7 @@ func guestHandlers() map[string]kernelclient.Handler {
 			goOn <- struct{}{}
 			return struct{}{}, nil
 		},
-		handlerRun: decoding(func(ctx context.Context, arg guestArgument, stdout io.Writer) (any, error) {
+		handlerRun: kernelclient.Typed(func(ctx context.Context, arg guestArgument, stdout io.Writer) (any, error) {
 			fs, root := workload.NewOSFS(arg.MountPoint), filepath.Join(arg.MountPoint, runDir)
 			if err := os.MkdirAll(root, 0o755); err != nil {
 				return nil, fmt.Errorf("make %s: %w", root, err)
@@ -99,8 +84,8 @@ func guestHandlers() map[string]kernelclient.Handler {
 				}
 			})
 		}),
-		handlerWarm: decoding(func(ctx context.Context, w workload.Spec, _ io.Writer) (any, error) { return nil, warmUp(ctx, w) }),
-		handlerVerify: decoding(func(ctx context.Context, arg guestArgument, _ io.Writer) (any, error) {
+		handlerWarm: kernelclient.Typed(func(ctx context.Context, w workload.Spec, _ io.Writer) (any, error) { return nil, warmUp(ctx, w) }),
+		handlerVerify: kernelclient.Typed(func(ctx context.Context, arg guestArgument, _ io.Writer) (any, error) {
 			return workload.Verify(ctx, workload.NewOSFS(arg.MountPoint), filepath.Join(arg.MountPoint, runDir), arg.Workload)
 		}),
 	}
@@ -155,7 +140,7 @@ func (s *kernelSession) Run(ctx context.Context, w workload.Spec, tell func(work
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	var m workload.Measurement
-	err := s.guest.Call(ctx, handlerRun, s.argument(w), &m, lineWriter(func(line string) {
+	err := s.guest.Call(ctx, handlerRun, guestArgument{s.dir, w}, &m, lineWriter(func(line string) {
 		p, at, _ := strings.Cut(line, " ")
 		tell(workload.Mark{Phase: p, Point: workload.Point(at)})
 		if workload.Point(at).Waits() {
@@ -178,31 +163,16 @@ func (s *kernelSession) Verify(ctx context.Context, w workload.Spec) (v workload
 	if s.dir, err = s.guest.Mount(ctx, s.options); err != nil {
 		return v, err
 	}
-	err = s.guest.Call(ctx, handlerVerify, s.argument(w), &v, nil)
+	err = s.guest.Call(ctx, handlerVerify, guestArgument{s.dir, w}, &v, nil)
 	return v, err
-}
-
-func (s *kernelSession) argument(w workload.Spec) guestArgument {
-	return guestArgument{MountPoint: s.dir, Workload: w.WithoutData()}
 }
 
 func (s *kernelSession) Close(ctx context.Context) error { return s.guest.Unmount(ctx, s.dir) }
 
-func lineWriter(f func(string)) io.Writer {
-	var partial []byte
-	return writerFunc(func(p []byte) (int, error) {
-		partial = append(partial, p...)
-		for {
-			line, rest, ok := bytes.Cut(partial, []byte("\n"))
-			if !ok {
-				return len(p), nil
-			}
-			f(string(line))
-			partial = rest
-		}
-	})
+// lineWriter gets the lines of a handler that writes each at once.
+type lineWriter func(line string)
+
+func (f lineWriter) Write(p []byte) (int, error) {
+	f(strings.TrimSuffix(string(p), "\n"))
+	return len(p), nil
 }
-
-type writerFunc func([]byte) (int, error)
-
-func (f writerFunc) Write(p []byte) (int, error) { return f(p) }

@@ -16,7 +16,6 @@ type launcher struct {
 	network *kernelclient.Network // nil for this machine
 	remote  *netlab.Host          // the host of --network on which servers run; nil: the client's
 	host    string
-	port    func(ctx context.Context) (int, error)
 	command func(ctx context.Context, name string, args ...string) *exec.Cmd
 	dial    func(ctx context.Context, address string) (net.Conn, error)
 }
@@ -24,11 +23,7 @@ type launcher struct {
 // localLauncher runs servers on the loopback interface of this machine.
 func localLauncher() launcher {
 	return launcher{
-		host: loopback.Host(),
-		port: func(context.Context) (int, error) {
-			const roomForReplicas = 50
-			return loopback.Ports(roomForReplicas)
-		},
+		host:    loopback.Host(),
 		command: launch.Local,
 		dial: func(ctx context.Context, address string) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, "tcp", address)
@@ -36,15 +31,7 @@ func localLauncher() launcher {
 	}
 }
 
-// nfsPort is always free in a private network.
-const nfsPort = 2049
-
+// networkLauncher runs servers in a private network.
 func networkLauncher(n *kernelclient.Network) launcher {
-	return launcher{
-		network: n,
-		host:    kernelclient.Address,
-		port:    func(context.Context) (int, error) { return nfsPort, nil },
-		command: n.Command,
-		dial:    n.Dial,
-	}
+	return launcher{network: n, host: kernelclient.Address, command: n.Command, dial: n.Dial}
 }

@@ -35,5 +35,3 @@ func (s *librarySession) Verify(ctx context.Context, w workload.Spec) (v workloa
 	defer func() { err = errors.Join(err, fs.client.Close()) }()
 	return workload.Verify(ctx, fs, "/"+runDir, w)
 }
-
-func (s *librarySession) Close(context.Context) error { return nil }

@@ -51,13 +51,6 @@ func newApart(ctx context.Context, n *kernelclient.Network, o options) (*apart, 
 	return a, nil
 }
 
-// launcher starts servers on the first host, which clients in the network n reach.
-func (a *apart) launcher(n *kernelclient.Network) launcher {
-	l := networkLauncher(n)
-	l.remote, l.host, l.command = a.hosts[0], a.hosts[0].Address.String(), a.hosts[0].Command
-	return l
-}
-
 // startReplicas starts a replica on each host.
 func (a *apart) startReplicas(ctx context.Context, b *benchmark, s *server) (err error) {
 	var addresses []string

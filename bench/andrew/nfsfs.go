@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 	"path"
-	"strings"
 
+	"bfsd/bench/internal/result"
 	"bfsd/internal/bench/workload"
 	"bfsd/internal/nfsclient"
 	"bfsd/nfs/nfs3"
@@ -64,15 +64,11 @@ func (fs *nfsFS) WriteFile(name string, data []byte) error {
 }
 
 func (fs *nfsFS) Append(name string, data []byte) error {
-	found, err := fs.lookup(name)
+	found, err := fs.stat(name)
 	if err != nil {
 		return err
 	}
-	attr, err := fs.attr(found)
-	if err != nil {
-		return err
-	}
-	return fs.client.WriteAt(fs.ctx, found.Object, attr.Size, data)
+	return fs.client.WriteAt(fs.ctx, found.Object, found.Attr.Size, data)
 }
 
 func (fs *nfsFS) Remove(name string) error {
@@ -110,28 +106,23 @@ func (fs *nfsFS) lookup(name string) (*nfs3.LookupRes, error) {
 	return fs.client.Lookup(fs.ctx, parent, path.Base(name))
 }
 
-// attr returns the attributes in a LOOKUP result, or requests them: the RFC lets servers leave them out.
-func (fs *nfsFS) attr(found *nfs3.LookupRes) (*nfs3.Fattr, error) {
-	if found.Attr != nil {
-		return found.Attr, nil
+// stat is lookup with the attributes, which it requests if need be: the RFC lets servers leave them out.
+func (fs *nfsFS) stat(name string) (*nfs3.LookupRes, error) {
+	found, err := fs.lookup(name)
+	if err != nil || found.Attr != nil {
+		return found, err
 	}
 	res, err := fs.client.GetAttr(fs.ctx, found.Object)
-	if err != nil {
-		return nil, err
-	}
-	return &res.Attr, nil
+	found.Attr = &res.Attr
+	return found, err
 }
 
 func (fs *nfsFS) Stat(name string) (workload.FileInfo, error) {
-	found, err := fs.lookup(name)
+	found, err := fs.stat(name)
 	if err != nil {
 		return workload.FileInfo{}, err
 	}
-	attr, err := fs.attr(found)
-	if err != nil {
-		return workload.FileInfo{}, err
-	}
-	return workload.FileInfo{Size: int64(attr.Size), Dir: attr.Type == nfs3.TypeDir}, nil
+	return workload.FileInfo{Size: int64(found.Attr.Size), Dir: found.Attr.Type == nfs3.TypeDir}, nil
 }
 
 func (fs *nfsFS) ReadFile(name string) ([]byte, error) {
@@ -153,30 +144,17 @@ func (fs *nfsFS) Build(_ context.Context, dir string, w workload.Spec, tree *wor
 			return fmt.Errorf("read %s: %w", f.Path, err)
 		}
 	}
-	isProgram := func(o workload.Output) bool { return path.Base(o.Path) == workload.Program }
-	write := func(o workload.Output) error {
-		if err := fs.WriteFile(path.Join(dir, o.Path), o.Data); err != nil {
-			return fmt.Errorf("write %s: %w", o.Path, err)
-		}
-		return nil
-	}
-	for _, o := range w.Outputs {
-		if !isProgram(o) {
-			if err := write(o); err != nil {
-				return err
+	for _, linking := range []bool{false, true} { // the objects, then the program
+		outputs := result.Where(w.Outputs, func(o workload.Output) bool { return (path.Base(o.Path) == workload.Program) == linking })
+		for _, o := range outputs {
+			if err := fs.WriteFile(path.Join(dir, o.Path), o.Data); err != nil {
+				return fmt.Errorf("write %s: %w", o.Path, err)
 			}
 		}
-	}
-	for _, o := range w.Outputs {
-		if !isProgram(o) && strings.HasSuffix(o.Path, ".o") {
+		for _, o := range result.Where(outputs, func(o workload.Output) bool { return path.Ext(o.Path) == ".o" }) {
 			if _, err := fs.ReadFile(path.Join(dir, o.Path)); err != nil {
 				return fmt.Errorf("read %s: %w", o.Path, err)
 			}
-		}
-	}
-	for _, o := range w.Outputs {
-		if isProgram(o) {
-			return write(o)
 		}
 	}
 	return nil

@@ -1,9 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"path"
 	"time"
 
@@ -30,23 +30,19 @@ func (fs *nfsFS) WriteStream(ctx context.Context, name string, blocks int, fill 
 	})
 }
 
-func (fs *nfsFS) ReadStream(ctx context.Context, name string, blocks int, check func(i int, block []byte) error, each workload.EachBlock) error {
+func (fs *nfsFS) ReadStream(ctx context.Context, name string, blocks int, right func(i int, block []byte) bool, each workload.EachBlock) error {
 	found, err := fs.lookup(name)
 	if err != nil {
 		return err
 	}
 	return stream(ctx, blocks, each, func(ctx context.Context, i int, block []byte) error {
-		for got := 0; got < len(block); {
-			n, err := fs.client.ReadAt(ctx, found.Object, block[got:], uint64(i)*workload.BlockBytes+uint64(got))
-			if err != nil {
-				return err
-			}
-			if n == 0 {
-				return io.ErrUnexpectedEOF
-			}
-			got += n
+		if err := fs.client.ReadFull(ctx, found.Object, uint64(i)*workload.BlockBytes, block); err != nil {
+			return err
 		}
-		return check(i, block)
+		if !right(i, block) {
+			return workload.ErrDiffers
+		}
+		return nil
 	})
 }
 
@@ -75,8 +71,5 @@ func stream(ctx context.Context, blocks int, each workload.EachBlock, do func(ct
 			return nil
 		})
 	}
-	if err := group.Wait(); err != nil {
-		return err
-	}
-	return ctx.Err()
+	return cmp.Or(group.Wait(), ctx.Err())
 }

@@ -4,14 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
+	"bfsd/internal/bench/mounted"
 	"bfsd/internal/bench/workload"
 	"bfsd/internal/test/kernelclient"
 )
 
 // run starts the target, connects the client, runs the phases with the fault, verifies the files, and stops everything.
+// Of a cluster it also compares the correct replicas' states.
 func (b *benchmark) run(ctx context.Context, o *observation, t trial, tell func(workload.Mark)) (err error) {
 	s, srv, detach, err := b.attach(ctx, o, t)
 	if err != nil {
@@ -32,16 +35,11 @@ func (b *benchmark) run(ctx context.Context, o *observation, t trial, tell func(
 	if !t.target.old {
 		b.settings = i.cluster.settings
 	}
-	return b.workUnder(ctx, o, s, srv, i, tell)
-}
-
-// workUnder measures and verifies a cluster with a fault. It compares the correct replicas' states at the end.
-func (b *benchmark) workUnder(ctx context.Context, o *observation, s session, srv *server, i *injection, tell func(workload.Mark)) error {
 	var counted *cluster
 	if o.Fault == faultNone { // a replica's counters end with it
 		counted = i.cluster
 	}
-	err := b.measure(ctx, o, s, srv, counted, func(m workload.Mark) {
+	err = b.measure(ctx, o, s, srv, counted, func(m workload.Mark) {
 		i.tell(m)
 		tell(m)
 	})
@@ -88,13 +86,13 @@ func (b *benchmark) measure(ctx context.Context, o *observation, s session, srv 
 		if err != nil {
 			return err
 		}
-		o.Traffic = after.since(before)
+		o.Traffic = &traffic{after.Calls - before.Calls, after.Bytes - before.Bytes}
 	}
+	o.Measurement = *m
 	if p != nil {
 		o.Probe.Phases = p.phases(ends, m.Phases)
 	}
-	o.Measurement = *m
-	if o.Probe != nil && o.Probe.Longest > o.LongestPause {
+	if p != nil && o.Probe.Longest > o.LongestPause {
 		o.LongestPause, o.LongestPauseOp = o.Probe.Longest, "prober's write"
 	}
 	return nil
@@ -102,12 +100,8 @@ func (b *benchmark) measure(ctx context.Context, o *observation, s session, srv 
 
 // probes reports whether a prober runs. It does so in runs without a fault too, as they are compared.
 func (b *benchmark) probes() bool {
-	for _, f := range b.faults {
-		if f.name != faultNone || b.options.Prober || b.workload.Aged {
-			return b.options.Probe > 0
-		}
-	}
-	return false
+	faulty := slices.ContainsFunc(b.faults, func(f fault) bool { return f.name != faultNone })
+	return b.options.Probe > 0 && (faulty || b.options.Prober || b.workload.Aged)
 }
 
 func (b *benchmark) verify(ctx context.Context, o *observation, s session) error {
@@ -124,11 +118,14 @@ func (b *benchmark) verify(ctx context.Context, o *observation, s session) error
 func (b *benchmark) attach(ctx context.Context, o *observation, t trial) (s session, srv *server, detach func() error, err error) {
 	if isPath(t.target.name) {
 		o.Kernel = "native"
-		s, err := newPathSession(strings.TrimPrefix(t.target.name, targetPathPrefix), b.options.Keep)
+		scratch, err := mounted.NewScratch(strings.TrimPrefix(t.target.name, targetPathPrefix), runDir+"-")
 		if err != nil {
 			return nil, nil, nil, err
 		}
-		return s, nil, func() error { return s.Close(ctx) }, nil
+		if b.options.Keep {
+			return scratch, nil, func() error { return nil }, nil
+		}
+		return scratch, nil, scratch.Remove, nil
 	}
 	l, err := b.place(ctx, o.Client, t.target)
 	if err != nil {
@@ -144,22 +141,21 @@ func (b *benchmark) attach(ctx context.Context, o *observation, t trial) (s sess
 			return nil, nil, nil, errors.Join(fmt.Errorf("age and restart %s: %w", srv.name, err), srv.stop())
 		}
 	}
-	if o.Client == clientKernel {
-		o.Kernel = string(b.kernel.guest.Kind())
-		s, err = b.kernel.session(ctx, srv, t.target.version, t.target.minor)
-	} else {
-		s = &librarySession{srv}
+	if o.Client != clientKernel {
+		return &librarySession{srv}, srv, srv.stop, nil
 	}
+	o.Kernel = string(b.kernel.Kind())
+	k, err := newKernelSession(ctx, b.kernel, srv, t.target.version, t.target.minor)
 	if err != nil {
 		return nil, nil, nil, errors.Join(err, srv.stop())
 	}
-	return s, srv, func() error { return errors.Join(s.Close(ctx), srv.stop()) }, nil
+	return k, srv, func() error { return errors.Join(k.Close(ctx), srv.stop()) }, nil
 }
 
 // place returns the launcher for a target. That is a private network if the client is a kernel's, which it starts
-// there, or if the target needs one.
+// there, or if the target is not bfsd.
 func (b *benchmark) place(ctx context.Context, client string, t target) (l launcher, err error) {
-	if client != clientKernel && !t.private && b.options.Network == "" {
+	if client != clientKernel && t.isBfsd() && b.options.Network == "" {
 		return localLauncher(), nil
 	}
 	if b.network == nil {
@@ -177,22 +173,22 @@ func (b *benchmark) place(ctx context.Context, client string, t target) (l launc
 			return l, err
 		}
 	}
+	l = networkLauncher(b.network)
 	if b.apart != nil && t.name != targetBFS {
-		return b.apart.launcher(b.network), nil
+		first := b.apart.hosts[0]
+		l.remote, l.host, l.command = first, first.Address.String(), first.Command
 	}
-	return networkLauncher(b.network), nil
+	return l, nil
 }
 
 // closeNetwork stops the private network and its machines.
-func (b *benchmark) closeNetwork() error {
-	network, hosts := b.network, b.apart
+func (b *benchmark) closeNetwork() (err error) {
+	if b.apart != nil {
+		err = b.apart.lab.Close()
+	}
+	if b.network != nil {
+		err = errors.Join(err, b.network.Close())
+	}
 	b.network, b.apart, b.kernel = nil, nil, nil
-	if network == nil {
-		return nil
-	}
-	var err error
-	if hosts != nil {
-		err = hosts.lab.Close()
-	}
-	return errors.Join(err, network.Close())
+	return err
 }

@@ -7,13 +7,14 @@ import (
 	"net"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strconv"
 	"time"
 
 	"bfsd/bench/internal/launch"
+	"bfsd/internal/bench/mounted"
 	"bfsd/internal/child"
 	"bfsd/internal/nfsclient"
+	"bfsd/internal/test/loopback"
 	"bfsd/nfs/nfs3"
 )
 
@@ -37,14 +38,17 @@ type server struct {
 	dir     string // its data on disk
 	keep    bool
 
-	statusPort int // of the gateway of bfs
+	status string // address of the gateway's metrics
 }
 
 // startServer starts a new server at a free port of the launcher's host.
-func (b *benchmark) startServer(ctx context.Context, l launcher, t trial) (*server, error) {
-	port, err := l.port(ctx)
-	if err != nil {
-		return nil, err
+func (b *benchmark) startServer(ctx context.Context, l launcher, t trial) (_ *server, err error) {
+	port := 2049 // always free in a private network
+	if l.network == nil {
+		const roomForReplicas = 50
+		if port, err = loopback.Ports(roomForReplicas); err != nil {
+			return nil, err
+		}
 	}
 	s := &server{name: t.target.name, launcher: l, host: l.host, port: port, mountPort: port, export: "/", keep: b.options.Keep}
 	s.Command = func(ctx context.Context, name string, args ...string) *exec.Cmd {
@@ -52,8 +56,9 @@ func (b *benchmark) startServer(ctx context.Context, l launcher, t trial) (*serv
 		b.wrap(cmd)
 		return cmd
 	}
-	if err := b.makeDir(s); err != nil {
-		return nil, err
+	// Guests have another working directory and another root.
+	if s.dir, err = mounted.MakeDirectory(b.options.dataDir(), "andrew-"+s.name+"-"); err != nil {
+		return nil, fmt.Errorf("make a directory for %s: %w", s.name, err)
 	}
 	if err := b.boot(ctx, s, t); err != nil {
 		return nil, errors.Join(fmt.Errorf("start %s: %w", s.name, err), s.stop())
@@ -61,38 +66,18 @@ func (b *benchmark) startServer(ctx context.Context, l launcher, t trial) (*serv
 	return s, nil
 }
 
-func (b *benchmark) makeDir(s *server) error {
-	// Guests have another working directory and another root.
-	parent, err := filepath.Abs(b.options.dataDir())
-	if err == nil {
-		parent, err = filepath.EvalSymlinks(parent)
-	}
-	if err == nil {
-		s.dir, err = os.MkdirTemp(parent, "andrew-"+s.name+"-")
-	}
-	if err != nil {
-		return fmt.Errorf("make a directory for %s: %w", s.name, err)
-	}
-	return nil
-}
-
-func (s *server) address() string { return net.JoinHostPort(s.host, strconv.Itoa(s.port)) }
-
-// statusAddress is that of the gateway's metrics.
-func (s *server) statusAddress() string {
-	return net.JoinHostPort(s.host, strconv.Itoa(s.statusPort))
-}
+func (s *server) address(port int) string { return net.JoinHostPort(s.host, strconv.Itoa(port)) }
 
 // library connects a client in this process, and mounts the export.
 func (s *server) library(ctx context.Context) (c *nfsclient.Client, root nfs3.FH, err error) {
-	conn, err := s.launcher.dial(ctx, s.address())
+	conn, err := s.launcher.dial(ctx, s.address(s.port))
 	if err != nil {
 		return nil, nil, fmt.Errorf("connect to %s: %w", s.name, err)
 	}
 	c = nfsclient.New(conn).As(0, 0) // a new root directory belongs to root
 	mounter := c
 	if s.mountPort != s.port {
-		conn, err := s.launcher.dial(ctx, net.JoinHostPort(s.host, strconv.Itoa(s.mountPort)))
+		conn, err := s.launcher.dial(ctx, s.address(s.mountPort))
 		if err != nil {
 			return nil, nil, errors.Join(fmt.Errorf("connect to the MOUNT service of %s: %w", s.name, err), c.Close())
 		}
@@ -127,7 +112,7 @@ func (b *benchmark) boot(ctx context.Context, s *server, t trial) error {
 	if s.process != nil && s.process.Running() == nil {
 		err = fmt.Errorf("%w\nits output:\n%s", err, s.process.LastWords(30))
 	}
-	return fmt.Errorf("it does not answer at %s: %w", s.address(), errors.Join(refused, err))
+	return fmt.Errorf("it does not answer at %s: %w", s.address(s.port), errors.Join(refused, err))
 }
 
 // halt stops the server, if it runs.

@@ -90,9 +90,6 @@ func checkSession(t *testing.T, s session, w workload.Spec) {
 	if want, size := filesLeft(t, w); v.Files != len(want) || v.Bytes < size {
 		t.Errorf("verified %d files of %d bytes, want %d files of at least %d", v.Files, v.Bytes, len(want), size)
 	}
-	if err := s.Close(t.Context()); err != nil {
-		t.Error(err)
-	}
 }
 
 // filesLeft returns the files that a run leaves in a local directory, and their total size.
@@ -170,11 +167,12 @@ func TestKernelClient(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			s, err := k.session(t.Context(), serveLocal(t, l), 3, 0)
+			s, err := newKernelSession(t.Context(), k, serveLocal(t, l), 3, 0)
 			if err != nil {
 				t.Fatal(err)
 			}
 			checkSession(t, s, w)
+			kit.Must(t, s.Close(t.Context()))
 		})
 	}
 }

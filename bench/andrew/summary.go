@@ -57,8 +57,8 @@ func summarize(observations []observation, baseline string) []targetSummary {
 	keyOf := func(o observation) key { return key{o.Target, o.Fault} }
 	var summaries []targetSummary
 	for _, k := range result.Distinct(observations, keyOf) {
-		all := slices.DeleteFunc(slices.Clone(observations), func(o observation) bool { return keyOf(o) != k })
-		good := slices.DeleteFunc(slices.Clone(all), func(o observation) bool { return !o.Verified })
+		all := result.Where(observations, func(o observation) bool { return keyOf(o) == k })
+		good := result.Where(all, func(o observation) bool { return o.Verified })
 		s := summarizeTarget(good)
 		s.Target, s.Fault, s.Replicas, s.Durability = k.target, k.fault, all[0].Replicas, all[0].Durability
 		s.Runs, s.Failed = len(all), len(all)-len(good)
@@ -66,11 +66,7 @@ func summarize(observations []observation, baseline string) []targetSummary {
 		summaries = append(summaries, s)
 	}
 	find := func(target string) *targetSummary {
-		i := slices.IndexFunc(summaries, func(s targetSummary) bool { return s.Target == target && s.Fault == faultNone })
-		if i < 0 {
-			return nil
-		}
-		return &summaries[i]
+		return result.First(summaries, func(s targetSummary) bool { return s.Target == target && s.Fault == faultNone })
 	}
 	for i := range summaries {
 		s := &summaries[i]
@@ -78,8 +74,7 @@ func summarize(observations []observation, baseline string) []targetSummary {
 			setRatios(s, base)
 		}
 		if normal := find(s.Target); normal != nil && s.Fault != faultNone && s.Total != nil && normal.Total != nil {
-			ratio := s.Total.Median / normal.Total.Median
-			s.ToNormal = &ratio
+			s.ToNormal = new(s.Total.Median / normal.Total.Median)
 		}
 	}
 	return summaries
@@ -96,14 +91,12 @@ func summarizeTarget(runs []observation) targetSummary {
 		}
 		return measure.NewStatistic(values)
 	}
-	for _, kind := range workload.Kinds {
-		for _, p := range kind.Names() {
-			if stat := of(func(o observation) (float64, bool) { v, ok := o.Phases[p]; return v, ok }); stat != nil {
-				s.Phases[p] = stat
-			}
-			if stat := of(func(o observation) (float64, bool) { v, ok := o.Rates[p]; return v, ok }); stat != nil {
-				s.Rates[p] = stat
-			}
+	for _, run := range runs {
+		for p := range run.Phases {
+			s.Phases[p] = of(func(o observation) (float64, bool) { v, ok := o.Phases[p]; return v, ok })
+		}
+		for p := range run.Rates {
+			s.Rates[p] = of(func(o observation) (float64, bool) { v, ok := o.Rates[p]; return v, ok })
 		}
 	}
 	s.Total = of(func(o observation) (float64, bool) { return o.Total, true })

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,8 +39,6 @@ type target struct {
 	about   string
 	// durability is that of an acknowledged write; "": as given by --durability.
 	durability string
-	// private means that it always runs in a private network, whatever the client is.
-	private bool
 	// missing returns why the target cannot run here or with this workload; nil: it always can.
 	missing func(o options) error
 	// start starts it. The server may not answer yet.
@@ -51,19 +50,19 @@ var targets = []target{
 	{name: targetPlain, about: "bfsd's server and file system without replication, in memory", durability: durabilityMemory, start: startBfsd},
 	{name: targetGoNFS, about: "bfsd's file system without replication behind willscott/go-nfs, in memory", durability: durabilityMemory, start: startBfsd},
 	{
-		name: targetGaneshaMem, about: "nfs-ganesha, files in its memory", durability: durabilityMemory, private: true,
+		name: targetGaneshaMem, about: "nfs-ganesha, files in its memory", durability: durabilityMemory,
 		missing: missingGaneshaMem, start: startGanesha,
 	},
 	{
-		name: targetGaneshaVFS, about: "nfs-ganesha on a directory of this machine; it syncs data, but not names", durability: durabilityOS, private: true,
+		name: targetGaneshaVFS, about: "nfs-ganesha on a directory of this machine; it syncs data, but not names", durability: durabilityOS,
 		missing: missingGaneshaVFS, start: startGanesha,
 	},
 	{
-		name: targetKnfsd, about: "the Linux kernel's server, on tmpfs", durability: durabilityMemory, private: true,
+		name: targetKnfsd, about: "the Linux kernel's server, on tmpfs", durability: durabilityMemory,
 		missing: missingKnfsd, start: startKnfsd,
 	},
 	{
-		name: targetKnfsdExt4, about: "the Linux kernel's server, on ext4 in a file of this machine; it syncs each change", durability: durabilityDisk, private: true,
+		name: targetKnfsdExt4, about: "the Linux kernel's server, on ext4 in a file of this machine; it syncs each change", durability: durabilityDisk,
 		missing: missingKnfsd, start: startKnfsd,
 	},
 }
@@ -121,12 +120,7 @@ func targetHelp() string {
 }
 
 // promises is the durability of a target with these options.
-func (t target) promises(o options) string {
-	if t.durability == "" {
-		return o.Durability
-	}
-	return t.durability
-}
+func (t target) promises(o options) string { return cmp.Or(t.durability, o.Durability) }
 
 // syncs reports whether a target waits for a disk, at least for written data.
 func (t target) syncs(o options) bool {
@@ -135,6 +129,7 @@ func (t target) syncs(o options) bool {
 
 // choose returns the targets to run, and those that cannot run here, with the reason.
 func (o options) choose() (chosen []target, left []result.Skipped, err error) {
+	var reasons []error
 	for _, name := range o.Targets {
 		t, err := findTarget(name)
 		if err != nil {
@@ -143,16 +138,13 @@ func (o options) choose() (chosen []target, left []result.Skipped, err error) {
 		if t.missing != nil {
 			if err := t.missing(o); err != nil {
 				left = append(left, result.Skipped{Target: name, Reason: err.Error()})
+				reasons = append(reasons, fmt.Errorf("%s: %w", name, err))
 				continue
 			}
 		}
 		chosen = append(chosen, t)
 	}
 	if len(chosen) == 0 {
-		var reasons []error
-		for _, s := range left {
-			reasons = append(reasons, fmt.Errorf("%s: %s", s.Target, s.Reason))
-		}
 		return nil, nil, fmt.Errorf("none of the targets can run here: %w", errors.Join(reasons...))
 	}
 	return chosen, left, nil

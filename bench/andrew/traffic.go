@@ -18,13 +18,9 @@ type traffic struct {
 	Bytes uint64 `json:"bytes"` // of all front ends' messages in both directions, without TLS and TCP
 }
 
-func (t traffic) since(before traffic) *traffic {
-	return &traffic{t.Calls - before.Calls, t.Bytes - before.Bytes}
-}
-
 // traffic returns the counts since the cluster's start. All replicas must run.
 func (k *cluster) traffic(ctx context.Context) (t traffic, err error) {
-	if t.Calls, err = k.metric(ctx, k.server.statusAddress(), "bfsd_client_calls_started_total", ""); err != nil {
+	if t.Calls, err = k.metric(ctx, k.server.status, "bfsd_client_calls_started_total", ""); err != nil {
 		return t, err
 	}
 	for _, address := range k.status {

@@ -68,10 +68,6 @@ func (c *cluster) startReplica(ctx context.Context) (string, error) {
 	return "", c.await(ctx)
 }
 
-func (c *cluster) export(ctx context.Context, tar string) (string, error) {
-	return "", c.Run(ctx, "export", "--config", c.Config(), "--output", tar)
-}
-
 // restore replaces the cluster by a new one with the files of a backup, which it then removes.
 func (c *cluster) restore(ctx context.Context, tar string) (string, error) {
 	if err := errors.Join(c.stop(), os.RemoveAll(c.Dir)); err != nil {

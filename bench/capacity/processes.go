@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"io/fs"
@@ -8,9 +9,12 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/dustin/go-humanize"
+
+	"bfsd/bench/internal/launch"
 )
 
 const gib = 1 << 30
@@ -25,26 +29,20 @@ type watch struct {
 
 // step runs a step, while it looks at the processes that the benchmark has started.
 func (w *watch) step(name string, do func() (string, error)) error {
-	peak, ended := make(chan float64), make(chan struct{})
-	go func() {
-		most := 0.0
-		for {
-			for _, m := range memory(os.Getpid()) {
-				most = max(most, m)
-			}
-			select {
-			case <-time.After(100 * time.Millisecond):
-			case <-ended:
-				peak <- most
-				return
-			}
+	var most float64
+	var watching sync.WaitGroup
+	during, end := context.WithCancel(context.Background())
+	watching.Go(func() {
+		most = memory(os.Getpid())
+		for launch.Sleep(during, 100*time.Millisecond) == nil {
+			most = max(most, memory(os.Getpid()))
 		}
-	}()
+	})
 	began := time.Now()
 	said, err := do()
 	took := time.Since(began)
-	close(ended)
-	most := <-peak
+	end()
+	watching.Wait()
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
@@ -56,15 +54,15 @@ func (w *watch) step(name string, do func() (string, error)) error {
 	return nil
 }
 
-// memory is what the descendants of a process take, without files that the kernel has mapped.
-func memory(parent int) (bytes []float64) {
+// memory is what the largest descendant of a process takes, without files that the kernel has mapped.
+func memory(parent int) (bytes float64) {
 	lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", parent)) // the pattern is valid
 	for _, list := range lists {
 		children, _ := os.ReadFile(list) // none if it has ended
 		for _, word := range strings.Fields(string(children)) {
 			pid, _ := strconv.Atoi(word)
 			status, _ := os.ReadFile(filepath.Join("/proc", word, "status"))
-			bytes = append(append(bytes, float64(field(string(status), "RssAnon:"))*1024), memory(pid)...)
+			bytes = max(bytes, float64(field(string(status), "RssAnon:"))*1024, memory(pid))
 		}
 	}
 	return bytes

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime/debug"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -93,10 +94,7 @@ func (s smallFiles) found() error {
 	}
 	o := config.Options{Gateways: []string{"gateway"}, Durability: config.Disk, Limits: config.DefaultLimits(), Rules: uint32(fsstate.RulesNewest)}
 	o.Limits.MaxBytes, o.Limits.MaxInodes = s.size, 2*uint64(s.count)+1<<20
-	for i := range replicas {
-		at := func(n int) string { return fmt.Sprint("127.0.0.1:", port+3*i+n) }
-		o.Replicas = append(o.Replicas, config.Addresses{Peer: at(0), NFS: at(1), Status: at(2)})
-	}
+	o.Replicas = clusterdir.Plan{Hosts: slices.Repeat([]string{"127.0.0.1"}, replicas), Port: port}.Options(o.Limits).Replicas
 	cluster, ids, err := config.Generate(o)
 	if err != nil {
 		return err

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"sync"
 	"time"
 )
 
@@ -19,16 +20,15 @@ func tcpEcho(ctx context.Context, duration time.Duration) (latency, error) {
 		return latency{}, fmt.Errorf("listening for the echo: %w", err)
 	}
 	defer l.Close()
-	served := make(chan struct{})
-	go func() {
-		defer close(served)
+	var served sync.WaitGroup
+	served.Go(func() {
 		conn, err := l.Accept()
 		if err != nil {
 			return // the dialer returns the reason
 		}
 		defer conn.Close()
 		_, _ = io.CopyBuffer(struct{ io.Writer }{conn}, struct{ io.Reader }{conn}, make([]byte, echoBytes)) // until the other side closes
-	}()
+	})
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", l.Addr().String())
 	if err != nil {
 		return latency{}, fmt.Errorf("dialing the echo: %w", err)
@@ -49,6 +49,6 @@ func tcpEcho(ctx context.Context, duration time.Duration) (latency, error) {
 		}
 	}
 	conn.Close()
-	<-served
+	served.Wait()
 	return latencyOf(h), err
 }

@@ -68,8 +68,7 @@ func mergeTimes(all []*callTimes, r *LoadReport) {
 		}
 	}
 	if after.TotalCount() > 0 && otherwise.TotalCount() > 0 {
-		a, o := latencyOf(after), latencyOf(otherwise)
-		r.AfterCheckpoint, r.Otherwise = &a, &o
+		r.AfterCheckpoint, r.Otherwise = new(latencyOf(after)), new(latencyOf(otherwise))
 	}
 	otherwise.Merge(after)
 	r.Operations, r.Latency = otherwise.TotalCount(), latencyOf(otherwise)

@@ -109,29 +109,29 @@ func (l *load) linked() bool {
 	return true
 }
 
-// cpu is the processor time so far of the servers and of this process.
-func (l *load) cpu(wanted bool) (servers, own time.Duration, err error) {
-	if !wanted {
-		return 0, 0, nil
+// effort is what the processes have spent so far.
+type effort struct {
+	servers, own               time.Duration // processor time
+	fallbacks, retransmissions uint64        // 0 for the unreplicated server
+}
+
+func (l *load) spent(withCPU bool) (e effort, err error) {
+	for _, c := range l.clients {
+		if group, ok := c.(*client.Client); ok {
+			s := group.Stats()
+			e.fallbacks, e.retransmissions = e.fallbacks+s.Fallbacks, e.retransmissions+s.Retransmissions
+		}
+	}
+	if !withCPU {
+		return e, nil
 	}
 	for _, pid := range l.pids {
 		t, err := cpuTime(pid)
 		if err != nil {
-			return 0, 0, err
+			return e, err
 		}
-		servers += t
+		e.servers += t
 	}
-	own, err = cpuTime(os.Getpid())
-	return servers, own, err
-}
-
-// counts are the counters of a group's clients; they are 0 for the unreplicated server.
-func (l *load) counts() (fallbacks, retransmissions uint64) {
-	for _, c := range l.clients {
-		if group, ok := c.(*client.Client); ok {
-			s := group.Stats()
-			fallbacks, retransmissions = fallbacks+s.Fallbacks, retransmissions+s.Retransmissions
-		}
-	}
-	return fallbacks, retransmissions
+	e.own, err = cpuTime(os.Getpid())
+	return e, err
 }

@@ -222,7 +222,7 @@ func TestEverySwitchIsMeasured(t *testing.T) {
 	if o != (config.Optimisations{Following: true}) { // null operations have nothing to copy
 		t.Errorf("everything switched off, but on: %+v", o)
 	}
-	for _, s := range optimisations() {
+	for _, s := range optimisations {
 		o := config.AllOptimisations()
 		switchOff(&o, s.name)
 		if *s.field(&o) {

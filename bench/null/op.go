@@ -1,13 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"strconv"
 	"strings"
-
-	"bfsd/replica/wire"
 )
 
 // size describes a null operation: the bytes of its argument and of its result.
@@ -19,15 +18,12 @@ func parseSize(text string) (size, error) {
 	if !ok {
 		return size{}, fmt.Errorf("operation %q: want ARGUMENT/RESULT in bytes, such as 0/0 or 4k/0", text)
 	}
-	var s size
-	var err error
-	if s.args, err = parseBytes(args); err != nil {
+	in, inErr := parseBytes(args)
+	out, outErr := parseBytes(result)
+	if err := cmp.Or(inErr, outErr); err != nil {
 		return size{}, fmt.Errorf("operation %q: %w", text, err)
 	}
-	if s.result, err = parseBytes(result); err != nil {
-		return size{}, fmt.Errorf("operation %q: %w", text, err)
-	}
-	return s, nil
+	return size{in, out}, nil
 }
 
 // bytesMax limits arguments and results, as in NFS.
@@ -82,15 +78,6 @@ func (s size) check(result []byte) error {
 		}
 	}
 	return nil
-}
-
-// resultLength reads a null operation; ok is false for anything else.
-func resultLength(op []byte) (n int, ok bool) {
-	if len(op) < nullHead || op[0] != nullTag {
-		return 0, false
-	}
-	n = int(binary.BigEndian.Uint32(op[1:]))
-	return n, n <= min(bytesMax, wire.MaxResult)
 }
 
 // pattern generates the contents of arguments and results.

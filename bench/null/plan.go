@@ -131,23 +131,12 @@ func (o *options) base(replicas int) setting {
 // planGroups measures every operation, mode and number of clients, on the unreplicated server and on each size of
 // group.
 func (o *options) planGroups() ([]step, error) {
-	var all []measurement
-	for _, text := range o.Ops {
-		s, err := parseSize(text)
-		if err != nil {
-			return nil, err
-		}
-		for _, mode := range o.Modes {
-			for _, clients := range o.Clients {
-				all = append(all, measurement{mode: mode, size: s, clients: clients, duration: o.Duration})
-			}
-		}
-	}
+	all, err := o.measurements(o.Ops, o.Clients)
 	var steps []step
 	for _, n := range append([]int{0}, o.Replicas...) {
 		steps = append(steps, step{partGroups, o.base(n), all})
 	}
-	return steps, nil
+	return steps, err
 }
 
 // planSwitches measures a group with all optimisations, then without each, with the fewest and the most clients.
@@ -156,28 +145,15 @@ func (o *options) planSwitches() ([]step, error) {
 	if err != nil {
 		return nil, err
 	}
-	var all []measurement
-	for _, text := range o.SwitchOps {
-		s, err := parseSize(text)
-		if err != nil {
-			return nil, err
-		}
-		for _, mode := range o.Modes {
-			if mode == modeReadOnly && s.args > 0 {
-				continue
-			}
-			for _, clients := range o.fewestAndMost() {
-				all = append(all, measurement{mode: mode, size: s, clients: clients, duration: o.Duration})
-			}
-		}
-	}
+	all, err := o.measurements(o.SwitchOps, o.fewestAndMost())
+	all = slices.DeleteFunc(all, func(m measurement) bool { return m.mode == modeReadOnly && m.size.args > 0 })
 	var steps []step
 	for _, name := range append([]string{""}, names...) {
 		s := o.base(o.Replicas[0])
 		s.off = name
 		steps = append(steps, step{partSwitches, s, all})
 	}
-	return steps, nil
+	return steps, err
 }
 
 // planViewChange kills the primary of a new group of each size under load.
@@ -211,4 +187,20 @@ func (o *options) planCheckpoint() []step {
 
 func (o *options) fewestAndMost() []int {
 	return slices.Compact([]int{slices.Min(o.Clients), slices.Max(o.Clients)})
+}
+
+// measurements combines each operation with each mode and number of clients.
+func (o *options) measurements(ops []string, clients []int) (all []measurement, err error) {
+	for _, text := range ops {
+		s, err := parseSize(text)
+		if err != nil {
+			return nil, err
+		}
+		for _, mode := range o.Modes {
+			for _, n := range clients {
+				all = append(all, measurement{mode: mode, size: s, clients: n, duration: o.Duration})
+			}
+		}
+	}
+	return all, nil
 }

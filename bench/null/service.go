@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
 
@@ -18,8 +19,6 @@ type nullService struct {
 	replica.KeyedService        // not replica.PagedService, which would bypass the methods below
 	results              []byte // every result is a prefix of this
 }
-
-var _ replica.Service = (*nullService)(nil)
 
 // newNullService makes the service with a file of stateBytes bytes in its state.
 func newNullService(cluster *config.Cluster, stateBytes int64) (*nullService, error) {
@@ -52,9 +51,13 @@ func (s *nullService) Query(c wire.ClientID, op []byte) ([]byte, bool) {
 	return s.KeyedService.Query(c, op)
 }
 
-func (s *nullService) null(op []byte) ([]byte, bool) {
-	n, ok := resultLength(op)
-	if !ok {
+// null answers a null operation; ok is false for anything else.
+func (s *nullService) null(op []byte) (result []byte, ok bool) {
+	if len(op) < nullHead || op[0] != nullTag {
+		return nil, false
+	}
+	n := int(binary.BigEndian.Uint32(op[1:]))
+	if n > min(bytesMax, wire.MaxResult) {
 		return nil, false
 	}
 	return s.results[:n:n], true

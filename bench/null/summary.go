@@ -1,8 +1,10 @@
 package main
 
 import (
+	"slices"
 	"time"
 
+	"bfsd/bench/internal/result"
 	"bfsd/internal/bench/measure"
 )
 
@@ -118,43 +120,31 @@ func summarize(observations []observation) (entries []*entry, echo *measure.Stat
 		}
 	}
 	for _, e := range entries {
-		var base *entry
-		if k, ok := e.baseline(longest); ok && k != e.key {
-			base = byKey[k]
+		var base []*observation
+		if k, ok := e.baseline(longest); ok && k != e.key && byKey[k] != nil {
+			base = byKey[k].observations
 		}
 		e.fill(base)
 	}
 	return entries, measure.NewStatistic(echoes)
 }
 
-func (e *entry) fill(base *entry) {
-	for _, f := range []struct {
-		figure **figure
-		of     func(*observation) float64
-	}{
-		{&e.P50, func(o *observation) float64 { return o.Latency.P50 }},
-		{&e.P99, func(o *observation) float64 { return o.Latency.P99 }},
-		{&e.P999, func(o *observation) float64 { return o.Latency.P999 }},
-		{&e.Max, func(o *observation) float64 { return o.Latency.Max }},
-		{&e.LongestPause, func(o *observation) float64 { return o.LongestPause }},
-		{&e.Throughput, func(o *observation) float64 { return o.Throughput }},
-		{&e.CPUPerOp, func(o *observation) float64 { return o.CPUPerOp }},
-		{&e.OpsPerBatch, func(o *observation) float64 { return o.OpsPerBatch }},
-	} {
-		*f.figure = newFigure(e, base, f.of)
-	}
+func (e *entry) fill(base []*observation) {
+	e.P50 = newFigure(e.observations, base, func(o *observation) float64 { return o.Latency.P50 })
+	e.P99 = newFigure(e.observations, base, func(o *observation) float64 { return o.Latency.P99 })
+	e.P999 = newFigure(e.observations, base, func(o *observation) float64 { return o.Latency.P999 })
+	e.Max = newFigure(e.observations, base, func(o *observation) float64 { return o.Latency.Max })
+	e.LongestPause = newFigure(e.observations, base, func(o *observation) float64 { return o.LongestPause })
+	e.Throughput = newFigure(e.observations, base, func(o *observation) float64 { return o.Throughput })
+	e.CPUPerOp = newFigure(e.observations, base, func(o *observation) float64 { return o.CPUPerOp })
+	e.OpsPerBatch = newFigure(e.observations, base, func(o *observation) float64 { return o.OpsPerBatch })
 	e.After = e.beside(func(o *observation) *latency { return o.AfterCheckpoint })
 	e.Otherwise = e.beside(func(o *observation) *latency { return o.Otherwise })
 }
 
 func (e *entry) beside(of func(*observation) *latency) *beside {
-	told := &entry{key: e.key}
-	for _, o := range e.observations {
-		if of(o) != nil {
-			told.observations = append(told.observations, o)
-		}
-	}
-	if len(told.observations) == 0 {
+	told := result.Where(e.observations, func(o *observation) bool { return of(o) != nil })
+	if len(told) == 0 {
 		return nil
 	}
 	return &beside{
@@ -164,18 +154,15 @@ func (e *entry) beside(of func(*observation) *latency) *beside {
 }
 
 // newFigure returns nil if nothing was measured: a zero is no measurement.
-func newFigure(e, base *entry, of func(*observation) float64) *figure {
+func newFigure(runs, base []*observation, of func(*observation) float64) *figure {
 	var values, ratios []float64
-	for _, o := range e.observations {
+	for _, o := range runs {
 		v := of(o)
 		if v == 0 {
 			continue
 		}
 		values = append(values, v)
-		if base == nil {
-			continue
-		}
-		for _, b := range base.observations {
+		for _, b := range base {
 			if b.Run == o.Run && of(b) != 0 {
 				ratios = append(ratios, v/of(b))
 			}
@@ -195,25 +182,14 @@ func newFigure(e, base *entry, of func(*observation) float64) *figure {
 // checkpointCosts compares the shortest interval with the longest, with the most clients.
 func checkpointCosts(entries []*entry) []checkpointCost {
 	var costs []checkpointCost
-	for _, e := range entries {
-		if e.Part != partCheckpoint {
-			continue
-		}
-		short, long, clients := e, e, e.Clients
-		for _, o := range entries {
-			if o.Part != partCheckpoint || o.StateMiB != e.StateMiB {
-				continue
-			}
-			clients = max(clients, o.Clients)
-			if o.Clients == e.Clients && o.Interval < short.Interval {
-				short = o
-			}
-			if o.Clients == e.Clients && o.Interval > long.Interval {
-				long = o
-			}
-		}
-		if e == long && e != short && e.Clients == clients {
-			costs = append(costs, checkpointCost{e.StateMiB, costBetween(short, long)})
+	entries = result.Where(entries, func(e *entry) bool { return e.Part == partCheckpoint })
+	byInterval := func(a, b *entry) int { return a.Interval - b.Interval }
+	for _, state := range result.Distinct(entries, func(e *entry) int64 { return e.StateMiB }) {
+		alike := result.Where(entries, func(e *entry) bool { return e.StateMiB == state })
+		most := slices.Max(result.Distinct(alike, func(e *entry) int { return e.Clients }))
+		alike = result.Where(alike, func(e *entry) bool { return e.Clients == most })
+		if short, long := slices.MinFunc(alike, byInterval), slices.MaxFunc(alike, byInterval); short != long {
+			costs = append(costs, checkpointCost{state, costBetween(short, long)})
 		}
 	}
 	return costs

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"bfsd/bench/internal/result"
 	"bfsd/replica/config"
 )
 
@@ -16,17 +17,15 @@ type optimisation struct {
 }
 
 // optimisations lists all switches with their names in cluster.toml.
-func optimisations() []optimisation {
-	return []optimisation{
-		{"macs", func(o *config.Optimisations) *bool { return &o.MACs }, "MACs, not signatures"},
-		{"batching", func(o *config.Optimisations) *bool { return &o.Batching }, "batching"},
-		{"digest_replies", func(o *config.Optimisations) *bool { return &o.DigestReplies }, "digest replies"},
-		{"tentative", func(o *config.Optimisations) *bool { return &o.Tentative }, "tentative execution"},
-		{"read_only", func(o *config.Optimisations) *bool { return &o.ReadOnly }, "reading without order"},
-		{"large_requests", func(o *config.Optimisations) *bool { return &o.LargeRequests }, "large requests apart"},
-		{"piggyback", func(o *config.Optimisations) *bool { return &o.Piggyback }, "piggy-backed commits"},
-		{"early_propose", func(o *config.Optimisations) *bool { return &o.EarlyPropose }, "early proposals (durability disk)"},
-	}
+var optimisations = []optimisation{
+	{"macs", func(o *config.Optimisations) *bool { return &o.MACs }, "MACs, not signatures"},
+	{"batching", func(o *config.Optimisations) *bool { return &o.Batching }, "batching"},
+	{"digest_replies", func(o *config.Optimisations) *bool { return &o.DigestReplies }, "digest replies"},
+	{"tentative", func(o *config.Optimisations) *bool { return &o.Tentative }, "tentative execution"},
+	{"read_only", func(o *config.Optimisations) *bool { return &o.ReadOnly }, "reading without order"},
+	{"large_requests", func(o *config.Optimisations) *bool { return &o.LargeRequests }, "large requests apart"},
+	{"piggyback", func(o *config.Optimisations) *bool { return &o.Piggyback }, "piggy-backed commits"},
+	{"early_propose", func(o *config.Optimisations) *bool { return &o.EarlyPropose }, "early proposals (durability disk)"},
 }
 
 // everything stands for all switches at once.
@@ -34,7 +33,7 @@ const everything = "everything"
 
 // switchOff disables one switch, or everything; "" disables none.
 func switchOff(o *config.Optimisations, name string) {
-	for _, s := range optimisations() {
+	for _, s := range optimisations {
 		if name == s.name || name == everything {
 			*s.field(o) = false
 		}
@@ -43,7 +42,7 @@ func switchOff(o *config.Optimisations, name string) {
 
 // about describes a switch.
 func about(name string) string {
-	for _, s := range optimisations() {
+	for _, s := range optimisations {
 		if s.name == name {
 			return s.about
 		}
@@ -53,11 +52,7 @@ func about(name string) string {
 
 // parseSwitches resolves --switches to names.
 func parseSwitches(list []string) ([]string, error) {
-	var known []string
-	for _, s := range optimisations() {
-		known = append(known, s.name)
-	}
-	known = append(known, everything)
+	known := append(result.Distinct(optimisations, func(s optimisation) string { return s.name }), everything)
 	if slices.Equal(list, []string{"all"}) {
 		return known, nil
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -22,17 +21,15 @@ func (s *summary) tables(w io.Writer) {
 	if s.Echo != nil {
 		fmt.Fprintf(w, "For scale: a TCP echo of %d bytes between two goroutines took %.1f µs (%.1f–%.1f) in the same runs.\n", echoBytes, s.Echo.Median*1e6, s.Echo.Min*1e6, s.Echo.Max*1e6)
 	}
-	for _, part := range []struct {
-		name  string
-		table func(w io.Writer, entries []*entry)
-	}{
-		{partGroups, groupTables}, {partSwitches, switchTables}, {partViewChange, viewChangeTable}, {partCheckpoint, s.checkpointTable},
-	} {
-		entries := slices.DeleteFunc(slices.Clone(s.Entries), func(e *entry) bool { return e.Part != part.name })
-		if len(entries) > 0 {
-			part.table(w, entries)
+	show := func(part string, table func(io.Writer, []*entry)) {
+		if entries := result.Where(s.Entries, func(e *entry) bool { return e.Part == part }); len(entries) > 0 {
+			table(w, entries)
 		}
 	}
+	show(partGroups, groupTables)
+	show(partSwitches, switchTables)
+	show(partViewChange, viewChangeTable)
+	show(partCheckpoint, s.checkpointTable)
 	for _, e := range s.Entries {
 		if e.Failed > 0 {
 			fmt.Fprintf(w, "\n%d of %d runs of %+v FAILED and are not in the figures.\n", e.Failed, e.Runs, e.key)
@@ -45,7 +42,7 @@ func (s *summary) tables(w io.Writer) {
 func groupTables(w io.Writer, entries []*entry) {
 	targets := result.Distinct(entries, func(e *entry) int { return e.Replicas })
 	clients := result.Distinct(entries, func(e *entry) int { return e.Clients })
-	rows := result.Distinct(entries, func(e *entry) workloadKey { return e.workload() })
+	rows := result.Distinct(entries, (*entry).workload)
 	table := func(title, unit string, clients []int, cell func(*entry) string) {
 		fmt.Fprintf(w, "\n**%s**, × is the ratio to the unreplicated server in the same run\n\n", title)
 		head := []string{unit, "clients"}
@@ -55,7 +52,7 @@ func groupTables(w io.Writer, entries []*entry) {
 		header(w, head)
 		for _, row := range rows {
 			for _, c := range clients {
-				cells := []string{row.String(), strconv.Itoa(c)}
+				cells := []string{row, strconv.Itoa(c)}
 				for _, n := range targets {
 					e := find(entries, func(e *entry) bool { return e.workload() == row && e.Clients == c && e.Replicas == n })
 					cells = append(cells, cell(cmp.Or(e, &entry{})))
@@ -86,7 +83,7 @@ func switchTables(w io.Writer, entries []*entry) {
 	clients := result.Distinct(entries, func(e *entry) int { return e.Clients })
 	few, many := clients[0], clients[len(clients)-1]
 	offs := result.Distinct(entries, func(e *entry) string { return e.Off })
-	for _, row := range result.Distinct(entries, func(e *entry) workloadKey { return e.workload() }) {
+	for _, row := range result.Distinct(entries, (*entry).workload) {
 		fmt.Fprintf(w, "\n**Each optimisation off: %s**, n = %d; × is the ratio to all on in the same run (smallest–largest)\n\n", row, entries[0].Replicas)
 		header(w, []string{
 			"off", "p50 µs, " + plural(few), "operations per second, " + plural(many),
@@ -100,10 +97,7 @@ func switchTables(w io.Writer, entries []*entry) {
 			if a == nil || b == nil {
 				continue
 			}
-			name := "nothing"
-			if off != "" {
-				name = about(off)
-			}
+			name := cmp.Or(about(off), "nothing")
 			line(w, []string{name, a.P50.cell(1e6), b.Throughput.cell(1), b.CPUPerOp.cell(1e6), b.OpsPerBatch.plain(1, "%.1f")})
 		}
 	}
@@ -146,17 +140,12 @@ func (s *summary) checkpointTable(w io.Writer, entries []*entry) {
 	}
 }
 
-// workloadKey identifies a row of a table.
-type workloadKey struct{ mode, op string }
-
-func (e *entry) workload() workloadKey { return workloadKey{e.Mode, e.Op} }
-
-func (k workloadKey) String() string {
-	mode := "ordered"
-	if k.mode == modeReadOnly {
-		mode = "read-only"
+// workload names a row of a table.
+func (e *entry) workload() string {
+	if e.Mode == modeReadOnly {
+		return e.Op + " read-only"
 	}
-	return k.op + " " + mode
+	return e.Op + " ordered"
 }
 
 // cell formats a figure with its ratio: median ×ratio (smallest–largest).
@@ -195,10 +184,5 @@ func line(w io.Writer, cells []string) { fmt.Fprintln(w, "| "+strings.Join(cells
 
 // find returns the first matching entry, or nil.
 func find(entries []*entry, is func(*entry) bool) *entry {
-	for _, e := range entries {
-		if is(e) {
-			return e
-		}
-	}
-	return nil
+	return cmp.Or(result.Where(entries, is)...)
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -8,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"bfsd/bench/internal/launch"
 	"bfsd/fsstate"
 )
 
@@ -57,10 +59,7 @@ func (l *load) window(ctx context.Context, order *LoadOrder, measuring chan<- st
 	report, err := l.measure(ctx, w, measuring)
 	w.phase.Store(phaseOver)
 	callers.Wait()
-	if cause := context.Cause(ctx); cause != nil {
-		return nil, cause
-	}
-	if err != nil {
+	if err := cmp.Or(context.Cause(ctx), err); err != nil {
 		return nil, err
 	}
 	mergeTimes(times, report)
@@ -71,18 +70,17 @@ func (l *load) window(ctx context.Context, order *LoadOrder, measuring chan<- st
 
 // measure waits for the duration of the window, and measures the processes' work in it.
 func (l *load) measure(ctx context.Context, w *window, measuring chan<- struct{}) (*LoadReport, error) {
-	if err := wait(ctx, w.order.Warmup); err != nil {
+	if err := launch.Sleep(ctx, w.order.Warmup); err != nil {
 		return nil, err
 	}
-	servers, own, err := l.cpu(w.order.CPU)
+	before, err := l.spent(w.order.CPU)
 	if err != nil {
 		return nil, err
 	}
-	fallbacks, retransmissions := l.counts()
 	w.begun = time.Now()
 	w.phase.Store(phaseMeasuring)
 	measuring <- struct{}{}
-	if err := wait(ctx, w.order.Duration); err != nil {
+	if err := launch.Sleep(ctx, w.order.Duration); err != nil {
 		return nil, err
 	}
 	select {
@@ -93,24 +91,10 @@ func (l *load) measure(ctx context.Context, w *window, measuring chan<- struct{}
 	w.phase.Store(phaseOver)
 	w.ended() // a pause up to the window's end counts too
 	r := &LoadReport{Seconds: time.Since(w.begun).Seconds()}
-	serversAfter, ownAfter, err := l.cpu(w.order.CPU)
-	if err != nil {
-		return nil, err
-	}
-	r.ServerCPU, r.ClientCPU = (serversAfter - servers).Seconds(), (ownAfter - own).Seconds()
-	r.Fallbacks, r.Retransmissions = l.counts()
-	r.Fallbacks -= fallbacks
-	r.Retransmissions -= retransmissions
-	return r, nil
-}
-
-func wait(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
+	after, err := l.spent(w.order.CPU)
+	r.ServerCPU, r.ClientCPU = (after.servers - before.servers).Seconds(), (after.own - before.own).Seconds()
+	r.Fallbacks, r.Retransmissions = after.fallbacks-before.fallbacks, after.retransmissions-before.retransmissions
+	return r, err
 }
 
 // call is one caller. It calls until the window is over.

@@ -24,12 +24,7 @@ func (s *andrewSummary) faulted() []string {
 
 // baseline returns the target that ratios refer to, or nil.
 func (s *andrewSummary) baseline() *andrewTarget {
-	for _, t := range s.normal() {
-		if t.Target == s.Baseline {
-			return t
-		}
-	}
-	return nil
+	return result.First(s.Targets, func(t andrewTarget) bool { return t.Fault == noFault && t.Target == s.Baseline })
 }
 
 func (s *andrewSummary) where(keep func(*andrewTarget) bool) (list []*andrewTarget) {
@@ -62,7 +57,7 @@ func (s *andrewSummary) notes() []string {
 func (s *andrewSummary) phases() []string { return (*result.Files)(s).Phases() }
 
 // andrewSection shows one result of bench/andrew.
-func andrewSection(m *measurement) (*section, error) {
+func andrewSection(m *measurement) *section {
 	s := m.andrew
 	sec := newSection(m, s.title())
 	sec.Facts = append(sec.Facts, s.facts()...)
@@ -72,26 +67,20 @@ func andrewSection(m *measurement) (*section, error) {
 	sec.note(s.notes())
 	base := s.baseline()
 	if base != nil {
-		if err := sec.draw(m.dir+"-phases", s.phaseChart(base)); err != nil {
-			return nil, err
-		}
+		sec.draw(m.dir+"-phases", s.phaseChart(base))
 	}
-	if err := s.drawRates(sec, m.dir); err != nil {
-		return nil, err
-	}
+	s.drawRates(sec, m.dir)
 	for i, target := range s.faulted() {
 		name := m.dir
 		if i > 0 {
 			name += fmt.Sprintf("-%d", i+1)
 		}
-		if err := s.showFaults(sec, name, target); err != nil {
-			return nil, err
-		}
+		s.showFaults(sec, name, target)
 	}
 	if s.Workload == "andrew" && base != nil && base.Replicas == 0 {
 		sec.add(paperTable(s, base))
 	}
-	return sec, nil
+	return sec
 }
 
 func (s *andrewSummary) client() string {
@@ -134,20 +123,17 @@ func (s *andrewSummary) facts() []fact {
 
 // targetTable compares the targets without faults.
 func (s *andrewSummary) targetTable() *table {
-	t := &table{Caption: "Seconds: median (min–max) of interleaved runs" + s.ratioNote() + ". Every run was verified.", Head: []string{""}}
+	caption := "Seconds: median (min–max) of interleaved runs"
+	if s.Baseline != "" {
+		caption += "; × is the ratio to " + s.Baseline
+	}
+	t := &table{Caption: caption + ". Every run was verified.", Head: []string{""}}
 	targets := s.normal()
 	for _, target := range targets {
 		t.Head = append(t.Head, nameOf(target)+failuresOf(target))
 	}
 	t.Rows = (*result.Files)(s).Rows(targets)
 	return t
-}
-
-func (s *andrewSummary) ratioNote() string {
-	if s.Baseline == "" {
-		return ""
-	}
-	return "; × is the ratio to " + s.Baseline
 }
 
 // phaseChart compares the duration of each phase with the baseline's.
@@ -179,7 +165,7 @@ func relative(s, base *measure.Statistic) *measure.Statistic {
 }
 
 // drawRates draws the phases' rates, with a chart for each unit.
-func (s *andrewSummary) drawRates(sec *section, dir string) error {
+func (s *andrewSummary) drawRates(sec *section, dir string) {
 	for _, u := range result.Distinct(s.phases(), func(p string) string { return s.Units[p] }) {
 		if u == "" {
 			continue
@@ -193,23 +179,26 @@ func (s *andrewSummary) drawRates(sec *section, dir string) error {
 			}
 			c.series = append(c.series, row)
 		}
-		if err := sec.draw(dir+"-"+strings.ReplaceAll(strings.ToLower(u), "/", "-per-"), c); err != nil {
-			return err
-		}
+		sec.draw(dir+"-"+strings.ReplaceAll(strings.ToLower(u), "/", "-per-"), c)
 	}
-	return nil
 }
 
 // showFaults adds a table and two plots of one target's runs. The plots' names begin with name.
-func (s *andrewSummary) showFaults(sec *section, name, target string) error {
+func (s *andrewSummary) showFaults(sec *section, name, target string) {
 	runs := s.where(func(t *andrewTarget) bool { return t.Target == target })
 	sec.add(s.faultTable(runs))
-	totals := s.faultChart("total time under faults", runs, func(t *andrewTarget) *measure.Statistic { return t.Total })
-	if err := sec.draw(name+"-faults", totals); err != nil {
-		return err
+	draw := func(name, title string, of func(*andrewTarget) *measure.Statistic) {
+		c := barChart{title: fmt.Sprintf("%s: %s (%s, %s client; median, range)", target, title, s.Workload, s.client()), unit: "seconds"}
+		row := series{name: target}
+		for _, t := range runs {
+			c.groups = append(c.groups, faultOf(t))
+			row.values = append(row.values, of(t))
+		}
+		c.series = []series{row}
+		sec.draw(name, c)
 	}
-	pauses := s.faultChart("longest pause that a user saw", runs, func(t *andrewTarget) *measure.Statistic { return t.LongestPause })
-	return sec.draw(name+"-pauses", pauses)
+	draw(name+"-faults", "total time under faults", func(t *andrewTarget) *measure.Statistic { return t.Total })
+	draw(name+"-pauses", "longest pause that a user saw", func(t *andrewTarget) *measure.Statistic { return t.LongestPause })
 }
 
 func faultOf(t *andrewTarget) string {
@@ -240,17 +229,6 @@ func (s *andrewSummary) faultTable(runs []*andrewTarget) *table {
 			target.Recovered.Cell("%.2f"), fmt.Sprintf("%d of %d", target.Runs-target.Failed, target.Runs)))
 	}
 	return t
-}
-
-func (s *andrewSummary) faultChart(title string, runs []*andrewTarget, of func(*andrewTarget) *measure.Statistic) barChart {
-	c := barChart{title: fmt.Sprintf("%s: %s (%s, %s client; median, range)", runs[0].Target, title, s.Workload, s.client()), unit: "seconds"}
-	row := series{name: runs[0].Target}
-	for _, t := range runs {
-		c.groups = append(c.groups, faultOf(t))
-		row.values = append(row.values, of(t))
-	}
-	c.series = []series{row}
-	return c
 }
 
 func ratio(v float64) string { return fmt.Sprintf("×%.2f", v) }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"image/color"
@@ -13,10 +14,10 @@ import (
 	"gonum.org/v1/plot/text"
 	"gonum.org/v1/plot/vg"
 	"gonum.org/v1/plot/vg/draw"
-
-	// The output format of charts.
+	"gonum.org/v1/plot/vg/vgsvg"
 	_ "gonum.org/v1/plot/vg/vgsvg"
 
+	"bfsd/bench/internal/result"
 	"bfsd/internal/bench/measure"
 )
 
@@ -103,7 +104,8 @@ func (c barChart) addBars(p *plot.Plot, s series, i int, width, offset vg.Length
 			return fmt.Errorf("draw %s: %s of %s is no number", c.title, s.name, c.groups[g])
 		}
 		heights[g] = v.Median
-		ranges.add(float64(g), v)
+		ranges.XYs = append(ranges.XYs, plotter.XY{X: float64(g), Y: v.Median})
+		ranges.YErrors = append(ranges.YErrors, struct{ Low, High float64 }{v.Median - v.Min, v.Max - v.Median})
 	}
 	bars, err := plotter.NewBarChart(heights, width)
 	if err != nil {
@@ -136,11 +138,6 @@ type rangeBars struct {
 	plotter.YErrors
 }
 
-func (r *rangeBars) add(x float64, v *measure.Statistic) {
-	r.XYs = append(r.XYs, plotter.XY{X: x, Y: v.Median})
-	r.YErrors = append(r.YErrors, struct{ Low, High float64 }{v.Median - v.Min, v.Max - v.Median})
-}
-
 // shifted moves a drawing to the right, to match the offset of bars.
 type shifted struct {
 	plot.Plotter
@@ -161,27 +158,19 @@ type lineChart struct {
 }
 
 type line struct {
-	name string
-	xs   []float64
-	ys   []*measure.Statistic
+	name   string
+	points plotter.XYs
 }
 
 func (c lineChart) svg() ([]byte, error) {
 	p := newPlot(c.title, c.unit)
 	p.X.Label.Text = c.over
-	top := 0.0
 	for i, l := range c.lines {
-		var points plotter.XYs
-		for k, x := range l.xs {
-			if v := l.ys[k]; v != nil && x > 0 && !bad(x) && !bad(v.Median) {
-				points = append(points, plotter.XY{X: x, Y: v.Median})
-				top = math.Max(top, v.Median)
-			}
-		}
+		points := result.Where(l.points, func(at plotter.XY) bool { return at.X > 0 && !bad(at.X) && !bad(at.Y) })
 		if len(points) == 0 {
 			continue
 		}
-		drawn, marks, err := plotter.NewLinePoints(points)
+		drawn, marks, err := plotter.NewLinePoints(plotter.XYs(points))
 		if err != nil {
 			return nil, fmt.Errorf("draw %s: %w", c.title, err)
 		}
@@ -190,7 +179,7 @@ func (c lineChart) svg() ([]byte, error) {
 		p.Add(drawn, marks)
 		p.Legend.Add(l.name, drawn, marks)
 	}
-	if top == 0 {
+	if p.Y.Max <= 0 {
 		return nil, errNothing
 	}
 	p.X.Scale, p.X.Tick.Marker = plot.LogScale{}, plot.LogTicks{Prec: -1}
@@ -198,7 +187,7 @@ func (c lineChart) svg() ([]byte, error) {
 		// The library would extend the range by one on both sides, and from 1 to 0 is impossible on this scale.
 		p.X.Min, p.X.Max = p.X.Min/2, p.X.Max*2
 	}
-	scaleY(p, top, len(c.lines))
+	scaleY(p, p.Y.Max, len(c.lines))
 	return render(p)
 }
 
@@ -222,10 +211,7 @@ func newPlot(title, unit string) *plot.Plot {
 
 // scaleY starts the vertical axis at 0, and leaves room for a legend with this many rows.
 func scaleY(p *plot.Plot, top float64, rows int) {
-	if top == 0 {
-		top = 1
-	}
-	p.Y.Min, p.Y.Max = 0, top*(1.05+legendRow*float64(rows))
+	p.Y.Min, p.Y.Max = 0, cmp.Or(top, 1)*(1.05+legendRow*float64(rows))
 	p.Y.Tick.Marker = plot.TickerFunc(func(_, highest float64) []plot.Tick { return ticks(highest) })
 }
 
@@ -252,10 +238,8 @@ func ticks(highest float64) (list []plot.Tick) {
 }
 
 func render(p *plot.Plot) ([]byte, error) {
-	w, err := p.WriterTo(chartWidth, chartHeight, "svg")
-	if err != nil {
-		return nil, fmt.Errorf("draw %s: %w", p.Title.Text, err)
-	}
+	w := vgsvg.New(chartWidth, chartHeight)
+	p.Draw(draw.New(w))
 	var svg bytes.Buffer
 	if _, err := w.WriteTo(&svg); err != nil {
 		return nil, fmt.Errorf("draw %s: %w", p.Title.Text, err)

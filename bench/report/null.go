@@ -5,12 +5,14 @@ import (
 	"slices"
 	"strconv"
 
+	"gonum.org/v1/plot/plotter"
+
 	"bfsd/bench/internal/result"
 	"bfsd/internal/bench/measure"
 )
 
 // nullSection shows a result of bench/null.
-func nullSection(m *measurement) (*section, error) {
+func nullSection(m *measurement) *section {
 	s := m.null
 	sec := newSection(m, "Null operations")
 	sec.Facts = append(sec.Facts,
@@ -23,15 +25,9 @@ func nullSection(m *measurement) (*section, error) {
 		sec.add(s.table(part))
 	}
 	for _, mode := range result.Distinct(s.Entries, func(e nullEntry) string { return e.Mode }) {
-		c := s.throughputChart(mode)
-		if len(c.lines) == 0 {
-			continue
-		}
-		if err := sec.draw(m.dir+"-throughput-"+mode, c); err != nil {
-			return nil, err
-		}
+		sec.draw(m.dir+"-throughput-"+mode, s.throughputChart(mode))
 	}
-	return sec, nil
+	return sec
 }
 
 func (e *nullEntry) name() string {
@@ -50,8 +46,7 @@ func (s *nullSummary) table(part string) *table {
 		Caption: "Part " + part + ". Microseconds and operations per second: median (min–max) of the runs, × the ratio to the part's baseline in the same run.",
 		Head:    []string{"what", "operation", "clients", "p50 µs", "p99 µs", "p99.9 µs", "operations/s", "runs"},
 	}
-	for i := range s.Entries {
-		e := &s.Entries[i]
+	for _, e := range s.Entries {
 		if e.Part != part {
 			continue
 		}
@@ -74,8 +69,7 @@ func micro(s *measure.Statistic) string {
 // throughputChart shows throughput by number of clients, for the smallest operations.
 func (s *nullSummary) throughputChart(mode string) lineChart {
 	c := lineChart{title: "Null operations (0/0, " + mode + "): throughput", unit: "operations/s", over: "clients"}
-	for i := range s.Entries {
-		e := &s.Entries[i]
+	for _, e := range s.Entries {
 		if e.Part != "groups" || e.Mode != mode || e.Op != "0/0" || e.Throughput == nil {
 			continue
 		}
@@ -84,8 +78,7 @@ func (s *nullSummary) throughputChart(mode string) lineChart {
 			c.lines = append(c.lines, line{name: e.name()})
 			k = len(c.lines) - 1
 		}
-		c.lines[k].xs = append(c.lines[k].xs, float64(e.Clients))
-		c.lines[k].ys = append(c.lines[k].ys, e.Throughput)
+		c.lines[k].points = append(c.lines[k].points, plotter.XY{X: float64(e.Clients), Y: e.Throughput.Median})
 	}
 	return c
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	_ "embed"
 	"errors"
 	"fmt"
@@ -33,6 +34,7 @@ type section struct {
 	Commit  string
 	Facts   []fact
 	Parts   []part // in this order
+	err     error  // of the first plot that could not be drawn
 }
 
 type fact struct{ Name, Text string }
@@ -40,7 +42,8 @@ type fact struct{ Name, Text string }
 // part is a table, a plot or notes.
 type part struct {
 	Table *table
-	Plot  *figure
+	Name  string        // of the plot
+	Plot  template.HTML // SVG
 	Notes []string
 }
 
@@ -50,17 +53,11 @@ type table struct {
 	Rows    [][]string
 }
 
-type figure struct {
-	Name string
-	SVG  template.HTML
-}
-
 type chart interface{ svg() ([]byte, error) }
 
 func newPage(all []measurement) (*page, error) {
 	p := &page{}
-	for i := range all {
-		m := &all[i]
+	for _, m := range all {
 		show := andrewSection
 		switch {
 		case m.null != nil:
@@ -68,9 +65,9 @@ func newPage(all []measurement) (*page, error) {
 		case m.wan != nil:
 			show = wanSection
 		}
-		sec, err := show(m)
-		if err != nil {
-			return nil, err
+		sec := show(&m)
+		if sec.err != nil {
+			return nil, sec.err
 		}
 		p.Sections = append(p.Sections, sec)
 		if m.head.Date.After(p.Date) {
@@ -80,12 +77,10 @@ func newPage(all []measurement) (*page, error) {
 	p.Machines = result.Distinct(p.Sections, func(s *section) string { return s.Machine })
 	p.Commits = result.Distinct(p.Sections, func(s *section) string { return s.Commit })
 	if s := firstWorkload(all); s != nil {
-		if err := p.Overview.draw("overview", s.overview()); err != nil {
-			return nil, err
-		}
+		p.Overview.draw("overview", s.overview())
 		p.Overview.note(s.notes())
 	}
-	return p, nil
+	return p, p.Overview.err
 }
 
 // firstWorkload returns the first result of bench/andrew, or nil.
@@ -111,28 +106,23 @@ func (s *section) add(t *table) { s.Parts = append(s.Parts, part{Table: t}) }
 func (s *section) note(notes []string) { s.Parts = append(s.Parts, part{Notes: notes}) }
 
 // draw adds a plot, unless it has no values.
-func (s *section) draw(name string, c chart) error {
+func (s *section) draw(name string, c chart) {
 	text, err := c.svg()
-	if errors.Is(err, errNothing) {
-		return nil
-	}
 	if err != nil {
-		return err
+		if !errors.Is(err, errNothing) {
+			s.err = cmp.Or(s.err, err)
+		}
+		return
 	}
 	// The XML declaration and the document type are not allowed inside HTML.
 	if i := strings.Index(string(text), "<svg"); i > 0 {
 		text = text[i:]
 	}
-	s.Parts = append(s.Parts, part{Plot: &figure{Name: name, SVG: template.HTML(text)}})
-	return nil
+	s.Parts = append(s.Parts, part{Name: name, Plot: template.HTML(text)})
 }
 
 func (p *page) render(w io.Writer) error {
-	t, err := template.New("page").Parse(pageText)
-	if err != nil {
-		return fmt.Errorf("parse the page: %w", err)
-	}
-	if err := t.Execute(w, p); err != nil {
+	if err := template.Must(template.New("page").Parse(pageText)).Execute(w, p); err != nil {
 		return fmt.Errorf("write the page: %w", err)
 	}
 	return nil
@@ -142,11 +132,11 @@ func (p *page) render(w io.Writer) error {
 func (p *page) writePlots(dir string) error {
 	for _, s := range append([]*section{&p.Overview}, p.Sections...) {
 		for _, part := range s.Parts {
-			if part.Plot == nil {
+			if part.Plot == "" {
 				continue
 			}
-			name := filepath.Join(dir, part.Plot.Name+".svg")
-			if err := writeFile(name, []byte(part.Plot.SVG)); err != nil {
+			name := filepath.Join(dir, part.Name+".svg")
+			if err := writeFile(name, []byte(part.Plot)); err != nil {
 				return fmt.Errorf("write a plot: %w", err)
 			}
 		}

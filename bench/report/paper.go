@@ -8,13 +8,12 @@ import "bfsd/internal/bench/measure"
 // our target plain; NFS-std is Digital Unix's own NFS server.
 var paperAndrew = []struct {
 	name    string
-	seconds [5]float64 // phases 1 to 5
-	total   float64
+	seconds [6]float64 // phases 1 to 5, and the total
 }{
-	{"BFS strict", [5]float64{0.55, 9.24, 7.24, 8.77, 38.68}, 64.48},
-	{"BFS r/o lookup", [5]float64{0.47, 7.91, 6.45, 7.87, 38.38}, 61.07},
-	{"BFS-nr", [5]float64{0.35, 5.08, 6.11, 7.41, 32.12}, 51.07},
-	{"NFS-std", [5]float64{1.75, 9.46, 5.36, 6.60, 39.35}, 62.52},
+	{"BFS strict", [6]float64{0.55, 9.24, 7.24, 8.77, 38.68, 64.48}},
+	{"BFS r/o lookup", [6]float64{0.47, 7.91, 6.45, 7.87, 38.38, 61.07}},
+	{"BFS-nr", [6]float64{0.35, 5.08, 6.11, 7.41, 32.12, 51.07}},
+	{"NFS-std", [6]float64{1.75, 9.46, 5.36, 6.60, 39.35, 62.52}},
 }
 
 // paperBaseline names and describes the paper's server that corresponds to our baseline.
@@ -40,12 +39,12 @@ func paperTable(s *andrewSummary, ours *andrewTarget) *table {
 	var base [6]float64
 	for _, p := range paperAndrew {
 		if p.name == theirs {
-			base = paperRow(p.seconds, p.total)
+			base = p.seconds
 		}
 	}
 	for _, p := range paperAndrew {
 		row := []string{"OSDI '99: " + p.name}
-		for i, v := range paperRow(p.seconds, p.total) {
+		for i, v := range p.seconds {
 			row = append(row, ratio(v/base[i]))
 		}
 		t.Rows = append(t.Rows, row)
@@ -58,12 +57,6 @@ func paperTable(s *andrewSummary, ours *andrewTarget) *table {
 		t.Rows = append(t.Rows, append(row, ratioOf(target.Total)))
 	}
 	return t
-}
-
-func paperRow(seconds [5]float64, total float64) (row [6]float64) {
-	copy(row[:], seconds[:])
-	row[5] = total
-	return row
 }
 
 func ratioOf(s *measure.Statistic) string {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -84,27 +85,19 @@ func read(dir string) (m measurement, err error) {
 
 // parse recognises the benchmark that wrote a summary by its fields.
 func parse(text []byte) (m measurement, err error) {
-	if err := json.Unmarshal(text, &m.head); err != nil {
-		return m, err
-	}
 	var fields map[string]json.RawMessage
-	if err := json.Unmarshal(text, &fields); err != nil {
+	if err := cmp.Or(json.Unmarshal(text, &m.head), json.Unmarshal(text, &fields)); err != nil {
 		return m, err
 	}
 	has := func(name string) bool { _, ok := fields[name]; return ok }
 	switch {
 	case has("targets"):
-		m.andrew = &andrewSummary{}
-		err = json.Unmarshal(text, m.andrew)
-		if m.andrew.Workload == "" { // in old files, when there was only one
-			m.andrew.Workload = "andrew"
-		}
+		err = json.Unmarshal(text, &m.andrew)
+		m.andrew.Workload = cmp.Or(m.andrew.Workload, "andrew") // old files had only one
 	case has("entries"):
-		m.null = &nullSummary{}
-		err = json.Unmarshal(text, m.null)
+		err = json.Unmarshal(text, &m.null)
 	case has("groups") && has("regions"):
-		m.wan = &result.WideArea{}
-		err = json.Unmarshal(text, m.wan)
+		err = json.Unmarshal(text, &m.wan)
 	default:
 		err = errors.New("this is not a summary of bench/andrew, bench/null or bench/wan")
 	}

@@ -13,7 +13,8 @@ import (
 	"strings"
 	"testing"
 
-	"bfsd/internal/bench/measure"
+	"gonum.org/v1/plot/plotter"
+
 	"bfsd/internal/test/kit"
 )
 
@@ -121,13 +122,13 @@ func TestWhatCannotBeReadIsAnError(t *testing.T) {
 func TestThePapersFiguresAreThePapers(t *testing.T) {
 	rows := map[string][6]float64{}
 	for _, p := range paperAndrew {
-		rows[p.name] = paperRow(p.seconds, p.total)
+		rows[p.name] = p.seconds
 		sum := 0.0
-		for _, s := range p.seconds {
+		for _, s := range p.seconds[:5] {
 			sum += s
 		}
-		if math.Abs(sum-p.total) > 0.015 {
-			t.Errorf("%s: the phases sum up to %.2f, the total is %.2f", p.name, sum, p.total)
+		if math.Abs(sum-p.seconds[5]) > 0.015 {
+			t.Errorf("%s: the phases sum up to %.2f, the total is %.2f", p.name, sum, p.seconds[5])
 		}
 	}
 	for _, test := range []struct {
@@ -164,7 +165,7 @@ func TestTicksAreRoundAndFew(t *testing.T) {
 
 func TestALineOfOnePointIsDrawn(t *testing.T) {
 	for _, x := range []float64{1, 20} {
-		c := lineChart{title: "t", unit: "u", over: "clients", lines: []line{{name: "n", xs: []float64{x}, ys: []*measure.Statistic{{Median: 3}}}}}
+		c := lineChart{title: "t", unit: "u", over: "clients", lines: []line{{name: "n", points: plotter.XYs{{X: x, Y: 3}}}}}
 		if svg, err := c.svg(); err != nil || len(svg) == 0 {
 			t.Errorf("at %v: %d bytes, %v", x, len(svg), err)
 		}

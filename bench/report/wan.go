@@ -8,20 +8,17 @@ import (
 )
 
 // wanSection shows a result of bench/wan.
-func wanSection(m *measurement) (*section, error) {
+func wanSection(m *measurement) *section {
 	s := m.wan
 	sec := newSection(m, "Wide area (simulated)")
 	sec.Facts = append(sec.Facts, fact{"Round-trip times", s.Source},
 		fact{"What is simulated", "the protocol's core in virtual time, a client in each replica's region; computing and disks cost nothing, delays do not vary"})
-	for i := range s.Groups {
-		g := &s.Groups[i]
+	for _, g := range s.Groups {
 		caption, head, rows := g.Table()
 		sec.add(&table{caption, head, rows})
-		if err := sec.draw(fmt.Sprintf("%s-f%d", m.dir, g.F), wanChart(g)); err != nil {
-			return nil, err
-		}
+		sec.draw(fmt.Sprintf("%s-f%d", m.dir, g.F), wanChart(&g))
 	}
-	return sec, nil
+	return sec
 }
 
 func wanChart(g *result.Group) barChart {

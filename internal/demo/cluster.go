@@ -96,13 +96,17 @@ func (c *cluster) start(ctx context.Context, id int, faults string) (err error) 
 	return err
 }
 
+// startAll returns when all replicas have caught up and the gateway has a link to each.
 func (c *cluster) startAll(ctx context.Context) error {
 	for id := range c.processes {
 		if err := c.start(ctx, id, ""); err != nil {
 			return err
 		}
 	}
-	return c.awaitAll(ctx)
+	if _, err := c.command(ctx, "wait"); err != nil {
+		return err
+	}
+	return c.awaitLinks(ctx)
 }
 
 func (c *cluster) startLiar(ctx context.Context, id int) error {
@@ -125,14 +129,6 @@ func (c *cluster) awaitStatus(ctx context.Context, check func(doctor.Report) err
 		}
 		return check(report)
 	})
-}
-
-// awaitAll waits until all replicas have caught up and the gateway has a link to each.
-func (c *cluster) awaitAll(ctx context.Context) error {
-	if _, err := c.command(ctx, "wait"); err != nil {
-		return err
-	}
-	return c.awaitLinks(ctx)
 }
 
 func (c *cluster) awaitLinks(ctx context.Context) error {

@@ -69,8 +69,7 @@ func Status(err error) (nfs3.Status, bool) {
 	if err == nil {
 		return nfs3.OK, true
 	}
-	var e *StatusError
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*StatusError](err); ok {
 		return e.Status, true
 	}
 	return 0, false

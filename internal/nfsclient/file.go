@@ -52,7 +52,7 @@ func (c *Client) ReadFile(ctx context.Context, fh nfs3.FH) ([]byte, error) {
 	g.SetLimit(ioParallel)
 	for from := 0; from < len(data); from += IOSize {
 		part := data[from:min(from+IOSize, len(data))]
-		g.Go(func() error { return c.readFull(ctx, fh, uint64(from), part) })
+		g.Go(func() error { return c.ReadFull(ctx, fh, uint64(from), part) })
 	}
 	if err := g.Wait(); err != nil {
 		return nil, fmt.Errorf("read file: %w", err)
@@ -60,8 +60,8 @@ func (c *Client) ReadFile(ctx context.Context, fh nfs3.FH) ([]byte, error) {
 	return data, nil
 }
 
-// readFull reads len(part) bytes at offset. It repeats READs that return fewer bytes than requested.
-func (c *Client) readFull(ctx context.Context, fh nfs3.FH, offset uint64, part []byte) error {
+// ReadFull reads len(part) bytes at offset. It repeats READs that return fewer bytes than requested.
+func (c *Client) ReadFull(ctx context.Context, fh nfs3.FH, offset uint64, part []byte) error {
 	for len(part) > 0 {
 		n, err := c.ReadAt(ctx, fh, part, offset)
 		if err != nil {

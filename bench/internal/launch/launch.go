@@ -134,11 +134,19 @@ func Await(ctx context.Context, timeout time.Duration, what string, holds func(c
 		if ok, err := holds(ctx); err != nil || ok {
 			return err
 		}
-		select {
-		case <-time.After(20 * time.Millisecond):
-		case <-ctx.Done():
+		if Sleep(ctx, 20*time.Millisecond) != nil {
 			return fmt.Errorf("wait for %s: %w", what, ctx.Err())
 		}
+	}
+}
+
+// Sleep waits until the time is over, or fails when ctx ends.
+func Sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
 	}
 }
 

@@ -31,3 +31,16 @@ func Distinct[E any, T comparable](entries []E, of func(E) T) (values []T) {
 	}
 	return values
 }
+
+// Where returns the entries that have a property.
+func Where[E any](entries []E, has func(E) bool) []E {
+	return slices.DeleteFunc(slices.Clone(entries), func(e E) bool { return !has(e) })
+}
+
+// First returns the first entry that has a property, or nil.
+func First[E any](entries []E, has func(E) bool) *E {
+	if i := slices.IndexFunc(entries, has); i >= 0 {
+		return &entries[i]
+	}
+	return nil
+}

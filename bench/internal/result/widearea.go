@@ -51,12 +51,7 @@ func (g *Group) Axes() (regions, columns []string) {
 
 // Find returns the entry at a place of the Axes, or nil.
 func (g *Group) Find(region, column string) *Latencies {
-	for _, e := range g.Entries {
-		if e.Region == region && e.column() == column {
-			return &e
-		}
-	}
-	return nil
+	return First(g.Entries, func(e Latencies) bool { return e.Region == region && e.column() == column })
 }
 
 // Table has a row for each region.

@@ -11,45 +11,39 @@ import (
 
 // Progress shows a benchmark's progress: a bar on a terminal, else a line per run.
 type Progress struct {
-	out io.Writer
-	bar *progressbar.ProgressBar
+	out     io.Writer
+	bar     *progressbar.ProgressBar
+	visible bool // the bar
 }
 
 // NewProgress starts the display for this many steps.
 func NewProgress(out io.Writer, steps int) *Progress {
-	p := &Progress{out: out}
-	if f, ok := out.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
-		p.bar = progressbar.NewOptions(steps,
-			progressbar.OptionSetWriter(out), progressbar.OptionSetWidth(24), progressbar.OptionShowCount(),
-			progressbar.OptionSetPredictTime(true), progressbar.OptionClearOnFinish(), progressbar.OptionSetElapsedTime(true))
-	}
-	return p
+	f, ok := out.(*os.File)
+	visible := ok && term.IsTerminal(int(f.Fd()))
+	bar := progressbar.NewOptions(steps, progressbar.OptionSetVisibility(visible),
+		progressbar.OptionSetWriter(out), progressbar.OptionSetWidth(24), progressbar.OptionShowCount(),
+		progressbar.OptionSetPredictTime(true), progressbar.OptionClearOnFinish(), progressbar.OptionSetElapsedTime(true))
+	return &Progress{out, bar, visible}
 }
 
 // Starting shows the current measurement.
 func (p *Progress) Starting(what string) {
-	if p.bar != nil {
-		p.bar.Describe(what)
-	}
+	p.bar.Describe(what)
 }
 
 // StepsDone advances the bar.
 func (p *Progress) StepsDone(n int) {
-	if p.bar != nil {
-		_ = p.bar.Add(n) // fails only past its end
-	}
+	_ = p.bar.Add(n) // fails only past its end
 }
 
 // RunDone prints a line about a run if there is no bar.
 func (p *Progress) RunDone(line string) {
-	if p.bar == nil {
+	if !p.visible {
 		fmt.Fprintln(p.out, line)
 	}
 }
 
 // Finish removes the bar.
 func (p *Progress) Finish() {
-	if p.bar != nil {
-		_ = p.bar.Finish() // fails only if writing to the terminal does
-	}
+	_ = p.bar.Finish() // fails only if writing to the terminal does
 }

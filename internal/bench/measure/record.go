@@ -28,11 +28,7 @@ func NewRecorder[T any](dir string) (*Recorder[T], error) {
 
 // Record writes one observation and keeps it in All.
 func (r *Recorder[T]) Record(o T) error {
-	line, err := json.Marshal(o)
-	if err != nil {
-		return fmt.Errorf("encode an observation: %w", err)
-	}
-	if _, err := r.file.Write(append(line, '\n')); err != nil {
+	if err := json.NewEncoder(r.file).Encode(o); err != nil {
 		return fmt.Errorf("write an observation: %w", err)
 	}
 	r.All = append(r.All, o)

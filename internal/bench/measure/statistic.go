@@ -24,11 +24,7 @@ func NewStatistic(values []float64) *Statistic {
 
 // median returns the median of sorted values.
 func median(sorted []float64) float64 {
-	middle := len(sorted) / 2
-	if len(sorted)%2 == 1 {
-		return sorted[middle]
-	}
-	return (sorted[middle-1] + sorted[middle]) / 2
+	return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
 }
 
 // Compare sets the ratio to a baseline if both have values.

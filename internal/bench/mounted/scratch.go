@@ -23,7 +23,7 @@ type Scratch struct {
 
 // NewScratch makes a directory in dir, with a name that begins with prefix.
 func NewScratch(dir, prefix string) (*Scratch, error) {
-	path, err := makeDirectory(dir, prefix)
+	path, err := MakeDirectory(dir, prefix)
 	if err != nil {
 		if cause, ok := errors.AsType[*fs.PathError](err); ok {
 			err = cause.Err // the random name would only confuse
@@ -34,9 +34,9 @@ func NewScratch(dir, prefix string) (*Scratch, error) {
 	return &Scratch{path, mount, workload.NewSharedOSFS(mount.point)}, nil
 }
 
-// makeDirectory returns an absolute path without symbolic links. The workloads clean their paths,
-// which would give "link/.." another meaning.
-func makeDirectory(dir, prefix string) (string, error) {
+// MakeDirectory is os.MkdirTemp, but returns an absolute path without symbolic links. The workloads
+// clean their paths, which would give "link/.." another meaning.
+func MakeDirectory(dir, prefix string) (string, error) {
 	if !filepath.IsAbs(dir) {
 		here, err := os.Getwd()
 		if err != nil {

@@ -104,7 +104,7 @@ func (a *andrew) readAll(r *phaseRun, dir string) error {
 		err := r.timed("read", name, func() error {
 			data, err := r.fs.ReadFile(name)
 			if err == nil && len(data) != len(f.Data) {
-				err = errShort(len(data), len(f.Data))
+				err = same(data, f.Data)
 			}
 			return err
 		})

@@ -25,7 +25,7 @@ const coldDirs, coldFilesPerScale = 10, 100 // of each tree
 func newCold(w Spec) cold {
 	tree := newPostmark(Spec{Seed: w.Seed, Scale: coldDirs})
 	for range coldFilesPerScale * w.Scale {
-		_ = tree.create(nil) // nothing can fail without a run
+		_ = tree.create(&phaseRun{}) // nothing can fail without a file system
 	}
 	return cold{w, tree}
 }
@@ -65,7 +65,7 @@ func (c cold) age(ctx context.Context, fs FileSystem, top string) error {
 		users, working := errgroup.WithContext(ctx)
 		users.SetLimit(4 * coldDirs)
 		for _, f := range c.tree.pool {
-			name, data := c.tree.name(top, f), c.tree.content.prefix(f.number, f.size)
+			name, data := c.tree.name(top, f), c.tree.data(f)
 			users.Go(func() error {
 				switch grows := f.number%3 == 0; {
 				case working.Err() != nil || later && !grows:
@@ -122,7 +122,7 @@ func (c cold) checkOutput(p Phase, out string) error {
 		case PhaseLs:
 			want = fmt.Sprint(path.Base(want), ":", f.size)
 		case PhaseGrep:
-			lines := bytes.Split(c.tree.content.prefix(f.number, f.size), []byte("\n"))
+			lines := bytes.Split(c.tree.data(f), []byte("\n"))
 			matches := slices.DeleteFunc(lines, func(line []byte) bool { return !slices.Contains(line, 'x') })
 			want = fmt.Sprint(want, ":", len(matches))
 		}

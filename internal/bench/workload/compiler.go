@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 )
@@ -51,14 +50,14 @@ func findCompiler(ctx context.Context, name string) (compiler, error) {
 }
 
 // commands are the processes of one Make, to be run in sequence in the object directory.
-func (c compiler) commands(tree *SourceTree) [][]string {
+func (c compiler) commands(dir string, tree *SourceTree) [][]string {
 	var sources, objects []string
 	for _, source := range tree.Sources() {
 		sources = append(sources, "../"+source)
 		objects = append(objects, strings.TrimSuffix(filepath.Base(source), filepath.Ext(source))+".o")
 	}
 	if c.Language == langGo {
-		return [][]string{append([]string{c.Path, "-p", "andrew", "-complete", "-o", "andrew.a", "-c", "1", "-trimpath", "$PWD"}, sources...)}
+		return [][]string{append([]string{c.Path, "-p", "andrew", "-complete", "-o", "andrew.a", "-c", "1", "-trimpath", filepath.Clean(dir)}, sources...)}
 	}
 	compile := append([]string{c.Path, "-nostdinc", "-I../include", "-fPIC", "-c"}, sources...)
 	link := append([]string{c.Path, "-nostdlib", "-shared", "-o", Program}, objects...)
@@ -67,14 +66,9 @@ func (c compiler) commands(tree *SourceTree) [][]string {
 
 // build runs Make in the copy at dir, a local directory.
 func (c compiler) build(ctx context.Context, dir string, tree *SourceTree) error {
-	work := filepath.Join(dir, objectDir)
-	for _, args := range c.commands(tree) {
-		args = slices.Clone(args)
-		for i := range args {
-			args[i] = strings.ReplaceAll(args[i], "$PWD", filepath.Dir(work))
-		}
+	for _, args := range c.commands(dir, tree) {
 		cmd := exec.CommandContext(ctx, args[0], args[1:]...)
-		cmd.Dir = work
+		cmd.Dir = filepath.Join(dir, objectDir)
 		cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // gcc then removes its temporary files
 		if out, err := cmd.CombinedOutput(); err != nil {
 			return fmt.Errorf("%s: %w: %s", c.Name, err, bytes.TrimSpace(out))

@@ -60,43 +60,31 @@ func (fs *OSFS) Remove(path string) error { return fs.sys.unlink(path) }
 
 // ReadDir implements FileSystem.
 func (fs *OSFS) ReadDir(path string) (names []string, err error) {
-	fd, err := fs.sys.open(path, unix.O_RDONLY|unix.O_DIRECTORY)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(err, fs.sys.close(fd)) }()
-	for {
-		n, err := fs.sys.entries(fd, fs.buffer)
-		if err != nil {
-			return nil, err
-		}
-		if n == 0 {
-			return names, nil
-		}
-		_, _, names = unix.ParseDirent(fs.buffer[:n], -1, names)
-	}
+	err = fs.readAll(path, unix.O_DIRECTORY, fs.sys.entries, func(part []byte) { _, _, names = unix.ParseDirent(part, -1, names) })
+	return names, err
 }
 
 // Stat implements FileSystem.
 func (fs *OSFS) Stat(path string) (FileInfo, error) { return fs.sys.lstat(path) }
 
 // ReadFile implements FileSystem.
-func (fs *OSFS) ReadFile(path string) (data []byte, err error) {
-	fd, err := fs.sys.open(path, unix.O_RDONLY)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(err, fs.sys.close(fd)) }()
+func (fs *OSFS) ReadFile(path string) ([]byte, error) {
 	fs.file = fs.file[:0]
+	err := fs.readAll(path, 0, fs.sys.read, func(part []byte) { fs.file = append(fs.file, part...) })
+	return fs.file, err
+}
+
+func (fs *OSFS) readAll(path string, flags int, read func(fd int, p []byte) (int, error), use func(part []byte)) error {
+	fd, err := fs.sys.open(path, unix.O_RDONLY|flags)
+	if err != nil {
+		return err
+	}
 	for {
-		n, err := fs.sys.read(fd, fs.buffer)
-		if err != nil {
-			return nil, err
+		n, err := read(fd, fs.buffer)
+		if err != nil || n == 0 {
+			return errors.Join(err, fs.sys.close(fd))
 		}
-		if n == 0 {
-			return fs.file, nil
-		}
-		fs.file = append(fs.file, fs.buffer[:n]...)
+		use(fs.buffer[:n])
 	}
 }
 

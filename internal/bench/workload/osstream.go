@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -37,7 +38,7 @@ func (fs *OSFS) WriteStream(ctx context.Context, path string, blocks int, fill f
 }
 
 // ReadStream implements FileSystem.
-func (fs *OSFS) ReadStream(ctx context.Context, path string, blocks int, check func(i int, block []byte) error, each EachBlock) (err error) {
+func (fs *OSFS) ReadStream(ctx context.Context, path string, blocks int, right func(i int, block []byte) bool, each EachBlock) (err error) {
 	fd, err := fs.sys.open(path, unix.O_RDONLY)
 	if err != nil {
 		return err
@@ -49,8 +50,8 @@ func (fs *OSFS) ReadStream(ctx context.Context, path string, blocks int, check f
 			return err
 		}
 		start := time.Now()
-		if err = fs.readFull(fd, block); err == nil {
-			err = check(i, block)
+		if err = fs.readFull(fd, block); err == nil && !right(i, block) {
+			err = ErrDiffers
 		}
 		if err != nil {
 			return fmt.Errorf("read block %d of %s: %w", i, path, err)
@@ -63,11 +64,8 @@ func (fs *OSFS) ReadStream(ctx context.Context, path string, blocks int, check f
 func (fs *OSFS) readFull(fd int, block []byte) error {
 	for len(block) > 0 {
 		n, err := fs.sys.read(fd, block)
-		if err != nil {
-			return err
-		}
-		if n == 0 {
-			return io.ErrUnexpectedEOF
+		if err != nil || n == 0 {
+			return cmp.Or(err, io.ErrUnexpectedEOF)
 		}
 		block = block[n:]
 	}

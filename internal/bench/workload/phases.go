@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -27,7 +28,7 @@ type FileSystem interface {
 	// has all data.
 	WriteStream(ctx context.Context, path string, blocks int, fill func(i int, block []byte), each EachBlock) error
 	// ReadStream reads such a file and checks every block. It does not read beyond the blocks.
-	ReadStream(ctx context.Context, path string, blocks int, check func(i int, block []byte) error, each EachBlock) error
+	ReadStream(ctx context.Context, path string, blocks int, right func(i int, block []byte) bool, each EachBlock) error
 	// Forget removes a file from the client's cache.
 	Forget(path string) error
 	// Build compiles and links the copy of the tree at dir.
@@ -100,6 +101,7 @@ func Run(ctx context.Context, fs FileSystem, root string, w Spec, tell func(Mark
 		}
 	}
 	tell(Mark{Point: Ready})
+	var calls uint64
 	for _, p := range w.Kind().Names() {
 		if !w.Needs(p) {
 			continue
@@ -123,18 +125,12 @@ func Run(ctx context.Context, fs FileSystem, root string, w Spec, tell func(Mark
 		}
 		if after, ok := fs.RPCs(); ok && counted {
 			r.m.PhaseRPCs[p] = after - before
-			r.m.addRPCs(after - before)
+			calls += after - before
+			r.m.RPCs = &calls
 		}
 		tell(Mark{p, PhaseDone})
 	}
 	return r.m, nil
-}
-
-func (m *Measurement) addRPCs(n uint64) {
-	if m.RPCs == nil {
-		m.RPCs = new(uint64)
-	}
-	*m.RPCs += n
 }
 
 // phaseRun is the context of a script's phases.
@@ -181,6 +177,9 @@ func (r *phaseRun) each(ctx context.Context, p Phase, n int, step func(i int) er
 
 // timed measures one operation as a user would, and keeps the longest.
 func (r *phaseRun) timed(op, name string, f func() error) error {
+	if r.fs == nil { // the script only repeats its decisions
+		return nil
+	}
 	start := time.Now()
 	err := f()
 	r.took(op, name, time.Since(start).Seconds())
@@ -208,9 +207,16 @@ func (r *phaseRun) unmeasured(f func() error) error {
 	return f()
 }
 
-func errShort(got, want int) error {
-	if got == want {
-		return errors.New("content differs")
+// same compares what was read with what was written.
+func same(got, want []byte) error {
+	switch {
+	case len(got) != len(want):
+		return fmt.Errorf("read %d bytes, %d were written", len(got), len(want))
+	case !bytes.Equal(got, want):
+		return ErrDiffers
 	}
-	return fmt.Errorf("read %d bytes, %d were written", got, want)
+	return nil
 }
+
+// ErrDiffers says that a file has other bytes than were written.
+var ErrDiffers = errors.New("content differs")

@@ -1,7 +1,6 @@
 package workload
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -91,35 +90,23 @@ func (m *postmark) create(r *phaseRun) error {
 	f := pooled{m.made, poolFileBytesMin + m.rng.IntN(poolFileBytesMax-poolFileBytesMin+1)}
 	m.made++
 	m.pool = append(m.pool, f)
-	if r == nil {
-		return nil
-	}
-	name := m.name(r.root, f)
-	return r.timed("create", name, func() error { return r.fs.WriteFile(name, m.content.prefix(f.number, f.size)) })
+	return m.timed(r, "create", f, func(name string) error { return r.fs.WriteFile(name, m.data(f)) })
 }
 
 func (m *postmark) remove(r *phaseRun, i int) error {
 	f := m.pool[i]
 	m.pool[i] = m.pool[len(m.pool)-1]
 	m.pool = m.pool[:len(m.pool)-1]
-	if r == nil {
-		return nil
-	}
-	name := m.name(r.root, f)
-	return r.timed("remove", name, func() error { return r.fs.Remove(name) })
+	return m.timed(r, "remove", f, func(name string) error { return r.fs.Remove(name) })
 }
 
 func (m *postmark) read(r *phaseRun, f pooled) error {
-	if r == nil {
-		return nil
-	}
-	name := m.name(r.root, f)
-	return r.timed("read", name, func() error {
+	return m.timed(r, "read", f, func(name string) error {
 		data, err := r.fs.ReadFile(name)
 		if err != nil {
 			return err
 		}
-		return m.compare(f, data)
+		return same(data, m.data(f))
 	})
 }
 
@@ -128,18 +115,18 @@ func (m *postmark) grow(r *phaseRun, i int) error {
 	f := &m.pool[i]
 	before := f.size
 	f.size = min(f.size+1+m.rng.IntN(poolFileBytesMax-poolFileBytesMin), poolFileBytesMax)
-	if r == nil || f.size == before {
+	if f.size == before {
 		return nil
 	}
-	name, data := m.name(r.root, *f), m.content.prefix(f.number, f.size)[before:]
-	return r.timed("append", name, func() error { return r.fs.Append(name, data) })
+	return m.timed(r, "append", *f, func(name string) error { return r.fs.Append(name, m.data(*f)[before:]) })
 }
 
-func (m *postmark) compare(f pooled, data []byte) error {
-	if !bytes.Equal(data, m.content.prefix(f.number, f.size)) {
-		return errShort(len(data), f.size)
-	}
-	return nil
+func (m *postmark) data(f pooled) []byte { return m.content.prefix(f.number, f.size) }
+
+// timed does something to a file of the pool.
+func (m *postmark) timed(r *phaseRun, op string, f pooled, do func(name string) error) error {
+	name := m.name(r.root, f)
+	return r.timed(op, name, func() error { return do(name) })
 }
 
 func poolDir(root string, i int) string { return path.Join(root, fmt.Sprintf("pool%04d", i)) }
@@ -150,17 +137,10 @@ func (m *postmark) name(root string, f pooled) string {
 
 // replay repeats the decisions without a file system, up to the last phase.
 func (m *postmark) replay() {
-	for range poolFilesPerScale * m.w.Scale {
-		_ = m.create(nil) // nothing can fail without a run, here and below
-	}
-	if m.w.Needs(PhaseTransactions) {
-		for range transactionsPerScale * m.w.Scale {
-			_ = m.transact(nil)
-		}
-	}
-	if m.w.Needs(PhaseDelete) {
-		for i := range (len(m.pool) + 1) / 2 {
-			_ = m.remove(nil, i)
+	dry := &phaseRun{tell: func(Mark) {}}
+	for _, p := range m.w.Kind().Names() {
+		if m.w.Needs(p) {
+			_, _ = m.run(context.Background(), dry, p) // nothing can fail without a file system
 		}
 	}
 }
@@ -186,7 +166,7 @@ func (m *postmark) verifyPool(ctx context.Context, fs FileSystem, root string, v
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if err := v.file(fs, m.name(root, f), func(data []byte) error { return m.compare(f, data) }); err != nil {
+		if err := v.file(fs, m.name(root, f), func(data []byte) error { return same(data, m.data(f)) }); err != nil {
 			return err
 		}
 	}

@@ -2,7 +2,6 @@ package workload
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"path"
 )
@@ -56,12 +55,7 @@ func (s *sequential) read(ctx context.Context, r *phaseRun, name string, each Ea
 		return err
 	}
 	before, counted := r.fs.RPCs()
-	err := r.fs.ReadStream(ctx, name, s.blocks(), func(i int, block []byte) error {
-		if !stamped(i, block) {
-			return errors.New("content differs")
-		}
-		return nil
-	}, each)
+	err := r.fs.ReadStream(ctx, name, s.blocks(), stamped, each)
 	if err != nil {
 		return err
 	}
@@ -86,12 +80,7 @@ func (s *sequential) verifyFile(ctx context.Context, fs FileSystem, name string)
 		err = fmt.Errorf("it has %d bytes, %d were written", info.Size, want)
 	}
 	if err == nil {
-		err = fs.ReadStream(ctx, name, s.blocks(), func(i int, block []byte) error {
-			if !s.content.equal(i, block) {
-				return errors.New("content differs")
-			}
-			return nil
-		}, func(int, float64) {})
+		err = fs.ReadStream(ctx, name, s.blocks(), s.content.equal, func(int, float64) {})
 	}
 	if err != nil {
 		return v, fmt.Errorf("verify %s: %w", name, err)

@@ -44,10 +44,7 @@ func (rawCalls) lstat(path string) (FileInfo, error) {
 		return unix.RawSyscall6(unix.SYS_STATX, atCWD, uintptr(unsafe.Pointer(name)), unix.AT_SYMLINK_NOFOLLOW,
 			unix.STATX_BASIC_STATS, uintptr(unsafe.Pointer(&st)), 0)
 	})
-	if err != nil {
-		return FileInfo{}, err
-	}
-	return FileInfo{Size: int64(st.Size), Dir: st.Mode&unix.S_IFMT == unix.S_IFDIR}, nil
+	return FileInfo{Size: int64(st.Size), Dir: st.Mode&unix.S_IFMT == unix.S_IFDIR}, err
 }
 
 func (rawCalls) open(path string, flags int) (int, error) {

@@ -80,14 +80,11 @@ func generateTree(seed uint64, lang language) *SourceTree {
 	for i := range sourceFiles {
 		name := fmt.Sprintf("%s_%s%02d", g.word(), g.word(), i)
 		dir := moduleDirs[i%len(moduleDirs)]
-		module := g.module(i, name)
+		header, source := g.module(i, name)
 		if lang == langC {
-			t.Files = append(t.Files,
-				sourceFile{path.Join("include", name+".h"), module.header},
-				sourceFile{path.Join(dir, name+".c"), module.source})
-		} else {
-			t.Files = append(t.Files, sourceFile{path.Join(dir, name+".go"), module.source})
+			t.Files = append(t.Files, sourceFile{path.Join("include", name+".h"), header})
 		}
+		t.Files = append(t.Files, sourceFile{path.Join(dir, name+"."+string(lang)), source})
 	}
 	for i := range textFiles {
 		t.Files = append(t.Files, sourceFile{path.Join(docDirs[i%len(docDirs)], fmt.Sprintf("%s%d.txt", g.word(), i)), g.text()})
@@ -106,8 +103,6 @@ type generator struct {
 // export is a function that later modules may call.
 type export struct{ module, function string }
 
-type module struct{ header, source []byte }
-
 func (g *generator) word() string { return words[g.rng.IntN(len(words))] }
 
 // size draws a file size.
@@ -116,7 +111,8 @@ func (g *generator) size() int {
 	return sizeQuantiles[i] + g.rng.IntN(sizeQuantiles[i+1]-sizeQuantiles[i])
 }
 
-func (g *generator) module(number int, name string) module {
+// module returns a header, which only C needs, and a source file.
+func (g *generator) module(number int, name string) ([]byte, []byte) {
 	size := g.size()
 	var uses []export
 	for range min(3, len(g.exports)) {
@@ -144,11 +140,9 @@ func (g *generator) module(number int, name string) module {
 			fmt.Fprintf(&header, "// %s\nlong %s(long a, long b);\n", g.sentence(), function)
 		}
 	}
-	if g.lang == langC {
-		header.WriteString("#endif\n")
-	}
+	header.WriteString("#endif\n")
 	g.exports = append(g.exports, export{name, local[0]})
-	return module{[]byte(header.String()), []byte(source.String())}
+	return []byte(header.String()), []byte(source.String())
 }
 
 // function writes a function of two integers: some statements, a loop, and calls of existing

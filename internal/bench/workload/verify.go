@@ -1,10 +1,8 @@
 package workload
 
 import (
-	"bytes"
 	"context"
 	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
 	"path"
 	"slices"
@@ -23,7 +21,8 @@ func Verify(ctx context.Context, fs FileSystem, root string, w Spec) (Verificati
 }
 
 func (a *andrew) verify(ctx context.Context, fs FileSystem, root string) (v Verification, err error) {
-	want := a.entries()
+	files := a.files()
+	want := a.entries(files)
 	for i := range a.w.Scale {
 		if err := ctx.Err(); err != nil {
 			return v, err
@@ -34,32 +33,25 @@ func (a *andrew) verify(ctx context.Context, fs FileSystem, root string) (v Veri
 				return v, err
 			}
 		}
-		if err := a.verifyFiles(fs, dir, &v); err != nil {
-			return v, err
+		for _, f := range files {
+			if err := v.file(fs, path.Join(dir, f.name), f.compare); err != nil {
+				return v, err
+			}
 		}
 	}
 	return v, nil
 }
 
 // entries are the names in each directory of a copy.
-func (a *andrew) entries() map[string][]string {
+func (a *andrew) entries(files []expected) map[string][]string {
 	want := map[string][]string{".": nil}
 	add := func(name string) { want[path.Dir(name)] = append(want[path.Dir(name)], path.Base(name)) }
 	for _, dir := range a.tree.Dirs {
-		if want[dir] == nil {
-			want[dir] = []string{} // an empty directory must be empty
-		}
+		want[dir] = nil // an empty directory must be empty; parents come first
 		add(dir)
 	}
-	if a.w.Needs(PhaseCopy) {
-		for _, f := range a.tree.Files {
-			add(f.Path)
-		}
-	}
-	if a.w.Needs(PhaseMake) {
-		for _, o := range a.w.Outputs {
-			add(o.Path)
-		}
+	for _, f := range files {
+		add(f.name)
 	}
 	return want
 }
@@ -77,33 +69,30 @@ func verifyDir(fs FileSystem, dir string, want []string) error {
 	return nil
 }
 
-func (a *andrew) verifyFiles(fs FileSystem, dir string, v *Verification) error {
+// expected is a file of each copy.
+type expected struct {
+	name    string
+	compare func(data []byte) error
+}
+
+func (a *andrew) files() (all []expected) {
 	if a.w.Needs(PhaseCopy) {
 		for _, f := range a.tree.Files {
-			if err := v.file(fs, path.Join(dir, f.Path), func(data []byte) error {
-				if !bytes.Equal(data, f.Data) {
-					return errShort(len(data), len(f.Data))
-				}
-				return nil
-			}); err != nil {
-				return err
-			}
+			all = append(all, expected{f.Path, func(data []byte) error { return same(data, f.Data) }})
 		}
 	}
 	if !a.w.Needs(PhaseMake) {
-		return nil
+		return all
 	}
 	for _, o := range a.w.Outputs {
-		if err := v.file(fs, path.Join(dir, o.Path), func(data []byte) error {
+		all = append(all, expected{o.Path, func(data []byte) error {
 			if digest(data) != o.SHA256 {
 				return fmt.Errorf("its %d bytes are not what the compiler writes elsewhere", len(data))
 			}
 			return nil
-		}); err != nil {
-			return err
-		}
+		}})
 	}
-	return nil
+	return all
 }
 
 // file reads a file, compares it and counts it.
@@ -121,6 +110,5 @@ func (v *Verification) file(fs FileSystem, name string, compare func(data []byte
 }
 
 func digest(data []byte) string {
-	sum := sha256.Sum256(data)
-	return hex.EncodeToString(sum[:])
+	return fmt.Sprintf("%x", sha256.Sum256(data))
 }

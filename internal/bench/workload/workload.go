@@ -108,18 +108,15 @@ func (k Kind) Choose(names []string) ([]Phase, error) {
 	if len(names) == 0 {
 		return k.Names(), nil
 	}
-	var chosen []Phase
-	for _, p := range k.Names() {
-		if slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(strings.TrimSpace(name), p) }) {
-			chosen = append(chosen, p)
-		}
-	}
+	all, chosen := k.Names(), map[Phase]bool{}
 	for _, name := range names {
-		if !slices.ContainsFunc(k.Names(), func(p Phase) bool { return strings.EqualFold(strings.TrimSpace(name), p) }) {
-			return nil, fmt.Errorf("no phase of the workload %s is called %q; there are %v", k.name, name, k.Names())
+		i := slices.IndexFunc(all, func(p Phase) bool { return strings.EqualFold(strings.TrimSpace(name), p) })
+		if i < 0 {
+			return nil, fmt.Errorf("no phase of the workload %s is called %q; there are %v", k.name, name, all)
 		}
+		chosen[all[i]] = true
 	}
-	return chosen, nil
+	return slices.DeleteFunc(all, func(p Phase) bool { return !chosen[p] }), nil
 }
 
 // Unit is the unit of a phase's rate.
@@ -155,7 +152,7 @@ type Spec struct {
 type Output struct {
 	Path   string `json:"path"` // relative to the root of a copy
 	SHA256 string `json:"sha256"`
-	Data   []byte `json:"data,omitempty"`
+	Data   []byte `json:"-"` // a guest runs the compiler, so digests are enough there
 }
 
 // script runs and verifies a workload's phases. Each of the two uses a new instance.
@@ -240,13 +237,3 @@ func (w Spec) Needs(p Phase) bool {
 
 // copyDir is the directory of a copy of andrew's tree below root.
 func copyDir(root string, i int) string { return path.Join(root, fmt.Sprintf("copy%04d", i)) }
-
-// WithoutData removes the outputs' contents: digests are enough if a compiler runs.
-func (w Spec) WithoutData() Spec {
-	outputs := make([]Output, len(w.Outputs))
-	for i, o := range w.Outputs {
-		outputs[i] = Output{Path: o.Path, SHA256: o.SHA256}
-	}
-	w.Outputs = outputs
-	return w
-}

@@ -182,7 +182,7 @@ func TestStreamsFail(t *testing.T) {
 	if err := fs.WriteFile(filepath.Join(root, "short"), make([]byte, BlockBytes+1)); err != nil {
 		t.Fatal(err)
 	}
-	err := fs.ReadStream(t.Context(), filepath.Join(root, "short"), 2, func(int, []byte) error { return nil }, func(int, float64) {})
+	err := fs.ReadStream(t.Context(), filepath.Join(root, "short"), 2, func(int, []byte) bool { return true }, func(int, float64) {})
 	if err == nil || !strings.Contains(err.Error(), "block 1 ") {
 		t.Errorf("a short file: %v", err)
 	}

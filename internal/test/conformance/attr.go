@@ -37,18 +37,14 @@ func describe(st *unix.Stat_t) string {
 
 func stat(p string, flags int) (string, error) {
 	var st unix.Stat_t
-	if err := unix.Fstatat(unix.AT_FDCWD, p, &st, flags); err != nil {
-		return "", err
-	}
-	return describe(&st), nil
+	err := unix.Fstatat(unix.AT_FDCWD, p, &st, flags)
+	return describe(&st), err
 }
 
 func fstat(fd int, _ []string) (string, error) {
 	var st unix.Stat_t
-	if err := unix.Fstat(fd, &st); err != nil {
-		return "", err
-	}
-	return describe(&st), nil
+	err := unix.Fstat(fd, &st)
+	return describe(&st), err
 }
 
 // setTimes formats a file's times. Recent ones are shown as "now", so that only times set by the script show their value.
@@ -72,13 +68,10 @@ const recentSeconds = 3600
 
 func list(p string) (string, error) {
 	names, err := readNames(p)
-	if err != nil {
-		return "", err
-	}
 	for i := range names {
 		names[i] = quote(names[i])
 	}
-	return strings.Join(names, " "), nil
+	return strings.Join(names, " "), err
 }
 
 // readNames returns a directory's names, sorted, without "." and "..".

@@ -16,16 +16,9 @@ func setGroups(groups []uint32) error {
 	return nil
 }
 
-func setResGID(gid uint32) error {
-	return raw(unix.SYS_SETRESGID, uintptr(gid), uintptr(gid), uintptr(gid))
-}
-
-func setResUID(uid, saved uint32) error {
-	return raw(unix.SYS_SETRESUID, uintptr(uid), uintptr(uid), uintptr(saved))
-}
-
-func raw(number, a, b, c uintptr) error {
-	if _, _, errno := unix.RawSyscall(number, a, b, c); errno != 0 {
+// setIDs makes the call setresuid or setresgid.
+func setIDs(call uintptr, id, saved uint32) error {
+	if _, _, errno := unix.RawSyscall(call, uintptr(id), uintptr(id), uintptr(saved)); errno != 0 {
 		return errno
 	}
 	return nil

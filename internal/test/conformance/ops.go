@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// op is an operation of scripts, mostly one system call.
+// op is an operation of scripts, mostly one system call. After an error its value is ignored.
 type op struct {
 	args int
 	call func(r *runner, arg []string) (value string, err error)
@@ -200,12 +200,8 @@ func creat(path string, mode uint32) error {
 }
 
 func writeNew(path, data string, flags int) error {
-	fd, err := unix.Open(path, unix.O_CREAT|unix.O_WRONLY|unix.O_NONBLOCK|unix.O_CLOEXEC|flags, 0o666)
-	if err != nil {
-		return err
-	}
-	_, err = unix.Write(fd, []byte(data))
-	return errors.Join(err, unix.Close(fd))
+	_, err := opened(path, unix.O_CREAT|unix.O_WRONLY|flags, func(fd int) (string, error) { return count(unix.Write(fd, []byte(data))) })
+	return err
 }
 
 func put(path, data string) error      { return writeNew(path, data, unix.O_TRUNC) }
@@ -257,28 +253,19 @@ func closeFile(r *runner, arg []string) (string, error) {
 }
 
 func count[N int | int64](n N, err error) (string, error) {
-	if err != nil {
-		return "", err
-	}
-	return strconv.FormatInt(int64(n), 10), nil
+	return strconv.FormatInt(int64(n), 10), err
 }
 
 func readUpTo(fd int, n int64) (string, error) {
 	data := make([]byte, n)
 	got, err := unix.Read(fd, data)
-	if err != nil {
-		return "", err
-	}
-	return show(data[:got]), nil
+	return show(data[:max(got, 0)]), err
 }
 
 func pread(fd int, arg []string) (string, error) {
 	data := make([]byte, integer(arg[0]))
 	n, err := unix.Pread(fd, data, integer(arg[1]))
-	if err != nil {
-		return "", err
-	}
-	return show(data[:n]), nil
+	return show(data[:max(n, 0)]), err
 }
 
 func pwrite(fd int, arg []string) (string, error) {
@@ -299,13 +286,6 @@ func mmapWrite(fd int, arg []string) (string, error) {
 	}
 	copy(page[integer(arg[1]):], arg[0])
 	return "", errors.Join(unix.Msync(page, unix.MS_SYNC), unix.Munmap(page))
-}
-
-// watch takes comma-separated paths and a step; see runner.watch.
-func watch(r *runner, arg []string) (string, error) {
-	step, err := Parse(arg[1])
-	need(err)
-	return r.watch(strings.Split(arg[0], ","), step), nil
 }
 
 // via changes to the case's directory on another mount of the same file system. Mount 0 is the first. The number wraps around, so

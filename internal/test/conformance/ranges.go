@@ -9,7 +9,7 @@ import (
 
 // opened passes a file to do, and closes it.
 func opened(path string, flags int, do func(fd int) (string, error)) (string, error) {
-	fd, err := unix.Open(path, flags|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
+	fd, err := unix.Open(path, flags|unix.O_NONBLOCK|unix.O_CLOEXEC, 0o666)
 	if err != nil {
 		return "", err
 	}

@@ -27,11 +27,6 @@ type RunRequest struct {
 	Resume bool `json:"resume,omitempty"`
 }
 
-// RunResult holds the transcript of each case in each directory.
-type RunResult struct {
-	Transcripts [][]Transcript `json:"transcripts"`
-}
-
 // Handlers returns the guest's side, for kernelclient.Agent.
 func Handlers() map[string]kernelclient.Handler {
 	return map[string]kernelclient.Handler{
@@ -52,7 +47,8 @@ func run(ctx context.Context, req *RunRequest, _ io.Writer) (result any, err err
 	return result, err
 }
 
-func runHere(ctx context.Context, req *RunRequest) (*RunResult, error) {
+// runHere returns the transcript of each case in each directory.
+func runHere(ctx context.Context, req *RunRequest) ([][]Transcript, error) {
 	if err := unix.Unshare(unix.CLONE_FS); err != nil {
 		return nil, fmt.Errorf("give a thread a working directory of its own: %w", err)
 	}
@@ -65,7 +61,7 @@ func runHere(ctx context.Context, req *RunRequest) (*RunResult, error) {
 			return nil, fmt.Errorf("make the directory %s of this run: %w", dirs[0], err)
 		}
 	}
-	result := &RunResult{Transcripts: make([][]Transcript, len(req.Cases))}
+	result := make([][]Transcript, len(req.Cases))
 	for i := range req.Cases {
 		for _, dirs := range req.Dirs {
 			if err := ctx.Err(); err != nil {
@@ -75,7 +71,7 @@ func runHere(ctx context.Context, req *RunRequest) (*RunResult, error) {
 			if err != nil {
 				return nil, fmt.Errorf("case %q in %s: %w", req.Cases[i].Name, dirs[0], err)
 			}
-			result.Transcripts[i] = append(result.Transcripts[i], *t)
+			result[i] = append(result[i], *t)
 		}
 	}
 	return result, nil
@@ -165,19 +161,22 @@ func (r *runner) become(name string) error {
 		return nil
 	}
 	user := Users[name]
-	if err := setResUID(0, 0); err != nil {
+	if err := setIDs(unix.SYS_SETRESUID, 0, 0); err != nil {
 		return fmt.Errorf("become root: %w", err)
 	}
-	if err := errors.Join(setGroups(user.Groups), setResGID(user.GID), setResUID(user.UID, 0)); err != nil {
+	if err := errors.Join(setGroups(user.Groups), setIDs(unix.SYS_SETRESGID, user.GID, user.GID), setIDs(unix.SYS_SETRESUID, user.UID, 0)); err != nil {
 		return fmt.Errorf("become %s: %w", name, err)
 	}
 	r.as = name
 	return nil
 }
 
-// watch runs a step and describes its effect on the given paths. Root looks at the paths, with lstat.
-func (r *runner) watch(paths []string, s Step) string {
-	need(r.become("root"))
+// watch takes comma-separated paths and a step, and describes the effect of the step on them.
+// Root looks at the paths, with lstat.
+func watch(r *runner, arg []string) (string, error) {
+	paths := strings.Split(arg[0], ",")
+	s, err := Parse(arg[1])
+	need(err, r.become("root"))
 	before := lstatAll(paths)
 	coarseTick()
 	words := []string{r.call(s).String()}
@@ -186,5 +185,5 @@ func (r *runner) watch(paths []string, s Step) string {
 	for _, p := range paths {
 		words = append(words, quote(p)+"="+changed(before[p], after[p]))
 	}
-	return strings.Join(words, " ")
+	return strings.Join(words, " "), nil
 }

@@ -177,10 +177,10 @@ func (c *client) run(t *testing.T, cases []Case) []pair {
 	if c.readOnly != "" {
 		dirs[1] = at(c.reference, c.readOnly)
 	}
-	var result RunResult
+	var result [][]Transcript
 	in := RunRequest{Dirs: dirs, Cases: cases, Forget: c.forgets}
 	kit.Must(t, c.guest.Call(t.Context(), "conformance.run", in, &result, nil))
-	for i, both := range result.Transcripts {
+	for i, both := range result {
 		pairs[i] = pair{&cases[i], &both[0], &both[1]}
 	}
 	return pairs

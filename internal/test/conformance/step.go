@@ -105,10 +105,7 @@ func split(line string) ([]word, error) {
 			words, rest = append(words, word{text, true}), rest[len(quoted):]
 			continue
 		}
-		end := strings.IndexFunc(rest, unicode.IsSpace)
-		if end < 0 {
-			end = len(rest)
-		}
+		end := strings.IndexFunc(rest+" ", unicode.IsSpace)
 		words, rest = append(words, word{text: rest[:end]}), rest[end:]
 	}
 	return words, nil

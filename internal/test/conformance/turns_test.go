@@ -14,12 +14,12 @@ func (c *client) runInTurn(t *testing.T, one *Case) pair {
 	c.batches++
 	request := func(on *client, root string, resume bool, steps []string) *Transcript {
 		t.Helper()
-		var result RunResult
+		var result [][]Transcript
 		in := RunRequest{Dirs: [][]string{{fmt.Sprintf("%s/run%d", root, c.batches)}}, Cases: []Case{{Steps: steps}}, Resume: resume}
 		if err := on.guest.Call(t.Context(), "conformance.run", in, &result, nil); err != nil {
 			t.Fatal(err)
 		}
-		return &result.Transcripts[0][0]
+		return &result[0][0]
 	}
 	expected := request(c, c.reference, false, one.Steps)
 	got, on := request(c, c.mount, false, nil), c // makes the directories

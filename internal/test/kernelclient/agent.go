@@ -37,7 +37,7 @@ const (
 )
 
 // Handler is a function that tests or benchmarks call inside a guest. in is JSON, and the result is encoded as JSON. Output to
-// stdout reaches the caller immediately. ctx ends with the caller's.
+// stdout reaches the caller immediately, each short write in one piece. ctx ends with the caller's.
 type Handler func(ctx context.Context, in json.RawMessage, stdout io.Writer) (any, error)
 
 // Typed returns a Handler that decodes the argument of f.
@@ -149,12 +149,12 @@ func (a *agent) carryOut(ctx context.Context, req request, last *response) (err 
 	case req.Op == opExec && req.Exec != nil:
 		last.Exit, err = execute(ctx, *req.Exec, stdout, stderr)
 		return err
-	case req.Op == opCall && req.Call != nil:
-		handler, ok := a.handlers[req.Call.Name]
+	case req.Op == opCall:
+		handler, ok := a.handlers[req.Call]
 		if !ok {
-			return fmt.Errorf("this program has no guest function %q", req.Call.Name)
+			return fmt.Errorf("this program has no guest function %q", req.Call)
 		}
-		result, err := handler(ctx, req.Call.In, stdout)
+		result, err := handler(ctx, req.In, stdout)
 		if err != nil {
 			return err
 		}
@@ -196,11 +196,10 @@ func mountNFS(m mountRequest) error {
 		return fmt.Errorf("make the mount point: %w", err)
 	}
 	if err := unix.Mount(m.Source, m.Dir, "nfs", uintptr(m.Flags), m.Data); err != nil {
-		message := ""
 		if log, logErr := kernelLog(); logErr == nil && os.Getpid() == 1 {
-			message = "\nend of the kernel's log:\n" + lastLines(string(log), kernelLinesInError)
+			return fmt.Errorf("%w\nend of the kernel's log:\n%s", err, lastLines(string(log), kernelLinesInError))
 		}
-		return fmt.Errorf("%w%s", err, message)
+		return err
 	}
 	return nil
 }
@@ -239,9 +238,8 @@ func insertModule(file string) error {
 }
 
 func kernelLog() ([]byte, error) {
-	const readAll = 3 // SYSLOG_ACTION_READ_ALL, syslog(2)
 	log := make([]byte, kernelLogBytesMax)
-	n, err := unix.Klogctl(readAll, log)
+	n, err := unix.Klogctl(unix.SYSLOG_ACTION_READ_ALL, log)
 	if err != nil {
 		return nil, fmt.Errorf("read the kernel's log: %w", err)
 	}

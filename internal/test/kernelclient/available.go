@@ -31,7 +31,10 @@ func (k Kind) Available() error {
 	case k == VM:
 		missing = append(missing, netns.Missing(vmPrograms)...)
 	case k == UML, k == Auto && !nativeNFS():
-		missing = append(missing, missingForUML()...)
+		missing = append(missing, netns.Missing(map[string]string{umlKernel: "user-mode-linux"})...)
+		if _, err := compiler(); err != nil && needsXstateShim() {
+			missing = append(missing, "gcc")
+		}
 	}
 	if len(missing) > 0 {
 		return fmt.Errorf("a kernel NFS client needs packages that are not installed: apt-get install %s", strings.Join(missing, " "))
@@ -43,16 +46,6 @@ func (k Kind) Available() error {
 		return vmAvailable()
 	}
 	return nil
-}
-
-func missingForUML() (packages []string) {
-	packages = netns.Missing(map[string]string{umlKernel: "user-mode-linux"})
-	if needsXstateShim() {
-		if _, err := compiler(); err != nil {
-			packages = append(packages, "gcc")
-		}
-	}
-	return packages
 }
 
 // nativeNFS reports whether this machine's kernel has an NFS client.

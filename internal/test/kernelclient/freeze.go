@@ -119,18 +119,12 @@ func readProcessState(pid int) (processState, error) {
 			}
 		}
 	}
+	status := map[string]string{}
 	for line := range strings.Lines(readProc(dir + "/status")) {
 		key, value, _ := strings.Cut(line, ":")
-		value = strings.TrimSpace(value)
-		switch key {
-		case "State":
-			s.state = value
-		case "ShdPnd":
-			s.pending = value
-		case "SigBlk":
-			s.blocked = value
-		}
+		status[key] = strings.TrimSpace(value)
 	}
+	s.state, s.pending, s.blocked = status["State"], status["ShdPnd"], status["SigBlk"]
 	s.stack = cmp.Or(strings.Join(strings.Fields(strings.ReplaceAll(readProc(dir+"/stack"), "[<0>]", "")), " "), "-")
 	return s, nil
 }

@@ -28,7 +28,7 @@ func TestModuleOrder(t *testing.T) {
 		{"garbage", "no colon here\n", []string{"a"}, nil, "no colon"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			got, err := moduleOrder(strings.NewReader(test.dep), test.modules...)
+			got, err := moduleOrder(test.dep, test.modules...)
 			if !slices.Equal(got, test.want) || (err == nil) != (test.err == "") || (err != nil && !strings.Contains(err.Error(), test.err)) {
 				t.Errorf("got %v, %v", got, err)
 			}
@@ -40,7 +40,7 @@ func FuzzModuleOrder(f *testing.F) {
 	f.Add("a.ko: b.ko\nb.ko:\n", "a")
 	f.Add("a.ko: a.ko\n", "a")
 	f.Fuzz(func(t *testing.T, dep, name string) {
-		order, err := moduleOrder(strings.NewReader(dep), name)
+		order, err := moduleOrder(dep, name)
 		if err == nil && moduleName(order[len(order)-1]) != name {
 			t.Errorf("the last of %q is not the requested module %q", order, name)
 		}
@@ -53,8 +53,8 @@ func TestMountOptionsData(t *testing.T) {
 	if err != nil || data != want {
 		t.Errorf("got  %s, %v\nwant %s", data, err, want)
 	}
-	data, err = MountOptions{Server: "10.0.0.1", Port: 99, ReadBytes: 4096, WriteBytes: 8192, Soft: true}.data()
-	if err != nil || !strings.HasSuffix(data, "mountport=99,rsize=4096,wsize=8192,soft") {
+	data, err = MountOptions{Server: "10.0.0.1", Port: 99}.data()
+	if err != nil || !strings.Contains(data, ",mountport=99,") {
 		t.Errorf("got %s, %v", data, err)
 	}
 	data, err = MountOptions{Server: "10.0.0.1", Port: 2049, Version: 4}.data()

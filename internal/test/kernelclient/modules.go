@@ -1,9 +1,7 @@
 package kernelclient
 
 import (
-	"bufio"
 	"fmt"
-	"io"
 	"os"
 	"path"
 	"path/filepath"
@@ -13,21 +11,16 @@ import (
 
 // moduleOrder reads a modules.dep file (lines "path: dependencies, separated by spaces"). It returns the paths of the named
 // modules and their dependencies, each after its own dependencies. Names are file names without suffix, such as "nfsv3".
-func moduleOrder(dep io.Reader, names ...string) ([]string, error) {
+func moduleOrder(dep string, names ...string) ([]string, error) {
 	needs := map[string][]string{}
 	byName := map[string]string{}
-	lines := bufio.NewScanner(dep)
-	lines.Buffer(nil, 1<<20)
-	for lines.Scan() {
-		file, rest, ok := strings.Cut(lines.Text(), ":")
+	for line := range strings.Lines(dep) {
+		file, rest, ok := strings.Cut(line, ":")
 		if !ok {
-			return nil, fmt.Errorf("modules.dep: line %q has no colon", lines.Text())
+			return nil, fmt.Errorf("modules.dep: line %q has no colon", line)
 		}
 		needs[file] = strings.Fields(rest)
 		byName[moduleName(file)] = file
-	}
-	if err := lines.Err(); err != nil {
-		return nil, fmt.Errorf("read modules.dep: %w", err)
 	}
 	var order []string
 	entered := map[string]bool{}
@@ -68,12 +61,11 @@ func moduleName(file string) string {
 
 // moduleFiles returns the files to insert for the named modules, in order. dir is the kernel's module directory.
 func moduleFiles(dir string, names ...string) ([]string, error) {
-	dep, err := os.Open(filepath.Join(dir, "modules.dep"))
+	dep, err := os.ReadFile(filepath.Join(dir, "modules.dep"))
 	if err != nil {
 		return nil, fmt.Errorf("read the order of kernel modules: %w", err)
 	}
-	defer dep.Close()
-	order, err := moduleOrder(dep, names...)
+	order, err := moduleOrder(string(dep), names...)
 	for i := range order {
 		order[i] = filepath.Join(dir, order[i])
 	}

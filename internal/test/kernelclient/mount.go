@@ -19,10 +19,6 @@ type MountOptions struct {
 	// MountPort is the TCP port of the MOUNT program. Default: Port.
 	MountPort int
 	Export    string // path on the server; empty means "/"
-	// ReadBytes and WriteBytes are rsize and wsize. Default: 1 MiB.
-	ReadBytes, WriteBytes int
-	// Soft makes calls fail after a few retries instead of waiting for ever.
-	Soft bool
 	// Locks takes locks from the server (NLM); call Guest.StartLocking first. Otherwise locks are local to the guest.
 	Locks bool
 	// ReadOnly mounts read-only: the client itself refuses changes.
@@ -31,20 +27,16 @@ type MountOptions struct {
 	Extra []string
 }
 
-// defaultTransferBytes is the largest READ and WRITE of the Linux client.
-const defaultTransferBytes = 1 << 20
-
-// source returns the device of the mount: server and path.
-func (o MountOptions) source() string {
-	return o.Server + ":" + cmp.Or(o.Export, "/")
-}
+// transferBytes is the largest READ and WRITE of the Linux client.
+const transferBytes = "1048576"
 
 // data returns the options for the kernel's NFS client (nfs(5)), which parses them itself, without mount.nfs.
 func (o MountOptions) data() (string, error) {
 	if _, err := netip.ParseAddr(o.Server); err != nil {
 		return "", fmt.Errorf("mount from %q: the server must be an IP address: %w", o.Server, err)
 	}
-	for _, port := range []int{o.Port, o.mountPort()} {
+	mountPort := cmp.Or(o.MountPort, o.Port)
+	for _, port := range []int{o.Port, mountPort} {
 		if port < 1 || port > 65535 {
 			return "", fmt.Errorf("mount from %s: %d is not a TCP port", o.Server, port)
 		}
@@ -58,16 +50,8 @@ func (o MountOptions) data() (string, error) {
 			locks = "lock"
 		}
 		options = append([]string{"vers=3", "proto=tcp", locks}, server...)
-		options = append(options, "mountvers=3", "mountproto=tcp", "mountaddr="+o.Server, "mountport="+strconv.Itoa(o.mountPort()))
+		options = append(options, "mountvers=3", "mountproto=tcp", "mountaddr="+o.Server, "mountport="+strconv.Itoa(mountPort))
 	}
-	options = append(options,
-		"rsize="+strconv.Itoa(cmp.Or(o.ReadBytes, defaultTransferBytes)), "wsize="+strconv.Itoa(cmp.Or(o.WriteBytes, defaultTransferBytes)))
-	if o.Soft {
-		options = append(options, "soft")
-	} else {
-		options = append(options, "hard")
-	}
+	options = append(options, "rsize="+transferBytes, "wsize="+transferBytes, "hard")
 	return strings.Join(append(options, o.Extra...), ","), nil
 }
-
-func (o MountOptions) mountPort() int { return cmp.Or(o.MountPort, o.Port) }

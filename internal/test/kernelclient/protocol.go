@@ -32,14 +32,15 @@ const (
 )
 
 type request struct {
-	ID      uint64        `json:"id"`
-	Op      string        `json:"op"`
-	Target  uint64        `json:"target,omitempty"`
-	Modules []string      `json:"modules,omitempty"`
-	Mount   *mountRequest `json:"mount,omitempty"`
-	Unmount string        `json:"unmount,omitempty"`
-	Exec    *Job          `json:"exec,omitempty"`
-	Call    *callRequest  `json:"call,omitempty"`
+	ID      uint64          `json:"id"`
+	Op      string          `json:"op"`
+	Target  uint64          `json:"target,omitempty"`
+	Modules []string        `json:"modules,omitempty"`
+	Mount   *mountRequest   `json:"mount,omitempty"`
+	Unmount string          `json:"unmount,omitempty"`
+	Exec    *Job            `json:"exec,omitempty"`
+	Call    string          `json:"call,omitempty"`
+	In      json.RawMessage `json:"in,omitempty"`
 }
 
 type mountRequest struct {
@@ -47,11 +48,6 @@ type mountRequest struct {
 	Dir    string `json:"dir"`
 	Data   string `json:"data"`
 	Flags  uint64 `json:"flags,omitempty"`
-}
-
-type callRequest struct {
-	Name string          `json:"name"`
-	In   json.RawMessage `json:"in,omitempty"`
 }
 
 type response struct {

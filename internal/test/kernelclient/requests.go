@@ -22,13 +22,13 @@ func (g *Guest) Mount(ctx context.Context, options MountOptions) (dir string, er
 	dir = mountRoot + "/nfs" + strconv.Itoa(g.mounts)
 	g.mounts++
 	g.mu.Unlock()
-	mount := &mountRequest{Source: options.source(), Dir: dir, Data: data}
+	mount := &mountRequest{Source: options.Server + ":" + cmp.Or(options.Export, "/"), Dir: dir, Data: data}
 	if options.ReadOnly {
 		mount.Flags = unix.MS_RDONLY
 	}
 	_, err = g.do(ctx, request{Op: opMount, Mount: mount}, nil, nil)
 	if err != nil {
-		return "", fmt.Errorf("mount %s with %s: %w", options.source(), data, err)
+		return "", fmt.Errorf("mount %s with %s: %w", mount.Source, data, err)
 	}
 	return dir, nil
 }
@@ -74,7 +74,7 @@ func (g *Guest) Call(ctx context.Context, name string, in, out any, stdout io.Wr
 	if err != nil {
 		return fmt.Errorf("encode the argument of guest function %s: %w", name, err)
 	}
-	last, err := g.do(ctx, request{Op: opCall, Call: &callRequest{Name: name, In: body}}, stdout, nil)
+	last, err := g.do(ctx, request{Op: opCall, Call: name, In: body}, stdout, nil)
 	if err != nil {
 		return fmt.Errorf("guest function %s: %w", name, err)
 	}

@@ -165,29 +165,24 @@ func (n *Namespace) Command(ctx context.Context, name string, args ...string) *e
 
 // Listen opens a TCP listener inside the namespace for a server in this process. The host of address must be an IP address.
 func (n *Namespace) Listen(ctx context.Context, address string) (net.Listener, error) {
-	var l net.Listener
-	err := n.Do(func() (err error) {
-		if _, err = netip.ParseAddrPort(address); err != nil {
-			return fmt.Errorf("listen inside a network namespace: %w", err)
-		}
-		l, err = new(net.ListenConfig).Listen(ctx, "tcp", address)
-		return err
-	})
-	return l, err
+	return open(n, "listen", address, func() (net.Listener, error) { return new(net.ListenConfig).Listen(ctx, "tcp", address) })
 }
 
 // Dial opens a TCP connection from inside the namespace. The host of address must be an IP address. Dial and Listen
 // calls of a namespace run one at a time: give ctx a deadline if the peer may not answer.
 func (n *Namespace) Dial(ctx context.Context, address string) (net.Conn, error) {
-	var c net.Conn
-	err := n.Do(func() (err error) {
+	return open(n, "dial", address, func() (net.Conn, error) { return new(net.Dialer).DialContext(ctx, "tcp", address) })
+}
+
+func open[S any](n *Namespace, verb, address string, f func() (S, error)) (socket S, err error) {
+	err = n.Do(func() (err error) {
 		if _, err = netip.ParseAddrPort(address); err != nil {
-			return fmt.Errorf("dial inside a network namespace: %w", err)
+			return fmt.Errorf("%s inside a network namespace: %w", verb, err)
 		}
-		c, err = new(net.Dialer).DialContext(ctx, "tcp", address)
+		socket, err = f()
 		return err
 	})
-	return c, err
+	return socket, err
 }
 
 // IP runs iproute2 commands ("link add …", without "ip") inside the namespace, in order, in one process.
