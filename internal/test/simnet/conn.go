@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// window is how many bytes of a connection may be on their way in one direction.
+// window is how many bytes of a connection may queue in one direction.
 const window = 256 << 10
 
 // conn is one end of a connection.
@@ -80,7 +80,7 @@ func (l *Line) carries(c *conn, now time.Time) (bool, time.Time) {
 	if l.Cut {
 		return false, time.Time{}
 	}
-	if c.began.Before(l.resume) && now.Before(l.resume) {
+	if c.began.Before(l.healed) && now.Before(l.resume) {
 		return false, l.resume
 	}
 	return true, time.Time{}
@@ -145,7 +145,7 @@ func (c *conn) Write(b []byte) (sent int, err error) {
 			return sent, c.error("write", os.ErrDeadlineExceeded)
 		case sent == len(b):
 			return sent, nil
-		case s.size < window:
+		case s.size < window+c.machine.inFlight(c.peer.machine):
 			piece := slices.Clone(b[sent:min(len(b), sent+most)])
 			s.waiting = append(s.waiting, segment{piece, c.machine.send(c.peer.machine, len(piece))})
 			s.size += len(piece)
@@ -201,6 +201,14 @@ func (c *conn) Unacknowledged() (bytes int) {
 		}
 	}
 	return bytes
+}
+
+// RoundTrip is the shortest one, which an operating system knows, too.
+func (c *conn) RoundTrip() time.Duration {
+	n := c.machine.net
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.line(c.machine, c.peer.machine).Delay + n.line(c.peer.machine, c.machine).Delay
 }
 
 // LocalAddr implements net.Conn.

@@ -4,6 +4,7 @@
 package simnet
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"net/netip"
@@ -98,6 +99,13 @@ func (m *Machine) send(to *Machine, size int) time.Time {
 	return to.down.pass(line.carry(m.up.pass(time.Now(), size), size), size)
 }
 
+// inFlight is how many bytes a line with a rate holds at the speed of the narrowest link. TCP opens
+// its window as far.
+func (m *Machine) inFlight(to *Machine) int {
+	line := m.net.line(m, to)
+	return int(min(line.Rate, cmp.Or(m.up.Rate, line.Rate), cmp.Or(to.down.Rate, line.Rate)) * line.Delay.Seconds())
+}
+
 // limit is how much a line carries, or a machine can send or receive in all.
 type limit struct {
 	Rate float64   // bytes per second; 0: no limit
@@ -122,7 +130,8 @@ type Line struct {
 	Delay time.Duration
 	Cut   bool // nothing arrives, but what was sent is sent again
 
-	resume time.Time // when old connections carry data again after a cut
+	healed time.Time // the end of the last cut
+	resume time.Time // when older connections carry data again
 }
 
 func (n *Network) line(from, to *Machine) *Line {
@@ -153,7 +162,7 @@ func (n *Network) Set(from, to *Machine, change func(*Line)) {
 	}
 	if wasCut && !l.Cut {
 		// TCP tries again after a time that doubles, so it notices the end of an outage late.
-		l.resume = now.Add(now.Sub(l.resume) / 2)
+		l.healed, l.resume = now, now.Add(now.Sub(l.resume)/2)
 	}
 	l.free = now
 	for _, c := range n.conns {
