@@ -8,6 +8,7 @@ import (
 
 	"bfsd/internal/epoch"
 	"bfsd/replica/auth"
+	"bfsd/replica/internal/missing"
 	"bfsd/replica/pbft"
 	"bfsd/replica/transfer"
 	"bfsd/replica/wire"
@@ -34,8 +35,9 @@ type Driver struct {
 	fetching  bool // a state transfer is replacing the service's state
 	replaying bool // Begin is executing the log, and may wait for the disk
 
-	Old      uint64 // of the next Tick: see pbft.Tick
-	Unsynced int64  // the same
+	Old      uint64         // of the next Tick: see pbft.Tick
+	Unsynced int64          // the same
+	inflow   missing.Inflow // the same
 
 	effects      pbft.Effects
 	pending      []pbft.Event
@@ -142,7 +144,7 @@ func (d *Driver) Begin() {
 
 // Tick lets time pass. lost is the set of replicas to which all links are broken.
 func (d *Driver) Tick(lost uint64) {
-	d.Step(pbft.Tick{Lost: lost, Old: d.rules.credible(d.Old), Unsynced: d.Unsynced})
+	d.Step(pbft.Tick{Lost: lost, Old: d.rules.credible(d.Old), Unsynced: d.Unsynced, Inflow: d.inflow})
 	d.followers.tick()
 	d.rules.look(d)
 	d.sealer.look(d)

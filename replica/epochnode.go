@@ -13,6 +13,7 @@ import (
 	"bfsd/replica/config"
 	"bfsd/replica/inbox"
 	"bfsd/replica/internal/eventloop"
+	"bfsd/replica/internal/missing"
 	"bfsd/replica/internal/outbox"
 	"bfsd/replica/internal/repair"
 	"bfsd/replica/pbft"
@@ -34,6 +35,7 @@ type epochNode struct {
 	driver   *Driver
 	verifier *auth.Verifier
 	in       *inbox.Inbox
+	meter    *missing.Meter
 	calls    *eventloop.Calls
 
 	keys   *keys
@@ -56,7 +58,7 @@ const messagesPerTurn = 128
 func (n *Node) enter(cluster *config.Cluster, ring *auth.Keyring, rec pbft.Recovered) error {
 	e := &epochNode{
 		Node: n, cluster: cluster, in: inbox.New(), keys: &keys{incarnation: n.incarnation, ring: ring},
-		stopped: make(chan struct{}), replaced: make(chan struct{}),
+		stopped: make(chan struct{}), replaced: make(chan struct{}), meter: missing.NewMeter(cluster.N()),
 	}
 	e.keys.install(true)
 	e.makeVerifier()
@@ -147,6 +149,9 @@ func (e *epochNode) makeLinks() (err error) {
 	c := transport.Config{
 		Self: self, Keys: e.keys.ring, Peers: transport.Peers(e.cluster, self), Handler: e.receive, Log: o.Log,
 		HandshakesTotal: o.Handshakes, Dial: o.Dial, Sent: e.net.frames.Sent,
+		Arriving: func(from wire.Principal, earlier, bytes, size int) {
+			e.meter.Arrived(e.now(), from, earlier, bytes, size)
+		},
 	}
 	if old := e.epoch(); old != nil {
 		c.Previous = old.net.links
@@ -262,6 +267,7 @@ func (e *epochNode) loop(end <-chan struct{}) {
 		case now := <-ticker.C():
 			ticker.Ticked(now)
 			e.driver.Old, e.driver.Unsynced = e.net.oldPeers(), int64(e.net.out.Unsynced())
+			e.driver.inflow = e.meter.Inflow(e.now(), e.net.roundTrip())
 			e.driver.Tick(e.net.lostPeers())
 			e.observer.Tick(now, e.driver.core, e.net.links.Connected)
 		case f := <-e.calls.C():

@@ -9,7 +9,7 @@ import (
 
 // bulk is the congestion control for large requests, which go to every replica (TOCS §6.1). More of them in flight than
 // the links and replicas need do not finish sooner. They arrive late, and at each replica at a different time, so
-// replicas request contents from each other that are about to arrive (pbft/contents.go), calls time out and are
+// replicas request contents from each other that are about to arrive (replica/internal/missing), calls time out and are
 // retransmitted, and small requests queue behind them.
 //
 // So the bytes in flight are limited to about the bandwidth-delay product: the best rate times the shortest latency.
@@ -29,6 +29,8 @@ type bulk struct {
 	probeSize int           // size of the request that measured the latency; larger ones naturally take longer, smaller ones less
 	measured  time.Time     // time of that measurement
 	best      float64       // bytes per second
+	rerouted  time.Time     // when reroute last had an effect
+	remeasure bool          // with the next request
 }
 
 // largeRequest is a large request, waiting or in flight.
@@ -65,7 +67,8 @@ func (b *bulk) admit(now time.Time) {
 	for len(b.waiting) > 0 && b.allows(b.waiting[0], now) {
 		h := b.waiting[0]
 		b.waiting = slices.Delete(b.waiting, 0, 1)
-		h.sent, h.done, h.alone = now, b.done, b.stale(h, now)
+		h.sent, h.done, h.alone = now, b.done, b.stale(h, now) || b.remeasure
+		b.remeasure = false
 		h.stop = b.time.AfterFunc(tooLong, func() { b.leave(h, false) })
 		b.requests++
 		b.bytes += h.size
@@ -87,6 +90,16 @@ func (b *bulk) allows(h *largeRequest, now time.Time) bool {
 		product += max(0, product-float64(b.probeSize))
 	}
 	return float64(b.bytes) < bulkGain*product
+}
+
+// reroute has the next request measure the latency, because the quorum may now need a more distant
+// replica. It does not wait for an empty path, so that must stay rarer than the usual measuring.
+func (b *bulk) reroute() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if now := b.time.Now(); now.Sub(b.rerouted) > 2*tooLong {
+		b.rerouted, b.remeasure = now, true
+	}
 }
 
 // takes records which way a request takes.

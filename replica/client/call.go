@@ -53,6 +53,7 @@ type call struct {
 	second  bool          // another replier was asked
 	patient time.Duration // with a late result. Other calls wait for the same replier: their waits do not make this one longer
 
+	large   *wire.Request  // the first copy, if it is large and to be ordered (retry.go)
 	only    wire.ReplicaID // the only replica that has the request; or nobody
 	carried bool           // that one is to pass it on
 	passing bool           // it has left for that one
@@ -84,7 +85,7 @@ func (a *call) run(ctx context.Context) (Outcome, error) {
 	}
 	a.client.settle(a.slot)
 	if result, ok := a.slot.end(); ok { // perhaps at the last moment
-		a.finish()
+		a.finish(result.At.Seq)
 		return result, nil
 	}
 	return Outcome{}, err
@@ -101,7 +102,7 @@ func (a *call) prepare() {
 // choose selects the replier.
 func (a *call) choose() {
 	c := a.client
-	may := func(id int) bool { return c.heard(wire.ReplicaID(id)) && !a.without.include(wire.ReplicaID(id)) }
+	may := func(id int) bool { return a.suits(id) && !a.without.include(wire.ReplicaID(id)) }
 	// This client may be a replica's own: numbers below config.FirstGateway belong to those. All calls wait for what the primary sends, so
 	// large results are to leave from other hosts.
 	own := func(id int) bool { return int64(c.cfg.ID) == int64(id) && may(id) }
@@ -115,6 +116,7 @@ func (a *call) look() error {
 	if !a.reading && a.slot.isOvertaken() {
 		return ErrOvertaken
 	}
+	a.sendWanted()
 	if err := a.sendToLinked(); err != nil {
 		return err
 	}
@@ -179,7 +181,7 @@ func (a *call) lastAnswer() time.Time {
 }
 
 // finish learns from a call that has its result.
-func (a *call) finish() {
+func (a *call) finish(seq wire.Seq) {
 	a.endCarrying(true)
 	c := a.client
 	c.latency.took(a.took(a.begun))
@@ -187,6 +189,7 @@ func (a *call) finish() {
 		c.pace.took(a.took(a.ordering), a.beside)
 		if len(a.frames) > 0 {
 			c.large.took(a.took(a.ordering))
+			c.accepted(seq)
 		}
 	}
 	if late := time.Duration(0); a.slot.digested {
@@ -216,7 +219,10 @@ func (c *membership) heard(r wire.ReplicaID) bool {
 func (c *membership) doubts(r wire.ReplicaID) bool { return replicas(c.silent.Load()).include(r) }
 
 // Lost tells the client that its link to a replica is broken. Requests that only this replica has go to all others at once.
-func (c *Client) Lost(wire.Principal) { c.wakeCalls() }
+func (c *Client) Lost(wire.Principal) {
+	c.bulk.reroute()
+	c.wakeCalls()
+}
 
 func (c *Client) wakeCalls() {
 	for _, s := range c.slots {

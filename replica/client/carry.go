@@ -26,7 +26,7 @@ func (a *call) carry(r *wire.Request) bool {
 	// The primary carries only if nobody else can: it proposes a request once a quorum has it, before it has passed it on to all. The
 	// others would ask for it meanwhile, and so fill the primary's link with second copies.
 	primary := int(c.views.primary())
-	may := func(id int) bool { return c.cfg.Carries(c.replicas[id]) && c.heard(wire.ReplicaID(id)) }
+	may := func(id int) bool { return c.cfg.Carries(c.replicas[id]) && a.suits(id) }
 	id, ok := c.carriers.Choose(c.now(), len(a.Op), func(id int) bool { return id != primary && may(id) }, may)
 	if !ok {
 		c.carriers.Done(id, len(a.Op))
@@ -44,8 +44,7 @@ func (a *call) carry(r *wire.Request) bool {
 	return true
 }
 
-// endCarrying ends the carrier's part in the call. After a timeout the request goes to all replicas directly, like every
-// retransmission.
+// endCarrying ends the carrier's part in the call. After a timeout the client turns to all replicas.
 func (a *call) endCarrying(brought bool) {
 	if !a.carried {
 		return

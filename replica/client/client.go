@@ -32,6 +32,7 @@ type Config struct {
 	// Carries reports whether a replica passes large requests on to others, and is on another machine, so that sending to
 	// it directly takes room on this one's network; nil: none does.
 	Carries func(wire.Principal) bool
+	Retries func(wire.Principal) bool  // whether a replica knows RETRY; nil: none does
 	Queue   func(wire.Principal) Queue // nil: frames leave at once
 	// Clock is a monotonic clock in nanoseconds that also advances while the machine is suspended. Follow reports whether a
 	// replica makes promises. nil: the client does not follow the group (Follows).
@@ -100,7 +101,7 @@ func (c *Config) check() error {
 // settings returns the part that holds in all epochs.
 func (c *Config) settings() Config {
 	s := *c
-	s.N, s.Keys, s.Send, s.Connected, s.Carries, s.Queue, s.Follow = 0, nil, nil, nil, nil, nil, nil
+	s.N, s.Keys, s.Send, s.Connected, s.Carries, s.Retries, s.Queue, s.Follow = 0, nil, nil, nil, nil, nil, nil, nil
 	return s
 }
 

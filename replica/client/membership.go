@@ -20,6 +20,7 @@ type membership struct {
 	verifier *auth.Verifier
 	replicas []wire.Principal
 	views    views
+	progress progress
 	silent   atomic.Uint64 // the replicas that let a call time out and have not been heard since
 	tables
 

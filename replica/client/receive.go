@@ -23,12 +23,17 @@ func (c *membership) receive(from wire.Principal, frame []byte) {
 		c.hearReading(m)
 		return
 	}
+	if m, ok := v.Message().(*wire.FetchRequest); ok {
+		c.hearFetch(m)
+		return
+	}
 	r, ok := v.Message().(*wire.Reply)
 	if !ok || r.Client != c.cfg.ID || int64(r.Slot) >= int64(len(c.slots)) {
 		c.counters.faulty(from)
 		return
 	}
 	c.views.seen(r.Replica, r.View)
+	c.progress.seen(r, c.now)
 	if c.doubts(r.Replica) {
 		c.silent.And(^(1 << r.Replica))
 	}

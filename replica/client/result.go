@@ -51,16 +51,20 @@ func (a *call) askForResult() error {
 	c.repliers.Ask(other, 1)
 	a.replier, a.second, a.bare = wire.ReplicaID(other), true, false
 	a.slot.pass(a.replier, true)
-	r, err := a.request(0, a.replier)
-	if err != nil {
-		return fmt.Errorf("asking another replica for the result: %w", err)
+	frame := a.retry()
+	if frame == nil {
+		r, err := a.request(0, a.replier)
+		if err != nil {
+			return fmt.Errorf("asking another replica for the result: %w", err)
+		}
+		frame = r.Frame()
 	}
 	trip := a.took(a.begun) // the request must get there first
-	if len(r.Frame()) <= c.cfg.LargeRequest {
+	if len(frame) <= c.cfg.LargeRequest {
 		trip = min(trip, c.latency.get())
 	}
 	a.lacks = wantResult
 	a.awaitReplies(trip + a.resultTime())
-	a.sendTo(a.replier, r.Frame())
+	a.sendTo(a.replier, frame)
 	return nil
 }

@@ -33,6 +33,7 @@ func (a *call) sendFirst() error {
 	large := r.Large(c.cfg.LargeRequest)
 	switch {
 	case large && !a.reading:
+		a.large = r
 		carried := !cutOff && a.carry(r)
 		c.bulk.takes(carried)
 		if carried {
@@ -108,7 +109,9 @@ func (a *call) retransmit() error {
 	c.counters.count(&c.counters.Retransmissions)
 	a.resent++
 	if a.only != nobody { // it has kept the request to itself, or is slow
-		c.carriers.Strike(int(a.only), c.now())
+		if a.took(a.ordering) >= a.usual || a.retry() == nil { // otherwise only the timeout is too short
+			c.carriers.Strike(int(a.only), c.now())
+		}
 		a.endCarrying(false)
 	}
 	if primary := c.views.primary(); !a.slot.answered(primary) { // even if a carrier may be the reason: its next answer clears it
@@ -132,7 +135,10 @@ func (a *call) backOff() {
 
 // resend sends the request to all replicas, and asks each for the full result.
 func (a *call) resend() error {
-	if a.again == nil {
+	retry := a.retry()
+	if retry != nil {
+		a.again = retry
+	} else if a.again == nil || wire.Kind(a.again[0]) == wire.KindRetry {
 		r, err := a.request(wire.FlagFullReply, a.replier)
 		if err != nil {
 			return fmt.Errorf("retransmitting: %w", err)

@@ -21,6 +21,7 @@ type slot struct {
 	replier wire.ReplicaID
 	asked   replicas // for the result of this call
 	votes   votes
+	offer   offer
 
 	decisions [2]decision // the last one, and that before: the next call may have ended before the last reply to a call
 
@@ -77,7 +78,7 @@ func (s *slot) begin(in *membership, readOnly bool, replier wire.ReplicaID) erro
 	}
 	s.open, s.overtaken = true, false
 	clear(s.later)
-	s.replier, s.asked = replier, 0
+	s.replier, s.asked, s.offer = replier, 0, offer{}
 	s.votes.reset(readOnly)
 	select {
 	case <-s.nudge:

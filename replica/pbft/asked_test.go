@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"bfsd/replica/auth/authtest"
+	"bfsd/replica/internal/missing"
 	"bfsd/replica/wire"
 )
 
@@ -26,7 +27,20 @@ func (c *cluster) committed(id int, seq wire.Seq) func() bool {
 // link carries the contents that replica 3 gets, at some milliseconds for each MiB, and counts their bytes. from tells which peers send.
 func (c *cluster) link(perMiB int64, from func(wire.Principal) bool) (sent *int64) {
 	sent = new(int64)
-	free := int64(0)
+	type record struct {
+		at                   int64
+		from                 wire.Principal
+		earlier, bytes, size int
+	}
+	var queue []record
+	meter, free := missing.NewMeter(len(c.nodes)), int64(0)
+	c.nodes[3].inflow = func() missing.Inflow {
+		for ; len(queue) > 0 && queue[0].at <= c.now; queue = queue[1:] {
+			r := queue[0]
+			meter.Arrived(r.at, r.from, r.earlier, r.bytes, r.size)
+		}
+		return meter.Inflow(c.now, 0)
+	}
 	c.route = func(e envelope) []int64 {
 		if !isBody(e) || e.to != authtest.Replica(3) {
 			return []int64{0}
@@ -35,7 +49,11 @@ func (c *cluster) link(perMiB int64, from func(wire.Principal) bool) (sent *int6
 			return nil
 		}
 		*sent += int64(len(e.frame))
-		free = max(free, c.now) + int64(len(e.frame))*perMiB*millisecond>>20
+		for got, size := 0, len(e.frame); got < size; got += 16 << 10 {
+			bytes := min(16<<10, size-got)
+			free = max(free, c.now) + int64(bytes)*perMiB*millisecond>>20
+			queue = append(queue, record{free, e.from, got, bytes, size})
+		}
 		return []int64{free - c.now}
 	}
 	return sent

@@ -108,7 +108,7 @@ func TestAuthenticatorsTakeNoRoomInABatch(t *testing.T) {
 	}
 	b := newBatch(wire.Digest{1}, nil, &wire.Batch{Requests: digests}, size)
 	for i, r := range reqs {
-		if !b.put(i, r, false) {
+		if b.put(i, r, false); b.requests[i] == nil {
 			t.Errorf("request %d does not fit", i)
 		}
 	}

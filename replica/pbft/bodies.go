@@ -126,11 +126,10 @@ func (c *Core) reindexBodies() {
 	}
 }
 
-// put fills a request into a batch, and reports whether it was missing. One that does not fit is not held.
-func (c *Core) put(b *batch, i int, r *wire.Request, authentic bool) (filled bool) {
-	filled = b.put(i, r, authentic)
+// put fills a request into a batch. One that does not fit is not held.
+func (c *Core) put(b *batch, i int, r *wire.Request, authentic bool) {
+	b.put(i, r, authentic)
 	if b.requests[i] != nil {
 		c.bodies.hold(b.requests[i], authentic, inBatch)
 	}
-	return filled
 }

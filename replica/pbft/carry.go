@@ -1,6 +1,10 @@
 package pbft
 
-import "bfsd/replica/wire"
+import (
+	"math/bits"
+
+	"bfsd/replica/wire"
+)
 
 // A carrier sends up to n-1 times as many bytes as it gets. Clients must not use that against the network, so each one
 // has an account here: what this replica passes on is a debt, and what executes pays it back. A request that never
@@ -11,6 +15,8 @@ const (
 	carryDebt = 16 << 20
 	// carryForgiven is the time in which a whole debt is forgiven, as a multiple of the view-change timeout.
 	carryForgiven = 8
+	// behindAfter is the lag from which a replica gets nothing passed on, in view-change timeouts.
+	behindAfter = 4
 )
 
 // account is what a replica knows of one client as a whole.
@@ -25,9 +31,35 @@ type account struct {
 func (c *Core) onCarry(m *wire.Carry, from wire.Principal, out *Effects) {
 	r := m.Request()
 	if cs := c.clients.ordered(r.Client, r.Slot); cs != nil && c.mayCarry(cs, r) {
-		out.add(PassOn{Carry: m})
+		on := *m
+		on.To &^= c.pulling()
+		out.add(PassOn{Carry: &on})
 	}
 	c.onRequest(r, from, out)
+}
+
+// isBehind reports whether a peer fetches a state, or lacks a batch that executed here long ago.
+func (c *Core) isBehind(m *wire.Status) bool {
+	if m.Executed < m.Stable {
+		return true
+	}
+	oldest := c.window.low + 1 - wire.Seq(len(c.window.old))
+	s := c.window.find(max(m.Executed+1, oldest))
+	return s != nil && s.seq <= c.exec.committed && c.now-s.ran >= behindAfter*c.cfg.ViewChangeTimeout
+}
+
+// pulling is the set of replicas that get nothing passed on, because they are behind: new requests
+// would take their links from what they need first. It is empty if a quorum needs one of them.
+func (c *Core) pulling() (set uint64) {
+	for id, p := range c.status.heard {
+		if p.behind {
+			set |= 1 << id
+		}
+	}
+	if bits.OnesCount64(set|c.lost) > c.cfg.F {
+		return 0
+	}
+	return set
 }
 
 // mayCarry reports whether a request is to be passed on, and charges its client.

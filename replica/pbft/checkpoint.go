@@ -243,6 +243,7 @@ func (c *Core) advanceWindow(ref wire.CheckpointRef) {
 	}
 	high := c.window.high()
 	c.window.advance(ref.Seq)
+	c.window.trimOld(c.fullBatch())
 	if c.exec.committed >= high {
 		c.status.last = 0 // ask at the next Tick for what came too early for the old window
 	}

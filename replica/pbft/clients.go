@@ -1,6 +1,7 @@
 package pbft
 
 import (
+	"math/bits"
 	"slices"
 
 	"bfsd/replica/pbft/internal/pacemaker"
@@ -49,6 +50,8 @@ type clientSlot struct {
 	full             bool   // the client wants the result from every replica
 	arrival          uint64 // when pending arrived, for FIFO fairness
 
+	retried vouch // the request of the last RETRY
+	search  search
 	carried uint64 // the last number passed on to the others
 
 	proposed uint64      // primary: the number it proposed in this view
@@ -183,13 +186,22 @@ func (cs *clientSlot) one(v vouch) vouch {
 	return v
 }
 
-func (cs *clientSlot) vouchers(number uint64, d wire.Digest) (n int) {
-	for _, v := range cs.vouches {
-		if v == (vouch{number, d}) {
-			n++
+func (cs *clientSlot) vouchers(number uint64, d wire.Digest) int {
+	return bits.OnesCount64(cs.voucherSet(vouch{number, d}))
+}
+
+func (cs *clientSlot) voucherSet(of vouch) (set uint64) {
+	for id, v := range cs.vouches {
+		if v == of {
+			set |= 1 << id
 		}
 	}
-	return n
+	return set
+}
+
+// repeats reports whether a request is a retransmission, or has had a RETRY.
+func (cs *clientSlot) repeats(r *wire.Request) bool {
+	return r.Full() || cs.retried.digest == r.Digest()
 }
 
 // quorumVouch finds a request above number that a quorum vouches for, in whatever copies.

@@ -3,6 +3,7 @@ package pbft
 import (
 	"fmt"
 
+	"bfsd/replica/internal/missing"
 	"bfsd/replica/pbft/internal/pacemaker"
 	"bfsd/replica/wire"
 )
@@ -21,10 +22,11 @@ type Core struct {
 	clients clientTable
 	results largeResults
 	bodies  bodies
-	arrival uint64 // stamps pending requests
+	missing *missing.Fetcher
+	seeking []*clientSlot // that have a search
+	arrival uint64        // stamps pending requests
 
 	order  orderState
-	asked  askedPeers
 	exec   execState
 	stop   stopState
 	reads  []read
@@ -34,6 +36,7 @@ type Core struct {
 	pace   *pacemaker.Pacemaker
 
 	old      uint64 // Tick.Old
+	lost     uint64 // Tick.Lost
 	outgrown bool   // the log has votes of a void ballot in the current view (legacy.go)
 	fetch    transferState
 
@@ -74,7 +77,7 @@ func New(cfg Config, rec Recovered) *Core {
 	c.status.answered = make([]answered, c.n)
 	c.status.heard = make([]peerStatus, c.n)
 	c.status.served = make([]int, c.n)
-	c.asked.init(c.n)
+	c.missing = missing.NewFetcher(cfg.ID, cfg.F, cfg.FetchDelay, cfg.ViewChangeTimeout)
 	c.status.contact = make([]int64, c.n)
 	c.pace = pacemaker.New(pacemaker.Config{
 		ID: cfg.ID, F: cfg.F, BatchWindow: cfg.BatchWindow, FullBatch: c.fullBatch(),

@@ -9,7 +9,7 @@
 //
 // Start reading at event.go and effect.go, the contract with the driver, then core.go, then the
 // normal case in the order of a request's life: request.go, pending.go, normal.go, slot.go,
-// execute.go, checkpoint.go. The rest repairs: status.go and contents.go (retransmission),
+// execute.go, checkpoint.go. The rest repairs: status.go and needs.go (retransmission),
 // viewchange.go, newview.go, transfer.go, restart.go, rejoin.go. PROTOCOL.md maps the paper to
 // functions, and has the differences and the invariants that check.go tests.
 //

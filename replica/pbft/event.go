@@ -2,6 +2,7 @@ package pbft
 
 import (
 	"bfsd/replica/auth"
+	"bfsd/replica/internal/missing"
 	"bfsd/replica/wire"
 )
 
@@ -15,6 +16,8 @@ type Tick struct {
 	Old  uint64 // bit i: replica i runs a release that sends no REQUEST-ACK (legacy.go)
 	// Unsynced is how long the oldest record that is not yet durable has waited for the disk; 0: there is none.
 	Unsynced int64
+	// Inflow describes the large frames that are arriving.
+	Inflow missing.Inflow
 }
 
 // Received is a verified message from a peer or client, or this replica's own signed message: the driver signs the

@@ -15,7 +15,7 @@ type execState struct {
 	readFloor wire.Seq // reads need at least the state after this batch
 	shown     wire.Seq // the part of it that no NEW-VIEW lowers: the batches up to here have committed
 	caughtUp  bool     // the state has been as new as the others' since the start (caughtup.go)
-	unsaved   int64    // when the first request after the last checkpoint executed; 0: none has
+	unsaved   int64    // since when requests wait for a checkpoint (noteUnsaved); 0: none does
 }
 
 // execution is an Execute without an answer yet.
@@ -92,7 +92,7 @@ func (c *Core) executionOf(s *slot, b *batch) Execute {
 
 // execute hands a batch to the service.
 func (c *Core) execute(s *slot, d wire.Digest, b *batch, out *Effects) {
-	s.executed, s.executedAs, s.undo = true, d, s.undo[:0]
+	s.executed, s.executedAs, s.undo, s.ran = true, d, s.undo[:0], c.now
 	c.exec.last = s.seq
 	worked := 0
 	if b != nil {
@@ -119,9 +119,7 @@ func (c *Core) execute(s *slot, d wire.Digest, b *batch, out *Effects) {
 			c.flushCommits(out) // the slot's next request waits for the commit (admit, vouch)
 		}
 		if len(run.requests) > 0 {
-			if c.exec.unsaved == 0 {
-				c.exec.unsaved = c.now
-			}
+			c.noteUnsaved(b)
 			run.id, worked = c.id(), work
 			c.exec.running = append(c.exec.running, run)
 			e.ID = run.id
@@ -217,7 +215,7 @@ func (c *Core) onExecuted(ev Executed, out *Effects) {
 	c.exec.running = c.exec.running[1:]
 	for i, r := range run.requests {
 		cs, result := run.slots[i], wire.NewResult(ev.Results[i])
-		full := r.Full() || r.Replier == c.me || cs.full && cs.pending != nil && cs.pending.Number == r.Number
+		full := cs.repeats(r) || r.Replier == c.me || cs.full && cs.pending != nil && cs.pending.Number == r.Number
 		if cs.last == r.Number && cs.lastSeq == run.seq {
 			c.keepResult(cs, result.Bytes, result.Digest)
 			if cs.told = toldDigest; c.sendsResult(result.Bytes, full) {

@@ -108,8 +108,7 @@ func (c *Core) cutBatch() (reqs []*wire.Request, inline []bool) {
 }
 
 func (c *Core) setProposal(s *slot, d wire.Digest) {
-	s.proposed, s.digest, s.since = true, d, c.now
-	s.fetchAt, s.asks = c.now+c.cfg.FetchDelay, 0
+	s.proposed, s.digest, s.since, s.pushed = true, d, c.now, true
 }
 
 // onPrePrepare accepts the primary's proposal if it is for the current view, between the water marks, and the first for
@@ -333,21 +332,21 @@ func (c *Core) onCommit(from wire.ReplicaID, v wire.View, seq wire.Seq, d wire.D
 	}
 	s := c.window.slot(seq)
 	c.cast(s.commits, from, v, d)
-	c.followCommits(from, s, v, d, out) // also if it comes again: the view may have begun here since
+	c.followCommits(s, v, d, out) // also if it comes again: the view may have begun here since
 	c.checkCommitted(s, v, d, out)
 	c.tryExecute(out)
 }
 
 // followCommits takes f+1 COMMITs for a prepared certificate: a correct replica has one. If the primary has proposed another batch here, this
 // replica lets go of that one, which can no longer prepare. Null may stand for a void ballot (legacy.go) and does not count.
-func (c *Core) followCommits(from wire.ReplicaID, s *slot, v wire.View, d wire.Digest, out *Effects) {
+func (c *Core) followCommits(s *slot, v wire.View, d wire.Digest, out *Effects) {
 	if !c.active || v != c.view || d == wire.NullDigest || s.prepared || s.executed || count(s.commits, v, d) < c.cfg.weak() {
 		return
 	}
 	if !s.proposed || s.digest != d {
-		s.proposed, s.digest, s.accepted, s.backed, s.unsure, s.fetchAt, s.asks = true, d, false, false, nil, 0, 0
+		s.proposed, s.digest, s.accepted, s.backed, s.unsure, s.pushed = true, d, false, false, nil, false
 		s.timing.Dropped()
-		c.fetchMissing(from, out)
+		c.fetchMissing(out)
 	}
 	c.tryAccept(s, out)
 	c.checkPrepared(s, out)
@@ -365,9 +364,6 @@ func (c *Core) checkCommitted(s *slot, v wire.View, d wire.Digest, out *Effects)
 func (c *Core) decide(s *slot, d wire.Digest, how TraceEvent, out *Effects) {
 	s.decided, s.decision = true, d
 	s.liftSizeLimit(d)
-	if how == TraceAdopted && s.asks == 0 {
-		s.fetchAt = c.now // no peer sends the content unasked
-	}
 	c.trace(how, s.seq, d, c.me, out)
 	if c.voided(s) {
 		c.startViewChange(c.view+1, ReasonRefused, out)

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"bfsd/replica/internal/missing"
 	"bfsd/replica/wire"
 )
 
@@ -98,6 +99,18 @@ func (s *scene) leave(ids ...int) {
 	}
 }
 
+// lateBody makes a call behind a request that replica 3 gets late. It hears nobody's STATUS meanwhile.
+func (s *scene) lateBody(by int64) {
+	end := s.now + by
+	s.delay(never, func(e envelope) bool {
+		return e.to.ID == 3 && e.is(wire.KindRequestBody, wire.KindStatus) && s.now < end
+	})
+	s.request(s.keys.Request(bob, 0, 1, 0, 0, make([]byte, 20_000)), 0, 1, 2)
+	for s.wait(millisecond); s.now < end; s.wait(600 * millisecond) {
+		s.calls(1)
+	}
+}
+
 // mustReach checks that replica 3 takes part in a view after some time.
 func (s *scene) mustReach(v wire.View, after int64) {
 	s.wait(after)
@@ -131,6 +144,26 @@ func TestACorrectPrimaryOutlasts(t *testing.T) {
 			end := s.now + millisecond
 			s.delay(never, func(e envelope) bool { return e.to.ID == 3 && (!e.proposes() || s.now > end) })
 			s.ask(alice, 0)
+		},
+		"a backup that waits for a body":      func(s *scene) { s.lateBody(700 * millisecond) },
+		"a backup that waits long for a body": func(s *scene) { s.lateBody(1200 * millisecond) },
+		"a backup with a full link": func(s *scene) {
+			s.nodes[3].inflow = func() missing.Inflow { return missing.Inflow{Frame: 200 * millisecond} }
+			s.delay(700*millisecond, func(e envelope) bool { return e.to.ID == 3 && e.is(wire.KindCommit, wire.KindDecided, wire.KindStatus) })
+			s.calls(1)
+		},
+		"a distant backup beside a dead one": func(s *scene) {
+			trip := func(d int64) { s.delay(d, func(e envelope) bool { return e.from.ID == 3 && !e.is(wire.KindVouch) }) }
+			s.nodes[3].inflow = func() missing.Inflow { return missing.Inflow{Trip: 150 * millisecond} }
+			trip(150 * millisecond)
+			s.calls(20)
+			s.wait(200 * millisecond)
+			s.silence(2)
+			s.broken = 1 << 2
+			s.calls(1)
+			s.wait(200 * millisecond)
+			trip(700 * millisecond)
+			s.calls(1)
 		},
 		"a cold batch": func(s *scene) {
 			s.loaded = s.now + 1000*millisecond

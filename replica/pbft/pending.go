@@ -29,7 +29,7 @@ const (
 func (c *Core) admit(cs *clientSlot, r *wire.Request, direct bool, out *Effects) bool {
 	v, reserved := c.reservedFor(cs)
 	old, free := cs.pending, max(cs.last, cs.proposed)
-	newer := old == nil || old.Number < r.Number || direct && r.Full() && old.Number > r.Number && r.Number > free
+	newer := old == nil || old.Number < r.Number || direct && cs.repeats(r) && old.Number > r.Number && r.Number > free
 	switch {
 	case reserved && r.Number != v.number:
 		return false

@@ -362,6 +362,17 @@ func (c *Core) proposeEmpty(out *Effects) {
 	}
 }
 
+// noteUnsaved starts the time until empty batches lead to a checkpoint. Each MiB of a large batch
+// postpones them by a second: they would delay the writer, and push what a peer lacks out of the log.
+func (c *Core) noteUnsaved(b *batch) {
+	if c.exec.unsaved == 0 {
+		c.exec.unsaved = c.now
+	}
+	if b.bytes > c.cfg.InlineBytes {
+		c.exec.unsaved = min(c.now, c.exec.unsaved+int64(b.bytes)*1e9>>20)
+	}
+}
+
 // awaitedByRejoiners is the highest checkpoint that a rejoining replica waits for. blamed: include replicas for whose
 // sake a primary was already blamed. One blame in an attempt is enough, because a faulty replica may not have asked the
 // primary at all.

@@ -14,6 +14,8 @@ func (c *Core) onReceived(v auth.Verified, out *Effects) {
 		c.onRequest(m, v.From(), out)
 	case *wire.Carry:
 		c.onCarry(m, v.From(), out)
+	case *wire.Retry:
+		c.onRetry(m, out)
 	case *wire.Vouch:
 		c.onVouch(m, out)
 	case *wire.PrePrepare:
@@ -69,6 +71,23 @@ func (c *Core) onRequest(r *wire.Request, from wire.Principal, out *Effects) {
 	}
 }
 
+// onRetry acts as if the client had sent its request again. Its link has authenticated it.
+func (c *Core) onRetry(m *wire.Retry, out *Effects) {
+	cs := c.clients.ordered(m.Client, m.Slot)
+	if cs == nil {
+		return
+	}
+	cs.retried = vouch{m.Number, m.Digest}
+	switch h := c.bodies.m[m.Digest]; {
+	case h.authentic && c.clients.get(h.req.Client, h.req.Slot) == cs && !c.isRead(h.req):
+		c.orderRequest(cs, h.req, true, out)
+	case m.Number <= cs.last:
+		c.resendReply(cs, m.Number, true, true, out)
+	default:
+		c.seek(cs, 0, true)
+	}
+}
+
 // isRead reports whether a request is to be answered without ordering. It is ordered only if the service says so here, or
 // if f+1 replicas vouch for it.
 func (c *Core) isRead(r *wire.Request) bool { return r.ReadOnly() && !c.cfg.NoReadOnly }
@@ -79,11 +98,11 @@ func (c *Core) orderRequest(cs *clientSlot, r *wire.Request, direct bool, out *E
 		if !direct {
 			return
 		}
-		if r.Number == cs.last && !r.Full() && (cs.told == toldResult || cs.told == toldDigest && r.Replier != c.me) {
+		if r.Number == cs.last && !cs.repeats(r) && (cs.told == toldResult || cs.told == toldDigest && r.Replier != c.me) {
 			return // the client's own copy has arrived after the primary's: it does not ask again
 		}
-		if r.Number == cs.last || r.Full() {
-			c.resendReply(cs, r, out)
+		if r.Number == cs.last || cs.repeats(r) {
+			c.resendReply(cs, r.Number, cs.repeats(r), r.Replier == c.me, out)
 		}
 		if !cs.isFinal(r.Number, c.exec.committed) {
 			c.flushCommits(out) // the tentative replies were not enough
@@ -102,7 +121,8 @@ func (c *Core) orderRequest(cs *clientSlot, r *wire.Request, direct bool, out *E
 	}
 	// The client retransmits, takes this replica for the primary, or wants a witness of the primary's speed (pacemaker/pace.go).
 	// Large requests go to all replicas the first time.
-	if direct && admitted && (again || r.Full() || !r.Large(c.cfg.InlineBytes) && !c.isPrimary()) {
+	urges := direct && (again || r.Full() || !r.Large(c.cfg.InlineBytes) && !c.isPrimary())
+	if retried := !again && cs.retried.digest == r.Digest(); admitted && (urges || retried) {
 		c.vouch(cs, vouch{r.Number, r.Digest()}, out)
 		if again && c.now-c.status.last >= c.cfg.StatusInterval/4 {
 			c.sendStatus(out) // the others may have executed it
@@ -174,9 +194,9 @@ func (c *Core) support(cs *clientSlot, peer wire.ReplicaID, repeated bool, out *
 	switch lead := c.primary(c.view); {
 	case r == nil && lead != c.me && supported && cs.vouches[lead] == v && cs.asked != v.digest:
 		cs.asked = v.digest
-		c.send(lead, &wire.FetchRequest{Replica: c.me, Digests: []wire.Digest{v.digest}}, out)
+		c.askVoucher(cs, lead, out)
 	case r == nil && peer != c.me && (supported && repeated || lead == c.me && (supported || newest)):
-		c.send(peer, &wire.FetchRequest{Replica: c.me, Digests: []wire.Digest{v.digest}}, out)
+		c.askVoucher(cs, peer, out)
 	case r != nil && supported:
 		c.admit(cs, r, false, out)
 		if cs.one(v) != cs.one(cs.vouches[c.me]) {

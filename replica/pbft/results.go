@@ -66,11 +66,11 @@ func (c *Core) restoreReplies(replies []ClientReply, seq wire.Seq) {
 // resendReply answers a request that executed before, or was overtaken: then the reply is that to the later one, and tells the
 // client to stop waiting (client/overtaken.go). If the service has not answered yet, onExecuted will. A reply that came with a
 // stored or fetched state waits like a read (caughtup.go).
-func (c *Core) resendReply(cs *clientSlot, r *wire.Request, out *Effects) {
+func (c *Core) resendReply(cs *clientSlot, number uint64, repeated, replier bool, out *Effects) {
 	if !cs.answered || cs.lastSeq <= c.exec.base && !c.caughtUp() {
 		return
 	}
-	full := r.Number == cs.last && (r.Full() || r.Replier == c.me)
+	full := number == cs.last && (repeated || replier)
 	d, elided := wire.ParseElidedResult(cs.result)
 	if !elided || c.cfg.KeptResultBytes == 0 {
 		c.reply(cs, cs.last, cs.lastSeq, wire.Result{Bytes: cs.result, Digest: cs.digest}, full, out)
@@ -78,7 +78,7 @@ func (c *Core) resendReply(cs *clientSlot, r *wire.Request, out *Effects) {
 	}
 	m := c.newReply(cs, cs.last, cs.lastSeq, d)
 	out.add(Reply{Client: cs.client, Reply: m}) // another replica may still have the bytes
-	if r.Number == cs.last && r.Full() {        // if none has, f+1 say that it was overtaken, which clients of all releases understand
+	if number == cs.last && repeated {          // if none has, f+1 say that it was overtaken, which clients of all releases understand
 		out.add(Reply{Client: cs.client, Reply: c.newReply(cs, cs.last+1, cs.lastSeq, wire.NullDigest)})
 	}
 }

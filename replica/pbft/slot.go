@@ -17,10 +17,8 @@ type slot struct {
 	proposed bool
 	planned  bool // from a NEW-VIEW
 	digest   wire.Digest
-	since    int64 // when it arrived
-	fetchAt  int64 // when to fetch its missing parts; 0: at once
-	asks     int   // how often they were fetched
-	asked    wire.ReplicaID
+	since    int64         // when it arrived
+	pushed   bool          // its requests may be on their way unasked
 	backed   bool          // this replica or f+1 others have accepted it, which proves its requests authentic
 	unsure   *wire.Request // the first one in it that this replica could not authenticate at first
 	accepted bool          // all bodies present and authentic, durably recorded, PREPARE sent
@@ -35,6 +33,7 @@ type slot struct {
 
 	// Execution.
 	executed   bool
+	ran        int64 // when
 	executedAs wire.Digest
 	undo       []undoClient
 
@@ -161,6 +160,7 @@ type batch struct {
 	requests  []*wire.Request // nil while the body is missing
 	authentic []bool          // this replica's MAC verified, by request
 	missing   int
+	bytes     int  // of the bodies
 	room      int  // bytes of bodies that still fit: bounds the memory that a faulty primary can fill by naming digests
 	oversized bool // a body did not fit: refuse the proposal
 	logged    bool // a log record holds the content
@@ -178,20 +178,19 @@ func newBatch(d wire.Digest, content []byte, w *wire.Batch, bytes int) *batch {
 	}
 }
 
-// put fills in a body and reports whether it was missing and fits.
-func (b *batch) put(i int, r *wire.Request, authentic bool) (filled bool) {
+// put fills in a body, if it fits.
+func (b *batch) put(i int, r *wire.Request, authentic bool) {
 	if b.requests[i] == nil {
 		if r.BodySize() > b.room {
 			b.oversized = true
-			return false
+			return
 		}
 		b.requests[i] = r
 		b.room -= r.BodySize()
+		b.bytes += r.BodySize()
 		b.missing--
-		filled = true
 	}
 	b.authentic[i] = b.authentic[i] || authentic
-	return filled
 }
 
 // liftSizeLimit lifts the bound for a batch that correct replicas have accepted: this replica needs it, whatever their

@@ -6,7 +6,6 @@ import "bfsd/replica/wire"
 // and the others resend the rest (Castro's thesis, §5.2, "message retransmission").
 type statusState struct {
 	last        int64        // when this replica last sent STATUS
-	fetched     int64        // when it last fetched missing contents
 	answered    []answered   // by peer
 	heard       []peerStatus // by peer: the last STATUS
 	contact     []int64      // by peer: when any message last came from it
@@ -21,6 +20,7 @@ type peerStatus struct {
 	view     wire.View
 	reached  wire.Seq // a batch that had committed when the peer was in that view
 	executed wire.Seq // also by its later CHECKPOINTs
+	behind   bool     // see carry.go
 }
 
 // These bound the answer to one STATUS.
@@ -142,7 +142,9 @@ func (c *Core) ownStatus() *wire.Status {
 
 // onStatus sends a peer the messages that it lacks.
 func (c *Core) onStatus(m *wire.Status, out *Effects) {
-	c.status.heard[m.Replica] = peerStatus{said: true, at: c.now, view: m.View, reached: max(m.Executed, m.Stable), executed: m.Executed}
+	c.status.heard[m.Replica] = peerStatus{
+		said: true, at: c.now, view: m.View, reached: max(m.Executed, m.Stable), executed: m.Executed, behind: c.isBehind(m),
+	}
 	if len(c.reads) > 0 && !c.exec.caughtUp {
 		c.runEarlyReads(out)
 	}
@@ -206,17 +208,16 @@ func (c *Core) resendCheckpoints(m *wire.Status, out *Effects) {
 
 func (c *Core) resendSlots(m *wire.Status, out *Effects) {
 	var decided []wire.SlotVote
-	bytes, slots := 0, 0
+	bytes, slots, high := 0, 0, m.Stable+c.cfg.window() // the peer drops what is beyond its window
 	for _, s := range c.window.old {
-		if s.seq > m.Executed && s.seq > m.Stable && slots < retransmittedSlots && !hasBit(m.Committed, s.seq-m.Stable-1) {
-			slots++
+		if s.seq > m.Executed && s.seq > m.Stable && s.seq <= high && len(decided) < wire.MaxVotes && !hasBit(m.Committed, s.seq-m.Stable-1) {
 			decided = append(decided, wire.SlotVote{Seq: s.seq, Digest: s.decision})
 		}
 	}
 	if m.Stable >= c.window.high() {
 		return // it is ahead, or claims to be
 	}
-	for seq := max(m.Stable, c.window.low) + 1; seq <= c.window.high() && slots < retransmittedSlots && bytes < retransmittedBytes; seq++ {
+	for seq := max(m.Stable, c.window.low) + 1; seq <= min(high, c.window.high()) && len(decided) < wire.MaxVotes; seq++ {
 		i := seq - m.Stable - 1
 		s := c.window.peek(seq)
 		if s == nil || seq <= m.Executed || hasBit(m.Committed, i) {
@@ -226,7 +227,7 @@ func (c *Core) resendSlots(m *wire.Status, out *Effects) {
 		if s.decided {
 			decided = append(decided, wire.SlotVote{Seq: seq, Digest: s.decision})
 		}
-		if m.View == c.view && m.Active && c.active {
+		if m.View == c.view && m.Active && c.active && slots <= retransmittedSlots && bytes < retransmittedBytes {
 			bytes += c.resendSlot(m, s, i, out)
 		}
 	}
@@ -285,9 +286,7 @@ func (c *Core) onDecided(m *wire.Decided, out *Effects) {
 		}
 	}
 	c.tryExecute(out)
-	if c.now-c.status.fetched >= c.cfg.FetchDelay/4 {
-		c.fetchMissing(m.Replica, out)
-	}
+	c.fetchMissing(out)
 }
 
 // hasBit and setBit address a STATUS bitmap: bit i stands for sequence number low+1+i.

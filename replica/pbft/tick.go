@@ -5,7 +5,7 @@ import "bfsd/replica/wire"
 // Idle reports whether nothing waits for time to pass but what takes long anyway: a suspicion without a request that waits, or a peer
 // that lags behind. Then a Tick may come ten times as late.
 func (c *Core) Idle() bool {
-	return c.active && !c.rejoin.doubt && !c.fetch.active && len(c.pace.Waiting())+len(c.reads)+len(c.order.queue)+len(c.order.held) == 0 && c.isComplete() &&
+	return c.active && !c.rejoin.doubt && !c.fetch.active && len(c.pace.Waiting())+len(c.seeking)+len(c.reads)+len(c.order.queue)+len(c.order.held) == 0 && c.isComplete() &&
 		c.exec.committed == c.exec.last && c.order.newest <= c.exec.last && c.awaitedByRejoiners(true) <= c.exec.committed && !c.Ending()
 }
 
@@ -22,18 +22,19 @@ func (c *Core) onTick(ev Tick, out *Effects) {
 		c.sendViewChange(out)
 	}
 	c.tickCommits(out)
-	c.old, c.ticked = ev.Old, c.now
-	c.takeAdvice(c.pace.Tick(ev.Unsynced, c.awaitsService()), out)
+	c.old, c.lost, c.ticked = ev.Old, ev.Lost, c.now
+	c.missing.Observe(ev.Inflow, ev.Lost)
+	c.takeAdvice(c.pace.Tick(ev.Unsynced, c.awaitsService(), ev.Inflow.Frame+ev.Inflow.Trip), out)
 	if c.committedEnd() {
 		c.repeatLastCheckpoint(out)
 	} else {
 		c.takeAdvice(c.pace.CheckProposals(), out)
-		c.takeAdvice(c.pace.CheckPrimary(ev.Lost), out)
+		c.takeAdvice(c.pace.CheckPrimary(), out)
 		c.takeAdvice(c.pace.CheckTimer(c.awaitedByRejoiners(false)), out)
 	}
 	c.takeAdvice(c.pace.CheckTurn(facts{c}.unable()), out)
 	c.takeAdvice(c.pace.CheckStrays(), out)
-	c.fetchMissing(c.nextPeer(), out)
+	c.fetchMissing(out)
 	if c.now-c.pursued >= c.cfg.FetchDelay {
 		c.pursued = c.now
 		c.pursueWaiting(out)

@@ -44,7 +44,7 @@ func (c *Core) checkBehind(out *Effects) {
 	if c.ckpt.behindSince == 0 || c.ckpt.behindAt != c.exec.committed {
 		c.ckpt.behindSince, c.ckpt.behindAt = c.now, c.exec.committed
 	}
-	stuck := c.now-c.ckpt.behindSince >= max(3*c.cfg.StatusInterval, c.patience()) // contents may be on their way over a slow link
+	stuck := c.now-c.ckpt.behindSince >= max(3*c.cfg.StatusInterval, c.missing.Timeout()) // contents may be on their way over a slow link
 	if c.fetch.wanted || ref.Seq > c.window.high() || stuck {
 		c.startFetch(ref, proof, out)
 	}

@@ -180,16 +180,14 @@ func (c *Core) conditionA3(plan newViewPlan, vcs []*wire.ViewChange, out *Effect
 			continue
 		}
 		s := c.window.slot(seq)
-		if s.wanted != d {
-			s.wanted, s.fetchAt, s.asks = d, 0, 0
-		}
+		s.wanted = d
 		s.liftSizeLimit(d)
 		if b, known := s.content(d); !known || !c.fill(b) {
 			complete = false
 		}
 	}
 	if !complete {
-		c.fetchMissing(c.nextPeer(), out)
+		c.fetchMissing(out)
 	}
 	return complete
 }
@@ -255,7 +253,7 @@ func (c *Core) onNewView(m *wire.NewView, out *Effects) {
 	c.exec.readFloor = min(c.exec.readFloor, max(c.exec.committed, c.exec.shown, m.Start.Seq+wire.Seq(len(m.Plan))))
 	c.requeue(out)
 	c.pace.ViewBegun()
-	c.fetchMissing(m.Replica, out)
+	c.fetchMissing(out)
 	c.tryExecute(out)
 }
 
@@ -279,8 +277,8 @@ func (c *Core) setPlan(m *wire.NewView, above wire.Seq) {
 		s := c.window.slot(seq)
 		c.setProposal(s, d)
 		s.liftSizeLimit(d)
-		s.planned, s.fetchAt = true, c.now // no peer sends the content unasked
-		c.back(s)                          // f+1 replicas have accepted it (A2)
+		s.planned, s.pushed = true, false
+		c.back(s) // f+1 replicas have accepted it (A2)
 		c.cast(s.prepares, m.Replica, m.View, d)
 	}
 	end := m.Start.Seq + wire.Seq(len(m.Plan))

@@ -14,8 +14,8 @@ type window struct {
 	n     int
 	slots []*slot // slot seq lies at seq mod L
 
-	// old holds the last K decided slots below the window, ascending. The protocol is done with them; they serve peers
-	// that lag a little, so that a checkpoint does not force a state transfer on them.
+	// old holds the last decided slots below the window, ascending: L at most, with the bytes of K
+	// full ones. They serve peers that lag, so that a checkpoint forces no state transfer on them.
 	old []*slot
 }
 
@@ -30,10 +30,21 @@ func (w *window) retire(s *slot) {
 	}
 	s.undo = nil
 	s.contents = slices.DeleteFunc(s.contents, func(b *batch) bool { return b.digest != s.decision })
-	if len(w.old) >= len(w.slots)/2 {
-		w.old = slices.Delete(w.old, 0, 1)
-	}
 	w.old = append(w.old, s)
+}
+
+// trimOld applies the bounds of old.
+func (w *window) trimOld(fullBatch int) {
+	room := len(w.slots) / 2 * fullBatch
+	for i, s := range slices.Backward(w.old) {
+		for _, b := range s.contents {
+			room -= b.bytes
+		}
+		if room < 0 || len(w.old)-i > len(w.slots) {
+			w.old = slices.Delete(w.old, 0, i+1)
+			return
+		}
+	}
 }
 
 // high is the high water mark H.

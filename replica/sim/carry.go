@@ -45,8 +45,13 @@ func (t *traitor) passOn(to wire.ReplicaID, frame []byte) {
 	}
 }
 
-// wrap makes some of a rogue's requests CARRYs.
+// wrap makes some of a rogue's requests CARRYs, and some RETRYs.
 func (r *rogue) wrap(frame []byte) []byte {
+	if m, err := wire.Decode(frame); err == nil && r.rng.IntN(8) == 0 {
+		if q, ok := m.(*wire.Request); ok {
+			return wire.Encode(&wire.Retry{Client: q.Client, Slot: q.Slot, Number: q.Number + r.rng.Uint64N(2), Digest: q.Digest()})
+		}
+	}
 	if !r.w.plan.carrying || r.rng.IntN(3) > 0 {
 		return frame
 	}

@@ -77,6 +77,7 @@ func (u *user) boot() {
 	if p.carrying {
 		cfg.Carries = func(r wire.Principal) bool { return u.carries>>r.ID&1 != 0 }
 	}
+	cfg.Retries = func(wire.Principal) bool { return p.secret>>48%4 > 0 }
 	if u.follower != nil {
 		u.follower.boot()
 		cfg.Clock, cfg.Follow = u.follower.now, func(wire.Principal) bool { return true }

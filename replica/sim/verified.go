@@ -7,7 +7,7 @@ import (
 
 // lastVerified has, by sender and kind, the last frame that a replica has verified. All receivers of a
 // broadcast get the same bytes, and decoding them for each would take a tenth of a run.
-type lastVerified [][wire.KindReading + 1]auth.Verified
+type lastVerified [][wire.KindRetry + 1]auth.Verified
 
 // verify is Verifier.Verify. Only the result for requests depends on the receiver.
 func (n *node) verify(from wire.Principal, frame []byte) (v auth.Verified, err error) {

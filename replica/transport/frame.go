@@ -34,7 +34,8 @@ type frameReader struct {
 	got   int    // bytes of it
 	count atomic.Uint64
 
-	midway atomic.Bool // whole != nil, for other goroutines
+	arriving func(earlier, bytes, size int) // see Config.Arriving
+	midway   atomic.Bool                    // whole != nil, for other goroutines
 }
 
 func newFrameReader(r io.Reader, maxFrame int) *frameReader {
@@ -70,7 +71,7 @@ func (f *frameReader) read(size uint32) ([]byte, error) {
 		return nil, fmt.Errorf("a frame of %d bytes exceeds %d", size, f.max)
 	}
 	frame := make([]byte, size)
-	return frame, f.fill(frame)
+	return frame, f.fill(frame, 0, len(frame))
 }
 
 // readPart returns a frame with its last part, and nil before.
@@ -80,7 +81,7 @@ func (f *frameReader) readPart(size uint32) ([]byte, error) {
 			return nil, errors.New("the first part of a frame is empty")
 		}
 		var total [headerSize]byte
-		if err := f.fill(total[:]); err != nil {
+		if err := f.fill(total[:], 0, headerSize); err != nil {
 			return nil, err
 		}
 		n := binary.BigEndian.Uint32(total[:])
@@ -93,11 +94,10 @@ func (f *frameReader) readPart(size uint32) ([]byte, error) {
 	if size == 0 || int64(size) > int64(len(f.whole)-f.got) {
 		return nil, fmt.Errorf("a part of %d bytes, when a frame lacks %d", size, len(f.whole)-f.got)
 	}
-	part := f.whole[f.got:][:size]
-	if err := f.fill(part); err != nil {
+	if err := f.fill(f.whole, f.got, f.got+int(size)); err != nil {
 		return nil, err
 	}
-	if f.got += len(part); f.got < len(f.whole) {
+	if f.got += int(size); f.got < len(f.whole) {
 		return nil, nil
 	}
 	frame := f.whole
@@ -107,12 +107,20 @@ func (f *frameReader) readPart(size uint32) ([]byte, error) {
 }
 
 // fill reads bytes of a frame.
-func (f *frameReader) fill(b []byte) error {
-	_, err := io.ReadFull(f.r, b)
-	if err == io.EOF {
-		err = io.ErrUnexpectedEOF
+func (f *frameReader) fill(frame []byte, from, to int) error {
+	for from < to {
+		n, err := io.ReadAtLeast(f.r, frame[from:to], 1)
+		if err == io.EOF {
+			return io.ErrUnexpectedEOF
+		} else if err != nil {
+			return err
+		}
+		if f.arriving != nil && len(frame) > recordSize {
+			f.arriving(from, n, len(frame))
+		}
+		from += n
 	}
-	return err
+	return nil
 }
 
 // writeFrame appends a frame to a link's buffer, which is written out as it fills.

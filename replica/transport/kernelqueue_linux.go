@@ -3,24 +3,34 @@ package transport
 import (
 	"net"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
 
+// withSocket calls use with the descriptor of a connection, unless it has none or is closed.
+func withSocket(c net.Conn, use func(fd int)) {
+	if s, ok := c.(syscall.Conn); ok {
+		if raw, err := s.SyscallConn(); err == nil {
+			_ = raw.Control(func(fd uintptr) { use(int(fd)) })
+		}
+	}
+}
+
 // kernelQueue returns the bytes in the kernel's send queue of a connection, sent or not.
 func kernelQueue(c net.Conn) (bytes int) {
-	s, ok := c.(syscall.Conn)
-	if !ok {
-		return 0
-	}
-	raw, err := s.SyscallConn()
-	if err != nil {
-		return 0
-	}
-	if raw.Control(func(fd uintptr) { bytes, err = unix.IoctlGetInt(int(fd), unix.SIOCOUTQ) }) != nil || err != nil {
-		return 0
-	}
+	withSocket(c, func(fd int) { bytes, _ = unix.IoctlGetInt(fd, unix.SIOCOUTQ) }) // 0 after an error
 	return bytes
+}
+
+// kernelRoundTrip returns the shortest recent round trip of a connection; 0: unknown.
+func kernelRoundTrip(c net.Conn) (trip time.Duration) {
+	withSocket(c, func(fd int) {
+		if info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
+			trip = time.Duration(min(info.Min_rtt, info.Rtt)) * time.Microsecond
+		}
+	})
+	return trip
 }
 
 // unsentMax is how much the kernel buffers of a connection beyond what is on its way. Without a limit it takes megabytes, behind which a
@@ -30,11 +40,5 @@ const unsentMax = 128 << 10
 
 // limitUnsent applies unsentMax. A connection that refuses it works as well, but less quickly.
 func limitUnsent(c net.Conn) {
-	s, ok := c.(syscall.Conn)
-	if !ok {
-		return
-	}
-	if raw, err := s.SyscallConn(); err == nil {
-		_ = raw.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, unsentMax) })
-	}
+	withSocket(c, func(fd int) { _ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, unsentMax) })
 }

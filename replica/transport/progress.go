@@ -2,6 +2,7 @@ package transport
 
 import (
 	"net"
+	"time"
 
 	"bfsd/replica/wire"
 )
@@ -32,4 +33,19 @@ func unacknowledged(c net.Conn) int {
 		return simulated.Unacknowledged()
 	}
 	return max(0, kernelQueue(c))
+}
+
+// RoundTrip returns the time to a peer's machine and back, without queues; 0: unknown.
+func (t *Transport) RoundTrip(to wire.Principal) time.Duration {
+	if p := t.peer(to); p != nil {
+		return time.Duration(p.trip.Load())
+	}
+	return 0
+}
+
+func roundTrip(c net.Conn) time.Duration {
+	if simulated, ok := c.(interface{ RoundTrip() time.Duration }); ok {
+		return simulated.RoundTrip()
+	}
+	return kernelRoundTrip(c)
 }

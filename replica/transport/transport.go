@@ -48,6 +48,10 @@ type Config struct {
 	Log      *slog.Logger         // nil: slog.Default()
 	Versions Versions             // zero: Spoken()
 
+	// Arriving learns that some bytes of a frame have come, after so many earlier ones, if the frame
+	// takes several TLS records. It runs like Handler. nil: nobody needs to know.
+	Arriving func(from wire.Principal, earlier, bytes, size int)
+
 	MaxFrame          int           // bytes per frame, both ways; default wire.MaxFrame
 	QueueFrames       int           // queued frames per peer; default 16384
 	QueueBytes        int           // queued bytes per peer; default 64 MiB
@@ -157,6 +161,7 @@ type peer struct {
 	left      chan struct{} // see Transport.Left
 	link      atomic.Pointer[link]
 	old       atomic.Pointer[link] // the previous one, which may not have ended yet
+	trip      atomic.Int64         // see Transport.RoundTrip
 	joined    atomic.Bool          // within the process
 	missed    atomic.Bool          // its absence was logged, so its return will be, too
 	foreign   atomic.Bool          // logged that it speaks other versions
@@ -308,6 +313,10 @@ func (t *Transport) Close() {
 // serve turns an authenticated connection into a link and runs it. The newest link replaces the peer's previous one.
 func (t *Transport) serve(p *peer, conn *tls.Conn, meter *meteredConn, frames *frameReader) error {
 	limitUnsent(meter.Conn)
+	p.trip.Store(int64(roundTrip(meter.Conn)))
+	if t.cfg.Arriving != nil {
+		frames.arriving = func(earlier, bytes, size int) { t.cfg.Arriving(p.principal, earlier, bytes, size) }
+	}
 	l := &link{peer: p, conn: conn, meter: meter, frames: frames, sent: t.cfg.Sent, closed: make(chan struct{})}
 	subject := &conn.ConnectionState().PeerCertificates[0].Subject
 	l.serves, l.knows, l.complaint = endpointIn(subject), knowsIn(subject), complaintIn(subject)

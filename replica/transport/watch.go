@@ -29,6 +29,7 @@ func (w *watch) tick(now *link) {
 	if now == nil {
 		return
 	}
+	now.peer.trip.Store(int64(roundTrip(now.meter.Conn)))
 	in, out := now.meter.in.Load(), now.meter.out.Load()
 	waiting, _, _ := now.peer.queue.load()
 	w.silent++

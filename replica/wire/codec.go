@@ -155,6 +155,8 @@ func decode(k Kind, b []byte) (Message, error) {
 		return plain(b, new(Promise), 5)
 	case KindReading:
 		return plain(b, new(Reading), 3)
+	case KindRetry:
+		return plain(b, new(Retry), 4)
 	case KindBlame:
 		return plain(b, new(Blame), 3)
 	case KindRefuse:

@@ -34,6 +34,7 @@ const (
 	KindRequestAck   Kind = 27
 	KindSeal         Kind = 28
 	KindReading      Kind = 29
+	KindRetry        Kind = 30
 )
 
 // String returns the message's name as the papers write it.
@@ -46,7 +47,7 @@ func (k Kind) String() string {
 		KindClientFetch: "CLIENT-FETCH",
 		KindQueryStable: "QUERY-STABLE", KindReplyStable: "REPLY-STABLE", KindRules: "RULES",
 		KindCarry: "CARRY", KindFollow: "FOLLOW", KindPromise: "PROMISE", KindBlame: "BLAME",
-		KindRefuse: "REFUSE", KindRequestAck: "REQUEST-ACK", KindSeal: "SEAL", KindReading: "READING",
+		KindRefuse: "REFUSE", KindRequestAck: "REQUEST-ACK", KindSeal: "SEAL", KindReading: "READING", KindRetry: "RETRY",
 	}
 	if int(k) < len(names) && names[k] != "" {
 		return names[k]

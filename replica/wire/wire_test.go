@@ -60,7 +60,7 @@ func samples() []Message {
 		&Seal{2, 128, digest(5), make([]byte, SignatureSize)},
 		&Rules{1, 4, 3, 2}, &Blame{3, 17, true}, &Refuse{2, 17, true, []ClientID{100, 7}, digest(4)}, &RequestAck{2, 100, 3, 77, digest(3)}, NewCarry(0b1101, sampleRequest("op")),
 		&Reply{4, 40, 100, 3, 77, 2, true, false, ResultDigest([]byte("result")), false, nil, nil, Following{9, 3, []byte("effects")}},
-		&Follow{100, 1 << 60, 9, 8}, &Promise{2, 1 << 60, 9, 40, true}, &Reading{2, 7, 1 << 60},
+		&Follow{100, 1 << 60, 9, 8}, &Promise{2, 1 << 60, 9, 40, true}, &Reading{2, 7, 1 << 60}, &Retry{100, 7, 1 << 60, Digest{1}},
 	}
 }
 

@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"bfsd/internal/test/simnet"
 	"bfsd/internal/test/world"
 )
 
@@ -33,39 +32,13 @@ const (
 	narrowWrites job = "large writes"
 )
 
-// checksOff lists where the product still fails a check. A fix deletes its lines.
-var checksOff = []struct {
-	check
-	job
-	where func(hardware) bool
-}{
-	// Replicas ask again for bodies that are still on a slow link, which then carries nothing else.
-	{singleBodies, narrowWrites, func(h hardware) bool { return !h.narrowPrimary || h.narrow < 3e6 }},
-	{promptWrites, narrowWrites, func(h hardware) bool { return h.narrowPrimary && h.narrow < 3e6 }},
-	{steadyViews, narrowWrites, func(h hardware) bool { return h.narrow < 2.5e6 }},
-}
-
-// hardware is what those failures depend on.
-type hardware struct {
-	narrow        float64 // the narrow link's bytes per second
-	narrowPrimary bool    // it is the primary's
-}
-
 // checkService does the jobs. Nothing may have gone wrong, or have read the aged files.
 func (w *life) checkService(c *clerk) {
 	bystander, large := open(w.World, 1, "bystander"), open(w.World, 0, "large")
 	w.Must(bystander.write(0, 1))
 	do := func(j job, written int, work func() error) {
-		h := hardware{w.NarrowRate, primary(w.World) == w.Narrow}
-		failed := w.watch(bystander, written, work)
-		w.T.Logf("%s on %+v fails: %v", j, h, failed)
-		for _, off := range checksOff {
-			if off.job == j && off.where(h) {
-				delete(failed, off.check)
-			}
-		}
-		for check, how := range failed {
-			w.failf("during %s on %+v: want that %s, but %s", j, h, check, how)
+		for check, how := range w.watch(bystander, written, work) {
+			w.failf("during %s: want that %s, but %s (%.1f MB/s at %s)", j, check, how, w.NarrowRate/1e6, w.Narrow.Name)
 		}
 	}
 	do(coldFiles, 0, func() error {
@@ -82,28 +55,10 @@ func (w *life) checkService(c *clerk) {
 			return err
 		})
 	}
-	defer w.evenDelays()()
 	w.Narrow.Machine.Limit(0, 0)
 	write(wideWrites, 3, 64<<10)
 	w.Narrow.Machine.Limit(w.NarrowRate, w.NarrowRate)
 	write(narrowWrites, 3, 128<<10)
-}
-
-// evenDelays gives the lines between replicas one length. Otherwise a replica may ask for bodies that
-// are still on a long one. It goes with the last lines of checksOff.
-func (w *life) evenDelays() (undo func()) {
-	drawn := map[ends]time.Duration{}
-	for _, from := range w.Replicas {
-		for _, to := range w.Replicas {
-			e := ends{from.Machine, to.Machine}
-			w.Net.Set(e.from, e.to, func(l *simnet.Line) { drawn[e], l.Delay = l.Delay, time.Millisecond })
-		}
-	}
-	return func() {
-		for e, delay := range drawn {
-			w.Net.Set(e.from, e.to, func(l *simnet.Line) { l.Delay = delay })
-		}
-	}
 }
 
 // watch returns the checks that fail during some work, and how. written counts the bytes of its large

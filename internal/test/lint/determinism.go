@@ -12,13 +12,14 @@ import (
 // deterministic lists the packages whose behaviour must depend only on their input, with the imports that would give
 // access to a clock, randomness, IO or the scheduler.
 var deterministic = map[string][]string{
-	"bfsd/fsstate/...":      impure,
-	"bfsd/internal/epoch":   impure,
-	"bfsd/internal/fsop":    impure,
-	"bfsd/internal/msgpack": impure,
-	"bfsd/internal/tree":    impure,
-	"bfsd/replica/peers":    impure,
-	"bfsd/replica/pbft/...": append([]string{"sync", "sync/atomic", "unsafe"}, impure...),
+	"bfsd/fsstate/...":              impure,
+	"bfsd/internal/epoch":           impure,
+	"bfsd/internal/fsop":            impure,
+	"bfsd/internal/msgpack":         impure,
+	"bfsd/internal/tree":            impure,
+	"bfsd/replica/internal/missing": impure,
+	"bfsd/replica/peers":            impure,
+	"bfsd/replica/pbft/...":         append([]string{"sync", "sync/atomic", "unsafe"}, impure...),
 }
 
 var impure = []string{

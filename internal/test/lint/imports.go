@@ -36,7 +36,7 @@ var importRules = []importRule{
 	{"replica/auth", []string{"replica/wire", "internal/terminal"}, "keys know messages, not the protocol"},
 	{"replica/peers", nil, "the table knows no questions"},
 	{"replica/pbft/internal/pacemaker", []string{"replica/wire"}, "the pacemaker knows no votes"},
-	{"replica/pbft", []string{"replica/wire", "replica/auth", "replica/internal/invariant"}, "the core sees verified messages and nothing else"},
+	{"replica/pbft", []string{"replica/wire", "replica/auth", "replica/internal/invariant", "replica/internal/missing"}, "the core sees verified messages and nothing else"},
 	{"replica/config", []string{"replica/wire", "replica/auth", "internal/parse"}, "the configuration knows principals and keys"},
 	{"replica/transport", []string{"replica/wire", "replica/auth", "replica/config"}, "links know no message's meaning"},
 	{"replica/store", []string{"replica/wire", "replica/auth/atomicfile", "internal/hole"}, "the log knows no protocol"},

@@ -24,11 +24,11 @@ type blame struct {
 }
 
 // CheckPrimary advises to blame a primary that is slow, or for which a quorum waits while its link
-// is broken. The primary of a view that is due can be lost, too. broken is a set of replicas.
-func (p *Pacemaker) CheckPrimary(broken uint64) Advice {
+// is broken. The primary of a view that is due can be lost, too.
+func (p *Pacemaker) CheckPrimary() Advice {
 	b, at := &p.blame, p.core.Progress()
 	switch {
-	case broken&(1<<at.Primary) == 0:
+	case at.Lost&(1<<at.Primary) == 0:
 		b.lostSince = 0
 	case b.lostSince == 0:
 		b.lostSince = at.Now

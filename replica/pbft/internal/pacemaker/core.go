@@ -31,9 +31,11 @@ type Progress struct {
 	Due       bool // it has begun or should: 2f+1 replicas have asked for it
 	Doubt     bool // this replica may have forgotten votes
 	Fetching  bool // a state transfer runs
+	Lacking   bool // the next batch waits for bodies that a correct replica has
 	Committed wire.Seq
 	Proposed  wire.Seq // the highest number that is known to be proposed in the view
 	High      wire.Seq
+	Lost      uint64 // the set of replicas without a link
 	Old       uint64 // the set of replicas of release 0.2
 }
 

@@ -32,10 +32,12 @@ type standstill struct {
 }
 
 // Tick reports that time has passed, and comes before the Check methods. unsynced is how long a
-// record has waited for the disk. loading: execution waits for the disk.
-func (p *Pacemaker) Tick(unsynced int64, loading bool) Advice {
+// record has waited for the disk. loading: execution waits for the disk. frame is a round trip
+// behind a large frame that is arriving, if any: proposals and votes queue behind a few of these.
+func (p *Pacemaker) Tick(unsynced int64, loading bool, frame int64) Advice {
 	at := p.core.Progress()
 	p.excuse(at, unsynced > p.cfg.Timeout/slackShare || loading)
+	p.delays.strain = max(p.delays.strain, min(3*frame, strainMost*p.cfg.Timeout))
 	return Advice{Probe: unsynced == 0 && p.needsProbe(at)}
 }
 

@@ -45,6 +45,8 @@ func (p *Pacemaker) usualReaction(without int) int64 {
 	for id := range wire.ReplicaID(len(p.peers)) {
 		switch {
 		case id == p.cfg.ID || id == at.Primary:
+		case at.Lost>>id&1 != 0 && without > 0: // it is the slowest, and the quorum needs another one
+			without--
 		case at.Active && p.hasLeft(id): // it answers no more, and counts like one that blames
 			others = append(others, 0)
 		default:

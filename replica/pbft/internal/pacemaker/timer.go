@@ -62,7 +62,8 @@ func (p *Pacemaker) CheckTimer(owed wire.Seq) Advice {
 // with tentative replies, but the state must converge.
 func (p *Pacemaker) stalled(at Progress, owed wire.Seq) bool {
 	t := &p.timer
-	if !at.Active || at.Committed >= max(at.Proposed, owed) || t.stalledAt != at.Committed {
+	open := at.Active && at.Committed < max(at.Proposed, owed)
+	if !open || at.Lacking || t.stalledAt != at.Committed {
 		t.stalledAt, t.stalledSince = at.Committed, at.Now
 		return false
 	}
@@ -174,5 +175,5 @@ func (p *Pacemaker) turnEnds() int64 {
 func (p *Pacemaker) setTimeout(failed int) {
 	p.timer.failed = failed
 	least, doublings := p.cfg.Timeout, min(max(0, failed-p.cfg.F), timeoutDoublings)
-	p.timer.timeout = min(max(least, p.voteTime())<<doublings, least<<timeoutDoublings)
+	p.timer.timeout = min(max(least, 2*p.voteTime())<<doublings, least<<timeoutDoublings)
 }
