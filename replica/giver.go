@@ -3,6 +3,7 @@ package replica
 import (
 	"time"
 
+	"bfsd/internal/epoch"
 	"bfsd/replica/auth"
 	"bfsd/replica/transfer"
 	"bfsd/replica/wire"
@@ -35,10 +36,11 @@ func (g *giver) giveState(asked auth.Verified) (bytes int) {
 			return sent
 		}
 	case *wire.ClientFetch:
-		if m.Root != (wire.Digest{}) {
-			return g.giveNodes(clientPrincipal(m.Client), m.Root, m.Digests)
+		if m.Root == (wire.Digest{}) {
+			g.tellStable(clientPrincipal(m.Client))
+		} else if sent := g.giveNodes(clientPrincipal(m.Client), m.Root, m.Digests); m.Client < epoch.FirstJoiner {
+			return sent // users are throttled for a newcomer, so it must not be throttled for them
 		}
-		g.tellStable(clientPrincipal(m.Client))
 	}
 	return 0
 }

@@ -14,22 +14,20 @@ import (
 
 // progress sums up the newcomers.
 type progress struct {
-	up      bool   // all answer
-	recent  bool   // all have a recent state
-	bytes   uint64 // that one has fetched, on average
-	batches uint64 // that they have executed, once they are members
+	up     bool   // all answer
+	recent bool   // all have a recent state
+	bytes  uint64 // that one has fetched, on average
 }
 
 func progressOf(next group, answers []doctor.Replica) progress {
 	p, ids := progress{up: true, recent: true}, next.newcomers()
 	for _, id := range ids {
 		a := &answers[id]
-		if admitted := a.Joins() && a.Epoch.Joining.Admitted; !admitted && !a.Up {
+		if !a.Joins() || !a.Epoch.Joining.Admitted {
 			return progress{}
 		}
-		p.bytes += (a.Rejoin.TransferredBytes + a.Rejoin.FetchedBytes) / uint64(len(ids))
-		p.batches += a.Rejoin.Executed
-		p.recent = p.recent && a.Joins() && a.Epoch.Joining.Recent
+		p.bytes += a.Epoch.Joining.Bytes / uint64(len(ids))
+		p.recent = p.recent && a.Epoch.Joining.Recent
 	}
 	return p
 }

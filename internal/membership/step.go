@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"bfsd/internal/epoch"
 )
@@ -45,7 +44,6 @@ func (r *run) order(next group) (*epoch.Order, error) {
 			return nil, err
 		}
 		if last := ledger.Ending(r.target() - 1); last != nil {
-			r.throttle.mib = ledger.Throttle.MiB // perhaps that of an interrupted command
 			return &last.Order, nil
 		}
 		if err := r.tryOrder(ledger, next); err != nil && !errors.Is(err, epoch.ErrOutdated) {
@@ -175,7 +173,6 @@ func (r *run) closeExports(next group) error {
 
 // awaitGroup waits until the new group no longer needs the old one.
 func (r *run) awaitGroup(next group) error {
-	r.throttle.ordered(time.Now())
 	var pending, accused []string
 	err := r.await(func() (lacks, error) {
 		now := r.now()
@@ -187,12 +184,6 @@ func (r *run) awaitGroup(next group) error {
 		}
 		s := survey{now: now, answers: r.ask(now).Replicas, next: next, despite: r.Despite}
 		pending, accused = s.notVoting()
-		if len(pending) > 0 && r.throttle.noVotes(time.Now()) {
-			r.Say("The new replicas are slow to catch up: check their links and disks. Ctrl-C ends the limit on writes, and they go on by themselves; until they vote, the group tolerates fewer faults.")
-		}
-		if err := r.see(progressOf(next, s.answers)); err != nil {
-			return lacks{}, err
-		}
 		if !s.hasOwnCheckpoint() {
 			return lacks{pending: []string{"the new group has no checkpoint of its own yet"}}, r.operator.Advance(advanceMax)
 		}

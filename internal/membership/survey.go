@@ -159,7 +159,7 @@ func (s *survey) hasOwnCheckpoint() bool {
 }
 
 // notVoting describes the newcomers on which the epoch that has begun cannot rely yet. Waiting
-// cures no lie, and users are throttled meanwhile, so an accused newcomer only has to catch up.
+// cures no lie, so an accused newcomer only has to catch up.
 func (s *survey) notVoting() (pending, accused []string) {
 	all := doctor.Judge(s.now.Epoch.Number, s.answers)
 	for _, id := range s.next.newcomers() {

@@ -9,17 +9,12 @@ import (
 )
 
 const (
-	// A front end's first rate is this part of what a newcomer fetches, and each later one a
-	// quarter of the last.
-	throttleShare = 8
-	// The lowest rates in MiB/s. One large write takes a second at the lower one, so that is only for
-	// rounds that take longer.
+	// The lowest rates in MiB/s. Each call of a machine that writes in bulk waits for about two large
+	// writes, so the lower rate is the last resort.
 	throttleLow    = 4
 	throttleLowest = 1
 	// roundSmall is how many bytes a round may fetch before it is judged ahead of its end.
 	roundSmall = 8 << 20
-	// votesWithin is how long each rate is tried after the order.
-	votesWithin = 2 * fsservice.ThrottleGrace
 )
 
 // fetched is a newcomer's work. Time without progress does not count, because it may be down.
@@ -39,9 +34,8 @@ type throttle struct {
 	last         progress
 	looked       time.Time
 	round, total fetched
-	budget       uint64    // bytes of this round
-	judged       bool      // the budget counts
-	votesBy      time.Time // after the order: when the rate falls
+	budget       uint64 // bytes of this round
+	judged       bool   // the budget counts
 }
 
 // see takes a look at the newcomers, and reports whether they advance. It judges a round before its
@@ -49,11 +43,8 @@ type throttle struct {
 func (t *throttle) see(p progress, now time.Time) (advances bool) {
 	last, took := t.last, now.Sub(t.looked)
 	t.last, t.looked = p, now
-	if !last.up || !p.up {
+	if !last.up || !p.up || p.bytes <= last.bytes {
 		return false
-	}
-	if p.bytes <= last.bytes {
-		return p.batches > last.batches
 	}
 	for _, f := range []*fetched{&t.round, &t.total} {
 		f.bytes, f.took = f.bytes+p.bytes-last.bytes, f.took+took
@@ -64,20 +55,18 @@ func (t *throttle) see(p progress, now time.Time) (advances bool) {
 	return true
 }
 
+// judge lowers the rate if the round has used up its budget.
 func (t *throttle) judge(now time.Time) {
-	if t.judged && t.round.bytes >= t.budget {
-		t.lower(t.round.took, now)
+	if !t.judged || t.round.bytes < t.budget {
+		return
 	}
-}
-
-// lower reduces the rate for newcomers that are so far behind.
-func (t *throttle) lower(lag time.Duration, now time.Time) {
-	mib := t.mib / 4
-	if t.mib == 0 {
+	from := t.mib
+	if from == 0 { // half of what a newcomer fetches
 		perMs := t.total.bytes / uint64(max(1, t.total.took.Milliseconds()))
-		mib = uint32(min(perMs, 1<<24) * 1000 / throttleShare >> 20)
+		from = uint32(min(perMs, 1<<24) * 1000 / 2 >> 20)
 	}
-	if mib = max(mib, throttleLowest); lag <= time.Second {
+	mib := max(from/4, throttleLowest)
+	if from > throttleLow || t.round.took <= time.Second {
 		mib = max(mib, throttleLow)
 	}
 	if t.judged = false; t.mib > 0 && mib >= t.mib {
@@ -96,26 +85,6 @@ func (t *throttle) nextRound(now time.Time) bool {
 	}
 	t.round, t.judged = fetched{}, now.Sub(t.lowered) > fsservice.ThrottleGrace
 	return t.stuck < 2
-}
-
-// ordered ends the rounds. The throttle lasts until the newcomers vote, because users' writes now
-// share their links with the fetch.
-func (t *throttle) ordered(now time.Time) {
-	t.judged, t.stuck, t.votesBy = false, 0, now.Add(votesWithin)
-}
-
-// noVotes lowers the rate while newcomers run and do not vote. It reports true once, when the lowest
-// rate has not helped for a while.
-func (t *throttle) noVotes(now time.Time) (warn bool) {
-	if t.last.up {
-		if now.Before(t.votesBy) {
-			return false
-		}
-		t.lower(votesWithin, now)
-		warn = t.stuck == 3
-	}
-	t.votesBy = now.Add(votesWithin)
-	return warn
 }
 
 // see keeps the throttle in force while the newcomers advance: users must not be slow for one that

@@ -60,6 +60,7 @@ func TestUsersAreThrottledInTimeAndOnlyAsFarAsNewcomersNeed(t *testing.T) {
 		"outages":                   {race{state: 5000, fetches: 50, gateways: 1, writes: 5, outage: time.Hour}, 0, 5001},
 		"faster than the fetch":     {race{state: 5000, fetches: 50, gateways: 1, writes: 60}, 6, 7000},
 		"fast machines":             {race{state: 5000, fetches: 500, gateways: 1, writes: 600}, 62, 7500},
+		"a modest link":             {race{state: 500, fetches: 12, gateways: 1, writes: 15}, 4, 800},
 		"a slow link":               {race{state: 40, fetches: 4, gateways: 1, writes: 8}, 1, 120},
 		"many gateways":             {race{state: 5000, fetches: 50, gateways: 10, writes: 6}, 1, 8500},
 		"a gateway that ignores it": {race{state: 5000, fetches: 50, gateways: 1, writes: 60, disobey: true}, 1, 0},
@@ -79,32 +80,12 @@ func TestOnlyNewcomersThatAdvanceKeepAThrottleUp(t *testing.T) {
 		{progress{up: true, bytes: 5}, false}, // fetched before the command began
 		{progress{up: true, bytes: 6}, true},
 		{progress{up: true, bytes: 6}, false},
-		{progress{up: true, bytes: 6, batches: 1}, true},
+		{progress{up: true, bytes: 7}, true},
 		{progress{}, false},
-		{progress{up: true, bytes: 6, batches: 1}, false},
+		{progress{up: true, bytes: 8}, false},
 	} {
 		if got := th.see(c.progress, time.Unix(int64(i), 0)); got != c.want {
 			t.Errorf("look %d: advances: %t", i, got)
-		}
-	}
-}
-
-func TestAfterTheOrderTheRateFallsOnlyWhileNewcomersRun(t *testing.T) {
-	th, now, warnings := throttle{mib: 16}, time.Unix(0, 0), 0
-	th.ordered(now)
-	for _, c := range []struct {
-		up                bool
-		seconds, warnings int
-		mib               uint32
-	}{{false, 100, 0, 16}, {true, 5, 0, 16}, {true, 10, 0, 4}, {true, 10, 0, 1}, {true, 100, 1, 1}} {
-		for range c.seconds {
-			if now = now.Add(time.Second); th.noVotes(now) {
-				warnings++
-			}
-			th.see(progress{up: c.up}, now)
-		}
-		if th.mib != c.mib || warnings != c.warnings {
-			t.Errorf("%+v: got %d MiB/s and %d warnings", c, th.mib, warnings)
 		}
 	}
 }

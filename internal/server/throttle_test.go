@@ -1,12 +1,14 @@
 package server_test
 
 import (
+	"crypto/rand"
 	"testing"
 	"time"
 
 	"bfsd/internal/epoch"
 	"bfsd/internal/fsservice"
 	"bfsd/internal/test/tier"
+	"bfsd/replica/config"
 )
 
 func TestAGatewayIsThrottledAcrossEpochsUntilItIsReleased(t *testing.T) {
@@ -36,6 +38,32 @@ func TestAGatewayIsThrottledAcrossEpochsUntilItIsReleased(t *testing.T) {
 		}
 		if throttle(0); slow() {
 			t.Error("the throttle outlasts its release")
+		}
+	})
+}
+
+func TestBusyReplicasDoNotThrottleANewcomer(t *testing.T) {
+	tier.Long(t)
+	simulateChanges(t, func(c *config.Cluster) { c.Durability = config.Memory }, func(t *testing.T, s *site) {
+		mount, root := s.desk.Mount()
+		data := make([]byte, 32<<20)
+		rand.Read(data)
+		must(mount.WriteFile(s.Context(), root, "large", data, 0o644))(t)
+		s.work(s.desk.Member, 16)
+		newcomer := s.Newcomer(3)
+		s.Propose(func(plan *epoch.Order) { plan.Replicas[3] = newcomer.Planned })
+		s.run(s.Cluster, newcomer)
+		var began time.Time
+		for got := 0; got < len(data); <-time.After(20 * time.Millisecond) {
+			if got < 1<<20 {
+				began = time.Now()
+			}
+			s.work(s.desk.Member, 1)
+			_, received := newcomer.Machine.Traffic()
+			got = int(received)
+		}
+		if took := time.Since(began); took > 500*time.Millisecond { // four throttled sources need 800 ms
+			t.Errorf("the fetch took %v", took)
 		}
 	})
 }
