@@ -74,6 +74,7 @@ func write(c *compound, d *xdr.Decoder) action {
 		if result != ok {
 			return result, nil
 		}
+		defer c.s.backlog.write(len(data))()
 		res, result := writeUnder[*fsstate.WriteResult](c, under, &fsstate.Write{Object: c.current.handle, Offset: offset, Data: data[:min(len(data), fsstate.IOMax)]})
 		if result != ok {
 			return c.notRegular(result), nil

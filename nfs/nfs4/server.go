@@ -46,6 +46,7 @@ type Config struct {
 type Server struct {
 	cfg     Config
 	clients *clients.Registry
+	backlog backlog
 	level   atomic.Uint32 // a feature level that is known to be in force
 	old     sync.Once     // logs a call of version 4.0
 }

@@ -16,9 +16,6 @@ const (
 	changeReply = 96
 	// errorReply is the most that an error takes.
 	errorReply = 12
-	// slotsThrottled is how many slots a client should use while writes are throttled. More large
-	// WRITEs than a connection has memory for would wait in TCP, ahead of that machine's other calls.
-	slotsThrottled = 8
 )
 
 // used returns how many bytes the reply needs after a number of operations, if the next one fails.
@@ -47,8 +44,8 @@ func sequence(c *compound, d *xdr.Decoder) action {
 			return result, nil
 		}
 		highest, target, flags := res.HighestSlot, res.HighestSlot, res.Flags
-		if throttled := c.s.cfg.Throttled; throttled != nil && throttled() {
-			target = min(highest, slotsThrottled-1)
+		if throttled := c.s.cfg.Throttled; c.s.backlog.lasts() || throttled != nil && throttled() {
+			target = min(highest, slotsBacklogged-1)
 		}
 		return ok, func(e *xdr.Encoder) {
 			session := a.Session // a slice of a would move it to the heap
