@@ -68,12 +68,16 @@ func (x *examination) quorum(all Report) {
 	}
 }
 
+const starvedAdvice = "A replica stays behind if its link is too narrow, or its disk or processor too slow. Leave it running: it catches up when users write less."
+
 // standing reports why a running replica does not count. accused covers the suspected ones.
 func (x *examination) standing(s *Report, r *Replica) {
 	about := fmt.Sprintf("replica %d", r.ID)
 	switch v := s.Verdict.Replicas[r.ID]; v.State {
 	case verdict.Lagging, verdict.Fetching:
 		x.find(Warning, about, "If it does not catch up (bfsd status --watch), check its links, its disk and its load.", "it %s; it says: %v", v.Why, r.Rejoin)
+	case verdict.Starved:
+		x.find(Warning, about, starvedAdvice, "it %s", v.Why)
 	case verdict.InDoubt:
 		x.find(Warning, about, fmt.Sprintf("It votes again by itself if %d others do; until then it counts as faulty.", x.cluster.Quorum()), "it may have forgotten what it said, and does not vote")
 	case verdict.CutOff:

@@ -46,7 +46,7 @@ func (o *Observer) Settled(ctx context.Context, timeout time.Duration) (*config.
 	deadline := time.Now().Add(settleTimeouts * timeout)
 	for {
 		cluster, report := o.Survey(ctx, timeout)
-		mayPass := report.Verdict.QuorumOf(verdict.Good, verdict.Lagging, verdict.Muted, verdict.ChangingView, verdict.Fetching, verdict.InDoubt)
+		mayPass := report.Verdict.QuorumOf(verdict.Good, verdict.Lagging, verdict.Starved, verdict.Muted, verdict.ChangingView, verdict.Fetching, verdict.InDoubt)
 		if report.Verdict.Serves() || !mayPass || time.Now().After(deadline) {
 			return cluster, report
 		}

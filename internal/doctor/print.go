@@ -39,6 +39,9 @@ func (s Report) Print(w io.Writer, cluster *config.Cluster, path string) error {
 	for _, reason := range s.Verdict.Reasons() {
 		fmt.Fprintf(w, "  %s\n", reason)
 	}
+	if slices.ContainsFunc(s.Verdict.Replicas, func(r verdict.Replica) bool { return r.Is(verdict.Starved) }) {
+		fmt.Fprintf(w, "  %s\n", starvedAdvice)
+	}
 	if note := s.blockedNote(cluster.F()); note != "" {
 		fmt.Fprintf(w, "WARNING: %s\n", note)
 	}

@@ -162,6 +162,7 @@ func (p *Picture) compare(committed uint64) {
 
 // spelledOut has the states whose names say too little in a sentence.
 var spelledOut = map[verdict.State]string{
+	verdict.Starved:      "receiving less than users write",
 	verdict.Differs:      "in another state than the others",
 	verdict.Suspected:    "suspected by several others",
 	verdict.Contradicted: "accused of wrong replies by a gateway",

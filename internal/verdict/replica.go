@@ -23,6 +23,7 @@ const (
 	InDoubt      State = "in doubt"
 	Fetching     State = "fetching"
 	Lagging      State = "lagging"
+	Starved      State = "starved" // it lags, and receives less than users write
 	Muted        State = "muted"
 	ChangingView State = "changing view"
 )
@@ -63,6 +64,8 @@ func Own(s *observe.Status, epoch uint64, f int) Replica {
 		return because(Fetching, "fetches the state")
 	case lag(s.Rejoin.Executed, s.Rejoin.Target) > ownLagMax:
 		return because(Lagging, "is %d batches behind", s.Rejoin.Target-s.Rejoin.Executed)
+	case s.Rejoin.Pace.Lags():
+		return because(Lagging, "is at least %d s behind", s.Rejoin.Pace.BehindMs/1000)
 	case s.Muted:
 		return because(Muted, "holds back its replies for a moment, because it may have granted read leases before its start")
 	case !s.Active:
@@ -94,7 +97,7 @@ func Ready(s observe.Status, f int) error { return Own(&s, s.EpochNumber(), f).C
 // verdict alone allows a short lag, which a caller that can wait should not accept.
 func (r Replica) CaughtUp(s *observe.Status, goal uint64) error {
 	switch {
-	case s.Rejoin.How != observe.RejoinNone && !r.Is(Outside):
+	case s.Rejoin.How != observe.RejoinNone && !r.Is(Outside, Starved):
 		return fmt.Errorf("replica %d %v", s.ID, s.Rejoin)
 	case r.Is(Suspected):
 		return fmt.Errorf("replica %d %s; after a repair that can last 15 minutes or more: see docs/monitoring.md", s.ID, r.Why)

@@ -70,7 +70,7 @@ func (v *Verdict) Standstill() string {
 
 // Paused reports that calls wait, but for reasons that normally pass by themselves.
 func (v *Verdict) Paused() bool {
-	return v.Working < v.quorum() && v.QuorumOf(Good, Lagging, Muted, ChangingView)
+	return v.Working < v.quorum() && v.QuorumOf(Good, Lagging, Starved, Muted, ChangingView)
 }
 
 // QuorumOf reports whether 2f+1 replicas are in one of these states.

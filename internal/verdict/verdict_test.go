@@ -47,6 +47,15 @@ func relay(gateways ...observe.Gateway) func(statuses) {
 	return twoSay(func(s *observe.Status) { s.Gateways = gateways })
 }
 
+// paced takes rates in MiB/s. Replica 2 exaggerates what users write.
+func paced(behindMs int64, received, written uint64) func(statuses) {
+	return func(all statuses) {
+		twoSay(func(s *observe.Status) { s.Rejoin.Pace.Written = written << 20 })(all)
+		all[2].Rejoin.Pace.Written = 1 << 60
+		all[3].Rejoin.Pace = observe.Pace{BehindMs: behindMs, Received: received << 20}
+	}
+}
+
 func TestHowManyOfFourMayFail(t *testing.T) {
 	for name, test := range map[string]struct {
 		harm  func(statuses)
@@ -56,6 +65,11 @@ func TestHowManyOfFourMayFail(t *testing.T) {
 		"under load":           {func(s statuses) { s[3].Committed, s[3].Rejoin = 800, observe.Rejoin{Executed: 800, Target: 840} }, 1, ""},
 		"behind":               {func(s statuses) { s[3].Rejoin = observe.Rejoin{Executed: 900, Target: 1000} }, 0, "100 batches behind"},
 		"behind, unaware":      {func(s statuses) { s[3].Committed = 700 }, 0, "300 batches behind"},
+		"seconds behind":       {paced(4000, 0, 3), 0, "at least 4 s behind"},
+		"a moment behind":      {paced(2000, 0, 3), 1, ""},
+		"a narrow link":        {paced(9000, 2, 3), 0, "receives 2.00 MiB/s, and users write 3.00"},
+		"spare bandwidth":      {paced(9000, 4, 3), 0, "at least 9 s behind"},
+		"idle users":           {paced(9000, 2, 0), 0, "at least 9 s behind"},
 		"two wiped":            {twoSay(func(s *observe.Status) { s.InDoubt = true }), -1, "does not vote"},
 		"dead and fetching":    {func(s statuses) { s[2], s[3].Fetching = nil, true }, -1, "fetches"},
 		"two views":            {twoSay(func(s *observe.Status) { s.View = 1 }), -3, "unlike the others"},

@@ -20,6 +20,7 @@ func (g group) judge(id int, own Replica, committed uint64) Replica {
 	accusers := g.others(id, func(o *observe.Status) bool { return accuses(o, id) })
 	// A gateway that names more than f replicas is faulty itself.
 	misled := g.gateways(func(w observe.Gateway) bool { return w.Liars>>id&1 != 0 && bits.OnesCount64(w.Liars) <= g.f })
+	received, written := s.Rejoin.Pace.Received, g.reached(func(o *observe.Status) uint64 { return o.Rejoin.Pace.Written })
 	switch {
 	case g.others(id, func(o *observe.Status) bool { return differ(s, o) }) > g.f:
 		return because(Differs, "has another state than the others after batch %d", s.Committed)
@@ -27,6 +28,8 @@ func (g group) judge(id int, own Replica, committed uint64) Replica {
 		return because(Suspected, "is suspected by %d others", accusers)
 	case len(misled) > 0:
 		return because(Contradicted, "has given wrong replies, says gateway %d", misled[0])
+	case own.Is(Lagging, Fetching, InDoubt) && received > 0 && received < written:
+		return because(Starved, "stays behind: it receives %.2f MiB/s, and users write %.2f MiB/s", float64(received)/(1<<20), float64(written)/(1<<20))
 	case !own.Is(Good):
 		return own
 	case g.others(id, func(o *observe.Status) bool { return lacksLink(o, id) }) > g.f:

@@ -192,6 +192,7 @@ func (o *Observer) progressMetrics() []prometheus.Collector {
 	return []prometheus.Collector{
 		gauge("bfsd_ahead_sequence", "How far a correct replica has certainly got, as far as this one knows.", func(r Rejoin) float64 { return float64(r.Target) }),
 		gauge("bfsd_behind_batches", "Batches that this replica is behind that.", func(r Rejoin) float64 { return float64(r.behind()) }),
+		gauge("bfsd_behind_seconds", "How long it has known of a batch that it still lacks.", func(r Rejoin) float64 { return float64(r.Pace.BehindMs) / 1000 }),
 		gauge("bfsd_state_transfer_fetched_bytes", "Bytes of the state transfer under way: fetched, or here already.", func(r Rejoin) float64 { return float64(r.FetchedBytes + r.KeptBytes) }),
 		gauge("bfsd_state_transfer_size_bytes", "Bytes of the state that is being fetched, as the others say; 0 while none is.", func(r Rejoin) float64 { return float64(r.StateBytes) }),
 		total("bfsd_replayed_batches_total", "Batches executed again from this replica's own log when it started.", func(r Rejoin) float64 { return float64(r.Replayed) }),

@@ -40,6 +40,7 @@ func New(c Config) *Observer {
 
 // Received records a verified message.
 func (o *Observer) Received(m auth.Verified) {
+	o.progress.traffic.received += uint64(len(m.Raw()))
 	if o.flows.watched.Load() {
 		who := FlowClient
 		if from := m.From(); from.Role == wire.RoleReplica {
@@ -72,6 +73,9 @@ func (o *Observer) Executed(e *pbft.Execute) {
 	}
 	o.metrics.executed.Add(float64(len(e.Requests)))
 	o.load.executed += uint64(len(e.Requests))
+	for _, r := range e.Requests {
+		o.progress.traffic.written += uint64(len(r.Op))
+	}
 }
 
 // Recorded records that the store got a log record about a batch; 0: about none. The caller calls durable, on any goroutine, when

@@ -26,6 +26,8 @@ type Rejoin struct {
 	Rate   float64 `json:"rate"`    // per second: bytes in a state transfer, otherwise batches
 	LeftMs int64   `json:"left_ms"` // estimated time left under the present load; -1: unknown
 
+	Pace Pace `json:"pace"` // zero from releases before 0.5
+
 	// Totals since the process started.
 	LoadedBytes      uint64 `json:"loaded_bytes"`      // of the checkpoint in its store
 	LoadMs           int64  `json:"load_ms"`           // duration of the start, or of the start so far
@@ -103,6 +105,7 @@ type progress struct {
 	executed wire.Seq // may be newer than the last sample
 	ahead    wire.Seq
 	totals   Rejoin
+	traffic  traffic            // only the loop writes it, without mu
 	download *transfer.Progress // the current one, or nil
 	fetches  wire.Seq           // checkpoint being fetched
 }
@@ -114,11 +117,14 @@ type sample struct {
 	adopted         uint64
 	bytes           uint64 // of the current state transfer
 	download        *transfer.Progress
+	traffic         traffic
+	lags            bool
 }
 
 const (
 	sampleEvery = 250 * time.Millisecond
-	samplesKept = 20 // rates cover the last five seconds
+	samplesKept = 240 // a minute
+	rateSamples = 20  // Rejoin.Rate covers the last five seconds
 )
 
 // resumed records how many batches the log replay executed, after the core's first Tick.
@@ -161,7 +167,7 @@ func (p *progress) observe(now time.Time, core *pbft.Core) {
 	if k := len(p.samples); k > 0 && now.Sub(p.samples[k-1].at) < sampleEvery {
 		return
 	}
-	p.add(sample{at: now, executed: core.Info().Committed, ahead: core.Ahead()})
+	p.add(sample{at: now, executed: core.Info().Committed, ahead: core.Ahead(), traffic: p.traffic})
 }
 
 // look updates the position between samples, for a report that follows.
@@ -173,7 +179,10 @@ func (p *progress) look(core *pbft.Core) {
 
 func (p *progress) add(s sample) {
 	s.adopted, s.download = p.totals.Adopted, p.download
+	s.lags = p.behindAt(s.at, s.executed) > lagMax
+	s.traffic.received += p.totals.TransferredBytes
 	if p.download != nil {
+		s.traffic.received += p.download.Bytes.Load()
 		s.bytes = p.download.Bytes.Load() + p.download.Kept.Load()
 	}
 	if len(p.samples) == samplesKept {
@@ -195,6 +204,7 @@ func (p *progress) report(now time.Time) Rejoin {
 	}
 	last := p.samples[k-1]
 	r.Executed, r.Target = uint64(p.executed), uint64(max(p.executed, p.ahead))
+	r.Pace = p.pace(now)
 	switch d := p.download; {
 	case d != nil:
 		p.transfer(&r, d, now)
@@ -208,7 +218,7 @@ func (p *progress) transfer(r *Rejoin, d *transfer.Progress, now time.Time) {
 	r.How, r.Target = RejoinTransfer, uint64(p.fetches)
 	r.FetchedBytes, r.FetchedNodes, r.KeptBytes, r.StateBytes = d.Bytes.Load(), d.Nodes.Load(), d.Kept.Load(), d.Size.Load()
 	done := r.FetchedBytes + r.KeptBytes
-	for _, s := range p.samples {
+	for _, s := range p.newest(rateSamples) {
 		if s.download == d {
 			r.Rate = rate(float64(done-min(done, s.bytes)), now.Sub(s.at))
 			break
@@ -223,7 +233,7 @@ func (p *progress) transfer(r *Rejoin, d *transfer.Progress, now time.Time) {
 // shrinks.
 func (p *progress) batches(r *Rejoin, last sample) {
 	first := last
-	for i := len(p.samples) - 1; i >= 0 && p.samples[i].download == nil; i-- { // only samples outside a state transfer
+	for i := len(p.samples) - 1; i >= max(0, len(p.samples)-rateSamples) && p.samples[i].download == nil; i-- { // only samples outside a state transfer
 		first = p.samples[i]
 	}
 	r.How = RejoinMessages
