@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -17,11 +18,11 @@ type Loading struct {
 	mu    sync.Mutex
 	began time.Time // when Open was called
 	how   RejoinHow
-	since time.Time // start of this phase
-	done  uint64    // bytes of the checkpoint read
-	total uint64    // 0: unknown
+	since time.Time     // start of this phase
+	done  atomic.Uint64 // bytes of the checkpoint read
+	total uint64        // 0: unknown
 	took  time.Duration
-	stuck bool // the disk cannot be read
+	stuck atomic.Bool // the disk cannot be read
 }
 
 // Begin starts a phase; RejoinNone ends the last one.
@@ -35,7 +36,8 @@ func (l *Loading) Begin(how RejoinHow, total uint64) {
 	l.how, l.since = how, now
 	switch how {
 	case RejoinLoading:
-		l.done, l.total = 0, total
+		l.done.Store(0)
+		l.total = total
 	case RejoinNone:
 		l.took = now.Sub(l.began)
 	default:
@@ -43,32 +45,15 @@ func (l *Loading) Begin(how RejoinHow, total uint64) {
 }
 
 // Waits records whether the start waits for a disk that cannot be read.
-func (l *Loading) Waits(stuck bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.stuck = stuck
-}
-
-func (l *Loading) add(bytes int) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.done += uint64(bytes)
-}
+func (l *Loading) Waits(stuck bool) { l.stuck.Store(stuck) }
 
 // Pages wraps pairs to count the bytes read.
 func (l *Loading) Pages(pairs func(yield func(key, value []byte) error) error) func(yield func(key, value []byte) error) error {
 	return func(yield func(key, value []byte) error) error {
-		const often = 1 << 20
-		gathered := 0
-		err := pairs(func(key, value []byte) error {
-			if gathered += len(key) + len(value); gathered >= often {
-				l.add(gathered)
-				gathered = 0
-			}
+		return pairs(func(key, value []byte) error {
+			l.done.Add(uint64(len(key) + len(value)))
 			return yield(key, value)
 		})
-		l.add(gathered)
-		return err
 	}
 }
 
@@ -76,7 +61,7 @@ func (l *Loading) Pages(pairs func(yield func(key, value []byte) error) error) f
 func (l *Loading) report(r *Rejoin, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	r.LoadedBytes, r.LoadMs = l.done, l.took.Milliseconds()
+	r.LoadedBytes, r.LoadMs = l.done.Load(), l.took.Milliseconds()
 	if l.how == RejoinNone {
 		return
 	}
@@ -84,9 +69,9 @@ func (l *Loading) report(r *Rejoin, now time.Time) {
 	r.LoadMs = now.Sub(l.began).Milliseconds()
 	if l.how == RejoinLoading {
 		r.StateBytes = l.total // from the disk, so possibly wrong
-		r.Rate = rate(float64(l.done), now.Sub(l.since))
+		r.Rate = rate(float64(r.LoadedBytes), now.Sub(l.since))
 		if l.total > 0 {
-			r.LeftMs = left(float64(l.total-min(l.total, l.done)), r.Rate)
+			r.LeftMs = left(float64(l.total-min(l.total, r.LoadedBytes)), r.Rate)
 		}
 	}
 }
@@ -115,11 +100,7 @@ func (l *Loading) Register(reg prometheus.Registerer) error {
 		gauge("bfsd_loading", "1 while the replica reads its checkpoint and its log, before it can take part.", func(r Rejoin) float64 { return truth(r.How != RejoinNone) }),
 		gauge("bfsd_loaded_bytes", "Bytes of the checkpoint read at the start.", func(r Rejoin) float64 { return float64(r.LoadedBytes) }),
 		gauge("bfsd_loading_size_bytes", "Bytes of the checkpoint that is being read; 0 when none is, or if that is not known.", func(r Rejoin) float64 { return float64(r.StateBytes) }),
-		gauge("bfsd_store_unreadable", "1 while the start waits for a disk that cannot be read.", func(Rejoin) float64 {
-			l.mu.Lock()
-			defer l.mu.Unlock()
-			return truth(l.stuck)
-		}),
+		gauge("bfsd_store_unreadable", "1 while the start waits for a disk that cannot be read.", func(Rejoin) float64 { return truth(l.stuck.Load()) }),
 		gauge("bfsd_load_seconds", "How long the start took, or takes so far.", func(r Rejoin) float64 { return float64(r.LoadMs) / 1000 }),
 	} {
 		if err := reg.Register(c); err != nil {
