@@ -31,7 +31,7 @@ groups:
 
       # As in bfsd status, a replica that answers does not count while it is in doubt, behind, between views or cut off.
       - record: bfsd:replicas_unfit
-        expr: count(count by (instance) (bfsd_in_doubt == 1 or bfsd_behind_batches > 64 or bfsd_state_transfer_size_bytes > 0 or bfsd_view_active == 0 or sum by (instance) (bfsd_link_up) < 2 * scalar(bfsd:tolerated{instance=""})) and on (instance) up{job="bfsd-replica"} == 1 unless on (instance) bfsd_replicas == 0) or vector(0)
+        expr: count(count by (instance) (bfsd_in_doubt == 1 or bfsd_behind_batches > 64 or bfsd_behind_seconds > 3 or bfsd_state_transfer_size_bytes > 0 or bfsd_view_active == 0 or sum by (instance) (bfsd_link_up) < 2 * scalar(bfsd:tolerated{instance=""})) and on (instance) up{job="bfsd-replica"} == 1 unless on (instance) bfsd_replicas == 0) or vector(0)
 
       - record: bfsd:replicas_accused
         expr: count(count by (replica) (ALERTS{instance="",alertname=~"BfsdReplica(Lies|Diverges|Misbehaves)"})) or vector(0)
