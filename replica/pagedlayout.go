@@ -54,7 +54,7 @@ func (l pagedLayout) fill(pairs Pairs, meta store.Meta) (s Snapshot, unwritten b
 func (l pagedLayout) maintain(ctx context.Context, w *worker) {
 	l.scrub(ctx, w.states, func(s Snapshot, after uint64) ([]byte, error) {
 		key := l.cached.KeyAt(s, after)
-		return key, l.store.Scrub(key, scrubStep) //nolint:staticcheck // it remains for this layout
+		return key, l.store.Scrub(key, scrubStep) //nolint:staticcheck,nolintlint // it remains for this layout
 	})
 }
 
@@ -83,6 +83,6 @@ func (l pagedLayout) repair(w *worker, key []byte, why error) {
 	pages := func(from, to []byte, emit func(key, value []byte) error) error {
 		return l.cached.Between(w.persisted, from, to, emit)
 	}
-	wrote, err := l.store.Rewrite(key, why, pages) //nolint:staticcheck // it remains for this layout
+	wrote, err := l.store.Rewrite(key, why, pages) //nolint:staticcheck,nolintlint // it remains for this layout
 	w.repaired(why, wrote, err)
 }

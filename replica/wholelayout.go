@@ -21,7 +21,7 @@ func (wholeLayout) stored(*worker, Snapshot)          {}
 func (wholeLayout) maintain(context.Context, *worker) {}
 
 func (l wholeLayout) write(meta store.Meta, wholly bool, pairs Pairs) error {
-	return l.store.Checkpoint(meta, wholly, pairs, nil) //nolint:staticcheck // it remains for this layout
+	return l.store.Checkpoint(meta, wholly, pairs, nil) //nolint:staticcheck,nolintlint // it remains for this layout
 }
 
 func (l wholeLayout) fill(pairs Pairs, meta store.Meta) (s Snapshot, unwritten bool, err error) {

@@ -106,7 +106,7 @@ func (r *role) Measure(order *LoadOrder, report **LoadReport) (err error) {
 }
 
 // AwaitWarmup returns once the calls of a measurement count.
-func (r *role) AwaitWarmup(struct{}, *struct{}) error {
+func (r *role) AwaitWarmup(struct{}, *struct{}) error { //nolint:unparam // net/rpc needs the result
 	<-r.measuring
 	return nil
 }

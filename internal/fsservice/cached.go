@@ -41,13 +41,13 @@ func (s *Service) Stored(state replica.Snapshot) { State(state).Stored() }
 
 // Summaries implements replica.CachedService.
 func (s *Service) Summaries(state, since replica.Snapshot, emit func(key, summary []byte) error) error {
-	return State(state).Summaries(stateOrNil(since), emit) //nolint:staticcheck // CachedService has it
+	return State(state).Summaries(stateOrNil(since), emit) //nolint:staticcheck,nolintlint // CachedService has it
 }
 
 // LoadStored implements replica.CachedService.
 func (s *Service) LoadStored(summaries, pairs replica.Pairs) error {
 	var unread error
-	err := s.fs.LoadStored(sequence(summaries, &unread), sequence(pairs, &unread)) //nolint:staticcheck // CachedService has it
+	err := s.fs.LoadStored(sequence(summaries, &unread), sequence(pairs, &unread)) //nolint:staticcheck,nolintlint // CachedService has it
 	s.noteRules()
 	return errors.Join(unread, rulesError(err))
 }

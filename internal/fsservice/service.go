@@ -115,7 +115,7 @@ func (s *Service) Restore(root wire.Digest, fetch transfer.Fetch, kept func(byte
 // RestoreSince implements replica.CachedService.
 func (s *Service) RestoreSince(since replica.Snapshot, root wire.Digest, fetch transfer.Fetch, kept func(bytes uint64), each func(key, value []byte) error) error {
 	defer s.noteRules()
-	return rulesError(s.fs.RestoreSince(stateOrNil(since), root, tree.Fetching(fetch), kept, each)) //nolint:staticcheck // CachedService has it
+	return rulesError(s.fs.RestoreSince(stateOrNil(since), root, tree.Fetching(fetch), kept, each)) //nolint:staticcheck,nolintlint // CachedService has it
 }
 
 // snapshot adapts fsstate's snapshot to replica's types.
