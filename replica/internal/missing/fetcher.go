@@ -6,6 +6,7 @@
 package missing
 
 import (
+	"math/bits"
 	"slices"
 
 	"bfsd/replica/peers"
@@ -106,7 +107,7 @@ func (f *Fetcher) Plan(now int64, needs []Need) (list []Question) {
 		if w.due = w.due || !f.mayCome(now, w); !w.due || f.isOpen(w.Digest) {
 			continue
 		}
-		if w.From == Client {
+		if w.From == Client && bits.OnesCount64(w.Holders) <= f.f { // or a correct replica has it
 			w.due, w.moved = false, now+f.times.limit() // it comes like any other request
 			list = append(list, Question{Client: true, Digests: []wire.Digest{w.Digest}})
 			continue
@@ -146,8 +147,8 @@ func (f *Fetcher) mayCome(now int64, w *want) bool {
 	return now < max(w.After, w.moved)+queue
 }
 
-// update makes the wants those of the needs. A request that has come unasked shows that the later
-// ones may be queued behind it.
+// update makes the wants those of the needs. A proposed request that has come unasked shows that
+// the later ones may be queued behind it. Other needs come and go as a faulty client likes.
 func (f *Fetcher) update(now int64, needs []Need) {
 	old := f.wants
 	f.wants, f.bodies = nil, 0
@@ -161,6 +162,7 @@ func (f *Fetcher) update(now int64, needs []Need) {
 			f.index[n.Digest] = w
 		}
 		if w.listed {
+			w.join(n)
 			continue
 		}
 		if w.Need, w.listed, f.wants = n, true, append(f.wants, w); !n.Batch {
@@ -170,11 +172,19 @@ func (f *Fetcher) update(now int64, needs []Need) {
 	moved := false
 	for _, w := range old {
 		if !w.listed {
-			moved = moved || !w.Batch && w.asked == 0
+			moved = moved || w.From == AnyReplica && !w.Batch && w.asked == 0
 			delete(f.index, w.Digest)
 		} else if moved {
 			w.due, w.moved = false, max(w.moved, now)
 		}
+	}
+}
+
+// join adds the sources of another need for the same digest. Anybody can name a digest, and must not
+// hide those who have its request.
+func (w *want) join(n Need) {
+	if w.Holders |= n.Holders; w.From == Holders {
+		w.From = n.From
 	}
 }
 
@@ -210,7 +220,7 @@ func (f *Fetcher) choose(now int64, w *want, making []Question, mayOpen bool) (i
 	if f.in.Slow {
 		all &^= overdue // their answers may be stuck on the link, and more would only queue
 	}
-	if w.From == Holders {
+	if w.From != AnyReplica {
 		all &= w.Holders
 	}
 	if all&^w.tried == 0 && now-w.asked >= f.times.limit() {
