@@ -14,22 +14,25 @@ type progress struct {
 		replied wire.Seq // the highest batch
 		owed    wire.Seq // that of an accepted result
 		due     int64    // when it should have replied to that
-		late    bool     // the last time
+		late    int      // how often it must be punctual to count as that again
 	}
 }
+
+// A late reply weighs as much as lateCounts punctual ones.
+const lateCounts, lateMost = 4, 32
 
 // seen notes a reply.
 func (p *progress) seen(m *wire.Reply, now func() int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	r := &p.replicas[m.Replica]
-	if r.replied < r.owed && r.owed <= m.Seq {
-		r.late = now() > r.due
+	if r.replied < r.owed && r.owed <= m.Seq && now() > r.due {
+		r.late = min(r.late+lateCounts, lateMost)
 	}
 	r.replied = max(r.replied, m.Seq)
 }
 
-// accepted notes the batch of a large request. A replica that the quorum cannot do without is never
+// accepted notes the batch of a large request, if known. A replica that the quorum needs is never
 // later than that, so it keeps its reputation.
 func (c *membership) accepted(seq wire.Seq) {
 	linked := 0
@@ -38,7 +41,7 @@ func (c *membership) accepted(seq wire.Seq) {
 			linked++
 		}
 	}
-	if linked <= c.quorum() {
+	if seq == 0 || linked <= c.quorum() {
 		return
 	}
 	p, due := &c.progress, c.now()+int64(c.cfg.RequestTimeout)
@@ -46,7 +49,7 @@ func (c *membership) accepted(seq wire.Seq) {
 	defer p.mu.Unlock()
 	for i := range p.replicas {
 		if r := &p.replicas[i]; r.replied >= r.owed {
-			r.owed, r.due, r.late = seq, due, r.late && r.replied < seq
+			r.owed, r.due, r.late = seq, due, max(0, r.late-1)
 		}
 	}
 }
@@ -55,7 +58,7 @@ func (p *progress) behind(id int, now int64) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	r := &p.replicas[id]
-	return r.late || r.replied < r.owed && now > r.due
+	return r.late > 0 || r.replied < r.owed && now > r.due
 }
 
 // suits reports whether a replica may be the call's carrier or replier.

@@ -44,7 +44,8 @@ func (c *Core) checkBehind(out *Effects) {
 	if c.ckpt.behindSince == 0 || c.ckpt.behindAt != c.exec.committed {
 		c.ckpt.behindSince, c.ckpt.behindAt = c.now, c.exec.committed
 	}
-	stuck := c.now-c.ckpt.behindSince >= max(3*c.cfg.StatusInterval, c.missing.Timeout()) // contents may be on their way over a slow link
+	fetching := int64(c.cfg.F+2) * c.missing.Timeout() // a body may be awaited, and asked of f mute peers first
+	stuck := c.now-c.ckpt.behindSince >= max(3*c.cfg.StatusInterval, fetching)
 	if c.fetch.wanted || ref.Seq > c.window.high() || stuck {
 		c.startFetch(ref, proof, out)
 	}

@@ -168,8 +168,8 @@ func TestAReplicaCatchesUpWithItsSpareBandwidth(t *testing.T) {
 	outage := tier.Stretch(6, 30) // seconds
 	needed := float64(outage) / (linkShare - 1)
 	each(t, []site{
-		{replicas: 4, delay: far},
 		{replicas: 4, delay: near},
+		{replicas: 4, delay: far},
 		{replicas: 7, delay: far},
 		{replicas: 7, delay: near},
 	}, 1, func(t *testing.T, l *load) {

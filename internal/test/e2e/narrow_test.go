@@ -69,14 +69,14 @@ func (n *narrowLink) write(mib int) (lag time.Duration) {
 	return lag
 }
 
-// received counts the MiB that have crossed the link to replica 3, with the headers of all layers.
+// received counts the MiB that have crossed the link to replica 3, without the headers of full packets.
 func (n *narrowLink) received() float64 {
 	out := kit.Output(n.T, n.lab.Hub().Command(n.T.Context(), "tc", "-s", "qdisc", "show", "dev", "host4"))
 	_, sent, _ := strings.Cut(out, "Sent ")
 	var bytes float64
 	_, err := fmt.Sscan(sent, &bytes)
 	n.must(err)
-	return bytes / (1 << 20)
+	return bytes * 1448 / 1514 / (1 << 20)
 }
 
 // longestCall returns the seconds of the slowest write that ends during an action.
