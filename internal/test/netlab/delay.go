@@ -105,6 +105,8 @@ func packetSocket(name string) (int, error) {
 	if err != nil {
 		return 0, fmt.Errorf("open a packet socket: %w", err)
 	}
+	// A burst must fit in, or the switch loses frames. Only the real root may ask for so much.
+	_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, 16<<20)
 	err = errors.Join(
 		unix.SetsockoptInt(fd, unix.SOL_PACKET, unix.PACKET_VNET_HDR, 1), // frames keep their missing checksums and their length
 		unix.SetsockoptInt(fd, unix.SOL_PACKET, unix.PACKET_IGNORE_OUTGOING, 1),
