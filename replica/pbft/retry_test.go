@@ -65,3 +65,21 @@ func TestAReplicaThatIsBehindGetsNothingPassedOnUnlessItIsNeeded(t *testing.T) {
 	c.pass(2000 * millisecond)
 	want("in the end", 0)
 }
+
+// Replica 3 still waits for a request when the next one in its slot arrives, ahead of its proposal.
+func TestABodyThatComesTooEarlyIsNotFetchedAgain(t *testing.T) {
+	c := newCluster(t, 1, largeRequests, alice)
+	asked := watchAsking(c, func(e envelope) []int64 {
+		if e.to.ID == 3 && e.from.Role == wire.RoleReplica {
+			return []int64{50 * millisecond}
+		}
+		return []int64{0}
+	})
+	c.request(c.keys.Request(alice, 0, 1, wire.FlagFullReply, 0, []byte("first")), c.all()...)
+	c.pass(20 * millisecond)
+	c.request(c.keys.Request(alice, 0, 2, 0, 0, []byte("second")), c.all()...)
+	if c.pass(300 * millisecond); len(*asked) > 0 {
+		t.Errorf("bodies are fetched: %v", *asked)
+	}
+	c.mustAgree(c.all()...)
+}
