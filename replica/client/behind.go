@@ -44,7 +44,7 @@ func (c *membership) accepted(seq wire.Seq) {
 	if seq == 0 || linked <= c.quorum() {
 		return
 	}
-	p, due := &c.progress, c.now()+int64(c.cfg.RequestTimeout)
+	p, due := &c.progress, c.now()+int64(c.cfg.RequestTimeout/2)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for i := range p.replicas {
