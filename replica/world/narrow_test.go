@@ -125,7 +125,6 @@ func (l *load) mustKeepItsPrimary() {
 
 // each runs a test at the first sites, and in make test-hours at all.
 func each(t *testing.T, sites []site, first int, test func(*testing.T, *load)) {
-	tier.Long(t)
 	for _, s := range sites[:tier.Stretch(first, len(sites))] {
 		s.run(t, test)
 	}
@@ -134,6 +133,7 @@ func each(t *testing.T, sites []site, first int, test func(*testing.T, *load)) {
 const near, far = 200 * time.Microsecond, 100 * time.Millisecond
 
 func TestAReplicaKeepsUpOverALinkThatCarriesMoreThanUsersWrite(t *testing.T) {
+	tier.Long(t)
 	each(t, []site{
 		{replicas: 4, delay: far},
 		{replicas: 7, delay: near},
@@ -165,6 +165,7 @@ func TestAReplicaKeepsUpOverALinkThatCarriesMoreThanUsersWrite(t *testing.T) {
 }
 
 func TestAReplicaCatchesUpWithItsSpareBandwidth(t *testing.T) {
+	tier.Long(t)
 	outage := tier.Stretch(6, 30) // seconds
 	needed := float64(outage) / (linkShare - 1)
 	each(t, []site{

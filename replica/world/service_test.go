@@ -119,7 +119,7 @@ func (w *life) received() (bytes []int) {
 	return bytes
 }
 
-// While two disks stall, writes wait, the gateway sends them again, and the view ends.
+// While two disks stall, writes wait and the view ends. The user writes the same bytes twice.
 func TestEachCheckOfTheServiceCanFail(t *testing.T) {
 	live(t, 1, func(w *life, _ *rand.Rand) {
 		const size = 64 << 10
@@ -129,7 +129,7 @@ func TestEachCheckOfTheServiceCanFail(t *testing.T) {
 				r.Disk.Set(func(d *disk) { d.Stalled = true })
 				time.AfterFunc(time.Second, func() { r.Disk.Set(func(d *disk) { d.Stalled = false }) })
 			}
-			return large.write(0, size)
+			return errors.Join(large.write(0, size), large.write(0, size))
 		})
 		for _, c := range []check{promptWrites, steadyViews, singleBodies} {
 			if failed[c] == "" {
