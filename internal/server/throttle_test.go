@@ -60,7 +60,7 @@ func TestBusyReplicasDoNotThrottleANewcomer(t *testing.T) {
 			}
 			s.work(s.desk.Member, 1)
 			_, received := newcomer.Machine.Traffic()
-			got = int(received)
+			got = received
 		}
 		if took := time.Since(began); took > 500*time.Millisecond { // four throttled sources need 800 ms
 			t.Errorf("the fetch took %v", took)
