@@ -25,6 +25,7 @@
 // more rarely, until the caller's context ends. From the first timeout on, reads are ordered, or
 // fail if they must not be, unless they wait for disks (slowread.go). The replicas replace a primary
 // that leaves a request waiting (package pbft). A silent primary gets none alone until it answers.
+// Of a large request the client repeats only the digest, if all replicas know RETRY (retry.go).
 //
 // A read of a large file, to which replica 1, the replier, answers wrongly:
 //

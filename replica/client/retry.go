@@ -1,26 +1,31 @@
 package client
 
-import "bfsd/replica/wire"
+import (
+	"slices"
+
+	"bfsd/replica/wire"
+)
 
 // A large request is late mostly because some link is full, which another copy would make worse. So
 // the client repeats only its digest, in a RETRY. Replicas that lack it, and at which nothing is
 // arriving, ask for the first copy.
 
-// retry returns a RETRY of the call's request; nil if the request itself must be sent again.
-func (a *call) retry() []byte {
+// mayRetry reports whether a RETRY can stand for the call's request at all linked replicas.
+func (a *call) mayRetry() bool {
 	c := a.client
-	if a.large == nil || c.cfg.Retries == nil {
+	old := func(p wire.Principal) bool { return c.cfg.Connected(p) && !c.cfg.Retries(p) }
+	return a.large != nil && c.cfg.Retries != nil && !slices.ContainsFunc(c.replicas, old)
+}
+
+// retry offers the call's request anew, and returns its RETRY; nil if it must be sent whole.
+func (a *call) retry() []byte {
+	if !a.mayRetry() {
 		return nil
-	}
-	for _, p := range c.replicas {
-		if c.cfg.Connected(p) && !c.cfg.Retries(p) {
-			return nil
-		}
 	}
 	a.slot.mu.Lock()
 	defer a.slot.mu.Unlock()
 	a.slot.asked, a.slot.offer = ^replicas(0), offer{digest: a.large.Digest()}
-	return wire.Encode(&wire.Retry{Client: c.cfg.ID, Slot: a.slot.id, Number: a.large.Number, Digest: a.large.Digest()})
+	return wire.Encode(&wire.Retry{Client: a.client.cfg.ID, Slot: a.slot.id, Number: a.large.Number, Digest: a.large.Digest()})
 }
 
 // offer is the request of a slot's last RETRY. Each replica gets it once, however often it asks.

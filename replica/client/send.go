@@ -109,7 +109,7 @@ func (a *call) retransmit() error {
 	c.counters.count(&c.counters.Retransmissions)
 	a.resent++
 	if a.only != nobody { // it has kept the request to itself, or is slow
-		if a.took(a.ordering) >= a.usual || a.retry() == nil { // otherwise only the timeout is too short
+		if a.took(a.ordering) >= a.usual || !a.mayRetry() { // otherwise only the timeout is too short
 			c.carriers.Strike(int(a.only), c.now())
 		}
 		a.endCarrying(false)
@@ -135,8 +135,7 @@ func (a *call) backOff() {
 
 // resend sends the request to all replicas, and asks each for the full result.
 func (a *call) resend() error {
-	retry := a.retry()
-	if retry != nil {
+	if retry := a.retry(); retry != nil {
 		a.again = retry
 	} else if a.again == nil || wire.Kind(a.again[0]) == wire.KindRetry {
 		r, err := a.request(wire.FlagFullReply, a.replier)

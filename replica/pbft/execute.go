@@ -94,7 +94,6 @@ func (c *Core) executionOf(s *slot, b *batch) Execute {
 func (c *Core) execute(s *slot, d wire.Digest, b *batch, out *Effects) {
 	s.executed, s.executedAs, s.undo, s.ran = true, d, s.undo[:0], c.now
 	c.exec.last = s.seq
-	worked := 0
 	if b != nil {
 		work := c.batchWork(b)
 		c.pace.Executing(&s.timing, facts{c}.roomy(b, work))
@@ -120,7 +119,8 @@ func (c *Core) execute(s *slot, d wire.Digest, b *batch, out *Effects) {
 		}
 		if len(run.requests) > 0 {
 			c.noteUnsaved(b)
-			run.id, worked = c.id(), work
+			c.pace.Executed(work)
+			run.id = c.id()
 			c.exec.running = append(c.exec.running, run)
 			e.ID = run.id
 			out.add(e)
@@ -129,7 +129,6 @@ func (c *Core) execute(s *slot, d wire.Digest, b *batch, out *Effects) {
 			}
 		}
 	}
-	c.pace.Executed(&s.timing, worked)
 	if s.seq%wire.Seq(c.cfg.CheckpointInterval) == 0 {
 		c.snapshot(s.seq, out)
 	}

@@ -45,7 +45,7 @@ func (c facts) Batch(seq wire.Seq) (pacemaker.Batch, bool) {
 }
 
 func (s *slot) facts() pacemaker.Batch {
-	return pacemaker.Batch{Proposed: s.proposed, Planned: s.planned, Since: s.since, Timing: s.timing}
+	return pacemaker.Batch{Proposed: s.proposed, Planned: s.planned, Since: s.since, Ran: s.ran, Timing: s.timing}
 }
 
 func (c facts) Unaccepted() (list []pacemaker.Proposal) {

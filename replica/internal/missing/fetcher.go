@@ -103,6 +103,7 @@ func (f *Fetcher) Plan(now int64, needs []Need) (list []Question) {
 		return nil
 	}
 	budget := f.f + 3 - f.expire(now) // three answers keep a link full, beside f mute peers
+	overdue, avoided := f.doubted(now)
 	for _, w := range f.wants {
 		if w.due = w.due || !f.mayCome(now, w); !w.due || f.isOpen(w.Digest) {
 			continue
@@ -112,7 +113,7 @@ func (f *Fetcher) Plan(now int64, needs []Need) (list []Question) {
 			list = append(list, Question{Client: true, Digests: []wire.Digest{w.Digest}})
 			continue
 		}
-		id, ok := f.choose(now, w, list, budget > 0)
+		id, ok := f.choose(now, w, f.candidates(now, w, overdue, avoided), list, budget > 0)
 		if !ok {
 			continue
 		}
@@ -212,11 +213,10 @@ func (f *Fetcher) isOpen(d wire.Digest) bool {
 	return slices.ContainsFunc(f.open, func(q question) bool { return slices.Contains(q.digests, d) })
 }
 
-// choose returns the replica to ask: by one of the questions that are being made, or by another one
-// if mayOpen. It rather waits for a good peer than asks one that has failed lately.
-func (f *Fetcher) choose(now int64, w *want, making []Question, mayOpen bool) (id int, ok bool) {
+// candidates is the set of the best replicas to ask. A want rather waits for a good peer than asks
+// one that has failed lately.
+func (f *Fetcher) candidates(now int64, w *want, overdue, avoided uint64) uint64 {
 	all := (1<<len(f.open) - 1) &^ (f.lost | 1<<f.self)
-	overdue, avoided := f.doubted(now)
 	if f.in.Slow {
 		all &^= overdue // their answers may be stuck on the link, and more would only queue
 	}
@@ -227,7 +227,12 @@ func (f *Fetcher) choose(now int64, w *want, making []Question, mayOpen bool) (i
 		w.tried = 0
 	}
 	set := prefer(all&^w.tried, w.Holders)
-	set = prefer(prefer(set, ^overdue), ^avoided)
+	return prefer(prefer(set, ^overdue), ^avoided)
+}
+
+// choose returns the replica of a set to ask: by one of the questions that are being made, or by
+// another one if mayOpen.
+func (f *Fetcher) choose(now int64, w *want, set uint64, making []Question, mayOpen bool) (id int, ok bool) {
 	for _, q := range making {
 		fits := w.Batch || (f.open[q.Replica].bodies+1)*f.size <= AnswerBytes
 		if !q.Client && set>>q.Replica&1 != 0 && fits {

@@ -52,6 +52,7 @@ type Batch struct {
 	Proposed bool
 	Planned  bool  // by a NEW-VIEW
 	Since    int64 // when the proposal came
+	Ran      int64 // when the number executed
 	Timing   Timing
 }
 

@@ -28,7 +28,6 @@ type pace struct {
 // Timing is the pacemaker's part of a sequence number.
 type Timing struct {
 	arrived int64 // when the current proposal could be accepted; 0: not yet
-	ran     int64 // when the number executed
 	roomy   bool  // another small request would have fitted into the executed batch
 }
 
@@ -74,10 +73,10 @@ func (p *Pacemaker) Served(w *Wait, number uint64, seq wire.Seq) {
 	c.lost = min(max(0, c.lost+max(lost, -tolerated)), limit)
 }
 
-// Executed reports that a number has executed, and the bytes that it writes without carrying them.
-func (p *Pacemaker) Executed(t *Timing, work int) {
-	if t.ran = p.now(); work > 0 {
-		p.pace.busyUntil = max(p.pace.busyUntil, t.ran+p.workTime(work))
+// Executed reports the bytes that a batch writes without carrying them.
+func (p *Pacemaker) Executed(work int) {
+	if work > 0 {
+		p.pace.busyUntil = max(p.pace.busyUntil, p.now()+p.workTime(work))
 	}
 }
 
@@ -101,7 +100,7 @@ func (p *Pacemaker) dueFrom(w *Wait, seq wire.Seq, deadline int64) (from int64, 
 		return 0, true
 	}
 	before, _ := p.core.Batch(first - min(first, wire.Seq(p.cfg.BatchWindow)))
-	return max(w.since, before.Timing.ran), false
+	return max(w.since, before.Ran), false
 }
 
 // Tolerance is how late a proposal may be: three times as late as a usual answer, because delays
