@@ -1,7 +1,8 @@
 // Package pagehash computes the SHA-256 digests of labelled pages. They are what crypto/sha256 gives, on every machine.
 //
 // Each round of SHA-256 needs the result of the round before, so one message keeps a processor's hashing unit only half busy. On amd64
-// with the SHA extensions the package therefore hashes two pages at a time. The build tag purego turns that off.
+// with the SHA extensions the package therefore hashes two pages at a time, and with AVX2 alone eight.
+// The build tag purego turns both off.
 package pagehash
 
 import "crypto/sha256"
@@ -15,7 +16,7 @@ const (
 // Sum returns the digest of each label followed by its page. pages must have a page for each label.
 func Sum(labels, pages []byte) [][sha256.Size]byte {
 	digests := make([][sha256.Size]byte, len(labels)/LabelSize)
-	done := sumPairs(digests, labels, pages)
+	done := sumMany(digests, labels, pages)
 	sumEach(digests[done:], labels[done*LabelSize:], pages[done*PageSize:])
 	return digests
 }

@@ -44,14 +44,19 @@ func constants() (s state, k [64]uint32) {
 	return s, k
 }
 
+// pad writes the end mark and the length of a message into its last block.
+func pad(last []byte) {
+	last[LabelSize] = 0x80
+	binary.BigEndian.PutUint64(last[block-8:], 8*(LabelSize+PageSize))
+}
+
 // sumPairs hashes an even number of pages, or none, and returns that number.
 func sumPairs(digests [][sha256.Size]byte, labels, pages []byte) (done int) {
 	// The first block of a message has the label, and the last one the padding. Those between are read in place.
 	const inFirst, between = block - LabelSize, PageSize/block - 1
 	var first, last [2][block]byte
 	for i := range last {
-		last[i][LabelSize] = 0x80
-		binary.BigEndian.PutUint64(last[i][block-8:], 8*(LabelSize+PageSize))
+		pad(last[i][:])
 	}
 	for ; hasPairs && done+2 <= len(digests); done += 2 {
 		var page [2]*[PageSize]byte

@@ -55,9 +55,9 @@
 	MOVOU half, at(AX)
 
 // swap reverses the bytes of each word.
-DATA swap<>+0(SB)/8, $0x0405060700010203
-DATA swap<>+8(SB)/8, $0x0c0d0e0f08090a0b
-GLOBL swap<>(SB), RODATA|NOPTR, $16
+DATA ·bigEndian+0(SB)/8, $0x0405060700010203
+DATA ·bigEndian+8(SB)/8, $0x0c0d0e0f08090a0b
+GLOBL ·bigEndian(SB), RODATA|NOPTR, $16
 
 // func compress(states *[2]state, k *[64]uint32, a, b *byte, blocks int)
 TEXT ·compress(SB), NOSPLIT, $0-40
@@ -66,7 +66,7 @@ TEXT ·compress(SB), NOSPLIT, $0-40
 	MOVQ  a+16(FP), SI
 	MOVQ  b+24(FP), DI
 	MOVQ  blocks+32(FP), CX
-	MOVOU swap<>(SB), SWAP
+	MOVOU ·bigEndian(SB), SWAP
 	MOVOU 0(AX), X1
 	MOVOU 16(AX), X2
 	MOVOU 32(AX), X7

@@ -4,5 +4,5 @@ package pagehash
 
 import "crypto/sha256"
 
-// sumPairs hashes nothing here.
-func sumPairs([][sha256.Size]byte, []byte, []byte) int { return 0 }
+// sumMany hashes nothing here.
+func sumMany([][sha256.Size]byte, []byte, []byte) int { return 0 }

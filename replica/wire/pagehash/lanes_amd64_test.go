@@ -1,0 +1,26 @@
+//go:build !purego
+
+package pagehash
+
+import (
+	"crypto/sha256"
+	"slices"
+	"testing"
+
+	"golang.org/x/sys/cpu"
+)
+
+// Sum takes this way only on processors without the SHA extensions.
+func TestLanesGiveTheDigestsOfTheStandardLibrary(t *testing.T) {
+	if !cpu.X86.HasAVX2 {
+		t.Skip("the processor lacks AVX2")
+	}
+	for n := range 4*lanes + 1 {
+		labels, pages := random(1, n*LabelSize), random(2, n+n*PageSize)[n:]
+		got, want := make([][sha256.Size]byte, n), make([][sha256.Size]byte, n)
+		sumEach(want[:n-n%lanes], labels, pages)
+		if done := sumLanes(got, labels, pages); done != n-n%lanes || !slices.Equal(got, want) {
+			t.Fatalf("%d of %d pages are done: %x, want %x", done, n, got, want)
+		}
+	}
+}
