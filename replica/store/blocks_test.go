@@ -8,6 +8,7 @@ import (
 	"maps"
 	"math/bits"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"sync"
 	"testing"
@@ -437,4 +438,29 @@ func FuzzPagedRecords(f *testing.F) {
 			t.Errorf("a record of %d bytes from %d", len(record), len(value))
 		}
 	})
+}
+
+// The pages of small writes lie in the log's records, so each checkpoint writes them to blocks. Calls
+// wait for that where cores are few, and most of its time went into new memory.
+func TestCheckpointsReuseTheirBufferForPages(t *testing.T) {
+	s, r := withBlocks(t, Options{Dir: t.TempDir(), Durability: OS}), rand.NewChaCha8([32]byte{})
+	defer s.Close()
+	const count = 200
+	least := ^uint64(0) // the database allocates, too, now and then
+	for round := range uint32(5) {
+		pages := pageSet{}
+		for n := range uint32(count) {
+			pages[round*count+n] = noisePages(r, 1)
+		}
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		if err := s.Checkpoint(Meta{Seq: wire.Seq(round + 1)}, false, pages.since(nil), nil); err != nil {
+			t.Fatal(err)
+		}
+		runtime.ReadMemStats(&after)
+		least = min(least, after.TotalAlloc-before.TotalAlloc)
+	}
+	if t.Logf("%d bytes for each page", least/count); least > count*blockSize/2 {
+		t.Errorf("a checkpoint allocates %d bytes for each page, want half a page at most", least/count)
+	}
 }

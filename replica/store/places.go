@@ -39,7 +39,9 @@ const placerBuffer = 256
 // newPlacer begins with the blocks of the stored checkpoint.
 func (s *Store) newPlacer() *placer {
 	stored := s.blocks.checkpoint()
-	return &placer{store: s, out: &pageWriter{store: s, prefix: prefixPlace, name: "places"}, before: stored, after: stored.edit()}
+	p := &placer{store: s, out: &pageWriter{store: s, prefix: prefixPlace, name: "places"}, before: stored, after: stored.edit()}
+	p.buf, s.spare = s.spare, nil
+	return p
 }
 
 // replace gives a page its place if it is whole, and frees the block that it had. It returns what the database must have under its key.
@@ -149,6 +151,7 @@ func (p *placer) eachChunk(set func(key, value []byte) error) (err error) {
 
 // close ends the write. durable says that the database has its places and bitmap.
 func (p *placer) close(durable bool) {
+	p.store.spare = p.buf[:0]
 	u := &p.store.untidy
 	if u.unknown = u.unknown || durable && p.leaks; durable && len(p.later) > 0 {
 		u.searches = append(u.searches, &search{places: p.old, spans: p.later})

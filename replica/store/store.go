@@ -82,6 +82,7 @@ type Store struct {
 	emptied   atomic.Pointer[time.Time] // see emptyCache
 	versions  versions
 	untidy    untidy
+	spare     []byte         // the last placer's buffer, for the next one
 	shadowed  uint64         // see shadow
 	flushedAt uint64         // its value at the last flushDeletions
 	requiring chan struct{}  // holds a token during a Require
