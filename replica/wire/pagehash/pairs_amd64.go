@@ -6,6 +6,8 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"math"
+	"os"
+	"strings"
 
 	"golang.org/x/sys/cpu"
 )
@@ -18,8 +20,8 @@ type state [8]uint32
 var placeOfWord = [8]int{3, 2, 7, 6, 1, 0, 5, 4}
 
 var (
-	// Every processor with the SHA extensions has SSSE3, too. Asking for it lets GODEBUG=cpu.ssse3=off turn the pairs off.
-	hasPairs = cpu.X86.HasSSSE3 && hasSHA()
+	// Package cpu does not know the setting that turns the extensions off in crypto/sha256.
+	hasPairs = cpu.X86.HasSSSE3 && hasSHA() && !strings.Contains(os.Getenv("GODEBUG"), "cpu.sha=off")
 
 	initial, roundConstants = constants()
 )
