@@ -249,7 +249,7 @@ func forged(t *testing.T, archive []byte) []byte {
 		b.Manifest.Certificate[i] = wire.Encode(c)
 	}
 	var out bytes.Buffer
-	kit.Must(t, backup.Write(&out, b.Manifest, b.ClusterFile, s, nil))
+	kit.Must(t, backup.Write(&out, b.Manifest, b.ClusterFile, s, nil, func(_, _ []byte) {}))
 	return out.Bytes()
 }
 

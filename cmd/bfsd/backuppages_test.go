@@ -72,7 +72,7 @@ func largeBackup(t *testing.T, path string, small int) (root [32]byte) {
 	f, err := os.Create(path)
 	kit.Must(t, err)
 	defer f.Close()
-	kit.Must(t, backup.Write(f, backup.Manifest{Sequence: 1, Root: s.Root(), Taken: time.Now()}, clusterFile, s, nil))
+	kit.Must(t, backup.Write(f, backup.Manifest{Sequence: 1, Root: s.Root(), Taken: time.Now()}, clusterFile, s, nil, func(_, _ []byte) {}))
 	return s.Root()
 }
 
@@ -216,7 +216,7 @@ func TestAFileThatChangesOnItsDiskIsAnError(t *testing.T) {
 	out := filepath.Join(t.TempDir(), "backup")
 	if _, err := dump.WriteFile(t.Context(), out, func(w io.Writer) (err error) {
 		defer fsservice.CatchLostPage(&err)
-		return backup.Write(w, b.Manifest, b.ClusterFile, s, func(_, _ uint64) {})
+		return backup.Write(w, b.Manifest, b.ClusterFile, s, func(_, _ uint64) {}, func(_, _ []byte) {})
 	}); err == nil || !strings.Contains(err.Error(), "has changed it on the disk") {
 		t.Errorf("writing a backup: %v", err)
 	}

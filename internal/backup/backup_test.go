@@ -151,7 +151,7 @@ func archive(t testing.TB, fs *fsstate.FS) []byte {
 	var buf bytes.Buffer
 	s := fs.Snapshot()
 	defer s.Release()
-	kit.Must(t, Write(&buf, manifestOf(s), testCluster, s, nil))
+	kit.Must(t, Write(&buf, manifestOf(s), testCluster, s, nil, func(_, _ []byte) {}))
 	return buf.Bytes()
 }
 
@@ -196,7 +196,7 @@ func TestAStateMovesThroughATemporaryStore(t *testing.T) {
 		t.Fatal(err)
 	}
 	var again bytes.Buffer
-	if err := Move(&again, got.Manifest, got.ClusterFile, got.State.Snapshot(), nil, pages.Release); err != nil || !bytes.Equal(again.Bytes(), data) {
+	if err := Write(&again, got.Manifest, got.ClusterFile, got.State.Snapshot(), nil, pages.Release); err != nil || !bytes.Equal(again.Bytes(), data) {
 		t.Errorf("another archive came out: %v", err)
 	}
 }
@@ -214,7 +214,7 @@ func TestProgressEndsAtTheTotal(t *testing.T) {
 			t.Errorf("after %d comes %d of %d", last, done, total)
 		}
 		last = done
-	}); err != nil || last != s.Size() || calls < 4 {
+	}, func(_, _ []byte) {}); err != nil || last != s.Size() || calls < 4 {
 		t.Errorf("%d calls, the last with %d of %d: %v", calls, last, s.Size(), err)
 	}
 }
@@ -348,7 +348,7 @@ func FuzzRead(f *testing.F) {
 		}
 		var again bytes.Buffer
 		s := got.State.Snapshot()
-		if err := Write(&again, got.Manifest, got.ClusterFile, s, nil); err != nil || !bytes.Equal(again.Bytes(), data) {
+		if err := Write(&again, got.Manifest, got.ClusterFile, s, nil, func(_, _ []byte) {}); err != nil || !bytes.Equal(again.Bytes(), data) {
 			t.Errorf("an archive was accepted that is not the one of its state (%v)", err)
 		}
 	})

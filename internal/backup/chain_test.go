@@ -16,7 +16,7 @@ func TestOnlyAnArchiveWithAChainHasTheSecondVersion(t *testing.T) {
 	m.Chain = []byte("first link\nsecond link\n")
 	m.Checkpoint = &Checkpoint{Sequence: 64, Root: m.Root, State: s}
 	var buf bytes.Buffer
-	if err := Write(&buf, m, testCluster, s, nil); err != nil {
+	if err := Write(&buf, m, testCluster, s, nil, func(_, _ []byte) {}); err != nil {
 		t.Fatal(err)
 	}
 	data := buf.Bytes()

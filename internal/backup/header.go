@@ -158,14 +158,7 @@ func fits(n, limit uint64) uint64 {
 }
 
 // octal writes a number in octal, with leading zeros and a final NUL.
-func octal(field []byte, n uint64) {
-	digits := len(field) - 1
-	for i := digits - 1; i >= 0; i-- {
-		field[i] = '0' + byte(n&7)
-		n >>= 3
-	}
-	field[digits] = 0
-}
+func octal(field []byte, n uint64) { copy(field, fmt.Sprintf("%0*o\x00", len(field)-1, n)) }
 
 // device writes a device number in octal, or in binary if it is too large: POSIX has no format for that, so this is GNU
 // tar's.

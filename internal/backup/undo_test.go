@@ -37,7 +37,7 @@ func (b *build) archiveAfter(earlier *fsstate.Snapshot, root [32]byte) []byte {
 	s := b.fs.Snapshot()
 	m := manifestOf(s)
 	m.Checkpoint, m.Certificate = &Checkpoint{64, root, m.Certificate, earlier}, nil
-	kit.Must(b.t, Write(&out, m, testCluster, s, nil))
+	kit.Must(b.t, Write(&out, m, testCluster, s, nil, func(_, _ []byte) {}))
 	return out.Bytes()
 }
 

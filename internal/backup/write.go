@@ -2,23 +2,19 @@ package backup
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"io"
 	"slices"
-	"strconv"
 
 	"bfsd/fsstate"
 )
 
 // Write writes the archive of a state. clusterFile is its cluster's configuration. Unless progress is nil, it is called
 // now and then with the written and total bytes of the state.
-func Write(w io.Writer, m Manifest, clusterFile []byte, s *fsstate.Snapshot, progress func(done, total uint64)) error {
-	return Move(w, m, clusterFile, s, progress, func(_, _ []byte) {})
-}
-
-// Move is Write that tells release about each page after it has read it for the last time.
-func Move(w io.Writer, m Manifest, clusterFile []byte, s *fsstate.Snapshot, progress func(done, total uint64), release func(key, value []byte)) error {
+// release is told about each page after it has been read for the last time.
+func Write(w io.Writer, m Manifest, clusterFile []byte, s *fsstate.Snapshot, progress func(done, total uint64), release func(key, value []byte)) error {
 	a := writer{release: release, out: bufio.NewWriterSize(w, 1<<20), state: s, progress: progress, total: s.Size()}
 	if len(m.Chain) > chainMax {
 		return fmt.Errorf("writing a backup: a chain of %d bytes; at most %d are read again", len(m.Chain), chainMax)
@@ -36,7 +32,9 @@ func Move(w io.Writer, m Manifest, clusterFile []byte, s *fsstate.Snapshot, prog
 	return nil
 }
 
+// writer keeps its first error, and writes nothing after it.
 type writer struct {
+	err      error
 	out      *bufio.Writer
 	written  uint64
 	state    *fsstate.Snapshot
@@ -48,33 +46,25 @@ type writer struct {
 
 func (a *writer) all(m Manifest, manifest, clusterFile []byte) error {
 	taken := m.Taken.Unix() * 1e9
-	for _, e := range []struct {
-		path string
-		data []byte
-	}{{manifestPath, manifest}, {clusterPath, clusterFile}, {chainPath, m.Chain}} {
-		if len(e.data) == 0 {
-			continue
-		}
-		head := metaEntry(e.path, taken, uint64(len(e.data)))
-		if err := a.write(head.header(), e.data, make([]byte, padding(head.size))); err != nil {
-			return err
-		}
+	a.meta(manifestPath, taken, manifest)
+	a.meta(clusterPath, taken, clusterFile)
+	if len(m.Chain) > 0 {
+		a.meta(chainPath, taken, m.Chain)
 	}
-	if err := a.skeleton(taken); err != nil {
-		return err
-	}
-	if err := eachEntry(a.state, a.object); err != nil {
-		return err
-	}
+	a.skeleton(taken)
+	a.fail(eachEntry(a.state, a.object))
 	if m.Checkpoint != nil {
-		if err := a.undo(m.Checkpoint, taken); err != nil {
-			return err
-		}
+		a.undo(m.Checkpoint, taken)
 	}
-	if err := a.write(make([]byte, trailer(a.written))); err != nil {
-		return err
+	if a.write(make([]byte, trailer(a.written))); a.err != nil {
+		return a.err
 	}
 	return a.out.Flush()
+}
+
+func (a *writer) meta(path string, taken int64, data []byte) {
+	a.write(metaEntry(path, taken, uint64(len(data))).header(), data)
+	a.pad()
 }
 
 // metaEntry makes an entry outside the tree.
@@ -83,60 +73,51 @@ func metaEntry(path string, taken int64, size uint64) *entry {
 }
 
 // pairsHeader writes the header of an entry, after a first pass that adds some pairs to its size.
-func (a *writer) pairsHeader(e *entry, pairs func(yield func(key, value []byte) error) error) error {
-	if err := pairs(func(_, value []byte) error {
+func (a *writer) pairsHeader(e *entry, pairs func(yield func(key, value []byte) error) error) {
+	a.fail(pairs(func(_, value []byte) error {
 		e.size += uint64(pairHead + len(value))
-		return nil
-	}); err != nil {
-		return err
-	}
-	return a.write(e.header())
+		return a.err
+	}))
+	a.write(e.header())
 }
 
 // skeleton writes the pairs.
-func (a *writer) skeleton(taken int64) error {
-	if err := a.pairsHeader(metaEntry(statePath, taken, 0), a.state.Skeleton); err != nil {
-		return err
-	}
-	if err := a.state.Skeleton(func(key, value []byte) error {
+func (a *writer) skeleton(taken int64) {
+	a.pairsHeader(metaEntry(statePath, taken, 0), a.state.Skeleton)
+	a.fail(a.state.Skeleton(func(key, value []byte) error {
 		var length [2]byte
 		binary.BigEndian.PutUint16(length[:], uint16(len(value)))
 		a.report(len(key) + 2 + len(value))
 		if len(value) == fsstate.PageSize && !fsstate.IsXattrKey(key) { // a snapshot's; a shorter one may come again, with its file
 			a.release(key, value)
 		}
-		return a.write(key, length[:], value)
-	}); err != nil {
-		return err
-	}
-	return a.pad()
+		a.write(key, length[:], value)
+		return a.err
+	}))
+	a.pad()
 }
 
 func (a *writer) object(o *fsstate.Object, e *entry) error {
 	if e.typ != typeFile {
-		return a.write(e.header())
+		a.write(e.header())
+		return a.err
 	}
-	runs, stored, err := a.runs(o.Ino)
-	if err != nil {
-		return err
-	}
+	runs, stored := a.runs(o.Ino)
 	e.size = stored
 	var sparseMap []byte
 	if e.sparse = !whole(runs, o.Size); e.sparse {
 		sparseMap = encodeMap(runs, o.Size)
 		e.size += uint64(len(sparseMap))
 	}
-	if err := a.write(e.header(), sparseMap); err != nil {
-		return err
-	}
-	if err := a.state.Pages(o.Ino, func(offset uint64, data []byte) error {
+	a.write(e.header(), sparseMap)
+	a.fail(a.state.Pages(o.Ino, func(offset uint64, data []byte) error {
 		a.release(fsstate.PageKey(o.Ino, offset), data)
 		a.report(len(data) + pairHead)
-		return a.write(data)
-	}); err != nil {
-		return err
-	}
-	return a.pad()
+		a.write(data)
+		return a.err
+	}))
+	a.pad()
+	return a.err
 }
 
 // pairHead is the size of a stored pair without its value.
@@ -146,16 +127,16 @@ const pairHead = 18
 type run struct{ offset, size uint64 }
 
 // runs lists the stored pieces of a file.
-func (a *writer) runs(ino uint64) (runs []run, stored uint64, err error) {
-	err = a.state.PageSizes(ino, func(offset, size uint64) {
+func (a *writer) runs(ino uint64) (runs []run, stored uint64) {
+	a.fail(a.state.PageSizes(ino, func(offset, size uint64) {
 		stored += size
 		if k := len(runs) - 1; k >= 0 && runs[k].offset+runs[k].size == offset {
 			runs[k].size += size
 		} else {
 			runs = append(runs, run{offset, size})
 		}
-	})
-	return runs, stored, err
+	}))
+	return runs, stored
 }
 
 // whole reports whether a file of the given size has no holes, at its end neither.
@@ -169,26 +150,25 @@ func encodeMap(runs []run, size uint64) []byte {
 	if k := len(runs) - 1; k < 0 || runs[k].offset+runs[k].size != size {
 		runs = append(runs, run{size, 0})
 	}
-	b := strconv.AppendInt(nil, int64(len(runs)), 10)
+	b := fmt.Appendln(nil, len(runs))
 	for _, r := range runs {
-		b = strconv.AppendUint(append(b, '\n'), r.offset, 10)
-		b = strconv.AppendUint(append(b, '\n'), r.size, 10)
+		b = fmt.Appendf(b, "%d\n%d\n", r.offset, r.size)
 	}
-	b = append(b, '\n')
 	return append(b, make([]byte, padding(uint64(len(b))))...)
 }
 
-func (a *writer) write(parts ...[]byte) error {
+func (a *writer) fail(err error) { a.err = cmp.Or(a.err, err) }
+
+func (a *writer) write(parts ...[]byte) {
 	for _, b := range parts {
-		a.written += uint64(len(b))
-		if _, err := a.out.Write(b); err != nil {
-			return err
+		if a.err == nil {
+			a.written += uint64(len(b))
+			_, a.err = a.out.Write(b)
 		}
 	}
-	return nil
 }
 
-func (a *writer) pad() error { return a.write(make([]byte, padding(a.written))) }
+func (a *writer) pad() { a.write(make([]byte, padding(a.written))) }
 
 // reportEvery is the number of bytes between two calls of progress.
 const reportEvery = 1 << 20

@@ -10,8 +10,9 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
+
+	"github.com/dustin/go-humanize/english"
 
 	"bfsd/fsstate"
 	"bfsd/internal/backup"
@@ -131,7 +132,7 @@ func (c Export) archive(ctx context.Context, from origin, clusterFile []byte, st
 	problems := fsstate.Check(s) // writing uses the pages up
 	size, err := c.write(ctx, func(w io.Writer, progress func(done, total uint64)) (err error) {
 		defer fsservice.CatchLostPage(&err)
-		return backup.Move(w, manifest, clusterFile, s, progress, pages.Release)
+		return backup.Write(w, manifest, clusterFile, s, progress, pages.Release)
 	})
 	if err != nil {
 		return nil, err
@@ -312,8 +313,5 @@ func ListReplicas(proof wire.Certificate) string {
 	for i, c := range proof {
 		names[i] = fmt.Sprint(c.Sender())
 	}
-	if len(names) == 1 {
-		return "replica " + names[0]
-	}
-	return "replicas " + strings.Join(names[:len(names)-1], ", ") + " and " + names[len(names)-1]
+	return english.PluralWord(len(names), "replica", "") + " " + english.WordSeries(names, "and")
 }
