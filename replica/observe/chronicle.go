@@ -42,48 +42,25 @@ type chronicle struct {
 
 const occurrencesKept = 128
 
-// accusing reports whether an event is the fault of the replica that it names.
-func accusing(e pbft.TraceEvent) bool {
-	switch e {
-	case pbft.TraceEquivocation, pbft.TraceBadNewView, pbft.TraceBadProposal, pbft.TraceBadChoice, pbft.TraceDivergence, pbft.TraceSlowPrimary:
-		return true
-	default:
-		return false
-	}
-}
-
-// suspicionKinds lists the metric labels of all suspicions.
-func suspicionKinds() []string {
-	kinds := []string{suspectRefused}
-	for _, e := range pbft.TraceEvents() {
-		if accusing(e) {
-			kinds = append(kinds, label(e.String()))
-		}
-	}
-	return kinds
+// accusing events are the fault of the replica that they name.
+var accusing = []pbft.TraceEvent{
+	pbft.TraceEquivocation, pbft.TraceBadNewView, pbft.TraceBadProposal, pbft.TraceBadChoice, pbft.TraceDivergence, pbft.TraceSlowPrimary,
 }
 
 // suspectRefused: a message did not decode or did not prove its origin.
 const suspectRefused = "refused_message"
 
-// notable excludes the normal case and events that repeat with every batch.
-func notable(e pbft.TraceEvent) bool {
-	switch e {
-	case pbft.TracePrepared, pbft.TraceCommitted, pbft.TraceAdopted, pbft.TraceStable, pbft.TraceUnauthentic:
-		return false
-	default:
-		return true
-	}
-}
+// routine events belong to the normal case, or repeat with every batch.
+var routine = []pbft.TraceEvent{pbft.TracePrepared, pbft.TraceCommitted, pbft.TraceAdopted, pbft.TraceStable, pbft.TraceUnauthentic}
 
 func (c *chronicle) note(e pbft.Trace, now time.Time) {
-	if !notable(e.Event) {
+	if slices.Contains(routine, e.Event) {
 		return
 	}
 	o := Occurrence{
 		AtMs: now.UnixMilli(), Event: e.Event.String(), View: uint64(e.View), Seq: uint64(e.Seq), About: -1, Count: 1,
 	}
-	if accusing(e.Event) || e.Event == pbft.TraceNewView {
+	if slices.Contains(accusing, e.Event) || e.Event == pbft.TraceNewView {
 		o.About = int64(e.Replica)
 	}
 	if e.Reason != pbft.ReasonNone {

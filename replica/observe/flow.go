@@ -58,7 +58,7 @@ type flows struct {
 
 	mu       sync.Mutex
 	until    time.Time
-	kept     [flowClasses][flowsKept]Flow
+	kept     [flowClasses * flowsKept]Flow
 	arrivals [256]arrival // ring of requests that are not in a batch yet
 	next     int
 }
@@ -84,13 +84,10 @@ func (f *flows) watch(now time.Time) []Flow {
 	f.until = now.Add(flowPatience)
 	f.watched.Store(true)
 	var all []Flow
-	for i := range f.kept {
-		for j := range f.kept[i] {
-			if k := &f.kept[i][j]; k.Seq != 0 {
-				flow := *k
-				flow.Steps = slices.Clone(k.Steps)
-				all = append(all, flow)
-			}
+	for _, flow := range &f.kept {
+		if flow.Seq != 0 {
+			flow.Steps = slices.Clone(flow.Steps)
+			all = append(all, flow)
 		}
 	}
 	slices.SortFunc(all, func(a, b Flow) int { return int(int64(b.Seq) - int64(a.Seq)) })
@@ -106,7 +103,7 @@ func (f *flows) rest(now time.Time) {
 	defer f.mu.Unlock()
 	if now.After(f.until) {
 		f.watched.Store(false)
-		f.kept = [flowClasses][flowsKept]Flow{}
+		clear(f.kept[:])
 		f.arrivals = [256]arrival{}
 	}
 }
@@ -114,7 +111,7 @@ func (f *flows) rest(now time.Time) {
 // at returns the entry for a batch; nil if a newer batch occupies it. The mutex is held.
 func (f *flows) at(seq wire.Seq, view wire.View) *Flow {
 	class := min(bits.TrailingZeros64(uint64(seq))/4, flowClasses-1)
-	k := &f.kept[class][uint64(seq)>>(4*class)%flowsKept]
+	k := &f.kept[class*flowsKept+int(seq>>(4*class)%flowsKept)]
 	if k.Seq > uint64(seq) {
 		return nil
 	}
@@ -124,24 +121,25 @@ func (f *flows) at(seq wire.Seq, view wire.View) *Flow {
 	return k
 }
 
-func (f *flows) step(seq wire.Seq, view wire.View, what string, from int, now time.Time) {
-	if k := f.at(seq, view); k != nil && len(k.Steps) < flowStepsMax {
-		k.Steps = append(k.Steps, FlowStep{What: what, From: from, AtUs: now.UnixMicro()})
-	}
-}
-
 // saw records a message received (from a replica or FlowClient) or sent to all (FlowSent). Sequence numbers outside the
 // window are ignored, so a faulty replica cannot displace real batches.
 func (f *flows) saw(m wire.Message, from int, info *pbft.Info) {
 	now := time.Now()
-	within := func(seq wire.Seq) bool { return seq > info.Low && seq <= info.High }
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	step := func(seq wire.Seq, view wire.View, what string) *Flow {
+		if seq <= info.Low || seq > info.High {
+			return nil
+		}
+		k := f.at(seq, view)
+		if k != nil && len(k.Steps) < flowStepsMax {
+			k.Steps = append(k.Steps, FlowStep{What: what, From: from, AtUs: now.UnixMicro()})
+		}
+		return k
+	}
 	commits := func(view wire.View, votes []wire.SlotVote) {
 		for _, v := range votes {
-			if within(v.Seq) {
-				f.step(v.Seq, view, FlowCommit, from, now)
-			}
+			step(v.Seq, view, FlowCommit)
 		}
 	}
 	switch m := m.(type) {
@@ -152,30 +150,17 @@ func (f *flows) saw(m wire.Message, from int, info *pbft.Info) {
 		}
 	case *wire.PrePrepare:
 		commits(m.View, m.Commits)
-		if within(m.Seq) {
-			f.prePrepare(m, from, now)
+		if k := step(m.Seq, m.View, FlowPrePrepare); k != nil {
+			k.Requests = len(m.Requests())
+			if k.Requests > 0 && m.Requests()[0] != nil {
+				f.identify(k, m.Requests()[0])
+			}
 		}
 	case *wire.Prepare:
 		commits(m.View, m.Commits)
-		if within(m.Seq) {
-			f.step(m.Seq, m.View, FlowPrepare, from, now)
-		}
+		step(m.Seq, m.View, FlowPrepare)
 	case *wire.Commit:
-		if within(m.Seq) {
-			f.step(m.Seq, m.View, FlowCommit, from, now)
-		}
-	}
-}
-
-func (f *flows) prePrepare(m *wire.PrePrepare, from int, now time.Time) {
-	f.step(m.Seq, m.View, FlowPrePrepare, from, now)
-	k := f.at(m.Seq, m.View)
-	if k == nil {
-		return
-	}
-	k.Requests = len(m.Requests())
-	if k.Requests > 0 && m.Requests()[0] != nil {
-		f.identify(k, m.Requests()[0])
+		step(m.Seq, m.View, FlowCommit)
 	}
 }
 
@@ -213,7 +198,7 @@ func (f *flows) logged(seq wire.Seq, what string) {
 // known returns the entry of a batch if it has one with room for another step. The mutex is held.
 func (f *flows) known(seq wire.Seq) *Flow {
 	class := min(bits.TrailingZeros64(uint64(seq))/4, flowClasses-1)
-	if k := &f.kept[class][uint64(seq)>>(4*class)%flowsKept]; k.Seq == uint64(seq) && len(k.Steps) < flowStepsMax {
+	if k := &f.kept[class*flowsKept+int(seq>>(4*class)%flowsKept)]; k.Seq == uint64(seq) && len(k.Steps) < flowStepsMax {
 		return k
 	}
 	return nil
@@ -227,12 +212,10 @@ func (f *flows) replied(r *wire.Reply) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for i := range f.kept {
-		for j := range f.kept[i] {
-			k := &f.kept[i][j]
-			if k.Number == r.Number && k.Client == uint32(r.Client) && k.Slot == uint32(r.Slot) && len(k.Steps) < flowStepsMax {
-				k.Steps = append(k.Steps, FlowStep{What: FlowReply, From: FlowSent, AtUs: time.Now().UnixMicro()})
-				return
-			}
+		k := &f.kept[i]
+		if k.Number == r.Number && k.Client == uint32(r.Client) && k.Slot == uint32(r.Slot) && len(k.Steps) < flowStepsMax {
+			k.Steps = append(k.Steps, FlowStep{What: FlowReply, From: FlowSent, AtUs: time.Now().UnixMicro()})
+			return
 		}
 	}
 }

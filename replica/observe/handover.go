@@ -26,7 +26,7 @@ func (o *Observer) EnterEpoch(n int, left []wire.ReplicaID) {
 	o.proposals = proposals{}
 	o.flows.mu.Lock()
 	defer o.flows.mu.Unlock()
-	o.flows.kept = [flowClasses][flowsKept]Flow{}
+	clear(o.flows.kept[:])
 }
 
 func (c *chronicle) forget(replica uint32) {

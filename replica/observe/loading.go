@@ -1,7 +1,6 @@
 package observe
 
 import (
-	"fmt"
 	"os"
 	"sync"
 	"sync/atomic"
@@ -89,23 +88,14 @@ func (l *Loading) Status(id wire.ReplicaID, durability string) Status {
 
 // Register registers the metrics of the start.
 func (l *Loading) Register(reg prometheus.Registerer) error {
-	gauge := func(name, help string, value func(Rejoin) float64) prometheus.Collector {
-		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 {
-			var r Rejoin
-			l.report(&r, time.Now())
-			return value(r)
-		})
-	}
-	for _, c := range []prometheus.Collector{
-		gauge("bfsd_loading", "1 while the replica reads its checkpoint and its log, before it can take part.", func(r Rejoin) float64 { return truth(r.How != RejoinNone) }),
-		gauge("bfsd_loaded_bytes", "Bytes of the checkpoint read at the start.", func(r Rejoin) float64 { return float64(r.LoadedBytes) }),
-		gauge("bfsd_loading_size_bytes", "Bytes of the checkpoint that is being read; 0 when none is, or if that is not known.", func(r Rejoin) float64 { return float64(r.StateBytes) }),
-		gauge("bfsd_store_unreadable", "1 while the start waits for a disk that cannot be read.", func(Rejoin) float64 { return truth(l.stuck.Load()) }),
-		gauge("bfsd_load_seconds", "How long the start took, or takes so far.", func(r Rejoin) float64 { return float64(r.LoadMs) / 1000 }),
-	} {
-		if err := reg.Register(c); err != nil {
-			return fmt.Errorf("registering a replica's metrics: %w", err)
-		}
-	}
-	return nil
+	return register(reg, prometheus.CollectorFunc(func(to chan<- prometheus.Metric) {
+		out := scrape(to)
+		var r Rejoin
+		l.report(&r, time.Now())
+		out.gauge("bfsd_loading", "1 while the replica reads its checkpoint and its log, before it can take part.", truth(r.How != RejoinNone))
+		out.gauge("bfsd_loaded_bytes", "Bytes of the checkpoint read at the start.", float64(r.LoadedBytes))
+		out.gauge("bfsd_loading_size_bytes", "Bytes of the checkpoint that is being read; 0 when none is, or if that is not known.", float64(r.StateBytes))
+		out.gauge("bfsd_store_unreadable", "1 while the start waits for a disk that cannot be read.", truth(l.stuck.Load()))
+		out.gauge("bfsd_load_seconds", "How long the start took, or takes so far.", float64(r.LoadMs)/1000)
+	}))
 }

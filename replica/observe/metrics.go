@@ -2,6 +2,7 @@ package observe
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -87,8 +88,10 @@ func (m *metrics) prime(peers []wire.Principal) {
 		m.viewChanges.WithLabelValues(r.String())
 	}
 	for _, p := range peers {
-		for _, what := range suspicionKinds() {
-			m.suspicions.WithLabelValues(strconv.FormatUint(uint64(p.ID), 10), what)
+		id := strconv.FormatUint(uint64(p.ID), 10)
+		m.suspicions.WithLabelValues(id, suspectRefused)
+		for _, e := range accusing {
+			m.suspicions.WithLabelValues(id, label(e.String()))
 		}
 		for _, reason := range []string{refusedMalformed, refusedUnverified} {
 			m.refused.WithLabelValues(p.String(), reason)
@@ -111,31 +114,14 @@ type Sources struct {
 func (o *Observer) Register(reg prometheus.Registerer, from Sources) error {
 	m := o.metrics
 	m.prime(o.peers())
-	all := []prometheus.Collector{
+	return register(reg,
 		m.executed, m.queried, m.refused, m.events, m.viewChanges, m.suspicions, m.corruptions,
 		m.batchRequests, m.batchBytes, m.batchCommit, m.storeFaults, m.syncs, m.checkpoints,
-		linkCollector{from.Links},
-		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "bfsd_replica_info", Help: "Always 1; who this replica is.",
-			ConstLabels: prometheus.Labels{"replica": fmt.Sprint(o.config.Self), "durability": from.Durability},
-		}, func() float64 { return 1 }),
-	}
-	if from.ReplacedKeys != nil {
-		all = append(all, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "bfsd_client_keys_replaced", Help: "Clients that have a key by an operator's order.",
-		}, from.ReplacedKeys))
-	}
-	if from.Epoch != nil {
-		all = append(all, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "bfsd_epoch", Help: "The replica's epoch: how often the replicas have changed.",
-		}, from.Epoch))
-	}
-	all = append(all, o.coreMetrics()...)
-	all = append(all, o.progressMetrics()...)
-	all = append(all, promiseMetrics(from.Promises)...)
-	if from.Store != nil {
-		all = append(all, diskCollectors(from.Store)...)
-	}
+		prometheus.CollectorFunc(func(out chan<- prometheus.Metric) { o.collect(out, from) }),
+	)
+}
+
+func register(reg prometheus.Registerer, all ...prometheus.Collector) error {
 	for _, c := range all {
 		if err := reg.Register(c); err != nil {
 			return fmt.Errorf("registering a replica's metrics: %w", err)
@@ -144,78 +130,85 @@ func (o *Observer) Register(reg prometheus.Registerer, from Sources) error {
 	return nil
 }
 
+// scrape takes the values that are read on collection. Labels come as a name and its value in turn.
+type scrape chan<- prometheus.Metric
+
+func (out scrape) gauge(name, help string, value float64, labels ...string) {
+	out.send(prometheus.GaugeValue, name, help, value, labels)
+}
+
+func (out scrape) counter(name, help string, value float64, labels ...string) {
+	out.send(prometheus.CounterValue, name, help, value, labels)
+}
+
+func (out scrape) send(kind prometheus.ValueType, name, help string, value float64, labels []string) {
+	var names, values []string
+	for pair := range slices.Chunk(labels, 2) {
+		names, values = append(names, pair[0]), append(values, pair[1])
+	}
+	out <- prometheus.MustNewConstMetric(prometheus.NewDesc(name, help, names, nil), kind, value, values...)
+}
+
+func (o *Observer) collect(out scrape, from Sources) {
+	out.gauge("bfsd_replica_info", "Always 1; who this replica is.", 1, "replica", fmt.Sprint(o.config.Self), "durability", from.Durability)
+	if from.ReplacedKeys != nil {
+		out.gauge("bfsd_client_keys_replaced", "Clients that have a key by an operator's order.", from.ReplacedKeys())
+	}
+	if from.Epoch != nil {
+		out.gauge("bfsd_epoch", "The replica's epoch: how often the replicas have changed.", from.Epoch())
+	}
+	linkMetrics(out, from.Links())
+	o.coreMetrics(out, o.config.Core())
+	progressMetrics(out, o.progress.report(time.Now()))
+	promiseMetrics(out, from.Promises())
+	if from.Store != nil {
+		diskMetrics(out, from.Store())
+	}
+}
+
 // promiseMetrics are those of promises to front ends that answer reads from copies.
-func promiseMetrics(counts func() promise.Counts) (all []prometheus.Collector) {
-	gauge := func(name, help string, value func(promise.Counts) float64) {
-		all = append(all, prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 { return value(counts()) }))
-	}
-	counter := func(name, help string, value func(promise.Counts) uint64) {
-		all = append(all, prometheus.NewCounterFunc(prometheus.CounterOpts{Name: name, Help: help}, func() float64 { return float64(value(counts())) }))
-	}
-	gauge("bfsd_followers", "Front ends with a read lease from this replica: they answer reads from their caches.", func(c promise.Counts) float64 { return float64(len(c.Followers)) })
-	gauge("bfsd_replies_held", "Replies that wait until front ends have returned their read leases.", func(c promise.Counts) float64 { return float64(c.Waiting) })
-	counter("bfsd_replies_held_total", "Replies that have waited for that.", func(c promise.Counts) uint64 { return c.Held })
-	counter("bfsd_recalls_total", "Read leases recalled because another client changed something.", func(c promise.Counts) uint64 { return c.Recalls })
-	counter("bfsd_recalls_expired_total", "Recalls that a front end did not answer in time, so that others waited for the end of its lease.", func(c promise.Counts) uint64 { return c.Expired })
-	return all
+func promiseMetrics(out scrape, c promise.Counts) {
+	out.gauge("bfsd_followers", "Front ends with a read lease from this replica: they answer reads from their caches.", float64(len(c.Followers)))
+	out.gauge("bfsd_replies_held", "Replies that wait until front ends have returned their read leases.", float64(c.Waiting))
+	out.counter("bfsd_replies_held_total", "Replies that have waited for that.", float64(c.Held))
+	out.counter("bfsd_recalls_total", "Read leases recalled because another client changed something.", float64(c.Recalls))
+	out.counter("bfsd_recalls_expired_total", "Recalls that a front end did not answer in time, so that others waited for the end of its lease.", float64(c.Expired))
 }
 
-func (o *Observer) coreMetrics() []prometheus.Collector {
-	gauge := func(name, help string, value func(*pbft.Info) float64) prometheus.Collector {
-		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 { return value(o.config.Core()) })
-	}
-	return []prometheus.Collector{
-		gauge("bfsd_view", "The view.", func(i *pbft.Info) float64 { return float64(i.View) }),
-		gauge("bfsd_view_active", "1 in normal operation, 0 between leaving a view and the start of the next.", func(i *pbft.Info) float64 { return truth(i.Active) }),
-		gauge("bfsd_primary_id", "The number of the view's primary.", func(i *pbft.Info) float64 { return float64(i.Primary) }),
-		gauge("bfsd_is_primary", "1 if that is this replica.", func(i *pbft.Info) float64 { return truth(i.Primary == o.config.Self) }),
-		gauge("bfsd_executed_sequence", "The last batch executed, tentatively or not.", func(i *pbft.Info) float64 { return float64(i.Executed) }),
-		gauge("bfsd_committed_sequence", "The last batch executed and committed.", func(i *pbft.Info) float64 { return float64(i.Committed) }),
-		gauge("bfsd_stable_sequence", "The last stable checkpoint.", func(i *pbft.Info) float64 { return float64(i.Stable.Seq) }),
-		gauge("bfsd_window_low_sequence", "The low water mark h.", func(i *pbft.Info) float64 { return float64(i.Low) }),
-		gauge("bfsd_window_high_sequence", "The high water mark H.", func(i *pbft.Info) float64 { return float64(i.High) }),
-		gauge("bfsd_in_flight_batches", "Batches proposed and not executed, at the primary.", func(i *pbft.Info) float64 { return float64(i.InFlight) }),
-		gauge("bfsd_queued_requests", "Requests that wait to be proposed, at the primary.", func(i *pbft.Info) float64 { return float64(i.Queued) }),
-		gauge("bfsd_waiting_requests", "Requests that run the view-change timer.", func(i *pbft.Info) float64 { return float64(i.Waiting) }),
-		gauge("bfsd_in_doubt", "1 while the replica may have forgotten what it said, and does not vote.", func(i *pbft.Info) float64 { return truth(i.Doubt) }),
-	}
+func (o *Observer) coreMetrics(out scrape, i *pbft.Info) {
+	out.gauge("bfsd_view", "The view.", float64(i.View))
+	out.gauge("bfsd_view_active", "1 in normal operation, 0 between leaving a view and the start of the next.", truth(i.Active))
+	out.gauge("bfsd_primary_id", "The number of the view's primary.", float64(i.Primary))
+	out.gauge("bfsd_is_primary", "1 if that is this replica.", truth(i.Primary == o.config.Self))
+	out.gauge("bfsd_executed_sequence", "The last batch executed, tentatively or not.", float64(i.Executed))
+	out.gauge("bfsd_committed_sequence", "The last batch executed and committed.", float64(i.Committed))
+	out.gauge("bfsd_stable_sequence", "The last stable checkpoint.", float64(i.Stable.Seq))
+	out.gauge("bfsd_window_low_sequence", "The low water mark h.", float64(i.Low))
+	out.gauge("bfsd_window_high_sequence", "The high water mark H.", float64(i.High))
+	out.gauge("bfsd_in_flight_batches", "Batches proposed and not executed, at the primary.", float64(i.InFlight))
+	out.gauge("bfsd_queued_requests", "Requests that wait to be proposed, at the primary.", float64(i.Queued))
+	out.gauge("bfsd_waiting_requests", "Requests that run the view-change timer.", float64(i.Waiting))
+	out.gauge("bfsd_in_doubt", "1 while the replica may have forgotten what it said, and does not vote.", truth(i.Doubt))
 }
 
-func (o *Observer) progressMetrics() []prometheus.Collector {
-	report := func() Rejoin { return o.progress.report(time.Now()) }
-	gauge := func(name, help string, value func(Rejoin) float64) prometheus.Collector {
-		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 { return value(report()) })
-	}
-	total := func(name, help string, value func(Rejoin) float64) prometheus.Collector {
-		return prometheus.NewCounterFunc(prometheus.CounterOpts{Name: name, Help: help}, func() float64 { return value(report()) })
-	}
-	return []prometheus.Collector{
-		gauge("bfsd_ahead_sequence", "How far a correct replica has certainly got, as far as this one knows.", func(r Rejoin) float64 { return float64(r.Target) }),
-		gauge("bfsd_behind_batches", "Batches that this replica is behind that.", func(r Rejoin) float64 { return float64(r.behind()) }),
-		gauge("bfsd_behind_seconds", "How long it has known of a batch that it still lacks.", func(r Rejoin) float64 { return float64(r.Pace.BehindMs) / 1000 }),
-		gauge("bfsd_state_transfer_fetched_bytes", "Bytes of the state transfer under way: fetched, or here already.", func(r Rejoin) float64 { return float64(r.FetchedBytes + r.KeptBytes) }),
-		gauge("bfsd_state_transfer_size_bytes", "Bytes of the state that is being fetched, as the others say; 0 while none is.", func(r Rejoin) float64 { return float64(r.StateBytes) }),
-		total("bfsd_replayed_batches_total", "Batches executed again from this replica's own log when it started.", func(r Rejoin) float64 { return float64(r.Replayed) }),
-		total("bfsd_adopted_batches_total", "Batches that others vouched for (DECIDED).", func(r Rejoin) float64 { return float64(r.Adopted) }),
-		total("bfsd_state_transfers_total", "State transfers that were finished.", func(r Rejoin) float64 { return float64(r.Transfers) }),
-		total("bfsd_state_transfer_bytes_total", "Bytes fetched by state transfers.", func(r Rejoin) float64 { return float64(r.TransferredBytes) }),
-	}
+func progressMetrics(out scrape, r Rejoin) {
+	out.gauge("bfsd_ahead_sequence", "How far a correct replica has certainly got, as far as this one knows.", float64(r.Target))
+	out.gauge("bfsd_behind_batches", "Batches that this replica is behind that.", float64(r.behind()))
+	out.gauge("bfsd_behind_seconds", "How long it has known of a batch that it still lacks.", float64(r.Pace.BehindMs)/1000)
+	out.gauge("bfsd_state_transfer_fetched_bytes", "Bytes of the state transfer under way: fetched, or here already.", float64(r.FetchedBytes+r.KeptBytes))
+	out.gauge("bfsd_state_transfer_size_bytes", "Bytes of the state that is being fetched, as the others say; 0 while none is.", float64(r.StateBytes))
+	out.counter("bfsd_replayed_batches_total", "Batches executed again from this replica's own log when it started.", float64(r.Replayed))
+	out.counter("bfsd_adopted_batches_total", "Batches that others vouched for (DECIDED).", float64(r.Adopted))
+	out.counter("bfsd_state_transfers_total", "State transfers that were finished.", float64(r.Transfers))
+	out.counter("bfsd_state_transfer_bytes_total", "Bytes fetched by state transfers.", float64(r.TransferredBytes))
 }
 
-func diskCollectors(usage func() store.Usage) []prometheus.Collector {
-	gauge := func(name, help string, value func(store.Usage) uint64) prometheus.Collector {
-		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 { return float64(value(usage())) })
-	}
-	total := func(name, help string, value func(store.Usage) uint64) prometheus.Collector {
-		return prometheus.NewCounterFunc(prometheus.CounterOpts{Name: name, Help: help}, func() float64 { return float64(value(usage())) })
-	}
-	return []prometheus.Collector{
-		gauge("bfsd_store_bytes", "What the store takes of its disk.", func(u store.Usage) uint64 { return u.Bytes }),
-		gauge("bfsd_store_log_bytes", "What the log that is written ahead takes of that.", func(u store.Usage) uint64 { return u.Log }),
-		gauge("bfsd_store_free_bytes", "What the store's file system has left; 0 if it does not tell.", func(u store.Usage) uint64 { return u.Free }),
-		total("bfsd_store_given_bytes_total", "Bytes of log records and checkpoints that the store was given.", func(u store.Usage) uint64 { return u.Given }),
-		total("bfsd_store_written_bytes_total", "Bytes written for them, rewriting included.", func(u store.Usage) uint64 { return u.Written }),
-	}
+func diskMetrics(out scrape, u store.Usage) {
+	out.gauge("bfsd_store_bytes", "What the store takes of its disk.", float64(u.Bytes))
+	out.gauge("bfsd_store_log_bytes", "What the log that is written ahead takes of that.", float64(u.Log))
+	out.gauge("bfsd_store_free_bytes", "What the store's file system has left; 0 if it does not tell.", float64(u.Free))
+	out.counter("bfsd_store_given_bytes_total", "Bytes of log records and checkpoints that the store was given.", float64(u.Given))
+	out.counter("bfsd_store_written_bytes_total", "Bytes written for them, rewriting included.", float64(u.Written))
 }
 
 func truth(b bool) float64 {

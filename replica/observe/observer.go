@@ -2,6 +2,7 @@ package observe
 
 import (
 	"errors"
+	"slices"
 	"strconv"
 	"time"
 
@@ -100,7 +101,7 @@ func (o *Observer) Traced(e pbft.Trace) {
 	o.chronicle.note(e, time.Now())
 	switch e.Event {
 	case pbft.TraceAdopted:
-		o.progress.adopted()
+		o.progress.adopted.Add(1)
 		o.decided(e.Seq)
 	case pbft.TraceCommitted:
 		o.decided(e.Seq)
@@ -110,7 +111,7 @@ func (o *Observer) Traced(e pbft.Trace) {
 		o.metrics.corruptions.Inc()
 	default:
 	}
-	if accusing(e.Event) {
+	if slices.Contains(accusing, e.Event) {
 		o.suspect(uint32(e.Replica), label(e.Event.String()), e.Seq)
 	}
 }
@@ -133,17 +134,13 @@ func (o *Observer) Refused(from wire.Principal, err error) {
 
 // RefusedPassedOn records a refused message for which its sender cannot be blamed.
 func (o *Observer) RefusedPassedOn(from wire.Principal, err error) {
-	o.metrics.refused.WithLabelValues(from.String(), refusalReason(err)).Inc()
-}
-
-func refusalReason(err error) string {
-	switch {
-	case errors.Is(err, auth.ErrForbidden):
-		return refusedForbidden
-	case errors.Is(err, auth.ErrUnverified):
-		return refusedUnverified
+	reason := refusedMalformed
+	if errors.Is(err, auth.ErrForbidden) {
+		reason = refusedForbidden
+	} else if errors.Is(err, auth.ErrUnverified) {
+		reason = refusedUnverified
 	}
-	return refusedMalformed
+	o.metrics.refused.WithLabelValues(from.String(), reason).Inc()
 }
 
 // RefusedKey records a request that was made with a replaced key.
@@ -169,13 +166,31 @@ func (o *Observer) Synced(took time.Duration) { o.metrics.syncs.Observe(took.Sec
 func (o *Observer) Stored(took time.Duration) { o.metrics.checkpoints.Observe(took.Seconds()) }
 
 // Replayed records the core's position after it has replayed its log.
-func (o *Observer) Replayed(core pbft.Info) { o.progress.resumed(core) }
+func (o *Observer) Replayed(core pbft.Info) {
+	o.progress.mu.Lock()
+	defer o.progress.mu.Unlock()
+	o.progress.totals.Replayed = uint64(core.Executed - min(core.Executed, core.Stable.Seq))
+}
 
 // Fetching and Fetched record the beginning and the end of a state transfer. They are safe on any goroutine.
-func (o *Observer) Fetching(d *transfer.Progress, seq wire.Seq) { o.progress.fetching(d, seq) }
+func (o *Observer) Fetching(d *transfer.Progress, seq wire.Seq) {
+	o.progress.mu.Lock()
+	defer o.progress.mu.Unlock()
+	o.progress.download, o.progress.fetches = d, seq
+}
 
 // Fetched is called with whole set if the transfer was successful.
-func (o *Observer) Fetched(d *transfer.Progress, whole bool) { o.progress.fetched(d, whole) }
+func (o *Observer) Fetched(d *transfer.Progress, whole bool) {
+	o.progress.mu.Lock()
+	defer o.progress.mu.Unlock()
+	if o.progress.download == d {
+		o.progress.download = nil
+	}
+	o.progress.totals.TransferredBytes += d.Bytes.Load()
+	if whole {
+		o.progress.totals.Transfers++
+	}
+}
 
 // Tick takes samples now and then. connected reports whether there is a link to a replica.
 func (o *Observer) Tick(now time.Time, core *pbft.Core, connected func(wire.Principal) bool) {
@@ -201,7 +216,11 @@ func (o *Observer) peers() []wire.Principal {
 }
 
 // Look updates the replica's position for a report that follows.
-func (o *Observer) Look(core *pbft.Core) { o.progress.look(core) }
+func (o *Observer) Look(core *pbft.Core) {
+	o.progress.mu.Lock()
+	defer o.progress.mu.Unlock()
+	o.progress.executed, o.progress.ahead = core.Info().Committed, core.Ahead()
+}
 
 // Rejoin reports how the replica starts or catches up. It is safe on any goroutine, like the two that follow.
 func (o *Observer) Rejoin() Rejoin {

@@ -3,6 +3,7 @@ package observe
 import (
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"bfsd/replica/pbft"
@@ -54,12 +55,7 @@ const (
 
 // Starting reports whether the replica is still starting and takes no part in the protocol.
 func (h RejoinHow) Starting() bool {
-	switch h {
-	case RejoinOpening, RejoinLoading, RejoinChecking, RejoinReplay:
-		return true
-	case RejoinNone, RejoinMessages, RejoinDecided, RejoinTransfer:
-	}
-	return false
+	return h == RejoinOpening || h == RejoinLoading || h == RejoinChecking || h == RejoinReplay
 }
 
 // behind is the lag in batches.
@@ -75,6 +71,7 @@ func (r Rejoin) String() string {
 	if r.StateBytes > 0 {
 		of = fmt.Sprintf(" of %.1f MiB", float64(r.StateBytes)/mib)
 	}
+	by := "retransmitted messages"
 	switch r.How {
 	case RejoinNone:
 		return "up to date"
@@ -88,11 +85,9 @@ func (r Rejoin) String() string {
 		return fmt.Sprintf("starts: it has loaded %.1f MiB and compares them with their certificate", float64(r.LoadedBytes)/mib)
 	case RejoinReplay:
 		return "starts: it replays its log"
-	case RejoinMessages, RejoinDecided:
-	}
-	by := "retransmitted messages"
-	if r.How == RejoinDecided {
+	case RejoinDecided:
 		by = "what the others decided"
+	case RejoinMessages:
 	}
 	return fmt.Sprintf("catches up by %s: batch %d of %d, %.0f batches/s%s", by, r.Executed, r.Target, r.Rate, left)
 }
@@ -105,6 +100,7 @@ type progress struct {
 	executed wire.Seq // may be newer than the last sample
 	ahead    wire.Seq
 	totals   Rejoin
+	adopted  atomic.Uint64      // batches accepted because others vouched for them
 	traffic  traffic            // only the loop writes it, without mu
 	download *transfer.Progress // the current one, or nil
 	fetches  wire.Seq           // checkpoint being fetched
@@ -127,39 +123,6 @@ const (
 	rateSamples = 20  // Rejoin.Rate covers the last five seconds
 )
 
-// resumed records how many batches the log replay executed, after the core's first Tick.
-func (p *progress) resumed(info pbft.Info) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.totals.Replayed = uint64(info.Executed - min(info.Executed, info.Stable.Seq))
-}
-
-// adopted counts a batch accepted because others vouched for it.
-func (p *progress) adopted() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.totals.Adopted++
-}
-
-// fetching and fetched mark the beginning and the end of a state transfer.
-func (p *progress) fetching(d *transfer.Progress, seq wire.Seq) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.download, p.fetches = d, seq
-}
-
-func (p *progress) fetched(d *transfer.Progress, whole bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.download == d {
-		p.download = nil
-	}
-	p.totals.TransferredBytes += d.Bytes.Load()
-	if whole {
-		p.totals.Transfers++
-	}
-}
-
 // observe takes a sample every sampleEvery.
 func (p *progress) observe(now time.Time, core *pbft.Core) {
 	p.mu.Lock()
@@ -170,15 +133,8 @@ func (p *progress) observe(now time.Time, core *pbft.Core) {
 	p.add(sample{at: now, executed: core.Info().Committed, ahead: core.Ahead(), traffic: p.traffic})
 }
 
-// look updates the position between samples, for a report that follows.
-func (p *progress) look(core *pbft.Core) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.executed, p.ahead = core.Info().Committed, core.Ahead()
-}
-
 func (p *progress) add(s sample) {
-	s.adopted, s.download = p.totals.Adopted, p.download
+	s.adopted, s.download = p.adopted.Load(), p.download
 	s.lags = p.behindAt(s.at, s.executed) > lagMax
 	s.traffic.received += p.totals.TransferredBytes
 	if p.download != nil {
@@ -197,7 +153,7 @@ func (p *progress) report(now time.Time) Rejoin {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	r := p.totals
-	r.LeftMs = -1
+	r.Adopted, r.LeftMs = p.adopted.Load(), -1
 	k := len(p.samples)
 	if k == 0 {
 		return r

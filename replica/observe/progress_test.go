@@ -54,7 +54,7 @@ func TestTheTimeLeftFollowsFromTheShrinkingLag(t *testing.T) {
 func TestAdoptedBatchesAreReported(t *testing.T) {
 	p := &progress{slack: 8}
 	r := followed(p, 10, func(i int) (wire.Seq, wire.Seq) {
-		p.adopted()
+		p.adopted.Add(1)
 		return wire.Seq(i), 1000
 	})
 	if r.How != RejoinDecided || r.Adopted != 10 {
@@ -63,10 +63,11 @@ func TestAdoptedBatchesAreReported(t *testing.T) {
 }
 
 func TestAStateTransferReportsItsProgress(t *testing.T) {
-	p := &progress{slack: 8}
+	o := New(Config{InFlight: 8})
+	p := &o.progress
 	d := new(transfer.Progress)
 	followed(p, 4, func(int) (wire.Seq, wire.Seq) { return 10, 5000 })
-	p.fetching(d, 5000)
+	o.Fetching(d, 5000)
 	d.Size.Store(1000 << 20)
 	d.Kept.Store(200 << 20)
 	r := followed(p, 9, func(i int) (wire.Seq, wire.Seq) {
@@ -80,7 +81,7 @@ func TestAStateTransferReportsItsProgress(t *testing.T) {
 	if math.Abs(r.Rate-100*mib) > 20*mib || math.Abs(float64(r.LeftMs)-6000) > 1500 {
 		t.Errorf("%v: want 100 MiB/s and 6 s", r)
 	}
-	p.fetched(d, true)
+	o.Fetched(d, true)
 	if r := p.report(time.Unix(2000, 0)); r.How == RejoinTransfer || r.Transfers != 1 || r.TransferredBytes != 200*mib {
 		t.Errorf("after the transfer: %+v", r)
 	}
