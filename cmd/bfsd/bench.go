@@ -115,7 +115,7 @@ func (c benchCmd) spec() (w workload.Spec, err error) {
 	const runsMax, scaleMax = 1000, 9999
 	switch {
 	case slices.Contains(c.Dirs, ""):
-		return w, &emptyError{name: "a directory's name"}
+		return w, fmt.Errorf(isEmpty, "a directory's name")
 	case c.Runs < 1 || c.Runs > runsMax:
 		return w, fmt.Errorf("--runs must be between 1 and %d", runsMax)
 	case c.Scale < 1 || c.Scale > scaleMax:

@@ -1,15 +1,12 @@
 package main
 
 import (
+	"fmt"
+
 	"github.com/alecthomas/kong"
 )
 
-// emptyError says that a flag or argument of a command was given an empty value.
-type emptyError struct{ command, name string }
-
-func (e *emptyError) Error() string {
-	return e.name + " is empty; is a shell variable not set?"
-}
+const isEmpty = "%s is empty; is a shell variable not set?"
 
 // refuseEmpty fails if a command line gives an empty value to a flag or argument with the tag
 // nonempty. Commands cannot tell that from an absent flag, so an unset shell variable would select
@@ -21,7 +18,7 @@ func refuseEmpty(c *kong.Context) error {
 			given = p.Flag.Value
 		}
 		if given != nil && given.Tag.Has("nonempty") && c.Value(p).Len() == 0 {
-			return &emptyError{commandName(c), given.ShortSummary()}
+			return fmt.Errorf(isEmpty, given.ShortSummary())
 		}
 	}
 	return nil

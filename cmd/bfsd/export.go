@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"io"
 	"time"
 
 	"bfsd/internal/dump"
@@ -44,7 +43,11 @@ func (c exportCmd) Run(p *process) error {
 	if c.Snapshot != "" {
 		said = fmt.Sprintf("snapshot %s, root %x; bfsd import accepts it only without --trust; taken from %s", c.Snapshot, done.Root[:], said)
 	}
-	fmt.Fprintf(p.report(c.Output), "%s: %s, %d inodes, %s\n", c.Output, terminal.Size(done.Bytes), done.Files, said)
+	out := p.stdout
+	if c.Output == "-" { // the archive has gone there
+		out = p.stderr
+	}
+	fmt.Fprintf(out, "%s: %s, %d inodes, %s\n", c.Output, terminal.Size(done.Bytes), done.Files, said)
 	if at.Missing != 0 {
 		return fmt.Errorf("the backup is written, but all changes from batch %d on are missing, because replica %d's disk lacks that batch; back up another replica's disk, too", at.Missing, *c.Stopped)
 	}
@@ -72,12 +75,4 @@ func (c exportCmd) result(at replica.Stored, signers dump.Signers) string {
 		said += "; if the replicas have lost their quorum, changes of the last 15 seconds before that may be missing: --stopped I finds them on a replica's disk"
 	}
 	return said
-}
-
-// report is where a command prints its messages: stderr if the result itself goes to standard output.
-func (p *process) report(output string) io.Writer {
-	if output == "-" {
-		return p.stderr
-	}
-	return p.stdout
 }

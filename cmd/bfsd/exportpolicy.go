@@ -47,6 +47,8 @@ type operatorFlags struct {
 	keyFlags
 }
 
+func (operatorFlags) checkFlags() error { return nil }
+
 func (c operatorFlags) open(p *process) (*operator.Operator, error) {
 	passphrase, err := clusterdir.ReadPassphrase(c.PassphraseFile)
 	if err != nil {

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 
 	"bfsd/internal/exit"
-	"bfsd/internal/goruntime"
 	"bfsd/internal/listen"
 	"bfsd/internal/server"
 	"bfsd/internal/sizing"
@@ -37,7 +36,6 @@ func (gatewayCmd) Help() string {
 }
 
 func (c gatewayCmd) Run(p *process) error {
-	defer goruntime.Headroom()()
 	cluster, err := config.Load(c.Config)
 	if err != nil {
 		return err
@@ -72,7 +70,5 @@ func (c gatewayCmd) Run(p *process) error {
 			fmt.Fprintf(p.stderr, "bfsd gateway: serving files without status page and metrics: %v\n", err)
 		}
 	}
-	ctx, cancel := supervisor.WithLifeline(p.ctx)
-	defer cancel()
-	return server.Gateway(ctx, o)
+	return server.Gateway(supervisor.WithLifeline(p.ctx), o)
 }

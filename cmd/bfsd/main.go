@@ -11,7 +11,6 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
-	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -52,8 +51,8 @@ type cli struct {
 	Plain plainCmd `cmd:"" group:"test" help:"Run the NFS server and file system without replication, as a baseline."`
 	Sim   simCmd   `cmd:"" group:"test" help:"Test simulated clusters under faults, each reproducible from a seed."`
 
-	ShowVersion versionFlag `name:"version" help:"Print the version and build."`
-	LogLevel    slog.Level  `default:"WARN" env:"BFSD_LOG_LEVEL" placeholder:"LEVEL" help:"Lowest level to log: DEBUG, INFO, WARN (default) or ERROR."`
+	ShowVersion kong.VersionFlag `name:"version" help:"Print the version and build."`
+	LogLevel    slog.Level       `default:"WARN" env:"BFSD_LOG_LEVEL" placeholder:"LEVEL" help:"Lowest level to log: DEBUG, INFO, WARN (default) or ERROR."`
 }
 
 // commandGroups are the headings of the help. The scripts in deploy/package find the commands by
@@ -150,7 +149,7 @@ func parseCommand(args []string, stdout, stderr io.Writer) (c *command, code int
 		kong.Name("bfsd"),
 		kong.Description("bfsd serves one NFS file system from 3f+1 replicas. Up to f of them may crash, lie or be owned by an attacker, and users notice nothing.\n\nStart here: bfsd up"),
 		kong.Writers(stdout, stderr),
-		kong.Vars{"config": clusterdir.FindConfig(), "maxfiles": strconv.Itoa(defaultFiles)},
+		kong.Vars{"config": clusterdir.FindConfig(), "maxfiles": strconv.Itoa(defaultFiles), "version": versionLine()},
 		kong.Exit(func(code int) { exited = code }),
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true, WrapUpperBound: 110}),
 		commandGroups,
@@ -166,11 +165,12 @@ func parseCommand(args []string, stdout, stderr io.Writer) (c *command, code int
 	if exited >= 0 { // --help was printed
 		return nil, exited
 	}
-	if err == nil {
-		err = refuseEmpty(c.Context)
-	}
 	if err != nil {
 		fmt.Fprintln(stderr, explainUsage(args, err))
+		return nil, exit.Usage
+	}
+	if err := refuseEmpty(c.Context); err != nil {
+		fmt.Fprintf(stderr, wrongUsage+"\n", commandName(c.Context), err)
 		return nil, exit.Usage
 	}
 	return c, exit.OK
@@ -178,11 +178,7 @@ func parseCommand(args []string, stdout, stderr io.Writer) (c *command, code int
 
 // isServer reports whether the command runs until it is told to stop, and so must not depend on a terminal.
 func (c *command) isServer() bool {
-	switch reflect.Indirect(c.Selected().Target).Interface().(type) {
-	case replicaCmd, gatewayCmd, plainCmd:
-		return true
-	}
-	return false
+	return slices.Contains([]string{"replica", "gateway", "plain"}, commandName(c.Context))
 }
 
 func (c *command) execute(ctx context.Context, stdout, stderr io.Writer) (code int) {
@@ -190,7 +186,9 @@ func (c *command) execute(ctx context.Context, stdout, stderr io.Writer) (code i
 		ctx: ctx, stdout: stdout, stderr: stderr, level: c.LogLevel,
 		log: slog.New(slog.NewTextHandler(stderr, &slog.HandlerOptions{Level: c.LogLevel})),
 	}
-	if c.LogLevel == slog.LevelWarn && !c.isServer() {
+	if c.isServer() {
+		defer goruntime.Headroom()()
+	} else if c.LogLevel == slog.LevelWarn {
 		p.log = terminal.Warnings(stderr)
 	}
 	for _, flag := range c.Flags() {
@@ -209,8 +207,9 @@ func (c *command) execute(ctx context.Context, stdout, stderr io.Writer) (code i
 	return exit.OK
 }
 
-// An operatorCommand needs nothing before it connects. It has these methods instead of Run.
+// An operatorCommand has these methods instead of Run. An error of checkFlags is one of usage.
 type operatorCommand interface {
+	checkFlags() error
 	open(*process) (*operator.Operator, error)
 	operate(*process, *operator.Operator) error
 }
@@ -219,6 +218,9 @@ func (c *command) dispatch(p *process) error {
 	selected, ok := c.Selected().Target.Interface().(operatorCommand)
 	if !ok {
 		return c.Run(p)
+	}
+	if err := selected.checkFlags(); err != nil {
+		return exit.With(exit.Usage, err)
 	}
 	o, err := selected.open(p)
 	if err != nil {
@@ -231,5 +233,6 @@ func (c *command) dispatch(p *process) error {
 type versionCmd struct{}
 
 func (versionCmd) Run(p *process) error {
-	return printVersion(p.stdout)
+	_, err := fmt.Fprintln(p.stdout, versionLine())
+	return err
 }

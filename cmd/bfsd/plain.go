@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 
-	"bfsd/internal/goruntime"
 	"bfsd/internal/server"
 	"bfsd/internal/supervisor"
 	"bfsd/replica/config"
@@ -20,10 +19,7 @@ func (plainCmd) Help() string {
 }
 
 func (c plainCmd) Run(p *process) error {
-	defer goruntime.Headroom()()
-	ctx, cancel := supervisor.WithLifeline(p.ctx)
-	defer cancel()
-	return server.Plain(ctx, server.PlainOptions{
+	return server.Plain(supervisor.WithLifeline(p.ctx), server.PlainOptions{
 		NFS: c.NFS, Limits: c.limits(1, "", config.Memory), Frontend: c.frontend(), Log: p.log,
 		Ready: func(addr string, standard bool) {
 			fmt.Fprintf(p.stdout, "unreplicated file system in memory, front end %s\n  mount:  %s\n%sready\n", c.Frontend, c.mountCommand(addr, standard), rootOwned)

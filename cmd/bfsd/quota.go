@@ -170,10 +170,7 @@ func (c quotaSetCmd) Run(p *process) error {
 	if err == nil && c.Bytes == "" && c.Files == "" {
 		err = errors.New("the limit is missing: give it as in bfsd quota set --default --bytes 20GiB, with --files N, or both")
 	}
-	if err != nil {
-		return exit.With(exit.Usage, err)
-	}
-	if err := c.change(new(fsstate.UserQuota)); err != nil { // before anything is ordered
+	if err := cmp.Or(err, c.change(new(fsstate.UserQuota))); err != nil { // before anything is ordered
 		return exit.With(exit.Usage, err)
 	}
 	o, err := c.open(p)
@@ -181,12 +178,11 @@ func (c quotaSetCmd) Run(p *process) error {
 		return err
 	}
 	defer o.Close()
-	counting := func(percent uint64) { p.tell(fmt.Sprintf("counting the files that exist: %d %%", percent)) }
 	exported := path.Clean(c.Export)
 	if c.Export != "" {
-		err = o.SetExportQuota(exported, c.changeExport, counting)
+		err = o.SetExportQuota(exported, c.changeExport)
 	} else {
-		err = o.SetQuota(uid, c.change, counting)
+		err = o.SetQuota(uid, c.change)
 	}
 	if err != nil {
 		return err

@@ -12,7 +12,7 @@ import (
 
 // replaceReplica gives a replica a new key, and prints the next steps.
 func (c initCmd) replaceReplica(p *process, id uint32, passphrase []byte) error {
-	cluster, err := clusterdir.Replacement{Dir: c.Dir, ID: id, Hosts: c.Hosts, Passphrase: passphrase}.Make(p.ctx, p.log)
+	cluster, err := clusterdir.ReplaceReplica(p.ctx, p.log, c.Dir, id, c.Hosts, passphrase)
 	if err != nil {
 		return err
 	}
@@ -37,7 +37,7 @@ func (c initCmd) replaceReplica(p *process, id uint32, passphrase []byte) error 
 
 // replaceClient gives a client a new key, and prints the next steps.
 func (c initCmd) replaceClient(p *process, id wire.ClientID, passphrase, personal []byte) error {
-	cluster, me, err := clusterdir.ClientReplacement{Dir: c.Dir, ID: id, Passphrase: passphrase, Personal: personal}.Make(p.ctx, p.log)
+	cluster, me, err := clusterdir.ReplaceClient(p.ctx, p.log, c.Dir, id, passphrase, personal)
 	if err != nil {
 		return err
 	}

@@ -12,7 +12,6 @@ import (
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/exit"
 	"bfsd/internal/fsservice"
-	"bfsd/internal/goruntime"
 	"bfsd/internal/server"
 	"bfsd/internal/sizing"
 	"bfsd/internal/supervisor"
@@ -47,7 +46,6 @@ With a join key from bfsd member it is a newcomer: it fetches the files, and the
 }
 
 func (c replicaCmd) Run(p *process) error {
-	defer goruntime.Headroom()()
 	cluster, err := config.Load(c.Config)
 	if err != nil {
 		return err
@@ -67,7 +65,22 @@ func (c replicaCmd) Run(p *process) error {
 	if warning := sizing.WarningHere(cluster.Limits.MaxBytes, 1, cluster.Durability); warning != "" && !supervisor.IsChild() { // else bfsd up warns
 		p.log.Warn(warning)
 	}
-	return c.serve(p, c.options(p, cluster, c.Config), keys)
+	return server.Replica(supervisor.WithLifeline(p.ctx), server.ReplicaOptions{
+		Options: c.options(p, cluster, c.Config), Keys: keys, Dir: c.Dir, Genesis: cmp.Or(c.Genesis, filepath.Join(filepath.Dir(c.Config), "genesis")),
+		PageMemory: sizing.PageMemory(), Version: buildName(), Clock: fsservice.Now,
+		Empty: func() {
+			fmt.Fprintf(p.stdout, "replica %d has no data in %s: it begins anew there, and fetches the files that the other replicas have\n", c.ID, c.Dir)
+		},
+		Restart: func(reason error) error {
+			flush(p.stdout, p.stderr)
+			return server.ExecSelf(p.log, reason)
+		},
+		Fatal: func(reason string) {
+			fmt.Fprintf(p.stderr, "bfsd: replica %d stops: %s\n", c.ID, reason)
+			flush(p.stderr)
+			os.Exit(exit.Failure)
+		},
+	})
 }
 
 // explainKey adds advice to an error of reading the keys. It depends on the cluster's epoch, which a
@@ -90,25 +103,4 @@ func (c replicaCmd) explainKey(p *process, cluster *config.Cluster, err error) e
 		return fmt.Errorf("%w; unless this is a newcomer or a retired machine, %w", err, clusterdir.KeyLost(wire.ReplicaID(c.ID), c.Dir, cluster.Epoch.Number))
 	}
 	return fmt.Errorf("%w; if the key of this replica alone is lost, and there is no copy, bfsd init --replace %d --dir %s gives it another", err, c.ID, terminal.Quote(filepath.Dir(c.Config)))
-}
-
-func (c replicaCmd) serve(p *process, o server.Options, keys *clusterdir.ReplicaKeys) error {
-	ctx, cancel := supervisor.WithLifeline(p.ctx)
-	defer cancel()
-	return server.Replica(ctx, server.ReplicaOptions{
-		Options: o, Keys: keys, Dir: c.Dir, Genesis: cmp.Or(c.Genesis, filepath.Join(filepath.Dir(c.Config), "genesis")),
-		PageMemory: sizing.PageMemory(), Version: buildName(), Clock: fsservice.Now,
-		Empty: func() {
-			fmt.Fprintf(p.stdout, "replica %d has no data in %s: it begins anew there, and fetches the files that the other replicas have\n", c.ID, c.Dir)
-		},
-		Restart: func(reason error) error {
-			flush(p.stdout, p.stderr)
-			return server.ExecSelf(p.log, reason)
-		},
-		Fatal: func(reason string) {
-			fmt.Fprintf(p.stderr, "bfsd: replica %d stops: %s\n", c.ID, reason)
-			flush(p.stderr)
-			os.Exit(exit.Failure)
-		},
-	})
 }

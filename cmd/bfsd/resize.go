@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"bfsd/internal/exit"
+	"bfsd/internal/operator"
 	"bfsd/internal/parse"
 	"bfsd/internal/sizing"
 	"bfsd/internal/terminal"
@@ -20,15 +20,14 @@ func (resizeCmd) Help() string {
 	return `Enlarges the file system of a running cluster, or shrinks it, at most to the space in use. This is an ordered operation signed with an operator's key, and takes effect on all replicas at once. Replicas are fastest if all files fit into memory. With durability memory, they must.`
 }
 
-func (c resizeCmd) Run(p *process) error {
+func (c resizeCmd) checkFlags() error {
 	if c.MaxBytes == 0 && c.MaxFiles == 0 {
-		return exit.With(exit.Usage, errors.New("the new size is missing or 0: give it as in bfsd resize --max-bytes 8GiB, with --max-files N, or both"))
+		return errors.New("the new size is missing or 0: give it as in bfsd resize --max-bytes 8GiB, with --max-files N, or both")
 	}
-	o, err := c.open(p)
-	if err != nil {
-		return err
-	}
-	defer o.Close()
+	return nil
+}
+
+func (c resizeCmd) operate(p *process, o *operator.Operator) error {
 	now, err := o.Resize(uint64(c.MaxBytes), c.MaxFiles)
 	if err != nil {
 		return err

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
-	"reflect"
 	"syscall"
 	"time"
 
@@ -32,11 +31,8 @@ func stopSignals() []os.Signal {
 // stopsItself reports whether the command has work to do after a signal: it answers the calls in
 // flight, stops its processes, or removes its files from a server.
 func (c *command) stopsItself() bool {
-	switch reflect.Indirect(c.Selected().Target).Interface().(type) {
-	case upCmd, benchCmd:
-		return true
-	}
-	return c.isServer()
+	name := commandName(c.Context)
+	return name == "up" || name == "bench" || c.isServer()
 }
 
 // abandon ends the process unless its interrupted command returns soon. No context reaches a read

@@ -86,18 +86,14 @@ func (c simCmd) many(p *process, o sim.Options) error {
 	}
 	seeds := newProgress(p, int64(c.Seeds), "seeds", progressbar.OptionShowCount(), progressbar.OptionShowIts(), progressbar.OptionSetItsString("seeds"))
 	sum := sim.ManyUntil(ctx, p.ctx.Done(), o, c.Seeds, c.Stop, func(f *sim.Failure) {
-		if seeds.bar != nil {
-			_ = seeds.bar.Add(1) // fails only past its end
-		}
+		_ = seeds.Add(1) // fails only past its end
 		if f == nil {
 			return
 		}
-		if seeds.bar != nil {
-			_ = seeds.bar.Clear() // fails only if writing to the terminal does
-		}
+		_ = seeds.Clear() // fails only if writing to the terminal does
 		fmt.Fprintf(p.stderr, "%v\n  run it again with: %s\n", f, c.replay(f.Seed))
 	})
-	seeds.finish()
+	_ = seeds.Finish()
 	fmt.Fprintf(p.stdout, "%d seeds from %d in %v: %.0f per second, %d failed\n%s\n",
 		sum.Runs, o.Seed, sum.Took.Round(10*time.Millisecond), float64(sum.Runs)/sum.Took.Seconds(), len(sum.Failures), describeStats(sum.Stats))
 	if len(sum.Failures) > 0 {

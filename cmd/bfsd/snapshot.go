@@ -3,11 +3,13 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"strings"
 	"text/tabwriter"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
+
 	"bfsd/fsstate"
-	"bfsd/internal/exit"
 	"bfsd/internal/fsservice"
 	"bfsd/internal/operator"
 	"bfsd/internal/server"
@@ -112,27 +114,15 @@ func scheduleText(now *fsstate.GetSnapshotsResult) string {
 }
 
 func scheduleWords(s fsstate.Schedule) string {
-	every := fmt.Sprintf("%d minutes", s.Every/60)
+	n, unit := s.Every/60, "minute"
 	switch {
-	case s.Every == 60:
-		every = "minute"
-	case s.Every == 3600:
-		every = "hour"
-	case s.Every == 86400:
-		every = "day"
 	case s.Every%86400 == 0:
-		every = fmt.Sprintf("%d days", s.Every/86400)
+		n, unit = s.Every/86400, "day"
 	case s.Every%3600 == 0:
-		every = fmt.Sprintf("%d hours", s.Every/3600)
+		n, unit = s.Every/3600, "hour"
 	}
+	every := strings.TrimPrefix(fmt.Sprint(n, " ", english.PluralWord(int(n), unit, "")), "1 ")
 	return fmt.Sprintf("a snapshot is taken every %s, and %d hourly, %d daily and %d weekly ones stay", every, s.Hourly, s.Daily, s.Weekly)
-}
-
-// orderSnapshots has the cluster execute one order.
-func orderSnapshots(p *process, o *operator.Operator, fill func(*fsstate.GetSnapshotsResult, *fsstate.SnapshotOrder) error) (*fsstate.GetSnapshotsResult, error) {
-	return o.OrderSnapshots(fill, func(left uint32) {
-		p.tell(fmt.Sprintf("freeing the space of deleted snapshots, %d left; the replicas go on if you end this command", left))
-	})
 }
 
 type snapshotCreateCmd struct {
@@ -140,20 +130,19 @@ type snapshotCreateCmd struct {
 	operatorFlags
 }
 
-func (c snapshotCreateCmd) Run(p *process) error {
+func (c snapshotCreateCmd) checkFlags() error {
 	if err := fsstate.CheckSnapshotName(c.Name); err != nil {
-		return exit.With(exit.Usage, fmt.Errorf("%q: %w", c.Name, err))
+		return fmt.Errorf("%q: %w", c.Name, err)
 	}
-	o, err := c.open(p)
-	if err != nil {
-		return err
-	}
-	defer o.Close()
+	return nil
+}
+
+func (c snapshotCreateCmd) operate(p *process, o *operator.Operator) error {
 	more, err := describeOrDefault(o)
 	if err != nil {
 		return err
 	}
-	after, err := orderSnapshots(p, o, func(_ *fsstate.GetSnapshotsResult, order *fsstate.SnapshotOrder) error {
+	after, err := o.OrderSnapshots(func(_ *fsstate.GetSnapshotsResult, order *fsstate.SnapshotOrder) error {
 		order.Create = c.Name
 		return nil
 	})
@@ -194,15 +183,14 @@ func (snapshotDirectoryCmd) Help() string {
 	return `Programs such as git, cp and rsync find the hidden directory, and so cannot make a directory with its name. Choose another name if users' files have that one. Upgrade all gateways to release 0.4 first.`
 }
 
-func (c snapshotDirectoryCmd) Run(p *process) error {
+func (c snapshotDirectoryCmd) checkFlags() error {
 	if err := fsstate.CheckSnapshotDir(cmp.Or(c.Name, fsstate.SnapshotDir)); err != nil {
-		return exit.With(exit.Usage, fmt.Errorf("%q: %w", c.Name, err))
+		return fmt.Errorf("%q: %w", c.Name, err)
 	}
-	o, err := c.open(p)
-	if err != nil {
-		return err
-	}
-	defer o.Close()
+	return nil
+}
+
+func (c snapshotDirectoryCmd) operate(p *process, o *operator.Operator) error {
 	if c.Name != "" {
 		if err := o.CommandSnapshots(func(_ *fsstate.GetSnapshotsResult, command *fsstate.SnapshotCommand) error {
 			command.Directory = c.Name

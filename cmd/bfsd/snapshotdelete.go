@@ -9,7 +9,6 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"bfsd/fsstate"
-	"bfsd/internal/exit"
 	"bfsd/internal/operator"
 	"bfsd/internal/snapshots"
 	"bfsd/internal/terminal"
@@ -24,21 +23,20 @@ type snapshotDeleteCmd struct {
 	operatorFlags
 }
 
-func (c snapshotDeleteCmd) Run(p *process) error {
+func (c snapshotDeleteCmd) checkFlags() error {
 	if named := len(c.Names) > 0; named == (c.UpTo != "" || c.All) {
-		return exit.With(exit.Usage, errors.New("which snapshots? Give either their names, --up-to NAME or --all; bfsd snapshot list shows them"))
+		return errors.New("which snapshots? Give either their names, --up-to NAME or --all; bfsd snapshot list shows them")
 	}
-	o, err := c.open(p)
-	if err != nil {
-		return err
-	}
-	defer o.Close()
+	return nil
+}
+
+func (c snapshotDeleteCmd) operate(p *process, o *operator.Operator) error {
 	if c.DryRun {
 		return c.try(p, o)
 	}
 	var held uint64
 	var deleted []string
-	after, err := orderSnapshots(p, o, func(now *fsstate.GetSnapshotsResult, order *fsstate.SnapshotOrder) (err error) {
+	after, err := o.OrderSnapshots(func(now *fsstate.GetSnapshotsResult, order *fsstate.SnapshotOrder) (err error) {
 		if order.Delete, err = c.choose(now); err != nil {
 			return err
 		}
@@ -98,7 +96,7 @@ func countedNames(names []string) string {
 
 // choose returns the names to delete, each once.
 func (c snapshotDeleteCmd) choose(now *fsstate.GetSnapshotsResult) (names []string, err error) {
-	last, named := -1, map[int]bool{}
+	last := -1
 	if c.All {
 		last = len(now.Snapshots)
 	} else if c.UpTo != "" {
@@ -107,14 +105,12 @@ func (c snapshotDeleteCmd) choose(now *fsstate.GetSnapshotsResult) (names []stri
 		}
 	}
 	for _, name := range c.Names {
-		i, err := operator.FindSnapshot(now, name)
-		if err != nil {
+		if _, err := operator.FindSnapshot(now, name); err != nil {
 			return nil, fmt.Errorf("%w; nothing was deleted", err)
 		}
-		named[i] = true
 	}
 	for i, s := range now.Snapshots {
-		if i <= last || named[i] {
+		if i <= last || slices.Contains(c.Names, s.Name) {
 			names = append(names, s.Name)
 		}
 	}

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"bfsd/fsstate"
-	"bfsd/internal/exit"
 	"bfsd/internal/operator"
 	"bfsd/internal/terminal"
 )
@@ -31,15 +30,7 @@ The replicas do the work, also on a full file system and while users go on worki
 // progressEvery is the time between two lines about a restore's progress.
 const progressEvery = 2 * time.Second
 
-func (c snapshotRestoreCmd) Run(p *process) error {
-	if err := c.check(); err != nil {
-		return exit.With(exit.Usage, err)
-	}
-	o, err := c.open(p)
-	if err != nil {
-		return err
-	}
-	defer o.Close()
+func (c snapshotRestoreCmd) operate(p *process, o *operator.Operator) error {
 	if c.Cancel {
 		return cancelRestore(p, o)
 	}
@@ -61,7 +52,7 @@ func (c snapshotRestoreCmd) Run(p *process) error {
 	return reportRestore(p, end)
 }
 
-func (c snapshotRestoreCmd) check() error {
+func (c snapshotRestoreCmd) checkFlags() error {
 	if c.Cancel != (c.Name == "") || c.Cancel && c.Path+c.To != "" {
 		return errors.New("give either the name of a snapshot, which bfsd snapshot list shows, or --cancel alone")
 	}

@@ -44,7 +44,7 @@ func (c snapshotScheduleCmd) Run(p *process) error {
 	var after *fsstate.GetSnapshotsResult
 	var dropped []string
 	if changes || c.Off {
-		after, err = orderSnapshots(p, o, func(now *fsstate.GetSnapshotsResult, order *fsstate.SnapshotOrder) error {
+		after, err = o.OrderSnapshots(func(now *fsstate.GetSnapshotsResult, order *fsstate.SnapshotOrder) error {
 			s, err := c.change(now.Schedule)
 			if order.Schedule, dropped = &s, newlyDropped(now, s, time.Now()); err == nil && len(dropped) > 0 && !c.Yes {
 				return p.confirm("With its next snapshot this schedule deletes " + countedNames(dropped) + "\nbfsd snapshot keep NAME saves one.")

@@ -67,33 +67,32 @@ func (c statusCmd) Run(p *process) error {
 // object each time.
 func (c statusCmd) watch(p *process, observer *doctor.Observer) error {
 	inPlace := isTerminal(p.stdout)
-	again := time.NewTicker(c.Interval)
-	defer again.Stop()
+	again := time.Tick(c.Interval)
 	for {
 		cluster, report := observer.Survey(p.ctx, c.Timeout)
 		if p.ctx.Err() != nil {
 			return nil // requests failed because the process was told to stop
 		}
 		var out bytes.Buffer
+		var err error
 		switch {
 		case c.JSON:
-			if err := json.NewEncoder(&out).Encode(report); err != nil {
-				return fmt.Errorf("printing the status: %w", err)
-			}
+			err = json.NewEncoder(&out).Encode(report)
 		case inPlace:
 			out.WriteString("\x1b[H\x1b[2J") // move to the top left, and clear the screen
 			fmt.Fprintf(&out, "%s, every %v; Ctrl-C ends this\n\n", time.Now().Format(time.TimeOnly), c.Interval)
-			if err := report.Print(&out, cluster, c.Config); err != nil {
-				return fmt.Errorf("printing the status: %w", err)
-			}
+			err = report.Print(&out, cluster, c.Config)
 		default:
 			fmt.Fprintf(&out, "%s %s\n", time.Now().Format(time.RFC3339), report.Line(cluster))
 		}
-		if _, err := p.stdout.Write(out.Bytes()); err != nil {
+		if err == nil {
+			_, err = out.WriteTo(p.stdout)
+		}
+		if err != nil {
 			return fmt.Errorf("printing the status: %w", err)
 		}
 		select {
-		case <-again.C:
+		case <-again:
 		case <-p.ctx.Done():
 			return nil
 		}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"reflect"
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/alecthomas/kong"
@@ -15,6 +14,7 @@ import (
 )
 
 const (
+	wrongUsage   = "bfsd %s: %s\nRun bfsd %[1]s --help for its usage."
 	healthAdvice = "bfsd status shows the replicas and the space in use, and bfsd doctor says what is wrong"
 	listAdvice   = "bfsd status lists the replicas; see also bfsd gateway list, bfsd export-policy show, bfsd snapshot list and bfsd quota show"
 	exportAdvice = "bfsd export-policy show lists the exported directories, and bfsd export --output FILE writes a backup of all files"
@@ -82,10 +82,6 @@ func explainUsage(args []string, err error) string {
 	if len(args) > 0 && otherWords[args[0]] != "" {
 		return fmt.Sprintf("bfsd: there is no command %s: %s\nRun bfsd --help for all commands.", args[0], otherWords[args[0]])
 	}
-	var empty *emptyError
-	if errors.As(err, &empty) {
-		return fmt.Sprintf("bfsd %s: %v\nRun bfsd %[1]s --help for its usage.", empty.command, empty)
-	}
 	var parse *kong.ParseError
 	if !errors.As(err, &parse) {
 		return "bfsd: " + terminal.Visible(err.Error())
@@ -97,20 +93,17 @@ func explainUsage(args []string, err error) string {
 	if name == "" {
 		return fmt.Sprintf("bfsd: %s\nRun bfsd --help for all commands.", terminal.Visible(err.Error()))
 	}
-	return fmt.Sprintf("bfsd %s: %s\nRun bfsd %[1]s --help for its usage.", name, terminal.Visible(explainParse(name, parse)))
+	return fmt.Sprintf(wrongUsage, name, terminal.Visible(explainParse(name, parse)))
 }
 
 // explainParse says what is wrong with the arguments of a command.
 func explainParse(name string, err *kong.ParseError) string {
-	text, flags := err.Error(), err.Context.Flags()
-	flag := func(name string) *kong.Flag {
-		if i := slices.IndexFunc(flags, func(f *kong.Flag) bool { return f.Name == name }); i >= 0 {
-			return flags[i]
-		}
-		return nil
+	text, flags := err.Error(), map[string]*kong.Flag{}
+	for _, f := range err.Context.Flags() {
+		flags[f.Name] = f
 	}
 	if m := missingValue.FindStringSubmatch(text); m != nil {
-		if f := flag(m[1][2:]); f != nil {
+		if f := flags[m[1][2:]]; f != nil {
 			return fmt.Sprintf("%s needs a value: %[1]s %s", m[1], f.FormatPlaceHolder())
 		}
 		return m[1] + " needs a value"
@@ -122,13 +115,13 @@ func explainParse(name string, err *kong.ParseError) string {
 		return fmt.Sprintf("%s is missing: bfsd %s %[1]s", m[1], name)
 	}
 	if m := unexpectedArgument.FindStringSubmatch(text); m != nil {
-		if advice := adviseOnArgument(name, m[1], err.Context.Selected(), flag); advice != "" {
+		if advice := adviseOnArgument(name, m[1], err.Context.Selected(), flags); advice != "" {
 			return fmt.Sprintf("unexpected argument %s; %s", m[1], advice)
 		}
 	}
 	if m := unknownFlag.FindStringSubmatch(text); m != nil {
 		for _, other := range otherFlags[m[1]] {
-			if f := flag(other); f != nil {
+			if f := flags[other]; f != nil {
 				return fmt.Sprintf("unknown flag %s; perhaps you mean --%s %s", m[1], other, f.FormatPlaceHolder())
 			}
 		}
@@ -142,7 +135,7 @@ var archiveName = regexp.MustCompile(`(?i)\.(tar|t?gz|t?zst)$`)
 // adviseOnArgument says what a user may mean by an argument that a command does not take; "" if it
 // cannot tell. A guessed subcommand must not become a flag's value: the advice would then write a
 // backup called list, or make a cluster called status.
-func adviseOnArgument(name, word string, command *kong.Node, flag func(string) *kong.Flag) string {
+func adviseOnArgument(name, word string, command *kong.Node, flags map[string]*kong.Flag) string {
 	if command.Parent.DefaultCmd == command {
 		command = command.Parent
 	}
@@ -150,13 +143,13 @@ func adviseOnArgument(name, word string, command *kong.Node, flag func(string) *
 	for _, child := range command.Children {
 		subcommands = append(subcommands, child.Name)
 	}
-	meant := flag(argumentFlags[name])
+	meant := flags[argumentFlags[name]]
 	switch {
 	case len(subcommands) > 0:
 		return "its commands are " + strings.Join(subcommands, ", ")
 	case name == "export" && !archiveName.MatchString(word):
 		return exportAdvice
-	case flag("hosts") != nil:
+	case flags["hosts"] != nil:
 		return "lists have commas and no spaces, as in --hosts a,b,c,d"
 	case meant == nil || meant.Set || word == "help":
 		return ""

@@ -33,14 +33,14 @@ func Client(dir string, c *config.Client) string {
 	return filepath.Join(dir, fmt.Sprintf("%s-%d", kind, c.ID))
 }
 
-// member is the directory of any member.
-func member(dir string, cluster *config.Cluster, p wire.Principal) string {
+// keyFile is the key file of any member. person says that it is an operator's or a backup's.
+func keyFile(dir string, cluster *config.Cluster, p wire.Principal) (path string, person bool) {
 	if p.Role == wire.RoleReplica {
-		return Replica(dir, wire.ReplicaID(p.ID))
+		return filepath.Join(Replica(dir, wire.ReplicaID(p.ID)), "key"), false
 	}
 	for i := range cluster.Clients {
 		if c := &cluster.Clients[i]; c.ID == wire.ClientID(p.ID) {
-			return Client(dir, c)
+			return filepath.Join(Client(dir, c), "key"), !c.IsGateway()
 		}
 	}
 	panic(fmt.Sprintf("clusterdir: the cluster has no %v", p))
@@ -52,18 +52,19 @@ func member(dir string, cluster *config.Cluster, p wire.Principal) string {
 //
 // The passphrase seals all keys unless it is nil.
 func Write(dir string, cluster *config.Cluster, ids []auth.Identity, passphrase []byte, more func() error) error {
-	return WriteSealed(dir, cluster, ids, func(wire.Principal) []byte { return passphrase }, more)
+	return WriteSealed(dir, cluster, ids, passphrase, passphrase, more)
 }
 
-// WriteSealed is Write with a passphrase for each member.
-func WriteSealed(dir string, cluster *config.Cluster, ids []auth.Identity, passphrase func(wire.Principal) []byte, more func() error) error {
+// WriteSealed is Write with another passphrase, personal, for operators and backups.
+func WriteSealed(dir string, cluster *config.Cluster, ids []auth.Identity, passphrase, personal []byte, more func() error) error {
 	path, making := filepath.Join(dir, "cluster.toml"), filepath.Join(dir, "making")
 	if err := free(path); err != nil {
 		return err
 	}
 	if _, err := os.Stat(making); errors.Is(err, fs.ErrNotExist) {
 		for _, id := range ids {
-			if _, err := os.Stat(filepath.Join(member(dir, cluster, id.Principal), "key")); err == nil {
+			key, _ := keyFile(dir, cluster, id.Principal)
+			if _, err := os.Stat(key); err == nil {
 				return fmt.Errorf("making a cluster: %s holds the key of %v, but no cluster.toml; restore that file, or choose another --dir", dir, id.Principal)
 			}
 		}
@@ -89,7 +90,12 @@ func WriteSealed(dir string, cluster *config.Cluster, ids []auth.Identity, passp
 		return fmt.Errorf("making a cluster: %w", err)
 	}
 	for _, id := range ids {
-		if err := writeKey(filepath.Join(member(dir, cluster, id.Principal), "key"), id, passphrase(id.Principal)); err != nil {
+		key, person := keyFile(dir, cluster, id.Principal)
+		seal := passphrase
+		if person {
+			seal = personal
+		}
+		if err := writeKey(key, id, seal); err != nil {
 			return err
 		}
 	}

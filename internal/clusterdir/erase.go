@@ -145,7 +145,7 @@ func shred(path string) error {
 	if err := os.Remove(path); err != nil {
 		return err
 	}
-	if err := syncPath(filepath.Dir(path)); err != nil || !writable {
+	if err := Sync(filepath.Dir(path)); err != nil || !writable {
 		return err
 	}
 	var stat unix.Stat_t
@@ -156,7 +156,8 @@ func shred(path string) error {
 	return errors.Join(err, f.Sync())
 }
 
-func syncPath(path string) error {
+// Sync makes the names in a directory durable.
+func Sync(path string) error {
 	f, err := os.Open(path)
 	if err != nil {
 		return err

@@ -72,7 +72,7 @@ func hold(f *os.File, dir string, how int) (release func(), err error) {
 	return func() { f.Close() }, nil
 }
 
-// SavePid writes the pid of a process that uses a directory to dir/pid.
+// SavePid writes the pid of a process that uses a directory to dir/pid, for operators and scripts.
 func SavePid(dir string, pid int) error {
 	f, err := os.OpenFile(filepath.Join(dir, "pid"), os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o644)
 	if err != nil {
@@ -86,16 +86,11 @@ func SavePid(dir string, pid int) error {
 	return nil
 }
 
-// WritePid writes dir/pid, for operators and scripts.
-func WritePid(dir string) (remove func(), err error) {
-	if err := SavePid(dir, os.Getpid()); err != nil {
-		return nil, err
+// RemovePid removes what SavePid has written.
+func RemovePid(dir string) {
+	if err := removeIfThere(filepath.Join(dir, "pid")); err != nil {
+		fmt.Fprintf(os.Stderr, "bfsd: removing the pid file: %v\n", err)
 	}
-	return func() {
-		if err := removeIfThere(filepath.Join(dir, "pid")); err != nil {
-			fmt.Fprintf(os.Stderr, "bfsd: removing the pid file: %v\n", err)
-		}
-	}, nil
 }
 
 // OfUp reports whether bfsd up has run the cluster in a directory: only that locks the directory of cluster.toml.

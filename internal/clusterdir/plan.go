@@ -18,7 +18,6 @@ import (
 	"bfsd/internal/exports"
 	"bfsd/internal/parse"
 	"bfsd/replica/config"
-	"bfsd/replica/wire"
 )
 
 // GroupSizes are the tested group sizes: f = 1 to 4.
@@ -141,17 +140,5 @@ func (c Plan) Create(limits config.Limits, passphrase, personal []byte) (*config
 	if err != nil {
 		return nil, err
 	}
-	return cluster, WriteSealed(c.Dir, cluster, ids, ByRole(cluster, passphrase, personal), nil)
-}
-
-// ByRole chooses one of a plan's Passphrases for each member.
-func ByRole(cluster *config.Cluster, passphrase, personal []byte) func(wire.Principal) []byte {
-	return func(who wire.Principal) []byte {
-		if slices.ContainsFunc(cluster.Clients, func(g config.Client) bool {
-			return who == wire.Principal{Role: wire.RoleClient, ID: uint32(g.ID)} && !g.IsGateway()
-		}) {
-			return personal
-		}
-		return passphrase
-	}
+	return cluster, WriteSealed(c.Dir, cluster, ids, passphrase, personal, nil)
 }

@@ -34,13 +34,9 @@ func KeepKeysPrivate(dir string, log *slog.Logger) error {
 
 // fsGroup returns the group of a directory that looks like a volume of this process's pod.
 func fsGroup(dir string) (group uint32, ok bool) {
-	const marks = fs.ModeSetgid | 0o770
-	info, err := os.Stat(dir)
-	if err != nil || info.Mode()&marks != marks {
-		return 0, false
-	}
-	stat, ok := info.Sys().(*syscall.Stat_t)
-	if !ok {
+	const marks = syscall.S_ISGID | 0o770
+	var stat syscall.Stat_t
+	if syscall.Stat(dir, &stat) != nil || stat.Mode&marks != marks {
 		return 0, false
 	}
 	groups, _ := os.Getgroups() // then only the primary group counts

@@ -182,14 +182,14 @@ func (k *ReplicaKeys) Offer(plan *epoch.Order, version uint64) (auth.PublicKey, 
 	}
 	h := k.now()
 	if i := slices.IndexFunc(h.made, func(s storedKey) bool { return s.epoch == plan.Epoch && s.plan == version }); i >= 0 {
-		return h.made[i].public, syncPath(k.dir) // an earlier process may have ended before that
+		return h.made[i].public, Sync(k.dir) // an earlier process may have ended before that
 	}
 	identity := auth.Identity{Cluster: plan.Cluster, Principal: k.principal(), Key: auth.GenerateKey()}
 	key := storedKey{identity, identity.Key.Public(), k.path(fmt.Sprintf(epochKeyName, plan.Epoch, version)), plan.Epoch, version}
 	if err := writeKey(key.path, identity, k.passphrase); err != nil {
 		return auth.PublicKey{}, err
 	}
-	_ = syncPath(filepath.Join(k.dir, "..")) // the directory may be new; a parent that cannot be read did not get it from us
+	_ = Sync(filepath.Join(k.dir, "..")) // the directory may be new; a parent that cannot be read did not get it from us
 	h.made = append(slices.Clip(h.made), key)
 	k.held.Store(&h)
 	return key.public, nil

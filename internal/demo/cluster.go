@@ -134,10 +134,12 @@ func (c *cluster) awaitStatus(ctx context.Context, check func(doctor.Report) err
 func (c *cluster) awaitLinks(ctx context.Context) error {
 	return retry(ctx, func() error {
 		m, err := c.metrics(ctx)
-		if err != nil {
-			return err
+		for id := range replicas {
+			if err == nil && m[fmt.Sprintf(`bfsd_client_link_up{replica="%d"}`, id)] != 1 {
+				return fmt.Errorf("no link to replica %d", id)
+			}
 		}
-		return m.linkedToAll()
+		return err
 	})
 }
 

@@ -36,12 +36,3 @@ func (c *cluster) metrics(ctx context.Context) (metrics, error) {
 func (m metrics) replies(replica int, outcome string) float64 {
 	return m[fmt.Sprintf(`bfsd_client_replies_total{outcome=%q,replica="%d"}`, outcome, replica)]
 }
-
-func (m metrics) linkedToAll() error {
-	for id := range replicas {
-		if m[fmt.Sprintf(`bfsd_client_link_up{replica="%d"}`, id)] != 1 {
-			return fmt.Errorf("no link to replica %d", id)
-		}
-	}
-	return nil
-}

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"bfsd/internal/backup"
+	"bfsd/internal/clusterdir"
 	"bfsd/internal/exit"
 )
 
@@ -31,7 +32,10 @@ func WriteFile(ctx context.Context, path string, write func(io.Writer) error) (s
 	if err := os.Rename(partial, path); err != nil {
 		return 0, errors.Join(fmt.Errorf("giving the backup its name: %w", err), os.Remove(partial))
 	}
-	return count.n, syncDir(filepath.Dir(path))
+	if err := clusterdir.Sync(filepath.Dir(path)); err != nil {
+		return 0, fmt.Errorf("making the name of a file in %s durable: %w", filepath.Dir(path), err)
+	}
+	return count.n, nil
 }
 
 var errReplaced = errors.New("another process has replaced the file")
@@ -103,17 +107,6 @@ func createSecret(path string) (*os.File, error) {
 		return nil, fmt.Errorf("%w; remove that file, or write to another directory", err)
 	}
 	return os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
-}
-
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return fmt.Errorf("making the name of a file in %s durable: %w", dir, err)
-	}
-	if err := errors.Join(d.Sync(), d.Close()); err != nil {
-		return fmt.Errorf("making the name of a file in %s durable: %w", dir, err)
-	}
-	return nil
 }
 
 // counter counts the bytes written to it, and reports the sum unless report is nil. Writes fail

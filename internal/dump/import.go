@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 
 	"bfsd/internal/backup"
-	"bfsd/internal/exit"
 	"bfsd/internal/fsservice"
 	"bfsd/internal/spill"
 )
@@ -87,7 +86,7 @@ func (c Import) Read(ctx context.Context, in Source, progress Progress) (_ *back
 		return nil, ctx.Err()
 	}
 	if errors.Is(err, backup.ErrDamaged) {
-		return nil, exit.With(exit.Damaged, fmt.Errorf("%s: %w", c.Archive, err))
+		return nil, c.damaged(err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", c.Archive, err)

@@ -54,7 +54,7 @@ func NewCluster(ctx context.Context, plan clusterdir.Plan, limits config.Limits,
 		return nil, nil, err
 	}
 	genesis := func() error { return writeGenesis(ctx, plan.Dir, proof, moving{s, pages}) }
-	if err := clusterdir.WriteSealed(plan.Dir, cluster, ids, clusterdir.ByRole(cluster, passphrase, personal), genesis); err != nil {
+	if err := clusterdir.WriteSealed(plan.Dir, cluster, ids, passphrase, personal, genesis); err != nil {
 		return nil, nil, err
 	}
 	return cluster, notes, nil

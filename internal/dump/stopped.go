@@ -94,11 +94,8 @@ func CheckStopped(log *slog.Logger, cluster *config.Cluster, clusterFile, dir st
 	}
 	defer done()
 	meta, ok, err := s.Meta()
-	if err != nil {
-		return nil, err
-	}
-	if !ok {
-		return nil, ErrNoCheckpoint
+	if err != nil || !ok {
+		return nil, cmp.Or(err, ErrNoCheckpoint)
 	}
 	fs := fsstate.New(fsstate.Config{Seed: fsstate.Seed(cluster.Seed)})
 	pages := spill.Over(s, os.TempDir())

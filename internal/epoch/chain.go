@@ -106,7 +106,7 @@ func (c *Chain) forward(l *Link, own bool) (*Chain, error) {
 		return nil, ErrUntrusted
 	}
 	now := *c.now
-	now.Epoch, now.Replicas = l.Begins(), l.Order.replicas()
+	now.Epoch, now.Replicas = l.Begins(), Entries(l.Order.Replicas)
 	return &Chain{&now, append(slices.Clip(c.links), l)}, nil
 }
 

@@ -42,9 +42,10 @@ func (r *Replica) Config(id wire.ReplicaID) config.Replica {
 	return config.Replica{ID: id, Peer: r.Peer, NFS: r.NFS, Status: r.Status, Listen: r.Listen, Key: r.Key, KeyNumber: r.KeyNumber}
 }
 
-func (o *Order) replicas() (all []config.Replica) {
-	for i := range o.Replicas {
-		all = append(all, o.Replicas[i].Config(wire.ReplicaID(i)))
+// Entries returns a group's entries in a cluster file.
+func Entries(group []Replica) (all []config.Replica) {
+	for i := range group {
+		all = append(all, group[i].Config(wire.ReplicaID(i)))
 	}
 	return all
 }
@@ -75,7 +76,7 @@ func (o *Order) Check() error {
 	if len(o.Operators) > operatorsMax || len(o.Endorsements) > operatorsMax {
 		return fmt.Errorf("it names more than %d operators", operatorsMax)
 	}
-	if err := config.CheckReplicas(o.replicas()); err != nil {
+	if err := config.CheckReplicas(Entries(o.Replicas)); err != nil {
 		return err
 	}
 	leaving := len(o.From)

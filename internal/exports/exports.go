@@ -30,17 +30,13 @@ func Policy(cluster *config.Cluster, p *fsstate.Policy) *config.ExportPolicy {
 	return f
 }
 
+var squashes = map[string]fsstate.Squash{config.SquashRoot: fsstate.SquashRoot, config.SquashAll: fsstate.SquashAll}
+
 // State converts valid exports of a configuration into those of the file system.
 func State(cluster *config.Cluster, exports []config.Export) []fsstate.Export {
 	var out []fsstate.Export
 	for _, e := range exports {
-		x := fsstate.Export{Path: e.Path, ReadOnly: e.ReadOnly}
-		switch e.Squash {
-		case config.SquashRoot:
-			x.Squash = fsstate.SquashRoot
-		case config.SquashAll:
-			x.Squash = fsstate.SquashAll
-		}
+		x := fsstate.Export{Path: e.Path, ReadOnly: e.ReadOnly, Squash: squashes[e.Squash]}
 		if x.Squash != fsstate.SquashNone {
 			nobody := uint32(config.Nobody)
 			x.AnonUID, x.AnonGID = *cmp.Or(e.AnonUID, &nobody), *cmp.Or(e.AnonGID, &nobody)

@@ -85,13 +85,9 @@ func (k *Keeper) TCP(ctx context.Context, what, addr string) (net.Listener, erro
 	return l, nil
 }
 
-// keep gives systemd a copy of the listener's socket.
+// keep gives systemd a copy of a TCP listener's socket.
 func keep(l net.Listener) error {
-	tcp, ok := l.(*net.TCPListener)
-	if !ok {
-		return nil
-	}
-	raw, err := tcp.SyscallConn()
+	raw, err := l.(*net.TCPListener).SyscallConn()
 	if err != nil {
 		return fmt.Errorf("look at the listener's socket: %w", err)
 	}

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/netip"
 	"strconv"
 	"strings"
 	"syscall"
@@ -23,19 +22,6 @@ func TCP(ctx context.Context, what, addr string) (net.Listener, error) {
 		return l, nil
 	}
 	return nil, listenError(what, addr, err)
-}
-
-func listenUDP(ctx context.Context, what string, addr netip.AddrPort) (*net.UDPConn, error) {
-	var lc net.ListenConfig
-	pc, err := lc.ListenPacket(ctx, "udp", addr.String())
-	if err != nil {
-		return nil, listenError(what, addr.String(), err)
-	}
-	udp, ok := pc.(*net.UDPConn)
-	if !ok {
-		return nil, errors.Join(fmt.Errorf("listening for %s on %s: %T is no UDP socket", what, addr, pc), pc.Close())
-	}
-	return udp, nil
 }
 
 // listenError adds advice to an error of listening.

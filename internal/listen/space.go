@@ -41,7 +41,13 @@ func (s Space) TCP(ctx context.Context, what, addr string) (net.Listener, error)
 
 // UDP opens a socket; what names its purpose in errors.
 func (s Space) UDP(ctx context.Context, what string, addr netip.AddrPort) (*net.UDPConn, error) {
-	return inside(s, func() (*net.UDPConn, error) { return listenUDP(ctx, what, addr) })
+	return inside(s, func() (*net.UDPConn, error) {
+		pc, err := new(net.ListenConfig).ListenPacket(ctx, "udp", addr.String())
+		if err != nil {
+			return nil, listenError(what, addr.String(), err)
+		}
+		return pc.(*net.UDPConn), nil
+	})
 }
 
 // Dialer connects to clients from the namespace.

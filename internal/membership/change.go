@@ -21,7 +21,6 @@ import (
 	"bfsd/internal/terminal"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
-	"bfsd/replica/wire"
 )
 
 // Kind is a subcommand of bfsd member.
@@ -140,10 +139,7 @@ func (g group) like(other group) bool {
 // in returns a copy of a cluster with these replicas.
 func (g group) in(c *config.Cluster) *config.Cluster {
 	next := *c
-	next.Replicas = nil
-	for i := range g {
-		next.Replicas = append(next.Replicas, g[i].Config(wire.ReplicaID(i)))
-	}
+	next.Replicas = epoch.Entries(g)
 	return &next
 }
 

@@ -24,12 +24,12 @@ func (r *run) report(order *epoch.Order) {
 		switch {
 		case id >= len(order.Replicas) || order.Replicas[id].New:
 			r.release(id, old.Peer, slices.Concat(r.Steps[r.Done:]...)) // a later step may need its machine
-			r.warnOfKey(id, old.Peer, unerased(&former[id], former[id].Retired()))
+			r.warnOfKey(id, old.Peer, &former[id], former[id].Retired())
 		case order.Replicas[id].Key == order.From[id]:
 			r.sayf("Replica %d keeps its key, because it took no part. When it works again, run bfsd member rotate-keys.", id)
 			continue
 		default:
-			r.warnOfKey(id, order.Replicas[id].Peer, unerased(&present[id], present[id].EpochNumber() == order.Epoch))
+			r.warnOfKey(id, order.Replicas[id].Peer, &present[id], present[id].EpochNumber() == order.Epoch)
 		}
 		for _, home := range clusterdir.KeyCopies(r.dir, wire.ReplicaID(id)) {
 			if home != filepath.Join(r.dir, r.Homes[id]) { // else the join key of a later step
@@ -51,19 +51,13 @@ func (r *run) release(id int, peer string, next group) {
 	}
 }
 
-// unerased says why a replica may still have an old key; "" if it claims to have none.
-func unerased(a *doctor.Replica, followed bool) string {
+// warnOfKey says why a replica may still have an old key, unless it claims to have none.
+func (r *run) warnOfKey(id int, peer string, a *doctor.Replica, followed bool) {
+	const text = "An old key of replica %d at %s is not erased: %s."
 	switch {
 	case !followed:
-		return "it has not confirmed the change. Unless it does, wipe its disk when you give it up"
+		r.sayf(text, id, peer, "it has not confirmed the change. Unless it does, wipe its disk when you give it up")
 	case len(a.Epoch.OldKeys) > 0:
-		return "it says that it could not erase " + strings.Join(a.Epoch.OldKeys, ", ")
-	}
-	return ""
-}
-
-func (r *run) warnOfKey(id int, peer, why string) {
-	if why != "" {
-		r.sayf("An old key of replica %d at %s is not erased: %s.", id, peer, why)
+		r.sayf(text, id, peer, "it says that it could not erase "+strings.Join(a.Epoch.OldKeys, ", "))
 	}
 }

@@ -41,7 +41,7 @@ func (s *survey) faults() []string {
 		}
 		if why := cmp.Or(unfit(s.answers, i, s.now), s.noOffer(i)); why != "" {
 			all = append(all, why)
-			if !slices.Contains(s.despite, uint32(i)) {
+			if !s.excused(i) {
 				faults = append(faults, fmt.Sprintf("%s (repair or replace it first, or add --despite %d)", why, i))
 			}
 		}

@@ -40,12 +40,12 @@ func (o *Operator) ReplaceKey(r *Replacement) (err error) {
 		return err
 	}
 	r.Home = o.home(r.Client)
+	k := &keyReplacement{Replacement: r, operator: o, who: principal(r.Client.ID), next: filepath.Join(r.Home, "key.next")}
 	if r.Public == nil {
 		r.Passphrase = o.passphraseFor(r.Client, r.Passphrase)
-	}
-	k := &keyReplacement{Replacement: r, operator: o, who: principal(r.Client.ID), next: filepath.Join(r.Home, "key.next")}
-	if err := k.resume(); err != nil {
-		return err
+		if err := k.resume(); err != nil {
+			return err
+		}
 	}
 	return k.replace()
 }
@@ -65,9 +65,6 @@ type keyReplacement struct {
 // resume reads the new key of an interrupted attempt. If that replaced the operator's own key, only the new key may
 // still be accepted.
 func (r *keyReplacement) resume() error {
-	if r.Public != nil {
-		return nil
-	}
 	id, err := auth.ReadKeyFile(r.next, func() ([]byte, error) { return r.Passphrase, nil })
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -161,15 +158,13 @@ func (r *keyReplacement) own() bool { return r.operator.keys.Self() == r.who }
 // ownPatience is the timeout for an answer that is probably lost.
 const ownPatience = time.Second
 
-// hastily calls f with a shorter timeout if the operator replaces its own key.
-func (r *keyReplacement) hastily(timeout time.Duration, f func()) {
-	all := &r.operator.options.Timeout
-	patience := *all
+// hastily returns the operator, with a shorter timeout if it replaces its own key.
+func (r *keyReplacement) hastily(timeout time.Duration) *Operator {
+	o := *r.operator
 	if r.own() {
-		*all = min(patience, timeout)
+		o.options.Timeout = min(o.options.Timeout, timeout)
 	}
-	f()
-	*all = patience
+	return &o
 }
 
 // keysInForce asks the replicas for the replaced keys, with the operator's new key if the old one is no longer
@@ -178,7 +173,7 @@ func (r *keyReplacement) keysInForce() (keys *fsstate.GetKeysResult, err error) 
 	if r.made == nil {
 		return r.operator.keysInForce()
 	}
-	r.hastily(5*ownPatience, func() { keys, err = r.operator.keysInForce() })
+	keys, err = r.hastily(5 * ownPatience).keysInForce()
 	if err == nil || !r.own() {
 		return keys, err
 	}
@@ -200,11 +195,7 @@ func (r *keyReplacement) withNewKey() error {
 func (r *keyReplacement) order(version uint64, number uint32, key auth.PublicKey) error {
 	o := r.operator
 	order := fsstate.EncodeKeyOrder(&fsstate.KeyOrder{Replaces: version, Member: fsstate.FrontEnd(r.who.ID), Number: number, Key: key.Bytes()})
-	var result *fsstate.SetKeyResult
-	var err error
-	r.hastily(ownPatience, func() {
-		result, err = invoke[*fsstate.SetKeyResult](o, &fsstate.SetKey{Order: order, Signature: o.sign(fsstate.KeyOrderDomain, order)})
-	})
+	result, err := invoke[*fsstate.SetKeyResult](r.hastily(ownPatience), &fsstate.SetKey{Order: order, Signature: o.sign(fsstate.KeyOrderDomain, order)})
 	if err == nil {
 		return r.refused(result)
 	}

@@ -48,13 +48,10 @@ func (o *Operator) Keys() ([]Key, error) {
 // keysInForce asks the replicas for the replaced keys.
 func (o *Operator) keysInForce() (*fsstate.GetKeysResult, error) {
 	r, err := invoke[*fsstate.GetKeysResult](o, &fsstate.GetKeys{})
-	if err != nil {
-		return nil, err
-	}
-	if r.Status != fsstate.OK {
+	if err == nil && r.Status != fsstate.OK {
 		return nil, fmt.Errorf("reading the members' keys: status %d", r.Status)
 	}
-	return r, nil
+	return r, err
 }
 
 func keyHeldBy(c *config.Client, keys []fsstate.MemberKey) (Key, error) {

@@ -42,33 +42,27 @@ func (o *Operator) quotas(from uint32) (*fsstate.GetQuotaResult, error) {
 	return r, err
 }
 
-// SetQuota changes the quota of a user, and waits until all files are counted, so that it applies. counting is told how far that is, in percent.
-func (o *Operator) SetQuota(uid uint32, change func(*fsstate.UserQuota) error, counting func(percent uint64)) error {
-	if err := o.orderQuotas(uid, func(now *fsstate.GetQuotaResult, order *fsstate.QuotaOrder) error {
+// SetQuota changes the quota of a user, and waits until all files are counted, so that it applies.
+func (o *Operator) SetQuota(uid uint32, change func(*fsstate.UserQuota) error) error {
+	return o.orderQuotas(uid, func(now *fsstate.GetQuotaResult, order *fsstate.QuotaOrder) error {
 		order.Users = []fsstate.UserQuota{quotaOf(now, uid)}
 		return change(&order.Users[0])
-	}); err != nil {
-		return err
-	}
-	return o.awaitCount(counting)
+	})
 }
 
 // SetExportQuota is SetQuota for an exported directory.
-func (o *Operator) SetExportQuota(path string, change func(*fsstate.ExportQuota) error, counting func(percent uint64)) error {
-	if err := o.orderQuotas(fsstate.EveryUser, func(now *fsstate.GetQuotaResult, order *fsstate.QuotaOrder) error {
+func (o *Operator) SetExportQuota(path string, change func(*fsstate.ExportQuota) error) error {
+	return o.orderQuotas(fsstate.EveryUser, func(now *fsstate.GetQuotaResult, order *fsstate.QuotaOrder) error {
 		order.Exports = []fsstate.ExportQuota{{Path: path}}
 		if i := slices.IndexFunc(now.Exports, func(e fsstate.ExportUse) bool { return e.Quota.Path == path }); i >= 0 {
 			order.Exports[0] = now.Exports[i].Quota
 		}
 		return change(&order.Exports[0])
-	}); err != nil {
-		return err
-	}
-	return o.awaitCount(counting)
+	})
 }
 
 // awaitCount helps the replicas to count the files that exist, until that is done.
-func (o *Operator) awaitCount(counting func(percent uint64)) error {
+func (o *Operator) awaitCount() error {
 	for told := uint64(0); ; {
 		now, err := o.quotas(fsstate.EveryUser)
 		if err != nil || now.Counted == now.Last {
@@ -76,7 +70,7 @@ func (o *Operator) awaitCount(counting func(percent uint64)) error {
 		}
 		if percent := 100 * now.Counted / now.Last; percent/10 != told/10 {
 			told = percent
-			counting(percent)
+			o.options.Tell(fmt.Sprintf("counting the files that exist: %d %%", percent))
 		}
 		if _, err := invoke[*fsstate.UpkeepResult](o, &fsstate.Upkeep{}); err != nil {
 			return err
@@ -115,8 +109,10 @@ func (o *Operator) orderQuotas(uid uint32, fill func(*fsstate.GetQuotaResult, *f
 			return fmt.Errorf("%s is not exported, and only exported directories have quotas: bfsd export-policy show lists them", order.Exports[0].Path)
 		case r.Status != fsstate.OK:
 			return fmt.Errorf("the replicas refused the quotas with status %d", r.Status)
-		default:
+		case order.Off:
 			return nil
+		default:
+			return o.awaitCount()
 		}
 	}
 }

@@ -40,7 +40,7 @@ func TestOperatorsDoNotUndoEachOthersQuotas(t *testing.T) {
 		w := newTown(t, filepath.Join("none", "needed"))
 		uid := rapid.SampledFrom([]uint32{0, 1000, fsstate.EveryUser}).Draw(t, "user")
 		set := func(o *Operator, change func(*fsstate.UserQuota)) {
-			if err := o.SetQuota(uid, func(q *fsstate.UserQuota) error { change(q); return nil }, func(uint64) {}); err != nil {
+			if err := o.SetQuota(uid, func(q *fsstate.UserQuota) error { change(q); return nil }); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -67,7 +67,7 @@ func newTown(t *rapid.T, dir string) *town {
 	gateways := []string{"g0", "g1", "g2"}[:rapid.IntRange(1, 3).Draw(t, "gateways")]
 	cluster, ids := newCluster(t, gateways...)
 	w := &town{T: t, files: map[string]fsstate.Handle{}, now: 1, names: len(gateways)}
-	w.Operator = &Operator{Cluster: cluster, client: w, ctx: context.Background(), options: Options{Config: filepath.Join(dir, "cluster.toml"), Timeout: time.Minute}}
+	w.Operator = &Operator{Cluster: cluster, client: w, ctx: context.Background(), options: Options{Config: filepath.Join(dir, "cluster.toml"), Timeout: time.Minute, Tell: func(string) {}}}
 	var err error
 	if w.keys, err = cluster.Keyring(ids[len(ids)-1]); err != nil {
 		t.Fatal(err)

@@ -34,8 +34,8 @@ func FindSnapshot(list *fsstate.GetSnapshotsResult, name string) (int, error) {
 }
 
 // OrderSnapshots has the cluster execute the order that fill makes from the snapshots that exist. If somebody else changes them meanwhile, it
-// begins again. It returns the snapshots after the order, once the room of deleted ones is free. freeing is told how many of these are left.
-func (o *Operator) OrderSnapshots(fill func(*fsstate.GetSnapshotsResult, *fsstate.SnapshotOrder) error, freeing func(left uint32)) (*fsstate.GetSnapshotsResult, error) {
+// begins again. It returns the snapshots after the order, once the room of deleted ones is free.
+func (o *Operator) OrderSnapshots(fill func(*fsstate.GetSnapshotsResult, *fsstate.SnapshotOrder) error) (*fsstate.GetSnapshotsResult, error) {
 	for {
 		now, err := o.Snapshots()
 		if err != nil {
@@ -53,7 +53,7 @@ func (o *Operator) OrderSnapshots(fill func(*fsstate.GetSnapshotsResult, *fsstat
 		switch r.Status {
 		case fsstate.OK:
 			if len(order.Delete) > 0 {
-				return o.awaitRoom(freeing)
+				return o.awaitRoom()
 			}
 			return o.Snapshots()
 		case fsstate.ENOTSYNC, fsstate.ENOENT: // the schedule deletes snapshots without a new version
@@ -121,7 +121,7 @@ func (o *Operator) CommandSnapshots(fill func(*fsstate.GetSnapshotsResult, *fsst
 }
 
 // awaitRoom helps the replicas to free the room of deleted snapshots, until that is done.
-func (o *Operator) awaitRoom(freeing func(left uint32)) (*fsstate.GetSnapshotsResult, error) {
+func (o *Operator) awaitRoom() (*fsstate.GetSnapshotsResult, error) {
 	for told := uint32(0); ; {
 		if _, err := invoke[*fsstate.UpkeepResult](o, &fsstate.Upkeep{}); err != nil {
 			return nil, err
@@ -132,7 +132,7 @@ func (o *Operator) awaitRoom(freeing func(left uint32)) (*fsstate.GetSnapshotsRe
 		}
 		if now.Freeing != told {
 			told = now.Freeing
-			freeing(told)
+			o.options.Tell(fmt.Sprintf("freeing the space of deleted snapshots, %d left; the replicas go on if you end this command", told))
 		}
 	}
 }

@@ -16,11 +16,9 @@ const (
 // complain tells the replicas what only a gateway sees of them, until ctx ends. They pass it on in
 // their status, because an operator's machine need not reach any gateway.
 func complain(ctx context.Context, front *client.Client) error {
-	look := time.NewTicker(time.Second)
-	defer look.Stop()
 	var links *transport.Transport
 	var w witness
-	for {
+	for again := true; again; again = pause(ctx, time.Second) {
 		stats := front.Stats()
 		if now := front.Transport(); now != links { // in a new epoch, a number may be another machine's
 			links, w = now, witness{last: stats, lied: map[int]time.Time{}}
@@ -32,10 +30,8 @@ func complain(ctx context.Context, front *client.Client) error {
 				return err
 			}
 		}
-		if !receive(ctx, look.C) {
-			return nil
-		}
 	}
+	return nil
 }
 
 // witness derives a complaint from a client's counters.

@@ -84,19 +84,14 @@ func DescribeSnapshots(r *fsstate.GetSnapshotsResult) []observe.Snapshot {
 // closed, until ctx ends.
 func warnOfOpenDoor(ctx context.Context, node *replica.Node, configPath, addr string, log *slog.Logger) {
 	const interval = 30 * time.Second
-	again := time.NewTicker(interval)
-	defer again.Stop()
 	open := false
-	for {
+	for again := true; again; again = pause(ctx, interval) {
 		if s, err := node.Status(ctx); err == nil && s.OpenNFS != open {
 			if open = s.OpenNFS; open {
 				log.Warn(verdict.OpenDoor, "addr", addr, "close_it_with", "bfsd export-policy close --config "+terminal.Quote(configPath))
 			} else {
 				log.Info("the export policy restricts who can use the NFS address", "addr", addr)
 			}
-		}
-		if !receive(ctx, again.C) {
-			return
 		}
 	}
 }

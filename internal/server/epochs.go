@@ -19,23 +19,12 @@ import (
 	"bfsd/replica/wire"
 )
 
-// during returns the chain, and a context that ends with its newest epoch.
-func (r *incarnation) during(ctx context.Context) (context.Context, *epoch.Chain, context.CancelFunc) {
-	chain := r.epochs.Chain()
-	ctx, cancel := context.WithCancel(ctx)
-	go func() {
-		if receive(ctx, r.epochs.Left(chain.Epoch())) {
-			cancel()
-		}
-	}()
-	return ctx, chain, cancel
-}
-
 // eachEpoch runs work in the current epoch and in later ones, until ctx ends or work fails. Its
 // context ends with its epoch. Epochs that have passed meanwhile are skipped.
 func (r *incarnation) eachEpoch(ctx context.Context, work func(context.Context, *epoch.Chain) error) error {
 	for ctx.Err() == nil {
-		ctx, chain, cancel := r.during(ctx)
+		chain := r.epochs.Chain()
+		ctx, cancel := r.epochs.During(ctx, chain.Epoch())
 		if err := work(ctx, chain); err != nil && ctx.Err() == nil {
 			cancel()
 			return err
@@ -86,8 +75,8 @@ func (r *incarnation) workIn(ctx context.Context, chain *epoch.Chain) error {
 		r.Log.Warn("restart this replica before clients mount its new NFS address", "replica", r.id, "addr", me.NFS)
 	}
 	group, ctx := errgroup.WithContext(ctx)
-	if w := newWatchdog(cluster, r.id, r.node, r.Dial, r.Log); w != nil {
-		group.Go(func() error { return w.run(ctx) })
+	if cluster.Recovery.Period() != 0 {
+		group.Go(func() error { return r.newWatchdog(cluster).run(ctx) })
 	}
 	spawn(group, func() {
 		roomVoter{fsstate.FrontEnd(r.id), r.watchDisk(cluster), r.node.State, r.front, r.Log}.run(ctx)
@@ -130,7 +119,7 @@ func (r *incarnation) watchLedger(ctx context.Context, chain *epoch.Chain) {
 		}
 		o.consider(ctx, ledger)
 		if ledger.Ending(chain.Epoch()) != nil {
-			r.orderNothing(ctx, chain.Cluster().Tunables.CheckpointInterval)
+			_ = orderNothing(ctx, r.front, chain.Cluster().Tunables.CheckpointInterval)
 		}
 	}
 }
@@ -143,15 +132,6 @@ func (r *incarnation) ownLedger(ctx context.Context) (_ *epoch.Ledger, err error
 	defer frozen.Release()
 	defer fsservice.CatchLostPage(&err)
 	return fsservice.LedgerOf(fsservice.State(frozen)), nil
-}
-
-// orderNothing uses up at least so many sequence numbers, unless ctx ends.
-func (r *incarnation) orderNothing(ctx context.Context, numbers uint64) {
-	for range numbers {
-		if _, err := execute[*fsstate.GetKeysResult](ctx, ordered{r.front}, &fsstate.GetKeys{}); err != nil {
-			return
-		}
-	}
 }
 
 // stateOverdue is how long a replica without a disk waits for the group before it gives advice.
@@ -174,7 +154,7 @@ func (r *incarnation) reachOwnCheckpoint(ctx context.Context, cluster *config.Cl
 		case s.Stable >= first:
 			return
 		case s.Executed < first:
-			r.orderNothing(ctx, (first-s.Executed+1)/2) // the other replicas send theirs, too
+			_ = orderNothing(ctx, r.front, (first-s.Executed+1)/2) // the other replicas send theirs, too
 		}
 	}
 }

@@ -42,26 +42,19 @@ type nfsServer interface {
 	Shutdown(ctx context.Context) error
 }
 
-// exportIdentity makes handles and write verifiers the same on every front end of a cluster, for
-// its whole life.
-type exportIdentity struct {
-	clusterID [8]byte
-	verifier  [8]byte
-}
-
-// clusterIdentity derives the common part of handles and write verifiers from the cluster file. So
-// they are the same on all front ends, for as long as the files live: a cluster in memory gets a
-// new seed at each start (internal/supervisor).
-func clusterIdentity(cluster *config.Cluster) exportIdentity {
-	verifier := sha256.Sum256(slices.Concat([]byte("bfsd write verifier "), cluster.ID[:], cluster.Seed[:]))
-	return exportIdentity{clusterID: cluster.ID, verifier: [8]byte(verifier[:8])}
+// writeVerifier depends on the cluster file alone, as handles do. So both are the same on all front
+// ends, for as long as the files live: a cluster in memory gets a new seed at each start
+// (internal/supervisor).
+func writeVerifier(cluster *config.Cluster) [8]byte {
+	sum := sha256.Sum256(slices.Concat([]byte("bfsd write verifier "), cluster.ID[:], cluster.Seed[:]))
+	return [8]byte(sum[:8])
 }
 
 // served is what a front end serves, and where it reports. metrics and load are both set or both
 // nil.
 type served struct {
 	backend nfs.Backend
-	id      exportIdentity
+	cluster *config.Cluster // only its ID and seed count
 	locks   nfs.LockConfig
 	space   listen.Space // the network namespace of its ports
 	log     *slog.Logger
@@ -76,7 +69,7 @@ var _ nfs.ThrottledBackend = (*fsservice.Follower)(nil)
 func (o Options) replicated(front *client.Client, id uint32, locks nfs.LockConfig, load *statuspage.Load) served {
 	backend := fsservice.Follow(front, fsstate.FrontEnd(id))
 	o.Metrics.MustRegister(metrics.Client(front), metrics.Follower(backend))
-	return served{backend: backend, id: clusterIdentity(o.Cluster), locks: locks, log: o.Log, metrics: o.Metrics, load: load}
+	return served{backend: backend, cluster: o.Cluster, locks: locks, log: o.Log, metrics: o.Metrics, load: load}
 }
 
 // start serves NFS at l and, unless it is nil, at also, until ctx ends. The group then waits for
@@ -87,11 +80,18 @@ func (f Frontend) start(ctx context.Context, group *errgroup.Group, s served, l,
 	if err != nil {
 		return err
 	}
-	ports, err := announce(ctx, f.Rpcbind, s.space, server, l, s.log)
-	if err != nil {
-		return err
+	all := &servers{}
+	if f.Rpcbind != RpcbindOff {
+		if err := all.announce(ctx, f.Rpcbind, s.space, server, l, s.log); err != nil {
+			return err
+		}
 	}
-	group.Go(func() error { return serveFrontend(ctx, server, l, also, ports) })
+	all.serve = append(all.serve, func() error { return server.Serve(l) })
+	if also != nil {
+		all.serve = append(all.serve, func() error { return server.Serve(also) })
+	}
+	all.stop = append(all.stop, server.Shutdown)
+	group.Go(func() error { return all.run(ctx, l.Addr()) })
 	return nil
 }
 
@@ -99,7 +99,7 @@ func (f Frontend) newServer(s served) (nfsServer, error) {
 	switch f.Kind {
 	case "bfsd":
 		cfg := nfs.Config{
-			ClusterID: s.id.clusterID, Verifier: s.id.verifier, ReadTimeout: f.ReadTimeout, Log: s.log, Locks: &s.locks,
+			ClusterID: s.cluster.ID, Verifier: writeVerifier(s.cluster), ReadTimeout: f.ReadTimeout, Log: s.log, Locks: &s.locks,
 			Limits: rpc.Limits{Conns: listen.Connections(listen.NFS), Total: sizing.CallMemory()},
 		}
 		if s.metrics == nil {
@@ -114,7 +114,7 @@ func (f Frontend) newServer(s served) (nfsServer, error) {
 		m.Register(s.metrics, server)
 		return server, nil
 	case FrontendLibrary:
-		return gonfs.New(s.backend, gonfs.Config{ClusterID: s.id.clusterID, Verifier: s.id.verifier, CallTimeout: f.ReadTimeout, Log: s.log}), nil
+		return gonfs.New(s.backend, gonfs.Config{ClusterID: s.cluster.ID, Verifier: writeVerifier(s.cluster), CallTimeout: f.ReadTimeout, Log: s.log}), nil
 	}
 	return nil, fmt.Errorf("front end %q is unknown; choose bfsd or go-nfs", f.Kind)
 }
@@ -122,40 +122,39 @@ func (f Frontend) newServer(s served) (nfsServer, error) {
 // shutdownGrace is the time that calls in flight have to finish at a shutdown.
 const shutdownGrace = 3 * time.Second
 
-// serveFrontend serves until ctx ends, then lets the calls in flight finish. also is a second
-// listener; it and a may be nil.
-func serveFrontend(ctx context.Context, f nfsServer, l, also net.Listener, a *announced) error {
-	ended := make(chan error, 5)
-	go func() { ended <- f.Serve(l) }()
-	running := 1
-	if also != nil {
-		go func() { ended <- f.Serve(also) }()
-		running++
-	}
-	if a != nil {
-		running += a.run(ended)
+// servers are the parts of a front end, which begin and end together.
+type servers struct {
+	serve []func() error
+	stop  []func(context.Context) error // in this order
+}
+
+// run serves until ctx ends, then lets the calls in flight finish.
+func (s *servers) run(ctx context.Context, addr net.Addr) error {
+	running := len(s.serve)
+	ended := make(chan error, running)
+	for _, serve := range s.serve {
+		go func() { ended <- serve() }()
 	}
 	var failed error
 	select {
 	case err := <-ended:
 		running--
-		failed = fmt.Errorf("serving NFS on %s: %w", l.Addr(), err)
+		failed = fmt.Errorf("serving NFS on %s: %w", addr, err)
 	case <-ctx.Done():
 	}
-	stop, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownGrace)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownGrace)
 	defer cancel()
 	var err error
-	if a != nil {
-		err = a.stop(stop)
+	for _, stop := range s.stop {
+		err = errors.Join(err, stop(ctx))
 	}
-	err = errors.Join(err, f.Shutdown(stop))
 	for range running {
 		if serveErr := <-ended; serveErr != nil {
 			slog.Debug("the front end ended", "err", serveErr) // as it was told to
 		}
 	}
 	if err != nil && !errors.Is(err, context.DeadlineExceeded) {
-		return errors.Join(failed, fmt.Errorf("stopping NFS on %s: %w", l.Addr(), err))
+		return errors.Join(failed, fmt.Errorf("stopping NFS on %s: %w", addr, err))
 	}
 	return failed
 }

@@ -81,8 +81,7 @@ func Gateway(ctx context.Context, o GatewayOptions) error {
 		return err
 	}
 	if pages != nil { // last, so that the first scrape has all metrics
-		page := o.statusPage(name, load, epochs)
-		page.Address = o.Status
+		page := o.statusPage(name, func() string { return o.Status }, load, epochs)
 		probes := statuspage.Probes(func(ctx context.Context) error { return canServe(ctx, front) })
 		group.Go(func() error { return statuspage.Serve(ctx, pages, probes, page, o.Metrics) })
 		group.Go(func() error { load.Run(ctx); return nil })
@@ -155,9 +154,7 @@ func (o GatewayOptions) listenNFS() Listen {
 // gone. Without a restart it could not: its waiting calls are older than those that the other has
 // had executed.
 func endIfCloned(ctx context.Context, front *client.Client, key string) error {
-	look := time.NewTicker(250 * time.Millisecond)
-	defer look.Stop()
-	for {
+	for again := true; again; again = pause(ctx, 250*time.Millisecond) {
 		refused := 0
 		for _, p := range front.Transport().Stats().Peers {
 			if p.KeyTaken {
@@ -168,8 +165,6 @@ func endIfCloned(ctx context.Context, front *client.Client, key string) error {
 			return fmt.Errorf("another process uses the key %s, perhaps on a machine that was cloned with this one; the replicas serve only that one, as it started first; "+
 				"give this machine its own key, or stop the other (bfsd doctor shows its address)", key)
 		}
-		if !receive(ctx, look.C) {
-			return nil
-		}
 	}
+	return nil
 }

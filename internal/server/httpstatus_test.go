@@ -33,7 +33,7 @@ func statusAddress(t *testing.T) string {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	served := make(chan error, 1)
-	page := statuspage.Config{Cluster: cluster, Log: slog.New(slog.DiscardHandler), Address: "gateway.example:12080"}
+	page := statuspage.Config{Cluster: cluster, Log: slog.New(slog.DiscardHandler), Address: func() string { return "gateway.example:12080" }}
 	go func() {
 		source := &statusSource{durability: "disk", current: func() *config.Cluster { return cluster }, oldKeys: func() []string { return nil }}
 		source.madeKeys = source.oldKeys

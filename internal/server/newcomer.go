@@ -71,7 +71,8 @@ func conflicts(file *config.Cluster, state *fsstate.Snapshot) []string {
 // awaitPlan waits until the newcomer listens at the addresses of a plan to which it agrees, or the
 // epoch ends. The replicas refuse its key as long as no plan has it.
 func (r *incarnation) awaitPlan(ctx context.Context, key auth.Identity) (planned bool, err error) {
-	inEpoch, chain, cancel := r.during(ctx)
+	chain := r.epochs.Chain()
+	inEpoch, cancel := r.epochs.During(ctx, chain.Epoch())
 	defer cancel()
 	rekey := func(c *config.Cluster) (*auth.Keyring, error) { return replica.JoinKeyring(c, key) }
 	keys, err := rekey(chain.Cluster())

@@ -32,7 +32,7 @@ func receive[T any](ctx context.Context, c <-chan T) bool {
 type offerer struct {
 	*incarnation
 	chain *epoch.Chain
-	group invoker
+	group fsservice.Invoker
 	as    wire.ClientID // whose key group has
 
 	version uint64 // of the plan to which taken refers
@@ -57,10 +57,7 @@ func (o *offerer) prepare(ctx context.Context, ledger *epoch.Ledger) (bool, erro
 	if plan.Epoch != o.chain.Epoch()+1 { // the epoch has just ended
 		return false, nil
 	}
-	next := new(config.Cluster)
-	for i := range plan.Replicas {
-		next.Replicas = append(next.Replicas, plan.Replicas[i].Config(wire.ReplicaID(i)))
-	}
+	next := &config.Cluster{Replicas: epoch.Entries(plan.Replicas)}
 	// A newcomer needs its status page to say why it disagrees.
 	err := errors.Join(o.bind(ctx, next, next.Replicas[id]), o.epochs.Chain().Agrees(plan))
 	return err == nil, err

@@ -44,10 +44,10 @@ func (o Options) listen(ctx context.Context, what, addr string) (net.Listener, e
 }
 
 // statusPage configures the status page of the member with that name.
-func (o Options) statusPage(name string, load *statuspage.Load, epochs *follow.Keeper) statuspage.Config {
+func (o Options) statusPage(name string, address func() string, load *statuspage.Load, epochs *follow.Keeper) statuspage.Config {
 	return statuspage.Config{
 		Cluster: o.Cluster, Current: func() *config.Cluster { return epochs.Chain().Cluster() },
-		Name: name, Log: o.Log, Calls: load, Diagnose: o.Diagnose,
+		Name: name, Address: address, Log: o.Log, Calls: load, Diagnose: o.Diagnose,
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"bfsd/internal/fsservice"
 	"bfsd/internal/listen"
 	"bfsd/nfs"
+	"bfsd/replica/auth"
 	"bfsd/replica/config"
 )
 
@@ -32,16 +33,11 @@ func Plain(ctx context.Context, o PlainOptions) error {
 	defer l.Close()
 	// Every run is a new file system, so it needs new handles and a new verifier: clients with old
 	// handles must get errors, not other files.
-	var random struct {
-		id, verifier [8]byte
-		seed         [32]byte
-	}
-	rand.Read(random.id[:])
-	rand.Read(random.verifier[:])
-	rand.Read(random.seed[:])
+	random := &config.Cluster{ID: auth.NewClusterID()}
+	rand.Read(random.Seed[:])
 	files := served{
-		backend: nfs.NewLocal(fsstate.New(fsservice.NewConfig(random.seed, o.Limits)), fsservice.Now),
-		id:      exportIdentity{random.id, random.verifier}, locks: nfs.LockConfig{Front: "plain"}, log: o.Log,
+		backend: nfs.NewLocal(fsstate.New(fsservice.NewConfig(random.Seed, o.Limits)), fsservice.Now),
+		cluster: random, locks: nfs.LockConfig{Front: "plain"}, log: o.Log,
 	}
 	also := o.Frontend.standard(ctx, listen.TCP, nil, l.Addr().String())
 	if also != nil {

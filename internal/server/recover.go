@@ -13,11 +13,9 @@ import (
 
 	"bfsd/internal/statuspage"
 	"bfsd/internal/verdict"
-	"bfsd/replica"
 	"bfsd/replica/config"
 	"bfsd/replica/observe"
 	"bfsd/replica/transport"
-	"bfsd/replica/wire"
 )
 
 // errRecover ends a replica that is to restart.
@@ -47,19 +45,16 @@ type watchdog struct {
 // file system for as long as a replica takes to load its state.
 const putOffMost = 3
 
-// newWatchdog returns nil if the replicas do not recover.
-func newWatchdog(cluster *config.Cluster, id wire.ReplicaID, node *replica.Node, dial transport.Dial, log *slog.Logger) *watchdog {
-	if cluster.Recovery.Period() == 0 {
-		return nil
-	}
+// newWatchdog needs a cluster whose replicas recover.
+func (r *incarnation) newWatchdog(cluster *config.Cluster) *watchdog {
 	return &watchdog{
-		id: int(id), n: cluster.N(), period: cluster.Recovery.Period(), now: time.Now, log: log,
+		id: int(r.id), n: cluster.N(), period: cluster.Recovery.Period(), now: time.Now, log: r.Log,
 		linked: func(ctx context.Context) int {
-			s, err := node.Status(ctx)
+			s, err := r.node.Status(ctx)
 			if err != nil {
 				return 0
 			}
-			return reliable(s.Linked, judgeGroup(ctx, dial, cluster, min(watchdogPoll, cluster.Recovery.Period()/100)))
+			return reliable(s.Linked, judgeGroup(ctx, r.Dial, cluster, min(watchdogPoll, cluster.Recovery.Period()/100)))
 		},
 	}
 }
@@ -108,9 +103,8 @@ const watchdogPoll = time.Second
 // run returns errRecover when a recovery is due, or nil when ctx ends.
 func (w *watchdog) run(ctx context.Context) error {
 	begin := w.next(w.now())
-	tick := time.NewTicker(min(watchdogPoll, w.slot()/4))
-	defer tick.Stop()
-	for receive(ctx, tick.C) {
+	tick := time.Tick(min(watchdogPoll, w.slot()/4))
+	for receive(ctx, tick) {
 		now := w.now()
 		if begin.Sub(now) > w.period { // the clock was set back
 			begin = w.next(now)

@@ -72,12 +72,11 @@ func Replica(ctx context.Context, o ReplicaOptions) error {
 		return err
 	}
 	defer release()
-	remove, err := clusterdir.WritePid(o.Dir)
-	if err != nil {
+	if err := clusterdir.SavePid(o.Dir, os.Getpid()); err != nil {
 		return err
 	}
-	defer remove()
-	r := &incarnation{ReplicaOptions: o, id: o.Keys.ID(), surplus: newSurplusFinder(), removePid: remove}
+	defer clusterdir.RemovePid(o.Dir)
+	r := &incarnation{ReplicaOptions: o, id: o.Keys.ID(), surplus: newSurplusFinder()}
 	if r.epochs, err = o.openChain(o.Dir); err != nil {
 		return err
 	}
@@ -101,8 +100,6 @@ func Replica(ctx context.Context, o ReplicaOptions) error {
 // it.
 type incarnation struct {
 	ReplicaOptions
-
-	removePid func()
 
 	id      wire.ReplicaID
 	epochs  *follow.Keeper
@@ -178,8 +175,8 @@ func (r *incarnation) serve(ctx context.Context, standing clusterdir.Standing) e
 		return err
 	}
 	defer r.front.Close()
-	if err := (replicaDisk{cluster, r.Dir}).register(r.Metrics); err != nil {
-		return err
+	if cluster.Durability != config.Memory {
+		r.Metrics.MustRegister(replicaDisk{cluster, r.Dir}.metric())
 	}
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
@@ -218,9 +215,8 @@ func (r *incarnation) startStatus(ctx context.Context, role clusterdir.Role) {
 	all := r.Metrics
 	r.Metrics = prometheus.NewRegistry()
 	all.MustRegister(metrics.Member(r.status.membership, r.Metrics))
-	page := r.statusPage(fmt.Sprintf("replica %d", r.id), &r.load, r.epochs)
+	page := r.statusPage(fmt.Sprintf("replica %d", r.id), func() string { return *r.status.address.Load() }, &r.load, r.epochs)
 	r.status.address.Store(new(string))
-	page.Planned = func() string { return *r.status.address.Load() }
 	r.group.Go(func() error { return serveStatus(ctx, r.ports.status, &r.status, page, all) })
 	spawn(r.group, func() { r.load.Run(ctx) })
 }
@@ -257,7 +253,7 @@ func (r *incarnation) open(ctx context.Context) (*replica.Node, error) {
 		return nil, err
 	}
 	if r.Loading != nil {
-		defer r.Loading(r.removePid)()
+		defer r.Loading(func() { clusterdir.RemovePid(r.Dir) })()
 	}
 	return replica.Open(r.nodeOptions(ctx, cluster, keys))
 }

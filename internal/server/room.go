@@ -126,24 +126,14 @@ func spaceTaken(dir string) (taken uint64) {
 	return taken
 }
 
-// register exports the estimate as a metric.
-func (d replicaDisk) register(reg prometheus.Registerer) error {
-	if d.cluster.Durability == config.Memory {
-		return nil
-	}
-	err := reg.Register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+// metric exports the estimate.
+func (d replicaDisk) metric() prometheus.Collector {
+	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "bfsd_store_room_bytes", Help: "Bytes of files that the store's disk can hold, as the replica estimates; 0 if unknown.",
 	}, func() float64 {
-		room, err := d.room()
-		if err != nil {
-			return 0
-		}
+		room, _ := d.room() // 0 after an error
 		return float64(room)
-	}))
-	if err != nil {
-		return fmt.Errorf("registering the metric of the disk's room: %w", err)
-	}
-	return nil
+	})
 }
 
 const (
@@ -157,7 +147,7 @@ type roomVoter struct {
 	id    fsstate.FrontEnd
 	room  func() (uint64, error)                              // of the disk
 	state func(context.Context) (s replica.Snapshot, ok bool) // of the replica
-	front invoker
+	front fsservice.Invoker
 	log   *slog.Logger
 }
 

@@ -14,26 +14,20 @@ import (
 // settingsRetry is the interval between attempts to vote.
 const settingsRetry = 200 * time.Millisecond
 
-// invoker has the group execute operations, as *client.Client does.
-type invoker interface {
-	Invoke(ctx context.Context, op []byte, readOnly bool) ([]byte, error)
-}
-
-// ordered sends every operation through the order, including read-only ones.
-type ordered struct{ invoker }
-
-func (o ordered) Invoke(ctx context.Context, op []byte, _ bool) ([]byte, error) {
-	return o.invoker.Invoke(ctx, op, false)
+// orderNothing uses up at least so many sequence numbers.
+func orderNothing(ctx context.Context, front fsservice.Invoker, numbers uint64) (err error) {
+	for ; numbers > 0 && err == nil; numbers-- {
+		_, err = front.Invoke(ctx, fsstate.EncodeOp(&fsstate.Op{Args: &fsstate.GetKeys{}}), false)
+	}
+	return err
 }
 
 // takeNewRules has the group execute something whenever newer rules await that. An idle group would
 // keep the old ones.
-func takeNewRules(ctx context.Context, service *fsservice.Service, front invoker) {
-	tick := time.NewTicker(settingsRetry)
-	defer tick.Stop()
-	for receive(ctx, tick.C) {
+func takeNewRules(ctx context.Context, service *fsservice.Service, front fsservice.Invoker) {
+	for pause(ctx, settingsRetry) {
 		if service.RulesAwaitBatch() {
-			_, _ = execute[*fsstate.GetKeysResult](ctx, ordered{front}, &fsstate.GetKeys{})
+			_ = orderNothing(ctx, front, 1)
 		}
 	}
 }
@@ -42,10 +36,8 @@ func takeNewRules(ctx context.Context, service *fsservice.Service, front invoker
 // has recorded the vote. The state takes over what a quorum of replicas voted for. A replica votes
 // at each start, even if its file is in force: its last vote may have been for another file, and
 // the state keeps it until the replica votes again.
-func voteForSettings(ctx context.Context, cluster *config.Cluster, service *fsservice.Service, front invoker, log *slog.Logger) {
-	tick := time.NewTicker(settingsRetry)
-	defer tick.Stop()
-	for voted := false; !voted && receive(ctx, tick.C); {
+func voteForSettings(ctx context.Context, cluster *config.Cluster, service *fsservice.Service, front fsservice.Invoker, log *slog.Logger) {
+	for pause(ctx, settingsRetry) {
 		if !service.KnowsSettings() {
 			continue
 		}
@@ -58,12 +50,12 @@ func voteForSettings(ctx context.Context, cluster *config.Cluster, service *fsse
 		case !r.Taken:
 			log.Info("this cluster.toml takes effect when a quorum of replicas has the same", "quorum", cluster.Quorum())
 		}
-		voted = true
+		return
 	}
 }
 
 // leaveOldRules runs outliveOldRules for a replica.
-func leaveOldRules(ctx context.Context, front invoker, node *replica.Node, log *slog.Logger) {
+func leaveOldRules(ctx context.Context, front fsservice.Invoker, node *replica.Node, log *slog.Logger) {
 	err := outliveOldRules(ctx, front, func(ctx context.Context) (committed, stable uint64, err error) {
 		s, err := node.Status(ctx)
 		return s.Committed, s.Stable, err
@@ -76,7 +68,7 @@ func leaveOldRules(ctx context.Context, front invoker, node *replica.Node, log *
 // outliveOldRules brings the group to its next checkpoint if operators gave orders before the state
 // had settings. Such orders in a log are judged by the current cluster.toml when the log is
 // replayed; orders before a checkpoint are never replayed.
-func outliveOldRules(ctx context.Context, front invoker, position func(context.Context) (committed, stable uint64, err error)) error {
+func outliveOldRules(ctx context.Context, front fsservice.Invoker, position func(context.Context) (committed, stable uint64, err error)) error {
 	keys, err := execute[*fsstate.GetKeysResult](ctx, front, &fsstate.GetKeys{})
 	if err != nil {
 		return err
@@ -87,7 +79,7 @@ func outliveOldRules(ctx context.Context, front invoker, position func(context.C
 	}
 	from, stable, err := position(ctx)
 	for err == nil && stable < from {
-		if _, err = execute[*fsstate.GetKeysResult](ctx, ordered{front}, &fsstate.GetKeys{}); err == nil {
+		if err = orderNothing(ctx, front, 1); err == nil {
 			_, stable, err = position(ctx)
 		}
 	}
@@ -96,7 +88,7 @@ func outliveOldRules(ctx context.Context, front invoker, position func(context.C
 
 // execute has the group execute an operation of the server itself. R must be the result type of
 // args.
-func execute[R fsstate.Result](ctx context.Context, front invoker, args fsstate.Args) (r R, err error) {
+func execute[R fsstate.Result](ctx context.Context, front fsservice.Invoker, args fsstate.Args) (r R, err error) {
 	result, err := front.Invoke(ctx, fsstate.EncodeOp(&fsstate.Op{Args: args}), args.Kind().ReadOnly())
 	if err != nil {
 		return r, err

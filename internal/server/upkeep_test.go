@@ -18,7 +18,7 @@ func TestReplicasFollowTheSchedule(t *testing.T) {
 		due := must(s.operator("op1").OrderSnapshots(func(_ *fsstate.GetSnapshotsResult, order *fsstate.SnapshotOrder) error {
 			order.Schedule = &fsstate.Schedule{Every: 60, Hourly: 1}
 			return nil
-		}, func(uint32) {}))(t).Due
+		}))(t).Due
 		time.Sleep(time.Until(time.Unix(0, int64(due))) + server.UpkeepPause)
 		returned := time.Now().UnixMilli() // from now on the cluster is not idle
 		s.start(s.Cluster, 1)

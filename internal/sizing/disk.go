@@ -77,7 +77,7 @@ func sizeOnDisk(dir string, replicas int) uint64 {
 	}
 	tunables := config.DefaultTunables()
 	size := RoomFor(free/2/uint64(replicas), LogBytes(&tunables)) >> 30 << 30
-	if memory, err := MachineMemory(); err == nil && MemoryWarning(size, memory, replicas, config.Disk) != "" {
+	if WarningHere(size, replicas, config.Disk) != "" {
 		return 0
 	}
 	return size

@@ -2,7 +2,6 @@ package sizing
 
 import (
 	"fmt"
-	"math"
 	"net"
 	"os"
 	"runtime/debug"
@@ -16,7 +15,7 @@ import (
 )
 
 // MachineMemory is the memory that processes here can use: the machine's, or the limit of their
-// cgroup if that is lower.
+// cgroup if that is lower. It is 0 after an error.
 func MachineMemory() (uint64, error) {
 	machine, err := memlimit.FromSystem()
 	if group, groupErr := memlimit.FromCgroup(); groupErr == nil && group > 0 { // an error means no limit
@@ -54,11 +53,7 @@ func (n need) of(size uint64) uint64 { return uint64(n.perByte*float64(size)) + 
 
 // MemoryNeeded is the memory in which replicas on one machine hold a full file system.
 func MemoryNeeded(size uint64, replicas int) uint64 {
-	least := uint64(math.MaxUint64)
-	for _, n := range needs {
-		least = min(least, n.of(size))
-	}
-	return uint64(replicas) * least
+	return uint64(replicas) * min(needs[0].of(size), needs[1].of(size))
 }
 
 // memoryLeast is the memory without which replicas on one machine cannot serve a full file system.
@@ -163,9 +158,6 @@ func SharedMemory(cluster *config.Cluster) []string {
 
 // WarningHere is MemoryWarning for this machine; "" if its memory is unknown.
 func WarningHere(size uint64, replicas int, d config.Durability) string {
-	memory, err := MachineMemory()
-	if err != nil {
-		return ""
-	}
+	memory, _ := MachineMemory()
 	return MemoryWarning(size, memory, replicas, d)
 }

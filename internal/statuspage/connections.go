@@ -1,9 +1,12 @@
 package statuspage
 
 import (
+	"cmp"
+	"maps"
 	"net"
 	"net/http"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 )
@@ -18,9 +21,9 @@ type connections struct {
 }
 
 type connection struct {
-	peer  netip.Addr
-	busy  bool // handling a request
-	since time.Time
+	peer     netip.Addr
+	requests int // being handled: 0 or 1
+	since    time.Time
 }
 
 func newConnections(most int) *connections {
@@ -44,7 +47,11 @@ func (p *connections) follow(c net.Conn, state http.ConnState) {
 			return // evicted already
 		}
 	}
-	p.open[c] = connection{peer: peerAddr(c), busy: state == http.StateActive, since: time.Now()}
+	now := connection{peer: peerAddr(c), since: time.Now()}
+	if state == http.StateActive {
+		now.requests = 1
+	}
+	p.open[c] = now
 }
 
 // evictLocked closes a connection to make room for one from peer. It chooses the machine with most connections, the new
@@ -54,23 +61,10 @@ func (p *connections) evictLocked(peer netip.Addr) {
 	for _, o := range p.open {
 		count[o.peer]++
 	}
-	var victim net.Conn
-	var is connection
-	for c, o := range p.open {
-		better := victim == nil
-		switch {
-		case better:
-		case count[o.peer] != count[is.peer]:
-			better = count[o.peer] > count[is.peer]
-		case o.busy != is.busy:
-			better = is.busy
-		default:
-			better = o.since.Before(is.since)
-		}
-		if better {
-			victim, is = c, o
-		}
-	}
+	victim := slices.MinFunc(slices.Collect(maps.Keys(p.open)), func(c, d net.Conn) int {
+		a, b := p.open[c], p.open[d]
+		return cmp.Or(count[b.peer]-count[a.peer], a.requests-b.requests, a.since.Compare(b.since))
+	})
 	delete(p.open, victim)
 	victim.Close()
 }

@@ -48,9 +48,9 @@ func newHostNames(cfg Config) hostNames {
 		n.own = strings.ToLower(own)
 		n.known[n.own] = true
 	}
-	addrs := []string{cfg.Address}
-	if cfg.Planned != nil {
-		addrs = append(addrs, cfg.Planned())
+	var addrs []string
+	if cfg.Address != nil {
+		addrs = append(addrs, cfg.Address())
 	}
 	for _, r := range slices.Concat(cfg.Cluster.Replicas, cfg.cluster().Replicas) {
 		addrs = append(addrs, r.Peer, r.NFS, r.Status)

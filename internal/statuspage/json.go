@@ -39,8 +39,7 @@ func Get(ctx context.Context, client *http.Client, addr, path string, most int64
 	}
 	resp, err := client.Do(req)
 	if err != nil {
-		var where *url.Error // the caller shows the address
-		if errors.As(err, &where) {
+		if where, ok := errors.AsType[*url.Error](err); ok { // the caller shows the address
 			err = where.Err
 		}
 		return err

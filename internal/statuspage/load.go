@@ -37,14 +37,13 @@ func (l *Load) Observe(took time.Duration) {
 
 // Run takes a sample each second until ctx ends.
 func (l *Load) Run(ctx context.Context) {
-	ticker := time.NewTicker(time.Second)
-	defer ticker.Stop()
+	ticker := time.Tick(time.Second)
 	last := time.Now()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case now := <-ticker.C:
+		case now := <-ticker:
 			l.sample(now, now.Sub(last))
 			last = now
 		}

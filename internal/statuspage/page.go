@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"embed"
-	"io/fs"
 	"log/slog"
 	"net/http"
 
@@ -14,16 +13,15 @@ import (
 // Config describes the cluster and the process that serves the page.
 type Config struct {
 	Cluster *config.Cluster
-	Name    string       // of the serving process, such as "gateway-100"
-	Log     *slog.Logger // nil: slog.Default()
-	Calls   *Load        // of this process's front end; nil if it has none
-	Fetch   Fetch        // nil: query the replicas' status addresses by HTTP
-	Address string       // host:port of the page; requests may use its host name, like those in Cluster
+	Name    string        // of the serving process, such as "gateway-100"
+	Log     *slog.Logger  // nil: slog.Default()
+	Calls   *Load         // of this process's front end; nil if it has none
+	Fetch   Fetch         // nil: query the replicas' status addresses by HTTP
+	Address func() string // host:port of the page, whose name requests may use like those in Cluster; may be nil
 
 	Diagnose Diagnose // nil: the page has neither findings nor gateways
 
 	Current func() *config.Cluster // returns Cluster in the newest epoch; nil: it never changes
-	Planned func() string          // a newcomer's Address, which is in no cluster yet; may be nil
 }
 
 func (c Config) cluster() *config.Cluster {
@@ -41,15 +39,11 @@ func Handler(cfg Config) http.Handler {
 	cfg.Log = cmp.Or(cfg.Log, slog.Default())
 	g := newGatherer(cfg)
 	mux := http.NewServeMux()
-	files, err := fs.Sub(static, "static")
-	if err != nil {
-		panic("statuspage: the embedded files are not there: " + err.Error())
-	}
 	for path, file := range map[string]struct{ name, kind string }{
 		"/{$}": {"index.html", "text/html; charset=utf-8"}, "/page.css": {"page.css", "text/css; charset=utf-8"},
 		"/page.js": {"page.js", "text/javascript; charset=utf-8"}, "/draw.js": {"draw.js", "text/javascript; charset=utf-8"}, "/icon.svg": {"icon.svg", "image/svg+xml"},
 	} {
-		content, err := fs.ReadFile(files, file.name)
+		content, err := static.ReadFile("static/" + file.name)
 		if err != nil {
 			panic("statuspage: an embedded file is not there: " + err.Error())
 		}

@@ -89,13 +89,6 @@ func draw(f int, epoch uint64, answers []answer, now time.Time) Picture {
 	if files := p.files(); files != nil {
 		p.Room, p.Snapshots = files.String(), files.Snapshots
 	}
-	for i := range p.Replicas { // once is enough, and a faulty replica's list may be huge
-		if files := p.Replicas[i].Status.Files; files != nil {
-			short := *files
-			short.Snapshots, short.Surplus = nil, nil
-			p.Replicas[i].Status.Files = &short
-		}
-	}
 	p.Request = pick(f, answers)
 	p.Timeline = moments(answers)
 	return p
@@ -132,12 +125,14 @@ func one(i int, epoch uint64, a *answer, state verdict.State) Replica {
 }
 
 // files describes how full the file system is: the median of the replicas' reports, which f of them cannot move at
-// will.
+// will. It takes the lists out of these reports.
 func (p *Picture) files() *observe.FileUse {
 	var said []*observe.FileUse
 	for i := range p.Replicas {
-		if r := &p.Replicas[i]; r.Up && r.Status.Files != nil {
-			said = append(said, r.Status.Files)
+		if s := &p.Replicas[i].Status; s.Files != nil {
+			said = append(said, s.Files)
+			s.Files = new(*s.Files)
+			s.Files.Snapshots, s.Files.Surplus = nil, nil // once is enough, and a faulty replica's list may be huge
 		}
 	}
 	return observe.MedianUse(said, p.F)

@@ -1,6 +1,8 @@
 package statuspage
 
 import (
+	"cmp"
+	"maps"
 	"slices"
 
 	"bfsd/replica/observe"
@@ -37,54 +39,29 @@ type Step struct {
 
 // pick chooses the newest request to which 2f+1 replicas replied. It prefers those that as many have committed.
 func pick(f int, answers []answer) *Request {
-	type seen struct{ replied, committed, known int }
-	bySeq := map[uint64]*seen{}
+	replied, committed := map[uint64]int{}, map[uint64]int{}
 	for i := range answers {
 		for _, flow := range answers[i].report.Flows {
-			s := bySeq[flow.Seq]
-			if s == nil {
-				s = &seen{}
-				bySeq[flow.Seq] = s
+			steps := map[string]int{}
+			for _, step := range flow.Steps {
+				steps[step.What]++
 			}
-			s.known++
-			has := func(what string, count int) bool {
-				for _, step := range flow.Steps {
-					if step.What == what {
-						count--
-					}
-				}
-				return count <= 0
+			if steps[observe.FlowReply] > 0 {
+				replied[flow.Seq]++
 			}
-			if has(observe.FlowReply, 1) {
-				s.replied++
-			}
-			if has(observe.FlowCommit, 2*f+1) {
-				s.committed++
+			if steps[observe.FlowCommit] > 2*f {
+				committed[flow.Seq]++
 			}
 		}
 	}
-	var best uint64
-	rank := func(seq uint64) int {
-		switch s := bySeq[seq]; {
-		case s == nil || s.known <= f: // up to f liars may have invented it
-			return 0
-		case s.replied > 2*f && s.committed > 2*f:
-			return 3
-		case s.replied > 2*f:
-			return 2
-		default:
-			return 1
+	maps.DeleteFunc(replied, func(_ uint64, n int) bool { return n <= 2*f })
+	maps.DeleteFunc(committed, func(seq uint64, n int) bool { return n <= 2*f || replied[seq] == 0 })
+	for _, batches := range []map[uint64]int{committed, replied} {
+		if len(batches) > 0 {
+			return assemble(slices.Max(slices.Collect(maps.Keys(batches))), answers)
 		}
 	}
-	for seq := range bySeq {
-		if r, b := rank(seq), rank(best); r > b || r == b && r > 0 && seq > best {
-			best = seq
-		}
-	}
-	if rank(best) < 2 {
-		return nil
-	}
-	return assemble(best, answers)
+	return nil
 }
 
 // stepsMax limits the steps used of one replica's flow.
@@ -94,11 +71,13 @@ const stepsMax = 128
 func assemble(seq uint64, answers []answer) *Request {
 	n := len(answers)
 	r := &Request{Seq: seq}
-	flows := make([]*observe.Flow, n)
+	var flows []*observe.Flow
+	steps := make([][]observe.FlowStep, n) // by replica
 	for i := range answers {
-		for k := range answers[i].report.Flows {
-			if f := &answers[i].report.Flows[k]; f.Seq == seq {
-				flows[i] = f
+		for _, f := range slices.Backward(answers[i].report.Flows) {
+			if f.Seq == seq {
+				flows, steps[i] = append(flows, &f), atMost(f.Steps, stepsMax)
+				break
 			}
 		}
 	}
@@ -107,20 +86,15 @@ func assemble(seq uint64, answers []answer) *Request {
 	r.Requests = int(min(majority(flows, func(f *observe.Flow) uint64 { return uint64(max(f.Requests, 0)) }), 1<<20))
 	r.Primary = int(r.View % uint64(n))
 	sent := func(from int, what string) (int64, bool) {
-		if flows[from] != nil {
-			for _, s := range atMost(flows[from].Steps, stepsMax) {
-				if s.What == what && s.From == observe.FlowSent {
-					return s.AtUs, true
-				}
+		for _, s := range steps[from] {
+			if s.What == what && s.From == observe.FlowSent {
+				return s.AtUs, true
 			}
 		}
 		return 0, false
 	}
-	for to, f := range flows {
-		if f == nil {
-			continue
-		}
-		for _, s := range atMost(f.Steps, stepsMax) {
+	for to := range steps {
+		for _, s := range steps[to] {
 			switch {
 			case s.What == observe.FlowExecute:
 				r.Executed = append(r.Executed, Step{to, s.AtUs})
@@ -128,7 +102,7 @@ func assemble(seq uint64, answers []answer) *Request {
 				r.Messages = append(r.Messages, Message{s.What, to, observe.FlowClient, s.AtUs, s.AtUs})
 			case s.What == observe.FlowRequest && s.From == observe.FlowClient:
 				r.Messages = append(r.Messages, Message{s.What, s.From, to, s.AtUs, s.AtUs})
-			case s.From >= 0 && s.From < n && s.From != to && known(s.What) && !r.has(s.What, s.From, to):
+			case s.From >= 0 && s.From < n && s.From != to && slices.Contains(broadcasts, s.What) && !r.has(s.What, s.From, to):
 				at, ok := sent(s.From, s.What)
 				if !ok || at > s.AtUs {
 					at = s.AtUs
@@ -142,9 +116,7 @@ func assemble(seq uint64, answers []answer) *Request {
 	return r
 }
 
-func known(what string) bool {
-	return what == observe.FlowPrePrepare || what == observe.FlowPrepare || what == observe.FlowCommit
-}
+var broadcasts = []string{observe.FlowPrePrepare, observe.FlowPrepare, observe.FlowCommit}
 
 func (r *Request) has(what string, from, to int) bool {
 	return slices.ContainsFunc(r.Messages, func(m Message) bool { return m.What == what && m.From == from && m.To == to })
@@ -153,7 +125,7 @@ func (r *Request) has(what string, from, to int) bool {
 // addLost adds messages that were sent to all, but reported by no receiver.
 func (r *Request) addLost(n int, sent func(int, string) (int64, bool)) {
 	for from := range n {
-		for _, what := range []string{observe.FlowPrePrepare, observe.FlowPrepare, observe.FlowCommit} {
+		for _, what := range broadcasts {
 			at, ok := sent(from, what)
 			for to := range n {
 				if ok && to != from && !r.has(what, from, to) {
@@ -169,10 +141,8 @@ func (r *Request) fromStart() {
 	if len(r.Messages) == 0 {
 		return
 	}
+	slices.SortStableFunc(r.Messages, func(a, b Message) int { return cmp.Compare(a.Sent, b.Sent) })
 	first := r.Messages[0].Sent
-	for _, m := range r.Messages {
-		first = min(first, m.Sent)
-	}
 	r.AtMs = plausible(first / 1000)
 	for i := range r.Messages {
 		m := &r.Messages[i]
@@ -184,16 +154,12 @@ func (r *Request) fromStart() {
 	for i := range r.Executed {
 		r.Executed[i].At = max(0, r.Executed[i].At-first)
 	}
-	slices.SortStableFunc(r.Messages, func(a, b Message) int { return int(a.Sent - b.Sent) })
 }
 
 // majority is the most frequent value in the flows.
 func majority(flows []*observe.Flow, value func(*observe.Flow) uint64) uint64 {
 	votes, best := map[uint64]int{}, uint64(0)
 	for _, f := range flows {
-		if f == nil {
-			continue
-		}
 		v := value(f)
 		votes[v]++
 		if votes[v] > votes[best] {

@@ -14,6 +14,8 @@ import (
 
 	"bfsd/internal/child"
 	"bfsd/internal/clusterdir"
+	"bfsd/internal/goruntime"
+	"bfsd/internal/sizing"
 	"bfsd/internal/terminal"
 	"bfsd/replica/auth/atomicfile"
 )
@@ -35,32 +37,33 @@ type clusterProcess struct {
 	logPath string
 }
 
-// startProcess runs this program with other arguments. Output goes to the file log in its home.
-func startProcess(name string, home clusterdir.Home, lifeline *os.File, env []string, args ...string) (*clusterProcess, error) {
+// start runs this program with other arguments. Output goes to the file log in its home.
+func (c *Cluster) start(name string, home clusterdir.Home, args ...string) error {
 	dir := home.Dir
 	self, err := os.Executable()
 	if err != nil {
-		return nil, fmt.Errorf("starting %s: finding this program: %w", name, err)
+		return fmt.Errorf("starting %s: finding this program: %w", name, err)
 	}
 	if err := atomicfile.MkdirAll(dir, 0o700); err != nil {
-		return nil, fmt.Errorf("starting %s: %w", name, err)
+		return fmt.Errorf("starting %s: %w", name, err)
 	}
-	c := &clusterProcess{home: home, logPath: filepath.Join(dir, "log")}
-	log, err := os.OpenFile(c.logPath, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
+	p := &clusterProcess{home: home, logPath: filepath.Join(dir, "log")}
+	log, err := os.OpenFile(p.logPath, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
-		return nil, fmt.Errorf("starting %s: opening its log: %w", name, err)
+		return fmt.Errorf("starting %s: opening its log: %w", name, err)
 	}
 	atomicfile.GiveToOwner(log.Fd(), dir)
+	args = append(args, "--frontend", c.Frontend.Kind, "--read-timeout", c.Frontend.ReadTimeout.String(), "--log-level", c.LogLevel.String())
 	// stopProcesses and the lifeline end the processes, not a context: a replica is signalled, then
 	// waited for.
 	cmd := exec.Command(self, args...) //nolint:noctx // see above
-	Tie(cmd, lifeline, env)
-	if c.Process, err = child.Start(name, cmd, log); err != nil {
+	Tie(cmd, c.lifeline, append(goruntime.Environ(len(c.own)+1), sizing.SharedMemory(c.Config)...))
+	if p.Process, err = child.Start(name, cmd, log); err != nil {
 		log.Close()
-		return nil, err
+		return err
 	}
 	go func() {
-		<-c.Ended
+		<-p.Ended
 		log.Close()
 	}()
 	// The process writes its own pid file later. Writing it here too makes sure that it exists
@@ -68,7 +71,8 @@ func startProcess(name string, home clusterdir.Home, lifeline *os.File, env []st
 	if err := clusterdir.SavePid(dir, cmd.Process.Pid); err != nil {
 		fmt.Fprintf(os.Stderr, "bfsd: %s: %v\n", name, err)
 	}
-	return c, nil
+	c.running = append(c.running, p)
+	return nil
 }
 
 func (c *clusterProcess) isReplica() bool { return strings.HasPrefix(c.Name, "replica ") }
@@ -118,15 +122,15 @@ func IsChild() bool { return os.Getenv(lifelineEnv) != "" }
 
 // WithLifeline returns a context that ends with the parent process, if that gave this one a
 // lifeline. A process calls it once.
-func WithLifeline(ctx context.Context) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancel(ctx)
+func WithLifeline(ctx context.Context) context.Context {
 	if !IsChild() {
-		return ctx, cancel
+		return ctx
 	}
+	ctx, cancel := context.WithCancel(ctx)
 	pipe := os.NewFile(lifelineFD, "lifeline")
 	go func() {
 		_, _ = io.Copy(io.Discard, pipe) // returns at end-of-file, or at once if there is no such descriptor
 		cancel()
 	}()
-	return ctx, cancel
+	return ctx
 }

@@ -62,20 +62,9 @@ func ServesStandard(ctx context.Context, addr string) bool {
 	if err != nil || port == server.StandardPort {
 		return err == nil
 	}
-	var roots [2]string
-	for i, port := range []string{port, server.StandardPort} {
-		client, err := nfsclient.Dial(ctx, net.JoinHostPort(host, port))
-		if err != nil {
-			return false
-		}
-		defer client.Close()
-		root, err := client.Mount(ctx, "/")
-		if err != nil {
-			return false
-		}
-		roots[i] = string(root)
-	}
-	return roots[0] == roots[1]
+	root, err := answeringRoot(ctx, addr)
+	other, otherErr := answeringRoot(ctx, net.JoinHostPort(host, server.StandardPort))
+	return err == nil && otherErr == nil && root == other
 }
 
 // startTimeout is how long a starting cluster may take to answer its first call, or to load more of
@@ -86,8 +75,7 @@ const startTimeout = 2 * time.Minute
 // at any other time. It gives up when nothing has changed for the time of the timeout.
 func waitReady(ctx context.Context, stderr io.Writer, addr string, running []*clusterProcess, cluster *config.Cluster, timeout time.Duration) error {
 	loading := ""
-	over := time.NewTimer(timeout)
-	defer over.Stop()
+	over := time.After(timeout)
 	again := time.Tick(20 * time.Millisecond)
 	for {
 		lastErr := FirstCall(ctx, addr)
@@ -107,7 +95,7 @@ func waitReady(ctx context.Context, stderr io.Writer, addr string, running []*cl
 		case <-again:
 		case <-ctx.Done():
 			return errors.New("starting the cluster: stopped before it was ready")
-		case <-over.C:
+		case <-over:
 			before := loading
 			if loading = loadingPhases(ctx, cluster); loading == before {
 				return fmt.Errorf("starting the cluster: no answer within %v (%w); the processes' logs are beside their data", timeout, lastErr)
@@ -115,7 +103,7 @@ func waitReady(ctx context.Context, stderr io.Writer, addr string, running []*cl
 			if loading != "" {
 				fmt.Fprintf(stderr, "bfsd up: the cluster is still loading its files: %s\n", loading)
 			}
-			over.Reset(timeout)
+			over = time.After(timeout)
 		}
 	}
 }
@@ -123,17 +111,22 @@ func waitReady(ctx context.Context, stderr io.Writer, addr string, running []*cl
 // FirstCall mounts the root and reads its attributes, as a kernel would: one operation through the
 // whole group.
 func FirstCall(ctx context.Context, addr string) error {
+	_, err := answeringRoot(ctx, addr)
+	return err
+}
+
+func answeringRoot(ctx context.Context, addr string) (handle string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	client, err := nfsclient.Dial(ctx, addr)
 	if err != nil {
-		return err
+		return "", err
 	}
 	defer client.Close()
 	root, err := client.Mount(ctx, "/")
 	if err != nil {
-		return err
+		return "", err
 	}
 	_, err = client.GetAttr(ctx, root)
-	return err
+	return string(root), err
 }

@@ -12,12 +12,9 @@ import (
 // User is the user who started this program, also through sudo.
 func User() (uid, gid uint32) {
 	uid, gid = uint32(os.Getuid()), uint32(os.Getgid()) // never negative
-	if uid != 0 {
-		return uid, gid
-	}
 	sudoUID, err1 := strconv.ParseUint(os.Getenv("SUDO_UID"), 10, 32)
 	sudoGID, err2 := strconv.ParseUint(os.Getenv("SUDO_GID"), 10, 32)
-	if err1 != nil || err2 != nil {
+	if uid != 0 || err1 != nil || err2 != nil {
 		return uid, gid
 	}
 	return uint32(sudoUID), uint32(sudoGID)

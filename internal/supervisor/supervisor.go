@@ -20,10 +20,8 @@ import (
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/epoch/follow"
 	"bfsd/internal/exit"
-	"bfsd/internal/goruntime"
 	"bfsd/internal/listen"
 	"bfsd/internal/server"
-	"bfsd/internal/sizing"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
 )
@@ -113,10 +111,8 @@ const stopGrace = 10 * time.Second
 // Close stops the processes, waits for them, and unlocks the directory.
 func (c *Cluster) Close() {
 	stopProcesses(c.running)
-	if c.hold != nil {
-		c.hold.Close()
-		c.lifeline.Close()
-	}
+	c.hold.Close() // harmless if nil
+	c.lifeline.Close()
 	c.unlock()
 }
 
@@ -150,16 +146,6 @@ func (c *Cluster) Start(ctx context.Context) error {
 	}
 	awaitFrontEnds(ctx, c.Config, c.running[:len(c.own)])
 	return nil
-}
-
-func (c *Cluster) start(name string, home clusterdir.Home, args ...string) error {
-	environment := append(goruntime.Environ(len(c.own)+1), sizing.SharedMemory(c.Config)...)
-	args = append(args, "--frontend", c.Frontend.Kind, "--read-timeout", c.Frontend.ReadTimeout.String(), "--log-level", c.LogLevel.String())
-	started, err := startProcess(name, home, c.lifeline, environment, args...)
-	if err == nil {
-		c.running = append(c.running, started)
-	}
-	return err
 }
 
 // Current returns the cluster in the newest epoch that its processes have stored.

@@ -3,7 +3,6 @@ package transfer
 import (
 	"context"
 	"encoding/binary"
-	"io"
 	"sync"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -23,8 +22,8 @@ type Cache struct {
 	most uint64 // bytes in memory
 
 	mu   sync.Mutex
-	open bool    // a transfer uses it
-	file storage // nil: nothing is kept
+	open bool     // a transfer uses it
+	file vfs.File // nil: nothing is kept
 	end  int64
 	full bool   // nothing more is added during this transfer
 	next int64  // look at the free space when the file has this size
@@ -36,13 +35,6 @@ type Cache struct {
 type record struct {
 	at   int64
 	size uint32
-}
-
-// storage is a file on a disk or in memory.
-type storage interface {
-	io.ReaderAt
-	io.WriterAt
-	io.Closer
 }
 
 const (
@@ -75,11 +67,8 @@ func (c *Cache) begin(ctx context.Context) {
 		}
 	}
 	c.end = 0
-	if c.file == nil {
-		return
-	}
 	var head [recordHead]byte
-	for ctx.Err() == nil {
+	for c.file != nil && ctx.Err() == nil {
 		if _, err := c.file.ReadAt(head[:], c.end); err != nil {
 			break
 		}
@@ -164,12 +153,12 @@ func (c *Cache) room(size uint64) bool {
 }
 
 func (c *Cache) write() error {
-	switch {
-	case c.file != nil:
-	case c.disk == nil:
-		c.file = &memory{}
-	default:
-		f, err := c.disk.Create(c.path, vfs.WriteCategoryUnspecified)
+	if c.file == nil {
+		disk, path := c.disk, c.path
+		if disk == nil {
+			disk, path = vfs.NewMem(), "nodes"
+		}
+		f, err := disk.Create(path, vfs.WriteCategoryUnspecified)
 		if err != nil {
 			return err
 		}
@@ -217,24 +206,3 @@ func (c *Cache) remove() {
 		_ = c.disk.Remove(c.path)
 	}
 }
-
-// memory is a file in memory.
-type memory struct{ b []byte }
-
-func (m *memory) ReadAt(p []byte, at int64) (int, error) {
-	if at >= int64(len(m.b)) {
-		return 0, io.EOF
-	}
-	n := copy(p, m.b[at:])
-	if n < len(p) {
-		return n, io.EOF
-	}
-	return n, nil
-}
-
-func (m *memory) WriteAt(p []byte, at int64) (int, error) {
-	m.b = append(m.b[:at], p...)
-	return len(p), nil
-}
-
-func (*memory) Close() error { return nil }

@@ -105,37 +105,32 @@ func (c *copier) copyFrom(ctx context.Context, cluster *config.Cluster) (Copied,
 	}
 	defer r.Close()
 	c.Remote, c.vain = r, 0
-	if c.o.Probe == nil {
-		return c.newest(ctx)
+	next, number := c.newest, uint64(0)
+	var at wire.CheckpointRef
+	if c.o.Probe != nil {
+		if err := c.probe(ctx); err != nil {
+			return Copied{}, err
+		}
+		next, number = c.drive, c.calls.Stats().LastNumber
+		// Checkpoints that already exist are probably older than the probe and not worth fetching.
+		if err := c.await(ctx, func() bool { return len(c.replied()) > c.cluster.F() }); err != nil {
+			return Copied{}, fmt.Errorf("waiting for f+1 replicas to report their newest checkpoint: %w; is backup = true for client %d in the cluster.toml of the replicas?", err, c.self)
+		}
+		at, _ = c.certified(0)
 	}
-	return c.upToDate(ctx)
-}
-
-// upToDate copies a state that includes everything answered before the call.
-func (c *copier) upToDate(ctx context.Context) (Copied, error) {
-	if err := c.probe(ctx); err != nil {
-		return Copied{}, err
-	}
-	number := c.calls.Stats().LastNumber
-	// Checkpoints that already exist are probably older than the probe and not worth fetching.
-	if err := c.await(ctx, func() bool { return len(c.replied()) > c.cluster.F() }); err != nil {
-		return Copied{}, fmt.Errorf("waiting for f+1 replicas to report their newest checkpoint: %w; is backup = true for client %d in the cluster.toml of the replicas?", err, c.self)
-	}
-	ref, _ := c.certified(0)
 	var lost error
 	for c.vain < copyAttempts {
 		var proof wire.Certificate
-		var err error
-		if ref, proof, err = c.drive(ctx, ref.Seq); err != nil {
+		if at, proof, err = next(ctx, at.Seq); err != nil {
 			return Copied{}, errors.Join(err, lost)
 		}
-		if lost = c.fetch(ctx, ref); lost == nil && c.holds(number) {
+		if lost = c.fetch(ctx, at); lost == nil && c.o.Probe == nil {
+			return Copied{At: at, Proof: proof, Bytes: c.bytes}, nil
+		}
+		if lost == nil && c.holds(number) {
 			// Clients that follow the group may still answer reads without the last changes in the copy (package promise). The
 			// replicas answer once these clients know of them.
-			if err := c.probe(ctx); err != nil {
-				return Copied{}, err
-			}
-			return Copied{At: ref, Proof: proof, Bytes: c.bytes}, nil
+			return Copied{At: at, Proof: proof, Bytes: c.bytes}, c.probe(ctx)
 		}
 		if err := cmp.Or(c.stuck, ctx.Err()); err != nil {
 			return Copied{}, err
@@ -144,32 +139,21 @@ func (c *copier) upToDate(ctx context.Context) (Copied, error) {
 	return Copied{}, errors.Join(fmt.Errorf("gave up after %d checkpoints", copyAttempts), lost)
 }
 
-// newest copies the newest stable checkpoint that any replica has.
-func (c *copier) newest(ctx context.Context) (Copied, error) {
-	var lost error
-	for c.vain < copyAttempts {
-		var ref wire.CheckpointRef
-		var proof wire.Certificate
-		var since time.Time
-		err := c.await(ctx, func() bool {
-			ref, proof = c.certified(0) // after an outage the same again, because an idle group has no newer one
-			found := ref.Seq > 0 && len(c.replied()) > 0
-			if found && since.IsZero() {
-				since = time.Now()
-			}
-			return found && (len(c.replied()) == c.cluster.N() || time.Since(since) > copyGrace)
-		})
-		if err != nil {
-			return Copied{}, errors.Join(fmt.Errorf("waiting for a stable checkpoint: %w", err), lost)
+// newest finds the newest stable checkpoint that any replica has.
+func (c *copier) newest(ctx context.Context, _ wire.Seq) (ref wire.CheckpointRef, proof wire.Certificate, err error) {
+	var since time.Time
+	err = c.await(ctx, func() bool {
+		ref, proof = c.certified(0) // after an outage the same again, because an idle group has no newer one
+		found := ref.Seq > 0 && len(c.replied()) > 0
+		if found && since.IsZero() {
+			since = time.Now()
 		}
-		if lost = c.fetch(ctx, ref); lost == nil {
-			return Copied{At: ref, Proof: proof, Bytes: c.bytes}, nil
-		}
-		if err := cmp.Or(c.stuck, ctx.Err()); err != nil {
-			return Copied{}, err
-		}
+		return found && (len(c.replied()) == c.cluster.N() || time.Since(since) > copyGrace)
+	})
+	if err != nil {
+		err = fmt.Errorf("waiting for a stable checkpoint: %w", err)
 	}
-	return Copied{}, errors.Join(fmt.Errorf("gave up after %d checkpoints", copyAttempts), lost)
+	return ref, proof, err
 }
 
 // probe orders the probe once.
@@ -182,18 +166,16 @@ func (c *copier) probe(ctx context.Context) error {
 
 // drive orders the probe until there is a proven checkpoint above a sequence number.
 func (c *copier) drive(ctx context.Context, above wire.Seq) (wire.CheckpointRef, wire.Certificate, error) {
-	asked := time.Now()
-	c.ask()
-	for {
+	for asked := (time.Time{}); ; {
+		if time.Since(asked) >= copyPoll {
+			asked = time.Now()
+			c.ask()
+		}
 		if ref, proof := c.certified(above); ref.Seq > 0 {
 			return ref, proof, nil
 		}
 		if err := c.probe(ctx); err != nil {
 			return wire.CheckpointRef{}, nil, err
-		}
-		if time.Since(asked) >= copyPoll {
-			asked = time.Now()
-			c.ask()
 		}
 	}
 }

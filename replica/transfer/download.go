@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"sync/atomic"
@@ -281,10 +282,7 @@ func (d *Download) TimeOut(now time.Time) (late bool) {
 // waited for long behind others. It does so once a round trip, to see the effect.
 func (s *source) adapt(asked, now time.Time, retry time.Duration) {
 	s.took = max(1, now.Sub(asked))
-	if s.quickest == 0 {
-		s.quickest = s.took
-	}
-	s.quickest = min(s.quickest, s.took)
+	s.quickest = min(cmp.Or(s.quickest, s.took), s.took)
 	if asked.Before(s.adapted) {
 		return
 	}

@@ -119,9 +119,6 @@ func (f *Fetcher) fetch(ctx context.Context, more []wire.Digest) ([]Node, error)
 		if err != nil {
 			return nil, err
 		}
-		if m == nil {
-			continue
-		}
 		if nodes := f.Receive(m, f.now()); len(nodes) > 0 {
 			f.cache.add(nodes, f.Size.Load())
 			return nodes, nil
@@ -160,12 +157,10 @@ func (f *Fetcher) next(ctx context.Context) (wire.Message, error) {
 		f.pause(f.Wait())
 		return nil, ctx.Err()
 	}
-	late := time.NewTimer(f.Wait())
-	defer late.Stop()
 	select {
 	case m := <-f.answers:
 		return f.taken(m), nil
-	case <-late.C:
+	case <-time.After(f.Wait()):
 		return nil, nil
 	case <-ctx.Done():
 		return nil, ctx.Err()

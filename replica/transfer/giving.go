@@ -69,8 +69,12 @@ func (g *Giver) run() {
 		next = g.asked.Take(next[:0], 1)
 		for _, v := range next {
 			bytes := g.give(v)
-			if rate := g.rate(v.From(), time.Now()); g.Busy() && !g.rest(time.Duration(bytes)*time.Second/time.Duration(rate)) {
-				return
+			if rate := g.rate(v.From(), time.Now()); g.Busy() {
+				select {
+				case <-time.After(time.Duration(bytes) * time.Second / time.Duration(rate)):
+				case <-g.stop:
+					return
+				}
 			}
 		}
 	}
@@ -86,16 +90,6 @@ func (g *Giver) rate(to wire.Principal, now time.Time) int {
 	}
 	t.last = now
 	return busyRate << min(now.Sub(t.since)/busyRateDoubles, 10)
-}
-
-// rest sleeps; false when the Giver stops.
-func (g *Giver) rest(d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-g.stop:
-		return false
-	}
 }
 
 // Close stops serving and waits for the goroutine.

@@ -81,15 +81,8 @@ func Connect(ctx context.Context, o RemoteOptions) (*Remote, context.Context, er
 		return nil, nil, err
 	}
 	r.links.Start()
-	ctx, r.stop = context.WithCancel(ctx)
+	ctx, r.stop = o.Epochs.During(ctx, o.Cluster.Epoch.Number)
 	r.watching.Go(func() { o.Epochs.Watch(ctx, o.Dial, r.links) })
-	r.watching.Go(func() {
-		select {
-		case <-o.Epochs.Left(o.Cluster.Epoch.Number):
-			r.stop()
-		case <-ctx.Done():
-		}
-	})
 	return r, ctx, nil
 }
 
@@ -143,16 +136,9 @@ func (r *Remote) receive(from wire.Principal, frame []byte) {
 			r.heard(m.Replica)
 			return
 		}
-		r.deliver(m)
-	case *wire.Data:
-		r.deliver(m)
 	}
-}
-
-// deliver hands an answer to the current fetch, if any.
-func (r *Remote) deliver(m wire.Message) {
 	if f := r.current.Load(); f != nil {
-		f.Deliver(m)
+		f.Deliver(v.Message()) // it drops all but DATA and META-DATA
 	}
 }
 
@@ -230,8 +216,7 @@ func (r *Remote) replied() []wire.ReplicaID {
 
 // await polls the replicas until a condition holds.
 func (r *Remote) await(ctx context.Context, holds func() bool) error {
-	again := time.NewTicker(copyPoll)
-	defer again.Stop()
+	again := time.Tick(copyPoll)
 	r.mu.Lock()
 	clear(r.answered)
 	r.mu.Unlock()
@@ -239,7 +224,7 @@ func (r *Remote) await(ctx context.Context, holds func() bool) error {
 	for !holds() {
 		select {
 		case <-r.news:
-		case <-again.C:
+		case <-again:
 			if len(r.replied()) < r.cluster.N() {
 				r.ask()
 			}

@@ -156,10 +156,7 @@ func lock(path string) (*os.File, error) {
 
 // stillNamed reports whether no writer has replaced a file since it was opened.
 func stillNamed(f *os.File) bool {
-	opened, err := f.Stat()
-	if err != nil {
-		return false
-	}
-	named, err := os.Stat(f.Name())
-	return err == nil && os.SameFile(opened, named)
+	opened, err1 := f.Stat()
+	named, err2 := os.Stat(f.Name())
+	return err1 == nil && err2 == nil && os.SameFile(opened, named)
 }

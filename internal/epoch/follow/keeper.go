@@ -8,6 +8,7 @@ package follow
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"log/slog"
 	"sync"
@@ -17,7 +18,7 @@ import (
 )
 
 // Keeper has the chain of one process. The chain only grows, and a link is stored before anybody
-// sees it. Its methods are safe for concurrent use, and it has no goroutines between calls.
+// sees it. Its methods are safe for concurrent use, and only During leaves a goroutine.
 type Keeper struct {
 	file       *config.Cluster
 	path       string
@@ -25,11 +26,11 @@ type Keeper struct {
 	log        *slog.Logger
 
 	extending chan struct{} // holds a token while somebody stores links
+	warned    sync.Map      // the messages of this epoch
 
-	mu     sync.Mutex
-	chain  *epoch.Chain
-	left   map[uint64]chan struct{} // by epoch; all open
-	warned map[string]bool          // in this epoch
+	mu    sync.Mutex
+	chain *epoch.Chain
+	left  map[uint64]chan struct{} // by epoch; all open
 }
 
 // Option is a choice of Open.
@@ -48,7 +49,7 @@ func Log(log *slog.Logger) Option { return func(k *Keeper) { k.log = cmp.Or(log,
 func Open(file *config.Cluster, path string, options ...Option) (*Keeper, error) {
 	k := &Keeper{
 		file: file, path: path, log: slog.Default(), extending: make(chan struct{}, 1),
-		chain: epoch.Begin(file), left: map[uint64]chan struct{}{}, warned: map[string]bool{},
+		chain: epoch.Begin(file), left: map[uint64]chan struct{}{},
 	}
 	for _, set := range options {
 		set(k)
@@ -84,6 +85,16 @@ func (k *Keeper) Left(number uint64) <-chan struct{} {
 		k.announce()
 	}
 	return left
+}
+
+// During returns a context that also ends once the chain leads beyond an epoch.
+func (k *Keeper) During(ctx context.Context, number uint64) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	go func() {
+		await(ctx, nil, k.Left(number))
+		cancel()
+	}()
+	return ctx, cancel
 }
 
 // announce needs mu.
@@ -125,7 +136,7 @@ func (k *Keeper) adopt(links []*epoch.Link) (err error) {
 	defer k.mu.Unlock()
 	k.chain = chain
 	if chain.Epoch() > before.Epoch() {
-		clear(k.warned)
+		k.warned.Clear()
 		k.announce()
 	}
 	return nil
@@ -133,11 +144,7 @@ func (k *Keeper) adopt(links []*epoch.Link) (err error) {
 
 // warn logs a message once in an epoch.
 func (k *Keeper) warn(message string, args ...any) {
-	k.mu.Lock()
-	again := k.warned[message]
-	k.warned[message] = true
-	k.mu.Unlock()
-	if !again {
+	if _, again := k.warned.LoadOrStore(message, nil); !again {
 		k.log.Warn(message, args...)
 	}
 }

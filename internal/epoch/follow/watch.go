@@ -28,7 +28,7 @@ const (
 func (k *Keeper) Watch(ctx context.Context, dial transport.Dial, links *transport.Transport) {
 	var asking sync.WaitGroup
 	defer asking.Wait()
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := k.During(ctx, links.Epoch())
 	defer cancel()
 	replicas := k.Chain().Cluster().Replicas
 	for i := range replicas {
@@ -41,10 +41,7 @@ func (k *Keeper) Watch(ctx context.Context, dial transport.Dial, links *transpor
 			asking.Go(func() { k.watchFormer(ctx, dial, links, addr) })
 		}
 	}
-	select {
-	case <-ctx.Done():
-	case <-k.Left(links.Epoch()):
-	}
+	<-ctx.Done()
 }
 
 func principal(id wire.ReplicaID) wire.Principal {
