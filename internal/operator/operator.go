@@ -4,6 +4,7 @@
 package operator
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -44,7 +45,6 @@ type Operator struct {
 
 	options Options
 	ctx     context.Context
-	until   time.Time // when to stop retrying while the group takes no orders yet; zero: do not retry
 	keys    *auth.Keyring
 	self    epoch.Operator
 	epochs  *follow.Keeper
@@ -144,12 +144,12 @@ func (o timed) Invoke(ctx context.Context, op []byte, readOnly bool) ([]byte, er
 
 // invoke has the cluster execute one operation, and waits until the cluster takes it.
 func invoke[R fsstate.Result](o *Operator, args fsstate.Args) (R, error) {
-	for {
+	for began := time.Now(); ; {
 		r, err := invokeOnce[R](o, args)
 		if err != nil || r.Code() != fsstate.EAGAIN {
 			return r, err
 		}
-		if err := o.again(); err != nil {
+		if err := o.again(began, o.whyNotYet(args.Kind())); err != nil {
 			return r, err
 		}
 	}
@@ -167,20 +167,29 @@ func invokeOnce[R fsstate.Result](o *Operator, args fsstate.Args) (r R, err erro
 	return decoded.(R), nil
 }
 
-// errNoSettings explains fsstate.EAGAIN: the cluster takes no orders yet.
+// whyNotYet explains fsstate.EAGAIN, which has a second meaning for commands that take a snapshot.
+func (o *Operator) whyNotYet(kind fsstate.Kind) error {
+	if kind == fsstate.KindSetSnapshots || kind == fsstate.KindCommandSnapshots {
+		if now, err := invokeOnce[*fsstate.GetSettingsResult](o, &fsstate.GetSettings{}); err != nil || now.Settings.Version > 0 {
+			return cmp.Or(err, errFreeing)
+		}
+	}
+	return errNoSettings
+}
+
+var errFreeing = errors.New("the replicas can take no snapshot until they have freed deleted ones, so nothing has changed: try again later")
+
+// errNoSettings says that the cluster takes no orders yet.
 var errNoSettings = errors.New("the replicas have not agreed on the cluster's operators yet: a quorum must have the same cluster.toml and, once after an upgrade from release 0.1, " +
 	"all replicas must run at the same time; bfsd status shows which do not")
 
 // retry is the interval between attempts, while the group takes no orders yet.
 const retry = 200 * time.Millisecond
 
-// again waits before the next attempt. It fails after the operator's timeout.
-func (o *Operator) again() error {
-	if o.until.IsZero() {
-		o.until = time.Now().Add(o.options.Timeout)
-	}
-	if time.Now().After(o.until) {
-		return errNoSettings
+// again waits before the next attempt. After the operator's timeout it fails with the reason.
+func (o *Operator) again(began time.Time, reason error) error {
+	if time.Since(began) > o.options.Timeout {
+		return reason
 	}
 	select {
 	case <-o.ctx.Done():

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"time"
 
 	"bfsd/fsstate"
 )
@@ -30,7 +31,7 @@ func (o *Operator) Resize(maxBytes, maxFiles uint64) (*fsstate.GetSettingsResult
 
 // settings returns the settings in force.
 func (o *Operator) settings() (*fsstate.GetSettingsResult, error) {
-	for {
+	for began := time.Now(); ; {
 		now, err := invoke[*fsstate.GetSettingsResult](o, &fsstate.GetSettings{})
 		if err != nil {
 			return nil, err
@@ -38,7 +39,7 @@ func (o *Operator) settings() (*fsstate.GetSettingsResult, error) {
 		if now.Status == fsstate.OK && now.Settings.Version > 0 {
 			return now, nil
 		}
-		if err := o.again(); err != nil {
+		if err := o.again(began, errNoSettings); err != nil {
 			return nil, err
 		}
 	}
