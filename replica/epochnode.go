@@ -95,6 +95,7 @@ func (e *epochNode) makeDriver(rec pbft.Recovered) (err error) {
 		Term: promise.Term, Unfollow: !e.cluster.Optimisations.Following, Log: e.log,
 	}
 	c.Core.LeaveGaps = true
+	c.Core.Syncing = func() bool { return e.net.out.Syncing() }
 	if e.disk.store != nil {
 		c.Required = e.disk.store.Required()
 	}
@@ -270,6 +271,8 @@ func (e *epochNode) loop(end <-chan struct{}) {
 			e.driver.inflow = e.meter.Inflow(e.now(), e.net.roundTrip())
 			e.driver.Tick(e.net.lostPeers())
 			e.observer.Tick(now, e.driver.core, e.net.links.Connected)
+		case <-e.net.out.Synced:
+			e.driver.Step(pbft.Synced{})
 		case f := <-e.calls.C():
 			f()
 		}

@@ -40,8 +40,7 @@ func (m *machine) Send(to wire.Principal, msg wire.Message) {
 // Broadcast implements Machine.
 func (m *machine) Broadcast(msg auth.Verified) {
 	m.observer.Sent(msg)
-	kind := msg.Message().Kind()
-	if since := wire.Since(kind); since > 0 {
+	if since := wire.Since(msg.Message().Kind()); since > 0 {
 		for _, p := range m.net.peers {
 			if m.net.links.Speaks(p) >= since {
 				m.net.out.Frame(p, msg.Raw())
@@ -50,9 +49,6 @@ func (m *machine) Broadcast(msg auth.Verified) {
 		return
 	}
 	m.net.emitAll(msg)
-	if kind == wire.KindPrePrepare && m.net.early {
-		m.net.out.Flush() // ahead of the log records that follow
-	}
 }
 
 // PassOn implements Machine.

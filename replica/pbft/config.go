@@ -58,6 +58,9 @@ type Config struct {
 	// Ending reports whether the service's state has the order for a later epoch (stop.go); nil: none
 	// has. It is not called during a state transfer.
 	Ending func() bool
+	// Syncing reports whether a message would have to wait for the disk; nil: none would. If so, the
+	// driver must send Synced when the records so far are durable.
+	Syncing func() bool
 }
 
 // Defaults sets the tunables that are zero.

@@ -98,6 +98,8 @@ func (c *Core) Step(now int64, ev Event, out *Effects) {
 		c.onReceived(ev.Message, out)
 	case Proceed:
 		c.onProceed(ev, out)
+	case Synced:
+		c.onSynced(out)
 	case Executed:
 		c.onExecuted(ev, out)
 	case Queried:

@@ -28,6 +28,9 @@ type Received struct{ Message auth.Verified }
 // comes before its Execute, so the driver may have run it already.
 type Proceed struct{ Seq wire.Seq }
 
+// Synced follows when Config.Syncing has reported true.
+type Synced struct{}
+
 // Executed answers Execute with the results of its requests, in order.
 //
 // The driver runs the service while it applies effects: it applies all effects of one Step, then Steps the Executed and
@@ -78,6 +81,7 @@ type ClientReply struct {
 func (Tick) event()             {}
 func (Received) event()         {}
 func (Proceed) event()          {}
+func (Synced) event()           {}
 func (Executed) event()         {}
 func (Queried) event()          {}
 func (Snapshotted) event()      {}

@@ -9,102 +9,12 @@ import (
 
 // orderState is the state of the three-phase protocol outside the slots.
 type orderState struct {
-	next   wire.Seq        // primary: the next sequence number to propose
-	newest wire.Seq        // the highest sequence number known to be proposed in this view
-	queue  []*clientSlot   // primary: FIFO of slots with a request to order
+	next   wire.Seq      // primary: the next sequence number to propose
+	newest wire.Seq      // the highest sequence number known to be proposed in this view
+	queue  []*clientSlot // primary: FIFO of slots with a request to order
+	gather gathering
 	held   []wire.SlotVote // own COMMITs waiting to be piggybacked
 	stale  bool            // they have waited since the last Tick
-}
-
-// enqueue queues a slot's request at the primary, or first asks the backups for it.
-func (c *Core) enqueue(cs *clientSlot, out *Effects) {
-	if !c.isPrimary() || cs.queued || cs.pending == nil || cs.pending.Number <= max(cs.last, cs.proposed) {
-		return
-	}
-	if r := cs.candidate(c.cfg.weak()); !c.assured(cs, r) {
-		c.askForAcks(cs, r, out)
-		return
-	}
-	cs.queued = true
-	c.order.queue = append(c.order.queue, cs)
-}
-
-// inFlight counts the primary's proposed batches that have not executed.
-func (c *Core) inFlight() int {
-	if !c.isPrimary() || c.order.next <= c.exec.last {
-		return 0
-	}
-	return int(c.order.next - 1 - c.exec.last)
-}
-
-// propose orders the queued requests: at once in an idle group, otherwise when a batch in flight completes, so that
-// batches grow with the load (TOCS §6.1). Empty batches fill the rest of an epoch that is ending.
-func (c *Core) propose(out *Effects) {
-	due := func() bool { return len(c.order.queue) > 0 || c.order.next <= c.stop.end }
-	for c.isPrimary() && due() && c.inFlight() < c.cfg.BatchWindow && c.mayPropose() {
-		reqs, inline := c.cutBatch()
-		if len(reqs) == 0 && !due() {
-			return
-		}
-		c.proposeBatch(reqs, inline, out)
-	}
-}
-
-// mayPropose reports whether this replica may propose the next number.
-func (c *Core) mayPropose() bool { return c.window.contains(c.order.next) && c.mayVote(c.order.next) }
-
-// proposeBatch proposes requests, possibly none, for the next number.
-func (c *Core) proposeBatch(reqs []*wire.Request, inline []bool, out *Effects) {
-	seq := c.order.next
-	c.order.next++
-	c.order.newest = max(c.order.newest, seq)
-	pp := wire.NewPrePrepare(c.view, seq, c.me, c.cfg.Propose(c.now), reqs, inline)
-	pp.Commits = c.takeHeld()
-	s := c.window.slot(seq)
-	c.setProposal(s, pp.BatchDigest())
-	b := c.addContent(s, s.digest, pp.Content(), pp.Batch())
-	for i, r := range reqs {
-		c.put(b, i, r, true)
-	}
-	if c.cfg.EarlyPropose {
-		out.add(Broadcast{Msg: pp})
-		c.accept(s, b, out)
-		c.sendPrepare(s, out)
-	} else {
-		c.accept(s, b, out)
-		out.add(Broadcast{Msg: pp})
-	}
-	c.checkPrepared(s, out)
-}
-
-// cutBatch takes the requests for the next number from the queue. Those that need a later number
-// (work.go) keep their places.
-func (c *Core) cutBatch() (reqs []*wire.Request, inline []bool) {
-	size, taken, later := 0, 0, c.order.queue[:0]
-	for _, cs := range c.order.queue {
-		r := cs.candidate(c.cfg.weak())
-		if r == nil || r.Number <= max(cs.last, cs.proposed) || !c.assured(cs, r) {
-			cs.queued = false
-			taken++
-			continue
-		}
-		work := c.work(r)
-		if c.order.next%c.stride(work) != 0 {
-			later = append(later, cs)
-			taken++
-			continue
-		}
-		byDigest := r.Large(c.cfg.InlineBytes)
-		if len(reqs) > 0 && (len(reqs) == c.cfg.BatchRequests || size+r.Size()+work > c.cfg.BatchBytes) {
-			break
-		}
-		size += r.Size() + work
-		reqs, inline = append(reqs, r), append(inline, !byDigest)
-		cs.proposed, cs.queued = r.Number, false
-		taken++
-	}
-	c.order.queue = append(later, c.order.queue[taken:]...)
-	return reqs, inline
 }
 
 func (c *Core) setProposal(s *slot, d wire.Digest) {

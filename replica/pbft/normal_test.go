@@ -59,28 +59,6 @@ func TestDigestReplies(t *testing.T) {
 	}
 }
 
-// TOCS §6.1: an idle system orders a request alone; requests that arrive while the window is full form one batch.
-func TestBatchesGatherOnlyUnderLoad(t *testing.T) {
-	c := newCluster(t, 1, func(cfg *Config) { cfg.BatchWindow = 2; cfg.Slots = 16 }, alice)
-	sizes := map[wire.Seq]int{}
-	c.trace = func(n *node, e Effect) {
-		if b, ok := e.(Broadcast); ok && n.id == 0 {
-			if pp, ok := b.Msg.(*wire.PrePrepare); ok {
-				sizes[pp.Seq] = len(pp.Entries)
-			}
-		}
-	}
-	for i := range 10 {
-		c.request(c.keys.Request(alice, wire.Slot(i), 1, 0, 0, []byte{byte('a' + i)}), 0)
-	}
-	c.deliverAll()
-	c.pass(10 * millisecond)
-	if sizes[1] != 1 || sizes[2] != 1 || sizes[3] != 8 || len(sizes) != 3 {
-		t.Errorf("batch sizes %v, want 1, 1, and 8 in the third", sizes)
-	}
-	c.mustAgree(0, 1, 2, 3)
-}
-
 // TOCS §4.2: a request executes exactly once, however often it arrives, and older requests of its slot never execute
 // again.
 func TestExactlyOnce(t *testing.T) {

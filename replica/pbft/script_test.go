@@ -109,6 +109,7 @@ func (s *script) cluster(d *datadriven.TestData) {
 	s.c = newCluster(s.t, 1, func(cfg *Config) {
 		cfg.CheckpointInterval = intArg(d, "k", 8)
 		cfg.BatchWindow = intArg(d, "window", 4)
+		cfg.BatchRequests = intArg(d, "batch", 0)
 		cfg.NoTentative = d.HasArg("notentative")
 		cfg.NoPiggyback = d.HasArg("nopiggyback")
 		cfg.EarlyPropose = d.HasArg("early")

@@ -46,7 +46,7 @@ func (c *cluster) slowWork(each int64) {
 }
 
 func TestCopiesTakeAsManyNumbersAsWrites(t *testing.T) {
-	for bytes, want := range map[int]wire.Seq{100: 5, 300 << 10: 8, 1 << 20: 16, 2 << 20: 32, 4 << 20: 64} {
+	for bytes, want := range map[int]wire.Seq{100: 2, 300 << 10: 8, 1 << 20: 16, 2 << 20: 32, 4 << 20: 64} {
 		c := newCopyingCluster(t)
 		for _, r := range c.copies(16, 1, bytes) {
 			c.request(r, 0)

@@ -47,6 +47,7 @@ type node struct {
 	relayed     relayed       // during the event in which it arrives
 	newView     *wire.NewView // the last one that the core has got
 	syncing     bool
+	awaited     uint64       // the core gets Synced when so many records are durable; 0: it does not
 	unsynced    int64        // when the oldest records that are not durable were flushed
 	writing     []checkpoint // checkpoints being written, in order
 	doubtEndsAt uint64       // the doubt ends when the records before this one and the checkpoints are durable; 0: it stays
@@ -101,7 +102,7 @@ func (n *node) start() {
 	n.life++
 	n.up, n.began, n.paused = true, n.w.now, 0
 	n.writing = nil
-	n.waiting, n.unchecked, n.syncing = nil, nil, false
+	n.waiting, n.unchecked, n.syncing, n.awaited = nil, nil, false, 0
 	n.transfer, n.doubtEndsAt = nil, 0
 	n.service = n.w.newService()
 	n.keys.clients = n.roster
@@ -132,6 +133,7 @@ func (n *node) start() {
 	cfg.ID, cfg.Clients, cfg.Start = n.id, n.roster, n.w.start
 	cfg.Propose = func(int64) []byte { return n.service.Propose(n.wall()) }
 	cfg.Check = func(choice []byte, _ int64) error { return n.service.Check(choice, n.wall()) }
+	cfg.Syncing = n.awaitSync
 	var err error
 	n.driver, err = replica.NewDriver(replica.DriverConfig{
 		Core: cfg, Recovered: rec, Service: n.service, Stable: stable, Machine: n, Verifier: n.verifier,

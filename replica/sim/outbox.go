@@ -1,6 +1,11 @@
 package sim
 
-import "bfsd/replica/wire"
+import (
+	"cmp"
+
+	"bfsd/replica/pbft"
+	"bfsd/replica/wire"
+)
 
 // departure is a frame that leaves once its records are durable. This follows the contract in pbft/effect.go literally:
 // a frame waits for the records appended before it and for no later one, although the real outbox, which syncs many
@@ -73,8 +78,22 @@ func (n *node) sync() {
 		n.disk.synced(target)
 		n.depart()
 		n.endDoubt()
+		if n.awaited > 0 && n.awaited <= target {
+			n.awaited = 0
+			n.driver.Step(pbft.Synced{})
+			n.flush()
+		}
 		n.sync()
 	})
+}
+
+// awaitSync implements pbft.Config.Syncing.
+func (n *node) awaitSync() bool {
+	waits := n.syncTime() > 0 && n.disk.appended > n.disk.durable
+	if waits {
+		n.awaited = cmp.Or(n.awaited, n.disk.appended)
+	}
+	return waits
 }
 
 // depart sends the frames whose records are durable. The checker learns of the steps behind them first.

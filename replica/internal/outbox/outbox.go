@@ -25,15 +25,19 @@ type departure struct {
 // a store, frames leave at once.
 //
 // Frames leave in the order in which they were added. The event loop owns current, and alone calls
-// Record, Frame, Then and Flush. mu guards queue, held and closed, and is never held during a
-// commit or a callback.
+// Record, Frame, Then, Syncing and Flush. mu guards queue, held and closed, and is never held
+// during a commit or a callback.
 type Outbox struct {
+	Synced chan struct{} // see Syncing
+
 	store *store.Store // nil: durability memory
 	send  func(to wire.Principal, frame []byte)
 	fail  func(error)           // called once if the log cannot be written; nothing is sent after that
 	watch func() (ended func()) // called before a commit; ended after it
 
 	current  departures                // gathered since the last flush
+	due      bool                      // current has records for which frames must wait
+	awaited  atomic.Bool               // Synced will get a value
 	inFlight atomic.Int64              // flushes not sent yet
 	oldest   atomic.Pointer[time.Time] // when the first of the records being committed was flushed; nil: none are
 
@@ -64,7 +68,7 @@ const (
 // New starts an outbox, which the caller must close before s. s and watch may be nil. send and fail
 // run on the event loop or on the outbox's goroutine, and watch on the latter.
 func New(s *store.Store, send func(wire.Principal, []byte), fail func(error), watch func() (ended func())) *Outbox {
-	o := &Outbox{store: s, send: send, fail: fail, watch: watch, done: make(chan struct{})}
+	o := &Outbox{Synced: make(chan struct{}, 1), store: s, send: send, fail: fail, watch: watch, done: make(chan struct{})}
 	o.wake.L = &o.mu
 	if s == nil {
 		close(o.done)
@@ -79,8 +83,10 @@ func (o *Outbox) Record(r pbft.Persist) error {
 	if o.store == nil {
 		return nil
 	}
-	// Earlier frames in the same flush do not depend on this record, but wait for it, too: a fraction
-	// of a sync, and the loop saves a flush.
+	if !o.due {
+		o.Flush() // earlier frames need not wait for this sync
+		o.due = true
+	}
 	if r.Seq == 0 {
 		return o.store.AppendView(r.View, r.Record)
 	}
@@ -90,6 +96,24 @@ func (o *Outbox) Record(r pbft.Persist) error {
 // Then calls f once all records added so far are durable: on the outbox's goroutine, or in Flush if
 // they already are. The outbox must have a store.
 func (o *Outbox) Then(f func()) { o.current.then = append(o.current.then, f) }
+
+// Syncing reports whether a frame would have to wait. If so, Synced gets a value when that frame
+// would leave, or one that an earlier call has asked about.
+func (o *Outbox) Syncing() bool {
+	waits := o.due || o.inFlight.Load() > 0
+	if waits && !o.awaited.Swap(true) {
+		o.current.then = append(o.current.then, o.signal)
+	}
+	return waits
+}
+
+func (o *Outbox) signal() {
+	o.awaited.Store(false)
+	select {
+	case o.Synced <- struct{}{}:
+	default:
+	}
+}
 
 // Frame adds a frame, which the caller must not change afterwards.
 func (o *Outbox) Frame(to wire.Principal, frame []byte) {
@@ -119,7 +143,7 @@ func (o *Outbox) Flush() {
 		o.fail(err)
 		return
 	}
-	o.current = departures{}
+	o.current, o.due = departures{}, false
 	if d.group == nil && len(d.frames) == 0 && len(d.then) == 0 {
 		return
 	}
