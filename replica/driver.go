@@ -37,6 +37,7 @@ type Driver struct {
 
 	Old      uint64         // of the next Tick: see pbft.Tick
 	Unsynced int64          // the same
+	SyncTime int64          // the same
 	inflow   missing.Inflow // the same
 
 	effects      pbft.Effects
@@ -50,7 +51,7 @@ type Driver struct {
 type Machine interface {
 	// Now is a monotonic clock in nanoseconds. At time 0, all earlier processes of this replica have ended.
 	Now() int64
-	// Record adds to the log. Messages sent after it leave when the record is durable.
+	// Record adds to the log. Messages sent after it leave when the record is durable, unless it is lazy.
 	Record(r pbft.Persist)
 	// Send sends a message to one receiver, and Broadcast one to all other replicas.
 	Send(to wire.Principal, m wire.Message)
@@ -102,6 +103,7 @@ type DriverConfig struct {
 	Unfollow  bool          // no client may follow it
 	Required  uint32        // the version of the rules that the store requires
 	Supported uint32        // the newest version to follow; 0: that of the service
+	LazyRules uint32        // the first version that only releases with lazy votes support; 0: none
 	Log       *slog.Logger
 
 	Signer epoch.Signer // this replica's keys in the epoch; nil: it signs no SEAL
@@ -114,6 +116,9 @@ func NewDriver(c DriverConfig) (*Driver, error) {
 	c.Core.Defaults()
 	s := withDefaults(c.Service)
 	c.Core.Work, c.Core.Gated = s.Work, true
+	if c.LazyRules > 0 {
+		c.Core.Cookie = c.Verifier.Cookies()
+	}
 	if s.offers().eliding {
 		c.Core.KeptResultBytes = s.KeptResultBytes()
 	}
@@ -144,7 +149,10 @@ func (d *Driver) Begin() {
 
 // Tick lets time pass. lost is the set of replicas to which all links are broken.
 func (d *Driver) Tick(lost uint64) {
-	d.Step(pbft.Tick{Lost: lost, Old: d.rules.credible(d.Old), Unsynced: d.Unsynced, Inflow: d.inflow})
+	d.Step(pbft.Tick{
+		Lost: lost, Old: d.rules.credible(d.Old), Inflow: d.inflow,
+		Unsynced: d.Unsynced, SyncTime: d.SyncTime, Lazy: d.rules.allowLazy(),
+	})
 	d.followers.tick()
 	d.rules.look(d)
 	d.sealer.look(d)

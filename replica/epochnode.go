@@ -92,7 +92,7 @@ func (e *epochNode) makeDriver(rec pbft.Recovered) (err error) {
 	c := DriverConfig{
 		Core: coreConfig(e.cluster, e.self, e.service, e.clock), Recovered: rec, Service: e.options.Service,
 		Machine: (*machine)(e), Verifier: e.verifier, Signer: e.keys.ring, Sealed: e.sealed,
-		Term: promise.Term, Unfollow: !e.cluster.Optimisations.Following, Log: e.log,
+		Term: promise.Term, Unfollow: !e.cluster.Optimisations.Following, LazyRules: rulesLazy, Log: e.log,
 	}
 	c.Core.LeaveGaps = true
 	c.Core.Syncing = func() bool { return e.net.out.Syncing() }
@@ -263,11 +263,14 @@ func (e *epochNode) loop(end <-chan struct{}) {
 	for {
 		select {
 		case <-end:
+			e.driver.Step(pbft.Stopping{})
+			e.net.out.Flush()
 			return
 		case <-e.in.Ready:
 		case now := <-ticker.C():
 			ticker.Ticked(now)
 			e.driver.Old, e.driver.Unsynced = e.net.oldPeers(), int64(e.net.out.Unsynced())
+			e.driver.SyncTime = int64(e.net.out.SyncTime())
 			e.driver.inflow = e.meter.Inflow(e.now(), e.net.roundTrip())
 			e.driver.Tick(e.net.lostPeers())
 			e.observer.Tick(now, e.driver.core, e.net.links.Connected)

@@ -19,7 +19,7 @@ func (m *machine) Record(r pbft.Persist) {
 	if err := m.net.out.Record(r); err != nil {
 		m.storeFailed(err)
 	}
-	if m.disk.store != nil {
+	if m.disk.store != nil && !r.Lazy { // waiting for a lazy record would sync it
 		if durable := m.observer.Recorded(r.Seq); durable != nil {
 			m.net.out.Then(durable)
 		}

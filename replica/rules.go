@@ -44,6 +44,7 @@ var ErrRules = errors.New("the group's rules are newer than this bfsd")
 // was heard on it, so the rules rise only while all replicas are connected.
 type rules struct {
 	service fullService
+	lazy    uint32        // DriverConfig.LazyRules
 	bound   atomic.Uint32 // version that the store requires; with durability memory, would require
 
 	mu    sync.Mutex
@@ -86,10 +87,13 @@ const (
 	rulesLink = 3
 	// rulesAcks is the first version of the rules that only releases with REQUEST-ACK support.
 	rulesAcks = 3
+	// rulesLazy is the same for lazy votes.
+	rulesLazy = 5
 )
 
 func newRules(d *Driver, c DriverConfig) *rules {
 	r := &rules{service: d.service, heard: make([]RuleStages, 3*c.Core.F+1), looked: -int64(time.Hour), told: -int64(time.Hour), binding: c.Required}
+	r.lazy = c.LazyRules
 	r.bound.Store(c.Required)
 	r.own.Supported = cmp.Or(c.Supported, r.service.SupportedRules())
 	return r
@@ -103,6 +107,10 @@ func (r *rules) credible(old uint64) uint64 {
 	}
 	return old
 }
+
+// allowLazy reports whether all peers can decode a cookie, and every release that can open this
+// replica's store obeys a mark.
+func (r *rules) allowLazy() bool { return min(r.service.Rules(), max(r.bound.Load(), 1)) >= r.lazy }
 
 // hear stores another replica's stages. It runs on the link's reader goroutine.
 func (r *rules) hear(m *wire.Rules) {

@@ -17,6 +17,10 @@ func (c *Core) CheckLog(store Recovered) error {
 	if c.view > 0 && c.vc.proposed >= c.view && r.vc.proposed < c.view || !slices.Equal(r.rejoin.births, c.rejoin.births) {
 		return invariant.Logged.Broken("its log lacks its NEW-VIEW, or a replica for whose first start it has vouched")
 	}
+	if err := c.checkLazy(r); err != nil {
+		return err
+	}
+	r.lazy.closed = c.lazy.closed // as after a clean stop
 	for seq := r.window.low + 1; r.active && seq <= min(c.closedUpTo(), r.window.high()); seq++ {
 		if r.mayVote(seq) {
 			return invariant.AboveStart.Broken("after a restart it could vote for batch %d in view %d, in which the numbers up to %d are closed", seq, c.view, c.closedUpTo())
@@ -40,6 +44,25 @@ func (c *Core) CheckLog(store Recovered) error {
 	for s := range c.window.above(0) {
 		if e := (wire.PreparedEntry{Seq: s.seq, Digest: s.digest, View: c.view}); s.accepted && lacks(rebuilt.PrePrepared)(e) {
 			return invariant.Logged.Broken("after a restart Q would lack batch %d of view %d", e.Seq, e.View)
+		}
+	}
+	return nil
+}
+
+// checkLazy looks in the rebuilt core r for what stands in for lazy votes.
+func (c *Core) checkLazy(r *Core) error {
+	if r.lazy.closed != c.lazy.mark || r.view < c.lazy.mark && r.mayVote(wire.MaxNumber) {
+		return invariant.Logged.Broken("after a crash it could vote again below view %d", c.lazy.mark)
+	}
+	logged := r.certificates()
+	for _, f := range c.certificates() {
+		e := f.Entry
+		if e.Seq <= r.window.low || e.View != c.view || e.Digest == wire.NullDigest {
+			continue
+		}
+		same := func(o *cookieFields) bool { return o.Entry == e && slices.Equal(o.Cookies, f.Cookies) }
+		if content, _ := r.loggedBatch(e); content == nil || !slices.ContainsFunc(logged, same) {
+			return invariant.Cookies.Broken("after a restart it could not remind the voters of batch %d", e.Seq)
 		}
 	}
 	return nil

@@ -61,6 +61,8 @@ type Config struct {
 	// Syncing reports whether a message would have to wait for the disk; nil: none would. If so, the
 	// driver must send Synced when the records so far are durable.
 	Syncing func() bool
+	// Cookie is a MAC under a key of this replica and epoch alone (remind.go); nil: no vote is lazy.
+	Cookie func(wire.View, wire.Seq, wire.Digest) wire.MAC
 }
 
 // Defaults sets the tunables that are zero.

@@ -44,6 +44,7 @@ type Core struct {
 	replayTo wire.Seq    // the last decision in the recovered log
 
 	rejoin rejoinState
+	lazy   lazyState
 
 	ticked    int64 // the last Tick
 	pursued   int64 // when this replica last pursued the waiting requests
@@ -74,6 +75,7 @@ func New(cfg Config, rec Recovered) *Core {
 	c.vc.received = make([]*wire.ViewChange, c.n)
 	c.vc.heard = make([]int64, c.n)
 	c.vc.shared = make([]int64, c.n)
+	c.vc.reminded = make([]wire.Seq, c.n)
 	c.status.answered = make([]answered, c.n)
 	c.status.heard = make([]peerStatus, c.n)
 	c.status.served = make([]int, c.n)
@@ -100,6 +102,8 @@ func (c *Core) Step(now int64, ev Event, out *Effects) {
 		c.onProceed(ev, out)
 	case Synced:
 		c.onSynced(out)
+	case Stopping:
+		c.unmark(out)
 	case Executed:
 		c.onExecuted(ev, out)
 	case Queried:
@@ -124,7 +128,7 @@ func (c *Core) Step(now int64, ev Event, out *Effects) {
 type Info struct {
 	View      wire.View
 	Primary   wire.ReplicaID
-	Active    bool
+	Active    bool     // the view has begun, and no crash keeps the replica from voting in it
 	Executed  wire.Seq // including tentatively
 	Committed wire.Seq
 	Stable    wire.CheckpointRef
@@ -141,7 +145,7 @@ type Info struct {
 // Info returns the summary.
 func (c *Core) Info() Info {
 	info := Info{
-		View: c.view, Primary: c.primary(c.view), Active: c.active, Executed: c.exec.last, Committed: c.exec.committed,
+		View: c.view, Primary: c.primary(c.view), Active: c.active && !c.lostVotes(), Executed: c.exec.last, Committed: c.exec.committed,
 		Stable: c.ckpt.stable, Low: c.window.low, High: c.window.high(), Fetching: c.fetch.active,
 		InFlight: c.inFlight(), Queued: len(c.order.queue), Waiting: len(c.pace.Waiting()), Doubt: c.rejoin.doubt,
 	}

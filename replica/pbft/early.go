@@ -1,17 +1,15 @@
 package pbft
 
-import "bfsd/replica/wire"
-
 // A proposal may leave before its primary has recorded it (Config.EarlyPropose), so that its disk and the backups' write at the same time. Then
-// it is not the primary's vote: a PREPARE follows once the batch is recorded. So a prepared certificate still means that 2f+1 replicas have
-// recorded the batch, and the safety proofs need only that.
+// it is not the primary's vote: a PREPARE follows, like those of the backups.
 //
 // A primary that stops before the record is durable does not remember its proposal, and could propose another batch for the same number. So
 // a restarted primary proposes nothing more in its view and leaves it; the others follow at once (pacemaker/stray.go).
 
-// sendPrepare sends this replica's vote. It may have gone to another proposal than the one that prepares (followCommits).
 func (c *Core) sendPrepare(s *slot, out *Effects) {
-	out.add(Broadcast{Msg: &wire.Prepare{View: c.view, Seq: s.seq, Digest: s.prepares[c.me].digest, Replica: c.me, Commits: c.takeHeld()}})
+	m := c.ownPrepare(s)
+	m.Commits = c.takeHeld()
+	out.add(Broadcast{Msg: m})
 }
 
 // proposalVotes reports whether a PRE-PREPARE is its primary's vote; an early one is not. A NEW-VIEW always is.

@@ -20,6 +20,7 @@ type Persist struct {
 	View   wire.View // with Seq 0: no message so far has a higher view
 	Record []byte
 	Gaps   []wire.Gap // with Config.LeaveGaps: the pages of requests that Record lacks
+	Lazy   bool       // no message waits for it: it must be durable only with the next record that is not lazy
 }
 
 // Rejoined ends the doubt (Recovered.Doubt): the driver tells its store once all earlier Persists and the last stable

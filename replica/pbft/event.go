@@ -18,7 +18,15 @@ type Tick struct {
 	Unsynced int64
 	// Inflow describes the large frames that are arriving.
 	Inflow missing.Inflow
+	// Lazy says that no replica can run a release without lazy votes any more (lazy.go).
+	Lazy bool
+	// SyncTime is how long the last sync of the log took.
+	SyncTime int64
 }
+
+// Stopping precedes a clean stop, after which the replica may vote in its view again. It is safe at
+// any time.
+type Stopping struct{}
 
 // Received is a verified message from a peer or client, or this replica's own signed message: the driver signs the
 // CHECKPOINT, VIEW-CHANGE or NEW-VIEW of a Broadcast, sends it, and returns the signed copy to the core.
@@ -82,6 +90,7 @@ func (Tick) event()             {}
 func (Received) event()         {}
 func (Proceed) event()          {}
 func (Synced) event()           {}
+func (Stopping) event()         {}
 func (Executed) event()         {}
 func (Queried) event()          {}
 func (Snapshotted) event()      {}

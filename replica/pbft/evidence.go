@@ -25,7 +25,8 @@ import (
 //
 // Liveness: let 2f+1 correct replicas have the same latest NEW-VIEW, of view u. Certificates from below u for batches
 // other than the planned ones are left out, and the planned ones have 2f+1 supporters. A batch that prepared in u was
-// pre-prepared there by f+1 correct replicas, whose entries of that view are their latest and are not dropped.
+// pre-prepared there by f+1 correct replicas, whose entries of that view are their latest and are not dropped. REMIND
+// restores those that a crash has lost.
 
 // planned returns a NEW-VIEW's batch for a sequence number; ok is false if there is none.
 func planned(nv *wire.NewView, seq wire.Seq) (d wire.Digest, ok bool) {
@@ -43,6 +44,22 @@ func refutes(nv *wire.NewView, e wire.PreparedEntry) bool {
 	}
 	d, ok := planned(nv, e.Seq)
 	return !ok || d != e.Digest
+}
+
+// reportAll adds a window to a VIEW-CHANGE. The latest plan also needs support at numbers of which
+// a restart has left nothing.
+func (c *Core) reportAll(m *wire.ViewChange, w *window) {
+	for seq := w.low + 1; seq <= min(w.high(), max(w.top, c.lastPlanned())); seq++ {
+		c.report(m, cmp.Or(w.peek(seq), &slot{seq: seq}))
+	}
+}
+
+// lastPlanned is the end of the latest plan, or 0.
+func (c *Core) lastPlanned() wire.Seq {
+	if nv := c.vc.latest; nv != nil {
+		return nv.Start.Seq + wire.Seq(len(nv.Plan))
+	}
+	return 0
 }
 
 // report adds a slot's prepared and pre-prepared batches to a VIEW-CHANGE.

@@ -136,7 +136,7 @@ func (c *Core) accept(s *slot, b *batch, out *Effects) {
 	}
 	e := wire.PreparedEntry{Seq: s.seq, Digest: s.digest, View: c.view}
 	if s.enterQ(e) || b != nil && !b.logged { // otherwise votePlan recorded it with this replica's NEW-VIEW
-		c.persistBatch(recordAccepted, e, b, out)
+		c.persistVote(s, e, b, out)
 	}
 	c.cast(s.prepares, c.me, c.view, s.digest)
 	if s.unsure == nil {
@@ -164,10 +164,14 @@ func (c *Core) onPrepare(m *wire.Prepare, out *Effects) {
 		return // the PRE-PREPARE is the primary's vote
 	}
 	s := c.window.slot(m.Seq)
-	if !c.cast(s.prepares, m.Replica, m.View, m.Digest) || m.View != c.view || !c.active {
+	if !c.cast(s.prepares, m.Replica, m.View, m.Digest) {
 		return
 	}
-	c.pace.Answered(m.Replica, s.facts())
+	s.prepares[m.Replica].cookie = m.Cookie
+	if m.View != c.view || !c.active {
+		return
+	}
+	c.pace.Answered(m.Replica, s.facts(), c.skippedSync(m))
 	if count(s.prepares, c.view, m.Digest) >= c.cfg.weak() {
 		c.order.newest = max(c.order.newest, m.Seq)
 		if !s.accepted && !s.executed && s.digest != m.Digest && m.Digest != wire.NullDigest { // null: a void ballot (legacy.go)
@@ -190,6 +194,7 @@ func (c *Core) checkPrepared(s *slot, out *Effects) {
 	}
 	s.prepared = true
 	s.enterP(wire.PreparedEntry{Seq: s.seq, Digest: s.digest, View: c.view})
+	c.keepCookies(s, out)
 	c.persist(s.seq, func() []byte { return entryRecord(recordPrepared, s.p) }, out)
 	c.trace(TracePrepared, s.seq, s.digest, c.me, out)
 	c.cast(s.commits, c.me, c.view, s.digest)

@@ -169,6 +169,12 @@ func TestACorrectPrimaryOutlasts(t *testing.T) {
 			s.loaded = s.now + 1000*millisecond
 			s.calls(1)
 		},
+		"slow disks with lazy votes": func(s *scene) { // those of the primary and of one backup
+			s.cluster = newCluster(s.tb, 1, func(cfg *Config) { *cfg, cfg.EarlyPropose = s.cfg, true }, s.cfg.Clients...)
+			s.lazy, s.nodes[0].syncTime, s.nodes[1].syncTime = true, 20*millisecond, 20*millisecond
+			s.delay(20*millisecond, envelope.proposes)
+			s.calls(60)
+		},
 		"stalled commits": func(s *scene) {
 			s.delay(1500*millisecond, func(e envelope) bool { return e.is(wire.KindCommit) })
 			s.call(millisecond, 0)

@@ -18,6 +18,9 @@ const (
 	recordContent  = 7 // the content of a batch that was adopted, not accepted
 	recordDecided  = 8 // the decisions up to a checkpoint, recorded before its CHECKPOINT leaves
 	recordEstimate = 9 // like recordView, but the view is an estimate for which this replica has not asked (rejoin.go)
+
+	recordCookies = 10 // of the votes in the certificate that follows (remind.go)
+	recordMarked  = 11 // a recordView or recordEstimate, and the mark (lazy.go)
 )
 
 // acceptedFields omits the content if an earlier record of the slot has it: a new view proposes the old one's batches again.
@@ -48,6 +51,18 @@ type viewFields struct {
 	Active   bool
 	NewView  []byte   // the latest known; that of View if Active
 	Births   []uint64 // by replica: the incarnation that this replica vouched for (rejoin.go)
+
+	mark wire.View // of the markedFields around the record
+}
+
+type markedFields struct {
+	Mark   wire.View
+	Record []byte
+}
+
+type cookieFields struct {
+	Entry   wire.PreparedEntry
+	Cookies []wire.MAC // by replica; zero: none
 }
 
 // estimateFields is the record of a view that this replica may leave again for a lower one.
@@ -66,14 +81,17 @@ func (c *Core) persist(seq wire.Seq, record func() []byte, out *Effects) {
 
 // persistBatch is persist for a record that batchRecord makes. b may be nil.
 func (c *Core) persistBatch(kind byte, e wire.PreparedEntry, b *batch, out *Effects) {
-	if c.cfg.Volatile {
-		return
+	if !c.cfg.Volatile {
+		out.add(c.batchEffect(kind, e, b))
 	}
+}
+
+func (c *Core) batchEffect(kind byte, e wire.PreparedEntry, b *batch) Persist {
 	p := Persist{Seq: e.Seq}
 	if p.Record, p.Gaps = batchRecord(kind, acceptedFields{View: e.View, Seq: e.Seq, Digest: e.Digest}, b); !c.cfg.LeaveGaps {
 		p.Record, p.Gaps = wire.FillGaps(p.Record, p.Gaps), nil
 	}
-	out.add(p)
+	return p
 }
 
 func record(kind byte, v any, size int) []byte { return wire.MarshalKind(kind, v, size) }
@@ -113,6 +131,9 @@ func (c *Core) persistView(out *Effects) {
 	if c.rejoin.owing {
 		b = record(recordEstimate, &estimateFields{Nonce: c.rejoin.nonce, New: c.rejoin.isNew, At: *f}, len(b)+16)
 	}
+	if c.lazy.mark > 0 {
+		b = record(recordMarked, &markedFields{c.lazy.mark, b}, len(b)+16)
+	}
 	out.add(Persist{View: c.view, Record: b})
 }
 
@@ -120,8 +141,8 @@ func viewRecord(f *viewFields) []byte {
 	return record(recordView, f, 64+10*len(f.Births)+len(f.NewView))
 }
 
-// decodeRecord returns *acceptedFields, *decidedFields, *wire.PreparedEntry, *abandonFields, *executedFields, *viewFields
-// or *estimateFields.
+// decodeRecord returns *acceptedFields, *decidedFields, *wire.PreparedEntry, *abandonFields, *executedFields, *viewFields,
+// *estimateFields or *cookieFields.
 func decodeRecord(b []byte) (kind byte, fields any, err error) {
 	if len(b) == 0 {
 		return 0, nil, errors.New("decode log record: empty")
@@ -142,6 +163,10 @@ func decodeRecord(b []byte) (kind byte, fields any, err error) {
 		fields, n = new(viewFields), 5
 	case recordEstimate:
 		fields, n = new(estimateFields), 3
+	case recordCookies:
+		fields, n = new(cookieFields), 2
+	case recordMarked:
+		return decodeMarked(b[1:])
 	default:
 		return 0, nil, fmt.Errorf("decode log record: unknown kind %d", kind)
 	}
@@ -153,6 +178,25 @@ func decodeRecord(b []byte) (kind byte, fields any, err error) {
 		return 0, nil, fmt.Errorf("decode log record of kind %d: %w", kind, err)
 	}
 	return kind, fields, nil
+}
+
+// decodeMarked returns the record inside, with its mark.
+func decodeMarked(b []byte) (kind byte, fields any, err error) {
+	var m markedFields
+	if err := wire.Unmarshal(b, &m, 2); err != nil {
+		return 0, nil, fmt.Errorf("decode marked log record: %w", err)
+	}
+	if len(m.Record) == 0 || m.Record[0] != recordView && m.Record[0] != recordEstimate {
+		return 0, nil, errors.New("decode marked log record: it is not about a view")
+	}
+	kind, fields, err = decodeRecord(m.Record)
+	switch f := fields.(type) {
+	case *viewFields:
+		f.mark = m.Mark
+	case *estimateFields:
+		f.At.mark = m.Mark
+	}
+	return kind, fields, err
 }
 
 // logRecord is a decoded record.
@@ -176,6 +220,8 @@ func decodeRecords(log [][]byte) (records []logRecord, unreadable int) {
 			r.view, r.seq = f.View, f.Seq
 		case *executedFields:
 			r.seq = f.Seq
+		case *cookieFields:
+			r.seq = f.Entry.Seq
 		case *decidedFields:
 			r.seq = f.First + wire.Seq(len(f.Digests)) - 1
 		}

@@ -88,7 +88,7 @@ func (c *Core) mayVote(seq wire.Seq) bool {
 	if nv := c.vc.newView; nv != nil && seq <= nv.Start.Seq {
 		return false
 	}
-	return seq > c.rejoin.until && (!c.rejoin.doubt || c.rejoin.estimated)
+	return !c.lostVotes() && seq > c.rejoin.until && (!c.rejoin.doubt || c.rejoin.estimated)
 }
 
 // recoverDoubt applies the store's doubt, and returns the records that count.

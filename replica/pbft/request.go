@@ -24,6 +24,8 @@ func (c *Core) onReceived(v auth.Verified, out *Effects) {
 		c.onPrepare(m, out)
 	case *wire.Commit:
 		c.onCommit(m.Replica, m.View, m.Seq, m.Digest, out)
+	case *wire.Remind:
+		c.onRemind(m, out)
 	case *wire.Blame:
 		c.takeAdvice(c.pace.OnBlame(m), out)
 	case *wire.Refuse:

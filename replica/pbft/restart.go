@@ -9,7 +9,7 @@ import (
 )
 
 // recover rebuilds the core from the store, so that it never contradicts its votes from before the restart: every vote
-// was recorded before it left. The peers' votes are not recorded; the peers resend them on this replica's STATUS.
+// was recorded before it left, or the mark for its view was. The peers resend their votes on this replica's STATUS.
 // Batches that had committed here are learned again too, as tentative executions at first.
 func (c *Core) recover(rec Recovered) {
 	c.restarted = rec.Doubt == nil || rec.Stable.Seq > c.cfg.Start.Seq || len(rec.Records) > 0
@@ -43,6 +43,7 @@ func (c *Core) recoverView(records []logRecord) {
 			continue
 		}
 		c.recoverEstimate(estimate)
+		c.lazy.mark, c.lazy.closed = f.mark, f.mark
 		if len(f.Births) == c.n {
 			c.rejoin.births = f.Births
 		}
@@ -95,6 +96,9 @@ func (c *Core) recoverLostView(records []logRecord) {
 // recoverRecord applies one record, and reports false if its content is damaged. The window may have been beyond the checkpoint that became
 // durable: records beyond the window are kept, and applied when the window gets there (replayLate).
 func (c *Core) recoverRecord(r logRecord) bool {
+	if f, ok := r.fields.(*cookieFields); ok && len(f.Cookies) != c.n {
+		return false
+	}
 	c.outgrown = c.outgrown || c.votedVoid(r)
 	if f, ok := r.fields.(*decidedFields); ok {
 		c.recoverDecided(f)
@@ -115,6 +119,8 @@ func (c *Core) recoverRecord(r logRecord) bool {
 		return c.recoverAccepted(r.kind, f)
 	case *wire.PreparedEntry:
 		c.recoverEntry(r.kind, f)
+	case *cookieFields:
+		c.window.slot(r.seq).cookies = f
 	}
 	return true
 }
@@ -136,7 +142,7 @@ func (c *Core) lateFits() bool {
 // reportLate adds the P and Q entries beyond the window to a VIEW-CHANGE: those votes still stand, and the new view
 // takes them up (computeNewView).
 func (c *Core) reportLate(m *wire.ViewChange) {
-	if len(c.late) == 0 {
+	if len(c.late) == 0 && c.lastPlanned() <= c.window.high() {
 		return
 	}
 	beyond := newWindow(c.window.high(), wire.MaxWindow-wire.Seq(len(c.window.slots)), c.n)
@@ -158,9 +164,7 @@ func (c *Core) reportLate(m *wire.ViewChange) {
 			}
 		}
 	}
-	for s := range beyond.above(0) {
-		c.report(m, s)
-	}
+	c.reportAll(m, &beyond)
 }
 
 // recoverFloor finds the last batch on which clients' replies from this replica may depend: all that prepared, and all

@@ -21,7 +21,7 @@ type slot struct {
 	pushed   bool          // its requests may be on their way unasked
 	backed   bool          // this replica or f+1 others have accepted it, which proves its requests authentic
 	unsure   *wire.Request // the first one in it that this replica could not authenticate at first
-	accepted bool          // all bodies present and authentic, durably recorded, PREPARE sent
+	accepted bool          // all bodies present and authentic, recorded, PREPARE sent
 	prepared bool          // prepared certificate of this view, durably recorded, COMMIT sent
 
 	// Votes, by replica. A vote of a later view replaces one of an earlier view; within a view the first counts.
@@ -42,6 +42,8 @@ type slot struct {
 	p   wire.PreparedEntry
 	q   []wire.PreparedEntry
 
+	cookies *cookieFields // of the last certificate that had any
+
 	contents []*batch    // the batches whose content is known
 	wanted   wire.Digest // a batch that a new primary needs for its NEW-VIEW (A3)
 }
@@ -51,7 +53,8 @@ type vote struct {
 	set    bool
 	view   wire.View
 	digest wire.Digest
-	at     int64 // when it was last heard (expiry.go)
+	cookie wire.MAC // of a PREPARE
+	at     int64    // when it was last heard (expiry.go)
 }
 
 // maxQ bounds the digests that one slot remembers in Q. The entry of the lowest view goes first. That cannot hide a

@@ -45,6 +45,7 @@ type progress struct {
 	stable, executed wire.Seq
 	views            [2]wire.View // the peer's and mine, as below
 	viewChanges      [2]uint64
+	reminded         wire.Seq
 	active           [2]bool
 	batch            [2][3]bool // accepted, prepared, decided
 }
@@ -58,7 +59,7 @@ func (c *Core) progressOf(m *wire.Status) progress {
 	i := first - m.Stable - 1
 	p := progress{
 		stable: m.Stable, executed: m.Executed, views: [2]wire.View{m.View, c.view}, active: [2]bool{m.Active, c.active},
-		viewChanges: [2]uint64{m.ViewChanges, c.viewChangers()},
+		viewChanges: [2]uint64{m.ViewChanges, c.viewChangers()}, reminded: c.vc.reminded[m.Replica],
 	}
 	p.batch[0] = [3]bool{hasBit(m.PrePrepared, i), hasBit(m.Prepared, i), hasBit(m.Committed, i)}
 	if s := c.window.peek(first); s != nil {
@@ -181,6 +182,7 @@ func (c *Core) resendViews(m *wire.Status, out *Effects) {
 		}
 	}
 	c.shareNewView(m.Replica, out)
+	c.remind(m.Replica, out)
 }
 
 // resendCheckpoints sends a peer the proof of the stable checkpoint if it is below that, and this replica's later
@@ -248,7 +250,7 @@ func (c *Core) resendSlot(m *wire.Status, s *slot, i wire.Seq, out *Effects) int
 		}
 	}
 	if s.accepted && !hasBit(m.Prepared, i) && (c.primary(c.view) != c.me || !c.proposalVotes() && !s.planned) {
-		c.send(m.Replica, &wire.Prepare{View: c.view, Seq: s.seq, Digest: s.prepares[c.me].digest, Replica: c.me}, out)
+		c.send(m.Replica, c.ownPrepare(s), out)
 	}
 	if s.prepared {
 		c.send(m.Replica, &wire.Commit{View: c.view, Seq: s.seq, Digest: s.digest, Replica: c.me}, out)

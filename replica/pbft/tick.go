@@ -13,6 +13,7 @@ func (c *Core) onTick(ev Tick, out *Effects) {
 	if !c.resumed {
 		c.resume(out)
 	}
+	c.tickLazy(ev, out)
 	c.tickReads(out)
 	c.tickExpiry(out)
 	c.tickRejoin(out)

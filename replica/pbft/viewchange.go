@@ -15,6 +15,7 @@ type viewChangeState struct {
 	newView   *wire.NewView      // the one that started the current view; nil in view 0 and while not active
 	latest    *wire.NewView      // of the latest view known to have begun; nil: view 0 (evidence.go)
 	shared    []int64            // by replica: when this replica last sent that peer the NEW-VIEW in latest
+	reminded  []wire.Seq         // by replica: the last number in a REMIND of this view
 	wasActive int64              // the last Tick in a view that had begun
 	proposed  wire.View          // the last view for which this replica sent NEW-VIEW
 	due       bool               // 2f+1 replicas have asked for the view for which this one waits
@@ -42,6 +43,7 @@ func (c *Core) leaveView(v wire.View, out *Effects) {
 	}
 	c.view, c.active, c.vc.due = v, false, false
 	c.vc.newView, c.rejoin.owing = nil, false
+	clear(c.vc.reminded)
 	c.pace.ViewLeft()
 	c.order.newest, c.order.next = c.exec.committed, c.window.low+1
 	c.order.queue = c.order.queue[:0]
@@ -80,9 +82,7 @@ func (c *Core) viewChange() *wire.ViewChange {
 			m.Checkpoints = append(m.Checkpoints, wire.CheckpointRef{Seq: sn.seq, Root: sn.root})
 		}
 	}
-	for s := range c.window.above(0) {
-		c.report(m, s)
-	}
+	c.reportAll(m, &c.window)
 	c.reportLate(m)
 	return m
 }

@@ -22,12 +22,15 @@ func (p *plan) drawBlameless(rng *rand.Rand) {
 	c.ViewChangeTimeout, c.StatusInterval, c.FetchDelay, c.RefuseDelay, c.IdleStatusEvery = 0, 0, 0, 0, 0
 	c.Defaults()
 	p.requestTimeout = 150 * millisecond
-	switch rng.IntN(3) {
+	switch rng.IntN(4) {
 	case 0:
 		p.episodes, p.sync = []episode{stalls, stalls}, max(p.sync, 100*microsecond)
 	case 1:
 		p.episodes = []episode{oldBackup}
 		p.carrying, p.following, p.core.InlineBytes = false, false, 1
+	case 2:
+		p.episodes, p.sync = []episode{backups}, 20*millisecond
+		p.delay, p.jitter = 80*microsecond, 40*microsecond
 	default:
 		p.episodes = []episode{backups}
 		p.volatile, c.Volatile, c.EarlyPropose, p.sync = true, true, false, 0
@@ -63,9 +66,11 @@ func (w *world) stallDisks() {
 
 // restartBackups is an episode in which the backups restart in turn, while the clients work.
 func (w *world) restartBackups() {
+	w.addOperations(int(w.plan.sync / millisecond)) // slow disks take long to make a primary look slow
+	w.awaitResults()
 	for _, i := range w.faultRNG.Perm(w.plan.n)[:3] {
 		if n := w.nodes[i]; n != w.primary() && w.failure == nil {
-			w.stop(n)
+			w.shutDown(n)
 			w.noteFault()
 			n.start()
 			for range 100 {
@@ -94,7 +99,7 @@ func (w *world) workBesideOld() {
 	for _, n := range old {
 		n.old = true
 	}
-	w.stop(away)
+	w.shutDown(away)
 	w.pass(w.plan.core.StatusInterval)
 	s := w.clients[0].sessions[0]
 	for range 8 {

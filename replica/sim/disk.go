@@ -14,6 +14,7 @@ import (
 type disk struct {
 	log      []logRecord
 	appended uint64 // records ever appended
+	needed   uint64 // those up to the last one that is not lazy
 	durable  uint64 // the number of synced ones
 	stable   *checkpoint
 	lost     bool // the state of stable
@@ -31,14 +32,17 @@ type logRecord struct {
 	seq  wire.Seq
 	view wire.View
 	data []byte
+	lazy bool
 }
 
 // checkpoint is a state with its certificate. The pages are read from the frozen state on demand.
 type checkpoint = transfer.Checkpoint[replica.Snapshot]
 
 func (d *disk) append(e pbft.Persist) {
-	d.appended++
-	d.log = append(d.log, logRecord{d.appended, e.Seq, e.View, e.Record})
+	if d.appended++; !e.Lazy {
+		d.needed = d.appended
+	}
+	d.log = append(d.log, logRecord{d.appended, e.Seq, e.View, e.Record, e.Lazy})
 }
 
 // synced makes the records up to a position durable.
@@ -55,7 +59,7 @@ func (d *disk) synced(to uint64) {
 func (d *disk) crash(survivors uint64) {
 	last := min(d.durable+survivors, d.appended)
 	d.log = slices.DeleteFunc(slices.Clone(d.log), func(r logRecord) bool { return r.n > last })
-	d.appended = last
+	d.appended, d.needed = last, last
 	d.synced(last)
 }
 

@@ -31,6 +31,7 @@ const (
 	glancing                    // a client reads from its copy what another one changes
 	moving                      // the traitors recover, and other replicas take their place
 	undoing                     // a view change undoes a batch whose tentative replies have left
+	lostVotes                   // a power cut loses the votes for a certificate, and f replicas stay down
 	stalls                      // all disks stall together; this kind and the next ones occur in blameless runs
 	backups                     // the backups restart, and the primary does not
 	oldBackup                   // the quorum that works needs replicas of an old release
@@ -59,6 +60,7 @@ var episodes = [episodeKinds]struct {
 	glancing:     {"glancing", 1, (*world).glances},
 	moving:       {"moving", 4, (*world).moveFaults},
 	undoing:      {"undoing", 2, (*world).undo},
+	lostVotes:    {"lost-votes", 2, (*world).loseVotes},
 	stalls:       {"stalls", 2, (*world).stallDisks},
 	backups:      {"backups", 3, (*world).restartBackups},
 	oldBackup:    {"old-backup", 1, (*world).workBesideOld},
@@ -210,7 +212,11 @@ func (w *world) restart(n *node, lost bool) {
 	if w.failure != nil || !w.expendable(n) {
 		return
 	}
-	w.stop(n)
+	if w.faultRNG.IntN(2) == 0 {
+		w.shutDown(n)
+	} else {
+		w.stop(n)
+	}
 	if w.faultRNG.IntN(2) == 0 {
 		w.addOperations(1 + w.faultRNG.IntN(4))
 	}

@@ -1,5 +1,7 @@
 package sim
 
+import "bfsd/replica/pbft"
+
 // injectFaults injects the machines' faults, one at a time, until the safety phase ends.
 func (w *world) injectFaults(stats *Stats) {
 	w.after(1+w.faultRNG.Int64N(w.plan.faultEvery), func() {
@@ -43,6 +45,10 @@ func (w *world) injectFault(stats *Stats) {
 	case 5:
 		w.tracef("the network is whole")
 		w.net.heal()
+		if w.plan.crashes && n.up && w.now >= n.paused { // a crash may end a clean stop at any point
+			n.driver.Step(pbft.Stopping{})
+			n.flush()
+		}
 	}
 }
 

@@ -11,8 +11,13 @@ import (
 
 // remember keeps what a traitor will use later.
 func (t *traitor) remember(m wire.Message) {
-	if r, ok := m.(*wire.Request); ok && t.has[relaying] {
-		t.heard = append(t.heard[max(0, len(t.heard)-7):], r)
+	switch m := m.(type) {
+	case *wire.Request:
+		t.heard = append(t.heard[max(0, len(t.heard)-7):], m)
+	case *wire.PrePrepare:
+		t.proposal = m
+	case *wire.Prepare:
+		t.returnCookie(m)
 	}
 }
 

@@ -101,7 +101,7 @@ func (n *node) Release(s replica.Snapshot) { s.Release() }
 // Rejoined implements replica.Machine.
 func (n *node) Rejoined() {
 	n.w.tracef("r%d has rejoined", n.id)
-	n.doubtEndsAt = n.disk.appended + 1
+	n.disk.needed, n.doubtEndsAt = n.disk.appended, n.disk.appended+1
 	n.endDoubt()
 }
 

@@ -33,6 +33,8 @@ type node struct {
 	away bool // its machine is in another epoch
 	disk disk
 
+	lostIn map[int]bool // the lives whose crashes have lost lazy records
+
 	// State that a crash loses.
 	up          bool
 	life        int // counts starts
@@ -58,7 +60,7 @@ type node struct {
 }
 
 func newNode(w *world, id wire.ReplicaID, seed uint64) *node {
-	n := &node{w: w, id: id, rng: stream(seed, streamNodes+uint64(id)), trusted: true, host: new(host)}
+	n := &node{w: w, id: id, rng: stream(seed, streamNodes+uint64(id)), trusted: true, host: new(host), lostIn: map[int]bool{}}
 	n.keys = &keys{self: replicaPrincipal(id), world: w.plan.secret, replicas: w.plan.n}
 	n.verifier = auth.NewVerifier(n.keys.self, w.plan.n, n.keys)
 	n.roster = w.plan.core.Clients
@@ -138,7 +140,7 @@ func (n *node) start() {
 	n.driver, err = replica.NewDriver(replica.DriverConfig{
 		Core: cfg, Recovered: rec, Service: n.service, Stable: stable, Machine: n, Verifier: n.verifier,
 		Term: duration(n.w.plan.term), Required: n.build.bound, Supported: n.build.rules, Log: silence,
-		Signer: n.signer(), Sealed: n.sealed,
+		Signer: n.signer(), Sealed: n.sealed, LazyRules: n.w.plan.lazyRules,
 	})
 	if err != nil {
 		n.w.fail("r%d does not start: %v", n.id, err)
@@ -180,6 +182,7 @@ func (n *node) crash() {
 		survivors = n.rng.Uint64N(n.disk.appended - n.disk.durable + 1)
 	}
 	n.w.tracef("r%d crashes: %d records were not synced, %d of them survive", n.id, n.disk.appended-n.disk.durable, survivors)
+	n.lostIn[n.life] = slices.ContainsFunc(n.disk.log, func(r logRecord) bool { return r.lazy && r.n > n.disk.durable+survivors })
 	n.up = false
 	n.life++
 	n.stopTransfer()
@@ -339,6 +342,8 @@ func (n *node) arrive(from wire.Principal, frame []byte) {
 	case *wire.Follow:
 		n.w.check.letsGo(n, m)
 		n.driver.Receive(v)
+	case *wire.Remind:
+		n.remind(v, m)
 	case *wire.Rules:
 		n.driver.HearRules(m)
 	case *wire.NewView:

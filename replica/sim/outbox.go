@@ -26,7 +26,7 @@ type step struct {
 
 // oncePersistent calls check once the disk has the records of this step and of earlier ones. If a crash loses some, it never does.
 func (n *node) oncePersistent(check func()) {
-	n.unchecked = append(n.unchecked, step{check, n.disk.appended})
+	n.unchecked = append(n.unchecked, step{check, n.disk.needed})
 }
 
 // showSteps shows the checker the steps whose records are durable.
@@ -40,14 +40,14 @@ func (n *node) showSteps() {
 
 // frame queues a frame for the next flush.
 func (n *node) frame(to wire.Principal, frame []byte, msg wire.Message) {
-	n.waiting = append(n.waiting, departure{to, frame, msg, n.disk.appended})
+	n.waiting = append(n.waiting, departure{to, frame, msg, n.disk.needed})
 }
 
 // flush ends an event: it sends the frames that wait for no records, and starts a sync for the others.
 func (n *node) flush() {
 	n.w.check.stepped(n)
 	if n.syncTime() == 0 {
-		n.disk.synced(n.disk.appended)
+		n.disk.synced(n.disk.needed)
 		n.endDoubt()
 	}
 	n.depart()
@@ -61,11 +61,11 @@ func (n *node) syncTime() int64 {
 
 // sync makes the appended records durable, and repeats until none is left.
 func (n *node) sync() {
-	if n.syncing || n.disk.appended == n.disk.durable {
+	if n.syncing || n.disk.needed == n.disk.durable {
 		return
 	}
 	n.syncing, n.unsynced = true, n.w.now
-	target := n.disk.appended
+	target := n.disk.needed
 	if n.w.plan.piecemeal {
 		target = n.disk.durable + 1 + n.rng.Uint64N(target-n.disk.durable)
 	}
@@ -74,7 +74,7 @@ func (n *node) sync() {
 		n.w.stats.LateSyncs++
 	}
 	n.alive(took, func() {
-		n.syncing = false
+		n.syncing, n.driver.SyncTime = false, took
 		n.disk.synced(target)
 		n.depart()
 		n.endDoubt()
@@ -89,9 +89,9 @@ func (n *node) sync() {
 
 // awaitSync implements pbft.Config.Syncing.
 func (n *node) awaitSync() bool {
-	waits := n.syncTime() > 0 && n.disk.appended > n.disk.durable
+	waits := n.syncTime() > 0 && n.disk.needed > n.disk.durable
 	if waits {
-		n.awaited = cmp.Or(n.awaited, n.disk.appended)
+		n.awaited = cmp.Or(n.awaited, n.disk.needed)
 	}
 	return waits
 }

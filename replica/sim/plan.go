@@ -65,6 +65,7 @@ type plan struct {
 	episodes       []episode // nil: the safety phase is a storm
 	siege          *siege    // not nil: it is a siege
 	volatile       bool      // durability memory: a replica loses everything when it stops
+	lazyRules      uint32    // from which on votes are lazy, if proposals are early
 	secret         uint64
 	coreTickEvery  int64
 	requestTimeout int64
@@ -131,7 +132,10 @@ func (p *plan) drawCore(rng *rand.Rand) {
 	c.NoDigestReplies = rng.IntN(6) == 0
 	c.NoReadOnly = rng.IntN(6) == 0
 	c.NoPiggyback = rng.IntN(3) == 0
-	c.EarlyPropose = p.secret%2 == 0
+	c.EarlyPropose, p.lazyRules = p.secret>>50%4 > 0, oldRelease
+	if p.secret>>52%8 == 0 {
+		p.lazyRules = newRelease
+	}
 	p.coreTickEvery = 5 * millisecond
 	p.requestTimeout = 30*millisecond + rng.Int64N(50*millisecond)
 }
@@ -242,6 +246,7 @@ func (p *plan) drawHabits(rng *rand.Rand) {
 		{echoing, selective},
 		{relaying},
 		{stuffing},
+		{reminding, equivocating, plotting, badViewChanges},
 	}
 	if i := rng.IntN(2 * len(campaigns)); i < len(campaigns) {
 		p.habits = campaigns[i]
@@ -302,6 +307,7 @@ func (p *plan) String() string {
 		{"slow-disk", p.sync > millisecond},
 		{"late-disks", p.late != nil},
 		{"piecemeal", p.piecemeal},
+		{"lazy-votes", p.core.EarlyPropose && p.lazyRules == oldRelease},
 		{"volatile", p.volatile},
 		{"harmless", p.harmless},
 		{"blameless", p.blameless},

@@ -26,6 +26,7 @@ type statement struct {
 	kind   wire.Kind // PRE-PREPARE, PREPARE, COMMIT or NEW-VIEW
 	view   wire.View
 	digest wire.Digest
+	life   int // in which it was cast
 }
 
 func newPromises() promises { return promises{slots: make(map[wire.Seq]*slotPromises)} }
@@ -94,7 +95,7 @@ func (c *checker) checkVote(n *node, kind wire.Kind, v wire.View, seq wire.Seq, 
 		c.w.broken(invariant.WithinEpoch, "r%d votes for batch %d, but its epoch starts at %d", n.id, seq, c.w.start.Seq)
 	}
 	s := p.slot(seq)
-	vote := statement{kind: kind, view: v, digest: d}
+	vote := statement{kind: kind, view: v, digest: d, life: n.life}
 	for i := range s.votes {
 		switch old := &s.votes[i]; {
 		case old.view != v:
@@ -141,6 +142,9 @@ func (c *checker) checkViewChange(n *node, m *wire.ViewChange) {
 			v := &s.votes[i]
 			if v.kind == wire.KindPrePrepare && c.w.plan.core.EarlyPropose {
 				continue // not a vote
+			}
+			if v.kind == wire.KindPrepare && n.lostIn[v.life] {
+				continue
 			}
 			if v.view < m.View && !reported(m, seq, v) && !c.outdated(m.View, seq, v) {
 				c.w.broken(invariant.Reported, "r%d omits from its VIEW-CHANGE for view %d its vote: %v for %v in batch %d, view %d", n.id, m.View, v.kind, v.digest, seq, v.view)

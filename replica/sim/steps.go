@@ -162,6 +162,10 @@ func (c *checker) says(n *node, m wire.Message, broadcast bool) {
 		if broadcast {
 			c.proposes(n, m)
 		}
+	case *wire.Prepare:
+		if n.disk.needed < n.disk.appended && m.Cookie == (wire.MAC{}) {
+			c.w.broken(invariant.Cookies, "r%d votes for batch %d without a cookie, and without waiting for its disk", n.id, m.Seq)
+		}
 	case *wire.NewView:
 		if broadcast {
 			n.newView = m

@@ -54,6 +54,8 @@ func describe(m wire.Message) string {
 		return fmt.Sprintf("REFUSE v%d stuck=%t, clients %v", m.View, m.Stuck, m.Clients)
 	case *wire.RequestAck:
 		return fmt.Sprintf("REQUEST-ACK c%d/%d #%d %v", m.Client, m.Slot, m.Number, m.Digest)
+	case *wire.Remind:
+		return fmt.Sprintf("REMIND v%d n%d %v", m.View, m.Seq, m.Digest())
 	case *wire.Retry:
 		return fmt.Sprintf("RETRY c%d/%d #%d %v", m.Client, m.Slot, m.Number, m.Digest)
 	case *wire.Vouch:

@@ -46,6 +46,7 @@ const (
 	relaying
 	stuffing
 	falseNumbers
+	reminding
 )
 
 // habits names them all.
@@ -57,6 +58,7 @@ var habits = [...]string{
 	badChoices: "bad-choices", replaying: "replaying", garbling: "garbling",
 	impersonating: "impersonating", plotting: "plotting", voiding: "voiding", tipping: "tipping", badCarrying: "bad-carrying",
 	falsePromises: "false-promises", reopening: "reopening", echoing: "echoing", relaying: "relaying", stuffing: "stuffing", falseNumbers: "false-numbers",
+	reminding: "reminding",
 }
 
 // String implements fmt.Stringer.
@@ -77,6 +79,7 @@ type traitor struct {
 	twisted map[ballot]bool // its proposals that were considered
 
 	falseSeal []byte
+	proposal  *wire.PrePrepare // the last that it has heard or made
 }
 
 func newTraitor(n *node) *traitor {
@@ -143,6 +146,7 @@ func (t *traitor) sends(d departure) {
 			frame = f
 		}
 		if pp, ok := d.msg.(*wire.PrePrepare); ok {
+			t.proposal = pp
 			if tw := t.n.w.plot.twins[ballot{pp.View, pp.Seq}]; tw != nil && d.to.Role == wire.RoleReplica {
 				frame = tw.frames[tw.side[d.to.ID]]
 			}

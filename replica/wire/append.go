@@ -103,7 +103,15 @@ func (p *PrePrepare) size() int {
 }
 
 func (p *Prepare) append(b []byte) []byte {
-	b = msgpack.AppendUint(msgpack.AppendArray(b, 5), uint64(p.View))
+	if p.Cookie == (MAC{}) && p.SyncMicros == 0 {
+		return p.appendVote(msgpack.AppendArray(b, 5))
+	}
+	b = msgpack.AppendBin(p.appendVote(msgpack.AppendArray(b, 7)), p.Cookie[:])
+	return msgpack.AppendUint(b, uint64(p.SyncMicros))
+}
+
+func (p *Prepare) appendVote(b []byte) []byte {
+	b = msgpack.AppendUint(b, uint64(p.View))
 	b = msgpack.AppendUint(b, uint64(p.Seq))
 	b = appendDigest(b, &p.Digest)
 	b = msgpack.AppendUint(b, uint64(p.Replica))

@@ -31,7 +31,7 @@ func Encode(m Message) []byte {
 	case *PrePrepare:
 		return m.append(head(m.size()))
 	case *Prepare:
-		return m.append(head(80 + 44*len(m.Commits)))
+		return m.append(head(96 + 44*len(m.Commits)))
 	case *Commit:
 		return m.append(head(80))
 	case *Vouch:
@@ -62,7 +62,7 @@ func EncodeReply(m *Reply, room []byte) []byte {
 	return m.append(append(room[:0], byte(KindReply)))
 }
 
-// Decode is the inverse of Encode, for untrusted bytes. A REQUEST, CARRY, REPLY, DATA, PRE-PREPARE or REQUEST-BODY may alias the
+// Decode is the inverse of Encode, for untrusted bytes. A REQUEST, CARRY, REPLY, DATA, PRE-PREPARE, REMIND or REQUEST-BODY may alias the
 // frame, if that is hardly larger: do not change it afterwards. Other messages do not alias it.
 func Decode(frame []byte) (Message, error) {
 	if len(frame) == 0 {
@@ -157,6 +157,9 @@ func decode(k Kind, b []byte) (Message, error) {
 		return plain(b, new(Reading), 3)
 	case KindRetry:
 		return plain(b, new(Retry), 4)
+	case KindRemind:
+		m := new(Remind)
+		return m, m.decode(newCursor(b))
 	case KindBlame:
 		return plain(b, new(Blame), 3)
 	case KindRefuse:

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -63,6 +64,18 @@ func (c *cursor) body(frame int) (b Body) {
 	return b
 }
 
+func (c *cursor) bodies(most, frame int) []Body {
+	n, present := c.Array(most)
+	if !present {
+		return nil
+	}
+	list := make([]Body, n)
+	for i := range list {
+		list[i] = c.body(frame)
+	}
+	return list
+}
+
 // bodyView reads [body, authenticator] with Bytes aliasing the input.
 func (c *cursor) bodyView() (b Body) {
 	c.open(2)
@@ -88,12 +101,7 @@ func (r *RequestBody) decode(c *cursor) error {
 	frame := len(c.Rest())
 	c.open(3)
 	r.Replica = ReplicaID(c.Uint32())
-	if n, present := c.Array(MaxDigests); present {
-		r.Bodies = make([]Body, n)
-		for i := range r.Bodies {
-			r.Bodies[i] = c.body(frame)
-		}
-	}
+	r.Bodies = c.bodies(MaxDigests, frame)
 	if n, present := c.Array(MaxDigests); present {
 		r.Batches = make([][]byte, n)
 		for i := range r.Batches {
@@ -133,11 +141,18 @@ func (p *PrePrepare) decode(c *cursor) error {
 }
 
 func (p *Prepare) decode(c *cursor) error {
-	c.open(5)
+	fields, _ := c.Array(math.MaxInt32)
+	if c.Err() == nil && fields != 5 && fields != 7 {
+		c.Fail(errors.New("not an array of 5 or 7"))
+	}
 	p.View, p.Seq = View(c.Uint64()), Seq(c.Uint64())
 	c.fixed(p.Digest[:])
 	p.Replica = ReplicaID(c.Uint32())
 	p.Commits = c.votes()
+	if fields == 7 {
+		c.fixed(p.Cookie[:])
+		p.SyncMicros = c.Uint32()
+	}
 	return c.Done()
 }
 

@@ -35,6 +35,7 @@ const (
 	KindSeal         Kind = 28
 	KindReading      Kind = 29
 	KindRetry        Kind = 30
+	KindRemind       Kind = 31
 )
 
 // String returns the message's name as the papers write it.
@@ -48,6 +49,7 @@ func (k Kind) String() string {
 		KindQueryStable: "QUERY-STABLE", KindReplyStable: "REPLY-STABLE", KindRules: "RULES",
 		KindCarry: "CARRY", KindFollow: "FOLLOW", KindPromise: "PROMISE", KindBlame: "BLAME",
 		KindRefuse: "REFUSE", KindRequestAck: "REQUEST-ACK", KindSeal: "SEAL", KindReading: "READING", KindRetry: "RETRY",
+		KindRemind: "REMIND",
 	}
 	if int(k) < len(names) && names[k] != "" {
 		return names[k]

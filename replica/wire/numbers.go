@@ -22,6 +22,8 @@ func highest(m Message) (View, Seq) {
 		return m.View, m.Seq
 	case *Commit:
 		return m.View, m.Seq
+	case *Remind:
+		return m.View, m.Seq
 	case *Abandon:
 		return m.View, m.Seq
 	case *Reply:

@@ -52,7 +52,7 @@ func Since(k Kind) int {
 		return 4
 	case KindRefuse, KindRequestAck:
 		return 5
-	case KindReading, KindRetry:
+	case KindReading, KindRetry, KindRemind:
 		return 6
 	default:
 		return 0

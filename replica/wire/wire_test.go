@@ -48,7 +48,7 @@ func samples() []Message {
 	}
 	Sign(nv, sign)
 	return []Message{
-		sampleRequest("op"), pp, &Prepare{4, 500, digest(5), 2, []SlotVote{{499, digest(9)}}}, &Commit{4, 500, digest(5), 2},
+		sampleRequest("op"), pp, &Prepare{4, 500, digest(5), 2, []SlotVote{{499, digest(9)}}, MAC{}, 0}, &Commit{4, 500, digest(5), 2},
 		&Reply{4, 40, 100, 3, 77, 2, true, true, ResultDigest([]byte("result")), true, []byte("result"), nil, Following{}},
 		cp, vc, nv, &Status{1, 4, true, 128, 140, []byte{0xff}, []byte{0x0f}, []byte{1}, 5},
 		&Fetch{1, digest(7), []Digest{digest(1), digest(2)}}, &MetaData{1, digest(7), CheckpointRef{256, digest(8)}},
@@ -61,6 +61,7 @@ func samples() []Message {
 		&Rules{1, 4, 3, 2}, &Blame{3, 17, true}, &Refuse{2, 17, true, []ClientID{100, 7}, digest(4)}, &RequestAck{2, 100, 3, 77, digest(3)}, NewCarry(0b1101, sampleRequest("op")),
 		&Reply{4, 40, 100, 3, 77, 2, true, false, ResultDigest([]byte("result")), false, nil, nil, Following{9, 3, []byte("effects")}},
 		&Follow{100, 1 << 60, 9, 8}, &Promise{2, 1 << 60, 9, 40, true}, &Reading{2, 7, 1 << 60}, &Retry{100, 7, 1 << 60, Digest{1}},
+		&Prepare{4, 500, digest(5), 2, nil, MAC{7}, 900}, sampleRemind(),
 	}
 }
 
@@ -205,6 +206,9 @@ func byReflection(m Message) []byte {
 			Auth  []MAC
 		}{r.body(), r.Auth}, 64)...)
 	}
+	if p, ok := m.(*Prepare); ok && p.Cookie == (MAC{}) && p.SyncMicros == 0 {
+		return append([]byte{byte(KindPrepare)}, marshal([]any{p.View, p.Seq, p.Digest, p.Replica, p.Commits}, 64)...)
+	}
 	if r, ok := m.(*Reply); ok && !r.present() {
 		return append([]byte{byte(KindReply)}, marshal(&struct {
 			View                View
@@ -288,7 +292,7 @@ func FuzzDecode(f *testing.F) {
 }
 
 func BenchmarkPrepare(b *testing.B) {
-	m := &Prepare{4, 500, digest(5), 2, nil}
+	m := &Prepare{4, 500, digest(5), 2, nil, MAC{1}, 900}
 	frame := Encode(m)
 	b.Run("Encode", func(b *testing.B) {
 		for b.Loop() {

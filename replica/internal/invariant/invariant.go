@@ -37,6 +37,8 @@ const (
 	Linked
 	Separate
 	HandedOver
+	OwnVotes
+	Cookies
 )
 
 // Broken describes a violation.

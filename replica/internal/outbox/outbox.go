@@ -38,6 +38,8 @@ type Outbox struct {
 	current  departures                // gathered since the last flush
 	due      bool                      // current has records for which frames must wait
 	awaited  atomic.Bool               // Synced will get a value
+	uncut    int                       // bytes of the records in the store's open group
+	syncTime atomic.Int64              // of the last commit
 	inFlight atomic.Int64              // flushes not sent yet
 	oldest   atomic.Pointer[time.Time] // when the first of the records being committed was flushed; nil: none are
 
@@ -65,6 +67,10 @@ const (
 	outboxBytes   = 64 << 20
 )
 
+// lazyBytes bounds the lazy records that wait for another one. A faulty primary can propose much that
+// never prepares.
+const lazyBytes = outboxBytes / 4
+
 // New starts an outbox, which the caller must close before s. s and watch may be nil. send and fail
 // run on the event loop or on the outbox's goroutine, and watch on the latter.
 func New(s *store.Store, send func(wire.Principal, []byte), fail func(error), watch func() (ended func())) *Outbox {
@@ -78,14 +84,17 @@ func New(s *store.Store, send func(wire.Principal, []byte), fail func(error), wa
 	return o
 }
 
-// Record adds a log record. Frames added after it wait until it is durable.
+// Record adds a log record. Frames added after it wait until it is durable, unless it is lazy.
 func (o *Outbox) Record(r pbft.Persist) error {
 	if o.store == nil {
 		return nil
 	}
-	if !o.due {
-		o.Flush() // earlier frames need not wait for this sync
-		o.due = true
+	o.uncut += len(r.Record)
+	for _, gap := range r.Gaps {
+		o.uncut += len(gap.Pages)
+	}
+	if !r.Lazy || o.uncut > lazyBytes {
+		o.needSync()
 	}
 	if r.Seq == 0 {
 		return o.store.AppendView(r.View, r.Record)
@@ -95,7 +104,18 @@ func (o *Outbox) Record(r pbft.Persist) error {
 
 // Then calls f once all records added so far are durable: on the outbox's goroutine, or in Flush if
 // they already are. The outbox must have a store.
-func (o *Outbox) Then(f func()) { o.current.then = append(o.current.then, f) }
+func (o *Outbox) Then(f func()) {
+	o.needSync()
+	o.current.then = append(o.current.then, f)
+}
+
+// needSync makes the next Flush commit the open group. Earlier frames need not wait for that.
+func (o *Outbox) needSync() {
+	if !o.due {
+		o.Flush()
+		o.due = true
+	}
+}
 
 // Syncing reports whether a frame would have to wait. If so, Synced gets a value when that frame
 // would leave, or one that an earlier call has asked about.
@@ -138,10 +158,13 @@ func (o *Outbox) Flush() {
 		return
 	}
 	d := o.current
-	var err error
-	if d.group, err = o.store.Cut(); err != nil {
-		o.fail(err)
-		return
+	if o.due {
+		var err error
+		if d.group, err = o.store.Cut(); err != nil {
+			o.fail(err)
+			return
+		}
+		o.uncut = 0
 	}
 	o.current, o.due = departures{}, false
 	if d.group == nil && len(d.frames) == 0 && len(d.then) == 0 {
@@ -222,6 +245,9 @@ func (o *Outbox) Unsynced() time.Duration {
 	return 0
 }
 
+// SyncTime is how long the last commit took. It is safe on any goroutine.
+func (o *Outbox) SyncTime() time.Duration { return time.Duration(o.syncTime.Load()) }
+
 // next waits for departures and takes them all; none: the outbox is closed.
 func (o *Outbox) next() []departures {
 	o.mu.Lock()
@@ -245,6 +271,8 @@ func (o *Outbox) commit(groups []*store.Group) error {
 	if o.watch != nil {
 		defer o.watch()()
 	}
+	began := time.Now()
+	defer func() { o.syncTime.Store(int64(time.Since(began))) }()
 	return o.store.Commit(groups...)
 }
 
@@ -257,8 +285,11 @@ func (o *Outbox) depart(d departures) {
 	}
 }
 
-// Close sends everything that was flushed and stops.
+// Close sends everything that was flushed and stops. It leaves no record in the store's open group,
+// which would reach the next epoch. The event loop must have ended.
 func (o *Outbox) Close() {
+	o.current, o.due = departures{}, true
+	o.Flush()
 	o.mu.Lock()
 	o.closed = true
 	o.wake.Broadcast()

@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"bfsd/internal/test/crashdisk"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 	"bfsd/replica/pbft"
 	"bfsd/replica/store"
@@ -193,5 +194,38 @@ func TestTheOutboxHoldsABoundedNumberOfBytes(t *testing.T) {
 	}
 	if o.held != 0 {
 		t.Errorf("%d bytes are still counted", o.held)
+	}
+}
+
+func TestWhatMakesALazyRecordDurable(t *testing.T) {
+	record := func(o *Outbox, bytes int, lazy bool) {
+		kit.Must(t, o.Record(pbft.Persist{Seq: 1, Record: make([]byte, bytes), Lazy: lazy}))
+	}
+	for name, k := range map[string]struct {
+		next            func(*Outbox)
+		durable, stored int
+	}{
+		"not a flush":    {(*Outbox).Flush, 0, 1},
+		"not a question": {func(o *Outbox) { o.Syncing() }, 0, 1},
+		"another record": {func(o *Outbox) { record(o, 1, false) }, 2, 2},
+		"a waiter":       {func(o *Outbox) { o.Then(func() {}) }, 1, 1},
+		"too many bytes": {func(o *Outbox) { record(o, lazyBytes, true) }, 2, 2},
+	} {
+		j := &journal{t: t, fs: crashdisk.New()}
+		s, err := store.Open(store.Options{Dir: "store", Durability: store.Disk, FS: j.fs})
+		kit.Must(t, err)
+		o := New(s, j.send, func(err error) { t.Error(err) }, nil)
+		record(o, 1, true)
+		o.Frame(wire.Principal{}, []byte("vote"))
+		k.next(o)
+		o.Frame(wire.Principal{}, []byte("next"))
+		o.Flush()
+		o.Close()
+		j.send(wire.Principal{}, []byte("end"))
+		want := fmt.Sprintf("[vote with 0 records durable next with %d records durable end with %d records durable]", k.durable, k.stored)
+		if got := fmt.Sprint(j.all()); got != want {
+			t.Errorf("%s: %s, want %s", name, got, want)
+		}
+		kit.Must(t, s.Close())
 	}
 }

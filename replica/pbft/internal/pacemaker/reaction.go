@@ -26,15 +26,19 @@ func (r *reactions) add(took int64) {
 }
 
 // Answered reports a replica's first PREPARE for a batch of this view. One that blames the primary
-// may be the last to get its proposals, and counts as fast.
-func (p *Pacemaker) Answered(from wire.ReplicaID, b Batch) {
+// may be the last to get its proposals, and counts as fast. sync is the time of a sync that a lazy
+// vote has not waited for: proposals and COMMITs do. A lie about it gains no more than a late vote.
+func (p *Pacemaker) Answered(from wire.ReplicaID, b Batch, sync int64) {
 	at := p.core.Progress()
 	if b.Planned || from == at.Primary {
 		return
 	}
-	took := int64(0) // its answer overtook the proposal
-	if b.Proposed && !p.blames(at, from) {
-		took = at.Now - b.Since
+	took := int64(0)
+	if !p.blames(at, from) {
+		took = sync
+		if b.Proposed { // otherwise its answer overtook the proposal
+			took += at.Now - b.Since
+		}
 	}
 	p.peers[from].reactions.add(took)
 }
