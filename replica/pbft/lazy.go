@@ -8,17 +8,15 @@ import "bfsd/replica/wire"
 
 // lazyState names the mark for a view by the view after it; 0: none.
 type lazyState struct {
-	on       bool // stays set, because a repeated vote needs its cookie, too
-	syncTime int64
-	mark     wire.View // the log may lack votes of lower views
-	closed   wire.View // the mark that an earlier process has left
+	on     bool      // stays set, because a repeated vote needs its cookie, too
+	mark   wire.View // the log may lack votes of lower views
+	closed wire.View // the mark that an earlier process has left
 }
 
 // tickLazy leaves a view in which this replica may not vote any more. It catches up first, because
 // it may be the next primary.
 func (c *Core) tickLazy(ev Tick, out *Effects) {
 	c.lazy.on = c.lazy.on || ev.Lazy && c.cfg.EarlyPropose && c.cfg.Cookie != nil
-	c.lazy.syncTime = ev.SyncTime
 	if c.active && c.lostVotes() && c.mayLeave() && c.caughtUp() && !c.fetch.wanted {
 		c.startViewChange(c.view+1, ReasonRestarted, out)
 	}
@@ -54,7 +52,7 @@ func (c *Core) unmark(out *Effects) {
 func (c *Core) ownPrepare(s *slot) *wire.Prepare {
 	m := &wire.Prepare{View: c.view, Seq: s.seq, Digest: s.prepares[c.me].digest, Replica: c.me}
 	if c.lazy.on {
-		m.Cookie, m.SyncMicros = c.cfg.Cookie(m.View, m.Seq, m.Digest), uint32(c.lazy.syncTime/1e3)
+		m.Cookie, m.SyncMicros = c.cfg.Cookie(m.View, m.Seq, m.Digest), uint32(c.syncTime/1e3)
 	}
 	return m
 }
@@ -65,5 +63,5 @@ func (c *Core) skippedSync(m *wire.Prepare) int64 {
 	if m.Cookie == (wire.MAC{}) {
 		return 0
 	}
-	return max(int64(m.SyncMicros)*1e3, c.lazy.syncTime)
+	return max(int64(m.SyncMicros)*1e3, c.syncTime)
 }

@@ -38,14 +38,17 @@ func (c *Core) enqueue(cs *clientSlot, out *Effects) {
 
 // gathers reports whether the queued requests wait for more, as in group commit: while the last
 // batch is on its way to the backups, or to this replica's disk. A proposal could not pass the
-// sync anyway, so backups of any release see no delay in the requests that they time.
+// sync anyway.
 func (c *Core) gathers() bool {
-	g, last := c.order.gather, c.window.peek(c.order.next-1)
+	g, last, most := c.order.gather, c.window.peek(c.order.next-1), gatherMost
 	if g.ripe {
 		return false
 	}
-	travels := c.inFlight() > 0 && last != nil && c.now-last.since < gatherMost
-	return travels && !g.vouched || c.cfg.Syncing != nil && c.cfg.Syncing()
+	if g.vouched { // backups of every release tolerate the time of three syncs
+		most = min(most, c.syncTime)
+	}
+	travels := c.inFlight() > 0 && last != nil && c.now-last.since < most
+	return travels || c.cfg.Syncing != nil && c.cfg.Syncing()
 }
 
 func (c *Core) onSynced(out *Effects) {

@@ -37,7 +37,8 @@ func TestWhichRequestsGather(t *testing.T) {
 		"also those with too many bytes": {func(p *proposer) { p.ask(3, 8<<10, 0) }, []int{1, 2, 1}},
 		"large requests do":              {func(p *proposer) { p.ask(2, 9<<10, all...) }, []int{1, 1, 1}},
 		"and those that backups time":    {func(p *proposer) { p.ask(2, 1, all...) }, []int{1, 1, 1}},
-		"which wait only for one sync": {func(p *proposer) {
+		"unless disks are slow":          {func(p *proposer) { p.nodes[0].core.syncTime = millisecond; p.ask(2, 1, all...) }, []int{1}},
+		"none waits for two syncs": {func(p *proposer) {
 			p.syncing = true
 			p.ask(3, 1, all...)
 			p.nodes[0].step(Synced{})

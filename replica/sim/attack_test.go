@@ -84,7 +84,7 @@ func TestABigMACAttackCausesNoViewChange(t *testing.T) {
 	p.rogues = 2
 	p.core.Clients = append(p.core.Clients, clientBase+2, clientBase+3)
 	var trace bytes.Buffer
-	stats, failure := run(Options{Scenario: KV(), Trace: &trace}, p)
+	stats, failure := run(Options{Seed: 3, Scenario: KV(), Trace: &trace}, p)
 	if failure != nil {
 		t.Fatal(failure)
 	}

@@ -8,8 +8,6 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
-
-	"bfsd/internal/test/world"
 )
 
 // check is something that a cluster without faults owes its users while one of them does a job.
@@ -119,16 +117,14 @@ func (w *life) received() (bytes []int) {
 	return bytes
 }
 
-// While two disks stall, writes wait and the view ends. The user writes the same bytes twice.
+// While the primary's disk stalls, writes wait and the view ends. The user writes the same bytes twice.
 func TestEachCheckOfTheServiceCanFail(t *testing.T) {
 	live(t, 1, func(w *life, _ *rand.Rand) {
 		const size = 64 << 10
 		large, stalled := open(w.World, 0, "large"), primary(w.World)
 		failed := w.watch(open(w.World, 1, "bystander"), size, func() error {
-			for _, r := range []*world.Replica{stalled, w.Replicas[stalled.ID^1]} {
-				r.Disk.Set(func(d *disk) { d.Stalled = true })
-				time.AfterFunc(time.Second, func() { r.Disk.Set(func(d *disk) { d.Stalled = false }) })
-			}
+			stalled.Disk.Set(func(d *disk) { d.Stalled = true })
+			time.AfterFunc(2*time.Second, func() { stalled.Disk.Set(func(d *disk) { d.Stalled = false }) })
 			return errors.Join(large.write(0, size), large.write(0, size))
 		})
 		for _, c := range []check{promptWrites, steadyViews, singleBodies} {
