@@ -76,6 +76,9 @@ func TestWhatDoesNotFitIsNotFetchedAgainAndAgain(t *testing.T) {
 		if e.msg.Kind() == wire.KindFetchRequest {
 			asked++
 		}
+		if e.is(wire.KindRefuse) { // which would end the view, and the questions with it
+			return nil
+		}
 		return []int64{0}
 	}
 	pp := wire.NewPrePrepare(0, 1, 0, c.cfg.Propose(c.now), reqs, make([]bool, len(reqs)))
@@ -89,8 +92,9 @@ func TestWhatDoesNotFitIsNotFetchedAgainAndAgain(t *testing.T) {
 		}
 	}
 	c.pass(395 * millisecond)
-	if asked > 30 {
-		t.Errorf("three backups asked %d times for bodies that do not fit", asked)
+	early := asked
+	if c.pass(500 * millisecond); early > 30 || asked > early {
+		t.Errorf("three backups asked %d times for bodies that do not fit, and %d times later", early, asked-early)
 	}
 }
 

@@ -166,7 +166,7 @@ func TestACorrectPrimaryOutlasts(t *testing.T) {
 			s.calls(1)
 		},
 		"a cold batch": func(s *scene) {
-			s.loaded = s.now + 1000*millisecond
+			s.loaded = s.now + 2000*millisecond
 			s.calls(1)
 		},
 		"slow disks with lazy votes": func(s *scene) { // those of the primary and of one backup
@@ -174,6 +174,14 @@ func TestACorrectPrimaryOutlasts(t *testing.T) {
 			s.lazy, s.nodes[0].syncTime, s.nodes[1].syncTime = true, 20*millisecond, 20*millisecond
 			s.delay(20*millisecond, envelope.proposes)
 			s.calls(60)
+		},
+		"a long queue": func(s *scene) { // of 1.2 s
+			s.cfg.BatchRequests, s.cfg.BatchWindow = 1, 1
+			s.cluster = newCluster(s.tb, 1, func(cfg *Config) { *cfg = s.cfg }, s.cfg.Clients...)
+			s.delay(15*millisecond, func(envelope) bool { return true })
+			for slot := range wire.Slot(40) {
+				s.request(s.keys.Request(alice, slot, 1, wire.FlagFullReply, 0, []byte("a call")), s.all()...)
+			}
 		},
 		"stalled commits": func(s *scene) {
 			s.delay(1500*millisecond, func(e envelope) bool { return e.is(wire.KindCommit) })
