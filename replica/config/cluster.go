@@ -111,7 +111,7 @@ type Tunables struct {
 	CheckpointInterval  uint64 `toml:"checkpoint_interval" comment:"A checkpoint every so many batches (K). The log holds twice as many."`
 	BatchRequests       int    `toml:"batch_requests" comment:"Most requests ordered together."`
 	BatchBytes          int    `toml:"batch_bytes" comment:"Most bytes ordered together."`
-	BatchWindow         int    `toml:"batch_window" comment:"Batches in flight before the primary lets requests queue up into the next."`
+	BatchWindow         int    `toml:"batch_window" comment:"The most batches in flight. Only full batches, large requests and long links need more than one."`
 	LargeRequestBytes   int    `toml:"large_request_bytes" comment:"Requests above this size go from the client to all replicas; the batch carries their digest."`
 	ViewChangeTimeoutMS int    `toml:"view_change_timeout_ms" comment:"A waiting request makes the backups replace the primary after this time; it doubles while that fails."`
 	RequestTimeoutMS    int    `toml:"request_timeout_ms" comment:"A client without an answer asks all replicas after this time, or half of it if only the primary has the request; it doubles."`

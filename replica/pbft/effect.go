@@ -205,7 +205,7 @@ const (
 	ReasonRejoining   = Reason(pacemaker.Rejoining)   // the primary, or a replica asking for the next view, rejoins after forgetting its votes
 	ReasonPrimaryLeft = Reason(pacemaker.PrimaryLeft) // the primary itself asked for the next view
 	ReasonStray       = Reason(pacemaker.Stray)       // another replica has been alone in the next view for long
-	ReasonRestarted   = Reason(pacemaker.Restarted)   // this replica is the primary, has restarted, and may have proposed a batch that its log lacks
+	ReasonRestarted   = Reason(pacemaker.Restarted)   // this replica has restarted, and its log may lack a proposal or a lazy vote
 	ReasonSlow        = Reason(pacemaker.Slow)        // 2f+1 replicas find the primary too slow
 	ReasonLost        = Reason(pacemaker.Lost)        // 2f+1 replicas have lost the primary
 	ReasonRefused     = Reason(pacemaker.Refused)     // f+1 replicas cannot accept a proposal

@@ -9,7 +9,7 @@ package transport
 //	3  replicas send each other RULES
 //	4  clients send CARRY to replicas, which pass requests on; replicas tell a client of another process with its key
 //	5  replicas send each other REFUSE and REQUEST-ACK, and no ABANDON; large frames travel in parts
-//	6  replicas send READING to clients, and these send RETRY
+//	6  replicas send READING to clients, and these send RETRY; replicas send each other REMIND
 const (
 	oldest = 2
 	newest = 6

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -20,7 +21,7 @@ import (
 )
 
 // BenchmarkDurableCall shows what a durable call costs beside the disk. It reports the median time to create a file on four
-// replica processes with durability disk, and with memory, and that of two syncs one after the other by four writers at once,
+// replica processes with durability disk, and with memory, and that of one sync by four writers at once,
 // which is what the protocol needs. All take turns, so other work on the machine disturbs them alike.
 //
 // It also reports when a durable call gets how far, in microseconds after it began (stages). BFSD_BINARY measures another build.
@@ -35,7 +36,7 @@ func BenchmarkDurableCall(b *testing.B) {
 	const turn = 20 // as many batches as replicas remember, and fewer
 	for done := 0; done < b.N; done += turn {
 		disk.calls = disk.calls[:0]
-		for i, once := range []func() error{disk.create, memory.create, bare.syncTwice} {
+		for i, once := range []func() error{disk.create, memory.create, bare.sync} {
 			for range min(turn, b.N-done) {
 				began := time.Now()
 				if err := once(); err != nil {
@@ -49,8 +50,8 @@ func BenchmarkDurableCall(b *testing.B) {
 	onDisk, inMemory, syncs := median(took[0]), median(took[1]), median(took[2])
 	b.ReportMetric(onDisk, "µs-disk")
 	b.ReportMetric(inMemory, "µs-memory")
-	b.ReportMetric(syncs, "µs-two-syncs")
-	b.ReportMetric(onDisk/(inMemory+syncs), "disk/(memory+two-syncs)")
+	b.ReportMetric(syncs, "µs-sync")
+	b.ReportMetric(onDisk/(inMemory+syncs), "disk/(memory+sync)")
 	for i, times := range reached {
 		if len(times) > 0 {
 			b.ReportMetric(median(times), fmt.Sprintf("µs-%d-%s", i+1, stages[i].name))
@@ -63,8 +64,8 @@ func median(times []time.Duration) (microseconds float64) {
 	return float64(times[len(times)/2].Nanoseconds()) / 1000
 }
 
-// stages are the steps on the way of a call. It needs so many replicas to reach each of them, and each reaches some of them
-// repeatedly.
+// stages are the steps on the way of a call. It needs so many replicas to reach each of them, and a certificate
+// has two records.
 var stages = []struct {
 	name     string
 	what     string
@@ -73,8 +74,6 @@ var stages = []struct {
 }{
 	{"request", observe.FlowRequest, 1, 1},
 	{"proposed", observe.FlowPrePrepare, 1, 1},
-	{"accepted", observe.FlowRecord, 3, 1},
-	{"accepted-durable", observe.FlowDurable, 3, 1},
 	{"prepared", observe.FlowRecord, 3, 2},
 	{"prepared-durable", observe.FlowDurable, 3, 2}, // the replies have left
 }
@@ -163,24 +162,17 @@ func newBareDisk(b *testing.B) (d bareDisk) {
 	return d
 }
 
-func (d bareDisk) syncTwice() error {
+func (d bareDisk) sync() error {
 	const record = 300 // bytes, about what a created file adds to a log
 	var errs [len(d)]error
-	for range 2 {
-		var all sync.WaitGroup
-		for i, f := range d {
-			all.Go(func() {
-				if _, errs[i] = f.Write(make([]byte, record)); errs[i] == nil {
-					errs[i] = syscall.Fdatasync(int(f.Fd()))
-				}
-			})
-		}
-		all.Wait()
-		for _, err := range errs {
-			if err != nil {
-				return err
+	var all sync.WaitGroup
+	for i, f := range d {
+		all.Go(func() {
+			if _, errs[i] = f.Write(make([]byte, record)); errs[i] == nil {
+				errs[i] = syscall.Fdatasync(int(f.Fd()))
 			}
-		}
+		})
 	}
-	return nil
+	all.Wait()
+	return errors.Join(errs[:]...)
 }
