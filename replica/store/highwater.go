@@ -46,8 +46,8 @@ const (
 	epochMagic    = "bfsd-hw2"
 	epochMarkSize = markSize + 8
 
-	// markSyncEvery bounds how long a written mark stays unsynced. That adds at most a twentieth to the syncs under
-	// load.
+	// markSyncEvery bounds how long a written mark stays unsynced. That adds at most a tenth to the
+	// syncs from 100 changes a second on.
 	markSyncEvery = 100 * time.Millisecond
 )
 
