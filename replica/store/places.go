@@ -27,9 +27,8 @@ type placer struct {
 	later   []pebble.KeyRange // and those that it leaves to Tidy
 	leaks   bool              // places were replaced unread
 
-	queue    []place // with their pages in buf, to be written
+	queue    []place // with their pages in Store.queued, to be written
 	unsynced []place
-	buf      []byte
 	total    uint64 // bytes of pages
 }
 
@@ -39,9 +38,7 @@ const placerBuffer = 256
 // newPlacer begins with the blocks of the stored checkpoint.
 func (s *Store) newPlacer() *placer {
 	stored := s.blocks.checkpoint()
-	p := &placer{store: s, out: &pageWriter{store: s, prefix: prefixPlace, name: "places"}, before: stored, after: stored.edit()}
-	p.buf, s.spare = s.spare, nil
-	return p
+	return &placer{store: s, out: &pageWriter{store: s, prefix: prefixPlace, name: "places"}, before: stored, after: stored.edit()}
 }
 
 // replace gives a page its place if it is whole, and frees the block that it had. It returns what the database must have under its key.
@@ -105,7 +102,8 @@ func (p *placer) put(key, page []byte, adopt bool) error {
 	}
 	if !adopted {
 		at.block = b.allocate(&b.writing, 1)[0]
-		p.queue, p.buf = append(p.queue, at), append(p.buf, page...)
+		p.store.queued = append(p.store.queued[:len(p.queue)*blockSize], page...)
+		p.queue = append(p.queue, at)
 	}
 	p.after.set(at.block, true, p.before)
 	if p.total += blockSize; len(p.queue) == placerBuffer {
@@ -121,13 +119,13 @@ func (p *placer) put(key, page []byte, adopt bool) error {
 const unsyncedMost = 4 << 20 / blockSize
 
 func (p *placer) flush() error {
-	err := p.store.blocks.write(p.queue, p.buf)
+	err := p.store.blocks.write(p.queue, p.store.queued[:len(p.queue)*blockSize])
 	if p.unsynced = append(p.unsynced, p.queue...); err == nil && len(p.unsynced) >= unsyncedMost {
 		err = p.store.blocks.sync()
 		p.store.blocks.uncache(p.unsynced)
 		p.unsynced = p.unsynced[:0]
 	}
-	p.queue, p.buf = p.queue[:0], p.buf[:0]
+	p.queue = p.queue[:0]
 	return err
 }
 
@@ -151,7 +149,6 @@ func (p *placer) eachChunk(set func(key, value []byte) error) (err error) {
 
 // close ends the write. durable says that the database has its places and bitmap.
 func (p *placer) close(durable bool) {
-	p.store.spare = p.buf[:0]
 	u := &p.store.untidy
 	if u.unknown = u.unknown || durable && p.leaks; durable && len(p.later) > 0 {
 		u.searches = append(u.searches, &search{places: p.old, spans: p.later})

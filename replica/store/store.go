@@ -82,7 +82,7 @@ type Store struct {
 	emptied   atomic.Pointer[time.Time] // see emptyCache
 	versions  versions
 	untidy    untidy
-	spare     []byte         // the last placer's buffer, for the next one
+	queued    []byte         // the buffer of one placer after the other
 	shadowed  uint64         // see shadow
 	flushedAt uint64         // its value at the last flushDeletions
 	requiring chan struct{}  // holds a token during a Require

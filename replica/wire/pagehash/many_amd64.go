@@ -12,7 +12,10 @@ import (
 	"golang.org/x/sys/cpu"
 )
 
-const block = sha256.BlockSize
+const (
+	block = sha256.BlockSize
+	lanes = 8 // words in a register of AVX2
+)
 
 // state has the eight words of a hash, a to h in FIPS 180-4, at the places in which the processor's instructions want them.
 type state [8]uint32
@@ -44,6 +47,14 @@ func constants() (s state, k [64]uint32) {
 		found++
 	}
 	return s, k
+}
+
+// sumMany hashes the first pages, as many as the processor can do together, and returns their number.
+func sumMany(digests [][sha256.Size]byte, labels, pages []byte) int {
+	if !hasPairs && cpu.X86.HasAVX2 {
+		return sumLanes(digests, labels, pages)
+	}
+	return sumPairs(digests, labels, pages)
 }
 
 // pad writes the end mark and the length of a message into its last block.
@@ -87,6 +98,34 @@ func sumPairs(digests [][sha256.Size]byte, labels, pages []byte) (done int) {
 //
 //go:noescape
 func compress(states *[2]state, k *[64]uint32, a, b *byte, blocks int)
+
+// sumLanes is sumMany with a page in each lane. It needs AVX2.
+func sumLanes(digests [][sha256.Size]byte, labels, pages []byte) (done int) {
+	var padded [lanes][PageSize + block]byte
+	for ; done+lanes <= len(digests); done += lanes {
+		var words [8][lanes]uint32
+		for i := range padded {
+			copy(padded[i][:], labels[(done+i)*LabelSize:][:LabelSize])
+			copy(padded[i][LabelSize:], pages[(done+i)*PageSize:][:PageSize])
+			pad(padded[i][PageSize:])
+			for word, place := range placeOfWord {
+				words[word][i] = initial[place]
+			}
+		}
+		compressLanes(&words, &roundConstants, &padded)
+		for word := range words {
+			for i, value := range words[word] {
+				binary.BigEndian.PutUint32(digests[done+i][4*word:], value)
+			}
+		}
+	}
+	return done
+}
+
+// compressLanes adds each message to its lane of the words a to h.
+//
+//go:noescape
+func compressLanes(words *[8][lanes]uint32, k *[64]uint32, messages *[lanes][PageSize + block]byte)
 
 // hasSHA reports whether the processor has the SHA extensions, which package cpu does not tell.
 func hasSHA() bool
