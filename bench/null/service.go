@@ -16,19 +16,25 @@ import (
 // reply table for exactly-once execution, under the root; snapshots, rollback and state transfer; and file operations,
 // which measure the cost of checkpoints.
 type nullService struct {
-	replica.KeyedService        // not replica.PagedService, which would bypass the methods below
-	results              []byte // every result is a prefix of this
+	fileService
+	results []byte // every result is a prefix of this
+}
+
+// fileService is no replica.PagedService, which would bypass the methods of nullService.
+type fileService interface {
+	replica.KeyedService
+	replica.RuledService // the protocol depends on the feature level
 }
 
 // newNullService makes the service with a file of stateBytes bytes in its state.
 func newNullService(cluster *config.Cluster, stateBytes int64) (*nullService, error) {
-	fs := fsstate.New(fsstate.Config{Seed: fsstate.Seed(cluster.Seed), MaxBytes: cluster.Limits.MaxBytes, MaxInodes: cluster.Limits.MaxInodes})
+	fs := fsstate.New(fsstate.Config{Seed: fsstate.Seed(cluster.Seed), MaxBytes: cluster.Limits.MaxBytes, MaxInodes: cluster.Limits.MaxInodes, Rules: fsstate.RulesNewest})
 	if stateBytes > 0 {
 		if err := fill(fs, stateBytes); err != nil {
 			return nil, err
 		}
 	}
-	s := &nullService{KeyedService: fsservice.New(fs, cluster.Tunables.ClockSkew()), results: make([]byte, bytesMax)}
+	s := &nullService{fileService: fsservice.New(fs, cluster.Tunables.ClockSkew()), results: make([]byte, bytesMax)}
 	for i := range s.results {
 		s.results[i] = pattern(i)
 	}
@@ -40,7 +46,7 @@ func (s *nullService) Execute(c wire.ClientID, op, choice []byte) []byte {
 	if result, ok := s.null(op); ok {
 		return result
 	}
-	return s.KeyedService.Execute(c, op, choice)
+	return s.fileService.Execute(c, op, choice)
 }
 
 // Query implements replica.Service.
@@ -48,7 +54,7 @@ func (s *nullService) Query(c wire.ClientID, op []byte) ([]byte, bool) {
 	if result, ok := s.null(op); ok {
 		return result, true
 	}
-	return s.KeyedService.Query(c, op)
+	return s.fileService.Query(c, op)
 }
 
 // null answers a null operation; ok is false for anything else.

@@ -148,7 +148,7 @@ func (l *load) workload(order *LoadOrder, caller int) (workload, error) {
 
 // writes is a workload that overwrites random pages of the state.
 func (l *load) writes(pages int64, seed uint64) (workload, error) {
-	file, err := createFile(fsstate.New(fsstate.Config{Seed: fsstate.Seed(l.cluster.Seed)}))
+	file, err := createFile(fsstate.New(fsstate.Config{Seed: fsstate.Seed(l.cluster.Seed), Rules: fsstate.RulesNewest}))
 	if err != nil {
 		return nil, err
 	}
