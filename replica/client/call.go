@@ -35,7 +35,6 @@ type call struct {
 	begun    time.Time
 	ordering time.Time // since when it is to be ordered
 	beside   int       // calls in flight, with this one
-	drawn    bool      // to have all replicas as witnesses (pace.go)
 	reading  bool      // still treated as read-only
 	reads    int       // how often the replicas were asked to read
 	without  replicas  // that get no reads (tables.go)
@@ -96,7 +95,7 @@ func (a *call) run(ctx context.Context) (Outcome, error) {
 func (a *call) prepare() {
 	c, now := a.client, a.client.cfg.Time.Now()
 	a.begun, a.ordering, a.beside, a.only, a.without = now, now, c.inFlight(), nobody, c.avoided()
-	a.linked, a.drawn = replicas(c.linked.Load()), false
+	a.linked = replicas(c.linked.Load())
 	a.choose()
 }
 
@@ -187,7 +186,7 @@ func (a *call) finish(seq wire.Seq) {
 	c := a.client
 	c.latency.took(a.took(a.begun))
 	if !a.reading {
-		c.pace.took(c.baseline.deduct(a.took(a.ordering), a.beside, c.views.current(), a.drawn), a.beside)
+		c.pace.took(a.took(a.ordering), a.beside)
 		if len(a.frames) > 0 {
 			c.large.took(a.took(a.ordering))
 			c.accepted(seq)

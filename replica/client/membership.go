@@ -21,7 +21,6 @@ type membership struct {
 	replicas []wire.Principal
 	views    views
 	progress progress
-	baseline baseline
 	silent   atomic.Uint64 // the replicas that let a call time out and have not been heard since
 	tables
 

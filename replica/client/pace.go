@@ -1,11 +1,8 @@
 package client
 
 import (
-	"sync"
 	"sync/atomic"
 	"time"
-
-	"bfsd/replica/wire"
 )
 
 // slowCall is the time for each call from which on all requests go to all replicas: several times what a group on one network needs.
@@ -23,50 +20,6 @@ func (p *pace) took(d time.Duration, calls int) { p.add(d / time.Duration(max(1,
 func (p *pace) witnessed() float64 {
 	slow := float64(p.get()) / float64(slowCall)
 	return min(1, slow*slow*slow)
-}
-
-// baseline is the part of each call's time that is not the primary's fault, such as a sync. It does
-// not count for the pace, or a group with ordinary disks would get most requests n times.
-//
-// A primary is on trial until witnessed calls have taken trialTime. If it is still in office then,
-// the replicas have tolerated the time of the fastest call, and the next trial begins. Delaying only
-// some calls, or only those without witnesses, therefore raises no baseline.
-type baseline struct {
-	mu        sync.Mutex
-	view      wire.View
-	tolerated time.Duration // the fastest call since the last complete trial began; 0 before that
-	fastest   time.Duration // in this trial
-	tried     time.Duration // of this trial
-}
-
-const (
-	// trialTime is three times the lateness for which replicas with the default timeout leave a view.
-	trialTime = 400 * time.Millisecond
-	// fastCall always counts, so that one request in 64 still has witnesses.
-	fastCall = slowCall / 4
-	// baselineMax bounds what a faulty primary can gain. Beside longer calls witnesses cost little.
-	baselineMax = 2 * slowCall
-)
-
-// deduct records an ordered call like pace.took, and returns its duration without the baseline.
-func (b *baseline) deduct(d time.Duration, calls int, view wire.View, witnessed bool) time.Duration {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if view != b.view {
-		b.view, b.tolerated, b.tried = view, 0, 0
-		return d // it may have waited for the view change
-	}
-	if b.tried == 0 {
-		b.fastest = d
-	}
-	b.fastest, b.tolerated = min(b.fastest, d), min(b.tolerated, d)
-	if witnessed { // replicas count a single long delay only in part
-		b.tried += min(d/time.Duration(max(1, calls)), baselineMax)
-	}
-	if b.tried >= trialTime {
-		b.tolerated, b.tried = b.fastest, 0
-	}
-	return d - min(max(b.tolerated-fastCall, 0), baselineMax)
 }
 
 // average is a moving average of durations. Of two concurrent updates one may be lost, which it tolerates.

@@ -41,10 +41,7 @@ func (a *call) sendFirst() error {
 			break
 		}
 		a.sendAll(r.Frame())
-	case a.reading || cutOff || c.carriers.Avoids(int(primary), c.now()):
-		a.sendAll(r.Frame())
-	case len(a.Op)+a.Work <= config.DefaultTunables().LargeRequestBytes && c.cfg.Draw() < c.pace.witnessed(): // large ones would cost more than they show
-		a.drawn = true
+	case a.reading || cutOff || c.carriers.Avoids(int(primary), c.now()) || len(a.Op)+a.Work <= config.DefaultTunables().LargeRequestBytes && c.cfg.Draw() < c.pace.witnessed(): // large ones would cost more than they show
 		a.sendAll(r.Frame())
 	default:
 		a.only = primary

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"math/rand/v2"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -224,57 +223,4 @@ func TestAGroupThatPausesRarelyGetsFewWitnesses(t *testing.T) {
 			t.Errorf("replica 1 got %d of %d requests that the primary alone needs", all, calls)
 		}
 	})
-}
-
-// Where each call waits for a sync, few requests go to all replicas once the primary has stood its
-// trial. All do again when calls get slower.
-func TestCallsThatWaitForDisksHaveFewWitnesses(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		g := newGroup(t, 4)
-		c := g.connect(func(c *Config) { c.Draw = rand.New(rand.NewPCG(1, 2)).Float64 })
-		for _, k := range []struct {
-			delay              time.Duration
-			calls, least, most int
-		}{
-			{2 * time.Millisecond, 200, 70, 120},
-			{2 * time.Millisecond, 500, 1, 25},
-			{5 * time.Millisecond, 50, 40, 50},
-		} {
-			g.forget()
-			g.change(func() { g.delay = func() time.Duration { return k.delay } })
-			for range k.calls {
-				mustInvoke(t, c, "change", false)
-			}
-			synctest.Wait()
-			if got := g.arrivals(1); got < k.least || got > k.most {
-				t.Errorf("%+v: replica 1 got %d requests", k, got)
-			}
-		}
-	})
-}
-
-func TestOnlyToleratedTimeIsDeducted(t *testing.T) {
-	const slow, fast = 5 * time.Millisecond, fastCall / 2
-	for name, k := range map[string]struct {
-		round func(b *baseline, i int)
-		want  time.Duration
-	}{
-		"steady calls":     {func(b *baseline, _ int) { b.deduct(slow, 1, 0, true) }, slow - fastCall},
-		"very slow calls":  {func(b *baseline, _ int) { b.deduct(time.Second, 1, 0, true) }, baselineMax},
-		"no witnesses":     {func(b *baseline, _ int) { b.deduct(slow, 1, 0, false) }, 0},
-		"few long delays":  {func(b *baseline, i int) { b.deduct(time.Second, 1, 0, i < 5) }, 0},
-		"shared delays":    {func(b *baseline, _ int) { b.deduct(slow, 64, 0, true) }, 0},
-		"some delays":      {func(b *baseline, i int) { b.deduct(fast+slow*time.Duration(i%10), 1, 0, true) }, 0},
-		"unseen delays":    {func(b *baseline, i int) { b.deduct(fast+slow*time.Duration(i%2), 1, 0, i%2 == 0) }, 0},
-		"a faster call":    {func(b *baseline, i int) { b.deduct(slow-(slow-fast)*time.Duration(i/1999), 1, 0, true) }, 0},
-		"a primary is new": {func(b *baseline, i int) { b.deduct(slow, 1, wire.View(i/1990), true) }, 0},
-	} {
-		var b baseline
-		for i := range 2000 {
-			k.round(&b, i)
-		}
-		if got := time.Second - b.deduct(time.Second, 1, b.view, false); got != k.want {
-			t.Errorf("%s: the baseline is %v, want %v", name, got, k.want)
-		}
-	}
 }
