@@ -92,6 +92,10 @@ func (x *examination) standing(s *Report, r *Replica) {
 }
 
 func (s Report) missingAdvice(cluster *config.Cluster) string {
+	needsHelp := func(r verdict.Replica) bool { return !r.Is(verdict.Good, verdict.ChangingView) }
+	if v := s.Verdict; v.Working < len(v.Replicas) && !slices.ContainsFunc(v.Replicas, needsHelp) {
+		return "Stop no replica until bfsd wait succeeds. One that waits for a view, as after a crash, votes again by itself."
+	}
 	advice := "Bring the missing ones back before another fails."
 	if i := slices.IndexFunc(s.Replicas, func(r Replica) bool { return r.Error != "" && r.peerErr != nil }); i >= 0 && s.Change == nil {
 		advice += " If a machine is gone for good: " + s.howToReplace(cluster, uint32(i)) + "."

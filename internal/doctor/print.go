@@ -90,9 +90,9 @@ func (s Report) Print(w io.Writer, cluster *config.Cluster, path string) error {
 		if r.Rejoin.How != observe.RejoinNone {
 			fmt.Fprintf(w, "\nreplica %d %v\n", r.ID, r.Rejoin)
 		}
-		if r.Up && !r.Active && s.Verdict.Serves() {
+		if s.Verdict.Serves() && s.Verdict.Replicas[i].Is(verdict.ChangingView) {
 			fmt.Fprintf(w, "\nreplica %d votes again when the others change the view, as they soon do by themselves. That is normal after a crash\n", r.ID)
-		} else if r.Up && !r.Active {
+		} else if r.Up && !r.Active && !s.Verdict.Serves() {
 			fmt.Fprintf(w, "\nreplica %d waits for view %d to begin: the replicas are agreeing on a primary, and calls wait\n", r.ID, r.View)
 		}
 		if r.Up && r.Disk.Low() {

@@ -42,7 +42,7 @@ func (s *survey) faults() []string {
 		if why := cmp.Or(unfit(s.answers, i, s.now), s.noOffer(i)); why != "" {
 			all = append(all, why)
 			if !s.excused(i) {
-				faults = append(faults, fmt.Sprintf("%s (repair or replace it first, or add --despite %d)", why, i))
+				faults = append(faults, fmt.Sprintf("%s (if that lasts, repair or replace it first, or add --despite %d)", why, i))
 			}
 		}
 	}

@@ -80,7 +80,7 @@ func judgeGroup(ctx context.Context, dial transport.Dial, cluster *config.Cluste
 // does not answer, because replicas need not reach each other's status ports.
 func reliable(linked []uint32, v verdict.Verdict) (n int) {
 	for id, r := range v.Replicas {
-		if slices.Contains(linked, uint32(id)) && r.Is(verdict.Good, verdict.Muted, verdict.ChangingView, verdict.Down) {
+		if slices.Contains(linked, uint32(id)) && r.Is(verdict.Good, verdict.Muted, verdict.Down) {
 			n++
 		}
 	}
