@@ -70,8 +70,10 @@ func (c statusCmd) watch(p *process, observer *doctor.Observer) error {
 	again := time.Tick(c.Interval)
 	for {
 		cluster, report := observer.Survey(p.ctx, c.Timeout)
-		if p.ctx.Err() != nil {
+		select {
+		case <-p.ctx.Done():
 			return nil // requests failed because the process was told to stop
+		default:
 		}
 		var out bytes.Buffer
 		var err error
