@@ -464,3 +464,22 @@ func TestCheckpointsReuseTheirBufferForPages(t *testing.T) {
 		t.Errorf("a checkpoint allocates %d bytes for each page, want half a page at most", least/count)
 	}
 }
+
+// Pebble panics if it is closed while an iterator is open.
+func TestAStoreClosesAfterAFailedCheckpoint(t *testing.T) {
+	s, r := withBlocks(t, Options{Dir: t.TempDir(), Durability: OS}), rand.NewChaCha8([32]byte{})
+	checkpoint := func(seq wire.Seq) error {
+		return s.Checkpoint(Meta{Seq: seq}, false, pageSet{0: noisePages(r, 1)}.since(nil), nil)
+	}
+	if err := errors.Join(checkpoint(1), s.db.Flush()); err != nil {
+		t.Fatal(err)
+	}
+	full := errors.New("the disk is full")
+	s.failed.Store(&full)
+	if err := checkpoint(2); !errors.Is(err, full) {
+		t.Errorf("the checkpoint returns %v, want the disk's failure", err)
+	}
+	if err := s.Close(); err != nil {
+		t.Error(err)
+	}
+}

@@ -80,8 +80,10 @@ func (s *Store) commitChange(meta *Meta, wholly bool, gather func(change) error)
 	}
 	committing := false
 	defer func() {
-		if err == nil || !committing { // else nobody knows which blocks the database names, so all stay in use
+		if err == nil || !committing {
 			c.places.close(err == nil)
+		} else if c.places.old != nil { // nobody knows which blocks the database names, so all stay in use
+			_ = c.places.old.Close() // the commit's error says more
 		}
 		for _, p := range c.writers() {
 			err = errors.Join(err, p.abandon())
