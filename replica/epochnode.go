@@ -137,7 +137,7 @@ func coreConfig(cluster *config.Cluster, self wire.ReplicaID, service Service, c
 }
 
 func (e *epochNode) makeLinks() (err error) {
-	e.net = &sender{incarnation: e.incarnation, verifier: e.verifier, early: earlyPropose(e.cluster)}
+	e.net = &sender{incarnation: e.incarnation, verifier: e.verifier}
 	for _, r := range e.cluster.Replicas {
 		if r.ID != e.self {
 			e.net.peers = append(e.net.peers, replicaPrincipal(r.ID))

@@ -90,7 +90,7 @@ func (m *machine) Fetch(e pbft.FetchState) { m.fetch.start(e) }
 func (m *machine) Rejoined() {
 	switch core := m.driver.core; {
 	case m.disk.store == nil:
-	case m.net.early && core.FirstLife() && core.Info().Primary == m.self && !core.LacksState():
+	case earlyPropose(m.cluster) && core.FirstLife() && core.Info().Primary == m.self && !core.LacksState():
 		// Proposals leave before their records. If the store still passed for new after a power cut,
 		// the primary would propose their numbers again, and be reported as a liar.
 		m.net.out.Then(m.worker.clearDoubt)

@@ -19,7 +19,6 @@ type sender struct {
 	peers    []wire.Principal // the other replicas
 	out      *outbox.Outbox
 	frames   outbox.Frames
-	early    bool // PRE-PREPAREs leave before the primary's own log record
 	faulty   misbehaviour
 }
 

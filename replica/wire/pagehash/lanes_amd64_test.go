@@ -13,7 +13,7 @@ import (
 // Sum takes this way only on processors without the SHA extensions.
 func TestLanesGiveTheDigestsOfTheStandardLibrary(t *testing.T) {
 	if !cpu.X86.HasAVX2 {
-		t.Skip("the processor lacks AVX2")
+		t.Skip("run this on a processor with AVX2; a virtual machine must pass it through")
 	}
 	for n := range 4*lanes + 1 {
 		labels, pages := random(1, n*LabelSize), random(2, n+n*PageSize)[n:]
