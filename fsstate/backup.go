@@ -76,6 +76,9 @@ type Object struct {
 	Name   string // "" for the directory that the walk began with
 	Depth  int    // 0 for that directory, 1 for its entries, and so on
 	Target string // of a symbolic link
+
+	// ACL and DefaultACL are its access control lists, as getfacl -cEn prints them; "" if it has none.
+	ACL, DefaultACL string
 }
 
 // ErrSkip skips the entries of a directory if the function that Walk calls for it returns it.
@@ -153,6 +156,9 @@ func (w *walker) enter(dir, ino uint64, name string) error {
 		return fmt.Errorf("fsstate: walk: %w: the entry %q of directory %d leads to inode %d", errWalk, name, dir, ino)
 	}
 	o := Object{Attr: *n.Attr(), Name: name, Depth: len(w.levels)}
+	if n.Lists.Size() > 0 {
+		o.ACL, o.DefaultACL = n.ACLs().Access.String(), n.Lists.Default.String()
+	}
 	if n.Type == TypeSymlink {
 		target, _ := w.Get(layout.PageKey(ino, 0))
 		o.Target = string(target)

@@ -113,7 +113,8 @@ func (fs *FS) once(c *call, now Time) {
 		c.result = fs.changeFenced(c, arrival, now)
 		return
 	}
-	switch first, entry := fs.replies.Find(c.via, c.op, c.encoded, arrival, now); {
+	_, encoded := fsop.CutGroups(c.encoded)
+	switch first, entry := fs.replies.Find(c.via, c.op, encoded, arrival, now); {
 	case first != nil:
 		c.reply = first
 	case entry.Late():

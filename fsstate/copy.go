@@ -42,13 +42,16 @@ func (c *Copy) Len() uint64 { return c.tree.Reader().Len() }
 // Size is described at Len.
 func (c *Copy) Size() uint64 { return c.tree.Reader().Size() }
 
+// Rules returns the rules by which the copy answers; 0 while it is empty.
+func (c *Copy) Rules() Rules { return c.state.Rules }
+
 // entriesForLookup bounds what is read of a directory to look up one name in it, in bytes.
 const entriesForLookup = 64 << 10
 
 // Answer answers a front end's operation, and returns the objects that the result depends on. If the result is nil, the copy cannot
 // answer; if learn is not nil then, that operation's result may help. The caller must not change the result.
 func (c *Copy) Answer(via FrontEnd, op *Op) (result Result, on []Relative, learn *Observe) {
-	if !op.CopyMayAnswer() || fsop.CheckOp(op) != nil || fsop.PastHandle(op.Args) != nil || c.begun && !fsop.InForce(c.state.Rules, op.Args) {
+	if !op.CopyMayAnswer() || fsop.CheckOp(op) != nil || fsop.PastHandle(op.Args) != nil || c.begun && !fsop.InForce(c.state.Rules, op) {
 		return nil, nil, nil
 	}
 	ask := &Observe{Begin: !c.begun}
@@ -64,6 +67,8 @@ func (c *Copy) Answer(via FrontEnd, op *Op) (result Result, on []Relative, learn
 		ask.Entries = entriesForLookup
 	case *ReadDir:
 		ask.Entries = ObserveMax
+	case *fsop.GetACL:
+		ask.Entries = fsop.ObserveSiblings
 	}
 	ask.Object = *fsop.ObjectsOf(op.Args)[0]
 	if c.begun {
@@ -119,7 +124,7 @@ func (c *Copy) Learn(a *Observe, r *ObserveResult, may func(ino uint64) bool) (o
 			c.tree.Put(k, value)
 		}
 	})
-	if a.Entries > 0 && !r.Whole {
+	if a.Entries > fsop.ObserveSiblings && !r.Whole {
 		c.large[a.Object.Ino] = a.Entries
 	}
 	return ok

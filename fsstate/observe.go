@@ -38,6 +38,47 @@ func (v reader) observe(via FrontEnd, a *Observe) *ObserveResult {
 	default:
 	}
 	r.Facts = v.observeWay(via, &n, v.observeXattrs(via, &n, r.Facts))
+	if a.Entries == fsop.ObserveSiblings && v.State.Rules >= fsop.RulesACL {
+		r.Facts = v.observeSiblings(via, &n, r.Facts)
+	}
+	return r
+}
+
+// observeSiblings appends the inodes in an object's directory; of a large one, those whose numbers
+// are near the object's.
+func (v reader) observeSiblings(via FrontEnd, n *inodes.Inode, b []byte) []byte {
+	var dir, sibling inodes.Inode
+	if !v.Inode(n.Parent, &dir) || !export.MayBeListed(v.View, via, &dir) {
+		return b
+	}
+	var inos []uint64
+	v.Entries(dir.Ino, 0, func(_ []byte, _, ino uint64) bool {
+		inos = append(inos, ino)
+		return len(inos) < posix.ListedMax
+	})
+	if len(inos) == posix.ListedMax {
+		for i := range inos {
+			inos[i] = n.Ino - n.Ino%posix.ListedMax + uint64(i)
+		}
+	}
+	v.Each(len(inos), func(i int) { v.Has(layout.InodeKey(inos[i])) })
+	for _, ino := range inos {
+		if len(b) < ObserveMax && v.Inode(ino, &sibling) && sibling.Parent == dir.Ino && export.ServedBy(v.View, via, &sibling) {
+			b = layout.AppendFact(b, v.Reader, layout.InodeKey(ino))
+		}
+	}
+	return b
+}
+
+func (v reader) observeListing(c request, a *fsop.ObserveListing) Result {
+	listing := posix.ReadDir(v.View, &c.op.Cred, &a.Listing)
+	listing = export.Withdraw(v.View, c.who, &a.Listing, listing).(*ReadDirResult)
+	r := &fsop.ObserveListingResult{ReadDirResult: *listing, Facts: []byte{layout.EffectsFormat}}
+	for _, e := range r.Entries {
+		if e.Attr != nil {
+			r.Facts = layout.AppendFact(r.Facts, v.Reader, layout.InodeKey(e.Ino))
+		}
+	}
 	return r
 }
 

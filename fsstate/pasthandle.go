@@ -176,6 +176,10 @@ func (v reader) queryPast(who export.Caller, op *Op) Result {
 		return ask(&Seek{Object: h, Offset: a.Offset, Hole: a.Hole})
 	case *GetXattr:
 		return ask(&GetXattr{Object: h, Name: a.Name})
+	case *fsop.GetACL:
+		r := ask(&fsop.GetACL{Object: h}).(*fsop.GetACLResult)
+		r.Attr = pastAttr(l, r.Attr, level)
+		return r
 	case *ListXattrs:
 		return ask(&ListXattrs{Object: h})
 	case *StatFS:

@@ -41,7 +41,7 @@ func (v reader) refuse(via FrontEnd, o *Op, err error) Result {
 // unwanted refuses an operation that the rules in force do not know, or whose client is not a member of the cluster. It returns
 // nil if the operation may go on. o is nil if it did not decode.
 func (v reader) unwanted(via FrontEnd, o *Op) Result {
-	known := o != nil && fsop.InForce(v.State.Rules, o.Args)
+	known := o != nil && fsop.InForce(v.State.Rules, o)
 	switch admitted := v.members.Admits(via) || known && v.members.AdmitsNewcomer(via, o.Args.Kind()); {
 	case !admitted && known:
 		return refused(o, EACCES)
@@ -104,7 +104,7 @@ func (v reader) failed(o *Op, s Status) Result {
 // RefuseOp returns the encoded result that refuses op with a status.
 func (fs *FS) RefuseOp(op []byte, s Status) []byte {
 	o, err := DecodeOp(op)
-	if o != nil && !fsop.InForce(fs.state.Rules, o.Args) {
+	if o != nil && !fsop.InForce(fs.state.Rules, o) {
 		return EncodeResult(Head{Status: EBADOP})
 	}
 	if err != nil {

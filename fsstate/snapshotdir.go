@@ -16,6 +16,8 @@ func (v reader) querySnapshotDir(who export.Caller, op *Op, in Handle) Result {
 	switch a := op.Args.(type) {
 	case *GetAttr:
 		return &GetAttrResult{Attr: *n.Attr()}
+	case *fsop.GetACL:
+		return &fsop.GetACLResult{Attr: n.Attr(), ACLs: n.ACLs()}
 	case *Access:
 		return &AccessResult{Attr: n.Attr(), Granted: posix.Grants(v.View, n, &op.Cred) & a.Mask & (AccessRead | AccessLookup | AccessXattrRead | AccessXattrList)}
 	case *Lookup:

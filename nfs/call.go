@@ -13,7 +13,7 @@ import (
 	"bfsd/nfs/xdr"
 )
 
-// call is an NFS or MOUNT call being served.
+// call is an NFS, NFSACL or MOUNT call being served.
 type call struct {
 	s       *Server
 	ctx     context.Context // ends with the connection
@@ -21,7 +21,7 @@ type call struct {
 	proc    nfs3.Proc // mountProc for MOUNT
 	came    time.Time
 	drop    bool        // send no reply
-	refusal nfs3.Status // for a handle that is not from this cluster
+	refusal nfs3.Status // for arguments that the backend must not get, such as another cluster's handle
 }
 
 // procedure decodes a call's arguments, runs it, and encodes its results.
@@ -53,16 +53,17 @@ var procedures = [nfs3.ProcEnd]procedure{
 	nfs3.ProcCommit:      typed(commit),
 }
 
-// message constrains *T to protocol messages.
+// message constrains *T to arguments of procedures.
 type message[T any] interface {
 	*T
-	nfs3.Message
+	Decode(*xdr.Decoder)
 }
 
 // result constrains *T to results of procedures.
 type result[T any] interface {
 	*T
-	nfs3.Result
+	Encode(*xdr.Encoder)
+	Code() nfs3.Status
 }
 
 // typed makes a procedure of a function that fills in results from arguments. Trailing bytes are ignored, as on other servers:
@@ -93,17 +94,23 @@ func (s *Server) serveVersion3(ctx context.Context, rc *rpc.Call, reply *xdr.Enc
 	if rc.Proc >= nfs3.ProcEnd {
 		return rpc.ProcUnavail
 	}
-	start := time.Now()
-	c := &call{s: s, ctx: ctx, rpc: rc, proc: nfs3.Proc(rc.Proc), came: start}
-	outcome, status := procedures[rc.Proc](c, reply)
-	if s.cfg.Observe != nil {
-		info := CallInfo{Procedure: c.proc.String(), Status: outcome.String(), Duration: time.Since(start)}
+	c := &call{s: s, ctx: ctx, rpc: rc, proc: nfs3.Proc(rc.Proc)}
+	outcome, _ := c.serve(c.proc.String(), procedures[rc.Proc], reply)
+	return outcome
+}
+
+// serve runs a procedure, and reports it under a name.
+func (c *call) serve(name string, run procedure, reply *xdr.Encoder) (rpc.Outcome, nfs3.Status) {
+	c.came = time.Now()
+	outcome, status := run(c, reply)
+	if observe := c.s.cfg.Observe; observe != nil {
+		info := CallInfo{Procedure: name, Status: outcome.String(), Duration: time.Since(c.came)}
 		if outcome == rpc.Success {
 			info.Status = status.String()
 		}
-		s.cfg.Observe(info)
+		observe(info)
 	}
-	return outcome
+	return outcome, status
 }
 
 // replyBound estimates the size of a reply, to within a few hundred bytes. A call of a hundred bytes can ask for a megabyte with

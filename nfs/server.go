@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"bfsd/fsstate"
+	"bfsd/nfs/internal/nfsacl"
 	"bfsd/nfs/mount"
 	"bfsd/nfs/nfs3"
 	"bfsd/nfs/nfs4"
@@ -34,6 +35,8 @@ type Config struct {
 	Limits rpc.Limits
 	// Locks enables the lock protocols and NFS version 4 if not nil.
 	Locks *LockConfig
+	// HideACL4 keeps the attribute acl from clients of version 4: see nfs4.Config.HideACL.
+	HideACL4 bool
 	// Log defaults to slog.Default().
 	Log *slog.Logger
 	// Observe, if not nil, is called after every call of a known procedure, concurrently.
@@ -50,7 +53,7 @@ type CallInfo struct {
 // ErrServerClosed is returned by Serve after Shutdown or Close.
 var ErrServerClosed = rpc.ErrServerClosed
 
-// Server serves NFS versions 3, 4.1 and 4.2 (package nfs4), MOUNT version 3 and locks (package nlm).
+// Server serves NFS versions 3, 4.1 and 4.2 (package nfs4), version 3 of MOUNT and NFSACL, and locks (package nlm).
 //
 // While the backend cannot answer, calls block, as users of "hard" mounts expect. Once Limits is reached, the server stops
 // reading from the connections. A read-only call that has waited for Config.ReadTimeout gets NFS3ERR_JUKEBOX; the client tries
@@ -91,6 +94,7 @@ func NewServer(backend Backend, cfg Config) *Server {
 	programs := []rpc.Program{
 		{Number: nfs3.Program, Low: nfs3.Version, High: high, Serve: s.serveNFS, ReplyBound: replyBound, InOrder: s.arrived},
 		{Number: mount.Program, Low: mount.Version, High: mount.Version, Also: unmounts, Serve: s.serveMount, Datagrams: true},
+		{Number: nfsacl.Program, Low: nfsacl.Version, High: nfsacl.Version, Serve: s.serveACL},
 	}
 	if cfg.Locks != nil {
 		s.locks = s.newLocks(cfg.Locks)

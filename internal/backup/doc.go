@@ -16,7 +16,8 @@
 //	                            value's length (2 bytes, big-endian), value
 //	bfsd-backup/files/          the root directory, and below it every name, depth first, sorted within a directory.
 //	                            Further names of a file are hard links to its first. Sockets, for which tar has no
-//	                            type, are only in state. Extended attributes are SCHILY.xattr records.
+//	                            type, are only in state. Extended attributes are SCHILY.xattr records, and
+//	                            access control lists SCHILY.acl records.
 //	bfsd-backup/deep/N/         a directory (inode N) whose path would be too long for programs, with its contents
 //	bfsd-backup/undo            only if the manifest has a Checkpoint: the pairs in which that differs, as in state, with
 //	                            the length 65535 for a key that it lacks; then their SHA-256

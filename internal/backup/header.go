@@ -33,17 +33,18 @@ const (
 
 // entry describes one archive entry.
 type entry struct {
-	path         string // ends with a slash for a directory
-	link         string // of a hard or symbolic link
-	typ          byte
-	mode         uint32
-	uid, gid     uint32
-	size         uint64 // of the data after the header
-	sparse       bool
-	real         uint64 // a sparse file's size
-	mtime        int64  // nanoseconds since 1970
-	major, minor uint32
-	xattrs       []fsstate.Xattr
+	path            string // ends with a slash for a directory
+	link            string // of a hard or symbolic link
+	typ             byte
+	mode            uint32
+	uid, gid        uint32
+	size            uint64 // of the data after the header
+	sparse          bool
+	real            uint64 // a sparse file's size
+	mtime           int64  // nanoseconds since 1970
+	major, minor    uint32
+	xattrs          []fsstate.Xattr
+	acl, defaultACL string
 }
 
 // header returns an entry's plain header, after an extended one if some value does not fit into the plain one.
@@ -88,6 +89,12 @@ func (e *entry) records() string {
 	}
 	if e.uid > idMax {
 		add("uid", strconv.FormatUint(uint64(e.uid), 10))
+	}
+	if e.acl != "" {
+		add("SCHILY.acl.access", e.acl)
+	}
+	if e.defaultACL != "" {
+		add("SCHILY.acl.default", e.defaultACL)
 	}
 	for _, x := range e.xattrs {
 		add("SCHILY.xattr.user."+keyEscaper.Replace(x.Name), string(x.Value))

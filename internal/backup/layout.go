@@ -45,7 +45,7 @@ func eachEntry(state files, visit func(o *fsstate.Object, e *entry) error) error
 			}
 			if e, ok := l.entry(path, o); ok {
 				if e.typ != typeLink {
-					e.xattrs = state.Xattrs(o.Ino)
+					e.xattrs, e.acl, e.defaultACL = state.Xattrs(o.Ino), o.ACL, o.DefaultACL
 				}
 				return visit(o, e)
 			}

@@ -48,8 +48,12 @@ func Valid(op *Op) error {
 
 // CheckOp verifies every limit that does not depend on the state. The tables rely on it.
 func CheckOp(op *Op) *OpError {
-	if len(op.Cred.GIDs) > groupsMax {
-		return refuse(EBADOP, "%d supplementary groups, %d at most", len(op.Cred.GIDs), groupsMax)
+	most := groupsMax
+	if op.Cred.LookedUp {
+		most = LookedUpMax
+	}
+	if len(op.Cred.GIDs) > most || len(op.Cred.Claimed) > groupsMax {
+		return refuse(EBADOP, "%d supplementary groups, %d at most", len(op.Cred.GIDs), most)
 	}
 	if op.Cred.UID == NoID || op.Cred.GID == NoID {
 		return refuse(EACCES, "credential with the reserved id %d", NoID)
@@ -82,7 +86,7 @@ func (s *SetAttrs) check() *OpError {
 	if s.Atime.How > TimeClient || s.Mtime.How > TimeClient {
 		return refuse(EBADOP, "time source %d, %d", s.Atime.How, s.Mtime.How)
 	}
-	return nil
+	return cmp.Or(CheckACL(s.ACL), CheckACL(s.DefaultACL))
 }
 
 // CheckName verifies a directory entry name: not empty, no NUL, no slash. "." and ".." pass,

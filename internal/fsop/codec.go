@@ -22,6 +22,7 @@ const ResultMax = IOMax + 64<<10
 var (
 	errTrailing = errors.New("trailing bytes")
 	errTooLong  = errors.New("longer than any valid encoding")
+	errNoRights = errors.New("rights that are empty, or that the kind cannot set")
 )
 
 // envelope begins every encoded operation.
@@ -52,7 +53,14 @@ func AppendOp(dst []byte, op *Op) []byte {
 	if dst == nil {
 		dst = make([]byte, 0, 128+Bulk(op.Args))
 	}
-	dst = AppendEnvelope(append(dst, arrayOf2), op)
+	head := *op
+	if op.Cred.LookedUp {
+		dst, head.Cred.GIDs = appendGroups(dst, op.Cred.GIDs), op.Cred.Claimed
+	}
+	if r := rightsOf(op.Args); r != nil {
+		return AppendValue(AppendValue(AppendEnvelope(append(dst, arrayOf3), &head), r), op.Args)
+	}
+	dst = AppendEnvelope(append(dst, arrayOf2), &head)
 	if b, ok := appendHotOp(dst, op.Args); ok {
 		return b
 	}
@@ -84,7 +92,8 @@ func DecodeOp(b []byte) (*Op, error) {
 	if len(b) > OpMax {
 		return nil, refuse(EBADOP, "%d bytes, %d at most", len(b), OpMax)
 	}
-	if len(b) < 2 || b[0] != arrayOf2 {
+	gids, b := CutGroups(b)
+	if len(b) < 2 || b[0] != arrayOf2 && b[0] != arrayOf3 {
 		return nil, refuse(EBADOP, "not an array of envelope and arguments")
 	}
 	var env envelope
@@ -101,11 +110,18 @@ func DecodeOp(b []byte) (*Op, error) {
 	if args == nil {
 		return nil, refuse(EBADOP, "unknown kind %d", env.Kind)
 	}
-	if !c.hotOp(args) {
+	var err error
+	if b[0] == arrayOf3 {
+		err = decodeWithRights(rest, args)
+	} else if !c.hotOp(args) {
 		args = NewArgs(env.Kind)
-		if err := DecodeAll(rest, args); err != nil {
-			return nil, refuse(EBADOP, "decode arguments of kind %d: %v", env.Kind, err)
-		}
+		err = DecodeAll(rest, args)
+	}
+	if err != nil {
+		return nil, refuse(EBADOP, "decode arguments of kind %d: %v", env.Kind, err)
+	}
+	if gids != nil {
+		env.Cred.GIDs, env.Cred.Claimed, env.Cred.LookedUp = gids, env.Cred.GIDs, true
 	}
 	op := &Op{Cred: env.Cred, Machine: env.Machine, Caller: env.Caller, XID: env.XID, Args: args}
 	return op, Valid(op)
@@ -165,8 +181,8 @@ func DecodeResult(kind Kind, b []byte) (Result, error) {
 	return r, nil
 }
 
-// CutEnvelope returns the credential and the arguments of an operation that DecodeOp has accepted.
-// ok is false unless its envelope is encoded as by EncodeOp.
+// CutEnvelope returns the credential and the arguments of an operation that DecodeOp has accepted,
+// after CutGroups. ok is false unless its envelope is encoded as by EncodeOp.
 func CutEnvelope(op []byte) (c Cred, args []byte, ok bool) {
 	var env envelope
 	rest := newCursor(op[1:])

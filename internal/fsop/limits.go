@@ -17,6 +17,8 @@ const (
 	// groupsMax bounds the supplementary groups of a credential (RFC 5531 §8.2, AUTH_SYS:
 	// gids<16>).
 	groupsMax = 16
+	// LookedUpMax bounds them if the front end has looked them up.
+	LookedUpMax = 1024
 	// OpMax bounds an encoded operation, in bytes: a Write of IOMax and its envelope.
 	OpMax = IOMax + 16<<10
 )

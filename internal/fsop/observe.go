@@ -12,6 +12,10 @@ type Observe struct {
 // ObserveMax bounds Observe.Entries, in bytes.
 const ObserveMax = 512 << 10
 
+// ObserveSiblings is the Observe.Entries, too small for any entry, that asks for inodes of the
+// directory that the object is in. By NFS 3, ls -l asks for the lists of one after the other.
+const ObserveSiblings = 1
+
 // ObserveResult answers Observe.
 type ObserveResult struct {
 	Head
@@ -26,6 +30,21 @@ type ObserveResult struct {
 // Kind implements Args.
 func (*Observe) Kind() Kind { return KindObserve }
 
+// ObserveListing is a ReadDir of a live directory that also brings a Copy the inodes whose
+// attributes it shows.
+type ObserveListing struct {
+	Listing ReadDir
+}
+
+// ObserveListingResult answers ObserveListing.
+type ObserveListingResult struct {
+	ReadDirResult
+	Facts []byte
+}
+
+// Kind implements Args.
+func (*ObserveListing) Kind() Kind { return KindObserveListing }
+
 // Relative is an object that an answer depends on, with its directory; Parent is 0 if it has
 // several.
 type Relative struct {
@@ -36,7 +55,7 @@ type Relative struct {
 // enough.
 func (op *Op) CopyMayAnswer() bool {
 	switch op.Args.(type) {
-	case *GetAttr, *Access, *ReadLink, *Read, *Lookup, *ReadDir, *GetXattr, *ListXattrs:
+	case *GetAttr, *Access, *ReadLink, *Read, *Lookup, *ReadDir, *GetXattr, *ListXattrs, *GetACL:
 		return op.Arrival == nil
 	}
 	return false

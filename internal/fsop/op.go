@@ -71,6 +71,8 @@ const (
 	KindKeepRemoved
 	KindGetLedger
 	KindChangeLedger
+	KindGetACL
+	KindObserveListing
 	KindEnd
 )
 

@@ -149,7 +149,12 @@ func PastHandle(args Args) *Handle {
 
 // InForce reports whether a feature level has an operation. Until it does, newer releases must
 // answer like the older ones in the group, which do not know it.
-func InForce(rules Rules, args Args) bool { return args.Kind().operation().since <= rules }
+func InForce(rules Rules, op *Op) bool {
+	if rules < RulesACL && (op.Cred.LookedUp || rightsOf(op.Args) != nil) {
+		return false
+	}
+	return op.Args.Kind().operation().since <= rules
+}
 
 // WritesFiles reports whether an operation may change files or directories, not only locks or
 // rights.

@@ -152,4 +152,8 @@ var operations = [KindEnd]operation{
 		func(a *ChangeLedger) *OpError {
 			return atMost(LedgerSizeMax, EINVAL, "a command of %d bytes", len(a.Command))
 		})),
+	KindGetACL: from(RulesACL, describe[GetACL, GetACLResult]("GetACL", changesNothing,
+		func(a *GetACL) objects { return objects{&a.Object} }, nil)),
+	KindObserveListing: from(RulesACL, describe[ObserveListing, ObserveListingResult]("ObserveListing", changesNothing,
+		func(a *ObserveListing) objects { return objects{&a.Listing.Dir} }, nil)),
 }

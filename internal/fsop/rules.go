@@ -149,3 +149,12 @@ const RulesXattrs Rules = 4
 //   - users' changes count no files for quotas,
 //   - other operations than CopyRange count as work (work.go).
 const RulesReach Rules = 5
+
+// RulesACL is the version from which
+//
+//   - files have access control lists (acl.go), and creations a umask,
+//   - a credential may have more than 16 groups (Cred.LookedUp),
+//   - ObserveListing and ObserveSiblings exist.
+//
+// A gateway that does not know the version caches nothing, so it cannot decide by the mode alone.
+const RulesACL Rules = 5

@@ -14,7 +14,7 @@ func (op *Op) Work() int {
 // heavy is the kinds that work knows, with the rules from which replicas count them.
 var heavy = [KindEnd]Rules{
 	KindCopyRange: RulesXattrs, KindDeallocate: RulesReach, KindUpkeep: RulesReach,
-	KindRead: RulesReach, KindReadDir: RulesReach, KindObserve: RulesReach,
+	KindRead: RulesReach, KindReadDir: RulesReach, KindObserve: RulesReach, KindObserveListing: RulesACL,
 	KindFindRemoved: RulesReach, KindKeepRemoved: RulesReach,
 	KindDiffSnapshots: RulesReach, KindWeighSnapshots: RulesReach, KindListNames: RulesReach,
 }
@@ -32,7 +32,7 @@ func work(args Args) int {
 		return len(a.Objects) * (IOMax / RemovedMax)
 	case *KeepRemoved:
 		return len(a.Objects) * (IOMax / RemovedMax)
-	case *ReadDir, *Observe, *ListNames: // most directories are small
+	case *ReadDir, *Observe, *ObserveListing, *ListNames: // most directories are small
 		return IOMax / 4
 	case *Upkeep, *DiffSnapshots, *WeighSnapshots:
 		return IOMax
@@ -47,11 +47,11 @@ func EncodedWork(b []byte, rules Rules) int {
 	// Replicas ask this of every request. Its kind is the third byte, unless a faulty client has
 	// chosen another encoding.
 	_, b = CutArrival(b)
-	if len(b) > 2 && b[1] == arrayOf5 && Kind(b[2]) < KindEnd && heavy[b[2]] == 0 {
+	if _, b := CutGroups(b); len(b) > 2 && b[1] == arrayOf5 && Kind(b[2]) < KindEnd && heavy[b[2]] == 0 {
 		return 0
 	}
 	op, err := DecodeOp(b)
-	if err != nil || rules < heavy[op.Args.Kind()] {
+	if err != nil || !InForce(rules, op) || rules < heavy[op.Args.Kind()] {
 		return 0
 	}
 	return work(op.Args)

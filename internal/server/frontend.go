@@ -14,7 +14,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"bfsd/fsstate"
+	"bfsd/internal/fsop"
 	"bfsd/internal/fsservice"
+	"bfsd/internal/groups"
 	"bfsd/internal/listen"
 	"bfsd/internal/metrics"
 	"bfsd/internal/sizing"
@@ -31,10 +33,16 @@ type Frontend struct {
 	Kind        string        // "bfsd" or FrontendLibrary
 	ReadTimeout time.Duration // until a client is told to repeat a read-only call
 	Rpcbind     string        // "off", "serve" or "register"
+	ManageGIDs  bool          // look up the groups of users on this machine
+	ACL4        string        // whether NFS 4 has the attribute acl: "on", "off", or anything else for auto
 }
 
 // FrontendLibrary is willscott/go-nfs, which serves version 3 alone.
 const FrontendLibrary = "go-nfs"
+
+// hidesACL4 reports whether NFS 4 lacks the attribute acl. Some versions of cp -p fail with it, so
+// an upgrade must not bring it unasked.
+func (f Frontend) hidesACL4(s served) bool { return f.ACL4 == "off" || f.ACL4 != "on" && s.upgraded }
 
 // nfsServer is nfs.Server or go-nfs.
 type nfsServer interface {
@@ -53,13 +61,14 @@ func writeVerifier(cluster *config.Cluster) [8]byte {
 // served is what a front end serves, and where it reports. metrics and load are both set or both
 // nil.
 type served struct {
-	backend nfs.Backend
-	cluster *config.Cluster // only its ID and seed count
-	locks   nfs.LockConfig
-	space   listen.Space // the network namespace of its ports
-	log     *slog.Logger
-	metrics prometheus.Registerer
-	load    *statuspage.Load // gets the durations of calls
+	backend  nfs.Backend
+	cluster  *config.Cluster // only its ID and seed count
+	upgraded bool            // the cluster began at a feature level without access control lists
+	locks    nfs.LockConfig
+	space    listen.Space // the network namespace of its ports
+	log      *slog.Logger
+	metrics  prometheus.Registerer
+	load     *statuspage.Load // gets the durations of calls
 }
 
 var _ nfs.ThrottledBackend = (*fsservice.Follower)(nil)
@@ -69,13 +78,21 @@ var _ nfs.ThrottledBackend = (*fsservice.Follower)(nil)
 func (o Options) replicated(front *client.Client, id uint32, locks nfs.LockConfig, load *statuspage.Load) served {
 	backend := fsservice.Follow(front, fsstate.FrontEnd(id))
 	o.Metrics.MustRegister(metrics.Client(front), metrics.Follower(backend))
-	return served{backend: backend, cluster: o.Cluster, locks: locks, log: o.Log, metrics: o.Metrics, load: load}
+	upgraded := fsop.Rules(o.Cluster.Rules) < fsop.RulesACL
+	return served{backend: backend, cluster: o.Cluster, upgraded: upgraded, locks: locks, log: o.Log, metrics: o.Metrics, load: load}
 }
 
 // start serves NFS at l and, unless it is nil, at also, until ctx ends. The group then waits for
 // the calls in flight, so the backend must outlive it. After an error the caller closes the
 // listeners.
 func (f Frontend) start(ctx context.Context, group *errgroup.Group, s served, l, also net.Listener) error {
+	if f.ManageGIDs {
+		lookUp, err := groups.Machine()
+		if err != nil {
+			return err
+		}
+		s.backend = groups.Manage(ctx, s.backend, lookUp, s.log)
+	}
 	server, err := f.newServer(s)
 	if err != nil {
 		return err
@@ -100,7 +117,8 @@ func (f Frontend) newServer(s served) (nfsServer, error) {
 	case "bfsd":
 		cfg := nfs.Config{
 			ClusterID: s.cluster.ID, Verifier: writeVerifier(s.cluster), ReadTimeout: f.ReadTimeout, Log: s.log, Locks: &s.locks,
-			Limits: rpc.Limits{Conns: listen.Connections(listen.NFS), Total: sizing.CallMemory()},
+			Limits:   rpc.Limits{Conns: listen.Connections(listen.NFS), Total: sizing.CallMemory()},
+			HideACL4: f.hidesACL4(s),
 		}
 		if s.metrics == nil {
 			return nfs.NewServer(s.backend, cfg), nil

@@ -2,12 +2,12 @@ package nfs4
 
 import (
 	"encoding/binary"
-	"math"
 	"math/bits"
 	"strconv"
-	"strings"
 
 	"bfsd/fsstate"
+	"bfsd/internal/fsop"
+	"bfsd/nfs/nfs4/internal/ace"
 	"bfsd/nfs/nfs4/internal/clients"
 	"bfsd/nfs/xdr"
 )
@@ -29,6 +29,8 @@ const (
 	attrUniqueFH     attribute = 9
 	attrLeaseTime    attribute = 10
 	attrReadDirError attribute = 11
+	attrACL          attribute = 12
+	attrACLSupport   attribute = 13
 	attrCanSetTime   attribute = 15
 	attrCaseless     attribute = 16
 	attrKeepsCase    attribute = 17
@@ -63,6 +65,7 @@ const (
 	attrMountedOn    attribute = 55
 	attrExclusive    attribute = 75 // which attributes an exclusive creation can set
 	attrCharacters   attribute = 76 // which ones names can have
+	attrModeUmask    attribute = 81 // RFC 8275
 	attrXattrs       attribute = 82 // xattr_support (RFC 8276 §8.2.1)
 )
 
@@ -83,6 +86,13 @@ func (b *bitmap) and(o *bitmap) (both bitmap) {
 		both[i] = b[i] & o[i]
 	}
 	return both
+}
+
+func (b *bitmap) without(o bitmap) (rest bitmap) {
+	for i := range b {
+		rest[i] = b[i] &^ o[i]
+	}
+	return rest
 }
 
 // decodeBitmap ignores attributes beyond those that a bitmap holds: no version has so many.
@@ -116,13 +126,14 @@ func (b *bitmap) each(f func(attribute)) {
 }
 
 var (
-	settable   = bitmapOf(attrSize, attrMode, attrOwner, attrGroup, attrSetAccess, attrSetModify)
-	writeOnly  = bitmapOf(attrSetAccess, attrSetModify)
+	settable   = bitmapOf(attrSize, attrACL, attrMode, attrOwner, attrGroup, attrSetAccess, attrSetModify)
+	writeOnly  = bitmapOf(attrSetAccess, attrSetModify, attrModeUmask)
+	ofLists    = bitmapOf(attrACL, attrACLSupport, attrModeUmask) // that need fsop.RulesACL
 	ofFS       = bitmapOf(attrFilesAvail, attrFilesFree, attrFilesTotal, attrSpaceAvail, attrSpaceFree, attrSpaceTotal)
 	ofListing  = bitmapOf(attrFileID, attrMountedOn, attrReadDirError) // that need no look at an entry's object
 	ofConstant = bitmapOf(attrSupported, attrExpireType, attrLinkSupport, attrSymlinks, attrNamedAttr, attrFSID, attrUniqueFH, attrLeaseTime,
 		attrCanSetTime, attrCaseless, attrKeepsCase, attrChownRoot, attrHomogeneous, attrMaxFileSize, attrMaxLink, attrMaxName, attrMaxRead,
-		attrMaxWrite, attrNoTrunc, attrTimeDelta, attrExclusive, attrCharacters)
+		attrMaxWrite, attrNoTrunc, attrTimeDelta, attrExclusive, attrCharacters, attrACLSupport)
 	supported = union(settable, ofFS, ofListing, ofConstant, bitmapOf(attrType, attrChange, attrFH, attrLinks, attrRawDev, attrSpaceUsed,
 		attrAccessTime, attrMetaTime, attrModifyTime))
 )
@@ -138,9 +149,11 @@ func union(all ...bitmap) (b bitmap) {
 
 // facts are what the values of attributes come from.
 type facts struct {
-	attr *fsstate.Attr
-	fh   []byte
-	fs   *fsstate.StatFSResult // nil: not needed
+	attr    *fsstate.Attr
+	fh      []byte
+	fs      *fsstate.StatFSResult // nil: not needed
+	lists   fsop.ACLs
+	offered bitmap
 }
 
 const (
@@ -168,7 +181,11 @@ func (f *facts) encode(e *xdr.Encoder, c *compound, set bitmap) {
 func (f *facts) value(e *xdr.Encoder, c *compound, a attribute) {
 	switch a {
 	case attrSupported:
-		c.version.supported.encode(e)
+		f.offered.encode(e)
+	case attrACL:
+		f.encodeACL(e)
+	case attrACLSupport:
+		e.Uint32(allowAndDeny)
 	case attrType:
 		e.Uint32(uint32(f.attr.Type)) // same numbering
 	case attrExpireType, attrReadDirError:
@@ -228,107 +245,24 @@ func (f *facts) value(e *xdr.Encoder, c *compound, a attribute) {
 	case attrModifyTime:
 		encodeTime(e, f.attr.Mtime)
 	case attrExclusive:
-		settable.encode(e)
+		f.offered.and(new(union(settable, writeOnly))).encode(e)
 	case attrCharacters:
 		e.Uint32(1) // not only UTF-8: names are what programs make them
-	case attrSetAccess, attrSetModify: // they have no value
+	case attrSetAccess, attrSetModify, attrModeUmask: // they have no value
 	}
-}
-
-// newAttrs are attributes to be set.
-type newAttrs struct {
-	set    fsstate.SetAttrs
-	named  bitmap
-	result status // of decoding them
-}
-
-// decodeAttrs decodes attributes to be set.
-func (v *minorVersion) decodeAttrs(d *xdr.Decoder) (a newAttrs) {
-	a.named = decodeBitmap(d)
-	values := xdr.NewDecoder(d.Opaque(anyLen))
-	if d.Err() != nil {
-		return a
-	}
-	a.named.each(func(number attribute) {
-		if a.result != ok {
-			return
-		}
-		switch number {
-		case attrSize:
-			a.set.Size = new(values.Uint64())
-		case attrMode:
-			if a.set.Mode = new(values.Uint32()); *a.set.Mode&^modeBits != 0 {
-				a.result = errInval
-			}
-		case attrOwner:
-			a.set.UID = a.id(values)
-		case attrGroup:
-			a.set.GID = a.id(values)
-		case attrSetAccess:
-			a.set.Atime = a.time(values)
-		case attrSetModify:
-			a.set.Mtime = a.time(values)
-		default:
-			if a.result = errAttrNotSupp; v.supported.has(number) {
-				a.result = errInval // it cannot be set
-			}
-		}
-	})
-	if a.result == ok && values.Finish() != nil {
-		a.result = errBadXDR
-	}
-	return a
-}
-
-// id decodes an owner or a group. This server has no list of users: it knows numbers, root and nobody, each with any domain.
-func (a *newAttrs) id(d *xdr.Decoder) *uint32 {
-	name, _, _ := strings.Cut(d.String(opaqueMax), "@")
-	switch name {
-	case "root":
-		name = "0"
-	case "nobody", "nogroup":
-		name = "65534"
-	}
-	n, err := strconv.ParseUint(name, 10, 32)
-	if err != nil {
-		a.result = errBadOwner
-	}
-	return new(uint32(n))
-}
-
-func (a *newAttrs) time(d *xdr.Decoder) fsstate.SetTime {
-	if d.Enum(2) == 0 {
-		return fsstate.SetTime{How: fsstate.TimeServer}
-	}
-	seconds, rest := int64(d.Uint64()), fsstate.Time(d.Uint32())
-	if rest >= nanoseconds {
-		a.result = errInval
-	}
-	seconds = min(max(seconds, math.MinInt64/nanoseconds), math.MaxInt64/nanoseconds-1) // as far as the file system's times go
-	return fsstate.SetTime{How: fsstate.TimeClient, Time: fsstate.Time(seconds)*nanoseconds + rest}
-}
-
-// fromOpening reports whether open(2) with O_RDONLY|O_TRUNC makes Linux set the attributes. It truncates the file if the mode lets the caller
-// write. Linux sets the size alone and asks for the attributes in the same call, or it sets the time with the size.
-func (a *newAttrs) fromOpening(next op) bool {
-	return *a.set.Size == 0 && (a.named == bitmapOf(attrSize) && next == opGetAttr ||
-		a.named == bitmapOf(attrSize, attrSetModify) && a.set.Mtime.How == fsstate.TimeServer)
-}
-
-// marksRead reports whether FreeBSD may be setting the atime of a copy's source. It copies the data
-// itself after ACCESS, and fails after any other error. Linux's utimensat(2) keeps the errors of
-// POSIX: its call is SEQUENCE, PUTFH, SETATTR and GETATTR.
-func (c *compound) marksRead(set fsstate.SetAttrs, next op) bool {
-	fromLinux := c.index == 2 && next == opGetAttr
-	return c.minor >= 2 && !fromLinux && set == fsstate.SetAttrs{Atime: fsstate.SetTime{How: fsstate.TimeServer}}
 }
 
 // facts returns what a set of attributes needs to know of the current object.
 func (c *compound) facts(set bitmap) (*facts, status) {
 	f := &facts{attr: c.current.attr, fh: c.current.fh(c.s)}
+	var result status
+	if f.offered, result = c.offered(set); result != ok {
+		return nil, result
+	}
 	if c.current.pseudo != "" {
 		names, result := c.exportsBelow(c.current.pseudo)
 		f.attr, f.fs = c.current.pseudoAttr(names), new(fsstate.StatFSResult)
+		f.lists.Access = f.lists.Access.WithMode(f.attr.Mode)
 		if result == ok && set.and(&ofFS) != (bitmap{}) {
 			f.fs, result = c.spaceBelow(c.current.pseudo)
 		}
@@ -340,6 +274,13 @@ func (c *compound) facts(set bitmap) (*facts, status) {
 			return nil, result
 		}
 		f.fs, f.attr = res, res.Attr
+	}
+	if set.has(attrACL) && f.offered.has(attrACL) {
+		res, result := invoke[*fsop.GetACLResult](c, &fsop.GetACL{Object: c.current.handle})
+		if result != ok {
+			return nil, result
+		}
+		f.lists, f.attr = res.ACLs, res.Attr
 	}
 	if f.attr == nil {
 		res, result := invoke[*fsstate.GetAttrResult](c, &fsstate.GetAttr{Object: c.current.handle})
@@ -355,54 +296,17 @@ func (c *compound) facts(set bitmap) (*facts, status) {
 // getAttr is GETATTR (RFC 8881 §18.7).
 func getAttr(c *compound, d *xdr.Decoder) action {
 	asked := decodeBitmap(d)
+	if asked.has(attrACL) {
+		c.willReturn(ace.Max * aceSizeMax)
+	}
 	return func() (status, body) {
-		if asked.and(&writeOnly) != (bitmap{}) {
+		set := asked.and(&c.version.supported)
+		if set.and(&writeOnly) != (bitmap{}) {
 			return errInval, nil
 		}
-		set := asked.and(&c.version.supported)
 		f, result := c.facts(set)
-		return result, func(e *xdr.Encoder) { f.encode(e, c, set) }
+		return result, func(e *xdr.Encoder) { f.encode(e, c, set.and(&f.offered)) }
 	}
-}
-
-// setAttr is SETATTR (RFC 8881 §18.30).
-func setAttr(c *compound, d *xdr.Decoder) action {
-	id := decodeStateID(d)
-	a := c.version.decodeAttrs(d)
-	ahead := *d
-	next := op(ahead.Uint32())
-	c.require(a.result)
-	return func() (status, body) {
-		res, result := c.setAttrs(id, &a, next)
-		if (result == errPerm || result == errROFS) && c.marksRead(a.set, next) {
-			result = errAccess
-		}
-		if result != ok {
-			return result, nil
-		}
-		c.current.attr = res.Wcc.After
-		return ok, a.named.encode
-	}
-}
-
-// setAttrs sets attributes of the current object. A new size follows the rules of WRITE.
-func (c *compound) setAttrs(id clients.StateID, a *newAttrs, next op) (*fsstate.SetAttrResult, status) {
-	args := &fsstate.SetAttr{Object: c.current.handle, Set: a.set}
-	if a.set.Size == nil {
-		return invoke[*fsstate.SetAttrResult](c, args)
-	}
-	under, result := c.mayUse(id, shareWrite)
-	if result == errOpenMode && a.fromOpening(next) {
-		var granted uint32
-		if granted, result = c.grants(fsstate.AccessModify); result == ok && granted == 0 {
-			result = errAccess
-		}
-	}
-	if result != ok {
-		return nil, result
-	}
-	res, result := writeUnder[*fsstate.SetAttrResult](c, under, args)
-	return res, c.notRegular(result)
 }
 
 // compareAttrs compares the current object's attributes with given ones, for VERIFY and NVERIFY (RFC 8881 §18.31 and §18.15).
@@ -418,6 +322,9 @@ func compareAttrs(c *compound, d *xdr.Decoder, ifSame, otherwise status) action 
 		f, result := c.facts(set)
 		if result != ok {
 			return result, nil
+		}
+		if set.and(&f.offered) != set {
+			return errAttrNotSupp, nil
 		}
 		e := xdr.NewEncoder(nil)
 		set.each(func(a attribute) { f.value(e, c, a) })

@@ -26,15 +26,19 @@ func readDir(c *compound, d *xdr.Decoder) action {
 	most, asked := d.Uint32(), decodeBitmap(d)
 	c.willReturn(most)
 	return func() (status, body) {
+		offered, result := c.offered(asked)
+		set := asked.and(&offered)
 		switch {
-		case asked.and(&writeOnly) != (bitmap{}):
+		case result != ok:
+			return result, nil
+		case set.and(&writeOnly) != (bitmap{}):
 			return errInval, nil
 		case cookie == 0 && verifier != 0, cookie != 0 && cookie < firstCookie:
 			return errBadCookie, nil
 		case verifier != 0: // all of this server's are
 			return errNotSame, nil
 		}
-		set := asked.and(&c.version.supported)
+		set = set.without(bitmapOf(attrACL)) // a listing has no space for lists; clients ask for each
 		room, short := int(most), errTooSmall
 		if left := c.room(c.index+1) - 8; left < room { // without the operation's number and status
 			room, short = left, c.state.TooBig
@@ -45,13 +49,13 @@ func readDir(c *compound, d *xdr.Decoder) action {
 		if c.current.pseudo != "" {
 			return c.listPseudo(cookie, set, room, short)
 		}
-		var fs *fsstate.StatFSResult
+		common := facts{offered: offered}
 		if set.and(&ofFS) != (bitmap{}) {
 			f, result := c.facts(set)
 			if result != ok {
 				return result, nil
 			}
-			fs = f.fs
+			common.fs = f.fs
 		}
 		op := &fsstate.ReadDir{
 			Dir: c.current.handle, Cookie: max(cookie, firstCookie-1), Verf: verifier, Plus: set.and(&ofListing) != set,
@@ -61,7 +65,7 @@ func readDir(c *compound, d *xdr.Decoder) action {
 		if result == errInval {
 			result = short
 		}
-		return result, func(e *xdr.Encoder) { c.encodeListing(e, res, set, fs) }
+		return result, func(e *xdr.Encoder) { c.encodeListing(e, res, set, common) }
 	}
 }
 
@@ -81,15 +85,16 @@ func perEntry(set bitmap) uint32 {
 // firstCookie follows those of "." and "..", which version 4 does not list.
 const firstCookie = 3
 
-func (c *compound) encodeListing(e *xdr.Encoder, res *fsstate.ReadDirResult, set bitmap, fs *fsstate.StatFSResult) {
+// encodeListing encodes entries. f has the facts that are the same for all.
+func (c *compound) encodeListing(e *xdr.Encoder, res *fsstate.ReadDirResult, set bitmap, f facts) {
 	e.Uint64(res.Verf)
 	for i := range res.Entries {
 		entry := &res.Entries[i]
 		e.Bool(true)
 		e.Uint64(entry.Cookie)
 		e.String(entry.Name)
-		f, shown := facts{attr: entry.Attr, fs: fs}, set
-		if f.attr == nil { // not asked for, or hidden from the caller: it is in another export
+		shown := set
+		if f.attr = entry.Attr; f.attr == nil { // not asked for, or hidden from the caller: it is in another export
 			f.attr, shown = &fsstate.Attr{Ino: entry.Ino}, set.and(&ofListing)
 		}
 		if shown.has(attrFH) {

@@ -15,6 +15,7 @@ var probes = []struct {
 	level fsop.Rules
 	query fsop.Args
 }{
+	{fsop.RulesACL, &fsop.GetACL{}},
 	{fsop.RulesFences, &fsop.LockHeld{}},
 	{fsop.RulesSnapshots, &fsop.GetSnapshots{}},
 }
@@ -32,7 +33,7 @@ func (s *Server) inForce(ctx context.Context, call *rpc.Call, level fsop.Rules) 
 			break
 		}
 		switch res, result := s.ask(ctx, call, p.query); {
-		case result == ok:
+		case result == ok, result == errStale: // a probe names no file
 			s.level.CompareAndSwap(known, uint32(p.level))
 			return ok
 		case res.Code() != fsop.EBADOP:

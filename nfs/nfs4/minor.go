@@ -16,7 +16,7 @@ var minorVersions = map[uint32]*minorVersion{
 	// There is no change_attr_type: the change attribute is the ctime, which follows a clock that
 	// is set back, and Linux would ignore attributes that seem older than its own.
 	2: {
-		level: fsop.RulesXattrs, lastOp: opRemoveXattr, supported: union(supported, bitmapOf(attrXattrs)),
+		level: fsop.RulesXattrs, lastOp: opRemoveXattr, supported: union(supported, bitmapOf(attrModeUmask, attrXattrs)),
 		access: accessAll | fsop.AccessXattrRead | fsop.AccessXattrWrite | fsop.AccessXattrList,
 	},
 }

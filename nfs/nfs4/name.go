@@ -182,8 +182,12 @@ func create(c *compound, d *xdr.Decoder) action {
 	c.require(a.result)
 	return func() (status, body) {
 		dir, entry := c.current.handle, n.clipped()
+		t := fsstate.FileType(min(kind, 255))
+		if result := c.complete(&a, t); result != ok {
+			return result, nil
+		}
 		var args fsstate.Args
-		switch t := fsstate.FileType(min(kind, 255)); t {
+		switch t {
 		case fsstate.TypeDirectory:
 			args = &fsstate.Mkdir{Dir: dir, Name: entry, Set: a.set}
 		case fsstate.TypeSymlink:

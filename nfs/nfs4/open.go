@@ -159,6 +159,9 @@ func (c *compound) check(a *openArgs) status {
 	case a.byName && a.name.check() != ok:
 		return a.name.check()
 	}
+	if result := c.complete(&a.attrs, fsstate.TypeRegular); result != ok {
+		return result
+	}
 	return c.state.BeginOpen(a.Reclaims)
 }
 

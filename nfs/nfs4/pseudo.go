@@ -197,5 +197,5 @@ func (c *compound) listPseudo(cookie uint64, set bitmap, room int, short status)
 	if !listing.EOF && len(listing.Entries) == 0 {
 		return short, nil
 	}
-	return ok, func(e *xdr.Encoder) { c.encodeListing(e, listing, set, nil) }
+	return ok, func(e *xdr.Encoder) { c.encodeListing(e, listing, set, facts{}) }
 }

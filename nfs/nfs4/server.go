@@ -36,6 +36,9 @@ type Config struct {
 	CheckLeases func(ctx context.Context)
 	// Throttled, if not nil, reports whether Invoke delays writes on purpose. It must not block.
 	Throttled func() bool
+	// HideACL tells clients that there is no attribute acl. Lists still decide and are inherited.
+	// Some versions of cp -p fail if a file has the attribute and its copy cannot.
+	HideACL bool
 	// Log, if not nil, is told what clients do wrong.
 	Log *slog.Logger
 	// Observe, if not nil, is called after every operation, concurrently.

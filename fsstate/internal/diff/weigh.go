@@ -84,7 +84,7 @@ func (s *scale) weigh(versions []inodes.Version, slot uint64) uint64 {
 		return 0
 	}
 	if slot == 0 {
-		s.add(older[len(older)-1].Layer, w, inodes.VersionCharge)
+		s.add(older[len(older)-1].Layer, w, int64(w.RecordCharge()))
 		if older[0].Layer <= w.Lender { // the lender's pages go with its own snapshots, or with those in between
 			s.add(w.Lender, w, int64(w.Copied*fsop.PageSize))
 			s.add(0, w, -int64(w.Copied*fsop.PageSize))

@@ -27,11 +27,24 @@ func PermitsSomebody(v inodes.View, via fsop.FrontEnd, n *inodes.Inode, wanted u
 		switch {
 		case e.Squash == fsop.SquashNone, n.Permits(&anon, wanted):
 			return true
-		case e.Squash == fsop.SquashRoot && (n.Mode&wanted == wanted || n.UID != 0 && n.Mode>>6&wanted == wanted || n.GID != 0 && n.Mode>>3&wanted == wanted):
+		case e.Squash == fsop.SquashRoot && permitsUnprivileged(n, wanted):
 			return true
 		}
 	}
 	return false
+}
+
+// permitsUnprivileged reports whether somebody without root's user and group has permissions.
+func permitsUnprivileged(n *inodes.Inode, wanted uint32) bool {
+	permits := func(uid, gid uint32) bool {
+		return uid != 0 && gid != 0 && n.Permits(&fsop.Cred{UID: uid, GID: gid}, wanted)
+	}
+	for e := range n.Lists.Access.All() {
+		if e.Tag == fsop.ACLUser && permits(e.ID, fsop.NoID) || e.Tag == fsop.ACLGroup && permits(fsop.NoID, e.ID) {
+			return true
+		}
+	}
+	return permits(fsop.NoID, fsop.NoID) || permits(n.UID, fsop.NoID) || permits(fsop.NoID, n.GID)
 }
 
 // Withdraw removes from a result what leads out of the operation's export, unless the caller may

@@ -125,6 +125,7 @@ func (c *checker) openInode(ino uint64, b []byte) {
 	if n.Ctime > c.State.Last {
 		c.report("inode %d: ctime %d is after the last change, %d", ino, n.Ctime, c.State.Last)
 	}
+	c.lists(&n)
 	c.current = n
 	c.inodes = append(c.inodes, checked{ino: ino, parent: n.Parent, typ: n.Type, nlink: n.Nlink})
 	if n.Removed {
@@ -133,6 +134,18 @@ func (c *checker) openInode(ino uint64, b []byte) {
 	}
 	c.bytes += n.Used
 	c.Tally(c.owners, &n)
+}
+
+// lists verifies an inode's access control lists.
+func (c *checker) lists(n *inodes.Inode) {
+	l := n.Lists
+	switch {
+	case l.Size() == 0:
+	case fsop.CheckACL(&l.Access) != nil, fsop.CheckACL(&l.Default) != nil, inodes.StoredACL(l.Access) != l.Access:
+		c.report("inode %d: invalid access control lists %q and %q", n.Ino, l.Access, l.Default)
+	case c.State.Rules < fsop.RulesACL, n.Type == fsop.TypeSymlink, n.Type != fsop.TypeDirectory && l.Default != "":
+		c.report("inode %d: type %d at feature level %d cannot have its access control lists", n.Ino, n.Type, c.State.Rules)
+	}
 }
 
 // closeInode compares an inode with its pairs, after the last of them.
@@ -161,7 +174,7 @@ func (c *checker) closeInode() {
 			c.report("symbolic link %d: size %d, used %d, target of %d bytes", n.Ino, n.Size, n.Used, size)
 		}
 	default:
-		if n.Size != 0 || n.Used != 0 {
+		if n.Size != 0 || n.Used != n.Lists.Size() {
 			c.report("special file %d: size %d, used %d", n.Ino, n.Size, n.Used)
 		}
 	}

@@ -15,12 +15,14 @@ func (c *checker) layers() {
 	held := c.removals() // by layer
 	pairs := uint64(0)
 	c.Scan(inodes.VersionKey(0, 0), tree.Key{Hi: layout.InoMax, Lo: ^uint64(0)}, func(k tree.Key, b []byte) bool {
+		var n inodes.Inode
 		w, ok := inodes.ParseVersion(k, b)
 		i, known := c.State.Snapshots.LayerOf(k.Lo)
-		if !ok || !known || k != inodes.VersionKey(w.Ino, w.Layer) || !new(inodes.Inode).Decode(w.Ino, w.Record) || w.Ino >= c.State.Snapshots.Layers[i].NextIno {
+		if !ok || !known || k != inodes.VersionKey(w.Ino, w.Layer) || !n.Decode(w.Ino, w.Record) || w.Ino >= c.State.Snapshots.Layers[i].NextIno {
 			c.report("snapshots: a version at %x is invalid, or belongs to no snapshot", k.Append(nil))
 			return true
 		}
+		c.lists(&n)
 		held[w.Layer] += w.Bytes
 		pairs += c.version(&w)
 		return true
@@ -43,7 +45,7 @@ func (c *checker) layers() {
 
 // version verifies one version, and returns the number of its pairs in the layer.
 func (c *checker) version(w *inodes.Version) (pairs uint64) {
-	bytes := inodes.VersionCharge + w.LeftCharge(w.Left)
+	bytes := w.RecordCharge() + w.LeftCharge(w.Left)
 	count := func(k tree.Key, size int) bool {
 		if pairs++; k.Lo > 0 {
 			bytes += inodes.LayerCharge(k.Lo, size)

@@ -20,8 +20,8 @@ const (
 // Owns reports whether the credential has the owner's rights to n.
 func Owns(c *fsop.Cred, n *Inode) bool { return fsop.IsRoot(c) || c.UID == n.UID }
 
-// Permits applies the mode bits alone, as access(2) does. The superuser may do everything except
-// execute a file without any execute bit.
+// Permits decides every permission, by the mode and the access list, as access(2) does. The
+// superuser may do everything except execute a file without any execute bit.
 func (n *Inode) Permits(c *fsop.Cred, want uint32) bool {
 	if fsop.IsRoot(c) {
 		return want&MayExec == 0 || n.Type == fsop.TypeDirectory || n.Mode&0o111 != 0
@@ -30,10 +30,32 @@ func (n *Inode) Permits(c *fsop.Cred, want uint32) bool {
 	switch {
 	case c.UID == n.UID:
 		bits >>= 6
+	case n.listDecides():
+		bits = n.listGrants(c, want)
 	case fsop.InGroup(c, n.GID):
 		bits >>= 3
 	}
 	return bits&want == want
+}
+
+// listDecides reports whether there is an access list that counts. Linux ignores one whose mask is
+// empty, so that its users and groups are among the others.
+func (n *Inode) listDecides() bool { return n.Lists.Access != "" && n.Mode&0o070 != 0 }
+
+// listGrants returns the permissions of the entry that decides for a user who is not the owner.
+// Rights of several groups do not add up (acl(5), "Access check algorithm").
+func (n *Inode) listGrants(c *fsop.Cred, want uint32) uint32 {
+	otherwise := n.Mode
+	for e := range n.Lists.Access.All() {
+		member := e.Tag == fsop.ACLOwningGroup && fsop.InGroup(c, n.GID) || e.Tag == fsop.ACLGroup && fsop.InGroup(c, e.ID)
+		if e.Tag == fsop.ACLUser && e.ID == c.UID || member && e.Perm&want == want {
+			return e.Perm & (n.Mode >> 3)
+		}
+		if member {
+			otherwise = 0
+		}
+	}
+	return otherwise
 }
 
 // PermitsRead is Permits for READ. A client checks the mode when it opens a file and may go on

@@ -64,7 +64,7 @@ func (t *Table) PrepareCopy(cred *fsop.Cred, n *Inode, c *Copying) fsop.Status {
 	kept := v.sharedPages(n, first, end-1, nil) * fsop.PageSize
 	margin := kept
 	if c.runs == nil { // it uses up no reservation, so only the margin bounds its versions
-		margin += VersionCharge
+		margin += VersionCharge + n.Lists.Size()
 	}
 	if v.promises(n, extent{first, end}, margin) {
 		return fsop.OK // no tail lies in an extent

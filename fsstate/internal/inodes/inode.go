@@ -13,7 +13,8 @@ import (
 //
 // and for some eight bytes more: a device's major and minor number, the verifier of an
 // exclusively created file (flag 1), or the place of a removed file in its queue (flag 2).
-// Xattrs (4) and Reserved (8) follow, up to the last of them that is not 0.
+// Xattrs (4) and Reserved (8) follow, up to the last of them that is not 0. With
+// flagLists, access control lists come first, right after parent (acl.go).
 type Inode struct {
 	Ino                 uint64
 	Type                fsop.FileType
@@ -23,26 +24,29 @@ type Inode struct {
 	Nlink               uint32
 	UID, GID            uint32
 	Size                uint64 // of a directory: the charge for its entries, zero only if it is empty
-	Used                uint64 // the charge for all its pairs and reserved holes
+	Used                uint64 // the charge for all its pairs, lists and reserved holes
 	Xattrs              uint64 // the part of Used that is for extended attributes
 	Reserved            uint64 // the part of Used that is for holes (allocated.go)
 	Gen                 uint64
 	Atime, Mtime, Ctime fsop.Time
 	Parent              uint64 // the directory of its name, for the root itself; 0 if it is hard-linked (see names.go)
 	Extra               uint64
+	Lists               fsop.ACLs // as stored: see ACLs
 }
 
 // The lengths of a record, in bytes.
 const (
 	InodeLen    = 72
-	InodeLenMax = InodeLen + 8 + 4 + 8 // ParseVersion needs it below InodeLen + versionExtra
+	InodeLenMax = InodeLen + 8 + 4 + 8 // without lists
 )
+
+const flagLists = 0x80
 
 func (n *Inode) hasExtra() bool {
 	return n.Type == fsop.TypeBlock || n.Type == fsop.TypeChar || n.Exclusive || n.Removed
 }
 
-// Encode writes the record to buf and returns it.
+// Encode writes the record to buf, or to new memory if lists make it too long, and returns it.
 func (n *Inode) Encode(buf *[InodeLenMax]byte) []byte {
 	b := buf[:InodeLen]
 	b[0] = byte(n.Type)
@@ -63,6 +67,10 @@ func (n *Inode) Encode(buf *[InodeLenMax]byte) []byte {
 	binary.BigEndian.PutUint64(b[48:], uint64(n.Mtime))
 	binary.BigEndian.PutUint64(b[56:], uint64(n.Ctime))
 	binary.BigEndian.PutUint64(b[64:], n.Parent)
+	if n.Lists.Size() > 0 {
+		b[1] |= flagLists
+		b = n.appendLists(b)
+	}
 	if n.hasExtra() {
 		b = binary.BigEndian.AppendUint64(b, n.Extra)
 	}
@@ -83,8 +91,8 @@ func (n *Inode) Decode(ino uint64, b []byte) bool {
 	*n = Inode{
 		Ino:       ino,
 		Type:      fsop.FileType(b[0]),
-		Exclusive: b[1] == 1,
-		Removed:   b[1] == 2,
+		Exclusive: b[1]&^flagLists == 1,
+		Removed:   b[1]&^flagLists == 2,
 		Mode:      uint32(binary.BigEndian.Uint16(b[2:])),
 		Nlink:     binary.BigEndian.Uint32(b[4:]),
 		UID:       binary.BigEndian.Uint32(b[8:]),
@@ -97,7 +105,13 @@ func (n *Inode) Decode(ino uint64, b []byte) bool {
 		Ctime:     fsop.Time(binary.BigEndian.Uint64(b[56:])),
 		Parent:    binary.BigEndian.Uint64(b[64:]),
 	}
-	if b = b[InodeLen:]; n.hasExtra() {
+	lists, b := b[1]&flagLists != 0, b[InodeLen:]
+	if lists {
+		if b, lists = n.cutLists(b); !lists {
+			return false
+		}
+	}
+	if n.hasExtra() {
 		if len(b) < 8 {
 			return false
 		}
@@ -115,7 +129,7 @@ func (n *Inode) Decode(ino uint64, b []byte) bool {
 }
 
 // ContentBytes returns the charge for an inode's pages, entries or target.
-func (n *Inode) ContentBytes() uint64 { return n.Used - n.Xattrs - n.Reserved }
+func (n *Inode) ContentBytes() uint64 { return n.Used - n.Xattrs - n.Reserved - n.Lists.Size() }
 
 // Handle returns the handle by which clients name the live inode.
 func (n *Inode) Handle() fsop.Handle {
@@ -166,10 +180,10 @@ func (s *State) Written(n *Inode) {
 	}
 }
 
-// SameAttributes reports whether two inodes have the same owner, group, mode and mtime.
+// SameAttributes reports whether two inodes have the same rights and mtime.
 func (n *Inode) SameAttributes(o *Inode) bool { return n.SameRights(o) && n.Mtime == o.Mtime }
 
-// SameRights reports whether two inodes have the same owner, group and mode.
+// SameRights reports whether two inodes have the same owner, group, mode and lists.
 func (n *Inode) SameRights(o *Inode) bool {
-	return n.UID == o.UID && n.GID == o.GID && n.Mode == o.Mode
+	return n.UID == o.UID && n.GID == o.GID && n.Mode == o.Mode && n.Lists == o.Lists
 }

@@ -63,7 +63,7 @@ type Version struct {
 }
 
 // A version is stored as bound, left and bytes; then from, end, copied and lender, unless these are
-// all 0; then the record.
+// all 0; then the record. The first byte of from is 0, and that of a record is not.
 const (
 	versionHead  = 3 * 8
 	versionExtra = 4 * 8
@@ -85,7 +85,7 @@ func ParseVersion(k tree.Key, b []byte) (w Version, ok bool) {
 	}
 	u := binary.BigEndian.Uint64
 	w = Version{Ino: k.Hi & fsop.InoLast, Layer: k.Lo, Bound: min(u(b), layout.PageMax), Left: u(b[8:]), Bytes: u(b[16:]), charged: u(b[16:]), Record: b[versionHead:]}
-	if b = w.Record; len(b) >= versionExtra+InodeLen {
+	if b = w.Record; len(b) >= versionExtra+InodeLen && b[0] == 0 {
 		w.From, w.End, w.Copied, w.Lender, w.Record = min(u(b), layout.PageMax), min(u(b[8:]), layout.PageMax), u(b[16:]), u(b[24:]), b[versionExtra:]
 	}
 	return w, true
@@ -116,7 +116,8 @@ func (v View) Versions(ino, from, to uint64) (list []Version) {
 
 // newVersion begins a version, which putVersion stores.
 func (t *Table) newVersion(ino, layer, bound uint64, record []byte) Version {
-	w := Version{Ino: ino, Layer: layer, Bound: bound, Bytes: VersionCharge, Record: append([]byte(nil), record...)}
+	w := Version{Ino: ino, Layer: layer, Bound: bound, Record: append([]byte(nil), record...)}
+	w.Bytes = w.RecordCharge()
 	t.tree.Put(w.Key(0), layerMark)
 	return w
 }
@@ -174,6 +175,13 @@ func (t *Table) forget(w *Version, lo uint64) {
 	if t.tree.Delete(w.Key(lo)) {
 		w.Bytes -= LayerCharge(lo, len(value))
 	}
+}
+
+// RecordCharge is the charge for a version without its pairs.
+func (w *Version) RecordCharge() uint64 {
+	var n Inode
+	n.Decode(w.Ino, w.Record) // fsck reports a failure
+	return VersionCharge + n.Lists.Size()
 }
 
 // LeftCharge is the charge for so many of the pages that a version has left: as much as they took

@@ -37,7 +37,7 @@ func (t *Table) Revive(n, old, dir *Inode, elsewhere bool) (cost int) {
 		t.State.NextIno++
 	} else if s := t.View().sharing(n.Ino); len(s.versions) == 0 { // the snapshots since its removal must not see it
 		gone := *old
-		gone.Nlink, gone.Size = 0, 0
+		gone.Nlink, gone.Size, gone.Lists = 0, 0, fsop.ACLs{}
 		w := t.newVersion(n.Ino, s.newest.ID, 0, gone.Encode(new([InodeLenMax]byte)))
 		t.putVersion(&w)
 	}
@@ -48,6 +48,7 @@ func (t *Table) Revive(n, old, dir *Inode, elsewhere bool) (cost int) {
 		n.Gen = t.newGeneration(n.Ino)
 	}
 	t.State.Inodes++
+	t.charge(n, n.Lists.Size())
 	t.Put(n)
 	return cost
 }

@@ -53,6 +53,9 @@ func (v View) SnapshotDir(dir *Inode) *Inode {
 		Ino: SnapshotDirBits | dir.Ino, Gen: dir.Gen ^ v.SnapshotDirSalt(), Parent: dir.Ino, Type: fsop.TypeDirectory, Mode: dir.Mode & 0o555,
 		UID: dir.UID, GID: dir.GID, Nlink: 2 + uint32(len(s.Layers)), Atime: s.Changed, Mtime: s.Changed, Ctime: max(s.Changed, dir.Ctime),
 	}
+	if n.Lists.Access = dir.Lists.Access; dir.listDecides() && !n.listDecides() {
+		n.Mode |= MayWrite << 3 // which nobody can use here
+	}
 	if v.State.Rules >= fsop.RulesRestore { // a nanosecond for each snapshot that came or went, in case dir's ctime is from a wrong clock
 		n.Ctime += fsop.Time(2*s.LastID) - fsop.Time(s.count(func(*Layer) bool { return true }))
 	}

@@ -82,6 +82,7 @@ func (t *Table) Create(dir *Inode, slot uint64, name string, n *Inode, target []
 	n.Parent = dir.Ino
 	t.State.NextIno++
 	t.State.Inodes++
+	t.charge(n, n.Lists.Size())
 	if target != nil {
 		t.tree.Put(layout.PageKey(n.Ino, 0), target)
 		t.effects.Note(layout.PageKey(n.Ino, 0))

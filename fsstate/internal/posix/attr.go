@@ -1,6 +1,8 @@
 package posix
 
 import (
+	"cmp"
+
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/internal/fsop"
 )
@@ -29,11 +31,14 @@ func SetAttr(t *inodes.Table, c *fsop.Cred, a *fsop.SetAttr, now fsop.Time) *fso
 // checkAndSet checks everything before it changes anything, so a refused call has no effect. EAGAIN
 // is no refusal: see ClearTails.
 func checkAndSet(t *inodes.Table, c *fsop.Cred, n *inodes.Inode, a *fsop.SetAttr, now fsop.Time) fsop.Status {
-	if s := maySet(n, c, a); s != fsop.OK || a.Set == (fsop.SetAttrs{}) {
+	if s := maySet(n, c, a); s != fsop.OK || a.Set == (fsop.SetAttrs{Umask: a.Set.Umask}) {
 		return s
 	}
 	if !t.State.RoomToTruncate(n, a.Set.Size) && !t.RoomToPreserve(n.Ino) {
 		return fsop.ENOSPC
+	}
+	if s := t.MaySetLists(c, n, listsAfter(n, &a.Set)); s != fsop.OK {
+		return s
 	}
 	if t.State.Rules < fsop.RulesRestore && shrinkStep(t, c, n, a, now) || a.Set.Size != nil && !t.ClearTails(n, *a.Set.Size, t.Step()) {
 		return fsop.EAGAIN
@@ -71,7 +76,7 @@ func maySet(n *inodes.Inode, c *fsop.Cred, a *fsop.SetAttr) fsop.Status {
 	if set.Mode != nil && !inodes.Owns(c, n) {
 		return fsop.EPERM
 	}
-	return mayGive(n, c, set)
+	return cmp.Or(mayGive(n, c, set), maySetLists(n, c, set))
 }
 
 // mayTouch checks times to be set to the server's time. Write permission suffices to set both;
@@ -121,6 +126,8 @@ func setAttrs(t *inodes.Table, c *fsop.Cred, n *inodes.Inode, set *fsop.SetAttrs
 	if set.Mode != nil {
 		setMode(n, c, *set.Mode)
 	}
+	setModeOfList(n, c, set.ACL)
+	t.SetLists(n, listsAfter(n, set))
 	if n.Type != fsop.TypeDirectory && (set.UID != nil || set.GID != nil) {
 		dropSetID(n, c, gid)
 	}
@@ -159,7 +166,7 @@ func dropSetID(n *inodes.Inode, c *fsop.Cred, gid uint32) {
 	}
 }
 
-// Access answers Access by the mode bits, without the exceptions for READ and WRITE, because
+// Access answers Access by Permits, without the exceptions for READ and WRITE, because
 // clients decide open(2) by it. Changing a directory's entries takes search permission too, but
 // access(2) reports each permission by itself, so only the changing call checks that.
 func Access(v inodes.View, c *fsop.Cred, a *fsop.Access) *fsop.AccessResult {

@@ -48,7 +48,7 @@ func openNew(t *inodes.Table, c *fsop.Cred, h fsop.Handle, name string, p *place
 		return s
 	case ino != 0:
 		return fsop.EEXIST
-	case !p.dir.Permits(c, inodes.MayWrite):
+	case !p.dir.Permits(c, inodes.MayExec|inodes.MayWrite):
 		return fsop.EACCES
 	}
 	return fsop.OK
@@ -63,7 +63,7 @@ func Create(t *inodes.Table, c *fsop.Cred, a *fsop.Create, now fsop.Time) *fsop.
 		return p.failed(s)
 	case ino != 0:
 		return createExisting(t, c, a, ino, &p, now)
-	case !p.dir.Permits(c, inodes.MayWrite):
+	case !p.dir.Permits(c, inodes.MayExec|inodes.MayWrite):
 		return p.failed(fsop.EACCES)
 	}
 	n := inodes.Inode{Type: fsop.TypeRegular, Nlink: 1}
@@ -100,7 +100,7 @@ func createExisting(t *inodes.Table, c *fsop.Cred, a *fsop.Create, ino uint64, p
 		}
 		return &fsop.CreateResult{Object: n.Handle(), Attr: n.Attr(), Dir: p.wcc}
 	}
-	if t.State.Rules >= fsop.RulesAccess && !n.Permits(c, inodes.MayRead|inodes.MayWrite) {
+	if t.State.Rules >= fsop.RulesAccess && !n.Permits(c, inodes.MayRead|inodes.MayWrite) || !mayInheritAgain(&n, c, &p.dir, a.Set.Mode) {
 		return p.failed(fsop.EEXIST)
 	}
 	if a.Set.Size != nil {
@@ -166,10 +166,11 @@ func makeInode(t *inodes.Table, c *fsop.Cred, p *place, n *inodes.Inode, set *fs
 	if s := initialize(n, c, &p.dir, set, now); s != fsop.OK {
 		return p.failed(s)
 	}
-	if p.slot == 0 || t.State.Inodes >= t.State.InodesMax || t.State.NextIno > fsop.InoLast || !t.State.Fits(inodes.EntryCharge(p.name)+uint64(len(target))) {
+	size := uint64(len(target)) + n.Lists.Size()
+	if p.slot == 0 || t.State.Inodes >= t.State.InodesMax || t.State.NextIno > fsop.InoLast || !t.State.Fits(inodes.EntryCharge(p.name)+size) {
 		return p.failed(fsop.ENOSPC)
 	}
-	if s := mayMake(t, c, &p.dir, n, inodes.EntryCharge(p.name), uint64(len(target))); s != fsop.OK {
+	if s := mayMake(t, c, &p.dir, n, inodes.EntryCharge(p.name), size); s != fsop.OK {
 		return p.failed(s)
 	}
 	t.Create(&p.dir, p.slot, p.name, n, target)
@@ -223,7 +224,7 @@ func initialize(n *inodes.Inode, c *fsop.Cred, dir *inodes.Inode, set *fsop.SetA
 	n.Atime, n.Mtime, n.Ctime = now, now, now
 	setTime(&n.Atime, set.Atime, now)
 	setTime(&n.Mtime, set.Mtime, now)
-	return fsop.OK
+	return inheritLists(n, c, dir, set)
 }
 
 // ReadLink answers fsop.ReadLink.

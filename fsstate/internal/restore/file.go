@@ -51,16 +51,18 @@ func (j *restoring) fill() {
 	}
 }
 
-// copyXattrs gives an inode the extended attributes of an old one, and reports whether there was
-// space. If they differed, the inode has a new ctime.
+// copyXattrs gives an inode the extended attributes and the lists of an old one, and reports whether
+// there was space. If they differed, the inode has a new ctime. setBack must follow, for the mask.
 func (j *restoring) copyXattrs(n, old *inodes.Inode) bool {
-	if j.sameXattrs(n, old) {
+	if j.sameXattrs(n, old) && n.Lists == old.Lists {
 		return true
 	}
-	if !j.has(inodes.Need{Used: old.Xattrs, Live: old.Xattrs - min(old.Xattrs, n.Xattrs)}) {
+	size := old.Xattrs + old.Lists.Size()
+	if !j.has(inodes.Need{Used: size, Live: size - min(size, n.Xattrs+n.Lists.Size())}) {
 		return false
 	}
 	j.budget -= inodes.CostOfChange * j.CopyXattrs(n, old, j.layer)
+	j.SetLists(n, old.Lists)
 	n.Ctime = j.State.WallTime()
 	return true
 }

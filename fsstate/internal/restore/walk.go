@@ -230,7 +230,7 @@ func (j *restoring) bringBack(dir *inodes.Inode, slot uint64, name string, old, 
 	now, linked := j.State.WallTime(), j.findLinked(dir, old, n)
 	wanted := inodes.Need{Live: inodes.EntryCharge(name)}
 	if !linked {
-		wanted.Inodes = 1
+		wanted.Inodes, wanted.Used, wanted.Live = 1, old.Lists.Size(), wanted.Live+old.Lists.Size()
 	}
 	if !linked && old.Type == fsop.TypeSymlink {
 		if wanted.Live += old.Size; j.View().Has(layout.InodeKey(old.Ino)) {
