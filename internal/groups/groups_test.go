@@ -37,7 +37,9 @@ func newSite(t *testing.T, rules fsop.Rules) *site {
 	fs := fsstate.New(fsstate.Config{Rules: rules})
 	s := &site{t: t, root: fs.Apply(&fsop.Op{Args: &fsop.Resolve{}}, 1).(*fsop.LookupResult).Object}
 	fs.Apply(&fsop.Op{Args: &fsop.SetAttr{Object: s.root, Set: fsop.SetAttrs{Mode: new(uint32(0o770)), GID: new(uint32(team))}}}, 1)
+	first := fs.Snapshot()
 	s.Backend = Manage(t.Context(), nfs.NewLocal(fs, time.Now), s.lookUp, slog.New(slog.DiscardHandler))
+	fs.Rollback(first) // NewLocal has raised the level
 	return s
 }
 

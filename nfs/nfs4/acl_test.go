@@ -105,7 +105,7 @@ func FuzzACL(f *testing.F) {
 	f.Add(encoded(3, 1, 0, 1, "1001", 0, 0x43, fullAccess, "3000", 0, 0, 1, "EVERYONE@"))
 	f.Add(encoded(1<<32 - 1))
 	f.Fuzz(func(t *testing.T, value string) {
-		c := newDirect().client(t).by42()
+		c := newDirect().client(t).by42().as(0, 1)
 		before := c.aclOf(root)
 		if got, _ := c.tryRaw(root, setACL(value[:min(len(value), 64<<10)])); got != okay && c.aclOf(root) != before {
 			t.Errorf("status %d, but the list has changed", got)

@@ -26,6 +26,8 @@ var decoders = []struct {
 	{nfsv4.FATTR4_UNIQUE_HANDLES, nfsv4.ReadFattr4UniqueHandles, true},
 	{nfsv4.FATTR4_LEASE_TIME, nfsv4.ReadFattr4LeaseTime, uint32(90)},
 	{nfsv4.FATTR4_RDATTR_ERROR, nfsv4.ReadFattr4RdattrError, okay},
+	{nfsv4.FATTR4_ACL, nfsv4.ReadFattr4Acl, nil},
+	{nfsv4.FATTR4_ACLSUPPORT, nfsv4.ReadFattr4Aclsupport, uint32(nfsv4.ACL4_SUPPORT_ALLOW_ACL | nfsv4.ACL4_SUPPORT_DENY_ACL)},
 	{nfsv4.FATTR4_CANSETTIME, nfsv4.ReadFattr4Cansettime, true},
 	{nfsv4.FATTR4_CASE_INSENSITIVE, nfsv4.ReadFattr4CaseInsensitive, false},
 	{nfsv4.FATTR4_CASE_PRESERVING, nfsv4.ReadFattr4CasePreserving, true},

@@ -47,7 +47,7 @@ var importRules = []importRule{
 	{"internal/sizing", []string{"replica/config", "internal/goruntime", "internal/listen", "internal/terminal"}, "sizes need no running cluster"},
 	{"internal/server", []string{
 		"fsstate", "nfs", "replica", "internal/clusterdir", "internal/epoch", "internal/exit", "internal/exports", "internal/fsop", "internal/fsservice",
-		"internal/listen", "internal/metrics", "internal/sizing", "internal/snapshots", "internal/statuspage", "internal/terminal", "internal/verdict",
+		"internal/groups", "internal/listen", "internal/metrics", "internal/sizing", "internal/snapshots", "internal/statuspage", "internal/terminal", "internal/verdict",
 	}, "a server needs neither doctor nor the other commands"},
 	{"nfs/xdr", nil, "XDR knows no program"},
 	{"nfs/rpc", []string{"nfs/xdr", "nfs/internal"}, "RPC knows no program"},

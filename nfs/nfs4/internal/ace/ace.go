@@ -8,7 +8,7 @@ package ace
 
 import "bfsd/internal/fsop"
 
-// Entry is an nfsace4. Who is fsop.ACLOther for EVERYONE@, which includes all other principals.
+// Entry is an nfsace4. fsop.ACLOther stands for EVERYONE@, which includes all other principals.
 type Entry struct {
 	Type, Flags, Mask uint32
 	Who               fsop.ACLTag
