@@ -197,7 +197,9 @@ func mountNFS(m mountRequest) error {
 	}
 	if err := unix.Mount(m.Source, m.Dir, "nfs", uintptr(m.Flags), m.Data); err != nil {
 		if log, logErr := kernelLog(); logErr == nil && os.Getpid() == 1 {
-			return fmt.Errorf("%w\nend of the kernel's log:\n%s", err, lastLines(string(log), kernelLinesInError))
+			lines := strings.Split(strings.TrimSpace(string(log)), "\n")
+			lines = lines[max(0, len(lines)-kernelLinesInError):]
+			return fmt.Errorf("%w\nend of the kernel's log:\n%s", err, strings.Join(lines, "\n"))
 		}
 		return err
 	}

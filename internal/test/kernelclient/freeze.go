@@ -52,7 +52,7 @@ func (g *Guest) connectionLost(err error) error {
 // processStates describes a guest's processes as the host sees them. The first is the guest's kernel; traced ones are its
 // programs.
 func (g *Guest) processStates() string {
-	pids := descendants(g.cmd.Process.Pid)
+	pids := descendants(g.process.Cmd.Process.Pid)
 	before := make([]uint64, len(pids))
 	for i, pid := range pids {
 		if s, err := readProcessState(pid); err == nil {
@@ -131,9 +131,6 @@ func readProcessState(pid int) (processState, error) {
 
 // readProc returns the trimmed contents of a file in /proc, or "" if it cannot be read.
 func readProc(path string) string {
-	text, err := os.ReadFile(path)
-	if err != nil {
-		return ""
-	}
+	text, _ := os.ReadFile(path)
 	return strings.TrimSpace(string(text))
 }

@@ -75,7 +75,7 @@ func TestAGuestThatLosesTimerInterruptsGoesOn(t *testing.T) {
 	both.Go(func() {
 		// Debug from another process, because this one waits for the guest's process and would be notified of each stop.
 		debugger := exec.CommandContext(ctx, os.Args[0])
-		debugger.Env = append(os.Environ(), fmt.Sprintf("%s=%d", loseVariable, g.cmd.Process.Pid))
+		debugger.Env = append(os.Environ(), fmt.Sprintf("%s=%d", loseVariable, g.process.Cmd.Process.Pid))
 		if out, err := debugger.CombinedOutput(); err != nil {
 			losing = fmt.Errorf("suppress %d timer interrupts of the guest: %w: %s", lostInterrupts, err, out)
 		}
@@ -155,7 +155,7 @@ func TestAFrozenGuestIsReportedWithWhatItsProcessesDo(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	g := startUserModeLinux(t, GuestOptions{SilenceMax: 4 * time.Second, HangGrace: time.Second})
-	if err := unix.Kill(g.cmd.Process.Pid, unix.SIGSTOP); err != nil {
+	if err := unix.Kill(g.process.Cmd.Process.Pid, unix.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
 	err := g.Call(t.Context(), "wait", nil, nil, nil)

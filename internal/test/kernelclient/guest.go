@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"bfsd/internal/child"
 	"bfsd/internal/test/netlab"
 	"bfsd/internal/test/race"
 )
@@ -79,14 +80,12 @@ type Job struct {
 type Guest struct {
 	network *Network
 	options GuestOptions
-	number  int    // last byte of its address
-	umlDir  string // where user-mode Linux keeps its pid file and console socket
-	cmd     *exec.Cmd
-	files   *exec.Cmd // serves the host's files to a virtual machine; otherwise nil
-	console console
+	number  int            // last byte of its address
+	umlDir  string         // where user-mode Linux keeps its pid file and console socket
+	process *child.Process // its output is the console; nil before the start
+	files   *child.Process // serves the host's files to a virtual machine; otherwise nil
 	conn    net.Conn
 	frames  frameWriter
-	exited  chan struct{}   // closed when the process has ended and been waited for
 	life    context.Context // ends when requests can no longer be answered; its cause says why
 	endLife context.CancelCauseFunc
 	ending  chan struct{} // closed when the guest is to be powered off, which stops repeatInterrupts
@@ -141,7 +140,7 @@ func (n *Network) startGuest(ctx context.Context, options GuestOptions, number i
 func (n *Network) bootGuest(ctx context.Context, options GuestOptions, number int) (*Guest, error) {
 	g := &Guest{
 		network: n, options: options, number: number,
-		exited: make(chan struct{}), ending: make(chan struct{}), pending: map[uint64]*pending{},
+		ending: make(chan struct{}), pending: map[uint64]*pending{},
 	}
 	g.life, g.endLife = context.WithCancelCause(context.Background())
 	n.mu.Lock()
@@ -201,7 +200,13 @@ func (n *Network) plug(ctx context.Context, g *Guest) error {
 }
 
 func (g *Guest) consoleTail() string {
-	if text := lastLines(g.console.String(), consoleLinesInFail); text != "" {
+	var text string
+	for _, p := range []*child.Process{g.files, g.process} {
+		if p != nil {
+			text += "\n" + p.LastWords(consoleLinesInFail)
+		}
+	}
+	if text = strings.TrimSpace(text); text != "" {
 		return "\nits console:\n" + text
 	}
 	return ""
@@ -214,23 +219,21 @@ func (g *Guest) boot(ctx context.Context) error {
 	}
 	defer listener.Close()
 	agent := agentSettings{Kind: g.options.Kind, Address: g.Address(), Host: listener.Addr().String()}.String()
-	modules, err := g.command(ctx, agent)
+	cmd, modules, err := g.command(ctx, agent)
 	if err != nil {
 		return err
 	}
-	g.cmd.Stdout, g.cmd.Stderr = &g.console, &g.console
-	g.cmd.WaitDelay = time.Second
+	cmd.WaitDelay = time.Second
 	if g.options.Wrap != nil {
-		g.options.Wrap(g.cmd)
+		g.options.Wrap(cmd)
 	}
 	ns := g.network.namespace
 	if g.options.Host != nil {
 		ns = g.options.Host.Namespace
 	}
-	if err := ns.Do(g.cmd.Start); err != nil {
-		g.cmd = nil
+	if g.process, err = start(ns, "its process", cmd); err != nil {
 		g.stopFiles()
-		return fmt.Errorf("start its process: %w", err)
+		return err
 	}
 	go g.wait()
 	if g.options.Kind == UML {
@@ -248,14 +251,13 @@ func (g *Guest) boot(ctx context.Context) error {
 }
 
 // command makes the guest's process, but does not start it. It returns the kernel modules to insert.
-func (g *Guest) command(ctx context.Context, agent string) (modules []string, err error) {
+func (g *Guest) command(ctx context.Context, agent string) (cmd *exec.Cmd, modules []string, err error) {
 	init, err := g.network.agentLink()
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if g.options.Kind == Native {
-		g.cmd = nativeCommand(ctx, init, agent)
-		return nil, nil
+		return nativeCommand(ctx, init, agent), nil, nil
 	}
 	if race.On {
 		init = g.network.plainAgent()
@@ -266,23 +268,30 @@ func (g *Guest) command(ctx context.Context, agent string) (modules []string, er
 	}
 	from, err := dir(ctx)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if modules, err = moduleFiles(from, append([]string{"nfs", "nfsv3"}, g.options.Modules...)...); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if err := g.network.plug(ctx, g); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	g.cmd, err = command(ctx, g, init, agent)
-	return modules, err
+	cmd, err = command(ctx, g, init, agent)
+	return cmd, modules, err
+}
+
+func start(ns *namespace, name string, cmd *exec.Cmd) (p *child.Process, err error) {
+	err = ns.Do(func() (err error) {
+		p, err = child.Start(name, cmd, nil)
+		return err
+	})
+	return p, err
 }
 
 func (g *Guest) wait() {
-	err := g.cmd.Wait()
+	<-g.process.Ended
 	g.stopFiles()
-	close(g.exited)
-	g.die(fmt.Errorf("its process ended (%w)", cmp.Or(err, errors.New("it ended"))))
+	g.die(fmt.Errorf("its process ended (%s)", g.process.How()))
 }
 
 // accept waits for the agent's connection.
@@ -340,7 +349,7 @@ func (g *Guest) kill(why error) {
 	g.mu.Lock()
 	g.killed = cmp.Or(g.killed, why)
 	g.mu.Unlock()
-	_ = g.cmd.Process.Kill() // fails if the process has already ended
+	_ = g.process.Cmd.Process.Kill() // fails if the process has already ended
 }
 
 // do sends a request and waits for its last frame. Output goes to the writers as it arrives. When ctx ends, the agent is asked to
@@ -416,7 +425,7 @@ func writeOutput(w io.Writer, p []byte) error {
 
 // Close powers the guest off, and kills it if it does not react. Unmount first to keep written data.
 func (g *Guest) Close() error {
-	if g.cmd == nil || g.cmd.Process == nil {
+	if g.process == nil {
 		return nil
 	}
 	g.ends.Do(func() { close(g.ending) })
@@ -426,7 +435,7 @@ func (g *Guest) Close() error {
 			_ = g.frames.write(request{Op: opPowerOff}) // on failure the guest is killed below
 		}
 		select {
-		case <-g.exited:
+		case <-g.process.Ended:
 		case <-time.After(g.options.HangGrace):
 		}
 	}
@@ -437,7 +446,8 @@ func (g *Guest) Close() error {
 // awaitExit waits for a killed guest. A native one stays while a hard mount waits for its server.
 func (g *Guest) awaitExit() error {
 	select {
-	case <-g.exited:
+	case <-g.process.Ended:
+		g.stopFiles()
 		return nil
 	case <-time.After(time.Minute):
 		return fmt.Errorf("guest %s was killed and does not end%s", g.Address(), g.processStates())

@@ -421,7 +421,7 @@ func sacrifice() {
 	if err == nil {
 		var g *Guest
 		if g, err = n.StartGuest(ctx, GuestOptions{MemoryMiB: 256}); err == nil {
-			fmt.Println(g.cmd.Process.Pid)
+			fmt.Println(g.process.Cmd.Process.Pid)
 			_, err = g.Script(ctx, "while :; do :; done", nil, nil)
 		}
 	}

@@ -40,7 +40,7 @@ func (g *Guest) repeatInterrupts() {
 			continue
 		}
 		for _, interrupt := range []os.Signal{unix.SIGALRM, unix.SIGIO} {
-			if err := g.cmd.Process.Signal(interrupt); err != nil {
+			if err := g.process.Cmd.Process.Signal(interrupt); err != nil {
 				return // the process has ended
 			}
 		}

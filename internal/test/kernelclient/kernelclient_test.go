@@ -9,8 +9,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-
-	"bfsd/internal/test/tier"
 )
 
 func TestModuleOrder(t *testing.T) {
@@ -119,28 +117,6 @@ func TestAgentSettings(t *testing.T) {
 		if got, err := parseAgentSettings(bad); err == nil {
 			t.Errorf("%q gave %+v", bad, got)
 		}
-	}
-}
-
-func TestConsoleKeepsTheEnd(t *testing.T) {
-	tier.Long(t)
-	var c console
-	for i := range 20000 {
-		if _, err := c.Write([]byte("line " + strconv.Itoa(i) + "\n")); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if text := c.String(); len(text) > consoleBytesMax || !strings.HasSuffix(text, "line 19999") {
-		t.Errorf("kept %d bytes ending in %q", len(text), text[len(text)-20:])
-	}
-	if got := lastLines(c.String(), 2); got != "line 19998\nline 19999" {
-		t.Errorf("last two lines: %q", got)
-	}
-	if got := lastLines("one\ntwo", 5); got != "one\ntwo" {
-		t.Errorf("fewer lines than requested: %q", got)
-	}
-	if got := lastLines("", 5); got != "" {
-		t.Errorf("empty text: %q", got)
 	}
 }
 

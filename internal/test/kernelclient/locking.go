@@ -63,9 +63,7 @@ func (g *Guest) Kill() {
 
 // Restart boots an ended guest again, with the same address and name and no other state.
 func (g *Guest) Restart(ctx context.Context) (*Guest, error) {
-	select {
-	case <-g.exited:
-	default:
+	if g.process.Running() == nil {
 		return nil, fmt.Errorf("restart guest %s: still running", g.Address())
 	}
 	return g.network.startGuest(ctx, g.options, g.number)

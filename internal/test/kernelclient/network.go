@@ -95,10 +95,7 @@ func (n *Network) Close() error {
 
 // removeStaleScratch removes the scratch directories of programs that were killed.
 func removeStaleScratch(dir string) {
-	found, err := filepath.Glob(filepath.Join(dir, scratchPrefix+"*-*"))
-	if err != nil {
-		return
-	}
+	found, _ := filepath.Glob(filepath.Join(dir, scratchPrefix+"*-*")) // none after an error
 	for _, path := range found {
 		pid, _, _ := strings.Cut(strings.TrimPrefix(filepath.Base(path), scratchPrefix), "-")
 		id, err := strconv.Atoi(pid)

@@ -66,7 +66,7 @@ func (n *Network) vmCommand(ctx context.Context, g *Guest, init, agent string) (
 	}
 	socket := filepath.Join(n.scratch, fmt.Sprintf("files%d", g.number))
 	if err := g.serveFiles(ctx, socket); err != nil {
-		return nil, err
+		return nil, fmt.Errorf("serve the host's files to a virtual machine: %w", err)
 	}
 	memory := fmt.Sprintf("%dM", g.options.MemoryMiB)
 	cmd := exec.CommandContext(context.WithoutCancel(ctx), vmProgram, // it outlives the boot context
@@ -91,31 +91,26 @@ func (g *Guest) serveFiles(ctx context.Context, socket string) error {
 	}
 	listener, err := new(net.ListenConfig).Listen(ctx, "unix", socket)
 	if err != nil {
-		return fmt.Errorf("serve the host's files to a virtual machine: %w", err)
+		return err
 	}
 	defer listener.Close()
 	listener.(*net.UnixListener).SetUnlinkOnClose(false)
 	file, err := listener.(*net.UnixListener).File()
 	if err != nil {
-		return fmt.Errorf("serve the host's files to a virtual machine: %w", err)
+		return err
 	}
 	defer file.Close()
 	files := exec.CommandContext(context.WithoutCancel(ctx), vmServer, "--fd=3", "-o", "source=/", "-o", "sandbox=chroot", "-o", "cache=always")
 	files.ExtraFiles = []*os.File{file}
 	files.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setsid: true}
-	files.Stdout, files.Stderr = &g.console, &g.console
-	if err := g.network.Do(files.Start); err != nil {
-		return fmt.Errorf("serve the host's files to a virtual machine: %w", err)
-	}
-	g.files = files
-	return nil
+	g.files, err = start(g.network.namespace, "virtiofsd", files)
+	return err
 }
 
 // stopFiles ends the server of the host's files, if there is one.
 func (g *Guest) stopFiles() {
 	if g.files != nil {
-		_ = g.files.Process.Kill() // it may have ended with the virtual machine
-		_ = g.files.Wait()
+		_ = g.files.Wait(0) // kills it, unless it has ended with the virtual machine
 	}
 }
 
