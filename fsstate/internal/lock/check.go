@@ -115,7 +115,7 @@ func (k *lockChecker) endFile() {
 	for i := range shares {
 		for j := range shares[:i] {
 			a, b := &shares[i], &shares[j]
-			if a.owner == b.owner || a.access&b.deny != 0 || a.deny&b.access != 0 {
+			if a.owner == b.owner || a.conflicts(*b) {
 				k.report("lock table: reservations %d and %d on file %d conflict", b.id, a.id, k.ino)
 			}
 		}

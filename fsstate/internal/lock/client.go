@@ -150,12 +150,12 @@ func (v View) servedFiles(via fsop.FrontEnd, number uint64) (files []uint64, who
 // dropOn removes the records on a file whose client satisfies a condition.
 func (l *locking) dropOn(ino uint64, of func(client uint64) bool) {
 	f := l.file(ino)
-	for _, h := range slices.Clone(f.held) {
+	for _, h := range slices.Clone(f.held.all) {
 		if of(h.owner.client) {
 			l.dropHeld(ino, h)
 		}
 	}
-	for _, r := range slices.Clone(f.requests) {
+	for _, r := range slices.Clone(f.requests.all) {
 		if of(r.owner.client) {
 			l.dropRequest(ino, r)
 		}

@@ -87,7 +87,7 @@ func (l *locking) expired(f *fileLocks, want *heldLock) (dead []uint64) {
 		return nil
 	}
 	f.heard = l.now
-	for _, h := range f.held {
+	for _, h := range f.held.all {
 		at := l.seenAt(h.owner.client)
 		f.heard = min(f.heard, at)
 		if l.now-at > silence(l.state) && h.conflicts(want) {

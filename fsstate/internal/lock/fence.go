@@ -70,7 +70,7 @@ func (table *Table) HoldsLock(a *fsop.Arrival, ino uint64) bool {
 	l := locking{Table: table}
 	return slices.ContainsFunc(table.view().roaming(&a.Client), func(c lockClient) bool {
 		_, some := table.tree.Get(IndexKey(c.number, ino))
-		return some && len(l.file(ino).heldOf(lockOwner{client: c.number, svid: a.Owner})) > 0
+		return some && len(l.file(ino).held.of(lockOwner{client: c.number, svid: a.Owner})) > 0
 	})
 }
 
@@ -79,7 +79,7 @@ func (l *locking) mark(name string, ino uint64, want *heldLock) {
 	if !roams(l.state, name) {
 		return
 	}
-	for _, h := range slices.Clone(l.file(ino).heldOf(want.owner)) {
+	for _, h := range slices.Clone(l.file(ino).held.of(want.owner)) {
 		if h.oh != want.oh && h.overlaps(want.first, want.last) {
 			l.addHeld(ino, &heldLock{owner: h.owner, oh: want.oh, exclusive: h.exclusive, first: h.first, last: h.last})
 			l.dropHeld(ino, h)
@@ -141,10 +141,10 @@ func (l *locking) dropHolding(client uint64, h fsop.Holding) {
 	}
 	owner := lockOwner{client: client, svid: h.SVID}
 	first, last, s := fsop.Bounds(h.Range)
-	if f := l.file(h.Ino); s != fsop.OK || f.splits(owner, first, last) && (len(f.held) >= PerFileMax || !l.room(client, 1)) {
+	if f := l.file(h.Ino); s != fsop.OK || f.splits(owner, first, last) && (len(f.held.all) >= PerFileMax || !l.room(client, 1)) {
 		return
 	}
-	for _, held := range slices.Clone(l.file(h.Ino).heldOf(owner)) {
+	for _, held := range slices.Clone(l.file(h.Ino).held.of(owner)) {
 		if held.oh == h.OH && held.overlaps(first, last) {
 			l.subtract(h.Ino, held, first, last)
 		}

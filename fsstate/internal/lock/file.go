@@ -17,14 +17,12 @@ const lockFilesMax = 64
 // dropped when the state is replaced (ClearCache). No result and no byte of the state depends on
 // whether it was cached.
 type fileLocks struct {
-	held        []*heldLock                  // by id
-	requests    []*lockRequest               // by id, which is the order of arrival
-	heldBy      map[lockOwner][]*heldLock    // nil until heldOf is called: most files only ever have one lock
-	requestedBy map[lockOwner][]*lockRequest // likewise
-	exclusive   spans
-	shared      spans
-	rules       fsop.Rules // in force when it was read
-	heard       fsop.Time  // no client with locks here was last heard from before this; 0 if that is unknown
+	held      records[*heldLock]
+	requests  records[*lockRequest]
+	exclusive spans
+	shared    spans
+	rules     fsop.Rules // in force when it was read
+	heard     fsop.Time  // no client with locks here was last heard from before this; 0 if that is unknown
 }
 
 // file returns the locks on a file.
@@ -80,7 +78,7 @@ func (v View) fileLocksIf(ino uint64, wanted func(*heldLock) bool) *fileLocks {
 		}
 		if r := new(lockRequest); r.decode(id, b) {
 			r.owner = identity(v.State, r.owner)
-			f.addRequest(r)
+			f.requests.add(r)
 		}
 	}
 	return f
@@ -89,81 +87,16 @@ func (v View) fileLocksIf(ino uint64, wanted func(*heldLock) bool) *fileLocks {
 // ClearCache clears the cache, because the state was replaced.
 func (table *Table) ClearCache() { table.lockFiles = nil }
 
-// heldOf returns an owner's locks, by id.
-func (f *fileLocks) heldOf(owner lockOwner) []*heldLock {
-	if f.heldBy == nil {
-		f.heldBy = make(map[lockOwner][]*heldLock)
-		for _, h := range f.held {
-			f.heldBy[h.owner] = append(f.heldBy[h.owner], h)
-		}
-	}
-	return f.heldBy[owner]
-}
-
-// requestsOf returns an owner's requests, in order of arrival.
-func (f *fileLocks) requestsOf(owner lockOwner) []*lockRequest {
-	if f.requestedBy == nil {
-		f.requestedBy = make(map[lockOwner][]*lockRequest)
-		for _, r := range f.requests {
-			f.requestedBy[r.owner] = append(f.requestedBy[r.owner], r)
-		}
-	}
-	return f.requestedBy[owner]
-}
-
 // addHeld adds a lock, whose id must be the highest.
 func (f *fileLocks) addHeld(h *heldLock) {
-	f.held = append(f.held, h)
-	if f.heldBy != nil {
-		f.heldBy[h.owner] = append(f.heldBy[h.owner], h)
-	}
+	f.held.add(h)
 	f.spansOf(h).add(h)
 }
 
 func (f *fileLocks) dropHeld(h *heldLock) {
 	h.gone = true
-	f.held = without(f.held, h)
-	dropOf(f.heldBy, h.owner, h)
+	f.held.drop(h)
 	f.spansOf(h).drop(h)
-}
-
-// addRequest adds a request, which must be the latest.
-func (f *fileLocks) addRequest(r *lockRequest) {
-	f.requests = append(f.requests, r)
-	if f.requestedBy != nil {
-		f.requestedBy[r.owner] = append(f.requestedBy[r.owner], r)
-	}
-}
-
-func (f *fileLocks) dropRequest(r *lockRequest) {
-	f.requests = without(f.requests, r)
-	dropOf(f.requestedBy, r.owner, r)
-}
-
-// request returns the request with an id, nil if there is none.
-func (f *fileLocks) request(id uint64) *lockRequest {
-	i, found := slices.BinarySearchFunc(f.requests, id, func(r *lockRequest, id uint64) int { return cmp.Compare(r.id, id) })
-	if !found {
-		return nil
-	}
-	return f.requests[i]
-}
-
-// without removes a record from a list that is sorted by id.
-func without[R interface{ number() uint64 }](list []R, gone R) []R {
-	i, found := slices.BinarySearchFunc(list, gone.number(), func(r R, id uint64) int { return cmp.Compare(r.number(), id) })
-	if !found {
-		return list
-	}
-	return slices.Delete(list, i, i+1)
-}
-
-func dropOf[R interface{ number() uint64 }](of map[lockOwner][]R, owner lockOwner, gone R) {
-	if left := without(of[owner], gone); len(left) > 0 {
-		of[owner] = left
-	} else {
-		delete(of, owner)
-	}
 }
 
 func (f *fileLocks) spansOf(h *heldLock) *spans {
@@ -189,6 +122,61 @@ func (f *fileLocks) blocked(r *lockRequest) bool {
 	}
 	return r.conflict != nil
 }
+
+type record interface{ lock() *heldLock }
+
+// records are the locks or the requests on a file.
+type records[R record] struct {
+	all     []R               // by id, which is the order of arrival
+	byOwner map[lockOwner][]R // nil until of is called: most files only ever have one lock
+}
+
+// of returns an owner's records, by id.
+func (s *records[R]) of(owner lockOwner) []R {
+	if s.byOwner == nil {
+		s.byOwner = make(map[lockOwner][]R)
+		for _, r := range s.all {
+			s.byOwner[r.lock().owner] = append(s.byOwner[r.lock().owner], r)
+		}
+	}
+	return s.byOwner[owner]
+}
+
+// add adds a record, whose id must be the highest.
+func (s *records[R]) add(r R) {
+	s.all = append(s.all, r)
+	if owner := r.lock().owner; s.byOwner != nil {
+		s.byOwner[owner] = append(s.byOwner[owner], r)
+	}
+}
+
+func (s *records[R]) drop(r R) {
+	owner, id := r.lock().owner, r.lock().id
+	s.all = without(s.all, id)
+	if left := without(s.byOwner[owner], id); len(left) > 0 {
+		s.byOwner[owner] = left
+	} else {
+		delete(s.byOwner, owner)
+	}
+}
+
+// find returns the record with an id, nil if there is none.
+func (s *records[R]) find(id uint64) (r R) {
+	if i, found := slices.BinarySearchFunc(s.all, id, byID); found {
+		r = s.all[i]
+	}
+	return r
+}
+
+// without removes a record from a list that is sorted by id.
+func without[R record](list []R, id uint64) []R {
+	if i, found := slices.BinarySearchFunc(list, id, byID); found {
+		return slices.Delete(list, i, i+1)
+	}
+	return list
+}
+
+func byID[R record](r R, id uint64) int { return cmp.Compare(r.lock().id, id) }
 
 // spans are locks of one mode, sorted by first byte. For each, reach has the highest last byte of
 // it and all before it.

@@ -73,7 +73,7 @@ func (l *locking) blockers(ino uint64, want *heldLock) []lockOwner {
 			continue
 		}
 		var found []lockOwner
-		for _, h := range f.held {
+		for _, h := range f.held.all {
 			if h.conflicts(want) && (len(found) == 0 || found[len(found)-1] != h.owner) {
 				if found = append(found, h.owner); len(found) >= deadlockOwners {
 					break
@@ -87,7 +87,7 @@ func (l *locking) blockers(ino uint64, want *heldLock) []lockOwner {
 
 // holds reports whether an owner already holds all of a lock, or exclusive ones in place of it.
 func (f *fileLocks) holds(want *heldLock) bool {
-	held := slices.Clone(f.heldOf(want.owner))
+	held := slices.Clone(f.held.of(want.owner))
 	slices.SortFunc(held, func(a, b *heldLock) int { return cmp.Compare(a.first, b.first) })
 	next := want.first
 	for _, h := range held {
@@ -107,7 +107,7 @@ func (f *fileLocks) holds(want *heldLock) bool {
 // take grants a lock that nothing conflicts with.
 func (l *locking) take(machine string, a *fsop.Lock, ino uint64, want *heldLock) fsop.Status {
 	if f := l.file(ino); !f.holdsExactly(want) {
-		if len(f.held) >= PerFileMax || !l.room(want.owner.client, 2) { // 2: it may split another in two
+		if len(f.held.all) >= PerFileMax || !l.room(want.owner.client, 2) { // 2: it may split another in two
 			return fsop.ENOLCK
 		}
 		want.owner.client = l.enroll(machine, &a.Owner.Client, a.State)
@@ -123,7 +123,7 @@ func (l *locking) take(machine string, a *fsop.Lock, ino uint64, want *heldLock)
 // holdsExactly reports whether one of an owner's locks already covers the wanted one, in the same
 // mode.
 func (f *fileLocks) holdsExactly(want *heldLock) bool {
-	return slices.ContainsFunc(f.heldOf(want.owner), func(h *heldLock) bool {
+	return slices.ContainsFunc(f.held.of(want.owner), func(h *heldLock) bool {
 		return h.exclusive == want.exclusive && h.first <= want.first && h.last >= want.last
 	})
 }
@@ -134,7 +134,7 @@ func (f *fileLocks) holdsExactly(want *heldLock) bool {
 func (l *locking) acquire(ino uint64, want *heldLock) (downgraded bool) {
 	merged := *want
 	var joined, reduced []*heldLock
-	left := slices.Clone(l.file(ino).heldOf(want.owner))
+	left := slices.Clone(l.file(ino).held.of(want.owner))
 	for n := len(left) + 1; n > len(left); { // repeats only for locks that an owner took by several handles under the first rules
 		n = len(left)
 		left = slices.DeleteFunc(left, func(h *heldLock) bool {
@@ -209,12 +209,12 @@ func (table *Table) Unlock(op *fsop.Op, a *fsop.Unlock, now fsop.Time) *fsop.Loc
 	}
 	if l.file(n.Ino).splits(owner, first, last) {
 		l.makeRoom(1)
-		if len(l.file(n.Ino).held) >= PerFileMax || !l.room(owner.client, 1) {
+		if len(l.file(n.Ino).held.all) >= PerFileMax || !l.room(owner.client, 1) {
 			return l.result(fsop.ENOLCK)
 		}
 	}
 	l.release(n.Ino, owner, first, last)
-	for _, r := range slices.Clone(l.file(n.Ino).requestsOf(owner)) {
+	for _, r := range slices.Clone(l.file(n.Ino).requests.of(owner)) {
 		// A request for exactly this range is cancelled, as by Linux's server: the client's
 		// cancellation may have been lost. Granted locks in the range are no longer held.
 		exact := !r.granted && r.first == first && r.last == last
@@ -228,12 +228,12 @@ func (table *Table) Unlock(op *fsop.Op, a *fsop.Unlock, now fsop.Time) *fsop.Loc
 
 // splits reports whether releasing a range splits a lock in two.
 func (f *fileLocks) splits(owner lockOwner, first, last uint64) bool {
-	return slices.ContainsFunc(f.heldOf(owner), func(h *heldLock) bool { return h.first < first && h.last > last })
+	return slices.ContainsFunc(f.held.of(owner), func(h *heldLock) bool { return h.first < first && h.last > last })
 }
 
 // release removes a range from an owner's locks.
 func (l *locking) release(ino uint64, owner lockOwner, first, last uint64) {
-	for _, h := range slices.Clone(l.file(ino).heldOf(owner)) {
+	for _, h := range slices.Clone(l.file(ino).held.of(owner)) {
 		if h.overlaps(first, last) {
 			l.subtract(ino, h, first, last)
 		}

@@ -174,7 +174,7 @@ type heldLock struct {
 	gone        bool   // removed from the table; not part of the record
 }
 
-func (h *heldLock) number() uint64 { return h.id }
+func (h *heldLock) lock() *heldLock { return h }
 
 // conflicts reports whether h prevents o from being granted.
 func (h *heldLock) conflicts(o *heldLock) bool {

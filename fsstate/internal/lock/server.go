@@ -76,10 +76,10 @@ func (f *fileLocks) ownerAmong(o lockOwner, of func(server string) match) lockOw
 			found, best = x, m
 		}
 	}
-	for _, h := range f.held {
+	for _, h := range f.held.all {
 		look(h.owner)
 	}
-	for _, r := range f.requests {
+	for _, r := range f.requests.all {
 		look(r.owner)
 	}
 	return found
@@ -87,7 +87,7 @@ func (f *fileLocks) ownerAmong(o lockOwner, of func(server string) match) lockOw
 
 // has reports whether an owner has locks or requests.
 func (f *fileLocks) has(owner lockOwner) bool {
-	return len(f.heldOf(owner))+len(f.requestsOf(owner)) > 0
+	return len(f.held.of(owner))+len(f.requests.of(owner)) > 0
 }
 
 // identity returns what distinguishes an owner from others: everything but its handle, or by the

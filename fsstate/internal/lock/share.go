@@ -18,48 +18,42 @@ func (table *Table) Share(via fsop.FrontEnd, op *fsop.Op, a *fsop.Share, now fso
 	l.watch()
 	l.makeRoom(1)
 	want := shareLock{owner: lockOwner{client: client, oh: a.Owner.OH}, access: byte(a.Access), deny: byte(a.Deny)}
-	old, dead := l.sharesAgainst(n.Ino, &want)
-	for dead != 0 {
-		l.dropClient(dead)
-		old, dead = l.sharesAgainst(n.Ino, &want)
-	}
-	if old.against {
+	shares := l.sharesAgainst(n.Ino, &want)
+	if slices.ContainsFunc(shares, want.conflicts) {
 		return l.result(fsop.EAGAIN)
 	}
-	if old.own == 0 && (old.count >= PerFileMax || !l.room(client, 1)) {
+	own := slices.IndexFunc(shares, func(h shareLock) bool { return h.owner == want.owner })
+	if own < 0 && (len(shares) >= PerFileMax || !l.room(client, 1)) {
 		return l.result(fsop.ENOLCK)
 	}
 	want.owner.client = l.enroll(op.Machine, &a.Owner.Client, a.State)
 	l.addRecord(n.Ino, want.owner.client, lockShared, want.append)
-	if old.own != 0 {
-		l.dropRecord(n.Ino, want.owner.client, lockShared, old.own)
+	if own >= 0 {
+		l.dropRecord(n.Ino, want.owner.client, lockShared, shares[own].id)
 	}
 	return l.result(fsop.OK)
 }
 
-// otherShares describes the reservations on a file when another is requested.
-type otherShares struct {
-	against bool   // one of another owner conflicts
-	own     uint64 // the id of the same owner's, 0 if it has none
-	count   int
+// conflicts reports whether two reservations exclude each other.
+func (h *shareLock) conflicts(o shareLock) bool {
+	return h.owner != o.owner && (h.access&o.deny != 0 || h.deny&o.access != 0)
 }
 
-// sharesAgainst looks for reservations that conflict with a new one. dead is the lowest expired
-// client with such a reservation, 0 if there is none.
-func (l *locking) sharesAgainst(ino uint64, want *shareLock) (old otherShares, dead uint64) {
-	for _, h := range l.view().sharesOn(ino) {
-		old.count++
-		switch {
-		case h.owner == want.owner:
-			old.own = h.id
-		case h.access&want.deny != 0 || h.deny&want.access != 0:
-			old.against = true
-			if c := h.owner.client; (dead == 0 || c < dead) && l.hasExpired(c) {
+// sharesAgainst returns the reservations on a file, after it has dropped the expired clients that
+// conflict with a new one, the lowest first.
+func (l *locking) sharesAgainst(ino uint64, want *shareLock) []shareLock {
+	for {
+		shares, dead := l.view().sharesOn(ino), uint64(0)
+		for _, h := range shares {
+			if c := h.owner.client; want.conflicts(h) && (dead == 0 || c < dead) && l.hasExpired(c) {
 				dead = c
 			}
 		}
+		if dead == 0 {
+			return shares
+		}
+		l.dropClient(dead)
 	}
-	return old, dead
 }
 
 // Unshare executes fsop.Unshare.

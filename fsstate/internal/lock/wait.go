@@ -29,7 +29,7 @@ const (
 func (l *locking) wait(machine string, a *fsop.Lock, ino uint64, want *heldLock, blockers []lockOwner) fsop.Status {
 	front, server := ownFront(l.via, a.Front), cmp.Or(a.Server, want.owner.server)
 	f := l.file(ino)
-	for _, r := range f.requestsOf(want.owner) {
+	for _, r := range f.requests.of(want.owner) {
 		if r.granted || !r.same(want) {
 			continue
 		}
@@ -44,7 +44,7 @@ func (l *locking) wait(machine string, a *fsop.Lock, ino uint64, want *heldLock,
 	if want.owner.client != 0 && l.deadlock(want.owner, blockers) {
 		return fsop.EDEADLK
 	}
-	if len(f.requests) >= PerFileMax || !l.room(want.owner.client, 1) {
+	if len(f.requests.all) >= PerFileMax || !l.room(want.owner.client, 1) {
 		return fsop.ENOLCK
 	}
 	want.owner.client = l.enroll(machine, &a.Owner.Client, a.State)
@@ -57,7 +57,7 @@ func (l *locking) addRequest(ino uint64, r *lockRequest) {
 	f := l.file(ino) // before the tree changes, or a cache miss would already read the new record
 	r.id = l.addRecord(ino, r.owner.client, lockWanted, r.append)
 	l.list(lockWaits, ino, r)
-	f.addRequest(r)
+	f.requests.add(r)
 }
 
 // same reports whether h is the wanted lock, of the same owner.
@@ -85,14 +85,14 @@ func (l *locking) dropRequest(ino uint64, r *lockRequest) {
 	f := l.file(ino)
 	l.tree.Delete(lockFrontKey(tag, r.front, r.id))
 	l.dropRecord(ino, r.owner.client, lockWanted, r.id)
-	f.dropRequest(r)
+	f.requests.drop(r)
 }
 
 // dropAnswered removes the requests for a lock that a reply tells its owner about. Overlapping
 // grants may no longer be released if the client refuses them, because the owner has taken this
 // lock too.
 func (l *locking) dropAnswered(ino uint64, have *heldLock) {
-	for _, r := range slices.Clone(l.file(ino).requestsOf(have.owner)) {
+	for _, r := range slices.Clone(l.file(ino).requests.of(have.owner)) {
 		switch {
 		case r.same(have):
 			l.dropRequest(ino, r)
@@ -114,7 +114,7 @@ func (l *locking) grantAll(ino uint64) {
 // reports whether there was one.
 func (l *locking) grantSome(ino uint64) bool {
 	f := l.file(ino)
-	for _, r := range f.requests {
+	for _, r := range f.requests.all {
 		if !r.granted && !f.blocked(r) && l.grant(ino, r) {
 			return true
 		}
@@ -124,7 +124,7 @@ func (l *locking) grantSome(ino uint64) bool {
 
 // grant grants a request. It reports whether the owner gave up an exclusive lock.
 func (l *locking) grant(ino uint64, r *lockRequest) (downgraded bool) {
-	r.fresh = !slices.ContainsFunc(l.file(ino).heldOf(r.owner), func(h *heldLock) bool { return h.overlaps(r.first, r.last) })
+	r.fresh = !slices.ContainsFunc(l.file(ino).held.of(r.owner), func(h *heldLock) bool { return h.overlaps(r.first, r.last) })
 	downgraded = l.acquire(ino, &r.heldLock)
 	l.tree.Delete(lockFrontKey(lockWaits, r.front, r.id))
 	r.granted, r.since = true, l.now
@@ -146,7 +146,7 @@ func (table *Table) Cancel(op *fsop.Op, a *fsop.LockCancel, now fsop.Time) *fsop
 	}
 	owner := l.ownerOf(op, &a.Owner, n.Ino)
 	want := heldLock{owner: owner, exclusive: a.Exclusive, first: first, last: last}
-	for _, r := range l.file(n.Ino).requestsOf(owner) {
+	for _, r := range l.file(n.Ino).requests.of(owner) {
 		if !r.granted && r.same(&want) {
 			l.dropRequest(n.Ino, r)
 			return l.result(fsop.OK)
@@ -181,7 +181,7 @@ func (table *Table) Answer(via fsop.FrontEnd, a *fsop.LockAnswer, now fsop.Time)
 	if s := table.view().Load(a.Object, &n); s != fsop.OK {
 		return l.result(s)
 	}
-	r := l.file(n.Ino).request(a.ID)
+	r := l.file(n.Ino).requests.find(a.ID)
 	if r == nil || !r.granted || !r.through(via) || !export.ServedBy(table.view().View, via, &n) {
 		return l.result(fsop.ENOENT)
 	}
@@ -286,13 +286,13 @@ func (l *locking) waitsFor(owner lockOwner, effort *int, found func(lockOwner) (
 			*effort--
 			return *effort > 0
 		}
-		*effort -= len(f.requests) + 1
-		for _, r := range f.requestsOf(owner) {
-			*effort -= len(f.held)
+		*effort -= len(f.requests.all) + 1
+		for _, r := range f.requests.of(owner) {
+			*effort -= len(f.held.all)
 			if r.granted {
 				continue
 			}
-			for _, h := range f.held {
+			for _, h := range f.held.all {
 				if h.conflicts(&r.heldLock) && !found(h.owner) {
 					break
 				}
