@@ -7,8 +7,6 @@ import (
 
 	"bfsd/internal/doctor"
 	"bfsd/internal/exit"
-	"bfsd/internal/sizing"
-	"bfsd/replica/config"
 )
 
 type doctorCmd struct {
@@ -28,10 +26,6 @@ Exit code 0: nothing is wrong, though there may be warnings; 6: something is wro
 func (c doctorCmd) Run(p *process) error {
 	findings, err := doctor.Examine(p.ctx, doctor.Options{
 		Config: c.Config, ID: c.ID, Dir: c.Dir, Key: c.Key, PassphraseFile: c.PassphraseFile, Timeout: c.Timeout, Build: buildName(),
-		Memory: func(size uint64, d config.Durability) (total uint64, warning string, err error) {
-			total, err = sizing.MachineMemory()
-			return total, sizing.MemoryWarning(size, total, 1, d), err
-		},
 	})
 	if err != nil {
 		return err

@@ -48,8 +48,6 @@ type Options struct {
 	PassphraseFile string        // opens sealed keys
 	Timeout        time.Duration // for each answer
 	Build          string        // of this program; "" is not compared
-	// Memory returns this machine's memory in bytes, and a warning if a full file system of that size does not fit.
-	Memory func(size uint64, d config.Durability) (total uint64, warning string, err error)
 }
 
 // examination is an examination in progress.

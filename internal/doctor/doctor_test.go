@@ -64,11 +64,11 @@ func newPatient(t *testing.T) *patient {
 	kit.Must(t, clusterdir.Write(dir, cluster, ids, nil, nil))
 	p.x = &examination{file: cluster, chain: epoch.Begin(cluster), cluster: cluster, Options: Options{
 		Config: filepath.Join(dir, "cluster.toml"), Timeout: 2 * time.Second, Build: "v1",
-		Memory: func(uint64, config.Durability) (uint64, string, error) { return 1 << 36, "", nil },
 	}, machine: machine{
 		openFiles: func() (uint64, error) { return 1 << 16, nil },
 		free:      func(string) (uint64, error) { return 1 << 36, nil },
 		sync:      func(string) (time.Duration, error) { return time.Millisecond, nil },
+		memory:    func() (uint64, error) { return 1 << 36, nil },
 		now:       time.Now,
 	}}
 	return p
@@ -121,10 +121,10 @@ func TestDoctorFindings(t *testing.T) {
 		{"few files", func(p *patient) { p.x.machine.openFiles = func() (uint64, error) { return 256, nil } }, Warning, "open files", "may have 256"},
 		{"unknown limit", func(p *patient) { p.x.machine.openFiles = func() (uint64, error) { return 0, fail } }, Warning, "open files", "cannot be read"},
 		{"little memory", func(p *patient) {
-			p.x.Memory = func(uint64, config.Durability) (uint64, string, error) { return 1 << 20, "too little", nil }
-		}, Warning, "memory", "too little"},
+			p.x.machine.memory = func() (uint64, error) { return 1 << 20, nil }
+		}, Warning, "memory", "add memory"},
 		{"unknown memory", func(p *patient) {
-			p.x.Memory = func(uint64, config.Durability) (uint64, string, error) { return 0, "", fail }
+			p.x.machine.memory = func() (uint64, error) { return 0, fail }
 		}, Warning, "memory", "the amount cannot be read"},
 		{"key lost", func(p *patient) { p.must(os.Remove(filepath.Join(p.dir(0), "key"))) }, Wrong, "key", "no such file"},
 		{"key seen", func(p *patient) { p.must(os.Chmod(filepath.Join(p.dir(0), "key"), 0o644)) }, Wrong, "key", "may be used by others"},

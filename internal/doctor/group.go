@@ -110,21 +110,14 @@ func (x *examination) reach(i int, v *Replica, start string) {
 	switch err := v.peerErr; {
 	case errors.As(err, &dns):
 		x.find(Wrong, about, "Correct the name in cluster.toml, or DNS.", "its name does not resolve: %v", err)
-		return
 	case err != nil && v.Up:
 		x.find(Wrong, about, blockedAdvice, "it answers at %s, but not at its peer address %s", r.Status, r.Peer)
-		return
 	case errors.Is(err, syscall.ECONNREFUSED):
 		x.find(Wrong, about, fmt.Sprintf("Start it: %s. If it runs, its cluster.toml has another address, or it runs an earlier release and its /etc/hosts maps its own name to 127.0.1.1.", cmp.Or(start, fmt.Sprintf("as a service if it has one, else with bfsd replica --config %s --id %d and its usual --dir", terminal.Quote(x.Config), i))), "nobody listens at %s", r.Peer)
-		return
 	case errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) || isTimeout(err):
 		x.find(Wrong, about, "Is the machine up? If it is, a firewall probably blocks that TCP port: open it.", "no answer from %s", r.Peer)
-		return
 	case err != nil:
 		x.find(Wrong, about, "Check the network to that machine.", "it cannot be reached: %v", err)
-		return
-	}
-	switch {
 	case v.Error != "" && r.Status != "":
 		x.find(Warning, about, "Open that port to this machine. The replica itself can be reached.", "its status page does not answer: %s", v.Error)
 	case r.Status == "":
@@ -171,10 +164,8 @@ func (x *examination) versions(all Report) {
 		return
 	}
 	x.ok("builds", "all that answer run the same (%s)", lines[0])
-	for name := range by {
-		if x.Build != "" && name != x.Build {
-			x.find(Warning, "builds", "Run doctor from the same build as the replicas.", "this program is another build: %s", x.Build)
-		}
+	if x.Build != "" && by[x.Build] == nil {
+		x.find(Warning, "builds", "Run doctor from the same build as the replicas.", "this program is another build: %s", x.Build)
 	}
 }
 

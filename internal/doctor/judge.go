@@ -88,14 +88,15 @@ func (s Report) open() []uint32 {
 
 // numbered formats ids as "replica 2" or "replicas 0, 1, 3".
 func numbered(ids []uint32) string {
+	return english.PluralWord(len(ids), "replica", "") + " " + listed(ids)
+}
+
+func listed(ids []uint32) string {
 	words := make([]string, len(ids))
 	for i, id := range ids {
 		words[i] = strconv.FormatUint(uint64(id), 10)
 	}
-	if len(ids) == 1 {
-		return "replica " + words[0]
-	}
-	return "replicas " + strings.Join(words, ", ")
+	return strings.Join(words, ", ")
 }
 
 const sharedKeyAdvice = "Stop one of them. Each machine needs its own gateway key: bfsd gateway add NAME makes one."
@@ -152,11 +153,8 @@ func outdatedKeys(k *observe.KeyStatus) string {
 	if k == nil || len(k.Outdated) == 0 {
 		return ""
 	}
-	ids := make([]string, 0, keysListed)
-	for _, id := range k.Outdated[:min(len(k.Outdated), keysListed)] {
-		ids = append(ids, strconv.FormatUint(uint64(id), 10))
-	}
-	return fmt.Sprintf("its cluster.toml has outdated keys of clients %s; the replicated state has the keys in force", strings.Join(ids, ", "))
+	ids := k.Outdated[:min(len(k.Outdated), keysListed)]
+	return fmt.Sprintf("its cluster.toml has outdated keys of clients %s; the replicated state has the keys in force", listed(ids))
 }
 
 // keysListed limits the clients that are listed.

@@ -24,11 +24,12 @@ type machine struct {
 	openFiles func() (uint64, error)                  // this process's limit
 	free      func(dir string) (uint64, error)        // bytes free on dir's file system
 	sync      func(dir string) (time.Duration, error) // time to make a small file durable there
+	memory    func() (uint64, error)                  // in bytes
 	now       func() time.Time
 }
 
 func thisMachine() machine {
-	return machine{openFiles: listen.FilesAllowed, free: sizing.FreeSpace, sync: syncTime, now: time.Now}
+	return machine{openFiles: listen.FilesAllowed, free: sizing.FreeSpace, sync: syncTime, memory: sizing.MachineMemory, now: time.Now}
 }
 
 // syncTime writes and syncs a small file several times, and returns the median time.
@@ -71,8 +72,8 @@ func (x *examination) openFiles() {
 // memory checks that the machine has enough memory for a full file system.
 func (x *examination) memory() {
 	size := x.cluster.Limits.MaxBytes
-	total, warning, err := x.Memory(size, x.cluster.Durability)
-	switch {
+	total, err := x.machine.memory()
+	switch warning := sizing.MemoryWarning(size, total, 1, x.cluster.Durability); {
 	case err != nil:
 		x.find(Warning, "memory", "", "the amount cannot be read: %v", err)
 	case warning != "":

@@ -20,10 +20,7 @@ const (
 // group was at the start. It calls waiting once, unless the first look suffices. It returns
 // the reasons, if any, for which no replica may be stopped even then.
 func (o *Observer) Wait(ctx context.Context, wanted []uint32, timeout time.Duration, waiting func(missing string)) (noSpare []string, err error) {
-	over := time.NewTimer(timeout)
-	defer over.Stop()
-	poll := time.NewTicker(waitPoll)
-	defer poll.Stop()
+	over, poll := time.After(timeout), time.Tick(waitPoll)
 	var goal *uint64
 	said := false
 	for {
@@ -50,10 +47,10 @@ func (o *Observer) Wait(ctx context.Context, wanted []uint32, timeout time.Durat
 			said = true
 		}
 		select {
-		case <-poll.C:
+		case <-poll:
 		case <-ctx.Done():
 			return nil, ctx.Err()
-		case <-over.C:
+		case <-over:
 			return nil, fmt.Errorf("waited %v, and %s", timeout, strings.Join(missing, "; "))
 		}
 	}
