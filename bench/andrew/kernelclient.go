@@ -100,7 +100,7 @@ func warmUp(ctx context.Context, w workload.Spec) error {
 	}
 	defer os.RemoveAll(root)
 	_, size := w.Size()
-	if err := touchMemory(filepath.Join(root, "touched"), size*cachedPerByte); err != nil {
+	if err := touchMemory(ctx, filepath.Join(root, "touched"), size*cachedPerByte); err != nil {
 		return err
 	}
 	w.Scale, w.Aged = 1, false
@@ -116,22 +116,16 @@ const cachedPerByte = 4
 
 // touchMemory makes the host allocate the guest's memory for a file of this size, but for no more than half of the
 // guest's memory. The guest keeps it.
-func touchMemory(name string, size int64) error {
+func touchMemory(ctx context.Context, name string, size int64) error {
 	var info unix.Sysinfo_t
 	if err := unix.Sysinfo(&info); err != nil {
 		return fmt.Errorf("find the memory to touch: %w", err)
 	}
-	f, err := os.Create(name)
-	if err != nil {
-		return fmt.Errorf("touch memory: %w", err)
-	}
 	defer os.Remove(name)
-	defer f.Close()
-	zeros := make([]byte, workload.BlockBytes)
-	for left := min(size, int64(info.Freeram*uint64(info.Unit)/2)); left > 0; left -= workload.BlockBytes {
-		if _, err := f.Write(zeros); err != nil {
-			return fmt.Errorf("touch memory: %w", err)
-		}
+	size = min(size, int64(info.Freeram*uint64(info.Unit)/2))
+	blocks := int((size + workload.BlockBytes - 1) / workload.BlockBytes)
+	if err := workload.NewOSFS("").WriteStream(ctx, name, blocks, func(int, []byte) {}, func(int, float64) {}); err != nil {
+		return fmt.Errorf("touch memory: %w", err)
 	}
 	return nil
 }

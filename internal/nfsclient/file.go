@@ -48,13 +48,7 @@ func (c *Client) ReadFile(ctx context.Context, fh nfs3.FH) ([]byte, error) {
 		return nil, err
 	}
 	data := make([]byte, attr.Attr.Size)
-	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(ioParallel)
-	for from := 0; from < len(data); from += IOSize {
-		part := data[from:min(from+IOSize, len(data))]
-		g.Go(func() error { return c.ReadFull(ctx, fh, uint64(from), part) })
-	}
-	if err := g.Wait(); err != nil {
+	if err := inParts(ctx, fh, 0, data, c.ReadFull); err != nil {
 		return nil, fmt.Errorf("read file: %w", err)
 	}
 	return data, nil
@@ -126,11 +120,15 @@ func (c *Client) WriteFile(ctx context.Context, dir nfs3.FH, name string, data [
 
 // WriteAt writes data at offset with concurrent WRITEs.
 func (c *Client) WriteAt(ctx context.Context, fh nfs3.FH, offset uint64, data []byte) error {
+	return inParts(ctx, fh, offset, data, c.writeFull)
+}
+
+func inParts(ctx context.Context, fh nfs3.FH, offset uint64, data []byte, transfer func(context.Context, nfs3.FH, uint64, []byte) error) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(ioParallel)
 	for from := 0; from < len(data); from += IOSize {
 		part := data[from:min(from+IOSize, len(data))]
-		g.Go(func() error { return c.writeFull(ctx, fh, offset+uint64(from), part) })
+		g.Go(func() error { return transfer(ctx, fh, offset+uint64(from), part) })
 	}
 	return g.Wait()
 }

@@ -2,6 +2,7 @@ package workload
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -85,15 +86,10 @@ func (c compiler) referenceOutputs(ctx context.Context, tree *SourceTree) ([]Out
 		return nil, fmt.Errorf("make a directory for the reference build: %w", err)
 	}
 	defer os.RemoveAll(dir)
-	for _, sub := range tree.Dirs {
-		if err := os.Mkdir(filepath.Join(dir, sub), 0o700); err != nil {
-			return nil, fmt.Errorf("reference build: %w", err)
-		}
-	}
-	for _, f := range tree.Files {
-		if err := os.WriteFile(filepath.Join(dir, f.Path), f.Data, 0o600); err != nil {
-			return nil, fmt.Errorf("reference build: %w", err)
-		}
+	a, r := &andrew{tree: tree}, &phaseRun{fs: NewSharedOSFS("")}
+	dir = copyDir(dir, 0)
+	if err := cmp.Or(a.makeDir(r, dir), a.copyTree(r, dir)); err != nil {
+		return nil, fmt.Errorf("reference build: %w", err)
 	}
 	if err := c.build(ctx, dir, tree); err != nil {
 		return nil, fmt.Errorf("reference build of the generated sources: %w", err)

@@ -35,13 +35,17 @@ func (fs *OSFS) WriteFile(path string, data []byte) error {
 // Append implements FileSystem.
 func (fs *OSFS) Append(path string, data []byte) error { return fs.writeTo(path, unix.O_APPEND, data) }
 
-func (fs *OSFS) writeTo(path string, flags int, data []byte) (err error) {
-	fd, err := fs.sys.open(path, unix.O_WRONLY|flags)
+func (fs *OSFS) writeTo(path string, flags int, data []byte) error {
+	return fs.opened(path, unix.O_WRONLY|flags, func(fd int) error { return fs.writeAll(fd, data) })
+}
+
+// opened calls use between the open and the close of a file.
+func (fs *OSFS) opened(path string, flags int, use func(fd int) error) error {
+	fd, err := fs.sys.open(path, flags)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, fs.sys.close(fd)) }()
-	return fs.writeAll(fd, data)
+	return errors.Join(use(fd), fs.sys.close(fd))
 }
 
 func (fs *OSFS) writeAll(fd int, data []byte) error {
@@ -75,17 +79,15 @@ func (fs *OSFS) ReadFile(path string) ([]byte, error) {
 }
 
 func (fs *OSFS) readAll(path string, flags int, read func(fd int, p []byte) (int, error), use func(part []byte)) error {
-	fd, err := fs.sys.open(path, unix.O_RDONLY|flags)
-	if err != nil {
-		return err
-	}
-	for {
-		n, err := read(fd, fs.buffer)
-		if err != nil || n == 0 {
-			return errors.Join(err, fs.sys.close(fd))
+	return fs.opened(path, unix.O_RDONLY|flags, func(fd int) error {
+		for {
+			n, err := read(fd, fs.buffer)
+			if err != nil || n == 0 {
+				return err
+			}
+			use(fs.buffer[:n])
 		}
-		use(fs.buffer[:n])
-	}
+	})
 }
 
 // Build implements FileSystem.
@@ -98,9 +100,6 @@ func (fs *OSFS) RPCs() (uint64, bool) {
 	if fs.mountPoint == "" {
 		return 0, false
 	}
-	stats, err := os.ReadFile("/proc/self/mountstats")
-	if err != nil {
-		return 0, false
-	}
+	stats, _ := os.ReadFile("/proc/self/mountstats") // without it, the mount is not found
 	return countRPCs(stats, fs.mountPoint)
 }

@@ -3,9 +3,9 @@ package workload
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
+	"os"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -13,48 +13,39 @@ import (
 
 // WriteStream ends with fsync. On an NFS mount close would be enough, but path targets may be on
 // other file systems.
-func (fs *OSFS) WriteStream(ctx context.Context, path string, blocks int, fill func(i int, block []byte), each EachBlock) (err error) {
-	fd, err := fs.sys.open(path, unix.O_CREAT|unix.O_WRONLY|unix.O_TRUNC)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, fs.sys.close(fd)) }()
-	block := fs.buffer[:BlockBytes]
-	for i := range blocks {
-		if err := ctx.Err(); err != nil {
+func (fs *OSFS) WriteStream(ctx context.Context, path string, blocks int, fill func(i int, block []byte), each EachBlock) error {
+	return fs.opened(path, unix.O_CREAT|unix.O_WRONLY|unix.O_TRUNC, func(fd int) error {
+		err := timeBlocks(ctx, "write", path, blocks, each, func(i int) error {
+			fill(i, fs.buffer)
+			return fs.writeAll(fd, fs.buffer)
+		})
+		if err != nil {
 			return err
 		}
-		start := time.Now()
-		fill(i, block)
-		if err := fs.writeAll(fd, block); err != nil {
-			return fmt.Errorf("write block %d of %s: %w", i, path, err)
-		}
-		each(i, time.Since(start).Seconds())
-	}
-	if err := unix.Fsync(fd); err != nil {
-		return fmt.Errorf("fsync %s: %w", path, err)
-	}
-	return nil
+		return os.NewSyscallError("fsync "+path, unix.Fsync(fd))
+	})
 }
 
 // ReadStream implements FileSystem.
-func (fs *OSFS) ReadStream(ctx context.Context, path string, blocks int, right func(i int, block []byte) bool, each EachBlock) (err error) {
-	fd, err := fs.sys.open(path, unix.O_RDONLY)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, fs.sys.close(fd)) }()
-	block := make([]byte, BlockBytes)
+func (fs *OSFS) ReadStream(ctx context.Context, path string, blocks int, right func(i int, block []byte) bool, each EachBlock) error {
+	return fs.opened(path, unix.O_RDONLY, func(fd int) error {
+		return timeBlocks(ctx, "read", path, blocks, each, func(i int) error {
+			if err := fs.readFull(fd, fs.buffer); err != nil || right(i, fs.buffer) {
+				return err
+			}
+			return ErrDiffers
+		})
+	})
+}
+
+func timeBlocks(ctx context.Context, verb, path string, blocks int, each EachBlock, do func(i int) error) error {
 	for i := range blocks {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
 		start := time.Now()
-		if err = fs.readFull(fd, block); err == nil && !right(i, block) {
-			err = ErrDiffers
-		}
-		if err != nil {
-			return fmt.Errorf("read block %d of %s: %w", i, path, err)
+		if err := do(i); err != nil {
+			return fmt.Errorf("%s block %d of %s: %w", verb, i, path, err)
 		}
 		each(i, time.Since(start).Seconds())
 	}
