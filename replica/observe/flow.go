@@ -108,10 +108,14 @@ func (f *flows) rest(now time.Time) {
 	}
 }
 
+func (f *flows) place(seq wire.Seq) *Flow {
+	class := min(bits.TrailingZeros64(uint64(seq))/4, flowClasses-1)
+	return &f.kept[class*flowsKept+int(seq>>(4*class)%flowsKept)]
+}
+
 // at returns the entry for a batch; nil if a newer batch occupies it. The mutex is held.
 func (f *flows) at(seq wire.Seq, view wire.View) *Flow {
-	class := min(bits.TrailingZeros64(uint64(seq))/4, flowClasses-1)
-	k := &f.kept[class*flowsKept+int(seq>>(4*class)%flowsKept)]
+	k := f.place(seq)
 	if k.Seq > uint64(seq) {
 		return nil
 	}
@@ -152,7 +156,7 @@ func (f *flows) saw(m wire.Message, from int, info *pbft.Info) {
 		commits(m.View, m.Commits)
 		if k := step(m.Seq, m.View, FlowPrePrepare); k != nil {
 			k.Requests = len(m.Requests())
-			if k.Requests > 0 && m.Requests()[0] != nil {
+			if k.Requests > 0 {
 				f.identify(k, m.Requests()[0])
 			}
 		}
@@ -166,7 +170,7 @@ func (f *flows) saw(m wire.Message, from int, info *pbft.Info) {
 
 // identify fills in the flow's request and when that arrived.
 func (f *flows) identify(k *Flow, r *wire.Request) {
-	if k.Number != 0 {
+	if r == nil || k.Number != 0 {
 		return
 	}
 	k.Client, k.Slot, k.Number = uint32(r.Client), uint32(r.Slot), r.Number
@@ -177,31 +181,15 @@ func (f *flows) identify(k *Flow, r *wire.Request) {
 	}
 }
 
-func (f *flows) executed(e *pbft.Execute) {
+// did records a step of this replica, if the batch has an entry. first is the batch's first request,
+// or nil.
+func (f *flows) did(seq wire.Seq, what string, first *wire.Request) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if k := f.known(e.Seq); k != nil {
-		f.identify(k, e.Requests[0])
-		k.Steps = append(k.Steps, FlowStep{What: FlowExecute, From: FlowSent, AtUs: time.Now().UnixMicro()})
-	}
-}
-
-// logged records what became of a log record.
-func (f *flows) logged(seq wire.Seq, what string) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if k := f.known(seq); k != nil {
+	if k := f.place(seq); k.Seq == uint64(seq) && len(k.Steps) < flowStepsMax {
+		f.identify(k, first)
 		k.Steps = append(k.Steps, FlowStep{What: what, From: FlowSent, AtUs: time.Now().UnixMicro()})
 	}
-}
-
-// known returns the entry of a batch if it has one with room for another step. The mutex is held.
-func (f *flows) known(seq wire.Seq) *Flow {
-	class := min(bits.TrailingZeros64(uint64(seq))/4, flowClasses-1)
-	if k := &f.kept[class*flowsKept+int(seq>>(4*class)%flowsKept)]; k.Seq == uint64(seq) && len(k.Steps) < flowStepsMax {
-		return k
-	}
-	return nil
 }
 
 // replied records a reply to a request that a flow shows.

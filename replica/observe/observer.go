@@ -1,6 +1,7 @@
 package observe
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"strconv"
@@ -70,7 +71,7 @@ func (o *Observer) Replied(r *wire.Reply) {
 // Executed records the execution of a batch.
 func (o *Observer) Executed(e *pbft.Execute) {
 	if o.flows.watched.Load() {
-		o.flows.executed(e)
+		o.flows.did(e.Seq, FlowExecute, cmp.Or(e.Requests...))
 	}
 	o.metrics.executed.Add(float64(len(e.Requests)))
 	o.load.executed += uint64(len(e.Requests))
@@ -85,8 +86,8 @@ func (o *Observer) Recorded(seq wire.Seq) (durable func()) {
 	if seq == 0 || !o.flows.watched.Load() {
 		return nil
 	}
-	o.flows.logged(seq, FlowRecord)
-	return func() { o.flows.logged(seq, FlowDurable) }
+	o.flows.did(seq, FlowRecord, nil)
+	return func() { o.flows.did(seq, FlowDurable, nil) }
 }
 
 // Queried records a read-only operation that was answered without ordering.
