@@ -2,10 +2,10 @@ package world
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 
+	"bfsd/internal/clusterdir"
 	"bfsd/internal/epoch"
 	"bfsd/internal/fsservice"
 	"bfsd/replica/auth"
@@ -19,13 +19,12 @@ import (
 // Newcomer returns a new machine with a join key. Launch or Change starts it.
 func (w *World) Newcomer(id wire.ReplicaID) *Replica {
 	w.T.Helper()
-	ip, key := host(20+len(w.members)), auth.GenerateKey()
+	ip := host(20 + len(w.members))
 	r := w.addReplica(id, ip, filepath.Join(w.Dir, ip))
 	r.Name += " at " + ip
-	r.Planned = epoch.Replica{Peer: fmt.Sprint(ip, ":", peerPort), NFS: r.NFS, Status: r.StatusPage, Key: key.Public(), New: true}
-	who := wire.Principal{Role: wire.RoleClient, ID: uint32(epoch.Joiner(key.Public()).ID)}
-	w.Must(os.Mkdir(r.Dir, 0o700))
-	w.Must(auth.WriteKeyFile(filepath.Join(r.Dir, "key"), auth.Identity{Cluster: w.Cluster.ID, Principal: who, Key: key}, nil))
+	key, err := clusterdir.WriteJoinKey(filepath.Join(r.Dir, "key"), w.Cluster.ID, nil)
+	w.Must(err)
+	r.Planned = epoch.Replica{Peer: fmt.Sprint(ip, ":", peerPort), NFS: r.NFS, Status: r.StatusPage, Key: key, New: true}
 	return r
 }
 
