@@ -7,11 +7,24 @@ import "bfsd/internal/msgpack"
 
 func appendDigest(b []byte, d *Digest) []byte { return msgpack.AppendBin(b, d[:]) }
 
-func appendVotes(b []byte, votes []SlotVote) []byte {
-	if votes == nil {
+// appendLen appends the header of a list, or nil for nil.
+func appendLen[T any](b []byte, list []T) []byte {
+	if list == nil {
 		return append(b, msgpack.Nil)
 	}
-	b = msgpack.AppendArray(b, len(votes))
+	return msgpack.AppendArray(b, len(list))
+}
+
+func appendBins(b []byte, list [][]byte) []byte {
+	b = appendLen(b, list)
+	for _, v := range list {
+		b = msgpack.AppendBin(b, v)
+	}
+	return b
+}
+
+func appendVotes(b []byte, votes []SlotVote) []byte {
+	b = appendLen(b, votes)
 	for i := range votes {
 		b = msgpack.AppendUint(msgpack.AppendArray(b, 2), uint64(votes[i].Seq))
 		b = appendDigest(b, &votes[i].Digest)
@@ -20,10 +33,7 @@ func appendVotes(b []byte, votes []SlotVote) []byte {
 }
 
 func appendMACs(b []byte, macs []MAC) []byte {
-	if macs == nil {
-		return append(b, msgpack.Nil)
-	}
-	b = msgpack.AppendArray(b, len(macs))
+	b = appendLen(b, macs)
 	for i := range macs {
 		b = msgpack.AppendBin(b, macs[i][:])
 	}
@@ -46,30 +56,16 @@ func (f *Body) append(b []byte) []byte {
 
 func (r *RequestBody) append(b []byte) []byte {
 	b = msgpack.AppendUint(msgpack.AppendArray(b, 3), uint64(r.Replica))
-	if r.Bodies == nil {
-		b = append(b, msgpack.Nil)
-	} else {
-		b = msgpack.AppendArray(b, len(r.Bodies))
-	}
+	b = appendLen(b, r.Bodies)
 	for i := range r.Bodies {
 		b = r.Bodies[i].append(b)
 	}
-	if r.Batches == nil {
-		return append(b, msgpack.Nil)
-	}
-	b = msgpack.AppendArray(b, len(r.Batches))
-	for _, batch := range r.Batches {
-		b = msgpack.AppendBin(b, batch)
-	}
-	return b
+	return appendBins(b, r.Batches)
 }
 
 func (b *Batch) append(out []byte) []byte {
 	out = msgpack.AppendBin(msgpack.AppendArray(out, 2), b.Choice)
-	if b.Requests == nil {
-		return append(out, msgpack.Nil)
-	}
-	out = msgpack.AppendArray(out, len(b.Requests))
+	out = appendLen(out, b.Requests)
 	for i := range b.Requests {
 		out = appendDigest(out, &b.Requests[i])
 	}
@@ -81,11 +77,7 @@ func (p *PrePrepare) append(b []byte) []byte {
 	b = msgpack.AppendUint(b, uint64(p.Seq))
 	b = msgpack.AppendUint(b, uint64(p.Replica))
 	b = msgpack.AppendBin(b, p.Choice)
-	if p.Entries == nil {
-		b = append(b, msgpack.Nil)
-	} else {
-		b = msgpack.AppendArray(b, len(p.Entries))
-	}
+	b = appendLen(b, p.Entries)
 	for i := range p.Entries {
 		b = p.Entries[i].Inline.append(msgpack.AppendArray(b, 2))
 		b = appendDigest(b, &p.Entries[i].Digest)
@@ -158,14 +150,7 @@ func (r *Reply) append(b []byte) []byte {
 func (d *Data) append(b []byte) []byte {
 	b = msgpack.AppendUint(msgpack.AppendArray(b, 4), uint64(d.Replica))
 	b = appendDigest(b, &d.Root)
-	if d.Nodes == nil {
-		b = append(b, msgpack.Nil)
-	} else {
-		b = msgpack.AppendArray(b, len(d.Nodes))
-		for _, n := range d.Nodes {
-			b = msgpack.AppendBin(b, n)
-		}
-	}
+	b = appendBins(b, d.Nodes)
 	return msgpack.AppendUint(b, d.Size)
 }
 

@@ -41,19 +41,20 @@ func (c *Carry) append(b []byte) []byte {
 	return msgpack.AppendBin(msgpack.AppendUint(msgpack.AppendArray(b, 2), c.To), c.Frame)
 }
 
-func (c *Carry) decode(in *cursor) error {
+func decodeCarry(b []byte) (Message, error) {
+	c, in := new(Carry), newCursor(b)
 	in.open(2)
 	c.To, c.Frame = in.Uint64(), in.Bin() // the request is almost all of the message
 	if err := in.Done(); err != nil {
-		return err
+		return nil, err
 	}
 	if len(c.Frame) == 0 || Kind(c.Frame[0]) != KindRequest {
-		return errors.New("it contains no request")
+		return nil, errors.New("it contains no request")
 	}
-	m, err := decode(KindRequest, c.Frame[1:])
+	m, err := decodeRequestMessage(c.Frame[1:])
 	if err != nil {
-		return fmt.Errorf("the request inside: %w", err)
+		return nil, fmt.Errorf("the request inside: %w", err)
 	}
 	c.request = m.(*Request)
-	return nil
+	return c, nil
 }

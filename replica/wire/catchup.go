@@ -180,9 +180,4 @@ func (f *ClientFetch) Origin() ClientID { return f.Client }
 
 func (f *ClientFetch) check() error { return checkDigests(f.Digests) }
 
-func checkDigests(d []Digest) error {
-	if len(d) > MaxDigests {
-		return fmt.Errorf("%d digests exceed %d", len(d), MaxDigests)
-	}
-	return nil
-}
+func checkDigests(d []Digest) error { return atMost(MaxDigests, len(d), "digests") }

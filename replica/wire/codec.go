@@ -37,7 +37,7 @@ func Encode(m Message) []byte {
 	case *Vouch:
 		return m.append(head(80))
 	case *RequestAck:
-		return m.append(head(80))
+		return (*Vouch)(m).append(head(80))
 	case *Reply:
 		return EncodeReply(m, nil)
 	case *Data:
@@ -85,103 +85,22 @@ func Decode(frame []byte) (Message, error) {
 	return m, nil
 }
 
+// decoder parses a frame after its kind byte. Its message is valid only without an error.
+type decoder func([]byte) (Message, error)
+
 func decode(k Kind, b []byte) (Message, error) {
-	switch k {
-	case KindRequest:
-		c := newCursor(b)
-		body := c.bodyView() // aliases the frame, which is hardly larger
-		if err := c.Done(); err != nil {
-			return nil, err
-		}
-		return decodedOrNil(DecodeRequest(body))
-	case KindPrePrepare:
-		m := new(PrePrepare)
-		if err := m.decode(newCursor(b)); err != nil {
-			return nil, err
-		}
-		return m, m.decodeEntries()
-	case KindPrepare:
-		m := new(Prepare)
-		return m, m.decode(newCursor(b))
-	case KindCommit:
-		m := new(Commit)
-		return m, m.decode(newCursor(b))
-	case KindAbandon:
-		return plain(b, new(Abandon), 5)
-	case KindVouch:
-		m := new(Vouch)
-		return m, m.decode(newCursor(b))
-	case KindReply:
-		m := new(Reply)
-		return m, m.decode(newCursor(b))
-	case KindCheckpoint, KindViewChange, KindNewView:
-		var f signedFrame
-		if err := unmarshal(b, &f, 2); err != nil {
-			return nil, err
-		}
-		return decodeSigned(k, f)
-	case KindStatus:
-		return plain(b, new(Status), 9)
-	case KindFetch:
-		return plain(b, new(Fetch), 3)
-	case KindMetaData:
-		return plain(b, new(MetaData), 3)
-	case KindData:
-		m := new(Data)
-		return m, m.decode(newCursor(b))
-	case KindClientFetch:
-		return plain(b, new(ClientFetch), 3)
-	case KindFetchRequest:
-		return plain(b, new(FetchRequest), 2)
-	case KindRequestBody:
-		m := new(RequestBody)
-		if err := m.decode(newCursor(b)); err != nil {
-			return nil, err
-		}
-		return m, m.decodeBodies()
-	case KindDecided:
-		return plain(b, new(Decided), 2)
-	case KindQueryStable:
-		return plain(b, new(QueryStable), 4)
-	case KindReplyStable:
-		return plain(b, new(ReplyStable), 6)
-	case KindRules:
-		return plain(b, new(Rules), 4)
-	case KindSeal:
-		return plain(b, new(Seal), 4)
-	case KindFollow:
-		return plain(b, new(Follow), 4)
-	case KindPromise:
-		return plain(b, new(Promise), 5)
-	case KindReading:
-		return plain(b, new(Reading), 3)
-	case KindRetry:
-		return plain(b, new(Retry), 4)
-	case KindRemind:
-		m := new(Remind)
-		return m, m.decode(newCursor(b))
-	case KindBlame:
-		return plain(b, new(Blame), 3)
-	case KindRefuse:
-		return plain(b, new(Refuse), 5)
-	case KindRequestAck:
-		m := new(RequestAck)
-		return m, (*Vouch)(m).decode(newCursor(b))
-	case KindCarry:
-		m := new(Carry)
-		return m, m.decode(newCursor(b))
+	if kinds[k].decode == nil {
+		return nil, fmt.Errorf("kind %d", k)
 	}
-	return nil, fmt.Errorf("kind %d", k)
+	return kinds[k].decode(b)
 }
 
 // plain decodes a message whose struct is its wire form.
-func plain(b []byte, m Message, fields int) (Message, error) { return m, unmarshal(b, m, fields) }
-
-func decodedOrNil(r *Request, err error) (Message, error) {
-	if err != nil {
-		return nil, err
+func plain[M any](fields int) decoder {
+	return func(b []byte) (Message, error) {
+		m := any(new(M)).(Message)
+		return m, Unmarshal(b, m, fields)
 	}
-	return r, nil
 }
 
 func (p *PrePrepare) decodeEntries() error {
@@ -223,41 +142,40 @@ func (r *RequestBody) decodeBodies() error {
 	return nil
 }
 
-func decodeSigned(k Kind, f signedFrame) (Message, error) {
-	if len(f.Signature) != SignatureSize {
-		return nil, fmt.Errorf("signature of %d bytes, want %d", len(f.Signature), SignatureSize)
-	}
-	e := envelope{content: f.Content, signature: f.Signature}
-	switch k {
-	case KindCheckpoint:
-		var c checkpointContent
-		if err := unmarshal(f.Content, &c, 3); err != nil {
+// signed decodes a message whose wire form is a signedFrame.
+func signed(content func(signedFrame) (Message, error)) decoder {
+	return func(b []byte) (Message, error) {
+		var f signedFrame
+		if err := Unmarshal(b, &f, 2); err != nil {
 			return nil, err
 		}
-		return &Checkpoint{Seq: c.Seq, Root: c.Root, Replica: c.Replica, envelope: e}, nil
-	case KindViewChange:
-		return decodeViewChange(e)
-	case KindNewView:
-		return decodeNewView(e)
-	default:
-		panic("wire: not a signed kind")
+		return content(f)
 	}
 }
 
-func decodeViewChange(e envelope) (Message, error) {
-	var c viewChangeContent
-	if err := unmarshal(e.content, &c, 6); err != nil {
-		return nil, err
+// open keeps a frame, and decodes its content into v.
+func (e *envelope) open(f signedFrame, v any, fields int) error {
+	if err := checkSignature(f.Signature); err != nil {
+		return err
 	}
-	return &ViewChange{
-		View: c.View, Stable: c.Stable, Checkpoints: c.Checkpoints, Prepared: c.Prepared,
-		PrePrepared: c.PrePrepared, Replica: c.Replica, envelope: e,
-	}, nil
+	e.content, e.signature = f.Content, f.Signature
+	return Unmarshal(f.Content, v, fields)
 }
 
-func decodeNewView(e envelope) (Message, error) {
+func decodeCheckpoint(f signedFrame) (Message, error) {
+	m := new(Checkpoint)
+	return m, m.open(f, m, 3)
+}
+
+func decodeViewChange(f signedFrame) (Message, error) {
+	m := new(ViewChange)
+	return m, m.open(f, m, 6)
+}
+
+func decodeNewView(f signedFrame) (Message, error) {
+	var e envelope
 	var c newViewContent
-	if err := unmarshal(e.content, &c, 5); err != nil {
+	if err := e.open(f, &c, 5); err != nil {
 		return nil, err
 	}
 	if len(c.ViewChanges) > MaxReplicas {
@@ -266,7 +184,7 @@ func decodeNewView(e envelope) (Message, error) {
 	nv := &NewView{View: c.View, Start: c.Start, Plan: c.Plan, Replica: c.Replica, envelope: e}
 	nv.ViewChanges = make([]*ViewChange, len(c.ViewChanges))
 	for i, f := range c.ViewChanges {
-		m, err := decodeSigned(KindViewChange, f)
+		m, err := decodeViewChange(f)
 		if err == nil {
 			err = m.check()
 		}
@@ -277,10 +195,6 @@ func decodeNewView(e envelope) (Message, error) {
 	}
 	return nv, nil
 }
-
-// Unmarshal is the inverse of MarshalKind without the first byte: b must be exactly one array with the given number of
-// elements.
-func Unmarshal(b []byte, v any, fields int) error { return unmarshal(b, v, fields) }
 
 // marshal encodes a value of this module, which cannot fail.
 func marshal(v any, size int) []byte { return reflected.Append(make([]byte, 0, size), v) }
@@ -293,8 +207,9 @@ func MarshalKind(kind byte, v any, size int) []byte {
 	return reflected.Append(whole, v)
 }
 
-// unmarshal decodes exactly the bytes of b, a msgpack array with the given number of elements.
-func unmarshal(b []byte, v any, fields int) error {
+// Unmarshal is the inverse of MarshalKind without the first byte: b must be exactly one array with
+// the given number of elements.
+func Unmarshal(b []byte, v any, fields int) error {
 	if err := checkShape(b, fields); err != nil {
 		return err
 	}

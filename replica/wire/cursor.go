@@ -15,13 +15,7 @@ type cursor struct{ msgpack.Cursor }
 
 func newCursor(b []byte) *cursor { return &cursor{msgpack.Lenient(b)} }
 
-func (c *cursor) bytes() []byte {
-	v := c.Bin()
-	if v == nil {
-		return nil
-	}
-	return append(make([]byte, 0, len(v)), v...)
-}
+func (c *cursor) bytes() []byte { return slices.Clone(c.Bin()) }
 
 // fixed reads a byte string of exactly the length of dst.
 func (c *cursor) fixed(dst []byte) {
@@ -40,12 +34,16 @@ func (c *cursor) open(fields int) {
 	}
 }
 
-func (c *cursor) votes() []SlotVote {
-	n, present := c.Array(MaxVotes)
-	if !present {
-		return nil
+// makeList reads the header of a list, and returns as many zero elements; nil for nil.
+func makeList[T any](c *cursor, most int) []T {
+	if n, present := c.Array(most); present {
+		return make([]T, n)
 	}
-	votes := make([]SlotVote, n)
+	return nil
+}
+
+func (c *cursor) votes() []SlotVote {
+	votes := makeList[SlotVote](c, MaxVotes)
 	for i := range votes {
 		c.open(2)
 		votes[i].Seq = Seq(c.Uint64())
@@ -65,11 +63,7 @@ func (c *cursor) body(frame int) (b Body) {
 }
 
 func (c *cursor) bodies(most, frame int) []Body {
-	n, present := c.Array(most)
-	if !present {
-		return nil
-	}
-	list := make([]Body, n)
+	list := makeList[Body](c, most)
 	for i := range list {
 		list[i] = c.body(frame)
 	}
@@ -80,13 +74,20 @@ func (c *cursor) bodies(most, frame int) []Body {
 func (c *cursor) bodyView() (b Body) {
 	c.open(2)
 	b.Bytes = c.Bin()
-	if n, present := c.Array(MaxReplicas); present {
-		b.Auth = make([]MAC, n)
-		for i := range b.Auth {
-			c.fixed(b.Auth[i][:])
-		}
+	b.Auth = makeList[MAC](c, MaxReplicas)
+	for i := range b.Auth {
+		c.fixed(b.Auth[i][:])
 	}
 	return b
+}
+
+func decodeRequestMessage(b []byte) (Message, error) {
+	c := newCursor(b)
+	body := c.bodyView() // aliases the frame, which is hardly larger
+	if err := c.Done(); err != nil {
+		return nil, err
+	}
+	return DecodeRequest(body)
 }
 
 func (f *requestBody) decode(c *cursor) error {
@@ -97,50 +98,51 @@ func (f *requestBody) decode(c *cursor) error {
 	return c.Done()
 }
 
-func (r *RequestBody) decode(c *cursor) error {
-	frame := len(c.Rest())
+func decodeRequestBody(b []byte) (Message, error) {
+	r, c := new(RequestBody), newCursor(b)
 	c.open(3)
 	r.Replica = ReplicaID(c.Uint32())
-	r.Bodies = c.bodies(MaxDigests, frame)
-	if n, present := c.Array(MaxDigests); present {
-		r.Batches = make([][]byte, n)
-		for i := range r.Batches {
-			r.Batches[i] = c.bytes()
-		}
+	r.Bodies = c.bodies(MaxDigests, len(b))
+	r.Batches = makeList[[]byte](c, MaxDigests)
+	for i := range r.Batches {
+		r.Batches[i] = c.bytes()
 	}
-	return c.Done()
+	if err := c.Done(); err != nil {
+		return nil, err
+	}
+	return r, r.decodeBodies()
 }
 
 func (b *Batch) decode(c *cursor) error {
 	c.open(2)
 	b.Choice = c.bytes()
-	if n, present := c.Array(MaxBatch); present {
-		b.Requests = make([]Digest, n)
-		for i := range b.Requests {
-			c.fixed(b.Requests[i][:])
-		}
+	b.Requests = makeList[Digest](c, MaxBatch)
+	for i := range b.Requests {
+		c.fixed(b.Requests[i][:])
 	}
 	return c.Done()
 }
 
-func (p *PrePrepare) decode(c *cursor) error {
-	frame := len(c.Rest())
+func decodePrePrepare(b []byte) (Message, error) {
+	p, c := new(PrePrepare), newCursor(b)
 	c.open(6)
 	p.View, p.Seq, p.Replica = View(c.Uint64()), Seq(c.Uint64()), ReplicaID(c.Uint32())
 	p.Choice = c.bytes()
-	if n, present := c.Array(MaxBatch); present {
-		p.Entries = make([]Entry, n)
-		for i := range p.Entries {
-			c.open(2)
-			p.Entries[i].Inline = c.body(frame)
-			c.fixed(p.Entries[i].Digest[:])
-		}
+	p.Entries = makeList[Entry](c, MaxBatch)
+	for i := range p.Entries {
+		c.open(2)
+		p.Entries[i].Inline = c.body(len(b))
+		c.fixed(p.Entries[i].Digest[:])
 	}
 	p.Commits = c.votes()
-	return c.Done()
+	if err := c.Done(); err != nil {
+		return nil, err
+	}
+	return p, p.decodeEntries()
 }
 
-func (p *Prepare) decode(c *cursor) error {
+func decodePrepare(b []byte) (Message, error) {
+	p, c := new(Prepare), newCursor(b)
 	fields, _ := c.Array(math.MaxInt32)
 	if c.Err() == nil && fields != 5 && fields != 7 {
 		c.Fail(errors.New("not an array of 5 or 7"))
@@ -153,22 +155,29 @@ func (p *Prepare) decode(c *cursor) error {
 		c.fixed(p.Cookie[:])
 		p.SyncMicros = c.Uint32()
 	}
-	return c.Done()
+	return p, c.Done()
 }
 
-func (c *Commit) decode(in *cursor) error {
+func decodeCommit(b []byte) (Message, error) {
+	c, in := new(Commit), newCursor(b)
 	in.open(4)
 	c.View, c.Seq = View(in.Uint64()), Seq(in.Uint64())
 	in.fixed(c.Digest[:])
 	c.Replica = ReplicaID(in.Uint32())
-	return in.Done()
+	return c, in.Done()
 }
 
-func (v *Vouch) decode(c *cursor) error {
+func decodeVouch(b []byte) (Message, error) {
+	v, c := new(Vouch), newCursor(b)
 	c.open(5)
 	v.Replica, v.Client, v.Slot, v.Number = ReplicaID(c.Uint32()), ClientID(c.Uint32()), Slot(c.Uint32()), c.Uint64()
 	c.fixed(v.Digest[:])
-	return c.Done()
+	return v, c.Done()
+}
+
+func decodeRequestAck(b []byte) (Message, error) {
+	m, err := decodeVouch(b)
+	return (*RequestAck)(m.(*Vouch)), err
 }
 
 // The fields of a REPLY, without and with its part for clients that follow.
@@ -177,7 +186,8 @@ const (
 	replyFieldsFollowing = replyFields + 3
 )
 
-func (r *Reply) decode(c *cursor) error {
+func decodeReply(b []byte) (Message, error) {
+	r, c := new(Reply), newCursor(b)
 	fields, _ := c.Array(replyFieldsFollowing)
 	if c.Err() == nil && fields != replyFields && fields != replyFieldsFollowing {
 		c.Fail(fmt.Errorf("not an array of %d or %d", replyFields, replyFieldsFollowing))
@@ -189,19 +199,18 @@ func (r *Reply) decode(c *cursor) error {
 	if fields == replyFieldsFollowing {
 		r.Following.decode(c)
 	}
-	return c.Done()
+	return r, c.Done()
 }
 
-func (d *Data) decode(c *cursor) error {
+func decodeData(b []byte) (Message, error) {
+	d, c := new(Data), newCursor(b)
 	c.open(4)
 	d.Replica = ReplicaID(c.Uint32())
 	c.fixed(d.Root[:])
-	if n, present := c.Array(MaxDigests); present {
-		d.Nodes = make([][]byte, n)
-		for i := range d.Nodes {
-			d.Nodes[i] = c.Bin() // the nodes are almost all of the message
-		}
+	d.Nodes = makeList[[]byte](c, MaxDigests)
+	for i := range d.Nodes {
+		d.Nodes[i] = c.Bin() // the nodes are almost all of the message
 	}
 	d.Size = c.Uint64()
-	return c.Done()
+	return d, c.Done()
 }

@@ -1,5 +1,10 @@
 package wire
 
+import (
+	"cmp"
+	"fmt"
+)
+
 // Kind is the type of a message, the first byte of its frame.
 type Kind uint8
 
@@ -38,24 +43,46 @@ const (
 	KindRemind       Kind = 31
 )
 
-// String returns the message's name as the papers write it.
-func (k Kind) String() string {
-	names := [...]string{
-		KindRequest: "REQUEST", KindPrePrepare: "PRE-PREPARE", KindPrepare: "PREPARE", KindCommit: "COMMIT",
-		KindReply: "REPLY", KindCheckpoint: "CHECKPOINT", KindViewChange: "VIEW-CHANGE", KindNewView: "NEW-VIEW",
-		KindStatus: "STATUS", KindFetch: "FETCH", KindMetaData: "META-DATA", KindData: "DATA",
-		KindFetchRequest: "FETCH-REQUEST", KindRequestBody: "REQUEST-BODY", KindDecided: "DECIDED", KindAbandon: "ABANDON", KindVouch: "VOUCH",
-		KindClientFetch: "CLIENT-FETCH",
-		KindQueryStable: "QUERY-STABLE", KindReplyStable: "REPLY-STABLE", KindRules: "RULES",
-		KindCarry: "CARRY", KindFollow: "FOLLOW", KindPromise: "PROMISE", KindBlame: "BLAME",
-		KindRefuse: "REFUSE", KindRequestAck: "REQUEST-ACK", KindSeal: "SEAL", KindReading: "READING", KindRetry: "RETRY",
-		KindRemind: "REMIND",
-	}
-	if int(k) < len(names) && names[k] != "" {
-		return names[k]
-	}
-	return "unknown kind"
+// kinds has the name and the decoder of each kind.
+var kinds = [256]struct {
+	name   string
+	decode decoder
+}{
+	KindRequest:      {"REQUEST", decodeRequestMessage},
+	KindPrePrepare:   {"PRE-PREPARE", decodePrePrepare},
+	KindPrepare:      {"PREPARE", decodePrepare},
+	KindCommit:       {"COMMIT", decodeCommit},
+	KindReply:        {"REPLY", decodeReply},
+	KindCheckpoint:   {"CHECKPOINT", signed(decodeCheckpoint)},
+	KindViewChange:   {"VIEW-CHANGE", signed(decodeViewChange)},
+	KindNewView:      {"NEW-VIEW", signed(decodeNewView)},
+	KindStatus:       {"STATUS", plain[Status](9)},
+	KindFetch:        {"FETCH", plain[Fetch](3)},
+	KindMetaData:     {"META-DATA", plain[MetaData](3)},
+	KindData:         {"DATA", decodeData},
+	KindFetchRequest: {"FETCH-REQUEST", plain[FetchRequest](2)},
+	KindRequestBody:  {"REQUEST-BODY", decodeRequestBody},
+	KindDecided:      {"DECIDED", plain[Decided](2)},
+	KindAbandon:      {"ABANDON", plain[Abandon](5)},
+	KindVouch:        {"VOUCH", decodeVouch},
+	KindClientFetch:  {"CLIENT-FETCH", plain[ClientFetch](3)},
+	KindQueryStable:  {"QUERY-STABLE", plain[QueryStable](4)},
+	KindReplyStable:  {"REPLY-STABLE", plain[ReplyStable](6)},
+	KindRules:        {"RULES", plain[Rules](4)},
+	KindCarry:        {"CARRY", decodeCarry},
+	KindFollow:       {"FOLLOW", plain[Follow](4)},
+	KindPromise:      {"PROMISE", plain[Promise](5)},
+	KindBlame:        {"BLAME", plain[Blame](3)},
+	KindRefuse:       {"REFUSE", plain[Refuse](5)},
+	KindRequestAck:   {"REQUEST-ACK", decodeRequestAck},
+	KindSeal:         {"SEAL", plain[Seal](4)},
+	KindReading:      {"READING", plain[Reading](3)},
+	KindRetry:        {"RETRY", plain[Retry](4)},
+	KindRemind:       {"REMIND", decodeRemind},
 }
+
+// String returns the message's name as the papers write it.
+func (k Kind) String() string { return cmp.Or(kinds[k].name, "unknown kind") }
 
 // Limits on messages; Decode refuses larger ones. They only guard against abuse: the configuration sets smaller ones.
 const (
@@ -75,6 +102,14 @@ const (
 	MACSize        = 16             // bytes of one MAC of an authenticator
 	SignatureSize  = 64             // bytes of an Ed25519 signature
 )
+
+// atMost checks the length of a list in a message.
+func atMost(limit, count int, what string) error {
+	if count > limit {
+		return fmt.Errorf("%d %s exceed %d", count, what, limit)
+	}
+	return nil
+}
 
 // Message is one of the pointer types of this package: *Request, *PrePrepare and so on.
 type Message interface {

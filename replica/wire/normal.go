@@ -141,12 +141,7 @@ func (*Abandon) Kind() Kind { return KindAbandon }
 // Sender is the replica the message claims to be from.
 func (a *Abandon) Sender() ReplicaID { return a.Replica }
 
-func (a *Abandon) check() error {
-	if len(a.Doubted) > MaxBatch {
-		return fmt.Errorf("%d doubted requests exceed %d", len(a.Doubted), MaxBatch)
-	}
-	return nil
-}
+func (a *Abandon) check() error { return atMost(MaxBatch, len(a.Doubted), "doubted requests") }
 
 // Vouch is VOUCH: the sender authenticated this client request, or f+1 others did, and waits for its execution. It replaces the
 // paper's relaying of requests to the primary (TOCS §4.2): the primary fetches missing bodies, f+1 vouchers make up for a MAC
@@ -233,9 +228,4 @@ func (r *Reply) SupportedBy(o *Reply) bool {
 	return o.View <= r.View && r.Seq == o.Seq
 }
 
-func checkVotes(v []SlotVote) error {
-	if len(v) > MaxVotes {
-		return fmt.Errorf("%d piggy-backed commits exceed %d", len(v), MaxVotes)
-	}
-	return nil
-}
+func checkVotes(v []SlotVote) error { return atMost(MaxVotes, len(v), "piggy-backed commits") }

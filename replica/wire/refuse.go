@@ -1,7 +1,5 @@
 package wire
 
-import "fmt"
-
 // Refuse is REFUSE: the sender cannot accept a proposal of View, or could so only late, because requests in it are missing or cannot be
 // authenticated.
 type Refuse struct {
@@ -23,12 +21,7 @@ func (*Refuse) Kind() Kind { return KindRefuse }
 // Sender is the replica the message claims to be from.
 func (r *Refuse) Sender() ReplicaID { return r.Replica }
 
-func (r *Refuse) check() error {
-	if len(r.Clients) > MaxRefused {
-		return fmt.Errorf("%d refused clients exceed %d", len(r.Clients), MaxRefused)
-	}
-	return nil
-}
+func (r *Refuse) check() error { return atMost(MaxRefused, len(r.Clients), "refused clients") }
 
 // RequestAck is REQUEST-ACK: the sender has this request and has authenticated it, so the primary may propose it.
 // With the Number 0, which no request has, it withdraws that word and a VOUCH for the Digest. Release 0.3 ignores a withdrawal.
@@ -41,8 +34,6 @@ func (*RequestAck) Kind() Kind { return KindRequestAck }
 func (a *RequestAck) Sender() ReplicaID { return a.Replica }
 
 func (a *RequestAck) check() error { return nil }
-
-func (a *RequestAck) append(b []byte) []byte { return (*Vouch)(a).append(b) }
 
 // Since returns the first version of the protocol (package transport) in which replicas send each other a kind of message; 0 if all
 // supported versions have it.

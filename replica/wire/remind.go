@@ -26,13 +26,13 @@ func (r *Remind) Sender() ReplicaID { return r.Replica }
 // Digest identifies the batch.
 func (r *Remind) Digest() Digest { return sha256.Sum256(r.Content) }
 
-func (r *Remind) decode(c *cursor) error {
-	frame := len(c.Rest())
+func decodeRemind(b []byte) (Message, error) {
+	r, c := new(Remind), newCursor(b)
 	c.open(6)
 	r.Replica, r.View, r.Seq = ReplicaID(c.Uint32()), View(c.Uint64()), Seq(c.Uint64())
 	c.fixed(r.Cookie[:])
-	r.Content, r.Bodies = c.bytes(), c.bodies(MaxBatch, frame)
-	return c.Done()
+	r.Content, r.Bodies = c.bytes(), c.bodies(MaxBatch, len(b))
+	return r, c.Done()
 }
 
 func (r *Remind) check() error {

@@ -17,9 +17,11 @@ func (*Seal) Kind() Kind { return KindSeal }
 // Sender is the replica the message claims to be from.
 func (s *Seal) Sender() ReplicaID { return s.Replica }
 
-func (s *Seal) check() error {
-	if len(s.Signature) != SignatureSize {
-		return fmt.Errorf("signature of %d bytes, want %d", len(s.Signature), SignatureSize)
+func (s *Seal) check() error { return checkSignature(s.Signature) }
+
+func checkSignature(b []byte) error {
+	if len(b) != SignatureSize {
+		return fmt.Errorf("signature of %d bytes, want %d", len(b), SignatureSize)
 	}
 	return nil
 }

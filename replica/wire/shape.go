@@ -1,7 +1,6 @@
 package wire
 
 import (
-	"encoding/binary"
 	"fmt"
 
 	"bfsd/internal/msgpack"
@@ -14,84 +13,33 @@ const maxDepth = 8
 // strings; no array that claims more elements than there are bytes left; bounded depth; an outermost array of the given
 // number of elements; no trailing bytes. So the decoder's allocation and recursion stay within a multiple of its input.
 func checkShape(b []byte, fields int) error {
-	var open [maxDepth]int // elements left in each open array
-	depth, pos := 0, 0
-	for first := true; first || depth > 0; first = false {
-		if !first {
-			open[depth-1]--
-		}
-		elements, next, err := token(b, pos)
-		if err != nil {
-			return err
-		}
-		if first && elements != fields {
-			return fmt.Errorf("not an array of %d", fields)
-		}
-		pos = next
-		if elements >= 0 {
-			if elements > len(b)-pos {
-				return fmt.Errorf("array of %d elements in %d bytes", elements, len(b)-pos)
-			}
-			if depth == maxDepth {
-				return fmt.Errorf("arrays nested deeper than %d", maxDepth)
-			}
-			open[depth] = elements
-			depth++
-		}
-		for depth > 0 && open[depth-1] == 0 {
-			depth--
-		}
+	c := newCursor(b)
+	if n, present := c.Array(MaxFrame); !present || n != fields {
+		c.Fail(fmt.Errorf("not an array of %d", fields))
 	}
-	if pos != len(b) {
-		return fmt.Errorf("%d bytes after the message", len(b)-pos)
-	}
-	return nil
+	c.skip(fields, 1)
+	return c.Done()
 }
 
-// token reads the token at pos and returns the number of its elements if it is an array, else −1, and the next token's
-// position.
-func token(b []byte, pos int) (elements, next int, err error) {
-	if pos >= len(b) {
-		return 0, 0, msgpack.ErrTruncated
+// skip reads the n elements of an array at a depth.
+func (c *cursor) skip(n, depth int) {
+	if depth > maxDepth {
+		c.Fail(fmt.Errorf("arrays nested deeper than %d", maxDepth))
 	}
-	c := b[pos]
-	pos++
-	size := func(width int) (int, error) {
-		if len(b)-pos < width {
-			return 0, msgpack.ErrTruncated
+	for ; n > 0 && c.Err() == nil; n-- {
+		ahead := *c
+		switch m := ahead.Byte(); {
+		case m&0xf0 == msgpack.FixArray, m == 0xdc, m == 0xdd: // array
+			elements, _ := c.Array(MaxFrame)
+			c.skip(elements, depth+1)
+		case m >= 0xc4 && m <= 0xc6: // byte string
+			if size := len(c.Bin()); size > MaxFrame {
+				c.Fail(fmt.Errorf("length %d exceeds %d", size, MaxFrame))
+			}
+		case m == 0xc2, m == 0xc3: // false, true
+			c.Bool()
+		default:
+			c.Uint64() // takes nil, and refuses all other types
 		}
-		var n uint64
-		switch width {
-		case 1:
-			n = uint64(b[pos])
-		case 2:
-			n = uint64(binary.BigEndian.Uint16(b[pos:]))
-		case 4:
-			n = uint64(binary.BigEndian.Uint32(b[pos:]))
-		}
-		pos += width
-		if n > MaxFrame {
-			return 0, fmt.Errorf("length %d exceeds %d", n, MaxFrame)
-		}
-		return int(n), nil
 	}
-	skip := 0
-	switch {
-	case c <= 0x7f, c == 0xc0, c == 0xc2, c == 0xc3: // small integer, nil, false, true
-	case c&0xf0 == 0x90: // small array
-		return int(c & 0x0f), pos, nil
-	case c == 0xdc, c == 0xdd: // array
-		n, err := size(2 << (c - 0xdc))
-		return n, pos, err
-	case c >= 0xc4 && c <= 0xc6: // byte string
-		skip, err = size(1 << (c - 0xc4))
-	case c >= 0xcc && c <= 0xcf: // unsigned integer
-		skip = 1 << (c - 0xcc)
-	default:
-		err = fmt.Errorf("unexpected msgpack type %#x", c)
-	}
-	if err == nil && skip > len(b)-pos {
-		err = msgpack.ErrTruncated
-	}
-	return -1, pos + skip, err
 }

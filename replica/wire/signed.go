@@ -18,7 +18,8 @@ type SignedMessage interface {
 	encodeContent() []byte
 }
 
-// envelope keeps the content of a signed message as it was first encoded or received.
+// envelope keeps the content of a signed message as it was first encoded or received. Its fields
+// are unexported, so encoding a message that embeds it leaves them out.
 type envelope struct {
 	content   []byte
 	signature []byte
@@ -69,12 +70,6 @@ type Checkpoint struct {
 	envelope
 }
 
-type checkpointContent struct {
-	Seq     Seq
-	Root    Digest
-	Replica ReplicaID
-}
-
 // Kind is KindCheckpoint.
 func (*Checkpoint) Kind() Kind { return KindCheckpoint }
 
@@ -84,9 +79,7 @@ func (c *Checkpoint) Sender() ReplicaID { return c.Replica }
 // SignedBytes is what the signature covers.
 func (c *Checkpoint) SignedBytes() []byte { return signedBytes(c) }
 
-func (c *Checkpoint) encodeContent() []byte {
-	return marshal(&checkpointContent{c.Seq, c.Root, c.Replica}, 64)
-}
+func (c *Checkpoint) encodeContent() []byte { return marshal(c, 64) }
 
 func (c *Checkpoint) check() error { return nil }
 
@@ -125,15 +118,6 @@ type ViewChange struct {
 	envelope
 }
 
-type viewChangeContent struct {
-	View        View
-	Stable      Seq
-	Checkpoints []CheckpointRef
-	Prepared    []PreparedEntry
-	PrePrepared []PreparedEntry
-	Replica     ReplicaID
-}
-
 // Kind is KindViewChange.
 func (*ViewChange) Kind() Kind { return KindViewChange }
 
@@ -150,8 +134,7 @@ func (c *ViewChange) Attests(at CheckpointRef) bool { return slices.Contains(c.C
 func (c *ViewChange) SignedBytes() []byte { return signedBytes(c) }
 
 func (c *ViewChange) encodeContent() []byte {
-	return marshal(&viewChangeContent{c.View, c.Stable, c.Checkpoints, c.Prepared, c.PrePrepared, c.Replica},
-		128+60*(len(c.Prepared)+len(c.PrePrepared)+len(c.Checkpoints)))
+	return marshal(c, 128+60*(len(c.Prepared)+len(c.PrePrepared)+len(c.Checkpoints)))
 }
 
 func (c *ViewChange) check() error {
