@@ -2,7 +2,6 @@ package sim
 
 import (
 	"errors"
-	"slices"
 
 	"bfsd/replica/auth"
 	"bfsd/replica/wire"
@@ -11,8 +10,7 @@ import (
 // PassOn implements replica.Machine: it does a carrier's work.
 func (n *node) PassOn(m *wire.Carry) {
 	n.w.stats.Carried++
-	for i := range n.w.plan.n {
-		id := wire.ReplicaID(i)
+	for id := range wire.ReplicaID(n.w.plan.n) {
 		switch {
 		case id == n.id || !m.For(id):
 		case n.traitor != nil:
@@ -36,8 +34,7 @@ func (t *traitor) passOn(to wire.ReplicaID, frame []byte) {
 		case 1:
 			delay = t.rng.Int64N(2 * t.n.w.plan.core.ViewChangeTimeout)
 		case 2:
-			frame = slices.Clone(frame)
-			frame[t.rng.IntN(len(frame))] ^= 1 << t.rng.IntN(8)
+			frame = flipBit(t.rng, frame)
 		}
 	}
 	if !t.has[mute] && !t.has[starving] {

@@ -15,12 +15,15 @@ import (
 // with one history: the batches that trusted replicas commit, in order, applied to a service of its own, the model. It
 // knows the paper's guarantees but shares no code with the protocol.
 type checker struct {
-	steps
 	w       *world
 	keys    *keys
 	nodes   []watched
 	begun   map[wire.View][]*wire.NewView
 	decided map[wire.Seq]wire.Digest // the decisions that trusted replicas report
+
+	prepared  map[wire.Seq][]certificate
+	ran       map[requestID]ballot // the execution in the latest view
+	announced map[wire.Digest]*announcement
 	*record
 }
 
@@ -37,7 +40,6 @@ type record struct {
 	places   map[requestID]int // indices in history
 	clock    int64
 	reached  wire.Seq // the last batch executed by any replica
-	stats    *Stats
 }
 
 type slotID struct {
@@ -54,8 +56,6 @@ type requestID struct {
 type agreement struct {
 	choice   []byte
 	requests []executedRequest
-	root     wire.Digest
-	hashed   bool
 }
 
 type executedRequest struct {
@@ -85,10 +85,10 @@ type batchRun struct {
 	agreement
 }
 
-func newChecker(w *world, stats *Stats) *checker {
+func newChecker(w *world) *checker {
 	r := &record{
 		model: w.newService(), outcomes: make(map[requestID]outcome), last: make(map[slotID]uint64),
-		highest: make(map[slotID]uint64), places: make(map[requestID]int), stats: stats,
+		highest: make(map[slotID]uint64), places: make(map[requestID]int),
 	}
 	r.states = []replica.Snapshot{r.model.Snapshot()}
 	return r.inEpoch(w)
@@ -97,8 +97,9 @@ func newChecker(w *world, stats *Stats) *checker {
 // inEpoch makes the checker for a world's replicas.
 func (r *record) inEpoch(w *world) *checker {
 	c := &checker{
-		steps: newSteps(), record: r, w: w, keys: &keys{world: w.plan.secret}, nodes: make([]watched, w.plan.n),
+		record: r, w: w, keys: &keys{world: w.plan.secret}, nodes: make([]watched, w.plan.n),
 		decided: make(map[wire.Seq]wire.Digest), begun: make(map[wire.View][]*wire.NewView),
+		prepared: make(map[wire.Seq][]certificate), ran: make(map[requestID]ballot), announced: make(map[wire.Digest]*announcement),
 	}
 	for i := range c.nodes {
 		c.nodes[i].promises = newPromises()
@@ -106,8 +107,8 @@ func (r *record) inEpoch(w *world) *checker {
 	return c
 }
 
-// restarted resets a replica's execution to its stable checkpoint.
-func (c *checker) restarted(n *node, stable wire.Seq) {
+// reset puts a replica's execution at a checkpoint that it has loaded or fetched.
+func (c *checker) reset(n *node, stable wire.Seq) {
 	v := &c.nodes[n.id]
 	v.committed, v.runs = stable, nil
 }
@@ -137,7 +138,7 @@ func (c *checker) rolledBack(n *node, to wire.Seq) {
 		c.w.broken(invariant.Tentative, "r%d rolls back to %d, although %d has committed", n.id, to, v.committed)
 	}
 	v.runs = slices.DeleteFunc(v.runs, func(r batchRun) bool { return r.seq > to })
-	c.stats.Rollbacks++
+	c.w.stats.Rollbacks++
 }
 
 // committed checks the batches up to seq, which have committed at n, against the other replicas' history.
@@ -178,9 +179,13 @@ func (c *checker) agree(n *node, r batchRun) {
 		if mine.id != theirs.id || !bytes.Equal(mine.op, theirs.op) {
 			c.w.broken(invariant.OneHistory, "two histories: r%d commits %v at position %d of batch %d, another replica %v", n.id, mine.id, i, r.seq, theirs.id)
 		}
-		if !bytes.Equal(mine.result, theirs.result) {
-			c.w.fail("r%d executed %v with result %q, the model has %q", n.id, mine.id, clip(mine.result), clip(theirs.result))
-		}
+		c.checkResult(n, mine, theirs.result)
+	}
+}
+
+func (c *checker) checkResult(n *node, q *executedRequest, want []byte) {
+	if !bytes.Equal(q.result, want) {
+		c.w.fail("r%d executed %v with result %q, the model has %q", n.id, q.id, clip(q.result), clip(want))
 	}
 }
 
@@ -198,19 +203,17 @@ func (c *checker) extend(n *node, a agreement) {
 		c.genuine(n, q)
 		result := c.model.Execute(q.id.client, q.op, a.choice)
 		c.model.SetReply(q.id.client, q.id.slot, q.id.number, result)
-		if !bytes.Equal(result, q.result) {
-			c.w.fail("r%d executed %v with result %q, the model has %q", n.id, q.id, clip(q.result), clip(result))
-		}
+		c.checkResult(n, &q, result)
 		c.outcomes[q.id] = outcome{seq, wire.ResultDigest(result), result}
 		if at, known := c.places[q.id]; known {
 			c.checkPlace(&c.history[at])
 		}
-		c.stats.Requests++
+		c.w.stats.Requests++
 		c.worked(seq, q.op)
 	}
 	c.agreed = append(c.agreed, a)
 	c.states = append(c.states, c.model.Snapshot())
-	c.stats.Batches++
+	c.w.stats.Batches++
 	c.mayEnd(seq)
 }
 
@@ -220,7 +223,7 @@ func (c *checker) worked(seq wire.Seq, op []byte) {
 		return
 	}
 	if work := c.model.(replica.WorkService).Work(op); work > 0 {
-		if c.stats.Worked++; seq%wire.Seq(max(1, work/wire.MaxOp)) != 0 {
+		if c.w.stats.Worked++; seq%wire.Seq(max(1, work/wire.MaxOp)) != 0 {
 			c.w.broken(invariant.Bounded, "batch %d has the work of %d batches", seq, work/wire.MaxOp)
 		}
 	}
@@ -245,27 +248,14 @@ func (c *checker) genuine(n *node, q executedRequest) {
 	}
 }
 
-// rootAt returns the root of the agreed state after a batch.
-func (c *checker) rootAt(seq wire.Seq) (wire.Digest, bool) {
-	if seq == 0 || seq > wire.Seq(len(c.agreed)) {
-		return wire.Digest{}, false
-	}
-	a := &c.agreed[seq-1]
-	if !a.hashed {
-		a.root, a.hashed = c.states[seq].Root(), true
-	}
-	return a.root, true
-}
-
 // ofHistory checks a state that a trusted replica treats as the agreed one.
 func (c *checker) ofHistory(n *node, what string, seq wire.Seq, root wire.Digest) {
 	if !n.trusted {
 		return
 	}
-	switch want, ok := c.rootAt(seq); {
-	case !ok:
+	if seq == 0 || seq > wire.Seq(len(c.agreed)) {
 		c.w.broken(invariant.Checkpoints, "r%d %s %d, which no trusted replica has committed", n.id, what, seq)
-	case want != root:
+	} else if want := c.states[seq].Root(); want != root {
 		c.w.broken(invariant.Checkpoints, "r%d %s %d with root %v, the agreed state's is %v", n.id, what, seq, root, want)
 	}
 }
@@ -273,7 +263,7 @@ func (c *checker) ofHistory(n *node, what string, seq wire.Seq, root wire.Digest
 // stable checks that 2f+1 replicas have signed a stable checkpoint.
 func (c *checker) stable(n *node, e pbft.StableCheckpoint) {
 	c.ofHistory(n, "makes stable checkpoint", e.Seq, e.Root)
-	c.stats.Checkpoints++
+	c.w.stats.Checkpoints++
 	if !n.trusted {
 		return
 	}
@@ -305,14 +295,13 @@ func (c *checker) loaded(n *node, at wire.CheckpointRef, proof wire.Certificate)
 }
 
 func (c *checker) fetching(n *node, e pbft.FetchState) {
-	c.stats.Transfers++
+	c.w.stats.Transfers++
 	c.ofHistory(n, "fetches state", e.Seq, e.Root)
 }
 
 func (c *checker) fetched(n *node, e pbft.FetchState, root wire.Digest) {
 	c.ofHistory(n, "has fetched state", e.Seq, root)
-	v := &c.nodes[n.id]
-	v.committed, v.runs = e.Seq, nil
+	c.reset(n, e.Seq)
 }
 
 // traced checks a replica's trace events: decisions must be the same at all, and no trusted replica may be accused.
@@ -322,7 +311,7 @@ func (c *checker) traced(n *node, e pbft.Trace) {
 	}
 	switch e.Event {
 	case pbft.TraceNewView:
-		c.stats.NewViews++
+		c.w.stats.NewViews++
 	case pbft.TraceViewChange:
 		if c.w.plan.blameless {
 			c.leaves(n, e)
@@ -332,10 +321,10 @@ func (c *checker) traced(n *node, e pbft.Trace) {
 			c.w.broken(invariant.Blameless, "r%d leaves the view before %d (%v), although only clients are faulty", n.id, e.View, e.Reason)
 		}
 	case pbft.TraceAbandoned:
-		c.stats.Abandoned++
+		c.w.stats.Abandoned++
 	case pbft.TraceRejoined:
 		if e.Seq > c.w.start.Seq {
-			c.stats.Rejoins++
+			c.w.stats.Rejoins++
 		}
 	default:
 	}
@@ -369,7 +358,7 @@ func (c *checker) decides(n *node, seq wire.Seq, d wire.Digest) {
 // refused checks that a refused message came from a faulty replica or client.
 func (c *checker) refused(n *node, from wire.Principal, frame []byte, err error) {
 	c.w.tracef("%v → r%d refused: %v", short(from), n.id, err)
-	c.stats.Refused++
+	c.w.stats.Refused++
 	correct := from.Role == wire.RoleReplica && c.w.nodes[from.ID].trusted ||
 		from.Role == wire.RoleClient && int(from.ID)-clientBase < len(c.w.clients)
 	if correct && len(frame) > 0 && !passedOn(from, frame, err) {
@@ -397,7 +386,7 @@ func (c *checker) accepted(at int, result []byte, ordered bool) {
 	op := &c.history[at]
 	op.Result, op.Done, op.Ordered, op.Returned, op.reached = result, true, ordered, c.clock, c.reached
 	if !ordered {
-		c.stats.Reads++
+		c.w.stats.Reads++
 		return
 	}
 	if o, known := c.outcomes[op.id()]; known && !bytes.Equal(o.result, result) {

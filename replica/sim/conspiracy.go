@@ -18,14 +18,14 @@ func (w *world) conspire() {
 		switch one {
 		case courted:
 			for i := range w.plan.rogues {
-				newCourtier(w, wire.ClientID(clientBase+w.plan.clients+i))
+				newCourtier(w, i)
 			}
 		case slandered:
-			slander(newCourtier(w, wire.ClientID(clientBase+w.plan.clients)))
+			slander(newCourtier(w, 0))
 		case crowded:
 			w.crowdIn(0)
 		case clinged:
-			w.cling()
+			s.cling()
 		case hoarded:
 			w.hoard()
 		default:
@@ -48,23 +48,22 @@ func (w *world) accomplice(c wire.ClientID) bool { return int(c) >= clientBase+w
 
 // refuses reports whether a message says that its sender cannot authenticate what the primary has proposed.
 func refuses(m wire.Message) bool {
-	name := m.Kind().String()
-	return name == "ABANDON" || name == "REFUSE"
+	return m.Kind() == wire.KindAbandon || m.Kind() == wire.KindRefuse
 }
 
-// viewOf returns the view to which a message belongs: that which it asks for, if it asks for one.
-func viewOf(m wire.Message) (v wire.View, known bool) {
+// ballotOf returns the view to which a message belongs, or which it asks for, and a vote's batch.
+func ballotOf(m wire.Message) (b ballot, known bool) {
 	switch m := m.(type) {
 	case *wire.PrePrepare:
-		return m.View, true
+		return ballot{m.View, m.Seq}, true
 	case *wire.Prepare:
-		return m.View, true
+		return ballot{m.View, m.Seq}, true
 	case *wire.Commit:
-		return m.View, true
+		return ballot{m.View, m.Seq}, true
 	case *wire.ViewChange:
-		return m.View, true
+		return ballot{view: m.View}, true
 	case *wire.NewView:
-		return m.View, true
+		return ballot{view: m.View}, true
 	}
-	return 0, false
+	return b, false
 }

@@ -3,15 +3,13 @@ package sim
 import (
 	"math/rand/v2"
 
-	"bfsd/replica/auth"
 	"bfsd/replica/wire"
 )
 
 // courtier is a faulty client of a siege. It gives each primary requests that convince it and too few others (the "big MAC" attack,
 // Clement et al., NSDI '09), as soon as a view begins or even before, and again after a while.
 type courtier struct {
-	w      *world
-	keys   *keys
+	faultyClient
 	rng    *rand.Rand
 	number uint64
 	next   wire.View // the first view whose primary has got nothing yet
@@ -28,10 +26,10 @@ type courtier struct {
 // courtierLooks is how often a courtier looks at the group.
 const courtierLooks = millisecond
 
-func newCourtier(w *world, id wire.ClientID) *courtier {
-	rng := stream(w.plan.secret, streamClients+uint64(id))
-	c := &courtier{w: w, rng: rng, friends: rng.IntN(w.plan.f + 1), early: rng.IntN(2) == 0, double: rng.IntN(3) == 0, slots: 1, growing: rng.IntN(2) == 0}
-	c.keys = &keys{self: clientPrincipal(id), world: w.plan.secret, replicas: w.plan.n, clients: w.plan.core.Clients}
+func newCourtier(w *world, index int) *courtier {
+	self := w.faultyClient(index)
+	rng := stream(w.plan.secret, streamClients+uint64(self.id))
+	c := &courtier{faultyClient: self, rng: rng, friends: rng.IntN(w.plan.f + 1), early: rng.IntN(2) == 0, double: rng.IntN(3) == 0, slots: 1, growing: rng.IntN(2) == 0}
 	if rng.IntN(2) == 0 {
 		c.slots = 1 + rng.IntN(w.plan.slots)
 	}
@@ -73,42 +71,21 @@ func (c *courtier) look() {
 
 // court sends the requests to the primary of a view.
 func (c *courtier) court(v wire.View) {
-	primary := int(uint64(v) % uint64(c.w.plan.n))
-	convinced := make([]bool, c.w.plan.n)
-	convinced[primary] = true
+	convinced := uint64(1) << c.w.plan.primaryOf(v)
 	for _, i := range c.rng.Perm(c.w.plan.n)[:c.friends] {
-		convinced[i] = true
+		convinced |= 1 << i
 	}
 	c.number++
 	for slot := range wire.Slot(c.slots) {
-		c.send(slot, convinced, convinced)
+		c.send(slot, convinced)
 		if c.double {
-			others := make([]bool, len(convinced))
-			for i := range others {
-				others[i] = !convinced[i]
-			}
-			c.send(slot, others, others)
+			c.send(slot, ^convinced)
 		}
 	}
 }
 
-// send sends a request to some replicas, with MACs that convince some.
-func (c *courtier) send(slot wire.Slot, convinced, to []bool) {
-	id := wire.ClientID(c.keys.self.ID)
-	m := wire.NewRequest(id, slot, c.number, []wire.Flags{0, wire.FlagFullReply}[c.rng.IntN(2)], 0, c.w.scenario.Rogue(c.rng))
-	if err := auth.Authenticate(c.keys, m, c.w.plan.n); err != nil {
-		c.w.fail("client %d: %v", id, err)
-		return
-	}
-	for i := range m.Auth {
-		if !convinced[i] {
-			m.Auth[i][0]++
-		}
-	}
-	frame := wire.Encode(m)
-	for i, yes := range to {
-		if yes {
-			c.w.net.send(c.keys.self, replicaPrincipal(wire.ReplicaID(i)), frame, 0)
-		}
-	}
+// send gives a set of replicas a request that convinces only them.
+func (c *courtier) send(slot wire.Slot, to uint64) {
+	m := wire.NewRequest(c.id, slot, c.number, []wire.Flags{0, wire.FlagFullReply}[c.rng.IntN(2)], 0, c.w.scenario.Rogue(c.rng))
+	c.sendTo(to, c.convincing(m, to), 0)
 }

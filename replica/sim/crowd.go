@@ -1,9 +1,6 @@
 package sim
 
-import (
-	"bfsd/replica/auth"
-	"bfsd/replica/wire"
-)
+import "bfsd/replica/wire"
 
 // crowdSize is the number of faulty clients in a crowded siege.
 const crowdSize = 200
@@ -15,21 +12,10 @@ func (w *world) crowdIn(turn uint64) {
 	if s.silent {
 		return
 	}
-	id := wire.ClientID(clientBase + w.plan.clients + int(turn%crowdSize))
-	k := &keys{self: clientPrincipal(id), world: w.plan.secret, replicas: w.plan.n, clients: w.plan.core.Clients}
-	m := wire.NewRequest(id, 0, turn+1, 0, 0, w.scenario.Rogue(s.rng))
-	if err := auth.Authenticate(k, m, w.plan.n); err != nil {
-		w.fail("client %d: %v", id, err)
-		return
-	}
-	primary := wire.ReplicaID(w.view() % wire.View(w.plan.n))
-	valid := wire.Encode(m)
-	for to := range wire.ReplicaID(w.plan.n) {
-		if to != primary {
-			w.net.send(k.self, replicaPrincipal(to), valid, w.plan.core.RefuseDelay*9/10)
-			m.Auth[to][0]++
-		}
-	}
-	w.net.send(k.self, replicaPrincipal(primary), wire.Encode(m), 0)
+	c := w.faultyClient(int(turn % crowdSize))
+	m := wire.NewRequest(c.id, 0, turn+1, 0, 0, w.scenario.Rogue(s.rng))
+	primary := uint64(1) << w.plan.primaryOf(w.view())
+	c.sendTo(^primary, c.convincing(m, allReplicas), w.plan.core.RefuseDelay*9/10)
+	c.sendTo(primary, c.convincing(m, primary), 0)
 	w.after(w.plan.core.RefuseDelay, func() { w.crowdIn(turn + 1) })
 }

@@ -176,28 +176,16 @@ func (w *world) live() {
 // addOperations raises the goal of every slot of the clients.
 func (w *world) addOperations(count int) {
 	for _, c := range w.clients {
-		for _, s := range c.sessions {
-			if c.served {
-				s.goal += count
-				s.begin()
-			}
+		if c.served {
+			c.work(count)
 		}
 	}
 }
 
 // expendable reports whether a replica may fail: it is faulty anyway, or no more than f are with it.
 func (w *world) expendable(n *node) bool {
-	return n.up && (n.traitor != nil || w.faulty() < w.plan.f)
-}
-
-// faulty counts the replicas that are Byzantine, slow or down.
-func (w *world) faulty() (count int) {
-	for _, n := range w.nodes {
-		if n.traitor != nil || n.sloth != nil || !n.up {
-			count++
-		}
-	}
-	return count
+	faulty := w.count(func(o *node) bool { return o.traitor != nil || o.sloth != nil || !o.up })
+	return n.up && (n.traitor != nil || faulty < w.plan.f)
 }
 
 // restartAll restarts the replicas in random order, each when the group has recovered.
@@ -243,11 +231,18 @@ func (w *world) resume(n *node) {
 	w.awaitRecovery()
 }
 
+// reconnect ends the faults of the network and waits for the group's recovery.
+func (w *world) reconnect() {
+	w.noteFault()
+	w.net.heal()
+	w.awaitRecovery()
+}
+
 func (w *world) pass(time int64) { w.runUntil(w.now+time, func() bool { return false }) }
 
 // primary is the primary of the highest view of a correct replica; nil if it is down.
 func (w *world) primary() *node {
-	if n := w.nodes[w.view()%wire.View(w.plan.n)]; n.up {
+	if n := w.nodes[w.plan.primaryOf(w.view())]; n.up {
 		return n
 	}
 	return nil
@@ -280,7 +275,7 @@ func (w *world) failPower() {
 		return
 	}
 	w.noteFault()
-	w.powerCut(w.stats)
+	w.powerCut()
 	w.addOperations(1)
 	w.pass(60 * millisecond)
 	w.noteFault()
@@ -297,9 +292,7 @@ func (w *world) isolate() {
 	w.addOperations(1 + w.faultRNG.IntN(4))
 	w.awaitResults()
 	w.pass(w.faultRNG.Int64N(3 * w.plan.core.ViewChangeTimeout))
-	w.noteFault()
-	w.net.heal()
-	w.awaitRecovery()
+	w.reconnect()
 }
 
 func (w *world) delayDisk() {

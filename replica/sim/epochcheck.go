@@ -28,8 +28,7 @@ func (c *checker) mayEnd(seq wire.Seq) {
 	if !ok || seq%wire.Seq(c.w.plan.core.CheckpointInterval) != 0 || model.Ending() == nil {
 		return
 	}
-	root, _ := c.rootAt(seq)
-	next := c.w.succeed(model.Ending(), wire.CheckpointRef{Seq: seq, Root: root})
+	next := c.w.succeed(model.Ending(), wire.CheckpointRef{Seq: seq, Root: c.states[seq].Root()})
 	model.EnterEpoch(next.cluster.Epoch.Number, next.plan.n)
 }
 

@@ -142,13 +142,8 @@ func stays(o *epoch.Order, id wire.ReplicaID) bool {
 }
 
 // faultsKept counts the faulty replicas that an order takes into the next epoch.
-func (w *world) faultsKept(o *epoch.Order) (count int) {
-	for _, n := range w.nodes {
-		if stays(o, n.id) && !n.correct() {
-			count++
-		}
-	}
-	return count
+func (w *world) faultsKept(o *epoch.Order) int {
+	return w.count(func(n *node) bool { return stays(o, n.id) && !n.correct() })
 }
 
 // correct reports whether a replica does not count among the f of its epoch.
@@ -159,10 +154,10 @@ func (w *world) open() {
 	w.opened = true
 	w.stats.Epochs++
 	if len(w.plan.episodes) == 0 {
-		w.injectFaults(w.stats)
+		w.injectFaults()
 	}
-	for _, old := range w.previous.rogues {
-		r := newRogue(w, old.id, w.plan.secret)
+	for i, old := range w.previous.rogues {
+		r := newRogue(w, i, w.plan.secret)
 		r.number, r.old = old.number, old.old
 		w.rogues = append(w.rogues, r)
 	}

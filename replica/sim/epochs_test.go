@@ -17,7 +17,7 @@ func beforeChange(t *testing.T, seed uint64) *world {
 	p.changes, p.goal, p.linked, p.carrying = 1, 2, true, false
 	p.term, p.requestTimeout = 500*millisecond, 150*millisecond
 	w := newWorld(p, KV())
-	w.populate(seed, w.stats)
+	w.populate(seed)
 	w.calm, w.net.calm, w.operator.wanted = true, true, 0
 	t.Cleanup(w.stopCoroutines)
 	await(t, w, "the first calls", second, w.idle)

@@ -1,20 +1,25 @@
 package sim
 
-import "bfsd/replica/pbft"
+import (
+	"math/rand/v2"
+	"slices"
+
+	"bfsd/replica/pbft"
+)
 
 // injectFaults injects the machines' faults, one at a time, until the safety phase ends.
-func (w *world) injectFaults(stats *Stats) {
+func (w *world) injectFaults() {
 	w.after(1+w.faultRNG.Int64N(w.plan.faultEvery), func() {
 		if w.calm || w.closed {
 			return
 		}
-		w.injectFault(stats)
-		w.injectFaults(stats)
+		w.injectFault()
+		w.injectFaults()
 	})
 }
 
 // injectFault picks a kind of fault; if the plan has switched it off, nothing happens.
-func (w *world) injectFault(stats *Stats) {
+func (w *world) injectFault() {
 	n := w.nodes[w.faultRNG.IntN(len(w.nodes))]
 	switch w.faultRNG.IntN(6) {
 	case 0, 1:
@@ -22,7 +27,7 @@ func (w *world) injectFault(stats *Stats) {
 		case !n.up:
 			n.start()
 		case w.plan.crashes || w.plan.isForgetful(n.id):
-			stats.Crashes++
+			w.stats.Crashes++
 			n.crash()
 			if w.plan.isForgetful(n.id) && w.faultRNG.IntN(2) == 0 {
 				n.forget()
@@ -30,7 +35,7 @@ func (w *world) injectFault(stats *Stats) {
 		}
 	case 2:
 		if w.plan.powerCuts && w.faultRNG.IntN(3) == 0 {
-			w.powerCut(stats)
+			w.powerCut()
 		}
 	case 3:
 		if w.plan.pauses && n.up {
@@ -53,19 +58,24 @@ func (w *world) injectFault(stats *Stats) {
 }
 
 // powerCut stops all replicas at once, and restarts them.
-func (w *world) powerCut(stats *Stats) {
+func (w *world) powerCut() {
 	w.tracef("the power fails")
 	for _, n := range w.allNodes() {
 		if n.up {
-			stats.Crashes++
+			w.stats.Crashes++
 			n.crash()
 		}
 	}
 	w.after(w.faultRNG.Int64N(50*millisecond), func() {
 		for _, n := range w.allNodes() {
-			if !n.up {
-				n.start()
-			}
+			n.startIfDown()
 		}
 	})
+}
+
+// flipBit returns a damaged copy.
+func flipBit(rng *rand.Rand, b []byte) []byte {
+	b = slices.Clone(b)
+	b[rng.IntN(len(b))] ^= 1 << rng.IntN(8)
+	return b
 }

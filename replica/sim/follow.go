@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"bfsd/replica/promise"
-	"bfsd/replica/wire"
 )
 
 // Some clients of the key-value store follow the group: they answer reads from a copy (package promise). The checkers
@@ -52,15 +51,6 @@ func parseEffects(b []byte) (fields [][]byte, ok bool) {
 // breaksPromises reports whether a traitor shows a change that it promised to hold back.
 func (n *node) breaksPromises() bool {
 	return n.traitor != nil && n.traitor.has[falsePromises] && n.traitor.rng.IntN(2) == 0
-}
-
-// follow asks for a promise and never lets go, so others wait until it ends.
-func (r *rogue) follow() {
-	r.asked++
-	m := &wire.Follow{Client: r.id, Life: 1, Number: r.asked}
-	for i := range r.w.plan.n {
-		r.w.net.send(r.keys.self, replicaPrincipal(wire.ReplicaID(i)), wire.Encode(m), 0)
-	}
 }
 
 // follower is a client's copy.

@@ -13,7 +13,7 @@ func TestARestartedReplicaPromisesNothingBeforeItHasExecutedItsLog(t *testing.T)
 	p.sync, p.term = 0, 50*millisecond
 	p.core.NoTentative, p.core.CheckpointInterval = true, 500 // so it executes its log when the others have committed it again
 	w := newWorld(p, KV())
-	w.populate(1, w.stats)
+	w.populate(1)
 	defer func() {
 		for _, u := range w.clients {
 			u.end()

@@ -15,9 +15,7 @@ func (w *world) glances() {
 	}
 	defer func() {
 		reader.follower.open = false
-		w.noteFault()
-		w.net.heal()
-		w.awaitRecovery()
+		w.reconnect()
 	}()
 	holds := func() bool {
 		_, _, holds := reader.calls.Follows()

@@ -140,15 +140,11 @@ func (n *node) mayLosePower() {
 			return
 		}
 		if w.stats.Interrupted++; rng.IntN(3) == 0 {
-			w.powerCut(w.stats)
+			w.powerCut()
 			return
 		}
 		w.stop(n)
-		w.after(rng.Int64N(30*millisecond), func() {
-			if !n.up {
-				n.start()
-			}
-		})
+		w.after(rng.Int64N(30*millisecond), n.startIfDown)
 	})
 }
 
@@ -229,7 +225,7 @@ func (u *user) enter(chain *epoch.Chain) {
 	}
 	w.tracef("c%d enters epoch %d", u.id, chain.Epoch())
 	u.w, u.chain, u.promised = w, chain, 0
-	u.keys = &keys{self: u.keys.self, world: w.plan.secret, replicas: w.plan.n, clients: u.keys.clients}
+	u.keys = w.clientKeys(u.id)
 	for _, s := range u.sessions {
 		s.seen, s.replied, s.answered = 0, 0, 0
 	}

@@ -38,9 +38,6 @@ func (r *rogue) holdOn() {
 	trial := r.asked + 1
 	for i := range int64(8) {
 		r.asked++
-		frame := wire.Encode(&wire.Follow{Client: r.id, Life: 1, Number: r.asked, LetGo: trial})
-		for _, n := range r.w.nodes {
-			r.w.net.send(r.keys.self, n.keys.self, frame, i*i*millisecond)
-		}
+		r.askPromises(r.asked, trial, i*i*millisecond)
 	}
 }

@@ -80,9 +80,7 @@ func (w *world) undo() {
 	early := w.faultRNG.Perm(w.plan.n)[:w.plan.f]
 	w.noteFault()
 	w.prompt = false
-	for _, n := range w.nodes {
-		w.net.deafen(n.keys.self, wire.KindPrepare, wire.KindCommit, wire.KindDecided)
-	}
+	w.deafenAll(wire.KindPrepare, wire.KindCommit, wire.KindDecided)
 	for _, i := range early {
 		w.net.deaf[i] &^= 1 << wire.KindPrepare
 	}

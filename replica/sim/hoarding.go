@@ -42,21 +42,10 @@ func (w *world) hoard() {
 
 // fill sends the victim a request.
 func (h *hoard) fill(slot wire.Slot, content byte) {
-	w := h.t.n.w
-	id := wire.ClientID(clientBase + w.plan.clients)
-	k := &keys{self: clientPrincipal(id), world: w.plan.secret, replicas: w.plan.n, clients: w.plan.core.Clients}
-	m := wire.NewRequest(id, slot, 1, 0, 0, bytes.Repeat([]byte{content}, 1<<20))
-	if err := auth.Authenticate(k, m, w.plan.n); err != nil {
-		w.fail("client %d: %v", id, err)
-		return
-	}
-	for i := range m.Auth {
-		if wire.ReplicaID(i) != h.victim {
-			m.Auth[i][0]++
-		}
-	}
+	c := h.t.n.w.faultyClient(0)
+	m := wire.NewRequest(c.id, slot, 1, 0, 0, bytes.Repeat([]byte{content}, 1<<20))
 	h.digests = append(h.digests, m.Digest())
-	w.net.send(k.self, replicaPrincipal(h.victim), wire.Encode(m), 0)
+	c.sendTo(1<<h.victim, c.convincing(m, 1<<h.victim), 0)
 }
 
 // judge fails the run if the victim still has most of the requests.

@@ -21,6 +21,10 @@ type keys struct {
 
 var _ auth.Keys = (*keys)(nil)
 
+func (w *world) clientKeys(id wire.ClientID) *keys {
+	return &keys{self: clientPrincipal(id), world: w.plan.secret, replicas: w.plan.n, clients: w.plan.core.Clients}
+}
+
 // RequestMAC implements auth.Keys.
 func (k *keys) RequestMAC(c wire.ClientID, r wire.ReplicaID, d wire.Digest) (mac [auth.MACSize]byte, ok bool) {
 	own := k.self == clientPrincipal(c) || k.self == replicaPrincipal(r)

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"sync/atomic"
@@ -122,13 +123,8 @@ func parseKV(op []byte) (verb byte, key string, value []byte) {
 	if len(op) == 1 {
 		return op[0], "", nil
 	}
-	rest := op[2:]
-	for i, b := range rest {
-		if b == ' ' {
-			return op[0], string(rest[:i]), rest[i+1:]
-		}
-	}
-	return op[0], string(rest), nil
+	name, value, _ := bytes.Cut(op[2:], []byte(" "))
+	return op[0], string(name), value
 }
 
 // The time and the rules are replicated state too, under keys that no operation reaches.
@@ -171,5 +167,3 @@ func (s *kvService) setTime(t int64) {
 	s.time = t
 	s.put(timeKey, binary.BigEndian.AppendUint64(nil, uint64(t)))
 }
-
-func (s *kvService) readTime() { s.time, _ = timeOf(s.get(timeKey)) }

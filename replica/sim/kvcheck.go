@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"time"
@@ -14,7 +15,6 @@ import (
 // which a token moves: those are one object. Faulty clients use keys of their own, so they write to none of these.
 func checkKV(history []Operation) string {
 	byObject := make(map[string][]porcupine.Operation)
-	var objects []string
 	for _, op := range history {
 		verb, key, value := parseKV(op.Op)
 		if verb != 'g' && verb != 's' && verb != 'm' {
@@ -30,9 +30,6 @@ func checkKV(history []Operation) string {
 		object, place := key, 0
 		if key == tokenPlaces[0] || key == tokenPlaces[1] {
 			object, place = "token", slices.Index(tokenPlaces[:], key)
-		}
-		if byObject[object] == nil {
-			objects = append(objects, object)
 		}
 		byObject[object] = append(byObject[object], porcupine.Operation{
 			ClientId: int(op.Client)<<8 | int(op.Slot), Input: registerOp{verb, place, string(value), !op.Done}, Output: string(op.Result),
@@ -54,7 +51,7 @@ func checkKV(history []Operation) string {
 			return in.unknown || output.(string) == old, next
 		},
 	}
-	for _, object := range objects {
+	for _, object := range slices.Sorted(maps.Keys(byObject)) {
 		if porcupine.CheckOperationsTimeout(model, byObject[object], 10*time.Second) == porcupine.Illegal {
 			return fmt.Sprintf("the history of %q is not linearizable (%d operations)", object, len(byObject[object]))
 		}

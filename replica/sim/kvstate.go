@@ -77,7 +77,7 @@ func (s *kvService) Load(pairs replica.Pairs) error {
 
 // reload reads what the service keeps beside a tree that was replaced.
 func (s *kvService) reload() {
-	s.readTime()
+	s.time, _ = timeOf(s.get(timeKey))
 	s.readRules()
 }
 

@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"bytes"
 	"slices"
 
 	"bfsd/replica/wire"
@@ -16,9 +15,7 @@ func (w *world) lag() {
 	w.noteFault()
 	for _, id := range w.faultRNG.Perm(w.plan.n)[:2] {
 		clear(w.net.deaf)
-		for _, n := range w.nodes {
-			w.net.deafen(n.keys.self, wire.KindDecided, wire.KindStatus, wire.KindCheckpoint)
-		}
+		w.deafenAll(wire.KindDecided, wire.KindStatus, wire.KindCheckpoint)
 		w.net.deafen(replicaPrincipal(wire.ReplicaID(id)), ordering...)
 		w.addOperations(1)
 		w.runUntil(w.now+10*millisecond, w.idle)
@@ -26,9 +23,7 @@ func (w *world) lag() {
 	}
 	w.addOperations(2)
 	w.runUntil(w.now+20*millisecond, w.idle)
-	w.noteFault()
-	w.net.heal()
-	w.awaitRecovery()
+	w.reconnect()
 }
 
 // tip answers a read with the result that most correct replicas would give, when they differ because some lag: with
@@ -39,7 +34,7 @@ func (t *traitor) tip(m *wire.Reply) wire.Message {
 	if !known {
 		return nil
 	}
-	var results [][]byte
+	same := make(map[string]int)
 	var best []byte
 	most := 0
 	for _, n := range t.n.w.nodes {
@@ -50,18 +45,11 @@ func (t *traitor) tip(m *wire.Reply) wire.Message {
 		if !ok {
 			return nil
 		}
-		results = append(results, slices.Clone(result))
-		same := 0
-		for _, other := range results {
-			if bytes.Equal(other, result) {
-				same++
-			}
-		}
-		if same > most {
-			best, most = results[len(results)-1], same
+		if same[string(result)]++; same[string(result)] > most {
+			best, most = slices.Clone(result), most+1
 		}
 	}
-	if most == 0 || most == len(results) {
+	if len(same) < 2 {
 		return nil
 	}
 	t.n.w.stats.Tips++

@@ -122,15 +122,11 @@ func (l *liar) hears(v auth.Verified) bool {
 
 // consider notes a proposal with requests of faulty clients.
 func (l *liar) consider(m *wire.PrePrepare) {
-	for _, r := range m.Requests() {
-		if r != nil && l.w.accomplice(r.Client) {
-			b := ballot{m.View, m.Seq}
-			if l.courted[b] != nil {
-				return
-			}
-			l.courted[b] = m
-			l.open = append(slices.DeleteFunc(l.open, func(old ballot) bool { return old.view < b.view }), b)
-		}
+	b := ballot{m.View, m.Seq}
+	faulty := func(r *wire.Request) bool { return r != nil && l.w.accomplice(r.Client) }
+	if l.courted[b] == nil && slices.ContainsFunc(m.Requests(), faulty) {
+		l.courted[b] = m
+		l.open = append(slices.DeleteFunc(l.open, func(old ballot) bool { return old.view < b.view }), b)
 	}
 }
 
@@ -159,11 +155,11 @@ func (l *liar) help(b ballot, but wire.ReplicaID) {
 }
 
 func (l *liar) sends(d departure) {
-	if l.w.now >= l.ends || l.w.plan.siege.silent || d.msg != nil && l.hides(d.to, d.msg) {
+	if l.w.now >= l.ends || l.w.plan.siege.silent || l.hides(d.to, d.msg) {
 		return
 	}
 	frame, delay := d.frame, l.delay
-	if d.msg != nil && d.msg.Kind() == l.prompt {
+	if d.msg.Kind() == l.prompt {
 		delay = 0
 	}
 	switch m := d.msg.(type) {
@@ -176,8 +172,7 @@ func (l *liar) sends(d departure) {
 			frame = l.t.seal(wire.NewPrePrepare(m.View, m.Seq, m.Replica, m.Choice, nil, nil))
 		}
 	case *wire.NewView:
-		l.t.emit(d.to, frame, l.delay+l.tarries)
-		return
+		delay = l.delay + l.tarries
 	case *wire.Reply:
 		if l.echoes && !m.ReadOnly {
 			return
@@ -194,21 +189,10 @@ func (l *liar) sends(d departure) {
 
 // hides reports whether a receiver does not get a message.
 func (l *liar) hides(to wire.Principal, m wire.Message) bool {
-	if l.withheld {
-		switch m := m.(type) {
-		case *wire.Prepare:
-			if l.courted[ballot{m.View, m.Seq}] != nil {
-				return true
-			}
-		case *wire.Commit:
-			if l.courted[ballot{m.View, m.Seq}] != nil {
-				return true
-			}
-		default:
-			if refuses(m) {
-				return true
-			}
-		}
+	b, _ := ballotOf(m)
+	vote := m.Kind() == wire.KindPrepare || m.Kind() == wire.KindCommit
+	if l.withheld && (vote && l.courted[b] != nil || refuses(m)) {
+		return true
 	}
 	victim := to.Role == wire.RoleReplica && l.w.plot.victims[to.ID]
 	switch l.tells[m.Kind()] {
@@ -231,10 +215,5 @@ func (l *liar) invent() {
 	m := wire.NewRequest(id, 0, 1, 0, 0, l.w.scenario.Rogue(l.rng))
 	m.Auth = make([]wire.MAC, l.w.plan.n)
 	m.Auth[n.id], _ = n.keys.RequestMAC(id, n.id, m.Digest())
-	v, err := n.verifier.Verify(clientPrincipal(id), wire.Encode(m))
-	if err != nil {
-		l.w.fail("r%d cannot make up a request: %v", n.id, err)
-		return
-	}
-	n.driver.Receive(v)
+	n.driver.Receive(must(n.verifier.Verify(clientPrincipal(id), wire.Encode(m))))
 }

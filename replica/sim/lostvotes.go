@@ -82,7 +82,7 @@ func (n *node) remind(v auth.Verified, m *wire.Remind) {
 	cast := func(s statement) bool {
 		return s.kind == wire.KindPrepare && s.view == m.View && s.digest == m.Digest()
 	}
-	if !slices.ContainsFunc(n.w.check.nodes[n.id].promises.slot(m.Seq).votes, cast) {
+	if !slices.ContainsFunc(n.w.check.nodes[n.id].promises.votes[m.Seq], cast) {
 		n.w.broken(invariant.OwnVotes, "r%d restores a vote for batch %d in view %d that it has never cast", n.id, m.Seq, m.View)
 	}
 }

@@ -16,10 +16,7 @@ func (n *node) Record(r pbft.Persist) { n.disk.append(r) }
 func (n *node) Send(to wire.Principal, m wire.Message) {
 	frame := wire.Encode(m)
 	if r, ok := m.(*wire.Reply); ok && len(r.Labels) > 0 { // the driver will use its bytes again
-		var err error
-		if m, err = wire.Decode(frame); err != nil {
-			n.w.fail("r%d sends a reply that does not decode: %v", n.id, err)
-		}
+		m = must(wire.Decode(frame))
 	}
 	if p, ok := m.(*wire.Promise); ok && !p.Recall {
 		n.w.check.promises(n, wire.ClientID(to.ID), p)

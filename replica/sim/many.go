@@ -5,8 +5,6 @@ import (
 	"context"
 	"runtime"
 	"slices"
-	"sync"
-	"sync/atomic"
 	"time"
 )
 
@@ -27,55 +25,38 @@ func Many(ctx context.Context, o Options, n uint64, stopAfter int, done func(fai
 // ManyUntil is Many, but returns as soon as abandon is closed. Runs cannot be interrupted, so those
 // that have begun end in the background, and count for nothing.
 func ManyUntil(ctx context.Context, abandon <-chan struct{}, o Options, n uint64, stopAfter int, done func(failed *Failure)) Summary {
-	var (
-		sum    Summary
-		final  bool // sum has been returned
-		mu     sync.Mutex
-		wait   sync.WaitGroup
-		next   atomic.Uint64
-		failed atomic.Int64
-	)
+	type result struct {
+		stats   Stats
+		failure *Failure
+	}
+	var sum Summary
 	began := time.Now()
-	for range runtime.GOMAXPROCS(0) {
-		wait.Go(func() {
-			for {
-				i := next.Add(1) - 1
-				if i >= n || ctx.Err() != nil || stopAfter > 0 && failed.Load() >= int64(stopAfter) {
-					return
-				}
-				one := o
-				one.Seed += i
-				stats, f := Run(one)
-				if f != nil {
-					failed.Add(1)
-				}
-				mu.Lock()
-				if final {
-					mu.Unlock()
-					return
-				}
-				sum.Runs++
-				sum.Stats.Add(stats)
-				if f != nil {
-					sum.Failures = append(sum.Failures, f)
-				}
-				done(f)
-				mu.Unlock()
+	ended := make(chan result, runtime.GOMAXPROCS(0)) // abandoned runs must not block
+	wanted := func() bool { return n > 0 && ctx.Err() == nil && (stopAfter <= 0 || len(sum.Failures) < stopAfter) }
+	for running := 0; ; {
+		for ; running < cap(ended) && wanted(); running++ {
+			go func(o Options) {
+				stats, failure := Run(o)
+				ended <- result{stats, failure}
+			}(o)
+			o.Seed, n = o.Seed+1, n-1
+		}
+		if running == 0 {
+			break
+		}
+		select {
+		case r := <-ended:
+			running--
+			sum.Runs++
+			sum.Stats.Add(r.stats)
+			if r.failure != nil {
+				sum.Failures = append(sum.Failures, r.failure)
 			}
-		})
+			done(r.failure)
+		case <-abandon:
+			n, running = 0, 0
+		}
 	}
-	ended := make(chan struct{})
-	go func() {
-		wait.Wait()
-		close(ended)
-	}()
-	select {
-	case <-ended:
-	case <-abandon:
-	}
-	mu.Lock()
-	defer mu.Unlock()
-	final = true
 	sum.Took = time.Since(began)
 	slices.SortFunc(sum.Failures, func(a, b *Failure) int { return cmp.Compare(a.Seed, b.Seed) })
 	return sum

@@ -93,12 +93,8 @@ func inOrder(frame []byte) bool {
 	if len(frame) == 0 {
 		return false
 	}
-	switch wire.Kind(frame[0]) {
-	case wire.KindFetch, wire.KindData, wire.KindMetaData:
-		return true
-	default:
-		return false
-	}
+	k := wire.Kind(frame[0])
+	return k == wire.KindFetch || k == wire.KindData || k == wire.KindMetaData
 }
 
 // partition separates the principals into two random groups, or isolates one replica, sometimes in one direction only.

@@ -130,7 +130,7 @@ func (n *node) start() {
 		stable = &checkpoint{At: c.At, Proof: c.Proof, State: n.service.Snapshot()}
 	}
 	n.w.tracef("r%d starts: checkpoint %d, %d records, in doubt %t", n.id, rec.Stable.Seq, len(rec.Records), rec.Doubt != nil)
-	n.w.check.restarted(n, rec.Stable.Seq)
+	n.w.check.reset(n, rec.Stable.Seq)
 	cfg := n.w.plan.core
 	cfg.ID, cfg.Clients, cfg.Start = n.id, n.roster, n.w.start
 	cfg.Propose = func(int64) []byte { return n.service.Propose(n.wall()) }
@@ -151,6 +151,12 @@ func (n *node) start() {
 		n.driver.Step(dice{Rand: n.rng, w: n.w})
 	}
 	n.tick(n.life)
+}
+
+func (n *node) startIfDown() {
+	if !n.up {
+		n.start()
+	}
 }
 
 // storedCheckpoint is the one from which a restart begins.
@@ -224,8 +230,7 @@ func (n *node) forget() {
 	default:
 		for i := range n.disk.log {
 			if r := &n.disk.log[i]; n.rng.IntN(4) == 0 && len(r.data) > 0 {
-				r.data = append([]byte(nil), r.data...)
-				r.data[n.rng.IntN(len(r.data))] ^= 1 << n.rng.IntN(8)
+				r.data = flipBit(n.rng, r.data)
 			}
 		}
 		n.w.tracef("r%d has bit rot in its log", n.id)
@@ -276,12 +281,14 @@ func (n *node) tick(life int) {
 		n.rested++
 	default:
 		n.rested = 0
-		n.driver.Old, n.driver.Unsynced = n.oldPeers(), 0
+		n.driver.Old = n.w.setOf(func(o *node) bool { return o.old && o.up && o != n })
+		n.driver.Unsynced = 0
 		if n.syncing {
 			n.driver.Unsynced = n.w.now - n.unsynced
 		}
 		before := n.driver.Info()
-		n.driver.Tick(n.lostPeers())
+		lost := n.w.setOf(func(o *node) bool { return n.w.plan.linked && !o.up }) // as broken links show
+		n.driver.Tick(lost)
 		n.w.check.knowsEnd(n, before)
 		n.flush()
 		if n.traitor != nil {
@@ -289,26 +296,6 @@ func (n *node) tick(life int) {
 		}
 	}
 	n.w.schedule(event{at: n.w.now + next, tick: n, life: n.life})
-}
-
-// lostPeers returns the replicas that have stopped, as their broken links show.
-func (n *node) lostPeers() (lost uint64) {
-	for _, other := range n.w.nodes {
-		if n.w.plan.linked && !other.up {
-			lost |= 1 << other.id
-		}
-	}
-	return lost
-}
-
-// oldPeers returns the other replicas that run and send no REQUEST-ACK.
-func (n *node) oldPeers() (old uint64) {
-	for _, other := range n.w.nodes {
-		if other.old && other.up && other != n {
-			old |= 1 << other.id
-		}
-	}
-	return old
 }
 
 func (n *node) arrive(from wire.Principal, frame []byte) {

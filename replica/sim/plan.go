@@ -267,6 +267,8 @@ func (p *plan) drawHabits(rng *rand.Rand) {
 	}
 }
 
+func (p *plan) primaryOf(v wire.View) wire.ReplicaID { return wire.ReplicaID(v % wire.View(p.n)) }
+
 func (p *plan) isTraitor(id wire.ReplicaID) bool   { return slices.Contains(p.traitors, id) }
 func (p *plan) isForgetful(id wire.ReplicaID) bool { return slices.Contains(p.forgetful, id) }
 

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"math/rand/v2"
+	"slices"
 
 	"bfsd/replica/wire"
 )
@@ -60,8 +61,8 @@ func (p *plot) number(slot wire.Slot) uint64 {
 
 // lie is the digest that traitors claim for a slot: that of an equivocation there, or one without a batch.
 func (p *plot) lie(seq wire.Seq) wire.Digest {
-	for i := len(p.order) - 1; i >= 0; i-- {
-		if b := p.order[i]; b.seq == seq {
+	for _, b := range slices.Backward(p.order) {
+		if b.seq == seq {
 			return p.twins[b].digests[1]
 		}
 	}
@@ -100,8 +101,8 @@ func (p *plot) propose(b ballot, t *twin) {
 
 // claim is the VIEW-CHANGE entry that serves the plot best: the other proposal of an equivocation, in its view.
 func (p *plot) claim(seq wire.Seq, v wire.View) wire.PreparedEntry {
-	for i := len(p.order) - 1; i >= 0; i-- {
-		if b := p.order[i]; b.seq == seq && b.view < v {
+	for _, b := range slices.Backward(p.order) {
+		if b.seq == seq && b.view < v {
 			return wire.PreparedEntry{Seq: seq, Digest: p.twins[b].digests[min(1, p.rng.IntN(4))], View: b.view}
 		}
 	}
@@ -110,18 +111,14 @@ func (p *plot) claim(seq wire.Seq, v wire.View) wire.PreparedEntry {
 
 // hushed reports whether a coup suppresses a traitor's message: only those about views may leave.
 func (p *plot) hushed(n *node, m wire.Message) bool {
-	if !p.coup || m == nil {
+	if !p.coup {
 		return false
 	}
 	if n.driver.Info().View > p.over {
 		p.coup = false
 		return false
 	}
-	switch m.(type) {
-	case *wire.ViewChange, *wire.NewView:
-		return false
-	}
-	return true
+	return m.Kind() != wire.KindViewChange && m.Kind() != wire.KindNewView
 }
 
 // defect asks for a view before the others do, so that the new primary is sure to count it, and claims that the other
@@ -146,13 +143,12 @@ func (t *traitor) defect(v wire.View) {
 
 // backTwin votes for both proposals, for each towards its receivers.
 func (t *traitor) backTwin(b ballot, tw *twin) {
-	for i := range t.n.w.plan.n {
-		to := wire.ReplicaID(i)
+	for to := range wire.ReplicaID(t.n.w.plan.n) {
 		if to == t.n.id {
 			continue
 		}
-		d := tw.digests[tw.side[i]]
-		if t.n.id != wire.ReplicaID(uint64(b.view)%uint64(t.n.w.plan.n)) {
+		d := tw.digests[tw.side[to]]
+		if t.n.id != t.n.w.plan.primaryOf(b.view) {
 			t.say(to, &wire.Prepare{View: b.view, Seq: b.seq, Digest: d, Replica: t.n.id})
 		}
 		t.say(to, &wire.Commit{View: b.view, Seq: b.seq, Digest: d, Replica: t.n.id})

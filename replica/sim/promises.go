@@ -10,16 +10,11 @@ import (
 // promises has one replica's votes from all its incarnations. A correct replica never contradicts them, and its
 // VIEW-CHANGEs report them (TOCS §4.5.2).
 type promises struct {
-	slots map[wire.Seq]*slotPromises
-	left  wire.View // it has asked to leave all views below
+	votes map[wire.Seq][]statement // in order of time
+	left  wire.View                // it has asked to leave all views below
 	top   wire.Seq
 
 	leaving *wire.ViewChange // the last one
-}
-
-// slotPromises has the votes for one sequence number, in order of time.
-type slotPromises struct {
-	votes []statement
 }
 
 type statement struct {
@@ -29,21 +24,11 @@ type statement struct {
 	life   int // in which it was cast
 }
 
-func newPromises() promises { return promises{slots: make(map[wire.Seq]*slotPromises)} }
-
-func (p *promises) slot(seq wire.Seq) *slotPromises {
-	s := p.slots[seq]
-	if s == nil {
-		s = &slotPromises{}
-		p.slots[seq] = s
-		p.top = max(p.top, seq)
-	}
-	return s
-}
+func newPromises() promises { return promises{votes: make(map[wire.Seq][]statement)} }
 
 // checkMessage checks a frame that a node's driver sends.
 func (c *checker) checkMessage(n *node, d departure) {
-	if !n.trusted || d.msg == nil {
+	if !n.trusted {
 		return
 	}
 	switch m := d.msg.(type) {
@@ -94,10 +79,9 @@ func (c *checker) checkVote(n *node, kind wire.Kind, v wire.View, seq wire.Seq, 
 	if seq <= c.w.start.Seq {
 		c.w.broken(invariant.WithinEpoch, "r%d votes for batch %d, but its epoch starts at %d", n.id, seq, c.w.start.Seq)
 	}
-	s := p.slot(seq)
 	vote := statement{kind: kind, view: v, digest: d, life: n.life}
-	for i := range s.votes {
-		switch old := &s.votes[i]; {
+	for _, old := range p.votes[seq] {
+		switch {
 		case old.view != v:
 		case old.kind == kind && old.digest == d:
 			return
@@ -107,11 +91,11 @@ func (c *checker) checkVote(n *node, kind wire.Kind, v wire.View, seq wire.Seq, 
 	}
 	// A primary that lost power may have recorded a NEW-VIEW that no other replica had seen, and relay it later. Its
 	// VIEW-CHANGE reports those votes.
-	late := kind == wire.KindNewView && p.leaving != nil && (seq <= p.leaving.Stable || reported(p.leaving, seq, &vote))
+	late := kind == wire.KindNewView && p.leaving != nil && (seq <= p.leaving.Stable || reported(p.leaving, seq, vote))
 	if v < p.left && kind != wire.KindCommit && !late {
 		c.w.broken(invariant.OneVote, "r%d sends %v in view %d for batch %d, but has asked to leave all views before %d", n.id, kind, v, seq, p.left)
 	}
-	s.votes = append(s.votes, vote)
+	p.votes[seq], p.top = append(p.votes[seq], vote), max(p.top, seq)
 	if kind == wire.KindCommit && c.committers(v, seq, d) > 2*c.w.plan.f {
 		c.decides(n, seq, d) // even if no replica that has all these COMMITs keeps its power
 	}
@@ -120,8 +104,7 @@ func (c *checker) checkVote(n *node, kind wire.Kind, v wire.View, seq wire.Seq, 
 // committers counts the COMMITs for a batch that have left.
 func (c *checker) committers(v wire.View, seq wire.Seq, d wire.Digest) (by int) {
 	for i := range c.nodes {
-		s := c.nodes[i].promises.slots[seq]
-		if s != nil && slices.ContainsFunc(s.votes, func(o statement) bool { return o.kind == wire.KindCommit && o.view == v && o.digest == d }) {
+		if slices.ContainsFunc(c.nodes[i].promises.votes[seq], func(o statement) bool { return o.kind == wire.KindCommit && o.view == v && o.digest == d }) {
 			by++
 		}
 	}
@@ -134,12 +117,7 @@ func (c *checker) checkViewChange(n *node, m *wire.ViewChange) {
 	p.left = max(p.left, m.View)
 	p.leaving = m
 	for seq := m.Stable + 1; seq <= p.top; seq++ {
-		s := p.slots[seq]
-		if s == nil {
-			continue
-		}
-		for i := range s.votes {
-			v := &s.votes[i]
+		for _, v := range p.votes[seq] {
 			if v.kind == wire.KindPrePrepare && c.w.plan.core.EarlyPropose {
 				continue // not a vote
 			}
@@ -163,7 +141,7 @@ func (c *checker) noteNewView(m *wire.NewView) {
 
 // outdated reports whether a view between the vote and the VIEW-CHANGE began without the batch: the vote need not be
 // reported any more.
-func (c *checker) outdated(now wire.View, seq wire.Seq, v *statement) bool {
+func (c *checker) outdated(now wire.View, seq wire.Seq, v statement) bool {
 	if v.kind != wire.KindCommit {
 		return false
 	}
@@ -181,7 +159,7 @@ func (c *checker) outdated(now wire.View, seq wire.Seq, v *statement) bool {
 // digestsReported is the most digests of one slot that a VIEW-CHANGE must report: older ones may be left out.
 const digestsReported = 4
 
-func reported(m *wire.ViewChange, seq wire.Seq, v *statement) bool {
+func reported(m *wire.ViewChange, seq wire.Seq, v statement) bool {
 	if v.kind == wire.KindCommit {
 		for _, e := range m.Prepared {
 			if e.Seq == seq {

@@ -72,7 +72,7 @@ func (c *checker) placeReads() {
 			known = max(known, c.outcomes[m.op.id()].seq)
 		default:
 			at, ok := from[m.op], false
-			for ; at < wire.Seq(len(c.states)) && at <= m.op.reached && !ok; at++ {
+			for ; at < wire.Seq(len(c.states)) && at <= m.op.reached; at++ {
 				c.model.Rollback(c.states[at])
 				result, answered := c.model.Query(m.op.Client, m.op.Op)
 				if ok = answered && bytes.Equal(result, m.op.Result); ok {

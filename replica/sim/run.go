@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"io"
+	"reflect"
 	"runtime/debug"
 	"strings"
 	"time"
@@ -69,39 +70,16 @@ type Stats struct {
 
 // Add adds another run's counts; Healing is the maximum.
 func (s *Stats) Add(o Stats) {
-	s.Events += o.Events
-	s.Messages += o.Messages
-	s.Batches += o.Batches
-	s.Requests += o.Requests
-	s.Reads += o.Reads
-	s.NewViews += o.NewViews
-	s.Rollbacks += o.Rollbacks
-	s.Abandoned += o.Abandoned
-	s.Checkpoints += o.Checkpoints
-	s.Transfers += o.Transfers
-	s.Crashes += o.Crashes
-	s.Rejoins += o.Rejoins
-	s.Refused += o.Refused
-	s.Amnesias += o.Amnesias
-	s.LateSyncs += o.LateSyncs
-	s.Squeezes += o.Squeezes
-	s.Carried += o.Carried
-	s.Followed += o.Followed
-	s.Restarts += o.Restarts
-	s.Overtaken += o.Overtaken
-	s.Tips += o.Tips
-	s.Overflows += o.Overflows
-	s.Roster += o.Roster
-	s.Worked += o.Worked
-	s.Epochs += o.Epochs
-	s.Interrupted += o.Interrupted
-	s.Overslept += o.Overslept
-	s.FalseLinks += o.FalseLinks
+	healing := max(s.Healing, o.Healing)
+	for field, count := range reflect.ValueOf(s).Elem().Fields() {
+		if count.CanInt() {
+			count.SetInt(count.Int() + reflect.ValueOf(o).FieldByIndex(field.Index).Int())
+		}
+	}
 	for e := range episodeKinds {
 		*s.episodes(e) += *o.episodes(e)
 	}
-	s.Simulated += o.Simulated
-	s.Healing = max(s.Healing, o.Healing)
+	s.Healing = healing
 }
 
 // The limits of the liveness phase, in simulated time. Timers have doubled while the faults lasted, traitors may be the
@@ -128,14 +106,14 @@ func run(o Options, p plan) (stats Stats, failure *Failure) {
 			w.fail("panic: %v\n%s", r, interesting(debug.Stack()))
 		}
 		w.stopCoroutines()
-		stats.Events, stats.Messages, stats.Simulated = w.events, w.messages, w.now
+		stats.Simulated = w.now
 		if w.failure != nil {
 			w.failure.Seed, w.failure.Plan = o.Seed, w.epochs[0].plan.String()
 			failure = w.failure
 		}
 	}()
 	w.stats = &stats
-	w.populate(o.Seed, &stats)
+	w.populate(o.Seed)
 	w.tracef("seed %d: %s", o.Seed, w.plan.String())
 	done := func() bool { return w.idle() && w.settled() }
 	switch {
@@ -144,7 +122,7 @@ func run(o Options, p plan) (stats Stats, failure *Failure) {
 	case len(w.plan.episodes) > 0:
 		w.live()
 	default:
-		w.injectFaults(&stats)
+		w.injectFaults()
 		w.runUntil(w.plan.duration*int64(max(1, w.plan.changes)), done)
 	}
 	w.heal()
@@ -177,7 +155,7 @@ func (w *world) stopCoroutines() {
 	}
 }
 
-func (w *world) populate(seed uint64, stats *Stats) {
+func (w *world) populate(seed uint64) {
 	w.net = newNetwork(w, stream(seed, streamNetwork))
 	w.faultRNG = stream(seed, streamFaults)
 	w.plot = newPlot(w)
@@ -185,7 +163,7 @@ func (w *world) populate(seed uint64, stats *Stats) {
 		w.cluster = firstCluster(w.plan.n)
 		w.operator = newOperator(w, seed)
 	}
-	w.check = newChecker(w, stats)
+	w.check = newChecker(w)
 	for i := range w.plan.n {
 		w.nodes = append(w.nodes, newNode(w, wire.ReplicaID(i), seed))
 	}
@@ -203,7 +181,7 @@ func (w *world) populate(seed uint64, stats *Stats) {
 		if w.plan.siege != nil {
 			break
 		}
-		w.rogues = append(w.rogues, newRogue(w, wire.ClientID(clientBase+w.plan.clients+i), seed))
+		w.rogues = append(w.rogues, newRogue(w, i, seed))
 	}
 }
 
@@ -259,14 +237,10 @@ func (w *world) heal() {
 	}
 	for _, c := range w.clients {
 		for _, s := range c.sessions {
-			if !c.served {
-				continue
+			if c.served {
+				s.stopAfter(w.plan.tail)
+				w.after(0, s.begin)
 			}
-			s.goal = s.done + w.plan.tail
-			if s.open {
-				s.goal++
-			}
-			w.after(0, s.begin)
 		}
 	}
 }

@@ -28,8 +28,8 @@ type siege struct {
 	calls    []int64 // by client, like spent
 	entered  []entry // by replica: the last view that it entered
 
-	clingers *clingers // nil: none
-	hoard    *hoard    // nil: none
+	clung int    // how often clingers have asked
+	hoard *hoard // nil: none
 }
 
 // entry is the moment at which a replica entered a view.
@@ -40,24 +40,18 @@ type entry struct {
 }
 
 // scheme is one way in which the faulty members work together.
-type scheme int
+type scheme string
 
 const (
-	liars     scheme = iota // faulty replicas that react: liar.go
-	twins                   // two copies of each faulty replica: twins.go
-	courted                 // faulty clients whose requests convince some replicas only: courtier.go
-	clinged                 // many faulty clients that follow the group and never let go: clinging.go
-	delayed                 // replicas that pass large requests on late: latecarrier.go
-	hoarded                 // a client that leaves large requests behind: hoarding.go
-	slandered               // a client that makes a correct primary look slow: courtier.go
-	crowded                 // hundreds of clients that take turns at that: crowd.go
-	schemes
+	liars     scheme = "liars"         // faulty replicas that react: liar.go
+	twins     scheme = "twins"         // two copies of each faulty replica: twins.go
+	courted   scheme = "courted"       // faulty clients whose requests convince some replicas only: courtier.go
+	clinged   scheme = "clinging"      // many faulty clients that follow the group and never let go: clinging.go
+	delayed   scheme = "late-carriers" // replicas that pass large requests on late: latecarrier.go
+	hoarded   scheme = "hoarding"      // a client that leaves large requests behind: hoarding.go
+	slandered scheme = "slander"       // a client that makes a correct primary look slow: courtier.go
+	crowded   scheme = "crowd"         // hundreds of clients that take turns at that: crowd.go
 )
-
-var schemeNames = [schemes]string{liars: "liars", twins: "twins", courted: "courted", clinged: "clinging", delayed: "late-carriers", hoarded: "hoarding", slandered: "slander", crowded: "crowd"}
-
-// String implements fmt.Stringer.
-func (s scheme) String() string { return schemeNames[s] }
 
 // The bounds of a siege.
 const (
@@ -101,9 +95,7 @@ func (p *plan) drawSiege(o Options) {
 		p.f, p.n, p.core.F, p.rogues, s.length = 1, 4, 1, 1, 40*second
 	}
 	if len(s.schemes) > 1 || !s.has(courted) && !s.has(clinged) && !s.has(slandered) && !s.has(crowded) {
-		for _, id := range rng.Perm(p.n)[:p.f] {
-			p.traitors = append(p.traitors, wire.ReplicaID(id))
-		}
+		p.traitors = p.someReplicas(rng)
 		if s.has(delayed) || s.has(hoarded) { // a primary carries nothing, and would propose what it asks for
 			for i := range p.traitors {
 				p.traitors[i] = wire.ReplicaID(p.n - 1 - i)
@@ -144,7 +136,7 @@ func (s *siege) has(one scheme) bool {
 func (s *siege) String() string {
 	var names []string
 	for _, one := range s.schemes {
-		names = append(names, one.String())
+		names = append(names, string(one))
 	}
 	return fmt.Sprintf("%s for %.1f s", strings.Join(names, "+"), float64(s.length)/1e9)
 }
@@ -176,12 +168,8 @@ func (w *world) besiege() {
 // work sets how many calls the first program of each client will make.
 func (s *siege) work(calls int) {
 	for _, u := range s.w.clients {
-		one := u.sessions[0]
-		one.goal = one.done + calls
-		if one.open {
-			one.goal++
-		}
-		one.begin()
+		u.sessions[0].stopAfter(calls)
+		u.sessions[0].begin()
 	}
 }
 
@@ -228,8 +216,8 @@ func (s *siege) ended(one *session) {
 	}
 	s.spent[i] += s.w.now - max(one.begun, s.judged)
 	s.calls[i]++
-	if s.clingers != nil && !one.isRead && !s.silent {
-		s.clingers.next()
+	if s.has(clinged) && !one.isRead && !s.silent {
+		s.cling()
 	}
 }
 
@@ -292,7 +280,7 @@ func (s *siege) traced(n *node, e pbft.Trace) {
 			w.broken(invariant.Blameless, "r%d reports the correct primary r%d as slow", n.id, e.Replica)
 		}
 	case pbft.TraceViewChange:
-		primary := w.nodes[int(uint64(was.view)%uint64(w.plan.n))]
+		primary := w.nodes[w.plan.primaryOf(was.view)]
 		timer := e.Reason == pbft.ReasonStalled || e.Reason == pbft.ReasonTimeout
 		if lasted := n.Now() - was.at; !was.left && primary.trusted && timer && lasted < s.turn() {
 			w.broken(invariant.Blameless, "r%d leaves the view of the correct primary r%d after only %d ms (%v)", n.id, primary.id, lasted/millisecond, e.Reason)

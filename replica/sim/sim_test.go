@@ -174,7 +174,7 @@ func TestTheRegisterCheckerSeesATokenThatIsNowhere(t *testing.T) {
 func TestAStoreWithoutItsCertificateIsAFailure(t *testing.T) {
 	p := calmPlan(1)
 	w := newWorld(p, KV())
-	w.check = newChecker(w, w.stats)
+	w.check = newChecker(w)
 	at := wire.CheckpointRef{Seq: 8, Root: wire.ResultDigest([]byte("state"))}
 	var proof wire.Certificate
 	for id := range wire.ReplicaID(2) {
@@ -272,7 +272,7 @@ func TestTheStoreCanBeRestoredAndLoaded(t *testing.T) {
 func TestADecisionCountsOnceItsVotesAreDurable(t *testing.T) {
 	for _, survivors := range []uint64{0, 1} {
 		w := newWorld(calmPlan(1), KV())
-		w.check = newChecker(w, w.stats)
+		w.check = newChecker(w)
 		n := newNode(w, 2, 1)
 		n.disk = newDisk(nil)
 		n.disk.append(pbft.Persist{Seq: 1, Record: []byte("COMMIT")})
@@ -288,7 +288,7 @@ func TestADecisionCountsOnceItsVotesAreDurable(t *testing.T) {
 // 2f+1 COMMITs that have left decide a batch, even if the only replica that has them all loses its power.
 func TestADecisionOfOthersOutlivesAPowerCut(t *testing.T) {
 	w := newWorld(calmPlan(1), KV())
-	w.check = newChecker(w, w.stats)
+	w.check = newChecker(w)
 	for i := range wire.ReplicaID(4) {
 		w.nodes = append(w.nodes, newNode(w, i, 1))
 		w.nodes[i].disk = newDisk(nil)

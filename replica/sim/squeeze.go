@@ -3,7 +3,6 @@ package sim
 import (
 	"slices"
 
-	"bfsd/replica/auth"
 	"bfsd/replica/wire"
 )
 
@@ -24,14 +23,8 @@ func (r *rogue) squeeze() {
 			return // the batches are too small
 		}
 		m = wire.NewRequest(r.id, wire.Slot(slot), r.number, 0, 0, slices.Repeat([]byte{'x'}, room))
-		if err := auth.Authenticate(r.keys, m, p.n); err != nil {
-			r.w.fail("rogue %d: %v", r.id, err)
-			return
-		}
-		macs := slices.Concat(m.Auth, make([]wire.MAC, wire.MaxReplicas-p.n))
+		macs := slices.Concat(r.authentic(m).Auth, make([]wire.MAC, wire.MaxReplicas-p.n))
 		for i := range p.n {
-			to := make([]bool, p.n)
-			to[i] = true
 			switch {
 			case i == favoured:
 				m.Auth = macs[:i+1] // the shortest that convinces it
@@ -44,7 +37,7 @@ func (r *rogue) squeeze() {
 			default:
 				m.Auth = macs[:p.n]
 			}
-			r.send(wire.Encode(m), to)
+			r.send(wire.Encode(m), 1<<i)
 		}
 	}
 	r.w.stats.Squeezes++

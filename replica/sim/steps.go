@@ -11,13 +11,6 @@ import (
 // A wrong result needs several rare events in a row, but the first of them already makes a step of the protocol's argument false. This file
 // checks the steps that span several members. PROTOCOL.md lists them among its invariants.
 
-// steps is what the checker knows for that.
-type steps struct {
-	prepared  map[wire.Seq][]certificate
-	ran       map[requestID]ballot // the execution in the latest view
-	announced map[wire.Digest]*announcement
-}
-
 // certificate has the trusted replicas at which a batch has prepared in a view.
 type certificate struct {
 	view   wire.View
@@ -32,13 +25,6 @@ type announcement struct {
 	at   []int64 // by replica: when
 }
 
-func newSteps() steps {
-	return steps{
-		prepared: make(map[wire.Seq][]certificate), ran: make(map[requestID]ballot),
-		announced: make(map[wire.Digest]*announcement),
-	}
-}
-
 // broken fails the run because of an invariant.
 func (w *world) broken(n invariant.Number, format string, args ...any) {
 	w.fail("%v", n.Broken(format, args...))
@@ -46,13 +32,7 @@ func (w *world) broken(n invariant.Number, format string, args ...any) {
 
 // trustedQuorum is how many trusted replicas each quorum has at least.
 func (w *world) trustedQuorum() int {
-	least := 2*w.plan.f + 1
-	for _, n := range w.nodes {
-		if !n.trusted {
-			least--
-		}
-	}
-	return least
+	return 2*w.plan.f + 1 - w.count(func(n *node) bool { return !n.trusted })
 }
 
 // rebuildEvery is the average number of a replica's events between two comparisons with its log.
@@ -64,7 +44,7 @@ func (c *checker) stepped(n *node) {
 		return
 	}
 	err := n.driver.Core().Check()
-	if err == nil && mix(c.w.plan.secret, uint64(c.w.events))%rebuildEvery == 0 {
+	if err == nil && mix(c.w.plan.secret, uint64(c.w.stats.Events))%rebuildEvery == 0 {
 		err = n.compareWithLog()
 	}
 	if err != nil {
@@ -196,12 +176,9 @@ func (c *checker) proposes(n *node, m *wire.PrePrepare) {
 		if e.Digest == wire.NullDigest || n.driver.Old != 0 || a != nil && c.highest[a.id.slotID] >= a.id.number {
 			continue
 		}
-		holders := 0
-		for _, other := range c.w.nodes {
-			if other.trusted && (other.up && other.driver.Core().Holds(e.Digest) || a != nil && c.mayHaveLost(other, a)) {
-				holders++
-			}
-		}
+		holders := c.w.count(func(other *node) bool {
+			return other.trusted && (other.up && other.driver.Core().Holds(e.Digest) || a != nil && c.mayHaveLost(other, a))
+		})
 		if holders < c.w.trustedQuorum() {
 			c.w.broken(invariant.Assured, "r%d proposes the request %v for batch %d, and only %d correct replicas have it", n.id, e.Digest, m.Seq, holders)
 		}

@@ -20,12 +20,10 @@ func (t traced) String() string {
 }
 
 // short formats a principal as r2 or c100.
-func short(p wire.Principal) shortName { return shortName(p) }
-
-type shortName wire.Principal
+type short wire.Principal
 
 // String implements fmt.Stringer.
-func (p shortName) String() string {
+func (p short) String() string {
 	if p.Role == wire.RoleReplica {
 		return fmt.Sprintf("r%d", p.ID)
 	}
@@ -67,13 +65,11 @@ func describe(m wire.Message) string {
 	case *wire.Seal:
 		return fmt.Sprintf("SEAL n%d %v", m.Seq, m.Root)
 	case *wire.ViewChange:
-		return fmt.Sprintf("VIEW-CHANGE of r%d v%d h%d C%s P%s Q%s", m.Replica, m.View, m.Stable, describeRefs(m.Checkpoints), describeEntries(m.Prepared), describeEntries(m.PrePrepared))
+		return fmt.Sprintf("VIEW-CHANGE of r%d v%d h%d C%s P%s Q%s", m.Replica, m.View, m.Stable,
+			braced(m.Checkpoints, describeRef), braced(m.Prepared, describeEntry), braced(m.PrePrepared, describeEntry))
 	case *wire.NewView:
-		var from []string
-		for _, vc := range m.ViewChanges {
-			from = append(from, fmt.Sprint(vc.Replica))
-		}
-		return fmt.Sprintf("NEW-VIEW v%d from {%s} start n%d plan %v", m.View, strings.Join(from, " "), m.Start.Seq, m.Plan)
+		from := braced(m.ViewChanges, func(vc *wire.ViewChange) string { return fmt.Sprint(vc.Replica) })
+		return fmt.Sprintf("NEW-VIEW v%d from %s start n%d plan %v", m.View, from, m.Start.Seq, m.Plan)
 	case *wire.Status:
 		return fmt.Sprintf("STATUS v%d active=%t h%d executed=%d pre-prepared=%s prepared=%s committed=%s view-changes=%b", m.View, m.Active,
 			m.Stable, m.Executed, describeBits(m.Stable, m.PrePrepared), describeBits(m.Stable, m.Prepared), describeBits(m.Stable, m.Committed), m.ViewChanges)
@@ -105,24 +101,22 @@ func describeVotes(v []wire.SlotVote) string {
 	return b.String()
 }
 
-func describeRefs(refs []wire.CheckpointRef) string {
+func braced[T any](list []T, format func(T) string) string {
 	var parts []string
-	for _, r := range refs {
-		parts = append(parts, fmt.Sprintf("n%d=%v", r.Seq, r.Root))
+	for _, v := range list {
+		parts = append(parts, format(v))
 	}
 	return "{" + strings.Join(parts, " ") + "}"
 }
 
-func describeEntries(list []wire.PreparedEntry) string {
-	var parts []string
-	for _, e := range list {
-		s := fmt.Sprintf("n%d@v%d=%v", e.Seq, e.View, e.Digest)
-		if e.Void {
-			s += "(void)"
-		}
-		parts = append(parts, s)
+func describeRef(r wire.CheckpointRef) string { return fmt.Sprintf("n%d=%v", r.Seq, r.Root) }
+
+func describeEntry(e wire.PreparedEntry) string {
+	s := fmt.Sprintf("n%d@v%d=%v", e.Seq, e.View, e.Digest)
+	if e.Void {
+		s += "(void)"
 	}
-	return "{" + strings.Join(parts, " ") + "}"
+	return s
 }
 
 func describeBits(low wire.Seq, bits []byte) string {

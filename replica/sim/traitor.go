@@ -2,7 +2,6 @@ package sim
 
 import (
 	"math/rand/v2"
-	"slices"
 
 	"bfsd/replica/auth"
 	"bfsd/replica/pbft"
@@ -72,18 +71,17 @@ type traitor struct {
 	has    [len(habits)]bool
 	member // of a conspiracy, instead of habits; nil: none
 
-	old     [][]byte        // frames that it sent
-	heard   []*wire.Request // the last ones
-	began   *wire.NewView   // its last view as the primary
-	fakes   map[ballot][]byte
-	twisted map[ballot]bool // its proposals that were considered
+	old   [][]byte          // frames that it sent
+	heard []*wire.Request   // the last ones
+	began *wire.NewView     // its last view as the primary
+	fakes map[ballot][]byte // in place of each proposal that it has considered; nil: unchanged
 
 	falseSeal []byte
 	proposal  *wire.PrePrepare // the last that it has heard or made
 }
 
 func newTraitor(n *node) *traitor {
-	t := &traitor{n: n, rng: stream(n.w.plan.secret, streamNodes/2+uint64(n.id)), fakes: make(map[ballot][]byte), twisted: make(map[ballot]bool)}
+	t := &traitor{n: n, rng: stream(n.w.plan.secret, streamNodes/2+uint64(n.id)), fakes: make(map[ballot][]byte)}
 	for _, h := range n.w.plan.habits {
 		t.has[h] = true
 	}
@@ -139,22 +137,20 @@ func (t *traitor) sends(d departure) {
 		delay = t.rng.Int64N(t.n.w.plan.core.ViewChangeTimeout)
 	}
 	frame := d.frame
-	if d.msg != nil {
-		if m := t.twist(d.to, d.msg); m != nil {
-			frame = t.seal(m)
-		} else if f := t.fakes[ballotOf(d.msg)]; f != nil && d.msg.Kind() == wire.KindPrePrepare {
-			frame = f
-		}
-		if pp, ok := d.msg.(*wire.PrePrepare); ok {
-			t.proposal = pp
-			if tw := t.n.w.plot.twins[ballot{pp.View, pp.Seq}]; tw != nil && d.to.Role == wire.RoleReplica {
-				frame = tw.frames[tw.side[d.to.ID]]
-			}
+	if m := t.twist(d.to, d.msg); m != nil {
+		frame = t.seal(m)
+	}
+	if pp, ok := d.msg.(*wire.PrePrepare); ok {
+		t.proposal = pp
+		b := ballot{pp.View, pp.Seq}
+		if tw := t.n.w.plot.twins[b]; tw != nil && d.to.Role == wire.RoleReplica {
+			frame = tw.frames[tw.side[d.to.ID]]
+		} else if t.fakes[b] != nil {
+			frame = t.fakes[b]
 		}
 	}
 	if t.does(garbling, 15) {
-		frame = slices.Clone(frame)
-		frame[t.rng.IntN(len(frame))] ^= 1 << t.rng.IntN(8)
+		frame = flipBit(t.rng, frame)
 	}
 	t.emit(d.to, frame, delay)
 }
@@ -182,20 +178,7 @@ func (t *traitor) sayAll(m wire.Message) {
 	}
 }
 
-func (t *traitor) seal(m wire.Message) []byte {
-	v, err := t.n.verifier.Seal(m)
-	if err != nil {
-		t.n.w.fail("traitor %d cannot seal %v: %v", t.n.id, m.Kind(), err)
-	}
-	return v.Raw()
-}
-
-func ballotOf(m wire.Message) ballot {
-	if pp, ok := m.(*wire.PrePrepare); ok {
-		return ballot{pp.View, pp.Seq}
-	}
-	return ballot{}
-}
+func (t *traitor) seal(m wire.Message) []byte { return must(t.n.verifier.Seal(m)).Raw() }
 
 // tick sends unprompted messages.
 func (t *traitor) tick() {
@@ -271,8 +254,7 @@ func (t *traitor) impersonate(info pbft.Info) {
 
 // usurp starts the traitor's next view as primary with the VIEW-CHANGEs of the traitors alone.
 func (t *traitor) usurp(v wire.View) {
-	n := wire.View(t.n.w.plan.n)
-	for v++; v%n != wire.View(t.n.id); v++ {
+	for v++; t.n.w.plan.primaryOf(v) != t.n.id; v++ {
 		continue
 	}
 	m := &wire.NewView{View: v, Replica: t.n.id, Plan: []wire.Digest{t.n.w.plot.lie(1), wire.NullDigest}}

@@ -39,15 +39,13 @@ func (c *copied) sees(peer wire.Principal, m wire.Message) bool {
 	case *wire.QueryStable, *wire.ReplyStable, *wire.Fetch, *wire.Data, *wire.MetaData, *wire.Status:
 		return true // they help a replica that lags
 	}
-	view, known := viewOf(m)
+	b, known := ballotOf(m)
 	if !known {
-		view = c.t.n.driver.Info().View
+		b.view = c.t.n.driver.Info().View
 	}
-	part := uint64(view)
-	if pp, ok := m.(*wire.PrePrepare); ok && c.finely {
-		part += uint64(pp.Seq) << 32
-	} else if p, ok := m.(*wire.Prepare); ok && c.finely {
-		part += uint64(p.Seq) << 32
+	part := uint64(b.view)
+	if c.finely && m.Kind() != wire.KindCommit {
+		part += uint64(b.seq) << 32
 	}
 	sides := [...]uint64{1, 1, 1, 2, 2, 2, 3, 3}
 	return sides[mix(c.secret^part, uint64(peer.Role)<<32|uint64(peer.ID)+1)%uint64(len(sides))]&c.side != 0
@@ -56,7 +54,7 @@ func (c *copied) sees(peer wire.Principal, m wire.Message) bool {
 func (c *copied) hears(v auth.Verified) bool { return c.sees(v.From(), v.Message()) }
 
 func (c *copied) sends(d departure) {
-	if !c.t.n.w.plan.siege.silent && (d.msg == nil || c.sees(d.to, d.msg)) {
+	if !c.t.n.w.plan.siege.silent && c.sees(d.to, d.msg) {
 		c.t.emit(d.to, d.frame, 0)
 	}
 }

@@ -95,10 +95,10 @@ func (t *traitor) vote(to wire.Principal, v wire.View, seq wire.Seq, d wire.Dige
 // considerProposal decides, once for each of the traitor's proposals, whether to tamper with it.
 func (t *traitor) considerProposal(m *wire.PrePrepare) {
 	b := ballot{m.View, m.Seq}
-	if t.twisted[b] {
+	if _, considered := t.fakes[b]; considered {
 		return
 	}
-	t.twisted[b] = true
+	t.fakes[b] = nil
 	switch {
 	case t.does(forgedRequests, 3):
 		t.fakes[b] = t.withForgery(m)
@@ -131,11 +131,7 @@ func (t *traitor) equivocate(b ballot, m *wire.PrePrepare) {
 		other.Choice = binary.BigEndian.AppendUint64(nil, uint64(at+1))
 	}
 	frame := wire.Encode(other)
-	decoded, err := wire.Decode(frame)
-	if err != nil {
-		t.n.w.fail("traitor %d: its second proposal does not decode: %v", t.n.id, err)
-		return
-	}
+	decoded := must(wire.Decode(frame))
 	t.n.w.plot.propose(b, &twin{
 		digests: [2]wire.Digest{m.BatchDigest(), decoded.(*wire.PrePrepare).BatchDigest()}, frames: [2][]byte{wire.Encode(m), frame},
 	})

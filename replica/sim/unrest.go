@@ -22,9 +22,7 @@ func (w *world) provokeViewChange() {
 	w.addOperations(1)
 	w.awaitResults()
 	w.runUntil(w.now+20*w.plan.core.ViewChangeTimeout, func() bool { return n.driver.Info().View != before })
-	w.noteFault()
-	w.net.heal()
-	w.awaitRecovery()
+	w.reconnect()
 }
 
 // churn makes a batch prepare at one replica alone, which is then cut off, while the others go through views in which

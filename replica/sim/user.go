@@ -42,7 +42,7 @@ type user struct {
 
 func newUser(w *world, id wire.ClientID, seed uint64) *user {
 	u := &user{w: w, id: id, rng: stream(seed, streamClients+uint64(id)), slots: make([]*session, w.plan.slots), served: true}
-	u.keys = &keys{self: clientPrincipal(id), world: w.plan.secret, replicas: w.plan.n, clients: w.plan.core.Clients}
+	u.keys = w.clientKeys(id)
 	u.chain = epoch.Begin(w.cluster)
 	u.own = stream(seed, streamFollowers+uint64(id))
 	if w.plan.following && w.scenario.Copied && u.own.IntN(4) > 0 {
@@ -202,6 +202,14 @@ type session struct {
 	stop     func()
 	cancel   context.CancelFunc
 	over     bool // the call must not wait any more
+}
+
+// stopAfter sets the goal to so many calls beside the one in progress.
+func (s *session) stopAfter(calls int) {
+	s.goal = s.done + calls
+	if s.open {
+		s.goal++
+	}
 }
 
 // begin makes the next call, unless one is in progress or the goal is reached.

@@ -46,8 +46,7 @@ func (o Wide) Run() (calls []WideCall, err error) {
 			calls, err = nil, fmt.Errorf("simulate a wide area: panic: %v", r)
 		}
 	}()
-	var stats Stats
-	w.populate(o.Seed, &stats)
+	w.populate(o.Seed)
 	w.net.wide = o.delays(p)
 	begun := make(map[wire.ClientID]bool)
 	w.onResult = func(c wire.ClientID, read bool, took int64) {
@@ -69,7 +68,7 @@ func (o Wide) Run() (calls []WideCall, err error) {
 		return nil, fmt.Errorf("simulate a wide area: %s", w.failure.Reason)
 	case !done:
 		return nil, fmt.Errorf("simulate a wide area: not done after a day: %s", w.pending())
-	case stats.NewViews > 0:
+	case w.stats.NewViews > 0:
 		return nil, errors.New("simulate a wide area: the view changed without a fault: the timers are too short for these delays")
 	}
 	return calls, nil

@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"io"
+	"math/bits"
 	"math/rand/v2"
 
 	"bfsd/replica/wire"
@@ -28,14 +29,24 @@ func newWorld(p plan, s Scenario) *world {
 	return w
 }
 
+// setOf returns the replicas that meet a condition: bit i is replica i.
+func (w *world) setOf(is func(*node) bool) (set uint64) {
+	for _, n := range w.nodes {
+		if is(n) {
+			set |= 1 << n.id
+		}
+	}
+	return set
+}
+
+func (w *world) count(is func(*node) bool) int { return bits.OnesCount64(w.setOf(is)) }
+
 // timeline is one run. All its events happen on one goroutine, in the order of the event queue.
 type timeline struct {
 	scenario  Scenario
 	now       int64 // simulated time since the start, nanoseconds
 	queue     eventQueue
 	scheduled uint64
-	events    int64 // so far
-	messages  int64
 
 	epochs   []*world
 	operator *operator // nil: the replicas never change
@@ -84,10 +95,10 @@ func (w *world) after(delay int64, do func()) { w.schedule(event{at: w.now + del
 func (w *world) next() {
 	e := w.queue.pop()
 	w.now = e.at
-	w.events++
+	w.stats.Events++
 	switch {
 	case e.frame != nil:
-		w.messages++
+		w.stats.Messages++
 		if e.to.Role == wire.RoleReplica {
 			n := e.in.nodes[e.to.ID]
 			n.arrive(e.from, e.frame)
