@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -28,7 +29,7 @@ const (
 // SetAside renames a store that has the given damage, and returns its new name. After asideMax stores it returns an
 // error, because such a disk should not be trusted with another one.
 func SetAside(fs vfs.FS, dir string, damage *DamageError) (string, error) {
-	fs = orDefault(fs)
+	fs = cmp.Or(fs, vfs.Default)
 	kind := asideDamaged
 	if damage.Unread {
 		// With an unread store beside it, this one was made in its place, and holds no promise.
@@ -85,7 +86,7 @@ func unused(fs vfs.FS, dir string) (int, error) {
 // Spare returns the name of the store that TakeBack may put back; "" if there is none.
 func Spare(fs vfs.FS, dir string) (string, error) {
 	for i := 1; i <= asideMax; i++ {
-		if path, err := find(orDefault(fs), dir, asideUnread, i); path != "" || err != nil {
+		if path, err := find(cmp.Or(fs, vfs.Default), dir, asideUnread, i); path != "" || err != nil {
 			return path, err
 		}
 	}
@@ -95,7 +96,7 @@ func Spare(fs vfs.FS, dir string) (string, error) {
 // GiveUpSpare renames the spare, if there is one, so that it is never taken back. Call it before the replica's first
 // promise without it.
 func GiveUpSpare(fs vfs.FS, dir string) error {
-	fs = orDefault(fs)
+	fs = cmp.Or(fs, vfs.Default)
 	spare, err := Spare(fs, dir)
 	if err != nil || spare == "" {
 		return err
@@ -110,7 +111,7 @@ func GiveUpSpare(fs vfs.FS, dir string) error {
 // TakeBack puts the spare in the place of the current store, which is set aside, if the spare can be read to its end.
 // The options are those of the current store. A crash in between leaves no current store; the next call goes on.
 func TakeBack(o Options) (taken bool, err error) {
-	fs := orDefault(o.FS)
+	fs := cmp.Or(o.FS, vfs.Default)
 	spare, err := Spare(fs, o.Dir)
 	if err != nil || spare == "" {
 		return false, err
@@ -177,11 +178,4 @@ func rename(fs vfs.FS, from, to string) error {
 		return fmt.Errorf("renaming %s to %s: %w", from, to, err)
 	}
 	return nil
-}
-
-func orDefault(fs vfs.FS) vfs.FS {
-	if fs == nil {
-		return vfs.Default
-	}
-	return fs
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"iter"
 	"os"
 	"sync/atomic"
 
@@ -129,36 +130,38 @@ func (b *blocks) size() (int64, error) {
 	return info.Size(), nil
 }
 
-// runs calls yield for each run of places whose blocks follow each other, by its indexes, until it fails.
-func runs(places []place, yield func(from, to int) error) error {
-	for from, to := 0, 1; from < len(places); to++ {
-		if to == len(places) || places[to].block != places[to-1].block+1 {
-			if err := yield(from, to); err != nil {
-				return err
+// runs iterates over the runs of places whose blocks follow each other, by their indexes.
+func runs(places []place) iter.Seq2[int, int] {
+	return func(yield func(from, to int) bool) {
+		for from, to := 0, 1; from < len(places); to++ {
+			if to == len(places) || places[to].block != places[to-1].block+1 {
+				if !yield(from, to) {
+					return
+				}
+				from = to
 			}
-			from = to
 		}
 	}
-	return nil
 }
 
 // write writes pages to their places. A failure ends the replica, like one of the log.
 func (b *blocks) write(places []place, pages []byte) error {
 	b.written.Add(uint64(len(pages)))
-	return b.vital(runs(places, func(from, to int) error {
-		_, err := b.file.WriteAt(pages[from*blockSize:to*blockSize], int64(places[from].block*blockSize))
-		return err
-	}))
+	for from, to := range runs(places) {
+		if _, err := b.file.WriteAt(pages[from*blockSize:to*blockSize], int64(places[from].block*blockSize)); err != nil {
+			return b.vital(err)
+		}
+	}
+	return nil
 }
 
 func (b *blocks) sync() error { return b.vital(b.file.SyncData()) }
 
 // uncache drops the kernel's copy of synced pages. The service has them in memory, and the next write is faster with the memory of this one.
 func (b *blocks) uncache(places []place) {
-	_ = runs(places, func(from, to int) error {
+	for from, to := range runs(places) {
 		hole.Uncache(b.file, int64(places[from].block*blockSize), int64((to-from)*blockSize))
-		return nil
-	})
+	}
 }
 
 func (b *blocks) vital(err error) error {
@@ -170,36 +173,28 @@ func (b *blocks) vital(err error) error {
 
 // read fills pages from their places. It returns how many are good before the first bad one, and why that is bad.
 func (b *blocks) read(places []place, pages []byte) (good int, bad *blockError) {
-	_ = runs(places, func(from, to int) error { // random writes scatter a file, and the disk should work on all its pieces at once
+	for from, to := range runs(places) { // random writes scatter a file, and the disk should work on all its pieces at once
 		if to-from < len(places) {
 			// Only advice. On Linux even a success is an error, Errno(0).
 			_ = b.file.Prefetch(int64(places[from].block*blockSize), int64((to-from)*blockSize))
 		}
-		return nil
-	})
-	_ = runs(places, func(from, to int) error { // bad tells
+	}
+	for from, to := range runs(places) {
 		n, err := b.file.ReadAt(pages[from*blockSize:to*blockSize], int64(places[from].block*blockSize))
-		if err != nil && !errors.Is(err, io.EOF) && to-from > 1 { // one bad sector fails the whole read
-			for ; good < to && bad == nil; good++ {
-				if _, bad = b.read(places[good:good+1], pages[good*blockSize:]); bad != nil {
-					return bad
+		for i := from; i < to; i++ {
+			switch {
+			case err != nil && !errors.Is(err, io.EOF) && to-from > 1: // one bad sector fails the whole read
+				if _, bad := b.read(places[i:i+1], pages[i*blockSize:]); bad != nil {
+					return i, bad
 				}
-			}
-			return nil
-		}
-		for ; good < to; good++ {
-			if (good-from+1)*blockSize > n && err != nil {
-				bad = &blockError{block: places[good].block, err: err}
-			} else if sumOf(pages[good*blockSize:][:blockSize]) != places[good].sum {
-				bad = &blockError{block: places[good].block, err: errChanged}
-			}
-			if bad != nil {
-				return bad
+			case err != nil && (i-from+1)*blockSize > n:
+				return i, &blockError{block: places[i].block, err: err}
+			case sumOf(pages[i*blockSize:][:blockSize]) != places[i].sum:
+				return i, &blockError{block: places[i].block, err: errChanged}
 			}
 		}
-		return nil
-	})
-	return good, bad
+	}
+	return len(places), nil
 }
 
 // trim gives some free blocks back to the host, where its file system can take them, and reports whether there are more. No checkpoint or repair may

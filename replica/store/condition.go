@@ -120,9 +120,7 @@ func (s *Store) adopt(o Options, found *findings, stable wire.Seq, checkpointed 
 	}
 	s.epoch = o.Epoch
 	m := mark{end: s.next, stable: stable, epoch: s.epoch}
-	if _, err := rand.Read(m.store[:]); err != nil {
-		return fmt.Errorf("choosing the store's identity: %w", err)
-	}
+	_, _ = rand.Read(m.store[:]) // never fails (crypto/rand)
 	lost := o.Lost
 	if lost == nil && found.markOK && !found.mark.empty() {
 		lost = &DamageError{Kind: KindDatabase, What: "the database has forgotten everything", View: found.mark.view, ViewKnown: found.viewKnown()}

@@ -95,12 +95,7 @@ func (f *faults) write(err error) { f.log.Fatalf("writing %s: %v", f.dir, err) }
 
 // condemn marks the database as damaged for the next start, which may not read the damaged part itself.
 func (f *faults) condemn(why error) {
-	file, err := f.fs.Create(f.fs.PathJoin(f.dir, condemnedName), vfs.WriteCategoryUnspecified)
-	if err == nil {
-		_, err = fmt.Fprint(file, why)
-		err = errors.Join(err, file.Sync(), file.Close())
-	}
-	if err != nil {
+	if err := writeFile(f.fs, f.fs.PathJoin(f.dir, condemnedName), []byte(why.Error())); err != nil {
 		f.log.Errorf("marking %s as damaged for the next start: %v", f.dir, err)
 	}
 }

@@ -142,17 +142,12 @@ type highWater struct {
 func createMark(fs vfs.FS, dir string, m mark, fail func(error)) (*highWater, error) {
 	// Write a new file and rename it, so that a crash leaves the old one or the new one.
 	path, fresh := fs.PathJoin(dir, markName), fs.PathJoin(dir, markName+".new")
-	f, err := fs.Create(fresh, vfs.WriteCategoryUnspecified)
-	if err != nil {
-		return nil, fmt.Errorf("creating %s: %w", fresh, err)
-	}
 	content := make([]byte, 2*slotSize)
 	m.count++
 	copy(content[slotSize*(m.count%2):], m.encode())
 	m.count++
 	copy(content[slotSize*(m.count%2):], m.encode())
-	_, err = f.Write(content)
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
+	if err := writeFile(fs, fresh, content); err != nil {
 		return nil, fmt.Errorf("creating %s: %w", fresh, err)
 	}
 	if err := fs.Rename(fresh, path); err != nil {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -22,9 +23,7 @@ func Open(o Options) (*Store, error) {
 	if o.Durability != OS && o.Durability != Disk {
 		return nil, fmt.Errorf("opening the store in %s: durability %q keeps no store", o.Dir, o.Durability)
 	}
-	if o.FS == nil {
-		o.FS = vfs.Default
-	}
+	o.FS = cmp.Or(o.FS, vfs.Default)
 	if o.ReadOnly {
 		o.FS = untouched{o.FS}
 	} else {
@@ -37,7 +36,6 @@ func Open(o Options) (*Store, error) {
 	s := &Store{dir: o.Dir, fs: o.FS, kept: map[byte][]byte{}, spillAt: checkpointMemory, writing: make(chan struct{}, 1)}
 	s.requiring = make(chan struct{}, 1)
 	s.durability, s.rules, s.blocks.log = o.Durability, o.Rules, newBlockLog()
-	s.blockSize = cmp.Or(o.blockSize, tableBlockSize)
 	s.faults = &faults{log: pebbleLog{log: o.Log}, fs: o.FS, dir: o.Dir, readOnly: o.ReadOnly, mend: o.Damaged}
 	if o.Fatal != nil {
 		s.faults.log.fatal = func(err error) {
@@ -186,12 +184,8 @@ func (s *Store) inspect(o *Options) (*findings, error) {
 	if err != nil {
 		return nil, f.unread(fmt.Errorf("looking what is there: %w", err))
 	}
-	condemned := false
-	for _, name := range names {
-		f.tables = f.tables || filepath.Ext(name) == ".sst" || name == blocksName
-		f.marked = f.marked || name == markName
-		condemned = condemned || name == condemnedName
-	}
+	f.tables = slices.ContainsFunc(names, func(name string) bool { return filepath.Ext(name) == ".sst" || name == blocksName })
+	f.marked = slices.Contains(names, markName)
 	if f.marked {
 		if f.mark, f.whole, f.markOK, err = readMark(s.fs, s.fs.PathJoin(s.dir, markName)); err != nil {
 			return nil, f.unread(fmt.Errorf("reading the high-water mark: %w", err))
@@ -209,7 +203,7 @@ func (s *Store) inspect(o *Options) (*findings, error) {
 	}
 	f.database = desc.Exists
 	switch {
-	case condemned:
+	case slices.Contains(names, condemnedName):
 		return nil, f.damage("%s", readCondemned(s.fs, s.dir))
 	case !f.database && (f.tables || f.markOK && !f.mark.empty()):
 		return nil, f.damage("the database has no manifest any more")
@@ -268,7 +262,7 @@ func (s *Store) openDatabase(o Options, found *findings) (err error) {
 	s.options.Cache = pebble.NewCache(cacheSize + int64(memTables))
 	defer s.options.Cache.Unref() // the database has its own reference
 	for i := range s.options.Levels {
-		s.options.Levels[i].BlockSize = s.blockSize
+		s.options.Levels[i].BlockSize = cmp.Or(o.blockSize, tableBlockSize)
 	}
 	s.options.EnsureDefaults()
 	// A checkpoint written as one batch makes its log file that much longer, and Pebble reuses log files.

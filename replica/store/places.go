@@ -147,6 +147,17 @@ func (p *placer) eachChunk(set func(key, value []byte) error) (err error) {
 	return err
 }
 
+// commit stores the bitmap and the places that are held, outside a checkpoint.
+func (p *placer) commit() error {
+	err := p.store.change(func(b *pebble.Batch) error {
+		return errors.Join(p.eachChunk(func(key, value []byte) error { return b.Set(key, value, nil) }), p.out.fill(b))
+	})
+	if err != nil {
+		return err
+	}
+	return p.store.harden() // the bitmap must not be lost while tables name its blocks
+}
+
 // close ends the write. durable says that the database has its places and bitmap.
 func (p *placer) close(durable bool) {
 	u := &p.store.untidy
@@ -298,11 +309,7 @@ func (s *Store) placeAgain(span *pebble.KeyRange, pages func(emit func(key, valu
 		return 0, err
 	}
 	named = true // also after an error
-	if err = s.change(func(b *pebble.Batch) error {
-		return errors.Join(p.eachChunk(func(key, value []byte) error { return b.Set(key, value, nil) }), p.out.fill(b))
-	}); err == nil {
-		err = s.harden() // the bitmap must not be lost while tables name its blocks
-	}
+	err = p.commit()
 	switch {
 	case err != nil:
 	case span != nil:

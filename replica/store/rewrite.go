@@ -40,8 +40,7 @@ type Repair struct {
 // Repair is Rewrite for a store with an index.
 func (s *Store) Repair(r Repair) (wrote uint64, err error) {
 	s.untidy.unknown = s.untidy.unknown || s.untidy.stuck
-	var bad *blockError
-	if errors.As(r.Why, &bad) {
+	if bad, ok := errors.AsType[*blockError](r.Why); ok {
 		return s.mendBlocks(bad.key, r.Pages)
 	}
 	if r.From != nil && !r.OfRecords && bytes.Equal(r.From, r.To) && damagedFile(r.Why) == "" && s.hasPlace(r.From) {
@@ -294,10 +293,9 @@ func (s *Store) openTable(name string) (*sstable.Reader, error) {
 
 // damagedFile returns the name of the file that could not be read; "" if the error names none.
 func damagedFile(err error) string {
-	var e *os.PathError
 	if info := pebble.ExtractDataCorruptionInfo(err); info != nil {
 		return filepath.Base(info.Path)
-	} else if errors.As(err, &e) && isRead(err) {
+	} else if e, ok := errors.AsType[*os.PathError](err); ok && isRead(err) {
 		return filepath.Base(e.Path)
 	}
 	return ""

@@ -60,7 +60,6 @@ type Store struct {
 	db         *pebble.DB
 	options    *pebble.Options
 	spillAt    int // bytes of changes that a checkpoint keeps in memory
-	blockSize  int // of tables
 	high       *highWater
 	faults     *faults
 	condition  Condition

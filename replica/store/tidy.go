@@ -84,7 +84,7 @@ func (s *Store) Tidy() (more bool, err error) {
 		if !u.unknown {
 			return s.blocks.trim(), nil
 		}
-		all := pebble.KeyRange{Start: []byte{prefixPlace}, End: []byte{prefixPlace + 1}}
+		all := under(prefixPlace, nil)
 		iter, err := s.db.NewIter(&pebble.IterOptions{LowerBound: all.Start, UpperBound: all.End})
 		if err != nil {
 			return false, fmt.Errorf("looking for free blocks: %w", err)
@@ -135,12 +135,7 @@ func (s *Store) free(blocks bitmap) error {
 			p.after[i] = &is
 		}
 	}
-	err := s.change(func(b *pebble.Batch) error {
-		return p.eachChunk(func(key, value []byte) error { return b.Set(key, value, nil) })
-	})
-	if err == nil {
-		err = s.harden()
-	}
+	err := p.commit()
 	p.close(err == nil)
 	return errors.Join(err, p.out.abandon())
 }

@@ -52,36 +52,23 @@ func (f vitalFile) Write(b []byte) (int, error) {
 	if f.faults.gone.Load() { // a manifest that was only moved must name no discarded table
 		return len(b), nil
 	}
-	if _, err := f.File.Write(b); err != nil {
-		f.faults.write(err)
-	}
-	return len(b), nil
+	_, err := f.File.Write(b)
+	return len(b), f.report(err)
 }
 
-func (f vitalFile) Sync() error {
-	if err := f.File.Sync(); err != nil {
-		f.faults.write(err)
-	}
-	return nil
-}
-
-func (f vitalFile) SyncData() error {
-	if err := f.File.SyncData(); err != nil {
-		f.faults.write(err)
-	}
-	return nil
-}
-
-func (f vitalFile) Close() error {
-	if err := f.File.Close(); err != nil {
-		f.faults.write(err)
-	}
-	return nil
-}
+func (f vitalFile) Sync() error     { return f.report(f.File.Sync()) }
+func (f vitalFile) SyncData() error { return f.report(f.File.SyncData()) }
+func (f vitalFile) Close() error    { return f.report(f.File.Close()) }
 
 func (f vitalFile) SyncTo(length int64) (full bool, err error) {
-	if full, err = f.File.SyncTo(length); err != nil {
+	full, err = f.File.SyncTo(length)
+	return full, f.report(err)
+}
+
+// report passes a failure to the replica instead of Pebble.
+func (f vitalFile) report(err error) error {
+	if err != nil {
 		f.faults.write(err)
 	}
-	return full, nil
+	return nil
 }

@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
 // Pebble may drop votes together with replaced pages (see replace). A file lists their keys
@@ -45,12 +44,8 @@ func (s *Store) writeWitness(seq uint64) error {
 	for _, key := range keys {
 		b = append(append(b, byte(len(key))), key...)
 	}
-	f, err := s.fs.Create(s.fs.PathJoin(s.dir, witnessName), vfs.WriteCategoryUnspecified)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(binary.BigEndian.AppendUint32(b, sumOf(b)))
-	return errors.Join(err, f.Sync(), f.Close(), syncDir(s.fs, s.dir))
+	err = writeFile(s.fs, s.fs.PathJoin(s.dir, witnessName), binary.BigEndian.AppendUint32(b, sumOf(b)))
+	return errors.Join(err, syncDir(s.fs, s.dir))
 }
 
 // checkWitness returns errDropped if the database lacks a listed key. Otherwise it removes the list.
