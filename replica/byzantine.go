@@ -3,6 +3,7 @@
 package replica
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"slices"
@@ -81,70 +82,50 @@ func lyingReply(r *wire.Reply) *wire.Reply {
 
 func (s *sender) emitAll(m auth.Verified) {
 	for i, peer := range s.peers {
-		switch msg := m.Message().(type) {
-		case *wire.PrePrepare:
-			s.propose(i, peer, m, msg)
-			continue
-		case *wire.Prepare:
-			if s.faulty.kind == "wrong-digest" {
-				other := *msg
-				other.Digest[0] ^= 1
-				s.out.Frame(peer, wire.Encode(&other))
-				continue
+		switch lie := s.faulty.falsify(m.Message(), i); {
+		case s.faulty.kind == "mute":
+		case s.faulty.kind == "slow" && m.Message().Kind() == wire.KindPrePrepare:
+			late := cmp.Or(s.faulty.late, s.cluster.Tunables.ViewChangeTimeout()*4/5)
+			time.AfterFunc(late, func() { s.send(peer, m.Raw()) })
+		case lie != nil:
+			sealed, err := s.verifier.Seal(lie)
+			if err != nil {
+				panic(fmt.Sprintf("replica: sealing a lie: %v", err))
 			}
-		case *wire.Commit:
-			if s.faulty.kind == "wrong-digest" {
-				other := *msg
-				other.Digest[0] ^= 1
-				s.out.Frame(peer, wire.Encode(&other))
-				continue
-			}
-		case *wire.Checkpoint:
-			if s.faulty.kind == "lie" {
-				other := &wire.Checkpoint{Seq: msg.Seq, Root: msg.Root, Replica: msg.Replica}
-				other.Root[0] ^= 1
-				sealed, err := s.verifier.Seal(other)
-				if err != nil {
-					panic(fmt.Sprintf("replica: sealing a lie: %v", err))
-				}
-				s.out.Frame(peer, sealed.Raw())
-				continue
-			}
-		}
-		if s.faulty.kind != "mute" {
+			s.out.Frame(peer, sealed.Raw())
+		default:
 			s.out.Frame(peer, m.Raw())
 		}
 	}
 }
 
-// propose sends a PRE-PREPARE as the configured behaviour demands.
-func (s *sender) propose(i int, peer wire.Principal, sealed auth.Verified, m *wire.PrePrepare) {
-	switch s.faulty.kind {
-	case "mute":
-	case "equivocate":
+// falsify returns what the peer with an index gets in place of a broadcast; nil: the same.
+func (m misbehaviour) falsify(msg wire.Message, peer int) wire.Message {
+	switch msg := msg.(type) {
+	case *wire.PrePrepare:
 		// Every other backup gets the same requests with another time: a correct primary might propose either batch.
-		if i%2 == 1 && len(m.Choice) > 0 {
-			choice := slices.Clone(m.Choice)
-			choice[len(choice)-1] ^= 1
-			other := *m
-			other.Choice = choice
-			sealed, err := s.verifier.Seal(&other)
-			if err != nil {
-				panic(fmt.Sprintf("replica: sealing an equivocation: %v", err))
-			}
-			s.out.Frame(peer, sealed.Raw())
-			return
+		if other := *msg; m.kind == "equivocate" && peer%2 == 1 && len(msg.Choice) > 0 {
+			other.Choice = slices.Clone(msg.Choice)
+			other.Choice[len(other.Choice)-1] ^= 1
+			return &other
 		}
-		s.out.Frame(peer, sealed.Raw())
-	case "slow":
-		late := s.faulty.late
-		if late == 0 {
-			late = s.cluster.Tunables.ViewChangeTimeout() * 4 / 5
+	case *wire.Prepare:
+		if other := *msg; m.kind == "wrong-digest" {
+			other.Digest[0] ^= 1
+			return &other
 		}
-		time.AfterFunc(late, func() { s.send(peer, sealed.Raw()) })
-	default:
-		s.out.Frame(peer, sealed.Raw())
+	case *wire.Commit:
+		if other := *msg; m.kind == "wrong-digest" {
+			other.Digest[0] ^= 1
+			return &other
+		}
+	case *wire.Checkpoint:
+		if root := msg.Root; m.kind == "lie" {
+			root[0] ^= 1
+			return &wire.Checkpoint{Seq: msg.Seq, Root: root, Replica: msg.Replica}
+		}
 	}
+	return nil
 }
 
 func (s *sender) nodeData(node []byte) []byte {

@@ -134,7 +134,7 @@ func NewDriver(c DriverConfig) (*Driver, error) {
 		ahead: ahead{running: map[*wire.Request]bool{}, newest: map[clientSlot]uint64{}},
 	}
 	d.rules = newRules(d, c)
-	d.followers.init(d, c.Term, c.Unfollow)
+	d.followers = followers{driver: d, term: c.Term, closed: c.Unfollow}
 	return d, nil
 }
 

@@ -25,9 +25,8 @@ type fetcher struct {
 	worker *worker
 
 	// Owned by the loop.
-	generation uint64 // number of the current fetch, to ignore the end of a replaced one
-	stop       context.CancelFunc
-	ended      chan struct{} // closed when the current fetch's goroutine ends
+	stop  context.CancelFunc
+	ended chan struct{} // closed when the current fetch's goroutine ends
 
 	download atomic.Pointer[transfer.Fetcher] // the current one
 }
@@ -47,8 +46,7 @@ func (f *fetcher) start(e pbft.FetchState) {
 	f.cancel()
 	ctx, stop := context.WithCancel(context.Background())
 	f.stop, f.ended = stop, make(chan struct{})
-	f.generation++
-	generation, ended := f.generation, f.ended
+	ended := f.ended
 	d := transfer.NewFetcher(e.Root, e.Sources, f.worker.cache, func(to wire.ReplicaID, digests []wire.Digest) {
 		digests = transfer.WithPlaces(digests, f.disk.layout.place)
 		f.net.send(replicaPrincipal(to), wire.Encode(&wire.Fetch{Replica: f.self, Root: e.Root, Digests: digests}))
@@ -63,7 +61,7 @@ func (f *fetcher) start(e pbft.FetchState) {
 			return // replaced, or the node is stopping
 		}
 		f.calls.PostUntil(ctx, func() {
-			if f.generation == generation {
+			if f.ended == ended { // else another fetch has replaced this one
 				f.driver.Fetched(e, ev)
 			}
 		})

@@ -18,10 +18,6 @@ type followers struct {
 	publish int64 // when to update counts
 }
 
-func (f *followers) init(d *Driver, term time.Duration, closed bool) {
-	f.driver, f.term, f.closed = d, term, closed
-}
-
 // begin is called before the log is executed. An earlier process with this replica's key may have made promises until
 // the machine's time 0, so the time that opening the store took counts toward their end.
 func (f *followers) begin() {

@@ -31,7 +31,7 @@ func (n *Node) handOver(ctx context.Context) error {
 		return fmt.Errorf("replica %d does not enter epoch %d: %w", n.self, next.Epoch.Number, err)
 	}
 	if committed := old.driver.undos.take(0); committed != nil {
-		if !n.hasRoot(next.Epoch.Start().Root) { // else the link proves the tentative batches
+		if rootOf(n.service) != next.Epoch.Start().Root { // else the link proves the tentative batches
 			n.service.Rollback(committed)
 		}
 		committed.Release()
@@ -39,18 +39,12 @@ func (n *Node) handOver(ctx context.Context) error {
 	return n.beginEpoch(ctx, old.cluster, next, ring)
 }
 
-func (n *Node) hasRoot(root wire.Digest) bool {
-	s := n.service.Snapshot()
-	defer s.Release()
-	return s.Root() == root
-}
-
 // beginEpoch enters a later epoch than the store's, as a new replica. Nothing but the worker may
 // use the service or the store.
 func (n *Node) beginEpoch(ctx context.Context, from, to *config.Cluster, ring *auth.Keyring) error {
 	began, start := time.Now(), to.Epoch.Start()
 	n.service.EnterEpoch(to.Epoch.Number, to.N())
-	rec := pbft.Recovered{Stable: start, Lacking: !n.hasRoot(start.Root), Doubt: &pbft.Doubt{New: true, Nonce: store.NewNonce()}}
+	rec := pbft.Recovered{Stable: start, Lacking: rootOf(n.service) != start.Root, Doubt: &pbft.Doubt{New: true, Nonce: store.NewNonce()}}
 	var first Snapshot
 	if !rec.Lacking {
 		first, rec.Replies = n.service.Snapshot(), ClientTable(n.service)

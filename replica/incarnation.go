@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"os"
@@ -52,9 +53,7 @@ func newIncarnation(o Options, self wire.ReplicaID, core func() *pbft.Info) *inc
 			os.Exit(1)
 		}
 	}
-	if i.loading = o.Loading; i.loading == nil {
-		i.loading = new(observe.Loading)
-	}
+	i.loading = cmp.Or(o.Loading, new(observe.Loading))
 	i.observer = observe.New(observe.Config{
 		Self: i.self, N: o.Cluster.N(), InFlight: wire.Seq(o.Cluster.Tunables.BatchWindow), Core: core, Loading: i.loading,
 	})

@@ -92,9 +92,8 @@ func (w *worker) rewrite(key []byte, why error) {
 
 // repaired acts on the result of a repair.
 func (w *worker) repaired(why error, wrote uint64, err error) {
-	var lost LostPage
 	switch {
-	case errors.As(err, &lost): // perhaps the disk is only away for a moment: what it has must stay
+	case errors.As(err, new(LostPage)): // perhaps the disk is only away for a moment: what it has must stay
 		w.log.Warn(repairPutOff, "replica", w.self, "err", err)
 	case errors.Is(err, store.ErrNotPages):
 		w.disk.store.Condemn(why)

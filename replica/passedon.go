@@ -13,8 +13,7 @@ func passedOn(from wire.Principal, frame []byte, err error) bool {
 	if from.Role != wire.RoleReplica || !errors.Is(err, auth.ErrUnverified) {
 		return false
 	}
-	var signature auth.WrongSignatureError
-	if errors.As(err, &signature) {
+	if signature, ok := errors.AsType[auth.WrongSignatureError](err); ok {
 		return uint32(signature.Signer) != from.ID
 	}
 	return wire.Kind(frame[0]) == wire.KindRequest

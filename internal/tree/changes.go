@@ -2,6 +2,7 @@ package tree
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 )
 
@@ -72,13 +73,8 @@ func (c *changes) nodes(a, b *node) error {
 
 // around returns the smallest slot with all keys of two nodes, of which one may be nil.
 func around(a, b *node) slot {
-	if a == nil {
-		a = b
-	} else if b == nil {
-		b = a
-	}
-	first, last := a.bounds()
-	from, to := b.bounds()
+	first, last := cmp.Or(a, b).bounds()
+	from, to := cmp.Or(b, a).bounds()
 	digits := min(first.common(last), first.common(from), first.common(to))
 	return slot{first.first(digits), digits}
 }

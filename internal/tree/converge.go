@@ -240,6 +240,6 @@ func (c *converger) take(in slot, n Node) error {
 // Become replaces the content by that of another tree's snapshot. Snapshots of this tree stay valid.
 func (t *Tree) Become(s *Snapshot) {
 	if t.root = s.root.Load(); t.root != nil {
-		t.epoch = max(t.epoch, t.root.epoch+1)
+		t.epoch = max(t.epoch, t.root.epoch+1) // no node is newer than the root above it
 	}
 }

@@ -34,11 +34,6 @@ func ParseKey(b []byte) Key {
 	return Key{Hi: binary.BigEndian.Uint64(b), Lo: binary.BigEndian.Uint64(b[8:])}
 }
 
-func (k Key) put(b []byte) {
-	binary.BigEndian.PutUint64(b, k.Hi)
-	binary.BigEndian.PutUint64(b[8:], k.Lo)
-}
-
 // nibble returns digit i, 0 being the most significant.
 func (k Key) nibble(i int) int {
 	if i < 16 {
@@ -49,10 +44,7 @@ func (k Key) nibble(i int) int {
 
 // first returns the least key with the same first n digits.
 func (k Key) first(n int) Key {
-	switch {
-	case n >= nibbles:
-		return k
-	case n >= 16:
+	if n >= 16 {
 		return Key{Hi: k.Hi, Lo: k.Lo &^ (^uint64(0) >> (4 * (n - 16)))}
 	}
 	return Key{Hi: k.Hi &^ (^uint64(0) >> (4 * n))}
@@ -60,10 +52,7 @@ func (k Key) first(n int) Key {
 
 // last returns the greatest key with the same first n digits.
 func (k Key) last(n int) Key {
-	switch {
-	case n >= nibbles:
-		return k
-	case n >= 16:
+	if n >= 16 {
 		return Key{Hi: k.Hi, Lo: k.Lo | ^uint64(0)>>(4*(n-16))}
 	}
 	return Key{Hi: k.Hi | ^uint64(0)>>(4*n), Lo: ^uint64(0)}

@@ -44,9 +44,7 @@ func (s *Snapshot) Reader() Reader { return Reader{root: s.root.Load(), pages: s
 func (s *Snapshot) Fork() *Tree {
 	t := New()
 	t.pages, t.forked = s.pages, true
-	if t.root = s.root.Load(); t.root != nil {
-		t.epoch = t.root.epoch + 1 // no node is newer than the root above it
-	}
+	t.Become(s)
 	return t
 }
 

@@ -170,9 +170,10 @@ func (t *Tree) replaceSingle(n *node, val []byte) *node {
 
 func (t *Tree) putBucket(n *node, k Key, val []byte) *node {
 	at, found := seek(n.data, k)
-	oldLen := 0
+	oldLen, count := 0, n.count+1
 	if found {
-		oldLen = pairHead + int(n.data[at+KeyLen])<<8 + int(n.data[at+KeyLen+1])
+		_, _, next := pairAt(n.data, at)
+		oldLen, count = next-at, n.count
 	}
 	size := n.size - uint64(oldLen) + pairSize(val)
 	if size > leafMax {
@@ -183,23 +184,14 @@ func (t *Tree) putBucket(n *node, k Key, val []byte) *node {
 		data = append(data, n.data[:at]...)
 		data = appendPair(data, k, val)
 		data = append(data, n.data[at+oldLen:]...)
-		c := n.count
-		if !found {
-			c++
-		}
-		return &node{kind: bucket, epoch: t.epoch, count: c, size: size, data: data}
+		return &node{kind: bucket, epoch: t.epoch, count: count, size: size, data: data}
 	}
 	newLen := int(pairSize(val))
 	tail := n.data[at+oldLen:]
 	n.data = n.data[:size]
 	copy(n.data[at+newLen:], tail)
-	k.put(n.data[at:])
-	n.data[at+KeyLen], n.data[at+KeyLen+1] = byte(len(val)>>8), byte(len(val))
-	copy(n.data[at+pairHead:], val)
-	n.size = size
-	if !found {
-		n.count++
-	}
+	appendPair(n.data[:at], k, val) // into the gap
+	n.size, n.count = size, count
 	return n
 }
 

@@ -176,12 +176,8 @@ func (v *Verifier) requestMAC(r *wire.Request) bool {
 // Seal encodes a replica's own message, and signs it if its kind needs that. The driver sends Raw, and hands the
 // Verified to its own core where the protocol counts the sender's own message.
 func (v *Verifier) Seal(m wire.Message) (Verified, error) {
-	switch m := m.(type) {
-	case *wire.Request: // relayed, or this principal's own
-	case wire.Sent:
-		if replicaPrincipal(m.Sender()) != v.self {
-			return Verified{}, fmt.Errorf("seal %v: it names replica %d, not %v", m.Kind(), m.Sender(), v.self)
-		}
+	if s, ok := m.(wire.Sent); ok && replicaPrincipal(s.Sender()) != v.self { // a request names no replica
+		return Verified{}, fmt.Errorf("seal %v: it names replica %d, not %v", m.Kind(), s.Sender(), v.self)
 	}
 	if s, ok := m.(wire.SignedMessage); ok && s.SignatureBytes() == nil {
 		wire.Sign(s, v.keys.Sign)

@@ -49,14 +49,16 @@ func (t *Transport) dialForever(p *peer) {
 			t.cfg.Log.Warn("no link to peer, retrying", "self", t.cfg.Self, "peer", p.principal, "addr", p.addr, "err", err)
 		}
 		// Half of the delay is random, so that peers do not all reconnect to a restarted replica at once.
-		pause := time.NewTimer(wait/2 + rand.N(wait/2+1))
-		select {
-		case <-t.ctx.Done():
-			pause.Stop()
-			return
-		case <-pause.C:
-		}
+		t.pause(wait/2 + rand.N(wait/2+1))
 		wait = min(2*wait, t.retryMax(time.Since(began)))
+	}
+}
+
+// pause waits, unless the transport is closed first.
+func (t *Transport) pause(d time.Duration) {
+	select {
+	case <-t.ctx.Done():
+	case <-time.After(d):
 	}
 }
 
@@ -98,8 +100,11 @@ func (t *Transport) establish(p *peer) (e established, err error) {
 	// frame, a keep-alive, shows that it accepted us.
 	e.frames = newFrameReader(e.conn, t.cfg.MaxFrame)
 	first, err := e.frames.next()
+	if isAlert(err, badCertificate) {
+		err = fmt.Errorf("%w: %w", err, errUnwelcome)
+	}
 	if err != nil {
-		return e, fmt.Errorf("waiting for a welcome: %w", explainUnwelcome(err))
+		return e, fmt.Errorf("waiting for a welcome: %w", err)
 	}
 	if len(first) != 0 {
 		return e, explainRival(first)
@@ -113,13 +118,10 @@ const badCertificate = 42
 // errUnwelcome: the other side does not accept our key.
 var errUnwelcome = errors.New("the peer does not accept this member with this key; bfsd status tells whose cluster.toml lacks a member, and bfsd key show which keys were replaced")
 
-// explainUnwelcome adds errUnwelcome to a badCertificate alert.
-func explainUnwelcome(err error) error {
-	var op *net.OpError
-	if errors.As(err, &op) && op.Op == "remote error" && op.Err.Error() == tls.AlertError(badCertificate).Error() {
-		return fmt.Errorf("%w: %w", err, errUnwelcome)
-	}
-	return err
+// isAlert reports whether the other side has sent a TLS alert.
+func isAlert(err error, alert tls.AlertError) bool {
+	op, ok := errors.AsType[*net.OpError](err)
+	return ok && op.Op == "remote error" && op.Err.Error() == alert.Error()
 }
 
 // connect opens a connection. Each address of the host has its own short timeout: a slow name server does no harm, but
@@ -175,8 +177,7 @@ func (t *Transport) handshake(ctx context.Context, conn *tls.Conn) error {
 }
 
 func (t *Transport) accept() {
-	failures := 0
-	for {
+	for failures := 0; t.ctx.Err() == nil; {
 		raw, err := t.cfg.Listener.Accept()
 		if err == nil {
 			failures = 0
@@ -189,13 +190,7 @@ func (t *Transport) accept() {
 		// Usually the process is out of file descriptors, and some will be freed.
 		failures++
 		t.cfg.Log.Error("cannot accept connections", "self", t.cfg.Self, "addr", t.cfg.Listener.Addr(), "err", err, "failures", failures)
-		pause := time.NewTimer(min(time.Duration(failures)*10*time.Millisecond, time.Second))
-		select {
-		case <-t.ctx.Done():
-			pause.Stop()
-			return
-		case <-pause.C:
-		}
+		t.pause(min(time.Duration(failures)*10*time.Millisecond, time.Second))
 	}
 }
 

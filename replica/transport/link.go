@@ -119,12 +119,10 @@ func (l *link) write() error {
 			err = writeAll(w, frames, p)
 		} else {
 			err = l.meter.gather(func() error { return writeAll(w, frames, p) })
+			l.bulkEnd.Store(l.meter.out.Load())
 		}
 		if p.frame != nil && p.isLast() {
 			frames = append(frames, p.frame)
-		}
-		if p.frame != nil {
-			l.bulkEnd.Store(l.meter.out.Load())
 		}
 		l.peer.queue.release(frames...)
 		if err != nil {

@@ -8,9 +8,7 @@ import (
 
 // localLink connects two transports in one process: those of a replica and its own client. Each direction has the usual
 // bounded queue and one goroutine that calls the receiver's handler; frames are not copied or encrypted.
-type localLink struct {
-	ends [2]localEnd
-}
+type localLink [2]localEnd
 
 // localEnd is one direction.
 type localEnd struct {
@@ -30,26 +28,24 @@ func Join(a, b *Transport) error {
 	if a.Epoch() != b.Epoch() {
 		return fmt.Errorf("joining %v and %v: they are in epochs %d and %d", a.cfg.Self, b.cfg.Self, a.Epoch(), b.Epoch())
 	}
-	l := &localLink{}
-	l.ends[0] = localEnd{from: a, to: ab, receiver: b, sender: ba}
-	l.ends[1] = localEnd{from: b, to: ba, receiver: a, sender: ab}
-	for i := range l.ends {
-		e := &l.ends[i]
+	l := &localLink{{from: a, to: ab, receiver: b, sender: ba}, {from: b, to: ba, receiver: a, sender: ab}}
+	for i := range l {
+		e := &l[i]
 		e.to.joined.Store(true)
 		e.to.links.Add(1)
 		e.to.queue.attach(e)
 	}
 	var running sync.WaitGroup
-	running.Add(len(l.ends))
+	running.Add(len(l))
 	if !a.own(l, &running) || !b.own(l, &running) {
-		running.Add(-len(l.ends))
+		running.Add(-len(l))
 		l.close() // as if that one was closed a moment later
 		return nil
 	}
-	for i := range l.ends {
+	for i := range l {
 		go func() {
 			defer running.Done()
-			l.ends[i].run()
+			l[i].run()
 		}()
 	}
 	return nil
@@ -68,9 +64,9 @@ func (t *Transport) own(l *localLink, running *sync.WaitGroup) bool {
 }
 
 func (l *localLink) close() {
-	for i := range l.ends {
-		l.ends[i].to.queue.detach(&l.ends[i])
-		l.ends[i].to.joined.Store(false)
+	for i := range l {
+		l[i].to.queue.detach(&l[i])
+		l[i].to.joined.Store(false)
 	}
 }
 

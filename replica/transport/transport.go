@@ -91,12 +91,8 @@ const (
 )
 
 func (c *Config) setDefaults() {
-	if c.Log == nil {
-		c.Log = slog.Default()
-	}
-	if c.Versions == (Versions{}) {
-		c.Versions = Spoken()
-	}
+	c.Log = cmp.Or(c.Log, slog.Default())
+	c.Versions = cmp.Or(c.Versions, Spoken())
 	c.MaxFrame = cmp.Or(c.MaxFrame, wire.MaxFrame)
 	c.QueueFrames = cmp.Or(c.QueueFrames, 16<<10)
 	c.QueueBytes = cmp.Or(c.QueueBytes, 64<<20)

@@ -1,10 +1,8 @@
 package transport
 
 import (
-	"crypto/tls"
 	"errors"
 	"fmt"
-	"net"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -54,8 +52,7 @@ const noApplicationProtocol = 120
 
 // explainRefusal explains the alert by which the other side refuses all our versions.
 func (v Versions) explainRefusal(err error) error {
-	var op *net.OpError
-	if errors.As(err, &op) && op.Op == "remote error" && op.Err.Error() == tls.AlertError(noApplicationProtocol).Error() {
+	if isAlert(err, noApplicationProtocol) {
 		return fmt.Errorf("%w: this bfsd speaks %v, the peer another; %s", errVersion, v, versionAdvice)
 	}
 	return err

@@ -67,36 +67,28 @@ type Reader struct {
 }
 
 // Open reads the frames of the certificate, which the caller must verify.
-func Open(r io.Reader) (*Reader, [][]byte, error) {
-	g := &Reader{in: bufio.NewReaderSize(r, 1<<20)}
-	frames, err := g.head()
-	if err != nil {
-		return nil, nil, err
-	}
-	return g, frames, nil
-}
-
-func (g *Reader) head() (frames [][]byte, err error) {
+func Open(r io.Reader) (g *Reader, frames [][]byte, err error) {
+	g = &Reader{in: bufio.NewReaderSize(r, 1<<20)}
 	magic := make([]byte, len(Magic))
 	if _, err := io.ReadFull(g.in, magic); err != nil || string(magic) != Magic {
-		return nil, errors.New("it is not a file that bfsd import wrote as genesis")
+		return nil, nil, errors.New("it is not a file that bfsd import wrote as genesis")
 	}
 	count, err := g.number(wire.MaxReplicas)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	for range count {
 		size, err := g.number(wire.MaxNode)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		frame, err := g.bytes(size)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		frames = append(frames, bytes.Clone(frame))
 	}
-	return frames, nil
+	return g, frames, nil
 }
 
 // Pairs reads the rest of the file, once. yield must keep neither key nor value.

@@ -227,8 +227,7 @@ func (k *Keeper) Repair(key []byte, why error) (wrote uint64, err error) {
 		defer tree.CatchLoss(&err)
 		return k.stored.Records(from, to, emit)
 	}
-	var missed *tree.DamageError
-	if errors.As(why, &missed) {
+	if missed, ok := errors.AsType[*tree.DamageError](why); ok {
 		r.From, r.To, r.OfRecords = missed.From, missed.To, missed.Records
 	}
 	return k.store.Repair(r)
