@@ -10,6 +10,7 @@ import (
 
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
+	"bfsd/internal/fsop"
 )
 
 // rebuilt restores a state from a snapshot's skeleton and pages.
@@ -50,6 +51,13 @@ func (h *history) auditBackup(s *Snapshot) {
 		n := h.model.nodes[o.Ino]
 		if n == nil || *n.a() != o.Attr || n.target != o.Target {
 			h.fatalf("%v: walked %+v, the model has %+v", path, o, n)
+		}
+		var lists fsop.ACLs
+		if n.aclBytes() > 0 {
+			lists = n.acls()
+		}
+		if o.ACL != lists.Access.String() || o.DefaultACL != lists.Default.String() {
+			h.fatalf("%v: walked %+v, the model has the lists %q", path, o, lists)
 		}
 		walked = append(walked, strings.Join(path, "/"))
 		return nil

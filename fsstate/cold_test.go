@@ -142,6 +142,7 @@ func TestEveryOperationRunsOnAColdState(t *testing.T) {
 	keepPages(t)
 	w := newSnapshotWorld(t, Config{})
 	root := w.root()
+	w.setACLs(root, nil, longestACL(0o777))
 	dir := w.mkdir(alice, root, "top", 0o755)
 	empty, link := w.mkdir(alice, dir, "dir", 0o755), must[*CreateResult](w, alice, &Symlink{Dir: dir, Name: "link", Target: strings.Repeat("t", PathMax)}).Object
 	file, other, cut := w.create(alice, dir, "name", 0o644), w.create(alice, dir, "other", 0o644), w.create(alice, dir, "cut", 0o644)
@@ -163,6 +164,7 @@ func TestEveryOperationRunsOnAColdState(t *testing.T) {
 		&GetXattr{Object: w.walkTo(alice, dir, ".snapshot/s/dir"), Name: "tag"},
 		&SetXattr{Object: empty, Name: "tag"}, &RemoveXattr{Object: empty, Name: "tag"},
 		&FindRemoved{Objects: removed}, &KeepRemoved{Objects: removed}, &Resolve{Path: "/top/name"},
+		&Observe{Object: file, Entries: fsop.ObserveSiblings},
 		&DiffSnapshots{From: "s"}, &WeighSnapshots{}, &ListNames{Ino: dir.Ino}, w.firstQuota(),
 		signedSnapshotCommand(w.fs, SnapshotCommand{Restore: &RestoreOrder{Snapshot: "s", Path: "/top", Undo: "undo"}}),
 	}

@@ -45,7 +45,9 @@ func (c *copying) change() {
 // ask compares the copy's answer to a random question with the file system's.
 func (c *copying) ask(via FrontEnd, machine string) {
 	var args Args
-	switch c.intn("question", 7+2*int(c.fs.Rules()/fsop.RulesXattrs)) {
+	switch c.intn("question", 7+2*int(c.fs.Rules()/fsop.RulesXattrs)+int(c.fs.Rules()/fsop.RulesACL)) {
+	case 9:
+		args = &fsop.GetACL{Object: c.handle()}
 	case 7:
 		args = &GetXattr{Object: c.handle(), Name: "a"}
 	case 8:
@@ -67,7 +69,10 @@ func (c *copying) ask(via FrontEnd, machine string) {
 	op := &Op{Cred: c.cred(), Machine: machine, Args: args}
 	want, ok := c.fs.QueryFrom(via, EncodeOp(op))
 	got, _, learn := c.copy.Answer(via, op)
-	if got == nil && learn != nil {
+	if a, lists := args.(*ReadDir); lists && c.copy.Rules() >= fsop.RulesACL && c.intn("too large", 2) == 0 {
+		c.learnListing(via, &Op{Cred: op.Cred, Machine: machine, Args: &fsop.ObserveListing{Listing: *a}}, want)
+		got, _, _ = c.copy.Answer(via, op)
+	} else if got == nil && learn != nil {
 		learned, _ := c.fs.QueryFrom(via, EncodeOp(&Op{Args: learn}))
 		r, err := DecodeResult(KindObserve, learned)
 		if err != nil {
@@ -93,6 +98,16 @@ func (c *copying) ask(via FrontEnd, machine string) {
 	if !ok || !bytes.Equal(EncodeResult(got), want) {
 		w, _ := DecodeResult(args.Kind(), want)
 		c.fatalf("%T %+v: the copy answers\n%+v, the file system\n%+v", args, args, got, w)
+	}
+}
+
+// learnListing gives the copy a directory's inodes without its entries. want answers the ReadDir.
+func (c *copying) learnListing(via FrontEnd, op *Op, want []byte) {
+	result, _ := c.fs.Ask(via, op)
+	r := result.(*fsop.ObserveListingResult)
+	learned := c.copy.Learn(new(Observe), &ObserveResult{Head: r.Head, Facts: r.Facts}, func(uint64) bool { return c.intn("outdated", 20) > 0 })
+	if !learned || !bytes.Equal(EncodeResult(&r.ReadDirResult), want) {
+		c.fatalf("%+v is malformed, or differs from the result of a ReadDir", r)
 	}
 }
 
@@ -198,6 +213,9 @@ func FuzzCopy(f *testing.F) {
 	w.create(alice, dir, "name", 0o644)
 	_, _, made = w.fs.Effects(true)
 	f.Add(bytes.Clone(made), false)
+	w.setACLs(dir, aclOf(0o750, macl{whoUser(bob.UID): 5}), aclOf(0o770, nil))
+	_, _, made = w.fs.Effects(true)
+	f.Add(bytes.Clone(made), true)
 	change := &Op{Args: &Write{Object: dir, Data: []byte("data")}}
 	f.Fuzz(func(_ *testing.T, description []byte, learn bool) {
 		c := NewCopy()
@@ -209,8 +227,9 @@ func FuzzCopy(f *testing.F) {
 			c.Apply(change, description, func(ino uint64) Taking { return Taking(ino % 2) }, func(uint64) {})
 		}
 		for _, h := range []Handle{root, dir} {
-			for _, args := range []Args{&GetAttr{Object: h}, &Access{Object: h, Mask: 63}, &ReadLink{Object: h}, &GetXattr{Object: h, Name: "a"}, &ListXattrs{Object: h}, &Lookup{Dir: h, Name: "name"}, &Lookup{Dir: h, Name: ".."}, &ReadDir{Dir: h, Plus: true}} {
+			for _, args := range []Args{&GetAttr{Object: h}, &fsop.GetACL{Object: h}, &Access{Object: h, Mask: 63}, &ReadLink{Object: h}, &GetXattr{Object: h, Name: "a"}, &ListXattrs{Object: h}, &Lookup{Dir: h, Name: "name"}, &Lookup{Dir: h, Name: ".."}, &ReadDir{Dir: h, Plus: true}} {
 				c.Answer(FirstGateway, &Op{Args: args})
+				c.Answer(FirstGateway, &Op{Cred: lookedUp(bob, 17), Args: args})
 			}
 		}
 	})

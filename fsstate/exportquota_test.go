@@ -57,7 +57,8 @@ func TestNobodyExceedsTheQuotaOfAnExport(t *testing.T) {
 				&Remove{Dir: pick(), Name: name()}, &Rmdir{Dir: pick(), Name: name()}, &Rename{FromDir: pick(), FromName: name(), ToDir: pick(), ToName: name()},
 				&Write{Object: pick(), Offset: r.Uint64N(9 * PageSize), Data: make([]byte, 1+r.IntN(4*PageSize))}, &Write{Object: objects[len(objects)-1], Offset: 0, Data: make([]byte, 5*PageSize)},
 				&SetAttr{Object: pick(), Set: SetAttrs{Size: ptr(r.Uint64N(2 * PageSize))}},
-			}[r.IntN(9)]
+				&SetAttr{Object: pick(), Set: withRights(randChooser{r, t}, SetAttrs{})},
+			}[r.IntN(10)]
 			result := w.do(superuser, a)
 			if made, ok := result.(*CreateResult); ok && made.Status == OK {
 				objects = append(objects, made.Object)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"bfsd/fsstate/internal/inodes"
 	"bfsd/internal/fsop"
 )
 
@@ -35,16 +36,27 @@ func FuzzCorruptState(f *testing.F) {
 	holder.waits(file, 0, 10)
 	waiter.want(OK, &Share{Object: file, Owner: waiter.owner, Access: ShareRead})
 	type pair struct{ k, v []byte }
-	var sound []pair
-	for k, v := range pairsOf(f, w.fs.Snapshot(), nil) {
-		sound = append(sound, pair{slices.Clone(k), slices.Clone(v)})
+	sound := map[bool][]pair{} // without lists at the first level, and with them
+	for _, lists := range []bool{false, true} {
+		if l := aclOf(0o770, macl{whoMembers(24): 7}); lists {
+			w.fs.Raise(RulesNewest)
+			w.fs.Apply(&Op{Args: &SetAttr{Object: d, Set: SetAttrs{ACL: l, DefaultACL: l}}}, w.now)
+			w.fs.Apply(&Op{Args: &SetAttr{Object: file, Set: SetAttrs{ACL: l}}}, w.now)
+		}
+		f.Add([]byte{}, lists)
+		for k, v := range pairsOf(f, w.fs.Snapshot(), nil) {
+			i := byte(len(sound[lists]))
+			sound[lists] = append(sound[lists], pair{slices.Clone(k), slices.Clone(v)})
+			if !lists {
+				f.Add([]byte{i, 0, 255, i, 40, 1, i, 255, 3}, lists)
+			} else if n := new(inodes.Inode); n.Decode(0, v) && n.Lists.Size() > 0 {
+				f.Add([]byte{i, inodes.InodeLen, 255}, lists)     // the number of entries
+				f.Add([]byte{i, inodes.InodeLen + 2, 255}, lists) // a tag
+			}
+		}
 	}
-	f.Add([]byte{})
-	for i := range sound {
-		f.Add([]byte{byte(i), 0, 255, byte(i), 40, 1, byte(i), 255, 3})
-	}
-	f.Fuzz(func(t *testing.T, edits []byte) {
-		pairs := slices.Clone(sound)
+	f.Fuzz(func(t *testing.T, edits []byte, lists bool) {
+		pairs := slices.Clone(sound[lists])
 		for ; len(edits) >= 3; edits = edits[3:] {
 			i := int(edits[0]) % len(pairs)
 			v := slices.Clone(pairs[i].v)
@@ -72,7 +84,9 @@ func FuzzCorruptState(f *testing.F) {
 		for _, h := range []Handle{root, d, file, link} {
 			for _, op := range samples {
 				onHandle(op.Args, h)
-				op.Cred, op.XID, op.Machine = superuser, 1, "m"
+				if op.XID, op.Machine = 1, "m"; !op.Cred.LookedUp {
+					op.Cred = superuser
+				}
 				fs.Execute(EncodeOp(op), 10)
 				if snap := fs.Snapshot(); op.Args.Kind().ReadOnly() {
 					snap.Query(EncodeOp(op))
@@ -120,6 +134,10 @@ func onHandle(args Args, h Handle) {
 		a.Object, a.Dir = h, h
 	case *ReadDir:
 		a.Dir, a.Cookie, a.Verf, a.Limits = h, 0, 0, [2]DirLimit{}
+	case *fsop.ObserveListing:
+		onHandle(&a.Listing, h)
+	case *fsop.GetACL:
+		a.Object = h
 	case *StatFS:
 		a.Object = h
 	case *Lock:
@@ -143,7 +161,7 @@ func onHandle(args Args, h Handle) {
 	}
 }
 
-// goldenOps returns one operation of every kind.
+// goldenOps returns operations of every kind and encoding.
 func goldenOps(t testing.TB) (ops []*Op) {
 	text, err := os.ReadFile("../internal/fsop/testdata/encodings.golden")
 	for line := range strings.Lines(string(text)) {

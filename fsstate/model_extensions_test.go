@@ -31,7 +31,7 @@ func (h *history) extensionArgs() Args {
 		pick[Args](h, "removed", &FindRemoved{Objects: files}, &KeepRemoved{Objects: files}))
 }
 
-// extension is do for the operations of RulesXattrs.
+// extension is do for the operations from RulesXattrs on.
 func (m *model) extension(c Cred, args Args) Result {
 	if err := fsop.CheckOp(&Op{Args: args}); err != nil { // see TestExtensions_refuseWhatIsPastTheLimits
 		return NewResult(args.Kind(), err.Status)
@@ -56,6 +56,8 @@ func (m *model) extension(c Cred, args Args) Result {
 			return &GetXattrResult{Value: []byte(value)}
 		}
 		return NewResult(KindGetXattr, ENODATA)
+	case *fsop.GetACL:
+		return &fsop.GetACLResult{Attr: n.a(), ACLs: n.acls()}
 	case *ListXattrs:
 		return &ListXattrsResult{Names: slices.Sorted(maps.Keys(n.xattrs))}
 	case *SetXattr:

@@ -102,7 +102,9 @@ func (m *model) createExisting(c Cred, a *Create, n *mnode, wcc Wcc) Result {
 		return fail(EEXIST)
 	case a.How == Exclusive && (n.verf == nil || *n.verf != a.Verf):
 		return fail(EEXIST)
-	case a.How == Unchecked && m.rules >= fsop.RulesAccess && (!may(c, n, 'r') || !may(c, n, 'w')):
+	case a.How == Unchecked && m.rules >= fsop.RulesAccess && !may(c, n, 'r', 'w'):
+		return fail(EEXIST)
+	case a.How == Unchecked && a.Set.Mode != nil && !n.passesForNew(c, m.get(a.Dir), *a.Set.Mode):
 		return fail(EEXIST)
 	case a.How == Unchecked && a.Set.Size != nil:
 		if c.UID != n.attr.UID && !may(c, n, 'w') {
@@ -135,7 +137,7 @@ func (m *model) makeNew(c Cred, dir Handle, name string, set SetAttrs, n *mnode)
 	if _, ok := d.entries[name]; ok {
 		return fail(EEXIST)
 	}
-	if !may(c, d, 'w') {
+	if !may(c, d, 'w', 'x') {
 		return fail(EACCES)
 	}
 	t := n.attr.Type
@@ -162,9 +164,6 @@ func (m *model) makeNew(c Cred, dir Handle, name string, set SetAttrs, n *mnode)
 	if set.Size != nil && *set.Size > 1<<63-1 {
 		return fail(EFBIG)
 	}
-	if m.files() >= m.inodesMax || !m.fits(32+uint64(len(name))+uint64(len(n.target))) {
-		return fail(ENOSPC)
-	}
 	if set.Size != nil && t == TypeRegular {
 		n.attr.Size = *set.Size
 	}
@@ -182,6 +181,12 @@ func (m *model) makeNew(c Cred, dir Handle, name string, set SetAttrs, n *mnode)
 	}
 	if t == TypeDirectory && d.attr.Mode&0o2000 != 0 {
 		n.attr.Mode |= 0o2000
+	}
+	if s := n.inherit(c, d, set); s != OK {
+		return fail(s)
+	}
+	if m.files() >= m.inodesMax || !m.fits(32+uint64(len(name))+uint64(len(n.target))+n.aclBytes()) {
+		return fail(ENOSPC)
 	}
 	n.attr.Atime, n.attr.Mtime, n.attr.Ctime = m.wall, m.wall, m.wall
 	m.setTimes(n, set)
@@ -214,7 +219,7 @@ func (m *model) remove(c Cred, dir Handle, name string, rmdir bool) (Status, Wcc
 		return EINVAL, wcc
 	case name == "..":
 		return EEXIST, wcc
-	case !may(c, d, 'x') || !may(c, d, 'w'):
+	case !may(c, d, 'w', 'x'):
 		return EACCES, wcc
 	}
 	ino, ok := d.entries[name]
@@ -279,7 +284,7 @@ func (m *model) tryRename(c Cred, a *Rename, from, to *mnode) Status {
 		}
 	}
 	for _, d := range []*mnode{to, from} {
-		if !may(c, d, 'w') || !may(c, d, 'x') {
+		if !may(c, d, 'w', 'x') {
 			return EACCES
 		}
 	}
@@ -377,7 +382,7 @@ func (m *model) link(c Cred, a *Link) Result {
 	}
 	_, exists := d.entries[a.Name]
 	switch {
-	case !exists && !may(c, d, 'w'):
+	case !exists && !may(c, d, 'w', 'x'):
 		return fail(EACCES)
 	case isDir:
 		return fail(EISDIR)

@@ -46,6 +46,8 @@ type mnode struct {
 	xattrs  map[string]string
 	renewed bool // of a removed file, like age
 	age     int  // in ticks
+
+	acl, defaultACL macl
 }
 
 func newModel(cfg Config) *model {
@@ -103,6 +105,7 @@ func (n *mnode) a() *Attr {
 	for name, value := range n.xattrs {
 		a.Used += xattrCharge(name, value)
 	}
+	a.Used += n.aclBytes()
 	return &a
 }
 
@@ -131,20 +134,26 @@ func (m *model) get(h Handle) *mnode {
 	return n
 }
 
-// may checks mode bits as POSIX does; class is 'r', 'w' or 'x'.
-func may(c Cred, n *mnode, class byte) bool {
-	bit := map[byte]uint32{'r': 4, 'w': 2, 'x': 1}[class]
+// may checks permissions that are needed together, as POSIX does; a class is 'r', 'w' or 'x'.
+func may(c Cred, n *mnode, classes ...byte) bool {
+	var want uint32
+	for _, class := range classes {
+		want |= map[byte]uint32{'r': 4, 'w': 2, 'x': 1}[class]
+	}
 	mode := n.attr.Mode
 	if c.UID == 0 {
-		return class != 'x' || n.attr.Type == TypeDirectory || mode&(0o100|0o010|0o001) != 0
+		return want&1 == 0 || n.attr.Type == TypeDirectory || mode&(0o100|0o010|0o001) != 0
+	}
+	if n.acl[whoMask] != 0 { // unlike acl(5), Linux ignores a list with an empty mask
+		return n.acl.grants(c, &n.attr, want)
 	}
 	if c.UID == n.attr.UID {
-		return mode&(bit<<6) != 0
+		return mode>>6&want == want
 	}
 	if c.GID == n.attr.GID || slices.Contains(c.GIDs, n.attr.GID) {
-		return mode&(bit<<3) != 0
+		return mode>>3&want == want
 	}
-	return mode&bit != 0
+	return mode&want == want
 }
 
 func isMember(c Cred, gid uint32) bool {
@@ -341,7 +350,14 @@ func (m *model) setAttr(c Cred, a *SetAttr) Result {
 	if !mayChown(c, n, set) {
 		return fail(EPERM)
 	}
-	if set == (SetAttrs{}) {
+	trial := *n
+	if s := trial.setACLs(c, set); s != OK {
+		return fail(s)
+	}
+	if !m.mayGrow(n, max(trial.aclBytes(), n.aclBytes())-n.aclBytes()) {
+		return fail(ENOSPC)
+	}
+	if set.Umask = 0; set == (SetAttrs{}) {
 		return &SetAttrResult{Wcc: wcc}
 	}
 	m.change(c, n, set)
@@ -379,10 +395,12 @@ func (m *model) change(c Cred, n *mnode, set SetAttrs) {
 	}
 	if set.Mode != nil {
 		n.attr.Mode = *set.Mode & 0o7777
+		n.setAccess(n.acl.chmod(*set.Mode))
 		if !isMember(c, n.attr.GID) {
 			n.attr.Mode &^= 0o2000
 		}
 	}
+	n.setACLs(c, set)
 	if (set.UID != nil || set.GID != nil) && n.attr.Type != TypeDirectory {
 		losePrivileges(c, n, gid)
 	}

@@ -39,6 +39,9 @@ func TestNobodyExceedsAQuota(t *testing.T) {
 	for seed := range uint64(20) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		fs, root := withQuotas(t)
+		if seed%4 == 3 {
+			fs.Raise(RulesNewest)
+		}
 		limits := map[uint32]UserQuota{}
 		outcomes := map[string]int{}
 		for step := range 1500 {
@@ -67,6 +70,10 @@ func TestNobodyExceedsAQuota(t *testing.T) {
 				a = &SetAttr{Object: find(), Set: SetAttrs{UID: ptr(r.Uint32N(4))}}
 			default:
 				a = &Write{Object: find(), Offset: r.Uint64N(8 * PageSize), Data: bytes.Repeat([]byte("x"), 1+r.IntN(3*PageSize))}
+			}
+			if c := (randChooser{r, t}); fs.Rules() >= fsop.RulesACL && r.IntN(6) == 0 {
+				l := randomACL(c)
+				a = pick(c, "", &SetAttr{Object: find(), Set: SetAttrs{ACL: l}}, &SetAttr{Object: root, Set: SetAttrs{DefaultACL: l}})
 			}
 			s := fs.Apply(&Op{Cred: cred, Args: a}, Time(step)).Code()
 			outcomes[fmt.Sprintf("%T %d", a, s)]++

@@ -77,6 +77,9 @@ func newHistory(c chooser) *history {
 }
 
 func (h *history) cred() Cred {
+	if h.model.rules >= fsop.RulesACL && h.intn("looked up", 8) == 0 {
+		return lookedUp(Cred{UID: uint32(1 + h.intn("uid", 4)), GID: 9, GIDs: []uint32{1}}, 20, uint32(h.intn("gid", 7)), uint32(h.intn("gid", 7)))
+	}
 	return pick(h, "user",
 		Cred{}, Cred{}, Cred{UID: 1, GID: 1}, Cred{UID: 1, GID: 1}, Cred{UID: 2, GID: 2, GIDs: []uint32{1, 3}},
 		Cred{UID: 2, GID: 1}, Cred{UID: 3, GID: 3, GIDs: []uint32{4, 5, 6, 2}},
@@ -148,10 +151,16 @@ func (h *history) set() SetAttrs {
 	}
 	times := []SetTime{{}, {}, {}, {How: TimeServer}, {How: TimeClient, Time: -5}, {How: TimeClient, Time: 1 << 60}}
 	s.Atime, s.Mtime = pick(h, "atime", times...), pick(h, "mtime", times...)
+	if h.model.rules >= fsop.RulesACL {
+		return withRights(h, s)
+	}
 	return s
 }
 
 func (h *history) args() Args {
+	if h.model.rules >= fsop.RulesACL && h.intn("lists", 12) == 0 {
+		return h.aclArgs()
+	}
 	if h.model.rules >= fsop.RulesXattrs && h.intn("newer operation", 3) == 0 {
 		return h.extensionArgs()
 	}
@@ -286,7 +295,7 @@ func (h *history) list(cred Cred, a *ReadDir) {
 	left := map[string]uint64{}
 	for {
 		a.Limits[h.intn("limit", 2)] = DirLimit{Bytes: uint32(300 + h.intn("bytes", 600)), PerEntry: uint32(h.intn("per entry", 40))}
-		r := h.fs.Apply(&Op{Cred: cred, Args: a}, h.now).(*ReadDirResult)
+		r := h.listPart(cred, a)
 		if r.Status != want {
 			h.fatalf("listing of %v: status %d, want %d", a.Dir, r.Status, want)
 		}
@@ -320,6 +329,16 @@ func (h *history) list(cred Cred, a *ReadDir) {
 		h.fatalf("listing of %v (-model +file system):\n%s", a.Dir, dd)
 	}
 	h.counts["*fsop.ReadDir 0"]++
+}
+
+// listPart runs a ReadDir, perhaps as a gateway with a cache does.
+func (h *history) listPart(cred Cred, a *ReadDir) *ReadDirResult {
+	if h.model.rules < fsop.RulesACL || h.intn("observe", 2) == 0 {
+		return h.fs.Apply(&Op{Cred: cred, Args: a}, h.now).(*ReadDirResult)
+	}
+	r := h.fs.Apply(&Op{Cred: cred, Args: &fsop.ObserveListing{Listing: *a}}, h.now).(*fsop.ObserveListingResult)
+	h.counts[fmt.Sprintf("*fsop.ObserveListing %d", r.Status)]++
+	return &r.ReadDirResult
 }
 
 func (h *history) save() {

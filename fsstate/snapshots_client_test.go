@@ -13,7 +13,7 @@ import (
 	"bfsd/internal/test/tier"
 )
 
-// Users of one machine walk about in a tree whose modes, names and exports change. By the rules of release 0.3 they find secrets.
+// Users of one machine walk about in a tree whose rights, names and exports change. By the rules of release 0.3 they find secrets.
 func TestNobodyReadsThroughASnapshotWhatWasAndIsClosed(t *testing.T) {
 	leaks := 0
 	for seed := range tier.Stretch[uint64](8, 60) {
@@ -102,13 +102,17 @@ func findLeak(t *testing.T, seed uint64, rules Rules) string {
 	for round := range 40 {
 		for range 3 {
 			dir, other, name, mode := pick(r, "", dirs...), pick(r, "", dirs...), pick(r, "", "a", "b"), pick(r, "", uint32(0o755), 0o700)
+			set := SetAttrs{Mode: &mode}
+			if rules >= fsop.RulesACL && seed%2 == 1 { // the mode says the opposite of bob's entry
+				set = SetAttrs{ACL: aclOf(0o755^mode&5, macl{whoUser(bob.UID): mode & 5})}
+			}
 			switch r.IntN(6) {
 			case 0, 1:
-				if made := own(&Mkdir{Dir: dir, Name: name, Set: SetAttrs{Mode: &mode}}).(*CreateResult); made.Status == OK && len(dirs) < 6 {
+				if made := own(&Mkdir{Dir: dir, Name: name, Set: set}).(*CreateResult); made.Status == OK && len(dirs) < 6 {
 					dirs = append(dirs, made.Object)
 				}
 			case 2:
-				own(&SetAttr{Object: dir, Set: SetAttrs{Mode: &mode}})
+				own(&SetAttr{Object: dir, Set: set})
 			case 3:
 				if round < 10 || w.fs.state.Policy == nil { // exported directories stay where they are
 					own(&Rename{FromDir: dir, FromName: name, ToDir: other, ToName: pick(r, "", "a", "b")})

@@ -114,6 +114,9 @@ func compareWithModel(t *testing.T, fs *FS, name string, m *model) {
 				}
 			}
 		}
+		if m.rules >= fsop.RulesACL && w.acls(h) != n.acls() {
+			t.Fatalf("%s has the lists %q, want %q", path, w.acls(h), n.acls())
+		}
 		switch n.attr.Type {
 		case TypeDirectory:
 			entries := must[*ReadDirResult](w, superuser, &ReadDir{Dir: h, Plus: true}).Entries[2:]
@@ -235,6 +238,7 @@ func FuzzPairsOfSnapshots(f *testing.F) {
 	for i := range 3 {
 		w.write(alice, w.create(alice, root, fmt.Sprint(i), 0o644), PageSize, "words")
 		w.setXattr(w.walkTo(alice, root, "0"), "tag", fmt.Sprint(i))
+		w.setACLs(root, nil, aclOf(0o777, macl{whoUser(uint32(i)): 7}))
 		w.takeSnapshot(fmt.Sprint(i))
 		w.write(alice, w.walkTo(alice, root, "0"), 0, "other words")
 	}
@@ -268,6 +272,7 @@ func FuzzPairsOfSnapshots(f *testing.F) {
 			h := pastHandle(w.fs.state.Snapshots.Called(s.Name), root)
 			for _, e := range w.do(superuser, &ReadDir{Dir: h, Plus: true}).(*ReadDirResult).Entries {
 				w.do(superuser, &Read{Object: Handle{Ino: e.Ino, Gen: e.Gen}, Count: IOMax})
+				w.do(lookedUp(bob, 17), &fsop.GetACL{Object: Handle{Ino: e.Ino, Gen: e.Gen}})
 			}
 			_, _ = w.fs.Snapshot().CopySnapshot(s.Name, New(Config{}), func(_, _ []byte) error { return nil })
 		}

@@ -7,6 +7,7 @@ import (
 	"hash"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -27,6 +28,7 @@ func TestStreamsOfAllKindsKeepTheirBytes(t *testing.T) {
 	for rules := fsstate.RulesFirst; rules <= fsstate.RulesNewest; rules++ {
 		s := newStream(t, rules, succeeded)
 		for step := 1; step <= 20_000; step++ {
+			s.lists = rules >= fsop.RulesACL && step > 10_000
 			if s.step(); step%1000 == 0 {
 				fmt.Fprintf(&got, "level %d step %d root %.8x results %.8x\n", rules, step, s.fs.Root(), s.sum.Sum(nil))
 				s.restart()
@@ -63,6 +65,7 @@ type stream struct {
 	sum               hash.Hash // of all results, and their descriptions for caches
 	dirs, files, past []fsstate.Handle
 	succeeded         map[fsstate.Kind]bool
+	lists             bool // users have begun to use access control lists
 }
 
 // credulous takes every signature that is not empty.
@@ -125,6 +128,12 @@ func (s *stream) step() {
 	op.Args = oneOf(s, s.change, s.change, s.change, s.change, s.read, s.read, s.lock, s.lock, s.command)()
 	if s.fs.Rules() >= fsop.RulesXattrs && s.IntN(5) == 0 {
 		op.Args = s.extension()
+	}
+	if s.lists && s.IntN(8) == 0 {
+		op.Args = s.rights()
+	}
+	if s.lists && s.IntN(4) == 0 {
+		op.Cred.GIDs, op.Cred.LookedUp = slices.Repeat([]uint32{s.Uint32N(3)}, s.IntN(40)), true
 	}
 	if s.fs.Rules().KnowRoom() && s.IntN(3) == 0 {
 		op.Arrival = &fsstate.Arrival{Seen: min(s.Uint64N(20), 1) << 40, Conn: fsstate.Conn{15: byte(s.IntN(2))}}
@@ -255,6 +264,23 @@ func (s *stream) extension() fsstate.Args {
 		&fsstate.CopyRange{To: file, From: s.file(), ToOffset: s.size(), FromOffset: s.size(), Length: s.size()},
 		oneOf[fsstate.Args](s, &fsop.GetLedger{}, &fsop.ChangeLedger{Command: make([]byte, 1+s.IntN(9000))}),
 		&fsstate.FindRemoved{Objects: files}, &fsstate.KeepRemoved{Objects: files})
+}
+
+func (s *stream) rights() fsstate.Args {
+	var entries []fsop.ACLEntry
+	for tag := range fsop.ACLOther + 1 {
+		if entries = append(entries, fsop.ACLEntry{Tag: tag, Perm: oneOf(s, 7, s.Uint32N(8))}); tag.Named() {
+			entries[tag].ID = s.Uint32N(3)
+		}
+	}
+	l, object := fsop.NewACL(entries...), oneOf(s, s.file(), s.dir())
+	list := func() *fsop.ACL { return oneOf(s, nil, nil, &l, &l, new(l[:s.IntN(2)])) }
+	set := fsstate.SetAttrs{Mode: new(uint32(0o2777)), Umask: s.Uint32N(0o100), ACL: list()}
+	return oneOf[fsstate.Args](s,
+		&fsstate.SetAttr{Object: object, Set: fsstate.SetAttrs{ACL: list(), DefaultACL: list()}},
+		&fsstate.Create{Dir: s.dir(), Name: s.name(), Set: set}, &fsstate.Mkdir{Dir: s.dir(), Name: s.name(), Set: set},
+		&fsstate.Observe{Object: object, Entries: fsop.ObserveSiblings},
+		&fsop.GetACL{Object: object}, &fsop.ObserveListing{Listing: fsstate.ReadDir{Dir: s.dir(), Plus: true}})
 }
 
 func (s *stream) lock() fsstate.Args {

@@ -331,6 +331,7 @@ func FuzzRead(f *testing.F) {
 	b.do(&fsstate.Symlink{Dir: d, Name: strings.Repeat("l", 150), Target: "t"})
 	b.fs.Raise(fsstate.RulesNewest)
 	b.do(&fsstate.SetXattr{Object: h, Name: "a=b", Value: []byte("\n9 size=1\n")})
+	b.set(d, fsstate.SetAttrs{ACL: aclFor(1), DefaultACL: aclFor(2)})
 	sound := archive(f, b.fs)
 	f.Add([]byte{})
 	for at := 0; at < len(sound); at += blockSize / 2 {

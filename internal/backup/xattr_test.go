@@ -26,6 +26,9 @@ func (b *build) addXattrsAndARemovedFile() {
 		b.do(&fsstate.SetXattr{Object: many, Name: name, Value: make([]byte, fsop.XattrBytesMax/fsop.XattrsMax-len(name))})
 	}
 	b.do(&fsstate.SetXattr{Object: large, Name: "tag", Value: bytes.Repeat([]byte("v"), fsop.XattrValueMax)})
+	longest := aclFor(fsop.ACLMax - 4)
+	b.set(many, fsstate.SetAttrs{ACL: longest})
+	b.set(large, fsstate.SetAttrs{ACL: longest, DefaultACL: longest})
 	b.file(b.root(), "removed", 0o644, bytes.Repeat([]byte("r"), 15_000))
 	b.do(&fsstate.Remove{Dir: b.root(), Name: "removed"})
 }

@@ -2,6 +2,7 @@ package fsop
 
 import (
 	"bytes"
+	"encoding/binary"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -22,7 +23,8 @@ import (
 	"bfsd/internal/test/kit"
 )
 
-// sampleOps returns one operation of every kind, with every field set.
+// sampleOps returns one operation of every kind, with every field set, and then some with lists,
+// umasks and looked-up groups.
 func sampleOps() []*Op {
 	h := Handle{Ino: 7, Gen: 0xdeadbeef01020304}
 	set := SetAttrs{
@@ -63,12 +65,18 @@ func sampleOps() []*Op {
 		&ListNames{Snapshot: "monday", Ino: 2, Slot: 3}, &WeighSnapshots{Cursor{2, 3, 4}},
 		&GetXattr{h, "tag"}, &ListXattrs{h}, &SetXattr{h, XattrCreate, "tag", []byte("blue")}, &RemoveXattr{h, "tag"},
 		&Seek{h, 5, true}, &Allocate{h, 5, 1 << 33}, &Deallocate{h, 5, 1 << 33}, &CopyRange{h, Handle{Ino: 1, Gen: 2}, 1 << 33, 5, 6000},
-		&FindRemoved{[]Handle{h}}, &KeepRemoved{[]Handle{h}}, &GetLedger{}, &ChangeLedger{[]byte("{}")})
+		&FindRemoved{[]Handle{h}}, &KeepRemoved{[]Handle{h}}, &GetLedger{}, &ChangeLedger{[]byte("{}")},
+		&GetACL{h}, &ObserveListing{ReadDir{h, 3, 4, true, [2]DirLimit{{4096, 24}, {8192, 120}}}},
+		&SetAttr{Object: h, Set: SetAttrs{ACL: new(sampleACL), DefaultACL: new(ACL)}},
+		&Create{Dir: h, Name: "masked", Set: SetAttrs{Mode: set.Mode, Umask: 0o22}})
 	ops := make([]*Op, len(all))
 	for i, a := range all {
 		ops[i] = &Op{Cred: Cred{UID: 1000, GID: 100, GIDs: []uint32{4, 24, 100000}}, Machine: "192.0.2.1", Caller: 0xbee, XID: 0xcafe, Args: a}
 	}
-	return ops
+	many := Cred{UID: 1001, GID: 100, GIDs: slices.Repeat([]uint32{24, 100000}, 9), LookedUp: true, Claimed: []uint32{4}}
+	return append(ops,
+		&Op{Cred: many, Args: &Mkdir{Dir: h, Name: "team", Set: SetAttrs{DefaultACL: new(sampleACL)}}},
+		&Op{Cred: Cred{GIDs: []uint32{}, LookedUp: true}, Args: &Write{Object: h, Data: []byte("data")}})
 }
 
 // sampleResults returns one result of every kind, with every field set.
@@ -152,6 +160,8 @@ func sampleResults() map[Kind]Result {
 		KindGetKeys:        &GetKeysResult{Version: 3, Keys: []MemberKey{{Member: 100, Number: 2, Version: 3, Key: []byte("key")}}},
 		KindListExports:    &ListExportsResult{Exports: []ExportEntry{{Path: "/a", Machines: []string{"10.0.0.0/8"}}}},
 	})
+	samples[KindGetACL] = &GetACLResult{Attr: attr, ACLs: ACLs{minimalACL, sampleACL}}
+	samples[KindObserveListing] = &ObserveListingResult{*samples[KindReadDir].(*ReadDirResult), []byte{1, 2}}
 	return samples
 }
 
@@ -251,14 +261,55 @@ type plainOp struct {
 	Args any
 }
 
+// plainOpWithRights is plainOp with lists or a umask.
+type plainOpWithRights struct {
+	Env    envelope
+	Rights rights
+	Args   any
+}
+
+// encodePlain is EncodeOp by go-msgpack.
+func encodePlain(t testing.TB, op *Op) (b []byte) {
+	env := envelope{op.Args.Kind(), op.Cred, op.Machine, op.Caller, op.XID}
+	if gids := op.Cred.GIDs; op.Cred.LookedUp {
+		b, _ = binary.Append([]byte{0xc3, byte(len(gids) >> 8), byte(len(gids))}, binary.BigEndian, gids)
+		env.Cred.GIDs = op.Cred.Claimed
+	}
+	if r := rightsOf(op.Args); r != nil {
+		return append(b, plainMsgpack(t, &plainOpWithRights{env, *r, op.Args})...)
+	}
+	return append(b, plainMsgpack(t, &plainOp{env, op.Args})...)
+}
+
+// decodePlain is DecodeOp by go-msgpack.
+func decodePlain(t testing.TB, kind Kind, b []byte) *plainOp {
+	gids, b := CutGroups(b)
+	op, with := &plainOp{Args: NewArgs(kind)}, &plainOpWithRights{Args: NewArgs(kind)}
+	if decoder := codec.NewDecoderBytes(b, newMsgpack()); b[0] == arrayOf3 {
+		kit.Must(t, decoder.Decode(with))
+		op = &plainOp{with.Env, with.Args}
+	} else {
+		kit.Must(t, decoder.Decode(op))
+	}
+	if op.Args == nil { // it was encoded as nil, which means the zero value
+		op.Args = NewArgs(kind)
+	}
+	if s := attrsOf(op.Args.(Args)); s != nil {
+		s.Umask, s.ACL, s.DefaultACL = with.Rights.Umask, with.Rights.ACL, with.Rights.DefaultACL
+	}
+	if gids != nil {
+		op.Env.Cred.GIDs, op.Env.Cred.Claimed, op.Env.Cred.LookedUp = gids, op.Env.Cred.GIDs, true
+	}
+	return op
+}
+
 func checkOpEncoding(t testing.TB, op *Op) {
 	t.Helper()
-	plain := plainMsgpack(t, &plainOp{envelope{op.Args.Kind(), op.Cred, op.Machine, op.Caller, op.XID}, op.Args})
+	plain := encodePlain(t, op)
 	if got := EncodeOp(op); !bytes.Equal(got, plain) {
 		t.Errorf("%T is encoded as\n%x, go-msgpack gives\n%x", op.Args, got, plain)
 	}
-	want := NewArgs(op.Args.Kind())
-	kit.Must(t, codec.NewDecoderBytes(plain, newMsgpack()).Decode(&plainOp{Args: want}))
+	want := decodePlain(t, op.Args.Kind(), plain).Args
 	if CheckOp(op) != nil {
 		return
 	}
@@ -308,6 +359,11 @@ func TestEncodingMatchesGoMsgpack(t *testing.T) {
 		op := &Op{Args: NewArgs(KindNone + 1 + Kind(rnd.IntN(int(KindEnd)-1)))}
 		randomize(rnd, reflect.ValueOf(&op.Cred).Elem())
 		randomize(rnd, reflect.ValueOf(op.Args).Elem())
+		if s, lists := attrsOf(op.Args), []*ACL{nil, new(ACL), new(sampleACL)}; s != nil {
+			if s.ACL, s.DefaultACL = lists[rnd.IntN(3)], lists[rnd.IntN(3)]; rnd.IntN(3) > 0 {
+				s.Umask, s.ACL, s.DefaultACL = 0, nil, nil // only then the hand-written code runs
+			}
+		}
 		checkOpEncoding(t, op)
 		kind := KindNone + 1 + Kind(rnd.IntN(int(KindEnd)-1))
 		r := NewResult(kind, OK)
@@ -387,6 +443,10 @@ func TestDecodeOpRefuses(t *testing.T) {
 		"large write":         {&Op{Args: &Write{Data: make([]byte, IOMax+1)}}, EINVAL},
 		"larger write":        {&Op{Args: &Write{Data: make([]byte, OpMax)}}, EBADOP},
 		"many groups":         {&Op{Cred: Cred{GIDs: many}, Args: &GetAttr{}}, EBADOP},
+		"many looked up":      {&Op{Cred: Cred{GIDs: make([]uint32, LookedUpMax+1), LookedUp: true}, Args: &GetAttr{}}, EBADOP},
+		"many claimed":        {&Op{Cred: Cred{Claimed: many, LookedUp: true}, Args: &GetAttr{}}, EBADOP},
+		"invalid list":        {&Op{Args: &Create{Name: "a", Set: SetAttrs{ACL: new(sampleACL[1:])}}}, EINVAL},
+		"invalid default":     {&Op{Args: &Mknod{Name: "a", Set: SetAttrs{DefaultACL: new(sampleACL[1:])}}}, EINVAL},
 		"long machine":        {&Op{Machine: long, Args: &GetAttr{}}, EBADOP},
 		"unknown create mode": {&Op{Args: &Create{Name: "a", How: 3}}, EBADOP},
 		"long lock owner":     {&Op{Args: &Unlock{Owner: LockOwner{OH: strings.Repeat("o", lockOwnerMax+1)}}}, EBADOP},
@@ -415,6 +475,11 @@ func TestDecodeOpRefuses(t *testing.T) {
 		"not an array": {0x01, 0x02},
 		"trailing":     append(bytes.Clone(good), 0),
 		"cut":          good[:len(good)-1],
+		"cut groups":   appendGroups(nil, many)[:9],
+		"only groups":  appendGroups(nil, many),
+		"groups twice": append(appendGroups(appendGroups(nil, many), many), good...),
+		"empty rights": plainMsgpack(t, &plainOpWithRights{envelope{Kind: KindSetAttr}, rights{}, &SetAttr{}}),
+		"stray rights": plainMsgpack(t, &plainOpWithRights{envelope{Kind: KindGetAttr}, rights{Umask: 1}, &GetAttr{}}),
 		"kind 0":       {arrayOf2, 0x95, 0, 0x93, 0, 0, 0xc0, 0xa0, 0, 0, 0x90},
 		"kind 255":     {arrayOf2, 0x95, 0xcc, 255, 0x93, 0, 0, 0xc0, 0xa0, 0, 0, 0x90},
 	} {
@@ -478,13 +543,7 @@ func FuzzDecodeOp(f *testing.F) {
 			t.Fatalf("encoding is not a fixed point:\n%s", hex.Dump(canonical))
 		}
 		// go-msgpack must decode whatever the hand-written decoders accept, with the same result.
-		want := &plainOp{Args: NewArgs(op.Args.Kind())}
-		if err := codec.NewDecoderBytes(b, newMsgpack()).Decode(want); err != nil {
-			t.Fatalf("go-msgpack refuses it: %v", err)
-		}
-		if want.Args == nil { // it was encoded as nil, which means the zero value
-			want.Args = NewArgs(op.Args.Kind())
-		}
+		want := decodePlain(t, op.Args.Kind(), b)
 		if d := cmp.Diff(want, &plainOp{envelope{op.Args.Kind(), op.Cred, op.Machine, op.Caller, op.XID}, op.Args}); d != "" {
 			t.Fatalf("-go-msgpack +ours:\n%s", d)
 		}

@@ -42,12 +42,7 @@ func TestEveryHandleIsAnObject(t *testing.T) {
 			continue // a front end must be able to report its callback even after the export was withdrawn, and observes for all its users
 		}
 		args := NewArgs(k)
-		var want []*Handle
-		for v, i := reflect.ValueOf(args).Elem(), 0; i < v.NumField(); i++ {
-			if h, ok := v.Field(i).Addr().Interface().(*Handle); ok {
-				want = append(want, h)
-			}
-		}
+		want := handlesIn(reflect.ValueOf(args).Elem())
 		if k == KindCopyRange {
 			want = want[:1] // see fsstate.TestCopyRange_appliesTheExportOfEachFile
 		}
@@ -61,6 +56,16 @@ func TestEveryHandleIsAnObject(t *testing.T) {
 			t.Errorf("%v has %d handles, its row names %d", k, len(want), len(got))
 		}
 	}
+}
+
+func handlesIn(v reflect.Value) (handles []*Handle) {
+	if h, ok := v.Addr().Interface().(*Handle); ok {
+		return []*Handle{h}
+	}
+	for i := 0; v.Kind() == reflect.Struct && i < v.NumField(); i++ {
+		handles = append(handles, handlesIn(v.Field(i))...)
+	}
+	return handles
 }
 
 func TestRightsNeedASignature(t *testing.T) {

@@ -18,7 +18,7 @@ func TestTheWorkOfACopyIsItsLength(t *testing.T) {
 func TestHeavyOperationsAreWorkFromTheirRulesOn(t *testing.T) {
 	files := make([]Handle, RemovedMax)
 	for _, args := range []Args{
-		&Deallocate{Length: SizeMax}, &Upkeep{}, &Read{Count: IOMax}, &ReadDir{}, &Observe{}, &ListNames{},
+		&Deallocate{Length: SizeMax}, &Upkeep{}, &Read{Count: IOMax}, &ReadDir{}, &Observe{}, &ObserveListing{}, &ListNames{},
 		&FindRemoved{Objects: files}, &KeepRemoved{Objects: files}, &DiffSnapshots{}, &WeighSnapshots{},
 	} {
 		op := &Op{Args: args}
@@ -35,6 +35,8 @@ func FuzzNoEncodingHidesWork(f *testing.F) {
 	f.Add(slices.Concat(op[:2], []byte{0xcc}, op[2:]))       // the kind as uint 8
 	f.Add(slices.Concat(op[:1], []byte{0xdc, 0, 5}, op[2:])) // the envelope as array 16
 	f.Add(EncodeOp(&Op{Args: &Write{Data: []byte("carried")}}))
+	f.Add(append(appendGroups(nil, []uint32{7}), op...))
+	f.Add(EncodeOp(&Op{Args: &SetAttr{Set: SetAttrs{ACL: new(sampleACL)}}}))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		want := 0
 		_, rest := CutArrival(b)

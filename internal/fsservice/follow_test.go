@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"bfsd/fsstate"
+	"bfsd/internal/fsop"
 	"bfsd/internal/fsservice"
 	"bfsd/internal/test/tier"
 	"bfsd/internal/test/world"
@@ -160,7 +161,7 @@ func TestNoGatewayIsBehindTheOther(t *testing.T) {
 			writing <- struct{}{}
 			defer func() { <-writing }()
 			number := next.Add(1)
-			call[*fsstate.SetAttrResult](context.WithoutCancel(ctx), t, f, &fsstate.SetAttr{Object: file, Set: fsstate.SetAttrs{UID: &number}})
+			call[*fsstate.SetAttrResult](context.WithoutCancel(ctx), t, f, &fsstate.SetAttr{Object: file, Set: fsstate.SetAttrs{UID: &number, ACL: aclFor(number, 1)}})
 			call[*fsstate.WriteResult](context.WithoutCancel(ctx), t, f, &fsstate.Write{Object: file, Data: binary.BigEndian.AppendUint32(nil, number)})
 			learn(number)
 		}
@@ -171,9 +172,10 @@ func TestNoGatewayIsBehindTheOther(t *testing.T) {
 					for ; ctx.Err() == nil; time.Sleep(readPause) {
 						least := known.Load()
 						owner := call[*fsstate.GetAttrResult](context.WithoutCancel(ctx), t, f, &fsstate.GetAttr{Object: file}).Attr.UID
+						group := firstGroup(call[*fsop.GetACLResult](context.WithoutCancel(ctx), t, f, &fsop.GetACL{Object: file}).ACLs.Access)
 						data := call[*fsstate.ReadResult](context.WithoutCancel(ctx), t, f, &fsstate.Read{Object: file, Count: 100}).Data
-						if number := binary.BigEndian.Uint32(data); min(owner, number) < least {
-							t.Errorf("gateway %d reads %d and %d after somebody knew of %d", i, owner, number, least)
+						if number := binary.BigEndian.Uint32(data); min(owner, group, number) < least {
+							t.Errorf("gateway %d reads %d, %d and %d after somebody knew of %d", i, owner, group, number, least)
 							return
 						}
 					}

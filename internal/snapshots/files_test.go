@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"bfsd/fsstate"
+	"bfsd/internal/fsop"
 )
 
 // files is a file system with a client and an operator.
@@ -97,6 +98,7 @@ type looks struct {
 	Atime, Mtime           fsstate.Time
 	Size, Used             uint64 // but not of a directory
 	Sum, Xattrs            [32]byte
+	Lists                  fsop.ACLs
 }
 
 // list reads everything below a path.
@@ -105,7 +107,8 @@ func (f *files) list(top string) listing {
 	var visit func(at string, dir uint64, h fsstate.Handle)
 	visit = func(at string, dir uint64, h fsstate.Handle) {
 		a := must[*fsstate.GetAttrResult](f, &fsstate.GetAttr{Object: h}).Attr
-		l, ino := looks{a.Type, a.Mode, a.UID, a.GID, a.Major, a.Atime, a.Mtime, a.Size, a.Used, [32]byte{}, [32]byte{}}, h.Ino&(1<<48-1)
+		lists := must[*fsop.GetACLResult](f, &fsop.GetACL{Object: h}).ACLs
+		l, ino := looks{a.Type, a.Mode, a.UID, a.GID, a.Major, a.Atime, a.Mtime, a.Size, a.Used, [32]byte{}, [32]byte{}, lists}, h.Ino&(1<<48-1)
 		for _, name := range must[*fsstate.ListXattrsResult](f, &fsstate.ListXattrs{Object: h}).Names {
 			value := must[*fsstate.GetXattrResult](f, &fsstate.GetXattr{Object: h, Name: name}).Value
 			l.Xattrs = sha256.Sum256(slices.Concat(l.Xattrs[:], []byte(name), value))

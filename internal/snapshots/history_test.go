@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"bfsd/fsstate"
+	"bfsd/internal/fsop"
 	"bfsd/internal/test/tier"
 )
 
@@ -122,6 +123,9 @@ func (h *history) change() {
 	if h.open = append(h.open, file); h.fs.Rules().KnowRestore() && h.IntN(3) == 0 {
 		h.extend(file, h.lookup(old), size)
 	}
+	if h.fs.Rules() >= fsop.RulesACL && h.IntN(4) == 0 {
+		h.setList(pick(h, h.lookup(old), pick(h, h.open...).Removed()), to)
+	}
 	r := h.do(pick[fsstate.Args](h,
 		&fsstate.Create{Dir: to, Name: name}, &fsstate.Create{Dir: to, Name: name, Set: fsstate.SetAttrs{Size: &length}}, &fsstate.Mkdir{Dir: to, Name: name},
 		pick[fsstate.Args](h, &fsstate.Symlink{Dir: to, Name: name, Target: old}, &fsstate.Mknod{Dir: to, Name: name, Type: fsstate.TypeChar, Major: id}),
@@ -153,6 +157,19 @@ func (h *history) extend(file, object fsstate.Handle, size func() uint64) {
 		&fsstate.SetAttr{Object: file, Set: fsstate.SetAttrs{Size: new(size())}},
 		&fsstate.Allocate{Object: file, Offset: size(), Length: size()}, &fsstate.Deallocate{Object: file, Offset: size(), Length: size()},
 		&fsstate.CopyRange{To: file, From: h.lookup(source), ToOffset: size(), FromOffset: pick(h, 0, size()), Length: 1 + size()}))
+}
+
+// setList sets or removes an object's access list, or a directory's default list. All lists have
+// the mode of a new file, so that often nothing else changes.
+func (h *history) setList(object, dir fsstate.Handle) {
+	entries := append(slices.Collect(fsop.ACL("").WithMode(0).All()), fsop.ACLEntry{Tag: fsop.ACLMask})
+	for id := range pick[uint32](h, 0, 1, 1, 10) {
+		entries = append(entries, fsop.ACLEntry{Tag: fsop.ACLUser, ID: id, Perm: h.Uint32N(8)})
+	}
+	l := fsop.NewACL(entries...)
+	l = pick(h, l, l, "")
+	access := &fsstate.SetAttr{Object: object, Set: fsstate.SetAttrs{ACL: &l}}
+	h.do(pick(h, access, access, &fsstate.SetAttr{Object: dir, Set: fsstate.SetAttrs{DefaultACL: &l}}))
 }
 
 func (h *history) restore(name, undo string) {
@@ -253,7 +270,7 @@ func naiveDiff(a, b listing) (changes []Change) {
 			c.Kind = Added
 		case now.Sum != then.Sum:
 			c.Kind = Changed
-		case now.Mode != then.Mode || now.Xattrs != then.Xattrs || now.UID != then.UID || now.Mtime != then.Mtime && now.Type != fsstate.TypeDirectory:
+		case now.Mode != then.Mode || now.Lists != then.Lists || now.Xattrs != then.Xattrs || now.UID != then.UID || now.Mtime != then.Mtime && now.Type != fsstate.TypeDirectory:
 			c.Kind = Attributes
 		default:
 			continue

@@ -3,6 +3,7 @@ package fsck
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -42,6 +43,14 @@ func TestCheckFinds(t *testing.T) {
 			fs.Put(&n)
 		}
 	}
+	lists := func(rules fsop.Rules, access, inherited fsop.ACL) func(fs files, h fsop.Handle) {
+		return func(fs files, h fsop.Handle) {
+			fs.State.Rules = rules
+			inodeEdit(func(n *inodes.Inode) { fs.SetLists(n, fsop.ACLs{Access: access, Default: inherited}) })(fs, h)
+		}
+	}
+	minimal := fsop.ACL("").WithMode(0)
+	list := fsop.NewACL(append(slices.Collect(minimal.All()), fsop.ACLEntry{Tag: fsop.ACLMask})...)
 	for name, c := range map[string]struct {
 		of    string
 		spoil func(fs files, h fsop.Handle)
@@ -96,6 +105,14 @@ func TestCheckFinds(t *testing.T) {
 			fs.Put(&sub)
 			inodeEdit(func(n *inodes.Inode) { n.Parent = ino })(fs, h)
 		}, "cannot be reached from the root"},
+		"access list":         {"/d/f", lists(fsop.RulesACL, list[:fsop.ACLEntryLen]+list, ""), "invalid access control"},
+		"default list":        {"/d", lists(fsop.RulesACL, list, list[fsop.ACLEntryLen:]), "invalid access control"},
+		"needless list":       {"/d/f", lists(fsop.RulesACL, minimal, ""), "invalid access control"},
+		"list with a mode":    {"/d/f", lists(fsop.RulesACL, list.WithMode(0o070), ""), "invalid access control"},
+		"file's default list": {"/d/f", lists(fsop.RulesACL, "", list), "cannot have its access control"},
+		"link's list":         {"/d/s", lists(fsop.RulesACL, list, ""), "cannot have its access control"},
+		"list at a low level": {"/d/f", lists(fsop.RulesACL-1, list, ""), "cannot have its access control"},
+		"uncharged list":      {"/fifo", inodeEdit(func(n *inodes.Inode) { n.Lists.Access = list }), "size 0, used 0"},
 	} {
 		fs, found := soundFiles(), ""
 		report := func(format string, args ...any) { found += fmt.Sprintf(format+"; ", args...) }

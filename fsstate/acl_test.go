@@ -1,0 +1,461 @@
+package fsstate
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"reflect"
+	"testing"
+
+	"bfsd/fsstate/internal/inodes"
+	"bfsd/fsstate/internal/layout"
+	"bfsd/fsstate/internal/posix"
+	"bfsd/internal/fsop"
+	"bfsd/internal/tree"
+)
+
+const longestACLBytes = fsop.ACLMax * fsop.ACLEntryLen
+
+// aclOf returns a list with some entries, whose owner, mask and others are those of a mode.
+func aclOf(mode uint32, entries macl) *fsop.ACL {
+	l := macl{whoGroup: 0, whoMask: 0}
+	maps.Copy(l, entries)
+	return l.chmod(mode).encode()
+}
+
+// longestACL grants all that the mask allows to the groups from 1 to ACLMax-4.
+func longestACL(mode uint32) *fsop.ACL {
+	groups := macl{}
+	for gid := range uint32(fsop.ACLMax - 4) {
+		groups[whoMembers(1+gid)] = 7
+	}
+	return aclOf(mode, groups)
+}
+
+func (w *world) setACLs(h Handle, access, inherited *fsop.ACL) {
+	w.Helper()
+	must[Result](w, superuser, &SetAttr{Object: h, Set: SetAttrs{ACL: access, DefaultACL: inherited}})
+}
+
+func (w *world) acls(h Handle) fsop.ACLs {
+	w.Helper()
+	r := must[*fsop.GetACLResult](w, superuser, &fsop.GetACL{Object: h})
+	if *r.Attr != w.attr(h) {
+		w.Errorf("GetACL shows the attributes %+v, GetAttr %+v", r.Attr, w.attr(h))
+	}
+	return r.ACLs
+}
+
+func TestACLs_haveALimitOfEntries(t *testing.T) {
+	w := newSnapshotWorld(t, Config{})
+	dir, longest := w.mkdir(alice, w.root(), "d", 0o700), longestACL(0o770)
+	tooLong := decodeACL(*longest)
+	tooLong[whoUser(7)] = 7
+	for _, set := range []SetAttrs{{ACL: tooLong.encode()}, {DefaultACL: tooLong.encode()}} {
+		w.refuses(alice, EINVAL, &SetAttr{Object: dir, Set: set})
+		w.refuses(alice, EINVAL, &Mkdir{Dir: dir, Name: "sub", Set: set})
+	}
+	w.setACLs(dir, longest, longest)
+	last := Cred{UID: 7, GID: fsop.ACLMax - 4}
+	if got := w.acls(w.mkdir(last, dir, "sub", 0o777)); got != (fsop.ACLs{Access: *longest, Default: *longest}) {
+		t.Errorf("a subdirectory inherits %v", got)
+	}
+}
+
+func TestACLs_doNotAddUpTheRightsOfGroups(t *testing.T) {
+	w := newSnapshotWorld(t, Config{})
+	root := w.root()
+	dir, file := w.mkdir(bob, root, "d", 0o700), w.create(bob, root, "f", 0o600)
+	for _, h := range []Handle{dir, file} {
+		w.setACLs(h, aclOf(0o777, macl{whoMembers(alice.GID): 5, whoMembers(alice.GIDs[0]): 2}), nil)
+	}
+	w.write(alice, file, 0, "x")
+	w.refuses(alice, EEXIST, &Create{Dir: root, Name: "f"})
+	w.refuses(alice, ENOENT, &Lookup{Dir: dir, Name: "new"})
+	for _, a := range []Args{
+		&Create{Dir: dir, Name: "new"}, &Mkdir{Dir: dir, Name: "new"}, &Remove{Dir: dir, Name: "new"},
+		&Link{Object: file, Dir: dir, Name: "new"}, &Rename{FromDir: root, FromName: "f", ToDir: dir, ToName: "new"},
+	} {
+		w.refuses(alice, EACCES, a)
+	}
+}
+
+// By NFS 3, Linux sets the inherited list after each CREATE that succeeds.
+func TestACLs_letOnlyAnUnchangedOwnFilePassForNew(t *testing.T) {
+	w := newSnapshotWorld(t, Config{})
+	root := w.root()
+	w.setACLs(root, nil, aclOf(0o770, macl{whoUser(bob.UID): 7}))
+	file, again := w.create(alice, root, "f", 0o660), &Create{Dir: root, Name: "f", Set: SetAttrs{Mode: new(uint32(0o660))}}
+	must[Result](w, alice, again)
+	w.refuses(bob, EEXIST, again)
+	for _, l := range []*fsop.ACL{aclOf(0o640, macl{whoUser(bob.UID): 7}), aclOf(0o660, nil)} {
+		w.setACLs(file, l, nil)
+		w.refuses(alice, EEXIST, again)
+	}
+}
+
+func TestAUmaskAloneChangesNothing(t *testing.T) {
+	w := newSnapshotWorld(t, Config{})
+	w.refuses(bob, OK, &SetAttr{Object: w.create(alice, w.root(), "f", 0o644), Set: SetAttrs{Umask: 0o77}})
+}
+
+func TestCheckFindsAnInvalidListInASnapshot(t *testing.T) {
+	w := newSnapshotWorld(t, Config{})
+	w.setACLs(w.root(), nil, aclOf(0o770, nil))
+	w.takeSnapshot("s")
+	w.setACLs(w.root(), nil, new(fsop.ACL))
+	w.sound()
+	key := inodes.VersionKey(layout.RootIno, w.fs.state.Snapshots.Newest().ID)
+	version, _ := w.fs.tree.Get(key)
+	version = bytes.Clone(version)
+	version[len(version)-1]++ // the entry for others gets an id
+	if w.fs.tree.Put(key, version); Check(w.fs.Snapshot()) == nil {
+		t.Error("the state is sound")
+	}
+}
+
+// A longer value would be a page, which backups and the index of a disk keep apart.
+func TestACLs_fitIntoALeafAlsoInASnapshot(t *testing.T) {
+	w, longest := newSnapshotWorld(t, Config{}), longestACL(0o770)
+	file := w.create(alice, w.root(), "f", 0o644)
+	w.setACLs(file, longest, nil)
+	w.fillPages(file, 2, "a")
+	w.takeSnapshot("s")
+	must[Result](w, alice, &SetAttr{Object: file, Set: SetAttrs{Size: new(uint64), ACL: new(fsop.ACL)}})
+	version := w.fs.view().Versions(file.Ino, 0, ^uint64(0))[0]
+	if version.End == 0 || w.acls(w.walkTo(alice, w.root(), ".snapshot/s/f")).Access != *longest {
+		t.Fatalf("the version lacks its tail, and so the longest head, or its list: %+v", version)
+	}
+	stored, _ := w.fs.tree.Get(inodes.VersionKey(file.Ino, version.Layer))
+	largest := inodes.Inode{Exclusive: true, Xattrs: 1, Reserved: 1, Lists: fsop.ACLs{Access: *longest, Default: *longest}}
+	if size := len(stored) - len(version.Record) + len(recordOf(&largest)); size >= tree.PageMin {
+		t.Errorf("the largest version has %d bytes, a page %d", size, tree.PageMin)
+	}
+}
+
+func recordOf(n *inodes.Inode) []byte { return n.Encode(new([inodes.InodeLenMax]byte)) }
+
+func TestACLs_leaveNothingInAFileWithout(t *testing.T) {
+	record := func(rules Rules, changes ...SetAttrs) []byte {
+		w := newWorld(t, Config{Rules: rules})
+		dir := w.mkdir(alice, w.root(), "d", 0o700)
+		for _, set := range changes {
+			must[Result](w, alice, &SetAttr{Object: dir, Set: set})
+		}
+		b, _ := w.fs.tree.Get(layout.InodeKey(dir.Ino))
+		return b
+	}
+	chmod, both := SetAttrs{Mode: new(uint32(0o750))}, SetAttrs{ACL: longestACL(0o750), DefaultACL: longestACL(0o777)}
+	want := record(fsop.RulesACL-1, chmod, chmod)
+	for _, none := range []*fsop.ACL{new(fsop.ACL), macl{}.chmod(0o750).encode()} {
+		got := record(RulesNewest, both, SetAttrs{ACL: none, DefaultACL: new(fsop.ACL)})
+		if !bytes.Equal(got, want) || len(got) != inodes.InodeLen {
+			t.Errorf("after the list %q the record is\n%x, want\n%x", *none, got, want)
+		}
+	}
+}
+
+func TestACLs_countForSpaceAndQuotas(t *testing.T) {
+	const most = 3 * longestACLBytes // and names take a little
+	for name, tc := range map[string]struct {
+		bytes uint64
+		quota QuotaOrder
+		full  Status
+	}{
+		"size":   {most, QuotaOrder{}, ENOSPC},
+		"user":   {0, QuotaOrder{Users: []UserQuota{{UID: alice.UID, MaxBytes: most}}}, EDQUOT},
+		"export": {0, QuotaOrder{Exports: []ExportQuota{{Path: "/", MaxBytes: most}}}, EDQUOT},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w, longest := newSnapshotWorld(t, Config{MaxBytes: tc.bytes}), longestACL(0o770)
+			w.orderQuotas(tc.quota)
+			dir := w.mkdir(alice, w.root(), "d", 0o755)
+			w.setACLs(dir, nil, longest)
+			w.refuses(alice, tc.full, &Mkdir{Dir: dir, Name: "two lists"})
+			file := w.create(alice, dir, "f", 0o666)
+			if used := w.attr(file).Used; used != longestACLBytes {
+				t.Errorf("an empty file with the longest list uses %d bytes", used)
+			}
+			third := &SetAttr{Object: dir, Set: SetAttrs{ACL: longest}}
+			w.refuses(alice, tc.full, third)
+			w.refuses(alice, tc.full, &Create{Dir: dir, Name: "g"})
+			must[Result](w, alice, &SetAttr{Object: file, Set: SetAttrs{ACL: longestACL(0o700)}})
+			must[Result](w, alice, &SetAttr{Object: file, Set: SetAttrs{ACL: new(fsop.ACL)}})
+			must[Result](w, alice, third)
+			w.sound()
+		})
+	}
+}
+
+func TestACLs_countForSnapshotsAndRestores(t *testing.T) {
+	for _, removed := range []bool{false, true} {
+		w, longest := newSnapshotWorld(t, Config{}), longestACL(0o770)
+		dir := w.mkdir(alice, w.root(), "d", 0o755)
+		w.setACLs(dir, longest, longest)
+		want, live := w.acls(dir), w.fs.state.Bytes
+		w.takeSnapshot("s")
+		if w.setACLs(dir, new(fsop.ACL), new(fsop.ACL)); w.fs.state.Held != inodes.VersionCharge+2*longestACLBytes {
+			t.Errorf("the snapshot holds %d bytes", w.fs.state.Held)
+		}
+		if removed {
+			must[Result](w, alice, &Rmdir{Dir: w.root(), Name: "d"})
+		}
+		w.fs.state.Room = w.fs.state.Used() + longestACLBytes
+		if r := w.restore("s", "/", "undo"); !r.Waiting {
+			t.Errorf("without space for the lists: %+v", r)
+		}
+		w.fs.state.Room = 0
+		if w.keepUp(); w.acls(w.walkTo(alice, w.root(), "d")) != want || w.fs.state.Bytes != live {
+			t.Errorf("the lists are not back, or files use %d bytes instead of %d", w.fs.state.Bytes, live)
+		}
+	}
+}
+
+func TestACLs_openNoHalfRestoredFile(t *testing.T) {
+	w := newSnapshotWorld(t, Config{})
+	file := w.create(alice, w.root(), "f", 0o600)
+	w.fillPages(file, 8, "a")
+	w.takeSnapshot("s")
+	w.fillPages(file, 8, "x")
+	w.setACLs(file, aclOf(0o640, macl{whoUser(bob.UID): 4}), nil)
+	w.fs.state.Room = w.fs.state.Used() + 4*PageSize
+	if r := w.restore("s", "/", "undo"); !r.Waiting || w.read(file, 0, 1) != "a" {
+		t.Fatalf("the restore is not half done: %+v", r)
+	}
+	w.refuses(bob, EACCES, &Read{Object: file, Count: 1})
+}
+
+// To the releases of these levels they are bytes that do not decode, whoever sends them.
+func TestACLs_areGarbageAtEarlierLevels(t *testing.T) {
+	fs := New(Config{Replicas: 4, Keys: plainKeys{}})
+	root := fs.Apply(&Op{Args: &Resolve{Path: "/"}}, 1).(*LookupResult).Object
+	ops := []*Op{{Args: &fsop.GetACL{Object: root}}, {Args: &fsop.ObserveListing{Listing: ReadDir{Dir: root}}}}
+	for _, set := range []SetAttrs{{Umask: 0o22}, {ACL: new(fsop.ACL)}, {DefaultACL: longestACL(0)}, {ACL: new(fsop.ACL("invalid"))}} {
+		for _, a := range []Args{
+			&SetAttr{Object: root, Set: set}, &Create{Dir: root, Name: "n", Set: set}, &Mkdir{Dir: root, Name: "n", Set: set},
+			&Symlink{Dir: root, Name: "n", Target: "t", Set: set}, &Mknod{Dir: root, Name: "n", Type: TypeFIFO, Set: set},
+		} {
+			ops = append(ops, &Op{Machine: "m", XID: 1, Args: a})
+		}
+	}
+	for i, op := range goldenOps(t) {
+		op.Cred = lookedUp(superuser, i%20)
+		ops = append(ops, op)
+	}
+	outcome := func(via FrontEnd, op []byte) string {
+		asked, ok := fs.QueryFrom(via, op)
+		return fmt.Sprint(asked, ok, fs.ExecuteFrom(via, op, 5), fs.RefuseOp(op, EACCES), fsop.EncodedWork(op, fs.Rules()), fs.Root())
+	}
+	for rules := RulesFirst; rules < fsop.RulesACL; rules++ {
+		if fs.Raise(rules); rules == fsop.RulesData {
+			vote(t, fs, configured, 0, 1, 3)
+		}
+		for _, via := range []FrontEnd{gateway.ID, 999} {
+			for _, arrival := range []*Arrival{nil, {}, {Client: LockClient{Name: LockLeased + "a"}}} {
+				want := outcome(via, append(AppendArrival(nil, arrival), "garbage"...))
+				for _, op := range ops {
+					if got := outcome(via, AppendOp(AppendArrival(nil, arrival), op)); got != want {
+						t.Fatalf("level %d, %T %+v from %d gives\n%s, garbage\n%s", rules, op.Args, op, via, got, want)
+					}
+				}
+			}
+		}
+	}
+}
+
+func TestACLs_guardTheDirectoryOfSnapshots(t *testing.T) {
+	w := newSnapshotWorld(t, Config{})
+	dir := w.mkdir(alice, w.root(), "d", 0o755)
+	w.takeSnapshot("s")
+	list := w.walkTo(alice, dir, SnapshotDir)
+	rights := func(h Handle) [3]uint32 {
+		return [...]uint32{
+			must[*AccessResult](w, bob, &Access{Object: h, Mask: AccessRead | AccessLookup}).Granted,
+			uint32(w.do(bob, &ReadDir{Dir: h}).Code()), uint32(w.do(bob, &Lookup{Dir: h, Name: "."}).Code()),
+		}
+	}
+	for digits := range uint32(0o1000) { // bob's entry, the mask and the others
+		l := aclOf(0o700|digits, macl{whoUser(bob.UID): digits >> 6})
+		if w.setACLs(dir, l, l); rights(list) != rights(dir) {
+			t.Fatalf("with %q bob has %v in the directory, and %v in its %s", *l, rights(dir), rights(list), SnapshotDir)
+		}
+	}
+	if got := w.acls(list); got != (fsop.ACLs{Access: *aclOf(0o555, macl{whoUser(bob.UID): 7})}) {
+		t.Errorf("%s shows %q", SnapshotDir, got)
+	}
+}
+
+func TestACLs_ofASnapshotAreThoseOfItsTime(t *testing.T) {
+	w := newSnapshotWorld(t, Config{})
+	dir := w.mkdir(alice, w.root(), "d", 0o755)
+	w.create(alice, dir, "below", 0o644)
+	file := w.create(alice, w.root(), "f", 0o644)
+	for _, h := range []Handle{dir, file} {
+		w.setACLs(h, aclOf(0o755, macl{whoUser(bob.UID): 0}), nil)
+	}
+	w.takeSnapshot("s")
+	for _, h := range []Handle{dir, file} {
+		w.setACLs(h, new(fsop.ACL), nil)
+	}
+	old, below := w.walkTo(alice, w.root(), ".snapshot/s/f"), w.walkTo(alice, dir, ".snapshot/s/below")
+	for _, a := range []Args{&Read{Object: old}, &Read{Object: below}, &fsop.GetACL{Object: below}} {
+		must[Result](w, Cred{UID: 7, GID: 7}, a)
+		w.refuses(bob, EACCES, a)
+	}
+	w.refuses(alice, EROFS, &SetAttr{Object: old, Set: SetAttrs{ACL: new(fsop.ACL)}})
+	w.refuses(alice, ESTALE, &fsop.ObserveListing{Listing: ReadDir{Dir: w.walkTo(alice, dir, ".snapshot/s"), Plus: true}})
+}
+
+// A gateway may claim any user but root, and learns only what one of these may read.
+func TestACLs_decideWhatAGatewayObserves(t *testing.T) {
+	for i, tc := range []struct {
+		squash Squash
+		list   *fsop.ACL
+		open   bool
+	}{
+		{SquashRoot, aclOf(0o750, nil), false},
+		{SquashRoot, aclOf(0o750, macl{whoUser(0): 5, whoMembers(0): 5}), false},
+		{SquashRoot, aclOf(0o710, macl{whoUser(7): 5, whoMembers(7): 5, whoGroup: 5}), false},
+		{SquashRoot, aclOf(0o750, macl{whoUser(7): 5}), true},
+		{SquashRoot, aclOf(0o750, macl{whoMembers(7): 5}), true},
+		{SquashRoot, aclOf(0o750, macl{whoGroup: 5}), true},
+		{SquashRoot, aclOf(0o755, macl{whoUser(9): 0}), true},
+		{SquashAll, aclOf(0o755, macl{whoUser(9): 0}), false},
+		{SquashAll, aclOf(0o750, macl{whoMembers(9): 5}), true},
+	} {
+		w := newSnapshotWorld(t, Config{})
+		dir := w.mkdir(Cred{GID: 100}, w.root(), "d", 0o700)
+		sibling, known := w.create(superuser, dir, "a name", 0o644), w.create(superuser, dir, "known", 0o644)
+		w.setXattr(dir, "tag", "a value")
+		w.setACLs(dir, tc.list, nil)
+		w.setExports([]Export{{Path: "/", Squash: tc.squash, AnonUID: 9, AnonGID: 9}})
+		facts := must[*ObserveResult](w, superuser, &Observe{Object: dir, Entries: ObserveMax}).Facts
+		for _, secret := range []string{"a name", "a value"} {
+			if bytes.Contains(facts, []byte(secret)) != tc.open {
+				t.Errorf("case %d: the gateway learns %s: %t", i, secret, !tc.open)
+			}
+		}
+		if w.siblings(known)[sibling.Ino] != tc.open {
+			t.Errorf("case %d: the gateway learns a sibling: %t", i, !tc.open)
+		}
+	}
+}
+
+func observed(facts []byte) map[uint64]bool {
+	inos := map[uint64]bool{}
+	layout.Facts(facts, func(k tree.Key, _ []byte) { inos[k.Hi] = true })
+	return inos
+}
+
+func (w *world) siblings(h Handle) map[uint64]bool {
+	w.Helper()
+	return observed(must[*ObserveResult](w, superuser, &Observe{Object: h, Entries: fsop.ObserveSiblings}).Facts)
+}
+
+// A client that has cached a listing still asks for the lists of each file.
+func TestObserveSiblings_spareCallsAndShowNoOtherDirectory(t *testing.T) {
+	for _, count := range []int{10, 2 * posix.ListedMax} {
+		w := newSnapshotWorld(t, Config{Rules: fsop.RulesACL - 1})
+		dir := w.mkdir(alice, w.root(), "d", 0o755)
+		closed, elsewhere := w.mkdir(alice, dir, "closed", 0o755), w.create(alice, w.root(), "elsewhere", 0o644)
+		var files []Handle
+		for i := range count {
+			files = append(files, w.create(alice, dir, fmt.Sprint(i), 0o644))
+		}
+		w.setExports([]Export{{Path: "/"}, {Path: "/d/closed", FrontEnds: []FrontEnd{200}}})
+		if w.siblings(files[0])[files[1].Ino] {
+			t.Error("an earlier level has another result than it had")
+		}
+		w.fs.Raise(RulesNewest)
+		if got := w.siblings(files[0]); got[closed.Ino] || got[elsewhere.Ino] {
+			t.Errorf("among %d files the gateway learns a closed export, or a file elsewhere", count)
+		}
+		c, calls := NewCopy(), 0
+		for _, h := range files {
+			if _, _, ask := c.Answer(LocalFrontEnd, &Op{Args: &fsop.GetACL{Object: h}}); ask != nil {
+				c.Learn(ask, must[*ObserveResult](w, superuser, ask), func(uint64) bool { return true })
+				calls++
+			}
+			if r, _, _ := c.Answer(LocalFrontEnd, &Op{Args: &fsop.GetACL{Object: h}}); r == nil || calls > 1+count/posix.ListedMax {
+				t.Fatalf("among %d files the cache answers %+v after %d calls", count, r, calls)
+			}
+		}
+	}
+}
+
+// A record has the generation, and so the handle, of its file.
+func TestObserveListing_bringsOnlyWhatTheListingShows(t *testing.T) {
+	w := newSnapshotWorld(t, Config{})
+	dir := w.mkdir(alice, w.root(), "d", 0o755)
+	file, closed := w.create(alice, dir, "f", 0o644), w.mkdir(alice, dir, "closed", 0o755)
+	w.setACLs(dir, aclOf(0o755, macl{whoUser(bob.UID): 4, whoUser(9): 1}), nil)
+	w.setExports([]Export{{Path: "/d", Squash: SquashRoot, AnonUID: 9, AnonGID: 9}, {Path: "/d/closed", FrontEnds: []FrontEnd{200}}})
+	for i, tc := range []struct {
+		who  Cred
+		dir  Handle
+		want map[uint64]bool
+	}{
+		{alice, dir, map[uint64]bool{dir.Ino: true, file.Ino: true}},
+		{bob, dir, map[uint64]bool{dir.Ino: true}}, // ".." of an export
+		{alice, closed, nil},
+		{superuser, dir, nil},
+	} {
+		a := ReadDir{Dir: tc.dir, Plus: true}
+		r := w.do(tc.who, &fsop.ObserveListing{Listing: a}).(*fsop.ObserveListingResult)
+		if !maps.Equal(observed(r.Facts), tc.want) || !reflect.DeepEqual(&r.ReadDirResult, w.do(tc.who, &a)) {
+			t.Errorf("case %d: the inodes %v, want %v, and the listing %+v", i, observed(r.Facts), tc.want, r.ReadDirResult)
+		}
+	}
+}
+
+func TestObserveListing_fitsIntoAResult(t *testing.T) {
+	w := newSnapshotWorld(t, Config{})
+	root := w.root()
+	w.now = 1 << 62
+	w.setACLs(root, nil, longestACL(0o777))
+	for i := range posix.ListedMax + 1 {
+		w.setXattr(w.mkdir(Cred{UID: 1 << 31, GID: 1 << 31}, root, fmt.Sprintf("%*d", NameMax, i), 0o777), "tag", "")
+	}
+	r := must[*fsop.ObserveListingResult](w, alice, &fsop.ObserveListing{Listing: ReadDir{Dir: root, Cookie: posix.CookieDotDot, Plus: true}})
+	const largerNumbers = 64 * posix.ListedMax // sizes, link counts and inode numbers are small here
+	if size := len(EncodeResult(r)); len(observed(r.Facts)) != posix.ListedMax || size+largerNumbers > fsop.ResultMax {
+		t.Errorf("%d inodes take %d bytes of %d", len(observed(r.Facts)), size, fsop.ResultMax)
+	}
+	if got := w.siblings(w.walkTo(alice, root, fmt.Sprintf("%*d", NameMax, 0))); len(got) < posix.ListedMax/2 {
+		t.Errorf("Observe brings only %d of these as siblings", len(got))
+	}
+}
+
+// Records come from disks and backups, so their lists may be any bytes.
+func FuzzInodeRecord(f *testing.F) {
+	short := *aclOf(0, macl{whoUser(bob.UID): 7})
+	for _, lists := range []fsop.ACLs{{}, {Access: short}, {Default: short}, {Access: *longestACL(0), Default: "\xff\xff\xff\xff\xff"}} {
+		for _, n := range []inodes.Inode{{Type: TypeDirectory}, {Type: TypeChar, Extra: 1}, {Exclusive: true, Xattrs: 1}, {Removed: true, Reserved: 1}} {
+			n.Mode, n.Lists = 0o750, lists
+			b := recordOf(&n)
+			if back := new(inodes.Inode); !back.Decode(0, b) || *back != n {
+				f.Errorf("%+v comes back as %+v", n, back)
+			}
+			f.Add(b)
+			f.Add(b[:len(b)-1])
+			f.Add(b[:min(len(b), inodes.InodeLen+1)])
+		}
+	}
+	f.Fuzz(func(t *testing.T, b []byte) {
+		var n, again inodes.Inode
+		if !n.Decode(2, b) {
+			return
+		}
+		if !again.Decode(2, recordOf(&n)) || again != n {
+			t.Fatalf("%+v comes back as %+v", n, again)
+		}
+		shown := n.ACLs().Access
+		model := &mnode{attr: *n.Attr(), acl: decodeACL(shown)}
+		valid := fsop.CheckACL(&n.Lists.Access) == nil && shown.Extended()
+		for _, c := range []Cred{alice, bob} {
+			if got := n.Permits(&c, inodes.MayRead|inodes.MayExec); valid && got != may(c, model, 'r', 'x') {
+				t.Errorf("%q permits %+v: %t", shown, c, got)
+			}
+		}
+	})
+}
