@@ -157,13 +157,17 @@ func invoke[R fsstate.Result](c *call, args fsstate.Args) (R, nfs3.Status) {
 }
 
 // run runs an operation for a call that came at a moment.
-func (s *Server) run(ctx context.Context, rc *rpc.Call, came time.Time, op *fsstate.Op) (fsstate.Result, error) {
+func (s *Server) run(ctx context.Context, rc *rpc.Call, came time.Time, op *fsstate.Op) (res fsstate.Result, err error) {
+	defer func() { s.listed.note(op, res, came) }()
+	if res = s.listed.answer(op); res != nil {
+		return res, nil
+	}
 	if !op.Args.Kind().ReadOnly() {
 		return s.arrivals.invoke(ctx, op, &rc.Origin, came)
 	}
 	patient := newPatience(ctx, s.cfg.ReadTimeout, &s.late)
 	defer patient.end()
-	res, _, err := s.backend.Invoke(patient, op)
+	res, _, err = s.backend.Invoke(patient, op)
 	if err == nil {
 		patient.answered()
 	}

@@ -70,6 +70,7 @@ type Server struct {
 	rpc      *rpc.Server
 	mounts   mountList
 	removals removals
+	listed   listed
 	arrivals *arrivals
 	late     lateResults
 	locks    *nlm.Server  // nil if locks are not served

@@ -154,6 +154,14 @@ type ACLs struct{ Access, Default ACL }
 // Size returns the bytes that the lists count for.
 func (l ACLs) Size() uint64 { return uint64(len(l.Access) + len(l.Default)) }
 
+// Bare reports whether attributes prove that a file has no lists: only its contents take space.
+func Bare(a *Attr) bool {
+	if a.Type == TypeRegular {
+		return a.Used%PageSize == 0
+	}
+	return a.Used == a.Size
+}
+
 // GetACL reads an inode's lists. Like GetAttr it needs no permission. SetAttr sets them.
 type GetACL struct {
 	Object Handle

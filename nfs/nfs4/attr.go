@@ -275,14 +275,8 @@ func (c *compound) facts(set bitmap) (*facts, status) {
 		}
 		f.fs, f.attr = res, res.Attr
 	}
-	if set.has(attrACL) && f.offered.has(attrACL) {
-		res, result := invoke[*fsop.GetACLResult](c, &fsop.GetACL{Object: c.current.handle})
-		if result != ok {
-			return nil, result
-		}
-		f.lists, f.attr = res.ACLs, res.Attr
-	}
-	if f.attr == nil {
+	// GetACL may be answered from a listing, so other attributes do not come from it alone.
+	if f.attr == nil && set.and(&f.offered) != bitmapOf(attrACL) {
 		res, result := invoke[*fsstate.GetAttrResult](c, &fsstate.GetAttr{Object: c.current.handle})
 		if result != ok {
 			return nil, result
@@ -290,6 +284,13 @@ func (c *compound) facts(set bitmap) (*facts, status) {
 		f.attr = &res.Attr
 	}
 	c.current.attr = f.attr
+	if set.has(attrACL) && f.offered.has(attrACL) {
+		res, result := invoke[*fsop.GetACLResult](c, &fsop.GetACL{Object: c.current.handle})
+		if result != ok {
+			return nil, result
+		}
+		f.lists, f.attr = res.ACLs, res.Attr
+	}
 	return f, ok
 }
 

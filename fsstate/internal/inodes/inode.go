@@ -149,6 +149,9 @@ func (n *Inode) Attr() *fsop.Attr {
 	if n.Type == fsop.TypeBlock || n.Type == fsop.TypeChar {
 		a.Major, a.Minor = uint32(n.Extra>>32), uint32(n.Extra)
 	}
+	if n.Lists.Size() > 0 && fsop.Bare(a) { // lists and extended attributes happen to fill a page
+		a.Used++
+	}
 	return a
 }
 
