@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -17,6 +18,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	maps.Copy(ops, aclOps)
 	handlers := Handlers()
 	handlers["special"] = kernelclient.Typed(runSpecial)
 	handlers["exclusive"] = kernelclient.Typed(exclusive)
@@ -64,9 +66,9 @@ type client struct {
 	known     []difference // accepted differences between this mount and a local file system
 }
 
-func startClient(t *testing.T, n *kernelclient.Network, kernel kernelclient.Kind, v version) *client {
+func startClient(t *testing.T, n *kernelclient.Network, kernel kernelclient.Kind, v version, modules ...string) *client {
 	t.Helper()
-	guest, err := n.StartGuest(t.Context(), kernelclient.GuestOptions{Kind: kernel, Modules: []string{"nfsv4", "loop"}})
+	guest, err := n.StartGuest(t.Context(), kernelclient.GuestOptions{Kind: kernel, Modules: append(modules, "nfsv4", "loop")})
 	kit.Must(t, err)
 	c := &client{t: t, network: n, guest: guest, reference: "/mnt/reference", version: v}
 	c.known = c.version.known()
