@@ -8,11 +8,13 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
 
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/simnet"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
 	"bfsd/replica/wire"
@@ -41,7 +43,8 @@ type group struct {
 	cluster *config.Cluster
 	sockets map[uint32]net.Listener // opened early to reserve the ports; taken by the first transport
 	ids     map[wire.Principal]auth.Identity
-	quick   func(*Config) // edits each transport's configuration; may be nil
+	quick   func(*Config)   // edits each transport's configuration; may be nil
+	network *simnet.Network // nil: real sockets
 }
 
 func newGroup(t testing.TB, replicas int, gateways ...string) *group {
@@ -62,6 +65,16 @@ func newGroup(t testing.TB, replicas int, gateways ...string) *group {
 		g.ids[id.Principal] = id
 	}
 	return g
+}
+
+// simulate runs a test on a network in memory, in simulated time. There a busy machine lets no
+// timeout pass, and no kernel makes room in a full connection.
+func (g *group) simulate(t *testing.T, test func(*testing.T, *group)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		g.network = simnet.New()
+		test(t, g)
+	})
 }
 
 // keys returns a principal's keyring; a replica's own client shares the replica's.
@@ -86,6 +99,9 @@ func (g *group) make(t testing.TB, p wire.Principal, handler Handler) *Transport
 	if p.Role == wire.RoleReplica {
 		cfg.Listener = g.listen(t, p.ID)
 	}
+	if g.network != nil {
+		cfg.Dial = g.network.Dial
+	}
 	if g.quick != nil {
 		g.quick(&cfg)
 	}
@@ -98,6 +114,9 @@ func (g *group) make(t testing.TB, p wire.Principal, handler Handler) *Transport
 // listen returns a replica's listener, or a new one at the same address if the first was used.
 func (g *group) listen(t testing.TB, id uint32) net.Listener {
 	t.Helper()
+	if g.network != nil {
+		return g.network.Listen(g.cluster.Replicas[id].Peer)
+	}
 	if l := g.sockets[id]; l != nil {
 		delete(g.sockets, id)
 		return l
@@ -153,8 +172,12 @@ func peerStats(t testing.TB, tr *Transport, p wire.Principal) PeerStats {
 	return PeerStats{}
 }
 
+// connected holds once the link is counted, too. By then it has taken over the queue.
 func connected(t testing.TB, tr *Transport, p wire.Principal) func() bool {
-	return func() bool { return peerStats(t, tr, p).Connected }
+	return func() bool {
+		s := peerStats(t, tr, p)
+		return s.Connected && s.Links > 0
+	}
 }
 
 func numbered(n int) []string {

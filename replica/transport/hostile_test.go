@@ -28,10 +28,14 @@ func connectAs(t *testing.T, g *group, self wire.Principal, key ed25519.PrivateK
 	if change != nil {
 		change(cfg)
 	}
-	conn, err := tls.Dial("tcp", g.cluster.Replicas[0].Peer, cfg)
-	if err != nil {
-		return nil, err
+	var raw net.Conn
+	if addr := g.cluster.Replicas[0].Peer; g.network == nil {
+		raw = kit.Dial(t, addr)
+	} else {
+		raw, err = g.network.Dial(t.Context(), addr)
+		kit.Must(t, err)
 	}
+	conn := tls.Client(raw, cfg)
 	t.Cleanup(func() { conn.Close() })
 	kit.Must(t, conn.SetDeadline(time.Now().Add(patience)))
 	welcome := make([]byte, headerSize)
@@ -61,6 +65,7 @@ func TestOnlyTheRightKeyGetsALink(t *testing.T) {
 	if _, err := connectAs(t, g, clientP(100), privateKey(t, g, clientP(100)), nil); err != nil {
 		t.Fatalf("the gateway itself was refused: %v", err)
 	}
+	eventually(t, "its link is counted", func() bool { return peerStats(t, replica, clientP(100)).Links > 0 })
 	for _, tc := range []struct {
 		name   string
 		self   wire.Principal
@@ -94,6 +99,7 @@ func TestTheNewestConnectionOfAPrincipalWins(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	eventually(t, "the older one is a link", connected(t, replica, clientP(100))) // the welcome leaves earlier
 	newer, err := connectAs(t, g, clientP(100), privateKey(t, g, clientP(100)), nil)
 	if err != nil {
 		t.Fatal(err)
@@ -248,7 +254,7 @@ func TestTheDoorLimitsEachHostAndTheTotal(t *testing.T) {
 
 func TestAnOversizedFrameBreaksOnlyItsOwnLink(t *testing.T) {
 	g := newGroup(t, 4, "honest", "faulty")
-	g.quick = func(c *Config) { c.MaxFrame = 1000 }
+	g.quick = func(c *Config) { c.MaxFrame, c.DeadAfter = 1000, time.Hour } // no keep-alives
 	in := &inbox{}
 	replica := g.start(t, replicaP(0), in.handle)
 	honest := g.start(t, clientP(100), ignore)
@@ -277,19 +283,20 @@ func TestAnOversizedFrameBreaksOnlyItsOwnLink(t *testing.T) {
 }
 
 func TestASilentPeerIsDisconnectedAndAnIdleOneKept(t *testing.T) {
-	g := newGroup(t, 4, "lively", "silent")
-	g.quick = func(c *Config) { c.DeadAfter = 300 * time.Millisecond }
-	replica := g.start(t, replicaP(0), ignore)
-	lively := g.start(t, clientP(100), ignore)
-	eventually(t, "the lively client is connected", connected(t, lively, replicaP(0)))
-	if _, err := connectAs(t, g, clientP(101), privateKey(t, g, clientP(101)), nil); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "the silent client is connected", connected(t, replica, clientP(101)))
-	eventually(t, "the silent client is disconnected", func() bool { return !peerStats(t, replica, clientP(101)).Connected })
-	if s := peerStats(t, replica, clientP(100)); s.Links != 1 || !s.Connected {
-		t.Errorf("the idle but lively client was cut off: %+v", s)
-	}
+	newGroup(t, 4, "lively", "silent").simulate(t, func(t *testing.T, g *group) {
+		g.quick = func(c *Config) { c.DeadAfter = 300 * time.Millisecond }
+		replica := g.start(t, replicaP(0), ignore)
+		lively := g.start(t, clientP(100), ignore)
+		eventually(t, "the lively client is connected", connected(t, lively, replicaP(0)))
+		if _, err := connectAs(t, g, clientP(101), privateKey(t, g, clientP(101)), nil); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "the silent client is connected", connected(t, replica, clientP(101)))
+		eventually(t, "the silent client is disconnected", func() bool { return !peerStats(t, replica, clientP(101)).Connected })
+		if s := peerStats(t, replica, clientP(100)); s.Links != 1 || !s.Connected {
+			t.Errorf("the idle but lively client was cut off: %+v", s)
+		}
+	})
 }
 
 func TestAPeerThatDoesNotReadIsDisconnected(t *testing.T) {
@@ -300,7 +307,7 @@ func TestAPeerThatDoesNotReadIsDisconnected(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "it is connected", connected(t, replica, clientP(100)))
+	eventually(t, "it has got a link", func() bool { return peerStats(t, replica, clientP(100)).Links == 1 })
 	done := make(chan struct{})
 	go func() { // it sends keep-alives but reads nothing
 		defer close(done)

@@ -92,25 +92,26 @@ func TestLinksAreRenewedWithoutLoss(t *testing.T) {
 // A peer that reconnects repeatedly has at most two links: the newest, and the previous one until it is read to its
 // end.
 func TestOnlyOneLinkIsRetiredAtATime(t *testing.T) {
-	g := newGroup(t, 1, "gateway")
-	replica := g.start(t, replicaP(0), ignore)
-	current := replica.peer(clientP(100)).current
-	var first *link
-	for range 3 {
-		before := current()
-		if _, err := connectAs(t, g, clientP(100), privateKey(t, g, clientP(100)), nil); err != nil {
-			t.Fatal(err)
+	newGroup(t, 1, "gateway").simulate(t, func(t *testing.T, g *group) {
+		replica := g.start(t, replicaP(0), ignore)
+		current := replica.peer(clientP(100)).current
+		var first *link
+		for range 3 {
+			before := current()
+			if _, err := connectAs(t, g, clientP(100), privateKey(t, g, clientP(100)), nil); err != nil {
+				t.Fatal(err)
+			}
+			eventually(t, "a link", func() bool { return current() != before })
+			if first == nil {
+				first = current()
+			}
 		}
-		eventually(t, "a link", func() bool { return current() != before })
-		if first == nil {
-			first = current()
+		eventually(t, "the first link to end", func() bool {
+			return errors.Is(first.meter.SetWriteDeadline(time.Time{}), net.ErrClosed)
+		})
+		first.closing.Do(func() {}) // waits for the goroutine that closes it
+		if !errors.Is(first.reason, errReplaced) {
+			t.Errorf("the first link ended with %v: it was kept beside two newer ones", first.reason)
 		}
-	}
-	eventually(t, "the first link to end", func() bool {
-		return errors.Is(first.meter.SetWriteDeadline(time.Time{}), net.ErrClosed)
 	})
-	first.closing.Do(func() {}) // waits for the goroutine that closes it
-	if !errors.Is(first.reason, errReplaced) {
-		t.Errorf("the first link ended with %v: it was kept beside two newer ones", first.reason)
-	}
 }

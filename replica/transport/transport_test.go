@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"bfsd/internal/test/kit"
 	"bfsd/replica/auth"
@@ -66,6 +67,7 @@ func TestFramesOfAllSizesArriveWholeAndInOrder(t *testing.T) {
 		t.Fatal("frames were changed or came out of order")
 	}
 	eventually(t, "the queue is empty", func() bool { s := peerStats(t, client, replicaP(0)); return s.FramesQueued == 0 && s.BytesQueued == 0 })
+	eventually(t, "the writer has counted them", func() bool { return peerStats(t, client, replicaP(0)).FramesOut >= uint64(sent) })
 	if s := peerStats(t, client, replicaP(0)); s.FramesOut != uint64(sent) || s.FramesLost+s.FramesDropped != 0 {
 		t.Fatalf("counted %+v, sent %d frames", s, sent)
 	}
@@ -99,56 +101,62 @@ func TestBroadcastSharesOneFrame(t *testing.T) {
 }
 
 func TestLinkComesBackAfterThePeerRestarts(t *testing.T) {
-	g := newGroup(t, 1, "gateway")
-	client := g.start(t, clientP(100), ignore)
-	for round := range 3 {
-		in := &inbox{}
-		replica := g.start(t, replicaP(0), in.handle)
-		frame := fmt.Sprintf("round %d", round)
-		client.Send(replicaP(0), []byte(frame)) // if there is no link yet, it waits for one
-		eventually(t, "the frame arrives after the restart", func() bool { return in.has(clientP(100), frame) })
-		replica.Close()
-		eventually(t, "the client sees that the link is gone", func() bool { return !peerStats(t, client, replicaP(0)).Connected })
-	}
-	if s := peerStats(t, client, replicaP(0)); s.Links < 3 {
-		t.Fatalf("%d links in three rounds", s.Links)
-	}
+	newGroup(t, 1, "gateway").simulate(t, func(t *testing.T, g *group) {
+		client := g.start(t, clientP(100), ignore)
+		for round := range 3 {
+			in := &inbox{}
+			replica := g.start(t, replicaP(0), in.handle)
+			frame := fmt.Sprintf("round %d", round)
+			client.Send(replicaP(0), []byte(frame)) // if there is no link yet, it waits for one
+			eventually(t, "the frame arrives after the restart", func() bool { return in.has(clientP(100), frame) })
+			replica.Close()
+			eventually(t, "the client sees that the link is gone", func() bool { return !peerStats(t, client, replicaP(0)).Connected })
+		}
+		if s := peerStats(t, client, replicaP(0)); s.Links < 3 {
+			t.Fatalf("%d links in three rounds", s.Links)
+		}
+	})
 }
 
 func TestAFullQueueDropsAndCountsWithoutBlocking(t *testing.T) {
-	g := newGroup(t, 4)
-	g.quick = func(c *Config) { c.QueueFrames, c.QueueBytes = 100, 1<<20 }
-	stuck := make(chan struct{})
-	handling := make(chan struct{}, 1)
-	var others inbox
-	g.start(t, replicaP(0), func(wire.Principal, []byte) { // a receiver that stops reading
-		select {
-		case handling <- struct{}{}:
-		default:
-		}
-		<-stuck
-	})
-	t.Cleanup(func() { close(stuck) }) // before the transport is closed: cleanups run in reverse order
-	g.start(t, replicaP(1), others.handle)
-	sender := g.start(t, replicaP(2), ignore)
-	sender.Send(replicaP(0), []byte("first"))
-	<-handling
+	newGroup(t, 4).simulate(t, func(t *testing.T, g *group) {
+		g.quick = func(c *Config) { c.QueueFrames, c.QueueBytes = 100, 1<<20 }
+		stuck := make(chan struct{})
+		handling := make(chan struct{}, 1)
+		var others inbox
+		g.start(t, replicaP(0), func(wire.Principal, []byte) { // a receiver that stops reading
+			select {
+			case handling <- struct{}{}:
+			default:
+			}
+			<-stuck
+		})
+		t.Cleanup(func() { close(stuck) }) // before the transport is closed: cleanups run in reverse order
+		g.start(t, replicaP(1), others.handle)
+		sender := g.start(t, replicaP(2), ignore)
+		sender.Send(replicaP(0), []byte("first"))
+		<-handling
 
-	frame := make([]byte, 64<<10)
-	for peerStats(t, sender, replicaP(0)).FramesDropped == 0 {
-		sender.Send(replicaP(0), frame)
-	}
-	s := peerStats(t, sender, replicaP(0))
-	if s.FramesQueued > 100 || s.BytesQueued > 1<<20 {
-		t.Fatalf("the queue holds %d frames, %d bytes; its bounds are 100 and %d", s.FramesQueued, s.BytesQueued, 1<<20)
-	}
-	if sender.Send(replicaP(0), frame) {
-		t.Fatal("a full queue took a frame")
-	}
-	for _, f := range numbered(50) {
-		sender.Send(replicaP(1), []byte(f))
-	}
-	eventually(t, "the other peer is served", func() bool { return slices.Equal(others.from(replicaP(2)), numbered(50)) })
+		frame := make([]byte, 64<<10)
+		for range 100 { // several times what queue and connection hold
+			sender.Send(replicaP(0), frame)
+			synctest.Wait() // until the writer has passed on what it can
+		}
+		s := peerStats(t, sender, replicaP(0))
+		if s.FramesQueued > 100 || s.BytesQueued > 1<<20 {
+			t.Fatalf("the queue holds %d frames, %d bytes; its bounds are 100 and %d", s.FramesQueued, s.BytesQueued, 1<<20)
+		}
+		if sender.Send(replicaP(0), frame) {
+			t.Fatal("a full queue took a frame")
+		}
+		if n := peerStats(t, sender, replicaP(0)).FramesDropped; n != s.FramesDropped+1 {
+			t.Fatalf("one more drop took the count from %d to %d", s.FramesDropped, n)
+		}
+		for _, f := range numbered(50) {
+			sender.Send(replicaP(1), []byte(f))
+		}
+		eventually(t, "the other peer is served", func() bool { return slices.Equal(others.from(replicaP(2)), numbered(50)) })
+	})
 }
 
 func TestWithoutALinkTheNewestFramesAreKept(t *testing.T) {
@@ -289,43 +297,44 @@ func TestCloseEndsEverythingWhileTrafficFlows(t *testing.T) {
 // Replacing a client's key ends its link at once. The old key cannot connect again, and its holder's log says why; the
 // new key can.
 func TestALinkEndsWithItsKey(t *testing.T) {
-	g := newGroup(t, 1, "gateway")
-	ring, err := g.cluster.Keyring(g.ids[replicaP(0)])
-	if err != nil {
-		t.Fatal(err)
-	}
-	g.quick = func(c *Config) {
-		if c.Self == replicaP(0) {
-			c.Keys = ring
+	newGroup(t, 1, "gateway").simulate(t, func(t *testing.T, g *group) {
+		ring, err := g.cluster.Keyring(g.ids[replicaP(0)])
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-	replica := g.start(t, replicaP(0), ignore)
-	log := &kit.Buffer{}
-	g.quick = func(c *Config) { c.Log = slog.New(slog.NewTextHandler(log, nil)) }
-	old := g.start(t, clientP(100), ignore)
-	linked := func(tr *Transport) func() bool {
-		return func() bool { return replica.Connected(clientP(100)) && tr.Connected(replicaP(0)) }
-	}
-	eventually(t, "a link", linked(old))
-	replica.Recheck()
-	if !linked(old)() {
-		t.Error("a link whose key is still good was closed")
-	}
-	next := auth.Identity{Cluster: g.cluster.ID, Principal: clientP(100), Key: auth.GenerateKey(), Number: 1}
-	if err := ring.Replace([]auth.ClientKey{{Client: 100, Number: 1, Key: next.Key.Public()}}, false); err != nil {
-		t.Fatal(err)
-	}
-	replica.Recheck()
-	eventually(t, "the link to end", func() bool { return !replica.Connected(clientP(100)) && !old.Connected(replicaP(0)) })
-	eventually(t, "the log to say why", func() bool { return strings.Contains(log.String(), errUnwelcome.Error()) })
-	refused := replica.Stats().HandshakesRefused
-	eventually(t, "more attempts", func() bool { return replica.Stats().HandshakesRefused > refused+3 })
-	if n := strings.Count(log.String(), errUnwelcome.Error()); n != 1 {
-		t.Errorf("the log says it %d times", n)
-	}
-	old.Close()
-	g.ids[clientP(100)] = next
-	eventually(t, "a link with the new key", linked(g.start(t, clientP(100), ignore)))
+		g.quick = func(c *Config) {
+			if c.Self == replicaP(0) {
+				c.Keys = ring
+			}
+		}
+		replica := g.start(t, replicaP(0), ignore)
+		log := &kit.Buffer{}
+		g.quick = func(c *Config) { c.Log = slog.New(slog.NewTextHandler(log, nil)) }
+		old := g.start(t, clientP(100), ignore)
+		linked := func(tr *Transport) func() bool {
+			return func() bool { return replica.Connected(clientP(100)) && tr.Connected(replicaP(0)) }
+		}
+		eventually(t, "a link", linked(old))
+		replica.Recheck()
+		if !linked(old)() {
+			t.Error("a link whose key is still good was closed")
+		}
+		next := auth.Identity{Cluster: g.cluster.ID, Principal: clientP(100), Key: auth.GenerateKey(), Number: 1}
+		if err := ring.Replace([]auth.ClientKey{{Client: 100, Number: 1, Key: next.Key.Public()}}, false); err != nil {
+			t.Fatal(err)
+		}
+		replica.Recheck()
+		eventually(t, "the link to end", func() bool { return !replica.Connected(clientP(100)) && !old.Connected(replicaP(0)) })
+		eventually(t, "the log to say why", func() bool { return strings.Contains(log.String(), errUnwelcome.Error()) })
+		refused := replica.Stats().HandshakesRefused
+		eventually(t, "more attempts", func() bool { return replica.Stats().HandshakesRefused > refused+3 })
+		if n := strings.Count(log.String(), errUnwelcome.Error()); n != 1 {
+			t.Errorf("the log says it %d times", n)
+		}
+		old.Close()
+		g.ids[clientP(100)] = next
+		eventually(t, "a link with the new key", linked(g.start(t, clientP(100), ignore)))
+	})
 }
 
 // A client added to a running cluster can connect once it is admitted, but not earlier.
