@@ -39,8 +39,10 @@ func askBulk(t *testing.T, nc net.Conn, n int) {
 // asksOnly requests more than it reads and more than fits into the socket buffers.
 func (ts *testServer) asksOnly(t *testing.T) net.Conn {
 	t.Helper()
-	nc := kit.DialRaw(t, ts.addr)
-	kit.Must(t, nc.SetReadBuffer(4<<10))
+	nc := ts.dial(t)
+	if socket, ok := nc.(*net.TCPConn); ok {
+		kit.Must(t, socket.SetReadBuffer(4<<10))
+	}
 	askBulk(t, nc, 200)
 	return nc
 }
@@ -73,35 +75,36 @@ func bulk(ctx context.Context, c *Client) error {
 }
 
 func TestServer_smallCallsDoNotWaitForBulkMemory(t *testing.T) {
-	ts := startServer(t, bulkLimits(time.Hour))
-	hog := ts.hog(t)
-	c := dialClient(t, ts.addr)
-	ctx := testContext(t)
-	large := make(chan error, 1)
-	waited := ts.Count(EventMemory)
-	go func() { large <- bulk(ctx, c) }()
-	waitFor(t, "the bystander's bulk call to wait", func() bool { return ts.Count(EventMemory) > waited })
-	other := dialClient(t, ts.addr)
-	for range 100 {
-		kit.Must(t, echo(ctx, other, pattern(8<<10)))
-	}
-	select {
-	case err := <-large:
-		t.Errorf("the bulk call did not wait: %v", err)
-	default:
-	}
-	if st := ts.Stats(); st.Bulk > bulkTotal {
-		t.Errorf("%d bytes of bulk data held, limit %d", st.Bulk, bulkTotal)
-	}
-	for _, nc := range hog {
-		nc.Close()
-	}
-	if err := <-large; err != nil {
-		t.Error(err)
-	}
-	if n := ts.Count(EventStalled); n != 0 {
-		t.Errorf("%d connections were closed although they had not stalled", n)
-	}
+	simulateServer(t, bulkLimits(time.Hour), func(t *testing.T, ts *testServer) {
+		hog := ts.hog(t)
+		c := ts.client(t)
+		ctx := testContext(t)
+		large := make(chan error, 1)
+		waited := ts.Count(EventMemory)
+		go func() { large <- bulk(ctx, c) }()
+		waitFor(t, "the bystander's bulk call to wait", func() bool { return ts.Count(EventMemory) > waited })
+		other := ts.client(t)
+		for range 100 {
+			kit.Must(t, echo(ctx, other, pattern(8<<10)))
+		}
+		select {
+		case err := <-large:
+			t.Errorf("the bulk call did not wait: %v", err)
+		default:
+		}
+		if st := ts.Stats(); st.Bulk > bulkTotal {
+			t.Errorf("%d bytes of bulk data held, limit %d", st.Bulk, bulkTotal)
+		}
+		for _, nc := range hog {
+			nc.Close()
+		}
+		if err := <-large; err != nil {
+			t.Error(err)
+		}
+		if n := ts.Count(EventStalled); n != 0 {
+			t.Errorf("%d connections were closed although they had not stalled", n)
+		}
+	})
 }
 
 // A few peers that do not read leave room for others, who need not wait until those are disconnected.
@@ -126,7 +129,7 @@ func TestServer_peersThatDoNotReadLeaveRoom(t *testing.T) {
 			return waiting == i+1
 		})
 	}
-	c := dialClient(t, ts.addr)
+	c := ts.client(t)
 	for range 20 {
 		kit.Must(t, bulk(testContext(t), c))
 	}
@@ -142,7 +145,7 @@ func TestServer_peersThatDoNotReadLeaveRoom(t *testing.T) {
 func TestServer_peersThatDoNotReadGiveWay(t *testing.T) {
 	ts := startServer(t, bulkLimits(200*time.Millisecond))
 	ts.hog(t)
-	c := dialClient(t, ts.addr)
+	c := ts.client(t)
 	for range 3 {
 		kit.Must(t, bulk(testContext(t), c))
 	}
@@ -153,18 +156,19 @@ func TestServer_peersThatDoNotReadGiveWay(t *testing.T) {
 
 // Peers that stop in the middle of a record are disconnected when others need the memory.
 func TestServer_peersThatDoNotSendGiveWay(t *testing.T) {
-	ts := startServer(t, bulkLimits(20*time.Millisecond))
-	half := append(binary.BigEndian.AppendUint32(nil, 1<<31|120<<10), make([]byte, 60<<10)...)
-	for range bulkTotal/recordCost(120<<10) + 2 { // two more than there is room for
-		if _, err := kit.DialRaw(t, ts.addr).Write(half); err != nil {
-			t.Fatal(err)
+	simulateServer(t, bulkLimits(20*time.Millisecond), func(t *testing.T, ts *testServer) {
+		half := append(binary.BigEndian.AppendUint32(nil, 1<<31|120<<10), make([]byte, 60<<10)...)
+		for range bulkTotal/recordCost(120<<10) + 2 { // two more than there is room for
+			if _, err := ts.dial(t).Write(half); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	waitFor(t, "all bulk memory to be taken", func() bool { return ts.Stats().Bulk+recordCost(120<<10) > bulkTotal })
-	kit.Must(t, bulk(testContext(t), dialClient(t, ts.addr)))
-	if ts.Count(EventStalled) == 0 {
-		t.Error("there was room without closing a connection: the test proves nothing")
-	}
+		waitFor(t, "all bulk memory to be taken", func() bool { return ts.Stats().Bulk+recordCost(120<<10) > bulkTotal })
+		kit.Must(t, bulk(testContext(t), ts.client(t)))
+		if ts.Count(EventStalled) == 0 {
+			t.Error("there was room without closing a connection: the test proves nothing")
+		}
+	})
 }
 
 // Peers that read slowly are served completely, and so are calls that wait for the memory.
@@ -189,7 +193,7 @@ func TestServer_slowPeersDoNotGiveWay(t *testing.T) {
 			}
 		})
 	}
-	c := dialClient(t, ts.addr)
+	c := ts.client(t)
 	for range 10 {
 		wg.Go(func() {
 			if err := bulk(ctx, c); err != nil {
@@ -222,7 +226,7 @@ func TestServer_bulkIsBoundedOverAllConnections(t *testing.T) {
 	})
 	var wg sync.WaitGroup
 	for range 20 {
-		c := dialClient(t, ts.addr)
+		c := ts.client(t)
 		for i := range 6 {
 			wg.Go(func() {
 				var err error

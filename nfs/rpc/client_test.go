@@ -12,7 +12,7 @@ import (
 
 func TestClient_contextEndsACall(t *testing.T) {
 	ts := startServer(t, Limits{})
-	c := dialClient(t, ts.addr)
+	c := ts.client(t)
 	ctx, cancel := context.WithCancel(testContext(t))
 	slow := startCall(ctx, c, procBlock)
 	<-ts.started
@@ -28,7 +28,7 @@ func TestClient_contextEndsACall(t *testing.T) {
 
 func TestClient_doReusesMemoryOnlyAfterUse(t *testing.T) {
 	ts := startServer(t, Limits{})
-	c := dialClient(t, ts.addr)
+	c := ts.client(t)
 	ctx := testContext(t)
 	var wg sync.WaitGroup
 	for i := range 8 {
@@ -57,7 +57,7 @@ func TestClient_doReusesMemoryOnlyAfterUse(t *testing.T) {
 
 func TestClient_closeEndsCalls(t *testing.T) {
 	ts := startServer(t, Limits{})
-	c := dialClient(t, ts.addr)
+	c := ts.client(t)
 	slow := startCall(testContext(t), c, procBlock)
 	<-ts.started
 	c.Close()

@@ -28,7 +28,7 @@ func TestServer_halfClosedConnectionGetsItsReplies(t *testing.T) {
 
 func TestServer_droppedCallClosesTheConnectionAfterTheOthers(t *testing.T) {
 	ts := startServer(t, Limits{Linger: time.Minute})
-	c := dialClient(t, ts.addr)
+	c := ts.client(t)
 	ctx := testContext(t)
 	slow := startCall(ctx, c, procBlock)
 	<-ts.started
@@ -72,7 +72,7 @@ func (ts *testServer) waitStopping(t *testing.T) {
 
 // Closing a socket with unread input resets the connection, and the peer may lose its last replies.
 func TestServer_closesWithoutReset(t *testing.T) {
-	ts := startServer(t, Limits{})
+	ts := startServer(t, Limits{Linger: time.Minute})
 	nc := kit.DialRaw(t, ts.addr)
 	send(t, nc, mark(true, callRecord(Call{XID: 1, Prog: testProg, Vers: 3, Proc: procBlock})))
 	<-ts.started
@@ -88,7 +88,7 @@ func TestServer_closesWithoutReset(t *testing.T) {
 
 func TestServer_shutdownAnswersCallsInFlight(t *testing.T) {
 	ts := startServer(t, Limits{})
-	c := dialClient(t, ts.addr)
+	c := ts.client(t)
 	ctx := testContext(t)
 	slow := startCall(ctx, c, procBlock)
 	<-ts.started
@@ -110,7 +110,7 @@ func TestServer_shutdownAnswersCallsInFlight(t *testing.T) {
 
 func TestServer_shutdownGivesUpWithItsContext(t *testing.T) {
 	ts := startServer(t, Limits{})
-	c := dialClient(t, ts.addr)
+	c := ts.client(t)
 	slow := startCall(testContext(t), c, procBlock)
 	<-ts.started
 	ctx, cancel := context.WithCancel(context.Background())

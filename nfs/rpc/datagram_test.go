@@ -243,7 +243,7 @@ func TestHeard(t *testing.T) {
 		t.Errorf("heard at %v, before it connected", got)
 	}
 	before := time.Now()
-	c := dialClient(t, ts.addr)
+	c := ts.client(t)
 	if _, err := c.Call(kit.Within(t, 10*time.Second), Call{Prog: testProg, Vers: 2}, nil); err != nil {
 		t.Fatal(err)
 	}

@@ -20,55 +20,57 @@ func TestServer_halfRecordIsGivenUp(t *testing.T) {
 }
 
 func TestServer_idleConnectionIsClosedOnlyWithoutCalls(t *testing.T) {
-	ts := startServer(t, Limits{Idle: 20 * time.Millisecond, Linger: time.Millisecond})
-	idle, busy := kit.DialRaw(t, ts.addr), dialClient(t, ts.addr)
-	slow := startCall(testContext(t), busy, procBlock)
-	<-ts.started
-	for range 3 { // three idle times in a row, all during the call
-		if _, err := io.ReadAll(idle); err != nil {
-			t.Fatalf("idle connection: %v", err)
+	simulateServer(t, Limits{Idle: 20 * time.Millisecond, Linger: time.Millisecond}, func(t *testing.T, ts *testServer) {
+		idle, busy := ts.dial(t), ts.client(t)
+		slow := startCall(testContext(t), busy, procBlock)
+		<-ts.started
+		for range 3 { // three idle times in a row, all during the call
+			if _, err := io.ReadAll(idle); err != nil {
+				t.Fatalf("idle connection: %v", err)
+			}
+			idle = ts.dial(t)
 		}
-		idle = kit.DialRaw(t, ts.addr)
-	}
-	if err := echo(testContext(t), busy, []byte("still served")); err != nil {
-		t.Errorf("the server does not read a connection with a call in flight: %v", err)
-	}
-	ts.release <- struct{}{}
-	if err := <-slow; err != nil {
-		t.Errorf("a connection with a call in flight was closed: %v", err)
-	}
+		if err := echo(testContext(t), busy, []byte("still served")); err != nil {
+			t.Errorf("the server does not read a connection with a call in flight: %v", err)
+		}
+		ts.release <- struct{}{}
+		if err := <-slow; err != nil {
+			t.Errorf("a connection with a call in flight was closed: %v", err)
+		}
+	})
 }
 
 // The time that a record waits for memory does not count against Limits.Read.
 func TestServer_timeSpentWaitingForRoomDoesNotCount(t *testing.T) {
 	const limit = 100 * time.Millisecond
-	ts := startServer(t, Limits{Bytes: 64 << 10, Read: limit})
-	c := dialClient(t, ts.addr)
-	ctx := testContext(t)
-	slow, large := make(chan error, 1), make(chan error, 1)
-	begun := time.Now()
-	go func() {
-		_, err := c.Call(ctx, Call{Prog: testProg, Vers: 3, Proc: procBlock}, nil)
-		slow <- err
-	}()
-	<-ts.started
-	go func() { large <- echo(ctx, c, pattern(200_000)) }()
-	for time.Since(begun) < 3*limit {
-		ts.letTimePass(t)
-	}
-	ts.release <- struct{}{}
-	if err := <-slow; err != nil {
-		t.Error(err)
-	}
-	if err := <-large; err != nil {
-		t.Errorf("the call that had to wait: %v", err)
-	}
+	simulateServer(t, Limits{Bytes: 64 << 10, Read: limit}, func(t *testing.T, ts *testServer) {
+		c := ts.client(t)
+		ctx := testContext(t)
+		slow, large := make(chan error, 1), make(chan error, 1)
+		begun := time.Now()
+		go func() {
+			_, err := c.Call(ctx, Call{Prog: testProg, Vers: 3, Proc: procBlock}, nil)
+			slow <- err
+		}()
+		<-ts.started
+		go func() { large <- echo(ctx, c, pattern(200_000)) }()
+		for time.Since(begun) < 3*limit {
+			ts.letTimePass(t)
+		}
+		ts.release <- struct{}{}
+		if err := <-slow; err != nil {
+			t.Error(err)
+		}
+		if err := <-large; err != nil {
+			t.Errorf("the call that had to wait: %v", err)
+		}
+	})
 }
 
 // letTimePass gives the server time for a wrong action, measured in calls served meanwhile.
 func (ts *testServer) letTimePass(t *testing.T) {
 	t.Helper()
-	c := dialClient(t, ts.addr)
+	c := ts.client(t)
 	for range 200 {
 		kit.Must(t, echo(testContext(t), c, []byte("tick")))
 	}
@@ -101,37 +103,38 @@ func TestServer_boundsCallsInFlight(t *testing.T) {
 // A peer that requests much and reads nothing stays within Limits.Bytes and is finally disconnected.
 func TestServer_slowReaderIsBoundedAndClosed(t *testing.T) {
 	const reply, share = 256 << 10, 1 << 20
-	ts := startServer(t, Limits{Bytes: share, Write: 300 * time.Millisecond})
-	bystander := dialClient(t, ts.addr)
-	nc := kit.DialRaw(t, ts.addr)
-	var stream []byte
-	for i := range 200 {
-		stream = append(stream, mark(true, callRecord(Call{XID: uint32(i), Prog: testProg, Vers: 3, Proc: procBulk}, reply))...)
-	}
-	send(t, nc, stream)
-	waitFor(t, "both connections to be accepted", func() bool { return ts.Conns() == 2 })
-	most := 0
-	waitFor(t, "the slow reader's connection to be closed", func() bool {
-		ts.mu.Lock()
-		defer ts.mu.Unlock()
-		for conn := range ts.conns {
-			conn.mu.Lock()
-			most = max(most, conn.bytes)
-			conn.mu.Unlock()
+	simulateServer(t, Limits{Bytes: share, Write: 300 * time.Millisecond}, func(t *testing.T, ts *testServer) {
+		bystander := ts.client(t)
+		nc := ts.dial(t)
+		var stream []byte
+		for i := range 200 {
+			stream = append(stream, mark(true, callRecord(Call{XID: uint32(i), Prog: testProg, Vers: 3, Proc: procBulk}, reply))...)
 		}
-		return len(ts.conns) == 1
+		send(t, nc, stream)
+		waitFor(t, "both connections to be accepted", func() bool { return ts.Conns() == 2 })
+		most := 0
+		waitFor(t, "the slow reader's connection to be closed", func() bool {
+			ts.mu.Lock()
+			defer ts.mu.Unlock()
+			for conn := range ts.conns {
+				conn.mu.Lock()
+				most = max(most, conn.bytes)
+				conn.mu.Unlock()
+			}
+			return len(ts.conns) == 1
+		})
+		if most < reply || most > share {
+			t.Errorf("memory of the slow reader peaked at %d bytes, want %d to %d", most, reply, share)
+		}
+		if err := echo(testContext(t), bystander, []byte("alive")); err != nil {
+			t.Error(err)
+		}
 	})
-	if most < reply || most > share {
-		t.Errorf("memory of the slow reader peaked at %d bytes, want %d to %d", most, reply, share)
-	}
-	if err := echo(testContext(t), bystander, []byte("alive")); err != nil {
-		t.Error(err)
-	}
 }
 
 func TestServer_boundsConnections(t *testing.T) {
 	ts := startServer(t, Limits{Conns: 2, Evict: time.Hour})
-	a, b := dialClient(t, ts.addr), dialClient(t, ts.addr)
+	a, b := ts.client(t), ts.client(t)
 	ctx := testContext(t)
 	for _, c := range []*Client{a, b} {
 		kit.Must(t, echo(ctx, c, nil))
@@ -149,10 +152,10 @@ func TestServer_boundsConnections(t *testing.T) {
 func TestServer_evictsTheLongestIdleConnection(t *testing.T) {
 	ts := startServer(t, Limits{Conns: 2, Evict: time.Nanosecond})
 	ctx := testContext(t)
-	busy := dialClient(t, ts.addr)
+	busy := ts.client(t)
 	go busy.Call(ctx, Call{Prog: testProg, Vers: 3, Proc: procBlock}, nil) //nolint:errcheck // ends with the server
 	<-ts.started
-	idle := dialClient(t, ts.addr)
+	idle := ts.client(t)
 	kit.Must(t, echo(ctx, idle, nil))
 	waitFor(t, "the server to know that the reply has left", func() bool {
 		ts.mu.Lock()
@@ -164,7 +167,7 @@ func TestServer_evictsTheLongestIdleConnection(t *testing.T) {
 		}
 		return false
 	})
-	fresh := dialClient(t, ts.addr)
+	fresh := ts.client(t)
 	if err := echo(ctx, fresh, nil); err != nil {
 		t.Errorf("the new connection was refused: %v", err)
 	}

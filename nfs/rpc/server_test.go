@@ -11,9 +11,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/simnet"
 	"bfsd/nfs/xdr"
 
 	"go.uber.org/goleak"
@@ -32,16 +34,35 @@ const (
 	procDrop  = 5
 )
 
-// testServer is a server of the test program on a loopback port.
+// testServer is a server of the test program on a loopback port, or on a simulated network.
 type testServer struct {
 	*Server
 	addr    string
-	started chan struct{} // one element for each procBlock that has begun
-	release chan struct{} // each element lets one procBlock return
-	running atomic.Int32  // procBlock calls in the handler
+	network *simnet.Network // nil: real sockets
+	started chan struct{}   // one element for each procBlock that has begun
+	release chan struct{}   // each element lets one procBlock return
+	running atomic.Int32    // procBlock calls in the handler
 }
 
 func startServer(t *testing.T, limits Limits) *testServer {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	kit.Must(t, err)
+	return serveAt(t, l, limits)
+}
+
+// simulateServer runs a test in simulated time, where a busy machine lets no short limit pass.
+func simulateServer(t *testing.T, limits Limits, test func(*testing.T, *testServer)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		network := simnet.New()
+		ts := serveAt(t, network.Listen("192.0.2.1:2049"), limits)
+		ts.network = network
+		test(t, ts)
+	})
+}
+
+func serveAt(t *testing.T, l net.Listener, limits Limits) *testServer {
 	t.Helper()
 	ts := &testServer{started: make(chan struct{}, 1000), release: make(chan struct{})}
 	ts.Server = NewServer(limits, slog.New(slog.DiscardHandler), Program{
@@ -53,8 +74,6 @@ func startServer(t *testing.T, limits Limits) *testServer {
 			return 0
 		},
 	})
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	kit.Must(t, err)
 	ts.addr = l.Addr().String()
 	served := make(chan error, 1)
 	go func() { served <- ts.Serve(l) }()
@@ -98,9 +117,24 @@ func (ts *testServer) serve(ctx context.Context, call *Call, reply *xdr.Encoder)
 	return Success
 }
 
-func dialClient(t *testing.T, addr string) *Client {
+// dial opens a connection with a deadline.
+func (ts *testServer) dial(t *testing.T) net.Conn {
 	t.Helper()
-	c := NewClient(kit.Dial(t, addr))
+	if ts.network == nil {
+		return kit.DialRaw(t, ts.addr)
+	}
+	nc, err := ts.network.Dial(t.Context(), ts.addr)
+	kit.Must(t, err)
+	t.Cleanup(func() { nc.Close() })
+	kit.Must(t, nc.SetDeadline(time.Now().Add(20*time.Second)))
+	return nc
+}
+
+func (ts *testServer) client(t *testing.T) *Client {
+	t.Helper()
+	nc := ts.dial(t)
+	kit.Must(t, nc.SetDeadline(time.Time{})) // calls have contexts
+	c := NewClient(nc)
 	t.Cleanup(func() { c.Close() })
 	return c
 }
@@ -138,7 +172,7 @@ func echo(ctx context.Context, c *Client, b []byte) error {
 
 func TestServer_answers(t *testing.T) {
 	ts := startServer(t, Limits{})
-	c := dialClient(t, ts.addr)
+	c := ts.client(t)
 	ctx := testContext(t)
 	for _, tc := range []struct {
 		name string
@@ -193,7 +227,7 @@ func TestServer_rpcVersionMismatchNamesTheVersions(t *testing.T) {
 
 func TestServer_echoesEverySize(t *testing.T) {
 	ts := startServer(t, Limits{})
-	c := dialClient(t, ts.addr)
+	c := ts.client(t)
 	for _, n := range []int{0, 1, 3, 4, 1000, 16 << 10, 64<<10 + 1, 1 << 20} {
 		if err := echo(testContext(t), c, pattern(n)); err != nil {
 			t.Errorf("%d bytes: %v", n, err)
@@ -222,7 +256,7 @@ func TestServer_reassemblesFragments(t *testing.T) {
 
 func TestServer_slowCallDoesNotBlockOthers(t *testing.T) {
 	ts := startServer(t, Limits{})
-	c := dialClient(t, ts.addr)
+	c := ts.client(t)
 	ctx := testContext(t)
 	slow := startCall(ctx, c, procBlock)
 	<-ts.started
@@ -245,7 +279,7 @@ func TestServer_manyCallsFromManyConnections(t *testing.T) {
 	ctx := testContext(t)
 	var wg sync.WaitGroup
 	for range 4 {
-		c := dialClient(t, ts.addr)
+		c := ts.client(t)
 		for i := range 16 {
 			wg.Go(func() {
 				for j := range 50 {
@@ -262,7 +296,7 @@ func TestServer_manyCallsFromManyConnections(t *testing.T) {
 
 func TestServer_malformedStreamEndsItsConnectionOnly(t *testing.T) {
 	ts := startServer(t, Limits{Read: time.Second})
-	bystander := dialClient(t, ts.addr)
+	bystander := ts.client(t)
 	ctx := testContext(t)
 	for _, tc := range []struct {
 		name   string

@@ -52,7 +52,7 @@ func TestServer_countsWhatPeersDoWrong(t *testing.T) {
 
 func TestServer_wellBehavedPeersAreNotCounted(t *testing.T) {
 	ts := startServer(t, Limits{})
-	c := dialClient(t, ts.addr)
+	c := ts.client(t)
 	for _, n := range []int{0, 100, 100_000, 1 << 20} {
 		kit.Must(t, echo(testContext(t), c, pattern(n)))
 	}
