@@ -3,6 +3,7 @@ package main
 import (
 	"encoding/json"
 	"io"
+	"math"
 	"os"
 	"path/filepath"
 	"testing"
@@ -62,10 +63,18 @@ func TestCpSendsAThousandthOfTheFile(t *testing.T) {
 	}
 }
 
+// The gateway's cache answers several times as many calls as reach the replicas, but only under a
+// read lease, which depends on real time. A gap in it only adds calls, so the fewest count.
 func TestAndrewAsksTheReplicasNoMoreOftenByMinorVersion2(t *testing.T) {
 	tier.Long(t)
-	got := countTraffic(t, workload.Andrew, 1, "bfs@4.1", "bfs@4.2")
-	if most := got[0].ReplicaCalls.Median + callsPerSecond*(1+got[1].Total.Median); got[1].ReplicaCalls.Median > most {
-		t.Errorf("%.0f calls by 4.2, want %.0f at most", got[1].ReplicaCalls.Median, most)
+	by1, by2 := math.Inf(1), math.Inf(1)
+	for range 4 {
+		got := countTraffic(t, workload.Andrew, 1, "bfs@4.1", "bfs@4.2")
+		by1 = min(by1, got[0].ReplicaCalls.Median)
+		by2 = min(by2, got[1].ReplicaCalls.Median-callsPerSecond*(1+got[1].Total.Median))
+		if by2 <= by1 {
+			return
+		}
 	}
+	t.Errorf("%.0f calls by 4.2 beyond those that time adds, want %.0f at most", by2, by1)
 }
