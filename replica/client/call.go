@@ -197,6 +197,7 @@ func (a *call) finish(seq wire.Seq) {
 			late = a.took(a.since)
 		}
 		if a.again == nil && !a.second {
+			c.delivered.add(late)
 			c.repliers.Took(int(a.replier), int64(late), int64(noticeable), c.now())
 		}
 		// Results that came in time count, too. Otherwise f repliers could send theirs ever later: just before the client, which

@@ -129,6 +129,7 @@ type Client struct {
 	latency    usual
 	large      usual   // of large requests to be ordered
 	results    usual   // from the others' digests to the result: a large one takes longer than they do
+	delivered  average // likewise, but only those that came from the first replier
 	departures average // how long large requests take to leave this host
 	pace       pace
 	bulk       bulk

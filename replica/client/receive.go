@@ -1,8 +1,6 @@
 package client
 
-import (
-	"bfsd/replica/wire"
-)
+import "bfsd/replica/wire"
 
 // Receive handles a frame from a link. It is a transport.Handler, called concurrently by different links. Invalid
 // replies are counted and ignored.

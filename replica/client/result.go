@@ -13,13 +13,14 @@ const noticeable = 10 * time.Millisecond
 
 // resultTime is how long the replier may lag behind a quorum of matching digests before another one is asked for the result. The results of
 // calls beside this one may come first over this host's link, which a further copy would only delay. Asking again also sends a large
-// request again. There is no more patience with a replier that is sending something, because a faulty one could do so as slowly as it likes.
+// request again. At the end of its turn a replier shares the link with the next one, so it gets up
+// to twice the time while results do come late. No more: a faulty one sends as slowly as it likes.
 func (a *call) resultTime() time.Duration {
-	least := min(noticeable*time.Duration(a.beside), a.client.cfg.RequestTimeout)
+	least := min(noticeable*time.Duration(max(a.beside, a.client.inFlight())), a.client.cfg.RequestTimeout)
 	if len(a.frames) > 0 {
 		least = max(least, min(a.since.Sub(a.begun), a.client.cfg.RequestTimeout)) // as long as everything else took
 	}
-	return max(least, a.patient)
+	return max(least, a.patient, min(2*least, a.client.delivered.late()))
 }
 
 // inFlight counts the calls in flight.

@@ -3,6 +3,7 @@ package client
 import (
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -67,6 +68,35 @@ func TestLargeResultsComeOnce(t *testing.T) {
 			t.Errorf("%d results took %v, the line needs %v; %d were asked for again", readers*reads, time.Since(began), needed, c.Stats().MissingResults)
 		}
 	})
+}
+
+// Results of later calls may pass a result on the line.
+func TestAResultThatOthersPassComesOnce(t *testing.T) {
+	const readers = 8
+	for name, place := range map[string]func(call int64) int64{
+		"the first calls are served last":      func(call int64) int64 { return max(1, readers+1-call) },
+		"the next replier takes half the line": func(call int64) int64 { return call },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			g := newGroup(t, 4)
+			result := make([]byte, largeResult)
+			g.query = func([]byte, wire.ReplicaID) ([]byte, bool) { return result, true }
+			c := g.connect(nil)
+			mustInvoke(t, c, "before", true) // or all calls would begin together, after the client's start
+			synctest.Wait()
+			var calls atomic.Int64
+			g.lateResults(func(*wire.Reply) time.Duration { return time.Duration(place(calls.Add(1))) * lineTime })
+			var all sync.WaitGroup
+			for range readers {
+				all.Go(func() { readPieces(t, c, 1, 2) })
+				synctest.Wait()
+			}
+			all.Wait()
+			if n := c.Stats().MissingResults; n > 0 {
+				t.Errorf("%s: %d results were asked for again", name, n)
+			}
+		})
+	}
 }
 
 // A faulty replier that sends something large all the time, but not the result, delays few calls, and none for long.

@@ -30,9 +30,8 @@ func (a *call) sendFirst() error {
 		return err
 	}
 	a.wait = c.latency.timeout()
-	large := r.Large(c.cfg.LargeRequest)
 	switch {
-	case large && !a.reading:
+	case r.Large(c.cfg.LargeRequest) && !a.reading:
 		a.large = r
 		carried := !cutOff && a.carry(r)
 		c.bulk.takes(carried)

@@ -93,8 +93,8 @@ func TestLargeWritesFillTheLink(t *testing.T) {
 	}
 }
 
-// Large results that queue for a client's link come once. That ends where the queue outlasts the
-// request timeout, as it does here if a gateway adds its read-ahead.
+// Large results that queue for a client's link come once. That ends where the queue outlasts twice
+// the request timeout.
 func TestLargeReadsFillTheLink(t *testing.T) {
 	tier.Long(t)
 	overLinks(t, gigabit, func(t *testing.T, w *world.World, f file) {
