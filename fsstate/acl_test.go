@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"maps"
-	"reflect"
 	"testing"
 
 	"bfsd/fsstate/internal/inodes"
@@ -229,7 +228,7 @@ func TestACLs_openNoHalfRestoredFile(t *testing.T) {
 func TestACLs_areGarbageAtEarlierLevels(t *testing.T) {
 	fs := New(Config{Replicas: 4, Keys: plainKeys{}})
 	root := fs.Apply(&Op{Args: &Resolve{Path: "/"}}, 1).(*LookupResult).Object
-	ops := []*Op{{Args: &fsop.GetACL{Object: root}}, {Args: &fsop.ObserveListing{Listing: ReadDir{Dir: root}}}}
+	ops := []*Op{{Args: &fsop.GetACL{Object: root}}}
 	for _, set := range []SetAttrs{{Umask: 0o22}, {ACL: new(fsop.ACL)}, {DefaultACL: longestACL(0)}, {ACL: new(fsop.ACL("invalid"))}} {
 		for _, a := range []Args{
 			&SetAttr{Object: root, Set: set}, &Create{Dir: root, Name: "n", Set: set}, &Mkdir{Dir: root, Name: "n", Set: set},
@@ -303,7 +302,6 @@ func TestACLs_ofASnapshotAreThoseOfItsTime(t *testing.T) {
 		w.refuses(bob, EACCES, a)
 	}
 	w.refuses(alice, EROFS, &SetAttr{Object: old, Set: SetAttrs{ACL: new(fsop.ACL)}})
-	w.refuses(alice, ESTALE, &fsop.ObserveListing{Listing: ReadDir{Dir: w.walkTo(alice, dir, ".snapshot/s"), Plus: true}})
 }
 
 // A gateway may claim any user but root, and learns only what one of these may read.
@@ -383,43 +381,28 @@ func TestObserveSiblings_spareCallsAndShowNoOtherDirectory(t *testing.T) {
 	}
 }
 
-// A record has the generation, and so the handle, of its file.
-func TestObserveListing_bringsOnlyWhatTheListingShows(t *testing.T) {
+func TestACLs_neverPassForBare(t *testing.T) {
 	w := newSnapshotWorld(t, Config{})
-	dir := w.mkdir(alice, w.root(), "d", 0o755)
-	file, closed := w.create(alice, dir, "f", 0o644), w.mkdir(alice, dir, "closed", 0o755)
-	w.setACLs(dir, aclOf(0o755, macl{whoUser(bob.UID): 4, whoUser(9): 1}), nil)
-	w.setExports([]Export{{Path: "/d", Squash: SquashRoot, AnonUID: 9, AnonGID: 9}, {Path: "/d/closed", FrontEnds: []FrontEnd{200}}})
-	for i, tc := range []struct {
-		who  Cred
-		dir  Handle
-		want map[uint64]bool
-	}{
-		{alice, dir, map[uint64]bool{dir.Ino: true, file.Ino: true}},
-		{bob, dir, map[uint64]bool{dir.Ino: true}}, // ".." of an export
-		{alice, closed, nil},
-		{superuser, dir, nil},
-	} {
-		a := ReadDir{Dir: tc.dir, Plus: true}
-		r := w.do(tc.who, &fsop.ObserveListing{Listing: a}).(*fsop.ObserveListingResult)
-		if !maps.Equal(observed(r.Facts), tc.want) || !reflect.DeepEqual(&r.ReadDirResult, w.do(tc.who, &a)) {
-			t.Errorf("case %d: the inodes %v, want %v, and the listing %+v", i, observed(r.Facts), tc.want, r.ReadDirResult)
+	file := w.create(alice, w.root(), "f", 0o644)
+	attr := func() *Attr { return &must[*GetAttrResult](w, alice, &GetAttr{Object: file}).Attr }
+	if w.fillPages(file, 2, "a"); !fsop.Bare(attr()) {
+		t.Errorf("an ordinary file has %+v", attr())
+	}
+	w.setACLs(file, longestACL(0o644), nil)
+	for size := range PageSize {
+		if w.setXattr(file, "tag", string(make([]byte, size))); fsop.Bare(attr()) {
+			t.Fatalf("an attribute of %d bytes hides the list", size)
 		}
 	}
 }
 
-func TestObserveListing_fitsIntoAResult(t *testing.T) {
+func TestObserveSiblings_fitsIntoAResult(t *testing.T) {
 	w := newSnapshotWorld(t, Config{})
 	root := w.root()
 	w.now = 1 << 62
 	w.setACLs(root, nil, longestACL(0o777))
 	for i := range posix.ListedMax + 1 {
 		w.setXattr(w.mkdir(Cred{UID: 1 << 31, GID: 1 << 31}, root, fmt.Sprintf("%*d", NameMax, i), 0o777), "tag", "")
-	}
-	r := must[*fsop.ObserveListingResult](w, alice, &fsop.ObserveListing{Listing: ReadDir{Dir: root, Cookie: posix.CookieDotDot, Plus: true}})
-	const largerNumbers = 64 * posix.ListedMax // sizes, link counts and inode numbers are small here
-	if size := len(EncodeResult(r)); len(observed(r.Facts)) != posix.ListedMax || size+largerNumbers > fsop.ResultMax {
-		t.Errorf("%d inodes take %d bytes of %d", len(observed(r.Facts)), size, fsop.ResultMax)
 	}
 	if got := w.siblings(w.walkTo(alice, root, fmt.Sprintf("%*d", NameMax, 0))); len(got) < posix.ListedMax/2 {
 		t.Errorf("Observe brings only %d of these as siblings", len(got))

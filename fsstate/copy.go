@@ -42,9 +42,6 @@ func (c *Copy) Len() uint64 { return c.tree.Reader().Len() }
 // Size is described at Len.
 func (c *Copy) Size() uint64 { return c.tree.Reader().Size() }
 
-// Rules returns the rules by which the copy answers; 0 while it is empty.
-func (c *Copy) Rules() Rules { return c.state.Rules }
-
 // entriesForLookup bounds what is read of a directory to look up one name in it, in bytes.
 const entriesForLookup = 64 << 10
 

@@ -69,10 +69,7 @@ func (c *copying) ask(via FrontEnd, machine string) {
 	op := &Op{Cred: c.cred(), Machine: machine, Args: args}
 	want, ok := c.fs.QueryFrom(via, EncodeOp(op))
 	got, _, learn := c.copy.Answer(via, op)
-	if a, lists := args.(*ReadDir); lists && c.copy.Rules() >= fsop.RulesACL && c.intn("too large", 2) == 0 {
-		c.learnListing(via, &Op{Cred: op.Cred, Machine: machine, Args: &fsop.ObserveListing{Listing: *a}}, want)
-		got, _, _ = c.copy.Answer(via, op)
-	} else if got == nil && learn != nil {
+	if got == nil && learn != nil {
 		learned, _ := c.fs.QueryFrom(via, EncodeOp(&Op{Args: learn}))
 		r, err := DecodeResult(KindObserve, learned)
 		if err != nil {
@@ -98,16 +95,6 @@ func (c *copying) ask(via FrontEnd, machine string) {
 	if !ok || !bytes.Equal(EncodeResult(got), want) {
 		w, _ := DecodeResult(args.Kind(), want)
 		c.fatalf("%T %+v: the copy answers\n%+v, the file system\n%+v", args, args, got, w)
-	}
-}
-
-// learnListing gives the copy a directory's inodes without its entries. want answers the ReadDir.
-func (c *copying) learnListing(via FrontEnd, op *Op, want []byte) {
-	result, _ := c.fs.Ask(via, op)
-	r := result.(*fsop.ObserveListingResult)
-	learned := c.copy.Learn(new(Observe), &ObserveResult{Head: r.Head, Facts: r.Facts}, func(uint64) bool { return c.intn("outdated", 20) > 0 })
-	if !learned || !bytes.Equal(EncodeResult(&r.ReadDirResult), want) {
-		c.fatalf("%+v is malformed, or differs from the result of a ReadDir", r)
 	}
 }
 

@@ -134,8 +134,6 @@ func onHandle(args Args, h Handle) {
 		a.Object, a.Dir = h, h
 	case *ReadDir:
 		a.Dir, a.Cookie, a.Verf, a.Limits = h, 0, 0, [2]DirLimit{}
-	case *fsop.ObserveListing:
-		onHandle(&a.Listing, h)
 	case *fsop.GetACL:
 		a.Object = h
 	case *StatFS:

@@ -70,18 +70,6 @@ func (v reader) observeSiblings(via FrontEnd, n *inodes.Inode, b []byte) []byte 
 	return b
 }
 
-func (v reader) observeListing(c request, a *fsop.ObserveListing) Result {
-	listing := posix.ReadDir(v.View, &c.op.Cred, &a.Listing)
-	listing = export.Withdraw(v.View, c.who, &a.Listing, listing).(*ReadDirResult)
-	r := &fsop.ObserveListingResult{ReadDirResult: *listing, Facts: []byte{layout.EffectsFormat}}
-	for _, e := range r.Entries {
-		if e.Attr != nil {
-			r.Facts = layout.AppendFact(r.Facts, v.Reader, layout.InodeKey(e.Ino))
-		}
-	}
-	return r
-}
-
 // observeXattrs appends an object's extended attributes if they are small: only their names, unless
 // some user of the front end may read them.
 func (v reader) observeXattrs(via FrontEnd, n *inodes.Inode, b []byte) []byte {

@@ -39,8 +39,7 @@ var handlers = [fsop.KindEnd]handler{
 	KindResolve:  reading(func(v reader, c request, a *Resolve) Result { return v.resolvePath(c.who, &c.op.Cred, a) }),
 	KindObserve:  reading(func(v reader, c request, a *Observe) Result { return v.observe(c.who.Via, a) }),
 
-	fsop.KindGetACL:         reading(func(v reader, _ request, a *fsop.GetACL) Result { return posix.GetACL(v.View, a) }),
-	fsop.KindObserveListing: reading(reader.observeListing),
+	fsop.KindGetACL: reading(func(v reader, _ request, a *fsop.GetACL) Result { return posix.GetACL(v.View, a) }),
 
 	KindWrite:   changing(func(fs *FS, c request, a *Write) Result { return posix.Write(fs.files, c.op, a, c.now) }),
 	KindSetAttr: changing(func(fs *FS, c request, a *SetAttr) Result { return posix.SetAttr(fs.files, &c.op.Cred, a, c.now) }),

@@ -295,7 +295,7 @@ func (h *history) list(cred Cred, a *ReadDir) {
 	left := map[string]uint64{}
 	for {
 		a.Limits[h.intn("limit", 2)] = DirLimit{Bytes: uint32(300 + h.intn("bytes", 600)), PerEntry: uint32(h.intn("per entry", 40))}
-		r := h.listPart(cred, a)
+		r := h.fs.Apply(&Op{Cred: cred, Args: a}, h.now).(*ReadDirResult)
 		if r.Status != want {
 			h.fatalf("listing of %v: status %d, want %d", a.Dir, r.Status, want)
 		}
@@ -329,16 +329,6 @@ func (h *history) list(cred Cred, a *ReadDir) {
 		h.fatalf("listing of %v (-model +file system):\n%s", a.Dir, dd)
 	}
 	h.counts["*fsop.ReadDir 0"]++
-}
-
-// listPart runs a ReadDir, perhaps as a gateway with a cache does.
-func (h *history) listPart(cred Cred, a *ReadDir) *ReadDirResult {
-	if h.model.rules < fsop.RulesACL || h.intn("observe", 2) == 0 {
-		return h.fs.Apply(&Op{Cred: cred, Args: a}, h.now).(*ReadDirResult)
-	}
-	r := h.fs.Apply(&Op{Cred: cred, Args: &fsop.ObserveListing{Listing: *a}}, h.now).(*fsop.ObserveListingResult)
-	h.counts[fmt.Sprintf("*fsop.ObserveListing %d", r.Status)]++
-	return &r.ReadDirResult
 }
 
 func (h *history) save() {

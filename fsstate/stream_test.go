@@ -280,7 +280,7 @@ func (s *stream) rights() fsstate.Args {
 		&fsstate.SetAttr{Object: object, Set: fsstate.SetAttrs{ACL: list(), DefaultACL: list()}},
 		&fsstate.Create{Dir: s.dir(), Name: s.name(), Set: set}, &fsstate.Mkdir{Dir: s.dir(), Name: s.name(), Set: set},
 		&fsstate.Observe{Object: object, Entries: fsop.ObserveSiblings},
-		&fsop.GetACL{Object: object}, &fsop.ObserveListing{Listing: fsstate.ReadDir{Dir: s.dir(), Plus: true}})
+		&fsop.GetACL{Object: object})
 }
 
 func (s *stream) lock() fsstate.Args {

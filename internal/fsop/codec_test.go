@@ -66,7 +66,7 @@ func sampleOps() []*Op {
 		&GetXattr{h, "tag"}, &ListXattrs{h}, &SetXattr{h, XattrCreate, "tag", []byte("blue")}, &RemoveXattr{h, "tag"},
 		&Seek{h, 5, true}, &Allocate{h, 5, 1 << 33}, &Deallocate{h, 5, 1 << 33}, &CopyRange{h, Handle{Ino: 1, Gen: 2}, 1 << 33, 5, 6000},
 		&FindRemoved{[]Handle{h}}, &KeepRemoved{[]Handle{h}}, &GetLedger{}, &ChangeLedger{[]byte("{}")},
-		&GetACL{h}, &ObserveListing{ReadDir{h, 3, 4, true, [2]DirLimit{{4096, 24}, {8192, 120}}}},
+		&GetACL{h},
 		&SetAttr{Object: h, Set: SetAttrs{ACL: new(sampleACL), DefaultACL: new(ACL)}},
 		&Create{Dir: h, Name: "masked", Set: SetAttrs{Mode: set.Mode, Umask: 0o22}})
 	ops := make([]*Op, len(all))
@@ -161,7 +161,6 @@ func sampleResults() map[Kind]Result {
 		KindListExports:    &ListExportsResult{Exports: []ExportEntry{{Path: "/a", Machines: []string{"10.0.0.0/8"}}}},
 	})
 	samples[KindGetACL] = &GetACLResult{Attr: attr, ACLs: ACLs{minimalACL, sampleACL}}
-	samples[KindObserveListing] = &ObserveListingResult{*samples[KindReadDir].(*ReadDirResult), []byte{1, 2}}
 	return samples
 }
 

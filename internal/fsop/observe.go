@@ -30,21 +30,6 @@ type ObserveResult struct {
 // Kind implements Args.
 func (*Observe) Kind() Kind { return KindObserve }
 
-// ObserveListing is a ReadDir of a live directory that also brings a Copy the inodes whose
-// attributes it shows.
-type ObserveListing struct {
-	Listing ReadDir
-}
-
-// ObserveListingResult answers ObserveListing.
-type ObserveListingResult struct {
-	ReadDirResult
-	Facts []byte
-}
-
-// Kind implements Args.
-func (*ObserveListing) Kind() Kind { return KindObserveListing }
-
 // Relative is an object that an answer depends on, with its directory; Parent is 0 if it has
 // several.
 type Relative struct {

@@ -72,7 +72,6 @@ const (
 	KindGetLedger
 	KindChangeLedger
 	KindGetACL
-	KindObserveListing
 	KindEnd
 )
 

@@ -154,6 +154,4 @@ var operations = [KindEnd]operation{
 		})),
 	KindGetACL: from(RulesACL, describe[GetACL, GetACLResult]("GetACL", changesNothing,
 		func(a *GetACL) objects { return objects{&a.Object} }, nil)),
-	KindObserveListing: from(RulesACL, describe[ObserveListing, ObserveListingResult]("ObserveListing", changesNothing,
-		func(a *ObserveListing) objects { return objects{&a.Listing.Dir} }, nil)),
 }

@@ -154,7 +154,7 @@ const RulesReach Rules = 5
 //
 //   - files have access control lists (acl.go), and creations a umask,
 //   - a credential may have more than 16 groups (Cred.LookedUp),
-//   - ObserveListing and ObserveSiblings exist.
+//   - ObserveSiblings exists.
 //
 // A gateway that does not know the version caches nothing, so it cannot decide by the mode alone.
 const RulesACL Rules = 5

@@ -18,7 +18,7 @@ func TestTheWorkOfACopyIsItsLength(t *testing.T) {
 func TestHeavyOperationsAreWorkFromTheirRulesOn(t *testing.T) {
 	files := make([]Handle, RemovedMax)
 	for _, args := range []Args{
-		&Deallocate{Length: SizeMax}, &Upkeep{}, &Read{Count: IOMax}, &ReadDir{}, &Observe{}, &ObserveListing{}, &ListNames{},
+		&Deallocate{Length: SizeMax}, &Upkeep{}, &Read{Count: IOMax}, &ReadDir{}, &Observe{}, &ListNames{},
 		&FindRemoved{Objects: files}, &KeepRemoved{Objects: files}, &DiffSnapshots{}, &WeighSnapshots{},
 	} {
 		op := &Op{Args: args}

@@ -19,7 +19,7 @@ func aclFor(first, groups uint32) *fsop.ACL {
 }
 
 // By NFS 3, ls -l asks for the lists of each file.
-func TestTheListsOfALargeListingComeFromTheCache(t *testing.T) {
+func TestTheListsOfALargeListingComeInOneCall(t *testing.T) {
 	undisturbed(t, func(t *testing.T, w *world.World) {
 		const files = fsop.ObserveMax / (2*fsop.ACLMax*fsop.ACLEntryLen + fsop.NameMax)
 		ctx, writer, reader := w.Context(), follower(w, "a"), follower(w, "b")
@@ -42,7 +42,7 @@ func TestTheListsOfALargeListingComeFromTheCache(t *testing.T) {
 				t.Fatalf("%s has the lists %q", e.Name, r.ACLs)
 			}
 		}
-		if more := reader.Sent() - sent; more > 0 {
+		if more := reader.Sent() - sent; more > 1 {
 			t.Errorf("the replicas got %d calls", more)
 		}
 		changed := fsstate.Handle{Ino: entries[0].Ino, Gen: entries[0].Gen}

@@ -102,9 +102,6 @@ func (f *Follower) step(ctx context.Context, op *fsstate.Op) (fsstate.Result, *f
 		f.answered.Add(1)
 		return result, nil, nil
 	}
-	if a, lists := op.Args.(*fsstate.ReadDir); lists && f.cachesListing(a) {
-		return f.list(ctx, *op, a)
-	}
 	r, err := f.call(ctx, op, false)
 	if err == nil {
 		// Replicas tell this process from earlier ones by its request number at its first question, and answer that with a trial. Left to
@@ -242,7 +239,10 @@ func (f *Follower) learn(ctx context.Context, a *fsstate.Observe) bool {
 	}
 	f.dumb = r.result.Code() == fsstate.EBADOP
 	f.learned.Add(1)
-	f.take(a, r.result.(*fsstate.ObserveResult), r.At)
+	f.limit()
+	if !f.copy.Learn(a, r.result.(*fsstate.ObserveResult), func(ino uint64) bool { return f.ledger.Learn(promise.Object(ino), r.At) }) {
+		f.clear(promise.Place{})
+	}
 	return true
 }
 
