@@ -104,9 +104,7 @@ func (fs *FS) Walk(dir uint64, visit func(*Object) error) error {
 
 func (w *walker) from(dir uint64) error {
 	var top inodes.Inode
-	if dir == 0 {
-		dir = layout.RootIno
-	}
+	dir = cmp.Or(dir, layout.RootIno)
 	if !w.Inode(dir, &top) || top.Type != TypeDirectory {
 		return fmt.Errorf("fsstate: walk: %w: inode %d is not a directory", errWalk, dir)
 	}

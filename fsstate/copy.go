@@ -179,24 +179,15 @@ const (
 // Apply takes what op has changed, as described by FS.Effects. take decides for each object, and for each file's Contents. gone is told
 // the objects that no longer exist, whatever take said. After a malformed description the copy must be cleared: ok is false.
 func (c *Copy) Apply(op *Op, description []byte, take func(ino uint64) Taking, gone func(ino uint64)) (ok bool) {
-	type decision struct {
-		ino uint64
-		how Taking
-	}
-	var decisions []decision
+	decisions := make(map[uint64]Taking)
 	return layout.Facts(description, func(k tree.Key, value []byte) {
 		if k.Hi == 0 || k.Hi > layout.InoMax {
 			return
 		}
-		how := Taking(-1)
-		for _, d := range decisions {
-			if d.ino == k.Hi {
-				how = d.how
-			}
-		}
-		if how < 0 {
+		how, known := decisions[k.Hi]
+		if !known {
 			how = take(k.Hi)
-			decisions = append(decisions, decision{k.Hi, how})
+			decisions[k.Hi] = how
 			if how == Drop {
 				c.Drop(k.Hi)
 			}

@@ -29,20 +29,15 @@ func (c *Copy) applyContents(args Args, n *inodes.Inode, take func(ino uint64) T
 	if n.Type != TypeRegular || !writes && !newContents(args) {
 		return
 	}
-	switch take(Contents(n.Ino)) {
-	case Ignore:
-	case Drop:
+	switch how := take(Contents(n.Ino)); {
+	case how != Take && how != Drop:
+	case how == Drop, n.Size > ContentsMax:
 		c.dropContents(n.Ino)
-	case Take:
-		switch {
-		case n.Size > ContentsMax:
-			c.dropContents(n.Ino)
-		case writes && c.filled[n.Ino]:
-			inodes.PutPages(c.tree, &c.page, n.Ino, w.Offset, w.Data)
-		case !writes:
-			c.dropContents(n.Ino)
-			c.filled[n.Ino] = n.Size == 0 // an empty file has no pages
-		}
+	case !writes:
+		c.dropContents(n.Ino)
+		c.filled[n.Ino] = n.Size == 0 // an empty file has no pages
+	case c.filled[n.Ino]:
+		inodes.PutPages(c.tree, &c.page, n.Ino, w.Offset, w.Data)
 	}
 }
 

@@ -1,6 +1,7 @@
 package fsstate
 
 import (
+	"cmp"
 	"sync/atomic"
 
 	"bfsd/fsstate/internal/admin"
@@ -58,21 +59,11 @@ type Config struct {
 }
 
 func (c *Config) setDefaults() {
-	if c.MaxBytes == 0 {
-		c.MaxBytes = bytesMaxDefault
-	}
-	if c.MaxInodes == 0 {
-		c.MaxInodes = inodesMaxDefault
-	}
-	if c.Mode == 0 {
-		c.Mode = 0o755
-	}
-	if c.Duplicates == 0 {
-		c.Duplicates = DuplicatesDefault
-	}
-	if c.Rules == 0 {
-		c.Rules = RulesFirst
-	}
+	c.MaxBytes = cmp.Or(c.MaxBytes, bytesMaxDefault)
+	c.MaxInodes = cmp.Or(c.MaxInodes, inodesMaxDefault)
+	c.Mode = cmp.Or(c.Mode, 0o755)
+	c.Duplicates = cmp.Or(c.Duplicates, DuplicatesDefault)
+	c.Rules = cmp.Or(c.Rules, RulesFirst)
 }
 
 // FS is the file system. Only one goroutine may use it; others may use its Snapshots.

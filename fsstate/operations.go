@@ -36,7 +36,7 @@ var handlers = [fsop.KindEnd]handler{
 	KindAccess:   reading(func(v reader, c request, a *Access) Result { return posix.Access(v.View, &c.op.Cred, a) }),
 	KindRead:     reading(func(v reader, c request, a *Read) Result { return posix.Read(v.View, &c.op.Cred, a) }),
 	KindReadDir:  reading(func(v reader, c request, a *ReadDir) Result { return posix.ReadDir(v.View, &c.op.Cred, a) }),
-	KindResolve:  reading(func(v reader, c request, a *Resolve) Result { return v.resolvePath(c.who, &c.op.Cred, a) }),
+	KindResolve:  reading(func(v reader, c request, a *Resolve) Result { return export.Resolve(v.View, c.who, &c.op.Cred, a) }),
 	KindObserve:  reading(func(v reader, c request, a *Observe) Result { return v.observe(c.who.Via, a) }),
 
 	fsop.KindGetACL: reading(func(v reader, _ request, a *fsop.GetACL) Result { return posix.GetACL(v.View, a) }),
@@ -91,7 +91,7 @@ var handlers = [fsop.KindEnd]handler{
 	KindChangeLedger:     changing(func(fs *FS, c request, a *ChangeLedger) Result { return fs.members.ChangeLedger(c.who.Via, a) }),
 	KindUpkeep:           changing(func(fs *FS, _ request, _ *Upkeep) Result { return fs.admin.Upkeep() }),
 
-	KindGetPolicy:    reading(func(v reader, _ request, _ *GetPolicy) Result { return export.GetPolicy(v.View) }),
+	KindGetPolicy:    reading(func(v reader, _ request, _ *GetPolicy) Result { return &GetPolicyResult{Policy: v.Policy()} }),
 	KindGetSnapshots: reading(func(v reader, _ request, _ *GetSnapshots) Result { return v.GetSnapshots() }),
 	KindListExports:  reading(func(v reader, c request, _ *ListExports) Result { return export.List(v.View, c.who) }),
 	KindGetLedger:    reading(func(v reader, _ request, _ *GetLedger) Result { return member.GetLedger(v.Reader) }),
@@ -122,11 +122,4 @@ func forOperators[A Args, R Result](query func(inodes.View, A) R) handler {
 		}
 		return query(v.View, a)
 	})
-}
-
-func (v reader) resolvePath(who export.Caller, c *Cred, a *Resolve) *LookupResult {
-	if v.State.Policy != nil {
-		return export.Resolve(v.View, who, c, a)
-	}
-	return posix.Resolve(v.View, c, a)
 }

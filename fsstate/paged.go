@@ -1,6 +1,8 @@
 package fsstate
 
 import (
+	"slices"
+
 	"bfsd/fsstate/internal/layout"
 	"bfsd/fsstate/internal/posix"
 	"bfsd/internal/fsop"
@@ -45,11 +47,7 @@ func (v reader) readPaged(c *Cred, a *Read, whole bool, room []byte) *Paged {
 	pages := count / PageSize
 	p := &Paged{Head: fsop.AppendBeforeData(make([]byte, 0, 160), r, count), Pages: make([][32]byte, 0, pages)}
 	if whole {
-		if cap(room) < len(p.Head)+count {
-			room = make([]byte, 0, len(p.Head)+count)
-		}
-		p.Whole = room[:0]
-		p.Whole = append(p.Whole, p.Head...)
+		p.Whole = append(slices.Grow(room[:0], len(p.Head)+count), p.Head...)
 		p.Labels = make([]byte, 0, pages*tree.PageHead)
 	}
 	first := layout.PageKey(a.Object.Ino, a.Offset/PageSize)

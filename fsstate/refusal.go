@@ -10,8 +10,7 @@ import (
 
 // refusal is the result for bytes that are not an acceptable operation: a status alone, which decodes as a result of any kind.
 func refusal(err error) Result {
-	var oe *OpError
-	if errors.As(err, &oe) {
+	if oe, ok := errors.AsType[*OpError](err); ok {
 		return Head{Status: oe.Status}
 	}
 	return Head{Status: EBADOP}

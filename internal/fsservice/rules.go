@@ -81,8 +81,7 @@ func (*Service) ChoiceRules(choice []byte) uint32 {
 
 // rulesError tells the node that a state's rules are the reason why it cannot be used.
 func rulesError(err error) error {
-	var unsupported *fsstate.RulesError
-	if errors.As(err, &unsupported) {
+	if _, unsupported := errors.AsType[*fsstate.RulesError](err); unsupported {
 		return fmt.Errorf("%w: %w", replica.ErrRules, err)
 	}
 	return err

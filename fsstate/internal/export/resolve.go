@@ -6,9 +6,6 @@ import (
 	"bfsd/internal/fsop"
 )
 
-// GetPolicy answers fsop.GetPolicy.
-func GetPolicy(v inodes.View) *fsop.GetPolicyResult { return &fsop.GetPolicyResult{Policy: v.Policy()} }
-
 // List answers fsop.ListExports.
 func List(v inodes.View, who Caller) *fsop.ListExportsResult {
 	r := new(fsop.ListExportsResult)
@@ -20,7 +17,7 @@ func List(v inodes.View, who Caller) *fsop.ListExportsResult {
 	return r
 }
 
-// Resolve is posix.Resolve under a policy. Paths outside the caller's exports give EACCES, whether they
+// Resolve walks a path from the root. Paths outside the caller's exports give EACCES, whether they
 // exist or not. The path down to an export needs no permission, as on every server that exports a
 // directory below a closed one.
 func Resolve(v inodes.View, who Caller, c *fsop.Cred, a *fsop.Resolve) *fsop.LookupResult {
@@ -28,7 +25,11 @@ func Resolve(v inodes.View, who Caller, c *fsop.Cred, a *fsop.Resolve) *fsop.Loo
 	if !v.Inode(layout.RootIno, &at) {
 		return &fsop.LookupResult{Head: fsop.Head{Status: fsop.EIO}}
 	}
-	cred, entered := &fsop.Cred{}, false
+	p := v.State.Policy
+	cred, entered := fsop.Cred{}, p == nil
+	if entered {
+		cred = *c
+	}
 	failed := func(s fsop.Status) *fsop.LookupResult {
 		if !entered {
 			s = fsop.EACCES
@@ -36,13 +37,10 @@ func Resolve(v inodes.View, who Caller, c *fsop.Cred, a *fsop.Resolve) *fsop.Loo
 		return &fsop.LookupResult{Head: fsop.Head{Status: s}}
 	}
 	for path := a.Path; ; {
-		if v.State.Policy.Regions[at.Ino] != nil {
-			var export *fsop.Export
-			if export, entered = Find(v.State.Policy, at.Ino, who.Via, who.Machine); entered {
-				squashed := squash(export, *c)
-				cred = &squashed
-			} else {
-				cred = &fsop.Cred{}
+		if p != nil && p.Regions[at.Ino] != nil {
+			export, ok := Find(p, at.Ino, who.Via, who.Machine)
+			if cred, entered = (fsop.Cred{}), ok; entered {
+				cred = squash(export, *c)
 			}
 		}
 		var name string
@@ -55,10 +53,10 @@ func Resolve(v inodes.View, who Caller, c *fsop.Cred, a *fsop.Resolve) *fsop.Loo
 		if err := fsop.CheckName(name); err != nil {
 			return failed(err.Status)
 		}
-		if fsop.IsDot(name) {
+		if p != nil && fsop.IsDot(name) {
 			return failed(fsop.EINVAL) // the caller must resolve "." and ".." itself
 		}
-		if s := v.Search(cred, &at, name, &next); s != fsop.OK {
+		if s := v.Search(&cred, &at, name, &next); s != fsop.OK {
 			return failed(s)
 		}
 		at = next

@@ -56,14 +56,10 @@ func maySet(n *inodes.Inode, c *fsop.Cred, a *fsop.SetAttr) fsop.Status {
 		return fsop.ENOTSYNC
 	}
 	if set.Size != nil {
-		switch {
-		case n.Type == fsop.TypeDirectory:
-			return fsop.EISDIR
-		case n.Type != fsop.TypeRegular:
-			return fsop.EINVAL
-		case !n.PermitsWrite(c):
-			return fsop.EACCES
-		case *set.Size > fsop.SizeMax:
+		if s := writable(n, c); s != fsop.OK {
+			return s
+		}
+		if *set.Size > fsop.SizeMax {
 			return fsop.EFBIG
 		}
 	}
@@ -111,10 +107,7 @@ func mayGive(n *inodes.Inode, c *fsop.Cred, set *fsop.SetAttrs) fsop.Status {
 func setAttrs(t *inodes.Table, c *fsop.Cred, n *inodes.Inode, set *fsop.SetAttrs, now fsop.Time) {
 	if set.Size != nil {
 		t.Resize(n, *set.Size)
-		n.Mtime = now
-		if !fsop.IsRoot(c) {
-			dropSetID(n, c, n.GID)
-		}
+		modified(n, c, now)
 	}
 	gid := n.GID
 	if set.UID != nil {

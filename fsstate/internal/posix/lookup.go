@@ -2,7 +2,6 @@ package posix
 
 import (
 	"bfsd/fsstate/internal/inodes"
-	"bfsd/fsstate/internal/layout"
 	"bfsd/internal/fsop"
 )
 
@@ -26,28 +25,4 @@ func attrIf(n *inodes.Inode, loaded bool) *fsop.Attr {
 		return nil
 	}
 	return n.Attr()
-}
-
-// Resolve walks a path from the root. There must be no export policy.
-func Resolve(v inodes.View, c *fsop.Cred, a *fsop.Resolve) *fsop.LookupResult {
-	var at, next inodes.Inode
-	if !v.Inode(layout.RootIno, &at) {
-		return &fsop.LookupResult{Head: fsop.Head{Status: fsop.EIO}}
-	}
-	for path := a.Path; ; {
-		var name string
-		if name, path = fsop.CutPath(path); name == "" {
-			return &fsop.LookupResult{Object: at.Handle(), Attr: at.Attr()}
-		}
-		if at.Type != fsop.TypeDirectory {
-			return &fsop.LookupResult{Head: fsop.Head{Status: fsop.ENOTDIR}}
-		}
-		if err := fsop.CheckName(name); err != nil {
-			return &fsop.LookupResult{Head: fsop.Head{Status: err.Status}}
-		}
-		if s := v.Search(c, &at, name, &next); s != fsop.OK {
-			return &fsop.LookupResult{Head: fsop.Head{Status: s}}
-		}
-		at = next
-	}
 }

@@ -21,15 +21,11 @@ type move struct {
 func Rename(t *inodes.Table, c *fsop.Cred, a *fsop.Rename, now fsop.Time) *fsop.RenameResult {
 	var m move
 	r := new(fsop.RenameResult)
-	m.to = &m.from
-	if r.From, r.Status = openDir(t, a.FromDir, &m.from); a.ToDir != a.FromDir {
-		m.to = &m.other
-		var s fsop.Status
-		if r.To, s = openDir(t, a.ToDir, &m.other); r.Status == fsop.OK {
-			r.Status = s
-		}
-	} else {
-		r.To = r.From
+	r.From, r.Status = openDir(t, a.FromDir, &m.from)
+	m.to, r.To = &m.from, r.From
+	if a.ToDir != a.FromDir {
+		wcc, s := openDir(t, a.ToDir, &m.other)
+		m.to, r.To, r.Status = &m.other, wcc, cmp.Or(r.Status, s)
 	}
 	if r.Status != fsop.OK {
 		return r
