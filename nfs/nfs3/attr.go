@@ -132,6 +132,13 @@ func decodePostOp(d *xdr.Decoder) *Fattr {
 	return a
 }
 
+// encodeHead encodes what begins most results, and reports whether the rest must follow.
+func encodeHead(e *xdr.Encoder, s Status, a *Fattr) bool {
+	e.Uint32(uint32(s))
+	encodePostOp(e, a)
+	return s == OK
+}
+
 // WccAttr holds the attributes by which a client validates its cache: wcc_attr (RFC 1813 §2.6).
 type WccAttr struct {
 	Size  uint64
@@ -346,9 +353,7 @@ type AccessRes struct {
 
 // Encode implements Message.
 func (r *AccessRes) Encode(e *xdr.Encoder) {
-	e.Uint32(uint32(r.Status))
-	encodePostOp(e, r.Attr)
-	if r.Status == OK {
+	if encodeHead(e, r.Status, r.Attr) {
 		e.Uint32(r.Access)
 	}
 }

@@ -17,9 +17,7 @@ type FSStatRes struct {
 
 // Encode implements Message.
 func (r *FSStatRes) Encode(e *xdr.Encoder) {
-	e.Uint32(uint32(r.Status))
-	encodePostOp(e, r.Attr)
-	if r.Status != OK {
+	if !encodeHead(e, r.Status, r.Attr) {
 		return
 	}
 	for _, v := range []uint64{r.TBytes, r.FBytes, r.ABytes, r.TFiles, r.FFiles, r.AFiles} {
@@ -66,9 +64,7 @@ type FSInfoRes struct {
 
 // Encode implements Message.
 func (r *FSInfoRes) Encode(e *xdr.Encoder) {
-	e.Uint32(uint32(r.Status))
-	encodePostOp(e, r.Attr)
-	if r.Status != OK {
+	if !encodeHead(e, r.Status, r.Attr) {
 		return
 	}
 	for _, v := range []uint32{r.RTMax, r.RTPref, r.RTMult, r.WTMax, r.WTPref, r.WTMult, r.DTPref} {
@@ -107,9 +103,7 @@ type PathConfRes struct {
 
 // Encode implements Message.
 func (r *PathConfRes) Encode(e *xdr.Encoder) {
-	e.Uint32(uint32(r.Status))
-	encodePostOp(e, r.Attr)
-	if r.Status != OK {
+	if !encodeHead(e, r.Status, r.Attr) {
 		return
 	}
 	e.Uint32(r.LinkMax)

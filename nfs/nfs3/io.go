@@ -32,9 +32,7 @@ type ReadRes struct {
 
 // Encode implements Message.
 func (r *ReadRes) Encode(e *xdr.Encoder) {
-	e.Uint32(uint32(r.Status))
-	encodePostOp(e, r.Attr)
-	if r.Status == OK {
+	if encodeHead(e, r.Status, r.Attr) {
 		e.Uint32(r.Count)
 		e.Bool(r.EOF)
 		e.OpaqueRef(r.Data)

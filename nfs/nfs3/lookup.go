@@ -56,9 +56,7 @@ type ReadLinkRes struct {
 
 // Encode implements Message.
 func (r *ReadLinkRes) Encode(e *xdr.Encoder) {
-	e.Uint32(uint32(r.Status))
-	encodePostOp(e, r.Attr)
-	if r.Status == OK {
+	if encodeHead(e, r.Status, r.Attr) {
 		e.String(r.Target)
 	}
 }

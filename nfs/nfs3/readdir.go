@@ -48,10 +48,7 @@ type ReadDirPlusArgs struct {
 
 // Encode implements Message.
 func (a *ReadDirPlusArgs) Encode(e *xdr.Encoder) {
-	e.Opaque(a.Dir)
-	e.Uint64(a.Cookie)
-	e.Fixed(a.CookieVerf[:])
-	e.Uint32(a.DirCount)
+	(&ReadDirArgs{a.Dir, a.Cookie, a.CookieVerf, a.DirCount}).Encode(e)
 	e.Uint32(a.MaxCount)
 }
 
@@ -88,21 +85,13 @@ func (r *ReadDirRes) Encode(e *xdr.Encoder) { (*ReadDirPlusRes)(r).encode(e, fal
 func (r *ReadDirRes) Decode(d *xdr.Decoder) { (*ReadDirPlusRes)(r).decode(d, false) }
 
 // ReadDirPlusRes is READDIRPLUS3res (RFC 1813 §3.3.17).
-type ReadDirPlusRes struct {
-	Status
-	Dir        *Fattr
-	CookieVerf [CookieVerfSize]byte
-	Entries    []Entry
-	EOF        bool
-}
+type ReadDirPlusRes ReadDirRes
 
 // Encode implements Message.
 func (r *ReadDirPlusRes) Encode(e *xdr.Encoder) { r.encode(e, true) }
 
 func (r *ReadDirPlusRes) encode(e *xdr.Encoder, plus bool) {
-	e.Uint32(uint32(r.Status))
-	encodePostOp(e, r.Dir)
-	if r.Status != OK {
+	if !encodeHead(e, r.Status, r.Dir) {
 		return
 	}
 	e.Fixed(r.CookieVerf[:])

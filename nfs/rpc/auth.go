@@ -38,19 +38,15 @@ type Credential struct {
 	GIDs    []uint32 // supplementary groups, at most 16
 }
 
-// parseCredential decodes the body of a credential.
+// parseCredential decodes the body of a credential: for AUTH_SYS, authsys_parms (RFC 5531
+// appendix A).
 func parseCredential(flavor uint32, body []byte) (Credential, AuthStat) {
-	switch AuthFlavor(flavor) {
-	case AuthNone:
+	if AuthFlavor(flavor) == AuthNone {
 		return Credential{Flavor: AuthNone}, AuthOK // the body is undefined (§8.1)
-	case AuthSys:
-		return parseAuthSys(body)
 	}
-	return Credential{}, AuthRejectedCred
-}
-
-// parseAuthSys decodes authsys_parms (RFC 5531 appendix A).
-func parseAuthSys(body []byte) (Credential, AuthStat) {
+	if AuthFlavor(flavor) != AuthSys {
+		return Credential{}, AuthRejectedCred
+	}
 	d := xdr.NewDecoder(body)
 	c := Credential{
 		Flavor:  AuthSys,

@@ -110,18 +110,12 @@ func (c *conn) greedy(g grant) bool {
 // acquire waits for n bytes of common memory. It returns false if the connection ends first.
 func (c *conn) acquire(n int) bool {
 	c.srv.count(EventMemory)
-	c.setWaiting(true)
-	defer c.setWaiting(false)
+	c.set(&c.waiting, true)
+	defer c.set(&c.waiting, false)
 	got := make(chan struct{})
 	defer close(got)
 	go c.srv.relieveUntil(got)
 	return c.srv.common.Acquire(c.reading, int64(n)) == nil
-}
-
-func (c *conn) setWaiting(waiting bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.waiting = waiting
 }
 
 // giveBackExcess returns what was reserved for a record before its length was known, but is not needed.
@@ -153,16 +147,12 @@ func (c *conn) free(g grant) {
 func (c *conn) freeLocked(g grant) {
 	c.bytes -= g.size()
 	c.small -= g.small
-	c.srv.giveBack(g)
-	c.freed.Signal() // only the reading goroutine waits
-}
-
-func (s *Server) giveBack(g grant) {
-	s.small.Add(-int64(g.small))
+	c.srv.small.Add(-int64(g.small))
 	if g.bulk > 0 {
-		s.bulk.Add(-int64(g.bulk))
-		s.common.Release(int64(g.bulk))
+		c.srv.bulk.Add(-int64(g.bulk))
+		c.srv.common.Release(int64(g.bulk))
 	}
+	c.freed.Signal() // only the reading goroutine waits
 }
 
 // relieveUntil calls relieve at intervals until done is closed.

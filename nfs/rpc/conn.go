@@ -91,21 +91,18 @@ func (c *conn) run() {
 	}
 	defer c.srv.ended(c)
 	c.free(c.take())
-	c.setReceiving(false)
+	c.set(&c.receiving, false)
 	c.countEnd(err)
-	var network *net.OpError
+	_, network := errors.AsType[*net.OpError](err)
 	switch {
-	case errors.Is(err, io.EOF): // half-closed: the peer may still read
-		c.handlers.Wait()
-	case errors.Is(err, errStopped), errors.Is(err, os.ErrDeadlineExceeded):
-		c.handlers.Wait()
-		c.linger()
-	case errors.Is(err, io.ErrUnexpectedEOF), errors.As(err, &network):
+	case errors.Is(err, io.EOF), errors.Is(err, errStopped), errors.Is(err, os.ErrDeadlineExceeded):
+	case errors.Is(err, io.ErrUnexpectedEOF), network:
 		c.kill() // the peer is gone
-		c.handlers.Wait()
 	default:
 		c.srv.complaints.warn(c.srv.log, "closed a connection: malformed rpc", "peer", c.nc.RemoteAddr(), "err", err)
-		c.handlers.Wait()
+	}
+	c.handlers.Wait() // the peer may still read, even if it has half-closed
+	if !errors.Is(err, io.EOF) {
 		c.linger()
 	}
 	c.kill()
@@ -131,10 +128,11 @@ func (c *conn) isStopping() bool {
 	return c.stopping
 }
 
-func (c *conn) setReceiving(receiving bool) {
+// set changes a flag that mu guards.
+func (c *conn) set(flag *bool, to bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.receiving = receiving
+	*flag = to
 }
 
 // linger gives the peer time to read the last replies: closing a socket with unread input discards them.
@@ -204,13 +202,13 @@ func (c *conn) read() error {
 		if err := c.await(); err != nil {
 			return err
 		}
-		c.setReceiving(true)
+		c.set(&c.receiving, true)
 		offset := c.progress.in.Load() - uint64(c.reader.r.Buffered())
 		record, err := c.reader.next()
 		if err != nil {
 			return err
 		}
-		c.setReceiving(false)
+		c.set(&c.receiving, false)
 		c.giveBackExcess(len(record.B))
 		if c.answers(record.B) {
 			c.srv.pool.Put(record)

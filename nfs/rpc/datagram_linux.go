@@ -3,7 +3,6 @@ package rpc
 import (
 	"net"
 	"net/netip"
-	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -48,19 +47,9 @@ func destination(oob []byte) netip.Addr {
 func sourceControl(from netip.Addr) []byte {
 	switch {
 	case from.Is4() || from.Is4In6():
-		return control(unix.IPPROTO_IP, unix.IP_PKTINFO, unix.Inet4Pktinfo{Spec_dst: from.Unmap().As4()})
+		return unix.PktInfo4(&unix.Inet4Pktinfo{Spec_dst: from.Unmap().As4()})
 	case from.Is6():
-		return control(unix.IPPROTO_IPV6, unix.IPV6_PKTINFO, unix.Inet6Pktinfo{Addr: from.As16()})
+		return unix.PktInfo6(&unix.Inet6Pktinfo{Addr: from.As16()})
 	}
 	return nil
-}
-
-// control makes a control message from one structure.
-func control[T any](level, kind int32, data T) []byte {
-	b := make([]byte, unix.CmsgSpace(int(unsafe.Sizeof(data))))
-	h := (*unix.Cmsghdr)(unsafe.Pointer(&b[0]))
-	h.Level, h.Type = level, kind
-	h.SetLen(unix.CmsgLen(int(unsafe.Sizeof(data))))
-	*(*T)(unsafe.Pointer(&b[unix.CmsgLen(0)])) = data
-	return b
 }

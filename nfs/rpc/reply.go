@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net"
 	"os"
+	"slices"
 	"time"
 
 	"bfsd/nfs/internal/bufpool"
@@ -89,9 +90,7 @@ func (c *conn) takeLocked(batch []*reply) []*reply {
 		n++
 	}
 	batch = append(batch, c.out[:n]...)
-	rest := copy(c.out, c.out[n:])
-	clear(c.out[rest:])
-	c.out = c.out[:rest]
+	c.out = slices.Delete(c.out, 0, n)
 	return batch
 }
 

@@ -6,9 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"log/slog"
+	"maps"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -231,23 +234,14 @@ func (s *Server) ended(c *conn) {
 // connections, if that has at least two more than the new one's. So a peer that keeps connecting displaces its own connections,
 // not those of others.
 func (s *Server) evictLocked(peer netip.Addr) bool {
-	idlest := func(of func(*conn) bool) (oldest *conn, since time.Time) {
-		for c := range s.conns {
-			if t, idle := c.idleSince(); idle && of(c) && (oldest == nil || t.Before(since)) {
-				oldest, since = c, t
-			}
-		}
-		return oldest, since
-	}
-	victim, since := idlest(func(*conn) bool { return true })
+	victim, since := idlest(maps.Keys(s.conns))
 	if victim == nil || time.Since(since) < s.limits.Evict {
 		most, ok := s.greediest(peer)
 		if !ok {
 			return false
 		}
-		if victim, _ = idlest(func(c *conn) bool { return c.peer == most }); victim == nil {
-			victim = s.anyOf(most)
-		}
+		victim, _ = idlest(slices.Values(most))
+		victim = cmp.Or(victim, most[0])
 	}
 	s.count(EventEvicted)
 	delete(s.conns, victim)
@@ -255,27 +249,26 @@ func (s *Server) evictLocked(peer netip.Addr) bool {
 	return true
 }
 
-// greediest returns the peer with most connections. ok is false unless it has at least two more than the given peer.
-func (s *Server) greediest(than netip.Addr) (most netip.Addr, ok bool) {
-	count := make(map[netip.Addr]int)
-	for c := range s.conns {
-		count[c.peer]++
-	}
-	for p, n := range count {
-		if n > count[most] {
-			most = p
+// idlest returns the connection that has been idle for longest; nil if all are busy.
+func idlest(conns iter.Seq[*conn]) (oldest *conn, since time.Time) {
+	for c := range conns {
+		if t, idle := c.idleSince(); idle && (oldest == nil || t.Before(since)) {
+			oldest, since = c, t
 		}
 	}
-	return most, count[most] > count[than]+1
+	return oldest, since
 }
 
-func (s *Server) anyOf(peer netip.Addr) *conn {
+// greediest returns the connections of the peer that has most. ok is false unless it has at least
+// two more than the given peer.
+func (s *Server) greediest(than netip.Addr) (most []*conn, ok bool) {
+	of := make(map[netip.Addr][]*conn)
 	for c := range s.conns {
-		if c.peer == peer {
-			return c
+		if of[c.peer] = append(of[c.peer], c); len(of[c.peer]) > len(most) {
+			most = of[c.peer]
 		}
 	}
-	return nil
+	return most, len(most) > len(of[than])+1
 }
 
 // Heard returns when a machine last sent something on a connection that is still open, or the zero time. The machine is

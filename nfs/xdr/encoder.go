@@ -1,6 +1,9 @@
 package xdr
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"slices"
+)
 
 // Encoder appends XDR items to a buffer. OpaqueRef includes large opaque data by reference; the encoding then has several pieces,
 // which Pieces returns for a vectored write. The zero value is ready for use.
@@ -50,11 +53,7 @@ func (e *Encoder) Bytes() []byte {
 	if len(e.refs) == 0 {
 		return e.buf
 	}
-	b := make([]byte, 0, e.Len())
-	for _, p := range e.Pieces(nil) {
-		b = append(b, p...)
-	}
-	return b
+	return slices.Concat(e.Pieces(nil)...)
 }
 
 // Pieces appends the pieces of the encoding to dst, in order.

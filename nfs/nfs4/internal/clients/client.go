@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"bfsd/fsstate"
+	"bfsd/internal/fsop"
 	"bfsd/nfs/internal/opcall"
 )
 
@@ -224,15 +225,7 @@ func (r *Registry) add(cl *client, from *Call) *client {
 	return cl
 }
 
-func falseFirst(a, b bool) int {
-	switch {
-	case a == b:
-		return 0
-	case a:
-		return 1
-	}
-	return -1
-}
+func falseFirst(a, b bool) int { return cmp.Compare(fsop.Flag(a), fsop.Flag(b)) }
 
 func (r *Registry) forget(cl *client) {
 	delete(r.byLife, cl.id.life())
