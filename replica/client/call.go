@@ -226,11 +226,9 @@ func (c *Client) Lost(wire.Principal) {
 }
 
 func (c *Client) wakeCalls() {
-	for _, s := range c.slots {
-		s.mu.Lock()
+	c.eachSlot(func(s *slot) {
 		if s.open {
 			s.wake()
 		}
-		s.mu.Unlock()
-	}
+	})
 }

@@ -36,11 +36,7 @@ func (a *call) carry(r *wire.Request) bool {
 	a.only, a.carried, a.usual = wire.ReplicaID(id), true, c.bulk.usual()
 	c.counters.count(&c.counters.Carried)
 	a.sendTo(a.only, wire.Encode(m))
-	for i := range c.replicas {
-		if through>>i&1 == 0 {
-			a.sendTo(wire.ReplicaID(i), m.Frame)
-		}
-	}
+	a.sendEach(m.Frame, replicas(^through).include)
 	return true
 }
 

@@ -38,15 +38,6 @@ type DialOptions struct {
 	Rekey func(*config.Cluster) (*auth.Keyring, error)
 }
 
-// DialWith is Dial with options.
-func DialWith(cluster *config.Cluster, keys *auth.Keyring, o DialOptions) (*Client, error) {
-	d, err := newDialer(cluster, keys, o)
-	if err != nil {
-		return nil, err
-	}
-	return d.client, nil
-}
-
 // Transport returns the client's links in its current epoch if Dial made it, otherwise nil.
 func (c *Client) Transport() *transport.Transport {
 	if c.dialer == nil {

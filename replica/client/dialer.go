@@ -34,8 +34,9 @@ type dialed struct {
 	failure error         // why there are no later ones
 }
 
-func newDialer(cluster *config.Cluster, keys *auth.Keyring, o DialOptions) (d *dialer, err error) {
-	d = &dialer{DialOptions: o}
+// DialWith is Dial with options.
+func DialWith(cluster *config.Cluster, keys *auth.Keyring, o DialOptions) (_ *Client, err error) {
+	d := &dialer{DialOptions: o}
 	if d.Epochs == nil {
 		if d.Epochs, err = follow.Open(cluster, "", follow.Log(o.Log)); err != nil {
 			return nil, err
@@ -58,7 +59,7 @@ func newDialer(cluster *config.Cluster, keys *auth.Keyring, o DialOptions) (d *d
 	ctx, cancel := context.WithCancel(context.Background())
 	d.client.dialer, d.cancel = d, cancel
 	d.running.Go(func() { d.run(ctx) })
-	return d, nil
+	return d.client, nil
 }
 
 func (d *dialer) run(ctx context.Context) {

@@ -86,16 +86,8 @@ func (c *Client) beginFollowing() bool {
 		return false
 	}
 	life := uint64(0)
-	for _, s := range c.slots {
-		s.mu.Lock()
-		life = max(life, s.number+1)
-		s.mu.Unlock()
-	}
-	for _, s := range c.slots {
-		s.mu.Lock()
-		s.passed = max(s.passed, life-1)
-		s.mu.Unlock()
-	}
+	c.eachSlot(func(s *slot) { life = max(life, s.number+1) })
+	c.eachSlot(func(s *slot) { s.passed = max(s.passed, life-1) })
 	c.following.life = life
 	c.newHolder()
 	return true

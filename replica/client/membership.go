@@ -120,10 +120,6 @@ func (a *call) sendToLinked() error {
 		}
 		frame = r.Frame()
 	}
-	for i := range a.client.replicas {
-		if id := wire.ReplicaID(i); fresh.include(id) && !a.slot.answered(id) && !a.queues(id) {
-			a.sendTo(id, frame)
-		}
-	}
+	a.sendEach(frame, func(id wire.ReplicaID) bool { return fresh.include(id) && !a.slot.answered(id) && !a.queues(id) })
 	return nil
 }

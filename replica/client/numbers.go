@@ -61,11 +61,7 @@ func (c *Client) beginAbove(last uint64) (ahead bool) {
 	margin := numbers.At(int64(2*patience*tooLong)) - numbers.At(int64(patience*tooLong))
 	c.cfg.Log.Warn("this machine's clock is behind the client's last request number: numbers continue from there",
 		"client", c.cfg.ID, "last", last, "clock", now)
-	for _, s := range c.slots {
-		s.mu.Lock()
-		s.number = max(s.number, min(last, numbers.Last()-margin)+margin)
-		s.mu.Unlock()
-	}
+	c.eachSlot(func(s *slot) { s.number = max(s.number, min(last, numbers.Last()-margin)+margin) })
 	return true
 }
 

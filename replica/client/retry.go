@@ -36,14 +36,12 @@ type offer struct {
 
 // hearFetch wakes the call whose request a replica lacks.
 func (c *membership) hearFetch(m *wire.FetchRequest) {
-	for _, s := range c.slots {
-		s.mu.Lock()
+	c.eachSlot(func(s *slot) {
 		if s.in == c.id && s.open && len(m.Digests) == 1 && s.offer.digest == m.Digests[0] {
 			s.offer.wanted |= 1 << m.Replica
 			s.wake()
 		}
-		s.mu.Unlock()
-	}
+	})
 }
 
 // sendWanted sends the request to the replicas that have asked for it.

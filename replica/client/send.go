@@ -71,8 +71,13 @@ func (a *call) request(flags wire.Flags, replier wire.ReplicaID) (*wire.Request,
 
 // sendAll sends a frame to all replicas, but a read only to those that are to get reads.
 func (a *call) sendAll(frame []byte) {
-	for i := range a.client.replicas {
-		if id := wire.ReplicaID(i); !a.reading || !a.without.include(id) {
+	a.sendEach(frame, func(id wire.ReplicaID) bool { return !a.reading || !a.without.include(id) })
+}
+
+// sendEach sends a frame to the replicas that meet a condition.
+func (a *call) sendEach(frame []byte, gets func(wire.ReplicaID) bool) {
+	for id := range wire.ReplicaID(len(a.client.replicas)) {
+		if gets(id) {
 			a.sendTo(id, frame)
 		}
 	}
@@ -149,11 +154,7 @@ func (a *call) resend() error {
 	if !a.carried {
 		a.only = nobody
 	}
-	for i := range a.client.replicas {
-		if id := wire.ReplicaID(i); !a.queues(id) {
-			a.sendTo(id, a.again)
-		}
-	}
+	a.sendEach(a.again, func(id wire.ReplicaID) bool { return !a.queues(id) })
 	a.awaitReplies(a.wait)
 	return nil
 }

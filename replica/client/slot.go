@@ -44,6 +44,15 @@ func newSlot(id wire.Slot, in *membership, floor uint64, numbers wire.Numbers, t
 	return s
 }
 
+// eachSlot passes one slot after the other to use, under its lock.
+func (c *Client) eachSlot(use func(*slot)) {
+	for _, s := range c.slots {
+		s.mu.Lock()
+		use(s)
+		s.mu.Unlock()
+	}
+}
+
 // enter drops all that the replicas of another epoch have said. The caller holds mu.
 func (s *slot) enter(in *membership) {
 	s.in, s.later, s.overtaken, s.asked = in.id, make([]uint64, in.cfg.N), false, 0

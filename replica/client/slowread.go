@@ -56,11 +56,7 @@ func (a *call) askReaders(reading replicas) error {
 		}
 		frame = r.Frame()
 	}
-	for i := range a.client.replicas {
-		if id := wire.ReplicaID(i); reading.include(id) {
-			a.sendTo(id, frame)
-		}
-	}
+	a.sendEach(frame, reading.include)
 	a.backOff()
 	a.awaitReplies(a.wait)
 	return nil

@@ -61,10 +61,6 @@ func (c *Client) Stats() Stats {
 	s.Replicas = slices.Clone(s.Replicas[:m.cfg.N])
 	c.counters.mu.Unlock()
 	s.View, s.Waiting, s.Slots, s.InFlight = m.views.current(), int(c.waiting.Load()), len(c.slots), c.inFlight()
-	for _, slot := range c.slots {
-		slot.mu.Lock()
-		s.LastNumber = max(s.LastNumber, slot.number)
-		slot.mu.Unlock()
-	}
+	c.eachSlot(func(one *slot) { s.LastNumber = max(s.LastNumber, one.number) })
 	return s
 }
