@@ -176,8 +176,7 @@ func (c *Core) certified(after, upTo wire.Seq, replicas int) (best wire.Checkpoi
 
 // checkStable looks for a quorum certificate of a state that this replica has: 2f+1 CHECKPOINTs with its root (TOCS §4.4).
 func (c *Core) checkStable(out *Effects) {
-	for i := len(c.ckpt.mine) - 1; i >= 0; i-- {
-		sn := c.ckpt.mine[i]
+	for _, sn := range slices.Backward(c.ckpt.mine) {
 		if !sn.hashed || sn.seq > c.exec.committed {
 			continue
 		}

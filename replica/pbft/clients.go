@@ -31,13 +31,8 @@ type clientSlot struct {
 	client wire.ClientID
 	slot   wire.Slot
 
-	// The last request executed, and its reply. Exactly-once: no number up to last executes again (TOCS §4.2).
-	last     uint64
-	lastSeq  wire.Seq
-	result   []byte
-	digest   wire.Digest // of result
-	answered bool        // the service has answered: result is set
-	told     told        // what this replica has sent of it
+	lastReply
+	told told // what this replica has sent of it
 
 	// pending is the first authentic request with a number above last. variant has the same number and another body: a
 	// retransmission (again), or an equivocating client.
@@ -79,14 +74,19 @@ type vouch struct {
 	digest wire.Digest
 }
 
-// undoClient is a slot's state before a tentative execution.
-type undoClient struct {
-	cs       *clientSlot
-	last     uint64
+// lastReply is the last request that a slot has executed, and its reply.
+type lastReply struct {
+	last     uint64 // exactly-once: no number up to this executes again (TOCS §4.2)
 	lastSeq  wire.Seq
 	result   []byte
-	digest   wire.Digest
-	answered bool
+	digest   wire.Digest // of result
+	answered bool        // the service has answered: result is set
+}
+
+// undoClient is a slot's state before a tentative execution.
+type undoClient struct {
+	cs *clientSlot
+	lastReply
 }
 
 func newClientTable(clients []wire.ClientID, slots, n int) clientTable {
@@ -130,17 +130,10 @@ func (t *clientTable) named(m *wire.Vouch, weak int) *clientSlot {
 	if list := t.strangers[m.Replica]; !slices.Contains(list, m.Client) {
 		t.strangers[m.Replica] = append(list[max(0, len(list)+1-strangersKept):], m.Client)
 	}
-	by := 0
-	for _, list := range t.strangers {
-		if slices.Contains(list, m.Client) {
-			by++
-		}
-	}
-	if by < weak {
+	if countFunc(t.strangers, func(list []wire.ClientID) bool { return slices.Contains(list, m.Client) }) < weak {
 		return nil
 	}
-	t.add(m.Client)
-	return t.get(m.Client, m.Slot)
+	return t.ordered(m.Client, m.Slot)
 }
 
 // get finds a slot; nil if there is none.

@@ -169,9 +169,11 @@ func (c *Core) Ahead() wire.Seq {
 }
 
 // peers counts the replicas whose last STATUS meets a condition.
-func (c *Core) peers(meets func(peerStatus) bool) (n int) {
-	for _, p := range c.status.heard {
-		if meets(p) {
+func (c *Core) peers(meets func(peerStatus) bool) int { return countFunc(c.status.heard, meets) }
+
+func countFunc[T any](list []T, meets func(T) bool) (n int) {
+	for _, one := range list {
+		if meets(one) {
 			n++
 		}
 	}

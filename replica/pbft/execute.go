@@ -108,7 +108,7 @@ func (c *Core) execute(s *slot, d wire.Digest, b *batch, out *Effects) {
 				c.pace.Served(&cs.wait, r.Number, s.seq)
 			}
 			c.elide(cs)
-			s.undo = append(s.undo, undoClient{cs, cs.last, cs.lastSeq, cs.result, cs.digest, cs.answered})
+			s.undo = append(s.undo, undoClient{cs, cs.lastReply})
 			cs.last, cs.lastSeq, cs.result, cs.answered, cs.told = r.Number, s.seq, nil, false, toldNothing
 			run.slots = append(run.slots, cs)
 			urged = urged || cs.vouchedFor(r.Number)
@@ -185,10 +185,8 @@ func (c *Core) rollback(out *Effects) {
 	for seq := c.exec.last; seq > c.exec.committed; seq-- {
 		s := c.window.peek(seq)
 		undone = undone || len(s.undo) > 0
-		for i := len(s.undo) - 1; i >= 0; i-- {
-			u := s.undo[i]
-			u.cs.last, u.cs.lastSeq, u.cs.told = u.last, u.lastSeq, toldNothing
-			u.cs.result, u.cs.digest, u.cs.answered = u.result, u.digest, u.answered
+		for _, u := range slices.Backward(s.undo) {
+			u.cs.lastReply, u.cs.told = u.lastReply, toldNothing
 		}
 		s.undo, s.executed = nil, false
 	}

@@ -58,15 +58,8 @@ func selectStart(vcs []*wire.ViewChange, f int) (best wire.CheckpointRef, ok boo
 			if ok && (ref.Seq < best.Seq || ref.Seq == best.Seq && bytes.Compare(ref.Root[:], best.Root[:]) <= 0) {
 				continue
 			}
-			have, notAbove := 0, 0
-			for _, other := range vcs {
-				if slices.Contains(other.Checkpoints, ref) {
-					have++
-				}
-				if other.Stable <= ref.Seq {
-					notAbove++
-				}
-			}
+			have := countFunc(vcs, func(o *wire.ViewChange) bool { return slices.Contains(o.Checkpoints, ref) })
+			notAbove := countFunc(vcs, func(o *wire.ViewChange) bool { return o.Stable <= ref.Seq })
 			if have >= f+1 && notAbove >= 2*f+1 {
 				best, ok = ref, true
 			}
@@ -109,16 +102,11 @@ func candidates(vcs []*wire.ViewChange, n wire.Seq) []wire.PreparedEntry {
 // conditionA1: 2f+1 replicas, for which n is above the stable checkpoint, prepared nothing else for n in the same or a
 // later ballot.
 func conditionA1(vcs []*wire.ViewChange, f int, e wire.PreparedEntry) bool {
-	agree := 0
-	for _, m := range vcs {
-		if m.Stable >= e.Seq {
-			continue
-		}
+	agree := countFunc(vcs, func(m *wire.ViewChange) bool {
 		p, ok := preparedAt(m, e.Seq)
-		if !ok || ballotLess(p, e) || !ballotLess(e, p) && p.Digest == e.Digest {
-			agree++
-		}
-	}
+		nothingElse := !ok || ballotLess(p, e) || !ballotLess(e, p) && p.Digest == e.Digest
+		return m.Stable < e.Seq && nothingElse
+	})
 	return agree >= 2*f+1
 }
 
@@ -140,12 +128,10 @@ func conditionA2(vcs []*wire.ViewChange, f int, e wire.PreparedEntry) bool {
 // conditionB: 2f+1 replicas, for which n is above the stable checkpoint, prepared nothing for n: n gets the null
 // request.
 func conditionB(vcs []*wire.ViewChange, f int, n wire.Seq) bool {
-	empty := 0
-	for _, m := range vcs {
-		if _, prepared := preparedAt(m, n); !prepared && m.Stable < n {
-			empty++
-		}
-	}
+	empty := countFunc(vcs, func(m *wire.ViewChange) bool {
+		_, prepared := preparedAt(m, n)
+		return !prepared && m.Stable < n
+	})
 	return empty >= 2*f+1
 }
 

@@ -66,10 +66,7 @@ func (c *Core) startFetch(ref wire.CheckpointRef, proof wire.Certificate, out *E
 	c.rollback(out) // the fetched state replaces the driver's undo snapshots
 	c.fetch = transferState{active: true, wanted: true, target: ref, proof: proof}
 	c.exec.running = nil
-	for _, sn := range c.ckpt.mine {
-		out.add(ReleaseSnapshot{ID: sn.id})
-	}
-	c.ckpt.mine = nil
+	c.dropSnapshotsAbove(0, out)
 	c.advanceWindow(ref)
 	c.trace(TraceFetching, ref.Seq, ref.Root, c.me, out)
 	out.add(FetchState{Seq: ref.Seq, Root: ref.Root, Sources: sources, Proof: proof})

@@ -125,7 +125,8 @@ func (c *Core) considerNewView(out *Effects) {
 	if c.active {
 		return
 	}
-	if !c.vc.due && c.reachedView() >= c.cfg.quorum() {
+	reached := func(m *wire.ViewChange) bool { return m != nil && m.View >= c.view }
+	if !c.vc.due && countFunc(c.vc.received, reached) >= c.cfg.quorum() {
 		c.vc.due = true
 		c.pace.ViewDue()
 	}
@@ -147,16 +148,6 @@ func (c *Core) considerNewView(out *Effects) {
 	c.persistView(out)
 	c.votePlan(plan, out)
 	out.add(Broadcast{Msg: &wire.NewView{View: c.view, ViewChanges: vcs, Start: plan.start, Plan: plan.digests, Replica: c.me}})
-}
-
-// reachedView counts the replicas that left all views below the current one.
-func (c *Core) reachedView() (n int) {
-	for _, m := range c.vc.received {
-		if m != nil && m.View >= c.view {
-			n++
-		}
-	}
-	return n
 }
 
 // viewChanges lists the VIEW-CHANGEs for the current view, ascending by replica.
