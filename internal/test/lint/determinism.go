@@ -52,7 +52,7 @@ func checkDeterminism(fset *token.FileSet, files []*ast.File, info *types.Info, 
 			case *ast.SelectStmt:
 				report(n.Pos(), "selects")
 			case *ast.RangeStmt:
-				if overMap(info, n.X) {
+				if _, isMap := info.TypeOf(n.X).Underlying().(*types.Map); isMap {
 					report(n.Pos(), "ranges over a map")
 				}
 			case *ast.CallExpr:
@@ -63,15 +63,6 @@ func checkDeterminism(fset *token.FileSet, files []*ast.File, info *types.Info, 
 		}
 	}
 	return violations
-}
-
-func overMap(info *types.Info, x ast.Expr) bool {
-	tv, ok := info.Types[x]
-	if !ok {
-		return false
-	}
-	_, isMap := tv.Type.Underlying().(*types.Map)
-	return isMap
 }
 
 // mapIterator returns the function of package maps or reflect by which a call iterates over a map, or "".
