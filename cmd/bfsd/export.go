@@ -1,10 +1,12 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
 	"bfsd/internal/dump"
+	"bfsd/internal/exit"
 	"bfsd/internal/terminal"
 	"bfsd/replica"
 )
@@ -15,6 +17,8 @@ type exportCmd struct {
 	Force    bool          `help:"Overwrite FILE if it exists."`
 	Newest   bool          `help:"Back up the newest checkpoint of any replica. This works without a quorum, but the changes of the last 15 seconds may be missing."`
 	Stopped  *uint32       `placeholder:"I" help:"Back up the files on the disk of replica I, which must not be running. No other replica is asked."`
+	Mirror   string        `placeholder:"DIR" nonempty:"" help:"Back up the state in this directory of bfsd mirror. That needs no cluster, cluster.toml or key."`
+	Trust    string        `placeholder:"FILE" nonempty:"" help:"With --mirror: a trusted copy of cluster.toml, as for bfsd import."`
 	Snapshot string        `placeholder:"NAME" nonempty:"" help:"Back up only the files of this snapshot. Nobody has signed such a backup, so bfsd import accepts it only without --trust."`
 	Dir      string        `placeholder:"DIR" nonempty:"" help:"With --stopped: that replica's data directory (default: replica-I beside cluster.toml)."`
 	Timeout  time.Duration `default:"1m" help:"Give up if the replicas have not agreed on a checkpoint after this time (${default}). The copy itself may take longer."`
@@ -28,11 +32,15 @@ No replica is trusted: every piece is checked against the digest of the whole, w
 
 The files of a running cluster go to a temporary file beside FILE first, which shrinks while FILE grows; with --output - that file lies in the directory that TMPDIR names.
 
-Exit code 0: written and checked; 4: the cluster does not answer; 1: anything else.`
+Exit code 0: written and checked; 4: the cluster does not answer; 5: the mirror is damaged or forged; 1: anything else.`
 }
 
 func (c exportCmd) Run(p *process) error {
+	if c.Mirror == "" && c.Trust != "" || c.Mirror != "" && (c.Newest || c.Stopped != nil) {
+		return exit.With(exit.Usage, errors.New("--trust needs --mirror, which goes with neither --newest nor --stopped"))
+	}
 	done, err := dump.Export{
+		Mirror: c.Mirror, Trust: c.Trust,
 		Config: c.Config, Output: c.Output, Force: c.Force, Newest: c.Newest, Stopped: c.Stopped, Snapshot: c.Snapshot, Dir: c.Dir,
 		Timeout: c.Timeout, Key: c.Key, ReadKey: c.read, Stdout: p.stdout, Progress: p.byteProgress, Tell: p.tell, Log: p.log,
 	}.Run(p.ctx)
@@ -62,7 +70,7 @@ func (c exportCmd) Run(p *process) error {
 
 // result says which state the backup has, what proves it, and what may be missing.
 func (c exportCmd) result(at replica.Stored, signers dump.Signers) string {
-	if signers.None() {
+	if signers.None() && c.Stopped != nil {
 		restores := "bfsd import restores them only without --trust"
 		if at.Signed == 0 || c.Snapshot != "" {
 			restores = "bfsd import accepts this backup only without --trust"

@@ -16,7 +16,7 @@ import (
 )
 
 type importCmd struct {
-	Archive string `arg:"" placeholder:"ARCHIVE" help:"The backup that bfsd export wrote, plain or compressed with gzip or zstd; - is standard input."`
+	Archive string `arg:"" placeholder:"ARCHIVE" help:"The backup that bfsd export wrote, plain or compressed with gzip or zstd; - is standard input. Or the directory of bfsd mirror."`
 	Check   bool   `help:"Only check the whole backup; do not make a cluster."`
 	Trust   string `placeholder:"FILE" nonempty:"" help:"A trusted copy of the old cluster's cluster.toml, which says whose signatures count. It may be from before bfsd member changed the replicas. Changes that nobody signed (bfsd export --stopped) are then left out. Without it the copy in the backup is used, which reveals damage but no forgery."`
 

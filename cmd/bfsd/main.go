@@ -33,12 +33,13 @@ type cli struct {
 	Status  statusCmd  `cmd:"" group:"inspect" help:"Show the state that each replica of a cluster reports."`
 	Doctor  doctorCmd  `cmd:"" group:"inspect" help:"Diagnose a cluster, or this machine's part of it, and say what to do."`
 	Wait    waitCmd    `cmd:"" group:"inspect" help:"Wait until replicas are up and have caught up, for scripts that restart them one by one."`
-	Fsck    fsckCmd    `cmd:"" group:"inspect" help:"Check the file system in a stopped replica's last checkpoint."`
+	Fsck    fsckCmd    `cmd:"" group:"inspect" help:"Check the file system in a stopped replica's last checkpoint, or in a mirror."`
 	Version versionCmd `cmd:"" group:"inspect" help:"Print the version and build."`
 
 	Snapshot snapshotCmd `cmd:"" group:"protect" help:"Take, list and delete snapshots of the files, or change their schedule."`
 	Export   exportCmd   `cmd:"" group:"protect" help:"Back up a running cluster into a signed tar archive."`
-	Import   importCmd   `cmd:"" group:"protect" help:"Check a backup, and make a new cluster from it."`
+	Mirror   mirrorCmd   `cmd:"" group:"protect" help:"Keep a verified copy of a cluster in a directory, by fetching what has changed."`
+	Import   importCmd   `cmd:"" group:"protect" help:"Check a backup or a mirror, and make a new cluster from it."`
 
 	ExportPolicy exportPolicyCmd `cmd:"" group:"limit" help:"Show or change the exported directories and their access rules."`
 	Quota        quotaCmd        `cmd:"" group:"limit" help:"Show or change how much users may own and exports may hold."`

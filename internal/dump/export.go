@@ -18,6 +18,7 @@ import (
 	"bfsd/internal/backup"
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/doctor"
+	"bfsd/internal/epoch/follow"
 	"bfsd/internal/exit"
 	"bfsd/internal/fsservice"
 	"bfsd/internal/operator"
@@ -41,6 +42,8 @@ type Export struct {
 	Force    bool
 	Newest   bool
 	Stopped  *uint32 // the replica whose disk to read; nil: ask the running cluster
+	Mirror   string  // the directory that Run reads instead, and that UpdateMirror writes
+	Trust    string
 	Snapshot string
 	Dir      string
 	Timeout  time.Duration
@@ -68,18 +71,17 @@ type Exported struct {
 // Run writes the backup.
 func (c Export) Run(ctx context.Context) (_ *Exported, err error) {
 	defer fsservice.CatchLostPage(&err)
-	cluster, err := config.Load(c.Config)
-	if err != nil {
-		return nil, err
-	}
-	clusterFile, err := os.ReadFile(c.Config)
-	if err != nil {
-		return nil, fmt.Errorf("reading the cluster file: %w", err)
-	}
 	if err := fsstate.CheckSnapshotName(c.Snapshot); c.Snapshot != "" && err != nil {
 		return nil, exit.With(exit.Usage, fmt.Errorf("--snapshot %q: %w", c.Snapshot, err))
 	}
 	if err := c.free(); err != nil {
+		return nil, err
+	}
+	if c.Mirror != "" {
+		return c.fromMirror(ctx)
+	}
+	cluster, clusterFile, err := c.clusterFile()
+	if err != nil {
 		return nil, err
 	}
 	if rules := fsstate.Rules(cluster.Rules); rules > fsstate.RulesNewest {
@@ -94,6 +96,19 @@ func (c Export) Run(ctx context.Context) (_ *Exported, err error) {
 		return nil, err
 	}
 	return c.archive(ctx, from, clusterFile, state, pages)
+}
+
+// clusterFile returns cluster.toml, also as its text.
+func (c Export) clusterFile() (*config.Cluster, []byte, error) {
+	cluster, err := config.Load(c.Config)
+	if err != nil {
+		return nil, nil, err
+	}
+	text, err := os.ReadFile(c.Config)
+	if err != nil {
+		return nil, nil, fmt.Errorf("reading the cluster file: %w", err)
+	}
+	return cluster, text, nil
 }
 
 // archive writes a state, and uses its pages up.
@@ -112,7 +127,7 @@ func (c Export) archive(ctx context.Context, from origin, clusterFile []byte, st
 	if err != nil {
 		return nil, err
 	}
-	manifest := backup.Manifest{Sequence: uint64(at.Seq), Root: at.Root, Certificate: from.certificate, Chain: from.encodeLinks(), Taken: time.Now(), Lost: lost}
+	manifest := backup.Manifest{Sequence: uint64(at.Seq), Root: at.Root, Certificate: from.certificate, Chain: from.encodeLinks(), Taken: cmp.Or(from.taken, time.Now()), Lost: lost}
 	if c.Snapshot != "" {
 		// The copy of a snapshot has no settings, so only this file names the gateways for import.
 		if clusterFile, err = withSettings(from.file, state).Encode(); err != nil {
@@ -185,6 +200,8 @@ type origin struct {
 	certificate [][]byte           // empty if a link proves the state, or nothing does
 	checkpoint  *backup.Checkpoint // the state before a stopped replica's log, or nil
 	lost        losses
+	taken       time.Time // of a mirror's state
+	received    uint64    // bytes, from a running cluster
 }
 
 // fill gets the state. Its files can be read until done is called.
@@ -194,7 +211,10 @@ func (c Export) fill(ctx context.Context, file *config.Cluster, state *fsstate.F
 	service := fsservice.New(state, 0)
 	if c.Stopped == nil {
 		state.CachePages(pages, pagesAtHand)
-		from, err = c.copy(ctx, file, service)
+		epochs, err := clusterdir.OpenChain(file, c.Config)
+		if err == nil {
+			from, err = c.copy(ctx, file, epochs, service)
+		}
 		return from, done, err
 	}
 	disk, err := findStopped(file, c.Config, c.Dir, "--stopped", *c.Stopped)
@@ -236,18 +256,15 @@ func (c Export) place() string {
 }
 
 // copy copies the state of a running cluster.
-func (c Export) copy(ctx context.Context, file *config.Cluster, service *fsservice.Service) (origin, error) {
-	epochs, err := clusterdir.Follow(ctx, c.Config, nil)
-	if err != nil {
-		return origin{}, err
-	}
+func (c Export) copy(ctx context.Context, file *config.Cluster, epochs *follow.Keeper, service transfer.Target) (origin, error) {
+	clusterdir.Refresh(ctx, epochs, nil)
 	cluster := epochs.Chain().Cluster()
 	client := slices.IndexFunc(cluster.Clients, func(g config.Client) bool { return g.Backup })
 	if client < 0 {
 		return origin{}, fmt.Errorf("%s names no client for backups: make one (%s gateway add backup --backup --config %s)", c.Config, terminal.OwnName(), terminal.Quote(c.Config))
 	}
 	path := cmp.Or(c.Key, filepath.Join(clusterdir.Client(filepath.Dir(c.Config), &cluster.Clients[client]), "key"))
-	release, err := clusterdir.LockKey(path, "backup", "bfsd export")
+	release, err := clusterdir.LockKey(path, "backup", "bfsd export or bfsd mirror")
 	if err != nil {
 		return origin{}, err
 	}
@@ -263,7 +280,8 @@ func (c Export) copy(ctx context.Context, file *config.Cluster, service *fsservi
 	if id := identity.Principal; id.Role == wire.RoleClient && !slices.ContainsFunc(cluster.Clients, func(g config.Client) bool { return g.Backup && g.ID == wire.ClientID(id.ID) }) {
 		return origin{}, fmt.Errorf("%s is the key of %v, which is no backup, so the replicas would refuse it; use that of a client with backup = true in %s", path, id, c.Config)
 	}
-	defer doctor.ExplainWait(ctx, cluster, c.Config, func(reason string) { c.Tell(reason + ", or back up a replica's disk: add --stopped I") })()
+	whileWaiting, afterTimeout := c.advice()
+	defer doctor.ExplainWait(ctx, cluster, c.Config, func(reason string) { c.Tell(reason + whileWaiting) })()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	// The timeout limits only the agreement: the time to copy depends on the amount of data.
@@ -281,16 +299,24 @@ func (c Export) copy(ctx context.Context, file *config.Cluster, service *fsservi
 	copied, err := transfer.Copy(ctx, o)
 	switch cause := context.Cause(ctx); {
 	case err != nil && errors.Is(cause, errNoAnswer):
-		advice := "; bfsd status shows which replicas answer; --newest backs up the newest checkpoint of any replica"
-		if c.Newest {
-			advice = "; bfsd status shows which replicas answer; --stopped I backs up a checkpoint from a replica's disk"
-		}
-		return origin{}, exit.With(exit.NoQuorum, fmt.Errorf("%w within %v%s", err, c.Timeout, advice))
+		return origin{}, exit.With(exit.NoQuorum, fmt.Errorf("%w within %v; bfsd status shows which replicas answer%s", err, c.Timeout, afterTimeout))
 	case err != nil:
 		return origin{}, err
 	}
 	at := replica.Stored{CheckpointRef: copied.At, Signed: copied.At.Seq}
-	return origin{history: history{copied.Chain, file}, stored: at, certificate: replica.EncodeCertificate(copied.Proof)}, nil
+	return origin{history: history{copied.Chain, file}, stored: at, certificate: replica.EncodeCertificate(copied.Proof), received: copied.Bytes}, nil
+}
+
+// advice names the flags that help without a quorum.
+func (c Export) advice() (whileWaiting, afterTimeout string) {
+	const stopped = ", or back up a replica's disk: add --stopped I"
+	switch {
+	case c.Mirror != "":
+		return "", ""
+	case c.Newest:
+		return stopped, "; --stopped I backs up a checkpoint from a replica's disk"
+	}
+	return stopped, "; --newest backs up the newest checkpoint of any replica"
 }
 
 var errNoAnswer = errors.New("the replicas did not agree on a checkpoint in time")

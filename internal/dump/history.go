@@ -125,9 +125,11 @@ type Signers struct {
 // None reports whether nobody has signed.
 func (s Signers) None() bool { return !s.Sealed && len(s.Replicas) == 0 }
 
-// String names the signers. There must be some.
+// String names the signers.
 func (s Signers) String() string {
 	switch {
+	case s.None():
+		return "nobody"
 	case s.Sealed:
 		return fmt.Sprintf("the replicas that ended epoch %d", s.Epoch)
 	case s.Epoch > 0:

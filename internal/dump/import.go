@@ -11,30 +11,35 @@ import (
 
 	"bfsd/internal/backup"
 	"bfsd/internal/fsservice"
+	"bfsd/internal/mirror"
 	"bfsd/internal/spill"
+	"bfsd/internal/tree"
 )
 
 // Import describes a backup to read, by the flags of bfsd import. The steps are Open, Read, Verify
 // and NewCluster.
 type Import struct {
-	Archive string // "-": standard input
+	Archive string // "-": standard input; a directory is a mirror
 	Check   bool   // no cluster will be made
 	Trust   string // path of the old cluster.toml; "": believe the one in the archive
 	Dir     string // of the new cluster
 }
 
-// Source is an open archive. A state that was read from it is usable until Release.
+// Source is an open archive or mirror. A state that was read from it is usable until Release.
 type Source struct {
 	*os.File
 
-	size  uint64       // 0: not known
-	Pages *spill.Pages // of the state
+	mirror *mirror.Reader // in place of the file
+	size   uint64         // 0: not known
+	Pages  *spill.Pages   // of the state
 }
 
 // Release closes the archive, and removes the temporary file.
 func (s Source) Release() {
 	_ = s.Pages.Close()
-	if s.File != os.Stdin {
+	if s.mirror != nil {
+		s.mirror.Close()
+	} else if s.File != os.Stdin {
 		_ = s.Close()
 	}
 }
@@ -44,6 +49,9 @@ func (s Source) Release() {
 func (c Import) Open() (in Source, err error) {
 	in.File = os.Stdin
 	if c.Archive != "-" {
+		if info, err := os.Stat(c.Archive); err == nil && info.IsDir() {
+			return c.openMirror()
+		}
 		if in.File, err = os.Open(c.Archive); err != nil {
 			return in, fmt.Errorf("opening the backup: %w", err)
 		}
@@ -77,6 +85,9 @@ func (c Import) place() string {
 // Read reads the backup, and checks it against its own root. Only Verify proves that root.
 func (c Import) Read(ctx context.Context, in Source, progress Progress) (_ *backup.Backup, err error) {
 	defer fsservice.CatchLostPage(&err)
+	if in.mirror != nil {
+		return c.readMirror(ctx, in, progress)
+	}
 	set, finish := progress("checking")
 	defer finish()
 	b, err := backup.Read(io.TeeReader(in, &counter{ctx: ctx, report: func(n uint64) { set(n, in.size) }}), backup.Options{
@@ -85,11 +96,16 @@ func (c Import) Read(ctx context.Context, in Source, progress Progress) (_ *back
 	if ctx.Err() != nil { // Ctrl-C also ends the writer of a pipe, which looks like damage
 		return nil, ctx.Err()
 	}
-	if errors.Is(err, backup.ErrDamaged) {
-		return nil, c.damaged(err)
-	}
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", c.Archive, err)
+		return nil, c.explain(err)
 	}
 	return b, nil
+}
+
+// explain names the source of an error, and gives damage its exit code.
+func (c Import) explain(err error) error {
+	if errors.Is(err, backup.ErrDamaged) || errors.Is(err, tree.ErrDamaged) {
+		return c.damaged(err)
+	}
+	return fmt.Errorf("%s: %w", c.Archive, err)
 }

@@ -18,6 +18,11 @@ import (
 // Serve serves the page, the metrics and mux's handlers on l until ctx ends, all behind the page's guard.
 func Serve(ctx context.Context, l net.Listener, mux *http.ServeMux, page Config, metrics *prometheus.Registry) error {
 	mux.Handle("/", Handler(page))
+	return ServeMetrics(ctx, l, mux, page, metrics)
+}
+
+// ServeMetrics is Serve without the page.
+func ServeMetrics(ctx context.Context, l net.Listener, mux *http.ServeMux, page Config, metrics *prometheus.Registry) error {
 	mux.Handle("GET /metrics", promhttp.HandlerFor(metrics, promhttp.HandlerOpts{MaxRequestsInFlight: 4}))
 	open := newConnections(listen.Connections(listen.StatusPage))
 	server := &http.Server{

@@ -37,7 +37,7 @@ func (t *Tree) Converge(root Digest, fetch func(more []Digest) ([]Node, error), 
 	if root == emptyDigest() {
 		t.root = nil
 	} else {
-		err = c.run(root, fetch, changed)
+		err = c.run(root, t.asked, &c, fetch, changed)
 	}
 	if err == nil && t.Root() != root {
 		err = errShape
@@ -49,8 +49,10 @@ func (t *Tree) Converge(root Digest, fetch func(more []Digest) ([]Node, error), 
 }
 
 // Place returns a key on the way to a node that Converge or Restore has requested and not received, for Snapshot.NodeAt. It is for their fetch.
-func (t *Tree) Place(d Digest) (Key, bool) {
-	if w := t.asked[d]; w != nil {
+func (t *Tree) Place(d Digest) (Key, bool) { return placeOf(t.asked[d]) }
+
+func placeOf(w *wanted) (Key, bool) {
+	if w != nil {
 		return w.prefix, true
 	}
 	return Key{}, false
@@ -122,21 +124,32 @@ func (l *lowestFirst) Pop() any {
 	return w
 }
 
+// descent requests the nodes that a receiver lacks, from the root downwards.
+type descent struct {
+	todo lowestFirst
+	sent []*wanted // the values of asked
+}
+
+// receiver is a Tree or a Log that gets another state. Its take adds a node's children to todo.
+type receiver interface {
+	has(w *wanted) bool
+	take(in slot, n Node) error
+}
+
+// converger is the receiver of a Tree.
 type converger struct {
+	descent
 	tree *Tree
 	kept func(bytes uint64)
-	todo lowestFirst
-	sent []*wanted // the values of tree.asked
 	h    hasher
 }
 
-func (c *converger) run(root Digest, fetch func(more []Digest) ([]Node, error), changed func(bytes int) error) error {
-	asked := c.tree.asked
+func (c *descent) run(root Digest, asked map[Digest]*wanted, to receiver, fetch func(more []Digest) ([]Node, error), changed func(bytes int) error) error {
 	heap.Push(&c.todo, &wanted{digest: root})
 	for more := []Digest(nil); ; more = more[:0] {
 		for len(asked) < askedMax && len(c.todo) > 0 {
 			w := heap.Pop(&c.todo).(*wanted)
-			if c.has(w) {
+			if to.has(w) {
 				continue
 			}
 			if asked[w.digest] != nil {
@@ -162,7 +175,7 @@ func (c *converger) run(root Digest, fetch func(more []Digest) ([]Node, error), 
 			}
 			delete(asked, n.Digest)
 			w.came = true
-			if err := c.take(w.slot, n); err != nil {
+			if err := to.take(w.slot, n); err != nil {
 				return fmt.Errorf("node %x: %w", n.Digest[:4], err)
 			}
 			bytes += nodeSize + len(n.Encoding)

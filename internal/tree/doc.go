@@ -30,7 +30,7 @@
 //
 // With an [Index], any stored subtree may leave memory (sweep.go) and come back (load.go).
 // [Snapshot.Changes] says what to store, and [Tree.Converge] brings another state without needing
-// memory for it.
+// memory for it. A mirror, which only receives states, keeps them in a [Log] instead.
 //
 // The package does not know what the pairs mean. Start reading at [Tree], then [node].
 //

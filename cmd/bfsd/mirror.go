@@ -1,0 +1,103 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"net/http"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"bfsd/internal/dump"
+	"bfsd/internal/exit"
+	"bfsd/internal/listen"
+	"bfsd/internal/mirror"
+	"bfsd/internal/statuspage"
+	"bfsd/internal/terminal"
+	"bfsd/replica/config"
+)
+
+type mirrorCmd struct {
+	Config  string        `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster and /etc/bfsd)."`
+	Dir     string        `required:"" placeholder:"DIR" nonempty:"" help:"The mirror. At first, an empty or a new directory."`
+	Every   time.Duration `placeholder:"TIME" help:"Keep running, and begin a run so often, such as 10m. A run that fails is reported, and the next one tries again."`
+	Status  string        `placeholder:"ADDRESS" help:"With --every: serve the mirror's age at http://ADDRESS/metrics."`
+	Verify  bool          `help:"Read the whole mirror first, and fetch what is damaged. Otherwise each run reads a part, and all within about a week."`
+	Timeout time.Duration `default:"1m" help:"Give a run up if the replicas have not agreed on a checkpoint after this time (${default}). The copy itself may take longer."`
+	keyFlags
+}
+
+func (mirrorCmd) Help() string {
+	return `Brings DIR to the present state of a running cluster, snapshots included, and fetches only what has changed. Every piece is checked against a digest that f+1 replicas signed. DIR keeps its last state until the next one is whole, and an interrupted run goes on where it stopped.
+
+Without the cluster, bfsd import DIR makes a new one, bfsd export --mirror DIR writes a tar archive, and bfsd fsck --mirror DIR checks it. A mirror follows deletions, also of snapshots: keep archives, too.
+
+The key is that of a client with backup = true in cluster.toml. Whoever has it, or DIR, can read every file.
+
+Exit code 0: up to date; 4: the cluster does not answer; 1: anything else.`
+}
+
+func (c mirrorCmd) Run(p *process) error {
+	switch {
+	case c.Every == 0 && c.Status == "":
+		return c.once(p)
+	case c.Every < time.Second:
+		return exit.With(exit.Usage, errors.New("a mirror that keeps running needs --every, of 1s or more"))
+	}
+	if err := c.serveAge(p); err != nil {
+		return err
+	}
+	for due := time.Tick(c.Every); ; {
+		if err := c.once(p); err == nil {
+			c.Verify = false
+		} else if p.ctx.Err() == nil {
+			p.tell(err.Error())
+		}
+		select {
+		case <-due:
+		case <-p.ctx.Done():
+			return nil
+		}
+	}
+}
+
+func (c mirrorCmd) once(p *process) error {
+	done, err := dump.Export{
+		Config: c.Config, Mirror: c.Dir, Timeout: c.Timeout, Key: c.Key, ReadKey: c.read, Progress: p.byteProgress, Tell: p.tell, Log: p.log,
+	}.UpdateMirror(p.ctx, c.Verify)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(p.stdout, "%s: %s, received %s, wrote %s; checkpoint %d, root %x, signed by %s\n", c.Dir,
+		terminal.Size(done.Root.Size), terminal.Size(done.Received), terminal.Size(done.Written), done.Sequence, done.Root.Digest, done.Signers)
+	return nil
+}
+
+// serveAge serves the metrics at --status, if that is given, until the process ends.
+func (c mirrorCmd) serveAge(p *process) error {
+	cluster, err := config.Load(c.Config)
+	if err != nil || c.Status == "" {
+		return err
+	}
+	l, err := listen.TCP(p.ctx, "metrics", c.Status)
+	if err != nil {
+		return err
+	}
+	registry := newRegistry()
+	registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "bfsd_mirror_age_seconds", Help: "Time since the moment whose files the mirror has; +Inf while it has none.",
+	}, func() float64 {
+		if state, err := mirror.Newest(c.Dir); err == nil {
+			return time.Since(state.Taken).Seconds()
+		}
+		return math.Inf(1)
+	}))
+	page := statuspage.Config{Cluster: cluster, Address: func() string { return c.Status }, Log: p.log}
+	go func() {
+		if err := statuspage.ServeMetrics(p.ctx, l, http.NewServeMux(), page, registry); err != nil {
+			p.tell(err.Error())
+		}
+	}()
+	return nil
+}

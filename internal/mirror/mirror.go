@@ -1,0 +1,189 @@
+package mirror
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"bfsd/fsstate"
+	"bfsd/internal/clusterdir"
+	"bfsd/internal/tree"
+	"bfsd/replica/auth/atomicfile"
+	"bfsd/replica/transfer"
+	"bfsd/replica/wire"
+)
+
+// A crash costs a transfer at most this much.
+const (
+	saveEvery = 5 * time.Second
+	saveBytes = segmentSize
+)
+
+// ErrWentBack says that the cluster has lost changes that the mirror has. The mirror remembers it,
+// because the cluster's sequence numbers will pass its own again.
+var ErrWentBack = errors.New("the cluster went back to an earlier state, as after its disks were restored, " +
+	"so this mirror stays as it is; keep it, and make a new one in another directory")
+
+// Mirror is a directory that is open for writing. Only one goroutine may use it. After an error of
+// its disk, only Shrink and Close may follow.
+type Mirror struct {
+	// Failed, unless nil, is told an error of the disk during Restore, which its caller would retry.
+	Failed func(error)
+
+	dir     string
+	unlock  func()
+	readers *os.File
+	log     *segments
+	trees   *tree.Logged
+	head    head
+	saved   time.Time
+}
+
+// Open locks a mirror. It makes one in a directory that is empty or missing.
+func Open(dir string) (*Mirror, error) {
+	entries, _ := os.ReadDir(dir) // Lock reports a failure
+	if _, err := readHead(dir); errors.Is(err, ErrNoState) {
+		for _, e := range entries {
+			if name := e.Name(); name != "lock" && name != "lost+found" && !isTemporary(name) {
+				return nil, fmt.Errorf("it is no mirror, and has other files, such as %q; choose an empty or a new directory", name)
+			}
+		}
+	}
+	unlock, err := clusterdir.Lock(dir)
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range entries {
+		if isTemporary(e.Name()) {
+			_ = os.Remove(filepath.Join(dir, e.Name())) // it only wastes space
+		}
+	}
+	m := &Mirror{dir: dir, unlock: unlock, log: newSegments(dir), saved: time.Now()}
+	m.trees = tree.InLog(m.log)
+	if err := m.load(); err != nil {
+		m.Close()
+		return nil, err
+	}
+	return m, nil
+}
+
+// isTemporary reports whether a crash in save may have left a name.
+func isTemporary(name string) bool {
+	return strings.HasPrefix(name, ".head.") && strings.Contains(name, ".tmp-")
+}
+
+func (m *Mirror) load() (err error) {
+	if m.head, err = readHead(m.dir); errors.Is(err, ErrNoState) {
+		m.head = head{Format: format, Scrubbed: time.Now()}
+		err = errors.Join(m.save(), clusterdir.Sync(filepath.Join(m.dir, "..")))
+	}
+	if err != nil {
+		return err
+	}
+	if m.head.Frozen {
+		return ErrWentBack
+	}
+	if m.readers, err = os.OpenFile(filepath.Join(m.dir, readersFile), os.O_RDWR|os.O_CREATE|noFollow, 0o600); err != nil {
+		return err
+	}
+	atomicfile.GiveToOwner(m.readers.Fd(), m.dir)
+	if err := os.MkdirAll(m.log.dir, 0o700); err != nil {
+		return err
+	}
+	if _, _, err = m.log.sizes(); m.head.State != nil && m.head.Draft.At >= m.log.end { // see Shrink
+		m.head.Draft = m.head.State.Root
+	}
+	return err
+}
+
+// Close unlocks the mirror.
+func (m *Mirror) Close() {
+	m.log.close()
+	m.readers.Close()
+	m.unlock()
+}
+
+// State returns the mirror's state; nil if it has none yet.
+func (m *Mirror) State() *State { return m.head.State }
+
+// Written returns the bytes of nodes that were written since Open.
+func (m *Mirror) Written() uint64 { return uint64(m.log.written) }
+
+// Restore implements transfer.Target. The mirror keeps its state until Commit.
+func (m *Mirror) Restore(root wire.Digest, fetch transfer.Fetch, kept func(bytes uint64), _ func(key, value []byte) error) error {
+	var lost error
+	from, fetchNodes := m.log.written, tree.Fetching(fetch)
+	err := m.trees.Converge(m.head.Draft, root, func(more []tree.Digest) (nodes []tree.Node, err error) {
+		nodes, lost = fetchNodes(more)
+		return nodes, lost
+	}, kept, func() bool {
+		return m.log.written-from >= saveBytes || time.Since(m.saved) >= saveEvery
+	}, func(draft tree.Ref) error {
+		m.head.Draft, from = draft, m.log.written
+		return m.save()
+	})
+	if err != nil && !errors.Is(err, lost) && m.Failed != nil {
+		m.Failed(err)
+	}
+	return err
+}
+
+// Place returns a key on the way to a node that Restore waits for.
+func (m *Mirror) Place(d wire.Digest) []byte {
+	if key, ok := m.trees.Place(d); ok {
+		return key.Append(nil)
+	}
+	return nil
+}
+
+// Replies implements transfer.Target. A reply that cannot be read only makes the copy seem old.
+func (m *Mirror) Replies(yield func(c wire.ClientID, slot wire.Slot, number uint64, result []byte) bool) {
+	fsstate.StoredSessions(func(from, to []byte, put func(key, value []byte)) {
+		_, _ = m.trees.Walk(m.head.Draft, tree.Visitor{
+			Node: func(_ tree.Ref, first, last tree.Key) tree.Visit {
+				return verifyIf(first.Compare(tree.ParseKey(to)) <= 0 && last.Compare(tree.ParseKey(from)) >= 0)
+			},
+			Pair: func(k tree.Key, value []byte, _ int64) error {
+				put(k.Append(nil), value)
+				return nil
+			},
+		})
+	}, func(c, slot uint32, number uint64, result []byte) bool {
+		return yield(wire.ClientID(c), wire.Slot(slot), number, result)
+	})
+}
+
+func verifyIf(wanted bool) tree.Visit {
+	if wanted {
+		return tree.Verify
+	}
+	return tree.Skip
+}
+
+// Commit makes the tree that Restore has completed the mirror's state. It must be the cluster's
+// present one. Of s.Root only the digest counts.
+func (m *Mirror) Commit(s State) error {
+	if m.head.Draft.Digest != s.Root.Digest {
+		return fmt.Errorf("the copy has the root %x, not %x", m.head.Draft.Digest, s.Root.Digest)
+	}
+	if old := m.head.State; old != nil && s.Sequence <= old.Sequence && s.Root.Digest != old.Root.Digest {
+		m.head.Frozen = true
+		return errors.Join(ErrWentBack, m.save())
+	}
+	s.Root = m.head.Draft
+	m.head.State = &s
+	return m.save()
+}
+
+// Shrink frees what has arrived since the last state. A full disk then has space for a smaller
+// difference. What has arrived of the first state stays.
+func (m *Mirror) Shrink() error {
+	stored, err := readHead(m.dir) // a failed save may have replaced it, or not
+	if err != nil || stored.State == nil {
+		return err
+	}
+	return m.log.cut(stored.State.Root.At + int64(stored.State.Root.Len))
+}

@@ -1,0 +1,66 @@
+package mirror
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"syscall"
+
+	"bfsd/internal/tree"
+)
+
+const readersFile = "readers"
+
+var errRepairable = fmt.Errorf("%w; while the cluster runs, bfsd mirror --verify fetches it again", tree.ErrDamaged)
+
+// Reader reads the state that a mirror had when it was opened, while a writer may go on. It changes
+// nothing. Only one goroutine may use it.
+type Reader struct {
+	State
+	io.ReaderAt // the log
+
+	log  *segments
+	lock *os.File
+}
+
+// OpenReader opens a mirror's state.
+func OpenReader(dir string) (*Reader, error) {
+	// A copy of the directory may lack the file, or locks. Then no writer runs there.
+	lock, err := os.OpenFile(filepath.Join(dir, readersFile), readOnly, 0)
+	if err == nil {
+		_ = syscall.Flock(int(lock.Fd()), syscall.LOCK_SH)
+	}
+	state, err := Newest(dir)
+	if err != nil {
+		lock.Close()
+		return nil, err
+	}
+	log := newSegments(dir)
+	return &Reader{*state, log, log, lock}, nil
+}
+
+// Close lets the writer free the state.
+func (r *Reader) Close() {
+	r.log.close()
+	r.lock.Close()
+}
+
+// Pairs verifies the state, and yields its pairs in key order, each with the place of its value.
+// Damage is reported as tree.ErrDamaged, possibly after later pairs.
+func (r *Reader) Pairs(yield func(k tree.Key, value []byte, at int64) error) error {
+	left, err := tree.InLog(unchanging{r.log}).Walk(r.Root, tree.Visitor{
+		Node: func(tree.Ref, tree.Key, tree.Key) tree.Visit { return tree.Verify },
+		Pair: yield,
+	})
+	if err == nil && left != r.Root {
+		return errRepairable
+	}
+	return err
+}
+
+// unchanging is a tree.Log for a walk that moves nothing, and so writes only after damage.
+type unchanging struct{ io.ReaderAt }
+
+// Append implements tree.Log.
+func (unchanging) Append([]byte) (int64, error) { return 0, errRepairable }
