@@ -29,10 +29,10 @@ func stopSignals() []os.Signal {
 }
 
 // stopsItself reports whether the command has work to do after a signal: it answers the calls in
-// flight, stops its processes, or removes its files from a server.
+// flight, stops its processes, saves what it has fetched, or removes its files from a server.
 func (c *command) stopsItself() bool {
 	name := commandName(c.Context)
-	return name == "up" || name == "bench" || c.isServer()
+	return name == "up" || name == "bench" || c.isServer() || c.Mirror.Every > 0
 }
 
 // abandon ends the process unless its interrupted command returns soon. No context reaches a read
