@@ -24,7 +24,7 @@ type mirrorCmd struct {
 	Every   time.Duration `placeholder:"TIME" help:"Keep running, and begin a run so often, such as 10m. A run that fails is reported, and the next one tries again."`
 	Status  string        `placeholder:"ADDRESS" help:"With --every: serve the mirror's age at http://ADDRESS/metrics."`
 	Verify  bool          `help:"Read the whole mirror first, and fetch what is damaged. Otherwise each run reads a part, and all within about a week."`
-	Timeout time.Duration `default:"1m" help:"Give a run up if the replicas have not agreed on a checkpoint after this time (${default}). The copy itself may take longer."`
+	Timeout time.Duration `default:"1m" help:"Give a run up if the replicas send nothing of their state for this time (${default})."`
 	keyFlags
 }
 

@@ -290,7 +290,9 @@ func (c Export) copy(ctx context.Context, file *config.Cluster, epochs *follow.K
 	progress, finish := c.Progress("copying")
 	defer finish()
 	o := transfer.CopyOptions{Cluster: cluster, Epochs: epochs, Keys: keys, Service: service, Log: c.Log, Progress: func(fetched, size uint64) {
-		slow.Stop()
+		if slow.Stop(); c.Mirror != "" { // its next run goes on, so it need not wait out an outage
+			slow.Reset(c.Timeout)
+		}
 		progress(fetched, size)
 	}}
 	if !c.Newest {

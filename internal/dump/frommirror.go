@@ -47,7 +47,10 @@ func loadMirror(ctx context.Context, in Source, progress Progress) (*backup.Back
 			return err
 		})
 	})
-	if err := cmp.Or(unread, err); err != nil {
+	if unread != nil && !errors.Is(unread, errStopped) {
+		return nil, unread
+	}
+	if err != nil {
 		return nil, err
 	}
 	if root := state.Root(); root != r.Root.Digest {

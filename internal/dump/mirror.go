@@ -39,7 +39,7 @@ func (c Export) UpdateMirror(ctx context.Context, verify bool) (*Mirrored, error
 	defer m.Close()
 	done, err := c.update(ctx, m, file, text, verify)
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
-		err = errors.Join(fmt.Errorf("%w; the mirror keeps what its last run has brought: give it more space, and delete nothing in it", err), m.Shrink())
+		err = errors.Join(fmt.Errorf("%w; the mirror keeps what its last run has brought: give it more space, and delete nothing in it", err), m.Shrink(ctx))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("updating the mirror %s: %w", c.Mirror, err)
@@ -84,7 +84,7 @@ func (c Export) update(ctx context.Context, m *mirror.Mirror, file *config.Clust
 		return nil, err
 	}
 	if err := m.Compact(ctx); err != nil {
-		return nil, fmt.Errorf("it is up to date, but its old states were not freed: %w", err)
+		return nil, fmt.Errorf("the changes have arrived, but old states were not freed: %w", err)
 	}
 	return &Mirrored{*m.State(), signers, from.received, m.Written()}, nil
 }

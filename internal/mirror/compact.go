@@ -3,11 +3,13 @@ package mirror
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"os"
 	"slices"
 	"syscall"
 
+	"bfsd/internal/clusterdir"
 	"bfsd/internal/tree"
 )
 
@@ -23,18 +25,12 @@ func (m *Mirror) Compact(ctx context.Context) error {
 	if err != nil || credit <= live/1024 || m.isRead() { // less is not worth reading all inner nodes
 		return err
 	}
-	used := map[int64]int64{}
-	if whole, err := m.rewrite(ctx, func(r tree.Ref) bool {
-		used[r.At/segmentSize] += int64(r.Len)
-		return false
-	}); !whole {
-		return err
-	}
-	if err := m.removeUnused(sizes, used); err != nil {
+	used, err := m.sweep(ctx, sizes)
+	if err != nil {
 		return err
 	}
 	budget := min(credit, live/8+segmentSize) // what moves takes its space twice for a while
-	if whole, err := m.evacuate(ctx, emptiest(sizes, used, budget), used); !whole {
+	if err := m.evacuate(ctx, emptiest(sizes, used, budget), used); err != nil {
 		return err
 	}
 	if err := m.removeUnused(sizes, used); err != nil {
@@ -45,6 +41,35 @@ func (m *Mirror) Compact(ctx context.Context) error {
 	}
 	h.Garbage = total - live - (credit-budget)*2/3
 	return m.save()
+}
+
+// Shrink makes space on a full disk. It frees what has arrived since the last state, and what needs
+// no move. What has arrived of the first state stays.
+func (m *Mirror) Shrink(ctx context.Context) (err error) {
+	if m.head, err = readHead(m.dir); err != nil || m.head.State == nil { // a failed save may have replaced it
+		return err
+	}
+	m.head.Draft = m.head.State.Root
+	if err := errors.Join(clusterdir.Sync(m.dir), m.log.cut(m.head.Draft.At+int64(m.head.Draft.Len))); err != nil {
+		return err
+	}
+	sizes, _, err := m.log.sizes()
+	if err == nil {
+		_, err = m.sweep(ctx, sizes)
+	}
+	return err
+}
+
+// sweep returns how many bytes of each segment the state uses, and deletes the other segments.
+func (m *Mirror) sweep(ctx context.Context, sizes map[int64]int64) (used map[int64]int64, err error) {
+	used = map[int64]int64{}
+	if err := m.rewrite(ctx, func(r tree.Ref) bool {
+		used[r.At/segmentSize] += int64(r.Len)
+		return false
+	}); err != nil {
+		return nil, err
+	}
+	return used, m.removeUnused(sizes, used)
 }
 
 // emptiest divides a budget among the emptiest segments.
@@ -60,7 +85,7 @@ func emptiest(sizes, used map[int64]int64, budget int64) map[int64]int64 {
 }
 
 // evacuate moves so many bytes out of some segments, and takes them from used.
-func (m *Mirror) evacuate(ctx context.Context, from, used map[int64]int64) (whole bool, err error) {
+func (m *Mirror) evacuate(ctx context.Context, from, used map[int64]int64) error {
 	if last := m.log.end / segmentSize; from[last] > 0 || used[last] == 0 {
 		m.log.skipTo(segmentSize)
 	}
@@ -76,7 +101,7 @@ func (m *Mirror) evacuate(ctx context.Context, from, used map[int64]int64) (whol
 
 // rewrite asks about each node of the state whether to move it, and saves the result. If that is
 // not whole, the state stays as it was, and the next Restore repairs the damage.
-func (m *Mirror) rewrite(ctx context.Context, moves func(tree.Ref) bool) (whole bool, err error) {
+func (m *Mirror) rewrite(ctx context.Context, moves func(tree.Ref) bool) error {
 	h := &m.head
 	root, err := m.trees.Walk(h.Draft, tree.Visitor{Node: func(r tree.Ref, _, _ tree.Key) tree.Visit {
 		if moves(r) && ctx.Err() == nil {
@@ -84,14 +109,14 @@ func (m *Mirror) rewrite(ctx context.Context, moves func(tree.Ref) bool) (whole 
 		}
 		return verifyIf(r.Inner() && ctx.Err() == nil)
 	}})
-	if err := cmp.Or(err, ctx.Err()); err != nil {
-		return false, err
+	if err := cmp.Or(err, ctx.Err()); err != nil || root == h.Draft {
+		return err
 	}
-	if h.Draft, whole = root, root.Digest == h.State.Root.Digest; whole {
-		h.State.Root = root
+	if h.Draft = root; root.Digest != h.State.Root.Digest {
+		return errors.Join(errRepairable, m.save())
 	}
-	err = m.save()
-	return whole && err == nil, err
+	h.State.Root = root
+	return m.save()
 }
 
 // removeUnused deletes the segments that the saved head does not use, also from sizes. A reader who

@@ -90,11 +90,12 @@ func (m *Mirror) load() (err error) {
 		return err
 	}
 	atomicfile.GiveToOwner(m.readers.Fd(), m.dir)
-	if err := os.MkdirAll(m.log.dir, 0o700); err != nil {
+	if err := m.log.makeDir(); err != nil {
 		return err
 	}
-	if _, _, err = m.log.sizes(); m.head.State != nil && m.head.Draft.At >= m.log.end { // see Shrink
+	if _, _, err = m.log.sizes(); err == nil && m.head.State != nil && m.head.Draft.At >= m.log.end { // see Shrink
 		m.head.Draft = m.head.State.Root
+		return m.save()
 	}
 	return err
 }
@@ -176,14 +177,4 @@ func (m *Mirror) Commit(s State) error {
 	s.Root = m.head.Draft
 	m.head.State = &s
 	return m.save()
-}
-
-// Shrink frees what has arrived since the last state. A full disk then has space for a smaller
-// difference. What has arrived of the first state stays.
-func (m *Mirror) Shrink() error {
-	stored, err := readHead(m.dir) // a failed save may have replaced it, or not
-	if err != nil || stored.State == nil {
-		return err
-	}
-	return m.log.cut(stored.State.Root.At + int64(stored.State.Root.Len))
 }

@@ -170,9 +170,12 @@ func TestCompactionDeletesNothingOfADamagedState(t *testing.T) {
 	s.write(0)
 	s.damage("nodes/0000000000", 100_000)
 	before := s.size()
-	if s.run(); s.size() < before {
-		t.Errorf("%d bytes are left of %d", s.size(), before)
+	m := s.restored()
+	kit.Must(t, m.Commit(s.state()))
+	if err := m.Compact(t.Context()); !errors.Is(err, tree.ErrDamaged) || s.size() < before {
+		t.Errorf("%d bytes are left of %d: %v", s.size(), before, err)
 	}
+	m.Close()
 	s.run()
 	kit.Must(t, s.read(s.source.Root()))
 }
@@ -183,7 +186,7 @@ func TestAStateThatIsNotCommittedLeavesTheLastOneAndCanGo(t *testing.T) {
 	s.write(7)
 	m := s.restored()
 	kit.Must(t, s.read(root))
-	kit.Must(t, m.Shrink())
+	kit.Must(t, m.Shrink(t.Context()))
 	m.Close()
 	kit.Must(t, s.read(root))
 	if after, lost, written := s.size(), s.scrub(), s.run(); after != size || lost > 0 || written > 8<<10 {

@@ -45,5 +45,8 @@ func (m *Mirror) Scrub(ctx context.Context, all bool, progress func(done, total 
 	}
 	lost = h.Draft.Size - left.Size
 	h.Draft, h.Cursor, h.Scrubbed = left, next, time.Now()
+	if lost > 0 { // there may be more, so the next one reads everything
+		h.Scrubbed = time.Time{}
+	}
 	return lost, m.save()
 }

@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"bfsd/internal/clusterdir"
+	"bfsd/internal/hole"
 	"bfsd/internal/tree"
 	"bfsd/replica/auth/atomicfile"
 )
@@ -29,8 +30,9 @@ const (
 
 // segments is a tree.Log in files that only grow, and go as a whole.
 type segments struct {
-	dir     string
-	reading map[int64]*os.File // by number
+	dir      string
+	reading  map[int64]*os.File // by number
+	uncached map[int64]bool
 
 	end     int64
 	file    *os.File // of the unsynced records; nil if there are none
@@ -39,7 +41,20 @@ type segments struct {
 }
 
 func newSegments(mirror string) *segments {
-	return &segments{dir: filepath.Join(mirror, "nodes"), reading: map[int64]*os.File{}}
+	return &segments{dir: filepath.Join(mirror, "nodes"), reading: map[int64]*os.File{}, uncached: map[int64]bool{}}
+}
+
+// makeDir makes the directory for the mirror's owner, unless it exists.
+func (s *segments) makeDir() error {
+	if err := os.MkdirAll(s.dir, 0o700); err != nil {
+		return err
+	}
+	dir, err := os.OpenFile(s.dir, noFollow, 0)
+	if err != nil {
+		return err
+	}
+	atomicfile.GiveToOwner(dir.Fd(), filepath.Dir(s.dir))
+	return dir.Close()
 }
 
 func (s *segments) path(number int64) string {
@@ -89,6 +104,10 @@ func (s *segments) open(number int64) (f *os.File, err error) {
 	}
 	if f, err = os.OpenFile(s.path(number), readOnly, 0); err == nil {
 		s.reading[number] = f
+	}
+	if err == nil && !s.uncached[number] { // or a check would never see the disk
+		s.uncached[number] = true
+		hole.Uncache(f, 0, segmentSize)
 	}
 	return f, err
 }
