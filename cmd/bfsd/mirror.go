@@ -45,6 +45,11 @@ func (c mirrorCmd) Run(p *process) error {
 	case c.Every < time.Second:
 		return exit.With(exit.Usage, errors.New("a mirror that keeps running needs --every, of 1s or more"))
 	}
+	if c.Key != "" { // no later run would read it either
+		if _, err := c.read(c.Key); err != nil {
+			return err
+		}
+	}
 	if err := c.serveAge(p); err != nil {
 		return err
 	}
