@@ -9,7 +9,6 @@ import (
 	"slices"
 	"syscall"
 
-	"bfsd/internal/clusterdir"
 	"bfsd/internal/tree"
 )
 
@@ -43,21 +42,29 @@ func (m *Mirror) Compact(ctx context.Context) error {
 	return m.save()
 }
 
-// Shrink makes space on a full disk. It frees what has arrived since the last state, and what needs
-// no move. What has arrived of the first state stays.
-func (m *Mirror) Shrink(ctx context.Context) (err error) {
+// Shrink makes space on a full disk. It frees what has arrived since the last state, and compacts in
+// that space. What has arrived of the first state stays.
+func (m *Mirror) Shrink(ctx context.Context) error {
+	if err := m.dropDraft(); err != nil || m.head.State == nil {
+		return err
+	}
+	if err := m.Compact(ctx); !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EDQUOT) {
+		return err
+	}
+	return m.dropDraft()
+}
+
+// dropDraft cuts the log after the stored state, whose root is its last record.
+func (m *Mirror) dropDraft() (err error) {
 	if m.head, err = readHead(m.dir); err != nil || m.head.State == nil { // a failed save may have replaced it
 		return err
 	}
-	m.head.Draft = m.head.State.Root
-	if err := errors.Join(clusterdir.Sync(m.dir), m.log.cut(m.head.Draft.At+int64(m.head.Draft.Len))); err != nil {
+	root := m.head.State.Root
+	m.head.Draft, m.head.Garbage = root, 0
+	if err := m.log.cut(root.At + int64(root.Len)); err != nil {
 		return err
 	}
-	sizes, _, err := m.log.sizes()
-	if err == nil {
-		_, err = m.sweep(ctx, sizes)
-	}
-	return err
+	return m.save()
 }
 
 // sweep returns how many bytes of each segment the state uses, and deletes the other segments.

@@ -93,7 +93,7 @@ func (m *Mirror) load() (err error) {
 	if err := m.log.makeDir(); err != nil {
 		return err
 	}
-	if _, _, err = m.log.sizes(); err == nil && m.head.State != nil && m.head.Draft.At >= m.log.end { // see Shrink
+	if _, _, err = m.log.sizes(); err == nil && m.head.State != nil && m.head.Draft.At >= m.log.end { // dropDraft was interrupted
 		m.head.Draft = m.head.State.Root
 		return m.save()
 	}

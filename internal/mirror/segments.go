@@ -162,6 +162,7 @@ func (s *segments) cut(at int64) error {
 			return err
 		}
 	}
+	s.end = at
 	return os.Truncate(s.path(at/segmentSize), at%segmentSize)
 }
 
