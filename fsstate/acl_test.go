@@ -243,7 +243,7 @@ func TestACLs_areGarbageAtEarlierLevels(t *testing.T) {
 	}
 	outcome := func(via FrontEnd, op []byte) string {
 		asked, ok := fs.QueryFrom(via, op)
-		return fmt.Sprint(asked, ok, fs.ExecuteFrom(via, op, 5), fs.RefuseOp(op, EACCES), fsop.EncodedWork(op, fs.Rules()), fs.Root())
+		return fmt.Sprintf("%x %v %x %x %d %x", asked, ok, fs.ExecuteFrom(via, op, 5), fs.RefuseOp(op, EACCES), fsop.EncodedWork(op, fs.Rules()), fs.Root())
 	}
 	for rules := RulesFirst; rules < fsop.RulesACL; rules++ {
 		if fs.Raise(rules); rules == fsop.RulesData {

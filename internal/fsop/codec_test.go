@@ -69,9 +69,9 @@ func sampleOps() []*Op {
 		&GetACL{h},
 		&SetAttr{Object: h, Set: SetAttrs{ACL: new(sampleACL), DefaultACL: new(ACL)}},
 		&Create{Dir: h, Name: "masked", Set: SetAttrs{Mode: set.Mode, Umask: 0o22}})
-	ops := make([]*Op, len(all))
-	for i, a := range all {
-		ops[i] = &Op{Cred: Cred{UID: 1000, GID: 100, GIDs: []uint32{4, 24, 100000}}, Machine: "192.0.2.1", Caller: 0xbee, XID: 0xcafe, Args: a}
+	ops := make([]*Op, 0, len(all))
+	for _, a := range all {
+		ops = append(ops, &Op{Cred: Cred{UID: 1000, GID: 100, GIDs: []uint32{4, 24, 100000}}, Machine: "192.0.2.1", Caller: 0xbee, XID: 0xcafe, Args: a})
 	}
 	many := Cred{UID: 1001, GID: 100, GIDs: slices.Repeat([]uint32{24, 100000}, 9), LookedUp: true, Claimed: []uint32{4}}
 	return append(ops,

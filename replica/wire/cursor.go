@@ -197,7 +197,8 @@ func decodeReply(b []byte) (Message, error) {
 	c.fixed(r.Digest[:])
 	r.Full, r.Result, r.Labels = c.Bool(), c.Bin(), c.Bin() // alias the frame, which is hardly larger
 	if fields == replyFieldsFollowing {
-		r.Following.decode(c)
+		following := &r.Following
+		following.decode(c)
 	}
 	return r, c.Done()
 }

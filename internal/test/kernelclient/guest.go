@@ -200,13 +200,13 @@ func (n *Network) plug(ctx context.Context, g *Guest) error {
 }
 
 func (g *Guest) consoleTail() string {
-	var text string
+	var tails []string
 	for _, p := range []*child.Process{g.files, g.process} {
 		if p != nil {
-			text += "\n" + p.LastWords(consoleLinesInFail)
+			tails = append(tails, p.LastWords(consoleLinesInFail))
 		}
 	}
-	if text = strings.TrimSpace(text); text != "" {
+	if text := strings.TrimSpace(strings.Join(tails, "\n")); text != "" {
 		return "\nits console:\n" + text
 	}
 	return ""

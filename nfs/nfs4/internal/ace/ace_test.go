@@ -71,8 +71,14 @@ func (s somebody) byList(l fsop.ACL) (perm uint32) {
 // entriesOf makes an entry of every two bytes.
 func entriesOf(b []byte, dir bool) (entries []Entry) {
 	principals := []Entry{
-		{Who: fsop.ACLOwner}, {Who: fsop.ACLOwningGroup}, {Who: fsop.ACLOther}, {Who: fsop.ACLOther},
-		{Who: fsop.ACLUser, ID: 1}, {Who: fsop.ACLUser, ID: 2}, {Who: fsop.ACLGroup, ID: 1}, {Who: fsop.ACLGroup, ID: 2},
+		{Who: fsop.ACLOwner},
+		{Who: fsop.ACLOwningGroup},
+		{Who: fsop.ACLOther},
+		{Who: fsop.ACLOther},
+		{Who: fsop.ACLUser, ID: 1},
+		{Who: fsop.ACLUser, ID: 2},
+		{Who: fsop.ACLGroup, ID: 1},
+		{Who: fsop.ACLGroup, ID: 2},
 	}
 	for ; len(b) >= 2; b = b[2:] {
 		e := principals[b[0]&7]
@@ -148,8 +154,12 @@ func TestATeamsEntryLeavesNewFilesToTheirOwners(t *testing.T) {
 func TestWhatNoListExpressesIsRefused(t *testing.T) {
 	const audit, noPropagate = 2, 4
 	for _, e := range []Entry{
-		{Type: audit}, {Flags: inherit | noPropagate}, {Flags: fileInherit}, {Flags: dirInherit},
-		{Flags: inheritOnly}, {Type: Deny, Mask: deleteSelf},
+		{Type: audit},
+		{Flags: inherit | noPropagate},
+		{Flags: fileInherit},
+		{Flags: dirInherit},
+		{Flags: inheritOnly},
+		{Type: Deny, Mask: deleteSelf},
 	} {
 		if l, ok := Take([]Entry{e}, true); ok {
 			t.Errorf("%+v becomes %q", e, l)
