@@ -19,7 +19,7 @@ RACE := CGO_ENABLED=1
 export GORACE ?= atexit_sleep_ms=20
 
 # holding lists the packages whose Go files match a pattern.
-holding = $(sort $(patsubst %/,./%,$(dir $(shell grep -rlE --include='*.go' '$(1)' bench cmd deploy fsstate internal nfs replica))))
+holding = $(sort $(patsubst %/,./%,$(dir $(shell grep -rlE --include='*.go' '$(1)' bench cmd deploy files fsstate internal nfs replica))))
 PACKAGES = $(call holding,^func (Test|Fuzz))
 E2E := ./internal/test/e2e
 # The tests of these packages build or run programs. Go does not know what those depend on, so it must not reuse results (-count=1).

@@ -4,10 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"math"
 	"os"
-	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -15,6 +12,7 @@ import (
 	"github.com/go-git/go-billy/v5"
 
 	"bfsd/fsstate"
+	"bfsd/internal/billyfs"
 	"bfsd/nfs"
 )
 
@@ -35,9 +33,13 @@ type files struct {
 	pending map[string][]byte // handles returned for objects that are not known yet
 }
 
-// call runs one operation. If the status is not OK, it returns the errno together with the result, which may still carry
-// attributes. It sends no transaction id, because go-nfs does not pass it on and makes several operations of one call.
-func call[R fsstate.Result](f *files, args fsstate.Args) (res R, err error) {
+func call[R fsstate.Result](f *files, args fsstate.Args) (R, error) {
+	return billyfs.Call[R](f.invoke, args)
+}
+
+// invoke is a billyfs.Caller. It sends no transaction id, because go-nfs does not pass it on and
+// makes several operations of one call.
+func (f *files) invoke(args fsstate.Args) (fsstate.Result, error) {
 	if !args.Kind().ReadOnly() {
 		f.changing(args)
 	}
@@ -46,33 +48,9 @@ func call[R fsstate.Result](f *files, args fsstate.Args) (res R, err error) {
 	r, _, err := f.backend.Invoke(ctx, &fsstate.Op{Machine: f.machine, Args: args})
 	if err != nil {
 		f.lost = fmt.Errorf("run %T: %w", args, err)
-		return res, f.lost
+		return nil, f.lost
 	}
-	return r.(R), errnoOf(r.Code())
-}
-
-// errnos has the errors that go-nfs distinguishes, and those that this package does.
-var errnos = map[fsstate.Status]syscall.Errno{
-	fsstate.EPERM:        syscall.EPERM,
-	fsstate.ENOENT:       syscall.ENOENT,
-	fsstate.EACCES:       syscall.EACCES,
-	fsstate.EEXIST:       syscall.EEXIST,
-	fsstate.ENOTDIR:      syscall.ENOTDIR,
-	fsstate.EISDIR:       syscall.EISDIR,
-	fsstate.EFBIG:        syscall.EFBIG,
-	fsstate.ENOSPC:       syscall.ENOSPC,
-	fsstate.ENAMETOOLONG: syscall.ENAMETOOLONG,
-	fsstate.EDQUOT:       syscall.EDQUOT,
-}
-
-func errnoOf(s fsstate.Status) error {
-	if s == fsstate.OK {
-		return nil
-	}
-	if errno, ok := errnos[s]; ok {
-		return errno
-	}
-	return syscall.EIO
+	return r, nil
 }
 
 // Join implements billy.Basic. It does not clean the path: a name like ".." must reach the check of names.
@@ -87,7 +65,7 @@ func (f *files) Lstat(p string) (os.FileInfo, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &info{name: p[strings.LastIndexByte(p, '/')+1:], attr: n.attr}, nil
+	return &info{&billyfs.Info{Base: p[strings.LastIndexByte(p, '/')+1:], Attr: n.attr}}, nil
 }
 
 // Create implements UNCHECKED creation (RFC 1813 §3.3.8) in one operation. go-nfs also uses it for GUARDED calls, after checking
@@ -175,11 +153,7 @@ func (f *files) Readlink(p string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	r, err := call[*fsstate.ReadLinkResult](f, &fsstate.ReadLink{Object: n.handle})
-	if err != nil {
-		return "", err
-	}
-	return r.Target, nil
+	return billyfs.Caller(f.invoke).ReadLink(n.handle)
 }
 
 // Rename implements billy.Basic.
@@ -218,43 +192,17 @@ func (f *files) Remove(p string) error {
 	return nil
 }
 
-// listBytes is the size of one page of a directory listing. listEntry is the size of an entry without its name, close to that of
-// its encoding.
-const (
-	listBytes = 256 << 10
-	listEntry = 160
-)
-
-// ReadDir implements billy.Dir. It returns all entries except "." and "..", sorted by name. The directory is read in pages; an
-// entry that exists all the time is listed exactly once, even if others change.
+// ReadDir implements billy.Dir.
 func (f *files) ReadDir(p string) ([]os.FileInfo, error) {
 	n, err := f.find(p)
 	if err != nil {
 		return nil, err
 	}
-	var list []os.FileInfo
-	args := fsstate.ReadDir{Dir: n.handle, Plus: true, Limits: [2]fsstate.DirLimit{{Bytes: listBytes, PerEntry: listEntry}}}
-	for {
-		r, err := call[*fsstate.ReadDirResult](f, &args)
-		if err != nil {
-			return nil, err
-		}
-		for _, e := range r.Entries {
-			args.Cookie = e.Cookie
-			if e.Name != "." && e.Name != ".." && e.Attr != nil {
-				list = append(list, &info{name: e.Name, attr: *e.Attr})
-			}
-		}
-		if r.EOF {
-			break
-		}
-		if len(r.Entries) == 0 {
-			return nil, syscall.EIO // would loop for ever
-		}
-		args.Verf = r.Verf
+	list, err := billyfs.Caller(f.invoke).List(n.handle)
+	for i := range list {
+		list[i] = &info{list[i].(*billyfs.Info)}
 	}
-	slices.SortFunc(list, func(a, b os.FileInfo) int { return strings.Compare(a.Name(), b.Name()) })
-	return list, nil
+	return list, err
 }
 
 // Chmod implements billy.Change.
@@ -273,10 +221,7 @@ func (f *files) Lchown(p string, uid, gid int) error {
 
 // Chtimes implements billy.Change.
 func (f *files) Chtimes(p string, atime, mtime time.Time) error {
-	at := func(t time.Time) fsstate.SetTime {
-		return fsstate.SetTime{How: fsstate.TimeClient, Time: fsstate.Time(t.UnixNano())}
-	}
-	return f.setAttr(p, fsstate.SetAttrs{Atime: at(atime), Mtime: at(mtime)})
+	return f.setAttr(p, fsstate.SetAttrs{Atime: billyfs.SetTime(atime), Mtime: billyfs.SetTime(mtime)})
 }
 
 func (f *files) setAttr(p string, set fsstate.SetAttrs) error {
@@ -318,42 +263,16 @@ func (f *file) Seek(offset int64, _ int) (int64, error) {
 }
 
 // ReadAt implements billy.File.
-func (f *file) ReadAt(p []byte, offset int64) (n int, err error) {
-	if offset < 0 {
-		return 0, syscall.EINVAL
-	}
-	for n < len(p) {
-		r, err := call[*fsstate.ReadResult](f.files, &fsstate.Read{
-			Object: f.handle, Offset: uint64(offset) + uint64(n), Count: uint32(min(len(p)-n, fsstate.IOMax)),
-		})
-		if err != nil {
-			return n, err
-		}
-		n += copy(p[n:], r.Data)
-		if n < len(p) && (r.EOF || len(r.Data) == 0) {
-			return n, io.EOF
-		}
-	}
-	return n, nil
+func (f *file) ReadAt(p []byte, offset int64) (int, error) {
+	return billyfs.Caller(f.files.invoke).ReadAt(f.handle, p, offset)
 }
 
-// Write implements billy.File. It writes in operations of at most fsstate.IOMax bytes. Each is atomic, the whole is not.
-func (f *file) Write(p []byte) (n int, err error) {
-	if int64(len(p)) > math.MaxInt64-f.offset {
-		return 0, syscall.EFBIG
-	}
-	for n < len(p) {
-		r, err := call[*fsstate.WriteResult](f.files, &fsstate.Write{
-			Object: f.handle, Offset: uint64(f.offset), Data: p[n:min(len(p), n+fsstate.IOMax)],
-		})
-		if err != nil {
-			return n, err
-		}
-		f.files.saw(f.path, f.handle, r.Wcc.After)
-		n += int(r.Count)
-		f.offset += int64(r.Count)
-	}
-	return n, nil
+// Write implements billy.File.
+func (f *file) Write(p []byte) (int, error) {
+	n, after, err := billyfs.Caller(f.files.invoke).WriteAt(f.handle, p, f.offset)
+	f.files.saw(f.path, f.handle, after)
+	f.offset += int64(n)
+	return n, err
 }
 
 // Truncate implements billy.File.

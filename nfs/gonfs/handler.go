@@ -74,7 +74,7 @@ func (h *handler) ToHandle(_ billy.Filesystem, elem []string) []byte {
 	if _, ok := h.files.seen[p]; !ok && len(elem) > 0 {
 		dir, name := h.files.Join(elem[:len(elem)-1]...), elem[len(elem)-1]
 		if i, ok := h.listings.served(dir, name); ok {
-			return nfs.AppendHandle(nil, h.files.cluster, fsstate.Handle{Ino: i.attr.Ino, Gen: i.attr.Gen})
+			return nfs.AppendHandle(nil, h.files.cluster, fsstate.Handle{Ino: i.Attr.Ino, Gen: i.Attr.Gen})
 		}
 	}
 	return h.files.handle(p)

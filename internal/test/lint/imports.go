@@ -56,7 +56,10 @@ var importRules = []importRule{
 	{"nfs/rpcbind", []string{"nfs/xdr", "nfs/rpc"}, "finding ports knows no program"},
 	{"nfs/nsm", []string{"nfs/xdr", "nfs/rpc"}, "news of restarts know no locks"},
 	{"nfs/nfs4/internal/clients", []string{"nfs/rpc", "nfs/internal", "fsstate", "internal/fsop"}, "the state of clients knows no XDR"},
+	{"nfs/gonfs", []string{"nfs", "fsstate", "internal/billyfs"}, "the front end knows no replicas"},
 	{"nfs", []string{"nfs", "fsstate", "internal/fsop"}, "the front end knows no replicas"},
+	{"internal/billyfs", []string{"nfs", "internal/fsop"}, "paths and open files know no replicas"},
+	{"files", []string{"replica", "internal/billyfs", "internal/clusterdir", "internal/fsop", "internal/fsservice"}, "a program needs no server or command"},
 }
 
 // tables returns some of the file system's packages, and those that all of them may import.

@@ -1,0 +1,170 @@
+// Package files gives a Go program the files of a bfsd cluster, without root or a mount.
+//
+// The program takes the place of a gateway: it needs a gateway's key of its own, accepts only
+// answers that a quorum of replicas gave, and caches under the same read leases. Start at [Open].
+// docs/go.md says how to import the package, and where it differs from a local disk.
+package files
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"path"
+	"sync"
+	"time"
+
+	"github.com/go-git/go-billy/v5"
+
+	"bfsd/internal/billyfs"
+	"bfsd/internal/clusterdir"
+	"bfsd/internal/fsop"
+	"bfsd/internal/fsservice"
+	"bfsd/replica/auth"
+	"bfsd/replica/client"
+	"bfsd/replica/config"
+	"bfsd/replica/promise"
+	"bfsd/replica/transport"
+	"bfsd/replica/wire"
+)
+
+// Options name a cluster and a key. Config and Key are required.
+type Options struct {
+	Config     string       // path of cluster.toml
+	Key        string       // path of a gateway's key that no other process uses
+	Passphrase []byte       // of the key, if it is sealed
+	Export     string       // the cluster's directory in which all paths begin; "": the root
+	Log        *slog.Logger // says why replicas do not answer; nil: no log
+
+	dial transport.Dial // nil: by TCP
+}
+
+// User is the identity whose permissions apply. The zero value is root, with a umask of 0.
+type User struct {
+	UID, GID uint32
+	Groups   []uint32    // supplementary ones, 1,024 at most
+	Umask    fs.FileMode // usually 0o022; a directory's default access control list overrides it
+}
+
+// Cluster is a connection to the replicas. It is safe for concurrent use, as are its file systems
+// and their files.
+type Cluster struct {
+	mount *billyfs.Mount
+	close func() error
+}
+
+// Open connects to a cluster, and waits until a quorum answers. ctx limits only this wait.
+func Open(ctx context.Context, o Options) (*Cluster, error) {
+	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
+	front, id, err := o.connect()
+	if err != nil {
+		return nil, err
+	}
+	life, end := context.WithCancelCause(context.Background())
+	var watching sync.WaitGroup
+	watching.Go(func() { end(awaitRival(life, front, o.Key)) })
+	disconnect := func() {
+		end(fs.ErrClosed)
+		watching.Wait()
+		front.Close()
+	}
+	backend := fsservice.Follow(front, fsop.FrontEnd(id))
+	mount, err := billyfs.New(ctx, life, backend, path.Clean("/"+o.Export), fmt.Sprintf("gateway-%d", id), o.Log)
+	if err != nil {
+		disconnect()
+		return nil, advise(err)
+	}
+	return &Cluster{mount: mount, close: sync.OnceValue(func() error {
+		defer disconnect()
+		err := mount.Close()
+		// Until its read lease is over, others' changes wait for this client to give it back.
+		time.Sleep(promise.Term + promise.Term/5)
+		return err
+	})}, nil
+}
+
+// Billy returns the files as a user sees them. The result and its Chroots also implement
+// [billy.Change]. Errors are of type [*fs.PathError]. Billy is cheap enough for each request.
+//
+// Calls wait while there is no quorum, and end with ctx, as do those of open files. A change that
+// ends so may still be executed, but never twice.
+func (c *Cluster) Billy(ctx context.Context, u User) billy.Filesystem { return c.as(ctx, u) }
+
+// FS is [Cluster.Billy] for readers. The result implements [fs.StatFS] and [fs.ReadLinkFS], and its
+// files [io.Seeker] and [io.ReaderAt].
+func (c *Cluster) FS(ctx context.Context, u User) fs.FS { return c.as(ctx, u).Standard() }
+
+func (c *Cluster) as(ctx context.Context, u User) *billyfs.FS {
+	return c.mount.As(ctx, fsop.Cred{UID: u.UID, GID: u.GID, GIDs: u.Groups}, u.Umask)
+}
+
+// Close ends all calls with [fs.ErrClosed], releases all locks, and disconnects. It takes 0.6 s, so
+// that no other client has to wait for this one's cache. After an error, locks end with their lease.
+func (c *Cluster) Close() error { return c.close() }
+
+func (o Options) connect() (front *client.Client, id uint32, err error) {
+	file, err := config.Load(o.Config)
+	if err != nil {
+		return nil, 0, err
+	}
+	identity, err := auth.ReadKeyFile(o.Key, o.passphrase)
+	if err != nil {
+		return nil, 0, err
+	}
+	id = identity.Principal.ID
+	if identity.Principal.Role != wire.RoleClient || file.ReadsOnly(wire.ClientID(id)) {
+		return nil, 0, fmt.Errorf("%s is not a gateway's key; bfsd gateway add NAME makes one", o.Key)
+	}
+	epochs, err := clusterdir.OpenChain(file, o.Config)
+	if err != nil {
+		return nil, 0, err
+	}
+	cluster := epochs.Chain().Cluster()
+	keys, err := cluster.Keyring(identity)
+	if err != nil {
+		return nil, 0, err
+	}
+	front, err = client.DialWith(cluster, keys, client.DialOptions{Log: o.Log, Network: o.dial, Epochs: epochs, Lasting: true})
+	return front, id, err
+}
+
+func (o Options) passphrase() ([]byte, error) {
+	if len(o.Passphrase) == 0 {
+		return nil, fmt.Errorf("%w: set Options.Passphrase", auth.ErrPassphraseRequired)
+	}
+	return o.Passphrase, nil
+}
+
+// advise adds the next step to a failure of the first call.
+func advise(err error) error {
+	switch {
+	case errors.Is(err, fs.ErrPermission):
+		return fmt.Errorf("%w; set Options.Export to a directory that bfsd export-policy show lists for this key", err)
+	case errors.Is(err, context.DeadlineExceeded):
+		return fmt.Errorf("%w; too few replicas answer or accept the key: see bfsd status and Options.Log", err)
+	}
+	return err
+}
+
+// awaitRival returns when ctx ends, or when f+1 replicas, so at least one correct one, prefer
+// another process with the same key.
+func awaitRival(ctx context.Context, front *client.Client, key string) error {
+	for {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(250 * time.Millisecond):
+		}
+		refused := 0
+		for _, p := range front.Transport().Stats().Peers {
+			if p.KeyTaken {
+				refused++
+			}
+		}
+		if refused > front.Cluster().F() {
+			return fmt.Errorf("a gateway or another program uses the key %s; bfsd gateway add NAME makes one for this program", key)
+		}
+	}
+}

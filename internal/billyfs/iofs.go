@@ -1,0 +1,31 @@
+package billyfs
+
+import "io/fs"
+
+// Standard returns the files as an fs.StatFS and fs.ReadLinkFS. billy's adapter knows no links, and
+// its files cannot seek, which http.FileServerFS needs.
+func (f *FS) Standard() fs.FS { return standard{f} }
+
+type standard struct{ fs *FS }
+
+func (s standard) Open(name string) (fs.File, error) {
+	f, err := ifValid("open", name, s.fs.Open)
+	if err != nil {
+		return nil, err
+	}
+	return f.(*file), nil
+}
+
+func (s standard) Stat(name string) (fs.FileInfo, error)  { return ifValid("stat", name, s.fs.Stat) }
+func (s standard) Lstat(name string) (fs.FileInfo, error) { return ifValid("lstat", name, s.fs.Lstat) }
+
+func (s standard) ReadLink(name string) (string, error) {
+	return ifValid("readlink", name, s.fs.Readlink)
+}
+
+func ifValid[T any](op, name string, call func(string) (T, error)) (none T, err error) {
+	if !fs.ValidPath(name) {
+		return none, pathError(op, name, errInvalid)
+	}
+	return call(name)
+}
