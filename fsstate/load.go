@@ -10,6 +10,7 @@ import (
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
 	"bfsd/fsstate/internal/member"
+	"bfsd/fsstate/internal/replay"
 	"bfsd/internal/fsop"
 	"bfsd/internal/tree"
 )
@@ -166,4 +167,13 @@ func (fs *FS) Become(t *tree.Snapshot) error {
 		return fmt.Errorf("fsstate: load state: %w", err)
 	}
 	return nil
+}
+
+// StoredSessions is FS.Sessions for a state that is not loaded. scan must put at least its pairs
+// from one key to another, both included, as Diff emits them.
+func StoredSessions(scan func(from, to []byte, put func(key, value []byte)), yield func(client, slot uint32, number uint64, reply []byte) bool) {
+	const last = ^uint32(0)
+	t, from, to := tree.New(), replay.SessionKey(0, 0, 0), replay.SessionKey(last, last, last)
+	scan(from.Append(nil), to.Append(nil), func(key, value []byte) { t.Put(tree.ParseKey(key), value) })
+	replay.Replies(t.Reader(), yield)
 }

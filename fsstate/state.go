@@ -7,7 +7,6 @@ import (
 	"bfsd/fsstate/internal/member"
 	"bfsd/fsstate/internal/replay"
 	"bfsd/internal/fsop"
-	"bfsd/internal/tree"
 )
 
 // Effects returns what the last operation changed of what a query can show. names tells whether it
@@ -71,15 +70,6 @@ func (fs *FS) SetSession(client, slot uint32, number uint64, reply []byte) {
 // false. yield may keep the reply.
 func (fs *FS) Sessions(yield func(client, slot uint32, number uint64, reply []byte) bool) {
 	replay.Replies(fs.tree.Reader(), yield)
-}
-
-// StoredSessions is FS.Sessions for a state that is not loaded. scan must put at least its pairs
-// from one key to another, both included, as Diff emits them.
-func StoredSessions(scan func(from, to []byte, put func(key, value []byte)), yield func(client, slot uint32, number uint64, reply []byte) bool) {
-	const last = ^uint32(0)
-	t, from, to := tree.New(), replay.SessionKey(0, 0, 0), replay.SessionKey(last, last, last)
-	scan(from.Append(nil), to.Append(nil), func(key, value []byte) { t.Put(tree.ParseKey(key), value) })
-	replay.Replies(t.Reader(), yield)
 }
 
 // Sessions is FS.Sessions for the frozen state.

@@ -43,7 +43,7 @@ func (m *Mirror) Compact(ctx context.Context) error {
 }
 
 // Shrink makes space on a full disk. It frees what has arrived since the last state, and compacts in
-// that space. What has arrived of the first state stays.
+// that space. An unfinished first state stays.
 func (m *Mirror) Shrink(ctx context.Context) error {
 	if err := m.dropDraft(); err != nil || m.head.State == nil {
 		return err
