@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"net/netip"
 	"path"
 	"sync"
 	"time"
@@ -126,7 +127,9 @@ func (o Options) connect() (front *client.Client, id uint32, err error) {
 	if err != nil {
 		return nil, 0, err
 	}
-	front, err = client.DialWith(cluster, keys, client.DialOptions{Log: o.Log, Network: o.dial, Epochs: epochs, Lasting: true})
+	// Without an address, bfsd doctor would warn of a gateway that may serve the whole network.
+	nobody := transport.Endpoint{Addr: netip.MustParseAddrPort("127.0.0.1:0"), Local: true}
+	front, err = client.DialWith(cluster, keys, client.DialOptions{Log: o.Log, Network: o.dial, Epochs: epochs, Lasting: true, Serves: nobody})
 	return front, id, err
 }
 

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -22,6 +23,7 @@ import (
 	"bfsd/internal/test/world"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
+	"bfsd/replica/observe"
 )
 
 func must[T any](v T, err error) T {
@@ -83,6 +85,11 @@ func TestKeys(t *testing.T) {
 		refused(w, o, "Options.Passphrase")
 		o.Passphrase = []byte("secret")
 		first := open(w, o)
+		w.Until("the program counts as closed to the network", func() bool {
+			return slices.ContainsFunc(w.Replicas[0].Status().Gateways, func(g observe.Gateway) bool {
+				return g.ID == w.Identity("one").Principal.ID && g.Local
+			})
+		})
 		refused(w, options(w, "one"), "bfsd gateway add")
 		w.Must(first.Close())
 		w.Must(open(w, options(w, "one")).Billy(w.Context(), User{}).MkdirAll("d", 0o777))
