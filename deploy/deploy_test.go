@@ -30,7 +30,7 @@ var (
 // code 1), not because of wrong usage (2).
 func TestCommandLinesAreUnderstood(t *testing.T) {
 	var lines [][]string
-	for _, name := range []string{"bfsd-replica@.service", "bfsd-gateway.service"} {
+	for _, name := range []string{"bfsd-replica@.service", "bfsd-gateway.service", "bfsd-mirror.service"} {
 		for _, m := range execStart.FindAllStringSubmatch(kit.Read(t, name), -1) {
 			lines = append(lines, strings.Fields(strings.ReplaceAll(m[1], "%i", "2")))
 		}
@@ -38,30 +38,32 @@ func TestCommandLinesAreUnderstood(t *testing.T) {
 	for _, m := range command.FindAllStringSubmatch(kit.Read(t, "container/compose.yaml"), -1) {
 		lines = append(lines, strings.Split(strings.ReplaceAll(m[1], `"`, ""), ", "))
 	}
-	if len(lines) != 7 {
-		t.Fatalf("found %d command lines, want 2 in units and 5 in the compose file", len(lines))
+	if len(lines) != 8 {
+		t.Fatalf("found %d command lines, want 3 in units and 5 in the compose file", len(lines))
 	}
 	understood(t, lines)
 }
 
-// A replica and a gateway on one machine are equally confined, and neither can read the other's key or memory.
+// The services on one machine are equally confined, and none can read another's key or memory.
 func TestServicesAreApart(t *testing.T) {
-	gateway, replica := kit.Read(t, "bfsd-gateway.service"), kit.Read(t, "bfsd-replica@.service")
-	user := regexp.MustCompile(`(?m)^User=(.+)$`)
-	users := [2]string{user.FindString(gateway), user.FindString(replica)}
-	if users[0] == "" || users[1] == "" || users[0] == users[1] {
-		t.Errorf("the services run as %q", users)
-	}
-	for _, script := range []string{"install", "package/postinst"} {
-		for _, line := range users {
-			if name := strings.TrimPrefix(line, "User="); !regexp.MustCompile(`[= ]` + name + `[ ;]`).MatchString(kit.Read(t, script)) {
-				t.Errorf("%s makes no user %s", script, name)
+	confined := regexp.MustCompile(`(?m)^(NoNewPrivileges|Protect\w+|Private\w+|Restrict\w+|MemoryDeny\w+|SystemCall\w+)=.*$`)
+	want := confined.FindAllString(kit.Read(t, "bfsd-replica@.service"), -1)
+	taken := map[string]bool{}
+	for _, name := range []string{"bfsd-replica@.service", "bfsd-gateway.service", "bfsd-mirror.service"} {
+		unit := kit.Read(t, name)
+		user := strings.TrimPrefix(regexp.MustCompile(`(?m)^User=.+$`).FindString(unit), "User=")
+		if user == "" || taken[user] {
+			t.Errorf("%s runs as %q, which is no user of its own", name, user)
+		}
+		taken[user] = true
+		for _, script := range []string{"install", "package/postinst"} {
+			if !regexp.MustCompile(`[= ]` + user + `[ ;]`).MatchString(kit.Read(t, script)) {
+				t.Errorf("%s makes no user %s", script, user)
 			}
 		}
-	}
-	confined := regexp.MustCompile(`(?m)^(NoNewPrivileges|Protect\w+|Private\w+|Restrict\w+|MemoryDeny\w+|SystemCall\w+)=.*$`)
-	if g, r := confined.FindAllString(gateway, -1), confined.FindAllString(replica, -1); len(r) < 9 || !slices.Equal(g, r) {
-		t.Errorf("the gateway is confined by %q, the replica by %q", g, r)
+		if got := confined.FindAllString(unit, -1); len(got) < 9 || !slices.Equal(got, want) {
+			t.Errorf("%s is confined by %q, the replica by %q", name, got, want)
+		}
 	}
 }
 
@@ -74,7 +76,7 @@ func TestUnitsVerify(t *testing.T) {
 		t.Fatal(err)
 	}
 	var units []string
-	for _, name := range []string{"bfsd-replica@.service", "bfsd-gateway.service", "bfsd-shutdown.service", "mnt-bfsd.mount"} {
+	for _, name := range []string{"bfsd-replica@.service", "bfsd-gateway.service", "bfsd-mirror.service", "bfsd-shutdown.service", "mnt-bfsd.mount"} {
 		unit := filepath.Join(dir, name)
 		text := strings.ReplaceAll(kit.Read(t, name), "/usr/local/bin/bfsd", binary)
 		if err := os.WriteFile(unit, []byte(text), 0o644); err != nil {

@@ -52,6 +52,8 @@ func (l *lab) addressesOf(cell string) (addresses []string) {
 			role = "your own machine"
 		case desk, laptop:
 			role = "gateways"
+		case offsite:
+			role = "mirrors"
 		}
 		roles[role] = append(roles[role], l.address(machine))
 	}

@@ -2,6 +2,7 @@ package deploy_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"bfsd/internal/test/tier"
@@ -26,21 +27,28 @@ done`
 // the guide's firewalls.
 func TestGuideFromThePackage(t *testing.T) {
 	tier.Long(t)
-	parts := guide(t, map[string]int{"package": 6, "package_upgrade": 2})
+	parts := guide(t, map[string]int{"package": 6, "package_upgrade": 2, "mirror": 1})
 	replicas := []string{"a.example", "b.example", "c.example", "d.example"}
-	l := newLab(t, replicas...)
+	l := newLab(t, append(replicas, offsite)...)
 	l.raiseFirewalls()
 	dir := buildPackages(t)
 	l.follow(dir, privatePackages)
 	if l.debian == nil {
-		for _, host := range append(replicas, desk) {
+		for _, host := range append(replicas, desk, offsite) {
 			l.sh(host, privatePackages)
 		}
 	}
 	rotate := []string{"bfsd member rotate-keys --config ~/bfsd-cluster/cluster.toml"} // which erases the installed keys
-	for _, block := range slices.Concat(parts["package"], rotate, parts["package_upgrade"]) {
+	// The page describes these changes in words.
+	mirror := []string{
+		strings.Replace(parts["package"][1], strings.Join(append(replicas, desk), " "), offsite, 1),
+		strings.NewReplacer("bin/release/bfsd deploy/install deploy/*.service ", "", "bin/release/", "").Replace(parts["mirror"][0]),
+	}
+	for _, block := range slices.Concat(parts["package"], mirror, rotate, parts["package_upgrade"]) {
 		l.follow(dir, block)
 	}
+	l.follow(dir, strings.NewReplacer(desk, offsite, "install gateway", "install mirror").Replace(parts["package_upgrade"][1]))
+	l.checkMirror()
 	l.sh("a.example", `test "$(readlink /proc/"$(systemctl show -p MainPID bfsd-replica@0 | cut -d = -f 2)"/exe)" = /usr/bin/bfsd`)
 	l.scrape()
 	l.sh(desk, "cp /mnt/bfsd/hello /mnt/bfsd/upgraded")

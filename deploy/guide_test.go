@@ -21,7 +21,7 @@ import (
 )
 
 // guidePages contain the guide's commands, which follow a mark <!-- guide --> or <!-- guide: PART -->. Readers do not see it.
-var guidePages = []string{"../docs/guide.md", "../docs/upgrading.md", "../docs/configuration.md", "../docs/backup.md", "../docs/debian.md", "../docs/encryption.md"}
+var guidePages = []string{"../docs/guide.md", "../docs/upgrading.md", "../docs/configuration.md", "../docs/backup.md", "../docs/debian.md", "../docs/encryption.md", "../docs/mirror.md"}
 
 // guideBlock matches one block of the guide's commands.
 var guideBlock = regexp.MustCompile("(?m)^<!-- guide(?:: (\\w+))? -->\n```sh\n((?s:.*?))^```$")
@@ -65,12 +65,12 @@ func TestGuideHasNoOtherCommands(t *testing.T) {
 // it; all are upgraded, and restarted with other settings; a backup replaces the cluster by a new one; one of the four stops and
 // comes back; another dies, and a spare machine replaces it; all are upgraded without their first
 // keys; the spare dies, too, and is replaced by editing files; then a third dies, so the new one is needed.
-// Firewalls open only the ports that the guide lists.
+// The new cluster gets a mirror. Firewalls open only the ports that the guide lists.
 func TestGuide(t *testing.T) {
 	tier.Long(t)
-	l := newLab(t, "a.example", "b.example", "c.example", "d.example", "e.example", "f.example", laptop)
+	l := newLab(t, "a.example", "b.example", "c.example", "d.example", "e.example", "f.example", laptop, offsite)
 	l.raiseFirewalls()
-	parts := guide(t, map[string]int{"": 7, "upgrade": 1, "rolling": 1, "together": 1, "backup": 1, "restore": 3, "edit": 4, "replace": 3})
+	parts := guide(t, map[string]int{"": 7, "upgrade": 1, "rolling": 1, "together": 1, "backup": 1, "restore": 3, "edit": 4, "replace": 3, "mirror": 1})
 	tree := sourceTree(t)
 	// The lab's machines share these files: some twenty, or a hundred.
 	copied := tier.Stretch("/usr/include/linux/netfilter_bridge", "/usr/include/linux/netfilter")
@@ -101,6 +101,8 @@ func TestGuide(t *testing.T) {
 		l.follow(tree, block)
 	}
 	l.agree(tree, 0, 1, 2, 3)
+	l.follow(tree, strings.ReplaceAll(parts["mirror"][0], "backup-104", "backup-103")) // the new cluster's next number
+	l.checkMirror()
 
 	l.hosts["b.example"].die()
 	l.sh(desk, "echo meanwhile > /mnt/bfsd/without-b")

@@ -35,6 +35,8 @@ const (
 	desk = "desk.example"
 	// laptop runs a gateway and mounts nothing: it shares this machine's kernel.
 	laptop = "laptop.example"
+	// offsite keeps a mirror.
+	offsite = "mirror.example"
 	// admin is the machine on which the guide's commands are typed.
 	admin = "admin.example"
 )

@@ -34,7 +34,7 @@ func TestPackagesHoldAWorkingProgram(t *testing.T) {
 			prefix := onlyFile(t, root, tt.prefix)
 			for _, file := range []string{
 				"lib/systemd/system/bfsd-replica@.service", "share/man/man1/bfsd-up.1.gz", "share/bash-completion/completions/bfsd", "share/doc/bfsd/examples/cluster.toml",
-				"lib/systemd/system/bfsd-gateway.service.wants/bfsd-shutdown.service",
+				"lib/systemd/system/bfsd-gateway.service.wants/bfsd-shutdown.service", "lib/systemd/system/bfsd-mirror.service",
 				"share/bfsd/install", "share/bfsd/prometheus/prometheus.yml", "share/doc/bfsd/deploy/prometheus/alerts.yml", "share/doc/bfsd/deploy/grafana/bfsd.json",
 			} {
 				if _, err := os.Stat(filepath.Join(prefix, file)); err != nil {
@@ -76,7 +76,10 @@ func TestCompletionKnowsTheCommandsOfGroups(t *testing.T) {
 bfsd() { "$0" "$@"; }
 COMP_WORDS=(bfsd $1); COMP_CWORD=$((${#COMP_WORDS[@]} - 1))
 _bfsd; echo "${COMPREPLY[*]}"`
-	for typed, want := range map[string]string{"sna": "snapshot", "snapshot res": "restore", "export-policy c": "close", "snapshot delete --dry": "--dry-run"} {
+	for typed, want := range map[string]string{
+		"sna": "snapshot", "snapshot res": "restore", "export-policy c": "close", "snapshot delete --dry": "--dry-run",
+		"mi": "mirror", "mirror --ev": "--every", "fsck --mi": "--mirror",
+	} {
 		if got := outputOf(t, "bash", "-c", script, testbin.Bfsd(t), typed); got != want+"\n" {
 			t.Errorf("bfsd %s is completed with %q, want %s", typed, got, want)
 		}

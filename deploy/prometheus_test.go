@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -49,12 +50,13 @@ type promServer struct {
 
 const promAddress = "127.0.0.1:9090" // in the cluster's namespace
 
-func (c *shippedCluster) startPrometheus() *promServer {
+// startPrometheus takes the operator's edits of the configuration, as pairs of old and new text.
+func (c *shippedCluster) startPrometheus(edits ...string) *promServer {
 	c.t.Helper()
 	dir := c.t.TempDir()
 	for _, name := range []string{"prometheus.yml", "alerts.yml"} {
 		text := exampleHosts.Replace(speedUp(c.t, kit.Read(c.t, "prometheus/"+name)))
-		kit.Write(c.t, filepath.Join(dir, name), text, 0o600)
+		kit.Write(c.t, filepath.Join(dir, name), strings.NewReplacer(edits...).Replace(text), 0o600)
 	}
 	server := c.launch(prereq.Program(c.t, "prometheus"), []string{
 		"--config.file", filepath.Join(dir, "prometheus.yml"), "--storage.tsdb.path", filepath.Join(dir, "data"),

@@ -21,7 +21,7 @@ import (
 // exampleHosts gives addresses to the hosts of prometheus.yml. The gateway's is not 127.0.0.1, so
 // Prometheus reaches it only if another machine would.
 var exampleHosts = strings.NewReplacer("a.example", "127.0.0.10", "b.example", "127.0.0.11",
-	"c.example", "127.0.0.12", "d.example", "127.0.0.13", "gateway.example", "127.0.0.20")
+	"c.example", "127.0.0.12", "d.example", "127.0.0.13", "gateway.example", "127.0.0.20", "mirror.example", "127.0.0.21")
 
 var unitEnvironment = regexp.MustCompile(`(?m)^Environment=(.*)$`)
 

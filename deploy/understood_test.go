@@ -1,10 +1,10 @@
 package deploy_test
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -12,9 +12,10 @@ import (
 	"bfsd/internal/test/testbin"
 )
 
-// understood runs bfsd with command lines whose cluster.toml is missing: it must fail because of that (1), not because of wrong usage (2).
+// understood runs bfsd with command lines whose cluster.toml and key are missing: it must fail because of that (1), not because of wrong usage (2).
 func understood(t *testing.T, commands [][]string) {
 	t.Helper()
+	missing := regexp.MustCompile(`/nonexistent/bfsd/(cluster\.toml|mirror/key)`) // a mirror reads its key first
 	binary := testbin.Bfsd(t)
 	for _, line := range commands {
 		line = slices.Clone(line)
@@ -23,8 +24,8 @@ func understood(t *testing.T, commands [][]string) {
 		}
 		out, err := exec.CommandContext(context.WithoutCancel(t.Context()), binary, line...).CombinedOutput()
 		var exit *exec.ExitError
-		if !errors.As(err, &exit) || exit.ExitCode() != 1 || !bytes.Contains(out, []byte("/nonexistent/bfsd/cluster.toml")) {
-			t.Errorf("bfsd %s: %v, want exit status 1 for a missing cluster.toml\n%s", strings.Join(line, " "), err, out)
+		if !errors.As(err, &exit) || exit.ExitCode() != 1 || !missing.Match(out) {
+			t.Errorf("bfsd %s: %v, want exit status 1 for a missing file\n%s", strings.Join(line, " "), err, out)
 		}
 	}
 }

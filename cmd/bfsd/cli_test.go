@@ -41,7 +41,7 @@ func cliOK(t testing.TB, args ...string) string {
 }
 
 func TestEveryCommandHasHelp(t *testing.T) {
-	for _, command := range []string{"", "up", "init", "replica", "gateway", "plain", "status", "doctor", "wait", "export", "import", "export-policy", "export-policy show", "export-policy set", "export-policy close", "fsck", "version"} {
+	for _, command := range []string{"", "up", "init", "replica", "gateway", "plain", "status", "doctor", "wait", "export", "import", "mirror", "export-policy", "export-policy show", "export-policy set", "export-policy close", "fsck", "version"} {
 		args := append(strings.Fields(command), "--help")
 		code, out, _ := cliRun(t, args...)
 		if code != exit.OK || !strings.Contains(out, "Usage: bfsd") {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"path/filepath"
 	"regexp"
@@ -22,7 +23,7 @@ type metric struct {
 	Labels []string
 }
 
-// Replicas and gateways export exactly the metrics in docs/metrics.md, with names that follow Prometheus's rules.
+// Replicas, gateways and mirrors export exactly the metrics in docs/metrics.md, with names that follow Prometheus's rules.
 func TestMetricsAreAsDocumented(t *testing.T) {
 	s := harness.Raced(t)
 	dir := t.TempDir()
@@ -33,6 +34,10 @@ func TestMetricsAreAsDocumented(t *testing.T) {
 		t.Fatal(err)
 	}
 	useQuotasAndSnapshots(t, s, filepath.Join(dir, "cluster.toml"), cluster.Replicas[1].Status)
+	age := s.Addr(harness.FreePort(t))
+	mirror := s.Launch(s.Command(context.WithoutCancel(t.Context()), "mirror", "--config", filepath.Join(dir, "cluster.toml"),
+		"--dir", t.TempDir(), "--every", "1m", "--status", age))
+	harness.Await(t, "the mirror's first run", func() bool { return strings.Contains(mirror.Output.String(), "signed by") }, mirror.Output.String)
 	everywhere, fronts := documented(t, "Every process"), documented(t, "Front ends")
 	for name, at := range map[string]struct {
 		nfs, metrics string
@@ -40,8 +45,11 @@ func TestMetricsAreAsDocumented(t *testing.T) {
 	}{
 		"a replica": {cluster.Replicas[1].NFS, cluster.Replicas[1].Status, []map[string]metric{everywhere, fronts, documented(t, "Replicas")}},
 		"a gateway": {front, metrics, []map[string]metric{everywhere, fronts}},
+		"a mirror":  {"", age, []map[string]metric{everywhere, documented(t, "Mirrors")}},
 	} {
-		useNFS(t, at.nfs)
+		if at.nfs != "" {
+			useNFS(t, at.nfs)
+		}
 		page := get(t, "http://"+at.metrics+"/metrics")
 		want := map[string]metric{}
 		for _, d := range at.documented {

@@ -1,5 +1,5 @@
 # Alerts for bfsd. docs/monitoring.md has a runbook for each, and docs/metrics.md the metrics.
-# They expect the jobs of prometheus.yml beside this file: bfsd-replica and bfsd-gateway.
+# They expect the jobs of prometheus.yml beside this file: bfsd-replica, bfsd-gateway and bfsd-mirror.
 # One cluster to a Prometheus, or add your cluster's label to every "by" and "on".
 #
 # severity: page   the files cannot be reached, or one more fault would make it so
@@ -220,6 +220,15 @@ groups:
         annotations:
           summary: "the scheduled snapshot is overdue, say {{ $value }} replicas"
           description: "Files changed since the newest snapshot cannot be brought back. bfsd status shows whether the cluster executes operations, bfsd doctor whether its clocks agree."
+
+      - alert: BfsdMirrorStale
+        # The age is +Inf without a state. One rule has both cases, so that restarts do not reset the wait.
+        expr: bfsd_mirror_age_seconds{job="bfsd-mirror"} > 3600 or up{job="bfsd-mirror"} == 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "the mirror {{ $labels.instance }} {{ if eq $value 0.0 }}does not answer{{ else }}has no state of the last hour{{ end }}"
+          description: "If the cluster is lost now, so are the changes since the mirror's last run. journalctl -u bfsd-mirror on its machine says why."
 
       - alert: BfsdDiskFault
         expr: bfsd_store_faults_total{fault!="slow_sync"} > 0

@@ -458,3 +458,23 @@ tests:
           - {labels: '{instance="desk",severity="ticket"}', value: 1}
           - {labels: '{instance="server",severity="page"}', value: 1}
           - {labels: '{instance="node",severity="page"}', value: 1}
+
+  - name: mirrors fail in several ways, and a replica poses as one
+    interval: 1m
+    input_series:
+      - {series: 'up{job="bfsd-mirror",instance="rebooted"}', values: '1x10 0x9'}
+      - {series: 'up{job="bfsd-mirror",instance="down"}', values: '0x20'}
+      - {series: 'up{job="bfsd-mirror",instance="crashing"}', values: '1x9 0x4 1x5'}
+      - {series: 'bfsd_mirror_age_seconds{job="bfsd-mirror",instance="crashing"}', values: '9000x9 stale _x4 9900x5'}
+      - {series: 'bfsd_mirror_age_seconds{job="bfsd-mirror",instance="fresh"}', values: '5+60x9 5+60x10'}
+      - {series: 'bfsd_mirror_age_seconds{job="bfsd-mirror",instance="old"}', values: '3500+60x20'}
+      - {series: 'bfsd_mirror_age_seconds{job="bfsd-mirror",instance="empty"}', values: 'Inf _x3 Inf _x3 Inf _x3 Inf _x3 Inf _x3 Inf'}
+      - {series: 'bfsd_mirror_age_seconds{job="bfsd-replica",instance="liar"}', values: '9000x20'}
+    promql_expr_test:
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="BfsdMirrorStale",instance="down"}', value: 1}
+          - {labels: '{alertname="BfsdMirrorStale",instance="crashing"}', value: 1}
+          - {labels: '{alertname="BfsdMirrorStale",instance="old"}', value: 1}
+          - {labels: '{alertname="BfsdMirrorStale",instance="empty"}', value: 1}

@@ -1,5 +1,5 @@
 # For a cluster of four with the shipped units; put your hosts in, and list every gateway. The rules
-# and the dashboard expect these two job names. The status addresses speak plain HTTP without a
+# and the dashboard expect these job names. The status addresses speak plain HTTP without a
 # password: keep them on a network that you trust.
 global:
   scrape_interval: 15s
@@ -15,3 +15,6 @@ scrape_configs:
       - targets: ["gateway.example:12080"]
         # BfsdGatewayDown pages for a server, ignores a laptop, and is a ticket without this label.
         labels: {machine: server}
+  - job_name: bfsd-mirror
+    static_configs:
+      - targets: [] # with a mirror: ["mirror.example:12090"]

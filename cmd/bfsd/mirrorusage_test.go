@@ -1,0 +1,47 @@
+package main
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"bfsd/internal/exit"
+	"bfsd/internal/test/kit"
+)
+
+func TestWrongUsesOfAMirrorAreRefused(t *testing.T) {
+	t.Chdir(initCluster(t))
+	kit.Must(t, os.Mkdir("empty", 0o700))
+	for _, test := range []struct {
+		line string
+		code int
+		says string
+	}{
+		{"mirror", exit.Usage, "--dir"},
+		{"mirror --dir m --every 10", exit.Usage, "--every"},
+		{"mirror --dir m --every 10ms", exit.Usage, "1s or more"},
+		{"mirror --dir m --every=-1m", exit.Usage, "--every"},
+		{"mirror --dir m --status 127.0.0.1:0", exit.Usage, "needs --every"},
+		{"mirror --dir m --every 1m --status " + listenOn(t), exit.PortBusy, "the port is taken"},
+		{"mirror --dir m --every 1m --config none.toml", exit.Failure, "none.toml"},
+		{"mirror --dir m --every 1m --key lost-key", exit.Failure, "lost-key"},
+		{"mirror --dir m --key gateway-100/key", exit.Failure, "is no backup"},
+		{"mirror --dir replica-0", exit.Failure, "has other files"},
+		{"export --output out --trust cluster.toml", exit.Usage, "--mirror"},
+		{"export --output out --mirror m --newest", exit.Usage, "--newest"},
+		{"export --output out --mirror m --stopped 0", exit.Usage, "--stopped"},
+		{"export --output out --mirror empty", exit.Failure, "empty"},
+		{"fsck", exit.Usage, "--id"},
+		{"fsck --id 0 --mirror m", exit.Usage, "--mirror"},
+		{"fsck --id 0 --trust cluster.toml", exit.Usage, "--trust"},
+		{"fsck --mirror empty --trust cluster.toml", exit.Failure, "empty"},
+		{"fsck --mirror missing", exit.Failure, "missing"},
+	} {
+		if code, out, errs := cliRun(t, strings.Fields(test.line)...); code != test.code || !strings.Contains(errs, test.says) {
+			t.Errorf("bfsd %s exits with %d, want %d, and this to say %q:\n%s%s", test.line, code, test.code, test.says, out, errs)
+		}
+	}
+	if _, err := os.Stat("out"); err == nil {
+		t.Error("a refused export has left an archive")
+	}
+}
