@@ -1,6 +1,9 @@
 package billyfs
 
 import (
+	"bytes"
+	"cmp"
+	"context"
 	"errors"
 	"io"
 	"io/fs"
@@ -26,6 +29,7 @@ type file struct {
 
 	closed atomic.Bool
 	holder atomic.Pointer[fsop.LockClient] // of its lock
+	failed atomic.Pointer[error]           // the outcome of the last Write
 
 	turn    *semaphore.Weighted // guards the rest
 	offset  int64
@@ -93,12 +97,17 @@ func (f *file) openExisting(e entry) error {
 	return nil
 }
 
-// invoke is the file's Caller. It goes on with the handle that the file has after its removal.
+// invoke is the file's Caller.
 func (f *file) invoke(args fsop.Args) (fsop.Result, error) {
 	if f.closed.Load() {
 		return nil, fs.ErrClosed
 	}
-	r, err := f.fs.mount.invoke(f.fs.ctx, f.fs.user, f.holder.Load(), args)
+	return f.run(f.fs.ctx, f.holder.Load(), args)
+}
+
+// run goes on with the handle that the file has after its removal.
+func (f *file) run(ctx context.Context, holder *fsop.LockClient, args fsop.Args) (fsop.Result, error) {
+	r, err := f.fs.mount.invoke(ctx, f.fs.user, holder, args)
 	if err != nil || r.Code() != fsop.ESTALE {
 		return r, err
 	}
@@ -107,7 +116,7 @@ func (f *file) invoke(args fsop.Args) (fsop.Result, error) {
 		return nil, err
 	}
 	*fsop.ObjectsOf(again.Args)[0] = f.handle.Removed()
-	return f.fs.mount.invoke(f.fs.ctx, f.fs.user, f.holder.Load(), again.Args)
+	return f.fs.mount.invoke(ctx, f.fs.user, holder, again.Args)
 }
 
 // check says why a call cannot begin. allowed is what the flags say.
@@ -136,12 +145,17 @@ func (f *file) inTurn(op string, allowed bool, call func() error) error {
 
 func (f *file) Name() string { return f.name }
 
+// Close repeats the error of the last Write, because billy's util.WriteFile drops that.
 func (f *file) Close() error {
 	if f.closed.Swap(true) {
 		return pathError("close", f.name, fs.ErrClosed)
 	}
 	f.fs.mount.count(f.handle, -1)
-	return pathError("close", f.name, f.unlock())
+	err := pathError("close", f.name, f.unlock())
+	if failed := f.failed.Load(); failed != nil && f.writes() {
+		return cmp.Or(*failed, err)
+	}
+	return err
 }
 
 func (f *file) Stat() (fs.FileInfo, error) {
@@ -172,20 +186,48 @@ func (f *file) Read(p []byte) (n int, err error) {
 
 func (f *file) Write(p []byte) (n int, err error) {
 	err = f.inTurn("write", f.writes(), func() (err error) {
-		if f.flag&os.O_APPEND != 0 && len(p) > 0 { // as in NFS, no operation appends
-			if err := f.inode.appends.Acquire(f.fs.ctx, 1); err != nil {
-				return err
-			}
-			defer f.inode.appends.Release(1)
-			if err := f.seek(0, io.SeekEnd); err != nil {
-				return err
-			}
+		if f.flag&os.O_APPEND != 0 && len(p) > 0 {
+			n, err = f.append(bytes.Clone(p))
+		} else {
+			n, _, err = f.call.WriteAt(f.handle, p, f.offset)
 		}
-		n, _, err = f.call.WriteAt(f.handle, p, f.offset)
 		f.offset += int64(n)
 		return err
 	})
+	f.failed.Store(new(err))
 	return n, err
+}
+
+// append asks for the size and writes there, because no operation appends. A write that has begun
+// outlasts the context, and keeps p: until its outcome is known, the next one would take its place.
+func (f *file) append(p []byte) (int, error) {
+	if err := f.inode.appends.Acquire(f.fs.ctx, 1); err != nil {
+		return 0, err
+	}
+	m, holder := f.fs.mount, f.holder.Load()
+	m.count(f.handle, 1) // so that the inode outlasts Close
+	release := func() {
+		f.inode.appends.Release(1)
+		m.count(f.handle, -1)
+	}
+	if err := f.seek(0, io.SeekEnd); err != nil {
+		release()
+		return 0, err
+	}
+	call := Caller(func(args fsop.Args) (fsop.Result, error) { return f.run(m.life, holder, args) })
+	n, end, done := 0, f.offset, make(chan error, 1)
+	go func() {
+		var err error
+		n, _, err = call.WriteAt(f.handle, p, end)
+		release()
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return n, err
+	case <-f.fs.ctx.Done():
+		return 0, f.fs.ctx.Err()
+	}
 }
 
 func (f *file) Seek(offset int64, whence int) (at int64, err error) {

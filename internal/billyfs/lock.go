@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io/fs"
 	"net/netip"
+	"strings"
 	"syscall"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 // has an unknown outcome ends with its lease, while the program's other locks stay.
 
 const (
+	holderPrefix   = fsop.LockLeased + "go/"
 	lockRetryMin   = 5 * time.Millisecond
 	lockRetryMax   = 500 * time.Millisecond
 	releaseTimeout = 5 * time.Second
@@ -27,7 +29,7 @@ func (f *file) Lock() error { return pathError("lock", f.name, f.lock()) }
 func (f *file) lock() error {
 	m := f.fs.mount
 	m.leases.Start()
-	holder := fsop.LockClient{Name: fsop.LockLeased + "go/" + rand.Text(), Via: m.via}
+	holder := fsop.LockClient{Name: holderPrefix + rand.Text(), Via: m.via}
 	m.locks.Store(holder, true)
 	for wait := lockRetryMin; f.holder.Load() == nil; wait = min(2*wait, lockRetryMax) {
 		err := f.call.do(&fsop.Lock{Object: f.handle, Owner: fsop.LockOwner{Client: holder}, Exclusive: true})
@@ -73,6 +75,29 @@ func (m *Mount) release(holder fsop.LockClient) error {
 	defer cancel()
 	_, _, err := m.backend.Invoke(ctx, &fsop.Op{Machine: machine, Args: &fsop.LockRelease{Client: holder, All: true}})
 	return err
+}
+
+// releaseFormer ends the locks of earlier programs with this key. Mount.leases would renew them at
+// each start, as a gateway does for its mounts, so a program that runs often would never get them.
+func (m *Mount) releaseFormer(call Caller) error {
+	for after := uint64(0); ; {
+		r, err := call(&fsop.LockLives{After: after})
+		if err != nil {
+			return err
+		}
+		page := r.(*fsop.LockLivesResult) // empty at the first feature level
+		for _, c := range page.Lives {
+			if after = c.Number; c.Via != m.via || !strings.HasPrefix(c.Name, holderPrefix) {
+				continue
+			}
+			if _, err := call(&fsop.LockRelease{Client: fsop.LockClient{Name: c.Name, Via: c.Via}, All: true}); err != nil {
+				return err
+			}
+		}
+		if !page.More {
+			return nil
+		}
+	}
 }
 
 // heard is nlm.Config.Heard.

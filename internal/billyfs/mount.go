@@ -58,6 +58,9 @@ func New(ctx, life context.Context, backend nfs.Backend, dir, via string, log *s
 	if err == nil && (root.Attr == nil || root.Attr.Type != fsop.TypeDirectory) {
 		err = syscall.ENOTDIR
 	}
+	if err == nil {
+		err = m.releaseFormer(m.caller(ctx))
+	}
 	if err != nil {
 		m.end(err)
 		return nil, pathError("mount", dir, err)
