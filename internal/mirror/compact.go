@@ -119,10 +119,10 @@ func (m *Mirror) rewrite(ctx context.Context, moves func(tree.Ref) bool) error {
 	if err := cmp.Or(err, ctx.Err()); err != nil || root == h.Draft {
 		return err
 	}
-	if h.Draft = root; root.Digest != h.State.Root.Digest {
-		return errors.Join(errRepairable, m.save())
+	if root.Digest != h.State.Root.Digest {
+		return m.damaged(root)
 	}
-	h.State.Root = root
+	h.Draft, h.State.Root = root, root
 	return m.save()
 }
 

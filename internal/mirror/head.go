@@ -41,7 +41,7 @@ type head struct {
 	Cursor   tree.Key  `json:"cursor"`   // where Scrub goes on
 	Scrubbed time.Time `json:"scrubbed"` // when it last ran
 	Garbage  int64     `json:"garbage"`  // bytes that Compact has left
-	Frozen   bool      `json:"frozen"`   // see ErrWentBack
+	Mark     mark      `json:"mark"`     // of the run that brought the state
 }
 
 // ErrNoState says that a directory is no mirror, or that no run has ended yet.

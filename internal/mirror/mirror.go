@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"bfsd/fsstate"
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/tree"
 	"bfsd/replica/auth/atomicfile"
@@ -21,11 +20,6 @@ const (
 	saveEvery = 5 * time.Second
 	saveBytes = segmentSize
 )
-
-// ErrWentBack says that the cluster has lost changes that the mirror has. The mirror remembers it,
-// because the cluster's sequence numbers will pass its own again.
-var ErrWentBack = errors.New("the cluster went back to an earlier state, as after its disks were restored, " +
-	"so this mirror stays as it is; keep it, and make a new one in another directory")
 
 // Mirror is a directory that is open for writing. Only one goroutine may use it. After an error of
 // its disk, only Shrink and Close may follow.
@@ -40,6 +34,7 @@ type Mirror struct {
 	trees   *tree.Logged
 	head    head
 	saved   time.Time
+	next    mark // of this run
 }
 
 // Open locks a mirror. It makes one in a directory that is empty or missing.
@@ -82,9 +77,6 @@ func (m *Mirror) load() (err error) {
 	}
 	if err != nil {
 		return err
-	}
-	if m.head.Frozen {
-		return ErrWentBack
 	}
 	if m.readers, err = os.OpenFile(filepath.Join(m.dir, readersFile), os.O_RDWR|os.O_CREATE|noFollow, 0o600); err != nil {
 		return err
@@ -140,21 +132,10 @@ func (m *Mirror) Place(d wire.Digest) []byte {
 	return nil
 }
 
-// Replies implements transfer.Target. A reply that cannot be read only makes the copy seem old.
-func (m *Mirror) Replies(yield func(c wire.ClientID, slot wire.Slot, number uint64, result []byte) bool) {
-	fsstate.StoredSessions(func(from, to []byte, put func(key, value []byte)) {
-		_, _ = m.trees.Walk(m.head.Draft, tree.Visitor{
-			Node: func(_ tree.Ref, first, last tree.Key) tree.Visit {
-				return verifyIf(first.Compare(tree.ParseKey(to)) <= 0 && last.Compare(tree.ParseKey(from)) >= 0)
-			},
-			Pair: func(k tree.Key, value []byte, _ int64) error {
-				put(k.Append(nil), value)
-				return nil
-			},
-		})
-	}, func(c, slot uint32, number uint64, result []byte) bool {
-		return yield(wire.ClientID(c), wire.Slot(slot), number, result)
-	})
+// damaged saves a draft that lacks what was damaged, for the next Restore, and returns an error.
+func (m *Mirror) damaged(left tree.Ref) error {
+	m.head.Draft = left
+	return errors.Join(errRepairable, m.save())
 }
 
 func verifyIf(wanted bool) tree.Visit {
@@ -170,11 +151,14 @@ func (m *Mirror) Commit(s State) error {
 	if m.head.Draft.Digest != s.Root.Digest {
 		return fmt.Errorf("the copy has the root %x, not %x", m.head.Draft.Digest, s.Root.Digest)
 	}
-	if old := m.head.State; old != nil && s.Sequence <= old.Sequence && s.Root.Digest != old.Root.Digest {
-		m.head.Frozen = true
-		return errors.Join(ErrWentBack, m.save())
+	descends, err := m.descends()
+	if err != nil {
+		return err
+	}
+	if old := m.head.State; !descends || old != nil && s.Sequence < old.Sequence {
+		return ErrWentBack
 	}
 	s.Root = m.head.Draft
-	m.head.State = &s
+	m.head.State, m.head.Mark = &s, m.next
 	return m.save()
 }

@@ -44,6 +44,7 @@ type Config struct {
 
 	// These must match the replicas' settings; 0: those of config.DefaultTunables.
 	Slots          int           // calls in flight
+	FirstSlot      wire.Slot     // serves all calls that do not overlap
 	LargeRequest   int           // size in bytes above which an operation goes to all replicas at first (wire.Request.Large)
 	RequestTimeout time.Duration // initial retransmission timeout, or half of it where only the primary has the request. It grows with the measured latency.
 	// Draw returns a random number from 0 to 1. It decides which requests go to all replicas, so that these see how fast the
@@ -169,7 +170,8 @@ func New(cfg Config) (*Client, error) {
 		c.slots = append(c.slots, s)
 		c.tokens <- struct{}{}
 	}
-	c.free = slices.Clone(c.slots)
+	first := int(cfg.FirstSlot) % cfg.Slots
+	c.free = slices.Concat(c.slots[first:], c.slots[:first])
 	slices.Reverse(c.free)
 	return c, nil
 }

@@ -44,6 +44,11 @@ type Target interface {
 	Replies(yield func(c wire.ClientID, slot wire.Slot, number uint64, result []byte) bool)
 }
 
+// markingTarget is a Target that chooses the slot of the probes, to spare the replies in others.
+type markingTarget interface {
+	ProbeSlot(self wire.ClientID) wire.Slot
+}
+
 // Copied identifies the copied state and proves its root.
 type Copied struct {
 	At    wire.CheckpointRef
@@ -91,15 +96,19 @@ func Copy(ctx context.Context, o CopyOptions) (done Copied, err error) {
 type copier struct {
 	*Remote // of the current epoch
 	o       CopyOptions
-	stuck   error   // of Each
-	bytes   uint64  // total fetched
-	share   float64 // the largest part of a state that an attempt has had
-	vain    int     // attempts in this epoch that got no further
+	slot    wire.Slot // of the probes
+	stuck   error     // of Each
+	bytes   uint64    // total fetched
+	share   float64   // the largest part of a state that an attempt has had
+	vain    int       // attempts in this epoch that got no further
 }
 
 // copyFrom copies the state from the replicas of one epoch, unless that ends first.
 func (c *copier) copyFrom(ctx context.Context, cluster *config.Cluster) (Copied, error) {
-	r, ctx, err := Connect(ctx, RemoteOptions{Cluster: cluster, Epochs: c.o.Epochs, Identity: c.o.Keys.Identity(), Dial: c.o.Dial, Log: c.o.Log})
+	if t, ok := c.o.Service.(markingTarget); ok {
+		c.slot = t.ProbeSlot(wire.ClientID(c.o.Keys.Self().ID)) % wire.Slot(cluster.Tunables.ClientSlots)
+	}
+	r, ctx, err := Connect(ctx, RemoteOptions{Cluster: cluster, Epochs: c.o.Epochs, Identity: c.o.Keys.Identity(), Dial: c.o.Dial, Log: c.o.Log, slot: c.slot})
 	if err != nil {
 		return Copied{}, err
 	}
@@ -223,8 +232,8 @@ func (c *copier) fetch(ctx context.Context, at wire.CheckpointRef) error {
 // holds reports whether the state includes the reply to this client's request number, or a later one.
 func (c *copier) holds(number uint64) bool {
 	found := false
-	c.o.Service.Replies(func(id wire.ClientID, _ wire.Slot, n uint64, _ []byte) bool {
-		found = id == c.self && n >= number
+	c.o.Service.Replies(func(id wire.ClientID, slot wire.Slot, n uint64, _ []byte) bool {
+		found = id == c.self && slot == c.slot && n >= number
 		return !found
 	})
 	return found

@@ -26,6 +26,8 @@ type RemoteOptions struct {
 	Identity auth.Identity   // of a client that may copy the state; Cluster need not list it
 	Dial     transport.Dial  // nil: by TCP
 	Log      *slog.Logger
+
+	slot wire.Slot // of the client's calls
 }
 
 // Remote is the replicas of one epoch, as a backup client or a newcomer sees them. One goroutine at
@@ -72,7 +74,8 @@ func Connect(ctx context.Context, o RemoteOptions) (*Remote, context.Context, er
 		return nil, nil, err
 	}
 	r.calls, err = client.New(client.Config{
-		ID: r.self, N: n, Keys: keys, Log: o.Log, Send: r.links.Send, Connected: r.links.Connected, Slots: 1,
+		ID: r.self, N: n, Keys: keys, Log: o.Log, Send: r.links.Send, Connected: r.links.Connected,
+		Slots: int(o.slot) + 1, FirstSlot: o.slot,
 		LargeRequest: o.Cluster.Tunables.LargeRequestBytes, RequestTimeout: o.Cluster.Tunables.RequestTimeout(),
 		SignRequests: !o.Cluster.Optimisations.MACs, NoReadOnly: !o.Cluster.Optimisations.ReadOnly,
 	})

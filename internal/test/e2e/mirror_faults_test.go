@@ -22,15 +22,13 @@ func (m *mirrored) refusesAnEarlierCluster() {
 	kit.Output(m.T, exec.Command("cp", "-a", m.dir, disks))
 	m.startAll()
 	m.write("lost", 1)
-	var root string
-	for range 5 { // each run takes the cluster to another checkpoint
-		root = m.update("ahead")
-	}
+	root := m.update("ahead")
 	m.stopAll()
 	kit.Must(m.T, os.RemoveAll(m.dir), os.Rename(disks, m.dir))
 	m.startAll()
-	m.there(1, "mirror --dir ahead", "went back")
-	m.there(1, "mirror --dir ahead", "opening the mirror", "went back")
+	for range 3 { // each run takes the cluster to another checkpoint, and so past the mirror's
+		m.there(1, "mirror --dir ahead", "went back")
+	}
 	m.restores("ahead", root)
 }
 
