@@ -16,7 +16,8 @@ func (s standard) Open(name string) (fs.File, error) {
 	return f.(*file), nil
 }
 
-func (s standard) Stat(name string) (fs.FileInfo, error)  { return ifValid("stat", name, s.fs.Stat) }
+func (s standard) Stat(name string) (fs.FileInfo, error) { return ifValid("stat", name, s.fs.Stat) }
+
 func (s standard) Lstat(name string) (fs.FileInfo, error) { return ifValid("lstat", name, s.fs.Lstat) }
 
 func (s standard) ReadLink(name string) (string, error) {
