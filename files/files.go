@@ -65,7 +65,11 @@ func Open(ctx context.Context, o Options) (*Cluster, error) {
 	}
 	life, end := context.WithCancelCause(context.Background())
 	var watching sync.WaitGroup
-	watching.Go(func() { end(awaitRival(life, front, o.Key)) })
+	watching.Go(func() {
+		if fsservice.AwaitRival(life, front) {
+			end(fmt.Errorf("a gateway or another program uses the key %s; bfsd gateway add NAME makes one for this program", o.Key))
+		}
+	})
 	disconnect := func() {
 		end(fs.ErrClosed)
 		watching.Wait()
@@ -149,25 +153,4 @@ func advise(err error) error {
 		return fmt.Errorf("%w; too few replicas answer or accept the key: see bfsd status and Options.Log", err)
 	}
 	return err
-}
-
-// awaitRival returns when ctx ends, or when f+1 replicas, so at least one correct one, prefer
-// another process with the same key.
-func awaitRival(ctx context.Context, front *client.Client, key string) error {
-	for {
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(250 * time.Millisecond):
-		}
-		refused := 0
-		for _, p := range front.Transport().Stats().Peers {
-			if p.KeyTaken {
-				refused++
-			}
-		}
-		if refused > front.Cluster().F() {
-			return fmt.Errorf("a gateway or another program uses the key %s; bfsd gateway add NAME makes one for this program", key)
-		}
-	}
 }

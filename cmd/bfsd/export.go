@@ -36,8 +36,8 @@ Exit code 0: written and checked; 4: the cluster does not answer; 5: the mirror 
 }
 
 func (c exportCmd) Run(p *process) error {
-	if c.Mirror == "" && c.Trust != "" || c.Mirror != "" && (c.Newest || c.Stopped != nil) {
-		return exit.With(exit.Usage, errors.New("--trust needs --mirror, which goes with neither --newest nor --stopped"))
+	if c.Mirror == "" && c.Trust != "" || c.Mirror != "" && (c.Newest || c.Stopped != nil || c.Dir != "") {
+		return exit.With(exit.Usage, errors.New("--trust needs --mirror, which goes with none of --newest, --stopped and --dir"))
 	}
 	done, err := dump.Export{
 		Mirror: c.Mirror, Trust: c.Trust,

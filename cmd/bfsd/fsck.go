@@ -12,8 +12,8 @@ import (
 type fsckCmd struct {
 	Config string `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster and /etc/bfsd)."`
 	ID     uint32 `required:"" xor:"source,trust" name:"id" placeholder:"I" help:"The replica to check: 0 to n-1. It must not be running."`
-	Dir    string `placeholder:"DIR" nonempty:"" help:"Its data directory (default: replica-I beside cluster.toml)."`
-	Mirror string `required:"" xor:"source" placeholder:"DIR" nonempty:"" help:"Check this directory of bfsd mirror instead, as bfsd import --check does: exit code 5 says that it is damaged or forged."`
+	Dir    string `xor:"dir" placeholder:"DIR" nonempty:"" help:"Its data directory (default: replica-I beside cluster.toml)."`
+	Mirror string `required:"" xor:"source,dir" placeholder:"DIR" nonempty:"" help:"Check this directory of bfsd mirror instead, as bfsd import --check does: exit code 5 says that it is damaged or forged."`
 	Trust  string `xor:"trust" placeholder:"FILE" nonempty:"" help:"With --mirror: a trusted copy of cluster.toml, as for bfsd import."`
 }
 

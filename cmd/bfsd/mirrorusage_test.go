@@ -31,6 +31,8 @@ func TestWrongUsesOfAMirrorAreRefused(t *testing.T) {
 		{"export --output out --mirror m --newest", exit.Usage, "--newest"},
 		{"export --output out --mirror m --stopped 0", exit.Usage, "--stopped"},
 		{"export --output out --mirror empty", exit.Failure, "empty"},
+		{"export --output out --mirror m --dir d", exit.Usage, "--dir"},
+		{"fsck --mirror m --dir d", exit.Usage, "--dir"},
 		{"fsck", exit.Usage, "--id"},
 		{"fsck --id 0 --mirror m", exit.Usage, "--mirror"},
 		{"fsck --id 0 --trust cluster.toml", exit.Usage, "--trust"},

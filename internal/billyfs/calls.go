@@ -133,7 +133,7 @@ func (c Caller) List(dir fsop.Handle) (list []fs.FileInfo, err error) {
 		}
 		for _, e := range r.Entries {
 			cookie, verifier = e.Cookie, r.Verf
-			if e.Name != "." && e.Name != ".." && e.Attr != nil {
+			if !fsop.IsDot(e.Name) && e.Attr != nil {
 				list = append(list, &Info{Base: e.Name, Attr: *e.Attr})
 			}
 		}

@@ -33,7 +33,7 @@ type FS struct {
 
 // As returns the files for a user. All calls end with ctx.
 func (m *Mount) As(ctx context.Context, user fsop.Cred, umask fs.FileMode) *FS {
-	user.GIDs, user.LookedUp = slices.Clone(user.GIDs), len(user.GIDs) > groupsMax
+	user.GIDs, user.LookedUp = slices.Clone(user.GIDs), len(user.GIDs) > fsop.GroupsMax
 	call := func(args fsop.Args) (fsop.Result, error) {
 		if len(user.GIDs) > fsop.LookedUpMax {
 			return nil, errInvalid

@@ -22,10 +22,7 @@ import (
 	"bfsd/nfs/nlm"
 )
 
-const (
-	machine   = "127.0.0.1" // for exports, a program is like a mount on a gateway's own machine
-	groupsMax = 16          // before fsop.RulesACL
-)
+const machine = "127.0.0.1" // for exports, a program is like a mount on a gateway's own machine
 
 // Mount is what all users of one exported directory share.
 type Mount struct {
@@ -137,7 +134,7 @@ func downgrade(op fsop.Op) *fsop.Op {
 	case set.Umask != 0:
 		set.Mode, set.Umask = new(*set.Mode&^set.Umask), 0
 	case op.Cred.LookedUp:
-		op.Cred.GIDs, op.Cred.LookedUp = op.Cred.GIDs[:groupsMax], false
+		op.Cred.GIDs, op.Cred.LookedUp = op.Cred.GIDs[:fsop.GroupsMax], false
 	case op.Arrival == nil:
 		return nil
 	case op.Arrival.Fenced:

@@ -48,11 +48,11 @@ func Valid(op *Op) error {
 
 // CheckOp verifies every limit that does not depend on the state. The tables rely on it.
 func CheckOp(op *Op) *OpError {
-	most := groupsMax
+	most := GroupsMax
 	if op.Cred.LookedUp {
 		most = LookedUpMax
 	}
-	if len(op.Cred.GIDs) > most || len(op.Cred.Claimed) > groupsMax {
+	if len(op.Cred.GIDs) > most || len(op.Cred.Claimed) > GroupsMax {
 		return refuse(EBADOP, "%d supplementary groups, %d at most", len(op.Cred.GIDs), most)
 	}
 	if op.Cred.UID == NoID || op.Cred.GID == NoID {

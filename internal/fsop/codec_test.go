@@ -425,7 +425,7 @@ func TestWriteDataAliasesItsEncoding(t *testing.T) {
 
 func TestDecodeOpRefuses(t *testing.T) {
 	long := strings.Repeat("n", NameMax+1)
-	many := make([]uint32, groupsMax+1)
+	many := make([]uint32, GroupsMax+1)
 	for name, c := range map[string]struct {
 		op   *Op
 		want Status

@@ -14,9 +14,9 @@ const (
 	LinkMax = 65000
 	// IOMax is the largest Read or Write in one operation, in bytes.
 	IOMax = 1 << 20
-	// groupsMax bounds the supplementary groups of a credential (RFC 5531 §8.2, AUTH_SYS:
+	// GroupsMax bounds the supplementary groups of a credential (RFC 5531 §8.2, AUTH_SYS:
 	// gids<16>).
-	groupsMax = 16
+	GroupsMax = 16
 	// LookedUpMax bounds them if the front end has looked them up.
 	LookedUpMax = 1024
 	// OpMax bounds an encoded operation, in bytes: a Write of IOMax and its envelope.

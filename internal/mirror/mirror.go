@@ -155,7 +155,7 @@ func (m *Mirror) Commit(s State) error {
 	if err != nil {
 		return err
 	}
-	if old := m.head.State; !descends || old != nil && s.Sequence < old.Sequence {
+	if old := m.head.State; !descends || old != nil && (s.Sequence < old.Sequence || s.Sequence == old.Sequence && s.Root.Digest != old.Root.Digest) {
 		return ErrWentBack
 	}
 	s.Root = m.head.Draft

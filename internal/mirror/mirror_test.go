@@ -197,15 +197,16 @@ func TestAStateThatIsNotCommittedLeavesTheLastOneAndCanGo(t *testing.T) {
 func TestAMirrorNeverGoesBack(t *testing.T) {
 	s := newSite(t, 20)
 	root := s.source.Root()
-	s.seq = 3
-	s.write(0)
-	m := s.restored()
-	err := m.Commit(s.state())
-	m.Close()
-	if !errors.Is(err, ErrWentBack) {
-		t.Errorf("an earlier state: %v", err)
+	for _, sequence := range []uint64{4, s.seq} {
+		s.write(0)
+		m, other := s.restored(), s.state()
+		other.Sequence = sequence
+		if err := m.Commit(other); !errors.Is(err, ErrWentBack) {
+			t.Errorf("another state at checkpoint %d: %v", sequence, err)
+		}
+		m.Close()
+		kit.Must(t, s.read(root))
 	}
-	kit.Must(t, s.read(root))
 }
 
 func TestADirectoryWithOtherFilesBecomesNoMirror(t *testing.T) {

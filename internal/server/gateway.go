@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"bfsd/fsstate"
 	"bfsd/internal/epoch/follow"
+	"bfsd/internal/fsservice"
 	"bfsd/internal/listen"
 	"bfsd/internal/statuspage"
 	"bfsd/nfs"
@@ -149,22 +149,13 @@ func (o GatewayOptions) listenNFS() Listen {
 // A machine with a gateway may be cloned, key included. Replicas serve the gateway that started
 // first; see replica/transport.
 
-// endIfCloned returns an error once f+1 replicas, so at least one correct one, refuse this gateway
-// because another process uses its key. After a restart the gateway takes over if the other is
-// gone. Without a restart it could not: its waiting calls are older than those that the other has
-// had executed.
+// endIfCloned returns an error once another process uses this gateway's key. After a restart the
+// gateway takes over if the other is gone. Without a restart it could not: its waiting calls are
+// older than those that the other has had executed.
 func endIfCloned(ctx context.Context, front *client.Client, key string) error {
-	for again := true; again; again = pause(ctx, 250*time.Millisecond) {
-		refused := 0
-		for _, p := range front.Transport().Stats().Peers {
-			if p.KeyTaken {
-				refused++
-			}
-		}
-		if refused > front.Cluster().F() {
-			return fmt.Errorf("another process uses the key %s, perhaps on a machine that was cloned with this one; the replicas serve only that one, as it started first; "+
-				"give this machine its own key, or stop the other (bfsd doctor shows its address)", key)
-		}
+	if fsservice.AwaitRival(ctx, front) {
+		return fmt.Errorf("another process uses the key %s, perhaps on a machine that was cloned with this one; the replicas serve only that one, as it started first; "+
+			"give this machine its own key, or stop the other (bfsd doctor shows its address)", key)
 	}
 	return nil
 }

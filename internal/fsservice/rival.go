@@ -1,0 +1,29 @@
+package fsservice
+
+import (
+	"context"
+	"time"
+
+	"bfsd/replica/client"
+)
+
+// AwaitRival returns true once f+1 replicas, so at least one correct one, refuse a client because
+// another process uses its key. It returns false when ctx ends.
+func AwaitRival(ctx context.Context, front *client.Client) bool {
+	for {
+		refused := 0
+		for _, p := range front.Transport().Stats().Peers {
+			if p.KeyTaken {
+				refused++
+			}
+		}
+		if refused > front.Cluster().F() {
+			return true
+		}
+		select {
+		case <-ctx.Done():
+			return false
+		case <-time.After(250 * time.Millisecond):
+		}
+	}
+}
