@@ -28,13 +28,18 @@ func TestStatusTellsOfTheDisk(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for _, r := range s.AwaitEqualRoots(dir).Replicas {
-		d := r.Disk
-		if d == nil || d.Bytes < 1<<20 || d.LogBytes == 0 || d.FreeBytes == 0 || d.GivenBytes < 30*64<<10 || d.WrittenBytes < d.GivenBytes ||
-			d.SyncMs <= 0 || d.SyncLongestMs < d.SyncMs {
-			t.Errorf("replica %d says of its disk: %+v", r.ID, d)
+	var wrong string
+	harness.Await(t, "the writes on all disks", func() bool { // a replica executes before it has stored
+		for _, r := range s.AwaitEqualRoots(dir).Replicas {
+			d := r.Disk
+			if d == nil || d.Bytes < 1<<20 || d.LogBytes == 0 || d.FreeBytes == 0 || d.GivenBytes < 30*64<<10 || d.WrittenBytes < d.GivenBytes ||
+				d.SyncMs <= 0 || d.SyncLongestMs < d.SyncMs {
+				wrong = fmt.Sprintf("replica %d says of its disk: %#v", r.ID, d)
+				return false
+			}
 		}
-	}
+		return true
+	}, func() string { return wrong })
 	code, out, errs := cliRun(t, "status", "--config", dir+"/cluster.toml")
 	if code != exit.OK || strings.Count(out, "MiB, sync ") != 4 {
 		t.Errorf("status exits with %d and says: %s%s", code, out, errs)
