@@ -63,16 +63,10 @@ func (o *Observer) look(ctx context.Context, timeout time.Duration, ask func(*co
 		cluster := o.epochs.Chain().Cluster()
 		report := ask(cluster)
 		if report.ahead() > 0 || report.up() < cluster.Quorum() {
-			o.refresh(ctx, timeout)
+			_ = o.epochs.RefreshWithin(ctx, nil, timeout) // the report names replicas that are silent or ahead
 		}
 		if o.epochs.Chain().Epoch() == report.Epoch {
 			return cluster, report
 		}
 	}
-}
-
-func (o *Observer) refresh(ctx context.Context, timeout time.Duration) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	_ = o.epochs.Refresh(ctx, nil) // the report names replicas that are silent or ahead
 }

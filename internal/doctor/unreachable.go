@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"sync"
 	"syscall"
 	"time"
 
+	"bfsd/internal/resolve"
 	"bfsd/internal/terminal"
 	"bfsd/replica/config"
 )
@@ -36,7 +36,8 @@ func unreachable(ctx context.Context, cluster *config.Cluster, path string) erro
 	failures := dialPeers(ctx, cluster, startGrace)
 	refused := 0
 	for _, err := range failures {
-		if err == nil || isTimeout(err) {
+		_, unresolved := errors.AsType[*resolve.Error](err)
+		if err == nil || (isTimeout(err) && !unresolved) {
 			return nil
 		}
 		if errors.Is(err, syscall.ECONNREFUSED) {
@@ -51,18 +52,10 @@ func unreachable(ctx context.Context, cluster *config.Cluster, path string) erro
 
 // dialPeers connects to each replica's peer address, as gateways and operators' commands do.
 func dialPeers(ctx context.Context, cluster *config.Cluster, timeout time.Duration) []error {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
 	failures := make([]error, cluster.N())
 	var wg sync.WaitGroup
 	for i, r := range cluster.Replicas {
-		wg.Go(func() {
-			conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", r.Peer)
-			if err == nil {
-				conn.Close()
-			}
-			failures[i] = err
-		})
+		wg.Go(func() { failures[i] = resolve.Probe(ctx, r.Peer, timeout) })
 	}
 	wg.Wait()
 	return failures

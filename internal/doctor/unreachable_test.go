@@ -1,10 +1,14 @@
 package doctor
 
 import (
+	"context"
 	"net"
 	"strings"
 	"testing"
 
+	"bfsd/internal/resolve"
+	"bfsd/internal/resolve/resolvetest"
+	"bfsd/internal/test/kit"
 	"bfsd/replica/config"
 )
 
@@ -30,5 +34,26 @@ func TestOnlyAClusterThatNobodyReachesIsCalledStopped(t *testing.T) {
 	defer ExplainWait(t.Context(), cluster, "cluster.toml", func(reason string) { told <- reason })()
 	if reason := <-told; !strings.Contains(reason, "the cluster is stopped") || !strings.Contains(reason, "bfsd replica --config cluster.toml") {
 		t.Errorf("nobody listens, but: %s", reason)
+	}
+}
+
+func TestASlowLookUpHidesNoStoppedCluster(t *testing.T) {
+	resolvetest.Slow(t, startGrace+startGrace/10)
+	l, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	kit.Must(t, err)
+	l.Close()
+	cluster := &config.Cluster{Replicas: []config.Replica{{Peer: resolvetest.Named(l.Addr().String())}}}
+	if err := unreachable(t.Context(), cluster, "cluster.toml"); err == nil || !strings.Contains(err.Error(), "the cluster is stopped") {
+		t.Errorf("nobody listens, but: %v", err)
+	}
+}
+
+func TestACommandSaysThatNoNameServerAnswers(t *testing.T) {
+	defer resolve.Substitute(func(context.Context, string) ([]net.IPAddr, error) {
+		return nil, &net.DNSError{Err: "i/o timeout", IsTimeout: true}
+	})()
+	cluster := &config.Cluster{Replicas: []config.Replica{{Peer: "m0:12050"}}}
+	if err := unreachable(t.Context(), cluster, "cluster.toml"); err == nil || !strings.Contains(err.Error(), "looking up m0") {
+		t.Errorf("no name resolves, but: %v", err)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"bfsd/internal/resolve"
 	"bfsd/replica/config"
 )
 
@@ -36,14 +37,33 @@ func OwnNameIsLoopback(ctx context.Context, cluster *config.Cluster, host string
 	if _, err := netip.ParseAddr(host); err == nil || IsLoopback(host) || !elsewhere {
 		return false
 	}
-	found, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
-	if err != nil || len(found) == 0 {
-		return false // the caller's TCP reports the error
+	ip, err := ipOf(ctx, host)
+	return err == nil && ip.IP.IsLoopback() // the caller's TCP reports an error
+}
+
+// ipOf returns the address at which net.Listen would listen for a host: the first of IPv4, if there
+// is one. /etc/hosts may also list the machine's other addresses for the name.
+func ipOf(ctx context.Context, host string) (net.IPAddr, error) {
+	found, err := resolve.Host(ctx, host)
+	if err != nil {
+		return net.IPAddr{}, err
 	}
-	// /etc/hosts may also list the machine's other addresses for the name. net.Listen takes the first IPv4 address, if
-	// there is one.
-	at := max(0, slices.IndexFunc(found, func(ip netip.Addr) bool { return ip.Unmap().Is4() }))
-	return found[at].Unmap().IsLoopback()
+	at := slices.IndexFunc(found, func(ip net.IPAddr) bool { return ip.IP.To4() != nil })
+	return found[max(0, at)], nil
+}
+
+// numeric replaces the name in an address, so that several ports cost one look-up. It leaves an
+// address that it cannot resolve, for TCP to report the error.
+func numeric(addr string) string {
+	host, port, err := net.SplitHostPort(addr)
+	if err != nil || host == "" {
+		return addr
+	}
+	ip, err := ipOf(context.Background(), host)
+	if err != nil {
+		return addr
+	}
+	return net.JoinHostPort(ip.String(), port)
 }
 
 // IsLoopback reports whether a host in an address is certainly this machine's loopback interface.

@@ -63,7 +63,7 @@ func Keep(log *slog.Logger, addrs ...string) *Keeper {
 // isAt reports whether a listener is the one that TCP opens at addr.
 func isAt(l net.Listener, addr string) bool {
 	got, ok := l.Addr().(*net.TCPAddr)
-	want, err := net.ResolveTCPAddr("tcp", addr)
+	want, err := net.ResolveTCPAddr("tcp", numeric(addr))
 	if !ok || err != nil || got.Port != want.Port {
 		return false
 	}

@@ -2,6 +2,7 @@ package listen
 
 import (
 	"errors"
+	"fmt"
 	"maps"
 	"net"
 	"slices"
@@ -16,7 +17,7 @@ type Movable struct {
 	closed   chan struct{}
 
 	mu      sync.Mutex
-	sockets map[string]*socket // by the address that open got; nil after Close
+	sockets map[string]*socket // by the address that Set got; nil after Close
 	addr    net.Addr           // of the newest socket
 }
 
@@ -67,7 +68,7 @@ func (m *Movable) set(addrs []string) error {
 		if m.sockets[addr] != nil || slices.ContainsFunc(slices.Collect(maps.Values(m.sockets)), func(s *socket) bool { return isAt(s, addr) }) {
 			continue
 		}
-		l, err := m.open(addr)
+		l, err := m.listen(addr)
 		if err != nil {
 			return err
 		}
@@ -75,6 +76,15 @@ func (m *Movable) set(addrs []string) error {
 		go m.sockets[addr].accept(m.accepted)
 	}
 	return nil
+}
+
+func (m *Movable) listen(addr string) (net.Listener, error) {
+	at := numeric(addr)
+	l, err := m.open(at)
+	if err != nil && at != addr {
+		return nil, fmt.Errorf("%s is %s: %w", addr, at, err)
+	}
+	return l, err
 }
 
 // covers reports whether wide stands for all addresses of the machine, with the port of addr.

@@ -1,10 +1,19 @@
 package listen
 
 import (
+	"context"
 	"errors"
 	"net"
+	"slices"
 	"strconv"
+	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
+	"testing/synctest"
+
+	"bfsd/internal/resolve"
+	"bfsd/replica/config"
 )
 
 func TestAPortMovesBetweenOneAddressAndAll(t *testing.T) {
@@ -39,4 +48,32 @@ func TestAPortMovesBetweenOneAddressAndAll(t *testing.T) {
 	if _, err := m.Accept(); !errors.Is(err, net.ErrClosed) {
 		t.Errorf("after Close: %v", err)
 	}
+}
+
+// While a name server is off, each look-up delays a replica's start by five seconds.
+func TestThePortsOfANameCostOneLookUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var asked atomic.Int32
+		defer resolve.Substitute(func(context.Context, string) ([]net.IPAddr, error) {
+			asked.Add(1)
+			return []net.IPAddr{{IP: net.IPv6loopback}, {IP: net.IPv4(127, 0, 0, 1)}}, nil
+		})()
+		cluster := &config.Cluster{Replicas: []config.Replica{{Peer: "m0:1"}, {Peer: "m1:1"}}}
+		if !OwnNameIsLoopback(t.Context(), cluster, "m0") {
+			t.Error("m0 is not on loopback")
+		}
+		var opened []string
+		m := NewMovable(func(addr string) (net.Listener, error) {
+			opened = append(opened, addr)
+			return nil, syscall.EADDRNOTAVAIL
+		})
+		for _, addr := range []string{"m0:1", "m0:2"} {
+			if err := m.Set(addr); !errors.Is(err, syscall.EADDRNOTAVAIL) || !strings.Contains(err.Error(), addr) {
+				t.Errorf("got %v, want an error that names %s", err, addr)
+			}
+		}
+		if want := []string{"127.0.0.1:1", "127.0.0.1:2"}; !slices.Equal(opened, want) || asked.Load() != 1 {
+			t.Errorf("opened %v after %d look-ups, want %v after 1", opened, asked.Load(), want)
+		}
+	})
 }

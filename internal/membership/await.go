@@ -2,12 +2,12 @@ package membership
 
 import (
 	"errors"
-	"net"
 	"slices"
 	"strings"
 	"time"
 
 	"bfsd/internal/doctor"
+	"bfsd/internal/resolve"
 	"bfsd/replica/config"
 )
 
@@ -71,12 +71,9 @@ func (r *run) askPlanned(next group) []doctor.Replica {
 		if !answers[id].Joins() {
 			continue
 		}
-		conn, err := (&net.Dialer{Timeout: askTimeout}).DialContext(r.ctx, "tcp", next[id].Peer)
-		if err != nil {
+		if err := resolve.Probe(r.ctx, next[id].Peer, askTimeout); err != nil {
 			answers[id].PeerError = err.Error()
-			continue
 		}
-		conn.Close()
 	}
 	return answers
 }

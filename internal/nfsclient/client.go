@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 
+	"bfsd/internal/resolve"
 	"bfsd/nfs/mount"
 	"bfsd/nfs/nfs3"
 	"bfsd/nfs/rpc"
@@ -22,8 +23,7 @@ type Client struct {
 // Dial connects to a server that serves NFS and MOUNT at addr. Calls carry AUTH_SYS credentials with the user and group of this
 // process.
 func Dial(ctx context.Context, addr string) (*Client, error) {
-	var d net.Dialer
-	nc, err := d.DialContext(ctx, "tcp", addr)
+	nc, err := resolve.Dial(ctx, addr)
 	if err != nil {
 		return nil, fmt.Errorf("connect to nfs server: %w", err)
 	}

@@ -16,6 +16,17 @@ func Dial(ctx context.Context, addr string) (net.Conn, error) {
 	return DialWith(ctx, new(net.Dialer).DialContext, addr)
 }
 
+// Probe reports why HOST:PORT accepts no connection within a timeout, which starts after the look-up.
+func Probe(ctx context.Context, addr string, timeout time.Duration) error {
+	ctx, cancel := WithTimeout(ctx, timeout, addr)
+	defer cancel()
+	conn, err := Dial(ctx, addr)
+	if err == nil {
+		conn.Close()
+	}
+	return err
+}
+
 // Connect is the DialContext of a net.Dialer.
 type Connect func(ctx context.Context, network, addr string) (net.Conn, error)
 
@@ -34,7 +45,7 @@ func DialWith(ctx context.Context, connect Connect, addr string) (net.Conn, erro
 	if err == nil {
 		return conn, nil
 	}
-	if n := current.Load().known(host); n.err != nil {
+	if n := hosts.Load().known(host); n.err != nil {
 		return nil, fmt.Errorf("%w; that is the last known address: %w", err, &Error{Host: host, Took: n.took, Err: n.err})
 	}
 	return nil, err

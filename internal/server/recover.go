@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"bfsd/internal/resolve"
 	"bfsd/internal/statuspage"
 	"bfsd/internal/verdict"
 	"bfsd/replica/config"
@@ -61,12 +62,15 @@ func (r *incarnation) newWatchdog(cluster *config.Cluster) *watchdog {
 
 // judgeGroup asks all replicas for their status, concurrently.
 func judgeGroup(ctx context.Context, dial transport.Dial, cluster *config.Cluster, timeout time.Duration) verdict.Verdict {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
 	statuses := make([]*observe.Status, cluster.N())
 	var asking sync.WaitGroup
 	for id, r := range cluster.Replicas {
 		asking.Go(func() {
+			if dial == nil {
+				resolve.Await(ctx, r.Status)
+			}
+			ctx, cancel := context.WithTimeout(ctx, timeout)
+			defer cancel()
 			if s, err := statuspage.Status(ctx, dial, r.Status); err == nil {
 				s.ID, statuses[id] = uint32(id), &s // not the id that the replica claims
 			}

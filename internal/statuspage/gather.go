@@ -3,11 +3,11 @@ package statuspage
 import (
 	"context"
 	"errors"
-	"net"
 	"net/http"
 	"sync"
 	"time"
 
+	"bfsd/internal/resolve"
 	"bfsd/replica/observe"
 )
 
@@ -33,7 +33,7 @@ type gatherer struct {
 func newGatherer(cfg Config) *gatherer {
 	return &gatherer{cfg: cfg, client: &http.Client{
 		Transport: &http.Transport{
-			DialContext: (&net.Dialer{Timeout: askTimeout}).DialContext, MaxIdleConnsPerHost: 1, IdleConnTimeout: time.Minute,
+			DialContext: dialWithin(askTimeout), MaxIdleConnsPerHost: 1, IdleConnTimeout: time.Minute,
 		},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return errors.New("it answers with a redirect") },
 	}}
@@ -52,13 +52,11 @@ func (g *gatherer) picture(ctx context.Context) Picture {
 		return g.last
 	}
 	ctx = context.WithoutCancel(ctx) // the answer is for other callers too
-	asking, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
 	cluster := g.cfg.cluster()
 	answers := make([]answer, cluster.N())
 	var wg sync.WaitGroup
 	for i := range answers {
-		wg.Go(func() { answers[i].report, answers[i].err = g.fetch(asking, i, cluster.Replicas[i].Status) })
+		wg.Go(func() { answers[i].report, answers[i].err = g.fetch(ctx, i, cluster.Replicas[i].Status) })
 	}
 	var diagnosis Diagnosis
 	if g.cfg.Diagnose != nil {
@@ -78,6 +76,11 @@ func (g *gatherer) picture(ctx context.Context) Picture {
 }
 
 func (g *gatherer) fetch(ctx context.Context, id int, addr string) (report observe.Report, err error) {
+	if g.cfg.Fetch == nil {
+		resolve.Await(ctx, addr)
+	}
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
 	if g.cfg.Fetch != nil {
 		return g.cfg.Fetch(ctx, id)
 	}

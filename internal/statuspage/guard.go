@@ -8,7 +8,8 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"time"
+
+	"bfsd/internal/resolve"
 )
 
 // policy is the page's Content-Security-Policy: it allows only scripts, styles and data from the page's own address.
@@ -43,7 +44,7 @@ type hostNames struct {
 }
 
 func newHostNames(cfg Config) hostNames {
-	n := hostNames{known: map[string]bool{"localhost": true}, fullName: net.DefaultResolver.LookupCNAME}
+	n := hostNames{known: map[string]bool{"localhost": true}, fullName: resolve.FullName}
 	if own, err := os.Hostname(); err == nil && own != "" {
 		n.own = strings.ToLower(own)
 		n.known[n.own] = true
@@ -79,17 +80,12 @@ func (n hostNames) allow(ctx context.Context, host string) bool {
 	return n.known[host] || n.isFullName(ctx, host)
 }
 
-// lookupPatience limits a look-up, for which a browser waits.
-const lookupPatience = 2 * time.Second
-
 // isFullName reports whether a host is this machine's name with its domain, which /etc/hosts or DNS tells. An attacker could
 // have the same name in another domain.
 func (n hostNames) isFullName(ctx context.Context, host string) bool {
 	if n.own == "" || !strings.HasPrefix(host, n.own+".") {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, lookupPatience)
-	defer cancel()
 	full, err := n.fullName(ctx, n.own)
 	return err == nil && strings.EqualFold(strings.TrimSuffix(full, "."), strings.TrimSuffix(host, "."))
 }

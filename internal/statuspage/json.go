@@ -10,7 +10,9 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"time"
 
+	"bfsd/internal/resolve"
 	"bfsd/replica/observe"
 	"bfsd/replica/transport"
 )
@@ -64,13 +66,25 @@ func Get(ctx context.Context, client *http.Client, addr, path string, most int64
 // statusBytesMax limits a replica's answer, and so its memory in this process.
 const statusBytesMax = 1 << 16
 
+// dialWithin connects an http.Transport, with a timeout for each IP address.
+func dialWithin(timeout time.Duration) resolve.Connect {
+	dialer := net.Dialer{Timeout: timeout}
+	return func(ctx context.Context, _, addr string) (net.Conn, error) {
+		return resolve.DialWith(ctx, dialer.DialContext, addr)
+	}
+}
+
+// machineNetwork is http.DefaultTransport with the look-ups of package resolve.
+var machineNetwork = &http.Transport{Proxy: http.ProxyFromEnvironment, DialContext: dialWithin(30 * time.Second), IdleConnTimeout: 90 * time.Second}
+
 // Status gets the status that a replica serves at an address. dial is the network; nil: the
 // machine's. It follows no redirects: a faulty replica could make this machine send requests anywhere.
+// A deadline of ctx must start after the look-up of addr: see resolve.WithTimeout.
 func Status(ctx context.Context, dial transport.Dial, addr string) (s observe.Status, err error) {
 	if addr == "" {
 		return s, errors.New("it has no status address")
 	}
-	client := &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	client := &http.Client{Transport: machineNetwork, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	if dial != nil {
 		client.Transport = &http.Transport{
 			DisableKeepAlives: true,

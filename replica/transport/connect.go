@@ -10,6 +10,8 @@ import (
 	"net"
 	"syscall"
 	"time"
+
+	"bfsd/internal/resolve"
 )
 
 // stableAfter is how long a link must last to reset the retry delay.
@@ -73,6 +75,9 @@ func (t *Transport) dial(p *peer) error {
 
 // establish makes a connection to a peer that both sides accept.
 func (t *Transport) establish(p *peer) (e established, err error) {
+	if t.cfg.Dial == nil {
+		resolve.Await(t.ctx, p.addr)
+	}
 	ctx, cancel := context.WithTimeout(t.ctx, t.cfg.HandshakeTimeout)
 	defer cancel()
 	raw, err := t.cfg.connect(ctx, p.addr)
@@ -124,32 +129,16 @@ func isAlert(err error, alert tls.AlertError) bool {
 	return ok && op.Op == "remote error" && op.Err.Error() == alert.Error()
 }
 
-// connect opens a connection. Each address of the host has its own short timeout: a slow name server does no harm, but
-// after silent packet loss the next attempt must come soon.
+// connect opens a connection. Each address of the host has its own short timeout, because after
+// silent packet loss the next attempt must come soon.
 func (c *Config) connect(ctx context.Context, addr string) (net.Conn, error) {
 	if c.Dial != nil {
 		ctx, cancel := context.WithTimeout(ctx, c.ConnectTimeout)
 		defer cancel()
 		return c.Dial(ctx, addr)
 	}
-	host, port, err := net.SplitHostPort(addr)
-	if err != nil {
-		return nil, err
-	}
-	ips, err := net.DefaultResolver.LookupIPAddr(ctx, host)
-	if err != nil {
-		return nil, err
-	}
 	dialer := net.Dialer{Timeout: c.ConnectTimeout}
-	var failures error
-	for _, ip := range ips {
-		conn, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort(ip.String(), port))
-		if err == nil {
-			return conn, nil
-		}
-		failures = errors.Join(failures, err)
-	}
-	return nil, failures
+	return resolve.DialWith(ctx, dialer.DialContext, addr)
 }
 
 // closing closes a connection with the transport, or when the returned function is called, whichever is first.

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"bfsd/internal/resolve/resolvetest"
 	"bfsd/internal/test/kit"
 	"bfsd/replica/wire"
 )
@@ -41,7 +42,7 @@ func mutePort(t *testing.T) (addr string, open func() net.Conn) {
 	}
 }
 
-// An unanswered connection attempt ends after ConnectTimeout, long before the timeout for name lookup and handshake.
+// An unanswered connection attempt ends after ConnectTimeout, long before the timeout for the handshake.
 // TCP alone would retry only after 1, 2, 4 … seconds.
 func TestAnUnansweredConnectionAttemptEndsSoon(t *testing.T) {
 	g := newGroup(t, 1, "gateway")
@@ -113,4 +114,15 @@ func TestTheEndOfALinkIsReported(t *testing.T) {
 	if client.Connected(replicaP(0)) {
 		t.Error("the client still has a link")
 	}
+}
+
+func TestALookUpTakesNoTimeFromTheHandshake(t *testing.T) {
+	const timeout = 500 * time.Millisecond
+	resolvetest.Slow(t, 2*timeout)
+	g := newGroup(t, 1, "gateway")
+	g.cluster.Replicas[0].Peer = resolvetest.Named(g.cluster.Replicas[0].Peer)
+	g.quick = func(c *Config) { c.HandshakeTimeout = timeout }
+	g.start(t, replicaP(0), ignore)
+	client := g.start(t, clientP(100), ignore)
+	eventually(t, "a link", connected(t, client, replicaP(0)))
 }

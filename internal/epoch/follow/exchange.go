@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"bfsd/internal/epoch"
+	"bfsd/internal/resolve"
 	"bfsd/replica/auth"
 	"bfsd/replica/transport"
 )
@@ -87,6 +88,9 @@ func (k *Keeper) ask(ctx context.Context, dial transport.Dial, addr string) erro
 }
 
 func (k *Keeper) fetch(ctx context.Context, dial transport.Dial, addr string) ([]*epoch.Link, error) {
+	if dial == nil {
+		resolve.Await(ctx, addr)
+	}
 	dialing, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	conn, err := transport.DialChain(dialing, dial, addr)

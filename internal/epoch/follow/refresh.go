@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"bfsd/internal/epoch"
+	"bfsd/internal/resolve"
 	"bfsd/replica/config"
 	"bfsd/replica/transport"
 )
@@ -35,6 +36,16 @@ func (k *Keeper) Refresh(ctx context.Context, dial transport.Dial, more ...strin
 			return err
 		}
 	}
+}
+
+// RefreshWithin is Refresh with a timeout, which starts when the replicas' names have been looked up.
+func (k *Keeper) RefreshWithin(ctx context.Context, dial transport.Dial, timeout time.Duration) error {
+	if dial == nil {
+		resolve.Await(ctx, k.addresses()...)
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return k.Refresh(ctx, dial)
 }
 
 func (k *Keeper) askAll(ctx context.Context, dial transport.Dial, more []string) outcomes {
