@@ -101,11 +101,16 @@ func checkTranslations(t *testing.T, b []byte, dir bool) {
 	}
 	shown := Show(l, dir)
 	again, _ := Take(shown, dir)
+	namesOwner := slices.ContainsFunc(entries, func(e Entry) bool { return e.Who == fsop.ACLOwner && e.Flags&inherit != 0 })
 	for s := range everybody {
 		if allowed, _ := s.byEntries(entries, false); n.mask(s.byList(l.Access))&^allowed != 0 {
 			t.Fatalf("%+v are widened to %q for %+v", entries, l.Access, s)
 		}
-		if _, denied := s.byEntries(entries, true); n.mask(s.byList(l.Default))&denied != 0 {
+		if s.owner && !namesOwner && l.Default != "" {
+			if s.byList(l.Default) != s.byList(l.Access) {
+				t.Fatalf("%+v pass on %q, where the owner has %q", entries, l.Default, l.Access)
+			}
+		} else if _, denied := s.byEntries(entries, true); n.mask(s.byList(l.Default))&denied != 0 {
 			t.Fatalf("%+v pass on %q, against a denial for %+v", entries, l.Default, s)
 		}
 		for i, list := range []fsop.ACL{l.Access, l.Default} {

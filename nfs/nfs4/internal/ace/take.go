@@ -7,8 +7,9 @@ import (
 )
 
 // Take returns lists that let nobody read, write or execute more than entries do, whoever is in
-// which group. ok is false if no list expresses them. The lists may be too long for fsop.CheckACL.
-// The cost is quadratic, so callers bound the entries.
+// which group, except owners of new files if no inherited entry names OWNER@. ok is false if no
+// list expresses them. The lists may be too long for fsop.CheckACL. The cost is quadratic, so
+// callers bound the entries.
 func Take(entries []Entry, dir bool) (l fsop.ACLs, ok bool) {
 	var access, inherited []Entry
 	for _, e := range entries {
@@ -27,11 +28,17 @@ func Take(entries []Entry, dir bool) (l fsop.ACLs, ok bool) {
 		return l, true
 	}
 	// A default list must speak of the owner, the group and the others. Where the entries do not,
-	// these keep what they have in the directory, as with setfacl -d.
+	// these keep what they have in the directory, as with setfacl -d. Denials for others spare
+	// the owner, as with Linux's server: they would hit every owner, who can chmod anyway.
 	passed := evaluate(inherited)
 	for i := range unnamed {
-		if p := &passed[i]; !slices.ContainsFunc(inherited, p.is) {
-			p.allowed = own[i].allowed &^ p.denied
+		p := &passed[i]
+		if slices.ContainsFunc(inherited, p.is) {
+			continue
+		}
+		p.allowed = own[i].allowed
+		if p.tag != fsop.ACLOwner {
+			p.allowed &^= p.denied
 		}
 	}
 	l.Default = n.list(passed)
