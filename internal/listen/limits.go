@@ -17,8 +17,9 @@ const (
 	portEnd
 )
 
-// wanted are the most connections of each port. Those to Members count until the other side has shown its key. StatusPage has
-// enough for a few browsers, a monitoring system and every other replica's page.
+// wanted are the connections of each port; NFS may get more (NFSConnections). Those to Members
+// count until the other side has shown its key. StatusPage has enough for a few browsers, a
+// monitoring system and every other replica's page.
 var wanted = [portEnd]int{NFS: 1024, Members: 512, StatusPage: 64, Rpcbind: 1024}
 
 const (
@@ -26,7 +27,7 @@ const (
 	connectionsMin  = 8   // of each port
 )
 
-// FilesWanted is the number of open files that a process should be allowed, so that nothing limits its connections.
+// FilesWanted is the number of open files that a process should be allowed, so that each port gets what it wants.
 func FilesWanted() uint64 {
 	sum := uint64(descriptorsKept)
 	for _, n := range wanted {
@@ -37,12 +38,14 @@ func FilesWanted() uint64 {
 
 // Connections is the limit of a port's connections. With fewer descriptors than FilesWanted, all ports get the same part of what
 // they want.
-func Connections(p Port) int {
+func Connections(p Port) int { return connections(p, descriptors()) }
+
+func descriptors() uint64 {
 	limit, err := FilesAllowed()
 	if err != nil {
-		limit = FilesWanted()
+		return FilesWanted()
 	}
-	return connections(p, limit)
+	return limit
 }
 
 func connections(p Port, limit uint64) int {
@@ -50,6 +53,26 @@ func connections(p Port, limit uint64) int {
 	kept := min(descriptorsKept, limit/2)
 	part := float64(limit-kept) / float64(FilesWanted()-descriptorsKept)
 	return max(connectionsMin, int(part*float64(wanted[p])))
+}
+
+const (
+	// nfsMax is 1,024 machines, as many as a front end remembers by NFS 4, with nconnect=16.
+	nfsMax = 16 << 10
+	// nfsCost is the memory of a connection, in bytes: its buffer, its stack, and the one small call
+	// that it may always have.
+	nfsCost = 96 << 10
+)
+
+// NFSConnections is the limit of the NFS port in a process that may use so many bytes of memory.
+// Beyond Connections(NFS), it takes up to half of the spare descriptors and an eighth of the memory.
+func NFSConnections(memory int64) int { return nfsConnections(descriptors(), memory) }
+
+func nfsConnections(limit uint64, memory int64) int {
+	least := connections(NFS, limit)
+	spare := limit - min(limit, FilesWanted())
+	byDescriptors := least + int(min(spare/2, nfsMax))
+	byMemory := int(min(memory/8/nfsCost, nfsMax))
+	return max(least, min(byDescriptors, byMemory))
 }
 
 // FilesAllowed is the number of files that this process may have open.

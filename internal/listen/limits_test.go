@@ -24,3 +24,23 @@ func TestAllPortsTogetherLeaveDescriptorsForFiles(t *testing.T) {
 		}
 	}
 }
+
+func TestNFSConnectionsGrowWithDescriptorsAndMemory(t *testing.T) {
+	for _, c := range []struct {
+		descriptors uint64
+		memory      int64
+		want        int
+	}{
+		{1024, 64 << 30, connections(NFS, 1024)},
+		{FilesWanted(), 64 << 30, 1024},
+		{FilesWanted() + 2000, 64 << 30, 2024},
+		{1 << 16, 100 << 20, 1024},
+		{1 << 16, 3 << 30, 4096},
+		{1 << 16, 12 << 30, nfsMax},
+		{math.MaxUint64, math.MaxInt64, nfsMax},
+	} {
+		if got := nfsConnections(c.descriptors, c.memory); got != c.want {
+			t.Errorf("%d descriptors and %d bytes give %d connections, want %d", c.descriptors, c.memory, got, c.want)
+		}
+	}
+}
