@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"bfsd/fsstate"
+	"bfsd/nfs/internal/nfsacl"
 	"bfsd/nfs/internal/opcall"
 	"bfsd/nfs/nfs3"
 	"bfsd/nfs/nfs4"
@@ -165,6 +166,10 @@ func (s *Server) run(ctx context.Context, rc *rpc.Call, came time.Time, op *fsst
 	if !op.Args.Kind().ReadOnly() {
 		return s.arrivals.invoke(ctx, op, &rc.Origin, came)
 	}
+	if !repeatsAfterJukebox(rc) {
+		res, _, err = s.backend.Invoke(ctx, op)
+		return res, err
+	}
 	patient := newPatience(ctx, s.cfg.ReadTimeout, &s.late)
 	defer patient.end()
 	res, _, err = s.backend.Invoke(patient, op)
@@ -174,9 +179,13 @@ func (s *Server) run(ctx context.Context, rc *rpc.Call, came time.Time, op *fsst
 	return res, err
 }
 
+// repeatsAfterJukebox reports whether a client can be told to try a read again later. In the
+// program NFSACL, Linux hands that status to the process, even on a hard mount.
+func repeatsAfterJukebox(rc *rpc.Call) bool { return rc.Prog != nfsacl.Program }
+
 // unknown decides what happens to a call whose outcome is unknown: see Server.
 func (c *call) unknown(args fsstate.Args, err error) nfs3.Status {
-	c.drop = c.ctx.Err() != nil || !args.Kind().ReadOnly()
+	c.drop = c.ctx.Err() != nil || !args.Kind().ReadOnly() || !repeatsAfterJukebox(c.rpc)
 	if c.ctx.Err() == nil && !errors.Is(err, errLate) {
 		c.s.log.Warn("no result from the backend", "procedure", c.name(), "peer", c.rpc.Peer, "err", err, "dropped", c.drop)
 	}
