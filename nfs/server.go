@@ -58,6 +58,7 @@ var ErrServerClosed = rpc.ErrServerClosed
 // While the backend cannot answer, calls block, as users of "hard" mounts expect. Once Limits is reached, the server stops
 // reading from the connections. A read-only call that has waited for Config.ReadTimeout gets NFS3ERR_JUKEBOX; the client tries
 // again some seconds later with a new call. If the backend is only slow, calls wait longer (patience.go).
+// GETACL waits in any case, because Linux would not repeat it.
 //
 // A modifying call never gets NFS3ERR_JUKEBOX. Its retry would have a new transaction id, while an earlier transmission, perhaps
 // through another server, may have been executed or may yet be: a REMOVE could run twice. Such a call waits as long as its
@@ -99,12 +100,18 @@ func NewServer(backend Backend, cfg Config) *Server {
 	}
 	if cfg.Locks != nil {
 		s.locks = s.newLocks(cfg.Locks)
-		programs = append(programs, s.locks.Programs()...)
+		for _, p := range s.locks.Programs() {
+			p.Privileged = true // a call can free any lock of its machine
+			programs = append(programs, p)
+		}
 	}
 	s.rpc = rpc.NewServer(cfg.Limits, cfg.Log, programs...)
 	s.arrivals = newArrivals(backend, s.rpc, cfg.Log)
 	return s
 }
+
+// SetGuard is rpc.Server.SetGuard.
+func (s *Server) SetGuard(g rpc.Guard) { s.rpc.SetGuard(g) }
 
 // Serve accepts connections from l, and closes l at the end. It may be called for several listeners. It returns ErrServerClosed
 // after Shutdown or Close.

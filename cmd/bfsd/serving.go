@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
+	"bfsd/internal/callers"
 	"bfsd/internal/doctor"
 	"bfsd/internal/server"
 	"bfsd/replica/config"
@@ -21,10 +22,16 @@ type frontendFlags struct {
 	Rpcbind     string        `enum:"off,serve,register" default:"off" help:"How clients find the lock manager, whose port no mount option can give: off (mount with nolock), serve (answer port 111 at the NFS address, as root) or register (with this machine's rpcbind)."`
 	ManageGIDs  bool          `name:"manage-gids" env:"BFSD_MANAGE_GIDS" help:"Look up each user's groups on this machine, in place of the 16 that a call can name."`
 	ACL4        string        `name:"nfs4-acl" env:"BFSD_NFS4_ACL" enum:"auto,on,off" default:"auto" help:"Whether nfs4_getfacl and nfs4_setfacl work: on, off, or auto (off in a cluster that was made before release 0.5). Lists are enforced either way. With on, some versions of cp -p fail to a local disk."`
+
+	TrustLocalUsers bool `env:"BFSD_TRUST_LOCAL_USERS" help:"Let every user of this machine act as any user, also as root. Without this, on Linux, a program that connects by itself acts as the user who runs it."`
+	ReservedPorts   bool `env:"BFSD_RESERVED_PORTS" help:"Deny calls that other machines send from ports above 1023, which any of their users can open."`
 }
 
 func (f frontendFlags) frontend() server.Frontend {
-	return server.Frontend{Kind: f.Frontend, ReadTimeout: f.ReadTimeout, Rpcbind: f.Rpcbind, ManageGIDs: f.ManageGIDs, ACL4: f.ACL4}
+	return server.Frontend{
+		Kind: f.Frontend, ReadTimeout: f.ReadTimeout, Rpcbind: f.Rpcbind, ManageGIDs: f.ManageGIDs, ACL4: f.ACL4,
+		Callers: callers.Policy{TrustLocalUsers: f.TrustLocalUsers, ReservedPorts: f.ReservedPorts},
+	}
 }
 
 // options are those of a replica or gateway on this machine's network.

@@ -6,8 +6,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/semaphore"
-
 	"bfsd/internal/fsop"
 	"bfsd/nfs"
 )
@@ -15,7 +13,7 @@ import (
 // Backend gives another backend each operation with the groups of its user.
 type Backend struct {
 	next    nfs.Backend
-	cache   cache
+	cache   *Cache
 	refused atomic.Pointer[time.Time] // when the feature level was last too low
 }
 
@@ -24,10 +22,7 @@ const levelRetry = time.Second
 
 // Manage returns a Backend, whose look-ups end with ctx.
 func Manage(ctx context.Context, next nfs.Backend, lookUp LookUp, log *slog.Logger) *Backend {
-	return &Backend{next: next, cache: cache{
-		ctx: ctx, lookUp: lookUp, log: log,
-		running: semaphore.NewWeighted(lookUpsMax), users: make(map[uint32]*user),
-	}}
+	return &Backend{next: next, cache: NewCache(ctx, lookUp, log, "only those that the client names")}
 }
 
 // Invoke implements nfs.Backend. The main group stays the caller's, as newgrp(1) needs it.
@@ -36,7 +31,9 @@ func (b *Backend) Invoke(ctx context.Context, op *fsop.Op) (fsop.Result, *fsop.A
 	if at := b.refused.Load(); fsop.IsRoot(&op.Cred) || at != nil && time.Since(*at) < levelRetry {
 		return b.next.Invoke(ctx, op)
 	}
-	gids, err := b.cache.groups(ctx, op.Cred.UID, op.Args.Kind().ReadOnly())
+	kind := op.Args.Kind()
+	repeatable := kind.ReadOnly() && kind != fsop.KindGetACL // Linux repeats no GETACL
+	gids, err := b.cache.groups(ctx, op.Cred.UID, repeatable)
 	if err != nil {
 		return nil, nil, err
 	}

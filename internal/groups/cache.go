@@ -1,5 +1,6 @@
-// Package groups replaces the groups that an NFS call names, 16 at most, by those that the front
-// end's machine knows for its user: --manage-gids. It knows nothing of NFS's messages.
+// Package groups looks up and caches the groups that the front end's machine knows for a user. With
+// --manage-gids they replace those that an NFS call names, 16 at most. It knows nothing of NFS's
+// messages.
 //
 // Start reading at Backend.Invoke.
 package groups
@@ -33,15 +34,31 @@ const (
 
 var errSlow = errors.New("the look-up of the user's groups has not ended")
 
-// cache has the groups of recent users, with one look-up at a time for each.
-type cache struct {
+// Cache has the groups of recent users, with one look-up at a time for each.
+type Cache struct {
 	ctx     context.Context // ends the look-ups
 	lookUp  LookUp
 	log     *slog.Logger
 	running *semaphore.Weighted
+	instead string // for the log
 
 	mu    sync.Mutex // also guards the users' fields
 	users map[uint32]*user
+}
+
+// NewCache returns a Cache whose look-ups end with ctx. instead says which groups its caller gives
+// a user after a failed look-up.
+func NewCache(ctx context.Context, lookUp LookUp, log *slog.Logger, instead string) *Cache {
+	return &Cache{
+		ctx: ctx, lookUp: lookUp, log: log, instead: instead,
+		running: semaphore.NewWeighted(lookUpsMax), users: make(map[uint32]*user),
+	}
+}
+
+// Of waits for a user's groups, the main one first. They are nil if the look-up fails; an error
+// means that ctx has ended. The caller must not change them.
+func (c *Cache) Of(ctx context.Context, uid uint32) ([]uint32, error) {
+	return c.groups(ctx, uid, false)
 }
 
 type user struct {
@@ -53,7 +70,7 @@ type user struct {
 }
 
 // groups returns a user's groups, or nil if the look-up fails. The caller must not change them.
-func (c *cache) groups(ctx context.Context, uid uint32, repeatable bool) ([]uint32, error) {
+func (c *Cache) groups(ctx context.Context, uid uint32, repeatable bool) ([]uint32, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	u := c.user(uid)
@@ -84,7 +101,7 @@ func (c *cache) groups(ctx context.Context, uid uint32, repeatable bool) ([]uint
 }
 
 // user returns a user's entry. A full cache drops any other. The caller holds mu.
-func (c *cache) user(uid uint32) *user {
+func (c *Cache) user(uid uint32) *user {
 	if u := c.users[uid]; u != nil {
 		return u
 	}
@@ -98,7 +115,7 @@ func (c *cache) user(uid uint32) *user {
 	return c.users[uid]
 }
 
-func (c *cache) refresh(uid uint32, u *user) {
+func (c *Cache) refresh(uid uint32, u *user) {
 	ctx, cancel := context.WithTimeout(c.ctx, lookUpTimeout)
 	defer cancel()
 	var gids []uint32
@@ -113,6 +130,6 @@ func (c *cache) refresh(uid uint32, u *user) {
 	u.gids, u.asked, u.pending = gids, u.began, nil
 	c.mu.Unlock()
 	if err != nil && changed && c.ctx.Err() == nil {
-		c.log.Warn("looking up a user's groups failed, so the user has only those that the client names", "uid", uid, "err", err)
+		c.log.Warn("looking up a user's groups failed, so the user has "+c.instead, "uid", uid, "err", err)
 	}
 }

@@ -124,6 +124,23 @@ func TestASlowLookUpHoldsFewCallsAndNoOtherUser(t *testing.T) {
 	})
 }
 
+// Linux takes a failed GETACL for a file without a list.
+func TestEveryCallForAListWaitsForASlowLookUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t, fsop.RulesACL)
+		var calls sync.WaitGroup
+		for range 2 * waitersMax {
+			calls.Go(func() {
+				_, _, err := s.Invoke(t.Context(), &fsop.Op{Cred: fsop.Cred{UID: slow}, Args: &fsop.GetACL{Object: s.root}})
+				if err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		calls.Wait()
+	})
+}
+
 func TestAnEarlierFeatureLevelGetsTheGroupsOfTheCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t, fsop.RulesACL-1)
@@ -133,7 +150,7 @@ func TestAnEarlierFeatureLevelGetsTheGroupsOfTheCall(t *testing.T) {
 }
 
 func TestTheCacheIsBounded(t *testing.T) {
-	c := cache{users: map[uint32]*user{}}
+	c := Cache{users: map[uint32]*user{}}
 	for uid := range uint32(usersMax + 100) {
 		c.user(uid)
 	}

@@ -21,7 +21,7 @@ type LookUp func(ctx context.Context, uid uint32) ([]uint32, error)
 func Machine() (LookUp, error) {
 	id, err := exec.LookPath("id")
 	if err != nil {
-		return nil, fmt.Errorf("--manage-gids needs the program id of coreutils: %w", err)
+		return nil, fmt.Errorf("looking up groups needs the program id of coreutils: %w", err)
 	}
 	return func(ctx context.Context, uid uint32) ([]uint32, error) {
 		cmd := exec.CommandContext(ctx, id, "-G", fmt.Sprintf("%+d", uid)) // without the sign it could be another user's name

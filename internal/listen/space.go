@@ -34,6 +34,12 @@ func inside[S any](s Space, open func() (S, error)) (made S, err error) {
 	return made, err
 }
 
+// Do runs f on a thread inside the namespace.
+func (s Space) Do(f func() error) error {
+	_, err := inside(s, func() (struct{}, error) { return struct{}{}, f() })
+	return err
+}
+
 // TCP is like the function TCP.
 func (s Space) TCP(ctx context.Context, what, addr string) (net.Listener, error) {
 	return inside(s, func() (net.Listener, error) { return TCP(ctx, what, addr) })

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"runtime/debug"
 	"slices"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"bfsd/fsstate"
+	"bfsd/internal/callers"
 	"bfsd/internal/fsop"
 	"bfsd/internal/fsservice"
 	"bfsd/internal/groups"
@@ -35,6 +37,7 @@ type Frontend struct {
 	Rpcbind     string        // "off", "serve" or "register"
 	ManageGIDs  bool          // look up the groups of users on this machine
 	ACL4        string        // whether NFS 4 has the attribute acl: "on", "off", or anything else for auto
+	Callers     callers.Policy
 }
 
 // FrontendLibrary is willscott/go-nfs, which serves version 3 alone.
@@ -46,6 +49,7 @@ func (f Frontend) hidesACL4(s served) bool { return f.ACL4 == "off" || f.ACL4 !=
 
 // nfsServer is nfs.Server or go-nfs.
 type nfsServer interface {
+	SetGuard(g rpc.Guard)
 	Serve(l net.Listener) error
 	Shutdown(ctx context.Context) error
 }
@@ -89,7 +93,7 @@ func (f Frontend) start(ctx context.Context, group *errgroup.Group, s served, l,
 	if f.ManageGIDs {
 		lookUp, err := groups.Machine()
 		if err != nil {
-			return err
+			return fmt.Errorf("--manage-gids: %w", err)
 		}
 		s.backend = groups.Manage(ctx, s.backend, lookUp, s.log)
 	}
@@ -97,6 +101,7 @@ func (f Frontend) start(ctx context.Context, group *errgroup.Group, s served, l,
 	if err != nil {
 		return err
 	}
+	server.SetGuard(f.Callers.Guard(ctx, s.space, s.log))
 	all := &servers{}
 	if f.Rpcbind != RpcbindOff {
 		if err := all.announce(ctx, f.Rpcbind, s.space, server, l, s.log); err != nil {
@@ -115,9 +120,11 @@ func (f Frontend) start(ctx context.Context, group *errgroup.Group, s served, l,
 func (f Frontend) newServer(s served) (nfsServer, error) {
 	switch f.Kind {
 	case "bfsd":
+		limits := rpc.Limits{Conns: listen.NFSConnections(debug.SetMemoryLimit(-1)), Total: sizing.CallMemory()}
+		s.log.Info("serving NFS", "connections_max", limits.Conns)
 		cfg := nfs.Config{
 			ClusterID: s.cluster.ID, Verifier: writeVerifier(s.cluster), ReadTimeout: f.ReadTimeout, Log: s.log, Locks: &s.locks,
-			Limits:   rpc.Limits{Conns: listen.Connections(listen.NFS), Total: sizing.CallMemory()},
+			Limits:   limits,
 			HideACL4: f.hidesACL4(s),
 		}
 		if s.metrics == nil {

@@ -11,7 +11,7 @@
 // go-nfs passes no credentials to a file system. Every operation runs as root. So every user of a
 // machine may do all that its exports allow, new files belong to root, ACCESS grants all requests,
 // and mode bits are enforced only by the client's kernel. Use it for a benchmark, a trusted network
-// or a single user.
+// or a single user. Calls that an rpc.Guard confines to one user are denied.
 //
 // # Limitations of go-nfs
 //

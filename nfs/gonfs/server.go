@@ -61,8 +61,8 @@ func New(backend nfs.Backend, cfg Config) *Server {
 	cfg.Log = cmp.Or(cfg.Log, slog.Default())
 	s := &Server{backend: backend, cfg: cfg, conns: make(map[rpc.ConnID]*conn)}
 	s.Server = rpc.NewServer(rpc.Limits{Conns: connsMax, Calls: 1, Record: recordMax}, cfg.Log,
-		rpc.Program{Number: nfs3.Program, Low: nfs3.Version, High: nfs3.Version, Serve: s.serveNFS},
-		rpc.Program{Number: mount.Program, Low: mount.Version, High: mount.Version, Serve: s.serveMount})
+		rpc.Program{Number: nfs3.Program, Low: nfs3.Version, High: nfs3.Version, Serve: s.serveNFS, Privileged: true},
+		rpc.Program{Number: mount.Program, Low: mount.Version, High: mount.Version, Serve: s.serveMount, Privileged: true})
 	return s
 }
 

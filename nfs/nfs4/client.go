@@ -64,7 +64,7 @@ func setSSV(_ *compound, d *xdr.Decoder) action {
 // destroyClientID is DESTROY_CLIENTID (RFC 8881 §18.50).
 func destroyClientID(c *compound, d *xdr.Decoder) action {
 	id := clients.ClientID(d.Uint64())
-	return func() (status, body) { return c.s.clients.DestroyClient(id), nil }
+	return func() (status, body) { return c.state.DestroyClient(id), nil }
 }
 
 // reclaimComplete is RECLAIM_COMPLETE (RFC 8881 §18.51).

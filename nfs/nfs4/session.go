@@ -68,7 +68,7 @@ func destroySession(c *compound, d *xdr.Decoder) action {
 		if c.state.InSession() && c.state.Session() == id && c.index+1 < c.ops {
 			return errNotOnlyOp, nil
 		}
-		return c.s.clients.DestroySession(id), nil
+		return c.state.DestroySession(id), nil
 	}
 }
 

@@ -35,6 +35,7 @@ type conn struct {
 	peer   netip.Addr
 	local  netip.Addr
 	reader *recordReader
+	rights *rights         // nil before the first byte; only the reading goroutine uses it
 	ctx    context.Context // ends when the connection is unusable
 	cancel context.CancelFunc
 
@@ -76,11 +77,13 @@ func newConn(s *Server, nc net.Conn) *conn {
 }
 
 // hostOf returns the IP address at one end of a connection, or the zero Addr.
-func hostOf(end net.Addr) netip.Addr {
+func hostOf(end net.Addr) netip.Addr { return addrPortOf(end).Addr() }
+
+func addrPortOf(end net.Addr) netip.AddrPort {
 	if a, ok := end.(*net.TCPAddr); ok {
-		return a.AddrPort().Addr().Unmap()
+		return netip.AddrPortFrom(a.AddrPort().Addr().Unmap(), uint16(a.Port))
 	}
-	return netip.Addr{}
+	return netip.AddrPort{}
 }
 
 // run reads the connection until it ends, or another worker reads on.
@@ -202,6 +205,9 @@ func (c *conn) read() error {
 		if err := c.await(); err != nil {
 			return err
 		}
+		if c.rights == nil {
+			c.rights = new(c.srv.rightsOf(addrPortOf(c.nc.RemoteAddr()), addrPortOf(c.nc.LocalAddr()), c.nc))
+		}
 		c.set(&c.receiving, true)
 		offset := c.progress.in.Load() - uint64(c.reader.r.Buffered())
 		record, err := c.reader.next()
@@ -221,6 +227,9 @@ func (c *conn) read() error {
 			return fmt.Errorf("%w: %w", errBadRecord, err)
 		}
 		call.Peer, call.Local, call.Origin = c.peer, c.local, c.origin(call.XID, offset)
+		if err := c.authorize(&t); err != nil {
+			return err
+		}
 		if err := c.reserve(callCost); err != nil {
 			return err
 		}

@@ -50,10 +50,18 @@ func (s *Server) ServePacket(pc *net.UDPConn) error {
 		case s.datagrams <- struct{}{}:
 			call, deny, err := parseCall(record.B)
 			call.Peer, call.Local, call.Datagram = from.peer.Addr().Unmap(), from.local.Unmap(), true
+			var may rights
+			if err == nil && deny == nil {
+				may = s.rightsOf(netip.AddrPortFrom(call.Peer, from.peer.Port()), netip.AddrPortFrom(call.Local, socket.port), nil)
+				deny = s.check(may, &call)
+			}
 			if err == nil && deny == nil {
 				s.arrived(&call)
 			}
 			handlers.Go(func() {
+				if err == nil && deny == nil {
+					err = may.apply(s.ctx, &call) // not while receiving: all peers share the socket
+				}
 				if err == nil { // anything but a call gets no reply, or forged packets could make two servers talk to each other
 					s.answerPacket(socket, &call, deny, from)
 				}
@@ -80,6 +88,7 @@ func (s *Server) answerPacket(socket *packetSocket, call *Call, deny *denial, fr
 	defer s.freeReply(r)
 	outcome := Success
 	if deny != nil {
+		s.count(EventDenied)
 		encodeDenied(&r.enc, deny)
 	} else {
 		outcome = s.dispatch(s.ctx, call, r)
@@ -97,12 +106,14 @@ func (s *Server) answerPacket(socket *packetSocket, call *Call, deny *denial, fr
 type packetSocket struct {
 	pc    *net.UDPConn
 	local netip.Addr // set if the socket is bound to one address; otherwise each datagram carries it
+	port  uint16
 }
 
 func newPacketSocket(pc *net.UDPConn) (*packetSocket, error) {
-	s := &packetSocket{pc: pc}
-	if a, ok := pc.LocalAddr().(*net.UDPAddr); ok && !a.IP.IsUnspecified() {
-		s.local = a.AddrPort().Addr()
+	bound := pc.LocalAddr().(*net.UDPAddr)
+	s := &packetSocket{pc: pc, port: uint16(bound.Port)}
+	if !bound.IP.IsUnspecified() {
+		s.local = bound.AddrPort().Addr()
 		return s, nil
 	}
 	return s, wantDestination(pc)

@@ -4,7 +4,8 @@
 // The server runs the calls of a connection concurrently and writes replies as they finish, several
 // per system call when they pile up. All memory held for a peer is bounded (Limits); at the limit
 // the server stops reading, and TCP pushes back. A call that cannot be served gets the error that
-// RFC 5531 defines. A malformed byte stream ends its own connection only.
+// RFC 5531 defines. A malformed byte stream ends its own connection only. A Guard decides whose
+// credentials count.
 //
 // Programs register as Program values. Start with NewServer and Program; a call goes through
 // conn.read, conn.serve and conn.send. The client is Client.

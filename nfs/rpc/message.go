@@ -68,6 +68,8 @@ type Call struct {
 	Args     []byte // valid until the handler returns
 	Place    any    // result of Program.InOrder
 	Origin   Origin
+	// Confined says that the caller may act only as Cred.UID, and does not speak for its machine.
+	Confined bool
 	// Decoded is where Program.ReplyBound may leave the decoded Args for InOrder and Serve.
 	Decoded any
 }

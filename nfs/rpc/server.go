@@ -42,6 +42,9 @@ type Program struct {
 	Also func(call *Call) bool
 	// Datagrams allows calls by UDP too.
 	Datagrams bool
+	// Privileged denies confined calls (see Guard). It is for programs whose calls speak for a whole
+	// machine, or that ignore credentials.
+	Privileged bool
 }
 
 // Limits bounds the resources that peers can use. Zero fields take the defaults, given last.
@@ -89,6 +92,7 @@ type Server struct {
 	programs map[uint32]Program
 	limits   Limits
 	log      *slog.Logger
+	guard    Guard
 	pool     bufpool.Pool
 	replies  sync.Pool // of *reply
 
@@ -244,6 +248,7 @@ func (s *Server) evictLocked(peer netip.Addr) bool {
 		victim = cmp.Or(victim, most[0])
 	}
 	s.count(EventEvicted)
+	s.complaints.warn(s.log, "closed a connection to admit another: too many are open", "peer", victim.nc.RemoteAddr(), "limit", s.limits.Conns)
 	delete(s.conns, victim)
 	victim.kill()
 	return true

@@ -46,7 +46,7 @@ var importRules = []importRule{
 	{"replica", []string{"replica", "internal/tree", "internal/epoch"}, "the protocol knows no file system"},
 	{"internal/sizing", []string{"replica/config", "internal/goruntime", "internal/listen", "internal/terminal"}, "sizes need no running cluster"},
 	{"internal/server", []string{
-		"fsstate", "nfs", "replica", "internal/clusterdir", "internal/epoch", "internal/exit", "internal/exports", "internal/fsop", "internal/fsservice",
+		"fsstate", "nfs", "replica", "internal/callers", "internal/clusterdir", "internal/epoch", "internal/exit", "internal/exports", "internal/fsop", "internal/fsservice",
 		"internal/groups", "internal/listen", "internal/metrics", "internal/sizing", "internal/snapshots", "internal/statuspage", "internal/terminal", "internal/verdict",
 	}, "a server needs neither doctor nor the other commands"},
 	{"nfs/xdr", nil, "XDR knows no program"},

@@ -13,7 +13,6 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/internal/fsop"
-	"bfsd/nfs/internal/opcall"
 )
 
 const (
@@ -57,6 +56,7 @@ type client struct {
 	// image have equal names and addresses there.
 	name      fsstate.LockClient
 	user      uint32 // that introduced it
+	confined  bool   // it is a program of that user on this machine: see confined.go
 	confirmed bool
 	since     time.Time   // when it introduced itself, or was confirmed
 	served    atomic.Bool // an export is open to it
@@ -100,9 +100,12 @@ const (
 )
 
 // find returns a client; nil if the id is none, or no longer valid.
-func (r *Registry) find(id ClientID) *client {
-	cl := r.byLife[id.life()]
-	if cl == nil || cl.id != id || !cl.confirmed && time.Since(cl.since) > LeaseTime {
+func (c *Call) find(id ClientID) *client {
+	cl := c.reg.byLife[id.life()]
+	if cl == nil || cl.id != id || !c.mayUse(cl) {
+		return nil
+	}
+	if !cl.confirmed && time.Since(cl.since) > LeaseTime {
 		return nil
 	}
 	return cl
@@ -117,11 +120,14 @@ type Identity struct {
 
 // ExchangeID records a client that introduces itself. served: an export is open to its machine.
 func (c *Call) ExchangeID(owner, verifier []byte, updates, served bool) (Identity, Status) {
-	life := lifeOf(opcall.Machine(c.call.Peer), owner, verifier)
+	life := lifeOf(c.machine(), owner, verifier)
 	c.reg.mu.Lock()
 	defer c.reg.mu.Unlock()
 	earlier := c.earlierID(life)
 	life = c.reg.lifeAt(c.call.Peer, life)
+	if !c.mayBe(life) {
+		return Identity{}, ErrClientIDInUse
+	}
 	isNew := c.reg.byLife[life] == nil
 	cl, result := c.reg.introduce(life, c, updates)
 	if result != OK {
@@ -214,6 +220,7 @@ func (r *Registry) hasState(cl *client) bool {
 func (r *Registry) add(cl *client, from *Call) *client {
 	cl.since, cl.opens = time.Now(), make(map[uint32]*openFile)
 	cl.heard, cl.peer, cl.life, cl.fronts = cl.since, from.call.Peer, r.life, []front{r.front}
+	cl.confined = from.call.Confined
 	cl.mounted = from.call.Origin.Back().Local()
 	cl.name = fsstate.LockClient{Name: lockClient(cl.id.life()), Via: from.via}
 	if len(r.byLife) >= clientsMax {
@@ -284,10 +291,11 @@ func (r *Registry) named(name string) (cl *client, valid bool) {
 }
 
 // DestroyClient forgets a client that has neither sessions nor opens.
-func (r *Registry) DestroyClient(id ClientID) Status {
+func (c *Call) DestroyClient(id ClientID) Status {
+	r := c.reg
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	cl := r.find(id)
+	cl := c.find(id)
 	switch {
 	case cl == nil:
 		return ErrStaleClientID

@@ -65,8 +65,8 @@ func TestAClientThatEndsLeavesNoMemory(t *testing.T) {
 	expect(t, "FREE_STATEID", c.FreeStateID(lock), ErrLocksHeld)
 	expect(t, "CLOSE", c.Close(file, opened.ID), OK)
 	c.End([]byte("reply"))
-	expect(t, "DESTROY_SESSION", r.DestroySession(c.Session()), OK)
-	expect(t, "DESTROY_CLIENTID", r.DestroyClient(c.session.client.id), OK)
+	expect(t, "DESTROY_SESSION", c.DestroySession(c.Session()), OK)
+	expect(t, "DESTROY_CLIENTID", c.DestroyClient(c.session.client.id), OK)
 	if o := r.opens; r.kept != 0 || o.bytes != 0 || len(o.byFile)+len(o.turns)+len(r.byLife) > 0 {
 		t.Errorf("left: %d bytes of replies, %d clients, opens %+v", r.kept, len(r.byLife), o)
 	}

@@ -121,7 +121,7 @@ func (c *Call) CreateSession(id ClientID, sequence uint32, terms Terms, how Call
 
 // mayCreate returns the client that wants a session, and the reply if it has made this one already.
 func (c *Call) mayCreate(id ClientID, sequence uint32) (cl *client, created *Created, result Status) {
-	cl = c.reg.find(id)
+	cl = c.find(id)
 	switch {
 	case cl == nil:
 		return nil, nil, ErrStaleClientID
@@ -204,11 +204,18 @@ func (r *Registry) foreign(id SessionID) bool {
 func (r *Registry) session(id SessionID, from *Call) *session {
 	const frontsMax = 16
 	s := r.sessions[id]
-	if s != nil || !r.foreign(id) {
+	if s != nil && from.mayUse(s.client) {
 		return s
+	}
+	if from.call.Confined || !r.foreign(id) { // an id does not prove whose session it is
+		return nil
 	}
 	of := ClientID(binary.BigEndian.Uint64(id[:]))
 	cl, second := r.byLife[of.life()], false
+	if cl != nil && cl.confined { // it has taken this client's checksum
+		r.forget(cl)
+		cl = nil
+	}
 	switch {
 	case cl == nil || !cl.confirmed:
 		cl = r.add(&client{id: of, user: anybody, sequence: 1, confirmed: true, moved: true, reclaims: reclaimsAgain}, from)
@@ -226,10 +233,11 @@ func (r *Registry) session(id SessionID, from *Call) *session {
 }
 
 // DestroySession ends a session. It succeeds for any that another front end has made.
-func (r *Registry) DestroySession(id SessionID) Status {
+func (c *Call) DestroySession(id SessionID) Status {
+	r := c.reg
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if s := r.sessions[id]; s != nil {
+	if s := r.sessions[id]; s != nil && c.mayUse(s.client) {
 		r.endSession(s)
 	} else if !r.foreign(id) {
 		return ErrBadSession

@@ -1,0 +1,77 @@
+package rpc
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+)
+
+// Guard decides whom the calls from a socket may name: AUTH_SYS itself proves nothing. A server
+// asks it once for each connection, when the first byte arrives, and for each datagram, where nc is
+// nil. With neither result, the calls may name anybody. After an error, which is logged, they are
+// denied. NULL is served in any case.
+type Guard func(from, to netip.AddrPort, nc net.Conn) (Confine, error)
+
+// Confine returns the credential that a call gets in place of the one that it claims. It may wait,
+// and fails only if ctx ends.
+type Confine func(ctx context.Context, claimed Credential) (Credential, error)
+
+// SetGuard must be called before the server serves. Without a guard, all calls may name anybody.
+func (s *Server) SetGuard(g Guard) { s.guard = g }
+
+// authTooWeak is the auth_stat for a call that a guard refuses. Linux reports it as EACCES.
+const authTooWeak AuthStat = 5
+
+var errPrivileged = errors.New("this program does not serve ordinary users of the server's own machine")
+
+// rights is a guard's decision about one socket. The zero value allows everything.
+type rights struct {
+	confine Confine
+	refusal error
+}
+
+func (s *Server) rightsOf(from, to netip.AddrPort, nc net.Conn) (r rights) {
+	if s.guard != nil {
+		r.confine, r.refusal = s.guard(from, to, nc)
+	}
+	return r
+}
+
+// check returns the reason to deny a call, or nil. It must run before Program.InOrder, which
+// expects that the call is served.
+func (s *Server) check(r rights, call *Call) *denial {
+	if call.Proc == 0 {
+		return nil
+	}
+	call.Confined = r.confine != nil
+	refusal := r.refusal
+	if call.Confined && s.programs[call.Prog].Privileged {
+		refusal = errPrivileged
+	}
+	if refusal == nil {
+		return nil
+	}
+	s.complaints.warn(s.log, "denied a call", "peer", call.Peer, "prog", call.Prog, "err", refusal)
+	return &denial{xid: call.XID, stat: rejectAuthError, auth: authTooWeak}
+}
+
+// apply replaces the credential of a call that has passed check.
+func (r rights) apply(ctx context.Context, call *Call) (err error) {
+	if call.Confined {
+		call.Cred, err = r.confine(ctx, call.Cred)
+	}
+	return err
+}
+
+// authorize checks and confines the call that was just read. A confined connection has one user, so
+// its wait delays nobody else.
+func (c *conn) authorize(t *task) error {
+	if t.deny == nil {
+		t.deny = c.srv.check(*c.rights, &t.call)
+	}
+	if t.deny == nil && c.rights.apply(c.reading, &t.call) != nil {
+		return errStopped
+	}
+	return nil
+}
