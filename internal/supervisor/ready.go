@@ -13,6 +13,7 @@ import (
 	"bfsd/internal/nfsclient"
 	"bfsd/internal/server"
 	"bfsd/internal/terminal"
+	"bfsd/nfs/mount"
 	"bfsd/replica/config"
 )
 
@@ -71,15 +72,19 @@ func ServesStandard(ctx context.Context, addr string) bool {
 // a large state.
 const startTimeout = 2 * time.Minute
 
-// waitReady returns once the gateway has answered a call. Up to f replicas may end before that, as
-// at any other time. It gives up when nothing has changed for the time of the timeout.
+// silenceMax is how long a start may take before the user is told what it waits for.
+const silenceMax = 10 * time.Second
+
+// waitReady returns once the gateway has answered a call, be it with a refusal. Up to f replicas may
+// end before that, as at any other time. It gives up when nothing has changed for the time of the
+// timeout.
 func waitReady(ctx context.Context, stderr io.Writer, addr string, running []*clusterProcess, cluster *config.Cluster, timeout time.Duration) error {
 	loading := ""
-	over := time.After(timeout)
+	over, silent := time.After(timeout), time.After(silenceMax)
 	again := time.Tick(20 * time.Millisecond)
 	for {
 		lastErr := FirstCall(ctx, addr)
-		if lastErr == nil {
+		if lastErr == nil || isRefusal(lastErr) {
 			return nil
 		}
 		ended := 0
@@ -95,6 +100,8 @@ func waitReady(ctx context.Context, stderr io.Writer, addr string, running []*cl
 		case <-again:
 		case <-ctx.Done():
 			return errors.New("starting the cluster: stopped before it was ready")
+		case <-silent:
+			fmt.Fprintf(stderr, "bfsd up: the cluster has not answered yet (%v); waiting for it\n", lastErr)
 		case <-over:
 			before := loading
 			if loading = loadingPhases(ctx, cluster); loading == before {
@@ -113,6 +120,12 @@ func waitReady(ctx context.Context, stderr io.Writer, addr string, running []*cl
 func FirstCall(ctx context.Context, addr string) error {
 	_, err := answeringRoot(ctx, addr)
 	return err
+}
+
+// isRefusal reports whether the export policy has refused a mount. Only a quorum can say so.
+func isRefusal(err error) bool {
+	var refused *nfsclient.MountError
+	return errors.As(err, &refused) && refused.Status == mount.ErrAcces
 }
 
 func answeringRoot(ctx context.Context, addr string) (handle string, err error) {

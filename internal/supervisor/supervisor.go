@@ -51,6 +51,8 @@ type Cluster struct {
 
 	Config *config.Cluster // in the epoch in which Open has found it
 
+	ServesRoot bool // Start has found that the gateway lets this machine mount /
+
 	file   *config.Cluster
 	epochs *follow.Keeper
 	own    []clusterdir.Home // the replicas of Config that run here
@@ -141,9 +143,11 @@ func (c *Cluster) Start(ctx context.Context) error {
 	if err := waitReady(ctx, c.Stderr, c.NFS, c.running, c.Config, startTimeout); err != nil {
 		return err
 	}
-	if err := giveRoot(ctx, c.NFS); err != nil {
+	err = giveRoot(ctx, c.NFS)
+	if err != nil && !isRefusal(err) {
 		c.Log.Warn("the root directory still belongs to root: giving it to this user failed", "err", err)
 	}
+	c.ServesRoot = !isRefusal(FirstCall(ctx, c.NFS))
 	awaitFrontEnds(ctx, c.Config, c.running[:len(c.own)])
 	return nil
 }
