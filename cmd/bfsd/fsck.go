@@ -5,20 +5,26 @@ import (
 	"errors"
 	"fmt"
 
+	"bfsd/internal/clusterdir"
 	"bfsd/internal/dump"
 	"bfsd/replica/config"
+	"bfsd/replica/wire"
 )
 
 type fsckCmd struct {
 	Config string `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster and /etc/bfsd)."`
 	ID     uint32 `required:"" xor:"source,trust" name:"id" placeholder:"I" help:"The replica to check: 0 to n-1. It must not be running."`
-	Dir    string `xor:"dir" placeholder:"DIR" nonempty:"" help:"Its data directory (default: replica-I beside cluster.toml)."`
+	Dir    string `xor:"dir" placeholder:"DIR" nonempty:"" help:"Its data directory (default: the one with which it last ran here, or replica-I beside cluster.toml)."`
 	Mirror string `required:"" xor:"source,dir" placeholder:"DIR" nonempty:"" help:"Check this directory of bfsd mirror instead, as bfsd import --check does: exit code 5 says that it is damaged or forged."`
 	Trust  string `xor:"trust" placeholder:"FILE" nonempty:"" help:"With --mirror: a trusted copy of cluster.toml, as for bfsd import."`
 }
 
 func (fsckCmd) Help() string {
-	return `Reads a stopped replica's last checkpoint, compares its root with the one the replica recorded, and checks every invariant of the file system: link counts, parents, reachability, orphaned pages and entries, sizes, quotas and counters. Nothing is changed. To repair a replica, move its store directory away: it fetches the state from the others. Exit code 0: sound; 1: not.`
+	return `Reads a stopped replica's last checkpoint, compares its root with the one the replica recorded, and checks every invariant of the file system: link counts, parents, reachability, orphaned pages and entries, sizes, quotas and counters. Nothing is changed. Exit code 0: sound; 1: not.
+
+To repair one replica, while bfsd status says that all others work, rename its store directory and start it: it fetches the state from them. Never do that to several at once: their stores may be the only copies.
+
+Give either --id or --mirror.`
 }
 
 func (c fsckCmd) Run(p *process) error {
@@ -28,6 +34,9 @@ func (c fsckCmd) Run(p *process) error {
 	cluster, err := config.Load(c.Config)
 	if err != nil {
 		return err
+	}
+	if c.Dir == "" {
+		c.Dir = clusterdir.DefaultPlace(cluster, c.Config, wire.ReplicaID(c.ID)).LastDir()
 	}
 	found, err := dump.CheckStopped(p.log, cluster, c.Config, c.Dir, c.ID)
 	if errors.Is(err, dump.ErrNoCheckpoint) {

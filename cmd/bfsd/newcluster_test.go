@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -75,5 +76,29 @@ func TestAReplicaSaysThatItBeginsWithoutData(t *testing.T) {
 				t.Errorf("durability %s, start %d: %s", durability, i, &out)
 			}
 		}
+	}
+}
+
+func TestAReplicaWithAStoreBeginsElsewhereOnlyOnPurpose(t *testing.T) {
+	stopped, stop := context.WithCancel(t.Context())
+	stop()
+	dir, data := t.TempDir(), t.TempDir()
+	cliOK(t, "init", "--dir", dir, "--hosts", harness.HostsHere(), "--port", strconv.Itoa(harness.FreePort(t)))
+	start := func(more ...string) string {
+		var out kit.Buffer
+		run(stopped, append([]string{"replica", "--config", dir + "/cluster.toml", "--id", "2"}, more...), &out, &out)
+		return out.String()
+	}
+	store := filepath.Join(clusterdir.Replica(dir, 2), "store")
+	start("--key", dir+"/replica-2/key", "--dir", data, "--read-timeout", "1m")
+	if out := start(); !strings.Contains(out, " --dir "+data+" --read-timeout=1m0s\n") {
+		t.Errorf("without --dir it does not repeat the last start: %s", out)
+	}
+	if _, err := os.Stat(store); err == nil {
+		t.Error("it has made a store beside its key")
+	}
+	out := start("--new-store")
+	if _, err := os.Stat(store); err != nil {
+		t.Errorf("with --new-store: %v: %s", err, out)
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/alecthomas/kong"
+
 	"bfsd/fsstate"
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/exit"
@@ -22,16 +24,17 @@ import (
 )
 
 type replicaCmd struct {
-	Config  string `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster and /etc/bfsd)."`
-	ID      uint32 `required:"" name:"id" placeholder:"I" help:"The replica to run: 0 to n-1, or the number that bfsd member gives a newcomer."`
-	Dir     string `placeholder:"DIR" nonempty:"" help:"Its data directory (default: replica-I beside cluster.toml)."`
-	Genesis string `placeholder:"FILE" help:"The initial state of a cluster made from a backup, for a replica without data (default: genesis beside cluster.toml)."`
+	Config   string `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster and /etc/bfsd)."`
+	ID       uint32 `required:"" name:"id" placeholder:"I" help:"The replica to run: 0 to n-1, or the number that bfsd member gives a newcomer."`
+	Dir      string `placeholder:"DIR" nonempty:"" help:"Its data directory (default: replica-I beside cluster.toml)."`
+	Genesis  string `placeholder:"FILE" help:"The initial state of a cluster made from a backup, for a replica without data (default: genesis beside cluster.toml)."`
+	NewStore bool   `help:"If the data directory has no store, make an empty one, even if the replica has had its store in another place. Only for one replica, while all others work."`
 	keyFlags
 	frontendFlags
 }
 
 type keyFlags struct {
-	Key            string `placeholder:"FILE" help:"Its private key (default: the file key in its directory)."`
+	Key            string `placeholder:"FILE" help:"The private key of the member that runs or signs this. A gateway needs it. The default is the file key in the data directory of a replica, or in the directory of an operator or backup beside cluster.toml."`
 	PassphraseFile string `type:"path" placeholder:"FILE" help:"Open a sealed key file with the passphrase in this file's first line."`
 }
 
@@ -42,10 +45,12 @@ func (k keyFlags) read(path string) (auth.Identity, error) {
 func (replicaCmd) Help() string {
 	return `Serves the replication protocol, NFS (each call goes through the whole group) and a status page, at the addresses in cluster.toml. Its data directory holds its log and checkpoints, and the file pid while it runs. SIGTERM stops it; kill -9 is safe too.
 
+It records its data directory beside its key. If it finds no store, and has had one in another directory or on a disk that is not mounted, it refuses to start.
+
 With a join key from bfsd member it is a newcomer: it fetches the files, and then becomes a replica. At each change of the replicas it keeps a new key in its data directory, and erases the old one, also the --key file. The same command line starts it afterwards.`
 }
 
-func (c replicaCmd) Run(p *process) error {
+func (c replicaCmd) Run(p *process, line *kong.Context) error {
 	cluster, err := config.Load(c.Config)
 	if err != nil {
 		return err
@@ -57,16 +62,31 @@ func (c replicaCmd) Run(p *process) error {
 	if err := clusterdir.KeepKeysPrivate(c.Dir, p.log); err != nil {
 		return err
 	}
-	keys, err := clusterdir.ReadReplicaKeys(cluster, wire.ReplicaID(c.ID), c.Dir, cmp.Or(c.Key, filepath.Join(c.Dir, "key")), c.PassphraseFile)
-	if err != nil {
-		return c.explainKey(p, cluster, err)
+	place := clusterdir.Place{Cluster: cluster, Config: c.Config, ID: wire.ReplicaID(c.ID), Dir: c.Dir, KeyFile: cmp.Or(c.Key, filepath.Join(c.Dir, "key"))}
+	keys, keyErr := clusterdir.ReadReplicaKeys(cluster, place.ID, c.Dir, place.KeyFile, c.PassphraseFile)
+	if keyErr == nil {
+		place.Key = keys.Given()
+	}
+	// This comes first: in the wrong place, a key that lies with the data would seem lost.
+	if err := place.Check(); err != nil && !c.NewStore {
+		return err
+	}
+	if keyErr != nil {
+		return c.explainKey(p, cluster, keyErr)
+	}
+	options := c.options(p, cluster, c.Config)
+	options.Loading = func(cleanup func()) (done func()) { // the directory is locked, and the store is about to open
+		if err := place.Record(givenFlags(line, "config", "id", "key", "dir", "new-store")); err != nil {
+			p.log.Warn("a start with another data directory will not be noticed", "err", err)
+		}
+		return p.loading(cleanup)
 	}
 	sizing.LimitMemory()
 	if warning := sizing.WarningHere(cluster.Limits.MaxBytes, 1, cluster.Durability); warning != "" && !supervisor.IsChild() { // else bfsd up warns
 		p.log.Warn(warning)
 	}
 	return server.Replica(supervisor.WithLifeline(p.ctx), server.ReplicaOptions{
-		Options: c.options(p, cluster, c.Config), Keys: keys, Dir: c.Dir, Genesis: cmp.Or(c.Genesis, filepath.Join(filepath.Dir(c.Config), "genesis")),
+		Options: options, Keys: keys, Dir: c.Dir, Genesis: cmp.Or(c.Genesis, filepath.Join(filepath.Dir(c.Config), "genesis")),
 		PageMemory: sizing.PageMemory(), Version: buildName(), Clock: fsservice.Now,
 		Empty: func() {
 			fmt.Fprintf(p.stdout, "replica %d has no data in %s: it begins anew there, and fetches the files that the other replicas have\n", c.ID, c.Dir)
@@ -102,5 +122,5 @@ func (c replicaCmd) explainKey(p *process, cluster *config.Cluster, err error) e
 	case cluster.Epoch.Number > 0:
 		return fmt.Errorf("%w; unless this is a newcomer or a retired machine, %w", err, clusterdir.KeyLost(wire.ReplicaID(c.ID), c.Dir, cluster.Epoch.Number))
 	}
-	return fmt.Errorf("%w; if the key of this replica alone is lost, and there is no copy, bfsd init --replace %d --dir %s gives it another", err, c.ID, terminal.Quote(filepath.Dir(c.Config)))
+	return fmt.Errorf("%w; start it on its own machine, with its usual --key and --dir. If the key of this replica alone is lost, and there is no copy, bfsd init --replace %d --dir %s gives it another", err, c.ID, terminal.Quote(filepath.Dir(c.Config)))
 }

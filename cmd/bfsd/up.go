@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/alecthomas/kong"
+
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/exit"
 	"bfsd/internal/sizing"
@@ -20,7 +22,7 @@ import (
 type upCmd struct {
 	Dir        string `default:"bfsd-data" placeholder:"DIR" nonempty:"" help:"The cluster's directory (${default}); created if missing."`
 	NFS        string `name:"nfs" default:"127.0.0.1:12049" placeholder:"HOST:PORT" help:"The gateway serves NFS and MOUNT here (${default}); the replicas listen on HOST too."`
-	Status     string `placeholder:"HOST:PORT" help:"The gateway serves the status page and its metrics here (default: 127.0.0.1:12080, or the next free port)."`
+	Status     string `placeholder:"HOST:PORT" help:"The gateway serves the status page and its metrics here (default: port 12080 on the HOST of --nfs, or the next free port)."`
 	Replicas   int    `placeholder:"N" help:"How many replicas a new cluster gets: 3f+1 to tolerate f faulty ones (4)."`
 	Durability string `placeholder:"memory|os|disk" help:"What an acknowledged write survives: memory (f replicas' loss), os (kill -9 of all), disk (a power cut of all; the default of a new cluster)."`
 	limitFlags
@@ -33,7 +35,7 @@ func (upCmd) Help() string {
 Each replica's directory DIR/replica-I holds its key, its data, its log and, while it runs, its pid. If a replica stops, the others go on, and a message says how to restart it. After bfsd member has changed the replicas, it runs the gateway and those that are on this machine.`
 }
 
-func (c upCmd) Run(p *process) error {
+func (c upCmd) Run(p *process, line *kong.Context) error {
 	host, _, err := net.SplitHostPort(c.NFS)
 	if err != nil {
 		return exit.With(exit.Usage, fmt.Errorf("--nfs %q: want HOST:PORT, such as 127.0.0.1:12049: %w", c.NFS, err))
@@ -54,6 +56,10 @@ func (c upCmd) Run(p *process) error {
 		return err
 	}
 	defer local.Close()
+	// The others are in cluster.toml, or only for a new cluster.
+	if err := clusterdir.RecordUp(c.Dir, givenFlags(line, "dir", "replicas", "durability", "max-bytes", "max-files")); err != nil {
+		p.log.Warn("advice to start this cluster will lack its flags", "err", err)
+	}
 	return c.serve(p, local)
 }
 
@@ -100,7 +106,11 @@ func (c upCmd) printMap(p *process, local *supervisor.Cluster) {
 		fmt.Fprintf(p.stdout, "  WARNING: %s\n", warning)
 	}
 	fmt.Fprintf(p.stdout, "  mount (as root):  %s\n", c.mountCommand(nfsAddr, supervisor.ServesStandard(p.ctx, nfsAddr)))
-	if uid, _ := supervisor.User(); uid == 0 {
+	uid, _ := supervisor.User()
+	switch {
+	case !local.ServesRoot:
+		fmt.Fprintf(p.stdout, "  / is not exported: in its place, name a directory that this lists: %s export-policy show --config %s\n", terminal.OwnName(), terminal.Quote(c.configPath()))
+	case uid == 0:
 		fmt.Fprint(p.stdout, rootOwned)
 	}
 	fmt.Fprintf(p.stdout, "  status page:      http://%s/\n", c.Status)

@@ -10,8 +10,10 @@ import (
 	"syscall"
 	"testing"
 
+	"bfsd/internal/exit"
 	"bfsd/internal/server"
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/prereq"
 	"bfsd/internal/test/tier"
 )
@@ -133,4 +135,35 @@ func TestAClusterOutlivesItsGateway(t *testing.T) {
 		t.Errorf("the only gateway has been removed, and bfsd up says:\n%s", up.Output)
 	}
 	s.Start(args...).Stop()
+}
+
+// A refused mount is an answer, too.
+func TestUpStartsAlthoughTheRootIsNotExported(t *testing.T) {
+	tier.Long(t)
+	s := harness.Local(t)
+	dir := t.TempDir()
+	s.Init(dir, "--max-bytes", "64MiB")
+	file := filepath.Join(dir, "cluster.toml")
+	kit.Write(t, file, kit.Read(t, file)+"\n[[export]]\npath = '/home'\n", 0o644)
+	up, addr := harness.StartUp(s, dir)
+	if !strings.Contains(up.Output.String(), "/ is not exported") {
+		t.Errorf("bfsd up does not say that its mount command needs another path:\n%s", up.Output)
+	}
+	_, err := s.Library(addr).Mount(t.Context(), "/home")
+	kit.Must(t, err)
+}
+
+// bfsd up gives replicas addresses of this machine. It must not do that to an operator's cluster.toml.
+func TestUpLeavesTheClusterOfOtherMachinesAlone(t *testing.T) {
+	dir := t.TempDir()
+	cliOK(t, "init", "--dir", dir, "--hosts", "192.0.2.1,192.0.2.2,192.0.2.3,192.0.2.4")
+	kit.Must(t, os.RemoveAll(dir+"/replica-0"), os.RemoveAll(dir+"/replica-1"))
+	before := kit.Read(t, dir+"/cluster.toml")
+	code, _, errs := cliRun(t, "up", "--dir", dir, "--nfs", "127.0.0.1:0")
+	if code != exit.Failure || !strings.Contains(errs, "2 of 4 replicas cannot run") {
+		t.Errorf("bfsd up exits with %d: %s", code, errs)
+	}
+	if kit.Read(t, dir+"/cluster.toml") != before {
+		t.Error("bfsd up has changed cluster.toml")
+	}
 }

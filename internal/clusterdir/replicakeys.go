@@ -130,6 +130,14 @@ func (k *ReplicaKeys) path(name string) string {
 // ID is the number of the replica.
 func (k *ReplicaKeys) ID() wire.ReplicaID { return k.id }
 
+// Given returns the public half of the key that the replica was given; zero if that file is gone.
+func (k *ReplicaKeys) Given() auth.PublicKey {
+	if given := k.now().given; given != nil {
+		return given.public
+	}
+	return auth.PublicKey{}
+}
+
 func (k *ReplicaKeys) now() heldKeys { return *k.held.Load() }
 
 // find returns nil for a key that is not held.

@@ -6,22 +6,37 @@ import (
 	"testing"
 
 	"bfsd/internal/clusterdir"
+	"bfsd/internal/test/kit"
+	"bfsd/replica/config"
 )
 
 func TestTheCommandToStartReplicasIsTheOneThatRanThem(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "cluster.toml")
-	expect := func(answering int, want string) {
+	dir := t.TempDir()
+	path := filepath.Join(dir, "cluster.toml")
+	cluster, err := clusterdir.Plan{Dir: dir, Hosts: []string{"a", "b", "c", "d"}, Port: 12050}.Create(config.Limits{}, nil, nil)
+	kit.Must(t, err)
+	expect := func(got, want string) {
 		t.Helper()
-		if got := HowToStart(path, answering); !strings.HasPrefix(got, want) {
-			t.Errorf("%d answer: %s, want %s", answering, got, want)
+		if !strings.Contains(got, want) {
+			t.Errorf("the advice is %q, want %q", got, want)
 		}
 	}
-	expect(0, "bfsd replica --config")
-	release, err := clusterdir.Lock(filepath.Dir(path)) // as bfsd up does
-	if err != nil {
-		t.Fatal(err)
-	}
+	const unknown = "systemctl start bfsd-replica@I on the machine of each replica I"
+	expect(HowToStart(path, 0), unknown)
+	expect(howToStartOne(path, cluster, 2), "systemctl start bfsd-replica@2 on c;")
+
+	release, err := clusterdir.Lock(dir) // as bfsd up does, even if it refuses to start
+	kit.Must(t, err)
 	release()
-	expect(0, "bfsd up --dir")
-	expect(1, "bfsd replica --config")
+	expect(HowToStart(path, 0), unknown)
+
+	place := clusterdir.DefaultPlace(cluster, path, 2)
+	kit.Must(t, clusterdir.RecordUp(dir, []string{"--nfs=127.0.0.2:2049"}), place.Record(nil))
+	expect(HowToStart(path, 0), "bfsd up --dir "+dir+" --nfs=127.0.0.2:2049")
+	expect(HowToStart(path, 1), "--id 2 --key "+place.KeyFile+" --dir "+place.Dir+"\n")
+
+	place.Dir = "/srv/data"
+	kit.Must(t, place.Record([]string{"--rpcbind=serve"}))
+	expect(HowToStart(path, 0), " --dir /srv/data --rpcbind=serve\non this machine, and "+unknown)
+	expect(howToStartOne(path, cluster, 2), " --dir /srv/data --rpcbind=serve on c")
 }

@@ -73,6 +73,9 @@ func (c *Cluster) adapt(ctx context.Context, cluster *config.Cluster, host strin
 			return fmt.Errorf("replica %d is running already (its pid is in %s); stop it first", r.ID, filepath.Join(r.Dir, "pid"))
 		}
 	}
+	if err := c.checkOwn(cluster); err != nil {
+		return err
+	}
 	c.Found(cluster)
 	changed, err := c.adaptDurability(cluster)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 
 	"bfsd/internal/clusterdir"
 	"bfsd/replica/auth"
+	"bfsd/replica/config"
 	"bfsd/replica/wire"
 )
 
@@ -44,6 +45,28 @@ func (c *Cluster) findOwn() (own []clusterdir.Home) {
 		}
 	}
 	return own
+}
+
+// checkOwn fails if too many replicas lack their key or their data here. The directory is then an
+// operator's, or that of services, and its cluster.toml must keep its addresses.
+func (c *Cluster) checkOwn(cluster *config.Cluster) error {
+	var faults []error
+	for _, home := range c.own {
+		place := clusterdir.Place{Cluster: c.file, Config: c.configPath(), ID: home.ID, Dir: home.Dir, KeyFile: filepath.Join(home.Dir, "key")}
+		keys, err := clusterdir.ReadReplicaKeys(c.file, home.ID, home.Dir, place.KeyFile, "")
+		if err == nil {
+			place.Key = keys.Given()
+			err = place.Check()
+		}
+		if err != nil {
+			faults = append(faults, err)
+		}
+	}
+	if len(faults) <= cluster.F() {
+		return nil
+	}
+	return fmt.Errorf("%d of %d replicas cannot run in %s, so none was started; start them where they ran before, or choose another --dir for a new cluster. The first: %w",
+		len(faults), cluster.N(), c.Dir, faults[0])
 }
 
 // Here returns how many of the replicas Start runs.

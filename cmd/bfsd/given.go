@@ -1,0 +1,28 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/alecthomas/kong"
+)
+
+// givenFlags returns the flags that the command line or the environment has set, as --NAME=VALUE,
+// except those with these names. With them, advice repeats a start.
+func givenFlags(c *kong.Context, except ...string) (flags []string) {
+	for _, flag := range c.Flags() {
+		typed := slices.ContainsFunc(c.Path, func(p *kong.Path) bool { return p.Flag == flag })
+		inherited := slices.ContainsFunc(flag.Envs, func(name string) bool { return os.Getenv(name) != "" })
+		if slices.Contains(except, flag.Name) || (!typed && !inherited) {
+			continue
+		}
+		value := fmt.Sprint(flag.Target.Interface())
+		if flag.PlaceHolder == "FILE" && value != "" {
+			value, _ = filepath.Abs(value) // fails only without a working directory, where the file is not found either
+		}
+		flags = append(flags, "--"+flag.Name+"="+value)
+	}
+	return flags
+}
