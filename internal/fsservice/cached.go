@@ -86,3 +86,10 @@ func (s *Service) Path(state replica.Snapshot, key []byte) (path []wire.Digest) 
 func (s *Service) Between(state replica.Snapshot, from, to []byte, emit func(key, value []byte) error) error {
 	return State(state).Between(from, to, emit)
 }
+
+// ResizePages changes the bytes of CachePages, if that was called. It is safe on any goroutine.
+func (s *Service) ResizePages(bytes uint64) {
+	if pages := s.fs.PageCache(); pages != nil {
+		pages.Resize(bytes)
+	}
+}

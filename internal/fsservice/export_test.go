@@ -36,3 +36,11 @@ func (f *Follower) Ask(ctx context.Context, op *fsstate.Op, unordered bool) (fss
 	r, err := f.call(ctx, op, unordered)
 	return r.result, r.answer, err
 }
+
+// Trim clears the copy if it is too large for a process with so much memory, and counts its records.
+func (f *Follower) Trim(memory int64) int {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.limitTo(memory)
+	return int(f.copy.Len())
+}

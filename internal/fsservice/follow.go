@@ -2,6 +2,7 @@ package fsservice
 
 import (
 	"context"
+	"runtime/debug"
 	"sync"
 	"sync/atomic"
 
@@ -43,11 +44,12 @@ type Follower struct {
 	answered, learned atomic.Uint64
 }
 
-// copyMax and copySizeMax bound the copy, in records and in bytes. A record takes some 200 bytes more than its size. A full
+// copyMax and copySizeMax bound the copy, in records and in bytes. A record takes recordBytes more than its size. A full
 // copy is cleared.
 const (
 	copyMax     = 1 << 19
 	copySizeMax = 128 << 20
+	recordBytes = 200
 )
 
 // Follow makes the backend of a front end with the client's number.
@@ -246,9 +248,14 @@ func (f *Follower) learn(ctx context.Context, a *fsstate.Observe) bool {
 	return true
 }
 
-// limit clears a full copy.
-func (f *Follower) limit() {
-	if f.copy.Len() > copyMax || f.copy.Size() > copySizeMax {
+// limit clears a full copy. It reads the runtime's limit each time, because that can fall.
+func (f *Follower) limit() { f.limitTo(debug.SetMemoryLimit(-1)) }
+
+// limitTo lets the copy take half of a process's memory at most.
+func (f *Follower) limitTo(memory int64) {
+	records, size := f.copy.Len(), f.copy.Size()
+	taken := int64(records)*recordBytes + int64(size)
+	if records > copyMax || size > copySizeMax || taken > memory/2 {
 		f.clear(promise.Place{})
 	}
 }

@@ -208,3 +208,21 @@ func TestNoGatewayIsBehindTheOther(t *testing.T) {
 		}
 	})
 }
+
+func TestAGatewaysCacheHeedsALoweredLimitOfMemory(t *testing.T) {
+	undisturbed(t, func(t *testing.T, w *world.World) {
+		f := follower(w, "a")
+		ctx := w.Context()
+		root := call[*fsstate.LookupResult](ctx, t, f, &fsstate.Resolve{Path: "/"}).Object
+		follows(ctx, t, f, root)
+		for i := range 20 {
+			call[*fsstate.CreateResult](ctx, t, f, &fsstate.Create{Dir: root, Name: fmt.Sprint(i)})
+		}
+		if full := f.Trim(1 << 30); full < 20 {
+			t.Fatalf("the cache has %d records of 20 files", full)
+		}
+		if left := f.Trim(4 << 10); left > 1 {
+			t.Errorf("%d records stay in 4 KiB", left)
+		}
+	})
+}

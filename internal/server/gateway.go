@@ -12,6 +12,7 @@ import (
 	"bfsd/internal/epoch/follow"
 	"bfsd/internal/fsservice"
 	"bfsd/internal/listen"
+	"bfsd/internal/sizing"
 	"bfsd/internal/statuspage"
 	"bfsd/nfs"
 	"bfsd/replica/auth"
@@ -88,6 +89,7 @@ func Gateway(ctx context.Context, o GatewayOptions) error {
 	}
 	o.Ready(l.Addr().String(), also != nil, o.Cluster.N())
 	group.Go(func() error { return endIfCloned(ctx, front, o.KeyFile) })
+	spawn(group, func() { sizing.FollowMemory(ctx, o.Log, func(uint64) {}) }) // its cache heeds the runtime's limit
 	group.Go(func() error { return complain(ctx, front) })
 	return group.Wait()
 }

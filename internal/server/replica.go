@@ -18,6 +18,7 @@ import (
 	"bfsd/internal/fsservice"
 	"bfsd/internal/listen"
 	"bfsd/internal/metrics"
+	"bfsd/internal/sizing"
 	"bfsd/internal/statuspage"
 	"bfsd/nfs"
 	"bfsd/replica"
@@ -225,6 +226,9 @@ func (r *incarnation) startStatus(ctx context.Context, role clusterdir.Role) {
 // after an error, or if ctx ends while a newcomer waits.
 func (r *incarnation) openNode(ctx context.Context, standing clusterdir.Standing) (err error) {
 	r.service = fsservice.New(fsstate.New(fsservice.FirstConfig(r.Cluster)), r.Cluster.Tunables.ClockSkew())
+	if r.Simulation == nil {
+		spawn(r.group, func() { sizing.FollowMemory(ctx, r.Log, r.service.ResizePages) })
+	}
 	if standing.Role == clusterdir.Member {
 		r.node, err = r.open(ctx)
 	} else if r.node, err = r.join(ctx, standing.Key); errors.Is(err, context.Canceled) {

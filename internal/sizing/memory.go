@@ -4,31 +4,28 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"runtime/debug"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 
-	"bfsd/internal/goruntime"
 	"bfsd/internal/listen"
 	"bfsd/internal/terminal"
 	"bfsd/replica/config"
 )
 
-// MachineMemory is the memory that processes here can use: the machine's, or the limit of their
-// cgroup if that is lower. It is 0 after an error.
+// MachineMemory is the memory that processes here can use: the machine's, or the least limit of
+// their cgroup and those above it. It is 0 after an error.
 func MachineMemory() (uint64, error) {
 	machine, err := memlimit.FromSystem()
 	if group, groupErr := memlimit.FromCgroup(); groupErr == nil && group > 0 { // an error means no limit
-		return min(machine, group), err
+		machine = min(machine, group)
 	}
-	return machine, err
+	return min(machine, cgroupHigh(os.DirFS("/"))), err
 }
 
 const (
-	memoryShare    = 0.8     // of the machine's memory; the rest is for the system, and for programs that use the files
-	defaultSize    = 4 << 30 // of a file system in memory, if there is enough
-	smallestSize   = 16 << 20
-	memoryVariable = "GOMEMLIMIT"
+	memoryShare  = 0.8     // of the machine's memory; the rest is for the system, and for programs that use the files
+	defaultSize  = 4 << 30 // of a file system in memory, if there is enough
+	smallestSize = 16 << 20
 )
 
 // GatewayMemory is the memory of a gateway with many busy clients.
@@ -93,12 +90,6 @@ func filesIn(memory uint64) uint64 {
 	return most
 }
 
-// PageMemory is how many bytes of files stay in this replica's memory; it reads the others from its
-// disk. Call it after LimitMemory.
-func PageMemory() uint64 {
-	return filesIn(uint64(max(debug.SetMemoryLimit(-1)-goruntime.HeapHeadroom, 0)))
-}
-
 // sizeHere is sizeFor this machine, or the default size if its memory is unknown.
 func sizeHere(replicas int) uint64 {
 	memory, err := MachineMemory()
@@ -129,31 +120,6 @@ func ReplicasHere(cluster *config.Cluster) int {
 		}
 	}
 	return max(1, here)
-}
-
-// CallMemory is the memory for NFS calls in flight: an eighth of what this process may use, and
-// never more than a server needs for full speed. Call it after LimitMemory.
-func CallMemory() int { return int(min(debug.SetMemoryLimit(-1)/8, 256<<20)) }
-
-// LimitMemory makes Go's garbage collector work harder before a server exceeds the machine's
-// memory, unless the user has set a limit. Go counts the headroom, too, although it takes no
-// memory.
-func LimitMemory() {
-	if memory, err := MachineMemory(); err == nil && memory > 0 && os.Getenv(memoryVariable) == "" {
-		debug.SetMemoryLimit(int64(memoryShare*float64(memory)) + goruntime.HeapHeadroom)
-	}
-}
-
-// SharedMemory is the environment that divides a machine's memory among its replicas. The gateway
-// beside them has few clients.
-func SharedMemory(cluster *config.Cluster) []string {
-	memory, err := MachineMemory()
-	share := uint64(memoryShare * float64(memory))
-	const gateway = GatewayMemory / 4
-	if err != nil || share < 2*gateway || os.Getenv(memoryVariable) != "" {
-		return nil
-	}
-	return []string{fmt.Sprintf("%s=%d", memoryVariable, (share-gateway)/uint64(cluster.N())+goruntime.HeapHeadroom)}
 }
 
 // WarningHere is MemoryWarning for this machine; "" if its memory is unknown.

@@ -25,11 +25,12 @@ const replacedPart = 64
 
 // room returns how many pages may stay in memory.
 func (c *PageCache) room() int {
+	limit := int(c.limit.Load())
 	if c.index != nil {
-		return c.limit - int(min(c.nodes.taken.Load(), c.nodes.limit)/ValueMax)
+		return limit - int(min(c.nodes.taken.Load(), c.nodeLimit())/ValueMax)
 	}
-	away := max(0, int(c.size.Load()/ValueMax)-c.limit)
-	return max(c.limit-away*nodeBytes/ValueMax, min(c.limit, roomLeast))
+	away := max(0, int(c.size.Load()/ValueMax)-limit)
+	return max(limit-away*nodeBytes/ValueMax, min(limit, roomLeast))
 }
 
 // admit adds pages that are in memory and stored, and moves older ones out of memory if there are too many.

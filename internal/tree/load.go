@@ -34,9 +34,7 @@ func lostPairs(s slot, err error) *DamageError {
 }
 
 // UseIndex lets all stored subtrees leave memory, not only pages. It comes before any other use of the cache.
-func (c *PageCache) UseIndex(index Index) {
-	c.index, c.nodes.limit = index, int64(c.limit)*ValueMax/2
-}
+func (c *PageCache) UseIndex(index Index) { c.index = index }
 
 // Open returns the stored state that has a stub. It reads only what never leaves memory. The error is a *LostPageError if that is lost.
 func (c *PageCache) Open(stub []byte) (s *Snapshot, err error) {

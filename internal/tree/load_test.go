@@ -57,8 +57,8 @@ func TestALargeMemoryHoldsAllNodesAndNobodyWaitsForItsWalks(t *testing.T) {
 	const nodes = 4 << 30
 	_, cold, _ := coldRow(t, 104<<30)
 	c := cold.pages
-	if c.nodes.limit*3/4 < nodes {
-		t.Errorf("nodes may take only %d MiB", c.nodes.limit>>20)
+	if c.nodeLimit()*3/4 < nodes {
+		t.Errorf("nodes may take only %d MiB", c.nodeLimit()>>20)
 	}
 	var walks []func()
 	c.WalkApart(func(walk func()) { walks = append(walks, walk) })

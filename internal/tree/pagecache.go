@@ -17,7 +17,7 @@ type PageCache struct {
 	scratch *scratch // nil: the caller fills the index
 	nodes   nodeRoom
 	last    Key           // no page after it leaves memory
-	limit   int           // pages
+	limit   atomic.Int64  // pages
 	size    atomic.Uint64 // bytes of the last snapshot
 	sent    atomic.Bool   // pages have left memory
 	reads   atomic.Uint64
@@ -70,7 +70,20 @@ const damagedMost = 8
 // NewPageCache makes a cache that takes about so many bytes for stored pages and for the nodes of those that have left memory. All
 // pages after the key last stay.
 func NewPageCache(stored PageStore, last Key, bytes uint64) *PageCache {
-	return &PageCache{stored: stored, last: last, limit: int(min(bytes/ValueMax, 1<<40))}
+	c := &PageCache{stored: stored, last: last}
+	c.limit.Store(pagesIn(bytes))
+	return c
+}
+
+func pagesIn(bytes uint64) int64 { return int64(min(bytes/ValueMax, 1<<40)) }
+
+// Resize changes how many bytes the cache takes. What no longer fits leaves memory without waiting
+// for the next use. It is safe on any goroutine.
+func (c *PageCache) Resize(bytes uint64) {
+	if before := c.limit.Swap(pagesIn(bytes)); pagesIn(bytes) < before {
+		c.grow(0, 0)
+		c.admit(nil)
+	}
 }
 
 // covers reports whether a leaf has a page that may leave memory once it is stored.

@@ -29,7 +29,7 @@ func (t *Tree) spill(bytes int) error {
 		return nil
 	}
 	x := t.pages.scratch
-	if x.pending += bytes; x.pending < max(t.pages.limit/4, 1)*ValueMax {
+	if x.pending += bytes; x.pending < max(int(t.pages.limit.Load())/4, 1)*ValueMax {
 		return nil
 	}
 	s := t.Snapshot()

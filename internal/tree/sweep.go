@@ -24,7 +24,6 @@ const (
 
 // nodeRoom bounds the memory of the nodes that the index has.
 type nodeRoom struct {
-	limit int64
 	taken atomic.Int64         // at the last walk, and what has arrived since
 	found atomic.Int64         // at the last walk
 	live  atomic.Pointer[node] // the root of the writer's last snapshot
@@ -35,6 +34,9 @@ type nodeRoom struct {
 	mu     sync.Mutex
 	states []weak.Pointer[Snapshot]
 }
+
+// nodeLimit is how many bytes those nodes may take.
+func (c *PageCache) nodeLimit() int64 { return c.limit.Load() * ValueMax / 2 }
 
 // WalkApart keeps long walks from pausing readers and checkpoints: start runs one on another
 // goroutine. It comes before any use of the cache.
@@ -89,7 +91,7 @@ func (c *PageCache) pins(n *node) bool {
 func (c *PageCache) grow(bytes, slack int64) {
 	r := &c.nodes
 	taken, found := r.taken.Add(bytes), r.found.Load()
-	if taken > min(r.limit+slack, found+max(found/4, driftLeast)) && r.walking.TryLock() {
+	if taken > min(c.nodeLimit()+slack, found+max(found/4, driftLeast)) && r.walking.TryLock() {
 		c.run(taken/nodeSize, c.sweepNodes)
 	}
 }
@@ -106,7 +108,8 @@ func (c *PageCache) sweepNodes() {
 		}
 	}
 	r.mu.Unlock()
-	room := r.limit - r.limit/4
+	room := c.nodeLimit()
+	room -= room / 4
 	w := sweep{cache: c}
 	w.all(roots) // only measures
 	for w.spare = true; w.left > room; w.spare = false {
