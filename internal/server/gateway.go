@@ -63,7 +63,7 @@ func Gateway(ctx context.Context, o GatewayOptions) error {
 	defer front.Close()
 	group, ctx := errgroup.WithContext(ctx)
 	name, load := fmt.Sprintf("gateway-%d", o.Keys.Self().ID), &statuspage.Load{}
-	files := o.replicated(front, o.Keys.Self().ID, nfs.LockConfig{Front: name, Via: name, Dial: o.Netns.Dialer}, load)
+	files := o.replicated(front, o.Keys.Self().ID, nfs.LockConfig{Front: name, Via: name, Dial: o.callBack(o.Netns)}, load)
 	if o.Netns != "" { // the clients are on this machine, and other machines may use the same private address
 		files.space, files.locks.Private = o.Netns, func(netip.Addr) bool { return true }
 	}

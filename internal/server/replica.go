@@ -297,7 +297,7 @@ func (r *incarnation) startNFS(ctx context.Context, group *errgroup.Group) error
 	if err := r.ports.nfs.serve(ctx, r.current(), r.me); err != nil {
 		return err
 	}
-	files := r.replicated(r.front, uint32(r.id), nfs.LockConfig{Front: fmt.Sprintf("replica-%d", r.id)}, &r.load)
+	files := r.replicated(r.front, uint32(r.id), nfs.LockConfig{Front: fmt.Sprintf("replica-%d", r.id), Dial: r.callBack("")}, &r.load)
 	if err := r.Frontend.start(ctx, group, files, r.ports.nfs, nil); err != nil {
 		return err
 	}
