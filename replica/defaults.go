@@ -19,6 +19,7 @@ type fullService interface {
 	MemberService
 	RuledService
 	placer
+	routiner
 	offers() offers
 }
 
@@ -48,6 +49,9 @@ type forker interface {
 // placer is a Service that knows a key on the way to a node for which its Restore waits.
 type placer interface{ Place(d wire.Digest) []byte }
 
+// routiner is a Service with operations that need no checkpoint of their own (pbft.Config.Routine).
+type routiner interface{ Routine(op []byte) bool }
+
 // completed implements fullService, and never changes. The parts are embedded one level deeper than
 // Service, so that the methods which they all have are not ambiguous.
 type completed struct {
@@ -67,6 +71,7 @@ type parts struct {
 	RuledService
 	memberLister
 	placer
+	routiner
 }
 
 func (c *completed) offers() offers { return c.own }
@@ -87,6 +92,7 @@ func withDefaults(s Service) fullService {
 	c.RuledService, c.own.rules = part[RuledService](s, d)
 	c.memberLister, _ = part[MemberService](s, d)
 	c.placer, _ = part[placer](s, d)
+	c.routiner, _ = part[routiner](s, d)
 	return c
 }
 
@@ -117,6 +123,7 @@ func (defaults) Effects(bool) (promise.Extent, []byte) {
 
 func (defaults) KeptResultBytes() int                   { return 0 }
 func (defaults) Work([]byte) int                        { return 0 }
+func (defaults) Routine([]byte) bool                    { return false }
 func (defaults) EnterEpoch(uint64, int)                 {}
 func (defaults) Ending() *epoch.Signed                  { return nil }
 func (defaults) KeysVersion() uint64                    { return 0 }

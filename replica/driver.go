@@ -115,7 +115,7 @@ type DriverConfig struct {
 func NewDriver(c DriverConfig) (*Driver, error) {
 	c.Core.Defaults()
 	s := withDefaults(c.Service)
-	c.Core.Work, c.Core.Gated = s.Work, true
+	c.Core.Work, c.Core.Routine, c.Core.Gated = s.Work, s.Routine, true
 	if c.LazyRules > 0 {
 		c.Core.Cookie = c.Verifier.Cookies()
 	}

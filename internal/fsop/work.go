@@ -43,13 +43,10 @@ func work(args Args) int {
 // EncodedWork is the work of an ordered operation, which may have an arrival. An invalid one has
 // none. It depends on the rules, because a primary of an earlier release counts fewer kinds.
 func EncodedWork(b []byte, rules Rules) int {
-	const arrayOf5 = 0x95
-	// Replicas ask this of every request. Its kind is the third byte, unless a faulty client has
-	// chosen another encoding.
-	_, b = CutArrival(b)
-	if _, b := CutGroups(b); len(b) > 2 && b[1] == arrayOf5 && Kind(b[2]) < KindEnd && heavy[b[2]] == 0 {
+	if kind, ok := peekKind(b); ok && heavy[kind] == 0 { // replicas ask this of every request
 		return 0
 	}
+	_, b = CutArrival(b)
 	op, err := DecodeOp(b)
 	if err != nil || !InForce(rules, op) || rules < heavy[op.Args.Kind()] {
 		return 0

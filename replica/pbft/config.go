@@ -55,6 +55,9 @@ type Config struct {
 	Check   func(choice []byte, now int64) error
 	// Work bounds the bytes that an operation writes without carrying them (work.go); nil: none.
 	Work func(op []byte) int
+	// Routine reports whether an operation only keeps something alive, such as a lease. No empty
+	// batches follow it, so it waits for the next checkpoint however long that takes. nil: none does.
+	Routine func(op []byte) bool
 	// Ending reports whether the service's state has the order for a later epoch (stop.go); nil: none
 	// has. It is not called during a state transfer.
 	Ending func() bool

@@ -118,7 +118,7 @@ func (c *Core) execute(s *slot, d wire.Digest, b *batch, out *Effects) {
 			c.flushCommits(out) // the slot's next request waits for the commit (admit, vouch)
 		}
 		if len(run.requests) > 0 {
-			c.noteUnsaved(b)
+			c.noteUnsaved(b, run.requests)
 			c.pace.Executed(work)
 			run.id = c.id()
 			c.exec.running = append(c.exec.running, run)

@@ -26,6 +26,25 @@ func TestAQuietGroupSoonHasACheckpointWithItsLastChanges(t *testing.T) {
 	}
 }
 
+// A renewal each minute would otherwise cost K batches and a checkpoint each minute.
+func TestRoutineRequestsGetNoCheckpointOfTheirOwn(t *testing.T) {
+	c := newCluster(t, 1, func(cfg *Config) {
+		cfg.CheckpointInterval, cfg.BatchWindow = 128, 8
+		cfg.Routine = func(op []byte) bool { return string(op) != "op 3" }
+	}, alice)
+	rested := map[*node]int{}
+	c.order(2, 1)
+	c.passAsNodes(2*checkpointDelay, rested)
+	if at := c.nodes[0].core.Info(); at.Executed != 2 {
+		t.Fatalf("%d batches for two routine requests", at.Executed)
+	}
+	c.order(2, 3)
+	c.passAsNodes(checkpointDelay+2_000*millisecond, rested)
+	if at := c.nodes[0].core.Info(); at.Stable.Seq != 128 {
+		t.Errorf("%+v: want checkpoint 128 after a change among them", at)
+	}
+}
+
 // Prepared batches may be taken for committed only if their replica never learned of another one.
 func TestSettleLeavesOutBatchesThatWereReplaced(t *testing.T) {
 	entry := func(v wire.View, seq wire.Seq, d byte) wire.PreparedEntry {

@@ -364,7 +364,12 @@ func (c *Core) proposeEmpty(out *Effects) {
 
 // noteUnsaved starts the time until empty batches lead to a checkpoint. Each MiB of a large batch
 // postpones them by a second: they would delay the writer, and push what a peer lacks out of the log.
-func (c *Core) noteUnsaved(b *batch) {
+// executed are the batch's requests that ran.
+func (c *Core) noteUnsaved(b *batch, executed []*wire.Request) {
+	matters := func(r *wire.Request) bool { return c.cfg.Routine == nil || !c.cfg.Routine(r.Op) }
+	if !slices.ContainsFunc(executed, matters) {
+		return
+	}
 	if c.exec.unsaved == 0 {
 		c.exec.unsaved = c.now
 	}
