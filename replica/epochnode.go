@@ -291,10 +291,11 @@ func (e *epochNode) loop(end <-chan struct{}) {
 	}
 }
 
-// publish makes the core's summary readable by other goroutines.
+// publish makes the core's summary readable by other goroutines, and shows them that the loop runs.
 func (e *epochNode) publish() {
 	info := e.driver.Info()
 	e.info.Store(&info)
+	e.turned.Store(e.now())
 }
 
 // sealed stores the link that ends the epoch. The loop goes on meanwhile, and sends its own SEAL.

@@ -84,6 +84,7 @@ type Node struct {
 
 	current atomic.Pointer[epochNode] // nil while a newcomer waits
 	info    atomic.Pointer[pbft.Info] // the core's summary after the loop's last turn
+	turned  atomic.Int64              // the end of that turn, by incarnation.now
 
 	scrubbing sync.WaitGroup
 	closing   sync.Once
@@ -157,9 +158,10 @@ func (n *Node) register(reg prometheus.Registerer) error {
 		Links:      func() transport.Stats { return n.Transport().Stats() },
 		Promises:   func() promise.Counts { return n.epoch().driver.followers.counted() },
 		Epoch:      func() float64 { return float64(n.Cluster().Epoch.Number) },
+		Stall:      n.stall,
 	}
 	if n.disk.store != nil {
-		from.Store = n.disk.store.Usage
+		from.Store = n.disk.usage
 	}
 	if n.service.offers().keys {
 		from.ReplacedKeys = func() float64 { return n.epoch().keys.count() }
@@ -197,6 +199,7 @@ func (n *Node) Run(ctx context.Context) error {
 func (n *Node) finishStart(ctx context.Context, core pbft.Info) {
 	n.observer.Replayed(core)
 	n.loading.Begin(observe.RejoinNone, 0)
+	n.turned.Store(n.now())
 	n.replayed.Store(true)
 	go n.disk.watchSpare(ctx)
 	n.scrubbing.Go(func() { n.disk.layout.maintain(ctx, n.worker) })

@@ -11,47 +11,91 @@ import (
 
 	"bfsd/replica/config"
 	"bfsd/replica/observe"
+	"bfsd/replica/pbft"
 	"bfsd/replica/transport"
 	"bfsd/replica/wire"
 )
 
 // Status reports the node's status. The root is hashed on the caller's goroutine, not on the loop.
+// It waits for the loop no longer than observe.StallMax: a node that hangs says so, and leaves out
+// what only the loop and the disk know.
 func (n *Node) Status(ctx context.Context) (observe.Status, error) {
 	if !n.replayed.Load() { // the loop is replaying its log
 		return n.loading.Status(n.self, string(n.cluster.Durability)), nil
 	}
+	stall := n.stall()
+	if stall.Hangs() {
+		return n.hungStatus(stall)
+	}
+	asking, cancel := context.WithTimeout(ctx, observe.StallMax)
+	defer cancel()
 	var s observe.Status
-	e, state := n.snapshotIf(ctx, func(e *epochNode) bool {
+	e, state := n.snapshotIf(asking, func(e *epochNode) bool {
 		info := e.driver.core.Info()
 		n.observer.Look(e.driver.core)
-		s = n.baseStatus(e.cluster.Epoch.Number)
-		s.View, s.Primary, s.Active = uint64(info.View), uint32(info.Primary), info.Active
-		s.Executed, s.Committed, s.Stable = uint64(info.Executed), uint64(info.Committed), uint64(info.Stable.Seq)
-		s.InDoubt, s.DoubtUntil, s.Muted = info.Doubt, uint64(info.Until), e.driver.followers.muted()
+		s = e.coreStatus(&info)
+		s.Active, s.Muted = info.Active, e.driver.followers.muted()
 		if s.Fetching = e.driver.core.LacksState(); !s.Fetching {
 			s.Epoch.Ending = n.service.Ending() != nil
 		}
 		return !s.Fetching
 	})
-	if e == nil {
-		return observe.Status{}, errors.New("asking the replica for its status: it does not answer, or is stopping")
+	switch {
+	case e != nil:
+		s.Stall = stall
+		e.completeStatus(&s, state)
+		return s, nil
+	case ctx.Err() != nil:
+		return observe.Status{}, errNoStatus
 	}
+	stall = n.stall()
+	stall.LoopMs = max(stall.LoopMs, observe.StallMax.Milliseconds()) // it may have turned, but not to this call
+	return n.hungStatus(stall)
+}
+
+var errNoStatus = errors.New("asking the replica for its status: it does not answer, or is stopping")
+
+// hungStatus is the status as of the loop's last turn. Active stays false, so that programs which
+// know no Stall do not count the replica either.
+func (n *Node) hungStatus(stall observe.Stall) (observe.Status, error) {
+	select {
+	case <-n.done:
+		return observe.Status{}, errNoStatus
+	default:
+	}
+	e := n.epoch()
+	s := e.coreStatus(n.info.Load())
+	s.Stall = stall
+	e.completeStatus(&s, nil)
+	return s, nil
+}
+
+func (e *epochNode) coreStatus(info *pbft.Info) observe.Status {
+	s := e.baseStatus(e.cluster.Epoch.Number)
+	s.View, s.Primary = uint64(info.View), uint32(info.Primary)
+	s.Executed, s.Committed, s.Stable = uint64(info.Executed), uint64(info.Committed), uint64(info.Stable.Seq)
+	s.InDoubt, s.DoubtUntil = info.Doubt, uint64(info.Until)
+	return s
+}
+
+// completeStatus adds what needs no turn of the loop. It releases state, which may be nil.
+func (e *epochNode) completeStatus(s *observe.Status, state Snapshot) {
 	peers := e.net.links.Stats().Peers
-	s.Gateways = n.gateways(peers)
+	s.Gateways = e.gateways(peers)
 	if state != nil {
 		root := state.Root()
-		if n.options.Describe != nil {
-			n.options.Describe(state, &s)
+		if e.options.Describe != nil {
+			e.options.Describe(state, s)
 		}
 		state.Release()
 		s.Root = hex.EncodeToString(root[:])
 	}
 	s.Gateways = limitGateways(s.Gateways)
-	if stable := n.info.Load().Stable; stable.Seq != 0 {
+	if stable := e.info.Load().Stable; stable.Seq != 0 {
 		s.Stable, s.StableRoot = uint64(stable.Seq), hex.EncodeToString(stable.Root[:])
 	}
-	s.Suspicions, s.Rejoin = n.observer.Suspicions(), n.observer.Rejoin()
-	s.Disk, s.Keys, s.Rules = n.disk.diskUse(), e.keys.status(), e.driver.rules.status(e.net.peers)
+	s.Suspicions, s.Rejoin = e.observer.Suspicions(), e.observer.Rejoin()
+	s.Disk, s.Keys, s.Rules = e.disk.diskUse(), e.keys.status(), e.driver.rules.status(e.net.peers)
 	for _, id := range e.driver.followers.counted().Followers {
 		s.Followers = append(s.Followers, uint32(id))
 	}
@@ -64,7 +108,6 @@ func (n *Node) Status(ctx context.Context) (observe.Status, error) {
 			s.Linked = append(s.Linked, p.Peer.ID)
 		}
 	}
-	return s, nil
 }
 
 // baseStatus is the part of the status that a newcomer has, too.
@@ -113,10 +156,10 @@ func (st *storage) diskUse() *observe.DiskUse {
 	if st.store == nil {
 		return nil
 	}
-	u := st.store.Usage()
+	u := st.usage()
 	recent, longest := st.syncs.get()
 	return &observe.DiskUse{
-		Bytes: u.Bytes, LogBytes: u.Log, FreeBytes: u.Free, GivenBytes: u.Given, WrittenBytes: u.Written,
+		Bytes: u.Bytes, LogBytes: u.Log, FreeBytes: u.Free, CapacityBytes: u.Capacity, GivenBytes: u.Given, WrittenBytes: u.Written,
 		SyncMs: milliseconds(recent), SyncLongestMs: milliseconds(longest),
 	}
 }

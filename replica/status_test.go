@@ -5,10 +5,12 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"bfsd/internal/test/world"
 	"bfsd/replica"
 	"bfsd/replica/config"
+	"bfsd/replica/observe"
 )
 
 // interrupted is a service that runs a function within its next Snapshot, and counts the releases
@@ -54,6 +56,28 @@ func TestACancelledCallReleasesItsSnapshot(t *testing.T) {
 			if got := service.released.Swap(0); got != 1 {
 				t.Errorf("the snapshot of %s was released %d times", name, got)
 			}
+		}
+	})
+}
+
+func TestStatusTellsOfALoopThatHangs(t *testing.T) {
+	o := toys(config.Disk, 8)
+	o.Service = func() replica.Service { return &interrupted{Service: replica.NewToy()} }
+	world.Run(t, o, func(t *testing.T, w *world.World) {
+		awaitVoting(w, 0)
+		r, thawed := w.Replicas[0], make(chan struct{})
+		r.Node().Service().(*interrupted).during.Store(new(func() { <-thawed }))
+		for _, wait := range []time.Duration{observe.StallMax, 0} { // the second call knows at once
+			began := time.Now()
+			s := r.Status()
+			if !s.Stall.Hangs() || s.Stall.DiskHangs() || s.Active || s.Peers != 3 || time.Since(began) != wait {
+				t.Errorf("after %v, want %v, it says %+v", time.Since(began), wait, s)
+			}
+		}
+		close(thawed)
+		synctest.Wait()
+		if s := r.Status(); s.Stall.Hangs() || s.Root == "" {
+			t.Errorf("the loop runs again, but it says %+v", s)
 		}
 	})
 }

@@ -22,6 +22,7 @@ type storage struct {
 	joins   bool                // the replica began as a newcomer
 	spare   spare
 	syncs   syncTimes
+	usages  usageReader
 
 	pageMemory uint64 // see Options
 	layout     layout // wholeLayout if there is no store

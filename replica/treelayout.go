@@ -143,7 +143,7 @@ func (w *worker) makeRoom() error {
 			return err
 		}
 	}
-	if w.disk.store.KeepsTooMuch() && w.disk.store.Usage().Free < transferReserve {
+	if w.disk.store.KeepsTooMuch() && w.disk.store.Usage().FreeBelow(transferReserve) {
 		return errNoRoom
 	}
 	return nil

@@ -12,9 +12,10 @@ import (
 	"bfsd/replica/observe"
 )
 
-// Files exports how full a replica's file system is. It has no data while the state is being fetched.
+// Files exports how full a replica's file system is. It has no data while the state is being fetched,
+// or the replica hangs.
 func Files(node *replica.Node) prometheus.Collector {
-	return collector{func(out chan<- prometheus.Metric) {
+	return bounded(func(out chan<- prometheus.Metric) {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
 		s, err := node.Status(ctx)
@@ -30,7 +31,14 @@ func Files(node *replica.Node) prometheus.Collector {
 		out <- gauge("bfsd_files_limit", "How many there can be.", float64(s.Files.FilesMax))
 		surplus := cmp.Or(s.Files.Surplus, new(observe.Surplus))
 		out <- prometheus.MustNewConstMetric(surplusBytes, prometheus.GaugeValue, float64(surplus.Bytes), strings.Join(surplus.Snapshots, " "))
-	}}
+	})
+}
+
+// Room exports a replica's estimate of its disk, which may hang with that.
+func Room(estimate func() uint64) prometheus.Collector {
+	return bounded(func(out chan<- prometheus.Metric) {
+		out <- gauge("bfsd_store_room_bytes", "Bytes of files that the store's disk can hold, as the replica estimates; 0 if unknown.", float64(estimate()))
+	})
 }
 
 // PageReads exports how many pages a replica has read from its disk.

@@ -13,9 +13,9 @@ import (
 
 // State exports the quotas and the schedule of snapshots in a replica's state. It reads the state
 // itself, because the replica's status names no owners. It has no data while the state is being
-// fetched.
+// fetched, or the event loop hangs.
 func State(node *replica.Node) prometheus.Collector {
-	return collector{func(out chan<- prometheus.Metric) {
+	return bounded(func(out chan<- prometheus.Metric) {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
 		frozen, ok := node.State(ctx)
@@ -26,5 +26,5 @@ func State(node *replica.Node) prometheus.Collector {
 		state := fsservice.State(frozen)
 		collectSchedule(out, state.Snapshots(), fsstate.Time(fsservice.Now().UnixNano()))
 		collectQuotas(out, state.Quotas)
-	}}
+	})
 }

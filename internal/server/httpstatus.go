@@ -69,6 +69,7 @@ func (s *statusSource) complete(status *observe.Status) {
 		e.NoOffer = *reason
 	}
 	e.Keys, e.OldKeys, status.Epoch = s.madeKeys(), s.oldKeys(), &e
+	status.Cluster = s.current().ID.String()
 }
 
 // Watch returns the report for the status page.

@@ -16,6 +16,7 @@ import (
 	"bfsd/fsstate"
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/fsservice"
+	"bfsd/internal/metrics"
 	"bfsd/internal/sizing"
 	"bfsd/internal/terminal"
 	"bfsd/replica"
@@ -128,11 +129,9 @@ func spaceTaken(dir string) (taken uint64) {
 
 // metric exports the estimate.
 func (d replicaDisk) metric() prometheus.Collector {
-	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "bfsd_store_room_bytes", Help: "Bytes of files that the store's disk can hold, as the replica estimates; 0 if unknown.",
-	}, func() float64 {
+	return metrics.Room(func() uint64 {
 		room, _ := d.room() // 0 after an error
-		return float64(room)
+		return room
 	})
 }
 

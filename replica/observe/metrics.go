@@ -108,6 +108,7 @@ type Sources struct {
 	Promises     func() promise.Counts
 	ReplacedKeys func() float64 // clients that have a key by an operator's order; nil: the service has no keys
 	Epoch        func() float64 // nil: it is not reported
+	Stall        func() Stall   // nil: it is not reported
 }
 
 // Register registers the replica's metrics, including those of the core, the links and the store.
@@ -157,6 +158,9 @@ func (o *Observer) collect(out scrape, from Sources) {
 	if from.Epoch != nil {
 		out.gauge("bfsd_epoch", "The replica's epoch: how often the replicas have changed.", from.Epoch())
 	}
+	if from.Stall != nil {
+		stallMetrics(out, from.Stall())
+	}
 	linkMetrics(out, from.Links())
 	o.coreMetrics(out, o.config.Core())
 	progressMetrics(out, o.progress.report(time.Now()))
@@ -164,6 +168,11 @@ func (o *Observer) collect(out scrape, from Sources) {
 	if from.Store != nil {
 		diskMetrics(out, from.Store())
 	}
+}
+
+func stallMetrics(out scrape, s Stall) {
+	out.gauge("bfsd_disk_stall_seconds", "How long log records have been waiting for the disk; 0 if none are.", float64(s.DiskMs)/1000)
+	out.gauge("bfsd_loop_stall_seconds", "Time since the last turn of the event loop.", float64(s.LoopMs)/1000)
 }
 
 // promiseMetrics are those of promises to front ends that answer reads from copies.
@@ -189,6 +198,7 @@ func (o *Observer) coreMetrics(out scrape, i *pbft.Info) {
 	out.gauge("bfsd_queued_requests", "Requests that wait to be proposed, at the primary.", float64(i.Queued))
 	out.gauge("bfsd_waiting_requests", "Requests that run the view-change timer.", float64(i.Waiting))
 	out.gauge("bfsd_in_doubt", "1 while the replica may have forgotten what it said, and does not vote.", truth(i.Doubt))
+	out.gauge("bfsd_fetching", "1 while the replica fetches the state.", truth(i.Fetching))
 }
 
 func progressMetrics(out scrape, r Rejoin) {
@@ -206,7 +216,8 @@ func progressMetrics(out scrape, r Rejoin) {
 func diskMetrics(out scrape, u store.Usage) {
 	out.gauge("bfsd_store_bytes", "What the store takes of its disk.", float64(u.Bytes))
 	out.gauge("bfsd_store_log_bytes", "What the log that is written ahead takes of that.", float64(u.Log))
-	out.gauge("bfsd_store_free_bytes", "What the store's file system has left; 0 if it does not tell.", float64(u.Free))
+	out.gauge("bfsd_store_free_bytes", "What the store's file system has left; also 0 if it does not tell.", float64(u.Free))
+	out.gauge("bfsd_store_capacity_bytes", "Size of the store's file system; 0 if it does not tell.", float64(u.Capacity))
 	out.counter("bfsd_store_given_bytes_total", "Bytes of log records and checkpoints that the store was given.", float64(u.Given))
 	out.counter("bfsd_store_written_bytes_total", "Bytes written for them, rewriting included.", float64(u.Written))
 }

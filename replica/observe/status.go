@@ -22,6 +22,12 @@ type Status struct {
 	Version    string `json:"version"`  // the build
 	Rejoin     Rejoin `json:"rejoin"`   // its lag, and how it catches up
 
+	Cluster string `json:"cluster,omitempty"` // the id in its cluster.toml; "" from releases before 0.6
+
+	// Stall is zero from releases before 0.6. If it Hangs, Active is false, and Root and all that
+	// comes from the service's state are missing.
+	Stall Stall `json:"stall"`
+
 	Epoch *EpochStatus `json:"epoch,omitempty"` // nil from releases before 0.4
 
 	Keys *KeyStatus `json:"keys,omitempty"` // nil while all clients have their configured keys
@@ -61,17 +67,18 @@ type SharedKey struct {
 type DiskUse struct {
 	Bytes         uint64  `json:"bytes"`           // whole store
 	LogBytes      uint64  `json:"log_bytes"`       // of these, the write-ahead log
-	FreeBytes     uint64  `json:"free_bytes"`      // available to the replica on the file system; 0: unknown
+	FreeBytes     uint64  `json:"free_bytes"`      // available to the replica on the file system; see KnowsFree
+	CapacityBytes uint64  `json:"capacity_bytes"`  // of the file system; 0: unknown, as from releases before 0.6
 	GivenBytes    uint64  `json:"given_bytes"`     // data stored since the start,
 	WrittenBytes  uint64  `json:"written_bytes"`   // and bytes written for it
 	SyncMs        float64 `json:"sync_ms"`         // recent average time to sync the log
-	SyncLongestMs float64 `json:"sync_longest_ms"` // since the start
+	SyncLongestMs float64 `json:"sync_longest_ms"` // since the start; 0: none has ended yet
 }
 
 func (d *DiskUse) String() string {
 	const mib = 1 << 20
 	text := fmt.Sprintf("%.1f MiB, of which the log takes %.1f", float64(d.Bytes)/mib, float64(d.LogBytes)/mib)
-	if d.FreeBytes > 0 {
+	if d.KnowsFree() {
 		text += fmt.Sprintf("; %.0f MiB are free", float64(d.FreeBytes)/mib)
 	}
 	if d.SyncLongestMs > 0 {
@@ -87,10 +94,11 @@ func (d *DiskUse) String() string {
 // which never needs a second copy of its files.
 const diskLow = 1 << 30
 
-// Low reports that the disk is nearly full.
-func (d *DiskUse) Low() bool {
-	return d != nil && d.FreeBytes > 0 && d.FreeBytes < diskLow
-}
+// KnowsFree tells a full disk from one whose free space is unknown. d may be nil.
+func (d *DiskUse) KnowsFree() bool { return d != nil && (d.CapacityBytes > 0 || d.FreeBytes > 0) }
+
+// Low reports that the disk is full, or nearly so.
+func (d *DiskUse) Low() bool { return d.KnowsFree() && d.FreeBytes < diskLow }
 
 // KeyStatus summarises the keys that orders have replaced.
 type KeyStatus struct {

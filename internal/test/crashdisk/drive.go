@@ -81,7 +81,7 @@ func (m *Mount) Crash(kept vfs.CrashCloneCfg) {
 // GetDiskUsage implements vfs.FS.
 func (m *Mount) GetDiskUsage(string) (vfs.DiskUsage, error) {
 	free := m.drive.State().Free
-	return vfs.DiskUsage{AvailBytes: free, TotalBytes: free}, nil
+	return vfs.DiskUsage{AvailBytes: free, TotalBytes: max(free, 1)}, nil // a size of 0 would be unknown
 }
 
 func (m *Mount) before(op errorfs.Op) error {

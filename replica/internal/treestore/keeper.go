@@ -155,7 +155,7 @@ func (k *Keeper) Fetch(own *tree.Snapshot, root tree.Digest, fetch func([]tree.D
 		if k.pending += bytes; k.pending < k.step {
 			return nil
 		}
-		if free := k.store.Usage().Free; free > 0 && free < 4*stepMost { // fetching some pairs again is better than a full disk
+		if k.store.Usage().FreeBelow(4 * stepMost) { // fetching some pairs again is better than a full disk
 			t.Shed(size)
 		}
 		if err := k.writeStep(t.Snapshot()); err != nil {
