@@ -38,7 +38,7 @@ func (c doctorCmd) Run(p *process) error {
 		}
 		fmt.Fprintf(p.stdout, "%-8s %s: %s\n", f.Severity, f.About, strings.ReplaceAll(f.What, "\n", "\n         "))
 		if f.Advice != "" {
-			fmt.Fprintf(p.stdout, "         → %s\n", f.Advice)
+			fmt.Fprintf(p.stdout, "         → %s\n", strings.ReplaceAll(f.Advice, "\n", "\n           "))
 		}
 	}
 	if c.JSON {

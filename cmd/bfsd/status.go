@@ -26,7 +26,7 @@ type statusCmd struct {
 
 func (statusCmd) Help() string {
 	return `Asks each replica at its status address, and warns if this machine cannot reach its peer address, which gateways and operators' commands need. A faulty replica may report anything, so trust only values that 2f+1 agree on.
-Exit code 0: 2f+1 replicas work together, so the file system works; 4: it stands still, or depends on a replica that is accused of lying (a pause gets four times --timeout to end); 1: the replicas have changed, and this machine cannot follow. With --watch it is 0.`
+Exit code 0: 2f+1 replicas work together, so the file system works; 4: it stands still, or depends on a replica that is accused of lying (a pause gets four times --timeout to end), or another cluster answers, or the replicas' names cannot be looked up; 1: the replicas have changed, and this machine cannot follow. With --watch it is 0.`
 }
 
 func (c statusCmd) Run(p *process) error {
@@ -53,7 +53,7 @@ func (c statusCmd) Run(p *process) error {
 	switch {
 	case report.Stale(cluster.F()):
 		return fmt.Errorf("the cluster's health is unknown, because its replicas have changed. %s", doctor.StaleAdvice)
-	case answering < quorum:
+	case answering < quorum && report.Stopped():
 		return exit.With(exit.NoQuorum, fmt.Errorf(
 			"%d of %d replicas answer, %d are needed; start the others with: %s", answering, cluster.N(), quorum, doctor.HowToStart(c.Config, answering)))
 	case !report.Verdict.Serves():

@@ -29,16 +29,21 @@ groups:
       - record: bfsd:replicas_missing
         expr: clamp_min(bfsd:replicas{instance=""} - bfsd:replicas_answering{instance=""} - bfsd:replicas_unwatched{instance=""}, 0)
 
-      # As in bfsd status, a replica that answers does not count while it is in doubt, behind, between views or cut off.
+      # As in bfsd status, a replica that answers does not count while it starts, hangs, is in doubt or is behind.
+      - record: bfsd:replicas_faulty
+        expr: count(count by (instance) (bfsd_loading == 1 or bfsd_disk_stall_seconds >= 5 or bfsd_loop_stall_seconds >= 5 or bfsd_fetching == 1 or bfsd_in_doubt == 1 or bfsd_behind_batches > 64 or bfsd_behind_seconds > 3 or bfsd_state_transfer_size_bytes > 0) and on (instance) up{job="bfsd-replica"} == 1 unless on (instance) bfsd_replicas == 0) or vector(0)
+
+      # Nor does one that is between views or cut off. Without a quorum, that happens to sound ones, too.
       - record: bfsd:replicas_unfit
-        expr: count(count by (instance) (bfsd_in_doubt == 1 or bfsd_behind_batches > 64 or bfsd_behind_seconds > 3 or bfsd_state_transfer_size_bytes > 0 or bfsd_view_active == 0 or sum by (instance) (bfsd_link_up) < 2 * scalar(bfsd:tolerated{instance=""})) and on (instance) up{job="bfsd-replica"} == 1 unless on (instance) bfsd_replicas == 0) or vector(0)
+        expr: count(count by (instance) (bfsd_loading == 1 or bfsd_disk_stall_seconds >= 5 or bfsd_loop_stall_seconds >= 5 or bfsd_fetching == 1 or bfsd_in_doubt == 1 or bfsd_behind_batches > 64 or bfsd_behind_seconds > 3 or bfsd_state_transfer_size_bytes > 0 or bfsd_view_active == 0 or sum by (instance) (bfsd_link_up) < 2 * scalar(bfsd:tolerated{instance=""})) and on (instance) up{job="bfsd-replica"} == 1 unless on (instance) bfsd_replicas == 0) or vector(0)
 
       - record: bfsd:replicas_accused
         expr: count(count by (replica) (ALERTS{instance="",alertname=~"BfsdReplica(Lies|Diverges|Misbehaves)"})) or vector(0)
 
       - alert: BfsdQuorumLost
         # An accused replica may be the one that is off, so it is left out here. BfsdStuck fires if it is another.
-        expr: bfsd:replicas_missing{instance=""} + bfsd:replicas_unfit{instance=""} > scalar(bfsd:tolerated{instance=""})
+        # The first part gives the number if it can, so that the survivors are not blamed.
+        expr: bfsd:replicas_missing{instance=""} + bfsd:replicas_faulty{instance=""} > scalar(bfsd:tolerated{instance=""}) or bfsd:replicas_missing{instance=""} + bfsd:replicas_unfit{instance=""} > scalar(bfsd:tolerated{instance=""})
         for: 30s
         labels: {severity: page}
         annotations:
@@ -60,6 +65,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not answer"
           description: "It counts as one of the f faulty ones. Its log, and bfsd doctor on its machine, say why."
+
+      - alert: BfsdReplicaHangs
+        expr: bfsd_loop_stall_seconds >= 5 unless on (instance) bfsd_disk_stall_seconds >= 5
+        for: 30s
+        labels: {severity: ticket}
+        annotations:
+          summary: "the event loop of {{ $labels.instance }} has not run for {{ $value | humanizeDuration }}"
+          description: "It counts as one of the f faulty ones. Look into its log, and on its machine for a lack of memory or for reads that hang."
 
       - alert: BfsdTargetsOutdated
         expr: (count(count by (instance) (up{job="bfsd-replica"})) or vector(0)) != bfsd:replicas{instance=""} or count(bfsd_replicas{job="bfsd-replica"} == 0)
@@ -177,14 +190,24 @@ groups:
           summary: "syncs of {{ $labels.instance }} take more than half a second"
           description: "Nothing leaves a replica before its log is on disk. More than f slow disks make everything slow."
 
+      - alert: BfsdDiskHangs
+        # BfsdDiskSlow sees only syncs that end.
+        expr: bfsd_disk_stall_seconds >= 5
+        for: 30s
+        labels: {severity: ticket}
+        annotations:
+          summary: "the disk of {{ $labels.instance }} has not finished a write for {{ $value | humanizeDuration }}"
+          description: "The replica counts as one of the f faulty ones, and goes on by itself when its disk answers. Look for a frozen file system, lost network storage, or errors in dmesg."
+
       - alert: BfsdDiskFull
         # The store's size says little: on a disk of the advised size a full store takes most of it.
-        expr: (bfsd_files_bytes / (bfsd_store_room_bytes > 0) > 0.9 and bfsd_store_room_bytes < bfsd_files_limit_bytes) or (bfsd_store_free_bytes > 0 and bfsd_store_free_bytes < 256 * 2^20)
+        # 0 bytes free mean "unknown" only if the capacity is unknown, too.
+        expr: (bfsd_files_bytes / (bfsd_store_room_bytes > 0) > 0.9 and bfsd_store_room_bytes < bfsd_files_limit_bytes) or (bfsd_store_free_bytes < 256 * 2^20 and (bfsd_store_free_bytes > 0 or bfsd_store_capacity_bytes > 0))
         for: 5m
         labels: {severity: ticket}
         annotations:
           summary: "the disk of {{ $labels.instance }} is nearly full"
-          description: "A replica whose disk is full stops. Free space on it, or enlarge it."
+          description: "A replica whose disk is full stops. Free space outside its store, or enlarge the disk."
 
       - alert: BfsdFilesFull
         expr: quantile(0.5, max by (instance) (bfsd_files_bytes / bfsd_files_limit_bytes)) > 0.9 or quantile(0.5, max by (instance) (bfsd_files_bytes / (bfsd_files_disk_room_bytes > 0 or bfsd_files_limit_bytes))) > 0.9 or quantile(0.5, max by (instance) (bfsd_files / bfsd_files_limit)) > 0.9

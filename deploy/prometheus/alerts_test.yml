@@ -261,11 +261,51 @@ tests:
       - {series: 'bfsd_store_room_bytes{instance="unknown"}', values: '0+0x10'}
       - {series: 'bfsd_store_bytes{instance="unknown"}', values: '50e9x10'}
       - {series: 'bfsd_store_free_bytes{instance="unknown"}', values: '0+0x10'}
+      - {series: 'bfsd_store_capacity_bytes{instance="unknown"}', values: '0+0x10'}
+      - {series: 'bfsd_store_free_bytes{instance="release-0.5"}', values: '0+0x10'}
+      - {series: 'bfsd_store_free_bytes{instance="full"}', values: '0+0x10'}
+      - {series: 'bfsd_store_capacity_bytes{instance="full"}', values: '60e9x10'}
     promql_expr_test:
       - expr: 'count by (instance) (ALERTS{alertname="BfsdDiskFull",alertstate="firing"})'
         eval_time: 7m
         exp_samples:
           - {labels: '{instance="small"}', value: 1}
+          - {labels: '{instance="full"}', value: 1}
+
+  - name: a disk hangs, then another replica's loop, and then that one starts for ever
+    interval: 1m
+    input_series:
+      - {series: 'up{job="bfsd-replica",instance="a"}', values: '1x20'}
+      - {series: 'up{job="bfsd-replica",instance="b"}', values: '1x20'}
+      - {series: 'up{job="bfsd-replica",instance="c"}', values: '1x20'}
+      - {series: 'up{job="bfsd-replica",instance="d"}', values: '1x20'}
+      - {series: 'bfsd_disk_stall_seconds{instance="a"}', values: '0+60x20'}
+      - {series: 'bfsd_loop_stall_seconds{instance="a"}', values: '0+50x20'}
+      - {series: 'bfsd_loop_stall_seconds{instance="b"}', values: '0+0x7 60+60x4 0+0x7'}
+      - {series: 'bfsd_loading{instance="b"}', values: '0+0x12 1x7'}
+      - {series: 'bfsd_disk_stall_seconds{instance="c"}', values: '2x20'}
+      - {series: 'bfsd_view_active{instance="c"}', values: '1x7 0+0x12'}
+      - {series: 'bfsd_view_active{instance="d"}', values: '1x7 0+0x12'}
+    promql_expr_test:
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 7m
+        exp_samples:
+          - {labels: '{alertname="BfsdDiskHangs",instance="a"}', value: 1}
+          - {labels: '{alertname="BfsdNoFaultLeft"}', value: 1}
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 11m
+        exp_samples:
+          - {labels: '{alertname="BfsdDiskHangs",instance="a"}', value: 1}
+          - {labels: '{alertname="BfsdReplicaHangs",instance="b"}', value: 1}
+          - {labels: '{alertname="BfsdQuorumLost"}', value: 1}
+    alert_rule_test:
+      - alertname: BfsdQuorumLost
+        eval_time: 18m
+        exp_alerts:
+          - exp_labels: {severity: page}
+            exp_annotations:
+              summary: "2 replicas are off or do not vote: more than f"
+              description: "Nothing can be read or written until 2f+1 replicas work. bfsd status says which do not. Start those that are off: systemctl start bfsd-replica@I on their machines. No data is lost by waiting."
 
   - name: seven have shrunk to four, and the old machines are off
     interval: 1m

@@ -70,13 +70,11 @@ func samePlace(a, b observe.Planned) bool {
 }
 
 func (c *Change) askNewcomers(ctx context.Context, timeout time.Duration) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
 	var wg sync.WaitGroup
 	for i := range c.Newcomers {
 		n := &c.Newcomers[i]
 		wg.Go(func() {
-			if r := ask(ctx, nil, n.Status, time.Now); r.Joins() {
+			if r := ask(ctx, nil, n.Status, timeout, time.Now); r.Joins() {
 				n.PID, n.Joining = r.PID, r.Epoch.Joining
 			}
 		})

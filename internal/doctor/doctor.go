@@ -88,7 +88,7 @@ func Examine(ctx context.Context, o Options) ([]Finding, error) {
 	x.configuration()
 	x.openFiles()
 	if o.ID != nil {
-		if err := x.replica(ctx, wire.ReplicaID(*o.ID)); err != nil {
+		if err := x.replicaUnlessHung(ctx, wire.ReplicaID(*o.ID), report); err != nil {
 			return nil, err
 		}
 	} else if o.Key != "" {
@@ -96,6 +96,34 @@ func Examine(ctx context.Context, o Options) ([]Finding, error) {
 	}
 	x.judge(report)
 	return x.findings, nil
+}
+
+// filesTimeout bounds the checks of a replica's files: a key with a passphrase takes a second, and
+// the test of an awfully slow disk several.
+const filesTimeout = 20 * time.Second
+
+// replicaUnlessHung is replica for a data directory whose disk may hang. No signal ends a call to
+// such a disk, so it is not touched if that is known, and otherwise the checks are left behind.
+func (x *examination) replicaUnlessHung(ctx context.Context, id wire.ReplicaID, report Report) error {
+	if int64(id) < int64(len(report.Replicas)) && report.Replicas[id].Stall.DiskHangs() {
+		x.find(Warning, "disk", "Run doctor again when it answers.", "the files of replica %d are not checked, because its disk hangs", id)
+		return nil
+	}
+	apart := *x
+	apart.findings = nil
+	ended := make(chan error, 1)
+	go func() { ended <- apart.replica(ctx, id) }()
+	limit := filesTimeout + 2*x.Timeout // it also asks the status page twice
+	select {
+	case err := <-ended:
+		x.findings, x.idle = append(x.findings, apart.findings...), apart.idle
+		return err
+	case <-time.After(limit):
+		x.find(Wrong, "disk", hungDiskAdvice, "the disk of replica %d hangs: the checks of its files did not end within %v", id, limit)
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // replica checks the replica of this machine. The addresses under the number of a newcomer or a

@@ -60,6 +60,9 @@ func newPatient(t *testing.T) *patient {
 	}
 	cluster, ids, err := config.Generate(config.Options{Replicas: addrs, Gateways: []string{"g"}, Durability: config.Disk, Limits: config.DefaultLimits()})
 	kit.Must(t, err)
+	for i := range p.statuses {
+		p.statuses[i].Cluster = cluster.ID.String()
+	}
 	dir := filepath.Join(t.TempDir(), "c")
 	kit.Must(t, clusterdir.Write(dir, cluster, ids, nil, nil))
 	p.x = &examination{file: cluster, chain: epoch.Begin(cluster), cluster: cluster, Options: Options{

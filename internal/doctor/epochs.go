@@ -46,7 +46,7 @@ func (s Report) outsideAdvice(r *Replica, cluster *config.Cluster) (Severity, st
 	case observe.OutsideJoining:
 		return Warning, "It votes when the bfsd member command that made its key has finished."
 	case observe.OutsideRetired:
-		return Wrong, "Start it with the data directory that has its key. If that is lost: " + s.howToReplace(cluster, r.ID) + "."
+		return Wrong, "Check that its --dir is the data directory that has its key. If that is lost: " + s.howToReplace(cluster, r.ID) + "."
 	case observe.OutsideBehind:
 		return Warning, "It follows by itself once it reaches another replica. If that lasts, look into its log, and give it the current cluster.toml and release."
 	default:
@@ -75,8 +75,12 @@ func (s Report) howToReplace(cluster *config.Cluster, id uint32) string {
 	able := s.where(func(r *Replica) bool {
 		return r.ID != id && r.Up && (s.Epoch > 0 || r.Rules != nil && r.Rules.InForce >= uint32(fsop.RulesEpochs))
 	})
+	command := fmt.Sprintf("bfsd member replace %d --host HOST", id)
 	if len(able) < cluster.Quorum() || !slices.ContainsFunc(cluster.Clients, func(c config.Client) bool { return c.Operator }) {
-		return fmt.Sprintf("bfsd init --replace %d --dir DIR (read docs/configuration.md first)", id)
+		command = fmt.Sprintf("bfsd init --replace %d --dir DIR (read docs/configuration.md first)", id)
 	}
-	return fmt.Sprintf("bfsd member replace %d --host HOST", id)
+	if !s.Verdict.Serves() { // its store may have the only copy of the last changes
+		return "keep its disk, and bring the others back first; only then " + command
+	}
+	return command
 }

@@ -32,8 +32,9 @@ func (x *examination) judge(all Report) {
 	}
 	answering := len(all.where(func(r *Replica) bool { return r.peerErr == nil || r.Up }))
 	for i := range all.Replicas {
-		x.reach(i, &all.Replicas[i], startAll(x.Config, answering))
+		x.reach(&all, i, startAll(x.Config, answering))
 	}
+	x.findings = append(x.findings, all.lookupFaults()...)
 	if x.idle && all.Replicas[*x.ID].PID != 0 && all.Replicas[*x.ID].Outside == "" {
 		x.find(Wrong, "key", "Copy this machine's own key here. If it is to move here, stop it there first: two machines with one key look like a lying replica.",
 			"replica %d runs already, on another machine", *x.ID)
@@ -54,8 +55,8 @@ func (x *examination) quorum(all Report) {
 	reasons := strings.Join(v.Reasons(), "\n")
 	const keepRunning = "Stop no replica, and delete no store. If this lasts, look into the logs of these members, and see BfsdQuorumLost and BfsdStuck in docs/monitoring.md."
 	switch {
-	case all.Answering() < needed:
-		x.find(Wrong, "group", fmt.Sprintf("Start the others: %s. No data are lost meanwhile.", HowToStart(x.Config, all.Answering())),
+	case all.Answering() < needed && all.Stopped():
+		x.find(Wrong, "group", fmt.Sprintf("No data are lost meanwhile. Start the others: %s", HowToStart(x.Config, all.Answering())),
 			"%d of %d replicas work, %d are needed: the file system stands still", all.up(), x.cluster.N(), needed)
 	case !v.Serves():
 		x.find(Wrong, "group", keepRunning, "%s, %d are needed: %s\n%s", work, needed, v.Standstill(), reasons)
@@ -80,6 +81,12 @@ func (x *examination) standing(s *Report, r *Replica) {
 		x.find(Warning, about, starvedAdvice, "it %s", v.Why)
 	case verdict.InDoubt:
 		x.find(Warning, about, fmt.Sprintf("It votes again by itself if %d others do; until then it counts as faulty.", x.cluster.Quorum()), "it may have forgotten what it said, and does not vote")
+	case verdict.Hung:
+		advice := hungLoopAdvice
+		if r.Stall.DiskHangs() {
+			advice = hungDiskAdvice
+		}
+		x.find(Wrong, about, advice, "it %s", v.Why)
 	case verdict.CutOff:
 		x.find(Wrong, about, "Look into its log: a firewall may block the others, or its cluster.toml or key may differ.", "it %s", v.Why)
 	case verdict.Differs:
@@ -97,27 +104,39 @@ func (s Report) missingAdvice(cluster *config.Cluster) string {
 		return "Stop no replica until bfsd wait succeeds. One that waits for a view, as after a crash, votes again by itself."
 	}
 	advice := "Bring the missing ones back before another fails."
-	if i := slices.IndexFunc(s.Replicas, func(r Replica) bool { return r.Error != "" && r.peerErr != nil }); i >= 0 && s.Change == nil {
+	if i := slices.IndexFunc(s.Replicas, func(r Replica) bool { return r.Error != "" && r.failure != unresolved && r.peerErr != nil }); i >= 0 && s.Change == nil {
 		advice += " If a machine is gone for good: " + s.howToReplace(cluster, uint32(i)) + "."
 	}
 	return advice
 }
 
 // reach reports whether a replica can be reached, or the likely reason why not. start is the command that starts all replicas, if there is one.
-func (x *examination) reach(i int, v *Replica, start string) {
-	about, r := fmt.Sprintf("replica %d", i), x.cluster.Replicas[i]
-	var dns *net.DNSError
+func (x *examination) reach(all *Report, i int, start string) {
+	about, r, v := fmt.Sprintf("replica %d", i), x.cluster.Replicas[i], &all.Replicas[i]
 	switch err := v.peerErr; {
-	case errors.As(err, &dns):
+	case v.failure == foreign:
+		x.find(Wrong, about, foreignAdvice, "it is not at %s: %s", r.Status, v.Error)
+	case classify(err, false) == unresolved:
+		x.find(Wrong, about, lookupAdvice, "its name does not resolve: %v", err)
+	case classify(err, false) == unnamed:
 		x.find(Wrong, about, "Correct the name in cluster.toml, or DNS.", "its name does not resolve: %v", err)
+	case v.failure == silent:
+		x.find(Wrong, about, frozenAdvice, "its process hangs, or is very slow: %s accepts connections, but gives no answer within %v", r.Status, x.Timeout)
 	case err != nil && v.Up:
 		x.find(Wrong, about, blockedAdvice, "it answers at %s, but not at its peer address %s", r.Status, r.Peer)
 	case errors.Is(err, syscall.ECONNREFUSED):
-		x.find(Wrong, about, fmt.Sprintf("Start it: %s. If it runs, its cluster.toml has another address, or it runs an earlier release and its /etc/hosts maps its own name to 127.0.1.1.", cmp.Or(start, fmt.Sprintf("as a service if it has one, else with bfsd replica --config %s --id %d and its usual --dir", terminal.Quote(x.Config), i))), "nobody listens at %s", r.Peer)
+		start = cmp.Or(start, howToStartOne(x.Config, x.cluster, r.ID))
+		x.find(Wrong, about, fmt.Sprintf("Start it: %s. If it runs, its cluster.toml has another address, or it runs an earlier release and its /etc/hosts maps its own name to 127.0.1.1.", start), "nobody listens at %s", r.Peer)
 	case errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) || isTimeout(err):
-		x.find(Wrong, about, "Is the machine up? If it is, a firewall probably blocks that TCP port: open it.", "no answer from %s", r.Peer)
+		x.find(Wrong, about, "Is the machine up, and its process not frozen? Then a firewall probably blocks that TCP port: open it.", "no answer from %s", r.Peer)
 	case err != nil:
 		x.find(Wrong, about, "Check the network to that machine.", "it cannot be reached: %v", err)
+	case v.Error != "" && all.abandoned(v.ID, x.cluster.F()):
+		x.find(Wrong, about, frozenAdvice, "%s accepts connections, but the others have no link to it, and it gives no status: %s", r.Peer, v.Error)
+	case v.failure == garbled:
+		x.find(Warning, about, "Look into its log, and check that no other program has that port.", "its status page does not work: %s", v.Error)
+	case v.failure == unnamed || v.failure == unresolved:
+		x.find(Warning, about, "Correct its status address in cluster.toml, or DNS.", "its status page does not answer: %s", v.Error)
 	case v.Error != "" && r.Status != "":
 		x.find(Warning, about, "Open that port to this machine. The replica itself can be reached.", "its status page does not answer: %s", v.Error)
 	case r.Status == "":
@@ -189,7 +208,7 @@ func (x *examination) states(s Report) {
 			x.find(Warning, about, "The replicas use the settings they agreed on. Change those, or correct the file.", "its cluster.toml does not count in this: %s", line)
 		}
 		if r.Disk.Low() {
-			x.find(Warning, about, "Free some space: a replica whose disk is full stops.", "it has only %s left on its disk", terminal.Size(r.Disk.FreeBytes))
+			x.find(Warning, about, lowDiskAdvice, "it has only %s left on its disk", terminal.Size(r.Disk.FreeBytes))
 		}
 		if r.Disk != nil && r.Disk.SyncMs > float64(syncSlow.Milliseconds()) {
 			x.find(Warning, about, "Every write waits for a sync: find out what else uses its disk.", "its syncs take %.0f ms", r.Disk.SyncMs)

@@ -30,9 +30,9 @@ func (s Report) where(holds func(*Replica) bool) (ids []uint32) {
 	return ids
 }
 
-// alone reports that a replica runs but has no link to any other.
+// alone reports that a replica runs but has no link to the others that run.
 func (s Report) alone(r *Replica) bool {
-	return r.Up && r.Peers == 0 && len(s.Replicas) > 1
+	return r.Up && r.Peers == 0 && s.Answering() > 1
 }
 
 // Answering is the number of replicas that run in the report's epoch.
@@ -68,6 +68,8 @@ func makeRoom(files *observe.FileUse) string {
 		"If not, free %s by giving up %s for ever: bfsd snapshot delete %s",
 		terminal.Size(files.Surplus.Bytes), english.Plural(len(names), "snapshot", ""), strings.Join(names, " "))
 }
+
+const lowDiskAdvice = "Free some space outside its store, or enlarge the disk: a replica whose disk is full stops."
 
 const smallDisksAdvice = "Free space on these disks or enlarge them; the limit then rises by itself. Or make the file system smaller (bfsd resize)."
 

@@ -13,9 +13,11 @@ import (
 
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/listen"
+	"bfsd/internal/resolve"
 	"bfsd/internal/sizing"
 	"bfsd/internal/statuspage"
 	"bfsd/internal/terminal"
+	"bfsd/internal/verdict"
 	"bfsd/replica/config"
 )
 
@@ -101,9 +103,9 @@ func (x *examination) disk(dir string) {
 		x.find(Wrong, "disk", "Create the directory, or name the right one with --dir.", "the data directory %s: %v", dir, err)
 		return
 	case free < diskNone:
-		x.find(Wrong, "disk", "Free some space: a replica stops when its disk is full.", "%s has %s left", dir, terminal.Size(free))
+		x.find(Wrong, "disk", lowDiskAdvice, "%s has %s left", dir, terminal.Size(free))
 	case free < diskSpare:
-		x.find(Warning, "disk", "Free some space before it is full.", "%s has %s left", dir, terminal.Size(free))
+		x.find(Warning, "disk", lowDiskAdvice, "%s has %s left", dir, terminal.Size(free))
 	default:
 		x.ok("disk", "%s has %s left", dir, terminal.Size(free))
 	}
@@ -124,11 +126,11 @@ func (x *examination) disk(dir string) {
 }
 
 func (x *examination) newDiskAdvice() string {
-	const check = "Check the disk with dmesg and smartctl. "
+	const check = "Check the disk with dmesg and smartctl. Replace it only while bfsd status shows that all other replicas work, and keep the old one. "
 	if x.cluster.Epoch.Number > 0 {
-		return check + "It also holds the replica's key, so a new disk needs bfsd member replace: replace one at a time."
+		return check + "It also holds the replica's key, so a new disk needs bfsd member replace."
 	}
-	return check + "If you replace it, the replica fetches everything from the others: replace one at a time."
+	return check + "The replica then fetches everything from the others: see docs/durability.md."
 }
 
 // ports checks that the replica listens, or that it could.
@@ -180,10 +182,10 @@ func (x *examination) runsHere(ctx context.Context, me config.Replica) bool {
 	if strings.HasPrefix(page, ":") {
 		page = "127.0.0.1" + page
 	}
-	ctx, cancel := context.WithTimeout(ctx, x.Timeout)
+	ctx, cancel := resolve.WithTimeout(ctx, x.Timeout, page)
 	defer cancel()
 	status, err := statuspage.Status(ctx, nil, page)
-	return err == nil && status.PID != 0 && status.ID == uint32(me.ID)
+	return err == nil && status.PID != 0 && status.ID == uint32(me.ID) && verdict.CheckIdentity(&status, x.cluster, int(me.ID)) == nil
 }
 
 // configuration reports settings that are valid but unwise.

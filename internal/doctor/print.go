@@ -15,9 +15,15 @@ import (
 )
 
 // diskColumn is the size of the replica's store, and the duration of a sync.
-func diskColumn(d *observe.DiskUse) string {
-	if d == nil {
+func diskColumn(s *observe.Status) string {
+	d := s.Disk
+	switch {
+	case d == nil:
 		return "-"
+	case s.Stall.DiskHangs():
+		return terminal.Size(d.Bytes) + ", hangs"
+	case d.SyncLongestMs == 0:
+		return terminal.Size(d.Bytes) + ", sync -"
 	}
 	return fmt.Sprintf("%s, sync %.1f ms", terminal.Size(d.Bytes), d.SyncMs)
 }
@@ -35,7 +41,11 @@ func (s Report) epochSuffix() string {
 
 // Print writes the report as a table, with warnings below it. path is the cluster file's.
 func (s Report) Print(w io.Writer, cluster *config.Cluster, path string) error {
-	fmt.Fprintf(w, "%d of %d replicas up, %s; view %d, primary %d%s\n", s.up(), cluster.N(), mayFail(&s.Verdict), s.View, s.Primary, s.epochSuffix())
+	view := "view unknown"
+	if s.Verdict.Witnessed {
+		view = fmt.Sprintf("view %d, primary %d", s.View, s.Primary)
+	}
+	fmt.Fprintf(w, "%d of %d replicas up, %s; %s%s\n", s.up(), cluster.N(), mayFail(&s.Verdict), view, s.epochSuffix())
 	for _, reason := range s.Verdict.Reasons() {
 		fmt.Fprintf(w, "  %s\n", reason)
 	}
@@ -61,10 +71,14 @@ func (s Report) Print(w io.Writer, cluster *config.Cluster, path string) error {
 			continue
 		}
 		if !r.Up {
-			fmt.Fprintf(tw, "%d\tno\t-\t-\t-\t-\t-\t-\t-\t-\t%s\n", r.ID, addr)
+			up := "no"
+			if r.failure == unresolved {
+				up = "unknown"
+			}
+			fmt.Fprintf(tw, "%d\t%s\t-\t-\t-\t-\t-\t-\t-\t-\t%s\n", r.ID, up, addr)
 			continue
 		}
-		fmt.Fprintf(tw, "%d\tyes\t%d\t%d\t%d\t%d\t%d\t%.16s\t%d\t%s\t%s\n", r.ID, r.PID, r.View, r.Executed, r.Committed, r.Stable, r.Root, r.Peers, diskColumn(r.Disk), addr)
+		fmt.Fprintf(tw, "%d\tyes\t%d\t%d\t%d\t%d\t%d\t%.16s\t%d\t%s\t%s\n", r.ID, r.PID, r.View, r.Executed, r.Committed, r.Stable, cmp.Or(r.Root, "-"), r.Peers, diskColumn(&r.Status), addr)
 	}
 	if s.Change != nil {
 		for _, n := range s.Change.Newcomers {
@@ -78,7 +92,7 @@ func (s Report) Print(w io.Writer, cluster *config.Cluster, path string) error {
 		return err
 	}
 	for i, r := range s.Replicas {
-		if r.Error != "" {
+		if r.Error != "" && r.failure != unresolved && r.failure != foreign { // the verdict has all about these
 			fmt.Fprintf(w, "\nreplica %d does not answer at %s: %s\n", r.ID, cluster.Replicas[i].Status, r.Error)
 		}
 		if r.Up && r.PeerError != "" {
@@ -92,11 +106,11 @@ func (s Report) Print(w io.Writer, cluster *config.Cluster, path string) error {
 		}
 		if s.Verdict.Serves() && s.Verdict.Replicas[i].Is(verdict.ChangingView) {
 			fmt.Fprintf(w, "\nreplica %d votes again when the others change the view, as they soon do by themselves. That is normal after a crash\n", r.ID)
-		} else if r.Up && !r.Active && !s.Verdict.Serves() {
+		} else if r.Up && !r.Active && !r.Stall.Hangs() && !s.Verdict.Serves() {
 			fmt.Fprintf(w, "\nreplica %d waits for view %d to begin: the replicas are agreeing on a primary, and calls wait\n", r.ID, r.View)
 		}
 		if r.Up && r.Disk.Low() {
-			fmt.Fprintf(w, "\nreplica %d has only %s left on its disk: free some space, as it stops when the disk is full\n", r.ID, terminal.Size(r.Disk.FreeBytes))
+			fmt.Fprintf(w, "\nreplica %d has only %s left on its disk\n  %s\n", r.ID, terminal.Size(r.Disk.FreeBytes), lowDiskAdvice)
 		}
 		if old := outdatedKeys(r.Keys); old != "" {
 			fmt.Fprintf(w, "\nreplica %d: %s\n", r.ID, old)
@@ -134,7 +148,7 @@ func (s Report) Print(w io.Writer, cluster *config.Cluster, path string) error {
 		fmt.Fprintf(w, "\nopen door at %s: %s\n  "+closeAdvice+"\n", numbered(open), verdict.OpenDoor, terminal.Quote(path))
 	}
 	wrong, _ := s.clocks(cluster.F(), cluster.Tunables.ClockSkew())
-	for _, found := range slices.Concat(s.epochFaults(cluster), s.gatewayFaults(cluster), wrong) {
+	for _, found := range slices.Concat(s.epochFaults(cluster), s.gatewayFaults(cluster), s.lookupFaults(), wrong) {
 		fmt.Fprintf(w, "\n%v\n", found)
 	}
 	for _, said := range s.suspicions() {
@@ -146,6 +160,8 @@ func (s Report) Print(w io.Writer, cluster *config.Cluster, path string) error {
 // mayFail describes how many more replicas may fail without interrupting service.
 func mayFail(v *verdict.Verdict) string {
 	switch spare := v.Spare; {
+	case v.Unknown():
+		return "others unknown because look-ups of their names fail"
 	case spare < 0 && v.QuorumOf(verdict.Good):
 		return "but calls wait"
 	case spare < 0:
@@ -162,7 +178,7 @@ func (s Report) Line(cluster *config.Cluster) string {
 	var notes []string
 	for id, r := range s.Verdict.Replicas {
 		switch {
-		case r.Is(verdict.Down, verdict.Starting):
+		case r.Is(verdict.Down, verdict.Starting) && s.Replicas[id].failure != silent:
 			notes = append(notes, fmt.Sprintf("replica %d down", id))
 		case s.alone(&s.Replicas[id]):
 			notes = append(notes, fmt.Sprintf("replica %d has no links", id))
@@ -173,12 +189,17 @@ func (s Report) Line(cluster *config.Cluster) string {
 		}
 	}
 	notes = append(notes, s.Verdict.Limits...)
+	for _, id := range s.where(func(r *Replica) bool { return r.Up && r.Disk.Low() }) {
+		notes = append(notes, fmt.Sprintf("replica %d has only %s left on its disk", id, terminal.Size(s.Replicas[id].Disk.FreeBytes)))
+	}
 	state := "stopped"
 	switch {
 	case s.Verdict.Serves():
 		state = "working"
 	case s.Verdict.Paused():
 		state = "paused"
+	case s.Verdict.Unknown():
+		state = "unknown"
 	}
 	for _, said := range s.suspicions() {
 		notes = append(notes, said.text)
@@ -189,7 +210,11 @@ func (s Report) Line(cluster *config.Cluster) string {
 	if s.Change != nil {
 		notes = append(notes, s.changeText())
 	}
-	line := fmt.Sprintf("%s, %d of %d up, view %d, primary %d, committed %d", state, s.up(), cluster.N(), s.View, s.Primary, s.Verdict.Committed) + s.epochSuffix()
+	line := fmt.Sprintf("%s, %d of %d up", state, s.up(), cluster.N())
+	if s.Verdict.Witnessed {
+		line += fmt.Sprintf(", view %d, primary %d, committed %d", s.View, s.Primary, s.Verdict.Committed)
+	}
+	line += s.epochSuffix()
 	if len(notes) > 0 {
 		line += "; " + strings.Join(notes, "; ")
 	}

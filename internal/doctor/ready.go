@@ -15,7 +15,13 @@ func Judge(epoch uint64, answers []Replica) verdict.Verdict {
 			statuses[i] = &answers[i].Status
 		}
 	}
-	return verdict.Judge(epoch, statuses)
+	v := verdict.Judge(epoch, statuses)
+	for i := range answers {
+		if statuses[i] == nil {
+			v.Replicas[i] = answers[i].explain(v.Replicas[i])
+		}
+	}
+	return v
 }
 
 // Unready says what is missing before it is safe to restart another replica: the group serves, and
@@ -39,7 +45,7 @@ func (s Report) Unready(wanted []uint32, goal uint64) (missing []string) {
 
 // CaughtUp is verdict.Replica.CaughtUp, with the reason if the replica has not answered.
 func (r *Replica) CaughtUp(v verdict.Replica, goal uint64) error {
-	if v.Is(verdict.Down) {
+	if v.Is(verdict.Down) && r.failure != unnamed { // the other reasons include the error
 		return fmt.Errorf("replica %d %s: %s", r.ID, v.Why, r.Error)
 	}
 	return v.CaughtUp(&r.Status, goal)

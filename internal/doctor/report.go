@@ -2,10 +2,15 @@ package doctor
 
 import (
 	"context"
+	"errors"
+	"net/http/httptrace"
 	"reflect"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"bfsd/internal/epoch/follow"
+	"bfsd/internal/resolve"
 	"bfsd/internal/statuspage"
 	"bfsd/internal/terminal"
 	"bfsd/internal/verdict"
@@ -36,6 +41,9 @@ type Replica struct {
 
 	PeerError string `json:"peer_error,omitempty"` // of connecting to its peer address; only Survey tries
 
+	LookupError string `json:"lookup_error,omitempty"` // the look-up of its name failed or was slow
+
+	failure failure // the kind of Error
 	peerErr error
 	clock   clockReading
 }
@@ -66,17 +74,21 @@ func survey(ctx context.Context, cluster *config.Cluster, timeout time.Duration,
 }
 
 func askAll(ctx context.Context, dial transport.Dial, cluster *config.Cluster, timeout time.Duration, now func() time.Time) Report {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
 	report := Report{Replicas: make([]Replica, cluster.N()), Epoch: cluster.Epoch.Number}
 	var wg sync.WaitGroup
 	for i, r := range cluster.Replicas {
 		wg.Go(func() {
-			said := ask(ctx, dial, r.Status, now)
+			said := ask(ctx, dial, r.Status, timeout, now)
+			if err := identify(ctx, dial, &said, cluster, i); err != nil {
+				said = Replica{Error: err.Error(), failure: foreign}
+			}
 			said.ID = uint32(i) // not the id that the replica claims
 			if why := said.OutsideOf(report.Epoch); why != "" && said.Error == "" {
 				// Its words about others concern another group.
 				said.Up, said.Outside, said.Gateways, said.Followers, said.Suspicions = false, why, nil, nil, nil
+			}
+			if err := resolve.Trouble(r.Status); err != nil {
+				said.LookupError = terminal.Printable(err.Error())
 			}
 			report.Replicas[i] = said
 		})
@@ -89,15 +101,43 @@ func askAll(ctx context.Context, dial transport.Dial, cluster *config.Cluster, t
 	return report
 }
 
-// ask queries a replica's status address. Text in the answer, which may be a faulty replica's, is made safe for a
-// terminal.
-func ask(ctx context.Context, dial transport.Dial, addr string, now func() time.Time) Replica {
+// ask queries a replica's status address. The timeout starts after the look-up of its name. Text in
+// the answer, which may be a faulty replica's, is made safe for a terminal.
+func ask(ctx context.Context, dial transport.Dial, addr string, timeout time.Duration, now func() time.Time) Replica {
+	if dial == nil {
+		resolve.Await(ctx, addr)
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	var accepted atomic.Bool // an old connection proves nothing: its machine may be off
+	trace := &httptrace.ClientTrace{GotConn: func(c httptrace.GotConnInfo) { accepted.Store(!c.Reused) }}
 	asked, began := now(), time.Now()
-	status, err := statuspage.Status(ctx, dial, addr)
+	status, err := statuspage.Status(httptrace.WithClientTrace(ctx, trace), dial, addr)
 	if err != nil {
-		return Replica{Error: terminal.Printable(err.Error())}
+		return Replica{Error: terminal.Printable(err.Error()), failure: classify(err, accepted.Load())}
 	}
 	clock := readClock(status.ClockMs, asked, time.Since(began))
 	terminal.MakePrintable(reflect.ValueOf(&status))
 	return Replica{Status: status, Up: !status.Rejoin.How.Starting(), clock: clock}
+}
+
+// identifyTimeout bounds the question to a peer port, which a firewall may close to this machine.
+const identifyTimeout = 500 * time.Millisecond
+
+// identify fails if somebody else has answered at the status address of replica id. Releases 0.4 and
+// 0.5 tell their cluster only at the peer port.
+func identify(ctx context.Context, dial transport.Dial, said *Replica, cluster *config.Cluster, id int) error {
+	if said.Cluster != "" || said.Epoch == nil {
+		return verdict.CheckIdentity(&said.Status, cluster, id)
+	}
+	peer := cluster.Replicas[id].Peer
+	if dial == nil {
+		resolve.Await(ctx, peer)
+	}
+	ctx, cancel := context.WithTimeout(ctx, identifyTimeout)
+	defer cancel()
+	if follow.Foreign(ctx, dial, peer, cluster.ID) {
+		return errors.New("another cluster answers there")
+	}
+	return nil
 }

@@ -33,8 +33,11 @@ func (o *Observer) Wait(ctx context.Context, wanted []uint32, timeout time.Durat
 			goal = &report.Verdict.Committed
 		}
 		missing := []string{fmt.Sprintf("fewer than %d of %d replicas answer; to see which: bfsd status --config %s", 2*cluster.F()+1, cluster.N(), terminal.Quote(o.path))}
-		if goal != nil {
+		switch {
+		case goal != nil:
 			missing = report.Unready(ids, *goal)
+		case !report.Stopped():
+			missing = report.Verdict.Reasons()
 		}
 		if len(missing) == 0 {
 			if report.Verdict.Spare == 0 {

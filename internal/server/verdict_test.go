@@ -12,6 +12,7 @@ import (
 
 	"bfsd/internal/doctor"
 	"bfsd/internal/server"
+	"bfsd/internal/test/crashdisk"
 	"bfsd/internal/test/simnet"
 	"bfsd/internal/test/tier"
 	"bfsd/internal/test/world"
@@ -20,49 +21,58 @@ import (
 
 // Of four replicas one more may fail only if the faults have healed, so there are seven as well.
 func TestStatusTellsHowManyMayFail(t *testing.T) {
-	faults := []string{"behind", "dead", "lying", "wiped", "sound"}
+	faults := []string{"behind", "dead", "lying", "wiped", "frozen", "hung", "full", "sound"}
 	usual := []string{"4 behind dead", "4 dead wiped", "4 lying sound", "4 wiped sound", "7 behind lying", "7 dead wiped"}
+	usual = append(usual, "4 dead dead", "4 dead hung", "4 frozen full", "4 hung sound")
 	for _, n := range []int{4, 7} {
 		for i, first := range faults {
 			for _, second := range faults[i:] {
 				if n == 4 && second == "behind" {
 					continue // the other two cannot get ahead
 				}
+				if first == "full" && second == "full" {
+					continue // two full disks make the file system full
+				}
 				name := fmt.Sprint(n, " ", first, " ", second)
 				t.Run(name, func(t *testing.T) {
 					if !slices.Contains(usual, name) {
 						tier.Hours(t)
 					}
-					simulateGroup(t, n, nil, func(t *testing.T, s *site) { tryMix(t, s, first, second) })
+					var seen scene
+					simulateGroup(t, n, nil, func(t *testing.T, s *site) { seen = tryMix(t, s, first, second) })
+					if !t.Failed() && !slices.Contains(seen.faults, "lying") { // a lie shows only over time
+						t.Run("alerts", seen.expectAlerts)
+					}
 				})
 			}
 		}
 	}
 }
 
-// tryMix gives the first replicas these faults, and stops others as long as status allows it.
-func tryMix(t *testing.T, s *site, faults ...string) {
+// tryMix gives the first replicas these faults, and stops others as long as status allows it. It
+// returns what could be seen before that.
+func tryMix(t *testing.T, s *site, faults ...string) scene {
 	s.startAll()
+	defer s.thawDisks()
 	s.inflict(faults)
 	wrote := make(chan error, 1)
 	go func() { wrote <- s.mkdir(s.desk.Member, "beside the faults") }()
 	time.Sleep((server.StallLooks + 4) * time.Second) // of simulated time
-	v := s.verdict()
+	seen := s.look(faults)
+	v := seen.report.Verdict
 	// A fetching replica votes, and one in doubt replies. Together they may get a write through
 	// between view changes, on which nobody should rely.
 	limps := s.Cluster.F() == 1 && slices.Equal(faults, []string{"behind", "wiped"})
 	if err := <-wrote; v.Serves() && err != nil || !v.Serves() && err == nil && !limps {
 		t.Fatalf("a write ends with %v, but the verdict is %+v", err, v)
 	}
-	lasting := slices.DeleteFunc(faults, func(fault string) bool { return fault == "wiped" || fault == "sound" })
-	if want := s.Cluster.F() - len(lasting); v.Serves() && v.Spare != want {
-		t.Errorf("%d more may fail, but the verdict is %+v", want, v)
-	}
+	seen.expectText(t, s)
 	for id := len(s.Replicas) - 1; v.Spare > 0; id-- {
 		s.Must(s.Replicas[id].Stop())
 		s.work(s.desk.Member, 1)
 		v = s.verdict()
 	}
+	return seen
 }
 
 func TestStatusTellsOfALiarThatOnlyAGatewayHasSeen(t *testing.T) {
@@ -95,7 +105,7 @@ func (s *site) inflict(faults []string) {
 		s.getAhead()
 	}
 	for id, fault := range faults {
-		if fault != "sound" {
+		if fault != "sound" && fault != "hung" && fault != "full" {
 			s.Must(s.Replicas[id].Stop())
 		}
 		if fault == "lying" {
@@ -107,12 +117,34 @@ func (s *site) inflict(faults []string) {
 		switch m := s.Replicas[id]; fault {
 		case "behind":
 			s.runOnSlowLinks(m)
+		case "frozen":
+			s.holdPorts(m)
+		case "hung":
+			m.Disk.Set(func(d *crashdisk.State) { d.Stalled = true })
+		case "full":
+			m.Disk.Set(func(d *crashdisk.State) { d.Free = 0 })
 		case "lying":
 			s.run(s.Cluster, m)
 		case "wiped":
 			wipeStore(m)
 			s.run(s.Cluster, m)
 		}
+	}
+}
+
+func (s *site) thawDisks() {
+	for _, m := range s.Replicas {
+		m.Disk.Set(func(d *crashdisk.State) { d.Stalled = false })
+	}
+}
+
+// holdPorts makes a stopped replica look like a frozen process: the kernel accepts connections, and
+// nobody reads them.
+func (s *site) holdPorts(m *world.Replica) {
+	kernel := m.Machine.Start()
+	s.t.Cleanup(func() { kernel.Kill(false) })
+	for _, addr := range []string{s.Cluster.Replicas[m.ID].Peer, m.StatusPage} {
+		must(kernel.Listen(addr))(s.t)
 	}
 }
 

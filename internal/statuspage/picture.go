@@ -75,6 +75,9 @@ func draw(f int, epoch uint64, answers []answer, now time.Time) Picture {
 	}
 	v := verdict.Judge(epoch, statuses)
 	for i := range answers {
+		if verdict.NameServiceFailed(answers[i].err) {
+			v.Replicas[i].State = verdict.Unresolved
+		}
 		p.Replicas[i] = one(i, epoch, &answers[i], v.Replicas[i].State)
 		if p.Replicas[i].Up {
 			p.Up++
@@ -84,6 +87,9 @@ func draw(f int, epoch uint64, answers []answer, now time.Time) Picture {
 	}
 	p.View = v.View
 	p.Primary = p.View % uint64(p.N)
+	if v.Witnessed {
+		p.Replicas[p.Primary].Role = "primary"
+	}
 	p.compare(v.Committed)
 	p.summarise(&v)
 	if files := p.files(); files != nil {
@@ -138,9 +144,8 @@ func (p *Picture) files() *observe.FileUse {
 	return observe.MedianUse(said, p.F)
 }
 
-// compare sets each replica's role, lag and accusers.
+// compare sets each replica's lag and accusers.
 func (p *Picture) compare(committed uint64) {
-	p.Replicas[p.Primary].Role = "primary"
 	for i := range p.Replicas {
 		r := &p.Replicas[i]
 		about := func(s observe.Suspicion) bool { return int64(s.Replica) == int64(i) }
@@ -149,7 +154,7 @@ func (p *Picture) compare(committed uint64) {
 				r.SuspectedBy = append(r.SuspectedBy, j)
 			}
 		}
-		if r.Up && committed > r.Status.Committed {
+		if r.Up && !r.Status.Rejoin.How.Starting() && committed > r.Status.Committed {
 			r.Behind = committed - r.Status.Committed
 		}
 	}
@@ -158,6 +163,7 @@ func (p *Picture) compare(committed uint64) {
 // spelledOut has the states whose names say too little in a sentence.
 var spelledOut = map[verdict.State]string{
 	verdict.Starved:      "receiving less than users write",
+	verdict.Unresolved:   "hidden by a failed look-up of its name",
 	verdict.Differs:      "in another state than the others",
 	verdict.Suspected:    "suspected by several others",
 	verdict.Contradicted: "accused of wrong replies by a gateway",
@@ -179,6 +185,8 @@ func (p *Picture) summarise(v *verdict.Verdict) {
 		return
 	case v.Serves():
 		p.Health, p.Verdict = degraded, fmt.Sprintf("Working, with %d of %d replicas; %d more may fail.", v.Working, p.N, v.Spare)
+	case v.Unknown():
+		p.Health, p.Verdict = degraded, "Unknown: this machine cannot ask enough replicas."
 	case v.Paused():
 		p.Health, p.Verdict = degraded, "Paused: "+short
 	case v.QuorumOf(verdict.Good):

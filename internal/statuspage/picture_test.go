@@ -1,12 +1,14 @@
 package statuspage
 
 import (
+	"context"
 	"encoding/json"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"bfsd/internal/resolve"
 	"bfsd/replica/observe"
 )
 
@@ -51,7 +53,17 @@ func TestHealth(t *testing.T) {
 			if i > 1 {
 				a.report.Status.Peers = 0
 			}
-		}, []string{cutOff, cutOff, cutOff, cutOff}, stopped, "Stopped: 0 of 4 replicas work, 3 are needed. Replica 0 is cut off, "},
+		}, []string{good, good, cutOff, cutOff}, stopped, "Stopped: 2 of 4 replicas work, 3 are needed. Replica 2 is cut off, "},
+		{"the name service fails", 4, func(i int, a *answer) {
+			if i > 1 {
+				a.err = &resolve.Error{Host: "c", Err: context.DeadlineExceeded}
+			}
+		}, []string{good, good, "unresolved", "unresolved"}, degraded, "Unknown: "},
+		{"a disk hangs", 4, func(i int, a *answer) {
+			if i == 3 {
+				a.report.Status.Stall.DiskMs = 60_000
+			}
+		}, []string{good, good, good, "hung"}, degraded, "0 more may fail. Replica 3 is hung."},
 		{"one has another state", 4, func(i int, a *answer) {
 			if i == 1 {
 				a.report.Status.Root = "cd"

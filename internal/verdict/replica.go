@@ -14,8 +14,11 @@ type State string
 const (
 	Good         State = "good"
 	Down         State = "down"
-	Outside      State = "outside" // of the epoch
+	Foreign      State = "foreign"    // another cluster or replica answers at its address
+	Unresolved   State = "unresolved" // the name service fails, so it could not be asked
+	Outside      State = "outside"    // of the epoch
 	Starting     State = "starting"
+	Hung         State = "hung" // its disk or its event loop
 	CutOff       State = "cut off"
 	Differs      State = "differs"      // its root is not that of the others
 	Suspected    State = "suspected"    // by more than f replicas
@@ -56,6 +59,10 @@ func Own(s *observe.Status, epoch uint64, f int) Replica {
 		return outside(s, epoch)
 	case s.Rejoin.How.Starting():
 		return because(Starting, "%v", s.Rejoin)
+	case s.Stall.DiskHangs():
+		return because(Hung, "hangs: its disk has not finished a write for %d s", s.Stall.DiskMs/1000)
+	case s.Stall.Hangs():
+		return because(Hung, "hangs: its event loop has not run for %d s", s.Stall.LoopMs/1000)
 	case s.Peers < 2*f:
 		return because(CutOff, "has links to %d other replicas, and needs %d", s.Peers, 2*f)
 	case s.InDoubt:
@@ -97,7 +104,7 @@ func Ready(s observe.Status, f int) error { return Own(&s, s.EpochNumber(), f).C
 // verdict alone allows a short lag, which a caller that can wait should not accept.
 func (r Replica) CaughtUp(s *observe.Status, goal uint64) error {
 	switch {
-	case s.Rejoin.How != observe.RejoinNone && !r.Is(Outside, Starved):
+	case s.Rejoin.How != observe.RejoinNone && !r.Is(Outside, Hung, Starved):
 		return fmt.Errorf("replica %d %v", s.ID, s.Rejoin)
 	case r.Is(Suspected):
 		return fmt.Errorf("replica %d %s; after a repair that can last 15 minutes or more: see docs/monitoring.md", s.ID, r.Why)

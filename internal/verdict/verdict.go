@@ -23,6 +23,7 @@ type Verdict struct {
 
 	View      uint64 `json:"-"` // the highest that a correct replica has reached
 	Committed uint64 `json:"-"` // likewise
+	Witnessed bool   `json:"-"` // more than f replicas have told these two, which are unknown otherwise
 }
 
 // Judge takes each replica's status, or nil if it has not answered.
@@ -37,10 +38,15 @@ func Judge(epoch uint64, statuses []*observe.Status) Verdict {
 	}
 	v.View = g.reached(func(s *observe.Status) uint64 { return s.View })
 	v.Committed = g.reached(func(s *observe.Status) uint64 { return s.Committed })
+	v.Witnessed = g.others(-1, func(*observe.Status) bool { return true }) > g.f
+	g.outage = g.lacksQuorum()
 	var working []int
 	for id, s := range g.members {
 		if s == nil {
 			continue
+		}
+		if g.outage {
+			v.Replicas[id] = g.survivor(id, epoch)
 		}
 		if v.Replicas[id] = g.judge(id, v.Replicas[id], v.Committed); v.Replicas[id].Is(Good) {
 			working = append(working, id)
@@ -62,11 +68,17 @@ func (v *Verdict) Serves() bool { return v.Spare >= 0 }
 // Standstill describes a group that does not serve. An accusation outlasts a repair, so a quorum
 // that needs an accused replica may work.
 func (v *Verdict) Standstill() string {
+	if v.Unknown() {
+		return "this machine cannot tell whether the file system works"
+	}
 	if !v.QuorumOf(Good) && v.QuorumOf(Good, Suspected, Contradicted) {
 		return "the file system stands still, unless an accused replica works correctly now"
 	}
 	return "the file system stands still"
 }
+
+// Unknown reports that the replicas which could not be asked may complete a quorum.
+func (v *Verdict) Unknown() bool { return !v.QuorumOf(Good) && v.QuorumOf(Good, Unresolved) }
 
 // Paused reports that calls wait, but for reasons that normally pass by themselves.
 func (v *Verdict) Paused() bool {
@@ -101,7 +113,7 @@ func (v *Verdict) allowForLinks(g group, working []int) {
 	var meshed []int
 	for _, id := range working {
 		i := slices.IndexFunc(meshed, func(other int) bool {
-			return lacksLink(g.members[id], other) || lacksLink(g.members[other], id)
+			return LacksLink(g.members[id], other) || LacksLink(g.members[other], id)
 		})
 		if i < 0 {
 			meshed = append(meshed, id)

@@ -72,6 +72,9 @@ func TestHowManyOfFourMayFail(t *testing.T) {
 		"idle users":           {paced(9000, 2, 0), 0, "at least 9 s behind"},
 		"two wiped":            {twoSay(func(s *observe.Status) { s.InDoubt = true }), -1, "does not vote"},
 		"dead and fetching":    {func(s statuses) { s[2], s[3].Fetching = nil, true }, -1, "fetches"},
+		"a disk hangs":         {func(s statuses) { s[3].Stall = observe.Stall{DiskMs: 36000, LoopMs: 9000} }, 0, "its disk has not finished a write for 36 s"},
+		"a loop hangs":         {func(s statuses) { s[3].Stall.LoopMs = 9000 }, 0, "event loop has not run for 9 s"},
+		"a slow sync":          {func(s statuses) { s[3].Stall.DiskMs = 2000 }, 1, ""},
 		"two views":            {twoSay(func(s *observe.Status) { s.View = 1 }), -3, "unlike the others"},
 		"a missing link":       {func(s statuses) { unlink(s[0], 1) }, 0, "no link to each other"},
 		"invented links":       {twoSay(func(s *observe.Status) { unlink(s, 3) }), 0, "replica 3 has too few links"},
@@ -93,6 +96,58 @@ func TestHowManyOfFourMayFail(t *testing.T) {
 		if why := strings.Join(v.Reasons(), "; "); v.Spare != test.spare || !strings.Contains(why, test.why) {
 			t.Errorf("%s: %d may fail (%s), want %d (%s)", name, v.Spare, why, test.spare, test.why)
 		}
+	}
+}
+
+// cut takes away all links of a replica.
+func cut(all statuses, id int) {
+	for _, s := range all {
+		if s != nil {
+			unlink(s, uint32(id))
+		}
+	}
+	all[id].Linked, all[id].Peers = nil, 0
+}
+
+func TestSurvivorsOfAnOutageAreNotBlamed(t *testing.T) {
+	for name, harm := range map[string]func(statuses, int){
+		"dead":     func(all statuses, id int) { cut(all, id); all[id] = nil },
+		"starting": func(all statuses, id int) { cut(all, id); all[id].Rejoin.How = observe.RejoinLoading },
+		"isolated": cut,
+		"hung":     func(all statuses, id int) { all[id].Stall.DiskMs = 60000 },
+		"in doubt": func(all statuses, id int) { all[id].InDoubt = true },
+	} {
+		for f := 1; f <= 3; f++ {
+			for sound := 2; sound <= 2*f; sound++ {
+				all := healthy(3*f + 1)
+				for id, s := range all {
+					s.Active = false // calls wait, so all ask for another view
+					if id >= sound {
+						harm(all, id)
+					}
+				}
+				v := Judge(0, all)
+				blamed := slices.ContainsFunc(v.Replicas[:sound], func(r Replica) bool { return !r.Is(Good) })
+				if blamed || v.Spare != sound-(2*f+1) {
+					t.Errorf("all but %d of %d are %s: %+v", sound, len(all), name, v)
+				}
+			}
+		}
+	}
+}
+
+func TestSurvivorsNeedLinksToEachOther(t *testing.T) {
+	all := healthy(4)
+	for id := 1; id < 4; id++ {
+		cut(all, id)
+	}
+	all[2], all[3] = nil, nil
+	if v := Judge(0, all); !v.Replicas[0].Is(CutOff) || !v.Replicas[1].Is(CutOff) {
+		t.Errorf("two survivors without a link: %+v", v)
+	}
+	all[1] = nil
+	if v := Judge(0, all); v.Spare != -2 || v.Witnessed {
+		t.Errorf("one survivor: %+v", v)
 	}
 }
 

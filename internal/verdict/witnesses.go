@@ -12,6 +12,7 @@ import (
 type group struct {
 	f       int
 	members []*observe.Status // nil for those that do not run in the epoch
+	outage  bool              // see lacksQuorum
 }
 
 // judge corrects a member's account of itself by the words of the others.
@@ -32,11 +33,11 @@ func (g group) judge(id int, own Replica, committed uint64) Replica {
 		return because(Starved, "stays behind: it receives %.2f MiB/s, and users write %.2f MiB/s", float64(received)/(1<<20), float64(written)/(1<<20))
 	case !own.Is(Good):
 		return own
-	case g.others(id, func(o *observe.Status) bool { return lacksLink(o, id) }) > g.f:
+	case !g.outage && g.others(id, func(o *observe.Status) bool { return LacksLink(o, id) }) > g.f:
 		return because(CutOff, "has too few links, say the others")
 	case lag(s.Committed, committed) > seenLagMax:
 		return because(Lagging, "is %d batches behind", committed-s.Committed)
-	case g.others(id, func(o *observe.Status) bool { return o.Active && o.View != s.View }) > g.f:
+	case !g.outage && g.others(id, func(o *observe.Status) bool { return o.Active && o.View != s.View }) > g.f:
 		return because(ChangingView, "is in view %d, unlike the others", s.View)
 	}
 	return own
@@ -86,8 +87,9 @@ func (g group) gateways(meets func(observe.Gateway) bool) (ids []uint32) {
 	return ids
 }
 
-// lacksLink is false for a status that counts its links without listing them.
-func lacksLink(s *observe.Status, to int) bool {
+// LacksLink reports whether a replica says that it has no link to another. It is false for a status
+// that counts its links without listing them.
+func LacksLink(s *observe.Status, to int) bool {
 	return len(s.Linked) == s.Peers && !slices.Contains(s.Linked, uint32(to))
 }
 

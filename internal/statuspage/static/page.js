@@ -68,6 +68,10 @@ function showFindings(picture) {
   if (!findings.length && picture.health === "good") el(ul, "li", { class: "ok" }, "Nothing needs attention.");
 }
 
+function diskText(disk) {
+  return `${size(disk.bytes)}, sync ${disk.sync_longest_ms > 0 ? `${disk.sync_ms.toFixed(1)} ms` : "-"}`;
+}
+
 function showReplicas(picture) {
   const body = byId("replicas");
   body.replaceChildren();
@@ -77,13 +81,18 @@ function showReplicas(picture) {
     el(row, "td", { class: "host" }, r.address);
     el(el(row, "td"), "span", { class: `health ${r.health.replace(/ /g, "-")}`, title: r.error || "" }, r.health);
     if (!r.up) {
-      el(row, "td", { colspan: 6, title: r.error || "" }, r.health === "down" ? "does not answer" : "counts for no quorum");
+      el(row, "td", { colspan: 6, title: r.error || "" }, r.health === "down" ? "does not answer" : r.error || "counts for no quorum");
       continue;
     }
-    el(row, "td", {}, r.rejoin);
-    el(row, "td", { title: r.disk || "" }, s.disk ? `${size(s.disk.bytes)}, sync ${s.disk.sync_ms.toFixed(1)} ms` : s.durability === "memory" ? "memory only" : "");
+    if (r.health === "starting") { // its numbers are not known yet
+      el(row, "td", { colspan: 6 }, r.rejoin);
+      continue;
+    }
+    const hung = r.health === "hung";
+    el(row, "td", {}, hung ? "hangs" : r.rejoin);
+    el(row, "td", { title: r.disk || "" }, s.disk ? diskText(s.disk) : s.durability === "memory" ? "memory only" : "");
     el(row, "td", {}, (s.linked || []).join(" ") || "nobody");
-    el(row, "td", { class: "number view" }, `${s.view}${s.active ? "" : " (not begun)"}`);
+    el(row, "td", { class: "number view" }, `${s.view}${s.active || hung ? "" : " (not begun)"}`);
     el(row, "td", { class: "number" }, String(s.committed));
     el(row, "td", { class: "number", title: `root at the checkpoint: ${s.stable_root}, now: ${s.root}` }, String(s.stable));
   }
