@@ -77,8 +77,8 @@ func NewPageCache(stored PageStore, last Key, bytes uint64) *PageCache {
 
 func pagesIn(bytes uint64) int64 { return int64(min(bytes/ValueMax, 1<<40)) }
 
-// Resize changes how many bytes the cache takes. What no longer fits leaves memory without waiting
-// for the next use. It is safe on any goroutine.
+// Resize changes how many bytes the cache takes. Pages and nodes that no longer fit leave memory
+// at once. It is safe on any goroutine.
 func (c *PageCache) Resize(bytes uint64) {
 	if before := c.limit.Swap(pagesIn(bytes)); pagesIn(bytes) < before {
 		c.grow(0, 0)

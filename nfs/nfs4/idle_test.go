@@ -10,7 +10,7 @@ import (
 	"bfsd/nfs/rpc"
 )
 
-// What a client merely keeps must cost a whole cluster no more than its renewals.
+// An idle lock or removed file must cost a whole cluster no more than its renewals.
 func TestAnIdleClientCostsAFewBatchesAMinute(t *testing.T) {
 	tier.Long(t)
 	for name, c := range map[string]struct {
