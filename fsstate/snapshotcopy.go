@@ -56,9 +56,22 @@ func (s *Snapshot) CopySnapshot(name string, into *FS, keep func(key, value []by
 	into.state.SetLimits(max(into.state.Bytes, into.state.BytesMax), max(into.state.Inodes, into.state.InodesMax))
 	into.files.InitSnapshots(s.state.Snapshots.Schedule, s.state.Snapshots.Directory)
 	rights := admin.RightsOf(s.view().View)
-	if closed = slices.ContainsFunc(s.Exports(), func(e Export) bool { dir, _ := into.view().DirectoryAt(e.Path); return dir != e.Dir }); closed {
-		rights.Policy = &inodes.Policy{Policy: Policy{Version: rights.Policy.Version, Exports: []Export{{Path: "/", Dir: layout.RootIno, FrontEnds: []FrontEnd{NoFrontEnd}}}}}
+	if closed = into.hasMoved(s.Exports()); closed {
+		rights.Policy = closedPolicy(rights.Policy.Version)
 	}
 	defer into.flush()
 	return closed, into.admin.Adopt(rights, func(id FrontEnd) FrontEnd { return id })
+}
+
+// hasMoved reports whether an exported directory is missing, or not at its path.
+func (fs *FS) hasMoved(exports []Export) bool {
+	return slices.ContainsFunc(exports, func(e Export) bool {
+		dir, _ := fs.view().DirectoryAt(e.Path)
+		return dir != e.Dir
+	})
+}
+
+// closedPolicy admits nobody.
+func closedPolicy(version uint64) *inodes.Policy {
+	return &inodes.Policy{Policy: Policy{Version: version, Exports: []Export{{Path: "/", Dir: layout.RootIno, FrontEnds: []FrontEnd{NoFrontEnd}}}}}
 }

@@ -26,13 +26,13 @@ type exportCmd struct {
 }
 
 func (exportCmd) Help() string {
-	return `Copies the state of a running cluster, while it serves, and writes it as a tar archive: GNU tar, unlike that of BusyBox, unpacks all of it (tar -xpf FILE -C DIR --strip-components=2 bfsd-backup/files), bfsd import makes a new cluster of it. Everything that was acknowledged before the export began is in it, and so are the snapshots, which only bfsd import restores.
+	return `Copies the state of a running cluster, while it serves, and writes it as a tar archive: GNU tar, unlike that of BusyBox, unpacks all of it (tar -xpf FILE --acls --xattrs -C DIR --strip-components=2 bfsd-backup/files), bfsd import makes a new cluster of it. Everything that was acknowledged before the export began is in it, and so are the snapshots, which only bfsd import restores.
 
 No replica is trusted: every piece is checked against the digest of the whole, which f+1 replicas signed; the signatures go into the archive, and so does the chain of signed changes if bfsd member has changed the replicas. The key is that of a client with backup = true in cluster.toml (backup-ID/key, which bfsd init made). Whoever has it, or the archive, can read every file: keep both like a root password.
 
 The files of a running cluster go to a temporary file beside FILE first, which shrinks while FILE grows; with --output - that file lies in the directory that TMPDIR names.
 
-Exit code 0: written and checked; 4: the cluster does not answer; 5: the mirror is damaged or forged; 1: anything else.`
+Exit code 0: written and checked; 4: the cluster does not answer; 5: the mirror is forged, or damaged: FILE then has the rest, and the losses are named; 1: anything else.`
 }
 
 func (c exportCmd) Run(p *process) error {
@@ -62,6 +62,9 @@ func (c exportCmd) Run(p *process) error {
 	if len(problems) > 0 {
 		return fmt.Errorf("the backup is written, but the file system that the replicas agreed on is not sound, and bfsd import will refuse it; the first of %d problems: %w", len(problems), problems[0])
 	}
+	if done.Lost > 0 && c.Mirror != "" {
+		return exit.With(exit.Damaged, fmt.Errorf("the backup is written, but lacks %s that the damaged mirror has lost, as listed above", terminal.Size(done.Lost)))
+	}
 	if done.Lost > 0 {
 		return fmt.Errorf("the backup is written, but has zeros for %s that replica %d's disk has lost, as listed above; back up another replica's disk, too", terminal.Size(done.Lost), *c.Stopped)
 	}
@@ -77,6 +80,9 @@ func (c exportCmd) result(at replica.Stored, signers dump.Signers) string {
 		}
 		return fmt.Sprintf("batch %d, root %x; the changes after checkpoint %d are as replica %d's disk has them: nobody has signed them, so %s",
 			at.Seq, at.Root[:], at.Signed, *c.Stopped, restores)
+	}
+	if signers.None() && c.Mirror != "" {
+		return fmt.Sprintf("what is left of checkpoint %d, root %x; nobody has signed that, so bfsd import accepts it only without --trust", at.Seq, at.Root[:])
 	}
 	said := fmt.Sprintf("checkpoint %d, root %x, signed by %s", at.Seq, at.Root[:], signers)
 	if c.Newest {

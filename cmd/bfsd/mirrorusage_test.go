@@ -1,9 +1,15 @@
 package main
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
+
+	"github.com/prometheus/client_golang/prometheus"
 
 	"bfsd/internal/exit"
 	"bfsd/internal/test/kit"
@@ -21,6 +27,8 @@ func TestWrongUsesOfAMirrorAreRefused(t *testing.T) {
 		{"mirror --dir m --every 10", exit.Usage, "--every"},
 		{"mirror --dir m --every 10ms", exit.Usage, "1s or more"},
 		{"mirror --dir m --every=-1m", exit.Usage, "--every"},
+		{"mirror --dir m --every 1m --discard 0123", exit.Usage, "single run"},
+		{"mirror --dir m --discard 0123", exit.Usage, "does not name"},
 		{"mirror --dir m --status 127.0.0.1:0", exit.Usage, "needs --every"},
 		{"mirror --dir m --every 1m --status " + listenOn(t), exit.PortBusy, "the port is taken"},
 		{"mirror --dir m --every 1m --config none.toml", exit.Failure, "none.toml"},
@@ -45,5 +53,24 @@ func TestWrongUsesOfAMirrorAreRefused(t *testing.T) {
 	}
 	if _, err := os.Stat("out"); err == nil {
 		t.Error("a refused export has left an archive")
+	}
+}
+
+func TestTheGaugesOfAMirrorShowWhatItsHeadKnows(t *testing.T) {
+	const head = `{"format":1,"refused":true,"damaged":4096}`
+	dir := t.TempDir()
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(mirrorGauges(dir, new(atomic.Bool))...)
+	for _, want := range []string{"+Inf 0 0 ", "+Inf 4096 1 "} { // by name: age, damaged bytes, refused
+		families, err := registry.Gather()
+		kit.Must(t, err)
+		var got string
+		for _, f := range families {
+			got += fmt.Sprint(f.GetMetric()[0].GetGauge().GetValue(), " ")
+		}
+		if got != want {
+			t.Errorf("the gauges are %s, want %s", got, want)
+		}
+		kit.Write(t, filepath.Join(dir, "head"), fmt.Sprintf("%x\n%s", sha256.Sum256([]byte(head)), head), 0o600)
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/pelletier/go-toml/v2"
+
+	"bfsd/internal/fsop"
 )
 
 // Manifest identifies the state in an archive.
@@ -20,6 +22,8 @@ type Manifest struct {
 	Lost        uint64      // bytes in bad blocks, for which the archive has zeros
 	Checkpoint  *Checkpoint // nil, unless unsigned changes follow a signed state
 	Chain       []byte      // the links between the cluster's epochs: opaque here, and an entry of its own
+
+	Level fsop.Rules // Write sets it to the state's, if that is above levelUnnamed
 }
 
 const (
@@ -27,6 +31,10 @@ const (
 	version = 1
 	// versionChain adds an entry but no field, so earlier releases name the version as their reason.
 	versionChain = 2
+	// levelUnnamed is the last feature level that the manifest does not name: its release refuses
+	// unknown fields. No checksum covers the level in the state, so it cannot tell a later release
+	// from a wrong bit.
+	levelUnnamed fsop.Rules = 5
 
 	manifestMax    = 64 << 10 // bytes; 13 signatures fit in a tenth of it
 	certificateMax = 64       // parts
@@ -34,10 +42,11 @@ const (
 
 // manifestFile is the manifest's format.
 type manifestFile struct {
-	Format  string    `toml:"format"`
-	Version int       `toml:"version" comment:"Format of this archive."`
-	Taken   time.Time `toml:"taken" comment:"When bfsd export ran, by its machine's clock."`
-	Lost    uint64    `toml:"lost_bytes,omitempty" comment:"The disk had bad blocks. So many bytes are zeros instead."`
+	Format  string     `toml:"format"`
+	Version int        `toml:"version" comment:"Format of this archive."`
+	Level   fsop.Rules `toml:"feature_level,omitempty" comment:"Only releases that know it can import this archive."`
+	Taken   time.Time  `toml:"taken" comment:"When bfsd export ran, by its machine's clock."`
+	Lost    uint64     `toml:"lost_bytes,omitempty" comment:"The disk had bad blocks. So many bytes are zeros instead."`
 	stateFile
 	Checkpoint *stateFile `toml:"checkpoint,omitempty" comment:"Nobody signed the state above. The entry undo leads back to this one, which bfsd import --trust restores."`
 }
@@ -79,7 +88,7 @@ func (f *stateFile) decode() (*Checkpoint, error) {
 
 func (m *Manifest) encode(chained bool) ([]byte, error) {
 	f := manifestFile{
-		Format: format, Version: version, Taken: m.Taken.UTC().Truncate(time.Second), Lost: m.Lost,
+		Format: format, Version: version, Level: m.Level, Taken: m.Taken.UTC().Truncate(time.Second), Lost: m.Lost,
 		stateFile: encodeState(m.Sequence, m.Root, m.Certificate),
 	}
 	if chained {
@@ -98,6 +107,24 @@ func (m *Manifest) encode(chained bool) ([]byte, error) {
 	return b, nil
 }
 
+// checkRelease fails with fsop.ErrTooOld if a manifest names a later format or feature level.
+func checkRelease(b []byte) error {
+	var f struct {
+		Format  string     `toml:"format"`
+		Version int        `toml:"version"`
+		Level   fsop.Rules `toml:"feature_level"`
+	}
+	_ = toml.Unmarshal(b, &f) // decodeManifest reports other faults
+	switch {
+	case f.Format != format:
+	case f.Version > versionChain:
+		return fmt.Errorf("it has version %d of the format, and this bfsd reads up to %d: %w", f.Version, versionChain, fsop.ErrTooOld)
+	case f.Level > fsop.RulesNewest:
+		return &fsop.RulesError{Rules: f.Level}
+	}
+	return nil
+}
+
 // decodeManifest accepts only the exact output of encode. chained says that the archive has a chain.
 func decodeManifest(b []byte) (_ *Manifest, chained bool, _ error) {
 	var f manifestFile
@@ -114,7 +141,7 @@ func decodeManifest(b []byte) (_ *Manifest, chained bool, _ error) {
 	if err != nil {
 		return nil, false, err
 	}
-	m := &Manifest{Sequence: c.Sequence, Root: c.Root, Certificate: c.Certificate, Taken: f.Taken, Lost: f.Lost}
+	m := &Manifest{Sequence: c.Sequence, Root: c.Root, Certificate: c.Certificate, Taken: f.Taken, Lost: f.Lost, Level: f.Level}
 	if f.Checkpoint != nil {
 		if m.Checkpoint, err = f.Checkpoint.decode(); err != nil {
 			return nil, false, err

@@ -89,6 +89,10 @@ func (a *reader) refuse(err error) {
 // front reads the entries before the state.
 func (a *reader) front() *Backup {
 	head, text := a.meta(manifestMax)
+	if later := checkRelease(text); later != nil {
+		a.refuseLater(text, later)
+		return nil
+	}
 	manifest, chained, err := decodeManifest(text)
 	if a.refuse(err); a.err != nil {
 		return nil
@@ -105,6 +109,19 @@ func (a *reader) front() *Backup {
 	b.ClusterFile, err = unseal(slices.Concat(text, b.Manifest.Chain), copied)
 	a.fail(err)
 	return b
+}
+
+// refuseLater fails with the reason why a manifest is of a later release, unless the seal shows that
+// a wrong bit has made it so. Every version must therefore keep the seal and the entries under it.
+func (a *reader) refuseLater(manifest []byte, later error) {
+	_, copied := a.meta(clusterMax)
+	if _, err := unseal(manifest, copied); err != nil {
+		_, chain := a.meta(chainMax)
+		if _, err := unseal(slices.Concat(manifest, chain), copied); err != nil {
+			a.fail(err)
+		}
+	}
+	a.fail(later)
 }
 
 func (a *reader) all() *Backup {
@@ -218,7 +235,11 @@ func (a *reader) skeleton() {
 		a.fs.CachePages(a.o.Pages, a.o.Memory)
 	}
 	count := 0
-	a.refuse(a.fs.Load(func(yield func(key, value []byte) bool) { count = a.pairs(h.size, yield) }))
+	err := a.fs.Load(func(yield func(key, value []byte) bool) { count = a.pairs(h.size, yield) })
+	if later, ok := errors.AsType[*fsop.RulesError](err); ok {
+		a.fail(damaged("its state has feature level %d, but its manifest has not", later.Rules))
+	}
+	a.refuse(err)
 	if a.err != nil {
 		return
 	}

@@ -19,6 +19,9 @@ func Write(w io.Writer, m Manifest, clusterFile []byte, s *fsstate.Snapshot, pro
 	if len(m.Chain) > chainMax {
 		return fmt.Errorf("writing a backup: a chain of %d bytes; at most %d are read again", len(m.Chain), chainMax)
 	}
+	if s.Rules() > levelUnnamed {
+		m.Level = s.Rules()
+	}
 	manifest, err := m.encode(len(m.Chain) > 0)
 	if err == nil {
 		if clusterFile = seal(slices.Concat(manifest, m.Chain), clusterFile); len(clusterFile) > clusterMax {

@@ -20,6 +20,7 @@ import (
 	"bfsd/internal/doctor"
 	"bfsd/internal/epoch/follow"
 	"bfsd/internal/exit"
+	"bfsd/internal/fsop"
 	"bfsd/internal/fsservice"
 	"bfsd/internal/operator"
 	"bfsd/internal/spill"
@@ -100,7 +101,7 @@ func (c Export) Run(ctx context.Context) (_ *Exported, err error) {
 
 // clusterFile returns cluster.toml, also as its text.
 func (c Export) clusterFile() (*config.Cluster, []byte, error) {
-	cluster, err := config.Load(c.Config)
+	cluster, err := LoadCluster(c.Config)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -199,9 +200,9 @@ type origin struct {
 	stored      replica.Stored
 	certificate [][]byte           // empty if a link proves the state, or nothing does
 	checkpoint  *backup.Checkpoint // the state before a stopped replica's log, or nil
-	lost        losses
-	taken       time.Time // of a mirror's state
-	received    uint64    // bytes, from a running cluster
+	lost        *losses            // or nil
+	taken       time.Time          // of a mirror's state
+	received    uint64             // bytes, from a running cluster
 }
 
 // fill gets the state. Its files can be read until done is called.
@@ -213,7 +214,7 @@ func (c Export) fill(ctx context.Context, file *config.Cluster, state *fsstate.F
 		state.CachePages(pages, pagesAtHand)
 		epochs, err := clusterdir.OpenChain(file, c.Config)
 		if err == nil {
-			from, err = c.copy(ctx, file, epochs, service)
+			from, err = c.copyKnown(ctx, file, epochs, service)
 		}
 		return from, done, err
 	}
@@ -221,8 +222,9 @@ func (c Export) fill(ctx context.Context, file *config.Cluster, state *fsstate.F
 	if err != nil {
 		return from, done, err
 	}
-	from.lost = losses{}
-	s, closeStore, err := disk.open(c.Log, from.lost.add)
+	from.lost = &losses{warning: "files that were copied or restored since the replica's last checkpoint may have these zeros, too. " +
+		"No root proves the other files: they may be of two moments if the replica stopped during a state transfer"}
+	s, closeStore, err := disk.open(c.Log, from.lost.addPage)
 	if err != nil {
 		return from, done, err
 	}
@@ -243,6 +245,9 @@ func (c Export) fill(ctx context.Context, file *config.Cluster, state *fsstate.F
 	from.stored, from.certificate, err = replica.ReadStopped(cluster, s, service, func(at wire.CheckpointRef, proof [][]byte) {
 		from.checkpoint = &backup.Checkpoint{Sequence: uint64(at.Seq), Root: at.Root, Certificate: proof, State: state.Snapshot()}
 	})
+	if errors.Is(err, replica.ErrRules) && !errors.Is(err, fsop.ErrTooOld) {
+		err = fmt.Errorf("%w: %w", err, fsop.ErrTooOld)
+	}
 	return from, done, err
 }
 

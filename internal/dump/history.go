@@ -2,6 +2,7 @@ package dump
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -98,7 +99,7 @@ func (h history) encodeLinks() (b []byte) {
 func decodeHistory(clusterFile, chain []byte) (history, error) {
 	file, err := config.Parse(clusterFile)
 	if err != nil {
-		return history{}, fmt.Errorf("the cluster.toml in it: %w", err)
+		return history{}, fmt.Errorf("the cluster.toml in it: %w", cmp.Or(checkRelease(clusterFile), err))
 	}
 	var links []*epoch.Link
 	for line := range bytes.Lines(chain) {

@@ -13,6 +13,7 @@ import (
 	"bfsd/internal/epoch/follow"
 	"bfsd/internal/exit"
 	"bfsd/internal/exports"
+	"bfsd/internal/fsop"
 	"bfsd/replica/config"
 	"bfsd/replica/wire"
 )
@@ -23,6 +24,9 @@ import (
 func (c Import) Verify(b *backup.Backup) (*config.Cluster, string, error) {
 	m := &b.Manifest
 	own, err := decodeHistory(b.ClusterFile, m.Chain)
+	if errors.Is(err, fsop.ErrTooOld) {
+		return nil, "", c.explain(err)
+	}
 	if err != nil {
 		return nil, "", c.damaged(err)
 	}
@@ -59,7 +63,7 @@ func (c Import) trustedHistory(own history) (history, error) {
 	if _, err := os.Stat(c.Trust); err != nil {
 		return history{}, fmt.Errorf("looking for the old cluster's cluster.toml (--trust): %w", err)
 	}
-	file, err := config.Load(c.Trust)
+	file, err := LoadCluster(c.Trust)
 	if err != nil {
 		return history{}, err
 	}
@@ -96,9 +100,9 @@ func (c Import) signers(own, known history, at wire.CheckpointRef, certificate [
 	case !claimed.None():
 		return "", c.disbelieve(own, known, at, claimed)
 	case c.Trust != "":
-		return "", fmt.Errorf("%s is whole, but nobody signed it: it has a single snapshot (bfsd export --snapshot), or changes that only the disk of one replica had (--stopped); if you trust where it comes from, leave out --trust", c.Archive)
+		return "", fmt.Errorf("%s is whole, but nobody signed it: it has a single snapshot (bfsd export --snapshot), the rest of a damaged mirror, or changes that only the disk of one replica had (--stopped); if you trust where it comes from, leave out --trust", c.Archive)
 	}
-	return "signed by nobody: it has a single snapshot, or its last changes are as the disk of one replica had them", nil
+	return "signed by nobody: it has a single snapshot or the rest of a damaged mirror, or its last changes are as the disk of one replica had them", nil
 }
 
 // disbelieve says why the signatures count by the archive's own history, but not by the trusted one.

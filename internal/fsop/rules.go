@@ -1,6 +1,9 @@
 package fsop
 
-import "fmt"
+import (
+	"errors"
+	"fmt"
+)
 
 // Rules is a version of the rules by which operations are executed. During an upgrade replicas of
 // two releases serve in one group, and a log may be replayed by a later release. So the state
@@ -17,13 +20,19 @@ type Rules uint32
 // RulesFirst is the version of release 0.1, whose states do not record one.
 const RulesFirst Rules = 1
 
+// ErrTooOld is wrapped by errors about data that a later release has written.
+var ErrTooOld = errors.New("this program is too old, upgrade it")
+
 // RulesError reports a state whose rules are newer than this build supports.
 type RulesError struct{ Rules Rules }
 
 // Error implements error.
 func (e *RulesError) Error() string {
-	return fmt.Sprintf("the state has rules version %d, this bfsd supports up to %d: start a newer release", e.Rules, RulesNewest)
+	return fmt.Sprintf("the state has rules version %d, this bfsd supports up to %d: %v", e.Rules, RulesNewest, ErrTooOld)
 }
+
+// Is makes the error an ErrTooOld.
+func (*RulesError) Is(target error) bool { return target == ErrTooOld }
 
 // RulesData is the version from which
 //

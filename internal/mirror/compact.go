@@ -5,9 +5,9 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"os"
 	"slices"
 	"syscall"
+	"time"
 
 	"bfsd/internal/tree"
 )
@@ -54,13 +54,25 @@ func (m *Mirror) Shrink(ctx context.Context) error {
 	return m.dropDraft()
 }
 
-// dropDraft cuts the log after the stored state, whose root is its last record.
+// dropDraft returns to the stored state.
 func (m *Mirror) dropDraft() (err error) {
 	if m.head, err = readHead(m.dir); err != nil || m.head.State == nil { // a failed save may have replaced it
 		return err
 	}
-	root := m.head.State.Root
-	m.head.Draft, m.head.Garbage = root, 0
+	return m.cutDraft()
+}
+
+// cutDraft cuts the log after the state, whose root is its last record, and saves the head.
+func (m *Mirror) cutDraft() error {
+	h := &m.head
+	root := h.State.Root
+	h.Draft, h.Garbage = root, 0
+	if h.Pruned > 0 { // the draft has the damage again, and the next run must find all of it
+		h.Pruned, h.Scrub, h.Scrubbed = 0, nil, time.Time{}
+	}
+	if h.Search != nil {
+		h.Search = &scan{Whole: true}
+	}
 	if err := m.log.cut(root.At + int64(root.Len)); err != nil {
 		return err
 	}
@@ -135,7 +147,7 @@ func (m *Mirror) removeUnused(sizes, used map[int64]int64) error {
 	m.log.closeReading()
 	for number := range sizes {
 		if used[number] == 0 {
-			if err := os.Remove(m.log.path(number)); err != nil {
+			if err := m.log.remove(number); err != nil {
 				return err
 			}
 			delete(sizes, number)

@@ -10,6 +10,8 @@
 // A writer appends to the log, syncs it, and only then replaces the head. It deletes only what the
 // head does not lead to. So a crash or a full disk leaves the last state whole.
 //
+// The head also says how many bytes the segments had, so the loss of one shows when they are listed.
+//
 // Start reading at Open, then Mirror.Restore.
 //
 // # Reasons

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"bfsd/internal/fsop"
 	"bfsd/internal/tree"
 	"bfsd/replica/auth/atomicfile"
 )
@@ -34,14 +35,22 @@ type State struct {
 	ClusterFile []byte    `json:"cluster_file"`
 }
 
+// head is the stored record. Release 0.5 knows the fields up to Mark, and drops the others.
 type head struct {
 	Format   int       `json:"format"`
 	State    *State    `json:"state"`    // nil until the first one is whole
 	Draft    tree.Ref  `json:"draft"`    // the state, with what has arrived and without what is damaged
-	Cursor   tree.Key  `json:"cursor"`   // where Scrub goes on
-	Scrubbed time.Time `json:"scrubbed"` // when it last ran
+	Cursor   tree.Key  `json:"cursor"`   // where the next scrub begins
+	Scrubbed time.Time `json:"scrubbed"` // when the last one ended
 	Garbage  int64     `json:"garbage"`  // bytes that Compact has left
 	Mark     mark      `json:"mark"`     // of the run that brought the state
+
+	Refused bool    `json:"refused,omitempty"` // the cluster went back
+	Pruned  uint64  `json:"pruned,omitempty"`  // bytes of damage that were taken out of Draft
+	Damaged uint64  `json:"damaged,omitempty"` // the largest Pruned since the last Commit
+	Log     *extent `json:"log,omitempty"`     // what the segments held at this save
+	Search  *scan   `json:"search,omitempty"`  // an unfinished search for missing nodes
+	Scrub   *scan   `json:"scrub,omitempty"`   // an unfinished scrub
 }
 
 // ErrNoState says that a directory is no mirror, or that no run has ended yet.
@@ -53,10 +62,8 @@ func readHead(dir string) (h head, err error) {
 	for _, name := range headFiles {
 		h, failure := readHeadFile(filepath.Join(dir, name))
 		switch {
-		case failure == nil && h.Format != format:
-			return h, fmt.Errorf("it has format %d, and this bfsd reads format %d: use a newer release", h.Format, format)
-		case failure == nil:
-			return h, nil
+		case failure == nil, errors.Is(failure, fsop.ErrTooOld):
+			return h, failure
 		case !errors.Is(failure, fs.ErrNotExist):
 			err = failure
 		}
@@ -74,7 +81,13 @@ func readHeadFile(path string) (h head, err error) {
 	if err != nil {
 		return h, err
 	}
-	if _, text, _ := bytes.Cut(b, []byte("\n")); !bytes.Equal(b, withSum(text)) || json.Unmarshal(text, &h) != nil {
+	_, text, _ := bytes.Cut(b, []byte("\n"))
+	whole := bytes.Equal(b, withSum(text))
+	err = json.Unmarshal(text, &h) // it sets Format even if a later format has changed other fields
+	if whole && h.Format > format {
+		return h, fmt.Errorf("it has format %d, and this bfsd reads format %d: %w", h.Format, format, fsop.ErrTooOld)
+	}
+	if !whole || err != nil || h.Format != format {
 		return h, fmt.Errorf("%w in both head and head.copy; make a new mirror in another directory", tree.ErrDamaged)
 	}
 	return h, nil
@@ -84,6 +97,7 @@ func withSum(text []byte) []byte { return fmt.Appendf(nil, "%x\n%s", sha256.Sum2
 
 // save makes the log durable, and then the head.
 func (m *Mirror) save() error {
+	m.head.Log = new(m.log.upTo(m.log.end))
 	text, err := json.Marshal(&m.head)
 	if err == nil {
 		err = m.log.sync()
@@ -105,3 +119,17 @@ func Newest(dir string) (*State, error) {
 	}
 	return h.State, err
 }
+
+// Health is what is known to be wrong with a mirror.
+type Health struct {
+	Refused bool   // its cluster went back
+	Damaged uint64 // bytes that were found damaged or missing, and that no run has repaired yet
+}
+
+// ReadHealth returns the health of a mirror. It takes no lock.
+func ReadHealth(dir string) (Health, error) {
+	h, err := readHead(dir)
+	return h.health(), err
+}
+
+func (h *head) health() Health { return Health{h.Refused, h.Damaged} }

@@ -35,6 +35,7 @@ type Mirror struct {
 	head    head
 	saved   time.Time
 	next    mark // of this run
+	discard bool // this run may replace the state by one that does not descend from it
 }
 
 // Open locks a mirror. It makes one in a directory that is empty or missing.
@@ -85,11 +86,23 @@ func (m *Mirror) load() (err error) {
 	if err := m.log.makeDir(); err != nil {
 		return err
 	}
-	if _, _, err = m.log.sizes(); err == nil && m.head.State != nil && m.head.Draft.At >= m.log.end { // dropDraft was interrupted
-		m.head.Draft = m.head.State.Root
-		return m.save()
+	return m.loadLog()
+}
+
+// loadLog compares the segments with the head, and leaves it to Scrub to find what they lack.
+func (m *Mirror) loadLog() (err error) {
+	h := &m.head
+	if m.log.lengths, _, err = m.log.sizes(); err != nil {
+		return err
 	}
-	return err
+	if h.Log == nil || m.log.upTo(h.Log.End) != *h.Log {
+		h.Search = &scan{Whole: true}
+	}
+	if h.State != nil && h.Draft.At >= m.log.end { // cutDraft was interrupted, or the last segment is lost
+		return m.cutDraft()
+	}
+	m.log.spare(h.Draft)
+	return nil
 }
 
 // Close unlocks the mirror.
@@ -101,6 +114,9 @@ func (m *Mirror) Close() {
 
 // State returns the mirror's state; nil if it has none yet.
 func (m *Mirror) State() *State { return m.head.State }
+
+// Health returns what is known to be wrong with the mirror.
+func (m *Mirror) Health() Health { return m.head.health() }
 
 // Written returns the bytes of nodes that were written since Open.
 func (m *Mirror) Written() uint64 { return uint64(m.log.written) }
@@ -134,8 +150,15 @@ func (m *Mirror) Place(d wire.Digest) []byte {
 
 // damaged saves a draft that lacks what was damaged, for the next Restore, and returns an error.
 func (m *Mirror) damaged(left tree.Ref) error {
-	m.head.Draft = left
+	m.prune(left)
 	return errors.Join(errRepairable, m.save())
+}
+
+// prune replaces the draft by what a walk has left of it.
+func (m *Mirror) prune(left tree.Ref) {
+	h := &m.head
+	h.Pruned += h.Draft.Size - left.Size
+	h.Draft, h.Damaged = left, max(h.Damaged, h.Pruned)
 }
 
 func verifyIf(wanted bool) tree.Visit {
@@ -151,14 +174,15 @@ func (m *Mirror) Commit(s State) error {
 	if m.head.Draft.Digest != s.Root.Digest {
 		return fmt.Errorf("the copy has the root %x, not %x", m.head.Draft.Digest, s.Root.Digest)
 	}
-	descends, err := m.descends()
-	if err != nil {
-		return err
+	h := &m.head
+	if m.mustDescend() && !s.follows(h.State) {
+		return m.refuse()
 	}
-	if old := m.head.State; !descends || old != nil && (s.Sequence < old.Sequence || s.Sequence == old.Sequence && s.Root.Digest != old.Root.Digest) {
-		return ErrWentBack
+	if h.Damaged > 0 { // there may be more, so the next scrub reads everything
+		h.Scrubbed = time.Time{}
 	}
-	s.Root = m.head.Draft
-	m.head.State, m.head.Mark = &s, m.next
+	s.Root = h.Draft
+	h.State, h.Mark = &s, m.next
+	h.Refused, h.Pruned, h.Damaged = false, 0, 0
 	return m.save()
 }

@@ -12,13 +12,12 @@ import (
 
 const readersFile = "readers"
 
-var errRepairable = fmt.Errorf("%w; while the cluster runs, bfsd mirror --verify fetches it again", tree.ErrDamaged)
+var errRepairable = fmt.Errorf("%w; while the cluster runs, bfsd mirror --verify fetches it again; otherwise bfsd export --mirror saves the rest", tree.ErrDamaged)
 
 // Reader reads the state that a mirror had when it was opened, while a writer may go on. It changes
 // nothing. Only one goroutine may use it.
 type Reader struct {
 	State
-	io.ReaderAt // the log
 
 	log  *segments
 	lock *os.File
@@ -36,8 +35,7 @@ func OpenReader(dir string) (*Reader, error) {
 		lock.Close()
 		return nil, err
 	}
-	log := newSegments(dir)
-	return &Reader{*state, log, log, lock}, nil
+	return &Reader{*state, newSegments(dir), lock}, nil
 }
 
 // Close lets the writer free the state.
@@ -57,6 +55,30 @@ func (r *Reader) Pairs(yield func(k tree.Key, value []byte, at int64) error) err
 		return errRepairable
 	}
 	return err
+}
+
+// zerosAt is a place beyond every log, where a Reader has zeros.
+const zerosAt = 1 << 62
+
+// ReadAt reads the values at the places that Pairs and Remains give.
+func (r *Reader) ReadAt(b []byte, at int64) (int, error) {
+	if at == zerosAt {
+		clear(b)
+		return len(b), nil
+	}
+	return r.log.ReadAt(b, at)
+}
+
+// Remains is Pairs for a damaged state. It tells lost of each gap, and yields zeros for a lost page.
+// The root does not prove the pairs: see tree.Logged.Salvage.
+func (r *Reader) Remains(yield func(k tree.Key, value []byte, at int64) error, lost func(tree.Gap)) error {
+	return tree.InLog(unchanging{r.log}).Salvage(r.Root, yield, func(g tree.Gap) error {
+		lost(g)
+		if g.Page == 0 {
+			return nil
+		}
+		return yield(g.First, make([]byte, g.Page), zerosAt)
+	})
 }
 
 // unchanging is a tree.Log for a walk that moves nothing, and so writes only after damage.

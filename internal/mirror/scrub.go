@@ -13,40 +13,93 @@ const (
 	scrubLeast  = 256 << 20
 )
 
-// Scrub verifies the next part of the mirror, or all of it. It returns how many bytes are lost,
-// which the next Restore fetches again.
+// scan is a walk through the draft that can go on in a later run.
+type scan struct {
+	Next  tree.Key `json:"next"`            // all before it is done
+	Done  uint64   `json:"done"`            // bytes of the nodes so far
+	Goal  uint64   `json:"goal"`            // the Done at which it ends, unless it is Whole
+	Whole bool     `json:"whole,omitempty"` // it goes from the first key to the last
+	Asked bool     `json:"asked,omitempty"` // it was begun by a Scrub of all
+}
+
+// Scrub finds what lay in segments that are gone or cut short. Then it verifies the next part of the
+// mirror, or all of it. It goes on where an interrupted one stopped, and returns how many bytes it
+// has found lost, which the next Restore fetches again.
 func (m *Mirror) Scrub(ctx context.Context, all bool, progress func(done, total uint64)) (lost uint64, err error) {
 	h := &m.head
-	share := min(time.Since(h.Scrubbed).Abs().Seconds()/scrubPeriod.Seconds(), 1)
-	total, from := max(scrubLeast, uint64(share*float64(h.Draft.Size))), h.Cursor
-	if all || total >= h.Draft.Size {
-		total, from = h.Draft.Size, tree.Key{}
+	before := h.Pruned
+	if h.Search != nil {
+		h.Search.Goal = h.Draft.Size
+		if err := m.scan(ctx, h.Search, progress, func(r tree.Ref) bool { return r.Inner() || !m.log.has(r) }); err != nil {
+			return 0, err
+		}
+		h.Search = nil
+		if err := m.save(); err != nil { // only synced nodes can be read
+			return 0, err
+		}
 	}
-	var done uint64
-	var next tree.Key // stays zero if the walk reaches the end
-	left, err := m.trees.Walk(h.Draft, tree.Visitor{Node: func(r tree.Ref, first, last tree.Key) tree.Visit {
-		switch {
-		case last.Compare(from) < 0, next != tree.Key{}, ctx.Err() != nil:
-			return tree.Skip
-		case done >= total && total < h.Draft.Size:
-			next = first
-			return tree.Skip
-		}
-		if done += uint64(r.Len); r.Inner() {
-			progress(done, total)
-		}
-		return tree.Verify
-	}})
-	if err != nil {
+	if h.Scrub == nil || h.Scrub.Asked != all {
+		h.Scrub = m.nextScrub(all)
+	}
+	if err := m.scan(ctx, h.Scrub, progress, func(tree.Ref) bool { return true }); err != nil {
 		return 0, err
 	}
-	if ctx.Err() != nil {
-		return 0, ctx.Err()
+	h.Cursor, h.Scrubbed, h.Scrub = h.Scrub.Next, time.Now(), nil
+	return h.Pruned - before, m.save()
+}
+
+func (m *Mirror) nextScrub(all bool) *scan {
+	h := &m.head
+	share := min(time.Since(h.Scrubbed).Abs().Seconds()/scrubPeriod.Seconds(), 1)
+	goal := max(scrubLeast, uint64(share*float64(h.Draft.Size)))
+	if all || goal >= h.Draft.Size {
+		return &scan{Goal: h.Draft.Size, Whole: true, Asked: all}
 	}
-	lost = h.Draft.Size - left.Size
-	h.Draft, h.Cursor, h.Scrubbed = left, next, time.Now()
-	if lost > 0 { // there may be more, so the next one reads everything
-		h.Scrubbed = time.Time{}
+	return &scan{Next: h.Cursor, Goal: goal}
+}
+
+func (s *scan) reachedGoal() bool { return !s.Whole && s.Done >= s.Goal }
+
+// scan verifies the wanted nodes. It saves its place now and then, and when ctx ends.
+func (m *Mirror) scan(ctx context.Context, s *scan, progress func(done, total uint64), wanted func(tree.Ref) bool) error {
+	for {
+		if err := m.step(ctx, s, progress, wanted); err != nil {
+			return err
+		}
+		if s.Next == (tree.Key{}) || s.reachedGoal() {
+			return nil
+		}
+		if err := m.save(); err != nil {
+			return err
+		}
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
 	}
-	return lost, m.save()
+}
+
+// step goes on until the scan must pause or end, and always gets further. After the last key, s.Next
+// is zero.
+func (m *Mirror) step(ctx context.Context, s *scan, progress func(done, total uint64), wanted func(tree.Ref) bool) error {
+	from := s.Next
+	s.Next = tree.Key{}
+	left, err := m.trees.Walk(m.head.Draft, tree.Visitor{Node: func(r tree.Ref, first, last tree.Key) tree.Visit {
+		if last.Compare(from) < 0 || s.Next != (tree.Key{}) {
+			return tree.Skip
+		}
+		pauses := s.reachedGoal() || ctx.Err() != nil || time.Since(m.saved) >= saveEvery
+		if pauses && first.Compare(from) > 0 {
+			s.Next = first
+			return tree.Skip
+		}
+		s.Done += uint64(r.Len)
+		if r.Inner() {
+			progress(min(s.Done, s.Goal), s.Goal)
+		}
+		return verifyIf(wanted(r))
+	}})
+	if err == nil {
+		m.prune(left)
+	}
+	return err
 }

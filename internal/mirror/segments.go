@@ -34,6 +34,7 @@ type segments struct {
 	reading  map[int64]*os.File // by number
 	uncached map[int64]bool
 
+	lengths map[int64]int64 // of the segments, by number: as Open found them, and as changed since
 	end     int64
 	file    *os.File // of the unsynced records; nil if there are none
 	buffer  *bufio.Writer
@@ -78,6 +79,33 @@ func (s *segments) sizes() (sizes map[int64]int64, total int64, err error) {
 		s.end = max(s.end, number*segmentSize+max(info.Size(), 1)) // so skipTo passes an empty one
 	}
 	return sizes, total, err
+}
+
+// extent describes the start of a log. Appending does not change it, but the loss of a file does.
+type extent struct {
+	End   int64 `json:"end"`
+	Bytes int64 `json:"bytes"` // in the segments, before End
+}
+
+func (s *segments) upTo(end int64) extent {
+	e := extent{End: end}
+	for number, length := range s.lengths {
+		e.Bytes += max(0, min(length, end-number*segmentSize))
+	}
+	return e
+}
+
+// has reports whether a record's segment is long enough for it.
+func (s *segments) has(r tree.Ref) bool {
+	return r.At%segmentSize+int64(r.Len) <= s.lengths[r.At/segmentSize]
+}
+
+// spare keeps new records out of the place of a lost one, and out of its segment.
+func (s *segments) spare(r tree.Ref) {
+	if end := r.At + int64(r.Len); end > s.end {
+		s.end = end
+		s.skipTo(segmentSize)
+	}
 }
 
 // ReadAt implements tree.Log for records that are synced.
@@ -139,6 +167,7 @@ func (s *segments) Append(record []byte) (at int64, err error) {
 	}
 	n, err := s.buffer.Write(record)
 	at, s.end, s.written = s.end, s.end+int64(n), s.written+int64(n)
+	s.lengths[at/segmentSize] = at%segmentSize + int64(n)
 	return at, err
 }
 
@@ -158,12 +187,26 @@ func (s *segments) sync() error {
 func (s *segments) cut(at int64) error {
 	s.close()
 	for number := s.end / segmentSize; number > at/segmentSize; number-- {
-		if err := os.Remove(s.path(number)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := s.remove(number); err != nil {
 			return err
 		}
 	}
+	last, length := at/segmentSize, at%segmentSize
 	s.end = at
-	return os.Truncate(s.path(at/segmentSize), at%segmentSize)
+	if s.lengths[last] < length { // the last record is lost, and growing the file would hide that
+		s.skipTo(segmentSize)
+		return nil
+	}
+	s.lengths[last] = length
+	return os.Truncate(s.path(last), length)
+}
+
+func (s *segments) remove(number int64) error {
+	if err := os.Remove(s.path(number)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	delete(s.lengths, number)
+	return nil
 }
 
 // close may lose the records that are not synced.

@@ -63,24 +63,34 @@ func (l *Logged) read(r Ref, hashed int) ([]byte, error) {
 }
 
 // readBranch reads an inner node in a slot. A link with a wrong place shows when its child is read.
-func (l *Logged) readBranch(r Ref, in slot) (b branch, err error) {
-	hashed := int(r.Len) - (int(r.Len)-innerHead)/(sha256.Size+linkLen)*linkLen
-	record, err := l.read(r, hashed)
+func (l *Logged) readBranch(r Ref, in slot) (branch, error) {
+	record, err := l.read(r, hashedOf(int(r.Len)))
 	if err != nil {
-		return b, err
+		return branch{}, err
 	}
+	b, size, err := parseBranch(record, in)
+	if err != nil || size != r.Size {
+		return branch{}, ErrDamaged
+	}
+	return b, nil
+}
+
+// hashedOf returns how many bytes of an inner node's record come before the links.
+func hashedOf(length int) int { return length - max(0, length-innerHead)/(sha256.Size+linkLen)*linkLen }
+
+// parseBranch decodes the record of an inner node in a slot. size is that of its Ref.
+func parseBranch(record []byte, in slot) (b branch, size uint64, err error) {
+	hashed := hashedOf(len(record))
 	own, digests, err := parseInner(record[:hashed], in)
-	links, size := record[hashed:], uint64(r.Len)
+	links, size := record[hashed:], uint64(len(record))
 	for i, d := range digests {
 		if be := binary.BigEndian; d != nil && len(links) >= linkLen {
 			b.kids[i] = Ref{*d, int64(be.Uint64(links)), be.Uint16(links[8:]), be.Uint64(links[10:])}
 			links, size = links[linkLen:], size+b.kids[i].Size
 		}
 	}
-	if b.own = own; err != nil || size != r.Size {
-		return branch{}, ErrDamaged
-	}
-	return b, nil
+	b.own = own
+	return b, size, err
 }
 
 func (l *Logged) write(d Digest, record []byte, below uint64) (Ref, error) {
@@ -166,17 +176,36 @@ func (l *Logged) visitLeaf(r Ref, in slot, visit Visit, v Visitor) (Ref, error) 
 	if err != nil {
 		return Ref{}, unlessDamaged(err)
 	}
-	for at := 1; v.Pair != nil && at < len(record); {
-		k, value, next := pairAt(record, at)
-		if err := v.Pair(k, value, r.At+int64(at+pairHead)); err != nil {
+	if v.Pair != nil {
+		if err := yieldPairs(record, r.At, v.Pair); err != nil {
 			return Ref{}, err
 		}
-		at = next
 	}
 	if visit != Move {
 		return r, nil
 	}
 	return l.write(r.Digest, record, 0)
+}
+
+// yieldPairs yields the pairs of a leaf whose record lies at a place.
+func yieldPairs(record []byte, place int64, yield func(k Key, value []byte, at int64) error) error {
+	for at := 1; at < len(record); {
+		k, value, next := pairAt(record, at)
+		if err := yield(k, value, place+int64(at+pairHead)); err != nil {
+			return err
+		}
+		at = next
+	}
+	return nil
+}
+
+// ZeroValue returns the value of the zero key, if an encoded node is the leaf that has it.
+func ZeroValue(encoding []byte) (value []byte, ok bool) {
+	if !isLeaf(encoding, slot{}) {
+		return nil, false
+	}
+	k, value, _ := pairAt(encoding, 1)
+	return value, k == Key{}
 }
 
 func isLeaf(encoding []byte, in slot) bool {

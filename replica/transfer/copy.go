@@ -44,9 +44,12 @@ type Target interface {
 	Replies(yield func(c wire.ClientID, slot wire.Slot, number uint64, result []byte) bool)
 }
 
-// markingTarget is a Target that chooses the slot of the probes, to spare the replies in others.
+// markingTarget is a Target that leaves a mark in the reply table, to recognise the group's history
+// by it later.
 type markingTarget interface {
-	ProbeSlot(self wire.ClientID) wire.Slot
+	// Mark is called when the copy is whole, in place of the last probe. It must call order, which
+	// orders the probe in one of the client's slots and returns its number. Other probes use slot 0.
+	Mark(self wire.ClientID, slots int, order func(wire.Slot) (uint64, error)) error
 }
 
 // Copied identifies the copied state and proves its root.
@@ -96,19 +99,15 @@ func Copy(ctx context.Context, o CopyOptions) (done Copied, err error) {
 type copier struct {
 	*Remote // of the current epoch
 	o       CopyOptions
-	slot    wire.Slot // of the probes
-	stuck   error     // of Each
-	bytes   uint64    // total fetched
-	share   float64   // the largest part of a state that an attempt has had
-	vain    int       // attempts in this epoch that got no further
+	stuck   error   // of Each
+	bytes   uint64  // total fetched
+	share   float64 // the largest part of a state that an attempt has had
+	vain    int     // attempts in this epoch that got no further
 }
 
 // copyFrom copies the state from the replicas of one epoch, unless that ends first.
 func (c *copier) copyFrom(ctx context.Context, cluster *config.Cluster) (Copied, error) {
-	if t, ok := c.o.Service.(markingTarget); ok {
-		c.slot = t.ProbeSlot(wire.ClientID(c.o.Keys.Self().ID)) % wire.Slot(cluster.Tunables.ClientSlots)
-	}
-	r, ctx, err := Connect(ctx, RemoteOptions{Cluster: cluster, Epochs: c.o.Epochs, Identity: c.o.Keys.Identity(), Dial: c.o.Dial, Log: c.o.Log, slot: c.slot})
+	r, ctx, err := Connect(ctx, RemoteOptions{Cluster: cluster, Epochs: c.o.Epochs, Identity: c.o.Keys.Identity(), Dial: c.o.Dial, Log: c.o.Log})
 	if err != nil {
 		return Copied{}, err
 	}
@@ -120,7 +119,7 @@ func (c *copier) copyFrom(ctx context.Context, cluster *config.Cluster) (Copied,
 		if err := c.probe(ctx); err != nil {
 			return Copied{}, err
 		}
-		next, number = c.drive, c.calls.Stats().LastNumber
+		next, number = c.drive, c.Client().Stats().LastNumber
 		// Checkpoints that already exist are probably older than the probe and not worth fetching.
 		if err := c.await(ctx, func() bool { return len(c.replied()) > c.cluster.F() }); err != nil {
 			return Copied{}, fmt.Errorf("waiting for f+1 replicas to report their newest checkpoint: %w; is backup = true for client %d in the cluster.toml of the replicas?", err, c.self)
@@ -139,7 +138,7 @@ func (c *copier) copyFrom(ctx context.Context, cluster *config.Cluster) (Copied,
 		if lost == nil && c.holds(number) {
 			// Clients that follow the group may still answer reads without the last changes in the copy (package promise). The
 			// replicas answer once these clients know of them.
-			return Copied{At: at, Proof: proof, Bytes: c.bytes}, c.probe(ctx)
+			return Copied{At: at, Proof: proof, Bytes: c.bytes}, c.lastProbe(ctx)
 		}
 		if err := cmp.Or(c.stuck, ctx.Err()); err != nil {
 			return Copied{}, err
@@ -167,10 +166,25 @@ func (c *copier) newest(ctx context.Context, _ wire.Seq) (ref wire.CheckpointRef
 
 // probe orders the probe once.
 func (c *copier) probe(ctx context.Context) error {
-	if _, err := c.calls.Invoke(ctx, c.o.Probe, false); err != nil {
+	if _, err := c.Client().Invoke(ctx, c.o.Probe, false); err != nil {
 		return fmt.Errorf("waiting for a quorum of %d replicas to order an operation: %w", c.cluster.Quorum(), err)
 	}
 	return nil
+}
+
+// lastProbe orders the probe after the copy.
+func (c *copier) lastProbe(ctx context.Context) error {
+	t, ok := c.o.Service.(markingTarget)
+	if !ok {
+		return c.probe(ctx)
+	}
+	return t.Mark(c.self, c.cluster.Tunables.ClientSlots, func(slot wire.Slot) (uint64, error) {
+		if err := c.useSlot(slot); err != nil {
+			return 0, err
+		}
+		err := c.probe(ctx)
+		return c.Client().Stats().LastNumber, err
+	})
 }
 
 // drive orders the probe until there is a proven checkpoint above a sequence number.
@@ -233,7 +247,7 @@ func (c *copier) fetch(ctx context.Context, at wire.CheckpointRef) error {
 func (c *copier) holds(number uint64) bool {
 	found := false
 	c.o.Service.Replies(func(id wire.ClientID, slot wire.Slot, n uint64, _ []byte) bool {
-		found = id == c.self && slot == c.slot && n >= number
+		found = id == c.self && slot == 0 && n >= number
 		return !found
 	})
 	return found

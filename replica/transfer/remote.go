@@ -26,8 +26,6 @@ type RemoteOptions struct {
 	Identity auth.Identity   // of a client that may copy the state; Cluster need not list it
 	Dial     transport.Dial  // nil: by TCP
 	Log      *slog.Logger
-
-	slot wire.Slot // of the client's calls
 }
 
 // Remote is the replicas of one epoch, as a backup client or a newcomer sees them. One goroutine at
@@ -37,7 +35,8 @@ type Remote struct {
 	self     wire.ClientID
 	log      *slog.Logger
 	links    *transport.Transport
-	calls    *client.Client
+	keys     *auth.Keyring
+	calls    atomic.Pointer[client.Client]
 	verifier *auth.Verifier
 	current  atomic.Pointer[Fetcher]
 
@@ -63,7 +62,7 @@ func Connect(ctx context.Context, o RemoteOptions) (*Remote, context.Context, er
 		return nil, nil, err
 	}
 	r := &Remote{
-		cluster: o.Cluster, self: wire.ClientID(self.ID), log: o.Log, verifier: auth.NewVerifier(self, n, keys),
+		cluster: o.Cluster, self: wire.ClientID(self.ID), log: o.Log, keys: keys, verifier: auth.NewVerifier(self, n, keys),
 		signed: make([][]*wire.Checkpoint, n), answered: map[wire.ReplicaID]bool{}, news: make(chan struct{}, 1),
 	}
 	r.links, err = transport.New(transport.Config{
@@ -73,13 +72,7 @@ func Connect(ctx context.Context, o RemoteOptions) (*Remote, context.Context, er
 	if err != nil {
 		return nil, nil, err
 	}
-	r.calls, err = client.New(client.Config{
-		ID: r.self, N: n, Keys: keys, Log: o.Log, Send: r.links.Send, Connected: r.links.Connected,
-		Slots: int(o.slot) + 1, FirstSlot: o.slot,
-		LargeRequest: o.Cluster.Tunables.LargeRequestBytes, RequestTimeout: o.Cluster.Tunables.RequestTimeout(),
-		SignRequests: !o.Cluster.Optimisations.MACs, NoReadOnly: !o.Cluster.Optimisations.ReadOnly,
-	})
-	if err != nil {
+	if err := r.useSlot(0); err != nil {
 		r.links.Close()
 		return nil, nil, err
 	}
@@ -89,16 +82,34 @@ func Connect(ctx context.Context, o RemoteOptions) (*Remote, context.Context, er
 	return r, ctx, nil
 }
 
+// useSlot replaces the client by one that makes its calls in a slot.
+func (r *Remote) useSlot(slot wire.Slot) error {
+	c := r.cluster
+	calls, err := client.New(client.Config{
+		ID: r.self, N: c.N(), Keys: r.keys, Log: r.log, Send: r.links.Send, Connected: r.links.Connected,
+		Slots: int(slot) + 1, FirstSlot: slot,
+		LargeRequest: c.Tunables.LargeRequestBytes, RequestTimeout: c.Tunables.RequestTimeout(),
+		SignRequests: !c.Optimisations.MACs, NoReadOnly: !c.Optimisations.ReadOnly,
+	})
+	if err != nil {
+		return err
+	}
+	if last := r.calls.Swap(calls); last != nil {
+		last.Close()
+	}
+	return nil
+}
+
 // Close ends the links and the client.
 func (r *Remote) Close() {
 	r.stop()
 	r.watching.Wait()
-	r.calls.Close()
+	r.Client().Close()
 	r.links.Close()
 }
 
 // Client makes calls over the same links, because a key has one link to each replica.
-func (r *Remote) Client() *client.Client { return r.calls }
+func (r *Remote) Client() *client.Client { return r.calls.Load() }
 
 // Newest waits until a quorum has reported its stable checkpoints. It returns the newest proven
 // one, which is zero in a young cluster, and the replicas that have answered.
@@ -123,7 +134,7 @@ func (r *Remote) Fetcher(root wire.Digest, from []wire.ReplicaID, cache *Cache, 
 // receive runs on the link's reader goroutine.
 func (r *Remote) receive(from wire.Principal, frame []byte) {
 	if len(frame) > 0 && wire.Kind(frame[0]) == wire.KindReply {
-		r.calls.Receive(from, frame)
+		r.Client().Receive(from, frame)
 		return
 	}
 	v, err := r.verifier.Verify(from, frame)

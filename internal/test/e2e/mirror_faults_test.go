@@ -8,7 +8,9 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"testing"
 
+	"bfsd/fsstate"
 	"bfsd/internal/mirror"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kit"
@@ -27,9 +29,22 @@ func (m *mirrored) refusesAnEarlierCluster() {
 	kit.Must(m.T, os.RemoveAll(m.dir), os.Rename(disks, m.dir))
 	m.startAll()
 	for range 3 { // each run takes the cluster to another checkpoint, and so past the mirror's
-		m.there(1, "mirror --dir ahead", "went back")
+		m.update("second")
 	}
+	m.there(1, "mirror --dir ahead", "went back")
+	m.update("second")
+	refusal := m.there(1, "mirror --dir ahead --key none", "went back") // it needs no key, so it fetches nothing
+	m.there(2, "mirror --dir ahead --discard 0123", "does not name the state")
 	m.restores("ahead", root)
+
+	_, advice, _ := strings.Cut(strings.Replace(refusal, " --key none", "", 1), "follow the cluster:")
+	shell := m.hosts[0].Command(kit.Within(m.T, harness.Patience), "sh", "-ec", advice)
+	shell.Dir = m.home
+	kit.Output(m.T, shell)
+	saved, err := filepath.Glob(filepath.Join(m.home, "mirror-*.tar"))
+	m.must(err)
+	m.there(0, "import --check --trust cluster.toml "+strings.Join(saved, " "), root)
+	m.restores("ahead", m.update("ahead"))
 }
 
 func (m *mirrored) survivesAFullDisk() {
@@ -98,14 +113,17 @@ func (m *mirrored) repairsDamage() {
 		kit.Write(m.T, path, strings.ReplaceAll(kit.Read(m.T, path), string(page), string(m.noise(len(page)))), 0o600)
 	}
 	m.allRefuse("damaged")
+	m.there(0, "import --check rest.tar", "zeros for 4")
+	m.there(5, "export --mirror mirror --output rest.tar --force", `of "/marked"`, "the backup is written")
+	m.must(os.Remove(filepath.Join(m.home, "rest.tar")))
 	m.there(0, "mirror --dir mirror --verify", "DAMAGED: 4.")
 	m.restores("mirror")
 }
 
-// allRefuse checks that no command takes files from the mirror.
+// allRefuse checks that no command takes the mirror for sound.
 func (m *mirrored) allRefuse(want string) {
 	m.T.Helper()
-	for _, line := range []string{"fsck --mirror mirror", "export --mirror mirror --output no.tar", "import mirror --dir no --hosts " + harness.HostsHere()} {
+	for _, line := range []string{"fsck --mirror mirror", "export --mirror mirror --output rest.tar", "import mirror --dir no --hosts " + harness.HostsHere()} {
 		m.there(5, line+" --trust cluster.toml", want)
 	}
 }
@@ -118,6 +136,9 @@ func (m *mirrored) revealsForgery() {
 	text = regexp.MustCompile(`"sequence":\d+`).ReplaceAllString(text, "${0}0")
 	kit.Write(m.T, path, fmt.Sprintf("%x\n%s", sha256.Sum256([]byte(text)), text), 0o600)
 	m.allRefuse("checkpoint")
+	if _, err := os.Stat(filepath.Join(m.home, "rest.tar")); err == nil {
+		m.T.Error("the export has saved the files of a forged mirror")
+	}
 	kit.Write(m.T, path, genuine[:len(genuine)/2], 0o600)
 	m.restores("mirror") // by head.copy
 }
@@ -131,4 +152,36 @@ func (m *mirrored) ignoresALiar() {
 		m.awaitVotes()
 		m.restores(kind, m.update(kind))
 	}
+}
+
+func TestABackupMachineSaysThatItIsTooOld(t *testing.T) {
+	tier.Long(t)
+	takeTurn(t)
+	const tooOld = "this program is too old, upgrade it"
+	m := newMirrored(t)
+	old, next := m.program, testbin.Build(t, testbin.Variant{Release: "v2.0-rules", Tag: "bfsd_rules_next"})
+	m.update("mirror")
+	for i := range 4 {
+		m.restartAs(next, i)
+		m.wait(i)
+	}
+	level := uint32(fsstate.RulesNewest + 1)
+	harness.Await(t, "the next level", func() bool { return m.inForce() == [4]uint32{level, level, level, level} }, func() string { return fmt.Sprint(m.inForce()) })
+	m.there(0, "export --output later.tar")
+
+	m.program = old
+	m.there(1, "mirror --dir mirror", tooOld, "the changes have arrived")
+	m.running[0].Stop()
+	for _, line := range []string{
+		"export --output no.tar", "export --output no.tar --newest", "export --output no.tar --mirror mirror",
+		"import --check later.tar", "import --check mirror", "fsck --mirror mirror",
+		"fsck --id 0 --config " + m.config(), "export --output no.tar --stopped 0 --config " + m.config(),
+	} {
+		if said := m.there(1, line, tooOld); strings.Contains(said, "damaged") {
+			t.Errorf("bfsd %s: %s", line, said)
+		}
+	}
+	m.program = next
+	m.there(0, "import --check later.tar", ": sound")
+	m.restores("mirror")
 }

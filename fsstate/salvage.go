@@ -1,0 +1,74 @@
+package fsstate
+
+import (
+	"errors"
+	"fmt"
+	"iter"
+
+	"bfsd/fsstate/internal/admin"
+	"bfsd/fsstate/internal/export"
+	"bfsd/fsstate/internal/inodes"
+	"bfsd/fsstate/internal/layout"
+	"bfsd/internal/fsop"
+	"bfsd/internal/tree"
+)
+
+// Salvage is Load for what is left of a damaged state. lost reports whether any key from one to
+// another, both included, may be missing or have a wrong value.
+//
+// If the pairs are no sound state, it rebuilds one with the live files and the quotas, as
+// CopySnapshot does for a snapshot's; closed is as there. Files without a name go into lost+found.
+func (fs *FS) Salvage(pairs iter.Seq2[[]byte, []byte], lost func(from, to []byte) bool) (rebuilt, closed bool, err error) {
+	t := fs.tree.Successor()
+	for k, v := range pairs {
+		if len(k) != tree.KeyLen || len(v) > tree.ValueMax {
+			return false, false, fmt.Errorf("fsstate: salvage state: key of %d bytes with a value of %d", len(k), len(v))
+		}
+		t.PutStored(tree.ParseKey(k), v)
+	}
+	err = fs.reload(t)
+	if errors.Is(err, fsop.ErrTooOld) {
+		return false, false, err
+	}
+	// A state without its policy is sound, too, but exports everything to everybody.
+	policyLost := lost(tree.Key{Hi: layout.PolicyTag}.Append(nil), lastKey.Append(nil))
+	if err == nil && !policyLost && fs.isSound() {
+		return false, false, nil
+	}
+	closed, err = fs.rebuild(t, policyLost, func(k tree.Key) bool { return lost(k.Append(nil), k.Append(nil)) })
+	return true, closed, err
+}
+
+func (fs *FS) isSound() bool {
+	s := fs.Snapshot()
+	defer s.Release()
+	return len(Check(s)) == 0
+}
+
+// rebuild makes the live files in a tree the state.
+func (fs *FS) rebuild(t *tree.Tree, policyLost bool, lost func(tree.Key) bool) (closed bool, err error) {
+	var old state
+	if b, _ := t.Get(tree.Key{}); old.Decode(b) != nil {
+		old.Super = layout.Super{BytesMax: bytesMaxDefault, InodesMax: inodesMaxDefault, Rules: RulesNewest}
+	}
+	_ = old.Load(t.Reader()) // it can only fail for the snapshots, which go anyway
+	old.Policy, err = export.Load(old.reader(t.Reader()).View)
+	policyLost = policyLost || err != nil
+	v := old.reader(t.Reader()).View
+	rights, exports, version := admin.RightsOf(v), v.Policy().Exports, v.Policy().Version
+
+	t.DeleteRange(tree.Key{Hi: fsop.InoLast + 1}, lastKey)
+	fs.use(t, fs.members.Config)
+	fs.state, fs.stored = state{State: inodes.State{Super: old.Alone()}}, layout.Super{}
+	fs.files.Salvage(lost)
+	if s := old.Snapshots; s != nil {
+		fs.files.InitSnapshots(s.Schedule, s.Directory)
+	}
+	fs.state.SetLimits(max(fs.state.Bytes, fs.state.BytesMax), max(fs.state.Inodes, fs.state.InodesMax))
+	closed = policyLost || fs.hasMoved(exports)
+	if closed {
+		rights.Policy = closedPolicy(version)
+	}
+	defer fs.flush()
+	return closed, fs.admin.Adopt(rights, func(id FrontEnd) FrontEnd { return id })
+}
