@@ -11,7 +11,7 @@ import (
 )
 
 // release is the number of this release. The linker may set another: -ldflags "-X main.release=1.2".
-var release = "0.6"
+var release = transport.Release
 
 // revision returns the commit of this build.
 func revision() string {

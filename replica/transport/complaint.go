@@ -53,7 +53,7 @@ func (t *Transport) complaintDue(l *link, config *tls.Config) bool {
 
 // certify makes a member's TLS configuration.
 func (t *Transport) certify(c Complaint) (*tls.Config, error) {
-	cert, err := newCertificate(t.cfg.Self.String(), t.cfg.Keys.TLSKey(), t.serial, claims{t.Epoch(), t.cfg.Serves, t.cfg.Knows, c})
+	cert, err := newCertificate(t.cfg.Self.String(), t.cfg.Keys.TLSKey(), t.serial, claims{t.Epoch(), t.cfg.Serves, t.cfg.Knows, c, Release})
 	if err != nil {
 		return nil, err
 	}

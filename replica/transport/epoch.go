@@ -21,6 +21,7 @@ type claims struct {
 	serves    Endpoint
 	knows     string
 	complaint Complaint
+	release   string
 }
 
 func (c claims) addTo(subject *pkix.Name) {
@@ -28,6 +29,9 @@ func (c claims) addTo(subject *pkix.Name) {
 	c.complaint.addTo(subject)
 	if c.epoch > 0 {
 		subject.SerialNumber = strconv.FormatUint(c.epoch, 10)
+	}
+	if c.release != "" {
+		subject.Province = []string{c.release}
 	}
 	if c.knows != "" {
 		subject.OrganizationalUnit = []string{c.knows}
@@ -113,6 +117,7 @@ func (t *Transport) inherit(previous *Transport) {
 
 // countFrom sets the counters of a peer that is not in use yet.
 func (p *peer) countFrom(s *PeerStats) {
+	p.release.Store(new(s.Release))
 	p.links.Store(s.Links)
 	p.framesIn.Store(s.FramesIn)
 	p.bytesIn.Store(s.BytesIn)

@@ -24,6 +24,7 @@ type PeerStats struct {
 	Serves    Endpoint   // as the peer says
 	Knows     string     // its Config.Knows; "" without a link, or if its release knows no epochs
 	Complaint Complaint  // as the peer says
+	Release   string     // at its last link, such as "0.6"; "" if it has had none, or has no key any more
 
 	Links               uint64 // total
 	FramesIn, BytesIn   uint64

@@ -156,14 +156,15 @@ type peer struct {
 	readers   chan struct{} // holds a token for each running reader
 	left      chan struct{} // see Transport.Left
 	link      atomic.Pointer[link]
-	old       atomic.Pointer[link] // the previous one, which may not have ended yet
-	trip      atomic.Int64         // see Transport.RoundTrip
-	joined    atomic.Bool          // within the process
-	missed    atomic.Bool          // its absence was logged, so its return will be, too
-	foreign   atomic.Bool          // logged that it speaks other versions
-	unwelcome atomic.Bool          // logged that it does not accept our key
-	taken     atomic.Bool          // logged that it is linked to another process with our key
-	shared    atomic.Bool          // logged that it refuses another process with our key
+	old       atomic.Pointer[link]   // the previous one, which may not have ended yet
+	release   atomic.Pointer[string] // at its last link
+	trip      atomic.Int64           // see Transport.RoundTrip
+	joined    atomic.Bool            // within the process
+	missed    atomic.Bool            // its absence was logged, so its return will be, too
+	foreign   atomic.Bool            // logged that it speaks other versions
+	unwelcome atomic.Bool            // logged that it does not accept our key
+	taken     atomic.Bool            // logged that it is linked to another process with our key
+	shared    atomic.Bool            // logged that it refuses another process with our key
 	rivals    sync.Mutex
 	rivalry   rivalry
 	counters
@@ -316,6 +317,7 @@ func (t *Transport) serve(p *peer, conn *tls.Conn, meter *meteredConn, frames *f
 	l := &link{peer: p, conn: conn, meter: meter, frames: frames, sent: t.cfg.Sent, closed: make(chan struct{})}
 	subject := &conn.ConnectionState().PeerCertificates[0].Subject
 	l.serves, l.knows, l.complaint = endpointIn(subject), knowsIn(subject), complaintIn(subject)
+	p.release.Store(new(releaseIn(subject, spoken(conn))))
 	old := p.link.Swap(l)
 	if old != nil {
 		old.retired.Store(true) // before its writer notices the replacement
@@ -369,6 +371,9 @@ func (t *Transport) Stats() Stats {
 			FramesOut: p.framesOut.Load(), BytesOut: p.bytesOut.Load(),
 			FramesDropped: dropped, FramesLost: p.framesLost.Load(), FramesQueued: frames, BytesQueued: bytes,
 			KeyTaken: p.taken.Load(), Rival: p.rival(),
+		}
+		if _, member := t.cfg.Keys.PublicKey(p.principal); member && p.release.Load() != nil {
+			s.Peers[i].Release = *p.release.Load()
 		}
 		if l := p.current(); l != nil {
 			remote, _ := l.meter.RemoteAddr().(*net.TCPAddr) // nil on a simulated network, which gives zero

@@ -1,0 +1,36 @@
+package transport
+
+import (
+	"crypto/x509/pkix"
+	"fmt"
+	"regexp"
+)
+
+// Release is the number of this release. It travels in a member's certificate, where earlier releases
+// ignore it. Like Endpoint, it is only a claim.
+const Release = "0.6"
+
+// Releases before 0.6 do not tell their number. Only the last of them speaks this version.
+const versionOfRelease05 = 6
+
+var releaseForm = regexp.MustCompile(`^\d{1,4}\.\d{1,4}$`)
+
+// releaseIn returns the release of a peer that speaks a version of the protocol.
+func releaseIn(subject *pkix.Name, version int) string {
+	switch {
+	case len(subject.Province) == 1 && releaseForm.MatchString(subject.Province[0]):
+		return subject.Province[0]
+	case version >= versionOfRelease05:
+		return "0.5"
+	}
+	return "0.4 or earlier"
+}
+
+// Outdated reports whether the peer's last link was to an earlier release than this one.
+func (s *PeerStats) Outdated() bool { return s.Release != "" && rank(s.Release) < rank(Release) }
+
+func rank(release string) int {
+	var major, minor int
+	_, _ = fmt.Sscanf(release, "%d.%d", &major, &minor) // every release begins so
+	return major<<16 | minor
+}

@@ -1,0 +1,44 @@
+package transport
+
+import (
+	"testing"
+
+	"bfsd/internal/test/kit"
+	"bfsd/replica/wire"
+)
+
+func TestAReplicaRemembersTheReleaseOfAClientThatHasLeft(t *testing.T) {
+	for _, test := range []struct {
+		claim    string
+		version  int
+		want     string
+		outdated bool
+	}{
+		{Release, newest, Release, false},
+		{"0.10", newest, "0.10", false},
+		{"", versionOfRelease05, "0.5", true},
+		{"", versionOfRelease05 - 1, "0.4 or earlier", true},
+		{"9.9\x1b[2J", newest, "0.5", true},
+	} {
+		newGroup(t, 4, "backup").simulate(t, func(t *testing.T, g *group) {
+			ignore := func(wire.Principal, []byte) {}
+			replica := g.start(t, replicaP(0), ignore)
+			g.quick = func(c *Config) { c.Versions = Versions{oldest, test.version} }
+			client := g.make(t, clientP(100), ignore)
+			if test.claim != Release {
+				cert, err := newCertificate(client.Self().String(), client.cfg.Keys.TLSKey(), noSerial, claims{release: test.claim})
+				kit.Must(t, err)
+				client.dialing.Store(newTLSConfig(cert, client.cfg.Versions, client.allowed))
+			}
+			client.Start()
+			eventually(t, "a link", func() bool { return replica.Connected(clientP(100)) })
+			client.Close()
+			eventually(t, "its end", func() bool { return !replica.Connected(clientP(100)) })
+			for _, p := range replica.Stats().Peers {
+				if p.Peer == clientP(100) && (p.Release != test.want || p.Outdated() != test.outdated) {
+					t.Errorf("%+v: the release is %q, outdated: %v", test, p.Release, p.Outdated())
+				}
+			}
+		})
+	}
+}
