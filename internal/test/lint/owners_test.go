@@ -16,7 +16,7 @@ func TestOnlyInodesChangesAFile(t *testing.T) {
 	writes := regexp.MustCompile(`tree\.Tree\)\.(Put|Delete)|inodes\.PutPages$|layout\.PutLong$`)
 	allowed := []string{
 		"inodes/", "layout/part.go", "layout/super.go",
-		"fsstate/load.go", "fsstate/snapshotcopy.go", // they make a state from another one's pairs
+		"fsstate/load.go", "fsstate/salvage.go", "fsstate/snapshotcopy.go", // they make a state from another one's pairs
 		"fsstate/copy", // a gateway's cache has a tree of its own
 	}
 	found := 0
