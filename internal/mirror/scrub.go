@@ -60,10 +60,13 @@ func (m *Mirror) nextScrub(all bool) *scan {
 
 func (s *scan) reachedGoal() bool { return !s.Whole && s.Done >= s.Goal }
 
-// scan verifies the wanted nodes. It saves its place now and then, and when ctx ends.
+// scan verifies the wanted nodes. It saves its place now and then, and when ctx ends. progress
+// gets the bytes of this call.
 func (m *Mirror) scan(ctx context.Context, s *scan, progress func(done, total uint64), wanted func(tree.Ref) bool) error {
+	earlier := min(s.Done, s.Goal)
+	report := func() { progress(min(s.Done, s.Goal)-earlier, s.Goal-earlier) }
 	for {
-		if err := m.step(ctx, s, progress, wanted); err != nil {
+		if err := m.step(ctx, s, report, wanted); err != nil {
 			return err
 		}
 		if s.Next == (tree.Key{}) || s.reachedGoal() {
@@ -80,7 +83,7 @@ func (m *Mirror) scan(ctx context.Context, s *scan, progress func(done, total ui
 
 // step goes on until the scan must pause or end, and always gets further. After the last key, s.Next
 // is zero.
-func (m *Mirror) step(ctx context.Context, s *scan, progress func(done, total uint64), wanted func(tree.Ref) bool) error {
+func (m *Mirror) step(ctx context.Context, s *scan, report func(), wanted func(tree.Ref) bool) error {
 	from := s.Next
 	s.Next = tree.Key{}
 	left, err := m.trees.Walk(m.head.Draft, tree.Visitor{Node: func(r tree.Ref, first, last tree.Key) tree.Visit {
@@ -94,7 +97,7 @@ func (m *Mirror) step(ctx context.Context, s *scan, progress func(done, total ui
 		}
 		s.Done += uint64(r.Len)
 		if r.Inner() {
-			progress(min(s.Done, s.Goal), s.Goal)
+			report()
 		}
 		return verifyIf(wanted(r))
 	}})

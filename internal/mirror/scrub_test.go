@@ -34,12 +34,8 @@ func (s *site) scrubsOf(bytes uint64, all bool) int {
 	for runs := 1; runs < 10; runs++ {
 		m := s.open()
 		ctx, stop := context.WithCancel(s.t.Context())
-		var first uint64
 		_, err := m.Scrub(ctx, all, func(done, _ uint64) {
-			if first == 0 || done < first {
-				first = done
-			}
-			if done-first > bytes {
+			if done > bytes {
 				stop()
 			}
 		})
