@@ -20,7 +20,7 @@ func TestCommandsSayThatTheClusterIsStopped(t *testing.T) {
 			t.Parallel()
 			file := filepath.Join(initCluster(t), "cluster.toml")
 			args := append(strings.Fields(command), "--config", file, "--timeout", "4s")
-			if code, _, errs := cliRun(t, args...); code != exit.NoQuorum || !strings.Contains(errs, "the cluster is stopped: all 4 replicas refuse connections; start them with: systemctl start") {
+			if code, _, errs := cliRun(t, args...); code != exit.NoQuorum || !strings.Contains(errs, "the cluster is stopped: all 4 replicas refuse connections; start them with: systemctl start") || strings.Contains(errs, "may still take effect") {
 				t.Errorf("exit code %d: %s", code, errs)
 			}
 		})

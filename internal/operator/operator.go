@@ -136,10 +136,14 @@ func (o timed) Invoke(ctx context.Context, op []byte, readOnly bool) ([]byte, er
 	ctx, cancel := context.WithTimeout(ctx, o.options.Timeout)
 	defer cancel()
 	result, err := o.client.Invoke(ctx, op, readOnly)
-	if errors.Is(err, context.DeadlineExceeded) {
-		return nil, exit.With(exit.NoQuorum, fmt.Errorf("the cluster did not answer within %v; bfsd status shows which replicas do; a change may still take effect: bfsd key show and bfsd export-policy show tell", o.options.Timeout))
+	if !errors.Is(err, context.DeadlineExceeded) {
+		return result, err
 	}
-	return result, err
+	err = fmt.Errorf("the cluster did not answer within %v; bfsd status shows which replicas do", o.options.Timeout)
+	if !readOnly {
+		err = fmt.Errorf("%w; the change may still take effect, so look before you repeat it", err)
+	}
+	return nil, exit.With(exit.NoQuorum, err)
 }
 
 // invoke has the cluster execute one operation, and waits until the cluster takes it.
