@@ -3,9 +3,11 @@ package main
 import (
 	"fmt"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"bfsd/internal/clusterdir"
+	"bfsd/internal/listen"
 	"bfsd/internal/parse"
 	"bfsd/internal/sizing"
 	"bfsd/internal/terminal"
@@ -75,6 +77,9 @@ func (c clusterFlags) printMembers(p *process, cluster *config.Cluster) {
 	fmt.Fprintf(p.stdout, "  %s for files (--max-bytes); when full, each machine needs %s, and a gateway %s of memory\n", terminal.Size(size), sizing.NeedsOf(cluster, size, most), terminal.Size(sizing.GatewayMemory))
 	if most > 1 && !onlyHere(cluster) {
 		fmt.Fprintf(p.stdout, "  WARNING: %d replicas share a machine in --hosts, and fail together: give each its own\n", most)
+	}
+	if !onlyHere(cluster) && slices.ContainsFunc(c.Hosts, listen.IsLoopback) {
+		fmt.Fprintln(p.stdout, "  WARNING: --hosts has a loopback address, at which the other machines cannot reach its replica: name that machine as they know it")
 	}
 	// Each command works as printed, here and wherever its files are copied to the same paths.
 	file := terminal.Quote(filepath.Join(c.Dir, "cluster.toml"))

@@ -102,3 +102,15 @@ func TestAReplicaWithAStoreBeginsElsewhereOnlyOnPurpose(t *testing.T) {
 		t.Errorf("with --new-store: %v: %s", err, out)
 	}
 }
+
+func TestInitNoticesHostsThatCannotWork(t *testing.T) {
+	for hosts, says := range map[string]string{
+		"10.0.0.256,b,c,d": "want only the name or address of a machine",
+		"localhost,b,c,d":  "WARNING: --hosts has a loopback address",
+		"A,b,c,a":          " a:12053 ",
+	} {
+		if _, out, errs := cliRun(t, "init", "--dir", t.TempDir(), "--hosts", hosts); !strings.Contains(out+errs, says) {
+			t.Errorf("--hosts %s: it does not say %q:\n%s%s", hosts, says, out, errs)
+		}
+	}
+}

@@ -77,12 +77,20 @@ func (c Plan) Check() error {
 func checkHosts(hosts []string, ports string) error {
 	for _, host := range hosts {
 		bare := bareHost(host)
-		if _, err := netip.ParseAddr(bare); err != nil && (bare == "" || strings.ContainsAny(bare, ":/@ ")) {
+		if _, err := netip.ParseAddr(bare); err != nil && !isName(bare) {
 			return exit.With(exit.Usage, fmt.Errorf("--hosts %q: want only the name or address of a machine; %s", host, ports))
 		}
 	}
 	return nil
 }
+
+// isName is false for what can only be a mistyped address, such as 10.0.0.256.
+func isName(host string) bool {
+	return strings.Trim(host, "0123456789.") != "" && !strings.ContainsAny(host, ":/@ ")
+}
+
+// machineOf is equal for all spellings of a host's name.
+func machineOf(host string) string { return strings.ToLower(bareHost(host)) }
 
 // Options returns what config.Generate needs.
 func (c Plan) Options(limits config.Limits) config.Options {
@@ -97,9 +105,8 @@ func (c Plan) Options(limits config.Limits) config.Options {
 func (c Plan) MostOnOneHost() (most int) {
 	on := map[string]int{}
 	for _, host := range c.Hosts {
-		host = bareHost(host)
-		on[host]++
-		most = max(most, on[host])
+		on[machineOf(host)]++
+		most = max(most, on[machineOf(host)])
 	}
 	return most
 }
@@ -111,8 +118,8 @@ func (c Plan) addresses() []config.Addresses {
 	addrs := make([]config.Addresses, len(c.Hosts))
 	for i, host := range c.Hosts {
 		host = bareHost(host)
-		port := c.Port + next[host]
-		next[host] += 3
+		port := c.Port + next[machineOf(host)]
+		next[machineOf(host)] += 3
 		at := func(offset int) string { return net.JoinHostPort(host, strconv.Itoa(port+offset)) }
 		addrs[i] = config.Addresses{Peer: at(0), NFS: at(1), Status: at(2), Listen: c.Listen}
 	}
