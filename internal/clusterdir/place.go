@@ -86,15 +86,15 @@ func (p Place) Check() error {
 	if !ok {
 		return p.checkService()
 	}
-	afresh := "Only if its data are lost, and all other replicas work, let it begin empty: rm " + terminal.Quote(p.recordPath())
+	afresh := ifLost(last.Dir, "rm "+terminal.Quote(p.recordPath()))
 	switch {
 	case last.Disk == "":
 		return nil
 	case !sameDir(last.Dir, p.Dir):
-		return fmt.Errorf("replica %d has its data in %s, and would begin empty in %s. Start it as before:\n  %s\nTo move its data, move that directory first. %s",
+		return fmt.Errorf("replica %d has its data in %s, and would begin empty in %s. Start it as before:\n  %s\nTo move its data, move that directory first.%s",
 			p.ID, last.Dir, p.Dir, p.StartCommand(), afresh)
 	case isBelow(p.store(), last.Disk) && mountPoint(last.Disk) != last.Disk:
-		return fmt.Errorf("replica %d has its data on a disk that is not mounted, and would begin empty in %s. Mount the disk at %s, and start it again.\n%s",
+		return fmt.Errorf("replica %d has its data on a disk that is not mounted, and would begin empty in %s. Mount the disk at %s, and start it again.%s",
 			p.ID, p.Dir, last.Disk, afresh)
 	}
 	return nil
@@ -109,8 +109,16 @@ func (p Place) checkService() error {
 	if isService || isNewcomer || sameDir(p.Dir, data) || hasRun(p.Dir) || !p.hasService() {
 		return nil
 	}
-	return fmt.Errorf("replica %d is a service of this machine, and would begin empty in %s. Start it as before:\n  %s\n"+
-		"Only if its data are lost, and all other replicas work, let it begin empty: add --new-store", p.ID, p.Dir, p.StartCommand())
+	return fmt.Errorf("replica %d is a service of this machine, and would begin empty in %s. Start it as before:\n  %s%s",
+		p.ID, p.Dir, p.StartCommand(), ifLost(data, "add --new-store"))
+}
+
+// ifLost offers a way to begin empty, unless the old data directory still has a store.
+func ifLost(dir, how string) string {
+	if hasStore(dir) {
+		return ""
+	}
+	return "\nOnly if its data are lost, and all other replicas work, let it begin empty: " + how
 }
 
 // StartCommand returns the command that starts the replica as it was last started on this machine,

@@ -95,7 +95,7 @@ func TestAReplicaMakesNoStoreInAnotherPlaceByAccident(t *testing.T) {
 		"beside the service of an earlier release": func(_ *testing.T, m *machine) {
 			m.enable()
 			m.runEarlier(m.service)
-			m.refuses(m.bare, "systemctl start bfsd-replica@0\n")
+			m.refuses(m.bare, "systemctl start bfsd-replica@0")
 		},
 		"beside a service whose record is damaged": func(t *testing.T, m *machine) {
 			m.enable()
