@@ -1,0 +1,264 @@
+package deploy_test
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"bfsd/internal/clusterdir"
+	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
+	"bfsd/replica/config"
+)
+
+// An administrator of an installed cluster types each command that bfsd prints, and loses no file.
+// The situations share one cluster, and each leaves it working.
+func TestAdviceDoesNoHarm(t *testing.T) {
+	tier.Long(t)
+	o := newObedient(t)
+	o.startGateway()
+	o.write("/home/precious", "the only copy")
+	for _, situation := range []struct {
+		name string
+		obey func(*obedient)
+	}{
+		{"all replicas are down", outage},
+		{"a disk is not mounted", missingDisk},
+		{"a replica cannot use its files", wrongPermissions},
+		{"a newcomer to bfsd looks around", firstSteps},
+		{"snapshots", snapshotAdvice},
+		{"a restore has no space", fullRestore},
+		{"backups and mirrors", backupAdvice},
+		{"exports and quotas", limitAdvice},
+		{"the keys of clients", keyAdvice},
+		{"a replica has lost its key", lostKey},
+		{"a machine is gone", lostMachine},
+	} {
+		passed := t.Run(situation.name, func(part *testing.T) {
+			o.t = part
+			defer func() { o.t = t }()
+			situation.obey(o)
+			o.compare()
+		})
+		if !passed {
+			return
+		}
+	}
+}
+
+func (o *obedient) startGateway() {
+	o.t.Helper()
+	o.stopGateway = o.created.command("bfsd gateway --nfs").with("HOST:PORT", o.gateway).start()
+	o.do("mv /root/server.log /root/gateway.log")
+}
+
+func outage(o *obedient) {
+	const installed = " --config /etc/bfsd/cluster.toml"
+	o.do("for i in 0 1 2 3; do systemctl stop bfsd-replica@$i; done; cp /etc/bfsd/cluster.toml /root/before.toml")
+	// Release 0.5 has printed these, and has left no record of its starts.
+	for _, prepare := range []string{"true", "rm /etc/bfsd/replica-?/started-*"} {
+		o.do(prepare)
+		o.fail("bfsd replica --id 0" + installed).command("systemctl start")
+		o.fail("bfsd up --dir /etc/bfsd --nfs 127.0.0.1:12149").command("systemctl start")
+	}
+	o.created.command("bfsd replica").fail()
+	o.do("cmp /etc/bfsd/cluster.toml /root/before.toml; ! find /etc/bfsd /root/cluster -name store | grep .")
+	o.help("import").command("bfsd export --stopped").and("0 --dir /var/lib/bfsd/replica-0 --output /root/stopped.tar").do()
+	o.do("tar -xOf /root/stopped.tar bfsd-backup/files/home/precious | grep 'the only copy'")
+
+	o.fail("bfsd doctor" + installed).command("systemctl start").do()
+	for _, command := range o.reader.read(o.fail("bfsd status" + installed).text) {
+		o.do(command.line)
+	}
+	o.do("bfsd wait")
+}
+
+func missingDisk(o *obedient) {
+	const data = "/var/lib/bfsd/replica-3"
+	o.do("systemctl stop bfsd-replica@3; mv " + data + " /root/moved; mkdir " + data)
+	o.do("mount -t tmpfs disk " + data + "; cp -a /root/moved/. " + data + "; systemctl start bfsd-replica@3; bfsd wait")
+	o.do("systemctl stop bfsd-replica@3; umount " + data + "; rm /var/lib/bfsd-replica@3*.log; systemctl start bfsd-replica@3")
+	refusal := o.await("journalctl -u bfsd-replica@3 | grep -A1 'not mounted'")
+	o.do("test ! -e " + data + "/store")
+	refusal.command("rm").obey()
+	o.do("bfsd wait")
+}
+
+func wrongPermissions(o *obedient) {
+	const restart = "systemctl stop bfsd-replica@1; rm /var/lib/bfsd-replica@1*.log; "
+	o.do(restart + "chmod 644 /etc/bfsd/replica-1/key; systemctl start bfsd-replica@1")
+	o.await("journalctl -u bfsd-replica@1 | grep chmod").command("chmod").obey()
+	o.do("bfsd wait")
+	o.do(restart + "chown -R root /var/lib/bfsd/replica-1/store/*; systemctl start bfsd-replica@1")
+	o.await("grep -h chown /var/lib/bfsd-replica@1*.log").command("chown").with("USER", "bfsd", "DIRECTORY", "/var/lib/bfsd/replica-1").obey()
+	o.do("bfsd wait")
+}
+
+func firstSteps(o *obedient) {
+	const replica = "bfsd-replica@2"
+	o.fail("bfsd stop").command("systemctl stop").with("bfsd-gateway", replica).obey()
+	o.fail("bfsd start").command("systemctl start").with("bfsd-gateway", replica).obey()
+	o.fail("bfsd restart").command("systemctl restart").with("bfsd-gateway", replica).obey()
+	o.do("bfsd wait")
+	o.fail("bfsd logs").command("journalctl").with("bfsd-gateway", replica).obey()
+	o.fail("bfsd health").command("bfsd doctor").obey()
+	lists := o.fail("bfsd list")
+	lists.command("bfsd status").obey()
+	lists.command("bfsd gateway list").obey()
+	lists.command("bfsd snapshot list").obey()
+	lists.command("bfsd quota show").obey()
+	o.do("grep -m 1 replicas <(" + o.source().command("bfsd status --watch").and("--json").line + " 2>&1)")
+	o.fail("bfsd plain --nfs " + o.gateway).command("ss").obey()
+	o.source().command("bfsd sim --seed").with("%d", "1").and("--duration 1s").obey()
+	o.help("bench").command("bfsd bench").with("/mnt/bfsd", "/root/bfsd", "/mnt/old", "/root").and("--runs 1 --scale 1 --phases Copy").obey()
+
+	// No command makes a second cluster over the first.
+	o.fail("bfsd gateway").command("bfsd init").and("--dir . --hosts a,b,c,d").fail()
+	single, _, err := config.Generate(clusterdir.Plan{Hosts: []string{"10.99.0.19"}, Port: 12050}.Options(config.Limits{}))
+	kit.Must(o.t, err)
+	kit.Must(o.t, single.Save(filepath.Join(o.hosts[obedientHost].files, "root/single.toml")))
+	o.fail("bfsd doctor --config /root/single.toml").command("bfsd init --hosts").and("--dir /root/four").obey()
+}
+
+func snapshotAdvice(o *obedient) {
+	o.created.command("bfsd snapshot schedule --off").obey()
+	o.do("bfsd snapshot list").command("bfsd snapshot schedule --every").obey()
+	o.write("/home/alice", "first")
+	examples := o.help("snapshot")
+	examples.command("bfsd snapshot schedule --daily --every --hourly --weekly").obey()
+	examples.command("bfsd snapshot create").obey()
+	o.source().command("bfsd snapshot keep").with("NAME", "before-upgrade").obey()
+	o.write("/home/alice", "second")
+	o.source().command("bfsd snapshot diff").with("%s", "before-upgrade").obey()
+	o.do("bfsd snapshot list").command("bfsd snapshot delete --dry-run").with("NAME", "before-upgrade").obey()
+
+	o.files["/home/alice"] = "first"
+	restored := examples.command("bfsd snapshot restore").obey()
+	o.files["/home/alice"] = "second"
+	restored.command("bfsd snapshot restore").obey() // undoes it
+	restored.command("bfsd snapshot delete").obey()
+	o.do("bfsd snapshot schedule --off").command("bfsd snapshot delete --all").obey()
+}
+
+func fullRestore(o *obedient) {
+	const restore = "bfsd snapshot restore large-1 /home/large --to /home/copy"
+	o.write("/home/large", strings.Repeat("large ", 1<<19))
+	o.do("bfsd snapshot create large-1; bfsd resize --max-bytes 5MiB")
+	waits := o.fail(restore)
+	waits.command("bfsd snapshot restore --cancel").do()
+	waits.command("bfsd snapshot restore").obey() // undoes it
+
+	o.fail(restore).command("bfsd resize").and("--max-bytes 64MiB").do()
+	o.await(`bfsd snapshot list --json | grep '"restoring": false'`)
+	o.files["/home/copy"] = o.files["/home/large"]
+	o.fail("bfsd resize").command("bfsd resize --max-bytes").obey()
+	o.source().command("bfsd resize --max-files").and("100000").obey()
+	o.write("/home/large", "")
+	o.write("/home/copy", "")
+	o.do("bfsd snapshot delete --all; bfsd resize --max-bytes 64MiB")
+}
+
+func backupAdvice(o *obedient) {
+	const archive = "/root/backup.tar"
+	o.created.command("bfsd export --output").with("FILE", archive).obey()
+	o.help("import").command("bfsd import --check").with("FILE", archive).obey()
+	o.do("mkdir /root/unpacked")
+	o.help("export").command("tar").with("FILE", archive, "DIR", "/root/unpacked").obey()
+	o.do("grep 'the only copy' /root/unpacked/home/precious")
+	o.source().command("bfsd import --trust").and("cluster.toml --check " + archive).obey()
+	o.do("zstd --long=31 <" + archive + " >/root/long.zst")
+	long := o.fail("bfsd import --check /root/long.zst")
+	long.command("zstd").with("FILE", "/root/long.zst").and(long.command("bfsd import").and("--check").line).obey()
+	o.do("bfsd snapshot create one-1")
+	o.source().command("bfsd export --snapshot").and("one-1 --output /root/one.tar").obey()
+
+	o.help("export").command("bfsd mirror").and("--dir /root/mirror").obey()
+	o.source().command("bfsd mirror --verify").and("--dir /root/mirror").obey()
+	o.help("mirror").command("bfsd fsck --mirror").with("DIR", "/root/mirror").obey()
+	o.help("mirror").command("bfsd export --mirror").with("DIR", "/root/mirror").and("--output /root/mirror.tar").obey()
+
+	restore := o.fail("bfsd restore").command("bfsd import --hosts").with("FILE", "/root/mirror.tar", "A,B,C,D", "127.0.0.2,127.0.0.2,127.0.0.2,127.0.0.2")
+	restore.with("DIR", "/root/cluster").fail()
+	stop := restore.with("DIR", "/root/restored").obey().command("bfsd up").and("--nfs 127.0.0.2:12049").start()
+	o.through("127.0.0.2:12049")
+	stop()
+	stopped := o.do("cat /root/server.log")
+	stop = o.fail("bfsd status --config /root/restored/cluster.toml").command("bfsd up --nfs").start()
+	o.through("127.0.0.2:12049")
+	stop()
+	stop = stopped.command("bfsd up --nfs").start()
+	o.through("127.0.0.2:12049")
+	stop()
+}
+
+func limitAdvice(o *obedient) {
+	o.do(`(bfsd export-policy show | grep ^version; printf '[[export]]\npath = "/"\n') > open.toml; bfsd export-policy set open.toml`)
+	o.await("bfsd doctor | grep 'export-policy close'").command("bfsd export-policy close").obey()
+	examples := o.help("export-policy")
+	examples.command("bfsd export-policy show").and("> policy.toml").obey()
+	o.do(`printf '[[export]]\npath = "/home"\nfront_ends = ["gateway"]\n' >> policy.toml`)
+	examples.command("bfsd export-policy set").obey()
+
+	o.do("bfsd quota show").command("bfsd quota set").and("--default").fail().command("bfsd quota set --bytes --default").obey()
+	examples = o.help("quota")
+	examples.command("bfsd quota set --bytes --default --files").obey()
+	examples.command("bfsd quota set --bytes --user").obey()
+	examples.command("bfsd quota set --bytes --export").obey()
+}
+
+func keyAdvice(o *obedient) {
+	added := o.fail("bfsd add").command("bfsd gateway add").with("NAME", "laptop").obey()
+	o.do("cp gateway-103/key key")
+	stop := added.command("bfsd gateway").and("--nfs 127.0.0.3:12049 --status 127.0.0.3:12080").start()
+	o.through("127.0.0.3:12049")
+	stop()
+	run := o.help("gateway").command("bfsd gateway run").and("--key gateway-103/key --nfs 127.0.0.3:12049 --status 127.0.0.3:12080")
+	o.fail(run.line + " --netns none").command("ip netns list").obey()
+
+	examples := o.help("key")
+	made := examples.command("bfsd key make --member --number --out").with("100", "103").obey()
+	made.command("bfsd key replace --member --number --public").obey()
+	o.fail("bfsd key replace --member nobody").command("bfsd key show").obey()
+	examples.command("bfsd key replace --member").with("100", "103").obey()
+	o.fail("bfsd doctor --key cluster.toml").command("bfsd key replace").and("--member laptop").obey()
+	made = o.help("key replace").command("bfsd key make").and("--member 103 --number 4 --out key.4").obey()
+	_, public, _ := strings.Cut(strings.TrimSpace(made.text), "--public ")
+	examples.command("bfsd key replace --public").and(public + " --member 103 --number 4").obey()
+	o.fail("bfsd remove").command("bfsd gateway remove").with("NAME", "laptop").obey()
+	o.source().command("bfsd gateway add --backup").with("add backup", "add offsite", "%s", "cluster.toml").obey()
+	o.fail("bfsd gateway --key backup-101/key").command("bfsd export").and("--output /root/again.tar").obey()
+}
+
+func lostKey(o *obedient) {
+	o.do("systemctl stop bfsd-replica@3; rm /etc/bfsd/replica-3/key")
+	missing := o.fail("bfsd replica --id 3 --key /etc/bfsd/replica-3/key --dir /var/lib/bfsd/replica-3")
+	steps := missing.command("bfsd init --replace").obey()
+	o.do("cp cluster.toml /etc/bfsd")
+	for _, id := range []string{"0", "1", "2"} {
+		o.do("systemctl restart bfsd-replica@" + id)
+		steps.command("bfsd wait").with("NUMBER", id).obey()
+	}
+	o.do("cp cluster.toml ../bfsd; mv replica-3/key ../bfsd/replica-3; rmdir replica-3; ../bfsd/install replica 3; bfsd wait")
+	o.stopGateway()
+	o.startGateway()
+}
+
+func lostMachine(o *obedient) {
+	o.help("member replace").command("bfsd member make-key").and("--out /root/join.key").obey()
+	o.fail("bfsd replica --id 4").command("bfsd member grow").and("--hosts 10.99.0.16,10.99.0.17,10.99.0.18 --prepare").obey()
+	move := o.source().command("bfsd member move").and("--hosts 10.99.0.16,10.99.0.17,10.99.0.18,10.99.0.19 --prepare")
+	move.fail().command("bfsd member cancel").obey()
+	move.obey().command("bfsd member cancel").obey()
+
+	o.do("systemctl stop bfsd-replica@2; rm -r /var/lib/bfsd/replica-2 /etc/bfsd/replica-2")
+	replace := o.fail("bfsd doctor").command("bfsd member replace --host").with("HOST", "10.99.0.15")
+	steps := o.help("key").command("bfsd member replace").and("2 --host 10.99.0.15 --prepare").obey()
+	o.source().command("bfsd member list").obey()
+	o.do("cp cluster.toml ../bfsd; mv replica-2/key ../bfsd/replica-2; ../bfsd/" + steps.command("install replica").with("I", "2").line)
+	replace.obey()
+	o.help("key").command("bfsd member rotate-keys").obey()
+
+	// The key now lies with the data. Without --dir, it must not seem lost.
+	o.do("systemctl stop bfsd-replica@0; bfsd fsck --config /etc/bfsd/cluster.toml --id 0 | grep 'is sound'")
+	o.fail("bfsd replica --config /etc/bfsd/cluster.toml --id 0").command("systemctl start").obey()
+}
