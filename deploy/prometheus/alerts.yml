@@ -253,6 +253,23 @@ groups:
           summary: "the mirror {{ $labels.instance }} {{ if eq $value 0.0 }}does not answer{{ else }}has no state of the last hour{{ end }}"
           description: "If the cluster is lost now, so are the changes since the mirror's last run. journalctl -u bfsd-mirror on its machine says why."
 
+      - alert: BfsdMirrorRefuses
+        # BfsdMirrorStale would follow only after more than an hour.
+        expr: bfsd_mirror_refused{job="bfsd-mirror"} == 1
+        labels: {severity: ticket}
+        annotations:
+          summary: "the mirror {{ $labels.instance }} refuses its cluster, which went back or is another"
+          description: "The mirror may have the only copy of some files: keep its directory. journalctl -u bfsd-mirror on its machine says how to save them."
+
+      - alert: BfsdMirrorDamaged
+        # A run repairs what it finds, which takes a while.
+        expr: bfsd_mirror_damaged_bytes{job="bfsd-mirror"} > 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $value | humanize1024 }}B of the mirror {{ $labels.instance }} are damaged, and not repaired"
+          description: "If the cluster is lost now, so are some files. journalctl -u bfsd-mirror on its machine says why the repair does not end. Check its disk."
+
       - alert: BfsdDiskFault
         expr: bfsd_store_faults_total{fault!="slow_sync"} > 0
         labels: {severity: ticket}

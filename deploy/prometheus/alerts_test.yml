@@ -510,6 +510,11 @@ tests:
       - {series: 'bfsd_mirror_age_seconds{job="bfsd-mirror",instance="old"}', values: '3500+60x20'}
       - {series: 'bfsd_mirror_age_seconds{job="bfsd-mirror",instance="empty"}', values: 'Inf _x3 Inf _x3 Inf _x3 Inf _x3 Inf _x3 Inf'}
       - {series: 'bfsd_mirror_age_seconds{job="bfsd-replica",instance="liar"}', values: '9000x20'}
+      - {series: 'bfsd_mirror_refused{job="bfsd-mirror",instance="refusing"}', values: '0x18 1x1'}
+      - {series: 'bfsd_mirror_refused{job="bfsd-mirror",instance="fresh"}', values: '0x20'}
+      - {series: 'bfsd_mirror_refused{job="bfsd-replica",instance="liar"}', values: '1x20'}
+      - {series: 'bfsd_mirror_damaged_bytes{job="bfsd-mirror",instance="damaged"}', values: '4096x20'}
+      - {series: 'bfsd_mirror_damaged_bytes{job="bfsd-mirror",instance="fresh"}', values: '4096x9 0x10'}
     promql_expr_test:
       - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
         eval_time: 20m
@@ -518,3 +523,5 @@ tests:
           - {labels: '{alertname="BfsdMirrorStale",instance="crashing"}', value: 1}
           - {labels: '{alertname="BfsdMirrorStale",instance="old"}', value: 1}
           - {labels: '{alertname="BfsdMirrorStale",instance="empty"}', value: 1}
+          - {labels: '{alertname="BfsdMirrorRefuses",instance="refusing"}', value: 1}
+          - {labels: '{alertname="BfsdMirrorDamaged",instance="damaged"}', value: 1}
