@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"bfsd/internal/fsop"
@@ -45,6 +46,17 @@ func TestOperationsHaveTheBytesOfTheFourthRules(t *testing.T) {
 	}
 }
 
+// The same for release 0.5 (commit 5f76f99) and the rules of version 5.
+func TestOperationsHaveTheBytesOfTheFifthRules(t *testing.T) {
+	for seed, want := range []string{
+		"ab9dbc21a1d48c48", "b6804927ecb86420", "e2281b0644e76a55", "0b56c69e3ff7446c", "98ad2d72442e7dd1", "b8b8663f25dfb0c2",
+	} {
+		if got := releasedHistory(5, uint64(seed), 3000); got != want {
+			t.Errorf("history %d: %s, want %s", seed, got, want)
+		}
+	}
+}
+
 // argsOfRules4 returns a random one of the operations on files that came with these rules.
 func argsOfRules4(r *rand.Rand, file, other Handle) Args {
 	name, offset, length := string(rune('a'+r.IntN(2))), r.Uint64N(9000), r.Uint64N(9000)
@@ -59,6 +71,37 @@ func argsOfRules4(r *rand.Rand, file, other Handle) Args {
 		&fsop.CopyRange{To: file, From: other, ToOffset: offset, Length: length},
 		&fsop.FindRemoved{Objects: []Handle{file, other}},
 		&fsop.KeepRemoved{Objects: []Handle{file, other}},
+	}
+	return all[r.IntN(len(all))]
+}
+
+// argsOfRules5 returns a random one of the operations that these rules have brought or changed.
+func argsOfRules5(r *rand.Rand, dir, file Handle, name string) Args {
+	list := func() *fsop.ACL {
+		var entries []fsop.ACLEntry
+		for tag := range fsop.ACLOther + 1 {
+			entry := fsop.ACLEntry{Tag: tag, Perm: r.Uint32N(8) | r.Uint32N(8)}
+			if tag.Named() {
+				entry.ID = r.Uint32N(3)
+			}
+			entries = append(entries, entry)
+		}
+		acl := fsop.NewACL(entries...)
+		if r.IntN(5) == 0 {
+			acl = ""
+		}
+		return &acl
+	}
+	mode, umask := r.Uint32N(0o1000)|0o700, r.Uint32N(0o100)
+	all := []Args{
+		&SetAttr{Object: file, Set: SetAttrs{ACL: list()}},
+		&SetAttr{Object: dir, Set: SetAttrs{ACL: list(), DefaultACL: list()}},
+		&Create{Dir: dir, Name: name, Set: SetAttrs{Mode: &mode, Umask: umask}},
+		&Create{Dir: dir, Name: name, Set: SetAttrs{ACL: list()}},
+		&Mkdir{Dir: dir, Name: name, Set: SetAttrs{Mode: &mode, Umask: umask}},
+		&fsop.GetACL{Object: file},
+		&fsop.GetACL{Object: dir},
+		&Observe{Object: file, Entries: fsop.ObserveSiblings},
 	}
 	return all[r.IntN(len(all))]
 }
@@ -165,12 +208,20 @@ func releasedHistory(rules Rules, seed uint64, steps int) string {
 		if rules >= 4 && r.IntN(4) == 0 {
 			a = argsOfRules4(r, file(), file())
 		}
+		if rules >= 5 && r.IntN(4) == 0 {
+			a = argsOfRules5(r, dir(), file(), name())
+		}
 		now += Time(r.Int64N(int64(second)))
 		if r.IntN(20) == 0 { // clocks are set, or another primary has another one
 			now += []Time{10, -10, 100, -100, 299, -299, 301, -301, 3600, -3600, 90000, -90000}[r.IntN(12)] * second
 		}
 		user := one(3)
 		op := &Op{Cred: Cred{UID: user, GID: user, GIDs: []uint32{one(3)}}, Machine: machine, XID: one(40), Caller: one(2), Args: a}
+		if rules >= 5 && r.IntN(4) == 0 { // the group that matters comes after 16 others
+			claimed := op.Cred.GIDs
+			op.Cred.GIDs = append(slices.Repeat([]uint32{9}, 16), one(3))
+			op.Cred.LookedUp, op.Cred.Claimed = true, claimed
+		}
 		out := fs.ExecuteFrom(via, EncodeOp(op), now)
 		sum.Write(out)
 		_, _, effects := fs.Effects(true)

@@ -13,10 +13,14 @@ import (
 )
 
 // Replicas of an earlier release and of this one serve together during an upgrade. The sums are
-// what releases 0.3 and 0.4 compute for this history.
+// what releases 0.3 to 0.5 compute for this history.
 func TestSnapshotsByEarlierRulesAreThoseOfTheirRelease(t *testing.T) {
 	tier.Long(t)
-	for rules, want := range map[Rules]string{3: "2c990d496b6f5ca9 48be7ffa9ce75a30", 4: "a27fed97ad6431d3 a5bff7fef4538727"} {
+	for rules, want := range map[Rules]string{
+		3: "2c990d496b6f5ca9 48be7ffa9ce75a30",
+		4: "a27fed97ad6431d3 a5bff7fef4538727",
+		5: "83ca12a82c71f9b5 1504a86e208ae83a",
+	} {
 		if got := releasedSnapshotHistory(rules); got != want {
 			t.Errorf("rules %d: results and root are %s, want %s", rules, got, want)
 		}
@@ -52,6 +56,9 @@ func releasedSnapshotHistory(rules Rules) string {
 			args = argsOfRules4(r, some(), some())
 		} else if rules >= 4 && r.IntN(100) == 0 {
 			args = signedSnapshotCommand(fs, SnapshotCommand{Restore: &RestoreOrder{Snapshot: name(), Path: "/", Undo: name(), Open: true}})
+		}
+		if rules >= 5 && r.IntN(8) == 0 {
+			args = argsOfRules5(r, some(), some(), name())
 		}
 		if now += Time(r.IntN(2)) * fsop.Minute; r.IntN(1000) == 0 {
 			now -= 3 * fsop.Hour

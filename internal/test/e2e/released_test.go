@@ -29,11 +29,12 @@ import (
 // $BFSD_RELEASED/COMMIT/data is a cluster that a release has made, with the keys of all members. Beside it are backup.tar,
 // listing.txt and perhaps policy.toml: a backup of the cluster, its files as a mount showed them, and its export policy. A release with
 // snapshots adds snapshots.json, listing-NAME.txt for each, and quotas.txt. One with epochs adds members.json, keys.txt and xattrs.txt.
+// From 0.5 on there are lists.txt, reserved.txt and the directory mirror.
 
 var addressInConfig = regexp.MustCompile(`(?m)^((?:peer|nfs|status) = ')[0-9.]+:`)
 
-// copyReleased copies a released cluster, whose replicas get another address.
-func copyReleased(t testing.TB, released, dir, host string) {
+// copyPrivate copies a directory, with files that only their owner can read and write.
+func copyPrivate(t testing.TB, released, dir string) {
 	t.Helper()
 	kit.Must(t, os.CopyFS(dir, os.DirFS(released)))
 	err := filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
@@ -43,6 +44,12 @@ func copyReleased(t testing.TB, released, dir, host string) {
 		return os.Chmod(path, 0o600)
 	})
 	kit.Must(t, err)
+}
+
+// copyReleased copies a released cluster, whose replicas get another address.
+func copyReleased(t testing.TB, released, dir, host string) {
+	t.Helper()
+	copyPrivate(t, released, dir)
 	file := filepath.Join(dir, "cluster.toml")
 	kit.Write(t, file, addressInConfig.ReplaceAllString(kit.Read(t, file), "${1}"+host+":"), 0o600)
 }

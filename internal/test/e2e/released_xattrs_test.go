@@ -22,28 +22,45 @@ const printExtents = `perl -e 'for $name (@ARGV) {
 	print "\n";
 }'`
 
-// extentsOf04 is what printExtents shows when release 0.4 serves its data.
-const extentsOf04 = `allocated
+// releasedExtents is what printExtents shows when a release serves its data.
+const releasedExtents = `allocated
 copied 0-8192 73728-1048576
-sparse 0-4096 20971520-20971523
-`
+sparse 0-4096 20971520-20971523`
 
-// Extended attributes and holes show only by NFS 4.2, which the library client does not speak.
+// Extended attributes, holes, access control lists and reserved space show only by NFS 4.2, which
+// the library client does not speak.
 func TestTheAttributesAndHolesOfAReleaseRemain(t *testing.T) {
 	tier.Long(t)
 	takeTurn(t)
-	r := storedBy(t, "c4df344")
+	t.Run(lastRelease, func(t *testing.T) { attributesRemain(t, storedBy(t, lastRelease)) })
+	t.Run(release04, func(t *testing.T) {
+		tier.Hours(t)
+		attributesRemain(t, storedBy(t, release04))
+	})
+}
+
+func attributesRemain(t *testing.T, r release) {
 	prereq.Program(t, "getfattr")
 	prereq.Program(t, "perl")
+	needLists(t)
+	shown := map[string]string{ // by command; empty if the release has no such thing
+		"getfattr -d docs hello.txt secret":       r.file(t, "xattrs.txt"),
+		printExtents + " allocated copied sparse": releasedExtents,
+		"nfs4_getfacl team team/plan secret":      r.file(t, "lists.txt"),
+		"stat -c '%b %n' allocated":               r.file(t, "reserved.txt"),
+	}
 	compare := func(t *testing.T, c *cluster) {
 		harness.StartUp(c.Site, c.dir)
-		got := harness.RunScript(t, c.Guest(), fmt.Sprintf(`mkdir /mnt/released
-mount -t nfs -o vers=4.2 %s:/ /mnt/released
-cd /mnt/released
-getfattr -d docs hello.txt secret
-%s allocated copied sparse`, c.Host(), printExtents))
-		if diff := cmp.Diff(r.file(t, "xattrs.txt")+"\n\n"+extentsOf04, got); diff != "" {
-			t.Errorf("attributes and ranges of data (-then +now):\n%s", diff)
+		guest := c.Guest()
+		harness.RunScript(t, guest, fmt.Sprintf("mkdir /mnt/released; mount -t nfs -o vers=4.2 %s:/ /mnt/released", c.Host()))
+		for command, then := range shown {
+			if then == "" {
+				continue
+			}
+			now := strings.TrimSpace(harness.RunScript(t, guest, "cd /mnt/released\n"+command))
+			if diff := cmp.Diff(then, now); diff != "" {
+				t.Errorf("%s (-then +now):\n%s", command, diff)
+			}
 		}
 	}
 	t.Run("cluster", func(t *testing.T) {

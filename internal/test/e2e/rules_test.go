@@ -20,9 +20,10 @@ var releases = map[string]string{
 	"22e4d6d": "another build of bfsd wrote it",
 	"542be88": "another build of bfsd wrote it",
 	"c4df344": "its group uses newer rules",
+	"5f76f99": "its group uses newer rules",
 }
 
-const firstRelease, lastRelease = "ee8dc4c", "c4df344"
+const firstRelease, lastRelease = "ee8dc4c", "5f76f99"
 
 // release02 is the last release that speaks only NFS version 3.
 const release02 = "22e4d6d"
@@ -76,7 +77,13 @@ func TestANewRuleTakesEffectAfterTheLastReplica(t *testing.T) {
 	takeTurn(t)
 	next := testbin.Build(t, testbin.Variant{Release: "v2.0-rules", Tag: "bfsd_rules_next"})
 	for commit, refusal := range releases {
-		t.Run(commit, func(t *testing.T) { upgradeFrom(t, commit, refusal, next) })
+		t.Run(commit, func(t *testing.T) {
+			// Users come from the last release. Only the upgrade from 0.3 brings a version of NFS.
+			if commit != lastRelease && commit != release03 {
+				tier.Hours(t)
+			}
+			upgradeFrom(t, commit, refusal, next)
+		})
 	}
 }
 

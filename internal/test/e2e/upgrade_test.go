@@ -12,14 +12,15 @@ import (
 	"bfsd/replica/config"
 )
 
-// A cluster is upgraded one replica at a time, then the gateway, while a kernel client writes without errors. The new
-// release speaks an additional protocol version. A release that has dropped the old version is refused; both sides log
-// why, and the others go on.
+// A cluster of the last release is upgraded one replica at a time, then the gateway, while a kernel
+// client writes without errors. The new release speaks an additional protocol version. A release
+// that has dropped the old version is refused; both sides log why, and the others go on.
 func TestRollingUpgrade(t *testing.T) {
 	tier.Long(t)
 	takeTurn(t)
 	u := newCluster(harness.NewSite(t))
-	old := testbin.Bfsd(t)
+	old := testbin.Commit(t, lastRelease)
+	u.program = old
 	next, foreign := testbin.Build(t, testbin.Variant{Release: "v2.0-next", Tag: "bfsd_protocol_6_7"}), testbin.Build(t, testbin.Variant{Release: "v3.0-foreign", Tag: "bfsd_protocol_7"})
 	for program, want := range map[string]string{old: "protocol versions 2 to 6\n", next: "bfsd v2.0-next", foreign: "protocol version 7\n"} {
 		if out, err := exec.CommandContext(t.Context(), program, "--version").CombinedOutput(); err != nil || !strings.Contains(string(out), want) {
@@ -54,9 +55,11 @@ func TestRollingUpgrade(t *testing.T) {
 	}
 	u.AwaitEqualRoots(u.dir)
 
-	// A release that speaks only the new version gets no link to one that speaks only the old one.
+	// The feature level is still that of the last release, so a replica can go back to it.
 	u.restartAs(old, 2)
 	u.wait(2)
+
+	// A release that speaks only the new version gets no link to one that speaks only the old one.
 	u.restartAs(foreign, 3)
 	for side, want := range map[*harness.Server]string{
 		u.running[3]: "this bfsd speaks version 7, the peer another",
