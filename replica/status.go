@@ -81,7 +81,7 @@ func (e *epochNode) coreStatus(info *pbft.Info) observe.Status {
 // completeStatus adds what needs no turn of the loop. It releases state, which may be nil.
 func (e *epochNode) completeStatus(s *observe.Status, state Snapshot) {
 	peers := e.net.links.Stats().Peers
-	s.Gateways = e.gateways(peers)
+	s.Gateways, s.Releases = e.gateways(peers), clientReleases(peers)
 	if state != nil {
 		root := state.Root()
 		if e.options.Describe != nil {

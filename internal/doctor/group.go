@@ -164,6 +164,7 @@ func (x *examination) clocks(all Report) {
 
 // versions checks that all replicas run the same build.
 func (x *examination) versions(all Report) {
+	outdated := x.outdatedClients(all)
 	by := map[string][]string{}
 	for i := range all.Replicas {
 		if v := &all.Replicas[i]; v.Error == "" && v.Version != "" {
@@ -182,7 +183,9 @@ func (x *examination) versions(all Report) {
 		x.find(Warning, "builds", "Finish the upgrade, one replica at a time: see docs/upgrading.md.", "different ones run:\n%s", strings.Join(lines, "\n"))
 		return
 	}
-	x.ok("builds", "all that answer run the same (%s)", lines[0])
+	if !outdated {
+		x.ok("builds", "all that answer run the same (%s)", lines[0])
+	}
 	if x.Build != "" && by[x.Build] == nil {
 		x.find(Warning, "builds", "Run doctor from the same build as the replicas.", "this program is another build: %s", x.Build)
 	}

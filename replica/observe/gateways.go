@@ -17,3 +17,11 @@ type Gateway struct {
 
 // GatewaysMax limits Status.Gateways, because commands refuse a status of more than 64 KiB.
 const GatewaysMax = 256
+
+// ClientRelease lists the clients that ran one release when they last had a link to a replica, since
+// its start.
+type ClientRelease struct {
+	Release  string   `json:"release"`            // as they claim it
+	Outdated bool     `json:"outdated,omitempty"` // it is earlier than the replica's
+	Clients  []uint32 `json:"clients"`
+}

@@ -46,6 +46,8 @@ type Status struct {
 
 	Gateways []Gateway `json:"gateways"` // linked ones, at most GatewaysMax; nil from releases before 0.4, and during a start
 
+	Releases []ClientRelease `json:"releases,omitempty"` // of its clients; nil from releases before 0.6
+
 	Followers []uint32 `json:"followers,omitempty"` // front ends that answer reads from copies
 	Muted     bool     `json:"muted,omitempty"`     // it holds back its replies until promises from before its start have ended
 
