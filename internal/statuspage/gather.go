@@ -63,6 +63,7 @@ func (g *gatherer) picture(ctx context.Context) Picture {
 		diagnosis = g.cfg.Diagnose(ctx, cluster, askTimeout)
 	}
 	wg.Wait()
+	dropForeign(cluster, answers)
 	g.last = draw(cluster.F(), cluster.Epoch.Number, answers, time.Now())
 	g.last.Server, g.last.Diagnosis = g.cfg.Name, diagnosis
 	for i, r := range cluster.Replicas {

@@ -2,12 +2,14 @@ package statuspage
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"bfsd/internal/verdict"
+	"bfsd/replica/config"
 	"bfsd/replica/observe"
 )
 
@@ -64,6 +66,18 @@ var outside = map[observe.Outside]string{
 	observe.OutsideAhead:   "in an unproven epoch",
 }
 
+// foreignError is the error of an answer that came from another cluster or replica.
+type foreignError struct{ error }
+
+// dropForeign replaces the answers that are not those of the cluster's replicas by errors.
+func dropForeign(cluster *config.Cluster, answers []answer) {
+	for id := range answers {
+		if err := verdict.CheckIdentity(&answers[id].report.Status, cluster, id); err != nil {
+			answers[id] = answer{err: foreignError{err}}
+		}
+	}
+}
+
 // draw combines the answers. now is the time of this process's clock.
 func draw(f int, epoch uint64, answers []answer, now time.Time) Picture {
 	p := Picture{AtMs: now.UnixMilli(), Epoch: epoch, N: len(answers), F: f, Replicas: make([]Replica, len(answers))}
@@ -77,6 +91,9 @@ func draw(f int, epoch uint64, answers []answer, now time.Time) Picture {
 	for i := range answers {
 		if verdict.NameServiceFailed(answers[i].err) {
 			v.Replicas[i].State = verdict.Unresolved
+		}
+		if _, foreign := errors.AsType[foreignError](answers[i].err); foreign {
+			v.Replicas[i].State = verdict.Foreign
 		}
 		p.Replicas[i] = one(i, epoch, &answers[i], v.Replicas[i].State)
 		if p.Replicas[i].Up {
@@ -164,6 +181,7 @@ func (p *Picture) compare(committed uint64) {
 var spelledOut = map[verdict.State]string{
 	verdict.Starved:      "receiving less than users write",
 	verdict.Unresolved:   "hidden by a failed look-up of its name",
+	verdict.Foreign:      "not the one that answers at its address",
 	verdict.Differs:      "in another state than the others",
 	verdict.Suspected:    "suspected by several others",
 	verdict.Contradicted: "accused of wrong replies by a gateway",
