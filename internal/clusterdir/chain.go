@@ -44,9 +44,7 @@ const refreshTimeout = 3 * time.Second
 // Refresh asks the replicas for their chains. It hides failures: whatever the caller does next with
 // the replicas explains better why they do not answer.
 func Refresh(ctx context.Context, epochs *follow.Keeper, dial transport.Dial) {
-	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
-	defer cancel()
-	_ = epochs.Refresh(ctx, dial)
+	_ = epochs.RefreshWithin(ctx, dial, refreshTimeout)
 }
 
 // OpenChain opens the chain that commands keep beside a cluster.toml, if they may write there. It

@@ -129,10 +129,14 @@ func (x *examination) replicaUnlessHung(ctx context.Context, id wire.ReplicaID, 
 // replica checks the replica of this machine. The addresses under the number of a newcomer or a
 // retired replica are another machine's.
 func (x *examination) replica(ctx context.Context, id wire.ReplicaID) error {
-	dir := cmp.Or(x.Dir, clusterdir.Replica(filepath.Dir(x.Config), id))
+	dir, key := x.Dir, filepath.Join(x.Dir, "key")
+	if dir == "" {
+		usual := clusterdir.DefaultPlace(x.file, x.Config, id)
+		dir, key = usual.LastDir(), usual.KeyFile
+	}
 	exists := int64(id) < int64(x.cluster.N())
 	runs := exists && x.chain.Epoch() > 0 && x.runsHere(ctx, x.cluster.Replicas[id])
-	role := x.replicaKeys(id, dir, cmp.Or(x.Key, filepath.Join(dir, "key")), runs)
+	role := x.replicaKeys(id, dir, cmp.Or(x.Key, key), runs)
 	if role != clusterdir.Newcomer && role != clusterdir.Retired {
 		if !exists {
 			return noSuchReplica(uint32(id), x.cluster.N())

@@ -196,7 +196,7 @@ func (x *examination) configuration() {
 		x.ok("configuration", "the replicas are those of epoch %d", c.Epoch.Number)
 	}
 	if c.F() == 0 {
-		x.find(Warning, "configuration", "Create a cluster of four: bfsd init --hosts a,b,c,d.", "one replica tolerates no fault")
+		x.find(Warning, "configuration", "Create a cluster of four: bfsd init --dir DIR --hosts a,b,c,d.", "one replica tolerates no fault")
 	}
 	if c.Durability == config.Memory {
 		x.find(Warning, "configuration", `Set durability = "disk" unless you can afford to lose the files.`, "durability is memory: the files are lost when more than %d replicas stop at once", c.F())

@@ -67,7 +67,7 @@ func (s *survey) smallDisks(planned []doctor.Replica) (faults []string) {
 	var staying []string
 	for id := range planned {
 		disk := planned[id].Disk
-		if disk == nil || disk.FreeBytes == 0 {
+		if !disk.KnowsFree() {
 			continue
 		}
 		space := sizing.RoomFor(disk.FreeBytes+disk.Bytes, sizing.LogBytes(&s.now.Tunables))

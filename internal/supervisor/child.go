@@ -55,6 +55,8 @@ func (c *Cluster) start(name string, home clusterdir.Home, args ...string) error
 	atomicfile.GiveToOwner(log.Fd(), dir)
 	args = append(args, "--frontend", c.Frontend.Kind, "--read-timeout", c.Frontend.ReadTimeout.String(), "--log-level", c.LogLevel.String())
 	args = append(args, "--nfs4-acl", c.Frontend.ACL4, fmt.Sprintf("--manage-gids=%t", c.Frontend.ManageGIDs))
+	args = append(args, fmt.Sprintf("--trust-local-users=%t", c.Frontend.Callers.TrustLocalUsers))
+	args = append(args, fmt.Sprintf("--reserved-ports=%t", c.Frontend.Callers.ReservedPorts))
 	// stopProcesses and the lifeline end the processes, not a context: a replica is signalled, then
 	// waited for.
 	cmd := exec.Command(self, args...) //nolint:noctx // see above
