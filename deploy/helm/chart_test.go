@@ -29,7 +29,7 @@ func TestManifestsAreTheChartsOutput(t *testing.T) {
 
 	release := strings.Fields(d.run("bin/release/bfsd --version"))[1]
 	// The kubelet repeats a mount by itself.
-	options := regexp.MustCompile(`(?m)^Options=(.*),retry=\d+,nofail$`).FindStringSubmatch(kit.Read(t, "../mnt-bfsd.mount"))[1]
+	options := regexp.MustCompile(`(?m)^Options=(.*),retry=\d+,nofail,nosuid,nodev$`).FindStringSubmatch(kit.Read(t, "../mnt-bfsd.mount"))[1]
 	port := regexp.MustCompile(`(?s)job_name: bfsd-gateway.*?:(\d+)"`).FindStringSubmatch(kit.Read(t, "../prometheus/prometheus.yml"))[1]
 	for file, want := range map[string]string{
 		"replicas.yaml":     `image: "bfsd:` + release + `"`,
