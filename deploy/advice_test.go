@@ -117,7 +117,7 @@ func firstSteps(o *obedient) {
 	single, _, err := config.Generate(clusterdir.Plan{Hosts: []string{"10.99.0.19"}, Port: 12050}.Options(config.Limits{}))
 	kit.Must(o.t, err)
 	kit.Must(o.t, single.Save(filepath.Join(o.hosts[obedientHost].files, "root/single.toml")))
-	o.fail("bfsd doctor --config /root/single.toml").command("bfsd init --dir").with("DIR", "/root/four").obey()
+	o.fail("bfsd doctor --config /root/single.toml").command("bfsd init --hosts").with("DIR", "/root/four").obey()
 }
 
 func snapshotAdvice(o *obedient) {

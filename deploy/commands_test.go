@@ -21,7 +21,7 @@ var (
 )
 
 // placeholders are words that stand for a value in the pages, and a value of the type that the flag wants.
-var placeholders = map[string]string{"$i": "0", "I": "0", "ID": "100", "N": "1", "TIME": "1h", "NETWORK": "10.0.0.0/8", "P": "12050"}
+var placeholders = map[string]string{"$i": "0", "I": "0", "ID": "100", "N": "1", "TIME": "1h", "SIZE": "8GiB", "NETWORK": "10.0.0.0/8", "P": "12050"}
 
 // documentedCommands are the command lines of bfsd in a page, without the program's name.
 func documentedCommands(page string) (commands [][]string) {

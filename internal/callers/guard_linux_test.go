@@ -42,9 +42,9 @@ func machines(t *testing.T) (here, there *netns.Namespace) {
 		t.Cleanup(func() { made.Close() })
 		*n = made
 	}
-	kit.Must(t, here.IP(t.Context(), "link add a type veth peer name b netns "+there.Path(), "link set a up",
-		"addr add 10.9.0.1/24 dev a", "addr add 10.9.0.3/24 dev a", "addr add fd09::1/64 dev a nodad", "addr add fd09::3/64 dev a nodad"))
-	kit.Must(t, there.IP(t.Context(), "link set b up", "addr add 10.9.0.2/24 dev b", "addr add fd09::2/64 dev b nodad"))
+	kit.Must(t, here.IP(t.Context(), "link add left type veth peer name right netns "+there.Path(), "link set left up",
+		"addr add 10.9.0.1/24 dev left", "addr add 10.9.0.3/24 dev left", "addr add fd09::1/64 dev left nodad", "addr add fd09::3/64 dev left nodad"))
+	kit.Must(t, there.IP(t.Context(), "link set right up", "addr add 10.9.0.2/24 dev right", "addr add fd09::2/64 dev right nodad"))
 	return here, there
 }
 

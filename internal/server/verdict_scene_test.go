@@ -17,7 +17,6 @@ import (
 	"bfsd/internal/doctor"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/prereq"
-	"bfsd/internal/test/tier"
 )
 
 // scene is what an operator sees of a group with faults.
@@ -95,7 +94,6 @@ func (c scene) expectText(t *testing.T, s *site) {
 
 // expectAlerts checks which of the shipped alerts fire if the scene stays as it is.
 func (c scene) expectAlerts(t *testing.T) {
-	tier.Long(t)
 	promtool := prereq.Program(t, "promtool")
 	f := (len(c.scrapes) - 1) / 3
 	firing := map[string]int{

@@ -41,7 +41,10 @@ func TestStatusTellsHowManyMayFail(t *testing.T) {
 					var seen scene
 					simulateGroup(t, n, nil, func(t *testing.T, s *site) { seen = tryMix(t, s, first, second) })
 					if !t.Failed() && !slices.Contains(seen.faults, "lying") { // a lie shows only over time
-						t.Run("alerts", seen.expectAlerts)
+						t.Run("alerts", func(t *testing.T) {
+							tier.Long(t)
+							seen.expectAlerts(t)
+						})
 					}
 				})
 			}

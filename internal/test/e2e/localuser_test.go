@@ -138,9 +138,8 @@ func TestAFrontEndKeepsMoreThanAThousandConnections(t *testing.T) {
 	s := harness.NewSite(t)
 	const addr = "127.0.0.1:12049"
 	server := s.Start("plain", "--nfs", addr, "--log-level", "info", "--trust-local-users")
-	if !strings.Contains(server.Output.String(), "connections_max=") {
-		t.Errorf("the log does not state the limit: %s", server.Output)
-	}
+	logged := func() bool { return strings.Contains(server.Output.String(), "connections_max=") }
+	harness.Await(t, "the limit in the log", logged, server.Output.String)
 	var clients []*nfsclient.Client
 	for range 70 * 16 {
 		client := nfsclient.New(socketOf(s, 0, addr))
