@@ -79,8 +79,11 @@ func (p Place) Record(flags []string) error {
 // another directory, or on a disk that is not mounted now. It accepts a store that was moved here,
 // and the old place without its store, which is a replaced disk or a fresh start on purpose.
 func (p Place) Check() error {
-	if p.Cluster.Durability == config.Memory || hasStore(p.Dir) {
+	if p.Cluster.Durability == config.Memory {
 		return nil
+	}
+	if hasStore(p.Dir) {
+		return p.checkSecondStore()
 	}
 	last, ok := p.last()
 	if !ok {
@@ -98,6 +101,21 @@ func (p Place) Check() error {
 			p.ID, p.Dir, last.Disk, afresh)
 	}
 	return nil
+}
+
+// checkSecondStore refuses a store beside the key while the usual one exists: the advice of release
+// 0.5 has left such stores.
+func (p Place) checkSecondStore() error {
+	usual := p.LastDir()
+	_, recorded := p.last()
+	if !recorded && p.hasService() && os.Getenv("STATE_DIRECTORY") != serviceDir(p.ID) {
+		usual = serviceDir(p.ID)
+	}
+	if !sameDir(p.Dir, filepath.Dir(p.KeyFile)) || sameDir(usual, p.Dir) || !hasStore(usual) {
+		return nil
+	}
+	return fmt.Errorf("replica %d has its data in %s, and a second store in %s. Start it as before:\n  %s\nIf the second one is right, rename the store in %[2]s first",
+		p.ID, usual, p.Dir, p.StartCommand())
 }
 
 // checkService is Check without a record: an earlier release may have run the replica as a service.

@@ -97,6 +97,18 @@ func TestAReplicaMakesNoStoreInAnotherPlaceByAccident(t *testing.T) {
 			m.runEarlier(m.service)
 			m.refuses(m.bare, "systemctl start bfsd-replica@0")
 		},
+		"with a second store beside its key": func(_ *testing.T, m *machine) {
+			m.runEarlier(m.bare)
+			m.run(m.service)
+			m.refuses(m.bare, "--dir "+m.service.Dir+"\n")
+		},
+		"with a second store beside the service of an earlier release": func(_ *testing.T, m *machine) {
+			m.enable()
+			m.runEarlier(m.service)
+			m.runEarlier(m.bare)
+			m.refuses(m.bare, "systemctl start bfsd-replica@0\n")
+			m.accepts(m.service)
+		},
 		"beside a service whose record is damaged": func(t *testing.T, m *machine) {
 			m.enable()
 			kit.Write(t, m.bare.recordPath(), "{", 0o644)

@@ -27,10 +27,10 @@ type stopped struct {
 	id  wire.ReplicaID
 }
 
-// findStopped also finds a retired replica. dir is the replica's directory; "" is the one beside
-// cluster.toml. flag is the one that gave id.
+// findStopped also finds a retired replica. dir is the replica's directory; "" is the one with
+// which it last ran. flag is the one that gave id.
 func findStopped(file *config.Cluster, clusterFile, dir, flag string, id uint32) (stopped, error) {
-	dir = cmp.Or(dir, clusterdir.Replica(filepath.Dir(clusterFile), wire.ReplicaID(id)))
+	dir = cmp.Or(dir, clusterdir.DefaultPlace(file, clusterFile, wire.ReplicaID(id)).LastDir())
 	stored, err := follow.Open(file, clusterdir.Chain(dir, file))
 	if err != nil {
 		return stopped{}, err
