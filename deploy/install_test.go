@@ -267,6 +267,8 @@ func TestInstallUpgradesAReplicaWhoseDataAreElsewhere(t *testing.T) {
 	c := newComputer(t)
 	c.installs(true, "replica 0")
 	c.sh("a.example", `sed -i 's,--dir /var/lib/bfsd/,--dir /var/lib/bfsd/elsewhere-,' /etc/systemd/system/bfsd-replica@.service
+systemctl stop bfsd-replica@0
+mv /var/lib/bfsd/replica-0 /var/lib/bfsd/elsewhere-replica-0
 install -d -o bfsd -g bfsd /var/lib/bfsd && systemctl restart bfsd-replica@0`)
 	c.sh("a.example", `timeout 60 sh -c 'until flock --nonblock --conflict-exit-code 9 /var/lib/bfsd/elsewhere-replica-0/lock true; [ $? = 9 ]; do :; done'`)
 	if out := c.installs(true, "replica 0"); !strings.Contains(out, "bfsd-replica@0 runs") {

@@ -210,7 +210,10 @@ func (k *kubelet) addSandbox(name string, network *netns.Namespace) *sandbox {
 	s := &sandbox{net: network, root: k.path(name)}
 	kit.Must(k.t, k.net.IP(k.t.Context(), "link add "+name+" type veth peer name eth0 netns "+s.net.Path(), "link set "+name+" master pods up"))
 	kit.Must(k.t, s.net.IP(k.t.Context(), "link set eth0 up"))
-	k.run(fmt.Sprintf("install -D bin/release/bfsd %s/bfsd; cd %[1]s; mkdir -p proc/self; ln -s /bfsd proc/self/exe", name))
+	k.run(fmt.Sprintf("install -D bin/release/bfsd %s/bfsd; mkdir %[1]s/proc", name))
+	proc := k.path(name + "/proc") // a front end finds the owners of sockets there
+	kit.Must(k.t, syscall.Mount("proc", proc, "proc", syscall.MS_RDONLY, ""))
+	k.t.Cleanup(func() { kit.Must(k.t, syscall.Unmount(proc, syscall.MNT_DETACH)) })
 	k.sandboxes[name] = s
 	return s
 }

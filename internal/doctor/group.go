@@ -56,7 +56,7 @@ func (x *examination) quorum(all Report) {
 	const keepRunning = "Stop no replica, and delete no store. If this lasts, look into the logs of these members, and see BfsdQuorumLost and BfsdStuck in docs/monitoring.md."
 	switch {
 	case all.Answering() < needed && all.Stopped():
-		x.find(Wrong, "group", fmt.Sprintf("No data are lost meanwhile. Start the others: %s", HowToStart(x.Config, all.Answering())),
+		x.find(Wrong, "group", "No data are lost meanwhile. Start the others: "+HowToStart(x.Config, all.Answering()),
 			"%d of %d replicas work, %d are needed: the file system stands still", all.up(), x.cluster.N(), needed)
 	case !v.Serves():
 		x.find(Wrong, "group", keepRunning, "%s, %d are needed: %s\n%s", work, needed, v.Standstill(), reasons)

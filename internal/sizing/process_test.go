@@ -16,7 +16,7 @@ import (
 
 func TestTheLeastMemoryHighAboveAProcessCounts(t *testing.T) {
 	const (
-		host    = "25 1 8:1 / / rw - ext4 /dev/sda1 rw\n30 25 0:26 / /sys/fs/cgroup rw shared:4 - cgroup2 cgroup2 rw\n"
+		host    = "25 1 8:1 / / rw - ext4 /dev/sda1 rw\n30 25 0:26 / /sys/fs/cgroup rw shared:4 - cgroup2 none rw\n"
 		service = "0::/system.slice/bfsd.service\n"
 	)
 	for name, c := range map[string]struct {
