@@ -56,7 +56,8 @@ func (s *Snapshot) CopySnapshot(name string, into *FS, keep func(key, value []by
 	into.state.SetLimits(max(into.state.Bytes, into.state.BytesMax), max(into.state.Inodes, into.state.InodesMax))
 	into.files.InitSnapshots(s.state.Snapshots.Schedule, s.state.Snapshots.Directory)
 	rights := admin.RightsOf(s.view().View)
-	if closed = into.hasMoved(s.Exports()); closed {
+	closed = into.hasMoved(s.Exports())
+	if closed {
 		rights.Policy = closedPolicy(rights.Policy.Version)
 	}
 	defer into.flush()

@@ -165,7 +165,8 @@ func TestEveryWrongBitInAMirrorLeavesAnArchiveThatNamesItsLosses(t *testing.T) {
 			t.Fatalf("byte %d: the exports are %+v:\n%s", at, exports, told)
 		}
 	}
-	if t.Logf("%d of %d files are saved", saved, tried); saved < tried*3/4 {
+	t.Logf("%d of %d files are saved", saved, tried)
+	if saved < tried*3/4 {
 		t.Error("that is too few")
 	}
 }

@@ -29,7 +29,8 @@ func (t *Tree) spill(bytes int) error {
 		return nil
 	}
 	x := t.pages.scratch
-	if x.pending += bytes; x.pending < max(int(t.pages.limit.Load())/4, 1)*ValueMax {
+	x.pending += bytes
+	if x.pending < max(int(t.pages.limit.Load())/4, 1)*ValueMax {
 		return nil
 	}
 	s := t.Snapshot()
