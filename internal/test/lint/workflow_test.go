@@ -1,0 +1,18 @@
+package lint
+
+import (
+	"os/exec"
+	"testing"
+
+	"bfsd/internal/test/prereq"
+	"bfsd/internal/test/tier"
+)
+
+func TestTheWorkflowIsValid(t *testing.T) {
+	tier.Long(t)
+	cmd := exec.CommandContext(t.Context(), prereq.Program(t, "actionlint"), ".github/workflows/ci.yml")
+	cmd.Dir = "../../.."
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Errorf("actionlint: %v\n%s", err, out)
+	}
+}
