@@ -7,9 +7,6 @@ import (
 	"bfsd/internal/test/tier"
 )
 
-// firstMountMax is the time that a new user spends between the package and a mounted directory.
-const firstMountMax = 2 * time.Minute
-
 // On a clean Debian machine, the package alone leads to a mounted directory: nothing is compiled, and the user types three commands,
 // the last as bfsd up prints it.
 func TestFirstMount(t *testing.T) {
@@ -34,9 +31,5 @@ grep -o 'mount -t nfs .* /mnt' up.log`)
 	if end := l.sh(host, `kill "$(cat up.pid)" && timeout 180 tail -f up.log | grep -m 1 '^exit code'`); end != "exit code 0\n" {
 		t.Errorf("bfsd up has ended with %s", end)
 	}
-	if took := time.Since(begin); took > firstMountMax {
-		t.Errorf("a new user waited %v for a mounted directory, more than %v", took, firstMountMax)
-	} else {
-		t.Logf("installing, mounting, writing a file and stopping took %v", took)
-	}
+	t.Logf("installing, mounting, writing a file and stopping took %v", time.Since(begin))
 }

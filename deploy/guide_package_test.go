@@ -26,7 +26,7 @@ done`
 // The commands of docs/debian.md set up and upgrade a cluster with nothing but the package, behind
 // the guide's firewalls.
 func TestGuideFromThePackage(t *testing.T) {
-	tier.Long(t)
+	tier.Hours(t)
 	parts := guide(t, map[string]int{"package": 6, "package_upgrade": 2, "mirror": 1})
 	replicas := []string{"a.example", "b.example", "c.example", "d.example"}
 	l := newLab(t, append(replicas, offsite)...)

@@ -308,6 +308,9 @@ func (l *lab) logs() string {
 			all.WriteString("--- " + name + " " + filepath.Base(file) + "\n" + kit.Read(l.t, file))
 		}
 	}
+	if l.guest == nil {
+		return all.String()
+	}
 	out, _, err := l.run(context.WithoutCancel(l.t.Context()), desk, "cat /var/lib/*.log", nil)
 	if err != nil {
 		out = err.Error()

@@ -12,18 +12,15 @@ import (
 	"bfsd/internal/test/tier"
 )
 
-// make release builds the same bytes from the same sources in any directory. In make test-hours each
-// build starts with an empty cache and compiles everything again.
+// make release builds the same bytes from the same sources in any directory. Each build starts with
+// an empty cache and compiles everything again.
 func TestReleaseIsReproducible(t *testing.T) {
-	tier.Long(t)
+	tier.Hours(t)
 	var binaries [2][]byte
 	for i := range binaries {
 		tree := sourceTree(t)
 		cmd := exec.CommandContext(t.Context(), "make", "release")
-		cmd.Dir, cmd.Env = tree, os.Environ()
-		if tier.Stretch(false, true) {
-			cmd.Env = append(cmd.Env, "GOCACHE="+t.TempDir())
-		}
+		cmd.Dir, cmd.Env = tree, append(os.Environ(), "GOCACHE="+t.TempDir())
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Fatalf("make release: %v\n%s", err, out)
 		}

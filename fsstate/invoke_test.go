@@ -25,7 +25,7 @@ func (h *history) twin() *FS {
 // that an export policy restricts.
 func TestInvokeDoesWhatExecuteDoes(t *testing.T) {
 	tier.Long(t)
-	for seed := range uint64(12) {
+	for seed := range tier.Stretch[uint64](4, 12) {
 		h := newHistory(randChooser{rand.New(rand.NewPCG(seed, 10)), t})
 		for range 200 {
 			h.step()

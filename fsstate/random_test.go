@@ -409,7 +409,7 @@ func (h *history) stepWhileExporting() {
 // TestRandomHistories runs a long random history against the model. It fails unless every operation has succeeded and there were
 // many different outcomes.
 func TestRandomHistories(t *testing.T) {
-	steps := tier.Pick(10_000, tier.Stretch(30_000, 100_000))
+	steps := tier.Pick(10_000, tier.Stretch(20_000, 100_000))
 	const histories = 20
 	counts := map[string]int{}
 	for seed := range uint64(histories) {

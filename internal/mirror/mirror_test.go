@@ -101,7 +101,7 @@ func (s *site) damage(name string, at int64) {
 }
 
 func TestAnAgedMirrorStaysSmallAndWritesLittle(t *testing.T) {
-	tier.Long(t)
+	tier.Hours(t)
 	const pages = 100 * mebibyte
 	s, random := newSite(t, pages), rand.New(rand.NewPCG(1, 1))
 	first := s.size()

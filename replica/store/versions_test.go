@@ -90,18 +90,20 @@ func TestASearchDoesNotPassDeletedPages(t *testing.T) {
 		}
 		return time.Since(began), found
 	}
-	for try := 0; ; try++ { // the machine may be busy
-		all, found := read(1, 0)
-		one, gone := read(0, try)
-		if found != pages || gone != 0 {
-			t.Fatalf("found %d pages before they were deleted, and %d after it", found, gone)
+	all, found := read(1, 0)
+	if found != pages {
+		t.Fatalf("found %d pages before they were deleted", found)
+	}
+	least := all // a busy machine only adds time
+	for from := range 10 {
+		took, gone := read(0, from)
+		if gone != 0 {
+			t.Fatalf("found %d deleted pages", gone)
 		}
-		if one < all/20 {
-			return
-		}
-		if try == 9 {
-			t.Fatalf("%v to miss one page, %v to read %d", one, all, pages)
-		}
+		least = min(least, took)
+	}
+	if least >= all/20 {
+		t.Errorf("%v to miss one page, %v to read %d", least, all, pages)
 	}
 }
 
