@@ -19,17 +19,17 @@ RACE := CGO_ENABLED=1
 export GORACE ?= atexit_sleep_ms=20
 
 # holding lists the packages whose Go files match a pattern.
-holding = $(sort $(patsubst %/,./%,$(dir $(shell grep -rlE --include='*.go' '$(1)' bench cmd deploy files fsstate internal nfs replica))))
+holding = $(sort $(patsubst %/,./%,$(dir $(shell grep -rlE --include='*.go' --exclude-dir=testdata '$(1)' bench cmd deploy files fsstate internal nfs replica))))
 PACKAGES = $(call holding,^func (Test|Fuzz))
 E2E := ./internal/test/e2e
 # The tests of these packages build or run programs. Go does not know what those depend on, so it must not reuse results (-count=1).
 PROGRAMS := ./deploy ./deploy/helm ./cmd/bfsd ./internal/test/conformance ./internal/test/wirediff ./bench/andrew ./bench/capacity ./bench/null \
-	./internal/bench/workload ./internal/demo ./internal/test/lint
+	./internal/bench/workload ./internal/demo ./internal/test/lint ./internal/test/suite
 LIBRARIES = $(filter-out $(E2E) $(PROGRAMS),$(PACKAGES))
 # The race detector is for the product's packages with goroutines. Those of replica/sim share nothing, and only one test of fsstate has any.
 # replica/world would take minutes; other packages run its cluster with the detector.
 CONCURRENT = $(call holding,^\s+go \w|\.Go\b|sync\.(RW)?Mutex)
-RACED = ./cmd/bfsd $(filter-out ./bench/% ./internal/test/% ./fsstate ./replica/sim ./replica/world,$(filter $(LIBRARIES),$(CONCURRENT)))
+RACED = $(filter-out ./bench/% ./internal/test/% ./fsstate ./replica/sim ./replica/world,$(filter $(LIBRARIES),$(CONCURRENT)))
 
 # What the releases have stored, if it lies beside the source tree. Tests open it.
 ifneq ($(wildcard ../shared/released),)
@@ -141,23 +141,26 @@ test-plain:
 	@$(call FIRST,plain) $(LIBRARIES)
 
 .PHONY: test-long
-test-long: build ## The slow tests, the race detector, new seeds and some fuzzers: 40 minutes
+test-long: build ## The slow tests, the race detector, new seeds and some fuzzers: 25 minutes
 	$(call tier,long-e2e long-programs long-race long-plain long-more long-random,.ci/long-deps)
 
-# Here a failed test runs once more, alone, unless it found a data race or more than ten failed: on a busy machine real processes
-# can be too slow for a test. Both outcomes are printed. make test-long RERUNS=0 shows which tests depend on that.
-RERUNS ?= 1
+# PART runs some packages' tests. It repeats none that has failed (.ci/go-test).
 TIER := long
-RETRIED = $(GOTEST) --rerun-fails=$(RERUNS) --rerun-fails-max-failures=10 --rerun-fails-abort-on-data-race --rerun-fails-run-root-test \
-	--jsonfile bin/test-$(TIER).$(1).json --packages "$(2)" -- -vet=off -count=1 -timeout $(if $(filter long,$(TIER)),50m,12h) -p 1 $(TIMED)
+PART = .ci/go-test bin/test-$(TIER).$(1) "$(2)" -timeout $(if $(filter long,$(TIER)),50m,12h) -p 1 $(TIMED)
+# Each commit has seeds of its own.
+COMMIT_SEED = $(shell printf %d 0x$$(git rev-parse --short=7 HEAD 2>/dev/null || echo 1))
 # make test-long selects the tests that ask for it. make test-hours runs all.
 ifeq ($(TIER),long)
-LONG = long=$$($(SUITE) long) && BFSD_TIER=long $(call RETRIED,$(1),$(filter $(call holding,tier\.(Long|Pick)),$(2))) -run "$$long"
+LONG = long=$$($(SUITE) long) && BFSD_TIER=long BFSD_COMMIT_SEED=$(COMMIT_SEED) $(call PART,$(1),$(filter $(call holding,tier\.(Long|Pick)),$(2))) -run "$$long"
 else
-LONG = BFSD_TIER=hours $(RETRIED)
+LONG = BFSD_TIER=hours BFSD_COMMIT_SEED=$(COMMIT_SEED) $(PART)
 endif
 # Where a test is several times slower than usual, it has the size of the tier below.
 BELOW = BFSD_TIER=$(if $(filter hours,$(TIER)),long)
+# short gives flags that narrow a part in make test-long. make test-hours runs the part whole.
+short = $(if $(filter long,$(TIER)),$(1))
+# The race detector makes these tests slow, and they do one thing at a time.
+SEQUENTIAL := RandomLockHistories|EncodingMatches|EveryWrongBit|WhatMakesALazyRecordDurable
 
 .PHONY: long-e2e long-programs long-race test-race long-plain long-more long-random
 long-e2e:
@@ -171,24 +174,29 @@ long-plain:
 
 # With several threads, the timers of simulated time crash the race detector (go.dev/issue/78156). It finds races with one, too.
 long-race test-race:
-	@$(BELOW) $(RACE) $(call RETRIED,race,$(RACED)) -race -cpu 1
-	@$(BELOW) $(RACE) $(call RETRIED,shared,./fsstate) -race -run SnapshotsAnswer
-	@BFSD_TIER=long BFSD_RACE=1 $(call RETRIED,raced,$(E2E)) -run 'SentAgainToAnotherReplica|OwnNamesAreLoopback'
+	@$(BELOW) $(RACE) $(call PART,race,$(RACED)) -race -cpu 1 $(call short,-skip '$(SEQUENTIAL)')
+	@$(BELOW) $(RACE) $(call PART,commands,./cmd/bfsd) -race -cpu 1 $(call short,-run 'FirstDay|UpComesBack|MetricsAreAsDocumented')
+	@$(BELOW) $(RACE) $(call PART,shared,./fsstate) -race -run SnapshotsAnswer
+	@BFSD_TIER=long BFSD_RACE=1 $(call PART,raced,$(E2E)) -run 'SentAgainToAnotherReplica|OwnNamesAreLoopback'
 
 # Faulty replicas need a build tag.
 long-more:
-	@$(BELOW) $(call RETRIED,evict,./fsstate) -args -evict
-	@BFSD_TIER=$(TIER) $(call RETRIED,faulty,./replica ./internal/server) -tags byzantine -run 'Faulty|Corrupt|Misbehaviour|StatusTells'
+	@$(BELOW) $(call PART,evict,./fsstate) $(call short,-run Random) -args -evict
+	@BFSD_TIER=$(TIER) $(call PART,faulty,./replica ./internal/server) -tags byzantine -run 'Faulty|Corrupt|Misbehaviour|StatusTells'
 
 long-random:
 	for service in fs kv; do $(BIN) sim --service $$service --seeds 1000 --within $(if $(filter long,$(TIER)),30s,30m) \
-		--from $$((16#$$(git rev-parse --short=7 HEAD || echo 1))) || exit; done
+		--from $(COMMIT_SEED) || exit; done
 	@$(MAKE) --no-print-directory bench-quick OBS=bin/observations
 	@.ci/fuzz $(if $(filter long,$(TIER)),10s 1,1m)
 
 .PHONY: test-hours
-test-hours: build bin/debian.tar ## Every test at its full size, and every fuzzer: hours
-	$(call tier,TIER=hours long-e2e long-programs long-race long-plain long-more long-random,.ci/long-deps fio stress-ng openssh-client)
+test-hours: build bin/debian.tar ## Every test at its full size, every fuzzer, and every deliberate bug: hours
+	$(call tier,TIER=hours long-e2e long-programs long-race long-plain long-more long-random mutations,.ci/long-deps fio stress-ng openssh-client)
+
+.PHONY: mutations
+mutations: ## Insert the deliberate bugs of .ci/mutate, one at a time: a test must notice each
+	BFSD_BINARY= .ci/mutate
 
 # The targets with HOURS are parts of make test-hours.
 HOURS := BFSD_REQUIRE_KERNEL_CLIENT=1 BFSD_TIER=hours go test -count=1 -timeout 12h -v
@@ -247,9 +255,14 @@ lint: ## go vet, the linters of .ci/tools/go.mod, the Go API against the last re
 	go vet ./...
 	go vet -tags byzantine ./replica ./internal/server
 	.ci/api
+	go test -vet=off -count=1 -run '^TestNewLinesTakeOneStepEach$$' ./internal/test/lint
 	go run ./internal/test/typecheck ./cmd/bfsd darwin/arm64 freebsd/amd64 linux/arm64
 	$(TOOL) golangci-lint run ./...
 	@dirty=$$($(TOOL) gofumpt -l .); test -z "$$dirty" || { echo "not gofumpt-clean:"; echo "$$dirty"; exit 1; }
+
+.PHONY: vulnerabilities
+vulnerabilities: ## Look for known vulnerabilities in the code that we call (asks the Go project's database)
+	go run golang.org/x/vuln/cmd/govulncheck@v1.10.0 ./...
 
 .PHONY: fuzz
 fuzz: ## Run every fuzz target for FUZZTIME (5s)

@@ -1,8 +1,9 @@
-// Command suite serves make test and make test-long.
+// Command suite serves make test and make test-long. Its files are the output of go test -json.
 //
 //	suite long              prints the pattern that selects the tests of make test-long
-//	suite report FILE...    sums up the output of go test -json: packages over their budget, and what this machine left out
-//	suite census FILE...    fails for each test of the tree that these runs have missed
+//	suite late FILE...      prints the arguments of go test that repeat the tests which ran out of time
+//	suite report FILE...    names packages over their budget, what this machine left out, and second tries
+//	suite census FILE...    fails for each test of the tree that these runs have missed, and names second tries
 package main
 
 import (
@@ -13,6 +14,8 @@ import (
 	"strings"
 )
 
+var errUsage = errors.New("usage: suite long | suite late FILE | suite report FILE | suite census FILE")
+
 func main() {
 	if err := run(os.Args[1:], os.Stdout); err != nil {
 		fmt.Fprintln(os.Stderr, "suite:", err)
@@ -21,26 +24,35 @@ func main() {
 }
 
 func run(args []string, out io.Writer) error {
-	switch {
-	case len(args) == 1 && args[0] == "long":
+	if len(args) == 1 && args[0] == "long" {
 		names, err := longTests(os.DirFS("."))
 		if err != nil {
 			return err
 		}
 		fmt.Fprintf(out, "^(%s)$\n", strings.Join(names, "|"))
 		return nil
-	case len(args) > 1 && (args[0] == "report" || args[0] == "census"):
-		var r report
-		for _, path := range args[1:] {
-			if err := r.readFile(path); err != nil {
-				return err
-			}
-		}
-		if args[0] == "census" {
-			return r.census.check(os.DirFS("."), out)
-		}
-		r.print(out)
-		return nil
 	}
-	return errors.New("usage: suite long | suite report FILE | suite census FILE")
+	if len(args) < 2 {
+		return errUsage
+	}
+	var r report
+	for _, path := range args[1:] {
+		if err := r.readFile(path); err != nil {
+			return err
+		}
+	}
+	switch args[0] {
+	case "late":
+		r.late.printArguments(out)
+	case "report":
+		r.print(out)
+		r.late.print(out)
+	case "census":
+		err := r.census.check(os.DirFS("."), out)
+		r.late.print(out)
+		return err
+	default:
+		return errUsage
+	}
+	return nil
 }

@@ -21,6 +21,7 @@ type report struct {
 	seconds map[string]float64 // the processor time of each package, as .ci/timed prints it
 	lacking map[string]int     // how many tests were skipped for lack of each thing
 	census  census
+	late    lateTests
 }
 
 func (r *report) readFile(path string) error {
@@ -48,6 +49,7 @@ func (r *report) read(events io.Reader) error {
 			return err
 		}
 		r.census.add(e)
+		r.late.add(e)
 		test := [2]string{e.Package, e.Test}
 		var user, system float64
 		if _, err := fmt.Sscanf(e.Output, "processor time: %f %f", &user, &system); err == nil {

@@ -17,6 +17,8 @@ func eachDeclaration(tree fs.FS, visit func(*token.FileSet, ast.Decl) error) err
 			return err
 		case e.IsDir() && path != "." && (strings.HasPrefix(e.Name(), ".") || path == "bin" || path == "bfsd-data"):
 			return fs.SkipDir
+		case e.IsDir() && e.Name() == "testdata":
+			return fs.SkipDir
 		case !strings.HasSuffix(path, ".go"):
 			return nil
 		}
