@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"archive/tar"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
@@ -15,21 +16,18 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/klauspost/compress/zstd"
 
 	"bfsd/fsstate"
 	"bfsd/internal/membership"
 	"bfsd/internal/nfsclient"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kit"
-	"bfsd/internal/test/prereq"
 	"bfsd/internal/test/tier"
 	"bfsd/nfs/nfs3"
 )
 
-// $BFSD_RELEASED/COMMIT/data is a cluster that a release has made, with the keys of all members. Beside it are backup.tar,
-// listing.txt and perhaps policy.toml: a backup of the cluster, its files as a mount showed them, and its export policy. A release with
-// snapshots adds snapshots.json, listing-NAME.txt for each, and quotas.txt. One with epochs adds members.json, keys.txt and xattrs.txt.
-// From 0.5 on there are lists.txt, reserved.txt and the directory mirror.
+// testdata/released/README.md says what each release has left for these tests.
 
 var addressInConfig = regexp.MustCompile(`(?m)^((?:peer|nfs|status) = ')[0-9.]+:`)
 
@@ -46,9 +44,13 @@ func copyPrivate(t testing.TB, released, dir string) {
 	kit.Must(t, err)
 }
 
-// copyReleased copies a released cluster, whose replicas get another address.
+// copyReleased copies a released cluster from its directory or its archive. The replicas get
+// another address.
 func copyReleased(t testing.TB, released, dir, host string) {
 	t.Helper()
+	if strings.HasSuffix(released, ".tar.zst") {
+		released = filepath.Join(unpack(t, released), "data")
+	}
 	copyPrivate(t, released, dir)
 	file := filepath.Join(dir, "cluster.toml")
 	kit.Write(t, file, addressInConfig.ReplaceAllString(kit.Read(t, file), "${1}"+host+":"), 0o600)
@@ -127,26 +129,42 @@ func list(t *testing.T, c *nfsclient.Client, node nfs3.FH, a *nfs3.Fattr, path s
 // release is what a released version has stored and shown.
 type release struct{ dir string }
 
-// releasedData returns the directory of a release's cluster, or "" if the data are missing.
+// releasedData returns the archive of a release.
 func releasedData(commit string) string {
-	top := os.Getenv("BFSD_RELEASED")
-	switch {
-	case top == "":
-		return ""
-	case commit == firstRelease:
-		return filepath.Join(top, "data")
-	}
-	return filepath.Join(top, commit, "data")
+	return filepath.Join("testdata", "released", commit+".tar.zst")
 }
 
-// storedBy skips the test if the data of the release are missing.
+// storedBy unpacks the data of a release, for one test.
 func storedBy(t *testing.T, commit string) release {
 	t.Helper()
-	dir := releasedData(commit)
-	if dir == "" {
-		prereq.Skip(t, "the data of the releases (../shared/released)", nil)
+	return release{filepath.Join(unpack(t, releasedData(commit)), "data")}
+}
+
+// unpack returns a temporary directory with the files of an archive.
+func unpack(t testing.TB, archive string) string {
+	t.Helper()
+	file, err := os.Open(archive)
+	kit.Must(t, err)
+	defer file.Close()
+	plain, err := zstd.NewReader(file, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(false))
+	kit.Must(t, err)
+	defer plain.Close()
+	dir, entries := t.TempDir(), tar.NewReader(plain)
+	for {
+		h, err := entries.Next()
+		if errors.Is(err, io.EOF) {
+			return dir
+		}
+		kit.Must(t, err)
+		path := filepath.Join(dir, h.Name)
+		if h.Typeflag == tar.TypeDir {
+			kit.Must(t, os.MkdirAll(path, 0o700))
+			continue
+		}
+		content, err := io.ReadAll(entries)
+		kit.Must(t, err)
+		kit.Must(t, os.WriteFile(path, content, 0o600))
 	}
-	return release{dir}
 }
 
 // members is what bfsd member list has shown; zero for a release without epochs.
