@@ -11,9 +11,7 @@ import (
 	"slices"
 
 	"bfsd/fsstate"
-	"bfsd/internal/nfsclient"
 	"bfsd/internal/test/world"
-	"bfsd/nfs/nfs3"
 	"bfsd/replica/auth"
 	"bfsd/replica/client"
 )
@@ -59,30 +57,20 @@ func (c *clerk) step(ctx context.Context, rng *rand.Rand) error {
 	return c.takeSnapshot(ctx)
 }
 
-// at calls do with one of the gateways, and the object at a path.
-func (c *clerk) at(ctx context.Context, path string, do func(*nfsclient.Client, nfs3.FH) error) error {
-	mount := c.w.mounts[c.rng.IntN(len(c.w.mounts))]
-	found, err := mount.Walk(ctx, c.w.root, path)
-	if err == nil {
-		err = do(mount, found.Object)
-	}
-	if err != nil {
-		return fmt.Errorf("%s: %w", path, err)
+// at calls do with one of the mounts. Its error names a path.
+func (c *clerk) at(path string, do func(mount) error) error {
+	m := c.w.mounts[c.rng.IntN(len(c.w.mounts))]
+	if err := do(m); err != nil {
+		return fmt.Errorf("%s, by %v: %w", path, m, err)
 	}
 	return nil
 }
 
 func (c *clerk) list(ctx context.Context, dir string) error {
-	return c.at(ctx, dir, func(mount *nfsclient.Client, object nfs3.FH) error {
-		entries, err := mount.ReadDirAll(ctx, object)
+	return c.at(dir, func(m mount) error {
+		sizes, err := m.list(ctx, dir)
 		if err != nil {
 			return err
-		}
-		sizes := map[string]int{}
-		for _, e := range entries {
-			if e.Name != "." && e.Name != ".." {
-				sizes[e.Name] += int(e.Attr.Size)
-			}
 		}
 		if !maps.EqualFunc(sizes, c.dirs[dir], func(size int, content []byte) bool { return size == len(content) }) {
 			return fmt.Errorf("the listing has wrong names or sizes: %v, want %v", sizes, slices.Sorted(maps.Keys(c.dirs[dir])))
@@ -92,8 +80,8 @@ func (c *clerk) list(ctx context.Context, dir string) error {
 }
 
 func (c *clerk) read(ctx context.Context, dir, name string) error {
-	return c.at(ctx, path.Join(dir, name), func(mount *nfsclient.Client, file nfs3.FH) error {
-		got, err := mount.ReadFile(ctx, file)
+	return c.at(path.Join(dir, name), func(m mount) error {
+		got, err := m.readFile(ctx, path.Join(dir, name))
 		if err == nil && !bytes.Equal(got, c.dirs[dir][name]) {
 			err = errors.New("the file has other bytes than were written")
 		}
@@ -107,18 +95,12 @@ func (c *clerk) copy(ctx context.Context, from, name, to string) error {
 	}
 	content, copied := c.dirs[from][name], fmt.Sprint("copy-", len(c.copies))
 	c.dirs[to][copied], c.copies = content, append(c.copies, path.Join(to, copied))
-	return c.at(ctx, to, func(mount *nfsclient.Client, dir nfs3.FH) error {
-		_, err := mount.WriteFile(ctx, dir, copied, content, 0o644)
-		return err
-	})
+	return c.at(path.Join(to, copied), func(m mount) error { return m.copy(ctx, path.Join(from, name), content, to, copied) })
 }
 
 func (c *clerk) remove(ctx context.Context, dir, name string) error {
 	delete(c.dirs[dir], name)
-	return c.at(ctx, dir, func(mount *nfsclient.Client, dir nfs3.FH) error {
-		_, err := mount.Remove(ctx, dir, name)
-		return err
-	})
+	return c.at(path.Join(dir, name), func(m mount) error { return m.remove(ctx, dir, name) })
 }
 
 // takeSnapshot also deletes the one before.

@@ -1,21 +1,24 @@
 // Package world runs the cluster of internal/test/world while its machines fail. It has tests only.
 //
 // Package sim repeats every step of a seed, and therefore simulates links, outboxes and stores. This
-// package runs the servers that bfsd ships. Users call the gateways by NFS version 3: some share a
-// few files (registers_test.go), and one lists, copies and removes aged files and takes snapshots
-// (clerk_test.go).
+// package runs the servers that bfsd ships. Two of three gateways are mounted by NFS 4.2
+// (mount4_test.go, session_test.go), the others by NFS 3. Some users share a few files
+// (registers_test.go), and one lists, copies and removes aged files and takes snapshots
+// (clerk_test.go). Nobody locks.
 //
-// A world with a user's timeouts first works without faults, and checks the service: a bystander's
+// A world with a user's settings first works without faults, and checks the service: a bystander's
 // write is prompt, no view ends, and a replica receives a body about once. service_test.go lists
 // where the product does not get there yet.
 //
 // Then harm_test.go draws what goes wrong: replicas are killed or lose their power; disks stall, fail
 // once, are full or away; lines are cut or slow; clocks are off. At most f replicas suffer at a time,
 // except when the power fails everywhere. In a quarter of the worlds the replicas change meanwhile.
+// A mount by NFS 4.2 also loses its connection or its gateway, often with the reply to a change.
 // Little happens between two faults, so they follow each other closely, and users call most when one
 // begins or ends. Each run checks that
 //   - the history of the shared files is linearizable, including a last look at each, so no
 //     acknowledged write is lost;
+//   - a change that is sent again gets its first reply;
 //   - every listing, copy and snapshot has what it should;
 //   - after the last fault, all calls end and all replicas reach the same state, each within a bound;
 //   - no replica takes its store for damaged, because no fault damages one;
@@ -23,6 +26,9 @@
 //
 // Other tests check how well links are used: a replica fetches a state over a slow line
 // (slowlink_test.go), and gateways write and read much (links_test.go).
+//
+// make test runs three fixed seeds. make test-long runs 200 from BFSD_COMMIT_SEED on, so each commit
+// meets other worlds.
 //
 // A seed repeats the machines, the cluster's size and settings, the faults and the users' choices. It
 // does not repeat the order in which the Go runtime runs goroutines that are ready at the same moment,

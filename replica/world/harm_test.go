@@ -19,7 +19,7 @@ type disk = crashdisk.State
 
 // harm lets one episode follow the other. In some worlds the replicas change during one of them.
 func (w *life) harm(rng *rand.Rand) {
-	episodes := 2 + rng.IntN(3)
+	episodes := 1 + rng.IntN(3)
 	change := rng.IntN(episodes)
 	for i := range episodes {
 		time.Sleep(world.Span(rng, time.Millisecond, 300*time.Millisecond))
@@ -32,7 +32,16 @@ func (w *life) harm(rng *rand.Rand) {
 }
 
 // episode makes up to f replicas suffer, or all lose their power at once.
+// Gateways may fail meanwhile.
 func (w *life) episode(rng *rand.Rand) {
+	var gateways sync.WaitGroup
+	defer gateways.Wait()
+	for _, m := range w.mounts {
+		own := fork(rng)
+		if m, repeats := m.(*mount4); repeats && own.IntN(3) == 0 {
+			gateways.Go(func() { w.interrupt(m, own) })
+		}
+	}
 	if rng.IntN(5) == 0 {
 		w.blackout(rng)
 		return
@@ -45,6 +54,33 @@ func (w *life) episode(rng *rand.Rand) {
 		}
 	}
 	ended.Wait()
+}
+
+// interrupt breaks a mount's connection, or kills its gateway and starts it again. Half of the time
+// that happens at the worst moment: a change is done, and its reply has not arrived.
+func (w *life) interrupt(m *mount4, rng *rand.Rand) {
+	time.Sleep(world.Span(rng, time.Millisecond, time.Second))
+	g, kills := m.gateway, rng.IntN(4) != 0
+	fail := m.disconnect
+	if kills {
+		fail = g.Kill
+	}
+	w.stir()
+	if rng.IntN(2) == 0 {
+		m.loseReply(time.Second, fail)
+	} else {
+		time.Sleep(world.Span(rng, time.Millisecond, 100*time.Millisecond))
+		fail()
+	}
+	if !kills {
+		w.Tracef("%s: its mount loses the connection", g.Name)
+		return
+	}
+	w.Tracef("%s: killed", g.Name)
+	w.stir()
+	time.Sleep(world.Span(rng, 10*time.Millisecond, time.Second))
+	g.Launch()
+	w.Tracef("%s: started again", g.Name)
 }
 
 // changeReplicas replaces a replica, shrinks a large group, or only changes the keys. An episode

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -12,7 +13,6 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"bfsd/internal/nfsclient"
 	"bfsd/internal/test/world"
 	"bfsd/nfs/nfs3"
 )
@@ -27,59 +27,87 @@ const (
 // registers are files whose beginning all programs write and read at the same time.
 type registers struct {
 	*history
-	files [registerFiles]nfs3.FH
+	files [registerFiles]register
 	large int // one in so many calls is large
+}
+
+// register is a file in the root.
+type register struct {
+	name   string
+	handle nfs3.FH
 }
 
 func (w *life) newRegisters(rng *rand.Rand) *registers {
 	r := &registers{history: &w.history, large: []int{4, 30, 30, 30}[rng.IntN(4)]}
+	c, root := w.Gateways[0].Mount()
 	for i := range r.files {
-		made, err := w.mounts[0].Create(w.Context(), w.root, fmt.Sprint("register-", i), nfs3.Guarded, nfs3.Sattr{})
+		name := fmt.Sprint("register-", i)
+		made, err := c.Create(w.Context(), root, name, nfs3.Guarded, nfs3.Sattr{})
 		w.Must(err)
-		r.files[i], r.first[i] = made.Object, version{changed: made.Attr.Mtime}
+		r.files[i], r.first[i] = register{name, made.Object}, version{changed: stampOf(made.Attr.Mtime)}
 	}
 	return r
 }
 
 // step writes or reads. Large calls take other ways through gateway and replicas, and soon fill a
 // log file.
-func (r *registers) step(ctx context.Context, mount *nfsclient.Client, rng *rand.Rand) error {
+func (r *registers) step(ctx context.Context, m mount, rng *rand.Rand) error {
 	file, size := rng.IntN(registerFiles), smallestValue
 	if rng.IntN(r.large) == 0 {
 		size = world.Span(rng, 100, largestValue)
 	}
 	if rng.IntN(2) == 0 {
-		return r.read(ctx, mount, file, size)
+		return r.read(ctx, m, file, size)
 	}
-	began := r.clock.Add(1)
-	v := value(began<<32 | int64(size))
-	res, err := mount.Write(ctx, r.files[file], 0, v.bytes(), nfs3.FileSync)
-	if err == nil {
-		r.add(file, began, access{true, res.Wcc.Before.Mtime, version{v, res.Wcc.After.Mtime}})
-	}
-	return err
+	return r.with(ctx, m, file, func(f openFile) error {
+		began := r.clock.Add(1)
+		v := value(began<<32 | int64(size))
+		before, after, err := f.write(ctx, v.bytes())
+		if err == nil {
+			r.add(file, began, access{writes, before, version{v, after}})
+		}
+		return err
+	})
 }
 
-func (r *registers) read(ctx context.Context, mount *nfsclient.Client, file, size int) error {
+// with opens a register, uses it, and closes it.
+func (r *registers) with(ctx context.Context, m mount, file int, use func(openFile) error) error {
 	began := r.clock.Add(1)
-	res, err := mount.Read(ctx, r.files[file], 0, uint32(size))
+	f, changed, err := m.open(ctx, r.files[file])
+	if err == nil {
+		if changed != untold {
+			r.add(file, began, access{kind: opens, version: version{changed: changed}})
+		}
+		err = errors.Join(use(f), f.close(ctx))
+	}
 	if err != nil {
-		return err
+		return fmt.Errorf("register %d, by %v: %w", file, m, err)
 	}
-	var v value
-	if len(res.Data) >= smallestValue {
-		v = value(binary.BigEndian.Uint64(res.Data))
-	}
-	if want := v.bytes(); !bytes.HasPrefix(res.Data, want[:min(size, len(want))]) {
-		return fmt.Errorf("register %d has only a part of the value %x", file, v)
-	}
-	r.add(file, began, access{version: version{v, res.Attr.Mtime}})
 	return nil
 }
 
-func (r *registers) readAll(ctx context.Context, mount *nfsclient.Client) (err error) {
+func (r *registers) read(ctx context.Context, m mount, file, size int) error {
+	return r.with(ctx, m, file, func(f openFile) error {
+		began := r.clock.Add(1)
+		data, changed, err := f.read(ctx, size)
+		if err != nil {
+			return err
+		}
+		var v value
+		if len(data) >= smallestValue {
+			v = value(binary.BigEndian.Uint64(data))
+		}
+		if want := v.bytes(); !bytes.HasPrefix(data, want[:min(size, len(want))]) {
+			return fmt.Errorf("it has only a part of the value %x", v)
+		}
+		r.add(file, began, access{kind: reads, version: version{v, changed}})
+		return nil
+	})
+}
+
+func (r *registers) readAll(ctx context.Context, m mount) (err error) {
 	for file := 0; file < registerFiles && err == nil; file++ {
-		err = r.read(ctx, mount, file, largestValue)
+		err = r.read(ctx, m, file, largestValue)
 	}
 	return err
 }
@@ -98,15 +126,37 @@ func (v value) bytes() (b []byte) {
 // version is the state of a register.
 type version struct {
 	value   value
-	changed nfs3.Time
+	changed stamp
 }
 
-// access is a call that has seen or made a version. The answer to a write names the version before
-// it, so a write that is lost or repeated shows even if nobody reads it.
+// access is a call that has seen or made a version. A write that is lost or repeated shows even if
+// nobody reads it, because each writer learns the version before its own: by NFS 3 from the answer
+// to the write, by NFS 4.2 from that to the OPEN before it.
 type access struct {
-	writes   bool
-	replaces nfs3.Time
+	kind     accessKind
+	replaces stamp
 	version
+}
+
+type accessKind string
+
+const (
+	opens  accessKind = "opens"
+	reads  accessKind = "reads"
+	writes accessKind = "writes"
+)
+
+// follows reports whether the call can come in a state, and returns the next one.
+func (a access) follows(now version) (bool, version) {
+	switch {
+	case a.kind == opens:
+		return a.changed == now.changed, now
+	case a.kind == reads:
+		return a.version == now, now
+	case a.replaces == untold:
+		return a.changed > now.changed, a.version
+	}
+	return a.replaces == now.changed, a.version
 }
 
 // history has the calls on each register.
@@ -128,13 +178,7 @@ func (h *history) check() error {
 	for file, calls := range h.calls {
 		model := porcupine.Model{
 			Init: func() any { return h.first[file] },
-			Step: func(state, input, _ any) (bool, any) {
-				now, a := state.(version), input.(access)
-				if a.writes {
-					return a.replaces == now.changed, a.version
-				}
-				return a.version == now, now
-			},
+			Step: func(state, input, _ any) (bool, any) { return input.(access).follows(state.(version)) },
 		}
 		if !porcupine.CheckOperations(model, calls) {
 			return fmt.Errorf("the history of register %d is not linearizable: %v", file, calls)

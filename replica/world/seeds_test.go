@@ -5,9 +5,11 @@
 package world
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"runtime/debug"
+	"strconv"
 	"testing"
 
 	"bfsd/internal/test/tier"
@@ -22,15 +24,32 @@ func TestMain(m *testing.M) {
 }
 
 // TestWorlds runs BFSD_SIZE worlds, beginning with BFSD_SEED. With a seed alone it runs that one.
+// Without one, the first tier always has the same worlds, and the others those of the commit.
 func TestWorlds(t *testing.T) {
 	first, count := tier.Seed(t, 0), 1
-	if first == 0 {
-		first, count = 1, tier.Stretch(tier.Pick(3, 15), 1000)
+	if os.Getenv("BFSD_SEED") == "" {
+		first, count = tier.Pick(1, commitSeed(t)), tier.Stretch(tier.Pick(3, 200), 1000)
 	}
 	for i := range uint64(tier.Size(t, count)) {
-		t.Run(fmt.Sprint(first+i), func(t *testing.T) {
+		seed := first + i
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
-			live(t, first+i, (*life).run)
+			t.Cleanup(func() {
+				if t.Failed() {
+					t.Logf("to repeat this world: BFSD_SEED=%d go test ./replica/world -run 'TestWorlds$' -count 20 -failfast", seed)
+				}
+			})
+			live(t, seed, (*life).run)
 		})
 	}
+}
+
+// commitSeed returns the number that make derives from the commit's hash, or else 1.
+func commitSeed(t *testing.T) uint64 {
+	t.Helper()
+	seed, err := strconv.ParseUint(cmp.Or(os.Getenv("BFSD_COMMIT_SEED"), "1"), 10, 64)
+	if err != nil {
+		t.Fatalf("BFSD_COMMIT_SEED must be a whole number: %v", err)
+	}
+	return seed
 }

@@ -7,20 +7,17 @@ import (
 	"testing"
 	"time"
 
-	"bfsd/internal/nfsclient"
 	"bfsd/internal/test/world"
-	"bfsd/nfs/nfs3"
 	"bfsd/replica/config"
 )
 
 // life is one run: a world, its users, and what goes wrong.
 type life struct {
 	*world.World
-	hosts      []*host             // of the replicas and newcomers
-	hostOf     sync.Map            // by replica
-	soundLines sync.Map            // as they were before their first fault
-	mounts     []*nfsclient.Client // one at each gateway
-	root       nfs3.FH
+	hosts      []*host        // of the replicas and newcomers
+	hostOf     sync.Map       // by replica
+	soundLines sync.Map       // as they were before their first fault
+	mounts     []mount        // one at each gateway
 	background sync.WaitGroup // ends with the test's context
 	history    history
 
@@ -76,8 +73,11 @@ func (w *life) start(rng *rand.Rand) {
 	w.awaitEqual()
 	for _, g := range w.Gateways {
 		w.Must(g.Start())
-		mount, root := g.Mount()
-		w.mounts, w.root = append(w.mounts, mount), root
+		if rng.IntN(3) == 0 {
+			w.mounts = append(w.mounts, newMount3(g))
+		} else {
+			w.mounts = append(w.mounts, w.newMount4(g))
+		}
 	}
 }
 
@@ -89,7 +89,7 @@ func (w *life) hurried() bool {
 // run lives through the world's time: first without faults, then with them.
 func (w *life) run(rng *rand.Rand) {
 	clerk, registers := w.newClerk(fork(rng)), w.newRegisters(rng)
-	if !w.hurried() {
+	if w.Options.Cluster == nil { // a user's settings
 		w.checkService(clerk)
 	}
 	calls, abandon := context.WithCancel(w.T.Context())
