@@ -10,9 +10,9 @@ import (
 )
 
 type doctorCmd struct {
-	Config  string        `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster and /etc/bfsd)."`
+	Config  string        `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster, bfsd-cluster and /etc/bfsd)."`
 	ID      *uint32       `name:"id" placeholder:"I" help:"This machine runs replica I: check its key, ports and disk too."`
-	Dir     string        `placeholder:"DIR" nonempty:"" help:"Its data directory (default: replica-I beside cluster.toml)."`
+	Dir     string        `placeholder:"DIR" nonempty:"" help:"Its data directory (default: the one with which it last ran here, or replica-I beside cluster.toml)."`
 	JSON    bool          `name:"json" help:"Print one JSON object instead of text."`
 	Timeout time.Duration `default:"2s" help:"How long to wait for each answer."`
 	keyFlags

@@ -42,7 +42,7 @@ Renames and hard links between exports fail with EXDEV (mv then copies). An expo
 
 // operatorFlags choose the cluster and the operator's key.
 type operatorFlags struct {
-	Config  string        `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster and /etc/bfsd)."`
+	Config  string        `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster, bfsd-cluster and /etc/bfsd)."`
 	Timeout time.Duration `default:"30s" help:"Give up if the cluster has not answered after this time (${default})."`
 	keyFlags
 }

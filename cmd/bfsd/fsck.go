@@ -7,16 +7,17 @@ import (
 
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/dump"
+	"bfsd/internal/exit"
 	"bfsd/replica/config"
 	"bfsd/replica/wire"
 )
 
 type fsckCmd struct {
-	Config string `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster and /etc/bfsd)."`
-	ID     uint32 `required:"" xor:"source,trust" name:"id" placeholder:"I" help:"The replica to check: 0 to n-1. It must not be running."`
-	Dir    string `xor:"dir" placeholder:"DIR" nonempty:"" help:"Its data directory (default: the one with which it last ran here, or replica-I beside cluster.toml)."`
-	Mirror string `required:"" xor:"source,dir" placeholder:"DIR" nonempty:"" help:"Check this directory of bfsd mirror instead, as bfsd import --check does: exit code 5 says that it is damaged or forged."`
-	Trust  string `xor:"trust" placeholder:"FILE" nonempty:"" help:"With --mirror: a trusted copy of cluster.toml, as for bfsd import."`
+	Config string  `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster, bfsd-cluster and /etc/bfsd)."`
+	ID     *uint32 `xor:"source,trust" name:"id" placeholder:"I" help:"The replica to check: 0 to n-1. It must not be running."`
+	Dir    string  `xor:"dir" placeholder:"DIR" nonempty:"" help:"Its data directory (default: the one with which it last ran here, or replica-I beside cluster.toml)."`
+	Mirror string  `xor:"source,dir" placeholder:"DIR" nonempty:"" help:"Check this directory of bfsd mirror instead, as bfsd import --check does: exit code 5 says that it is damaged or forged."`
+	Trust  string  `xor:"trust" placeholder:"FILE" nonempty:"" help:"With --mirror: a trusted copy of cluster.toml, as for bfsd import."`
 }
 
 func (fsckCmd) Help() string {
@@ -31,14 +32,17 @@ func (c fsckCmd) Run(p *process) error {
 	if c.Mirror != "" {
 		return importCmd{Archive: c.Mirror, Check: true, Trust: c.Trust}.Run(p)
 	}
+	if c.ID == nil {
+		return exit.With(exit.Usage, errors.New("--id I or --mirror DIR is missing: the stopped replica or the mirror to check"))
+	}
 	cluster, err := config.Load(c.Config)
 	if err != nil {
 		return err
 	}
 	if c.Dir == "" {
-		c.Dir = clusterdir.DefaultPlace(cluster, c.Config, wire.ReplicaID(c.ID)).LastDir()
+		c.Dir = clusterdir.DefaultPlace(cluster, c.Config, wire.ReplicaID(*c.ID)).LastDir()
 	}
-	found, err := dump.CheckStopped(p.log, cluster, c.Config, c.Dir, c.ID)
+	found, err := dump.CheckStopped(p.log, cluster, c.Config, c.Dir, *c.ID)
 	if errors.Is(err, dump.ErrNoCheckpoint) {
 		fmt.Fprintln(p.stdout, "there is no checkpoint yet; the replica replays its log from the beginning")
 		return nil

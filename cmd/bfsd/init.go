@@ -109,7 +109,7 @@ func (c clusterFlags) printMembers(p *process, cluster *config.Cluster) {
 }
 
 type limitFlags struct {
-	MaxBytes parse.Bytes `placeholder:"BYTES" help:"The file system's size, such as 100GiB. A replica needs 1.2 GiB of memory, and is fastest if all files fit into it (default: what half of this machine's free disk space can hold; at least, and without a disk, 4 GiB or what fits into memory)."`
+	MaxBytes parse.Bytes `placeholder:"BYTES" help:"The file system's size, such as 100GiB. A replica needs 1.2 GiB of memory, and is fastest if all files fit into it (default: what a replica can hold on half of this machine's free disk space, which bfsd up divides among its replicas; at least, and without a disk, 4 GiB or what fits into memory)."`
 	MaxFiles uint64      `default:"${maxfiles}" placeholder:"N" help:"The most files, directories and links it holds (4,000,000)."`
 }
 

@@ -65,7 +65,7 @@ func (c keyShowCmd) operate(p *process, o *operator.Operator) error {
 }
 
 type keyMakeCmd struct {
-	Config         string `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster and /etc/bfsd)."`
+	Config         string `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster, bfsd-cluster and /etc/bfsd)."`
 	Member         string `required:"" placeholder:"ID" nonempty:"" help:"The client that will use it: an id or name from a [[client]] entry of cluster.toml."`
 	Number         uint32 `required:"" placeholder:"N" help:"The new key's number: one more than bfsd key show prints for the member."`
 	Out            string `required:"" type:"path" placeholder:"FILE" help:"The new key file; it must not exist."`

@@ -150,7 +150,7 @@ func (c memberCancelCmd) operate(p *process, o *operator.Operator) error {
 }
 
 type memberMakeKeyCmd struct {
-	Config         string `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster and /etc/bfsd)."`
+	Config         string `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster, bfsd-cluster and /etc/bfsd)."`
 	Out            string `required:"" type:"path" placeholder:"FILE" help:"The new key file, usually replica-I/key beside cluster.toml; it must not exist."`
 	PassphraseFile string `type:"path" placeholder:"FILE" help:"Seal it with the passphrase in this file's first line."`
 }

@@ -3,14 +3,18 @@ package main
 import (
 	"fmt"
 
+	"bfsd/internal/parse"
 	"bfsd/internal/server"
+	"bfsd/internal/sizing"
 	"bfsd/internal/supervisor"
 	"bfsd/replica/config"
 )
 
 type plainCmd struct {
 	NFS string `name:"nfs" default:"127.0.0.1:12049" placeholder:"HOST:PORT" nonempty:"" help:"Serve NFS and MOUNT here (${default})."`
-	limitFlags
+
+	MaxBytes parse.Bytes `placeholder:"BYTES" help:"The file system's size, such as 8GiB. All files are in memory (default: 4 GiB, or what fits)."`
+	MaxFiles uint64      `default:"${maxfiles}" placeholder:"N" help:"The most files, directories and links it holds (4,000,000)."`
 	frontendFlags
 }
 
@@ -20,7 +24,7 @@ func (plainCmd) Help() string {
 
 func (c plainCmd) Run(p *process) error {
 	return server.Plain(supervisor.WithLifeline(p.ctx), server.PlainOptions{
-		NFS: c.NFS, Limits: c.limits(1, "", config.Memory), Frontend: c.frontend(), Log: p.log,
+		NFS: c.NFS, Limits: sizing.Limits(uint64(c.MaxBytes), c.MaxFiles, 1, "", config.Memory), Frontend: c.frontend(), Log: p.log,
 		Ready: func(addr string, standard bool) {
 			fmt.Fprintf(p.stdout, "unreplicated file system in memory, front end %s\n  mount:  %s\n%sready\n", c.Frontend, c.mountCommand(addr, standard), rootOwned)
 		},

@@ -27,7 +27,7 @@ var otherWords = map[string]string{
 	"stop":    "Ctrl-C stops bfsd up with all its processes, and SIGTERM any process of bfsd. Services of the guide stop with systemctl stop bfsd-gateway or bfsd-replica@I",
 	"mount": "the system's own mount does that. bfsd up and bfsd gateway print its arguments once they are ready; by default, as root:\n  " +
 		frontendFlags{Rpcbind: server.RpcbindOff}.mountCommand("127.0.0.1:12049", true) +
-		"\nWhile a cluster is being upgraded from 0.2, it refuses that, and serves NFS version 3 alone:\n  " +
+		"\nBy NFS version 3:\n  " +
 		frontendFlags{Rpcbind: server.RpcbindOff, Frontend: server.FrontendLibrary}.mountCommand("127.0.0.1:12049", false),
 	"umount":   "the system's own umount does that, as root: umount /mnt",
 	"add":      "bfsd gateway add NAME lets another machine mount the files",

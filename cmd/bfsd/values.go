@@ -1,8 +1,11 @@
 package main
 
 import (
+	"fmt"
+	"log/slog"
 	"reflect"
 	"strconv"
+	"strings"
 
 	"github.com/alecthomas/kong"
 
@@ -13,6 +16,7 @@ import (
 func valueParsers() []kong.Option {
 	return []kong.Option{
 		parserOf(parse.Duration),
+		parserOf(logLevel),
 		parserOf(count[int](strconv.IntSize - 1)),
 		parserOf(count[uint32](32)),
 		parserOf(count[uint64](64)),
@@ -30,6 +34,17 @@ func parserOf[T any](read func(string) (T, error)) kong.Option {
 		target.Set(reflect.ValueOf(value))
 		return err
 	}))
+}
+
+// logLevel reads what slog does, and the word with which doctor and syslog name WARN.
+func logLevel(text string) (level slog.Level, err error) {
+	if strings.EqualFold(text, "warning") {
+		return slog.LevelWarn, nil
+	}
+	if level.UnmarshalText([]byte(text)) != nil {
+		return 0, fmt.Errorf("%.60q is not a level: write DEBUG, INFO, WARN or ERROR", text)
+	}
+	return level, nil
 }
 
 func count[T int | uint32 | uint64](bits int) func(string) (T, error) {

@@ -58,6 +58,8 @@ type stateFile struct {
 	Certificate []string `toml:"certificate,multiline" comment:"CHECKPOINT messages in base64, each signed by a replica of the cluster in cluster.toml: they prove the root."`
 }
 
+// manifestHead is part of the format: each release refuses a manifest with other bytes. So it cannot
+// gain the flags --acls --xattrs, which the manual and bfsd export --help give to tar.
 const manifestHead = "# A bfsd backup: files/ is the tree, for any tar; bfsd import makes a new cluster of it, and checks it first.\n" +
 	"# Unpack by hand:  tar -xpf ARCHIVE -C DIR --strip-components=2 bfsd-backup/files\n\n"
 

@@ -133,7 +133,7 @@ func (s Report) Print(w io.Writer, cluster *config.Cluster, path string) error {
 		fmt.Fprintf(w, "\ngateways %s\n", absent)
 	}
 	if names := s.followers(cluster); len(names) > 0 {
-		fmt.Fprintf(w, "\nanswering reads from their caches: %s\n", strings.Join(names, ", "))
+		fmt.Fprintf(w, "\nwith read leases for their caches: %s\n", strings.Join(names, ", "))
 	}
 	if files := s.files(); files != nil && files.Full() {
 		fmt.Fprintf(w, "\nthe file system is nearly full\n  %s\n", makeRoom(files))

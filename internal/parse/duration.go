@@ -10,15 +10,15 @@ import (
 
 var term = regexp.MustCompile(`^([\d.]+)\s*(\pL+)\s*`)
 
-// units are those that time.ParseDuration lacks, as multiples of one that it has. M is none of them:
-// it may mean minutes or months.
+// units are multiples of those of time.ParseDuration, and may be written in capitals. So m is none
+// of them: M may mean minutes or months.
 var units = map[string]struct {
 	factor int
 	of     string
 }{
-	"sec": {1, "s"}, "second": {1, "s"}, "seconds": {1, "s"},
-	"min": {1, "m"}, "minute": {1, "m"}, "minutes": {1, "m"},
-	"hour": {1, "h"}, "hours": {1, "h"},
+	"s": {1, "s"}, "sec": {1, "s"}, "secs": {1, "s"}, "second": {1, "s"}, "seconds": {1, "s"},
+	"min": {1, "m"}, "mins": {1, "m"}, "minute": {1, "m"}, "minutes": {1, "m"},
+	"h": {1, "h"}, "hr": {1, "h"}, "hrs": {1, "h"}, "hour": {1, "h"}, "hours": {1, "h"},
 	"d": {24, "h"}, "day": {24, "h"}, "days": {24, "h"},
 	"w": {168, "h"}, "week": {168, "h"}, "weeks": {168, "h"},
 }
@@ -35,7 +35,7 @@ func Duration(text string) (time.Duration, error) {
 	}
 	for sum := time.Duration(0); term.MatchString(rest); {
 		m := term.FindStringSubmatch(rest)
-		unit, ok := units[m[2]]
+		unit, ok := units[strings.ToLower(m[2])]
 		if !ok {
 			unit.factor, unit.of = 1, m[2]
 		}

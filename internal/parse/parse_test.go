@@ -45,6 +45,7 @@ func TestDurationsHaveDaysAndWeeks(t *testing.T) {
 	check(t, Duration, map[string]time.Duration{
 		"0": 0, "5µs": 5000, "1m0s": time.Minute, "90 min": 90 * time.Minute, "1d12h": 36 * time.Hour,
 		"1.5d": 36 * time.Hour, "1 week 1 day": 192 * time.Hour,
+		"1H": time.Hour, "1hr": time.Hour, "2hrs": 2 * time.Hour, "10mins": 10 * time.Minute, "2 Days": 48 * time.Hour,
 	}, map[string][]string{
 		"write 30s": {"", "5", "d", "1h30", "1d-2h", "-1s", "1M", "1:30", "1..5h"},
 		"comma":     {"1,5h"},
