@@ -1,4 +1,4 @@
-# Alerts for bfsd. docs/monitoring.md has a runbook for each, and docs/metrics.md the metrics.
+# Alerts for bfsd. docs/monitoring.md explains each, docs/recovery.md the repairs, docs/metrics.md the metrics.
 # They expect the jobs of prometheus.yml beside this file: bfsd-replica, bfsd-gateway and bfsd-mirror.
 # One cluster to a Prometheus, or add your cluster's label to every "by" and "on".
 #
@@ -48,7 +48,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $value }} replicas are off or do not vote: more than f"
-          description: "Nothing can be read or written until 2f+1 replicas work. bfsd status says which do not. Start those that are off: systemctl start bfsd-replica@I on their machines. No data is lost by waiting."
+          description: "Nothing can be read or written until 2f+1 replicas work. bfsd status says which do not. Start those that are off: systemctl start bfsd-replica@I on their machines. No data is lost by waiting. See docs/recovery.md#replicas-are-down"
 
       - alert: BfsdNoFaultLeft
         expr: (bfsd:replicas_missing{instance=""} + bfsd:replicas_unfit{instance=""} + bfsd:replicas_accused{instance=""} > 0) >= scalar(bfsd:tolerated{instance=""}) unless bfsd:replicas_missing{instance=""} + bfsd:replicas_unfit{instance=""} > scalar(bfsd:tolerated{instance=""})
@@ -56,7 +56,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "f replicas are off or faulty: the next fault stops the file system"
-          description: "bfsd status names them. Start them again, or replace them: bfsd member replace I --host HOST."
+          description: "bfsd status names them. Start them again, or replace them: bfsd member replace I --host HOST. See docs/recovery.md#replicas-are-down"
 
       - alert: BfsdReplicaDown
         expr: up{job="bfsd-replica"} == 0
@@ -64,7 +64,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} does not answer"
-          description: "It counts as one of the f faulty ones. Its log, and bfsd doctor on its machine, say why."
+          description: "It counts as one of the f faulty ones. Its log, and bfsd doctor on its machine, say why. See docs/recovery.md#replicas-are-down"
 
       - alert: BfsdReplicaHangs
         expr: bfsd_loop_stall_seconds >= 5 unless on (instance) bfsd_disk_stall_seconds >= 5
@@ -89,7 +89,7 @@ groups:
         labels: {severity: '{{ if or $labels.pod (eq $labels.machine "server") }}page{{ else }}ticket{{ end }}'}
         annotations:
           summary: "the gateway {{ $labels.instance }} does not answer"
-          description: "Its clients wait until it is back. Any other gateway or replica serves the same files."
+          description: "Its clients wait until it is back. Any other gateway or replica serves the same files. See docs/recovery.md#the-mount-hangs"
 
       - alert: BfsdReplicaLies
         expr: sum by (replica) (increase(bfsd_client_replies_total{job="bfsd-gateway",outcome=~"mismatched|invalid"}[5m]) > 0) or count by (replica) (count by (replica, instance) (increase(bfsd_client_replies_total{job="bfsd-replica",outcome=~"mismatched|invalid"}[5m]) > 0)) > scalar(bfsd:tolerated{instance=""})
@@ -149,7 +149,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} may have forgotten what it said, and does not vote"
-          description: "It votes again by itself once 2f+1 others have passed two checkpoints. More than f in this state wait for each other: save the files of a sound one with bfsd export --stopped (docs/durability.md, When a disk is damaged)."
+          description: "It votes again by itself once 2f+1 others have passed two checkpoints. More than f in this state wait for each other. See docs/recovery.md#too-few-replicas-can-come-back"
 
       - alert: BfsdLinkDown
         expr: bfsd_link_up == 0 and on (instance) up == 1 unless on (instance) bfsd_replicas == 0
@@ -165,7 +165,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "operations of {{ $labels.instance }} get no result"
-          description: "Fewer than 2f+1 replicas work together as far as it can see: bfsd status, then bfsd doctor."
+          description: "Fewer than 2f+1 replicas work together as far as it can see: bfsd status, then bfsd doctor. See docs/recovery.md#the-mount-hangs"
 
       - alert: BfsdViewChangesOften
         expr: sum by (instance) (increase(bfsd_view_changes_total{reason!="rejoining"}[15m])) > 5
@@ -197,7 +197,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "the disk of {{ $labels.instance }} has not finished a write for {{ $value | humanizeDuration }}"
-          description: "The replica counts as one of the f faulty ones, and goes on by itself when its disk answers. Look for a frozen file system, lost network storage, or errors in dmesg."
+          description: "The replica counts as one of the f faulty ones, and goes on by itself when its disk answers. Look for a frozen file system, lost network storage, or errors in dmesg. See docs/recovery.md#a-disk-hangs"
 
       - alert: BfsdDiskFull
         # The store's size says little: on a disk of the advised size a full store takes most of it.
@@ -207,7 +207,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "the disk of {{ $labels.instance }} is nearly full"
-          description: "A replica whose disk is full stops. Free space outside its store, or enlarge the disk."
+          description: "A replica whose disk is full stops. Free space outside its store, or enlarge the disk. See docs/recovery.md#a-disk-is-full"
 
       - alert: BfsdFilesFull
         expr: quantile(0.5, max by (instance) (bfsd_files_bytes / bfsd_files_limit_bytes)) > 0.9 or quantile(0.5, max by (instance) (bfsd_files_bytes / (bfsd_files_disk_room_bytes > 0 or bfsd_files_limit_bytes))) > 0.9 or quantile(0.5, max by (instance) (bfsd_files / bfsd_files_limit)) > 0.9
@@ -215,7 +215,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "the file system is {{ $value | humanizePercentage }} full"
-          description: "Past its limit users get 'no space left on device'. bfsd status shows what is used."
+          description: "Past its limit users get 'no space left on device'. bfsd status shows what is used. See docs/recovery.md#the-file-system-is-full"
 
       - alert: BfsdSnapshotsFillFiles
         # More than f replicas must name the same snapshots, or a liar could have an operator delete any.
@@ -224,7 +224,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "the file system is nearly full, and deleting these snapshots would help: {{ $labels.snapshots }}"
-          description: "If anybody misses files, restore them first. bfsd snapshot delete --dry-run {{ $labels.snapshots }} says what it frees."
+          description: "If anybody misses files, restore them first. bfsd snapshot delete --dry-run {{ $labels.snapshots }} says what it frees. See docs/recovery.md#the-file-system-is-full"
 
       - alert: BfsdExportNearQuota
         # More than f replicas must say so, each counted once. A median would not do: a liar can invent an export that no other replica has.
@@ -275,7 +275,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }}: {{ $labels.fault }}"
-          description: "Its log says what to do; see also docs/durability.md, When a disk is damaged."
+          description: "Its log says what to do. See docs/recovery.md#a-disk-is-damaged"
 
       - alert: BfsdVersionsDiffer
         expr: count(count by (revision) (bfsd_build_info)) > 1

@@ -305,7 +305,7 @@ tests:
           - exp_labels: {severity: page}
             exp_annotations:
               summary: "2 replicas are off or do not vote: more than f"
-              description: "Nothing can be read or written until 2f+1 replicas work. bfsd status says which do not. Start those that are off: systemctl start bfsd-replica@I on their machines. No data is lost by waiting."
+              description: "Nothing can be read or written until 2f+1 replicas work. bfsd status says which do not. Start those that are off: systemctl start bfsd-replica@I on their machines. No data is lost by waiting. See docs/recovery.md#replicas-are-down"
 
   - name: seven have shrunk to four, and the old machines are off
     interval: 1m

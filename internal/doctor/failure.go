@@ -70,7 +70,7 @@ const (
 	frozenAdvice = "Look at the process on its machine with ps -o pid,stat,wchan -C bfsd. In state T it is stopped, and kill -CONT continues it. " +
 		"In state D it waits for its disk or for memory: see dmesg. If its link is merely full, try a longer --timeout."
 	hungDiskAdvice = "Look for a frozen file system (fsfreeze, a snapshot of its virtual machine), lost network storage, or errors in dmesg. " +
-		"The replica goes on by itself when its disk answers. Keep its store."
+		"The replica goes on by itself when its disk answers. Keep its store: see docs/recovery.md#a-disk-hangs."
 	hungLoopAdvice = "Look into its log, and on its machine for a lack of memory or for reads that hang (vmstat 1, dmesg). Keep its store."
 )
 

@@ -53,10 +53,10 @@ func (x *examination) quorum(all Report) {
 	v, needed := &all.Verdict, x.cluster.Quorum()
 	work := fmt.Sprintf("%d of %d replicas work", v.Working, x.cluster.N())
 	reasons := strings.Join(v.Reasons(), "\n")
-	const keepRunning = "Stop no replica, and delete no store. If this lasts, look into the logs of these members, and see BfsdQuorumLost and BfsdStuck in docs/monitoring.md."
+	const keepRunning = "Stop no replica, and delete no store. If this lasts, look into the logs of these members, and see docs/recovery.md#the-mount-hangs."
 	switch {
 	case all.Answering() < needed && all.Stopped():
-		x.find(Wrong, "group", "No data are lost meanwhile. Start the others: "+HowToStart(x.Config, all.Answering()),
+		x.find(Wrong, "group", "No data are lost meanwhile (see docs/recovery.md#replicas-are-down). Start the others: "+HowToStart(x.Config, all.Answering()),
 			"%d of %d replicas work, %d are needed: the file system stands still", all.up(), x.cluster.N(), needed)
 	case !v.Serves():
 		x.find(Wrong, "group", keepRunning, "%s, %d are needed: %s\n%s", work, needed, v.Standstill(), reasons)
@@ -126,7 +126,7 @@ func (x *examination) reach(all *Report, i int, start string) {
 		x.find(Wrong, about, blockedAdvice, "it answers at %s, but not at its peer address %s", r.Status, r.Peer)
 	case errors.Is(err, syscall.ECONNREFUSED):
 		start = cmp.Or(start, howToStartOne(x.Config, x.cluster, r.ID))
-		x.find(Wrong, about, fmt.Sprintf("Start it: %s. If it runs, its cluster.toml has another address, or it runs an earlier release and its /etc/hosts maps its own name to 127.0.1.1.", start), "nobody listens at %s", r.Peer)
+		x.find(Wrong, about, fmt.Sprintf("Start it: %s. If it runs, its cluster.toml has another address.", start), "nobody listens at %s", r.Peer)
 	case errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) || isTimeout(err):
 		x.find(Wrong, about, "Is the machine up, and its process not frozen? Then a firewall probably blocks that TCP port: open it.", "no answer from %s", r.Peer)
 	case err != nil:

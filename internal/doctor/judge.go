@@ -69,7 +69,7 @@ func makeRoom(files *observe.FileUse) string {
 		terminal.Size(files.Surplus.Bytes), english.Plural(len(names), "snapshot", ""), strings.Join(names, " "))
 }
 
-const lowDiskAdvice = "Free some space outside its store, or enlarge the disk: a replica whose disk is full stops."
+const lowDiskAdvice = "Free some space outside its store, or enlarge the disk: a replica whose disk is full stops. See docs/recovery.md#a-disk-is-full."
 
 const smallDisksAdvice = "Free space on these disks or enlarge them; the limit then rises by itself. Or make the file system smaller (bfsd resize)."
 

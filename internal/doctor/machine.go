@@ -130,7 +130,7 @@ func (x *examination) newDiskAdvice() string {
 	if x.cluster.Epoch.Number > 0 {
 		return check + "It also holds the replica's key, so a new disk needs bfsd member replace."
 	}
-	return check + "The replica then fetches everything from the others: see docs/durability.md."
+	return check + "The replica then fetches everything from the others: see docs/recovery.md#a-disk-is-damaged."
 }
 
 // ports checks that the replica listens, or that it could.
