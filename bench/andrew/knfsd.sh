@@ -35,6 +35,9 @@ if [ "$VERSION" = 4 ]; then
 	rpc.mountd --port "$MOUNT_PORT"
 	rpc.nfsd --nfs-version 4 8
 	grep -q Y /proc/fs/nfsd/v4_end_grace || echo Y >/proc/fs/nfsd/v4_end_grace
+	# The lock manager of version 3 has a grace period of its own, during which the server grants no
+	# delegations. It would outlast most runs.
+	grep -q Y /proc/fs/lockd/nlm_end_grace || echo Y >/proc/fs/lockd/nlm_end_grace
 else
 	rpc.mountd --no-nfs-version 4 --port "$MOUNT_PORT"
 	rpc.nfsd --no-nfs-version 4 --nfs-version 3 8
