@@ -280,7 +280,10 @@ bench: bench-andrew bench-disk bench-postmark bench-sequential bench-faults benc
 DEFAULTS := --durability disk --targets bfs@4.2,knfsd-ext4@4.2
 LARGE := --durability disk --targets bfs@4.2,ganesha-vfs@4.2 --workload sequential
 APART := --flush 1ms --network 1gbit --scratch /dev/shm
-FIGURES = bin/andrew --bfsd $(BIN) --runs $(RUNS) --timeout 3m --scratch "$(SCRATCH)" --out $(OBS)/figures
+# A process carries the delayed packets. For a large file it would take much of the cores.
+DELAYED := $(APART) --latency 250us
+# make figures TRY=--quick tries all steps with one small run each. Those figures mean nothing.
+FIGURES = bin/andrew --bfsd $(BIN) --runs $(RUNS) $(TRY) --timeout 3m --scratch "$(SCRATCH)" --out $(OBS)/figures
 
 .PHONY: figures
 figures: build bench-deps ## Measure, and write the tables and the chart of README.md and docs/performance.md: 25 minutes, as root on an idle machine
@@ -289,15 +292,17 @@ figures: build bench-deps ## Measure, and write the tables and the chart of READ
 	$(FIGURES)/andrew $(DEFAULTS)
 	$(FIGURES)/postmark $(DEFAULTS) --workload postmark --scale 4
 	$(FIGURES)/sequential $(LARGE)
-	$(FIGURES)/probed --durability disk --targets bfs@4.2 --workload sequential --prober
-	$(FIGURES)/andrew-network $(DEFAULTS) $(APART) --scale 4
-	$(FIGURES)/postmark-network $(DEFAULTS) $(APART) --workload postmark --scale 4
-	$(FIGURES)/sequential-network $(LARGE) $(APART)
-	$(FIGURES)/andrew-memory --targets bfs@4.2,plain@4.2,ganesha-mem@4.2,knfsd@4.2,plain,go-nfs --baseline plain@4.2 --scale 4
-	$(FIGURES)/sequential-memory --targets bfs@4.2,plain@4.2 --workload sequential
+	$(FIGURES)/probed --durability disk --targets bfs@4.2 --workload sequential --prober --runs 3
+	$(FIGURES)/andrew-network $(DEFAULTS) $(DELAYED) --scale 3
+	$(FIGURES)/andrew-neighbour $(DEFAULTS) $(DELAYED) --scale 3 --neighbour --probe 200ms
+	$(FIGURES)/machines $(DEFAULTS) $(DELAYED) --scale 1 --machines 1,2,4 --runs 3
+	$(FIGURES)/postmark-network $(DEFAULTS) $(DELAYED) --workload postmark --scale 2
+	$(FIGURES)/sequential-network $(LARGE) $(APART) --runs 3
+	$(FIGURES)/andrew-memory --targets bfs@4.2,plain@4.2,ganesha-mem@4.2,knfsd@4.2,plain,go-nfs --baseline plain@4.2 --scale 4 --runs 3
+	$(FIGURES)/sequential-memory --targets bfs@4.2,plain@4.2 --workload sequential --runs 3
 	$(FIGURES)/faults --durability disk --targets bfs@4.2 --faults all --scale 4 --runs 3
 	bin/report --out $(OBS)/figures.html --chart docs/andrew.svg --manual README.md,docs/performance.md \
-		$(OBS)/figures/{{andrew,postmark,sequential},probed,{andrew,postmark,sequential}-network,{andrew,sequential}-memory,faults}
+		$(OBS)/figures/{andrew,postmark,sequential,probed,andrew-{network,neighbour},machines,{postmark,sequential}-network,{andrew,sequential}-memory,faults}
 
 .PHONY: bench-andrew
 bench-andrew: ## The Andrew benchmark through the kernel client: bfs, plain NFS servers in memory

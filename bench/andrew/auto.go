@@ -36,8 +36,8 @@ func (s *summary) printBrief(w io.Writer, kind workload.Kind) error {
 	var columns []compare.Column
 	for _, t := range s.Targets {
 		found, err := findTarget(t.Target)
-		if err != nil || t.Failed > 0 || t.Fault != faultNone {
-			return s.print(w) // only the long form has failed runs, faults and twins
+		if err != nil || t.Failed > 0 || t.Fault != faultNone || t.Machines > 0 || s.Neighbour {
+			return s.print(w) // only the long form has failed runs, faults, twins and further machines
 		}
 		columns = append(columns, compare.Column{Name: names[found.name], Phases: t.Phases, Rates: t.Rates, Total: t.Total, SyncsPerChange: t.SyncsPerChange})
 	}

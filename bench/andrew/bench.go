@@ -31,7 +31,7 @@ type benchmark struct {
 	progress *measure.Progress
 	network  *kernelclient.Network // nil until it is needed, and after a failure
 	apart    *apart                // the hosts in that network; nil without --network
-	kernel   *kernelclient.Guest   // the client in that network; nil likewise
+	kernels  []*kernelclient.Guest // the clients in that network, as many as a trial has needed
 	beside   *benchmark            // for the second of two twins that take turns: it has a network and a client of its own
 	out      io.Writer
 
@@ -96,28 +96,51 @@ func unlessInterrupted(ctx context.Context, err error) error {
 	return err
 }
 
-// trial is a target with a fault.
+// trial is a target with a fault, and the machines that use it.
 type trial struct {
-	target target
-	fault  fault
+	target    target
+	fault     fault
+	machines  int  // that run the workload; 0 without --machines, which means one
+	neighbour bool // the prober has a further machine
 }
 
 func (t trial) String() string {
-	if t.fault.name == faultNone {
-		return t.target.label()
+	name := t.target.label()
+	if t.fault.name != faultNone {
+		name += ", " + t.fault.name
 	}
-	return t.target.label() + ", " + t.fault.name
+	return name + result.MachinesSuffix(t.machines)
+}
+
+// workers is the number of machines that run the workload.
+func (t trial) workers() int { return max(1, t.machines) }
+
+// gateways is the number of gateways: one for each machine of bfs.
+func (t trial) gateways() int {
+	switch {
+	case t.target.name != targetBFS:
+		return 0
+	case t.neighbour:
+		return t.workers() + 1
+	}
+	return t.workers()
 }
 
 // round lists the trials of one round; every round runs each once. Only bfs has replicas that can be faulty.
 func (b *benchmark) round(run int) (list []trial) {
-	for _, t := range b.targets {
-		if t.name != targetBFS {
-			list = append(list, b.twins(trial{t, faults[0]}, run)...)
-			continue
-		}
-		for _, f := range b.faults {
-			list = append(list, b.twins(trial{t, f}, run)...)
+	counts := b.options.Machines
+	if len(counts) == 0 {
+		counts = []int{0}
+	}
+	for _, machines := range counts {
+		for _, t := range b.targets {
+			possible := faults[:1]
+			if t.name == targetBFS {
+				possible = b.faults
+			}
+			for _, f := range possible {
+				list = append(list, b.twins(trial{t, f, machines, b.options.Neighbour}, run)...)
+			}
 		}
 	}
 	return list
@@ -151,6 +174,7 @@ func (b *benchmark) observe(ctx context.Context, t trial, run int, turns *turns)
 		Date: time.Now().UTC().Truncate(time.Second), Network: b.options.Network, Latency: optional(b.options.Latency), Flush: optional(b.options.Flush),
 		Run: run, Workload: b.workload.Name, Target: t.target.label(), Fault: t.fault.name, Client: b.options.Client,
 		Scale: b.options.Scale, Warm: b.options.Warm, Seed: b.options.Seed, Durability: t.target.promises(b.options), Compiler: b.workload.Compiler.Name, Load: measure.LoadAverage(), Machine: b.machine,
+		Machines: t.machines, Neighbour: t.neighbour,
 	}
 	if t.target.name == targetBFS {
 		o.Replicas = b.options.Replicas
@@ -215,7 +239,7 @@ func (b *benchmark) runLine(o observation, t trial) string {
 func (b *benchmark) report() error {
 	s := &summary{
 		Date: time.Now().UTC().Truncate(time.Second), Command: measure.Command("./bench/andrew"), Workload: b.workload.Name, Client: b.options.Client, Network: b.options.Network, Latency: optional(b.options.Latency), Flush: optional(b.options.Flush),
-		Scale:      b.options.Scale,
+		Scale: b.options.Scale, Neighbour: b.options.Neighbour,
 		Durability: b.options.Durability, Compiler: b.workload.Compiler.Name, Machine: b.machine,
 	}
 	s.Files, s.Bytes = b.workload.Size()

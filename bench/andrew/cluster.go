@@ -38,7 +38,7 @@ func newCluster(s *server) (*cluster, error) {
 	t := c.Tunables
 	k.settings = &settings{
 		CheckpointInterval: t.CheckpointInterval, BatchRequests: t.BatchRequests, BatchBytes: t.BatchBytes, BatchWindow: t.BatchWindow,
-		ViewChangeTimeoutMS: t.ViewChangeTimeoutMS, Processes: c.N() + 1,
+		ViewChangeTimeoutMS: t.ViewChangeTimeoutMS, Processes: c.N() + len(s.endpoints()),
 	}
 	for _, r := range c.Replicas {
 		k.status = append(k.status, r.Status)

@@ -13,7 +13,7 @@ import (
 // ageAndRestart gives a server the files of the workload cold, and starts it again with none of them
 // in memory. The kernel client has never seen them.
 func (b *benchmark) ageAndRestart(ctx context.Context, s *server, t trial) error {
-	fs, err := newNFSFS(ctx, s)
+	fs, err := newNFSFS(ctx, &s.endpoint)
 	if err != nil {
 		return err
 	}

@@ -10,8 +10,8 @@ import (
 )
 
 func TestAgedFilesAreMeasuredAfterARestart(t *testing.T) {
-	tier.Long(t)
-	o := once(t, workload.Cold, 1, tier.Stretch([]string{"bfs@4.2"}, []string{"bfs@4.2", "knfsd-ext4@4.2"})...)
+	tier.Hours(t)
+	o := once(t, workload.Cold, 1, "bfs@4.2", "knfsd-ext4@4.2")
 	o.Probe = 20 * time.Millisecond
 	for _, got := range summaryOf(t, o, io.Discard).Targets {
 		if len(got.Rates) != 4 || got.Probe == nil || got.LongestPause == nil {

@@ -10,6 +10,7 @@
 //
 // Start reading at main.go. target.go lists the servers (bfsd.go, ganesha.go and knfsd.go start
 // them), fault.go what may be wrong meanwhile. bench.go interleaves the runs, and run.go makes one:
-// package workload works on a mount or on nfsfs.go. syncs.go checks that servers sync. summary.go,
+// package workload works on a mount or on nfsfs.go. machines.go runs it on several machines at
+// once, each with a gateway from gateways.go. syncs.go checks that servers sync. summary.go,
 // notes.go and table.go write what was measured, and auto.go is make andrew.
 package main

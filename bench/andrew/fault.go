@@ -146,7 +146,7 @@ func missState(ctx context.Context, i *injection) error {
 	if err := i.cluster.server.Kill(ctx, i.cluster.n()-1); err != nil {
 		return err
 	}
-	fs, err := newNFSFS(ctx, i.cluster.server)
+	fs, err := newNFSFS(ctx, &i.cluster.server.endpoint)
 	if err != nil {
 		return err
 	}

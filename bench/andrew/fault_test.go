@@ -32,7 +32,7 @@ type fakeCluster struct {
 func (f *fakeCluster) cluster(t *testing.T) *cluster {
 	t.Helper()
 	f.asked = make([]int, len(f.states))
-	k := &cluster{f: (len(f.states) - 1) / 3, server: &server{launcher: localLauncher()}}
+	k := &cluster{f: (len(f.states) - 1) / 3, server: &server{endpoint: endpoint{launcher: localLauncher()}}}
 	for id := range f.states {
 		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			f.mu.Lock()

@@ -17,9 +17,23 @@ import (
 	"bfsd/internal/test/kernelclient"
 )
 
+// clientKind is the kernel of the clients. Mounts in this machine's kernel would share their caches
+// and their connection to a server, so several machines need kernels of their own.
+func (o *options) clientKind() kernelclient.Kind {
+	if o.mostMachines() > 1 {
+		return kernelclient.UML
+	}
+	return kernelclient.Auto
+}
+
 // newKernelClient boots a machine with the Linux NFS client, in the servers' private network.
-func newKernelClient(ctx context.Context, network *kernelclient.Network, memoryMiB int, w workload.Spec) (*kernelclient.Guest, error) {
-	guest, err := network.StartGuest(ctx, kernelclient.GuestOptions{MemoryMiB: memoryMiB, Modules: []string{"nfsv4"}})
+func newKernelClient(ctx context.Context, network *kernelclient.Network, kind kernelclient.Kind, memoryMiB int, w workload.Spec) (*kernelclient.Guest, error) {
+	if kind == kernelclient.UML {
+		if err := kind.Available(); err != nil {
+			return nil, fmt.Errorf("several machines need user-mode Linux, or --client library: %w", err)
+		}
+	}
+	guest, err := network.StartGuest(ctx, kernelclient.GuestOptions{Kind: kind, MemoryMiB: memoryMiB, Modules: []string{"nfsv4"}})
 	if err != nil {
 		return nil, err
 	}
@@ -29,8 +43,8 @@ func newKernelClient(ctx context.Context, network *kernelclient.Network, memoryM
 	return guest, nil
 }
 
-func newKernelSession(ctx context.Context, guest *kernelclient.Guest, s *server, version, minor int) (*kernelSession, error) {
-	k := &kernelSession{guest: guest, options: kernelclient.MountOptions{
+func newKernelSession(ctx context.Context, guest *kernelclient.Guest, s *endpoint, workDir string, version, minor int) (*kernelSession, error) {
+	k := &kernelSession{guest: guest, workDir: workDir, options: kernelclient.MountOptions{
 		Server: s.host, Port: s.port, MountPort: s.mountPort, Export: s.export, Version: version, Minor: minor,
 	}}
 	if version == 4 && s.export4 != "" {
@@ -46,6 +60,7 @@ type kernelSession struct {
 	guest   *kernelclient.Guest
 	options kernelclient.MountOptions
 	dir     string
+	workDir string // below dir, the mount point
 }
 
 // Names of the functions that run in the guest.
@@ -59,6 +74,7 @@ const (
 // guestArgument is the argument of the guest's functions.
 type guestArgument struct {
 	MountPoint string        `json:"mount_point"`
+	WorkDir    string        `json:"work_dir"`
 	Workload   workload.Spec `json:"workload"`
 }
 
@@ -70,7 +86,7 @@ func guestHandlers() map[string]kernelclient.Handler {
 			return struct{}{}, nil
 		},
 		handlerRun: kernelclient.Typed(func(ctx context.Context, arg guestArgument, stdout io.Writer) (any, error) {
-			fs, root := workload.NewOSFS(arg.MountPoint), filepath.Join(arg.MountPoint, runDir)
+			fs, root := workload.NewOSFS(arg.MountPoint), filepath.Join(arg.MountPoint, arg.WorkDir)
 			if err := os.MkdirAll(root, 0o755); err != nil {
 				return nil, fmt.Errorf("make %s: %w", root, err)
 			}
@@ -86,7 +102,7 @@ func guestHandlers() map[string]kernelclient.Handler {
 		}),
 		handlerWarm: kernelclient.Typed(func(ctx context.Context, w workload.Spec, _ io.Writer) (any, error) { return nil, warmUp(ctx, w) }),
 		handlerVerify: kernelclient.Typed(func(ctx context.Context, arg guestArgument, _ io.Writer) (any, error) {
-			return workload.Verify(ctx, workload.NewOSFS(arg.MountPoint), filepath.Join(arg.MountPoint, runDir), arg.Workload)
+			return workload.Verify(ctx, workload.NewOSFS(arg.MountPoint), filepath.Join(arg.MountPoint, arg.WorkDir), arg.Workload)
 		}),
 	}
 }
@@ -134,7 +150,7 @@ func (s *kernelSession) Run(ctx context.Context, w workload.Spec, tell func(work
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	var m workload.Measurement
-	err := s.guest.Call(ctx, handlerRun, guestArgument{s.dir, w}, &m, lineWriter(func(line string) {
+	err := s.guest.Call(ctx, handlerRun, guestArgument{s.dir, s.workDir, w}, &m, lineWriter(func(line string) {
 		p, at, _ := strings.Cut(line, " ")
 		tell(workload.Mark{Phase: p, Point: workload.Point(at)})
 		if workload.Point(at).Waits() {
@@ -157,7 +173,7 @@ func (s *kernelSession) Verify(ctx context.Context, w workload.Spec) (v workload
 	if s.dir, err = s.guest.Mount(ctx, s.options); err != nil {
 		return v, err
 	}
-	err = s.guest.Call(ctx, handlerVerify, guestArgument{s.dir, w}, &v, nil)
+	err = s.guest.Call(ctx, handlerVerify, guestArgument{s.dir, s.workDir, w}, &v, nil)
 	return v, err
 }
 

@@ -20,8 +20,8 @@ type nfsFS struct {
 }
 
 // newNFSFS mounts the server's export.
-func newNFSFS(ctx context.Context, s *server) (*nfsFS, error) {
-	client, root, err := s.library(ctx)
+func newNFSFS(ctx context.Context, e *endpoint) (*nfsFS, error) {
+	client, root, err := e.library(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -32,6 +32,9 @@ func (b *benchmark) notes(kernel string) (notes []string) {
 
 	note(o.fallback != "", "%s", o.fallback)
 	note(runs(targetBFS), "All replicas share the client's %s, which flatters a single server.", shared)
+	note(o.mostMachines() > 1, "The machines share this one's cores, so every server's times grow with their number. "+
+		"Times and rates are the mean of the machines, calls their sum.")
+	note(o.mostMachines() > 1 && o.Network != "", "The machines share one link, too.")
 	note(kernel == string(kernelclient.UML), "The client runs in user-mode Linux, which is slow and so brings all ratios closer to 1.")
 	note(inUML && !large, "knfsd runs in user-mode Linux, on one core, which flatters the others.")
 	note(inUML && large, "knfsd runs in user-mode Linux, where large transfers stall: its figures say nothing about a real server.")

@@ -25,6 +25,8 @@ type observation struct {
 	Replicas   int       `json:"replicas"`   // 0: not replicated
 	Durability string    `json:"durability"` // of this target: memory, os, disk, or unknown
 	Compiler   string    `json:"compiler,omitempty"`
+	Machines   int       `json:"machines,omitempty"`  // that ran the workload at once; 0 without --machines
+	Neighbour  bool      `json:"neighbour,omitempty"` // the prober had a machine of its own
 	workload.Measurement
 	// Probe is what a prober measured, if one ran beside the workload. LongestPause is its longest call if that was longer
 	// than the workload's.

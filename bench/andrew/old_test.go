@@ -49,11 +49,13 @@ func TestRunsAreComparedWithTheirTwins(t *testing.T) {
 	}
 }
 
-func TestTheOldVersionIsBuiltFromItsCheckout(t *testing.T) {
+// checkoutOf returns a checkout in which this code is all of cmd/bfsd.
+func checkoutOf(t *testing.T, code string) string {
+	t.Helper()
 	checkout := t.TempDir()
 	for name, text := range map[string]string{
 		"go.mod":           "module bfsd\n",
-		"cmd/bfsd/main.go": "package main\n\nfunc main() { print(\"the old one\") }\n",
+		"cmd/bfsd/main.go": "package main\n\n" + code,
 	} {
 		name = filepath.Join(checkout, name)
 		if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
@@ -63,6 +65,11 @@ func TestTheOldVersionIsBuiltFromItsCheckout(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	return checkout
+}
+
+func TestTheOldVersionIsBuiltFromItsCheckout(t *testing.T) {
+	checkout := checkoutOf(t, `func main() { print("the old one") }`)
 	b := &benchmark{options: options{Old: checkout, Bfsd: "given", Scratch: t.TempDir()}, targets: targets[:1], faults: faults[:1]}
 	clean, err := b.build(t.Context(), os.Stderr)
 	if err != nil {

@@ -40,8 +40,8 @@ type probe struct {
 
 const probeFile = "probe"
 
-func startProber(ctx context.Context, s *server, interval time.Duration) (*prober, error) {
-	client, root, err := s.library(ctx)
+func startProber(ctx context.Context, e *endpoint, interval time.Duration) (*prober, error) {
+	client, root, err := e.library(ctx)
 	if err != nil {
 		return nil, err
 	}

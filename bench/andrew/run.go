@@ -65,7 +65,7 @@ func (b *benchmark) measure(ctx context.Context, o *observation, s session, srv 
 				before, unready = counted.traffic(ctx)
 			}
 			if unready == nil && srv != nil && b.probes() {
-				p, unready = startProber(ctx, srv, b.options.Probe)
+				p, unready = startProber(ctx, proberEndpoint(o, srv), b.options.Probe)
 			}
 		}
 		if m.Point == workload.PhaseDone {
@@ -98,10 +98,18 @@ func (b *benchmark) measure(ctx context.Context, o *observation, s session, srv 
 	return nil
 }
 
+// proberEndpoint is where the prober mounts: as the first machine, or as one after the last.
+func proberEndpoint(o *observation, srv *server) *endpoint {
+	if o.Neighbour {
+		return srv.endpointOf(max(1, o.Machines))
+	}
+	return srv.endpointOf(0)
+}
+
 // probes reports whether a prober runs. It does so in runs without a fault too, as they are compared.
 func (b *benchmark) probes() bool {
 	faulty := slices.ContainsFunc(b.faults, func(f fault) bool { return f.name != faultNone })
-	return b.options.Probe > 0 && (faulty || b.options.Prober || b.workload.Aged)
+	return b.options.Probe > 0 && (faulty || b.options.Prober || b.options.Neighbour || b.workload.Aged)
 }
 
 func (b *benchmark) verify(ctx context.Context, o *observation, s session) error {
@@ -127,7 +135,7 @@ func (b *benchmark) attach(ctx context.Context, o *observation, t trial) (s sess
 		}
 		return scratch, nil, scratch.Remove, nil
 	}
-	l, err := b.place(ctx, o.Client, t.target)
+	l, err := b.place(ctx, o.Client, t)
 	if err != nil {
 		return nil, nil, nil, err
 	}
@@ -141,21 +149,51 @@ func (b *benchmark) attach(ctx context.Context, o *observation, t trial) (s sess
 			return nil, nil, nil, errors.Join(fmt.Errorf("age and restart %s: %w", srv.name, err), srv.stop())
 		}
 	}
-	if o.Client != clientKernel {
-		return &librarySession{srv}, srv, srv.stop, nil
+	if err := b.addGateways(ctx, srv, t); err != nil {
+		return nil, nil, nil, errors.Join(err, srv.stop())
 	}
-	o.Kernel = string(b.kernel.Kind())
-	k, err := newKernelSession(ctx, b.kernel, srv, t.target.version, t.target.minor)
+	if o.Client == clientKernel {
+		o.Kernel = string(b.kernels[0].Kind())
+	}
+	s, unmount, err := b.connect(ctx, srv, t)
 	if err != nil {
 		return nil, nil, nil, errors.Join(err, srv.stop())
 	}
-	return k, srv, func() error { return errors.Join(k.Close(ctx), srv.stop()) }, nil
+	return s, srv, func() error { return errors.Join(unmount(), srv.stop()) }, nil
+}
+
+// connect returns the session of a trial's machines, and a function that ends their mounts.
+func (b *benchmark) connect(ctx context.Context, srv *server, t trial) (_ session, unmount func() error, _ error) {
+	var machines together
+	var mounts []*kernelSession
+	unmount = func() (err error) {
+		for _, k := range mounts {
+			err = errors.Join(err, k.Close(ctx))
+		}
+		return err
+	}
+	for i := range t.workers() {
+		if b.options.Client != clientKernel {
+			machines = append(machines, &librarySession{srv.endpointOf(i), machineDir(i)})
+			continue
+		}
+		k, err := newKernelSession(ctx, b.kernels[i], srv.endpointOf(i), machineDir(i), t.target.version, t.target.minor)
+		if err != nil {
+			return nil, nil, errors.Join(err, unmount())
+		}
+		machines = append(machines, k)
+		mounts = append(mounts, k)
+	}
+	if len(machines) == 1 {
+		return machines[0], unmount, nil
+	}
+	return machines, unmount, nil
 }
 
 // place returns the launcher for a target. That is a private network if the client is a kernel's, which it starts
 // there, or if the target is not bfsd.
-func (b *benchmark) place(ctx context.Context, client string, t target) (l launcher, err error) {
-	if client != clientKernel && t.isBfsd() && b.options.Network == "" {
+func (b *benchmark) place(ctx context.Context, client string, t trial) (l launcher, err error) {
+	if client != clientKernel && t.target.isBfsd() && b.options.Network == "" {
 		return localLauncher(), nil
 	}
 	if b.network == nil {
@@ -168,13 +206,15 @@ func (b *benchmark) place(ctx context.Context, client string, t target) (l launc
 			return l, err
 		}
 	}
-	if client == clientKernel && b.kernel == nil {
-		if b.kernel, err = newKernelClient(ctx, b.network, b.options.MemoryMiB, b.workload); err != nil {
+	for client == clientKernel && len(b.kernels) < t.workers() {
+		guest, err := newKernelClient(ctx, b.network, b.options.clientKind(), b.options.MemoryMiB, b.workload)
+		if err != nil {
 			return l, err
 		}
+		b.kernels = append(b.kernels, guest)
 	}
 	l = networkLauncher(b.network)
-	if b.apart != nil && t.name != targetBFS {
+	if b.apart != nil && t.target.name != targetBFS {
 		first := b.apart.hosts[0]
 		l.remote, l.host, l.command = first, first.Address.String(), first.Command
 	}
@@ -189,6 +229,6 @@ func (b *benchmark) closeNetwork() (err error) {
 	if b.network != nil {
 		err = errors.Join(err, b.network.Close())
 	}
-	b.network, b.apart, b.kernel = nil, nil, nil
+	b.network, b.apart, b.kernels = nil, nil, nil
 	return err
 }

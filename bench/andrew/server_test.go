@@ -26,7 +26,7 @@ import (
 	"bfsd/nfs"
 )
 
-func serveLocal(t *testing.T, l net.Listener) *server {
+func serveLocal(t *testing.T, l net.Listener) *endpoint {
 	t.Helper()
 	backend := nfs.NewLocal(fsstate.New(fsstate.Config{}), time.Now)
 	s := nfs.NewServer(backend, nfs.Config{Log: slog.New(slog.NewTextHandler(io.Discard, nil))})
@@ -44,7 +44,7 @@ func serveLocal(t *testing.T, l net.Listener) *server {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &server{
+	return &endpoint{
 		launcher: localLauncher(), host: address.Addr().String(), port: int(address.Port()), mountPort: int(address.Port()), export: "/",
 	}
 }
@@ -133,10 +133,10 @@ func TestLibraryClient(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			s := &librarySession{serveLocal(t, l)}
+			s := &librarySession{serveLocal(t, l), runDir}
 			checkSession(t, s, w)
 
-			fs, err := newNFSFS(t.Context(), s.server)
+			fs, err := newNFSFS(t.Context(), s.endpoint)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -157,7 +157,7 @@ func TestKernelClient(t *testing.T) {
 	tier.Long(t)
 	network := kerneltest.Network(t)
 	list := eachWorkload(t)
-	k, err := newKernelClient(t.Context(), network, 512, list[0])
+	k, err := newKernelClient(t.Context(), network, kernelclient.Auto, 512, list[0])
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -167,7 +167,7 @@ func TestKernelClient(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			s, err := newKernelSession(t.Context(), k, serveLocal(t, l), 3, 0)
+			s, err := newKernelSession(t.Context(), k, serveLocal(t, l), runDir, 3, 0)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -197,7 +197,7 @@ func TestServerThatFailsIsReportedWithItsOutput(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, err = b.startServer(t.Context(), localLauncher(), trial{found, faults[0]})
+		_, err = b.startServer(t.Context(), localLauncher(), trial{target: found, fault: faults[0]})
 		if err == nil {
 			t.Fatalf("%s: a server that failed was taken for started", target)
 		}
@@ -217,7 +217,7 @@ func TestServerIsStoppedByContextAndSignal(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
 	// The script never listens; the end of the context must end both the wait and the server.
-	if _, err := b.startServer(ctx, localLauncher(), trial{targets[1], faults[0]}); err == nil || !strings.Contains(err.Error(), "does not answer") {
+	if _, err := b.startServer(ctx, localLauncher(), trial{target: targets[1], fault: faults[0]}); err == nil || !strings.Contains(err.Error(), "does not answer") {
 		t.Errorf("got %v", err)
 	}
 }
@@ -250,7 +250,7 @@ func TestBenchmarkOfAPath(t *testing.T) {
 	}
 }
 
-func TestBenchmarkOfAllServers(t *testing.T) {
+func TestAllServersServeTwoMachinesAndANeighbour(t *testing.T) {
 	tier.Long(t)
 	bfsd := testbin.Bfsd(t)
 	null, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0)
@@ -260,16 +260,17 @@ func TestBenchmarkOfAllServers(t *testing.T) {
 	defer null.Close()
 	for _, client := range []string{clientLibrary, clientKernel} {
 		t.Run(client, func(t *testing.T) {
-			names := targetNames()
+			names := tier.Stretch([]string{targetBFS, targetPlain, targetGoNFS, targetGaneshaMem, targetGaneshaVFS, targetKnfsd}, targetNames())
 			if client == clientKernel {
+				tier.Hours(t) // other tests mount bfs and knfsd
 				prereq.Kernel(t, kernelclient.Available())
-				names = tier.Stretch([]string{targetPlain, targetGoNFS}, names) // other tests mount bfs and knfsd
 			}
 			out := t.TempDir()
 			o := options{ // in memory, like the baseline
 				Workload: workload.Andrew, Targets: names, Client: client, Quick: true, Durability: "memory", Replicas: 4,
 				Phases: []string{"MakeDir", "Copy", "ScanDir", "ReadAll", "Make"}, Compiler: "auto", Out: out, Bfsd: bfsd,
 				Scratch: t.TempDir(), MemoryMiB: 512, Timeout: 5 * time.Minute,
+				Machines: []int{2}, Neighbour: true, Probe: 200 * time.Millisecond,
 			}
 			var table strings.Builder
 			if err := runBenchmark(t.Context(), o, &table, null); err != nil {
@@ -288,6 +289,9 @@ func TestBenchmarkOfAllServers(t *testing.T) {
 			for i, target := range s.Targets {
 				if target.Target != chosen[i].name || target.Failed != 0 || target.Total.Ratio == nil || target.RPCs == nil || len(target.Phases) != len(andrewPhases) {
 					t.Errorf("summary of %s: %+v", chosen[i].name, target)
+				}
+				if target.Machines != 2 || target.Probe == nil {
+					t.Errorf("%s ran on %d machines, and its neighbour measured %v", target.Target, target.Machines, target.Probe)
 				}
 			}
 			if left, err := os.ReadDir(o.Scratch); err != nil || len(left) > 0 {
@@ -366,6 +370,13 @@ func TestFlags(t *testing.T) {
 		"--flush must be":             func(o *options) { o.Flush = -1 },
 		"needs --durability disk":     func(o *options) { o.Flush = 1 },
 		"is no tmpfs":                 func(o *options) { o.Flush, o.Durability, o.Scratch = 1, durabilityDisk, "/proc" },
+		"between 1 and 4":             func(o *options) { o.Machines = []int{1, 5} },
+		"32 with --client library":    func(o *options) { o.Machines, o.Client = []int{33}, clientLibrary },
+		"--machines must be":          func(o *options) { o.Machines = []int{0} },
+		"names 2 twice":               func(o *options) { o.Machines = []int{2, 2} },
+		"one number":                  func(o *options) { o.Machines, o.Faults = []int{1, 2}, []string{"all"} },
+		"only this machine":           func(o *options) { o.Machines, o.Targets = []int{2}, []string{"path:/tmp"} },
+		"needs a prober":              func(o *options) { o.Neighbour = true },
 		"--runs":                      func(o *options) { o.Runs = 0 },
 		"--scale":                     func(o *options) { o.Scale = 10000 },
 		"--replicas":                  func(o *options) { o.Replicas = 5 },

@@ -10,7 +10,7 @@ const snapshotsKept = 100
 
 // takeSnapshots gives a cluster its snapshots, each with another version of a file.
 func takeSnapshots(ctx context.Context, i *injection) error {
-	fs, err := newNFSFS(ctx, i.cluster.server)
+	fs, err := newNFSFS(ctx, &i.cluster.server.endpoint)
 	if err != nil {
 		return err
 	}

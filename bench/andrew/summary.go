@@ -50,30 +50,36 @@ func baseline(observations []observation, chosen string, targets []string) strin
 	return ""
 }
 
-// summarize groups observations by target and fault, in the order of first appearance, and compares them with the
-// baseline if that has runs.
+// summarize groups observations by target, fault and machines, in the order of first appearance,
+// and compares them with the baseline if that has runs with as many machines.
 func summarize(observations []observation, baseline string) []targetSummary {
-	type key struct{ target, fault string }
-	keyOf := func(o observation) key { return key{o.Target, o.Fault} }
+	type key struct {
+		target, fault string
+		machines      int
+	}
+	keyOf := func(o observation) key { return key{o.Target, o.Fault, o.Machines} }
 	var summaries []targetSummary
 	for _, k := range result.Distinct(observations, keyOf) {
 		all := result.Where(observations, func(o observation) bool { return keyOf(o) == k })
 		good := result.Where(all, func(o observation) bool { return o.Verified })
 		s := summarizeTarget(good)
 		s.Target, s.Fault, s.Replicas, s.Durability = k.target, k.fault, all[0].Replicas, all[0].Durability
+		s.Machines = k.machines
 		s.Runs, s.Failed = len(all), len(all)-len(good)
 		s.AgainstOld = againstOld(observations, k.target, k.fault)
 		summaries = append(summaries, s)
 	}
-	find := func(target string) *targetSummary {
-		return result.First(summaries, func(s targetSummary) bool { return s.Target == target && s.Fault == faultNone })
+	find := func(target string, machines int) *targetSummary {
+		return result.First(summaries, func(s targetSummary) bool {
+			return s.Target == target && s.Fault == faultNone && s.Machines == machines
+		})
 	}
 	for i := range summaries {
 		s := &summaries[i]
-		if base := find(baseline); base != nil {
+		if base := find(baseline, s.Machines); base != nil {
 			setRatios(s, base)
 		}
-		if normal := find(s.Target); normal != nil && s.Fault != faultNone && s.Total != nil && normal.Total != nil {
+		if normal := find(s.Target, s.Machines); normal != nil && s.Fault != faultNone && s.Total != nil && normal.Total != nil {
 			s.ToNormal = new(s.Total.Median / normal.Total.Median)
 		}
 	}

@@ -90,7 +90,7 @@ func (b *benchmark) syncsPerChange(ctx context.Context, t target) (_ float64, er
 	if err != nil {
 		return 0, err
 	}
-	s, srv, detach, err := b.attach(ctx, &observation{Client: b.options.Client}, trial{t, faults[0]})
+	s, srv, detach, err := b.attach(ctx, &observation{Client: b.options.Client}, trial{target: t, fault: faults[0]})
 	if err != nil {
 		return 0, err
 	}

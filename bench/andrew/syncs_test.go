@@ -68,10 +68,11 @@ func TestAKnfsdThatDropsItsFlushesIsRefused(t *testing.T) {
 	}
 }
 
-func TestEachServerWaitsForItsModelledDiskBehindItsLink(t *testing.T) {
+func TestTwoKernelsWaitForEachServersModelledDiskBehindItsLink(t *testing.T) {
 	tier.Long(t)
 	o := once(t, workload.Andrew, 1, "bfs@4.2", "knfsd-ext4@4.2")
 	o.Flush, o.Network, o.Phases = 30*time.Millisecond, "1gbit", []string{"MakeDir"}
+	o.Latency, o.Machines = 250*time.Microsecond, []int{2}
 	prereq.Kernel(t, missingKnfsd(o))
 	const directories = 10 // at least
 	for _, got := range summaryOf(t, o, io.Discard).Targets {

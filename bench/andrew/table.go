@@ -65,6 +65,9 @@ func (s *summary) printHead(w io.Writer) {
 	if s.Flush != "" {
 		client += ", modelled disks that flush in " + s.Flush
 	}
+	if s.Neighbour {
+		client += ", beside a neighbour"
+	}
 	runs := 0
 	for _, t := range s.Targets {
 		runs = max(runs, t.Runs)
@@ -101,7 +104,7 @@ func title(s targetSummary) string {
 	if s.Fault != faultNone {
 		name += ", " + s.Fault
 	}
-	return name
+	return name + result.MachinesSuffix(s.Machines)
 }
 
 func (s *summary) printFaults(w io.Writer) error {

@@ -14,14 +14,18 @@ import (
 // traffic is what the front ends and the replicas exchange. It includes the prober's calls, and the
 // few that front ends make by themselves.
 type traffic struct {
-	Calls uint64 `json:"calls"` // of the gateway
+	Calls uint64 `json:"calls"` // of all gateways
 	Bytes uint64 `json:"bytes"` // of all front ends' messages in both directions, without TLS and TCP
 }
 
 // traffic returns the counts since the cluster's start. All replicas must run.
 func (k *cluster) traffic(ctx context.Context) (t traffic, err error) {
-	if t.Calls, err = k.metric(ctx, k.server.status, "bfsd_client_calls_started_total", ""); err != nil {
-		return t, err
+	for _, gateway := range k.server.endpoints() {
+		calls, err := k.metric(ctx, gateway.status, "bfsd_client_calls_started_total", "")
+		if err != nil {
+			return t, err
+		}
+		t.Calls += calls
 	}
 	for _, address := range k.status {
 		bytes, err := k.metric(ctx, address, "bfsd_link_bytes_total", `peer="clients"`)

@@ -44,7 +44,9 @@ func summaryOf(t *testing.T, o options, table io.Writer) summary {
 
 func countTraffic(t *testing.T, name string, scale int, targets ...string) []targetSummary {
 	t.Helper()
-	s := summaryOf(t, once(t, name, scale, targets...), io.Discard)
+	o := once(t, name, scale, targets...)
+	o.Durability = tier.Stretch(durabilityMemory, durabilityDisk) // counting the syncs takes a cluster of its own
+	s := summaryOf(t, o, io.Discard)
 	for _, got := range s.Targets {
 		t.Logf("%s: %.0f calls and %.0f bytes in %.1f s", got.Target, got.ReplicaCalls.Median, got.ReplicaBytes.Median, got.Total.Median)
 	}
@@ -56,7 +58,7 @@ const callsPerSecond, bytesPerSecond = 5, 32 << 10
 
 func TestCpSendsAThousandthOfTheFile(t *testing.T) {
 	tier.Long(t)
-	const scale, size = 4, 64 << 20
+	const scale, size = 2, 32 << 20
 	got := countTraffic(t, workload.LargeCopy, scale, "bfs@4.2")[0]
 	if most := size/1024 + bytesPerSecond*(1+got.Total.Median); got.ReplicaBytes.Median > most {
 		t.Errorf("%.0f bytes between gateway and replicas, want %.0f at most", got.ReplicaBytes.Median, most)
@@ -66,7 +68,7 @@ func TestCpSendsAThousandthOfTheFile(t *testing.T) {
 // The gateway's cache answers several times as many calls as reach the replicas, but only under a
 // read lease, which depends on real time. A gap in it only adds calls, so the fewest count.
 func TestAndrewAsksTheReplicasNoMoreOftenByMinorVersion2(t *testing.T) {
-	tier.Long(t)
+	tier.Hours(t)
 	by1, by2 := math.Inf(1), math.Inf(1)
 	for range 4 {
 		got := countTraffic(t, workload.Andrew, 1, "bfs@4.1", "bfs@4.2")

@@ -44,7 +44,8 @@ func inTurns(first, second func(*turns)) {
 func (b *benchmark) observeTwins(ctx context.Context, first, second trial, run int) (ok bool, err error) {
 	var oks [2]bool
 	var errs [2]error
-	if first.fault.strike != nil || b.probes() { // a fault or a prober would go on during the twin's turn
+	// A fault, a prober or another machine would go on during the twin's turn.
+	if first.fault.strike != nil || b.probes() || first.workers() > 1 {
 		if oks[0], errs[0] = b.observe(ctx, first, run, nil); errs[0] == nil {
 			oks[1], errs[1] = b.observe(ctx, second, run, nil)
 		}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -34,9 +35,14 @@ func TestRunsTakeTurnsUntilOneEnds(t *testing.T) {
 	}
 }
 
+// checkoutThatRuns returns a checkout whose bfsd becomes a given program. A real one links slowly.
+func checkoutThatRuns(t *testing.T, program string) string {
+	t.Helper()
+	return checkoutOf(t, fmt.Sprintf(`import ("os"; "syscall"); func main() { panic(syscall.Exec(%q, os.Args, os.Environ())) }`, program))
+}
+
 func TestTwinsAreBothMeasuredAndVerified(t *testing.T) {
 	tier.Long(t)
-	t.Setenv("GOFLAGS", "-buildvcs=false -ldflags=-w") // debug information would double the time of each link
 	null, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -45,11 +51,12 @@ func TestTwinsAreBothMeasuredAndVerified(t *testing.T) {
 	for _, client := range []string{clientLibrary, clientKernel} {
 		t.Run(client, func(t *testing.T) {
 			if client == clientKernel {
+				tier.Hours(t)
 				prereq.Kernel(t, kernelclient.Available())
 			}
 			o := options{
 				Workload: workload.Postmark, Targets: []string{targetPlain}, Client: client, Runs: 2, Scale: 1, Warm: 1, Durability: "memory", Replicas: 4,
-				Bfsd: testbin.Bfsd(t), Old: filepath.Join("..", ".."), Out: t.TempDir(), Scratch: t.TempDir(), MemoryMiB: 256, Timeout: 5 * time.Minute,
+				Bfsd: testbin.Bfsd(t), Old: checkoutThatRuns(t, testbin.Bfsd(t)), Out: t.TempDir(), Scratch: t.TempDir(), MemoryMiB: 256, Timeout: 5 * time.Minute,
 			}
 			var table strings.Builder
 			if err := runBenchmark(t.Context(), o, &table, null); err != nil {

@@ -65,6 +65,10 @@ func andrewSection(m *measurement) *section {
 		sec.add(s.targetTable())
 	}
 	sec.note(s.notes())
+	if len(s.machineCounts()) > 1 {
+		s.drawMachines(sec, m.dir)
+		return sec
+	}
 	base := s.baseline()
 	if base != nil {
 		sec.draw(m.dir+"-phases", s.phaseChart(base))
@@ -110,9 +114,9 @@ func (s *andrewSummary) facts() []fact {
 		list = append(list, fact{"Cluster", fmt.Sprintf("%d processes on one machine; batches of up to %d requests or %d bytes, %d in flight; a checkpoint every %d batches; view-change timeout %d ms",
 			c.Processes, c.BatchRequests, c.BatchBytes, c.BatchWindow, c.CheckpointInterval, c.ViewChangeTimeoutMS)})
 	}
-	for _, t := range s.normal() {
-		if about := s.About[t.Target]; about != "" {
-			list = append(list, fact{t.Target, about})
+	for _, name := range result.Distinct(s.normal(), func(t *andrewTarget) string { return t.Target }) {
+		if about := s.About[name]; about != "" {
+			list = append(list, fact{name, about})
 		}
 	}
 	for _, skipped := range s.Skipped {

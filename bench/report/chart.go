@@ -155,6 +155,7 @@ func (s shifted) Plot(c draw.Canvas, p *plot.Plot) {
 type lineChart struct {
 	title, unit, over string
 	lines             []line
+	ticks             []int // of the quantity; nil: powers of ten
 }
 
 type line struct {
@@ -183,6 +184,13 @@ func (c lineChart) svg() ([]byte, error) {
 		return nil, errNothing
 	}
 	p.X.Scale, p.X.Tick.Marker = plot.LogScale{}, plot.LogTicks{Prec: -1}
+	if c.ticks != nil {
+		var marks plot.ConstantTicks
+		for _, at := range c.ticks {
+			marks = append(marks, plot.Tick{Value: float64(at), Label: strconv.Itoa(at)})
+		}
+		p.X.Tick.Marker = marks
+	}
 	if p.X.Min == p.X.Max {
 		// The library would extend the range by one on both sides, and from 1 to 0 is impossible on this scale.
 		p.X.Min, p.X.Max = p.X.Min/2, p.X.Max*2

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"text/template"
 
+	"bfsd/bench/internal/result"
 	"bfsd/internal/bench/measure"
 )
 
@@ -29,8 +30,9 @@ func fillManual(all results, tables string, pages []string) error {
 		}
 	}
 	t, err := template.New("").Option("missingkey=error").Funcs(template.FuncMap{
-		"list": func(names ...string) []string { return names }, "spread": spread, "times": times, "beside": beside,
-		"ms": func(seconds float64) string { return fmt.Sprintf("%.0f", 1000*seconds) },
+		"list": func(names ...string) []string { return names }, "spread": spread, "times": times, "beside": beside, "seconds": seconds,
+		"numbers": func(numbers ...int) []int { return numbers }, "callsPerMachine": callsPerMachine,
+		"ms": func(s float64) string { return fmt.Sprintf("%.0f", 1000*s) },
 	}).Parse(tables)
 	if err != nil {
 		return err
@@ -76,34 +78,43 @@ func (all results) Machine() string {
 	return fmt.Sprintf("on %s, on a machine with %d cores (%s) and %.0f GiB of memory, %s, %s", h.Date.Format("2006-01-02"), m.Cores, m.CPU, float64(m.MemoryMB)/1024, m.System, m.Go)
 }
 
-// Notes says what flatters a server in a series.
-func (all results) Notes(dir string) (string, error) {
+// Series returns the summary in a directory.
+func (all results) Series(dir string) (*andrewSummary, error) {
 	for _, m := range all {
 		if m.dir == dir && m.andrew != nil {
-			return strings.Join(m.andrew.Notes, " "), nil
+			return m.andrew, nil
 		}
 	}
-	return "", fmt.Errorf("the series %s is missing", dir)
+	return nil, fmt.Errorf("the series %s is missing", dir)
 }
 
 // Target returns a server's runs without a fault.
 func (all results) Target(dir, target string) (*andrewTarget, error) {
-	return all.Fault(dir, target, "none")
+	return all.runs(dir, target, noFault, 0)
 }
 
-// Fault returns a server's runs with a fault. All of them must have succeeded.
+// Fault returns a server's runs with a fault.
 func (all results) Fault(dir, target, fault string) (*andrewTarget, error) {
-	for _, m := range all {
-		if m.dir != dir || m.andrew == nil {
-			continue
-		}
-		for i, t := range m.andrew.Targets {
-			if t.Target == target && t.Fault == fault && t.Failed == 0 {
-				return &m.andrew.Targets[i], nil
-			}
+	return all.runs(dir, target, fault, 0)
+}
+
+// Machines returns a server's runs with one of the numbers of --machines.
+func (all results) Machines(dir, target string, machines int) (*andrewTarget, error) {
+	return all.runs(dir, target, noFault, machines)
+}
+
+// runs finds runs in a series. All of them must have succeeded.
+func (all results) runs(dir, target, fault string, machines int) (*andrewTarget, error) {
+	s, err := all.Series(dir)
+	if err != nil {
+		return nil, err
+	}
+	for i, t := range s.Targets {
+		if t.Target == target && t.Fault == fault && t.Machines == machines && t.Failed == 0 {
+			return &s.Targets[i], nil
 		}
 	}
-	return nil, fmt.Errorf("in %s, the runs of %s with fault %s are missing or have failed", dir, target, fault)
+	return nil, fmt.Errorf("in %s, the runs of %s%s with fault %s are missing or have failed", dir, target, result.MachinesSuffix(machines), fault)
 }
 
 // spread formats a median with the smallest and the largest value.
@@ -115,6 +126,11 @@ func spread(decimals int, s measure.Statistic) string {
 // beside formats three cells: a figure, the baseline's, and their ratio.
 func beside(decimals int, s, base measure.Statistic) string {
 	return spread(decimals, s) + " | " + spread(decimals, base) + " | " + times(s, base)
+}
+
+// seconds formats three cells: the median totals of a target and of the baseline, and their ratio.
+func seconds(t, base *andrewTarget) string {
+	return fmt.Sprintf("%.1f s | %.1f s | %s", t.Total.Median, base.Total.Median, times(*t.Total, *base.Total))
 }
 
 func times(s, base measure.Statistic) string { return fmt.Sprintf("×%.2f", s.Median/base.Median) }

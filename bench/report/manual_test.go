@@ -45,19 +45,20 @@ func TestTheManualGetsOnlySoundFigures(t *testing.T) {
 }
 
 func TestEveryMarkedPartHasATemplate(t *testing.T) {
-	parts := 0
+	used := map[string]bool{}
 	for _, page := range []string{"../../README.md", "../../docs/performance.md"} {
 		text, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)
 		}
 		for _, part := range marked.FindAllStringSubmatch(string(text), -1) {
-			if parts++; !strings.Contains(manualTables, `{{define "`+part[1]+`"}}`) {
+			used[part[1]] = true
+			if !strings.Contains(manualTables, `{{define "`+part[1]+`"}}`) {
 				t.Errorf("manual.tmpl lacks %s of %s", part[1], page)
 			}
 		}
 	}
-	if defined := strings.Count(manualTables, "{{define "); parts != defined {
-		t.Errorf("the pages use %d of %d templates", parts, defined)
+	if defined := strings.Count(manualTables, "{{define "); len(used) != defined {
+		t.Errorf("the pages use %d of %d templates", len(used), defined)
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"bfsd/bench/internal/result"
 )
 
 // serverNames are the names of bench/andrew's servers for readers who do not know that program.
@@ -42,10 +44,11 @@ func serverOf(t *andrewTarget) (name, version string) {
 
 // nameOf labels a target in tables, with the name that the command line has.
 func nameOf(t *andrewTarget) string {
+	details := t.Durability
 	if t.Replicas > 0 {
-		return fmt.Sprintf("%s (%d replicas, %s)", t.Target, t.Replicas, t.Durability)
+		details = fmt.Sprintf("%d replicas, %s", t.Replicas, t.Durability)
 	}
-	return t.Target + " (" + t.Durability + ")"
+	return t.Target + " (" + details + ")" + result.MachinesSuffix(t.Machines)
 }
 
 // readableName labels a target in a chart that stands alone. It adds what s.conditions leaves open.
@@ -61,7 +64,7 @@ func (s *andrewSummary) readableName(t *andrewTarget) string {
 	if t.Durability != s.Durability {
 		name += ", durability " + t.Durability
 	}
-	return name
+	return name + result.MachinesSuffix(t.Machines)
 }
 
 // versions lists the targets' versions of NFS.
@@ -80,9 +83,14 @@ func (s *andrewSummary) workloadName() string { return cmp.Or(workloadNames[s.Wo
 // title tells a series from the others on the page.
 func (s *andrewSummary) title() string {
 	title := s.workloadName()
+	if slices.ContainsFunc(s.Targets, func(t andrewTarget) bool { return t.Machines > 1 }) {
+		title += " on several machines"
+	}
 	switch {
 	case len(s.faulted()) > 0:
 		title += " under faults"
+	case s.Neighbour:
+		title += " beside a neighbour that writes"
 	case slices.ContainsFunc(s.Targets, func(t andrewTarget) bool { return t.Probe != nil }):
 		title += " beside a second writer"
 	}

@@ -1,6 +1,7 @@
 package result
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 type Target struct {
 	Target           string                                `json:"target"`
 	Fault            string                                `json:"fault"`
+	Machines         int                                   `json:"machines,omitempty"` // that worked at once; 0 without --machines
 	Replicas         int                                   `json:"replicas"`
 	Durability       string                                `json:"durability"`
 	Runs             int                                   `json:"runs"`
@@ -26,7 +28,7 @@ type Target struct {
 	Probe            *measure.Statistic                    `json:"probe,omitempty"`         // the prober's median call
 	Recovered        *measure.Statistic                    `json:"recovered,omitempty"`     // of a restarted replica
 	ViewChanges      *measure.Statistic                    `json:"view_changes,omitempty"`  // of bfs
-	ReplicaCalls     *measure.Statistic                    `json:"replica_calls,omitempty"` // of the gateway
+	ReplicaCalls     *measure.Statistic                    `json:"replica_calls,omitempty"` // of all gateways
 	ReplicaBytes     *measure.Statistic                    `json:"replica_bytes,omitempty"`
 	// SyncsPerChange counts those of all the target's processes.
 	SyncsPerChange compare.Syncs `json:"syncs_per_change,omitempty"`
@@ -34,6 +36,17 @@ type Target struct {
 	ToNormal *float64 `json:"to_normal,omitempty"`
 	// AgainstOld compares each phase, the total and the longest pause with the version that --old names.
 	AgainstOld map[string]*measure.Paired `json:"against_old,omitempty"`
+}
+
+// MachinesSuffix follows the name of a target that ran with --machines.
+func MachinesSuffix(machines int) string {
+	switch machines {
+	case 0:
+		return ""
+	case 1:
+		return ", 1 machine"
+	}
+	return fmt.Sprintf(", %d machines", machines)
 }
 
 // Files is the summary of bench/andrew.
@@ -46,6 +59,7 @@ type Files struct {
 	Network    string                    `json:"network,omitempty"`
 	Latency    string                    `json:"latency,omitempty"`
 	Flush      string                    `json:"flush,omitempty"`
+	Neighbour  bool                      `json:"neighbour,omitempty"` // the prober had a machine of its own
 	Scale      int                       `json:"scale"`
 	Durability string                    `json:"durability"`
 	Compiler   string                    `json:"compiler,omitempty"`
