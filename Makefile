@@ -293,14 +293,14 @@ figures: build bench-deps ## Measure, and write the tables and the chart of READ
 	$(FIGURES)/postmark $(DEFAULTS) --workload postmark --scale 4
 	$(FIGURES)/sequential $(LARGE)
 	$(FIGURES)/probed --durability disk --targets bfs@4.2 --workload sequential --prober --runs 3
-	$(FIGURES)/andrew-network $(DEFAULTS) $(DELAYED) --scale 3
-	$(FIGURES)/andrew-neighbour $(DEFAULTS) $(DELAYED) --scale 3 --neighbour --probe 200ms
+	$(FIGURES)/andrew-network $(DEFAULTS) $(DELAYED) --scale 2
+	$(FIGURES)/andrew-neighbour $(DEFAULTS) $(DELAYED) --scale 2 --neighbour --probe 200ms
 	$(FIGURES)/machines $(DEFAULTS) $(DELAYED) --scale 1 --machines 1,2,4 --runs 3
 	$(FIGURES)/postmark-network $(DEFAULTS) $(DELAYED) --workload postmark --scale 2
 	$(FIGURES)/sequential-network $(LARGE) $(APART) --runs 3
-	$(FIGURES)/andrew-memory --targets bfs@4.2,plain@4.2,ganesha-mem@4.2,knfsd@4.2,plain,go-nfs --baseline plain@4.2 --scale 4 --runs 3
+	$(FIGURES)/andrew-memory --targets bfs@4.2,plain@4.2,ganesha-mem@4.2,knfsd@4.2,plain,go-nfs --baseline plain@4.2 --scale 2 --runs 3
 	$(FIGURES)/sequential-memory --targets bfs@4.2,plain@4.2 --workload sequential --runs 3
-	$(FIGURES)/faults --durability disk --targets bfs@4.2 --faults all --scale 4 --runs 3
+	$(FIGURES)/faults --durability disk --targets bfs@4.2 --faults all --scale 2 --runs 3
 	bin/report --out $(OBS)/figures.html --chart docs/andrew.svg --manual README.md,docs/performance.md \
 		$(OBS)/figures/{andrew,postmark,sequential,probed,andrew-{network,neighbour},machines,{postmark,sequential}-network,{andrew,sequential}-memory,faults}
 

@@ -30,7 +30,8 @@ type server struct {
 func (b *benchmark) startServer(ctx context.Context, l launcher, t trial) (_ *server, err error) {
 	port := 2049 // always free in a private network
 	if l.network == nil {
-		if port, err = loopback.Ports(b.options.gatewayPort(0, t.gateways())); err != nil {
+		port, err = loopback.Ports(b.options.gatewayPort(0, max(1, t.gateways())))
+		if err != nil {
 			return nil, err
 		}
 	}
