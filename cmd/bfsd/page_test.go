@@ -207,7 +207,7 @@ func work(t *testing.T, front string) {
 // screenshot stops the page's updates and saves it for the manual, with a usual name in place of dir.
 func (b *browser) screenshot(path, dir string) {
 	b.t.Helper()
-	evaluate[bool](b, fmt.Sprintf(`show = () => {}; document.querySelectorAll("#findings p").forEach(p => p.textContent = p.textContent.replace(%q, "/etc/bfsd")); true`, dir))
+	evaluate[bool](b, fmt.Sprintf(`show = () => {}; document.querySelectorAll("#findings p").forEach(p => p.textContent = p.textContent.replaceAll(%q, "/etc/bfsd")); true`, dir))
 	png, err := chromedp.Run(b.ctx, chromedp.CaptureScreenshot())
 	kit.Must(b.t, err)
 	kit.Write(b.t, path, string(png), 0o644)
