@@ -31,11 +31,6 @@ LIBRARIES = $(filter-out $(E2E) $(PROGRAMS),$(PACKAGES))
 CONCURRENT = $(call holding,^\s+go \w|\.Go\b|sync\.(RW)?Mutex)
 RACED = $(filter-out ./bench/% ./internal/test/% ./fsstate ./replica/sim ./replica/world,$(filter $(LIBRARIES),$(CONCURRENT)))
 
-# What the releases have stored, if it lies beside the source tree. Tests open it.
-ifneq ($(wildcard ../shared/released),)
-export BFSD_RELEASED ?= $(CURDIR)/../shared/released
-endif
-
 .DEFAULT_GOAL := help
 
 FIRST_TARGETS := build install up demo andrew quick test test-long test-hours lint clean help-all
