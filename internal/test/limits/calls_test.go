@@ -1,0 +1,107 @@
+package limits
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"bfsd/internal/fsop"
+	"bfsd/internal/test/tier"
+	"bfsd/internal/test/world"
+	"bfsd/nfs/nfs3"
+	"bfsd/nfs/rpc"
+	"bfsd/nfs/xdr"
+	"bfsd/replica/promise"
+)
+
+// callsOf returns how many calls a gateway has sent to the replicas.
+func callsOf(w *world.World, g *world.Gateway) (calls int) {
+	w.T.Helper()
+	_, metrics := g.Get("/metrics")
+	_, rest, _ := strings.Cut(metrics, "\nbfsd_client_calls_started_total ")
+	_, err := fmt.Sscan(rest, &calls)
+	w.Must(err)
+	return calls
+}
+
+// fillDirectory makes a directory of empty files, whose names have a length.
+func fillDirectory(w *world.World, files, length int) nfs3.FH {
+	w.T.Helper()
+	c, root := w.Gateways[0].Mount()
+	ctx, attr := w.Context(), nfs3.Sattr{Mode: new(uint32(0o755))}
+	dir, err := c.Mkdir(ctx, root, fmt.Sprint(files), attr)
+	w.Must(err)
+	var group errgroup.Group
+	group.SetLimit(32)
+	for i := range files {
+		group.Go(func() error {
+			_, err := c.Create(ctx, dir.Object, fmt.Sprintf("%0*d", length, i), nfs3.Guarded, attr)
+			return err
+		})
+	}
+	w.Must(group.Wait())
+	return dir.Object
+}
+
+// getACL is procedure 1 of the program NFSACL, for both lists.
+func getACL(w *world.World, c *rpc.Client, file nfs3.FH) {
+	w.T.Helper()
+	const bothLists = 0xf
+	call := rpc.Call{Prog: 100227, Vers: 3, Proc: 1, Cred: rpc.Credential{Flavor: rpc.AuthSys, Machine: "nfsclient"}}
+	results, err := c.Call(w.Context(), call, func(args *xdr.Encoder) {
+		args.Opaque(file)
+		args.Uint32(bothLists)
+	})
+	w.Must(err)
+	status := nfs3.Status(xdr.NewDecoder(results).Uint32())
+	if status != nfs3.OK {
+		w.T.Fatalf("GETACL: %v", status)
+	}
+}
+
+// ls -l reads a directory, and then asks for the access control list of each file. That must not
+// reach the replicas, even if the gateway's cache is empty or too small for the directory.
+func TestALongListingCostsNoCallForEachFile(t *testing.T) {
+	tier.Long(t)
+	const small, large = 100, fsop.ObserveMax / 350 // an entry with a long name takes more bytes
+	const idle = promise.Term * 6 / 5               // which empties the gateway's cache
+	world.Run(t, world.Options{Empty: true}, func(t *testing.T, w *world.World) {
+		smallDir, largeDir := fillDirectory(w, small, 8), fillDirectory(w, large, fsop.NameMax)
+		reader := w.Gateways[1]
+		c, _ := reader.Mount()
+		conn, err := reader.Machine.Start().Dial(w.Context(), reader.NFS)
+		w.Must(err)
+		lists := rpc.NewClient(conn)
+		defer lists.Close()
+		for _, l := range []struct {
+			name        string
+			dir         nfs3.FH
+			rest        time.Duration // before the listing
+			files, most int
+		}{
+			{"at first", smallDir, 0, small, 20},
+			{"after a rest", smallDir, idle, small, 20},
+			{"too large for the cache", largeDir, idle, large, large / 10},
+		} {
+			time.Sleep(l.rest)
+			before := callsOf(w, reader)
+			entries, err := c.ReadDirAll(w.Context(), l.dir)
+			w.Must(err)
+			listed := 0
+			for _, e := range entries {
+				if e.Name != "." && e.Name != ".." {
+					getACL(w, lists, e.Object)
+					listed++
+				}
+			}
+			calls := callsOf(w, reader) - before
+			t.Logf("%s: %d calls for %d files", l.name, calls, listed)
+			if listed != l.files || calls > l.most {
+				t.Errorf("want %d files for at most %d calls", l.files, l.most)
+			}
+		}
+	})
+}
