@@ -10,6 +10,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -125,7 +126,7 @@ func writeUntil(ctx context.Context, c *nfsclient.Client, dir nfs3.FH, stop <-ch
 		select {
 		case <-stop:
 			return written, nil
-		default:
+		case <-time.After(tier.Stretch(20*time.Millisecond, 0)): // a user's pace
 		}
 		if _, err := c.WriteFile(ctx, dir, fmt.Sprint(written), []byte("load"), 0o644); err != nil {
 			return written, err
@@ -225,7 +226,9 @@ func TestABackupUnderLoadComesBackAsACluster(t *testing.T) {
 	}
 	// The new cluster can be backed up as well.
 	harness.StartUp(s, fresh)
-	exportTo(t, fresh, filepath.Join(t.TempDir(), "again.tar"))
+	again := filepath.Join(t.TempDir(), "again.tar.zst")
+	exportTo(t, fresh, again)
+	harness.ImportCluster(t, again)
 }
 
 // forged adds a directory to a backup, with everything that proves it but the replicas' signatures.

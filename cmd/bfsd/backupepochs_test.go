@@ -4,12 +4,15 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"bfsd/internal/exit"
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 )
 
@@ -46,22 +49,24 @@ func TestTheFirstClusterFileMakesAndProvesBackupsOfAllEpochs(t *testing.T) {
 	root, c := harness.MountLibrary(t, addr)
 	export("signed by")
 
-	changed := make(chan struct{})
-	go func() {
-		defer close(changed)
-		bfsd("", "member", "grow", "--config", file, "--hosts", strings.SplitN(harness.HostsHere(), ",", 2)[1], "--port", strconv.Itoa(harness.FreePort(t)))
-		bfsd("", "member", "shrink", "--config", file)
-	}()
-	for done := false; !done && !t.Failed(); {
-		select {
-		case <-changed:
-			done = true
-		default:
+	for _, change := range [][]string{
+		{"grow", "--hosts", strings.SplitN(harness.HostsHere(), ",", 2)[1], "--port", strconv.Itoa(harness.FreePort(t))},
+		{"shrink"},
+	} {
+		var said kit.Buffer
+		ended := make(chan int, 1)
+		go func() {
+			ended <- run(t.Context(), slices.Concat([]string{"member"}, change, []string{"--config", file}), &said, &said)
+		}()
+		harness.Await(t, "bfsd member "+change[0], func() bool {
 			export("signed by")
+			time.Sleep(tier.Stretch(500*time.Millisecond, 0)) // each archive is checked below
+			return len(ended) > 0 || t.Failed()
+		}, said.String)
+		code := harness.Receive(t, "its exit code", ended)
+		if code != exit.OK || t.Failed() {
+			t.Fatalf("bfsd member %v exits with %d:\n%s", change, code, &said)
 		}
-	}
-	if <-changed; t.Failed() {
-		return
 	}
 	if _, err := c.WriteFile(t.Context(), root, "late", []byte("in epoch 2"), 0o644); err != nil {
 		t.Fatal(err)

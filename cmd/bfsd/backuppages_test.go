@@ -153,9 +153,12 @@ func TestBackupsAndChecksTakeLittleMemory(t *testing.T) {
 	if out := little("import", archive, "--check"); !strings.Contains(out, hex.EncodeToString(root[:])) {
 		t.Errorf("the root %x is not in: %s", root, out)
 	}
-	little("import", throughPipe(t, archive), "--check")
 	piped, dir := filepath.Join(t.TempDir(), "piped"), filepath.Join(t.TempDir(), "new")
 	little("import", throughPipe(t, archive), "--dir", piped, "--hosts", harness.HostsHere())
+	everyWay := tier.Stretch(false, true)
+	if everyWay {
+		little("import", throughPipe(t, archive), "--check")
+	}
 	little("import", archive, "--dir", dir, "--hosts", harness.HostsHere())
 
 	s := harness.Local(t)
@@ -164,18 +167,18 @@ func TestBackupsAndChecksTakeLittleMemory(t *testing.T) {
 	s.AwaitEqualRoots(dir)
 	file, out := filepath.Join(dir, "cluster.toml"), t.TempDir()
 	little("export", "--config", file, "--output", out+"/running")
-	little("export", "--config", file, "--output", out+"/newest", "--newest")
-	if code, _, errs := cliRun(t, "export", "--config", file, "--output", out+"/b.tar.zst"); code != exit.OK {
-		t.Fatal(errs)
+	exported := []string{"running", "stopped"}
+	if everyWay {
+		little("export", "--config", file, "--output", out+"/newest", "--newest")
+		exported = append(exported, "newest")
+		cliOK(t, "export", "--config", file, "--output", out+"/b.tar.zst")
+		cliOK(t, "import", out+"/b.tar.zst", "--dir", out+"/new", "--hosts", harness.HostsHere())
 	}
 	up.Stop()
-	if code, _, errs := cliRun(t, "import", out+"/b.tar.zst", "--dir", out+"/new", "--hosts", harness.HostsHere()); code != exit.OK {
-		t.Errorf("the import of a compressed backup: %s", errs)
-	}
 	little("fsck", "--config", file, "--id", "1")
 	little("export", "--config", file, "--output", out+"/stopped", "--stopped", "2")
 	want := contents(t, archive)
-	for _, name := range []string{"running", "newest", "stopped"} {
+	for _, name := range exported {
 		if !bytes.Equal(contents(t, filepath.Join(out, name)), want) {
 			t.Errorf("%s: other files", name)
 		}

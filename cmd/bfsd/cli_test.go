@@ -27,6 +27,9 @@ func cliRun(t testing.TB, args ...string) (code int, stdout, stderr string) {
 	var out bytes.Buffer
 	var errs kit.Buffer // a command may also say why it waits
 	code = run(ctx, args, &out, &errs)
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		tier.OutOfTime(t, "bfsd %v has not ended after %v:\n%s%s", args, harness.Patience, &out, &errs)
+	}
 	return code, out.String(), errs.String()
 }
 
@@ -313,9 +316,7 @@ func TestUpStartsWithoutAReplicaThatCannot(t *testing.T) {
 	}
 	up := s.Start("up", "--dir", dir, "--nfs", addr)
 	harness.Await(t, "up to say so", func() bool { return strings.Contains(up.Output.String(), "replica 2 ended") }, up.Output.String)
-	if report := s.Status(dir); report.Up() != 3 {
-		t.Errorf("%d replicas are up, want 3: %+v", report.Up(), report)
-	}
+	harness.Await(t, "three replicas", func() bool { return s.Status(dir).Up() == 3 }, up.Output.String)
 }
 
 func TestTheProcessesOfAClusterEndWithUp(t *testing.T) {

@@ -128,7 +128,7 @@ func TestServersOutliveCrowdsWithTheMemoryThatInitNames(t *testing.T) {
 		crowd   crowd
 	}{
 		{"a replica, strangers who mount", false, tier.Hours, crowd{clients: 1000, stranger: true, call: mounts}},
-		{"a replica, strangers who write", false, tier.Long, crowd{clients: 1000, stranger: true, call: writes(64 << 10)}},
+		{"a replica, strangers who write", false, tier.Hours, crowd{clients: 1000, stranger: true, call: writes(64 << 10)}},
 		{"a replica, busy clients", false, tier.Hours, crowd{clients: 400, call: writes(15 << 10)}},
 		{"a gateway, busy clients", true, tier.Hours, crowd{clients: 400, call: writes(15 << 10)}},
 		{"a gateway, large writes that wait", true, tier.Long, crowd{clients: 400, halted: 2, call: writes(64 << 10)}},

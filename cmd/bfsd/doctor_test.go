@@ -25,13 +25,13 @@ func TestDoctorOnARealCluster(t *testing.T) {
 	if code, _, errs := cliRun(t, "wait", "--config", conf); code != exit.OK { // until all have their links
 		t.Fatal(errs)
 	}
-	code, out, errs := cliRun(t, "doctor", "--config", conf, "--id", "2")
+	code, out, errs := cliRun(t, "doctor", "--config", conf, "--id", "2", "--timeout", "1m")
 	if code != exit.OK || strings.Contains(out, "wrong  ") || !strings.Contains(out, "0 wrong") || !strings.Contains(out, "4 of 4 replicas work") || !strings.Contains(out, "replica 2 runs on this machine") {
 		t.Errorf("exit code %d:\n%s%s", code, out, errs)
 	}
 	harness.SignalReplica(t, dir, 2, syscall.SIGKILL)
 	harness.Await(t, "replica 2 to be gone", func() bool { return !clusterdir.InUse(filepath.Join(dir, "replica-2")) }, func() string { return "there" })
-	code, out, errs = cliRun(t, "doctor", "--config", conf, "--id", "2", "--json")
+	code, out, errs = cliRun(t, "doctor", "--config", conf, "--id", "2", "--json", "--timeout", "1m")
 	var report struct{ Findings []doctor.Finding }
 	if err := json.Unmarshal([]byte(out), &report); err != nil {
 		t.Fatalf("%v: %s", err, out)

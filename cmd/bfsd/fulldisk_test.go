@@ -61,7 +61,8 @@ func TestReplicasDoNotFillTheirDisk(t *testing.T) {
 			t.Fatalf("try %d: %v", i, status)
 		}
 	}
-	if code, out, _ := cliRun(t, "status", "--config", dir+"/cluster.toml"); code != exit.OK || !strings.Contains(out, "for lack of space on the disks of replica") {
+	code, out, _ := cliRun(t, "status", "--config", dir+"/cluster.toml", "--timeout", "1m")
+	if code != exit.OK || !strings.Contains(out, "for lack of space on the disks of replica") {
 		t.Errorf("status exits with %d and says:\n%s", code, out)
 	}
 	for i := range 2 {

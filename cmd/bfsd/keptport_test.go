@@ -50,14 +50,12 @@ func TestThePortsStayOpenWhileAGatewayRestarts(t *testing.T) {
 	// told returns the gateway's next message to systemd, and the socket that came with it.
 	told := func() (string, *os.File) {
 		t.Helper()
-		if err := notices.SetReadDeadline(time.Now().Add(time.Minute)); err != nil {
+		if err := notices.SetReadDeadline(time.Now().Add(harness.Patience)); err != nil {
 			t.Fatal(err)
 		}
 		text, rights := make([]byte, 1000), make([]byte, 1000)
 		n, m, _, _, err := notices.ReadMsgUnix(text, rights)
-		if err != nil {
-			t.Fatal(err)
-		}
+		harness.Must(t, err)
 		messages, err := syscall.ParseSocketControlMessage(rights[:m])
 		if err != nil || len(messages) == 0 {
 			return string(text[:n]), nil

@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/exit"
@@ -149,16 +148,13 @@ func TestANewMachineTakesThePlaceOfADeadOne(t *testing.T) {
 	m.start("replica 2")
 	m.awaitSettled(0, 1, 2, 3)
 	// 3. The gateway. Its clients connect anew.
-	before := calls.Load()
-	longest := stop()
+	harness.Await(t, "the load to go on", func() bool { return calls.Load() >= 3 }, m.running[gatewayMachine].Output.String)
+	stop()
 	m.copyConfig(gatewayMachine)
 	m.running[gatewayMachine].Stop()
 	m.start(gatewayMachine)
 	harness.Await(t, "the gateway", func() bool { return supervisor.FirstCall(t.Context(), m.nfs) == nil }, m.running[gatewayMachine].Output.String)
 	root, c = harness.MountLibrary(t, m.nfs)
-	if before < 3 {
-		t.Errorf("there were %d calls meanwhile: no load", before)
-	}
 	for i := range 40 { // past everything that its predecessor may have voted for
 		if _, err := c.WriteFile(t.Context(), root, fmt.Sprint("after ", i), []byte("x"), 0o644); err != nil {
 			t.Fatal(err)
@@ -170,14 +166,11 @@ func TestANewMachineTakesThePlaceOfADeadOne(t *testing.T) {
 	}
 	// The remaining three include the new one: without its votes there is no quorum.
 	m.running["replica 0"].Kill()
-	began := time.Now()
 	for i := range 20 {
 		if _, err := c.WriteFile(t.Context(), root, fmt.Sprint("without 0: ", i), []byte("x"), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
-	t.Logf("%d calls during the replacement, the longest %v; 20 calls with the new replica in every quorum took %v",
-		before, longest.Round(time.Millisecond), time.Since(began).Round(time.Millisecond))
 	m.AwaitEqualRoots(m.admin, 0)
 }
 

@@ -43,7 +43,7 @@ func TestAGatewayGetsANewKey(t *testing.T) {
 		m.copyConfig(name)
 		m.running[name].Stop()
 		m.start(name)
-		if code, out, errs := cliRun(t, "wait", "--config", filepath.Join(m.admin, "cluster.toml"), "--id", line[1], "--timeout", "1m"); code != exit.OK {
+		if code, out, errs := cliRun(t, "wait", "--config", filepath.Join(m.admin, "cluster.toml"), "--id", line[1]); code != exit.OK {
 			t.Fatalf("bfsd wait exits with %d: %s%s", code, out, errs)
 		}
 	}

@@ -56,7 +56,8 @@ func TestAClonedGatewayIsToldSo(t *testing.T) {
 	}
 	clone.Err = nil // it should fail
 	use(at, "after")
-	if code, out, _ := cliRun(t, "doctor", "--config", file); code != exit.Unwell || !strings.Contains(out, "two processes use the key of client 100 (gateway)") {
+	code, out, _ := cliRun(t, "doctor", "--config", file, "--timeout", "1m")
+	if code != exit.Unwell || !strings.Contains(out, "two processes use the key of client 100 (gateway)") {
 		t.Errorf("doctor exits with %d and says:\n%s", code, out)
 	}
 	told := 0

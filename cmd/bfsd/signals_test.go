@@ -41,7 +41,9 @@ func TestASignalEndsACommandThatIsBlocked(t *testing.T) {
 			if err := cmd.Process.Signal(signal); err != nil {
 				t.Fatal(err)
 			}
-			if err := cmd.Wait(); cmd.ProcessState.ExitCode() != exit.Failure {
+			err := cmd.Wait()
+			harness.InTime(t, ctx.Err())
+			if cmd.ProcessState.ExitCode() != exit.Failure {
 				t.Errorf("after the signal: %v: %s", err, &errs)
 			}
 		})
@@ -71,7 +73,9 @@ func TestAnInterruptedSimulationPrintsItsSummary(t *testing.T) {
 	if err := cmd.Process.Signal(syscall.SIGINT); err != nil {
 		t.Fatal(err)
 	}
-	if err := cmd.Wait(); err != nil || !strings.Contains(out.String(), ", 0 failed") {
+	err := cmd.Wait()
+	harness.InTime(t, ctx.Err())
+	if err != nil || !strings.Contains(out.String(), ", 0 failed") {
 		t.Errorf("after the signal: %v: %s", err, &out)
 	}
 }

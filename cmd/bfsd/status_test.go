@@ -40,7 +40,7 @@ func TestStatusTellsOfTheDisk(t *testing.T) {
 		}
 		return true
 	}, func() string { return wrong })
-	code, out, errs := cliRun(t, "status", "--config", dir+"/cluster.toml")
+	code, out, errs := cliRun(t, "status", "--config", dir+"/cluster.toml", "--timeout", "1m")
 	if code != exit.OK || strings.Count(out, "MiB, sync ") != 4 {
 		t.Errorf("status exits with %d and says: %s%s", code, out, errs)
 	}

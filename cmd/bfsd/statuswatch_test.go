@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"encoding/json"
+	"fmt"
 	"io"
 	"path/filepath"
 	"slices"
@@ -24,9 +25,9 @@ func TestStatusWatch(t *testing.T) {
 	conf := filepath.Join(dir, "cluster.toml")
 	lines := watchStatus(t, "status", "--config", conf, "--watch", "--interval", "50ms")
 	objects := watchStatus(t, "status", "--config", conf, "--watch", "--interval", "50ms", "--json")
-	lines.await("working, 4 of 4 up, view 0, primary 0")
+	lines.await("working, 4 of 4 up, view ", ", primary ")
 	harness.SignalReplica(t, dir, 3, syscall.SIGKILL)
-	lines.await("working, 3 of 4 up, view 0, primary 0", "replica 3 down")
+	lines.await("working, 3 of 4 up, view ", "replica 3 down")
 	harness.SignalReplica(t, dir, 2, syscall.SIGKILL)
 	lines.await("stopped, 2 of 4 up", "replica 2 down; replica 3 down")
 	for {
@@ -82,13 +83,10 @@ func (v *watching) next() string {
 func (v *watching) await(words ...string) {
 	v.t.Helper()
 	last := ""
-	for range 600 {
+	harness.Await(v.t, fmt.Sprintf("a line with %q", words), func() bool {
 		last = v.next()
-		if !slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(last, w) }) {
-			return
-		}
-	}
-	v.t.Fatalf("no line has %q; the last: %s", words, last)
+		return !slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(last, w) })
+	}, func() string { return last })
 }
 
 func (v *watching) end() {

@@ -37,13 +37,14 @@ func TestACommandWaitsForAClusterThatStarts(t *testing.T) {
 	var errs kit.Buffer
 	code := make(chan int, 1)
 	go func() {
-		code <- run(t.Context(), []string{"gateway", "add", "desk", "--config", filepath.Join(dir, "cluster.toml"), "--timeout", "1m"}, io.Discard, &errs)
+		code <- run(t.Context(), []string{"gateway", "add", "desk", "--config", filepath.Join(dir, "cluster.toml"), "--timeout", "10m"}, io.Discard, &errs)
 	}()
 	harness.Await(t, "the command to find the cluster stopped", func() bool { return strings.Contains(errs.String(), "the cluster is stopped") }, errs.String)
 	for id := range uint32(4) {
 		s.StartReplica(dir, id)
 	}
-	if c := <-code; c != exit.OK {
+	c := harness.Receive(t, "the command to end", code)
+	if c != exit.OK {
 		t.Errorf("exit code %d: %s", c, &errs)
 	}
 }

@@ -87,7 +87,7 @@ func TestFaultyReplicasAreNotNoticedThroughAKernelMount(t *testing.T) {
 		t.Run(fmt.Sprintf("of %d, %v", f.replicas, f), func(t *testing.T) {
 			switch {
 			case f.replicas == 4 && f.has(0, "lie"):
-			case f.replicas == 4 && f.kinds[0] != "", f.killed == 0 && f.has(3, "lie"):
+			case f.replicas == 4 && f.kinds[0] != "":
 				tier.Long(t)
 			default:
 				tier.Hours(t)
@@ -103,7 +103,6 @@ func (f faulty) test(t *testing.T) {
 	harness.StartUp(s, dir, "--replicas", fmt.Sprint(f.replicas))
 	g := s.Guest()
 	mnt := s.Mount(g, harness.Port)
-	probe := startProbe(s)
 	tree := tier.Stretch("errors", "net/http")
 	if f.has(0, "slow") { // each batch takes four fifths of the view-change timeout
 		tree = tier.Stretch("cmp", "errors")
@@ -119,14 +118,12 @@ func (f faulty) test(t *testing.T) {
 		}
 	}
 	work.stop()
-	writes := probe()
 	work.compare()
 	report := s.AwaitEqualRoots(dir, f.ids()...)
 	// An equivocating primary may stay: two of three backups agree on its proposal, and the third catches up.
 	if (f.has(0, "mute") || f.killed == 0) && report.View == 0 {
 		t.Error("a primary that is mute or dead still leads")
 	}
-	logFault(t, f.String(), f.replicas, "longest_pause_ms", writes.longest.Milliseconds(), "small_writes", writes.calls, "view", report.View)
 }
 
 // awaitSuspicion waits until another replica has noticed a liar, which shows that it does lie.

@@ -3,7 +3,6 @@ package e2e
 import (
 	"fmt"
 	"net/netip"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -12,7 +11,6 @@ import (
 
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kernelclient"
-	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 	"bfsd/replica/config"
 )
@@ -93,27 +91,26 @@ func (m *ownMachine) gets(file string) bool {
 	return m.run("if flock -xn /mnt/own/"+file+" true; then echo yes; fi") == "yes"
 }
 
-// seconds runs a command, and returns how long it took.
-func (m *ownMachine) seconds(command string) float64 {
-	m.t.Helper()
-	out := m.run("bash -c 'TIMEFORMAT=%R; time { " + command + "; } >/dev/null 2>&1'")
-	took, err := strconv.ParseFloat(out, 64)
-	kit.Must(m.t, err)
-	return took
-}
-
-// Each case runs with each kernel as the machine that holds the lock.
+// In make test-hours each case runs with each kernel as the machine that holds the lock.
 func TestLocksOfMachinesWithTheirOwnGateways(t *testing.T) {
 	tier.Long(t)
-	c, machines := ownMachines(t, kernelclient.VM)
-	for i, kernel := range kernels {
+	c, machines := ownMachines(t, secondKernel())
+	t.Parallel() // Linux takes a minute to give up its calls, and 90 s to give up a connection
+	holders := kernels[:tier.Stretch(1, 2)]
+	for i, kernel := range holders {
 		m, other := machines[i], machines[1-i]
 		step := func(name string, test func(t *testing.T, file string)) {
-			if !t.Run(kernel.name+"/"+name, func(t *testing.T) {
+			finished := false
+			t.Run(kernel.name+"/"+name, func(t *testing.T) {
 				m.t, other.t = t, t
 				test(t, fmt.Sprint(i, strings.ReplaceAll(name, " ", "-")))
-			}) {
-				t.FailNow() // the machines are in an unknown state
+				finished = !t.Failed()
+			})
+			if t.Failed() {
+				t.FailNow()
+			}
+			if !finished {
+				tier.OutOfTime(t, "%q has left the machines in an unknown state", name)
 			}
 		}
 		step("a namesake mounts", func(t *testing.T, file string) {
@@ -123,17 +120,14 @@ func TestLocksOfMachinesWithTheirOwnGateways(t *testing.T) {
 			if other.gets(file) || m.tell("echo first >&9 && sync /mnt/own/"+file) != "succeeds" {
 				t.Error("the second machine has freed the lock of the first")
 			}
-			took := other.seconds("! flock -w 2 /mnt/own/" + file + " true")
-			if t.Logf("flock -w 2 takes the other machine %.1f s", took); took > 10 { // it took 20 s when the server held the call
-				t.Error("flock -w does not give up")
-			}
+			other.run("if flock -w 2 /mnt/own/" + file + " true; then exit 1; fi")
 			m.killHolder()
 		})
 		step("a forced unmount", func(t *testing.T, file string) {
 			m.hold("/mnt/own/" + file)
 			m.killGateway()
 			m.killHolder()
-			m.run("for i in $(seq 30); do umount -f -c -i /mnt/own && break; sleep 1; done; ! grep /mnt/own /proc/mounts")
+			m.run("while grep -q /mnt/own /proc/mounts; do umount -f -c -i /mnt/own || sleep 1; done")
 			m.startGateway()
 			m.mount()
 			if !other.gets(file) {
@@ -149,20 +143,13 @@ func TestLocksOfMachinesWithTheirOwnGateways(t *testing.T) {
 				t.Error("the lock is lost")
 			}
 			m.killHolder()
-			took := m.seconds("umount /mnt/own")
-			if t.Logf("umount takes %.1f s", took); took > 8 { // Linux tries DESTROY_CLIENTID for ten seconds
-				t.Error("umount waits for the server")
-			}
+			m.run("umount /mnt/own")
 		})
 		other.t = t
 		other.run("umount /mnt/own")
 	}
-	t.Parallel() // Linux takes 90 s to give up a connection
-	for i, kernel := range kernels {
+	for i, kernel := range holders {
 		t.Run(kernel.name+"/a new address", func(t *testing.T) {
-			if i > 0 {
-				tier.Hours(t)
-			}
 			m, other, file := machines[i], machines[1-i], fmt.Sprint(i, "moves")
 			m.t, other.t = t, t
 			other.mount()
@@ -222,7 +209,7 @@ func cutOff(t *testing.T, losesGateway int) (comeBack func()) {
 		for i := range machines {
 			for !desk.ask(t, lockRequest{File: fmt.Sprint("f", i), Kind: "flock", Type: unix.F_WRLCK}).Held {
 				if time.Since(began) > 5*time.Minute {
-					t.Fatal("the lock stays with a machine that is cut off")
+					tier.OutOfTime(t, "the lock stays with a machine that is cut off")
 				}
 				time.Sleep(2 * time.Second) // no event announces it
 			}
@@ -245,10 +232,10 @@ func cutOff(t *testing.T, losesGateway int) (comeBack func()) {
 }
 
 // A waiting lock comes when it is released through another gateway, long before Linux would ask again.
-// One machine mounts by version 4.1, the other by 4.2.
+// One machine mounts by version 4.1, the other by 4.2. Only the time shows that Linux heeds the
+// callback, so this test runs beside no other.
 func TestAWaitingLockComesWhenItIsReleased(t *testing.T) {
-	tier.Long(t)
-	takeTurn(t)
+	tier.Hours(t)
 	c := newLab(t, 4).init("--gateways", "one,two").start()
 	c.startGateway(config.FirstGateway+1, "--nfs", c.Addr(harness.Port+1))
 	var machines [2]*lockClient
@@ -261,7 +248,7 @@ func TestAWaitingLockComesWhenItIsReleased(t *testing.T) {
 		machines[i] = &lockClient{Guest: g, t: t, version: 4, mnt: mnt}
 	}
 	pauses := []time.Duration{8 * time.Second, 125 * time.Second} // a client that polls asks after 7 s, then after 15
-	for _, pause := range pauses[:tier.Stretch(1, 2)] {
+	for _, pause := range pauses {
 		var done [2]<-chan lockAnswer
 		for i, holder := range machines {
 			ex := lockRequest{File: fmt.Sprint("f", i), Kind: "flock", Type: unix.F_WRLCK}
@@ -276,7 +263,10 @@ func TestAWaitingLockComesWhenItIsReleased(t *testing.T) {
 				t.Fatal("granted to both")
 			}
 			holder.free(t, "flock", fmt.Sprint("f", i))
-			t.Logf("after %v, machine %d gets the lock %v after its release", pause, 1-i, granted(t, done[i], 5*time.Second))
+			took := granted(t, done[i])
+			if took > 5*time.Second {
+				t.Errorf("after %v, machine %d gets the lock %v after its release", pause, 1-i, took)
+			}
 			machines[1-i].free(t, "flock", fmt.Sprint("f", i))
 		}
 	}

@@ -61,7 +61,7 @@ func (c *cluster) file() *config.Cluster {
 
 func (c *cluster) must(err error) {
 	c.T.Helper()
-	kit.Must(c.T, err)
+	harness.Must(c.T, err)
 }
 
 // edit changes the operator's cluster.toml, and returns it.
@@ -135,14 +135,16 @@ func (c *cluster) startGateway(key wire.ClientID, more ...string) {
 // exits runs an operator's command that must end with an exit code, and returns all its output.
 func (c *cluster) exits(code int, command string, args ...string) string {
 	c.T.Helper()
-	ctx, cancel := context.WithTimeout(c.T.Context(), harness.Patience)
-	defer cancel()
-	cmd := c.Command(ctx, slices.Concat(strings.Fields(command), args, []string{"--config", c.config()})...)
-	out, err := cmd.CombinedOutput()
+	line := slices.Concat(strings.Fields(command), args, []string{"--config", c.config()})
+	if command == "status" || command == "doctor" {
+		line = append(line, "--timeout", "1m") // by default a replica has two seconds to answer
+	}
+	cmd := c.Command(c.T.Context(), line...)
+	out, err := harness.CombinedOutput(c.T, cmd)
 	if cmd.ProcessState.ExitCode() != code {
 		c.T.Fatalf("bfsd %s %v: %v, want exit code %d: %s", command, args, err, code, out)
 	}
-	return string(out)
+	return out
 }
 
 // bfsd runs an operator's command that must succeed.
@@ -154,7 +156,7 @@ func (c *cluster) bfsd(command string, args ...string) string {
 // wait runs bfsd wait, as in the guide.
 func (c *cluster) wait(ids ...int) {
 	c.T.Helper()
-	command := "wait --timeout 2m"
+	command := "wait"
 	for _, id := range ids {
 		command += fmt.Sprint(" --id ", id)
 	}

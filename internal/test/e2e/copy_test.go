@@ -14,11 +14,8 @@ import (
 
 func TestAKernelMountOfFourReplicasHoldsWhatWasCopiedIntoIt(t *testing.T) {
 	takeTurn(t)
-	for _, version := range []int{3, 4} {
+	for _, version := range tier.Pick([]int{4}, tier.Stretch([]int{3}, []int{3, 4})) {
 		t.Run(fmt.Sprint("version ", version), func(t *testing.T) {
-			if version == 3 {
-				tier.Long(t)
-			}
 			copyThroughMount(t, version, tier.Stretch("net/http", "crypto go net"))
 		})
 	}
@@ -61,12 +58,12 @@ func copyThroughMount(t *testing.T, version int, trees string) {
 }
 
 func TestABackupKilledDuringACopyIsNotNoticed(t *testing.T) {
-	tier.Long(t)
+	tier.Hours(t)
 	takeTurn(t)
 	s, dir := harness.NewSite(t), t.TempDir()
 	harness.StartUp(s, dir)
 	g := s.Guest()
-	work := startCopies(s, g, s.Mount(g, harness.Port), tier.Stretch("errors", "crypto"), "copy", busy)
+	work := startCopies(s, g, s.Mount(g, harness.Port), "crypto", "copy", busy)
 	victim := (s.Status(dir).Primary + 1) % 4
 	harness.SignalReplica(t, dir, victim, syscall.SIGKILL)
 	work.awaitRounds(1)

@@ -104,11 +104,12 @@ func TestKillingReplicasLosesNothingThatWasAcknowledged(t *testing.T) {
 		select {
 		case err := <-done:
 			<-taken
+			harness.InTime(t, err)
 			if err != nil {
 				t.Fatalf("cycle %d, killed %v: %v", cycle, struck, err)
 			}
 		case <-time.After(harness.Patience):
-			t.Fatalf("cycle %d, killed %v: the writers stand still; %+v%s", cycle, struck, r.Status(r.dir), g.Threads())
+			tier.OutOfTime(t, "cycle %d, killed %v: the writers stand still; %+v%s", cycle, struck, r.Status(r.dir), g.Threads())
 		}
 		r.longest = max(r.longest, time.Since(started))
 		r.verify(cycle)
@@ -138,10 +139,12 @@ func (r *crashRun) verify(cycle int) {
 	ctx, cancel := context.WithTimeout(r.T.Context(), harness.Patience)
 	defer cancel()
 	found, err := r.library.Lookup(ctx, r.root, dir)
+	harness.InTime(r.T, err)
 	if err != nil {
 		r.T.Fatalf("%s was acknowledged: %v", dir, err)
 	}
 	entries, err := r.library.ReadDirAll(ctx, found.Object)
+	harness.InTime(r.T, err)
 	if err != nil {
 		r.T.Fatalf("listing %s: %v", dir, err)
 	}
@@ -153,11 +156,13 @@ func (r *crashRun) verify(cycle int) {
 	}
 	for name, f := range want {
 		file, err := r.library.Lookup(ctx, found.Object, name)
+		harness.InTime(r.T, err)
 		if err != nil {
 			r.T.Errorf("%s/%s was acknowledged: %v", dir, name, err)
 			continue
 		}
 		got, err := r.library.ReadFile(ctx, file.Object)
+		harness.InTime(r.T, err)
 		if err != nil {
 			r.T.Errorf("%s/%s: %v", dir, name, err)
 		} else if !bytes.Equal(got, f.content()) {

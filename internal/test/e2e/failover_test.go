@@ -30,11 +30,11 @@ func testFailOver(t *testing.T, version int) {
 	c := newCluster(harness.NewSite(t)).init("--gateways", "a,b").start()
 	g := c.Guest()
 	mnt := c.MountBy(version, g, harness.Port)
-	churn, times := startChurn(c.Site, g, mnt+"/churn", 8, busy), tier.Stretch(3, 20)
+	churn, times := startChurn(c.Site, g, mnt+"/churn", 8, busy), tier.Stretch(2, 20)
 	for i := range wire.ClientID(times) {
 		c.gateway.Kill()
 		c.startGateway(config.FirstGateway + (i+1)%2)
-		churn.awaitRounds(16)
+		churn.awaitRounds(tier.Stretch(8, 16))
 	}
 	t.Logf("%d rounds with %d fail-overs; sent again: %v", churn.stop(), times, sentAgain(t, g, mnt))
 	c.AwaitEqualRoots(c.dir)
@@ -68,12 +68,12 @@ func TestAMountWaitsWhileThereIsNoQuorum(t *testing.T) {
 	c := newCluster(harness.NewSite(t)).init().start()
 	c.gateway.Stop()
 	c.startGateway(config.FirstGateway, "--read-timeout", tier.Stretch("2s", "30s"))
-	g := c.Guest()
+	g, threads := c.Guest(), tier.Stretch(4, 8)
 	mounts, churns := map[int]string{}, map[int]*load{}
 	for _, version := range []int{4, 3} { // sentAgain reads up to the last mount
 		mnt, err := g.Mount(t.Context(), kernelclient.MountOptions{Server: c.Host(), Port: harness.Port, Version: version, Extra: []string{timeo}})
 		c.must(err)
-		mounts[version], churns[version] = mnt, startChurn(c.Site, g, fmt.Sprint(mnt, "/", version), 8, rest())
+		mounts[version], churns[version] = mnt, startChurn(c.Site, g, fmt.Sprint(mnt, "/", version), threads, rest())
 	}
 	harness.SignalReplica(t, c.dir, 1, syscall.SIGSTOP)
 	harness.SignalReplica(t, c.dir, 2, syscall.SIGSTOP)
@@ -81,7 +81,7 @@ func TestAMountWaitsWhileThereIsNoQuorum(t *testing.T) {
 	harness.SignalReplica(t, c.dir, 1, syscall.SIGCONT)
 	harness.SignalReplica(t, c.dir, 2, syscall.SIGCONT)
 	for version, churn := range churns {
-		churn.awaitRounds(16)
+		churn.awaitRounds(2 * threads)
 		t.Logf("%d rounds by version %d; without a quorum for %v", churn.stop(), version, outage)
 	}
 	if len(sentAgain(t, g, mounts[3])) == 0 { // version 4 never repeats a call on one connection

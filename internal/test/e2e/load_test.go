@@ -27,7 +27,7 @@ type load struct {
 }
 
 // rest is a load's pause after each round, in seconds. It leaves processor time to other tests.
-func rest() string { return tier.Stretch("0.4", "0") }
+func rest() string { return tier.Stretch("0.8", "0") }
 
 // busy is no rest, for a fault that must meet calls in flight.
 const busy = "0"
@@ -68,6 +68,7 @@ func (l *load) awaitRounds(n int) {
 	want := l.rounds() + n
 	harness.Await(l.s.T, "the load to go on", func() bool {
 		if l.hasEnded() {
+			harness.InTime(l.s.T, l.err)
 			l.s.T.Fatalf("the load has ended early: %v", l.err)
 		}
 		return l.rounds() >= want
@@ -79,6 +80,7 @@ func (l *load) stop() int {
 	l.s.T.Helper()
 	harness.RunScript(l.s.T, l.guest, ": >"+l.stopFile)
 	harness.Await(l.s.T, "the load to end", l.hasEnded, l.guest.Threads)
+	harness.InTime(l.s.T, l.err)
 	if l.err != nil {
 		l.s.T.Fatalf("the load has failed: %v", l.err)
 	}

@@ -4,7 +4,6 @@ import (
 	_ "embed"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -47,7 +46,7 @@ func TestLocksThroughAGatewayOnTheSameMachine(t *testing.T) {
 		done := waiter.later(t, ex)
 		waits(t, done)
 		holder.free(t, "fcntl", "f")
-		t.Logf("granted after %v", granted(t, done, 10*time.Second))
+		grantedBy(t, done, beforeThePoll)
 		waiter.free(t, "fcntl", "f")
 	}
 	if !a.ask(t, ex).Held {
@@ -57,12 +56,10 @@ func TestLocksThroughAGatewayOnTheSameMachine(t *testing.T) {
 	waits(t, done)
 	a.Kill()
 	again, err := a.Restart(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, err)
 	a.Guest = again
 	a.startLocking()
 	waits(t, done) // without its gateway nothing can notify it
 	begin()
-	t.Logf("granted %v after the gateway was started on the machine that restarted", granted(t, done, time.Minute))
+	grantedBy(t, done, beforeTheLease)
 }

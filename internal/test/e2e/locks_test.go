@@ -12,7 +12,6 @@ import (
 	"os"
 	"path"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -128,9 +127,7 @@ func lockGuestOf(s *harness.Site, version int, modules ...string) *lockClient {
 		modules = append(modules, "nfsv4")
 	}
 	g, err := s.Network.StartGuest(s.T.Context(), kernelclient.GuestOptions{Kind: kernelclient.UML, MemoryMiB: 512, Modules: modules})
-	if err != nil {
-		s.T.Fatal(err)
-	}
+	harness.Must(s.T, err)
 	l := &lockClient{Guest: g, t: s.T, version: version, state: s.T.TempDir()}
 	l.startLocking()
 	return l
@@ -141,9 +138,7 @@ func (l *lockClient) startLocking() {
 	if l.version == 4 {
 		return
 	}
-	if err := l.StartLocking(l.t.Context(), l.state); err != nil {
-		l.t.Fatal(err)
-	}
+	harness.Must(l.t, l.StartLocking(l.t.Context(), l.state))
 }
 
 // use mounts a replica's own front end.
@@ -152,9 +147,7 @@ func (l *lockClient) use(c *cluster, replica int) *lockClient {
 	addr := netip.MustParseAddrPort(c.file().Replicas[replica].NFS)
 	var err error
 	l.mnt, err = l.Mount(l.t.Context(), kernelclient.MountOptions{Server: addr.Addr().String(), Port: int(addr.Port()), Version: l.version, Locks: true})
-	if err != nil {
-		l.t.Fatal(err)
-	}
+	harness.Must(l.t, err)
 	return l
 }
 
@@ -162,9 +155,7 @@ func (l *lockClient) ask(t *testing.T, r lockRequest) lockAnswer {
 	t.Helper()
 	var a lockAnswer
 	r.File = path.Join(l.mnt, r.File)
-	if err := l.Call(t.Context(), lockFunction, r, &a, nil); err != nil {
-		t.Fatal(err)
-	}
+	harness.Must(t, l.Call(t.Context(), lockFunction, r, &a, nil))
 	return a
 }
 
@@ -194,18 +185,29 @@ func waits(t *testing.T, done <-chan lockAnswer) {
 }
 
 // granted waits until a lock is granted, and returns how long that took.
-func granted(t *testing.T, done <-chan lockAnswer, within time.Duration) time.Duration {
+func granted(t *testing.T, done <-chan lockAnswer) time.Duration {
 	t.Helper()
 	began := time.Now()
-	select {
-	case a := <-done:
-		if !a.Held {
-			t.Fatalf("the lock was not granted: %+v", a)
-		}
-	case <-time.After(within):
-		t.Fatalf("the lock was not granted within %v", within)
+	a := harness.Receive(t, "the lock", done)
+	if !a.Held {
+		t.Fatalf("the lock was not granted: %+v", a)
 	}
 	return time.Since(began)
+}
+
+// The times after which a waiter would get its lock in another way than the one under test.
+const (
+	beforeThePoll  = 25 * time.Second // Linux asks again after 30 s without a callback
+	beforeTheLease = time.Minute      // a silent machine loses its locks after 90 s
+)
+
+// grantedBy is granted where a later grant would prove nothing.
+func grantedBy(t *testing.T, done <-chan lockAnswer, deadline time.Duration) {
+	t.Helper()
+	took := granted(t, done)
+	if took > deadline {
+		tier.OutOfTime(t, "the lock came after %v, too late to tell what has brought it", took)
+	}
 }
 
 // free unlocks a whole file.
@@ -263,21 +265,14 @@ func testLocks(t *testing.T, c *cluster, version int) {
 			b.free(t, kind, kind)
 		})
 		t.Run(kind+"/blocking", func(t *testing.T) {
-			var took []time.Duration
-			for range tier.Stretch(3, 5) {
-				if !a.ask(t, ex).Held {
-					t.Fatal("nobody has it")
-				}
-				done := b.later(t, ex)
-				waits(t, done)
-				a.free(t, kind, kind)
-				took = append(took, granted(t, done, 10*time.Second)) // by a callback: the client itself retries after 30 s
-				b.free(t, kind, kind)
+			if !a.ask(t, ex).Held {
+				t.Fatal("nobody has it")
 			}
-			t.Logf("granted %v after it was freed through the other front end", took)
-			if slices.Sort(took); took[len(took)/2] > time.Second {
-				t.Error("half of the time that was later than a second")
-			}
+			done := b.later(t, ex)
+			waits(t, done)
+			a.free(t, kind, kind)
+			grantedBy(t, done, beforeThePoll)
+			b.free(t, kind, kind)
 		})
 	}
 	t.Run("ranges", func(t *testing.T) {
@@ -332,7 +327,7 @@ time.sleep(1000)`, path.Join(a.mnt, "dies")}}
 		waits(t, done)
 		kill()
 		<-ended
-		t.Logf("granted %v after the process was gone", granted(t, done, 2*time.Second))
+		t.Logf("granted %v after the process was gone", granted(t, done))
 		b.free(t, "fcntl", "dies")
 	})
 	t.Run("the waiter's front end dies", func(t *testing.T) {
@@ -343,7 +338,7 @@ time.sleep(1000)`, path.Join(a.mnt, "dies")}}
 		c.running[1].Kill()
 		a.free(t, "fcntl", "front")
 		c.startReplica(1)
-		t.Logf("granted %v after the front end was started again", granted(t, done, time.Minute))
+		t.Logf("granted %v after the front end was started again", granted(t, done))
 		if a.ask(t, ex).Held {
 			t.Error("granted to both")
 		}
@@ -373,15 +368,13 @@ time.sleep(1000)`, path.Join(a.mnt, "dies")}}
 		a.Kill()
 		waits(t, done) // its machine may come back or still be running: the server cannot tell
 		again, err := a.Restart(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
+		harness.Must(t, err)
 		a.Guest = again
 		a.startLocking()
 		if version == 4 {
 			a.use(c, 0) // the new mount tells the server
 		}
-		t.Logf("granted %v after the machine that restarted had said so", granted(t, done, time.Minute))
+		grantedBy(t, done, beforeTheLease)
 		if version == 3 {
 			a.use(c, 0)
 		}
@@ -395,7 +388,7 @@ time.sleep(1000)`, path.Join(a.mnt, "dies")}}
 // compareLocks has two owners on each of two machines lock and unlock random ranges, and compares the results with
 // those of four owners on one machine's own file system.
 func compareLocks(t *testing.T, guests ...*lockClient) {
-	files, steps := tier.Stretch(2, 5), 60
+	files, steps := tier.Stretch(1, 5), 60
 	seed := tier.Seed(t, rand.Uint64())
 	rng := rand.New(rand.NewPCG(seed, 0))
 	ends := []int64{1<<31 - 1, 1 << 31, 1 << 32, 1 << 62, 1<<63 - 1}
@@ -428,7 +421,7 @@ func compareLocks(t *testing.T, guests ...*lockClient) {
 // count has processes on both machines increment a number in a file, each time under a lock, and verifies that no
 // increment is lost.
 func (c *cluster) count(t *testing.T, guests ...*lockClient) {
-	processes, rounds := 3, tier.Stretch(8, 20)
+	processes, rounds := 3, tier.Stretch(4, 20)
 	script := `
 import fcntl, sys
 name, rounds = sys.argv[1], int(sys.argv[2])

@@ -16,19 +16,19 @@ import (
 	"bfsd/replica/config"
 )
 
-// refusedWith repeats a command with a short timeout, which a busy machine may miss for other reasons.
+// refusedWith waits until a command that gives up soon names what it waits for. Until the replicas
+// have got that far, it names something else. It must never succeed.
 func (c *changing) refusedWith(line, want string) {
 	c.T.Helper()
-	var out []byte
+	var out string
 	harness.Await(c.T, "a refusal with "+want, func() bool {
-		ctx, cancel := context.WithTimeout(c.T.Context(), harness.Patience)
-		defer cancel()
 		var err error
-		if out, err = c.Command(ctx, c.args(line+" --timeout 2s")...).CombinedOutput(); err == nil {
+		out, err = harness.CombinedOutput(c.T, c.Command(c.T.Context(), c.args(line+" --timeout 2s")...))
+		if err == nil {
 			c.T.Fatalf("bfsd %s is not refused:\n%s", line, out)
 		}
-		return strings.Contains(string(out), want)
-	}, func() string { return string(out) })
+		return strings.Contains(out, want)
+	}, func() string { return out })
 }
 
 func TestAChangeOfReplicasStopsBeforeItHarmsUsers(t *testing.T) {

@@ -18,9 +18,8 @@ import (
 
 func (c *changing) refused(line, want string) {
 	c.T.Helper()
-	ctx, cancel := context.WithTimeout(c.T.Context(), harness.Patience)
-	defer cancel()
-	if out, err := c.Command(ctx, c.args(line)...).CombinedOutput(); err == nil || !strings.Contains(string(out), want) {
+	out, err := harness.CombinedOutput(c.T, c.Command(c.T.Context(), c.args(line)...))
+	if err == nil || !strings.Contains(out, want) {
 		c.T.Fatalf("bfsd %s: want a refusal with %q, got %v:\n%s", line, want, err, out)
 	}
 }
@@ -29,7 +28,7 @@ func (c *changing) refused(line, want string) {
 // a busy machine the command may end first.
 func (c *changing) interrupt(line, at string) (unfinished bool) {
 	c.T.Helper()
-	ctx, cancel := context.WithTimeout(c.T.Context(), harness.Patience)
+	ctx, cancel := context.WithCancel(c.T.Context())
 	defer cancel()
 	cmd, out, seen := c.Command(ctx, c.args(line)...), &kit.Buffer{}, make(chan struct{})
 	cmd.Stdout, cmd.Stderr = io.MultiWriter(out, &harness.LineWatch{Line: at, Seen: seen}), out
@@ -40,10 +39,11 @@ func (c *changing) interrupt(line, at string) (unfinished bool) {
 		case <-ctx.Done():
 		}
 	}()
-	if err := cmd.Run(); !strings.Contains(out.String(), at) {
+	err := harness.Finish(c.T, cmd)
+	if !strings.Contains(out.String(), at) {
 		c.T.Fatalf("bfsd %s ended with %v before it said %q:\n%s", line, err, at, out)
 	}
-	_, err := os.Stat(filepath.Join(c.dir, "member-change.json"))
+	_, err = os.Stat(filepath.Join(c.dir, "member-change.json"))
 	return err == nil
 }
 
@@ -112,7 +112,7 @@ func TestAChangeOfReplicasWaitsForNoDeadOne(t *testing.T) {
 	before := c.expect(0, 4)
 	c.refused("member replace 3 --host "+c.Host(), "stop it first")
 	c.members[before.Replicas[3].Peer].Kill()
-	c.refused("member rotate-keys --timeout 10s", "--despite 3")
+	c.refusedWith("member rotate-keys", "--despite 3")
 	c.types("member rotate-keys --despite 3", "not connected: gateway", "Replica 3 keeps its key", "An old key of replica 0 is not erased: delete")
 
 	machine := c.carry()

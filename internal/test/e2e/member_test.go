@@ -12,7 +12,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -38,7 +37,7 @@ func newChanging(c *cluster) *changing {
 
 func (c *changing) args(line string) []string {
 	if !strings.Contains(line, "--timeout") {
-		line += " --timeout 2m"
+		line += " --timeout 10m" // the deadline of the test comes first
 	}
 	return append(strings.Fields(line), "--config", c.config())
 }
@@ -158,7 +157,6 @@ func TestTheReplicasChangeUnderAKernelMount(t *testing.T) {
 	takeTurn(t)
 	c := newChanging(newLab(t, 0))
 	c.liars = map[string]bool{"5": true, "6": true}
-	testbin.Build(t, testbin.Variant{Tag: "byzantine"}) // before pauses are measured
 	onLoopback := fmt.Sprint("--nfs=127.0.0.1:", harness.Port)
 	up, _ := harness.StartUp(c.Site, c.dir, onLoopback)
 	c.forwardToLoopback()
@@ -177,11 +175,8 @@ func TestTheReplicasChangeUnderAKernelMount(t *testing.T) {
 		harness.RunScript(t, user.Guest, fmt.Sprintf("echo %s >%s/note", name, user.mnt))
 		c.types("snapshot create " + name)
 		snapshots = append(snapshots, name)
-		probe := startProbe(c.Site)
 		c.change(line, want...)
-		writes := probe()
-		writes.within(t, time.Second)
-		logFault(t, name, replicas, "longest_pause_ms", writes.longest.Milliseconds(), "small_writes", writes.calls)
+		churn.awaitRounds(1)
 		if rival.ask(t, lock).Held {
 			t.Fatalf("%s has lost the lock", name)
 		}
@@ -206,19 +201,20 @@ func TestTheReplicasChangeUnderAKernelMount(t *testing.T) {
 		return suspects[5] && suspects[6]
 	}, func() string { return fmt.Sprintf("%+v", c.Status(c.dir)) })
 	step("shrink", 7, 4, "shrink", "replica 6 at "+grown.Replicas[6].Peer+" may be switched off")
-	for id, old := range moved.Replicas[:tier.Stretch(2, 4)] {
+	for i, id := range tier.Stretch([]int{1}, []int{0, 1, 2, 3}) {
+		old := moved.Replicas[id]
 		want := old.Peer + " may be switched off"
 		if id == 1 {
 			c.members[old.Peer].Kill()
 			delete(c.members, old.Peer)
 			want = old.Peer + " is not erased"
 		}
-		step(fmt.Sprint("replace-", id), uint64(8+id), 4, fmt.Sprintf("replace %d --host %s", id, c.machines(1)), want)
+		step(fmt.Sprint("replace-", id), uint64(8+i), 4, fmt.Sprintf("replace %d --host %s", id, c.machines(1)), want)
 	}
 
 	t.Logf("%d rounds of calls without an error", churn.stop())
 	user.free(t, lock.Kind, lock.File)
-	granted(t, rival.later(t, lock), harness.Patience)
+	granted(t, rival.later(t, lock))
 	rival.free(t, lock.Kind, lock.File)
 	up.Stop()
 	harness.StartUp(c.Site, c.dir, onLoopback) // now only a gateway
@@ -238,6 +234,9 @@ func TestTheClusterOfEachReleaseGrows(t *testing.T) {
 	takeTurn(t)
 	for commit := range releases {
 		t.Run(commit, func(t *testing.T) {
+			if commit != firstRelease && commit != lastRelease {
+				tier.Hours(t)
+			}
 			r := storedBy(t, commit)
 			c := newChanging(newCluster(harness.NewSite(t))) // other tests use the releases' ports
 			copyReleased(t, r.dir, c.dir, c.Host())

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 	"bfsd/nfs/nfs3"
@@ -42,10 +43,14 @@ func (m *mirrored) runUntil(written int) mirrorCost {
 	before := received()
 	run := m.Launch(m.command("mirror --dir mirror --every 1h")) // so its counts outlast the run
 	defer run.Kill()
-	count := func(file, label string) int { // fails when the command's time is over
+	count := func(file, label string) int {
 		return numberAfter(m.T, kit.Read(m.T, fmt.Sprintf("/proc/%d/%s", run.Cmd.Process.Pid, file)), label)
 	}
+	began := time.Now()
 	for !printedRoot.MatchString(run.Output.String()) && count("io", "wchar:") < written {
+		if time.Since(began) > harness.Patience {
+			tier.OutOfTime(m.T, "bfsd mirror has not written %d bytes, and says:\n%s", written, run.Output)
+		}
 		time.Sleep(2 * time.Millisecond) // harness.Await would miss most moments
 	}
 	m.must(run.Cmd.Process.Signal(syscall.SIGSTOP))

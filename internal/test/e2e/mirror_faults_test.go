@@ -38,9 +38,12 @@ func (m *mirrored) refusesAnEarlierCluster() {
 	m.restores("ahead", root)
 
 	_, advice, _ := strings.Cut(strings.Replace(refusal, " --key none", "", 1), "follow the cluster:")
-	shell := m.hosts[0].Command(kit.Within(m.T, harness.Patience), "sh", "-ec", advice)
+	shell := m.hosts[0].Command(m.T.Context(), "sh", "-ec", advice)
 	shell.Dir = m.home
-	kit.Output(m.T, shell)
+	out, err := harness.CombinedOutput(m.T, shell)
+	if err != nil {
+		m.T.Fatalf("%s: %v\n%s", advice, err, out)
+	}
 	saved, err := filepath.Glob(filepath.Join(m.home, "mirror-*.tar"))
 	m.must(err)
 	m.there(0, "import --check --trust cluster.toml "+strings.Join(saved, " "), root)
@@ -58,7 +61,7 @@ func (m *mirrored) survivesAFullDisk() {
 	m.write("changing", 6)
 	root := m.update(dir)
 	m.write("changing", 6)
-	for _, free := range []int64{0, 8 << 10, 3 << 20} {
+	for _, free := range tier.Stretch([]int64{0, 3 << 20}, []int64{0, 8 << 10, 3 << 20}) {
 		if os.WriteFile(ballast, make([]byte, 24<<20), 0o600) == nil {
 			m.T.Fatal("the disk is not full")
 		}
@@ -85,8 +88,9 @@ func (m *mirrored) survivesAFullDisk() {
 
 func (m *mirrored) survivesKills() {
 	const mib = 40
+	m.update("mirror") // the state that a kill must leave
 	m.write("large", mib)
-	for _, written := range []int{1, 8 << 10, 8 << 20, 16 << 20, 28 << 20} {
+	for _, written := range tier.Stretch([]int{8 << 10, 28 << 20}, []int{1, 8 << 10, 8 << 20, 16 << 20, 28 << 20}) {
 		m.runUntil(written)
 		m.restores("mirror")
 	}

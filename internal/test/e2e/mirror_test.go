@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -66,7 +67,7 @@ func (m *mirrored) write(name string, mib int) nfs3.FH {
 
 // command prepares bfsd on the mirror's host.
 func (m *mirrored) command(line string) *exec.Cmd {
-	cmd := m.hosts[0].Command(kit.Within(m.T, harness.Patience), m.program, strings.Fields(line)...)
+	cmd := m.hosts[0].Command(context.WithoutCancel(m.T.Context()), m.program, strings.Fields(line)...)
 	cmd.Dir = m.home
 	return cmd
 }
@@ -75,12 +76,12 @@ func (m *mirrored) command(line string) *exec.Cmd {
 func (m *mirrored) there(code int, line string, want ...string) string {
 	m.T.Helper()
 	cmd := m.command(line)
-	out, err := cmd.CombinedOutput()
+	out, err := harness.CombinedOutput(m.T, cmd)
 	if cmd.ProcessState.ExitCode() != code {
 		m.T.Fatalf("bfsd %s: %v, want exit code %d: %s", line, err, code, out)
 	}
-	says(m.T, string(out), want...)
-	return string(out)
+	says(m.T, out, want...)
+	return out
 }
 
 var printedRoot = regexp.MustCompile(`root [0-9a-f]{64}`)
@@ -110,7 +111,6 @@ func TestAMirrorOutlivesItsCluster(t *testing.T) {
 	}{
 		{"disks that were set back", m.refusesAnEarlierCluster},
 		{"a full disk", m.survivesAFullDisk},
-		{"small changes", func() { m.costsLittle(16) }},
 		{"kill -9", m.survivesKills},
 		{"damage", m.repairsDamage},
 		{"a forged head", m.revealsForgery},
@@ -173,7 +173,7 @@ func (m *mirrored) replacesTheCluster() {
 	old := mount(harness.Port)
 	old(variedFiles)
 	m.bfsd("snapshot create monday")
-	old("rm gone bulk*; echo second >>team/plan; echo >team/new; setfattr -n user.colour -v red team/plan")
+	old("rm gone; echo second >>team/plan; echo >team/new; setfattr -n user.colour -v red team/plan")
 	want := mount(harness.Port)(printEverything)
 	says(m.T, want, "green", "red", "user:1003:---", "default:group:3000:rwx")
 	daily, afterLoss := mirrorPage(m.T)

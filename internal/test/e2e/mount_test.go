@@ -8,7 +8,6 @@ import (
 
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kernelclient"
-	"bfsd/internal/test/kit"
 	"bfsd/internal/test/prereq"
 	"bfsd/internal/test/testbin"
 	"bfsd/internal/test/tier"
@@ -53,7 +52,7 @@ func machineOf(t *testing.T, s *harness.Site, kind kernelclient.Kind) (g *kernel
 	prereq.Kernel(t, kind.Available())
 	binary = testbin.Bfsd(t)
 	g, err := s.Network.StartGuest(t.Context(), kernelclient.GuestOptions{Kind: kind, Modules: []string{"nfsv4", "loop"}})
-	kit.Must(t, err)
+	harness.Must(t, err)
 	t.Cleanup(func() { _ = g.Close() }) // with its servers
 	return g, binary
 }

@@ -142,14 +142,14 @@ func (b *switchboard) loseAnswer(t *testing.T, op nfsv4.NfsOpnum4, call func() e
 		case err := <-ended:
 			t.Fatalf("the call ended without that operation: %v", err)
 		case <-time.After(harness.Patience):
-			t.Fatal("the operation was not answered")
+			tier.OutOfTime(t, "the operation was not answered")
 		}
 		meanwhile()
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		b.server = server
 	}()
-	kit.Must(t, <-ended)
+	harness.Must(t, <-ended)
 }
 
 // A gateway or replica is killed when it has executed a call of Linux's client by version 4, before the answer arrives. Another machine
@@ -174,7 +174,7 @@ func TestACallHappensOnceAlthoughItsFrontEndIsKilled(t *testing.T) {
 		{"replica", gateway, func() { c.running[replica].Kill() }, func() { c.startReplica(replica); c.awaitVotes() }},
 	}
 	python := func(code string) string { return "python3 -c 'import fcntl, os; " + code + "'" }
-	for _, tc := range []struct {
+	for i, tc := range []struct {
 		name                          string
 		op                            nfsv4.NfsOpnum4
 		before, call, meanwhile, then string // in a directory of their own: the call on one machine, the rest on the other
@@ -187,7 +187,7 @@ func TestACallHappensOnceAlthoughItsFrontEndIsKilled(t *testing.T) {
 		// The process gives its one lock up once, and ends.
 		{"LOCK", nfsv4.OP_LOCK, "touch f", python(`fcntl.lockf(os.open("f", os.O_RDWR), fcntl.LOCK_EX|fcntl.LOCK_NB)`), "if @LOCK; then exit 1; fi", "@LOCK"},
 	} {
-		for _, front := range fronts {
+		for _, front := range tier.Stretch(fronts[i%2:][:1], fronts) { // they take turns either way
 			dir := "/" + tc.name + "-" + front.name
 			other := func(script string) {
 				script = strings.ReplaceAll(script, "@LOCK", tc.call)

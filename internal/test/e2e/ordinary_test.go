@@ -71,6 +71,9 @@ func TestOrdinaryProgramsWorkAsOnALocalDisk(t *testing.T) {
 	} {
 		for i, kernel := range kernels {
 			t.Run(tc.name+"/"+kernel.name, func(t *testing.T) {
+				if kernel.kind == kernelclient.UML {
+					tier.Hours(t) // the conformance tests have this kernel
+				}
 				dir := fmt.Sprintf("/mnt/own/%d-%d", n, i)
 				a, b := desk{machines[i], dir}, desk{machines[1-i], dir}
 				a.t, b.t = t, t
@@ -208,7 +211,7 @@ func excludeEachOther(holder, waiter desk) {
 		done := waiter.later(t, ex)
 		waits(t, done)
 		holder.free(t, kind, kind)
-		granted(t, done, time.Minute)
+		granted(t, done)
 		waiter.free(t, kind, kind)
 	}
 }

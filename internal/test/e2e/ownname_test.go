@@ -65,7 +65,8 @@ func TestReplicasWhoseOwnNamesAreLoopbackReachEachOther(t *testing.T) {
 		own := strings.Replace(book, host.Address.String(), "127.0.1.1", 1)
 		s.Launch(on(host, own, "replica", "--config", file, "--id", strconv.Itoa(i)))
 	}
-	if out, err := on(lab.Hub(), book, "wait", "--config", file, "--timeout", "2m").CombinedOutput(); err != nil {
+	out, err := harness.CombinedOutput(t, on(lab.Hub(), book, "wait", "--config", file))
+	if err != nil {
 		t.Errorf("the replicas do not reach each other: %v: %s", err, out)
 	}
 }

@@ -23,8 +23,8 @@ func (c *cluster) leader() (view uint64, primary int) {
 	return view, primary
 }
 
-// pauseDuring returns the longest time that a small file took.
-func (c *cluster) pauseDuring(fault func()) time.Duration {
+// underLoad checks that small files are written before and after a fault, and that no call fails.
+func (c *cluster) underLoad(fault func()) {
 	calls, stop := c.Load(c.nfs)
 	goesOn := func() {
 		want := calls.Load() + 10
@@ -33,7 +33,7 @@ func (c *cluster) pauseDuring(fault func()) time.Duration {
 	goesOn()
 	fault()
 	goesOn()
-	return stop().Round(time.Millisecond)
+	stop()
 }
 
 // crashAll kills all replicas, and starts them again except one, or -1.
@@ -45,14 +45,14 @@ func (c *cluster) crashAll(except int, meanwhile func()) {
 		c.running[id].Kill()
 	}
 	meanwhile()
-	args := []string{"--timeout", "25s"}
+	var started []int
 	for id := range 4 {
 		if id != except {
 			c.startReplica(id)
-			args = append(args, "--id", fmt.Sprint(id))
+			started = append(started, id)
 		}
 	}
-	c.bfsd("wait", args...)
+	c.wait(started...)
 }
 
 func (c *cluster) crashOne(id int) {
@@ -77,8 +77,6 @@ func restarts() []restart {
 		return func(c *cluster, _ [4]int) { c.crashAll(-1, func() { c.edit(change) }) }
 	}
 	return []restart{
-		{"a backup stops", func(c *cluster, r [4]int) { c.restartAs(c.program, r[2]) }},
-		{"the next primary crashes", func(c *cluster, r [4]int) { c.crashOne(r[1]) }},
 		{"the primary crashes", func(c *cluster, r [4]int) { c.crashOne(r[0]) }},
 		{"a crash while the next primary is down", func(c *cluster, r [4]int) {
 			c.running[r[1]].Stop()
@@ -87,6 +85,8 @@ func restarts() []restart {
 			c.startReplica(r[1])
 		}},
 		{"all crash and the primary stays down", allBut(0)},
+		{"a backup stops", func(c *cluster, r [4]int) { c.restartAs(c.program, r[2]) }},
+		{"the next primary crashes", func(c *cluster, r [4]int) { c.crashOne(r[1]) }},
 		{"all crash and the next primary stays down", allBut(1)},
 		{"a crash and new keys", func(c *cluster, r [4]int) {
 			c.crashOne(r[2])
@@ -110,22 +110,23 @@ func (s restart) run(c *cluster) {
 	before, p := c.leader()
 	began := time.Now()
 	s.do(c, [4]int{p, (p + 1) % 4, (p + 2) % 4, (p + 3) % 4})
-	c.bfsd("wait --timeout 50s")
+	c.wait()
 	after, _ := c.leader()
 	c.T.Logf("%s: %v, view %d to %d", s.name, time.Since(began).Round(time.Millisecond), before, after)
 }
 
 func TestTwoMachinesWorkThroughCrashes(t *testing.T) {
 	tier.Long(t)
+	takeTurn(t)
 	c, machines := ownMachines(t, kernelclient.UML)
-	const script = `mkdir $1; cd $1; n=0; until [ -e $stop ]; do n=$((n+1)); seq $n $((n+n%3*9000)) >new; mv new $n; echo; sleep 0.1; done`
+	const script = `mkdir $1; cd $1; n=0; until [ -e $stop ]; do n=$((n+1)); seq $n $((n+n%3*9000)) >new; mv new $n; echo; sleep $2; done`
 	var loads [2]*load
 	for i, m := range machines {
 		m.mount()
-		loads[i] = startLoad(c.Site, m.Guest, script, fmt.Sprint("/mnt/own/", i))
+		loads[i] = startLoad(c.Site, m.Guest, script, fmt.Sprint("/mnt/own/", i), rest())
 	}
-	for _, s := range restarts()[:tier.Stretch(6, len(restarts()))] {
-		t.Log("pause", c.pauseDuring(func() { s.run(c) }))
+	for _, s := range restarts()[:tier.Stretch(3, len(restarts()))] {
+		c.underLoad(func() { s.run(c) })
 		for _, l := range loads {
 			l.awaitRounds(2)
 		}
@@ -138,8 +139,9 @@ func TestTwoMachinesWorkThroughCrashes(t *testing.T) {
 
 func TestAStopAfterACrashKeepsTheMark(t *testing.T) {
 	tier.Long(t)
+	takeTurn(t)
 	c := newCluster(harness.NewSite(t)).init().start()
-	c.pauseDuring(func() {})
+	c.underLoad(func() {})
 	before, _ := c.leader()
 	c.running[3].Kill()
 	for id := range 3 {

@@ -9,7 +9,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/fsop"
@@ -23,34 +22,14 @@ import (
 )
 
 // One client asks for a copy in each of its slots, without a gateway's congestion control. A user
-// of another gateway works meanwhile.
-func TestManyCopiesAtOnceLeaveRoomForOthers(t *testing.T) {
-	tier.Long(t)
+// of another gateway works meanwhile. replica/pbft tests how long that user waits.
+func TestManyCopiesAtOnceTakeLittleMemory(t *testing.T) {
+	tier.Hours(t)
 	takeTurn(t)
-	// A busy machine stalls replicas for seconds, which rightly ends a view. Requests that wait in
-	// line must not: so the timeout may grow, but only to half of the time for all copies.
-	for timeout := tier.Stretch(2*time.Second, 500*time.Millisecond); timeout > 0 && !t.Failed(); {
-		this := timeout
-		timeout = 0
-		t.Run(fmt.Sprint("timeout ", this), func(t *testing.T) {
-			switch took, views := floodWithCopies(t, this); {
-			case views == 0:
-			case took < 3*this:
-				t.Errorf("the view has changed %d times in %v", views, took)
-			default:
-				timeout = took / 2
-			}
-		})
-	}
-}
-
-// floodWithCopies returns how long the copies took, and how often the view changed meanwhile.
-func floodWithCopies(t *testing.T, viewChangeTimeout time.Duration) (took time.Duration, views uint64) {
 	const copies = 64
 	// Hardly any stored page stays in memory. The race detector would multiply the memory.
 	s := &harness.Site{T: t, Env: []string{"GOMEMLIMIT=200MiB"}}
 	c := newCluster(s).init("--gateways", "a,b")
-	c.edit(func(file *config.Cluster) { file.Tunables.ViewChangeTimeoutMS = int(viewChangeTimeout.Milliseconds()) })
 	dir := c.dir
 	harness.CheckpointFrequently(t, dir)
 	_, addr := harness.StartUp(s, dir)
@@ -62,11 +41,10 @@ func floodWithCopies(t *testing.T, viewChangeTimeout time.Duration) (took time.D
 		return h
 	}
 	from, to := create("from", bytes.Repeat([]byte("data"), fsop.CopyMax/4)), create("to", nil)
-	flooder, before := dialAs(t, dir, 101), s.AwaitEqualRoots(dir)
+	flooder := dialAs(t, dir, 101)
 
 	ctx, cancel := context.WithTimeout(t.Context(), s.Lifetime())
 	defer cancel()
-	start := time.Now()
 	var ended atomic.Int64
 	var all sync.WaitGroup
 	t.Cleanup(all.Wait)
@@ -75,29 +53,23 @@ func floodWithCopies(t *testing.T, viewChangeTimeout time.Duration) (took time.D
 			defer ended.Add(1)
 			op := &fsop.Op{Args: &fsop.CopyRange{From: from, To: to, ToOffset: i * fsop.CopyMax}}
 			encoded, err := flooder.Invoke(ctx, fsop.EncodeOp(op), false)
+			if t.Context().Err() != nil {
+				return
+			}
 			if r, _ := fsop.DecodeResult(fsop.KindCopyRange, encoded); r == nil || r.(*fsop.RangeResult).Count != fsop.CopyMax {
 				t.Errorf("copy %d: %+v, %v", i, r, err)
 			}
 		})
 	}
-	overtaken, longest := int64(0), time.Duration(0)
 	for i := 0; ended.Load() < copies; i++ {
-		done, began := ended.Load(), time.Now()
 		create(fmt.Sprint("small ", i), nil)
-		overtaken, longest = max(overtaken, ended.Load()-done), max(longest, time.Since(began))
 	}
-	took = time.Since(start)
-
-	after := s.AwaitEqualRoots(dir)
+	s.AwaitEqualRoots(dir)
 	peak := peakMemory(t, harness.ReadPid(t, dir, 0))
-	t.Logf("the user waited for %d copies and %v at most; the primary took %d MiB", overtaken, longest, peak>>20)
-	if overtaken > copies/4 && after.View == before.View { // else the caller fails or repeats
-		t.Errorf("a small call waited for %d of %d copies", overtaken, copies)
-	}
+	t.Logf("the primary took %d MiB", peak>>20)
 	if peak > copies*fsop.CopyMax {
 		t.Errorf("the primary took %d MiB, as if it held all copies at once", peak>>20)
 	}
-	return took, after.View - before.View
 }
 
 // dialAs connects to the replicas with a gateway's key.

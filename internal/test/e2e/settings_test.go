@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"bfsd/internal/nfsclient"
 	"bfsd/internal/test/harness"
@@ -49,7 +48,7 @@ func TestCommandsChangeSettings(t *testing.T) {
 // createThrough creates a file through the front end at an address.
 func createThrough(t *testing.T, addr, name string) error {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), harness.Patience)
 	defer cancel()
 	c, err := nfsclient.Dial(ctx, addr)
 	if err != nil {

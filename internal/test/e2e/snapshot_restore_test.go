@@ -114,7 +114,8 @@ func TestTheMorningAfterRansomware(t *testing.T) {
 	says(t, u.bfsd("snapshot list"), "bfsd snapshot restore evening /home is running")
 	u.startReplica(primary)
 	out := u.bfsd("snapshot restore evening /home")
-	t.Logf("the restore takes %v, and another user's calls %s:\n%s", time.Since(began), stop(), out)
+	stop()
+	t.Logf("the restore takes %v:\n%s", time.Since(began), out)
 	if d := cmp.Diff(before, everything()); d != "" {
 		t.Errorf("(-evening +restored):\n%.3000s", d)
 	}
@@ -127,24 +128,23 @@ func TestTheMorningAfterRansomware(t *testing.T) {
 	}
 }
 
-// keepReading reads a file until stop is called, which says how long the calls took.
-func keepReading(t *testing.T, c *nfsclient.Client, file nfs3.FH) (stop func() string) {
+// keepReading reads a file until stop is called.
+func keepReading(t *testing.T, c *nfsclient.Client, file nfs3.FH) (stop func()) {
 	var stopped atomic.Bool
-	result := make(chan string, 1)
+	ended := make(chan struct{})
 	go func() {
-		took := []time.Duration{0}
-		for ; !stopped.Load() && t.Context().Err() == nil; time.Sleep(10 * time.Millisecond) { // a user's pace
-			began := time.Now()
-			if _, err := c.ReadFile(t.Context(), file); err != nil && t.Context().Err() == nil {
+		defer close(ended)
+		for ; !stopped.Load(); time.Sleep(50 * time.Millisecond) { // a user's pace
+			_, err := c.ReadFile(t.Context(), file)
+			if err != nil && t.Context().Err() == nil {
 				t.Errorf("reading beside the restore: %v", err)
 			}
-			took = append(took, time.Since(began))
 		}
-		slices.Sort(took)
-		result <- fmt.Sprintf("%v in the median of %d, %v at most", took[len(took)/2], len(took), took[len(took)-1])
 	}()
-	return func() string {
+	stop = func() {
 		stopped.Store(true)
-		return <-result
+		harness.Receive(t, "the last read", ended)
 	}
+	t.Cleanup(stop)
+	return stop
 }

@@ -152,8 +152,8 @@ func TestAFullFileSystemNamesTheFewestSnapshots(t *testing.T) {
 	takeTurn(t)
 	u := upWithoutSchedule(harness.NewSite(t), "--max-bytes", "32MiB")
 	guest := u.Guest()
-	dirs := []string{u.MountBy(3, guest, harness.Port), u.Mount(guest, harness.Port)}
-	for _, dir := range dirs {
+	for _, version := range tier.Stretch([]int{4}, []int{3, 4}) {
+		dir := u.MountBy(version, guest, harness.Port)
 		run := func(script string) string { return harness.RunScript(t, guest, "cd "+dir+"\n"+script) }
 		run("echo contract >papers; head -c 8M /dev/urandom >/mnt/image")
 		u.bfsd("snapshot create audit")
@@ -168,7 +168,7 @@ func TestAFullFileSystemNamesTheFewestSnapshots(t *testing.T) {
 			return !slices.ContainsFunc(all, func(r harness.Replica) bool { return r.Files == nil || r.Files.Surplus == nil })
 		})
 		says(t, u.bfsd("status"), advice, "bfsd snapshot restore")
-		doctor, _ := u.Command(t.Context(), "doctor", "--config", u.config()).CombinedOutput() // it warns
+		doctor, _ := u.Command(t.Context(), "doctor", "--timeout", "1m", "--config", u.config()).CombinedOutput() // it warns
 		says(t, string(doctor), advice)
 		says(t, u.metrics(1), `bfsd_files_surplus_snapshot_bytes{snapshots="hour0"} 8.3`)
 		says(t, u.bfsd("snapshot delete --dry-run hour0"), "would free about 8.0 MiB")

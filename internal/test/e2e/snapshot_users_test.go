@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/prereq"
 	"bfsd/internal/test/tier"
 )
@@ -62,6 +63,9 @@ func TestSnapshotsKeepSecretsAmongTheUsersOfAMachine(t *testing.T) {
 	takeTurn(t)
 	for _, kernel := range kernels {
 		t.Run(kernel.name, func(t *testing.T) {
+			if kernel.kind == kernelclient.VM {
+				tier.Hours(t)
+			}
 			u := upWithoutSchedule(harness.NewSite(t))
 			guest, _ := machineOf(t, u.Site, kernel.kind)
 			for _, version := range []int{3, 4} {

@@ -91,6 +91,8 @@ func TestATeamSharesADirectory(t *testing.T) {
 	}
 	for first := range machines {
 		run("inheritance", first, membersInherit)
+	}
+	for _, first := range tier.Stretch([]int{0}, []int{0, 1}) {
 		run("groups", first, theSeventeenthGroupCounts)
 		run("version3", first, version3KeepsLists)
 	}

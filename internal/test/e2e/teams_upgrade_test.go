@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"testing"
@@ -9,10 +10,23 @@ import (
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/testbin"
 	"bfsd/internal/test/tier"
+	"bfsd/replica/config"
+	"bfsd/replica/wire"
 )
 
 // release04 is the last release without access control lists.
 const release04 = "c4df344"
+
+// gatewayAt starts the cluster's nth gateway at the site, and returns its port. command ends with
+// the word gateway, or with flags.
+func (c *cluster) gatewayAt(n int, command ...string) (port int) {
+	c.T.Helper()
+	port = harness.Port + 10*n
+	key := harness.KeyPath(c.dir, config.FirstGateway+wire.ClientID(n))
+	args := slices.Concat(command[1:], []string{"--config", c.config(), "--key", key, "--nfs", c.Addr(port), "--status", c.Addr(port + 1)})
+	c.Launch(c.Program(context.WithoutCancel(c.T.Context()), command[0], args...)).AwaitReady()
+	return port
+}
 
 // Gateways of both releases serve while the replicas of release 0.4 are upgraded.
 func TestListsComeWithAnUpgrade(t *testing.T) {
@@ -23,13 +37,13 @@ func TestListsComeWithAnUpgrade(t *testing.T) {
 	today := c.program
 	c.program = testbin.Commit(t, release04)
 	c.init("--gateways", "site,old,plain,admin").start()
-	old, plain := c.watchedGateway(1, c.program, "gateway"), c.watchedGateway(2, today, "gateway")
-	admin := c.watchedGateway(3, append(withAccounts(t), today, "gateway", "--manage-gids", "--nfs4-acl", "on")...)
+	old, plain := c.gatewayAt(1, c.program, "gateway"), c.gatewayAt(2, today, "gateway")
+	admin := c.gatewayAt(3, append(withAccounts(t), today, "gateway", "--manage-gids", "--nfs4-acl", "on")...)
 
 	guest, mounts := c.Guest(), ""
-	mount := func(name string, g watched) (by4 string) {
-		by4 = c.Mount(guest, g.port)
-		mounts += fmt.Sprintf("%s3=%s; %[1]s4=%[3]s\n", name, c.MountBy(3, guest, g.port), by4)
+	mount := func(name string, port int) (by4 string) {
+		by4 = c.Mount(guest, port)
+		mounts += fmt.Sprintf("%s3=%s; %[1]s4=%[3]s\n", name, c.MountBy(3, guest, port), by4)
 		return by4
 	}
 	run := func(script string) {
@@ -49,9 +63,7 @@ done
 says 'not supported' nfs4_setfacl -a D::1003:r $admin4/f
 `
 	run(works + noLists + `denied max "echo >$admin4/last/early"`)
-	admin.costs(t, "200 opens before the upgrade", 50, func() {
-		run(`max "for i in \$(seq 200); do : <$admin4/f; done"`)
-	})
+
 	for id := range 3 {
 		c.restartAs(today, id)
 		c.wait(id)
@@ -61,9 +73,7 @@ says 'not supported' nfs4_setfacl -a D::1003:r $admin4/f
 	}
 
 	reader := startLoad(c.Site, guest, keepCached, byOld+"/f")
-	old.costs(t, "200 opens through the old gateway", 50, func() {
-		run(`eve "cat $old3/f $old3/d/f $old4/d/f; for i in \$(seq 200); do : <$old4/f; done"`)
-	})
+	run(`eve "cat $old3/f $old3/d/f $old4/d/f $old4/f"`)
 	c.restartAs(today, 3)
 	harness.Await(t, "the new feature level", func() bool {
 		levels := c.inForce()
@@ -81,7 +91,7 @@ denied eve cat $old4/f`)
 	run(`for m in $old3 $old4 $plain4; do ann "cat $m/f; ls $m/d"; denied eve cat $m/f; denied eve ls $m/d; done
 echo >$plain4/d/new; ben "echo >>$old4/d/new"`)
 	// The gateway tries the level again within a second. A kernel would remember a refusal.
-	root, client := c.MountLibrary(c.Addr(admin.port))
+	root, client := c.MountLibrary(c.Addr(admin))
 	last, err := client.Lookup(t.Context(), root, "last")
 	c.must(err)
 	harness.Await(t, "Max's 17th group to count", func() bool {

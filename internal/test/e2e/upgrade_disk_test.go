@@ -50,14 +50,11 @@ func (c *cluster) peakDuring(do func()) int64 {
 
 // Earlier releases keep contents in Pebble. Neither the upgrade nor their way from there into blocks needs a second copy of them.
 func TestAnUpgradeNeedsNoSecondCopy(t *testing.T) {
-	tier.Long(t)
+	tier.Hours(t)
 	takeTurn(t)
-	mib := tier.Size(t, tier.Stretch(256, 768)) // a store may keep 64 MiB of obsolete tables
+	mib := tier.Size(t, 768) // a store may keep 64 MiB of obsolete tables
 	for commit := range releases {
 		t.Run(commit, func(t *testing.T) {
-			if commit != release03 {
-				tier.Hours(t)
-			}
 			u, next := newCluster(harness.NewSite(t)), testbin.Bfsd(t)
 			u.program = testbin.Commit(t, commit)
 			u.init("--max-bytes", strconv.Itoa(1<<30)).start()
@@ -66,7 +63,7 @@ func TestAnUpgradeNeedsNoSecondCopy(t *testing.T) {
 
 			guest := u.Guest()
 			mnt := u.mountRelease(guest, commit)
-			load := startCopies(u.Site, guest, mnt, tier.Stretch("errors", "go/ast"), "copy", rest())
+			load := startCopies(u.Site, guest, mnt, "go/ast", "copy", rest())
 			upgrade := u.peakDuring(func() {
 				for i := range 4 {
 					u.restartAs(next, i)

@@ -114,9 +114,7 @@ func (s *Site) ExportPolicy(dir, verb string, more ...string) (code int, stdout,
 	var out, errs bytes.Buffer
 	cmd := s.Command(s.T.Context(), append([]string{"export-policy", verb, "--config", filepath.Join(dir, "cluster.toml")}, more...)...)
 	cmd.Stdout, cmd.Stderr = &out, &errs
-	if err := cmd.Run(); err != nil && cmd.ProcessState == nil {
-		s.T.Fatal(err)
-	}
+	_ = Finish(s.T, cmd) // the exit code tells
 	return cmd.ProcessState.ExitCode(), out.String(), errs.String()
 }
 

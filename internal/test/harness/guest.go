@@ -1,18 +1,18 @@
 package harness
 
 import (
+	"fmt"
 	"testing"
 
 	"bfsd/internal/test/kernelclient"
-	"bfsd/internal/test/kit"
 )
 
 // Guest boots a kernel client, which runs until the test ends.
 func (s *Site) Guest() *kernelclient.Guest {
 	s.T.Helper()
 	g, err := s.Network.StartGuest(s.T.Context(), kernelclient.GuestOptions{Modules: []string{"nfsv4"}})
-	kit.Must(s.T, err)
-	s.T.Cleanup(func() { kit.Must(s.T, g.Close()) })
+	Must(s.T, err)
+	s.T.Cleanup(func() { Must(s.T, g.Close()) })
 	return g
 }
 
@@ -23,7 +23,7 @@ func (s *Site) Mount(guest *kernelclient.Guest, port int) string { return s.Moun
 func (s *Site) MountBy(version int, guest *kernelclient.Guest, port int) string {
 	s.T.Helper()
 	dir, err := guest.Mount(s.T.Context(), kernelclient.MountOptions{Server: s.Host(), Port: port, Version: version})
-	kit.Must(s.T, err)
+	Must(s.T, err)
 	return dir
 }
 
@@ -32,7 +32,7 @@ func RunScript(t testing.TB, g *kernelclient.Guest, script string) string {
 	t.Helper()
 	out, err := g.Output(t.Context(), kernelclient.Job{Args: []string{"sh", "-euc", script}})
 	if err != nil {
-		t.Fatalf("the script failed:\n%s\n%v", script, err)
+		Must(t, fmt.Errorf("the script failed:\n%s\n%w", script, err))
 	}
 	return out
 }

@@ -11,6 +11,7 @@ import (
 
 	"bfsd/internal/nfsclient"
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
 	"bfsd/nfs/nfs3"
 )
 
@@ -25,7 +26,7 @@ func (s *Site) MountLibrary(addr string) (nfs3.FH, *nfsclient.Client) {
 	s.T.Helper()
 	c := s.Library(addr)
 	root, err := c.Mount(kit.Within(s.T, Patience), "/")
-	kit.Must(s.T, err)
+	Must(s.T, err)
 	return root, c
 }
 
@@ -44,7 +45,7 @@ func (s *Site) Library(addr string) *nfsclient.Client {
 }
 
 // Load writes small files in sequence until stop is called, which returns the longest call and their number. Every call
-// must succeed.
+// must succeed. Only benchmarks and make test-hours write without a rest.
 func (s *Site) Load(addr string) (calls *atomic.Int64, stop func() (longest time.Duration)) {
 	s.T.Helper()
 	root, c := s.MountLibrary(addr)
@@ -52,16 +53,25 @@ func (s *Site) Load(addr string) (calls *atomic.Int64, stop func() (longest time
 	ended := make(chan struct{})
 	calls = new(atomic.Int64)
 	var longest time.Duration
+	rest := tier.Stretch(50*time.Millisecond, 0)
+	_, benchmark := s.T.(*testing.B)
+	if benchmark {
+		rest = 0
+	}
+	s.T.Cleanup(func() { <-ended })
 	go func() {
 		defer close(ended)
 		for ctx.Err() == nil {
 			began := time.Now()
 			if _, err := c.WriteFile(s.T.Context(), root, fmt.Sprint("load ", calls.Load()%1000), []byte("some bytes"), 0o644); err != nil {
-				s.T.Errorf("call %d of the load: %v", calls.Load(), err)
+				if s.T.Context().Err() == nil { // else the test has ended the call
+					s.T.Errorf("call %d of the load: %v", calls.Load(), err)
+				}
 				return
 			}
 			longest = max(longest, time.Since(began))
 			calls.Add(1)
+			time.Sleep(rest)
 		}
 	}()
 	return calls, func() time.Duration {

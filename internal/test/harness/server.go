@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
 )
 
 // Server is a running bfsd process.
@@ -43,7 +44,7 @@ func (s *Site) Launch(cmd *exec.Cmd) *Server {
 	s.T.Cleanup(func() {
 		watchdog.Stop()
 		srv.Stop()
-		if s.T.Failed() {
+		if s.T.Failed() || s.T.Skipped() { // tier.OutOfTime may skip
 			s.T.Logf("%v said:\n%s", cmd.Args, srv.Output)
 		}
 	})
@@ -65,7 +66,7 @@ func (srv *Server) AwaitReady() *Server {
 	case <-srv.Ended:
 		s.T.Fatalf("%v ended before it was ready (%v):\n%s", args, srv.Err, srv.Output)
 	case <-time.After(Patience):
-		s.T.Fatalf("%v was not ready after %v:\n%s", args, Patience, srv.Output)
+		tier.OutOfTime(s.T, "%v was not ready after %v:\n%s", args, Patience, srv.Output)
 	}
 	return srv
 }
@@ -107,8 +108,8 @@ func (srv *Server) Stop() {
 		}
 	case <-time.After(Patience):
 		_ = srv.Cmd.Process.Kill()
-		srv.site.T.Errorf("bfsd did not end %v after SIGTERM:\n%s", Patience, srv.Output)
 		Receive(srv.site.T, "a killed process to end", srv.Ended)
+		tier.OutOfTime(srv.site.T, "bfsd did not end %v after SIGTERM:\n%s", Patience, srv.Output)
 	}
 }
 

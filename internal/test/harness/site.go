@@ -107,12 +107,11 @@ func (s *Site) Program(ctx context.Context, path string, args ...string) *exec.C
 // Run runs a bfsd command at the site, which must succeed, and returns its standard output.
 func (s *Site) Run(args ...string) string {
 	s.T.Helper()
-	ctx, cancel := context.WithTimeout(s.T.Context(), Patience)
-	defer cancel()
 	var out, errs bytes.Buffer
-	cmd := s.Command(ctx, args...)
+	cmd := s.Command(s.T.Context(), args...)
 	cmd.Stdout, cmd.Stderr = &out, &errs
-	if err := cmd.Run(); err != nil {
+	err := Finish(s.T, cmd)
+	if err != nil {
 		s.T.Fatalf("bfsd %v: %v\n%s%s", args, err, &out, &errs)
 	}
 	return out.String()
@@ -132,30 +131,3 @@ func HostsHere() string { return strings.Join(slices.Repeat([]string{loopback.Ho
 
 // Port is the NFS port in a private network.
 const Port = 2049
-
-// Patience is how long a test waits for what must happen. It bounds a hang only: no check depends on how busy the
-// machine is.
-const Patience = 3 * time.Minute
-
-// Await polls until the condition holds, as no event comes from other processes.
-func Await(t testing.TB, what string, holds func() bool, state func() string) {
-	t.Helper()
-	for began := time.Now(); !holds(); {
-		waited := time.Since(began)
-		if waited > Patience {
-			t.Fatalf("waited %v for %s; it is: %s", Patience, what, state())
-		}
-		time.Sleep(min(50*time.Millisecond+waited/20, time.Second))
-	}
-}
-
-// Receive returns the next value of a channel. It fails the test if none comes within Patience.
-func Receive[T any](t testing.TB, what string, from <-chan T) (value T) {
-	t.Helper()
-	select {
-	case value = <-from:
-	case <-time.After(Patience):
-		t.Fatalf("waited %v for %s", Patience, what)
-	}
-	return value
-}

@@ -34,7 +34,7 @@ func (r Status) Up() (n int) {
 }
 
 // Status returns what bfsd status --json would print for the cluster under dir. Tests poll it, so
-// it starts no process.
+// it starts no process. A slow replica does not count as down, so a frozen one delays it.
 func (s *Site) Status(dir string) Status {
 	s.T.Helper()
 	cluster, err := config.Load(filepath.Join(dir, "cluster.toml"))
@@ -43,7 +43,7 @@ func (s *Site) Status(dir string) Status {
 	if s.Network != nil {
 		dial = s.Network.Dial
 	}
-	return Status{doctor.AskOver(s.T.Context(), dial, cluster, 2*time.Second)}
+	return Status{doctor.AskOver(s.T.Context(), dial, cluster, 30*time.Second)}
 }
 
 // AwaitEqualRoots waits until all replicas, except those given, have executed the same operations and have the same

@@ -14,10 +14,10 @@ import (
 	"time"
 	"unsafe"
 
+	"golang.org/x/sys/unix"
+
 	"bfsd/internal/test/prereq"
 	"bfsd/internal/test/tier"
-
-	"golang.org/x/sys/unix"
 )
 
 // newUserModeNetwork returns a network for guests of kind UML, or skips the test and says what to install.
@@ -67,7 +67,7 @@ func TestAGuestThatLosesTimerInterruptsGoesOn(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	g := startUserModeLinux(t, GuestOptions{})
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
 	var naps, losing error
 	var both sync.WaitGroup

@@ -460,7 +460,7 @@ func TestGuestEndsWhenItsProgramIsKilled(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = cmd.Wait() // killed
-	deadline := time.After(20 * time.Second)
+	deadline := time.After(3 * time.Minute)
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
 	for left := inNamespace(t, namespace); len(left) > 0; left = inNamespace(t, namespace) {

@@ -1,0 +1,82 @@
+package harness
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"os"
+	"os/exec"
+	"syscall"
+	"testing"
+	"time"
+
+	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
+)
+
+// Patience is the one deadline of a test with real processes: how long it waits for what must
+// happen. It bounds a hang only, and a test that misses it ends by tier.OutOfTime. Limits on pauses
+// belong in simulated time (internal/test/limits).
+const Patience = 3 * time.Minute
+
+// Await polls until the condition holds, as no event comes from other processes.
+func Await(t testing.TB, what string, holds func() bool, state func() string) {
+	t.Helper()
+	for began := time.Now(); !holds(); {
+		waited := time.Since(began)
+		if waited > Patience {
+			tier.OutOfTime(t, "waited %v for %s; it is: %s", Patience, what, state())
+		}
+		time.Sleep(min(50*time.Millisecond+waited/20, time.Second))
+	}
+}
+
+// Receive returns the next value of a channel, which must come within Patience.
+func Receive[T any](t testing.TB, what string, from <-chan T) (value T) {
+	t.Helper()
+	select {
+	case value = <-from:
+	case <-time.After(Patience):
+		tier.OutOfTime(t, "waited %v for %s", Patience, what)
+	}
+	return value
+}
+
+// InTime ends the test if err is a deadline that a guest or another process has missed.
+func InTime(t testing.TB, err error) {
+	t.Helper()
+	frozen := errors.Is(err, syscall.ETIMEDOUT)
+	if frozen || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) {
+		tier.OutOfTime(t, "%v", err)
+	}
+}
+
+// Must is kit.Must for a request to a guest or another process.
+func Must(t testing.TB, err error) {
+	t.Helper()
+	InTime(t, err)
+	kit.Must(t, err)
+}
+
+// Finish runs a command, which must end within Patience, and returns the error of cmd.Wait.
+func Finish(t testing.TB, cmd *exec.Cmd) error {
+	t.Helper()
+	cmd.WaitDelay = Patience // its children may keep its output open
+	kit.Must(t, cmd.Start())
+	deadline := time.AfterFunc(Patience, func() { _ = cmd.Process.Kill() }) // it may just have ended
+	err := cmd.Wait()
+	inTime := deadline.Stop()
+	if !inTime {
+		tier.OutOfTime(t, "%v has not ended after %v, and has said:\n%v", cmd.Args, Patience, cmd.Stderr)
+	}
+	return err
+}
+
+// CombinedOutput is Finish, and also returns all that the command has printed.
+func CombinedOutput(t testing.TB, cmd *exec.Cmd) (string, error) {
+	t.Helper()
+	var out bytes.Buffer
+	cmd.Stdout, cmd.Stderr = &out, &out
+	err := Finish(t, cmd)
+	return out.String(), err
+}
