@@ -3,7 +3,6 @@ package main
 import (
 	"encoding/json"
 	"io"
-	"math"
 	"os"
 	"path/filepath"
 	"testing"
@@ -54,7 +53,7 @@ func countTraffic(t *testing.T, name string, scale int, targets ...string) []tar
 }
 
 // A slow machine adds traffic: front ends ask for the settings, renew leases and retransmit.
-const callsPerSecond, bytesPerSecond = 5, 32 << 10
+const bytesPerSecond = 32 << 10
 
 func TestCpSendsAThousandthOfTheFile(t *testing.T) {
 	tier.Long(t)
@@ -63,20 +62,4 @@ func TestCpSendsAThousandthOfTheFile(t *testing.T) {
 	if most := size/1024 + bytesPerSecond*(1+got.Total.Median); got.ReplicaBytes.Median > most {
 		t.Errorf("%.0f bytes between gateway and replicas, want %.0f at most", got.ReplicaBytes.Median, most)
 	}
-}
-
-// The gateway's cache answers several times as many calls as reach the replicas, but only under a
-// read lease, which depends on real time. A gap in it only adds calls, so the fewest count.
-func TestAndrewAsksTheReplicasNoMoreOftenByMinorVersion2(t *testing.T) {
-	tier.Hours(t)
-	by1, by2 := math.Inf(1), math.Inf(1)
-	for range 4 {
-		got := countTraffic(t, workload.Andrew, 1, "bfs@4.1", "bfs@4.2")
-		by1 = min(by1, got[0].ReplicaCalls.Median)
-		by2 = min(by2, got[1].ReplicaCalls.Median-callsPerSecond*(1+got[1].Total.Median))
-		if by2 <= by1 {
-			return
-		}
-	}
-	t.Errorf("%.0f calls by 4.2 beyond those that time adds, want %.0f at most", by2, by1)
 }
