@@ -183,6 +183,7 @@ func TestNobodyVouchesForAnotherCluster(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := newPatient(t)
+			p.x.Timeout = time.Minute // all answer, however busy the machine is
 			replace(p)
 			p.status("0 of 4 replicas up", "replica 3 is not at its address: another cluster answers there")
 			p.expectWrong("another cluster", "replica 0", "replica 1", "replica 2", "replica 3", "group")

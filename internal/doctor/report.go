@@ -79,7 +79,7 @@ func askAll(ctx context.Context, dial transport.Dial, cluster *config.Cluster, t
 	for i, r := range cluster.Replicas {
 		wg.Go(func() {
 			said := ask(ctx, dial, r.Status, timeout, now)
-			if err := identify(ctx, dial, &said, cluster, i); err != nil {
+			if err := identify(ctx, dial, &said, cluster, i, timeout); err != nil {
 				said = Replica{Error: err.Error(), failure: foreign}
 			}
 			said.ID = uint32(i) // not the id that the replica claims
@@ -121,12 +121,9 @@ func ask(ctx context.Context, dial transport.Dial, addr string, timeout time.Dur
 	return Replica{Status: status, Up: !status.Rejoin.How.Starting(), clock: clock}
 }
 
-// identifyTimeout bounds the question to a peer port, which a firewall may close to this machine.
-const identifyTimeout = 500 * time.Millisecond
-
 // identify fails if somebody else has answered at the status address of replica id. Releases 0.4 and
 // 0.5 tell their cluster only at the peer port.
-func identify(ctx context.Context, dial transport.Dial, said *Replica, cluster *config.Cluster, id int) error {
+func identify(ctx context.Context, dial transport.Dial, said *Replica, cluster *config.Cluster, id int, timeout time.Duration) error {
 	if said.Cluster != "" || said.Epoch == nil {
 		return verdict.CheckIdentity(&said.Status, cluster, id)
 	}
@@ -134,7 +131,7 @@ func identify(ctx context.Context, dial transport.Dial, said *Replica, cluster *
 	if dial == nil {
 		resolve.Await(ctx, peer)
 	}
-	ctx, cancel := context.WithTimeout(ctx, identifyTimeout)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	if follow.Foreign(ctx, dial, peer, cluster.ID) {
 		return errors.New("another cluster answers there")
