@@ -293,6 +293,7 @@ func (l *lab) agree(tree string, ids ...int) {
 		return true
 	}
 	harness.Await(l.t, fmt.Sprint("equal states of replicas ", ids), same, func() string { return fmt.Sprintf("%+v\n%s", replicas, l.logs()) })
+	kit.MustNotDiverge(l.t, "a replica of the lab", l.logs())
 }
 
 // logs returns the logs of all services.

@@ -21,6 +21,7 @@
 //   - a change that is sent again gets its first reply;
 //   - every listing, copy and snapshot has what it should;
 //   - after the last fault, all calls end and all replicas reach the same state, each within a bound;
+//   - no replica has to repair its state, because none computes a wrong one;
 //   - no replica takes its store for damaged, because no fault damages one;
 //   - every goroutine ends, within a bound, too.
 //

@@ -13,6 +13,7 @@ import (
 	"bfsd/internal/doctor"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kernelclient"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/netlab"
 )
 
@@ -82,6 +83,7 @@ func (c *cluster) await(what string, holds func([]harness.Replica) bool) time.Du
 	var all []harness.Replica
 	harness.Await(c.T, what, func() bool {
 		all = c.ask()
+		kit.Must(c.T, harness.Diverged(all))
 		return holds(all)
 	}, func() string { return fmt.Sprintf("%+v", all) })
 	return time.Since(began)

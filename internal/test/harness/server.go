@@ -3,6 +3,7 @@ package harness
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"io"
 	"os/exec"
 	"syscall"
@@ -43,6 +44,7 @@ func (s *Site) Launch(cmd *exec.Cmd) *Server {
 	})
 	s.T.Cleanup(func() {
 		watchdog.Stop()
+		kit.MustNotDiverge(s.T, fmt.Sprint(cmd.Args), srv.Output.String())
 		srv.Stop()
 		if s.T.Failed() || s.T.Skipped() { // tier.OutOfTime may skip
 			s.T.Logf("%v said:\n%s", cmd.Args, srv.Output)

@@ -53,9 +53,29 @@ func (s *Site) AwaitEqualRoots(dir string, except ...uint32) Status {
 	var report Status
 	Await(s.T, "equal roots", func() bool {
 		report = s.Status(dir)
+		kit.Must(s.T, Diverged(report.Replicas, except...))
 		return EqualRoots(report, except...)
 	}, func() string { return fmt.Sprintf("%+v", report) })
 	return report
+}
+
+// Diverged returns an error if two replicas, other than those given, have different states after
+// the same committed batch. A test must not wait that out: the wrong one would repair itself.
+func Diverged(replicas []Replica, except ...uint32) error {
+	after := map[uint64]*Replica{}
+	for i := range replicas {
+		r := &replicas[i]
+		settled := r.Up && r.Root != "" && r.Committed > 0 && r.Executed == r.Committed
+		if !settled || slices.Contains(except, r.ID) {
+			continue
+		}
+		first := cmp.Or(after[r.Committed], r)
+		if first.Root != r.Root {
+			return fmt.Errorf("replicas %d and %d have different states after batch %d", first.ID, r.ID, r.Committed)
+		}
+		after[r.Committed] = first
+	}
+	return nil
 }
 
 // EqualRoots reports whether all replicas but those given are up, and have committed the same state.

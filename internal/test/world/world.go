@@ -205,6 +205,9 @@ func (w *World) end() {
 		c.Close()
 	}
 	w.Stop()
+	for _, m := range w.members {
+		kit.MustNotDiverge(w.T, m.Name, m.Log())
+	}
 	if w.T.Failed() || *showTrace {
 		w.T.Logf("the world of seed %d:\n%s", w.Options.Seed, w.trace.String())
 	}
