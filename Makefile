@@ -137,7 +137,7 @@ test-plain:
 
 .PHONY: test-long
 test-long: build ## The slow tests, the race detector, new seeds and some fuzzers: 25 minutes
-	$(call tier,long-e2e long-programs long-race long-plain long-more long-random,.ci/long-deps)
+	$(call tier,long-e2e long-deploy long-race long-programs long-plain long-more long-random,.ci/long-deps)
 
 # PART runs some packages' tests. It repeats none that has failed (.ci/go-test).
 TIER := long
@@ -157,12 +157,15 @@ short = $(if $(filter long,$(TIER)),$(1))
 # The race detector makes these tests slow, and they do one thing at a time.
 SEQUENTIAL := RandomLockHistories|EncodingMatches|EveryWrongBit|WhatMakesALazyRecordDurable
 
-.PHONY: long-e2e long-programs long-race test-race long-plain long-more long-random
+.PHONY: long-e2e long-deploy long-programs long-race test-race long-plain long-more long-random
 long-e2e:
 	@$(call LONG,e2e,$(E2E))
 
+long-deploy:
+	@$(call LONG,deploy,$(filter ./deploy%,$(PROGRAMS)))
+
 long-programs:
-	@$(call LONG,programs,$(PROGRAMS))
+	@$(call LONG,programs,$(filter-out ./deploy%,$(PROGRAMS)))
 
 long-plain:
 	@$(call LONG,plain,$(LIBRARIES))
@@ -185,9 +188,11 @@ long-random:
 	@$(MAKE) --no-print-directory bench-quick OBS=bin/observations
 	@.ci/fuzz $(if $(filter long,$(TIER)),10s 1,1m)
 
+MUTATIONS ?= mutations
+
 .PHONY: test-hours
 test-hours: build bin/debian.tar ## Every test at its full size, every fuzzer, and every deliberate bug: hours
-	$(call tier,TIER=hours long-e2e long-programs long-race long-plain long-more long-random mutations,.ci/long-deps fio stress-ng openssh-client)
+	$(call tier,TIER=hours long-e2e long-deploy long-race long-programs long-plain long-more long-random $(MUTATIONS),.ci/long-deps fio stress-ng openssh-client)
 
 .PHONY: mutations
 mutations: ## Insert the deliberate bugs of .ci/mutate, one at a time: a test must notice each

@@ -15,9 +15,12 @@ jobs:
   tests:
     name: ${{ matrix.command }}
     strategy:
+      fail-fast: false
       matrix:
-        command:
-          - ${{ contains(fromJSON('["push", "pull_request"]'), github.event_name) && '.ci/run' || 'make test-hours' }}
+        # A job may take six hours, so the weekly run gives the mutations one of their own.
+        command: >-
+          ${{ fromJSON(contains(fromJSON('["push", "pull_request"]'), github.event_name)
+          && '[".ci/run"]' || '["make test-hours MUTATIONS=", "make deps mutations"]') }}
     runs-on: ubuntu-24.04
     timeout-minutes: ${{ matrix.command == '.ci/run' && 90 || 360 }}
     # The tests install Debian 12's packages, make network namespaces, and boot user-mode Linux,

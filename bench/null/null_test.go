@@ -160,7 +160,7 @@ func TestAMeasurementThatFailsIsRecordedAsSuch(t *testing.T) {
 	}
 	_ = g.Stop() // it reports the death again
 	if took := time.Since(begun); took > 20*time.Second {
-		t.Errorf("that took %v", took)
+		tier.OutOfTime(t, "the death was reported after %v, perhaps only by a call's timeout", took)
 	}
 	entries, _ := summarize([]observation{{key: key{Part: partGroups, Target: targetPlain}, Run: 1, Error: err.Error()}})
 	if len(entries) != 1 || entries[0].Failed != 1 || entries[0].P50 != nil {

@@ -100,8 +100,9 @@ func TestLocksOfMachinesWithTheirOwnGateways(t *testing.T) {
 	for i, kernel := range holders {
 		m, other := machines[i], machines[1-i]
 		step := func(name string, test func(t *testing.T, file string)) {
-			finished := false
+			finished := true // unless -run selects it
 			t.Run(kernel.name+"/"+name, func(t *testing.T) {
+				finished = false
 				m.t, other.t = t, t
 				test(t, fmt.Sprint(i, strings.ReplaceAll(name, " ", "-")))
 				finished = !t.Failed()

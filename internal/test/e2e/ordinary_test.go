@@ -45,7 +45,7 @@ func (d desk) number(script string) int {
 // Two machines mount their own gateways without options. Programs on each do what works on a local
 // disk, and the other machine sees the result.
 func TestOrdinaryProgramsWorkAsOnALocalDisk(t *testing.T) {
-	tier.Long(t)
+	tier.Hours(t)
 	for _, program := range []string{"setfattr", "getfattr", "rsync", "mkfs.ext4", "perl"} {
 		prereq.Program(t, program)
 	}
@@ -71,9 +71,6 @@ func TestOrdinaryProgramsWorkAsOnALocalDisk(t *testing.T) {
 	} {
 		for i, kernel := range kernels {
 			t.Run(tc.name+"/"+kernel.name, func(t *testing.T) {
-				if kernel.kind == kernelclient.UML {
-					tier.Hours(t) // the conformance tests have this kernel
-				}
 				dir := fmt.Sprintf("/mnt/own/%d-%d", n, i)
 				a, b := desk{machines[i], dir}, desk{machines[1-i], dir}
 				a.t, b.t = t, t
