@@ -136,7 +136,7 @@ test-plain:
 	@$(call FIRST,plain) $(LIBRARIES)
 
 .PHONY: test-long
-test-long: build ## The slow tests, the race detector, new seeds and some fuzzers: 25 minutes
+test-long: build ## The slow tests, the race detector, new seeds and some fuzzers: 35 minutes on two slow cores
 	$(call tier,long-e2e long-deploy long-race long-programs long-plain long-more long-random,.ci/long-deps)
 
 # PART runs some packages' tests. It repeats none that has failed (.ci/go-test).
@@ -167,8 +167,9 @@ long-deploy:
 long-programs:
 	@$(call LONG,programs,$(filter-out ./deploy%,$(PROGRAMS)))
 
+# This part ends last, and one of its packages seldom fills two cores.
 long-plain:
-	@$(call LONG,plain,$(LIBRARIES))
+	@$(call LONG,plain,$(LIBRARIES)) -p 2
 
 # With several threads, the timers of simulated time crash the race detector (go.dev/issue/78156). It finds races with one, too.
 long-race test-race:
