@@ -44,13 +44,9 @@ func copyPrivate(t testing.TB, released, dir string) {
 	kit.Must(t, err)
 }
 
-// copyReleased copies a released cluster from its directory or its archive. The replicas get
-// another address.
+// copyReleased copies a released cluster. The replicas get another address.
 func copyReleased(t testing.TB, released, dir, host string) {
 	t.Helper()
-	if strings.HasSuffix(released, ".tar.zst") {
-		released = filepath.Join(unpack(t, released), "data")
-	}
 	copyPrivate(t, released, dir)
 	file := filepath.Join(dir, "cluster.toml")
 	kit.Write(t, file, addressInConfig.ReplaceAllString(kit.Read(t, file), "${1}"+host+":"), 0o600)
@@ -129,15 +125,11 @@ func list(t *testing.T, c *nfsclient.Client, node nfs3.FH, a *nfs3.Fattr, path s
 // release is what a released version has stored and shown.
 type release struct{ dir string }
 
-// releasedData returns the archive of a release.
-func releasedData(commit string) string {
-	return filepath.Join("testdata", "released", commit+".tar.zst")
-}
-
 // storedBy unpacks the data of a release, for one test.
 func storedBy(t *testing.T, commit string) release {
 	t.Helper()
-	return release{filepath.Join(unpack(t, releasedData(commit)), "data")}
+	archive := filepath.Join("testdata", "released", commit+".tar.zst")
+	return release{filepath.Join(unpack(t, archive), "data")}
 }
 
 // unpack returns a temporary directory with the files of an archive.

@@ -31,15 +31,12 @@ const release02 = "22e4d6d"
 // release03 is the last release whose newest version of NFS is 4.1.
 const release03 = "542be88"
 
-// releasedCluster has a release's program, and a copy of its data if they are there.
+// releasedCluster has a release's program, and a copy of its data.
 func releasedCluster(t *testing.T, commit string) *cluster {
 	t.Helper()
 	c := newCluster(harness.NewSite(t))
 	c.program = testbin.Commit(t, commit)
-	if releasedData(commit) == "" {
-		return c.init()
-	}
-	copyReleased(t, releasedData(commit), c.dir, c.Host())
+	copyReleased(t, storedBy(t, commit).dir, c.dir, c.Host())
 	return c
 }
 
