@@ -9,7 +9,7 @@ import (
 )
 
 // Copy is a part of another process's file system: names, attributes, and the contents of small files. It answers queries by the
-// same code as the whole one, and says when it lacks something. Its owner decides what is up to date (package promise).
+// same code as the whole one, and says when it lacks something. Its owner decides what is up to date (internal/cache).
 //
 // Any number of goroutines may call Answer at the same time, but nothing else meanwhile.
 type Copy struct {
@@ -45,13 +45,16 @@ func (c *Copy) Size() uint64 { return c.tree.Reader().Size() }
 // entriesForLookup bounds what is read of a directory to look up one name in it, in bytes.
 const entriesForLookup = 64 << 10
 
-// Answer answers a front end's operation, and returns the objects that the result depends on. If the result is nil, the copy cannot
+// Answer answers a front end's operation, and returns the objects that it has looked at. If the result is nil, the copy cannot
 // answer; if learn is not nil then, that operation's result may help. The caller must not change the result.
 func (c *Copy) Answer(via FrontEnd, op *Op) (result Result, on []Relative, learn *Observe) {
 	if !op.CopyMayAnswer() || fsop.CheckOp(op) != nil || fsop.PastHandle(op.Args) != nil || c.begun && !fsop.InForce(c.state.Rules, op) {
 		return nil, nil, nil
 	}
 	ask := &Observe{Begin: !c.begun}
+	if p := c.state.Policy; c.begun && (p == nil || p.WholeTree()) {
+		ask.Entries = fsop.ObserveAlone // no answer about it depends on the directories above
+	}
 	switch a := op.Args.(type) {
 	case *Read:
 		if !c.filled[a.Object.Ino] && !c.hasPieces(a.Object.Ino) {
@@ -66,23 +69,29 @@ func (c *Copy) Answer(via FrontEnd, op *Op) (result Result, on []Relative, learn
 		ask.Entries = ObserveMax
 	case *fsop.GetACL:
 		ask.Entries = fsop.ObserveSiblings
+	case *ListXattrs, *GetXattr:
+		if c.fromListing(fsop.ObjectsOf(a)[0].Ino) { // the others of the listing come next
+			ask.Entries = fsop.ObserveSiblings
+		}
 	}
 	ask.Object = *fsop.ObjectsOf(op.Args)[0]
 	if c.begun {
 		files, d := inodes.View{Reader: c.tree.Reader(), State: &c.state}.Watching(partial{c})
 		v := reader{files, &nobody}
 		asked := call{via: via, op: v.own(op)}
-		if v.answer(&asked); !d.Lacking && !c.lacksTarget(op.Args) {
-			return asked.result, d.Read, nil
+		v.answer(&asked)
+		on = d.Read
+		if !d.Lacking && !c.lacksTarget(op.Args) {
+			return asked.result, on, nil
 		}
 		if d.Unread {
-			return nil, nil, nil
+			return nil, on, nil
 		}
 	}
 	if limit, tried := c.large[ask.Object.Ino]; tried && limit >= ask.Entries {
-		return nil, nil, nil
+		return nil, on, nil
 	}
-	return nil, nil, ask
+	return nil, on, ask
 }
 
 // lacksTarget reports whether the copy knows a symbolic link without its target. A change to an unknown link, such as a
@@ -121,7 +130,7 @@ func (c *Copy) Learn(a *Observe, r *ObserveResult, may func(ino uint64) bool) (o
 			c.tree.Put(k, value)
 		}
 	})
-	if a.Entries > fsop.ObserveSiblings && !r.Whole {
+	if a.Entries > fsop.ObserveAlone && !r.Whole && taken[a.Object.Ino] {
 		c.large[a.Object.Ino] = a.Entries
 	}
 	return ok
@@ -157,8 +166,12 @@ func (c *Copy) begin(a *Observe, r *ObserveResult) bool {
 	return true
 }
 
-// Drop removes an object from the copy.
+// Drop removes an object from the copy. 0 stands for what Observe.Begin has brought.
 func (c *Copy) Drop(ino uint64) {
+	if ino == 0 {
+		c.begun, c.hidden = false, ""
+		return
+	}
 	c.tree.DeleteRange(layout.InodeKey(ino), tree.Key{Hi: ino, Lo: ^uint64(0)})
 	delete(c.whole, ino)
 	delete(c.filled, ino)

@@ -20,6 +20,7 @@ type fullService interface {
 	RuledService
 	placer
 	routiner
+	watchable
 	offers() offers
 }
 
@@ -72,6 +73,7 @@ type parts struct {
 	memberLister
 	placer
 	routiner
+	watchable
 }
 
 func (c *completed) offers() offers { return c.own }
@@ -93,6 +95,7 @@ func withDefaults(s Service) fullService {
 	c.memberLister, _ = part[MemberService](s, d)
 	c.placer, _ = part[placer](s, d)
 	c.routiner, _ = part[routiner](s, d)
+	c.watchable, _ = part[watchable](s, d)
 	return c
 }
 
@@ -121,6 +124,8 @@ func (defaults) Effects(bool) (promise.Extent, []byte) {
 	panic("replica: read leases are in use, but the service is no FollowedService")
 }
 
+func (defaults) Changed() ([]uint64, int)               { return nil, 0 }
+func (defaults) Watched(_, _ []byte) []uint64           { return nil }
 func (defaults) KeptResultBytes() int                   { return 0 }
 func (defaults) Work([]byte) int                        { return 0 }
 func (defaults) Routine([]byte) bool                    { return false }

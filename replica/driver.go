@@ -106,6 +106,10 @@ type DriverConfig struct {
 	LazyRules uint32        // the first version that only releases with lazy votes support; 0: none
 	Log       *slog.Logger
 
+	// Incarnation is a random number that no earlier Driver of this replica had. It names the tables of
+	// watches. 0: clients with a cache watch everything.
+	Incarnation uint64
+
 	Signer epoch.Signer // this replica's keys in the epoch; nil: it signs no SEAL
 	// Sealed gets the link that ends the epoch, once. It is called like a method of the Machine.
 	Sealed func(*epoch.Link)
@@ -134,7 +138,7 @@ func NewDriver(c DriverConfig) (*Driver, error) {
 		ahead: ahead{running: map[*wire.Request]bool{}, newest: map[clientSlot]uint64{}},
 	}
 	d.rules = newRules(d, c)
-	d.followers = followers{driver: d, term: c.Term, closed: c.Unfollow}
+	d.followers = followers{driver: d, term: c.Term, name: c.Incarnation, closed: c.Unfollow}
 	return d, nil
 }
 
@@ -158,10 +162,10 @@ func (d *Driver) Tick(lost uint64) {
 	d.sealer.look(d)
 }
 
-// Receive handles a message for the core, a FOLLOW or a SEAL.
+// Receive handles a message for the core, a FOLLOW, a RENEW or a SEAL.
 func (d *Driver) Receive(v auth.Verified) {
 	switch m := v.Message().(type) {
-	case *wire.Follow:
+	case *wire.Follow, *wire.Renew:
 		d.followers.hear(m)
 	case *wire.Seal:
 		d.sealer.hear(d, m)

@@ -18,6 +18,7 @@ import (
 	"bfsd/replica/internal/repair"
 	"bfsd/replica/pbft"
 	"bfsd/replica/promise"
+	"bfsd/replica/store"
 	"bfsd/replica/transfer"
 	"bfsd/replica/transport"
 	"bfsd/replica/wire"
@@ -93,6 +94,7 @@ func (e *epochNode) makeDriver(rec pbft.Recovered) (err error) {
 		Core: coreConfig(e.cluster, e.self, e.service, e.clock), Recovered: rec, Service: e.options.Service,
 		Machine: (*machine)(e), Verifier: e.verifier, Signer: e.keys.ring, Sealed: e.sealed,
 		Term: promise.Term, Unfollow: !e.cluster.Optimisations.Following, LazyRules: rulesLazy, Log: e.log,
+		Incarnation: store.NewNonce(),
 	}
 	c.Core.LeaveGaps = true
 	c.Core.Syncing = func() bool { return e.net.out.Syncing() }

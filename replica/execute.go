@@ -29,12 +29,13 @@ func (d *Driver) execute(e pbft.Execute, with effort) (done bool) {
 			if o.results[i], refused = d.perform(r, e.Choice); refused {
 				o.refused = append(o.refused, r.Client)
 			} else {
-				d.followers.executed(r, i, e.Seq)
+				d.followers.executed(r, i, e.Seq, o.results[i])
 			}
 			d.service.SetReply(r.Client, r.Slot, r.Number, o.results[i])
 		}
 		d.outcome = o
 	})
+	d.followers.flush()
 	if !done {
 		d.service.Rollback(before)
 	}

@@ -4,42 +4,91 @@ import (
 	"sync/atomic"
 	"time"
 
-	"bfsd/replica/promise"
+	"bfsd/internal/lease"
 	"bfsd/replica/wire"
 )
 
-// followers connects a promise.Giver to a driver.
+// watchable is a FollowedService whose state consists of objects. Without it, each change recalls
+// everything.
+type watchable interface {
+	// Changed returns the objects that the last Execute changed, of which the last made are new. The
+	// slice is valid until the next call.
+	Changed() (objects []lease.Object, made int)
+	// Watched returns the objects that a cache takes from the result of an operation that changes
+	// nothing. It depends on its arguments alone.
+	Watched(op, result []byte) []lease.Object
+}
+
+// followers connects a lease.Grantor to a driver.
 type followers struct {
 	driver  *Driver
 	term    time.Duration
-	giver   *promise.Giver // nil before Run, and if clients cannot follow the service
-	closed  bool           // clients get no promises
-	counts  atomic.Pointer[promise.Counts]
+	name    uint64         // DriverConfig.Incarnation
+	grantor *lease.Grantor // nil before Run, and if clients cannot cache the service's state
+	closed  bool           // clients get no leases
+	counts  atomic.Pointer[lease.Counts]
 	publish int64 // when to update counts
 }
 
-// begin is called before the log is executed. An earlier process with this replica's key may have made promises until
+// begin is called before the log is executed. An earlier process with this replica's key may have given leases until
 // the machine's time 0, so the time that opening the store took counts toward their end.
 func (f *followers) begin() {
 	if !f.driver.service.offers().effects {
 		return
 	}
-	f.giver = promise.NewGiver(int64(f.term), 0, false, func(to wire.ClientID, m *wire.Promise) {
-		m.Replica = f.driver.self
+	f.grantor = lease.NewGrantor(int64(f.term), 0, f.name, func(to wire.ClientID, m wire.Message) {
+		switch m := m.(type) {
+		case *wire.Promise:
+			m.Replica = f.driver.self
+		case *wire.Lease:
+			m.Replica = f.driver.self
+		}
 		f.driver.machine.Send(clientPrincipal(to), m)
 	})
 }
 
 // executed records what an operation did. index is its place in the batch.
-func (f *followers) executed(r *wire.Request, index int, seq wire.Seq) {
-	if f.giver != nil {
-		f.giver.Executed(r, index, seq, f.driver.machine.Now(), f.driver.service.Effects)
+func (f *followers) executed(r *wire.Request, index int, seq wire.Seq, result []byte) {
+	if f.grantor == nil {
+		return
+	}
+	s, now := f.driver.service, f.driver.machine.Now()
+	e := lease.Effects{Behind: !f.driver.core.Readable()}
+	e.Extent, e.Description = s.Effects(f.grantor.Describes(r.Client, now))
+	switch {
+	case e.Extent == lease.Objects:
+		e.Changed, e.Made = s.Changed()
+	case e.Extent == lease.Nothing && f.grantor.Watches(r.Client):
+		e.Shown = s.Watched(r.Op, result)
+	}
+	f.grantor.Executed(r, index, seq, now, e)
+}
+
+// flush sends the recalls of a batch.
+func (f *followers) flush() {
+	if f.grantor != nil {
+		f.grantor.Flush(f.driver.machine.Now())
 	}
 }
 
-// reply sends a reply as soon as it breaks no promise.
+// moment names the current state, for read.
+func (f *followers) moment() lease.Moment {
+	if f.grantor == nil {
+		return 0
+	}
+	return f.grantor.Moment()
+}
+
+// read sets the watches of a read that has seen the state at a moment.
+func (f *followers) read(r *wire.Request, result wire.Result, at lease.Moment) {
+	if f.grantor != nil && f.grantor.Watches(r.Client) {
+		f.grantor.Read(r, result.Digest, f.driver.service.Watched(r.Op, result.Bytes), at)
+	}
+}
+
+// reply sends a reply as soon as it breaks no lease.
 func (f *followers) reply(r *wire.Reply) {
-	if f.giver == nil || f.giver.Reply(r, f.driver.machine.Now()) {
+	if f.grantor == nil || f.grantor.Reply(r, f.driver.machine.Now()) {
 		f.send(r)
 	}
 }
@@ -49,66 +98,76 @@ func (f *followers) send(r *wire.Reply) {
 	f.driver.reuse(r)
 }
 
-// hear handles a client's FOLLOW.
-func (f *followers) hear(m *wire.Follow) {
-	if f.giver == nil || f.closed {
+// hear handles a client's FOLLOW or RENEW.
+func (f *followers) hear(m wire.Message) {
+	if f.grantor == nil || f.closed {
 		return
 	}
-	if !f.driver.core.Readable() || f.driver.core.Ending() {
-		// After a restart, this replica may have shown changes that it has yet to execute again.
-		// The next epoch would not keep a promise.
-		letGo := *m
-		letGo.Number = 0
-		m = &letGo
+	core, now := f.driver.core, f.driver.machine.Now()
+	// After a restart, this replica may have shown changes that it has yet to execute again. The next
+	// epoch would not honour a lease.
+	grants := core.Readable() && !core.Ending()
+	switch m := m.(type) {
+	case *wire.Follow:
+		asked := *m
+		if !grants {
+			asked.Number = 0
+		}
+		f.grantor.Follow(&asked, core.Info().Executed, now)
+	case *wire.Renew:
+		asked := *m
+		if !grants {
+			asked.Number = 0
+		}
+		f.grantor.Renew(&asked, core.Info().Executed, now)
 	}
-	now := f.driver.machine.Now()
-	f.giver.Hear(m, f.driver.core.Info().Executed, now)
-	f.giver.Released(now, f.send)
+	f.grantor.Released(now, f.send)
 }
 
-func (f *followers) waits() bool { return f.giver != nil && f.giver.Waits() }
+func (f *followers) waits() bool { return f.grantor != nil && f.grantor.Waits() }
 
-// muted reports whether all replies wait, because an earlier process's promises may be in force.
-func (f *followers) muted() bool { return f.giver != nil && f.giver.Blind(f.driver.machine.Now()) }
+// muted reports whether all replies wait, because an earlier process's leases may be in force.
+func (f *followers) muted() bool { return f.grantor != nil && f.grantor.Muted(f.driver.machine.Now()) }
 
-// promised reports whether a promise of this or an earlier process may be in force.
+// promised reports whether a lease of this or an earlier process may be in force.
 func (f *followers) promised() bool {
-	return f.muted() || f.giver != nil && len(f.giver.Counts(f.driver.machine.Now()).Followers) > 0
+	return f.muted() || (f.grantor != nil && len(f.grantor.Counts(f.driver.machine.Now()).Followers) > 0)
 }
 
 func (f *followers) tick() {
-	if f.giver == nil {
+	if f.grantor == nil {
 		return
 	}
 	now := f.driver.machine.Now()
-	f.giver.Tick(now)
-	f.giver.Released(now, f.send)
+	f.grantor.Tick(now)
+	f.grantor.Released(now, f.send)
 	if now >= f.publish {
-		c := f.giver.Counts(now)
+		c := f.grantor.Counts(now)
 		f.counts.Store(&c)
 		f.publish = now + int64(f.term)/4
 	}
 }
 
 // counted returns recent counts. It is safe on any goroutine.
-func (f *followers) counted() promise.Counts {
+func (f *followers) counted() lease.Counts {
 	if c := f.counts.Load(); c != nil {
 		return *c
 	}
-	return promise.Counts{}
+	return lease.Counts{}
 }
 
 // replaced records that a state has replaced this replica's.
 func (f *followers) replaced(seq wire.Seq) {
-	if f.giver != nil {
-		f.giver.Replaced(seq, f.driver.machine.Now())
+	if f.grantor != nil {
+		f.grantor.Replaced(seq, f.driver.machine.Now())
+		f.flush()
 	}
 }
 
 // rejoined is called when the core has no more doubts about earlier messages. If this replica has never run before, no
-// earlier promises can be in force.
+// earlier leases can be in force.
 func (f *followers) rejoined() {
-	if f.giver != nil && f.driver.core.FirstLife() {
-		f.giver.First(f.driver.machine.Now())
+	if f.grantor != nil && f.driver.core.FirstLife() {
+		f.grantor.First(f.driver.machine.Now())
 	}
 }

@@ -31,8 +31,14 @@ func (m *machine) Send(to wire.Principal, msg wire.Message) {
 	if since := wire.Since(msg.Kind()); since > 0 && m.net.links.Speaks(to) < since {
 		return
 	}
+	r, replies := msg.(*wire.Reply)
+	if replies && r.Watching != (wire.Watching{}) {
+		if version := m.net.links.Speaks(to); version > 0 && version < wire.Since(wire.KindLease) {
+			r.Watching = wire.Watching{} // the table is that of another process with the client's key
+		}
+	}
 	m.net.emit(to, msg)
-	if r, ok := msg.(*wire.Reply); ok {
+	if replies {
 		m.observer.Replied(r)
 	}
 }

@@ -39,6 +39,7 @@ func (d *Driver) answer(e pbft.Query) {
 		if len(a.Result.Labels) > 0 {
 			d.resultBuffer = nil // in use by the result until that is sent
 		}
+		d.followers.read(r, a.Result, d.followers.moment())
 		d.machine.Queried()
 	default:
 		d.readCold(e)
@@ -69,6 +70,7 @@ func (d *Driver) readCold(e pbft.Query) {
 	}
 	c.running[r.Slot] = true
 	a, with := pbft.Queried{ID: e.ID, Again: true}, c.efforts[r.Slot]
+	forked := d.followers.moment()
 	d.inBackground(with, []*wire.Request{r}, func(fork PagedService) {
 		a.Result, a.OK = fork.QueryPaged(r.Client, r.Op, e.Whole, nil)
 		a.Again = false
@@ -77,6 +79,7 @@ func (d *Driver) readCold(e pbft.Query) {
 		if a.Again {
 			c.efforts[r.Slot] = with + 1
 		} else {
+			d.followers.read(r, a.Result, forked)
 			d.machine.Queried()
 		}
 		d.Step(a)

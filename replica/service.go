@@ -58,7 +58,7 @@ type PagedService interface {
 	QueryPaged(c wire.ClientID, op []byte, whole bool, buffer []byte) (result wire.Result, ok bool)
 }
 
-// FollowedService is a Service of whose state clients may have copies (package promise).
+// FollowedService is a Service of whose state clients may have copies (internal/lease).
 type FollowedService interface {
 	Service
 	// Effects describes what the last Execute changed of what a Query can show. If describe is not set, only the extent is

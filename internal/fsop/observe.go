@@ -16,6 +16,10 @@ const ObserveMax = 512 << 10
 // directory that the object is in. By NFS 3, ls -l asks for the lists of one after the other.
 const ObserveSiblings = 1
 
+// ObserveAlone is the Observe.Entries, too small for any entry, by which a Copy says that it will take
+// only the object itself. Others' work in the object's directory then recalls nothing.
+const ObserveAlone = 2
+
 // ObserveResult answers Observe.
 type ObserveResult struct {
 	Head

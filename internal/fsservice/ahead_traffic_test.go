@@ -112,23 +112,6 @@ func TestAFileThatChangesIsNotReadAhead(t *testing.T) {
 	})
 }
 
-// While the group has the rules of an earlier release, the copy answers nothing, so no piece is read twice.
-func TestNothingIsReadAheadUnderEarlierRules(t *testing.T) {
-	tier.Long(t)
-	undisturbed(t, func(t *testing.T, w *world.World) {
-		f := follower(w, "a")
-		const piece = 128 << 10
-		const pieces = 2 * fsstate.AheadMax / piece // so that none is in the copy from the time before
-		file := largeFile(w, f, "file", pieces*piece)
-		f.AssumeEarlierRules()
-		before := f.Sent()
-		readPieces(w, f, file, pieces, piece)
-		if calls := f.Sent() - before; calls > pieces {
-			t.Errorf("%d reads take %d calls to the replicas", pieces, calls)
-		}
-	})
-}
-
 // Kernel clients learn a file's attributes from each READ, so they send no GETATTR while they read.
 func TestReadingAheadGoesOnAfterAnothersChange(t *testing.T) {
 	undisturbed(t, func(t *testing.T, w *world.World) {

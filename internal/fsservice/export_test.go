@@ -4,43 +4,36 @@ import (
 	"context"
 
 	"bfsd/fsstate"
-	"bfsd/replica/promise"
+	"bfsd/internal/lease"
 )
 
 // Sent counts the calls to the replicas.
 func (f *Follower) Sent() uint64 { return f.client.Stats().Invoked }
 
+// WithLeases runs use under the mutex of the client's leases.
+func (f *Follower) WithLeases(use func(*lease.Client)) {
+	leases := f.client.Leases()
+	leases.Lock()
+	defer leases.Unlock()
+	use(leases)
+}
+
 // Known counts the objects in the ledger.
-func (f *Follower) Known() int {
-	f.mu.RLock()
-	defer f.mu.RUnlock()
-	return f.ledger.Known()
+func (f *Follower) Known() (objects int) {
+	f.WithLeases(func(l *lease.Client) { objects = l.Known() })
+	return objects
 }
 
 // BeginChange notes a change of a file that never ends.
 func (f *Follower) BeginChange(file fsstate.Handle) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.ledger.Begin([]promise.Object{promise.Object(file.Ino)})
-}
-
-// AssumeEarlierRules lasts until the next read lease begins.
-func (f *Follower) AssumeEarlierRules() {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.dumb = true
+	f.WithLeases(func(l *lease.Client) { l.Begin([]lease.Object{file.Ino}) })
 }
 
 // Ask is Invoke without the cache.
 func (f *Follower) Ask(ctx context.Context, op *fsstate.Op, unordered bool) (fsstate.Result, *fsstate.Answer, error) {
 	r, err := f.call(ctx, op, unordered)
-	return r.result, r.answer, err
+	return r.Decoded, r.Answer, err
 }
 
-// Trim clears the copy if it is too large for a process with so much memory, and counts its records.
-func (f *Follower) Trim(memory int64) int {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.limitTo(memory)
-	return int(f.copy.Len())
-}
+// DecodeResult is for TestAnUnknownResultIsAnError.
+var DecodeResult = decodeResult

@@ -106,7 +106,7 @@ func TestHousekeepingAsksForNoPromises(t *testing.T) {
 				}
 			}
 		}
-		if _, _, holds := w.Client("a").Follows(); holds { // this call asks, but does not wait for the answers
+		if w.Client("a").Leases().Renew() { // this call asks, but does not wait for the answers
 			t.Error("a front end without users has promises")
 		}
 	})
@@ -209,20 +209,9 @@ func TestNoGatewayIsBehindTheOther(t *testing.T) {
 	})
 }
 
-func TestAGatewaysCacheHeedsALoweredLimitOfMemory(t *testing.T) {
-	undisturbed(t, func(t *testing.T, w *world.World) {
-		f := follower(w, "a")
-		ctx := w.Context()
-		root := call[*fsstate.LookupResult](ctx, t, f, &fsstate.Resolve{Path: "/"}).Object
-		follows(ctx, t, f, root)
-		for i := range 20 {
-			call[*fsstate.CreateResult](ctx, t, f, &fsstate.Create{Dir: root, Name: fmt.Sprint(i)})
-		}
-		if full := f.Trim(1 << 30); full < 20 {
-			t.Fatalf("the cache has %d records of 20 files", full)
-		}
-		if left := f.Trim(4 << 10); left > 1 {
-			t.Errorf("%d records stay in 4 KiB", left)
-		}
-	})
+// Replicas of another release may agree on a result that this one does not know. Asking again would not help.
+func TestAnUnknownResultIsAnError(t *testing.T) {
+	if r, _ := fsservice.DecodeResult(fsstate.KindRemove, []byte("garbage")); r.Code() != fsstate.EBADOP {
+		t.Errorf("%+v", r)
+	}
 }

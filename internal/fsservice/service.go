@@ -23,6 +23,7 @@ type Service struct {
 	fs      *fsstate.FS
 	maxSkew time.Duration
 	rules   rules
+	changed []uint64 // a buffer for Changed
 }
 
 var (

@@ -62,7 +62,7 @@ func TestAGatewayFollowsAfterItsClockWasSetBack(t *testing.T) {
 		root := call[*fsstate.LookupResult](ctx, t, first, &fsstate.Resolve{Path: "/"}).Object
 		clock.ahead.Store(int64(time.Hour))
 		// Nothing may be ordered from here on, or the successor would learn the later number from the replicas.
-		for holds := false; !holds; _, _, holds = c.Follows() {
+		for !c.Leases().Renew() {
 			if _, _, err := first.Ask(ctx, &fsstate.Op{Args: &fsstate.GetAttr{Object: root}}, true); err != nil && !errors.Is(err, client.ErrUnordered) {
 				t.Fatal(err)
 			}

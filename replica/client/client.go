@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"bfsd/internal/lease"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
 	"bfsd/replica/promise"
@@ -38,9 +39,11 @@ type Config struct {
 	// replica makes promises. nil: the client does not follow the group (Follows).
 	Clock  func() int64
 	Follow func(wire.Principal) bool
-	Term   time.Duration // of a promise; 0: promise.Term
-	Time   Time          // nil: the machine's
-	Log    *slog.Logger  // nil: slog.Default()
+	// Watches reports whether a replica knows RENEW; nil: none does.
+	Watches func(wire.Principal) bool
+	Term    time.Duration // of a promise; 0: promise.Term
+	Time    Time          // nil: the machine's
+	Log     *slog.Logger  // nil: slog.Default()
 
 	// These must match the replicas' settings; 0: those of config.DefaultTunables.
 	Slots          int           // calls in flight
@@ -102,7 +105,7 @@ func (c *Config) check() error {
 // settings returns the part that holds in all epochs.
 func (c *Config) settings() Config {
 	s := *c
-	s.N, s.Keys, s.Send, s.Connected, s.Carries, s.Retries, s.Queue, s.Follow = 0, nil, nil, nil, nil, nil, nil, nil
+	s.N, s.Keys, s.Send, s.Connected, s.Carries, s.Retries, s.Queue, s.Follow, s.Watches = 0, nil, nil, nil, nil, nil, nil, nil, nil
 	return s
 }
 
@@ -161,6 +164,7 @@ func New(cfg Config) (*Client, error) {
 		beginning: make(chan struct{}, 1),
 	}
 	c.members.Store(c.newMembership(cfg))
+	c.following.holder = lease.NewHolder(cfg.ID, cfg.N, int64(cfg.Term))
 	c.latency.floor, c.large.floor, c.results.floor = cfg.RequestTimeout, cfg.RequestTimeout, 2*cfg.RequestTimeout
 	c.bulk.time, c.work.time = cfg.Time, cfg.Time
 	c.counters.Replicas = make([]ReplicaStats, wire.MaxReplicas)

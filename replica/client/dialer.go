@@ -140,7 +140,8 @@ func (d *dialer) config(in *dialed) Config {
 			return q
 		},
 		Clock: d.clock, Follow: func(p wire.Principal) bool { return links.Speaks(p) >= wire.FollowVersion },
-		Slots: cluster.Tunables.ClientSlots, LargeRequest: cluster.LargeRequestBytes(),
+		Watches: func(p wire.Principal) bool { return links.Speaks(p) >= wire.Since(wire.KindRenew) },
+		Slots:   cluster.Tunables.ClientSlots, LargeRequest: cluster.LargeRequestBytes(),
 		SignRequests: !cluster.Optimisations.MACs, NoReadOnly: !cluster.Optimisations.ReadOnly, NoDigestReplies: !cluster.Optimisations.DigestReplies,
 		RequestTimeout: cluster.Tunables.RequestTimeout(),
 	}

@@ -2,13 +2,14 @@ package client
 
 import (
 	"slices"
-	"sync"
+	"sync/atomic"
 
+	"bfsd/internal/lease"
 	"bfsd/replica/promise"
 	"bfsd/replica/wire"
 )
 
-// Outcome is the result of a call, with what a client that follows the group needs to know about it (package promise).
+// Outcome is the result of a call, with what a client that has a cache needs to know about it.
 type Outcome struct {
 	Result  []byte
 	Sent    bool      // the request has left: without a result, it may have been executed or may still be
@@ -16,17 +17,26 @@ type Outcome struct {
 	Ordered bool
 	// At is the state that a read shows, or the place of an ordered operation: see promise.Agreed.
 	At      promise.Place
-	Effects []byte // what an ordered operation changed; nil: unknown
+	Effects []byte       // what an ordered operation changed; nil: unknown
+	Watch   *lease.Watch // nil unless Leases was called
 }
 
-// following asks the replicas for promises and counts them. Its lock is held only for moments.
+// following asks the replicas for read leases and counts them.
 type following struct {
-	mu     sync.Mutex
-	holder *promise.Holder // nil until the client knows its request numbers
-	life   uint64          // of all holders
+	holder  *lease.Holder // its mutex also guards whole, and is held while the membership changes
+	whole   lease.Whole   // for Follows
+	watches atomic.Bool   // Leases was called
+}
 
-	// Each group of replicas has its own holder. These are the counts of the earlier ones.
-	epochs, recalls uint64
+// Leases lets bfsd's own cache use the client, with watches on single objects. Other programs use
+// Follows, which reports no promises from then on.
+func (c *Client) Leases() *lease.Client {
+	c.following.watches.Store(true)
+	now := c.cfg.Clock
+	if now == nil {
+		now = func() int64 { return 0 }
+	}
+	return &lease.Client{Holder: c.following.holder, Now: now, Renew: c.renew}
 }
 
 // Follows reports whether 2f+1 replicas promise, at this moment, that nobody knows of another client's change that this
@@ -34,103 +44,99 @@ type following struct {
 // time in which a copy may keep its content, which must come from the state after batch since or a later one. It
 // is not the epoch of the replicas, but ends with that.
 func (c *Client) Follows() (epoch uint64, since wire.Seq, holds bool) {
-	if c.cfg.Clock == nil {
-		return 0, 0, false
-	}
 	f := &c.following
-	f.mu.Lock()
-	if f.holder == nil && !c.beginFollowing() {
-		f.mu.Unlock()
+	if c.cfg.Clock == nil || f.watches.Load() {
 		return 0, 0, false
 	}
-	now, m := c.cfg.Clock(), c.members.Load()
-	ask := f.holder.Ask(now)
-	epoch, since = f.holder.Epoch()
-	epoch += f.epochs
-	holds = f.holder.Holds(now)
-	f.mu.Unlock()
-	if ask != nil {
-		frame := wire.Encode(ask)
-		for _, r := range m.replicas {
-			if m.cfg.Follow(r) {
-				m.cfg.Send(r, frame)
-			}
-		}
-	}
-	return epoch, since, holds
+	c.renew()
+	f.holder.Lock()
+	defer f.holder.Unlock()
+	now := c.cfg.Clock()
+	f.whole.Update(f.holder, now)
+	return f.whole.Epoch, f.whole.Since, f.whole.Holds(f.holder, now)
 }
 
-// reached tells the Holder how far the group has certainly got.
-func (c *Client) reached(seq wire.Seq) {
-	c.following.mu.Lock()
-	defer c.following.mu.Unlock()
-	if c.following.holder != nil {
-		c.following.holder.Reached(seq)
+// renew implements lease.Client.Renew.
+func (c *Client) renew() (leased bool) {
+	if c.cfg.Clock == nil || !c.begun.Load() {
+		return false
 	}
+	h := c.following.holder
+	h.Lock()
+	if h.Life() == 0 {
+		h.Start(c.firstOfLife())
+	}
+	now, m := c.cfg.Clock(), c.members.Load()
+	leased = h.Leased(now)
+	number := h.Ask(now)
+	var renewals []*wire.Renew
+	for id := 0; number > 0 && id < m.cfg.N; id++ {
+		renewals = append(renewals, h.Renewal(wire.ReplicaID(id), number))
+	}
+	h.Unlock()
+	for id, renewal := range renewals {
+		switch to := m.replicas[id]; {
+		case c.following.watches.Load() && m.cfg.Watches != nil && m.cfg.Watches(to):
+			m.cfg.Send(to, wire.Encode(renewal))
+		case m.cfg.Follow(to):
+			m.cfg.Send(to, wire.Encode(&wire.Follow{Client: renewal.Client, Life: renewal.Life, Number: number}))
+		}
+	}
+	return leased
+}
+
+// firstOfLife returns a number above those of all requests so far, which no later one falls below.
+// The numbers must be known to be above those of earlier processes with this client's key.
+func (c *Client) firstOfLife() (life uint64) {
+	c.eachSlot(func(s *slot) { life = max(life, s.number+1) })
+	c.eachSlot(func(s *slot) { s.passed = max(s.passed, life-1) })
+	return life
+}
+
+// expect returns the Watch of a call that is about to begin; nil if the client has no use for one.
+func (c *Client) expect() *lease.Watch {
+	if !c.following.watches.Load() {
+		return nil
+	}
+	return c.following.holder.Expect()
+}
+
+// reached notes how far the group has certainly got.
+func (c *Client) reached(seq wire.Seq) {
+	f := &c.following
+	if f.watches.Load() {
+		return
+	}
+	f.holder.Lock()
+	defer f.holder.Unlock()
+	f.whole.Reached = max(f.whole.Reached, seq)
 }
 
 // Recalls returns how often others' changes have ended the use of a copy.
 func (c *Client) Recalls() uint64 {
-	c.following.mu.Lock()
-	defer c.following.mu.Unlock()
-	if c.following.holder == nil {
-		return 0
+	c.following.holder.Lock()
+	defer c.following.holder.Unlock()
+	return c.following.holder.Recalls()
+}
+
+// hearOfLease gives a PROMISE, a LEASE or a REPLY to the Holder, and sends its answer.
+func (c *membership) hearOfLease(m wire.Sent) {
+	var back wire.Message
+	h := c.following.holder
+	h.Lock()
+	if h.Life() != 0 && !c.over() {
+		back = h.Hear(m, c.cfg.Clock())
 	}
-	return c.following.recalls + c.following.holder.Recalls()
-}
-
-// beginFollowing makes the Holder, once the numbers of all later requests are known to be above those of earlier
-// processes with this client's key.
-func (c *Client) beginFollowing() bool {
-	if !c.begun.Load() {
-		return false
-	}
-	life := uint64(0)
-	c.eachSlot(func(s *slot) { life = max(life, s.number+1) })
-	c.eachSlot(func(s *slot) { s.passed = max(s.passed, life-1) })
-	c.following.life = life
-	c.newHolder()
-	return true
-}
-
-// newHolder drops all promises, and with them the copy. The caller holds following.mu.
-func (c *Client) newHolder() {
-	f := &c.following
-	if f.holder != nil {
-		last, _ := f.holder.Epoch()
-		f.epochs += last + 1
-		f.recalls += f.holder.Recalls()
-	}
-	f.holder = promise.NewHolder(c.cfg.ID, f.life, c.members.Load().cfg.N, int64(c.cfg.Term))
-}
-
-// promised handles a PROMISE.
-func (c *membership) promised(m *wire.Promise) {
-	c.answer(m.Replica, func(h *promise.Holder, now int64) *wire.Follow { return h.Hear(m, now) })
-}
-
-// recalled lets go of a replica's promises before a reply counts that may show another client's change.
-func (c *membership) recalled(from wire.ReplicaID, number uint64) {
-	c.answer(from, func(h *promise.Holder, now int64) *wire.Follow { return h.Recalled(from, number, now) })
-}
-
-func (c *membership) answer(to wire.ReplicaID, with func(*promise.Holder, int64) *wire.Follow) {
-	f := &c.following
-	f.mu.Lock()
-	var m *wire.Follow
-	if f.holder != nil && !c.over() {
-		m = with(f.holder, c.cfg.Clock())
-	}
-	f.mu.Unlock()
-	if m != nil {
-		c.cfg.Send(c.replicas[to], wire.Encode(m))
+	h.Unlock()
+	if back != nil {
+		c.cfg.Send(c.replicas[m.Sender()], wire.Encode(back))
 	}
 }
 
 // outcome describes the result of a reply that a quorum matches.
 func (v *votes) outcome(r *wire.Reply, f int) (o Outcome) {
 	if r.ReadOnly {
-		return Outcome{At: promise.After(r.Seq)}
+		return Outcome{At: lease.After(r.Seq)}
 	}
 	var replies []*wire.Reply
 	for i := range v.ordered {
@@ -139,7 +145,7 @@ func (v *votes) outcome(r *wire.Reply, f int) (o Outcome) {
 		}
 	}
 	o.Ordered = true
-	o.At, o.Effects = promise.Agreed(replies, f)
+	o.At, o.Effects = lease.Agreed(replies, f)
 	return o
 }
 

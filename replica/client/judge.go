@@ -1,16 +1,27 @@
 package client
 
-import "bfsd/replica/wire"
+import (
+	"slices"
+
+	"bfsd/internal/lease"
+	"bfsd/replica/wire"
+)
 
 // decision is one of the replies that gave a call its result. It is kept for a while to check late replies as well: the slowest replica is
 // never part of the quorum, and could otherwise lie unnoticed.
 type decision struct {
 	wire.Reply          // without its bytes
 	asked      replicas // for the result
+
+	watch  *lease.Watch // nil: the client has no use for it
+	result lease.Result
 }
 
 // compare counts one reply as matching or not.
 func (c *Client) compare(d *decision, r *wire.Reply) {
+	if d.watch != nil {
+		d.watch.Count(r, &d.result)
+	}
 	k := &c.counters
 	of := &k.Replicas[r.Replica]
 	switch {
@@ -25,8 +36,11 @@ func (c *Client) compare(d *decision, r *wire.Reply) {
 }
 
 // judge compares all replies to a call with its result, and keeps the decision for late ones.
-func (c *Client) judge(s *slot, result *wire.Reply) {
-	d := decision{*result, s.asked}
+func (c *Client) judge(s *slot, result *wire.Reply, out *Outcome) {
+	d := decision{Reply: *result, asked: s.asked, watch: out.Watch}
+	if d.watch != nil {
+		d.result = lease.Result{Digest: d.Digest, Ordered: out.Ordered, At: out.At, Effects: slices.Clone(out.Effects)}
+	}
 	d.Result, d.Labels, d.Effects = nil, nil, nil // each would keep the whole frame
 	for i := range s.votes.ordered {
 		for _, v := range []*vote{&s.votes.ordered[i], &s.votes.reads[i]} {

@@ -46,7 +46,7 @@ func TestRepliesAreJudged(t *testing.T) {
 			for i := range wire.ReplicaID(3) {
 				s.votes.add(reply(i, 7, right, 2, false, tt.read))
 			}
-			c.judge(s, reply(0, 7, right, 2, !tt.read, tt.read))
+			c.judge(s, reply(0, 7, right, 2, !tt.read, tt.read), new(Outcome))
 			if late {
 				if err := s.begin(c, false, 0); err != nil { // the slot's next call has begun
 					t.Fatal(err)

@@ -63,12 +63,11 @@ func (c *Client) replaceMembers(cfg Config) error {
 	}
 	m := c.newMembership(cfg)
 	m.id, m.entered = c.members.Load().id+1, cfg.Time.Now()
-	c.following.mu.Lock()
+	c.following.holder.Lock()
 	c.members.Store(m)
-	if c.following.holder != nil {
-		c.newHolder()
-	}
-	c.following.mu.Unlock()
+	c.following.holder.Enter(cfg.N)
+	c.following.whole.Ended = true
+	c.following.holder.Unlock()
 	c.wakeCalls()
 	return nil
 }

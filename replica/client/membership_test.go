@@ -103,7 +103,7 @@ func TestPromisesAndTheCopyEndWithTheirReplicas(t *testing.T) {
 		promised := func(in *membership, replicas wire.ReplicaID) (uint64, bool) {
 			c.Follows()
 			for id := range replicas {
-				in.promised(&wire.Promise{Replica: id, Life: c.following.life, Number: 1})
+				in.hearOfLease(&wire.Promise{Replica: id, Life: c.following.holder.Life(), Number: 1})
 			}
 			epoch, _, holds := c.Follows()
 			return epoch, holds

@@ -13,8 +13,8 @@ func (c *membership) receive(from wire.Principal, frame []byte) {
 		c.cfg.Log.Debug("message refused", "client", c.cfg.ID, "from", from, "err", err)
 		return
 	}
-	if m, ok := v.Message().(*wire.Promise); ok {
-		c.promised(m)
+	if kind := v.Message().Kind(); kind == wire.KindPromise || kind == wire.KindLease {
+		c.hearOfLease(v.Message().(wire.Sent))
 		return
 	}
 	if m, ok := v.Message().(*wire.Reading); ok && int64(m.Slot) < int64(len(c.slots)) {
@@ -35,8 +35,8 @@ func (c *membership) receive(from wire.Principal, frame []byte) {
 	if c.doubts(r.Replica) {
 		c.silent.And(^(1 << r.Replica))
 	}
-	if r.Recall != 0 {
-		c.recalled(r.Replica, r.Recall)
+	if r.Recall != 0 || r.Recalls != 0 {
+		c.hearOfLease(r)
 	}
 	c.count(c.slots[r.Slot], r)
 }
@@ -76,7 +76,8 @@ func (c *membership) complete(s *slot) {
 	out := s.votes.outcome(r, c.f)
 	out.Result, _ = s.votes.result(r.Digest)
 	s.digested = s.votes.digested(r.Digest)
-	c.judge(s, r)
+	out.Watch = s.watch
+	c.judge(s, r, &out)
 	s.open, s.result, s.complete = false, out, true
 	s.wake()
 }

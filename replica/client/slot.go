@@ -3,6 +3,7 @@ package client
 import (
 	"sync"
 
+	"bfsd/internal/lease"
 	"bfsd/replica/wire"
 )
 
@@ -22,6 +23,7 @@ type slot struct {
 	asked   replicas // for the result of this call
 	votes   votes
 	offer   offer
+	watch   *lease.Watch // of this call
 
 	decisions [2]decision // the last one, and that before: the next call may have ended before the last reply to a call
 
@@ -85,7 +87,7 @@ func (s *slot) begin(in *membership, readOnly bool, replier wire.ReplicaID) erro
 	if s.in != in.id {
 		s.enter(in)
 	}
-	s.open, s.overtaken = true, false
+	s.open, s.overtaken, s.watch = true, false, in.expect()
 	clear(s.later)
 	s.replier, s.asked, s.offer = replier, 0, offer{}
 	s.votes.reset(readOnly)

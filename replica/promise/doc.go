@@ -1,33 +1,37 @@
-// Package promise lets clients answer reads from copies without becoming inconsistent. Replicas
-// promise such a client that nobody learns of another client's change before the client has stopped
-// using its copy. README.md has the rules and their proof.
-//
-// A Giver makes a replica's promises, a Holder counts a client's, and a Ledger decides what a
-// client may put into its copy and answer from it. All three are deterministic: callers pass the
-// time, and run them in one goroutine or under a lock. The replica (replica/follow.go), the gateway
-// (internal/fsservice/follow.go) and the simulator (replica/sim/follow.go) share them.
-//
-// # Reasons
-//
-// Front ends answer reads of names, attributes and small files themselves (replica/promise,
-// internal/fsservice/follow.go). The cache is filled by what users ask for, not by a transfer of
-// the whole state: it costs nothing at the start and after an interruption, fits any number of
-// files, and gives a front end's key no more than it could read anyway. Replicas describe the
-// effects of changes, so the cache never executes operations, and different releases cannot
-// disagree about them.
-//
-// Front ends read large files ahead (internal/fsservice/ahead.go). Kernel clients ask for one or
-// two pieces at a time, so the network to the replicas would be idle while a piece goes on to the
-// client. The pieces are part of the cache, under the same read leases. A front end without a cache
-// reads nothing ahead, because another client could change the file meanwhile.
+// Package promise has the names under which services and programs know read leases. A promise is a
+// lease under which a client watches everything: nobody learns of another client's change before
+// the client has stopped using its copy. internal/lease/README.md has the rules and their proof.
 package promise
 
-import "time"
+import (
+	"bfsd/internal/lease"
+	"bfsd/replica/wire"
+)
 
 // Term is how long a client may rely on a promise, from the moment when it asked. It is the longest time for which a
 // client that has crashed delays the others.
-const Term = 500 * time.Millisecond
+const Term = lease.Term
 
-// kept returns how long a replica keeps a promise of a term, from the moment when it gave it. The tenth more allows for
-// monotonic clocks that run at different rates.
-func kept(term int64) int64 { return term + term/10 }
+type (
+	// Counts shows what leases cost.
+	Counts = lease.Counts
+	// Extent says for whom an operation's effects are news.
+	Extent = lease.Extent
+	// Place is a change's place in the order that the group agreed on.
+	Place = lease.Place
+)
+
+// The extents.
+const (
+	Nothing = lease.Nothing // reads show no difference
+	Objects = lease.Objects // the description has all that changed
+	Rules   = lease.Rules   // how reads are answered: no copy can follow that
+)
+
+// After is the place after all changes of a batch.
+func After(seq wire.Seq) Place { return lease.After(seq) }
+
+// Agreed returns where an ordered operation is in the order, and what it changed, according to the replies that support
+// its result. effects is nil if they do not agree on that, and the operation's batch is at.Seq or an earlier one. at is
+// zero if they do not even agree on a batch.
+func Agreed(replies []*wire.Reply, f int) (at Place, effects []byte) { return lease.Agreed(replies, f) }

@@ -12,15 +12,13 @@ func TestAFalseChangeDoesNotKeepTheCopyEmpty(t *testing.T) {
 	g := newGroup(t)
 	g.change(peer)
 	lies := true
-	honest := g.givers[0].send
-	g.givers[0].send = func(to wire.ClientID, m *wire.Promise) {
-		if lies {
+	g.twist = func(m *wire.Promise) {
+		if lies && m.Replica == 0 {
 			m.Changed = wire.MaxNumber
 		}
-		honest(to, m)
 	}
 	ledger, epoch := NewLedger(Place{}), uint64(0)
-	learns := func() bool { // as in fsservice.Follower and in sim
+	learns := func() bool {
 		now, since := g.holder.Epoch()
 		if now != epoch {
 			epoch = now

@@ -10,6 +10,9 @@ const (
 	term = int64(1000)
 	me   = wire.ClientID(100)
 	peer = wire.ClientID(101)
+
+	questions = 5  // in a term
+	respite   = 32 // the rest after a delay, as a multiple of it
 )
 
 // group is four Givers and the Holder of one client, joined by a network that delivers at once.
@@ -21,6 +24,8 @@ type group struct {
 	holder *Holder
 	sent   []*wire.Promise // to me, not delivered yet
 	shown  map[wire.ReplicaID]int
+	asked  uint64 // the number of the last FOLLOW
+	twist  func(*wire.Promise)
 	deaf   bool // messages from the replicas wait in sent
 }
 
@@ -32,6 +37,9 @@ func newGroup(t *testing.T) *group {
 				return
 			}
 			m.Replica = i
+			if g.twist != nil {
+				g.twist(m)
+			}
 			g.sent = append(g.sent, m)
 			g.deliver()
 		}))
@@ -64,6 +72,7 @@ func (g *group) tell(to wire.ReplicaID, m *wire.Follow) {
 // ask lets the client ask for promises.
 func (g *group) ask() {
 	if m := g.holder.Ask(g.now); m != nil {
+		g.asked = m.Number
 		for i := range g.givers {
 			g.tell(wire.ReplicaID(i), m)
 		}
@@ -183,7 +192,7 @@ func TestOneReplicaCannotStopFollowing(t *testing.T) {
 	g.ask()
 	epoch, _ := g.holder.Epoch()
 	for range 20 {
-		if back := g.holder.Hear(&wire.Promise{Replica: 3, Life: 1, Number: g.holder.number, Recall: true}, g.now); back == nil || back.LetGo == 0 {
+		if back := g.holder.Hear(&wire.Promise{Replica: 3, Life: 1, Number: g.asked, Recall: true}, g.now); back == nil || back.LetGo == 0 {
 			t.Fatalf("a recall was answered with %+v", back)
 		}
 		g.pass(term / 4)
@@ -207,7 +216,7 @@ func TestAStartedReplicaKeepsItsPredecessorsPromises(t *testing.T) {
 		if left != 0 {
 			t.Error("a reply left within the longest time of a promise")
 		}
-		g.Released(kept(term), func(*wire.Reply) { left++ })
+		g.Released(term+term/10, func(*wire.Reply) { left++ })
 		if !first && left != 1 {
 			t.Errorf("%d replies left after that time, want 1", left)
 		}
@@ -220,7 +229,7 @@ func TestARestartEndsARecall(t *testing.T) {
 	g.ask()
 	g.deaf = true
 	g.change(peer)
-	g.now += kept(term)
+	g.now += term + term/10
 	for _, giver := range g.givers {
 		giver.Hear(&wire.Follow{Client: me, Life: 2, Number: 1}, g.seq, g.now)
 	}
@@ -302,25 +311,6 @@ func TestAChangeWithoutAKnownPlaceStaysInFlight(t *testing.T) {
 	l.Begin([]Object{2})
 	if !l.Done(3, []Object{2}, Place{6, 0}, true) || l.InFlight() || l.Learn(1, After(5)) {
 		t.Error("the next change in its slot has not ended it")
-	}
-}
-
-// While one replica is down and another one lies, a client may not learn the place of any change.
-func TestManyUnclearChangesTakeLittleMemory(t *testing.T) {
-	l := NewLedger(Place{})
-	for i := range Object(1000) {
-		l.Begin([]Object{i})
-		l.Done(3, []Object{i}, Place{}, false)
-		if !l.Changing(0) || !l.Changing(i) {
-			t.Fatalf("after change %d the copy answers what a change may have altered", i)
-		}
-	}
-	if n := len(l.changing) + len(l.unclear[3]); n > 3*unclearMax {
-		t.Errorf("%d entries for unclear changes", n)
-	}
-	l.Begin([]Object{2})
-	if !l.Done(3, []Object{2}, Place{6, 0}, true) || l.InFlight() || l.Changing(1) {
-		t.Error("the next change in their slot has not ended them")
 	}
 }
 

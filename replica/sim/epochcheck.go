@@ -13,10 +13,10 @@ import (
 // sealing is what the checker knows of a replica's way out of its epoch, over all its restarts.
 type sealing struct {
 	sealed bool
-	leases []lease // the last promise to each client, until that lets go
+	leases []granted // the last promise to each client, until that lets go
 }
 
-type lease struct {
+type granted struct {
 	wire.Promise
 	client wire.ClientID
 	until  int64
@@ -83,12 +83,12 @@ func (c *checker) unsealed(n *node, what string) {
 func (c *checker) promises(n *node, to wire.ClientID, m *wire.Promise) {
 	c.unsealed(n, "makes a promise")
 	v := &c.nodes[n.id]
-	v.leases = append(slices.DeleteFunc(v.leases, func(l lease) bool { return l.client == to }), lease{*m, to, c.w.now + c.w.plan.term})
+	v.leases = append(slices.DeleteFunc(v.leases, func(l granted) bool { return l.client == to }), granted{*m, to, c.w.now + c.w.plan.term})
 }
 
 func (c *checker) letsGo(n *node, m *wire.Follow) {
 	v := &c.nodes[n.id]
-	v.leases = slices.DeleteFunc(v.leases, func(l lease) bool { return l.client == m.Client && l.Life == m.Life && l.Number <= m.LetGo })
+	v.leases = slices.DeleteFunc(v.leases, func(l granted) bool { return l.client == m.Client && l.Life == m.Life && l.Number <= m.LetGo })
 }
 
 // linked checks a link by which a member leaves this epoch, and reports whether it is the true one.

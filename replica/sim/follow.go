@@ -5,10 +5,11 @@ import (
 	"hash/fnv"
 	"slices"
 
+	"bfsd/internal/lease"
 	"bfsd/replica/promise"
 )
 
-// Some clients of the key-value store follow the group: they answer reads from a copy (package promise). The checkers
+// Some clients of the key-value store follow the group: they answer reads from a cache (internal/lease). The checkers
 // treat these answers like those of replicas.
 
 // Effects implements replica.FollowedService: the changed keys with their values.
@@ -32,6 +33,22 @@ func (s *kvService) Effects(describe bool) (extent promise.Extent, description [
 	return extent, description
 }
 
+// Changed tells the driver which watches the last operation concerns.
+func (s *kvService) Changed() (objects []lease.Object, made int) {
+	for _, key := range s.changed {
+		objects = append(objects, object(key))
+	}
+	return objects, 0
+}
+
+// Watched tells the driver which watches a read sets.
+func (*kvService) Watched(op, _ []byte) []lease.Object {
+	if verb, key, _ := parseKV(op); verb == 'g' {
+		return []lease.Object{object(key)}
+	}
+	return nil
+}
+
 func appendField(b, field []byte) []byte {
 	return append(binary.BigEndian.AppendUint32(b, uint32(len(field))), field...)
 }
@@ -53,70 +70,65 @@ func (n *node) breaksPromises() bool {
 	return n.traitor != nil && n.traitor.has[falsePromises] && n.traitor.rng.IntN(2) == 0
 }
 
-// follower is a client's copy.
+// follower is a client's cache.
 type follower struct {
 	u      *user
 	rate   float64 // of its clock, compared with the world's
-	ledger *promise.Ledger
-	epoch  uint64
-	values map[string][]byte
+	leases *lease.Client
+	values map[lease.Object][]byte
 	open   bool // it is looked at all the time (glance.go)
 }
 
-// boot empties the copy, for a new process.
+// boot empties the cache, for a new process.
 func (f *follower) boot() {
 	f.rate = (f.u.own.Float64() - 0.5) * f.u.w.plan.drift
-	f.ledger, f.epoch, f.values = promise.NewLedger(promise.Place{}), 0, make(map[string][]byte)
+	f.values = make(map[lease.Object][]byte)
 }
 
 func (f *follower) now() int64 { return f.u.w.now + int64(float64(f.u.w.now)*f.rate) }
 
-func object(key string) promise.Object {
+func object(key string) lease.Object {
 	h := fnv.New64a()
 	h.Write([]byte(key))
-	return promise.Object(h.Sum64())
+	return h.Sum64()
 }
 
 // touches returns the objects that a change names.
-func touches(op []byte) []promise.Object {
+func touches(op []byte) []lease.Object {
 	verb, key, value := parseKV(op)
 	switch verb {
 	case 's':
-		return []promise.Object{object(key)}
+		return []lease.Object{object(key)}
 	case 'm':
-		return []promise.Object{object(key), object(string(value))}
+		return []lease.Object{object(key), object(string(value))}
 	}
 	return nil
 }
 
-// answer answers a read from the copy, if it may.
+// answer answers a read from the cache, if it may. The simulator runs one thing at a time, so the
+// leases need no mutex.
 func (f *follower) answer(op []byte) (value []byte, ok bool) {
 	verb, key, _ := parseKV(op)
-	epoch, since, holds := f.u.calls.Follows()
-	if holds {
-		f.u.w.check.counts(f.u, "promises", f.u.promised)
+	if !f.leases.Renew() {
+		return nil, false
 	}
-	if epoch != f.epoch {
-		f.epoch = epoch
-		clear(f.values)
-		f.ledger.Clear(promise.After(since))
-	}
-	value, ok = f.values[key]
-	return value, ok && verb == 'g' && holds && !f.ledger.Changing(object(key))
+	f.u.w.check.counts(f.u, "promises", f.u.promised)
+	o := object(key)
+	return f.values[o], verb == 'g' && f.leases.Use(o, f.now()) == lease.Fresh && !f.leases.Changing(o)
 }
 
-// result takes the result of a call into the copy.
+// result takes the result of a call into the cache.
 func (f *follower) result(s *session) {
 	_, key, _ := parseKV(s.op)
 	switch {
-	case s.isRead && s.out.Ordered:
-		// Its place in the order is not always known.
+	case s.isRead && s.out.Ordered && s.out.Effects == nil:
+		// Its place in the order is not known.
 	case s.isRead:
-		if f.ledger.Learn(object(key), s.out.At) {
-			f.values[key] = s.out.Result
+		if take, _ := f.leases.Learn(object(key), s.out.At, s.out.Watch, f.now()); take {
+			f.values[object(key)] = s.out.Result
 		}
 	default:
-		if f.ledger.Done(s.out.Slot, touches(s.op), s.out.At, s.out.Effects != nil) {
+		if f.leases.Done(s.out.Slot, touches(s.op), s.out.At, s.out.Effects != nil) {
 			clear(f.values)
 			return
 		}
@@ -126,8 +138,12 @@ func (f *follower) result(s *session) {
 			return
 		}
 		for pair := range slices.Chunk(fields, 2) {
-			if key := string(pair[0]); f.ledger.Changed(object(key), s.out.At) == promise.Apply {
-				f.values[key] = pair[1]
+			switch o := object(string(pair[0])); f.leases.Changed(o, s.out.At, s.out.Watch, f.now()) {
+			case lease.Apply:
+				f.values[o] = pair[1]
+			case lease.Missed:
+				f.leases.Void(o)
+			case lease.Ignore:
 			}
 		}
 	}

@@ -17,10 +17,7 @@ func (w *world) glances() {
 		reader.follower.open = false
 		w.reconnect()
 	}()
-	holds := func() bool {
-		_, _, holds := reader.calls.Follows()
-		return holds
-	}
+	holds := func() bool { return reader.follower.leases.Renew() }
 	if w.runUntil(w.now+40*w.plan.term, holds); !holds() {
 		return
 	}
@@ -36,10 +33,10 @@ func (w *world) glances() {
 	switch w.faultRNG.IntN(4) {
 	case 0:
 		w.tracef("c%d hears nothing", reader.id)
-		w.net.deafen(reader.keys.self, wire.KindPromise, wire.KindReply)
+		w.net.deafen(reader.keys.self, wire.KindPromise, wire.KindLease, wire.KindReply)
 	case 1:
 		w.tracef("c%d hears only results", reader.id)
-		w.net.deafen(reader.keys.self, wire.KindPromise)
+		w.net.deafen(reader.keys.self, wire.KindPromise, wire.KindLease)
 	}
 	for i := range 2 + w.faultRNG.IntN(5) {
 		u := writer

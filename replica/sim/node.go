@@ -140,7 +140,7 @@ func (n *node) start() {
 	n.driver, err = replica.NewDriver(replica.DriverConfig{
 		Core: cfg, Recovered: rec, Service: n.service, Stable: stable, Machine: n, Verifier: n.verifier,
 		Term: duration(n.w.plan.term), Required: n.build.bound, Supported: n.build.rules, Log: silence,
-		Signer: n.signer(), Sealed: n.sealed, LazyRules: n.w.plan.lazyRules,
+		Signer: n.signer(), Sealed: n.sealed, LazyRules: n.w.plan.lazyRules, Incarnation: uint64(n.life) + 1,
 	})
 	if err != nil {
 		n.w.fail("r%d does not start: %v", n.id, err)

@@ -81,6 +81,7 @@ func (u *user) boot() {
 	if u.follower != nil {
 		u.follower.boot()
 		cfg.Clock, cfg.Follow = u.follower.now, func(wire.Principal) bool { return true }
+		cfg.Watches = cfg.Follow
 	}
 	c, err := client.New(cfg)
 	if err != nil {
@@ -88,6 +89,9 @@ func (u *user) boot() {
 		return
 	}
 	u.calls = c
+	if u.follower != nil {
+		u.follower.leases = c.Leases()
+	}
 }
 
 var silence = slog.New(slog.DiscardHandler)
@@ -139,7 +143,7 @@ func (u *user) arrive(from wire.Principal, frame []byte) {
 
 // noteReply keeps track of the replicas that have replied to each call.
 func (u *user) noteReply(from wire.Principal, frame []byte) {
-	if wire.Kind(frame[0]) == wire.KindPromise {
+	if kind := wire.Kind(frame[0]); kind == wire.KindPromise || kind == wire.KindLease {
 		u.promised |= 1 << from.ID
 	}
 	if wire.Kind(frame[0]) != wire.KindReply {
@@ -234,7 +238,7 @@ func (s *session) begin() {
 			return
 		}
 		if !s.isRead {
-			f.ledger.Begin(touches(s.op))
+			f.leases.Begin(touches(s.op))
 		}
 	}
 	ctx, cancel := context.WithCancel(context.Background())
@@ -279,7 +283,7 @@ func (s *session) giveUp() {
 	s.u.w.stats.Overtaken++
 	s.u.w.check.overtaken(&s.u.w.check.history[s.at])
 	if f := s.u.follower; f != nil && !s.isRead {
-		f.ledger.Unclear(s.out.Slot, touches(s.op))
+		f.leases.Unclear(s.out.Slot, touches(s.op))
 	}
 	s.open = false
 	s.done++

@@ -136,7 +136,7 @@ func (c *copier) copyFrom(ctx context.Context, cluster *config.Cluster) (Copied,
 			return Copied{At: at, Proof: proof, Bytes: c.bytes}, nil
 		}
 		if lost == nil && c.holds(number) {
-			// Clients that follow the group may still answer reads without the last changes in the copy (package promise). The
+			// Clients that follow the group may still answer reads without the last changes in the copy (internal/lease). The
 			// replicas answer once these clients know of them.
 			return Copied{At: at, Proof: proof, Bytes: c.bytes}, c.lastProbe(ctx)
 		}

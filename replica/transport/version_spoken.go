@@ -1,4 +1,4 @@
-//go:build !bfsd_protocol_6_7 && !bfsd_protocol_7
+//go:build !bfsd_protocol_7_8 && !bfsd_protocol_8
 
 package transport
 
@@ -10,7 +10,8 @@ package transport
 //	4  clients send CARRY to replicas, which pass requests on; replicas tell a client of another process with its key
 //	5  replicas send each other REFUSE and REQUEST-ACK, and no ABANDON; large frames travel in parts
 //	6  replicas send READING to clients, and these send RETRY; replicas send each other REMIND
+//	7  clients send RENEW, and replicas send LEASE and say in a REPLY what they watch
 const (
 	oldest = 2
-	newest = 6
+	newest = 7
 )

@@ -127,7 +127,9 @@ func (v *Vouch) append(b []byte) []byte {
 
 func (r *Reply) append(b []byte) []byte {
 	fields := replyFields
-	if r.present() {
+	if r.Watching != (Watching{}) {
+		fields = replyFieldsWatching
+	} else if r.present() {
 		fields = replyFieldsFollowing
 	}
 	b = msgpack.AppendUint(msgpack.AppendArray(b, fields), uint64(r.View))
@@ -141,8 +143,11 @@ func (r *Reply) append(b []byte) []byte {
 	b = appendDigest(b, &r.Digest)
 	b = msgpack.AppendBool(b, r.Full)
 	b = msgpack.AppendBin(msgpack.AppendBin(b, r.Result), r.Labels)
-	if r.present() {
+	if fields >= replyFieldsFollowing {
 		b = r.Following.append(b)
+	}
+	if fields == replyFieldsWatching {
+		b = msgpack.AppendBool(msgpack.AppendUint(msgpack.AppendUint(b, r.Table), r.Recalls), r.Watched)
 	}
 	return b
 }

@@ -56,7 +56,7 @@ func Encode(m Message) []byte {
 
 // EncodeReply is Encode for a reply. It uses room for the frame, if that is large enough.
 func EncodeReply(m *Reply, room []byte) []byte {
-	if size := 101 + len(m.Result) + len(m.Labels) + len(m.Effects) + 20; cap(room) < size {
+	if size := 101 + len(m.Result) + len(m.Labels) + len(m.Effects) + 40; cap(room) < size {
 		room = make([]byte, 0, size)
 	}
 	return m.append(append(room[:0], byte(KindReply)))

@@ -180,25 +180,29 @@ func decodeRequestAck(b []byte) (Message, error) {
 	return (*RequestAck)(m.(*Vouch)), err
 }
 
-// The fields of a REPLY, without and with its part for clients that follow.
+// The fields of a REPLY, without and with its parts for clients that follow.
 const (
 	replyFields          = 12
 	replyFieldsFollowing = replyFields + 3
+	replyFieldsWatching  = replyFieldsFollowing + 3
 )
 
 func decodeReply(b []byte) (Message, error) {
 	r, c := new(Reply), newCursor(b)
-	fields, _ := c.Array(replyFieldsFollowing)
-	if c.Err() == nil && fields != replyFields && fields != replyFieldsFollowing {
-		c.Fail(fmt.Errorf("not an array of %d or %d", replyFields, replyFieldsFollowing))
+	fields, _ := c.Array(replyFieldsWatching)
+	if c.Err() == nil && fields != replyFields && fields != replyFieldsFollowing && fields != replyFieldsWatching {
+		c.Fail(fmt.Errorf("not an array of %d, %d or %d", replyFields, replyFieldsFollowing, replyFieldsWatching))
 	}
 	r.View, r.Seq, r.Client, r.Slot, r.Number = View(c.Uint64()), Seq(c.Uint64()), ClientID(c.Uint32()), Slot(c.Uint32()), c.Uint64()
 	r.Replica, r.Tentative, r.ReadOnly = ReplicaID(c.Uint32()), c.Bool(), c.Bool()
 	c.fixed(r.Digest[:])
 	r.Full, r.Result, r.Labels = c.Bool(), c.Bin(), c.Bin() // alias the frame, which is hardly larger
-	if fields == replyFieldsFollowing {
+	if fields >= replyFieldsFollowing {
 		following := &r.Following
 		following.decode(c)
+	}
+	if fields == replyFieldsWatching {
+		r.Table, r.Recalls, r.Watched = c.Uint64(), c.Uint64(), c.Bool()
 	}
 	return r, c.Done()
 }

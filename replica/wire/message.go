@@ -41,6 +41,8 @@ const (
 	KindReading      Kind = 29
 	KindRetry        Kind = 30
 	KindRemind       Kind = 31
+	KindRenew        Kind = 32
+	KindLease        Kind = 33
 )
 
 // kinds has the name and the decoder of each kind.
@@ -79,6 +81,8 @@ var kinds = [256]struct {
 	KindReading:      {"READING", plain[Reading](3)},
 	KindRetry:        {"RETRY", plain[Retry](4)},
 	KindRemind:       {"REMIND", decodeRemind},
+	KindRenew:        {"RENEW", plain[Renew](7)},
+	KindLease:        {"LEASE", decodeLease},
 }
 
 // String returns the message's name as the papers write it.

@@ -177,6 +177,7 @@ type Reply struct {
 	Result    []byte
 	Labels    []byte // of the pages in which Result ends: see Pages
 	Following        // only for clients that follow
+	Watching         // only for those of them that have a table of watches
 }
 
 // Kind is KindReply.

@@ -45,6 +45,8 @@ func Since(k Kind) int {
 		return 5
 	case KindReading, KindRetry, KindRemind:
 		return 6
+	case KindRenew, KindLease:
+		return 7
 	default:
 		return 0
 	}

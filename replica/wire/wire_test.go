@@ -49,7 +49,7 @@ func samples() []Message {
 	Sign(nv, sign)
 	return []Message{
 		sampleRequest("op"), pp, &Prepare{4, 500, digest(5), 2, []SlotVote{{499, digest(9)}}, MAC{}, 0}, &Commit{4, 500, digest(5), 2},
-		&Reply{4, 40, 100, 3, 77, 2, true, true, ResultDigest([]byte("result")), true, []byte("result"), nil, Following{}},
+		&Reply{4, 40, 100, 3, 77, 2, true, true, ResultDigest([]byte("result")), true, []byte("result"), nil, Following{}, Watching{}},
 		cp, vc, nv, &Status{1, 4, true, 128, 140, []byte{0xff}, []byte{0x0f}, []byte{1}, 5},
 		&Fetch{1, digest(7), []Digest{digest(1), digest(2)}}, &MetaData{1, digest(7), CheckpointRef{256, digest(8)}},
 		&Data{1, digest(7), [][]byte{[]byte("node")}, 4096}, &FetchRequest{1, []Digest{digest(4)}},
@@ -59,9 +59,11 @@ func samples() []Message {
 		&QueryStable{2, 1 << 60, true, 512}, &ReplyStable{1, 1 << 60, true, true, 4, 500},
 		&Seal{2, 128, digest(5), make([]byte, SignatureSize)},
 		&Rules{1, 4, 3, 2}, &Blame{3, 17, true}, &Refuse{2, 17, true, []ClientID{100, 7}, digest(4)}, &RequestAck{2, 100, 3, 77, digest(3)}, NewCarry(0b1101, sampleRequest("op")),
-		&Reply{4, 40, 100, 3, 77, 2, true, false, ResultDigest([]byte("result")), false, nil, nil, Following{9, 3, []byte("effects")}},
+		&Reply{4, 40, 100, 3, 77, 2, true, false, ResultDigest([]byte("result")), false, nil, nil, Following{9, 3, []byte("effects")}, Watching{}},
 		&Follow{100, 1 << 60, 9, 8}, &Promise{2, 1 << 60, 9, 40, true}, &Reading{2, 7, 1 << 60}, &Retry{100, 7, 1 << 60, Digest{1}},
 		&Prepare{4, 500, digest(5), 2, nil, MAC{7}, 900}, sampleRemind(),
+		&Renew{100, 1 << 60, 9, 1 << 50, 7, 900, 100}, &Lease{2, 1 << 60, 9, 1 << 50, 8, []uint64{3, 1 << 40}},
+		&Reply{4, 40, 100, 3, 77, 2, true, true, ResultDigest([]byte("result")), false, nil, nil, Following{}, Watching{1 << 50, 8, true}},
 	}
 }
 
@@ -200,6 +202,12 @@ func TestDecodeRefuses(t *testing.T) {
 
 // byReflection returns the encoding of a message by go-msgpack.
 func byReflection(m Message) []byte {
+	if r, ok := m.(*Reply); ok && r.present() && r.Watching == (Watching{}) {
+		return append([]byte{byte(KindReply)}, marshal([]any{
+			r.View, r.Seq, r.Client, r.Slot, r.Number, r.Replica, r.Tentative, r.ReadOnly, r.Digest, r.Full, r.Result, r.Labels,
+			r.Recall, r.Index, r.Effects,
+		}, 64)...)
+	}
 	if r, ok := m.(*Request); ok {
 		return append([]byte{byte(KindRequest)}, marshal(&struct {
 			Bytes []byte
@@ -209,7 +217,7 @@ func byReflection(m Message) []byte {
 	if p, ok := m.(*Prepare); ok && p.Cookie == (MAC{}) && p.SyncMicros == 0 {
 		return append([]byte{byte(KindPrepare)}, marshal([]any{p.View, p.Seq, p.Digest, p.Replica, p.Commits}, 64)...)
 	}
-	if r, ok := m.(*Reply); ok && !r.present() {
+	if r, ok := m.(*Reply); ok && !r.present() && r.Watching == (Watching{}) {
 		return append([]byte{byte(KindReply)}, marshal(&struct {
 			View                View
 			Seq                 Seq

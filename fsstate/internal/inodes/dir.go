@@ -16,6 +16,11 @@ const EntryHead = 8
 // its memory.
 func EntryCharge(name string) uint64 { return 32 + uint64(len(name)) }
 
+// AppendEntry appends the value of a directory entry.
+func AppendEntry(b []byte, ino uint64, name string) []byte {
+	return append(binary.BigEndian.AppendUint64(b, ino), name...)
+}
+
 // ParseEntry reads the value of a directory entry. The name aliases b.
 func ParseEntry(b []byte) (ino uint64, name []byte, ok bool) {
 	if len(b) <= EntryHead || len(b) > EntryHead+fsop.NameMax {
@@ -123,7 +128,7 @@ func (v View) DirectoryAt(path string) (uint64, fsop.Status) {
 // SetEntry lets a name that a directory has at a slot lead to another inode.
 func (t *Table) SetEntry(dir *Inode, slot uint64, name string, ino uint64) {
 	var buf [EntryHead + fsop.NameMax]byte
-	t.putPair(layout.EntryKey(dir.Ino, slot), append(binary.BigEndian.AppendUint64(buf[:0], ino), name...))
+	t.putPair(layout.EntryKey(dir.Ino, slot), AppendEntry(buf[:0], ino, name))
 	t.effects.Note(layout.EntryKey(dir.Ino, slot))
 }
 

@@ -62,3 +62,22 @@ func (d *Needed) contents(ino, offset uint64, data []byte) (done bool) {
 	}
 	return true
 }
+
+// XattrsUnknown is the Inode.Xattrs of a file that a cache knows only from a listing. No real
+// attribute is charged so little, and queries find that the cache lacks the names.
+const XattrsUnknown = 1
+
+// Listed returns what queries need of an inode in a directory, given attributes that are fsop.Bare.
+func Listed(a *fsop.Attr, dir uint64) Inode {
+	n := Inode{
+		Ino: a.Ino, Type: a.Type, Mode: a.Mode, Nlink: a.Nlink, UID: a.UID, GID: a.GID, Size: a.Size, Used: a.Used,
+		Gen: a.Gen, Atime: a.Atime, Mtime: a.Mtime, Ctime: a.Ctime, Extra: uint64(a.Major)<<32 | uint64(a.Minor),
+	}
+	if a.Nlink == 1 || a.Type == fsop.TypeDirectory {
+		n.Parent = dir
+	}
+	if a.Type == fsop.TypeRegular && a.Used > 0 { // they may happen to fill a page
+		n.Xattrs = XattrsUnknown
+	}
+	return n
+}

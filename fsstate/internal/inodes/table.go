@@ -80,6 +80,7 @@ func (t *Table) Create(dir *Inode, slot uint64, name string, n *Inode, target []
 	n.Ino = t.State.NextIno
 	n.Gen = t.newGeneration(n.Ino)
 	n.Parent = dir.Ino
+	t.effects.Made(n.Ino)
 	t.State.NextIno++
 	t.State.Inodes++
 	t.charge(n, n.Lists.Size())

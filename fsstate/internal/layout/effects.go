@@ -13,6 +13,7 @@ import (
 // Effects collects the changes of one operation.
 type Effects struct {
 	pairs []tree.Key // changed, in order; an inode's key without a value: everything of it is gone
+	made  []uint64   // the inodes among them that are new
 	rules bool       // it changed how queries are answered, such as the export policy
 	buf   []byte
 }
@@ -20,8 +21,22 @@ type Effects struct {
 // Note records that a pair has changed, or is about to.
 func (e *Effects) Note(k tree.Key) { e.pairs = append(e.pairs, k) }
 
+// Made records that an inode is new.
+func (e *Effects) Made(ino uint64) { e.made = append(e.made, ino) }
+
 // Reset begins an operation. An Invalidate counts until Take reports it.
-func (e *Effects) Reset() { e.pairs = e.pairs[:0] }
+func (e *Effects) Reset() { e.pairs, e.made = e.pairs[:0], e.made[:0] }
+
+// Inodes is fsstate's FS.Changed.
+func (e *Effects) Inodes(to []uint64) (inos []uint64, made int) {
+	for i, k := range e.pairs {
+		repeated := i > 0 && k.Hi == e.pairs[i-1].Hi
+		if !repeated && !slices.Contains(e.made, k.Hi) {
+			to = append(to, k.Hi)
+		}
+	}
+	return append(to, e.made...), len(e.made)
+}
 
 // Invalidate records a change after which caches must begin anew.
 func (e *Effects) Invalidate() { e.rules = true }

@@ -21,8 +21,8 @@ func TestRollingUpgrade(t *testing.T) {
 	u := newCluster(harness.NewSite(t))
 	old := testbin.Commit(t, lastRelease)
 	u.program = old
-	next, foreign := testbin.Build(t, testbin.Variant{Release: "v2.0-next", Tag: "bfsd_protocol_6_7"}), testbin.Build(t, testbin.Variant{Release: "v3.0-foreign", Tag: "bfsd_protocol_7"})
-	for program, want := range map[string]string{old: "protocol versions 2 to 6\n", next: "bfsd v2.0-next", foreign: "protocol version 7\n"} {
+	next, foreign := testbin.Build(t, testbin.Variant{Release: "v2.0-next", Tag: "bfsd_protocol_7_8"}), testbin.Build(t, testbin.Variant{Release: "v3.0-foreign", Tag: "bfsd_protocol_8"})
+	for program, want := range map[string]string{old: "protocol versions 2 to 7\n", next: "bfsd v2.0-next", foreign: "protocol version 8\n"} {
 		if out, err := exec.CommandContext(t.Context(), program, "--version").CombinedOutput(); err != nil || !strings.Contains(string(out), want) {
 			t.Fatalf("bfsd --version says %s (%v), want %q in it", out, err, want)
 		}
@@ -62,8 +62,8 @@ func TestRollingUpgrade(t *testing.T) {
 	// A release that speaks only the new version gets no link to one that speaks only the old one.
 	u.restartAs(foreign, 3)
 	for side, want := range map[*harness.Server]string{
-		u.running[3]: "this bfsd speaks version 7, the peer another",
-		u.running[2]: `peer_speaks=7 this_bfsd_speaks="versions 2 to 6"`,
+		u.running[3]: "this bfsd speaks version 8, the peer another",
+		u.running[2]: `peer_speaks=8 this_bfsd_speaks="versions 2 to 7"`,
 	} {
 		harness.Await(t, "the log to say "+want, func() bool { return strings.Contains(side.Output.String(), want) }, side.Output.String)
 	}

@@ -43,8 +43,10 @@ var importRules = []importRule{
 	{"replica/store", []string{"replica/wire", "replica/auth/atomicfile", "internal/hole"}, "the log knows no protocol"},
 	{"internal/epoch/follow", []string{"internal/epoch", "replica/wire", "replica/auth", "replica/config", "replica/transport", "internal/resolve"}, "following the chain needs no protocol"},
 	{"internal/epoch", []string{"replica/wire", "replica/auth", "replica/config"}, "the rules of epochs know neither network nor service"},
-	{"replica/sim", []string{"replica", "internal/tree", "internal/epoch"}, "the simulator knows no file system"},
-	{"replica", []string{"replica", "internal/tree", "internal/epoch"}, "the protocol knows no file system"},
+	{"internal/lease", []string{"replica/wire"}, "the rules of leases know neither files nor PBFT"},
+	{"internal/cache", []string{"fsstate", "internal/fsop", "internal/lease", "replica/client"}, "the cache knows neither NFS nor the replicas' side"},
+	{"replica/sim", []string{"replica", "internal/tree", "internal/epoch", "internal/lease"}, "the simulator knows no file system"},
+	{"replica", []string{"replica", "internal/tree", "internal/epoch", "internal/lease"}, "the protocol knows no file system"},
 	{"internal/sizing", []string{"replica/config", "internal/goruntime", "internal/listen", "internal/terminal"}, "sizes need no running cluster"},
 	{"internal/server", []string{
 		"fsstate", "nfs", "replica", "internal/callers", "internal/clusterdir", "internal/epoch", "internal/exit", "internal/exports", "internal/fsop", "internal/fsservice",

@@ -1,4 +1,4 @@
-package fsservice
+package cache
 
 import (
 	"bytes"
@@ -8,23 +8,29 @@ import (
 	"testing"
 
 	"bfsd/fsstate"
+	"bfsd/internal/lease"
 	"bfsd/internal/test/tier"
 	"bfsd/replica/client"
-	"bfsd/replica/promise"
 	"bfsd/replica/wire"
 )
 
-// world is a Follower whose group is a file system in this process. Requests reach it, and results come back, in any order.
+// world is a Cache whose group is one replica in this process. Changes reach it, and their results come
+// back, in any order. Recalls arrive at once, and reads may see an earlier state.
 type world struct {
 	*rand.Rand
 	t        *testing.T
 	fs       *fsstate.FS
-	f        *Follower
+	c        *Cache
+	replica  *lease.Grantor
+	now      int64
+	number   uint64 // of the last request
 	seq      wire.Seq
 	index    uint32 // in the batch that is executing
 	past     []moment
 	handles  []fsstate.Handle
 	changes  []*inFlight
+	late     bool // reads may see an earlier state
+	calls    int  // reads of the replica
 	answered int
 	pieces   int // of these, reads of large files
 }
@@ -33,6 +39,7 @@ type world struct {
 type moment struct {
 	at    wire.Seq
 	state *fsstate.Snapshot
+	of    lease.Moment
 }
 
 func (m moment) answer(t *testing.T, op *fsstate.Op) fsstate.Result {
@@ -45,36 +52,106 @@ func (m moment) answer(t *testing.T, op *fsstate.Op) fsstate.Result {
 	return r
 }
 
-// inFlight is a change by the follower's users.
+// inFlight is a change by the cache's users.
 type inFlight struct {
 	op       *fsstate.Op
-	touches  []promise.Object
+	touches  []lease.Object
 	slot     wire.Slot
 	executed bool
 	givenUp  bool
 	out      client.Outcome
 }
 
-const via = fsstate.FirstGateway
+const (
+	via  = fsstate.FirstGateway
+	self = wire.ClientID(via)
+	term = int64(lease.Term)
+)
 
 func newWorld(t *testing.T, seed uint64, exports []fsstate.Export) *world {
 	w := &world{
 		Rand: rand.New(rand.NewPCG(seed, 1)), t: t,
 		fs: fsstate.New(fsstate.Config{Seed: fsstate.Seed{1}, Mode: 0o777, Rules: fsstate.RulesNewest, Exports: exports}),
-		f:  Follow(nil, via),
 	}
+	holder := lease.NewHolder(self, 1, term)
+	holder.Start(1)
+	w.replica = lease.NewGrantor(term, 0, 1, func(_ wire.ClientID, m wire.Message) { w.tell(holder.Hear(m, w.now)) })
+	w.replica.First(0)
+	w.c = New(&lease.Client{Holder: holder, Now: func() int64 { return w.now }, Renew: w.renew}, via, w.read)
 	for _, path := range []string{"/", "/a", "/b"} {
 		if r, _ := w.fs.Ask(via, &fsstate.Op{Args: &fsstate.Resolve{Path: path}}); r.Code() == fsstate.OK {
 			w.handles = append(w.handles, r.(*fsstate.LookupResult).Object)
 		}
 	}
 	w.endBatch()
-	w.f.begin(1, w.seq)
+	for !w.renew() {
+		w.now += term / 100
+	}
 	return w
 }
 
+func (w *world) renew() bool {
+	h := w.c.leases
+	if number := h.Ask(w.now); number > 0 {
+		w.tell(h.Renewal(0, number))
+	}
+	return h.Leased(w.now)
+}
+
+// tell delivers the client's message.
+func (w *world) tell(m wire.Message) {
+	switch m := m.(type) {
+	case *wire.Follow:
+		w.replica.Follow(m, w.seq-1, w.now)
+	case *wire.Renew:
+		w.replica.Renew(m, w.seq-1, w.now)
+	}
+}
+
+// reply completes and delivers a reply.
+func (w *world) reply(r *wire.Reply, out *client.Outcome) {
+	w.replica.Reply(r, w.now)
+	w.tell(w.c.leases.Hear(r, w.now))
+	out.Watch.Count(r, &lease.Result{Ordered: out.Ordered, At: out.At, Effects: out.Effects})
+}
+
+// read implements Call. Like a fork, it may see an earlier state.
+func (w *world) read(_ context.Context, op *fsstate.Op, _ bool) (Reply, error) {
+	w.calls++
+	w.number++
+	past := w.past[len(w.past)-1]
+	if w.late {
+		past = w.past[len(w.past)-1-w.IntN(min(1+3*w.IntN(2), len(w.past)))]
+	}
+	r := Reply{Decoded: past.answer(w.t, op), Outcome: client.Outcome{At: lease.After(past.at), Watch: w.c.leases.Expect()}}
+	shown := fsstate.Watched(fsstate.EncodeOp(op), fsstate.EncodeResult(r.Decoded))
+	w.replica.Read(&wire.Request{Client: self, Number: w.number}, wire.Digest{}, shown, past.of)
+	w.reply(&wire.Reply{Client: self, Number: w.number, Seq: past.at, ReadOnly: true}, &r.Outcome)
+	return r, nil
+}
+
+// run executes a front end's change at the replica.
+func (w *world) run(by fsstate.FrontEnd, op *fsstate.Op, slot wire.Slot) (effects []byte) {
+	r, _ := w.fs.Invoke(by, op, fsstate.Time(w.seq)*1e9)
+	if made, ok := r.(*fsstate.CreateResult); ok && made.Status == fsstate.OK {
+		w.handles = append(w.handles, made.Object)
+	}
+	var e lease.Effects
+	names, _, effects := w.fs.Effects(true)
+	if names {
+		e.Extent = lease.Objects
+		e.Changed, e.Made = w.fs.Changed(nil)
+	}
+	e.Description = effects
+	w.number++
+	w.replica.Executed(&wire.Request{Client: wire.ClientID(by), Slot: slot, Number: w.number}, int(w.index), w.seq, w.now, e)
+	w.replica.Flush(w.now)
+	w.index++
+	return bytes.Clone(effects)
+}
+
 func (w *world) endBatch() {
-	w.past = append(w.past, moment{w.seq, w.fs.Snapshot()})
+	w.past = append(w.past, moment{w.seq, w.fs.Snapshot(), w.replica.Moment()})
 	w.seq++
 	w.index = 0
 }
@@ -168,10 +245,12 @@ func (w *world) send() {
 		}
 	}
 	c := &inFlight{op: &fsstate.Op{Cred: w.cred(), Args: w.changing()}, slot: slot}
-	c.touches = touched(c.op)
-	w.f.mu.Lock()
-	w.f.ledger.Begin(c.touches)
-	w.f.mu.Unlock()
+	w.begin(c)
+}
+
+func (w *world) begin(c *inFlight) {
+	c.touches, c.out.Watch = c.op.Touches(), w.c.leases.Expect()
+	w.c.leases.Begin(c.touches)
 	w.changes = append(w.changes, c)
 }
 
@@ -184,10 +263,9 @@ func (w *world) execute() {
 		return
 	}
 	c.executed = true
-	r, _ := w.fs.Invoke(via, c.op, fsstate.Time(w.seq)*1e9)
-	_, _, effects := w.fs.Effects(true)
-	c.out = client.Outcome{Sent: true, Slot: c.slot, Ordered: true, At: promise.Place{Seq: w.seq, Index: w.index}, Effects: bytes.Clone(effects)}
-	w.index++
+	c.out = client.Outcome{Sent: true, Slot: c.slot, Ordered: true, At: lease.Place{Seq: w.seq, Index: w.index}, Watch: c.out.Watch}
+	c.out.Effects = w.run(via, c.op, c.slot)
+	w.reply(&wire.Reply{Client: self, Slot: c.slot, Number: w.number, Seq: w.seq}, &c.out)
 	var later []*inFlight
 	for _, o := range w.changes { // earlier requests in the slot can no longer execute
 		if o.slot != c.slot || !o.givenUp || o == c {
@@ -195,20 +273,15 @@ func (w *world) execute() {
 		}
 	}
 	w.changes = later
-	if made, ok := r.(*fsstate.CreateResult); ok && made.Status == fsstate.OK {
-		w.handles = append(w.handles, made.Object)
-	}
 	if w.IntN(2) == 0 {
 		w.endBatch()
 	}
 }
 
-// other has another client change something: the copy begins anew.
-func (w *world) other() {
-	w.fs.Invoke(via+1, &fsstate.Op{Args: w.changing()}, fsstate.Time(w.seq)*1e9)
-	w.fs.Effects(false)
+// other has another client change something.
+func (w *world) other(args fsstate.Args) {
+	w.run(via+1, &fsstate.Op{Args: args}, 0)
 	w.endBatch()
-	w.f.begin(w.f.epoch+1, w.seq-1)
 }
 
 func (w *world) deliver() {
@@ -221,9 +294,9 @@ func (w *world) deliver() {
 	case c.givenUp:
 	case w.IntN(20) == 0:
 		c.givenUp = true
-		w.f.settle(c.op, c.touches, &client.Outcome{Sent: true, Slot: c.slot}, context.Canceled)
+		w.c.settle(c.op, c.touches, &client.Outcome{Sent: true, Slot: c.slot}, context.Canceled)
 	case c.executed:
-		w.f.settle(c.op, c.touches, &c.out, nil)
+		w.c.settle(c.op, c.touches, &c.out, nil)
 		w.changes = append(w.changes[:i], w.changes[i+1:]...)
 	}
 }
@@ -240,38 +313,33 @@ func (w *world) ask() {
 func (w *world) askFor(cred fsstate.Cred, args fsstate.Args) {
 	op := &fsstate.Op{Cred: cred, Machine: "10.0.0.1", Args: args}
 	read, reads := args.(*fsstate.Read)
-	w.f.mu.Lock()
-	defer w.f.mu.Unlock()
-	got, on, learn := w.f.copy.Answer(via, op)
-	past := w.past[len(w.past)-1-w.IntN(min(1+3*w.IntN(2), len(w.past)))]
+	got, learn := w.c.answer(op)
 	switch {
-	case got != nil && w.f.ledger.InFlight() && w.f.changing(on):
-		// the follower asks the replicas
 	case got != nil:
 		w.answered++
 		if reads && read.Large() {
-			if size, _ := w.f.copy.LargeFile(read.Object.Ino); size > 0 {
+			if size, _ := w.c.files.LargeFile(read.Object.Ino); size > 0 {
 				w.pieces++
 			}
 		}
 		want, _ := w.fs.QueryFrom(via, fsstate.EncodeOp(op))
 		if !bytes.Equal(fsstate.EncodeResult(got), want) {
 			o, _ := fsstate.DecodeResult(args.Kind(), want)
-			w.t.Fatalf("batch %d: %T %+v: the copy answers\n%+v, the file system\n%+v", w.seq, args, args, got, o)
+			w.t.Fatalf("batch %d: %T %+v: the cache answers\n%+v, the file system\n%+v", w.seq, args, args, got, o)
 		}
 	case learn != nil:
-		r := past.answer(w.t, &fsstate.Op{Args: learn}).(*fsstate.ObserveResult)
-		w.f.copy.Learn(learn, r, func(ino uint64) bool { return w.f.ledger.Learn(promise.Object(ino), promise.After(past.at)) })
-	case reads:
-		r := past.answer(w.t, op).(*fsstate.ReadResult)
-		if read.Large() {
-			w.f.takePiece(read, r, promise.After(past.at))
+		w.c.learn(w.t.Context(), learn)
+	default:
+		r, _ := w.read(w.t.Context(), op, false)
+		if reads && read.Large() {
+			w.c.takePiece(read, r.Decoded.(*fsstate.ReadResult), r.At)
 		}
-		w.f.copy.LearnContents(read, r, func(ino uint64) bool { return w.f.ledger.Learn(promise.Object(ino), promise.After(past.at)) })
+		w.c.learnFrom(op, &r)
 	}
 }
 
-// A gateway's changes overtake each other, and some lose their user. All answers of the copy meanwhile are right.
+// A gateway's changes overtake each other, some lose their user, another gateway changes the same files,
+// and memory is short. All answers of the cache meanwhile are right.
 func TestACopyIsRightInAnyOrderOfResults(t *testing.T) {
 	tier.Long(t)
 	answered, pieces := 0, 0
@@ -283,6 +351,7 @@ func TestACopyIsRightInAnyOrderOfResults(t *testing.T) {
 			}
 		}
 		w := newWorld(t, seed, exports)
+		w.late = true
 		for range 3000 {
 			switch w.IntN(8) {
 			case 0:
@@ -294,21 +363,17 @@ func TestACopyIsRightInAnyOrderOfResults(t *testing.T) {
 			default:
 				w.ask()
 			}
-			if w.IntN(1000) == 0 {
-				w.other()
+			w.now += w.Int64N(term / 20)
+			switch w.IntN(40) {
+			case 0, 1:
+				w.other(w.changing())
+			case 2:
+				w.c.shrink(w.c.size() * 9 / 10)
 			}
 		}
 		answered, pieces = answered+w.answered, pieces+w.pieces
 	}
 	if answered < 10_000 || pieces < 100 {
 		t.Errorf("the copy answered %d questions only, %d of them from pieces of large files", answered, pieces)
-	}
-}
-
-// Replicas of another release may agree on a result that this one does not know. Asking again would not help.
-func TestAnUnknownResultIsAnError(t *testing.T) {
-	r := reply{Outcome: client.Outcome{Result: []byte("garbage")}}
-	if r.decode(fsstate.KindRemove); r.result.(*fsstate.RemoveResult).Status != fsstate.EBADOP {
-		t.Errorf("%+v", r.result)
 	}
 }

@@ -1,4 +1,4 @@
-package fsservice
+package cache
 
 import (
 	"context"
@@ -7,12 +7,12 @@ import (
 	"time"
 
 	"bfsd/fsstate"
-	"bfsd/replica/promise"
+	"bfsd/internal/lease"
 )
 
 // Kernel clients ask for one or two pieces of a large file at a time. A piece travels from a replica to the front end and then to
-// the client, so the network to the replicas would be idle half of the time. A Follower therefore asks for the next pieces as soon as
-// somebody reads a file from one to the next, and puts them into its copy, which answers the following reads.
+// the client, so the network to the replicas would be idle half of the time. A Cache therefore asks for the next pieces as soon as
+// somebody reads a file from one to the next, and answers the following reads from them.
 
 const (
 	// aheadPieces is how many pieces it asks for beyond the one that is read, after as many reads one after another.
@@ -187,75 +187,63 @@ func (r *readers) await(ctx context.Context, a *fsstate.Read) {
 }
 
 // readAhead asks for what follows a large read, and waits for the read's own bytes if they are on their way.
-func (f *Follower) readAhead(ctx context.Context, op *fsstate.Op, a *fsstate.Read) {
-	epoch, _, holds := f.client.Follows()
-	if !holds {
-		return
-	}
+func (c *Cache) readAhead(ctx context.Context, op *fsstate.Op, a *fsstate.Read) {
 	attributes := *op
 	attributes.Args = &fsstate.GetAttr{Object: a.Object}
-	if _, learn := f.answer(&attributes); learn != nil {
-		go f.learnAttributes(learn)
+	known, learn := c.answer(&attributes)
+	if learn != nil {
+		go c.learnAttributes(learn)
+	}
+	if known == nil { // the cache would not answer from the pieces either
 		return
 	}
-	f.mu.RLock()
-	size, on := f.copy.LargeFile(a.Object.Ino)
-	useless := f.useless(on)
-	f.mu.RUnlock()
-	if size == 0 || useless {
+	c.mu.RLock()
+	size, _ := c.files.LargeFile(a.Object.Ino)
+	c.mu.RUnlock()
+	if size == 0 {
 		return
 	}
-	for _, p := range f.readers.next(a, size, time.Now()) {
-		f.mu.RLock()
-		has := f.copy.HasPiece(p.ino, p.from, p.to)
-		f.mu.RUnlock()
+	for _, p := range c.readers.next(a, size, time.Now()) {
+		c.mu.RLock()
+		has := c.files.HasPiece(p.ino, p.from, p.to)
+		c.mu.RUnlock()
 		if has {
-			f.readers.spared(p)
+			c.readers.spared(p)
 			continue
 		}
 		next, args := *op, &fsstate.Read{Object: a.Object, Offset: p.from, Count: uint32(p.to - p.from)}
 		next.Args = args
 		go func() {
-			here := f.learnPiece(&next, args, epoch)
-			f.readers.landed(p, here, time.Now())
+			here := c.learnPiece(&next, args)
+			c.readers.landed(p, here, time.Now())
 		}()
 	}
-	f.readers.await(ctx, a)
+	c.readers.await(ctx, a)
 }
 
-// learnAttributes learns about a file for the next reads. Another gateway's change empties the copy, and kernel clients do not ask for
-// attributes while they read, because each READ returns them.
-func (f *Follower) learnAttributes(a *fsstate.Observe) {
+// learnAttributes learns about a file for the next reads. Kernel clients do not ask for attributes
+// while they read, because each READ returns them.
+func (c *Cache) learnAttributes(a *fsstate.Observe) {
 	ctx, cancel := context.WithTimeout(context.Background(), aheadPatience)
 	defer cancel()
-	f.learn(ctx, a)
+	c.learn(ctx, a)
 }
 
-// learnPiece reads a piece of a large file for the copy, and reports whether it got one.
-func (f *Follower) learnPiece(op *fsstate.Op, a *fsstate.Read, epoch uint64) bool {
+// learnPiece reads a piece of a large file, and reports whether it got one.
+func (c *Cache) learnPiece(op *fsstate.Op, a *fsstate.Read) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), aheadPatience)
 	defer cancel()
-	r, err := f.call(ctx, op, true)
+	r, err := c.call(ctx, op, true)
 	if err != nil || r.Ordered {
 		return false
 	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.epoch == epoch {
-		f.takePiece(a, r.result.(*fsstate.ReadResult), r.At)
-	}
+	c.takePiece(a, r.Decoded.(*fsstate.ReadResult), r.At)
 	return true
 }
 
-// useless reports whether the copy neither takes a file's pieces nor answers from them: a change in flight may touch the file, or the
-// group's rules are those of an earlier release.
-func (f *Follower) useless(on fsstate.Relative) bool {
-	return f.dumb || f.ledger.InFlight() && f.changing([]fsstate.Relative{on})
-}
-
-// takePiece puts a piece that the state at a place has into the copy.
-func (f *Follower) takePiece(a *fsstate.Read, r *fsstate.ReadResult, at promise.Place) {
-	if size, on := f.copy.LargeFile(a.Object.Ino); size > 0 && !f.useless(on) {
-		f.copy.LearnPiece(a, r, func(ino uint64) bool { return f.ledger.LearnPart(promise.Object(ino), at) })
-	}
+// takePiece keeps a piece that the state at a place has.
+func (c *Cache) takePiece(a *fsstate.Read, r *fsstate.ReadResult, at lease.Place) {
+	c.update(func(int64) {
+		c.files.LearnPiece(a, r, func(uint64) bool { return c.leases.LearnPart(a.Object.Ino, at) })
+	})
 }

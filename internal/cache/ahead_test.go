@@ -1,4 +1,4 @@
-package fsservice
+package cache
 
 import (
 	"math/rand/v2"
@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"bfsd/fsstate"
-	"bfsd/replica/promise"
+	"bfsd/internal/lease"
 )
 
 func TestReadersAreToldApart(t *testing.T) {
@@ -108,12 +108,11 @@ func TestPiecesOfDifferentStatesDoNotMix(t *testing.T) {
 	size := uint64(300_000)
 	run := func(args fsstate.Args, deliver func(func())) {
 		c := &inFlight{op: &fsstate.Op{Args: args}}
-		c.touches = touched(c.op)
-		w.f.ledger.Begin(c.touches)
-		w.changes = []*inFlight{c}
+		w.changes = nil
+		w.begin(c)
 		w.execute()
 		w.endBatch()
-		deliver(func() { w.f.settle(c.op, c.touches, &c.out, nil) })
+		deliver(func() { w.c.settle(c.op, c.touches, &c.out, nil) })
 	}
 	now := func(settle func()) { settle() }
 	run(&fsstate.Create{Dir: w.handles[0], Name: "file", Set: fsstate.SetAttrs{Size: &size}}, now)
@@ -121,16 +120,15 @@ func TestPiecesOfDifferentStatesDoNotMix(t *testing.T) {
 	learn := func(offset uint64) {
 		now := w.past[len(w.past)-1]
 		args := &fsstate.Read{Object: file, Offset: offset, Count: 1 << 16}
-		w.f.takePiece(args, now.answer(t, &fsstate.Op{Args: args}).(*fsstate.ReadResult), promise.After(now.at))
+		w.c.takePiece(args, now.answer(t, &fsstate.Op{Args: args}).(*fsstate.ReadResult), lease.After(now.at))
 	}
-	for range 10 { // the copy often gets old answers, which do not help
-		w.askFor(fsstate.Cred{}, &fsstate.GetAttr{Object: file})
-	}
+	w.askFor(fsstate.Cred{}, &fsstate.GetAttr{Object: file})
 	learn(0)
 	run(&fsstate.Write{Object: file, Data: []byte("new")}, func(settle func()) {
 		learn(1 << 16)
 		settle()
 	})
+	w.askFor(fsstate.Cred{}, &fsstate.GetAttr{Object: file})
 	for offset := range uint64(2) {
 		learn(1 << 17)
 		w.askFor(fsstate.Cred{}, &fsstate.Read{Object: file, Offset: offset << 17, Count: 1 << 16})

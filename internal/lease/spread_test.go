@@ -1,4 +1,4 @@
-package promise
+package lease
 
 import (
 	"testing"
@@ -13,24 +13,25 @@ func TestLateFollowersOfDifferentSpeedsDelayOthersForOneShare(t *testing.T) {
 	now := 10 * term
 	var asked [faulty]uint64
 	promised := false
-	g := NewGiver(term, now, true, func(_ wire.ClientID, m *wire.Promise) { promised = promised || !m.Recall })
+	g := promising(now, func(_ wire.ClientID, m *wire.Promise) { promised = promised || !m.Recall })
 	began, delayed := now, int64(0)
 	for ; now < began+1000*term; now += term / 500 {
 		for i := range faulty {
 			id := wire.ClientID(200 + i)
 			asked[i]++
 			promised = false
-			g.Hear(&wire.Follow{Client: id, Life: 1, Number: asked[i], LetGo: asked[i] - 1}, 1, now)
+			g.Follow(&wire.Follow{Client: id, Life: 1, Number: asked[i], LetGo: asked[i] - 1}, 1, now)
 			if !promised {
 				continue
 			}
 			r := &wire.Request{Client: peer, Number: uint64(now)}
-			g.Executed(r, 0, wire.Seq(now), now, func(bool) (Extent, []byte) { return Objects, nil })
+			g.Executed(r, 0, wire.Seq(now), now, Effects{Extent: Objects})
+			g.Flush(now)
 			if g.Reply(&wire.Reply{Client: peer, Number: r.Number}, now) {
 				t.Fatal("the reply does not wait")
 			}
 			now, delayed = now+term>>i, delayed+term>>i
-			g.Hear(&wire.Follow{Client: id, Life: 1, LetGo: asked[i]}, 1, now)
+			g.Follow(&wire.Follow{Client: id, Life: 1, LetGo: asked[i]}, 1, now)
 			g.Released(now, func(*wire.Reply) {})
 		}
 	}

@@ -1,4 +1,4 @@
-package promise
+package lease
 
 import "bfsd/replica/wire"
 

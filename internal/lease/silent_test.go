@@ -1,4 +1,4 @@
-package promise
+package lease
 
 import (
 	"testing"
@@ -9,20 +9,21 @@ import (
 // A follower that has never answered a recall gets no promise, so however many there are, nobody waits for them.
 func TestManySilentFollowersDelayOthersForAShareOfTheTime(t *testing.T) {
 	now := 10 * term
-	g := NewGiver(term, now, true, func(wire.ClientID, *wire.Promise) {})
+	g := promising(now, func(wire.ClientID, *wire.Promise) {})
 	const faulty = 40
 	delayed, all, asked := int64(0), int64(0), [faulty]uint64{}
 	for writes := range 400 {
 		// One of them that gets a promise is enough for each write.
 		for i := range faulty {
-			if g.counts.Followers = nil; len(g.Counts(now).Followers) == 0 {
+			if len(g.Counts(now).Followers) == 0 {
 				asked[i]++
-				g.Hear(&wire.Follow{Client: wire.ClientID(200 + i), Life: 1, Number: asked[i]}, 1, now)
+				g.Follow(&wire.Follow{Client: wire.ClientID(200 + i), Life: 1, Number: asked[i]}, 1, now)
 			}
 		}
 		began := now
 		r := &wire.Request{Client: peer, Number: uint64(writes + 1)}
-		g.Executed(r, 0, wire.Seq(writes+1), now, func(bool) (Extent, []byte) { return Objects, nil })
+		g.Executed(r, 0, wire.Seq(writes+1), now, Effects{Extent: Objects})
+		g.Flush(now)
 		left := g.Reply(&wire.Reply{Client: peer, Number: r.Number}, now)
 		for !left {
 			now += term / 50
@@ -51,7 +52,7 @@ func TestManyLateFollowersDelayOthersForAShareOfTheTime(t *testing.T) {
 			lets     int64 // when it lets go; 0: it has no reason
 		}
 		var all [faulty + 1]follower // the last one is correct
-		g := NewGiver(term, now, true, func(to wire.ClientID, m *wire.Promise) {
+		g := promising(now, func(to wire.ClientID, m *wire.Promise) {
 			f := &all[to-200]
 			if !m.Recall {
 				f.promised = true
@@ -68,9 +69,9 @@ func TestManyLateFollowersDelayOthersForAShareOfTheTime(t *testing.T) {
 			}
 			for i := range all { // of the faulty ones, one with a promise is enough
 				f := &all[i]
-				if i == faulty || g.recalled == 0 && !all[(i+faulty-1)%faulty].promised {
+				if i == faulty || (g.awaited == 0 && !all[(i+faulty-1)%faulty].promised) {
 					f.asked++
-					g.Hear(&wire.Follow{Client: wire.ClientID(200 + i), Life: 1, Number: f.asked}, 1, now)
+					g.Follow(&wire.Follow{Client: wire.ClientID(200 + i), Life: 1, Number: f.asked}, 1, now)
 				}
 			}
 			if all[faulty].promised {
@@ -78,11 +79,12 @@ func TestManyLateFollowersDelayOthersForAShareOfTheTime(t *testing.T) {
 			}
 			since := now
 			r := &wire.Request{Client: peer, Number: uint64(now)}
-			g.Executed(r, 0, wire.Seq(now), now, func(bool) (Extent, []byte) { return Objects, nil })
+			g.Executed(r, 0, wire.Seq(now), now, Effects{Extent: Objects})
+			g.Flush(now)
 			for left := g.Reply(&wire.Reply{Client: peer, Number: r.Number}, now); ; now += term / 500 {
 				for i := range all {
 					if f := &all[i]; f.lets > 0 && now >= f.lets {
-						g.Hear(&wire.Follow{Client: wire.ClientID(200 + i), Life: 1, LetGo: f.asked}, 1, now)
+						g.Follow(&wire.Follow{Client: wire.ClientID(200 + i), Life: 1, LetGo: f.asked}, 1, now)
 						f.lets, f.promised = 0, false
 					}
 				}

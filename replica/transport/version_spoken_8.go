@@ -1,9 +1,9 @@
-//go:build bfsd_protocol_7
+//go:build bfsd_protocol_8
 
 package transport
 
 // Only for the test of a rolling upgrade: a release that no longer speaks its predecessor's version.
 const (
-	oldest = 7
-	newest = 7
+	oldest = 8
+	newest = 8
 )

@@ -1,0 +1,57 @@
+package fsstate
+
+import (
+	"iter"
+
+	"bfsd/fsstate/internal/inodes"
+	"bfsd/fsstate/internal/layout"
+	"bfsd/internal/fsop"
+)
+
+// A directory may be too large for an Observe. Programs that list it ask about each file next, so a
+// Copy keeps what the listings bring.
+
+// listedFrom is the size of a directory from which on its listings are meant for a Copy. Smaller
+// ones fit into an Observe, so they are only listed by the replicas while others keep changing them.
+const listedFrom = 16 << 10
+
+// listed returns the entries of a listing that a Copy takes.
+func listed(a *ReadDir, r *ReadDirResult) iter.Seq[*DirEntry] {
+	return func(yield func(*DirEntry) bool) {
+		if r.Status != OK || a.Dir.InSnapshot() || r.Dir == nil || r.Dir.Size < listedFrom {
+			return
+		}
+		for i := range r.Entries {
+			e := &r.Entries[i]
+			stored := e.Cookie >= layout.SlotEntry && e.Cookie <= layout.SlotEntryMax && len(e.Name) <= NameMax
+			if stored && e.Ino != 0 && e.Ino <= fsop.InoLast && !yield(e) {
+				return
+			}
+		}
+	}
+}
+
+// complete reports whether an entry's attributes say all that decides about access to its inode.
+func complete(e *DirEntry) bool { return e.Attr != nil && fsop.Bare(e.Attr) }
+
+// LearnListing takes the result of a ReadDir. part decides whether the directory takes the entries,
+// and may which of their inodes the copy takes.
+func (c *Copy) LearnListing(a *ReadDir, r *ReadDirResult, part, may func(ino uint64) bool) {
+	for e := range listed(a, r) {
+		if part(a.Dir.Ino) {
+			c.tree.Put(layout.EntryKey(a.Dir.Ino, e.Cookie), inodes.AppendEntry(nil, e.Ino, e.Name))
+		}
+		if complete(e) && may(e.Ino) && !c.tree.Reader().Has(layout.InodeKey(e.Ino)) {
+			n := inodes.Listed(e.Attr, a.Dir.Ino)
+			c.tree.Put(layout.InodeKey(e.Ino), n.Encode(new([inodes.InodeLenMax]byte)))
+		}
+	}
+}
+
+// fromListing reports whether the copy knows an inode only from a listing, and lacks its extended
+// attributes.
+func (c *Copy) fromListing(ino uint64) bool {
+	var n inodes.Inode
+	record, _ := c.tree.Get(layout.InodeKey(ino))
+	return n.Decode(ino, record) && n.Xattrs == inodes.XattrsUnknown
+}

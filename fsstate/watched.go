@@ -1,0 +1,48 @@
+package fsstate
+
+import (
+	"bfsd/fsstate/internal/layout"
+	"bfsd/internal/fsop"
+	"bfsd/internal/tree"
+)
+
+// Watched returns the inodes that a Copy takes from the result of an operation, so that replicas
+// watch them. Both are encoded. The number 0 stands for what Observe.Begin asks for. Other reads add
+// only to inodes that the Copy has, and need no watch.
+func Watched(op, result []byte) (inos []uint64) {
+	decoded, err := DecodeOp(op)
+	if err != nil {
+		return nil
+	}
+	switch a := decoded.Args.(type) {
+	case *Observe:
+		inos = append(inos, 0)
+		r, err := DecodeResult(KindObserve, result)
+		if err != nil {
+			return inos
+		}
+		layout.Facts(r.(*ObserveResult).Facts, func(k tree.Key, _ []byte) {
+			wanted := a.Entries != fsop.ObserveAlone || k.Hi == a.Object.Ino
+			if wanted && k.Lo == 0 && k.Hi <= layout.InoMax {
+				inos = append(inos, k.Hi)
+			}
+		})
+	case *ReadDir:
+		r, err := DecodeResult(KindReadDir, result)
+		if err != nil {
+			return nil
+		}
+		for e := range listed(a, r.(*ReadDirResult)) {
+			if complete(e) {
+				inos = append(inos, e.Ino)
+			}
+		}
+	}
+	return inos
+}
+
+// Changed appends the inodes whose attributes, entries or contents the last operation changed. The
+// last made of them are new.
+func (fs *FS) Changed(to []uint64) (inos []uint64, made int) {
+	return fs.effects.Inodes(to)
+}

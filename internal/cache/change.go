@@ -1,0 +1,60 @@
+package cache
+
+import (
+	"context"
+
+	"bfsd/fsstate"
+	"bfsd/internal/lease"
+	"bfsd/replica/client"
+)
+
+// Change has the group execute a change, and applies it before its result is known to anybody.
+func (c *Cache) Change(ctx context.Context, op *fsstate.Op) (Reply, error) {
+	touches := op.Touches()
+	c.leases.Lock()
+	c.leases.Begin(touches)
+	c.leases.Unlock()
+	r, err := c.call(ctx, op, false)
+	c.settle(op, touches, &r.Outcome, err)
+	return r, err
+}
+
+// settle applies a change, or an error to what the cache may answer.
+func (c *Cache) settle(op *fsstate.Op, touches []lease.Object, out *client.Outcome, err error) {
+	c.update(func(now int64) {
+		switch {
+		case err != nil && !out.Sent:
+			c.leases.Cancel(touches)
+		case err != nil:
+			c.leases.Unclear(out.Slot, touches)
+		case c.leases.Done(out.Slot, touches, out.At, out.Effects != nil), !c.apply(op, out, now):
+			c.clear()
+		}
+	})
+}
+
+// apply takes the effects of a change, and reports whether they are well formed.
+func (c *Cache) apply(op *fsstate.Op, out *client.Outcome, now int64) bool {
+	takings := make(map[uint64]fsstate.Taking, 4) // of contents, which go with their file
+	take := func(ino uint64) fsstate.Taking {
+		how, contents := takings[ino]
+		if !contents {
+			how = c.taking(ino, out, now)
+			takings[fsstate.Contents(ino)] = how
+		}
+		return how
+	}
+	return c.files.Apply(op, out.Effects, take, c.leases.Drop)
+}
+
+func (c *Cache) taking(ino uint64, out *client.Outcome, now int64) fsstate.Taking {
+	switch c.leases.Changed(ino, out.At, out.Watch, now) {
+	case lease.Apply:
+		return fsstate.Take
+	case lease.Missed:
+		c.leases.Void(ino)
+		return fsstate.Drop
+	default:
+		return fsstate.Ignore
+	}
+}
