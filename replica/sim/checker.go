@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"bfsd/internal/lease"
 	"bfsd/replica"
 	"bfsd/replica/client"
 	"bfsd/replica/internal/invariant"
@@ -38,6 +39,7 @@ type record struct {
 	highest  map[slotID]uint64 // executed, even if undone
 	history  []Operation
 	places   map[requestID]int // indices in history
+	changes  changeLog         // only if clients have caches
 	clock    int64
 	reached  wire.Seq // the last batch executed by any replica
 }
@@ -77,6 +79,7 @@ type watched struct {
 	shown     wire.Seq   // by its final replies
 	runs      []batchRun // executed, ascending
 	promises  promises
+	showing   showing
 	sealing
 }
 
@@ -195,7 +198,7 @@ func (c *checker) extend(n *node, a agreement) {
 	if t, ok := timeOf(a.choice); ok && (t < firstTime-timeSlack || t > firstTime+c.w.now+timeSlack) {
 		c.w.fail("r%d commits batch %d with time %d, which no correct clock has shown", n.id, seq, t)
 	}
-	for _, q := range a.requests {
+	for i, q := range a.requests {
 		if q.id.number <= c.last[q.id.slotID] {
 			c.w.broken(invariant.Once, "r%d executes request %v after number %d of that slot: not exactly once", n.id, q.id, c.last[q.id.slotID])
 		}
@@ -208,12 +211,16 @@ func (c *checker) extend(n *node, a agreement) {
 		if at, known := c.places[q.id]; known {
 			c.checkPlace(&c.history[at])
 		}
+		if c.w.plan.following && c.w.scenario.Copied {
+			c.changes.add(q.op, change{lease.Place{Seq: seq, Index: uint32(i)}, q.id})
+		}
 		c.w.stats.Requests++
 		c.worked(seq, q.op)
 	}
 	c.agreed = append(c.agreed, a)
 	c.states = append(c.states, c.model.Snapshot())
 	c.w.stats.Batches++
+	c.caches()
 	c.mayEnd(seq)
 }
 

@@ -25,6 +25,9 @@ func (w *world) conspire() {
 		case crowded:
 			w.crowdIn(0)
 		case clinged:
+			if w.scenario.Copied {
+				s.watchAll()
+			}
 			s.cling()
 		case hoarded:
 			w.hoard()

@@ -25,7 +25,7 @@
 // With the key-value store, a third of the storms and rows of episodes also change the replicas (epochs.go).
 //
 // The checkers test the numbered invariants of PROTOCOL.md. After each event a core checks itself. The rest (steps.go, checker.go,
-// promises.go, reads.go, kvcheck.go) observe replicas and clients from outside, and share no code with the protocol.
+// promises.go, reads.go, leasecheck.go, kvcheck.go) observe replicas and clients from outside, and share no code with the protocol.
 //
 // The package knows no file system: a Scenario has the service and the clients' operations. KV is a small one; `bfsd
 // sim` adds the file system.

@@ -13,13 +13,13 @@ import (
 // sealing is what the checker knows of a replica's way out of its epoch, over all its restarts.
 type sealing struct {
 	sealed bool
-	leases []granted // the last promise to each client, until that lets go
+	leases []granted // the last PROMISE or LEASE to each client, until that lets go
 }
 
 type granted struct {
-	wire.Promise
-	client wire.ClientID
-	until  int64
+	client       wire.ClientID
+	life, number uint64
+	until        int64
 }
 
 // mayEnd begins the next epoch if the history's last batch ends this one.
@@ -68,7 +68,7 @@ func (c *checker) seals(n *node, m *wire.Seal) {
 	}
 	for _, l := range v.leases {
 		if l.until > c.w.now {
-			c.w.broken(invariant.SealedSilent, "r%d seals while its promise to client %d is in force", n.id, l.client)
+			c.w.broken(invariant.SealedSilent, "r%d seals while its lease to client %d is in force", n.id, l.client)
 		}
 	}
 }
@@ -80,15 +80,15 @@ func (c *checker) unsealed(n *node, what string) {
 	}
 }
 
-func (c *checker) promises(n *node, to wire.ClientID, m *wire.Promise) {
-	c.unsealed(n, "makes a promise")
+func (c *checker) grants(n *node, to wire.ClientID, life, number uint64) {
+	c.unsealed(n, "gives a lease")
 	v := &c.nodes[n.id]
-	v.leases = append(slices.DeleteFunc(v.leases, func(l granted) bool { return l.client == to }), granted{*m, to, c.w.now + c.w.plan.term})
+	v.leases = append(slices.DeleteFunc(v.leases, func(l granted) bool { return l.client == to }), granted{to, life, number, c.w.now + c.w.plan.term})
 }
 
 func (c *checker) letsGo(n *node, m *wire.Follow) {
 	v := &c.nodes[n.id]
-	v.leases = slices.DeleteFunc(v.leases, func(l granted) bool { return l.client == m.Client && l.Life == m.Life && l.Number <= m.LetGo })
+	v.leases = slices.DeleteFunc(v.leases, func(l granted) bool { return l.client == m.Client && l.life == m.Life && l.number <= m.LetGo })
 }
 
 // linked checks a link by which a member leaves this epoch, and reports whether it is the true one.

@@ -33,6 +33,7 @@ func (p *plan) drawLater(rng *rand.Rand) {
 	}
 	storm := len(p.episodes) == 0
 	p.working = storm && rng.IntN(8) == 0
+	p.cold = p.following && (storm || p.episodes[0] == glancing) && p.secret>>16%2 == 0
 	if p.f > 2 || rng.IntN(5) >= 2 {
 		return
 	}

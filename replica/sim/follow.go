@@ -1,150 +1,213 @@
 package sim
 
 import (
-	"encoding/binary"
-	"hash/fnv"
+	"fmt"
 	"slices"
 
 	"bfsd/internal/lease"
-	"bfsd/replica/promise"
+	"bfsd/replica/client"
+	"bfsd/replica/wire"
 )
 
-// Some clients of the key-value store follow the group: they answer reads from a cache (internal/lease). The checkers
-// treat these answers like those of replicas.
-
-// Effects implements replica.FollowedService: the changed keys with their values.
-func (s *kvService) Effects(describe bool) (extent promise.Extent, description []byte) {
-	switch {
-	case s.raised:
-		extent = promise.Rules
-	case len(s.changed) > 0:
-		extent = promise.Objects
-	}
-	s.raised = false
-	if !describe {
-		return extent, nil
-	}
-	description = []byte{0}
-	for i, key := range s.changed {
-		if i == 0 || key != s.changed[i-1] {
-			description = appendField(appendField(description, []byte(key)), s.get(key))
-		}
-	}
-	return extent, description
-}
-
-// Changed tells the driver which watches the last operation concerns.
-func (s *kvService) Changed() (objects []lease.Object, made int) {
-	for _, key := range s.changed {
-		objects = append(objects, object(key))
-	}
-	return objects, 0
-}
-
-// Watched tells the driver which watches a read sets.
-func (*kvService) Watched(op, _ []byte) []lease.Object {
-	if verb, key, _ := parseKV(op); verb == 'g' {
-		return []lease.Object{object(key)}
-	}
-	return nil
-}
-
-func appendField(b, field []byte) []byte {
-	return append(binary.BigEndian.AppendUint32(b, uint32(len(field))), field...)
-}
-
-// parseEffects returns the fields of a description: a key, its value, and so on.
-func parseEffects(b []byte) (fields [][]byte, ok bool) {
-	if len(b) == 0 {
-		return nil, false
-	}
-	for b = b[1:]; len(b) >= 4 && uint64(binary.BigEndian.Uint32(b)) <= uint64(len(b)-4); {
-		end := 4 + binary.BigEndian.Uint32(b)
-		fields, b = append(fields, b[4:end]), b[end:]
-	}
-	return fields, len(b) == 0 && len(fields)%2 == 0
-}
-
-// breaksPromises reports whether a traitor shows a change that it promised to hold back.
-func (n *node) breaksPromises() bool {
-	return n.traitor != nil && n.traitor.has[falsePromises] && n.traitor.rng.IntN(2) == 0
-}
+// Some clients of the key-value store follow the group: they answer reads from a cache
+// (internal/lease). The checkers treat these answers like those of replicas, and leasecheck.go checks
+// each replica that a cache relies on. The simulator runs one thing at a time, so the leases need no
+// mutex.
 
 // follower is a client's cache.
 type follower struct {
-	u      *user
-	rate   float64 // of its clock, compared with the world's
-	leases *lease.Client
-	values map[lease.Object][]byte
-	open   bool // it is looked at all the time (glance.go)
+	u    *user
+	open bool // it is looked at all the time (glance.go)
+
+	// The rest belongs to one process.
+	rate     float64       // of its clock, compared with the world's
+	leases   *lease.Client // nil: it uses Client.Follows, like a program for an earlier release
+	epoch    uint64        // that of Client.Follows
+	ledger   *lease.Ledger
+	values   map[lease.Object][]byte
+	capacity int       // in objects
+	tidy     bool      // it drops a stale object at once; a gateway does so only for some
+	heard    []showing // by replica of its epoch: what the replies to this process have shown
 }
 
-// boot empties the cache, for a new process.
-func (f *follower) boot() {
-	f.rate = (f.u.own.Float64() - 0.5) * f.u.w.plan.drift
-	f.values = make(map[lease.Object][]byte)
+// cacheEvent is something that happens only in runs with caches, for Stats.
+type cacheEvent int
+
+const (
+	watchedHit cacheEvent = iota
+	wholeHit
+	ownObject
+	joinedPart
+	eviction
+	coldOperation
+	falseLease
+	clingingLease
+	cacheEvents
+)
+
+// configure empties the cache for a new process, and draws that process's release.
+func (f *follower) configure(cfg *client.Config) {
+	u := f.u
+	*f = follower{u: u, open: f.open, values: make(map[lease.Object][]byte), heard: make([]showing, u.w.plan.n)}
+	f.rate = (u.own.Float64() - 0.5) * u.w.plan.drift
+	f.capacity, f.tidy = 1<<(1+u.own.IntN(4)), u.own.IntN(2) == 0
+	cfg.Clock, cfg.Follow = f.now, func(wire.Principal) bool { return true }
+	if !u.w.plan.mixed || u.own.IntN(4) > 0 {
+		cfg.Watches = func(r wire.Principal) bool { return !u.w.nodes[r.ID].followOnly }
+	}
+}
+
+// attach connects the cache to its process's client.
+func (f *follower) attach(c *client.Client) {
+	if f.u.w.plan.mixed && f.u.own.IntN(4) == 0 {
+		f.ledger = new(lease.Ledger)
+		f.ledger.Init(lease.Place{})
+		return
+	}
+	f.leases = c.Leases()
+	f.ledger = &f.leases.Ledger
 }
 
 func (f *follower) now() int64 { return f.u.w.now + int64(float64(f.u.w.now)*f.rate) }
 
-func object(key string) lease.Object {
-	h := fnv.New64a()
-	h.Write([]byte(key))
-	return h.Sum64()
-}
-
-// touches returns the objects that a change names.
-func touches(op []byte) []lease.Object {
-	verb, key, value := parseKV(op)
-	switch verb {
-	case 's':
-		return []lease.Object{object(key)}
-	case 'm':
-		return []lease.Object{object(key), object(string(value))}
+// leased asks for leases if that is due, and reports whether a quorum of them is in force.
+func (f *follower) leased() bool {
+	if f.leases != nil {
+		return f.leases.Renew()
 	}
-	return nil
+	epoch, since, holds := f.u.calls.Follows()
+	if epoch != f.epoch {
+		f.epoch = epoch
+		clear(f.values)
+		f.ledger.Clear(lease.After(since))
+	}
+	return holds
 }
 
-// answer answers a read from the cache, if it may. The simulator runs one thing at a time, so the
-// leases need no mutex.
+// answer answers a read from the cache, if it may.
 func (f *follower) answer(op []byte) (value []byte, ok bool) {
-	verb, key, _ := parseKV(op)
-	if !f.leases.Renew() {
+	if !f.leased() {
 		return nil, false
 	}
 	f.u.w.check.counts(f.u, "promises", f.u.promised)
+	verb, key, _ := parseKV(op)
 	o := object(key)
-	return f.values[o], verb == 'g' && f.leases.Use(o, f.now()) == lease.Fresh && !f.leases.Changing(o)
+	value, ok = f.values[o]
+	if !ok || verb != 'g' {
+		return nil, false
+	}
+	if f.leases != nil && f.leases.Use(o, f.now()) != lease.Fresh {
+		if f.tidy {
+			f.void(o)
+		}
+		return nil, false
+	}
+	return value, !f.ledger.Changing(o)
+}
+
+// hit counts an answer from the cache.
+func (f *follower) hit() {
+	f.u.w.stats.Followed++
+	if f.leases == nil {
+		f.u.w.stats.cached[wholeHit]++
+	} else {
+		f.u.w.stats.cached[watchedHit]++
+	}
+}
+
+// ask returns the operation by which a read goes to the replicas: the same, or one that sets no watch.
+func (f *follower) ask(op []byte) []byte {
+	verb, key, _ := parseKV(op)
+	if verb != 'g' || f.leases == nil {
+		return op
+	}
+	if f.leases.Use(object(key), f.now()) == lease.Shared || f.u.own.IntN(4) == 0 {
+		return fmt.Appendf(nil, "g %s plain", key)
+	}
+	return op
 }
 
 // result takes the result of a call into the cache.
 func (f *follower) result(s *session) {
-	_, key, _ := parseKV(s.op)
+	if s.isRead {
+		f.learn(s.op, &s.out)
+	} else {
+		f.apply(s.op, &s.out)
+	}
+	for f.ledger.Known() > f.capacity {
+		o, _ := f.ledger.LeastUsed()
+		f.ledger.Drop(o)
+		delete(f.values, o)
+		f.u.w.stats.cached[eviction]++
+	}
+}
+
+// learn takes the result of a read. That of a plain one is a part, like the contents of a file.
+func (f *follower) learn(op []byte, out *client.Outcome) {
+	verb, key, plain := parseKV(op)
+	placed := !out.Ordered || out.Effects != nil
+	o, take := object(key), false
 	switch {
-	case s.isRead && s.out.Ordered && s.out.Effects == nil:
-		// Its place in the order is not known.
-	case s.isRead:
-		if take, _ := f.leases.Learn(object(key), s.out.At, s.out.Watch, f.now()); take {
-			f.values[object(key)] = s.out.Result
-		}
-	default:
-		if f.leases.Done(s.out.Slot, touches(s.op), s.out.At, s.out.Effects != nil) {
-			clear(f.values)
-			return
-		}
-		fields, ok := parseEffects(s.out.Effects)
-		if !ok {
-			f.u.w.fail("client %d: the effects %x are invalid", f.u.id, s.out.Effects)
-			return
-		}
-		for pair := range slices.Chunk(fields, 2) {
-			switch o := object(string(pair[0])); f.leases.Changed(o, s.out.At, s.out.Watch, f.now()) {
-			case lease.Apply:
-				f.values[o] = pair[1]
-			case lease.Missed:
-				f.leases.Void(o)
-			case lease.Ignore:
-			}
+	case verb != 'g' || !placed:
+	case f.leases == nil:
+		take = f.ledger.Learn(o, out.At)
+	case len(plain) == 0:
+		take, _ = f.leases.Learn(o, out.At, out.Watch, f.now())
+	case f.ledger.LearnPart(o, out.At):
+		take = true
+		f.u.w.stats.cached[joinedPart]++
+	}
+	if take {
+		f.values[o] = out.Result
+	}
+}
+
+// apply takes the effects of the client's own change.
+func (f *follower) apply(op []byte, out *client.Outcome) {
+	if f.ledger.Done(out.Slot, touches(op), out.At, out.Effects != nil) {
+		clear(f.values)
+		return
+	}
+	fields, ok := parseEffects(out.Effects)
+	if !ok {
+		f.u.w.fail("client %d: the effects %x are invalid", f.u.id, out.Effects)
+		return
+	}
+	for pair := range slices.Chunk(fields, 2) {
+		switch o := object(string(pair[0])); f.changed(o, out) {
+		case lease.Apply:
+			f.values[o] = pair[1]
+		case lease.Missed:
+			f.void(o)
+		case lease.Ignore:
 		}
 	}
+}
+
+func (f *follower) changed(o lease.Object, out *client.Outcome) lease.Verdict {
+	if f.leases == nil {
+		return f.ledger.Changed(o, out.At)
+	}
+	_, had := f.values[o]
+	verdict := f.leases.Changed(o, out.At, out.Watch, f.now())
+	if !had && f.leases.Use(o, f.now()) == lease.Fresh {
+		f.u.w.stats.cached[ownObject]++
+	}
+	return verdict
+}
+
+func (f *follower) void(o lease.Object) {
+	f.ledger.Void(o)
+	delete(f.values, o)
+}
+
+// drawRelease decides what a replica's next process knows of watches, and returns the name of its
+// tables. In a mixed run it may be of a release without RENEW, or answer RENEW without tables.
+func (n *node) drawRelease() (incarnation uint64) {
+	n.followOnly = false
+	if n.w.plan.mixed && n.rng.IntN(3) == 0 {
+		n.followOnly = n.rng.IntN(2) == 0
+		return 0
+	}
+	return mix(n.w.plan.secret+uint64(n.id), uint64(n.life)) | 1
 }

@@ -27,6 +27,7 @@ func TestARestartedReplicaPromisesNothingBeforeItHasExecutedItsLog(t *testing.T)
 		asked++
 		w.queue = nil
 		n.arrive(clientPrincipal(clientBase), wire.Encode(&wire.Follow{Client: clientBase, Life: 1, Number: asked}))
+		n.arrive(clientPrincipal(clientBase+1), wire.Encode(&wire.Renew{Client: clientBase + 1, Life: 1, Number: asked}))
 		for _, e := range w.queue {
 			if len(e.frame) > 0 && wire.Kind(e.frame[0]) == wire.KindPromise {
 				return true

@@ -7,7 +7,7 @@ import (
 )
 
 // glances is an episode in which a client answers reads from its copy, as often as it can, while another one changes what
-// it reads. The first one may not hear of that, some replicas may lag behind, and the power may fail just afterwards.
+// it reads. The first one may be idle or not hear of that, some replicas may lag behind, and the power may fail just afterwards.
 func (w *world) glances() {
 	reader, writer := w.clients[0], w.clients[len(w.clients)-1]
 	if reader.follower == nil || reader == writer || !reader.served || !writer.served {
@@ -17,15 +17,28 @@ func (w *world) glances() {
 		reader.follower.open = false
 		w.reconnect()
 	}()
-	holds := func() bool { return reader.follower.leases.Renew() }
+	holds := reader.follower.leased
 	if w.runUntil(w.now+40*w.plan.term, holds); !holds() {
 		return
 	}
 	key := fmt.Sprintf("k%d", w.faultRNG.IntN(kvKeys))
+	if w.faultRNG.IntN(2) == 0 { // the change races with the read that fills the cache
+		writer.sessions[0].wish(fmt.Sprintf("s %s race%d", key, w.now), false)
+		w.pass(w.faultRNG.Int64N(2 * millisecond))
+	}
 	reader.sessions[0].wish("g "+key, true)
 	w.awaitResults()
+	if w.faultRNG.IntN(3) == 0 { // its leases end, so that the recall must come with the next ones
+		w.tracef("c%d is idle", reader.id)
+		w.pass(w.plan.term * 6 / 5)
+		writer.sessions[0].wish(fmt.Sprintf("s %s idle%d", key, w.now), false)
+		w.awaitResults()
+	}
 	reader.follower.open = true
 	reader.follower.glance(key)
+	if w.faultRNG.IntN(6) == 0 {
+		w.outrun(writer.sessions[0])
+	}
 	w.noteFault()
 	if w.faultRNG.IntN(2) == 0 {
 		w.net.deafen(w.nodes[w.faultRNG.IntN(w.plan.n)].keys.self, ordering...)
@@ -58,6 +71,23 @@ func (w *world) glances() {
 	}
 }
 
+// outrun cuts a replica off while a program changes so much that the replica must fetch the state.
+func (w *world) outrun(s *session) {
+	n := w.nodes[w.faultRNG.IntN(w.plan.n)]
+	if !w.expendable(n) || n == w.primary() {
+		return
+	}
+	w.noteFault()
+	w.net.cutOff(n.id)
+	key := w.faultRNG.IntN(kvKeys)
+	for i := range 2 * w.plan.core.CheckpointInterval {
+		s.wish(fmt.Sprintf("s k%d far%d.%d", key, w.now, i), false)
+		w.awaitResults()
+	}
+	w.reconnect()
+	w.pass(w.plan.term / 2) // for a new lease
+}
+
 // glance answers a read from the copy if it can, again and again.
 func (f *follower) glance(key string) {
 	if !f.open {
@@ -72,7 +102,7 @@ func (f *follower) peek(key string) {
 	u, w := f.u, f.u.w
 	op := []byte("g " + key)
 	if value, ok := f.answer(op); ok {
-		w.stats.Followed++
+		f.hit()
 		w.check.accepted(w.check.invoked(Operation{Client: u.id, Op: op, ReadOnly: true}), value, false)
 	}
 }

@@ -14,8 +14,8 @@ import (
 // kvService is a small replicated key-value store, cheap enough to run thousands of clusters. kvstate.go keeps its state in the
 // same Merkle tree as the file system's.
 //
-// Operations: "g KEY" reads, "s KEY VALUE" sets and returns the old value, "m KEY OTHER" moves a value and returns it, "t" returns
-// the agreed time. Others fail.
+// Operations: "g KEY" reads, and so does "g KEY plain", but without a watch. "s KEY VALUE" sets and returns the old value,
+// "m KEY OTHER" moves a value and returns it, "t" returns the agreed time. Others fail.
 type kvService struct {
 	tree  *tree.Tree
 	time  int64
@@ -26,7 +26,11 @@ type kvService struct {
 	working bool // some operations have work
 
 	changed []string // keys that the last operation set
+	made    int      // so many at their end had no value
 	raised  bool     // it raised the rules
+
+	cold   func() bool // nil: all pages are in memory (kvcold.go)
+	trying bool        // the operation must not wait for a page
 }
 
 // kvSkewMax is the largest difference between a proposed time and the local clock, in nanoseconds.
@@ -66,8 +70,9 @@ func (s *kvService) Check(choice []byte, now int64) error {
 
 // Execute implements replica.Service.
 func (s *kvService) Execute(_ wire.ClientID, op, choice []byte) []byte {
+	s.needPages()
 	t, _ := timeOf(choice)
-	s.changed = s.changed[:0]
+	s.changed, s.made = s.changed[:0], 0
 	if raise := s.ChoiceRules(choice); raise > s.rules.Load() {
 		s.put(rulesKey, binary.BigEndian.AppendUint32(nil, raise))
 		s.readRules()
@@ -80,11 +85,17 @@ func (s *kvService) Execute(_ wire.ClientID, op, choice []byte) []byte {
 		return s.get(key)
 	case 's':
 		old := s.get(key)
+		if len(old) == 0 {
+			s.made = 1
+		}
 		s.put(key, value)
 		s.changed = append(s.changed, key)
 		return old
 	case 'm':
 		moved, other := s.get(key), string(value)
+		if len(s.get(other)) == 0 {
+			s.made = 1
+		}
 		s.put(key, nil)
 		s.put(other, moved)
 		s.changed = append(s.changed, key, other)
@@ -97,6 +108,7 @@ func (s *kvService) Execute(_ wire.ClientID, op, choice []byte) []byte {
 
 // Query implements replica.Service.
 func (s *kvService) Query(_ wire.ClientID, op []byte) ([]byte, bool) {
+	s.needPages()
 	verb, key, _ := parseKV(op)
 	if verb != 'g' {
 		return nil, false

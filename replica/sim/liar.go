@@ -22,7 +22,7 @@ type liar struct {
 	keeps    bool          // as the primary it does not order a small request until other replicas have it, too
 	differs  bool          // as the primary it sends its victims an empty batch instead of each proposal
 	invents  bool          // as the primary it proposes each request in time, but behind one that it has made up
-	ahead    wire.Seq      // its PROMISEs name a change so far in the future
+	ahead    wire.Seq      // its PROMISEs name a change so far in the future, and its LEASEs such a recall
 	echoes   bool          // it repeats other replicas' tentative replies as final ones (echo)
 	delay    int64         // of its messages
 	prompt   wire.Kind     // except of these
@@ -176,6 +176,17 @@ func (l *liar) sends(d departure) {
 	case *wire.Reply:
 		if l.echoes && !m.ReadOnly {
 			return
+		}
+		if l.ahead > 0 { // so a client needs the late replies
+			lie := *m
+			lie.Watching = wire.Watching{Table: l.t.n.incarnation, Recalls: uint64(l.ahead)}
+			frame = l.t.seal(&lie)
+		}
+	case *wire.Lease:
+		if l.ahead > 0 {
+			lie := *m
+			lie.Recalls += uint64(l.ahead) + m.Number
+			frame = l.t.seal(&lie)
 		}
 	case *wire.Promise:
 		if l.ahead > 0 {

@@ -18,8 +18,15 @@ func (n *node) Send(to wire.Principal, m wire.Message) {
 	if r, ok := m.(*wire.Reply); ok && len(r.Labels) > 0 { // the driver will use its bytes again
 		m = must(wire.Decode(frame))
 	}
-	if p, ok := m.(*wire.Promise); ok && !p.Recall {
-		n.w.check.promises(n, wire.ClientID(to.ID), p)
+	switch m := m.(type) {
+	case *wire.Promise:
+		if !m.Recall {
+			n.w.check.grants(n, wire.ClientID(to.ID), m.Life, m.Number)
+		}
+	case *wire.Lease:
+		if m.Number > 0 {
+			n.w.check.grants(n, wire.ClientID(to.ID), m.Life, m.Number)
+		}
 	}
 	n.frame(to, frame, m)
 }
@@ -85,7 +92,11 @@ func (n *node) write(c checkpoint, then func()) {
 
 // LoadPages implements replica.Machine.
 func (n *node) LoadPages(load, done func()) {
-	n.alive(n.hashing(), func() {
+	took := n.hashing()
+	if n.w.plan.cold {
+		took = n.rng.Int64N(coldFor)
+	}
+	n.alive(took, func() {
 		load()
 		done()
 		n.flush()

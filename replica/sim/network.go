@@ -18,7 +18,7 @@ type network struct {
 	// last[a][b] is when the last of the frames from a that keep their order arrives at b.
 	last [][]int64
 	// deaf[b] is the set of message kinds that do not reach endpoint b.
-	deaf []uint32
+	deaf []uint64
 	// wide[a][b], if set, is the delay from endpoint a to endpoint b; there are then no faults.
 	wide [][]int64
 
@@ -29,7 +29,7 @@ func newNetwork(w *world, rng *rand.Rand) *network {
 	nw := &network{w: w, rng: rng, verified: make(lastVerified, w.plan.n)}
 	size := w.plan.n + w.plan.clients + w.plan.rogues
 	nw.cut, nw.last = make([][]bool, size), make([][]int64, size)
-	nw.deaf = make([]uint32, size)
+	nw.deaf = make([]uint64, size)
 	for i := range nw.cut {
 		nw.cut[i], nw.last[i] = make([]bool, size), make([]int64, size)
 	}

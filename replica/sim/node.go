@@ -39,8 +39,10 @@ type node struct {
 	up          bool
 	life        int // counts starts
 	began       int64
-	paused      int64 // the process is paused until then
-	rested      int   // ticks left out since the last one
+	incarnation uint64 // names its tables of watches; 0: it keeps none
+	followOnly  bool   // its release knows no RENEW
+	paused      int64  // the process is paused until then
+	rested      int    // ticks left out since the last one
 	driver      *replica.Driver
 	service     replica.Service
 	transfer    *restoring
@@ -106,7 +108,10 @@ func (n *node) start() {
 	n.writing = nil
 	n.waiting, n.unchecked, n.syncing, n.awaited = nil, nil, false, 0
 	n.transfer, n.doubtEndsAt = nil, 0
-	n.service = n.w.newService()
+	n.service, n.incarnation = n.w.newService(), n.drawRelease()
+	if n.w.plan.cold {
+		n.service.(interface{ chill(func() bool) }).chill(n.w.lacksPage)
+	}
 	n.keys.clients = n.roster
 	if n.w.plan.volatile && (n.life > 1 || n.w.previous == nil) { // a handover keeps the process
 		n.build.bound = 0
@@ -140,7 +145,7 @@ func (n *node) start() {
 	n.driver, err = replica.NewDriver(replica.DriverConfig{
 		Core: cfg, Recovered: rec, Service: n.service, Stable: stable, Machine: n, Verifier: n.verifier,
 		Term: duration(n.w.plan.term), Required: n.build.bound, Supported: n.build.rules, Log: silence,
-		Signer: n.signer(), Sealed: n.sealed, LazyRules: n.w.plan.lazyRules, Incarnation: uint64(n.life) + 1,
+		Signer: n.signer(), Sealed: n.sealed, LazyRules: n.w.plan.lazyRules, Incarnation: n.incarnation,
 	})
 	if err != nil {
 		n.w.fail("r%d does not start: %v", n.id, err)
@@ -329,6 +334,10 @@ func (n *node) arrive(from wire.Principal, frame []byte) {
 	case *wire.Follow:
 		n.w.check.letsGo(n, m)
 		n.driver.Receive(v)
+	case *wire.Renew:
+		if !n.followOnly { // it may have been sent to an earlier process
+			n.driver.Receive(v)
+		}
 	case *wire.Remind:
 		n.remind(v, m)
 	case *wire.Rules:

@@ -33,6 +33,8 @@ type plan struct {
 	linked         bool  // replicas know which others have stopped
 	following      bool  // clients answer reads from copies, on the ground of promises
 	term           int64 // of a promise
+	mixed          bool  // some replicas and clients know no watches
+	cold           bool  // some operations lack a page (kvcold.go)
 	harmless       bool  // only clients are faulty: no replica may leave its view
 
 	blameless bool // nobody is faulty: no timer may end a view
@@ -87,6 +89,7 @@ func draw(rng *rand.Rand, o Options) plan {
 	p.secret = rng.Uint64()
 	p.carrying = p.secret>>1%4 > 0
 	p.following, p.term = p.secret>>3%2 > 0, 10*millisecond+int64(p.secret>>4%60)*millisecond
+	p.mixed = p.following && p.secret>>13%3 == 0
 	p.linked, p.restarting = p.secret>>11%2 > 0, p.secret>>12%2 > 0
 	p.drawCore(rng)
 	p.drawClients(rng)
@@ -315,6 +318,8 @@ func (p *plan) String() string {
 		{"blameless", p.blameless},
 		{"carrying", p.carrying},
 		{"following", p.following},
+		{"mixed-releases", p.mixed},
+		{"cold", p.cold},
 		{"linked", p.linked},
 		{"restarting", p.restarting},
 		{"random-advice", p.misled > 0},

@@ -63,6 +63,7 @@ func (c *checker) checkMessage(n *node, d departure) {
 		}
 	case *wire.Reply:
 		c.checkReply(n, m)
+		c.replyLeaves(n, m)
 	}
 }
 

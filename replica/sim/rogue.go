@@ -13,6 +13,7 @@ type rogue struct {
 	rng     *rand.Rand
 	number  uint64
 	asked   uint64   // promises
+	watcher *watcher // nil: it asks with FOLLOW
 	old     [][]byte // frames that it sent
 	stopped bool
 }
@@ -23,6 +24,11 @@ const rogueActs = 60
 func newRogue(w *world, index int, seed uint64) *rogue {
 	r := &rogue{faultyClient: w.faultyClient(index)}
 	r.rng = stream(seed, streamClients+uint64(r.id))
+	// Only in a storm do calls have no bound that several leases in a row would break.
+	storm := len(w.plan.episodes) == 0 && !w.plan.harmless && !w.plan.crowd
+	if storm && w.plan.following && w.scenario.Copied && r.rng.IntN(3) > 0 {
+		r.watcher = newWatcher(r.faultyClient, r.rng, r.next)
+	}
 	if w.plan.crowd {
 		w.after(r.rng.Int64N(w.plan.duration), func() { r.live(1) })
 	} else {
@@ -41,7 +47,10 @@ func (r *rogue) live(left int) {
 }
 
 func (r *rogue) act() {
-	if r.w.plan.following && r.rng.IntN(4) == 0 {
+	if r.watcher != nil {
+		r.watcher.renew()
+		r.watcher.watch(r.rng.IntN(watchedKeys), 0)
+	} else if r.w.plan.following && r.rng.IntN(4) == 0 {
 		r.asked++
 		r.askPromises(r.asked, 0, 0) // it never lets go, so others wait until the promises end
 	}

@@ -65,6 +65,7 @@ type Stats struct {
 	FalseLinks         int64             // that members have refused
 	Episodes           [firstKinds]int64 // by kind: see Episodes. AllEpisodes has further kinds
 	later              [episodeKinds - firstKinds]int64
+	cached             [cacheEvents]int64
 	Simulated, Healing int64 // nanoseconds: in all, and from the end of the faults until all pending operations completed
 }
 
@@ -78,6 +79,9 @@ func (s *Stats) Add(o Stats) {
 	}
 	for e := range episodeKinds {
 		*s.episodes(e) += *o.episodes(e)
+	}
+	for e, count := range o.cached {
+		s.cached[e] += count
 	}
 	s.Healing = healing
 }

@@ -84,7 +84,7 @@ func (p *plan) drawSiege(o Options) {
 	p.sync, p.hashing, p.piecemeal, p.carrying = 0, 0, false, false
 	switch {
 	case s.has(clinged):
-		p.rogues = clinging
+		p.rogues = clinging + watching
 	case s.has(crowded):
 		p.rogues, p.core.Slots = crowdSize, 1
 	case s.has(delayed):

@@ -59,7 +59,16 @@ func describe(m wire.Message) string {
 	case *wire.Vouch:
 		return fmt.Sprintf("VOUCH c%d/%d #%d %v", m.Client, m.Slot, m.Number, m.Digest)
 	case *wire.Reply:
-		return fmt.Sprintf("REPLY v%d c%d/%d #%d tentative=%t read=%t %v %q", m.View, m.Client, m.Slot, m.Number, m.Tentative, m.ReadOnly, m.Digest, clip(m.Result))
+		return fmt.Sprintf("REPLY v%d n%d c%d/%d #%d tentative=%t read=%t %v %q%s", m.View, m.Seq, m.Client, m.Slot, m.Number, m.Tentative, m.ReadOnly,
+			m.Digest, clip(m.Result), describeWatching(m))
+	case *wire.Follow:
+		return fmt.Sprintf("FOLLOW #%d, lets go of #%d", m.Number, m.LetGo)
+	case *wire.Promise:
+		return fmt.Sprintf("PROMISE #%d changed n%d recall=%t", m.Number, m.Changed, m.Recall)
+	case *wire.Renew:
+		return fmt.Sprintf("RENEW #%d table %x applied %d", m.Number, m.Table, m.Applied)
+	case *wire.Lease:
+		return fmt.Sprintf("LEASE #%d table %x recalls %d %x", m.Number, m.Table, m.Recalls, m.Objects)
 	case *wire.Checkpoint:
 		return fmt.Sprintf("CHECKPOINT of r%d n%d %v", m.Replica, m.Seq, m.Root)
 	case *wire.Seal:
@@ -91,6 +100,13 @@ func describe(m wire.Message) string {
 		return fmt.Sprintf("DATA %d nodes of state %v", len(m.Nodes), m.Root)
 	}
 	return m.Kind().String()
+}
+
+func describeWatching(m *wire.Reply) string {
+	if m.Watching == (wire.Watching{}) && m.Recall == 0 {
+		return ""
+	}
+	return fmt.Sprintf(" watched=%t table %x recalls %d, recalls lease #%d", m.Watched, m.Table, m.Recalls, m.Recall)
 }
 
 func describeVotes(v []wire.SlotVote) string {

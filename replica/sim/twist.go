@@ -47,13 +47,13 @@ func (t *traitor) twist(to wire.Principal, m wire.Message) wire.Message {
 			lie.Changed, lie.Recall = wire.Seq(t.rng.IntN(2))*m.Changed, t.rng.IntN(2) == 0
 			return &lie
 		}
+	case *wire.Lease:
+		if t.has[falsePromises] {
+			return t.twistLease(m)
+		}
 	case *wire.Reply:
 		if t.does(falsePromises, 2) {
-			lie := *m
-			if lie.Recall = uint64(t.rng.IntN(3)); len(m.Effects) > 0 {
-				lie.Effects = append(slices.Clone(m.Effects), 0, 0, 0, 0, 0, 0, 0, 0)
-			}
-			return &lie
+			return t.twistWatching(m)
 		}
 		if t.does(falseNumbers, 4) {
 			lie := *m

@@ -29,7 +29,7 @@ type user struct {
 
 	chain    *epoch.Chain // durable; it leads to w
 	asleep   bool         // it has no links
-	promised uint64       // the replicas of w that have sent it a PROMISE
+	promised uint64       // the replicas of w that have sent it a PROMISE or a LEASE
 
 	booted   int64    // when the process started
 	skew     int64    // of its clock
@@ -79,9 +79,7 @@ func (u *user) boot() {
 	}
 	cfg.Retries = func(wire.Principal) bool { return p.secret>>48%4 > 0 }
 	if u.follower != nil {
-		u.follower.boot()
-		cfg.Clock, cfg.Follow = u.follower.now, func(wire.Principal) bool { return true }
-		cfg.Watches = cfg.Follow
+		u.follower.configure(&cfg)
 	}
 	c, err := client.New(cfg)
 	if err != nil {
@@ -90,7 +88,7 @@ func (u *user) boot() {
 	}
 	u.calls = c
 	if u.follower != nil {
-		u.follower.leases = c.Leases()
+		u.follower.attach(c)
 	}
 }
 
@@ -138,6 +136,7 @@ func (u *user) arrive(from wire.Principal, frame []byte) {
 	}
 	u.noteReply(from, frame)
 	u.calls.Receive(from, frame)
+	u.w.check.cache(u)
 	u.wake()
 }
 
@@ -151,6 +150,9 @@ func (u *user) noteReply(from wire.Principal, frame []byte) {
 	}
 	m, _ := wire.Decode(frame) // traitors send garbage
 	if r, ok := m.(*wire.Reply); ok && int64(r.Slot) < int64(len(u.slots)) {
+		if u.follower != nil && u.w.nodes[from.ID].trusted {
+			u.follower.heard[from.ID].add(r)
+		}
 		if s := u.slots[r.Slot]; s != nil && s.number == r.Number {
 			if s.answered |= 1 << from.ID; !r.ReadOnly {
 				s.replied |= 1 << from.ID
@@ -230,16 +232,11 @@ func (s *session) begin() {
 		s.op, s.isRead = s.workload.Next(s.last)
 	}
 	s.wished = nil
+	value, cached := s.consult()
 	s.at = w.check.invoked(Operation{Client: u.id, Op: s.op, ReadOnly: s.isRead})
-	if f := u.follower; f != nil {
-		if value, ok := f.answer(s.op); ok && s.isRead {
-			w.stats.Followed++
-			s.finish(value, false)
-			return
-		}
-		if !s.isRead {
-			f.leases.Begin(touches(s.op))
-		}
+	if cached {
+		s.finish(value, false)
+		return
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	s.cancel, s.over = cancel, false
@@ -248,6 +245,25 @@ func (s *session) begin() {
 		s.out, s.err = u.calls.Call(ctx, client.Operation{Op: s.op, ReadOnly: s.isRead})
 	})
 	u.wake()
+}
+
+// consult answers the operation from the client's cache, or prepares it for the replicas.
+func (s *session) consult() (value []byte, cached bool) {
+	f := s.u.follower
+	if f == nil {
+		return nil, false
+	}
+	value, cached = f.answer(s.op)
+	switch {
+	case !s.isRead:
+		f.ledger.Begin(touches(s.op))
+		return nil, false
+	case cached:
+		f.hit()
+	default:
+		s.op = f.ask(s.op)
+	}
+	return value, cached
 }
 
 // resume continues the call until it waits or ends.
@@ -272,6 +288,7 @@ func (s *session) resume() {
 	s.u.w.check.counts(s.u, "replies", s.answered)
 	if f := s.u.follower; f != nil {
 		f.result(s)
+		s.u.w.check.cache(s.u)
 		s.u.w.check.described(s.at, s.out)
 	}
 	s.finish(s.out.Result, s.out.Ordered)
@@ -283,7 +300,7 @@ func (s *session) giveUp() {
 	s.u.w.stats.Overtaken++
 	s.u.w.check.overtaken(&s.u.w.check.history[s.at])
 	if f := s.u.follower; f != nil && !s.isRead {
-		f.leases.Unclear(s.out.Slot, touches(s.op))
+		f.ledger.Unclear(s.out.Slot, touches(s.op))
 	}
 	s.open = false
 	s.done++

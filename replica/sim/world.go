@@ -20,6 +20,8 @@ type world struct {
 	check  *checker
 	plot   *plot
 	forged forgeries
+
+	watchers map[wire.ClientID]*watcher // the faulty clients that hear the replicas
 }
 
 // newWorld makes the first world of a run, without members.
@@ -107,6 +109,8 @@ func (w *world) next() {
 			}
 		} else if i := int(e.to.ID) - clientBase; i < len(w.clients) && w.clients[i].w == e.in && !w.clients[i].asleep {
 			w.clients[i].arrive(e.from, e.frame)
+		} else if v := e.in.watchers[wire.ClientID(e.to.ID)]; v != nil {
+			v.arrive(e.from, e.frame)
 		}
 	case e.tick != nil:
 		e.tick.tick(e.life)

@@ -39,6 +39,7 @@ const (
 	HandedOver
 	OwnVotes
 	Cookies
+	Watched
 )
 
 // Broken describes a violation.
