@@ -172,7 +172,18 @@ func (n *Node) Watch(ctx context.Context) (observe.Report, error) {
 	if err != nil {
 		return observe.Report{}, err
 	}
-	return n.observer.Report(s), nil
+	report := n.observer.Report(s)
+	if n.replayed.Load() {
+		report.Caches = n.epoch().caches()
+	}
+	return report, nil
+}
+
+func (e *epochNode) caches() (list []observe.CacheUse) {
+	for _, c := range e.driver.followers.counted().Caches {
+		list = append(list, observe.CacheUse{Client: uint32(c.Client), Hits: c.Hits, Misses: c.Misses, Recalls: c.Recalls})
+	}
+	return list
 }
 
 // State returns a snapshot of the replica's state, which the caller releases. ok is false while the replica starts, stops

@@ -131,6 +131,7 @@ func TestTheStatusPageIsRightDuringACrashOfThePrimary(t *testing.T) {
 
 	b.await("the hosts", fmt.Sprintf(`[...document.querySelectorAll("#replicas .host")].filter(c => c.innerText.startsWith(%q)).length === 4`, s.Host()))
 	b.await("the gateway", fmt.Sprintf(`/^gateway\tconnected\t.+\t%s\tits own machine\t0 1 2 3/.test(document.querySelector("#gateways").innerText)`, front))
+	b.await("the gateway's cache", `/\t[1-9]\d* %\t\d+$/.test(document.querySelector("#gateways tr").innerText)`)
 	b.await("the snapshots", `/before-upgrade.*end-of-quarter/s.test(document.querySelector("#snapshots").innerText)`)
 
 	// On a busy machine the group may have left view 0 already, and may change views again.
@@ -205,10 +206,10 @@ func work(t *testing.T, front string) {
 	})
 }
 
-// screenshot stops the page's updates and saves it for the manual, with a usual name in place of dir.
+// screenshot stops the page's updates and saves it for the manual, with usual names in place of dir.
 func (b *browser) screenshot(path, dir string) {
 	b.t.Helper()
-	evaluate[bool](b, fmt.Sprintf(`show = () => {}; document.querySelectorAll("#findings p").forEach(p => p.textContent = p.textContent.replaceAll(%q, "/etc/bfsd")); true`, dir))
+	evaluate[bool](b, fmt.Sprintf(`show = () => {}; document.querySelectorAll("#findings p").forEach(p => p.textContent = p.textContent.replace("--dir " + %q, "--dir /var/lib/bfsd").replaceAll(%[1]q, "/etc/bfsd")); true`, dir))
 	png, err := chromedp.Run(b.ctx, chromedp.CaptureScreenshot())
 	kit.Must(b.t, err)
 	kit.Write(b.t, path, string(png), 0o644)

@@ -43,7 +43,7 @@ func (s Report) gatewayRows(cluster *config.Cluster) (rows []statuspage.Gateway)
 		if len(g.unlinked) > cluster.F() {
 			state = "too few links"
 		}
-		rows = append(rows, statuspage.Gateway{Name: g.name, State: state, Host: g.Host, NFS: g.NFS, Clients: g.clients(), Linked: g.linked})
+		rows = append(rows, statuspage.Gateway{ID: g.ID, Name: g.name, State: state, Host: g.Host, NFS: g.NFS, Clients: g.clients(), Linked: g.linked})
 	}
 	absent := "unknown"
 	if nobody, _ := s.agree(nil, cluster.F()); len(nobody.unlinked) >= cluster.Quorum() {
@@ -51,7 +51,7 @@ func (s Report) gatewayRows(cluster *config.Cluster) (rows []statuspage.Gateway)
 	}
 	for _, c := range cluster.Clients {
 		if c.IsGateway() && !slices.ContainsFunc(linked, func(g gateway) bool { return g.ID == uint32(c.ID) }) {
-			rows = append(rows, statuspage.Gateway{Name: c.Name, State: absent})
+			rows = append(rows, statuspage.Gateway{ID: uint32(c.ID), Name: c.Name, State: absent})
 		}
 	}
 	return rows

@@ -26,10 +26,15 @@ type Finding struct {
 
 // Gateway is a gateway as the replicas see it.
 type Gateway struct {
+	ID      uint32   `json:"id"`
 	Name    string   `json:"name"`
 	State   string   `json:"state"` // connected, too few links, not connected, unknown
 	Host    string   `json:"host"`
 	NFS     string   `json:"nfs"`
 	Clients string   `json:"clients"` // which machines it serves, in words
 	Linked  []uint32 `json:"linked"`
+
+	// The page adds these from the replicas' reports; nil: unknown.
+	Cached  *float64 `json:"cached"`  // the share of hits among its hits and misses, from 0 to 1
+	Recalls *uint64  `json:"recalls"` // see observe.CacheUse
 }

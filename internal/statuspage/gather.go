@@ -66,6 +66,7 @@ func (g *gatherer) picture(ctx context.Context) Picture {
 	dropForeign(cluster, answers)
 	g.last = draw(cluster.F(), cluster.Epoch.Number, answers, time.Now())
 	g.last.Server, g.last.Diagnosis = g.cfg.Name, diagnosis
+	addCaches(g.last.Gateways, cluster.F(), answers)
 	for i, r := range cluster.Replicas {
 		g.last.Replicas[i].Address = r.Peer
 	}

@@ -18,6 +18,15 @@ type Gateway struct {
 // GatewaysMax limits Status.Gateways, because commands refuse a status of more than 64 KiB.
 const GatewaysMax = 256
 
+// CacheUse shows how the cache of a front end does. Hits and Misses count since its start, as it
+// claims them; releases before 0.6 claim 0.
+type CacheUse struct {
+	Client  uint32 `json:"client"`
+	Hits    uint64 `json:"hits"`    // reads that the cache answered without a call to the replicas
+	Misses  uint64 `json:"misses"`  // reads of the same kinds that needed one
+	Recalls uint64 `json:"recalls"` // its part of the replica's bfsd_recalls_total
+}
+
 // ClientRelease lists the clients that ran one release when they last had a link to a replica, since
 // its start.
 type ClientRelease struct {

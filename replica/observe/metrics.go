@@ -178,9 +178,9 @@ func stallMetrics(out scrape, s Stall) {
 // promiseMetrics are those of promises to front ends that answer reads from copies.
 func promiseMetrics(out scrape, c promise.Counts) {
 	out.gauge("bfsd_followers", "Front ends with a read lease from this replica: they answer reads from their caches.", float64(len(c.Followers)))
-	out.gauge("bfsd_replies_held", "Replies that wait until front ends have returned their read leases.", float64(c.Waiting))
+	out.gauge("bfsd_replies_held", "Replies that wait until front ends have answered recalls.", float64(c.Waiting))
 	out.counter("bfsd_replies_held_total", "Replies that have waited for that.", float64(c.Held))
-	out.counter("bfsd_recalls_total", "Read leases recalled because another client changed something.", float64(c.Recalls))
+	out.counter("bfsd_recalls_total", "Recalls sent to front ends with a read lease, because another client changed what they may have cached.", float64(c.Recalls))
 	out.counter("bfsd_recalls_expired_total", "Recalls that a front end did not answer in time, so that others waited for the end of its lease.", float64(c.Expired))
 }
 

@@ -48,7 +48,7 @@ type Status struct {
 
 	Releases []ClientRelease `json:"releases,omitempty"` // of its clients; nil from releases before 0.6
 
-	Followers []uint32 `json:"followers,omitempty"` // front ends that answer reads from copies
+	Followers []uint32 `json:"followers,omitempty"` // front ends with a read lease
 	Muted     bool     `json:"muted,omitempty"`     // it holds back its replies until promises from before its start have ended
 
 	SharedKeys []SharedKey `json:"shared_keys,omitempty"` // clients whose key two processes used in the last minute
@@ -125,4 +125,8 @@ type Report struct {
 	Occurrences []Occurrence `json:"occurrences"` // newest last
 	Load        []LoadSample `json:"load"`        // one per second, newest last
 	Flows       []Flow       `json:"flows"`       // newest first; recorded only while somebody watches
+
+	// Caches has each front end that has asked for a read lease; nil from releases before 0.6. Those of
+	// 1,024 gateways would not fit into a Status: see GatewaysMax.
+	Caches []CacheUse `json:"caches,omitempty"`
 }

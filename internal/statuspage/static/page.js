@@ -106,8 +106,10 @@ function showGateways(picture) {
     el(row, "td", {}, g.name);
     el(el(row, "td"), "span", { class: g.state === "connected" ? "health good" : "health" }, g.state);
     for (const text of [g.host, g.nfs, g.clients, (g.linked || []).join(" ")]) el(row, "td", {}, text);
+    el(row, "td", { class: "number" }, g.cached === null ? "-" : `${Math.floor(100 * g.cached)} %`);
+    el(row, "td", { class: "number" }, String(g.recalls ?? "-"));
   }
-  if (!gateways.length) el(el(body, "tr"), "td", { colspan: 6 }, "none");
+  if (!gateways.length) el(el(body, "tr"), "td", { colspan: 8 }, "none");
 }
 
 function size(bytes) {
