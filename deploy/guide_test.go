@@ -50,7 +50,7 @@ func guide(t *testing.T, want map[string]int) map[string][]string {
 // The test runs every command in the chapters of the guide.
 func TestGuideHasNoOtherCommands(t *testing.T) {
 	text := kit.Read(t, "../docs/guide.md")
-	begin, end := strings.Index(text, "\n## Four machines"), strings.Index(text, "\n## Keys")
+	begin, end := strings.Index(text, "\n## Four machines"), strings.Index(text, "\n## Files in `deploy`")
 	if begin < 0 || end < begin {
 		t.Fatal("docs/guide.md has lost the chapters of the guide")
 	}

@@ -13,7 +13,7 @@ type Optimisations struct {
 	LargeRequests bool `toml:"large_requests" comment:"Requests above large_request_bytes go from the client to all replicas; off: all travel inside their batch."`
 	Piggyback     bool `toml:"piggyback" comment:"COMMITs ride on other messages, or wait for 5 ms; off: each is a message by itself, at once."`
 	EarlyPropose  bool `toml:"early_propose" comment:"With durability disk, replicas propose and vote before a batch is on their disks, so a change waits for one sync; off: for three. Off in files that do not have it."`
-	Following     bool `toml:"following" json:"-" comment:"Gateways answer reads from their caches, under leases that replicas recall before others' changes; off: replicas grant no leases. Members may differ."`
+	Following     bool `toml:"following" json:"-" comment:"Gateways answer reads from their caches, under leases; replicas recall what others change. Off: replicas grant no leases. Members may differ."`
 }
 
 // AllOptimisations returns all switches on.
