@@ -33,7 +33,7 @@ func TestTheListsOfALargeListingComeInOneCall(t *testing.T) {
 		answered := reader.Stats().Answered
 		entries := call[*fsstate.ReadDirResult](ctx, t, reader, &fsstate.ReadDir{Dir: root, Plus: true}).Entries[2:]
 		if len(entries) != files || reader.Stats().Answered != answered {
-			t.Fatalf("%d entries, want %d, which are too many for the cache", len(entries), files)
+			t.Fatalf("%d entries, want %d, which are too many for one Observe", len(entries), files)
 		}
 		sent := reader.Sent()
 		for _, e := range entries {

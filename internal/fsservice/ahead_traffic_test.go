@@ -4,11 +4,13 @@ import (
 	"bytes"
 	"math/rand/v2"
 	"testing"
+	"time"
 
 	"bfsd/fsstate"
 	"bfsd/internal/fsservice"
 	"bfsd/internal/test/tier"
 	"bfsd/internal/test/world"
+	"bfsd/replica/promise"
 )
 
 // largeFile makes a file of so many pieces, which are holes, and has the copy know it.
@@ -75,7 +77,7 @@ func TestAGatewayReadsAhead(t *testing.T) {
 		if answered := f.Stats().Answered - before; answered < pieces*3/4 {
 			t.Errorf("the copy answered %d of %d reads", answered, pieces)
 		}
-		for i, writer := range both { // the second one ends the promise
+		for i, writer := range both { // the second one's change recalls the file
 			copy(content[20*piece+5:], []byte{byte(i), 'n', 'e', 'w'})
 			call[*fsstate.WriteResult](ctx, t, writer, &fsstate.Write{Object: file, Offset: 20*piece + 5, Data: content[20*piece+5:][:4]})
 			read()
@@ -120,9 +122,11 @@ func TestReadingAheadGoesOnAfterAnothersChange(t *testing.T) {
 		ctx := w.Context()
 		const piece, pieces = 128 << 10, 40
 		file := largeFile(w, f, "file", pieces*piece)
-		root := call[*fsstate.LookupResult](ctx, t, f, &fsstate.Resolve{Path: "/"}).Object
-		call[*fsstate.CreateResult](ctx, t, both[1], &fsstate.Mkdir{Dir: root, Name: "dir"})
-		follows(ctx, t, f, root)
+		call[*fsstate.WriteResult](ctx, t, both[1], &fsstate.Write{Object: file, Data: []byte("news")})
+		time.Sleep(promise.Term / 8) // simulated: the pause after a recall
+		if f.Stats().Recalls == 0 {
+			t.Fatal("the change has recalled nothing")
+		}
 		wantReadAhead(w, f, file, pieces, piece, pieces/2)
 	})
 }

@@ -45,7 +45,7 @@ func TestNoReaderOfALargeFileIsBehind(t *testing.T) {
 			})
 		}
 		for number := range 3 * turn {
-			f := both[number/turn%2] // each for some time, so that the other one's promises hold meanwhile
+			f := both[number/turn%2] // each for some time, so that its cache keeps the file meanwhile
 			at := uint64(number*7) % pieces
 			call[*fsstate.WriteResult](ctx, t, f, &fsstate.Write{Object: file, Offset: at * piece, Data: binary.BigEndian.AppendUint32(nil, number+1)})
 			known[at].Store(number + 1)

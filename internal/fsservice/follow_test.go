@@ -88,9 +88,9 @@ func TestAGatewayAnswersFromItsCopy(t *testing.T) {
 	})
 }
 
-// Others' changes wait for a front end that has promises, and for their whole term if it dies. So a front end without users, such as that
-// of most replicas, must not ask for any.
-func TestHousekeepingAsksForNoPromises(t *testing.T) {
+// Changes to what a front end watches wait for it while it has leases, and for their whole term if
+// it dies. So a front end without users, such as that of most replicas, must not ask for any.
+func TestHousekeepingAsksForNoLeases(t *testing.T) {
 	world.Run(t, backends, func(t *testing.T, w *world.World) {
 		idle := follower(w, "a")
 		ctx := w.Context()
@@ -107,7 +107,7 @@ func TestHousekeepingAsksForNoPromises(t *testing.T) {
 			}
 		}
 		if w.Client("a").Leases().Renew() { // this call asks, but does not wait for the answers
-			t.Error("a front end without users has promises")
+			t.Error("a front end without users has leases")
 		}
 	})
 }

@@ -29,7 +29,7 @@ func (*fastTime) AfterFunc(d time.Duration, f func()) (stop func()) {
 }
 
 // A gateway has its first user an hour after its start, and that user only reads. Then the gateway restarts with an earlier clock. The new
-// process must still get promises.
+// process must still get leases.
 func TestAGatewayFollowsAfterItsClockWasSetBack(t *testing.T) {
 	tier.Long(t)
 	world.Run(t, backends, func(t *testing.T, w *world.World) {
