@@ -2,7 +2,6 @@ package limits
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
@@ -17,14 +16,24 @@ import (
 	"bfsd/replica/promise"
 )
 
-// callsOf returns how many calls a gateway has sent to the replicas.
-func callsOf(w *world.World, g *world.Gateway) (calls int) {
+// metricOf returns a member's counter that has no labels.
+func metricOf(w *world.World, m *world.Member, name string) int {
 	w.T.Helper()
-	_, metrics := g.Get("/metrics")
-	_, rest, _ := strings.Cut(metrics, "\nbfsd_client_calls_started_total ")
-	_, err := fmt.Sscan(rest, &calls)
+	families, err := m.Metrics().Gather()
 	w.Must(err)
-	return calls
+	for _, family := range families {
+		if family.GetName() == name {
+			return int(family.GetMetric()[0].GetCounter().GetValue())
+		}
+	}
+	w.T.Fatalf("%s has no metric %s", m.Name, name)
+	return 0
+}
+
+// callsOf returns how many calls a gateway has sent to the replicas.
+func callsOf(w *world.World, g *world.Gateway) int {
+	w.T.Helper()
+	return metricOf(w, g.Member, "bfsd_client_calls_started_total")
 }
 
 // fillDirectory makes a directory of empty files, whose names have a length.
@@ -63,11 +72,11 @@ func getACL(w *world.World, c *rpc.Client, file nfs3.FH) {
 }
 
 // ls -l reads a directory, and then asks for the access control list of each file. That must not
-// reach the replicas, even if the gateway's cache is empty or too small for the directory.
+// reach the replicas, even if the gateway has no lease, or cannot learn the directory in one call.
 func TestALongListingCostsNoCallForEachFile(t *testing.T) {
 	tier.Long(t)
 	const small, large = 100, fsop.ObserveMax / 350 // an entry with a long name takes more bytes
-	const idle = promise.Term * 6 / 5               // which empties the gateway's cache
+	const idle = promise.Term * 6 / 5               // which ends the gateway's leases
 	world.Run(t, world.Options{Empty: true}, func(t *testing.T, w *world.World) {
 		smallDir, largeDir := fillDirectory(w, small, 8), fillDirectory(w, large, fsop.NameMax)
 		reader := w.Gateways[1]
@@ -84,7 +93,7 @@ func TestALongListingCostsNoCallForEachFile(t *testing.T) {
 		}{
 			{"at first", smallDir, 0, small, 20},
 			{"after a rest", smallDir, idle, small, 20},
-			{"too large for the cache", largeDir, idle, large, large / 10},
+			{"too large for one call", largeDir, idle, large, large / 10},
 		} {
 			time.Sleep(l.rest)
 			before := callsOf(w, reader)

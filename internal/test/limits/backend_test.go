@@ -1,0 +1,209 @@
+package limits
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"bfsd/fsstate"
+	"bfsd/internal/fsservice"
+	"bfsd/internal/test/crashdisk"
+	"bfsd/internal/test/simnet"
+	"bfsd/internal/test/world"
+	"bfsd/replica/client"
+)
+
+const ms = time.Millisecond
+
+// firstVotes is the time in which a new cluster votes on its settings, which recalls everything.
+const firstVotes = 2 * time.Second
+
+// backend is a gateway without its NFS server, on a machine of its own. It makes no calls by itself,
+// so all that it sends is for its user. One goroutine at a time may use it. After a failure its
+// methods do nothing, and return empty results.
+type backend struct {
+	w       *world.World
+	ctx     context.Context
+	machine *simnet.Machine
+	client  *client.Client
+	files   *fsservice.Follower
+
+	waited, longest time.Duration // for all operations, and for one
+}
+
+// withBackends returns the options of a world for so many backends.
+func withBackends(count int) world.Options {
+	o := world.Options{Empty: true, Even: true, Gateways: []string{}}
+	for i := range count {
+		o.Clients = append(o.Clients, fmt.Sprint("machine", i))
+	}
+	return o
+}
+
+// startBackends starts all backends of a world, on a network of 1 Gbit/s with a round trip time.
+// A flush of a disk takes a millisecond.
+func startBackends(w *world.World, roundTrip time.Duration) (all []*backend) {
+	w.T.Helper()
+	for _, name := range w.Options.Clients {
+		id := w.Identity(name)
+		machine := w.AddGateway(id).Machine
+		options := client.DialOptions{Log: slog.New(slog.DiscardHandler), Network: machine.Start().Dial}
+		c, err := client.DialWith(w.Cluster, w.Keyring(id), options)
+		w.Must(err)
+		w.T.Cleanup(c.Close)
+		files := fsservice.Follow(c, fsstate.FrontEnd(id.Principal.ID))
+		all = append(all, &backend{w: w, ctx: w.T.Context(), machine: machine, client: c, files: files})
+	}
+	for _, m := range w.Machines {
+		setLines(w, m, func(l *simnet.Line) { l.Delay, l.Rate = roundTrip/2, 125e6 })
+	}
+	for _, r := range w.Replicas {
+		r.Disk.Set(func(s *crashdisk.State) { s.Flush = time.Millisecond })
+	}
+	time.Sleep(firstVotes)
+	return all
+}
+
+// setLines changes the lines between a machine and all others.
+func setLines(w *world.World, m *simnet.Machine, change func(*simnet.Line)) {
+	for _, other := range w.Machines {
+		if other != m {
+			w.Net.Set(m, other, change)
+			w.Net.Set(other, m, change)
+		}
+	}
+}
+
+// together runs a job for each backend, all at the same time.
+func together(all []*backend, job func(i int, b *backend)) {
+	var jobs sync.WaitGroup
+	for i, b := range all {
+		jobs.Go(func() { job(i, b) })
+	}
+	jobs.Wait()
+}
+
+// calls counts those to the replicas.
+func (b *backend) calls() int { return int(b.client.Stats().Invoked) }
+
+// expect runs an operation as root, and fails the test unless it ends with a status.
+func (b *backend) expect(want fsstate.Status, args fsstate.Args) fsstate.Result {
+	failed := fsstate.NewResult(args.Kind(), fsstate.EIO)
+	if b.w.T.Failed() {
+		return failed
+	}
+	ctx, cancel := context.WithTimeout(b.ctx, world.Timeout)
+	defer cancel()
+	began := time.Now()
+	r, _, err := b.files.Invoke(ctx, &fsstate.Op{Args: args})
+	b.waited += time.Since(began)
+	b.longest = max(b.longest, time.Since(began))
+	if err != nil || r.Code() != want {
+		b.w.T.Errorf("%T on %v: %+v, %v; want status %v", args, b.machine.IP, r, err, want)
+		return failed
+	}
+	return r
+}
+
+func (b *backend) do(args fsstate.Args) fsstate.Result { return b.expect(fsstate.OK, args) }
+
+func (b *backend) resolve(path string) fsstate.Handle {
+	return b.do(&fsstate.Resolve{Path: path}).(*fsstate.LookupResult).Object
+}
+
+// mount resolves a path, and waits until the backend has its leases.
+func (b *backend) mount(path string) fsstate.Handle {
+	dir := b.resolve(path)
+	b.awaitLeases(dir)
+	return dir
+}
+
+// awaitLeases asks about a directory until the cache answers.
+func (b *backend) awaitLeases(dir fsstate.Handle) {
+	const tries = 100
+	before := b.files.Stats().Answered
+	for range tries {
+		b.stat(dir)
+		if b.files.Stats().Answered > before {
+			return
+		}
+		time.Sleep(20 * ms)
+	}
+	b.w.T.Errorf("the cache on %v answers none of %d calls", b.machine.IP, tries)
+}
+
+func (b *backend) stat(object fsstate.Handle) fsstate.Attr {
+	return b.do(&fsstate.GetAttr{Object: object}).(*fsstate.GetAttrResult).Attr
+}
+
+func (b *backend) lookup(dir fsstate.Handle, name string) fsstate.Handle {
+	return b.do(&fsstate.Lookup{Dir: dir, Name: name}).(*fsstate.LookupResult).Object
+}
+
+func (b *backend) mkdir(dir fsstate.Handle, name string) fsstate.Handle {
+	return b.do(&fsstate.Mkdir{Dir: dir, Name: name}).(*fsstate.CreateResult).Object
+}
+
+// list returns the names in a directory of one page, without "." and "..".
+func (b *backend) list(dir fsstate.Handle) (names []string) {
+	for _, e := range b.do(&fsstate.ReadDir{Dir: dir, Plus: true}).(*fsstate.ReadDirResult).Entries {
+		if e.Name != "." && e.Name != ".." {
+			names = append(names, e.Name)
+		}
+	}
+	return names
+}
+
+// textOf returns what writeFile puts into a file.
+func textOf(name string) string { return fmt.Sprintf("%1000s", name) }
+
+// writeFile makes a file with the calls of a kernel's client.
+func (b *backend) writeFile(dir fsstate.Handle, name string) fsstate.Handle {
+	b.expect(fsstate.ENOENT, &fsstate.Lookup{Dir: dir, Name: name})
+	file := b.do(&fsstate.Create{Dir: dir, Name: name}).(*fsstate.CreateResult).Object
+	b.do(&fsstate.Write{Object: file, Data: []byte(textOf(name))})
+	return file
+}
+
+// readFile opens and checks a file that writeFile has made.
+func (b *backend) readFile(dir fsstate.Handle, name string) {
+	file := b.lookup(dir, name)
+	b.do(&fsstate.Access{Object: file, Mask: 1})
+	b.stat(file)
+	data := b.do(&fsstate.Read{Object: file, Count: 4096}).(*fsstate.ReadResult).Data
+	if string(data) != textOf(name) && !b.w.T.Failed() {
+		b.w.T.Errorf("%s has %q", name, data)
+	}
+}
+
+// logLine is what writers append to a log.
+const logLine = "a line of a log, of about the length that such lines have in earnest\n"
+
+// appendLine writes the line of a log that has a number, from 0.
+func (b *backend) appendLine(log fsstate.Handle, line int) {
+	b.do(&fsstate.Write{Object: log, Offset: uint64(line * len(logLine)), Data: []byte(logLine)})
+}
+
+// meanwhile calls step after each rest, until stop is called. stop waits for the last step.
+func meanwhile(w *world.World, rest time.Duration, step func(i int)) (stop func()) {
+	ctx, cancel := context.WithCancel(w.T.Context())
+	var running sync.WaitGroup
+	running.Go(func() {
+		for i := 0; ; i++ {
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(rest):
+				step(i)
+			}
+		}
+	})
+	stop = func() {
+		cancel()
+		running.Wait()
+	}
+	w.T.Cleanup(stop)
+	return stop
+}
