@@ -262,17 +262,17 @@ func TestTheLedgerTakesChangesInTheirOrder(t *testing.T) {
 			t.Errorf("%s: verdict %d, want %d", what, got, want)
 		}
 	}
-	verdict("a change from before the epoch", 1, Place{10, 5}, Ignore)
-	verdict("a change", 1, Place{12, 0}, Apply)
-	verdict("an earlier one that arrives later", 1, Place{11, 0}, Missed)
-	verdict("the next in its batch", 1, Place{12, 1}, Apply)
+	verdict("a change from before the epoch", 1, Place{Seq: 10, Index: 5}, Ignore)
+	verdict("a change", 1, Place{Seq: 12, Index: 0}, Apply)
+	verdict("an earlier one that arrives later", 1, Place{Seq: 11, Index: 0}, Missed)
+	verdict("the next in its batch", 1, Place{Seq: 12, Index: 1}, Apply)
 	if l.Learn(1, After(11)) {
 		t.Error("an old answer replaced a newer change")
 	}
 	if !l.Learn(1, After(13)) {
 		t.Error("a new answer was refused")
 	}
-	verdict("a change that the answer includes", 1, Place{13, 7}, Ignore)
+	verdict("a change that the answer includes", 1, Place{Seq: 13, Index: 7}, Ignore)
 	l.Drop(1)
 	if l.Learn(1, After(12)) {
 		t.Error("an answer from before the object was dropped was taken")
@@ -289,11 +289,11 @@ func TestAnUnclearChangeEndsWithTheNextInItsSlot(t *testing.T) {
 		t.Error("the objects of the unclear change are not marked")
 	}
 	l.Begin([]Object{2})
-	if l.Done(4, []Object{2}, Place{5, 0}, true) || !l.Changing(1) {
+	if l.Done(4, []Object{2}, Place{Seq: 5, Index: 0}, true) || !l.Changing(1) {
 		t.Error("a change in another slot ended it")
 	}
 	l.Begin([]Object{2})
-	if !l.Done(3, []Object{2}, Place{6, 0}, true) {
+	if !l.Done(3, []Object{2}, Place{Seq: 6, Index: 0}, true) {
 		t.Error("the copy keeps what the unclear change may have altered")
 	}
 	if l.InFlight() || l.Changing(1) || l.Learn(1, After(5)) {
@@ -309,7 +309,7 @@ func TestAChangeWithoutAKnownPlaceStaysInFlight(t *testing.T) {
 		t.Error("the copy keeps or answers what the change may have altered")
 	}
 	l.Begin([]Object{2})
-	if !l.Done(3, []Object{2}, Place{6, 0}, true) || l.InFlight() || l.Learn(1, After(5)) {
+	if !l.Done(3, []Object{2}, Place{Seq: 6, Index: 0}, true) || l.InFlight() || l.Learn(1, After(5)) {
 		t.Error("the next change in its slot has not ended it")
 	}
 }
@@ -325,7 +325,7 @@ func TestPartsFitTogetherUntilTheirObjectChanges(t *testing.T) {
 	}
 	learn(20, true)
 	learn(15, true)
-	if v := l.Changed(1, Place{17, 0}); v != Ignore {
+	if v := l.Changed(1, Place{Seq: 17, Index: 0}); v != Ignore {
 		t.Errorf("verdict %v on a change that the copy has", v)
 	}
 	learn(16, false)
