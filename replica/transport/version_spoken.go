@@ -1,4 +1,4 @@
-//go:build !bfsd_protocol_7_8 && !bfsd_protocol_8
+//go:build !bfsd_protocol_8
 
 package transport
 

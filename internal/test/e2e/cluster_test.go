@@ -165,11 +165,17 @@ func (c *cluster) wait(ids ...int) {
 
 func (c *cluster) metrics(id int) string {
 	c.T.Helper()
+	return c.metricsAt(c.file().Replicas[id].Status)
+}
+
+// metricsAt takes the address of a status page.
+func (c *cluster) metricsAt(page string) string {
+	c.T.Helper()
 	web := &http.Client{Transport: &http.Transport{DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
 		return c.Network.Dial(ctx, addr)
 	}}}
 	defer web.CloseIdleConnections()
-	resp, err := web.Get("http://" + c.file().Replicas[id].Status + "/metrics")
+	resp, err := web.Get("http://" + page + "/metrics")
 	kit.Must(c.T, err)
 	defer resp.Body.Close()
 	text, err := io.ReadAll(io.LimitReader(resp.Body, 1<<22))

@@ -106,8 +106,17 @@ type copies struct {
 func startCopies(s *harness.Site, guest *kernelclient.Guest, mnt, tree, name, rest string) *copies {
 	s.T.Helper()
 	tree = filepath.Join(goSource(s.T), tree)
-	const script = `n=0; until [ -e $stop ]; do n=$((n+1)); cp -a $1 $2$n; echo; [ $3 = 0 ] || sleep $3; done`
+	const script = `n=0; until [ -e $stop ]; do n=$((n+1)); cp -a $1 $2$n; echo; [ $3 = 0 ] || sleep $3
+while [ -e $stop.hold ]; do : >$stop.held; sleep 0.1; done; done`
 	return &copies{load: startLoad(s, guest, script, tree, mnt+"/"+name, rest), mnt: mnt, tree: tree, name: name}
+}
+
+// held calls do between two copies.
+func (w *copies) held(do func()) {
+	w.s.T.Helper()
+	harness.RunScript(w.s.T, w.guest, fmt.Sprintf(": >%[1]s.hold; until [ -e %[1]s.held ]; do sleep 0.1; done", w.stopFile))
+	do()
+	harness.RunScript(w.s.T, w.guest, fmt.Sprintf("rm %[1]s.hold %[1]s.held", w.stopFile))
 }
 
 // compare compares the copies of a stopped load with the tree, byte for byte. It mounts again, by

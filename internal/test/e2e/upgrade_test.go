@@ -13,21 +13,25 @@ import (
 )
 
 // A cluster of the last release is upgraded one replica at a time, then the gateway, while a kernel
-// client writes without errors. The new release speaks an additional protocol version. A release
-// that has dropped the old version is refused; both sides log why, and the others go on.
+// client writes without errors. Two more gateways, one of each release, stay as they are and share a
+// file. Then the cluster goes back. A release that has dropped the old protocol versions is refused;
+// both sides log why, and the others go on.
 func TestRollingUpgrade(t *testing.T) {
 	tier.Long(t)
 	takeTurn(t)
 	u := newCluster(harness.NewSite(t))
 	old := testbin.Commit(t, lastRelease)
 	u.program = old
-	next, foreign := testbin.Build(t, testbin.Variant{Release: "v2.0-next", Tag: "bfsd_protocol_7_8"}), testbin.Build(t, testbin.Variant{Release: "v3.0-foreign", Tag: "bfsd_protocol_8"})
-	for program, want := range map[string]string{old: "protocol versions 2 to 7\n", next: "bfsd v2.0-next", foreign: "protocol version 8\n"} {
+	next := testbin.Build(t, testbin.Variant{Release: "v2.0-next"})
+	foreign := testbin.Build(t, testbin.Variant{Release: "v3.0-foreign", Tag: "bfsd_protocol_8"})
+	for program, want := range map[string]string{old: "protocol versions 2 to 6\n", next: "bfsd v2.0-next", foreign: "protocol version 8\n"} {
 		if out, err := exec.CommandContext(t.Context(), program, "--version").CombinedOutput(); err != nil || !strings.Contains(string(out), want) {
 			t.Fatalf("bfsd --version says %s (%v), want %q in it", out, err, want)
 		}
 	}
-	u.init().start()
+	u.init("--gateways", "site,old,new").start()
+	pair := u.newNeighbours(old, next)
+	pair.takeTurns()
 	guest := u.Guest()
 	mnt := u.Mount(guest, harness.Port)
 	harness.RunScript(t, guest, "echo old >"+mnt+"/note")
@@ -37,6 +41,7 @@ func TestRollingUpgrade(t *testing.T) {
 	for i := range 4 {
 		u.restartAs(next, i)
 		u.wait(i)
+		load.held(pair.takeTurns) // beside the load, the old gateway hardly has a cache
 		u.bfsd("snapshot create meanwhile")
 		harness.RunScript(t, guest, fmt.Sprintf("echo %d >%s/note", i, mnt))
 		load.awaitRounds(1)
@@ -54,16 +59,24 @@ func TestRollingUpgrade(t *testing.T) {
 		t.Errorf("after the upgrade the snapshot has %q", out)
 	}
 	u.AwaitEqualRoots(u.dir)
+	pair.awaitHitsBesideOtherWrites()
 
-	// The feature level is still that of the last release, so a replica can go back to it.
-	u.restartAs(old, 2)
-	u.wait(2)
+	// The feature level is still that of the last release, so all members can go back to it.
+	for i := range 4 {
+		u.restartAs(old, i)
+		u.wait(i)
+		if i%2 == 1 {
+			pair.takeTurns()
+		}
+	}
+	u.gateway.Stop()
+	u.startGateway(config.FirstGateway)
 
-	// A release that speaks only the new version gets no link to one that speaks only the old one.
+	// A release that speaks only a newer version gets no link.
 	u.restartAs(foreign, 3)
 	for side, want := range map[*harness.Server]string{
 		u.running[3]: "this bfsd speaks version 8, the peer another",
-		u.running[2]: `peer_speaks=8 this_bfsd_speaks="versions 2 to 7"`,
+		u.running[2]: `peer_speaks=8 this_bfsd_speaks="versions 2 to 6"`,
 	} {
 		harness.Await(t, "the log to say "+want, func() bool { return strings.Contains(side.Output.String(), want) }, side.Output.String)
 	}
