@@ -12,8 +12,6 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/internal/test/world"
-	"bfsd/replica/auth"
-	"bfsd/replica/client"
 )
 
 // clerk lists, copies and removes the aged files, and takes snapshots. Nobody else changes them, so
@@ -21,8 +19,7 @@ import (
 type clerk struct {
 	w        *life
 	rng      *rand.Rand
-	operator *client.Client
-	signer   *auth.Keyring
+	operator *operator
 
 	live     []string                   // the directories that it works in
 	dirs     map[string]world.Directory // by path: these, and their versions in the snapshot
@@ -31,7 +28,7 @@ type clerk struct {
 }
 
 func (w *life) newClerk(rng *rand.Rand) *clerk {
-	c := &clerk{w: w, rng: rng, operator: w.Operator(), signer: w.Keyring(w.Identity("operator")), dirs: map[string]world.Directory{}}
+	c := &clerk{w: w, rng: rng, operator: w.newOperator(), dirs: map[string]world.Directory{}}
 	for len(c.dirs) < 3 {
 		dir := pick(rng, w.Aged)
 		c.dirs[dir] = w.Aged[dir]
@@ -105,22 +102,12 @@ func (c *clerk) remove(ctx context.Context, dir, name string) error {
 
 // takeSnapshot also deletes the one before.
 func (c *clerk) takeSnapshot(ctx context.Context) error {
-	now, err := world.Call[*fsstate.GetSnapshotsResult](ctx, c.operator, &fsstate.GetSnapshots{})
-	if err != nil {
-		return err
-	}
-	order := &fsstate.SnapshotOrder{Replaces: now.Version, Create: fmt.Sprint("version-", now.Version)}
-	if c.snapshot != "" {
-		order.Delete = []string{c.snapshot}
-	}
+	name, err := c.operator.takeSnapshot(ctx, c.snapshot)
 	for _, dir := range c.live {
 		delete(c.dirs, path.Join(dir, fsstate.SnapshotDir, c.snapshot))
-		c.dirs[path.Join(dir, fsstate.SnapshotDir, order.Create)] = maps.Clone(c.dirs[dir])
+		c.dirs[path.Join(dir, fsstate.SnapshotDir, name)] = maps.Clone(c.dirs[dir])
 	}
-	c.snapshot = order.Create
-	encoded := fsstate.EncodeSnapshotOrder(order)
-	signature := c.signer.Sign(append([]byte(fsstate.SnapshotOrderDomain), encoded...))
-	_, err = world.Call[*fsstate.SetSnapshotsResult](ctx, c.operator, &fsstate.SetSnapshots{Order: encoded, Signature: signature})
+	c.snapshot = name
 	return err
 }
 

@@ -6,6 +6,11 @@
 // (registers_test.go), and one lists, copies and removes aged files and takes snapshots
 // (clerk_test.go). Nobody locks.
 //
+// Those shared files change too often for a cache. So an editor makes rare changes to others
+// (editor_test.go, edits_test.go): contents, modes, names, hard links, exports and restores. Readers
+// at all gateways ask what each change concerns, before, during and after it (reader_test.go). Some
+// worlds have a third gateway, or a directory that is too large to be learned at once.
+//
 // A world with a user's settings first works without faults, and checks the service: a bystander's
 // write is prompt, no view ends, and a replica receives a body about once. service_test.go lists
 // where the product does not get there yet.
@@ -13,11 +18,14 @@
 // Then harm_test.go draws what goes wrong: replicas are killed or lose their power; disks stall, fail
 // once, are full or away; lines are cut or slow; clocks are off. At most f replicas suffer at a time,
 // except when the power fails everywhere. In a quarter of the worlds the replicas change meanwhile.
-// A mount by NFS 4.2 also loses its connection or its gateway, often with the reply to a change.
+// A mount by NFS 4.2 also loses its connection or its gateway, often with the reply to a change. A
+// gateway may hear no replica for a while. In two worlds of five, one replica recalls no object.
 // Little happens between two faults, so they follow each other closely, and users call most when one
 // begins or ends. Each run checks that
 //   - the history of the shared files is linearizable, including a last look at each, so no
 //     acknowledged write is lost;
+//   - the readers' answers are linearizable (model_test.go), and over many worlds the caches give at
+//     least a tenth of each kind;
 //   - a change that is sent again gets its first reply;
 //   - every listing, copy and snapshot has what it should;
 //   - after the last fault, all calls end and all replicas reach the same state, each within a bound;

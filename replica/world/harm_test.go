@@ -43,6 +43,10 @@ func (w *life) episode(rng *rand.Rand) {
 		}
 	}
 	if rng.IntN(5) == 0 {
+		own := fork(rng)
+		gateways.Go(func() { w.isolate(w.Gateways[own.IntN(len(w.Gateways))], own) })
+	}
+	if rng.IntN(5) == 0 {
 		w.blackout(rng)
 		return
 	}
@@ -81,6 +85,22 @@ func (w *life) interrupt(m *mount4, rng *rand.Rand) {
 	time.Sleep(world.Span(rng, 10*time.Millisecond, time.Second))
 	g.Launch()
 	w.Tracef("%s: started again", g.Name)
+}
+
+// isolate lets a gateway hear no replica for a while, so it misses their recalls.
+func (w *life) isolate(g *world.Gateway, rng *rand.Rand) {
+	cut := func(cut bool) {
+		for _, h := range w.hosts {
+			w.Net.Set(h.Machine, g.Machine, func(l *simnet.Line) { l.Cut = cut })
+		}
+		w.stir()
+	}
+	time.Sleep(world.Span(rng, time.Millisecond, 300*time.Millisecond))
+	lasts := world.Span(rng, 100*time.Millisecond, time.Second)
+	w.Tracef("%s: hears no replica for %v", g.Name, lasts.Round(time.Millisecond))
+	cut(true)
+	time.Sleep(lasts)
+	cut(false)
 }
 
 // changeReplicas replaces a replica, shrinks a large group, or only changes the keys. An episode

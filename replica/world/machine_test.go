@@ -8,6 +8,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"bfsd/internal/fsservice"
+	"bfsd/internal/lease"
 	"bfsd/internal/test/world"
 	"bfsd/replica"
 )
@@ -76,7 +78,17 @@ func (w *life) configure(r *world.Replica, o *replica.Options) {
 	h := found.(*host)
 	h.checkStore()
 	h.metrics, o.ReadPatience = o.Metrics.(prometheus.Gatherer), h.wait
+	if r == w.liar {
+		o.Service = liar{o.Service.(*fsservice.Service)}
+	}
 }
+
+// liar makes a replica say that it watches objects, but recall none of them, and hold back no reply
+// for that. It is correct otherwise, so f others may still fail.
+type liar struct{ *fsservice.Service }
+
+// Changed names only a new object that does not exist.
+func (liar) Changed() (objects []lease.Object, made int) { return []lease.Object{1 << 60}, 1 }
 
 // checkStore fails the run if the last node took its store for damaged: no fault damages one. A
 // hasty replica may only have given up waiting for it.

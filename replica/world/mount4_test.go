@@ -2,6 +2,7 @@ package world
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"path"
@@ -97,8 +98,38 @@ func (m *mount4) copy(ctx context.Context, from string, content []byte, dir, nam
 	if err := errors.Join(target.copyFrom(ctx, source, uint64(len(content))), target.close(ctx), source.close(ctx)); err != nil {
 		return err
 	}
-	rename := &nfsv4.NfsArgop4_OP_RENAME{Oprename: nfsv4.Rename4args{Oldname: part, Newname: name}}
-	_, err = m.call(ctx, walk(dir, &nfsv4.NfsArgop4_OP_SAVEFH{}, rename)...)
+	return m.rename(ctx, dir, part, dir, name)
+}
+
+func (m *mount4) create(ctx context.Context, dir, name string, mode uint32) (nfs3.FH, error) {
+	how := &nfsv4.Openflag4_OPEN4_CREATE{How: &nfsv4.Createhow4_GUARDED4{Createattrs: withMode(mode)}}
+	f, _, err := m.openPath(ctx, path.Join(dir, name), nfsv4.OPEN4_SHARE_ACCESS_WRITE, how)
+	if err != nil {
+		return nil, err
+	}
+	return f.put.Opputfh.Object, f.close(ctx) // both versions have the same handles
+}
+
+func withMode(mode uint32) nfsv4.Fattr4 {
+	return nfsv4.Fattr4{Attrmask: []uint32{0, 1 << (nfsv4.FATTR4_MODE - 32)}, AttrVals: binary.BigEndian.AppendUint32(nil, mode)}
+}
+
+func (m *mount4) chmod(ctx context.Context, path string, mode uint32) error {
+	_, err := m.call(ctx, walk(path, &nfsv4.NfsArgop4_OP_SETATTR{Opsetattr: nfsv4.Setattr4args{ObjAttributes: withMode(mode)}})...)
+	return err
+}
+
+func (m *mount4) rename(ctx context.Context, fromDir, fromName, dir, name string) error {
+	return m.between(ctx, fromDir, dir, &nfsv4.NfsArgop4_OP_RENAME{Oprename: nfsv4.Rename4args{Oldname: fromName, Newname: name}})
+}
+
+func (m *mount4) link(ctx context.Context, from, dir, name string) error {
+	return m.between(ctx, from, dir, &nfsv4.NfsArgop4_OP_LINK{Oplink: nfsv4.Link4args{Newname: name}})
+}
+
+// between calls an operation that takes the saved handle and the current one.
+func (m *mount4) between(ctx context.Context, saved, current string, change op) error {
+	_, err := m.call(ctx, slices.Concat(walk(saved, &nfsv4.NfsArgop4_OP_SAVEFH{}), walk(current, change))...)
 	return err
 }
 
@@ -143,8 +174,8 @@ type file4 struct {
 	session *session
 	owner   []byte
 	access  uint32
-	put     op             // PUTFH with its handle
-	state   nfsv4.Stateid4 // a recovery changes it, so read it only in a slot
+	put     *nfsv4.NfsArgop4_OP_PUTFH // with its handle
+	state   nfsv4.Stateid4            // a recovery changes it, so read it only in a slot
 }
 
 func (f *file4) opening(how nfsv4.Openflag4, claim nfsv4.OpenClaim4) op {

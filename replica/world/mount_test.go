@@ -18,6 +18,11 @@ type mount interface {
 	// copy makes a new file like the one at a path, which has that content.
 	copy(ctx context.Context, from string, content []byte, dir, name string) error
 	remove(ctx context.Context, dir, name string) error
+	// create makes an empty file.
+	create(ctx context.Context, dir, name string, mode uint32) (nfs3.FH, error)
+	chmod(ctx context.Context, path string, mode uint32) error
+	rename(ctx context.Context, fromDir, fromName, dir, name string) error
+	link(ctx context.Context, from, dir, name string) error
 	open(ctx context.Context, r register) (f openFile, changed stamp, err error)
 }
 
@@ -87,6 +92,54 @@ func (m *mount3) remove(ctx context.Context, dir, name string) error {
 		_, err = m.client.Remove(ctx, found.Object, name)
 	}
 	return err
+}
+
+func (m *mount3) create(ctx context.Context, dir, name string, mode uint32) (nfs3.FH, error) {
+	found, err := m.client.Walk(ctx, m.root, dir)
+	if err != nil {
+		return nil, err
+	}
+	made, err := m.client.Create(ctx, found.Object, name, nfs3.Guarded, nfs3.Sattr{Mode: &mode})
+	if err != nil {
+		return nil, err
+	}
+	return made.Object, nil
+}
+
+func (m *mount3) chmod(ctx context.Context, path string, mode uint32) error {
+	found, err := m.client.Walk(ctx, m.root, path)
+	if err == nil {
+		_, err = m.client.SetAttr(ctx, found.Object, nfs3.Sattr{Mode: &mode}, nil)
+	}
+	return err
+}
+
+func (m *mount3) rename(ctx context.Context, fromDir, fromName, dir, name string) error {
+	from, to, err := m.walkBoth(ctx, fromDir, dir)
+	if err == nil {
+		_, err = m.client.Rename(ctx, from, fromName, to, name)
+	}
+	return err
+}
+
+func (m *mount3) link(ctx context.Context, from, dir, name string) error {
+	file, to, err := m.walkBoth(ctx, from, dir)
+	if err == nil {
+		_, err = m.client.Link(ctx, file, to, name)
+	}
+	return err
+}
+
+func (m *mount3) walkBoth(ctx context.Context, first, second string) (a, b nfs3.FH, err error) {
+	from, err := m.client.Walk(ctx, m.root, first)
+	if err != nil {
+		return nil, nil, err
+	}
+	to, err := m.client.Walk(ctx, m.root, second)
+	if err != nil {
+		return nil, nil, err
+	}
+	return from.Object, to.Object, nil
 }
 
 func (m *mount3) open(_ context.Context, r register) (openFile, stamp, error) {

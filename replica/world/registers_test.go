@@ -31,9 +31,9 @@ type registers struct {
 	large int // one in so many calls is large
 }
 
-// register is a file in the root.
+// register is a file that can be opened by either version of NFS.
 type register struct {
-	name   string
+	name   string // its path
 	handle nfs3.FH
 }
 

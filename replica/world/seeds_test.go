@@ -7,6 +7,7 @@ package world
 import (
 	"cmp"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"runtime/debug"
 	"strconv"
@@ -30,6 +31,8 @@ func TestWorlds(t *testing.T) {
 	if os.Getenv("BFSD_SEED") == "" {
 		first, count = tier.Pick(1, commitSeed(t)), tier.Stretch(tier.Pick(3, 200), 1000)
 	}
+	hits := newHits()
+	t.Cleanup(func() { hits.check(t) })
 	for i := range uint64(tier.Size(t, count)) {
 		seed := first + i
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -39,7 +42,7 @@ func TestWorlds(t *testing.T) {
 					t.Logf("to repeat this world: BFSD_SEED=%d go test ./replica/world -run 'TestWorlds$' -count 20 -failfast", seed)
 				}
 			})
-			live(t, seed, (*life).run)
+			live(t, seed, func(w *life, rng *rand.Rand) { w.run(rng, hits) })
 		})
 	}
 }

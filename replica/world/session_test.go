@@ -25,7 +25,7 @@ type (
 )
 
 const (
-	sessionSlots = slots + 1 // the clerk has one, too
+	sessionSlots = slots + 2 // the clerk and the editor have one, too
 
 	// retryAfter is the pause before a new connection, and after NFS4ERR_DELAY.
 	retryAfter = 100 * time.Millisecond
@@ -217,7 +217,7 @@ func changes(ops []op) bool {
 		if open, is := o.(*nfsv4.NfsArgop4_OP_OPEN); is {
 			return open.Opopen.Openhow.GetOpentype() == nfsv4.OPEN4_CREATE
 		}
-		return slices.Contains([]nfsv4.NfsOpnum4{nfsv4.OP_WRITE, nfsv4.OP_COPY, nfsv4.OP_RENAME, nfsv4.OP_REMOVE}, o.GetArgop())
+		return slices.Contains([]nfsv4.NfsOpnum4{nfsv4.OP_WRITE, nfsv4.OP_COPY, nfsv4.OP_RENAME, nfsv4.OP_REMOVE, nfsv4.OP_LINK, nfsv4.OP_SETATTR}, o.GetArgop())
 	})
 }
 

@@ -20,6 +20,7 @@ type life struct {
 	mounts     []mount        // one at each gateway
 	background sync.WaitGroup // ends with the test's context
 	history    history
+	liar       *world.Replica // recalls no object; nil: none
 
 	mu      sync.Mutex
 	stirred chan struct{} // closed when a fault begins or ends
@@ -35,8 +36,13 @@ func fork(rng *rand.Rand) *rand.Rand { return rand.New(rand.NewPCG(rng.Uint64(),
 func live(t *testing.T, seed uint64, run func(*life, *rand.Rand)) {
 	w, rng := new(life), rand.New(rand.NewPCG(seed, 0))
 	o := world.Options{Seed: seed, Stopped: true, Node: w.configure}
-	if seed%31 == 14 { // they cost three times as much
+	switch {
+	case seed%31 == 14: // they cost three times as much
 		o.Replicas = 7
+	case seed%13 == 5:
+		o.Crowded = true
+	case seed%13 == 8:
+		o.Gateways, o.Clients = []string{"a", "b", "user"}, []string{}
 	}
 	if seed%3 != 1 { // more happens in a second than with the defaults
 		o.Cluster = func(c *config.Cluster) {
@@ -59,6 +65,10 @@ func (w *life) start(rng *rand.Rand) {
 	hasty := rng.IntN(w.Cluster.F() + 1)
 	if rng.IntN(4) == 0 { // all may go on without their stores at once, and need them back
 		hasty = len(w.Replicas)
+	}
+	if w.Options.Seed%5 >= 3 {
+		w.liar = w.Replicas[rng.IntN(len(w.Replicas))]
+		w.Tracef("%s lies about its watches", w.liar.Name)
 	}
 	for i, rank := range rng.Perm(len(w.Replicas)) {
 		if w.hurried() && rng.IntN(2) == 0 {
@@ -87,11 +97,12 @@ func (w *life) hurried() bool {
 }
 
 // run lives through the world's time: first without faults, then with them.
-func (w *life) run(rng *rand.Rand) {
+func (w *life) run(rng *rand.Rand, hits *hits) {
 	clerk, registers := w.newClerk(fork(rng)), w.newRegisters(rng)
 	if w.Options.Cluster == nil { // a user's settings
 		w.checkService(clerk)
 	}
+	editor := w.newEditor(clerk, hits)
 	calls, abandon := context.WithCancel(w.T.Context())
 	var users sync.WaitGroup
 	defer users.Wait()
@@ -102,6 +113,10 @@ func (w *life) run(rng *rand.Rand) {
 		users.Go(func() { w.use(calls, enough, own, pause, step) })
 	}
 	use(time.Second, clerk.step)
+	use(500*time.Millisecond, func(ctx context.Context, rng *rand.Rand) error { return editor.step(ctx, rng, &users) })
+	for _, r := range editor.readers {
+		use(world.Span(rng, 50*time.Millisecond, 400*time.Millisecond), r.step) // some let their leases end
+	}
 	for _, mount := range w.mounts {
 		pause := world.Span(rng, 200*time.Millisecond, 2*time.Second)
 		for range slots {

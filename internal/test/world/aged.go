@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"golang.org/x/sync/errgroup"
 
+	"bfsd/fsstate"
 	"bfsd/internal/nfsclient"
 	"bfsd/internal/test/crashdisk"
 	"bfsd/nfs/nfs3"
@@ -28,6 +29,10 @@ const (
 	agedFiles  = 16       // that a directory gets in a round
 	agedGrowth = 24 << 10 // of a large file, after every third small one
 )
+
+// CrowdedDir is a directory in the root with more empty files than a cache learns at once. It is not
+// among World.Aged.
+const CrowdedDir = "crowded"
 
 // Directory has the contents of files by their names. The bytes are shared, and must not be changed.
 type Directory map[string][]byte
@@ -49,9 +54,9 @@ var images = struct {
 
 // agedImage must be called in real time.
 func agedImage(t *testing.T, o Options) *image {
-	o = Options{Replicas: o.Replicas, Clients: slices.Concat(o.Gateways, o.Clients), Backups: o.Backups, Operators: o.Operators}
+	o = Options{Replicas: o.Replicas, Clients: slices.Concat(o.Gateways, o.Clients), Backups: o.Backups, Operators: o.Operators, Crowded: o.Crowded}
 	o.Gateways, o.Empty, o.Even = []string{}, true, true
-	members := fmt.Sprint(o.Replicas, o.Clients, o.Backups, o.Operators)
+	members := fmt.Sprint(o.Replicas, o.Clients, o.Backups, o.Operators, o.Crowded)
 	images.Lock()
 	defer images.Unlock()
 	if images.of[members] == nil {
@@ -74,6 +79,9 @@ func (w *World) age() *image {
 		var users errgroup.Group
 		for name, files := range im.files {
 			users.Go(func() error { return w.ageDirectory(c, root, name, files, round) })
+		}
+		if w.Options.Crowded && round == 0 {
+			users.Go(func() error { return w.crowd(c, root) })
 		}
 		w.Must(users.Wait())
 		w.AwaitCheckpoint()
@@ -120,6 +128,25 @@ func (w *World) ageDirectory(c *nfsclient.Client, root nfs3.FH, name string, fil
 		}
 	}
 	return err
+}
+
+// crowd makes CrowdedDir. Long names save files.
+func (w *World) crowd(c *nfsclient.Client, root nfs3.FH) error {
+	const leastPerFile = fsstate.NameMax + 100 // bytes of its name and attributes
+	ctx := w.Context()
+	dir, err := c.Mkdir(ctx, root, CrowdedDir, nfs3.Sattr{})
+	if err != nil {
+		return err
+	}
+	var users errgroup.Group
+	users.SetLimit(32)
+	for i := range fsstate.ObserveMax / leastPerFile {
+		users.Go(func() error {
+			_, err := c.Create(ctx, dir.Object, fmt.Sprintf("%0*d", fsstate.NameMax, i), nfs3.Guarded, nfs3.Sattr{})
+			return err
+		})
+	}
+	return users.Wait()
 }
 
 // restore gives a world the image's keys and files. Its disks follow with disk.

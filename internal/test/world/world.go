@@ -35,6 +35,7 @@ type Options struct {
 
 	Cluster func(*config.Cluster) // edits cluster.toml, after the file system has aged
 	Empty   bool                  // the file system is new, not aged
+	Crowded bool                  // the aged file system also has CrowdedDir
 	Even    bool                  // all lines take 1 ms and carry any amount; disks take no time
 	Stopped bool                  // the test starts the members
 

@@ -1,0 +1,93 @@
+package world
+
+import (
+	"context"
+	"fmt"
+
+	"bfsd/fsstate"
+	"bfsd/internal/test/world"
+	"bfsd/replica/auth"
+	"bfsd/replica/client"
+)
+
+// operator gives signed commands. Any goroutine may take and restore snapshots.
+type operator struct {
+	client *client.Client
+	signer *auth.Keyring
+	turn   chan struct{} // is full during a command about snapshots, which names their version
+}
+
+func (w *life) newOperator() *operator {
+	return &operator{w.Operator(), w.Keyring(w.Identity("operator")), make(chan struct{}, 1)}
+}
+
+func (o *operator) sign(domain string, command []byte) []byte {
+	return o.signer.Sign(append([]byte(domain), command...))
+}
+
+// inTurn calls do with the version of the snapshots.
+func (o *operator) inTurn(ctx context.Context, do func(version uint64) error) error {
+	o.turn <- struct{}{}
+	defer func() { <-o.turn }()
+	now, err := world.Call[*fsstate.GetSnapshotsResult](ctx, o.client, &fsstate.GetSnapshots{})
+	if err != nil {
+		return err
+	}
+	return do(now.Version)
+}
+
+// takeSnapshot also deletes an earlier one, unless that is "".
+func (o *operator) takeSnapshot(ctx context.Context, earlier string) (name string, err error) {
+	err = o.inTurn(ctx, func(version uint64) error {
+		name = fmt.Sprint("version-", version)
+		order := &fsstate.SnapshotOrder{Replaces: version, Create: name}
+		if earlier != "" {
+			order.Delete = []string{earlier}
+		}
+		encoded := fsstate.EncodeSnapshotOrder(order)
+		set := &fsstate.SetSnapshots{Order: encoded, Signature: o.sign(fsstate.SnapshotOrderDomain, encoded)}
+		_, err := world.Call[*fsstate.SetSnapshotsResult](ctx, o.client, set)
+		return err
+	})
+	return name, err
+}
+
+// restore returns when a path is as it was in a snapshot.
+func (o *operator) restore(ctx context.Context, snapshot, path string) error {
+	return o.inTurn(ctx, func(version uint64) error {
+		order := &fsstate.RestoreOrder{Snapshot: snapshot, Path: path, Undo: fmt.Sprint("undo-", version)}
+		encoded := fsstate.EncodeSnapshotCommand(&fsstate.SnapshotCommand{Replaces: version, Restore: order})
+		command := &fsstate.CommandSnapshots{Command: encoded, Signature: o.sign(fsstate.SnapshotCommandDomain, encoded)}
+		_, err := world.Call[*fsstate.CommandSnapshotsResult](ctx, o.client, command)
+		for running := true; running && err == nil; {
+			running, err = o.helpRestore(ctx)
+		}
+		return err
+	})
+}
+
+func (o *operator) helpRestore(ctx context.Context) (running bool, err error) {
+	if _, err := world.Call[*fsstate.UpkeepResult](ctx, o.client, &fsstate.Upkeep{}); err != nil {
+		return false, err
+	}
+	now, err := world.Call[*fsstate.DescribeSnapshotsResult](ctx, o.client, &fsstate.DescribeSnapshots{})
+	if err != nil {
+		return false, err
+	}
+	return now.Progress.State.Running(), nil
+}
+
+// setExports replaces the export policy.
+func (o *operator) setExports(ctx context.Context, exports []fsstate.Export) error {
+	now, err := world.Call[*fsstate.GetPolicyResult](ctx, o.client, &fsstate.GetPolicy{})
+	if err != nil {
+		return err
+	}
+	order, err := fsstate.EncodePolicyOrder(&fsstate.PolicyOrder{Replaces: now.Policy.Version, Exports: exports})
+	if err != nil {
+		return err
+	}
+	set := &fsstate.SetPolicy{Order: order, Signature: o.sign(fsstate.PolicyOrderDomain, order)}
+	_, err = world.Call[*fsstate.SetPolicyResult](ctx, o.client, set)
+	return err
+}
