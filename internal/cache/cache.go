@@ -68,7 +68,7 @@ func (c *Cache) Stats() Stats {
 	defer c.leases.Unlock()
 	return Stats{
 		Hits: c.leases.Hits.Load(), Misses: c.leases.Misses.Load(), Answered: c.answered.Load(), Learned: c.learned.Load(),
-		Recalls: c.leases.Recalls(), Pairs: c.files.Len(), Bytes: c.size(), Limit: limit(),
+		Recalls: c.leases.Recalls(), Pairs: c.files.Len(), Bytes: c.size(), Limit: c.limit(),
 	}
 }
 
@@ -179,7 +179,7 @@ func (c *Cache) dropStale(objects []lease.Object) {
 
 // update changes files and the ledger together, and keeps them within their limit.
 func (c *Cache) update(change func(now int64)) {
-	most := limit()
+	most := c.limit()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.leases.Lock()

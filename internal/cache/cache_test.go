@@ -71,9 +71,12 @@ func TestAFullCacheDropsWhatWasUsedLeast(t *testing.T) {
 
 func TestTheLimitFollowsTheMemory(t *testing.T) {
 	for memory, want := range map[int64]uint64{64 << 20: 32 << 20, 1 << 30: 256 << 20, 32 << 30: 2 << 30, math.MaxInt64: 256 << 20} {
-		if got := limitIn(memory); got != want {
+		if got := limitIn(memory, via); got != want {
 			t.Errorf("the cache takes %d of %d bytes, want %d", got, memory, want)
 		}
+	}
+	if got := limitIn(32<<30, 0); got != 256<<20 {
+		t.Errorf("the cache of a replica's own front end takes %d bytes", got)
 	}
 }
 

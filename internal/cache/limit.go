@@ -3,11 +3,13 @@ package cache
 import (
 	"math"
 	"runtime/debug"
+
+	"bfsd/fsstate"
 )
 
 const (
-	// The cache takes 1/share of the memory that its process may use, but at least usualBytes, unless
-	// that is more than half.
+	// A cache takes usualBytes, unless that is over half of what its process may use. A gateway's takes
+	// 1/share of that if it is more. A replica needs the rest for its files.
 	share      = 16
 	usualBytes = 256 << 20
 	// recordBytes is what a record takes beyond its size.
@@ -15,13 +17,14 @@ const (
 )
 
 // limit returns the cache's bytes. It reads the runtime's limit each time, because that can fall.
-func limit() uint64 { return limitIn(debug.SetMemoryLimit(-1)) }
+func (c *Cache) limit() uint64 { return limitIn(debug.SetMemoryLimit(-1), c.via) }
 
-func limitIn(memory int64) uint64 {
-	if memory == math.MaxInt64 { // the program has set none
-		return usualBytes
+func limitIn(memory int64, via fsstate.FrontEnd) uint64 {
+	usual := min(usualBytes, memory/2)
+	if memory == math.MaxInt64 || via < fsstate.FirstGateway { // the first: the program has set no limit
+		return uint64(usual)
 	}
-	return uint64(max(memory/share, min(usualBytes, memory/2)))
+	return uint64(max(usual, memory/share))
 }
 
 // size returns the memory of files and the ledger. It needs both locks.

@@ -20,7 +20,6 @@ var budgets = map[string]float64{
 	"replica/auth":               10,
 	"replica/client":             22,
 	"replica/pbft":               44,
-	"replica/promise":            10,
 	"replica/sim":                34,
 	"replica/store":              20,
 	"replica/transfer":           8,
