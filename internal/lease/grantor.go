@@ -243,6 +243,9 @@ func (g *Grantor) ask(c *client, number uint64, now int64) {
 	case c.awaited:
 		g.remind(c, now) // the first message may be lost
 	case c.delay > 0 && now < g.rests[c.class()]:
+		if c.renews && c.applied < c.recalls {
+			g.grant(c, 0) // or they could become a gap before the rest ends
+		}
 	case !c.proven: // nobody waits for a client that would ignore recalls
 		c.number = number
 		c.trial = cmp.Or(c.trial, number)
