@@ -88,7 +88,7 @@ func (c *Copy) Answer(via FrontEnd, op *Op) (result Result, on []Relative, learn
 			return nil, on, nil
 		}
 	}
-	if limit, tried := c.large[ask.Object.Ino]; tried && limit >= ask.Entries {
+	if limit, tried := c.large[ask.Object.Ino]; tried && ask.Entries > fsop.ObserveAlone && limit >= ask.Entries {
 		return nil, on, nil
 	}
 	return nil, on, ask
