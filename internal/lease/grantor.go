@@ -278,6 +278,11 @@ func (g *Grantor) release(c *client, now int64) {
 		g.rests[slower] = max(g.rests[slower], now) + respite*(now-max(c.began, g.charged))
 	}
 	g.charged = now
+	// A lease that cannot be renewed in time would only collect more delays, and a longer rest. Nobody
+	// waits for this answer, and the watches stay.
+	if now < c.until && c.until < g.rests[c.class()] {
+		g.recallLease(c)
+	}
 }
 
 // Tick ends leases whose time is over, and repeats recalls.

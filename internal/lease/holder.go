@@ -25,7 +25,7 @@ type Holder struct {
 	sent    [sentKept]question
 	sources []source      // by replica
 	news    atomic.Uint64 // counts the messages that have ended watches
-	pause   pause         // after recalls of the leases themselves
+	pause   pause         // after recalls of PROMISEs
 	recalls uint64
 }
 
@@ -202,7 +202,9 @@ func (h *Holder) LetGo(from wire.ReplicaID, number uint64, now int64) wire.Messa
 	}
 	if held && !h.Leased(now) {
 		h.recalls++
-		h.pause.begin(now, h.term)
+		if s.everything { // otherwise the objects have their own pauses
+			h.pause.begin(now, h.term)
+		}
 	}
 	return &wire.Follow{Client: h.self, Life: h.life, LetGo: s.letGo}
 }
