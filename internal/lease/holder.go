@@ -72,7 +72,7 @@ const (
 // NewHolder makes the Holder of a client of n replicas. It asks for nothing before Start.
 func NewHolder(self wire.ClientID, n int, term int64) *Holder {
 	h := &Holder{self: self, term: term}
-	h.Ledger.Init(Place{})
+	h.Init(Place{})
 	h.Enter(n)
 	return h
 }

@@ -262,7 +262,8 @@ func (m *model) count(c *modelCall, reply *wire.Reply) {
 func (m *model) take(c *modelCall) {
 	at, now := c.result.At, m.clientNow()
 	if !c.result.Ordered {
-		o, take := c.objects[0], false
+		o := c.objects[0]
+		var take bool
 		if c.plain {
 			take = m.holder.LearnPart(o, at)
 		} else {

@@ -121,7 +121,7 @@ func (s *kvService) Work(op []byte) int {
 	if !s.working || len(op) == 0 || op[0] != 's' {
 		return 0
 	}
-	if h := mix(uint64(object(string(op))), 1); h%3 == 0 {
+	if h := mix(object(string(op)), 1); h%3 == 0 {
 		return 4 * wire.MaxOp >> []int{0, 1, 2, 10, 16}[h/3%5]
 	}
 	return 0

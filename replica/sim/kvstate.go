@@ -18,7 +18,7 @@ const (
 	partPad  = 256
 )
 
-func valuePlace(key string) uint64 { return uint64(object(key)) &^ replyTag }
+func valuePlace(key string) uint64 { return object(key) &^ replyTag }
 
 func (s *kvService) get(key string) []byte        { return s.read(valuePlace(key)) }
 func (s *kvService) put(key string, value []byte) { s.write(valuePlace(key), value) }
