@@ -71,11 +71,10 @@ func (all results) fill(t *template.Template, page string) (string, error) {
 	return text, nil
 }
 
-// Machine names the machine and the day.
+// Machine names the machine.
 func (all results) Machine() string {
-	h := all[0].head
-	m := h.Machine
-	return fmt.Sprintf("on %s, on a machine with %d cores (%s) and %.0f GiB of memory, %s, %s", h.Date.Format("2006-01-02"), m.Cores, m.CPU, float64(m.MemoryMB)/1024, m.System, m.Go)
+	m := all[0].head.Machine
+	return fmt.Sprintf("on a machine with %d cores (%s) and %.0f GiB of memory, %s, %s", m.Cores, m.CPU, float64(m.MemoryMB)/1024, m.System, m.Go)
 }
 
 // Series returns the summary in a directory.
