@@ -210,7 +210,7 @@ func (t *Transport) admit(raw net.Conn) {
 			t.cfg.Log.Debug("incoming connection refused", "self", t.cfg.Self, "remote", raw.RemoteAddr(), "err", err)
 			return
 		}
-		err = t.serve(p, conn, meter, newFrameReader(conn, t.cfg.MaxFrame))
+		err = t.serve(p, established{conn: conn, meter: meter, frames: newFrameReader(conn, t.cfg.MaxFrame)})
 		t.cfg.Log.Debug("link down", "self", t.cfg.Self, "peer", p.principal, "err", err)
 	})
 }

@@ -53,8 +53,8 @@ func (l *link) close(why error) {
 }
 
 // run serves the link until it breaks, or until a newer one has replaced it and both sides have sent all remaining
-// frames. It returns the reason.
-func (l *link) run(handler Borrower) error {
+// frames. It calls begin before it reads, and returns the reason.
+func (l *link) run(handler Borrower, begin func()) error {
 	var writer sync.WaitGroup
 	writer.Go(func() {
 		err := l.write()
@@ -63,6 +63,8 @@ func (l *link) run(handler Borrower) error {
 		}
 		l.close(err)
 	})
+	l.busy.Store(true)
+	begin()
 	err := l.read(handler)
 	if errors.Is(err, io.EOF) { // the other side has finished sending, but may still read
 		l.retired.Store(true)
@@ -76,7 +78,6 @@ func (l *link) run(handler Borrower) error {
 }
 
 func (l *link) read(handler Borrower) error {
-	l.busy.Store(true)
 	select {
 	case l.peer.readers <- struct{}{}:
 		defer func() { <-l.peer.readers }()

@@ -2,6 +2,8 @@ package transport
 
 import (
 	"crypto/tls"
+	"errors"
+	"io"
 	"math/rand/v2"
 	"time"
 )
@@ -30,6 +32,18 @@ type established struct {
 	meter  *meteredConn
 	frames *frameReader
 	close  func()
+	renews *link // the dialed link that it replaces; nil: none
+}
+
+// continues reports whether a connection follows another link without a gap. At a renewal the peer
+// ends the old link in order, and a machine that has returned to a snapshot cannot receive that end.
+// The wait for it is bounded by retiredFor.
+func (e *established) continues(replaced *link) bool {
+	if e.renews == nil {
+		return replaced != nil
+	}
+	<-e.renews.closed
+	return errors.Is(e.renews.reason, io.EOF)
 }
 
 // usage is an upper bound for the TLS records that a link has carried in its busier direction.
@@ -48,7 +62,7 @@ func (t *Transport) dialed(p *peer, first established) error {
 		t.running.Go(func() {
 			defer close(gone)
 			defer c.close()
-			ended <- t.serve(p, c.conn, c.meter, c.frames)
+			ended <- t.serve(p, c)
 		})
 		next, err := t.renewal(p, c.config, ended, before)
 		if next == nil {
@@ -69,10 +83,15 @@ func (t *Transport) renewal(p *peer, config *tls.Config, ended <-chan error, bef
 	ticker := time.NewTicker(pause)
 	defer ticker.Stop()
 	for {
+		var l *link
+		waiting := time.Now()
 		select {
 		case err := <-ended:
 			return nil, err
 		case now := <-ticker.C:
+			if time.Since(waiting) > pause+t.cfg.DeadAfter {
+				continue // this process stood still, and has yet to read that the peer gave the link up
+			}
 			if before != nil {
 				select {
 				case <-before:
@@ -81,13 +100,14 @@ func (t *Transport) renewal(p *peer, config *tls.Config, ended <-chan error, bef
 					continue
 				}
 			}
-			l := p.current()
+			l = p.current()
 			if l == nil || now.Before(due) && l.usage() < t.cfg.recordsMax && !t.complaintDue(l, config) {
 				continue
 			}
 		}
 		next, err := t.establish(p)
 		if err == nil {
+			next.renews = l
 			return &next, nil
 		}
 		t.cfg.Log.Debug("a link is not renewed yet", "self", t.cfg.Self, "peer", p.principal, "err", err)

@@ -18,7 +18,7 @@ import (
 
 // Two processes with the same client key, such as a machine and its clone, would keep taking each other's links, and
 // neither would get a quorum of replies. So replicas keep the links of the process that started first, and tell the
-// other one why it is refused.
+// other one why it is refused. The refusal outlasts a restart of the first one (reservation.go).
 //
 // The serial number of a process's certificate identifies it and begins with its start time. Short-lived commands (see
 // Config.Lasting) and earlier releases have number 1; between them and any other process the newest link wins.
@@ -45,7 +45,7 @@ type rivalry struct {
 	heard  uint64 // bytes received on the kept link at the first refusal
 	sent   uint64 // and bytes sent
 	proven bool   // both sides have got more since, so the kept process is alive
-	Rival
+	Rival         // the last proven one
 }
 
 // rivalMark starts the frame that refuses a process because of its key, in place of a welcome; the address of the
@@ -72,19 +72,28 @@ func serialOf(conn *tls.Conn) *big.Int {
 // first refusal, and more has been received: a machine confirms for a process that stands still, too.
 func (p *peer) yield(conn *tls.Conn) (gives, proven, first bool) {
 	l := p.current()
-	if p.principal.Role != wire.RoleClient || l == nil || l.retired.Load() {
-		return false, false, false
-	}
-	kept, other := serialOf(l.conn), serialOf(conn)
-	if kept.Cmp(noSerial) == 0 || other.Cmp(noSerial) == 0 || other.Cmp(kept) <= 0 {
+	if p.principal.Role != wire.RoleClient || serialOf(conn).Cmp(noSerial) == 0 {
 		return false, false, false
 	}
 	p.rivals.Lock()
 	defer p.rivals.Unlock()
 	r := &p.rivalry
+	if p.reserved.excludes(conn, l) {
+		if l != nil {
+			r.Kept = l.conn.RemoteAddr().String()
+		}
+		r.Refused, r.At = conn.RemoteAddr().String(), time.Now()
+		return true, true, false
+	}
+	if l == nil || l.retired.Load() {
+		return false, false, false
+	}
+	if kept := serialOf(l.conn); kept.Cmp(noSerial) == 0 || serialOf(conn).Cmp(kept) <= 0 {
+		return false, false, false
+	}
 	heard, sent := l.meter.in.Load(), l.meter.out.Load()
 	if r.kept != l {
-		*r = rivalry{kept: l, heard: heard, sent: sent}
+		*r = rivalry{kept: l, heard: heard, sent: sent, Rival: r.Rival}
 		p.queue.push(nil) // a keep-alive
 	}
 	first = !r.proven && heard != r.heard && sent > r.sent+uint64(unacknowledged(l.meter.Conn))
@@ -94,7 +103,10 @@ func (p *peer) yield(conn *tls.Conn) (gives, proven, first bool) {
 	default:
 	}
 	r.proven = r.proven || first
-	r.Rival = Rival{Kept: l.conn.RemoteAddr().String(), Refused: conn.RemoteAddr().String(), At: time.Now()}
+	if r.proven {
+		r.Rival = Rival{Kept: l.conn.RemoteAddr().String(), Refused: conn.RemoteAddr().String(), At: time.Now()}
+		p.reserved.add(l.conn, conn)
+	}
 	return true, r.proven, first
 }
 
@@ -122,9 +134,6 @@ func (t *Transport) refuseRival(p *peer, conn *tls.Conn) error {
 func (p *peer) rival() Rival {
 	p.rivals.Lock()
 	defer p.rivals.Unlock()
-	if !p.rivalry.proven {
-		return Rival{}
-	}
 	return p.rivalry.Rival
 }
 

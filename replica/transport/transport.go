@@ -47,7 +47,7 @@ type Config struct {
 	Dial     Dial         // connects to peers; nil: by TCP
 	Handler  Handler
 	Borrower Borrower             // in place of Handler, for a caller that releases large frames
-	Up       func(wire.Principal) // called when a peer has got a link; nil: nobody needs to know
+	Up       func(wire.Principal) // called before the first frame of a link that continues no other; nil: nobody needs to know
 	Down     func(wire.Principal) // called when a peer's last link has ended; nil: nobody needs to know
 	Sent     func(frame []byte)   // gets each frame that has left this process; nil: nobody needs it
 	Log      *slog.Logger         // nil: slog.Default()
@@ -175,6 +175,7 @@ type peer struct {
 	shared    atomic.Bool            // logged that it refuses another process with our key
 	rivals    sync.Mutex
 	rivalry   rivalry
+	reserved  reservation
 	counters
 }
 
@@ -319,7 +320,8 @@ func (t *Transport) Close() {
 }
 
 // serve turns an authenticated connection into a link and runs it. The newest link replaces the peer's previous one.
-func (t *Transport) serve(p *peer, conn *tls.Conn, meter *meteredConn, frames *frameReader) error {
+func (t *Transport) serve(p *peer, e established) error {
+	conn, meter, frames := e.conn, e.meter, e.frames
 	limitUnsent(meter.Conn)
 	p.trip.Store(int64(roundTrip(meter.Conn)))
 	if t.cfg.Arriving != nil {
@@ -351,10 +353,13 @@ func (t *Transport) serve(p *peer, conn *tls.Conn, meter *meteredConn, frames *f
 		level = slog.LevelInfo
 	}
 	t.cfg.Log.Log(t.ctx, level, "link up", "self", t.cfg.Self, "peer", p.principal, "remote", conn.RemoteAddr(), "protocol", conn.ConnectionState().NegotiatedProtocol)
-	if old == nil && t.cfg.Up != nil {
-		t.cfg.Up(p.principal)
-	}
-	err := l.run(t.handle)
+	began := time.Now()
+	err := l.run(t.handle, func() {
+		if t.cfg.Up != nil && !e.continues(old) {
+			t.cfg.Up(p.principal)
+		}
+	})
+	p.linkEnded(l, time.Since(began))
 	down := p.link.CompareAndSwap(l, nil)
 	p.old.CompareAndSwap(l, nil)
 	if down {
