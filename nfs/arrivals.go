@@ -2,6 +2,7 @@ package nfs
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"log/slog"
 	"sync"
@@ -17,6 +18,7 @@ import (
 type arrivals struct {
 	backend Backend
 	rpc     *rpc.Server
+	locks   *LockConfig // may be nil
 	log     *slog.Logger
 
 	asking chan struct{} // holds one while the state is being asked
@@ -50,8 +52,8 @@ const (
 	firstAnswerWait = 30 * time.Second
 )
 
-func newArrivals(backend Backend, server *rpc.Server, log *slog.Logger) *arrivals {
-	a := &arrivals{backend: backend, rpc: server, log: log, asking: make(chan struct{}, 1)}
+func newArrivals(backend Backend, server *rpc.Server, locks *LockConfig, log *slog.Logger) *arrivals {
+	a := &arrivals{backend: backend, rpc: server, locks: locks, log: log, asking: make(chan struct{}, 1)}
 	a.ctx, a.stop = context.WithCancel(context.Background())
 	a.latest.Store(newFirstAnswer())
 	return a
@@ -135,9 +137,31 @@ func (f *firstAnswer) isDone() bool {
 // errLate reports a call that the state refused because it may have been executed before.
 var errLate = errors.New("the call is too old: its client has retransmitted it elsewhere, or is about to")
 
+// arrivalOf describes how a call arrived.
+//
+// A gateway's own machine may return to a snapshot, and make new calls with the connections and
+// transaction ids of calls that it has forgotten. The state takes an equal call with the same First
+// and another Conn for that of a restarted client, and executes it. So a fresh call gets a Conn of
+// its own, from the time of its arrival, and a possible copy gets another First.
+//
+// Other machines do not go back with this one. A call of theirs that waited in the socket at the
+// snapshot is not fresh, although it seems so.
+func (a *arrivals) arrivalOf(call *rpc.Call) *fsstate.Arrival {
+	o := &call.Origin
+	arrival := &fsstate.Arrival{Seen: o.Mark, Conn: fsstate.Conn(o.Conn), First: o.First, Past: o.Past}
+	switch {
+	case !a.locks.ownMachine(call.Peer):
+	case o.Fresh == 0:
+		arrival.First = ^o.First
+	default:
+		binary.BigEndian.PutUint64(arrival.Conn[:], binary.BigEndian.Uint64(o.Conn[:])^uint64(o.Fresh))
+	}
+	return arrival
+}
+
 // invoke runs a modifying operation together with its arrival. came is when the call arrived.
-func (a *arrivals) invoke(ctx context.Context, op *fsstate.Op, origin *rpc.Origin, came time.Time) (fsstate.Result, error) {
-	arrival := &fsstate.Arrival{Seen: origin.Mark, Conn: fsstate.Conn(origin.Conn), First: origin.First, Past: origin.Past}
+func (a *arrivals) invoke(ctx context.Context, op *fsstate.Op, call *rpc.Call, came time.Time) (fsstate.Result, error) {
+	origin, arrival := &call.Origin, a.arrivalOf(call)
 	if session := op.Arrival; session != nil { // package nfs4 has said whose call it is
 		arrival.Client, arrival.Fenced, arrival.Owner = session.Client, session.Fenced, session.Owner
 	}

@@ -164,7 +164,7 @@ func (s *Server) run(ctx context.Context, rc *rpc.Call, came time.Time, op *fsst
 		return res, nil
 	}
 	if !op.Args.Kind().ReadOnly() {
-		return s.arrivals.invoke(ctx, op, &rc.Origin, came)
+		return s.arrivals.invoke(ctx, op, rc, came)
 	}
 	if !repeatsAfterJukebox(rc) {
 		res, _, err = s.backend.Invoke(ctx, op)

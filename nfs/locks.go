@@ -29,6 +29,17 @@ type LockConfig struct {
 	Dial func(local netip.Addr) rpcbind.Dialer
 }
 
+// ownMachine reports whether the front end is a gateway on a client's machine. c may be nil.
+func (c *LockConfig) ownMachine(client netip.Addr) bool {
+	switch {
+	case c == nil || c.Via == "":
+		return false
+	case c.Private == nil:
+		return client.IsLoopback()
+	}
+	return c.Private(client)
+}
+
 // newLocks returns the lock manager.
 func (s *Server) newLocks(cfg *LockConfig) *nlm.Server {
 	return nlm.NewServer(nlm.Config{

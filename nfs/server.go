@@ -106,7 +106,7 @@ func NewServer(backend Backend, cfg Config) *Server {
 		}
 	}
 	s.rpc = rpc.NewServer(cfg.Limits, cfg.Log, programs...)
-	s.arrivals = newArrivals(backend, s.rpc, cfg.Log)
+	s.arrivals = newArrivals(backend, s.rpc, cfg.Locks, cfg.Log)
 	return s
 }
 

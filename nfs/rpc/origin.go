@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"encoding/binary"
 	"net"
+	"time"
 )
 
 // Origin tells how a call arrived. It distinguishes a retransmission from a new call with the same bytes, and an old call in the
@@ -13,6 +14,9 @@ type Origin struct {
 	First uint32 // transaction id of the first call on the connection
 	Past  bool   // the client's system had received the reply to that first call
 	Mark  uint64 // the last mark set before the call was sent (Server.Mark), or 0
+	// Fresh is when the call first arrived, in Unix nanoseconds. It is 0 if the server cannot rule out an earlier copy on this
+	// connection.
+	Fresh int64
 
 	conn  *conn
 	opens bool // this is the first call
@@ -37,6 +41,10 @@ type origins struct {
 	first    uint32 // transaction id of the first call
 	replied  uint64 // bytes written up to the end of its reply; 0 before
 	received bool   // the peer has acknowledged them
+
+	// highest has the highest transaction id so far, as a distance from first, for each remainder. Clients number their calls in
+	// order, but do not quite send them so.
+	highest [64]uint32
 
 	mark uint64 // for arriving calls
 	next uint64 // the mark for calls whose stream offset is at least from; 0 if there is none
@@ -94,5 +102,16 @@ func (c *conn) origin(xid uint32, offset uint64) Origin {
 		acked, ok := ackedBytes(c.nc)
 		o.received = ok && acked >= o.replied
 	}
-	return Origin{Conn: c.id, First: o.first, Past: o.received, Mark: o.mark, conn: c, opens: opens}
+	return Origin{Conn: c.id, First: o.first, Past: o.received, Mark: o.mark, Fresh: o.fresh(xid), conn: c, opens: opens}
+}
+
+// fresh returns Origin.Fresh for an arriving call.
+func (o *origins) fresh(xid uint32) int64 {
+	const overtaken = 1 << 16 // the first call need not have the lowest id
+	distance, highest := xid-o.first+overtaken, &o.highest[xid%uint32(len(o.highest))]
+	if distance <= *highest {
+		return 0
+	}
+	*highest = distance
+	return time.Now().UnixNano()
 }

@@ -19,6 +19,10 @@ type slot struct {
 	busy     bool
 	reply    []byte // nil: it is made again, and the file system repeats the results of changes
 	sum      uint32 // of the call
+
+	// The call's first copy: its connection, and rpc.Origin.Fresh.
+	first rpc.ConnID
+	fresh int64
 }
 
 // follows reports whether a call can be the slot's next one. A client that comes by another
@@ -87,15 +91,32 @@ func (c *Call) Sequence(a SequenceArgs, needs Sizes) (res Sequenced, result Stat
 		c.reg.cameBack(s.client)
 	}
 	c.reg.setReply(s, l, nil)
-	*l = slot{conn: c.call.Origin.Conn, sequence: a.Sequence, served: true, busy: true, sum: a.Sum}
+	if !again {
+		*l = slot{sequence: a.Sequence, served: true, sum: a.Sum, first: c.call.Origin.Conn}
+	}
+	if !c.Repeated && c.via != "" {
+		l.fresh = time.Now().UnixNano()
+	}
+	l.conn, l.busy = c.call.Origin.Conn, true
 	c.session, c.slotNumber, c.sequence, c.Keeps = s, a.Slot, a.Sequence, a.Keeps
-	c.call.Origin.Past = false // the session distinguishes this call from those of a restarted client
+	c.setOrigin(l)
 	c.keepOpenFiles()
 	c.recovers = s.client.told
 	if s.client.told = s.client.lost || s.client.reclaims == reclaimsAgain; !s.client.told {
 		c.recovers, s.client.heldBack = false, 0
 	}
 	return Sequenced{HighestSlot: s.agreed.Requests - 1, Flags: s.flags()}, OK
+}
+
+// setOrigin replaces what the connection knows of a call by what its slot knows. A slot outlasts
+// connections, so to the duplicate-request cache all fresh calls of this process are of one run. Any
+// other call is a retransmission if it has an answer: a restarted client has another session.
+func (c *Call) setOrigin(l *slot) {
+	o := &c.call.Origin
+	o.Fresh, o.Past = l.fresh, l.fresh != 0
+	if o.Past {
+		o.Conn, o.First = l.first, binary.BigEndian.Uint32(c.reg.life[:])
+	}
 }
 
 // hear records that the client of a session is alive.
