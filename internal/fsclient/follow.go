@@ -4,6 +4,7 @@ package fsclient
 
 import (
 	"context"
+	"errors"
 	"sync"
 
 	"bfsd/fsstate"
@@ -33,6 +34,11 @@ func (f *Follower) Stats() cache.Stats { return f.cache.Stats() }
 func (f *Follower) Invoke(ctx context.Context, op *fsstate.Op) (fsstate.Result, *fsstate.Answer, error) {
 	for {
 		r, err := f.step(ctx, op)
+		// A machine that has returned to a snapshot with its clock uses low numbers at first. The state
+		// recognizes a call with a transaction id, so another copy is as safe as the NFS client's own.
+		if errors.Is(err, client.ErrOvertaken) && op.XID != 0 {
+			continue
+		}
 		if err != nil {
 			return nil, nil, err
 		}

@@ -47,6 +47,10 @@ type question struct {
 
 // source is what a client knows of one replica.
 type source struct {
+	life     uint64 // by which the replica tells this process from others; at least Holder.life
+	begun    uint64 // Holder.number when that life began
+	answered bool   // the replica has accepted that life
+
 	number     uint64   // of its latest lease; 0: none
 	at         int64    // when the client asked for that
 	letGo      uint64   // leases up to this number do not count
@@ -78,7 +82,29 @@ func NewHolder(self wire.ClientID, n int, term int64) *Holder {
 }
 
 // Start sets the smallest number of the requests that the client will make.
-func (h *Holder) Start(life uint64) { h.life = life }
+func (h *Holder) Start(life uint64) {
+	h.life = life
+	for i := range h.sources {
+		h.sources[i].life = life
+	}
+}
+
+// Restart makes the client a new process to one replica, without a lease or watches (rule 9). life is
+// as for Start. The result frees that replica of the lease that the client no longer uses.
+func (h *Holder) Restart(at wire.ReplicaID, life uint64) *wire.Follow {
+	s := &h.sources[at]
+	letGo := &wire.Follow{Client: h.self, Life: s.life, LetGo: h.number}
+	*s = source{life: life, begun: h.number}
+	h.recallAll(s)
+	return letGo
+}
+
+// Ignored reports whether a replica has answered none of many requests. It may know a process with a
+// higher life, whose clock was ahead of this one's.
+func (h *Holder) Ignored(by wire.ReplicaID) bool {
+	s := &h.sources[by]
+	return !s.answered && h.number-s.begun >= sentKept
+}
 
 // Life returns the argument of Start, or 0.
 func (h *Holder) Life() uint64 { return h.life }
@@ -89,6 +115,7 @@ func (h *Holder) Enter(n int) {
 	for i := range h.sources {
 		h.recallAll(&h.sources[i])
 	}
+	h.Start(h.life)
 	h.number, h.sent, h.pause = 0, [sentKept]question{}, pause{}
 }
 
@@ -113,7 +140,7 @@ func (h *Holder) Follow(number uint64) *wire.Follow {
 func (h *Holder) Renewal(to wire.ReplicaID, number uint64) *wire.Renew {
 	s := &h.sources[to]
 	return &wire.Renew{
-		Client: h.self, Life: h.life, Number: number, Table: s.table, Applied: s.applied,
+		Client: h.self, Life: s.life, Number: number, Table: s.table, Applied: s.applied,
 		Hits: h.Hits.Load(), Misses: h.Misses.Load(),
 	}
 }
@@ -133,23 +160,26 @@ func (h *Holder) Hear(m wire.Message, now int64) wire.Message {
 }
 
 func (h *Holder) promised(m *wire.Promise, now int64) wire.Message {
-	if m.Life != h.life {
+	s := &h.sources[m.Replica]
+	if m.Life != s.life {
 		return nil
 	}
+	s.answered = true
 	if m.Recall {
 		return h.LetGo(m.Replica, m.Number, now)
 	}
-	if s := &h.sources[m.Replica]; h.take(s, m.Number, now) {
+	if h.take(s, m.Number, now) {
 		s.everything, s.changed = true, m.Changed
 	}
 	return nil
 }
 
 func (h *Holder) granted(m *wire.Lease, now int64) wire.Message {
-	if m.Life != h.life {
+	s := &h.sources[m.Replica]
+	if m.Life != s.life {
 		return nil
 	}
-	s := &h.sources[m.Replica]
+	s.answered = true
 	if m.Table != s.table { // rule 6
 		s.table, s.applied, s.announced = m.Table, m.Recalls, 0
 		s.number = 0
@@ -206,7 +236,7 @@ func (h *Holder) LetGo(from wire.ReplicaID, number uint64, now int64) wire.Messa
 			h.pause.afterLease(now, h.term)
 		}
 	}
-	return &wire.Follow{Client: h.self, Life: h.life, LetGo: s.letGo}
+	return &wire.Follow{Client: h.self, Life: s.life, LetGo: s.letGo}
 }
 
 // Leased reports whether 2f+1 leases are in force.

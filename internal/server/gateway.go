@@ -153,12 +153,12 @@ func (o GatewayOptions) listenNFS() Listen {
 // first; see replica/transport.
 
 // endIfCloned returns an error once another process uses this gateway's key. After a restart the
-// gateway takes over if the other is gone. Without a restart it could not: its waiting calls are
+// gateway takes over if the other stays away. Without a restart it could not: its waiting calls are
 // older than those that the other has had executed.
 func endIfCloned(ctx context.Context, front *client.Client, key string) error {
 	if fsclient.AwaitRival(ctx, front) {
 		return fmt.Errorf("another process uses the key %s, perhaps on a machine that was cloned with this one; the replicas serve only that one, as it started first; "+
-			"give this machine its own key, or stop the other (bfsd doctor shows its address)", key)
+			"give this machine its own key, or stop the other (bfsd doctor shows its address): the replicas keep the key for it for up to ten more minutes", key)
 	}
 	return nil
 }

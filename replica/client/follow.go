@@ -67,6 +67,11 @@ func (c *Client) renew() (leased bool) {
 		h.Start(c.firstOfLife())
 	}
 	now, m := c.cfg.Clock(), c.members.Load()
+	for id := range wire.ReplicaID(m.cfg.N) {
+		if h.Ignored(id) {
+			h.Restart(id, c.firstOfLife())
+		}
+	}
 	leased = h.Leased(now)
 	number := h.Ask(now)
 	var renewals []*wire.Renew
@@ -85,11 +90,30 @@ func (c *Client) renew() (leased bool) {
 	return leased
 }
 
+// Linked tells a client made by New that it has a new link to a replica, before Receive gets a frame
+// of that link. The client's machine may have returned to a snapshot since the last link, or another
+// process may have had the key. The replica has recalled neither's changes, so its watches end.
+func (c *Client) Linked(to wire.Principal) { c.members.Load().up(to) }
+
+// restartLease ends a replica's lease and watches.
+func (c *membership) restartLease(at wire.Principal) {
+	var letGo *wire.Follow
+	h := c.following.holder
+	h.Lock()
+	if h.Life() != 0 && !c.over() {
+		letGo = h.Restart(wire.ReplicaID(at.ID), c.firstOfLife())
+	}
+	h.Unlock()
+	if letGo != nil && c.cfg.Follow(at) {
+		c.cfg.Send(at, wire.Encode(letGo))
+	}
+}
+
 // firstOfLife returns a number above those of all requests so far, which no later one falls below.
 // The numbers must be known to be above those of earlier processes with this client's key.
 func (c *Client) firstOfLife() (life uint64) {
-	c.eachSlot(func(s *slot) { life = max(life, s.number+1) })
-	c.eachSlot(func(s *slot) { s.passed = max(s.passed, life-1) })
+	c.eachSlot(func(s *slot) { life = max(life, s.next()) })
+	c.eachSlot(func(s *slot) { s.passed = max(s.passed, life) }) // so the next life is another one
 	return life
 }
 

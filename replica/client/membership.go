@@ -95,9 +95,10 @@ func (a *call) move() error {
 	return a.resend()
 }
 
-// up notes a new link. Only the first to each replica counts, or a faulty one could have all
-// requests repeated as often as it likes.
+// up notes a new link. Only the first to each replica repeats the open calls, or a faulty one could
+// have them repeated as often as it likes.
 func (c *membership) up(p wire.Principal) {
+	c.restartLease(p)
 	if c.id > 0 && !replicas(c.linked.Or(1<<p.ID)).include(wire.ReplicaID(p.ID)) {
 		c.wakeCalls()
 	}

@@ -2,6 +2,7 @@ package client
 
 import (
 	"sync"
+	"time"
 
 	"bfsd/internal/lease"
 	"bfsd/replica/wire"
@@ -83,7 +84,7 @@ func (s *slot) begin(in *membership, readOnly bool, replier wire.ReplicaID) erro
 	if max(s.number, s.passed) >= s.numbers.Last() {
 		return ErrNumbersUsedUp
 	}
-	s.number = max(s.number+1, s.passed+1, s.numbers.At(s.time.Now().UnixNano()))
+	s.number = s.next()
 	if s.in != in.id {
 		s.enter(in)
 	}
@@ -96,6 +97,19 @@ func (s *slot) begin(in *membership, readOnly bool, replier wire.ReplicaID) erro
 	default:
 	}
 	return nil
+}
+
+// next returns a number above all that the slot has used or passed, if there is one. The caller holds mu.
+//
+// Numbers that are far ahead of the clock still depend on it. If they only counted, a machine that
+// returns to a snapshot would use the same ones again, and get the results of other calls.
+func (s *slot) next() uint64 {
+	const stepMax = 100 * time.Microsecond // less than a call takes, so the clock catches up
+	now, number := s.time.Now().UnixNano(), max(s.number, s.passed)+1
+	if number > s.numbers.At(now+int64(time.Second)) {
+		number += s.numbers.At(now%int64(stepMax)) - s.numbers.At(0)
+	}
+	return min(max(number, s.numbers.At(now)), s.numbers.Last())
 }
 
 // end closes the call. It returns a result that arrived at the last moment, otherwise false.

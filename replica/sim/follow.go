@@ -28,6 +28,9 @@ type follower struct {
 	capacity int       // in objects
 	tidy     bool      // it drops a stale object at once; a gateway does so only for some
 	heard    []showing // by replica of its epoch: what the replies to this process have shown
+
+	stood     int64    // for so long its clock has stood still (revert.go)
+	forgotten wire.Seq // it may not know of its own changes up to this batch
 }
 
 // cacheEvent is something that happens only in runs with caches, for Stats.
@@ -42,6 +45,7 @@ const (
 	coldOperation
 	falseLease
 	clingingLease
+	revertedClient
 	cacheEvents
 )
 
@@ -68,7 +72,7 @@ func (f *follower) attach(c *client.Client) {
 	f.ledger = &f.leases.Ledger
 }
 
-func (f *follower) now() int64 { return f.u.w.now + int64(float64(f.u.w.now)*f.rate) }
+func (f *follower) now() int64 { return f.u.w.now - f.stood + int64(float64(f.u.w.now)*f.rate) }
 
 // leased asks for leases if that is due, and reports whether a quorum of them is in force.
 func (f *follower) leased() bool {

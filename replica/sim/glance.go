@@ -7,7 +7,8 @@ import (
 )
 
 // glances is an episode in which a client answers reads from its copy, as often as it can, while another one changes what
-// it reads. The first one may be idle or not hear of that, some replicas may lag behind, and the power may fail just afterwards.
+// it reads. The first one may be idle, return to an earlier state or not hear of that, some replicas may lag behind,
+// and the power may fail just afterwards.
 func (w *world) glances() {
 	reader, writer := w.clients[0], w.clients[len(w.clients)-1]
 	if reader.follower == nil || reader == writer || !reader.served || !writer.served {
@@ -34,8 +35,15 @@ func (w *world) glances() {
 		writer.sessions[0].wish(fmt.Sprintf("s %s idle%d", key, w.now), false)
 		w.awaitResults()
 	}
+	reverts := reader.own.IntN(3) == 0
+	if reverts {
+		w.revert(reader, key)
+	}
 	reader.follower.open = true
 	reader.follower.glance(key)
+	if reverts {
+		w.pass(2 * w.plan.term) // for new leases
+	}
 	if w.faultRNG.IntN(6) == 0 {
 		w.outrun(writer.sessions[0])
 	}

@@ -36,14 +36,14 @@ func (l *changeLog) add(op []byte, c change) {
 	}
 }
 
-// missed returns the first change of an object after a place that is not from a client's process.
-// life is that process's first request number.
-func (l *changeLog) missed(o lease.Object, since lease.Place, by wire.ClientID, life uint64) (first change, found bool) {
+// missed returns the first change of an object after a place that a client's process does not know as
+// its own.
+func (l *changeLog) missed(o lease.Object, since lease.Place, by *follower) (first change, found bool) {
 	for _, c := range slices.Backward(l.of[o]) {
 		if c.at.Seq < since.Seq || (c.at.Seq == since.Seq && c.at.Index <= since.Index) {
 			break
 		}
-		if c.id.client != by || c.id.number < life {
+		if c.id.client != by.u.id || c.id.number < by.leases.Life() || c.at.Seq <= by.forgotten {
 			first, found = c, true
 		}
 	}
@@ -121,7 +121,7 @@ func (c *checker) cache(u *user) {
 		if replicas == 0 {
 			continue
 		}
-		missed, found := c.changes.missed(o, since, u.id, f.leases.Life())
+		missed, found := c.changes.missed(o, since, f)
 		if !found {
 			continue
 		}

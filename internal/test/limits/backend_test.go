@@ -207,3 +207,34 @@ func meanwhile(w *world.World, rest time.Duration, step func(i int)) (stop func(
 	w.T.Cleanup(stop)
 	return stop
 }
+
+// twin is another user of the same backend.
+func (b *backend) twin() *backend {
+	return &backend{w: b.w, ctx: b.ctx, machine: b.machine, client: b.client, files: b.files}
+}
+
+// populate makes a directory of empty files, named by numbers.
+func (b *backend) populate(in fsstate.Handle, name string, count int) (dir fsstate.Handle, files []fsstate.Handle) {
+	const users = 32
+	dir, files = b.mkdir(in, name), make([]fsstate.Handle, count)
+	var all sync.WaitGroup
+	for first := range users {
+		all.Go(func() {
+			for u, i := b.twin(), first; i < count; i += users {
+				files[i] = u.do(&fsstate.Create{Dir: dir, Name: fmt.Sprint(i)}).(*fsstate.CreateResult).Object
+			}
+		})
+	}
+	all.Wait()
+	return dir, files
+}
+
+// statAll asks for the attributes of files in turn, so many times, and returns the calls.
+func (b *backend) statAll(files []fsstate.Handle, reads int, rest time.Duration) int {
+	before := b.calls()
+	for i := range reads {
+		b.stat(files[i%len(files)])
+		time.Sleep(rest)
+	}
+	return b.calls() - before
+}

@@ -1,0 +1,20 @@
+package sim
+
+import "testing"
+
+func TestAClientThatReturnsToAnEarlierStateReadsCurrentValues(t *testing.T) {
+	var reverts int64
+	for seed := range uint64(20) {
+		p := calmPlan(1)
+		p.calmDown()
+		p.following, p.episodes = true, []episode{glancing, glancing, glancing}
+		stats, failure := run(Options{Seed: seed, Scenario: KV()}, p)
+		if failure != nil {
+			t.Fatalf("seed %d: %v", seed, failure)
+		}
+		reverts += stats.cached[revertedClient]
+	}
+	if reverts < 10 {
+		t.Errorf("clients have gone back only %d times", reverts)
+	}
+}
