@@ -46,7 +46,7 @@ func TestOperationsHaveTheBytesOfTheFourthRules(t *testing.T) {
 	}
 }
 
-// The same for release 0.5 (commit 5f76f99) and the rules of version 5.
+// The same for releases 0.5 and 0.6 (commits 5f76f99 and 3953119) and the rules of version 5.
 func TestOperationsHaveTheBytesOfTheFifthRules(t *testing.T) {
 	for seed, want := range []string{
 		"ab9dbc21a1d48c48", "b6804927ecb86420", "e2281b0644e76a55", "0b56c69e3ff7446c", "98ad2d72442e7dd1", "b8b8663f25dfb0c2",

@@ -13,7 +13,7 @@ import (
 )
 
 // Replicas of an earlier release and of this one serve together during an upgrade. The sums are
-// what releases 0.3 to 0.5 compute for this history.
+// what releases 0.3 to 0.6 compute for this history.
 func TestSnapshotsByEarlierRulesAreThoseOfTheirRelease(t *testing.T) {
 	tier.Long(t)
 	for rules, want := range map[Rules]string{

@@ -107,7 +107,7 @@ tests:
 func TestManifestsApplyOverThoseOfAnEarlierRelease(t *testing.T) {
 	tier.Long(t)
 	c := newControlPlane(t)
-	for _, release := range []string{"542be88", "c4df344", "5f76f99"} {
+	for _, release := range []string{"542be88", "c4df344", "3953119"} {
 		old, err := exec.Command(prereq.Program(t, "git"), "-C", "..", "archive", release, ".").Output()
 		if err != nil {
 			prereq.Skip(t, "the history (git fetch --unshallow)", err)

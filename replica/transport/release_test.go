@@ -16,6 +16,7 @@ func TestAReplicaRemembersTheReleaseOfAClientThatHasLeft(t *testing.T) {
 	}{
 		{Release, newest, Release, false},
 		{"0.10", newest, "0.10", false},
+		{"0.6", newest, "0.6", true},
 		{"", versionOfRelease05, "0.5", true},
 		{"", versionOfRelease05 - 1, "0.4 or earlier", true},
 		{"9.9\x1b[2J", newest, "0.5", true},

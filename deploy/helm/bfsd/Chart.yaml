@@ -1,6 +1,6 @@
 apiVersion: v2
 name: bfsd
 description: An NFS file server that tolerates Byzantine faults
-version: 0.6.0
-appVersion: "0.6"
+version: 0.7.0
+appVersion: "0.7"
 kubeVersion: ">=1.29.0-0" # for ReadWriteOncePod

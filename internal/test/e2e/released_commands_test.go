@@ -29,6 +29,9 @@ func TestTheFlagsAndStatusFieldsOfEachReleaseRemain(t *testing.T) {
 	takeTurn(t)
 	for commit := range releases {
 		t.Run(commit, func(t *testing.T) {
+			if commit == release05 {
+				tier.Hours(t)
+			}
 			r := storedBy(t, commit)
 			r.decode(t, "status.json", new(harness.Status))
 			pages := strings.Split(r.file(t, "cli-help.txt"), "Usage: bfsd")[1:]

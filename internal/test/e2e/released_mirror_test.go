@@ -50,7 +50,14 @@ var receivedByMirror = regexp.MustCompile(`received ([^,]+),`)
 func TestTheMirrorOfAReleaseRestoresAndGoesOn(t *testing.T) {
 	tier.Long(t)
 	takeTurn(t)
-	r := storedBy(t, lastRelease)
+	t.Run(lastRelease, func(t *testing.T) { mirrorGoesOn(t, storedBy(t, lastRelease)) })
+	t.Run(release05, func(t *testing.T) { // its head has fewer fields
+		tier.Hours(t)
+		mirrorGoesOn(t, storedBy(t, release05))
+	})
+}
+
+func mirrorGoesOn(t *testing.T, r release) {
 	mirror, trusted := filepath.Join(t.TempDir(), "mirror"), filepath.Join(r.dir, "cluster.toml")
 	copyPrivate(t, filepath.Join(r.dir, "..", "mirror"), mirror)
 	exported := func(t *testing.T) map[string]string {
@@ -69,7 +76,7 @@ func TestTheMirrorOfAReleaseRestoresAndGoesOn(t *testing.T) {
 		}
 	})
 	t.Run("import", func(t *testing.T) {
-		r.compare(t, harness.Local(t), harness.ImportCluster(t, mirror, "--trust", trusted))
+		r.compare(t, harness.Local(t), r.imported(t, mirror))
 	})
 	t.Run("run", func(t *testing.T) {
 		c := newCluster(harness.NewSite(t))

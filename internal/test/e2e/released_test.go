@@ -244,6 +244,29 @@ func (r release) compareMembers(t *testing.T, c *changing) {
 	c.types("key show", publicKeyInText.FindAllString(r.file(t, "keys.txt"), -1)...)
 }
 
+// compareMachines uses the release's certificates at its gateway "second".
+func compareMachines(t *testing.T, c *cluster) {
+	t.Helper()
+	c.bfsd("export-policy close --front-end second") // the release's other exports admit everybody
+	c.nfs = c.Addr(harness.FreePort(t))
+	c.startGateway(hub)
+	second := hubCluster{cluster: c}
+	kit.Must(t, second.write("desk", "/docs"))
+	if second.write("gone", "/docs") == nil {
+		t.Error("the revoked machine can write")
+	}
+}
+
+// imported makes a cluster of a backup or mirror, with the gateways that its exports name.
+func (r release) imported(t *testing.T, source string) (dir string) {
+	t.Helper()
+	flags := []string{"--trust", filepath.Join(r.dir, "cluster.toml")}
+	if strings.Contains(r.file(t, "policy.toml"), "'second'") {
+		flags = append(flags, "--gateways", "gateway,second")
+	}
+	return harness.ImportCluster(t, source, flags...)
+}
+
 // compare starts the cluster in dir, and compares it with what the release has shown.
 func (r release) compare(t *testing.T, s *harness.Site, dir string) {
 	t.Helper()
@@ -288,6 +311,9 @@ func TestWhatAnOlderReleaseStoredOpensWhole(t *testing.T) {
 }
 
 func opensWhole(t *testing.T, commit string) {
+	if commit == release05 {
+		tier.Hours(t)
+	}
 	r := storedBy(t, commit)
 	t.Run("cluster", func(t *testing.T) {
 		s, changed := harness.Local(t), r.members(t).Epoch > 0
@@ -300,8 +326,11 @@ func opensWhole(t *testing.T, commit string) {
 		if changed {
 			r.compareMembers(t, c)
 		}
+		if r.file(t, "data/machine-desk/machine.crt") != "" {
+			compareMachines(t, c.cluster)
+		}
 	})
 	t.Run("backup", func(t *testing.T) {
-		r.compare(t, harness.Local(t), harness.ImportCluster(t, filepath.Join(r.dir, "..", "backup.tar"), "--trust", filepath.Join(r.dir, "cluster.toml")))
+		r.compare(t, harness.Local(t), r.imported(t, filepath.Join(r.dir, "..", "backup.tar")))
 	})
 }

@@ -33,10 +33,12 @@ func TestTheAttributesAndHolesOfAReleaseRemain(t *testing.T) {
 	tier.Long(t)
 	takeTurn(t)
 	t.Run(lastRelease, func(t *testing.T) { attributesRemain(t, storedBy(t, lastRelease)) })
-	t.Run(release04, func(t *testing.T) {
-		tier.Hours(t)
-		attributesRemain(t, storedBy(t, release04))
-	})
+	for _, commit := range []string{release04, release05} {
+		t.Run(commit, func(t *testing.T) {
+			tier.Hours(t)
+			attributesRemain(t, storedBy(t, commit))
+		})
+	}
 }
 
 func attributesRemain(t *testing.T, r release) {

@@ -21,15 +21,19 @@ var releases = map[string]string{
 	"542be88": "another build of bfsd wrote it",
 	"c4df344": "its group uses newer rules",
 	"5f76f99": "its group uses newer rules",
+	"3953119": "its group uses newer rules",
 }
 
-const firstRelease, lastRelease = "ee8dc4c", "5f76f99"
+const firstRelease, lastRelease = "ee8dc4c", "3953119"
 
 // release02 is the last release that speaks only NFS version 3.
 const release02 = "22e4d6d"
 
 // release03 is the last release whose newest version of NFS is 4.1.
 const release03 = "542be88"
+
+// release05 has the feature level of 0.6, whose data and flags include all of its own.
+const release05 = "5f76f99"
 
 // releasedCluster has a release's program, and a copy of its data.
 func releasedCluster(t *testing.T, commit string) *cluster {

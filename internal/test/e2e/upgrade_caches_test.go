@@ -64,7 +64,7 @@ func (n *neighbours) takeTurns() {
 	}
 }
 
-// awaitHitsBesideOtherWrites needs new replicas. With old ones, no read directly after another
+// awaitHitsBesideOtherWrites needs replicas of 0.6 or later. Before, no read directly after another
 // gateway's write is a hit. A busy machine may let a lease end, so some misses prove nothing.
 func (n *neighbours) awaitHitsBesideOtherWrites() {
 	n.T.Helper()

@@ -24,7 +24,7 @@ func TestRollingUpgrade(t *testing.T) {
 	u.program = old
 	next := testbin.Build(t, testbin.Variant{Release: "v2.0-next"})
 	foreign := testbin.Build(t, testbin.Variant{Release: "v3.0-foreign", Tag: "bfsd_protocol_8"})
-	for program, want := range map[string]string{old: "protocol versions 2 to 6\n", next: "bfsd v2.0-next", foreign: "protocol version 8\n"} {
+	for program, want := range map[string]string{old: "protocol versions 2 to 7\n", next: "bfsd v2.0-next", foreign: "protocol version 8\n"} {
 		if out, err := exec.CommandContext(t.Context(), program, "--version").CombinedOutput(); err != nil || !strings.Contains(string(out), want) {
 			t.Fatalf("bfsd --version says %s (%v), want %q in it", out, err, want)
 		}
@@ -41,7 +41,7 @@ func TestRollingUpgrade(t *testing.T) {
 	for i := range 4 {
 		u.restartAs(next, i)
 		u.wait(i)
-		load.held(pair.takeTurns) // beside the load, the old gateway hardly has a cache
+		load.held(pair.takeTurns)
 		u.bfsd("snapshot create meanwhile")
 		harness.RunScript(t, guest, fmt.Sprintf("echo %d >%s/note", i, mnt))
 		load.awaitRounds(1)
@@ -76,7 +76,7 @@ func TestRollingUpgrade(t *testing.T) {
 	u.restartAs(foreign, 3)
 	for side, want := range map[*harness.Server]string{
 		u.running[3]: "this bfsd speaks version 8, the peer another",
-		u.running[2]: `peer_speaks=8 this_bfsd_speaks="versions 2 to 6"`,
+		u.running[2]: `peer_speaks=8 this_bfsd_speaks="versions 2 to 7"`,
 	} {
 		harness.Await(t, "the log to say "+want, func() bool { return strings.Contains(side.Output.String(), want) }, side.Output.String)
 	}
