@@ -220,7 +220,11 @@ func (c *conn) read() error {
 			return err
 		}
 		if c.rights == nil {
-			c.rights = new(c.srv.rightsOf(addrPortOf(c.nc.RemoteAddr()), addrPortOf(c.nc.LocalAddr()), c.nc))
+			may, err := c.srv.rightsOf(addrPortOf(c.nc.RemoteAddr()), addrPortOf(c.nc.LocalAddr()), c.nc)
+			if err != nil {
+				return errStopped
+			}
+			c.rights = &may
 		}
 		c.set(&c.receiving, true)
 		offset := c.progress.in.Load() - uint64(c.reader.r.Buffered())

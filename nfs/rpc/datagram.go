@@ -52,7 +52,9 @@ func (s *Server) ServePacket(pc *net.UDPConn) error {
 			call.Peer, call.Local, call.Datagram = from.peer.Addr().Unmap(), from.local.Unmap(), true
 			var may rights
 			if err == nil && deny == nil {
-				may = s.rightsOf(netip.AddrPortFrom(call.Peer, from.peer.Port()), netip.AddrPortFrom(call.Local, socket.port), nil)
+				may, err = s.rightsOf(netip.AddrPortFrom(call.Peer, from.peer.Port()), netip.AddrPortFrom(call.Local, socket.port), nil)
+			}
+			if err == nil && deny == nil {
 				deny = s.check(may, &call)
 			}
 			if err == nil && deny == nil {

@@ -5,12 +5,16 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"syscall"
 )
 
 // Guard decides whom the calls from a socket may name: AUTH_SYS itself proves nothing. A server
 // asks it once for each connection, when the first byte arrives, and for each datagram, where nc is
 // nil. With neither result, the calls may name anybody. After an error, which is logged, they are
 // denied. NULL is served in any case.
+//
+// An error that wraps a shortage, such as syscall.EMFILE, is no decision: the server closes the
+// connection or drops the datagram, so that the client tries again.
 type Guard func(from, to netip.AddrPort, nc net.Conn) (Confine, error)
 
 // Confine returns the credential that a call gets in place of the one that it claims. It may wait,
@@ -31,11 +35,27 @@ type rights struct {
 	refusal error
 }
 
-func (s *Server) rightsOf(from, to netip.AddrPort, nc net.Conn) (r rights) {
+// rightsOf asks the guard. It fails if the guard cannot decide now.
+func (s *Server) rightsOf(from, to netip.AddrPort, nc net.Conn) (r rights, err error) {
 	if s.guard != nil {
 		r.confine, r.refusal = s.guard(from, to, nc)
 	}
-	return r
+	if isShortage(r.refusal) {
+		s.complaints.warn(s.log, "dropped a call: no resources to check its user", "peer", from, "err", r.refusal)
+		return r, r.refusal
+	}
+	return r, nil
+}
+
+// isShortage reports whether the system lacked descriptors, memory or ports.
+func isShortage(err error) bool {
+	errno, _ := errors.AsType[syscall.Errno](err)
+	switch errno {
+	case syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM, syscall.ENOBUFS, syscall.EAGAIN, syscall.EADDRINUSE:
+		return true
+	default:
+		return false
+	}
 }
 
 // check returns the reason to deny a call, or nil. It must run before Program.InOrder, which
