@@ -1,7 +1,7 @@
 // Package callers decides whom an NFS call may name. With AUTH_SYS a call states its user, and the
 // server relies on the client's kernel for that. But any user can open a socket. On the front end's
-// own machine Linux tells who owns it, and its calls act as that user. Of other machines only the
-// port is known.
+// own machine Linux tells who owns it, and its calls act as that user, unless its port is
+// reserved. Of other machines only the port is known.
 //
 // Start reading at guard.admit. owner.go finds the owner of a socket.
 package callers
@@ -32,7 +32,7 @@ type Policy struct {
 
 const (
 	reservedEnd = 1024  // the first port that any user may open, by tradition
-	nobody      = 65534 // the group of a user without an account
+	nobody      = 65534 // an unknown user, and the group of a user without an account
 	groupsMax   = 16    // in a credential of AUTH_SYS
 )
 
@@ -42,6 +42,8 @@ type guard struct {
 	groups *groups.Cache
 	log    *slog.Logger
 	scans  chan struct{} // one element for each scan for a connection, which occupies a thread
+
+	explainUnmapped sync.Once
 
 	mu     sync.Mutex
 	warned map[uint32]bool // users who have named another one
@@ -77,15 +79,36 @@ func (g *guard) admit(from, to netip.AddrPort, nc net.Conn) (rpc.Confine, error)
 	if g.TrustLocalUsers && !g.ReservedPorts {
 		return nil, nil
 	}
-	uid, err := g.owner(sender{from: from, to: to, conn: nc})
+	s := sender{from: from, to: to, conn: nc}
+	space, reserved, err := g.locate(s)
 	switch {
 	case errors.Is(err, errElsewhere):
 		return nil, g.checkPort(from)
+	case err != nil:
+		return nil, fmt.Errorf("finding the machine that calls from %v: %w", from, err)
 	case g.TrustLocalUsers:
 		return nil, nil
+	case reserved:
+		// A scan could deny nothing here. Mounts behind address translation have no socket to find,
+		// and any other holder of such a port could pass for one by closing its socket.
+		return nil, nil
+	}
+	return g.admitOwner(space, s)
+}
+
+// admitOwner decides by the user of a socket on this machine.
+func (g *guard) admitOwner(space listen.Space, s sender) (rpc.Confine, error) {
+	uid, err := g.owner(space, s)
+	switch {
+	case errors.Is(err, errUnmapped):
+		g.explainUnmapped.Do(func() {
+			g.log.Warn("callers outside this process's user namespace act as nobody, and so do all users of a mount "+
+				"unless its port is below net.ipv4.ip_unprivileged_port_start; keep that setting at 1024", "from", s.from)
+		})
+		return g.confineTo(nobody), nil
 	case err != nil:
-		return nil, fmt.Errorf("finding the user of this machine who calls from %v: %w; "+
-			"call this address directly, without address translation, or as root from a reserved port", from, err)
+		return nil, fmt.Errorf("finding the user of this machine who calls from %v: %w; call this address directly, "+
+			"without address translation, or as root from a port below net.ipv4.ip_unprivileged_port_start", s.from, err)
 	case uid == 0, int(uid) == os.Geteuid(): // these can read the server's key anyway
 		return nil, nil
 	}
@@ -99,24 +122,34 @@ func (g *guard) checkPort(from netip.AddrPort) error {
 	return nil
 }
 
-// owner is sender.owner in the first namespace that has the sender's address.
-func (g *guard) owner(s sender) (uid uint32, err error) {
+// locate returns the first namespace that has the sender's address, or errElsewhere, and whether
+// the sender's port is reserved there.
+func (g *guard) locate(s sender) (space listen.Space, reserved bool, err error) {
 	if runtime.GOOS != "linux" {
-		return 0, errElsewhere
+		return "", false, errElsewhere
 	}
-	if s.conn != nil { // datagrams come one at a time, and must not wait for a flood of connections
-		g.scans <- struct{}{}
-		defer func() { <-g.scans }()
-	}
-	for _, space := range g.spaces {
+	for _, space = range g.spaces {
 		err = space.Do(func() (err error) {
-			uid, err = s.owner()
+			reserved, err = s.locate()
 			return err
 		})
 		if !errors.Is(err, errElsewhere) {
 			break
 		}
 	}
+	return space, reserved, err
+}
+
+// owner is sender.owner in a namespace.
+func (g *guard) owner(space listen.Space, s sender) (uid uint32, err error) {
+	if s.conn != nil { // datagrams come one at a time, and must not wait for a flood of connections
+		g.scans <- struct{}{}
+		defer func() { <-g.scans }()
+	}
+	err = space.Do(func() (err error) {
+		uid, err = s.owner()
+		return err
+	})
 	return uid, err
 }
 

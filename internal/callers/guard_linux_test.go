@@ -3,11 +3,15 @@ package callers
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net"
 	"net/netip"
 	"os"
+	"os/exec"
 	"slices"
+	"strings"
+	"syscall"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -118,7 +122,6 @@ func TestACallFromThisMachineActsAsTheOwnerOfItsSocket(t *testing.T) {
 		for from, to := range map[string]string{
 			"127.0.0.1:0": "127.0.0.1", "127.7.7.7:0": "127.0.0.2", "10.9.0.1:0": "127.0.0.1", "10.9.0.3:0": "10.9.0.1",
 			"[::1]:0": "::1", "[fd09::3]:0": "fd09::1",
-			"127.0.0.1:700": "127.0.0.1", // a service that may bind reserved ports is not root
 		} {
 			s, _ := connect(t, network, here, here, ann, from, to)
 			expect(t, here, Policy{}, "", s, ann)
@@ -213,6 +216,94 @@ func TestADatagramGetsNoRightsFromAnotherSocket(t *testing.T) {
 		daemon.Close()
 	}
 	expect(t, here, Policy{}, "", sender{from: netip.MustParseAddrPort("[fd09::2]:40000"), to: server}, denied)
+}
+
+// A scan reads all sockets of the machine, and waits for other scans.
+func TestAReservedPortNeedsNoScan(t *testing.T) {
+	here, _ := machines(t)
+	s, _ := connect(t, "tcp", here, here, 0, "127.0.0.1:700", "127.0.0.1")
+	g := Policy{}.newGuard(t.Context(), listen.Space(here.Path()), accounts, slog.New(slog.DiscardHandler))
+	close(g.scans) // a scan would panic
+	confine, err := g.admit(s.from, s.to, s.conn)
+	if confine != nil || err != nil {
+		t.Errorf("a mount is confined or denied: %v", err)
+	}
+}
+
+// The server hangs up if the error names the shortage.
+func TestAGuardWithoutDescriptorsDecidesNothing(t *testing.T) {
+	here, there := machines(t)
+	mount, _ := connect(t, "tcp", here, here, 0, "127.0.0.1:700", "127.0.0.1")
+	program, _ := connect(t, "tcp", here, here, ann, "127.0.0.1:0", "127.0.0.1")
+	datagram, _ := connect(t, "udp", here, here, ann, "127.0.0.1:0", "127.0.0.1")
+	remote, _ := connect(t, "tcp", here, there, ann, "10.9.0.2:0", "10.9.0.1")
+	var limit syscall.Rlimit
+	kit.Must(t, syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit))
+	for s, p := range map[sender]Policy{mount: {}, program: {}, datagram: {}, remote: {TrustLocalUsers: true, ReservedPorts: true}} {
+		g := p.newGuard(t.Context(), "", accounts, slog.New(slog.DiscardHandler))
+		var refusal error
+		kit.Must(t, here.Do(func() error {
+			err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Max: limit.Max})
+			_, refusal = g.admit(s.from, s.to, s.conn)
+			return errors.Join(err, syscall.Setrlimit(syscall.RLIMIT_NOFILE, &limit))
+		}))
+		if !errors.Is(refusal, syscall.EMFILE) {
+			t.Errorf("with %+v, a call from %v gets %v", p, s.from, refusal)
+		}
+	}
+}
+
+// printRights is the guard's side of TestAnUnmappedUserIsNobody. It inherits a connection.
+func printRights(t *testing.T) {
+	nc, err := net.FileConn(os.NewFile(3, "connection"))
+	kit.Must(t, err)
+	g := Policy{}.newGuard(t.Context(), "", accounts, slog.Default())
+	confine, err := g.admit(netip.MustParseAddrPort(nc.RemoteAddr().String()), netip.MustParseAddrPort(nc.LocalAddr().String()), nc)
+	kit.Must(t, err)
+	cred := rpc.Credential{Flavor: rpc.AuthSys}
+	if confine != nil {
+		cred, err = confine(t.Context(), cred)
+		kit.Must(t, err)
+	}
+	fmt.Printf("acts as %d.\n", cred.UID)
+}
+
+// The guard runs in a user namespace that maps only its own user.
+func TestAnUnmappedUserIsNobody(t *testing.T) {
+	const inside = "BFSD_TEST_IN_USER_NAMESPACE"
+	if os.Getenv(inside) != "" {
+		printRights(t)
+		return
+	}
+	here, _ := machines(t)
+	set(t, here, "ipv4/ip_unprivileged_port_start", "600")
+	for _, c := range []struct{ server, caller, port, want int }{
+		{nobody, ann, 0, nobody},
+		{0, ann, 0, nobody},
+		{nobody, ann, 599, 0},     // a mount, whose root is unmapped too
+		{65532, ann, 600, nobody}, // the same from a port that is not reserved
+		{65532, 0, 0, 0},          // the server's own user
+	} {
+		s, _ := connect(t, "tcp", here, here, c.caller, fmt.Sprint("127.0.0.1:", c.port), "127.0.0.1")
+		file, err := s.conn.(*net.TCPConn).File()
+		kit.Must(t, err)
+		var out strings.Builder
+		cmd := exec.Command("/proc/self/exe", "-test.run=^"+t.Name()+"$")
+		cmd.Env = append(os.Environ(), inside+"=1")
+		cmd.ExtraFiles, cmd.Stdout, cmd.Stderr = []*os.File{file}, &out, &out
+		cmd.SysProcAttr = &syscall.SysProcAttr{
+			Cloneflags:  syscall.CLONE_NEWUSER,
+			UidMappings: []syscall.SysProcIDMap{{ContainerID: c.server, Size: 1}},
+		}
+		prereq.Kernel(t, here.Do(cmd.Start))
+		err = errors.Join(cmd.Wait(), file.Close())
+		if err != nil || !strings.Contains(out.String(), fmt.Sprintf("acts as %d.", c.want)) {
+			t.Errorf("%+v: %v\n%s", c, err, &out)
+		}
+		if c.want == nobody && !strings.Contains(out.String(), "ip_unprivileged_port_start") {
+			t.Errorf("%+v: the log does not name the setting:\n%s", c, &out)
+		}
+	}
 }
 
 func TestAUserNamesOnlyOwnGroups(t *testing.T) {

@@ -16,6 +16,7 @@ var (
 	errElsewhere = errors.New("the address is another machine's")
 	errNoOwner   = errors.New("no open socket has that address")
 	errShared    = errors.New("several users may have sent from that port")
+	errUnmapped  = errors.New("the user may be outside this user namespace")
 )
 
 // sender is the socket from which a call came. Its methods look at the network namespace of the
@@ -25,25 +26,27 @@ type sender struct {
 	conn     net.Conn // the server's end; nil for a datagram
 }
 
-// owner returns the user of the socket, or errElsewhere. The user can close the socket at any
-// moment, so the address decides whether it is on this machine, and a socket that is not found is
-// an error.
-func (s sender) owner() (uint32, error) {
+// locate reports whether the sender has a reserved port of this machine, or returns errElsewhere.
+// The user can close the socket at any moment, so the address decides where it is.
+func (s sender) locate() (reserved bool, err error) {
 	here, err := isOwn(s.from.Addr())
 	if err != nil {
-		return 0, err
+		return false, err
 	}
 	forged := s.conn == nil && s.to.Addr().IsLoopback() // by IPv6 any user can send from any address
 	if !here && !forged {
-		return 0, errElsewhere
+		return false, errElsewhere
 	}
+	return isReserved(s.from.Port())
+}
+
+// owner returns the user of a socket on this machine. A socket that is not found is an error.
+func (s sender) owner() (uint32, error) {
 	uid, err := s.find()
-	// Root and the kernel also call through address translation, or from outside the server's user
-	// namespace. Their port then tells what the table does not.
-	if (err != nil || isUnmapped(uid)) && isReserved(s.from.Port()) {
-		return 0, nil
+	if err != nil {
+		return 0, err
 	}
-	return uid, err
+	return uid, checkMapped(uid)
 }
 
 func (s sender) find() (uint32, error) {
@@ -89,6 +92,10 @@ func stillConnected(nc net.Conn) error {
 }
 
 func (s sender) findDatagram() (uint32, error) {
+	firstEphemeral, err := setting("net/ipv4/ip_local_port_range", 32768)
+	if err != nil {
+		return 0, err
+	}
 	var users []uint32
 	for found, err := range sockets("udp", s.from.Port()) {
 		if err != nil {
@@ -101,7 +108,7 @@ func (s sender) findDatagram() (uint32, error) {
 		}
 		// Daemons such as avahi let anybody bind their well-known port, too. A user could send from
 		// it, close the socket, and leave only the daemon's to be found.
-		if !connected && int(s.from.Port()) < setting("ip_local_port_range", 32768) && !isReserved(s.from.Port()) {
+		if !connected && int(s.from.Port()) < firstEphemeral {
 			return 0, errShared
 		}
 		users = append(users, found.uid)
@@ -149,27 +156,47 @@ func isOwn(a netip.Addr) (bool, error) {
 }
 
 // isReserved reports whether it takes a privilege to open a port. Containers often reserve none.
-func isReserved(port uint16) bool {
-	return int(port) < min(setting("ip_unprivileged_port_start", reservedEnd), reservedEnd)
-}
-
-// isUnmapped reports whether uid may stand for any user outside this process's user namespace.
-func isUnmapped(uid uint32) bool {
-	if uid != nobody {
-		return false
+func isReserved(port uint16) (bool, error) {
+	if port >= reservedEnd {
+		return false, nil
 	}
-	text, err := os.ReadFile("/proc/self/uid_map")
-	return err == nil && !slices.Equal(strings.Fields(string(text)), []string{"0", "0", "4294967295"})
+	end, err := setting("net/ipv4/ip_unprivileged_port_start", reservedEnd)
+	if errors.Is(err, os.ErrPermission) { // a security module hides it, so the owner must decide
+		return false, nil
+	}
+	return int(port) < end, err
 }
 
-// setting returns the first number of a setting of IPv4, which IPv6 obeys too. If the kernel lacks
-// it, that is the usual value; after another error it is 0.
-func setting(name string, usual int) int {
-	text, err := os.ReadFile("/proc/sys/net/ipv4/" + name)
+// checkMapped returns errUnmapped for the id that the kernel shows for all users outside this
+// process's user namespace. A user inside may have that id too, even the server's own.
+func checkMapped(uid uint32) error {
+	text, err := os.ReadFile("/proc/self/uid_map")
+	if errors.Is(err, os.ErrNotExist) { // the kernel has no user namespaces
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if slices.Equal(strings.Fields(string(text)), []string{"0", "0", "4294967295"}) {
+		return nil
+	}
+	overflow, err := setting("kernel/overflowuid", nobody)
+	if err == nil && int(uid) == overflow {
+		return errUnmapped
+	}
+	return err
+}
+
+// setting returns the first number of a sysctl, or the usual value if the kernel lacks it. IPv6
+// obeys the settings of IPv4's ports.
+func setting(name string, usual int) (int, error) {
+	text, err := os.ReadFile("/proc/sys/" + name)
 	if errors.Is(err, os.ErrNotExist) {
-		return usual
+		return usual, nil
+	}
+	if err != nil {
+		return 0, err
 	}
 	first, _, _ := strings.Cut(strings.TrimSpace(string(text)), "\t")
-	n, _ := strconv.Atoi(first)
-	return n
+	return strconv.Atoi(first)
 }
