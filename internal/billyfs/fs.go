@@ -27,8 +27,9 @@ type FS struct {
 	umask fs.FileMode
 	call  Caller
 
-	parent *FS    // nil, unless Chroot has made it
+	parent *FS    // nil, unless Chroot or Sub has made it
 	dir    string // in parent
+	isSub  bool   // links mean what they mean in parent; such an FS only reads
 }
 
 // As returns the files for a user. All calls end with ctx.

@@ -24,9 +24,13 @@ func (s standard) ReadLink(name string) (string, error) {
 	return ifValid("readlink", name, s.fs.Readlink)
 }
 
-// Sub is confined like a Chroot. Without it, fs.Sub would follow links out of the directory.
+// Sub reads the same files as its parent, but a link that leads out of the directory is an error.
 func (s standard) Sub(dir string) (fs.FS, error) {
-	return ifValid("sub", dir, func(string) (fs.FS, error) { return s.fs.below(dir).Standard(), nil })
+	return ifValid("sub", dir, func(string) (fs.FS, error) {
+		sub := s.fs.below(dir)
+		sub.isSub = true
+		return sub.Standard(), nil
+	})
 }
 
 func ifValid[T any](op, name string, call func(string) (T, error)) (none T, err error) {

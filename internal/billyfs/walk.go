@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io/fs"
 	"path"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -43,6 +44,10 @@ type entry struct {
 	name   string
 	handle fsop.Handle
 	attr   *fsop.Attr // nil if the name is missing
+
+	// trail leads from the directory where absolute links begin to the object, both included.
+	// Only walk sets it.
+	trail []fsop.Handle
 }
 
 func (e entry) is(t fsop.FileType) bool { return e.attr != nil && e.attr.Type == t }
@@ -66,15 +71,28 @@ func clean(name string) string { return path.Clean(strings.TrimLeft(name, "/")) 
 
 func leavesRoot(name string) bool { return strings.HasPrefix(clean(name)+"/", "../") }
 
-func (f *FS) root(h how) (fsop.Handle, error) {
+// root returns the trail to the top directory. Only that of a Sub has directories above it.
+func (f *FS) root(h how) ([]fsop.Handle, error) {
 	if f.parent == nil {
-		return f.mount.root, nil
+		return []fsop.Handle{f.mount.root}, nil
 	}
 	e, err := f.parent.walk(f.dir, how{enter: true, mkdir: h.mkdir})
-	return e.handle, err
+	if f.isSub {
+		return e.trail, err
+	}
+	return []fsop.Handle{e.handle}, err
+}
+
+// isDeadEnd reports whether the result of a lookup lets no path go on.
+func isDeadEnd(e entry, err error) bool {
+	if err != nil {
+		return errors.Is(err, syscall.ENOENT) || errors.Is(err, syscall.EACCES)
+	}
+	return !e.is(fsop.TypeDirectory) && !e.is(fsop.TypeSymlink)
 }
 
 // walk resolves a path. It never looks up "..", so neither links nor renames lead above the root.
+// In a Sub, the target of a link may pass through directories outside, but must end inside.
 func (f *FS) walk(name string, h how) (entry, error) {
 	if strings.ContainsRune(name, 0) {
 		return entry{}, errInvalid
@@ -82,11 +100,11 @@ func (f *FS) walk(name string, h how) (entry, error) {
 	if leavesRoot(name) { // before a missing root is reported, or made
 		return entry{}, billy.ErrCrossedBoundary
 	}
-	root, err := f.root(h)
+	dirs, err := f.root(h)
 	if err != nil {
 		return entry{}, err
 	}
-	dirs, names := []fsop.Handle{root}, strings.Split(clean(name), "/")
+	top, names := dirs[len(dirs)-1], strings.Split(clean(name), "/")
 	for links, own := 0, len(names); ; { // the last own names come from no link
 		linked := len(names) > own
 		name, names = names[0], names[1:]
@@ -101,6 +119,9 @@ func (f *FS) walk(name string, h how) (entry, error) {
 		}
 		enter := len(names) > 0 || h.enter
 		e, err := f.lookup(dirs[len(dirs)-1], name)
+		if !slices.Contains(dirs, top) && isDeadEnd(e, err) { // the error must not tell what is there
+			return entry{}, billy.ErrCrossedBoundary
+		}
 		if f.mount.HideSnapshots && e.handle.InSnapshot() && !e.dir.InSnapshot() {
 			return entry{}, h.hidden()
 		}
@@ -127,12 +148,19 @@ func (f *FS) walk(name string, h how) (entry, error) {
 				dirs = dirs[:1]
 			}
 			names = append(strings.Split(target, "/"), names...)
+			continue
 		case enter && !e.is(fsop.TypeDirectory):
 			return e, syscall.ENOTDIR
-		case len(names) == 0:
-			return e, nil
 		case name != ".":
 			dirs = append(dirs, e.handle)
+		}
+		resolved := len(names) == own // no name of a link's target is left
+		if resolved && !slices.Contains(dirs, top) {
+			return entry{}, billy.ErrCrossedBoundary
+		}
+		if len(names) == 0 {
+			e.trail = dirs
+			return e, nil
 		}
 	}
 }
