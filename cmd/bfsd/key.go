@@ -136,6 +136,9 @@ func (c keyReplaceCmd) Run(p *process) error {
 	} else {
 		fmt.Fprintf(p.stdout, "1. Copy the key file that bfsd key make wrote over the key of %s, and restart it if it is running.\n", g.Name)
 	}
+	if g.IsGateway() {
+		remindOfTLS(p, o, g.ID)
+	}
 	if o.Cluster.Durability == config.Memory {
 		fmt.Fprintf(p.stdout, "The durability is memory, so a full restart of the cluster uses the keys in cluster.toml. %s has the new one; copy it to all\n"+
 			"replicas before they restart.\n", c.Config)

@@ -195,7 +195,7 @@ func (c *command) execute(ctx context.Context, stdout, stderr io.Writer) (code i
 		p.log = terminal.Warnings(stderr)
 	}
 	for _, flag := range c.Flags() {
-		if flag.Name == "passphrase-file" || flag.Name == "seal" {
+		if strings.HasSuffix(flag.Name, "passphrase-file") || flag.Name == "seal" {
 			clusterdir.WarnOfOpenPassphrase(flag.Target.String(), p.log)
 		}
 	}

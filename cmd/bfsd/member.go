@@ -12,6 +12,7 @@ import (
 	"bfsd/internal/terminal"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
+	"bfsd/replica/wire"
 )
 
 type memberCmd struct {
@@ -58,11 +59,11 @@ func (c changeFlags) change(p *process, change membership.Change, passphrase []b
 	defer o.Close()
 	options := c.changeOptions(p)
 	options.Despite, options.Prepare, options.Passphrase = c.Despite, c.Prepare, passphrase
-	options.Instruct = func(newcomers []membership.Newcomer) { c.instruct(p, newcomers) }
+	options.Instruct = func(newcomers []membership.Newcomer) { c.instruct(p, o, newcomers) }
 	return membership.Run(p.ctx, o, change, options)
 }
 
-func (c changeFlags) instruct(p *process, newcomers []membership.Newcomer) {
+func (c changeFlags) instruct(p *process, o *operator.Operator, newcomers []membership.Newcomer) {
 	for _, n := range newcomers {
 		files, flag := fmt.Sprintf("to its machine, beside the directory replica-%d with its join key", n.ID), ""
 		if n.Home != "" {
@@ -70,6 +71,7 @@ func (c changeFlags) instruct(p *process, newcomers []membership.Newcomer) {
 		}
 		fmt.Fprintf(p.stdout, "\nStart the new replica %d at %s, unless it runs with this join key. Copy %s %s, and run there:\n  bfsd replica --config cluster.toml --id %d%s\n",
 			n.ID, n.Peer, terminal.Quote(c.Config), files, n.ID, flag)
+		remindOfTLS(p, o, wire.ClientID(n.ID))
 	}
 	if len(newcomers) > 0 {
 		fmt.Fprint(p.stdout, "\nWith systemd, run install replica I instead, as for the first replicas.\n\n")

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"bfsd/internal/certs"
+	"bfsd/internal/clusterdir"
 	"bfsd/internal/doctor"
 	"bfsd/internal/fsop"
 	"bfsd/internal/listen"
@@ -17,20 +18,36 @@ import (
 	"bfsd/internal/server"
 	"bfsd/internal/terminal"
 	"bfsd/replica/config"
+	"bfsd/replica/wire"
 )
 
 type tlsCmd struct {
 	Enable tlsEnableCmd `cmd:"" help:"Make a certificate with which a gateway or a replica offers TLS."`
 }
 
-type tlsEnableCmd struct {
+// authorityFlags belong to the commands that use the authority's key.
+type authorityFlags struct {
 	operatorFlags
+	AuthorityPassphraseFile string `type:"path" placeholder:"FILE" help:"The passphrase of the authority's key, if the operator's key has another or none. From then on both are sealed alike."`
+}
+
+func (c authorityFlags) adopt(o *operator.Operator) error {
+	earlier, err := clusterdir.ReadPassphrase(c.AuthorityPassphraseFile)
+	if err != nil || earlier == nil {
+		return err
+	}
+	return o.AdoptAuthority(earlier)
+}
+
+type tlsEnableCmd struct {
+	authorityFlags
 	FrontEnd string   `arg:"" nonempty:"" help:"A gateway's name, or replica-0 and so on."`
 	Hosts    []string `arg:"" sep:"none" help:"Each name and address under which clients mount it."`
+	Reset    bool     `help:"Drop its earlier names and addresses, and all other authorities. Mounts that rely on them fail."`
 }
 
 func (tlsEnableCmd) Help() string {
-	return `The first run makes the cluster's authority, in the directory authority beside the operator's key, and seals it like that key. Each run writes a new key and certificate to the directory tls beside the front end's key. A front end takes them without a restart.
+	return `The first run makes the cluster's authority, in the directory authority beside the operator's key, and seals it like that key. Each run writes a new key and certificate to the directory tls beside the front end's key. Earlier names and other authorities stay. A front end takes the files without a restart.
 
 A client that mounts by TLS trusts that one front end. A gateway on its own machine is safer. See docs/tls.md.`
 }
@@ -38,18 +55,44 @@ A client that mounts by TLS trusts that one front end. A gateway on its own mach
 func (c tlsEnableCmd) checkFlags() error { return certs.CheckHosts(c.Hosts) }
 
 func (c tlsEnableCmd) operate(p *process, o *operator.Operator) error {
-	dir, err := o.EnableTLS(c.FrontEnd, c.Hosts)
+	if err := c.adopt(o); err != nil {
+		return err
+	}
+	issued, err := o.EnableTLS(c.FrontEnd, c.Hosts, c.Reset)
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(p.stdout, "%s has a certificate for %s.\n\n", c.FrontEnd, strings.Join(c.Hosts, ", "))
-	fmt.Fprintf(p.stdout, "1. Unless it runs here, move %s into the directory of its key, for its user; deploy/install does that. It needs no restart.\n"+
-		"2. Admit each client: bfsd machine add NAME\n", terminal.Quote(dir))
+	fmt.Fprintf(p.stdout, "%s has a certificate for %s.\n", c.FrontEnd, terminal.Visible(strings.Join(issued.Hosts, ", ")))
+	for _, name := range issued.Authorities {
+		fmt.Fprintf(p.stdout, "It still trusts the authority %q.\n", name)
+	}
+	if c.Reset {
+		fmt.Fprintln(p.stdout, "It has no other name, and trusts only the cluster's authority.")
+	}
+	if len(issued.Foreign) > 0 {
+		fmt.Fprintf(p.stdout, "The new files lack ca.crt, because another authority has certified %s. Those machines must trust authority/ca.crt before you go on. "+
+			"Keep the front end's ca.crt: if that is lost, machines wait until you join their authorities and authority/ca.crt into a new one.\n", strings.Join(issued.Foreign, ", "))
+	}
+	fmt.Fprintf(p.stdout, "\n1. Unless it runs here, move %s into the directory of its key, for its user; deploy/install does that. It needs no restart.\n"+
+		"2. Admit each client: bfsd machine add NAME\n", terminal.Quote(issued.Dir))
 	if config.IsReplica(c.FrontEnd) {
 		p.tell("a faulty replica can lie to the machines that mount it, and act as any of them: prefer a gateway")
 	}
 	return nil
 }
+
+// remindOfTLS names the certificate that a new machine needs in the place of a front end.
+func remindOfTLS(p *process, o *operator.Operator, id wire.ClientID) {
+	name := o.Cluster.FrontEndName(id)
+	switch hosts, uses := o.UsesTLS(id); {
+	case len(hosts) > 0:
+		fmt.Fprintf(p.stdout, tlsReminder+" To make a new one:\n  bfsd tls enable %s %s\n", name, terminal.Quote(name), terminal.Quote(hosts[0]))
+	case uses:
+		fmt.Fprintf(p.stdout, tlsReminder+"\n", name)
+	}
+}
+
+const tlsReminder = "If clients mount %s with TLS, it also needs its certificate: the directory tls beside its key."
 
 type machineCmd struct {
 	Add    machineAddCmd    `cmd:"" help:"Let a machine mount an export by TLS."`
@@ -57,7 +100,7 @@ type machineCmd struct {
 }
 
 type machineAddCmd struct {
-	operatorFlags
+	authorityFlags
 	Name        string   `arg:"" nonempty:"" help:"Its name in the export policy and in logs."`
 	Export      string   `placeholder:"PATH" help:"The directory that it may use (default for a new machine: /)."`
 	ReadOnly    bool     `help:"It may change nothing there."`
@@ -67,7 +110,7 @@ type machineAddCmd struct {
 }
 
 func (machineAddCmd) Help() string {
-	return `Writes a key, certificates and tlshd.conf to machine-NAME beside cluster.toml, adds the machine to the export policy, and prints its mount command. A machine that the policy names already keeps its key, and gets these rights in this --export. The machine needs Linux 6.5 and tlshd (ktls-utils), and nothing of bfsd.`
+	return `Writes a key, certificates and tlshd.conf to machine-NAME beside cluster.toml, adds the machine to the export policy, and prints its mount command. A machine that the policy names already keeps its key, and gets these rights in this --export. The machine needs Linux 6.5 and tlshd (ktls-utils 0.10), and nothing of bfsd.`
 }
 
 func (c machineAddCmd) checkFlags() error {
@@ -78,6 +121,9 @@ func (c machineAddCmd) checkFlags() error {
 }
 
 func (c machineAddCmd) operate(p *process, o *operator.Operator) error {
+	if err := c.adopt(o); err != nil {
+		return err
+	}
 	export := config.Export{Path: c.Export, ReadOnly: c.ReadOnly, Squash: c.Squash, FrontEnds: c.Via}
 	added, err := o.AddMachine(operator.Admission{Name: c.Name, Export: export, Certificate: c.Certificate})
 	if err != nil {
@@ -90,12 +136,13 @@ func (c machineAddCmd) operate(p *process, o *operator.Operator) error {
 	if added.Exported {
 		fmt.Fprintln(p.stdout, "That directory is now an export of its own. Others keep their rights, but mv copies files that enter or leave it.")
 	}
+	printPruned(p, added.Pruned)
 	for _, dir := range added.Apart {
 		fmt.Fprintf(p.stdout, "%s has rules of its own, so its rights there stay as they were. To change them, repeat this with --export.\n", terminal.Quote(dir))
 	}
 	if added.Dir != "" {
 		fmt.Fprintf(p.stdout, "\nMove %s to that machine, and run there as root, with ktls-utils installed:\n", terminal.Quote(added.Dir))
-		fmt.Fprintf(p.stdout, "  mkdir -p %[4]s && mkdir %[1]s && cp -p machine-%[2]s/* %[1]s/ && chown -R root: %[1]s\n  cp -b %[1]s/%[3]s /etc/%[3]s && systemctl restart tlshd\n",
+		fmt.Fprintf(p.stdout, "  mkdir -p %[4]s && mkdir %[1]s && cp -p machine-%[2]s/* %[1]s/ && chown -R root: %[1]s\n  cp -b %[1]s/%[3]s /etc/%[3]s && systemctl restart tlshd\n  systemctl enable tlshd\n",
 			certs.MachineDir, c.Name, certs.TlshdFile, path.Dir(certs.MachineDir))
 	} else {
 		fmt.Fprintln(p.stdout, "\nIt keeps its key and certificate. Run there as root:")
@@ -115,7 +162,7 @@ func (c machineAddCmd) operate(p *process, o *operator.Operator) error {
 	}
 	// An earlier machine may be from the operator's own authority, whose certificates tls enable would replace.
 	if added.Dir != "" && len(added.Bare) > 0 {
-		p.tell(strings.Join(added.Bare, ", ") + " will refuse the mount without a certificate: run bfsd tls enable first")
+		p.tell(strings.Join(added.Bare, ", ") + " cannot serve the mount without a certificate: run bfsd tls enable first")
 	}
 	warnOfOpenFrontEnds(p, c.Config, added.Open, "with or without a certificate")
 	return nil
@@ -154,15 +201,25 @@ type machineRemoveCmd struct {
 }
 
 func (machineRemoveCmd) Help() string {
-	return `Takes the machine out of the export policy. The replicas refuse its next operation, through any front end, and it loses what it has not written yet. Its front end frees its locks within 15 seconds. bfsd machine add with the same name makes a new key.`
+	return `Takes the machine out of the export policy, with the exports that were made only for it. The replicas refuse its next operation, through any front end, and it loses what it has not written yet. Its front end frees its locks within 15 seconds. bfsd machine add with the same name makes a new key.`
 }
 
 func (c machineRemoveCmd) operate(p *process, o *operator.Operator) error {
-	open, err := o.RemoveMachine(c.Name)
+	revoked, err := o.RemoveMachine(c.Name)
 	if err != nil {
 		return err
 	}
 	fmt.Fprintf(p.stdout, "the export policy no longer names %s\n", c.Name)
-	warnOfOpenFrontEnds(p, c.Config, open, "so "+c.Name+" keeps those exports and its locks")
+	printPruned(p, revoked.Pruned)
+	warnOfOpenFrontEnds(p, c.Config, revoked.Open, "so "+c.Name+" keeps those exports and its locks")
 	return nil
+}
+
+func printPruned(p *process, pruned operator.Pruned) {
+	for _, dir := range pruned.Merged {
+		fmt.Fprintf(p.stdout, "%s belongs to the export above it again, and to its quota if it has one. Others keep their rights.\n", terminal.Quote(dir))
+	}
+	for _, dir := range pruned.Kept {
+		fmt.Fprintf(p.stdout, "%s stays an export of its own, outside any quota above it; bfsd export-policy set can remove it.\n", terminal.Quote(dir))
+	}
 }

@@ -27,6 +27,7 @@ import (
 //	ca.crt                 the authority's certificate
 //	front-ends/NAME.crt    copies of the certificates in use, for mount commands
 //	machines/NAME.crt      and for bfsd doctor
+//	exported               the directories that bfsd machine add has exported, with NUL between them
 type Store string
 
 // StoreOf returns the store beside an operator's key.
@@ -67,10 +68,55 @@ func (s Store) Copies(kind string) map[string][]*x509.Certificate {
 	return all
 }
 
+// Hosts returns those of the last certificate that a front end has got.
+func (s Store) Hosts(frontEnd string) []string {
+	if chain := s.Copies(FrontEnds)[frontEnd]; chain != nil {
+		return Hosts(chain[0])
+	}
+	return nil
+}
+
+// Exported returns the directories of SetExported.
+func (s Store) Exported() []string {
+	data, _ := readFile(s.path("exported"), false) // without it they only stay exported
+	return strings.FieldsFunc(string(data), func(r rune) bool { return r == 0 })
+}
+
+// SetExported records the directories that are exported only for the sake of machines.
+func (s Store) SetExported(dirs []string) error {
+	return write(string(s), file{"exported", []byte(strings.Join(dirs, "\x00")), 0o644})
+}
+
+// KeyFile returns the path of the authority's key.
+func (s Store) KeyFile() string { return s.path("key") }
+
+func (s Store) readKey(passphrase []byte) (auth.Identity, error) {
+	return auth.ReadKeyFile(s.KeyFile(), func() ([]byte, error) { return passphrase, nil })
+}
+
+// ChangePassphrase encrypts the authority's key anew, if there is one; nil stands for clear text.
+// The key may have the new passphrase already.
+func (s Store) ChangePassphrase(old, now []byte) error {
+	id, err := s.readKey(old)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		_, err = s.readKey(now)
+		return err
+	}
+	data, err := auth.EncodeKeyFile(id, now)
+	if err != nil {
+		return err
+	}
+	return atomicfile.Replace(s.KeyFile(), data, 0o600)
+}
+
 // Authority signs the certificates of front ends and machines.
 type Authority struct {
-	key  ed25519.PrivateKey
-	cert *x509.Certificate
+	store Store
+	key   ed25519.PrivateKey
+	cert  *x509.Certificate
 }
 
 const (
@@ -83,15 +129,15 @@ const (
 // Open returns the authority, and makes one if there is none. operator is whose key lies beside it.
 // The passphrase seals its key, unless it is nil.
 func (s Store) Open(operator auth.Identity, passphrase []byte) (*Authority, error) {
-	id, err := auth.ReadKeyFile(s.path("key"), func() ([]byte, error) { return passphrase, nil })
+	id, err := s.readKey(passphrase)
 	if errors.Is(err, fs.ErrNotExist) && !s.Exists() {
 		id = auth.Identity{Cluster: operator.Cluster, Principal: operator.Principal, Key: auth.GenerateKey()}
-		err = errors.Join(atomicfile.MkdirAll(string(s), 0o700), auth.WriteKeyFile(s.path("key"), id, passphrase))
+		err = errors.Join(atomicfile.MkdirAll(string(s), 0o700), auth.WriteKeyFile(s.KeyFile(), id, passphrase))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("opening the TLS authority: %w", err)
 	}
-	a := &Authority{key: id.Key.TLSKey()}
+	a := &Authority{store: s, key: id.Key.TLSKey()}
 	if s.Exists() {
 		chain, err := Read(s.path(AuthorityFile))
 		if err != nil {
@@ -119,7 +165,7 @@ func (a *Authority) sign(form *x509.Certificate, key ed25519.PrivateKey) (*x509.
 	return x509.ParseCertificate(der)
 }
 
-// issue makes a key and its certificate, and writes both to a directory, with that of the authority.
+// issue makes a key and its certificate, and writes both to a directory.
 func (a *Authority) issue(form *x509.Certificate, dir, certFile, keyFile string) (*x509.Certificate, error) {
 	form.NotBefore, form.NotAfter, form.KeyUsage = time.Now().Add(-backdating), a.cert.NotAfter, x509.KeyUsageDigitalSignature
 	key := auth.GenerateKey().TLSKey()
@@ -132,7 +178,6 @@ func (a *Authority) issue(form *x509.Certificate, dir, certFile, keyFile string)
 		return nil, err
 	}
 	return cert, write(dir,
-		file{AuthorityFile, encode(a.cert), 0o644},
 		file{keyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), 0o600},
 		file{certFile, encode(cert), 0o644})
 }
@@ -148,26 +193,6 @@ func CheckHosts(hosts []string) error {
 		}
 	}
 	return nil
-}
-
-// FrontEnd writes a front end's directory, and reads it as the front end will.
-func (a *Authority) FrontEnd(dir, name string, hosts []string) (*x509.Certificate, error) {
-	form := &x509.Certificate{
-		Subject:     pkix.Name{CommonName: name},
-		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}, UnknownExtKeyUsage: []asn1.ObjectIdentifier{rpcServer},
-	}
-	for _, h := range hosts {
-		if ip := net.ParseIP(h); ip != nil {
-			form.IPAddresses = append(form.IPAddresses, ip)
-		} else {
-			form.DNSNames = append(form.DNSNames, h)
-		}
-	}
-	cert, err := a.issue(form, dir, CertFile, KeyFile)
-	if err == nil {
-		_, err = load(dir, nil, false)
-	}
-	return cert, err
 }
 
 // MachineDir is where a machine keeps its files; TlshdFile among them names the others.
@@ -191,7 +216,7 @@ func (a *Authority) Machine(dir, name string) (*x509.Certificate, error) {
 	if err != nil {
 		return nil, err
 	}
-	return cert, write(dir, file{TlshdFile, []byte(tlshdConf), 0o644})
+	return cert, write(dir, file{AuthorityFile, encode(a.cert), 0o644}, file{TlshdFile, []byte(tlshdConf), 0o644})
 }
 
 type file struct {

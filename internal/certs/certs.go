@@ -6,8 +6,6 @@ package certs
 import (
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -64,28 +62,10 @@ func Read(path string) ([]*x509.Certificate, error) {
 	return all, nil
 }
 
-func parse(data []byte) (all []*x509.Certificate, err error) {
-	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
-		if block.Type != "CERTIFICATE" {
-			continue
-		}
-		c, err := x509.ParseCertificate(block.Bytes)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, c)
-	}
-	if len(all) == 0 {
-		return nil, errors.New("it has no certificate in PEM format (-----BEGIN CERTIFICATE-----)")
-	}
-	return all, nil
-}
-
-func encode(chain ...*x509.Certificate) (data []byte) {
-	for _, c := range chain {
-		data = append(data, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw})...)
-	}
-	return data
+// ReadChain is Read for a certificate and its issuers. It returns that certificate first.
+func ReadChain(path string) ([]*x509.Certificate, error) {
+	chain, err := Read(path)
+	return leafFirst(chain), err
 }
 
 // Expiry returns when the first certificate of a chain ends.

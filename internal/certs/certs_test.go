@@ -24,7 +24,7 @@ import (
 func offer(t *testing.T, mode, dir, state string) (*Offer, *kit.Buffer) {
 	t.Helper()
 	log := new(kit.Buffer)
-	o, err := NewOffer(mode, dir, state, slog.New(slog.NewTextHandler(log, nil)))
+	o, err := NewOffer(mode, dir, state, admitting(), slog.New(slog.NewTextHandler(log, nil)))
 	kit.Must(t, err)
 	return o, log
 }
@@ -133,7 +133,7 @@ func TestTheAuthoritysFilesShakeHandsAsLinuxNeeds(t *testing.T) {
 	store, operator := StoreOf(filepath.Join(dir, "key")), auth.Identity{Cluster: auth.NewClusterID(), Principal: wire.Principal{Role: wire.RoleClient, ID: 102}}
 	first, err := store.Open(operator, nil)
 	kit.Must(t, err)
-	_, err = first.FrontEnd(filepath.Join(dir, "hub"), "hub", []string{"files.example", "10.0.0.5"})
+	_, err = first.FrontEnd(Request{Dir: filepath.Join(dir, "hub"), Name: "hub", Hosts: []string{"files.example", "10.0.0.5"}})
 	kit.Must(t, err)
 	again, err := store.Open(operator, nil)
 	kit.Must(t, err)
@@ -172,12 +172,12 @@ func TestARestartWithoutTheAuthorityLetsClientsWait(t *testing.T) {
 	dir, state, log := t.TempDir(), t.TempDir(), slog.New(slog.DiscardHandler)
 	a, err := Store(t.TempDir()).Open(auth.Identity{}, nil)
 	kit.Must(t, err)
-	_, err = a.FrontEnd(dir, "hub", []string{"files.example"})
+	_, err = a.FrontEnd(Request{Dir: dir, Name: "hub", Hosts: []string{"files.example"}})
 	kit.Must(t, err)
-	_, err = NewOffer(Auto, dir, state, log)
+	_, err = NewOffer(Auto, dir, state, admitting(), log)
 	kit.Must(t, err)
 	kit.Must(t, os.Remove(filepath.Join(dir, AuthorityFile)))
-	restarted, err := NewOffer(Auto, dir, state, log)
+	restarted, err := NewOffer(Auto, dir, state, admitting(), log)
 	kit.Must(t, err)
 	if _, err := restarted.config(); err == nil {
 		t.Error("the front end shakes hands, but can verify no machine")

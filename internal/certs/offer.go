@@ -24,7 +24,7 @@ import (
 
 // The values of --tls.
 const (
-	Auto     = "auto"     // On, from the first certificate on
+	Auto     = "auto"     // On, from the first certificate or admitted machine on
 	On       = "on"       // clients that ask for TLS wait while there is no valid certificate
 	Required = "required" // On, and calls in the clear are refused
 	Off      = "off"
@@ -42,12 +42,14 @@ const diskPatience = time.Second
 type Offer struct {
 	mode, dir string
 	marker    string // "": the front end keeps no state
+	exports   Exports
 	log       *slog.Logger
 
 	expected atomic.Bool // clients may have mounted with TLS
 	verifies atomic.Bool // and with certificates of their own
 	state    atomic.Pointer[offered]
 	reading  singleflight.Group
+	refused  refusals
 }
 
 type offered struct {
@@ -65,8 +67,8 @@ type files struct {
 }
 
 // NewOffer reads dir, and remembers in state whether it has had a certificate. Both may be "".
-func NewOffer(mode, dir, state string, log *slog.Logger) (*Offer, error) {
-	o := &Offer{mode: mode, dir: dir, log: log}
+func NewOffer(mode, dir, state string, exports Exports, log *slog.Logger) (*Offer, error) {
+	o := &Offer{mode: mode, dir: dir, exports: exports, log: log}
 	o.state.Store(&offered{problem: fs.ErrNotExist})
 	if state != "" {
 		o.marker = filepath.Join(state, markerFile)
@@ -153,13 +155,19 @@ func (o *Offer) complain(before error) {
 
 func (o *Offer) config() (*tls.Config, error) {
 	now := o.current()
-	switch {
-	case now.files != nil:
-		return now.config, CheckTime(now.chain, time.Now())
-	case o.expected.Load():
-		return nil, fmt.Errorf("there is no valid certificate: %w", now.problem)
+	if now.files == nil {
+		lack := fmt.Errorf("there is no valid certificate: %w", now.problem)
+		if o.expected.Load() {
+			return nil, lack
+		}
+		return nil, o.awaited(lack)
 	}
-	return nil, nil //nolint:nilnil // see rpc.TLS
+	if now.authorities == nil {
+		if err := o.awaited(fmt.Errorf("%s lacks %s", o.dir, AuthorityFile)); err != nil {
+			return nil, err
+		}
+	}
+	return now.config, CheckTime(now.chain, time.Now())
 }
 
 // Expiries returns when the front end's certificate and its last authority end. The first is the zero
@@ -202,7 +210,9 @@ func (o *Offer) holder(state tls.ConnectionState) (rpc.Holder, error) {
 	if err != nil {
 		return rpc.Holder{}, fmt.Errorf("verifying the certificate of %q by %s: %w", nameOf(leaf), filepath.Join(o.dir, AuthorityFile), err)
 	}
-	return rpc.Holder{Addr: fsop.KeyAddress(leaf.RawSubjectPublicKeyInfo), Name: nameOf(leaf), Expires: Expiry(chains[0])}, nil
+	h := rpc.Holder{Addr: fsop.KeyAddress(leaf.RawSubjectPublicKeyInfo), Name: nameOf(leaf), Expires: Expiry(chains[0])}
+	o.logIfRefused(h)
+	return h, nil
 }
 
 // pool is never nil, which would stand for the system's authorities.
@@ -247,12 +257,14 @@ func load(dir string, old *files, needsAuthority bool) (*files, error) {
 	if old != nil && bytes.Equal(f.raw, old.raw) {
 		return old, nil
 	}
-	own, err := tls.X509KeyPair(cert, key)
-	if err == nil {
-		f.chain, err = parse(cert)
-	}
+	chain, err := parse(cert)
 	if err != nil {
-		return nil, fmt.Errorf("%s and %s: %w", CertFile, KeyFile, err)
+		return nil, fmt.Errorf("%s: %w", CertFile, err)
+	}
+	f.chain = leafFirst(chain)
+	own, err := keyPair(f.chain, key)
+	if err != nil {
+		return nil, fmt.Errorf("%s, the key for %s: %w", KeyFile, CertFile, err)
 	}
 	if authorities != nil {
 		if f.authorities, err = parse(authorities); err != nil {

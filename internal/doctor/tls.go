@@ -90,7 +90,9 @@ func (x *examination) certificates(ctx context.Context, report Report) {
 		serves := len(certified) > 0 && (!config.IsReplica(name) || report.Replicas[id].ServesMachines)
 		return !serves && frontEnds[name] == nil
 	})
-	x.shown(ctx, addresses)
+	x.shown(ctx, addresses, func(name string) bool {
+		return len(certified) > 0 && (config.IsReplica(name) || frontEnds[name] != nil)
+	})
 	for _, name := range certified {
 		if chain := machines[name]; chain != nil {
 			x.expiry("machine "+name, chain, "Renew it with the same key, and repeat its bfsd machine add with the new --certificate. Afterwards it is refused, and loses what it has not written.")
@@ -107,8 +109,9 @@ func (x *examination) certificateFiles(member, dir string) {
 	}
 }
 
-// shown checks the certificates of the front ends at some addresses, by name.
-func (x *examination) shown(ctx context.Context, addresses map[string]string) {
+// shown checks the certificates of the front ends at some addresses, by name. needed reports
+// whether one is known to need TLS: no status says which gateways serve machines.
+func (x *examination) shown(ctx context.Context, addresses map[string]string, needed func(name string) bool) {
 	names := slices.Sorted(maps.Keys(addresses))
 	chains, errs := make([][]*x509.Certificate, len(names)), make([]error, len(names))
 	var probes sync.WaitGroup
@@ -121,7 +124,10 @@ func (x *examination) shown(ctx context.Context, addresses map[string]string) {
 		case errs[i] == nil:
 			x.expiry(about, chains[i], renewAdvice)
 		case errors.Is(errs[i], io.EOF): // other checks report a front end that does not answer
-			x.find(Warning, about, "Look into its log. "+renewAdvice, "it hangs up when asked for TLS, as it does without a valid certificate")
+			x.find(Warning, about, "Look into its log. "+renewAdvice, "it hangs up when asked for TLS, as it does without a valid certificate or without ca.crt")
+		case errors.Is(errs[i], rpc.ErrNoTLS) && needed(name):
+			x.find(Warning, about, "If machines mount it with TLS, give it its directory tls, and run it without --tls off: see docs/tls.md.",
+				"it shows no certificate and refuses TLS, so such mounts fail")
 		}
 	}
 }

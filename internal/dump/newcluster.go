@@ -42,6 +42,7 @@ func NewCluster(ctx context.Context, plan clusterdir.Plan, limits config.Limits,
 		return nil, nil, err
 	}
 	notes = append(notes, lostAccess(before, exportsOf(cluster, state), cluster)...)
+	notes = append(notes, admittedMachines(state)...)
 	s := fsservice.New(state, 0).Snapshot()
 	defer s.Release()
 	at := replica.GenesisRef(cluster, s.Root())

@@ -23,6 +23,14 @@ func Certified(exports []fsstate.Export) (all []fsop.Machine) {
 	return all
 }
 
+// CertifiedNames returns the names of Certified.
+func CertifiedNames(exports []fsstate.Export) (names []string) {
+	for _, m := range Certified(exports) {
+		names = append(names, m.Name)
+	}
+	return names
+}
+
 // Entries returns what a name in a policy file stands for; nil if it is none of the exports' machines.
 func Entries(exports []fsstate.Export, name string) []string {
 	if name == fsop.NoMachineName {
@@ -61,7 +69,7 @@ func AddMachine(exports []fsstate.Export, m fsop.Machine, wanted fsstate.Export)
 	p, top := newPolicy(exports), wanted.Path
 	out = grant(exports, m, wanted)
 	for _, dir := range below(exports, top) {
-		if p.follows(dir, top, m.Key) {
+		if p.follows(dir, top, m, wanted.FrontEnds) {
 			wanted.Path = dir
 			out = grant(out, m, wanted)
 		} else {
@@ -72,29 +80,30 @@ func AddMachine(exports []fsstate.Export, m fsop.Machine, wanted fsstate.Export)
 }
 
 // below returns the exported directories inside a directory.
-func below(exports []fsstate.Export, top string) (dirs []string) {
-	for _, e := range exports {
-		if e.Path != top && (top == "/" || strings.HasPrefix(e.Path, top+"/")) {
-			dirs = append(dirs, e.Path)
-		}
-	}
-	slices.Sort(dirs)
-	return slices.Compact(dirs)
+func below(exports []fsstate.Export, top string) []string {
+	return slices.DeleteFunc(Paths(exports), func(dir string) bool {
+		return dir == top || (top != "/" && !strings.HasPrefix(dir, top+"/"))
+	})
 }
 
-// follows reports whether a machine has the same rights in dir as in top. If it has none, dir must
-// not be closed to anybody more than top is.
-func (p *policy) follows(dir, top string, key netip.Addr) bool {
-	inner, outer := p.at(dir), p.at(top)
-	own := p.from(key) & (inner | outer)
-	return !slices.ContainsFunc(everyone(p, p), func(c clients) bool {
-		if own == 0 {
-			return !givesNoMore(p.first(c.before&outer), p.first(c.before&inner))
-		}
+// follows reports whether a machine has the same rights in dir as in top. If dir neither names it nor
+// admits it through one of the front ends, dir must also be open to somebody, and not be closed to
+// anybody more than top is.
+func (p *policy) follows(dir, top string, m fsop.Machine, via []fsstate.FrontEnd) bool {
+	inner, outer, own := p.at(dir), p.at(top), p.from(m.Key)
+	open, stricter := false, false
+	for _, c := range everyone(p, p) {
 		applies := own & p.through(c.frontEnd)
 		in, out := p.first(applies&inner), p.first(applies&outer)
-		return !givesNoMore(in, out) || !givesNoMore(out, in)
-	})
+		if !givesNoMore(in, out) || !givesNoMore(out, in) {
+			return false
+		}
+		open = open || c.before&inner != 0
+		stricter = stricter || !givesNoMore(p.first(c.before&outer), p.first(c.before&inner))
+	}
+	named := inner&p.where(func(i int) bool { return slices.Contains(p.exports[i].Machines, m.Entries[0]) }) != 0
+	admitted := slices.ContainsFunc(via, func(f fsstate.FrontEnd) bool { return inner&own&p.through(f) != 0 })
+	return named || admitted || (open && !stricter)
 }
 
 // grant is AddMachine for one directory.
@@ -137,11 +146,19 @@ func onlyCertified(e *fsstate.Export) bool {
 }
 
 func alike(a, b *fsstate.Export) bool {
-	return a.ReadOnly == b.ReadOnly && a.Squash == b.Squash && a.AnonUID == b.AnonUID && a.AnonGID == b.AnonGID && slices.Equal(a.FrontEnds, b.FrontEnds)
+	return sameRights(a, b) && slices.Equal(a.FrontEnds, b.FrontEnds)
+}
+
+// sameRights compares what two exports allow; nil refuses.
+func sameRights(a, b *fsstate.Export) bool {
+	if a == nil || b == nil {
+		return a == b
+	}
+	return a.ReadOnly == b.ReadOnly && a.Squash == b.Squash && a.AnonUID == b.AnonUID && a.AnonGID == b.AnonGID
 }
 
 // RemoveMachine returns exports without a machine. An entry that loses its last one stays, for
-// nobody, so that its front ends may still free the machine's locks.
+// nobody: see Prune.
 func RemoveMachine(exports []fsstate.Export, key netip.Addr) []fsstate.Export {
 	out := slices.Clone(exports)
 	for i := range out {

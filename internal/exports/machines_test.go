@@ -41,7 +41,10 @@ func TestMachinesComeAndGoWithoutChangingOthersRights(t *testing.T) {
 			m, dir, before := certified(rng.IntN(machines)), dirs[rng.IntN(1+step/20)], exports
 			want := "refused"
 			if rng.IntN(4) == 0 {
-				exports = RemoveMachine(exports, m.Key)
+				exports = Prune(RemoveMachine(exports, m.Key))
+				if merged, ok := Merge(exports, dir); ok {
+					exports = merged
+				}
 			} else {
 				wanted := fsstate.Export{Path: dir, FrontEnds: []fsstate.FrontEnd{hub}, ReadOnly: rng.IntN(4) == 0}
 				exports, want = with(exports, m, wanted), fmt.Sprint("read-only: ", wanted.ReadOnly)
@@ -141,9 +144,18 @@ func TestAnExportBelowThatIsClosedOnPurposeStaysSo(t *testing.T) {
 	desk, vault := certified(1), certified(2)
 	secret := throughHub("/secret", false)
 	secret.Machines = vault.Entries
-	exports, apart := AddMachine(append(withClosedHub(fsstate.SquashNone, hubID), secret), desk, throughHub("/", false))
-	if got := rightsOf(exports, "/secret", hubID, desk.Key); got != "refused" || !slices.Equal(apart, []string{"/secret"}) {
-		t.Errorf("in /secret: %s; the exports apart are %q", got, apart)
+	closed := fsstate.Export{Path: "/secret", FrontEnds: []fsstate.FrontEnd{fsstate.NoFrontEnd}}
+	elsewhere := fsstate.Export{Path: "/secret", FrontEnds: []fsstate.FrontEnd{otherID}}
+	for name, before := range map[string][]fsstate.Export{
+		"for another machine": append(withClosedHub(fsstate.SquashNone, hubID), secret),
+		"for another gateway": append(withClosedHub(fsstate.SquashNone, hubID, otherID), elsewhere),
+		"for nobody":          append(withClosedHub(fsstate.SquashNone, hubID), closed),
+		"the only export":     {closed},
+	} {
+		exports, apart := AddMachine(before, desk, throughHub("/", false))
+		if got := rightsOf(exports, "/secret", hubID, desk.Key); got != "refused" || !slices.Equal(apart, []string{"/secret"}) {
+			t.Errorf("%s: in /secret: %s; the exports apart are %q", name, got, apart)
+		}
 	}
 }
 
@@ -153,5 +165,22 @@ func TestAMachineKeepsItsOwnRightsBelow(t *testing.T) {
 	exports, apart := AddMachine(exports, desk, throughHub("/", true))
 	if got := rightsOf(exports, "/home", hubID, desk.Key); got != "read-only: false" || !slices.Equal(apart, []string{"/home"}) {
 		t.Errorf("in /home: %s; the exports apart are %q", got, apart)
+	}
+}
+
+func TestAFrontEndKeepsTheEntryThatLetsItFreeLocks(t *testing.T) {
+	desk := certified(1)
+	exports := with([]fsstate.Export{{Path: "/", FrontEnds: []fsstate.FrontEnd{otherID}}}, desk, throughHub("/home", false))
+	exports = Prune(RemoveMachine(exports, desk.Key))
+	if _, merges := Merge(exports, "/home"); merges || len(Through(exports, hubID)) != 1 {
+		t.Errorf("the hub no longer serves the files that desk has locked: %v; merges: %t", exports, merges)
+	}
+}
+
+func TestPruningOpensNoClosedDirectory(t *testing.T) {
+	secret := fsstate.Export{Path: "/secret", Machines: []string{fsop.NoMachine}}
+	exports := Prune([]fsstate.Export{{Path: "/"}, secret, secret})
+	if _, merges := Merge(exports, "/secret"); merges || len(exports) != 2 {
+		t.Errorf("%v; merges: %t", exports, merges)
 	}
 }

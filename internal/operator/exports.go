@@ -67,14 +67,17 @@ func (o *Operator) SetExports(file string, wanted *config.ExportPolicy, open boo
 			"To close everything, write an [[export]] with path = \"/\" and front_ends = [%q]", file, config.NoFrontEndName)
 	}
 	next := exports.State(o.Cluster, wanted.Exports)
-	if !open {
-		now, err := o.policy()
-		if err != nil {
-			return 0, err
-		}
-		if opened := exports.Opened(now.Exports, next); opened != nil && now.Version == wanted.Version {
+	now, err := o.policy()
+	if err != nil {
+		return 0, err
+	}
+	if !open && now.Version == wanted.Version {
+		if opened := exports.Opened(now.Exports, next); opened != nil {
 			return 0, o.unexpected(file, opened, exports.Certified(now.Exports))
 		}
+	}
+	if err := o.forgetUnexported(now.Exports); err != nil {
+		return 0, err
 	}
 	return o.order(file, &fsstate.PolicyOrder{Replaces: wanted.Version, Exports: next})
 }
@@ -151,12 +154,19 @@ func (o *Operator) order(file string, policy *fsstate.PolicyOrder) (version uint
 	if err != nil {
 		return 0, fmt.Errorf("%s: %w", file, err)
 	}
+	lifted, err := o.liftedQuotas(policy.Exports)
+	if err != nil {
+		return 0, err
+	}
 	r, err := invoke[*fsstate.SetPolicyResult](o, &fsstate.SetPolicy{Order: order, Signature: o.sign(fsstate.PolicyOrderDomain, order)})
 	if err != nil {
 		return 0, err
 	}
 	switch r.Status {
 	case fsstate.OK:
+		for _, warning := range lifted {
+			o.options.Tell(warning)
+		}
 		return r.Version, nil
 	case fsstate.ENOTSYNC:
 		return 0, fmt.Errorf("%s replaces version %d of the export policy, but version %d is in force; check it with bfsd export-policy show, then put its version into the file", file, policy.Replaces, r.Version)

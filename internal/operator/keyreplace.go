@@ -117,6 +117,7 @@ func (r *keyReplacement) replace() error {
 	}
 	defer exit.Hold()() // the key and the file belong together
 	if r.made != nil {
+		r.passOnPassphrase()
 		if err := clusterdir.InstallKey(r.Home, r.next, r.who); err != nil {
 			return err
 		}

@@ -19,17 +19,6 @@ import (
 	"bfsd/replica/wire"
 )
 
-func (o *Operator) store() certs.Store { return certs.StoreOf(o.keyFile) }
-
-// authority opens the one beside the operator's key, which is sealed like that key.
-func (o *Operator) authority() (*certs.Authority, error) {
-	var passphrase []byte
-	if clusterdir.Sealed(o.keyFile) {
-		passphrase = o.options.Passphrase
-	}
-	return o.store().Open(o.keys.Identity(), passphrase)
-}
-
 // frontEnds returns the homes of the replicas and gateways, by name.
 func (o *Operator) frontEnds() (map[string]string, error) {
 	clients, err := o.Clients()
@@ -49,35 +38,6 @@ func noFrontEnd(name string) error {
 	return exit.With(exit.Usage, fmt.Errorf("the cluster has no front end %q: name a gateway of bfsd gateway list, or a replica such as replica-0", name))
 }
 
-// EnableTLS makes a key and a certificate for a front end, and returns their directory.
-func (o *Operator) EnableTLS(name string, hosts []string) (dir string, err error) {
-	homes, err := o.frontEnds()
-	if err != nil {
-		return "", err
-	}
-	if homes[name] == "" {
-		return "", noFrontEnd(name)
-	}
-	policy, err := o.policy()
-	if err != nil {
-		return "", err
-	}
-	if known := exports.Certified(policy.Exports); len(known) > 0 && !o.store().Exists() {
-		return "", fmt.Errorf("%s has no authority, and machines such as %s would not trust a new one: copy that directory from the operator who has it; "+
-			"if it is lost, first remove the machines (bfsd machine remove)", o.store(), known[0].Name)
-	}
-	authority, err := o.authority()
-	if err != nil {
-		return "", err
-	}
-	dir = filepath.Join(homes[name], certs.Dir)
-	cert, err := authority.FrontEnd(dir, name, hosts)
-	if err != nil {
-		return "", err
-	}
-	return dir, o.store().Keep(certs.FrontEnds, name, cert)
-}
-
 // Admission is what a machine may do.
 type Admission struct {
 	Name        string
@@ -87,6 +47,8 @@ type Admission struct {
 
 // Admitted is the result of an Admission.
 type Admitted struct {
+	Pruned
+
 	Path     string   // of the export
 	Widened  bool     // the machine had fewer rights there
 	Bare     []string // the front ends that have no certificate from this authority
@@ -121,13 +83,21 @@ func (o *Operator) AddMachine(a Admission) (*Admitted, error) {
 		return nil, err
 	}
 	wanted := exports.State(o.Cluster, []config.Export{a.Export})[0]
-	next, apart := exports.AddMachine(policy.Exports, machine, wanted)
+	next, err := o.withMachine(policy.Exports, machine, wanted, result)
+	if err != nil {
+		return nil, err
+	}
+	result.Exported = !slices.Contains(exports.Paths(policy.Exports), wanted.Path)
+	if result.Exported {
+		if err := o.noteExported(policy.Exports, wanted.Path); err != nil {
+			return nil, err
+		}
+	}
 	if _, err := o.order("admitting "+a.Name, &fsstate.PolicyOrder{Replaces: policy.Version, Exports: next}); err != nil {
 		return nil, err
 	}
-	result.Exported = !slices.ContainsFunc(policy.Exports, func(e fsstate.Export) bool { return e.Path == wanted.Path })
 	result.Path, result.Widened = wanted.Path, exports.Widens(policy.Exports, machine, &wanted)
-	result.Open, result.Apart = o.openAmong(next, wanted.FrontEnds), apart
+	result.Open = o.openAmong(next, wanted.FrontEnds)
 	if chain == nil {
 		return result, nil
 	}
@@ -193,7 +163,7 @@ func (o *Operator) identify(a Admission, known []fsop.Machine, result *Admitted)
 }
 
 func readMachineCertificate(path string) ([]*x509.Certificate, error) {
-	chain, err := certs.Read(path)
+	chain, err := certs.ReadChain(path)
 	if err != nil {
 		return nil, err
 	}
@@ -212,8 +182,15 @@ func (o *Operator) certify(dir, name string) ([]*x509.Certificate, error) {
 	return []*x509.Certificate{cert}, err
 }
 
-// RemoveMachine revokes a machine. open are its front ends that serve every machine, and so this one too.
-func (o *Operator) RemoveMachine(name string) (open []string, err error) {
+// Revoked is the result of RemoveMachine.
+type Revoked struct {
+	Pruned
+
+	Open []string // the machine's front ends that serve every machine, and so this one too
+}
+
+// RemoveMachine revokes a machine, and ends the exports that were made only for it.
+func (o *Operator) RemoveMachine(name string) (*Revoked, error) {
 	homes, err := o.frontEnds()
 	if err != nil {
 		return nil, err
@@ -227,14 +204,17 @@ func (o *Operator) RemoveMachine(name string) (open []string, err error) {
 	if i < 0 {
 		return nil, fmt.Errorf("the export policy names no machine %q: bfsd export-policy show lists those that it does", name)
 	}
-	next := exports.RemoveMachine(policy.Exports, known[i].Key)
+	next, pruned, err := o.prune(exports.RemoveMachine(policy.Exports, known[i].Key), o.store().Exported())
+	if err != nil {
+		return nil, err
+	}
 	if _, err := o.order("revoking "+name, &fsstate.PolicyOrder{Replaces: policy.Version, Exports: next}); err != nil {
 		return nil, err
 	}
 	via := slices.DeleteFunc(o.idsOf(homes), func(id fsstate.FrontEnd) bool {
 		return exports.Entries(exports.Through(policy.Exports, id), name) == nil
 	})
-	return o.openAmong(next, via), o.store().Forget(certs.Machines, name)
+	return &Revoked{pruned, o.openAmong(next, via)}, o.store().Forget(certs.Machines, name)
 }
 
 // idsOf returns the numbers of frontEnds' result, in the order of their names.

@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"bfsd/fsstate"
+	"bfsd/internal/exports"
+	"bfsd/internal/terminal"
 )
 
 // Quotas returns the quotas in force, and how much each user owns.
@@ -59,6 +61,36 @@ func (o *Operator) SetExportQuota(path string, change func(*fsstate.ExportQuota)
 		}
 		return change(&order.Exports[0])
 	})
+}
+
+// exportQuotas returns the exported directories, and which have a quota. Both are empty if none has.
+func (o *Operator) exportQuotas() (dirs []fsstate.Export, limited map[string]bool, err error) {
+	r, err := invoke[*fsstate.GetQuotaResult](o, &fsstate.GetQuota{From: fsstate.EveryUser})
+	if err != nil {
+		return nil, nil, err
+	}
+	limited = map[string]bool{}
+	for _, e := range r.Exports { // none at a feature level without quotas
+		dirs = append(dirs, fsstate.Export{Path: e.Quota.Path})
+		limited[e.Quota.Path] = e.Quota.MaxBytes > 0 || e.Quota.MaxFiles > 0
+	}
+	return dirs, limited, nil
+}
+
+// liftedQuotas has a warning for each directory that a new policy takes out of a quota.
+func (o *Operator) liftedQuotas(next []fsstate.Export) (warnings []string, err error) {
+	now, limited, err := o.exportQuotas()
+	for _, dir := range exports.Paths(slices.Concat(now, next)) {
+		switch above := exports.Above(now, dir); {
+		case !limited[above] || exports.Above(next, dir) == above:
+		case above == dir:
+			warnings = append(warnings, fmt.Sprintf("WARNING: the quota of %s has ended with its export", terminal.Quote(dir)))
+		default:
+			warnings = append(warnings, fmt.Sprintf("WARNING: the quota of %s no longer limits anybody in %[2]s. To give that export its own: bfsd quota set --export %[2]s --bytes SIZE",
+				terminal.Quote(above), terminal.Quote(dir)))
+		}
+	}
+	return warnings, err
 }
 
 // awaitCount helps the replicas to count the files that exist, until that is done.

@@ -93,6 +93,24 @@ func (o Options) replicated(front *client.Client, id uint32, locks nfs.LockConfi
 	return served{backend: backend, cluster: o.Cluster, upgraded: upgraded, locks: locks, log: o.Log, metrics: o.Metrics, load: load}
 }
 
+// exportsTimeout is how long a TLS handshake waits for the exports.
+const exportsTimeout = 3 * time.Second
+
+func (s served) exports(ctx context.Context) certs.Exports {
+	return func() ([]fsop.ExportEntry, error) {
+		ctx, cancel := context.WithTimeout(ctx, exportsTimeout)
+		defer cancel()
+		result, _, err := s.backend.Invoke(ctx, &fsstate.Op{Args: &fsstate.ListExports{}})
+		if err != nil {
+			return nil, fmt.Errorf("listing the exports: %w", err)
+		}
+		if result.Code() != fsstate.OK {
+			return nil, fmt.Errorf("listing the exports: status %d", result.Code())
+		}
+		return result.(*fsstate.ListExportsResult).Exports, nil
+	}
+}
+
 // start serves NFS at l and, unless it is nil, at also, until ctx ends. The group then waits for
 // the calls in flight, so the backend must outlive it. After an error the caller closes the
 // listeners.
@@ -109,7 +127,7 @@ func (f Frontend) start(ctx context.Context, group *errgroup.Group, s served, l,
 		return err
 	}
 	server.SetGuard(f.Callers.Guard(ctx, s.space, s.log))
-	offer, err := certs.NewOffer(cmp.Or(f.TLS, certs.Auto), f.TLSDir, s.state, s.log)
+	offer, err := certs.NewOffer(cmp.Or(f.TLS, certs.Auto), f.TLSDir, s.state, s.exports(ctx), s.log)
 	if err != nil {
 		return err
 	}

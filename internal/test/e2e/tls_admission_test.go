@@ -15,6 +15,7 @@ import (
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/testcert"
+	"bfsd/internal/test/tier"
 	"bfsd/nfs/nfs3"
 	"bfsd/nfs/rpc"
 )
@@ -180,6 +181,18 @@ func TestDoctorNoticesUnusableTLSFiles(t *testing.T) {
 	if !regexp.MustCompile(`(?mi)^(warning|wrong) .*\bhub\b`).MatchString(found) {
 		t.Errorf("doctor finds nothing:\n%s\nbut the hub logs:\n%s", found, c.gateway.Output)
 	}
+
+	c.bfsd("machine add desk")
+	c.must(os.RemoveAll(c.certs))
+	for _, tc := range []struct{ mode, want string }{{"off", "refuses TLS"}, {"auto", "without a valid certificate"}} {
+		c.gateway.Stop()
+		c.startGateway(hub, "--tls", tc.mode) // off also erases its memory of a certificate
+		warning := regexp.MustCompile(`(?m)^warning +TLS of hub.*` + tc.want)
+		harness.Await(t, "a warning, once the replicas list the hub", func() bool {
+			found, _ = c.attempt("doctor --timeout 1m")
+			return warning.MatchString(found)
+		}, func() string { return found })
+	}
 }
 
 func TestTLSEnableNamesAllItsArguments(t *testing.T) {
@@ -187,4 +200,26 @@ func TestTLSEnableNamesAllItsArguments(t *testing.T) {
 	if out, _ := c.attempt("tls enable gateway"); strings.Contains(out, "bfsd tls enable <hosts>") {
 		t.Errorf("the suggested command lacks the front end:\n%s", out)
 	}
+}
+
+func TestTheAuthorityGetsTheOperatorsPassphrase(t *testing.T) {
+	tier.Long(t)
+	c := newHubCluster(t)
+	first := kit.Write(t, filepath.Join(c.dir, "first"), "the first words\n", 0o600)
+	second := kit.Write(t, filepath.Join(c.dir, "second"), "the second words\n", 0o600)
+	c.bfsd("key replace --member operator --seal", first)
+	key := filepath.Join(c.dir, "operator-102/authority/key")
+	saved := kit.Read(t, key)
+	c.bfsd("key replace --member operator --seal", second, "--passphrase-file", first)
+	c.bfsd("machine add desk --passphrase-file", second)
+
+	kit.Write(t, key, saved, 0o600)
+	if out := c.exits(1, "machine add lap --passphrase-file", second); !strings.Contains(out, "--authority-passphrase-file") {
+		t.Errorf("an older copy of the authority is locked, without advice: %s", out)
+	}
+	for range 2 {
+		c.bfsd("machine add lap --export /home --passphrase-file", second, "--authority-passphrase-file", first)
+	}
+	c.bfsd("tls enable hub nas.example --passphrase-file", second)
+	kit.Must(t, c.write("desk", "/home"), c.write("lap", "/home"))
 }

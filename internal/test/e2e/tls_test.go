@@ -189,7 +189,7 @@ func showsNothingOnTheWire(m tlsMachine) {
 	m.refused("mount -t nfs -o retry=0,vers=4.2,xprtsec=tls files.example:/home /run/a")
 }
 
-// The front end comes back without its certificate at first.
+// The front end comes back as on a new machine: without its certificate, or a memory of it.
 func keepsLockAndDataAcrossARestart(m tlsMachine) {
 	m.hold("/run/files/locked")
 	m.run("mkfifo /run/wrote /run/go")
@@ -201,6 +201,7 @@ func keepsLockAndDataAcrossARestart(m tlsMachine) {
 		m.t.Fatal("the data have been written too early for this test")
 	}
 	m.c.must(os.Rename(m.certs, m.certs+".away"))
+	m.c.must(os.Remove(m.certs + "-offered"))
 	m.c.startGateway(hub)
 	m.run(": >/run/go")
 	m.awaitLog("TLS handshake: there is no valid certificate", 2)
