@@ -174,10 +174,11 @@ func (r *rescuer) damagedDisk() {
 	block := r.next("A disk is damaged")
 	r.do("systemctl stop bfsd-replica@3")
 	r.fail(r.script(block, impatient...))
-	r.do("test ! -e " + data + "/store.old; systemctl start bfsd-replica@3")
+	r.do("test ! -e " + data + "/store.old*; systemctl start bfsd-replica@3")
 
 	r.do("systemctl stop bfsd-replica@2; find " + data + "/store -type f -exec truncate -s 100 {} +")
 	r.types(block)
+	r.types(block) // beside the first one's old store
 }
 
 func (r *rescuer) fullDisk() {
@@ -224,7 +225,7 @@ func (r *rescuer) lostOperator() {
 // loseStores stops replicas, and empties their stores.
 func (r *rescuer) loseStores(ids string) {
 	r.t.Helper()
-	r.do("for i in " + ids + "; do systemctl stop bfsd-replica@$i; rm -rf /var/lib/bfsd/replica-$i/store{/*,.old}; done")
+	r.do("for i in " + ids + "; do systemctl stop bfsd-replica@$i; rm -rf /var/lib/bfsd/replica-$i/store/*; done")
 }
 
 // startImported follows the page's link to the machines of the old cluster.
