@@ -6,9 +6,9 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
+	"bfsd/internal/certs"
 	"bfsd/internal/epoch"
 	"bfsd/replica/auth"
 	"bfsd/replica/auth/atomicfile"
@@ -35,7 +35,8 @@ func JoinHome(dir string, id wire.ReplicaID, gone bool) (home, aside string, err
 	if unused(usual) {
 		return Replica("", id), "", nil
 	}
-	if !gone || !onlyKeys(usual) {
+	keys, hasTLS := idleKeys(usual)
+	if !gone || len(keys) == 0 || hasTLS {
 		home, err = unusedBelow(dir, "joining", id)
 		return home, "", err
 	}
@@ -64,28 +65,42 @@ func unused(home string) bool {
 	return errors.Is(err, fs.ErrNotExist) || err == nil && len(entries) == 0
 }
 
-// onlyKeys reports whether a directory has key files, and no replica has ever run in it.
-func onlyKeys(home string) bool {
+// idleKeys returns the key files of a directory in which no replica has ever run. hasTLS reports
+// whether it also has a front end's certificate, which outlives the keys.
+func idleKeys(home string) (keys []string, hasTLS bool) {
 	entries, _ := os.ReadDir(home) // an unreadable directory is somebody else's
-	return len(entries) > 0 && !slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
-		return e.Name() != "key" && !strings.HasPrefix(e.Name(), "key.replaced-")
-	})
+	for _, e := range entries {
+		switch name := e.Name(); {
+		case name == certs.Dir:
+			hasTLS = true
+		case name == "key", strings.HasPrefix(name, "key.replaced-"):
+			keys = append(keys, filepath.Join(home, name))
+		default:
+			return nil, false
+		}
+	}
+	return keys, hasTLS
 }
 
-// RemoveJoinKey removes a directory of JoinHome, unless the newcomer lives in it.
+// RemoveJoinKey removes a directory of JoinHome, unless the newcomer lives in it. A certificate stays.
 func RemoveJoinKey(home string) error {
-	if !onlyKeys(home) {
+	keys, hasTLS := idleKeys(home)
+	if len(keys) == 0 {
 		return nil
 	}
-	if err := errors.Join(removeIfThere(filepath.Join(home, "key")), os.Remove(home)); err != nil {
+	err := removeIfThere(filepath.Join(home, "key"))
+	if err == nil && !hasTLS {
+		err = os.Remove(home)
+	}
+	if err != nil {
 		return fmt.Errorf("removing a join key: %w", err)
 	}
 	return nil
 }
 
-// KeyCopies returns the directories in dir with keys of a replica that does not live there, and so
-// cannot erase them.
-func KeyCopies(dir string, id wire.ReplicaID) []string {
+// KeyCopies returns what to delete in dir to erase the keys of a replica that does not live there,
+// and so cannot erase them. It spares joinHome, a result of JoinHome or "".
+func KeyCopies(dir string, id wire.ReplicaID, joinHome string) (paths []string) {
 	homes := []string{Replica(dir, id)}
 	entries, _ := os.ReadDir(dir) // then only the usual place is known
 	for _, e := range entries {
@@ -93,7 +108,16 @@ func KeyCopies(dir string, id wire.ReplicaID) []string {
 			homes = append(homes, Replica(filepath.Join(dir, e.Name()), id))
 		}
 	}
-	return slices.DeleteFunc(homes, func(home string) bool { return !onlyKeys(home) })
+	for _, home := range homes {
+		switch keys, hasTLS := idleKeys(home); {
+		case len(keys) == 0, home == filepath.Join(dir, joinHome):
+		case hasTLS:
+			paths = append(paths, keys...)
+		default:
+			paths = append(paths, home)
+		}
+	}
+	return paths
 }
 
 // Hosts checks the machines that a flag names, and returns them without spaces and brackets.

@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -31,10 +30,8 @@ func (r *run) report(order *epoch.Order) {
 		default:
 			r.warnOfKey(id, order.Replicas[id].Peer, &present[id], present[id].EpochNumber() == order.Epoch)
 		}
-		for _, home := range clusterdir.KeyCopies(r.dir, wire.ReplicaID(id)) {
-			if home != filepath.Join(r.dir, r.Homes[id]) { // else the join key of a later step
-				r.sayf("An old key of replica %d is not erased: delete %s.", id, terminal.Quote(home))
-			}
+		for _, path := range clusterdir.KeyCopies(r.dir, wire.ReplicaID(id), r.Homes[id]) { // a later step needs its join key
+			r.sayf("An old key of replica %d is not erased: delete %s.", id, terminal.Quote(path))
 		}
 	}
 }
