@@ -69,9 +69,11 @@ func (c tlsEnableCmd) operate(p *process, o *operator.Operator) error {
 	if c.Reset {
 		fmt.Fprintln(p.stdout, "It has no other name, and trusts only the cluster's authority.")
 	}
-	if len(issued.Foreign) > 0 {
-		fmt.Fprintf(p.stdout, "The new files lack ca.crt, because another authority has certified %s. Those machines must trust authority/ca.crt before you go on. "+
+	if issued.Partial {
+		fmt.Fprintf(p.stdout, "The new files lack ca.crt, because another authority may have certified %s. Those machines must trust authority/ca.crt before you go on. "+
 			"Keep the front end's ca.crt: if that is lost, machines wait until you join their authorities and authority/ca.crt into a new one.\n", strings.Join(issued.Foreign, ", "))
+	} else if len(issued.Foreign) > 0 {
+		p.tell("WARNING: this ca.crt may lack the authority of " + strings.Join(issued.Foreign, ", ") + ": compare it with the front end's before you replace that")
 	}
 	fmt.Fprintf(p.stdout, "\n1. Unless it runs here, move %s into the directory of its key, for its user; deploy/install does that. It needs no restart.\n"+
 		"2. Admit each client: bfsd machine add NAME\n", terminal.Quote(issued.Dir))
@@ -86,7 +88,7 @@ func remindOfTLS(p *process, o *operator.Operator, id wire.ClientID) {
 	name := o.Cluster.FrontEndName(id)
 	switch hosts, uses := o.UsesTLS(id); {
 	case len(hosts) > 0:
-		fmt.Fprintf(p.stdout, tlsReminder+" To make a new one:\n  bfsd tls enable %s %s\n", name, terminal.Quote(name), terminal.Quote(hosts[0]))
+		fmt.Fprintf(p.stdout, tlsReminder+" To make a new one, once this command has ended:\n  bfsd tls enable %s %s\n", name, terminal.Quote(name), terminal.Quote(hosts[0]))
 	case uses:
 		fmt.Fprintf(p.stdout, tlsReminder+"\n", name)
 	}

@@ -25,9 +25,10 @@ type Issued struct {
 	Dir         string
 	Hosts       []string
 	Authorities []string // the names of the others in AuthorityFile
-	// Foreign are machines of other authorities, if Dir had no AuthorityFile. It then gets none,
+	Foreign     []string // machines whose authorities may be missing there
+	// Partial is set if there are such machines, and Dir had no AuthorityFile. It then gets none,
 	// which would replace the complete one on the front end's machine.
-	Foreign []string
+	Partial bool
 }
 
 // FrontEnd writes a front end's directory, and reads it as the front end will. Without r.Reset,
@@ -42,17 +43,20 @@ func (a *Authority) FrontEnd(r Request) (*Issued, error) {
 		}
 		r.Hosts = slices.Concat(r.Hosts, earlier)
 		others, err = Read(filepath.Join(r.Dir, AuthorityFile))
-		if errors.Is(err, fs.ErrNotExist) {
-			issued.Foreign = a.foreign(r.Machines)
-		} else if err != nil {
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, fmt.Errorf("%w; correct the file, or add --reset to drop its authorities", err)
 		}
+		issued.Foreign, err = a.foreign(r, others)
+		if err != nil {
+			return nil, err
+		}
+		issued.Partial = others == nil && len(issued.Foreign) > 0
 	}
 	others = slices.DeleteFunc(others, a.cert.Equal)
 	for _, c := range others {
 		issued.Authorities = append(issued.Authorities, nameOf(c))
 	}
-	if len(issued.Foreign) == 0 {
+	if !issued.Partial {
 		if err := write(r.Dir, file{AuthorityFile, append(encode(a.cert), encode(others...)...), 0o644}); err != nil {
 			return nil, err
 		}
@@ -81,10 +85,25 @@ func (a *Authority) earlierHosts(r Request) ([]string, error) {
 	return append(hosts, Hosts(chain[0])...), nil
 }
 
-// foreign returns the machines that were admitted with a certificate of another authority.
-func (a *Authority) foreign(machines []string) []string {
+// foreign returns the machines that neither this authority nor one in the directory is known to have
+// certified. The store may be older than an admission, or lack a machine's intermediate certificate.
+// It fails if the directory's file is sure to lock a machine out.
+func (a *Authority) foreign(r Request, trusted []*x509.Certificate) (names []string, err error) {
 	copies := a.store.Copies(Machines)
-	return slices.DeleteFunc(slices.Clone(machines), func(name string) bool { return copies[name] == nil || a.signed(copies[name][0]) })
+	certified := func(c *x509.Certificate) bool {
+		return a.signed(c) || slices.ContainsFunc(trusted, func(by *x509.Certificate) bool { return c.Equal(by) || c.CheckSignatureFrom(by) == nil })
+	}
+	for _, name := range r.Machines {
+		if slices.ContainsFunc(copies[name], certified) {
+			continue
+		}
+		if copies[name] != nil && len(trusted) == 1 && a.cert.Equal(trusted[0]) {
+			return nil, fmt.Errorf("%s lacks the authority of %s, whose mounts would fail with it: append that authority's certificate, or add --reset to do without",
+				filepath.Join(r.Dir, AuthorityFile), name)
+		}
+		names = append(names, name)
+	}
+	return names, nil
 }
 
 func (a *Authority) signed(c *x509.Certificate) bool { return c.CheckSignatureFrom(a.cert) == nil }

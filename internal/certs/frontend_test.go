@@ -30,7 +30,7 @@ func TestAFrontEndKeepsItsNamesAndAuthorities(t *testing.T) {
 			t.Errorf("hosts, authorities and foreign machines: %s, want %s", got, want)
 		}
 	}
-	enable("10.0.0.5", false, "[10.0.0.5] 1 []")
+	enable("10.0.0.5", true, "[10.0.0.5] 1 []")
 	kit.Write(t, trusted, kit.Read(t, trusted)+other.PEM(), 0o644)
 	kit.Must(t, store.Keep(Machines, "laptop", other.Issue(t, "laptop", time.Hour).Certificate))
 	enable("a", false, "[a 10.0.0.5] 2 []")
@@ -42,4 +42,40 @@ func TestAFrontEndKeepsItsNamesAndAuthorities(t *testing.T) {
 	other.Issue(t, "hub", time.Hour).Write(t, filepath.Join(dir, "tls"))
 	enable("c", false, "from another authority")
 	enable("c", true, "[c] 1 []")
+}
+
+// The new ca.crt replaces the one on the front end's machine, which may have more authorities.
+func TestAnOutdatedCopyDropsNoAuthority(t *testing.T) {
+	other, third := testcert.Authority(t), testcert.Authority(t)
+	for _, tc := range []struct {
+		name             string
+		recorded, copied bool // the store knows the machine; the directory has a ca.crt
+		added, want      string
+	}{
+		{"a store from before the admission", false, false, "", "0 [laptop]"},
+		{"that store, and a copy of ca.crt", false, true, "", "1 [laptop]"},
+		{"a ca.crt from before the second authority", true, true, "", "lacks the authority of laptop"},
+		{"a ca.crt with what may be the machine's root", true, true, third.PEM(), "2 [laptop]"},
+		{"a complete ca.crt", true, true, other.PEM(), "2 []"},
+	} {
+		dir, store := t.TempDir(), Store(t.TempDir())
+		a, err := store.Open(auth.Identity{}, nil)
+		kit.Must(t, err)
+		trusted := filepath.Join(dir, AuthorityFile)
+		if tc.recorded {
+			kit.Must(t, store.Keep(Machines, "laptop", other.Issue(t, "laptop", time.Hour).Certificate))
+		}
+		if tc.copied {
+			kit.Write(t, trusted, string(encode(a.cert))+tc.added, 0o644)
+		}
+		issued, err := a.FrontEnd(Request{Dir: dir, Name: "hub", Hosts: []string{"a"}, Machines: []string{"laptop"}})
+		got := fmt.Sprint(err)
+		if err == nil {
+			authorities, _ := Read(trusted)
+			got = fmt.Sprint(len(authorities), issued.Foreign)
+		}
+		if !strings.Contains(got, tc.want) {
+			t.Errorf("%s: authorities and foreign machines: %s, want %s", tc.name, got, tc.want)
+		}
+	}
 }

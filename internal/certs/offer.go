@@ -147,7 +147,7 @@ func (o *Offer) complain(before error) {
 	case now.files != nil:
 		o.log.Warn("the TLS files are unusable, so the former ones stay in use", "dir", o.dir, "err", now.problem)
 	case o.expected.Load():
-		o.log.Error("there is no valid TLS certificate, so mounts with TLS wait; put one there, or give TLS up with --tls off", "dir", o.dir, "err", now.problem)
+		o.log.Error("there is no valid TLS certificate, so mounts with TLS wait; correct the files, or unmount before you give TLS up with --tls off: such mounts would lose data", "dir", o.dir, "err", now.problem)
 	case !errors.Is(now.problem, fs.ErrNotExist):
 		o.log.Warn("the TLS files are unusable, so TLS is not offered", "dir", o.dir, "err", now.problem)
 	}

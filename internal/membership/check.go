@@ -38,7 +38,11 @@ func (r *run) checkChange(ledger *epoch.Ledger) error {
 	}); err != nil {
 		return err
 	}
-	if away := s.gatewaysAway(); len(away) > 0 {
+	clients, err := r.operator.Clients() // cluster.toml keeps a removed gateway that an export names
+	if err != nil {
+		return err
+	}
+	if away := s.gatewaysAway(clients); len(away) > 0 {
 		r.sayf("These gateways are not connected: %s. Each learns of the change when it returns, or needs the new cluster.toml if it reaches no replica that it knows. "+
 			"A gateway that runs release 0.3 or older needs an upgrade first.", strings.Join(away, ", "))
 	}

@@ -113,9 +113,9 @@ func (s *survey) gatewaysLeftBehind() (faults []string) {
 	return faults
 }
 
-func (s *survey) gatewaysAway() (names []string) {
+func (s *survey) gatewaysAway(clients []config.Client) (names []string) {
 	connected := s.gateways()
-	for _, c := range s.now.Clients {
+	for _, c := range clients {
 		if c.IsGateway() && len(connected[uint32(c.ID)]) <= s.now.F() {
 			names = append(names, c.Name)
 		}

@@ -18,6 +18,7 @@ import (
 
 	"bfsd/internal/certs"
 	"bfsd/internal/clusterdir"
+	"bfsd/internal/exit"
 	"bfsd/internal/nfsclient"
 	"bfsd/internal/operator"
 	"bfsd/internal/test/harness"
@@ -177,8 +178,23 @@ func (c *administered) tryDirectories(facts accessFacts, machine string, client 
 	}
 }
 
+// keepKey copies a client's key and cluster.toml. refused checks that the replicas no longer answer
+// that key. Call it while the client is stopped: they would refuse a rival, too.
+func (c *administered) keepKey(name string) (refused func()) {
+	dir := c.T.TempDir()
+	kit.Output(c.T, exec.Command("cp", "-p", c.config(), filepath.Join(clusterdir.Client(c.dir, c.client(name)), "key"), dir))
+	return func() {
+		cmd := c.Command(c.T.Context(), "snapshot", "list", "--timeout", "2s", "--config", filepath.Join(dir, "cluster.toml"), "--key", filepath.Join(dir, "key"))
+		out, err := harness.CombinedOutput(c.T, cmd)
+		if cmd.ProcessState.ExitCode() != exit.NoQuorum {
+			c.T.Errorf("with the old key of %s: %v, want no answer:\n%s", name, err, out)
+		}
+	}
+}
+
 // replaceByInit gives the hub and replica 2 new keys, and restarts all members.
 func (c *administered) replaceByInit() string {
+	refused := c.keepKey("hub")
 	said := c.Run("init", "--dir", c.dir, "--replace-client", fmt.Sprint(c.hub().ID)) + c.Run("init", "--dir", c.dir, "--replace", "2")
 	c.gateway.Stop()
 	for _, r := range c.file().Replicas {
@@ -191,15 +207,19 @@ func (c *administered) replaceByInit() string {
 		c.startMember(fmt.Sprint(r.ID), r.Peer, dir)
 	}
 	c.wait()
+	refused()
 	c.startHub()
 	return said
 }
 
 // rebuildHub replaces the operator's key, and the hub's machine with all its files.
 func (c *administered) rebuildHub() string {
+	hubRefused, operatorRefused := c.keepKey("hub"), c.keepKey("operator")
 	c.gateway.Kill()
 	c.must(os.RemoveAll(c.hubFile(".")))
 	said := c.bfsd("key replace --member operator") + c.bfsd("key replace --member hub")
+	hubRefused()
+	operatorRefused()
 	c.startHub()
 	c.certifyHub(regexp.MustCompile(`tls enable .*`).FindString(said))
 	return said
@@ -210,7 +230,7 @@ func (c *administered) certifyHub(command string) {
 	if c.connect(c.nfs, "own") != nil {
 		c.T.Fatal("the new hub has a certificate already")
 	}
-	if said := c.bfsd(command); c.connect(c.nfs, "own") != nil || !strings.Contains(said, "has certified own") {
+	if said := c.bfsd(command); c.connect(c.nfs, "own") != nil || !strings.Contains(said, "certified own") {
 		c.T.Fatalf("the hub takes a machine of another authority for a stranger, or nobody is told:\n%s", said)
 	}
 	c.trustOwnAuthority()

@@ -103,7 +103,7 @@ var accessCommands = []accessCommand{
 		c.must(os.Rename(key, c.hubFile("key")))
 		return c.bfsd("key replace " + line)
 	}},
-	{name: "member rotate-keys", do: typed("member rotate-keys"), says: []string{"Done"}},
+	{name: "member rotate-keys", do: typed("member rotate-keys"), says: []string{"not connected: third.", "Done"}},
 	{name: "member make-key,member cancel", says: []string{"replica-3 " + needsCertificate, "dropped"}, do: func(c *administered) string {
 		_, key, _ := strings.Cut(c.bfsd("member make-key --out", filepath.Join(c.T.TempDir(), "key")), "--public")
 		return c.bfsd("member replace 3 --prepare --host "+spareHost+" --public "+key) + c.bfsd("member cancel")
