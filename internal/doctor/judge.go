@@ -101,7 +101,8 @@ func listed(ids []uint32) string {
 	return strings.Join(words, ", ")
 }
 
-const sharedKeyAdvice = "Stop one of them. Each machine needs its own gateway key: bfsd gateway add NAME makes one."
+const sharedKeyAdvice = "Stop one of them. Each machine needs its own gateway key: bfsd gateway add NAME makes one. " +
+	"If you stop the served one, the other waits for up to ten minutes."
 
 // sharedKeys describes the clients whose key two processes use, according to f+1 replicas.
 func (s Report) sharedKeys(cluster *config.Cluster) (lines []string) {

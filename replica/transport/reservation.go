@@ -16,10 +16,13 @@ import (
 // was never refused. Machines with one address cannot be told apart. peer.rivals guards it.
 type reservation struct {
 	owner   netip.Addr
-	process *big.Int                 // the serial number of the owner's last process, which may change its address
-	seen    time.Time                // the owner's last sign of life
-	refused map[netip.Addr]time.Time // when each was first refused
+	process *big.Int  // the serial number of the owner's last process, which may change its address
+	seen    time.Time // the owner's last sign of life
+	refused map[netip.Addr]refusals
 }
+
+// refusals are the times of a machine's first and last refusal beside the running owner.
+type refusals struct{ first, last time.Time }
 
 const (
 	reservedMin = 30 * time.Second
@@ -40,9 +43,9 @@ func machineOf(conn *tls.Conn) netip.Addr {
 // add records a refusal in favour of a process that is alive.
 func (r *reservation) add(kept, refused *tls.Conn) {
 	if r.refused == nil || len(r.refused) >= refusedMax {
-		r.refused = make(map[netip.Addr]time.Time)
+		r.refused = make(map[netip.Addr]refusals)
 	}
-	r.refused[machineOf(refused)] = time.Now()
+	r.refused[machineOf(refused)] = refusals{time.Now(), time.Now()}
 	r.prolong(kept)
 }
 
@@ -62,12 +65,15 @@ func (r *reservation) owns(conn *tls.Conn) bool {
 // excludes reports whether a connection comes from a machine that must leave the key to its owner.
 // current may be nil.
 func (r *reservation) excludes(conn *tls.Conn, current *link) bool {
-	since, refused := r.refused[machineOf(conn)]
+	tried, refused := r.refused[machineOf(conn)]
 	if !refused || r.owns(conn) {
 		return false
 	}
-	linked := current != nil && r.owns(current.conn)
-	if linked || time.Since(r.seen) < min(max(r.seen.Sub(since), reservedMin), reservedMax) {
+	if current != nil && r.owns(current.conn) {
+		r.refused[machineOf(conn)] = refusals{tried.first, time.Now()}
+		return true
+	}
+	if time.Since(r.seen) < min(max(tried.last.Sub(tried.first), reservedMin), reservedMax) {
 		return true
 	}
 	delete(r.refused, machineOf(conn))

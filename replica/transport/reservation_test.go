@@ -66,3 +66,17 @@ func TestAGatewayThatHasMovedGetsItsKey(t *testing.T) {
 		}
 	})
 }
+
+func TestAShortTrialDoesNotDelayALaterMove(t *testing.T) {
+	withClones(t, func(t *testing.T, start func(string) *Transport) {
+		old, trial := start("10.0.0.1"), start("10.0.0.2")
+		time.Sleep(10 * time.Second)
+		trial.Close()
+		time.Sleep(2 * time.Minute)
+		old.Close()
+		time.Sleep(reservedMin + time.Second)
+		if links := connections(start("10.0.0.2")); links != 4 {
+			t.Errorf("the new machine has %d links", links)
+		}
+	})
+}
