@@ -39,8 +39,9 @@ type Registry struct {
 	first uint16 // the number before that of the first session: random
 
 	mu       sync.Mutex
-	made     int   // sessions
-	attempt  uint8 // of the last client to introduce itself
+	made     int    // sessions
+	takenUp  uint32 // sessions of other processes
+	attempt  uint8  // of the last client to introduce itself
 	byLife   map[clientLife]*client
 	sessions map[SessionID]*session
 	opens    opens

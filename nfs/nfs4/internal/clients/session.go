@@ -49,6 +49,9 @@ type session struct {
 	agreed Channel
 	slots  []slot
 	heard  time.Time
+	// run differs between all records of one session, in this process and in others. The slots of
+	// a record know each call that was made under its run.
+	run uint32
 	// persists: the client may rely on it that replies to changes survive a restart. Unknown if
 	// another front end made the session.
 	persists bool
@@ -166,6 +169,7 @@ func (r *Registry) addSession(id SessionID, cl *client, agreed Channel) *session
 		r.dropSession()
 	}
 	s := &session{id: id, client: cl, agreed: agreed, slots: make([]slot, agreed.Requests), heard: time.Now()}
+	s.run = binary.BigEndian.Uint32(r.life[:])
 	r.sessions[id] = s
 	return s
 }
@@ -230,7 +234,8 @@ func (r *Registry) session(id SessionID, from *Call) *session {
 		cl.fronts = append(cl.fronts, maker)
 	}
 	s = r.addSession(id, cl, channelMax)
-	s.takenUp = true
+	r.takenUp++
+	s.takenUp, s.run = true, s.run+r.takenUp
 	return s
 }
 

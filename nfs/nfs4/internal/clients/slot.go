@@ -94,7 +94,7 @@ func (c *Call) Sequence(a SequenceArgs, needs Sizes) (res Sequenced, result Stat
 	if !again {
 		*l = slot{sequence: a.Sequence, served: true, sum: a.Sum, first: c.call.Origin.Conn}
 	}
-	if !c.Repeated && c.via != "" {
+	if !again && c.via != "" {
 		l.fresh = time.Now().UnixNano()
 	}
 	l.conn, l.busy = c.call.Origin.Conn, true
@@ -109,13 +109,13 @@ func (c *Call) Sequence(a SequenceArgs, needs Sizes) (res Sequenced, result Stat
 }
 
 // setOrigin replaces what the connection knows of a call by what its slot knows. A slot outlasts
-// connections, so to the duplicate-request cache all fresh calls of this process are of one run. Any
-// other call is a retransmission if it has an answer: a restarted client has another session.
+// connections, so to the duplicate-request cache all its fresh calls are of one run. An answer from
+// another run makes a call a retransmission: a restarted client has another session.
 func (c *Call) setOrigin(l *slot) {
 	o := &c.call.Origin
 	o.Fresh, o.Past = l.fresh, l.fresh != 0
 	if o.Past {
-		o.Conn, o.First = l.first, binary.BigEndian.Uint32(c.reg.life[:])
+		o.Conn, o.First = l.first, c.session.run
 	}
 }
 

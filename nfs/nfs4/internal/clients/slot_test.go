@@ -33,10 +33,17 @@ func TestASlotTellsANewCallFromOneThatItHasForgotten(t *testing.T) {
 		if next := origin(own, 3, 3); next.First != first.First || next.Fresh <= first.Fresh {
 			t.Errorf("a call has %+v, and its like after a return to a snapshot %+v", first, next)
 		}
-		for _, o := range []rpc.Origin{origin(own, 4, 9), origin("", 4, 10)} {
-			if o.Fresh != 0 || o.Past {
-				t.Errorf("a call that may have gone to another front end has %+v", o)
-			}
+		if o := origin("", 4, 4); o.Fresh != 0 || o.Past {
+			t.Errorf("another machine's call has %+v", o)
+		}
+		r = New(Config{})
+		takenUp := origin(own, 5, 3)
+		if takenUp.Fresh == 0 || takenUp.First == first.First {
+			t.Errorf("a call has %+v, and its copy after a restart %+v", first, takenUp)
+		}
+		r.dropSession()
+		if o := origin(own, 5, 3); o.First == takenUp.First {
+			t.Errorf("a copy in a session that was dropped has the run %d again", o.First)
 		}
 	})
 }
