@@ -144,14 +144,18 @@ TIER := long
 PART = .ci/go-test bin/test-$(TIER).$(1) "$(2)" -timeout $(if $(filter long,$(TIER)),50m,12h) -p 1 $(TIMED)
 # Each commit has seeds of its own.
 COMMIT_SEED = $(shell printf %d 0x$$(git rev-parse --short=7 HEAD 2>/dev/null || echo 1))
-# make test-long selects the tests that ask for it. make test-hours runs all.
+# make test-long selects the tests that ask for it. make test-hours runs all, unless BRIEF is set.
+export BFSD_BRIEF := $(BRIEF)
 ifeq ($(TIER),long)
 LONG = long=$$($(SUITE) long) && BFSD_TIER=long BFSD_COMMIT_SEED=$(COMMIT_SEED) $(call PART,$(1),$(filter $(call holding,tier\.(Long|Pick)),$(2))) -run "$$long"
+else ifdef BRIEF
+LONG = hours=$$($(SUITE) hours) && BFSD_TIER=hours $(call PART,$(1),$(filter $(call holding,tier\.Hours),$(2))) -run "$$hours"
 else
 LONG = BFSD_TIER=hours BFSD_COMMIT_SEED=$(COMMIT_SEED) $(PART)
 endif
-# Where a test is several times slower than usual, it has the size of the tier below.
-BELOW = BFSD_TIER=$(if $(filter hours,$(TIER)),long)
+# Where a test is several times slower than usual, it has the size of the tier below; with BRIEF, of the first.
+FULL = $(if $(BRIEF),,$(filter hours,$(TIER)))
+BELOW = BFSD_TIER=$(if $(FULL),long)
 # short gives flags that narrow a part in make test-long. make test-hours runs the part whole.
 short = $(if $(filter long,$(TIER)),$(1))
 # The race detector makes these tests slow, and they do one thing at a time.
@@ -184,15 +188,15 @@ long-more:
 	@BFSD_TIER=$(TIER) $(call PART,faulty,./replica ./internal/server) -tags byzantine -run 'Faulty|Corrupt|Misbehaviour|StatusTells'
 
 long-random:
-	for service in fs kv; do $(BIN) sim --service $$service --seeds 1000 --within $(if $(filter long,$(TIER)),30s,30m) \
+	for service in fs kv; do $(BIN) sim --service $$service --seeds 1000 --within $(if $(FULL),30m,30s) \
 		--from $(COMMIT_SEED) || exit; done
 	@$(MAKE) --no-print-directory bench-quick OBS=bin/observations
-	@.ci/fuzz $(if $(filter long,$(TIER)),10s 1,1m)
+	@.ci/fuzz $(if $(filter long,$(TIER)),10s 1,$(if $(FULL),1m,2s))
 
 MUTATIONS ?= mutations
 
 .PHONY: test-hours
-test-hours: build bin/debian.tar ## Every test at its full size, every fuzzer, and every deliberate bug: hours
+test-hours: build bin/debian.tar ## Every test at its full size, every fuzzer, and every deliberate bug: hours. BRIEF=1: at small sizes
 	$(call tier,TIER=hours long-e2e long-deploy long-race long-programs long-plain long-more long-random $(MUTATIONS),.ci/long-deps fio stress-ng openssh-client)
 
 .PHONY: mutations

@@ -37,17 +37,16 @@ type debian struct {
 // unpackDebian returns nil if the hosts have stand-ins.
 func (l *lab) unpackDebian() *debian {
 	l.t.Helper()
-	archive := tier.Stretch("", debianArchive)
-	if archive == "" {
+	if !tier.Third() {
 		return nil
 	}
-	_, err := os.Stat(archive)
+	_, err := os.Stat(debianArchive)
 	prereq.Installed(l.t, "Debian (make bin/debian.tar)", err)
 	boot, err := filepath.Abs("testdata/machine")
 	kit.Must(l.t, err)
 	d := &debian{root: filepath.Join(l.dir, "debian"), home: l.home(), group: fmt.Sprintf("bfsd-guide-%d", os.Getpid()), boot: boot}
 	kit.Must(l.t, os.Mkdir(d.root, 0o755))
-	outputOf(l.t, "tar", "--extract", "--preserve-permissions", "--exclude=./dev/*", "--file", archive, "--directory", d.root)
+	outputOf(l.t, "tar", "--extract", "--preserve-permissions", "--exclude=./dev/*", "--file", debianArchive, "--directory", d.root)
 	outputOf(l.t, "ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", d.key())
 	l.t.Cleanup(l.removeGroups) // after the machines' end
 	return d

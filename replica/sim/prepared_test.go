@@ -194,6 +194,7 @@ func TestSearchDeeply(t *testing.T) {
 		{from: rejoin, f: 1, depth: 2, burst: 2},
 		{from: firstStart, f: 2, lies: 2, depth: 2, burst: 2},
 	} {
+		b.lies, b.burst = tier.Stretch(0, b.lies), tier.Stretch(1, b.burst)
 		b.run(t)
 	}
 }

@@ -19,7 +19,8 @@ import (
 //go:embed testdata/programs
 var programScripts embed.FS
 
-// programs lists the scripts with their sizes in the short and long form; 0 skips a script. Forks are slow in user-mode Linux.
+// programs lists the scripts with their sizes in the short and long form; 0 leaves a script to
+// the third tier. Forks are slow in user-mode Linux.
 var programs = []struct {
 	name        string
 	short, long int
@@ -50,6 +51,7 @@ func TestPrograms(t *testing.T) {
 			size := tier.Stretch(program.short, program.long)
 			if size == 0 {
 				tier.Hours(t)
+				size = max(10, program.long/100)
 			}
 			run := func(parent string) (string, time.Duration) {
 				start := time.Now()

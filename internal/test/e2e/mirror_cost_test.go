@@ -98,7 +98,7 @@ func TestAMirrorsCostDoesNotGrowWithTheFiles(t *testing.T) {
 	tier.Hours(t)
 	takeTurn(t)
 	var memory []int
-	for _, mib := range []int{100, 1024} {
+	for _, mib := range tier.Stretch([]int{20, 200}, []int{100, 1024}) {
 		m := newMirrored(t)
 		memory = append(memory, m.costsLittle(mib))
 		m.stopAll()

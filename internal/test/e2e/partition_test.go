@@ -96,14 +96,16 @@ func TestAPartitionIsSurvived(t *testing.T) {
 	tier.Long(t)
 	takeTurn(t)
 	for _, p := range partitions() {
-		t.Run(fmt.Sprintf("%s of %d", p.name, p.replicas), p.test)
+		t.Run(fmt.Sprintf("%s of %d", p.name, p.replicas), func(t *testing.T) {
+			if p.hours {
+				tier.Hours(t)
+			}
+			p.test(t)
+		})
 	}
 }
 
 func (p partition) test(t *testing.T) {
-	if p.hours {
-		tier.Hours(t)
-	}
 	c := newLab(t, p.replicas).init(mountable).start()
 	guest := c.Guest()
 	mnt := c.Mount(guest, harness.Port)

@@ -305,15 +305,17 @@ func TestWhatAnOlderReleaseStoredOpensWhole(t *testing.T) {
 	takeTurn(t)
 	for commit := range releases {
 		if commit != lastRelease {
-			t.Run(commit, func(t *testing.T) { opensWhole(t, commit) })
+			t.Run(commit, func(t *testing.T) {
+				if commit == release05 {
+					tier.Hours(t)
+				}
+				opensWhole(t, commit)
+			})
 		}
 	}
 }
 
 func opensWhole(t *testing.T, commit string) {
-	if commit == release05 {
-		tier.Hours(t)
-	}
 	r := storedBy(t, commit)
 	t.Run("cluster", func(t *testing.T) {
 		s, changed := harness.Local(t), r.members(t).Epoch > 0

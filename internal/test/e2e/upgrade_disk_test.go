@@ -4,7 +4,9 @@ import (
 	"context"
 	"fmt"
 	"io/fs"
+	"maps"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -53,7 +55,8 @@ func TestAnUpgradeNeedsNoSecondCopy(t *testing.T) {
 	tier.Hours(t)
 	takeTurn(t)
 	mib := tier.Size(t, 768) // a store may keep 64 MiB of obsolete tables
-	for commit := range releases {
+	// Smaller files would not show a copy, so the brief form has fewer releases.
+	for _, commit := range tier.Stretch([]string{release03}, slices.Sorted(maps.Keys(releases))) {
 		t.Run(commit, func(t *testing.T) {
 			u, next := newCluster(harness.NewSite(t)), testbin.Bfsd(t)
 			u.program = testbin.Commit(t, commit)

@@ -1,6 +1,7 @@
 // Command suite serves make test and make test-long. Its files are the output of go test -json.
 //
 //	suite long              prints the pattern that selects the tests of make test-long
+//	suite hours             prints that of make test-hours BRIEF=1
 //	suite late FILE...      prints the arguments of go test that repeat the tests which ran out of time
 //	suite report FILE...    names packages over their budget, what this machine left out, and second tries
 //	suite census FILE...    fails for each test of the tree that these runs have missed, and names second tries
@@ -14,7 +15,7 @@ import (
 	"strings"
 )
 
-var errUsage = errors.New("usage: suite long | suite late FILE | suite report FILE | suite census FILE")
+var errUsage = errors.New("usage: suite long | suite hours | suite late FILE | suite report FILE | suite census FILE")
 
 func main() {
 	if err := run(os.Args[1:], os.Stdout); err != nil {
@@ -24,8 +25,8 @@ func main() {
 }
 
 func run(args []string, out io.Writer) error {
-	if len(args) == 1 && args[0] == "long" {
-		names, err := longTests(os.DirFS("."))
+	if len(args) == 1 && selectors[args[0]] != nil {
+		names, err := testsOf(args[0], os.DirFS("."))
 		if err != nil {
 			return err
 		}

@@ -13,7 +13,7 @@ func source(body string) *fstest.MapFile {
 }
 
 func TestLongTestsAreFound(t *testing.T) {
-	names, err := longTests(fstest.MapFS{
+	names, err := testsOf("long", fstest.MapFS{
 		"a/a_test.go": source(`func TestWhole(t *T) { tier.Long(t) }; func TestShort(t *T) {}`),
 		"b/b_test.go": source(`func TestPart(t *T) { t.Run("", func(t *T) { tier.Long(t) }) }; func TestSize(t *T) { _ = tier.Pick[uint](1, 2) }`),
 	})
@@ -24,12 +24,15 @@ func TestLongTestsAreFound(t *testing.T) {
 
 func TestATierThatNoTestOwnsIsRefused(t *testing.T) {
 	for _, body := range []string{`func helper(t *T) { tier.Long(t) }`, `var seeds = tier.Pick(1, 2)`, `func FuzzIt(f *F) { tier.Long(f) }`} {
-		if _, err := longTests(fstest.MapFS{"a_test.go": source(body)}); err == nil || !strings.Contains(err.Error(), "a_test.go:3") {
+		if _, err := testsOf("long", fstest.MapFS{"a_test.go": source(body)}); err == nil || !strings.Contains(err.Error(), "a_test.go:3") {
 			t.Errorf("%s: %v", body, err)
 		}
 	}
-	if _, err := longTests(os.DirFS("../../..")); err != nil {
-		t.Error(err)
+	for tier := range selectors {
+		names, err := testsOf(tier, os.DirFS("../../.."))
+		if err != nil || len(names) == 0 {
+			t.Errorf("the tier %s has %d tests: %v", tier, len(names), err)
+		}
 	}
 }
 

@@ -2,8 +2,8 @@
 // BFSD_TIER to nothing, long and hours. A test that does not call this package is in the first tier.
 //
 // make test-long selects each test whose function calls Long or Pick, so a test function must call
-// these itself, not through a helper. make test-hours runs all tests. internal/test/suite checks
-// that no test escapes the three.
+// these itself, not through a helper. make test-hours runs all tests, and its brief form those that
+// call Hours. internal/test/suite checks that no test escapes the three.
 package tier
 
 import (
@@ -58,9 +58,12 @@ func Pick[T any](small, large T) T {
 	return large
 }
 
-// Stretch returns full in make test-hours, else usual.
+// Third reports whether this is make test-hours, be it brief or not.
+func Third() bool { return current() == hours }
+
+// Stretch returns full in make test-hours, unless BFSD_BRIEF is set. Otherwise it returns usual.
 func Stretch[T any](usual, full T) T {
-	if current() < hours {
+	if !Third() || os.Getenv("BFSD_BRIEF") != "" {
 		return usual
 	}
 	return full
