@@ -2,6 +2,7 @@ package replica
 
 import (
 	"bfsd/internal/epoch"
+	"bfsd/internal/optional"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
 	"bfsd/replica/promise"
@@ -18,9 +19,9 @@ type fullService interface {
 	EpochService
 	MemberService
 	RuledService
-	placer
-	routiner
-	watchable
+	optional.Placer
+	optional.Routiner
+	optional.Watchable
 	offers() offers
 }
 
@@ -28,8 +29,8 @@ type fullService interface {
 type offers struct {
 	keys, rules, effects, eliding, epochs bool
 
-	cached CachedService // nil: no page can leave memory
-	forks  forker        // nil: cached says what an operation needs
+	cached CachedService                 // nil: no page can leave memory
+	forks  optional.Forker[PagedService] // nil: cached says what an operation needs
 }
 
 // memberLister is what MemberService adds to KeyedService.
@@ -37,21 +38,6 @@ type memberLister interface {
 	MembersVersion() uint64
 	Members() []config.Client
 }
-
-// forker is a service whose operations find out by themselves which pages they need (ahead.go).
-type forker interface {
-	// Try stops run at the first page that is not in memory. A stopped change must be rolled back.
-	Try(run func()) (done bool)
-	// Fork returns a copy for another goroutine, in O(1). Both share the pages that it reads. Only
-	// with repair does it ask other replicas for lost pages.
-	Fork(repair bool) PagedService
-}
-
-// placer is a Service that knows a key on the way to a node for which its Restore waits.
-type placer interface{ Place(d wire.Digest) []byte }
-
-// routiner is a Service with operations that need no checkpoint of their own (pbft.Config.Routine).
-type routiner interface{ Routine(op []byte) bool }
 
 // completed implements fullService, and never changes. The parts are embedded one level deeper than
 // Service, so that the methods which they all have are not ambiguous.
@@ -71,9 +57,9 @@ type parts struct {
 	KeyedService
 	RuledService
 	memberLister
-	placer
-	routiner
-	watchable
+	optional.Placer
+	optional.Routiner
+	optional.Watchable
 }
 
 func (c *completed) offers() offers { return c.own }
@@ -83,7 +69,7 @@ func (c *completed) offers() offers { return c.own }
 func withDefaults(s Service) fullService {
 	c := &completed{Service: s}
 	c.own.cached, _ = s.(CachedService)
-	c.own.forks, _ = s.(forker)
+	c.own.forks, _ = s.(optional.Forker[PagedService])
 	d := defaults{s}
 	c.PagedService, _ = part[PagedService](s, d)
 	c.FollowedService, c.own.effects = part[FollowedService](s, d)
@@ -93,9 +79,9 @@ func withDefaults(s Service) fullService {
 	c.KeyedService, c.own.keys = part[KeyedService](s, d)
 	c.RuledService, c.own.rules = part[RuledService](s, d)
 	c.memberLister, _ = part[MemberService](s, d)
-	c.placer, _ = part[placer](s, d)
-	c.routiner, _ = part[routiner](s, d)
-	c.watchable, _ = part[watchable](s, d)
+	c.Placer, _ = part[optional.Placer](s, d)
+	c.Routiner, _ = part[optional.Routiner](s, d)
+	c.Watchable, _ = part[optional.Watchable](s, d)
 	return c
 }
 

@@ -8,17 +8,6 @@ import (
 	"bfsd/replica/wire"
 )
 
-// watchable is a FollowedService whose state consists of objects. Without it, each change recalls
-// everything.
-type watchable interface {
-	// Changed returns the objects that the last Execute changed, of which the last made are new. The
-	// slice is valid until the next call.
-	Changed() (objects []lease.Object, made int)
-	// Watched returns the objects that a cache takes from the result of an operation that changes
-	// nothing. It depends on its arguments alone.
-	Watched(op, result []byte) []lease.Object
-}
-
 // followers connects a lease.Grantor to a driver.
 type followers struct {
 	driver  *Driver

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"bfsd/internal/optional"
 	"bfsd/replica/pbft"
 	"bfsd/replica/wire"
 )
@@ -14,14 +15,8 @@ import (
 //
 // The checkpoint takes the run's blocks over, and whoever needs a page or the request reads it there.
 
-// runMachine is a Machine whose log gives the pages of requests back.
-type runMachine interface {
-	// RecordRuns is Record, and returns a run for each gap, or none.
-	RecordRuns(r pbft.Persist) []wire.Run
-}
-
 func (d *Driver) record(e pbft.Persist) {
-	m, ok := d.machine.(runMachine)
+	m, ok := d.machine.(optional.RunMachine[pbft.Persist])
 	if !ok {
 		d.machine.Record(e)
 		return

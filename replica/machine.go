@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"bfsd/internal/optional"
 	"bfsd/replica/auth"
 	"bfsd/replica/pbft"
 	"bfsd/replica/wire"
@@ -9,7 +10,10 @@ import (
 // machine is the Machine of a Node in one epoch: links, a store and goroutines.
 type machine epochNode
 
-var _ Machine = (*machine)(nil)
+var (
+	_ Machine                           = (*machine)(nil)
+	_ optional.RunMachine[pbft.Persist] = (*machine)(nil)
+)
 
 // Now implements Machine.
 func (m *machine) Now() int64 { return m.now() }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"bfsd/fsstate"
+	"bfsd/internal/optional"
 	"bfsd/internal/tree"
 	"bfsd/replica"
 	"bfsd/replica/transfer"
@@ -27,12 +28,20 @@ type Service struct {
 }
 
 var (
-	_ replica.MemberService  = (*Service)(nil)
-	_ replica.EpochService   = (*Service)(nil)
-	_ replica.PagedService   = (*Service)(nil)
-	_ replica.TreeService    = (*Service)(nil)
-	_ replica.RuledService   = (*Service)(nil)
-	_ replica.ElidingService = (*Service)(nil)
+	_ replica.MemberService   = (*Service)(nil)
+	_ replica.EpochService    = (*Service)(nil)
+	_ replica.PagedService    = (*Service)(nil)
+	_ replica.TreeService     = (*Service)(nil)
+	_ replica.RuledService    = (*Service)(nil)
+	_ replica.ElidingService  = (*Service)(nil)
+	_ replica.FollowedService = (*Service)(nil)
+	_ replica.LostPage        = (*fsstate.LostPageError)(nil)
+
+	_ optional.Watchable                    = (*Service)(nil)
+	_ optional.Forker[replica.PagedService] = (*Service)(nil)
+	_ optional.Routiner                     = (*Service)(nil)
+	_ optional.Placer                       = (*Service)(nil)
+	_ optional.PlacedSnapshot               = snapshot{}
 )
 
 // New makes fs a replicated service, which then owns fs. maxSkew is the largest difference between the primary's

@@ -120,8 +120,8 @@ func (l *fileLoad) args() fsstate.Args {
 		return l.naming()
 	}
 	size := 1 + l.rng.IntN(64)
-	if l.rng.IntN(10) == 0 {
-		size = 1 + l.rng.IntN(10_000)
+	if l.rng.IntN(3) == 0 {
+		size = 1 + l.rng.IntN(12_000)
 	}
 	switch l.rng.IntN(5) {
 	case 0:

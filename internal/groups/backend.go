@@ -52,6 +52,8 @@ func (b *Backend) Invoke(ctx context.Context, op *fsop.Op) (fsop.Result, *fsop.A
 	return result, answer, err
 }
 
+var _ nfs.ThrottledBackend = (*Backend)(nil)
+
 // Throttled implements nfs.ThrottledBackend.
 func (b *Backend) Throttled() bool {
 	next, ok := b.next.(nfs.ThrottledBackend)

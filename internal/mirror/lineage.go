@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 
 	"bfsd/fsstate"
+	"bfsd/internal/optional"
 	"bfsd/internal/tree"
 	"bfsd/replica/wire"
 )
@@ -61,6 +62,8 @@ func (n numbers) freePair(slots int) (_ wire.Slot, ok bool) {
 	}
 	return free[rand.N(len(free))], true
 }
+
+var _ optional.Marker = (*Mirror)(nil)
 
 // Mark ends a transfer.Copy. It refuses a draft that lacks the last run's mark, and otherwise leaves
 // that of this run. order orders a request in one of the client's slots, and returns its number.

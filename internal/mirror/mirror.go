@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"bfsd/internal/clusterdir"
+	"bfsd/internal/optional"
 	"bfsd/internal/tree"
 	"bfsd/replica/auth/atomicfile"
 	"bfsd/replica/transfer"
@@ -139,6 +140,8 @@ func (m *Mirror) Restore(root wire.Digest, fetch transfer.Fetch, kept func(bytes
 	}
 	return err
 }
+
+var _ optional.Placer = (*Mirror)(nil)
 
 // Place returns a key on the way to a node that Restore waits for.
 func (m *Mirror) Place(d wire.Digest) []byte {

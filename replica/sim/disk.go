@@ -19,6 +19,9 @@ type disk struct {
 	stable   *checkpoint
 	lost     bool // the state of stable
 
+	keptRuns wire.Seq // the runs from this batch on outlast their records
+	firstRun wire.Seq // those of earlier batches are gone
+
 	cache *transfer.Cache // of interrupted state transfers
 
 	doubt *pbft.Doubt // nil: the disk has all synced records, and the replica knows it
@@ -33,6 +36,7 @@ type logRecord struct {
 	view wire.View
 	data []byte
 	lazy bool
+	gaps []wire.Gap // the pages in data
 }
 
 // checkpoint is a state with its certificate. The pages are read from the frozen state on demand.
@@ -42,7 +46,7 @@ func (d *disk) append(e pbft.Persist) {
 	if d.appended++; !e.Lazy {
 		d.needed = d.appended
 	}
-	d.log = append(d.log, logRecord{d.appended, e.Seq, e.View, e.Record, e.Lazy})
+	d.log = append(d.log, logRecord{d.appended, e.Seq, e.View, wire.FillGaps(e.Record, e.Gaps), e.Lazy, e.Gaps})
 }
 
 // synced makes the records up to a position durable.
@@ -67,6 +71,7 @@ func (d *disk) crash(survivors uint64) {
 // durable one.
 func (d *disk) adopt(c *checkpoint) {
 	d.stable, d.lost = c, false
+	d.firstRun = min(d.keptRuns, c.At.Seq+1)
 	view := uint64(0)
 	for _, r := range d.log {
 		if r.seq == 0 && r.n <= d.durable {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"sync/atomic"
 
+	"bfsd/internal/optional"
 	"bfsd/internal/tree"
 	"bfsd/replica"
 	"bfsd/replica/wire"
@@ -36,7 +37,13 @@ type kvService struct {
 // kvSkewMax is the largest difference between a proposed time and the local clock, in nanoseconds.
 const kvSkewMax = int64(1e9)
 
-var _ replica.RuledService = (*kvService)(nil)
+var (
+	_ replica.RuledService                  = (*kvService)(nil)
+	_ replica.FollowedService               = (*kvService)(nil)
+	_ replica.WorkService                   = (*kvService)(nil)
+	_ optional.Watchable                    = (*kvService)(nil)
+	_ optional.Forker[replica.PagedService] = (*kvService)(nil)
+)
 
 func newKV() replica.Service {
 	s := &kvService{tree: tree.New()}
@@ -127,8 +134,11 @@ func (s *kvService) Work(op []byte) int {
 	return 0
 }
 
-// parseKV splits "VERB KEY VALUE"; invalid input has verb 0.
+// parseKV splits "VERB KEY VALUE"; invalid input has verb 0. Whole pages after a change are padding.
 func parseKV(op []byte) (verb byte, key string, value []byte) {
+	if changesKey(op) {
+		op = op[:len(op)%wire.PageSize]
+	}
 	if len(op) == 0 {
 		return 0, "", nil
 	}
@@ -138,6 +148,8 @@ func parseKV(op []byte) (verb byte, key string, value []byte) {
 	name, value, _ := bytes.Cut(op[2:], []byte(" "))
 	return op[0], string(name), value
 }
+
+func changesKey(op []byte) bool { return len(op) > 0 && (op[0] == 's' || op[0] == 'm') }
 
 // The time and the rules are replicated state too, under keys that no operation reaches.
 const (

@@ -205,8 +205,11 @@ func (l *liar) hides(to wire.Principal, m wire.Message) bool {
 	if l.withheld && (vote && l.courted[b] != nil || refuses(m)) {
 		return true
 	}
-	victim := to.Role == wire.RoleReplica && l.w.plot.victims[to.ID]
-	switch l.tells[m.Kind()] {
+	return l.tells[m.Kind()].excludes(to.Role == wire.RoleReplica && l.w.plot.victims[to.ID])
+}
+
+func (a audience) excludes(victim bool) bool {
+	switch a {
 	case victims:
 		return !victim
 	case bystanders:

@@ -1,13 +1,17 @@
 package sim
 
 import (
+	"bfsd/internal/optional"
 	"bfsd/replica"
 	"bfsd/replica/auth"
 	"bfsd/replica/pbft"
 	"bfsd/replica/wire"
 )
 
-var _ replica.Machine = (*node)(nil)
+var (
+	_ replica.Machine                   = (*node)(nil)
+	_ optional.RunMachine[pbft.Persist] = (*node)(nil)
+)
 
 // Record implements replica.Machine.
 func (n *node) Record(r pbft.Persist) { n.disk.append(r) }
@@ -64,7 +68,10 @@ func (n *node) hashing() int64 {
 }
 
 // Store implements replica.Machine.
-func (n *node) Store(c checkpoint) { n.write(c, nil) }
+func (n *node) Store(c checkpoint) {
+	n.keepRuns()
+	n.write(c, nil)
+}
 
 // write makes checkpoints durable one after another, and then calls then.
 func (n *node) write(c checkpoint, then func()) {
@@ -150,6 +157,10 @@ func (n *node) Watch(e pbft.Effect) {
 		if n.breaksPromises() {
 			n.Send(clientPrincipal(e.Reply.Client), e.Reply)
 		}
+	case pbft.Release:
+		n.w.stats.stubs++
+	case pbft.SendLogged:
+		n.checkStubs(e)
 	case pbft.Committed:
 		n.oncePersistent(func() { n.w.check.committed(n, e.Seq) })
 	case pbft.Rollback:
@@ -174,7 +185,10 @@ func (n *node) Watch(e pbft.Effect) {
 }
 
 // Executed implements replica.Machine.
-func (n *node) Executed(e *pbft.Execute, results [][]byte) { n.w.check.executed(n, *e, results) }
+func (n *node) Executed(e *pbft.Execute, results [][]byte) {
+	n.checkRuns(e)
+	n.w.check.executed(n, *e, results)
+}
 
 // Queried implements replica.Machine.
 func (*node) Queried() {}

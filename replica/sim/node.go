@@ -117,7 +117,7 @@ func (n *node) start() {
 		n.build.bound = 0
 		n.disk = newDisk(&pbft.Doubt{Nonce: n.nonce(), New: true})
 	}
-	rec := pbft.Recovered{Records: n.disk.records(), Doubt: n.disk.doubt}
+	rec := pbft.Recovered{Records: n.disk.records(), Runs: n.recoveredRuns(), Doubt: n.disk.doubt}
 	if d := rec.Doubt; d != nil && !d.New {
 		rec.Doubt = &pbft.Doubt{Nonce: n.nonce(), View: n.disk.view, ViewKnown: d.ViewKnown}
 	}

@@ -69,6 +69,8 @@ type plan struct {
 	siege          *siege    // not nil: it is a siege
 	volatile       bool      // durability memory: a replica loses everything when it stops
 	lazyRules      uint32    // from which on votes are lazy, if proposals are early
+	blaming        bool      // traitors invent BLAMEs, beside their other lies
+	blamesTo       audience  // gets these
 	secret         uint64
 	coreTickEvery  int64
 	requestTimeout int64
@@ -324,6 +326,8 @@ func (p *plan) String() string {
 		{"following", p.following},
 		{"mixed-releases", p.mixed},
 		{"cold", p.cold},
+		{"stubs", p.core.LeaveGaps},
+		{"false-blames", p.blaming},
 		{"linked", p.linked},
 		{"restarting", p.restarting},
 		{"random-advice", p.misled > 0},

@@ -66,6 +66,8 @@ type Stats struct {
 	Episodes           [firstKinds]int64 // by kind: see Episodes. AllEpisodes has further kinds
 	later              [episodeKinds - firstKinds]int64
 	cached             [cacheEvents]int64
+	stubs, rereads     int64 // large requests that have left memory; messages that needed them again
+	falseBlames        int64
 	Simulated, Healing int64 // nanoseconds: in all, and from the end of the faults until all pending operations completed
 }
 
@@ -73,7 +75,7 @@ type Stats struct {
 func (s *Stats) Add(o Stats) {
 	healing := max(s.Healing, o.Healing)
 	for field, count := range reflect.ValueOf(s).Elem().Fields() {
-		if count.CanInt() {
+		if count.CanInt() && field.IsExported() {
 			count.SetInt(count.Int() + reflect.ValueOf(o).FieldByIndex(field.Index).Int())
 		}
 	}
@@ -83,6 +85,9 @@ func (s *Stats) Add(o Stats) {
 	for e, count := range o.cached {
 		s.cached[e] += count
 	}
+	s.stubs += o.stubs
+	s.rereads += o.rereads
+	s.falseBlames += o.falseBlames
 	s.Healing = healing
 }
 
@@ -98,6 +103,12 @@ func Run(o Options) (Stats, *Failure) {
 	p := draw(stream(o.Seed, streamPlan), o)
 	if _, kv := o.Scenario.New().(*kvService); kv {
 		p.drawLater(stream(o.Seed, streamLater))
+	}
+	timed := p.siege != nil || p.blameless // these compare calls, which must be alike
+	p.core.LeaveGaps = !timed && p.secret>>25%8 > 0
+	if p.secret>>35%4 == 0 {
+		p.blamesTo = audience(p.secret >> 37 % uint64(nobody))
+		p.blaming = true
 	}
 	return run(o, p)
 }

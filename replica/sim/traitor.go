@@ -224,8 +224,25 @@ func (t *traitor) tick() {
 	if t.does(stuffing, 20) {
 		t.stuff(info)
 	}
+	if w.plan.blaming && t.rng.IntN(4) == 0 {
+		t.blame()
+	}
 	if w.operator != nil {
 		t.confuseEpochs()
+	}
+}
+
+// blame wishes for the end of each receiver's view, without a reason.
+func (t *traitor) blame() {
+	w := t.n.w
+	if siege := w.plan.siege; siege != nil && (t.member == nil || siege.silent) {
+		return
+	}
+	for _, n := range w.nodes {
+		if n.up && n.id != t.n.id && !w.plan.blamesTo.excludes(w.plot.victims[n.id]) {
+			w.stats.falseBlames++
+			t.say(n.id, &wire.Blame{View: n.driver.Info().View, Replica: t.n.id, Lost: t.rng.IntN(2) == 0})
+		}
 	}
 }
 

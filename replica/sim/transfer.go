@@ -31,6 +31,7 @@ const fetchRetry = 25 * time.Millisecond
 
 // Fetch implements replica.Machine: it starts a state transfer, in place of the current one.
 func (n *node) Fetch(e pbft.FetchState) {
+	n.keepRuns()
 	n.stopTransfer()
 	t := &restoring{e: e}
 	t.Fetcher = transfer.NewFetcher(e.Root, e.Sources, n.disk.cache, func(to wire.ReplicaID, digests []wire.Digest) {

@@ -232,6 +232,7 @@ func (s *session) begin() {
 		s.op, s.isRead = s.workload.Next(s.last)
 	}
 	s.wished = nil
+	s.op = u.pad(s.op)
 	value, cached := s.consult()
 	s.at = w.check.invoked(Operation{Client: u.id, Op: s.op, ReadOnly: s.isRead})
 	if cached {
@@ -242,7 +243,7 @@ func (s *session) begin() {
 	s.cancel, s.over = cancel, false
 	s.next, s.stop = iter.Pull(func(yield func(struct{}) bool) {
 		s.yield = yield
-		s.out, s.err = u.calls.Call(ctx, client.Operation{Op: s.op, ReadOnly: s.isRead})
+		s.out, s.err = u.calls.Call(ctx, client.Operation{Op: s.op, Labels: u.labels(s.op), ReadOnly: s.isRead})
 	})
 	u.wake()
 }

@@ -10,6 +10,7 @@ import (
 
 	"bfsd/internal/epoch"
 	"bfsd/internal/epoch/follow"
+	"bfsd/internal/optional"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
 	"bfsd/replica/transport"
@@ -42,14 +43,6 @@ type Target interface {
 	Restore(root wire.Digest, fetch Fetch, kept func(bytes uint64), each func(key, value []byte) error) error
 	// Replies calls yield for every reply that the state records, in order of client and slot.
 	Replies(yield func(c wire.ClientID, slot wire.Slot, number uint64, result []byte) bool)
-}
-
-// markingTarget is a Target that leaves a mark in the reply table, to recognise the group's history
-// by it later.
-type markingTarget interface {
-	// Mark is called when the copy is whole, in place of the last probe. It must call order, which
-	// orders the probe in one of the client's slots and returns its number. Other probes use slot 0.
-	Mark(self wire.ClientID, slots int, order func(wire.Slot) (uint64, error)) error
 }
 
 // Copied identifies the copied state and proves its root.
@@ -174,7 +167,7 @@ func (c *copier) probe(ctx context.Context) error {
 
 // lastProbe orders the probe after the copy.
 func (c *copier) lastProbe(ctx context.Context) error {
-	t, ok := c.o.Service.(markingTarget)
+	t, ok := c.o.Service.(optional.Marker)
 	if !ok {
 		return c.probe(ctx)
 	}
@@ -210,7 +203,7 @@ func (c *copier) fetch(ctx context.Context, at wire.CheckpointRef) error {
 		sources[i] = wire.ReplicaID(i)
 	}
 	place := func(wire.Digest) []byte { return nil }
-	if placing, ok := c.o.Service.(placingTarget); ok {
+	if placing, ok := c.o.Service.(optional.Placer); ok {
 		place = placing.Place
 	}
 	f := c.Fetcher(at.Root, sources, NoCache(), place)

@@ -1,18 +1,9 @@
 package transfer
 
-import "bfsd/replica/wire"
-
-// placedSnapshot is a Snapshot that finds nodes by their places (wire.Place).
-type placedSnapshot interface {
-	// NodeAt is Node for a node on the way to a key.
-	NodeAt(d wire.Digest, key []byte) ([]byte, bool)
-}
-
-// placingTarget is a service that knows where the nodes belong that its Restore waits for.
-type placingTarget interface {
-	// Place returns a key on the way to such a node; nil if it is not known.
-	Place(d wire.Digest) (key []byte)
-}
+import (
+	"bfsd/internal/optional"
+	"bfsd/replica/wire"
+)
 
 // WithPlaces returns the digests for a FETCH, each after its place if place knows that.
 func WithPlaces(digests []wire.Digest, place func(wire.Digest) (key []byte)) []wire.Digest {
@@ -28,7 +19,7 @@ func WithPlaces(digests []wire.Digest, place func(wire.Digest) (key []byte)) []w
 
 // nodesOf returns those nodes of a FETCH that a state has.
 func nodesOf(state Snapshot, digests []wire.Digest) (nodes [][]byte) {
-	placed, _ := state.(placedSnapshot)
+	placed, _ := state.(optional.PlacedSnapshot)
 	var place []byte
 	for _, d := range digests {
 		if key, ok := wire.PlaceKey(d); ok {

@@ -4,6 +4,7 @@ import (
 	"net"
 	"time"
 
+	"bfsd/internal/optional"
 	"bfsd/replica/wire"
 )
 
@@ -29,7 +30,7 @@ func (t *Transport) Progress(to wire.Principal) (in, out, moved uint64) {
 // unacknowledged returns how many bytes of a connection the peer's machine has not confirmed. The operating system takes
 // megabytes from a process long before a slow uplink does.
 func unacknowledged(c net.Conn) int {
-	if simulated, ok := c.(interface{ Unacknowledged() int }); ok {
+	if simulated, ok := c.(optional.SimulatedConn); ok {
 		return simulated.Unacknowledged()
 	}
 	return max(0, kernelQueue(c))
@@ -44,7 +45,7 @@ func (t *Transport) RoundTrip(to wire.Principal) time.Duration {
 }
 
 func roundTrip(c net.Conn) time.Duration {
-	if simulated, ok := c.(interface{ RoundTrip() time.Duration }); ok {
+	if simulated, ok := c.(optional.SimulatedConn); ok {
 		return simulated.RoundTrip()
 	}
 	return kernelRoundTrip(c)

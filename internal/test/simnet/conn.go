@@ -8,6 +8,8 @@ import (
 	"slices"
 	"syscall"
 	"time"
+
+	"bfsd/internal/optional"
 )
 
 // window is how many bytes of a connection may queue in one direction.
@@ -189,6 +191,8 @@ func (c *conn) end(why error) {
 		n.conns = slices.DeleteFunc(n.conns, func(other *conn) bool { return other == c || other == c.peer })
 	}
 }
+
+var _ optional.SimulatedConn = (*conn)(nil)
 
 // Unacknowledged is what an operating system knows of a real connection: the bytes that have not arrived.
 func (c *conn) Unacknowledged() (bytes int) {

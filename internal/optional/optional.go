@@ -1,0 +1,68 @@
+// Package optional has the interfaces that package replica looks for at run time, but does not export.
+// Without one it takes a slower way in silence. They stand here so that each implementation can have
+// the compiler check it:
+//
+//	var _ optional.Placer = (*Service)(nil)
+package optional
+
+import (
+	"time"
+
+	"bfsd/replica/wire"
+)
+
+// Watchable is a replica.FollowedService whose state consists of objects (lease.Object). Without it,
+// each change recalls everything.
+type Watchable interface {
+	// Changed returns the objects that the last Execute changed, of which the last made are new. The
+	// slice is valid until the next call.
+	Changed() (objects []uint64, made int)
+	// Watched returns the objects that a cache takes from the result of an operation that changes
+	// nothing. It depends on its arguments alone.
+	Watched(op, result []byte) []uint64
+}
+
+// Forker is a service whose operations find out by themselves which pages they need
+// (replica/ahead.go). S is replica.PagedService.
+type Forker[S any] interface {
+	// Try stops run at the first page that is not in memory. A stopped change must be rolled back.
+	Try(run func()) (done bool)
+	// Fork returns a copy for another goroutine, in O(1). Both share the pages that it reads. Only
+	// with repair does it ask other replicas for lost pages.
+	Fork(repair bool) S
+}
+
+// Routiner is a service with operations that need no checkpoint of their own (pbft.Config.Routine).
+type Routiner interface{ Routine(op []byte) bool }
+
+// Placer is a service that knows where the nodes belong that its Restore waits for.
+type Placer interface {
+	// Place returns a key on the way to such a node; nil if it is not known.
+	Place(d wire.Digest) (key []byte)
+}
+
+// PlacedSnapshot is a snapshot that finds nodes by their places (wire.Place).
+type PlacedSnapshot interface {
+	// NodeAt is Node for a node on the way to a key.
+	NodeAt(d wire.Digest, key []byte) ([]byte, bool)
+}
+
+// RunMachine is a replica.Machine whose log gives the pages of requests back. R is pbft.Persist.
+type RunMachine[R any] interface {
+	// RecordRuns is Record, and returns a run for each gap, or none.
+	RecordRuns(r R) []wire.Run
+}
+
+// Marker is a Target that leaves a mark in the reply table, to recognise the group's history
+// by it later.
+type Marker interface {
+	// Mark is called when the copy is whole, in place of the last probe. It must call order, which
+	// orders the probe in one of the client's slots and returns its number. Other probes use slot 0.
+	Mark(self wire.ClientID, slots int, order func(wire.Slot) (uint64, error)) error
+}
+
+// SimulatedConn is a connection that tells the transport what the kernel knows of a real one.
+type SimulatedConn interface {
+	Unacknowledged() (bytes int)
+	RoundTrip() time.Duration
+}
