@@ -19,7 +19,7 @@ func TestEveryGuardHasATest(t *testing.T) {
 	}
 	guards, _, _ = strings.Cut(guards, "\n## ")
 	named := regexp.MustCompile("`([a-z0-9/]+)\\.(Test\\w+)`")
-	removed := kit.Read(t, "../.ci/mutate")
+	removed := kit.Read(t, "../.ci/mutations.tsv")
 	rows, tests := 0, map[string]string{} // by package: the text of its tests
 	for line := range strings.Lines(guards) {
 		cells := strings.Split(strings.Trim(strings.TrimSpace(line), "|"), "|")
@@ -32,7 +32,7 @@ func TestEveryGuardHasATest(t *testing.T) {
 			t.Errorf("no test, or something that is none, holds this guard: %s", line)
 		}
 		if !slices.ContainsFunc(holding, func(test []string) bool { return strings.Contains(removed, "\nguard:"+test[2]+"\t") }) {
-			t.Errorf(".ci/mutate does not remove this guard: %s", cells[0])
+			t.Errorf(".ci/mutations.tsv does not remove this guard: %s", cells[0])
 		}
 		for _, test := range holding {
 			if _, ok := tests[test[1]]; !ok {

@@ -264,6 +264,11 @@ func TestAMutePrimaryCostsOneTimeoutAfter(t *testing.T) {
 			s.leave(0)
 			s.wait(1000 * millisecond)
 		},
+		"late votes of one backup": func(s *scene) {
+			s.delay(400*millisecond, func(e envelope) bool { return e.is(wire.KindPrepare) && e.from.ID == 3 })
+			s.calls(20)
+			s.wait(500 * millisecond)
+		},
 		"its own late votes": func(s *scene) {
 			s.delay(400*millisecond, func(e envelope) bool { return e.is(wire.KindPrepare) && e.from.ID == 1 })
 			s.calls(20)
