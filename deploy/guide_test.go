@@ -244,12 +244,12 @@ func (l *lab) readThroughLaptop(name, want string) {
 	}
 }
 
-// sh runs a command on a host. The command must succeed.
+// sh runs commands on a host. Each must succeed.
 func (l *lab) sh(host, command string) string {
 	l.t.Helper()
 	ctx, cancel := context.WithTimeout(l.t.Context(), commandTimeout)
 	defer cancel()
-	out, exit, err := l.run(ctx, host, command, nil)
+	out, exit, err := l.run(ctx, host, "set -e\n"+command, nil)
 	if err != nil || exit != 0 {
 		l.t.Fatalf("on %s: %s: %v, exit code %d\n%s\n%s", host, command, err, exit, out, l.logs())
 	}
@@ -322,9 +322,7 @@ func (l *lab) logs() string {
 // sourceTree returns a copy of the source tree to build in, with uncommitted work.
 func sourceTree(t *testing.T) string {
 	t.Helper()
-	if _, err := os.Stat("../.git"); err != nil {
-		prereq.Skip(t, "a git clone", err)
-	}
+	prereq.History(t, "HEAD")
 	dir := filepath.Join(t.TempDir(), "bfsd")
 	script := `git clone -q --shared .. "$1" && cd .. && git ls-files -z --cached --others --exclude-standard --deduplicate |
   while IFS= read -r -d '' f; do if [ -e "$f" ]; then printf '%s\0' "$f"; else rm -f "$1/$f"; fi; done | xargs -0 cp -a --parents -t "$1"`

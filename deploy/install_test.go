@@ -369,7 +369,8 @@ test "$(command -v bfsd)" = "$program" && cat "$program"`, nil)
 	// A machine that mounts with the unit of an earlier package keeps that unit.
 	out := c.sh("a.example", `cd /etc/systemd/system && rm mnt-bfsd.mount
 sed -i 's/^Options=.*/Options=vers=3,tcp,nofail/' /usr/lib/systemd/system/mnt-bfsd.mount
-dpkg --install /root/bfsd/bfsd_*.deb >/dev/null && test ! -e mnt-bfsd.mount
+dpkg --install /root/bfsd/bfsd_*.deb >/dev/null
+test ! -e mnt-bfsd.mount
 sed -i 's/^Options=.*/Options=vers=3,tcp,nofail/' /usr/lib/systemd/system/mnt-bfsd.mount
 mkdir -p remote-fs.target.wants && ln -s /usr/lib/systemd/system/mnt-bfsd.mount remote-fs.target.wants
 dpkg --install /root/bfsd/bfsd_*.deb >/dev/null && grep -h ^Options= mnt-bfsd.mount /usr/lib/systemd/system/mnt-bfsd.mount`)
@@ -381,7 +382,8 @@ dpkg --install /root/bfsd/bfsd_*.deb >/dev/null && grep -h ^Options= mnt-bfsd.mo
 	runs(released, "after the package's removal")
 	c.sh("a.example", "systemctl restart bfsd-replica@0")
 	// Without installed units, they depend on the package.
-	c.sh("a.example", `dpkg --install bfsd/bfsd_*.deb && rm /etc/systemd/system/bfsd-*.service
+	c.sh("a.example", `dpkg --install bfsd/bfsd_*.deb
+rm /etc/systemd/system/bfsd-*.service
 mkdir -p /etc/systemd/system/multi-user.target.wants && ln -s /usr/lib/systemd/system/bfsd-replica@.service /etc/systemd/system/multi-user.target.wants/bfsd-replica@0.service`)
 	if out := c.sh("a.example", "dpkg --remove bfsd && test ! -L /usr/local/bin/bfsd"); !strings.Contains(out, "cannot start again without this package: bfsd-replica@0.service") {
 		t.Errorf("the package does not say which services need it:\n%s", out)

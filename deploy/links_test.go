@@ -23,10 +23,9 @@ var (
 // pages are the Markdown files of the source tree.
 func pages(t *testing.T) []string {
 	t.Helper()
+	prereq.History(t, "HEAD")
 	out, err := exec.CommandContext(t.Context(), prereq.Program(t, "git"), "ls-files", "--cached", "--others", "--exclude-standard", "--deduplicate", "../*.md").Output()
-	if err != nil {
-		prereq.Skip(t, "a git clone", err)
-	}
+	kit.Must(t, err)
 	return slices.DeleteFunc(strings.Fields(string(out)), func(page string) bool {
 		_, err := os.Stat(page)
 		return err != nil // deleted, and not committed yet

@@ -159,8 +159,8 @@ func TestAMeasurementThatFailsIsRecordedAsSuch(t *testing.T) {
 		t.Fatalf("without a server: verified %v, %v; want an error", o.Verified, err)
 	}
 	_ = g.Stop() // it reports the death again
-	if took := time.Since(begun); took > 20*time.Second {
-		tier.OutOfTime(t, "the death was reported after %v, perhaps only by a call's timeout", took)
+	if took := time.Since(begun); took > callTimeout {
+		t.Errorf("the death was reported after %v, perhaps only by a call's timeout", took)
 	}
 	entries, _ := summarize([]observation{{key: key{Part: partGroups, Target: targetPlain}, Run: 1, Error: err.Error()}})
 	if len(entries) != 1 || entries[0].Failed != 1 || entries[0].P50 != nil {

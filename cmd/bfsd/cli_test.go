@@ -8,9 +8,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime/pprof"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"bfsd/internal/exit"
 	"bfsd/internal/listen"
@@ -22,13 +24,18 @@ import (
 
 func cliRun(t testing.TB, args ...string) (code int, stdout, stderr string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), harness.Patience)
+	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	var out bytes.Buffer
 	var errs kit.Buffer // a command may also say why it waits
+	watchdog := time.AfterFunc(harness.Patience, func() {
+		_ = pprof.Lookup("goroutine").WriteTo(&errs, 2) // a buffer takes all
+		cancel()
+	})
 	code = run(ctx, args, &out, &errs)
-	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		tier.OutOfTime(t, "bfsd %v has not ended after %v:\n%s%s", args, harness.Patience, &out, &errs)
+	inTime := watchdog.Stop()
+	if !inTime {
+		harness.Hung(t, "bfsd %v has not ended after %v:\n%s%s", args, harness.Patience, &out, &errs)
 	}
 	return code, out.String(), errs.String()
 }

@@ -25,10 +25,8 @@ func TestASignalEndsACommandThatIsBlocked(t *testing.T) {
 	} {
 		t.Run(line, func(t *testing.T) {
 			t.Parallel()
-			ctx, cancel := context.WithTimeout(t.Context(), harness.Patience)
-			defer cancel()
 			var errs kit.Buffer
-			cmd := harness.Local(t).Command(ctx, strings.Fields(line)...)
+			cmd := harness.Local(t).Command(t.Context(), strings.Fields(line)...)
 			cmd.Dir, cmd.Stderr = t.TempDir(), &errs
 			path := filepath.Join(cmd.Dir, "pipe")
 			if err := syscall.Mkfifo(path, 0o600); err != nil {
@@ -41,8 +39,7 @@ func TestASignalEndsACommandThatIsBlocked(t *testing.T) {
 			if err := cmd.Process.Signal(signal); err != nil {
 				t.Fatal(err)
 			}
-			err := cmd.Wait()
-			harness.InTime(t, ctx.Err())
+			err := harness.Wait(t, cmd)
 			if cmd.ProcessState.ExitCode() != exit.Failure {
 				t.Errorf("after the signal: %v: %s", err, &errs)
 			}
@@ -53,10 +50,8 @@ func TestASignalEndsACommandThatIsBlocked(t *testing.T) {
 // Exit code 1 would mean that a seed has failed.
 func TestAnInterruptedSimulationPrintsItsSummary(t *testing.T) {
 	tier.Long(t)
-	ctx, cancel := context.WithTimeout(t.Context(), harness.Patience)
-	defer cancel()
 	var out kit.Buffer
-	cmd := harness.Local(t).Command(ctx, "sim", "--duration", "10m")
+	cmd := harness.Local(t).Command(t.Context(), "sim", "--duration", "10m")
 	cmd.Stdout, cmd.Stderr = &out, &out
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -73,8 +68,7 @@ func TestAnInterruptedSimulationPrintsItsSummary(t *testing.T) {
 	if err := cmd.Process.Signal(syscall.SIGINT); err != nil {
 		t.Fatal(err)
 	}
-	err := cmd.Wait()
-	harness.InTime(t, ctx.Err())
+	err := harness.Wait(t, cmd)
 	if err != nil || !strings.Contains(out.String(), ", 0 failed") {
 		t.Errorf("after the signal: %v: %s", err, &out)
 	}

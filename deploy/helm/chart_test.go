@@ -108,10 +108,9 @@ func TestManifestsApplyOverThoseOfAnEarlierRelease(t *testing.T) {
 	tier.Long(t)
 	c := newControlPlane(t)
 	for _, release := range []string{"542be88", "c4df344", "3953119"} {
+		prereq.History(t, release)
 		old, err := exec.Command(prereq.Program(t, "git"), "-C", "..", "archive", release, ".").Output()
-		if err != nil {
-			prereq.Skip(t, "the history (git fetch --unshallow)", err)
-		}
+		kit.Must(t, err)
 		kit.Write(t, c.path("old.tar"), string(old), 0o644)
 		c.run("rm -rf old; mkdir old; tar -xf old.tar -C old; kubectl apply -f old/kubernetes")
 	}

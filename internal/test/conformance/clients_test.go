@@ -113,9 +113,9 @@ func checkTwoClients(t *testing.T, v version) {
 		y := b.mountWith(kernelclient.MountOptions{Port: secondPort, Extra: uncached}) + "/shared"
 		a.script("echo one > " + x + "/n")
 		b.script(fmt.Sprintf("test -e %[1]s/n; mv %[1]s/n %[1]s/m; mkdir %[1]s/e; ! test -e %[1]s/n", y))
-		a.script(fmt.Sprintf("! test -e %[1]s/n; grep -q one %[1]s/m; test -d %[1]s/e; mv %[1]s/m %[1]s/e/; chmod 600 %[1]s/e/m", x))
-		b.script(fmt.Sprintf("test $(stat -c %%a %[1]s/e/m) = 600; ! rmdir %[1]s/e 2>/dev/null; rm -r %[1]s/e", y))
-		a.script(fmt.Sprintf("! test -e %[1]s/e; ! ls %[1]s | grep -q '^[emn]$'", x))
+		a.script(fmt.Sprintf("test ! -e %[1]s/n; grep -q one %[1]s/m; test -d %[1]s/e; mv %[1]s/m %[1]s/e/; chmod 600 %[1]s/e/m", x))
+		b.script(fmt.Sprintf("test $(stat -c %%a %[1]s/e/m) = 600; ! rmdir %[1]s/e 2>/dev/null || exit 1; rm -r %[1]s/e", y))
+		a.script(fmt.Sprintf("test ! -e %[1]s/e; ! ls %[1]s | grep -q '^[emn]$'", x))
 
 		// Only version 4 keeps a removed file for the processes of another machine that have it open.
 		want, wantExit := "Stale file handle", 1

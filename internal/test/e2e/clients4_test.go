@@ -110,7 +110,7 @@ func TestLocksOfMachinesWithTheirOwnGateways(t *testing.T) {
 			if t.Failed() {
 				t.FailNow()
 			}
-			if !finished {
+			if !finished { // a guest has frozen
 				tier.OutOfTime(t, "%q has left the machines in an unknown state", name)
 			}
 		}
@@ -210,7 +210,7 @@ func cutOff(t *testing.T, losesGateway int) (comeBack func()) {
 		for i := range machines {
 			for !desk.ask(t, lockRequest{File: fmt.Sprint("f", i), Kind: "flock", Type: unix.F_WRLCK}).Held {
 				if time.Since(began) > 5*time.Minute {
-					tier.OutOfTime(t, "the lock stays with a machine that is cut off")
+					harness.Hung(t, "the lock stays with a machine that is cut off")
 				}
 				time.Sleep(2 * time.Second) // no event announces it
 			}

@@ -109,7 +109,7 @@ func TestKillingReplicasLosesNothingThatWasAcknowledged(t *testing.T) {
 				t.Fatalf("cycle %d, killed %v: %v", cycle, struck, err)
 			}
 		case <-time.After(harness.Patience):
-			tier.OutOfTime(t, "cycle %d, killed %v: the writers stand still; %+v%s", cycle, struck, r.Status(r.dir), g.Threads())
+			harness.Hung(t, "cycle %d, killed %v: the writers stand still; %+v%s", cycle, struck, r.Status(r.dir), g.Threads())
 		}
 		r.longest = max(r.longest, time.Since(started))
 		r.verify(cycle)

@@ -206,7 +206,7 @@ func grantedBy(t *testing.T, done <-chan lockAnswer, deadline time.Duration) {
 	t.Helper()
 	took := granted(t, done)
 	if took > deadline {
-		tier.OutOfTime(t, "the lock came after %v, too late to tell what has brought it", took)
+		harness.Hung(t, "the lock came after %v, too late to tell what has brought it", took)
 	}
 }
 

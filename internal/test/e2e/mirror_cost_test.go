@@ -49,7 +49,7 @@ func (m *mirrored) runUntil(written int) mirrorCost {
 	began := time.Now()
 	for !printedRoot.MatchString(run.Output.String()) && count("io", "wchar:") < written {
 		if time.Since(began) > harness.Patience {
-			tier.OutOfTime(m.T, "bfsd mirror has not written %d bytes, and says:\n%s", written, run.Output)
+			harness.Hung(m.T, "bfsd mirror has not written %d bytes, and says:\n%s", written, run.Output)
 		}
 		time.Sleep(2 * time.Millisecond) // harness.Await would miss most moments
 	}

@@ -142,7 +142,7 @@ func (b *switchboard) loseAnswer(t *testing.T, op nfsv4.NfsOpnum4, call func() e
 		case err := <-ended:
 			t.Fatalf("the call ended without that operation: %v", err)
 		case <-time.After(harness.Patience):
-			tier.OutOfTime(t, "the operation was not answered")
+			harness.Hung(t, "the operation was not answered")
 		}
 		meanwhile()
 		b.mu.Lock()

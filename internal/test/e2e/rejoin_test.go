@@ -46,7 +46,7 @@ func awaitCaughtUp(s *harness.Site, dir string, id uint32, within time.Duration)
 			return seen
 		}
 	}
-	tier.OutOfTime(s.T, "replica %d does not catch up within %v; its last words: %+v", id, within, s.Status(dir).Replicas)
+	harness.Hung(s.T, "replica %d does not catch up within %v; its last words: %+v", id, within, s.Status(dir).Replicas)
 	return nil
 }
 

@@ -69,7 +69,7 @@ cp -a . `+mounts[0]+"\ncp -a . "+mounts[1])
 	}
 
 	u.bfsd("quota set --export / --bytes 30MiB")
-	if out := harness.RunScript(t, guest, "cd "+mounts[1]+"; df --output=size -m .; ! dd if=/dev/zero of=more bs=1M count=25 conv=fsync 2>&1; rm more"); !strings.Contains(out, " 30\n") || !strings.Contains(out, "quota exceeded") {
+	if out := harness.RunScript(t, guest, "cd "+mounts[1]+"; df --output=size -m .; ! dd if=/dev/zero of=more bs=1M count=25 conv=fsync 2>&1 || exit 1; rm more"); !strings.Contains(out, " 30\n") || !strings.Contains(out, "quota exceeded") {
 		t.Errorf("with a quota of the export: %s", out)
 	}
 	u.bfsd("quota off")
@@ -162,7 +162,7 @@ func TestAFullFileSystemNamesTheFewestSnapshots(t *testing.T) {
 			run("cp /mnt/image image")
 			u.bfsd(fmt.Sprint("snapshot create hour", hour))
 		}
-		says(t, run("! cp /mnt/image image 2>&1; : >image; head -c 7M /mnt/image >rest"), "No space left")
+		says(t, run("! cp /mnt/image image 2>&1 || exit 1; : >image; head -c 7M /mnt/image >rest"), "No space left")
 		advice := "by giving up 1 snapshot for ever: bfsd snapshot delete hour0\n"
 		u.await("the replicas to weigh their snapshots", func(all []harness.Replica) bool {
 			return !slices.ContainsFunc(all, func(r harness.Replica) bool { return r.Files == nil || r.Files.Surplus == nil })

@@ -31,7 +31,7 @@ fails bob ls talk/.snapshot/$s/`,
 		"cd .. leads into no closed home", `alice mkdir -p home/work`,
 		`alice 'chmod 700 home && echo new >home/work/plan'
 mkfifo -m 666 /mnt/there$s /mnt/go$s
-bob "cd .snapshot/$s/home/work; echo >/mnt/there$s; read </mnt/go$s; test -d ../../home/work && ! cat ../../plan" &
+bob "cd .snapshot/$s/home/work; echo >/mnt/there$s; read </mnt/go$s; test -d ../../home/work && ! cat ../../plan || exit 1" &
 read -r _ </mnt/there$s
 alice ls -l home/work/.snapshot
 echo >/mnt/go$s; wait $!`,

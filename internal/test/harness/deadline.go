@@ -10,22 +10,26 @@ import (
 	"testing"
 	"time"
 
+	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 )
 
 // Patience is the one deadline of a test with real processes: how long it waits for what must
-// happen. It bounds a hang only, and a test that misses it ends by tier.OutOfTime. Limits on pauses
+// happen. It bounds a hang only, and a test that misses it ends by Hung. Limits on pauses
 // belong in simulated time (internal/test/limits).
-const Patience = 3 * time.Minute
+const Patience = 5 * time.Minute
+
+// deadline is Patience, except in the tests of this package.
+var deadline = Patience
 
 // Await polls until the condition holds, as no event comes from other processes.
 func Await(t testing.TB, what string, holds func() bool, state func() string) {
 	t.Helper()
 	for began := time.Now(); !holds(); {
 		waited := time.Since(began)
-		if waited > Patience {
-			tier.OutOfTime(t, "waited %v for %s; it is: %s", Patience, what, state())
+		if waited > deadline {
+			Hung(t, "waited %v for %s; it is: %s", Patience, what, state())
 		}
 		time.Sleep(min(50*time.Millisecond+waited/20, time.Second))
 	}
@@ -36,8 +40,8 @@ func Receive[T any](t testing.TB, what string, from <-chan T) (value T) {
 	t.Helper()
 	select {
 	case value = <-from:
-	case <-time.After(Patience):
-		tier.OutOfTime(t, "waited %v for %s", Patience, what)
+	case <-time.After(deadline):
+		Hung(t, "waited %v for %s", Patience, what)
 	}
 	return value
 }
@@ -45,9 +49,11 @@ func Receive[T any](t testing.TB, what string, from <-chan T) (value T) {
 // InTime ends the test if err is a deadline that a guest or another process has missed.
 func InTime(t testing.TB, err error) {
 	t.Helper()
-	frozen := errors.Is(err, syscall.ETIMEDOUT)
-	if frozen || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) {
+	if errors.Is(err, kernelclient.ErrFrozen) {
 		tier.OutOfTime(t, "%v", err)
+	}
+	if errors.Is(err, syscall.ETIMEDOUT) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) {
+		Hung(t, "%v", err)
 	}
 }
 
@@ -63,11 +69,19 @@ func Finish(t testing.TB, cmd *exec.Cmd) error {
 	t.Helper()
 	cmd.WaitDelay = Patience // its children may keep its output open
 	kit.Must(t, cmd.Start())
-	deadline := time.AfterFunc(Patience, func() { _ = cmd.Process.Kill() }) // it may just have ended
+	return Wait(t, cmd)
+}
+
+// Wait is Finish for a command that has started.
+func Wait(t testing.TB, cmd *exec.Cmd) error {
+	t.Helper()
+	ended := make(chan struct{})
+	watchdog := time.AfterFunc(deadline, func() { quit(cmd.Process, ended) })
 	err := cmd.Wait()
-	inTime := deadline.Stop()
+	close(ended)
+	inTime := watchdog.Stop()
 	if !inTime {
-		tier.OutOfTime(t, "%v has not ended after %v, and has said:\n%v", cmd.Args, Patience, cmd.Stderr)
+		Hung(t, "%v has not ended after %v, and has said:\n%v", cmd.Args, Patience, cmd.Stderr)
 	}
 	return err
 }

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"bfsd/internal/test/kit"
-	"bfsd/internal/test/tier"
 )
 
 // Server is a running bfsd process.
@@ -22,7 +21,8 @@ type Server struct {
 	Ended  chan struct{}
 	Err    error
 
-	mayFail bool // the test does not care how it ends
+	test    string // the name of the test that has launched it
+	mayFail bool   // the test does not care how it ends
 }
 
 // Launch runs a bfsd process until the test ends.
@@ -38,12 +38,15 @@ func (s *Site) Launch(cmd *exec.Cmd) *Server {
 		srv.Err = cmd.Wait()
 		close(srv.Ended)
 	}()
+	srv.test = s.T.Name()
+	launched.Store(srv, nil)
 	watchdog := time.AfterFunc(s.Lifetime(), func() {
 		s.T.Errorf("the test is stuck: killing %v after %v", cmd.Args, s.Lifetime())
-		_ = cmd.Process.Kill() // it may have ended
+		srv.quit()
 	})
 	s.T.Cleanup(func() {
 		watchdog.Stop()
+		launched.Delete(srv)
 		kit.MustNotDiverge(s.T, fmt.Sprint(cmd.Args), srv.Output.String())
 		srv.Stop()
 		if s.T.Failed() || s.T.Skipped() { // tier.OutOfTime may skip
@@ -67,8 +70,8 @@ func (srv *Server) AwaitReady() *Server {
 	case <-srv.Ready:
 	case <-srv.Ended:
 		s.T.Fatalf("%v ended before it was ready (%v):\n%s", args, srv.Err, srv.Output)
-	case <-time.After(Patience):
-		tier.OutOfTime(s.T, "%v was not ready after %v:\n%s", args, Patience, srv.Output)
+	case <-time.After(deadline):
+		Hung(s.T, "%v was not ready after %v", args, Patience)
 	}
 	return srv
 }
@@ -108,10 +111,9 @@ func (srv *Server) Stop() {
 		if srv.Err != nil && !srv.mayFail {
 			srv.site.T.Errorf("bfsd ended with %v:\n%s", srv.Err, srv.Output)
 		}
-	case <-time.After(Patience):
-		_ = srv.Cmd.Process.Kill()
-		Receive(srv.site.T, "a killed process to end", srv.Ended)
-		tier.OutOfTime(srv.site.T, "bfsd did not end %v after SIGTERM:\n%s", Patience, srv.Output)
+	case <-time.After(deadline):
+		srv.quit()
+		srv.site.T.Fatalf("bfsd did not end %v after SIGTERM:\n%s", Patience, srv.Output)
 	}
 }
 

@@ -2,6 +2,7 @@ package kernelclient
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -25,6 +26,21 @@ const (
 	processesShown = 40
 )
 
+// ErrFrozen says that a guest's kernel has stopped answering, which no NFS server can cause.
+var ErrFrozen = errors.New("it froze")
+
+// Frozen returns the error of a guest that has frozen, or nil if none has.
+func (n *Network) Frozen() error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, g := range n.guests {
+		if err := context.Cause(g.life); errors.Is(err, ErrFrozen) {
+			return fmt.Errorf("guest %s: %w", g.Address(), err)
+		}
+	}
+	return nil
+}
+
 // limitSilence makes reads from a guest's connection fail after the given time without an answer.
 func limitSilence(conn *net.TCPConn, silence time.Duration) error {
 	raw, err := conn.SyscallConn()
@@ -46,7 +62,7 @@ func (g *Guest) connectionLost(err error) error {
 	if !errors.Is(err, unix.ETIMEDOUT) {
 		return err
 	}
-	return fmt.Errorf("it froze: it answered nothing for %v: %w%s", g.options.SilenceMax, err, g.processStates())
+	return fmt.Errorf("%w: it answered nothing for %v: %w%s", ErrFrozen, g.options.SilenceMax, err, g.processStates())
 }
 
 // processStates describes a guest's processes as the host sees them. The first is the guest's kernel; traced ones are its

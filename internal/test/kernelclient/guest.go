@@ -301,7 +301,7 @@ func (g *Guest) accept(ctx context.Context, listener net.Listener) error {
 	defer context.AfterFunc(g.life, giveUp)()
 	conn, err := listener.Accept()
 	if err != nil && ctx.Err() != nil {
-		return fmt.Errorf("it did not answer in time: %w%s", ctx.Err(), g.processStates())
+		return fmt.Errorf("%w: it did not answer in time: %w%s", ErrFrozen, ctx.Err(), g.processStates())
 	}
 	if err != nil {
 		return fmt.Errorf("wait for its agent: %w", cmp.Or(context.Cause(g.life), err))
@@ -376,7 +376,7 @@ func (g *Guest) do(ctx context.Context, req request, stdout, stderr io.Writer) (
 		close(p.gone)
 	}()
 	if err := g.frames.write(req); err != nil {
-		return response{}, fmt.Errorf("guest %s: %s: %w", g.Address(), req.Op, err)
+		return response{}, fmt.Errorf("guest %s: %s: %w", g.Address(), req.Op, cmp.Or(context.Cause(g.life), err))
 	}
 	ended := ctx.Done()
 	var hung <-chan time.Time

@@ -12,9 +12,7 @@ import (
 
 func TestTheRepositoryHoldsTextOnly(t *testing.T) {
 	const root = "../../.."
-	if _, err := os.Stat(filepath.Join(root, ".git")); err != nil {
-		prereq.Skip(t, "a git clone", err)
-	}
+	prereq.History(t, "HEAD")
 	out, err := exec.CommandContext(t.Context(), "git", "-C", root, "ls-files", "-z", "--cached", "--others", "--exclude-standard").Output()
 	if err != nil {
 		t.Fatal(err)

@@ -12,9 +12,7 @@ import (
 
 func TestOnlyTheChangelogHasHistory(t *testing.T) {
 	const root = "../../.."
-	if _, err := os.Stat(filepath.Join(root, ".git")); err != nil {
-		prereq.Skip(t, "a git clone", err)
-	}
+	prereq.History(t, "HEAD")
 	out, err := exec.CommandContext(t.Context(), "git", "-C", root, "ls-files", "-z", "--cached", "--others", "--exclude-standard",
 		"*.md", ":!CHANGELOG.md").Output()
 	if err != nil {

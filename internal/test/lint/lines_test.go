@@ -25,9 +25,7 @@ func TestNewLinesTakeOneStepEach(t *testing.T) {
 		kit.Must(t, err)
 		return strings.FieldsFunc(out, func(r rune) bool { return r == 0 })
 	}
-	if _, err := git("cat-file", "-e", beforeTheRule+"^{commit}"); err != nil {
-		prereq.Skip(t, "the history (git fetch --unshallow)", err)
-	}
+	prereq.History(t, beforeTheRule)
 
 	var old, now []denseLine
 	for _, name := range goFiles("diff", beforeTheRule, "--name-only", "--no-renames", "--diff-filter=a") {

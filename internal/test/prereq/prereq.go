@@ -30,11 +30,25 @@ func Program(t testing.TB, name string) string {
 // Installed skips the test if err says that something is missing which make deps installs. With CI=true it fails it.
 func Installed(t testing.TB, what string, err error) {
 	t.Helper()
+	require(t, what, "run make deps", err)
+}
+
+// History skips the test outside a git clone, or in one that lacks the commit. With CI=true it
+// fails it.
+func History(t testing.TB, commit string) {
+	t.Helper()
+	// The sources may have been unpacked inside another repository, which lacks this file.
+	err := exec.CommandContext(t.Context(), Program(t, "git"), "cat-file", "-e", commit+":cmd/bfsd/main.go").Run()
+	require(t, "the history (git fetch --unshallow)", "use a clone that has "+commit, err)
+}
+
+func require(t testing.TB, what, advice string, err error) {
+	t.Helper()
 	if err == nil {
 		return
 	}
 	if os.Getenv("CI") == "true" {
-		t.Fatalf("%s%s: %v. With CI=true no test may skip itself for that: run make deps", Lacks, what, err)
+		t.Fatalf("%s%s: %v. With CI=true no test may skip itself for that: %s", Lacks, what, err, advice)
 	}
 	Skip(t, what, err)
 }

@@ -53,10 +53,7 @@ func Build(t testing.TB, v Variant) string {
 // Commit returns the path of the program as of a commit. It skips the test in a clone that lacks the commit.
 func Commit(t testing.TB, commit string) string {
 	t.Helper()
-	git := prereq.Program(t, "git")
-	if exec.CommandContext(t.Context(), git, "cat-file", "-e", commit+"^{commit}").Run() != nil {
-		prereq.Skip(t, "the history (git fetch --unshallow)", nil)
-	}
+	prereq.History(t, commit)
 	return once(t, commit, func(root, path string) error {
 		source := t.TempDir()
 		unpack := exec.CommandContext(t.Context(), "sh", "-c", `git -C "$1" archive "$2" | tar -x -C "$3"`, "sh", root, commit, source)

@@ -12,8 +12,8 @@ const FirstTry = "BFSD_FIRST_TRY"
 // RanOutOfTime begins the message of OutOfTime.
 const RanOutOfTime = "ran out of time: "
 
-// OutOfTime ends a test whose real processes have not answered by its deadline, which a busy
-// machine can cause. A wrong answer never comes here, and neither does simulated time.
+// OutOfTime ends a test whose guest kernel has frozen, as user-mode Linux can on a busy machine.
+// Package harness decides that. A process of ours that misses a deadline fails the test.
 //
 // On a first try it skips the test, and internal/test/suite runs the test again, alone. Otherwise
 // it fails the test. So no failure is ever repeated: a test that has failed before this call, or
