@@ -203,6 +203,16 @@ func TestRootsLaterSocketDoesNotVouchForAConnectionThatWasReset(t *testing.T) {
 	expect(t, here, Policy{}, "", s, denied)
 }
 
+func TestAConnectionThatTheServerHasClosedNeedsNoScan(t *testing.T) {
+	here, _ := machines(t)
+	s, own := connect(t, "tcp", here, here, ann, "127.0.0.1:0", "127.0.0.1")
+	kit.Must(t, own.Close(), s.conn.Close())
+	_, err := s.owner()
+	if !errors.Is(err, net.ErrClosed) { // a scan would end with errNoOwner
+		t.Errorf("got %v, want %v", err, net.ErrClosed)
+	}
+}
+
 func TestADatagramGetsNoRightsFromAnotherSocket(t *testing.T) {
 	here, _ := machines(t)
 	server := netip.MustParseAddrPort("[::1]:2049")

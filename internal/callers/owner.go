@@ -57,6 +57,10 @@ func (s sender) find() (uint32, error) {
 }
 
 func (s sender) findConnection() (uint32, error) {
+	// A server that stops closes its connections, and waits for all that have queued for a scan.
+	if err := control(s.conn, func(uintptr) {}); err != nil {
+		return 0, err
+	}
 	// The kernel prints a line without a lock, and shows user 0 from the moment at which the socket
 	// is closed. A socket that is still open in a second scan was open during the first.
 	var seen []socket
@@ -82,13 +86,18 @@ func (s sender) findConnection() (uint32, error) {
 // stillConnected fails after a reset. The data that came before it can still be read, while another
 // user's socket may have got the addresses.
 func stillConnected(nc net.Conn) error {
+	var peerErr error
+	err := control(nc, func(fd uintptr) { _, peerErr = syscall.Getpeername(int(fd)) })
+	return errors.Join(err, peerErr)
+}
+
+// control calls f with a connection's descriptor. It fails if the server has closed that.
+func control(nc net.Conn, f func(fd uintptr)) error {
 	raw, err := nc.(syscall.Conn).SyscallConn()
 	if err != nil {
 		return err
 	}
-	var peerErr error
-	err = raw.Control(func(fd uintptr) { _, peerErr = syscall.Getpeername(int(fd)) })
-	return errors.Join(err, peerErr)
+	return raw.Control(f)
 }
 
 func (s sender) findDatagram() (uint32, error) {
