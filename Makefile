@@ -163,7 +163,13 @@ SEQUENTIAL := RandomLockHistories|EncodingMatches|EveryWrongBit|WhatMakesALazyRe
 
 .PHONY: long-e2e long-deploy long-programs long-race test-race long-plain long-more long-random
 long-e2e:
-	@$(call LONG,e2e,$(E2E))
+	@$(call LONG,e2e,$(E2E)) $(if $(filter hours,$(TIER)),-skip '$(ALONE)')
+
+# These tests of the third tier have limits on real time, so they wait for all other parts.
+ALONE := AWaitingLockComesWhenItIsReleased|AReplicaKeepsUpBehindANarrowLink
+.PHONY: long-alone
+long-alone: | $(filter long-% mutations,$(filter-out long-alone,$(MAKECMDGOALS)))
+	@BFSD_TIER=hours $(call PART,alone,$(E2E)) -run '$(ALONE)'
 
 long-deploy:
 	@$(call LONG,deploy,$(filter ./deploy%,$(PROGRAMS)))
@@ -197,7 +203,7 @@ MUTATIONS ?= mutations
 
 .PHONY: test-hours
 test-hours: build bin/debian.tar ## Every test at its full size, every fuzzer, and every deliberate bug: hours. BRIEF=1: at small sizes
-	$(call tier,TIER=hours long-e2e long-deploy long-race long-programs long-plain long-more long-random $(MUTATIONS),.ci/long-deps fio stress-ng openssh-client)
+	$(call tier,TIER=hours long-e2e long-deploy long-race long-programs long-plain long-more long-random $(MUTATIONS) long-alone,.ci/long-deps fio stress-ng openssh-client)
 
 .PHONY: mutations
 mutations: ## Insert the deliberate bugs of .ci/mutate, one at a time: a test must notice each
