@@ -58,10 +58,12 @@ install: $(if $(shell command -v go),build) ## Copy bin/bfsd to PREFIX/bin (/usr
 GOOS ?= $(shell go env GOOS)
 GOARCH ?= $(shell go env GOARCH)
 RELEASE = bin/release$(if $(filter-out linux,$(GOOS)),/$(GOOS)-$(GOARCH))/bfsd
+# -trimpath compiles all dependencies a second time, so the second tier follows the guide without it.
+BFSD_TRIMPATH ?= true
 
 .PHONY: release
 release: ## Build bin/release/bfsd: static, without local paths, reproducible with the same commit and Go. With GOOS=darwin GOARCH=arm64: bin/release/darwin-arm64/bfsd
-	go build -buildvcs=true -trimpath -ldflags '-s -w -buildid=' -o $(RELEASE) ./cmd/bfsd
+	go build -buildvcs=true -trimpath=$(BFSD_TRIMPATH) -ldflags '-s -w -buildid=' -o $(RELEASE) ./cmd/bfsd
 	@install -d -m 0700 bin/release/data
 
 .PHONY: for-linux
@@ -125,8 +127,10 @@ test: build ## The tests of every package and, as root, kernel mounts: up to 11 
 
 # Only CI=true measures the packages' processor time, because Go reuses no results with -exec.
 TIMED = $(if $(filter true,$(CI)),-exec "'$(CURDIR)/.ci/timed'")
+# Most tests have small heaps, which Go would collect all the time. Those of the third tier can be large.
+RARE_GC := GOGC=400
 # The first tier has fixed seeds, also for the property tests.
-FIRST = BFSD_TIER= RAPID_SEED=1 $(GOTEST) --jsonfile bin/test.$(1).json -- -vet=off $(TIMED)
+FIRST = $(RARE_GC) BFSD_TIER= RAPID_SEED=1 $(GOTEST) --jsonfile bin/test.$(1).json -- -vet=off -timeout 30m $(TIMED)
 
 .PHONY: test-programs test-plain
 test-programs:
@@ -141,7 +145,7 @@ test-long: build ## The slow tests, the race detector, new seeds and some fuzzer
 
 # PART runs some packages' tests. It repeats none that has failed (.ci/go-test).
 TIER := long
-PART = .ci/go-test bin/test-$(TIER).$(1) "$(2)" -timeout $(if $(filter long,$(TIER)),50m,12h) -p 1 $(TIMED)
+PART = $(call short,$(RARE_GC)) .ci/go-test bin/test-$(TIER).$(1) "$(2)" -timeout $(if $(filter long,$(TIER)),50m,12h) -p 1 $(TIMED)
 # Each commit has seeds of its own.
 COMMIT_SEED = $(shell printf %d 0x$$(git rev-parse --short=7 HEAD 2>/dev/null || echo 1))
 # make test-long selects the tests that ask for it. make test-hours runs all, unless BRIEF is set.
@@ -257,7 +261,7 @@ programs: ## Compare a kernel mount of four replicas with a local file system: g
 
 .PHONY: quick
 quick: ## The tests of make test that need no root and mount nothing
-	go test -vet=off -short ./...
+	$(RARE_GC) go test -vet=off -short ./...
 
 # The checkers spend much of their time collecting garbage.
 .PHONY: lint

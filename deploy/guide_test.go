@@ -17,6 +17,7 @@ import (
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/prereq"
+	"bfsd/internal/test/testbin"
 	"bfsd/internal/test/tier"
 )
 
@@ -71,7 +72,10 @@ func TestGuide(t *testing.T) {
 	l := newLab(t, "a.example", "b.example", "c.example", "d.example", "e.example", "f.example", laptop, offsite)
 	l.raiseFirewalls()
 	parts := guide(t, map[string]int{"": 7, "upgrade": 1, "rolling": 1, "together": 1, "backup": 1, "restore": 3, "edit": 4, "replace": 3, "mirror": 1})
-	tree := sourceTree(t)
+	tree := sourceTree(t, workplace(t))
+	if !tier.Third() {
+		l.tools = append(l.tools, quickBuild, "BFSD_TRIMPATH=false")
+	}
 	// The lab's machines share these files: some twenty, or a hundred.
 	copied := tier.Stretch("/usr/include/linux/netfilter_bridge", "/usr/include/linux/netfilter")
 	for _, block := range parts[""] {
@@ -319,11 +323,23 @@ func (l *lab) logs() string {
 	return all.String() + "--- " + desk + "\n" + out
 }
 
-// sourceTree returns a copy of the source tree to build in, with uncommitted work.
-func sourceTree(t *testing.T) string {
+// quickBuild replaces the machine's own GOFLAGS for a build in the workplace.
+const quickBuild = "GOFLAGS=-buildvcs=auto -ldflags=-w '" + testbin.Unoptimized + "'"
+
+// workplace returns an empty directory, in which a build reuses that of the last test.
+func workplace(t *testing.T) string {
+	t.Helper()
+	dir, leave, err := testbin.Workplace("checkout")
+	kit.Must(t, err)
+	t.Cleanup(leave)
+	return dir
+}
+
+// sourceTree copies the source tree, with uncommitted work, to parent/bfsd.
+func sourceTree(t *testing.T, parent string) string {
 	t.Helper()
 	prereq.History(t, "HEAD")
-	dir := filepath.Join(t.TempDir(), "bfsd")
+	dir := filepath.Join(parent, "bfsd")
 	script := `git clone -q --shared .. "$1" && cd .. && git ls-files -z --cached --others --exclude-standard --deduplicate |
   while IFS= read -r -d '' f; do if [ -e "$f" ]; then printf '%s\0' "$f"; else rm -f "$1/$f"; fi; done | xargs -0 cp -a --parents -t "$1"`
 	kit.Output(t, exec.CommandContext(t.Context(), "bash", "-euo", "pipefail", "-c", script, "bash", dir))

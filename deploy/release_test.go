@@ -18,7 +18,7 @@ func TestReleaseIsReproducible(t *testing.T) {
 	tier.Hours(t)
 	var binaries [2][]byte
 	for i := range binaries {
-		tree := sourceTree(t)
+		tree := sourceTree(t, t.TempDir())
 		cmd := exec.CommandContext(t.Context(), "make", "release")
 		cmd.Dir, cmd.Env = tree, append(os.Environ(), "GOCACHE="+t.TempDir())
 		if out, err := cmd.CombinedOutput(); err != nil {

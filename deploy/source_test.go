@@ -33,11 +33,9 @@ func TestFirstCommandsOfTheReadme(t *testing.T) {
 	if err := ns.IP(t.Context(), "link set lo up"); err != nil {
 		t.Fatal(err)
 	}
-	dir := t.TempDir()
-	cmd := ns.Command(t.Context(), "sh", "-c", strings.Replace(commands[0][1], " URL ", " 'file://"+sourceTree(t)+"' ", 1))
-	// This replaces the machine's own GOFLAGS. Without -trimpath Go would compile everything anew in each directory.
-	// Debug information would double the time of the link.
-	cmd.Dir, cmd.Env = dir, append(os.Environ(), "GOFLAGS=-buildvcs=auto -trimpath -ldflags=-w", "MAKEFLAGS=")
+	dir := workplace(t)
+	cmd := ns.Command(t.Context(), "sh", "-c", strings.Replace(commands[0][1], " URL ", " 'file://"+sourceTree(t, t.TempDir())+"' ", 1))
+	cmd.Dir, cmd.Env = dir, append(os.Environ(), quickBuild, "MAKEFLAGS=")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C reaches all processes of a terminal
 	stdout, err := cmd.StdoutPipe()
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"runtime"
+	"runtime/debug"
 	"testing"
 	"time"
 
@@ -121,6 +122,7 @@ func isStatus(err error, status nfs3.Status) bool {
 // Clients that request data without reading it, stop in the middle of a record, or only connect cannot push the server over its
 // limits or keep others from being served.
 func TestHostile_memoryAndDescriptors(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(100)) // the limit on the heap includes garbage
 	tier.Long(t)
 	const conns, total = 60, 16 << 20
 	e := start(t, func(cfg *nfs.Config, _ *spy) {

@@ -12,11 +12,16 @@ import (
 	"runtime/debug"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 
 	"bfsd/internal/test/prereq"
 )
+
+// make sets GOGC for the tests, and their runtime has read it by now. bfsd must not inherit it,
+// because it would no longer collect garbage as it does for users.
+func init() {
+	_ = os.Unsetenv("GOGC") // never fails on Unix
+}
 
 // Variant describes a build. The zero value is the program as users build it, plus the build tags of the running test.
 type Variant struct {
@@ -42,11 +47,13 @@ func Build(t testing.TB, v Variant) string {
 	if v.Race {
 		name, cgo, args = name+"-race", "CGO_ENABLED=1", append(args, "-race")
 	}
+	link := "-ldflags=-w" // debug information takes a third of the linker's time
 	if v.Release != "" {
-		name, args = name+"-"+v.Release, append(args, "-ldflags", "-X main.release="+v.Release)
+		name += "-" + v.Release
+		link += " -X main.release=" + v.Release
 	}
 	return once(t, name, func(root, path string) error {
-		return run(root, cgo, append(args, "-o", path, "./cmd/bfsd")...)
+		return run(root, cgo, append(args, link, "-o", path, "./cmd/bfsd")...)
 	})
 }
 
@@ -55,13 +62,16 @@ func Commit(t testing.TB, commit string) string {
 	t.Helper()
 	prereq.History(t, commit)
 	return once(t, commit, func(root, path string) error {
-		source := t.TempDir()
+		source, leave, err := Workplace("release")
+		if err != nil {
+			return err
+		}
+		defer leave()
 		unpack := exec.CommandContext(t.Context(), "sh", "-c", `git -C "$1" archive "$2" | tar -x -C "$3"`, "sh", root, commit, source)
 		if out, err := unpack.CombinedOutput(); err != nil {
 			return fmt.Errorf("%w: %s", err, out)
 		}
-		// Without -trimpath the results would depend on the directory, and Go would compile everything anew each time.
-		return run(source, "CGO_ENABLED=0", "build", "-trimpath", "-buildvcs=false", "-o", path, "./cmd/bfsd")
+		return run(source, "CGO_ENABLED=0", "build", Unoptimized, "-ldflags=-w", "-buildvcs=false", "-o", path, "./cmd/bfsd")
 	})
 }
 
@@ -88,17 +98,11 @@ func buildAlone(name string, build func(root, path string) error) (string, error
 		return "", err
 	}
 	dir := filepath.Join(root, "bin", "test", name)
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return "", err
-	}
-	lock, err := os.Open(dir)
+	lock, err := lockDir(dir)
 	if err != nil {
 		return "", err
 	}
 	defer lock.Close()
-	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
-		return "", err
-	}
 	path := filepath.Join(dir, "bfsd")
 	return path, build(root, path)
 }
