@@ -9,6 +9,7 @@ import (
 	"bfsd/fsstate/internal/layout"
 	"bfsd/internal/fsop"
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
 )
 
 // frontEnd sends calls like a connection of an NFS front end: with the last position that it has received.
@@ -96,6 +97,7 @@ func TestACallIsLateEvenIfItsMachineWasEvicted(t *testing.T) {
 // Machines work concurrently, each with 16 calls in flight, as Linux does for write-back. No call is late, because each is
 // executed soon after it was read.
 func TestCallsOfBusyMachinesAreNotLate(t *testing.T) {
+	tier.Long(t)
 	const room = 1 << 13
 	for _, machines := range []int{1, 8, 100} {
 		w := newWorld(t, Config{Rules: fsop.RulesData, Duplicates: room})

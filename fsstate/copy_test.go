@@ -9,6 +9,7 @@ import (
 
 	"bfsd/fsstate/internal/layout"
 	"bfsd/internal/fsop"
+	"bfsd/internal/test/tier"
 )
 
 // copying checks a Copy against the file system from which it learns.
@@ -114,13 +115,14 @@ func (c *copying) run(steps int) {
 // A copy that takes all changes, and learns what it lacks, answers like the file system.
 func TestACopyAnswersLikeTheFileSystem(t *testing.T) {
 	var all copying
-	for seed := range uint64(20) {
+	seeds := tier.Pick(4, 20)
+	for seed := range uint64(seeds) {
 		c := copying{history: newHistory(randChooser{rand.New(rand.NewPCG(seed, 7)), t})}
 		c.run(1000)
 		all.answered, all.refused, all.contents = all.answered+c.answered, all.refused+c.refused, all.contents+c.contents
 	}
 	t.Logf("%d answers, %d of them from files' contents, %d questions left to the file system", all.answered, all.contents, all.refused)
-	if all.answered < 2*all.refused || all.contents < 1000 {
+	if all.answered < 2*all.refused || all.contents < 50*seeds {
 		t.Errorf("the copy answered %d questions, %d of them from files' contents, and left %d", all.answered, all.contents, all.refused)
 	}
 }

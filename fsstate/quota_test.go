@@ -9,6 +9,7 @@ import (
 
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/internal/fsop"
+	"bfsd/internal/test/tier"
 )
 
 // setQuota has an operator change quotas.
@@ -36,7 +37,7 @@ func getQuota(t *testing.T, fs *FS) *GetQuotaResult {
 // Users of one file system work side by side, and an operator changes their quotas. Nobody but the superuser exceeds one, and the counts
 // are always those of the files.
 func TestNobodyExceedsAQuota(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range tier.Pick[uint64](4, 20) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		fs, root := withQuotas(t)
 		if seed%4 == 3 {

@@ -6,6 +6,7 @@ import (
 
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/internal/fsop"
+	"bfsd/internal/test/tier"
 )
 
 // A file that had names in two exports when they were made belongs to one of them, whichever name is used. A client of the other
@@ -101,6 +102,7 @@ func TestExport_filesThatMoveWithin(t *testing.T) {
 // Users can give a file many names, far down the tree. That must neither close it to others nor cost them much, so directories above
 // several names count once. Beyond a bound the file is in no export, rather than in one that may be the wrong one.
 func TestExport_filesWithManyNamesFarDown(t *testing.T) {
+	tier.Long(t)
 	x := newExported(t, Export{Path: "/"})
 	const depth = 2000
 	deep := func(name string) Handle {

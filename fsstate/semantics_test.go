@@ -273,6 +273,7 @@ func TestDevicesAreForTheSuperuser(t *testing.T) {
 
 // A client can create directories of any depth, and every replica walks up from them.
 func TestRename_depth(t *testing.T) {
+	tier.Long(t)
 	w := newWorld(t, Config{})
 	at := w.root()
 	for range posix.RenameDepthMax - 1 {
@@ -354,6 +355,7 @@ func TestDotNames(t *testing.T) {
 }
 
 func TestLinkLimits(t *testing.T) {
+	tier.Long(t)
 	w := newWorld(t, Config{MaxInodes: LinkMax + 10})
 	root := w.root()
 	f := w.create(superuser, root, "f", 0o644)

@@ -18,6 +18,10 @@ import (
 
 // The random histories of random_test.go, beside snapshots that come and go. The model of a snapshot is a copy of the model.
 func TestRandomSnapshots(t *testing.T) {
+	steps := 3000
+	if !*evicting {
+		steps = tier.Pick(800, steps)
+	}
 	for seed := range tier.Pick(1, tier.Stretch[uint64](2, 6)) {
 		c := randChooser{rand.New(rand.NewPCG(seed, 2)), t}
 		cfg := Config{Seed: testSeed, Mode: 0o777, Signed: hashSigned, MayHave: modelMayHave, MaxBytes: 1 << 30, MaxInodes: 40, Rules: RulesNewest}
@@ -43,7 +47,7 @@ func TestRandomSnapshots(t *testing.T) {
 			})
 		}
 		models := map[string]*model{}
-		for i := range 3000 {
+		for i := range steps {
 			names := slices.Sorted(maps.Keys(models))
 			switch n := c.IntN(100); {
 			case n < 2 && len(names) < 6:

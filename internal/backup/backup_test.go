@@ -18,6 +18,7 @@ import (
 	"bfsd/fsstate"
 	"bfsd/internal/spill"
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
 )
 
 // build makes a file system by operations of the superuser.
@@ -296,7 +297,8 @@ func TestADamagedBackupIsRefused(t *testing.T) {
 	if _, err := read(append(bytes.Clone(data), 0)); !errors.Is(err, ErrDamaged) {
 		t.Errorf("with a byte more: %v", err)
 	}
-	for i := range data {
+	stride := tier.Pick(31, 1)
+	for i := 0; i < len(data); i += stride {
 		changed := bytes.Clone(data)
 		changed[i] ^= 0x10
 		if _, err := read(changed); !errors.Is(err, ErrDamaged) {

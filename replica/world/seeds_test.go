@@ -29,7 +29,7 @@ func TestMain(m *testing.M) {
 func TestWorlds(t *testing.T) {
 	first, count := tier.Seed(t, 0), 1
 	if os.Getenv("BFSD_SEED") == "" {
-		first, count = tier.Pick(1, commitSeed(t)), tier.Stretch(tier.Pick(3, 200), 1000)
+		first, count = tier.Pick(1, commitSeed(t)), tier.Stretch(tier.Pick(1, 200), 1000)
 	}
 	hits := newHits()
 	t.Cleanup(func() { hits.check(t) })

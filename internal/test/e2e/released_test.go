@@ -294,10 +294,16 @@ func (r release) compare(t *testing.T, s *harness.Site, dir string) {
 	}
 }
 
-// Every later release opens what an earlier one has stored, whole: a cluster's directory, and a backup.
+// Every later release opens what an earlier one has stored, whole.
 func TestWhatAReleaseStoredOpensWhole(t *testing.T) {
 	takeTurn(t)
-	t.Run(lastRelease, func(t *testing.T) { opensWhole(t, lastRelease) })
+	t.Run(lastRelease, func(t *testing.T) { storedBy(t, lastRelease).clusterOpensWhole(t) })
+}
+
+func TestAReleasesBackupOpensWhole(t *testing.T) {
+	tier.Long(t)
+	takeTurn(t)
+	storedBy(t, lastRelease).backupOpensWhole(t)
 }
 
 func TestWhatAnOlderReleaseStoredOpensWhole(t *testing.T) {
@@ -309,30 +315,30 @@ func TestWhatAnOlderReleaseStoredOpensWhole(t *testing.T) {
 				if commit == release05 {
 					tier.Hours(t)
 				}
-				opensWhole(t, commit)
+				r := storedBy(t, commit)
+				t.Run("cluster", r.clusterOpensWhole)
+				t.Run("backup", r.backupOpensWhole)
 			})
 		}
 	}
 }
 
-func opensWhole(t *testing.T, commit string) {
-	r := storedBy(t, commit)
-	t.Run("cluster", func(t *testing.T) {
-		s, changed := harness.Local(t), r.members(t).Epoch > 0
-		if changed {
-			s = harness.NewSite(t) // the addresses of a later epoch are signed, so they must stay
-		}
-		c := newChanging(newCluster(s))
-		copyReleased(t, r.dir, c.dir, s.Host())
-		r.compare(t, s, c.dir)
-		if changed {
-			r.compareMembers(t, c)
-		}
-		if r.file(t, "data/machine-desk/machine.crt") != "" {
-			compareMachines(t, c.cluster)
-		}
-	})
-	t.Run("backup", func(t *testing.T) {
-		r.compare(t, harness.Local(t), r.imported(t, filepath.Join(r.dir, "..", "backup.tar")))
-	})
+func (r release) clusterOpensWhole(t *testing.T) {
+	s, changed := harness.Local(t), r.members(t).Epoch > 0
+	if changed {
+		s = harness.NewSite(t) // the addresses of a later epoch are signed, so they must stay
+	}
+	c := newChanging(newCluster(s))
+	copyReleased(t, r.dir, c.dir, s.Host())
+	r.compare(t, s, c.dir)
+	if changed {
+		r.compareMembers(t, c)
+	}
+	if r.file(t, "data/machine-desk/machine.crt") != "" {
+		compareMachines(t, c.cluster)
+	}
+}
+
+func (r release) backupOpensWhole(t *testing.T) {
+	r.compare(t, harness.Local(t), r.imported(t, filepath.Join(r.dir, "..", "backup.tar")))
 }
