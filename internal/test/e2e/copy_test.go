@@ -63,7 +63,7 @@ func TestABackupKilledDuringACopyIsNotNoticed(t *testing.T) {
 	s, dir := harness.NewSite(t), t.TempDir()
 	harness.StartUp(s, dir)
 	g := s.Guest()
-	work := startCopies(s, g, s.Mount(g, harness.Port), tier.Stretch("net/http", "crypto"), "copy", busy)
+	work := startCopies(s, g, s.Mount(g, harness.Port), tier.Stretch("errors", "crypto"), "copy", busy)
 	victim := (s.Status(dir).Primary + 1) % 4
 	harness.SignalReplica(t, dir, victim, syscall.SIGKILL)
 	work.awaitRounds(1)
