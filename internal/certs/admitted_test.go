@@ -30,9 +30,9 @@ func TestAdmittedMachinesWaitForARebuiltFrontEnd(t *testing.T) {
 		exports Exports
 		want    string // without files, without ca.crt, and with all
 	}{
-		{"no machine", admitting(), "denied hub hub"},
-		{"a machine", admitting(authority.Issue(t, "desk", time.Hour)), "waits waits hub"},
-		{"no answer", func() ([]fsop.ExportEntry, error) { return nil, context.DeadlineExceeded }, "waits waits hub"},
+		{"no machine", admitting(), "denied hub hub"},                                                                 //nolint:dupword // one word for each step
+		{"a machine", admitting(authority.Issue(t, "desk", time.Hour)), "waits waits hub"},                            //nolint:dupword // one word for each step
+		{"no answer", func() ([]fsop.ExportEntry, error) { return nil, context.DeadlineExceeded }, "waits waits hub"}, //nolint:dupword // one word for each step
 	} {
 		dir := t.TempDir()
 		o, _ := offer(t, Auto, dir, t.TempDir())
