@@ -16,6 +16,7 @@ import (
 // Users of one machine walk about in a tree whose rights, names and exports change. By the rules of release 0.3 they find secrets.
 func TestNobodyReadsThroughASnapshotWhatWasAndIsClosed(t *testing.T) {
 	tier.Long(t)
+	t.Run("by the lookups of another user", readBelowAFormerlyClosedDirectory)
 	leaks := 0
 	for seed := range tier.Stretch[uint64](8, 60) {
 		if leak := findLeak(t, seed, RulesNewest); leak != "" {
@@ -27,6 +28,33 @@ func TestNobodyReadsThroughASnapshotWhatWasAndIsClosed(t *testing.T) {
 	}
 	if leaks == 0 {
 		t.Error("the model does not find the faults of release 0.3")
+	}
+}
+
+// Few random histories get here: the owner's lookups lead another user past the closed directory.
+func readBelowAFormerlyClosedDirectory(t *testing.T) {
+	w := newSnapshotWorld(t, Config{Rules: RulesNewest})
+	mode := func(bits uint32) SetAttrs { return SetAttrs{Mode: &bits} }
+	create := func(a Args) Handle { return w.do(alice, a).(*CreateResult).Object }
+	outer := create(&Mkdir{Dir: w.root(), Name: "a", Set: mode(0o700)})
+	inner := create(&Mkdir{Dir: outer, Name: "b", Set: mode(0o755)})
+	file := create(&Create{Dir: inner, Name: "file", Set: mode(0o644)})
+	w.do(alice, &Write{Object: file, Data: []byte("secret")})
+	w.takeSnapshot("old")
+	w.do(alice, &Remove{Dir: inner, Name: "file"})
+	w.do(alice, &SetAttr{Object: outer, Set: mode(0o755)})
+
+	k := &kernel{w, map[cachedName]Handle{}, map[Handle]Handle{}}
+	read := func(c Cred) string {
+		snapshots, _ := k.enter(c, inner, ".snapshot")
+		old, _ := k.enter(c, snapshots, "old")
+		return k.cat(c, old)
+	}
+	if got := read(alice); got != "secret" {
+		t.Fatalf("the owner reads %q", got)
+	}
+	if got := read(bob); got != "" {
+		t.Errorf("another user reads %q", got)
 	}
 }
 

@@ -49,8 +49,10 @@ func TestANewPrimaryRemembersItsVotesForThePlan(t *testing.T) {
 	c.nodes[3].crash() // the one fault
 	phase = 2
 	c.nodes[1].start()
-	for c.nodes[2].core.view < 2 {
-		c.pass(5 * millisecond)
+	for end := c.now + 10_000*millisecond; c.nodes[2].core.view < 2; c.pass(5 * millisecond) {
+		if c.now > end {
+			t.Fatal("replica 2 stays in the view of the primary that lost power")
+		}
 	}
 	phase = 3 // the network has healed
 	t.Logf("%d ms later replica 2 has left the view", (c.now-1e9)/millisecond)

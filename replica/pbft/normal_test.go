@@ -176,6 +176,9 @@ func TestWhoDoesNotReachThePrimaryIsNotHeldUp(t *testing.T) {
 			if _, ok := c.accepted(alice, 0, number); !ok {
 				t.Fatalf("request to %v: no result for number %d", to, number)
 			}
+			if got := c.nodes[3].core.Info().Committed; got != wire.Seq(number) {
+				t.Fatalf("request to %v: the backups wait for number %d, but its COMMITs are held back", to, number)
+			}
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"testing"
 
 	"bfsd/replica/wire"
@@ -47,4 +48,32 @@ func TestARestartedReplicaPromisesNothingBeforeItHasExecutedItsLog(t *testing.T)
 	if promises() {
 		t.Errorf("it makes promises at batch %d, after it has shown batch %d", n.driver.Info().Executed, w.check.reached)
 	}
+}
+
+// A replica does not know what a fetched state has changed, so it must recall every lease.
+func TestAFetchedStateOutdatesEveryCache(t *testing.T) {
+	p := calmPlan(1)
+	p.sync, p.term, p.core.CheckpointInterval = 0, 3*second, 8
+	w := newWorld(p, KV())
+	w.populate(1)
+	t.Cleanup(w.stopCoroutines)
+	await(t, w, "the first calls", 10*second, func() bool { return w.idle() && w.whole() })
+	w.pass(200 * millisecond)
+	w.net.deafen(replicaPrincipal(3), append(slices.Clone(ordering), wire.KindDecided)...)
+	n := w.nodes[3]
+	for answered := range uint64(2) { // the first lease is a trial
+		n.arrive(clientPrincipal(clientBase), wire.Encode(&wire.Follow{Client: clientBase, Life: 1, Number: answered + 1, LetGo: answered}))
+	}
+	before := n.driver.Info().Executed
+	recalls := func(e event) bool {
+		m, _ := wire.Decode(e.frame) // timers have no frame
+		promise, ok := m.(*wire.Promise)
+		return ok && promise.Recall && promise.Changed > before
+	}
+	await(t, w, "a recall", 2*second, func() bool {
+		if w.idle() && w.check.reached < before+32 {
+			w.clients[1].sessions[0].wish("s k0 v", false)
+		}
+		return slices.ContainsFunc(w.queue, recalls)
+	})
 }

@@ -14,6 +14,7 @@ import (
 const (
 	core      = "replica/pbft"
 	simulator = "replica/sim"
+	lockModel = "TestRandomLockHistories"
 )
 
 // soundLimit is how long a test may take without a bug.
@@ -36,7 +37,7 @@ func (b *bug) steps() []check {
 	case kind == "world":
 		return []check{{"replica/world", "."}}
 	case kind == "locks":
-		return []check{{"nfs/nfs4", "RandomLockHistories"}}
+		return []check{{"nfs/nfs4", lockModel}}
 	case kind == "files":
 		return []check{{"fsstate", "^Test(CopyRange_|Deallocate_|Xattrs_|RemovedFiles_|ACopyAnswers)"}}
 	case kind == "siege":

@@ -61,6 +61,9 @@ func readList(ctx context.Context) ([]*bug, error) {
 		if err == nil {
 			err = b.apply(ctx)
 		}
+		if ctx.Err() != nil {
+			return nil, ctx.Err()
+		}
 		if err != nil {
 			errs = append(errs, fmt.Errorf("%s:%d: %w", listFile, b.line, err))
 		}
@@ -159,5 +162,10 @@ func (b *bug) record(by check, cost time.Duration) error {
 		line += "\tslow"
 	}
 	old := regexp.MustCompile("(?m)^" + regexp.QuoteMeta(start) + "(\t.*)?$")
-	return os.WriteFile(listFile, old.ReplaceAllLiteral(list, []byte(line)), 0o644)
+	// Another run must never read half a list.
+	next := fmt.Sprint(listFile, ".", os.Getpid())
+	if err := os.WriteFile(next, old.ReplaceAllLiteral(list, []byte(line)), 0o644); err != nil {
+		return err
+	}
+	return os.Rename(next, listFile)
 }
