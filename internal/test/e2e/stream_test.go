@@ -18,16 +18,17 @@ import (
 )
 
 // The cluster has passed some checkpoints before: a new process has yet to make its database's
-// memtables, and to fill its heap up to the first collections.
+// memtables, and to fill its heap up to the first collections. Memory rises and falls with these, so
+// both peaks need many samples.
 func TestALargeWritePassesThrough(t *testing.T) {
 	tier.Long(t)
 	takeTurn(t)
-	const earlier, first, mib = 400, 100, 1 << 20
+	const first, step, mib = 800, 50, 1 << 20
 	second := tier.Size(t, tier.Stretch(512, 1024))
 	c := &cluster{Site: harness.NewSite(t), dir: filepath.Join(t.TempDir(), "cluster")}
 	port := c.NFSPort()
 	pages := map[string]string{"the gateway": c.Addr(port + 49)}
-	c.Start("up", "--dir", c.dir, "--nfs", c.Addr(port), "--status", pages["the gateway"], "--max-bytes", fmt.Sprint(2*(earlier+first+second)*mib))
+	c.Start("up", "--dir", c.dir, "--nfs", c.Addr(port), "--status", pages["the gateway"], "--max-bytes", fmt.Sprint(2*(first+second)*mib))
 	for _, r := range c.file().Replicas {
 		pages[fmt.Sprint("replica ", r.ID)] = r.Status
 	}
@@ -41,11 +42,11 @@ func TestALargeWritePassesThrough(t *testing.T) {
 		uses := map[string]use{}
 		file, err := client.WriteFile(t.Context(), root, fmt.Sprint(blocks), nil, 0o644)
 		harness.Must(t, err)
-		for from := 0; from < blocks; from += first / 2 {
+		for from := 0; from < blocks; from += step {
 			ctx, cancel := context.WithTimeout(t.Context(), harness.Patience)
 			var writes errgroup.Group
 			writes.SetLimit(8)
-			for i := from; i < min(blocks, from+first/2); i++ {
+			for i := from; i < min(blocks, from+step); i++ {
 				writes.Go(func() error { return client.WriteAt(ctx, file, uint64(i)*mib, data) })
 			}
 			harness.Must(t, writes.Wait())
@@ -58,7 +59,6 @@ func TestALargeWritePassesThrough(t *testing.T) {
 		}
 		return uses
 	}
-	write(earlier)
 	before, after := write(first), write(second)
 	var wasteful []string
 	for name := range pages {
