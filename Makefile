@@ -127,7 +127,7 @@ test: build ## The tests of every package and, as root, kernel mounts: up to 11 
 
 # Only CI=true measures the packages' processor time, because Go reuses no results with -exec.
 TIMED = $(if $(filter true,$(CI)),-exec "'$(CURDIR)/.ci/timed'")
-# Most tests have small heaps, which Go would collect all the time. Those of the third tier can be large.
+# Most tests have small heaps, which Go would collect all the time. Those of the later tiers can take gigabytes.
 RARE_GC := GOGC=400
 # The first tier has fixed seeds, also for the property tests.
 FIRST = $(RARE_GC) BFSD_TIER= RAPID_SEED=1 $(GOTEST) --jsonfile bin/test.$(1).json -- -vet=off -timeout 30m $(TIMED)
@@ -145,7 +145,7 @@ test-long: build ## The slow tests, the race detector, new seeds and some fuzzer
 
 # PART runs some packages' tests. It repeats none that has failed (.ci/go-test).
 TIER := long
-PART = $(call short,$(RARE_GC)) .ci/go-test bin/test-$(TIER).$(1) "$(2)" -timeout $(if $(filter long,$(TIER)),50m,12h) -p 1 $(TIMED)
+PART = .ci/go-test bin/test-$(TIER).$(1) "$(2)" -timeout $(if $(filter long,$(TIER)),70m,12h) -p 1 $(TIMED)
 # Each commit has seeds of its own.
 COMMIT_SEED = $(shell printf %d 0x$$(git rev-parse --short=7 HEAD 2>/dev/null || echo 1))
 # make test-long selects the tests that ask for it. make test-hours runs all, unless BRIEF is set.
