@@ -36,6 +36,7 @@ type call struct {
 	ordering time.Time // since when it is to be ordered
 	beside   int       // calls in flight, with this one
 	reading  bool      // still treated as read-only
+	toAll    bool      // all replicas got the first copy, although the primary alone needs it
 	reads    int       // how often the replicas were asked to read
 	without  replicas  // that get no reads (tables.go)
 	linked   replicas  // membership.linked at the last look
@@ -159,7 +160,7 @@ func (a *call) plan() (until time.Time, next func() error) {
 	case a.lacks == wantReplies && a.carried && !a.passing:
 		return a.repeat, a.awaitCarrier
 	case a.lacks == wantReplies || a.again != nil:
-		return a.repeat, a.retransmit
+		return a.due(), a.retransmit
 	case a.lacks == wantOthers || !c.cfg.Connected(c.replicas[a.replier]):
 		return atOnce, a.askForResult
 	case a.second:
@@ -189,7 +190,10 @@ func (a *call) finish(seq wire.Seq) {
 	c := a.client
 	c.latency.took(a.took(a.begun))
 	if !a.reading {
-		c.pace.took(a.took(a.ordering), a.beside)
+		c.backlog.advance(a.ordering, c.cfg.Time.Now())
+		if a.small() {
+			c.samples.Took(a.took(a.ordering), a.beside, a.toAll)
+		}
 		if len(a.frames) > 0 {
 			c.large.took(a.took(a.ordering))
 			c.accepted(seq)

@@ -16,6 +16,7 @@ import (
 	"bfsd/internal/lease"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
+	"bfsd/replica/internal/sample"
 	"bfsd/replica/promise"
 	"bfsd/replica/wire"
 )
@@ -139,7 +140,8 @@ type Client struct {
 	results    usual   // from the others' digests to the result: a large one takes longer than they do
 	delivered  average // likewise, but only those that came from the first replier
 	departures average // how long large requests take to leave this host
-	pace       pace
+	samples    sample.Sampler
+	backlog    backlog
 	bulk       bulk
 	work       bulk // for Operation.Work, whose rate says nothing about the links
 	counters   counters

@@ -16,12 +16,13 @@
 //	votes.go   client ◀── REPLY ── 0, 1, 2, 3: three that match are enough, if one has the result
 //
 // A smaller one (Config.LargeRequest) goes to the primary alone, which passes it on in its
-// proposal; the slower calls are, the more go to all (pace.go). Only large ones have a carrier, if
+// proposal; a few go to all, as samples (package sample). Only large ones have a carrier, if
 // possible another replica than the primary. One that is late is avoided for a while.
 //
 // The client sends any request that lacks a quorum of replies to all replicas, and asks each for
 // the result. It waits at least half of Config.RequestTimeout if only the primary has the request,
-// otherwise all of it. A broken link or a changed vote ends that wait. It repeats the request, ever
+// otherwise all of it, and longer while earlier calls get their results (backlog.go).
+// A broken link or a changed vote ends that wait. It repeats the request, ever
 // more rarely, until the caller's context ends. From the first timeout on, reads are ordered, or
 // fail if they must not be, unless they wait for disks (slowread.go). The replicas replace a primary
 // that leaves a request waiting (package pbft). A silent primary gets none alone until it answers.

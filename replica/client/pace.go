@@ -5,23 +5,6 @@ import (
 	"time"
 )
 
-// slowCall is the time for each call from which on all requests go to all replicas: several times what a group on one network needs.
-const slowCall = 3500 * time.Microsecond
-
-// pace is the average time that the group needs for each ordered call. Calls beside one another share it, because they wait for the
-// same processors and disks, which says nothing about the primary; and witnesses would make a busy group slower still.
-type pace struct{ average }
-
-// took records an ordered call's duration, and how many were in flight.
-func (p *pace) took(d time.Duration, calls int) { p.add(d / time.Duration(max(1, calls))) }
-
-// witnessed is the share of requests that go to all replicas although the primary alone needs them. The replicas then see how
-// long the primary takes. Each costs as much as half a call, so the share grows steeply, and a group that is a little slow has few.
-func (p *pace) witnessed() float64 {
-	slow := float64(p.get()) / float64(slowCall)
-	return min(1, slow*slow*slow)
-}
-
 // average is a moving average of durations. Of two concurrent updates one may be lost, which it tolerates.
 type average struct{ atomic.Int64 }
 

@@ -10,8 +10,8 @@ import (
 )
 
 // sendFirst sends the request for the first time: a read-only or large one to all replicas, perhaps through a carrier
-// (carry.go), any other only to the primary, which suffices in the normal case (TOCS §4.2, §6.1), or to all as witnesses of
-// the primary's speed (pacemaker/pace.go). If the primary seems unreachable, all replicas get the request marked as a
+// (carry.go), any other only to the primary, which suffices in the normal case (TOCS §4.2, §6.1), or to all as a sample of
+// the primary's speed (package sample). If the primary seems unreachable, all replicas get the request marked as a
 // retransmission, which makes them tell the primary about it, and replace it if it leaves the request waiting.
 func (a *call) sendFirst() error {
 	c := a.client
@@ -44,7 +44,11 @@ func (a *call) sendFirst() error {
 			break
 		}
 		a.sendAll(r.Frame())
-	case a.reading || cutOff || c.carriers.Avoids(int(primary), c.now()) || len(a.Op)+a.Work <= config.DefaultTunables().LargeRequestBytes && c.cfg.Draw() < c.pace.witnessed(): // large ones would cost more than they show
+	case a.reading:
+		a.sendAll(r.Frame())
+	case cutOff || a.small() && c.cfg.Draw() < c.samples.Share(a.beside):
+		a.toAll = true
+		c.counters.count(&c.counters.SentToAll)
 		a.sendAll(r.Frame())
 	default:
 		a.only = primary
@@ -57,6 +61,12 @@ func (a *call) sendFirst() error {
 		a.awaitReplies(a.firstLook())
 	}
 	return nil
+}
+
+// small reports whether the backups can time the primary on this request. A large one would cost
+// more than it shows.
+func (a *call) small() bool {
+	return a.large == nil && len(a.Op)+a.Work <= config.DefaultTunables().LargeRequestBytes
 }
 
 // request creates an authenticated request that asks a replica for the result.
@@ -122,7 +132,7 @@ func (a *call) retransmit() error {
 	}
 	c.counters.count(&c.counters.Retransmissions)
 	a.resent++
-	if a.only != nobody { // it has kept the request to itself, or is slow
+	if a.carried { // the carrier has kept the request to itself, or is slow
 		if a.took(a.ordering) >= a.usual || !a.mayRetry() { // otherwise only the timeout is too short
 			c.carriers.Strike(int(a.only), c.now())
 		}

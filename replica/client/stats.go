@@ -18,6 +18,8 @@ type Stats struct {
 	Reads              uint64 // calls tried without ordering
 	Fallbacks          uint64 // of these, calls that were ordered in the end
 	Retransmissions    uint64 // after a timeout
+	SentToAll          uint64 // requests whose first copy went to all replicas, although the primary alone needs it
+	Avoided            uint64 // times that a replica of the current epoch was avoided as replier, carrier or reader
 	Carried            uint64 // calls whose request one replica passed on to the others
 	MissingResults     uint64 // calls whose replier did not send the agreed result
 	LateReplies        uint64 // to completed calls; normal for the slowest replica
@@ -61,6 +63,7 @@ func (c *Client) Stats() Stats {
 	s.Replicas = slices.Clone(s.Replicas[:m.cfg.N])
 	c.counters.mu.Unlock()
 	s.View, s.Waiting, s.Slots, s.InFlight = m.views.current(), int(c.waiting.Load()), len(c.slots), c.inFlight()
+	s.Avoided = m.repliers.Avoided() + m.carriers.Avoided() + m.talkers.Avoided()
 	c.eachSlot(func(one *slot) { s.LastNumber = max(s.LastNumber, one.number) })
 	return s
 }

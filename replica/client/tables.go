@@ -11,7 +11,7 @@ type tables struct {
 	// replica selects that one, whose reply does not cross the network. Others ask one replica many times in a row: large results of
 	// several at a time would queue in the switch before this host, and every small reply behind them.
 	repliers *peers.Table
-	// carriers: which one passes a large request on to the others (carry.go)? A primary that kept a request to itself gets none alone, either.
+	// carriers: which one passes a large request on to the others (carry.go)?
 	carriers *peers.Table
 	// talkers: which ones send large results although another one was to send them? A faulty replica could fill this host's link by
 	// answering each read that way. For a while it gets no reads: the others suffice for a quorum.

@@ -11,7 +11,7 @@ import (
 	"bfsd/replica/wire"
 )
 
-// All replicas get a few of the requests, and all requests while calls take long: so they can judge the primary.
+// All replicas get a few of the requests, and all requests when calls have become slower: so they can judge the primary.
 func TestReplicasWitnessSlowCalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 4)
@@ -25,9 +25,14 @@ func TestReplicasWitnessSlowCalls(t *testing.T) {
 			t.Errorf("replica 1 got %d requests, want the one that was drawn", g.arrivals(1))
 		}
 		draw = 0.9
+		for range 50 { // a new client begins with an audit
+			mustInvoke(t, c, "fast", false)
+		}
+		synctest.Wait()
+		g.forget()
 		mustInvoke(t, c, "fast", false)
 		synctest.Wait()
-		if g.arrivals(1) != 1 {
+		if g.arrivals(1) != 0 {
 			t.Error("replica 1 got a request that was not drawn")
 		}
 		g.change(func() { g.delay = func() time.Duration { return 10 * time.Millisecond } })
@@ -45,32 +50,26 @@ func TestReplicasWitnessSlowCalls(t *testing.T) {
 	})
 }
 
-// A faulty primary may keep a request to itself. Then all replicas get the next ones, for a while.
-func TestAPrimaryThatKeptARequestGetsNoneAlone(t *testing.T) {
+// A faulty primary may keep each request that it alone has.
+func TestAPrimaryThatKeepsRequestsGetsFewAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 4)
-		c := g.connect(nil)
-		mustInvoke(t, c, "first", false)
-		g.change(func() {
-			g.lose = func(to wire.ReplicaID, r *wire.Request) bool {
-				return to == 0 && string(r.Op) == "kept" && r.Flags&wire.FlagFullReply == 0
-			}
-		})
-		mustInvoke(t, c, "kept", false)
-		for range 30 { // until calls seem fast again
-			mustInvoke(t, c, "fast", false)
+		g.delay = func() time.Duration { return 200 * time.Microsecond }
+		c := g.connect(func(cfg *Config) { cfg.Draw = func() float64 { return 0.5 } })
+		const calls = 500
+		var took time.Duration
+		for range calls {
+			alone := c.samples.Share(1) <= 0.5
+			g.change(func() {
+				g.lose = func(to wire.ReplicaID, r *wire.Request) bool { return alone && to == 0 && !r.Full() && !r.ReadOnly() }
+			})
+			began := time.Now()
+			mustInvoke(t, c, "write", false)
+			took += time.Since(began)
 		}
-		for _, k := range []struct {
-			op   string
-			want int
-		}{{"next", 1}, {"long after", 0}} {
-			g.forget()
-			mustInvoke(t, c, k.op, false)
-			synctest.Wait()
-			if got := g.arrivals(1); got != k.want {
-				t.Errorf("%s: replica 1 got %d requests, want %d", k.op, got, k.want)
-			}
-			time.Sleep(time.Second) // simulated
+		each, kept := took/calls, c.Stats().Retransmissions
+		if kept == 0 || each > 3*time.Millisecond {
+			t.Errorf("the primary has kept %d requests, and a call takes %v", kept, each)
 		}
 	})
 }
@@ -101,72 +100,6 @@ func TestABrokenLinkDelaysNoCall(t *testing.T) {
 			t.Errorf("the call took %v", took)
 		}
 	})
-}
-
-func TestSteadyCallsHaveFewWitnesses(t *testing.T) {
-	for _, k := range []struct {
-		took  time.Duration
-		calls int
-		most  float64
-	}{
-		{time.Millisecond, 1, 0.1},
-		{1800 * time.Microsecond, 1, 0.25}, // other calls, or a busier machine
-		{3 * time.Millisecond, 20, 0.1},
-		{8 * time.Millisecond, 64, 0.1},
-	} {
-		var p pace
-		for range 100 {
-			p.took(time.Millisecond, 1)
-		}
-		for range 100 {
-			p.took(k.took, k.calls)
-		}
-		if share := p.witnessed(); share > k.most {
-			t.Errorf("%.2f of the requests go to all replicas, though %d calls at a time take only %v", share, k.calls, k.took)
-		}
-	}
-}
-
-func TestSlowCallsBesideOthersHaveWitnesses(t *testing.T) {
-	var p pace
-	for range 100 {
-		p.took(40*time.Millisecond, 20)
-	}
-	if share := p.witnessed(); share < 1.0/20 {
-		t.Errorf("only %.3f of the requests go to all replicas, though each of 20 calls takes 40 ms", share)
-	}
-}
-
-// A slow primary that delays only requests without witnesses delays few, although several calls are in flight.
-func TestAllSlowCallsOfAFewHaveWitnesses(t *testing.T) {
-	for calls, each := range map[int]time.Duration{2: 7 * time.Millisecond, 4: 15 * time.Millisecond, 20: 70 * time.Millisecond} {
-		var p pace
-		for range 100 {
-			p.took(each, calls)
-		}
-		if share := p.witnessed(); share < 1 {
-			t.Errorf("%.2f of the requests go to all replicas, though each of %d calls takes %v", share, calls, each)
-		}
-	}
-}
-
-// Calls that wait for disks take as long beside others as alone. When the others end, the primary must not look slow.
-func TestABurstLeavesNoWitnesses(t *testing.T) {
-	for _, call := range []time.Duration{time.Millisecond, 2 * time.Millisecond} {
-		var p pace
-		several := func(calls int) {
-			for range 100 {
-				p.took(call, calls)
-			}
-		}
-		several(1)
-		before := p.witnessed()
-		several(20)
-		several(1)
-		if after := p.witnessed(); after > 1.5*before {
-			t.Errorf("%v: %.2f of the requests go to all replicas, %.2f before the burst", call, after, before)
-		}
-	}
 }
 
 // The time that a read waits for lost messages says nothing about the primary.

@@ -14,6 +14,8 @@ type Table struct {
 	Next  int // where the next search begins, so that equal peers take turns
 	Turn  int // how many questions one gets in a row from Choose
 	row   int // how many the one at Next has got
+
+	avoided uint64
 }
 
 // Peer is what a caller knows of a peer.
@@ -107,6 +109,13 @@ func (t *Table) Avoids(id int, now int64) bool {
 	return t.Peers[id].Strikes > 0 && now < t.Peers[id].Until
 }
 
+// Avoided counts the times for which a peer was avoided.
+func (t *Table) Avoided() uint64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.avoided
+}
+
 // Took notes how much later than necessary a peer delivered. One that is usually much later than another is avoided like one that fails.
 // Some time is tolerated in any case.
 func (t *Table) Took(id int, late, tolerated int64, now int64) {
@@ -146,6 +155,7 @@ func (t *Table) strike(id int, now int64) {
 	if now-p.Until > min(forgiving*avoidance(p.Strikes-1), AvoidMax) {
 		p.Strikes = 0
 	}
+	t.avoided++
 	p.Until = now + avoidance(p.Strikes)
 	p.Strikes = min(p.Strikes+1, 10)
 }
