@@ -280,7 +280,8 @@ func (e *epochNode) loop(end <-chan struct{}) {
 			ticker.Ticked(now)
 			e.driver.Old, e.driver.Unsynced = e.net.oldPeers(), int64(e.net.out.Unsynced())
 			e.driver.SyncTime = int64(e.net.out.SyncTime())
-			e.driver.inflow = e.meter.Inflow(e.now(), e.net.roundTrip())
+			e.driver.Trip = e.net.roundTrip()
+			e.driver.inflow = e.meter.Inflow(e.now(), e.driver.Trip)
 			e.driver.Tick(e.net.lostPeers())
 			e.observer.Tick(now, e.driver.core, e.net.links.Connected)
 		case <-e.net.out.Synced:
@@ -289,6 +290,7 @@ func (e *epochNode) loop(end <-chan struct{}) {
 			f()
 		}
 		received = e.in.Take(received[:0], messagesPerTurn)
+		slices.SortStableFunc(received, vouchesLast)
 		for i := range received {
 			e.observer.Received(received[i])
 			e.driver.Receive(received[i])
@@ -298,6 +300,18 @@ func (e *epochNode) loop(end <-chan struct{}) {
 		e.publish()
 		ticker.Adapt(e.driver.Idle())
 	}
+}
+
+// vouchesLast orders a turn's messages. The inbox takes turns among the senders, so a VOUCH would
+// overtake its request in a busy client's queue, and the primary would fetch that request.
+func vouchesLast(a, b auth.Verified) int {
+	rank := func(v auth.Verified) int {
+		if v.Message().Kind() == wire.KindVouch {
+			return 1
+		}
+		return 0
+	}
+	return rank(a) - rank(b)
 }
 
 // publish makes the core's summary readable by other goroutines, and shows them that the loop runs.

@@ -29,6 +29,7 @@ const (
 	inSlot       use = 1 << iota // it waits in its client's slot
 	inBatch                      // of the window
 	inWithdrawal                 // see pending.go
+	inOldBatch                   // with inBatch: that one has left the window
 )
 
 type withdrawal struct {
@@ -117,7 +118,7 @@ func (c *Core) reindexBodies() {
 	c.bodies.m = make(map[wire.Digest]heldBody)
 	keep := func(r *wire.Request) {
 		h := old[r.Digest()]
-		h.uses &^= inBatch
+		h.uses &^= inBatch | inOldBatch
 		c.bodies.m[r.Digest()] = h
 	}
 	for _, cs := range c.clients.all {
@@ -131,10 +132,14 @@ func (c *Core) reindexBodies() {
 		keep(w.req)
 	}
 	for _, s := range c.window.all() {
+		uses := inBatch
+		if s.seq <= c.window.low {
+			uses |= inOldBatch
+		}
 		for _, b := range s.contents {
 			for i, r := range b.requests {
 				if r != nil && !r.IsStub() {
-					c.bodies.hold(r, b.authentic[i], inBatch)
+					c.bodies.hold(r, b.authentic[i], uses)
 				}
 			}
 		}

@@ -90,7 +90,7 @@ func (c *Core) onFetchRequest(m *wire.FetchRequest, out *Effects) {
 	}
 	var reqs []*wire.Request
 	var batches [][]byte
-	size, slots := 0, c.window.all()
+	size, slots := 0, c.window.naming(m.Digests)
 	fits := func(bytes int) bool { return size == 0 || size+bytes <= missing.AnswerBytes }
 	onlySmall := len(m.Digests) > 0 && m.Digests[0] == wire.NullDigest
 	for _, d := range m.Digests {
@@ -118,7 +118,7 @@ func (c *Core) onFetchRequest(m *wire.FetchRequest, out *Effects) {
 			break
 		}
 	}
-	c.status.served[m.Replica] += size + wire.PageSize*len(m.Digests) // looking up a digest takes time, too
+	c.status.served[m.Replica] += size + wire.PageSize*len(m.Digests) + sha256.Size*len(c.window.old) // the search takes time, too
 	if size > 0 || !onlySmall {
 		me := c.me // an empty answer lets the peer ask others
 		build := func(whole []*wire.Request) wire.Message { return wire.NewRequestBody(me, whole, batches) }

@@ -39,6 +39,7 @@ type Core struct {
 	old      uint64 // Tick.Old
 	lost     uint64 // Tick.Lost
 	syncTime int64  // Tick.SyncTime
+	trip     int64  // Tick.Inflow.Trip
 	outgrown bool   // the log has votes of a void ballot in the current view (legacy.go)
 	fetch    transferState
 
@@ -106,7 +107,8 @@ func (c *Core) Step(now int64, ev Event, out *Effects) {
 	case Logged:
 		c.onLogged(ev)
 	case Synced:
-		c.onSynced(out)
+		c.order.gather.ripe = true // or later records could hold up the requests for ever
+		c.propose(out)
 	case Stopping:
 		c.unmark(out)
 	case Executed:

@@ -42,6 +42,7 @@ func (c *Core) tryExecute(out *Effects) {
 			break
 		}
 		if b != nil && c.cfg.Gated {
+			c.pace.Ready(&s.timing)
 			c.logPages(s, b, out)
 			break
 		}
@@ -128,7 +129,7 @@ func (c *Core) execute(s *slot, d wire.Digest, b *batch, out *Effects) {
 		}
 		if len(run.requests) > 0 {
 			c.noteUnsaved(b, run.requests)
-			c.pace.Executed(work)
+			c.pace.Executed(&s.timing, work)
 			run.id = c.id()
 			c.exec.running = append(c.exec.running, run)
 			e.ID = run.id

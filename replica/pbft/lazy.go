@@ -13,11 +13,14 @@ type lazyState struct {
 	closed wire.View // the mark that an earlier process has left
 }
 
-// tickLazy leaves a view in which this replica may not vote any more. It catches up first, because
-// it may be the next primary.
+// tickLazy leaves a view in which this replica may not vote any more. The next primary catches up
+// first. Others do not wait, because a faulty replica can keep them from catching up.
 func (c *Core) tickLazy(ev Tick, out *Effects) {
 	c.lazy.on = c.lazy.on || ev.Lazy && c.cfg.EarlyPropose && c.cfg.Cookie != nil
-	if c.active && c.lostVotes() && c.mayLeave() && c.caughtUp() && !c.fetch.wanted {
+	if !c.active || !c.lostVotes() || !c.mayLeave() || c.fetch.wanted {
+		return
+	}
+	if c.primary(c.view+1) != c.me || c.caughtUp() {
 		c.startViewChange(c.view+1, ReasonRestarted, out)
 	}
 }

@@ -44,6 +44,7 @@ func (c *Core) onPrePrepare(m *wire.PrePrepare, v auth.Verified, out *Effects) {
 		return
 	}
 	if !s.proposed {
+		c.order.newest = max(c.order.newest, m.Seq) // also if its time is refused: the batch then stalls
 		if err := c.cfg.Check(m.Choice, c.now); err != nil {
 			if !c.rejoin.doubt && c.caughtUp() && m.Seq > c.Ahead() { // otherwise it may be an old proposal, resent after others took it
 				c.trace(TraceBadChoice, m.Seq, d, m.Replica, out)
@@ -51,7 +52,6 @@ func (c *Core) onPrePrepare(m *wire.PrePrepare, v auth.Verified, out *Effects) {
 			return
 		}
 		c.setProposal(s, d)
-		c.order.newest = max(c.order.newest, m.Seq)
 	}
 	if c.proposalVotes() {
 		c.cast(s.prepares, m.Replica, m.View, d) // the pre-prepare counts as the primary's prepare

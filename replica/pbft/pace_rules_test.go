@@ -159,6 +159,13 @@ func TestACorrectPrimaryOutlasts(t *testing.T) {
 			s.loaded = s.now + 2000*millisecond
 			s.calls(1)
 		},
+		"heavy batches": func(s *scene) { // each takes the backups 10 ms, and the primary 25 ms more
+			s.delay(25*millisecond, envelope.proposes)
+			for range 40 {
+				s.loaded = s.now + 35*millisecond
+				s.calls(1)
+			}
+		},
 		"slow disks with lazy votes": func(s *scene) { // those of the primary and of one backup
 			s.cluster = newCluster(s.tb, 1, func(cfg *Config) { *cfg, cfg.EarlyPropose = s.cfg, true }, s.cfg.Clients...)
 			s.lazy, s.nodes[0].syncTime, s.nodes[1].syncTime = true, 20*millisecond, 20*millisecond

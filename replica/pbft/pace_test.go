@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+	"time"
 
 	"bfsd/internal/test/tier"
 	"bfsd/replica/auth/authtest"
+	"bfsd/replica/internal/sample"
 	"bfsd/replica/pbft/internal/pacemaker"
 	"bfsd/replica/wire"
 )
@@ -54,24 +56,27 @@ func (c *cluster) awaitResult(number uint64) {
 	c.replies = nil
 }
 
-// caller makes one call after the other, as a user of a file system does. Like replica/client, it sends to all replicas
-// the more often, the longer its calls take.
+// caller makes one call after the other, as a user of a file system does. It takes the samples that a real client takes.
 type caller struct {
 	c              *cluster
 	rng            *rand.Rand
 	number         uint64
-	average        int64
+	samples        sample.Sampler
+	fresh          bool // it has not seen the group at its usual speed
 	longest, total int64
 }
 
 // call makes a call and returns how long it took.
 func (u *caller) call() int64 {
 	c := u.c
+	for i := 0; u.number == 0 && !u.fresh && i < 64; i++ {
+		u.samples.Took(400*time.Microsecond, 1, true)
+	}
 	u.number++
 	began := c.now
-	slow := float64(u.average) / float64(4*millisecond)
+	sampled := u.rng.Float64() < u.samples.Share(1)
 	to := []int{int(c.nodes[3].core.primary(c.nodes[3].core.view))}
-	if u.rng.Float64() < max(slow*slow, 1.0/32) {
+	if sampled {
 		to = c.all()
 	}
 	r := c.keys.Request(alice, 0, u.number, 0, 0, fmt.Appendf(nil, "%d", u.number))
@@ -87,7 +92,7 @@ func (u *caller) call() int64 {
 	})
 	c.replies = nil
 	took := c.now - began
-	u.average += (took - u.average) / 8
+	u.samples.Took(time.Duration(took), 1, sampled)
 	u.longest, u.total = max(u.longest, took), u.total+took
 	return took
 }
@@ -159,6 +164,22 @@ func testSlowPrimary(t *testing.T, f int, delay func(c *cluster, rng *rand.Rand,
 		t.Errorf("%d calls have lost %d ms, by the longest %d ms; view %d", u.number, lost/millisecond, u.longest/millisecond, c.nodes[3*f].core.view)
 	}
 	t.Logf("%d ms were lost in %d calls, by the longest %d ms; view %d", lost/millisecond, u.number, u.longest/millisecond, c.nodes[3*f].core.view)
+}
+
+func TestAPrimaryThatIs20MillisecondsLateGoesWithinASecond(t *testing.T) {
+	for _, fresh := range []bool{false, true} {
+		c := newCluster(t, 1, func(cfg *Config) { cfg.CheckpointInterval = 64 }, alice)
+		c.bench = true
+		c.lan(func(wire.ReplicaID, *wire.PrePrepare) int64 { return 20 * millisecond })
+		u := &caller{c: c, rng: rand.New(rand.NewPCG(3, 4)), fresh: fresh}
+		for c.nodes[3].core.view == 0 {
+			u.call()
+			if u.total > 1000*millisecond {
+				t.Fatalf("the primary stays; a new client: %v", fresh)
+			}
+		}
+		t.Logf("%d ms; a new client: %v", u.total/millisecond, fresh)
+	}
 }
 
 // A primary that proposes late unless a backup vouches for the request stays in office. Its clients ask for more VOUCHes.

@@ -2,9 +2,14 @@ package pbft
 
 import "bfsd/replica/wire"
 
-// gatherMost is the age from which a batch in flight holds up no other. One that takes longer
-// probably travels far, and waiting for it would save little work for much time.
-const gatherMost = int64(2e6)
+const (
+	// gatherMost is the longest time for which requests wait because of a round trip. On longer links,
+	// waiting would save little work for much time.
+	gatherMost = int64(2e6)
+	// gatherBytes is the size from which a batch's bytes cost more than its votes. The links should
+	// then carry it while the replicas work on the one before.
+	gatherBytes = 32 << 10
+)
 
 // gathering describes what has entered the primary's queue since that was last empty.
 type gathering struct {
@@ -38,22 +43,19 @@ func (c *Core) enqueue(cs *clientSlot, out *Effects) {
 
 // gathers reports whether the queued requests wait for more, as in group commit: while the last
 // batch is on its way to the backups, or to this replica's disk. A proposal could not pass the
-// sync anyway.
+// sync anyway. On short links a batch takes long only if the replicas are busy, and then a further
+// one would make them busier.
 func (c *Core) gathers() bool {
 	g, last, most := c.order.gather, c.window.peek(c.order.next-1), gatherMost
 	if g.ripe {
 		return false
 	}
+	patient := c.trip > 0 && c.trip < gatherMost && g.bytes < gatherBytes
 	if g.vouched { // backups of every release tolerate the time of three syncs
-		most = min(most, c.syncTime)
+		most, patient = min(most, c.syncTime), false
 	}
-	travels := c.inFlight() > 0 && last != nil && c.now-last.since < most
+	travels := c.inFlight() > 0 && last != nil && (c.now-last.since < most || patient && !last.prepared)
 	return travels || c.cfg.Syncing != nil && c.cfg.Syncing()
-}
-
-func (c *Core) onSynced(out *Effects) {
-	c.order.gather.ripe = true // or later records could hold up the requests for ever
-	c.propose(out)
 }
 
 // inFlight counts the primary's proposed batches that have not executed.

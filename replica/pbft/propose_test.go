@@ -23,6 +23,13 @@ func (p *proposer) ask(requests, bytes int, to ...int) {
 	}
 }
 
+// linger keeps the last batch in flight for long, on links with a round trip.
+func (p *proposer) linger(trip int64) {
+	p.net = nil
+	p.now += 5 * gatherMost
+	p.nodes[0].core.trip = trip
+}
+
 func TestWhichRequestsGather(t *testing.T) {
 	all := []int{0, 1, 2, 3}
 	for name, k := range map[string]struct {
@@ -33,6 +40,9 @@ func TestWhichRequestsGather(t *testing.T) {
 		"until the batch has prepared":   {func(p *proposer) { p.ask(3, 1, 0); p.now += millisecond; p.deliverAll() }, []int{1, 3}},
 		"or has travelled for long":      {func(p *proposer) { p.ask(3, 1, 0); p.net = nil; p.pass(5 * millisecond) }, []int{1, 3}},
 		"on long links none waits":       {func(p *proposer) { p.net = nil; p.now += gatherMost; p.ask(1, 1, 0) }, []int{1, 1}},
+		"on short links they wait on":    {func(p *proposer) { p.linger(millisecond / 2); p.ask(3, 1, 0) }, []int{1}},
+		"unless backups time them":       {func(p *proposer) { p.linger(millisecond / 2); p.ask(1, 1, all...) }, []int{1, 1}},
+		"nor on links known to be long":  {func(p *proposer) { p.linger(gatherMost); p.ask(1, 1, 0) }, []int{1, 1}},
 		"full batches use the window":    {func(p *proposer) { p.ask(20, 1, 0) }, []int{1, 4, 4, 4}},
 		"also those with too many bytes": {func(p *proposer) { p.ask(3, 8<<10, 0) }, []int{1, 2, 1}},
 		"large requests do":              {func(p *proposer) { p.ask(2, 9<<10, all...) }, []int{1, 1, 1}},

@@ -116,7 +116,7 @@ func (c *Core) orderRequest(cs *clientSlot, r *wire.Request, direct bool, out *E
 	again := cs.pending != nil && cs.pending.Number == r.Number
 	admitted := c.admit(cs, r, direct, out)
 	c.bodyArrived(r, true, out)
-	if !admitted && r.Large(c.cfg.InlineBytes) && !c.Holds(r.Digest()) {
+	if !admitted && !c.Holds(r.Digest()) {
 		// This replica may only lag behind the client, and get the proposal soon.
 		c.bodies.hold(r, true, inWithdrawal)
 		c.bodies.withdraw(r, c.now)

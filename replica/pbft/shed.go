@@ -63,18 +63,12 @@ func (c *Core) shed(s *slot, out *Effects) {
 // usedElsewhere reports whether a request waits in its client's slot, or has several places in batches.
 func (c *Core) usedElsewhere(d wire.Digest) bool {
 	places := 0
-	look := func(s *slot) {
+	for s := range c.window.above(0) {
 		for _, b := range s.contents {
 			places += countFunc(b.requests, func(r *wire.Request) bool { return r != nil && !r.IsStub() && r.Digest() == d })
 		}
 	}
-	for _, s := range c.window.old {
-		look(s)
-	}
-	for s := range c.window.above(0) {
-		look(s)
-	}
-	return places > 1 || c.bodies.m[d].uses&inSlot != 0
+	return places > 1 || c.bodies.m[d].uses&(inSlot|inOldBatch) != 0
 }
 
 // hasStubs reports whether a batch cannot execute again. It would have to after the repair of a

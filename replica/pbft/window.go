@@ -1,6 +1,7 @@
 package pbft
 
 import (
+	"cmp"
 	"iter"
 	"slices"
 
@@ -15,10 +16,13 @@ type window struct {
 	slots []*slot // slot seq lies at seq mod L
 
 	// old holds decided slots below the window, ascending, with the bytes of K full ones at most: the
-	// last L, and as many older ones whose bodies a backlog lacks. They serve peers that lag, so that a
+	// last L, and older ones whose bodies a backlog lacks. They serve peers that lag, so that a
 	// checkpoint forces no state transfer on them.
 	old []*slot
 }
+
+// slotBytes is about the memory of a slot without its requests.
+const slotBytes = 2 << 10
 
 func newWindow(low wire.Seq, size wire.Seq, n int) window {
 	return window{low: low, n: n, slots: make([]*slot, size)}
@@ -43,7 +47,10 @@ func (w *window) trimOld(fullBatch int, wanted func(*slot) bool) {
 		for _, b := range s.contents {
 			room -= b.bytes
 		}
-		if room < 0 || len(w.old)-i > 2*size {
+		if len(w.old)-i > size {
+			room -= slotBytes
+		}
+		if room < 0 {
 			w.old = slices.Delete(w.old, 0, i+1)
 			return
 		}
@@ -78,9 +85,24 @@ func (w *window) above(seq wire.Seq) iter.Seq[*slot] {
 // all lists the slots in use, and those that left the window last.
 func (w *window) all() []*slot { return slices.AppendSeq(slices.Clone(w.old), w.above(0)) }
 
+// naming lists the slots that have a batch or a stub with one of some digests, in one pass: there
+// may be thousands of old ones.
+func (w *window) naming(digests []wire.Digest) []*slot {
+	set := make(map[wire.Digest]bool, len(digests)) // for look-up only
+	for _, d := range digests {
+		set[d] = true
+	}
+	sought := func(d wire.Digest) bool { return set[d] }
+	names := func(b *batch) bool {
+		return sought(b.digest) || b.runs != nil && slices.ContainsFunc(b.digests, sought)
+	}
+	return slices.DeleteFunc(w.all(), func(s *slot) bool { return !slices.ContainsFunc(s.contents, names) })
+}
+
 // find also finds the slots that left the window last.
 func (w *window) find(seq wire.Seq) *slot {
-	if i := slices.IndexFunc(w.old, func(s *slot) bool { return s.seq == seq }); i >= 0 {
+	i, found := slices.BinarySearchFunc(w.old, seq, func(s *slot, seq wire.Seq) int { return cmp.Compare(s.seq, seq) })
+	if found {
 		return w.old[i]
 	}
 	return w.peek(seq)

@@ -63,6 +63,25 @@ var (
 			r.calls(1)
 		},
 	}
+	// The state has committed in a view of which the replica has not heard.
+	fetchedReply = prepared{
+		name: "reply from a fetched state",
+		reach: func(r *lockstep) {
+			r.warmUp()
+			behind := r.nodes[r.plan.n-1]
+			deaf := func(kind deviationKind, to members) hold {
+				return hold{deviation{kind: kind, from: anyMember, to: to}, r.now + roundsMax*round}
+			}
+			r.holds = []hold{deaf(delayViews, 1<<behind.id), deaf(delay, theClient)}
+			deviation{kind: earlyTimer, from: anyMember &^ (1 << behind.id)}.apply(r)
+			r.calls(1)
+			r.until("a state transfer", func() bool { return behind.driver.Info().Stable.Seq > 0 })
+			r.until("a retransmission", func() bool {
+				return slices.ContainsFunc(r.queue, func(e event) bool { return e.frame != nil && e.from.Role == wire.RoleClient })
+			})
+			r.holds = nil
+		},
+	}
 	handover = prepared{
 		name: "handover",
 		plan: func(p *plan) { p.changes, p.episodes = 1, []episode{restarts} }, // with episodes no fault comes by itself
@@ -179,6 +198,7 @@ func TestSearch(t *testing.T) {
 		{from: normalCase, f: 1, lies: 1, depth: 1},
 		{from: viewChange, f: 1, lies: 1, depth: 1},
 		{from: rejoin, f: 1, depth: 1},
+		{from: fetchedReply, f: 1, depth: 1},
 		{from: handover, f: 1, depth: 1},
 	} {
 		b.run(t)

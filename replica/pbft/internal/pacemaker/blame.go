@@ -112,6 +112,8 @@ func (p *Pacemaker) reason(at Progress, slow int) Reason {
 // blames reports whether a replica's last BLAME still counts.
 func (p *Pacemaker) blames(at Progress, by wire.ReplicaID) bool {
 	b := p.peers[by].blame
-	fresh := b.at != 0 && at.Now-b.at <= BlameLasts*p.cfg.StatusInterval
-	return fresh && b.view == at.View
+	return b.at != 0 && b.view == at.View && p.fresh(b.at)
 }
+
+// fresh reports whether a complaint about the primary still counts.
+func (p *Pacemaker) fresh(since int64) bool { return p.now()-since <= BlameLasts*p.cfg.StatusInterval }

@@ -1,6 +1,10 @@
 package pacemaker
 
-import "bfsd/replica/wire"
+import (
+	"cmp"
+
+	"bfsd/replica/wire"
+)
 
 // A faulty primary can propose everything late, but within the timeout. So backups add up the time
 // that it costs each client: see "Slow primaries" in README.md.
@@ -20,6 +24,7 @@ type pace struct {
 	since     int64 // the primary answers for no wait that began earlier
 	arrived   int64 // the latest arrival of the executed proposals: a late one holds up the next
 	busyUntil int64 // until when the work of the last batches may occupy the primary
+	effort    int64 // how long those batches took to load and execute here
 
 	row    int   // views in a row that ended because of a slow primary
 	slowAt int64 // when the last one ended
@@ -28,11 +33,12 @@ type pace struct {
 // Timing is the pacemaker's part of a sequence number.
 type Timing struct {
 	arrived int64 // when the current proposal could be accepted; 0: not yet
+	ready   int64 // since when it could execute; 0: not yet
 	roomy   bool  // another small request would have fitted into the executed batch
 }
 
 // Dropped reports that the number has lost its proposal.
-func (t *Timing) Dropped() { t.arrived = 0 }
+func (t *Timing) Dropped() { t.arrived, t.ready = 0, 0 }
 
 // Backed reports that this replica has accepted a proposal, or has learned that f+1 others have.
 func (p *Pacemaker) Backed(t *Timing) { t.arrived = p.now() }
@@ -48,6 +54,9 @@ func (p *Pacemaker) Contested(t *Timing, large bool) {
 	t.arrived = max(t.arrived, p.now()-most)
 }
 
+// Ready reports that a batch waits only for the service.
+func (p *Pacemaker) Ready(t *Timing) { t.ready = cmp.Or(t.ready, p.now()) }
+
 // Executing reports that a batch other than null is about to execute.
 func (p *Pacemaker) Executing(t *Timing, roomy bool) {
 	t.roomy, p.pace.arrived = roomy, max(p.pace.arrived, t.arrived)
@@ -62,7 +71,7 @@ func (p *Pacemaker) Served(w *Wait, number uint64, seq wire.Seq) {
 		if excused {
 			return
 		}
-		late = max(0, p.pace.arrived-max(from, p.pace.busyUntil)-p.heldUp(w))
+		late = max(0, p.pace.arrived-max(from, p.pace.busyUntil)-3*p.pace.effort-p.heldUp(w))
 	}
 	c, limit := p.client(w.request.Client), p.cfg.Timeout/paceShare
 	lost := late - tolerated
@@ -73,8 +82,11 @@ func (p *Pacemaker) Served(w *Wait, number uint64, seq wire.Seq) {
 	c.lost = min(max(0, c.lost+max(lost, -tolerated)), limit)
 }
 
-// Executed reports the bytes that a batch writes without carrying them.
-func (p *Pacemaker) Executed(work int) {
+// Executed reports a batch, and the bytes that it writes without carrying them. The primary proposes
+// nothing while it executes, and on a busy machine the same batch may take it several times as long.
+func (p *Pacemaker) Executed(t *Timing, work int) {
+	took := p.now() - cmp.Or(t.ready, p.now())
+	p.pace.effort = max(p.pace.effort/2, min(took, p.cfg.Timeout/paceShare))
 	if work > 0 {
 		p.pace.busyUntil = max(p.pace.busyUntil, p.now()+p.workTime(work))
 	}
@@ -118,10 +130,12 @@ func (p *Pacemaker) slowPrimaries() int {
 }
 
 // MostLost is the time that the primary has cost the client that lost most. Punctual proposals for
-// others do not make up for it.
+// others do not make up for it. An idle client gets none, so its loss is as short-lived as a BLAME.
 func (p *Pacemaker) MostLost() (most int64) {
 	for _, c := range p.clients {
-		most = max(most, c.lost)
+		if c.lost > most && p.fresh(c.lostUntil) {
+			most = c.lost
+		}
 	}
 	return most
 }
