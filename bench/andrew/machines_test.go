@@ -118,7 +118,11 @@ func TestEachMachineAndTheNeighbourUseAGatewayOfTheirOwn(t *testing.T) {
 	}
 	var creates []uint64
 	for _, gateway := range srv.endpoints() {
-		n, err := k.metric(t.Context(), gateway.status, "bfsd_nfs_calls_total", `"CREATE"`)
+		page, err := k.metrics(t.Context(), gateway.status)
+		if err != nil {
+			t.Fatal(err)
+		}
+		n, err := sumOf(page, "bfsd_nfs_calls_total", `"CREATE"`)
 		kit.Must(t, err)
 		creates = append(creates, n)
 	}

@@ -86,7 +86,7 @@ func (b *benchmark) measure(ctx context.Context, o *observation, s session, srv 
 		if err != nil {
 			return err
 		}
-		o.Traffic = &traffic{after.Calls - before.Calls, after.Bytes - before.Bytes}
+		o.Traffic = &traffic{after.Calls - before.Calls, after.Bytes - before.Bytes, after.Defences.Since(before.Defences)}
 	}
 	o.Measurement = *m
 	if p != nil {

@@ -7,6 +7,7 @@ import (
 	"bfsd/bench/internal/result"
 	"bfsd/internal/bench/measure"
 	"bfsd/internal/bench/workload"
+	"bfsd/internal/defence"
 )
 
 type (
@@ -117,6 +118,10 @@ func summarizeTarget(runs []observation) targetSummary {
 	if len(runs) > 0 && runs[0].Traffic != nil {
 		s.ReplicaCalls = of(func(o observation) (float64, bool) { return float64(o.Traffic.Calls), true })
 		s.ReplicaBytes = of(func(o observation) (float64, bool) { return float64(o.Traffic.Bytes), true })
+		s.Defences = map[defence.Kind]*measure.Statistic{}
+		for kind := range runs[0].Traffic.Defences {
+			s.Defences[kind] = of(func(o observation) (float64, bool) { return float64(o.Traffic.Defences[kind]), true })
+		}
 	}
 	s.Recovered = of(func(o observation) (float64, bool) { return o.Recovered, o.Recovered > 0 })
 	s.ViewChanges = of(func(o observation) (float64, bool) { return float64(o.ViewChanges), o.Replicas > 0 })

@@ -1,14 +1,16 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"strconv"
 	"strings"
 	"time"
+
+	"bfsd/internal/defence"
 )
 
 // traffic is what the front ends and the replicas exchange. It includes the prober's calls, and the
@@ -16,32 +18,43 @@ import (
 type traffic struct {
 	Calls uint64 `json:"calls"` // of all gateways
 	Bytes uint64 `json:"bytes"` // of all front ends' messages in both directions, without TLS and TCP
+
+	Defences defence.Counts `json:"defences,omitempty"`
 }
 
 // traffic returns the counts since the cluster's start. All replicas must run.
 func (k *cluster) traffic(ctx context.Context) (t traffic, err error) {
-	for _, gateway := range k.server.endpoints() {
-		calls, err := k.metric(ctx, gateway.status, "bfsd_client_calls_started_total", "")
+	t.Defences = defence.Counts{}
+	add := func(sum *uint64, address, name, label string) error {
+		page, err := k.metrics(ctx, address)
 		if err != nil {
+			return err
+		}
+		count, err := sumOf(page, name, label)
+		if err != nil {
+			return fmt.Errorf("%s: %w", address, err)
+		}
+		*sum += count
+		return t.Defences.AddMetrics(page)
+	}
+	for _, gateway := range k.server.endpoints() {
+		if err := add(&t.Calls, gateway.status, "bfsd_client_calls_started_total", ""); err != nil {
 			return t, err
 		}
-		t.Calls += calls
 	}
 	for _, address := range k.status {
-		bytes, err := k.metric(ctx, address, "bfsd_link_bytes_total", `peer="clients"`)
-		if err != nil {
+		if err := add(&t.Bytes, address, "bfsd_link_bytes_total", `peer="clients"`); err != nil {
 			return t, err
 		}
-		t.Bytes += bytes
 	}
 	return t, nil
 }
 
-// metric adds up the series of a process's counter that have a label; "": all.
-func (k *cluster) metric(ctx context.Context, address, name, label string) (sum uint64, err error) {
+// metrics returns a process's page of metrics.
+func (k *cluster) metrics(ctx context.Context, address string) (string, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/metrics", nil)
 	if err != nil {
-		return 0, err
+		return "", err
 	}
 	dial := func(ctx context.Context, _, address string) (net.Conn, error) {
 		return k.server.launcher.dial(ctx, address)
@@ -49,12 +62,21 @@ func (k *cluster) metric(ctx context.Context, address, name, label string) (sum 
 	patient := http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: dial}, Timeout: time.Minute}
 	response, err := patient.Do(request)
 	if err != nil {
-		return 0, fmt.Errorf("read %s: %w", name, err)
+		return "", fmt.Errorf("read the metrics: %w", err)
 	}
 	defer response.Body.Close()
-	found, lines := false, bufio.NewScanner(response.Body)
-	for lines.Scan() {
-		if series, text, _ := strings.Cut(lines.Text(), " "); strings.HasPrefix(series, name) && strings.Contains(series, label) {
+	if response.StatusCode != http.StatusOK {
+		return "", fmt.Errorf("read the metrics of %s: %s", address, response.Status)
+	}
+	page, err := io.ReadAll(response.Body)
+	return string(page), err
+}
+
+// sumOf adds up the series of a counter that have a label; "": all.
+func sumOf(page, name, label string) (sum uint64, err error) {
+	found := false
+	for line := range strings.SplitSeq(page, "\n") {
+		if series, text, _ := strings.Cut(line, " "); strings.HasPrefix(series, name) && strings.Contains(series, label) {
 			value, err := strconv.ParseFloat(text, 64)
 			if err != nil {
 				return 0, fmt.Errorf("read %s: %w", name, err)
@@ -62,8 +84,8 @@ func (k *cluster) metric(ctx context.Context, address, name, label string) (sum 
 			sum, found = sum+uint64(value), true
 		}
 	}
-	if !found && lines.Err() == nil {
-		return 0, fmt.Errorf("%s has no metric %s (%s)", address, name, response.Status)
+	if !found {
+		return 0, fmt.Errorf("there is no metric %s", name)
 	}
-	return sum, lines.Err()
+	return sum, nil
 }

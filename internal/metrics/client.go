@@ -22,6 +22,8 @@ func Client(c *client.Client) prometheus.Collector {
 		out <- counter("bfsd_client_reads_total", "Operations tried without ordering.", float64(s.Reads))
 		out <- counter("bfsd_client_reads_ordered_total", "Of these, ordered in the end: writes went on, or replicas disagreed.", float64(s.Fallbacks))
 		out <- counter("bfsd_client_retransmissions_total", "Requests sent again after a timeout.", float64(s.Retransmissions))
+		out <- counter("bfsd_client_sent_to_all_total", "Small changes sent to all replicas at once, to time the primary or because it is silent.", float64(s.SentToAll))
+		out <- counter("bfsd_client_replicas_avoided_total", "Times that a late replica was spared large requests or results for a while.", float64(s.Avoided))
 		out <- counter("bfsd_client_results_missing_total", "Operations whose designated replier did not send the result that a quorum agreed on.", float64(s.MissingResults))
 		out <- counter("bfsd_client_late_replies_total", "Replies that came after the result: the normal fate of the slowest.", float64(s.LateReplies))
 		for i, r := range s.Replicas {

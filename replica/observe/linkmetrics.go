@@ -11,6 +11,7 @@ func linkMetrics(out scrape, stats transport.Stats) {
 	const bytesHelp = "Bytes of messages, by peer and direction."
 	const handshakesHelp = "Incoming connections that did not become links, by reason."
 	each := func(name string, p *transport.PeerStats) {
+		out.counter("bfsd_link_frames_sent_total", "Messages sent, by peer.", float64(p.FramesOut), "peer", name)
 		out.counter("bfsd_link_frames_dropped_total", "Frames dropped at a full queue, by peer.", float64(p.FramesDropped), "peer", name)
 		out.counter("bfsd_link_frames_lost_total", "Frames lost because their link broke, by peer.", float64(p.FramesLost), "peer", name)
 		out.counter("bfsd_link_bytes_total", bytesHelp, float64(p.BytesIn), "peer", name, "direction", "in")
@@ -30,6 +31,7 @@ func linkMetrics(out scrape, stats transport.Stats) {
 		if p.Connected {
 			linked++
 		}
+		clients.FramesOut += p.FramesOut
 		clients.FramesDropped += p.FramesDropped
 		clients.FramesLost += p.FramesLost
 		clients.BytesIn += p.BytesIn

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -28,6 +29,7 @@ type metrics struct {
 	viewChanges *prometheus.CounterVec                 // by pbft.Reason
 	suspicions  *prometheus.CounterVec                 // by replica and what
 	corruptions prometheus.Counter
+	received    [256]atomic.Uint64 // by wire.Kind
 
 	batchRequests, batchBytes, batchCommit prometheus.Histogram
 
@@ -161,12 +163,22 @@ func (o *Observer) collect(out scrape, from Sources) {
 	if from.Stall != nil {
 		stallMetrics(out, from.Stall())
 	}
+	o.messageMetrics(out)
 	linkMetrics(out, from.Links())
 	o.coreMetrics(out, o.config.Core())
 	progressMetrics(out, o.progress.report(time.Now()))
 	promiseMetrics(out, from.Promises())
 	if from.Store != nil {
 		diskMetrics(out, from.Store())
+	}
+}
+
+func (o *Observer) messageMetrics(out scrape) {
+	for i := range o.metrics.received {
+		count, kind := o.metrics.received[i].Load(), wire.Kind(i)
+		if count > 0 || kind == wire.KindBlame || kind == wire.KindRefuse || kind == wire.KindFetchRequest { // see prime
+			out.counter("bfsd_messages_received_total", "Messages of the protocol and of leases, by kind.", float64(count), "kind", kind.String())
+		}
 	}
 }
 

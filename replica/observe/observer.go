@@ -42,6 +42,7 @@ func New(c Config) *Observer {
 
 // Received records a verified message.
 func (o *Observer) Received(m auth.Verified) {
+	o.metrics.received[m.Message().Kind()].Add(1)
 	o.progress.traffic.received += uint64(len(m.Raw()))
 	if o.flows.watched.Load() {
 		who := FlowClient

@@ -53,6 +53,7 @@ func (n *node) Broadcast(m auth.Verified) {
 
 // Hash implements replica.Machine.
 func (n *node) Hash(number uint64, s replica.Snapshot) {
+	n.w.plan.rush.occupy(n, n.w.plan.hashing/4) // the loop shares its processor
 	n.alive(n.hashing(), func() {
 		n.driver.Hashed(number, s.Root())
 		n.flush()
@@ -187,6 +188,7 @@ func (n *node) Watch(e pbft.Effect) {
 // Executed implements replica.Machine.
 func (n *node) Executed(e *pbft.Execute, results [][]byte) {
 	n.checkRuns(e)
+	n.w.plan.rush.executes(n, len(e.Requests))
 	n.w.check.executed(n, *e, results)
 }
 

@@ -11,8 +11,8 @@ import (
 type network struct {
 	w    *world
 	rng  *rand.Rand
-	calm bool // the faults are over: every message arrives soon
-	near bool // every message takes about 0.1 ms, and none overtakes another unless its sender wants that
+	calm bool  // the faults are over: every message arrives soon
+	line int64 // if not 0, every message takes about so long, and none overtakes another unless its sender wants that
 	// cut[a][b]: no message gets from endpoint a to endpoint b. Replicas come first, clients after them.
 	cut [][]bool
 	// last[a][b] is when the last of the frames from a that keep their order arrives at b.
@@ -50,8 +50,8 @@ func (nw *network) send(from, to wire.Principal, frame []byte, extra int64) {
 		nw.arrive(from, to, frame, extra+nw.wide[nw.endpoint(from)][nw.endpoint(to)], inOrder(frame))
 		return
 	}
-	if nw.near {
-		nw.arrive(from, to, frame, extra+80*microsecond+nw.rng.Int64N(40*microsecond), extra == 0 || inOrder(frame))
+	if nw.line > 0 {
+		nw.arrive(from, to, frame, extra+nw.line-20*microsecond+nw.rng.Int64N(40*microsecond), extra == 0 || inOrder(frame))
 		return
 	}
 	lost := nw.cut[nw.endpoint(from)][nw.endpoint(to)] || nw.deaf[nw.endpoint(to)]&(1<<frame[0]) != 0
@@ -74,6 +74,14 @@ func (nw *network) send(from, to wire.Principal, frame []byte, extra int64) {
 		}
 		nw.arrive(from, to, frame, d, inOrder(frame))
 	}
+}
+
+// roundTrip is what the links' kernels would measure; 0: unknown.
+func (nw *network) roundTrip() int64 {
+	if nw.line > 0 {
+		return 2 * nw.line
+	}
+	return 2 * nw.w.plan.delay
 }
 
 // arrive delivers a frame after a delay. ordered: not before the last ordered one on this link.

@@ -287,6 +287,7 @@ func (n *node) tick(life int) {
 	default:
 		n.rested = 0
 		n.driver.Old = n.w.setOf(func(o *node) bool { return o.old && o.up && o != n })
+		n.driver.Trip = n.w.net.roundTrip()
 		n.driver.Unsynced = 0
 		if n.syncing {
 			n.driver.Unsynced = n.w.now - n.unsynced
@@ -317,6 +318,7 @@ func (n *node) arrive(from wire.Principal, frame []byte) {
 		return
 	}
 	n.w.check.verified(n, frame)
+	n.w.plan.rush.hears(v.Message())
 	if n.w.out != nil { // or each message would allocate its line's parts
 		n.w.tracef("%v → r%d %s", short(from), n.id, traced{frame})
 	}

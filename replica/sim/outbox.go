@@ -50,6 +50,14 @@ func (n *node) flush() {
 		n.disk.synced(n.disk.needed)
 		n.endDoubt()
 	}
+	if n.w.plan.rush != nil && n.w.now < n.paused { // the event is not over yet
+		n.w.after(n.paused-n.w.now, n.release)
+		return
+	}
+	n.release()
+}
+
+func (n *node) release() {
 	n.depart()
 	n.sync()
 }

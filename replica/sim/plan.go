@@ -67,6 +67,7 @@ type plan struct {
 	clearing       int64     // how long a store stays in doubt after its replica has rejoined
 	episodes       []episode // nil: the safety phase is a storm
 	siege          *siege    // not nil: it is a siege
+	rush           *rush     // not nil: it is a rush
 	volatile       bool      // durability memory: a replica loses everything when it stops
 	lazyRules      uint32    // from which on votes are lazy, if proposals are early
 	blaming        bool      // traitors invent BLAMEs, beside their other lies
@@ -296,6 +297,9 @@ func (p *plan) String() string {
 	}
 	if p.siege != nil {
 		fmt.Fprintf(&b, " siege=%v", p.siege)
+	}
+	if p.rush != nil {
+		fmt.Fprintf(&b, " rush=(%v)", p.rush)
 	}
 	if len(p.episodes) > 0 {
 		fmt.Fprintf(&b, " episodes=%v", p.episodes)

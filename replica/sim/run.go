@@ -102,6 +102,9 @@ const (
 func Run(o Options) (Stats, *Failure) {
 	p := draw(stream(o.Seed, streamPlan), o)
 	if _, kv := o.Scenario.New().(*kvService); kv {
+		if !o.Siege && o.Scenario.Name == KV().Name && o.Seed%rushEvery == 0 {
+			return runRush(o, p)
+		}
 		p.drawLater(stream(o.Seed, streamLater))
 	}
 	timed := p.siege != nil || p.blameless // these compare calls, which must be alike
@@ -134,6 +137,8 @@ func run(o Options, p plan) (stats Stats, failure *Failure) {
 	switch {
 	case w.plan.siege != nil:
 		w.besiege()
+	case w.plan.rush != nil:
+		w.plan.rush.run(w)
 	case len(w.plan.episodes) > 0:
 		w.live()
 	default:

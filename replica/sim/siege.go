@@ -144,7 +144,7 @@ func (s *siege) String() string {
 // besiege runs the siege.
 func (w *world) besiege() {
 	s := w.plan.siege
-	s.w, w.net.near = w, true
+	s.w, w.net.line = w, 100*microsecond
 	w.addOperations(1)
 	w.awaitRecovery()
 	w.conspire()

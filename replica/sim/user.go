@@ -373,7 +373,7 @@ func (s *session) finish(result []byte, ordered bool) {
 	if siege := w.plan.siege; siege != nil && siege.w != nil {
 		siege.ended(s)
 		pause = siege.rest(u.rng)
-	} else if u.rng.IntN(3) == 0 {
+	} else if w.plan.rush == nil && u.rng.IntN(3) == 0 {
 		pause = u.rng.Int64N(20 * millisecond)
 	}
 	w.after(pause, s.begin)

@@ -33,6 +33,8 @@
 //   - no replica takes its store for damaged, because no fault damages one;
 //   - every goroutine ends, within a bound, too.
 //
+// Every tenth world is a rush instead: nothing fails, and many programs call at once (rush_test.go).
+//
 // Other tests check how well links are used: a replica fetches a state over a slow line
 // (slowlink_test.go), and gateways write and read much (links_test.go).
 //

@@ -42,6 +42,10 @@ func TestWorlds(t *testing.T) {
 					t.Logf("to repeat this world: BFSD_SEED=%d go test ./replica/world -run 'TestWorlds$' -count 20 -failfast", seed)
 				}
 			})
+			if seed%rushEvery == 0 {
+				drawRush(seed).run(t)
+				return
+			}
 			live(t, seed, func(w *life, rng *rand.Rand) { w.run(rng, hits) })
 		})
 	}

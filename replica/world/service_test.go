@@ -34,6 +34,7 @@ const (
 func (w *life) checkService(c *clerk) {
 	bystander, large := open(w.World, 1, "bystander"), open(w.World, 0, "large")
 	w.Must(bystander.write(0, 1))
+	before := w.Defences()
 	do := func(j job, written int, work func() error) {
 		for check, how := range w.watch(bystander, written, work) {
 			w.failf("during %s: want that %s, but %s (%.1f MB/s at %s)", j, check, how, w.NarrowRate/1e6, w.Narrow.Name)
@@ -55,6 +56,9 @@ func (w *life) checkService(c *clerk) {
 	}
 	w.Narrow.Machine.Limit(0, 0)
 	write(wideWrites, 3, 64<<10)
+	if err := w.Defences().Since(before).Check(len(w.Gateways)); err != nil {
+		w.failf("%v", err)
+	}
 	w.Narrow.Machine.Limit(w.NarrowRate, w.NarrowRate)
 	write(narrowWrites, 3, 128<<10)
 }

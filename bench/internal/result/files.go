@@ -8,6 +8,7 @@ import (
 	"bfsd/internal/bench/compare"
 	"bfsd/internal/bench/measure"
 	"bfsd/internal/bench/workload"
+	"bfsd/internal/defence"
 )
 
 // Target summarises a target's successful runs.
@@ -30,6 +31,7 @@ type Target struct {
 	ViewChanges      *measure.Statistic                    `json:"view_changes,omitempty"`  // of bfs
 	ReplicaCalls     *measure.Statistic                    `json:"replica_calls,omitempty"` // of all gateways
 	ReplicaBytes     *measure.Statistic                    `json:"replica_bytes,omitempty"`
+	Defences         map[defence.Kind]*measure.Statistic   `json:"defences,omitempty"`
 	// SyncsPerChange counts those of all the target's processes.
 	SyncsPerChange compare.Syncs `json:"syncs_per_change,omitempty"`
 	// ToNormal is the ratio of the total to that of the same target without a fault.
@@ -131,6 +133,10 @@ func (s *Files) Rows(targets []*Target) (rows [][]string) {
 	row("view changes", "%.0f", func(t *Target) *measure.Statistic { return t.ViewChanges })
 	row("calls to replicas", "%.0f", func(t *Target) *measure.Statistic { return t.ReplicaCalls })
 	row("their traffic, bytes", "%.0f", func(t *Target) *measure.Statistic { return t.ReplicaBytes })
+	row("messages", "%.0f", func(t *Target) *measure.Statistic { return t.Defences[defence.Messages] })
+	for _, l := range defence.Limits {
+		row(string(l.Kind), "%.0f", func(t *Target) *measure.Statistic { return t.Defences[l.Kind] })
+	}
 	row("RPCs", "%.0f", func(t *Target) *measure.Statistic { return t.RPCs })
 	if slices.ContainsFunc(targets, func(t *Target) bool { return t.SyncsPerChange > 0 }) {
 		cells := []string{"syncs per change"}

@@ -1,0 +1,25 @@
+package world
+
+import (
+	"net/http"
+	"net/http/httptest"
+
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"bfsd/internal/defence"
+)
+
+// Defences adds up the counts of the members' last processes.
+func (w *World) Defences() defence.Counts {
+	counts := defence.Counts{}
+	for _, m := range w.members {
+		page := httptest.NewRecorder()
+		handler := promhttp.HandlerFor(m.Metrics(), promhttp.HandlerOpts{})
+		handler.ServeHTTP(page, httptest.NewRequestWithContext(w.T.Context(), http.MethodGet, "/", nil))
+		if page.Code != http.StatusOK {
+			w.T.Fatalf("the metrics of %s: %s", m.Name, page.Body)
+		}
+		w.Must(counts.AddMetrics(page.Body.String()))
+	}
+	return counts
+}

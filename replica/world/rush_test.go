@@ -1,0 +1,168 @@
+package world
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"bfsd/internal/defence"
+	"bfsd/internal/fsservice"
+	"bfsd/internal/nfsclient"
+	"bfsd/internal/test/simnet"
+	"bfsd/internal/test/tier"
+	"bfsd/internal/test/world"
+	"bfsd/nfs/nfs3"
+	"bfsd/replica"
+	"bfsd/replica/wire"
+)
+
+// rush is a world without a fault in which programs change files as fast as they can. Execution and
+// the disks take time, so queues form. Hardly a defence may fire.
+type rush struct {
+	Delay, Flush, Read time.Duration
+	Execution          time.Duration // of a request, on average
+	Gateways, Programs int           // the latter at each gateway
+	Calls              int           // of each program
+	Cold               bool          // they also remove the aged files, beside a snapshot
+}
+
+const (
+	rushEvery    = 10 // seeds
+	mostGateways = 50
+)
+
+func drawRush(seed uint64) rush {
+	rng := rand.New(rand.NewPCG(seed, 2))
+	r := rush{
+		Delay:     world.Span(rng, 50*time.Microsecond, 20*time.Millisecond),
+		Flush:     world.Span(rng, 100*time.Microsecond, 10*time.Millisecond),
+		Read:      world.Span(rng, 100*time.Microsecond, 8*time.Millisecond),
+		Execution: world.Span(rng, 10*time.Microsecond, time.Millisecond),
+		Gateways:  world.Span(rng, 1, mostGateways+1),
+		Cold:      rng.IntN(2) == 0,
+	}
+	r.Programs = min(world.Span(rng, 1, 65), 200/r.Gateways)
+	r.Calls = max(2*defence.Onset, 600/(r.Gateways*r.Programs))
+	return r
+}
+
+// laboured takes half to one and a half times its usual time for each request.
+type laboured struct {
+	*fsservice.Service
+	usual time.Duration
+}
+
+func (s laboured) ExecutePaged(c wire.ClientID, op []byte, pages wire.Pages, choice []byte) []byte {
+	time.Sleep(s.usual/2 + rand.N(s.usual))
+	return s.Service.ExecutePaged(c, op, pages, choice)
+}
+
+// run checks the counts, and returns them.
+func (r rush) run(t *testing.T) (counts defence.Counts) {
+	var names []string // always the same, so that one aged file system serves all
+	for i := range mostGateways {
+		names = append(names, fmt.Sprint("g", i))
+	}
+	o := world.Options{Even: true, Stopped: true, Empty: !r.Cold, Gateways: names[:r.Gateways], Clients: names[r.Gateways:]}
+	o.Node = func(_ *world.Replica, o *replica.Options) {
+		o.Service = laboured{o.Service.(*fsservice.Service), r.Execution}
+	}
+	world.Run(t, o, func(t *testing.T, w *world.World) {
+		r.start(w)
+		counts = r.work(w)
+		t.Logf("%+v: %v", r, counts)
+		w.Must(counts.Check(r.Gateways))
+	})
+	return counts
+}
+
+func (r rush) start(w *world.World) {
+	for _, m := range w.Machines {
+		setLines(w, m, func(l *simnet.Line) { l.Delay, l.Rate = r.Delay, gigabit })
+	}
+	w.Start()
+	for _, one := range w.Replicas {
+		one.Disk.Set(func(d *disk) { d.Flush, d.Read = r.Flush, r.Read })
+	}
+	awaitView(w)
+	if r.Cold {
+		_, err := (&life{World: w}).newOperator().takeSnapshot(w.Context(), "")
+		w.Must(err)
+	}
+}
+
+type agedFile struct {
+	dir  nfs3.FH
+	name string
+}
+
+func agedFiles(w *world.World) <-chan agedFile {
+	files := make(chan agedFile, 1000)
+	defer close(files)
+	mount, root := w.Gateways[0].Mount()
+	for dir, names := range w.Aged {
+		found, err := mount.Lookup(w.Context(), root, dir)
+		w.Must(err)
+		for name := range names {
+			files <- agedFile{found.Object, name}
+		}
+	}
+	return files
+}
+
+func (r rush) work(w *world.World) defence.Counts {
+	var programs errgroup.Group
+	var results atomic.Int64
+	aged, before := agedFiles(w), w.Defences()
+	for i, g := range w.Gateways {
+		mount, root := g.Mount()
+		for j := range r.Programs {
+			ctx := w.Context()
+			programs.Go(func() error { return r.program(ctx, mount, root, fmt.Sprint(i, "-", j), aged, &results) })
+		}
+	}
+	w.Until("the onset", func() bool { return int(results.Load()) >= defence.Onset*r.Gateways*r.Programs })
+	before[defence.Retransmissions] = w.Defences()[defence.Retransmissions]
+	w.Must(programs.Wait())
+	return w.Defences().Since(before)
+}
+
+func (r rush) program(ctx context.Context, mount *nfsclient.Client, root nfs3.FH, name string, aged <-chan agedFile, results *atomic.Int64) error {
+	made, err := mount.Create(ctx, root, name, nfs3.Guarded, nfs3.Sattr{})
+	for n := 1; n < r.Calls && err == nil; n++ {
+		results.Add(1)
+		old, left := <-aged
+		if left {
+			_, err = mount.Remove(ctx, old.dir, old.name)
+		} else {
+			err = mount.WriteAt(ctx, made.Object, 0, noise(n, 1000))
+		}
+	}
+	return err
+}
+
+func TestMessagesForACall(t *testing.T) {
+	for gateways, most := range map[int]float64{1: 28, 16: 12} {
+		r := rush{Delay: 250 * time.Microsecond, Flush: time.Millisecond, Execution: 300 * time.Microsecond, Gateways: gateways, Programs: 1, Calls: 100}
+		counts := r.run(t)
+		each := float64(counts[defence.Messages]) / float64(counts[defence.Calls])
+		if each < 5 || each > most { // the request and its replies
+			t.Errorf("%d machines: %.1f messages for a call, want 5 to %.0f", gateways, each, most)
+		}
+	}
+}
+
+func TestFewRequestsGoToAllOverLongLinks(t *testing.T) {
+	tier.Long(t)
+	for _, delay := range []time.Duration{2 * time.Millisecond, 20 * time.Millisecond} {
+		counts := rush{Delay: delay, Flush: time.Millisecond, Execution: 100 * time.Microsecond, Gateways: 1, Programs: 1, Calls: 600}.run(t)
+		if toAll := counts[defence.SentToAll]; toAll == 0 || toAll > counts[defence.Calls]/10 {
+			t.Errorf("at %v, %d of %d requests go to all replicas", delay, toAll, counts[defence.Calls])
+		}
+	}
+}
