@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -144,6 +145,10 @@ func watch(cmd *exec.Cmd, limit time.Duration, untilFailure bool) (o outcome, er
 	err = r.SetReadDeadline(time.Now().Add(time.Minute))
 	o = <-read
 	o.failed, o.hung = failed, hung
+	status, _ := cmd.ProcessState.Sys().(syscall.WaitStatus)
+	if status.Signal() == syscall.SIGKILL && !hung && !untilFailure {
+		return o, errors.New("something else has killed the process, so it proves nothing")
+	}
 	o.elapsed = time.Since(began)
 	o.processor = cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
 	return o, err
