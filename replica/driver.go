@@ -39,7 +39,7 @@ type Driver struct {
 	Old      uint64         // of the next Tick: see pbft.Tick
 	Unsynced int64          // the same
 	SyncTime int64          // the same
-	Trip     int64          // the same: the round trip to the peers
+	Trip     int64          // the same
 	inflow   missing.Inflow // the same
 
 	effects pbft.Effects
@@ -155,9 +155,8 @@ func (d *Driver) Begin() {
 
 // Tick lets time pass. lost is the set of replicas to which all links are broken.
 func (d *Driver) Tick(lost uint64) {
-	d.inflow.Trip = d.Trip
 	d.Step(pbft.Tick{
-		Lost: lost, Old: d.rules.credible(d.Old), Inflow: d.inflow,
+		Lost: lost, Old: d.rules.credible(d.Old), Inflow: d.inflow, Trip: d.Trip,
 		Unsynced: d.Unsynced, SyncTime: d.SyncTime, Lazy: d.rules.allowLazy(),
 	})
 	d.followers.tick()

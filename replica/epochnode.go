@@ -280,8 +280,9 @@ func (e *epochNode) loop(end <-chan struct{}) {
 			ticker.Ticked(now)
 			e.driver.Old, e.driver.Unsynced = e.net.oldPeers(), int64(e.net.out.Unsynced())
 			e.driver.SyncTime = int64(e.net.out.SyncTime())
-			e.driver.Trip = e.net.roundTrip()
-			e.driver.inflow = e.meter.Inflow(e.now(), e.driver.Trip)
+			usual, longest := e.net.roundTrips()
+			e.driver.Trip = longest
+			e.driver.inflow = e.meter.Inflow(e.now(), usual)
 			e.driver.Tick(e.net.lostPeers())
 			e.observer.Tick(now, e.driver.core, e.net.links.Connected)
 		case <-e.net.out.Synced:
@@ -290,7 +291,7 @@ func (e *epochNode) loop(end <-chan struct{}) {
 			f()
 		}
 		received = e.in.Take(received[:0], messagesPerTurn)
-		slices.SortStableFunc(received, vouchesLast)
+		slices.SortStableFunc(received, clientsFirst)
 		for i := range received {
 			e.observer.Received(received[i])
 			e.driver.Receive(received[i])
@@ -302,14 +303,14 @@ func (e *epochNode) loop(end <-chan struct{}) {
 	}
 }
 
-// vouchesLast orders a turn's messages. The inbox takes turns among the senders, so a VOUCH would
+// clientsFirst orders a turn's messages. The inbox takes turns among the senders, so a VOUCH would
 // overtake its request in a busy client's queue, and the primary would fetch that request.
-func vouchesLast(a, b auth.Verified) int {
+func clientsFirst(a, b auth.Verified) int {
 	rank := func(v auth.Verified) int {
-		if v.Message().Kind() == wire.KindVouch {
-			return 1
+		if v.From().Role == wire.RoleClient {
+			return 0
 		}
-		return 0
+		return 1
 	}
 	return rank(a) - rank(b)
 }

@@ -35,14 +35,15 @@ func (s *sender) lostPeers() (lost uint64) {
 	return lost
 }
 
-// roundTrip is one that f+1 peers need at least, so that faulty ones cannot raise it.
-func (s *sender) roundTrip() int64 {
+// roundTrips returns one that f+1 peers need at least, so that faulty ones cannot raise it, and the
+// longest.
+func (s *sender) roundTrips() (usual, longest int64) {
 	trips := make([]int64, 0, wire.MaxReplicas)
 	for _, p := range s.peers {
 		trips = append(trips, int64(s.links.RoundTrip(p)))
 	}
 	slices.Sort(trips)
-	return trips[len(trips)-1-len(trips)/3]
+	return trips[len(trips)-1-len(trips)/3], trips[len(trips)-1]
 }
 
 // oldPeers returns the replicas whose links show that they send no REQUEST-ACK (pbft.Tick).

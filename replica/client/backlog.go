@@ -9,14 +9,18 @@ import (
 // order. So a request is not lost while earlier ones get their results, and a copy for each replica
 // would only make the queue longer.
 type backlog struct {
-	mu           sync.Mutex
-	sent, served time.Time // of the last ordered call that got its result
+	mu     sync.Mutex
+	sent   time.Time // the newest ordered call that has its result
+	served time.Time // the last result
 }
 
 func (b *backlog) advance(sent, now time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.sent, b.served = sent, now
+	b.served = now
+	if sent.After(b.sent) {
+		b.sent = sent
+	}
 }
 
 // moved returns when a request last came closer to its turn; zero if it has been passed over.

@@ -36,6 +36,7 @@ type call struct {
 	ordering time.Time // since when it is to be ordered
 	beside   int       // calls in flight, with this one
 	reading  bool      // still treated as read-only
+	round    int       // see sample.Sampler.Begin; 0: the request cannot be a sample
 	toAll    bool      // all replicas got the first copy, although the primary alone needs it
 	reads    int       // how often the replicas were asked to read
 	without  replicas  // that get no reads (tables.go)
@@ -83,6 +84,9 @@ func (a *call) run(ctx context.Context) (Outcome, error) {
 		} else if err = c.await(ctx, a.slot.nudge); err == nil && !a.client.over() {
 			err = a.look()
 		}
+	}
+	if a.round > 0 {
+		c.samples.End()
 	}
 	if a.large != nil {
 		a.large.Release()
@@ -191,8 +195,8 @@ func (a *call) finish(seq wire.Seq) {
 	c.latency.took(a.took(a.begun))
 	if !a.reading {
 		c.backlog.advance(a.ordering, c.cfg.Time.Now())
-		if a.small() {
-			c.samples.Took(a.took(a.ordering), a.beside, a.toAll)
+		if a.round > 0 {
+			c.samples.Took(a.took(a.ordering), a.round, a.toAll)
 		}
 		if len(a.frames) > 0 {
 			c.large.took(a.took(a.ordering))

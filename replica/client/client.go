@@ -54,6 +54,8 @@ type Config struct {
 	FirstSlot      wire.Slot     // serves all calls that do not overlap
 	LargeRequest   int           // size in bytes above which an operation goes to all replicas at first (wire.Request.Large)
 	RequestTimeout time.Duration // initial retransmission timeout, or half of it where only the primary has the request. It grows with the measured latency.
+	// ViewChangeTimeout tells how long the replicas need to judge a slow primary.
+	ViewChangeTimeout time.Duration
 	// Draw returns a random number from 0 to 1. It decides which requests go to all replicas, so that these see how fast the
 	// primary is, and spreads retransmissions. nil: rand.Float64.
 	Draw func() float64
@@ -89,6 +91,7 @@ func (c *Config) setDefaults() {
 	c.Slots = cmp.Or(c.Slots, usual.ClientSlots)
 	c.LargeRequest = cmp.Or(c.LargeRequest, usual.LargeRequestBytes)
 	c.RequestTimeout = cmp.Or(c.RequestTimeout, usual.RequestTimeout())
+	c.ViewChangeTimeout = cmp.Or(c.ViewChangeTimeout, usual.ViewChangeTimeout())
 }
 
 func (c *Config) check() error {
@@ -172,6 +175,7 @@ func New(cfg Config) (*Client, error) {
 	c.members.Store(c.newMembership(cfg))
 	c.following.holder = lease.NewHolder(cfg.ID, cfg.N, int64(cfg.Term))
 	c.latency.floor, c.large.floor, c.results.floor = cfg.RequestTimeout, cfg.RequestTimeout, 2*cfg.RequestTimeout
+	c.samples.Hearing = cfg.ViewChangeTimeout
 	c.bulk.time, c.work.time = cfg.Time, cfg.Time
 	c.counters.Replicas = make([]ReplicaStats, wire.MaxReplicas)
 	c.beginning <- struct{}{}

@@ -143,6 +143,6 @@ func (d *dialer) config(in *dialed) Config {
 		Watches: func(p wire.Principal) bool { return links.Speaks(p) >= wire.Since(wire.KindRenew) },
 		Slots:   cluster.Tunables.ClientSlots, LargeRequest: cluster.LargeRequestBytes(),
 		SignRequests: !cluster.Optimisations.MACs, NoReadOnly: !cluster.Optimisations.ReadOnly, NoDigestReplies: !cluster.Optimisations.DigestReplies,
-		RequestTimeout: cluster.Tunables.RequestTimeout(),
+		RequestTimeout: cluster.Tunables.RequestTimeout(), ViewChangeTimeout: cluster.Tunables.ViewChangeTimeout(),
 	}
 }

@@ -46,7 +46,7 @@ func (a *call) sendFirst() error {
 		a.sendAll(r.Frame())
 	case a.reading:
 		a.sendAll(r.Frame())
-	case cutOff || a.small() && c.cfg.Draw() < c.samples.Share(a.beside):
+	case a.drawSample() || cutOff:
 		a.toAll = true
 		c.counters.count(&c.counters.SentToAll)
 		a.sendAll(r.Frame())
@@ -63,10 +63,17 @@ func (a *call) sendFirst() error {
 	return nil
 }
 
-// small reports whether the backups can time the primary on this request. A large one would cost
-// more than it shows.
-func (a *call) small() bool {
-	return a.large == nil && len(a.Op)+a.Work <= config.DefaultTunables().LargeRequestBytes
+// drawSample decides whether the backups are to time the primary on this request. A large one would
+// cost more than it shows.
+func (a *call) drawSample() bool {
+	c := a.client
+	if len(a.Op)+a.Work > config.DefaultTunables().LargeRequestBytes {
+		return false
+	}
+	if a.round == 0 { // the next epoch gets the same request
+		a.round = c.samples.Begin(a.ordering)
+	}
+	return c.cfg.Draw() < c.samples.Share(a.round)
 }
 
 // request creates an authenticated request that asks a replica for the result.

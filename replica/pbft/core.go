@@ -39,7 +39,7 @@ type Core struct {
 	old      uint64 // Tick.Old
 	lost     uint64 // Tick.Lost
 	syncTime int64  // Tick.SyncTime
-	trip     int64  // Tick.Inflow.Trip
+	trip     int64  // Tick.Trip
 	outgrown bool   // the log has votes of a void ballot in the current view (legacy.go)
 	fetch    transferState
 

@@ -22,6 +22,8 @@ type Tick struct {
 	Lazy bool
 	// SyncTime is how long the last sync of the log took.
 	SyncTime int64
+	// Trip is the round trip to the farthest peer, whose vote a quorum may need; 0: unknown.
+	Trip int64
 }
 
 // Stopping precedes a clean stop, after which the replica may vote in its view again. It is safe at

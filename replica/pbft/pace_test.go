@@ -69,6 +69,7 @@ type caller struct {
 // call makes a call and returns how long it took.
 func (u *caller) call() int64 {
 	c := u.c
+	u.samples.Hearing = time.Duration(c.cfg.ViewChangeTimeout)
 	for i := 0; u.number == 0 && !u.fresh && i < 64; i++ {
 		u.samples.Took(400*time.Microsecond, 1, true)
 	}

@@ -71,7 +71,7 @@ func (u *user) boot() {
 	cfg := client.Config{
 		ID: u.id, N: p.n, Keys: u.keys, Send: u.send, Time: &userTime{u}, Draw: u.rng.Float64, Log: silence,
 		Slots: p.slots, LargeRequest: p.core.InlineBytes, NoReadOnly: p.core.NoReadOnly, NoDigestReplies: p.core.NoDigestReplies,
-		RequestTimeout: duration(p.requestTimeout), Term: duration(p.term),
+		RequestTimeout: duration(p.requestTimeout), ViewChangeTimeout: duration(p.core.ViewChangeTimeout), Term: duration(p.term),
 		Connected: func(r wire.Principal) bool { return !p.linked || u.w.nodes[r.ID].up },
 	}
 	if p.carrying {

@@ -7,6 +7,7 @@
 package sample
 
 import (
+	"slices"
 	"sync"
 	"time"
 )
@@ -18,32 +19,56 @@ const (
 	// series is the number of samples that set a limit. Backups need fewer to replace a primary that
 	// is late by a thirtieth of their timeout.
 	series = 16
-	// hearing is how long samples must take together before slower calls count as usual. The backups
-	// wish for another primary when it has cost a third of that.
-	hearing = 400 * time.Millisecond
 )
 
-// Sampler is safe for concurrent use. Its zero value begins with an audit, because the primary may
+// Sampler is safe for concurrent use. It begins with an audit, because the primary may
 // be slow already.
 type Sampler struct {
+	// Hearing is how long samples must take together before slower calls count as usual: the backups'
+	// timeout. They wish for another primary when it has cost a third of that.
+	Hearing time.Duration
+
 	mu      sync.Mutex
+	open    int           // small requests in flight
+	sent    time.Time     // the last one
 	average time.Duration // of all calls
 	limit   time.Duration // an audit runs while the average is higher
 	audit   float64       // samples in each round; 0: no audit runs
 
-	count int // samples of the current series
-	sum   time.Duration
-	heard time.Duration // the sum of the last series in a row that were above the limit
+	times []time.Duration // of the current series
+	heard time.Duration   // the sum of the last series in a row that were above the limit
 }
 
-// Share is the probability that a request is a sample while so many calls are in flight.
+// Begin notes a small request until End, and returns how many calls its round has. Requests that are
+// a sample's time apart have rounds of their own, or a primary could let many wait, and serve them
+// one by one unwatched.
+func (s *Sampler) Begin(now time.Time) (calls int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	gap := now.Sub(s.sent)
+	s.sent = now
+	s.open++
+	if s.limit == 0 || gap <= 0 {
+		return s.open
+	}
+	return min(s.open, 1+int(s.limit/2/gap))
+}
+
+// End notes that a request has its result, or will get none.
+func (s *Sampler) End() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.open--
+}
+
+// Share is the probability that a request is a sample, in a round of so many calls.
 func (s *Sampler) Share(calls int) float64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return min(1, max(1.0/rounds, s.audit)/float64(max(1, calls)))
 }
 
-// Took records the time of a call, and how many were in flight.
+// Took records the time of a call, in a round of so many.
 func (s *Sampler) Took(d time.Duration, calls int, sampled bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -51,13 +76,12 @@ func (s *Sampler) Took(d time.Duration, calls int, sampled bool) {
 	s.limit = min(s.limit, 3*s.average) // a load that has ended excuses nothing
 	if s.audit == 0 && s.average > s.limit {
 		s.audit = 1
-		s.count, s.sum = 0, 0
+		s.times = s.times[:0]
 	}
 	if sampled {
-		s.count++
-		s.sum += d
+		s.times = append(s.times, d)
 	}
-	if s.count == series {
+	if len(s.times) == series {
 		s.endSeries()
 	}
 }
@@ -66,10 +90,10 @@ func (s *Sampler) Took(d time.Duration, calls int, sampled bool) {
 // take much longer, the primary may be prompt only when it is watched. The audit then goes on, and
 // grows steeply with the difference.
 func (s *Sampler) endSeries() {
-	mean := max(1, s.sum/series)
-	s.heard += s.sum
-	s.count, s.sum = 0, 0
-	if s.limit > 0 && mean > s.limit && s.heard < hearing {
+	mean := cappedMean(s.times)
+	s.heard += series * mean
+	s.times = s.times[:0]
+	if s.limit > 0 && mean > s.limit && s.heard < s.Hearing {
 		return
 	}
 	s.heard = 0
@@ -79,4 +103,15 @@ func (s *Sampler) endSeries() {
 	if excess := float64(s.average) / float64(s.limit); excess > 1 {
 		s.audit = excess * excess * excess
 	}
+}
+
+// cappedMean lets no sample more than double the mean. Backups forgive a rare long delay, which must
+// not excuse hundreds of unwatched ones. The median would ignore honest cold calls.
+func cappedMean(times []time.Duration) time.Duration {
+	slices.Sort(times)
+	var sum time.Duration
+	for _, d := range times {
+		sum += min(d, series*times[series/2])
+	}
+	return max(1, sum/series)
 }

@@ -13,7 +13,9 @@ type caller struct {
 	rng *rand.Rand
 }
 
-func newCaller() *caller { return &caller{rng: rand.New(rand.NewPCG(1, 2))} }
+func newCaller() *caller {
+	return &caller{Sampler: Sampler{Hearing: 400 * ms}, rng: rand.New(rand.NewPCG(1, 2))}
+}
 
 // run makes rounds of calls that take one time as samples, and another otherwise.
 func (c *caller) run(rounds, calls int, watched, unwatched time.Duration) (samples int, mean time.Duration) {
