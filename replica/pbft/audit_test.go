@@ -92,3 +92,13 @@ func TestASuddenlySlowPrimaryGoesSoon(t *testing.T) {
 		}
 	}
 }
+
+// The client waits for the primary alone before it turns to the backups.
+func TestASilentPrimaryCostsOneTimeoutInAll(t *testing.T) {
+	const alone = 75 * millisecond
+	s := newScene(t, 1)
+	s.calls(1)
+	s.delay(never, func(e envelope) bool { return e.from.ID == 0 })
+	s.wait(alone)
+	s.call(s.cfg.ViewChangeTimeout-alone+15*millisecond, s.all()...)
+}

@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"bfsd/internal/defence"
 )
 
 // check is something that a cluster without faults owes its users while one of them does a job.
@@ -56,7 +58,10 @@ func (w *life) checkService(c *clerk) {
 	}
 	w.Narrow.Machine.Limit(0, 0)
 	write(wideWrites, 3, 64<<10)
-	if err := w.Defences().Since(before).Check(len(w.Gateways)); err != nil {
+	counts := w.Defences().Since(before)
+	delete(counts, defence.Avoided) // some disks and links here are a hundred times slower than others
+	delete(counts, defence.Fetches) // singleBodies bounds these
+	if err := counts.Check(len(w.Gateways)); err != nil {
 		w.failf("%v", err)
 	}
 	w.Narrow.Machine.Limit(w.NarrowRate, w.NarrowRate)

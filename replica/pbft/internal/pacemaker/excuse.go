@@ -15,6 +15,8 @@ const (
 	// strainMost bounds ownDelays.strain, in timeouts. It fades by 1/strainFades of the passing time.
 	strainMost  = 2
 	strainFades = 4
+	// aloneShare is about how long a client waits for the primary alone, as a share of the timeout.
+	aloneShare = 5
 )
 
 // ownDelays is what a replica knows of its own machine.
@@ -73,11 +75,13 @@ func (p *Pacemaker) excuse(at Progress, onDisk bool) {
 
 // grace is the time that a primary gets beyond the timeout. A batch also waits twice for other
 // replicas, whose machines hold them up at other moments than this one, but probably as long. A
-// primary that has said nothing since the first request began to wait gets none.
+// primary that has said nothing since the first request began to wait gets none. Its silence
+// before that counts, too, because the client has waited for it alone at first.
 func (p *Pacemaker) grace() int64 {
 	lead := p.core.Progress().Primary
 	if len(p.waiting) > 0 && lead != p.cfg.ID && p.core.Peer(lead).Heard < p.waiting[0].since {
-		return 0
+		silence := p.waiting[0].since - max(p.core.Peer(lead).Heard, p.timer.turn)
+		return -min(max(0, silence), p.cfg.Timeout/aloneShare)
 	}
 	return p.delays.strain
 }
