@@ -71,6 +71,9 @@ func TestOwnDelaysExcuseThePrimaryForNoLonger(t *testing.T) {
 			c := newCluster(t, 1, nil, alice)
 			c.order(1, 1)
 			c.pass(timeout)
+			c.says(0, c.nodes[0].core.ownStatus(), 1, 2, 3) // an earlier silence would count
+			c.deliverAll()
+			c.pass(millisecond)
 			c.silence(0)
 			c.syncsTake(tc.sync)
 			began := c.now

@@ -54,7 +54,7 @@ func (c *Core) gathers() bool {
 	if g.vouched { // backups of every release tolerate the time of three syncs
 		most, patient = min(most, c.syncTime), false
 	}
-	travels := c.inFlight() > 0 && last != nil && (c.now-last.since < most || patient && !last.prepared)
+	travels := c.inFlight() > 0 && last != nil && (c.now-last.since < most || (patient && !last.prepared))
 	return travels || c.cfg.Syncing != nil && c.cfg.Syncing()
 }
 

@@ -67,7 +67,7 @@ func (c *Core) restoreReplies(replies []ClientReply, seq wire.Seq) {
 // client to stop waiting (client/overtaken.go). If the service has not answered yet, onExecuted will. A reply that came with a
 // stored or fetched state waits until its view is known (caughtup.go).
 func (c *Core) resendReply(cs *clientSlot, number uint64, repeated, replier bool, out *Effects) {
-	if !cs.answered || cs.lastSeq <= c.exec.base && !c.baseDated() {
+	if !cs.answered || (cs.lastSeq <= c.exec.base && !c.baseDated()) {
 		return
 	}
 	full := number == cs.last && (repeated || replier)

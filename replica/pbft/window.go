@@ -94,7 +94,7 @@ func (w *window) naming(digests []wire.Digest) []*slot {
 	}
 	sought := func(d wire.Digest) bool { return set[d] }
 	names := func(b *batch) bool {
-		return sought(b.digest) || b.runs != nil && slices.ContainsFunc(b.digests, sought)
+		return sought(b.digest) || (b.runs != nil && slices.ContainsFunc(b.digests, sought))
 	}
 	return slices.DeleteFunc(w.all(), func(s *slot) bool { return !slices.ContainsFunc(s.contents, names) })
 }
