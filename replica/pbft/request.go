@@ -207,7 +207,8 @@ func (c *Core) support(cs *clientSlot, peer wire.ReplicaID, repeated bool, out *
 		c.askVoucher(cs, peer, out)
 	case r != nil && supported:
 		c.admit(cs, r, false, out)
-		if cs.one(v) != cs.one(cs.vouches[c.me]) {
+		kept := cs.pending != nil // or it has given way, which would withdraw each new VOUCH
+		if kept && cs.one(v) != cs.one(cs.vouches[c.me]) {
 			c.vouch(cs, v, out)
 		}
 		c.enqueue(cs, out)

@@ -105,3 +105,29 @@ func TestAFloodOfCopiesKeepsThePrimaryAndStarvesNobody(t *testing.T) {
 		}
 	}
 }
+
+// Replica 2 has no room for a request for which others vouch. It must not take the request, drop it
+// and vouch for it again without end.
+func TestAFullBackupVouchesForNoRequestThatItDrops(t *testing.T) {
+	for name, op := range map[string][]byte{"copy": []byte("copy 4194304"), "write": make([]byte, 1<<20)} {
+		t.Run(name, func(t *testing.T) {
+			c := newCopyingCluster(t)
+			c.nodes[0].crash()
+			for _, r := range c.copies(40, 1, 2<<20-1000) {
+				c.request(r, 2)
+			}
+			c.deliverAll()
+			c.route = func(e envelope) []int64 {
+				if e.from.ID == 2 && e.is(wire.KindVouch) {
+					t.Error("the full backup vouches")
+				}
+				return []int64{0}
+			}
+			c.request(c.keys.Request(mallory, 50, 1, wire.FlagFullReply, 0, op), 2, 1, 3)
+			c.deliverAll()
+			if n := len(c.nodes[1].core.pace.Waiting()); n > 0 {
+				t.Errorf("a quorum waits for %d requests", n)
+			}
+		})
+	}
+}
