@@ -50,7 +50,7 @@ func TestTracingChangesNothing(t *testing.T) {
 
 // Safety and liveness over a fixed set of seeds, which must also cover each kind of fault.
 func TestSeeds(t *testing.T) {
-	const enough = 300 // to meet each kind of fault
+	const enough = 360 // to meet each kind of fault
 	seeds := tier.Pick[uint64](40, enough)
 	sum := Many(context.Background(), Options{Seed: 1, Scenario: KV()}, seeds, 0, func(f *Failure) {
 		if f != nil {
