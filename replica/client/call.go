@@ -196,6 +196,7 @@ func (a *call) finish(seq wire.Seq) {
 	if !a.reading {
 		c.backlog.advance(a.ordering, c.cfg.Time.Now())
 		if a.round > 0 {
+			c.small.took(a.took(a.ordering))
 			c.samples.Took(a.took(a.ordering), a.round, a.toAll)
 		}
 		if len(a.frames) > 0 {

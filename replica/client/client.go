@@ -139,6 +139,7 @@ type Client struct {
 
 	began      time.Time
 	latency    usual
+	small      usual   // of small requests to be ordered
 	large      usual   // of large requests to be ordered
 	results    usual   // from the others' digests to the result: a large one takes longer than they do
 	delivered  average // likewise, but only those that came from the first replier
@@ -175,6 +176,7 @@ func New(cfg Config) (*Client, error) {
 	c.members.Store(c.newMembership(cfg))
 	c.following.holder = lease.NewHolder(cfg.ID, cfg.N, int64(cfg.Term))
 	c.latency.floor, c.large.floor, c.results.floor = cfg.RequestTimeout, cfg.RequestTimeout, 2*cfg.RequestTimeout
+	c.small.floor = cfg.RequestTimeout
 	c.samples.Hearing = cfg.ViewChangeTimeout
 	c.bulk.time, c.work.time = cfg.Time, cfg.Time
 	c.counters.Replicas = make([]ReplicaStats, wire.MaxReplicas)

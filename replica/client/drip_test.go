@@ -57,8 +57,8 @@ func TestAPrimaryGainsLittleByASlowQueue(t *testing.T) {
 					return to == 0
 				}
 			})
-			for i := range time.Duration(4000) {
-				time.AfterFunc(i*30*time.Millisecond, drip)
+			for i := range 4000 {
+				time.AfterFunc(time.Duration(i)*30*time.Millisecond, drip)
 			}
 			took = work()
 			time.Sleep(time.Hour) // all that is on its way arrives

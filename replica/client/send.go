@@ -52,6 +52,9 @@ func (a *call) sendFirst() error {
 		a.sendAll(r.Frame())
 	default:
 		a.only = primary
+		if a.beside > 1 { // quick reads say nothing about the primary's queue
+			a.wait = max(a.wait, c.small.timeout())
+		}
 		a.wait -= a.firstLook() // sending it to all costs little, and their timers begin only then
 		c.cfg.Send(c.replicas[primary], r.Frame())
 	}

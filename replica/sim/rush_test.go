@@ -1,16 +1,24 @@
 package sim
 
 import (
+	"fmt"
 	"testing"
 
 	"bfsd/internal/test/tier"
 )
 
 func TestNoDefenceFiresInARush(t *testing.T) {
-	for i := range uint64(tier.Size(t, tier.Pick(3, 30))) {
-		_, f := Run(Options{Seed: (i + 1) * rushEvery, Scenario: KV()})
-		if f != nil {
-			t.Error(f)
-		}
+	seeds := []uint64{12561} // quick reads beside a long queue of changes
+	for i := range uint64(tier.Size(t, tier.Pick(2, 20))) {
+		seeds = append(seeds, (i+1)*rushEvery)
+	}
+	for _, seed := range seeds {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			_, f := Run(Options{Seed: seed, Scenario: KV()})
+			if f != nil {
+				t.Error(f)
+			}
+		})
 	}
 }
