@@ -108,6 +108,9 @@ func (f *follower) glance(key string) {
 // peek does so once.
 func (f *follower) peek(key string) {
 	u, w := f.u, f.u.w
+	if u.follower != f {
+		return // its process lies in a snapshot, or has ended (revert.go)
+	}
 	op := []byte("g " + key)
 	if value, ok := f.answer(op); ok {
 		f.hit()

@@ -18,3 +18,11 @@ func TestAClientThatReturnsToAnEarlierStateReadsCurrentValues(t *testing.T) {
 		t.Errorf("clients have gone back only %d times", reverts)
 	}
 }
+
+// The operator of this seed schedules a read that falls between a snapshot and the return to it.
+func TestASavedClientAnswersNoRead(t *testing.T) {
+	_, f := Run(Options{Seed: 17001, Scenario: KV()})
+	if f != nil {
+		t.Error(f)
+	}
+}
