@@ -42,7 +42,7 @@ var Limits = []Limit{
 	{Kind: ViewChanges},
 	{Kind: Wishes},
 	{Kind: Refusals},
-	{Kind: Fetches, Percent: 2, PerClient: 4},
+	{Kind: Fetches, Percent: 2, PerClient: 16}, // VOUCHes can overtake a sample on a busy link
 	{Kind: Retransmissions, Percent: 1, PerClient: 1},
 	{Kind: Avoided, Percent: 1, PerClient: 2},
 	{Kind: SentToAll, Percent: 10, PerClient: 16},
