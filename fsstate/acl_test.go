@@ -347,7 +347,7 @@ func observed(facts []byte) map[uint64]bool {
 
 func (w *world) siblings(h Handle) map[uint64]bool {
 	w.Helper()
-	return observed(must[*ObserveResult](w, superuser, &Observe{Object: h, Entries: fsop.ObserveSiblings}).Facts)
+	return observed(must[*ObserveResult](w, superuser, (&fsop.Fill{Object: h, Siblings: true}).Observe(true)).Facts)
 }
 
 // A client that has cached a listing still asks for the lists of each file.

@@ -164,7 +164,7 @@ func TestEveryOperationRunsOnAColdState(t *testing.T) {
 		&GetXattr{Object: w.walkTo(alice, dir, ".snapshot/s/dir"), Name: "tag"},
 		&SetXattr{Object: empty, Name: "tag"}, &RemoveXattr{Object: empty, Name: "tag"},
 		&FindRemoved{Objects: removed}, &KeepRemoved{Objects: removed}, &Resolve{Path: "/top/name"},
-		&Observe{Object: file, Entries: fsop.ObserveSiblings},
+		(&fsop.Fill{Object: file, Siblings: true}).Observe(true),
 		&DiffSnapshots{From: "s"}, &WeighSnapshots{}, &ListNames{Ino: dir.Ino}, w.firstQuota(),
 		signedSnapshotCommand(w.fs, SnapshotCommand{Restore: &RestoreOrder{Snapshot: "s", Path: "/top", Undo: "undo"}}),
 	}

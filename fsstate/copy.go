@@ -42,75 +42,22 @@ func (c *Copy) Len() uint64 { return c.tree.Reader().Len() }
 // Size is described at Len.
 func (c *Copy) Size() uint64 { return c.tree.Reader().Size() }
 
-// entriesForLookup bounds what is read of a directory to look up one name in it, in bytes.
-const entriesForLookup = 64 << 10
-
-// Answer answers a front end's operation, and returns the objects that it has looked at. If the result is nil, the copy cannot
-// answer; if learn is not nil then, that operation's result may help. The caller must not change the result.
-func (c *Copy) Answer(via FrontEnd, op *Op) (result Result, on []Relative, learn *Observe) {
-	if !op.CopyMayAnswer() || fsop.CheckOp(op) != nil || fsop.PastHandle(op.Args) != nil || c.begun && !fsop.InForce(c.state.Rules, op) {
-		return nil, nil, nil
-	}
-	ask := &Observe{Begin: !c.begun}
-	if p := c.state.Policy; c.begun && (p == nil || p.WholeTree()) {
-		ask.Entries = fsop.ObserveAlone // no answer about it depends on the directories above
-	}
-	switch a := op.Args.(type) {
-	case *Read:
-		if !c.filled[a.Object.Ino] && !c.hasPieces(a.Object.Ino) {
-			return nil, nil, nil // the result of the read itself will help: see LearnContents
-		}
-	case *Lookup:
-		if a.Name == SnapshotDir || a.Name == c.hidden {
-			return nil, nil, nil // the copy knows nothing of snapshots
-		}
-		ask.Entries = entriesForLookup
-	case *ReadDir:
-		ask.Entries = ObserveMax
-	case *fsop.GetACL:
-		ask.Entries = fsop.ObserveSiblings
-	case *ListXattrs, *GetXattr:
-		if c.fromListing(fsop.ObjectsOf(a)[0].Ino) { // the others of the listing come next
-			ask.Entries = fsop.ObserveSiblings
-		}
-	}
-	ask.Object = *fsop.ObjectsOf(op.Args)[0]
-	if c.begun {
-		files, d := inodes.View{Reader: c.tree.Reader(), State: &c.state}.Watching(partial{c})
-		v := reader{files, &nobody}
-		asked := call{via: via, op: v.own(op)}
-		v.answer(&asked)
-		on = d.Read
-		if !d.Lacking && !c.lacksTarget(op.Args) {
-			return asked.result, on, nil
-		}
-		if d.Unread {
-			return nil, on, nil
-		}
-	}
-	if limit, tried := c.large[ask.Object.Ino]; tried && ask.Entries > fsop.ObserveAlone && limit >= ask.Entries {
-		return nil, on, nil
-	}
-	return nil, on, ask
-}
-
-// lacksTarget reports whether the copy knows a symbolic link without its target. A change to an unknown link, such as a
-// Rename, describes only its attributes.
-func (c *Copy) lacksTarget(args Args) bool {
-	a, ok := args.(*ReadLink)
-	if !ok {
-		return false
-	}
-	var n inodes.Inode
-	record, _ := c.tree.Get(layout.InodeKey(a.Object.Ino))
-	_, known := c.tree.Get(layout.PageKey(a.Object.Ino, 0))
-	return n.Decode(a.Object.Ino, record) && n.Type == TypeSymlink && !known
-}
-
 // Learn takes the result of an Observe. may decides which objects the copy takes. After a malformed result the copy must be
 // cleared: ok is false.
 func (c *Copy) Learn(a *Observe, r *ObserveResult, may func(ino uint64) bool) (ok bool) {
-	if r.Status != OK || !c.begun && !c.begin(a, r) {
+	if r.Status != OK {
+		return true
+	}
+	fill, _ := fsop.AsFill(a)
+	return c.Fill(&fill, r, may)
+}
+
+// Fill is Learn for what Try asks for.
+func (c *Copy) Fill(a *fsop.Fill, r *ObserveResult, may func(ino uint64) bool) (ok bool) {
+	if !c.begun && a.Begin {
+		c.begin(r)
+	}
+	if !c.begun || r.Status != OK {
 		return true
 	}
 	taken := make(map[uint64]bool)
@@ -130,7 +77,7 @@ func (c *Copy) Learn(a *Observe, r *ObserveResult, may func(ino uint64) bool) (o
 			c.tree.Put(k, value)
 		}
 	})
-	if a.Entries > fsop.ObserveAlone && !r.Whole && taken[a.Object.Ino] {
+	if a.Entries > c.large[a.Object.Ino] && !r.Whole && taken[a.Object.Ino] {
 		c.large[a.Object.Ino] = a.Entries
 	}
 	return ok
@@ -146,15 +93,21 @@ func (c *Copy) renew(ino uint64, record []byte, whole bool) {
 	}
 }
 
-func (c *Copy) begin(a *Observe, r *ObserveResult) bool {
-	if !a.Begin || r.Rules > RulesNewest {
-		return false
+// begin takes what Fill.Begin has brought. If the feature level is too old or too new for a copy, it
+// takes the first one, under which it answers nothing and asks for nothing.
+func (c *Copy) begin(r *ObserveResult) {
+	if r.Status == EBADOP || r.Rules > RulesNewest {
+		c.begun, c.state = true, inodes.State{Super: layout.Super{Rules: RulesFirst}}
+		return
+	}
+	if r.Status != OK {
+		return
 	}
 	c.state = inodes.State{Super: layout.Super{Rules: r.Rules, Seed: r.Seed}}
 	if r.Policy != nil {
 		p, err := inodes.NewPolicy(*r.Policy, inodes.View{Reader: c.tree.Reader(), State: &c.state})
 		if err != nil {
-			return false
+			return
 		}
 		c.state.Policy = p
 	}
@@ -163,10 +116,9 @@ func (c *Copy) begin(a *Observe, r *ObserveResult) bool {
 			c.hidden = string(value)
 		}
 	})
-	return true
 }
 
-// Drop removes an object from the copy. 0 stands for what Observe.Begin has brought.
+// Drop removes an object from the copy. 0 stands for what Fill.Begin has brought.
 func (c *Copy) Drop(ino uint64) {
 	if ino == 0 {
 		c.begun, c.hidden = false, ""
@@ -187,6 +139,7 @@ const (
 	Take   Taking = iota
 	Ignore        // the object stays as it is
 	Drop          // the copy no longer has the object
+	AsFile        // for Contents: as their file
 )
 
 // Apply takes what op has changed, as described by FS.Effects. take decides for each object, and for each file's Contents. gone is told
@@ -207,7 +160,7 @@ func (c *Copy) Apply(op *Op, description []byte, take func(ino uint64) Taking, g
 		}
 		var n inodes.Inode
 		if k.Lo == 0 && value != nil && n.Decode(k.Hi, value) {
-			c.applyContents(op.Args, &n, take)
+			c.applyContents(op.Args, &n, how, take)
 		}
 		switch {
 		case value == nil && k.Lo == 0, n.Removed:
@@ -215,6 +168,7 @@ func (c *Copy) Apply(op *Op, description []byte, take func(ino uint64) Taking, g
 			gone(k.Hi)
 		case how != Take:
 		case value != nil:
+			c.noteUnlinked(&n)
 			c.tree.Put(k, value)
 			c.noteEmpty(&n)
 			if kind := op.Args.Kind(); kind == KindSetXattr || kind == KindRemoveXattr { // effects have no values, which may be large
@@ -224,6 +178,20 @@ func (c *Copy) Apply(op *Op, description []byte, take func(ino uint64) Taking, g
 			c.tree.Delete(k)
 		}
 	})
+}
+
+// noteUnlinked drops the export root of a file whose new record has fewer names. The rest may be in
+// other exports.
+func (c *Copy) noteUnlinked(n *inodes.Inode) {
+	if old, known := c.inode(n.Ino); known && n.Type != TypeDirectory && n.Nlink < old.Nlink {
+		c.tree.Delete(layout.RegionKey(n.Ino))
+	}
+}
+
+func (c *Copy) inode(ino uint64) (n inodes.Inode, known bool) {
+	record, _ := c.tree.Get(layout.InodeKey(ino))
+	known = n.Decode(ino, record)
+	return n, known
 }
 
 // noteEmpty notes that the copy has all entries of a directory because there are none.

@@ -1,11 +1,6 @@
 package fsstate
 
-import (
-	"slices"
-
-	"bfsd/fsstate/internal/inodes"
-	"bfsd/fsstate/internal/layout"
-)
+import "slices"
 
 // AheadMax bounds what a Copy keeps of large files, in bytes. It has room for several readers, each some pieces ahead.
 const AheadMax = 16 << 20
@@ -19,9 +14,8 @@ type piece struct {
 // LargeFile returns the size of a file whose contents come in pieces (LearnPiece), and what a reader depends on. The size is 0 if the
 // file is small or unknown.
 func (c *Copy) LargeFile(ino uint64) (size uint64, on Relative) {
-	var n inodes.Inode
-	record, _ := c.tree.Get(layout.InodeKey(ino))
-	if !n.Decode(ino, record) || n.Type != TypeRegular || n.Size <= ContentsMax {
+	n, known := c.inode(ino)
+	if !known || n.Type != TypeRegular || n.Size <= ContentsMax {
 		return 0, on
 	}
 	return n.Size, Relative{Ino: n.Ino, Parent: n.Parent}

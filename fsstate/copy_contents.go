@@ -25,12 +25,16 @@ func newContents(args Args) bool {
 }
 
 // applyContents takes what a change did to the contents of a file, whose record after the change is n.
-func (c *Copy) applyContents(args Args, n *inodes.Inode, take func(ino uint64) Taking) {
+func (c *Copy) applyContents(args Args, n *inodes.Inode, file Taking, take func(ino uint64) Taking) {
 	w, writes := args.(*Write)
 	if n.Type != TypeRegular || !writes && !newContents(args) {
 		return
 	}
-	switch how := take(Contents(n.Ino)); {
+	how := take(Contents(n.Ino))
+	if how == AsFile {
+		how = file
+	}
+	switch {
 	case how != Take && how != Drop:
 	case how == Drop, n.Size > ContentsMax:
 		c.dropContents(n.Ino)

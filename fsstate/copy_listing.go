@@ -1,6 +1,7 @@
 package fsstate
 
 import (
+	"bytes"
 	"iter"
 
 	"bfsd/fsstate/internal/inodes"
@@ -37,21 +38,20 @@ func complete(e *DirEntry) bool { return e.Attr != nil && fsop.Bare(e.Attr) }
 // LearnListing takes the result of a ReadDir. part decides whether the directory takes the entries,
 // and may which of their inodes the copy takes.
 func (c *Copy) LearnListing(a *ReadDir, r *ReadDirResult, part, may func(ino uint64) bool) {
+	region, _ := c.tree.Get(layout.RegionKey(a.Dir.Ino))
+	region = bytes.Clone(region)
 	for e := range listed(a, r) {
-		if part(a.Dir.Ino) {
+		joins := part(a.Dir.Ino)
+		if joins {
 			c.tree.Put(layout.EntryKey(a.Dir.Ino, e.Cookie), inodes.AppendEntry(nil, e.Ino, e.Name))
 		}
-		if complete(e) && may(e.Ino) && !c.tree.Reader().Has(layout.InodeKey(e.Ino)) {
-			n := inodes.Listed(e.Attr, a.Dir.Ino)
-			c.tree.Put(layout.InodeKey(e.Ino), n.Encode(new([inodes.InodeLenMax]byte)))
+		if !complete(e) || !may(e.Ino) || c.tree.Reader().Has(layout.InodeKey(e.Ino)) {
+			continue
+		}
+		n := inodes.Listed(e.Attr, a.Dir.Ino)
+		c.tree.Put(layout.InodeKey(e.Ino), n.Encode(new([inodes.InodeLenMax]byte)))
+		if joins && region != nil && n.Parent != 0 && c.begun && c.state.NotesRegions() && c.state.Policy.Regions[e.Ino] == nil {
+			c.tree.Put(layout.RegionKey(e.Ino), region)
 		}
 	}
-}
-
-// fromListing reports whether the copy knows an inode only from a listing, and lacks its extended
-// attributes.
-func (c *Copy) fromListing(ino uint64) bool {
-	var n inodes.Inode
-	record, _ := c.tree.Get(layout.InodeKey(ino))
-	return n.Decode(ino, record) && n.Xattrs == inodes.XattrsUnknown
 }

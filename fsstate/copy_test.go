@@ -69,16 +69,9 @@ func (c *copying) ask(via FrontEnd, machine string) {
 	}
 	op := &Op{Cred: c.cred(), Machine: machine, Args: args}
 	want, ok := c.fs.QueryFrom(via, EncodeOp(op))
-	got, _, learn := c.copy.Answer(via, op)
+	got, _, learn := c.copy.Try(via, op)
 	if got == nil && learn != nil {
-		learned, _ := c.fs.QueryFrom(via, EncodeOp(&Op{Args: learn}))
-		r, err := DecodeResult(KindObserve, learned)
-		if err != nil {
-			c.fatalf("%v", err)
-		}
-		if !c.copy.Learn(learn, r.(*ObserveResult), func(uint64) bool { return c.intn("outdated", 20) > 0 }) {
-			c.fatalf("the answer %+v is malformed", r)
-		}
+		c.learn(via, learn)
 		got, _, _ = c.copy.Answer(via, op)
 	}
 	if got == nil {
@@ -96,6 +89,25 @@ func (c *copying) ask(via FrontEnd, machine string) {
 	if !ok || !bytes.Equal(EncodeResult(got), want) {
 		w, _ := DecodeResult(args.Kind(), want)
 		c.fatalf("%T %+v: the copy answers\n%+v, the file system\n%+v", args, args, got, w)
+	}
+}
+
+// learn fills the copy. Some copies begin with an Observe, as those of earlier releases do.
+func (c *copying) learn(via FrontEnd, ask Args) {
+	a, _ := fsop.AsFill(ask)
+	switch {
+	case a.Begin && (c.fs.Rules() < fsop.RulesFill || c.intn("earlier release", 4) == 0):
+		ask = a.Observe(true)
+	case ask.Kind() == fsop.KindFill && c.intn("names only", 2) == 0:
+		a.Entries, ask = 0, &a
+	}
+	learned, _ := c.fs.QueryFrom(via, EncodeOp(&Op{Args: ask}))
+	r, err := DecodeResult(ask.Kind(), learned)
+	if err != nil {
+		c.fatalf("%v", err)
+	}
+	if !c.copy.Fill(&a, r.(*ObserveResult), func(uint64) bool { return c.intn("outdated", 20) > 0 }) {
+		c.fatalf("the answer %+v is malformed", r)
 	}
 }
 

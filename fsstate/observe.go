@@ -9,7 +9,9 @@ import (
 	"bfsd/internal/tree"
 )
 
-func (v reader) observe(via FrontEnd, a *Observe) *ObserveResult {
+// observe answers a Fill or an Observe.
+func (v reader) observe(via FrontEnd, args Args) *ObserveResult {
+	a, _ := fsop.AsFill(args)
 	v.View = v.Remembering()
 	var n inodes.Inode
 	if v.Load(a.Object, &n) != OK || n.Removed { // no cache has removed files, so their expiry disturbs none
@@ -37,11 +39,80 @@ func (v reader) observe(via FrontEnd, a *Observe) *ObserveResult {
 		}
 	default:
 	}
-	r.Facts = v.observeWay(via, &n, v.observeXattrs(via, &n, r.Facts))
-	if a.Entries == fsop.ObserveSiblings && v.State.Rules >= fsop.RulesACL {
+	r.Facts = v.observeXattrs(via, &n, r.Facts)
+	if args.Kind() == KindObserve {
+		r.Rules = min(r.Rules, fsop.RulesACL) // see RulesFill
+		r.Facts = v.observeWay(via, &n, r.Facts)
+	}
+	if a.Siblings && v.State.Rules >= fsop.RulesACL {
 		r.Facts = v.observeSiblings(via, &n, r.Facts)
 	}
+	if n.Type == TypeDirectory && (a.Name == ".." || (a.Name != "" && !r.Whole)) {
+		r.Facts = v.observeName(via, &n, a.Name, r.Facts)
+	}
+	if args.Kind() == fsop.KindFill && v.State.NotesRegions() {
+		r.Facts = v.observeExports(via, &n, r.Facts)
+	}
 	return r
+}
+
+// observeName appends one entry of a directory with its attributes, or that there is none.
+func (v reader) observeName(via FrontEnd, dir *inodes.Inode, name string, b []byte) []byte {
+	ino := dir.Parent
+	if name != ".." {
+		if !export.PermitsSomebody(v.View, via, dir, inodes.MayExec) {
+			return b
+		}
+		slot, named, found := v.Find(dir.Ino, name)
+		if !found {
+			return layout.AppendNote(b, layout.AbsentKey(&v.State.Seed, dir.Ino, name), []byte(name))
+		}
+		ino, b = named, layout.AppendFact(b, v.Reader, layout.EntryKey(dir.Ino, slot))
+	}
+	var n inodes.Inode
+	if !v.Inode(ino, &n) {
+		return b
+	}
+	return v.observeNamed(via, &n, b)
+}
+
+// observeNamed appends the inode of an entry. Of a directory that is closed to the front end only
+// the name shows, as in a listing.
+func (v reader) observeNamed(via FrontEnd, n *inodes.Inode, b []byte) []byte {
+	if n.Type == TypeDirectory && !export.ServedBy(v.View, via, n) {
+		return b
+	}
+	b = layout.AppendFact(b, v.Reader, layout.InodeKey(n.Ino))
+	if n.Type == TypeSymlink {
+		b = layout.AppendFact(b, v.Reader, layout.PageKey(n.Ino, 0))
+	}
+	return b
+}
+
+// observeExports appends the export roots of the inodes in facts, and which directories beside the
+// object are closed. The search for a hard-linked file's root is dear, so only the object gets one.
+func (v reader) observeExports(via FrontEnd, object *inodes.Inode, facts []byte) []byte {
+	b, exported := facts, v.State.Policy.Regions
+	var n inodes.Inode
+	noteClosed := func(ino uint64) {
+		if v.Inode(ino, &n) && !export.ServedBy(v.View, via, &n) {
+			b = layout.AppendNote(b, layout.ClosedKey(object.Ino, ino), []byte{1})
+		}
+	}
+	if exported[object.Ino] != nil {
+		noteClosed(object.Parent)
+	}
+	layout.Facts(facts, func(k tree.Key, value []byte) {
+		switch named, _, _ := inodes.ParseEntry(value); {
+		case k.Hi > layout.InoMax:
+		case k.Lo >= layout.SlotEntry && exported[named] != nil:
+			noteClosed(named)
+		case k.Lo == 0 && n.Decode(k.Hi, value) && (n.Parent != 0 || n.Ino == object.Ino):
+			region, _ := v.Region(&n)
+			b = layout.AppendRegion(b, n.Ino, region)
+		}
+	})
+	return b
 }
 
 // observeSiblings appends the inodes in an object's directory; of a large one, those whose numbers
@@ -117,14 +188,7 @@ func (v reader) observeEntries(via FrontEnd, dir *inodes.Inode, b []byte, limit 
 		if ok = valid && v.Inode(ino, &n) && len(whole) <= limit; !ok {
 			return false
 		}
-		whole = layout.AppendFact(whole, v.Reader, k)
-		if n.Type == TypeDirectory && !export.ServedBy(v.View, via, &n) {
-			return true // its name shows, as in a listing
-		}
-		whole = layout.AppendFact(whole, v.Reader, layout.InodeKey(ino))
-		if n.Type == TypeSymlink {
-			whole = layout.AppendFact(whole, v.Reader, layout.PageKey(ino, 0))
-		}
+		whole = v.observeNamed(via, &n, layout.AppendFact(whole, v.Reader, k))
 		return true
 	})
 	return whole, ok

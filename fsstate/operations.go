@@ -39,6 +39,7 @@ var handlers = [fsop.KindEnd]handler{
 	KindResolve:  reading(func(v reader, c request, a *Resolve) Result { return export.Resolve(v.View, c.who, &c.op.Cred, a) }),
 	KindObserve:  reading(func(v reader, c request, a *Observe) Result { return v.observe(c.who.Via, a) }),
 
+	fsop.KindFill:   reading(func(v reader, c request, a *fsop.Fill) Result { return v.observe(c.who.Via, a) }),
 	fsop.KindGetACL: reading(func(v reader, _ request, a *fsop.GetACL) Result { return posix.GetACL(v.View, a) }),
 
 	KindWrite:   changing(func(fs *FS, c request, a *Write) Result { return posix.Write(fs.files, c.op, a, c.now) }),

@@ -276,10 +276,13 @@ func (s *stream) rights() fsstate.Args {
 	l, object := fsop.NewACL(entries...), oneOf(s, s.file(), s.dir())
 	list := func() *fsop.ACL { return oneOf(s, nil, nil, &l, &l, new(l[:s.IntN(2)])) }
 	set := fsstate.SetAttrs{Mode: new(uint32(0o2777)), Umask: s.Uint32N(0o100), ACL: list()}
+	if s.fs.Rules() >= fsop.RulesFill && s.IntN(4) == 0 {
+		return &fsop.Fill{Object: object, Begin: true, Entries: s.Uint32N(1000), Name: oneOf(s, s.name(), ".."), Siblings: s.IntN(2) == 0}
+	}
 	return oneOf[fsstate.Args](s,
 		&fsstate.SetAttr{Object: object, Set: fsstate.SetAttrs{ACL: list(), DefaultACL: list()}},
 		&fsstate.Create{Dir: s.dir(), Name: s.name(), Set: set}, &fsstate.Mkdir{Dir: s.dir(), Name: s.name(), Set: set},
-		&fsstate.Observe{Object: object, Entries: fsop.ObserveSiblings},
+		(&fsop.Fill{Object: object, Siblings: true}).Observe(true),
 		&fsop.GetACL{Object: object})
 }
 

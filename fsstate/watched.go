@@ -7,7 +7,7 @@ import (
 )
 
 // Watched returns the inodes that a Copy takes from the result of an operation, so that replicas
-// watch them. Both are encoded. The number 0 stands for what Observe.Begin asks for. Other reads add
+// watch them. Both are encoded. The number 0 stands for what Fill.Begin asks for. Other reads add
 // only to inodes that the Copy has, and need no watch.
 func Watched(op, result []byte) (inos []uint64) {
 	decoded, err := DecodeOp(op)
@@ -15,14 +15,15 @@ func Watched(op, result []byte) (inos []uint64) {
 		return nil
 	}
 	switch a := decoded.Args.(type) {
-	case *Observe:
+	case *Observe, *fsop.Fill:
+		fill, alone := fsop.AsFill(a)
 		inos = append(inos, 0)
 		r, err := DecodeResult(KindObserve, result)
 		if err != nil {
 			return inos
 		}
 		layout.Facts(r.(*ObserveResult).Facts, func(k tree.Key, _ []byte) {
-			wanted := a.Entries != fsop.ObserveAlone || k.Hi == a.Object.Ino
+			wanted := !alone || k.Hi == fill.Object.Ino
 			if wanted && k.Lo == 0 && k.Hi <= layout.InoMax {
 				inos = append(inos, k.Hi)
 			}

@@ -65,7 +65,7 @@ func (s *sender) emit(to wire.Principal, m wire.Message) {
 			m = lyingReply(r)
 		}
 	}
-	s.out.Frame(to, s.frames.Encode(m))
+	s.post(to, m)
 }
 
 // lyingReply returns a well-formed reply with a wrong result.

@@ -164,10 +164,10 @@ func (d *Driver) Tick(lost uint64) {
 	d.sealer.look(d)
 }
 
-// Receive handles a message for the core, a FOLLOW, a RENEW or a SEAL.
+// Receive handles a message for the core, a FOLLOW, a RENEW, an UNWATCH or a SEAL.
 func (d *Driver) Receive(v auth.Verified) {
 	switch m := v.Message().(type) {
-	case *wire.Follow, *wire.Renew:
+	case *wire.Follow, *wire.Renew, *wire.Unwatch:
 		d.followers.hear(m)
 	case *wire.Seal:
 		d.sealer.hear(d, m)

@@ -17,6 +17,19 @@ type followers struct {
 	closed  bool           // clients get no leases
 	counts  atomic.Pointer[lease.Counts]
 	publish int64 // when to update counts
+	ran     int64 // the last result of now
+}
+
+// stallMin is twice the time between a busy replica's ticks.
+const stallMin = int64(10 * time.Millisecond)
+
+// now reads the clock. After a long time without a call the replica has stalled, and clients' answers
+// have waited for it.
+func (f *followers) now() int64 {
+	now := f.driver.machine.Now()
+	f.grantor.Stalled(f.ran+stallMin, now)
+	f.ran = now
+	return now
 }
 
 // begin is called before the log is executed. An earlier process with this replica's key may have given leases until
@@ -30,6 +43,8 @@ func (f *followers) begin() {
 		case *wire.Promise:
 			m.Replica = f.driver.self
 		case *wire.Lease:
+			m.Replica = f.driver.self
+		case *wire.Trim:
 			m.Replica = f.driver.self
 		}
 		f.driver.machine.Send(clientPrincipal(to), m)
@@ -47,7 +62,7 @@ func (f *followers) executed(r *wire.Request, index int, seq wire.Seq, result []
 	switch {
 	case e.Extent == lease.Objects:
 		e.Changed, e.Made = s.Changed()
-	case e.Extent == lease.Nothing && f.grantor.Watches(r.Client):
+	case e.Extent == lease.Nothing && f.grantor.Watches(r.Client, now):
 		e.Shown = s.Watched(r.Op, result)
 	}
 	f.grantor.Executed(r, index, seq, now, e)
@@ -56,7 +71,7 @@ func (f *followers) executed(r *wire.Request, index int, seq wire.Seq, result []
 // flush sends the recalls of a batch.
 func (f *followers) flush() {
 	if f.grantor != nil {
-		f.grantor.Flush(f.driver.machine.Now())
+		f.grantor.Flush(f.now())
 	}
 }
 
@@ -70,7 +85,7 @@ func (f *followers) moment() lease.Moment {
 
 // read sets the watches of a read that has seen the state at a moment.
 func (f *followers) read(r *wire.Request, result wire.Result, at lease.Moment) {
-	if f.grantor != nil && f.grantor.Watches(r.Client) {
+	if f.grantor != nil && f.grantor.Watches(r.Client, f.driver.machine.Now()) {
 		f.grantor.Read(r, result.Digest, f.driver.service.Watched(r.Op, result.Bytes), at)
 	}
 }
@@ -87,12 +102,12 @@ func (f *followers) send(r *wire.Reply) {
 	f.driver.reuse(r)
 }
 
-// hear handles a client's FOLLOW or RENEW.
+// hear handles a client's FOLLOW, RENEW or UNWATCH.
 func (f *followers) hear(m wire.Message) {
 	if f.grantor == nil || f.closed {
 		return
 	}
-	core, now := f.driver.core, f.driver.machine.Now()
+	core, now := f.driver.core, f.now()
 	// After a restart, this replica may have shown changes that it has yet to execute again. The next
 	// epoch would not honour a lease.
 	grants := core.Readable() && !core.Ending()
@@ -109,6 +124,8 @@ func (f *followers) hear(m wire.Message) {
 			asked.Number = 0
 		}
 		f.grantor.Renew(&asked, core.Info().Executed, now)
+	case *wire.Unwatch:
+		f.grantor.Unwatch(m)
 	}
 	f.grantor.Released(now, f.send)
 }
@@ -127,7 +144,7 @@ func (f *followers) tick() {
 	if f.grantor == nil {
 		return
 	}
-	now := f.driver.machine.Now()
+	now := f.now()
 	f.grantor.Tick(now)
 	f.grantor.Released(now, f.send)
 	if now >= f.publish {

@@ -16,7 +16,7 @@ func newMisbehaviour(wire.ReplicaID) (misbehaviour, error) { return misbehaviour
 func (misbehaviour) withholds() bool { return false }
 
 // emit queues a message for one receiver.
-func (s *sender) emit(to wire.Principal, m wire.Message) { s.out.Frame(to, s.frames.Encode(m)) }
+func (s *sender) emit(to wire.Principal, m wire.Message) { s.post(to, m) }
 
 // emitAll queues a message for all other replicas, which share its bytes.
 func (s *sender) emitAll(m auth.Verified) {

@@ -3,6 +3,7 @@ package replica
 import (
 	"slices"
 
+	"bfsd/internal/lease"
 	"bfsd/replica/auth"
 	"bfsd/replica/internal/outbox"
 	"bfsd/replica/transport"
@@ -10,8 +11,8 @@ import (
 )
 
 // sender sends a node's messages: through the outbox if they may depend on the log, and otherwise
-// directly. Only Open assigns the fields. The loop alone uses out, and so emit and emitAll; the
-// methods in this file are safe on any goroutine.
+// directly. Only Open assigns the fields. The loop alone uses out, and so post, emit and emitAll; the
+// other methods in this file are safe on any goroutine.
 type sender struct {
 	*incarnation
 	verifier *auth.Verifier
@@ -24,6 +25,15 @@ type sender struct {
 
 // send hands a frame to a link. A full queue drops it; the protocol retransmits.
 func (s *sender) send(to wire.Principal, frame []byte) { s.links.Send(to, frame) }
+
+// post sends a message after the log records before it, unless others wait for its answer.
+func (s *sender) post(to wire.Principal, m wire.Message) {
+	if lease.Urgent(m) {
+		s.send(to, s.frames.Encode(m))
+		return
+	}
+	s.out.Frame(to, s.frames.Encode(m))
+}
 
 // lostPeers returns the replicas without a link, as a set.
 func (s *sender) lostPeers() (lost uint64) {

@@ -223,7 +223,7 @@ func (c *Cache) readAhead(ctx context.Context, op *fsstate.Op, a *fsstate.Read) 
 
 // learnAttributes learns about a file for the next reads. Kernel clients do not ask for attributes
 // while they read, because each READ returns them.
-func (c *Cache) learnAttributes(a *fsstate.Observe) {
+func (c *Cache) learnAttributes(a fsstate.Args) {
 	ctx, cancel := context.WithTimeout(context.Background(), aheadPatience)
 	defer cancel()
 	c.learn(ctx, a)

@@ -36,13 +36,14 @@ type Cache struct {
 	call   Call
 
 	introduced sync.Once // to the replicas, as a client with a cache
+	clarifying sync.Mutex
 
-	mu    sync.RWMutex
-	files *fsstate.Copy
-	dumb  bool // a part of lease.Settings: the group's feature level has no Observe
+	mu      sync.RWMutex
+	files   *fsstate.Copy
+	updated int64 // when files last changed
 
 	readers           readers
-	learning          sync.Map // of fsstate.Observe: those in flight
+	learning          sync.Map // of fsop.Fill: those in flight
 	answered, learned atomic.Uint64
 }
 
@@ -88,9 +89,10 @@ func (c *Cache) Read(ctx context.Context, op *fsstate.Op) (Reply, error) {
 		c.leases.Hits.Add(1)
 	} else {
 		c.leases.Misses.Add(1)
+		c.clarify(ctx)
 	}
 	if learn != nil && c.learn(ctx, learn) {
-		result, _ = c.answer(op)
+		result, _, _ = c.try(op)
 	}
 	if result != nil {
 		c.answered.Add(1)
@@ -116,7 +118,7 @@ func (c *Cache) ask(ctx context.Context, op *fsstate.Op) (Reply, error) {
 }
 
 // answer answers a read from memory. If result is nil, learn may help.
-func (c *Cache) answer(op *fsstate.Op) (result fsstate.Result, learn *fsstate.Observe) {
+func (c *Cache) answer(op *fsstate.Op) (result fsstate.Result, learn fsstate.Args) {
 	if c.shared(op) || !c.leases.Renew() {
 		return nil, nil
 	}
@@ -136,10 +138,10 @@ func (c *Cache) shared(op *fsstate.Op) bool {
 }
 
 // try is answer, but also returns the objects that must go before learn says what is lacking.
-func (c *Cache) try(op *fsstate.Op) (result fsstate.Result, learn *fsstate.Observe, stale []lease.Object) {
+func (c *Cache) try(op *fsstate.Op) (result fsstate.Result, learn fsstate.Args, stale []lease.Object) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	result, on, learn := c.files.Answer(c.via, op)
+	result, on, learn := c.files.Try(c.via, op)
 	c.leases.Lock()
 	defer c.leases.Unlock()
 	// If all objects are fresh now, no reply that shows another client's change to one of them has left
@@ -148,12 +150,7 @@ func (c *Cache) try(op *fsstate.Op) (result fsstate.Result, learn *fsstate.Obser
 	if !c.leases.Leased(now) {
 		return nil, nil, nil
 	}
-	if c.leases.Use(lease.Settings, now) != lease.Fresh {
-		stale = append(stale, lease.Settings)
-	} else if c.dumb {
-		return nil, nil, nil
-	}
-	for _, o := range on {
+	for _, o := range append(on, fsstate.Relative{Ino: lease.Settings}) {
 		switch c.leases.Use(o.Ino, now) {
 		case lease.Shared:
 			return nil, nil, nil
@@ -162,10 +159,13 @@ func (c *Cache) try(op *fsstate.Op) (result fsstate.Result, learn *fsstate.Obser
 		case lease.Fresh:
 		}
 	}
-	if len(stale) > 0 || (c.leases.InFlight() && slices.ContainsFunc(on, c.changing)) {
+	switch {
+	case len(stale) > 0:
 		result = nil
+	case c.leases.InFlight() && slices.ContainsFunc(on, c.changing):
+		return nil, nil, nil
 	}
-	return result, learn, stale
+	return result, c.afford(learn, now), stale
 }
 
 // changing reports whether this front end's changes in flight may touch an object. They name objects,
@@ -192,7 +192,8 @@ func (c *Cache) update(change func(now int64)) {
 	defer c.mu.Unlock()
 	c.leases.Lock()
 	defer c.leases.Unlock()
-	change(c.leases.Now())
+	c.updated = c.leases.Now()
+	change(c.updated)
 	c.shrink(most)
 }
 

@@ -169,7 +169,7 @@ func TestNothingIsLearnedUnderEarlierRules(t *testing.T) {
 	file := w.handles[len(w.handles)-1]
 	w.c.call = func(ctx context.Context, op *fsstate.Op, unordered bool) (Reply, error) {
 		r, err := w.read(ctx, op, unordered)
-		if op.Args.Kind() == fsstate.KindObserve {
+		if kind := op.Args.Kind(); kind == fsstate.KindObserve || kind == fsop.KindFill {
 			r.Decoded = fsstate.NewResult(fsstate.KindObserve, fsstate.EBADOP)
 		}
 		return r, err

@@ -19,6 +19,20 @@ func (c *Cache) Change(ctx context.Context, op *fsstate.Op) (Reply, error) {
 	return r, err
 }
 
+// clarify ends the doubt about a change whose user has stopped waiting. It makes a change without an
+// object, which the client sends in the same slot: after that the other has executed, or never will.
+func (c *Cache) clarify(ctx context.Context) {
+	c.leases.Lock()
+	_, unclear := c.leases.UnclearSlot()
+	due := unclear && c.leases.Leased(c.leases.Now())
+	c.leases.Unlock()
+	if !due || !c.clarifying.TryLock() {
+		return
+	}
+	defer c.clarifying.Unlock()
+	_, _ = c.Change(ctx, &fsstate.Op{Args: new(fsstate.SetAttr)}) // after an error the next miss tries again
+}
+
 // settle applies a change, or an error to what the cache may answer.
 func (c *Cache) settle(op *fsstate.Op, touches []lease.Object, out *client.Outcome, err error) {
 	c.update(func(now int64) {
@@ -35,19 +49,14 @@ func (c *Cache) settle(op *fsstate.Op, touches []lease.Object, out *client.Outco
 
 // apply takes the effects of a change, and reports whether they are well formed.
 func (c *Cache) apply(op *fsstate.Op, out *client.Outcome, now int64) bool {
-	takings := make(map[uint64]fsstate.Taking, 4) // of contents, which go with their file
-	take := func(ino uint64) fsstate.Taking {
-		how, contents := takings[ino]
-		if !contents {
-			how = c.taking(ino, out, now)
-			takings[fsstate.Contents(ino)] = how
-		}
-		return how
-	}
+	take := func(ino uint64) fsstate.Taking { return c.taking(ino, out, now) }
 	return c.files.Apply(op, out.Effects, take, c.leases.Drop)
 }
 
 func (c *Cache) taking(ino uint64, out *client.Outcome, now int64) fsstate.Taking {
+	if ino == fsstate.Contents(ino) {
+		return fsstate.AsFile
+	}
 	switch c.leases.Changed(ino, out.At, out.Watch, now) {
 	case lease.Apply:
 		return fsstate.Take

@@ -69,9 +69,13 @@ const (
 )
 
 func newWorld(t *testing.T, seed uint64, exports []fsstate.Export) *world {
+	return newWorldAt(t, fsstate.RulesNewest, seed, exports)
+}
+
+func newWorldAt(t *testing.T, level fsstate.Rules, seed uint64, exports []fsstate.Export) *world {
 	w := &world{
 		Rand: rand.New(rand.NewPCG(seed, 1)), t: t,
-		fs: fsstate.New(fsstate.Config{Seed: fsstate.Seed{1}, Mode: 0o777, Rules: fsstate.RulesNewest, Exports: exports}),
+		fs: fsstate.New(fsstate.Config{Seed: fsstate.Seed{1}, Mode: 0o777, Rules: level, Exports: exports}),
 	}
 	holder := lease.NewHolder(self, 1, term)
 	holder.Start(1)
@@ -103,6 +107,8 @@ func (w *world) tell(m wire.Message) {
 	switch m := m.(type) {
 	case *wire.Follow:
 		w.replica.Follow(m, w.seq-1, w.now)
+	case *wire.Unwatch:
+		w.replica.Unwatch(m)
 	case *wire.Renew:
 		w.replica.Renew(m, w.seq-1, w.now)
 	}

@@ -22,6 +22,7 @@ const (
 	Retransmissions Kind = "retransmissions"
 	Avoided         Kind = "avoided replicas"
 	SentToAll       Kind = "requests sent to all"
+	Rests           Kind = "rests without a lease"
 )
 
 // The work with which they are compared.
@@ -42,6 +43,7 @@ var Limits = []Limit{
 	{Kind: ViewChanges},
 	{Kind: Wishes},
 	{Kind: Refusals},
+	{Kind: Rests},
 	{Kind: Fetches, Percent: 2, PerClient: 16}, // VOUCHes can overtake a sample on a busy link
 	{Kind: Retransmissions, Percent: 1, PerClient: 1},
 	{Kind: Avoided, Percent: 1, PerClient: 2},
@@ -64,6 +66,7 @@ var sources = map[string]Kind{
 	`bfsd_client_retransmissions_total`:                 Retransmissions,
 	`bfsd_client_replicas_avoided_total`:                Avoided,
 	`bfsd_client_sent_to_all_total`:                     SentToAll,
+	`bfsd_lease_rests_total`:                            Rests,
 	`bfsd_client_calls_started_total`:                   Calls,
 	`bfsd_messages_received_total`:                      Messages,
 	`bfsd_link_frames_sent_total{peer="clients"`:        Messages,

@@ -24,7 +24,7 @@ bfsd_link_frames_sent_total{peer="replica 1"} 400
 }
 
 func TestEachLimitCanFail(t *testing.T) {
-	limits := Counts{ViewChanges: 0, Wishes: 0, Refusals: 0, Fetches: 52, Retransmissions: 12, Avoided: 14, SentToAll: 132}
+	limits := Counts{ViewChanges: 0, Wishes: 0, Refusals: 0, Rests: 0, Fetches: 52, Retransmissions: 12, Avoided: 14, SentToAll: 132}
 	for kind, most := range limits {
 		within := Counts{Calls: 1000, kind: most}.Check(2)
 		beyond := Counts{Calls: 1000, kind: most + 1}.Check(2)

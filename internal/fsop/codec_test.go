@@ -68,7 +68,8 @@ func sampleOps() []*Op {
 		&FindRemoved{[]Handle{h}}, &KeepRemoved{[]Handle{h}}, &GetLedger{}, &ChangeLedger{[]byte("{}")},
 		&GetACL{h},
 		&SetAttr{Object: h, Set: SetAttrs{ACL: new(sampleACL), DefaultACL: new(ACL)}},
-		&Create{Dir: h, Name: "masked", Set: SetAttrs{Mode: set.Mode, Umask: 0o22}})
+		&Create{Dir: h, Name: "masked", Set: SetAttrs{Mode: set.Mode, Umask: 0o22}},
+		&Fill{h, true, 4096, "name", true})
 	ops := make([]*Op, 0, len(all))
 	for _, a := range all {
 		ops = append(ops, &Op{Cred: Cred{UID: 1000, GID: 100, GIDs: []uint32{4, 24, 100000}}, Machine: "192.0.2.1", Caller: 0xbee, XID: 0xcafe, Args: a})
@@ -160,6 +161,7 @@ func sampleResults() map[Kind]Result {
 		KindGetKeys:        &GetKeysResult{Version: 3, Keys: []MemberKey{{Member: 100, Number: 2, Version: 3, Key: []byte("key")}}},
 		KindListExports:    &ListExportsResult{Exports: []ExportEntry{{Path: "/a", Machines: []string{"10.0.0.0/8"}}}},
 	})
+	samples[KindFill] = samples[KindObserve]
 	samples[KindGetACL] = &GetACLResult{Attr: attr, ACLs: ACLs{minimalACL, sampleACL}}
 	return samples
 }

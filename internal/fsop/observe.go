@@ -1,26 +1,66 @@
 package fsop
 
-// Observe reads an object for a Copy (fsstate/copy.go): its attributes, and those of the
-// directories above it that decide its export. Of a directory it also reads all entries and their
-// attributes, if these take at most Entries bytes. Small extended attributes come with the object.
+// Fill reads an object for a Copy (fsstate/copy.go): its attributes, and its extended attributes if
+// they are small. The result is an ObserveResult. It names the export root of each inode, so no answer
+// of the Copy depends on the directories above.
+type Fill struct {
+	Object   Handle
+	Begin    bool   // the Copy is empty: it also needs to know by which rules queries are answered
+	Entries  uint32 // also all entries of a directory with their attributes, if they take at most so many bytes
+	Name     string // also this entry in any case, or that there is none. It may be ".."
+	Siblings bool   // also inodes of the object's directory: ls -l asks about one after the other
+}
+
+// Kind implements Args.
+func (*Fill) Kind() Kind { return KindFill }
+
+func (a *Fill) check() *OpError {
+	if len(a.Name) > NameMax {
+		return CheckName(a.Name)
+	}
+	return atMost(ObserveMax, EINVAL, "entries of up to %d bytes", a.Entries)
+}
+
+// Observe is what earlier feature levels and gateways have for Fill. Instead of export roots it reads
+// the directories above the object.
 type Observe struct {
 	Object  Handle
 	Entries uint32
-	Begin   bool // the Copy is empty: it also needs to know by which rules queries are answered
+	Begin   bool
 }
 
-// ObserveMax bounds Observe.Entries, in bytes.
+// ObserveMax bounds Entries, in bytes.
 const ObserveMax = 512 << 10
 
-// ObserveSiblings is the Observe.Entries, too small for any entry, that asks for inodes of the
-// directory that the object is in. By NFS 3, ls -l asks for the lists of one after the other.
-const ObserveSiblings = 1
+// Released gateways send these as Observe.Entries. Both are too small for any entry.
+const (
+	observeSiblings = 1
+	observeAlone    = 2
+)
 
-// ObserveAlone is the Observe.Entries, too small for any entry, by which a Copy says that it will take
-// only the object itself. Others' work in the object's directory then recalls nothing.
-const ObserveAlone = 2
+// Observe returns the nearest Observe. above says that answers depend on the directories above.
+func (a *Fill) Observe(above bool) *Observe {
+	o := &Observe{Object: a.Object, Entries: a.Entries, Begin: a.Begin}
+	switch {
+	case a.Siblings:
+		o.Entries = observeSiblings
+	case a.Entries == 0 && !above:
+		o.Entries = observeAlone
+	}
+	return o
+}
 
-// ObserveResult answers Observe.
+// AsFill returns what a Fill or an Observe asks for. alone says that a Copy takes only the object
+// itself from the result.
+func AsFill(args Args) (a Fill, alone bool) {
+	o, old := args.(*Observe)
+	if !old {
+		return *args.(*Fill), false
+	}
+	return Fill{Object: o.Object, Begin: o.Begin, Entries: o.Entries, Siblings: o.Entries == observeSiblings}, o.Entries == observeAlone
+}
+
+// ObserveResult answers Fill and Observe.
 type ObserveResult struct {
 	Head
 	Facts []byte // see layout/effects.go

@@ -74,6 +74,7 @@ const (
 	KindGetLedger
 	KindChangeLedger
 	KindGetACL
+	KindFill
 	KindEnd
 )
 

@@ -152,6 +152,7 @@ var operations = [KindEnd]operation{
 		func(a *ChangeLedger) *OpError {
 			return atMost(LedgerSizeMax, EINVAL, "a command of %d bytes", len(a.Command))
 		})),
+	KindFill: from(RulesFill, describe[Fill, ObserveResult]("Fill", changesNothing, nil, (*Fill).check)),
 	KindGetACL: from(RulesACL, describe[GetACL, GetACLResult]("GetACL", changesNothing,
 		func(a *GetACL) objects { return objects{&a.Object} }, nil)),
 }

@@ -14,7 +14,7 @@ func (op *Op) Work() int {
 // heavy is the kinds that work knows, with the rules from which replicas count them.
 var heavy = [KindEnd]Rules{
 	KindCopyRange: RulesXattrs, KindDeallocate: RulesReach, KindUpkeep: RulesReach,
-	KindRead: RulesReach, KindReadDir: RulesReach, KindObserve: RulesReach,
+	KindRead: RulesReach, KindReadDir: RulesReach, KindObserve: RulesReach, KindFill: RulesFill,
 	KindFindRemoved: RulesReach, KindKeepRemoved: RulesReach,
 	KindDiffSnapshots: RulesReach, KindWeighSnapshots: RulesReach, KindListNames: RulesReach,
 }
@@ -32,7 +32,7 @@ func work(args Args) int {
 		return len(a.Objects) * (IOMax / RemovedMax)
 	case *KeepRemoved:
 		return len(a.Objects) * (IOMax / RemovedMax)
-	case *ReadDir, *Observe, *ListNames: // most directories are small
+	case *ReadDir, *Observe, *Fill, *ListNames: // most directories are small
 		return IOMax / 4
 	case *Upkeep, *DiffSnapshots, *WeighSnapshots:
 		return IOMax

@@ -3,7 +3,6 @@ package lease
 import (
 	"cmp"
 	"math"
-	"math/bits"
 	"slices"
 
 	"bfsd/replica/wire"
@@ -22,8 +21,7 @@ type Grantor struct {
 	untold  []*client // those with recalls that Flush is to send
 	awaited int       // the number of those for which replies wait
 	words   int       // in all tables
-	charged int64     // earlier waits for clients count already
-	rests   [65]int64 // by class: until then clients that have delayed others get no lease
+	debts   debts
 
 	// The last changes that reads can show: the last one of all, and the last one by another client
 	// than that one's.
@@ -44,11 +42,11 @@ type client struct {
 	renews bool     // it asks with RENEW; otherwise it watches everything
 	since  wire.Seq // earlier changes, also of the client itself, may be missing in its cache
 	table
+	account
 
 	number uint64 // of the last lease
 	asked  int64  // when it got that one
 	until  int64  // the end of that one; 0: it has let go
-	delay  int64  // for how long others have waited for it since it got that lease
 	proven bool   // it has answered a recall, and has not ignored one since
 	trial  uint64 // the first recall that is to prove it
 
@@ -64,15 +62,13 @@ type client struct {
 	use   Use
 }
 
-// class is the length of a client's delay, as a power of two.
-func (c *client) class() int { return bits.Len64(uint64(c.delay)) }
-
 // Counts shows what leases cost.
 type Counts struct {
 	Followers []wire.ClientID // with a lease in force
 	Recalls   uint64          // times when a change made others wait for one of them
 	Held      uint64          // replies that waited for that
 	Expired   uint64          // clients that did not answer in time
+	Rests     uint64          // times when one got no lease for a while, because of its delays
 	Waiting   int             // replies that wait now
 	Caches    []Use           // of all clients that have asked for a lease
 }
@@ -84,13 +80,8 @@ type Use struct {
 	Recalls      uint64 // its share of Counts.Recalls
 }
 
-const (
-	// anybody is no client's number: its changes concern all clients.
-	anybody = wire.ClientID(math.MaxUint32)
-	// respite bounds the share of time that all clients together may delay others: each delay adds so
-	// many times its length to a rest.
-	respite = 32
-)
+// anybody is no client's number: its changes concern all clients.
+const anybody = wire.ClientID(math.MaxUint32)
 
 // NewGrantor makes a Grantor that sends with send. No earlier process of the replica may have had the
 // same name. Such a process may have given leases, so all replies wait until these have ended.
@@ -182,6 +173,18 @@ func (g *Grantor) grant(c *client, number uint64) {
 	g.send(c.id, &wire.Lease{Life: c.life, Number: number, Table: g.name, Recalls: c.recalls, Objects: slices.Clone(c.open)})
 }
 
+// Urgent reports whether a message only takes something from a cache. Others wait for its answer,
+// and it promises nothing, so it may leave before the replica's log is durable.
+func Urgent(m wire.Message) bool {
+	switch m := m.(type) {
+	case *wire.Promise:
+		return m.Recall
+	case *wire.Lease:
+		return m.Number == 0
+	}
+	return m.Kind() == wire.KindTrim
+}
+
 // Follow handles a FOLLOW. executed is the last batch that this replica has executed.
 func (g *Grantor) Follow(m *wire.Follow, executed wire.Seq, now int64) {
 	c := g.admit(m, false, executed, now)
@@ -232,6 +235,7 @@ func (g *Grantor) admit(m *wire.Follow, renews bool, executed wire.Seq, now int6
 	g.end(c, now)
 	c.life, c.renews, c.since = m.Life, renews, executed
 	c.number, c.asked, c.proven, c.trial = 0, 0, false, 0
+	c.trims = false
 	g.emptyTable(c)
 	return c
 }
@@ -242,7 +246,7 @@ func (g *Grantor) ask(c *client, number uint64, now int64) {
 	case number <= c.number:
 	case c.awaited:
 		g.remind(c, now) // the first message may be lost
-	case c.delay > 0 && now < g.rests[c.class()]:
+	case g.debts.rests(&c.account, now):
 		if c.renews && c.applied < c.recalls {
 			g.grant(c, 0) // or they could become a gap before the rest ends
 		}
@@ -265,24 +269,14 @@ func (g *Grantor) end(c *client, now int64) {
 	g.release(c, now)
 }
 
-// release ends the wait for a client, and adds to the rest of those that are as slow or slower. Faster
-// ones go on, or one slow client would end everybody's cache.
+// release ends the wait for a client.
 func (g *Grantor) release(c *client, now int64) {
 	if !c.awaited {
 		return
 	}
 	c.awaited = false
 	g.awaited--
-	c.delay += now - c.began
-	for slower := c.class(); slower < len(g.rests); slower++ {
-		g.rests[slower] = max(g.rests[slower], now) + respite*(now-max(c.began, g.charged))
-	}
-	g.charged = now
-	// A lease that cannot be renewed in time would only collect more delays, and a longer rest. Nobody
-	// waits for this answer, and the watches stay.
-	if now < c.until && c.until < g.rests[c.class()] {
-		g.recallLease(c)
-	}
+	g.charge(c, now)
 }
 
 // Tick ends leases whose time is over, and repeats recalls.

@@ -26,19 +26,23 @@ func from(id wire.ReplicaID, m wire.Message) wire.Sent {
 	switch m := m.(type) {
 	case *wire.Promise:
 		m.Replica = id
+	case *wire.Trim:
+		m.Replica = id
 	case *wire.Lease:
 		m.Replica = id
 	}
 	return m.(wire.Sent)
 }
 
-// hear gives a Grantor a client's FOLLOW or RENEW.
+// hear gives a Grantor a client's message.
 func hear(g *Grantor, m wire.Message, executed wire.Seq, now int64) {
 	switch m := m.(type) {
 	case *wire.Follow:
 		g.Follow(m, executed, now)
 	case *wire.Renew:
 		g.Renew(m, executed, now)
+	case *wire.Unwatch:
+		g.Unwatch(m)
 	}
 }
 
@@ -153,7 +157,7 @@ func (g *group) reply(c *call, id wire.ReplicaID) {
 func (g *group) read(by wire.ClientID, shown ...Object) *call {
 	c := g.call(by, Result{At: After(g.seq)})
 	for id := range wire.ReplicaID(4) {
-		if grantor := g.grantors[id]; grantor.Watches(by) {
+		if grantor := g.grantors[id]; grantor.Watches(by, g.now) {
 			grantor.Read(c.request, c.result.Digest, shown, grantor.Moment())
 		}
 		g.reply(c, id)

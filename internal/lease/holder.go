@@ -25,7 +25,6 @@ type Holder struct {
 	sent    [sentKept]question
 	sources []source      // by replica
 	news    atomic.Uint64 // counts the messages that have ended watches
-	pause   pause         // after recalls of PROMISEs
 	recalls uint64
 }
 
@@ -60,8 +59,11 @@ type source struct {
 	table     uint64 // its name; 0: unknown
 	applied   uint64 // the number of the last recall that the ledger has
 	announced uint64 // the highest such number in a reply
-	news      uint64 // Holder.news after its last recall
-	reset     uint64 // the same, after the last one of everything
+	reset     uint64 // Holder.news after its last recall of everything
+	trimmed   int64  // until then it wants to set no new watch
+	// recalled is Holder.news after the last recall of an object, by the object's low bits. Objects
+	// that share a place only lose a watch more often than they must.
+	recalled [recalledKept]uint64
 }
 
 func (s *source) inForce(now, term int64) bool { return s.number > 0 && now < s.at+term }
@@ -71,6 +73,8 @@ const (
 	sentKept = 8
 	// questions is how often a client asks within a term.
 	questions = 4
+	// recalledKept is large beside the recalls that overtake one result.
+	recalledKept = 512
 )
 
 // NewHolder makes the Holder of a client of n replicas. It asks for nothing before Start.
@@ -116,13 +120,13 @@ func (h *Holder) Enter(n int) {
 		h.recallAll(&h.sources[i])
 	}
 	h.Start(h.life)
-	h.number, h.sent, h.pause = 0, [sentKept]question{}, pause{}
+	h.number, h.sent = 0, [sentKept]question{}
 }
 
 // Ask returns the number of the lease that is due from all replicas; 0 if none is.
 func (h *Holder) Ask(now int64) (number uint64) {
 	askedLately := h.number > 0 && now-h.sent[h.number%sentKept].at < h.term/questions
-	if now < h.pause.until || askedLately {
+	if askedLately {
 		return 0
 	}
 	h.number++
@@ -145,7 +149,7 @@ func (h *Holder) Renewal(to wire.ReplicaID, number uint64) *wire.Renew {
 	}
 }
 
-// Hear handles a PROMISE or a LEASE, or a REPLY before that counts. It returns the answer to the
+// Hear handles a PROMISE, a LEASE or a TRIM, or a REPLY before that counts. It returns the answer to the
 // sender; nil if there is none.
 func (h *Holder) Hear(m wire.Message, now int64) wire.Message {
 	switch m := m.(type) {
@@ -153,6 +157,8 @@ func (h *Holder) Hear(m wire.Message, now int64) wire.Message {
 		return h.promised(m, now)
 	case *wire.Lease:
 		return h.granted(m, now)
+	case *wire.Trim:
+		return h.trim(m, now)
 	case *wire.Reply:
 		return h.replied(m, now)
 	}
@@ -168,7 +174,7 @@ func (h *Holder) promised(m *wire.Promise, now int64) wire.Message {
 	if m.Recall {
 		return h.LetGo(m.Replica, m.Number, now)
 	}
-	if h.take(s, m.Number, now) {
+	if h.take(s, m.Number) {
 		s.everything, s.changed = true, m.Changed
 	}
 	return nil
@@ -189,20 +195,17 @@ func (h *Holder) granted(m *wire.Lease, now int64) wire.Message {
 	if m.Number == 0 {
 		return h.Renewal(m.Replica, 0)
 	}
-	if h.take(s, m.Number, now) {
+	if h.take(s, m.Number) {
 		s.everything = false
 	}
 	return nil
 }
 
 // take makes a lease a replica's latest, unless it is out of date.
-func (h *Holder) take(s *source, number uint64, now int64) bool {
+func (h *Holder) take(s *source, number uint64) bool {
 	asked := h.sent[number%sentKept]
 	if asked.number != number || number <= s.letGo || number <= s.number {
 		return false
-	}
-	if !h.Leased(now) {
-		h.pause.began = now
 	}
 	s.number, s.at = number, asked.at
 	return true
@@ -232,9 +235,6 @@ func (h *Holder) LetGo(from wire.ReplicaID, number uint64, now int64) wire.Messa
 	}
 	if held && !h.Leased(now) {
 		h.recalls++
-		if s.everything { // otherwise the objects have their own pauses
-			h.pause.afterLease(now, h.term)
-		}
 	}
 	return &wire.Follow{Client: h.self, Life: s.life, LetGo: s.letGo}
 }

@@ -37,6 +37,8 @@ func (c *crowd) arrive(to wire.ClientID, m wire.Message) {
 		if !m.Recall {
 			number = m.Number
 		}
+	case *wire.Trim:
+		return
 	case *wire.Lease:
 		number = m.Number
 	}
@@ -64,7 +66,7 @@ func (c *crowd) ask(i int) bool {
 }
 
 func (c *crowd) watch(i int, o Object) {
-	if c.grantor.Watches(c.id(i)) {
+	if c.grantor.Watches(c.id(i), c.now) {
 		c.grantor.Read(&wire.Request{Client: c.id(i)}, wire.Digest{}, []Object{o}, c.grantor.Moment())
 	}
 }

@@ -30,6 +30,7 @@ func later(a, b Place) Place {
 type Ledger struct {
 	known  map[Object]*entry
 	ring   entry // links the entries: its newer is the one that was used least recently
+	now    int64 // as far as the Holder has told, for entry.used
 	newest Place // of the changes to known objects
 	floor  Place // objects that are not known may have changed up to here
 
@@ -42,6 +43,7 @@ type Ledger struct {
 type entry struct {
 	object       Object
 	older, newer *entry
+	used         int64 // when it was last
 	void         bool  // the cache has nothing of it
 	changed      Place // the latest state of which the cache has something
 	whole        Place // it was learned as a whole from the state here
@@ -50,7 +52,7 @@ type entry struct {
 }
 
 // entryBytes is about the memory that a Ledger takes for an object.
-const entryBytes = 200
+const entryBytes = 224
 
 const (
 	// unclearMax bounds the unclear changes that are kept for a slot. After more of them, anything may be changing.
@@ -130,6 +132,16 @@ func (l *Ledger) Done(slot wire.Slot, touches []Object, at Place, described bool
 	return false
 }
 
+// UnclearSlot returns the first slot with an unclear change; false if there is none.
+func (l *Ledger) UnclearSlot() (first wire.Slot, found bool) {
+	for slot := range l.unclear {
+		if !found || slot < first {
+			first, found = slot, true
+		}
+	}
+	return first, found
+}
+
 // InFlight reports whether any change is in flight. If not, Changing need not be asked.
 func (l *Ledger) InFlight() bool { return l.flying > 0 }
 
@@ -198,6 +210,7 @@ func (l *Ledger) entry(o Object) *entry {
 }
 
 func (l *Ledger) touch(e *entry) {
+	e.used = l.now
 	e.unlink()
 	e.older, e.newer = l.ring.older, &l.ring
 	e.older.newer, l.ring.older = e, e

@@ -195,7 +195,7 @@ func (m *model) read(id wire.ReplicaID, c *modelCall) {
 		if r.resets != resets {
 			return
 		}
-		if !c.plain && r.grantor.Watches(c.request.Client) {
+		if !c.plain && r.grantor.Watches(c.request.Client, m.now) {
 			r.grantor.Read(c.request, reply.Digest, c.objects, forked)
 		}
 		m.reply(id, c, reply)
@@ -377,6 +377,11 @@ func (m *model) disturb() {
 		r.floor = r.executed
 		r.grantor.Replaced(r.executed, m.now)
 		r.grantor.Flush(m.now)
+	case fault > 900 && fault <= 970 && r.grantor.clients[me] != nil: // a TRIM is safe at any time
+		c := r.grantor.clients[me]
+		if c.renews {
+			r.grantor.send(me, &wire.Trim{Life: c.life, Table: r.grantor.name, Version: c.version, Object: c.last})
+		}
 	case fault > 970: // a rollback
 		r.executed, r.resets = back, r.resets+1
 	}

@@ -57,10 +57,10 @@ func (g *Grantor) Describes(id wire.ClientID, now int64) bool {
 	return c != nil && (c.renews || now-c.asked < remembered*g.term)
 }
 
-// Watches reports whether a client has a table, to which results may add.
-func (g *Grantor) Watches(id wire.ClientID) bool {
+// Watches reports whether a client has a table to which results may add now.
+func (g *Grantor) Watches(id wire.ClientID, now int64) bool {
 	c := g.clients[id]
-	return c != nil && c.renews
+	return c != nil && c.mayWatch(now)
 }
 
 // Executed records what an operation did, before its result leaves. index is its place in the batch.
@@ -88,7 +88,7 @@ func (g *Grantor) Executed(r *wire.Request, index int, seq wire.Seq, now int64, 
 	}
 	n.number, n.index = r.Number, uint32(index)
 	n.effects = append(n.effects[:0], e.Description...)
-	n.watched = c.renews && by != anybody && !e.Behind && g.extend(c, e)
+	n.watched = c.mayWatch(now) && by != anybody && !e.Behind && g.extend(c, e)
 }
 
 // extend sets the watches that a client's own operation brings (rule 1), and reports whether all its

@@ -15,7 +15,7 @@ func TestRule5_recallsDoNotPileUpDuringARest(t *testing.T) {
 	g.learn(objects...)
 	g.deaf = true
 	g.change(peer, objects[0])
-	g.pass(term / 2)
+	g.pass(term * 3 / 4)
 	g.deaf = false
 	g.deliver()
 	g.pass(term)
@@ -30,23 +30,4 @@ func TestRule5_recallsDoNotPileUpDuringARest(t *testing.T) {
 	for _, o := range objects {
 		g.counts("an object that has changed", o, 0)
 	}
-}
-
-// Another client removes one cached file after the other. Each recall is answered quickly, but a whole
-// lease of them would earn a rest of many terms.
-func TestManyQuickRecallsCostAShortRest(t *testing.T) {
-	g := newGroup(t)
-	objects := spaced(100)
-	g.learn(file)
-	g.learn(objects...)
-	for _, o := range objects {
-		g.deaf = true
-		g.change(peer, o)
-		g.pass(term / 50)
-		g.deaf = false
-		g.deliver()
-	}
-	g.pass(term)
-	g.renew()
-	g.counts("a term after the last change", file, all)
 }

@@ -299,6 +299,18 @@ func TestRule7_aRecallMayOvertakeAResult(t *testing.T) {
 	}
 }
 
+func TestRule7_theRestOfAnOvertakenResultCounts(t *testing.T) {
+	g := newGroup(t)
+	read := g.read(me, file, other)
+	g.change(peer, file)
+	g.take(read, all, file, other)
+	g.counts("the object that has changed", file, 0)
+	g.counts("the other one", other, all)
+	if g.holder.Use(file, g.now) != Shared {
+		t.Error("the object that has changed would be learned again at once")
+	}
+}
+
 func TestRule8_aNewStateRecallsEverything(t *testing.T) {
 	for name, replace := range map[string]func(g *group){
 		"a transfer": func(g *group) {

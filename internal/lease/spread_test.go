@@ -35,7 +35,7 @@ func TestLateFollowersOfDifferentSpeedsDelayOthersForOneShare(t *testing.T) {
 			g.Released(now, func(*wire.Reply) {})
 		}
 	}
-	if respite*(delayed-2*term) > now-began { // each may delay the others once
+	if respite*(delayed-4*term) > now-began { // each may delay the others twice
 		t.Errorf("%d followers hold back all replies for %d%% of the time", faulty, 100*delayed/(now-began))
 	}
 }

@@ -12,11 +12,13 @@ type table struct {
 	// words has a bit for each watched object, by its number divided by wordBits. A word stays when
 	// its watches end, because the map would keep its memory anyway.
 	words      map[uint64]uint64
-	everything bool // all objects are watched, and words is empty
+	everything bool   // all objects are watched, and words is empty
+	version    uint64 // counts the times when watches were set
 
 	recalls uint64   // the number of the last recall
 	applied uint64   // the client has acknowledged the recalls up to this number
 	open    []Object // those of the last recalls, one each
+	last    Object   // that of the last one
 }
 
 const (
@@ -29,9 +31,16 @@ func (t *table) watches(o Object) bool {
 	return t.everything || t.words[o/wordBits]>>(o%wordBits)&1 != 0
 }
 
-// recall ends a watch.
+func (t *table) unwatch(o Object) {
+	if t.words[o/wordBits] != 0 {
+		t.words[o/wordBits] &^= 1 << (o % wordBits)
+	}
+}
+
+// recall ends a watch, and notes that for the client.
 func (t *table) recall(o Object) {
-	t.words[o/wordBits] &^= 1 << (o % wordBits)
+	t.unwatch(o)
+	t.last = o
 	t.recalls++
 	t.open = append(t.open, o)
 }
@@ -44,6 +53,7 @@ func (t *table) acknowledge(applied uint64) {
 
 // watch adds objects to a client's table.
 func (g *Grantor) watch(c *client, objects []Object) {
+	c.version++
 	if c.everything {
 		return
 	}

@@ -40,14 +40,22 @@ func (w *Watch) Count(r *wire.Reply, of *Result) {
 	}
 }
 
+// Short reports whether some replicas watch, but fewer than a quorum. Late replies then decide.
+func (w *Watch) Short(quorum int) bool {
+	count := bits.OnesCount64(w.replicas.Load())
+	return count > 0 && count < quorum
+}
+
 // watched is the part of a ledger's entry that says whether others may have changed its object.
 type watched struct {
-	since    Place  // all that the cache has of the object is from this state or a later one
-	watch    *Watch // nil: no replica watches
-	news     uint64 // Holder.news when the object entered the cache
-	recalled uint64 // the replicas that no longer watch
-	hit      bool   // it was used later than the calls for which it was learned
-	pause    pause
+	since     Place  // all that the cache has of the object is from this state or a later one
+	watch     *Watch // nil: no replica watches
+	news      uint64 // Holder.news when the object entered the cache
+	recalled  uint64 // the replicas that no longer watch
+	learned   int64  // when it entered the cache
+	hit       bool   // it was used later than the calls for which it was learned
+	pause     pause
+	contended int64 // until then: see Contended
 }
 
 // apply takes the recalls of a LEASE that the ledger lacks.
@@ -62,37 +70,40 @@ func (h *Holder) apply(m *wire.Lease, now int64) {
 		h.recallAll(s)
 		return
 	}
-	s.news = h.news.Add(1)
-	ended := false
-	for _, o := range m.Objects[uint64(len(m.Objects))-missing:] {
+	if h.recall(m.Replica, m.Objects[uint64(len(m.Objects))-missing:], now) {
+		h.recalls++
+	}
+}
+
+// recall stops counting a replica for some objects, and reports whether that ends the use of one.
+func (h *Holder) recall(by wire.ReplicaID, objects []Object, now int64) (ended bool) {
+	news := h.news.Add(1)
+	for _, o := range objects {
+		h.sources[by].recalled[o%recalledKept] = news
 		e := h.known[o]
 		if e == nil {
 			continue
 		}
 		before := bits.OnesCount64(e.recalled)
-		e.recalled |= 1 << m.Replica
+		e.recalled |= 1 << by
 		if before <= h.f && bits.OnesCount64(e.recalled) > h.f { // so faulty replicas cause no pause
-			e.pause.begin(now, h.term, objectFactor, e.hit)
-			ended = true
+			e.pause.begin(now, h.term, e.hit)
+			e.contended, ended = e.pause.until+h.term, true
 		}
 	}
-	if ended {
-		h.recalls++
-	}
+	return ended
 }
 
 // recallAll stops counting a replica for all objects, without a visit to each.
-func (h *Holder) recallAll(s *source) {
-	s.news = h.news.Add(1)
-	s.reset = s.news
-}
+func (h *Holder) recallAll(s *source) { s.reset = h.news.Add(1) }
 
 // enter notes that all that the cache has of an object comes from one result.
 func (h *Holder) enter(e *entry, at Place, w *Watch, now int64) {
 	e.since, e.watch, e.news, e.recalled = at, w, h.news.Load(), 0
-	e.pause.began, e.hit = now, false
+	e.learned, e.hit = now, false
 	for i := range h.sources {
-		if w != nil && h.sources[i].news > w.news { // rule 7
+		s := &h.sources[i]
+		if w != nil && max(s.reset, s.recalled[e.object%recalledKept]) > w.news { // rule 7
 			e.recalled |= 1 << i
 		}
 	}
@@ -148,10 +159,11 @@ func (h *Holder) Use(o Object, now int64) State {
 	if e == nil {
 		return Stale
 	}
+	h.now = now
 	h.touch(e)
 	switch {
 	case h.fresh(e, now):
-		e.hit = e.hit || now-e.pause.began > h.term/pauseMin
+		e.hit = e.hit || now-e.learned > h.term/pauseMin
 		return Fresh
 	case now < e.pause.until:
 		return Shared
@@ -162,18 +174,24 @@ func (h *Holder) Use(o Object, now int64) State {
 // Learn reports whether the cache may take an object as the state at a place has it. Unless keep is
 // set, it must first drop all that it has of the object.
 func (h *Holder) Learn(o Object, at Place, w *Watch, now int64) (take, keep bool) {
+	h.now = now
 	if e := h.known[o]; h.fresh(e, now) {
 		return !at.before(e.changed) && h.LearnPart(o, at), true
 	}
 	if !h.Ledger.Learn(o, at) {
 		return false, false
 	}
-	h.enter(h.known[o], at, w, now)
+	e := h.known[o]
+	h.enter(e, at, w, now)
+	if h.Leased(now) && !h.fresh(e, now) { // it is recalled already, or late replies must still come
+		e.pause.begin(now, h.term, false)
+	}
 	return true, false
 }
 
 // Changed is Ledger.Changed. An object that the cache lacks enters it under the change's watch.
 func (h *Holder) Changed(o Object, at Place, w *Watch, now int64) Verdict {
+	h.now = now
 	lacked := h.known[o] == nil || h.known[o].void
 	verdict := h.Ledger.Changed(o, at)
 	if verdict == Apply && lacked {

@@ -232,7 +232,7 @@ func (c *Client) Call(ctx context.Context, o Operation) (out Outcome, failure er
 		}
 		defer func() { lane.leave(turn, failure == nil) }()
 	}
-	s, err := c.acquire(ctx)
+	s, err := c.acquire(ctx, o.ReadOnly)
 	if err != nil {
 		return out, fmt.Errorf("invoking an operation: %w", err)
 	}
@@ -254,15 +254,24 @@ func (c *Client) Call(ctx context.Context, o Operation) (out Outcome, failure er
 	return out, nil
 }
 
-// acquire takes a free slot, in order of arrival.
-func (c *Client) acquire(ctx context.Context) (*slot, error) {
+// acquire takes a free slot, in order of arrival. A change prefers one with an unclear change, because
+// its result ends the cache's doubt about that one.
+func (c *Client) acquire(ctx context.Context, readOnly bool) (*slot, error) {
 	if err := c.wait(ctx, c.tokens); err != nil {
 		return nil, err
 	}
+	var wanted *slot
+	if !readOnly {
+		wanted = c.unclearSlot()
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	s := c.free[len(c.free)-1]
-	c.free = c.free[:len(c.free)-1]
+	i := slices.Index(c.free, wanted)
+	if i < 0 {
+		i = len(c.free) - 1
+	}
+	s := c.free[i]
+	c.free = slices.Delete(c.free, i, i+1)
 	return s, nil
 }
 

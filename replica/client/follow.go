@@ -125,6 +125,17 @@ func (c *Client) expect() *lease.Watch {
 	return c.following.holder.Expect()
 }
 
+// unclearSlot returns a slot with a change whose outcome the cache does not know; nil if there is none.
+func (c *Client) unclearSlot() *slot {
+	h := c.following.holder
+	h.Lock()
+	defer h.Unlock()
+	if id, found := h.UnclearSlot(); found {
+		return c.slots[id]
+	}
+	return nil
+}
+
 // reached notes how far the group has certainly got.
 func (c *Client) reached(seq wire.Seq) {
 	f := &c.following
@@ -143,7 +154,7 @@ func (c *Client) Recalls() uint64 {
 	return c.following.holder.Recalls()
 }
 
-// hearOfLease gives a PROMISE, a LEASE or a REPLY to the Holder, and sends its answer.
+// hearOfLease gives a PROMISE, a LEASE, a TRIM or a REPLY to the Holder, and sends its answer.
 func (c *membership) hearOfLease(m wire.Sent) {
 	var back wire.Message
 	h := c.following.holder

@@ -49,8 +49,23 @@ func (c *Client) judge(s *slot, result *wire.Reply, out *Outcome) {
 			}
 		}
 	}
-	copy(s.decisions[1:], s.decisions[:])
-	s.decisions[0] = d
+	s.keep(d, c.members.Load().quorum())
+}
+
+// decisionsMax bounds a slot's decisions.
+const decisionsMax = 32
+
+// keep adds a decision. The one before it stays, and older ones whose watches needed a late reply.
+func (s *slot) keep(d decision, quorum int) {
+	if i := len(s.decisions) - 2; i >= 0 {
+		switch w := s.decisions[i].watch; {
+		case w == nil || !w.Short(quorum):
+			s.decisions = slices.Delete(s.decisions, i, i+1)
+		case len(s.decisions) == decisionsMax:
+			s.decisions = slices.Delete(s.decisions, 0, 1)
+		}
+	}
+	s.decisions = append(s.decisions, d)
 }
 
 // judgeLate checks a reply to an earlier call.

@@ -13,7 +13,7 @@ func (c *membership) receive(from wire.Principal, frame []byte) {
 		c.cfg.Log.Debug("message refused", "client", c.cfg.ID, "from", from, "err", err)
 		return
 	}
-	if kind := v.Message().Kind(); kind == wire.KindPromise || kind == wire.KindLease {
+	if kind := v.Message().Kind(); kind == wire.KindPromise || kind == wire.KindLease || kind == wire.KindTrim {
 		c.hearOfLease(v.Message().(wire.Sent))
 		return
 	}

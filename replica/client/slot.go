@@ -26,7 +26,7 @@ type slot struct {
 	offer   offer
 	watch   *lease.Watch // of this call
 
-	decisions [2]decision // the last one, and that before: the next call may have ended before the last reply to a call
+	decisions []decision // the newest last: later calls may end before the last reply to a call
 
 	result    Outcome
 	complete  bool     // result is the call's
@@ -61,7 +61,7 @@ func (s *slot) enter(in *membership) {
 	s.in, s.later, s.overtaken, s.asked = in.id, make([]uint64, in.cfg.N), false, 0
 	s.votes.init(in.cfg.N)
 	s.votes.reset(s.votes.isRead)
-	clear(s.decisions[:])
+	s.decisions = nil
 }
 
 // repeat moves the open call to another epoch. It returns false if the call has its result.

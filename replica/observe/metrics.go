@@ -194,6 +194,7 @@ func promiseMetrics(out scrape, c promise.Counts) {
 	out.counter("bfsd_replies_held_total", "Replies that have waited for that.", float64(c.Held))
 	out.counter("bfsd_recalls_total", "Recalls sent to front ends with a read lease, because another client changed what they may have cached.", float64(c.Recalls))
 	out.counter("bfsd_recalls_expired_total", "Recalls that a front end did not answer in time, so that others waited for the end of its lease.", float64(c.Expired))
+	out.counter("bfsd_lease_rests_total", "Times when a front end had delayed others for so long that it got no lease for a while.", float64(c.Rests))
 }
 
 func (o *Observer) coreMetrics(out scrape, i *pbft.Info) {

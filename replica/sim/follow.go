@@ -46,6 +46,7 @@ const (
 	falseLease
 	clingingLease
 	revertedClient
+	trimmedCache
 	cacheEvents
 )
 

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"bfsd/internal/lease"
 	"bfsd/internal/optional"
 	"bfsd/replica"
 	"bfsd/replica/auth"
@@ -31,6 +32,10 @@ func (n *node) Send(to wire.Principal, m wire.Message) {
 		if m.Number > 0 {
 			n.w.check.grants(n, wire.ClientID(to.ID), m.Life, m.Number)
 		}
+	}
+	if lease.Urgent(m) {
+		n.overtake(to, frame, m)
+		return
 	}
 	n.frame(to, frame, m)
 }

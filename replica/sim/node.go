@@ -336,7 +336,7 @@ func (n *node) arrive(from wire.Principal, frame []byte) {
 	case *wire.Follow:
 		n.w.check.letsGo(n, m)
 		n.driver.Receive(v)
-	case *wire.Renew:
+	case *wire.Renew, *wire.Unwatch:
 		if !n.followOnly { // it may have been sent to an earlier process
 			n.driver.Receive(v)
 		}

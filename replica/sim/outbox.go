@@ -2,6 +2,7 @@ package sim
 
 import (
 	"cmp"
+	"slices"
 
 	"bfsd/replica/pbft"
 	"bfsd/replica/wire"
@@ -41,6 +42,15 @@ func (n *node) showSteps() {
 // frame queues a frame for the next flush.
 func (n *node) frame(to wire.Principal, frame []byte, msg wire.Message) {
 	n.waiting = append(n.waiting, departure{to, frame, msg, n.disk.needed})
+}
+
+// overtake queues a frame before all that wait for records.
+func (n *node) overtake(to wire.Principal, frame []byte, msg wire.Message) {
+	i := 0
+	for i < len(n.waiting) && n.waiting[i].after <= n.disk.durable {
+		i++
+	}
+	n.waiting = slices.Insert(n.waiting, i, departure{to, frame, msg, 0})
 }
 
 // flush ends an event: it sends the frames that wait for no records, and starts a sync for the others.

@@ -72,6 +72,7 @@ func TestSeeds(t *testing.T) {
 		"objects that a client's own change has cached": s.cached[ownObject], "parts": s.cached[joinedPart], "evictions": s.cached[eviction],
 		"cold operations": s.cached[coldOperation], "false leases": s.cached[falseLease], "leases of faulty clients": s.cached[clingingLease],
 		"clients that return to an earlier state": s.cached[revertedClient], "requests from the log": s.rereads, "false BLAMEs": s.falseBlames,
+		"TRIMs": s.cached[trimmedCache],
 	} {
 		if count == 0 && seeds == enough {
 			t.Errorf("in %d runs there were no %s", seeds, what)

@@ -145,6 +145,9 @@ func (u *user) noteReply(from wire.Principal, frame []byte) {
 	if kind := wire.Kind(frame[0]); kind == wire.KindPromise || kind == wire.KindLease {
 		u.promised |= 1 << from.ID
 	}
+	if wire.Kind(frame[0]) == wire.KindTrim {
+		u.w.stats.cached[trimmedCache]++
+	}
 	if wire.Kind(frame[0]) != wire.KindReply {
 		return
 	}

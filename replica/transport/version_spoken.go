@@ -1,4 +1,4 @@
-//go:build !bfsd_protocol_8
+//go:build !bfsd_protocol_9
 
 package transport
 
@@ -11,7 +11,8 @@ package transport
 //	5  replicas send each other REFUSE and REQUEST-ACK, and no ABANDON; large frames travel in parts
 //	6  replicas send READING to clients, and these send RETRY; replicas send each other REMIND
 //	7  clients send RENEW, and replicas send LEASE and say in a REPLY what they watch
+//	8  replicas send TRIM, and clients UNWATCH
 const (
 	oldest = 2
-	newest = 7
+	newest = 8
 )

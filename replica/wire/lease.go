@@ -1,7 +1,5 @@
 package wire
 
-import "fmt"
-
 // Renew is RENEW: a client with a cache asks a replica for a read lease with watches, and acknowledges
 // recalls (internal/lease/README.md).
 type Renew struct {
@@ -45,16 +43,6 @@ func (*Lease) Kind() Kind { return KindLease }
 func (l *Lease) Sender() ReplicaID { return l.Replica }
 
 func (l *Lease) check() error { return atMost(MaxRecalls, len(l.Objects), "recalls") }
-
-// leaseBytesMax bounds an encoded LEASE. A longer one would decode to eight times its size.
-const leaseBytesMax = 9 * (MaxRecalls + 8)
-
-func decodeLease(b []byte) (Message, error) {
-	if len(b) > leaseBytesMax {
-		return nil, fmt.Errorf("%d bytes exceed %d", len(b), leaseBytesMax)
-	}
-	return plain[Lease](6)(b)
-}
 
 // Watching is the part of a REPLY for a client that asks with RENEW. Links of versions without that
 // message must not carry it.

@@ -43,6 +43,8 @@ const (
 	KindRemind       Kind = 31
 	KindRenew        Kind = 32
 	KindLease        Kind = 33
+	KindTrim         Kind = 34
+	KindUnwatch      Kind = 35
 )
 
 // kinds has the name and the decoder of each kind.
@@ -82,7 +84,9 @@ var kinds = [256]struct {
 	KindRetry:        {"RETRY", plain[Retry](4)},
 	KindRemind:       {"REMIND", decodeRemind},
 	KindRenew:        {"RENEW", plain[Renew](7)},
-	KindLease:        {"LEASE", decodeLease},
+	KindLease:        {"LEASE", listing(MaxRecalls, plain[Lease](6))},
+	KindTrim:         {"TRIM", plain[Trim](6)},
+	KindUnwatch:      {"UNWATCH", listing(MaxUnwatched, plain[Unwatch](5))},
 }
 
 // String returns the message's name as the papers write it.

@@ -47,6 +47,8 @@ func Since(k Kind) int {
 		return 6
 	case KindRenew, KindLease:
 		return 7
+	case KindTrim, KindUnwatch:
+		return 8
 	default:
 		return 0
 	}

@@ -63,6 +63,7 @@ func samples() []Message {
 		&Follow{100, 1 << 60, 9, 8}, &Promise{2, 1 << 60, 9, 40, true}, &Reading{2, 7, 1 << 60}, &Retry{100, 7, 1 << 60, Digest{1}},
 		&Prepare{4, 500, digest(5), 2, nil, MAC{7}, 900}, sampleRemind(),
 		&Renew{100, 1 << 60, 9, 1 << 50, 7, 900, 100}, &Lease{2, 1 << 60, 9, 1 << 50, 8, []uint64{3, 1 << 40}},
+		&Trim{2, 1 << 60, 1 << 50, 9, 3, 2e9}, &Unwatch{100, 1 << 60, 1 << 50, 9, []uint64{3, 1 << 40}},
 		&Reply{4, 40, 100, 3, 77, 2, true, true, ResultDigest([]byte("result")), false, nil, nil, Following{}, Watching{1 << 50, 8, true}},
 	}
 }

@@ -48,7 +48,7 @@ func (v View) Find(dir uint64, name string) (slot, ino uint64, found bool) {
 		return slot, ino, true
 	}
 	if v.Needed != nil {
-		v.Needed.entries(dir)
+		v.needAbsence(dir, name)
 	}
 	if free == first+layout.CollisionsMax {
 		return 0, 0, false

@@ -1,6 +1,11 @@
 package inodes
 
-import "bfsd/internal/fsop"
+import (
+	"encoding/binary"
+
+	"bfsd/fsstate/internal/layout"
+	"bfsd/internal/fsop"
+)
 
 // Partial says what a state has that is only a part of the file system: a gateway's cache.
 type Partial interface {
@@ -24,18 +29,63 @@ func (v View) Watching(p Partial) (View, *Needed) {
 // Needed collects what a query of a Copy depends on.
 type Needed struct {
 	copy    Partial
-	Lacking bool // the copy lacks something
-	Unread  bool // namely bytes of a large file or large attributes, which no Observe brings
+	Lacking bool     // the copy lacks something
+	Unread  bool     // namely bytes of a large file or large attributes, which no Observe brings
+	Missing []uint64 // the inodes that it lacks
 	Read    []fsop.Relative
 	room    [4]fsop.Relative // for read
 }
 
-func (d *Needed) inode(n *Inode, ok bool) {
-	if !ok {
-		d.Lacking = true
-		return
+// needInode notes that a query has looked for an inode, and reports whether it may use n. A directory
+// that is closed to the front end gets a blank stand-in, which export.Withdraw takes out of the result.
+func (v View) needInode(ino uint64, n *Inode, found bool) bool {
+	switch d := v.Needed; {
+	case v.closed(ino):
+		*n = Inode{Ino: ino, Type: fsop.TypeDirectory}
+		return true
+	case found:
+		d.Read = append(d.Read, fsop.Relative{Ino: n.Ino, Parent: n.Parent})
+	default:
+		d.Lacking, d.Missing = true, append(d.Missing, ino)
 	}
-	d.Read = append(d.Read, fsop.Relative{Ino: n.Ino, Parent: n.Parent})
+	return found
+}
+
+// closed asks the query's own object, which it reads first.
+func (v View) closed(ino uint64) bool {
+	read := v.Needed.Read
+	return len(read) > 0 && read[0].Ino != ino && v.State.NotesRegions() && v.Has(layout.ClosedKey(read[0].Ino, ino))
+}
+
+// NotesRegions reports whether caches are told the export roots of inodes. No rename or link crosses
+// an export. So only a new policy, a restore or the loss of one of several names changes that root,
+// and each of them recalls the inode.
+func (s *State) NotesRegions() bool {
+	return s.Rules >= fsop.RulesFill && s.Policy != nil && !s.Policy.WholeTree()
+}
+
+// notedRegion is Region for a cache.
+func (v View) notedRegion(n *Inode) (dir uint64, ok bool) {
+	if v.State.Policy.Regions[n.Ino] != nil {
+		return n.Ino, true
+	}
+	if v.closed(n.Ino) {
+		return 0, false
+	}
+	note, known := v.Get(layout.RegionKey(n.Ino))
+	if !known {
+		v.needInode(n.Ino, n, false)
+	}
+	dir, _ = binary.Uvarint(note)
+	return dir, dir != 0
+}
+
+// needAbsence notes that a query relies on a directory's lack of a name.
+func (v View) needAbsence(dir uint64, name string) {
+	if !v.Needed.copy.HasEntries(dir) {
+		note, _ := v.Get(layout.AbsentKey(&v.State.Seed, dir, name))
+		v.Needed.Lacking = v.Needed.Lacking || string(note) != name
+	}
 }
 
 func (d *Needed) entries(dir uint64) { d.Lacking = d.Lacking || !d.copy.HasEntries(dir) }

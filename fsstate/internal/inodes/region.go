@@ -42,6 +42,9 @@ func (v View) Region(n *Inode) (dir uint64, ok bool) {
 	if v.State.Policy.WholeTree() {
 		return layout.RootIno, true
 	}
+	if v.Needed != nil && v.State.NotesRegions() {
+		return v.notedRegion(n)
+	}
 	at := *n
 	if at.Type != fsop.TypeDirectory {
 		if at.Parent == 0 && v.State.Rules >= fsop.RulesAccess {

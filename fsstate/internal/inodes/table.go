@@ -81,6 +81,10 @@ func (t *Table) Create(dir *Inode, slot uint64, name string, n *Inode, target []
 	n.Gen = t.newGeneration(n.Ino)
 	n.Parent = dir.Ino
 	t.effects.Made(n.Ino)
+	if t.State.NotesRegions() {
+		region, _ := t.View().Region(n)
+		t.effects.Within(region)
+	}
 	t.State.NextIno++
 	t.State.Inodes++
 	t.charge(n, n.Lists.Size())

@@ -29,7 +29,7 @@ func (v View) AnyInode(ino uint64, n *Inode) bool {
 		n.Used, n.Reserved = n.Used-n.Reserved, 0
 	}
 	if v.Needed != nil {
-		v.Needed.inode(n, ok)
+		return v.needInode(ino, n, ok)
 	}
 	return ok
 }

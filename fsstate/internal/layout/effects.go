@@ -12,10 +12,11 @@ import (
 
 // Effects collects the changes of one operation.
 type Effects struct {
-	pairs []tree.Key // changed, in order; an inode's key without a value: everything of it is gone
-	made  []uint64   // the inodes among them that are new
-	rules bool       // it changed how queries are answered, such as the export policy
-	buf   []byte
+	pairs  []tree.Key // changed, in order; an inode's key without a value: everything of it is gone
+	made   []uint64   // the inodes among them that are new
+	region uint64     // their export root; 0: caches need none
+	rules  bool       // it changed how queries are answered, such as the export policy
+	buf    []byte
 }
 
 // Note records that a pair has changed, or is about to.
@@ -24,8 +25,11 @@ func (e *Effects) Note(k tree.Key) { e.pairs = append(e.pairs, k) }
 // Made records that an inode is new.
 func (e *Effects) Made(ino uint64) { e.made = append(e.made, ino) }
 
+// Within records the export root of the inodes that the operation makes.
+func (e *Effects) Within(region uint64) { e.region = region }
+
 // Reset begins an operation. An Invalidate counts until Take reports it.
-func (e *Effects) Reset() { e.pairs, e.made = e.pairs[:0], e.made[:0] }
+func (e *Effects) Reset() { e.pairs, e.made, e.region = e.pairs[:0], e.made[:0], 0 }
 
 // Inodes is fsstate's FS.Changed.
 func (e *Effects) Inodes(to []uint64) (inos []uint64, made int) {
@@ -62,6 +66,9 @@ func (e *Effects) Take(r tree.Reader, describe bool) (names, rules bool, descrip
 			e.buf = AppendFact(e.buf, r, k)
 		}
 	}
+	for i := 0; e.region != 0 && i < len(e.made); i++ {
+		e.buf = AppendRegion(e.buf, e.made[i], e.region)
+	}
 	return names, rules, e.buf
 }
 
@@ -75,12 +82,11 @@ const (
 
 // AppendFact appends what a tree has at a key, or that it has nothing there.
 func AppendFact(b []byte, r tree.Reader, k tree.Key) []byte {
-	b = k.Append(b)
 	value, ok := r.Get(k)
 	if !ok {
-		return binary.BigEndian.AppendUint16(b, factGone)
+		return binary.BigEndian.AppendUint16(k.Append(b), factGone)
 	}
-	return append(binary.BigEndian.AppendUint16(b, uint16(len(value))), value...)
+	return AppendNote(b, k, value)
 }
 
 // Facts calls yield for each fact, with a nil value for a pair that is gone. It returns false if b

@@ -23,8 +23,8 @@ func TestRollingUpgrade(t *testing.T) {
 	old := testbin.Commit(t, lastRelease)
 	u.program = old
 	next := testbin.Build(t, testbin.Variant{Release: "v2.0-next"})
-	foreign := testbin.Build(t, testbin.Variant{Release: "v3.0-foreign", Tag: "bfsd_protocol_8"})
-	for program, want := range map[string]string{old: "protocol versions 2 to 7\n", next: "bfsd v2.0-next", foreign: "protocol version 8\n"} {
+	foreign := testbin.Build(t, testbin.Variant{Release: "v3.0-foreign", Tag: "bfsd_protocol_9"})
+	for program, want := range map[string]string{old: "protocol versions 2 to 8\n", next: "bfsd v2.0-next", foreign: "protocol version 9\n"} {
 		if out, err := exec.CommandContext(t.Context(), program, "--version").CombinedOutput(); err != nil || !strings.Contains(string(out), want) {
 			t.Fatalf("bfsd --version says %s (%v), want %q in it", out, err, want)
 		}
@@ -75,8 +75,8 @@ func TestRollingUpgrade(t *testing.T) {
 	// A release that speaks only a newer version gets no link.
 	u.restartAs(foreign, 3)
 	for side, want := range map[*harness.Server]string{
-		u.running[3]: "this bfsd speaks version 8, the peer another",
-		u.running[2]: `peer_speaks=8 this_bfsd_speaks="versions 2 to 7"`,
+		u.running[3]: "this bfsd speaks version 9, the peer another",
+		u.running[2]: `peer_speaks=9 this_bfsd_speaks="versions 2 to 8"`,
 	} {
 		harness.Await(t, "the log to say "+want, func() bool { return strings.Contains(side.Output.String(), want) }, side.Output.String)
 	}

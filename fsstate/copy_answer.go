@@ -1,0 +1,118 @@
+package fsstate
+
+import (
+	"slices"
+
+	"bfsd/fsstate/internal/inodes"
+	"bfsd/fsstate/internal/layout"
+	"bfsd/fsstate/internal/posix"
+	"bfsd/internal/fsop"
+)
+
+// entriesForLookup bounds what is read of a directory to look up one name in it, in bytes.
+const entriesForLookup = 64 << 10
+
+// Answer answers a front end's operation, and returns the objects that it has looked at. If the result
+// is nil, the copy cannot answer; if learn is not nil then, that operation's result may help. The
+// caller must not change the result.
+func (c *Copy) Answer(via FrontEnd, op *Op) (result Result, on []Relative, learn *Observe) {
+	result, on, ask := c.Try(via, op)
+	if fill, first := ask.(*fsop.Fill); first {
+		ask = fill.Observe(true)
+	}
+	learn, _ = ask.(*Observe)
+	return result, on, learn
+}
+
+// Try is Answer, but asks for a Fill unless the copy has begun with an Observe.
+func (c *Copy) Try(via FrontEnd, op *Op) (result Result, on []Relative, learn Args) {
+	if !c.covers(op) {
+		return nil, nil, nil
+	}
+	if !c.begun {
+		return nil, nil, c.wanted(op)
+	}
+	files, d := inodes.View{Reader: c.tree.Reader(), State: &c.state}.Watching(partial{c})
+	v := reader{files, &nobody}
+	asked := call{via: via, op: v.own(op)}
+	v.answer(&asked)
+	switch {
+	case !d.Lacking && !c.lacksTarget(op.Args):
+		return asked.result, d.Read, nil
+	case d.Unread:
+		return nil, d.Read, nil
+	}
+	return nil, d.Read, c.narrow(c.wanted(op), asked.result, d.Missing)
+}
+
+// covers reports whether the copy can answer an operation, at least after a Fill.
+func (c *Copy) covers(op *Op) bool {
+	if !op.CopyMayAnswer() || fsop.CheckOp(op) != nil || fsop.PastHandle(op.Args) != nil {
+		return false
+	}
+	if c.begun && (c.state.Rules == RulesFirst || !fsop.InForce(c.state.Rules, op)) {
+		return false
+	}
+	switch a := op.Args.(type) {
+	case *Read: // the result of the read itself will help: see LearnContents
+		return c.filled[a.Object.Ino] || c.hasPieces(a.Object.Ino)
+	case *Lookup: // the copy knows nothing of snapshots
+		return a.Name != SnapshotDir && a.Name != c.hidden
+	}
+	return true
+}
+
+// wanted returns all that an operation needs, with what its user is likely to need next.
+func (c *Copy) wanted(op *Op) *fsop.Fill {
+	ask := &fsop.Fill{Object: *fsop.ObjectsOf(op.Args)[0], Begin: !c.begun}
+	switch a := op.Args.(type) {
+	case *Lookup:
+		ask.Entries, ask.Name = entriesForLookup, a.Name
+	case *ReadDir:
+		ask.Entries = ObserveMax
+		if a.Cookie < posix.CookieDotDot {
+			ask.Name = ".."
+		}
+	case *fsop.GetACL:
+		ask.Siblings = true
+	case *ListXattrs, *GetXattr: // the others of a listing come next
+		n, _ := c.inode(ask.Object.Ino)
+		ask.Siblings = n.Xattrs == inodes.XattrsUnknown
+	}
+	return ask
+}
+
+// narrow leaves out the entries that the copy has or cannot get, given an incomplete result and the
+// inodes that were missing for it. It returns nil if the operation itself is the better question.
+func (c *Copy) narrow(ask *fsop.Fill, incomplete Result, missing []uint64) Args {
+	dir := ask.Object.Ino
+	tooLarge := ask.Entries > 0 && c.large[dir] >= ask.Entries
+	listing, lists := incomplete.(*ReadDirResult)
+	switch old := c.state.Rules < fsop.RulesFill; {
+	case tooLarge && (old || lists):
+		return nil
+	case old:
+		return ask.Observe(c.state.Policy != nil && !c.state.Policy.WholeTree())
+	case lists && c.whole[dir] && listing.Status == OK:
+		i := slices.IndexFunc(listing.Entries, func(e DirEntry) bool { return slices.Contains(missing, e.Ino) })
+		if i >= 0 && slices.Min(missing) == slices.Max(missing) {
+			ask.Entries, ask.Name = 0, listing.Entries[i].Name
+		} else if listing.Dir.Size >= listedFrom {
+			return nil // see LearnListing
+		}
+	case tooLarge, c.whole[dir]:
+		ask.Entries = 0
+	}
+	return ask
+}
+
+// lacksTarget reports whether the copy knows a symbolic link without its target. A change to an unknown link, such as a
+// Rename, describes only its attributes.
+func (c *Copy) lacksTarget(args Args) bool {
+	a, ok := args.(*ReadLink)
+	if !ok {
+		return false
+	}
+	n, _ := c.inode(a.Object.Ino)
+	return n.Type == TypeSymlink && !c.tree.Reader().Has(layout.PageKey(n.Ino, 0))
+}
