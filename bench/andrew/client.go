@@ -18,5 +18,5 @@ type session interface {
 	Verify(ctx context.Context, w workload.Spec) (workload.Verification, error)
 }
 
-// runDir is the directory of a run's first machine below the root of an export.
+// runDir names the directory of a run's first machine.
 const runDir = "andrew"

@@ -17,8 +17,10 @@ func (b *benchmark) ageAndRestart(ctx context.Context, s *server, t trial) error
 	if err != nil {
 		return err
 	}
-	if err = fs.Mkdir("/" + runDir); err == nil {
-		err = workload.Age(ctx, fs, "/"+runDir, b.workload)
+	dir := "/" + t.workDir(0)
+	err = fs.Mkdir(dir)
+	if err == nil {
+		err = workload.Age(ctx, fs, dir, b.workload)
 	}
 	// A start executes the batches since the last checkpoint again, which would warm their files.
 	for i := uint64(0); i < config.DefaultTunables().CheckpointInterval && err == nil; i++ {

@@ -46,14 +46,6 @@ func (o *options) faulty() bool {
 
 func (o *options) mostMachines() int { return slices.Max(append([]int{1}, o.Machines...)) }
 
-// machineDir is the directory of a machine, from 0, below the root of an export.
-func machineDir(machine int) string {
-	if machine == 0 {
-		return runDir
-	}
-	return fmt.Sprint(runDir, machine+1)
-}
-
 // together is the session of several machines, each of which has a directory of its own.
 type together []session
 

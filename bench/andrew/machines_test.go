@@ -116,6 +116,13 @@ func TestEachMachineAndTheNeighbourUseAGatewayOfTheirOwn(t *testing.T) {
 	if o.VerifiedFiles != machines*files || o.Traffic.Calls < uint64(machines*files) {
 		t.Errorf("%d files verified after %d calls to the replicas, want %d for each machine", o.VerifiedFiles, o.Traffic.Calls, files)
 	}
+	if got := o.Traffic; got.WorkloadCalls < uint64(machines*files) || got.WorkloadCalls >= got.Calls {
+		t.Errorf("%d of %d calls count as the workload's, want all but the neighbour's", got.WorkloadCalls, got.Calls)
+	}
+	policy, err := srv.Bfsd(t.Context(), "export-policy", "show", "--json", "--config", srv.Config()).Output()
+	if err != nil || !strings.Contains(string(policy), `"/home"`) {
+		t.Errorf("want an export /home, got %s, %v", policy, err)
+	}
 	var creates []uint64
 	for _, gateway := range srv.endpoints() {
 		page, err := k.metrics(t.Context(), gateway.status)
@@ -126,7 +133,7 @@ func TestEachMachineAndTheNeighbourUseAGatewayOfTheirOwn(t *testing.T) {
 		kit.Must(t, err)
 		creates = append(creates, n)
 	}
-	if want := append(slices.Repeat([]uint64{uint64(files)}, machines), 1); !slices.Equal(creates, want) {
+	if want := append(slices.Repeat([]uint64{uint64(files)}, machines), 2); !slices.Equal(creates, want) {
 		t.Errorf("the gateways have created %v files, want %v", creates, want)
 	}
 }

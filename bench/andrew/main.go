@@ -32,8 +32,8 @@ type options struct {
 	Slow       time.Duration `help:"Delay of the Byzantine primaries' proposals in slow-primary (${default}); 0: four fifths of the view-change timeout." default:"20ms"`
 	Probe      time.Duration `help:"Interval between the prober's writes (${default}); 0: no prober." default:"20ms"`
 	Prober     bool          `help:"Run the prober also without faults."`
-	Neighbour  bool          `help:"Run the prober, also without faults, on a machine of its own: with bfs it has its own gateway."`
-	Machines   []int         `help:"Run the workload on N machines at once, each in its own directory and, with bfs, through its own gateway: up to 4 with the kernel client, 32 with the library client. A list such as 1,2,4 measures each number. Times are the machines' mean, calls their sum. Default: 1." placeholder:"N"`
+	Neighbour  bool          `help:"Run the prober, also without faults, on a machine of its own: with bfs it has its own gateway. That machine also creates files in /home, above the work, and lists the work."`
+	Machines   []int         `help:"Run the workload on N machines at once, each in its own directory below /home and, with bfs, through its own gateway: up to 4 with the kernel client, 32 with the library client. A list such as 1,2,4 measures each number. Times are the machines' mean, calls their sum. Default: 1." placeholder:"N"`
 	Latency    time.Duration `help:"Time that a packet takes longer from one host of --network to another, such as 100us: links on one machine are faster than real cards and switches." placeholder:"TIME"`
 	Network    string        `help:"Put each replica, and the servers without replicas, on a host of its own behind a link of this rate, such as 1gbit; the gateway shares the client's host. It needs root and tc. Default: all on one machine." placeholder:"RATE"`
 	Flush      time.Duration `help:"Give each server a modelled disk of its own: its files are in memory, and each sync takes this time, such as 1ms. It needs --durability disk. Default: all share the real disk." placeholder:"TIME"`

@@ -56,16 +56,20 @@ func (b *benchmark) run(ctx context.Context, o *observation, t trial, tell func(
 // of a cluster, unless that is nil.
 func (b *benchmark) measure(ctx context.Context, o *observation, s session, srv *server, counted *cluster, tell func(workload.Mark)) error {
 	var p *prober
+	var stopNeighbour func() error
 	var before traffic
 	var unready error
 	ends := make(map[workload.Phase]time.Time)
 	m, err := s.Run(ctx, b.workload, func(m workload.Mark) {
 		if m.Point == workload.Ready {
 			if counted != nil {
-				before, unready = counted.traffic(ctx)
+				before, unready = counted.traffic(ctx, max(1, o.Machines))
 			}
 			if unready == nil && srv != nil && b.probes() {
 				p, unready = startProber(ctx, proberEndpoint(o, srv), b.options.Probe)
+			}
+			if p != nil && o.Neighbour {
+				stopNeighbour, unready = startNeighbour(ctx, proberEndpoint(o, srv), b.options.Probe)
 			}
 		}
 		if m.Point == workload.PhaseDone {
@@ -73,6 +77,9 @@ func (b *benchmark) measure(ctx context.Context, o *observation, s session, srv 
 		}
 		tell(m)
 	})
+	if stopNeighbour != nil {
+		err = errors.Join(err, stopNeighbour())
+	}
 	if p != nil {
 		probe, probeErr := p.stop(ctx)
 		err = errors.Join(err, probeErr)
@@ -82,11 +89,11 @@ func (b *benchmark) measure(ctx context.Context, o *observation, s session, srv 
 		return err
 	}
 	if counted != nil {
-		after, err := counted.traffic(ctx)
+		after, err := counted.traffic(ctx, max(1, o.Machines))
 		if err != nil {
 			return err
 		}
-		o.Traffic = &traffic{after.Calls - before.Calls, after.Bytes - before.Bytes, after.Defences.Since(before.Defences)}
+		o.Traffic = after.since(before)
 	}
 	o.Measurement = *m
 	if p != nil {
@@ -148,6 +155,11 @@ func (b *benchmark) attach(ctx context.Context, o *observation, t trial) (s sess
 		return nil, nil, nil, err
 	}
 	o.StartSeconds = time.Since(start).Seconds()
+	if t.team() {
+		if err := srv.makeHome(ctx); err != nil {
+			return nil, nil, nil, errors.Join(fmt.Errorf("make /%s on %s: %w", homeDir, srv.name, err), srv.stop())
+		}
+	}
 	if o.Workload == workload.Cold {
 		if err := b.ageAndRestart(ctx, srv, t); err != nil {
 			return nil, nil, nil, errors.Join(fmt.Errorf("age and restart %s: %w", srv.name, err), srv.stop())
@@ -178,10 +190,10 @@ func (b *benchmark) connect(ctx context.Context, srv *server, t trial) (_ sessio
 	}
 	for i := range t.workers() {
 		if b.options.Client != clientKernel {
-			machines = append(machines, &librarySession{srv.endpointOf(i), machineDir(i)})
+			machines = append(machines, &librarySession{srv.endpointOf(i), t.workDir(i)})
 			continue
 		}
-		k, err := newKernelSession(ctx, b.kernels[i], srv.endpointOf(i), machineDir(i), t.target.version, t.target.minor)
+		k, err := newKernelSession(ctx, b.kernels[i], srv.endpointOf(i), t.workDir(i), t.target.version, t.target.minor)
 		if err != nil {
 			return nil, nil, errors.Join(err, unmount())
 		}

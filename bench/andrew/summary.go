@@ -117,6 +117,7 @@ func summarizeTarget(runs []observation) targetSummary {
 	})
 	if len(runs) > 0 && runs[0].Traffic != nil {
 		s.ReplicaCalls = of(func(o observation) (float64, bool) { return float64(o.Traffic.Calls), true })
+		s.WorkloadCalls = of(func(o observation) (float64, bool) { return float64(o.Traffic.WorkloadCalls), true })
 		s.ReplicaBytes = of(func(o observation) (float64, bool) { return float64(o.Traffic.Bytes), true })
 		s.Defences = map[defence.Kind]*measure.Statistic{}
 		for kind := range runs[0].Traffic.Defences {

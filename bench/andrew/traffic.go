@@ -19,11 +19,23 @@ type traffic struct {
 	Calls uint64 `json:"calls"` // of all gateways
 	Bytes uint64 `json:"bytes"` // of all front ends' messages in both directions, without TLS and TCP
 
+	WorkloadCalls uint64 `json:"workload_calls"` // Calls without those of the neighbour's gateway
+
 	Defences defence.Counts `json:"defences,omitempty"`
 }
 
-// traffic returns the counts since the cluster's start. All replicas must run.
-func (k *cluster) traffic(ctx context.Context) (t traffic, err error) {
+func (t traffic) since(before traffic) *traffic {
+	return &traffic{
+		Calls:         t.Calls - before.Calls,
+		Bytes:         t.Bytes - before.Bytes,
+		WorkloadCalls: t.WorkloadCalls - before.WorkloadCalls,
+		Defences:      t.Defences.Since(before.Defences),
+	}
+}
+
+// traffic returns the counts since the cluster's start. All replicas must run. workers is the
+// number of machines that run the workload.
+func (k *cluster) traffic(ctx context.Context, workers int) (t traffic, err error) {
 	t.Defences = defence.Counts{}
 	add := func(sum *uint64, address, name, label string) error {
 		page, err := k.metrics(ctx, address)
@@ -37,9 +49,12 @@ func (k *cluster) traffic(ctx context.Context) (t traffic, err error) {
 		*sum += count
 		return t.Defences.AddMetrics(page)
 	}
-	for _, gateway := range k.server.endpoints() {
+	for i, gateway := range k.server.endpoints() {
 		if err := add(&t.Calls, gateway.status, "bfsd_client_calls_started_total", ""); err != nil {
 			return t, err
+		}
+		if i < workers {
+			t.WorkloadCalls = t.Calls
 		}
 	}
 	for _, address := range k.status {

@@ -32,6 +32,8 @@ type Target struct {
 	ReplicaCalls     *measure.Statistic                    `json:"replica_calls,omitempty"` // of all gateways
 	ReplicaBytes     *measure.Statistic                    `json:"replica_bytes,omitempty"`
 	Defences         map[defence.Kind]*measure.Statistic   `json:"defences,omitempty"`
+	// WorkloadCalls is ReplicaCalls without those of the neighbour's gateway.
+	WorkloadCalls *measure.Statistic `json:"workload_calls,omitempty"`
 	// SyncsPerChange counts those of all the target's processes.
 	SyncsPerChange compare.Syncs `json:"syncs_per_change,omitempty"`
 	// ToNormal is the ratio of the total to that of the same target without a fault.
@@ -133,6 +135,9 @@ func (s *Files) Rows(targets []*Target) (rows [][]string) {
 	row("view changes", "%.0f", func(t *Target) *measure.Statistic { return t.ViewChanges })
 	row("calls to replicas", "%.0f", func(t *Target) *measure.Statistic { return t.ReplicaCalls })
 	row("their traffic, bytes", "%.0f", func(t *Target) *measure.Statistic { return t.ReplicaBytes })
+	if s.Neighbour {
+		row("calls without the neighbour's", "%.0f", func(t *Target) *measure.Statistic { return t.WorkloadCalls })
+	}
 	row("messages", "%.0f", func(t *Target) *measure.Statistic { return t.Defences[defence.Messages] })
 	for _, l := range defence.Limits {
 		row(string(l.Kind), "%.0f", func(t *Target) *measure.Statistic { return t.Defences[l.Kind] })
