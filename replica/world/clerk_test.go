@@ -31,7 +31,9 @@ func (w *life) newClerk(rng *rand.Rand) *clerk {
 	c := &clerk{w: w, rng: rng, operator: w.newOperator(), dirs: map[string]world.Directory{}}
 	for len(c.dirs) < 3 {
 		dir := pick(rng, w.Aged)
-		c.dirs[dir] = w.Aged[dir]
+		if dir != w.layout.nested { // the editor takes that one
+			c.dirs[dir] = w.Aged[dir]
+		}
 	}
 	c.live = slices.Sorted(maps.Keys(c.dirs))
 	return c

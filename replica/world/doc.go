@@ -6,7 +6,10 @@
 // (registers_test.go), and one lists, copies and removes aged files and takes snapshots
 // (clerk_test.go). Nobody locks.
 //
-// Those shared files change too often for a cache. So an editor makes rare changes to others
+// A seed draws the export policy (exports_test.go): only the root; only /home, with the users' files
+// in it or further down; or three nested exports.
+//
+// The shared files change too often for a cache. So an editor makes rare changes to others
 // (editor_test.go, edits_test.go): contents, modes, names, hard links, exports and restores. Readers
 // at all gateways ask what each change concerns, before, during and after it (reader_test.go). Some
 // worlds have a third gateway, or a directory that is too large to be learned at once.
@@ -24,8 +27,8 @@
 // begins or ends. Each run checks that
 //   - the history of the shared files is linearizable, including a last look at each, so no
 //     acknowledged write is lost;
-//   - the readers' answers are linearizable (model_test.go), and over many worlds the caches give at
-//     least a tenth of each kind;
+//   - the readers' answers are linearizable (model_test.go), and over many worlds the caches give a
+//     share of each kind, also about hard links, missing names and the roots of exports;
 //   - a change that is sent again gets its first reply;
 //   - every listing, copy and snapshot has what it should;
 //   - after the last fault, all calls end and all replicas reach the same state, each within a bound;

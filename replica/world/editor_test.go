@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"path"
 	"slices"
 	"sync"
 	"time"
@@ -33,7 +34,8 @@ const (
 	editorRest = 200 * time.Millisecond
 )
 
-// newEditor takes two files of each directory that the clerk leaves alone, and makes a subdirectory.
+// newEditor takes two files of each directory that the clerk leaves alone, and makes a subdirectory
+// with a hard link to one of them.
 func (w *life) newEditor(c *clerk, hits *hits) *editor {
 	m, ctx := &model{names: map[entry]int{}}, w.Context()
 	add := func(e entry, handle nfs3.FH, a *nfs3.Fattr, content []byte) int {
@@ -59,6 +61,9 @@ func (w *life) newEditor(c *clerk, hits *hits) *editor {
 			continue
 		}
 		dir := add(entry{rootDir, d.Name}, d.Object, d.Attr, nil)
+		if d.Name == w.layout.nested {
+			m.nested = dir
+		}
 		for _, f := range w.smallestIn(client, m.inodes[dir]) {
 			add(entry{dir, f.Name}, f.Object, f.Attr, w.Aged[d.Name][f.Name])
 		}
@@ -66,7 +71,10 @@ func (w *life) newEditor(c *clerk, hits *hits) *editor {
 	above := slices.IndexFunc(m.inodes[1:], func(n inode) bool { return n.isDir() && !n.crowded }) + 1
 	made, err := client.Mkdir(ctx, m.inodes[above].handle, newName, nfs3.Sattr{})
 	w.Must(err)
-	add(entry{above, newName}, made.Object, made.Attr, nil)
+	link := entry{add(entry{above, newName}, made.Object, made.Attr, nil), newName + "link"}
+	m.names[link] = above + 1 // a directory's files follow it
+	_, err = client.Link(ctx, m.inodes[above+1].handle, made.Object, link.name)
+	w.Must(err)
 
 	e := &editor{w: w, operator: c.operator, hits: hits, first: m}
 	e.versions.begin(m)
@@ -103,7 +111,9 @@ func (e *editor) step(ctx context.Context, rng *rand.Rand, users *sync.WaitGroup
 	if err != nil {
 		return err
 	}
-	restore := func(ctx context.Context, _ mount) error { return e.operator.restore(ctx, snapshot, now.path(file)) }
+	restore := func(ctx context.Context, _ mount) error {
+		return e.operator.restore(ctx, snapshot, path.Join(e.w.layout.home, now.path(file)))
+	}
 	return e.apply(ctx, rng, users, &edit{what: "restore " + now.path(file), next: now, do: restore, restores: true})
 }
 

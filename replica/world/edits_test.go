@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"path"
 	"slices"
+	"strings"
 
 	"bfsd/fsstate"
 	"bfsd/nfs/nfs3"
@@ -25,6 +27,9 @@ func (e *editor) draw(m *model, rng *rand.Rand) (change *edit) {
 	e.named++
 	for change == nil {
 		to := entry{m.pick(rng, takesNames), fmt.Sprint(newName, e.named)}
+		if rng.IntN(5) == 0 {
+			to.dir = rootDir
+		}
 		switch rng.IntN(10) {
 		case 0, 1:
 			change = m.write(m.pick(rng, isFile), rng)
@@ -43,7 +48,7 @@ func (e *editor) draw(m *model, rng *rand.Rand) (change *edit) {
 		case 8:
 			change = m.remove(m.pickName(rng, isFile))
 		case 9:
-			change = m.export(to.dir, e.operator)
+			change = m.export(m.pick(rng, takesNames), e.w.layout, e.operator)
 		}
 	}
 	return change
@@ -67,7 +72,8 @@ func (m *model) pickName(rng *rand.Rand, suits func(inode) bool) entry {
 
 func (m *model) looseNames(suits func(inode) bool) []entry {
 	return slices.DeleteFunc(m.entries(), func(e entry) bool {
-		return e.dir == rootDir || m.inodes[e.dir].crowded || !suits(m.inodes[m.names[e]])
+		agedDir := e.dir == rootDir && !strings.HasPrefix(e.name, newName)
+		return agedDir || m.inodes[e.dir].crowded || !suits(m.inodes[m.names[e]])
 	})
 }
 
@@ -116,7 +122,7 @@ func (m *model) create(e entry) *edit {
 }
 
 func (m *model) link(file int, to entry) *edit {
-	if m.inExport(file) != m.inExport(to.dir) {
+	if m.side(file) != m.side(to.dir) {
 		return nil
 	}
 	next := m.clone()
@@ -129,11 +135,11 @@ func (m *model) link(file int, to entry) *edit {
 func (m *model) rename(from, to entry) *edit {
 	moved := m.names[from]
 	replaced, replaces := m.names[to]
-	side := m.inExport(moved)
+	side := m.side(moved)
 	switch {
-	case moved == to.dir, moved == m.exported, side != m.inExport(from.dir), side != m.inExport(to.dir):
+	case moved == to.dir, moved == m.exported, side != m.side(from.dir), side != m.side(to.dir):
 		return nil
-	case replaces && (replaced == moved || side != m.inExport(replaced) || m.scarce()):
+	case replaces && (replaced == moved || side != m.side(replaced) || m.scarce()):
 		return nil
 	}
 	next := m.clone()
@@ -157,12 +163,12 @@ func (m *model) remove(e entry) *edit {
 }
 
 // export gives a directory an export of its own, or takes that away.
-func (m *model) export(dir int, by *operator) *edit {
-	next, exports := m.clone(), []fsstate.Export{{Path: "/"}}
+func (m *model) export(dir int, l layout, by *operator) *edit {
+	next, exports := m.clone(), l.policy()
 	next.exported = rootDir
 	if m.exported == rootDir {
 		next.exported = dir
-		exports = slices.Insert(exports, 0, fsstate.Export{Path: m.path(dir), Squash: fsstate.SquashAll})
+		exports = slices.Insert(exports, 0, fsstate.Export{Path: path.Join(l.home, m.path(dir)), Squash: fsstate.SquashAll})
 	}
 	return &edit{what: "export " + m.path(next.exported), next: next, do: func(ctx context.Context, _ mount) error {
 		return by.setExports(ctx, exports)

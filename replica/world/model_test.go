@@ -13,11 +13,12 @@ import (
 
 // model is one version of the editor's files. It never changes once readers know it.
 type model struct {
-	inodes []inode       // the first is the root
+	inodes []inode       // the first is the root: the users' directory
 	names  map[entry]int // indices into inodes
 	// exported is a directory with an export of its own, in which everybody counts as root. With the
 	// root there is no such export.
 	exported  int
+	nested    int  // the directory of layout.nested; the root: none
 	restoring bool // a restore has several steps, so any answer is right
 }
 
@@ -40,7 +41,7 @@ type entry struct {
 }
 
 func (m *model) clone() *model {
-	return &model{inodes: slices.Clone(m.inodes), names: maps.Clone(m.names), exported: m.exported}
+	return &model{inodes: slices.Clone(m.inodes), names: maps.Clone(m.names), exported: m.exported, nested: m.nested}
 }
 
 // entries returns all names, in the same order each time.
@@ -70,17 +71,22 @@ func (m *model) path(n int) string {
 
 func (m *model) pathOf(e entry) string { return path.Join(m.path(e.dir), e.name) }
 
-// inExport reports whether an inode has a name in or below the exported directory, or is that one.
-func (m *model) inExport(n int) bool {
-	if n == rootDir || m.exported == rootDir {
+// inExport reports whether an inode has a name in or below an exported directory, or is that one.
+func (m *model) inExport(n, dir int) bool {
+	if n == rootDir || dir == rootDir {
 		return false
 	}
 	for e, named := range m.names {
-		if named == n && m.inExport(e.dir) {
+		if named == n && m.inExport(e.dir, dir) {
 			return true
 		}
 	}
-	return n == m.exported
+	return n == dir
+}
+
+// side is equal for two inodes if no border of an export lies between them.
+func (m *model) side(n int) [2]bool {
+	return [2]bool{m.inExport(n, m.exported), m.inExport(n, m.nested)}
 }
 
 // question is a call that a cache may answer.
@@ -127,13 +133,13 @@ func (m *model) describe(n int) string {
 // answer returns the right one. Each mode gives strangers either all that they ask for, or nothing.
 func (m *model) answer(q question) string {
 	n := m.inodes[q.inode]
-	permitted := !q.stranger || n.mode&0o004 != 0 || m.inExport(q.inode)
+	permitted := !q.stranger || n.mode&0o004 != 0 || m.inExport(q.inode, m.exported)
 	switch {
 	case m.restoring:
 		return anything
 	case q.proc == nfs3.ProcGetAttr:
 		return m.describe(q.inode)
-	case m.links(q.inode) == 0: // its handle works for a while
+	case q.inode != rootDir && m.links(q.inode) == 0: // its handle works for a while
 		return anything
 	case q.proc == nfs3.ProcAccess:
 		return fmt.Sprint(permitted)
@@ -173,6 +179,7 @@ func (m *model) changedIn(next *model) (changed []question) {
 			}
 		}
 	}
+	add(question{proc: nfs3.ProcReadDirPlus, inode: rootDir})
 	for n := rootDir + 1; n < len(m.inodes); n++ {
 		add(question{proc: nfs3.ProcGetAttr, inode: n})
 		add(question{proc: nfs3.ProcAccess, inode: n})
@@ -186,9 +193,7 @@ func (m *model) changedIn(next *model) (changed []question) {
 	both := m.clone()
 	maps.Copy(both.names, next.names)
 	for _, e := range both.entries() {
-		if e.dir != rootDir {
-			add(question{proc: nfs3.ProcLookup, inode: e.dir, name: e.name})
-		}
+		add(question{proc: nfs3.ProcLookup, inode: e.dir, name: e.name})
 	}
 	return changed
 }

@@ -20,13 +20,14 @@ import (
 // mount4 speaks NFS 4.2, and outlasts restarts of its gateway. Each open file has its own owner.
 type mount4 struct {
 	*session
+	home   string
 	owners atomic.Int64
 }
 
 func (w *life) newMount4(g *world.Gateway) *mount4 {
-	m := &mount4{session: newSession(g)}
+	m := &mount4{session: newSession(g), home: w.layout.home}
 	w.T.Cleanup(m.disconnect)
-	_, err := m.call(w.Context(), walk("")...)
+	_, err := m.call(w.Context(), m.walk("")...)
 	w.Must(err)
 	return m
 }
@@ -34,9 +35,9 @@ func (w *life) newMount4(g *world.Gateway) *mount4 {
 func (m *mount4) String() string { return "NFS 4.2 at " + m.gateway.Name }
 
 // walk returns the operations that lead to a path, and then some more.
-func walk(to string, then ...op) []op {
+func (m *mount4) walk(to string, then ...op) []op {
 	ops := []op{&nfsv4.NfsArgop4_OP_PUTROOTFH{}}
-	for name := range strings.SplitSeq(to, "/") {
+	for name := range strings.SplitSeq(path.Join(m.home, to), "/") {
 		if name != "" {
 			ops = append(ops, &nfsv4.NfsArgop4_OP_LOOKUP{Oplookup: nfsv4.Lookup4args{Objname: name}})
 		}
@@ -59,7 +60,7 @@ func (m *mount4) list(ctx context.Context, dir string) (map[string]int, error) {
 	sizes := map[string]int{}
 	args := nfsv4.Readdir4args{Maxcount: 1500, AttrRequest: []uint32{1 << nfsv4.FATTR4_SIZE}} // two calls for most directories
 	for {
-		res, err := m.call(ctx, walk(dir, &nfsv4.NfsArgop4_OP_READDIR{Opreaddir: args})...)
+		res, err := m.call(ctx, m.walk(dir, &nfsv4.NfsArgop4_OP_READDIR{Opreaddir: args})...)
 		if err != nil {
 			return nil, err
 		}
@@ -115,7 +116,7 @@ func withMode(mode uint32) nfsv4.Fattr4 {
 }
 
 func (m *mount4) chmod(ctx context.Context, path string, mode uint32) error {
-	_, err := m.call(ctx, walk(path, &nfsv4.NfsArgop4_OP_SETATTR{Opsetattr: nfsv4.Setattr4args{ObjAttributes: withMode(mode)}})...)
+	_, err := m.call(ctx, m.walk(path, &nfsv4.NfsArgop4_OP_SETATTR{Opsetattr: nfsv4.Setattr4args{ObjAttributes: withMode(mode)}})...)
 	return err
 }
 
@@ -129,12 +130,12 @@ func (m *mount4) link(ctx context.Context, from, dir, name string) error {
 
 // between calls an operation that takes the saved handle and the current one.
 func (m *mount4) between(ctx context.Context, saved, current string, change op) error {
-	_, err := m.call(ctx, slices.Concat(walk(saved, &nfsv4.NfsArgop4_OP_SAVEFH{}), walk(current, change))...)
+	_, err := m.call(ctx, slices.Concat(m.walk(saved, &nfsv4.NfsArgop4_OP_SAVEFH{}), m.walk(current, change))...)
 	return err
 }
 
 func (m *mount4) remove(ctx context.Context, dir, name string) error {
-	_, err := m.call(ctx, walk(dir, &nfsv4.NfsArgop4_OP_REMOVE{Opremove: nfsv4.Remove4args{Target: name}})...)
+	_, err := m.call(ctx, m.walk(dir, &nfsv4.NfsArgop4_OP_REMOVE{Opremove: nfsv4.Remove4args{Target: name}})...)
 	return err
 }
 
@@ -153,7 +154,7 @@ func (m *mount4) openPath(ctx context.Context, at string, access uint32, how nfs
 	dir, name := path.Split(at)
 	err = m.inSlot(ctx, func(l *slot) error {
 		open := f.opening(how, &nfsv4.OpenClaim4_CLAIM_NULL{File: name})
-		res, err := m.sequence(ctx, l, walk(dir, open, &nfsv4.NfsArgop4_OP_GETFH{}, getMtime)...)
+		res, err := m.sequence(ctx, l, m.walk(dir, open, &nfsv4.NfsArgop4_OP_GETFH{}, getMtime)...)
 		if err != nil {
 			return err
 		}

@@ -10,7 +10,7 @@ import (
 )
 
 // mount is the NFS client on a gateway's machine. It caches nothing, and any goroutine may use it.
-// Paths begin at the root.
+// Paths begin at the users' directory.
 type mount interface {
 	// list returns the sizes of a directory's entries. A name that comes twice counts twice.
 	list(ctx context.Context, dir string) (map[string]int, error)

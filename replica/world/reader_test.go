@@ -141,9 +141,31 @@ func (r *reader) ask(ctx context.Context, questions ...question) error {
 		if err := r.versions.check(q, got, oldest); err != nil {
 			return fmt.Errorf("at %s, in %v: %w", r.gateway.Name, took, err)
 		}
-		r.hits.count(q.proc, took < 100*time.Microsecond) // no replica is that near
+		r.hits.count(r.kindsOf(q, m, status), took < 100*time.Microsecond) // no replica is that near
 	}
 	return nil
+}
+
+// kindsOf names the counts to which an answer belongs: its procedure, and the cases for which a
+// cache needs more than for a plain file below the export "/".
+func (r *reader) kindsOf(q question, m *model, status nfs3.Status) []string {
+	kinds := []string{q.proc.String()}
+	if r.w.layout.home != "/" {
+		kinds = append(kinds, "below an export")
+	}
+	exportRoot := q.inode == m.exported || q.inode == m.nested
+	if q.inode == rootDir {
+		exportRoot = r.w.layout.exportsHome()
+	}
+	switch {
+	case m.links(q.inode) > 1:
+		kinds = append(kinds, "hard links")
+	case status == nfs3.ErrNoEnt:
+		kinds = append(kinds, "missing names")
+	case q.proc == nfs3.ProcReadDirPlus && exportRoot:
+		kinds = append(kinds, rootListings)
+	}
+	return kinds
 }
 
 func (r *reader) connect(ctx context.Context) (*nfsclient.Client, error) {
@@ -232,20 +254,24 @@ func listOnce(ctx context.Context, c *nfsclient.Client, dir inode) ([]nfs3.Entry
 	return res.Entries, nil
 }
 
+const rootListings = "listings of an export's root"
+
 // hits counts the readers' answers in a run of worlds.
 type hits struct {
 	mu          sync.Mutex
-	all, cached map[nfs3.Proc]int
+	all, cached map[string]int
 }
 
-func newHits() *hits { return &hits{all: map[nfs3.Proc]int{}, cached: map[nfs3.Proc]int{}} }
+func newHits() *hits { return &hits{all: map[string]int{}, cached: map[string]int{}} }
 
-func (h *hits) count(proc nfs3.Proc, cached bool) {
+func (h *hits) count(kinds []string, cached bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.all[proc]++
-	if cached {
-		h.cached[proc]++
+	for _, kind := range kinds {
+		h.all[kind]++
+		if cached {
+			h.cached[kind]++
+		}
 	}
 }
 
@@ -253,12 +279,16 @@ func (h *hits) count(proc nfs3.Proc, cached bool) {
 // judges a kind of call only if chance cannot explain that.
 func (h *hits) check(t *testing.T) {
 	t.Helper()
-	const enoughCalls, leastPercent = 500, 10
-	for _, proc := range slices.Sorted(maps.Keys(h.all)) {
-		percent := 100 * h.cached[proc] / h.all[proc]
-		t.Logf("%v: the caches answered %d%% of %d calls", proc, percent, h.all[proc])
-		if h.all[proc] >= enoughCalls && percent < leastPercent {
-			t.Errorf("want that the caches answer at least %d%% of the calls of %v", leastPercent, proc)
+	const enoughCalls = 500
+	for _, kind := range slices.Sorted(maps.Keys(h.all)) {
+		leastPercent := 10
+		if kind == rootListings {
+			leastPercent = 3 // the shared files lie in most of them, and keep changing
+		}
+		percent := 100 * h.cached[kind] / h.all[kind]
+		t.Logf("%v: the caches answered %d%% of %d calls", kind, percent, h.all[kind])
+		if h.all[kind] >= enoughCalls && percent < leastPercent {
+			t.Errorf("%v: want that the caches answer at least %d%% of the calls", kind, leastPercent)
 		}
 	}
 }

@@ -20,6 +20,7 @@ type life struct {
 	mounts     []mount        // one at each gateway
 	background sync.WaitGroup // ends with the test's context
 	history    history
+	layout     layout
 	liar       *world.Replica // recalls no object; nil: none
 
 	mu      sync.Mutex
@@ -32,9 +33,10 @@ const patience = 30 * time.Second
 
 func fork(rng *rand.Rand) *rand.Rand { return rand.New(rand.NewPCG(rng.Uint64(), 1)) }
 
-// live draws a cluster's size and settings, starts it, and checks its history after run.
+// live draws a cluster's size, settings and exports, starts it, and checks its history after run.
 func live(t *testing.T, seed uint64, run func(*life, *rand.Rand)) {
 	w, rng := new(life), rand.New(rand.NewPCG(seed, 0))
+	w.layout = drawLayout(seed)
 	o := world.Options{Seed: seed, Stopped: true, Node: w.configure}
 	switch {
 	case seed%31 == 14: // they cost three times as much
@@ -83,6 +85,9 @@ func (w *life) start(rng *rand.Rand) {
 	w.awaitEqual()
 	for _, g := range w.Gateways {
 		w.Must(g.Start())
+	}
+	w.layOut()
+	for _, g := range w.Gateways {
 		if rng.IntN(3) == 0 {
 			w.mounts = append(w.mounts, newMount3(g))
 		} else {

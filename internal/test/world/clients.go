@@ -1,6 +1,7 @@
 package world
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -50,7 +51,7 @@ func (m *Member) Mount() (c *nfsclient.Client, root nfs3.FH) {
 	m.w.Must(err)
 	c = nfsclient.New(conn).As(0, 0)
 	m.w.T.Cleanup(func() { c.Close() })
-	root, err = c.Mount(ctx, "/")
+	root, err = c.Mount(ctx, cmp.Or(m.w.Home, "/"))
 	m.w.Must(err)
 	return c, root
 }

@@ -64,6 +64,7 @@ type World struct {
 	NarrowRate float64           // of that link, in bytes per second
 
 	Aged map[string]Directory // the directories in the root at the start
+	Home string               // the directory that Member.Mount mounts; "": the root
 
 	rng     *rand.Rand
 	trace   trace
