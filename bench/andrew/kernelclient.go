@@ -43,9 +43,9 @@ func newKernelClient(ctx context.Context, network *kernelclient.Network, kind ke
 	return guest, nil
 }
 
-func newKernelSession(ctx context.Context, guest *kernelclient.Guest, s *endpoint, workDir string, version, minor int) (*kernelSession, error) {
+func newKernelSession(ctx context.Context, guest *kernelclient.Guest, s *endpoint, workDir string, version, minor int, extra ...string) (*kernelSession, error) {
 	k := &kernelSession{guest: guest, workDir: workDir, options: kernelclient.MountOptions{
-		Server: s.host, Port: s.port, MountPort: s.mountPort, Export: s.export, Version: version, Minor: minor,
+		Server: s.host, Port: s.port, MountPort: s.mountPort, Export: s.export, Version: version, Minor: minor, Extra: extra,
 	}}
 	if version == 4 && s.export4 != "" {
 		k.options.Export = s.export4

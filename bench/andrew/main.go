@@ -23,6 +23,7 @@ type options struct {
 	Baseline   string        `help:"The target to which the others are compared. Default: plain, or else the last one." placeholder:"TARGET"`
 	Auto       bool          `help:"Replace --targets, --client and --durability by the comparison that is closest to what users get, of those that can run here, and print a short table. This is make andrew."`
 	Client     string        `help:"kernel: a Linux NFS mount, with its caches, in user-mode Linux if this machine's kernel has no NFS client (needs root). library: an NFSv3 client in this process without caches, so every step is a call." enum:"kernel,library" default:"kernel"`
+	Mount      []string      `help:"Further options for the kernel client's mounts of servers, such as lookupcache=positive." placeholder:"OPTIONS"`
 	Runs       int           `help:"Repetitions of each target (${default})." default:"5" placeholder:"N"`
 	Scale      int           `help:"Size (${default}). Of andrew: copies of the source tree, some 70 files and 283 KB each; Andrew100 and Andrew500 of the paper are scales 100 and 500. Of postmark: 50 files and 100 transactions. Of sequential and cp: 16 MiB. Of cold: 100 files for each phase." default:"10" placeholder:"N"`
 	Warm       int           `help:"Run the workload that many times before the measurement (${default}), and remove its files. A new process pays for its memory when it first uses it, in a virtual machine a multiple of a real one's price." default:"0" placeholder:"N"`
@@ -83,6 +84,8 @@ func (o *options) check() ([]workload.Phase, error) {
 		return nil, fmt.Errorf("the workload %s needs --client kernel", o.Workload)
 	case o.Workload == workload.Cold && o.Warm > 0:
 		return nil, errors.New("the workload cold cannot run with --warm")
+	case len(o.Mount) > 0 && (o.Client != clientKernel || slices.ContainsFunc(o.Targets, isPath)):
+		return nil, errors.New("--mount needs --client kernel, and cannot change the mount of a path")
 	case o.Runs < 1 || o.Runs > runsMax:
 		return nil, fmt.Errorf("--runs must be between 1 and %d", runsMax)
 	case o.Scale < 1 || o.Scale > scaleMax:

@@ -193,7 +193,7 @@ func (b *benchmark) connect(ctx context.Context, srv *server, t trial) (_ sessio
 			machines = append(machines, &librarySession{srv.endpointOf(i), t.workDir(i)})
 			continue
 		}
-		k, err := newKernelSession(ctx, b.kernels[i], srv.endpointOf(i), t.workDir(i), t.target.version, t.target.minor)
+		k, err := newKernelSession(ctx, b.kernels[i], srv.endpointOf(i), t.workDir(i), t.target.version, t.target.minor, b.options.Mount...)
 		if err != nil {
 			return nil, nil, errors.Join(err, unmount())
 		}

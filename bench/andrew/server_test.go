@@ -376,6 +376,7 @@ func TestFlags(t *testing.T) {
 		"names 2 twice":               func(o *options) { o.Machines = []int{2, 2} },
 		"one number":                  func(o *options) { o.Machines, o.Faults = []int{1, 2}, []string{"all"} },
 		"only this machine":           func(o *options) { o.Machines, o.Targets = []int{2}, []string{"path:/tmp"} },
+		"--mount needs":               func(o *options) { o.Client, o.Mount = clientLibrary, []string{"noac"} },
 		"needs a prober":              func(o *options) { o.Neighbour = true },
 		"--runs":                      func(o *options) { o.Runs = 0 },
 		"--scale":                     func(o *options) { o.Scale = 10000 },
