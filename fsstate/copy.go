@@ -21,6 +21,7 @@ type Copy struct {
 	filled map[uint64]bool   // files of which it has the contents
 	page   [PageSize]byte    // a buffer
 	large  map[uint64]uint32 // directories whose entries take more bytes than this
+	missed map[uint64]uint64 // of whole directories: entries that were asked for again, by name or in pages
 	ahead  []piece           // of large files, the oldest first
 }
 
@@ -33,7 +34,7 @@ func NewCopy() *Copy {
 
 // Clear drops everything.
 func (c *Copy) Clear() {
-	*c = Copy{tree: tree.New(), whole: make(map[uint64]bool), filled: make(map[uint64]bool), large: make(map[uint64]uint32)}
+	*c = Copy{tree: tree.New(), whole: map[uint64]bool{}, filled: map[uint64]bool{}, large: map[uint64]uint32{}, missed: map[uint64]uint64{}}
 }
 
 // Len returns the number of pairs in the copy, and Size their size in bytes.
@@ -59,6 +60,9 @@ func (c *Copy) Fill(a *fsop.Fill, r *ObserveResult, may func(ino uint64) bool) (
 	}
 	if !c.begun || r.Status != OK {
 		return true
+	}
+	if a.Name != "" && c.whole[a.Object.Ino] {
+		c.missed[a.Object.Ino]++
 	}
 	taken := make(map[uint64]bool)
 	ok = layout.Facts(r.Facts, func(k tree.Key, value []byte) {
@@ -90,6 +94,7 @@ func (c *Copy) renew(ino uint64, record []byte, whole bool) {
 	}
 	if whole {
 		c.whole[ino] = true
+		delete(c.missed, ino)
 	}
 }
 
@@ -128,6 +133,7 @@ func (c *Copy) Drop(ino uint64) {
 	delete(c.whole, ino)
 	delete(c.filled, ino)
 	delete(c.large, ino)
+	delete(c.missed, ino)
 	c.dropPieces(ino)
 }
 

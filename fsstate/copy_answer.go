@@ -97,13 +97,20 @@ func (c *Copy) narrow(ask *fsop.Fill, incomplete Result, missing []uint64) Args 
 		i := slices.IndexFunc(listing.Entries, func(e DirEntry) bool { return slices.Contains(missing, e.Ino) })
 		if i >= 0 && slices.Min(missing) == slices.Max(missing) {
 			ask.Entries, ask.Name = 0, listing.Entries[i].Name
-		} else if listing.Dir.Size >= listedFrom {
+		} else if listing.Dir.Size >= listedFrom && !c.worn(dir) {
 			return nil // see LearnListing
 		}
-	case tooLarge, c.whole[dir]:
+	case tooLarge, c.whole[dir] && !c.worn(dir):
 		ask.Entries = 0
 	}
 	return ask
+}
+
+// worn reports whether the misses in a whole directory have cost about half as much as learning it again.
+func (c *Copy) worn(dir uint64) bool {
+	const sizePerMiss = 512 // a call costs as much as six entries, and an entry adds some 40 to the size
+	n, _ := c.inode(dir)
+	return c.missed[dir] > n.Size/sizePerMiss+1
 }
 
 // lacksTarget reports whether the copy knows a symbolic link without its target. A change to an unknown link, such as a

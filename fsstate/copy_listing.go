@@ -45,6 +45,9 @@ func (c *Copy) LearnListing(a *ReadDir, r *ReadDirResult, part, may func(ino uin
 		if joins {
 			c.tree.Put(layout.EntryKey(a.Dir.Ino, e.Cookie), inodes.AppendEntry(nil, e.Ino, e.Name))
 		}
+		if !complete(e) && c.whole[a.Dir.Ino] && !c.tree.Reader().Has(layout.InodeKey(e.Ino)) {
+			c.missed[a.Dir.Ino] += uint64(len(r.Entries))
+		}
 		if !complete(e) || !may(e.Ino) || c.tree.Reader().Has(layout.InodeKey(e.Ino)) {
 			continue
 		}

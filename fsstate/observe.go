@@ -41,7 +41,9 @@ func (v reader) observe(via FrontEnd, args Args) *ObserveResult {
 	}
 	r.Facts = v.observeXattrs(via, &n, r.Facts)
 	if args.Kind() == KindObserve {
-		r.Rules = min(r.Rules, fsop.RulesACL) // see RulesFill
+		if r.Rules == fsop.RulesFill { // see there
+			r.Rules = fsop.RulesACL
+		}
 		r.Facts = v.observeWay(via, &n, r.Facts)
 	}
 	if a.Siblings && v.State.Rules >= fsop.RulesACL {

@@ -434,7 +434,7 @@ func TestRandomHistories(t *testing.T) {
 			continue
 		case KindSetPolicy, KindGetPolicy, KindListExports: // the model has none: see TestExport_isThatOfThePath
 			continue
-		case KindSetSettings, KindGetSettings, KindVoteSettings, KindVoteRoom, KindObserve, KindSetQuota, KindGetQuota: // nor these: see settings_test.go, room_test.go, copy_test.go, quota_test.go
+		case KindSetSettings, KindGetSettings, KindVoteSettings, KindVoteRoom, KindObserve, fsop.KindFill, KindSetQuota, KindGetQuota: // nor these: see settings_test.go, room_test.go, copy_test.go, quota_test.go
 			continue
 		case KindGetLedger, KindChangeLedger: // see package fsservice
 			continue

@@ -38,12 +38,12 @@ type Cache struct {
 	introduced sync.Once // to the replicas, as a client with a cache
 	clarifying sync.Mutex
 
-	mu      sync.RWMutex
-	files   *fsstate.Copy
-	updated int64 // when files last changed
+	mu    sync.RWMutex
+	files *fsstate.Copy
 
 	readers           readers
-	learning          sync.Map // of fsop.Fill: those in flight
+	lastCall          atomic.Int64 // when the last miss or change ended
+	learning          sync.Map     // of fsop.Fill: those in flight
 	answered, learned atomic.Uint64
 }
 
@@ -89,7 +89,8 @@ func (c *Cache) Read(ctx context.Context, op *fsstate.Op) (Reply, error) {
 		c.leases.Hits.Add(1)
 	} else {
 		c.leases.Misses.Add(1)
-		c.clarify(ctx)
+		c.clarify()
+		defer c.called()
 	}
 	if learn != nil && c.learn(ctx, learn) {
 		result, _, _ = c.try(op)
@@ -104,6 +105,8 @@ func (c *Cache) Read(ctx context.Context, op *fsstate.Op) (Reply, error) {
 	}
 	return r, err
 }
+
+func (c *Cache) called() { c.lastCall.Store(c.leases.Now()) }
 
 // ask has the replicas answer a read.
 func (c *Cache) ask(ctx context.Context, op *fsstate.Op) (Reply, error) {
@@ -192,8 +195,7 @@ func (c *Cache) update(change func(now int64)) {
 	defer c.mu.Unlock()
 	c.leases.Lock()
 	defer c.leases.Unlock()
-	c.updated = c.leases.Now()
-	change(c.updated)
+	change(c.leases.Now())
 	c.shrink(most)
 }
 

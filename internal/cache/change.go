@@ -16,12 +16,13 @@ func (c *Cache) Change(ctx context.Context, op *fsstate.Op) (Reply, error) {
 	c.leases.Unlock()
 	r, err := c.call(ctx, op, false)
 	c.settle(op, touches, &r.Outcome, err)
+	c.called()
 	return r, err
 }
 
 // clarify ends the doubt about a change whose user has stopped waiting. It makes a change without an
 // object, which the client sends in the same slot: after that the other has executed, or never will.
-func (c *Cache) clarify(ctx context.Context) {
+func (c *Cache) clarify() {
 	c.leases.Lock()
 	_, unclear := c.leases.UnclearSlot()
 	due := unclear && c.leases.Leased(c.leases.Now())
@@ -29,8 +30,12 @@ func (c *Cache) clarify(ctx context.Context) {
 	if !due || !c.clarifying.TryLock() {
 		return
 	}
-	defer c.clarifying.Unlock()
-	_, _ = c.Change(ctx, &fsstate.Op{Args: new(fsstate.SetAttr)}) // after an error the next miss tries again
+	go func() { // reads need no agreement, and must not wait for one
+		defer c.clarifying.Unlock()
+		ctx, cancel := context.WithTimeout(context.Background(), aheadPatience)
+		defer cancel()
+		_, _ = c.Change(ctx, &fsstate.Op{Args: new(fsstate.SetAttr)}) // after an error the next miss tries again
+	}()
 }
 
 // settle applies a change, or an error to what the cache may answer.

@@ -9,19 +9,19 @@ import (
 )
 
 // A lookup brings a directory of more than entriesFew bytes only if others leave it alone, and if the
-// cache has changed within callsClose. Only a user who waits for one call after another gains by that.
+// last call ended within callsClose. Only a user who waits for one call after another gains by that.
 const (
 	entriesFew = 4 << 10
 	callsClose = int64(lease.Term / 32)
 )
 
-// afford returns what is worth learning of what a read asks for, or nil. It needs both locks.
+// afford returns what is worth learning of what a read asks for, or nil. It needs the mutex of leases.
 func (c *Cache) afford(ask fsstate.Args, now int64) fsstate.Args {
 	if ask == nil || c.leases.Debt(now) > 0 {
 		return nil
 	}
 	a, fills := ask.(*fsop.Fill)
-	if fills && a.Entries < fsop.ObserveMax && (now-c.updated > callsClose || c.leases.Contended(a.Object.Ino, now)) {
+	if fills && a.Entries < fsop.ObserveMax && (now-c.lastCall.Load() > callsClose || c.leases.Contended(a.Object.Ino, now)) {
 		a.Entries = min(a.Entries, entriesFew)
 	}
 	return ask

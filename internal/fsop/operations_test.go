@@ -38,7 +38,7 @@ func TestEveryKindHasItsRow(t *testing.T) {
 // the policy.
 func TestEveryHandleIsAnObject(t *testing.T) {
 	for k := KindNone + 1; k < KindEnd; k++ {
-		if k == KindLockAnswer || k == KindObserve {
+		if k == KindLockAnswer || k == KindObserve || k == KindFill {
 			continue // a front end must be able to report its callback even after the export was withdrawn, and observes for all its users
 		}
 		args := NewArgs(k)

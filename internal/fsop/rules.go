@@ -168,7 +168,7 @@ const RulesReach Rules = 5
 // A gateway that does not know the version caches nothing, so it cannot decide by the mode alone.
 const RulesACL Rules = 5
 
-// RulesFill is the version from which Fill exists, and the description of a change names the export
-// root of a new inode. Queries have the same results as before, so Observe reports RulesACL, and
+// RulesFill is the version from which Fill exists, and the description of a change names export
+// roots. Queries have the same results as before, so Observe reports RulesACL, and
 // gateways that know only that version keep their caches.
 const RulesFill Rules = 6

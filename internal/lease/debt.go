@@ -1,7 +1,6 @@
 package lease
 
 import (
-	"math"
 	"math/bits"
 
 	"bfsd/replica/wire"
@@ -12,9 +11,11 @@ import (
 const (
 	// respite is how many times longer a debt is than its delay.
 	respite = 32
-	// With a debt of more than so many terms a client gets a TRIM, or no lease until it has paid.
+	// With a debt of more than so many terms a client gets a TRIM, or no lease.
 	trimDebt = 4
 	restDebt = 16
+	// sharedDebt is restDebt for all together. One client cannot hold their debt so high.
+	sharedDebt = 24
 )
 
 // debts is what all clients owe together, by class: the number of bits in the length of a delay. A
@@ -37,47 +38,52 @@ func (d *debts) add(class int, began, now int64) int64 {
 	return d.classes[class].until - now
 }
 
-// owes reports whether a client's class has been in debt ever since the client's last delay.
-func (d *debts) owes(a *account, now int64) bool {
-	k := d.classes[a.class]
-	return k.since <= a.charged && now < k.until
-}
-
 // rests reports whether a client gets no lease.
-func (d *debts) rests(a *account, now int64) bool { return now < a.rest && d.owes(a, now) }
+func (g *Grantor) rests(c *client, now int64) bool {
+	return now < c.rest || (c.queued && g.debts.classes[c.class()].until-now > sharedDebt*g.term)
+}
 
 // account is one client's part in the debts.
 type account struct {
 	delay   int64 // for how long others have waited for it since it got its last lease
 	charged int64 // when they last did
-	class   int   // the slowest in which it owes
-	rest    int64 // until then it gets no lease while it owes
+	slowest int   // the slowest class in which it owes
+	paid    int64 // when its own delays will be paid, in whatever class
+	rest    int64 // until then it gets no lease
+	queued  bool  // nor while its class owes too much
 	trimmed int64 // until then it gets no new watch, if it trims
 	trims   bool  // it has sent an UNWATCH. Earlier releases would ask for watches again and again
 }
 
-// charge makes a debt of the wait for a client that has just ended.
+func (a *account) class() int { return bits.Len64(uint64(a.delay)) }
+
+// charge makes a debt of the wait for a client that has just ended. After a single mishap the client
+// pays only for itself. If its class has been in debt ever since its last one, it pays with all.
 func (g *Grantor) charge(c *client, now int64) {
-	owed := g.debts.owes(&c.account, now)
+	k, rested := g.debts.classes[c.slowest], g.rests(c, now)
+	owed := k.since <= c.charged && now < k.until
+	c.charged = now
 	c.delay += now - c.began
-	class := bits.Len64(uint64(c.delay))
-	debt, rest := g.debts.add(class, c.began, now), int64(math.MaxInt64)
-	if !owed { // after a single mishap a client pays only for itself
-		debt = min(debt, respite*(now-c.began))
-		rest, c.rest, c.class = now+debt, 0, 0
+	c.paid = max(c.paid, now) + respite*(now-c.began)
+	own, shared := c.paid-now, g.debts.add(c.class(), c.began, now)
+	if !owed {
+		c.slowest, shared = 0, 0
 	}
-	c.charged, c.class = now, max(c.class, class)
-	if owed && c.renews && debt > trimDebt*g.term {
-		c.trimmed = now + debt
-		g.send(c.id, &wire.Trim{Life: c.life, Table: g.name, Version: c.version, Object: c.last, Debt: uint64(debt)})
+	c.slowest = max(c.slowest, c.class())
+	if debt := max(own, shared); owed && c.renews && debt > trimDebt*g.term {
+		c.trimmed = now + min(debt, restDebt*g.term)
+		g.send(c.id, &wire.Trim{Life: c.life, Table: g.name, Version: c.version, Object: c.last, Debt: uint64(c.trimmed - now)})
 	}
-	if debt <= restDebt*g.term {
+	c.queued = shared > sharedDebt*g.term
+	if own > restDebt*g.term {
+		c.rest = c.paid
+	}
+	if !g.rests(c, now) {
 		return
 	}
-	if now >= c.rest {
+	if !rested {
 		g.counts.Rests++
 	}
-	c.rest = rest
 	if now < c.until { // the lease would only collect more debts. Nobody waits for this answer
 		g.recallLease(c)
 	}

@@ -246,7 +246,7 @@ func (g *Grantor) ask(c *client, number uint64, now int64) {
 	case number <= c.number:
 	case c.awaited:
 		g.remind(c, now) // the first message may be lost
-	case g.debts.rests(&c.account, now):
+	case g.rests(c, now):
 		if c.renews && c.applied < c.recalls {
 			g.grant(c, 0) // or they could become a gap before the rest ends
 		}
@@ -258,7 +258,8 @@ func (g *Grantor) ask(c *client, number uint64, now int64) {
 			g.grant(c, 0) // so the table is no news when the first results come (rule 7)
 		}
 	default:
-		c.number, c.until, c.asked, c.delay = number, now+kept(g.term), now, 0
+		c.number, c.until, c.asked = number, now+kept(g.term), now
+		c.delay, c.queued = 0, false
 		g.grant(c, number)
 	}
 }

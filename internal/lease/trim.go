@@ -30,7 +30,7 @@ func (h *Holder) trim(m *wire.Trim, now int64) wire.Message {
 }
 
 // related returns objects that were last used at about the same time as one, the nearest first. They
-// are mostly the rest of its listing or tree. What the client has used since stays out.
+// are mostly the rest of its listing or tree. Objects that were used since stay out.
 func (h *Holder) related(to Object, most int, now int64) (objects []Object) {
 	e := h.known[to]
 	if e == nil { // replicas also watch what the cache has dropped, and only the numbers are left as a hint

@@ -49,14 +49,15 @@ func (c *Client) judge(s *slot, result *wire.Reply, out *Outcome) {
 			}
 		}
 	}
-	s.keep(d, c.members.Load().quorum())
+	s.keep(d)
 }
 
 // decisionsMax bounds a slot's decisions.
 const decisionsMax = 32
 
 // keep adds a decision. The one before it stays, and older ones whose watches needed a late reply.
-func (s *slot) keep(d decision, quorum int) {
+func (s *slot) keep(d decision) {
+	quorum := 2*((len(s.votes.ordered)-1)/3) + 1
 	if i := len(s.decisions) - 2; i >= 0 {
 		switch w := s.decisions[i].watch; {
 		case w == nil || !w.Short(quorum):

@@ -81,10 +81,7 @@ func (t *Table) Create(dir *Inode, slot uint64, name string, n *Inode, target []
 	n.Gen = t.newGeneration(n.Ino)
 	n.Parent = dir.Ino
 	t.effects.Made(n.Ino)
-	if t.State.NotesRegions() {
-		region, _ := t.View().Region(n)
-		t.effects.Within(region)
-	}
+	t.noteRegion(n)
 	t.State.NextIno++
 	t.State.Inodes++
 	t.charge(n, n.Lists.Size())
@@ -147,6 +144,17 @@ func (t *Table) Unlink(n *Inode, dir uint64, now fsop.Time) {
 	t.RemoveName(n, dir)
 	t.Put(n)
 	t.Reaccount(n)
+	t.noteRegion(n)
+}
+
+// noteRegion tells caches the export root of an inode, if that has a single name.
+func (t *Table) noteRegion(n *Inode) {
+	if n.Parent == 0 || !t.State.NotesRegions() {
+		return
+	}
+	if region, ok := t.View().Region(n); ok {
+		t.effects.Within(n.Ino, region)
+	}
 }
 
 // Erase removes an inode with everything it holds, even if a client has it open.

@@ -12,11 +12,11 @@ import (
 
 // Effects collects the changes of one operation.
 type Effects struct {
-	pairs  []tree.Key // changed, in order; an inode's key without a value: everything of it is gone
-	made   []uint64   // the inodes among them that are new
-	region uint64     // their export root; 0: caches need none
-	rules  bool       // it changed how queries are answered, such as the export policy
-	buf    []byte
+	pairs []tree.Key // changed, in order; an inode's key without a value: everything of it is gone
+	made  []uint64   // the inodes among them that are new
+	notes []byte     // facts that follow the pairs (notes.go)
+	rules bool       // it changed how queries are answered, such as the export policy
+	buf   []byte
 }
 
 // Note records that a pair has changed, or is about to.
@@ -25,11 +25,11 @@ func (e *Effects) Note(k tree.Key) { e.pairs = append(e.pairs, k) }
 // Made records that an inode is new.
 func (e *Effects) Made(ino uint64) { e.made = append(e.made, ino) }
 
-// Within records the export root of the inodes that the operation makes.
-func (e *Effects) Within(region uint64) { e.region = region }
+// Within records an inode's export root.
+func (e *Effects) Within(ino, region uint64) { e.notes = AppendRegion(e.notes, ino, region) }
 
 // Reset begins an operation. An Invalidate counts until Take reports it.
-func (e *Effects) Reset() { e.pairs, e.made, e.region = e.pairs[:0], e.made[:0], 0 }
+func (e *Effects) Reset() { e.pairs, e.made, e.notes = e.pairs[:0], e.made[:0], e.notes[:0] }
 
 // Inodes is fsstate's FS.Changed.
 func (e *Effects) Inodes(to []uint64) (inos []uint64, made int) {
@@ -66,9 +66,7 @@ func (e *Effects) Take(r tree.Reader, describe bool) (names, rules bool, descrip
 			e.buf = AppendFact(e.buf, r, k)
 		}
 	}
-	for i := 0; e.region != 0 && i < len(e.made); i++ {
-		e.buf = AppendRegion(e.buf, e.made[i], e.region)
-	}
+	e.buf = append(e.buf, e.notes...)
 	return names, rules, e.buf
 }
 

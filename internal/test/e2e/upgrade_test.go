@@ -24,7 +24,7 @@ func TestRollingUpgrade(t *testing.T) {
 	u.program = old
 	next := testbin.Build(t, testbin.Variant{Release: "v2.0-next"})
 	foreign := testbin.Build(t, testbin.Variant{Release: "v3.0-foreign", Tag: "bfsd_protocol_9"})
-	for program, want := range map[string]string{old: "protocol versions 2 to 8\n", next: "bfsd v2.0-next", foreign: "protocol version 9\n"} {
+	for program, want := range map[string]string{old: "protocol versions 2 to 7\n", next: "bfsd v2.0-next", foreign: "protocol version 9\n"} {
 		if out, err := exec.CommandContext(t.Context(), program, "--version").CombinedOutput(); err != nil || !strings.Contains(string(out), want) {
 			t.Fatalf("bfsd --version says %s (%v), want %q in it", out, err, want)
 		}
@@ -76,7 +76,7 @@ func TestRollingUpgrade(t *testing.T) {
 	u.restartAs(foreign, 3)
 	for side, want := range map[*harness.Server]string{
 		u.running[3]: "this bfsd speaks version 9, the peer another",
-		u.running[2]: `peer_speaks=9 this_bfsd_speaks="versions 2 to 8"`,
+		u.running[2]: `peer_speaks=9 this_bfsd_speaks="versions 2 to 7"`,
 	} {
 		harness.Await(t, "the log to say "+want, func() bool { return strings.Contains(side.Output.String(), want) }, side.Output.String)
 	}
