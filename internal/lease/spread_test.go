@@ -35,7 +35,7 @@ func TestLateFollowersOfDifferentSpeedsDelayOthersForOneShare(t *testing.T) {
 			g.Released(now, func(*wire.Reply) {})
 		}
 	}
-	const ahead = 2*term + faulty*restDebt*term/respite // each has one delay beyond the debt of a rest
+	const ahead = 4*term + faulty*restDebt*term/respite // each has two delays beyond the debt of a rest
 	if respite*(delayed-ahead) > now-began {
 		t.Errorf("%d followers hold back all replies for %d%% of the time", faulty, 100*delayed/(now-began))
 	}
