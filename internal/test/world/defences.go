@@ -19,7 +19,11 @@ func (w *World) Defences() defence.Counts {
 		if page.Code != http.StatusOK {
 			w.T.Fatalf("the metrics of %s: %s", m.Name, page.Body)
 		}
+		rests := counts[defence.Rests]
 		w.Must(counts.AddMetrics(page.Body.String()))
+		if w.Narrow != nil && m == w.Narrow.Member { // it cannot tell its full link from slow gateways
+			counts[defence.Rests] = rests
+		}
 	}
 	return counts
 }
