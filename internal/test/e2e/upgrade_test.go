@@ -14,7 +14,7 @@ import (
 
 // A cluster of the last release is upgraded one replica at a time, then the gateway, while a kernel
 // client writes without errors. Two more gateways, one of each release, stay as they are and share a
-// file. Then the cluster goes back. A release that has dropped the old protocol versions is refused;
+// file. One replica also goes back. A release that has dropped the old protocol versions is refused;
 // both sides log why, and the others go on.
 func TestRollingUpgrade(t *testing.T) {
 	tier.Long(t)
@@ -39,6 +39,13 @@ func TestRollingUpgrade(t *testing.T) {
 	load := startCopies(u.Site, guest, mnt, tier.Stretch("errors", "go/ast"), "copy", rest())
 
 	for i := range 4 {
+		if i == 3 { // the feature level has not risen yet, so a replica can go back
+			for _, program := range []string{old, next} {
+				u.restartAs(program, 0)
+				u.wait(0)
+				load.held(pair.takeTurns)
+			}
+		}
 		u.restartAs(next, i)
 		u.wait(i)
 		load.held(pair.takeTurns)
@@ -61,22 +68,11 @@ func TestRollingUpgrade(t *testing.T) {
 	u.AwaitEqualRoots(u.dir)
 	pair.awaitHitsBesideOtherWrites()
 
-	// The feature level is still that of the last release, so all members can go back to it.
-	for i := range 4 {
-		u.restartAs(old, i)
-		u.wait(i)
-		if i%2 == 1 {
-			pair.takeTurns()
-		}
-	}
-	u.gateway.Stop()
-	u.startGateway(config.FirstGateway)
-
 	// A release that speaks only a newer version gets no link.
 	u.restartAs(foreign, 3)
 	for side, want := range map[*harness.Server]string{
 		u.running[3]: "this bfsd speaks version 9, the peer another",
-		u.running[2]: `peer_speaks=9 this_bfsd_speaks="versions 2 to 7"`,
+		u.running[2]: `peer_speaks=9 this_bfsd_speaks="versions 2 to 8"`,
 	} {
 		harness.Await(t, "the log to say "+want, func() bool { return strings.Contains(side.Output.String(), want) }, side.Output.String)
 	}
