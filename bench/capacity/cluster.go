@@ -20,6 +20,8 @@ type cluster struct {
 }
 
 const (
+	replicas  = 4
+	hosts     = "127.0.0.1,127.0.0.1,127.0.0.1,127.0.0.1"
 	heapShare = 0.8 // of a machine's memory, as bfsd takes it
 	awayID    = 3   // the replica that misses some changes
 	patience  = 24 * time.Hour
@@ -73,7 +75,7 @@ func (c *cluster) restore(ctx context.Context, tar string) (string, error) {
 	if err := errors.Join(c.stop(), os.RemoveAll(c.Dir)); err != nil {
 		return "", err
 	}
-	if err := c.Run(ctx, "import", tar, "--dir", c.Dir, "--hosts", "127.0.0.1,127.0.0.1,127.0.0.1,127.0.0.1"); err != nil {
+	if err := c.Run(ctx, "import", tar, "--dir", c.Dir, "--hosts", hosts); err != nil {
 		return "", err
 	}
 	return "", os.Remove(tar)

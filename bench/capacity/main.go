@@ -2,6 +2,7 @@
 // memory and disk each process takes, and how long small calls take meanwhile. It checks every byte that it reads.
 //
 // Start reading at run. files.go and small.go say what the files contain, cluster.go runs bfsd, and processes.go watches it.
+// life.go and fileset.go have the steps of --life.
 package main
 
 import (
@@ -31,6 +32,7 @@ type options struct {
 	Small   int    `help:"Measure so many files of 100 bytes instead of large ones." placeholder:"N"`
 	Cold    bool   `help:"Measure only a read of all files after a restart, when neither the replicas nor the kernel have them in memory."`
 	Backup  bool   `help:"Also export the files, import them into a new cluster, and read all of them there."`
+	Life    bool   `help:"Write --size in files of 4 MiB and --small files of 3,000 bytes, replace a disk, and read, mirror and remove the files. Prints the processor time of each step."`
 	Addr    string `help:"Where the gateway listens (${default})." default:"127.0.0.1:12049"`
 }
 
@@ -51,6 +53,9 @@ func (o options) run(ctx context.Context, out io.Writer) (err error) {
 	memory, err2 := humanize.ParseBytes(o.Memory)
 	if err := errors.Join(err1, err2); err != nil {
 		return err
+	}
+	if o.Life && (o.Small <= 0 || o.Cold || o.Backup) {
+		return errors.New("--life needs --small N, and takes neither --cold nor --backup")
 	}
 	if _, err := os.Stat(o.Dir); err == nil {
 		return fmt.Errorf("--dir %s exists: name a new directory", o.Dir)
@@ -110,13 +115,15 @@ func (o options) run(ctx context.Context, out io.Writer) (err error) {
 			step{"start again", c.start},
 			readAll)
 	}
-	if o.Small > 0 {
+	if o.Life {
+		steps = o.lifeSteps(c, size)
+	} else if o.Small > 0 {
 		steps = o.smallSteps(c)
 	}
 	w := &watch{out: out, dir: o.Dir, store: filepath.Join(c.Dir, "replica-0", "store"), limit: float64(memory)}
 	for _, s := range steps {
 		if err := w.step(s.name, func() (string, error) { return s.do(ctx) }); err != nil {
-			return fmt.Errorf("%w; %s has the replicas' logs", err, o.Dir)
+			return fmt.Errorf("%w; %s has the replicas' directories", err, o.Dir)
 		}
 	}
 	return nil

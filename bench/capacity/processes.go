@@ -54,18 +54,43 @@ func (w *watch) step(name string, do func() (string, error)) error {
 	return nil
 }
 
-// memory is what the largest descendant of a process takes, without files that the kernel has mapped.
-func memory(parent int) (bytes float64) {
+func children(parent int) (pids []int) {
 	lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", parent)) // the pattern is valid
 	for _, list := range lists {
-		children, _ := os.ReadFile(list) // none if it has ended
-		for _, word := range strings.Fields(string(children)) {
+		text, _ := os.ReadFile(list) // none if it has ended
+		for _, word := range strings.Fields(string(text)) {
 			pid, _ := strconv.Atoi(word)
-			status, _ := os.ReadFile(filepath.Join("/proc", word, "status"))
-			bytes = max(bytes, float64(field(string(status), "RssAnon:"))*1024, memory(pid))
+			pids = append(pids, pid)
 		}
 	}
+	return pids
+}
+
+// memory is what the largest descendant of a process takes, without files that the kernel has mapped.
+func memory(parent int) (bytes float64) {
+	for _, pid := range children(parent) {
+		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+		bytes = max(bytes, float64(field(string(status), "RssAnon:"))*1024, memory(pid))
+	}
 	return bytes
+}
+
+// processorTime is what a process and its descendants have used, including those that have ended.
+func processorTime(pid int) (used time.Duration) {
+	const tick = 10 * time.Millisecond // USER_HZ
+	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	if err != nil {
+		return 0 // it has ended
+	}
+	afterName := string(stat[strings.LastIndexByte(string(stat), ')')+1:])
+	for _, word := range strings.Fields(afterName)[11:15] { // utime, stime, cutime, cstime
+		ticks, _ := strconv.Atoi(word)
+		used += time.Duration(ticks) * tick
+	}
+	for _, child := range children(pid) {
+		used += processorTime(child)
+	}
+	return used
 }
 
 func field(status, name string) (n int) {

@@ -48,7 +48,7 @@ func (o options) smallSteps(c *cluster) []step {
 		{"start again", c.start},
 		{"read at random", reads},
 		{"fetch them all", func(ctx context.Context) (string, error) {
-			if err := errors.Join(c.Kill(ctx, awayID), os.RemoveAll(filepath.Join(clusterdir.Replica(c.Dir, awayID), "store")), os.Remove(filepath.Join(c.Dir, "genesis"))); err != nil {
+			if err := errors.Join(c.loseDisk(ctx), os.Remove(filepath.Join(c.Dir, "genesis"))); err != nil {
 				return "", err
 			}
 			return c.startReplica(ctx)
@@ -87,7 +87,6 @@ func (s smallFiles) state(cluster *config.Cluster) (fs *fsstate.FS, err error) {
 // found makes the cluster's directory, as bfsd import does.
 func (s smallFiles) found() error {
 	defer debug.FreeOSMemory()
-	const replicas = 4
 	port, err := loopback.Ports(3 * replicas)
 	if err != nil {
 		return err
