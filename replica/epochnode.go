@@ -226,8 +226,11 @@ func (e *epochNode) receive(from wire.Principal, frame []byte, in *buffer.Buffer
 		}
 		e.giving.Put(from, v)
 	case *wire.Data, *wire.MetaData:
-		e.repair.Deliver(m)
-		e.fetch.deliver(m)
+		if data, ok := m.(*wire.Data); !ok || len(data.Nodes) <= 2 { // a repair asks for the root and a page
+			e.repair.Deliver(m)
+			in = nil // it may keep them
+		}
+		e.fetch.deliver(m, in)
 	case *wire.Rules:
 		e.driver.HearRules(m)
 	default:

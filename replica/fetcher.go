@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"bfsd/internal/buffer"
 	"bfsd/replica/internal/eventloop"
 	"bfsd/replica/pbft"
 	"bfsd/replica/transfer"
@@ -103,9 +104,9 @@ func (f *fetcher) awaitLinks(ctx context.Context) {
 }
 
 // deliver hands an answer to the current download, if any. It runs on the link's reader goroutine.
-func (f *fetcher) deliver(m wire.Message) {
+func (f *fetcher) deliver(m wire.Message, in *buffer.Buffer) {
 	if d := f.download.Load(); d != nil {
-		d.Deliver(m)
+		d.Lend(m, in)
 	}
 }
 

@@ -3,10 +3,12 @@ package replica
 import (
 	"time"
 
+	"bfsd/internal/buffer"
 	"bfsd/internal/epoch"
 	"bfsd/replica/auth"
 	"bfsd/replica/transfer"
 	"bfsd/replica/wire"
+	"bfsd/replica/wire/pagehash"
 )
 
 // giver answers replicas and backups that fetch the state. A transfer.Giver calls it beside the
@@ -46,7 +48,9 @@ func (g *giver) giveState(asked auth.Verified) (bytes int) {
 }
 
 func (g *giver) giveNodes(to wire.Principal, root wire.Digest, digests []wire.Digest) (bytes int) {
-	answer := g.states.Answer(g.self, to, root, digests, time.Now())
+	room, nodes := buffer.Make(len(digests) / 2 * (pagehash.LabelSize + pagehash.PageSize)) // the others are places
+	defer nodes.Release()
+	answer := g.states.AnswerIn(room, g.self, to, root, digests, time.Now())
 	data, found := answer.(*wire.Data)
 	if !found {
 		g.net.send(to, wire.Encode(answer))
@@ -55,8 +59,9 @@ func (g *giver) giveNodes(to wire.Principal, root wire.Digest, digests []wire.Di
 	for i, node := range data.Nodes {
 		data.Nodes[i] = g.net.nodeData(node)
 	}
-	frame := wire.Encode(data)
-	g.net.send(to, frame)
+	frame, in := data.Frame()
+	defer in.Release()
+	g.net.links.Lend(to, frame, in)
 	return len(frame)
 }
 

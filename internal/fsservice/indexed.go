@@ -2,6 +2,7 @@ package fsservice
 
 import (
 	"bfsd/fsstate"
+	"bfsd/internal/optional"
 	"bfsd/internal/tree"
 	"bfsd/replica"
 	"bfsd/replica/wire"
@@ -28,6 +29,17 @@ func (s *Service) Place(d wire.Digest) []byte { return s.fs.Place(d) }
 // NodeAt finds a node that a FETCH names with its place.
 func (s snapshot) NodeAt(d wire.Digest, key []byte) ([]byte, bool) {
 	return s.s.Tree().NodeAt(d, tree.ParseKey(key))
+}
+
+var _ optional.RowSnapshot = snapshot{}
+
+// NodesAt is NodeAt for all nodes of a FETCH.
+func (s snapshot) NodesAt(digests []wire.Digest, keys [][]byte, room []byte) [][]byte {
+	asked := make([]tree.Placed, len(digests))
+	for i, d := range digests {
+		asked[i] = tree.Placed{Digest: d, Key: tree.ParseKey(keys[i])}
+	}
+	return s.s.Tree().NodesAt(asked, room)
 }
 
 // unplacedMost is the size up to which a state is searched for nodes without places, although only faulty peers ask for such: all releases that know its rules

@@ -19,7 +19,7 @@ import (
 // A crash costs a transfer at most this much.
 const (
 	saveEvery = 5 * time.Second
-	saveBytes = segmentSize
+	saveBytes = 8 * segmentSize
 )
 
 // Mirror is a directory that is open for writing. Only one goroutine may use it. After an error of

@@ -21,6 +21,11 @@ const (
 	segmentSize = 16 << 20 // no record crosses a multiple of it
 	openMax     = 32       // segments that are open for reading
 
+	bufferSize = 256 << 10
+	// After so many bytes the kernel is told that they are not needed again. It then begins to write
+	// them, so the segment's sync hardly waits, and reuses their memory.
+	writeAhead = 1 << 20
+
 	// sector is what a torn write may destroy. So appending goes on in a new one after a sync.
 	sector = 4096
 
@@ -163,11 +168,14 @@ func (s *segments) Append(record []byte) (at int64, err error) {
 			return 0, err
 		}
 		atomicfile.GiveToOwner(s.file.Fd(), s.dir)
-		s.buffer = bufio.NewWriterSize(io.NewOffsetWriter(s.file, s.end%segmentSize), 64<<10)
+		s.buffer = bufio.NewWriterSize(io.NewOffsetWriter(s.file, s.end%segmentSize), bufferSize)
 	}
 	n, err := s.buffer.Write(record)
 	at, s.end, s.written = s.end, s.end+int64(n), s.written+int64(n)
 	s.lengths[at/segmentSize] = at%segmentSize + int64(n)
+	if at/writeAhead != s.end/writeAhead {
+		hole.Uncache(s.file, 0, at%segmentSize&^(sector-1)-bufferSize)
+	}
 	return at, err
 }
 

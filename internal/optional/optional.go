@@ -47,6 +47,12 @@ type PlacedSnapshot interface {
 	NodeAt(d wire.Digest, key []byte) ([]byte, bool)
 }
 
+// RowSnapshot is a PlacedSnapshot that finds several nodes faster together.
+type RowSnapshot interface {
+	// NodesAt returns those of the nodes that it has, in room as far as they fit.
+	NodesAt(digests []wire.Digest, keys [][]byte, room []byte) [][]byte
+}
+
 // RunMachine is a replica.Machine whose log gives the pages of requests back. R is pbft.Persist.
 type RunMachine[R any] interface {
 	// RecordRuns is Record, and returns a run for each gap, or none.

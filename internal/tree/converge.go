@@ -221,10 +221,10 @@ func (c *converger) take(in slot, n Node) error {
 		t.DeleteRange(in.prefix, in.last())
 		for at := 0; at < len(pairs); {
 			k, val, next := pairAt(pairs, at)
-			if at = next; len(val) == ValueMax {
-				t.PutPage(k, val, n.Digest)
-			} else {
-				t.Put(k, val)
+			at = next
+			t.Put(k, val)
+			if len(val) >= PageMin { // it has the leaf to itself
+				t.root.leaf(k).hashedAs(n.Digest)
 			}
 		}
 		return nil
@@ -250,6 +250,12 @@ func (c *converger) take(in slot, n Node) error {
 		}
 	}
 	return nil
+}
+
+// hashedAs sets the digest of a node that no snapshot has yet.
+func (n *node) hashedAs(d Digest) {
+	n.digest = d
+	n.state.Store(hashed)
 }
 
 // Become replaces the content by that of another tree's snapshot. Snapshots of this tree stay valid.

@@ -20,8 +20,12 @@
 // (replica/wire/place.go), so sources need no table of digests, except for peers of release 0.3 and
 // earlier.
 //
+// A transfer passes through, like a large read. Sources read rows of pages past their caches
+// (internal/tree/give.go), both sides hash several pages at a time, and the fetcher writes one step
+// while the next arrives.
+//
 // State transfer gives way to users at its sources (giving.go). While operations execute, each
-// source sends 10 MiB/s, and twice as much after each 10 s, so a busy cluster still gets its
+// source sends 10 MiB/s, and twice as much after each second, so a busy cluster still gets its
 // replica back. Lower priority for the fetching process helped less, and a faulty fetcher would
 // ignore it.
 //

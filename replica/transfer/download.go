@@ -54,6 +54,7 @@ type Download struct {
 	queue   []wire.Digest            // missing digests not requested from any source; may include a few received late
 	retry   time.Duration            // usually Retry
 	nodes   []Node                   // scratch
+	hasher  hasher
 }
 
 // Progress counts the nodes and bytes of a download. It may be read on any goroutine.
@@ -191,8 +192,8 @@ func (d *Download) Receive(m wire.Message, now time.Time) []Node {
 func (d *Download) use(s *source, answer [][]byte, now time.Time) []Node {
 	d.nodes = d.nodes[:0]
 	var first wire.Digest
-	for i, encoding := range answer {
-		digest := wire.ResultDigest(encoding) // nodes are hashed with SHA-256, too
+	for i, digest := range d.hasher.sum(answer) {
+		encoding := answer[i]
 		if i == 0 {
 			first = digest
 		}

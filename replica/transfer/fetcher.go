@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"bfsd/internal/buffer"
 	"bfsd/replica/wire"
 )
 
@@ -19,7 +20,8 @@ type Fetcher struct {
 	now   func() time.Time
 	pause func(atMost time.Duration) // nil: the goroutine blocks
 
-	answers chan wire.Message
+	answers chan lent
+	held    *buffer.Buffer                                 // of the answer that was taken last
 	request func(to wire.ReplicaID, digests []wire.Digest) // sends a FETCH
 	cache   *Cache
 	stored  []wire.Digest // wanted, and in the cache
@@ -27,6 +29,12 @@ type Fetcher struct {
 
 	mu      sync.Mutex
 	waiting map[wire.ReplicaID]*waiting // what is in answers, by source
+}
+
+// lent is an answer with a hold on its buffer, if it has one.
+type lent struct {
+	wire.Message
+	in *buffer.Buffer
 }
 
 // waiting counts the answers of one source that wait. Each source has room of its own, or a faulty one could crowd out the
@@ -40,7 +48,7 @@ const waitingMax = unsolicitedMax
 // NewFetcher begins to fetch the state with a root. Only one Fetcher at a time may use a cache.
 func NewFetcher(root wire.Digest, from []wire.ReplicaID, cache *Cache, request func(to wire.ReplicaID, digests []wire.Digest)) *Fetcher {
 	f := &Fetcher{
-		Download: NewDownload(root, from, Retry), now: time.Now, answers: make(chan wire.Message, waitingMax*len(from)),
+		Download: NewDownload(root, from, Retry), now: time.Now, answers: make(chan lent, waitingMax*len(from)),
 		waiting: make(map[wire.ReplicaID]*waiting, len(from)), cache: cache, request: request,
 	}
 	for _, id := range from {
@@ -64,7 +72,10 @@ func (f *Fetcher) Restore(ctx context.Context, restore func(fetch Fetch, kept fu
 
 // Deliver hands over a DATA or META-DATA, or drops it if too many of its sender wait. It never blocks, and is safe on any
 // goroutine.
-func (f *Fetcher) Deliver(m wire.Message) {
+func (f *Fetcher) Deliver(m wire.Message) { f.Lend(m, nil) }
+
+// Lend is Deliver for a message in a buffer. It takes over the hold.
+func (f *Fetcher) Lend(m wire.Message, in *buffer.Buffer) {
 	from, size := origin(m)
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -74,18 +85,20 @@ func (f *Fetcher) Deliver(m wire.Message) {
 	}
 	w.answers++
 	w.bytes += size
-	f.answers <- m // which has room for as many of each source
+	f.answers <- lent{m, in} // which has room for as many of each source
 }
 
-// taken makes room for another answer of the same source.
-func (f *Fetcher) taken(m wire.Message) wire.Message {
-	from, size := origin(m)
+// taken makes room for another answer of the same source, and ends the use of the last answer.
+func (f *Fetcher) taken(m lent) wire.Message {
+	f.held.Release()
+	f.held = m.in
+	from, size := origin(m.Message)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	w := f.waiting[from]
 	w.answers--
 	w.bytes -= size
-	return m
+	return m.Message
 }
 
 // origin returns the sender of an answer, and about how many bytes it takes in memory.

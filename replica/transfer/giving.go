@@ -29,7 +29,7 @@ type pace struct{ since, last time.Time } // times of its first and latest reque
 const (
 	// busyRate is in bytes per second.
 	busyRate        = 10 << 20
-	busyRateDoubles = 10 * time.Second
+	busyRateDoubles = time.Second
 	// transferGone: after this silence, a request begins a new transfer.
 	transferGone = 5 * time.Second
 	// usersGone: after this silence, transfers are not throttled.
@@ -68,10 +68,11 @@ func (g *Giver) run() {
 		}
 		next = g.asked.Take(next[:0], 1)
 		for _, v := range next {
+			began := time.Now()
 			bytes := g.give(v)
 			if rate := g.rate(v.From(), time.Now()); g.Busy() {
 				select {
-				case <-time.After(time.Duration(bytes) * time.Second / time.Duration(rate)):
+				case <-time.After(time.Duration(bytes)*time.Second/time.Duration(rate) - time.Since(began)):
 				case <-g.stop:
 					return
 				}

@@ -54,7 +54,7 @@ func TestALongTransferSpeedsUp(t *testing.T) {
 	one, other := wire.Principal{ID: 1}, wire.Principal{ID: 2}
 	now := time.Unix(1000, 0)
 	for second := range 60 {
-		if got, want := g.rate(one, now), busyRate<<(second/10); got != want {
+		if got, want := g.rate(one, now), busyRate<<min(second, 10); got != want {
 			t.Fatalf("after %d s the rate is %d, want %d", second, got, want)
 		}
 		now = now.Add(time.Second)

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"bfsd/internal/buffer"
 	"bfsd/internal/epoch/follow"
 	"bfsd/replica/auth"
 	"bfsd/replica/client"
@@ -66,7 +67,7 @@ func Connect(ctx context.Context, o RemoteOptions) (*Remote, context.Context, er
 		signed: make([][]*wire.Checkpoint, n), answered: map[wire.ReplicaID]bool{}, news: make(chan struct{}, 1),
 	}
 	r.links, err = transport.New(transport.Config{
-		Self: self, Keys: keys, Peers: transport.Peers(o.Cluster, self), Handler: r.receive, Log: o.Log, Dial: o.Dial,
+		Self: self, Keys: keys, Peers: transport.Peers(o.Cluster, self), Borrower: r.receive, Log: o.Log, Dial: o.Dial,
 		Knows: follow.Knows(o.Epochs.Chain()),
 	})
 	if err != nil {
@@ -132,7 +133,7 @@ func (r *Remote) Fetcher(root wire.Digest, from []wire.ReplicaID, cache *Cache, 
 }
 
 // receive runs on the link's reader goroutine.
-func (r *Remote) receive(from wire.Principal, frame []byte) {
+func (r *Remote) receive(from wire.Principal, frame []byte, in *buffer.Buffer) {
 	if len(frame) > 0 && wire.Kind(frame[0]) == wire.KindReply {
 		r.Client().Receive(from, frame)
 		return
@@ -152,7 +153,7 @@ func (r *Remote) receive(from wire.Principal, frame []byte) {
 		}
 	}
 	if f := r.current.Load(); f != nil {
-		f.Deliver(v.Message()) // it drops all but DATA and META-DATA
+		f.Lend(v.Message(), in) // it drops all but DATA and META-DATA
 	}
 }
 

@@ -222,6 +222,11 @@ func (s *States[S]) leased(old int, now time.Time) (keep []int) {
 // Answer is a replica's answer to a requester's FETCH or CLIENT-FETCH: DATA with the nodes, or META-DATA with the newest stable
 // checkpoint if the state is not kept.
 func (s *States[S]) Answer(self wire.ReplicaID, by wire.Principal, root wire.Digest, digests []wire.Digest, now time.Time) wire.Message {
+	return s.AnswerIn(nil, self, by, root, digests, now)
+}
+
+// AnswerIn is Answer with room for the nodes.
+func (s *States[S]) AnswerIn(room []byte, self wire.ReplicaID, by wire.Principal, root wire.Digest, digests []wire.Digest, now time.Time) wire.Message {
 	defer s.Hold(root)()
 	state, ok := s.find(by, root, now)
 	if !ok {
@@ -229,7 +234,7 @@ func (s *States[S]) Answer(self wire.ReplicaID, by wire.Principal, root wire.Dig
 		return &wire.MetaData{Replica: self, Root: root, Stable: stable.At}
 	}
 	// If the state is released meanwhile, the answer has no nodes, and the peer drops this source.
-	return &wire.Data{Replica: self, Root: root, Size: state.Size(), Nodes: nodesOf(state, digests)}
+	return &wire.Data{Replica: self, Root: root, Size: state.Size(), Nodes: nodesOf(state, digests, room)}
 }
 
 // Hold keeps the checkpoint with a root Pinned until done, or else the newest one, on which all later states rest. Otherwise a slow reader would miss

@@ -99,3 +99,9 @@ func (c *Carry) InPlace() []byte {
 	copy(frame, head)
 	return frame
 }
+
+// Frame is Encode into a buffer, which the caller must release.
+func (d *Data) Frame() (frame []byte, in *buffer.Buffer) {
+	room, in := buffer.Make(d.size())
+	return d.append(append(room[:0], byte(KindData))), in
+}

@@ -42,6 +42,10 @@ func Encode(m Message) []byte {
 		return EncodeReply(m, nil)
 	case *Data:
 		return m.append(head(m.size()))
+	case *Fetch:
+		return encodeFetch(KindFetch, uint32(m.Replica), &m.Root, m.Digests)
+	case *ClientFetch:
+		return encodeFetch(KindClientFetch, uint32(m.Client), &m.Root, m.Digests)
 	case *Carry:
 		return m.append(head(len(m.Frame) + 16))
 	case *RequestBody:

@@ -219,3 +219,32 @@ func decodeData(b []byte) (Message, error) {
 	d.Size = c.Uint64()
 	return d, c.Done()
 }
+
+// encodeFetch returns the frame of a FETCH or a CLIENT-FETCH.
+func encodeFetch(kind Kind, sender uint32, root *Digest, digests []Digest) []byte {
+	b := append(make([]byte, 0, 64+34*len(digests)), byte(kind))
+	b = msgpack.AppendUint(msgpack.AppendArray(b, 3), uint64(sender))
+	b = appendLen(appendDigest(b, root), digests)
+	for i := range digests {
+		b = appendDigest(b, &digests[i])
+	}
+	return b
+}
+
+func decodeFetch(b []byte) (Message, error) {
+	m, c := new(Fetch), newCursor(b)
+	c.open(3)
+	m.Replica = ReplicaID(c.Uint32())
+	c.fixed(m.Root[:])
+	m.Digests = makeList[Digest](c, MaxDigests)
+	for i := range m.Digests {
+		c.fixed(m.Digests[i][:])
+	}
+	return m, c.Done()
+}
+
+func decodeClientFetch(b []byte) (Message, error) {
+	same, err := decodeFetch(b)
+	m := same.(*Fetch)
+	return &ClientFetch{ClientID(m.Replica), m.Root, m.Digests}, err
+}

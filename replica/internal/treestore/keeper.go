@@ -5,6 +5,7 @@
 package treestore
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -145,7 +146,8 @@ func (k *Keeper) Fill(pairs Pairs) (*tree.Snapshot, error) {
 }
 
 // Fetch returns the tree with a root, which Commit must get next. It begins with what earlier calls have brought, or else with the service's own state.
-// stepped is called when a part has replaced the stored pairs. The other arguments are those of tree.Converge.
+// A part is written while the next one arrives. stepped is called on another goroutine when it has replaced the stored pairs.
+// The other arguments are those of tree.Converge.
 func (k *Keeper) Fetch(own *tree.Snapshot, root tree.Digest, fetch func([]tree.Digest) ([]tree.Node, error), kept func(uint64), stepped func() error) (*tree.Snapshot, error) {
 	switch {
 	case k.next != nil:
@@ -155,19 +157,32 @@ func (k *Keeper) Fetch(own *tree.Snapshot, root tree.Digest, fetch func([]tree.D
 		k.next = own.ForkApart()
 	}
 	t, size := k.next, k.next.Reader().Size()
+	var writing background
+	defer func() { _ = writing.wait() }() // a lost page ends Converge with a panic
 	err := t.Converge(root, fetch, kept, func(bytes int) error {
 		if k.pending += bytes; k.pending < k.step {
 			return nil
 		}
+		err := writing.wait()
+		if err != nil {
+			return err
+		}
 		if k.store.Usage().FreeBelow(4 * stepMost) { // fetching some pairs again is better than a full disk
 			t.Shed(size)
 		}
-		if err := k.writeStep(t.Snapshot()); err != nil {
-			return err
-		}
-		return stepped()
+		step := t.Snapshot()
+		k.pending = 0
+		writing.start(func() error {
+			err := k.writeStep(step)
+			if err != nil {
+				return err
+			}
+			k.pages.DropStreams()
+			return stepped()
+		})
+		return nil
 	})
-	return t.Snapshot(), err
+	return t.Snapshot(), cmp.Or(writing.wait(), err)
 }
 
 // Place returns a key on the way to a node that Fetch waits for. It is for Fetch's goroutine.
@@ -182,7 +197,7 @@ func (k *Keeper) writeStep(s *tree.Snapshot) error {
 	if err := k.require(s); err != nil {
 		return err
 	}
-	k.mixed, k.pending = true, 0
+	k.mixed = true
 	return k.write(store.Update{Root: s.Stub()}, s, true)
 }
 
