@@ -18,6 +18,8 @@ type exportPolicyCmd struct {
 	Show  exportPolicyShowCmd  `cmd:"" aliases:"list" help:"Print the export policy in force, in the format that set reads."`
 	Set   exportPolicySetCmd   `cmd:"" help:"Replace the export policy with the one in a file."`
 	Close exportPolicyCloseCmd `cmd:"" help:"Close the replicas' own NFS addresses to the network, so that only gateways serve."`
+
+	Convert exportPolicyConvertCmd `cmd:"" help:"Print the policy that corresponds to a Linux server's /etc/exports."`
 }
 
 func (exportPolicyCmd) Help() string {
