@@ -12,7 +12,6 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"net/netip"
 	"path"
 	"sync"
 	"time"
@@ -20,15 +19,12 @@ import (
 	"github.com/go-git/go-billy/v5"
 
 	"bfsd/internal/billyfs"
-	"bfsd/internal/clusterdir"
+	"bfsd/internal/connect"
 	"bfsd/internal/fsclient"
 	"bfsd/internal/fsop"
 	"bfsd/replica/auth"
-	"bfsd/replica/client"
-	"bfsd/replica/config"
 	"bfsd/replica/promise"
 	"bfsd/replica/transport"
-	"bfsd/replica/wire"
 )
 
 // Options name a cluster and a key. Config and Key are required.
@@ -48,7 +44,7 @@ type Options struct {
 }
 
 // ErrKeyInUse ends [Open], or later calls, if the replicas have accepted another process with the key.
-var ErrKeyInUse = errors.New("a gateway or another program uses the key")
+var ErrKeyInUse = connect.ErrKeyInUse
 
 // Cluster is a connection to the replicas. It is safe for concurrent use, as are its file systems
 // and their files.
@@ -61,31 +57,19 @@ type Cluster struct {
 // Open connects to a cluster, and waits until a quorum answers. ctx limits only this wait.
 func Open(ctx context.Context, o Options) (*Cluster, error) {
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
-	front, id, err := o.connect()
+	conn, err := connect.Dial(connect.Options{Config: o.Config, Key: o.Key, ReadKey: o.readKey, Log: o.Log, Network: o.dial})
 	if err != nil {
 		return nil, err
 	}
-	life, end := context.WithCancelCause(context.Background())
-	var watching sync.WaitGroup
-	watching.Go(func() {
-		if fsclient.AwaitRival(life, front) {
-			end(fmt.Errorf("%w %s; bfsd gateway add NAME makes one for this program", ErrKeyInUse, o.Key))
-		}
-	})
-	disconnect := func() {
-		end(fs.ErrClosed)
-		watching.Wait()
-		front.Close()
-	}
-	backend := fsclient.Follow(front, fsop.FrontEnd(id))
-	mount, err := billyfs.New(ctx, life, backend, path.Clean("/"+o.Export), fmt.Sprintf("gateway-%d", id), o.Log)
+	backend := fsclient.Follow(conn.Client, fsop.FrontEnd(conn.ID))
+	mount, err := billyfs.New(ctx, conn.Life, backend, path.Clean("/"+o.Export), fmt.Sprintf("gateway-%d", conn.ID), o.Log)
 	if err != nil {
-		disconnect()
+		conn.Close()
 		return nil, advise(err)
 	}
 	mount.HideSnapshots = o.HideSnapshots
 	return &Cluster{mount: mount, loose: o.LooseSub, close: sync.OnceValue(func() error {
-		defer disconnect()
+		defer conn.Close()
 		err := mount.Close()
 		// Until its read lease is over, others' changes wait for this client to give it back.
 		time.Sleep(promise.Term + promise.Term/5)
@@ -126,32 +110,8 @@ func (c *Cluster) as(ctx context.Context, u User) *billyfs.FS {
 // that no other client has to wait for this one's cache. After an error, locks end with their lease.
 func (c *Cluster) Close() error { return c.close() }
 
-func (o Options) connect() (front *client.Client, id uint32, err error) {
-	file, err := config.Load(o.Config)
-	if err != nil {
-		return nil, 0, err
-	}
-	identity, err := auth.ReadKeyFile(o.Key, o.passphrase)
-	if err != nil {
-		return nil, 0, err
-	}
-	id = identity.Principal.ID
-	if identity.Principal.Role != wire.RoleClient || file.ReadsOnly(wire.ClientID(id)) {
-		return nil, 0, fmt.Errorf("%s is not a gateway's key; bfsd gateway add NAME makes one", o.Key)
-	}
-	epochs, err := clusterdir.OpenChain(file, o.Config)
-	if err != nil {
-		return nil, 0, err
-	}
-	cluster := epochs.Chain().Cluster()
-	keys, err := cluster.Keyring(identity)
-	if err != nil {
-		return nil, 0, err
-	}
-	// Without an address, bfsd doctor would warn of a gateway that may serve the whole network.
-	nobody := transport.Endpoint{Addr: netip.MustParseAddrPort("127.0.0.1:0"), Local: true}
-	front, err = client.DialWith(cluster, keys, client.DialOptions{Log: o.Log, Network: o.dial, Epochs: epochs, Lasting: true, Serves: nobody})
-	return front, id, err
+func (o Options) readKey(file string) (auth.Identity, error) {
+	return auth.ReadKeyFile(file, o.passphrase)
 }
 
 func (o Options) passphrase() ([]byte, error) {

@@ -36,6 +36,7 @@ type cli struct {
 	Fsck    fsckCmd    `cmd:"" group:"inspect" help:"Check the file system in a stopped replica's last checkpoint, or in a mirror."`
 	Version versionCmd `cmd:"" group:"inspect" help:"Print the version and build."`
 
+	Put      putCmd      `cmd:"" group:"protect" help:"Copy a local tree, or a mount of another server, into a running cluster."`
 	Snapshot snapshotCmd `cmd:"" group:"protect" help:"Take, list and delete snapshots of the files, or change their schedule."`
 	Export   exportCmd   `cmd:"" group:"protect" help:"Back up a running cluster into a signed tar archive."`
 	Mirror   mirrorCmd   `cmd:"" group:"protect" help:"Keep a verified copy of a cluster in a directory, by fetching what has changed."`
@@ -63,7 +64,7 @@ type cli struct {
 var commandGroups = kong.Groups{
 	"run":     "Commands to run a cluster:",
 	"inspect": "Commands to inspect it:",
-	"protect": "Commands to back up and restore files:",
+	"protect": "Commands to copy, back up and restore files:",
 	"limit":   "Commands to manage access and space:",
 	"members": "Commands to manage replicas and keys:",
 	"test":    "Commands to measure and test:",

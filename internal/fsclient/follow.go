@@ -15,14 +15,21 @@ import (
 // Follower runs a front end's operations on the replicas, through its cache.
 type Follower struct {
 	client   *client.Client
-	cache    *cache.Cache
+	cache    *cache.Cache // nil: Uncached
 	throttle throttle
 }
 
 // Follow makes the backend of a front end with the client's number.
 func Follow(c *client.Client, via fsstate.FrontEnd) *Follower {
-	f := &Follower{client: c}
+	f := Uncached(c)
 	f.cache = cache.New(c.Leases(), via, f.call)
+	return f
+}
+
+// Uncached makes a backend for a program that reads nothing twice. It takes no read leases, so no
+// other client ever waits for it. It has no Stats.
+func Uncached(c *client.Client) *Follower {
+	f := &Follower{client: c}
 	f.throttle.read = f.readThrottle
 	return f
 }
@@ -50,12 +57,15 @@ func (f *Follower) Invoke(ctx context.Context, op *fsstate.Op) (fsstate.Result, 
 }
 
 func (f *Follower) step(ctx context.Context, op *fsstate.Op) (cache.Reply, error) {
-	if op.Args.Kind().ReadOnly() {
+	if f.cache != nil && op.Args.Kind().ReadOnly() {
 		return f.cache.Read(ctx, op)
 	}
 	ino, bytes := written(op)
 	if err := f.throttle.wait(ctx, ino, bytes); err != nil {
 		return cache.Reply{}, err
+	}
+	if f.cache == nil {
+		return f.call(ctx, op, false)
 	}
 	return f.cache.Change(ctx, op)
 }

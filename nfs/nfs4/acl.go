@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strconv"
 
+	"bfsd/internal/ace"
 	"bfsd/internal/fsop"
-	"bfsd/nfs/nfs4/internal/ace"
 	"bfsd/nfs/xdr"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"bfsd/fsstate"
-	"bfsd/nfs/nfs4/internal/ace"
+	"bfsd/internal/ace"
 	"bfsd/nfs/nfs4/internal/clients"
 	"bfsd/nfs/xdr"
 )

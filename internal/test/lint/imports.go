@@ -63,12 +63,17 @@ var importRules = []importRule{
 	{"nfs/nsm", []string{"nfs/xdr", "nfs/rpc"}, "news of restarts know no locks"},
 	{"nfs/nfs4/internal/clients", []string{"nfs/rpc", "nfs/internal", "fsstate", "internal/fsop"}, "the state of clients knows no XDR"},
 	{"nfs/gonfs", []string{"nfs", "fsstate", "internal/billyfs"}, "the front end knows no replicas"},
-	{"nfs", []string{"nfs", "fsstate", "internal/fsop"}, "the front end knows no replicas"},
+	{"nfs", []string{"nfs", "fsstate", "internal/ace", "internal/fsop"}, "the front end knows no replicas"},
 	{"internal/billyfs", []string{"nfs", "internal/fsop"}, "paths and open files know no replicas"},
 	{"internal/fsclient", []string{"fsstate", "internal/cache", "internal/epoch", "internal/fsop", "replica/client"}, "a client links no server"},
+	{"internal/ace", []string{"internal/fsop"}, "lists know neither XDR nor files"},
+	{"internal/put", []string{"nfs", "internal/ace", "internal/billyfs", "internal/exit", "internal/fsop", "internal/terminal"}, "a copy knows no replicas"},
+	{"internal/connect", []string{
+		"replica/auth", "replica/client", "replica/config", "replica/transport", "replica/wire", "internal/clusterdir", "internal/fsclient",
+	}, "a client links no server"},
 	{"files", []string{
-		"replica/auth", "replica/client", "replica/config", "replica/promise", "replica/transport", "replica/wire",
-		"internal/billyfs", "internal/clusterdir", "internal/fsclient", "internal/fsop",
+		"replica/auth", "replica/promise", "replica/transport",
+		"internal/billyfs", "internal/connect", "internal/fsclient", "internal/fsop",
 	}, "a program needs no server or command"},
 }
 

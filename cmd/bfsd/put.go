@@ -1,0 +1,104 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"time"
+
+	"bfsd/internal/connect"
+	"bfsd/internal/exit"
+	"bfsd/internal/fsclient"
+	"bfsd/internal/goruntime"
+	"bfsd/internal/put"
+	"bfsd/internal/terminal"
+)
+
+type putCmd struct {
+	Source         string        `arg:"" nonempty:"" help:"A local directory, or a mount of another server."`
+	Path           string        `arg:"" nonempty:"" help:"The directory that gets its contents, from the file system's root, such as /home."`
+	Config         string        `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster, bfsd-cluster and /etc/bfsd)."`
+	Key            string        `placeholder:"FILE" help:"A gateway's key that no other process uses."`
+	PassphraseFile string        `type:"path" placeholder:"FILE" help:"Open a sealed key file with the passphrase in this file's first line."`
+	DryRun         bool          `xor:"mode" help:"Change nothing, and tell whether the files fit."`
+	Check          bool          `xor:"mode" help:"Change nothing, compare every byte, and name the files that differ."`
+	Timeout        time.Duration `default:"30s" help:"Give up if the cluster's first answer takes longer (${default})."`
+}
+
+func (putCmd) Help() string {
+	return `Keeps numeric owners, modes, modification times, hard links, holes, devices, access control lists and users' extended attributes. It follows no symbolic link below the source or in the cluster, and deletes nothing. Another run completes an interrupted one, and replaces each file whose size or time differs, even a newer one. The exit code is 1 if a file was left out, differs or does not fit. docs/moving.md has the steps of a move.`
+}
+
+func (c putCmd) Run(p *process) error {
+	if c.Key == "" {
+		return exit.With(exit.Usage, errors.New("--key FILE is missing: a gateway's key that no other process uses; bfsd gateway add NAME makes one"))
+	}
+	if !path.IsAbs(c.Path) {
+		return exit.With(exit.Usage, fmt.Errorf("%q must begin with /, the root of the cluster's file system", c.Path))
+	}
+	conn, err := connect.Dial(connect.Options{Config: c.Config, Key: c.Key, ReadKey: keyFlags{PassphraseFile: c.PassphraseFile}.read, Log: p.log})
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	defer goruntime.Headroom()()
+	ctx, cancel := context.WithCancel(conn.Life)
+	defer cancel()
+	defer context.AfterFunc(p.ctx, cancel)()
+
+	problems, ended := make(chan string), make(chan error)
+	o := put.Options{Source: c.Source, Target: path.Clean(c.Path), Timeout: c.Timeout, Tell: func(line string) { problems <- line }}
+	if c.DryRun {
+		o.Mode = put.DryRun
+	} else if c.Check {
+		o.Mode = put.Check
+	}
+	var stats put.Stats
+	go func() { ended <- put.Run(ctx, fsclient.Uncached(conn.Client), o, &stats) }()
+	err = watchPut(p, &stats, problems, ended)
+	if stats.Done.Files.Load() > 0 && ctx.Err() == nil {
+		fmt.Fprintln(p.stdout, c.summary(&stats))
+	}
+	return err
+}
+
+// watchPut prints problems and progress until a run ends. A terminal has one line of progress, and
+// a log gets one each minute.
+func watchPut(p *process, s *put.Stats, problems <-chan string, ended <-chan error) error {
+	every, erase, end := time.Minute, "", "\n"
+	if isTerminal(p.stderr) {
+		every, erase, end = time.Second/2, "\r\x1b[K", ""
+	}
+	began, ticks := time.Now(), time.Tick(every)
+	for {
+		select {
+		case line := <-problems:
+			fmt.Fprintf(p.stderr, "%s%s\n", erase, line)
+		case <-ticks:
+			left := "still counting"
+			if s.Counted.Load() {
+				left = fmt.Sprintf("about %v left", s.Left(time.Since(began)))
+			}
+			fmt.Fprintf(p.stderr, "%s%s of %s, %s%s", erase, amount(&s.Done), amount(&s.Total), left, end)
+		case err := <-ended:
+			fmt.Fprint(p.stderr, erase)
+			return err
+		}
+	}
+}
+
+func amount(t *put.Tally) string {
+	return fmt.Sprintf("%d files (%s)", t.Files.Load(), terminal.Size(t.Bytes.Load()))
+}
+
+func (c putCmd) summary(s *put.Stats) string {
+	seen, changed := s.Done.Files.Load(), s.Changed.Files.Load()
+	switch {
+	case c.DryRun:
+		return fmt.Sprintf("would copy %d of %d files\nneeded at most: %s\nfree:           %s", changed, seen, amount(&s.Need), amount(&s.Free))
+	case c.Check:
+		return fmt.Sprintf("%d of %d files are equal", seen-s.Problems.Load(), seen)
+	}
+	return fmt.Sprintf("copied %d of %d files, and wrote %s", changed, seen, terminal.Size(s.Changed.Bytes.Load()))
+}

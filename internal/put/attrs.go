@@ -1,0 +1,101 @@
+package put
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+
+	"bfsd/internal/billyfs"
+	"bfsd/internal/fsop"
+)
+
+const setID = 0o6000
+
+var errAttributes = errors.New("the owner, rights, time or extended attributes differ")
+
+// changes returns the operations that give a file of the target the attributes of the source.
+// Extended attributes go before the rights change, and come afterwards, so they get no new readers.
+func (r *run) changes(s *source, have *fsop.Attr) (changes []fsop.Args, err error) {
+	h := handle(have)
+	lists, names, err := r.extras(s, have)
+	if err != nil {
+		return nil, err
+	}
+	equal := map[string]bool{}
+	for _, name := range names {
+		got, err := billyfs.Call[*fsop.GetXattrResult](r.call, &fsop.GetXattr{Object: h, Name: name})
+		if err != nil {
+			return nil, err
+		}
+		equal[name] = slices.ContainsFunc(s.xattrs, func(x fsop.Xattr) bool { return x.Name == name && bytes.Equal(x.Value, got.Value) })
+		if !equal[name] {
+			changes = append(changes, &fsop.RemoveXattr{Object: h, Name: name})
+		}
+	}
+	set := s.settings()
+	if lists == s.lists {
+		set.ACL, set.DefaultACL = nil, nil
+	}
+	if s.hasData() && have.Size != s.Size {
+		set.Size = &s.Size // it may end in a hole
+	}
+	if lists != s.lists || set.Size != nil || !s.matches(have) {
+		changes = append(changes, &fsop.SetAttr{Object: h, Set: set})
+	}
+	for _, x := range s.xattrs {
+		if !equal[x.Name] {
+			changes = append(changes, &fsop.SetXattr{Object: h, Name: x.Name, Value: x.Value})
+		}
+	}
+	return changes, nil
+}
+
+// extras returns the lists of a file of the target, as source.lists has them, and the names of
+// its extended attributes. The space of most files shows that they have neither.
+func (r *run) extras(s *source, have *fsop.Attr) (lists fsop.ACLs, names []string, err error) {
+	onlyContents := fsop.Bare(have) && have.Used <= wholePages(have.Size)
+	if have.Used == 0 || (onlyContents && len(s.xattrs) == 0) {
+		return lists, nil, nil
+	}
+	acl, err := billyfs.Call[*fsop.GetACLResult](r.call, &fsop.GetACL{Object: handle(have)})
+	if err != nil {
+		return lists, nil, err
+	}
+	xattrs, err := billyfs.Call[*fsop.ListXattrsResult](r.call, &fsop.ListXattrs{Object: handle(have)})
+	if err != nil {
+		return lists, nil, err
+	}
+	return beyondMode(acl.ACLs), xattrs.Names, nil
+}
+
+// update handles a file whose attributes alone differ.
+func (r *run) update(at place, s *source, changes []fsop.Args) error {
+	if r.Mode == Check {
+		return errAttributes
+	}
+	r.Changed.add(1, 0)
+	if r.Mode == DryRun {
+		r.need(at, 0, s.attrSpace())
+		return nil
+	}
+	return r.apply(s, changes)
+}
+
+func (r *run) apply(s *source, changes []fsop.Args) error {
+	for _, change := range changes {
+		result, err := billyfs.Call[*fsop.SetAttrResult](r.call, change)
+		if err != nil {
+			return err
+		}
+		after := result.Wcc.After
+		if change.Kind() != fsop.KindSetAttr || s.matches(after) {
+			continue
+		}
+		// Setting the owner has cleared the set-id bits. The guard fails if that owner has written since.
+		err = r.do(&fsop.SetAttr{Object: handle(after), Set: fsop.SetAttrs{Mode: &s.Mode}, Guard: &after.Ctime})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
