@@ -77,7 +77,7 @@ bfsd() { "$0" "$@"; }
 COMP_WORDS=(bfsd $1); COMP_CWORD=$((${#COMP_WORDS[@]} - 1))
 _bfsd; echo "${COMPREPLY[*]}"`
 	for typed, want := range map[string]string{
-		"sna": "snapshot", "snapshot res": "restore", "export-policy c": "close", "snapshot delete --dry": "--dry-run",
+		"sna": "snapshot", "snapshot res": "restore", "export-policy c": "close convert", "snapshot delete --dry": "--dry-run",
 		"mi": "mirror", "mirror --ev": "--every", "fsck --mi": "--mirror",
 	} {
 		if got := outputOf(t, "bash", "-c", script, testbin.Bfsd(t), typed); got != want+"\n" {
