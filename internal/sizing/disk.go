@@ -19,9 +19,8 @@ const (
 // RoomFor returns how many bytes of files fit into a store that may take share bytes of disk, with
 // a log of at most log bytes.
 func RoomFor(share, log uint64) uint64 {
-	// Records are in the write-ahead log and, until they are dropped, in tables too. On a disk too
-	// small for that, the log gets half: it only fills up if 2K full batches follow each other.
-	share -= min(2*log, share/2)
+	// On a small disk the log gets half: it only fills up if full batches follow each other.
+	share -= min(log, share/2)
 	room := share / rewriteFactor
 	if share > rewriteMost {
 		room = max(room, (share-rewriteMost)/8*7) // an eighth holds outdated pages
@@ -32,12 +31,16 @@ func RoomFor(share, log uint64) uint64 {
 // diskFor is the inverse of RoomFor.
 func diskFor(size, log uint64) uint64 {
 	files := min(size*rewriteFactor, (size+6)/7*8+rewriteMost)
-	return files + min(2*log, files)
+	return files + min(log, files)
 }
 
-// LogBytes is the maximum size of the log: the records of two checkpoint intervals.
+// LogBytes is the most disk space that the log takes.
 func LogBytes(t *config.Tunables) uint64 {
-	return 2 * t.CheckpointInterval * uint64(t.BatchBytes)
+	const ( // in checkpoint intervals
+		records = 2 * 2 // the window, in the write-ahead log and in tables
+		kept    = 1     // pages below the window, for peers that lag (store.KeepRuns)
+	)
+	return (records + kept) * t.CheckpointInterval * uint64(t.BatchBytes)
 }
 
 // shortestInterval is the smallest result of CheckpointInterval, because checkpoints cost time.
@@ -52,7 +55,7 @@ func CheckpointInterval(t *config.Tunables, dir string, replicas int) uint64 {
 	}
 	one := *t
 	one.CheckpointInterval = 1
-	return min(t.CheckpointInterval, max(shortestInterval, free/uint64(replicas)/(8*LogBytes(&one))))
+	return min(t.CheckpointInterval, max(shortestInterval, free/uint64(replicas)/(4*LogBytes(&one))))
 }
 
 // existing returns dir or its nearest existing ancestor.

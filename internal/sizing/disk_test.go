@@ -49,3 +49,11 @@ func TestTheDefaultSizeFitsIntoHalfOfTheDisk(t *testing.T) {
 		t.Errorf("with %s free, the default size needs %s", terminal.Size(free), terminal.Size(need))
 	}
 }
+
+func TestTheAdvisedDiskHoldsThePagesKeptForPeers(t *testing.T) {
+	const size, window, kept = 16 << 30, 256 << 20, 128 << 20
+	tunables := config.DefaultTunables()
+	if got := diskFor(size, LogBytes(&tunables)) - diskFor(size, 0); got < 2*window+kept {
+		t.Errorf("the log gets %s, want %s", terminal.Size(got), terminal.Size(2*window+kept))
+	}
+}

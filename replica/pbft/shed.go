@@ -36,6 +36,16 @@ func (b *batch) place(runs []wire.Run) {
 	}
 }
 
+// runBytes bounds what the runs of a slot take in the log.
+func (s *slot) runBytes() (bytes int) {
+	for _, b := range s.contents {
+		if b.runs != nil {
+			bytes += b.bytes
+		}
+	}
+	return bytes
+}
+
 // logPages records an adopted batch with pages before it executes, not only before its checkpoint,
 // so that the service gets their runs.
 func (c *Core) logPages(s *slot, b *batch, out *Effects) {

@@ -140,3 +140,19 @@ func TestARepairThatPrecedesStubsEndsAtTheNextCheckpoint(t *testing.T) {
 		t.Errorf("it has fetched the checkpoints %v", fetched)
 	}
 }
+
+// One large request stays for backlogs, and many writes of single pages follow it.
+func TestAnOldSlotKeepsNoMoreRunsThanOneIntervalHas(t *testing.T) {
+	const interval, fullBatch, fit = 4, 1 << 20, 4 << 20 / wire.PageSize
+	w := newWindow(0, 2*interval, 4)
+	for seq := wire.Seq(1); seq <= fit+1; seq++ {
+		s := w.slot(seq)
+		s.decided = true
+		s.contents = []*batch{{bytes: wire.PageSize, runs: make([]wire.Run, 1)}}
+		w.advance(seq)
+		w.trimOld(fullBatch, func(s *slot) bool { return s.seq == 1 })
+		if kept := seq - w.old[0].seq + 1; kept > fit || (seq < fit && kept != seq) {
+			t.Fatalf("after %d pages the log keeps %d, and has space for %d", seq, kept, fit)
+		}
+	}
+}

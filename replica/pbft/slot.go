@@ -46,6 +46,8 @@ type slot struct {
 
 	contents []*batch    // the batches whose content is known
 	wanted   wire.Digest // a batch that a new primary needs for its NEW-VIEW (A3)
+
+	pinned int // bytes of later, dropped slots that the log keeps while this one is in window.old
 }
 
 // vote is one replica's vote on a slot.

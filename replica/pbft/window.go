@@ -41,12 +41,13 @@ func (w *window) retire(s *slot) {
 // trimOld applies the bounds of old. wanted says which of the older slots may stay.
 func (w *window) trimOld(fullBatch int, wanted func(*slot) bool) {
 	size := len(w.slots)
-	w.old = slices.DeleteFunc(w.old, func(s *slot) bool { return s.seq+wire.Seq(size) <= w.low && !wanted(s) })
+	w.dropUnwanted(wanted)
 	room := size / 2 * fullBatch
 	for i, s := range slices.Backward(w.old) {
 		for _, b := range s.contents {
 			room -= b.bytes
 		}
+		room -= s.pinned
 		if len(w.old)-i > size {
 			room -= slotBytes
 		}
@@ -55,6 +56,21 @@ func (w *window) trimOld(fullBatch int, wanted func(*slot) bool) {
 			return
 		}
 	}
+}
+
+// dropUnwanted drops the unwanted old slots before the last L. The log keeps all runs from the oldest
+// slot on (Core.Oldest), so the runs of a dropped slot count towards the one before it.
+func (w *window) dropUnwanted(wanted func(*slot) bool) {
+	kept := w.old[:0]
+	for _, s := range w.old {
+		if s.seq+wire.Seq(len(w.slots)) > w.low || wanted(s) {
+			kept = append(kept, s)
+		} else if len(kept) > 0 {
+			kept[len(kept)-1].pinned += s.pinned + s.runBytes()
+		}
+	}
+	clear(w.old[len(kept):])
+	w.old = kept
 }
 
 // high is the high water mark H.
