@@ -76,7 +76,10 @@ type blocks struct {
 	path    string
 	cut     bool // at Open the file ended before a block of the checkpoint, so a start must not take the pages for granted
 
+	// Linux reports a failed write once to each open file. If the log and a checkpoint synced the same
+	// one, either could take the other's error, and the other would count lost pages as durable.
 	file    vfs.File // set before on
+	logFile vfs.File // the same file, only for the log's syncs; nil if the store is read-only
 	on      atomic.Bool
 	written atomic.Uint64 // bytes
 }
@@ -103,6 +106,9 @@ func (s *Store) openBlocks(readOnly bool) (err error) {
 	} else if b.file, err = s.fs.OpenReadWrite(b.path, vfs.WriteCategoryUnspecified); err == nil {
 		hole.WriteInPlace(b.file)
 		err = syncDir(s.fs, s.dir)
+	}
+	if err == nil && !readOnly {
+		b.logFile, err = s.fs.OpenReadWrite(b.path, vfs.WriteCategoryUnspecified)
 	}
 	if err == nil {
 		size, err = b.size()
@@ -155,7 +161,10 @@ func (b *blocks) write(places []place, pages []byte) error {
 	return nil
 }
 
+// sync is for checkpoints and repairs, of which one runs at a time.
 func (b *blocks) sync() error { return b.vital(b.file.SyncData()) }
+
+func (b *blocks) syncLog() error { return b.vital(b.logFile.SyncData()) }
 
 // uncache drops the kernel's copy of synced pages. They would displace what is read, and the next write is faster with the memory of this one.
 func (b *blocks) uncache(places []place) {
@@ -225,9 +234,11 @@ func (b *blocks) bytes() uint64 {
 	return uint64(size)
 }
 
-func (b *blocks) close() error {
-	if b.file == nil {
-		return nil
+func (b *blocks) close() (err error) {
+	for _, f := range []vfs.File{b.file, b.logFile} {
+		if f != nil {
+			err = errors.Join(err, f.Close())
+		}
 	}
-	return b.file.Close()
+	return err
 }

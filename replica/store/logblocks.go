@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -121,13 +122,22 @@ func (s *Store) writeRuns(groups []*Group) error {
 	if !wrote || s.durability == OS {
 		return nil
 	}
-	err := s.blocks.sync()
+	return s.blocks.syncLog()
+}
+
+// Uncache drops the kernel's copy of the pages of committed groups. Commit leaves that to its caller,
+// who first sends what has waited for the commit.
+func (s *Store) Uncache(groups ...*Group) {
+	hasPages := slices.ContainsFunc(groups, func(g *Group) bool { return len(*g.runs) > 0 })
+	if !hasPages || s.durability == OS {
+		return
+	}
+	runtime.Gosched() // with a single processor, the links would wait for the system calls
 	for _, g := range groups {
 		for _, run := range *g.runs {
 			s.blocks.uncache(run.places)
 		}
 	}
-	return err
 }
 
 // add notes a run whose record is in the database.

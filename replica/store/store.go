@@ -191,7 +191,7 @@ func (s *Store) Cut() (*Group, error) {
 }
 
 // Commit makes groups as durable as the setting promises, with one sync, and one before it if they have pages. The groups must not be used
-// again.
+// again, except for Uncache.
 func (s *Store) Commit(groups ...*Group) error {
 	if err := s.writeRuns(groups); err != nil {
 		return fmt.Errorf("writing the log: %w", err)

@@ -234,6 +234,7 @@ func (o *Outbox) run() {
 		o.held -= bytes
 		o.wake.Broadcast()
 		o.mu.Unlock()
+		o.store.Uncache(groups...)
 	}
 }
 
