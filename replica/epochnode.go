@@ -182,7 +182,7 @@ func (e *epochNode) startJobs() {
 	e.giving = transfer.NewGiver((&giver{incarnation: e.incarnation, net: e.net, states: states, start: e.cluster.Epoch.Start()}).giveState)
 	e.repair = repair.New(repair.Config{
 		Self: e.self, Peers: e.net.peers, Done: e.stopped, Now: e.now, Send: e.net.send,
-		Waiting: e.in.Drop, Began: mends.lost, Ended: mends.rewrite,
+		Waiting: e.in.Drop, Began: mends.lost, Ended: mends.asked,
 		Root: func() wire.Digest {
 			stable, _ := states.Newest()
 			return stable.At.Root
@@ -231,6 +231,9 @@ func (e *epochNode) receive(from wire.Principal, frame []byte, in *buffer.Buffer
 			in = nil // it may keep them
 		}
 		e.fetch.deliver(m, in)
+	case *wire.RequestBody:
+		e.repair.DeliverRequests(m)
+		e.in.Put(from, v)
 	case *wire.Rules:
 		e.driver.HearRules(m)
 	default:

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"bfsd/replica/internal/repair"
 	"bfsd/replica/pbft"
 	"bfsd/replica/wire"
 )
@@ -69,7 +70,7 @@ func (d *Driver) perform(r *wire.Request, run wire.Run, choice []byte) (result [
 		return d.service.RefuseKey(r.Op), true
 	}
 	pages := r.Pages()
-	pages.Run = run
+	pages.Run = repair.RunOf(r, run)
 	return d.service.ExecutePaged(r.Client, r.Op, pages, choice), false
 }
 

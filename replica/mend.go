@@ -5,7 +5,9 @@ import (
 	"errors"
 	"sync"
 	"sync/atomic"
+	"time"
 
+	"bfsd/internal/tree"
 	"bfsd/replica/internal/repair"
 	"bfsd/replica/store"
 	"bfsd/replica/wire"
@@ -26,6 +28,8 @@ type mends struct {
 	queued bool       // the worker will write damaged pages again, because of
 	key    []byte     // this one, if it is known
 	why    error
+
+	reported time.Time // when damage to the log was last reported
 }
 
 // Pairs implements PageStore.
@@ -47,6 +51,29 @@ func (m *mends) lost(key []byte, why error) {
 	m.log.Debug("the disk has lost a page of a file; the other replicas are asked for it", "replica", m.self, "key", hex.EncodeToString(key), "err", why)
 }
 
+// reportInterval is the least time between two reports of pages that the log has lost.
+const reportInterval = time.Minute
+
+// asked follows each try to fetch a page. A page of the log needs no rewrite: it stays in memory
+// until the next checkpoint writes it.
+func (m *mends) asked(key []byte, why error) {
+	if !errors.Is(why, tree.ErrNotInLog) {
+		m.rewrite(key, why)
+		return
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if time.Since(m.reported) >= reportInterval {
+		m.reported = time.Now()
+		m.report(why)
+	}
+}
+
+func (m *mends) report(why error) {
+	m.log.Error("the disk has lost or changed pages of files, which now come from the other replicas; see the kernel's log, and replace the disk if that goes on",
+		"replica", m.self, "err", why)
+}
+
 // rewrite makes the worker write the pages of a damaged table again; key is one of them, if it is known. It is safe on any goroutine, and
 // uses no store itself.
 func (m *mends) rewrite(key []byte, why error) {
@@ -62,8 +89,7 @@ func (m *mends) rewrite(key []byte, why error) {
 	if queued {
 		return
 	}
-	m.log.Error("the disk has lost or changed pages of files, which now come from the other replicas; see the kernel's log, and replace the disk if that goes on",
-		"replica", m.self, "err", why)
+	m.report(why)
 	m.worker.jobs.Do(func() {
 		m.mu.Lock()
 		key, why := m.key, m.why

@@ -60,9 +60,6 @@ func (e *LostPageError) LostPage() []byte { return e.Key.Append(nil) }
 // Unwrap returns the reason.
 func (e *LostPageError) Unwrap() error { return e.Err }
 
-// ErrNotInLog says that the log does not give a page which no checkpoint has yet.
-var ErrNotInLog = errors.New("the log does not give it as it was")
-
 var errNowhere = errors.New("no stored state has it as it was")
 
 // readAhead is how many pages are read from the store at a time if all of them are needed.
@@ -144,7 +141,7 @@ func (r Reader) mend(n *node, why error) (page *[ValueMax]byte, again bool) {
 	}
 	page = newPage(encoding[1+pairHead:])
 	n.page.Store(page)
-	n.run.Store(nil)     // the checkpoint must not take over a damaged block
+	n.replaceRun(page)
 	if n.stored.Load() { // else this is the only copy, and markStored admits it
 		r.pages.admit([]*node{n})
 	}
@@ -180,8 +177,8 @@ func (r Reader) find(n *node, last Key) (page *[ValueMax]byte, err error) {
 			return page != nil && len(came) < readAhead
 		})
 		if page == nil && (err != nil || older == 0) {
-			if n.run.Load() != nil {
-				return nil, errors.Join(ErrNotInLog, err)
+			if run := n.run.Load(); run != nil {
+				return r.readAlone(n, run)
 			}
 			return nil, cmp.Or(err, errNowhere)
 		}

@@ -37,8 +37,8 @@ type Config struct {
 	Began, Ended func(key []byte, why error)
 }
 
-// Fetcher fetches lost nodes, and returns only those that match their digests. Fetch and Deliver
-// are safe on any goroutine. No goroutine holds both turn and mu.
+// Fetcher fetches lost nodes, and returns only those that match their digests. Fetch, Deliver and
+// DeliverRequests are safe on any goroutine. turn is taken before mu.
 type Fetcher struct {
 	cfg  Config
 	stop <-chan struct{} // see StopAt
@@ -48,16 +48,18 @@ type Fetcher struct {
 	turn chan struct{}
 	from *peers.Table // by index in cfg.Peers
 
-	mu      sync.Mutex // guards the two maps
+	mu      sync.Mutex // guards the fields below
 	waiting map[wire.Digest]*request
-	missing map[wire.Digest]absence // of the pages that could not be had lately
+	missing map[wire.Digest]absence  // of the pages that could not be had lately
+	asked   map[question]time.Time   // when each unanswered question was sent
+	fetched []map[wire.Digest][]byte // the leaves of the last requests that came, oldest first
 }
 
 // New makes a Fetcher. All fields of c must be set.
 func New(c Config) *Fetcher {
 	return &Fetcher{
 		cfg: c, turn: make(chan struct{}, 1), from: peers.New(len(c.Peers)),
-		waiting: map[wire.Digest]*request{}, missing: map[wire.Digest]absence{},
+		waiting: map[wire.Digest]*request{}, missing: map[wire.Digest]absence{}, asked: map[question]time.Time{},
 	}
 }
 
@@ -83,7 +85,9 @@ func (f *Fetcher) patient(digest wire.Digest, now time.Time) bool {
 
 // request is a tree node that is being fetched.
 type request struct {
+	why   error             // the disk's
 	heard chan wire.Message // DATA and META-DATA
+	leaf  chan []byte       // the node from a fetched request; it holds one, and senders hold mu
 	ended chan struct{}
 	node  []byte // this and again are valid once ended is closed
 	again bool
@@ -99,17 +103,15 @@ func (f *Fetcher) Fetch(key []byte, digest wire.Digest, why error) (node []byte,
 		<-w.ended
 		return w.node, w.again
 	}
-	w = &request{heard: make(chan wire.Message, len(f.cfg.Peers)), ended: make(chan struct{})}
+	w = &request{why: why, heard: make(chan wire.Message, len(f.cfg.Peers)), leaf: make(chan []byte, 1), ended: make(chan struct{})}
 	f.waiting[digest] = w
+	f.offerFetched(digest, w)
 	f.cfg.Waiting(true) // the loop may need the page, and an answer must not wait behind messages for the loop
 	f.mu.Unlock()
 	f.cfg.Began(key, why)
 	f.turn <- struct{}{}
-	w.node, w.again = f.askAll(key, digest, w.heard)
+	w.node, w.again = f.askAll(key, digest, w)
 	<-f.turn
-	if w.node == nil && !w.again && errors.Is(why, tree.ErrNotInLog) {
-		w.again = f.pause() // the others have it in their next checkpoint, unless the disk is back before
-	}
 	f.mu.Lock()
 	if w.node != nil {
 		delete(f.missing, digest)
@@ -124,26 +126,18 @@ func (f *Fetcher) Fetch(key []byte, digest wire.Digest, why error) (node []byte,
 	return w.node, w.again
 }
 
-// pause waits between two tries, and reports false if the replica stops.
-func (f *Fetcher) pause() bool {
-	select {
-	case <-time.After(answerTimeout):
-		return true
-	case <-f.stop:
-	case <-f.cfg.Done:
-	}
-	return false
-}
-
 // askAll asks one replica after the other for a node, those last that have failed lately. If one of
 // them did not answer, it is worth another try. The caller holds turn.
-func (f *Fetcher) askAll(key []byte, digest wire.Digest, heard <-chan wire.Message) (node []byte, again bool) {
+func (f *Fetcher) askAll(key []byte, digest wire.Digest, w *request) (node []byte, again bool) {
+	if len(w.leaf) > 0 {
+		return <-w.leaf, false
+	}
 	clock := f.cfg.Now
 	for asked := make([]bool, len(f.cfg.Peers)); slices.Contains(asked, false); {
 		began := clock()
 		i, _ := f.from.Choose(began, 0, func(i int) bool { return !asked[i] })
 		asked[i] = true
-		node, err := f.ask(f.cfg.Peers[i], key, digest, heard)
+		node, err := f.ask(f.cfg.Peers[i], key, digest, w)
 		switch {
 		case node != nil:
 			f.from.Took(i, clock()-began, int64(answerTimeout/10), clock())
@@ -159,17 +153,22 @@ func (f *Fetcher) askAll(key []byte, digest wire.Digest, heard <-chan wire.Messa
 
 var errLate, errStopped = errors.New("no answer in time"), errors.New("the replica stops")
 
-// ask asks one replica for a node. Both results are nil if it says that it has none. The caller
-// holds turn.
-func (f *Fetcher) ask(to wire.Principal, key []byte, digest wire.Digest, heard <-chan wire.Message) ([]byte, error) {
+// ask asks one replica for a node. Both results are nil if it says that it has none. A page of the log
+// is never given up so: it comes with its request, or with the next checkpoint. The caller holds turn.
+func (f *Fetcher) ask(to wire.Principal, key []byte, digest wire.Digest, w *request) ([]byte, error) {
 	root := f.cfg.Root() // without one, the answer names a state that the other one has
 	send := func() {     // the root tells the answer from one to a state transfer (transfer.Download)
 		f.cfg.Send(to, wire.Encode(&wire.Fetch{Replica: f.cfg.Self, Root: root, Digests: []wire.Digest{root, wire.Place(key), digest}}))
 	}
 	send()
+	if writer := writerOf(w.why); writer != (wire.Digest{}) {
+		f.askLog(to, writer)
+	}
 	for late := time.After(answerTimeout); ; {
 		select {
-		case answer := <-heard:
+		case node := <-w.leaf:
+			return node, nil
+		case answer := <-w.heard:
 			switch a := answer.(type) {
 			case *wire.Data:
 				ours := a.Replica == wire.ReplicaID(to.ID) && a.Root == root
@@ -180,7 +179,7 @@ func (f *Fetcher) ask(to wire.Principal, key []byte, digest wire.Digest, heard <
 					}
 					ours = ours && i == 0 && d == root // else it is for another page, or for a state transfer
 				}
-				if ours {
+				if ours && !errors.Is(w.why, tree.ErrNotInLog) {
 					return nil, nil
 				}
 			case *wire.MetaData:
