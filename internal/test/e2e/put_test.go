@@ -17,7 +17,7 @@ import (
 const everyKind = `mkdir -p lists/d closed/inner shared/plain empty
 for name in ' a b ' -rf '*' 'back\slash' "$(printf 'new\nline\033[2J\377')" ünï .hidden $(printf %0255d 0); do echo "$name" >"./$name"; done
 echo one >f; : >nothing; echo >closed/inner/f; echo >program; echo >unreadable; echo >lists/d/before; : >lists/d/nothing; echo >lists/f
-ln -s f link; ln -s /etc absolute; ln -s loop loop; mkfifo fifo lists/fifo; mknod char c 1 3; mknod block b 259 70000
+ln -s f link; ln -s /etc absolute; ln -s ./loop loop; mkfifo fifo lists/fifo; mknod char c 1 3; mknod block b 259 70000
 perl -MSocket -e 'socket S, AF_UNIX, SOCK_STREAM, 0; bind S, pack_sockaddr_un "socket" or die'
 ln f link fifo closed; ln f shared
 seq 400000 >large; truncate -s 3M sparse; echo middle >>sparse; truncate -s 6M sparse hole
@@ -141,7 +141,8 @@ mount --bind /run/exports /etc/exports; exportfs -r; cd /mnt/disk
 func TestPutCopiesUsrShare(t *testing.T) {
 	tier.Hours(t)
 	m, tree := newMover(t, "desk,mover"), tier.Stretch("/usr/share/perl", "/usr/share")
-	t.Log(m.bfsd("put --key", harness.KeyPath(m.dir, 101), tree, "/share"))
+	ctx := kit.Within(t, m.Lifetime()) // the tree may have any size, so the usual deadline is too short
+	t.Log(kit.Output(t, m.Command(ctx, "put", "--config", m.config(), "--key", harness.KeyPath(m.dir, 101), tree, "/share")))
 	if out := m.sh("rsync -aHAXSnci --numeric-ids --delete " + tree + "/ /mnt/bfsd/share/"); out != "" {
 		t.Errorf("the copy differs:\n%.4000s", out)
 	}
