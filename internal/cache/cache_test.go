@@ -193,3 +193,31 @@ func TestNothingIsLearnedUnderEarlierRules(t *testing.T) {
 		t.Errorf("three reads cost %d calls at the next level", calls)
 	}
 }
+
+// Replicas that read a directory from their disks answer late, and other users go on meanwhile.
+func TestARemovalSpoilsNoAnswerAboutOtherFiles(t *testing.T) {
+	w := newWorld(t, 1, nil)
+	dir, files := w.fill("dir", 20)
+	trash, _ := w.fill("trash", 2*len(files))
+	w.use(&fsstate.Lookup{Dir: trash, Name: "file0"})
+	removed := 0
+	w.c.call = func(ctx context.Context, op *fsstate.Op, unordered bool) (Reply, error) {
+		r, err := w.read(ctx, op, unordered)
+		c := &inFlight{op: &fsstate.Op{Args: &fsstate.Remove{Dir: trash, Name: fmt.Sprint("file", removed)}}}
+		removed++
+		w.begin(c)
+		w.execute()
+		w.endBatch()
+		w.c.settle(c.op, c.touches, &c.out, nil)
+		w.changes = nil
+		return r, err
+	}
+	calls := w.callsOf(func() {
+		for i := range files {
+			w.use(&fsstate.Lookup{Dir: dir, Name: fmt.Sprint("file", i)})
+		}
+	})
+	if calls != 1 {
+		t.Errorf("%d lookups in one directory cost %d calls, want 1", len(files), calls)
+	}
+}

@@ -33,6 +33,9 @@ type Ledger struct {
 	now    int64 // as far as the Holder has told, for entry.used
 	newest Place // of the changes to known objects
 	floor  Place // objects that are not known may have changed up to here
+	// dropped raises the floor for the objects of one class, by their number modulo dropClasses. With
+	// one floor for all, each removal would make all answers in flight useless.
+	dropped map[Object]Place
 
 	changing map[Object]int           // by how many changes in flight
 	flying   int                      // changes in flight
@@ -53,6 +56,9 @@ type entry struct {
 
 // entryBytes is about the memory that a Ledger takes for an object.
 const entryBytes = 224
+
+// dropClasses is far more than the objects that a client drops during one call.
+const dropClasses = 1 << 13
 
 const (
 	// unclearMax bounds the unclear changes that are kept for a slot. After more of them, anything may be changing.
@@ -151,7 +157,7 @@ func (l *Ledger) Changing(o Object) bool { return l.changing[o] > 0 || l.changin
 // Changed judges the effect of a change on an object. If the verdict is Apply, the cache has to take
 // it, or to drop the object.
 func (l *Ledger) Changed(o Object, at Place) Verdict {
-	if l.known[o] == nil && !l.floor.before(at) {
+	if l.known[o] == nil && !l.floorOf(o).before(at) {
 		return Ignore
 	}
 	e := l.entry(o)
@@ -168,7 +174,7 @@ func (l *Ledger) Changed(o Object, at Place) Verdict {
 
 // Learn reports whether the cache may take an object as the state at a place has it.
 func (l *Ledger) Learn(o Object, at Place) bool {
-	if at.before(l.floor) {
+	if at.before(l.floorOf(o)) {
 		return false
 	}
 	e := l.entry(o)
@@ -185,12 +191,15 @@ func (l *Ledger) Learn(o Object, at Place) bool {
 // one's change recalls it. A change in flight that the part may show will be Missed.
 func (l *Ledger) LearnPart(o Object, at Place) bool {
 	e := l.known[o]
-	if e == nil || e.void || at.before(l.floor) || at.before(e.since) || at.before(e.own) {
+	if e == nil || e.void || at.before(l.floorOf(o)) || at.before(e.since) || at.before(e.own) {
 		return false
 	}
 	l.advance(e, at)
 	return true
 }
+
+// floorOf returns the place up to which an object may have changed without a trace in its entry.
+func (l *Ledger) floorOf(o Object) Place { return later(l.floor, l.dropped[o%dropClasses]) }
 
 func (l *Ledger) advance(e *entry, at Place) {
 	e.void, e.changed = false, later(e.changed, at)
@@ -231,7 +240,7 @@ func (l *Ledger) Void(o Object) {
 // Drop records that the cache has dropped an object, and forgets the object.
 func (l *Ledger) Drop(o Object) {
 	if e := l.known[o]; e != nil {
-		l.floor = later(l.floor, e.changed)
+		l.dropped[o%dropClasses] = later(l.floorOf(o), e.changed)
 		e.unlink()
 		delete(l.known, o)
 	}
@@ -242,6 +251,7 @@ func (l *Ledger) Drop(o Object) {
 func (l *Ledger) Clear(upTo Place) {
 	l.floor = later(l.floor, later(l.newest, upTo))
 	l.known = make(map[Object]*entry)
+	l.dropped = make(map[Object]Place) // none is later than newest
 	l.ring.older, l.ring.newer = &l.ring, &l.ring
 }
 

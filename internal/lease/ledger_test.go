@@ -21,3 +21,26 @@ func TestManyUnclearChangesTakeLittleMemory(t *testing.T) {
 		t.Error("the next change in their slot has not ended them")
 	}
 }
+
+func TestADroppedObjectKeepsItsFloorInBoundedMemory(t *testing.T) {
+	l := new(Ledger)
+	l.Init(Place{})
+	l.Learn(1+dropClasses, After(3))
+	l.Changed(1, Place{9, 0})
+	l.Drop(1)
+	l.Drop(1 + dropClasses)
+	if l.Learn(1, After(8)) || l.Changed(1, Place{8, 0}) != Ignore {
+		t.Error("an earlier state of the dropped object was taken")
+	}
+	for o := range Object(2 * dropClasses) {
+		l.Learn(o, After(10))
+		l.Drop(o)
+	}
+	if len(l.dropped) > dropClasses {
+		t.Errorf("%d floors", len(l.dropped))
+	}
+	l.Clear(Place{})
+	if l.Learn(1, After(9)) {
+		t.Error("Clear has lowered a floor")
+	}
+}
