@@ -197,11 +197,13 @@ func (r Reader) Count(lo, hi Key) (count uint64) {
 	if n.slot().within(lo, hi) {
 		return n.count
 	}
-	if from, to := n.slot().digitsIn(lo, hi); from > to {
+	from, to := n.slot().digitsIn(lo, hi)
+	if from > to {
 		return 0
 	}
-	for i := range 16 { // also those outside the range: callers count to load what a change will need
-		count += Reader{root: r.child(n, i), access: r.access}.Count(lo, hi)
+	kids := r.access.children(n) // also those outside the range: callers count to load what a change will need
+	for _, kid := range kids[from : to+1] {
+		count += Reader{root: kid, access: r.access}.Count(lo, hi)
 	}
 	return count
 }
