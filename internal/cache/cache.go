@@ -174,7 +174,7 @@ func (c *Cache) try(op *fsstate.Op) (result fsstate.Result, learn fsstate.Args, 
 // changing reports whether this front end's changes in flight may touch an object. They name objects,
 // or entries of directories.
 func (c *Cache) changing(o fsstate.Relative) bool {
-	return o.Parent == 0 || c.leases.Changing(o.Ino) || c.leases.Changing(o.Parent)
+	return o.Parent == 0 || c.leases.Changing(o.Ino) || c.leases.Changing(inside(o.Parent))
 }
 
 // dropStale drops those of some objects that no other call has learned again meanwhile.

@@ -221,3 +221,18 @@ func TestARemovalSpoilsNoAnswerAboutOtherFiles(t *testing.T) {
 		t.Errorf("%d lookups in one directory cost %d calls, want 1", len(files), calls)
 	}
 }
+
+func TestANewNameInFlightLeavesItsNeighborsInTheCache(t *testing.T) {
+	w := newWorld(t, 1, nil)
+	dir, files := w.fill("dir", 1)
+	w.stat(dir, files[0])
+	w.begin(&inFlight{op: &fsstate.Op{Args: &fsstate.Mkdir{Dir: dir, Name: "new"}}})
+	w.begin(&inFlight{op: &fsstate.Op{Args: &fsstate.Create{Dir: dir, Name: "file0", How: fsstate.Guarded}}})
+	if ofFile, ofDir := w.stat(files[0]), w.stat(dir); ofFile != 0 || ofDir != 1 {
+		t.Errorf("the file costs %d calls and its directory %d, want 0 and 1", ofFile, ofDir)
+	}
+	w.begin(&inFlight{op: &fsstate.Op{Args: &fsstate.Create{Dir: dir, Name: "file0", How: fsstate.Unchecked}}})
+	if w.stat(files[0]) != 1 {
+		t.Error("the cache answers about a file that may have been truncated")
+	}
+}

@@ -10,7 +10,7 @@ import (
 
 // Change has the group execute a change, and applies it before its result is known to anybody.
 func (c *Cache) Change(ctx context.Context, op *fsstate.Op) (Reply, error) {
-	touches := op.Touches()
+	touches := touchesOf(op)
 	c.leases.Lock()
 	c.leases.Begin(touches)
 	c.leases.Unlock()
@@ -18,6 +18,32 @@ func (c *Cache) Change(ctx context.Context, op *fsstate.Op) (Reply, error) {
 	c.settle(op, touches, &r.Outcome, err)
 	c.called()
 	return r, err
+}
+
+// inside stands for all inodes that a directory has, among the objects of changes in flight.
+func inside(dir uint64) lease.Object { return dir | 1<<63 }
+
+// touchesOf returns what the cache must not answer about while a change is in flight.
+func touchesOf(op *fsstate.Op) []lease.Object {
+	touches := op.Touches()
+	if onlyAdds(op.Args) {
+		return touches
+	}
+	for _, ino := range touches {
+		touches = append(touches, inside(ino))
+	}
+	return touches
+}
+
+// onlyAdds reports whether a change makes an inode, and leaves the others in its directory alone.
+func onlyAdds(args fsstate.Args) bool {
+	switch a := args.(type) {
+	case *fsstate.Mkdir, *fsstate.Symlink, *fsstate.Mknod:
+		return true
+	case *fsstate.Create:
+		return a.How != fsstate.Unchecked // which may truncate
+	}
+	return false
 }
 
 // clarify ends the doubt about a change whose user has stopped waiting. It makes a change without an

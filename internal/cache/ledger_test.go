@@ -191,7 +191,11 @@ func (w *world) changing() fsstate.Args {
 		if w.IntN(2) == 0 {
 			set.Size = &size
 		}
-		return &fsstate.Create{Dir: w.handle(), Name: w.name(), Set: set}
+		create := &fsstate.Create{Dir: w.handle(), Name: w.name(), Set: set}
+		if mode%4 == 0 {
+			create.How = fsstate.Guarded
+		}
+		return create
 	case 2:
 		return &fsstate.Mkdir{Dir: w.handle(), Name: w.name(), Set: fsstate.SetAttrs{Mode: &mode}}
 	case 3:
@@ -255,7 +259,7 @@ func (w *world) send() {
 }
 
 func (w *world) begin(c *inFlight) {
-	c.touches, c.out.Watch = c.op.Touches(), w.c.leases.Expect()
+	c.touches, c.out.Watch = touchesOf(c.op), w.c.leases.Expect()
 	w.c.leases.Begin(c.touches)
 	w.changes = append(w.changes, c)
 }
