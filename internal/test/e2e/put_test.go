@@ -120,7 +120,7 @@ func TestThePageOnMovingInWorksWithKnfsd(t *testing.T) {
 	m := newMover(t, "desk")
 	m.startKnfsd(m.guest, "")
 	m.sh(`echo '/mnt/disk -fsid=0,no_subtree_check 10.99.0.0/255.255.255.0(rw,no_root_squash) @guests' >/run/exports
-mount --bind /run/exports /etc/exports; exportfs -r; cd /mnt/disk
+mount --bind /run/exports /etc/exports; exportfs -r; cd /mnt/disk; ln -s lists door
 ` + everyKind)
 	here := strings.NewReplacer("old.example:/home", m.guest.Address()+":/", "/home", "/mnt/disk", "ssh root@old.example ", "",
 		"bfsd bench", "bfsd bench --scale 1 --runs 1 --phases MakeDir")
@@ -131,11 +131,12 @@ mount --bind /run/exports /etc/exports; exportfs -r; cd /mnt/disk
 	says(t, m.sh(blocks[0][1]), "needed at most")
 	m.sh(blocks[1][1])
 	m.sh("cd /mnt/disk; rm -r shared absolute; mv large moved; echo more >>lists/f; echo more >>f")
+	m.sh("cd /mnt/disk; rm sparse door; mkdir sparse door") // rsync must not delete through the old link
 	says(t, m.sh(blocks[2][1]), "files are equal")
 	m.same("/mnt/disk")
 	says(t, m.sh(blocks[3][1]+"bfsd export-policy show"), `line 1, "@guests": left out`, "10.99.0.0/24")
-	m.sh("cd /mnt/bfsd/mnt/disk; rm moved; echo later >new")
-	m.sh(blocks[4][1] + "grep later /mnt/disk/new; test ! -e /mnt/disk/moved")
+	m.sh("cd /mnt/bfsd/mnt/disk; rm moved; echo later >new; echo >/mnt/disk/.snapshot")
+	m.sh(blocks[4][1] + "grep later /mnt/disk/new; test -e /mnt/disk/.snapshot; test ! -e /mnt/disk/moved")
 }
 
 func TestPutCopiesUsrShare(t *testing.T) {
