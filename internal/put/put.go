@@ -6,7 +6,7 @@
 //   - Each step goes from an open directory, or a handle, to one name. No link is ever followed.
 //   - Data go only into new files. Until its last operation such a file belongs to root, and has
 //     mode 0 and the present time. So no user sees half of it, and the next run copies it again.
-//   - A directory gets its rights before its entries, and its time after them.
+//   - A directory gets its rights before its entries, but a wider mode and its time after them.
 //   - Nothing is remembered between runs.
 //
 // Memory grows only with the depth of the tree and the number of files with several names.

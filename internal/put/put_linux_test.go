@@ -7,7 +7,9 @@ import (
 	"os"
 	"os/exec"
 	"strings"
+	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -273,4 +275,69 @@ func TestAListOfNFS4NeverGivesMore(t *testing.T) {
 			t.Errorf("denied to %s: %q, want %q", denied, got, want)
 		}
 	}
+}
+
+func TestADirectoryOpensOnlyAfterItsFilesHaveClosed(t *testing.T) {
+	m := newMove(t, fsstate.Config{}, "mkdir -m 700 d; echo >d/secret")
+	m.must(Copy)
+	m.sh("chmod 600 d/secret; chmod 755 d")
+	m.before = func(context.Context, fsop.Args) error {
+		if m.attr("d").Mode != 0o700 && m.attr("d/secret").Mode != 0o600 {
+			return errors.New("everybody may read the secret")
+		}
+		return nil
+	}
+	m.must(Copy, Check)
+}
+
+func TestUnreadableFilesAreNamedAndKeepTheirCopies(t *testing.T) {
+	m := newMove(t, fsstate.Config{}, "chmod 755 . ..; echo >old")
+	m.must(Copy)
+	m.sh("echo more | tee old new fine; mkdir d; chmod 0 old new d")
+	if os.Geteuid() == 0 {
+		kit.Must(t, syscall.Seteuid(65534))
+		defer func() { kit.Must(t, syscall.Seteuid(0)) }()
+	}
+	for _, mode := range []Mode{DryRun, Copy} {
+		m.fails(mode, `/old": permission denied`, `/new": permission denied`, `/d": permission denied`, "3 of the files")
+	}
+	if m.attr("old").Size != 1 || m.attr("new") != nil || m.attr("fine") == nil {
+		t.Errorf("old: %v, new: %v, fine: %v", m.attr("old"), m.attr("new"), m.attr("fine"))
+	}
+}
+
+// One listing has all names, and those beyond the files in flight are opened after the removal.
+func TestVanishingFilesAreNamed(t *testing.T) {
+	m := newMove(t, fsstate.Config{}, fmt.Sprintf("touch $(seq %d)", filesInFlight+1))
+	remove := sync.OnceValue(exec.Command("find", m.from, "-type", "f", "-delete").Run)
+	m.before = func(_ context.Context, args fsop.Args) error {
+		if args.Kind() == fsop.KindCreate {
+			return remove()
+		}
+		return nil
+	}
+	m.fails(Copy, `": no such file`, "cannot be copied")
+	m.must(Copy, Check)
+}
+
+// overQuota refuses all data.
+type overQuota struct{ nfs.Backend }
+
+func (q overQuota) Invoke(ctx context.Context, op *fsop.Op) (fsop.Result, *fsop.Answer, error) {
+	if op.Args.Kind() == fsop.KindWrite {
+		return &fsop.WriteResult{Head: fsop.Head{Status: fsop.EDQUOT}}, nil, nil
+	}
+	return q.Backend.Invoke(ctx, op)
+}
+
+func TestAQuotaEndsTheRunWithAdvice(t *testing.T) {
+	m := newMove(t, fsstate.Config{}, "echo >f")
+	unlimited := m.files
+	m.files = overQuota{unlimited}
+	m.fails(Copy, `/f" exceeds a quota`, "bfsd quota show")
+	if a := m.attr("f"); a != nil {
+		t.Errorf("half a file is left: %+v", a)
+	}
+	m.files = unlimited
+	m.must(Copy, Check)
 }

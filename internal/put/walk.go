@@ -120,19 +120,28 @@ func (r *run) directory(at place, s *source, old *fsop.Attr) error {
 	if d.depth == 1 {
 		r.top = have
 	}
-	changes, err := r.changes(s, have)
+	meanwhile := *s
+	if old != nil && r.Mode == Copy { // the old mode may be all that protects outdated entries
+		meanwhile.Mode &^= 0o077 &^ old.Mode
+	}
+	opens := meanwhile.Mode != s.Mode
+	changes, err := r.changes(&meanwhile, have)
 	if err != nil {
 		return err
 	}
-	if old == nil || len(changes) > 0 {
-		err = r.update(at, s, changes)
+	if old == nil || opens || len(changes) > 0 {
+		err = r.update(at, &meanwhile, changes)
 	}
 	if err != nil && r.Mode != Check {
 		return err // its entries might be open to others
 	}
 	err = cmp.Or(r.visitAll(d), err)
-	if d.touched.Load() {
-		err = cmp.Or(err, r.do(&fsop.SetAttr{Object: d.target, Set: fsop.SetAttrs{Mtime: s.settings().Mtime}}))
+	last := fsop.SetAttrs{Mtime: s.settings().Mtime}
+	if opens {
+		last.Mode = &s.Mode
+	}
+	if opens || d.touched.Load() {
+		err = cmp.Or(err, r.do(&fsop.SetAttr{Object: d.target, Set: last}))
 	}
 	return err
 }
