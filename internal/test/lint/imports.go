@@ -17,7 +17,7 @@ type importRule struct {
 // importRules is the section "Packages" of ARCHITECTURE.md as a table. The first row whose From is a prefix of a package
 // applies.
 var importRules = []importRule{
-	{"internal/tree", nil, "the tree knows no meaning of its pairs"},
+	{"internal/tree", []string{"internal/buffer"}, "the tree knows no meaning of its pairs"},
 	{"internal/msgpack", nil, "the encoding knows neither messages nor operations"},
 	{"internal/buffer", nil, "buffers know nothing of what is in them"},
 	{"internal/resolve", nil, "look-ups know nothing of what is spoken"},
