@@ -30,6 +30,9 @@ linters:
     - usestdlibvars
     - wastedassign
   settings:
+    misspell:
+      ignore-rules:
+        - exportfs # the command of Linux's NFS server
     errcheck:
       exclude-functions:
         - (io.Closer).Close

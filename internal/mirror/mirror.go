@@ -19,7 +19,8 @@ import (
 // A crash costs a transfer at most this much.
 const (
 	saveEvery = 5 * time.Second
-	saveBytes = 8 * segmentSize
+	saveBytes = segmentSize
+	saveShare = 8 // or one in so many bytes of the run, if that is more: each save takes six syncs
 )
 
 // Mirror is a directory that is open for writing. Only one goroutine may use it. After an error of
@@ -130,7 +131,7 @@ func (m *Mirror) Restore(root wire.Digest, fetch transfer.Fetch, kept func(bytes
 		nodes, lost = fetchNodes(more)
 		return nodes, lost
 	}, kept, func() bool {
-		return m.log.written-from >= saveBytes || time.Since(m.saved) >= saveEvery
+		return m.log.written-from >= max(saveBytes, from/saveShare) || time.Since(m.saved) >= saveEvery
 	}, func(draft tree.Ref) error {
 		m.head.Draft, from = draft, m.log.written
 		return m.save()
