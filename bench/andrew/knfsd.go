@@ -72,7 +72,7 @@ func startKnfsd(ctx context.Context, b *benchmark, s *server, t trial) error {
 	s.unplug = func() error {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 		defer cancel()
-		_, err := shell(ctx, guest, "[ ! -e /proc/fs/nfsd/threads ] || { rpc.nfsd 0; exportfs -f; umount -l "+knfsdExport+"; }") //nolint:misspell // a program
+		_, err := shell(ctx, guest, "[ ! -e /proc/fs/nfsd/threads ] || { rpc.nfsd 0; exportfs -f; umount -l "+knfsdExport+"; }")
 		return errors.Join(err, guest.Close())
 	}
 	_, err = shell(ctx, guest, knfsdScript, "KIND="+string(guest.Kind()), "EXPORT="+knfsdExport, "DISK="+image,
