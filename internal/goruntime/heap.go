@@ -41,9 +41,9 @@ func AllowGarbage(percent int) {
 // followHeap looks at the heap after each collection, and adapts how much garbage may pile up until
 // the next one.
 func followHeap(percent int) {
-	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/heap:bytes"}}
 	metrics.Read(live)
-	if now := garbageFor(live[0].Value.Uint64()); now != percent {
+	if now := garbageFor(live[0].Value.Uint64(), live[1].Value.Uint64()); now != percent {
 		AllowGarbage(now)
 		percent = now
 	}
@@ -51,7 +51,9 @@ func followHeap(percent int) {
 }
 
 // garbageFor is how much garbage may pile up in a heap with so many bytes in use, in percent of
-// them.
-func garbageFor(live uint64) int {
-	return int(min(max(garbageMost*100/max(live, 1), garbageLeast), garbagePercent))
+// them. Collections take their time for the bytes with pointers, which with small files are most. So
+// as many bytes of garbage come on top.
+func garbageFor(live, scanned uint64) int {
+	live = max(live, 1)
+	return int(min(max(garbageMost*100/live, garbageLeast), garbagePercent+min(scanned, live)*100/live))
 }

@@ -32,8 +32,13 @@ func TestGarbageTakesALimitedPartOfALargeHeap(t *testing.T) {
 		becomes(24) // the test's own heap counts, too
 		runtime.KeepAlive(large)
 	}()
+	pages := make([]byte, garbageMost/2)
 	becomes(garbagePercent)
-	if got := garbageFor(1 << 40); got != garbageLeast {
+	nodes := make([]*byte, len(pages)/2/8)
+	becomes(garbagePercent + 33)
+	runtime.KeepAlive(pages)
+	runtime.KeepAlive(nodes)
+	if got := garbageFor(1<<40, 1<<40); got != garbageLeast {
 		t.Errorf("garbage may take %d %% of a huge heap, want %d", got, garbageLeast)
 	}
 }

@@ -282,3 +282,24 @@ func TestRemovingALargeFileReadsOnlyItsEdges(t *testing.T) {
 		t.Errorf("%d reads have left %d pairs and %d records", disk.reads, len(disk.pairs[0]), len(disk.records[0]))
 	}
 }
+
+// A directory lies between larger files. Whoever has looked at one of them can change it at once.
+func TestAChangeDoesNotWaitForALoneSmallNeighbor(t *testing.T) {
+	disk, whole := newShelf(), New()
+	whole.Put(Key{}, make([]byte, ValueMax))
+	whole.Put(Key{Hi: 1 << 63}, make([]byte, ValueMax))
+	whole.Put(Key{Hi: 0x100}, []byte("directory"))
+	whole.Put(Key{Hi: 0x101}, []byte("inode"))
+	whole.Put(Key{Hi: 0x101, Lo: 1}, make([]byte, ValueMax))
+	stored := whole.Snapshot()
+	disk.store(t, stored, nil)
+	cold, err := disk.cache(1 << 20).Open(stored.Stub())
+	if err != nil {
+		t.Fatal(err)
+	}
+	files := cold.Fork()
+	files.Get(Key{Hi: 0x101})
+	if !files.Try(func() { files.Put(Key{Hi: 0x101}, []byte("changed")) }) {
+		t.Error("the change needs the disk")
+	}
+}

@@ -78,6 +78,19 @@ var unread = new(node)
 // allDigits asks for all children of a node.
 const allDigits = -1
 
+// fewLeaves are read with their parent, such as a directory between larger files. A change to any
+// of these files needs them, and would otherwise send its whole batch to the background.
+const fewLeaves = 2
+
+func smallLeaves(kids *[16]*node) (count int) {
+	for _, kid := range kids {
+		if kid.lacksPairs() {
+			count++
+		}
+	}
+	return count
+}
+
 // suffice reports whether a node's children in memory include the one at a digit.
 func (n *node) suffice(kids *[16]*node, digit int) bool {
 	if digit == allDigits {
@@ -121,6 +134,9 @@ func (c *PageCache) load(n *node, digit int, repair bool) *[16]*node {
 func (c *PageCache) obtain(n *node, had *[16]*node, digit int, repair bool) (kids *[16]*node, again bool, err error) {
 	kids, lost := c.readRecord(n)
 	if lost == nil {
+		if smallLeaves(kids) <= fewLeaves {
+			digit = allDigits
+		}
 		for i, kid := range kids {
 			if had != nil && had[i] != unread {
 				kids[i] = had[i]
