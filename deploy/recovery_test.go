@@ -207,7 +207,10 @@ func (r *rescuer) lostFiles() {
 	before := maps.Clone(r.files)
 	r.write("/home/alice", "")
 	r.write("/home/ransom", "pay")
-	r.types(r.next("Files are gone"), "NAME", "good")
+	r.do("bfsd gateway add infected")
+	for range 4 { // TestTheBadNight of package e2e takes these words from the output
+		r.types(r.next("Files are gone"), "NAME", "good", "GATEWAY", "infected", "TIME", "1h")
+	}
 	r.files = before
 	r.types(r.next("Files are gone"))
 	r.do(fmt.Sprintf("test \"$(cat ~/found/home/alice)\" = %q; rm last.tar", before["/home/alice"]))

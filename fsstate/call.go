@@ -3,6 +3,7 @@ package fsstate
 import (
 	"bfsd/fsstate/internal/export"
 	"bfsd/fsstate/internal/inodes"
+	"bfsd/fsstate/internal/member"
 	"bfsd/fsstate/internal/posix"
 	"bfsd/internal/fsop"
 )
@@ -155,8 +156,26 @@ func (fs *FS) change(c *call, arrival *Arrival, now Time) Result {
 	if !fsop.WritesFiles(c.op.Args) {
 		now = fs.state.Last
 	}
-	r := handlers[c.op.Args.Kind()].change(fs, request{op: c.op, who: export.Caller{Via: c.via}, now: now, claimed: c.claimed, trusted: c.trusted})
+	r := fs.recorded(request{op: c.op, who: export.Caller{Via: c.via}, now: now, claimed: c.claimed, trusted: c.trusted})
 	fs.files.End()
+	return r
+}
+
+// recorded runs the handler of a change, and adds what it has done to the history.
+func (fs *FS) recorded(c request) Result {
+	run := handlers[c.op.Args.Kind()].change
+	if fsop.WritesFiles(c.op.Args) && fs.state.history.Settings.Valid() {
+		pending := fs.history.Before(c.op.Args)
+		r := run(fs, c)
+		fs.history.After(&pending, c.who.Via, c.op.Machine, c.claimed.UID, r)
+		return r
+	}
+	before := fs.state.Settings
+	fs.members.Command = member.Command{}
+	r := run(fs, c)
+	if r.Code() == OK {
+		fs.history.Command(fs.members.Command, before)
+	}
 	return r
 }
 

@@ -227,7 +227,7 @@ func TestAStepOfUpkeepWaitsForFewReads(t *testing.T) {
 				disk, steps, longest := w.onDisk(), 0, time.Duration(0)
 				twin := w.restarted(disk)
 				disk.seek = time.Second
-				for args := first; steps == 0 || admin.NeedsUpkeep(w.fs.view().View, w.now); args = new(Upkeep) {
+				for args := first; steps == 0 || admin.NeedsUpkeep(w.fs.view().history(), w.now); args = new(Upkeep) {
 					began := time.Now()
 					if r, _ := w.doCold(twin, disk, args); r.Code() != OK {
 						t.Fatalf("%s: status %d", name, r.Code())

@@ -33,7 +33,7 @@ func (c *Copy) Try(via FrontEnd, op *Op) (result Result, on []Relative, learn Ar
 		return nil, nil, c.wanted(op)
 	}
 	files, d := inodes.View{Reader: c.tree.Reader(), State: &c.state}.Watching(partial{c})
-	v := reader{files, &nobody}
+	v := reader{View: files, members: &nobody}
 	asked := call{via: via, op: v.own(op)}
 	v.answer(&asked)
 	switch {

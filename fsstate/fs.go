@@ -5,12 +5,14 @@ import (
 	"sync/atomic"
 
 	"bfsd/fsstate/internal/admin"
+	records "bfsd/fsstate/internal/history"
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
 	"bfsd/fsstate/internal/lock"
 	"bfsd/fsstate/internal/member"
 	"bfsd/fsstate/internal/replay"
 	"bfsd/fsstate/internal/restore"
+	"bfsd/internal/fsop"
 	"bfsd/internal/tree"
 )
 
@@ -36,6 +38,8 @@ type Config struct {
 
 	// Schedule is the initial schedule of snapshots, which must be valid. Rules must know snapshots, unless it is the zero value.
 	Schedule Schedule
+	// History makes it record who changes what, if Rules know that.
+	History bool
 
 	// Exports is the initial policy, which must be valid; its directories are created. Nil exports everything to
 	// everybody.
@@ -79,6 +83,7 @@ type FS struct {
 	locks   *lock.Table
 	replies *replay.Cache
 	members *member.Table
+	history *records.Table
 	admin   admin.Tables
 }
 
@@ -86,16 +91,22 @@ type FS struct {
 type state struct {
 	inodes.State
 	member.Roster
+	history fsop.HistoryHead
 }
 
 // reader reads a whole state, or the files of one of its snapshots.
 type reader struct {
 	inodes.View
 	members *member.Roster
+	head    *fsop.HistoryHead
 }
 
 func (s *state) reader(r tree.Reader) reader {
-	return reader{inodes.View{Reader: r, State: &s.State}, &s.Roster}
+	return reader{inodes.View{Reader: r, State: &s.State}, &s.Roster, &s.history}
+}
+
+func (v reader) history() records.View {
+	return records.View{View: v.View, Head: v.head, Members: v.members}
 }
 
 func (v reader) locks() lock.View { return lock.View{View: v.View} }
@@ -108,8 +119,9 @@ func (fs *FS) use(t *tree.Tree, members member.Config) {
 	fs.files = inodes.NewTable(t, &s.State, &fs.effects, fs.locks.DropFile)
 	fs.replies = replay.NewCache(layout.PartOf(t, "replay"), &s.Super)
 	fs.members = member.NewTable(members, layout.PartOf(t, "member"), &s.Roster, &s.Super, &fs.effects)
-	fs.admin = admin.Tables{Files: fs.files, Members: fs.members, Exports: layout.PartOf(t, "export")}
-	fs.admin.Restores = restore.Restorer{Table: fs.files, Keys: layout.RestorePart(t), Effects: &fs.effects}
+	fs.history = &records.Table{Keys: layout.PartOf(t, "history"), State: &s.State, Members: &s.Roster, Head: &s.history}
+	fs.admin = admin.Tables{History: fs.history, Files: fs.files, Members: fs.members, Exports: layout.PartOf(t, "export")}
+	fs.admin.Restores = restore.Restorer{Table: fs.files, Keys: layout.RestorePart(t), Effects: &fs.effects, Record: fs.history.Add}
 }
 
 // New makes a file system that holds an empty root directory.
@@ -131,9 +143,17 @@ func New(cfg Config) *FS {
 	if cfg.Schedule.Every > 0 {
 		fs.files.InitSnapshots(cfg.Schedule, "")
 	}
+	fs.beginHistory(&cfg, fsop.HistorySettings{})
 	fs.flush()
 	betweenCalls(fs)
 	return fs
+}
+
+// beginHistory gives a first state an empty history, with the settings of an earlier one if it had any.
+func (fs *FS) beginHistory(cfg *Config, earlier fsop.HistorySettings) {
+	if cfg.History && fs.state.Rules >= fsop.RulesHistory {
+		fs.history.Use(cmp.Or(earlier, fsop.HistorySettings{On: true, Days: fsop.HistoryDaysDefault}))
+	}
 }
 
 // betweenCalls lets tests move all pages out of memory before each operation.

@@ -5,6 +5,7 @@ import (
 
 	"bfsd/fsstate/internal/export"
 	"bfsd/fsstate/internal/fsck"
+	records "bfsd/fsstate/internal/history"
 	"bfsd/fsstate/internal/lock"
 	"bfsd/fsstate/internal/member"
 	"bfsd/fsstate/internal/replay"
@@ -27,6 +28,7 @@ func Check(s *Snapshot) []error {
 	v.State.Check(v.Reader, report)
 	fsck.Check(v.View, report)
 	replay.Check(v.Reader, &v.State.Super, report)
+	records.Check(v.history(), report)
 	lock.Check(v.locks(), report)
 	member.Check(v.Reader, report)
 	export.Check(v.Reader, report)

@@ -7,6 +7,7 @@ import (
 
 	"bfsd/fsstate/internal/admin"
 	"bfsd/fsstate/internal/export"
+	records "bfsd/fsstate/internal/history"
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
 	"bfsd/fsstate/internal/member"
@@ -58,6 +59,7 @@ func (fs *FS) Refound(cfg Config, called func(FrontEnd) FrontEnd) error {
 	fs.state.DupMax, fs.state.Rules = uint64(max(0, cfg.Duplicates)), max(before.Rules, cfg.Rules)
 	fs.state.SetLimits(cfg.MaxBytes, cfg.MaxInodes)
 	fs.files.RenumberFormerPolicies(called)
+	fs.beginHistory(&cfg, before.history.Settings)
 	defer fs.flush()
 	return fs.admin.Adopt(rights, called)
 }
@@ -77,6 +79,10 @@ func (fs *FS) reload(t *tree.Tree) (err error) {
 		return err
 	}
 	if err = s.Load(t.Reader()); err != nil {
+		return err
+	}
+	s.history, err = records.Load(t.Reader())
+	if err != nil {
 		return err
 	}
 	fs.state, fs.stored = s, s.Super

@@ -104,6 +104,12 @@ var handlers = [fsop.KindEnd]handler{
 	KindDiffSnapshots:     forOperators(diff.Snapshots),
 	KindListNames:         forOperators(diff.ListNames),
 	KindWeighSnapshots:    forOperators(diff.Weigh),
+
+	fsop.KindSetHistory:  changing(func(fs *FS, _ request, a *fsop.SetHistory) Result { return fs.admin.SetHistory(a) }),
+	fsop.KindGetHistory:  forAuditors(func(v reader, _ *fsop.GetHistory) Result { return v.history().Describe() }),
+	fsop.KindReadHistory: forAuditors(func(v reader, a *fsop.ReadHistory) Result { return v.history().Read(a) }),
+	fsop.KindListMany:    forAuditors(func(v reader, a *fsop.ListMany) Result { return diff.ListMany(v.View, a) }),
+	fsop.KindListLocks:   forAuditors(func(v reader, a *fsop.ListLocks) Result { return v.locks().List(a) }),
 }
 
 func changing[A Args](change func(*FS, request, A) Result) handler {
@@ -122,5 +128,15 @@ func forOperators[A Args, R Result](query func(inodes.View, A) R) handler {
 			return refused(c.op, EPERM)
 		}
 		return query(v.View, a)
+	})
+}
+
+// forAuditors is for a query that operators and backups may ask.
+func forAuditors[A Args](query func(reader, A) Result) handler {
+	return reading(func(v reader, c request, a A) Result {
+		if s := v.members.MayAudit(c.who.Via); s != OK {
+			return refused(c.op, s)
+		}
+		return query(v, a)
 	})
 }

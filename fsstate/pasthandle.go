@@ -94,7 +94,7 @@ func (v reader) enter(h Handle) (in reader, plain Handle, s Status) {
 	if plain = n.Handle(); h != pastHandle(l, plain) && (!leveled || h != pastHandleAt(l, plain, h.Gen>>levelShift)) {
 		return v, plain, ESTALE
 	}
-	return reader{v.Of(l), v.members}, plain, OK
+	return reader{v.Of(l), v.members, v.head}, plain, OK
 }
 
 // viewOf is enter for any handle. A stale one stays as it is, and names nothing in the view.

@@ -436,6 +436,8 @@ func TestRandomHistories(t *testing.T) {
 			continue
 		case KindSetSettings, KindGetSettings, KindVoteSettings, KindVoteRoom, KindObserve, fsop.KindFill, KindSetQuota, KindGetQuota: // nor these: see settings_test.go, room_test.go, copy_test.go, quota_test.go
 			continue
+		case fsop.KindSetHistory, fsop.KindGetHistory, fsop.KindReadHistory, fsop.KindListMany, fsop.KindListLocks: // see package audit
+			continue
 		case KindGetLedger, KindChangeLedger: // see package fsservice
 			continue
 		case KindSetSnapshots, KindGetSnapshots, KindUpkeep: // see TestRandomSnapshots

@@ -11,7 +11,7 @@ import (
 // idle lets time pass in which only the replicas work. It returns the number of their Upkeeps.
 func (w *world) idle(length Time) (upkeeps int) {
 	for end := w.now + length; w.now < end; w.now += fsop.Second {
-		if admin.NeedsUpkeep(w.fs.view().View, w.now) {
+		if admin.NeedsUpkeep(w.fs.view().history(), w.now) {
 			w.keepUp()
 			upkeeps++
 		}

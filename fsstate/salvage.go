@@ -26,6 +26,10 @@ func (fs *FS) Salvage(pairs iter.Seq2[[]byte, []byte], lost func(from, to []byte
 		}
 		t.PutStored(tree.ParseKey(k), v)
 	}
+	first, last := tree.Key{Hi: layout.HistoryTag}, tree.Key{Hi: layout.LockTag - 1}
+	if lost(first.Append(nil), last.Append(nil)) { // a damaged history must not cost the snapshots
+		t.DeleteRange(first, last)
+	}
 	err = fs.reload(t)
 	if errors.Is(err, fsop.ErrTooOld) {
 		return false, false, err

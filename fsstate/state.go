@@ -92,7 +92,7 @@ func (s *Snapshot) SettingsVotes(replicas int) (votes int) {
 func (s *Snapshot) Snapshots() *GetSnapshotsResult { return s.view().GetSnapshots() }
 
 // NeedsUpkeep reports whether an Upkeep at a time would have work.
-func (s *Snapshot) NeedsUpkeep(now Time) bool { return admin.NeedsUpkeep(s.view().View, now) }
+func (s *Snapshot) NeedsUpkeep(now Time) bool { return admin.NeedsUpkeep(s.view().history(), now) }
 
 // EnterEpoch says in which epoch, with how many replicas, later operations execute. It changes no
 // stored byte, and holds for every state that the file system loads or rolls back to.

@@ -88,7 +88,7 @@ func (l lastCommand) Retires(_ uint64, r fsop.FrontEnd) bool { return l.ends && 
 func newStream(t *testing.T, rules fsstate.Rules, succeeded map[fsstate.Kind]bool) *stream {
 	s := &stream{Rand: rand.New(rand.NewPCG(72, uint64(rules))), t: t, now: 1e18, sum: sha256.New(), succeeded: succeeded}
 	s.fs = fsstate.New(fsstate.Config{
-		Seed: fsstate.Seed{1}, Mode: 0o777, Rules: rules, Duplicates: 64, MaxBytes: 6 << 20, Replicas: 4, Keys: credulous{},
+		Seed: fsstate.Seed{1}, Mode: 0o777, Rules: rules, Duplicates: 64, MaxBytes: 6 << 20, Replicas: 4, Keys: credulous{}, History: true,
 		Signed:  func(_ fsstate.MemberKeys, _, given []byte) bool { return len(given) > 0 },
 		MayHave: func(fsstate.MemberKeys, fsstate.FrontEnd, []byte) fsstate.Status { return fsstate.OK },
 
@@ -128,6 +128,9 @@ func (s *stream) step() {
 	op.Args = oneOf(s, s.change, s.change, s.change, s.change, s.read, s.read, s.lock, s.lock, s.command)()
 	if s.fs.Rules() >= fsop.RulesXattrs && s.IntN(5) == 0 {
 		op.Args = s.extension()
+	}
+	if s.fs.Rules() >= fsop.RulesHistory && s.IntN(20) == 0 {
+		op.Args = s.audit()
 	}
 	if s.lists && s.IntN(8) == 0 {
 		op.Args = s.rights()
@@ -284,6 +287,15 @@ func (s *stream) rights() fsstate.Args {
 		&fsstate.Create{Dir: s.dir(), Name: s.name(), Set: set}, &fsstate.Mkdir{Dir: s.dir(), Name: s.name(), Set: set},
 		(&fsop.Fill{Object: object, Siblings: true}).Observe(true),
 		&fsop.GetACL{Object: object})
+}
+
+func (s *stream) audit() fsstate.Args {
+	now := ask[*fsop.GetHistoryResult](s, &fsop.GetHistory{})
+	order := fsop.HistoryOrder{Replaces: now.History.Version, Settings: fsop.HistorySettings{On: s.IntN(8) > 0, Bytes: s.Uint64N(2) << 16, Days: 4 + s.Uint32N(30)}}
+	return oneOf[fsstate.Args](s, &fsop.SetHistory{Order: fsop.AppendValue(nil, &order), Signature: []byte{1}}, &fsop.GetHistory{},
+		&fsop.ReadHistory{After: now.Newest - s.Uint64N(1e13), Newest: now.Newest - s.Uint64N(1e11)},
+		&fsop.ListMany{Lists: []fsop.Cursor{{Ino: s.dir().Ino}, {Ino: s.file().Ino}}}, &fsop.ListLocks{},
+		&fsstate.Lock{Object: s.file(), Exclusive: true, Front: fsop.LockPolls})
 }
 
 func (s *stream) lock() fsstate.Args {

@@ -33,6 +33,8 @@ type cli struct {
 	Status  statusCmd  `cmd:"" group:"inspect" help:"Show the state that each replica of a cluster reports."`
 	Doctor  doctorCmd  `cmd:"" group:"inspect" help:"Diagnose a cluster, or this machine's part of it, and say what to do."`
 	Wait    waitCmd    `cmd:"" group:"inspect" help:"Wait until replicas are up and have caught up, for scripts that restart them one by one."`
+	Log     logCmd     `cmd:"" group:"inspect" help:"Show who has changed which files, and when."`
+	Lock    lockCmd    `cmd:"" group:"inspect" help:"Show the locks on files."`
 	Fsck    fsckCmd    `cmd:"" group:"inspect" help:"Check the file system in a stopped replica's last checkpoint, or in a mirror."`
 	Version versionCmd `cmd:"" group:"inspect" help:"Print the version and build."`
 
@@ -46,6 +48,7 @@ type cli struct {
 	TLS          tlsCmd          `cmd:"" name:"tls" group:"limit" help:"Let a gateway or a replica offer NFS with TLS."`
 	Machine      machineCmd      `cmd:"" group:"limit" help:"Admit or revoke a machine that mounts with TLS and has no gateway."`
 	Quota        quotaCmd        `cmd:"" group:"limit" help:"Show or change how much users may own and exports may hold."`
+	LogPolicy    logPolicyCmd    `cmd:"" group:"limit" help:"Show or change whether the cluster records changes, and for how long."`
 	Resize       resizeCmd       `cmd:"" group:"limit" help:"Resize the file system of a running cluster."`
 
 	Member memberCmd `cmd:"" group:"members" help:"List, replace, add or remove replicas while users work."`

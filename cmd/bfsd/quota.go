@@ -218,13 +218,18 @@ func (c quotaSetCmd) uid() (uint32, error) {
 	if c.User == "" {
 		return 0, errors.New("whose quota? Give --user USER, --default or --export PATH")
 	}
-	text := c.User
+	return userNumber(c.User)
+}
+
+// userNumber reads a user's number, or a name on this machine.
+func userNumber(user string) (uint32, error) {
+	text := user
 	if u, err := osuser.Lookup(text); err == nil {
 		text = u.Uid
 	}
 	n, err := strconv.ParseUint(text, 10, 32)
 	if err != nil || n == math.MaxUint32 {
-		return 0, fmt.Errorf("this machine knows no user %q: give the user's number, which id -u prints on a machine that does", c.User)
+		return 0, fmt.Errorf("this machine knows no user %q: give the user's number, which id -u prints on a machine that does", user)
 	}
 	return uint32(n), nil
 }

@@ -42,7 +42,7 @@ var otherWords = map[string]string{
 	"members":  listAdvice,
 	"exports":  exportAdvice,
 	"exportfs": exportAdvice,
-	"logs":     "servers log to standard error; for services of the guide, run journalctl -u bfsd-gateway or -u bfsd-replica@I",
+	"logs":     "bfsd log shows who has changed files. Servers log to standard error; for services of the guide, run journalctl -u bfsd-gateway or -u bfsd-replica@I",
 	"backup":   "bfsd export --output FILE writes a backup",
 	"restore":  "bfsd import FILE --dir DIR --hosts A,B,C,D makes a new cluster of a backup",
 }

@@ -60,7 +60,7 @@ func (f *file) lock() error {
 }
 
 func (f *file) lockFor(holder fsop.LockClient) *fsop.Lock {
-	return &fsop.Lock{Object: f.handle, Owner: fsop.LockOwner{Client: holder}, Exclusive: true}
+	return &fsop.Lock{Object: f.handle, Owner: fsop.LockOwner{Client: holder}, Exclusive: true, Front: fsop.LockPolls}
 }
 
 // confirm fails if a lock was lost, even if it is free again: others may have changed the file.

@@ -35,7 +35,9 @@ func NewCluster(ctx context.Context, plan clusterdir.Plan, limits config.Limits,
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := state.Refound(fsservice.NewConfig(cluster.Seed, limits), exports.Renumbered(old, cluster)); err != nil {
+	first := fsservice.NewConfig(cluster.Seed, limits)
+	first.History = true
+	if err := state.Refound(first, exports.Renumbered(old, cluster)); err != nil {
 		return nil, nil, fmt.Errorf("%w; raise --max-bytes or --max-files", err)
 	}
 	if notes, err = closeReplicas(plan, old, cluster, state); err != nil {

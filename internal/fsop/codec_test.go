@@ -69,7 +69,9 @@ func sampleOps() []*Op {
 		&GetACL{h},
 		&SetAttr{Object: h, Set: SetAttrs{ACL: new(sampleACL), DefaultACL: new(ACL)}},
 		&Create{Dir: h, Name: "masked", Set: SetAttrs{Mode: set.Mode, Umask: 0o22}},
-		&Fill{h, true, 4096, "name", true})
+		&Fill{h, true, 4096, "name", true},
+		&SetHistory{AppendValue(nil, &HistoryOrder{3, HistorySettings{true, 1 << 20, 30}}), []byte("signature")}, &GetHistory{}, &ReadHistory{1, 2, 3, 4},
+		&ListMany{[]Cursor{{Ino: 2, Slot: 3}}}, &ListLocks{[2]uint64{1, 2}})
 	ops := make([]*Op, 0, len(all))
 	for _, a := range all {
 		ops = append(ops, &Op{Cred: Cred{UID: 1000, GID: 100, GIDs: []uint32{4, 24, 100000}}, Machine: "192.0.2.1", Caller: 0xbee, XID: 0xcafe, Args: a})
@@ -162,6 +164,12 @@ func sampleResults() map[Kind]Result {
 		KindListExports:    &ListExportsResult{Exports: []ExportEntry{{Path: "/a", Machines: []string{"10.0.0.0/8"}}}},
 	})
 	samples[KindFill] = samples[KindObserve]
+	record := Record{300, 200, Renamed, TypeRegular, 1000, "192.0.2.1", 2, 3, 4, "a", "b"}
+	samples[KindSetHistory] = &SetHistoryResult{Head{ENOTSYNC}}
+	samples[KindGetHistory] = &GetHistoryResult{Head{}, HistoryHead{1, HistorySettings{true, 2, 3}, "operator", 4, 5, 6, 7, 8}, 9, 10, 11, []HistorySource{{100, "desk", true, 1, 2}}}
+	samples[KindReadHistory] = &ReadHistoryResult{Head{}, []HistoryChunk{{100, string(record.Append(nil))}}, true, 100, 1}
+	samples[KindListMany] = &ListManyResult{Lists: []ListNamesResult{*samples[KindListNames].(*ListNamesResult)}}
+	samples[KindListLocks] = &ListLocksResult{Head{}, []LockInfo{{2, 3, 4, true, true, true, 100, "gateway-100", "127.0.0.1"}}, [2]uint64{1, 2}}
 	samples[KindGetACL] = &GetACLResult{Attr: attr, ACLs: ACLs{minimalACL, sampleACL}}
 	return samples
 }

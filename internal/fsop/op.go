@@ -75,6 +75,11 @@ const (
 	KindChangeLedger
 	KindGetACL
 	KindFill
+	KindSetHistory
+	KindGetHistory
+	KindReadHistory
+	KindListMany
+	KindListLocks
 	KindEnd
 )
 

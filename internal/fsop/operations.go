@@ -155,4 +155,11 @@ var operations = [KindEnd]operation{
 	KindFill: from(RulesFill, describe[Fill, ObserveResult]("Fill", changesNothing, nil, (*Fill).check)),
 	KindGetACL: from(RulesACL, describe[GetACL, GetACLResult]("GetACL", changesNothing,
 		func(a *GetACL) objects { return objects{&a.Object} }, nil)),
+	KindSetHistory: from(RulesHistory, describe[SetHistory, SetHistoryResult]("SetHistory", changesRights, nil,
+		func(a *SetHistory) *OpError { return checkSigned("settings of the history", a.Order, 64, a.Signature) })),
+	KindGetHistory:  from(RulesHistory, describe[GetHistory, GetHistoryResult]("GetHistory", changesNothing, nil, nil)),
+	KindReadHistory: from(RulesHistory, describe[ReadHistory, ReadHistoryResult]("ReadHistory", changesNothing, nil, nil)),
+	KindListLocks:   from(RulesHistory, describe[ListLocks, ListLocksResult]("ListLocks", changesNothing, nil, nil)),
+	KindListMany: from(RulesHistory, describe[ListMany, ListManyResult]("ListMany", changesNothing, nil,
+		func(a *ListMany) *OpError { return atMost(ListManyMax, EBADOP, "%d listings", len(a.Lists)) })),
 }

@@ -17,6 +17,7 @@ var heavy = [KindEnd]Rules{
 	KindRead: RulesReach, KindReadDir: RulesReach, KindObserve: RulesReach, KindFill: RulesFill,
 	KindFindRemoved: RulesReach, KindKeepRemoved: RulesReach,
 	KindDiffSnapshots: RulesReach, KindWeighSnapshots: RulesReach, KindListNames: RulesReach,
+	KindReadHistory: RulesHistory, KindListMany: RulesHistory, KindListLocks: RulesHistory,
 }
 
 // work counts a full step through scattered inodes like the largest Write.
@@ -34,7 +35,7 @@ func work(args Args) int {
 		return len(a.Objects) * (IOMax / RemovedMax)
 	case *ReadDir, *Observe, *Fill, *ListNames: // most directories are small
 		return IOMax / 4
-	case *Upkeep, *DiffSnapshots, *WeighSnapshots:
+	case *Upkeep, *DiffSnapshots, *WeighSnapshots, *ReadHistory, *ListMany, *ListLocks:
 		return IOMax
 	}
 	return 0

@@ -24,7 +24,7 @@ func NewConfig(seed [32]byte, l config.Limits) fsstate.Config {
 // there, so it is the same in every release.
 func FirstConfig(cluster *config.Cluster) fsstate.Config {
 	c := NewConfig(cluster.Seed, cluster.Limits)
-	c.Rules = fsstate.Rules(cluster.Rules)
+	c.Rules, c.History = fsstate.Rules(cluster.Rules), true
 	if c.Rules.KnowSnapshots() {
 		c.Schedule = FirstSchedule
 	}

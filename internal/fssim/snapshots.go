@@ -18,7 +18,7 @@ func Snapshots() sim.Scenario {
 	s.Name = "snapshots"
 	s.New = func() replica.Service {
 		return newOnDisk(fsstate.Config{
-			MaxBytes: 128 << 10, MaxInodes: 64, Mode: 0o777, Duplicates: 16, Rules: fsstate.RulesNewest,
+			MaxBytes: 128 << 10, MaxInodes: 64, Mode: 0o777, Duplicates: 16, Rules: fsstate.RulesNewest, History: true,
 			Signed: func(_ fsstate.MemberKeys, _, signature []byte) bool { return len(signature) > 0 },
 		})
 	}

@@ -2,11 +2,13 @@ package sizing
 
 import (
 	"fmt"
+	"math"
 	"net"
 	"os"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 
+	"bfsd/internal/fsop"
 	"bfsd/internal/listen"
 	"bfsd/internal/terminal"
 	"bfsd/replica/config"
@@ -46,7 +48,9 @@ var needs = [...]need{{3, 384 << 20}, {1.15, 1600 << 20}}
 // and some bits for each block. bench/capacity checks it.
 var reading = need{1.0 / 4096, 1228 << 20}
 
-func (n need) of(size uint64) uint64 { return uint64(n.perByte*float64(size)) + n.base }
+func (n need) of(size uint64) uint64 {
+	return uint64(n.perByte*float64(size)) + n.base + fsop.HistoryBytesFor(size)
+}
 
 // MemoryNeeded is the memory in which replicas on one machine hold a full file system.
 func MemoryNeeded(size uint64, replicas int) uint64 {
@@ -85,7 +89,9 @@ func filesIn(memory uint64) uint64 {
 	most := uint64(smallestSize)
 	for _, n := range needs {
 		const whole = 1 << 20
-		most = max(most, uint64(float64(memory-min(memory, n.base))/n.perByte)/whole*whole)
+		free := memory - min(memory, n.base)
+		free -= min(free, fsop.HistoryBytesFor(math.MaxUint64))
+		most = max(most, uint64(float64(free)/n.perByte)/whole*whole)
 	}
 	return most
 }

@@ -24,7 +24,7 @@ func Size(n uint64) string {
 // Quote quotes an argument for a shell, if necessary.
 func Quote(arg string) string {
 	if strings.IndexFunc(arg, func(r rune) bool {
-		return !strings.ContainsRune("/._-+=:", r) && !unicode.IsLetter(r) && !unicode.IsDigit(r)
+		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("/._-+=:", r)
 	}) < 0 {
 		return arg
 	}

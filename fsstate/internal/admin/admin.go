@@ -3,6 +3,7 @@ package admin
 import (
 	"slices"
 
+	"bfsd/fsstate/internal/history"
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
 	"bfsd/fsstate/internal/member"
@@ -16,6 +17,17 @@ type Tables struct {
 	Members  *member.Table
 	Exports  layout.Part // the keys of package export
 	Restores restore.Restorer
+	History  *history.Table
+}
+
+// SetHistory executes fsop.SetHistory.
+func (t *Tables) SetHistory(a *fsop.SetHistory) *fsop.SetHistoryResult {
+	var o fsop.HistoryOrder
+	s := t.Members.DecodeOrder(fsop.HistoryOrderDomain, a.Order, a.Signature, &o)
+	if s == fsop.OK {
+		s = t.History.Set(&o, t.Members.Command.By)
+	}
+	return &fsop.SetHistoryResult{Head: fsop.Head{Status: s}}
 }
 
 // SetQuota executes fsop.SetQuota.

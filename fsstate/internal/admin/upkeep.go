@@ -4,15 +4,16 @@ import (
 	"fmt"
 	"slices"
 
+	"bfsd/fsstate/internal/history"
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/restore"
 	"bfsd/internal/fsop"
 )
 
 // NeedsUpkeep reports whether Upkeep would have work at a time.
-func NeedsUpkeep(v inodes.View, now fsop.Time) bool {
-	_, restoring := restore.Running(v)
-	return restoring || due(v, now) || v.HasChores(now)
+func NeedsUpkeep(v history.View, now fsop.Time) bool {
+	_, restoring := restore.Running(v.View)
+	return restoring || due(v.View, now) || v.HasChores(now) || v.NeedsUpkeep(now)
 }
 
 // Upkeep executes fsop.Upkeep.
@@ -21,7 +22,8 @@ func (t *Tables) Upkeep() *fsop.UpkeepResult {
 	t.Files.FreeLayers()
 	t.Restores.Continue()
 	t.Files.Tidy()
-	return &fsop.UpkeepResult{More: NeedsUpkeep(t.Files.View(), t.Files.State.WallTime())}
+	t.History.Upkeep()
+	return &fsop.UpkeepResult{More: NeedsUpkeep(t.History.View(), t.Files.State.WallTime())}
 }
 
 // due reports whether the schedule wants a snapshot. It also does if clocks were more than an hour

@@ -185,3 +185,14 @@ func ListNames(v inodes.View, a *fsop.ListNames) *fsop.ListNamesResult {
 	}
 	return r
 }
+
+// ListMany answers fsop.ListMany.
+func ListMany(v inodes.View, a *fsop.ListMany) *fsop.ListManyResult {
+	v.Each(len(a.Lists), func(i int) { v.Inode(a.Lists[i].Ino, new(inodes.Inode)) })
+	r := new(fsop.ListManyResult)
+	for i, names := 0, 0; i < len(a.Lists) && names < inspectedMax/2; i++ {
+		r.Lists = append(r.Lists, *ListNames(v, &fsop.ListNames{Ino: a.Lists[i].Ino, Slot: a.Lists[i].Slot}))
+		names += len(r.Lists[i].Names)
+	}
+	return r
+}

@@ -23,6 +23,7 @@ import (
 //	1<<63 | client      slot<<32 | part                          a part of the last reply to a client's slot
 //	5<<61 | machine     0                                        the duplicate-request cache's record of a machine
 //	6<<61 | machine     generation<<63 | xid<<31 | hash          the cached answer to a call of the machine
+//	7<<61 | …           …                                        the history of changes (see package history)
 //	1<<64 - 8           …                                        the queues of removed files (see inodes/removed.go)
 //	1<<64 - 7           …                                        the quotas of exports (see inodes/exportquota.go)
 //	1<<64 - 6           …                                        the list of snapshots, their schedule and upkeep (see inodes/snapshots.go)
@@ -63,6 +64,7 @@ const (
 	SessionTag    = 4 << 61
 	DupTag        = 5 << 61
 	DupAnswerTag  = 6 << 61
+	HistoryTag    = 7 << 61
 	HashMask      = 1<<61 - 1
 	LockTag       = 15 << 60
 	PolicyTag     = 1<<64 - 1

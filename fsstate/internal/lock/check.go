@@ -37,7 +37,13 @@ func Check(v View, report layout.Report) {
 	}
 	report.Stray(v.Reader, tree.Key{Hi: layout.LockTag, Lo: 1}, tree.Key{Hi: lockClients})
 	report.Stray(v.Reader, tree.Key{Hi: lockClients | 1}, tree.Key{Hi: lockNames})
-	report.Stray(v.Reader, tree.Key{Hi: lockEnd}, tree.Key{Hi: layout.RemovedTag})
+	v.Scan(firstPoll, lastPoll, func(key tree.Key, b []byte) bool {
+		if p, _ := v.poll(b); !p.Lock.Waits {
+			report("lock table: the waiter %#x is malformed", key.Lo)
+		}
+		return true
+	})
+	report.Stray(v.Reader, tree.Key{Hi: lockPolls + 1}, tree.Key{Hi: layout.RemovedTag})
 }
 
 type lockChecker struct {

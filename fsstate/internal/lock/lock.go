@@ -48,6 +48,7 @@ func (table *Table) Lock(via fsop.FrontEnd, op *fsop.Op, a *fsop.Lock, now fsop.
 		return l.result(fsop.OK)
 	}
 	blockers := l.blockers(n.Ino, &want)
+	l.notePoll(op.Machine, a, &want, len(blockers) > 0)
 	switch {
 	case len(blockers) == 0:
 		return l.result(l.take(op.Machine, a, n.Ino, &want))

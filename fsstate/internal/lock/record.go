@@ -20,6 +20,7 @@ import (
 //	15<<60 | 4<<56 | client number   inode number             how many records the client has on the file
 //	15<<60 | 5<<56 | hash            id                       a waiting request, by hash of its front end
 //	15<<60 | 6<<56 | hash            id                       likewise, a granted request whose client has yet to be told
+//	15<<60 | 7<<56                   hash of the request      a client that waits outside the queue (list.go)
 //
 // Ids only grow, so the requests on a file are in order of arrival. A client has a record only
 // while it has others.
@@ -31,7 +32,7 @@ const (
 	lockIndex   = layout.LockTag | 4<<56
 	lockWaits   = layout.LockTag | 5<<56
 	lockGrants  = layout.LockTag | 6<<56
-	lockEnd     = layout.LockTag | 7<<56
+	lockPolls   = layout.LockTag | 7<<56
 
 	lockLowMask = 1<<56 - 1 // of inode and client numbers: a million a second for two thousand years
 

@@ -50,7 +50,11 @@ func (t *Table) changeLedger(via fsop.FrontEnd, command []byte) fsop.Status {
 	}
 	t.storeParts(ledgerPart, b)
 	t.roster.Ledger = next
+	if m := t.roster.Settings.Member(via); m != nil && m.Operator {
+		t.Command = Command{m.Name, "member: another plan for the replicas"}
+	}
 	if next.Ends(t.Epoch) && !before.Ends(t.Epoch) {
+		t.Command.Order = "member: the replicas change"
 		t.dropRetiredVotes()
 		t.effects.Invalidate() // no replica seals the epoch while a read lease is in force
 	}

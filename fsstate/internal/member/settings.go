@@ -53,10 +53,14 @@ func (ro *Roster) KeyOf(m *fsop.Member) []byte {
 	return m.Key
 }
 
-func (t *Table) signedByOperator(message, signature []byte) bool {
-	return t.Judge != nil && slices.ContainsFunc(t.roster.Settings.Members, func(m fsop.Member) bool {
-		return m.Operator && t.Judge.Signed(m.ID, t.roster.KeyOf(&m), message, signature)
-	})
+// signer returns the name of the operator who has signed a message; "" if none has.
+func (t *Table) signer(message, signature []byte) string {
+	for _, m := range t.roster.Settings.Members {
+		if m.Operator && t.Judge != nil && t.Judge.Signed(m.ID, t.roster.KeyOf(&m), message, signature) {
+			return m.Name
+		}
+	}
+	return ""
 }
 
 // keyIsFree checks a new key for a member: EINVAL if it is invalid, EEXIST if it is the current or

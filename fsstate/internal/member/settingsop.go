@@ -117,6 +117,9 @@ func (t *Table) VoteSettings(via fsop.FrontEnd, a *fsop.VoteSettings) *fsop.Vote
 		t.super.SetLimits(0, configured.MaxInodes)
 	}
 	t.tree.DeleteRange(settingsKey(settingsVotes), settingsKey(^uint64(0)))
+	if r.Version > 0 {
+		t.Command.Order = "the replicas have taken over an edited cluster.toml"
+	}
 	r.Version, r.Taken = next.Version, true
 	return r
 }

@@ -47,11 +47,19 @@ type Table struct {
 	roster  *Roster
 	super   *layout.Super
 	effects *layout.Effects
+
+	Command Command // of the current operation, for the history; its caller clears it
+}
+
+// Command is an operator's command. By is who signed it, because anybody may pass it on.
+type Command struct {
+	By    string
+	Order any // a decoded order, or a text
 }
 
 // NewTable returns the table in its part of a tree.
 func NewTable(cfg Config, keys layout.Part, r *Roster, s *layout.Super, e *layout.Effects) *Table {
-	return &Table{cfg, keys, r, s, e}
+	return &Table{Config: cfg, tree: keys, roster: r, super: s, effects: e}
 }
 
 // SeesAll reports whether a front end is an operator's or a replica's.
@@ -63,12 +71,25 @@ func (ro *Roster) SeesAll(via fsop.FrontEnd) bool {
 	return true
 }
 
+// MayAudit says whether a front end may read the history and the locks: an operator's, or one
+// that may have the whole state anyway.
+func (ro *Roster) MayAudit(via fsop.FrontEnd) fsop.Status {
+	switch {
+	case ro.Settings == nil && via >= fsop.FirstGateway && via != fsop.LocalFrontEnd:
+		return fsop.EAGAIN
+	case ro.SeesAll(via) || ro.Settings.Member(via).Backup:
+		return fsop.OK
+	}
+	return fsop.EPERM
+}
+
 // DecodeOrder verifies an operator's signature on an order for a domain, and decodes the order.
 func (t *Table) DecodeOrder(domain string, order, signature []byte, into any) fsop.Status {
 	message := append([]byte(domain), order...)
 	switch {
 	case t.roster.Settings != nil:
-		if !t.signedByOperator(message, signature) {
+		t.Command.By = t.signer(message, signature)
+		if t.Command.By == "" {
 			return fsop.EPERM
 		}
 	case t.super.Rules.KnowSettings() && t.Replicas > 0:
@@ -79,6 +100,7 @@ func (t *Table) DecodeOrder(domain string, order, signature []byte, into any) fs
 	if fsop.DecodeAll(order, into) != nil {
 		return fsop.EBADOP
 	}
+	t.Command.Order = into
 	return fsop.OK
 }
 

@@ -43,11 +43,13 @@ func (j *restoring) fill() {
 	case done:
 		if j.setBack(&n, &old, f.Changed) && !f.Counted {
 			j.job.Progress.Restored++
+			j.record(fsop.Wrote, &n, n.Parent, "")
 		}
 		*f = filling{}
 	case changed:
 		n.UID, n.GID, n.Mode, n.Ctime = 0, 0, 0, j.State.WallTime() // nobody must take a mix of old and new bytes for the file
 		j.Put(&n)
+		j.record(fsop.Wrote, &n, n.Parent, "")
 	}
 }
 

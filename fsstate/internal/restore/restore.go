@@ -31,6 +31,11 @@ type Restorer struct {
 	*inodes.Table
 	Keys    layout.Part // layout.RestorePart
 	Effects *layout.Effects
+	Record  func(fsop.Source, fsop.Record) // adds to the history, whose paths depend on all names
+}
+
+func (t *Restorer) record(change fsop.Change, n *inodes.Inode, dir uint64, name string) {
+	t.Record(fsop.SourceRestores, fsop.Record{Change: change, Type: n.Type, Ino: n.Ino, Dir: dir, Name: name})
 }
 
 // restore is the record of the last restore.

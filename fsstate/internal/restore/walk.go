@@ -133,6 +133,7 @@ func (j *restoring) removeNext(dir *inodes.Inode) {
 		j.descend(visit{Live: ino})
 	case j.aboveTop():
 	case old.Ino != ino:
+		j.record(fsop.Removed, &n, dir.Ino, name)
 		j.RemoveEntry(dir, slot, name)
 		j.Unlink(&n, dir.Ino, j.State.WallTime())
 		j.removed(dir)
@@ -148,7 +149,9 @@ func (j *restoring) removeDirectory(n *inodes.Inode) {
 	b, _ := j.View().Get(layout.EntryKey(j.job.At.Live, j.job.At.Slot))
 	if ino, name, _ := inodes.ParseEntry(b); ino == n.Ino && j.View().Inode(j.job.At.Live, &dir) && dir.Ino == n.Parent {
 		j.budget -= inodes.CostOfChange * n.XattrCost()
-		j.RemoveEntry(&dir, j.job.At.Slot, string(name))
+		called := string(name)
+		j.record(fsop.Removed, n, dir.Ino, called)
+		j.RemoveEntry(&dir, j.job.At.Slot, called)
 		j.Erase(n)
 		dir.Nlink--
 		j.removed(&dir)
@@ -172,6 +175,9 @@ func (j *restoring) placeNext(dir *inodes.Inode) {
 			return
 		}
 		j.setBack(dir, &old, *dir != before)
+		if !dir.SameRights(&before) {
+			j.record(fsop.Permissions, dir, dir.Parent, "")
+		}
 	}
 	if slot == 0 {
 		j.ascend()
@@ -250,6 +256,7 @@ func (j *restoring) bringBack(dir *inodes.Inode, slot uint64, name string, old, 
 		j.budget -= inodes.CostOfChange * j.Revive(n, old, dir, j.elsewhere)
 	}
 	j.AddEntry(dir, slot, name, n.Ino)
+	j.record(fsop.Made, n, dir.Ino, name)
 	j.TouchDir(dir, now)
 	j.job.Progress.Restored++
 	j.budget -= inodes.CostOfChange

@@ -40,6 +40,7 @@ func TestRollingUpgrade(t *testing.T) {
 
 	for i := range 4 {
 		if i == 3 { // the feature level has not risen yet, so a replica can go back
+			says(t, u.exits(1, "log"), "upgrade the others first")
 			for _, program := range []string{old, next} {
 				u.restartAs(program, 0)
 				u.wait(0)
@@ -67,6 +68,10 @@ func TestRollingUpgrade(t *testing.T) {
 	}
 	u.AwaitEqualRoots(u.dir)
 	pair.awaitHitsBesideOtherWrites()
+	says(t, u.bfsd("log"), "no such change", "bfsd log-policy --on")
+	says(t, u.bfsd("log-policy --on"), "the history is on")
+	pair.takeTurns()
+	rowOf(t, u.bfsd("log /shared"), `old \S+ 0 wrote /shared/file`)
 
 	// A release that speaks only a newer version gets no link.
 	u.restartAs(foreign, 3)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"bfsd/fsstate"
+	"bfsd/internal/fsop"
 )
 
 // Lock is a byte-range lock as clients name it.
@@ -62,7 +63,11 @@ func (c *Call) LockRange(file fsstate.Handle, id StateID, a LockArgs) (StateID, 
 	under := c.ownerOf(&has, &a)
 	// The operation has nothing of this front end in it, so a copy through another is recognized.
 	owner := c.lockOwner(under.key.owner, c.session.id.mark())
-	_, result = c.contend(under, &fsstate.Lock{Object: file, Owner: owner, Reclaim: a.Reclaims, Range: a.Range, Exclusive: a.Exclusive})
+	wanted := &fsstate.Lock{Object: file, Owner: owner, Reclaim: a.Reclaims, Range: a.Range, Exclusive: a.Exclusive}
+	if a.Waits {
+		wanted.Front = fsop.LockPolls
+	}
+	_, result = c.contend(under, wanted)
 	switch {
 	case result == OK:
 		id = c.locked(&has, lockKey{shortInode(file.Ino), owner.SVID}, &a)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"bfsd/fsstate"
+	"bfsd/internal/fsop"
 	"bfsd/nfs/rpc"
 )
 
@@ -20,7 +21,7 @@ const (
 	lockPoll = 100 * time.Millisecond
 	// waitMax is how long a lock is watched. Linux asks again every 30 s, and never says that it has
 	// stopped waiting.
-	waitMax = 45 * time.Second
+	waitMax = time.Duration(fsop.LockPollsWithin)
 	// waitersMax bounds the locks that are watched, and sessionWaitersMax those of one session.
 	// Further ones come when the client asks again.
 	waitersMax        = 1024

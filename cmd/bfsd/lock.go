@@ -1,0 +1,96 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+	"text/tabwriter"
+
+	"bfsd/internal/audit"
+	"bfsd/internal/fsop"
+	"bfsd/internal/operator"
+	"bfsd/replica/wire"
+)
+
+type lockCmd struct {
+	List lockListCmd `cmd:"" aliases:"show" help:"Print who holds locks, and who waits for them."`
+}
+
+type lockListCmd struct {
+	Path string `arg:"" optional:"" nonempty:"" placeholder:"PATH" help:"Only in this file or tree, by its path in the cluster."`
+	JSON bool   `name:"json" help:"Print one JSON object instead of a table."`
+	operatorFlags
+}
+
+func (c lockListCmd) checkFlags() error {
+	_, err := clusterPath(c.Path)
+	return err
+}
+
+type lockJSON struct {
+	State      string  `json:"state"`
+	Mode       string  `json:"mode"`
+	First      uint64  `json:"first"`
+	Last       *uint64 `json:"last,omitempty"` // nil: to the end of the file
+	Gateway    string  `json:"gateway,omitempty"`
+	Machine    string  `json:"machine"`
+	Path       string  `json:"path"`
+	PathBase64 []byte  `json:"path_base64,omitempty"`
+}
+
+func (c lockListCmd) operate(p *process, o *operator.Operator) error {
+	path, _ := clusterPath(c.Path)
+	locks, err := audit.Locks(o.Ask, path)
+	if err == nil {
+		_, err = o.Clients() // the names in cluster.toml may be outdated
+	}
+	if err != nil {
+		return err
+	}
+	machines, err := o.MachineNames()
+	if err != nil {
+		return err
+	}
+	list := make([]lockJSON, len(locks))
+	for i, l := range locks {
+		list[i] = describeLock(o, l, machines)
+	}
+	if c.JSON {
+		return p.printJSON(map[string]any{"locks": list})
+	}
+	if len(list) == 0 && path != "" {
+		p.tell("no locks there; " + pathAdvice)
+	}
+	w := tabwriter.NewWriter(p.stdout, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "STATE\tMODE\tBYTES\tGATEWAY\tMACHINE\tPATH")
+	for _, l := range list {
+		last := "end"
+		if l.Last != nil {
+			last = strconv.FormatUint(*l.Last, 10)
+		}
+		fmt.Fprintf(w, "%s\t%s\t%d-%s\t%s\t%s\t%s\n", l.State, l.Mode, l.First, last, shownText(cmp.Or(l.Gateway, "-")), shownPath(cmp.Or(l.Machine, "-")), shownPath(l.Path))
+	}
+	return w.Flush()
+}
+
+func describeLock(o *operator.Operator, l audit.Lock, machines map[string]string) lockJSON {
+	d := lockJSON{State: "holds", Mode: "read", First: l.First, Machine: cmp.Or(machines[l.Machine], l.Machine), Path: l.Path, PathBase64: unlessText(l.Path)}
+	if l.Waits {
+		d.State = "waits"
+	} else if l.Lapsed {
+		d.State = "expired"
+	}
+	if l.Exclusive {
+		d.Mode = "write"
+	}
+	if l.Last < fsop.SizeMax {
+		d.Last = &l.Last
+	}
+	if l.Front == fsop.NoFrontEnd { // by version 3 the table knows only a gateway on the client's own machine
+		_, _ = fmt.Sscanf(l.Via, "gateway-%d", &l.Front)
+	}
+	if l.Front != fsop.NoFrontEnd {
+		d.Gateway = o.Cluster.FrontEndName(wire.ClientID(l.Front))
+	}
+	return d
+}

@@ -1,0 +1,247 @@
+package main
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"math"
+	"path"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"bfsd/internal/audit"
+	"bfsd/internal/fsop"
+	"bfsd/internal/operator"
+	"bfsd/internal/parse"
+)
+
+type logCmd struct {
+	Path    string `arg:"" optional:"" nonempty:"" placeholder:"PATH" help:"Only this file or tree, by its path in the cluster, such as /home/ann."`
+	Since   string `nonempty:"" placeholder:"TIME" help:"Only from this time on, such as 2h (ago), 14:30 or '2027-01-31 14:30'."`
+	Until   string `nonempty:"" placeholder:"TIME" help:"Only up to this time."`
+	User    string `nonempty:"" placeholder:"USER" help:"Only by this user: a number, or a name on this machine."`
+	Gateway string `nonempty:"" placeholder:"NAME" help:"Only through this gateway, or by this operator; replica-N for a replica's own NFS port."`
+	Summary bool   `help:"Count the changes of each gateway, machine and user, and name the newest snapshot before them."`
+	JSON    bool   `name:"json" help:"Print one JSON object a line instead of a table."`
+	operatorFlags
+}
+
+func (logCmd) Help() string {
+	return `The replicas agree on each record, so none of them can edit or erase one. A key proves the gateway; the machine and the user are as that gateway says. Each path is that of its time. It takes the key of an operator or a backup.
+
+  bfsd log /home/ann --since 2h
+  bfsd log --summary --since 1d`
+}
+
+func (c logCmd) checkFlags() error {
+	_, err := c.query()
+	return err
+}
+
+// clusterPath cleans a path that may be empty.
+func clusterPath(text string) (string, error) {
+	if text == "" {
+		return "", nil
+	}
+	if !path.IsAbs(text) {
+		return "", fmt.Errorf("%q: give the path from the cluster's root, such as /home/ann", text)
+	}
+	return path.Clean(text), nil
+}
+
+func (c logCmd) query() (q audit.Query, err error) {
+	since, until, uid := time.Unix(0, 0), time.Unix(0, math.MaxInt64), uint32(0)
+	q.Path, err = clusterPath(c.Path)
+	if err == nil && c.Since != "" {
+		since, _, err = parse.Moment(c.Since, time.Now())
+	}
+	if err == nil && c.Until != "" {
+		_, until, err = parse.Moment(c.Until, time.Now())
+	}
+	if err == nil && c.Since != "" && until.Before(since) {
+		err = fmt.Errorf("--until %s lies before --since %s", c.Until, c.Since)
+	}
+	if err == nil && c.User != "" {
+		uid, err = userNumber(c.User)
+	}
+	q.Since, q.NoPaths = fsop.Time(max(since.UnixNano(), 0)), c.Summary
+	q.Wants = func(e *audit.Entry) bool {
+		byUser := e.Source.ID < fsop.SourceCommands
+		if (c.Summary && !byUser) || (c.User != "" && (!byUser || e.UID != uid)) {
+			return false
+		}
+		return int64(e.Time) <= until.UnixNano() && (c.Gateway == "" || c.Gateway == gatewayOf(e))
+	}
+	return q, err
+}
+
+func sourceName(s fsop.HistorySource) string {
+	switch {
+	case s.ID == fsop.SourceCommands:
+		return "(commands)"
+	case s.ID == fsop.SourceRestores:
+		return "(restore)"
+	case s.ID < fsop.Source(fsop.FirstGateway):
+		return fmt.Sprint("replica-", s.ID)
+	case s.Name == "":
+		return fmt.Sprint("#", s.ID)
+	}
+	return s.Name
+}
+
+func gatewayOf(e *audit.Entry) string {
+	if e.Change == fsop.Commanded {
+		return cmp.Or(e.Name, "(replicas)")
+	}
+	return sourceName(e.Source)
+}
+
+// author is who has made a change.
+type author struct {
+	Gateway string       `json:"gateway"`
+	ID      *fsop.Source `json:"gateway_id,omitempty"`
+	Removed bool         `json:"gateway_removed,omitempty"`
+	Machine string       `json:"machine,omitempty"`
+	User    *uint32      `json:"user,omitempty"`
+}
+
+func authorOf(e *audit.Entry, machines map[string]string) author {
+	a := author{Gateway: gatewayOf(e), Removed: e.Source.Removed, Machine: cmp.Or(machines[e.Machine], e.Machine)}
+	if e.Source.ID < fsop.SourceCommands {
+		a.ID, a.User = new(e.Source.ID), new(e.UID)
+	}
+	return a
+}
+
+// shownText quotes a text only if a terminal could obey it.
+func shownText(text string) string {
+	if shown := shownPath(text); strings.HasPrefix(shown, "$") {
+		return shown
+	}
+	return text
+}
+
+func (c logCmd) operate(p *process, o *operator.Operator) error {
+	q, _ := c.query()
+	machines, err := o.MachineNames()
+	if err != nil {
+		return err
+	}
+	w, found, groups := bufio.NewWriterSize(p.stdout, 64<<10), 0, summary{}
+	head, err := audit.Search(o.Ask, q, func(e *audit.Entry) error {
+		found++
+		if c.Summary {
+			groups.count(e, machines)
+			return nil
+		}
+		if found == 1 && !c.JSON {
+			fmt.Fprintf(w, logLine, "TIME", "GATEWAY", "MACHINE", "USER", "CHANGE", "PATH")
+		}
+		return c.print(w, e, authorOf(e, machines))
+	})
+	if err == nil && c.Summary && found > 0 {
+		err = groups.print(w, o, &head.History, q.Since, c.JSON)
+	}
+	err = cmp.Or(err, w.Flush())
+	if err != nil {
+		return err
+	}
+	if found == 0 && !c.JSON {
+		c.tellNone(p, head)
+	}
+	tellGaps(p, head, q.Since)
+	return nil
+}
+
+const pathAdvice = "a path begins at the cluster's root, not at the mount point"
+
+// tellNone keeps a typing error from looking like an all-clear.
+func (c logCmd) tellNone(p *process, head *fsop.GetHistoryResult) {
+	p.tell("the history has no such change")
+	if c.Path != "" {
+		p.tell(pathAdvice)
+	}
+	var names []string
+	for _, s := range head.Sources {
+		names = append(names, shownText(sourceName(s)))
+	}
+	if c.Gateway != "" && len(names) > 0 {
+		p.tell("it has records of " + strings.Join(names, ", "))
+	}
+}
+
+var upperControls = regexp.MustCompile(`[\x{80}-\x{9f}]`)
+
+// printJSONLine also escapes the control characters that JSON allows, because terminals obey them.
+func printJSONLine(w io.Writer, v any) error {
+	line, err := json.Marshal(v)
+	if bytes.IndexByte(line, 0xc2) >= 0 {
+		line = upperControls.ReplaceAllFunc(line, func(c []byte) []byte { return fmt.Appendf(nil, `\u%04x`, c[1]) })
+	}
+	if err == nil {
+		_, err = w.Write(append(line, '\n'))
+	}
+	return err
+}
+
+const logLine = "%-19s  %-10s  %-15s  %-5s  %-11s  %s\n"
+
+// recordJSON has its paths as changeJSON does.
+type recordJSON struct {
+	Time time.Time `json:"time"`
+	author
+	Change     string `json:"change"`
+	Command    string `json:"command,omitempty"`
+	Type       string `json:"type,omitempty"`
+	Inode      uint64 `json:"inode,omitempty"`
+	Path       string `json:"path,omitempty"`
+	To         string `json:"to,omitempty"`
+	PathBase64 []byte `json:"path_base64,omitempty"`
+	ToBase64   []byte `json:"to_base64,omitempty"`
+}
+
+func (c logCmd) print(w *bufio.Writer, e *audit.Entry, by author) error {
+	when, command, user, slash := time.Unix(0, int64(e.Time)), "", "-", ""
+	if e.Change == fsop.Commanded {
+		command = e.ToName
+	}
+	if c.JSON {
+		return printJSONLine(w, recordJSON{when, by, e.Change.String(), command, typeWords[e.Type], e.Ino, e.Path, e.To, unlessText(e.Path), unlessText(e.To)})
+	}
+	if by.User != nil {
+		user = strconv.FormatUint(uint64(e.UID), 10)
+	}
+	if e.Type == fsop.TypeDirectory && e.Path != "/" {
+		slash = "/"
+	}
+	what := shownText(command) + shownPath(e.Path+slash)
+	if e.To != "" {
+		what += " -> " + shownPath(e.To+slash)
+	}
+	_, err := fmt.Fprintf(w, logLine, when.Format(time.DateTime), shownText(by.Gateway), shownPath(cmp.Or(by.Machine, "-")), user, e.Change, what)
+	return err
+}
+
+// tellGaps says why an answer may be incomplete.
+func tellGaps(p *process, now *fsop.GetHistoryResult, since fsop.Time) {
+	h := &now.History
+	switch {
+	case !h.Settings.On:
+		p.tell("the cluster records no changes; bfsd log-policy --on begins that")
+	case h.Began > since:
+		p.tell("changes before " + localTime(h.Began) + " may be missing: the history was off")
+	}
+	if h.Expired > 0 && h.Expired >= since {
+		p.tell("records up to " + localTime(h.Expired) + " have expired")
+	}
+	for _, s := range now.Sources {
+		if s.Dropped > 0 && s.DroppedUntil >= since {
+			p.tell(fmt.Sprintf("the history was full, and has dropped %d records of %s, up to %s", s.Dropped, shownText(sourceName(s)), localTime(s.DroppedUntil)))
+		}
+	}
+}

@@ -1,0 +1,40 @@
+package main
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"bfsd/internal/fsop"
+	"bfsd/internal/test/kit"
+)
+
+func TestASummaryNamesNoSnapshotBeforeAGap(t *testing.T) {
+	snapshots := []fsop.SnapshotInfo{{Name: "old", Taken: 10}, {Name: "good", Taken: 20}, {Name: "late", Taken: 40}}
+	for _, c := range []struct {
+		head           fsop.HistoryHead
+		dropped, since fsop.Time
+		want           string
+	}{
+		{want: "good"},
+		{head: fsop.HistoryHead{Began: 5, Expired: 15}, dropped: 15, since: 30, want: "good"},
+		{head: fsop.HistoryHead{Began: 25}},
+		{head: fsop.HistoryHead{Expired: 25}},
+		{dropped: 25, since: 30},
+		{dropped: 15},
+	} {
+		got := tally{First: time.Unix(0, 30), dropped: c.dropped}
+		got.findSnapshot(snapshots, &c.head, c.since)
+		if got.Snapshot != c.want || got.Incomplete != (c.want == "") {
+			t.Errorf("%+v gives %+v", c, got)
+		}
+	}
+}
+
+func TestLinesOfJSONHaveNoControlCharacters(t *testing.T) {
+	var out strings.Builder
+	kit.Must(t, printJSONLine(&out, "§\n\x1b\u009b"))
+	if want := `"§\n\u001b\u009b"` + "\n"; out.String() != want {
+		t.Errorf("got %q, want %q", out.String(), want)
+	}
+}

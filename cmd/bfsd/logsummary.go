@@ -1,0 +1,87 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"text/tabwriter"
+	"time"
+
+	"bfsd/internal/audit"
+	"bfsd/internal/fsop"
+	"bfsd/internal/operator"
+)
+
+// summary counts records for bfsd log --summary.
+type summary map[caller]*tally
+
+type caller struct {
+	source  fsop.Source
+	machine string
+	uid     uint32
+}
+
+type tally struct {
+	author
+	Changes  int            `json:"changes"`
+	Kinds    map[string]int `json:"kinds"`
+	First    time.Time      `json:"first"`
+	Last     time.Time      `json:"last"`
+	Snapshot string         `json:"snapshot_before,omitempty"`
+	// Incomplete says that earlier changes may lack their records, so no snapshot is known to be good.
+	Incomplete bool `json:"incomplete,omitempty"`
+
+	dropped fsop.Time
+}
+
+func (s summary) count(e *audit.Entry, machines map[string]string) {
+	key, when := caller{e.Source.ID, e.Machine, e.UID}, time.Unix(0, int64(e.Time))
+	t := s[key]
+	if t == nil {
+		t = &tally{author: authorOf(e, machines), Kinds: map[string]int{}, First: when, dropped: e.Source.DroppedUntil}
+		s[key] = t
+	}
+	t.Changes++
+	t.Kinds[e.Change.String()]++
+	t.Last = when
+}
+
+// findSnapshot names a snapshot only if the history is whole from there on.
+func (t *tally) findSnapshot(all []fsop.SnapshotInfo, h *fsop.HistoryHead, since fsop.Time) {
+	for i := 0; i < len(all) && int64(all[i].Taken) < t.First.UnixNano(); i++ {
+		t.Snapshot, t.Incomplete = all[i].Name, all[i].Taken < max(t.dropped, h.Began, h.Expired)
+	}
+	if t.Incomplete || t.dropped > since {
+		t.Snapshot, t.Incomplete = "", true
+	}
+}
+
+// print puts the caller with most changes first.
+func (s summary) print(out io.Writer, o *operator.Operator, h *fsop.HistoryHead, since fsop.Time, asJSON bool) error {
+	now, err := o.Snapshots()
+	if err != nil {
+		return err
+	}
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	if !asJSON {
+		fmt.Fprintln(w, "GATEWAY\tMACHINE\tUSER\tCHANGES\tWROTE\tRENAMED\tREMOVED\tFIRST\tLAST\tSNAPSHOT BEFORE")
+	}
+	for _, t := range slices.SortedFunc(maps.Values(s), func(a, b *tally) int { return cmp.Or(b.Changes-a.Changes, a.First.Compare(b.First)) }) {
+		t.findSnapshot(now.Snapshots, h, since)
+		if asJSON {
+			err = cmp.Or(err, printJSONLine(out, t))
+			continue
+		}
+		if t.Incomplete {
+			t.Snapshot = "(unknown)"
+		}
+		if t.Removed { // another gateway may have its name now
+			t.Gateway += "(removed)"
+		}
+		fmt.Fprintf(w, "%s\t%s\t%d\t%d\t%d\t%d\t%d\t%s\t%s\t%s\n", shownText(t.Gateway), shownPath(cmp.Or(t.Machine, "-")), *t.User, t.Changes, t.Kinds["wrote"],
+			t.Kinds["renamed"], t.Kinds["removed"]+t.Kinds["replaced"], t.First.Format(time.DateTime), t.Last.Format(time.DateTime), cmp.Or(t.Snapshot, "(none)"))
+	}
+	return cmp.Or(err, w.Flush())
+}

@@ -1,0 +1,96 @@
+package history
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"bfsd/fsstate/internal/member"
+	"bfsd/internal/fsop"
+)
+
+// commandMax bounds the text of a command, so that its record fits into a chunk.
+const commandMax = 1024
+
+// Set executes an order whose signature is an operator's. The order is recorded even if it ends
+// the recording.
+func (t *Table) Set(o *fsop.HistoryOrder, by string) fsop.Status {
+	h := t.Head
+	switch {
+	case o.Replaces != h.Version:
+		return fsop.ENOTSYNC
+	case !o.Settings.Valid():
+		return fsop.EINVAL
+	case !h.Settings.On:
+		h.Began = t.State.WallTime()
+	}
+	h.Version++
+	h.By, h.At = by, t.State.WallTime()
+	h.Settings = o.Settings
+	h.Settings.On = true
+	text := fmt.Sprintf("log-policy --on --size %d --days %d", t.View().size(), o.Settings.Days)
+	if !o.Settings.On {
+		text = strings.Replace(text, "--on", "--off", 1)
+	}
+	t.Command(member.Command{By: by, Order: text}, nil)
+	t.Use(o.Settings)
+	return fsop.OK
+}
+
+// Command records a command that has succeeded. before is the settings that it has found. The
+// texts are replicated state: other words need another feature level.
+func (t *Table) Command(c member.Command, before *fsop.Settings) {
+	var parts []string
+	say := func(applies bool, format string, args ...any) {
+		if applies {
+			parts = append(parts, fmt.Sprintf(format, args...))
+		}
+	}
+	name := func(id fsop.FrontEnd) string {
+		return cmp.Or(cmp.Or(before, new(fsop.Settings)).Member(id), new(fsop.Member)).Name
+	}
+	switch o := c.Order.(type) {
+	case string:
+		say(true, "%s", o)
+	case *fsop.PolicyOrder:
+		say(true, "export-policy set: version %d", o.Replaces+1)
+	case *fsop.KeyOrder:
+		say(true, "key replace %s", name(o.Member))
+	case *fsop.SettingsOrder:
+		say(o.MaxBytes != 0, "resize --max-bytes %d", o.MaxBytes)
+		say(o.MaxInodes != 0, "resize --max-files %d", o.MaxInodes)
+		for _, id := range o.Remove {
+			say(true, "gateway remove %s", name(id))
+		}
+		for _, m := range o.Add {
+			say(true, "gateway add %s%s%s", m.Name, strings.Repeat(" --operator", int(fsop.Flag(m.Operator))), strings.Repeat(" --backup", int(fsop.Flag(m.Backup))))
+		}
+	case *fsop.QuotaOrder:
+		say(o.Off, "quota off")
+		for _, q := range o.Users {
+			say(q.UID == fsop.EveryUser, "quota set --default")
+			say(q.UID != fsop.EveryUser, "quota set --user %d", q.UID)
+		}
+		for _, q := range o.Exports {
+			say(true, "quota set --export %s", q.Path)
+		}
+	case *fsop.SnapshotOrder:
+		say(o.Create != "", "snapshot create %s", o.Create)
+		if s := o.Schedule; s != nil {
+			say(s.Every == 0, "snapshot schedule --off")
+			say(s.Every != 0, "snapshot schedule --every %ds --hourly %d --daily %d --weekly %d", s.Every, s.Hourly, s.Daily, s.Weekly)
+		}
+		say(len(o.Delete) > 0, "snapshot delete %s", strings.Join(o.Delete, " "))
+	case *fsop.SnapshotCommand:
+		say(o.Keep != "", "snapshot keep %s", o.Keep)
+		say(o.Directory != "", "snapshot directory %s", o.Directory)
+		say(o.Cancel, "snapshot restore --cancel")
+		if r := o.Restore; r != nil {
+			say(r.To == "", "snapshot restore %s %s", r.Snapshot, r.Path)
+			say(r.To != "", "snapshot restore %s %s --to %s", r.Snapshot, r.Path, r.To)
+		}
+	}
+	for _, text := range parts {
+		t.Add(fsop.SourceCommands, fsop.Record{Change: fsop.Commanded, Name: c.By, ToName: text[:min(len(text), commandMax)]})
+	}
+}

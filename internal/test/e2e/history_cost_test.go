@@ -1,0 +1,112 @@
+package e2e
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime/debug"
+	"slices"
+	"testing"
+	"time"
+
+	"bfsd/fsstate"
+	"bfsd/internal/clusterdir"
+	"bfsd/internal/fsop"
+	"bfsd/internal/fsservice"
+	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
+	"bfsd/replica"
+	"bfsd/replica/config"
+)
+
+// fillHistory lets three gateways write old files, and make and remove others, until the records of
+// the old files' making have been dropped. So a search must ask for their names.
+func (c *cluster) fillHistory(fs *fsstate.FS, dirs int) {
+	now, via := fsop.Time(time.Now().UnixNano())-fsop.Day, fsop.FirstGateway
+	do := func(args fsop.Args) (made fsop.Handle) {
+		now += fsop.Second / 100
+		r, _ := fs.Invoke(via, &fsop.Op{Machine: "127.0.0.1", Args: args}, now)
+		if r.Code() != fsop.OK {
+			c.T.Fatalf("%v: status %d", args.Kind(), r.Code())
+		}
+		if created, ok := r.(*fsop.CreateResult); ok {
+			made = created.Object
+		}
+		return made
+	}
+	own := func(args fsop.Args) fsop.Result { return fs.Apply(&fsop.Op{Args: args}, now) }
+	var user fsop.Handle
+	var places, files []fsop.Handle
+	home := do(&fsop.Mkdir{Dir: own(&fsop.Resolve{}).(*fsop.LookupResult).Object, Name: "home"})
+	for d := range dirs {
+		if d%100 == 0 {
+			user = do(&fsop.Mkdir{Dir: home, Name: fmt.Sprint("user", d/100)})
+		}
+		places = append(places, do(&fsop.Mkdir{Dir: user, Name: fmt.Sprint("project", d%100)}))
+		for f := range 20 {
+			files = append(files, do(&fsop.Create{Dir: places[d], Name: fmt.Sprint("chapter", f)}))
+		}
+	}
+	for i, made := 0, now; i%1000 > 0 || own(&fsop.GetHistory{}).(*fsop.GetHistoryResult).Sources[0].DroppedUntil <= made; i++ {
+		via = fsop.FirstGateway + fsop.FrontEnd(i%3)
+		dir, name := places[i*7919%dirs], fmt.Sprint("draft", i)
+		do(&fsop.Write{Object: files[i*7919%len(files)], Data: []byte("text")})
+		do(&fsop.Write{Object: do(&fsop.Create{Dir: dir, Name: name}), Data: []byte("text")})
+		do(&fsop.Remove{Dir: dir, Name: name})
+	}
+}
+
+// The cluster begins with a full history, as with a backup, because the calls would take hours. A
+// user writes during each search. Then the history must survive all ways in which a state travels.
+func TestAFullHistoryIsSearchedQuickly(t *testing.T) {
+	tier.Hours(t)
+	c := newCluster(harness.NewSite(t))
+	plan := clusterdir.Plan{Hosts: slices.Repeat([]string{"127.0.0.1"}, 4), Port: 13000, Gateways: []string{"a", "b", "c"}, Backups: []string{"backup"}, Operators: []string{"operator"}, Durability: "disk"}
+	options := plan.Options(config.DefaultLimits())
+	options.Limits.MaxBytes = tier.Stretch[uint64](64<<20, 4<<30)
+	file, ids, err := config.Generate(options)
+	c.must(err)
+	fs := fsstate.New(fsservice.FirstConfig(file))
+	c.fillHistory(fs, tier.Stretch(100, 5000))
+	state := fsservice.New(fs, 0).Snapshot()
+	at := replica.GenesisRef(file, state.Root())
+	file.Genesis = &config.Genesis{Sequence: uint64(at.Seq), Root: config.Root(at.Root)}
+	proof, err := replica.SignGenesis(file, ids, at)
+	c.must(err)
+	c.must(clusterdir.Write(c.dir, file, ids, nil, func() error {
+		f, err := os.Create(filepath.Join(c.dir, "genesis"))
+		c.must(err)
+		return errors.Join(replica.WriteGenesis(f, proof, state), f.Close())
+	}))
+	debug.FreeOSMemory()
+	c.start()
+	c.must(os.Remove(filepath.Join(c.dir, "genesis")))
+
+	tar, mirror := filepath.Join(t.TempDir(), "backup.tar"), filepath.Join(t.TempDir(), "mirror")
+	c.bfsd("export --output", tar)
+	c.bfsd("mirror --dir", mirror)
+	for _, saved := range []string{tar, mirror} {
+		c.must(c.Command(t.Context(), "import", "--check", saved, "--trust", c.config()).Run())
+	}
+	c.running[3].Kill()
+	c.must(os.RemoveAll(filepath.Join(clusterdir.Replica(c.dir, 3), "store")))
+	c.startReplica(3)
+	c.wait()
+	for id := range 4 { // the caches are cold
+		c.restartAs(c.program, id)
+		c.wait()
+	}
+
+	t.Log(c.bfsd("log-policy"))
+	says(t, c.bfsd("log --summary"), "the history was full", "(unknown)")
+	for _, search := range []string{"log /home/user0/project7/chapter0", "log /home/user0", "log --summary", "log --gateway b", "log"} {
+		_, stop := c.Load(c.nfs)
+		began := time.Now()
+		out := kit.Output(t, c.Program(t.Context(), "sh", "-c", fmt.Sprintf("%s %s --config %s | wc -l", c.program, search, c.config())))
+		took, longest := time.Since(began), stop()
+		lines := rowOf(t, out, `^[1-9]\d*$`)[0]
+		t.Logf(`{"search":%q,"lines":%s,"seconds":%.1f,"longest_write":%.3f}`, search, lines, took.Seconds(), longest.Seconds())
+	}
+}
