@@ -67,11 +67,7 @@ func memoryLeast(size uint64, replicas int, d config.Durability) uint64 {
 
 // NeedsOf says what replicas on one machine need for a full file system.
 func NeedsOf(cluster *config.Cluster, size uint64, replicas int) string {
-	least, all := memoryLeast(size, replicas, cluster.Durability), MemoryNeeded(size, replicas)
-	says := terminal.Size(least) + " of memory"
-	if all > least {
-		says += " (" + terminal.Size(all) + " hold all files, which is faster)"
-	}
+	says := terminal.Size(memoryLeast(size, replicas, cluster.Durability)) + " of memory"
 	if cluster.Durability != config.Memory {
 		says += " and " + terminal.Size(uint64(replicas)*diskFor(size, LogBytes(&cluster.Tunables))) + " of disk"
 	}
