@@ -22,7 +22,10 @@ import (
 func TestPackagesHoldAWorkingProgram(t *testing.T) {
 	tier.Long(t)
 	out := buildPackages(t)
-	for _, tt := range []struct{ pattern, prefix string }{{"*.deb", "usr"}, {"*.tar.gz", "bfsd-*"}} {
+	for _, tt := range []struct{ pattern, prefix, program string }{
+		{"*.deb", "usr", "/usr/bin/bfsd"},
+		{"*.tar.gz", "bfsd-*", "bfsd"}, // unpacked below /usr/local or /usr
+	} {
 		t.Run(tt.pattern, func(t *testing.T) {
 			archive := onlyFile(t, out, tt.pattern)
 			root := t.TempDir()
@@ -39,6 +42,12 @@ func TestPackagesHoldAWorkingProgram(t *testing.T) {
 			} {
 				if _, err := os.Stat(filepath.Join(prefix, file)); err != nil {
 					t.Error(err)
+				}
+			}
+			for _, name := range []string{"replica@", "gateway", "mirror"} {
+				unit := kit.Read(t, filepath.Join(prefix, "lib/systemd/system/bfsd-"+name+".service"))
+				if !strings.Contains(unit, "\nExecStart="+tt.program+" ") {
+					t.Errorf("this unit does not run %s:\n%s", tt.program, unit)
 				}
 			}
 			checkLinks(t, strings.Fields(outputOf(t, "find", prefix, "-name", "*.md")))
