@@ -89,6 +89,28 @@ func TestUpEndsWithItsLastProcess(t *testing.T) {
 	}
 }
 
+// The children of a killed bfsd up keep their stores, ports and keys until they have shut down.
+func TestUpWaitsForTheChildrenOfAKilledOne(t *testing.T) {
+	tier.Long(t)
+	s := harness.Local(t)
+	dir := t.TempDir()
+	args := []string{"up", "--dir", dir, "--nfs", s.Addr(harness.FreePort(t)), "--status", s.Addr(0)}
+	killed := s.Start(args...)
+	// The children run for as long as their lifeline has a writer.
+	lifeline, err := os.OpenFile("/proc/"+strconv.Itoa(harness.ReadPid(t, dir, 0))+"/fd/3", os.O_WRONLY, 0)
+	kit.Must(t, err)
+	defer lifeline.Close()
+	killed.Kill()
+	up := s.Launch(s.Command(context.WithoutCancel(t.Context()), args...))
+	harness.Await(t, "a message", func() bool { return strings.Contains(up.Output.String(), "bfsd") }, up.Output.String)
+	if !strings.Contains(up.Output.String(), "waiting for the processes") {
+		t.Fatal("bfsd up does not wait")
+	}
+	kit.Must(t, lifeline.Close())
+	up.AwaitReady()
+	s.AwaitEqualRoots(dir)
+}
+
 // The size of an existing file system changes by an order, not by a flag of bfsd up, which says so.
 func TestUpSaysThatAFlagDoesNotResize(t *testing.T) {
 	tier.Long(t)

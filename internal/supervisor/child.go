@@ -64,6 +64,7 @@ func (c *Cluster) start(name string, home clusterdir.Home, args ...string) error
 	// waited for.
 	cmd := exec.Command(self, args...) //nolint:noctx // see above
 	Tie(cmd, c.lifeline, append(goruntime.Environ(len(c.own)+1), sizing.SharedMemory(c.Config)...))
+	cmd.ExtraFiles = append(cmd.ExtraFiles, c.inherited)
 	if p.Process, err = child.Start(name, cmd, log); err != nil {
 		log.Close()
 		return err

@@ -59,6 +59,7 @@ type Cluster struct {
 
 	running        []*clusterProcess // those of own, the gateway, then newcomers
 	lifeline, hold *os.File          // its reading and its writing end; nil before Start
+	inherited      *os.File          // childrenLock; nil before Start
 	unlock         func()
 }
 
@@ -81,6 +82,9 @@ func Open(ctx context.Context, o Options) (*Cluster, error) {
 }
 
 func (c *Cluster) prepare(ctx context.Context, host string) error {
+	if err := c.awaitOrphans(ctx); err != nil {
+		return err
+	}
 	// The probe holds the port until the gateway starts, so a busy port is reported before anything
 	// is made or started.
 	probe, err := listen.TCP(ctx, "NFS (--nfs)", c.NFS)
@@ -115,6 +119,7 @@ func (c *Cluster) Close() {
 	stopProcesses(c.running)
 	c.hold.Close() // harmless if nil
 	c.lifeline.Close()
+	c.inherited.Close()
 	c.unlock()
 }
 
@@ -127,6 +132,10 @@ func (c *Cluster) Start(ctx context.Context) error {
 	var err error
 	if c.lifeline, c.hold, err = os.Pipe(); err != nil {
 		return fmt.Errorf("making the processes' lifeline: %w", err)
+	}
+	c.inherited, err = c.lockForChildren()
+	if err != nil {
+		return fmt.Errorf("locking %s in %s: %w", childrenLock, c.Dir, err)
 	}
 	for _, home := range c.own {
 		if err := c.startReplica(home); err != nil {
