@@ -50,12 +50,13 @@ func (c statusCmd) Run(p *process) error {
 		return fmt.Errorf("printing the status: %w", err)
 	}
 	quorum, answering := cluster.Quorum(), report.Answering()
+	start := report.HowToStart(c.Config)
 	switch {
 	case report.Stale(cluster.F()):
 		return fmt.Errorf("the cluster's health is unknown, because its replicas have changed. %s", doctor.StaleAdvice)
-	case answering < quorum && report.Stopped():
+	case answering < quorum && start != "":
 		return exit.With(exit.NoQuorum, fmt.Errorf(
-			"%d of %d replicas answer, %d are needed; start the others with: %s", answering, cluster.N(), quorum, doctor.HowToStart(c.Config, answering)))
+			"%d of %d replicas answer, %d are needed; start the others with: %s", answering, cluster.N(), quorum, start))
 	case !report.Verdict.Serves():
 		return exit.With(exit.NoQuorum, fmt.Errorf(
 			"%s: %s; for advice: bfsd doctor --config %s", report.Verdict.Standstill(), strings.Join(report.Verdict.Reasons(), "; "), terminal.Quote(c.Config)))

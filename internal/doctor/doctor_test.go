@@ -146,6 +146,7 @@ func TestDoctorFindings(t *testing.T) {
 				return 0, &fs.PathError{Op: "open", Path: "x", Err: syscall.EACCES}
 			}
 		}, Wrong, "disk", "nothing can be written"},
+		{"quota", func(p *patient) { p.x.machine.sync = func(string) (time.Duration, error) { return 0, syscall.EDQUOT } }, Wrong, "disk", "a disk quota prevents"},
 		{"broken disk", func(p *patient) { p.x.machine.sync = func(string) (time.Duration, error) { return 0, syscall.EIO } }, Wrong, "disk", "input/output error"},
 		{"slow disk", func(p *patient) {
 			p.x.machine.sync = func(string) (time.Duration, error) { return 80 * time.Millisecond, nil }

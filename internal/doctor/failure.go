@@ -58,9 +58,11 @@ func (r *Replica) explain(down verdict.Replica) verdict.Replica {
 }
 
 // Stopped reports whether a replica may be missing merely because nobody has started it.
-func (s Report) Stopped() bool {
-	off := s.where(func(r *Replica) bool { return r.Error != "" && (r.failure == unconnected || r.failure == unnamed) })
-	return len(off) > 0
+func (s Report) Stopped() bool { return len(s.where((*Replica).unreached)) > 0 }
+
+// unreached reports that nothing was found at the replica's status address.
+func (r *Replica) unreached() bool {
+	return r.Error != "" && (r.failure == unconnected || r.failure == unnamed)
 }
 
 const (

@@ -54,12 +54,16 @@ func (x *examination) quorum(all Report) {
 	work := fmt.Sprintf("%d of %d replicas work", v.Working, x.cluster.N())
 	reasons := strings.Join(v.Reasons(), "\n")
 	const keepRunning = "Stop no replica, and delete no store. If this lasts, look into the logs of these members, and see docs/recovery.md#the-mount-hangs."
+	start := all.HowToStart(x.Config)
+	if start != "" {
+		start = "No data are lost meanwhile (see docs/recovery.md#replicas-are-down). If too many are gone for good, see " + wayOut + ". Start the others: " + start
+	}
 	switch {
-	case all.Answering() < needed && all.Stopped():
-		x.find(Wrong, "group", "No data are lost meanwhile (see docs/recovery.md#replicas-are-down). Start the others: "+HowToStart(x.Config, all.Answering()),
-			"%d of %d replicas work, %d are needed: the file system stands still", all.up(), x.cluster.N(), needed)
+	case all.Answering() < needed && start != "":
+		x.find(Wrong, "group", start, "%d of %d replicas work, %d are needed: the file system stands still", all.up(), x.cluster.N(), needed)
 	case !v.Serves():
-		x.find(Wrong, "group", keepRunning, "%s, %d are needed: %s\n%s", work, needed, v.Standstill(), reasons)
+		advice := cmp.Or(all.strandedAdvice(x.cluster), start, keepRunning)
+		x.find(Wrong, "group", advice, "%s, %d are needed: %s\n%s", work, needed, v.Standstill(), reasons)
 	case len(v.Limits) > 0:
 		x.find(Warning, "group", keepRunning, "%s, %s\n%s", work, mayFail(v), reasons)
 	case v.Spare == 0 && v.Working < x.cluster.N():
@@ -80,6 +84,9 @@ func (x *examination) standing(s *Report, r *Replica) {
 	case verdict.Starved:
 		x.find(Warning, about, starvedAdvice, "it %s", v.Why)
 	case verdict.InDoubt:
+		if s.stranded(x.cluster.F()) != nil {
+			return // quorum names it, and the way out
+		}
 		x.find(Warning, about, fmt.Sprintf("It votes again by itself if %d others do; until then it counts as faulty.", x.cluster.Quorum()), "it may have forgotten what it said, and does not vote")
 	case verdict.Hung:
 		advice := hungLoopAdvice
@@ -232,7 +239,7 @@ func (x *examination) states(s Report) {
 	x.findings = append(x.findings, s.gatewayFaults(x.cluster)...)
 	x.findings = append(x.findings, s.trustedReplicas()...)
 	x.accused(&s)
-	if len(x.findings) == before && s.Answering() > 0 {
+	if len(x.findings) == before && s.Answering() > 0 && s.stranded(x.cluster.F()) == nil {
 		x.ok("states", "no replica lags, is in doubt or suspects another")
 	}
 }

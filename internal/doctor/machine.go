@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -86,8 +87,6 @@ func (x *examination) memory() {
 }
 
 const (
-	diskSpare = 1 << 30                // below it a warning: rewriting the store temporarily takes several times its size
-	diskNone  = 64 << 20               // below it the replica is about to stop
 	syncSlow  = 50 * time.Millisecond  // every write waits for a sync
 	syncAwful = 500 * time.Millisecond // beyond it the others replace this replica as the primary, unless their disks stall, too
 )
@@ -98,18 +97,19 @@ func (x *examination) disk(dir string) {
 		x.ok("disk", "durability is memory: no disk is needed")
 		return
 	}
-	switch free, err := x.machine.free(dir); {
-	case err != nil:
+	err := x.space(dir)
+	if store := filepath.Join(dir, "store"); err == nil && onOtherDisk(dir, store) {
+		err = x.space(store)
+	}
+	if err != nil {
 		x.find(Wrong, "disk", "Create the directory, or name the right one with --dir.", "the data directory %s: %v", dir, err)
 		return
-	case free < diskNone:
-		x.find(Wrong, "disk", lowDiskAdvice, "%s has %s left", dir, terminal.Size(free))
-	case free < diskSpare:
-		x.find(Warning, "disk", lowDiskAdvice, "%s has %s left", dir, terminal.Size(free))
-	default:
-		x.ok("disk", "%s has %s left", dir, terminal.Size(free))
 	}
 	switch took, err := x.machine.sync(dir); {
+	case errors.Is(err, syscall.ENOSPC):
+		x.find(Wrong, "disk", lowDiskAdvice, "%s lacks the space or the inode for a small file", dir)
+	case errors.Is(err, syscall.EDQUOT):
+		x.find(Wrong, "disk", "Raise the quota of bytes or inodes on that file system, or remove files outside its store.", "a disk quota prevents writing to %s", dir)
 	case errors.Is(err, syscall.EROFS):
 		x.find(Wrong, "disk", "Mount it writable; dmesg shows whether the kernel made it read-only after an error.", "%s is on a read-only file system", dir)
 	case errors.Is(err, os.ErrPermission):

@@ -17,20 +17,20 @@ import (
 // A replica that starts without its data directory has no files. So this advice names only what a
 // replica was started with before, and never guesses a directory.
 
-// HowToStart says how to start replicas which do not answer. It may have several lines. path is
-// that of cluster.toml.
-func HowToStart(path string, answering int) string {
-	if up := startAll(path, answering); up != "" {
+// howToStart says how to start all replicas but the running ones. It may have several lines. path
+// is that of cluster.toml.
+func howToStart(path string, running []uint32) string {
+	if up := startAll(path, len(running)); up != "" {
 		return up
 	}
 	var known []string
-	places := defaultPlaces(path)
+	places := slices.DeleteFunc(defaultPlaces(path), func(p clusterdir.Place) bool { return slices.Contains(running, uint32(p.ID)) })
 	for _, place := range places {
 		if command := place.StartCommand(); command != "" {
 			known = append(known, command)
 		}
 	}
-	elsewhere := usualStart(path, "I", "the machine of each replica I")
+	elsewhere := usualStart(path, "I", "the machine of each replica I that is down")
 	if len(known) == 0 {
 		return elsewhere
 	}

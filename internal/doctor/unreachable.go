@@ -47,7 +47,7 @@ func unreachable(ctx context.Context, cluster *config.Cluster, path string) erro
 	if refused < len(failures) {
 		return fmt.Errorf("no replica can be reached from here (%w); to find the reason: bfsd doctor --config %s", failures[0], terminal.Quote(path))
 	}
-	return fmt.Errorf("the cluster is stopped: all %d replicas refuse connections; start them with: %s", len(failures), HowToStart(path, 0))
+	return fmt.Errorf("the cluster is stopped: all %d replicas refuse connections; start them with: %s", len(failures), howToStart(path, nil))
 }
 
 // dialPeers connects to each replica's peer address, as gateways and operators' commands do.

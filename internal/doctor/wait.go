@@ -54,7 +54,11 @@ func (o *Observer) Wait(ctx context.Context, wanted []uint32, timeout time.Durat
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		case <-over:
-			return nil, fmt.Errorf("waited %v, and %s", timeout, strings.Join(missing, "; "))
+			why := strings.Join(missing, "; ")
+			if advice := report.strandedAdvice(cluster); advice != "" {
+				why += ". " + advice
+			}
+			return nil, fmt.Errorf("waited %v, and %s", timeout, why)
 		}
 	}
 }

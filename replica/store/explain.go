@@ -15,7 +15,7 @@ const SlowSync = time.Second
 func Explain(err error) (fault, advice string) {
 	switch {
 	case isOneOf(err, syscall.ENOSPC, syscall.EDQUOT):
-		return "full disk", "the disk is full: make room on the file system of the replica's data directory, then start the replica again"
+		return "full disk", "the disk is full, or out of inodes or quota: make room on the file system of the replica's data directory, then start the replica again"
 	case isOneOf(err, syscall.EROFS):
 		return "read-only file system", "the file system is read-only, as the kernel makes it when a disk fails: see the kernel's log, repair it, " +
 			"mount it writable, then start the replica again"

@@ -1,0 +1,50 @@
+package doctor
+
+import (
+	"fmt"
+
+	"bfsd/replica/config"
+)
+
+const wayOut = "docs/recovery.md#too-few-replicas-can-come-back"
+
+// stranded lists the replicas that wait to rejoin, if they are more than f: each needs the answers
+// of 2f+1 that have forgotten nothing, so none ever does. A replica of a new cluster is in doubt,
+// too, but only until it has links to 2f others.
+func (s Report) stranded(f int) []uint32 {
+	ids := s.where(func(r *Replica) bool {
+		needsAnswers := r.InDoubt && r.DoubtUntil == 0
+		return r.Up && needsAnswers && r.Peers >= 2*f
+	})
+	if len(ids) <= f {
+		return nil
+	}
+	return ids
+}
+
+// strandedAdvice names the way out for stranded replicas; "" if there are none.
+func (s Report) strandedAdvice(cluster *config.Cluster) string {
+	ids := s.stranded(cluster.F())
+	if ids == nil {
+		return ""
+	}
+	cause := fmt.Sprintf("If this lasts, %s have lost data, and too few others are left for them to rejoin. ", numbered(ids))
+	if cluster.Durability == config.Memory {
+		return cause + "With durability memory no disk has the files: see docs/recovery.md#everything-is-lost."
+	}
+	return cause + "Delete no store. Save the files of an intact one, and make a new cluster from them: see " + wayOut + "."
+}
+
+// mayRun reports that nothing suggests starting a surveyed replica: one of its ports accepts
+// connections, or it could not be asked.
+func (r *Replica) mayRun() bool { return !r.unreached() || r.peerErr == nil }
+
+// HowToStart says how to start the replicas that a survey has found stopped; "" if there are none.
+// It may have several lines. path is that of cluster.toml.
+func (s Report) HowToStart(path string) string {
+	running := s.where((*Replica).mayRun)
+	if len(running) == len(s.Replicas) {
+		return ""
+	}
+	return howToStart(path, running)
+}
