@@ -52,7 +52,7 @@ func TestCheckFindsInTheLockTable(t *testing.T) {
 			(&locking{Table: table}).addRecord(layout.RootIno, 1, lockHeld, h.append)
 		}, "a record on inode 1, which is not a file"},
 		"unknown kind": {func(table *Table) { (&locking{Table: table}).addRecord(ino, 1, 3<<62, (&heldLock{}).append) }, "is malformed"},
-		"elsewhere":    {func(table *Table) { table.tree.Put(tree.Key{Hi: lockEnd, Lo: 5}, nil) }, "where none belongs"},
+		"elsewhere":    {func(table *Table) { table.tree.Put(tree.Key{Hi: lockPolls + 1, Lo: 5}, nil) }, "where none belongs"},
 	} {
 		table, found := soundTable(ino), ""
 		report := func(format string, args ...any) { found += fmt.Sprintf(format+"; ", args...) }
