@@ -143,16 +143,24 @@ func New(cfg Config) *FS {
 	if cfg.Schedule.Every > 0 {
 		fs.files.InitSnapshots(cfg.Schedule, "")
 	}
-	fs.beginHistory(&cfg, fsop.HistorySettings{})
+	fs.beginHistory(cfg.history())
 	fs.flush()
 	betweenCalls(fs)
 	return fs
 }
 
-// beginHistory gives a first state an empty history, with the settings of an earlier one if it had any.
-func (fs *FS) beginHistory(cfg *Config, earlier fsop.HistorySettings) {
-	if cfg.History && fs.state.Rules >= fsop.RulesHistory {
-		fs.history.Use(cmp.Or(earlier, fsop.HistorySettings{On: true, Days: fsop.HistoryDaysDefault}))
+// history returns the settings of a first state's history; the zero value if it has none.
+func (c *Config) history() (s fsop.HistorySettings) {
+	if c.History && c.Rules >= fsop.RulesHistory {
+		s.On, s.Days = true, fsop.HistoryDaysDefault
+	}
+	return s
+}
+
+// beginHistory gives a first state an empty history, unless the settings are the zero value.
+func (fs *FS) beginHistory(s fsop.HistorySettings) {
+	if s.Valid() {
+		fs.history.Use(s)
 	}
 }
 

@@ -2,6 +2,7 @@ package fsstate
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"iter"
 
@@ -59,7 +60,7 @@ func (fs *FS) Refound(cfg Config, called func(FrontEnd) FrontEnd) error {
 	fs.state.DupMax, fs.state.Rules = uint64(max(0, cfg.Duplicates)), max(before.Rules, cfg.Rules)
 	fs.state.SetLimits(cfg.MaxBytes, cfg.MaxInodes)
 	fs.files.RenumberFormerPolicies(called)
-	fs.beginHistory(&cfg, before.history.Settings)
+	fs.beginHistory(cmp.Or(before.history.Settings, cfg.history()))
 	defer fs.flush()
 	return fs.admin.Adopt(rights, called)
 }

@@ -39,6 +39,8 @@ func TestNoSignedCommandExecutesTwice(t *testing.T) {
 	once(&SetQuota{Order: order, Signature: sign(QuotaOrderDomain, order)})
 	order = EncodeSnapshotOrder(&SnapshotOrder{Replaces: fs.state.SnapshotsVersion(), Create: "first"})
 	once(&SetSnapshots{Order: order, Signature: sign(SnapshotOrderDomain, order)})
+	order = fsop.AppendValue(nil, &fsop.HistoryOrder{Settings: fsop.HistorySettings{Days: 1}})
+	once(&fsop.SetHistory{Order: order, Signature: sign(fsop.HistoryOrderDomain, order)})
 	for _, c := range []SnapshotCommand{
 		{Keep: "first"},
 		{Directory: ".past"},

@@ -7,6 +7,7 @@ import (
 
 	"bfsd/fsstate/internal/admin"
 	"bfsd/fsstate/internal/export"
+	records "bfsd/fsstate/internal/history"
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
 	"bfsd/internal/fsop"
@@ -27,9 +28,15 @@ func (fs *FS) Salvage(pairs iter.Seq2[[]byte, []byte], lost func(from, to []byte
 		t.PutStored(tree.ParseKey(k), v)
 	}
 	first, last := tree.Key{Hi: layout.HistoryTag}, tree.Key{Hi: layout.LockTag - 1}
+	head, _ := records.Load(t.Reader()) // beginHistory ignores invalid settings
 	if lost(first.Append(nil), last.Append(nil)) { // a damaged history must not cost the snapshots
 		t.DeleteRange(first, last)
 	}
+	defer func() {
+		if err == nil {
+			fs.beginHistory(head.Settings)
+		}
+	}()
 	err = fs.reload(t)
 	if errors.Is(err, fsop.ErrTooOld) {
 		return false, false, err

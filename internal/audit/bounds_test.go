@@ -120,7 +120,11 @@ func TestAnUpgradedClusterRecordsOnlyBetweenTheCommands(t *testing.T) {
 func TestAnImportedClusterKeepsOnlyTheSettings(t *testing.T) {
 	s := newSite(t, true)
 	s.must(s.setting(false, 0, 7))
-	kit.Must(t, s.fs.Refound(fsstate.Config{History: true}, func(id fsop.FrontEnd) fsop.FrontEnd { return id }))
+	s.must(s.snapshot("s"))
+	old := s.fs.Snapshot()
+	s.fs = newFS(false)
+	_, err := old.CopySnapshot("s", s.fs, func(_, _ []byte) error { return nil })
+	kit.Must(t, err, s.fs.Refound(fsstate.Config{Rules: fsstate.RulesNewest, History: true}, func(id fsop.FrontEnd) fsop.FrontEnd { return id }))
 	if head := s.send(0, 0, &fsop.GetHistory{}).(*fsop.GetHistoryResult); head.Used != 0 || head.History.Settings != (fsop.HistorySettings{Days: 7}) {
 		t.Errorf("the head is %+v", head)
 	}
