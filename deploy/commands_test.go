@@ -16,7 +16,7 @@ var (
 	shellBlock   = regexp.MustCompile("(?ms)^```sh\n(.*?)^```$")
 	codeSpan     = regexp.MustCompile("`(bfsd [^`]+)`")
 	shellComment = regexp.MustCompile(`(?m)(^|\s)#.*$`)
-	commandEnd   = regexp.MustCompile(`&&|\|\||[;|&\n]`)
+	commandEnd   = regexp.MustCompile(`&&|\|\||[;|&\n]|\)\n`)
 	redirection  = regexp.MustCompile(`\s\d?[<>].*$`)
 )
 

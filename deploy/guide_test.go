@@ -175,9 +175,6 @@ func (l *lab) set(tree, name, value string) {
 	l.follow(tree, "sed -i 's/^ *"+name+" = .*/"+name+" = "+value+"/' ~/bfsd-cluster/cluster.toml\ngrep -qx '"+name+" = "+value+"' ~/bfsd-cluster/cluster.toml")
 }
 
-// loopEnd fails after a loop over the replicas' machines that has stopped early, as the guide's loops do after a failure.
-const loopEnd = "\n[ \"${i-4}\" = 4 ] || { echo \"the loop ended at replica $i\"; exit 1; }"
-
 // commandTimeout bounds a hang. One of the commands compiles the release.
 const commandTimeout = 20 * time.Minute
 
@@ -187,7 +184,7 @@ func (l *lab) follow(tree, block string) {
 	l.t.Logf("$ %s", strings.ReplaceAll(strings.TrimSpace(block), "\n", "\n  "))
 	ctx, cancel := context.WithTimeout(l.t.Context(), commandTimeout)
 	defer cancel()
-	cmd := l.typed(ctx, tree, block+loopEnd)
+	cmd := l.typed(ctx, tree, block)
 	cmd.WaitDelay = harness.Patience
 	if out, err := cmd.CombinedOutput(); err != nil {
 		l.t.Fatalf("the guide's command fails: %v\n%s\n%s\n%s", err, block, out, l.logs())

@@ -205,7 +205,7 @@ func productLiterals(t *testing.T) map[string]string {
 // typedCommands returns the names that the situations take from messages.
 func typedCommands(t *testing.T) (names []string) {
 	t.Helper()
-	inspect(t, "advice_test.go", func(n ast.Node) bool {
+	visit := func(n ast.Node) bool {
 		call, ok := n.(*ast.CallExpr)
 		if !ok {
 			return true
@@ -214,7 +214,9 @@ func typedCommands(t *testing.T) (names []string) {
 			names = append(names, textOf(call.Args[0]))
 		}
 		return true
-	})
+	}
+	inspect(t, "advice_test.go", visit)
+	inspect(t, "recovery_test.go", visit)
 	return names
 }
 

@@ -12,10 +12,12 @@ import (
 )
 
 // An administrator types docs/recovery.md, and has all files afterwards, or lacks only what the page
-// states. The situations share one cluster, and each leaves it working.
+// states. The situations share one cluster with a past, and each leaves all its machines working.
+// Each block is typed twice.
 func TestThePageOfRecovery(t *testing.T) {
 	tier.Long(t)
 	r := newRescuer(t)
+	r.livePast()
 	r.write("/home/alice", "the only copy")
 	for _, situation := range []struct {
 		name   string
@@ -36,7 +38,7 @@ func TestThePageOfRecovery(t *testing.T) {
 			r.t = part
 			defer func() { r.t = t }()
 			situation.rescue(r)
-			r.compare()
+			r.checkMachines()
 		})
 		if !passed {
 			return
@@ -82,23 +84,14 @@ type rescuer struct {
 func newRescuer(t *testing.T) *rescuer {
 	t.Helper()
 	r := &rescuer{obedient: newObedient(t), page: map[string][]string{}}
-	r.guide = guide(t, map[string]int{"upgrade_check": 1, "upgrade": 1, "upgrade_back": 1, "restore": 3})
+	r.guide = guide(t, map[string]int{"upgrade_check": 1, "upgrade": 1, "upgrade_back": 1, "restore": 3, "restore_mirror": 1, "mirror": 1, "edit": 4})
 	for section := range strings.SplitSeq(kit.Read(t, "../docs/recovery.md"), "\n## ") {
 		heading, text, _ := strings.Cut(section, "\n")
 		for _, block := range shellBlock.FindAllStringSubmatch(text, -1) {
 			r.page[heading] = append(r.page[heading], block[1])
 		}
 	}
-	// install would also mount the gateway, which takes a kernel.
-	outputOf(t, "cp", "bfsd-gateway.service", r.hosts[obedientHost].files+"/etc/systemd/system")
-	r.do("id bfsd-gateway || useradd --system --user-group bfsd-gateway")
-	r.installGateway(".")
 	return r
-}
-
-func (r *rescuer) installGateway(dir string) {
-	r.t.Helper()
-	r.do("install -D -m 600 -o bfsd-gateway " + dir + "/gateway-100/key /etc/bfsd/gateway/key; systemctl restart bfsd-gateway")
 }
 
 // oneMachine makes ssh and scp act on this machine.
@@ -110,8 +103,12 @@ scp() { local to=${!#}; cp -r "${@:1:$#-1}" "/root/${to#*:}"; }
 var labNames = strings.NewReplacer(
 	"a.example,b.example,c.example,d.example", obedientHosts,
 	"--gateways desk", "--gateways gateway",
+	"bfsd/install gateway", "sh -e bfsd/install-gateway",
+	"bfsd/install mirror", "sh -e bfsd/install-mirror",
+	"cat /mnt/bfsd/hello", "true",
 	"~/bfsd-cluster", "/root/cluster",
 	"bin/release/bfsd deploy/install deploy/*.service deploy/*.mount", "/usr/local/bin/bfsd",
+	"bin/release/bfsd deploy/install deploy/*.service ", "",
 	"bin/release/", "",
 	"make release\n", "",
 	"rm /etc/bfsd/genesis", "rm -f /etc/bfsd/genesis", // the replicas share it
@@ -133,10 +130,18 @@ func (r *rescuer) next(heading string) string {
 	return blocks[0]
 }
 
-// types runs a block, which must succeed. set -e alone overlooks a failure before &&.
+// types runs a block twice. Both runs must succeed.
 func (r *rescuer) types(block string, pairs ...string) message {
 	r.t.Helper()
-	return r.do(r.script(strings.TrimSpace(block), pairs...) + "\n[ $? = 0 ]" + loopEnd)
+	r.do(r.script(block, pairs...))
+	return r.do(r.script(block, pairs...))
+}
+
+// typesOnce is types for a block whose second run may refuse, because its work is done.
+func (r *rescuer) typesOnce(block string, pairs ...string) {
+	r.t.Helper()
+	r.do(r.script(block, pairs...))
+	r.shell(r.script(block, pairs...))
 }
 
 // impatient shortens the five minutes after which a block gives up.
@@ -158,10 +163,10 @@ func (r *rescuer) twoDown() {
 // brokenUpgrade follows docs/upgrading.md while replica 1 does not work.
 func (r *rescuer) brokenUpgrade() {
 	const processes = "for unit in replica@0 replica@2 replica@3 gateway; do systemctl show -p MainPID bfsd-$unit; done"
-	r.types(r.guide["upgrade_check"][0])
+	r.typesOnce(r.guide["upgrade_check"][0])
 	r.do("systemctl stop bfsd-replica@1")
 	before := r.do(processes).text
-	r.do(r.script(r.guide["upgrade"][0], impatient...))
+	r.fail(r.script(r.guide["upgrade"][0], impatient...))
 	if after := r.do(processes).text; after != before {
 		r.t.Fatalf("the loop has restarted a member while no replica could fail:\n%s\n%s", before, after)
 	}
@@ -174,17 +179,21 @@ func (r *rescuer) damagedDisk() {
 	block := r.next("A disk is damaged")
 	r.do("systemctl stop bfsd-replica@3")
 	r.fail(r.script(block, impatient...))
-	r.do("test ! -e " + data + "/store.old*; systemctl start bfsd-replica@3")
+	r.fail("bfsd set-aside --dir " + data) // the replica runs
+	r.do("test ! -e " + data + "/store/store.old-1; systemctl start bfsd-replica@3")
 
 	r.do("systemctl stop bfsd-replica@2; find " + data + "/store -type f -exec truncate -s 100 {} +")
 	r.types(block)
-	r.types(block) // beside the first one's old store
+	r.do("test -d " + data + "/store/store.old-2; ! find " + data + " -user root | grep .")
+
+	// Root does not follow a replica's link to files that the replica cannot move.
+	r.do("cd /var/lib; install -d -o bfsd linked; mkdir roots; touch roots/1.log; ln -s ../roots linked/store")
+	r.fail("bfsd set-aside --dir /var/lib/linked")
+	r.do("test -f /var/lib/roots/1.log")
 }
 
 func (r *rescuer) fullDisk() {
-	const data = "/var/lib/bfsd/replica-2"
-	r.do("systemctl stop bfsd-replica@2; mv " + data + " /root/moved; mkdir " + data + "; mount -t tmpfs disk " + data)
-	r.do("cp -a /root/moved/. " + data + "; rm /var/lib/bfsd-replica@2*.log; systemctl start bfsd-replica@2; bfsd wait")
+	const data = "/var/lib/bfsd/replica-2/store"
 	r.do("mount -o remount,size=$(df --output=used " + data + " | tail -n 1 | tr -d ' ')k " + data)
 	r.write("/home/large", strings.Repeat("large ", 1<<20))
 	r.await("grep -ih 'no space left' /var/lib/bfsd-replica@2*.log")
@@ -209,20 +218,38 @@ func (r *rescuer) lostFiles() {
 	r.write("/home/ransom", "pay")
 	r.do("bfsd gateway add infected")
 	for range 4 { // TestTheBadNight of package e2e takes these words from the output
-		r.types(r.next("Files are gone"), "NAME", "good", "GATEWAY", "infected", "TIME", "1h")
+		r.typesOnce(r.next("Files are gone"), "NAME", "good", "GATEWAY", "infected", "TIME", "1h")
 	}
 	r.files = before
 	r.types(r.next("Files are gone"))
 	r.do(fmt.Sprintf("test \"$(cat ~/found/home/alice)\" = %q; rm last.tar", before["/home/alice"]))
 }
 
-// lostOperator loses the whole directory, after changes that the replicas' cluster.toml lacks.
+// lostOperator loses the whole directory to a thief, while replica 0 lies about its files.
 func (r *rescuer) lostOperator() {
-	r.do("bfsd gateway add laptop; bfsd member rotate-keys; mv /root/cluster /root/lost; mkdir /root/cluster")
-	r.types(r.next("The operator's key is lost"))
-	r.types(r.next("The operator's key is lost"))
-	r.do("mv /root/bfsd-rescue/* /root/lost/backup-101 .; bfsd snapshot create appointed; bfsd gateway list | grep laptop")
+	r.do("mv /root/cluster /root/lost; mkdir /root/cluster; cd /root/lost; bfsd gateway add spy; bfsd gateway add boss --operator")
+	r.do("cd /root/lost; bfsd key replace --member laptop; bfsd key replace --member operator")
+	begin, finish := r.next("The operator's key is lost"), r.next("The operator's key is lost")
+	const lie = "cp /root/lost/cluster.toml copy-a.example.toml; echo nonsense >copy-a.example.chain; "
+	begun := r.types(begin, "bfsd rescue", lie+"bfsd rescue")
+	begun.command("bfsd rescue finish").and("--timeout 1s").fail() // too early
+	found := r.types(finish)
+	for _, want := range []string{`spy +gateway +0`, `laptop +gateway +2`, `mirror +backup`, `10\.99\.0\.14`, `office, the TLS authority is missing`} {
+		if !regexp.MustCompile(want).MatchString(found.text) {
+			r.t.Errorf("the list lacks %q:\n%s", want, found.text)
+		}
+	}
+	r.fail(r.script(begin)) // after a later theft, it must not appoint the same key
+
+	r.do("mv /root/bfsd-rescue/* /root/lost/backup-101 .; cp -a /root/lost/operator-102/authority operator-*/")
+	found.command("bfsd gateway remove").with("NAME", "spy").do()
+	found.command("bfsd key replace --member").with("NAME", "laptop").do()
+	r.do("bfsd gateway list >/root/said; ! grep -E 'spy|boss|^102' /root/said")
 	r.fail("bfsd snapshot create stolen --timeout 1s --config /root/lost/cluster.toml")
+	r.types(r.guide["edit"][3])
+	r.types(r.guide["edit"][3], "install-gateway", "install-mirror")
+	r.renewByHand("gateway-103", "backup-101")
+	r.do("cp cluster.toml /root/trusted.toml; bfsd member rotate-keys") // which all machines must follow
 }
 
 // loseStores stops replicas, and empties their stores.
@@ -234,9 +261,21 @@ func (r *rescuer) loseStores(ids string) {
 // startImported follows the page's link to the machines of the old cluster.
 func (r *rescuer) startImported() {
 	r.t.Helper()
-	r.types(r.guide["restore"][0])
-	r.installGateway("/root/bfsd-new")
-	r.types(r.guide["restore"][2])
+	replicas, gateway, directory := r.guide["restore"][0], r.guide["restore"][1], r.guide["restore"][2]
+	r.do(r.script(replicas))
+	r.types(gateway)
+	r.write("/home/restored", r.t.Name()) // the second run must keep it
+	r.do(r.script(replicas))
+	r.typesOnce(directory)
+	r.fail(r.script(replicas))
+	r.do("cp -a /root/lost/operator-102/authority operator-104")
+	r.renewByHand("gateway-101", "backup-102")
+
+	mirror := r.guide["restore_mirror"][0]
+	r.do(r.script(mirror, "rm -r", "true")) // as if it were interrupted there
+	r.typesOnce(mirror)
+	r.do("bfsd fsck --mirror /var/lib/bfsd-mirror/mirror.old-1 --trust /root/trusted.toml")
+	r.do("cd /var/lib/bfsd; test -L replica-3/store; test -f replica-0/store/store.old-1/high-water")
 }
 
 func (r *rescuer) lostQuorum() {
@@ -244,15 +283,16 @@ func (r *rescuer) lostQuorum() {
 	r.do("bfsd wait") // replica 0 does not lag
 	r.loseStores("1 2 3")
 	r.types(r.next("Too few replicas can come back"))
-	r.types(r.page["Everything is lost"][0], "last.tar --trust cluster.toml", "replica-0.tar")
+	r.typesOnce(r.page["Everything is lost"][0], "last.tar --trust cluster.toml", "replica-0.tar")
 	r.startImported()
 }
 
 func (r *rescuer) lostCluster() {
-	r.do("bfsd mirror --dir /root/mirror")
 	r.write("/home/unsaved", "after the mirror's last run")
-	r.loseStores("0 1 2 3")
-	r.types(r.next("Everything is lost"), "last.tar", "/root/mirror")
+	r.loseStores("2")
+	r.typesOnce(r.next("Everything is lost"), "last.tar", "/var/lib/bfsd-mirror")
 	r.startImported()
+	r.do("cd /var/lib; test -d bfsd-mirror/mirror.old-2; test ! -e bfsd-mirror/mirror.old-3")
+	r.do("cd /var/lib/bfsd; ls replica-1/store.old-1/high-water replica-3/store/store.old-1/high-water")
 	delete(r.files, "/home/unsaved")
 }

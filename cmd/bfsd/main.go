@@ -43,6 +43,7 @@ type cli struct {
 	Export   exportCmd   `cmd:"" group:"protect" help:"Back up a running cluster into a signed tar archive."`
 	Mirror   mirrorCmd   `cmd:"" group:"protect" help:"Keep a verified copy of a cluster in a directory, by fetching what has changed."`
 	Import   importCmd   `cmd:"" group:"protect" help:"Check a backup or a mirror, and make a new cluster from it."`
+	SetAside setAsideCmd `cmd:"" group:"protect" help:"Let a stopped replica or mirror begin empty, and keep its old data."`
 
 	ExportPolicy exportPolicyCmd `cmd:"" group:"limit" help:"Show or change the exported directories and their access rules."`
 	TLS          tlsCmd          `cmd:"" name:"tls" group:"limit" help:"Let a gateway or a replica offer NFS with TLS."`
@@ -53,6 +54,7 @@ type cli struct {
 
 	Member memberCmd `cmd:"" group:"members" help:"List, replace, add or remove replicas while users work."`
 	Key    keyCmd    `cmd:"" group:"members" help:"Show or replace the keys of gateways, backups and operators."`
+	Rescue rescueCmd `cmd:"" group:"members" help:"Appoint a new operator when the keys of all others are lost or stolen."`
 
 	Bench benchCmd `cmd:"" group:"test" help:"Run the Andrew benchmark in mounted directories, and compare them."`
 	Plain plainCmd `cmd:"" group:"test" help:"Run the NFS server and file system without replication, as a baseline."`

@@ -71,6 +71,22 @@ func LearnNearby(epochs *follow.Keeper, configPath string) error {
 	return nil
 }
 
+// Current returns a cluster file with the newest replicas that it can prove, by the links in some
+// files and those of the replicas. Any of these may lie. It stores nothing.
+func Current(ctx context.Context, file *config.Cluster, chains []string) (*config.Cluster, error) {
+	epochs, err := follow.Open(file, "", follow.Log(slog.New(slog.DiscardHandler)))
+	if err != nil {
+		return nil, err
+	}
+	for _, path := range chains {
+		if err := learn(epochs, path); err != nil {
+			return nil, err
+		}
+	}
+	Refresh(ctx, epochs, nil)
+	return epochs.Chain().Cluster(), ctx.Err()
+}
+
 // subdirectories returns none of a directory that cannot be read. It looks only at names that
 // members' directories have, because another one may be a mount that hangs.
 func subdirectories(dir string) (paths []string) {

@@ -23,14 +23,18 @@ func Replica(dir string, id wire.ReplicaID) string {
 
 // Client is the directory of a gateway, backup or operator; cluster.toml is in dir.
 func Client(dir string, c *config.Client) string {
-	kind := "gateway"
+	return filepath.Join(dir, fmt.Sprintf("%s-%d", Kind(c), c.ID))
+}
+
+// Kind returns "gateway", "backup" or "operator".
+func Kind(c *config.Client) string {
 	switch {
 	case c.Backup:
-		kind = "backup"
+		return "backup"
 	case c.Operator:
-		kind = "operator"
+		return "operator"
 	}
-	return filepath.Join(dir, fmt.Sprintf("%s-%d", kind, c.ID))
+	return "gateway"
 }
 
 // keyFile is the key file of any member. person says that it is an operator's or a backup's.

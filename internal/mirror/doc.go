@@ -6,6 +6,7 @@
 //	head, head.copy   two copies of a head: its SHA-256 in hex on a line, then JSON
 //	nodes/NNNNNNNNNN  the segments of a tree.Log, numbered in hex
 //	lock, readers     empty; locked by the one writer, and by readers against deletions
+//	mirror.old-N      an earlier mirror, which only an administrator deletes (SetAside)
 //
 // A writer appends to the log, syncs it, and only then replaces the head. It deletes only what the
 // head does not lead to. So a crash or a full disk leaves the last state whole.

@@ -45,7 +45,7 @@ func Open(dir string) (*Mirror, error) {
 	entries, _ := os.ReadDir(dir) // Lock reports a failure
 	if _, err := readHead(dir); errors.Is(err, ErrNoState) {
 		for _, e := range entries {
-			if name := e.Name(); name != "lock" && name != "lost+found" && !isTemporary(name) {
+			if name := e.Name(); name != "lock" && name != "lost+found" && !isTemporary(name) && !strings.HasPrefix(name, asideStem) {
 				return nil, fmt.Errorf("it is no mirror, and has other files, such as %q; choose an empty or a new directory", name)
 			}
 		}

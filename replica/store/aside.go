@@ -1,10 +1,13 @@
 package store
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"os"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -17,11 +20,13 @@ import (
 //	DIR.unread-N    Reading it failed, so it may be whole. The replica has made no promise since, as a replica in doubt
 //	                makes none at first. It is therefore as if the machine had been off, and TakeBack is safe.
 //	DIR.damaged-N   Its content is wrong, or the replica has voted without it. It must never be used again.
+//	DIR.old-N       An administrator has given it up (Retire). It is never used again either.
 //
 // A store that has a disk of its own stays on it: its new name is DIR/store.unread-N or DIR/store.damaged-N (move.go).
 const (
 	asideUnread  = ".unread-"
 	asideDamaged = ".damaged-"
+	asideOld     = ".old-"
 
 	asideMax = 3 // with so many stores beside it, another one is not set aside
 )
@@ -50,6 +55,54 @@ func SetAside(fs vfs.FS, dir string, damage *DamageError) (string, error) {
 			dir, asideMax, asideDamaged)
 	}
 	return moveOut(fs, dir, fmt.Sprint(kind, i))
+}
+
+// Retire is SetAside for an administrator: it works any number of times, and its stores do not count
+// as damage of the disk. It returns the new name; "" if there is no store, or if its Options.Owner
+// is in keep. No replica may run on dir. An interruption leaves the store whole.
+func Retire(fs vfs.FS, dir string, keep ...[]byte) (string, error) {
+	fs = cmp.Or(fs, vfs.Default)
+	if err := gather(fs, dir); err != nil {
+		return "", err
+	}
+	names, err := ownFiles(fs, dir)
+	missing := errors.Is(err, os.ErrNotExist)
+	if missing && isLink(fs, dir) {
+		return "", fmt.Errorf("%w; the disk behind that link may not be mounted", err)
+	}
+	empty := missing || (err == nil && len(names) == 0) // it may be a mount point without its disk
+	if !empty && len(keep) > 0 {
+		owner, err := ownerOf(fs, dir)
+		if err != nil || slices.ContainsFunc(keep, func(o []byte) bool { return bytes.Equal(o, owner) }) {
+			return "", err
+		}
+	}
+	// This comes first: only the current store can tell that the spare is outdated.
+	if err := GiveUpSpare(fs, dir); err != nil || empty {
+		return "", err
+	}
+	for i := 1; ; i++ {
+		taken, err := find(fs, dir, asideOld, i)
+		if err != nil {
+			return "", err
+		}
+		if taken == "" {
+			return moveOut(fs, dir, fmt.Sprint(asideOld, i))
+		}
+	}
+}
+
+// ownerOf returns nil for a store that nobody can use.
+func ownerOf(fs vfs.FS, dir string) ([]byte, error) {
+	s, err := Open(Options{FS: fs, Dir: dir, Durability: Disk, ReadOnly: true, Epoch: math.MaxUint64})
+	var damage *DamageError
+	if errors.As(err, &damage) && !damage.Unread {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return s.kept[prefixOwner], s.Close()
 }
 
 // find returns the path of the store that was set aside with a kind and a number; "" if there is none. If the disk

@@ -16,6 +16,48 @@ import (
 	"bfsd/internal/test/kit"
 )
 
+func TestRetiredStoresAreNeitherCountedNorTakenBack(t *testing.T) {
+	for _, linked := range []bool{false, true} {
+		o := Options{Dir: filepath.Join(t.TempDir(), "store"), Durability: Disk, Owner: []byte("ours")}
+		if linked {
+			kit.Must(t, os.Symlink(t.TempDir(), o.Dir))
+		}
+		fill := func() {
+			s, err := Open(o)
+			kit.Must(t, err)
+			appendRecords(t, s, 1, 3)
+			kit.Must(t, flush(s), s.Close())
+		}
+		retire := func(keep, want string) {
+			t.Helper()
+			aside, err := Retire(nil, o.Dir, []byte(keep))
+			if _, name := filepath.Split(aside); err != nil || name != want {
+				t.Fatalf("linked: %v: the store becomes %q, want %q: %v", linked, aside, want, err)
+			}
+			if aside != "" {
+				kit.Must(t, Readable(o, aside))
+			}
+		}
+		fill()
+		_, err := SetAside(nil, o.Dir, &DamageError{Unread: true})
+		kit.Must(t, err)
+		for i := range asideMax + 1 {
+			fill()
+			retire("ours", "")
+			moving := filepath.Join(o.Dir, movingName) // as an interruption leaves it
+			kit.Must(t, os.Mkdir(moving, 0o700), moveFiles(vfs.Default, o.Dir, moving))
+			retire("theirs", fmt.Sprint("store.old-", i+1))
+			retire("theirs", "")
+		}
+		if taken, err := TakeBack(o); taken || err != nil {
+			t.Errorf("linked: %v: an outdated store is taken back: %v", linked, err)
+		}
+		fill()
+		_, err = SetAside(nil, o.Dir, &DamageError{})
+		kit.Must(t, err)
+	}
+}
+
 // The store is a symbolic link to a larger disk. When it is damaged, the new one, which gets all files, must be on that disk, too.
 func TestAStoreBehindALinkStaysOnItsDisk(t *testing.T) {
 	large, dir := t.TempDir(), filepath.Join(t.TempDir(), "store")

@@ -157,7 +157,7 @@ func mirrorPage(t testing.TB) (daily, afterLoss []string) {
 	blocks := regexp.MustCompile("(?s)```sh\nbfsd (.*?)\n```").FindAllStringSubmatch(page, -1)
 	for _, block := range blocks {
 		if strings.Contains(block[1], "bfsd import") {
-			return strings.Split(blocks[0][1], "\nbfsd "), strings.Split(block[1], "\nbfsd ")
+			return strings.Split(blocks[0][1], " &&\n  bfsd "), strings.Split(block[1], " &&\n  bfsd ")
 		}
 	}
 	t.Fatal("the page has no block with bfsd import")

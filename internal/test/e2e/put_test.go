@@ -125,7 +125,7 @@ mount --bind /run/exports /etc/exports; exportfs -r; cd /mnt/disk; ln -s lists d
 	here := strings.NewReplacer("old.example:/home", m.guest.Address()+":/", "/home", "/mnt/disk", "ssh root@old.example ", "",
 		"bfsd bench", "bfsd bench --scale 1 --runs 1 --phases MakeDir")
 	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(here.Replace(kit.Read(t, "../../../docs/moving.md")), -1)
-	if len(blocks) != 5 {
+	if len(blocks) != 6 {
 		t.Fatalf("the page has %d blocks of commands", len(blocks))
 	}
 	says(t, m.sh(blocks[0][1]), "needed at most")
@@ -134,9 +134,9 @@ mount --bind /run/exports /etc/exports; exportfs -r; cd /mnt/disk; ln -s lists d
 	m.sh("cd /mnt/disk; rm sparse door; mkdir sparse door") // rsync must not delete through the old link
 	says(t, m.sh(blocks[2][1]), "files are equal")
 	m.same("/mnt/disk")
-	says(t, m.sh(blocks[3][1]+"bfsd export-policy show"), `line 1, "@guests": left out`, "10.99.0.0/24")
+	says(t, m.sh(blocks[3][1]+blocks[4][1]+"bfsd export-policy show"), `line 1, "@guests": left out`, "10.99.0.0/24")
 	m.sh("cd /mnt/bfsd/mnt/disk; rm moved; echo later >new; echo >/mnt/disk/.snapshot")
-	m.sh(blocks[4][1] + "grep later /mnt/disk/new; test -e /mnt/disk/.snapshot; test ! -e /mnt/disk/moved")
+	m.sh(blocks[5][1] + "grep later /mnt/disk/new; test -e /mnt/disk/.snapshot; test ! -e /mnt/disk/moved")
 }
 
 func TestPutCopiesUsrShare(t *testing.T) {

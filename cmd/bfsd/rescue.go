@@ -1,0 +1,94 @@
+package main
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"bfsd/internal/clusterdir"
+	"bfsd/internal/operator"
+	"bfsd/internal/terminal"
+	"bfsd/replica/config"
+)
+
+type rescueCmd struct {
+	Begin  rescueBeginCmd  `cmd:"" help:"Make a new operator's directory, if the keys of all operators are lost or stolen."`
+	Finish rescueFinishCmd `cmd:"" help:"Complete its cluster.toml from the replicas, and list everybody who has access."`
+}
+
+type rescueBeginCmd struct {
+	Copies []string `arg:"" name:"copy" nonempty:"" help:"Each replica's cluster.toml, as NAME.toml. NAME.chain may have its files chain-ID, which lead to replicas that have moved."`
+	Dir    string   `required:"" placeholder:"DIR" nonempty:"" help:"Write cluster.toml and the new key here."`
+	Seal   string   `type:"path" placeholder:"FILE" help:"Seal the new key file with the passphrase in this file's first line."`
+}
+
+func (rescueBeginCmd) Help() string {
+	return `A replica may lie, so two of four copies (three of seven) must be equal; a single copy is trusted. The cluster changes only when its replicas restart with the new file. All other operators then lose their access. See docs/recovery.md#the-operators-key-is-lost.`
+}
+
+func (c rescueBeginCmd) Run(p *process) error {
+	passphrase, err := clusterdir.ReadPassphrase(c.Seal)
+	if err != nil {
+		return err
+	}
+	cluster, err := operator.BeginRescue(p.ctx, c.Dir, c.Copies, passphrase, p.tell)
+	if err != nil {
+		return err
+	}
+	path := terminal.Quote(filepath.Join(c.Dir, "cluster.toml"))
+	fmt.Fprintf(p.stdout, "%s has a new operator, whose key is beside it.\n\n1. One at a time, restart these with that file:\n", path)
+	for _, r := range cluster.Replicas {
+		fmt.Fprintf(p.stdout, "     replica %d at %s\n", r.ID, terminal.Printable(r.Peer))
+	}
+	if c.Seal != "" {
+		path += " --passphrase-file " + terminal.Quote(c.Seal)
+	}
+	fmt.Fprintf(p.stdout, "2. Before any gateway gets the file, complete it:\n     bfsd rescue finish --config %s\n", path)
+	return nil
+}
+
+type rescueFinishCmd struct{ operatorFlags }
+
+func (c rescueFinishCmd) operate(p *process, o *operator.Operator) error {
+	r, err := o.FinishRescue()
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(p.stdout, "%s is complete. These clients, replicas and machines have access:\n\n", c.Config)
+	if err := printClients(p, r.Clients); err != nil {
+		return err
+	}
+	if err := (memberListCmd{Config: c.Config, Timeout: 2 * time.Second}).Run(p); err != nil {
+		return err
+	}
+	fmt.Fprintln(p.stdout)
+	if err := (exportPolicyShowCmd{}).operate(p, o); err != nil {
+		return err
+	}
+	fmt.Fprint(p.stdout, "\nA thief keeps what he has added or replaced, and any key that lay beside the operator's.\n"+
+		"  For a client that you do not know: bfsd gateway remove NAME\n"+
+		"  For a key that is lost, or that you have not replaced so often: bfsd key replace --member NAME\n"+
+		"Then give cluster.toml to all gateways, mirrors and backup jobs.\n")
+	if r.LostAuthority == "" {
+		return nil
+	}
+	who := "If you use TLS"
+	if len(r.Machines) > 0 {
+		who = "WARNING: for " + terminal.Printable(strings.Join(r.Machines, ", "))
+	}
+	fmt.Fprintf(p.stdout, "\n%s, the TLS authority is missing. Mounts go on, but you can make no certificate that they trust.\n"+
+		"Put your copy at %s. Without one, or after a theft, see docs/tls.md#revoke-a-machine.\n", who, r.LostAuthority)
+	return nil
+}
+
+func printClients(p *process, clients []config.Client) error {
+	w := tabwriter.NewWriter(p.stdout, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "member\tname\trole\tkey replacements")
+	for _, c := range clients {
+		fmt.Fprintf(w, "%d\t%s\t%s\t%d\n", c.ID, terminal.Printable(c.Name), clusterdir.Kind(&c), c.KeyNumber)
+	}
+	fmt.Fprintln(w)
+	return w.Flush()
+}

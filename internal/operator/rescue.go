@@ -1,0 +1,167 @@
+package operator
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"bfsd/internal/clusterdir"
+	"bfsd/internal/exports"
+	"bfsd/replica/auth"
+	"bfsd/replica/auth/atomicfile"
+	"bfsd/replica/config"
+	"bfsd/replica/wire"
+)
+
+// Without an operator's key, only the owner of the machines can appoint one: the state takes over a
+// cluster.toml that a quorum of replicas runs with, and drops all operators that it lacks. Only the
+// new operator can then read what commands have changed since the replicas got their files.
+
+// rescuingName is a file beside cluster.toml, from BeginRescue to FinishRescue. Without it, the key
+// there has been in use, and may be the stolen one.
+const rescuingName = "rescuing"
+
+// BeginRescue writes a cluster.toml with a single, new operator into dir, and that operator's key,
+// which the passphrase seals unless it is nil. copies are paths of the replicas' cluster.toml; each
+// may have that replica's chain beside it. A second call changes nothing.
+func BeginRescue(ctx context.Context, dir string, copies []string, passphrase []byte, tell func(string)) (*config.Cluster, error) {
+	path, rescuing := filepath.Join(dir, "cluster.toml"), filepath.Join(dir, rescuingName)
+	if _, err := os.Lstat(path); err == nil {
+		if _, err := os.Lstat(rescuing); err != nil {
+			return nil, fmt.Errorf("%s exists, and is not from an unfinished rescue; choose a new --dir", path)
+		}
+		return config.Load(path)
+	}
+	file, err := vouchedCopy(copies, tell)
+	if err != nil {
+		return nil, err
+	}
+	var chains []string
+	for _, name := range copies {
+		chains = append(chains, strings.TrimSuffix(name, ".toml")+".chain")
+	}
+	now, err := clusterdir.Current(ctx, file, chains) // the new operator's key proves no earlier change
+	if err != nil {
+		return nil, err
+	}
+	file = inEpoch(file, now)
+	heir := newOperator(file)
+	key, err := newClientKey(clusterdir.Client(dir, &heir), auth.Identity{Cluster: file.ID, Principal: principal(heir.ID)}, passphrase)
+	if err != nil {
+		return nil, err
+	}
+	heir.Key = key.Public()
+	var clients []config.Client
+	for _, c := range file.Clients {
+		if c.Operator {
+			tell(fmt.Sprintf("client %d, %s, is an operator, and will lose its access", c.ID, c.Name))
+		} else {
+			clients = append(clients, c)
+		}
+	}
+	setClients(file, append(clients, heir))
+	if err := atomicfile.Replace(rescuing, nil, 0o644); err != nil {
+		return nil, err
+	}
+	return file, file.Save(path)
+}
+
+// newOperator chooses a number and a name at random, because the replicas refuse those that a thief
+// has used. It leaves out the numbers that commands may have given since the file was written.
+func newOperator(file *config.Cluster) config.Client {
+	const first, choices = 10_000, 50_000
+	for {
+		id := wire.ClientID(first + rand.N(choices))
+		if !slices.ContainsFunc(file.Clients, func(c config.Client) bool { return c.ID == id }) {
+			return config.Client{ID: id, Name: fmt.Sprint("operator-", id), Operator: true}
+		}
+	}
+}
+
+// vouchedCopy returns the most common of some cluster files, if more replicas have it than may lie.
+// The caller vouches for a single one.
+func vouchedCopy(paths []string, tell func(string)) (*config.Cluster, error) {
+	paths = slices.Compact(slices.Sorted(slices.Values(paths)))
+	if len(paths) == 1 {
+		tell("WARNING: no second copy confirms " + paths[0])
+		return config.Load(paths[0])
+	}
+	files := make([]*config.Cluster, len(paths))
+	for i, path := range paths {
+		file, err := config.Load(path)
+		if err != nil {
+			tell(fmt.Sprintf("%.300q", err)) // it may quote a liar
+		}
+		files[i] = file
+	}
+	var best *config.Cluster
+	most := max(1, (len(paths)-1)/3) // a forged file may understate f
+	for _, file := range files {
+		equal := len(slices.DeleteFunc(slices.Clone(files), func(other *config.Cluster) bool { return !reflect.DeepEqual(file, other) }))
+		if file != nil && equal > max(most, file.F()) {
+			best, most = file, equal
+		}
+	}
+	if best == nil {
+		return nil, errors.New("too few copies are equal to rule out a forgery: compare them, and name only the one whose differences you can explain")
+	}
+	for i, file := range files {
+		if !reflect.DeepEqual(file, best) {
+			tell(fmt.Sprintf("%s differs from %d equal copies, and is ignored", paths[i], most))
+		}
+	}
+	return best, nil
+}
+
+// Rescued is what the new operator finds.
+type Rescued struct {
+	Clients       []config.Client // all that the replicas accept, with their keys in force
+	Machines      []string        // admitted by their certificates
+	LostAuthority string          // the directory that the TLS authority belongs in; "" if it is there
+}
+
+// FinishRescue waits until the replicas obey this operator, and completes cluster.toml from their
+// state.
+func (o *Operator) FinishRescue() (*Rescued, error) {
+	clients, err := o.awaitAppointment()
+	if err != nil {
+		return nil, fmt.Errorf("%w; the replicas must first run with %s", err, o.options.Config)
+	}
+	policy, err := o.policy()
+	if err != nil {
+		return nil, err
+	}
+	if err := o.Cluster.Save(o.options.Config); err != nil {
+		return nil, err
+	}
+	err = os.Remove(filepath.Join(filepath.Dir(o.options.Config), rescuingName))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	r := &Rescued{Clients: clients, Machines: exports.CertifiedNames(policy.Exports)}
+	if !o.store().Exists() {
+		r.LostAuthority = fmt.Sprint(o.store())
+	}
+	return r, nil
+}
+
+func (o *Operator) awaitAppointment() ([]config.Client, error) {
+	isSelf := func(c config.Client) bool { return c.Operator && c.Key == o.self.Key }
+	for began := time.Now(); ; {
+		clients, err := o.Clients()
+		if err != nil || slices.ContainsFunc(clients, isSelf) {
+			return clients, err
+		}
+		if err := o.again(began, o.notAnOperator()); err != nil {
+			return nil, err
+		}
+	}
+}
