@@ -283,7 +283,7 @@ func TestRemovingALargeFileReadsOnlyItsEdges(t *testing.T) {
 	}
 }
 
-// A directory lies between larger files. Whoever has looked at one of them can change it at once.
+// A directory lies between larger files. After a look at one of them, a change needs no disk.
 func TestAChangeDoesNotWaitForALoneSmallNeighbor(t *testing.T) {
 	disk, whole := newShelf(), New()
 	whole.Put(Key{}, make([]byte, ValueMax))
