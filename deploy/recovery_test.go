@@ -180,6 +180,8 @@ func (r *rescuer) damagedDisk() {
 	r.do("systemctl stop bfsd-replica@3")
 	r.fail(r.script(block, impatient...))
 	r.fail("bfsd set-aside --dir " + data) // the replica runs
+	r.fail("bfsd set-aside --dir " + data + "/store")
+	r.fail("bfsd set-aside --mirror /var/lib/bfsd")
 	r.do("test ! -e " + data + "/store/store.old-1; systemctl start bfsd-replica@3")
 
 	r.do("systemctl stop bfsd-replica@2; find " + data + "/store -type f -exec truncate -s 100 {} +")
@@ -233,7 +235,11 @@ func (r *rescuer) lostOperator() {
 	const lie = "cp /root/lost/cluster.toml copy-a.example.toml; echo nonsense >copy-a.example.chain; "
 	begun := r.types(begin, "bfsd rescue", lie+"bfsd rescue")
 	begun.command("bfsd rescue finish").and("--timeout 1s").fail() // too early
-	found := r.types(finish)
+	r.do("cd /root/bfsd-rescue; mkdir hidden; mv operator-* hidden")
+	r.fail(r.script(begin)) // the restarts would leave no operator
+	r.do("cd /root/bfsd-rescue; mv hidden/* .; rmdir hidden")
+	found := r.do(r.script(finish))
+	r.fail(r.script(finish)) // after a later theft, it would end nobody's access
 	for _, want := range []string{`spy +gateway +0`, `laptop +gateway +2`, `mirror +backup`, `10\.99\.0\.14`, `office, the TLS authority is missing`} {
 		if !regexp.MustCompile(want).MatchString(found.text) {
 			r.t.Errorf("the list lacks %q:\n%s", want, found.text)
@@ -282,7 +288,9 @@ func (r *rescuer) lostQuorum() {
 	r.write("/home/latest", "in no checkpoint")
 	r.do("bfsd wait") // replica 0 does not lag
 	r.loseStores("1 2 3")
-	r.types(r.next("Too few replicas can come back"))
+	save := r.next("Too few replicas can come back")
+	r.typesOnce(save)
+	r.fail(r.script(save, "bfsd export", "false")) // the last disk has died, and the archive must stay
 	r.typesOnce(r.page["Everything is lost"][0], "last.tar --trust cluster.toml", "replica-0.tar")
 	r.startImported()
 }

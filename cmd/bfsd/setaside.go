@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 
 	"bfsd/internal/clusterdir"
@@ -53,10 +54,20 @@ func (c setAsideCmd) Run(p *process) (err error) {
 		fmt.Fprintf(p.stdout, "the old %s is now %s; delete it when you miss no file\n", what, filepath.Join(dir, aside))
 	case keep != nil:
 		fmt.Fprintf(p.stdout, "%s has no %s of another cluster\n", dir, what)
+	case !hasOld(what):
+		return fmt.Errorf("%s has no %s, nor one that was set aside: name the directory with which it runs", dir, what)
 	default:
 		fmt.Fprintf(p.stdout, "%s has no %s\n", dir, what)
 	}
 	return nil
+}
+
+// hasOld reports whether an earlier run has set a store or a mirror aside in the working directory.
+func hasOld(what string) bool {
+	beside, _ := filepath.Glob(what + ".old-*") // the patterns are valid
+	inside, _ := filepath.Glob(filepath.Join(what, what+".old-*"))
+	_, notInStore := os.Lstat("LOCK")
+	return len(beside)+len(inside) > 0 && notInStore != nil
 }
 
 func setStoreAside(dir string, keep *config.Cluster) (string, error) {

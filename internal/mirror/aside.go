@@ -53,8 +53,9 @@ func SetAside(dir string, keep *config.Cluster) (string, error) {
 func stays(dir string, keep *config.Cluster) (bool, error) {
 	state, err := Newest(dir)
 	switch {
-	case errors.Is(err, ErrNoState):
-		return true, nil
+	case errors.Is(err, ErrNoState): // nodes without a head would keep a new mirror out
+		_, err = os.Lstat(newSegments(dir).dir)
+		return errors.Is(err, fs.ErrNotExist), nil
 	case keep == nil, errors.Is(err, tree.ErrDamaged):
 		return false, nil
 	case err != nil:

@@ -38,7 +38,7 @@ func BeginRescue(ctx context.Context, dir string, copies []string, passphrase []
 		if _, err := os.Lstat(rescuing); err != nil {
 			return nil, fmt.Errorf("%s exists, and is not from an unfinished rescue; choose a new --dir", path)
 		}
-		return config.Load(path)
+		return begunRescue(path)
 	}
 	file, err := vouchedCopy(copies, tell)
 	if err != nil {
@@ -72,6 +72,21 @@ func BeginRescue(ctx context.Context, dir string, copies []string, passphrase []
 		return nil, err
 	}
 	return file, file.Save(path)
+}
+
+// begunRescue returns the file of an unfinished rescue, if its operator still has a key.
+func begunRescue(path string) (*config.Cluster, error) {
+	file, err := config.Load(path)
+	if err != nil {
+		return nil, err
+	}
+	for _, c := range file.Clients {
+		_, err := os.Stat(filepath.Join(clusterdir.Client(filepath.Dir(path), &c), "key"))
+		if c.Operator && err != nil {
+			return nil, fmt.Errorf("looking for the new operator's key: %w; choose a new --dir", err)
+		}
+	}
+	return file, nil
 }
 
 // newOperator chooses a number and a name at random, because the replicas refuse those that a thief
@@ -143,7 +158,9 @@ func (o *Operator) FinishRescue() (*Rescued, error) {
 		return nil, err
 	}
 	err = os.Remove(filepath.Join(filepath.Dir(o.options.Config), rescuingName))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if errors.Is(err, fs.ErrNotExist) {
+		o.options.Tell("WARNING: no rescue is under way here, so no further operator has lost its access")
+	} else if err != nil {
 		return nil, err
 	}
 	r := &Rescued{Clients: clients, Machines: exports.CertifiedNames(policy.Exports)}
