@@ -28,7 +28,7 @@ func (fs *FS) Salvage(pairs iter.Seq2[[]byte, []byte], lost func(from, to []byte
 		t.PutStored(tree.ParseKey(k), v)
 	}
 	first, last := tree.Key{Hi: layout.HistoryTag}, tree.Key{Hi: layout.LockTag - 1}
-	head, _ := records.Load(t.Reader()) // beginHistory ignores invalid settings
+	head, _ := records.Load(t.Reader())            // beginHistory ignores invalid settings
 	if lost(first.Append(nil), last.Append(nil)) { // a damaged history must not cost the snapshots
 		t.DeleteRange(first, last)
 	}

@@ -134,7 +134,8 @@ func TestAnImportedClusterKeepsOnlyTheSettings(t *testing.T) {
 type emptyDisk struct{}
 
 func (emptyDisk) Pairs(uint64, []byte, []byte, func(_, _ []byte) bool) (uint64, error) { return 0, nil }
-func (emptyDisk) Mend([]byte, [32]byte, error) ([]byte, bool)                          { return nil, false }
+
+func (emptyDisk) Mend([]byte, [32]byte, error) ([]byte, bool) { return nil, false }
 
 func TestAFullHistoryWaitsForNoDisk(t *testing.T) {
 	s := newSite(t, true)
