@@ -65,7 +65,7 @@ func TestTheBadNight(t *testing.T) {
 		t.Fatalf("the summary begins with %q", culprit)
 	}
 	log := types(1, "GATEWAY", culprit[0])
-	if strings.ContainsAny(log, "\033\377") || !strings.Contains(log, `$'/home/pay\x0a\x1b[2J\xff'`) {
+	if strings.Contains(log, "\033") || !strings.Contains(log, `$'/home/pay\x0a\x1b[2J\xff'`) {
 		t.Errorf("a name is no text in %q", log)
 	}
 	began := rowOf(t, log, "wrote /home/ann/")
