@@ -42,7 +42,7 @@ type reader struct {
 	naming  map[uint64][]int // by inode: the moments at which it got or lost a name; nil: not needed
 	live    live
 
-	// What it has found out about directories, until one moves or listings arrive:
+	// These caches are valid until a directory moves or listings arrive.
 	dirPaths   map[uint64]string
 	dirsWithin map[uint64]bool
 }

@@ -47,7 +47,8 @@ func TestTheBadNight(t *testing.T) {
 	c.bfsd("snapshot create evening")
 	const contents = "touch . ann bob; grep -r . ann bob | sort"
 	before := lab(contents)
-	time.Sleep(time.Second) // the table's times have whole seconds
+	honest := time.Now().Unix() // the table's times have whole seconds
+	harness.Await(t, "the next second", func() bool { return time.Now().Unix() > honest }, func() string { return time.Now().String() })
 	const encrypt = `; do text=$(tr a-z n-za-m <$f); echo "$text" >$f; mv $f $f.locked; done`
 	laptop("for f in ann/*" + encrypt)
 	c.bfsd("snapshot create midnight")
