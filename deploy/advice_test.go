@@ -25,6 +25,7 @@ func TestAdviceDoesNoHarm(t *testing.T) {
 		{"all replicas are down", outage},
 		{"a disk is not mounted", missingDisk},
 		{"a replica cannot use its files", wrongPermissions},
+		{"a replica cannot use its store", foreignStore},
 		{"a newcomer to bfsd looks around", firstSteps},
 		{"snapshots", snapshotAdvice},
 		{"a restore has no space", fullRestore},
@@ -93,6 +94,16 @@ func wrongPermissions(o *obedient) {
 	o.do(restart + "chown -R root /var/lib/bfsd/replica-1/store/*; systemctl start bfsd-replica@1")
 	o.await("grep -h chown /var/lib/bfsd-replica@1*.log").command("chown").with("USER", "bfsd", "DIRECTORY", "/var/lib/bfsd/replica-1").obey()
 	o.do("bfsd wait")
+}
+
+func foreignStore(o *obedient) {
+	o.do("systemctl stop bfsd-replica@1; systemctl stop bfsd-replica@2; rm /var/lib/bfsd-replica@1*.log")
+	o.do("cd /var/lib/bfsd; rm -r replica-1/store; cp -a replica-2/store replica-1")
+	o.do("systemctl start bfsd-replica@1; systemctl start bfsd-replica@2; bfsd wait --id 0,2,3")
+	refusal := o.await("grep -h 'cannot be used' /var/lib/bfsd-replica@1*.log")
+	o.do("systemctl stop bfsd-replica@1")
+	refusal.command("bfsd set-aside").obey()
+	o.do("systemctl start bfsd-replica@1; bfsd wait")
 }
 
 func firstSteps(o *obedient) {

@@ -101,7 +101,7 @@ func harm(w *world.World, rng *rand.Rand, victim *world.Replica, kind string) {
 
 // advises reports whether a replica that refuses to start says what to do.
 func advises(err error) bool {
-	return strings.Contains(err.Error(), world.StoreDir) && strings.Contains(err.Error(), "rename that directory")
+	return strings.Contains(err.Error(), world.StoreDir) && strings.Contains(err.Error(), "bfsd set-aside")
 }
 
 // recoverFromDamage restarts the victim and reports the outcome.

@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"strings"
 
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
@@ -53,13 +54,26 @@ func WriteGenesis(w io.Writer, proof wire.Certificate, state Snapshot) error {
 	})
 }
 
+// noGenesis begins the text of a loss. Stores keep the text, so it must not change.
+const noGenesis = "this cluster began with a backup, and there is no file "
+
+// noteLoss records a store's loss for the status. Administrators delete the genesis file after the
+// first start, so a new store without it says nothing about the disk.
+func (st *storage) noteLoss(c store.Condition) {
+	if strings.HasPrefix(c.Lost, noGenesis) {
+		st.genesisLoss = c.Lost
+		return
+	}
+	st.damage = append(st.damage, store.DamageError{Kind: c.Kind, What: c.Lost})
+}
+
 // missingGenesis reports a missing genesis file as damage: a replica without a store must not start empty, but fetch
 // everything from the others as if it had lost its state.
 func missingGenesis(path string) *store.DamageError {
 	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
 		return nil // begin reports any other error
 	}
-	return &store.DamageError{Kind: store.KindCheckpoint, What: "this cluster began with a backup, and there is no file " + path +
+	return &store.DamageError{Kind: store.KindCheckpoint, What: noGenesis + path +
 		", which bfsd import wrote as genesis; everything is fetched from the replicas that had it"}
 }
 

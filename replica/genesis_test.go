@@ -144,6 +144,10 @@ func TestAReplicaWithoutTheFirstStateGetsItFromTheOthers(t *testing.T) {
 			t.Errorf("%+v", s)
 		}
 		awaitVoting(w, 3)
+		s, err := w.Replicas[3].Node().Status(t.Context())
+		if err != nil || len(s.Damage) > 0 {
+			t.Errorf("the status blames a sound disk: %q (%v)", s.Damage, err)
+		}
 		w.Must(w.Replicas[0].Stop()) // now the group needs replica 3
 		u.write(10)
 		u.expect(24)

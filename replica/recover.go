@@ -4,7 +4,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"path/filepath"
 
+	"bfsd/internal/terminal"
 	"bfsd/replica/config"
 	"bfsd/replica/observe"
 	"bfsd/replica/pbft"
@@ -78,7 +80,8 @@ func (st *storage) readStore(so store.Options, genesis string) (rec pbft.Recover
 			"another one, or with the cluster.toml of the current epoch", st.self, err)
 	} else if err != nil {
 		return rec, nil, fmt.Errorf("replica %d: the store in %s cannot be used: %w; if that cannot be repaired, and bfsd status says that all "+
-			"other replicas work, rename that directory: the replica then fetches everything from them", st.self, so.Dir, err)
+			"other replicas work, stop it, and run bfsd set-aside --dir %s: it then fetches everything from them",
+			st.self, so.Dir, err, terminal.Quote(filepath.Dir(so.Dir)))
 	}
 	if rec, stable, err = st.recoverState(genesis); err == nil {
 		err = errors.Join(st.store.Serve(), st.dropStaleSpare())
@@ -96,7 +99,7 @@ func (st *storage) readStore(so store.Options, genesis string) (rec pbft.Recover
 	if c.Lost != "" {
 		st.log.Error("the replica may have forgotten what it said; it votes again when the others have a later checkpoint",
 			"replica", st.self, "dir", so.Dir, "lost", c.Lost)
-		st.damage = append(st.damage, store.DamageError{Kind: c.Kind, What: c.Lost})
+		st.noteLoss(c)
 	}
 	return rec, stable, nil
 }

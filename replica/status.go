@@ -75,6 +75,9 @@ func (e *epochNode) coreStatus(info *pbft.Info) observe.Status {
 	s.View, s.Primary = uint64(info.View), uint32(info.Primary)
 	s.Executed, s.Committed, s.Stable = uint64(info.Executed), uint64(info.Committed), uint64(info.Stable.Seq)
 	s.InDoubt, s.DoubtUntil = info.Doubt, uint64(info.Until)
+	if e.disk.genesisLoss != "" && s.InDoubt && s.DoubtUntil == 0 { // the others may lack the file, too
+		s.Damage = append(s.Damage, e.disk.genesisLoss)
+	}
 	return s
 }
 

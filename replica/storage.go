@@ -24,6 +24,8 @@ type storage struct {
 	syncs   syncTimes
 	usages  usageReader
 
+	genesisLoss string // names the genesis file that a new store lacked
+
 	pageMemory uint64 // see Options
 	layout     layout // wholeLayout if there is no store
 	mends      mends

@@ -23,7 +23,7 @@ type fsckCmd struct {
 func (fsckCmd) Help() string {
 	return `Reads a stopped replica's last checkpoint, compares its root with the one the replica recorded, and checks every invariant of the file system: link counts, parents, reachability, orphaned pages and entries, sizes, quotas and counters. Nothing is changed. Exit code 0: sound; 1: not.
 
-To repair one replica, while bfsd status says that all others work, rename its store directory and start it: it fetches the state from them. Never do that to several at once: their stores may be the only copies.
+To repair one replica, while bfsd status says that all others work, run bfsd set-aside --dir DIR, and start it: it fetches the state from them. Never do that to several at once: their stores may be the only copies.
 
 Give either --id or --mirror.`
 }

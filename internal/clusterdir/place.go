@@ -114,8 +114,8 @@ func (p Place) checkSecondStore() error {
 	if !sameDir(p.Dir, filepath.Dir(p.KeyFile)) || sameDir(usual, p.Dir) || !hasStore(usual) {
 		return nil
 	}
-	return fmt.Errorf("replica %d has its data in %s, and a second store in %s. Start it as before:\n  %s\nIf the second one is right, rename the store in %[2]s first",
-		p.ID, usual, p.Dir, p.StartCommand())
+	return fmt.Errorf("replica %d has its data in %s, and a second store in %s. Start it as before:\n  %s\nIf the second one is right, first run bfsd set-aside --dir %s",
+		p.ID, usual, p.Dir, p.StartCommand(), terminal.Quote(usual))
 }
 
 // checkService is Check without a record: an earlier release may have run the replica as a service.
@@ -209,7 +209,10 @@ func hasStore(dir string) bool {
 	if err != nil {
 		return !errors.Is(err, fs.ErrNotExist)
 	}
-	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != "lost+found" })
+	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
+		retired := strings.HasPrefix(e.Name(), "store.old-") // bfsd set-aside cannot rename a mount point
+		return !retired && e.Name() != "lost+found"
+	})
 }
 
 // hasRun reports whether a replica of any release has used a data directory.
