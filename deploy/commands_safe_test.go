@@ -12,13 +12,8 @@ import (
 
 // noProcedures are the beginnings of blocks that are not pasted as a whole.
 var noProcedures = []string{
-	// The reader picks a line.
-	"make andrew", "bfsd status --config", "bfsd export-policy show --config", "docker volume", "export BFSD_CONFIG",
-	// The lines go to two terminals.
-	"bfsd replica --config", "ip netns add",
-	"mkdir /mnt/papers",     // a tour, whose reader looks at each result
-	"mkdir -p /etc/bfsd &&", // as bfsd machine add prints it
-	"#!/bin/sh",             // a file
+	"make andrew", "bfsd status --config", // the reader picks a line, and none changes a cluster
+	"#!/bin/sh", // a file
 }
 
 var (

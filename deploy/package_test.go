@@ -24,7 +24,7 @@ func TestPackagesHoldAWorkingProgram(t *testing.T) {
 	out := buildPackages(t)
 	for _, tt := range []struct{ pattern, prefix, program string }{
 		{"*.deb", "usr", "/usr/bin/bfsd"},
-		{"*.tar.gz", "bfsd-*", "bfsd"}, // unpacked below /usr/local or /usr
+		{"*.tar.gz", "local", "bfsd"}, // unpacked below /usr/local or /usr
 	} {
 		t.Run(tt.pattern, func(t *testing.T) {
 			archive := onlyFile(t, out, tt.pattern)
@@ -32,7 +32,9 @@ func TestPackagesHoldAWorkingProgram(t *testing.T) {
 			if tt.prefix == "usr" {
 				outputOf(t, "dpkg-deb", "--extract", archive, root)
 			} else {
-				outputOf(t, "tar", "--extract", "--file", archive, "--directory", root)
+				kit.Must(t, os.Mkdir(root+"/local", 0o755))
+				unpack := strings.ReplaceAll(guide(t, map[string]int{"tar": 1})["tar"][0], "/usr/", `"$2"/`)
+				outputOf(t, "sh", "-ec", `cd "$1"; `+unpack, "sh", out, root)
 			}
 			prefix := onlyFile(t, root, tt.prefix)
 			for _, file := range []string{

@@ -144,7 +144,7 @@ func (c machineAddCmd) operate(p *process, o *operator.Operator) error {
 	}
 	if added.Dir != "" {
 		fmt.Fprintf(p.stdout, "\nMove %s to that machine, and run there as root, with ktls-utils installed:\n", terminal.Quote(added.Dir))
-		fmt.Fprintf(p.stdout, "  mkdir -p %[4]s && mkdir %[1]s && cp -p machine-%[2]s/* %[1]s/ && chown -R root: %[1]s\n  cp -b %[1]s/%[3]s /etc/%[3]s && systemctl restart tlshd\n  systemctl enable tlshd\n",
+		fmt.Fprintf(p.stdout, "  mkdir -p %[4]s && mkdir %[1]s && cp -p machine-%[2]s/* %[1]s/ && chown -R root: %[1]s &&\n  cp -b %[1]s/%[3]s /etc/%[3]s && systemctl restart tlshd && systemctl enable tlshd &&\n",
 			certs.MachineDir, c.Name, certs.TlshdFile, path.Dir(certs.MachineDir))
 	} else {
 		fmt.Fprintln(p.stdout, "\nIt keeps its key and certificate. Run there as root:")

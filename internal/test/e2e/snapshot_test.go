@@ -201,6 +201,7 @@ func TestTheSnapshotExampleOfTheReadmeWorksAtOnce(t *testing.T) {
 	mount := s.Mount(guest, harness.Port)
 	for line := range strings.Lines(string(example[1])) {
 		command, comment, _ := strings.Cut(line, "#")
+		command = strings.TrimSuffix(strings.TrimSpace(command), "&&")
 		var out string
 		if args, ok := strings.CutPrefix(command, "bin/bfsd "); ok {
 			cmd := s.Command(t.Context(), strings.Fields(args)...)

@@ -20,7 +20,7 @@ func TestLinuxIsAdmittedAgain(t *testing.T) {
 	c.types(t, "revoke")
 	printed := c.types(t, "admit")
 	key := m.run("cat /etc/bfsd/machine/machine.crt")
-	m.refused("cd " + c.dir + "; " + regexp.MustCompile(`mkdir .*`).FindString(printed))
+	m.refused("cd " + c.dir + "; " + regexp.MustCompile(`mkdir (.*&&\n)+.*`).FindString(printed))
 	if m.run("cat /etc/bfsd/machine/machine.crt") != key {
 		t.Errorf("the commands replace the key of live mounts:\n%s", printed)
 	}

@@ -101,6 +101,7 @@ func (m tlsMachine) follow(dir, text, point string) {
 	commands := strings.Join(regexp.MustCompile(`(?m)^ *(mkdir|cp|mount) .*\n`).FindAllString(text, -1), "")
 	m.run(fmt.Sprintf(`listens() { awk '$2 == 16 && $4 != "00000000" { found = 1 } END { exit !found }' /proc/net/netlink; }
 systemctl() {
+  [ $1 = restart ] || return 0
   if [ -f /run/tlshd.pid ]; then kill -9 $(cat /run/tlshd.pid); while listens; do sleep 0.1; done; fi
   %s -s >/run/tlshd.log 2>&1 &
   echo $! >/run/tlshd.pid
