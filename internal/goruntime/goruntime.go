@@ -11,7 +11,7 @@
 // hundred times a second, whatever the load. Its purpose is to trace the scheduler; with the longest possible period, 24
 // days, it prints one line to standard error at first, which begins with SCHED.
 //
-// bench/README.md has figures. With a core of its own a process is faster without GOMAXPROCS.
+// With a core of its own a process is faster without GOMAXPROCS.
 //
 // heap.go has the settings of the garbage collector, which a server makes while it runs.
 package goruntime

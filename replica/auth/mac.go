@@ -17,11 +17,9 @@ const MACSize = 16
 
 // macKey is an HMAC-SHA-256 key with both pads applied.
 //
-// HMAC-SHA-256 was chosen by BenchmarkMAC and BenchmarkDigest in bench_test.go (22 November 2026, 2 cores, x86-64 with
-// SHA extensions, median of 5). The MAC of one digest takes 0.22 µs in this form, 0.26 µs with keyed BLAKE2b, and 0.46
-// µs with hmac.New each time; the first two do not allocate. A kept hmac.Hash takes 0.13 µs, but verifying goroutines
-// would have to share or pool its state, which does not pay for a request's n MACs. In bulk SHA-256 digests 2.0 GB/s,
-// BLAKE2b 1.1 GB/s.
+// With SHA extensions this form beats keyed BLAKE2b and a new hmac.Hash each time (BenchmarkMAC), and
+// it does not allocate. A kept hmac.Hash is faster, but verifying goroutines would have to share or
+// pool its state, which does not pay for a request's n MACs.
 type macKey struct {
 	inner, outer [sha256.BlockSize]byte
 }
