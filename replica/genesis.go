@@ -54,13 +54,10 @@ func WriteGenesis(w io.Writer, proof wire.Certificate, state Snapshot) error {
 	})
 }
 
-// noGenesis begins the text of a loss. Stores keep the text, so it must not change.
-const noGenesis = "this cluster began with a backup, and there is no file "
-
 // noteLoss records a store's loss for the status. Administrators delete the genesis file after the
 // first start, so a new store without it says nothing about the disk.
 func (st *storage) noteLoss(c store.Condition) {
-	if strings.HasPrefix(c.Lost, noGenesis) {
+	if strings.HasPrefix(c.Lost, observe.NoGenesis) {
 		st.genesisLoss = c.Lost
 		return
 	}
@@ -73,7 +70,7 @@ func missingGenesis(path string) *store.DamageError {
 	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
 		return nil // begin reports any other error
 	}
-	return &store.DamageError{Kind: store.KindCheckpoint, What: noGenesis + path +
+	return &store.DamageError{Kind: store.KindCheckpoint, What: observe.NoGenesis + path +
 		", which bfsd import wrote as genesis; everything is fetched from the replicas that had it"}
 }
 

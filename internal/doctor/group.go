@@ -205,6 +205,10 @@ func (x *examination) states(s Report) {
 		r := &s.Replicas[i]
 		about := fmt.Sprintf("replica %d", i)
 		for _, damage := range r.Damage[:min(len(r.Damage), 8)] {
+			if lacksGenesis(damage) {
+				x.find(Warning, about, forgottenGenesis, "it began empty: %s", damage)
+				continue
+			}
 			x.find(Warning, about, "The replica repairs it from the others. Check the disk with dmesg and smartctl.", "it found its store damaged: %s", damage)
 		}
 		if !r.Up {

@@ -2,11 +2,19 @@ package doctor
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 
 	"bfsd/replica/config"
+	"bfsd/replica/observe"
 )
 
 const wayOut = "docs/recovery.md#too-few-replicas-can-come-back"
+
+// An aged cluster that began again with its genesis file would lack all changes since.
+const forgottenGenesis = "Only if this cluster has never served, its replicas need the file genesis: see docs/backup.md#import."
+
+func lacksGenesis(damage string) bool { return strings.HasPrefix(damage, observe.NoGenesis) }
 
 // stranded lists the replicas that wait to rejoin, if they are more than f: each needs the answers
 // of 2f+1 that have forgotten nothing, so none ever does. A replica of a new cluster is in doubt,
@@ -27,6 +35,10 @@ func (s Report) strandedAdvice(cluster *config.Cluster) string {
 	ids := s.stranded(cluster.F())
 	if ids == nil {
 		return ""
+	}
+	empty := s.where(func(r *Replica) bool { return slices.ContainsFunc(r.Damage, lacksGenesis) })
+	if len(empty) == len(s.Replicas) {
+		return "All replicas began empty. " + forgottenGenesis + " Otherwise see docs/recovery.md#everything-is-lost."
 	}
 	cause := fmt.Sprintf("If this lasts, %s have lost data, and too few others are left for them to rejoin. ", numbered(ids))
 	if cluster.Durability == config.Memory {

@@ -6,12 +6,20 @@ import (
 
 	"bfsd/internal/clusterdir"
 	"bfsd/replica/config"
+	"bfsd/replica/observe"
 )
 
 func (p *patient) stop(ids ...int) {
 	for _, id := range ids {
 		p.peers[id].Close()
 		p.pages[id].Close()
+	}
+}
+
+func (p *patient) beginEmpty(replicas int) {
+	for i := range replicas {
+		p.statuses[i].InDoubt = true
+		p.statuses[i].Damage = []string{observe.NoGenesis + "genesis"}
 	}
 }
 
@@ -25,6 +33,8 @@ func TestAnOutageHasAWayOut(t *testing.T) {
 		{"two stores are lost", func(*patient) {}, rescue, "by itself"},
 		{"and a third replica is off", func(p *patient) { p.keepLinks(3); p.stop(3) }, rescue, "Stop no replica"},
 		{"there were no stores", func(p *patient) { p.x.cluster.Durability = config.Memory }, "#everything-is-lost", rescue},
+		{"two stores of a restored cluster are lost", func(p *patient) { p.beginEmpty(2) }, rescue, "smartctl"},
+		{"a restore lacks its genesis", func(p *patient) { p.beginEmpty(4) }, "All replicas began empty", rescue},
 		{"one is rejoining", func(p *patient) { p.statuses[1].DoubtUntil = 2000 }, "Stop no replica", rescue},
 		{"half of a new cluster runs", func(p *patient) { p.keepLinks(2); p.stop(2, 3) }, "Start the others", rescue},
 		{"one store is lost, and a replica is off", func(p *patient) { p.statuses[1].InDoubt = false; p.stop(3) }, wayOut, rescue},

@@ -122,7 +122,11 @@ func (s Report) Print(w io.Writer, cluster *config.Cluster, path string) error {
 			fmt.Fprintf(w, "\nreplica %d: its cluster.toml does not count in this: %s\n", r.ID, line)
 		}
 		for _, d := range r.Damage {
-			fmt.Fprintf(w, "\nreplica %d found its store damaged: %s\n", r.ID, d)
+			event := "found its store damaged"
+			if lacksGenesis(d) {
+				event = "began empty"
+			}
+			fmt.Fprintf(w, "\nreplica %d %s: %s\n", r.ID, event, d)
 		}
 		switch {
 		case !r.Up || !r.InDoubt:

@@ -61,6 +61,10 @@ type Status struct {
 	Damage     []string `json:"damage,omitempty"`      // found in its store at the start
 }
 
+// NoGenesis begins the entry of Status.Damage for a store that was made without the genesis file.
+// Stores keep the text, so it must not change.
+const NoGenesis = "this cluster began with a backup, and there is no file "
+
 // MachinesMax limits Status.Machines, as GatewaysMax does the gateways.
 const MachinesMax = 128
 
