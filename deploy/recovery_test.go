@@ -231,6 +231,7 @@ func (r *rescuer) lostFiles() {
 func (r *rescuer) lostOperator() {
 	r.do("mv /root/cluster /root/lost; mkdir /root/cluster; cd /root/lost; bfsd gateway add spy; bfsd gateway add boss --operator")
 	r.do("cd /root/lost; bfsd key replace --member laptop; bfsd key replace --member operator")
+	r.do("cd /root/lost; bfsd member replace 2 --host 10.99.0.15 --prepare --key operator-102/key")
 	begin, finish := r.next("The operator's key is lost"), r.next("The operator's key is lost")
 	const lie = "cp /root/lost/cluster.toml copy-a.example.toml; echo nonsense >copy-a.example.chain; "
 	begun := r.types(begin, "bfsd rescue", lie+"bfsd rescue")
@@ -246,6 +247,7 @@ func (r *rescuer) lostOperator() {
 		}
 	}
 	r.fail(r.script(begin)) // after a later theft, it must not appoint the same key
+	r.do("cd /root/bfsd-rescue; bfsd member cancel | grep 'No change is planned'")
 
 	r.do("mv /root/bfsd-rescue/* /root/lost/backup-101 .; cp -a /root/lost/operator-102/authority operator-*/")
 	found.command("bfsd gateway remove").with("NAME", "spy").do()

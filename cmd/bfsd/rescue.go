@@ -70,7 +70,7 @@ func (c rescueFinishCmd) operate(p *process, o *operator.Operator) error {
 	fmt.Fprint(p.stdout, "\nA thief keeps what he has added or replaced, and any key that lay beside the operator's.\n"+
 		"  For a client that you do not know: bfsd gateway remove NAME\n"+
 		"  For a key that is lost, or that you have not replaced so often: bfsd key replace --member NAME\n"+
-		"Then give cluster.toml to all gateways, mirrors and backup jobs.\n")
+		"Then give cluster.toml to all gateways, mirrors and backup jobs, and to any replica that was down.\n")
 	if r.LostAuthority == "" {
 		return nil
 	}

@@ -71,9 +71,9 @@ func LearnNearby(epochs *follow.Keeper, configPath string) error {
 	return nil
 }
 
-// Current returns a cluster file with the newest replicas that it can prove, by the links in some
-// files and those of the replicas. Any of these may lie. It stores nothing.
-func Current(ctx context.Context, file *config.Cluster, chains []string) (*config.Cluster, error) {
+// Proven follows the changes of replicas that a cluster file can prove by the links in some files,
+// which may lie. The result stores nothing.
+func Proven(file *config.Cluster, chains []string) (*follow.Keeper, error) {
 	epochs, err := follow.Open(file, "", follow.Log(slog.New(slog.DiscardHandler)))
 	if err != nil {
 		return nil, err
@@ -83,8 +83,7 @@ func Current(ctx context.Context, file *config.Cluster, chains []string) (*confi
 			return nil, err
 		}
 	}
-	Refresh(ctx, epochs, nil)
-	return epochs.Chain().Cluster(), ctx.Err()
+	return epochs, nil
 }
 
 // subdirectories returns none of a directory that cannot be read. It looks only at names that

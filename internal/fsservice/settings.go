@@ -141,6 +141,8 @@ func Overruled(cluster *config.Cluster, state *fsstate.Snapshot) (overruled []st
 			continue
 		}
 		switch m := now.Member(c.ID); {
+		case m == nil && c.Operator:
+			tell("client %d, %s, is no operator until %d replicas have it in their files; if its key was lost, give this replica the new cluster.toml", c.ID, c.Name, quorum)
 		case m == nil:
 			tell("client %d, %s: the cluster accepts it once %d replicas have it in their files; bfsd gateway add adds one at once", c.ID, c.Name, quorum)
 		case !sameRole(c, m):

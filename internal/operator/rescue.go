@@ -15,6 +15,7 @@ import (
 
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/exports"
+	"bfsd/internal/fsclient"
 	"bfsd/replica/auth"
 	"bfsd/replica/auth/atomicfile"
 	"bfsd/replica/config"
@@ -44,15 +45,15 @@ func BeginRescue(ctx context.Context, dir string, copies []string, passphrase []
 	if err != nil {
 		return nil, err
 	}
-	var chains []string
-	for _, name := range copies {
-		chains = append(chains, strings.TrimSuffix(name, ".toml")+".chain")
-	}
-	now, err := clusterdir.Current(ctx, file, chains) // the new operator's key proves no earlier change
+	epochs, err := clusterdir.Proven(file, nil)
 	if err != nil {
 		return nil, err
 	}
-	file = inEpoch(file, now)
+	clusterdir.Refresh(ctx, epochs, nil) // the new operator's key proves no earlier change
+	if ctx.Err() != nil {
+		return nil, ctx.Err()
+	}
+	file = inEpoch(file, epochs.Chain().Cluster())
 	heir := newOperator(file)
 	key, err := newClientKey(clusterdir.Client(dir, &heir), auth.Identity{Cluster: file.ID, Principal: principal(heir.ID)}, passphrase)
 	if err != nil {
@@ -101,17 +102,35 @@ func newOperator(file *config.Cluster) config.Client {
 	}
 }
 
+// loadCopy reads a replica's cluster file, and applies the chains beside it and beside the others.
+// A replica keeps the file with which it joined, so honest copies are equal only then.
+func loadCopy(path string, others []string) (*config.Cluster, error) {
+	file, err := config.Load(path)
+	if err != nil {
+		return nil, err
+	}
+	var chains []string
+	for _, name := range append([]string{path}, others...) {
+		chains = append(chains, strings.TrimSuffix(name, ".toml")+".chain")
+	}
+	epochs, err := clusterdir.Proven(file, chains)
+	if err != nil {
+		return nil, err
+	}
+	return inEpoch(file, epochs.Chain().Cluster()), nil
+}
+
 // vouchedCopy returns the most common of some cluster files, if more replicas have it than may lie.
 // The caller vouches for a single one.
 func vouchedCopy(paths []string, tell func(string)) (*config.Cluster, error) {
 	paths = slices.Compact(slices.Sorted(slices.Values(paths)))
 	if len(paths) == 1 {
 		tell("WARNING: no second copy confirms " + paths[0])
-		return config.Load(paths[0])
+		return loadCopy(paths[0], nil)
 	}
 	files := make([]*config.Cluster, len(paths))
 	for i, path := range paths {
-		file, err := config.Load(path)
+		file, err := loadCopy(path, paths)
 		if err != nil {
 			tell(fmt.Sprintf("%.300q", err)) // it may quote a liar
 		}
@@ -126,7 +145,8 @@ func vouchedCopy(paths []string, tell func(string)) (*config.Cluster, error) {
 		}
 	}
 	if best == nil {
-		return nil, errors.New("too few copies are equal to rule out a forgery: compare them, and name only the one whose differences you can explain")
+		return nil, errors.New("too few copies are equal to rule out a forgery, although a replica that joined later " +
+			"may just know later clients or sizes: compare them, and name only the one whose differences you can explain")
 	}
 	for i, file := range files {
 		if !reflect.DeepEqual(file, best) {
@@ -157,10 +177,7 @@ func (o *Operator) FinishRescue() (*Rescued, error) {
 	if err := o.Cluster.Save(o.options.Config); err != nil {
 		return nil, err
 	}
-	err = os.Remove(filepath.Join(filepath.Dir(o.options.Config), rescuingName))
-	if errors.Is(err, fs.ErrNotExist) {
-		o.options.Tell("WARNING: no rescue is under way here, so no further operator has lost its access")
-	} else if err != nil {
+	if err := o.endRescue(); err != nil {
 		return nil, err
 	}
 	r := &Rescued{Clients: clients, Machines: exports.CertifiedNames(policy.Exports)}
@@ -168,6 +185,27 @@ func (o *Operator) FinishRescue() (*Rescued, error) {
 		r.LostAuthority = fmt.Sprint(o.store())
 	}
 	return r, nil
+}
+
+// endRescue drops a planned change of replicas, whose join keys lay in the lost directory and can
+// fetch all files. After the rescue, a plan is the new operator's own.
+func (o *Operator) endRescue() error {
+	rescuing := filepath.Join(filepath.Dir(o.options.Config), rescuingName)
+	if _, err := os.Lstat(rescuing); errors.Is(err, fs.ErrNotExist) {
+		o.options.Tell("WARNING: no rescue is under way here, so no further operator has lost its access")
+		return nil
+	}
+	ledger, err := o.Ledger()
+	if err != nil && !errors.Is(err, fsclient.ErrNoEpochs) {
+		return err
+	}
+	if err == nil && ledger.Planned(o.Chain().Epoch()) != nil {
+		if err := o.Propose(ledger, nil); err != nil {
+			return fmt.Errorf("dropping the planned change of replicas: %w", err)
+		}
+		o.options.Tell("WARNING: a planned change of replicas is dropped; its new machines may have fetched all files")
+	}
+	return os.Remove(rescuing)
 }
 
 func (o *Operator) awaitAppointment() ([]config.Client, error) {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"bfsd/internal/clusterdir"
+	"bfsd/internal/test/chaintest"
 	"bfsd/internal/test/kit"
 	"bfsd/replica/config"
 )
@@ -30,5 +31,25 @@ func TestARescueTakesNoFileThatOnlyLiarsHave(t *testing.T) {
 		if accepted != (err == nil) || (accepted && file.N() != 4) {
 			t.Errorf("the copies %s give %v: %v", copies, file, err)
 		}
+	}
+}
+
+func TestCopiesOfDifferentEpochsConfirmEachOther(t *testing.T) {
+	h, dir := chaintest.New(t), t.TempDir()
+	var chain []byte
+	for id := range 3 {
+		chain = fmt.Appendf(chain, "%s\n", h.Replace(id).Encode())
+	}
+	var paths []string
+	for joined := range 4 {
+		name := filepath.Join(dir, fmt.Sprint(joined))
+		kit.Must(t, h.In(joined).Save(name+".toml"))
+		kit.Write(t, name+".chain", string(chain), 0o644)
+		paths = append(paths, name+".toml")
+	}
+	file, err := vouchedCopy(paths, func(warning string) { t.Error(warning) })
+	kit.Must(t, err)
+	if file.Epoch.Number != 3 {
+		t.Errorf("the file is of epoch %d, want 3", file.Epoch.Number)
 	}
 }
