@@ -102,7 +102,9 @@ func foreignStore(o *obedient) {
 	o.do("systemctl start bfsd-replica@1; systemctl start bfsd-replica@2; bfsd wait --id 0,2,3")
 	refusal := o.await("grep -h 'cannot be used' /var/lib/bfsd-replica@1*.log")
 	o.do("systemctl stop bfsd-replica@1")
-	refusal.command("bfsd set-aside").obey()
+	setAside := refusal.command("bfsd set-aside").with("DIR", "/var/lib/bfsd/replica-1")
+	setAside.obey()
+	setAside.obey()
 	o.do("systemctl start bfsd-replica@1; bfsd wait")
 }
 

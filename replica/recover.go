@@ -4,9 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"path/filepath"
 
-	"bfsd/internal/terminal"
 	"bfsd/replica/config"
 	"bfsd/replica/observe"
 	"bfsd/replica/pbft"
@@ -80,8 +78,8 @@ func (st *storage) readStore(so store.Options, genesis string) (rec pbft.Recover
 			"another one, or with the cluster.toml of the current epoch", st.self, err)
 	} else if err != nil {
 		return rec, nil, fmt.Errorf("replica %d: the store in %s cannot be used: %w; if that cannot be repaired, and bfsd status says that all "+
-			"other replicas work, stop it, and run bfsd set-aside --dir %s: it then fetches everything from them",
-			st.self, so.Dir, err, terminal.Quote(filepath.Dir(so.Dir)))
+			"other replicas work, stop it, and run bfsd set-aside --dir DIR with its data directory: it then fetches everything from them",
+			st.self, so.Dir, err)
 	}
 	if rec, stable, err = st.recoverState(genesis); err == nil {
 		err = errors.Join(st.store.Serve(), st.dropStaleSpare())

@@ -27,9 +27,8 @@ func DefaultLimits() Limits {
 
 // DefaultTunables suit replicas in one data center or on one machine.
 //
-// With LargeRequestBytes, an NFS write of one page fits into the batch. With 4 KiB, which sends it to all replicas, a 4
-// KiB write took 1.3 times as long and 16 concurrent ones 1.2 times (e2e.BenchmarkCalls, 22 November 2026, 2
-// cores shared with other work, memory, median of 3 interleaved runs).
+// With LargeRequestBytes, an NFS write of one page fits into the batch. Sending such a write to all
+// replicas is slower (e2e.BenchmarkCalls).
 func DefaultTunables() Tunables {
 	return Tunables{
 		CheckpointInterval:  128,
