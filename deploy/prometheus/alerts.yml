@@ -117,7 +117,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "replica {{ $labels.replica }} was replaced as the primary, because it was slow"
-          description: "Its machine is overloaded or badly linked, or it delays calls on purpose. If other replicas follow in turn, the network is at fault."
+          description: "Its machine is overloaded or badly linked, its disk is slower than the others, or it delays calls on purpose. If other replicas follow in turn, the network is at fault."
 
       - alert: BfsdClocksApart
         expr: sum by (replica) (increase(bfsd_suspicions_total{what="bad_choice"}[15m])) > 0

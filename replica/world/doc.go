@@ -15,8 +15,8 @@
 // worlds have a third gateway, or a directory that is too large to be learned at once.
 //
 // A world with a user's settings first works without faults, and checks the service: a bystander's
-// write is prompt, no view ends, and a replica receives a body about once. service_test.go lists
-// where the product does not get there yet.
+// write is prompt, no view ends, and a replica receives a body about once. Until the faults begin, the
+// primary's disk is not much slower than the backups'.
 //
 // Then harm_test.go draws what goes wrong: replicas are killed or lose their power; disks stall, fail
 // once, are full or away; lines are cut or slow; clocks are off. At most f replicas suffer at a time,
@@ -46,8 +46,8 @@
 //
 // A seed repeats the machines, the cluster's size and settings, the faults and the users' choices. It
 // does not repeat the order in which the Go runtime runs goroutines that are ready at the same moment,
-// nor keys, nonces and the random parts of delays. So a failure may need several runs of its seed:
-// -count 20. GOMAXPROCS=1 makes runs more alike.
+// nor keys, nonces and the random parts of delays. So a failure may need several runs of its seed,
+// and in several processes, because each ages its file system once. GOMAXPROCS=1 makes runs more alike.
 //
 //	BFSD_SIZE=1000 go test ./replica/world -run 'TestWorlds$' -timeout 2h     a thousand
 //	BFSD_SEED=17 go test ./replica/world -run 'TestWorlds$' -v -world.trace   one, with its events

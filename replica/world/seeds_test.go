@@ -39,7 +39,7 @@ func TestWorlds(t *testing.T) {
 			t.Parallel()
 			t.Cleanup(func() {
 				if t.Failed() {
-					t.Logf("to repeat this world: BFSD_SEED=%d go test ./replica/world -run 'TestWorlds$' -count 20 -failfast", seed)
+					t.Logf("to repeat this world: for i in $(seq 10); do BFSD_SEED=%d go test ./replica/world -run 'TestWorlds$' -count 2 || break; done", seed)
 				}
 			})
 			if seed%rushEvery == 0 {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -31,6 +32,24 @@ const (
 	wideWrites   job = "large writes without the narrow link"
 	narrowWrites job = "large writes"
 )
+
+// levelPrimary limits the primary's flushes to twice those of f+1 backups, for the checks in which no
+// view may end. A much slower disk delays every change, so the backups are right to replace its
+// replica (TestAPrimaryWithTheOnlySlowDiskIsReplaced).
+func (w *life) levelPrimary() (undo func()) {
+	leader := w.hosts[awaitView(w.World)%len(w.hosts)]
+	var flushes []time.Duration
+	for _, h := range w.hosts {
+		if h != leader {
+			flushes = append(flushes, h.flush)
+		}
+	}
+	slices.Sort(flushes)
+	level := min(leader.flush, 2*flushes[len(flushes)-1-w.Cluster.F()])
+	w.Tracef("%s is the primary, and flushes in %v at first", leader.Name, level)
+	leader.Disk.Set(func(d *disk) { d.Flush = level })
+	return func() { leader.Disk.Set(func(d *disk) { d.Flush = leader.flush }) }
+}
 
 // checkService does the jobs. Nothing may have gone wrong, or have read the aged files.
 func (w *life) checkService(c *clerk) {

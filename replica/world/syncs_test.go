@@ -112,7 +112,7 @@ func TestTwentyUsersFillBatches(t *testing.T) {
 func TestSlowFlushesEndNoView(t *testing.T) {
 	tier.Long(t)
 	const slow, fast = 20 * time.Millisecond, 100 * time.Microsecond
-	for _, flushes := range [][4]time.Duration{alike(slow), alike(slow / 5), {slow, slow, fast, fast}, {fast, slow, slow, fast}} {
+	for _, flushes := range [][4]time.Duration{alike(slow), alike(slow / 5), {slow, slow, fast, fast}, {fast, slow, slow, fast}, {slow, slow / 2, slow / 2, fast}} {
 		onOneSwitch(t, flushes, func(t *testing.T, w *world.World) {
 			before := awaitView(w)
 			for _, users := range []int{1, 2, 4, 20} {
@@ -123,6 +123,21 @@ func TestSlowFlushesEndNoView(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Changes wait for the primary's disk, but not for the slowest backup's.
+func TestAPrimaryWithTheOnlySlowDiskIsReplaced(t *testing.T) {
+	const slow, fast, changes = 20 * time.Millisecond, 300 * time.Microsecond, 50
+	onOneSwitch(t, [4]time.Duration{slow, fast, fast, fast}, func(t *testing.T, w *world.World) {
+		before := awaitView(w)
+		change(w, 1, changes)
+		began := time.Now()
+		change(w, 1, changes)
+		took := time.Since(began) / changes
+		if ended := awaitView(w) - before; ended != 1 || took > slow/5 {
+			t.Errorf("%d views have ended, and a change takes %v; want 1, and %v at most", ended, took, slow/5)
+		}
+	})
 }
 
 func TestOnlyABackupsCrashEndsAView(t *testing.T) {
