@@ -51,6 +51,35 @@ func TestThePageOfRecovery(t *testing.T) {
 	}
 }
 
+// The primary's machine misses the rescue, and returns with a file that lists the lost operator.
+func TestARescueBesideADeadMachine(t *testing.T) {
+	tier.Long(t)
+	r := newRescuer(t)
+	r.do("bfsd wait")
+	r.do("mkdir /root/lost")
+	r.do("mv * /root/lost")
+	r.do("systemctl stop bfsd-replica@0")
+
+	leftOut := []string{" a.example", "", " 0:a.example", "", "bfsd wait", "bfsd wait --id 1,2,3"}
+	r.do(r.script(r.next("The operator's key is lost"), leftOut...))
+	r.do(r.script(r.next("The operator's key is lost"), leftOut...))
+	r.do("mv /root/bfsd-rescue/* .")
+	r.do("bfsd snapshot create rescued")
+
+	r.do("cp /root/lost/cluster.toml /etc/bfsd") // the lab's replicas share this file
+	r.do("systemctl start bfsd-replica@0")
+	r.await("bfsd status | grep '^replica 0: .*client 102, .*give this replica the new cluster.toml'")
+	r.fail("bfsd snapshot create stolen --timeout 1s --config /root/lost/cluster.toml")
+
+	r.do("cp cluster.toml ../bfsd")
+	r.do("../bfsd/install replica 0")
+	r.do("bfsd wait")
+	status := r.do("bfsd status").text
+	if strings.Contains(status, "does not count") {
+		t.Errorf("a replica's file is still overruled:\n%s", status)
+	}
+}
+
 // Alerts and messages name pages and headings that exist.
 func TestAdviceNamesPagesThatExist(t *testing.T) {
 	reference := regexp.MustCompile(`(docs/[a-z]+\.md)(?:#([a-z0-9-]+))?`)
