@@ -35,26 +35,40 @@ const (
 // error, because such a disk should not be trusted with another one.
 func SetAside(fs vfs.FS, dir string, damage *DamageError) (string, error) {
 	fs = cmp.Or(fs, vfs.Default)
-	kind := asideDamaged
-	if damage.Unread {
-		// With an unread store beside it, this one was made in its place, and holds no promise.
-		spare, err := Spare(fs, dir)
-		if err != nil && !IsUnread(err) { // see unused
-			return "", err
-		}
-		if spare == "" {
-			kind = asideUnread
-		}
+	suffix, err := nextSuffix(fs, stems(fs, dir), damage)
+	if err == nil {
+		return moveOut(fs, dir, suffix)
 	}
-	i, err := unused(fs, dir)
+	if !IsUnread(err) || isLink(fs, dir) {
+		return "", err
+	}
+	// A directory that cannot be read can still be renamed whole. Only the names beside it matter then.
+	suffix, err = nextSuffix(fs, []string{dir}, damage)
+	if err != nil {
+		return "", err
+	}
+	return dir + suffix, rename(fs, dir, dir+suffix)
+}
+
+// nextSuffix chooses the new name of a store. It never guesses what it cannot read, because there must
+// be one spare at most: GiveUpSpare would leave a second one to be taken back, although it is outdated.
+func nextSuffix(fs vfs.FS, stems []string, damage *DamageError) (string, error) {
+	spare, err := findSpare(fs, stems)
+	if err != nil {
+		return "", err
+	}
+	i, err := unused(fs, stems)
 	if err != nil {
 		return "", err
 	}
 	if i > asideMax {
 		return "", fmt.Errorf("%s was damaged %d times before (store%s*, beside it or in it): replace the disk; when the other replicas are healthy, remove those directories",
-			dir, asideMax, asideDamaged)
+			stems[0], asideMax, asideDamaged)
 	}
-	return moveOut(fs, dir, fmt.Sprint(kind, i))
+	if damage.Unread && spare == "" { // a store that was made in a spare's place holds no promise
+		return fmt.Sprint(asideUnread, i), nil
+	}
+	return fmt.Sprint(asideDamaged, i), nil
 }
 
 // Retire is SetAside for an administrator: it works any number of times, and its stores do not count
@@ -82,7 +96,7 @@ func Retire(fs vfs.FS, dir string, keep ...[]byte) (string, error) {
 		return "", err
 	}
 	for i := 1; ; i++ {
-		taken, err := find(fs, dir, asideOld, i)
+		taken, err := find(fs, stems(fs, dir), asideOld, i)
 		if err != nil {
 			return "", err
 		}
@@ -105,10 +119,13 @@ func ownerOf(fs vfs.FS, dir string) ([]byte, error) {
 	return s.kept[prefixOwner], s.Close()
 }
 
+// stems returns how the paths of stores set aside begin: beside dir, and in it.
+func stems(fs vfs.FS, dir string) []string { return []string{dir, fs.PathJoin(dir, insideStem)} }
+
 // find returns the path of the store that was set aside with a kind and a number; "" if there is none. If the disk
 // cannot be read, the error is a *DamageError.
-func find(fs vfs.FS, dir, kind string, i int) (string, error) {
-	for _, stem := range []string{dir, fs.PathJoin(dir, insideStem)} {
+func find(fs vfs.FS, stems []string, kind string, i int) (string, error) {
+	for _, stem := range stems {
 		path := fmt.Sprint(stem, kind, i)
 		if there, err := exists(fs, path); err != nil {
 			return "", (&findings{}).unread(err)
@@ -119,16 +136,13 @@ func find(fs vfs.FS, dir, kind string, i int) (string, error) {
 	return "", nil
 }
 
-// unused returns the first number that no store set aside has. A directory that cannot be read is renamed with all that is in it, or
-// not at all, so its content does not matter.
-func unused(fs vfs.FS, dir string) (int, error) {
+// unused returns the first number that no store set aside has.
+func unused(fs vfs.FS, stems []string) (int, error) {
 	for i := 1; ; i++ {
-		damaged, err1 := find(fs, dir, asideDamaged, i)
-		unread, err2 := find(fs, dir, asideUnread, i)
-		for _, err := range []error{err1, err2} {
-			if err != nil && !IsUnread(err) {
-				return 0, err
-			}
+		damaged, err1 := find(fs, stems, asideDamaged, i)
+		unread, err2 := find(fs, stems, asideUnread, i)
+		if err := cmp.Or(err1, err2); err != nil {
+			return 0, err
 		}
 		if damaged == "" && unread == "" {
 			return i, nil
@@ -138,8 +152,13 @@ func unused(fs vfs.FS, dir string) (int, error) {
 
 // Spare returns the name of the store that TakeBack may put back; "" if there is none.
 func Spare(fs vfs.FS, dir string) (string, error) {
+	fs = cmp.Or(fs, vfs.Default)
+	return findSpare(fs, stems(fs, dir))
+}
+
+func findSpare(fs vfs.FS, stems []string) (string, error) {
 	for i := 1; i <= asideMax; i++ {
-		if path, err := find(cmp.Or(fs, vfs.Default), dir, asideUnread, i); path != "" || err != nil {
+		if path, err := find(fs, stems, asideUnread, i); path != "" || err != nil {
 			return path, err
 		}
 	}
@@ -154,7 +173,7 @@ func GiveUpSpare(fs vfs.FS, dir string) error {
 	if err != nil || spare == "" {
 		return err
 	}
-	i, err := unused(fs, dir)
+	i, err := unused(fs, stems(fs, dir))
 	if err != nil {
 		return err
 	}
@@ -186,7 +205,7 @@ func TakeBack(o Options) (taken bool, err error) {
 		return false, err
 	}
 	if there {
-		i, err := unused(fs, o.Dir)
+		i, err := unused(fs, stems(fs, o.Dir))
 		if err == nil {
 			_, err = moveOut(fs, o.Dir, fmt.Sprint(asideDamaged, i))
 		}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"bfsd/internal/test/kit"
 	"bfsd/replica/wire"
 )
 
@@ -123,6 +125,48 @@ func TestAnOutdatedStoreIsNotTakenBack(t *testing.T) {
 			t.Errorf("earlier release %t: taken back %t, %v", earlier, taken, err)
 		}
 		expectStores(t, mem, "store", "store.damaged-2")
+	}
+}
+
+// The store that took a spare's place must not become a second spare while the first cannot be seen.
+func TestAHiddenSpareStaysTheOnlyOne(t *testing.T) {
+	for name, tt := range map[string]struct {
+		hidden              string // the beginning of the paths that cannot be read
+		mountPoint, refused bool
+	}{
+		"the whole disk":        {hidden: "store", refused: true},
+		"the store's directory": {hidden: "store/"},
+		"a disk of its own":     {hidden: "store/", mountPoint: true, refused: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Chdir(t.TempDir())
+			disk := vfs.Default
+			if tt.mountPoint {
+				var left atomic.Int64
+				left.Store(-1)
+				disk = mountPoint(t, disk, &left)
+			}
+			for _, unread := range []bool{false, true} {
+				keepPromises(t, disk, 5)
+				_, err := SetAside(disk, "store", &DamageError{Unread: unread})
+				kit.Must(t, err)
+			}
+			kit.Must(t, open(t, disk, Disk).Close())
+			blind := errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
+				if op.Kind == errorfs.OpStat && strings.HasPrefix(op.Path, tt.hidden) {
+					return &os.PathError{Op: "stat", Path: op.Path, Err: syscall.EIO}
+				}
+				return nil
+			}))
+			aside, err := SetAside(blind, "store", &DamageError{Unread: true})
+			if refused := err != nil; refused != tt.refused {
+				t.Errorf("the store becomes %q: %v", aside, err)
+			}
+			kit.Must(t, GiveUpSpare(disk, "store"))
+			if spare, err := Spare(disk, "store"); spare != "" || err != nil {
+				t.Errorf("%q can be taken back after the replica has voted without it: %v", spare, err)
+			}
+		})
 	}
 }
 

@@ -3,7 +3,9 @@ package crashdisk
 
 import (
 	"io"
+	"os"
 	"sync"
+	"syscall"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -31,6 +33,14 @@ func (d *Disk) Link(old, name string) error {
 	d.twice.RLock()
 	defer d.twice.RUnlock()
 	return d.MemFS.Link(old, name)
+}
+
+// Rename implements vfs.FS. MemFS would replace a directory with all its files, which os.Rename refuses.
+func (d *Disk) Rename(old, name string) error {
+	if info, err := d.Stat(name); err == nil && info.IsDir() {
+		return &os.LinkError{Op: "rename", Old: old, New: name, Err: syscall.EEXIST}
+	}
+	return d.MemFS.Rename(old, name)
 }
 
 // Lock implements vfs.FS.

@@ -1,6 +1,8 @@
 package crashdisk
 
 import (
+	"errors"
+	"os"
 	"sync"
 	"testing"
 
@@ -59,4 +61,18 @@ func TestADiskIsCopiedWhileFilesAreRenamedAndLinked(t *testing.T) {
 		}
 	})
 	all.Wait()
+}
+
+func TestARenameReplacesNoDirectory(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for _, fs := range []vfs.FS{vfs.Default, New()} {
+		for _, dir := range []string{"a", "b/c"} {
+			if err := fs.MkdirAll(dir, 0o700); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := fs.Rename("a", "b"); !errors.Is(err, os.ErrExist) {
+			t.Errorf("%T: the rename ends with %v", fs, err)
+		}
+	}
 }
