@@ -68,7 +68,7 @@ func TestARescueBesideADeadMachine(t *testing.T) {
 
 	r.do("cp /root/lost/cluster.toml /etc/bfsd") // the lab's replicas share this file
 	r.do("systemctl start bfsd-replica@0")
-	r.await("bfsd status | grep '^replica 0: .*client 102, .*give this replica the new cluster.toml'")
+	r.await("bfsd status | grep '^replica 0: .*client 102, .*every replica needs the new cluster.toml'")
 	r.fail("bfsd snapshot create stolen --timeout 1s --config /root/lost/cluster.toml")
 
 	r.do("cp cluster.toml ../bfsd")

@@ -41,6 +41,9 @@ func (s Report) strandedAdvice(cluster *config.Cluster) string {
 		return "All replicas began empty. " + forgottenGenesis + " Otherwise see docs/recovery.md#everything-is-lost."
 	}
 	cause := fmt.Sprintf("If this lasts, %s have lost data, and too few others are left for them to rejoin. ", numbered(ids))
+	if len(empty) > 0 && len(ids) == s.up() { // a stopped one may still have the files
+		cause = "None that answers has its data. " + forgottenGenesis + " Otherwise: "
+	}
 	if cluster.Durability == config.Memory {
 		return cause + "With durability memory no disk has the files: see docs/recovery.md#everything-is-lost."
 	}

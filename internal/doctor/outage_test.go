@@ -35,6 +35,11 @@ func TestAnOutageHasAWayOut(t *testing.T) {
 		{"there were no stores", func(p *patient) { p.x.cluster.Durability = config.Memory }, "#everything-is-lost", rescue},
 		{"two stores of a restored cluster are lost", func(p *patient) { p.beginEmpty(2) }, rescue, "smartctl"},
 		{"a restore lacks its genesis", func(p *patient) { p.beginEmpty(4) }, "All replicas began empty", rescue},
+		{"and one is stopped for the cure", func(p *patient) {
+			p.beginEmpty(3)
+			p.keepLinks(3)
+			p.stop(3)
+		}, forgottenGenesis + " Otherwise: Delete no store", "#everything-is-lost"},
 		{"one is rejoining", func(p *patient) { p.statuses[1].DoubtUntil = 2000 }, "Stop no replica", rescue},
 		{"half of a new cluster runs", func(p *patient) { p.keepLinks(2); p.stop(2, 3) }, "Start the others", rescue},
 		{"one store is lost, and a replica is off", func(p *patient) { p.statuses[1].InDoubt = false; p.stop(3) }, wayOut, rescue},

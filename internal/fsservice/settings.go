@@ -104,6 +104,9 @@ func clients(of []fsstate.Member) []config.Client {
 
 const overruledMax = 16
 
+// A replica cannot tell whether its file is ahead of a rescue or has missed one, so this advice fits both.
+const afterRescue = "for a rescue, every replica needs the new cluster.toml"
+
 // Overruled describes the settings in a cluster.toml that have no effect because the state has others. Differences made
 // by orders after the state took the file over are not listed.
 func Overruled(cluster *config.Cluster, state *fsstate.Snapshot) (overruled []string) {
@@ -142,7 +145,7 @@ func Overruled(cluster *config.Cluster, state *fsstate.Snapshot) (overruled []st
 		}
 		switch m := now.Member(c.ID); {
 		case m == nil && c.Operator:
-			tell("client %d, %s, is no operator until %d replicas have it in their files; if its key was lost, give this replica the new cluster.toml", c.ID, c.Name, quorum)
+			tell("client %d, %s, is no operator until %d replicas have it in their files; %s", c.ID, c.Name, quorum, afterRescue)
 		case m == nil:
 			tell("client %d, %s: the cluster accepts it once %d replicas have it in their files; bfsd gateway add adds one at once", c.ID, c.Name, quorum)
 		case !sameRole(c, m):
@@ -154,7 +157,11 @@ func Overruled(cluster *config.Cluster, state *fsstate.Snapshot) (overruled []st
 		c := &taken.Members[i]
 		inFile := slices.ContainsFunc(file.Members, func(m fsstate.Member) bool { return m.ID == c.ID })
 		if !inFile && now.Member(c.ID) != nil {
-			tell("client %d, %s, is missing: it loses its access once %d replicas have such a file; put it back to keep it", c.ID, c.Name, quorum)
+			advice := "put it back to keep it"
+			if c.Operator {
+				advice = afterRescue + "; otherwise " + advice
+			}
+			tell("client %d, %s, is missing: it loses its access once %d replicas have such a file; %s", c.ID, c.Name, quorum, advice)
 		}
 	}
 	return overruled

@@ -47,12 +47,13 @@ func TestLinesThatDoNotCountAreTold(t *testing.T) {
 		edit func(*config.Cluster)
 		want string
 	}{
-		"nothing":       {func(*config.Cluster) {}, ""},
-		"a size":        {func(c *config.Cluster) { c.Limits.MaxBytes++ }, "bfsd resize --max-bytes"},
-		"the protocol":  {func(c *config.Cluster) { c.Tunables.BatchRequests++ }, "[tunables]"},
-		"a right":       {func(c *config.Cluster) { c.Clients[0].Operator = true }, "g1"},
-		"a new client":  {func(c *config.Cluster) { c.Clients = append(c.Clients, config.Client{ID: 150, Name: "new"}) }, "client 150, new"},
-		"fewer clients": {func(c *config.Cluster) { c.Clients = c.Clients[:1] }, "is missing: it loses its access"},
+		"nothing":      {func(*config.Cluster) {}, ""},
+		"a size":       {func(c *config.Cluster) { c.Limits.MaxBytes++ }, "bfsd resize --max-bytes"},
+		"the protocol": {func(c *config.Cluster) { c.Tunables.BatchRequests++ }, "[tunables]"},
+		"a right":      {func(c *config.Cluster) { c.Clients[0].Operator = true }, "g1"},
+		"a new client": {func(c *config.Cluster) { c.Clients = append(c.Clients, config.Client{ID: 150, Name: "new"}) }, "client 150, new"},
+		"no operator":  {func(c *config.Cluster) { c.Clients = c.Clients[:1] }, "such a file; for a rescue, every replica needs"},
+		"no gateway":   {func(c *config.Cluster) { c.Clients = c.Clients[1:] }, "is missing: it loses its access once 3 replicas have such a file; put it back"},
 	} {
 		edited := *cluster
 		edited.Clients = append([]config.Client(nil), cluster.Clients...)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -13,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"bfsd/fsstate"
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/exports"
 	"bfsd/internal/fsclient"
@@ -145,8 +147,10 @@ func vouchedCopy(paths []string, tell func(string)) (*config.Cluster, error) {
 		}
 	}
 	if best == nil {
+		tellDisputedClients(paths, files, tell)
 		return nil, errors.New("too few copies are equal to rule out a forgery, although a replica that joined later " +
-			"may just know later clients or sizes: compare them, and name only the one whose differences you can explain")
+			"may just know later clients or sizes: compare them, and name only the newest one whose differences you can explain. " +
+			"A client that it lacks may lose its access")
 	}
 	for i, file := range files {
 		if !reflect.DeepEqual(file, best) {
@@ -154,6 +158,31 @@ func vouchedCopy(paths []string, tell func(string)) (*config.Cluster, error) {
 		}
 	}
 	return best, nil
+}
+
+// tellDisputedClients names, for each readable copy, the clients that only others have.
+func tellDisputedClients(paths []string, files []*config.Cluster, tell func(string)) {
+	names := map[string]bool{}
+	for _, file := range files {
+		if file == nil {
+			continue
+		}
+		for _, c := range file.Clients {
+			names[c.Name] = true
+		}
+	}
+	for i, file := range files {
+		if file == nil {
+			continue
+		}
+		lacking := maps.Clone(names)
+		for _, c := range file.Clients {
+			delete(lacking, c.Name)
+		}
+		if len(lacking) > 0 {
+			tell(fmt.Sprintf("%s lacks the clients %q", paths[i], slices.Sorted(maps.Keys(lacking))))
+		}
+	}
 }
 
 // Rescued is what the new operator finds.
@@ -180,11 +209,30 @@ func (o *Operator) FinishRescue() (*Rescued, error) {
 	if err := o.endRescue(); err != nil {
 		return nil, err
 	}
+	for _, id := range formerGateways(policy.Exports, clients) {
+		o.options.Tell(fmt.Sprintf("WARNING: the exports name gateway %d, which has no access; if a machine still uses it, add a new gateway for that machine", id))
+	}
 	r := &Rescued{Clients: clients, Machines: exports.CertifiedNames(policy.Exports)}
 	if !o.store().Exists() {
 		r.LostAuthority = fmt.Sprint(o.store())
 	}
 	return r, nil
+}
+
+// formerGateways lists the gateways in a policy that are no clients. A rescue from an outdated copy
+// removes those that the replicas' later files had.
+func formerGateways(policy []fsstate.Export, clients []config.Client) (ids []wire.ClientID) {
+	for _, e := range policy {
+		for _, frontEnd := range e.FrontEnds {
+			id := wire.ClientID(frontEnd)
+			known := slices.ContainsFunc(clients, func(c config.Client) bool { return c.ID == id })
+			if !known && id >= config.FirstGateway && id != config.NoFrontEnd {
+				ids = append(ids, id)
+			}
+		}
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
 }
 
 // endRescue drops a planned change of replicas, whose join keys lay in the lost directory and can

@@ -3,8 +3,10 @@ package operator
 import (
 	"fmt"
 	"path/filepath"
+	"slices"
 	"testing"
 
+	"bfsd/fsstate"
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/test/chaintest"
 	"bfsd/internal/test/kit"
@@ -51,5 +53,33 @@ func TestCopiesOfDifferentEpochsConfirmEachOther(t *testing.T) {
 	kit.Must(t, err)
 	if file.Epoch.Number != 3 {
 		t.Errorf("the file is of epoch %d, want 3", file.Epoch.Number)
+	}
+}
+
+func TestARefusalNamesTheClientsThatEachCopyLacks(t *testing.T) {
+	t.Chdir(t.TempDir())
+	plan := clusterdir.Plan{Hosts: []string{"a", "b", "c", "d"}, Port: 12050, Gateways: []string{"desk", "late", "later"}}
+	file, _, err := config.Generate(plan.Options(config.Limits{}))
+	kit.Must(t, err)
+	paths := []string{"c", "b", "a"}
+	for _, path := range paths {
+		kit.Must(t, file.Save(path))
+		setClients(file, file.Clients[:len(file.Clients)-1])
+	}
+	var told []string
+	_, err = vouchedCopy(paths, func(line string) { told = append(told, line) })
+	want := []string{`a lacks the clients ["late" "later"]`, `b lacks the clients ["later"]`}
+	if err == nil || !slices.Equal(told, want) {
+		t.Errorf("the rescue says %q, and ends with %v", told, err)
+	}
+}
+
+func TestARescueFindsGatewaysThatHaveLostTheirAccess(t *testing.T) {
+	policy := []fsstate.Export{
+		{FrontEnds: []fsstate.FrontEnd{0, 100, 103}},
+		{FrontEnds: []fsstate.FrontEnd{103, fsstate.FrontEnd(config.NoFrontEnd)}},
+	}
+	if got := formerGateways(policy, []config.Client{{ID: 100}}); len(got) != 1 || got[0] != 103 {
+		t.Errorf("the former gateways are %v, want 103", got)
 	}
 }
