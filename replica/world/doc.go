@@ -16,7 +16,7 @@
 //
 // A world with a user's settings first works without faults, and checks the service: a bystander's
 // write is prompt, no view ends, and a replica receives a body about once. Until the faults begin, the
-// primary's disk is not much slower than the backups'.
+// primary has neither the only slow disk nor a very narrow link.
 //
 // Then harm_test.go draws what goes wrong: replicas are killed or lose their power; disks stall, fail
 // once, are full or away; lines are cut or slow; clocks are off. At most f replicas suffer at a time,

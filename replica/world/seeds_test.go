@@ -20,6 +20,7 @@ import (
 func TestMain(m *testing.M) {
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(400)
+		debug.SetMemoryLimit(4 << 30) // pools keep finished worlds for two collections, which delays the next ones
 	}
 	os.Exit(m.Run())
 }

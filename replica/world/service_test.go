@@ -23,6 +23,10 @@ const (
 
 	longestWrite = 250 * time.Millisecond
 	mostCopies   = 1.5 // one body of three may come twice
+
+	// leastPrimaryRate is in bytes per second. At half of it, one aged large file fills the link for
+	// nearly longestWrite.
+	leastPrimaryRate = 2.5e6
 )
 
 type job string
@@ -33,9 +37,9 @@ const (
 	narrowWrites job = "large writes"
 )
 
-// levelPrimary limits the primary's flushes to twice those of f+1 backups, for the checks in which no
-// view may end. A much slower disk delays every change, so the backups are right to replace its
-// replica (TestAPrimaryWithTheOnlySlowDiskIsReplaced).
+// levelPrimary limits the primary's flushes to twice those of f+1 backups, and widens its link to
+// leastPrimaryRate, for the checks in which no view may end. A much slower primary delays every change,
+// so the backups are right to replace it (TestAPrimaryWithTheOnlySlowDiskIsReplaced, narrow_test.go).
 func (w *life) levelPrimary() (undo func()) {
 	leader := w.hosts[awaitView(w.World)%len(w.hosts)]
 	var flushes []time.Duration
@@ -48,7 +52,19 @@ func (w *life) levelPrimary() (undo func()) {
 	level := min(leader.flush, 2*flushes[len(flushes)-1-w.Cluster.F()])
 	w.Tracef("%s is the primary, and flushes in %v at first", leader.Name, level)
 	leader.Disk.Set(func(d *disk) { d.Flush = level })
-	return func() { leader.Disk.Set(func(d *disk) { d.Flush = leader.flush }) }
+	drawn := w.NarrowRate
+	if w.Narrow == leader.Replica {
+		w.setNarrowRate(max(drawn, leastPrimaryRate))
+	}
+	return func() {
+		leader.Disk.Set(func(d *disk) { d.Flush = leader.flush })
+		w.setNarrowRate(drawn)
+	}
+}
+
+func (w *life) setNarrowRate(rate float64) {
+	w.NarrowRate = rate
+	w.Narrow.Machine.Limit(rate, rate)
 }
 
 // checkService does the jobs. Nothing may have gone wrong, or have read the aged files.

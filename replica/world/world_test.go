@@ -103,7 +103,7 @@ func (w *life) hurried() bool {
 
 // run lives through the world's time: first without faults, then with them.
 func (w *life) run(rng *rand.Rand, hits *hits) {
-	restoreDisk := w.levelPrimary()
+	restorePrimary := w.levelPrimary()
 	clerk, registers := w.newClerk(fork(rng)), w.newRegisters(rng)
 	if w.Options.Cluster == nil { // a user's settings
 		w.checkService(clerk)
@@ -132,7 +132,7 @@ func (w *life) run(rng *rand.Rand, hits *hits) {
 	if !w.hurried() {
 		w.troubleBackup(rand.New(rand.NewPCG(w.Options.Seed, 1)))
 	}
-	restoreDisk()
+	restorePrimary()
 	streamer := w.newStreamer()
 	use(time.Second, streamer.step)
 	w.harm(rng)
