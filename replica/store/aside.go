@@ -51,7 +51,7 @@ func SetAside(fs vfs.FS, dir string, damage *DamageError) (string, error) {
 }
 
 // nextSuffix chooses the new name of a store. It never guesses what it cannot read, because there must
-// be one spare at most: GiveUpSpare would leave a second one to be taken back, although it is outdated.
+// be one spare at most: TakeBack could not tell which of two has the promises.
 func nextSuffix(fs vfs.FS, stems []string, damage *DamageError) (string, error) {
 	spare, err := findSpare(fs, stems)
 	if err != nil {
@@ -177,7 +177,10 @@ func GiveUpSpare(fs vfs.FS, dir string) error {
 	if err != nil {
 		return err
 	}
-	return rename(fs, spare, fmt.Sprint(spare[:strings.LastIndex(spare, asideUnread)], asideDamaged, i))
+	if err := rename(fs, spare, fmt.Sprint(spare[:strings.LastIndex(spare, asideUnread)], asideDamaged, i)); err != nil {
+		return err
+	}
+	return GiveUpSpare(fs, dir) // releases up to 0.6 may have left a second one
 }
 
 // TakeBack puts the spare in the place of the current store, which is set aside, if the spare can be read to its end.

@@ -162,12 +162,19 @@ func TestAHiddenSpareStaysTheOnlyOne(t *testing.T) {
 			if refused := err != nil; refused != tt.refused {
 				t.Errorf("the store becomes %q: %v", aside, err)
 			}
-			kit.Must(t, GiveUpSpare(disk, "store"))
-			if spare, err := Spare(disk, "store"); spare != "" || err != nil {
-				t.Errorf("%q can be taken back after the replica has voted without it: %v", spare, err)
+			if err == nil && strings.Contains(aside, asideUnread) {
+				t.Errorf("%s is a second spare", aside)
 			}
 		})
 	}
+}
+
+func TestBothSparesOfAnEarlierReleaseAreGivenUp(t *testing.T) {
+	mem := vfs.NewMem()
+	kit.Must(t, mem.MkdirAll("store.unread-1", 0o700))
+	kit.Must(t, mem.MkdirAll("store.unread-2", 0o700))
+	kit.Must(t, GiveUpSpare(mem, "store"))
+	expectStores(t, mem, "store.damaged-1", "store.damaged-3")
 }
 
 // A high-water mark that cannot be read at the moment is no reason to forget the log.
