@@ -57,6 +57,17 @@ func TestOperationsHaveTheBytesOfTheFifthRules(t *testing.T) {
 	}
 }
 
+// The same for release 0.7 (commit 8f0212f) and the rules of version 6.
+func TestOperationsHaveTheBytesOfTheSixthRules(t *testing.T) {
+	for seed, want := range []string{
+		"e58e7f670947e987", "573a1ce80c34e25e", "7339da7b0eaa42a0", "18d7d39e100edb9f", "edca62283db8c64c", "50816f7283630f8d",
+	} {
+		if got := releasedHistory(6, uint64(seed), 3000); got != want {
+			t.Errorf("history %d: %s, want %s", seed, got, want)
+		}
+	}
+}
+
 // argsOfRules4 returns a random one of the operations on files that came with these rules.
 func argsOfRules4(r *rand.Rand, file, other Handle) Args {
 	name, offset, length := string(rune('a'+r.IntN(2))), r.Uint64N(9000), r.Uint64N(9000)
@@ -115,7 +126,7 @@ func releasedHistory(rules Rules, seed uint64, steps int) string {
 		{Path: "/"}, {Path: "/a", FrontEnds: []FrontEnd{1}}, {Path: "/a", ReadOnly: true}, {Path: "/b", Squash: SquashRoot, AnonUID: 9, AnonGID: 9},
 	}
 	signed := func(MemberKeys, []byte, []byte) bool { return true }
-	fs := New(Config{Seed: Seed{1}, Mode: 0o777, Rules: rules, Duplicates: 64, MaxBytes: 1 << 22, Exports: exports, Signed: signed})
+	fs := New(Config{Seed: Seed{1}, Mode: 0o777, Rules: rules, Duplicates: 64, MaxBytes: 1 << 22, Exports: exports, Signed: signed, History: rules >= 6})
 	one := func(n uint32) uint32 { return r.Uint32N(n) }
 	name := func() string { return string(rune('a' + r.IntN(6))) }
 	var dirs, files []Handle
@@ -210,6 +221,9 @@ func releasedHistory(rules Rules, seed uint64, steps int) string {
 		}
 		if rules >= 5 && r.IntN(4) == 0 {
 			a = argsOfRules5(r, dir(), file(), name())
+		}
+		if rules >= 6 && r.IntN(20) == 0 {
+			a = &fsop.Fill{Object: file(), Siblings: one(2) == 0}
 		}
 		now += Time(r.Int64N(int64(second)))
 		if r.IntN(20) == 0 { // clocks are set, or another primary has another one

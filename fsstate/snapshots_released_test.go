@@ -13,13 +13,14 @@ import (
 )
 
 // Replicas of an earlier release and of this one serve together during an upgrade. The sums are
-// what releases 0.3 to 0.6 compute for this history.
+// what releases 0.3 to 0.7 compute for this history.
 func TestSnapshotsByEarlierRulesAreThoseOfTheirRelease(t *testing.T) {
 	tier.Long(t)
 	for rules, want := range map[Rules]string{
 		3: "2c990d496b6f5ca9 48be7ffa9ce75a30",
 		4: "a27fed97ad6431d3 a5bff7fef4538727",
 		5: "83ca12a82c71f9b5 1504a86e208ae83a",
+		6: "83ca12a82c71f9b5 4162d19d7a84d438",
 	} {
 		if got := releasedSnapshotHistory(rules); got != want {
 			t.Errorf("rules %d: results and root are %s, want %s", rules, got, want)

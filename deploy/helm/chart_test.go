@@ -107,7 +107,7 @@ tests:
 func TestManifestsApplyOverThoseOfAnEarlierRelease(t *testing.T) {
 	tier.Long(t)
 	c := newControlPlane(t)
-	for _, release := range []string{"542be88", "c4df344", "3953119"} {
+	for _, release := range []string{"542be88", "c4df344", "8f0212f"} {
 		prereq.History(t, release)
 		old, err := exec.Command(prereq.Program(t, "git"), "-C", "..", "archive", release, ".").Output()
 		kit.Must(t, err)

@@ -1,11 +1,8 @@
 package e2e
 
 import (
-	"fmt"
-	"slices"
 	"testing"
 
-	"bfsd/internal/fsop"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/testbin"
 	"bfsd/internal/test/tier"
@@ -13,23 +10,31 @@ import (
 	"bfsd/replica/config"
 )
 
-// Gateways of 0.5, 0.6 and today share files below an export. Each answers from its cache, and sees
-// the others' writes, before and after the feature level rises.
+// Gateways of two releases and today share files below an export. Each answers from its cache, and
+// sees the others' writes, before and after the feature level rises.
 func TestReleasedGatewaysKeepCachingBelowAnExport(t *testing.T) {
 	tier.Long(t)
 	takeTurn(t)
+	t.Run(lastRelease, func(t *testing.T) { gatewaysKeepCaching(t, lastRelease) })
+	t.Run(release06, func(t *testing.T) {
+		tier.Hours(t)
+		gatewaysKeepCaching(t, release06)
+	})
+}
+
+func gatewaysKeepCaching(t *testing.T, commit string) {
 	c := newCluster(harness.NewSite(t))
-	today, of05, of06 := c.program, testbin.Commit(t, release05), testbin.Commit(t, lastRelease)
+	today, of05, previous := c.program, testbin.Commit(t, release05), testbin.Commit(t, commit)
 	c.program = of05
-	c.init("--gateways", "site,five,six,new")
+	c.init("--gateways", "site,five,previous,new")
 	c.edit(func(file *config.Cluster) { file.Exports = []config.Export{{Path: "/home"}} })
-	c.program = of06
+	c.program = previous
 	c.start()
 	start := func(n int, name, program string) neighbour {
 		port := c.gatewayAt(n, program, "gateway")
 		return neighbour{c.Library(c.Addr(port)), name, c.Addr(port + 1)}
 	}
-	released, newest := []neighbour{start(1, "0.5", of05), start(2, "0.6", of06)}, start(3, "new", today)
+	released, newest := []neighbour{start(1, "0.5", of05), start(2, commit, previous)}, start(3, "new", today)
 	share := func(when string) {
 		for _, old := range released {
 			pair := &neighbours{cluster: c, old: old, today: newest}
@@ -50,10 +55,16 @@ func TestReleasedGatewaysKeepCachingBelowAnExport(t *testing.T) {
 		if id == 1 { // each quorum has both releases
 			share("meanwhile")
 		}
+		if id == 2 && commit == release06 {
+			says(t, c.exits(1, "log"), "upgrade the others first")
+		}
 	}
-	harness.Await(t, "the new feature level", func() bool {
-		levels := c.inForce()
-		return fsop.Rules(slices.Min(levels[:])) >= fsop.RulesFill
-	}, func() string { return fmt.Sprint(c.inForce()) })
+	c.awaitNewestLevel()
 	share("after")
+
+	// A cluster that 0.5 has made keeps no history by itself.
+	says(t, c.bfsd("log"), "no such change", "bfsd log-policy --on")
+	says(t, c.bfsd("log-policy --on"), "the history is on")
+	share("logged")
+	rowOf(t, c.bfsd("log"), `five \S+ 0 wrote /home/logged0.5/file`)
 }

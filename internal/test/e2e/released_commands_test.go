@@ -29,7 +29,7 @@ func TestTheFlagsAndStatusFieldsOfEachReleaseRemain(t *testing.T) {
 	takeTurn(t)
 	for commit := range releases {
 		t.Run(commit, func(t *testing.T) {
-			if commit == release05 {
+			if commit == release05 || commit == release06 {
 				tier.Hours(t)
 			}
 			r := storedBy(t, commit)

@@ -51,10 +51,12 @@ func TestTheMirrorOfAReleaseRestoresAndGoesOn(t *testing.T) {
 	tier.Long(t)
 	takeTurn(t)
 	t.Run(lastRelease, func(t *testing.T) { mirrorGoesOn(t, storedBy(t, lastRelease)) })
-	t.Run(release05, func(t *testing.T) { // its head has fewer fields
-		tier.Hours(t)
-		mirrorGoesOn(t, storedBy(t, release05))
-	})
+	for _, commit := range []string{release05, release06} { // the head of 0.5 has fewer fields
+		t.Run(commit, func(t *testing.T) {
+			tier.Hours(t)
+			mirrorGoesOn(t, storedBy(t, commit))
+		})
+	}
 }
 
 func mirrorGoesOn(t *testing.T, r release) {

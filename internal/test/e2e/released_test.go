@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/klauspost/compress/zstd"
@@ -244,6 +245,34 @@ func (r release) compareMembers(t *testing.T, c *changing) {
 	c.types("key show", publicKeyInText.FindAllString(r.file(t, "keys.txt"), -1)...)
 }
 
+// compareHistory looks for each change that the release has shown, in the same order.
+func (r release) compareHistory(t *testing.T, s *harness.Site, file string) {
+	t.Helper()
+	then := r.file(t, "history.jsonl")
+	if then == "" {
+		return
+	}
+	want, got := changesIn(t, then), changesIn(t, s.Run("log", "--json", "--config", file))
+	got = got[:min(len(got), len(want))] // later ones may follow
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("the history (-then +now):\n%s", diff)
+	}
+}
+
+// changesIn parses the output of bfsd log --json, whose times are in the local zone.
+func changesIn(t *testing.T, lines string) (changes []map[string]any) {
+	t.Helper()
+	for line := range strings.Lines(lines) {
+		var change map[string]any
+		kit.Must(t, json.Unmarshal([]byte(line), &change))
+		when, err := time.Parse(time.RFC3339Nano, fmt.Sprint(change["time"]))
+		kit.Must(t, err)
+		change["time"] = when
+		changes = append(changes, change)
+	}
+	return changes
+}
+
 // compareMachines uses the release's certificates at its gateway "second".
 func compareMachines(t *testing.T, c *cluster) {
 	t.Helper()
@@ -274,6 +303,7 @@ func (r release) compare(t *testing.T, s *harness.Site, dir string) {
 	_, addr := harness.StartUp(s, dir)
 	root, c := s.MountLibrary(addr)
 	r.compareFiles(t, c, root, "listing.txt")
+	r.compareHistory(t, s, file)
 	if then, now := r.file(t, "policy.toml"), s.Run("export-policy", "show", "--config", file); !strings.Contains(now, then) {
 		t.Errorf("the exports are\n%s\nand were\n%s", now, then)
 	}
@@ -312,7 +342,7 @@ func TestWhatAnOlderReleaseStoredOpensWhole(t *testing.T) {
 	for commit := range releases {
 		if commit != lastRelease {
 			t.Run(commit, func(t *testing.T) {
-				if commit == release05 {
+				if commit == release05 || commit == release06 {
 					tier.Hours(t)
 				}
 				r := storedBy(t, commit)

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -22,9 +23,10 @@ var releases = map[string]string{
 	"c4df344": "its group uses newer rules",
 	"5f76f99": "its group uses newer rules",
 	"3953119": "its group uses newer rules",
+	"8f0212f": "its group uses newer rules",
 }
 
-const firstRelease, lastRelease = "ee8dc4c", "3953119"
+const firstRelease, lastRelease = "ee8dc4c", "8f0212f"
 
 // release02 is the last release that speaks only NFS version 3.
 const release02 = "22e4d6d"
@@ -32,8 +34,8 @@ const release02 = "22e4d6d"
 // release03 is the last release whose newest version of NFS is 4.1.
 const release03 = "542be88"
 
-// release05 has the feature level of 0.6, whose data and flags include all of its own.
-const release05 = "5f76f99"
+// The data and flags of 0.7 include all of these two releases, so the third tier tests theirs.
+const release05, release06 = "5f76f99", "3953119"
 
 // releasedCluster has a release's program, and a copy of its data.
 func releasedCluster(t *testing.T, commit string) *cluster {
@@ -68,6 +70,14 @@ func (c *cluster) inForce() (versions [4]uint32) {
 		}
 	}
 	return versions
+}
+
+func (c *cluster) awaitNewestLevel() {
+	c.T.Helper()
+	harness.Await(c.T, "the new feature level", func() bool {
+		levels := c.inForce()
+		return fsstate.Rules(slices.Min(levels[:])) == fsstate.RulesNewest
+	}, func() string { return fmt.Sprint(c.inForce()) })
 }
 
 // A cluster of an earlier release is upgraded under load, one replica at a time, to a release with a different rule.

@@ -24,7 +24,7 @@ func TestRollingUpgrade(t *testing.T) {
 	u.program = old
 	next := testbin.Build(t, testbin.Variant{Release: "v2.0-next"})
 	foreign := testbin.Build(t, testbin.Variant{Release: "v3.0-foreign", Tag: "bfsd_protocol_9"})
-	for program, want := range map[string]string{old: "protocol versions 2 to 7\n", next: "bfsd v2.0-next", foreign: "protocol version 9\n"} {
+	for program, want := range map[string]string{old: "protocol versions 2 to 8\n", next: "bfsd v2.0-next", foreign: "protocol version 9\n"} {
 		if out, err := exec.CommandContext(t.Context(), program, "--version").CombinedOutput(); err != nil || !strings.Contains(string(out), want) {
 			t.Fatalf("bfsd --version says %s (%v), want %q in it", out, err, want)
 		}
@@ -40,7 +40,6 @@ func TestRollingUpgrade(t *testing.T) {
 
 	for i := range 4 {
 		if i == 3 { // the feature level has not risen yet, so a replica can go back
-			says(t, u.exits(1, "log"), "upgrade the others first")
 			for _, program := range []string{old, next} {
 				u.restartAs(program, 0)
 				u.wait(0)
@@ -58,6 +57,8 @@ func TestRollingUpgrade(t *testing.T) {
 			t.Errorf("replica %d does not run the new release", i)
 		}
 	}
+	u.awaitNewestLevel()
+	load.awaitRounds(1)
 	u.gateway.Stop()
 	u.startGateway(config.FirstGateway) // of the new release
 	n := load.stop()
@@ -68,8 +69,6 @@ func TestRollingUpgrade(t *testing.T) {
 	}
 	u.AwaitEqualRoots(u.dir)
 	pair.awaitHitsBesideOtherWrites()
-	says(t, u.bfsd("log"), "no such change", "bfsd log-policy --on")
-	says(t, u.bfsd("log-policy --on"), "the history is on")
 	pair.takeTurns()
 	rowOf(t, u.bfsd("log /shared"), `old \S+ 0 wrote /shared/file`)
 

@@ -20,6 +20,7 @@ var binaries = map[string]string{
 	"internal/test/e2e/testdata/released/c4df344.tar.zst": "the same of release 0.4",
 	"internal/test/e2e/testdata/released/5f76f99.tar.zst": "the same of release 0.5",
 	"internal/test/e2e/testdata/released/3953119.tar.zst": "the same of release 0.6",
+	"internal/test/e2e/testdata/released/8f0212f.tar.zst": "the same of release 0.7",
 }
 
 // checkFile reports a file that does not belong in the repository: a program, an archive, or another binary or large one.
