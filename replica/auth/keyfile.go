@@ -152,7 +152,20 @@ func (f *keyFile) secret(passphrase func() ([]byte, error)) ([]byte, error) {
 	if len(p) == 0 {
 		return nil, ErrPassphraseRequired
 	}
-	return f.Sealed.open(f.header(), p)
+	secret, err := f.Sealed.open(f.header(), p)
+	if errors.Is(err, ErrWrongPassphrase) {
+		return f.Sealed.open(f.header(), otherLineEnd(p))
+	}
+	return secret, err
+}
+
+// otherLineEnd removes or adds the CR that a passphrase has if its file was saved with CRLF. Keys
+// are sealed with either form.
+func otherLineEnd(passphrase []byte) []byte {
+	if bare, ok := bytes.CutSuffix(passphrase, []byte("\r")); ok {
+		return bare
+	}
+	return append(bytes.Clone(passphrase), '\r')
 }
 
 // header is the file's clear text, which the seal also protects.

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/wire"
 )
 
@@ -104,6 +105,19 @@ func TestSealedKeyFileNeedsItsPassphrase(t *testing.T) {
 	}
 	if _, err := DecodeKeyFile(moved, saying("right")); !errors.Is(err, ErrWrongPassphrase) {
 		t.Errorf("with its clear text changed: %v", err)
+	}
+}
+
+func TestAPassphraseOpensWithEitherLineEnd(t *testing.T) {
+	tier.Long(t)
+	for sealed, given := range map[string]string{"right": "right\r", "right\r": "right"} {
+		data, err := EncodeKeyFile(newIdentity(), []byte(sealed))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := DecodeKeyFile(data, saying(given)); err != nil {
+			t.Errorf("sealed with %q, opened with %q: %v", sealed, given, err)
+		}
 	}
 }
 
