@@ -144,7 +144,8 @@ func (k *keys) status() *observe.KeyStatus {
 	}
 	s := &observe.KeyStatus{Version: now.version, Replaced: len(now.replaced)}
 	for _, r := range now.replaced {
-		if configured[r.Client] != r.Key && len(s.Outdated) < keyOutdatedMax {
+		member := slices.ContainsFunc(k.clients(), func(c config.Client) bool { return c.ID == r.Client })
+		if member && configured[r.Client] != r.Key && len(s.Outdated) < keyOutdatedMax {
 			s.Outdated = append(s.Outdated, uint32(r.Client))
 		}
 	}
