@@ -10,7 +10,7 @@ import (
 )
 
 // givenFlags returns the flags that the command line or the environment has set, as --NAME=VALUE,
-// except those with these names. With them, advice repeats a start.
+// except those with these names or their default values. With them, advice repeats a start.
 func givenFlags(c *kong.Context, except ...string) (flags []string) {
 	for _, flag := range c.Flags() {
 		typed := slices.ContainsFunc(c.Path, func(p *kong.Path) bool { return p.Flag == flag })
@@ -19,6 +19,11 @@ func givenFlags(c *kong.Context, except ...string) (flags []string) {
 			continue
 		}
 		value := fmt.Sprint(flag.Target.Interface())
+		// bfsd up passes on every flag. A default matters only where it overrides the environment.
+		isDefault := value == flag.Default || (flag.Default == "" && flag.Target.IsZero())
+		if isDefault && !inherited {
+			continue
+		}
 		if flag.PlaceHolder == "FILE" && value != "" {
 			value, _ = filepath.Abs(value) // fails only without a working directory, where the file is not found either
 		}

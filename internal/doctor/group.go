@@ -133,7 +133,7 @@ func (x *examination) reach(all *Report, i int, start string) {
 		x.find(Wrong, about, blockedAdvice, "it answers at %s, but not at its peer address %s", r.Status, r.Peer)
 	case errors.Is(err, syscall.ECONNREFUSED):
 		start = cmp.Or(start, howToStartOne(x.Config, x.cluster, r.ID))
-		x.find(Wrong, about, fmt.Sprintf("Start it: %s. If it runs, its cluster.toml has another address.", start), "nobody listens at %s", r.Peer)
+		x.find(Wrong, about, "It is down, or its cluster.toml has another address. Start it: "+start, "nobody listens at %s", r.Peer)
 	case errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) || isTimeout(err):
 		x.find(Wrong, about, "Is the machine up, and its process not frozen? Then a firewall probably blocks that TCP port: open it.", "no answer from %s", r.Peer)
 	case err != nil:

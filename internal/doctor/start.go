@@ -42,11 +42,12 @@ func howToStart(path string, running []uint32) string {
 	return "\n  " + strings.Join(known, "\n  ") + "\n" + elsewhere
 }
 
-// howToStartOne says in one line how to start a replica of the cluster in the file at path.
+// howToStartOne says how to start a replica of the cluster in the file at path. A known command
+// ends the text, on a line of its own.
 func howToStartOne(path string, cluster *config.Cluster, id wire.ReplicaID) string {
 	host, _, _ := net.SplitHostPort(cluster.Replicas[id].Peer) // the cluster is valid
 	if command := clusterdir.DefaultPlace(cluster, path, id).StartCommand(); command != "" {
-		return command + " on " + host
+		return "on " + host + ", run\n" + command
 	}
 	return usualStart(path, strconv.Itoa(int(id)), host)
 }

@@ -38,5 +38,6 @@ func TestTheCommandToStartReplicasIsTheOneThatRanThem(t *testing.T) {
 	place.Dir = "/srv/data"
 	kit.Must(t, place.Record([]string{"--rpcbind=serve"}))
 	expect(howToStart(path, nil), " --dir /srv/data --rpcbind=serve\non this machine, and "+unknown)
-	expect(howToStartOne(path, cluster, 2), " --dir /srv/data --rpcbind=serve on c")
+	expect(howToStartOne(path, cluster, 2), "on c, run\nbfsd replica ")
+	expect(howToStartOne(path, cluster, 2)+"$", " --dir /srv/data --rpcbind=serve$")
 }
