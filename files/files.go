@@ -81,7 +81,7 @@ func Open(ctx context.Context, o Options) (*Cluster, error) {
 // [billy.Change]. Errors are of type [*fs.PathError]. Billy is cheap enough for each request.
 //
 // Calls wait while there is no quorum, and end with ctx, as do those of open files. A change that
-// ends so may still be executed, but never twice.
+// ends so may still be executed, but never twice, and not after a later change with the same key.
 func (c *Cluster) Billy(ctx context.Context, u User) billy.Filesystem { return c.as(ctx, u) }
 
 // FS is [Cluster.Billy] for readers. The result implements [fs.StatFS], [fs.SubFS] and

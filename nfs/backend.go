@@ -11,7 +11,8 @@ import (
 type Backend interface {
 	// Invoke runs an operation, and returns its result, whatever its status: for a *fsstate.Lookup a *fsstate.LookupResult. It blocks
 	// until it has the result or ctx ends. An error means that the result is unknown (ctx ended, the backend is closed): the operation
-	// may or may not have been executed. An operation that takes several steps (fsstate.Op.Rest) is run to its end.
+	// may or may not have been executed, but must not execute after a change that is invoked later.
+	// An operation that takes several steps (fsstate.Op.Rest) is run to its end.
 	//
 	// The answer says how the state took op.Arrival. It is nil if there is none, or if the rules in force know no arrivals.
 	//
@@ -26,4 +27,13 @@ type ThrottledBackend interface {
 	Backend
 	// Throttled reports whether it does so now, and must not block.
 	Throttled() bool
+}
+
+// BarrierBackend is a Backend whose changes may still execute after Invoke has failed.
+type BarrierBackend interface {
+	Backend
+	// Barrier returns when no such change can execute any more, as Invoke ensures before each change.
+	// A front end calls it before the reads that prepare a change. A program could otherwise open a
+	// file whose removal it has given up, and write into the removed file.
+	Barrier(ctx context.Context) error
 }

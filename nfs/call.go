@@ -8,6 +8,7 @@ import (
 	"bfsd/fsstate"
 	"bfsd/nfs/internal/nfsacl"
 	"bfsd/nfs/internal/opcall"
+	"bfsd/nfs/internal/order"
 	"bfsd/nfs/nfs3"
 	"bfsd/nfs/nfs4"
 	"bfsd/nfs/rpc"
@@ -77,6 +78,9 @@ func typed[A, R any, PA message[A], PR result[R]](f func(*call, PA, PR)) procedu
 		args.Decode(d)
 		if d.Err() != nil {
 			return rpc.GarbageArgs, 0
+		}
+		if order.TurnOf(c.rpc).Wait(c.ctx) != nil {
+			return rpc.Drop, 0
 		}
 		f(c, args, res)
 		if c.drop {

@@ -43,7 +43,7 @@ func (c *LockConfig) ownMachine(client netip.Addr) bool {
 // newLocks returns the lock manager.
 func (s *Server) newLocks(cfg *LockConfig) *nlm.Server {
 	return nlm.NewServer(nlm.Config{
-		Backend: s.backend, Front: cfg.Front, Via: cfg.Via, Private: cfg.Private, Dial: cfg.Dial, Log: s.log, CallTimeout: s.cfg.ReadTimeout,
+		Backend: lockBackend{s}, Front: cfg.Front, Via: cfg.Via, Private: cfg.Private, Dial: cfg.Dial, Log: s.log, CallTimeout: s.cfg.ReadTimeout,
 		Handle: func(fh []byte) (fsstate.Handle, bool) { return s.handle(fh) },
 		FH:     func(h fsstate.Handle) []byte { return s.fh(h) },
 		Heard: func(peer netip.Addr, name string) time.Time {

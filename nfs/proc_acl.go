@@ -5,6 +5,7 @@ import (
 
 	"bfsd/internal/fsop"
 	"bfsd/nfs/internal/nfsacl"
+	"bfsd/nfs/internal/order"
 	"bfsd/nfs/nfs3"
 	"bfsd/nfs/rpc"
 	"bfsd/nfs/xdr"
@@ -23,6 +24,7 @@ var aclProcedures = [...]struct {
 
 // serveACL serves a call of the NFSACL program.
 func (s *Server) serveACL(ctx context.Context, rc *rpc.Call, reply *xdr.Encoder) rpc.Outcome {
+	defer order.TurnOf(rc).End()
 	if int(rc.Proc) >= len(aclProcedures) {
 		return rpc.ProcUnavail
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"bfsd/fsstate"
+	"bfsd/nfs/internal/order"
 	"bfsd/nfs/nfs3"
 )
 
@@ -33,6 +34,10 @@ func create(c *call, a *nfs3.CreateArgs, r *nfs3.CreateRes) {
 		op.How, op.Set = fsstate.Guarded, setAttrs(&a.Attr)
 	case nfs3.Exclusive:
 		op.How, op.Verf = fsstate.Exclusive, binary.BigEndian.Uint64(a.Verf[:])
+	}
+	if order.Truncates(a) && c.awaitTruncated(op) != nil {
+		c.drop = true
+		return
 	}
 	c.make(r, op)
 }

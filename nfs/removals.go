@@ -30,9 +30,6 @@ type removal struct {
 	over   chan struct{} // closed when this one and all before it are done or timed out
 }
 
-// earlier is the removal that a call must not overtake.
-type earlier struct{ *removal }
-
 // sillyPrefix is the prefix that clients give the names of removed files that are still open.
 const sillyPrefix = ".nfs"
 
@@ -107,11 +104,11 @@ func (r *removals) prune(machine netip.Addr) []*removal {
 }
 
 // await waits for the removal and all before it.
-func (e earlier) await(ctx context.Context) {
-	ctx, cancel := context.WithDeadline(ctx, e.until)
+func (r *removal) await(ctx context.Context) {
+	ctx, cancel := context.WithDeadline(ctx, r.until)
 	defer cancel()
 	select {
-	case <-e.over:
+	case <-r.over:
 	case <-ctx.Done():
 	}
 }

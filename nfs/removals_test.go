@@ -17,7 +17,7 @@ var (
 func (r *removals) waited(t *testing.T, machine netip.Addr) time.Duration {
 	start := time.Now()
 	if last := r.last(machine); last != nil {
-		(earlier{last}).await(t.Context())
+		last.await(t.Context())
 	}
 	return time.Since(start)
 }

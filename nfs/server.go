@@ -11,6 +11,7 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/nfs/internal/nfsacl"
+	"bfsd/nfs/internal/order"
 	"bfsd/nfs/mount"
 	"bfsd/nfs/nfs3"
 	"bfsd/nfs/nfs4"
@@ -64,6 +65,8 @@ var ErrServerClosed = rpc.ErrServerClosed
 // through another server, may have been executed or may yet be: a REMOVE could run twice. Such a call waits as long as its
 // connection lasts. If the backend gives up, the server drops the call and closes the connection. The client then reconnects and
 // retransmits the call under the same transaction id, by which the file system recognizes it.
+//
+// Changes that conflict execute in their order of arrival (turns.go).
 type Server struct {
 	backend  Backend
 	cfg      Config
@@ -71,6 +74,7 @@ type Server struct {
 	rpc      *rpc.Server
 	mounts   mountList
 	removals removals
+	changes  order.Queue
 	listed   listed
 	arrivals *arrivals
 	late     lateResults
@@ -89,6 +93,9 @@ func NewServer(backend Backend, cfg Config) *Server {
 		cfg.Limits.Record = fsstate.IOMax + 16<<10
 	}
 	s := &Server{backend: backend, cfg: cfg, log: cfg.Log}
+	if b, ok := backend.(BarrierBackend); ok {
+		s.changes.Barrier = b.Barrier
+	}
 	high := uint32(nfs3.Version)
 	if cfg.Locks != nil {
 		high, s.version4 = nfs4.Version, s.newVersion4(cfg.Locks)
@@ -96,7 +103,7 @@ func NewServer(backend Backend, cfg Config) *Server {
 	programs := []rpc.Program{
 		{Number: nfs3.Program, Low: nfs3.Version, High: high, Serve: s.serveNFS, ReplyBound: replyBound, InOrder: s.arrived},
 		{Number: mount.Program, Low: mount.Version, High: mount.Version, Also: unmounts, Serve: s.serveMount, Datagrams: true},
-		{Number: nfsacl.Program, Low: nfsacl.Version, High: nfsacl.Version, Serve: s.serveACL},
+		{Number: nfsacl.Program, Low: nfsacl.Version, High: nfsacl.Version, Serve: s.serveACL, InOrder: s.arrivedACL},
 	}
 	if cfg.Locks != nil {
 		s.locks = s.newLocks(cfg.Locks)

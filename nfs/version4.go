@@ -4,13 +4,11 @@ import (
 	"context"
 	"errors"
 	"net/netip"
-	"strings"
 	"time"
 
 	"bfsd/fsstate"
 	"bfsd/nfs/nfs4"
 	"bfsd/nfs/rpc"
-	"bfsd/nfs/xdr"
 )
 
 // newVersion4 returns the server of NFS version 4.
@@ -44,40 +42,4 @@ func (s *Server) newVersion4(cfg *LockConfig) *nfs4.Server {
 			}
 		},
 	})
-}
-
-// serveNFS serves a call of the NFS program, in either version.
-func (s *Server) serveNFS(ctx context.Context, rc *rpc.Call, reply *xdr.Encoder) rpc.Outcome {
-	switch a := rc.Place.(type) {
-	case *removal:
-		defer s.removals.end(rc.Peer, a)
-	case earlier:
-		a.await(ctx)
-	}
-	if rc.Vers != nfs4.Version {
-		return s.serveVersion3(ctx, rc, reply)
-	}
-	return s.version4.Serve(ctx, rc, reply)
-}
-
-// arrived inspects calls in order of arrival (rpc.Program.InOrder). For a removal it returns the *removal to end when the call is
-// done; for a call that must not overtake one, the removal to wait for.
-func (s *Server) arrived(rc *rpc.Call) any {
-	var removes string
-	var looks bool
-	if rc.Vers == nfs4.Version {
-		i := nfs4.IntentOf(rc)
-		removes, looks = i.Removes, i.Looks
-	} else {
-		removes, looks = intent3(rc)
-	}
-	if strings.HasPrefix(removes, sillyPrefix) {
-		return s.removals.begin(rc.Peer)
-	}
-	if looks {
-		if last := s.removals.last(rc.Peer); last != nil {
-			return earlier{last}
-		}
-	}
-	return nil
 }

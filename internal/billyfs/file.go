@@ -52,6 +52,11 @@ func (f *FS) OpenFile(name string, flag int, mode fs.FileMode) (billy.File, erro
 	h.follow, h.dangling = !exclusive && flag&syscall.O_NOFOLLOW == 0, true
 	o := &file{fs: f, name: clean(name), flag: flag, turn: semaphore.NewWeighted(1)}
 	o.call = o.invoke
+	if o.writes() {
+		if err := f.mount.barrier(f.ctx); err != nil {
+			return nil, pathError("open", name, err)
+		}
+	}
 	err := f.at("open", name, h, func(e entry) error {
 		if e.attr != nil && !exclusive {
 			return o.openExisting(e)

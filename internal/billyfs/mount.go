@@ -125,6 +125,21 @@ func (m *Mount) invoke(ctx context.Context, user fsop.Cred, holder *fsop.LockCli
 	}
 }
 
+// barrier makes later reads see what has become of interrupted changes.
+func (m *Mount) barrier(ctx context.Context) error {
+	backend, ok := m.backend.(nfs.BarrierBackend)
+	if !ok {
+		return nil
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(m.life, cancel)()
+	if err := backend.Barrier(ctx); err != nil {
+		return cmp.Or(context.Cause(m.life), ctx.Err(), err)
+	}
+	return nil
+}
+
 // downgrade returns an operation without its newest feature, or nil if it has none.
 func downgrade(op fsop.Op) *fsop.Op {
 	set := new(fsop.SetAttrs)

@@ -56,9 +56,17 @@ func (f *Follower) Invoke(ctx context.Context, op *fsstate.Op) (fsstate.Result, 
 	}
 }
 
+// Barrier implements nfs.BarrierBackend.
+func (f *Follower) Barrier(ctx context.Context) error { return f.client.Barrier(ctx) }
+
 func (f *Follower) step(ctx context.Context, op *fsstate.Op) (cache.Reply, error) {
 	if f.cache != nil && op.Args.Kind().ReadOnly() {
 		return f.cache.Read(ctx, op)
+	}
+	if !op.Args.Kind().ReadOnly() {
+		if err := f.Barrier(ctx); err != nil {
+			return cache.Reply{}, err
+		}
 	}
 	ino, bytes := written(op)
 	if err := f.throttle.wait(ctx, ino, bytes); err != nil {

@@ -52,10 +52,21 @@ func (b *Backend) Invoke(ctx context.Context, op *fsop.Op) (fsop.Result, *fsop.A
 	return result, answer, err
 }
 
-var _ nfs.ThrottledBackend = (*Backend)(nil)
+var (
+	_ nfs.ThrottledBackend = (*Backend)(nil)
+	_ nfs.BarrierBackend   = (*Backend)(nil)
+)
 
 // Throttled implements nfs.ThrottledBackend.
 func (b *Backend) Throttled() bool {
 	next, ok := b.next.(nfs.ThrottledBackend)
 	return ok && next.Throttled()
+}
+
+// Barrier implements nfs.BarrierBackend.
+func (b *Backend) Barrier(ctx context.Context) error {
+	if next, ok := b.next.(nfs.BarrierBackend); ok {
+		return next.Barrier(ctx)
+	}
+	return nil
 }

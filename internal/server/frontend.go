@@ -82,7 +82,10 @@ type served struct {
 	load     *statuspage.Load // gets the durations of calls
 }
 
-var _ nfs.ThrottledBackend = (*fsclient.Follower)(nil)
+var (
+	_ nfs.ThrottledBackend = (*fsclient.Follower)(nil)
+	_ nfs.BarrierBackend   = (*fsclient.Follower)(nil)
+)
 
 // replicated returns the cluster's files, as this member's client reaches them. It registers
 // metrics, so a server calls it once.

@@ -13,6 +13,7 @@ import (
 
 	"bfsd/nfs"
 	"bfsd/nfs/internal/opcall"
+	"bfsd/nfs/internal/order"
 	"bfsd/nfs/mount"
 	"bfsd/nfs/nfs3"
 	"bfsd/nfs/rpc"
@@ -48,6 +49,7 @@ type Server struct {
 	*rpc.Server
 	backend nfs.Backend
 	cfg     Config
+	changes order.Queue
 
 	mu    sync.Mutex
 	conns map[rpc.ConnID]*conn
@@ -61,7 +63,7 @@ func New(backend nfs.Backend, cfg Config) *Server {
 	cfg.Log = cmp.Or(cfg.Log, slog.Default())
 	s := &Server{backend: backend, cfg: cfg, conns: make(map[rpc.ConnID]*conn)}
 	s.Server = rpc.NewServer(rpc.Limits{Conns: connsMax, Calls: 1, Record: recordMax}, cfg.Log,
-		rpc.Program{Number: nfs3.Program, Low: nfs3.Version, High: nfs3.Version, Serve: s.serveNFS, Privileged: true},
+		rpc.Program{Number: nfs3.Program, Low: nfs3.Version, High: nfs3.Version, Serve: s.serveNFS, InOrder: s.arrived, Privileged: true},
 		rpc.Program{Number: mount.Program, Low: mount.Version, High: mount.Version, Serve: s.serveMount, Privileged: true})
 	return s
 }
@@ -75,7 +77,15 @@ func (s *Server) serveMount(ctx context.Context, call *rpc.Call, reply *xdr.Enco
 	}
 }
 
+// arrived gives a change its turn: an earlier one may still run for a connection that was closed.
+func (s *Server) arrived(call *rpc.Call) any { return s.changes.Enter(call, order.Version3(call)) }
+
 func (s *Server) serveNFS(ctx context.Context, call *rpc.Call, reply *xdr.Encoder) rpc.Outcome {
+	turn := order.TurnOf(call)
+	defer turn.End()
+	if turn.Wait(ctx) != nil {
+		return rpc.Drop
+	}
 	args := nfs3.NewArgs(nfs3.Proc(call.Proc))
 	if args == nil {
 		return rpc.ProcUnavail

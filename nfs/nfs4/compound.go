@@ -6,6 +6,7 @@ import (
 	"bfsd/fsstate"
 	"bfsd/internal/fsop"
 	"bfsd/nfs/internal/opcall"
+	"bfsd/nfs/internal/order"
 	"bfsd/nfs/nfs4/internal/clients"
 	"bfsd/nfs/rpc"
 	"bfsd/nfs/xdr"
@@ -47,7 +48,7 @@ type (
 type operation struct {
 	name string // the RFC's
 	// decode decodes the arguments, before any operation runs. Of the compound it may read the call
-	// and add to the intent. The action must not use d.
+	// and add to the intent and the claims. The action must not use d.
 	decode func(c *compound, d *xdr.Decoder) action
 	// needs says which file handles must be set.
 	needs handles
@@ -148,6 +149,11 @@ func (c *compound) run(index int) (status, body) {
 		return errROFS, nil // the directories that lead to exports contain nothing else, and do not change
 	case c.steps[index].invalid != ok:
 		return c.steps[index].invalid, nil
+	}
+	// SEQUENCE does not wait for the turn: the client's lease and its slot must know of the call.
+	if index == 1 && order.TurnOf(c.call).Wait(c.state.Ctx) != nil {
+		c.state.Drop = true
+		return errDelay, nil
 	}
 	result, body := act()
 	namesHolder := result == errDenied && (number == opLock || number == opLockT)

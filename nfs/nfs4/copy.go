@@ -27,6 +27,8 @@ func copyRange(c *compound, d *xdr.Decoder) action {
 		c.interServer = true
 		return func() (status, body) { return errNotSupp, nil }
 	}
+	c.claims.Read(c.source, args.FromOffset, args.Length)
+	c.claims.Write(c.target, args.ToOffset, args.Length)
 	return func() (status, body) {
 		if result := c.mayCopyFrom(from); result != ok {
 			return result, nil

@@ -69,6 +69,7 @@ const fileSync = 2
 // write is WRITE (RFC 8881 §18.32). The result means that the data are stable.
 func write(c *compound, d *xdr.Decoder) action {
 	id, offset, _, data := decodeStateID(d), d.Uint64(), d.Enum(fileSync+1), d.Opaque(anyLen)
+	c.claims.Write(c.target, offset, uint64(len(data)))
 	return func() (status, body) {
 		under, result := c.mayUse(id, shareWrite)
 		if result != ok {

@@ -17,6 +17,9 @@ const (
 	lockWriteWait = 4
 )
 
+// locksEntry stands for a file's locks among the claims, so that no LOCK passes a waiting LOCKU.
+const locksEntry = "/locks"
+
 func decodeLockKind(d *xdr.Decoder) (a clients.LockArgs) {
 	kind := d.Enum(lockWriteWait + 1)
 	if kind == 0 {
@@ -51,6 +54,7 @@ func lock(c *compound, d *xdr.Decoder) action {
 	if a.First {
 		a.Client, a.Owner = clients.ClientID(d.Uint64()), d.String(opaqueMax)
 	}
+	c.claims.Read(c.entry(locksEntry), 0, 0)
 	return func() (status, body) {
 		id, holder, result := c.state.LockRange(c.current.handle, c.named(id), a)
 		if holder != nil {
@@ -93,5 +97,7 @@ func lockUndo(c *compound, d *xdr.Decoder) action {
 	decodeLockKind(d)
 	d.Uint32()
 	id, span := decodeStateID(d), c.decodeRange(d)
+	c.claims.Unlock(c.target)
+	c.claims.Create(c.entry(locksEntry))
 	return func() (status, body) { return c.returnID(c.state.UnlockRange(c.current.handle, c.named(id), span)) }
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"bfsd/fsstate"
+	"bfsd/nfs/internal/order"
 	"bfsd/nfs/rpc"
 	"bfsd/nfs/xdr"
 )
@@ -59,6 +60,7 @@ func encodeChange(e *xdr.Encoder, w *fsstate.Wcc) {
 // putFH is PUTFH (RFC 8881 §18.19).
 func putFH(c *compound, d *xdr.Decoder) action {
 	fh := d.Opaque(fhMax)
+	c.target = order.File(fh)
 	return func() (status, body) {
 		if isPseudo(fh) {
 			return c.putPseudo(fh), nil
@@ -84,6 +86,7 @@ func putFH(c *compound, d *xdr.Decoder) action {
 
 // putRootFH is PUTROOTFH (RFC 8881 §18.21).
 func putRootFH(c *compound, _ *xdr.Decoder) action {
+	c.target = order.File(nil)
 	return func() (status, body) { return c.enter("/"), nil }
 }
 
@@ -102,6 +105,7 @@ func getFH(c *compound, _ *xdr.Decoder) action {
 
 // saveFH is SAVEFH (RFC 8881 §18.28).
 func saveFH(c *compound, _ *xdr.Decoder) action {
+	c.source = c.target
 	return func() (status, body) {
 		c.saved = c.current
 		return ok, nil
@@ -110,6 +114,7 @@ func saveFH(c *compound, _ *xdr.Decoder) action {
 
 // restoreFH is RESTOREFH (RFC 8881 §18.27).
 func restoreFH(c *compound, _ *xdr.Decoder) action {
+	c.target = c.source
 	return func() (status, body) {
 		if !c.saved.set {
 			return errNoFileHandle, nil
@@ -122,6 +127,7 @@ func restoreFH(c *compound, _ *xdr.Decoder) action {
 // lookup is LOOKUP (RFC 8881 §18.13).
 func lookup(c *compound, d *xdr.Decoder) action {
 	n := c.decodeEntry(d)
+	c.target = c.entry(n)
 	return func() (status, body) { return c.lookUp(n), nil }
 }
 
@@ -145,6 +151,7 @@ func (c *compound) lookUp(n name) status {
 
 // lookupParent is LOOKUPP (RFC 8881 §18.14).
 func lookupParent(c *compound, _ *xdr.Decoder) action {
+	c.target = c.entry("..")
 	return func() (status, body) { return c.goUp(), nil }
 }
 
@@ -180,6 +187,8 @@ func create(c *compound, d *xdr.Decoder) action {
 	}
 	n, a := c.decodeEntry(d), c.version.decodeAttrs(d)
 	c.require(a.result)
+	c.target = c.entry(n)
+	c.claims.Create(c.target)
 	return func() (status, body) {
 		dir, entry := c.current.handle, n.clipped()
 		t := fsstate.FileType(min(kind, 255))
@@ -210,6 +219,7 @@ func create(c *compound, d *xdr.Decoder) action {
 func remove(c *compound, d *xdr.Decoder) action {
 	n := c.decodeEntry(d)
 	c.willRemove(n)
+	c.claims.Unlink(c.entry(n))
 	return func() (status, body) {
 		dir, entry := c.current.handle, n.clipped()
 		attempts := []fsstate.Args{&fsstate.Remove{Dir: dir, Name: entry}, &fsstate.Rmdir{Dir: dir, Name: entry}}
@@ -233,6 +243,8 @@ func remove(c *compound, d *xdr.Decoder) action {
 // rename is RENAME (RFC 8881 §18.26).
 func rename(c *compound, d *xdr.Decoder) action {
 	from, to := c.decodeEntry(d), c.decodeEntry(d)
+	c.claims.Unlink(c.source.Entry(string(from)))
+	c.claims.Unlink(c.entry(to))
 	return func() (status, body) {
 		res, result := invoke[*fsstate.RenameResult](c, &fsstate.Rename{
 			FromDir: c.saved.handle, FromName: from.clipped(), ToDir: c.current.handle, ToName: to.clipped(),
@@ -251,6 +263,7 @@ func rename(c *compound, d *xdr.Decoder) action {
 // link is LINK (RFC 8881 §18.9).
 func link(c *compound, d *xdr.Decoder) action {
 	n := c.decodeEntry(d)
+	c.claims.Create(c.entry(n))
 	return func() (status, body) {
 		res, result := invoke[*fsstate.LinkResult](c, &fsstate.Link{Object: c.saved.handle, Dir: c.current.handle, Name: n.clipped()})
 		return result, func(e *xdr.Encoder) { encodeChange(e, &res.Dir) }

@@ -2,6 +2,7 @@ package nfs4
 
 import (
 	"bfsd/fsstate"
+	"bfsd/nfs/internal/order"
 	"bfsd/nfs/nfs4/internal/clients"
 	"bfsd/nfs/xdr"
 )
@@ -97,6 +98,7 @@ func open(c *compound, d *xdr.Decoder) action {
 	const posixLocks, notifiesLocks = 4, 0x20
 	var a openArgs
 	a.decode(d, c.version)
+	c.willOpen(&a)
 	return func() (status, body) {
 		if result := c.check(&a); result != ok {
 			return result, nil
@@ -109,6 +111,10 @@ func open(c *compound, d *xdr.Decoder) action {
 			return result, nil
 		}
 		a.Truncates = exists && a.truncates()
+		if a.Truncates && order.TurnOf(c.call).WaitFor(c.state.Ctx, order.File(c.current.fh(c.s))) != nil {
+			c.state.Drop = true
+			return errDelay, nil
+		}
 		opened, result := c.state.Open(c.current.handle, a.OpenArgs)
 		if c.current.stateID = opened.ID; a.Truncates {
 			c.current.attr, a.attrs.named = opened.Attr, bitmapOf(attrSize)
@@ -120,6 +126,24 @@ func open(c *compound, d *xdr.Decoder) action {
 			a.attrs.named.encode(e)
 			a.encodeDelegation(e)
 		}
+	}
+}
+
+// willOpen adds the claims of the OPEN being decoded.
+func (c *compound) willOpen(a *openArgs) {
+	if a.byName {
+		c.target = c.entry(a.name)
+	}
+	switch {
+	case a.truncates():
+		c.claims.Unlink(c.target)
+	case a.creates:
+		c.claims.Create(c.target)
+	case a.Access&shareWrite == 0:
+	case a.byName:
+		c.claims.Read(c.target, 0, 0)
+	default:
+		c.claims.Open()
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"bfsd/fsstate"
+	"bfsd/nfs/internal/order"
 	"bfsd/nfs/nfs4/internal/clients"
 	"bfsd/nfs/rpc"
 	"bfsd/nfs/xdr"
@@ -25,9 +26,20 @@ type request struct {
 	intent  Intent
 	begun   bool // an operation other than SEQUENCE and PUTFH is decoded
 
+	claims order.Claims
+	// target and source stand for the current and the saved file handle while operations are
+	// decoded. After a LOOKUP only the path is known.
+	target, source order.Object
+
 	interServer bool   // a COPY has its source on another server
 	invalid     status // of the first failed check of arguments; no later operation runs
 }
+
+// Claims implements order.Claimant.
+func (r *request) Claims() order.Claims { return r.claims }
+
+// entry stands for a name in the current directory while operations are decoded.
+func (r *request) entry(n name) order.Object { return r.target.Entry(string(n)) }
 
 // step is an operation of a COMPOUND.
 type step struct {

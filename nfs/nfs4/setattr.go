@@ -116,6 +116,7 @@ func setAttr(c *compound, d *xdr.Decoder) action {
 	ahead := *d
 	next := op(ahead.Uint32())
 	c.require(a.result)
+	c.claims.SetAttr(c.target)
 	return func() (status, body) {
 		res, result := c.setAttrs(id, &a, next)
 		if (result == errPerm || result == errROFS) && c.marksRead(a.set, next) {

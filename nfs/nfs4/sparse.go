@@ -29,6 +29,7 @@ func seek(c *compound, d *xdr.Decoder) action {
 // allocate is ALLOCATE (RFC 7862 §15.1).
 func allocate(c *compound, d *xdr.Decoder) action {
 	id, offset, length := decodeStateID(d), d.Uint64(), d.Uint64()
+	c.claims.Write(c.target, offset, length)
 	return func() (status, body) {
 		_, result := c.changeRange(id, &fsop.Allocate{Object: c.current.handle, Offset: offset, Length: length})
 		return result, nil
@@ -38,6 +39,7 @@ func allocate(c *compound, d *xdr.Decoder) action {
 // deallocate is DEALLOCATE (RFC 7862 §15.4).
 func deallocate(c *compound, d *xdr.Decoder) action {
 	id, offset, length := decodeStateID(d), d.Uint64(), d.Uint64()
+	c.claims.Write(c.target, offset, length)
 	return func() (status, body) {
 		_, result := c.changeRange(id, &fsop.Deallocate{Object: c.current.handle, Offset: offset, Length: length})
 		return result, nil

@@ -38,6 +38,7 @@ func setXattr(c *compound, d *xdr.Decoder) action {
 	}
 	name := c.decodeXattrName(d)
 	value := d.Opaque(anyLen)
+	c.claims.SetAttr(c.target.Entry(name))
 	return func() (status, body) {
 		if len(value) > fsop.XattrValueMax {
 			return errXattrTooBig, nil
@@ -50,6 +51,7 @@ func setXattr(c *compound, d *xdr.Decoder) action {
 // removeXattr is REMOVEXATTR (RFC 8276 §8.4.4).
 func removeXattr(c *compound, d *xdr.Decoder) action {
 	name := c.decodeXattrName(d)
+	c.claims.SetAttr(c.target.Entry(name))
 	return func() (status, body) {
 		return c.changeXattr(&fsop.RemoveXattr{Object: c.current.handle, Name: name})
 	}

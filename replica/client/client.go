@@ -137,6 +137,9 @@ type Client struct {
 	closed  chan struct{}
 	closing sync.Once
 
+	reserved  map[*slot]chan struct{} // for which a barrier waits; guarded by mu
+	abandoned abandoned
+
 	began      time.Time
 	latency    usual
 	small      usual   // of small requests to be ordered
@@ -172,6 +175,7 @@ func New(cfg Config) (*Client, error) {
 		tokens:    make(chan struct{}, cfg.Slots),
 		closed:    make(chan struct{}),
 		beginning: make(chan struct{}, 1),
+		reserved:  make(map[*slot]chan struct{}),
 	}
 	c.members.Store(c.newMembership(cfg))
 	c.following.holder = lease.NewHolder(cfg.ID, cfg.N, int64(cfg.Term))
@@ -189,6 +193,7 @@ func New(cfg Config) (*Client, error) {
 	first := int(cfg.FirstSlot) % cfg.Slots
 	c.free = slices.Concat(c.slots[first:], c.slots[:first])
 	slices.Reverse(c.free)
+	c.abandoned.init(c.slots)
 	return c, nil
 }
 
@@ -197,8 +202,8 @@ func (c *membership) quorum() int { return 2*c.f + 1 }
 // Invoke has the group execute an operation and returns its result. It first waits for a free slot if necessary.
 // readOnly promises that the operation changes nothing, so it is first tried without ordering.
 //
-// After an error the result is unknown. If ctx ended, the operation may have been executed, or may still be. Invoke
-// does not keep op after it returns.
+// After an error the result is unknown. If ctx ended, the operation may have been executed, or may still be, until
+// the next Barrier. Invoke does not keep op after it returns.
 func (c *Client) Invoke(ctx context.Context, op []byte, readOnly bool) ([]byte, error) {
 	out, err := c.Call(ctx, Operation{Op: op, ReadOnly: readOnly})
 	return out.Result, err
@@ -237,16 +242,17 @@ func (c *Client) Call(ctx context.Context, o Operation) (out Outcome, failure er
 		return out, fmt.Errorf("invoking an operation: %w", err)
 	}
 	defer c.release(s)
-	if !c.cfg.NoReadOnly { // otherwise the question would be ordered, perhaps under an old number
-		if err := c.learnNumber(ctx, s); err != nil {
-			return out, fmt.Errorf("asking the replicas for the last request number: %w", err)
-		}
+	if err := c.learnNumber(ctx, s); err != nil {
+		return out, fmt.Errorf("asking the replicas for the last request number: %w", err)
 	}
 	for again := true; again; again = o.ReadOnly && errors.Is(err, ErrOvertaken) { // repeating a read does no harm
 		a := call{Operation: o, client: c.members.Load(), slot: s}
 		out, err = a.run(ctx)
 	}
 	if err != nil {
+		if !o.ReadOnly {
+			c.abandon(s)
+		}
 		return Outcome{Sent: !errors.Is(err, ErrNumbersUsedUp), Slot: s.id}, fmt.Errorf("invoking an operation (number %d in slot %d): %w", s.number, s.id, err)
 	}
 	out.Sent, out.Slot = true, s.id
@@ -287,9 +293,9 @@ func (c *Client) wait(ctx context.Context, turn <-chan struct{}) error {
 
 func (c *Client) release(s *slot) {
 	c.mu.Lock()
+	defer c.mu.Unlock()
 	c.free = append(c.free, s)
-	c.mu.Unlock()
-	c.tokens <- struct{}{}
+	c.passToken()
 }
 
 // Close ends the client: calls in flight and later ones fail with ErrClosed.

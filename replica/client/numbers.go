@@ -20,7 +20,7 @@ import (
 // learnNumber makes sure that the client's numbers are above those of its previous runs. It uses the caller's slot for
 // the query.
 func (c *Client) learnNumber(ctx context.Context, s *slot) error {
-	if c.begun.Load() {
+	if c.begun.Load() || c.cfg.NoReadOnly { // the question would be ordered, perhaps under an old number
 		return nil
 	}
 	if err := c.await(ctx, c.beginning); err != nil {
@@ -40,9 +40,8 @@ func (c *Client) learnNumber(ctx context.Context, s *slot) error {
 	// Numbers ahead of the time are dangerous: until the group has executed a request with one, the next process does not learn
 	// of them. It could use the same numbers for other requests, and a late one would be taken for its own (promise, Giver). So
 	// the group first orders something that changes nothing.
-	for ahead := c.beginAbove(last); ahead; ahead = errors.Is(err, ErrOvertaken) {
-		a := call{Operation: Operation{Op: wire.LastNumberQuestion()}, client: c.members.Load(), slot: s}
-		if _, err = a.run(ctx); err != nil && !errors.Is(err, ErrOvertaken) {
+	if c.beginAbove(last) {
+		if err := c.orderNothing(ctx, s); err != nil {
 			return err
 		}
 	}

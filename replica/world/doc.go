@@ -4,7 +4,7 @@
 // package runs the servers that bfsd ships. Two of three gateways are mounted by NFS 4.2
 // (mount4_test.go, session_test.go), the others by NFS 3. Some users share a few files
 // (registers_test.go), and one lists, copies and removes aged files and takes snapshots
-// (clerk_test.go). Nobody locks.
+// (clerk_test.go). One gives up on its calls, and tries again (quitter_test.go). Nobody locks.
 //
 // A seed draws the export policy (exports_test.go): only the root; only /home, with the users' files
 // in it or further down; or three nested exports.
@@ -30,6 +30,7 @@
 //   - the readers' answers are linearizable (model_test.go), and over many worlds the caches give a
 //     share of each kind, also about hard links, missing names and the roots of exports;
 //   - a change that is sent again gets its first reply;
+//   - no abandoned change undoes a later, confirmed one;
 //   - every listing, copy and snapshot has what it should;
 //   - after the last fault, all calls end and all replicas reach the same state, each within a bound;
 //   - no replica has to repair its state, because none computes a wrong one;

@@ -135,6 +135,9 @@ func (w *life) run(rng *rand.Rand, hits *hits) {
 	restorePrimary()
 	streamer := w.newStreamer()
 	use(time.Second, streamer.step)
+	impatient := rand.New(rand.NewPCG(w.Options.Seed, 2))
+	quitter := w.newQuitter(w.Gateways[impatient.IntN(len(w.Gateways))], "counter")
+	users.Go(func() { w.use(calls, enough, impatient, 500*time.Millisecond, quitter.step) })
 	w.harm(rng)
 	w.Tracef("the last fault has ended")
 	time.Sleep(world.Span(rng, time.Millisecond, 500*time.Millisecond))
@@ -152,6 +155,7 @@ func (w *life) run(rng *rand.Rand, hits *hits) {
 	w.Must(streamer.check(w.Context(), w.mounts[0], len(streamer.content)))
 	w.Must(clerk.verify(w.Context()))
 	w.awaitEqual()
+	w.Must(quitter.check(w.Context()))
 }
 
 // use takes steps until it is enough, most of them when a fault begins or ends.
