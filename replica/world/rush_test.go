@@ -76,6 +76,10 @@ func (r rush) run(t *testing.T) (counts defence.Counts) {
 		r.start(w)
 		counts = r.work(w)
 		t.Logf("%+v: %v", r, counts)
+		// VOUCHes can overtake any sample, and the primary then asks each backup for it. Samples have
+		// their own limit.
+		excused := uint64(len(w.Replicas)-1) * counts[defence.SentToAll]
+		counts[defence.Fetches] -= min(counts[defence.Fetches], excused)
 		w.Must(counts.Check(r.Gateways))
 	})
 	return counts
