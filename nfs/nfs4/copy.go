@@ -1,6 +1,8 @@
 package nfs4
 
 import (
+	"cmp"
+
 	"bfsd/internal/fsop"
 	"bfsd/nfs/nfs4/internal/clients"
 	"bfsd/nfs/xdr"
@@ -13,6 +15,10 @@ const (
 	copyEnough = 4 << 20
 	copySteps  = 32
 )
+
+// copyCountMax bounds the count of a COPY, which includes holes. Linux hands it to the program as
+// it is, and some C libraries cut the result of copy_file_range(2) to 32 bits.
+const copyCountMax = 1 << 30
 
 // copyRange is COPY (RFC 7862 §15.2) from the saved file to the current one. It is synchronous,
 // whatever the client asks for. A range ends with its source, as for copy_file_range(2). The RFC
@@ -75,13 +81,12 @@ func (c *compound) onSaved(check func() status) status {
 // copyInSteps copies the beginning of a range. After some progress an error only shortens the
 // count, and the client meets it with its next call.
 func (c *compound) copyInSteps(to clients.StateID, whole fsop.CopyRange) (done uint64, result status) {
+	whole.Length = min(cmp.Or(whole.Length, copyCountMax), copyCountMax)
 	for range copySteps {
 		step := whole
 		step.FromOffset += done
 		step.ToOffset += done
-		if whole.Length != 0 {
-			step.Length -= done
-		}
+		step.Length -= done
 		count, result := c.changeRange(to, &step)
 		if result != ok && done == 0 {
 			return 0, result
