@@ -3,6 +3,7 @@ package rpc
 import (
 	"crypto/rand"
 	"encoding/binary"
+	"math/bits"
 	"net"
 	"time"
 )
@@ -42,9 +43,8 @@ type origins struct {
 	replied  uint64 // bytes written up to the end of its reply; 0 before
 	received bool   // the peer has acknowledged them
 
-	// highest has the highest transaction id so far, as a distance from first, for each remainder. Clients number their calls in
-	// order, but do not quite send them so.
-	highest [64]uint32
+	// Clients count their calls, but Linux sends its counter in the machine's own byte order.
+	bigEndian, littleEndian highestIDs
 
 	mark uint64 // for arriving calls
 	next uint64 // the mark for calls whose stream offset is at least from; 0 if there is none
@@ -105,13 +105,29 @@ func (c *conn) origin(xid uint32, offset uint64) Origin {
 	return Origin{Conn: c.id, First: o.first, Past: o.received, Mark: o.mark, Fresh: o.fresh(xid), conn: c, opens: opens}
 }
 
-// fresh returns Origin.Fresh for an arriving call.
+// fresh returns Origin.Fresh for an arriving call. Both records see every id, so a repeated one
+// raises neither, however the client numbers its calls.
 func (o *origins) fresh(xid uint32) int64 {
-	const overtaken = 1 << 16 // the first call need not have the lowest id
-	distance, highest := xid-o.first+overtaken, &o.highest[xid%uint32(len(o.highest))]
-	if distance <= *highest {
+	big := o.bigEndian.raise(xid, o.first)
+	little := o.littleEndian.raise(bits.ReverseBytes32(xid), bits.ReverseBytes32(o.first))
+	if !big && !little {
 		return 0
 	}
-	*highest = distance
 	return time.Now().UnixNano()
+}
+
+// highestIDs has the highest transaction id so far for each remainder, as a distance from the first
+// id. Clients number their calls in order, but do not quite send them so.
+type highestIDs [64]uint32
+
+// raise records an id, and reports whether it is higher than all earlier ones with its remainder.
+func (h *highestIDs) raise(xid, first uint32) bool {
+	const overtaken = 1 << 16 // the first call need not have the lowest id
+	distance := xid - first + overtaken
+	highest := &h[xid%uint32(len(h))]
+	if distance <= *highest {
+		return false
+	}
+	*highest = distance
+	return true
 }
