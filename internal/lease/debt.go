@@ -16,6 +16,9 @@ const (
 	restDebt = 16
 	// sharedDebt is restDebt for all together. One client cannot hold their debt so high.
 	sharedDebt = 24
+	// liability is how many times its own debt a client may go without new watches for the debt of
+	// all. Otherwise a faulty client could keep that high, and the others would learn nothing.
+	liability = 32
 )
 
 // debts is what all clients owe together, by class: the number of bits in the length of a delay. A
@@ -49,6 +52,7 @@ type account struct {
 	charged int64 // when they last did
 	slowest int   // the slowest class in which it owes
 	paid    int64 // when its own delays will be paid, in whatever class
+	liable  int64 // the same for liability times those delays, but restDebt ahead at most
 	rest    int64 // until then it gets no lease
 	queued  bool  // nor while its class owes too much
 	trimmed int64 // until then it gets no new watch, if it trims
@@ -64,14 +68,16 @@ func (g *Grantor) charge(c *client, now int64) {
 	owed := k.since <= c.charged && now < k.until
 	c.charged = now
 	c.delay += now - c.began
-	c.paid = max(c.paid, now) + respite*(now-c.began)
+	added := respite * (now - c.began)
+	c.paid = max(c.paid, now) + added
+	c.liable = min(max(c.liable, now)+liability*added, now+restDebt*g.term)
 	own, shared := c.paid-now, g.debts.add(c.class(), c.began, now)
 	if !owed {
 		c.slowest, shared = 0, 0
 	}
 	c.slowest = max(c.slowest, c.class())
 	if debt := max(own, shared); owed && c.renews && debt > trimDebt*g.term {
-		c.trimmed = now + min(debt, restDebt*g.term)
+		c.trimmed = min(now+debt, c.liable)
 		g.send(c.id, &wire.Trim{Life: c.life, Table: g.name, Version: c.version, Object: c.last, Debt: uint64(c.trimmed - now)})
 	}
 	c.queued = shared > sharedDebt*g.term
