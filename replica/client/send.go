@@ -9,7 +9,7 @@ import (
 	"bfsd/replica/wire"
 )
 
-// sendFirst sends the request for the first time: a read-only or large one to all replicas, perhaps through a carrier
+// sendFirst sends the request for the first time: a read-only, large or laborious one to all replicas, perhaps through a carrier
 // (carry.go), any other only to the primary, which suffices in the normal case (TOCS §4.2, §6.1), or to all as a sample of
 // the primary's speed (package sample). If the primary seems unreachable, all replicas get the request marked as a
 // retransmission, which makes them tell the primary about it, and replace it if it leaves the request waiting.
@@ -46,6 +46,9 @@ func (a *call) sendFirst() error {
 		a.sendAll(r.Frame())
 	case a.reading:
 		a.sendAll(r.Frame())
+	case a.Work > 0 && a.bulky():
+		// No sample would show that the primary keeps such requests, so it gets none alone.
+		a.sendAll(r.Frame())
 	case a.drawSample() || cutOff:
 		a.toAll = true
 		c.counters.count(&c.counters.SentToAll)
@@ -66,11 +69,16 @@ func (a *call) sendFirst() error {
 	return nil
 }
 
+// bulky reports whether the request carries or writes too much for the backups to time it.
+func (a *call) bulky() bool {
+	return len(a.Op)+a.Work > config.DefaultTunables().LargeRequestBytes
+}
+
 // drawSample decides whether the backups are to time the primary on this request. A large one would
 // cost more than it shows.
 func (a *call) drawSample() bool {
 	c := a.client
-	if len(a.Op)+a.Work > config.DefaultTunables().LargeRequestBytes {
+	if a.bulky() {
 		return false
 	}
 	if a.round == 0 { // the next epoch gets the same request

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/buildbarn/go-xdr/pkg/protocols/nfsv4"
 	"golang.org/x/sync/errgroup"
 
 	"bfsd/internal/defence"
@@ -29,6 +30,7 @@ type rush struct {
 	Gateways, Programs int           // the latter at each gateway
 	Calls              int           // of each program
 	Cold               bool          // they also remove the aged files, beside a snapshot
+	Copy               int           // if not 0, each call copies so many bytes instead
 }
 
 const (
@@ -122,10 +124,15 @@ func agedFiles(w *world.World) <-chan agedFile {
 func (r rush) work(w *world.World) defence.Counts {
 	var programs errgroup.Group
 	var results atomic.Int64
-	aged, before := agedFiles(w), w.Defences()
+	aged, copiers := agedFiles(w), r.copiers(w, &results)
+	before := w.Defences()
 	for i, g := range w.Gateways {
 		mount, root := g.Mount()
 		for j := range r.Programs {
+			if r.Copy > 0 {
+				programs.Go(copiers[i*r.Programs+j])
+				continue
+			}
 			ctx := w.Context()
 			programs.Go(func() error { return r.program(ctx, mount, root, fmt.Sprint(i, "-", j), aged, &results) })
 		}
@@ -148,6 +155,51 @@ func (r rush) program(ctx context.Context, mount *nfsclient.Client, root nfs3.FH
 		}
 	}
 	return err
+}
+
+// copiers opens the files of a rush of copies, and returns its programs.
+func (r rush) copiers(w *world.World, results *atomic.Int64) (programs []func() error) {
+	if r.Copy == 0 {
+		return nil
+	}
+	first, root := w.Gateways[0].Mount()
+	_, err := first.WriteFile(w.Context(), root, "source", noise(0, r.Copy), 0o644)
+	w.Must(err)
+	for _, g := range w.Gateways {
+		mount := (&life{World: w}).newMount4(g)
+		source, _, err := mount.openPath(w.Context(), "source", nfsv4.OPEN4_SHARE_ACCESS_READ, existing)
+		w.Must(err)
+		for range r.Programs {
+			ctx := w.Context()
+			target, _, err := mount.openPath(ctx, fmt.Sprint(len(programs)), nfsv4.OPEN4_SHARE_ACCESS_WRITE, exclusively)
+			w.Must(err)
+			programs = append(programs, func() error { return r.copier(ctx, source, target, results) })
+		}
+	}
+	return programs
+}
+
+func (r rush) copier(ctx context.Context, source, target *file4, results *atomic.Int64) error {
+	for range r.Calls {
+		err := target.copyFrom(ctx, source, uint64(r.Copy))
+		if err != nil {
+			return err
+		}
+		results.Add(1)
+	}
+	return nil
+}
+
+func TestARushOfCopiesFiresNoDefence(t *testing.T) {
+	tier.Long(t)
+	const ms = time.Millisecond
+	for _, r := range []rush{
+		{Delay: ms / 8, Flush: ms, Execution: ms / 10, Gateways: 1, Programs: 16, Calls: 30, Copy: 32 << 10},
+		{Delay: 10 * ms, Flush: 5 * ms, Execution: ms, Gateways: 4, Programs: 4, Calls: 20, Copy: 32 << 10},
+		{Delay: ms / 8, Flush: ms, Execution: 2 * ms, Gateways: 16, Programs: 1, Calls: 8, Copy: 256 << 10},
+	} {
+		r.run(t)
+	}
 }
 
 func TestMessagesForACall(t *testing.T) {

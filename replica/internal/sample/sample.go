@@ -36,6 +36,8 @@ type Sampler struct {
 	audit   float64       // samples in each round; 0: no audit runs
 
 	times []time.Duration // of the current series
+	slow  float64         // the rounds in which it had samples above the limit
+	since float64         // the rounds since the last such sample; 1 at most
 	heard time.Duration   // the sum of the last series in a row that were above the limit
 }
 
@@ -76,7 +78,12 @@ func (s *Sampler) Took(d time.Duration, calls int, sampled bool) {
 	s.limit = min(s.limit, 3*s.average) // a load that has ended excuses nothing
 	if s.audit == 0 && s.average > s.limit {
 		s.audit = 1
-		s.times = s.times[:0]
+		s.beginSeries()
+	}
+	s.since = min(1, s.since+1/float64(max(1, calls)))
+	if sampled && d > s.limit {
+		s.slow += s.since
+		s.since = 0
 	}
 	if sampled {
 		s.times = append(s.times, d)
@@ -86,19 +93,31 @@ func (s *Sampler) Took(d time.Duration, calls int, sampled bool) {
 	}
 }
 
+func (s *Sampler) beginSeries() {
+	s.times = s.times[:0]
+	s.slow = 0
+}
+
 // endSeries accepts the time of the samples, once the backups have judged those. If the other calls
 // take much longer, the primary may be prompt only when it is watched. The audit then goes on, and
 // grows steeply with the difference.
 func (s *Sampler) endSeries() {
 	mean := cappedMean(s.times)
 	s.heard += series * mean
-	s.times = s.times[:0]
-	if s.limit > 0 && mean > s.limit && s.heard < s.Hearing {
+	// One stall can fill a series, but the backups count it once. So the limit grows only with the
+	// rounds in which they could judge.
+	credible := time.Duration(float64(s.limit) * (1 + s.slow))
+	s.beginSeries()
+	slower := s.limit > 0 && mean > s.limit
+	if slower && s.heard < s.Hearing {
 		return
 	}
 	s.heard = 0
 	s.average = max(s.average, mean)
 	s.limit = 2 * mean
+	if slower {
+		s.limit = min(s.limit, credible)
+	}
 	s.audit = 0
 	if excess := float64(s.average) / float64(s.limit); excess > 1 {
 		s.audit = excess * excess * excess

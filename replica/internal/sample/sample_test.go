@@ -72,3 +72,19 @@ func TestAPrimaryGainsLittleByFavouringSamples(t *testing.T) {
 		}
 	}
 }
+
+// All requests go to all replicas while the primary is silent, so one stall delays many samples.
+func TestOneStallMakesNoSlowCallsUsual(t *testing.T) {
+	const stall = 250 * ms
+	for _, calls := range []int{series, 4 * series} {
+		c := newCaller()
+		c.run(200, calls, 2*ms, 2*ms)
+		for range calls {
+			c.Took(stall, calls, true)
+		}
+		_, mean := c.run(200, calls, 2*ms, stall)
+		if mean > stall/10 {
+			t.Errorf("after a stall, %d calls at a time take %v", calls, mean)
+		}
+	}
+}
