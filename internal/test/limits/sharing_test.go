@@ -113,6 +113,7 @@ func costOf(w *world.World, roundTrip time.Duration, work sharing) cost {
 	for i := range 30 {
 		both[0].do(&fsstate.Create{Dir: dir, Name: fmt.Sprint("old", i)})
 	}
+	w.Must(both[1].files.Barrier(w.Context())) // a process pays for its first change once
 	together(both, func(_ int, b *backend) { b.mount("/") })
 	total := func() (calls, bytes int, waited time.Duration) {
 		for _, b := range both {
