@@ -27,6 +27,7 @@ func TestThePageOfRecovery(t *testing.T) {
 		{"replicas are down", (*rescuer).twoDown},
 		{"an upgrade beside a broken replica", (*rescuer).brokenUpgrade},
 		{"a disk is damaged", (*rescuer).damagedDisk},
+		{"too many stores were set aside", (*rescuer).threeSetAside},
 		{"a disk is full", (*rescuer).fullDisk},
 		{"the file system is full", (*rescuer).fullFiles},
 		{"files are gone", (*rescuer).lostFiles},
@@ -218,9 +219,38 @@ func (r *rescuer) damagedDisk() {
 	r.do("test -d " + data + "/store/store.old-2; ! find " + data + " -user root | grep .")
 
 	// Root does not follow a replica's link to files that the replica cannot move.
-	r.do("cd /var/lib; install -d -o bfsd linked; mkdir roots; touch roots/1.log; ln -s ../roots linked/store")
+	r.do("cd /var/lib; install -d -o bfsd linked; mkdir roots; touch roots/1.log roots/high-water; ln -s ../roots linked/store")
 	r.fail("bfsd set-aside --dir /var/lib/linked")
 	r.do("test -f /var/lib/roots/1.log")
+
+	r.do("mkdir -p /root/shop/store /root/shop/nodes; touch /root/shop/store/2026.log /root/shop/nodes/list")
+	r.fail("bfsd set-aside --dir /root/shop")
+	r.fail("bfsd set-aside --mirror /root/shop")
+	r.do("ls /root/shop/store/2026.log /root/shop/nodes/list")
+	r.fail("bfsd set-aside --mirror /var/lib/bfsd-mirror") // it runs, or waits for its next run
+}
+
+// threeSetAside takes a plain store, a mount point and a link.
+func (r *rescuer) threeSetAside() {
+	const each = "for i in 1 2 3; do data=/var/lib/bfsd/replica-$i; %s || exit; done"
+	r.do("systemctl stop bfsd-replica@1")
+	r.do("bfsd set-aside --dir /var/lib/bfsd/replica-1 2>&1").command("bfsd set-aside --undo").obey()
+	r.do("test -f /var/lib/bfsd/replica-1/store/high-water")
+	r.do("systemctl start bfsd-replica@1; bfsd wait")
+
+	r.write("/home/recent", "in no checkpoint")
+	r.do("bfsd wait")
+	r.do(fmt.Sprintf(each, "systemctl stop bfsd-replica@$i"))
+	r.do(fmt.Sprintf(each, "bfsd set-aside --dir $data | grep -o '/var[^;]*' >/root/old-$i"))
+	r.do(fmt.Sprintf(each, "systemctl start bfsd-replica@$i"))
+	r.await("(bfsd doctor --timeout 500ms || true) | grep 'bfsd set-aside --undo'")
+
+	const old = " $i --config /etc/bfsd/cluster.toml --dir $(cat /root/old-$i)"
+	r.do(fmt.Sprintf(each, "bfsd fsck --id"+old))
+	r.do(fmt.Sprintf(each, "bfsd export --output - --stopped"+old+" | tar -t | grep home/recent"))
+
+	r.types(r.next("Too many stores were set aside"), "2:c.example", "2:c.example 3:d.example")
+	r.do(fmt.Sprintf(each, "rm -rf $data/store.old-* $data/store/store.old-*"))
 }
 
 func (r *rescuer) fullDisk() {

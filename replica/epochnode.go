@@ -47,6 +47,8 @@ type epochNode struct {
 	giving *transfer.Giver
 	loads  sync.WaitGroup // jobs that read pages or follow the chain; they end once the loop has
 
+	promising bool // commitToStore was called; the loop owns this
+
 	stopping sync.Once
 	stopped  chan struct{} // closed when the loop has ended
 	replaced chan struct{} // closed when the node is in a later epoch

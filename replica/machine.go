@@ -154,8 +154,9 @@ func (m *machine) Outdated() { m.outdated(ErrRules) }
 
 // Watch implements Machine.
 func (m *machine) Watch(e pbft.Effect) {
-	if m.disk.spare.kept.Load() {
-		m.disk.giveUpSpare(m.driver.Info())
+	if m.disk.store != nil && !m.promising && mayPromise(m.driver.Info()) {
+		m.promising = true
+		m.disk.commitToStore()
 	}
 	switch e := e.(type) {
 	case pbft.Execute, pbft.Query:

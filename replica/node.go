@@ -33,6 +33,9 @@ type Options struct {
 	Genesis  string        // file with the cluster's initial state, if its configuration names one
 	StoreDir string        // for the log and the checkpoints; unused with durability memory
 	StoreFS  vfs.FS        // nil: the operating system's; tests inject faults
+	// VotedFiles are files outside the store, best on several disks, in which the node notes that it
+	// has voted. If it loses its store but not all of them, it does not pass for a new replica.
+	VotedFiles []string
 	// PageMemory is how many bytes of stored pages stay in memory, if the service can do without the others.
 	// 0 means all, which is deprecated: the store then has no index.
 	PageMemory uint64

@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"os"
 	"sync/atomic"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"bfsd/internal/clusterdir"
 	"bfsd/internal/test/crashdisk"
 	"bfsd/internal/test/tier"
 	"bfsd/internal/test/world"
@@ -92,6 +94,11 @@ func mustRemember(w *world.World, u *user) {
 		left := r.Disk.State().Content // all data on it count as synced
 		r.Disk.Set(func(s *crashdisk.State) { s.Content = left.CrashClone(vfs.CrashCloneCfg{}) })
 		defer r.Disk.Set(func(s *crashdisk.State) { s.Content = left })
+		record := clusterdir.Voted(r.Dir)
+		_, err := os.Stat(record)
+		if err != nil { // only the copy will have voted
+			defer os.Remove(record)
+		}
 	}
 	w.Start()
 	u.client = w.Connect(w.Identity("user"))

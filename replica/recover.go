@@ -27,7 +27,7 @@ func (st *storage) openStore(o Options) (rec pbft.Recovered, stable *pinnedState
 			rec, stable, err = st.begin(o.Genesis)
 		}
 		// Without a log, a restart has forgotten all votes of the previous run. The others know whether there was one.
-		rec.Doubt = &pbft.Doubt{Nonce: store.NewNonce(), New: true}
+		rec.Doubt = st.newDoubt(store.NewNonce())
 		return rec, stable, err
 	}
 	so := store.Options{
@@ -84,6 +84,9 @@ func (st *storage) readStore(so store.Options, genesis string) (rec pbft.Recover
 	if rec, stable, err = st.recoverState(genesis); err == nil {
 		err = errors.Join(st.store.Serve(), st.dropStaleSpare())
 	}
+	if err == nil {
+		rec.Doubt, err = st.doubt(so)
+	}
 	if err != nil {
 		return rec, nil, errors.Join(fmt.Errorf("replica %d: %w", st.self, err), st.store.Close())
 	}
@@ -91,9 +94,6 @@ func (st *storage) readStore(so store.Options, genesis string) (rec pbft.Recover
 		rec.Runs = nil
 	}
 	c := st.store.Condition()
-	if c.Doubtful() {
-		rec.Doubt = &pbft.Doubt{Nonce: c.Nonce, New: c.New, View: c.View, ViewKnown: c.ViewKnown}
-	}
 	if c.Lost != "" {
 		st.log.Error("the replica may have forgotten what it said; it votes again when the others have a later checkpoint",
 			"replica", st.self, "dir", so.Dir, "lost", c.Lost)

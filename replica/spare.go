@@ -115,10 +115,9 @@ func (st *storage) watchSpare(ctx context.Context) {
 	}
 }
 
-// giveUpSpare makes sure that the store set aside is never taken back, before the replica makes its first promise
-// without it. A replica in doubt makes none until it has an estimate of what it may have forgotten (pbft, rejoin.go).
-func (st *storage) giveUpSpare(info pbft.Info) {
-	if info.Doubt && info.Until == 0 {
+// giveUpSpare makes sure that the store set aside is never taken back.
+func (st *storage) giveUpSpare() {
+	if !st.spare.kept.Load() {
 		return
 	}
 	if err := store.GiveUpSpare(st.spare.options.FS, st.spare.options.Dir); err != nil {

@@ -24,7 +24,8 @@ type storage struct {
 	syncs   syncTimes
 	usages  usageReader
 
-	genesisLoss string // names the genesis file that a new store lacked
+	genesisLoss string   // names the genesis file that a new store lacked
+	votedFiles  []string // see Options
 
 	pageMemory uint64 // see Options
 	layout     layout // wholeLayout if there is no store
@@ -64,7 +65,7 @@ type layout interface {
 }
 
 func newStorage(i *incarnation, o Options) *storage {
-	st := &storage{incarnation: i, pageMemory: o.PageMemory}
+	st := &storage{incarnation: i, pageMemory: o.PageMemory, votedFiles: o.VotedFiles}
 	st.joins = o.Keys != nil && o.Keys.Self().Role == wire.RoleClient
 	st.spare.patience = cmp.Or(o.ReadPatience, readPatience)
 	st.mends = mends{incarnation: i, disk: st}

@@ -20,7 +20,7 @@ type exportCmd struct {
 	Mirror   string        `placeholder:"DIR" nonempty:"" help:"Back up the state in this directory of bfsd mirror. That needs no cluster, cluster.toml or key."`
 	Trust    string        `placeholder:"FILE" nonempty:"" help:"With --mirror: a trusted copy of cluster.toml, as for bfsd import."`
 	Snapshot string        `placeholder:"NAME" nonempty:"" help:"Back up only the files of this snapshot. Nobody has signed such a backup, so bfsd import accepts it only without --trust."`
-	Dir      string        `placeholder:"DIR" nonempty:"" help:"With --stopped: that replica's data directory (default: the one with which it last ran here, or replica-I beside cluster.toml)."`
+	Dir      string        `placeholder:"DIR" nonempty:"" help:"With --stopped: that replica's data directory, or a store that was set aside (default: the one with which it last ran here, or replica-I beside cluster.toml)."`
 	Timeout  time.Duration `default:"1m" help:"Give up if the replicas have not agreed on a checkpoint after this time (${default}). The copy itself may take longer."`
 	keyFlags
 }

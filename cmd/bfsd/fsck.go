@@ -15,7 +15,7 @@ import (
 type fsckCmd struct {
 	Config string  `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster, bfsd-cluster and /etc/bfsd)."`
 	ID     *uint32 `xor:"source,trust" name:"id" placeholder:"I" help:"The replica to check: 0 to n-1. It must not be running."`
-	Dir    string  `xor:"dir" placeholder:"DIR" nonempty:"" help:"Its data directory (default: the one with which it last ran here, or replica-I beside cluster.toml)."`
+	Dir    string  `xor:"dir" placeholder:"DIR" nonempty:"" help:"Its data directory, or a store that was set aside (default: the one with which it last ran here, or replica-I beside cluster.toml)."`
 	Mirror string  `xor:"source,dir" placeholder:"DIR" nonempty:"" help:"Check this directory of bfsd mirror instead, as bfsd import --check does: exit code 5 says that it is damaged or forged."`
 	Trust  string  `xor:"trust" placeholder:"FILE" nonempty:"" help:"With --mirror: a trusted copy of cluster.toml, as for bfsd import."`
 }

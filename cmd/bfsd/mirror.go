@@ -67,11 +67,23 @@ func (c mirrorCmd) Run(p *process) error {
 		} else if p.ctx.Err() == nil {
 			p.tell(err.Error())
 		}
-		select {
-		case <-due:
-		case <-p.ctx.Done():
+		if !c.awaitRun(p, due) {
 			return nil
 		}
+	}
+}
+
+// awaitRun keeps bfsd set-aside away until the next run. It returns false if the process ends first.
+func (c mirrorCmd) awaitRun(p *process, due <-chan time.Time) bool {
+	release, err := mirror.Attend(c.Dir)
+	if err == nil { // a run that has failed may have made no directory
+		defer release()
+	}
+	select {
+	case <-due:
+		return true
+	case <-p.ctx.Done():
+		return false
 	}
 }
 

@@ -87,7 +87,7 @@ func (c replicaCmd) Run(p *process, line *kong.Context) error {
 	}
 	return server.Replica(supervisor.WithLifeline(p.ctx), server.ReplicaOptions{
 		Options: options, Keys: keys, Dir: c.Dir, Genesis: cmp.Or(c.Genesis, filepath.Join(filepath.Dir(c.Config), "genesis")),
-		PageMemory: sizing.PageMemory(), Version: buildName(), Clock: fsservice.Now,
+		PageMemory: sizing.PageMemory(), Version: buildName(), Clock: fsservice.Now, VotedFiles: place.VotedFiles(),
 		Empty: func() {
 			fmt.Fprintf(p.stdout, "replica %d has no data in %s: it begins anew there, and fetches the files that the other replicas have\n", c.ID, c.Dir)
 		},

@@ -10,6 +10,8 @@ import (
 
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/mirror"
+	"bfsd/internal/terminal"
+	"bfsd/internal/voted"
 	"bfsd/replica"
 	"bfsd/replica/config"
 	"bfsd/replica/store"
@@ -17,17 +19,23 @@ import (
 
 type setAsideCmd struct {
 	Dir    string `xor:"what" required:"" placeholder:"DIR" nonempty:"" help:"The data directory of a stopped replica."`
-	Mirror string `xor:"what" required:"" placeholder:"DIR" nonempty:"" help:"The directory of a stopped mirror."`
-	Keep   string `placeholder:"FILE" nonempty:"" help:"Change nothing if the data belong to the cluster of this cluster.toml, so that a restore can be repeated."`
+	Mirror string `xor:"what,undo" required:"" placeholder:"DIR" nonempty:"" help:"The directory of a stopped mirror."`
+	Keep   string `xor:"keep" placeholder:"FILE" nonempty:"" help:"Change nothing if the data belong to the cluster of this cluster.toml, so that a restore can be repeated."`
+	Undo   bool   `xor:"undo,keep" help:"Take the old store back, unless the replica has voted without it."`
 }
 
 func (setAsideCmd) Help() string {
 	return `Renames a replica's store to store.old-N, or moves a mirror to DIR/mirror.old-N. The data stay on their disk, also behind a mount point or a symbolic link, until you delete them. Keys stay in place. Root acts as the owner of DIR. Repeat an interrupted command.
 
-At its next start the replica fetches everything from the others. Unless you restore a backup, do this to one replica at a time, while all others work. Never put the old store back.`
+At its next start the replica fetches everything from the others. Unless you restore a backup, do this to one replica at a time, while all others work. With two of four stores set aside, the cluster stands still.
+
+--undo cures that: it takes back the store with which the replica last voted, and sets a newer one aside. Never put a store back by hand. bfsd export --stopped reads an old store, given as --dir.`
 }
 
 func (c setAsideCmd) Run(p *process) (err error) {
+	if c.Undo {
+		return c.undo(p)
+	}
 	var keep *config.Cluster
 	if c.Keep != "" {
 		keep, err = config.Load(c.Keep)
@@ -52,6 +60,9 @@ func (c setAsideCmd) Run(p *process) (err error) {
 		return fmt.Errorf("setting the %s in %s aside: %w", what, dir, err)
 	case aside != "":
 		fmt.Fprintf(p.stdout, "the old %s is now %s; delete it when you miss no file\n", what, filepath.Join(dir, aside))
+		if c.Dir != "" && keep == nil {
+			p.tell(setAsideWarning + terminal.Quote(dir))
+		}
 	case keep != nil:
 		fmt.Fprintf(p.stdout, "%s has no %s of another cluster\n", dir, what)
 	case !hasOld(what):
@@ -62,6 +73,33 @@ func (c setAsideCmd) Run(p *process) (err error) {
 	return nil
 }
 
+const setAsideWarning = "WARNING: this replica votes again only if three others of four replicas (five of seven) work. " +
+	"Keep the old store, and set no other aside, until bfsd wait succeeds. Until the replica votes, you can stop it and go back:\n" +
+	"  bfsd set-aside --undo --dir "
+
+func (c setAsideCmd) undo(p *process) error {
+	failed := func(err error) error { return fmt.Errorf("taking the old store in %s back: %w", c.Dir, err) }
+	release, err := clusterdir.EnterStopped(c.Dir)
+	if err != nil {
+		return failed(err)
+	}
+	defer release()
+	if !clusterdir.HasRun(".") { // in a store's own disk, the old one would come back a level too deep
+		return failed(errors.New("no replica has run there: name the directory with which it runs"))
+	}
+	taken, displaced, err := voted.Undo(nil, "store", clusterdir.Voted("."))
+	if err != nil {
+		return failed(err)
+	}
+	fmt.Fprintf(p.stdout, "%s is the store again; start the replica\n", filepath.Join(c.Dir, taken))
+	if displaced != "" {
+		fmt.Fprintf(p.stdout, "the store that stood in for it is now %s; delete it when the cluster works\n", filepath.Join(c.Dir, displaced))
+	}
+	return nil
+}
+
+var errForeignStore = errors.New("no replica has run there, and its store is not one of bfsd: name the directory with which the replica runs")
+
 // hasOld reports whether an earlier run has set a store or a mirror aside in the working directory.
 func hasOld(what string) bool {
 	beside, _ := filepath.Glob(what + ".old-*") // the patterns are valid
@@ -71,6 +109,9 @@ func hasOld(what string) bool {
 }
 
 func setStoreAside(dir string, keep *config.Cluster) (string, error) {
+	if clusterdir.HasForeignStore(dir) {
+		return "", errForeignStore
+	}
 	var owners [][]byte
 	if keep != nil {
 		for _, r := range keep.Replicas {

@@ -24,7 +24,7 @@ func EnterStopped(dir string) (release func(), err error) {
 			return nil, fmt.Errorf("becoming its owner, %s: %w", userName(owner.Uid), err)
 		}
 	}
-	if !hasRun(".") { // a lock file would make a mistyped directory look like a member's
+	if !HasRun(".") { // a lock file would make a mistyped directory look like a member's
 		return func() {}, nil
 	}
 	if InUse(".") {

@@ -19,7 +19,7 @@ import (
 )
 
 // Place is where a command line puts a replica. A replica with its key but without its store has
-// forgotten all files, and a quorum of such replicas serves an empty file system. So each start is
+// forgotten all files, and a quorum of such replicas stops the cluster. So each start is
 // recorded beside the key, and Check compares the next one with it.
 type Place struct {
 	Cluster *config.Cluster
@@ -39,6 +39,20 @@ func DefaultPlace(cluster *config.Cluster, configPath string, id wire.ReplicaID)
 // recordPath names the cluster, because one that is made from a backup may get the directory.
 func (p Place) recordPath() string {
 	return filepath.Join(filepath.Dir(p.KeyFile), fmt.Sprintf("started-%d-%v", p.ID, p.Cluster.ID))
+}
+
+// Voted is the file in a data directory that names the store with which the replica last voted.
+func Voted(dir string) string { return filepath.Join(dir, "voted") }
+
+// VotedFiles returns that file, and a copy beside the key, which outlives the data's disk.
+func (p Place) VotedFiles() []string {
+	files := []string{Voted(p.Dir)}
+	keyDir := filepath.Dir(p.KeyFile)
+	key, err := os.Stat(p.KeyFile)
+	if err != nil || !key.Mode().IsRegular() || sameDir(keyDir, p.Dir) {
+		return files
+	}
+	return append(files, fmt.Sprintf("%s-%d", Voted(keyDir), p.ID))
 }
 
 // last returns the record of the last start, with an absolute Dir. A replica with another key is a
@@ -124,7 +138,7 @@ func (p Place) checkService() error {
 	isService := os.Getenv("STATE_DIRECTORY") == data // its unit may name any directory
 	hasKey := func(r config.Replica) bool { return r.Key == p.Key }
 	isNewcomer := p.Key != auth.PublicKey{} && !slices.ContainsFunc(p.Cluster.Replicas, hasKey)
-	if isService || isNewcomer || sameDir(p.Dir, data) || hasRun(p.Dir) || !p.hasService() {
+	if isService || isNewcomer || sameDir(p.Dir, data) || HasRun(p.Dir) || !p.hasService() {
 		return nil
 	}
 	return fmt.Errorf("replica %d is a service of this machine, and would begin empty in %s. Start it as before:\n  %s%s",
@@ -148,7 +162,7 @@ func (p Place) StartCommand() string {
 	last, ok := p.last()
 	if !ok {
 		last.Dir = filepath.Dir(p.KeyFile)
-		if !hasRun(last.Dir) { // else an earlier release had the data beside the key
+		if !HasRun(last.Dir) { // else an earlier release had the data beside the key
 			return ""
 		}
 	}
@@ -215,8 +229,18 @@ func hasStore(dir string) bool {
 	})
 }
 
-// hasRun reports whether a replica of any release has used a data directory.
-func hasRun(dir string) bool { return exists(filepath.Join(dir, "lock")) }
+// IsStore reports whether a directory is itself a store, also one that was set aside.
+func IsStore(dir string) bool { return exists(filepath.Join(dir, "high-water")) }
+
+// HasForeignStore reports whether a directory has a "store" of which nothing shows that bfsd made it.
+func HasForeignStore(dir string) bool {
+	store := filepath.Join(dir, "store")
+	ours := HasRun(dir) || IsStore(store) || IsStore(filepath.Join(store, "moving"))
+	return hasStore(dir) && !ours
+}
+
+// HasRun reports whether a replica of any release has used a data directory.
+func HasRun(dir string) bool { return exists(filepath.Join(dir, "lock")) }
 
 func exists(path string) bool {
 	_, err := os.Lstat(path)

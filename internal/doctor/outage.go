@@ -11,6 +11,9 @@ import (
 
 const wayOut = "docs/recovery.md#too-few-replicas-can-come-back"
 
+const undoAdvice = "If stores were set aside, stop those replicas, run bfsd set-aside --undo --dir DIR with the data directory of each, " +
+	"and start them: see docs/recovery.md#too-many-stores-were-set-aside."
+
 // An aged cluster that began again with its genesis file would lack all changes since.
 const forgottenGenesis = "Only if this cluster has never served, its replicas need the file genesis: see docs/backup.md#import."
 
@@ -38,7 +41,7 @@ func (s Report) strandedAdvice(cluster *config.Cluster) string {
 	}
 	empty := s.where(func(r *Replica) bool { return slices.ContainsFunc(r.Damage, lacksGenesis) })
 	if len(empty) == len(s.Replicas) {
-		return "All replicas began empty. " + forgottenGenesis + " Otherwise see docs/recovery.md#everything-is-lost."
+		return "All replicas began empty. " + undoAdvice + " " + forgottenGenesis + " Otherwise see docs/recovery.md#everything-is-lost."
 	}
 	cause := fmt.Sprintf("If this lasts, %s have lost data, and too few others are left for them to rejoin. ", numbered(ids))
 	if len(empty) > 0 && len(ids) == s.up() { // a stopped one may still have the files
@@ -47,7 +50,7 @@ func (s Report) strandedAdvice(cluster *config.Cluster) string {
 	if cluster.Durability == config.Memory {
 		return cause + "With durability memory no disk has the files: see docs/recovery.md#everything-is-lost."
 	}
-	return cause + "Delete no store. Save the files of an intact one, and make a new cluster from them: see " + wayOut + "."
+	return cause + "Delete no store. " + undoAdvice + " If they are lost, save the files of an intact one, and make a new cluster from them: see " + wayOut + "."
 }
 
 // mayRun reports that nothing suggests starting a surveyed replica: one of its ports accepts

@@ -31,6 +31,7 @@ func TestAnOutageHasAWayOut(t *testing.T) {
 		want, not string
 	}{
 		{"two stores are lost", func(*patient) {}, rescue, "by itself"},
+		{"or only set aside", func(*patient) {}, undoAdvice, "by itself"},
 		{"and a third replica is off", func(p *patient) { p.keepLinks(3); p.stop(3) }, rescue, "Stop no replica"},
 		{"there were no stores", func(p *patient) { p.x.cluster.Durability = config.Memory }, "#everything-is-lost", rescue},
 		{"two stores of a restored cluster are lost", func(p *patient) { p.beginEmpty(2) }, rescue, "smartctl"},

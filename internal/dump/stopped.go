@@ -23,14 +23,21 @@ import (
 // stopped is the data directory of a replica that is not running, with its stored chain.
 type stopped struct {
 	history
-	dir string
-	id  wire.ReplicaID
+	dir      string
+	storeDir string // its store, or one that was set aside
+	id       wire.ReplicaID
 }
 
-// findStopped also finds a retired replica. dir is the replica's directory; "" is the one with
-// which it last ran. flag is the one that gave id.
+// findStopped also finds a retired replica. dir is the replica's directory, or a store; "" is the
+// directory with which it last ran. flag is the one that gave id.
 func findStopped(file *config.Cluster, clusterFile, dir, flag string, id uint32) (stopped, error) {
-	dir = cmp.Or(dir, clusterdir.DefaultPlace(file, clusterFile, wire.ReplicaID(id)).LastDir())
+	usual := clusterdir.DefaultPlace(file, clusterFile, wire.ReplicaID(id)).LastDir()
+	dir = cmp.Or(dir, usual)
+	storeDir := filepath.Join(dir, "store")
+	if clusterdir.IsStore(dir) {
+		storeDir = dir
+		dir = cmp.Or(dataDirAbove(storeDir), usual)
+	}
 	stored, err := follow.Open(file, clusterdir.Chain(dir, file))
 	if err != nil {
 		return stopped{}, err
@@ -39,22 +46,40 @@ func findStopped(file *config.Cluster, clusterFile, dir, flag string, id uint32)
 	if !h.had(id) {
 		return stopped{}, exit.With(exit.Usage, fmt.Errorf("%s %d: the cluster has replicas 0 to %d; for one that was added later, --dir must name its data", flag, id, h.Cluster().N()-1))
 	}
-	return stopped{h, dir, wire.ReplicaID(id)}, nil
+	return stopped{h, dir, storeDir, wire.ReplicaID(id)}, nil
 }
 
-// open opens the store, and keeps the replica from starting until done is called. Nothing is
+// dataDirAbove returns the data directory that has a store, perhaps inside another; "" if none does.
+func dataDirAbove(storeDir string) string {
+	for _, up := range []string{"..", "../.."} {
+		dir := filepath.Join(storeDir, up)
+		if clusterdir.HasRun(dir) {
+			return dir
+		}
+	}
+	return ""
+}
+
+// lock keeps the replica from starting. It may run beside a store that was set aside.
+func (r stopped) lock() (release func(), err error) {
+	if filepath.Base(r.storeDir) != "store" {
+		return func() {}, nil
+	}
+	return clusterdir.LockStopped(r.dir)
+}
+
+// open opens the store, and keeps the replica from using it until done is called. Nothing is
 // changed. salvage is that of store.Options.
 func (r stopped) open(log *slog.Logger, salvage func(key []byte)) (s *store.Store, done func(), err error) {
-	storeDir := filepath.Join(r.dir, "store")
-	if _, err := os.Stat(storeDir); err != nil {
+	if _, err := os.Stat(r.storeDir); err != nil {
 		return nil, nil, fmt.Errorf("looking for replica %d's data: %w; --dir DIR says where they are", r.id, err)
 	}
-	release, err := clusterdir.LockStopped(r.dir)
+	release, err := r.lock()
 	if err != nil {
 		return nil, nil, err
 	}
 	s, err = store.Open(store.Options{
-		Dir: storeDir, Durability: store.Durability(r.file.Durability), Log: log, ReadOnly: true,
+		Dir: r.storeDir, Durability: store.Durability(r.file.Durability), Log: log, ReadOnly: true,
 		Owner: replica.StoreOwner(r.file, r.id), Salvage: salvage,
 	})
 	if err != nil {

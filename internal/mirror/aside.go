@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
+	"syscall"
 
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/tree"
@@ -23,6 +25,13 @@ const (
 // new directory; "" if there is none, or if it is of the cluster keep, which may be nil. After an
 // interruption, the same call finishes the job.
 func SetAside(dir string, keep *config.Cluster) (string, error) {
+	release, err := lockDir(dir, syscall.LOCK_EX)
+	if errors.Is(err, syscall.EWOULDBLOCK) {
+		return "", errors.New("bfsd mirror is running there, and waits for its next run; stop it first")
+	}
+	if err == nil { // some file systems lock no directories
+		defer release()
+	}
 	moving := filepath.Join(dir, movingName)
 	if _, err := os.Lstat(moving); err != nil {
 		if stay, err := stays(dir, keep); stay || err != nil {
@@ -50,12 +59,49 @@ func SetAside(dir string, keep *config.Cluster) (string, error) {
 	}
 }
 
+// Attend makes SetAside fail until release is called. Unlike Open, it admits runs of other processes.
+func Attend(dir string) (release func(), err error) { return lockDir(dir, syscall.LOCK_SH) }
+
+func lockDir(dir string, how int) (release func(), err error) {
+	f, err := os.OpenFile(dir, readOnly, 0)
+	if err != nil {
+		return nil, err
+	}
+	err = syscall.Flock(int(f.Fd()), how|syscall.LOCK_NB)
+	if err != nil {
+		f.Close()
+		return nil, err
+	}
+	return func() { f.Close() }, nil
+}
+
+var segmentName = regexp.MustCompile(`^[0-9a-f]{10}$`)
+
+// checkNodes fails unless the nodes in a directory without heads are those of a mirror.
+func checkNodes(dir string) error {
+	entries, err := os.ReadDir(newSegments(dir).dir)
+	if err != nil {
+		return err
+	}
+	ours := len(entries) > 0 || clusterdir.HasRun(dir)
+	for _, e := range entries {
+		ours = ours && segmentName.MatchString(e.Name())
+	}
+	if !ours {
+		return errors.New("it is no mirror, and its directory nodes is not one of bfsd: name the directory with which the mirror runs")
+	}
+	return nil
+}
+
 func stays(dir string, keep *config.Cluster) (bool, error) {
 	state, err := Newest(dir)
 	switch {
 	case errors.Is(err, ErrNoState): // nodes without a head would keep a new mirror out
-		_, err = os.Lstat(newSegments(dir).dir)
-		return errors.Is(err, fs.ErrNotExist), nil
+		err = checkNodes(dir)
+		if errors.Is(err, fs.ErrNotExist) {
+			return true, nil
+		}
+		return false, err
 	case keep == nil, errors.Is(err, tree.ErrDamaged):
 		return false, nil
 	case err != nil:

@@ -49,3 +49,17 @@ func TestAMirrorWithoutHeadsIsSetAside(t *testing.T) {
 		t.Errorf("%q has %d bytes of %d", aside, old.size(), size)
 	}
 }
+
+func TestAMirrorIsNotSetAsideBetweenTwoRuns(t *testing.T) {
+	s := newSite(t, 3)
+	release, err := Attend(s.dir)
+	kit.Must(t, err)
+	aside, err := SetAside(s.dir, nil)
+	if err == nil {
+		t.Errorf("it has become %q", aside)
+	}
+	s.run() // as bfsd mirror --discard does beside the service
+	release()
+	_, err = SetAside(s.dir, nil)
+	kit.Must(t, err)
+}

@@ -37,6 +37,7 @@ type ReplicaOptions struct {
 
 	Keys       *clusterdir.ReplicaKeys // read from Dir; they say which replica this is
 	Dir        string                  // its data directory
+	VotedFiles []string                // see replica.Options
 	Genesis    string                  // file with the first state, if the cluster was made from a backup
 	PageMemory uint64                  // bytes of files that stay in memory; 0: all
 	Version    string                  // the build, shown in the status
@@ -265,7 +266,7 @@ func (r *incarnation) open(ctx context.Context) (*replica.Node, error) {
 func (r *incarnation) nodeOptions(ctx context.Context, cluster *config.Cluster, keys *auth.Keyring) replica.Options {
 	o := replica.Options{
 		Cluster: cluster, Keys: keys, Epochs: r.epochs, Rekey: r.rekey, Service: r.service, Clock: r.Clock, Changes: fsservice.Changes,
-		StoreDir: filepath.Join(r.Dir, "store"), PageMemory: r.PageMemory, Genesis: r.Genesis,
+		StoreDir: filepath.Join(r.Dir, "store"), PageMemory: r.PageMemory, Genesis: r.Genesis, VotedFiles: r.VotedFiles,
 		Listener: r.peers.Listener(), Dial: r.Dial, Handshakes: listen.Connections(listen.Members),
 		Log: r.Log, Metrics: r.Metrics, Version: r.Version, Loading: &r.status.loading,
 		Describe: r.describe, Stop: ctx.Done(), Fatal: r.Fatal,

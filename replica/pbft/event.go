@@ -126,4 +126,8 @@ type Doubt struct {
 	// View is the highest view in which the replica voted or for which it asked, if ViewKnown.
 	View      wire.View
 	ViewKnown bool
+
+	// Only if New (vouchers.go).
+	Patient bool     // before it founds a group without some replicas, these get time to show a checkpoint
+	Genesis wire.Seq // the checkpoint that was signed before the group's first start; 0: none
 }

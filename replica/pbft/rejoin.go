@@ -34,9 +34,12 @@ import (
 
 // rejoinState is the state of a rejoining replica and of its helpers.
 type rejoinState struct {
-	doubt       bool // this replica may have forgotten votes
-	isNew       bool // its store is new: it may never have had another one
-	spoke       bool // the log of that store shows a vote, or a view that it may have asked for
+	doubt       bool     // this replica may have forgotten votes
+	isNew       bool     // its store is new: it may never have had another one
+	spoke       bool     // the log of that store shows a vote, or a view that it may have asked for
+	voted       bool     // it shows a vote
+	patient     bool     // see Doubt
+	genesis     wire.Seq // see Doubt
 	nonce       uint64
 	viewKnown   bool
 	until       wire.Seq // no votes for numbers up to here
@@ -77,7 +80,7 @@ const (
 	rejoinDoublings = 2
 	// rejoinerPatience, in status intervals, is how long a rejoining replica is remembered that stops asking.
 	rejoinerPatience = 5
-	// answerPatience, in status intervals, is how long to wait for more than 2f+1 answers before choosing a view.
+	// answerPatience, in status intervals, is how long to wait for the last answers.
 	answerPatience = 10
 
 	// checkpointDelay is how long a change waits for a checkpoint in a quiet group. After the loss of a quorum, only a checkpoint can
@@ -107,6 +110,7 @@ func (c *Core) recoverDoubt(rec Recovered) [][]byte {
 	}
 	r.doubt, r.isNew, r.nonce, r.viewKnown, r.until = true, d.New, d.Nonce, d.ViewKnown, math.MaxUint64
 	if d.New {
+		r.patient, r.genesis = d.Patient, d.Genesis
 		return rec.Records
 	}
 	for i := range r.births {
@@ -172,19 +176,15 @@ func (c *Core) estimate(out *Effects) {
 	r := &c.rejoin
 	var views []wire.View
 	var prepared []wire.Seq
-	vouchers := 0
 	for i, a := range r.answers {
 		if a == nil || i == int(c.me) {
 			continue
-		}
-		if a.Vouched {
-			vouchers++
 		}
 		if a.Sound {
 			views, prepared = append(views, a.View), append(prepared, a.Prepared)
 		}
 	}
-	if r.isNew && vouchers >= 2*c.cfg.F {
+	if r.isNew && c.provenNew() {
 		c.startAsNew(out)
 		return
 	}
@@ -196,7 +196,7 @@ func (c *Core) estimate(out *Effects) {
 	r.until = min(r.until, c.cfg.nextCheckpoint(prepared[c.cfg.quorum()-1])+wire.Seq(c.cfg.CheckpointInterval), wire.MaxNumber)
 	view := min(views[c.cfg.quorum()-1]+1, wire.MaxNumber)
 	c.correctView(view, out)
-	if !r.estimated && (r.viewKnown || len(views) == 3*c.cfg.F || c.now-r.began >= answerPatience*c.cfg.StatusInterval) {
+	if !r.estimated && (r.viewKnown || len(views) == 3*c.cfg.F || c.waitedForAnswers()) {
 		r.estimated = true
 		c.enterEstimated(view, out)
 	}
@@ -230,6 +230,7 @@ func (c *Core) startAsNew(out *Effects) {
 func (c *Core) recoverSpeech(records []logRecord) {
 	r := &c.rejoin
 	r.spoke = slices.ContainsFunc(records, logRecord.showsSpeech)
+	r.voted = slices.ContainsFunc(records, logRecord.isVote)
 	if r.spoke && r.owing {
 		r.isNew = false
 	}
@@ -243,7 +244,7 @@ func (r logRecord) showsSpeech() bool {
 	case *estimateFields:
 		return !f.New
 	}
-	return r.kind == recordAccepted || r.kind == recordPrepared || r.kind == recordQ
+	return r.isVote()
 }
 
 // enterEstimated goes to the highest view that this replica may have asked for.

@@ -20,7 +20,7 @@ import (
 //	DIR.unread-N    Reading it failed, so it may be whole. The replica has made no promise since, as a replica in doubt
 //	                makes none at first. It is therefore as if the machine had been off, and TakeBack is safe.
 //	DIR.damaged-N   Its content is wrong, or the replica has voted without it. It must never be used again.
-//	DIR.old-N       An administrator has given it up (Retire). It is never used again either.
+//	DIR.old-N       An administrator has given it up (Retire). Only Reinstate brings it back.
 //
 // A store that has a disk of its own stays on it: its new name is DIR/store.unread-N or DIR/store.damaged-N (move.go).
 const (
@@ -95,13 +95,18 @@ func Retire(fs vfs.FS, dir string, keep ...[]byte) (string, error) {
 	if err := GiveUpSpare(fs, dir); err != nil || empty {
 		return "", err
 	}
+	return retire(fs, dir, moveOut)
+}
+
+// retire moves a store to the first free name of an old one.
+func retire(fs vfs.FS, dir string, move func(fs vfs.FS, dir, suffix string) (string, error)) (string, error) {
 	for i := 1; ; i++ {
 		taken, err := find(fs, stems(fs, dir), asideOld, i)
 		if err != nil {
 			return "", err
 		}
 		if taken == "" {
-			return moveOut(fs, dir, fmt.Sprint(asideOld, i))
+			return move(fs, dir, fmt.Sprint(asideOld, i))
 		}
 	}
 }

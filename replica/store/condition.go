@@ -66,6 +66,9 @@ func IsUnread(err error) bool {
 // Condition returns the store's condition at Open, or after EnterEpoch.
 func (s *Store) Condition() Condition { return s.condition }
 
+// Identity returns the store's Options.Owner, and the random name that it got when it was made.
+func (s *Store) Identity() (owner, id []byte) { return s.kept[prefixOwner], s.kept[prefixIdentity] }
+
 // Settle clears the doubt: the checkpoint covers everything that the replica may have promised before.
 func (s *Store) Settle() error {
 	// Update the mark first. After a crash in between, the doubt is still in the database, and the replica only doubts
@@ -121,6 +124,7 @@ func (s *Store) adopt(o Options, found *findings, stable wire.Seq, checkpointed 
 	s.epoch = o.Epoch
 	m := mark{end: s.next, stable: stable, epoch: s.epoch}
 	_, _ = rand.Read(m.store[:]) // never fails (crypto/rand)
+	s.kept[prefixOwner], s.kept[prefixIdentity] = o.Owner, m.store[:]
 	lost := o.Lost
 	if lost == nil && found.markOK && !found.mark.empty() {
 		lost = &DamageError{Kind: KindDatabase, What: "the database has forgotten everything", View: found.mark.view, ViewKnown: found.viewKnown()}

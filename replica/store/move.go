@@ -32,10 +32,19 @@ func Foreign(name string) bool { return !ownNames.MatchString(name) }
 // moveOut makes room for another store in dir, and returns the new path of this one, which ends in suffix.
 func moveOut(fs vfs.FS, dir, suffix string) (string, error) {
 	if !isLink(fs, dir) {
-		if err := rename(fs, dir, dir+suffix); !errors.Is(err, syscall.EBUSY) { // a mount point is busy
-			return dir + suffix, err
+		aside, err := moveBeside(fs, dir, suffix)
+		if !errors.Is(err, syscall.EBUSY) { // a mount point is busy
+			return aside, err
 		}
 	}
+	return moveInside(fs, dir, suffix)
+}
+
+func moveBeside(fs vfs.FS, dir, suffix string) (string, error) {
+	return dir + suffix, rename(fs, dir, dir+suffix)
+}
+
+func moveInside(fs vfs.FS, dir, suffix string) (string, error) {
 	moving, aside := fs.PathJoin(dir, movingName), fs.PathJoin(dir, insideStem+suffix)
 	err := private{fs}.MkdirAll(moving, 0)
 	if err == nil {
@@ -71,6 +80,12 @@ func inPlace(fs vfs.FS, dir, aside string) (bool, error) {
 	}
 	names, err := ownFiles(fs, dir)
 	return len(names) > 0, err
+}
+
+// isMoving reports whether a move did not end.
+func isMoving(fs vfs.FS, dir string) bool {
+	there, _ := exists(fs, fs.PathJoin(dir, movingName)) // gather reports the error
+	return there
 }
 
 // gather brings back the files of a move that did not end.

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -46,6 +47,10 @@ func TestRetiredStoresAreNeitherCountedNorTakenBack(t *testing.T) {
 			retire("ours", "")
 			moving := filepath.Join(o.Dir, movingName) // as an interruption leaves it
 			kit.Must(t, os.Mkdir(moving, 0o700), moveFiles(vfs.Default, o.Dir, moving))
+			err = Readable(o, o.Dir)
+			if err == nil || !strings.Contains(err.Error(), "repeat that bfsd set-aside") {
+				t.Errorf("linked: %v: a reader is told: %v", linked, err)
+			}
 			retire("theirs", fmt.Sprint("store.old-", i+1))
 			retire("theirs", "")
 		}

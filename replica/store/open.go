@@ -17,6 +17,9 @@ import (
 	"bfsd/replica/wire"
 )
 
+// ErrNoStore is returned by a read-only Open of a directory without a store.
+var ErrNoStore = errors.New("there is none")
+
 // Open opens or creates the store in a directory. The error is a *DamageError if the existing store is unusable;
 // SetAside makes room for a new one. Condition says whether an opened store can be trusted.
 func Open(o Options) (*Store, error) {
@@ -66,6 +69,9 @@ func (s *Store) Serve() error {
 }
 
 func (s *Store) open(o Options) error {
+	if o.ReadOnly && isMoving(s.fs, s.dir) {
+		return errors.New("a move of its files was interrupted: repeat that bfsd set-aside, or start the replica once")
+	}
 	if err := gather(s.fs, s.dir); err != nil {
 		return (&findings{}).unread(err)
 	}
@@ -75,7 +81,7 @@ func (s *Store) open(o Options) error {
 	}
 	s.found = found
 	if o.ReadOnly && !found.database && !found.marked {
-		return errors.New("there is none")
+		return ErrNoStore
 	}
 	if err := s.openDatabase(o, found); err != nil {
 		return err

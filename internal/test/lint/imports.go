@@ -49,7 +49,8 @@ var importRules = []importRule{
 	{"internal/lease", []string{"replica/wire"}, "the rules of leases know neither files nor PBFT"},
 	{"internal/cache", []string{"fsstate", "internal/fsop", "internal/lease", "replica/client"}, "the cache knows neither NFS nor the replicas' side"},
 	{"replica/sim", []string{"replica", "internal/defence", "internal/tree", "internal/epoch", "internal/lease", "internal/optional"}, "the simulator knows no file system"},
-	{"replica", []string{"replica", "internal/buffer", "internal/tree", "internal/epoch", "internal/lease", "internal/optional"}, "the protocol knows no file system"},
+	{"replica", []string{"replica", "internal/buffer", "internal/tree", "internal/epoch", "internal/lease", "internal/optional", "internal/voted"}, "the protocol knows no file system"},
+	{"internal/voted", []string{"replica/auth/atomicfile", "replica/observe", "replica/pbft", "replica/store", "replica/wire"}, "stores are examined without a service"},
 	{"internal/audit", []string{"internal/fsop"}, "a search knows no replicas"},
 	{"internal/sizing", []string{"replica/config", "internal/fsop", "internal/goruntime", "internal/listen", "internal/terminal"}, "sizes need no running cluster"},
 	{"internal/server", []string{

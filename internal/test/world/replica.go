@@ -48,7 +48,8 @@ func (r *Replica) serveFiles(p *process) error {
 	}
 	return server.Replica(p.ctx, server.ReplicaOptions{
 		Options: o, Keys: keys, Dir: r.Dir, Clock: r.now, Simulation: simulation{r, p},
-		Empty: func() {}, Restart: func(error) error { return errRestart },
+		VotedFiles: []string{clusterdir.Voted(r.Dir)},
+		Empty:      func() {}, Restart: func(error) error { return errRestart },
 	})
 }
 
