@@ -2,6 +2,7 @@ package nfs
 
 import (
 	"context"
+	"net/netip"
 	"strings"
 
 	"bfsd/fsstate"
@@ -93,11 +94,14 @@ type lockBackend struct{ s *Server }
 
 // Invoke implements Backend.
 func (b lockBackend) Invoke(ctx context.Context, op *fsstate.Op) (fsstate.Result, *fsstate.Answer, error) {
-	var claims order.Claims
-	if unlock, is := op.Args.(*fsstate.Unlock); is {
-		claims.Unlock(order.File(b.s.fh(unlock.Object)))
+	unlock, is := op.Args.(*fsstate.Unlock)
+	if !is {
+		return b.s.backend.Invoke(ctx, op)
 	}
-	turn := b.s.changes.Enter(new(rpc.Call), claims)
+	var claims order.Claims
+	claims.Unlock(order.File(b.s.fh(unlock.Object)))
+	peer, _ := netip.ParseAddr(op.Machine) // zero if unknown, as in a call
+	turn := b.s.changes.Enter(&rpc.Call{Peer: peer, Cred: rpc.Credential{UID: op.Cred.UID}}, claims)
 	defer turn.End()
 	if err := turn.Wait(ctx); err != nil {
 		return nil, nil, err

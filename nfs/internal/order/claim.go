@@ -26,12 +26,15 @@ func (o Object) Entry(name string) Object {
 	return Object(maphash.Comparable(seed, entry{o, name}))
 }
 
+// machineOf drops the zone, as operations do.
+func machineOf(call *rpc.Call) netip.Addr { return call.Peer.WithZone("") }
+
 func userOf(call *rpc.Call) Object {
 	type user struct {
 		machine netip.Addr
 		uid     uint32
 	}
-	return Object(maphash.Comparable(seed, user{call.Peer, call.Cred.UID}))
+	return Object(maphash.Comparable(seed, user{machineOf(call), call.Cred.UID}))
 }
 
 // mode says for which earlier claims on the same bytes a claim waits.
@@ -41,6 +44,7 @@ const (
 	exclusive    mode = iota // for all
 	shared                   // for exclusive ones
 	afterOverdue             // for those of overdue calls; no claim waits for this one
+	afterOwn                 // for those of the same machine; no claim waits for this one either
 )
 
 // claim is a range lock on the bytes first to last of an object.
@@ -64,7 +68,7 @@ func part(o Object, m mode, offset, length uint64) claim {
 // all would slow down programs that run side by side.
 type Claims struct {
 	list     []claim
-	byHandle bool // the call changes a file, or opens it for that
+	byHandle bool // the call changes a file, opens it for that, or unlocks it
 	unlinks  bool // the call removes, replaces or truncates a file that it knows by name
 }
 
@@ -98,9 +102,12 @@ func (c *Claims) Unlink(entry Object) {
 	c.unlinks = true
 }
 
-// Unlock keeps a lock until the file's overdue changes have ended. They would otherwise replace
-// what the next holder writes, perhaps through another front end.
-func (c *Claims) Unlock(file Object) { c.list = append(c.list, whole(file, afterOverdue)) }
+// Unlock keeps a lock until its machine's changes of the file have ended. They would otherwise
+// replace what the next holder writes, perhaps through another front end.
+func (c *Claims) Unlock(file Object) {
+	c.list = append(c.list, whole(file, afterOwn))
+	c.byHandle = true
+}
 
 // of returns all claims of a call.
 func (c *Claims) of(call *rpc.Call) []claim {

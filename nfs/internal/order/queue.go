@@ -11,6 +11,7 @@ package order
 import (
 	"container/list"
 	"context"
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -41,6 +42,7 @@ type holding struct {
 type Turn struct {
 	queue   *Queue
 	number  uint64
+	machine netip.Addr
 	arrived time.Time
 	claims  []claim
 	element *list.Element
@@ -60,10 +62,10 @@ func (q *Queue) Enter(call *rpc.Call, claims Claims) *Turn {
 		q.held = make(map[Object][]holding)
 	}
 	q.entered++
-	t := &Turn{queue: q, number: q.entered, arrived: time.Now(), claims: all, ended: make(chan struct{})}
+	t := &Turn{queue: q, number: q.entered, machine: machineOf(call), arrived: time.Now(), claims: all, ended: make(chan struct{})}
 	t.element = q.turns.PushBack(t)
 	for _, c := range all {
-		if c.mode != afterOverdue {
+		if c.mode == exclusive || c.mode == shared {
 			q.held[c.object] = append(q.held[c.object], holding{c, t})
 		}
 	}
@@ -123,6 +125,7 @@ func (t *Turn) blocker(c claim) *Turn {
 		case h.last < c.first || c.last < h.first:
 		case c.mode == shared && h.mode == shared:
 		case c.mode == afterOverdue && !t.findsOverdue(h.turn):
+		case c.mode == afterOwn && h.turn.machine != t.machine:
 		default:
 			return h.turn
 		}

@@ -2,6 +2,7 @@ package order
 
 import (
 	"math"
+	"net/netip"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -44,6 +45,19 @@ func TestRangesDoNotWrapAround(t *testing.T) {
 		q.write(10, math.MaxUint64)
 		if waits(t, q.write(0, 10)) || !waits(t, q.write(math.MaxUint64, 5)) {
 			t.Error("a range that is too long does not reach from its offset to the end")
+		}
+	})
+}
+
+func TestAnUnlockWaitsForNoOtherMachine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var q Queue
+		q.write(0, 1)
+		time.Sleep(time.Second)
+		var c Claims
+		c.Unlock(File([]byte("f")))
+		if waits(t, q.Enter(&rpc.Call{Peer: netip.MustParseAddr("192.0.2.1")}, c)) {
+			t.Error("the unlock waits")
 		}
 	})
 }
