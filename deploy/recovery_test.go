@@ -53,6 +53,7 @@ func TestThePageOfRecovery(t *testing.T) {
 }
 
 // The primary's machine misses the rescue, and returns with a file that lists the lost operator.
+// Then two more replicas get that file.
 func TestARescueBesideADeadMachine(t *testing.T) {
 	tier.Long(t)
 	r := newRescuer(t)
@@ -70,11 +71,21 @@ func TestARescueBesideADeadMachine(t *testing.T) {
 	r.do("cp /root/lost/cluster.toml /etc/bfsd") // the lab's replicas share this file
 	r.do("systemctl start bfsd-replica@0")
 	r.await("bfsd status | grep '^replica 0: .*client 102, .*every replica needs the new cluster.toml'")
+	const restart = "for i in %s; do ../bfsd/install replica $i; bfsd wait; done"
+	r.do("bfsd wait")
+	r.do(fmt.Sprintf(restart, "1 2")) // now a quorum has the old file
+	r.await("test $(grep -l 'it has a former operator' /var/lib/bfsd-replica@*.log | wc -l) = 3")
 	r.fail("bfsd snapshot create stolen --timeout 1s --config /root/lost/cluster.toml")
+	r.do("bfsd snapshot create still")
+	r.fail("bfsd doctor --config /root/lost/cluster.toml >/root/said")
+	r.do("grep '^wrong .*/root/lost/cluster.toml is outdated: its operator 102' /root/said")
 
 	r.do("cp cluster.toml ../bfsd")
-	r.do("../bfsd/install replica 0")
-	r.do("bfsd wait")
+	r.do(fmt.Sprintf(restart, "0 1 2"))
+	r.do("bfsd key replace --member gateway")
+	r.do("bfsd gateway remove gateway")
+	r.await("bfsd status >/root/said && ! grep 'outdated keys' /root/said")
+	r.do("bfsd doctor")
 	status := r.do("bfsd status").text
 	if strings.Contains(status, "does not count") {
 		t.Errorf("a replica's file is still overruled:\n%s", status)
@@ -193,7 +204,10 @@ func (r *rescuer) twoDown() {
 // brokenUpgrade follows docs/upgrading.md while replica 1 does not work.
 func (r *rescuer) brokenUpgrade() {
 	const processes = "for unit in replica@0 replica@2 replica@3 gateway; do systemctl show -p MainPID bfsd-$unit; done"
-	r.typesOnce(r.guide["upgrade_check"][0])
+	r.types(r.guide["upgrade_check"][0])
+	if regexp.MustCompile(`scp .*cluster\.toml`).MatchString(r.guide["upgrade"][0]) {
+		r.t.Error("the upgrade installs a cluster.toml, which may be outdated")
+	}
 	r.do("systemctl stop bfsd-replica@1")
 	before := r.do(processes).text
 	r.fail(r.script(r.guide["upgrade"][0], impatient...))

@@ -40,6 +40,9 @@ func (v reader) observe(via FrontEnd, args Args) *ObserveResult {
 	default:
 	}
 	r.Facts = v.observeXattrs(via, &n, r.Facts)
+	if r.Rules == fsop.RulesRevoked { // see there
+		r.Rules = fsop.RulesFill
+	}
 	if args.Kind() == KindObserve {
 		if r.Rules == fsop.RulesFill { // see there
 			r.Rules = fsop.RulesACL

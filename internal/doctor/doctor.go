@@ -95,6 +95,7 @@ func Examine(ctx context.Context, o Options) ([]Finding, error) {
 		x.key(o.Key)
 	}
 	x.judge(report)
+	x.outdatedFile(report)
 	x.certificates(ctx, report)
 	return x.findings, nil
 }

@@ -104,7 +104,7 @@ func clients(of []fsstate.Member) []config.Client {
 
 const overruledMax = 16
 
-// A replica cannot tell whether its file is ahead of a rescue or has missed one, so this advice fits both.
+// A replica cannot always tell whether its file is ahead of a rescue or has missed one, so this advice fits both.
 const afterRescue = "for a rescue, every replica needs the new cluster.toml"
 
 // Overruled describes the settings in a cluster.toml that have no effect because the state has others. Differences made
@@ -127,6 +127,11 @@ func Overruled(cluster *config.Cluster, state *fsstate.Snapshot) (overruled []st
 		}
 	}
 	file := Configuration(cluster)
+	revoked, former := state.Revoked(file.Members)
+	if former != nil {
+		tell("the whole file is outdated: client %d, %s, has the number or key of a former operator; %s", former.ID, former.Name, afterRescue)
+		return overruled
+	}
 	if file.Protocol != now.Taken.Protocol {
 		tell("[tunables] or [optimisations]: %d replicas have agreed on others, and all must have the same", quorum)
 	}
@@ -140,7 +145,13 @@ func Overruled(cluster *config.Cluster, state *fsstate.Snapshot) (overruled []st
 	taken := fsstate.Settings{Members: now.Taken.Members}
 	for i := range file.Members {
 		c := &file.Members[i]
-		if before := taken.Member(c.ID); before != nil && sameRole(c, before) {
+		before := taken.Member(c.ID)
+		isRevoked := slices.ContainsFunc(revoked, func(m fsstate.Member) bool { return m.ID == c.ID })
+		if isRevoked && (before == nil || now.Member(c.ID) != nil) {
+			tell("client %d, %s: its number, key or role is revoked, and no file restores that; bfsd gateway add adds a new client", c.ID, c.Name)
+			continue
+		}
+		if before != nil && sameRole(c, before) {
 			continue
 		}
 		switch m := now.Member(c.ID); {

@@ -73,6 +73,20 @@ func TestLinesThatDoNotCountAreTold(t *testing.T) {
 	}
 }
 
+func TestARevokedKeyInAFileIsTold(t *testing.T) {
+	old, _, s, fs := settledCluster(t)
+	renewed := *old
+	renewed.Clients = append([]config.Client(nil), old.Clients...)
+	for i, want := range []string{"g1: its number, key or role is revoked", "the whole file is outdated"} {
+		renewed.Clients[i].Key = auth.GenerateKey().Public()
+		agree(s, &renewed)
+		agree(s, old)
+		if told := Overruled(old, fs.Snapshot()); len(told) != 1 || !strings.Contains(told[0], want) {
+			t.Errorf("got %q, want %q", told, want)
+		}
+	}
+}
+
 // A group that starts has not agreed on its settings yet, which is no fault. It is one if a quorum has voted for different files.
 func TestAStartingGroupHasNoWrongFile(t *testing.T) {
 	cluster, _, _, _ := settledCluster(t)

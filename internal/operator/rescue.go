@@ -18,6 +18,8 @@ import (
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/exports"
 	"bfsd/internal/fsclient"
+	"bfsd/internal/fsop"
+	"bfsd/internal/fsservice"
 	"bfsd/replica/auth"
 	"bfsd/replica/auth/atomicfile"
 	"bfsd/replica/config"
@@ -34,14 +36,13 @@ const rescuingName = "rescuing"
 
 // BeginRescue writes a cluster.toml with a single, new operator into dir, and that operator's key,
 // which the passphrase seals unless it is nil. copies are paths of the replicas' cluster.toml; each
-// may have that replica's chain beside it. A second call changes nothing.
+// may have that replica's chain beside it. A second call keeps the operator, and takes all else
+// from its own arguments.
 func BeginRescue(ctx context.Context, dir string, copies []string, passphrase []byte, tell func(string)) (*config.Cluster, error) {
 	path, rescuing := filepath.Join(dir, "cluster.toml"), filepath.Join(dir, rescuingName)
-	if _, err := os.Lstat(path); err == nil {
-		if _, err := os.Lstat(rescuing); err != nil {
-			return nil, fmt.Errorf("%s exists, and is not from an unfinished rescue; choose a new --dir", path)
-		}
-		return begunRescue(path)
+	begun, err := begunRescue(path, rescuing)
+	if err != nil {
+		return nil, err
 	}
 	file, err := vouchedCopy(copies, tell)
 	if err != nil {
@@ -56,48 +57,84 @@ func BeginRescue(ctx context.Context, dir string, copies []string, passphrase []
 		return nil, ctx.Err()
 	}
 	file = inEpoch(file, epochs.Chain().Cluster())
-	heir := newOperator(file)
-	key, err := newClientKey(clusterdir.Client(dir, &heir), auth.Identity{Cluster: file.ID, Principal: principal(heir.ID)}, passphrase)
+	var heir config.Client
+	if begun == nil {
+		heir, err = newHeir(dir, file, passphrase)
+	} else {
+		heir, err = earlierHeir(dir, begun, file.ID, passphrase)
+	}
 	if err != nil {
 		return nil, err
 	}
-	heir.Key = key.Public()
 	var clients []config.Client
 	for _, c := range file.Clients {
-		if c.Operator {
-			tell(fmt.Sprintf("client %d, %s, is an operator, and will lose its access", c.ID, c.Name))
-		} else {
+		if !c.Operator {
 			clients = append(clients, c)
+		} else if c != heir { // some replicas may have the begun file
+			tell(fmt.Sprintf("client %d, %s, is an operator, and will lose its access", c.ID, c.Name))
 		}
 	}
 	setClients(file, append(clients, heir))
+	if begun != nil && !reflect.DeepEqual(fsservice.Configuration(begun), fsservice.Configuration(file)) {
+		tell("these copies change " + path + ": a replica that has it already needs it again")
+	}
 	if err := atomicfile.Replace(rescuing, nil, 0o644); err != nil {
 		return nil, err
 	}
 	return file, file.Save(path)
 }
 
-// begunRescue returns the file of an unfinished rescue, if its operator still has a key.
-func begunRescue(path string) (*config.Cluster, error) {
-	file, err := config.Load(path)
+// begunRescue returns the file of an unfinished rescue; nil if there is no file.
+func begunRescue(path, rescuing string) (*config.Cluster, error) {
+	if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if _, err := os.Lstat(rescuing); errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("%s exists, and is not from an unfinished rescue; choose a new --dir", path)
+	}
+	return config.Load(path)
+}
+
+// newHeir makes a rescue's operator, and its key in dir.
+func newHeir(dir string, file *config.Cluster, passphrase []byte) (config.Client, error) {
+	heir := newOperator(file)
+	key, err := newClientKey(clusterdir.Client(dir, &heir), auth.Identity{Cluster: file.ID, Principal: principal(heir.ID)}, passphrase)
 	if err != nil {
-		return nil, err
+		return heir, err
 	}
-	for _, c := range file.Clients {
-		_, err := os.Stat(filepath.Join(clusterdir.Client(filepath.Dir(path), &c), "key"))
-		if c.Operator && err != nil {
-			return nil, fmt.Errorf("looking for the new operator's key: %w; choose a new --dir", err)
-		}
+	heir.Key = key.Public()
+	return heir, nil
+}
+
+// earlierHeir returns the operator of a begun rescue, whom the replicas may obey already. Its key
+// must open, and is sealed if there is a passphrase now.
+func earlierHeir(dir string, begun *config.Cluster, cluster auth.ClusterID, passphrase []byte) (config.Client, error) {
+	i := slices.IndexFunc(begun.Clients, func(c config.Client) bool { return c.Operator })
+	if i < 0 || begun.ID != cluster {
+		return config.Client{}, fmt.Errorf("the rescue in %s has no operator for the cluster of these copies; choose a new --dir", dir)
 	}
-	return file, nil
+	heir := begun.Clients[i]
+	path := filepath.Join(clusterdir.Client(dir, &heir), "key")
+	id, err := auth.ReadKeyFile(path, func() ([]byte, error) { return passphrase, nil })
+	if err != nil {
+		return heir, fmt.Errorf("reading the new operator's key: %w; repeat an earlier --seal, or choose a new --dir", err)
+	}
+	if passphrase == nil || clusterdir.Sealed(path) {
+		return heir, nil
+	}
+	sealed, err := auth.EncodeKeyFile(id, passphrase)
+	if err != nil {
+		return heir, err
+	}
+	return heir, atomicfile.Replace(path, sealed, 0o600)
 }
 
 // newOperator chooses a number and a name at random, because the replicas refuse those that a thief
 // has used. It leaves out the numbers that commands may have given since the file was written.
 func newOperator(file *config.Cluster) config.Client {
-	const first, choices = 10_000, 50_000
+	const choices = 900_000
 	for {
-		id := wire.ClientID(first + rand.N(choices))
+		id := wire.ClientID(fsop.FirstRescuer) + rand.N[wire.ClientID](choices)
 		if !slices.ContainsFunc(file.Clients, func(c config.Client) bool { return c.ID == id }) {
 			return config.Client{ID: id, Name: fmt.Sprint("operator-", id), Operator: true}
 		}

@@ -1,7 +1,10 @@
 package operator
 
 import (
+	"errors"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -10,6 +13,8 @@ import (
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/test/chaintest"
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
+	"bfsd/replica/auth"
 	"bfsd/replica/config"
 )
 
@@ -81,5 +86,47 @@ func TestARescueFindsGatewaysThatHaveLostTheirAccess(t *testing.T) {
 	}
 	if got := formerGateways(policy, []config.Client{{ID: 100}}); len(got) != 1 || got[0] != 103 {
 		t.Errorf("the former gateways are %v, want 103", got)
+	}
+}
+
+func TestARepeatedRescueReadsItsArguments(t *testing.T) {
+	tier.Long(t)
+	t.Chdir(t.TempDir())
+	gone := httptest.NewServer(http.NotFoundHandler())
+	defer gone.Close()
+	options := config.Options{
+		Replicas: []config.Addresses{{Peer: gone.Listener.Addr().String()}},
+		Gateways: []string{"laptop", "desk"}, Operators: []string{"lost"},
+	}
+	file, _, err := config.Generate(options)
+	kit.Must(t, err, file.Save("new.toml"))
+	setClients(file, file.Clients[1:])
+	foreign, _, err := config.Generate(options)
+	kit.Must(t, err, file.Save("old.toml"), foreign.Save("foreign.toml"))
+	begin := func(from string, passphrase []byte) ([]config.Client, error) {
+		_, refusal := BeginRescue(t.Context(), "rescue", []string{from}, passphrase, func(string) {})
+		saved, err := config.Load("rescue/cluster.toml")
+		kit.Must(t, err)
+		return saved.Clients, refusal
+	}
+
+	first, err := begin("old.toml", nil)
+	kit.Must(t, err)
+	for _, from := range []string{"no-such.toml", "foreign.toml"} {
+		got, err := begin(from, nil)
+		if err == nil || !slices.Equal(got, first) {
+			t.Errorf("%s gives %v: %v", from, got, err)
+		}
+	}
+	for _, from := range []string{"new.toml", "rescue/cluster.toml"} {
+		got, err := begin(from, []byte("secret"))
+		kit.Must(t, err)
+		if got[0].Name != "laptop" || !slices.Equal(got[1:], first) {
+			t.Errorf("%s gives %v, want the laptop and %v", from, got, first)
+		}
+	}
+	_, err = begin("new.toml", nil)
+	if !errors.Is(err, auth.ErrPassphraseRequired) {
+		t.Errorf("without the passphrase of the sealed key: %v", err)
 	}
 }

@@ -31,6 +31,7 @@ func (r *incarnation) describe(snapshot replica.Snapshot, s *observe.Status) {
 		}
 	}
 	s.Overruled = fsservice.Overruled(cluster, state)
+	s.Clients = clientStatus(state.Settings())
 	policy := state.Exports()
 	s.OpenNFS = slices.Contains(exports.OpenReplicas(cluster, policy), uint32(r.id))
 	certified := exports.Certified(policy)
@@ -44,6 +45,31 @@ func (r *incarnation) describe(snapshot replica.Snapshot, s *observe.Status) {
 	if ledger := fsservice.LedgerOf(state); s.Epoch != nil && ledger.Planned(s.Epoch.Number) != nil {
 		describePlan(ledger, r.node.Transport().Stats().Peers, s)
 	}
+}
+
+// clientStatus summarises the settings, which may be nil.
+func clientStatus(settings *fsstate.Settings) *observe.ClientStatus {
+	if settings == nil {
+		return nil
+	}
+	add := func(list []uint32, id fsstate.FrontEnd) []uint32 {
+		list = append(list, uint32(id))
+		return list[max(0, len(list)-observe.GatewaysMax):]
+	}
+	s := &observe.ClientStatus{Highest: uint32(settings.Highest)}
+	taken := fsstate.Settings{Members: settings.Taken.Members}
+	for _, m := range settings.Members {
+		if m.Operator {
+			s.Operators = add(s.Operators, m.ID)
+		}
+		if taken.Member(m.ID) != nil {
+			s.Configured = add(s.Configured, m.ID)
+		}
+	}
+	for _, id := range settings.Removed {
+		s.Removed = add(s.Removed, id)
+	}
+	return s
 }
 
 // describePlan adds a ledger's plan to a status, and which of the linked gateways would refuse it.

@@ -7,6 +7,7 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/internal/fsclient"
+	"bfsd/internal/fsop"
 	"bfsd/internal/fsservice"
 	"bfsd/replica"
 	"bfsd/replica/config"
@@ -33,19 +34,35 @@ func takeNewRules(ctx context.Context, service *fsservice.Service, front fsclien
 	}
 }
 
+const outdatedFile = "this cluster.toml does not count, because it has a former operator: install the present operator's file"
+
 // voteForSettings votes for the contents of this replica's cluster.toml until the replicated state
 // has recorded the vote. The state takes over what a quorum of replicas voted for. A replica votes
 // at each start, even if its file is in force: its last vote may have been for another file, and
 // the state keeps it until the replica votes again.
 func voteForSettings(ctx context.Context, cluster *config.Cluster, service *fsservice.Service, front fsclient.Invoker, log *slog.Logger) {
+	file := fsservice.Configuration(cluster)
 	for pause(ctx, settingsRetry) {
 		if !service.KnowsSettings() {
 			continue
 		}
-		r, err := execute[*fsstate.VoteSettingsResult](ctx, front, &fsstate.VoteSettings{Configuration: fsservice.Configuration(cluster)})
+		// Earlier rules would take an outdated file, and an upgrade is when one gets installed.
+		if fsstate.Rules(service.Rules()) < fsop.RulesRevoked {
+			now, err := execute[*fsstate.GetSettingsResult](ctx, front, &fsstate.GetSettings{})
+			if err != nil {
+				continue
+			}
+			if fsop.FormerOperator(&now.Settings, file.Members) != nil {
+				log.Error(outdatedFile)
+				return
+			}
+		}
+		r, err := execute[*fsstate.VoteSettingsResult](ctx, front, &fsstate.VoteSettings{Configuration: file})
 		switch {
 		case err != nil:
 			continue // no answer: try again
+		case r.Status == fsstate.ESTALE:
+			log.Error(outdatedFile)
 		case r.Status != fsstate.OK:
 			log.Error("the replicas refuse the clients in this cluster.toml: two may have the same name", "status", r.Status)
 		case !r.Taken:

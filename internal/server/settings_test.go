@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"bfsd/fsstate"
+	"bfsd/internal/fsop"
 	"bfsd/internal/fsservice"
+	"bfsd/replica/auth"
 	"bfsd/replica/config"
 	"bfsd/replica/wire"
 )
@@ -62,6 +64,28 @@ func TestAFileThatWasTakenBackHasNoVote(t *testing.T) {
 		run(1, &tried)
 		if got := fs.Settings(); got.Version != 2 || len(got.Members) != len(tried.Clients) {
 			t.Errorf("three replicas' file did not become the cluster's: %d clients, version %d", len(got.Members), got.Version)
+		}
+	})
+}
+
+// The upgrade from release 0.7 installs the file from before a rescue, while the old rules hold.
+func TestAnUpgradeDoesNotUndoARescue(t *testing.T) {
+	old, _, err := config.Generate(config.Options{Replicas: []config.Addresses{{Peer: "127.0.0.1:1001"}}, Operators: []string{"stolen"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	rescued := *old
+	rescued.Clients = []config.Client{{ID: 12_345, Name: "heir", Operator: true, Key: auth.GenerateKey().Public()}}
+	synctest.Test(t, func(t *testing.T) {
+		c := fsservice.FirstConfig(old)
+		c.Rules = fsop.RulesRevoked - 1
+		fs := fsstate.New(c)
+		service := fsservice.New(fs, time.Hour)
+		for _, file := range []*config.Cluster{old, &rescued, old} {
+			voteForSettings(t.Context(), file, service, ownFront{service, 0}, slog.New(slog.DiscardHandler))
+		}
+		if got := fs.Settings().Members; len(got) != 1 || got[0].Name != "heir" {
+			t.Errorf("the clients are %+v", got)
 		}
 	})
 }

@@ -32,6 +32,8 @@ type Status struct {
 
 	Keys *KeyStatus `json:"keys,omitempty"` // nil while all clients have their configured keys
 
+	Clients *ClientStatus `json:"clients,omitempty"` // nil from releases before 0.8, and until the state lists them
+
 	Rules *RulesStatus `json:"rules,omitempty"` // nil while the replica starts
 
 	Overruled []string `json:"overruled,omitempty"` // settings in its cluster.toml that the replicated state overrides
@@ -117,6 +119,15 @@ type KeyStatus struct {
 	Version  uint64   `json:"version"`  // number of executed orders
 	Replaced int      `json:"replaced"` // number of clients with a replaced key
 	Outdated []uint32 `json:"outdated"` // of these, the clients whose key in this replica's cluster.toml is obsolete
+}
+
+// ClientStatus has the numbers of clients by which an outdated cluster.toml is recognised. Each list
+// has its last GatewaysMax entries at most.
+type ClientStatus struct {
+	Operators  []uint32 `json:"operators"`
+	Configured []uint32 `json:"configured"` // by the replicas' files: a file that lacks one ends its access
+	Removed    []uint32 `json:"removed,omitempty"`
+	Highest    uint32   `json:"highest"` // ever given
 }
 
 // RulesStatus reports the version of the service's rules.

@@ -98,8 +98,8 @@ func (t *Table) memberMayHave(member fsop.FrontEnd, key []byte) fsop.Status {
 // order added stays although no file has it, and one that an order removed stays away although
 // files still have it. Operators that orders added are the exception: they go when the files get
 // other operators. That is how the owner of the machines revokes a stolen operator's key.
-func take(s *fsop.Settings, c fsop.Configuration, keys fsop.MemberKeys) {
-	others := !slices.EqualFunc(operators(s.Taken.Members), operators(c.Members), sameMember)
+func (t *Table) take(s *fsop.Settings, c fsop.Configuration) {
+	others := t.hasOtherOperators(s, c)
 	s.Removed = slices.Clone(s.Removed)
 	next := make([]fsop.Member, 0, len(c.Members))
 	for _, m := range s.Members {
@@ -107,7 +107,7 @@ func take(s *fsop.Settings, c fsop.Configuration, keys fsop.MemberKeys) {
 		_, now := fsop.SearchMember(c.Members, m.ID)
 		if now || !before && (!m.Operator || !others) {
 			next = append(next, m)
-		} else if _, ordered := keys(m.ID); ordered {
+		} else if _, ordered := t.roster.Key(m.ID); ordered || t.super.Rules >= fsop.RulesRevoked {
 			s.Removed = append(s.Removed, m.ID)
 		}
 	}
@@ -125,10 +125,25 @@ func take(s *fsop.Settings, c fsop.Configuration, keys fsop.MemberKeys) {
 			if taken {
 				m.Name = next[at].Name
 			}
-			next[at] = m
+			next[at] = t.roster.withoutRevoked(m, next[at])
 		}
 	}
 	s.Members, s.Taken = next, c
+}
+
+// hasOtherOperators reports whether c changes the operators of the configuration taken before. It
+// is no change if c only repeats orders that have added an operator or replaced its key.
+func (t *Table) hasOtherOperators(s *fsop.Settings, c fsop.Configuration) bool {
+	before, now := operators(s.Taken.Members), operators(c.Members)
+	if t.super.Rules >= fsop.RulesRevoked {
+		before = operators(normal(s.Taken, t.roster.Key).Members)
+		now = slices.DeleteFunc(now, func(m fsop.Member) bool {
+			_, taken := fsop.SearchMember(before, m.ID)
+			added := s.Member(m.ID)
+			return !taken && added != nil && added.Operator && bytes.Equal(m.Key, t.roster.KeyOf(added))
+		})
+	}
+	return !slices.EqualFunc(before, now, sameMember)
 }
 
 func operators(members []fsop.Member) []fsop.Member {

@@ -101,14 +101,24 @@ func (t *Table) VoteSettings(via fsop.FrontEnd, a *fsop.VoteSettings) *fsop.Vote
 		t.storeParts(voteOf(via), nil)
 		return r
 	}
+	remembers := t.super.Rules >= fsop.RulesRevoked
+	if remembers && t.roster.FormerOperator(a.Configuration.Members) != nil {
+		t.storeParts(voteOf(via), nil)
+		r.Status = fsop.ESTALE
+		return r
+	}
 	t.storeParts(voteOf(via), vote)
 	if t.votesFor(sum) <= 2*((t.Replicas-1)/3) {
 		return r
 	}
 	next.Version++
-	take(next, configured, t.roster.Key)
+	before := next.Members
+	t.take(next, configured)
 	if r.Status = t.storeSettings(next); r.Status != fsop.OK {
 		return r
+	}
+	if remembers {
+		t.recordRevoked(before)
 	}
 	if !next.Resized.Bytes && t.super.LimitsFit(configured.MaxBytes, 0) {
 		t.super.SetLimits(configured.MaxBytes, 0)

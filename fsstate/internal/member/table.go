@@ -9,6 +9,7 @@ import (
 // Roster is what the table keeps in memory. It is comparable, and what it points to is immutable.
 type Roster struct {
 	keys     *memberKeys
+	revoked  grants
 	Settings *fsop.Settings // nil while the state has none
 	Ledger   fsop.Ledger    // likewise
 	epoch    uint64         // for which Room was computed
@@ -23,6 +24,10 @@ func Load(r tree.Reader, s *layout.Super, c *Config) (m Roster, err error) {
 	if err == nil {
 		m.Ledger, err = c.loadLedger(r)
 	}
+	if err != nil {
+		return m, err
+	}
+	m.revoked, err = loadRevoked(r)
 	m.epoch, s.Room = c.Epoch, countRoom(r, c.Replicas)
 	return m, err
 }
@@ -113,7 +118,7 @@ func (ro *Roster) Admits(via fsop.FrontEnd) bool {
 // Check reports pairs that Load does not read. That has verified the others.
 func Check(r tree.Reader, report layout.Report) {
 	report.Stray(r, roomKey(fsop.FirstGateway), settingsKey(0))
-	report.Stray(r, settingsKey(ledgerPart+fsop.SettingsParts), settingsKey(settingsVotes))
+	report.Stray(r, settingsKey(revokedPart+fsop.SettingsParts), settingsKey(settingsVotes))
 	report.Stray(r, settingsKey(voteOf(fsop.FirstGateway)), memberRecordKey(0))
 	report.Stray(r, tree.Key{Hi: layout.MemberTag, Lo: 1 << 32}, tree.Key{Hi: layout.PolicyTag})
 }

@@ -1,0 +1,111 @@
+package fsstate
+
+import (
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"bfsd/internal/fsop"
+)
+
+// afterFiles returns a state that has taken files by some rules, and then restarted with the newest.
+func afterFiles(t *testing.T, rules Rules, files ...Configuration) *FS {
+	t.Helper()
+	fs := withoutSettings(rules)
+	for _, file := range files {
+		vote(t, fs, file, 0, 1, 2)
+	}
+	fs.Raise(RulesNewest)
+	return reloaded(t, fs)
+}
+
+// wantSameMembers gives all replicas a file, which must change no member.
+func wantSameMembers(t *testing.T, fs *FS, file Configuration, want Status) {
+	t.Helper()
+	before := fs.Settings().Members
+	for via := range FrontEnd(4) {
+		r := executed[*VoteSettingsResult](t, fs, via, &VoteSettings{Configuration: file})
+		if r.Status != want {
+			t.Errorf("replica %d gets status %d, want %d", via, r.Status, want)
+		}
+	}
+	if diff := cmp.Diff(before, fs.Settings().Members); diff != "" {
+		t.Errorf("the members (-before +after):\n%s", diff)
+	}
+}
+
+func TestAnOldFileUndoesNoRescue(t *testing.T) {
+	for rules, first := range map[Rules]FrontEnd{fsop.RulesRevoked - 1: 10_000, fsop.RulesRevoked: fsop.FirstRescuer} {
+		once, twice := with(gateway, rescueAs(first+9, "heir")), with(gateway, rescueAs(first+5, "next"))
+		fs := afterFiles(t, rules, configured, once, twice)
+		wantSameMembers(t, fs, configured, ESTALE)
+		wantSameMembers(t, fs, once, ESTALE)
+
+		// A thief cannot use up the numbers of the next rescue.
+		order := &SettingsOrder{Replaces: 3, Add: []Member{rescueAs(NoFrontEnd-1, "thief")}}
+		if r := orderSettings(t, fs, "knext", order); r.Status != OK {
+			t.Fatalf("%+v", r)
+		}
+		last := with(gateway, rescueAs(fsop.FirstRescuer, "last"))
+		vote(t, fs, last, 0, 1, 2)
+		if diff := cmp.Diff(last.Members, fs.Settings().Members); diff != "" {
+			t.Errorf("after another rescue (-want +got):\n%s", diff)
+		}
+	}
+}
+
+func TestAnOldFileRestoresNothingThatAFileHasEnded(t *testing.T) {
+	backup := Member{ID: 101, Name: "backup", Backup: true, Key: []byte("k101")}
+	old := with(gateway, backup, operator, rescue)
+	renewed := func(m Member) Member {
+		m.Key = []byte("new key")
+		return m
+	}
+	demoted := func(m Member) Member { return Member{ID: m.ID, Name: m.Name, Key: m.Key} }
+	for name, tc := range map[string]struct {
+		file Configuration
+		want Status
+	}{
+		"a gateway":          {with(backup, operator, rescue), OK},
+		"a backup client":    {with(gateway, operator, rescue), OK},
+		"an operator":        {with(gateway, backup, rescue), ESTALE},
+		"a gateway's key":    {with(renewed(gateway), backup, operator, rescue), OK},
+		"an operator's key":  {with(gateway, backup, renewed(operator), rescue), ESTALE},
+		"the role of backup": {with(gateway, demoted(backup), operator, rescue), OK},
+		"an operator's role": {with(gateway, backup, demoted(operator), rescue), ESTALE},
+	} {
+		t.Run(name, func(t *testing.T) {
+			fs := afterFiles(t, RulesNewest, old, tc.file)
+			wantSameMembers(t, fs, old, tc.want)
+			wantSameMembers(t, fs, tc.file, OK)
+
+			// A rescue works even from the old file.
+			vote(t, fs, with(gateway, backup, rescueAs(fsop.FirstRescuer, "heir")), 0, 1, 2)
+			if keyInForce(fs, fsop.FirstRescuer) == "" || keyInForce(fs, rescue.ID) != "" {
+				t.Errorf("after a rescue the members are %+v", fs.Settings().Members)
+			}
+		})
+	}
+}
+
+func TestAFileThatIsOlderThanACommandDropsNoOperator(t *testing.T) {
+	fs := afterFiles(t, RulesNewest, configured)
+	added := orderSettings(t, fs, "k102", &SettingsOrder{Replaces: 1, Add: []Member{rescue, rescueAs(104, "newest")}})
+	replaced := keyOrder(t, fs, "k102", 102, 1, "new key")
+	if added.Status != OK || replaced.Status != OK {
+		t.Fatalf("%+v, %+v", added, replaced)
+	}
+	vote(t, fs, with(gateway, operator, rescue), 0, 1, 2)
+	if keyInForce(fs, 104) == "" {
+		t.Fatal("the newest operator is gone")
+	}
+
+	removed := orderSettings(t, fs, "k103", &SettingsOrder{Replaces: 3, Remove: []FrontEnd{102}})
+	if removed.Status != OK {
+		t.Fatalf("%+v", removed)
+	}
+	wantSameMembers(t, fs, configured, ESTALE) // it would leave no operator
+	edited := with(gateway, operator, rescue)
+	edited.MaxInodes++
+	wantSameMembers(t, fs, edited, OK)
+}
