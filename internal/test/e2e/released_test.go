@@ -26,6 +26,7 @@ import (
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 	"bfsd/nfs/nfs3"
+	"bfsd/replica/config"
 )
 
 // testdata/released/README.md says what each release has left for these tests.
@@ -259,6 +260,16 @@ func (r release) compareHistory(t *testing.T, s *harness.Site, file string) {
 	}
 }
 
+// isCopiedTo reports whether a cluster.toml is of the release's own cluster.
+func (r release) isCopiedTo(t *testing.T, file string) bool {
+	t.Helper()
+	then, err := config.Load(filepath.Join(r.dir, "cluster.toml"))
+	kit.Must(t, err)
+	now, err := config.Load(file)
+	kit.Must(t, err)
+	return now.ID == then.ID
+}
+
 // changesIn parses the output of bfsd log --json, whose times are in the local zone.
 func changesIn(t *testing.T, lines string) (changes []map[string]any) {
 	t.Helper()
@@ -276,6 +287,11 @@ func changesIn(t *testing.T, lines string) (changes []map[string]any) {
 // compareMachines uses the release's certificates at its gateway "second".
 func compareMachines(t *testing.T, c *cluster) {
 	t.Helper()
+	policy := c.bfsd("export-policy show")
+	if !strings.Contains(policy, "'desk'") { // the data of 0.7 have only its certificate
+		policy += "\n[[export]]\npath = '/docs'\nfront_ends = ['second']\nmachines = ['desk']\n"
+		c.bfsd("export-policy set", kit.Write(t, filepath.Join(t.TempDir(), "policy.toml"), policy, 0o644))
+	}
 	c.bfsd("export-policy close --front-end second") // the release's other exports admit everybody
 	c.nfs = c.Addr(harness.FreePort(t))
 	c.startGateway(hub)
@@ -303,7 +319,9 @@ func (r release) compare(t *testing.T, s *harness.Site, dir string) {
 	_, addr := harness.StartUp(s, dir)
 	root, c := s.MountLibrary(addr)
 	r.compareFiles(t, c, root, "listing.txt")
-	r.compareHistory(t, s, file)
+	if r.isCopiedTo(t, file) { // an import begins a new history
+		r.compareHistory(t, s, file)
+	}
 	if then, now := r.file(t, "policy.toml"), s.Run("export-policy", "show", "--config", file); !strings.Contains(now, then) {
 		t.Errorf("the exports are\n%s\nand were\n%s", now, then)
 	}
