@@ -82,6 +82,9 @@ func TestARescueBesideADeadMachine(t *testing.T) {
 
 	r.do("cp cluster.toml ../bfsd")
 	r.do(fmt.Sprintf(restart, "0 1 2"))
+	r.do("cp /root/lost/cluster.toml ../bfsd")
+	r.fail("../bfsd/install replica 0 2>/root/said")
+	r.do("grep 'from before a rescue' /root/said && cmp cluster.toml /etc/bfsd/cluster.toml")
 	r.do("bfsd key replace --member gateway")
 	r.do("bfsd gateway remove gateway")
 	r.await("bfsd status >/root/said && ! grep 'outdated keys' /root/said")
