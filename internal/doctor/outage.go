@@ -41,7 +41,7 @@ func (s Report) strandedAdvice(cluster *config.Cluster) string {
 	}
 	empty := s.where(func(r *Replica) bool { return slices.ContainsFunc(r.Damage, lacksGenesis) })
 	if len(empty) == len(s.Replicas) {
-		return "All replicas began empty. " + undoAdvice + " " + forgottenGenesis + " Otherwise see docs/recovery.md#everything-is-lost."
+		return "All replicas began empty. " + forgottenGenesis + " Otherwise: " + undoAdvice + " If they are lost, see docs/recovery.md#everything-is-lost."
 	}
 	cause := fmt.Sprintf("If this lasts, %s have lost data, and too few others are left for them to rejoin. ", numbered(ids))
 	if len(empty) > 0 && len(ids) == s.up() { // a stopped one may still have the files

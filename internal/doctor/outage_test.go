@@ -35,7 +35,7 @@ func TestAnOutageHasAWayOut(t *testing.T) {
 		{"and a third replica is off", func(p *patient) { p.keepLinks(3); p.stop(3) }, rescue, "Stop no replica"},
 		{"there were no stores", func(p *patient) { p.x.cluster.Durability = config.Memory }, "#everything-is-lost", rescue},
 		{"two stores of a restored cluster are lost", func(p *patient) { p.beginEmpty(2) }, rescue, "smartctl"},
-		{"a restore lacks its genesis", func(p *patient) { p.beginEmpty(4) }, "All replicas began empty", rescue},
+		{"a restore lacks its genesis", func(p *patient) { p.beginEmpty(4) }, "All replicas began empty. " + forgottenGenesis, rescue},
 		{"and one is stopped for the cure", func(p *patient) {
 			p.beginEmpty(3)
 			p.keepLinks(3)
