@@ -95,6 +95,23 @@ func TestARescueBesideADeadMachine(t *testing.T) {
 	}
 }
 
+func TestInstallDropsAnOperatorOnlyOnRequest(t *testing.T) {
+	tier.Long(t)
+	r := newRescuer(t)
+	r.do("bfsd wait")
+	r.do("cp cluster.toml old.toml")
+	r.do("bfsd gateway add second --operator")
+	r.do("cp cluster.toml ../bfsd")
+	r.do("for i in 0 1 2; do ../bfsd/install replica $i; bfsd wait; done")
+	r.await("bfsd doctor --config old.toml >/root/said; grep 'would drop the operators 103' /root/said")
+
+	r.do("cp old.toml ../bfsd/cluster.toml")
+	r.fail("../bfsd/install replica 0 2>/root/said")
+	r.do("cmp cluster.toml /etc/bfsd/cluster.toml")
+	r.do("sed -n 's/^If you mean that: //p' /root/said | sh -e")
+	r.do("cmp old.toml /etc/bfsd/cluster.toml")
+}
+
 // Alerts and messages name pages and headings that exist.
 func TestAdviceNamesPagesThatExist(t *testing.T) {
 	reference := regexp.MustCompile(`(docs/[a-z]+\.md)(?:#([a-z0-9-]+))?`)

@@ -40,21 +40,41 @@ func TestAnOldFileUndoesNoRescue(t *testing.T) {
 		fs := afterFiles(t, rules, configured, once, twice)
 		wantSameMembers(t, fs, configured, ESTALE)
 		wantSameMembers(t, fs, once, ESTALE)
+		wantSameMembers(t, fs, with(gateway, operator, rescueAs(first+5, "next")), ESTALE)
 
 		// A thief cannot use up the numbers of the next rescue.
 		order := &SettingsOrder{Replaces: 3, Add: []Member{rescueAs(NoFrontEnd-1, "thief")}}
 		if r := orderSettings(t, fs, "knext", order); r.Status != OK {
 			t.Fatalf("%+v", r)
 		}
-		last := with(gateway, rescueAs(fsop.FirstRescuer, "last"))
-		vote(t, fs, last, 0, 1, 2)
-		if diff := cmp.Diff(last.Members, fs.Settings().Members); diff != "" {
-			t.Errorf("after another rescue (-want +got):\n%s", diff)
-		}
+		wantMembersOf(t, fs, with(gateway, rescueAs(fsop.FirstRescuer, "last")))
 	}
 }
 
-func TestAnOldFileRestoresNothingThatAFileHasEnded(t *testing.T) {
+// wantMembersOf gives a quorum a file, whose members must then be in force.
+func wantMembersOf(t *testing.T, fs *FS, file Configuration) {
+	t.Helper()
+	vote(t, fs, file, 0, 1, 2)
+	if diff := cmp.Diff(file.Members, fs.Settings().Members); diff != "" {
+		t.Errorf("the members (-want +got):\n%s", diff)
+	}
+}
+
+func TestAFileAddsAnOperatorOnlyWithANewNumber(t *testing.T) {
+	both := with(gateway, operator, rescue)
+	fs := afterFiles(t, fsop.RulesRevoked-1, both, with(gateway, rescue))
+	wantSameMembers(t, fs, both, ESTALE)
+	wantMembersOf(t, fs, with(gateway, rescue, rescueAs(104, "new")))
+}
+
+func TestNoFileDropsTheLastOperator(t *testing.T) {
+	fs := afterFiles(t, RulesNewest, with(gateway))
+	wantMembersOf(t, fs, with(gateway, Member{ID: 101, Name: "later", Key: []byte("k101")}))
+	wantMembersOf(t, fs, with(gateway, rescueAs(fsop.FirstRescuer, "heir")))
+	wantSameMembers(t, fs, with(gateway), ESTALE)
+}
+
+func TestFilesRevokeOnlyOperatorsForGood(t *testing.T) {
 	backup := Member{ID: 101, Name: "backup", Backup: true, Key: []byte("k101")}
 	old := with(gateway, backup, operator, rescue)
 	renewed := func(m Member) Member {
@@ -76,8 +96,12 @@ func TestAnOldFileRestoresNothingThatAFileHasEnded(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			fs := afterFiles(t, RulesNewest, old, tc.file)
-			wantSameMembers(t, fs, old, tc.want)
-			wantSameMembers(t, fs, tc.file, OK)
+			if tc.want == OK {
+				wantMembersOf(t, fs, old)
+			} else {
+				wantSameMembers(t, fs, old, tc.want)
+			}
+			wantMembersOf(t, fs, tc.file)
 
 			// A rescue works even from the old file.
 			vote(t, fs, with(gateway, backup, rescueAs(fsop.FirstRescuer, "heir")), 0, 1, 2)

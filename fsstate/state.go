@@ -83,19 +83,8 @@ func (fs *FS) Settings() *Settings { return fs.state.Settings }
 // Settings is FS.Settings for the frozen state.
 func (s *Snapshot) Settings() *Settings { return s.state.Settings }
 
-// Revoked returns the entries of a cluster.toml whose number, key or role no file can restore. If
-// former is not nil, the whole file is refused because of that operator.
-func (s *Snapshot) Revoked(file []Member) (entries []Member, former *Member) {
-	if s.state.Settings == nil {
-		return nil, nil
-	}
-	for _, m := range file {
-		if s.state.Revoked(m) {
-			entries = append(entries, m)
-		}
-	}
-	return entries, s.state.FormerOperator(file)
-}
+// FormerOperator returns the entry for which a whole cluster.toml is refused; nil if it has none.
+func (s *Snapshot) FormerOperator(file []Member) *Member { return s.state.FormerOperator(file) }
 
 // SettingsVotes returns how many of the replicas have a vote that was not taken over.
 func (s *Snapshot) SettingsVotes(replicas int) (votes int) {

@@ -14,20 +14,27 @@ import (
 
 // outdatedFile compares the clients in the examined cluster.toml with those that f+1 replicas report.
 func (x *examination) outdatedFile(all Report) {
-	former := all.vouchedClients(x.file, formerOperators)
-	if len(former) > 0 {
-		x.find(Wrong, "configuration", "Install it nowhere. Replace it with the file of the present operator: after a rescue, that is in the rescue's directory.",
+	// Other machines have no use for the entries of later clients, and give their file to nobody.
+	forReplicas := x.ID != nil || x.besideOperator()
+	former := all.vouchedClients(x.file, formerOperator)
+	dropped := all.vouchedClients(x.file, droppedOperators)
+	if len(former) > 0 && (forReplicas || len(dropped) > 0) {
+		x.find(Wrong, "configuration", "Install it nowhere. Replace it with the file of the present operator: after a rescue, that is in the rescue's directory. "+
+			"A new operator needs a higher id than any client has had.",
 			"%s is outdated: its operator %s has lost its access", x.Config, listed(former))
 		return
 	}
-	// Other machines have no use for the entries of later clients, and give their file to nobody.
+	const advice = "Unless you mean that, it is outdated: copy their [[client]] entries from the newest cluster.toml, such as a replica's."
+	if forReplicas && len(dropped) > 0 && !isRescue(x.file, all.vouchedClients(x.file, newOperators)) {
+		x.find(Warning, "configuration", advice, "%s would drop the operators %s for good", x.Config, listed(dropped))
+	}
 	if !x.besideOperator() {
 		return
 	}
 	lacking := all.vouchedClients(x.file, lackingClients)
 	if len(lacking) > 0 {
-		x.find(Warning, "configuration", "Unless you mean that, it is outdated: copy their [[client]] entries from a replica's cluster.toml.",
-			"%s lacks the clients %s, which lose their access for good once %d replicas have it", x.Config, listed(lacking), x.cluster.Quorum())
+		x.find(Warning, "configuration", advice,
+			"%s lacks the clients %s, which lose their access once %d replicas have it", x.Config, listed(lacking), x.cluster.Quorum())
 	}
 }
 
@@ -48,22 +55,58 @@ func (s Report) vouchedClients(file *config.Cluster, pick func(*config.Cluster, 
 	return slices.Sorted(maps.Keys(votes))
 }
 
-// formerOperators lists those of a file that is older than a rescue.
-func formerOperators(file *config.Cluster, now *observe.ClientStatus) (ids []uint32) {
-	isOperator := func(id uint32) bool { return slices.Contains(now.Operators, id) }
-	if !slices.ContainsFunc(lackingClients(file, now), isOperator) {
-		return nil
-	}
+// formerOperator lists the operator, if any, for whose number the replicas refuse a file.
+func formerOperator(file *config.Cluster, now *observe.ClientStatus) []uint32 {
 	settings := fsop.Settings{Highest: fsop.FrontEnd(now.Highest)}
+	settings.Members = asMembers(slices.Concat(now.Operators, now.Configured, now.Added), false)
+	settings.Taken.Members = asMembers(now.Appointed, true)
 	for _, id := range now.Removed {
 		settings.Removed = append(settings.Removed, fsop.FrontEnd(id))
 	}
+	former := fsop.FormerOperator(&settings, asMembers(operatorsOf(file), true))
+	if former == nil {
+		return nil
+	}
+	return []uint32{uint32(former.ID)}
+}
+
+func asMembers(ids []uint32, operator bool) (members []fsop.Member) {
+	for _, id := range slices.Sorted(slices.Values(ids)) {
+		members = append(members, fsop.Member{ID: fsop.FrontEnd(id), Operator: operator})
+	}
+	return members
+}
+
+// droppedOperators lists the operators in force that a file would end. Those that commands have
+// added stay while the file has the same operators as the replicas' files.
+func droppedOperators(file *config.Cluster, now *observe.ClientStatus) []uint32 {
+	inFile := operatorsOf(file)
+	if len(except(now.Appointed, inFile)) == 0 && len(newOperators(file, now)) == 0 {
+		return nil
+	}
+	return except(now.Operators, inFile)
+}
+
+func newOperators(file *config.Cluster, now *observe.ClientStatus) []uint32 {
+	return except(operatorsOf(file), slices.Concat(now.Operators, now.Appointed))
+}
+
+// isRescue reports whether a file has a single operator, which is new and has a rescue's number.
+func isRescue(file *config.Cluster, fresh []uint32) bool {
+	return len(operatorsOf(file)) == 1 && len(fresh) == 1 && fsop.FrontEnd(fresh[0]) >= fsop.FirstRescuer
+}
+
+func operatorsOf(file *config.Cluster) (ids []uint32) {
 	for _, c := range file.Clients {
-		if c.Operator && !isOperator(uint32(c.ID)) && fsop.Spent(&settings, fsop.FrontEnd(c.ID)) {
+		if c.Operator {
 			ids = append(ids, uint32(c.ID))
 		}
 	}
 	return ids
+}
+
+func except(ids, others []uint32) []uint32 {
+	return slices.DeleteFunc(slices.Clone(ids), func(id uint32) bool { return slices.Contains(others, id) })
 }
 
 func lackingClients(file *config.Cluster, now *observe.ClientStatus) []uint32 {

@@ -173,7 +173,7 @@ const RulesACL Rules = 5
 // gateways that know only that version keep their caches.
 const RulesFill Rules = 6
 
-// RulesRevoked is the version from which no cluster.toml restores a client, key or role that
-// another has ended, and one with a former operator gets no vote (member/revoked.go). Caches are
-// not concerned, so Fill reports RulesFill, and gateways that know only that version keep theirs.
+// RulesRevoked is the version from which a cluster.toml gets no vote if it has a former operator,
+// or would leave none (member/revoked.go). Caches are not concerned, so Fill reports RulesFill, and
+// gateways that know only that version keep theirs.
 const RulesRevoked Rules = 7

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"bfsd/fsstate"
+	"bfsd/internal/fsop"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
 	"bfsd/replica/wire"
@@ -127,9 +128,13 @@ func Overruled(cluster *config.Cluster, state *fsstate.Snapshot) (overruled []st
 		}
 	}
 	file := Configuration(cluster)
-	revoked, former := state.Revoked(file.Members)
+	former := state.FormerOperator(file.Members)
 	if former != nil {
 		tell("the whole file is outdated: client %d, %s, has the number or key of a former operator; %s", former.ID, former.Name, afterRescue)
+		return overruled
+	}
+	if fsop.LacksOperators(now, file.Members) {
+		tell("the whole file is outdated: it has no operator; %s", afterRescue)
 		return overruled
 	}
 	if file.Protocol != now.Taken.Protocol {
@@ -146,9 +151,8 @@ func Overruled(cluster *config.Cluster, state *fsstate.Snapshot) (overruled []st
 	for i := range file.Members {
 		c := &file.Members[i]
 		before := taken.Member(c.ID)
-		isRevoked := slices.ContainsFunc(revoked, func(m fsstate.Member) bool { return m.ID == c.ID })
-		if isRevoked && (before == nil || now.Member(c.ID) != nil) {
-			tell("client %d, %s: its number, key or role is revoked, and no file restores that; bfsd gateway add adds a new client", c.ID, c.Name)
+		if before == nil && slices.Contains(now.Removed, c.ID) {
+			tell("client %d, %s: its number is revoked, and no file restores that; bfsd gateway add adds a new client", c.ID, c.Name)
 			continue
 		}
 		if before != nil && sameRole(c, before) {

@@ -52,7 +52,7 @@ func TestLinesThatDoNotCountAreTold(t *testing.T) {
 		"the protocol": {func(c *config.Cluster) { c.Tunables.BatchRequests++ }, "[tunables]"},
 		"a right":      {func(c *config.Cluster) { c.Clients[0].Operator = true }, "g1"},
 		"a new client": {func(c *config.Cluster) { c.Clients = append(c.Clients, config.Client{ID: 150, Name: "new"}) }, "client 150, new"},
-		"no operator":  {func(c *config.Cluster) { c.Clients = c.Clients[:1] }, "such a file; for a rescue, every replica needs"},
+		"no operator":  {func(c *config.Cluster) { c.Clients = c.Clients[:1] }, "it has no operator; for a rescue, every replica needs"},
 		"no gateway":   {func(c *config.Cluster) { c.Clients = c.Clients[1:] }, "is missing: it loses its access once 3 replicas have such a file; put it back"},
 	} {
 		edited := *cluster
@@ -77,13 +77,11 @@ func TestARevokedKeyInAFileIsTold(t *testing.T) {
 	old, _, s, fs := settledCluster(t)
 	renewed := *old
 	renewed.Clients = append([]config.Client(nil), old.Clients...)
-	for i, want := range []string{"g1: its number, key or role is revoked", "the whole file is outdated"} {
-		renewed.Clients[i].Key = auth.GenerateKey().Public()
-		agree(s, &renewed)
-		agree(s, old)
-		if told := Overruled(old, fs.Snapshot()); len(told) != 1 || !strings.Contains(told[0], want) {
-			t.Errorf("got %q, want %q", told, want)
-		}
+	renewed.Clients[1].Key = auth.GenerateKey().Public()
+	agree(s, &renewed)
+	agree(s, old)
+	if told := Overruled(old, fs.Snapshot()); len(told) != 1 || !strings.Contains(told[0], "key of a former operator") {
+		t.Errorf("got %q", told)
 	}
 }
 

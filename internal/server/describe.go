@@ -64,6 +64,13 @@ func clientStatus(settings *fsstate.Settings) *observe.ClientStatus {
 		}
 		if taken.Member(m.ID) != nil {
 			s.Configured = add(s.Configured, m.ID)
+		} else {
+			s.Added = add(s.Added, m.ID)
+		}
+	}
+	for _, m := range taken.Members {
+		if m.Operator {
+			s.Appointed = add(s.Appointed, m.ID)
 		}
 	}
 	for _, id := range settings.Removed {

@@ -34,7 +34,7 @@ func takeNewRules(ctx context.Context, service *fsservice.Service, front fsclien
 	}
 }
 
-const outdatedFile = "this cluster.toml does not count, because it has a former operator: install the present operator's file"
+const outdatedFile = "this cluster.toml does not count, because it has a former operator or would leave none: install the present operator's file"
 
 // voteForSettings votes for the contents of this replica's cluster.toml until the replicated state
 // has recorded the vote. The state takes over what a quorum of replicas voted for. A replica votes
@@ -52,7 +52,7 @@ func voteForSettings(ctx context.Context, cluster *config.Cluster, service *fsse
 			if err != nil {
 				continue
 			}
-			if fsop.FormerOperator(&now.Settings, file.Members) != nil {
+			if fsop.FormerOperator(&now.Settings, file.Members) != nil || fsop.LacksOperators(&now.Settings, file.Members) {
 				log.Error(outdatedFile)
 				return
 			}

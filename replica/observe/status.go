@@ -125,7 +125,9 @@ type KeyStatus struct {
 // has its last GatewaysMax entries at most.
 type ClientStatus struct {
 	Operators  []uint32 `json:"operators"`
-	Configured []uint32 `json:"configured"` // by the replicas' files: a file that lacks one ends its access
+	Configured []uint32 `json:"configured"`          // by the replicas' files: a file that lacks one ends its access
+	Added      []uint32 `json:"added,omitempty"`     // by commands, and not in those files
+	Appointed  []uint32 `json:"appointed,omitempty"` // the operators in those files, also removed ones
 	Removed    []uint32 `json:"removed,omitempty"`
 	Highest    uint32   `json:"highest"` // ever given
 }

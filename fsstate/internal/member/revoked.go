@@ -5,16 +5,15 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
-	"slices"
 
 	"bfsd/internal/fsop"
 	"bfsd/internal/tree"
 )
 
 // A cluster.toml has no version, so an old copy looks like an edit. From fsop.RulesRevoked on, the
-// state therefore remembers what files have taken away, and no file gives it back. Dropped members
-// are in Settings.Removed. The former keys and roles of the others are here, because earlier
-// releases decode Settings.
+// state therefore remembers what files have taken from operators, and no file gives it back.
+// Dropped operators are in Settings.Removed. Former keys and roles are here, because earlier
+// releases decode Settings. Other clients return with the right file: orders revoke them for good.
 
 const (
 	revokedPart = ledgerPart + fsop.SettingsParts
@@ -31,8 +30,6 @@ func grantOf(id fsop.FrontEnd, what string) grant {
 func keyGrant(id fsop.FrontEnd, key []byte) grant { return grantOf(id, "key "+string(key)) }
 
 func operatorGrant(id fsop.FrontEnd) grant { return grantOf(id, "operator") }
-
-func backupGrant(id fsop.FrontEnd) grant { return grantOf(id, "backup") }
 
 // grants are concatenated, oldest first. As a string they keep Roster comparable.
 type grants string
@@ -59,49 +56,22 @@ func loadRevoked(r tree.Reader) (grants, error) {
 	return grants(b), nil
 }
 
-// recordRevoked stores the keys and roles that the members had before the settings in force.
+// recordRevoked stores the keys and roles that the operators had before the settings in force.
 func (t *Table) recordRevoked(before []fsop.Member) {
 	ro := t.roster
 	for _, old := range before {
 		now := ro.Settings.Member(old.ID)
-		if now == nil {
+		if now == nil || !old.Operator {
 			continue
 		}
 		if !bytes.Equal(ro.KeyOf(&old), ro.KeyOf(now)) {
 			ro.revoked = ro.revoked.with(keyGrant(old.ID, old.Key))
 		}
-		if old.Operator && !now.Operator {
+		if !now.Operator {
 			ro.revoked = ro.revoked.with(operatorGrant(old.ID))
-		}
-		if old.Backup && !now.Backup {
-			ro.revoked = ro.revoked.with(backupGrant(old.ID))
 		}
 	}
 	t.storeParts(revokedPart, []byte(ro.revoked))
-}
-
-// withoutRevoked returns a file's entry for a member without the key and the roles that the member
-// has lost.
-func (ro *Roster) withoutRevoked(entry, now fsop.Member) fsop.Member {
-	if sameMember(entry, now) {
-		return entry
-	}
-	if ro.revoked.has(keyGrant(entry.ID, entry.Key)) {
-		entry.Key, entry.Number = now.Key, now.Number
-	}
-	entry.Operator = entry.Operator && !ro.revoked.has(operatorGrant(entry.ID))
-	entry.Backup = entry.Backup && !ro.revoked.has(backupGrant(entry.ID))
-	return entry
-}
-
-// Revoked reports whether a file's entry has a number, key or role that no file can restore. The
-// roster must have Settings.
-func (ro *Roster) Revoked(entry fsop.Member) bool {
-	now := ro.Settings.Member(entry.ID)
-	if now == nil {
-		return slices.Contains(ro.Settings.Removed, entry.ID)
-	}
-	return !sameMember(entry, ro.withoutRevoked(entry, *now))
 }
 
 // FormerOperator returns the entry for which a whole file is refused; nil if it has none. Only
@@ -111,11 +81,19 @@ func (ro *Roster) FormerOperator(file []fsop.Member) *fsop.Member {
 		return nil
 	}
 	for i, m := range file {
-		_, taken := fsop.SearchMember(ro.Settings.Taken.Members, m.ID)
-		removedByOrder := taken && ro.Settings.Member(m.ID) == nil // the replicas' files still have it
-		if m.Operator && !removedByOrder && ro.Revoked(m) {
+		revoked := ro.revoked.has(keyGrant(m.ID, m.Key)) || ro.revoked.has(operatorGrant(m.ID))
+		if m.Operator && revoked {
 			return &file[i]
 		}
 	}
 	return fsop.FormerOperator(ro.Settings, file)
+}
+
+// leavesNoOperator reports whether taking c would end the access of the last operator.
+func (t *Table) leavesNoOperator(s fsop.Settings, c fsop.Configuration) bool {
+	if len(operators(s.Members)) == 0 {
+		return false
+	}
+	t.take(&s, c)
+	return len(operators(s.Members)) == 0
 }

@@ -107,7 +107,7 @@ func (t *Table) take(s *fsop.Settings, c fsop.Configuration) {
 		_, now := fsop.SearchMember(c.Members, m.ID)
 		if now || !before && (!m.Operator || !others) {
 			next = append(next, m)
-		} else if _, ordered := t.roster.Key(m.ID); ordered || t.super.Rules >= fsop.RulesRevoked {
+		} else if _, ordered := t.roster.Key(m.ID); ordered || (m.Operator && t.super.Rules >= fsop.RulesRevoked) {
 			s.Removed = append(s.Removed, m.ID)
 		}
 	}
@@ -125,7 +125,7 @@ func (t *Table) take(s *fsop.Settings, c fsop.Configuration) {
 			if taken {
 				m.Name = next[at].Name
 			}
-			next[at] = t.roster.withoutRevoked(m, next[at])
+			next[at] = m
 		}
 	}
 	s.Members, s.Taken = next, c

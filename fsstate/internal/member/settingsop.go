@@ -102,7 +102,7 @@ func (t *Table) VoteSettings(via fsop.FrontEnd, a *fsop.VoteSettings) *fsop.Vote
 		return r
 	}
 	remembers := t.super.Rules >= fsop.RulesRevoked
-	if remembers && t.roster.FormerOperator(a.Configuration.Members) != nil {
+	if remembers && (t.roster.FormerOperator(a.Configuration.Members) != nil || t.leavesNoOperator(*next, configured)) {
 		t.storeParts(voteOf(via), nil)
 		r.Status = fsop.ESTALE
 		return r
