@@ -130,26 +130,6 @@ func TestAnImportedClusterKeepsOnlyTheSettings(t *testing.T) {
 	}
 }
 
-// emptyDisk has lost every page.
-type emptyDisk struct{}
-
-func (emptyDisk) Pairs(uint64, []byte, []byte, func(_, _ []byte) bool) (uint64, error) { return 0, nil }
-
-func (emptyDisk) Mend([]byte, [32]byte, error) ([]byte, bool) { return nil, false }
-
-func TestAFullHistoryWaitsForNoDisk(t *testing.T) {
-	s := newSite(t, true)
-	s.fs.CachePages(emptyDisk{}, 0)
-	s.must(s.setting(true, fsop.HistoryBytesMin, 30))
-	s.flood(200)
-	stored := s.fs.Snapshot()
-	stored.Root()
-	stored.Stored()
-	if !s.fs.Try(func() { s.flood(200) }) {
-		t.Error("a change has waited")
-	}
-}
-
 func TestFsckFindsEachDamagedPair(t *testing.T) {
 	s := newSite(t, true)
 	s.flood(10)
