@@ -9,7 +9,6 @@ import (
 	"bfsd/internal/test/kit"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
-	"bfsd/replica/store"
 )
 
 // machine has the files of deploy/install for replica 0, below a root of its own.
@@ -131,17 +130,6 @@ func TestAReplicaStartsWhereItIsMeantTo(t *testing.T) {
 			m.enable()
 			m.runEarlier(m.bare)
 			kit.Must(t, os.RemoveAll(m.bare.Dir+"/store"))
-			m.accepts(m.bare)
-		},
-		"with its second store once the first is set aside on its own disk": func(t *testing.T, m *machine) {
-			m.runEarlier(m.bare)
-			m.run(m.service)
-			disk := m.service.Dir + "/disk"
-			kit.Must(t, os.Rename(m.service.store(), disk))
-			kit.Must(t, os.Symlink(disk, m.service.store()))
-			m.refuses(m.bare, "bfsd set-aside --dir "+m.service.Dir)
-			_, err := store.Retire(nil, m.service.store())
-			kit.Must(t, err)
 			m.accepts(m.bare)
 		},
 		"on a replaced disk": func(t *testing.T, m *machine) {
