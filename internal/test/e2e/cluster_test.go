@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"testing"
 
 	"bfsd/internal/goruntime"
 	"bfsd/internal/test/harness"
@@ -145,6 +146,14 @@ func (c *cluster) exits(code int, command string, args ...string) string {
 		c.T.Fatalf("bfsd %s %v: %v, want exit code %d: %s", command, args, err, code, out)
 	}
 	return out
+}
+
+// reportTo gives the cluster's failures to a part of a benchmark, until undo is called.
+func (c *cluster) reportTo(b *testing.B) (undo func()) {
+	whole, part := c.Site, *c.Site
+	part.T = b
+	c.Site = &part
+	return func() { c.Site = whole }
 }
 
 // bfsd runs an operator's command that must succeed.

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"runtime/debug"
 	"slices"
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -58,18 +60,17 @@ func (c *cluster) fillHistory(fs *fsstate.FS, dirs int) {
 	}
 }
 
-// The cluster begins with a full history, as with a backup, because the calls would take hours. A
-// user writes during each search. Then the history must survive all ways in which a state travels.
-func TestAFullHistoryIsSearchedQuickly(t *testing.T) {
-	tier.Hours(t)
+// startWithFullHistory starts a cluster whose history has so many MiB. It begins with them, as with
+// a backup, because the calls would take hours.
+func startWithFullHistory(t testing.TB, historyMiB int) *cluster {
 	c := newCluster(harness.NewSite(t))
 	plan := clusterdir.Plan{Hosts: slices.Repeat([]string{"127.0.0.1"}, 4), Port: 13000, Gateways: []string{"a", "b", "c"}, Backups: []string{"backup"}, Operators: []string{"operator"}, Durability: "disk"}
 	options := plan.Options(config.DefaultLimits())
-	options.Limits.MaxBytes = tier.Stretch[uint64](64<<20, 4<<30)
+	options.Limits.MaxBytes = uint64(historyMiB) * 64 << 20 // the history gets a 64th
 	file, ids, err := config.Generate(options)
 	c.must(err)
 	fs := fsstate.New(fsservice.FirstConfig(file))
-	c.fillHistory(fs, tier.Stretch(100, 5000))
+	c.fillHistory(fs, max(100, 5000*historyMiB/64))
 	state := fsservice.New(fs, 0).Snapshot()
 	at := replica.GenesisRef(file, state.Root())
 	file.Genesis = &config.Genesis{Sequence: uint64(at.Seq), Root: config.Root(at.Root)}
@@ -83,7 +84,41 @@ func TestAFullHistoryIsSearchedQuickly(t *testing.T) {
 	debug.FreeOSMemory()
 	c.start()
 	c.must(os.Remove(filepath.Join(c.dir, "genesis")))
+	return c
+}
 
+// emptyCaches restarts each replica.
+func (c *cluster) emptyCaches() {
+	for id := range 4 {
+		c.restartAs(c.program, id)
+		c.wait()
+	}
+}
+
+var historySearches = []struct{ name, command string }{
+	{"file", "log /home/user0/project7/chapter0"},
+	{"tree", "log /home/user0"},
+	{"summary", "log --summary"},
+	{"gateway", "log --gateway b"},
+	{"all", "log"},
+}
+
+// searchHistory runs a search that must succeed, and print more than a heading.
+func (c *cluster) searchHistory(command string) (lines int) {
+	c.T.Helper()
+	script := fmt.Sprintf("%s %s --config %s | wc -l", c.program, command, c.config())
+	out := kit.Output(c.T, c.Program(c.T.Context(), "bash", "-o", "pipefail", "-c", script))
+	words := strings.Fields(out) // warnings come before the number
+	lines, err := strconv.Atoi(words[len(words)-1])
+	if err != nil || lines < 2 {
+		c.T.Fatalf("bfsd %s finds nothing: %s", command, out)
+	}
+	return lines
+}
+
+func TestAFullHistorySurvivesExportMirrorAndTransfer(t *testing.T) {
+	tier.Hours(t)
+	c := startWithFullHistory(t, tier.Stretch(1, 64))
 	tar, mirror := filepath.Join(t.TempDir(), "backup.tar"), filepath.Join(t.TempDir(), "mirror")
 	c.bfsd("export --output", tar)
 	c.bfsd("mirror --dir", mirror)
@@ -94,19 +129,32 @@ func TestAFullHistoryIsSearchedQuickly(t *testing.T) {
 	c.must(os.RemoveAll(filepath.Join(clusterdir.Replica(c.dir, 3), "store")))
 	c.startReplica(3)
 	c.wait()
-	for id := range 4 { // the caches are cold
-		c.restartAs(c.program, id)
-		c.wait()
-	}
+	c.emptyCaches()
 
 	t.Log(c.bfsd("log-policy"))
 	says(t, c.bfsd("log --summary"), "the history was full", "(unknown)")
-	for _, search := range []string{"log /home/user0/project7/chapter0", "log /home/user0", "log --summary", "log --gateway b", "log"} {
-		_, stop := c.Load(c.nfs)
-		began := time.Now()
-		out := kit.Output(t, c.Program(t.Context(), "sh", "-c", fmt.Sprintf("%s %s --config %s | wc -l", c.program, search, c.config())))
-		took, longest := time.Since(began), stop()
-		lines := rowOf(t, out, `^[1-9]\d*$`)[0]
-		t.Logf(`{"search":%q,"lines":%s,"seconds":%.1f,"longest_write":%.3f}`, search, lines, took.Seconds(), longest.Seconds())
+	_, stop := c.Load(c.nfs)
+	defer stop()
+	for _, search := range historySearches {
+		c.searchHistory(search.command)
 	}
+}
+
+// BenchmarkSearchOfAFullHistory searches BFSD_SIZE MiB of records, at most 64. Each search begins
+// with cold replicas, and runs beside a busy writer.
+func BenchmarkSearchOfAFullHistory(b *testing.B) {
+	c := startWithFullHistory(b, tier.Size(b, 64))
+	for b.Loop() {
+		for _, search := range historySearches {
+			c.emptyCaches()
+			_, stop := c.Load(c.nfs)
+			began := time.Now()
+			lines := c.searchHistory(search.command)
+			took := time.Since(began)
+			longest := stop()
+			b.ReportMetric(took.Seconds(), search.name+"-s")
+			b.Logf("%s: %d lines in %v; the longest write took %v", search.command, lines, took, longest)
+		}
+	}
+	b.ReportMetric(0, "ns/op") // it would include the restarts
 }

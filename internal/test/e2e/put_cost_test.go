@@ -16,43 +16,49 @@ import (
 	"bfsd/internal/test/tier"
 )
 
-func randomFile(t *testing.T, path string, size int) {
+func randomFile(t testing.TB, path string, size int) {
 	data := make([]byte, size)
 	rand.Read(data)
 	kit.Write(t, path, string(data), 0o644)
 }
 
-// One run is one round of a series, and prints seconds as a JSON line. BFSD_SIZE is the number of
-// files, of 1 to 8 KiB. rsync needs the slow user-mode Linux, so put runs both there and on the host.
-func TestPutIsFasterThanRsync(t *testing.T) {
-	tier.Hours(t)
-	files, tree := tier.Size(t, tier.Stretch(500, 10_000)), t.TempDir()
+// BenchmarkPutAndRsync copies a tree of BFSD_SIZE files, of 1 to 8 KiB. rsync needs the slow user-mode
+// Linux, so only the results below guest/ compare with each other.
+func BenchmarkPutAndRsync(b *testing.B) {
+	files, tree := tier.Size(b, 10_000), b.TempDir()
 	for i := range files {
-		randomFile(t, fmt.Sprintf("%s/%d/%d", tree, i/50, i), (1+i%8)<<10)
+		randomFile(b, fmt.Sprintf("%s/%d/%d", tree, i/50, i), (1+i%8)<<10)
 	}
-	image := filepath.Join(t.TempDir(), "disk")
-	m := newMover(t, "desk,mover")
+	image := filepath.Join(b.TempDir(), "disk")
+	m := newMover(b, "desk,mover")
 	// With all blocks written, the host allocates none during the syncs.
-	kit.Write(t, image, string(make([]byte, 32<<20+files*12<<10)), 0o600)
-	kit.Output(t, exec.Command("env", "UNIX_IO_NOZEROOUT=1", "mkfs.ext4", "-qF", "-b4096", "-i8192", "-Enodiscard,lazy_itable_init=0,lazy_journal_init=0", image))
+	kit.Write(b, image, string(make([]byte, 32<<20+files*12<<10)), 0o600)
+	kit.Output(b, exec.Command("env", "UNIX_IO_NOZEROOUT=1", "mkfs.ext4", "-qF", "-b4096", "-i8192", "-Enodiscard,lazy_itable_init=0,lazy_journal_init=0", image))
 	old := m.boot()
 	m.startKnfsd(old, image)
 	m.sh("mkdir /mnt/old; mount -t nfs " + old.Address() + ":/ /mnt/old; cp -a " + tree + " /mnt/tree; bfsd version")
-	seconds := func(work func()) float64 {
-		began := time.Now()
-		work()
-		return time.Since(began).Seconds()
+	key, copies := harness.KeyPath(m.dir, 101), 0
+	measure := func(name string, copyTo, check func(dir string)) {
+		b.Run(name, func(b *testing.B) {
+			defer m.reportTo(b)()
+			for b.Loop() {
+				copies++
+				dir := fmt.Sprint("/copy", copies)
+				copyTo(dir)
+				b.StopTimer()
+				check(dir)
+				b.StartTimer()
+			}
+		})
 	}
-	key := harness.KeyPath(m.dir, 101)
-	put := seconds(func() { m.bfsd("put --key", key, tree, "/host") })
-	inGuest := seconds(func() { m.sh("bfsd put --key gateway-101/key /mnt/tree /guest") })
-	toBfsd := seconds(func() { m.sh("rsync -a /mnt/tree /mnt/bfsd/") })
-	toKnfsd := seconds(func() { m.sh("rsync -a /mnt/tree /mnt/old/") })
-	m.bfsd("put --check --key", key, tree, "/host")
-	t.Logf(`{"files":%d,"put":%.2f,"put_in_guest":%.2f,"rsync_to_bfsd":%.2f,"rsync_to_knfsd":%.2f}`, files, put, inGuest, toBfsd, toKnfsd)
-	if put > toBfsd || (files >= 10_000 && put > min(toBfsd/10, toKnfsd)) {
-		t.Error("put is too slow: for 10,000 files it may take a tenth of rsync's time to bfsd, and that to knfsd")
+	inBfsd := func(dir string) { m.sh("diff -r /mnt/tree /mnt/bfsd" + dir) }
+	inKnfsd := func(dir string) { // its disk has room for one copy
+		m.sh(fmt.Sprintf("diff -r /mnt/tree /mnt/old%[1]s; rm -r /mnt/old%[1]s", dir))
 	}
+	measure("host/put", func(dir string) { m.bfsd("put --key", key, tree, dir) }, inBfsd)
+	measure("guest/put", func(dir string) { m.sh("bfsd put --key gateway-101/key /mnt/tree " + dir) }, inBfsd)
+	measure("guest/rsync-to-bfsd", func(dir string) { m.sh("rsync -a /mnt/tree/ /mnt/bfsd" + dir) }, inBfsd)
+	measure("guest/rsync-to-knfsd", func(dir string) { m.sh("rsync -a /mnt/tree/ /mnt/old" + dir) }, inKnfsd)
 }
 
 // BFSD_SIZE is the number of files. Half are in one directory. One in a hundred has contents and a

@@ -35,7 +35,7 @@ type mover struct {
 	guest *kernelclient.Guest
 }
 
-func newMover(t *testing.T, gateways string) mover {
+func newMover(t testing.TB, gateways string) mover {
 	t.Helper()
 	for _, program := range []string{"rsync", "setfacl", "setfattr", "perl"} {
 		prereq.Program(t, program)

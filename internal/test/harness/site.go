@@ -31,7 +31,7 @@ type Site struct {
 }
 
 // NewSite makes a private network in which kernel clients can run. It skips the test if they cannot.
-func NewSite(t *testing.T) *Site {
+func NewSite(t testing.TB) *Site {
 	t.Helper()
 	s := &Site{T: t, Network: kerneltest.Network(t)}
 	s.Network.RequestTimeout = s.Lifetime() / 6
