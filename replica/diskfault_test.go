@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"bfsd/internal/test/crashdisk"
+	"bfsd/internal/test/scrape"
 	"bfsd/internal/test/tier"
 	"bfsd/internal/test/world"
 	"bfsd/replica"
@@ -58,21 +59,10 @@ func stores(w *world.World, r *world.Replica) []string {
 }
 
 // faultCount reads the last process's metric for a kind of disk fault.
-func faultCount(w *world.World, r *world.Replica, fault string) (count float64) {
+func faultCount(w *world.World, r *world.Replica, fault string) float64 {
 	w.T.Helper()
-	families, err := r.Metrics().Gather()
-	w.Must(err)
-	for _, f := range families {
-		if f.GetName() != "bfsd_store_faults_total" {
-			continue
-		}
-		for _, m := range f.GetMetric() {
-			if m.GetLabel()[0].GetValue() == strings.ReplaceAll(fault, " ", "_") {
-				count += m.GetCounter().GetValue()
-			}
-		}
-	}
-	return count
+	faults := scrape.Gather(w.T, r.Metrics()).ByLabel("bfsd_store_faults_total")
+	return faults[strings.ReplaceAll(fault, " ", "_")] // a kind appears with its first fault
 }
 
 // expectSound checks that a replica has found no damage at its start, and has missed no page since.

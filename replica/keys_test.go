@@ -9,6 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"bfsd/internal/test/scrape"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
 	"bfsd/replica/observe"
@@ -161,13 +162,7 @@ func TestARefusedReadIsNotCountedAsAnswered(t *testing.T) {
 		n.driver.machine.Watch(e)
 		n.driver.apply(e)
 	}
-	families, err := reg.Gather()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, f := range families {
-		if count := f.GetMetric()[0].GetCounter().GetValue(); f.GetName() == "bfsd_operations_queried_total" && count != 2 {
-			t.Errorf("%v reads were answered, want 2", count)
-		}
+	if count := scrape.Gather(t, reg).Value("bfsd_operations_queried_total"); count != 2 {
+		t.Errorf("%v reads were answered, want 2", count)
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"bfsd/internal/test/scrape"
 	"bfsd/internal/test/world"
 	"bfsd/replica"
 	"bfsd/replica/config"
@@ -57,7 +58,7 @@ func TestLoadingACheckpointReportsProgress(t *testing.T) {
 		if !strings.Contains(r.String(), "loads its checkpoint, 0.0 MiB of 0.0 MiB") {
 			t.Errorf("it says of itself that it %v", r)
 		}
-		if got := gathered(t, reg, "bfsd_loading"); got != 1 {
+		if got := scrape.Gather(t, reg).Value("bfsd_loading"); got != 1 {
 			t.Errorf("bfsd_loading is %v while it loads", got)
 		}
 		close(slow.goOn)
@@ -66,23 +67,8 @@ func TestLoadingACheckpointReportsProgress(t *testing.T) {
 		if err != nil || s.Rejoin.How.Starting() || s.Rejoin.LoadedBytes < state || s.Rejoin.LoadMs <= 0 && s.UptimeMs > 5 {
 			t.Errorf("afterwards: %+v (%v)", s, err)
 		}
-		if got := gathered(t, reg, "bfsd_loading"); got != 0 {
+		if got := scrape.Gather(t, reg).Value("bfsd_loading"); got != 0 {
 			t.Errorf("bfsd_loading is %v afterwards", got)
 		}
 	})
-}
-
-func gathered(t *testing.T, reg *prometheus.Registry, name string) float64 {
-	t.Helper()
-	families, err := reg.Gather()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, f := range families {
-		if f.GetName() == name {
-			return f.GetMetric()[0].GetGauge().GetValue()
-		}
-	}
-	t.Fatalf("there is no metric %s", name)
-	return 0
 }

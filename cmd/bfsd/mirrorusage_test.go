@@ -13,6 +13,7 @@ import (
 
 	"bfsd/internal/exit"
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/scrape"
 )
 
 func TestWrongUsesOfAMirrorAreRefused(t *testing.T) {
@@ -61,13 +62,9 @@ func TestTheGaugesOfAMirrorShowWhatItsHeadKnows(t *testing.T) {
 	dir := t.TempDir()
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(mirrorGauges(dir, new(atomic.Bool))...)
-	for _, want := range []string{"+Inf 0 0 ", "+Inf 4096 1 "} { // by name: age, damaged bytes, refused
-		families, err := registry.Gather()
-		kit.Must(t, err)
-		var got string
-		for _, f := range families {
-			got += fmt.Sprint(f.GetMetric()[0].GetGauge().GetValue(), " ")
-		}
+	for _, want := range []string{"+Inf 0 0", "+Inf 4096 1"} {
+		m := scrape.Gather(t, registry)
+		got := fmt.Sprint(m.Value("bfsd_mirror_age_seconds"), m.Value("bfsd_mirror_damaged_bytes"), m.Value("bfsd_mirror_refused"))
 		if got != want {
 			t.Errorf("the gauges are %s, want %s", got, want)
 		}

@@ -16,6 +16,7 @@ import (
 	"bfsd/internal/epoch"
 	"bfsd/internal/fsservice"
 	"bfsd/internal/test/crashdisk"
+	"bfsd/internal/test/scrape"
 	"bfsd/internal/test/tier"
 	"bfsd/internal/test/world"
 	"bfsd/replica"
@@ -55,21 +56,8 @@ func TestNodesGrowShrinkAndAreReplacedWhileAUserWrites(t *testing.T) {
 
 func (s *site) checkMetrics(h *world.Replica, number, replicas int) {
 	s.T.Helper()
-	families, err := h.Metrics().Gather()
-	s.Must(err)
-	gauge, links, suspects := 0, 0, map[string]bool{}
-	for _, f := range families {
-		for _, m := range f.GetMetric() {
-			switch f.GetName() {
-			case "bfsd_epoch":
-				gauge = int(m.GetGauge().GetValue())
-			case "bfsd_link_up":
-				links++
-			case "bfsd_suspicions_total":
-				suspects[m.GetLabel()[0].GetValue()] = true
-			}
-		}
-	}
+	m := scrape.Gather(s.T, h.Metrics())
+	gauge, links, suspects := int(m.Value("bfsd_epoch")), len(m.ByLabel("bfsd_link_up")), m.ByLabel("bfsd_suspicions_total")
 	if gauge != number || links != replicas-1 || len(suspects) != links {
 		s.T.Errorf("epoch %d has %d replicas; the metrics have epoch %d, %d links and suspicions of %v", number, replicas, gauge, links, suspects)
 	}

@@ -2,10 +2,10 @@ package server_test
 
 import (
 	"slices"
-	"strings"
 	"testing"
 
 	"bfsd/internal/fsservice"
+	"bfsd/internal/test/scrape"
 	"bfsd/internal/test/world"
 	"bfsd/nfs/nfs3"
 	"bfsd/replica/observe"
@@ -58,15 +58,13 @@ func TestReplicasReportEachGatewaysCache(t *testing.T) {
 	})
 }
 
-// cacheMetrics returns a gateway's metrics that begin with bfsd_cache_, by the rest of their names.
+// cacheMetrics returns some metrics that begin with bfsd_cache_, by the rest of their names.
 func cacheMetrics(t *testing.T, g *world.Gateway) map[string]float64 {
 	t.Helper()
 	values := map[string]float64{}
-	for _, family := range must(g.Metrics().Gather())(t) {
-		if name, ok := strings.CutPrefix(family.GetName(), "bfsd_cache_"); ok {
-			m := family.GetMetric()[0]
-			values[name] = m.GetCounter().GetValue() + m.GetGauge().GetValue()
-		}
+	m := scrape.Gather(t, g.Metrics())
+	for _, name := range []string{"hits_total", "misses_total", "bytes", "limit_bytes"} {
+		values[name] = m.Value("bfsd_cache_" + name)
 	}
 	return values
 }

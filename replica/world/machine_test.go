@@ -2,6 +2,7 @@ package world
 
 import (
 	"errors"
+	"maps"
 	"strings"
 	"sync"
 	"time"
@@ -10,6 +11,7 @@ import (
 
 	"bfsd/internal/fsservice"
 	"bfsd/internal/lease"
+	"bfsd/internal/test/scrape"
 	"bfsd/internal/test/world"
 	"bfsd/replica"
 )
@@ -102,18 +104,12 @@ func (h *host) checkStore() {
 
 // counted returns the counters of a metric that are not zero, by their first label.
 func (w *life) counted(metrics prometheus.Gatherer, name string) map[string]float64 {
-	families, err := metrics.Gather()
-	if err != nil {
-		w.failf("gathering %s: %v", name, err)
+	m := scrape.Gather(w.T, metrics)
+	if !m.Has("bfsd_view_changes_total") && !m.Has("bfsd_store_faults_total") { // no node has started
+		return nil
 	}
-	counts := map[string]float64{}
-	for _, f := range families {
-		for _, m := range f.GetMetric() {
-			if count := m.GetCounter().GetValue(); f.GetName() == name && count > 0 {
-				counts[m.GetLabel()[0].GetValue()] = count
-			}
-		}
-	}
+	counts := m.ByLabel(name)
+	maps.DeleteFunc(counts, func(_ string, count float64) bool { return count == 0 })
 	return counts
 }
 

@@ -5,15 +5,13 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"path/filepath"
-	"regexp"
 	"slices"
-	"strconv"
 	"testing"
 
 	"golang.org/x/sync/errgroup"
 
 	"bfsd/internal/test/harness"
-	"bfsd/internal/test/kit"
+	"bfsd/internal/test/scrape"
 	"bfsd/internal/test/tier"
 )
 
@@ -52,9 +50,9 @@ func TestALargeWritePassesThrough(t *testing.T) {
 			harness.Must(t, writes.Wait())
 			cancel()
 			for name, page := range pages {
-				metrics := c.metricsAt(page)
-				resident := max(uses[name].resident, sampleOf(t, metrics, "process_resident_memory_bytes"))
-				uses[name] = use{sampleOf(t, metrics, "go_memstats_alloc_bytes_total"), resident}
+				metrics := scrape.Parse(t, c.metricsAt(page))
+				resident := max(uses[name].resident, metrics.Value("process_resident_memory_bytes"))
+				uses[name] = use{metrics.Value("go_memstats_alloc_bytes_total"), resident}
 			}
 		}
 		return uses
@@ -72,15 +70,4 @@ func TestALargeWritePassesThrough(t *testing.T) {
 	if len(wasteful) > 1 || slices.Contains(wasteful, "the gateway") {
 		t.Errorf("%v allocate over 0.2 bytes for each, or grow by over a quarter", wasteful)
 	}
-}
-
-func sampleOf(t *testing.T, metrics, name string) float64 {
-	t.Helper()
-	found := regexp.MustCompile(`(?m)^` + name + ` (\S+)$`).FindStringSubmatch(metrics)
-	if found == nil {
-		t.Fatalf("there is no metric %s", name)
-	}
-	value, err := strconv.ParseFloat(found[1], 64)
-	kit.Must(t, err)
-	return value
 }

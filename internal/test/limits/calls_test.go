@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"bfsd/internal/fsop"
+	"bfsd/internal/test/scrape"
 	"bfsd/internal/test/tier"
 	"bfsd/internal/test/world"
 	"bfsd/nfs/nfs3"
@@ -19,15 +20,7 @@ import (
 // metricOf returns a member's counter that has no labels.
 func metricOf(w *world.World, m *world.Member, name string) int {
 	w.T.Helper()
-	families, err := m.Metrics().Gather()
-	w.Must(err)
-	for _, family := range families {
-		if family.GetName() == name {
-			return int(family.GetMetric()[0].GetCounter().GetValue())
-		}
-	}
-	w.T.Fatalf("%s has no metric %s", m.Name, name)
-	return 0
+	return int(scrape.Gather(w.T, m.Metrics()).Value(name))
 }
 
 // callsOf returns how many calls a gateway has sent to the replicas.
