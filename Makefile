@@ -15,19 +15,21 @@ export CGO_ENABLED := 0
 RACE := CGO_ENABLED=1
 # The race detector would wait a second at the end of each process, in case another thread is about to report. The tests end hundreds.
 export GORACE ?= atexit_sleep_ms=20
+# The property tests have a fixed seed, too, except where a part names that of the commit.
+export RAPID_SEED ?= 1
 
 # holding lists the packages whose Go files match a pattern.
 holding = $(sort $(patsubst %/,./%,$(dir $(shell grep -rlE --include='*.go' --exclude-dir=testdata '$(1)' bench cmd deploy files fsstate internal nfs replica))))
 PACKAGES = $(call holding,^func (Test|Fuzz))
 E2E := ./internal/test/e2e
+# Benchmarks, deployment and the tools of the tests are no part of the product. All their tests are in the second tier.
+TOOLS = $(filter-out $(E2E),$(filter ./bench/% ./deploy% ./internal/test/% ./internal/demo ./replica/world,$(PACKAGES)))
 # The tests of these packages build or run programs. Go does not know what those depend on, so it must not reuse results (-count=1).
-PROGRAMS := ./deploy ./deploy/helm ./cmd/bfsd ./internal/test/conformance ./internal/test/wirediff ./bench/andrew ./bench/capacity ./bench/null \
-	./internal/bench/workload ./internal/demo ./internal/test/lint ./internal/test/suite
-LIBRARIES = $(filter-out $(E2E) $(PROGRAMS),$(PACKAGES))
+PROGRAMS := ./cmd/bfsd ./internal/bench/workload
+LIBRARIES = $(filter-out $(E2E) $(TOOLS) $(PROGRAMS),$(PACKAGES))
 # The race detector is for the product's packages with goroutines. Those of replica/sim share nothing, and only one test of fsstate has any.
-# replica/world would take minutes; other packages run its cluster with the detector.
 CONCURRENT = $(call holding,^\s+go \w|\.Go\b|sync\.(RW)?Mutex)
-RACED = $(filter-out ./bench/% ./internal/test/% ./fsstate ./replica/sim ./replica/world,$(filter $(LIBRARIES),$(CONCURRENT)))
+RACED = $(filter-out ./fsstate ./replica/sim,$(filter $(LIBRARIES),$(CONCURRENT)))
 
 .DEFAULT_GOAL := help
 
@@ -95,20 +97,22 @@ deps: ## Install what the tests need beyond Go and gcc (Debian packages; as root
 define tier
 	@if [ "$$(id -u)" = 0 ] && command -v apt-get >/dev/null; then $(2) || echo "Going on without them."; fi
 	@rm -f bin/$@.*.json
+	@$(TOOL) -n gotestsum >/dev/null # otherwise each part would build it
 	@BFSD_BINARY="$$(realpath $(BIN))" BFSD_TEST_RUN=$$(date +%s) $(MAKE) --no-print-directory --keep-going -j3 $(1); \
 		status=$$?; $(SUITE) report bin/$@.*.json && exit $$status
 endef
 
+FOR_A_MOUNT := user-mode-linux gcc libc6-dev kmod iproute2 util-linux
+
 .PHONY: test
 test: build ## The tests of every package and, as root, kernel mounts: up to 11 minutes at first
-	$(call tier,test-programs test-plain,.ci/deps)
+	$(call tier,test-programs test-plain,.ci/bench-deps $(FOR_A_MOUNT))
 
 # Only CI=true measures the packages' processor time, because Go reuses no results with -exec.
 TIMED = $(if $(filter true,$(CI)),-exec "'$(CURDIR)/.ci/timed'")
 # Most tests have small heaps, which Go would collect all the time. Those of the later tiers can take gigabytes.
 RARE_GC := GOGC=400
-# The first tier has fixed seeds, also for the property tests.
-FIRST = $(RARE_GC) BFSD_TIER= RAPID_SEED=1 $(GOTEST) --jsonfile bin/test.$(1).json -- -vet=off -timeout 30m $(TIMED)
+FIRST = $(RARE_GC) BFSD_TIER= $(GOTEST) --jsonfile bin/test.$(1).json -- -vet=off -timeout 30m $(TIMED)
 
 .PHONY: test-programs test-plain
 test-programs:
@@ -119,31 +123,34 @@ test-plain:
 
 .PHONY: test-long
 test-long: build ## The slow tests, the race detector, new seeds and some fuzzers: 35 minutes on two slow cores
-	$(call tier,long-e2e long-deploy long-race long-programs long-plain long-more long-random,.ci/long-deps)
+	$(call tier,long-e2e long-deploy long-race long-tools long-programs long-plain long-more long-random,.ci/long-deps)
 
 # PART runs some packages' tests. It repeats none that has failed (.ci/go-test).
 TIER := long
 PART = .ci/go-test bin/test-$(TIER).$(1) "$(2)" -timeout $(if $(filter long,$(TIER)),70m,12h) -p 1 $(TIMED)
 # Each commit has seeds of its own.
 COMMIT_SEED = $(shell printf %d 0x$$(git rev-parse --short=7 HEAD 2>/dev/null || echo 1))
+SEEDS = BFSD_COMMIT_SEED=$(COMMIT_SEED) RAPID_SEED=$(COMMIT_SEED)
 # make test-long selects the tests that ask for it. make test-hours runs all, unless BRIEF is set.
 export BFSD_BRIEF := $(BRIEF)
 ifeq ($(TIER),long)
-LONG = long=$$($(SUITE) long) && BFSD_TIER=long BFSD_COMMIT_SEED=$(COMMIT_SEED) $(call PART,$(1),$(filter $(call holding,tier\.(Long|Pick)),$(2))) -run "$$long"
+LONG = long=$$($(SUITE) long) && BFSD_TIER=long $(SEEDS) $(call PART,$(1),$(filter $(call holding,tier\.(Long|Slow|Pick)),$(2))) -run "$$long"
 else ifdef BRIEF
 LONG = hours=$$($(SUITE) hours) && BFSD_TIER=hours $(call PART,$(1),$(filter $(call holding,tier\.Hours),$(2))) -run "$$hours"
 else
-LONG = BFSD_TIER=hours BFSD_COMMIT_SEED=$(COMMIT_SEED) $(PART)
+LONG = BFSD_TIER=hours $(SEEDS) $(PART)
 endif
+# WHOLE is LONG for packages that make test leaves out.
+WHOLE = $(if $(filter long,$(TIER)),BFSD_TIER=long $(SEEDS) $(PART),$(LONG))
 # Where a test is several times slower than usual, it has the size of the tier below; with BRIEF, of the first.
 FULL = $(if $(BRIEF),,$(filter hours,$(TIER)))
-BELOW = BFSD_TIER=$(if $(FULL),long)
+BELOW = BFSD_SLOW=1 BFSD_TIER=$(if $(FULL),long)
 # short gives flags that narrow a part in make test-long. make test-hours runs the part whole.
 short = $(if $(filter long,$(TIER)),$(1))
 # The race detector makes these tests slow, and they do one thing at a time.
 SEQUENTIAL := RandomLockHistories|EncodingMatches|EveryWrongBit|WhatMakesALazyRecordDurable
 
-.PHONY: long-e2e long-deploy long-programs long-race test-race long-plain long-more long-random
+.PHONY: long-e2e long-deploy long-tools long-programs long-race test-race long-plain long-more long-random
 long-e2e:
 	@$(call LONG,e2e,$(E2E)) $(if $(filter hours,$(TIER)),-skip '$(ALONE)')
 
@@ -154,10 +161,13 @@ long-alone: | $(filter long-% mutations,$(filter-out long-alone,$(MAKECMDGOALS))
 	@BFSD_TIER=hours $(call PART,alone,$(E2E)) -run '$(ALONE)'
 
 long-deploy:
-	@$(call LONG,deploy,$(filter ./deploy%,$(PROGRAMS)))
+	@$(call WHOLE,deploy,$(filter ./deploy%,$(TOOLS)))
+
+long-tools:
+	@$(call WHOLE,tools,$(filter-out ./deploy%,$(TOOLS)))
 
 long-programs:
-	@$(call LONG,programs,$(filter-out ./deploy%,$(PROGRAMS)))
+	@$(call LONG,programs,$(PROGRAMS))
 
 # This part ends last, and one of its packages seldom fills two cores.
 long-plain:
@@ -185,7 +195,7 @@ MUTATIONS ?= mutations
 
 .PHONY: test-hours
 test-hours: build bin/debian.tar ## Every test at its full size, every fuzzer, and every deliberate bug: hours. BRIEF=1: at small sizes
-	$(call tier,TIER=hours long-e2e long-deploy long-race long-programs long-plain long-more long-random $(MUTATIONS) long-alone,.ci/long-deps fio stress-ng openssh-client)
+	$(call tier,TIER=hours long-e2e long-deploy long-race long-tools long-programs long-plain long-more long-random $(MUTATIONS) long-alone,.ci/long-deps fio stress-ng openssh-client)
 
 .PHONY: mutations
 mutations: ## Insert the deliberate bugs of .ci/mutate, one at a time: a test must notice each
@@ -239,7 +249,7 @@ programs: ## Compare a kernel mount of four replicas with a local file system: g
 
 .PHONY: quick
 quick: ## The tests of make test that need no root and mount nothing
-	$(RARE_GC) go test -vet=off -short ./...
+	$(RARE_GC) go test -vet=off -short $(E2E) $(PROGRAMS) $(LIBRARIES)
 
 # The checkers spend much of their time collecting garbage.
 .PHONY: lint
@@ -248,7 +258,7 @@ lint: ## go vet, the linters of .ci/tools/go.mod, the Go API against the last re
 	go vet ./...
 	go vet -tags byzantine ./replica ./internal/server
 	.ci/api
-	go test -vet=off -count=1 -run '^TestNewLinesTakeOneStepEach$$' ./internal/test/lint
+	go test -vet=off -count=1 ./internal/test/lint
 	go run ./internal/test/typecheck ./cmd/bfsd darwin/arm64 freebsd/amd64 linux/arm64
 	$(TOOL) golangci-lint run ./...
 	@dirty=$$($(TOOL) gofumpt -l .); test -z "$$dirty" || { echo "not gofumpt-clean:"; echo "$$dirty"; exit 1; }

@@ -73,6 +73,7 @@ func refused(w *world.World, o Options, advice string) {
 }
 
 func TestKeys(t *testing.T) {
+	tier.Slow(t)
 	simulate(t, nil, func(t *testing.T, w *world.World) {
 		desk, _ := w.Gateways[0].Mount()
 		refused(w, options(w, "desk"), "a gateway or another program uses the key")
@@ -173,6 +174,7 @@ func TestCallsEndWithoutAQuorum(t *testing.T) {
 
 // A second execution of either change would fail.
 func TestChangesAreExecutedOnceAcrossEpochsAndViews(t *testing.T) {
+	tier.Slow(t)
 	simulate(t, nil, func(t *testing.T, w *world.World) {
 		c := open(w, options(w, "one"))
 		ctx, stop := context.WithCancel(t.Context())

@@ -6,11 +6,13 @@ import (
 	"time"
 
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
 	"bfsd/internal/test/world"
 )
 
 // Otherwise each short run would renew the lease of the lock that it waits for.
 func TestRestartFreesOnlyTheProgramsOwnLocks(t *testing.T) {
+	tier.Slow(t)
 	simulate(t, nil, func(t *testing.T, w *world.World) {
 		lock := func(c *Cluster, name string) error {
 			return must(c.Billy(kit.Within(t, 5*time.Second), User{}).Create(name)).Lock()

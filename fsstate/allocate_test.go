@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"bfsd/fsstate/internal/inodes"
+	"bfsd/internal/test/tier"
 )
 
 // allocated returns a new file of alice with so many reserved pages.
@@ -147,6 +148,7 @@ func TestAllocate_reservesMoreWhenAFileIsOutOfExtents(t *testing.T) {
 
 // The general histories seldom give a file several extents.
 func TestAllocate_agreesWithTheModelInAFragmentedFile(t *testing.T) {
+	tier.Slow(t)
 	c := randChooser{rand.New(rand.NewPCG(1, 5)), t}
 	cfg := Config{Seed: testSeed, Mode: 0o777, MaxBytes: 24 * PageSize, MaxInodes: 10, Rules: RulesNewest}
 	h := &history{chooser: c, fs: New(cfg), model: newModel(cfg), counts: map[string]int{}}

@@ -237,6 +237,7 @@ func TestArrivalsWaitForTheGroup(t *testing.T) {
 
 // Answers given under the first rules stay valid when the rules are raised, and are evicted when the cache is full.
 func TestAnswersOutliveTheRaise(t *testing.T) {
+	tier.Slow(t)
 	w := newWorld(t, Config{Duplicates: 100})
 	mkdir := func(i uint32) Args { return &Mkdir{Dir: w.root(), Name: fmt.Sprint(i)} }
 	for i := range uint32(90) {
@@ -328,6 +329,7 @@ func TestManyMachinesDoNotEvictFreshAnswers(t *testing.T) {
 // Two machines unpacked archives yesterday, another one is busy. A quiet client makes a change, then two more some seconds apart.
 // Its first answer must still be cached.
 func TestAQuietMachineKeepsItsAnswers(t *testing.T) {
+	tier.Slow(t)
 	const room = 8000
 	w := newWorld(t, Config{Rules: fsop.RulesData, Duplicates: room})
 	others, client := w.connection(1, 1, 1), w.connection(2, 2, 7)

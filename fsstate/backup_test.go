@@ -11,6 +11,7 @@ import (
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
 	"bfsd/internal/fsop"
+	"bfsd/internal/test/tier"
 )
 
 // rebuilt restores a state from a snapshot's skeleton and pages.
@@ -218,6 +219,7 @@ func TestAWalkSkipsDirectories(t *testing.T) {
 }
 
 func TestAWalkGoesAsDeepAsTheTree(t *testing.T) {
+	tier.Slow(t)
 	w := newWorld(t, Config{})
 	const depth = 20_000
 	d := w.root()

@@ -5,6 +5,7 @@ import (
 
 	"bfsd/fsstate/internal/replay"
 	"bfsd/internal/fsop"
+	"bfsd/internal/test/tier"
 )
 
 // edited returns the mtime that a file gets if it is written at an agreed time.
@@ -52,6 +53,7 @@ func TestFileTimesFollowClocksThatWereMinutesAhead(t *testing.T) {
 // The clocks of two correct primaries differ. When the slower one takes over, file times must neither go back, as make would not
 // compile what has changed, nor stay in one second, as rsync would leave edits out that do not change the size.
 func TestFileTimesAdvanceUnderAPrimaryWhoseClockIsBehind(t *testing.T) {
+	tier.Slow(t)
 	for _, behind := range []Time{1e6, 999e6, fsop.Second, 7300e6, 2 * 10 * fsop.Second} { // the last is twice the default of clock_skew_ms
 		for _, pause := range []Time{1200e6, 2 * fsop.Second, 30 * fsop.Second} {
 			w := newWorld(t, Config{Rules: fsop.RulesAccess})

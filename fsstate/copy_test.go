@@ -126,6 +126,7 @@ func (c *copying) run(steps int) {
 
 // A copy that takes all changes, and learns what it lacks, answers like the file system.
 func TestACopyAnswersLikeTheFileSystem(t *testing.T) {
+	tier.Slow(t)
 	var all copying
 	seeds := tier.Pick(4, 20)
 	for seed := range uint64(seeds) {
@@ -164,6 +165,7 @@ func TestACopyDoesNotInventALinksTarget(t *testing.T) {
 }
 
 func TestRapidCopy(t *testing.T) {
+	tier.Slow(t)
 	rapid.Check(t, func(t *rapid.T) {
 		c := copying{history: newHistory(rapidChooser{t})}
 		c.run(rapid.IntRange(1, 100).Draw(t, "steps"))
@@ -172,6 +174,7 @@ func TestRapidCopy(t *testing.T) {
 
 // A copy applies the export policy like the file system, and learns nothing that its front end may not see.
 func TestACopyKeepsToTheExports(t *testing.T) {
+	tier.Slow(t)
 	for _, squash := range []Squash{SquashNone, SquashRoot, SquashAll} {
 		for seed := range uint64(6) {
 			c := copying{history: newHistory(randChooser{rand.New(rand.NewPCG(seed, 8)), t})}

@@ -10,11 +10,13 @@ import (
 
 	"bfsd/internal/fsop"
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
 )
 
 // Replicas of commit ee8dc4c may be in one group with this release. So under the first rules, operations on locks must give the
 // same results and the same state as there. The digests come from running this test at that commit.
 func TestLocksHaveTheBytesOfTheFirstRules(t *testing.T) {
+	tier.Slow(t)
 	for seed, want := range []string{
 		"8f77df4400e30413", "3226e7e22a6a3a03", "4532d7a58738f016", "ab87e95c3eb89f85",
 	} {

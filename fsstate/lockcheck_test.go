@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"bfsd/fsstate/internal/lock"
+	"bfsd/internal/test/tier"
 )
 
 // fill gives the locker n locks of one byte on a file. It skips the search for conflicts, which would take long.
@@ -19,6 +20,7 @@ func (p *locker) fillWaiting(f Handle, n int) {
 
 // TestLockLimits: beyond each limit the status is ENOLCK, and existing locks stay.
 func TestLockLimits(t *testing.T) {
+	tier.Slow(t)
 	w, f := lockWorld(t)
 	const far = 1 << 40
 	files := 0

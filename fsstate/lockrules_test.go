@@ -11,6 +11,7 @@ import (
 	"bfsd/fsstate/internal/layout"
 	"bfsd/fsstate/internal/lock"
 	"bfsd/internal/fsop"
+	"bfsd/internal/test/tier"
 )
 
 // newLockWorld is lockWorld under RulesLocks.
@@ -195,6 +196,7 @@ func TestLivesOfAMachineAreBounded(t *testing.T) {
 // The table is full of locks of expired clients, but its oldest clients are alive. Evicting an expired client may grant its lock
 // to a waiting one, which then conflicts with the new request.
 func TestAFullTableEvictsExpiredClients(t *testing.T) {
+	tier.Slow(t)
 	w, f := newLockWorld(t)
 	files := 0
 	file := func() Handle {

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"bfsd/internal/test/tier"
 )
 
 // large creates a file of different pages in an empty file system.
@@ -186,6 +188,7 @@ func TestPagedWriteRetransmitted(t *testing.T) {
 // Writes with known digests make the same state as writes without, and leave no wrong digest in the cache, with any operations
 // between them.
 func TestPagedWritesAmongOthers(t *testing.T) {
+	tier.Slow(t)
 	rapid.Check(t, func(t *rapid.T) {
 		n := func(what string, most int) int { return rapid.IntRange(0, most).Draw(t, what) }
 		states := make([]*FS, 2) // the first gets digests

@@ -37,6 +37,7 @@ func getQuota(t *testing.T, fs *FS) *GetQuotaResult {
 // Users of one file system work side by side, and an operator changes their quotas. Nobody but the superuser exceeds one, and the counts
 // are always those of the files.
 func TestNobodyExceedsAQuota(t *testing.T) {
+	tier.Slow(t)
 	for seed := range tier.Pick[uint64](4, 20) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		fs, root := withQuotas(t)

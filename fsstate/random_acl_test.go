@@ -61,6 +61,7 @@ func (h *history) aclArgs() Args {
 
 // The general histories seldom ask for a right that depends on a single entry.
 func TestRandomACLs(t *testing.T) {
+	tier.Slow(t)
 	counts := map[string]int{}
 	for seed := range tier.Stretch[uint64](8, 200) {
 		c := randChooser{rand.New(rand.NewPCG(seed, 11)), t}

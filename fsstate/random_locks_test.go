@@ -184,6 +184,7 @@ func (h *history) countLock(args Args, r *LockResult) {
 
 // TestRandomLocks is TestRandomHistories for locks on few files, so that more of them conflict.
 func TestRandomLocks(t *testing.T) {
+	tier.Slow(t)
 	steps := tier.Stretch(10_000, 60_000)
 	const histories = 20
 	counts := map[string]int{}
@@ -215,6 +216,7 @@ func TestRandomLocks(t *testing.T) {
 
 // TestRapidLocks is TestRandomLocks for histories that rapid can shrink.
 func TestRapidLocks(t *testing.T) {
+	tier.Slow(t)
 	rapid.Check(t, func(t *rapid.T) {
 		h := newLockHistory(rapidChooser{t})
 		for range rapid.IntRange(1, 200).Draw(t, "steps") {

@@ -409,6 +409,7 @@ func (h *history) stepWhileExporting() {
 // TestRandomHistories runs a long random history against the model. It fails unless every operation has succeeded and there were
 // many different outcomes.
 func TestRandomHistories(t *testing.T) {
+	tier.Slow(t)
 	steps := tier.Pick(10_000, tier.Stretch(20_000, 100_000))
 	const histories = 20
 	counts := map[string]int{}
@@ -458,6 +459,7 @@ func TestRandomHistories(t *testing.T) {
 
 // TestRapidHistories is TestRandomHistories for histories that rapid can shrink.
 func TestRapidHistories(t *testing.T) {
+	tier.Slow(t)
 	rapid.Check(t, func(t *rapid.T) {
 		h := newHistory(rapidChooser{t})
 		for range rapid.IntRange(1, 300).Draw(t, "steps") {

@@ -7,6 +7,7 @@ import (
 
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/internal/fsop"
+	"bfsd/internal/test/tier"
 )
 
 // inSteps runs an operation to its end, as a front end does.
@@ -54,6 +55,7 @@ func TestCopyRange_appliesTheExportOfEachFile(t *testing.T) {
 
 // The target has data where the source has a hole, and a snapshot shares both.
 func TestCopyRange_takesBoundedStepsWithSmallEffects(t *testing.T) {
+	tier.Slow(t)
 	const pages, size = 1200, 3 * 1200 * PageSize
 	for _, shift := range []uint64{0, 100} {
 		w := newSnapshotWorld(t, Config{})
@@ -106,6 +108,7 @@ func TestDeallocate_takesStepsOnAFullFileSystemAndRunsOnce(t *testing.T) {
 
 // A snapshot has to look past every page that was written into its holes since.
 func TestSeek_takesStepsInASnapshot(t *testing.T) {
+	tier.Slow(t)
 	keepPages(t)
 	const end = 2 * inodes.ListKeysMax * PageSize
 	w := newSnapshotWorld(t, Config{})

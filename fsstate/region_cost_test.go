@@ -22,6 +22,7 @@ func (x *exported) descend(from Handle, levels int) []Handle {
 
 // Any user can make files far down the tree, and lock them. Queries about all of them must not delay other users' calls for long.
 func TestQueriesAboutManyFilesFarDownAreCheap(t *testing.T) {
+	tier.Slow(t)
 	x := newExported(t, Export{Path: "/"})
 	dirs := x.descend(x.a, inodes.RegionDepthMax-10)
 	deep := dirs[len(dirs)-1]

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"bfsd/internal/fsop"
+	"bfsd/internal/test/tier"
 )
 
 // Replicas of release 0.2 (commit 22e4d6d) may be in one group with this release, and its logs may be replayed. So by the rules of
@@ -26,6 +27,7 @@ func TestOperationsHaveTheBytesOfTheSecondRules(t *testing.T) {
 
 // The same for release 0.3 (commit 542be88) and the rules of version 3.
 func TestOperationsHaveTheBytesOfTheThirdRules(t *testing.T) {
+	tier.Slow(t)
 	for seed, want := range []string{
 		"aa7cb8d312f83eb3", "e398535fdda6df44", "864ba9b60e170c87", "f52151abf99ffd1e", "99256e49f26369dd", "cf83aa2bab80d6cf",
 	} {
@@ -37,6 +39,7 @@ func TestOperationsHaveTheBytesOfTheThirdRules(t *testing.T) {
 
 // The same for release 0.4 (commit c4df344) and the rules of version 4.
 func TestOperationsHaveTheBytesOfTheFourthRules(t *testing.T) {
+	tier.Slow(t)
 	for seed, want := range []string{
 		"fbc8ea50ec9c9edb", "b70dd32d7d14989d", "521a89291e0e1e4c", "6c010dea7f2b1a91", "7871e7de1b6c72a2", "17a34f0c6e837e27",
 	} {
@@ -48,6 +51,7 @@ func TestOperationsHaveTheBytesOfTheFourthRules(t *testing.T) {
 
 // The same for releases 0.5 and 0.6 (commits 5f76f99 and 3953119) and the rules of version 5.
 func TestOperationsHaveTheBytesOfTheFifthRules(t *testing.T) {
+	tier.Slow(t)
 	for seed, want := range []string{
 		"ab9dbc21a1d48c48", "b6804927ecb86420", "e2281b0644e76a55", "0b56c69e3ff7446c", "98ad2d72442e7dd1", "b8b8663f25dfb0c2",
 	} {
@@ -59,6 +63,7 @@ func TestOperationsHaveTheBytesOfTheFifthRules(t *testing.T) {
 
 // The same for release 0.7 (commit 8f0212f) and the rules of version 6.
 func TestOperationsHaveTheBytesOfTheSixthRules(t *testing.T) {
+	tier.Slow(t)
 	for seed, want := range []string{
 		"e58e7f670947e987", "573a1ce80c34e25e", "7339da7b0eaa42a0", "18d7d39e100edb9f", "edca62283db8c64c", "50816f7283630f8d",
 	} {

@@ -9,6 +9,7 @@ import (
 	"bfsd/fsstate/internal/layout"
 	"bfsd/internal/fsop"
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
 )
 
 // plainKeys is a Judge by which a key has two bytes or more, and a signature is the hash of key and message.
@@ -100,6 +101,7 @@ func reloaded(t *testing.T, fs *FS) *FS {
 
 // Under the first rules the new kinds do not exist: the results and the state have the same bytes as in commit ee8dc4c.
 func TestEarlierRulesKnowNoSettings(t *testing.T) {
+	tier.Slow(t)
 	fs := withoutSettings(RulesFirst)
 	before := fs.Snapshot().Root()
 	random := rand.New(rand.NewPCG(1, 2))

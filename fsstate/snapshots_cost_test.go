@@ -86,6 +86,7 @@ func (w *world) listInSteps(dir Handle) (names []string, operations int) {
 }
 
 func TestAListingInASnapshotPassesNewEntriesInSteps(t *testing.T) {
+	tier.Slow(t)
 	w := newSnapshotWorld(t, Config{})
 	dir := w.mkdir(alice, w.root(), "d", 0o755)
 	w.create(alice, dir, "old", 0o644)
@@ -99,6 +100,7 @@ func TestAListingInASnapshotPassesNewEntriesInSteps(t *testing.T) {
 }
 
 func TestSnapshotsFarDownTheTreeAreListedInSteps(t *testing.T) {
+	tier.Slow(t)
 	w := newSnapshotWorld(t, Config{Exports: []Export{{Path: "/"}, {Path: "/a"}}})
 	dir := w.root()
 	for range 2000 {

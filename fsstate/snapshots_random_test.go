@@ -18,6 +18,7 @@ import (
 
 // The random histories of random_test.go, beside snapshots that come and go. The model of a snapshot is a copy of the model.
 func TestRandomSnapshots(t *testing.T) {
+	tier.Slow(t)
 	steps := 3000
 	if !*evicting {
 		steps = tier.Pick(800, steps)

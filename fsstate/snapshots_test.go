@@ -10,6 +10,7 @@ import (
 
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/internal/fsop"
+	"bfsd/internal/test/tier"
 )
 
 func newSnapshotWorld(t testing.TB, cfg Config) *world {
@@ -302,6 +303,7 @@ func TestWhatASnapshotHolds(t *testing.T) {
 
 // No operation moves more than a step, whatever the size of the file; and each says beforehand which pages it needs from the disk.
 func TestLargeFilesMoveInSteps(t *testing.T) {
+	tier.Slow(t)
 	keepPages(t)
 	for _, rules := range []Rules{fsop.RulesSnapshots, RulesNewest} {
 		largeFilesMoveInSteps(t, rules)

@@ -13,6 +13,7 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
 	"bfsd/nfs"
 	"bfsd/nfs/nfs3"
 	"bfsd/nfs/nfstest"
@@ -146,6 +147,7 @@ func (e *env) shared() (nfs3.FH, *nfs3.WriteArgs) {
 // A front end receives a WRITE and loses its connection to the replicas. The client retransmits the WRITE through another front
 // end and continues. When the first one is connected again, its WRITE must not overwrite newer data.
 func TestAWriteOfAFrontEndThatWasCutOffUndoesNothing(t *testing.T) {
+	tier.Slow(t)
 	arrived, whole := make(chan struct{}, 1), make(chan struct{})
 	first, second := frontEnds(t, ticker(), func(ctx context.Context, op *fsstate.Op) error {
 		if w, ok := op.Args.(*fsstate.Write); !ok || string(w.Data) != "old data" {
@@ -175,6 +177,7 @@ func TestAWriteOfAFrontEndThatWasCutOffUndoesNothing(t *testing.T) {
 
 // The client loses the connection in the middle of a WRITE. TCP delivers the rest later.
 func TestAWriteWhoseSecondHalfComesLateUndoesNothing(t *testing.T) {
+	tier.Slow(t)
 	first, second := frontEnds(t, ticker(), holdNothing)
 	f, write := first.shared()
 	late := kit.DialRaw(t, first.addr)
@@ -194,6 +197,7 @@ func TestAWriteWhoseSecondHalfComesLateUndoesNothing(t *testing.T) {
 
 // After many changes through one front end, the client moves to another, through which there were no changes for long.
 func TestAStandbyFrontEndTakesTheFirstChange(t *testing.T) {
+	tier.Slow(t)
 	asked := make(questions)
 	standby, other := frontEnds(t, ticker(), asked.hold)
 	f, write := other.shared()
@@ -293,6 +297,7 @@ func (s *stopped) Accept() (net.Conn, error) {
 // A standby front end without connections freezes. A client connects to it and sends a WRITE. It gets no reply, retransmits the
 // WRITE through another front end and continues. Then the standby wakes up.
 func TestAStandbyThatWasFrozenUndoesNothing(t *testing.T) {
+	tier.Slow(t)
 	state := nfs.NewLocal(fsstate.New(fsstate.Config{Mode: 0o777, Duplicates: 800}), ticker())
 	second := start(t, func(_ *nfs.Config, s *spy) { s.Backend = state })
 	f, write := second.shared()

@@ -20,6 +20,7 @@ import (
 
 // Guessed handles are useless: a valid handle contains a generation of 64 secret bits.
 func TestHostile_guessedHandles(t *testing.T) {
+	tier.Slow(t)
 	e := start(t)
 	secret := e.file("secret", "data")
 	d := e.dir("d")
@@ -68,6 +69,7 @@ func TestHostile_guessedHandles(t *testing.T) {
 
 // A listing returns existing entries within the size limit, or an error, for any cookie, verifier and counts.
 func TestHostile_cookies(t *testing.T) {
+	tier.Slow(t)
 	e := start(t)
 	d := e.dir("d")
 	names := map[string]bool{".": true, "..": true}

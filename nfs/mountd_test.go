@@ -13,6 +13,7 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/internal/nfsclient"
+	"bfsd/internal/test/tier"
 	"bfsd/nfs"
 	"bfsd/nfs/mount"
 	"bfsd/nfs/nfs3"
@@ -331,6 +332,7 @@ func TestMOUNT_answersBrieflyByUDP(t *testing.T) {
 }
 
 func TestDUMP_isBounded(t *testing.T) {
+	tier.Slow(t)
 	e := start(t)
 	for i := range 1100 {
 		name := fmt.Sprint(i)

@@ -251,6 +251,7 @@ func TestAReplicaDoesNotStartWhereItCannotWrite(t *testing.T) {
 }
 
 func TestASlowDiskIsReportedAndDelaysNoOtherReplica(t *testing.T) {
+	tier.Slow(t)
 	world.Run(t, servers(config.Disk, 8), func(t *testing.T, w *world.World) {
 		u, r := newUser(w), w.Replicas[2]
 		u.write(5)
@@ -272,6 +273,7 @@ func TestASlowDiskIsReportedAndDelaysNoOtherReplica(t *testing.T) {
 
 // A log torn by a power cut is normal, not damage.
 func TestATornLogIsNormal(t *testing.T) {
+	tier.Slow(t)
 	world.Run(t, servers(config.Disk, 8), func(t *testing.T, w *world.World) {
 		u, r := newUser(w), w.Replicas[3]
 		w.AwaitEqual()

@@ -51,6 +51,7 @@ func someState(size int) replica.Snapshot {
 }
 
 func TestAGroupBeginsWithAStateThatItWasGiven(t *testing.T) {
+	tier.Slow(t)
 	test := func(t *testing.T, w *world.World) {
 		found(w, someState(50_000))
 		w.Start()

@@ -30,6 +30,7 @@ func TestFourNodesExecuteTheSameOnce(t *testing.T) {
 }
 
 func TestANodeThatWasDownCatchesUpFromItsLogAndItsPeers(t *testing.T) {
+	tier.Slow(t)
 	for _, missed := range []int{1, 12} { // within the window; beyond it, which takes a state transfer
 		t.Run(fmt.Sprint(missed), func(t *testing.T) {
 			eachWay(t, servers(config.OS, 8), func(_ *testing.T, w *world.World) {
@@ -48,6 +49,7 @@ func TestANodeThatWasDownCatchesUpFromItsLogAndItsPeers(t *testing.T) {
 }
 
 func TestAGroupThatWasStoppedComesBackWithItsState(t *testing.T) {
+	tier.Slow(t)
 	eachWay(t, servers(config.Disk, 4), func(t *testing.T, w *world.World) {
 		u := newUser(w)
 		u.write(4)

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"bfsd/internal/test/tier"
 	"bfsd/internal/test/world"
 	"bfsd/replica"
 	"bfsd/replica/config"
@@ -108,6 +109,7 @@ func awaitRules(w *world.World, want uint32) {
 // Replicas are upgraded one at a time to a release with new rules. The rules change for all at one place in the order,
 // after the last upgrade, and a restart replays each logged operation by the rules of its time.
 func TestRulesRiseWhenAllReplicasSupportThem(t *testing.T) {
+	tier.Slow(t)
 	o := toys(config.OS, 16)
 	supported := uint32(1)
 	o.Service = func() replica.Service { return newRuledToy(supported) }

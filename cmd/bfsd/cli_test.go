@@ -51,6 +51,7 @@ func cliOK(t testing.TB, args ...string) string {
 }
 
 func TestEveryCommandHasHelp(t *testing.T) {
+	tier.Slow(t)
 	for _, command := range []string{"", "up", "init", "replica", "gateway", "plain", "status", "doctor", "wait", "export", "import", "mirror", "export-policy", "export-policy show", "export-policy set", "export-policy close", "fsck", "version"} {
 		args := append(strings.Fields(command), "--help")
 		code, out, _ := cliRun(t, args...)
@@ -61,6 +62,7 @@ func TestEveryCommandHasHelp(t *testing.T) {
 }
 
 func TestBadCommandLinesAreRefusedWithAdvice(t *testing.T) {
+	tier.Slow(t)
 	dir := t.TempDir()
 	busy := listenOn(t)
 	broken := filepath.Join(dir, "broken.toml")
@@ -175,6 +177,7 @@ func listenOn(t *testing.T) (addr string) {
 }
 
 func TestUpComesBackWithItsData(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	s := harness.Raced(t)
 	dir := t.TempDir()
@@ -327,6 +330,7 @@ func TestUpStartsWithoutAReplicaThatCannot(t *testing.T) {
 }
 
 func TestTheProcessesOfAClusterEndWithUp(t *testing.T) {
+	tier.Slow(t)
 	s := harness.Local(t)
 	dir := t.TempDir()
 	up, _ := harness.StartUp(s, dir)
@@ -346,6 +350,7 @@ func TestTheProcessesOfAClusterEndWithUp(t *testing.T) {
 }
 
 func TestTwoUpsOnOneDirectoryAreRefused(t *testing.T) {
+	tier.Slow(t)
 	s := harness.Local(t)
 	dir := t.TempDir()
 	harness.StartUp(s, dir)
@@ -380,6 +385,7 @@ func TestAReplicaThatWasKilledCanBeStartedAgain(t *testing.T) {
 }
 
 func TestFsckFindsACheckpointSound(t *testing.T) {
+	tier.Slow(t)
 	s := harness.Local(t)
 	dir := t.TempDir()
 	harness.InitFrequent(t, dir)

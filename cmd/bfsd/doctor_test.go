@@ -13,10 +13,12 @@ import (
 	"bfsd/internal/doctor"
 	"bfsd/internal/exit"
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/tier"
 )
 
 // doctor finds no fault in a healthy real cluster, then reports a stopped replica, in its exit code and in JSON too.
 func TestDoctorOnARealCluster(t *testing.T) {
+	tier.Slow(t)
 	s := harness.Local(t)
 	dir := t.TempDir()
 	harness.StartUp(s, dir)

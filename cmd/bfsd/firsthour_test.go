@@ -9,6 +9,7 @@ import (
 
 	"bfsd/internal/exit"
 	"bfsd/internal/terminal"
+	"bfsd/internal/test/tier"
 	"bfsd/replica/config"
 )
 
@@ -23,6 +24,7 @@ func TestHelpIsACommand(t *testing.T) {
 
 // Newcomers are told which command they need. Their first attempt is still a usage error.
 func TestFirstCommandsAreAnswered(t *testing.T) {
+	tier.Slow(t)
 	for args, want := range map[string]string{
 		"":                           "Start here: bfsd up",
 		"start":                      "bfsd up runs a whole cluster",

@@ -17,6 +17,7 @@ import (
 
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
 )
 
 var goldenBackup = flag.String("golden-backup", "", "add testdata/backup-`N`.tar.gz")
@@ -41,6 +42,7 @@ func digestOf(all map[string]found) map[string]found {
 // backup-N.json lists what a client saw. When the format changes, add the next one with -golden-backup=N, and keep
 // the old ones.
 func TestEveryBackupEverMadeCanBeRestored(t *testing.T) {
+	tier.Slow(t)
 	if n := *goldenBackup; n != "" {
 		makeGolden(t, filepath.Join("testdata", "backup-"+n))
 	}

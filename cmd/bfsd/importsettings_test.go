@@ -64,6 +64,7 @@ func TestImportTakesTheSizeAndTheGatewaysFromTheBackup(t *testing.T) {
 }
 
 func TestImportHasTheFlagsOfInit(t *testing.T) {
+	tier.Slow(t)
 	for _, flag := range reflect.VisibleFields(reflect.TypeFor[clusterFlags]()) {
 		if own, ok := reflect.TypeFor[importCmd]().FieldByName(flag.Name); !ok || own.Tag.Get("default") != flag.Tag.Get("default") {
 			t.Errorf("import lacks %s, or has another default", flag.Name)

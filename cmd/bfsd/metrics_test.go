@@ -14,6 +14,7 @@ import (
 
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
 	"bfsd/replica/config"
 )
 
@@ -25,6 +26,7 @@ type metric struct {
 
 // Replicas, gateways and mirrors export exactly the metrics in docs/metrics.md, with names that follow Prometheus's rules.
 func TestMetricsAreAsDocumented(t *testing.T) {
+	tier.Slow(t)
 	s := harness.Raced(t)
 	dir := t.TempDir()
 	front, metrics := s.Addr(harness.FreePort(t)), s.Addr(harness.FreePort(t))

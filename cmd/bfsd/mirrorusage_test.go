@@ -14,9 +14,11 @@ import (
 	"bfsd/internal/exit"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/scrape"
+	"bfsd/internal/test/tier"
 )
 
 func TestWrongUsesOfAMirrorAreRefused(t *testing.T) {
+	tier.Slow(t)
 	t.Chdir(initCluster(t))
 	kit.Must(t, os.Mkdir("empty", 0o700))
 	for _, test := range []struct {

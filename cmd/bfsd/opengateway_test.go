@@ -31,6 +31,7 @@ func TestAGatewayThatServesEveryMachineIsReported(t *testing.T) {
 }
 
 func TestAGatewayOnLoopbackRaisesNoAlarm(t *testing.T) {
+	tier.Slow(t)
 	s, dir := harness.Local(t), t.TempDir()
 	_, addr := harness.StartUp(s, dir)
 	conf := filepath.Join(dir, "cluster.toml")

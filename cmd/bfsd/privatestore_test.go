@@ -10,11 +10,13 @@ import (
 
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/tier"
 )
 
 // Even in a data directory made with a plain mkdir, a replica protects users' files from other users of the machine. It
 // also closes stores that an earlier release left open, damaged ones included, and logs that once.
 func TestNobodyElseReadsAReplicasStore(t *testing.T) {
+	tier.Slow(t)
 	s := harness.Local(t)
 	dir := filepath.Join(t.TempDir(), "cluster")
 	s.Init(dir)

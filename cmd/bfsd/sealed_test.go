@@ -33,6 +33,7 @@ func TestAMissingPassphraseIsNotCalledWrong(t *testing.T) {
 
 // Operators seal their keys and those of backups, and services still start by themselves.
 func TestServicesNeedNoPassphraseOfOperators(t *testing.T) {
+	tier.Slow(t)
 	dir := filepath.Join(t.TempDir(), "c")
 	code, out, errs := cliRun(t, "init", "--dir", dir, "--hosts", "a,b,c,d", "--seal", passphraseFile(t))
 	if code != exit.OK {

@@ -18,6 +18,7 @@ import (
 
 // Each command reads a pipe that stays open and empty, so nothing but the signal can end it.
 func TestASignalEndsACommandThatIsBlocked(t *testing.T) {
+	tier.Slow(t)
 	for line, signal := range map[string]syscall.Signal{
 		"import --check pipe":                                   syscall.SIGINT,
 		"export --config pipe --output -":                       syscall.SIGTERM,
@@ -86,6 +87,7 @@ func awaitReader(t *testing.T, path string) (pipe *os.File) {
 }
 
 func TestAReplicaStopsWhileItLoadsABackupAndLoadsItAgain(t *testing.T) {
+	tier.Slow(t)
 	s := harness.Local(t)
 	_, dir, _ := importHere(t, "testdata/backup-1.tar.gz", "--port", strconv.Itoa(harness.FreePort(t)))
 	file, path := filepath.Join(dir, "cluster.toml"), filepath.Join(dir, "pipe")

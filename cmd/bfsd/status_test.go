@@ -13,12 +13,14 @@ import (
 	"bfsd/internal/exit"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
 	"bfsd/replica/config"
 	"bfsd/replica/observe"
 )
 
 // bfsd status, its JSON and the metrics show a replica's disk usage and the duration of its syncs.
 func TestStatusTellsOfTheDisk(t *testing.T) {
+	tier.Slow(t)
 	s := harness.Local(t)
 	dir := t.TempDir()
 	_, addr := harness.StartUp(s, dir)
@@ -79,6 +81,7 @@ func answering(t *testing.T, answer http.HandlerFunc) string {
 // Control characters from a faulty replica never reach a terminal, neither in the reason phrase of its HTTP answer nor
 // in any text of it.
 func TestNoReplicaCommandsATerminal(t *testing.T) {
+	tier.Slow(t)
 	const escape = "\x1b]0;owned\a"
 	reason := func(w http.ResponseWriter, _ *http.Request) {
 		c, _, err := w.(http.Hijacker).Hijack()
@@ -114,6 +117,7 @@ func TestNoReplicaCommandsATerminal(t *testing.T) {
 
 // A faulty replica cannot redirect the administrator's machine to another address.
 func TestNoReplicaSendsTheAdministratorElsewhere(t *testing.T) {
+	tier.Slow(t)
 	var elsewhere atomic.Int32
 	other := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { elsewhere.Add(1) }))
 	defer other.Close()
@@ -128,6 +132,7 @@ func TestNoReplicaSendsTheAdministratorElsewhere(t *testing.T) {
 
 // Running replicas without links to each other do not count as a working file system.
 func TestStatusCountsNoReplicaThatIsAlone(t *testing.T) {
+	tier.Slow(t)
 	for _, tc := range []struct {
 		peers int
 		code  int

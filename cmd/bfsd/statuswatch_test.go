@@ -14,11 +14,13 @@ import (
 
 	"bfsd/internal/exit"
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/tier"
 )
 
 // Without a terminal, status --watch prints one line or JSON object each time, and reports a failed replica. Ending it
 // is a success.
 func TestStatusWatch(t *testing.T) {
+	tier.Slow(t)
 	s := harness.Local(t)
 	dir := t.TempDir()
 	harness.StartUp(s, dir)

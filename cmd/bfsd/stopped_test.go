@@ -29,6 +29,7 @@ func TestCommandsSayThatTheClusterIsStopped(t *testing.T) {
 
 // A script may start the cluster and give it an order at once.
 func TestACommandWaitsForAClusterThatStarts(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	s := harness.Local(t)
 	dir := t.TempDir()

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"bfsd/internal/fsop"
+	"bfsd/internal/test/tier"
 )
 
 // somebody has an id, may own the file, and is in some of the owning group (bit 0) and groups 1, 2.
@@ -125,6 +126,7 @@ func checkTranslations(t *testing.T, b []byte, dir bool) {
 }
 
 func TestEntriesAreNeverWidenedAndListsAreShownExactly(t *testing.T) {
+	tier.Slow(t)
 	random := rand.NewChaCha8([32]byte{})
 	for i := range 10_000 {
 		b := make([]byte, i%23)

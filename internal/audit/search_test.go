@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"bfsd/internal/fsop"
+	"bfsd/internal/test/tier"
 )
 
 func TestAPathFindsItsFileAfterItsDirectoryHasGone(t *testing.T) {
@@ -27,6 +28,7 @@ func TestATreeShowsWhatEntersAndLeavesIt(t *testing.T) {
 }
 
 func TestNamesAreFoundInLargeDirectories(t *testing.T) {
+	tier.Slow(t)
 	const files = 5000
 	s := newSite(t, false)
 	var handles []fsop.Handle

@@ -11,6 +11,7 @@ import (
 	"bfsd/fsstate"
 	"bfsd/internal/fsop"
 	"bfsd/internal/test/prereq"
+	"bfsd/internal/test/tier"
 )
 
 // aclFor returns a list of mode 0750 that lets so many users read.
@@ -23,6 +24,7 @@ func aclFor(users uint32) *fsop.ACL {
 }
 
 func TestListsComeBackAndTarUnpacksThem(t *testing.T) {
+	tier.Slow(t)
 	b, dir := newBuild(t), t.TempDir()
 	b.fs.Raise(fsstate.RulesNewest)
 	sparse, team := b.file(b.root(), "sparse", 0o644, nil), b.mkdir(b.root(), "team", 0o755)

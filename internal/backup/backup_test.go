@@ -280,6 +280,7 @@ func content(t testing.TB, s *fsstate.Snapshot, o *fsstate.Object) []byte {
 }
 
 func TestADamagedBackupIsRefused(t *testing.T) {
+	tier.Slow(t)
 	b := newBuild(t)
 	d := b.mkdir(b.root(), "d", 0o755)
 	b.file(d, "f", 0o644, []byte("contents"))
@@ -309,6 +310,7 @@ func TestADamagedBackupIsRefused(t *testing.T) {
 
 // If a reader's source fails, the error says so, and does not call the archive damaged.
 func TestAFailingSourceIsNotADamagedBackup(t *testing.T) {
+	tier.Slow(t)
 	data := archive(t, everything(t).fs)
 	broken := errors.New("the disk fails")
 	for n := 0; n < len(data); n += 5000 {

@@ -4,9 +4,12 @@ import (
 	"bytes"
 	"errors"
 	"testing"
+
+	"bfsd/internal/test/tier"
 )
 
 func TestOnlyAnArchiveWithAChainHasTheSecondVersion(t *testing.T) {
+	tier.Slow(t)
 	fs := newBuild(t).fs
 	if plain := archive(t, fs); bytes.Contains(plain, []byte(chainPath)) || bytes.Contains(plain, []byte("version = 2")) {
 		t.Error("an archive without a chain has the new format")

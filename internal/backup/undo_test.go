@@ -10,6 +10,7 @@ import (
 	"bfsd/fsstate"
 	"bfsd/internal/spill"
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
 )
 
 // churn makes, overwrites, truncates and removes files.
@@ -42,6 +43,7 @@ func (b *build) archiveAfter(earlier *fsstate.Snapshot, root [32]byte) []byte {
 }
 
 func TestAnArchiveHasBothTheSignedAndTheNewestState(t *testing.T) {
+	tier.Slow(t)
 	for seed := range uint64(4) {
 		b, rng, files := newBuild(t), rand.New(rand.NewPCG(seed, 0)), map[string]fsstate.Handle{}
 		b.churn(rng, files)
@@ -67,6 +69,7 @@ func TestAnArchiveHasBothTheSignedAndTheNewestState(t *testing.T) {
 }
 
 func TestAWrongWayBackIsDamage(t *testing.T) {
+	tier.Slow(t)
 	b := newBuild(t)
 	signed := b.fs.Snapshot()
 	b.file(b.root(), "invented", 0o644, []byte("x"))

@@ -24,6 +24,7 @@ import (
 	"bfsd/fsstate"
 	"bfsd/internal/fsop"
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
 	"bfsd/nfs"
 )
 
@@ -64,6 +65,7 @@ func TestStandardFileSystem(t *testing.T) {
 }
 
 func TestLargeFilesAndListings(t *testing.T) {
+	tier.Slow(t)
 	f, data := empty(t), make([]byte, 2*fsop.IOMax+17)
 	must(rand.NewChaCha8([32]byte{}).Read(data))
 	kit.Must(t, util.WriteFile(f, "large", data, 0o666))

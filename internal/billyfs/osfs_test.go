@@ -20,6 +20,7 @@ import (
 )
 
 func TestRandomHistoriesAgreeWithOSFS(t *testing.T) {
+	tier.Slow(t)
 	defer syscall.Umask(syscall.Umask(0o022))
 	for i := range tier.Stretch[uint64](tier.Pick[uint64](25, 100), 5000) {
 		seed := tier.Seed(t, 1) + i

@@ -9,6 +9,7 @@ import (
 	"bfsd/fsstate"
 	"bfsd/internal/fsop"
 	"bfsd/internal/lease"
+	"bfsd/internal/test/tier"
 )
 
 // use reads through the cache, and checks the result.
@@ -95,6 +96,7 @@ func TestAnIdleGatewayKeepsWhatNobodyChanged(t *testing.T) {
 }
 
 func TestAListingOfALargeDirectoryStaysInTheCache(t *testing.T) {
+	tier.Slow(t)
 	w := newWorld(t, 1, nil)
 	dir, files := w.fill("dir", 5000)
 	w.other(&fsstate.SetXattr{Object: files[7], Name: "user.a", Value: []byte("b")})

@@ -7,6 +7,7 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/internal/fsop"
+	"bfsd/internal/test/tier"
 )
 
 // ownChange makes a change through the cache, and waits for its result.
@@ -28,6 +29,7 @@ func (w *world) lookUpAll(dir fsstate.Handle, files int) (calls int) {
 }
 
 func TestFillCostsFewMoreCallsThanObserve(t *testing.T) {
+	tier.Slow(t)
 	for name, work := range map[string]func(w *world) (calls int){
 		"files published by link and unlink, as by git": func(w *world) (calls int) {
 			dir, _ := w.fill("dir", 0)

@@ -20,6 +20,7 @@ import (
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/netns"
 	"bfsd/internal/test/prereq"
+	"bfsd/internal/test/tier"
 	"bfsd/nfs/rpc"
 )
 
@@ -164,6 +165,7 @@ func TestOtherMachinesNeedReservedPortsOnlyIfTheOperatorSaysSo(t *testing.T) {
 // The kernel shows user 0 for a closed socket, and nothing for one that was reset. Their calls can
 // still be read.
 func TestAUserGainsNothingByClosingTheSocket(t *testing.T) {
+	tier.Slow(t)
 	here, _ := machines(t)
 	set(t, here, "ipv4/ip_unprivileged_port_start", "600")
 	for i, from := range []string{"127.0.0.1:0", "10.9.0.1:0", "10.9.0.3:700"} {
@@ -280,6 +282,7 @@ func printRights(t *testing.T) {
 
 // The guard runs in a user namespace that maps only its own user.
 func TestAnUnmappedUserIsNobody(t *testing.T) {
+	tier.Slow(t)
 	const inside = "BFSD_TEST_IN_USER_NAMESPACE"
 	if os.Getenv(inside) != "" {
 		printRights(t)

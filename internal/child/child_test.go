@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"bfsd/internal/test/tier"
 )
 
 func start(t *testing.T, script string, log *bytes.Buffer) *Process {
@@ -18,6 +20,7 @@ func start(t *testing.T, script string, log *bytes.Buffer) *Process {
 }
 
 func TestStop(t *testing.T) {
+	tier.Slow(t)
 	for _, tt := range []struct{ name, script, want string }{
 		{"well", "trap 'exit 0' TERM; echo ready; while :; do sleep 0.01; done", ""},
 		{"badly", "trap 'echo no room >&2; exit 3' TERM; echo ready; while :; do sleep 0.01; done", "exit status 3"},

@@ -21,6 +21,7 @@ import (
 	"bfsd/internal/epoch"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/loopback"
+	"bfsd/internal/test/tier"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
 	"bfsd/replica/observe"
@@ -103,6 +104,7 @@ func (p *patient) found(s Severity, about, what string) bool {
 
 // Every fault is found and reported with advice, and causes no other finding. A healthy cluster has none.
 func TestDoctorFindings(t *testing.T) {
+	tier.Slow(t)
 	fail := errors.New("it cannot be asked")
 	for _, tt := range []struct {
 		name     string

@@ -14,6 +14,7 @@ import (
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/epoch/follow"
 	"bfsd/internal/resolve"
+	"bfsd/internal/test/tier"
 	"bfsd/internal/verdict"
 	"bfsd/replica/auth"
 	"bfsd/replica/observe"
@@ -81,6 +82,7 @@ func TestTwoStoppedReplicasAreBlamedAlone(t *testing.T) {
 }
 
 func TestAFrozenProcessIsNoClosedPort(t *testing.T) {
+	tier.Slow(t)
 	p := newPatient(t)
 	p.x.Timeout = time.Second
 	p.x.cluster.Replicas[2].Status = p.x.cluster.Replicas[2].Peer // only the kernel accepts there
@@ -168,6 +170,7 @@ func (p *patient) runOldRelease(id auth.ClusterID) {
 }
 
 func TestNobodyVouchesForAnotherCluster(t *testing.T) {
+	tier.Slow(t)
 	for name, replace := range map[string]func(*patient){
 		"this release": func(p *patient) {
 			for i := range p.statuses {
@@ -227,6 +230,7 @@ func (p *patient) useNames(lookup func() error) {
 }
 
 func TestASlowLookupIsNamedAndHidesNoReplica(t *testing.T) {
+	tier.Slow(t)
 	p := newPatient(t)
 	p.x.Timeout = time.Second
 	p.useNames(func() error {

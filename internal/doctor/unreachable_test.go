@@ -9,11 +9,13 @@ import (
 	"bfsd/internal/resolve"
 	"bfsd/internal/resolve/resolvetest"
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
 	"bfsd/replica/config"
 )
 
 // A command says at once if nobody can answer it, but not if some replica may.
 func TestOnlyAClusterThatNobodyReachesIsCalledStopped(t *testing.T) {
+	tier.Slow(t)
 	cluster := &config.Cluster{}
 	for range 4 {
 		l, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
@@ -38,6 +40,7 @@ func TestOnlyAClusterThatNobodyReachesIsCalledStopped(t *testing.T) {
 }
 
 func TestASlowLookUpHidesNoStoppedCluster(t *testing.T) {
+	tier.Slow(t)
 	resolvetest.Slow(t, startGrace+startGrace/10)
 	l, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	kit.Must(t, err)

@@ -139,6 +139,7 @@ func TestAWrongBitInAPageOfAMirrorCostsThatPage(t *testing.T) {
 }
 
 func TestEveryWrongBitInAMirrorLeavesAnArchiveThatNamesItsLosses(t *testing.T) {
+	tier.Slow(t)
 	fs := someFiles(t)
 	dir, want := mirrorOf(t, fs.Snapshot().Tree()), contents(t, fs)
 	segment := filepath.Join(dir, "nodes", "0000000000")

@@ -15,6 +15,7 @@ import (
 	"bfsd/internal/exit"
 	"bfsd/internal/exports"
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
 	"bfsd/replica"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
@@ -97,6 +98,7 @@ func (g group) trust(t *testing.T, chain []byte) string {
 }
 
 func TestEveryClusterFileProvesEveryBackupThatItsLinksReach(t *testing.T) {
+	tier.Slow(t)
 	groups := []group{firstGroup(t)}
 	for i, n := range []int{7, 7, 4} {
 		groups = append(groups, groups[i].next(n))

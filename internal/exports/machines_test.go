@@ -10,6 +10,7 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/internal/fsop"
+	"bfsd/internal/test/tier"
 )
 
 func certified(i int) fsop.Machine {
@@ -32,6 +33,7 @@ func rightsOf(exports []fsstate.Export, dir string, via fsstate.FrontEnd, from n
 
 // Admitting or revoking a machine changes nobody else's rights, in any directory.
 func TestMachinesComeAndGoWithoutChangingOthersRights(t *testing.T) {
+	tier.Slow(t)
 	const hub, other, machines = fsstate.FrontEnd(100), fsstate.FrontEnd(101), 40
 	dirs, visitor := []string{"/", "/home", "/home/a", "/work"}, netip.MustParseAddr("10.1.2.3")
 	for seed := range uint64(5) {

@@ -6,6 +6,7 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/internal/fsop"
+	"bfsd/internal/test/tier"
 	"bfsd/internal/test/world"
 )
 
@@ -20,6 +21,7 @@ func aclFor(first, groups uint32) *fsop.ACL {
 
 // By NFS 3, ls -l asks for the lists of each file.
 func TestTheListsOfALargeListingComeInOneCall(t *testing.T) {
+	tier.Slow(t)
 	undisturbed(t, func(t *testing.T, w *world.World) {
 		const files = fsop.ObserveMax / (2*fsop.ACLMax*fsop.ACLEntryLen + fsop.NameMax)
 		ctx, writer, reader := w.Context(), follower(w, "a"), follower(w, "b")

@@ -87,6 +87,7 @@ func TestAGatewayReadsAhead(t *testing.T) {
 
 // A file with two names is read ahead like any other.
 func TestAGatewayReadsHardLinksAhead(t *testing.T) {
+	tier.Slow(t)
 	undisturbed(t, func(t *testing.T, w *world.World) {
 		f := follower(w, "a")
 		ctx := w.Context()

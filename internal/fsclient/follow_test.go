@@ -116,6 +116,7 @@ func TestHousekeepingAsksForNoLeases(t *testing.T) {
 // Programs make and remove files all the time. A gateway must not remember those that are gone, or its memory would grow
 // for as long as it runs.
 func TestAGatewayForgetsRemovedFiles(t *testing.T) {
+	tier.Slow(t)
 	world.Run(t, backends, func(t *testing.T, w *world.World) {
 		f := follower(w, "a")
 		ctx := w.Context()
@@ -140,6 +141,7 @@ const readPause = 500 * time.Microsecond
 // Two gateways write a rising number into one file and its attributes. Each read must give a number at least as high as
 // the last one that anybody knew of when the read began.
 func TestNoGatewayIsBehindTheOther(t *testing.T) {
+	tier.Slow(t)
 	world.Run(t, backends, func(t *testing.T, w *world.World) {
 		both := []*fsclient.Follower{follower(w, "a"), follower(w, "b")}
 		ctx, cancel := context.WithCancel(w.Context())
@@ -219,6 +221,7 @@ func TestAnUnknownResultIsAnError(t *testing.T) {
 
 // An operator who cannot trust the clocks sets following = false, on the replicas or on one gateway.
 func TestWithoutFollowingNoReadComesFromACache(t *testing.T) {
+	tier.Slow(t)
 	for name, c := range map[string]struct{ replicas, gateway bool }{
 		"on":                  {true, true},
 		"off at the replicas": {false, true},

@@ -21,6 +21,7 @@ import (
 	"github.com/hashicorp/go-msgpack/v2/codec"
 
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
 )
 
 // sampleOps returns one operation of every kind, with every field set, and then some with lists,
@@ -352,6 +353,7 @@ func checkResultEncoding(t testing.TB, kind Kind, r Result) {
 // the samples, at every length where the encoding of data changes, and on random values, which
 // favor the limits of number formats.
 func TestEncodingMatchesGoMsgpack(t *testing.T) {
+	tier.Slow(t)
 	for _, op := range sampleOps() {
 		checkOpEncoding(t, op)
 	}

@@ -168,6 +168,7 @@ func badSector(path string, at int64) func(errorfs.Op) error {
 
 // A cluster that begins with a backup may only be read for days, without any checkpoint. Its files must not fill the memory until then.
 func TestTheFirstStateLeavesMemory(t *testing.T) {
+	tier.Slow(t)
 	const mib = 8
 	withFiles(t, inBlocks, mib, func(t *testing.T, g *group) {
 		r := g.Replicas[0]

@@ -27,6 +27,7 @@ import (
 
 // Only lines and timers take simulated time, so the pause shows whether a step waits for a timeout.
 func TestNodesGrowShrinkAndAreReplacedWhileAUserWrites(t *testing.T) {
+	tier.Slow(t)
 	all := []config.Durability{config.Disk, config.Memory, config.OS}
 	for _, d := range tier.Pick(all[:1], tier.Stretch(all[1:2], all)) {
 		t.Run(string(d), func(t *testing.T) {
@@ -142,6 +143,7 @@ func TestAPowerCutOfAllReplicasAtEachStepOfAHandoverLosesNothing(t *testing.T) {
 }
 
 func TestWithDurabilityOSAReplicaSyncsTheStateThatItSeals(t *testing.T) {
+	tier.Slow(t)
 	atSite(t, config.OS, func(t *testing.T, s *site) {
 		for _, b := range s.blackouts(0) {
 			s.restore(b)

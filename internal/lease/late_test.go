@@ -3,6 +3,7 @@ package lease
 import (
 	"testing"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/wire"
 )
 
@@ -123,6 +124,7 @@ func (c *crowd) run(length int64) (delayed int64, refused int) {
 // A client with RENEW keeps its lease after a recall, and can watch the object again. That must not let
 // it delay others for longer than one with FOLLOW.
 func TestLateClientsDelayOthersForAShareOfTheTime(t *testing.T) {
+	tier.Slow(t)
 	const length = 1000 * term
 	for _, faulty := range []int{1, 20} {
 		for _, late := range []int64{term / 50, term / 4, 2 * term} {

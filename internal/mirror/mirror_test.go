@@ -120,6 +120,7 @@ func TestAnAgedMirrorStaysSmallAndWritesLittle(t *testing.T) {
 }
 
 func TestRemovedFilesFreeTheirSpaceWhenNobodyReadsThem(t *testing.T) {
+	tier.Slow(t)
 	s := newSite(t, 20*mebibyte)
 	r, err := OpenReader(s.dir)
 	kit.Must(t, err)

@@ -83,6 +83,7 @@ func (s *site) search() (lost uint64) {
 }
 
 func TestALostSegmentIsFoundAtOnce(t *testing.T) {
+	tier.Slow(t)
 	s := newSite(t, 34*mebibyte)
 	segment := func(which int) string {
 		all, err := filepath.Glob(filepath.Join(s.dir, "nodes", "*"))

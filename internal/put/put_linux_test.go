@@ -19,6 +19,7 @@ import (
 	"bfsd/internal/fsop"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/prereq"
+	"bfsd/internal/test/tier"
 	"bfsd/nfs"
 	"bfsd/nfs/xdr"
 )
@@ -123,6 +124,7 @@ echo >program; chmod 6755 program; seq 200000 >sparse; truncate -s 9G sparse; ec
 `
 
 func TestARunCompletesOneThatEndedAtAnyChange(t *testing.T) {
+	tier.Slow(t)
 	for ended, last := true, int64(0); ended; last++ {
 		m := newMove(t, fsstate.Config{}, "")
 		ended = false
@@ -217,6 +219,7 @@ func TestATreeMayBeDeeperThanAPath(t *testing.T) {
 }
 
 func TestADryRunPredictsTheSpace(t *testing.T) {
+	tier.Slow(t)
 	prereq.Program(t, "setfattr")
 	prereq.Program(t, "setfacl")
 	m := newMove(t, fsstate.Config{MaxBytes: 4 << 20}, varied+"setfattr -n user.a -v b g; setfacl -m u:7:r,d:u:7:r d")

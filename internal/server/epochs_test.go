@@ -21,6 +21,7 @@ import (
 )
 
 func TestRotatedKeysAreErasedAndReplicasStartWithoutThem(t *testing.T) {
+	tier.Slow(t)
 	simulateChanges(t, exportToAll, func(t *testing.T, s *site) {
 		s.change(4) // an idle group
 		stop := s.keepWorking(s.Replicas[1].Member)
@@ -100,6 +101,7 @@ func TestGatewaysFollowWhenEveryReplicaIsReplaced(t *testing.T) {
 }
 
 func TestADeadPrimaryIsReplacedAndRetiresWhenItReturns(t *testing.T) {
+	tier.Slow(t)
 	simulateChanges(t, nil, func(t *testing.T, s *site) {
 		dead, successor := s.Replicas[0], s.newcomer(0)
 		s.change(4) // the newcomer waits for its plan through an epoch
@@ -174,6 +176,7 @@ func TestAReplicaWhoseKeyIsTakenOffersAnother(t *testing.T) {
 }
 
 func TestReplicasMoveToAddressesThatTheyCanBind(t *testing.T) {
+	tier.Slow(t)
 	simulateChanges(t, exportToAll, func(t *testing.T, s *site) {
 		stopDesk, stopMount := s.keepWorking(s.desk.Member), s.keepWorking(s.Replicas[0].Member)
 		move := func(hosts ...string) {

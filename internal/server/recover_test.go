@@ -9,6 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"bfsd/internal/test/tier"
 	"bfsd/internal/verdict"
 )
 
@@ -73,6 +74,7 @@ func TestRecoveryIsDue(t *testing.T) {
 // Beside a replica that is down for good, recoveries are put off for some periods, but not for
 // ever.
 func TestRecoveryIsPutOffBesideADeadReplica(t *testing.T) {
+	tier.Slow(t)
 	const period = 64 * time.Millisecond
 	began := time.Unix(1_800_000_000, 0)
 	now := began

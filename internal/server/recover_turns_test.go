@@ -13,6 +13,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"bfsd/internal/test/tier"
 	"bfsd/internal/test/world"
 	"bfsd/replica/config"
 )
@@ -44,6 +45,7 @@ func (r *rot) flip(t *testing.T) {
 // Replicas restart in turn, never two at once, while a client works without errors. One whose log
 // was silently damaged detects that, and then has the others' state.
 func TestReplicasRecoverInTurn(t *testing.T) {
+	tier.Slow(t)
 	simulateChanges(t, func(c *config.Cluster) { c.Recovery.PeriodS = 40 }, func(t *testing.T, s *site) {
 		bad := &rot{disk: s.Replicas[2].Disk.State().Content, flipped: map[string]int64{}}
 		s.Await(func() (err error) {

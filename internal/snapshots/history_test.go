@@ -23,6 +23,7 @@ import (
 // of release 0.3. The model of a snapshot is a listing of the live files.
 // BFSD_SIZE counts the histories.
 func TestRandomRestoresAndDiffs(t *testing.T) {
+	tier.Slow(t)
 	for seed := range uint64(tier.Size(t, tier.Pick(2, tier.Stretch(6, 40)))) {
 		if !t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			rules := fsstate.RulesNewest

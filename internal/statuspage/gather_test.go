@@ -6,9 +6,11 @@ import (
 	"testing"
 
 	"bfsd/internal/resolve/resolvetest"
+	"bfsd/internal/test/tier"
 )
 
 func TestALookUpTakesNoTimeFromAReplicasAnswer(t *testing.T) {
+	tier.Slow(t)
 	resolvetest.Slow(t, askTimeout+askTimeout/10)
 	replica := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = w.Write([]byte(`{"status": {"view": 7}}`)) // the caller notices a failure

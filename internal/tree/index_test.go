@@ -267,6 +267,7 @@ func TestATransferInStepsGoesOnWithAnotherState(t *testing.T) {
 }
 
 func TestRemovingALargeFileReadsOnlyItsEdges(t *testing.T) {
+	tier.Slow(t)
 	disk, tree := newShelf(), New()
 	tree.CachePages(disk.cache(0))
 	for page := range uint64(100_000) {

@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"bfsd/internal/test/tier"
 )
 
 type memoryLog []byte
@@ -97,6 +99,7 @@ func (l *logging) expectWhole(root Ref) {
 }
 
 func TestALogKeepsTheOldTreeWhileANewOneArrives(t *testing.T) {
+	tier.Slow(t)
 	for seed := range uint64(10) {
 		l := newLogging(t, seed)
 		l.copy(1e6)

@@ -245,6 +245,7 @@ func TestBadSummariesAreRefused(t *testing.T) {
 
 // A tree that is fetched from a peer does not collect the pages that its owner stores as they come.
 func TestFetchedPagesLeaveMemoryAtOnce(t *testing.T) {
+	tier.Slow(t)
 	const pages = 4 * askedMax
 	peer, want, _ := pagesOf(pages, pages)
 	state := peer.Snapshot()
@@ -369,6 +370,7 @@ func TestAPageThatIsNotAsItWasIsLost(t *testing.T) {
 
 // TestPagesLeaveMemoryWhileTheyAreRead reads, changes and stores at the same time. It is meant for the race detector.
 func TestPagesLeaveMemoryWhileTheyAreRead(t *testing.T) {
+	tier.Slow(t)
 	tr, want, stored := pagesOf(100, 10)
 	rnd := rand.New(rand.NewPCG(1, 2))
 	var all sync.WaitGroup

@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
 	"bfsd/replica/store"
 )
 
@@ -69,6 +70,7 @@ func mountPoint() vfs.FS {
 }
 
 func TestUndoIsKilledAtEachStep(t *testing.T) {
+	tier.Slow(t)
 	plain := func() vfs.FS { return vfs.NewMem() }
 	for _, newDisk := range []func() vfs.FS{plain, mountPoint} {
 		for _, started := range []bool{false, true} {

@@ -16,6 +16,7 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
 	"bfsd/nfs"
 	"bfsd/nfs/mount"
 	"bfsd/nfs/nfs3"
@@ -262,6 +263,7 @@ func getattrRoot(t *testing.T, nc net.Conn, root []byte) {
 }
 
 func TestShutdown(t *testing.T) {
+	tier.Slow(t)
 	start := func(t *testing.T) (*Server, net.Conn, *held) {
 		backend := newBackend()
 		_, plain := serve(t, backend, Config{})

@@ -243,6 +243,7 @@ var ofDamage = []provocation{
 }
 
 func TestEveryErrorIsProvokedOrNeverSent(t *testing.T) {
+	tier.Slow(t)
 	provoked := make(map[pair]bool)
 	for _, p := range slices.Concat(ofCalls, ofSessions, ofObjects, ofAttributes, ofState, ofBackends, ofDamage) {
 		if len(p.pairs()) == 0 {

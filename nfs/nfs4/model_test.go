@@ -30,6 +30,7 @@ var (
 //   - no write executes under a lock that has gone to another,
 //   - a lock without a living holder is granted within the time that docs/locks.md gives.
 func TestRandomLockHistories(t *testing.T) {
+	tier.Slow(t)
 	histories := max(*historiesFlag, tier.Stretch[uint64](100, 500))
 	counts := map[string]int{}
 	for seed := *historyFlag; seed < *historyFlag+histories && !t.Failed(); seed++ {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"bfsd/fsstate"
+	"bfsd/internal/test/tier"
 	"bfsd/nfs/nlm"
 	"bfsd/nfs/rpc"
 	"bfsd/nfs/xdr"
@@ -246,6 +247,7 @@ func (c *client) lockByVersion3(file []byte, proc nlm.Proc) nlm.Status {
 }
 
 func TestAMachineWithVersion3LosesItsLockAfterADay(t *testing.T) {
+	tier.Slow(t)
 	withTwoMachines(t, func(p *twoMachines) {
 		p.laptop.do(okay, p.file, closing(p.open))
 		if got := p.laptop.lockByVersion3(p.desk.handle(p.file), nlm.ProcLock); got != nlm.Granted {

@@ -51,8 +51,8 @@ func (d *dice) operation() op {
 // Every call gets a reply that another codec understands, with a status that the RFC allows, which client.send checks. A repetition gets the
 // same.
 func TestRandomCallsGetStatusesOfTheRFC(t *testing.T) {
-	seed := tier.Pick(1, rand.Uint64())
-	t.Logf("seed %d", seed)
+	tier.Slow(t)
+	seed := tier.Seed(t, tier.OfCommit(t))
 	d := &dice{Rand: rand.New(rand.NewPCG(seed, 0))}
 	server := newDirect()
 	first := server.client(t)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"bfsd/fsstate"
+	"bfsd/internal/test/tier"
 	"bfsd/nfs"
 
 	"github.com/buildbarn/go-xdr/pkg/protocols/nfsv4"
@@ -110,6 +111,7 @@ func verifySize(size uint64) op {
 
 // A client repeats a call whose reply it has not received, through the same front end or another.
 func TestChangesHappenOnce(t *testing.T) {
+	tier.Slow(t)
 	for _, tc := range changesOnce {
 		for _, place := range []string{"the same", "another"} {
 			t.Run(tc.name+" through "+place+" front end", func(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
 	"bfsd/nfs/rpc"
 
 	"github.com/google/go-cmp/cmp"
@@ -125,6 +126,7 @@ func TestGranted_refused(t *testing.T) {
 
 // TestGranted_notNow: a client that has just restarted asks to be called again.
 func TestGranted_notNow(t *testing.T) {
+	tier.Slow(t)
 	s := newSite(t)
 	f := s.frontEnd("A")
 	a, b := s.client("2", "a").mounts(f), s.client("3", "b").mounts(f).listens("tcp")
@@ -143,6 +145,7 @@ func TestGranted_notNow(t *testing.T) {
 
 // TestGranted_answerLost: a client whose reply was lost may hold the lock, so it keeps it even if it refuses a later callback.
 func TestGranted_answerLost(t *testing.T) {
+	tier.Slow(t)
 	s := newSite(t)
 	f := s.frontEnd("A")
 	a, b := s.client("2", "a").mounts(f), s.client("3", "b").mounts(f).listens("tcp")
@@ -161,6 +164,7 @@ func TestGranted_answerLost(t *testing.T) {
 // TestGranted_unreachable: a client that cannot be called keeps the lock until it should have asked again by itself, and then
 // loses it.
 func TestGranted_unreachable(t *testing.T) {
+	tier.Slow(t)
 	s := newSite(t)
 	f := s.frontEnd("A")
 	a, b := s.client("2", "a").mounts(f), s.client("3", "b").mounts(f)

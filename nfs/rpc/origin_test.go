@@ -9,12 +9,14 @@ import (
 	"sync"
 	"testing"
 
+	"bfsd/internal/test/tier"
 	"bfsd/nfs/xdr"
 )
 
 // A client sends its second call after reading the reply to the first. So the server must know by then that the client has
 // received that reply (Origin.Past). Otherwise the state would take a restarted program's calls for retransmissions.
 func TestTheSecondCallKnowsOfTheFirstReply(t *testing.T) {
+	tier.Slow(t)
 	s := NewServer(Limits{}, slog.New(slog.DiscardHandler), Program{Number: testProg, Low: 2, High: 3, Serve: func(_ context.Context, c *Call, _ *xdr.Encoder) Outcome {
 		if c.XID == 2 && !c.Origin.Past {
 			t.Error("the second call came before the server knew that the first reply was received")

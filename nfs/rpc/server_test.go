@@ -16,6 +16,7 @@ import (
 
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/simnet"
+	"bfsd/internal/test/tier"
 	"bfsd/nfs/xdr"
 
 	"go.uber.org/goleak"
@@ -275,6 +276,7 @@ func TestServer_slowCallDoesNotBlockOthers(t *testing.T) {
 }
 
 func TestServer_manyCallsFromManyConnections(t *testing.T) {
+	tier.Slow(t)
 	ts := startServer(t, Limits{Calls: 8, Bytes: 256 << 10})
 	ctx := testContext(t)
 	var wg sync.WaitGroup

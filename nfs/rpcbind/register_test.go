@@ -18,6 +18,7 @@ import (
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/netns"
 	"bfsd/internal/test/prereq"
+	"bfsd/internal/test/tier"
 	"bfsd/nfs/rpc"
 	"bfsd/nfs/xdr"
 
@@ -164,6 +165,7 @@ func TestRegister_takesBackWhatItDidWhenRefused(t *testing.T) {
 
 // TestRegister_withRpcbind uses Debian's rpcbind in its own network and mount namespaces, as the machine may run one too.
 func TestRegister_withRpcbind(t *testing.T) {
+	tier.Slow(t)
 	prereq.Kernel(t, netns.Available())
 	program := prereq.Program(t, "rpcbind")
 	ctx, stop := context.WithCancel(context.Background())

@@ -26,6 +26,7 @@ func saying(p string) func() ([]byte, error) {
 }
 
 func TestKeyFileRoundTrip(t *testing.T) {
+	tier.Slow(t)
 	for name, passphrase := range map[string]string{"open": "", "sealed": "correct horse"} {
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "key")
@@ -89,6 +90,7 @@ func TestKeyFileThatIsADirectoryIsRefused(t *testing.T) {
 }
 
 func TestSealedKeyFileNeedsItsPassphrase(t *testing.T) {
+	tier.Slow(t)
 	data, err := EncodeKeyFile(newIdentity(), []byte("right"))
 	if err != nil {
 		t.Fatal(err)

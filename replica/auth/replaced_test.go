@@ -7,6 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/wire"
 )
 
@@ -143,6 +144,7 @@ func TestAKeyringNeedsTheNewestKeyThatItKnowsOf(t *testing.T) {
 }
 
 func TestAKeyFileSaysWhichKeyItIs(t *testing.T) {
+	tier.Slow(t)
 	for _, passphrase := range [][]byte{nil, []byte("secret")} {
 		id := Identity{Cluster: NewClusterID(), Principal: clientP(100), Key: GenerateKey(), Number: 7}
 		data, err := EncodeKeyFile(id, passphrase)

@@ -82,6 +82,7 @@ func callIn(t *testing.T, c *client.Client, epoch, size int) {
 }
 
 func TestAClientFollowsSoonAfterTheReplicas(t *testing.T) {
+	tier.Slow(t)
 	for _, size := range []int{1, 1 << 20} { // a queue without a link drops the second
 		t.Run(strconv.Itoa(size), func(t *testing.T) {
 			if size > 1 {

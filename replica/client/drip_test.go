@@ -9,11 +9,13 @@ import (
 	"testing/synctest"
 	"time"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/wire"
 )
 
 // The primary orders a request at once when a backup has it, and one of the others every 30 ms.
 func TestAPrimaryGainsLittleByASlowQueue(t *testing.T) {
+	tier.Slow(t)
 	for _, programs := range []int{4, 20, 60} {
 		var usual, took time.Duration
 		synctest.Test(t, func(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/auth/authtest"
 	"bfsd/replica/wire"
 )
@@ -23,6 +24,7 @@ const gateway wire.ClientID = 100
 // primary alone decides, and if it is mute, the next backup that gets a request becomes the primary. Tests can modify
 // any replica's replies.
 type group struct {
+	rng  *rand.Rand
 	t    testing.TB
 	n    int
 	keys *authtest.Cluster
@@ -60,7 +62,7 @@ type arrival struct {
 
 func newGroup(t testing.TB, n int) *group {
 	g := &group{
-		t: t, n: n, keys: authtest.New(t, n, gateway),
+		t: t, rng: tier.SharedRand(tier.Seed(t, 1)), n: n, keys: authtest.New(t, n, gateway),
 		lie: map[wire.ReplicaID]func(*wire.Reply) []*wire.Reply{}, mute: map[wire.ReplicaID]bool{}, keeps: map[wire.ReplicaID]bool{}, last: map[wire.Slot]executed{},
 		lose:  func(wire.ReplicaID, *wire.Request) bool { return false },
 		delay: func() time.Duration { return time.Millisecond },
@@ -306,8 +308,8 @@ func (g *group) lateResults(by func(*wire.Reply) time.Duration) {
 	}
 }
 
-func random(low, high time.Duration) func() time.Duration {
-	return func() time.Duration { return low + rand.N(high-low) }
+func (g *group) random(low, high time.Duration) func() time.Duration {
+	return func() time.Duration { return low + time.Duration(g.rng.Int64N(int64(high-low))) }
 }
 
 // arrivalsOf counts how often replicas got a request. The caller holds the group's lock.

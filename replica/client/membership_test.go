@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/auth/authtest"
 	"bfsd/replica/wire"
 )
@@ -30,6 +31,7 @@ func (g *group) silence(from wire.ReplicaID) {
 }
 
 func TestAnOpenCallExecutesOnceAcrossEpochs(t *testing.T) {
+	tier.Slow(t)
 	for _, n := range [][2]int{{4, 4}, {4, 13}, {13, 4}} {
 		for _, stage := range []string{"asking for its number", "not executed", "executed", "reading"} {
 			t.Run(fmt.Sprint(n, stage), func(t *testing.T) {

@@ -253,8 +253,8 @@ func TestABrokenReplierIsNotWaitedFor(t *testing.T) {
 func TestNoReplierStaysDue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 4)
-		g.delay = random(time.Millisecond, 9*time.Millisecond)
-		g.lateResults(func(r *wire.Reply) time.Duration { return random(0, 150*time.Millisecond)() })
+		g.delay = g.random(time.Millisecond, 9*time.Millisecond)
+		g.lateResults(func(r *wire.Reply) time.Duration { return g.random(0, 150*time.Millisecond)() })
 		g.query = func(op []byte, at wire.ReplicaID) ([]byte, bool) {
 			return fmt.Appendf(nil, "%s %d", op, time.Now().UnixMilli()/40), true
 		}

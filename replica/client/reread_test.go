@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/wire"
 )
 
@@ -42,9 +43,10 @@ func (g *group) copies(least int) *int {
 
 // A replica is down, so the other three must read the same state. Something else in it changes all the time.
 func TestALargeResultComesOnceAlthoughOthersWrite(t *testing.T) {
+	tier.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 4)
-		g.delay = random(time.Millisecond, 2*time.Millisecond)
+		g.delay = g.random(time.Millisecond, 2*time.Millisecond)
 		g.mute[3] = true
 		large := make([]byte, 32<<10)
 		g.query = func([]byte, wire.ReplicaID) ([]byte, bool) { return large, true }
@@ -189,6 +191,7 @@ func TestAReadWhoseQuorumHasJustCompletedIsNotOrdered(t *testing.T) {
 // The large result of a read arrives after the digests, which are from different states because others write all the time. Faulty replicas
 // leave just enough correct ones: the last one lies, and others may be silent.
 func TestAReadBesideALiarAwaitsTheLargeResult(t *testing.T) {
+	tier.Slow(t)
 	for _, k := range []struct {
 		n      int
 		silent []wire.ReplicaID
@@ -201,7 +204,7 @@ func TestAReadBesideALiarAwaitsTheLargeResult(t *testing.T) {
 		t.Run(fmt.Sprint(k), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				g := newGroup(t, k.n)
-				g.delay = random(time.Millisecond, 2*time.Millisecond)
+				g.delay = g.random(time.Millisecond, 2*time.Millisecond)
 				c := g.connectToLarge()
 				g.changing(5 * time.Millisecond)
 				copies := g.copies(32 << 10)
@@ -294,9 +297,10 @@ func TestAReadWithASmallResultDoesNotAwaitItsReplier(t *testing.T) {
 
 // All calls at a time may have the same silent replier. The wait of one does not make the others more patient.
 func TestCallsDoNotProlongEachOthersWait(t *testing.T) {
+	tier.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 4)
-		g.delay = random(time.Millisecond, 2*time.Millisecond)
+		g.delay = g.random(time.Millisecond, 2*time.Millisecond)
 		c := g.connectToLarge()
 		g.changing(2 * time.Millisecond)
 		for i, state := range g.lie {

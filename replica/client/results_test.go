@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/wire"
 )
 
@@ -54,6 +55,7 @@ func readPieces(t *testing.T, c *Client, readers, reads int) {
 // A program that reads a large file has several pieces on their way. Each comes once, although the last ones come long after their
 // digests.
 func TestLargeResultsComeOnce(t *testing.T) {
+	tier.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 4)
 		var l line

@@ -18,7 +18,7 @@ func TestManyConcurrentCallsThroughAPoorNetworkExecuteOnceEach(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const calls = 600
 		g := newGroup(t, 4)
-		g.delay = random(time.Millisecond, 60*time.Millisecond)
+		g.delay = g.random(time.Millisecond, 60*time.Millisecond)
 		count := 0
 		g.lose = func(wire.ReplicaID, *wire.Request) bool { count++; return count%7 == 0 }
 		g.lie[3] = falsely("lie")

@@ -222,6 +222,7 @@ func TestRetransmissionsDoNotFillAnUplinkThatBecomesSlow(t *testing.T) {
 
 // The replier of large writes keeps the results back. Replica 3 has a slow link, so its copy of the request is still leaving.
 func TestARequestThatIsLeavingForAnotherReplicaDelaysNoResult(t *testing.T) {
+	tier.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 4)
 		g.relays = true

@@ -3,6 +3,7 @@ package pbft
 import (
 	"testing"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/auth/authtest"
 	"bfsd/replica/internal/missing"
 	"bfsd/replica/wire"
@@ -66,6 +67,7 @@ func (c *cluster) largeLoad(n uint64) {
 }
 
 func TestMissingContentsTakeASlowLinkOnce(t *testing.T) {
+	tier.Slow(t)
 	c := newCluster(t, 1, func(cfg *Config) { cfg.InlineBytes, cfg.CheckpointInterval, cfg.BatchWindow, cfg.Slots = 2, 64, 16, 8 }, alice, bob)
 	sent := c.link(1000, func(wire.Principal) bool { return true })
 	const requests = 16
@@ -80,6 +82,7 @@ func TestMissingContentsTakeASlowLinkOnce(t *testing.T) {
 
 // The primary keeps contents back, and the load leaves little room on the link.
 func TestTheOldestContentsComeFirst(t *testing.T) {
+	tier.Slow(t)
 	c := newCluster(t, 1, func(cfg *Config) {
 		cfg.InlineBytes, cfg.CheckpointInterval, cfg.BatchWindow, cfg.BatchRequests, cfg.Slots = 2, wire.MaxWindow/2, 16, 1, 8
 	}, alice, bob)
@@ -228,6 +231,7 @@ func TestSilentPeersAreAskedLast(t *testing.T) {
 
 // Replica 3 has a proposal without its contents when its network fails for a while.
 func TestContentsComeSoonAfterAnOutage(t *testing.T) {
+	tier.Slow(t)
 	for outage := int64(500); outage <= 9000; outage += 500 {
 		c := newCluster(t, 1, largeRequests, alice)
 		cut := false

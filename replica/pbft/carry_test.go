@@ -79,6 +79,7 @@ func TestACarrierPassesARequestOnOnce(t *testing.T) {
 // Requests whose MACs convince only the carrier never execute. Their client can use it against the network only slowly,
 // and other clients notice nothing.
 func TestAClientCannotMakeACarrierFloodOthers(t *testing.T) {
+	tier.Slow(t)
 	c := newCluster(t, 1, largeRequests, alice, bob)
 	passed := passing(c)
 	const size = 1 << 20

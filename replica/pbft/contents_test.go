@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/auth/authtest"
 	"bfsd/replica/wire"
 )
@@ -92,6 +93,7 @@ func TestSlowLinksAreNoReasonToFetch(t *testing.T) {
 
 // When an answer has no room for all contents, the replica asks for the rest at once.
 func TestTheRestIsFetchedAtOnce(t *testing.T) {
+	tier.Slow(t)
 	c := newCluster(t, 1, func(cfg *Config) { cfg.InlineBytes, cfg.BatchWindow, cfg.CheckpointInterval = 2, 8, 8 }, alice, bob)
 	asked := watchAsking(c, func(envelope) []int64 { return []int64{0} })
 	op := make([]byte, 1<<20)

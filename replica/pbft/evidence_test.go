@@ -3,6 +3,7 @@ package pbft
 import (
 	"testing"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/auth/authtest"
 	"bfsd/replica/wire"
 )
@@ -74,12 +75,14 @@ func (c *cluster) mustExecute() {
 }
 
 func TestForgottenQEntriesDoNotBlockTheNextView(t *testing.T) {
+	tier.Slow(t)
 	forgottenQEntries(t).mustExecute()
 }
 
 // Replica 3 is faulty: it begins view 11 at replica 1 with the batch that prepared there, and at the others without it.
 // Both plans follow from valid VIEW-CHANGEs. Then it falls silent.
 func TestTwoPlansForOneViewDoNotBlockTheNext(t *testing.T) {
+	tier.Slow(t)
 	c := forgottenQEntries(t)
 	r3 := authtest.Replica(3)
 	c.route = func(e envelope) []int64 {

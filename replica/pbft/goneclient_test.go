@@ -3,6 +3,7 @@ package pbft
 import (
 	"testing"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/wire"
 )
 
@@ -10,6 +11,7 @@ import (
 // heard from again. The replica must hold only a part of the 400 MB that docs/limits.md promises for everything beside the files, and
 // others must not lose theirs.
 func TestAClientThatIsGoneLeavesFewBodies(t *testing.T) {
+	tier.Slow(t)
 	const size = 1 << 20
 	c := newCluster(t, 1, func(cfg *Config) { cfg.Slots = 64 }, alice, bob)
 	c.lan(nil)

@@ -4,10 +4,13 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+
+	"bfsd/internal/test/tier"
 )
 
 // A replica that may not vote gets only 2f COMMITs for what it has missed, if another one is down.
 func TestLazyVotes_aCrashedReplicaReturnsWhileAnotherIsDown(t *testing.T) {
+	tier.Slow(t)
 	for down := range 3 {
 		t.Run(fmt.Sprint("replica ", down), func(t *testing.T) {
 			c := newLazyGroup(t)
@@ -28,6 +31,7 @@ func TestLazyVotes_aCrashedReplicaReturnsWhileAnotherIsDown(t *testing.T) {
 
 // Without calls no timer runs, and bfsd wait must return all the same.
 func TestLazyVotes_anIdleGroupVotesAgain(t *testing.T) {
+	tier.Slow(t)
 	for seed := range uint64(100) {
 		rng, c := rand.New(rand.NewPCG(seed, 0)), newLazyGroup(t)
 		var story []string
@@ -78,6 +82,7 @@ func TestLazyVotes_anIdleGroupVotesAgain(t *testing.T) {
 
 // One replica has lost its disk, which is the one fault. Another is killed and started meanwhile.
 func TestLazyVotes_aCrashBesideALostDisk(t *testing.T) {
+	tier.Slow(t)
 	for i := range 32 {
 		lost, crashed, idle := i%4, i/4%4, i >= 16
 		if lost == crashed {

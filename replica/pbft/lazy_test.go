@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/auth/authtest"
 	"bfsd/replica/wire"
 )
@@ -196,6 +197,7 @@ func TestLazyVotes_aPlanIsSupportedWithoutRecords(t *testing.T) {
 }
 
 func TestLazyVotes_largeRemindersGoOnceAndInParts(t *testing.T) {
+	tier.Slow(t)
 	c := newLazyGroup(t)
 	c.drops = func(e envelope) bool { return e.is(wire.KindPrepare) && e.to != authtest.Replica(1) }
 	for slot := range wire.Slot(4) {

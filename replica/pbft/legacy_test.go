@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/wire"
 )
 
@@ -27,6 +28,7 @@ func likeRelease02(n *node, _ wire.Principal, m wire.Message) []wire.Message {
 // Two of four replicas are of release 0.2. So neither these nor the others are enough for their own way out of a proposal that only its
 // primary can authenticate.
 func TestHalfAnUpgradedGroupEndsAViewThatIsStuck(t *testing.T) {
+	tier.Slow(t)
 	c := newCluster(t, 1, func(cfg *Config) { cfg.CheckpointInterval = 64 }, alice, bob)
 	c.bench = true
 	c.tamper = likeRelease02

@@ -3,6 +3,7 @@ package pbft
 import (
 	"testing"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/auth/authtest"
 	"bfsd/replica/wire"
 )
@@ -10,6 +11,7 @@ import (
 // A faulty client (bob) gives a request to one backup alone, which vouches for it and restarts. A faulty primary, which has not fetched
 // the request, vouches for it too. So the others join, although no correct replica has the request any more.
 func TestNoViewEndsForARequestThatNobodyHas(t *testing.T) {
+	tier.Slow(t)
 	c, u := besideAFaultyClient(t)
 	c.nodes[0].byzantine = true
 	c.tamper = func(_ *node, _ wire.Principal, m wire.Message) []wire.Message {

@@ -3,12 +3,14 @@ package pbft
 import (
 	"testing"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/wire"
 )
 
 // A faulty client keeps its large requests from one backup. A faulty replica acknowledges them, and then votes for nothing, so the group
 // needs the vote of the backup that lacks the request.
 func TestALargeRequestThatOneBackupLacksDelaysNobody(t *testing.T) {
+	tier.Slow(t)
 	c, u := besideAFaultyClient(t)
 	c.nodes[3].byzantine = true
 	c.tamper = func(_ *node, _ wire.Principal, m wire.Message) []wire.Message {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/auth/authtest"
 	"bfsd/replica/wire"
 )
@@ -53,6 +54,7 @@ func TestAPrimaryCannotHoldUpAClientByServingOthersSlowly(t *testing.T) {
 
 // As TestAPrimaryCannotHoldUpAClientByServingOthersSlowly, but each helper's request fills a batch.
 func TestAPrimaryCannotHoldUpAClientWithFullBatches(t *testing.T) {
+	tier.Slow(t)
 	const helpers = 12
 	c := newCluster(t, 1, func(cfg *Config) { cfg.CheckpointInterval, cfg.Slots = 64, helpers }, alice, 102)
 	c.bench = true

@@ -102,6 +102,7 @@ func TestAPrimaryThatLeavesItsViewIsFollowed(t *testing.T) {
 // then after growing intervals, because it may be faulty. If it shows its VIEW-CHANGE to one other alone, the rest
 // follow that one.
 func TestAStrayIsFollowed(t *testing.T) {
+	tier.Slow(t)
 	for _, told := range [][]int{{0, 1, 2}, {1}} {
 		c := newCluster(t, 1, func(cfg *Config) { cfg.CheckpointInterval = 4 }, alice)
 		c.order(3, 1)

@@ -7,6 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/wire"
 )
 
@@ -227,6 +228,7 @@ func TestNewViewDoesNotDependOnTheOrder(t *testing.T) {
 // The largest group with the largest window can change views even if every replica has prepared every batch and filled
 // its Q set.
 func TestTheLargestNewViewFitsAFrame(t *testing.T) {
+	tier.Slow(t)
 	const f, n = (wire.MaxReplicas - 1) / 3, wire.MaxReplicas
 	const stable, view = wire.Seq(1 << 60), wire.View(1 << 60)
 	start := wire.CheckpointRef{Seq: stable}

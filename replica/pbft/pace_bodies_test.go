@@ -3,6 +3,7 @@ package pbft
 import (
 	"testing"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/wire"
 )
 
@@ -10,6 +11,7 @@ import (
 // else. So each batch needs the backup that has to fetch the body, which takes 16 ms: as long as 200 kB at 100 Mbit/s. The faulty backup also
 // blames the primary. That is correct, and must stay.
 func TestAPrimaryThatWaitsForABodyStays(t *testing.T) {
+	tier.Slow(t)
 	c := newCluster(t, 1, func(cfg *Config) { cfg.CheckpointInterval, cfg.InlineBytes = 64, 1024 }, alice, mallory)
 	c.bench = true
 	c.route = func(e envelope) []int64 { return []int64{100*microsecond + int64(len(e.frame))*400} }

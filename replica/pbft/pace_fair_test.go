@@ -48,6 +48,7 @@ func TestAPrimaryThatProposesTheLastNumberFirst(t *testing.T) {
 // A faulty client whose authenticators have failed before gives the primary a small request, and the backups a large one with the same
 // number. The primary fetches that from each backup that vouches for it, so all of them know why it takes long.
 func TestAClientWithTwoBodiesCannotRemoveACorrectPrimary(t *testing.T) {
+	tier.Slow(t)
 	c := newCluster(t, 1, func(cfg *Config) { cfg.CheckpointInterval = 64 }, alice)
 	c.bench = true
 	c.route = func(e envelope) []int64 { return []int64{100*microsecond + int64(len(e.frame))*8} } // 1 Gbit/s
@@ -74,6 +75,7 @@ func TestAClientWithTwoBodiesCannotRemoveACorrectPrimary(t *testing.T) {
 // A faulty client whose authenticators have failed before leaves out one backup, or gives it something else. The faulty replicas vouch for
 // the request to the backups alone. So they wait for a primary that still lacks a quorum, until the one that was left out helps it.
 func TestAClientThatLeavesOutABackupCannotRemoveACorrectPrimary(t *testing.T) {
+	tier.Slow(t)
 	const oneWay = 10 * millisecond
 	for name, other := range map[string]func(c *cluster, number uint64) *wire.Request{
 		"nothing": func(*cluster, uint64) *wire.Request { return nil },

@@ -30,6 +30,7 @@ func mustTake(t *testing.T, c *cluster, after int, most int64) {
 // A faulty primary proposes in time to one backup, and late to the others, in turn. So each backup believes that the
 // others take long to answer proposals, and tolerates the delay.
 func TestAPrimaryThatFavoursOneBackupInTurn(t *testing.T) {
+	tier.Slow(t)
 	for _, delay := range []int64{5, 100} {
 		t.Run(fmt.Sprintf("%d ms", delay), func(t *testing.T) {
 			c := newCluster(t, 1, func(cfg *Config) { cfg.CheckpointInterval = 64 }, alice)
@@ -48,6 +49,7 @@ func TestAPrimaryThatFavoursOneBackupInTurn(t *testing.T) {
 
 // It always proposes late, and to one backup later still, or never. So that one answers late, and the others believe that this is usual.
 func TestAPrimaryThatMakesABackupLookSlow(t *testing.T) {
+	tier.Slow(t)
 	for _, later := range []int64{3, 1000} {
 		t.Run(fmt.Sprintf("by %d ms", later), func(t *testing.T) {
 			c := newCluster(t, 1, func(cfg *Config) { cfg.CheckpointInterval = 64 }, alice)
@@ -133,6 +135,7 @@ func TestAPrimaryThatProposesSomethingElseToOneBackup(t *testing.T) {
 
 // With f = 2 it can have two favourites at a time, and another backup answers as late as it likes.
 func TestAPrimaryThatFavoursTwoBackupsInTurn(t *testing.T) {
+	tier.Slow(t)
 	c := newCluster(t, 2, func(cfg *Config) { cfg.CheckpointInterval = 64 }, alice)
 	c.bench = true
 	c.route = func(e envelope) []int64 {
@@ -235,6 +238,7 @@ func TestABusyPrimaryStays(t *testing.T) {
 
 // A client with many calls at a time sends one of them to all replicas now and then. That is enough to replace a slow primary.
 func TestASlowPrimaryOfACrowdIsReplaced(t *testing.T) {
+	tier.Slow(t)
 	for _, slots := range []int{4, 16, 64} {
 		c := newCluster(t, 1, func(cfg *Config) { cfg.CheckpointInterval, cfg.Slots = 64, slots }, alice)
 		c.lan(func(from wire.ReplicaID, _ *wire.PrePrepare) int64 {
@@ -257,6 +261,7 @@ func TestASlowPrimaryOfACrowdIsReplaced(t *testing.T) {
 
 // A faulty client gives its requests to the backups alone. The correct primary must fetch them.
 func TestAClientCannotRemoveACorrectPrimary(t *testing.T) {
+	tier.Slow(t)
 	for _, k := range []struct {
 		name     string
 		oneWay   int64

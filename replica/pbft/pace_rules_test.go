@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/internal/missing"
 	"bfsd/replica/wire"
 )
@@ -120,6 +121,7 @@ func (s *scene) mustReach(v wire.View, after int64) {
 }
 
 func TestACorrectPrimaryOutlasts(t *testing.T) {
+	tier.Slow(t)
 	play(t, 1, map[string]func(s *scene){
 		"a withdrawn vouch": func(s *scene) {
 			s.silence(2)
@@ -291,6 +293,7 @@ func TestAMutePrimaryCostsOneTimeoutAfter(t *testing.T) {
 }
 
 func TestAPrimaryIsReplacedThat(t *testing.T) {
+	tier.Slow(t)
 	play(t, 1, map[string]func(s *scene){
 		"starves a large request": func(s *scene) {
 			s.delay(never, func(e envelope) bool { return e.to.ID == 0 && len(e.frame) > 20_000 })

@@ -109,6 +109,7 @@ func (u *caller) calls(n int) (took int64) {
 // Faulty primaries delay their proposals in different ways. A call takes 0.4 ms without them. Each of them costs users
 // 0.9 s at most, and one that stays in office 0.8 ms for each call.
 func TestASlowPrimaryCostsLittle(t *testing.T) {
+	tier.Slow(t)
 	vouched := func(c *cluster, pp *wire.PrePrepare) bool { // as the primary sees it
 		for _, r := range pp.Requests() {
 			if cs := c.nodes[pp.Replica].core.clients.get(r.Client, r.Slot); cs.vouchedFor(r.Number) {

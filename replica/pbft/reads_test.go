@@ -3,6 +3,7 @@ package pbft
 import (
 	"testing"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/auth/authtest"
 	"bfsd/replica/wire"
 )
@@ -149,6 +150,7 @@ func TestALateNewViewHidesNothingThatWasShown(t *testing.T) {
 
 // Reads wait for a commit that does not come. Their results must not fill the memory, and a modest client's read must stay.
 func TestWaitingReadsAreBoundedInBytes(t *testing.T) {
+	tier.Slow(t)
 	c := newCluster(t, 1, func(cfg *Config) { cfg.Slots = 128 }, alice, bob)
 	result := string(make([]byte, 1<<20))
 	c.read = func(*counterState, string) string { return result }

@@ -93,6 +93,7 @@ func TestFaultyClientsCauseEverFewerPauses(t *testing.T) {
 // The client gives the primary a request that the backups cannot authenticate, and the backups another one with the same number. It
 // does so again when nobody is cautious with it any more.
 func TestAClientCannotHaveAPrimaryReportedAsSlow(t *testing.T) {
+	tier.Slow(t)
 	c := newCluster(t, 1, func(cfg *Config) { cfg.CheckpointInterval = 64 }, alice, bob)
 	c.bench = true
 	c.lan(nil)

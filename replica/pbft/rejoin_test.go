@@ -5,6 +5,7 @@ import (
 	"math"
 	"testing"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/auth/authtest"
 	"bfsd/replica/wire"
 )
@@ -98,6 +99,7 @@ func (c *cluster) mustHaveRejoined(n *node) {
 // Whichever replica forgets, and whatever it still has, it rejoins an idle group by itself, without contradicting its
 // votes, and then the group can do without another replica.
 func TestAReplicaThatForgotRejoins(t *testing.T) {
+	tier.Slow(t)
 	for _, victim := range []int{0, 2} { // the primary, a backup
 		for _, all := range []bool{false, true} {
 			for _, knows := range []bool{false, true} {

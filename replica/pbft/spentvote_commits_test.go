@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/auth/authtest"
 	"bfsd/replica/wire"
 )
@@ -11,6 +12,7 @@ import (
 // The faulty primary spends votes, and the faulty replicas give theirs to replica 1 alone. So the others wait for COMMITs instead of PREPAREs.
 // Those of the faulty replicas come late, or only to the backups whose votes are spent.
 func TestAPrimaryThatSpendsVotesAndCommitsLate(t *testing.T) {
+	tier.Slow(t)
 	for name, k := range map[string]struct {
 		f      int
 		early  bool

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/auth/authtest"
 	"bfsd/replica/wire"
 )
@@ -30,6 +31,7 @@ func (c *cluster) misleads(primary wire.ReplicaID, victims []wire.ReplicaID, del
 
 // A faulty primary has spent the votes of f correct backups, and so decides when each batch prepares. It must not make calls slow for ever.
 func TestAPrimaryThatSpendsVotes(t *testing.T) {
+	tier.Slow(t)
 	for name, k := range map[string]struct {
 		f     int
 		early bool
@@ -59,6 +61,7 @@ func TestAPrimaryThatSpendsVotes(t *testing.T) {
 
 // A faulty client's large request precedes each call. Backups may have to fetch such a request, so its batch may take longer.
 func TestAPrimaryThatSpendsAVoteForLargeRequests(t *testing.T) {
+	tier.Slow(t)
 	c := newCluster(t, 1, func(cfg *Config) { cfg.CheckpointInterval, cfg.InlineBytes, cfg.EarlyPropose = 64, 1024, true }, alice, mallory)
 	c.misleads(0, []wire.ReplicaID{3}, 100*millisecond, func(e envelope) bool {
 		return e.from == authtest.Replica(0) && e.msg.Kind() != wire.KindPrePrepare

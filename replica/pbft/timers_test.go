@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/auth/authtest"
 	"bfsd/replica/wire"
 )
@@ -13,6 +14,7 @@ import (
 // a rolling restart, or replica 3 after a while. In between the group is idle, or works without retransmissions. The
 // crash of a primary must then cost no more time than in view 0. That holds, too, if replica 0 begins none of its views.
 func TestTheTimeoutFallsBack(t *testing.T) {
+	tier.Slow(t)
 	t.Run("at work", func(t *testing.T) { testTimeoutFallsBack(t, 5, false) })
 	t.Run("idle", func(t *testing.T) { testTimeoutFallsBack(t, 0, false) })
 	t.Run("idle, with a mute primary", func(t *testing.T) { testTimeoutFallsBack(t, 0, true) })
@@ -76,6 +78,7 @@ func testTimeoutFallsBack(t *testing.T, requests int, mute bool) {
 // On a busy machine each backup takes 0.4 s to answer a proposal, and a call 0.8 s. The group must not begin a new view for
 // each call.
 func TestSlowBackupsDoNotEndOneViewAfterAnother(t *testing.T) {
+	tier.Slow(t)
 	c := newCluster(t, 1, func(cfg *Config) { cfg.ViewChangeTimeout = 500 * millisecond }, alice)
 	c.route = func(e envelope) []int64 {
 		switch e.msg.Kind() {

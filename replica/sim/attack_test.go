@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/wire"
 )
 
@@ -31,6 +32,7 @@ func calmPlan(f int) plan {
 // and the faulty ones among those do not reply. Only 2f replies ever arrive, and no timer runs out, because everything
 // is executed. Here the starved replicas learn the decisions from the others, and reply.
 func TestAPrimaryCannotStopClientsByStarvingReplicas(t *testing.T) {
+	tier.Slow(t)
 	for f := 1; f <= 3; f++ {
 		t.Run(fmt.Sprintf("f=%d", f), func(t *testing.T) {
 			p := calmPlan(f)

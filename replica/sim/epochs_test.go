@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/pbft"
 	"bfsd/replica/wire"
 )
@@ -39,6 +40,7 @@ func awaitEnd(t *testing.T, w *world) {
 }
 
 func TestEpochs_aChangeOfReplicasHardlyDelaysCalls(t *testing.T) {
+	tier.Slow(t)
 	longest := int64(0)
 	for seed := range uint64(12) {
 		w := beforeChange(t, seed)

@@ -1,8 +1,13 @@
 package sim
 
-import "testing"
+import (
+	"testing"
+
+	"bfsd/internal/test/tier"
+)
 
 func TestAClientThatReturnsToAnEarlierStateReadsCurrentValues(t *testing.T) {
+	tier.Slow(t)
 	var reverts int64
 	for seed := range uint64(20) {
 		p := calmPlan(1)

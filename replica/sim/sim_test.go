@@ -15,6 +15,7 @@ import (
 )
 
 func TestTheSameSeedGivesTheSameTrace(t *testing.T) {
+	tier.Slow(t)
 	for _, seed := range []uint64{1, 2, 30, 31, 32, 33} {
 		trace := func() []byte {
 			var b bytes.Buffer
@@ -34,6 +35,7 @@ func TestTheSameSeedGivesTheSameTrace(t *testing.T) {
 }
 
 func TestTracingChangesNothing(t *testing.T) {
+	tier.Slow(t)
 	var b bytes.Buffer
 	traced, f := Run(Options{Seed: 7, Scenario: KV(), Trace: &b})
 	if f != nil {
@@ -50,6 +52,7 @@ func TestTracingChangesNothing(t *testing.T) {
 
 // Safety and liveness over a fixed set of seeds, which must also cover each kind of fault.
 func TestSeeds(t *testing.T) {
+	tier.Slow(t)
 	const enough = 360 // to meet each kind of fault
 	seeds := tier.Pick[uint64](40, enough)
 	sum := Many(context.Background(), Options{Seed: 1, Scenario: KV()}, seeds, 0, func(f *Failure) {

@@ -296,6 +296,7 @@ func (h *blockHistory) afterCut(disk *crashdisk.Disk, stable, seq wire.Seq) erro
 
 // A file is written in requests of 1 MiB, written again three times, and removed.
 func TestEachByteOfALargeFileIsWrittenOnce(t *testing.T) {
+	tier.Slow(t)
 	const request, interval = 256, 32 // pages; requests
 	size := tier.Stretch[uint32](4, 32) * interval * request
 	s := withBlocks(t, Options{Dir: t.TempDir(), Durability: OS})

@@ -15,9 +15,11 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
 )
 
 func TestRetiredStoresAreNeitherCountedNorTakenBack(t *testing.T) {
+	tier.Slow(t)
 	for _, linked := range []bool{false, true} {
 		o := Options{Dir: filepath.Join(t.TempDir(), "store"), Durability: Disk, Owner: []byte("ours")}
 		if linked {

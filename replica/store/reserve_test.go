@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/wire"
 )
 
@@ -47,6 +48,7 @@ func TestASmallStoreUsesLittleDiskSpace(t *testing.T) {
 
 // Most syncs need not wait for a new size of the file.
 func TestTheLogGrowsByManyRecordsAtATime(t *testing.T) {
+	tier.Slow(t)
 	dir := t.TempDir()
 	s := mustOpen(t, Options{Dir: dir, Durability: Disk})
 	defer s.Close()

@@ -13,6 +13,7 @@ import (
 
 	"bfsd/internal/test/crashdisk"
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
 	"bfsd/replica/wire"
 )
 
@@ -28,6 +29,7 @@ func noiseState(n uint32, seed byte) pageSet {
 
 // One read of a table fails, once, while a checkpoint removes a file.
 func TestOneFailedReadLeaksNoBlocks(t *testing.T) {
+	tier.Slow(t)
 	var armed atomic.Bool
 	fs := errorfs.Wrap(crashdisk.New(), errorfs.InjectorFunc(func(op errorfs.Op) error {
 		if op.Kind == errorfs.OpFileReadAt && strings.HasSuffix(op.Path, ".sst") && armed.CompareAndSwap(true, false) {

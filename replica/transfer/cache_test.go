@@ -8,6 +8,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/wire"
 )
 
@@ -41,6 +42,7 @@ func attempt(t *testing.T, c *Cache, p pages, root byte, limit int) (fetched int
 }
 
 func TestAnInterruptedTransferGoesOn(t *testing.T) {
+	tier.Slow(t)
 	const all, before = 2000, 1800
 	old := newPages(all)
 	newer := newPages(all + 100) // a later state has the same pages and some more
@@ -123,6 +125,7 @@ func (smallDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
 
 // The cache leaves the disk to the store, and does not grow with every new state.
 func TestACacheIsBounded(t *testing.T) {
+	tier.Slow(t)
 	path := filepath.Join(t.TempDir(), "cache")
 	size := func() int64 {
 		info, err := os.Stat(path)

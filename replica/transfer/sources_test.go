@@ -70,6 +70,7 @@ func TestADownloadGoesOnAfterAnOutage(t *testing.T) {
 
 // Two sources have gone on to a newer state. The third one still has this one, and pauses for a moment.
 func TestTheLastSourceMayPause(t *testing.T) {
+	tier.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		paused := false
 		d := &sourced{pages: newPages(16384)}

@@ -13,6 +13,7 @@ import (
 
 	"bfsd/internal/resolve/resolvetest"
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
 	"bfsd/replica/wire"
 )
 
@@ -117,6 +118,7 @@ func TestTheEndOfALinkIsReported(t *testing.T) {
 }
 
 func TestALookUpTakesNoTimeFromTheHandshake(t *testing.T) {
+	tier.Slow(t)
 	const timeout = 500 * time.Millisecond
 	resolvetest.Slow(t, 2*timeout)
 	g := newGroup(t, 1, "gateway")

@@ -10,11 +10,13 @@ import (
 	"testing"
 	"time"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/wire"
 )
 
 // Links get new session keys while frames flow in both directions, without losing any.
 func TestLinksAreRenewedWithoutLoss(t *testing.T) {
+	tier.Slow(t)
 	const frames = 5_000
 	for name, change := range map[string]func(*Config){
 		"after some time":    func(c *Config) { c.RenewAfter = 30 * time.Millisecond },

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/wire"
 )
 
@@ -26,6 +27,7 @@ func withClones(t *testing.T, test func(t *testing.T, start func(machine string)
 }
 
 func TestAForgottenCloneDoesNotTakeTheKeyAtARestart(t *testing.T) {
+	tier.Slow(t)
 	withClones(t, func(t *testing.T, start func(string) *Transport) {
 		original, clone := start("10.0.0.1"), start("10.0.0.2")
 		for _, c := range []struct{ runs, away time.Duration }{{10 * time.Second, 20 * time.Second}, {2 * time.Minute, 2 * time.Minute}} {

@@ -6,12 +6,14 @@ import (
 	"testing"
 	"time"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/wire"
 )
 
 // While a replica's loop stands still, its handlers block. A peer that dials again and again then gets new links, but no
 // more than two of them hold a goroutine and a frame.
 func TestABlockedHandlerHoldsTwoLinksAtMost(t *testing.T) {
+	tier.Slow(t)
 	g := newGroup(t, 1, "gateway")
 	g.quick = func(c *Config) { c.DeadAfter = 60 * time.Millisecond }
 	var inside, most atomic.Int64

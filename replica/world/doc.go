@@ -42,7 +42,7 @@
 // Other tests check how well links are used: a replica fetches a state over a slow line
 // (slowlink_test.go), and gateways write and read much (links_test.go).
 //
-// make test runs three fixed seeds. make test-long runs 200 from BFSD_COMMIT_SEED on, so each commit
+// go test runs one fixed seed. make test-long runs 200 from BFSD_COMMIT_SEED on, so each commit
 // meets other worlds.
 //
 // A seed repeats the machines, the cluster's size and settings, the faults and the users' choices. It

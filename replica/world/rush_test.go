@@ -25,6 +25,7 @@ import (
 // rush is a world without a fault in which programs change files as fast as they can. Execution and
 // the disks take time, so queues form. Hardly a defence may fire.
 type rush struct {
+	Seed               uint64 // 0: BFSD_SEED, or 1
 	Delay, Flush, Read time.Duration
 	Execution          time.Duration // of a request, on average
 	Gateways, Programs int           // the latter at each gateway
@@ -41,6 +42,7 @@ const (
 func drawRush(seed uint64) rush {
 	rng := rand.New(rand.NewPCG(seed, 2))
 	r := rush{
+		Seed:      seed,
 		Delay:     world.Span(rng, 50*time.Microsecond, 20*time.Millisecond),
 		Flush:     world.Span(rng, 100*time.Microsecond, 10*time.Millisecond),
 		Read:      world.Span(rng, 100*time.Microsecond, 8*time.Millisecond),
@@ -57,10 +59,11 @@ func drawRush(seed uint64) rush {
 type laboured struct {
 	*fsservice.Service
 	usual time.Duration
+	rng   *rand.Rand
 }
 
 func (s laboured) ExecutePaged(c wire.ClientID, op []byte, pages wire.Pages, choice []byte) []byte {
-	time.Sleep(s.usual/2 + rand.N(s.usual))
+	time.Sleep(s.usual/2 + time.Duration(s.rng.Int64N(int64(s.usual))))
 	return s.Service.ExecutePaged(c, op, pages, choice)
 }
 
@@ -70,9 +73,12 @@ func (r rush) run(t *testing.T) (counts defence.Counts) {
 	for i := range mostGateways {
 		names = append(names, fmt.Sprint("g", i))
 	}
-	o := world.Options{Even: true, Stopped: true, Empty: !r.Cold, Gateways: names[:r.Gateways], Clients: names[r.Gateways:]}
-	o.Node = func(_ *world.Replica, o *replica.Options) {
-		o.Service = laboured{o.Service.(*fsservice.Service), r.Execution}
+	if r.Seed == 0 {
+		r.Seed = tier.Seed(t, 1)
+	}
+	o := world.Options{Seed: r.Seed, Even: true, Stopped: true, Empty: !r.Cold, Gateways: names[:r.Gateways], Clients: names[r.Gateways:]}
+	o.Node = func(one *world.Replica, o *replica.Options) {
+		o.Service = laboured{o.Service.(*fsservice.Service), r.Execution, tier.SharedRand(r.Seed<<8 + uint64(one.ID))}
 	}
 	world.Run(t, o, func(t *testing.T, w *world.World) {
 		r.start(w)

@@ -5,12 +5,10 @@
 package world
 
 import (
-	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"os"
 	"runtime/debug"
-	"strconv"
 	"testing"
 
 	"bfsd/internal/test/tier"
@@ -26,11 +24,11 @@ func TestMain(m *testing.M) {
 }
 
 // TestWorlds runs BFSD_SIZE worlds, beginning with BFSD_SEED. With a seed alone it runs that one.
-// Without one, the first tier always has the same worlds, and the others those of the commit.
+// Without one, it begins with the seed of the commit.
 func TestWorlds(t *testing.T) {
-	first, count := tier.Seed(t, 0), 1
-	if os.Getenv("BFSD_SEED") == "" {
-		first, count = tier.Pick(1, commitSeed(t)), tier.Stretch(tier.Pick(1, 200), 1000)
+	first, count := tier.OfCommit(t), tier.Stretch(tier.Pick(1, 200), 1000)
+	if os.Getenv("BFSD_SEED") != "" {
+		first, count = tier.Seed(t, first), 1
 	}
 	hits := newHits()
 	t.Cleanup(func() { hits.check(t) })
@@ -50,14 +48,4 @@ func TestWorlds(t *testing.T) {
 			live(t, seed, func(w *life, rng *rand.Rand) { w.run(rng, hits) })
 		})
 	}
-}
-
-// commitSeed returns the number that make derives from the commit's hash, or else 1.
-func commitSeed(t *testing.T) uint64 {
-	t.Helper()
-	seed, err := strconv.ParseUint(cmp.Or(os.Getenv("BFSD_COMMIT_SEED"), "1"), 10, 64)
-	if err != nil {
-		t.Fatalf("BFSD_COMMIT_SEED must be a whole number: %v", err)
-	}
-	return seed
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
 )
 
 func smallWorkload(t *testing.T, name string) Spec {
@@ -42,6 +43,7 @@ func flipBit(t *testing.T, name string) {
 }
 
 func TestVerificationFindsEveryDamage(t *testing.T) {
+	tier.Slow(t)
 	for _, name := range []string{Andrew, Postmark, Sequential} {
 		w := smallWorkload(t, name)
 		ran := t.TempDir()
@@ -107,6 +109,7 @@ func appendByte(name string) error {
 // Every workload counts the units of its rates, reports the middle and the end of each phase, and
 // records its longest pause.
 func TestWorkloadsMeasure(t *testing.T) {
+	tier.Slow(t)
 	for _, kind := range Kinds {
 		t.Run(kind.name, func(t *testing.T) {
 			w := smallWorkload(t, kind.name)

@@ -8,11 +8,13 @@ import (
 
 	"bfsd/internal/epoch/follow"
 	"bfsd/internal/resolve/resolvetest"
+	"bfsd/internal/test/tier"
 	"bfsd/replica/transport"
 )
 
 // With each name's look-up longer than the timeout, a command must still find the current replicas.
 func TestALookUpTakesNoTimeFromARefresh(t *testing.T) {
+	tier.Slow(t)
 	const timeout = time.Second
 	resolvetest.Slow(t, timeout+timeout/10)
 	h := moved(t, 1)

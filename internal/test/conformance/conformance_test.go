@@ -21,9 +21,7 @@ const share42 = 12
 // seed returns the seed for everything random in a test.
 func seed(t *testing.T) uint64 {
 	t.Helper()
-	n := tier.Seed(t, rand.Uint64())
-	t.Logf("BFSD_SEED=%d", n)
-	return n
+	return tier.Seed(t, tier.OfCommit(t))
 }
 
 // TestKernelMount runs all checks on a kernel mount of an unreplicated server. The file system is the same as behind replicas,

@@ -13,8 +13,9 @@ import (
 )
 
 func TestAKernelMountOfFourReplicasHoldsWhatWasCopiedIntoIt(t *testing.T) {
+	tier.Slow(t)
 	takeTurn(t)
-	for _, version := range tier.Pick([]int{4}, tier.Stretch([]int{3}, []int{3, 4})) {
+	for _, version := range []int{3, 4} {
 		t.Run(fmt.Sprint("version ", version), func(t *testing.T) {
 			copyThroughMount(t, version, tier.Stretch("net/http", "crypto go net"))
 		})

@@ -95,6 +95,7 @@ func main() {
 `
 
 func TestGoProgramWritesBesideALiarAndAKernelMountReads(t *testing.T) {
+	tier.Slow(t)
 	takeTurn(t)
 	s, dir, o := harness.NewSite(t), t.TempDir(), newOutsider(t)
 	asProgram := strings.NewReplacer("package files_test", "package main", "func Example", "func main")

@@ -70,6 +70,7 @@ func isDenied(s *harness.Site, addr string, call rpc.Call) bool {
 }
 
 func TestALocalUserActsOnlyAsThatUser(t *testing.T) {
+	tier.Slow(t)
 	s := harness.NewSite(t)
 	dir := filepath.Join(t.TempDir(), "cluster")
 	const gateway = "127.0.0.1:12049"
@@ -135,6 +136,7 @@ test "$(stat -c %%u:%%g copy)" = 1017:1017`, []string{"noresvport", "resvport"}[
 
 // 70 machines with nconnect=16.
 func TestAFrontEndKeepsMoreThanAThousandConnections(t *testing.T) {
+	tier.Slow(t)
 	s := harness.NewSite(t)
 	const addr = "127.0.0.1:12049"
 	server := s.Start("plain", "--nfs", addr, "--log-level", "info", "--trust-local-users")

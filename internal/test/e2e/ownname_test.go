@@ -15,10 +15,12 @@ import (
 	"bfsd/internal/test/netlab"
 	"bfsd/internal/test/netns"
 	"bfsd/internal/test/prereq"
+	"bfsd/internal/test/tier"
 )
 
 // Debian's installer gives a machine's own name the address 127.0.1.1 in /etc/hosts. Replicas on four such machines reach each other.
 func TestReplicasWhoseOwnNamesAreLoopbackReachEachOther(t *testing.T) {
+	tier.Slow(t)
 	takeTurn(t)
 	prereq.Kernel(t, netns.Available())
 	lab, err := netlab.New(t.Context(), netip.MustParsePrefix("10.7.0.1/24"))

@@ -12,6 +12,7 @@ import (
 	"bfsd/internal/nfsclient"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
 	"bfsd/nfs/nfs3"
 	"bfsd/nfs/rpc"
 	"bfsd/nfs/xdr"
@@ -106,6 +107,7 @@ func replyStatus(t *testing.T, reply []byte) nfs3.Status {
 // replica's front end, from another port, and resends the call. It gets the first answer, and the call is not executed
 // twice, though others have changed the same names meanwhile.
 func TestACallSentAgainToAnotherReplicaGetsItsFirstAnswer(t *testing.T) {
+	tier.Slow(t)
 	takeTurn(t)
 	s := harness.Local(t)
 	dir := t.TempDir()

@@ -8,12 +8,14 @@ import (
 	"golang.org/x/sys/unix"
 
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/tier"
 	"bfsd/nfs/nfs3"
 )
 
 // Local file systems use the time of the clock's last tick, as time(2) returns it. So must ours: a program that creates
 // a file and then reads the clock must not find the file in the future.
 func TestFilesGetTheTimeThatProgramsAreTold(t *testing.T) {
+	tier.Slow(t)
 	told := func() time.Time {
 		var ts unix.Timespec
 		if err := unix.ClockGettime(unix.CLOCK_REALTIME_COARSE, &ts); err != nil {

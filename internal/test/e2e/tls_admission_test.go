@@ -126,6 +126,7 @@ func TestSavedPolicyBringsAMachineBack(t *testing.T) {
 }
 
 func TestMachinesOutlastTheirGateway(t *testing.T) {
+	tier.Slow(t)
 	c := newHubCluster(t)
 	c.bfsd("machine add desk --export /home")
 	c.bfsd("machine add lap --export /home --read-only")
@@ -170,6 +171,7 @@ func TestMachineAddSaysThatAReplicaIsOnLoopback(t *testing.T) {
 }
 
 func TestMachineAddRefusesCertificatesOfOthers(t *testing.T) {
+	tier.Slow(t)
 	c := newHubCluster(t)
 	for name, file := range map[string]string{"authority": certs.AuthorityFile, "server": certs.CertFile} {
 		if out, err := c.attempt("machine add", name, "--export", "/home", "--certificate", filepath.Join(c.certs, file)); err == nil {

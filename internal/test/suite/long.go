@@ -10,7 +10,7 @@ import (
 )
 
 // selectors has the functions of package tier by which a test asks for each tier.
-var selectors = map[string][]string{"long": {"Long", "Pick"}, "hours": {"Hours"}}
+var selectors = map[string][]string{"long": {"Long", "Slow", "Pick"}, "hours": {"Hours"}}
 
 // testsOf returns the names of the tests that ask for a tier. To ask outside a test function is an
 // error: make test would skip something that the tier does not select.

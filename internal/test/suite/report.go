@@ -81,5 +81,5 @@ func (r *report) print(out io.Writer) {
 	for _, what := range slices.Sorted(maps.Keys(r.lacking)) {
 		parts = append(parts, fmt.Sprintf("%d for lack of %s", r.lacking[what], what))
 	}
-	fmt.Fprintf(out, "Tests left out: %s. As root on Debian 12, make test installs the programs that it lacks and mounts with a real kernel.\n", strings.Join(parts, "; "))
+	fmt.Fprintf(out, "Tests left out: %s. As root on Debian 12, make test mounts with a real kernel, and make deps installs the other programs.\n", strings.Join(parts, "; "))
 }

@@ -1,7 +1,8 @@
 // Package tier divides the tests between make test, make test-long and make test-hours. They set
-// BFSD_TIER to nothing, long and hours. A test that does not call this package is in the first tier.
+// BFSD_TIER to nothing, long and hours. A test that does not call this package is in the first tier,
+// unless its package is no part of the product (TOOLS in the Makefile).
 //
-// make test-long selects each test whose function calls Long or Pick, so a test function must call
+// make test-long selects each test whose function calls Long, Slow or Pick, so it must call
 // these itself, not through a helper. make test-hours runs all tests, and its brief form those that
 // call Hours. internal/test/suite checks that no test escapes the three.
 package tier
@@ -39,6 +40,18 @@ func Long(t testing.TB) {
 	}
 }
 
+// withSlow is the variable that adds the slow tests to the first tier.
+const withSlow = "BFSD_SLOW"
+
+// Slow is Long for a test of a few seconds at most. Unlike a long test, it also takes part when
+// make test-long repeats the first tier, as with the race detector.
+func Slow(t testing.TB) {
+	t.Helper()
+	if os.Getenv(withSlow) == "" {
+		Long(t)
+	}
+}
+
 // TakesHours is the message with which Hours skips.
 const TakesHours = "runs with BFSD_TIER=hours (make test-hours)"
 
@@ -67,12 +80,6 @@ func Stretch[T any](usual, full T) T {
 		return usual
 	}
 	return full
-}
-
-// Seed returns BFSD_SEED, which repeats a random run, or else usual.
-func Seed(t testing.TB, usual uint64) uint64 {
-	t.Helper()
-	return number(t, "BFSD_SEED", usual)
 }
 
 // Size returns BFSD_SIZE, or else usual. Each test or benchmark that calls it says what it counts:

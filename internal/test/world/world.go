@@ -121,7 +121,10 @@ func newWorld(t testing.TB, o Options, aged *image) *World {
 }
 
 func (o *Options) complete(t testing.TB) {
-	o.Seed, o.Replicas = cmp.Or(o.Seed, tier.Seed(t, 1)), cmp.Or(o.Replicas, 4)
+	if o.Seed == 0 {
+		o.Seed = tier.Seed(t, 1)
+	}
+	o.Replicas = cmp.Or(o.Replicas, 4)
 	if o.Service != nil {
 		o.Empty, o.Gateways = true, []string{}
 	}

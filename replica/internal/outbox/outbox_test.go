@@ -198,6 +198,7 @@ func TestTheOutboxHoldsABoundedNumberOfBytes(t *testing.T) {
 }
 
 func TestWhatMakesALazyRecordDurable(t *testing.T) {
+	tier.Slow(t)
 	record := func(o *Outbox, bytes int, lazy bool) {
 		_, err := o.Record(pbft.Persist{Seq: 1, Record: make([]byte, bytes), Lazy: lazy})
 		kit.Must(t, err)

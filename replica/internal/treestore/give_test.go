@@ -8,11 +8,13 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
 	"bfsd/internal/tree"
 )
 
 // A cold replica gives its state to an empty one, in answers of any size.
 func TestATransferReadsEachPageOnceAndPassesThrough(t *testing.T) {
+	tier.Slow(t)
 	const large, small = 3000, 200
 	disk, rng, page := vfs.NewMem(), rand.NewChaCha8([32]byte{}), make([]byte, tree.ValueMax)
 	source := start(t, disk, "source", 1<<30)

@@ -78,6 +78,7 @@ func (r *replica) sound() {
 }
 
 func TestATransferGoesOnAfterAnyPowerCut(t *testing.T) {
+	tier.Slow(t)
 	for seed := range uint64(tier.Stretch(1, 6)) {
 		rng, source := rand.New(rand.NewPCG(seed, 0)), tree.New()
 		change := func() *tree.Snapshot {

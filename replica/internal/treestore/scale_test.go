@@ -107,8 +107,9 @@ func BenchmarkLargeState(b *testing.B) {
 		r = start(b, disk, dir, forPages)
 		b.ReportMetric(time.Since(began).Seconds(), "s/start")
 		began = time.Now()
+		rng := rand.New(rand.NewPCG(tier.Seed(b, 1), 0))
 		for range reads {
-			n := rand.Uint64N(gib * pagesPerFile)
+			n := rng.Uint64N(gib * pagesPerFile)
 			if page, _ := r.live.Get(keyOf(n)); binary.BigEndian.Uint64(page) != n {
 				b.Fatalf("page %d begins with %x", n, page[:8])
 			}

@@ -37,6 +37,7 @@ func (r *replica) flush() {
 
 // A file is written, changed, read and stored in any order, beside a tree that has all in memory.
 func TestStreamsAgreeWithATreeInMemory(t *testing.T) {
+	tier.Slow(t)
 	const filePages = 160
 	for seed := range tier.Pick[uint64](4, 40) {
 		rng, noise, disk := rand.New(rand.NewPCG(seed, 0)), rand.NewChaCha8([32]byte{byte(seed)}), vfs.NewMem()

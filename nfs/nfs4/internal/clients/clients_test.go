@@ -7,6 +7,7 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/internal/fsop"
+	"bfsd/internal/test/tier"
 	"bfsd/nfs/rpc"
 )
 
@@ -73,6 +74,7 @@ func TestAClientThatEndsLeavesNoMemory(t *testing.T) {
 }
 
 func TestOpensPastTheBoundWorkWithoutARecord(t *testing.T) {
+	tier.Slow(t)
 	r := New(Config{})
 	c := mount(t.Context(), t, r, "desk", nil)
 	for inode := range uint64(opensMemory>>20 + 8) {
