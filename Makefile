@@ -7,7 +7,6 @@ DIR   ?= bfsd-data
 FUZZTIME ?= 5s
 SOAKTIME ?= 5m
 TOOL  := go tool -modfile=.ci/tools/go.mod
-GOTEST := $(TOOL) gotestsum --format pkgname-and-test-fails --format-hide-empty-pkg --hide-summary skipped
 SUITE := go run ./internal/test/suite
 
 # Go compiles everything once for each of these settings. Only the race detector needs cgo, so all else shares the build that users get.
@@ -97,7 +96,6 @@ deps: ## Install what the tests need beyond Go and gcc (Debian packages; as root
 define tier
 	@if [ "$$(id -u)" = 0 ] && command -v apt-get >/dev/null; then $(2) || echo "Going on without them."; fi
 	@rm -f bin/$@.*.json
-	@$(TOOL) -n gotestsum >/dev/null # otherwise each part would build it
 	@BFSD_BINARY="$$(realpath $(BIN))" BFSD_TEST_RUN=$$(date +%s) $(MAKE) --no-print-directory --keep-going -j3 $(1); \
 		status=$$?; $(SUITE) report bin/$@.*.json && exit $$status
 endef
@@ -105,24 +103,29 @@ endef
 FOR_A_MOUNT := user-mode-linux gcc libc6-dev kmod iproute2 util-linux
 
 .PHONY: test
-test: build ## The tests of every package and, as root, kernel mounts: up to 11 minutes at first
+test: build ## The short tests of the product and, as root, a kernel mount: 4 minutes after the first build
 	$(call tier,test-programs test-plain,.ci/bench-deps $(FOR_A_MOUNT))
 
 # Only CI=true measures the packages' processor time, because Go reuses no results with -exec.
 TIMED = $(if $(filter true,$(CI)),-exec "'$(CURDIR)/.ci/timed'")
 # Most tests have small heaps, which Go would collect all the time. Those of the later tiers can take gigabytes.
 RARE_GC := GOGC=400
-FIRST = $(RARE_GC) BFSD_TIER= $(GOTEST) --jsonfile bin/test.$(1).json -- -vet=off -timeout 30m $(TIMED)
+FIRST = $(RARE_GC) BFSD_TIER= go test -json -vet=off -timeout 30m $(TIMED) $(2) | tee bin/test.$(1).json | $(SUITE) show
 
 .PHONY: test-programs test-plain
 test-programs:
-	@$(call FIRST,programs) -p 1 -count=1 $(E2E) $(PROGRAMS)
+	@$(call FIRST,programs,-p 1 -count=1 $(E2E) $(PROGRAMS))
 
 test-plain:
-	@$(call FIRST,plain) $(LIBRARIES)
+	@$(call FIRST,plain,$(LIBRARIES))
+
+# Otherwise three parts would build it at once.
+.PHONY: gotestsum
+gotestsum:
+	@$(TOOL) -n gotestsum >/dev/null
 
 .PHONY: test-long
-test-long: build ## The slow tests, the race detector, new seeds and some fuzzers: 35 minutes on two slow cores
+test-long: build gotestsum ## The slow tests, the race detector, new seeds and some fuzzers: 45 minutes on two slow cores
 	$(call tier,long-e2e long-deploy long-race long-tools long-programs long-plain long-more long-random,.ci/long-deps)
 
 # PART runs some packages' tests. It repeats none that has failed (.ci/go-test).
@@ -194,7 +197,7 @@ long-random:
 MUTATIONS ?= mutations
 
 .PHONY: test-hours
-test-hours: build bin/debian.tar ## Every test at its full size, every fuzzer, and every deliberate bug: hours. BRIEF=1: at small sizes
+test-hours: build gotestsum bin/debian.tar ## Every test at its full size, every fuzzer, and every deliberate bug: hours. BRIEF=1: at small sizes
 	$(call tier,TIER=hours long-e2e long-deploy long-race long-tools long-programs long-plain long-more long-random $(MUTATIONS) long-alone,.ci/long-deps fio stress-ng openssh-client)
 
 .PHONY: mutations

@@ -10,11 +10,13 @@ import (
 	"github.com/go-git/go-billy/v5/util"
 
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
 	"bfsd/internal/test/world"
 )
 
 // A peer that has sent its data and waits for an answer sends no more.
 func TestACopyFromAnIdleSourceReportsAFailedWrite(t *testing.T) {
+	tier.Slow(t)
 	simulate(t, nil, func(t *testing.T, w *world.World) {
 		x := must(open(w, options(w, "one")).Billy(kit.Within(t, 5*time.Second), User{}).Create("x"))
 		kit.Must(t, w.Replicas[2].Stop(), w.Replicas[3].Stop())
@@ -34,6 +36,7 @@ func TestACopyFromAnIdleSourceReportsAFailedWrite(t *testing.T) {
 
 // As on a local disk, each piece is in the file before the next is read.
 func TestACopyOfAFileOntoItsEndReadsWhatItHasWritten(t *testing.T) {
+	tier.Slow(t)
 	simulate(t, nil, func(t *testing.T, w *world.World) {
 		f := open(w, options(w, "one")).Billy(w.Context(), User{})
 		w.Must(util.WriteFile(f, "x", []byte("abc"), 0o666))

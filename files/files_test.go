@@ -99,6 +99,7 @@ func TestKeys(t *testing.T) {
 }
 
 func TestExportedSubdirectory(t *testing.T) {
+	tier.Slow(t)
 	simulate(t, func(c *config.Cluster) {
 		c.Exports = []config.Export{{Path: "/a/b", FrontEnds: []string{"one"}, Machines: []string{"127.0.0.1"}}, {Path: "/a/b", ReadOnly: true}}
 	}, func(t *testing.T, w *world.World) {
@@ -135,6 +136,7 @@ func snapshot(w *world.World, name string) {
 }
 
 func TestCloseHoldsUpNobody(t *testing.T) {
+	tier.Slow(t)
 	simulate(t, nil, func(t *testing.T, w *world.World) {
 		c, other := open(w, options(w, "one")), open(w, options(w, "two")).Billy(t.Context(), User{})
 		f := c.Billy(t.Context(), User{})
@@ -160,6 +162,7 @@ func TestCloseHoldsUpNobody(t *testing.T) {
 }
 
 func TestCallsEndWithoutAQuorum(t *testing.T) {
+	tier.Slow(t)
 	simulate(t, nil, func(t *testing.T, w *world.World) {
 		c := open(w, options(w, "one"))
 		kit.Must(t, w.Replicas[2].Stop(), w.Replicas[3].Stop())

@@ -10,6 +10,7 @@ import (
 	"bfsd/fsstate/internal/layout"
 	"bfsd/fsstate/internal/posix"
 	"bfsd/internal/fsop"
+	"bfsd/internal/test/tier"
 	"bfsd/internal/tree"
 )
 
@@ -382,6 +383,7 @@ func TestObserveSiblings_spareCallsAndShowNoOtherDirectory(t *testing.T) {
 }
 
 func TestACLs_neverPassForBare(t *testing.T) {
+	tier.Slow(t)
 	w := newSnapshotWorld(t, Config{})
 	file := w.create(alice, w.root(), "f", 0o644)
 	attr := func() *Attr { return &must[*GetAttrResult](w, alice, &GetAttr{Object: file}).Attr }

@@ -199,6 +199,7 @@ func TestRetransmissionsAreRecognized(t *testing.T) {
 // A client waits for the answer to a RENAME that was executed, while all replicas are down. When they are back, they first serve
 // more calls of others than the cache has room for.
 func TestARetransmissionAfterALongOutageGetsTheFirstAnswer(t *testing.T) {
+	tier.Slow(t)
 	w := newWorld(t, Config{Rules: fsop.RulesData, Duplicates: 1000})
 	client, others := w.connection(1, 1, 1), w.connection(2, 2, 1)
 	client.call("m", 1, &Create{Dir: w.root(), Name: "a"})
@@ -303,6 +304,7 @@ func TestABackupKeepsHandlesSecret(t *testing.T) {
 // Thousands of machines have each made one change: CI jobs, laptops with changing addresses. A client's front end fails, and
 // within seconds the client retransmits its call through another one.
 func TestManyMachinesDoNotEvictFreshAnswers(t *testing.T) {
+	tier.Slow(t)
 	w := newWorld(t, Config{Rules: fsop.RulesData, Duplicates: 2000})
 	front := w.connection(1, 1, 1)
 	touch := &SetAttr{Object: w.root(), Set: SetAttrs{Mode: ptr(uint32(0o777))}}

@@ -139,6 +139,7 @@ func (w *world) doCold(twin *FS, d *coldDisk, args Args) (r Result, wasCold bool
 }
 
 func TestEveryOperationRunsOnAColdState(t *testing.T) {
+	tier.Slow(t)
 	keepPages(t)
 	w := newSnapshotWorld(t, Config{})
 	root := w.root()

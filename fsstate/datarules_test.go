@@ -6,6 +6,7 @@ import (
 
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/internal/fsop"
+	"bfsd/internal/test/tier"
 )
 
 // An NFSv3 client creates a file exclusively and then sets its attributes. Another client, or the same one after a reboot, may
@@ -32,6 +33,7 @@ func TestTheFirstChangeClearsTheVerifier(t *testing.T) {
 // A program writes a log until the file system is full, and others go on creating small files. The log is removed while it is
 // open: its client renames it to ".nfs…". This must work however few bytes are left.
 func TestAnOpenFileCanBeRemovedFromAFullFileSystem(t *testing.T) {
+	tier.Slow(t)
 	for size := uint64(1 << 20); size < 1<<20+4096; size += 256 {
 		w := newWorld(t, Config{MaxBytes: size, Rules: fsop.RulesData})
 		root := w.root()

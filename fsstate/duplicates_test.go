@@ -10,6 +10,7 @@ import (
 
 	"bfsd/fsstate/internal/replay"
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
 )
 
 // call executes an NFS call of a client machine.
@@ -222,6 +223,7 @@ func TestDuplicatesAreEvicted(t *testing.T) {
 
 // Expired answers are evicted, even if their machine never calls again.
 func TestExpiredAnswersAreEvicted(t *testing.T) {
+	tier.Slow(t)
 	w := newWorld(t, Config{Duplicates: 1000 * replay.DupShareFirst})
 	root := w.root()
 	mk := func(i int) *Mkdir { return &Mkdir{Dir: root, Name: fmt.Sprint(i)} }
@@ -275,6 +277,7 @@ func TestAMachineCannotEvictOthersAnswers(t *testing.T) {
 
 // The number of answers bounds the size of the cache in bytes, even if they answer the longest operations.
 func TestDuplicatesAreBoundedInBytes(t *testing.T) {
+	tier.Slow(t)
 	const most = 1000
 	w := newWorld(t, Config{Duplicates: most})
 	root := w.root()

@@ -13,6 +13,7 @@ import (
 
 	"bfsd/internal/fsop"
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
 )
 
 var (
@@ -422,6 +423,7 @@ func restoreFrom(fs *FS, root [32]byte, source func([32]byte) ([]byte, error)) e
 }
 
 func TestRestoreRefusesLies(t *testing.T) {
+	tier.Slow(t)
 	w := newWorld(t, Config{})
 	for i := range 300 {
 		w.create(alice, w.root(), fmt.Sprint(i), 0o600)

@@ -110,6 +110,7 @@ func lockHistory(t *testing.T, fs *FS, sum io.Writer, seed uint64, steps, proces
 
 // A group raises its rules while clients hold locks and wait for them. The table stays sound, and everything can be released.
 func TestLocksWhileTheRulesAreRaised(t *testing.T) {
+	tier.Slow(t)
 	for seed := range uint64(4) {
 		fs := New(Config{Seed: Seed{1}, Mode: 0o777})
 		lockHistory(t, fs, io.Discard, seed, 1000, 6, func(step int) {

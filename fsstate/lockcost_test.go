@@ -3,6 +3,8 @@ package fsstate
 import (
 	"fmt"
 	"testing"
+
+	"bfsd/internal/test/tier"
 )
 
 // crowd returns a file on which one process has an exclusive lock, and n others wait for a shared or an exclusive one.
@@ -30,6 +32,7 @@ func (p *locker) run(a Args) *LockResult {
 
 // When a lock is released, all waiting readers get theirs in one operation. Every other client's calls wait for that.
 func TestManyReadersAreGrantedAtOnce(t *testing.T) {
+	tier.Slow(t)
 	const n = 3000
 	holder, others, f := crowd(t, n, false)
 	begin := cpuTime(t)

@@ -11,6 +11,7 @@ import (
 
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/internal/fsop"
+	"bfsd/internal/test/tier"
 )
 
 // as runs an operation from a machine through a front end.
@@ -411,6 +412,7 @@ func TestExport_depth(t *testing.T) {
 // An inode belongs to the export with the longest path above one of its names: for a file with several names by the newest rules to
 // the first such export in the policy, by older ones to any. This tests random trees, links and moves.
 func TestExport_isThatOfThePath(t *testing.T) {
+	tier.Slow(t)
 	for seed := range uint64(20) {
 		rnd := rand.New(rand.NewPCG(seed, 1))
 		w := newWorld(t, Config{})

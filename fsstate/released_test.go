@@ -16,6 +16,7 @@ import (
 // version 2, operations must give the same results and the same state as there, also when clocks are corrected. The digests come
 // from running this test at that commit. TestLocksHaveTheBytesOfTheFirstRules does the same for commit ee8dc4c.
 func TestOperationsHaveTheBytesOfTheSecondRules(t *testing.T) {
+	tier.Slow(t)
 	for seed, want := range []string{
 		"f849795ea88b97b6", "9b533a0b1db84256", "7a853ccab316fbfa", "dae5c252f06e7e9b", "72e74c6f47da6b13", "df732b43d55934d9",
 	} {

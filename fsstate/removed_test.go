@@ -6,6 +6,7 @@ import (
 
 	"bfsd/fsstate/internal/admin"
 	"bfsd/internal/fsop"
+	"bfsd/internal/test/tier"
 )
 
 // idle lets time pass in which only the replicas work. It returns the number of their Upkeeps.
@@ -84,6 +85,7 @@ func TestRemovedFiles_giveWayOnFullDisks(t *testing.T) {
 }
 
 func TestRemovedFiles_freeTheirOverwrittenPagesWithoutUpkeep(t *testing.T) {
+	tier.Slow(t)
 	const pages = 3 * fsop.CopyMax / PageSize
 	w := newSnapshotWorld(t, Config{MaxBytes: 2*pages*PageSize + IOMax})
 	file := w.create(alice, w.root(), "f", 0o644)

@@ -7,6 +7,7 @@ import (
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
 	"bfsd/fsstate/internal/restore"
+	"bfsd/internal/test/tier"
 )
 
 // These tests cover restores together with disks, exports and signatures. Package restore has those
@@ -20,6 +21,7 @@ func (w *world) restore(snapshot, path, undo string) *DescribeSnapshotsResult {
 }
 
 func TestARestoreWaitsForTheDisks(t *testing.T) {
+	tier.Slow(t)
 	const pages = 3 * inodes.StepLong
 	w := newSnapshotWorld(t, Config{})
 	file := w.create(alice, w.root(), "f", 0o644)
@@ -105,6 +107,7 @@ func TestGatewaysLearnNothingFromOperatorsQuestions(t *testing.T) {
 }
 
 func TestACopyThatDoesNotFitSaysSoAndCanBeUndone(t *testing.T) {
+	tier.Slow(t)
 	w := newSnapshotWorld(t, Config{MaxBytes: 5 << 20})
 	root := w.root()
 	w.fillPages(w.create(alice, root, "f", 0o644), 3*inodes.StepLong, "a")

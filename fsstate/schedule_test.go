@@ -9,6 +9,7 @@ import (
 
 	"bfsd/fsstate/internal/admin"
 	"bfsd/internal/fsop"
+	"bfsd/internal/test/tier"
 )
 
 func TestNamesOfScheduledSnapshotsAreTimesInUTC(t *testing.T) {
@@ -21,6 +22,7 @@ func TestNamesOfScheduledSnapshotsAreTimesInUTC(t *testing.T) {
 }
 
 func TestTheScheduleKeepsHoursDaysAndWeeks(t *testing.T) {
+	tier.Slow(t)
 	for _, rules := range []Rules{fsop.RulesSnapshots, RulesNewest} {
 		keepsHoursDaysAndWeeks(t, rules)
 	}
@@ -68,6 +70,7 @@ func TestTheScheduleKeepsTheLastHour(t *testing.T) {
 
 // Whatever the clock showed for a moment, the schedule then has all that it would have had, and some days later nothing else.
 func TestAWrongClockLeavesNoTraceInTheSchedule(t *testing.T) {
+	tier.Slow(t)
 	for _, wrong := range []string{"2031-01-01 00:00", "2026-12-22 13:20", "2026-12-21 08:20", "2026-12-20 13:20", "2019-01-01 00:00"} {
 		cfg := Config{Schedule: Schedule{Every: 3600, Hourly: 6, Daily: 2}}
 		w, right := newSnapshotWorld(t, cfg), newSnapshotWorld(t, cfg)

@@ -10,6 +10,7 @@ import (
 )
 
 func TestARemovedLinkHoldsOnlyItsTarget(t *testing.T) {
+	tier.Slow(t)
 	w := newSnapshotWorld(t, Config{MaxBytes: 1 << 20})
 	root := w.root()
 	for i := range 1000 {
@@ -115,6 +116,7 @@ func TestSnapshotsFarDownTheTreeAreListedInSteps(t *testing.T) {
 }
 
 func TestTruncationNeedsNoSpaceAndCopiesNothing(t *testing.T) {
+	tier.Slow(t)
 	w := newSnapshotWorld(t, Config{MaxBytes: 8 << 20})
 	root := w.root()
 	log, part, filler := w.create(alice, root, "log", 0o644), w.create(alice, root, "part", 0o644), w.create(alice, root, "filler", 0o644)

@@ -16,6 +16,7 @@ import (
 	"bfsd/fsstate"
 	"bfsd/internal/nfsclient"
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
 	"bfsd/nfs"
 	"bfsd/nfs/nfs3"
 	"bfsd/nfs/nfstest"
@@ -290,6 +291,7 @@ func TestObserve(t *testing.T) {
 }
 
 func TestLocal_concurrentUse(t *testing.T) {
+	tier.Slow(t)
 	e := start(t)
 	var wg sync.WaitGroup
 	for i := range 8 {

@@ -3,6 +3,7 @@ package replica_test
 import (
 	"testing"
 
+	"bfsd/internal/test/tier"
 	"bfsd/internal/test/world"
 	"bfsd/replica"
 	"bfsd/replica/config"
@@ -10,6 +11,7 @@ import (
 
 // A service is made from cluster.toml. Editing that file must not change what a log without a checkpoint replays to.
 func TestALogBeginsWithTheStateOfItsFirstStart(t *testing.T) {
+	tier.Slow(t)
 	configured := "the first cluster.toml"
 	o := toys(config.OS, 128)
 	o.Service = func() replica.Service {

@@ -36,6 +36,7 @@ func copyState(w *world.World, member auth.Identity, probe string, within time.D
 }
 
 func TestACopyHoldsWhatWasAnsweredBeforeAndIsProven(t *testing.T) {
+	tier.Slow(t)
 	world.Run(t, toys(config.Memory, 16), func(t *testing.T, w *world.World) {
 		c := w.Client("user")
 		for i := range 3 { // less than a checkpoint interval, so Copy must bring one about

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"bfsd/internal/test/tier"
 	"bfsd/internal/test/world"
 	"bfsd/replica/config"
 	"bfsd/replica/pbft"
@@ -11,6 +12,7 @@ import (
 
 // Both begin with an empty store, but the status page must warn only of the second.
 func TestANewReplicaReportsNoLostVotesButAWipedOneDoes(t *testing.T) {
+	tier.Slow(t)
 	world.Run(t, nodes(config.OS, 16), func(t *testing.T, w *world.World) {
 		doubts := func(i int) (events []string) {
 			awaitVoting(w, i)

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"bfsd/internal/test/tier"
 	"bfsd/internal/test/world"
 	"bfsd/replica/config"
 	"bfsd/replica/pbft"
@@ -14,6 +15,7 @@ import (
 // Writing a checkpoint to a slow disk takes long. Meanwhile a new view may name another state to fetch, and the replica must go
 // on voting.
 func TestTheLoopDoesNotWaitForACheckpointToReplaceATransfer(t *testing.T) {
+	tier.Slow(t)
 	world.Run(t, toys(config.Memory, 4), func(t *testing.T, w *world.World) {
 		n := w.Replicas[2].Node()
 		n.CheckpointLock().Lock()

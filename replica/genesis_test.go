@@ -130,6 +130,7 @@ func TestAReplicaDoesNotBeginWithAnotherState(t *testing.T) {
 
 // A replica without the genesis file does not start empty: it fetches the state from the others.
 func TestAReplicaWithoutTheFirstStateGetsItFromTheOthers(t *testing.T) {
+	tier.Slow(t)
 	world.Run(t, stopped(nodes(config.OS, 16)), func(t *testing.T, w *world.World) {
 		found(w, someState(50_000))
 		for i := range 3 {

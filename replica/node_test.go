@@ -67,6 +67,7 @@ func TestAGroupThatWasStoppedComesBackWithItsState(t *testing.T) {
 }
 
 func TestANodeWithAnEmptyDiskFetchesTheState(t *testing.T) {
+	tier.Slow(t)
 	world.Run(t, toys(config.Memory, 8), func(t *testing.T, w *world.World) {
 		c := w.Client("user")
 		invokeMany(t, c, "before", 100)
@@ -78,6 +79,7 @@ func TestANodeWithAnEmptyDiskFetchesTheState(t *testing.T) {
 }
 
 func TestAPrimaryThatIsGoneIsReplaced(t *testing.T) {
+	tier.Slow(t)
 	world.Run(t, servers(config.Disk, 16), func(t *testing.T, w *world.World) {
 		u := newUser(w)
 		u.write(10)

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"bfsd/internal/test/tier"
 	"bfsd/internal/test/world"
 	"bfsd/replica/config"
 )
@@ -13,6 +14,7 @@ import (
 // Replica 2 is down while replica 0 restarts, as in an upgrade, and then fetches the state that the new view began
 // with. Its store must be sound after that, so that it can restart while another replica is down.
 func TestAReplicaStartsAgainAfterATransferByNewView(t *testing.T) {
+	tier.Slow(t)
 	world.Run(t, nodes(config.Disk, 16), func(t *testing.T, w *world.World) {
 		u := newUser(w)
 		u.write(1)
@@ -43,6 +45,7 @@ func TestAReplicaStartsAgainAfterATransferByNewView(t *testing.T) {
 // A cluster with durability memory can be upgraded like any other: restart one replica at a time, after the previous
 // one has caught up.
 func TestAnUpgradeInMemoryLosesNothing(t *testing.T) {
+	tier.Slow(t)
 	world.Run(t, toys(config.Memory, 128), func(t *testing.T, w *world.World) {
 		c := w.Client("user")
 		operations := 0

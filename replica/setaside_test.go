@@ -219,6 +219,7 @@ func TestThreeReplicasThatLoseTheirStoresWait(t *testing.T) {
 
 // The manual's cure for a forgotten genesis. The signatures in that file are no sign of an earlier run.
 func TestARestoreStartsAfterStoresWithoutVotesWereSetAside(t *testing.T) {
+	tier.Slow(t)
 	withMishap(t, "one is off", config.Disk, 0b0111, func(m mishap) {
 		genesis := found(m.w, someState(100))
 		m.w.Must(os.Remove(genesisPath(m.w)))

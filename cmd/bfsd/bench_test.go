@@ -49,6 +49,7 @@ func benchProcess(t *testing.T, cc string, args ...string) *exec.Cmd {
 }
 
 func TestBenchComparesWithTheLastDirectory(t *testing.T) {
+	tier.Slow(t)
 	out, err := benchProcess(t, "", "--json", "--workload=postmark", "--runs=2", benchDir(t), benchDir(t)).Output()
 	var r benchReport
 	if err != nil || json.Unmarshal(out, &r) != nil || len(r.Directories) != 2 {
@@ -91,6 +92,7 @@ func TestBenchSaysWhatItCannotDo(t *testing.T) {
 }
 
 func TestBenchRemovesItsFilesAfterASignal(t *testing.T) {
+	tier.Slow(t)
 	for _, name := range []string{"INT", "TERM"} {
 		cc := "case $PWD in */copy0000/*) kill -" + name + " $PPID; exec /bin/sleep 600; esac"
 		cmd := benchProcess(t, cc, benchDir(t))
@@ -115,6 +117,7 @@ func startUntil(t *testing.T, cmd *exec.Cmd, text string) (stderr io.Closer) {
 }
 
 func TestBenchEndsWhenNobodyReads(t *testing.T) {
+	tier.Slow(t)
 	cmd := benchProcess(t, "", "--runs=1000", benchDir(t))
 	startUntil(t, cmd, "run 1 of").Close()
 	err := cmd.Wait()

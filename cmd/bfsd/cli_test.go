@@ -258,6 +258,7 @@ func TestAClusterServesItsFilesWithAllOptimisationsOff(t *testing.T) {
 }
 
 func TestAClusterWhoseFileWasLostKeepsItsKeys(t *testing.T) {
+	tier.Slow(t)
 	dir := initCluster(t)
 	path := filepath.Join(dir, "cluster.toml")
 	if err := os.Rename(path, path+".away"); err != nil {

@@ -13,6 +13,7 @@ import (
 	"bfsd/internal/dump"
 	"bfsd/internal/exit"
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
 	"bfsd/replica/config"
 )
 
@@ -106,6 +107,7 @@ func TestAForgedClusterFileRenamesNoGateway(t *testing.T) {
 
 // Machines are replaced over the years. A sound backup stays sound, although the cluster.toml of today no longer proves it.
 func TestAnOldBackupIsNotCalledDamagedBecauseItsSignersWereReplaced(t *testing.T) {
+	tier.Slow(t)
 	archive := unpacked(t, "testdata/backup-1.tar.gz")
 	f, err := os.Open(archive)
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"bfsd/internal/exit"
 	"bfsd/internal/operator"
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/tier"
 )
 
 // typeIn runs a command line, expects an exit code and some words, and returns all its output.
@@ -38,6 +39,7 @@ func TestADecimalCommaIsRefused(t *testing.T) {
 }
 
 func TestAGuessedCommandGetsHarmlessAdvice(t *testing.T) {
+	tier.Slow(t)
 	t.Chdir(t.TempDir())
 	for line, want := range map[string]string{
 		"export list":   "bfsd export-policy show",

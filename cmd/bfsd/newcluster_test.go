@@ -16,6 +16,7 @@ import (
 	"bfsd/internal/exit"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
 	"bfsd/replica/config"
 )
 
@@ -62,6 +63,7 @@ func TestGatewayAddSaysThatOtherMachinesCannotReachTheReplicas(t *testing.T) {
 
 // A replica with a mistyped --dir works, but on a disk where nobody expects its data.
 func TestAReplicaSaysThatItBeginsWithoutData(t *testing.T) {
+	tier.Slow(t)
 	stopped, stop := context.WithCancel(t.Context())
 	stop()
 	for durability, starts := range map[string][]bool{"disk": {true, false}, "memory": {false}} {
@@ -80,6 +82,7 @@ func TestAReplicaSaysThatItBeginsWithoutData(t *testing.T) {
 }
 
 func TestAReplicaWithAStoreBeginsElsewhereOnlyOnPurpose(t *testing.T) {
+	tier.Slow(t)
 	stopped, stop := context.WithCancel(t.Context())
 	stop()
 	dir, data := t.TempDir(), t.TempDir()

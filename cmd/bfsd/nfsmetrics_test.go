@@ -11,12 +11,14 @@ import (
 
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
 	"bfsd/nfs/rpc"
 	"bfsd/replica/config"
 )
 
 // Gateways and replicas count their NFS clients' calls, and the violations of hostile clients.
 func TestNFSMetrics(t *testing.T) {
+	tier.Slow(t)
 	s := harness.Raced(t)
 	dir := t.TempDir()
 	front, metrics := s.Addr(harness.FreePort(t)), s.Addr(harness.FreePort(t))

@@ -6,9 +6,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"bfsd/internal/test/tier"
 )
 
 func TestAPassphraseThatOthersCanReadIsTold(t *testing.T) {
+	tier.Slow(t)
 	path := filepath.Join(t.TempDir(), "passphrase")
 	if err := os.WriteFile(path, []byte("correct horse\n"), 0o600); err != nil {
 		t.Fatal(err)

@@ -14,6 +14,7 @@ import (
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/exit"
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
 	"bfsd/replica"
 	"bfsd/replica/config"
 	"bfsd/replica/store"
@@ -37,6 +38,7 @@ func listing(t *testing.T, dir string) string {
 // An administrator inspects a stopped replica's data as root, although another user owns them. That must not create or
 // change anything, neither there nor behind a symbolic link, whatever the user has put there.
 func TestLookingAtAStoppedReplicaChangesNothing(t *testing.T) {
+	tier.Slow(t)
 	dir := initCluster(t)
 	conf, home := filepath.Join(dir, "cluster.toml"), filepath.Join(dir, "replica-0")
 	cluster, err := config.Load(conf)

@@ -12,12 +12,14 @@ import (
 	"bfsd/fsstate"
 	"bfsd/internal/clusterdir"
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/tier"
 	"bfsd/replica/client"
 	"bfsd/replica/config"
 )
 
 // A backup key can read everything and change nothing, even with a program other than bfsd.
 func TestABackupKeyMakesNoDirectory(t *testing.T) {
+	tier.Slow(t)
 	s := harness.Local(t)
 	dir := t.TempDir()
 	_, addr := harness.StartUp(s, dir)

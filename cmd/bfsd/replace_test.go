@@ -175,6 +175,7 @@ func TestANewMachineTakesThePlaceOfADeadOne(t *testing.T) {
 }
 
 func TestOnlyADeadReplicaIsReplaced(t *testing.T) {
+	tier.Slow(t)
 	dir := initCluster(t)
 	home := filepath.Join(dir, "replica-2")
 	try := func(name string, code int, says string, more ...string) {

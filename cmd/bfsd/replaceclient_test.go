@@ -78,6 +78,7 @@ func TestAGatewayGetsANewKey(t *testing.T) {
 
 // Only existing clients get a new key; the old one is renamed, and no other key changes.
 func TestOnlyAClientIsReplaced(t *testing.T) {
+	tier.Slow(t)
 	dir := initCluster(t)
 	before, err := config.Load(filepath.Join(dir, "cluster.toml"))
 	if err != nil {

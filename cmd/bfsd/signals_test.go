@@ -148,6 +148,7 @@ func TestAnInterruptedExportStopsWriting(t *testing.T) {
 }
 
 func TestAnInterruptedImportLeavesNoKeysOrFilesAndCanBeRepeated(t *testing.T) {
+	tier.Slow(t)
 	dir := t.TempDir()
 	args := []string{"import", "testdata/backup-1.tar.gz", "--dir", dir, "--hosts", "a,b,c,d"}
 	ctx, cancel := context.WithCancel(t.Context())

@@ -159,6 +159,7 @@ func TestStatusCountsNoReplicaThatIsAlone(t *testing.T) {
 
 // The manual's loops wait for one replica, and then stop the next.
 func TestWaitForOneReplicaWarnsOfAnother(t *testing.T) {
+	tier.Slow(t)
 	conf := answering(t, func(w http.ResponseWriter, _ *http.Request) {
 		liar := []observe.Suspicion{{Replica: 2, What: "equivocation"}}
 		if err := json.NewEncoder(w).Encode(observe.Status{Active: true, Peers: 3, Suspicions: liar}); err != nil {

@@ -7,11 +7,13 @@ import (
 	"testing"
 
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/tier"
 )
 
 // A replica survives the loss of its terminal and of its log's reader. A single replica answers by itself, so one is
 // enough.
 func TestAReplicaOutlivesTheReaderOfItsLog(t *testing.T) {
+	tier.Slow(t)
 	s := harness.Raced(t)
 	dir := filepath.Join(t.TempDir(), "cluster")
 	s.Init(dir)

@@ -10,6 +10,7 @@ import (
 	"bfsd/fsstate"
 	"bfsd/internal/fsop"
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
 )
 
 func TestARecordStandsForAMinuteOfItsCallersWrites(t *testing.T) {
@@ -29,6 +30,7 @@ func TestARecordStandsForAMinuteOfItsCallersWrites(t *testing.T) {
 }
 
 func TestAFloodDropsOnlyItsOwnRecords(t *testing.T) {
+	tier.Slow(t)
 	s := newSite(t, true)
 	s.must(s.setting(true, fsop.HistoryBytesMin, 30))
 	s.do("mkdir /d; make /d/f; write /d/f")
@@ -49,6 +51,7 @@ func TestAFloodDropsOnlyItsOwnRecords(t *testing.T) {
 }
 
 func TestTheSizeFollowsTheFileSystemAndShrinksInSteps(t *testing.T) {
+	tier.Slow(t)
 	s := newSite(t, true)
 	s.flood(1500)
 	calls := 0

@@ -8,6 +8,7 @@ import (
 
 	"bfsd/internal/fsop"
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
 )
 
 func (s *site) locks(path string) (lines []string) {
@@ -51,6 +52,7 @@ func TestLocksShowHoldersAndWaitersOfBothVersions(t *testing.T) {
 }
 
 func TestAllLocksAreListedAndPollsAreBounded(t *testing.T) {
+	tier.Slow(t)
 	s := newSite(t, false)
 	s.do("make /f")
 	for i := range uint64(1200) {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
 )
 
 // indexedDisk has one state. Without an index only pages could leave memory, and the history's
@@ -67,6 +68,7 @@ func (s *site) restartCold() {
 }
 
 func TestAFullHistoryWaitsForNoDisk(t *testing.T) {
+	tier.Slow(t)
 	s := newSite(t, true)
 	s.must(s.setting(true, 256<<10, 30))
 	s.do("mkdir /cold")

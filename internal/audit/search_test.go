@@ -173,6 +173,7 @@ func TestSinceFollowsEarlierRenames(t *testing.T) {
 }
 
 func TestADeepTreeHasShortPathsAndStaysOutOfOtherLogs(t *testing.T) {
+	tier.Slow(t)
 	s := newSite(t, true)
 	s.do("mkdir /home")
 	dir := s.at("/")

@@ -188,6 +188,7 @@ func TestABackupComesBackAsTheVerySameState(t *testing.T) {
 
 // As from a pipe, and then as in an export: all of the state leaves memory, and each page is given up once it is written.
 func TestAStateMovesThroughATemporaryStore(t *testing.T) {
+	tier.Slow(t)
 	b := everything(t)
 	b.addXattrsAndARemovedFile()
 	data, pages := archive(t, b.fs), spill.Beside(t.TempDir())
@@ -203,6 +204,7 @@ func TestAStateMovesThroughATemporaryStore(t *testing.T) {
 }
 
 func TestProgressEndsAtTheTotal(t *testing.T) {
+	tier.Slow(t)
 	b := newBuild(t)
 	for i := range 5 {
 		b.file(b.root(), fmt.Sprint(i), 0o644, bytes.Repeat([]byte("x"), 1<<20))

@@ -19,6 +19,7 @@ import (
 	"bfsd/fsstate"
 	"bfsd/internal/fsop"
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
 	"bfsd/nfs"
 )
 
@@ -34,6 +35,7 @@ func (b counting) Invoke(ctx context.Context, op *fsop.Op) (fsop.Result, *fsop.A
 }
 
 func TestACopyTakesFewCalls(t *testing.T) {
+	tier.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		backend := counting{nfs.NewLocal(fsstate.New(fsstate.Config{Mode: 0o777}), time.Now), map[fsop.Kind]int{}}
 		m := must(New(t.Context(), t.Context(), backend, "/", "test", slog.New(slog.DiscardHandler)))

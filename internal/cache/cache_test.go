@@ -134,6 +134,7 @@ func TestAListingOfALargeDirectoryStaysInTheCache(t *testing.T) {
 }
 
 func TestASharedDirectoryIsNotLearnedAgainAndAgain(t *testing.T) {
+	tier.Slow(t)
 	w := newWorld(t, 1, nil)
 	dir, _ := w.fill("dir", 10)
 	const changes = 2000

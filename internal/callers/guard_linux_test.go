@@ -118,6 +118,7 @@ func expect(t *testing.T, n *netns.Namespace, p Policy, space listen.Space, s se
 }
 
 func TestACallFromThisMachineActsAsTheOwnerOfItsSocket(t *testing.T) {
+	tier.Slow(t)
 	here, _ := machines(t)
 	for _, network := range []string{"tcp", "udp"} {
 		for from, to := range map[string]string{

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
 )
@@ -67,6 +68,7 @@ func (m *machine) refuses(p Place, advice string) {
 }
 
 func TestAReplicaMakesNoStoreInAnotherPlaceByAccident(t *testing.T) {
+	tier.Slow(t)
 	for name, try := range map[string]func(*testing.T, *machine){
 		"without --dir": func(_ *testing.T, m *machine) {
 			m.run(m.service, "--rpcbind=serve")
@@ -120,6 +122,7 @@ func TestAReplicaMakesNoStoreInAnotherPlaceByAccident(t *testing.T) {
 }
 
 func TestAReplicaStartsWhereItIsMeantTo(t *testing.T) {
+	tier.Slow(t)
 	for name, try := range map[string]func(*testing.T, *machine){
 		"afresh": func(t *testing.T, m *machine) {
 			m.run(m.service)

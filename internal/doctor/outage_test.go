@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"bfsd/internal/clusterdir"
+	"bfsd/internal/test/tier"
 	"bfsd/replica/config"
 	"bfsd/replica/observe"
 )
@@ -24,6 +25,7 @@ func (p *patient) beginEmpty(replicas int) {
 }
 
 func TestAnOutageHasAWayOut(t *testing.T) {
+	tier.Slow(t)
 	const rescue = "make a new cluster from them: see " + wayOut
 	for _, tt := range []struct {
 		name      string

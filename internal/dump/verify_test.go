@@ -126,6 +126,7 @@ func TestEveryClusterFileProvesEveryBackupThatItsLinksReach(t *testing.T) {
 }
 
 func TestForgedChainsAndOldKeysProveNoBackup(t *testing.T) {
+	tier.Slow(t)
 	zero := firstGroup(t)
 	one := zero.next(7)
 	two := one.next(4)

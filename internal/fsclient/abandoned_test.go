@@ -14,6 +14,7 @@ import (
 	"bfsd/internal/billyfs"
 	"bfsd/internal/fsclient"
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
 	"bfsd/internal/test/world"
 	"bfsd/replica/client"
 	"bfsd/replica/transport"
@@ -135,6 +136,7 @@ func TestAnAbandonedChangeNeverFollowsALaterOne(t *testing.T) {
 // The removal arrives while the program has the file open. An open file outlives its name, so the
 // write would succeed.
 func TestAProgramWritesIntoNoFileWhoseRemovalItGaveUp(t *testing.T) {
+	tier.Slow(t)
 	world.Run(t, plainWorld, func(t *testing.T, w *world.World) {
 		links := newDelayingLinks(w)
 		f := links.start()
@@ -161,6 +163,7 @@ func TestAProgramWritesIntoNoFileWhoseRemovalItGaveUp(t *testing.T) {
 
 // More programs than slots give up at every stage of a call, and of the wait for abandoned ones.
 func TestImpatientCallersLeaveAllSlotsUsable(t *testing.T) {
+	tier.Slow(t)
 	world.Run(t, plainWorld, func(t *testing.T, w *world.World) {
 		c := w.Client("a")
 		f := fsclient.Uncached(c)

@@ -66,6 +66,7 @@ func firstGroup(l fsop.ACL) uint32 {
 }
 
 func TestARightOfALookedUpGroupEndsAtOnceAtAllGateways(t *testing.T) {
+	tier.Slow(t)
 	undisturbed(t, func(t *testing.T, w *world.World) {
 		const team = 3000
 		ctx, a, b := w.Context(), follower(w, "a"), follower(w, "b")

@@ -102,6 +102,7 @@ func TestAGatewayReadsHardLinksAhead(t *testing.T) {
 
 // While a gateway's own change to a file is in flight, the copy cannot take its pieces, so nobody asks for them.
 func TestAFileThatChangesIsNotReadAhead(t *testing.T) {
+	tier.Slow(t)
 	undisturbed(t, func(t *testing.T, w *world.World) {
 		f := follower(w, "a")
 		const piece, pieces = 128 << 10, 20
@@ -117,6 +118,7 @@ func TestAFileThatChangesIsNotReadAhead(t *testing.T) {
 
 // Kernel clients learn a file's attributes from each READ, so they send no GETATTR while they read.
 func TestReadingAheadGoesOnAfterAnothersChange(t *testing.T) {
+	tier.Slow(t)
 	undisturbed(t, func(t *testing.T, w *world.World) {
 		both := []*fsclient.Follower{follower(w, "a"), follower(w, "b")}
 		f := both[0]
@@ -158,6 +160,7 @@ func TestManyReadersGetTheirPieces(t *testing.T) {
 
 // A second reader of a file gets what the copy has, without calls to the replicas.
 func TestAFileIsReadAheadOnce(t *testing.T) {
+	tier.Slow(t)
 	undisturbed(t, func(t *testing.T, w *world.World) {
 		f := follower(w, "a")
 		const piece, pieces = 128 << 10, 40

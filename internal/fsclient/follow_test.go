@@ -60,6 +60,7 @@ func follows(ctx context.Context, t testing.TB, f *fsclient.Follower, dir fsstat
 }
 
 func TestAGatewayAnswersFromItsCopy(t *testing.T) {
+	tier.Slow(t)
 	undisturbed(t, func(t *testing.T, w *world.World) {
 		f := follower(w, "a")
 		ctx := w.Context()
@@ -92,6 +93,7 @@ func TestAGatewayAnswersFromItsCopy(t *testing.T) {
 // Changes to what a front end watches wait for it while it has leases, and for their whole term if
 // it dies. So a front end without users, such as that of most replicas, must not ask for any.
 func TestHousekeepingAsksForNoLeases(t *testing.T) {
+	tier.Slow(t)
 	world.Run(t, backends, func(t *testing.T, w *world.World) {
 		idle := follower(w, "a")
 		ctx := w.Context()

@@ -518,6 +518,7 @@ func TestNumbersThatDoNotFitAreRefused(t *testing.T) {
 }
 
 func TestCodecIsSafeForConcurrentUse(t *testing.T) {
+	tier.Slow(t)
 	var wg sync.WaitGroup
 	for range 8 {
 		wg.Go(func() {

@@ -284,6 +284,7 @@ func TestANewcomerBuildsOnTheStoreOfARetiredReplica(t *testing.T) {
 }
 
 func TestAStoreIsReadAndRunOnlyWithTheChainOfItsEpoch(t *testing.T) {
+	tier.Slow(t)
 	atSite(t, config.Disk, func(t *testing.T, s *site) {
 		s.write(2)
 		h := s.Replicas[1]

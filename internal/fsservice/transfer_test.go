@@ -54,6 +54,7 @@ func fetchEach(t *testing.T, state replica.Snapshot, into *fsservice.Service, ca
 // A new view or a lost source ends a state transfer, and the next one is for a newer state. It fetches only nodes that the
 // first has not, or that have changed.
 func TestAStateTransferKeepsWhatItHas(t *testing.T) {
+	tier.Slow(t)
 	config := fsstate.Config{Seed: fsstate.Seed{1}}
 	source := filled(t, config, 16)
 	into, cache := fsservice.New(fsstate.New(config), time.Hour), transfer.NewCache(nil, "")

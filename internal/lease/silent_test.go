@@ -3,6 +3,7 @@ package lease
 import (
 	"testing"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/wire"
 )
 
@@ -43,6 +44,7 @@ func TestManySilentFollowersDelayOthersForAShareOfTheTime(t *testing.T) {
 // These followers answer recalls, but late once they have a promise. Each delays others once, and after that all together for a small
 // share of the time. A correct follower goes on meanwhile.
 func TestManyLateFollowersDelayOthersForAShareOfTheTime(t *testing.T) {
+	tier.Slow(t)
 	for _, late := range []int64{term / 50, term / 4, 2 * term} {
 		const faulty = 40
 		now := 10 * term

@@ -3,12 +3,14 @@ package lease
 import (
 	"testing"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/wire"
 )
 
 // Ten faulty followers let go after different times, each twice as long as the one before. So no two of them share a rest. All together
 // must still delay others for a 32nd of the time, and not each for a 32nd.
 func TestLateFollowersOfDifferentSpeedsDelayOthersForOneShare(t *testing.T) {
+	tier.Slow(t)
 	const faulty = 10
 	now := 10 * term
 	var asked [faulty]uint64

@@ -52,6 +52,7 @@ func (s *site) scrubsOf(bytes uint64, all bool) int {
 
 // A run fetches nothing before its scrub has ended, so a job with a time limit depends on this.
 func TestAnInterruptedScrubGoesOnWhereItStopped(t *testing.T) {
+	tier.Slow(t)
 	for _, all := range []bool{false, true} {
 		s := newSite(t, 4*mebibyte)
 		s.damage("nodes/0000000000", 500_000)

@@ -14,6 +14,7 @@ import (
 	"bfsd/internal/exports"
 	"bfsd/internal/fsop"
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
 	"bfsd/replica/config"
 )
 
@@ -39,6 +40,7 @@ func townWithHub(t *testing.T) (w *town, add func(name, dir string) error, polic
 }
 
 func TestTwentyMachinesWithADirectoryEachComeAndGo(t *testing.T) {
+	tier.Slow(t)
 	w, add, policy := townWithHub(t)
 	before := policy()
 	for i := range 20 {

@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"bfsd/fsstate"
+	"bfsd/internal/test/tier"
 )
 
 // rival is a cluster where another operator acts right after the first operation of a kind.
@@ -36,6 +37,7 @@ func against(w *town, after fsstate.Kind, act func()) *Operator {
 
 // Two operators change different limits of one user at the same time. Both are in force afterwards.
 func TestOperatorsDoNotUndoEachOthersQuotas(t *testing.T) {
+	tier.Slow(t)
 	rapid.Check(t, func(t *rapid.T) {
 		w := newTown(t, filepath.Join("none", "needed"))
 		uid := rapid.SampledFrom([]uint32{0, 1000, fsstate.EveryUser}).Draw(t, "user")

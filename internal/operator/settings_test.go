@@ -6,11 +6,13 @@ import (
 
 	"pgregory.net/rapid"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/config"
 )
 
 // A size that cluster.toml cannot have is refused before anything is ordered. Any other is in force afterwards, and in cluster.toml.
 func TestResizeChecksTheSizeFirst(t *testing.T) {
+	tier.Slow(t)
 	rapid.Check(t, func(t *rapid.T) {
 		dir, err := os.MkdirTemp("", "resize")
 		if err != nil {

@@ -103,6 +103,7 @@ func (m *move) attr(name string) *fsop.Attr {
 }
 
 func TestASmallFileTakesThreeCallsAndASecondRunChangesNothing(t *testing.T) {
+	tier.Slow(t)
 	m := newMove(t, fsstate.Config{}, `for i in $(seq 500); do echo $i >$i; done`)
 	m.must(Copy)
 	if n := m.calls.Load(); n > 3*500+6 {

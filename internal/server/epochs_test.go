@@ -161,6 +161,7 @@ func TestOffersSurviveRestarts(t *testing.T) {
 
 // Replica 2 finds the key that replica 1 has offered as its own for the plan.
 func TestAReplicaWhoseKeyIsTakenOffersAnother(t *testing.T) {
+	tier.Slow(t)
 	simulateChanges(t, nil, func(t *testing.T, s *site) {
 		s.Must(s.Replicas[2].Stop())
 		next := s.plan(4)
@@ -315,6 +316,7 @@ func TestTheKeysOfASealedReplicaStaySealed(t *testing.T) {
 }
 
 func TestAChangeErasesOnlyTheReplicasOwnReplacedKeys(t *testing.T) {
+	tier.Slow(t)
 	simulateChanges(t, nil, func(t *testing.T, s *site) {
 		file := func(i int) string { return filepath.Join(s.Replicas[0].Dir, fmt.Sprint("key.replaced-", i)) }
 		for i, cluster := range []auth.ClusterID{s.Cluster.ID, auth.NewClusterID()} {

@@ -26,6 +26,7 @@ func replaceKey(t *testing.T, o *operator.Operator, name string) {
 // Signed commands change the clients, and so does a cluster.toml that a quorum of replicas has. An
 // edited file at fewer replicas neither splits the group nor reverts a command.
 func TestSettingsBelongToTheState(t *testing.T) {
+	tier.Slow(t)
 	simulate(t, func(t *testing.T, s *site) {
 		s.start(s.Cluster, 0, 1, 2, 3)
 		op1 := s.operator("op1")

@@ -3,10 +3,13 @@ package server_test
 import (
 	"testing"
 	"time"
+
+	"bfsd/internal/test/tier"
 )
 
 // The replacement is only in the checkpoint, and neither a log nor a peer executes anything.
 func TestAReplicaRefusesAReplacedKeyFromItsStart(t *testing.T) {
+	tier.Slow(t)
 	simulate(t, func(t *testing.T, s *site) {
 		s.start(s.Cluster, 0, 1, 2, 3)
 		old := s.key("desk")

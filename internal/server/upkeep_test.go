@@ -7,12 +7,14 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/internal/server"
+	"bfsd/internal/test/tier"
 	"bfsd/replica/observe"
 )
 
 // An idle cluster takes the snapshot that is due, also while one replica is gone, which then gets
 // it, too.
 func TestReplicasFollowTheSchedule(t *testing.T) {
+	tier.Slow(t)
 	simulate(t, func(t *testing.T, s *site) {
 		s.start(s.Cluster, 0, 2, 3)
 		due := must(s.operator("op1").OrderSnapshots(func(_ *fsstate.GetSnapshotsResult, order *fsstate.SnapshotOrder) error {

@@ -15,12 +15,14 @@ import (
 
 	"bfsd/internal/child"
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/tier"
 	"bfsd/replica/config"
 	"bfsd/replica/observe"
 )
 
 // A cluster with much in it may take as long as it needs to load that, but not to do nothing.
 func TestUpWaitsWhileTheFilesAreLoaded(t *testing.T) {
+	tier.Slow(t)
 	var asked atomic.Uint64
 	page := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_ = json.NewEncoder(w).Encode(observe.Status{Rejoin: observe.Rejoin{How: observe.RejoinLoading, LoadedBytes: min(asked.Add(1), 4) << 20}})

@@ -6,10 +6,13 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"bfsd/internal/test/tier"
 )
 
 // An unread log blocks no writer; when it is read again, it tells how many messages are missing.
 func TestSteadyLogNeverBlocks(t *testing.T) {
+	tier.Slow(t)
 	reader, writer := io.Pipe()
 	defer writer.Close()
 	l := NewSteadyLog(writer)

@@ -116,6 +116,7 @@ func TestTheNodesOfAbsentPagesCountAsMemory(t *testing.T) {
 }
 
 func TestPagesInUseStayInMemory(t *testing.T) {
+	tier.Slow(t)
 	const pages, cached = 1000, 100
 	tr, want, stored := pagesOf(pages, cached)
 	stored.store(tr.Snapshot(), want)

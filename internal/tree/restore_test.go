@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"bfsd/internal/test/tier"
 )
 
 // fetchFrom gives a state's nodes, one at a time, in the order that pick chooses.
@@ -71,6 +73,7 @@ func TestTheChangesOfARestoreLeadToItsState(t *testing.T) {
 }
 
 func TestARestoreCostsAsMuchAsItsChanges(t *testing.T) {
+	tier.Slow(t)
 	const pages, changed = 5000, 300
 	tr, want, stored := pagesOf(pages, 0)
 	peer, _, _ := pagesOf(pages, pages)
@@ -91,6 +94,7 @@ func TestARestoreCostsAsMuchAsItsChanges(t *testing.T) {
 
 // One bit of a key flips in memory, in any kind of node, and the peer has moved on since.
 func TestRestoreRepairsACorruptedKey(t *testing.T) {
+	tier.Slow(t)
 	for seed := range uint64(300) {
 		rnd := rand.New(rand.NewPCG(seed, 1))
 		tr, peer, all := New(), New(), make([]Key, 40)

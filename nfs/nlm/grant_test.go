@@ -196,6 +196,7 @@ func TestGranted_unreachable(t *testing.T) {
 
 // TestGranted_afterFrontEndRestart: a restarted front end delivers the grants that were left.
 func TestGranted_afterFrontEndRestart(t *testing.T) {
+	tier.Slow(t)
 	s := newSite(t)
 	f, other := s.frontEnd("A"), s.frontEnd("B")
 	a, b := s.client("2", "a").mounts(other), s.client("3", "b").mounts(f).listens("tcp")

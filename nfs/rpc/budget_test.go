@@ -12,6 +12,7 @@ import (
 
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/prereq"
+	"bfsd/internal/test/tier"
 	"bfsd/nfs/xdr"
 )
 
@@ -143,6 +144,7 @@ func TestServer_peersThatDoNotReadLeaveRoom(t *testing.T) {
 
 // Peers that request much and read nothing are disconnected when others need the memory.
 func TestServer_peersThatDoNotReadGiveWay(t *testing.T) {
+	tier.Slow(t)
 	ts := startServer(t, bulkLimits(200*time.Millisecond))
 	ts.hog(t)
 	c := ts.client(t)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
 	"bfsd/nfs/xdr"
 )
 
@@ -203,6 +204,7 @@ func TestServePacket_shutdownAnswersWhatIsInFlight(t *testing.T) {
 }
 
 func TestCallPacket_asksAgain(t *testing.T) {
+	tier.Slow(t)
 	pc, err := net.ListenUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {
 		t.Fatal(err)

@@ -12,11 +12,13 @@ import (
 	"testing"
 
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
 	"bfsd/nfs/xdr"
 )
 
 // Linux keeps a connection whose calls are denied, and gives programs EACCES.
 func TestAShortageInTheGuardDeniesNoCall(t *testing.T) {
+	tier.Slow(t)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	kit.Must(t, err)
 	pc, err := net.ListenUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})

@@ -124,6 +124,7 @@ func TestAPassphraseOpensWithEitherLineEnd(t *testing.T) {
 }
 
 func TestDamagedKeyFileGivesAClearError(t *testing.T) {
+	tier.Slow(t)
 	id := newIdentity()
 	plain, err := EncodeKeyFile(id, nil)
 	if err != nil {

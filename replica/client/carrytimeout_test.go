@@ -51,6 +51,7 @@ func (g *group) orderLate(delay *time.Duration) {
 // A faulty primary orders each large request just before the client would send it again, if its timeout were three times the
 // average.
 func TestAPrimaryCannotBeEverLater(t *testing.T) {
+	tier.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 4)
 		g.relays = true

@@ -74,6 +74,7 @@ func TestLargeResultsComeOnce(t *testing.T) {
 
 // Results of later calls may pass a result on the line.
 func TestAResultThatOthersPassComesOnce(t *testing.T) {
+	tier.Slow(t)
 	const readers = 8
 	for name, place := range map[string]func(call int64) int64{
 		"the first calls are served last":      func(call int64) int64 { return max(1, readers+1-call) },
@@ -157,6 +158,7 @@ func TestTheClientLearnsHowLongResultsTake(t *testing.T) {
 
 // Eight readers over a slow line, all replicas correct.
 func TestABusyLineCarriesFewCopies(t *testing.T) {
+	tier.Slow(t)
 	for _, per := range []int{2, 3, 4} {
 		t.Run(fmt.Sprint(per), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -90,6 +90,7 @@ func TestAPrimaryCannotHoldUpAClientWithFullBatches(t *testing.T) {
 
 // f mute primaries cost users one timeout together, not one each, even if a faulty client spoils the turn of a correct one.
 func TestTheTimeoutCoversAllMutePrimaries(t *testing.T) {
+	tier.Slow(t)
 	for f := 1; f <= 4; f++ {
 		c := newCluster(t, f, nil, alice)
 		c.route = func(e envelope) []int64 {

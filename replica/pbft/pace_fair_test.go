@@ -138,6 +138,7 @@ func TestShortStopsOfABusyPrimaryEndNoView(t *testing.T) {
 // A faulty primary delays one client alone. Punctual proposals for others do not make up for that. The others'
 // clients send a quarter of their calls to all replicas.
 func TestAPrimaryThatDelaysOneClient(t *testing.T) {
+	tier.Slow(t)
 	c := newCluster(t, 1, func(cfg *Config) { cfg.CheckpointInterval = 64 }, alice, bob)
 	c.route = func(e envelope) []int64 {
 		ofBob := false

@@ -97,6 +97,7 @@ func TestAPrimaryThatMakesABackupLag(t *testing.T) {
 // It keeps its proposals from two backups, and the peer that they ask first answers late. So each call needs a backup that asks another
 // peer, with the next tick.
 func TestAPrimaryWithASlowAccomplice(t *testing.T) {
+	tier.Slow(t)
 	c := newCluster(t, 2, func(cfg *Config) { cfg.CheckpointInterval = 64 }, alice)
 	c.bench = true
 	c.route = func(e envelope) []int64 {
@@ -293,6 +294,7 @@ func TestAClientCannotRemoveACorrectPrimary(t *testing.T) {
 // In a network that makes every primary look slow, the third one stays. An hour later the count
 // begins again.
 func TestOnlySlowPrimariesInARowRaiseTheTolerance(t *testing.T) {
+	tier.Slow(t)
 	s := newScene(t, 1)
 	s.route = func(e envelope) []int64 {
 		if e.proposes() {
@@ -362,6 +364,7 @@ func TestABlameLeadsNoBackupAwayAlone(t *testing.T) {
 
 // The body of a large request reaches the primary later than the backups: its link is the last that the client uses.
 func TestAPrimaryThatGetsBodiesLastStays(t *testing.T) {
+	tier.Slow(t)
 	c := newCluster(t, 1, func(cfg *Config) { cfg.CheckpointInterval = 64; cfg.InlineBytes = 1024 }, alice)
 	c.bench = true
 	c.route = func(e envelope) []int64 {

@@ -247,6 +247,7 @@ func TestOneWishEndsNoView(t *testing.T) {
 }
 
 func TestAMutePrimaryCostsOneTimeoutAfter(t *testing.T) {
+	tier.Slow(t)
 	play(t, 1, map[string]func(s *scene){
 		"restarts and a refusal": func(s *scene) {
 			s.leave(0, 1)

@@ -257,6 +257,7 @@ func TestOnlyFreshBlamesOfABackupAndAnotherEndAView(t *testing.T) {
 // Three backups give a client its result before the primary has executed the request. The primary must take the next one,
 // although the others still vouch for the first: a lost request costs a timeout.
 func TestAPrimaryBehindTheBackupsLosesNoRequest(t *testing.T) {
+	tier.Slow(t)
 	c := newCluster(t, 1, func(cfg *Config) { cfg.CheckpointInterval = 64 }, alice)
 	c.bench = true
 	c.route = func(e envelope) []int64 {

@@ -42,6 +42,7 @@ func (c *cluster) cautious(client wire.ClientID) bool {
 // The "big MAC" attack (Clement et al., NSDI '09): a request that convinces the primary alone costs the others one short pause. The
 // next ones of that client cost nothing.
 func TestPartialAuthenticatorsCostOneShortPause(t *testing.T) {
+	tier.Slow(t)
 	c, u := besideAFaultyClient(t)
 	u.calls(100)
 	for number := range uint64(50) {
@@ -190,6 +191,7 @@ func TestAPrimaryThatWithholdsABodyIsReplaced(t *testing.T) {
 
 // Large writes fill the links, so the votes of other backups are late, and so is one copy of each request, each time at another backup.
 func TestLateBodiesEndNoView(t *testing.T) {
+	tier.Slow(t)
 	for name, k := range map[string]struct {
 		lacking int // backups that lack a body of the same batch
 		late    int64
@@ -267,6 +269,7 @@ func TestNoReplicaLeavesAloneForMissingBodies(t *testing.T) {
 // A faulty client gives the primary requests that the backups cannot authenticate, and lets them do so just before they would refuse
 // the proposals.
 func TestAClientThatMakesUpForItsMACsDelaysOthersRarely(t *testing.T) {
+	tier.Slow(t)
 	c, u := besideAFaultyClient(t)
 	u.calls(20)
 	usual := c.route

@@ -340,6 +340,7 @@ func TestHelpForRejoiningIsRationed(t *testing.T) {
 // One of seven replicas has forgotten, one lies about the group's progress, and one is slow to answer. The lie is
 // believed while the slow one is silent; the replica must rejoin soon after the slow one has answered.
 func TestALieDoesNotKeepAReplicaFromRejoining(t *testing.T) {
+	tier.Slow(t)
 	for _, far := range []uint64{1 << 40, wire.MaxNumber, math.MaxUint64} {
 		t.Run(fmt.Sprint(far), func(t *testing.T) {
 			c := newCluster(t, 2, func(cfg *Config) { cfg.CheckpointInterval = 4 }, alice)
@@ -406,6 +407,7 @@ func TestAnIdleGroupReachesTheHighestTrueEstimate(t *testing.T) {
 // The lie is about the view alone. So the replica reaches its checkpoint, and has rejoined, before the slow one has
 // answered; it must still return from the false view.
 func TestALieAboutTheViewDoesNotPreventRejoining(t *testing.T) {
+	tier.Slow(t)
 	for _, then := range []struct {
 		name string
 		do   func(*node)
@@ -543,6 +545,7 @@ func TestACheckpointThatANewViewOvertookIsNotWaitedFor(t *testing.T) {
 // With durability memory, every restart makes a replica forget its votes. In an idle group it must vote again soon, however often it
 // restarts.
 func TestRepeatedRestartsInMemoryDelayNoVoteForLong(t *testing.T) {
+	tier.Slow(t)
 	c := newCluster(t, 1, func(cfg *Config) { cfg.Volatile = true }, alice)
 	c.pass(1000 * millisecond)
 	for restart := 1; restart <= 8; restart++ {

@@ -3,12 +3,14 @@ package pbft
 import (
 	"testing"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/wire"
 )
 
 // A faulty client sends each large request to all replicas, and the next one to the backups as soon as they have acknowledged it. The
 // primary then proposes a request that it knows the backups to have.
 func TestAClientThatReplacesItsLargeRequestsDelaysNobody(t *testing.T) {
+	tier.Slow(t)
 	c, u := besideAFaultyClient(t)
 	u.calls(20)
 	for number := uint64(1); number <= 200; number += 2 {

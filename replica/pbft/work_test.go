@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/wire"
 )
 
@@ -83,6 +84,7 @@ func TestBackupsRefuseTooMuchWork(t *testing.T) {
 
 // The client knows no congestion control, and repeats all its requests to all replicas.
 func TestAFloodOfCopiesKeepsThePrimaryAndStarvesNobody(t *testing.T) {
+	tier.Slow(t)
 	const each = 80 * millisecond
 	c := newCopyingCluster(t)
 	c.slowWork(each)

@@ -8,6 +8,7 @@ import (
 
 // BFSD_SIZE is the number of storms, and BFSD_SEED the first seed.
 func TestRandomAdviceIsSafe(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	runs := tier.Size(t, tier.Pick(10, tier.Stretch(100, 20_000)))
 	var sum Stats

@@ -178,6 +178,7 @@ type blockHistory struct {
 // Requests with pages are logged, and checkpoints take their blocks over, replace and drop them. Kept versions stay whole. A power cut at any
 // write, which loses unsynced blocks in any order, leaves a whole checkpoint and leaks no block; with durability disk also all that was committed.
 func TestBlocksOutliveAnyPowerCut(t *testing.T) {
+	tier.Slow(t)
 	for seed := range tier.Stretch[uint64](2, 24) {
 		disk := crashdisk.New()
 		h := blockHistory{

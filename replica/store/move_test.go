@@ -144,6 +144,7 @@ var errKilled = errors.New("the process was killed")
 // A store that is a mount point is set aside unread and taken back, and the process is killed at any step of either. The next start has
 // all its promises.
 func TestAMountPointIsSetAsideAndTakenBack(t *testing.T) {
+	tier.Slow(t)
 	for _, killed := range []string{"setting aside", "taking back"} {
 		for steps, done := int64(0), false; !done; steps++ {
 			mem, disk, away := awayDisk()

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
 	"bfsd/replica/auth"
 	"bfsd/replica/wire"
 )
@@ -300,6 +301,7 @@ func TestASilentPeerIsDisconnectedAndAnIdleOneKept(t *testing.T) {
 }
 
 func TestAPeerThatDoesNotReadIsDisconnected(t *testing.T) {
+	tier.Slow(t)
 	g := newGroup(t, 4, "stuck")
 	g.quick = func(c *Config) { c.DeadAfter = 300 * time.Millisecond }
 	replica := g.start(t, replicaP(0), ignore)

@@ -49,6 +49,7 @@ func TestAForgottenCloneDoesNotTakeTheKeyAtARestart(t *testing.T) {
 }
 
 func TestAGatewayThatHasMovedGetsItsKey(t *testing.T) {
+	tier.Slow(t)
 	withClones(t, func(t *testing.T, start func(string) *Transport) {
 		start("10.0.0.1").Close()
 		second := start("10.0.0.2")

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"bfsd/internal/test/tier"
 	"bfsd/replica/wire"
 )
 
@@ -64,6 +65,7 @@ func TestOneOfTwoProcessesWithOneKeyIsServed(t *testing.T) {
 // A gateway is killed while replicas still read what it has sent. The process that is started in its place is the only living one
 // with the key, so no replica may tell it that another process uses the key: it would end (endIfCloned in internal/server).
 func TestARestartedGatewayIsNoClone(t *testing.T) {
+	tier.Slow(t)
 	g := newGroup(t, 4, "gateway")
 	g.quick = func(c *Config) { c.Lasting, c.RetryMin, c.RetryMax = true, 0, 0 } // the defaults
 	for i := range uint32(4) {

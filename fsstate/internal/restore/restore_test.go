@@ -8,6 +8,7 @@ import (
 	"bfsd/fsstate"
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/internal/fsop"
+	"bfsd/internal/test/tier"
 )
 
 const pages = 3 * inodes.StepLong
@@ -100,6 +101,7 @@ func TestRestoringRemovedAndTruncatedFilesCopiesNothing(t *testing.T) {
 // The file system is full of a file's old and new pages. Deleting the snapshots of the damage
 // brings the use back to what it was.
 func TestARestoreOverdrawsAFullFileSystemUntilItsUndoIsDeleted(t *testing.T) {
+	tier.Slow(t)
 	for _, truncated := range []bool{false, true} {
 		f := newFiles(t, 2*pages*fsop.PageSize+128<<10)
 		file := f.fill("f", "a")

@@ -7,9 +7,11 @@ import (
 	"testing"
 
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
 )
 
 func TestColdPhasesNoticeWrongFiles(t *testing.T) {
+	tier.Slow(t)
 	for p, damage := range map[Phase]func(string) error{
 		PhaseFind: func(name string) error { return os.Rename(name, name+"0") },
 		PhaseLs:   appendByte,

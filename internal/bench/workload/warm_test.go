@@ -4,9 +4,12 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"bfsd/internal/test/tier"
 )
 
 func TestAWarmRunLeavesNoFiles(t *testing.T) {
+	tier.Slow(t)
 	for _, name := range []string{Sequential, Postmark} {
 		parent := t.TempDir()
 		root := filepath.Join(parent, "run")

@@ -84,6 +84,7 @@ func TestVerificationFindsEveryDamage(t *testing.T) {
 }
 
 func TestVerificationComparesObjects(t *testing.T) {
+	tier.Slow(t)
 	w := testWorkload(t)
 	root := t.TempDir()
 	if _, err := Run(t.Context(), NewOSFS(""), root, w, ignoreMark); err != nil {
@@ -162,6 +163,7 @@ func TestPostmarkTransactionsAreOfAllKinds(t *testing.T) {
 
 // A read served from the client's cache measures nothing, and is an error.
 func TestSequentialReadMustReachTheServer(t *testing.T) {
+	tier.Slow(t)
 	w := smallWorkload(t, Sequential)
 	fs := &countingFS{FileSystem: NewOSFS(""), counts: true}
 	if _, err := Run(t.Context(), fs, t.TempDir(), w, ignoreMark); err == nil || !strings.Contains(err.Error(), "cache") {

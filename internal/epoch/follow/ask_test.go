@@ -18,6 +18,7 @@ import (
 	"bfsd/internal/epoch/follow"
 	"bfsd/internal/test/chaintest"
 	"bfsd/internal/test/simnet"
+	"bfsd/internal/test/tier"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
 	"bfsd/replica/transport"
@@ -60,6 +61,7 @@ func endless(text []byte) func(net.Conn) {
 }
 
 func TestOneRetiredReplicaAmongLiarsLeadsToTheNewestEpoch(t *testing.T) {
+	tier.Slow(t)
 	h := moved(t, 5)
 	forged := *h.Links[0]
 	forged.Seq++
@@ -130,6 +132,7 @@ func outdated(file config.Cluster, replicas int, operator bool) *config.Cluster 
 }
 
 func TestARefusedLinkIsLoggedOnce(t *testing.T) {
+	tier.Slow(t)
 	simulate(t, func(t *testing.T, n *simnet.Network) {
 		h := moved(t, 1)
 		var log bytes.Buffer

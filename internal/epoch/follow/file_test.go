@@ -14,6 +14,7 @@ import (
 	"bfsd/internal/epoch"
 	"bfsd/internal/epoch/follow"
 	"bfsd/internal/test/chaintest"
+	"bfsd/internal/test/tier"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -51,6 +52,7 @@ func expectChain(t *testing.T, k *follow.Keeper, number, missing uint64) {
 
 // A reader sees what a kill of the writers would leave at that moment.
 func TestASharedChainIsAlwaysWholeAndNeverShrinks(t *testing.T) {
+	tier.Slow(t)
 	h, path := moved(t, 8), filepath.Join(t.TempDir(), "new", "chain")
 	late := open(h, 0, path)
 	var writers sync.WaitGroup

@@ -204,6 +204,7 @@ func TestDoctorNoticesUnusableTLSFiles(t *testing.T) {
 }
 
 func TestTLSEnableNamesAllItsArguments(t *testing.T) {
+	tier.Slow(t)
 	c := hubCluster{cluster: newCluster(harness.Local(t)).init()}
 	if out, _ := c.attempt("tls enable gateway"); strings.Contains(out, "bfsd tls enable <hosts>") {
 		t.Errorf("the suggested command lacks the front end:\n%s", out)

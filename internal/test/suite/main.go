@@ -2,6 +2,7 @@
 //
 //	suite long              prints the pattern that selects the tests of make test-long
 //	suite hours             prints that of make test-hours BRIEF=1
+//	suite show              prints the results and failures in its standard input
 //	suite late FILE...      prints the arguments of go test that repeat the tests which ran out of time
 //	suite report FILE...    names packages over their budget, what this machine left out, and second tries
 //	suite census FILE...    fails for each test of the tree that these runs have missed, and names second tries
@@ -15,7 +16,7 @@ import (
 	"strings"
 )
 
-var errUsage = errors.New("usage: suite long | suite hours | suite late FILE | suite report FILE | suite census FILE")
+var errUsage = errors.New("usage: suite long | suite hours | suite show | suite late FILE | suite report FILE | suite census FILE")
 
 func main() {
 	if err := run(os.Args[1:], os.Stdout); err != nil {
@@ -32,6 +33,9 @@ func run(args []string, out io.Writer) error {
 		}
 		fmt.Fprintf(out, "^(%s)$\n", strings.Join(names, "|"))
 		return nil
+	}
+	if len(args) == 1 && args[0] == "show" {
+		return show(os.Stdin, out)
 	}
 	if len(args) < 2 {
 		return errUsage

@@ -92,6 +92,7 @@ func TestStreamsAgreeWithATreeInMemory(t *testing.T) {
 }
 
 func TestAStreamIsWrittenOnceAndStaysOutOfMemory(t *testing.T) {
+	tier.Slow(t)
 	const request, requests = 256, 32
 	r := start(t, vfs.Default, t.TempDir(), 1<<30)
 	defer r.stop()

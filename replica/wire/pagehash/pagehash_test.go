@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"bfsd/internal/test/tier"
 )
 
 func random(seed uint64, n int) []byte {
@@ -17,6 +19,7 @@ func random(seed uint64, n int) []byte {
 
 // Replicas on different processors must agree, so any difference from crypto/sha256 is a fault.
 func TestDigestsAreThoseOfTheStandardLibrary(t *testing.T) {
+	tier.Slow(t)
 	for offset := range 2 * sha256.BlockSize { // pages lie anywhere in a frame
 		for _, n := range []int{0, 1, 2, 3, 4, 17} {
 			labels, pages := random(uint64(offset), n*LabelSize), random(uint64(offset), offset+n*PageSize)[offset:]
