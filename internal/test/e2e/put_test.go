@@ -90,7 +90,8 @@ func TestPutCopiesEveryKindOfFileThroughCrashes(t *testing.T) {
 
 	const put = "bfsd put --key gateway-101/key /mnt/disk "
 	begin := func(dir string) string {
-		return put + dir + " >log 2>&1 &\nuntil [ -e /mnt/v3" + dir + "/many ] || [ -s log ]; do :; done\n"
+		// A process that is stopped when its shell ends gets SIGHUP, unless it has its own session.
+		return "setsid " + put + dir + " >log 2>&1 &\nuntil [ -e /mnt/v3" + dir + "/many ] || [ -s log ]; do :; done\n"
 	}
 	m.sh(begin("/killed") + "kill -9 $!; ! wait $!")
 	m.sh(put + "/killed")
