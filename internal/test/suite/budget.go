@@ -5,7 +5,7 @@ package main
 var budgets = map[string]float64{
 	"cmd/bfsd":          12,
 	"fsstate":           10,
-	"internal/test/e2e": 60,
+	"internal/test/e2e": 80,
 	"replica/pbft":      10,
 }
 

@@ -60,8 +60,8 @@ func TestTheReportEndsWithWhatWasLeftOut(t *testing.T) {
 	}
 }
 
-// Two cores have 960 s in eight minutes. Linking the tests takes 100 s, and another program may take a third of the machine.
-func TestTheBudgetsFitInEightMinutes(t *testing.T) {
+// Two cores have 480 s in four minutes. Compiling and linking the tests takes two thirds of that.
+func TestTheBudgetsFitInFourMinutes(t *testing.T) {
 	var sum float64
 	for pkg, seconds := range budgets {
 		sum += seconds
@@ -69,7 +69,7 @@ func TestTheBudgetsFitInEightMinutes(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if sum > 500 {
+	if sum > 160 {
 		t.Errorf("the budgets add up to %.0f s: take from one package what you give to another", sum)
 	}
 }
