@@ -160,15 +160,3 @@ func (c *cluster) mustAgree(ids ...int) {
 		}
 	}
 }
-
-// mustBeUnique checks exactly-once execution.
-func (c *cluster) mustBeUnique() {
-	c.tb.Helper()
-	for i, a := range c.agreed {
-		for _, b := range c.agreed[:i] {
-			if a.client == b.client && a.slot == b.slot && a.number <= b.number {
-				c.tb.Fatalf("executed %+v after %+v", a, b)
-			}
-		}
-	}
-}
