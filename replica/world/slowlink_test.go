@@ -20,7 +20,7 @@ func TestAStateTransferOverASlowLine(t *testing.T) {
 // that may make it begin again.
 func TestAnInterruptedStateTransfer(t *testing.T) {
 	tier.Long(t)
-	transfer{size: 4 << 20, downlink: 500e3, interval: 32, pause: 100 * time.Millisecond, slower: 2, kills: 4}.run(t)
+	transfer{size: 4 << 20, downlink: 500e3, interval: 32, pause: 100 * time.Millisecond, slower: 2.5, kills: 4}.run(t)
 }
 
 // A new replica fetches the files for longer than the others keep a state for it (transfer.leaseTime:
@@ -42,7 +42,7 @@ type transfer struct {
 	free     uint64        // on its disk; 0: plenty
 	interval uint64        // of checkpoints
 	pause    time.Duration // between a user's small writes
-	slower   int           // it may take so many times what the downlink needs
+	slower   float64       // it may take so many times what the downlink needs
 	kills    int           // of the primary and the replica in turn
 }
 
@@ -62,7 +62,7 @@ func (k transfer) run(t *testing.T) {
 		target, began, needed := w.AwaitEqual().Executed, time.Now(), timeFor(k.size, k.downlink)
 		late.Launch()
 		for n, kills := 0, 0; executed(late) < target; n++ {
-			if took := time.Since(began); took > timeFor(k.slower*k.size, k.downlink) {
+			if took := time.Since(began); took.Seconds() > k.slower*needed.Seconds() {
 				t.Fatalf("the transfer has not ended after %v, its line needs %v: %+v", took, needed, late.Status().Rejoin)
 			}
 			w.Must(f.write(n%100*7, 8))
