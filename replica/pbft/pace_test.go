@@ -168,6 +168,29 @@ func testSlowPrimary(t *testing.T, f int, delay func(c *cluster, rng *rand.Rand,
 	t.Logf("%d ms were lost in %d calls, by the longest %d ms; view %d", lost/millisecond, u.number, u.longest/millisecond, c.nodes[3*f].core.view)
 }
 
+// A backup cannot tell how late the calls between two samples were, so these make up for nothing.
+func TestCallsThatOnlyThePrimaryGotDoNotCountAsPunctual(t *testing.T) {
+	c := newCluster(t, 1, func(cfg *Config) { cfg.CheckpointInterval = 64 }, alice)
+	c.lan(func(wire.ReplicaID, *wire.PrePrepare) int64 { return 5 * millisecond })
+	var number uint64
+	lostAfter := func(calls int, to ...int) int64 {
+		for range calls {
+			number++
+			c.request(c.keys.Request(alice, 0, number, 0, 0, []byte("call")), to...)
+			c.awaitResult(number)
+		}
+		return c.nodes[1].core.pace.MostLost()
+	}
+	sampled := lostAfter(20, c.all()...)
+	if sampled == 0 {
+		t.Fatal("the backup has not noticed that the samples were late")
+	}
+	before := lostAfter(1, 0) // by now the backup has executed the last sample
+	if after := lostAfter(10, 0); after != before {
+		t.Errorf("the lost time went from %d to %d ns without a sample", before, after)
+	}
+}
+
 func TestAPrimaryThatIs20MillisecondsLateGoesWithinASecond(t *testing.T) {
 	for _, fresh := range []bool{false, true} {
 		c := newCluster(t, 1, func(cfg *Config) { cfg.CheckpointInterval = 64 }, alice)
