@@ -3,6 +3,7 @@ package tier
 import (
 	"math/rand/v2"
 	"os"
+	"runtime/debug"
 	"strings"
 	"sync"
 	"testing"
@@ -14,19 +15,43 @@ func Seed(t testing.TB, usual uint64) uint64 {
 	seed := number(t, "BFSD_SEED", usual)
 	t.Cleanup(func() {
 		if t.Failed() {
-			test, _, _ := strings.Cut(t.Name(), "/")
-			t.Logf("to repeat, in this package: BFSD_TIER=%s BFSD_SEED=%d go test -run '^%s$'", repeatingTier(), seed, test)
+			t.Logf("to repeat, in this package: %s BFSD_SEED=%d go test %s", repeatingVariables(), seed, repeatingFlags(t))
 		}
 	})
 	return seed
 }
 
-// repeatingTier returns the value of BFSD_TIER, and any other variable that selects tests.
-func repeatingTier() string {
-	if os.Getenv(withSlow) != "" {
-		return os.Getenv("BFSD_TIER") + " " + withSlow + "=1"
+// repeatingVariables returns the variables that select tests and their sizes.
+func repeatingVariables() string {
+	variables := "BFSD_TIER=" + os.Getenv("BFSD_TIER")
+	for _, name := range []string{withSlow, "BFSD_BRIEF", "BFSD_SIZE"} {
+		if value := os.Getenv(name); value != "" {
+			variables += " " + name + "=" + value
+		}
 	}
-	return os.Getenv("BFSD_TIER")
+	return variables
+}
+
+// repeatingFlags returns the flags with which go test builds and selects t again.
+func repeatingFlags(t testing.TB) string {
+	name, _, _ := strings.Cut(t.Name(), "/")
+	flags := "-run '^" + name + "$'"
+	if strings.HasPrefix(name, "Benchmark") {
+		flags = "-run '^$' -bench '^" + name + "$'"
+	}
+	build, ok := debug.ReadBuildInfo()
+	if !ok {
+		return flags
+	}
+	for _, setting := range build.Settings {
+		switch setting.Key {
+		case "-tags":
+			flags += " -tags " + setting.Value
+		case "-race":
+			flags += " -race -cpu 1" // see long-race in the Makefile
+		}
+	}
+	return flags
 }
 
 // OfCommit is the usual seed of a test that is to meet new cases over time. The second and third

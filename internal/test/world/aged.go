@@ -56,6 +56,7 @@ var images = struct {
 func agedImage(t *testing.T, o Options) *image {
 	o = Options{Replicas: o.Replicas, Clients: slices.Concat(o.Gateways, o.Clients), Backups: o.Backups, Operators: o.Operators, Crowded: o.Crowded}
 	o.Gateways, o.Empty, o.Even = []string{}, true, true
+	o.Seed = 1 // not tier.Seed: a repeated world must begin with the same image
 	members := fmt.Sprint(o.Replicas, o.Clients, o.Backups, o.Operators, o.Crowded)
 	images.Lock()
 	defer images.Unlock()
