@@ -9,7 +9,7 @@ import (
 	"bfsd/internal/defence"
 )
 
-// Defences adds up the counts of the members' last processes.
+// Defences adds up the counts of the members' last processes. A missing one fails the test.
 func (w *World) Defences() defence.Counts {
 	counts := defence.Counts{}
 	for _, m := range w.members {
@@ -21,8 +21,13 @@ func (w *World) Defences() defence.Counts {
 		}
 		rests := counts[defence.Rests]
 		w.Must(counts.AddMetrics(page.Body.String()))
-		if w.Narrow != nil && m == w.Narrow.Member { // it cannot tell its full link from slow gateways
+		if w.Narrow != nil && m == w.Narrow.Member && counts[defence.Rests] > rests { // it cannot tell its full link from slow gateways
 			counts[defence.Rests] = rests
+		}
+	}
+	for _, limit := range defence.Limits {
+		if _, ok := counts[limit.Kind]; !ok {
+			w.T.Fatalf("no member has a metric that counts %s", limit.Kind)
 		}
 	}
 	return counts
