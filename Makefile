@@ -100,7 +100,7 @@ define tier
 		status=$$?; $(SUITE) report bin/$@.*.json && exit $$status
 endef
 
-FOR_A_MOUNT := user-mode-linux gcc libc6-dev kmod iproute2 util-linux
+FOR_A_MOUNT := user-mode-linux gcc libc6-dev kmod iproute2 util-linux mount
 
 .PHONY: test
 test: build ## The short tests of the product and, as root, a kernel mount: 4 minutes after the first build
