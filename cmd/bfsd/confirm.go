@@ -13,7 +13,7 @@ import (
 // confirm tells a person at a terminal what a command would do, and fails unless they agree.
 // Scripts are not asked.
 func (p *process) confirm(effect string) error {
-	if !isTerminal(os.Stdin) || !isTerminal(p.stderr) {
+	if !p.attended() {
 		return nil
 	}
 	fmt.Fprintf(p.stderr, "%s\nGo on? [y/N] ", effect)
@@ -23,3 +23,6 @@ func (p *process) confirm(effect string) error {
 	}
 	return p.ctx.Err()
 }
+
+// attended reports whether a person can answer a question.
+func (p *process) attended() bool { return isTerminal(os.Stdin) && isTerminal(p.stderr) }

@@ -30,25 +30,39 @@ func (c doctorCmd) Run(p *process) error {
 	if err != nil {
 		return err
 	}
-	count := map[doctor.Severity]int{}
+	if !c.JSON {
+		printFindings(p, findings)
+		printCounts(p, findings)
+	} else if err := p.printJSON(map[string]any{"findings": findings}); err != nil {
+		return err
+	}
+	return failedChecks(findings)
+}
+
+func printFindings(p *process, findings []doctor.Finding) {
 	for _, f := range findings {
-		count[f.Severity]++
-		if c.JSON {
-			continue
-		}
 		fmt.Fprintf(p.stdout, "%-8s %s: %s\n", f.Severity, f.About, strings.ReplaceAll(f.What, "\n", "\n         "))
 		if f.Advice != "" {
 			fmt.Fprintf(p.stdout, "         → %s\n", strings.ReplaceAll(f.Advice, "\n", "\n           "))
 		}
 	}
-	if c.JSON {
-		if err := p.printJSON(map[string]any{"findings": findings}); err != nil {
-			return err
-		}
-	} else {
-		fmt.Fprintf(p.stdout, "\n%d wrong, %d warnings, %d ok\n", count[doctor.Wrong], count[doctor.Warning], count[doctor.Fine])
+}
+
+func bySeverity(findings []doctor.Finding) map[doctor.Severity]int {
+	count := map[doctor.Severity]int{}
+	for _, f := range findings {
+		count[f.Severity]++
 	}
-	if n := count[doctor.Wrong]; n > 0 {
+	return count
+}
+
+func printCounts(p *process, findings []doctor.Finding) {
+	count := bySeverity(findings)
+	fmt.Fprintf(p.stdout, "\n%d wrong, %d warnings, %d ok\n", count[doctor.Wrong], count[doctor.Warning], count[doctor.Fine])
+}
+
+func failedChecks(findings []doctor.Finding) error {
+	if n := bySeverity(findings)[doctor.Wrong]; n > 0 {
 		return exit.With(exit.Unwell, fmt.Errorf("%d of %d checks failed", n, len(findings)))
 	}
 	return nil

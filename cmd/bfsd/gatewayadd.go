@@ -73,6 +73,12 @@ func (c gatewayAddCmd) explain(p *process, cluster *config.Cluster, g *config.Cl
 		fmt.Fprintf(p.stdout, "bfsd gateway --config cluster.toml --key %s\n", key)
 	}
 	fmt.Fprintf(p.stdout, "3. Delete %s here, unless it is used here: only %s needs its key.\n", terminal.Quote(home), g.Name)
+	deploy := deployCommand(c.Config, g.Name+"=HOST")
+	if g.Backup {
+		offerDeploy(p, cluster, "\nOr make it a mirror, as a service", deploy)
+	} else if !g.Operator {
+		offerDeploy(p, cluster, "\nOr make it a service, mounted at /mnt/bfsd", deploy)
+	}
 }
 
 // onlyHere reports whether only this machine reaches the replicas, as in a cluster of bfsd up.

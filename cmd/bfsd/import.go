@@ -93,6 +93,7 @@ func (c importCmd) Run(p *process) error {
 	if !onlyHere(cluster) {
 		fmt.Fprintf(p.stdout, "  copy %s to each replica's machine too, beside cluster.toml; it can be deleted once the replica has started\n", terminal.Quote(filepath.Join(c.Dir, "genesis")))
 	}
+	offerDeploy(p, cluster, "\nNext, start the replicas as services (on the old cluster's machines, add --restore)", deployCommand(filepath.Join(c.Dir, "cluster.toml")))
 	return nil
 }
 

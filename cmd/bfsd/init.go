@@ -39,7 +39,9 @@ type clusterFlags struct {
 }
 
 func (initCmd) Help() string {
-	return `Writes DIR/cluster.toml, which is public and the same for all members, and each member's private key: DIR/replica-I/key, DIR/gateway-ID/key, DIR/backup-ID/key, DIR/operator-ID/key. Copy cluster.toml and only its own directory to each machine; then delete the copied directories here, and keep operator-ID and backup-ID. On each machine:
+	return `Writes DIR/cluster.toml, which is public and the same for all members, and each member's private key: DIR/replica-I/key, DIR/gateway-ID/key, DIR/backup-ID/key, DIR/operator-ID/key. bfsd deploy then starts the members on their machines.
+
+To do that by hand, copy cluster.toml and only its own directory to each machine; then delete the copied directories here, and keep operator-ID and backup-ID. On each machine:
 
   bfsd replica --config cluster.toml --id I
   bfsd gateway --config cluster.toml --key gateway-100/key --nfs 127.0.0.1:12049
@@ -67,6 +69,7 @@ func (c initCmd) Run(p *process) error {
 	}
 	c.printMembers(p, cluster)
 	fmt.Fprintf(p.stdout, "  %s\n", firstScheduleText)
+	offerDeploy(p, cluster, "\nNext, start the replicas as services on their machines", deployCommand(filepath.Join(c.Dir, "cluster.toml")))
 	return nil
 }
 

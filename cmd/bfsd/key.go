@@ -133,6 +133,9 @@ func (c keyReplaceCmd) Run(p *process) error {
 			fmt.Fprintf(p.stdout, "   The new one is sealed: commands need%s to use it.\n", flag)
 		}
 		fmt.Fprintf(p.stdout, "2. Delete %s here, unless it is used here: only %s needs its key.\n", terminal.Quote(r.Home), g.Name)
+		if !g.Operator {
+			offerDeploy(p, o.Cluster, "For a service, this does both", deployCommand(c.Config, g.Name))
+		}
 	} else {
 		fmt.Fprintf(p.stdout, "1. Copy the key file that bfsd key make wrote over the key of %s, and restart it if it is running.\n", g.Name)
 	}

@@ -27,6 +27,7 @@ import (
 type cli struct {
 	Up      upCmd        `cmd:"" group:"run" help:"Run a whole cluster on this machine, with a gateway to mount it through."`
 	Init    initCmd      `cmd:"" group:"run" help:"Make a cluster's configuration and a private key for each member."`
+	Deploy  deployCmd    `cmd:"" group:"run" help:"Install, upgrade or reconfigure replicas, gateways and mirrors on their machines."`
 	Replica replicaCmd   `cmd:"" group:"run" help:"Run one replica."`
 	Gateway gatewayGroup `cmd:"" group:"run" help:"Run the NFS front end alone, on the machine that mounts it; list, add or remove one."`
 

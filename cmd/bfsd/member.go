@@ -74,7 +74,7 @@ func (c changeFlags) instruct(p *process, o *operator.Operator, newcomers []memb
 		remindOfTLS(p, o, wire.ClientID(n.ID))
 	}
 	if len(newcomers) > 0 {
-		fmt.Fprint(p.stdout, "\nWith systemd, run install replica I instead, as for the first replicas.\n\n")
+		fmt.Fprintf(p.stdout, "\nWith systemd, type this here instead: %s\n\n", deployCommand(c.Config))
 	}
 }
 

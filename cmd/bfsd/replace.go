@@ -32,6 +32,7 @@ func (c initCmd) replaceReplica(p *process, id uint32, passphrase []byte) error 
 		"   It fetches the state from the others, and votes once it cannot contradict its predecessor.\n", filepath.Base(home), me.Peer, me.ID)
 	fmt.Fprintf(p.stdout, "3. Copy the new cluster.toml to the gateways and backup machines too, and restart the gateways.\n"+
 		"4. Delete %s here, unless this is the new machine: only the replica needs its key.\n", terminal.Quote(home))
+	offerDeploy(p, cluster, "For services, this does all steps", deployCommand(config, "--pause"))
 	fmt.Fprintf(p.stdout, tlsReminder+"\n", cluster.FrontEndName(wire.ClientID(id)))
 	return nil
 }
@@ -55,6 +56,7 @@ func (c initCmd) replaceClient(p *process, id wire.ClientID, passphrase, persona
 	fmt.Fprintf(p.stdout, "2. Copy the new cluster.toml and %s to %s, and restart it. Replicas with the new file refuse its old key, so do\n"+
 		"   this as soon as 2f+1 replicas have the file.\n", filepath.Join(filepath.Base(home), "key"), me.Name)
 	fmt.Fprintf(p.stdout, "3. Delete %s here, unless it is used here: only %s needs its key.\n", terminal.Quote(home), me.Name)
+	offerDeploy(p, cluster, "For services, this does steps 1 to 3", deployCommand(path))
 	if me.IsGateway() {
 		fmt.Fprintf(p.stdout, tlsReminder+"\n", me.Name)
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"path/filepath"
 	"strings"
@@ -8,7 +9,9 @@ import (
 	"time"
 
 	"bfsd/internal/clusterdir"
+	"bfsd/internal/exit"
 	"bfsd/internal/operator"
+	"bfsd/internal/rollout"
 	"bfsd/internal/terminal"
 	"bfsd/replica/config"
 )
@@ -19,8 +22,10 @@ type rescueCmd struct {
 }
 
 type rescueBeginCmd struct {
-	Copies []string `arg:"" name:"copy" nonempty:"" help:"Each replica's cluster.toml, as NAME.toml. NAME.chain may have its files chain-ID, which lead to replicas that have moved."`
+	Copies []string `arg:"" optional:"" name:"copy" nonempty:"" help:"Each replica's cluster.toml, as NAME.toml. If the replicas have ever changed, also save each one's chain-* as NAME.chain."`
 	Dir    string   `required:"" placeholder:"DIR" nonempty:"" help:"Write cluster.toml and the new key here."`
+	Hosts  []string `placeholder:"HOST" nonempty:"" help:"Fetch the copies from these replicas' machines through ssh, into DIR."`
+	User   string   `placeholder:"NAME" nonempty:"" help:"Log in there as this user (default: as ssh is configured)."`
 	Seal   string   `type:"path" placeholder:"FILE" help:"Seal the new key file with the passphrase in this file's first line."`
 }
 
@@ -29,9 +34,17 @@ func (rescueBeginCmd) Help() string {
 }
 
 func (c rescueBeginCmd) Run(p *process) error {
+	if (len(c.Copies) == 0) == (len(c.Hosts) == 0) {
+		return exit.With(exit.Usage, errors.New("name either the replicas' machines, with --hosts, or copies of their cluster.toml"))
+	}
 	passphrase, err := clusterdir.ReadPassphrase(c.Seal)
 	if err != nil {
 		return err
+	}
+	if len(c.Hosts) > 0 {
+		if c.Copies, err = rollout.FetchCopies(p.ctx, c.Dir, c.User, c.Hosts); err != nil {
+			return err
+		}
 	}
 	cluster, err := operator.BeginRescue(p.ctx, c.Dir, c.Copies, passphrase, p.tell)
 	if err != nil {
@@ -42,6 +55,11 @@ func (c rescueBeginCmd) Run(p *process) error {
 	for _, r := range cluster.Replicas {
 		fmt.Fprintf(p.stdout, "     replica %d at %s\n", r.ID, terminal.Printable(r.Peer))
 	}
+	deploy := deployCommand(filepath.Join(c.Dir, "cluster.toml"))
+	if c.User != "" {
+		deploy += " --user " + terminal.Quote(c.User)
+	}
+	offerDeploy(p, cluster, "   For services, this does it", deploy)
 	if c.Seal != "" {
 		path += " --passphrase-file " + terminal.Quote(c.Seal)
 	}

@@ -75,8 +75,9 @@ func (c tlsEnableCmd) operate(p *process, o *operator.Operator) error {
 	} else if len(issued.Foreign) > 0 {
 		p.tell("WARNING: this ca.crt may lack the authority of " + strings.Join(issued.Foreign, ", ") + ": compare it with the front end's before you replace that")
 	}
-	fmt.Fprintf(p.stdout, "\n1. Unless it runs here, move %s into the directory of its key, for its user; deploy/install does that. It needs no restart.\n"+
-		"2. Admit each client: bfsd machine add NAME\n", terminal.Quote(issued.Dir))
+	fmt.Fprintf(p.stdout, "\n1. Unless it runs here, move %s into the directory of its key, for its user. It needs no restart.\n", terminal.Quote(issued.Dir))
+	offerDeploy(p, o.Cluster, "   For a service, this does it", deployCommand(c.Config, c.FrontEnd))
+	fmt.Fprintln(p.stdout, "2. Admit each client: bfsd machine add NAME")
 	if config.IsReplica(c.FrontEnd) {
 		p.tell("a faulty replica can lie to the machines that mount it, and act as any of them: prefer a gateway")
 	}

@@ -38,6 +38,15 @@ func (x *examination) outdatedFile(all Report) {
 	}
 }
 
+// CompareClients returns a file's operator that has lost its access, and the clients in force that
+// the file lacks.
+func (s Report) CompareClients(file *config.Cluster) (former, lacking []uint32) {
+	inForce := func(file *config.Cluster, now *observe.ClientStatus) []uint32 {
+		return lackingClients(file, &observe.ClientStatus{Configured: slices.Concat(now.Configured, now.Added)})
+	}
+	return s.vouchedClients(file, formerOperator), s.vouchedClients(file, inForce)
+}
+
 // vouchedClients returns the clients that pick finds in the statuses of more replicas than may lie.
 func (s Report) vouchedClients(file *config.Cluster, pick func(*config.Cluster, *observe.ClientStatus) []uint32) []uint32 {
 	votes := map[uint32]int{}

@@ -50,3 +50,19 @@ func (r *Replica) CaughtUp(v verdict.Replica, goal uint64) error {
 	}
 	return v.CaughtUp(&r.Status, goal)
 }
+
+// Vouch reports whether something holds for the answers of more replicas than may lie.
+func (s Report) Vouch(holds func(*Replica) bool) bool {
+	return len(s.where(holds)) > (len(s.Replicas)-1)/3
+}
+
+// Level returns the highest feature level that a correct replica has in force; 0 if too few answer.
+func (s Report) Level() (level uint32) {
+	for _, claim := range s.Replicas {
+		reached := func(r *Replica) bool { return r.Rules != nil && r.Rules.InForce >= claim.Rules.InForce }
+		if claim.Rules != nil && s.Vouch(reached) {
+			level = max(level, claim.Rules.InForce)
+		}
+	}
+	return level
+}

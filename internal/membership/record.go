@@ -11,6 +11,8 @@ import (
 	"bfsd/internal/clusterdir"
 	"bfsd/replica/auth"
 	"bfsd/replica/auth/atomicfile"
+	"bfsd/replica/config"
+	"bfsd/replica/wire"
 )
 
 // record is an unfinished change. It is stored before the first plan, and removed after the last
@@ -43,6 +45,31 @@ func loadRecord(dir string, cluster auth.ClusterID) (*record, error) {
 		return nil, fmt.Errorf("%s describes no change of this cluster: remove it, and look at bfsd member list", recordPath(dir))
 	}
 	return r, nil
+}
+
+// Prepared lists the newcomers of a directory's unfinished change that its cluster file lacks.
+func Prepared(dir string, file *config.Cluster) (newcomers []Newcomer, err error) {
+	r, err := loadRecord(dir, file.ID)
+	if r == nil {
+		return nil, err
+	}
+	for i, step := range r.Steps {
+		if r.From+uint64(i) < file.Epoch.Number {
+			continue
+		}
+		for _, id := range step.newcomers() {
+			newcomers = append(newcomers, r.newcomer(dir, step, id))
+		}
+	}
+	return newcomers, nil
+}
+
+func (r *record) newcomer(dir string, step group, id int) Newcomer {
+	n := Newcomer{ID: id, Peer: step[id].Peer, Entry: step[id].Config(wire.ReplicaID(id))}
+	if home, ok := r.Homes[id]; ok {
+		n.Home = filepath.Join(dir, home)
+	}
+	return n
 }
 
 func (r *record) save(dir string) error {

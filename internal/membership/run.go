@@ -35,6 +35,8 @@ type Newcomer struct {
 	ID   int
 	Peer string
 	Home string // the directory with its join key; "" if that was made elsewhere
+
+	Entry config.Replica // with the join key
 }
 
 // run is one execution of a command.
@@ -197,10 +199,7 @@ func (r *run) instruct() error {
 	answers := r.ask(r.Steps[len(r.Steps)-1].in(r.now())).Replicas
 	for _, step := range r.Steps[r.Done:] {
 		for _, id := range step.newcomers() {
-			n := Newcomer{ID: id, Peer: step[id].Peer}
-			if home, ok := r.Homes[id]; ok {
-				n.Home = filepath.Join(r.dir, home)
-			}
+			n := r.newcomer(r.dir, step, id)
 			if !r.suitsUp(n) {
 				if r.Prepare || r.freshKeys || !answers[id].Joins() {
 					missing = append(missing, n)

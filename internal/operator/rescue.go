@@ -34,6 +34,12 @@ import (
 // there has been in use, and may be the stolen one.
 const rescuingName = "rescuing"
 
+// Rescuing reports whether a directory has an unfinished rescue, whose cluster.toml is incomplete.
+func Rescuing(dir string) bool {
+	_, err := os.Lstat(filepath.Join(dir, rescuingName))
+	return err == nil
+}
+
 // BeginRescue writes a cluster.toml with a single, new operator into dir, and that operator's key,
 // which the passphrase seals unless it is nil. copies are paths of the replicas' cluster.toml; each
 // may have that replica's chain beside it. A second call keeps the operator, and takes all else

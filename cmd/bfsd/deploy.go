@@ -1,0 +1,86 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"bfsd/internal/doctor"
+	"bfsd/internal/exit"
+	"bfsd/internal/rollout"
+	"bfsd/internal/terminal"
+	"bfsd/replica/config"
+)
+
+type deployCmd struct {
+	Members   []string      `arg:"" optional:"" name:"member[=host]" nonempty:"" help:"replica-I, or the name of a gateway or of a mirror's backup client. The host may be USER@HOST, and is remembered (default: all members with a known host)."`
+	Config    string        `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster, bfsd-cluster and /etc/bfsd)."`
+	DryRun    bool          `help:"Check the hosts, and print the plan."`
+	User      string        `placeholder:"NAME" nonempty:"" help:"Log in as this user, who is root or may use sudo without a password; it is remembered (default: as ssh is configured)."`
+	Skip      []string      `placeholder:"MEMBER" nonempty:"" help:"Leave these members out."`
+	Program   []string      `placeholder:"FILE" sep:"none" nonempty:"" help:"Send this program to the hosts with its processor (default: this one)."`
+	Yes       bool          `help:"Do not ask before the feature level rises, or before --restore ends a cluster."`
+	Pause     bool          `help:"Let users' calls wait: stop all replicas for settings that need it, or restart one while another is missing."`
+	Restore   bool          `help:"Let an imported cluster take over the machines of another, whose data are set aside."`
+	Overwrite bool          `help:"Install cluster.toml although it lacks clients, or a host's file has changed."`
+	Timeout   time.Duration `default:"5m" help:"How long one member may take to start and catch up (${default})."`
+}
+
+func (deployCmd) Help() string {
+	return `Installs the program, cluster.toml and each member's own key through ssh, and starts the services. It first checks all hosts, and changes nothing if one has a problem. It restarts only members that differ, and replicas one at a time while the others keep a quorum. Your copy of a key is deleted once its member works. Repeat an interrupted command. See docs/deploy.md.
+
+  bfsd deploy                      # the replicas
+  bfsd deploy desk=desk.example    # a gateway, mounted at /mnt/bfsd
+
+Exit code 0: the members work; 2: a step needs --yes; 6: all replicas are deployed, but doctor finds something wrong.`
+}
+
+func (c deployCmd) Run(p *process) error {
+	if c.Timeout <= 0 {
+		return exit.With(exit.Usage, errors.New("--timeout: want a time above zero"))
+	}
+	whole, err := rollout.Run(p.ctx, rollout.Options{
+		Config: c.Config, Members: c.Members, Skip: c.Skip, Programs: c.Program, User: c.User,
+		DryRun: c.DryRun, Pause: c.Pause, Restore: c.Restore, Overwrite: c.Overwrite, Timeout: c.Timeout,
+		Out: p.stdout, Confirm: func(effect string) error { return c.confirm(p, effect) },
+	})
+	if err != nil || c.DryRun {
+		return err
+	}
+	findings, err := doctor.Examine(p.ctx, doctor.Options{Config: c.Config, Timeout: 2 * time.Second})
+	if err != nil {
+		return err
+	}
+	fmt.Fprintln(p.stdout, "\nbfsd doctor:")
+	printFindings(p, slices.DeleteFunc(slices.Clone(findings), func(f doctor.Finding) bool { return f.Severity == doctor.Fine && f.About != "group" }))
+	printCounts(p, findings)
+	if !whole { // a replica that was left out may be down
+		return nil
+	}
+	return failedChecks(findings)
+}
+
+// confirm does not take a script's silence for consent, because these steps cannot be undone.
+func (c deployCmd) confirm(p *process, effect string) error {
+	if c.Yes || p.attended() && p.confirm(effect) == nil {
+		return nil
+	}
+	return exit.With(exit.Usage, errors.New("stopped before a step that needs your consent (--yes): "+effect))
+}
+
+// deployCommand is the command that other commands print as the next step.
+func deployCommand(file string, args ...string) string {
+	command := terminal.OwnName() + " deploy --config " + terminal.Quote(file)
+	for _, arg := range args {
+		command += " " + terminal.Quote(arg)
+	}
+	return command
+}
+
+// offerDeploy prints a deployCommand, unless the cluster is confined to this machine.
+func offerDeploy(p *process, cluster *config.Cluster, purpose, command string) {
+	if !onlyHere(cluster) {
+		fmt.Fprintf(p.stdout, "%s: %s\n", purpose, command)
+	}
+}

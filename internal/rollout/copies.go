@@ -1,0 +1,38 @@
+package rollout
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+
+	"bfsd/replica/auth/atomicfile"
+)
+
+// FetchCopies saves each replica's cluster.toml and chain in dir, for a rescue. It returns the paths
+// of the former. Any of them may be forged.
+func FetchCopies(ctx context.Context, dir, user string, hosts []string) (paths []string, err error) {
+	if err := atomicfile.MkdirAll(dir, 0o700); err != nil {
+		return nil, err
+	}
+	for _, host := range hosts {
+		stem := filepath.Join(dir, "copy-"+host)
+		if err := fetch(ctx, login(user, host), "cat /etc/bfsd/cluster.toml", stem+".toml"); err != nil {
+			return nil, err
+		}
+		if err := fetch(ctx, login(user, host), "cat /var/lib/bfsd/*/chain-* || true", stem+".chain"); err != nil {
+			return nil, err
+		}
+		paths = append(paths, stem+".toml")
+	}
+	return paths, nil
+}
+
+func fetch(ctx context.Context, login, script, path string) error {
+	ctx, cancel := context.WithTimeout(ctx, stepSlack)
+	defer cancel()
+	content, err := ssh(ctx, login, nil, "sh", "-c", script)
+	if err != nil {
+		return fmt.Errorf("copying from %s: %w\nName its account with --user. If it is down, leave it out of --hosts", login, err)
+	}
+	return atomicfile.Replace(path, []byte(content), 0o644)
+}

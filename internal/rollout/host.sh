@@ -1,0 +1,114 @@
+# The part of bfsd deploy that runs on a host, as root: sh -s STEP ROLE MEMBER UNIT DATA [ARGUMENT…]
+# MEMBER names the directory of the key in /etc/bfsd. The last line starts the step, so a script that
+# arrives in part does nothing.
+set -eu
+export LC_ALL=C PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
+umask 022
+step=$1 role=$2 member=$3 unit=$4 data=$5
+shift 5
+home=/etc/bfsd/$member stage=/root/.bfsd-deploy/$member stamp=/etc/bfsd/$member.deployed
+
+tell() { printf 'bfsd-fact %s %s\n' "$1" "$2"; }
+digest() { [ ! -f "$2" ] || tell "$1" "$(sha256sum <"$2" | cut -c 1-64)"; }
+
+# space NAME PATH tells the device, block size, free blocks, inodes and free inodes for a path that may not exist yet.
+space() {
+  path=$2
+  while [ ! -e "$path" ]; do path=$(dirname "$path"); done
+  tell "$1" "$(stat -L -c %d "$path") $(stat -f -c '%S %a %c %d' "$path")"
+}
+
+# look [NAME] changes nothing. NAME is the host of a replica's address.
+look() {
+  tell system "$(uname -s)"
+  tell processor "$(uname -m)"
+  tell clock "$(date +%s%3N)"
+  for tool in tar flock timeout sha256sum; do
+    command -v $tool >/dev/null || tell lacks $tool
+  done
+  [ "$role" != gateway ] || command -v mount.nfs >/dev/null || tell lacks mount.nfs
+  pid=$(systemctl show -p MainPID "$unit" 2>/dev/null) || pid=
+  [ "$pid" ] || tell lacks systemd
+  digest running "/proc/${pid#*=}/exe"
+  ! systemctl -q is-enabled "$unit" 2>/dev/null || tell enabled yes
+  ! grep -q ' /mnt/bfsd nfs4\? ' /proc/mounts || tell mounted yes
+
+  program=/usr/local/bin/bfsd
+  if [ -f /usr/bin/bfsd ] && [ -f /usr/lib/systemd/system/bfsd-gateway.service ]; then
+    if [ -L $program ] || ! grep -qs "^ExecStart=$program " /etc/systemd/system/bfsd-*.service; then
+      program=/usr/bin/bfsd
+      tell packaged yes
+    fi
+  fi
+  digest program $program
+  tell version "$($program --version 2>/dev/null)"
+  [ ! -f "$stamp" ] || tell stamp "$(cat "$stamp")"
+  if [ -f /etc/bfsd/cluster.toml ]; then
+    tell config "$(base64 -w 0 /etc/bfsd/cluster.toml)"
+    tell config-time "$(stat -L -c %Y /etc/bfsd/cluster.toml)"
+  fi
+  for file in key tls/ca.crt tls/tls.key tls/tls.crt; do
+    digest $file "$home/$file"
+  done
+  [ ! -f "$home/key" ] || tell key-header "$(grep -E '^(cluster|principal|number|public) *=' "$home/key" | base64 -w 0)"
+  for dir in /etc/bfsd/replica-*/; do
+    [ ! -d "$dir" ] || tell replica "$(basename "$dir")"
+  done
+  [ ! -f "$data/store/high-water" ] || tell store yes
+  [ ! -f /etc/bfsd/genesis ] || tell genesis yes
+
+  space /root /root/.bfsd-deploy
+  space /usr/local/bin /usr/local/bin
+  space /etc/bfsd /etc/bfsd
+  space "$data" "$data/store"
+  cat /proc/net/tcp /proc/net/tcp6 2>/dev/null | sed -nE 's/^ *[0-9]+: [0-9A-F]+:([0-9A-F]{4}) [0-9A-F:]+ 0A .*/bfsd-fact port \1/p'
+  [ $# = 0 ] || tell resolved "$(getent ahosts "$1" | cut -d ' ' -f 1 | tr '\n' ' ')"
+  tell addresses "$(ip -o address 2>/dev/null | sed -nE 's/.* inet6? ([^ /]+).*/\1/p' | tr '\n' ' ')"
+  tell end yes
+}
+
+stop() {
+  if systemctl -q is-enabled "$unit" 2>/dev/null || systemctl -q is-active "$unit"; then
+    systemctl stop "$unit"
+  fi
+}
+
+# set_aside CLUSTER ends another cluster's member. Its data, key and file stay on this machine.
+set_aside() {
+  stop
+  program=$stage/bfsd
+  [ -f "$program" ] || program=/usr/bin/bfsd
+  case $role in
+  replica) "$program" set-aside --dir "$data" --keep "$stage/cluster.toml" ;;
+  mirror) "$program" set-aside --mirror "$data" --keep "$stage/cluster.toml" ;;
+  esac
+  for file in /etc/bfsd/cluster.toml "$home/key"; do
+    [ ! -f "$file" ] || [ -e "$file.old-$1" ] || ln "$file" "$file.old-$1"
+  done
+}
+
+# start STAMP SECONDS DROP_OPERATORS runs install. The stamp exists only if the service has started
+# with the installed files. The output waits in a variable, so that a lost connection stops nothing.
+start() {
+  trap 'rm -rf "$stage"' EXIT
+  rm -f "$stamp"
+  number=
+  [ "$role" != replica ] || number=${member#replica-}
+  find "$stage" -type f -exec touch {} + # install keeps an installed file that is newer
+  status=0
+  said=$(DROP_OPERATORS=$3 timeout "$2" sh "$stage/install" "$role" $number 2>&1 9<&-) || status=$?
+  [ $status != 0 ] || echo "$1" >"$stamp"
+  rm -rf "$stage"
+  printf '%s\n' "$said"
+  [ $status != 124 ] || echo "it did not end within $2 seconds: does this machine reach the replicas' ports?"
+  return $status
+}
+
+drop_genesis() { rm -f /etc/bfsd/genesis; }
+
+# A step of an interrupted command may still run.
+if [ -d /root/.bfsd-deploy ]; then
+  exec 9</root/.bfsd-deploy
+  flock 9
+fi
+{ "$step" "$@" </dev/null; }

@@ -1,0 +1,60 @@
+package rollout
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"bfsd/replica/auth/atomicfile"
+)
+
+// notes are the file deploy.json beside cluster.toml. They record no progress: each run asks the hosts.
+type notes struct {
+	User    string           `json:"user,omitempty"`
+	Members map[string]*note `json:"members"`
+}
+
+type note struct {
+	Host string `json:"host,omitempty"` // as the user has named it
+	// Files has the digests of the cluster.toml that the last run found there, and of the one that it
+	// meant to install.
+	Files []string `json:"files,omitempty"`
+}
+
+func notesPath(dir string) string { return filepath.Join(dir, "deploy.json") }
+
+func loadNotes(dir string) (n notes, err error) {
+	data, err := os.ReadFile(notesPath(dir))
+	if errors.Is(err, fs.ErrNotExist) {
+		return n, nil
+	}
+	if err != nil {
+		return n, err
+	}
+	if err := json.Unmarshal(data, &n); err != nil {
+		return n, fmt.Errorf("reading %s: %w; delete it, and name the hosts again", notesPath(dir), err)
+	}
+	return n, nil
+}
+
+// of returns a member's note, and adds an empty one if there is none.
+func (n *notes) of(member string) *note {
+	if n.Members == nil {
+		n.Members = map[string]*note{}
+	}
+	if n.Members[member] == nil {
+		n.Members[member] = new(note)
+	}
+	return n.Members[member]
+}
+
+func (n *notes) save(dir string) error {
+	data, err := json.MarshalIndent(n, "", "  ")
+	if err != nil {
+		return err
+	}
+	return atomicfile.Replace(notesPath(dir), append(data, '\n'), 0o644)
+}
