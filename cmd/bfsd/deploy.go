@@ -63,7 +63,7 @@ func (c deployCmd) Run(p *process) error {
 
 // confirm does not take a script's silence for consent, because these steps cannot be undone.
 func (c deployCmd) confirm(p *process, effect string) error {
-	if c.Yes || p.attended() && p.confirm(effect) == nil {
+	if c.Yes || (p.attended() && p.confirm(effect) == nil) {
 		return nil
 	}
 	return exit.With(exit.Usage, errors.New("stopped before a step that needs your consent (--yes): "+effect))

@@ -164,8 +164,8 @@ func (d *deployment) do(m *member, doing, step string, args ...string) error {
 	if err != nil {
 		return fmt.Errorf("%v: %s: %w", m, doing, err)
 	}
-	if said = quoted(said); said != "" {
-		fmt.Fprintln(d.Out, said[1:])
+	if lines := quoted(said); lines != "" {
+		fmt.Fprintln(d.Out, lines[1:])
 	}
 	if err := d.look(m); err != nil {
 		return fmt.Errorf("%v: after %s: %w", m, doing, err)

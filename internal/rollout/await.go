@@ -51,7 +51,8 @@ func needed(report doctor.Report, id uint32) []string {
 	if report.Change != nil && report.Change.Ordered {
 		return []string{"the replicas are being changed"}
 	}
-	if v.Spare > 0 || v.Serves() && !v.Replicas[id].Is(verdict.Good) && len(v.Limits) == 0 {
+	servesWithoutIt := v.Serves() && !v.Replicas[id].Is(verdict.Good) && len(v.Limits) == 0
+	if v.Spare > 0 || servesWithoutIt {
 		return nil
 	}
 	return append(v.Reasons(), "calls would wait (--pause allows that)")
@@ -117,6 +118,6 @@ func (d *deployment) mayRaiseLevel(m *member) bool {
 		return r.Up && (r.Rules == nil || r.Rules.Supported <= r.Rules.InForce)
 	}
 	return !report.Vouch(func(r *doctor.Replica) bool {
-		return holdsBack(r.ID) || r.Rules != nil && slices.ContainsFunc(r.Rules.Awaited, holdsBack)
+		return holdsBack(r.ID) || (r.Rules != nil && slices.ContainsFunc(r.Rules.Awaited, holdsBack))
 	})
 }

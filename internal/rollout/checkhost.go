@@ -137,7 +137,7 @@ func (d *deployment) checkKey(m *member) {
 		d.objectTo(m, "its key is neither in this directory nor in the host's /etc/bfsd/%s: check the host's name. If the key is lost: %s", m.installedAs(), replace)
 	}
 	answers := int(m.id) < len(d.report.Replicas) && d.report.Replicas[m.id].Up
-	inUse := m.votes() && answers || m.role == roleGateway && !installed && connected(d.report, m)
+	inUse := (m.votes() && answers) || (m.role == roleGateway && !installed && connected(d.report, m))
 	if inUse && !m.runs() {
 		d.objectTo(m, "it runs already, but not as this host's service: check the host's name, or stop that process")
 	}
@@ -178,7 +178,7 @@ func (d *deployment) checkPorts(m *member) {
 	}
 }
 
-// What must be free beside the files that are sent. With less than storeSpare a replica is about to stop.
+// A host needs this much beside the files that are sent. With less than storeSpare a replica is about to stop.
 const (
 	fileSpare   = 1 << 20
 	storeSpare  = 64 << 20

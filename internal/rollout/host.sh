@@ -23,13 +23,12 @@ look() {
   tell system "$(uname -s)"
   tell processor "$(uname -m)"
   tell clock "$(date +%s%3N)"
-  for tool in tar flock timeout sha256sum; do
+  for tool in tar flock timeout sha256sum cmp; do
     command -v $tool >/dev/null || tell lacks $tool
   done
   [ "$role" != gateway ] || command -v mount.nfs >/dev/null || tell lacks mount.nfs
   pid=$(systemctl show -p MainPID "$unit" 2>/dev/null) || pid=
   [ "$pid" ] || tell lacks systemd
-  digest running "/proc/${pid#*=}/exe"
   ! systemctl -q is-enabled "$unit" 2>/dev/null || tell enabled yes
   ! grep -q ' /mnt/bfsd nfs4\? ' /proc/mounts || tell mounted yes
 
@@ -41,6 +40,11 @@ look() {
     fi
   fi
   digest program $program
+  if cmp -s $program "/proc/${pid#*=}/exe"; then
+    tell running installed
+  elif [ -f "/proc/${pid#*=}/exe" ]; then
+    tell running other
+  fi
   tell version "$($program --version 2>/dev/null)"
   [ ! -f "$stamp" ] || tell stamp "$(cat "$stamp")"
   if [ -f /etc/bfsd/cluster.toml ]; then

@@ -37,8 +37,7 @@ var unitFiles = map[string]string{roleReplica: "bfsd-replica@.service", roleGate
 // changesProgram reports whether the member's next start runs another program than its last. That
 // is unknown for a stopped member, whose program may have been replaced since.
 func (m *member) changesProgram() bool {
-	installed := m.host.get("program")
-	return m.program != nil && m.program.digest != installed || m.runs() && m.host.get("running") != installed
+	return (m.program != nil && m.program.digest != m.host.get("program")) || m.host.get("running") == "other"
 }
 
 // differences says why a member must be installed; nil if it is as the directory wants it.
