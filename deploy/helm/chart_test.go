@@ -1,5 +1,6 @@
 // Package helm_test tests the chart and the files in deploy/kubernetes. The API server and its
 // controllers are real, and the tests stand in for the nodes. Start reading at cluster_test.go.
+// Only node_test.go has a real node.
 package helm_test
 
 import (
@@ -19,7 +20,7 @@ const template = "helm template bfsd deploy/helm/bfsd -n bfsd --kube-version 1.2
 const everything = ` --set replica.count=7,replica.storageClassName=disks,replica.priorityClassName=high \
 	--set 'replica.nodeSelector.disk=ssd,replica.tolerations[0].operator=Exists,image.pullSecrets={registry}' \
 	--set gateway.nodes.a=100,gateway.nodes.b=101,volume.enabled=true,monitoring.labels.release=prometheus \
-	--set replica.accessMode=ReadWriteOnce,storageClass.mountPermissions=0770`
+	--set replica.accessMode=ReadWriteOnce,storageClass.mountPermissions=0770,gateway.kind=Deployment,allowSuidAndDevices=true`
 
 func TestManifestsAreTheChartsOutput(t *testing.T) {
 	tier.Long(t)
@@ -30,6 +31,7 @@ func TestManifestsAreTheChartsOutput(t *testing.T) {
 	release := strings.Fields(d.run("bin/release/bfsd --version"))[1]
 	// The kubelet repeats a mount by itself.
 	options := regexp.MustCompile(`(?m)^Options=(.*),retry=\d+,nofail,nosuid,nodev$`).FindStringSubmatch(kit.Read(t, "../mnt-bfsd.mount"))[1]
+	options += ",nosuid,nodev"
 	port := regexp.MustCompile(`(?s)job_name: bfsd-gateway.*?:(\d+)"`).FindStringSubmatch(kit.Read(t, "../prometheus/prometheus.yml"))[1]
 	for file, want := range map[string]string{
 		"replicas.yaml":     `image: "bfsd:` + release + `"`,
@@ -54,6 +56,16 @@ func TestChartGivesACertificateToTheNamedGatewayAlone(t *testing.T) {
 	}
 }
 
+func TestValuesKeepTheDeploymentAndSetuidPrograms(t *testing.T) {
+	tier.Long(t)
+	out := newDesk(t, "helm").run(template + everything)
+	for text, want := range map[string]int{"kind: Deployment": 2, "type: Recreate": 2, "DaemonSet": 0, "nosuid": 0, "nodev": 0} {
+		if got := strings.Count(out, text); got != want {
+			t.Errorf("the manifests have %q %d times, want %d", text, got, want)
+		}
+	}
+}
+
 func TestChartRefusesWrongValues(t *testing.T) {
 	tier.Long(t)
 	d := newDesk(t, "helm")
@@ -66,6 +78,7 @@ func TestChartRefusesWrongValues(t *testing.T) {
 		"gateway.node.a=100":                      "not allowed",
 		"gateway.nodes.a=100,gateway.nodes.b=100": "gives a and b the id 100",
 		"gateway.tlsNodes[0]=a":                   "gateway.nodes lacks",
+		"gateway.kind=Pod":                        "kind",
 		"gateway.statusPort=12049":                "must differ",
 	} {
 		d.refuses(template+"--set "+values, reason)
@@ -115,13 +128,26 @@ func TestManifestsApplyOverThoseOfAnEarlierRelease(t *testing.T) {
 		c.run("rm -rf old; mkdir old; tar -xf old.tar -C old; kubectl apply -f old/kubernetes")
 	}
 	c.run("kubectl apply --validate=strict -f deploy/kubernetes")
+	if said := c.run(documented(t, "deployments")); !strings.Contains(said, `"bfsd-gateway-100" deleted`) {
+		t.Errorf("the old gateway stays: %s", said)
+	}
 	got := c.run(`kubectl -n bfsd get statefulsets -o jsonpath='{range .items[*]}{.spec.updateStrategy.type} {..imagePullPolicy},{end}'`)
 	if want := strings.Repeat("OnDelete IfNotPresent,", 4); got != want {
 		t.Errorf("the replicas have %q, want %q", got, want)
 	}
 	c.run(`helm install bfsd deploy/helm/bfsd -n bfsd --set gateway.nodes.node-1=100 --take-ownership --server-side=false
 		helm upgrade bfsd deploy/helm/bfsd -n bfsd --set gateway.nodes.node-1=100,image.tag=next`)
-	c.run(`helm install other old/helm/bfsd -n other --create-namespace --set storageClass.name=other,gateway.nodes.node-2=100
+	c.run(`helm install other old/helm/bfsd -n other --create-namespace --set storageClass.name=other,gateway.nodes.node-2=100 \
+			--set volume.enabled=true,volume.name=other
 		helm upgrade other deploy/helm/bfsd -n other --reuse-values
 		helm upgrade other deploy/helm/bfsd -n other --reset-then-reuse-values`)
+	if got := c.run("kubectl -n other get deployments,daemonsets -o name"); got != "daemonset.apps/bfsd-gateway-100\n" {
+		t.Errorf("after the upgrade the gateways are %q, want one DaemonSet", got)
+	}
+
+	c.run(`helm uninstall other -n other
+		helm install other deploy/helm/bfsd -n other --set storageClass.name=other,volume.enabled=true,volume.name=other`)
+	if got := c.run("kubectl get pv/other pvc/other -o jsonpath='{..deletionTimestamp}'"); got != "" {
+		t.Errorf("after a new install, volume or claim are being deleted since %s", got)
+	}
 }

@@ -40,7 +40,7 @@ func TestAClusterIsInstalledDrainedAndUpgraded(t *testing.T) {
 	tier.Long(t)
 	k := newKubelet(newControlPlane(t))
 	k.start(`kube-controller-manager --kubeconfig .kube/config --leader-elect=false --secure-port 0 \
-		--controllers statefulset,deployment,replicaset,disruption,endpoint,serviceaccount,garbagecollector,pvc-protection,resourcequota`)
+		--controllers statefulset,daemonset,disruption,endpoint,serviceaccount,garbagecollector,pvc-protection,resourcequota`)
 	node := kerneltest.Network(t)
 	k.addSandbox("node-1", node.Namespace())
 	install(k)
@@ -63,7 +63,7 @@ func TestAClusterIsInstalledDrainedAndUpgraded(t *testing.T) {
 func install(k *kubelet) {
 	t := k.t
 	for i := range 7 {
-		k.must(http.MethodPost, "/api/v1/nodes", fmt.Sprintf(`{"metadata": {"name": "node-%d"}}`, i+1))
+		k.must(http.MethodPost, "/api/v1/nodes", fmt.Sprintf(`{"metadata": {"name": "node-%d", "labels": {"kubernetes.io/hostname": "node-%[1]d"}}}`, i+1))
 	}
 	k.run(documented(t, "keys"))
 	k.run(template + everything + " | kubectl create --dry-run=server --validate=strict -f -")

@@ -48,7 +48,12 @@ type desk struct {
 
 func newDesk(t *testing.T, programs ...string) *desk {
 	t.Helper()
-	d := &desk{t: t, net: newNetwork(t), home: t.TempDir()}
+	return newDeskIn(t, newNetwork(t), programs...)
+}
+
+func newDeskIn(t *testing.T, network *netns.Namespace, programs ...string) *desk {
+	t.Helper()
+	d := &desk{t: t, net: network, home: t.TempDir()}
 	deploy, err := filepath.Abs("..")
 	kit.Must(t, err)
 	kit.Must(t, os.Symlink(deploy, d.path("deploy")))
@@ -91,7 +96,7 @@ func (d *desk) refuses(script, reason string) string {
 	return p.output.String()
 }
 
-// controlPlane is etcd and an API server on a desk's loopback.
+// controlPlane is etcd and an API server in a desk's network.
 type controlPlane struct {
 	*desk
 	token  string
@@ -100,7 +105,12 @@ type controlPlane struct {
 
 func newControlPlane(t *testing.T) *controlPlane {
 	t.Helper()
-	d := newDesk(t, "helm", "kubectl", "etcd", "kube-apiserver", "kube-controller-manager")
+	return newControlPlaneIn(t, newNetwork(t))
+}
+
+func newControlPlaneIn(t *testing.T, network *netns.Namespace, programs ...string) *controlPlane {
+	t.Helper()
+	d := newDeskIn(t, network, append(programs, "helm", "kubectl", "etcd", "kube-apiserver", "kube-controller-manager")...)
 	c := &controlPlane{d, rand.Text(), &http.Client{Timeout: time.Minute, Transport: &http.Transport{
 		DialContext:     func(ctx context.Context, _, addr string) (net.Conn, error) { return d.net.Dial(ctx, addr) },
 		TLSClientConfig: &tls.Config{InsecureSkipVerify: true},
@@ -117,9 +127,9 @@ users: [{name: admin, user: {token: %q}}]
 	kit.Write(t, c.path("admission"), admission, 0o644)
 	c.start("etcd --data-dir etcd --unsafe-no-fsync")
 	// The server makes apiserver.key for TLS before it reads the key for service accounts.
-	server := c.start(`kube-apiserver --etcd-servers http://127.0.0.1:2379 --bind-address 127.0.0.1 --watch-cache=false \
+	server := c.start(`kube-apiserver --etcd-servers http://127.0.0.1:2379 --bind-address 0.0.0.0 --watch-cache=false \
 		--advertise-address 192.0.2.1 --service-cluster-ip-range 10.96.0.0/24 --cert-dir . --token-auth-file tokens \
-		--admission-control-config-file admission \
+		--admission-control-config-file admission --kubelet-preferred-address-types InternalIP \
 		--service-account-issuer test --service-account-key-file apiserver.key --service-account-signing-key-file apiserver.key`)
 	harness.Await(t, "the API server", func() bool {
 		server.mustRun()

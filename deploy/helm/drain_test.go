@@ -12,7 +12,7 @@ import (
 )
 
 // drain drains a node with a replica, a gateway, and a program that writes through that gateway.
-// The program must finish and unmount while the node is still cordoned.
+// The program must finish and unmount while the node is still cordoned, also if the gateway restarts.
 func drain(k *kubelet, node *kernelclient.Network) {
 	t := k.t
 	evict := func(pod string) int {
@@ -23,15 +23,22 @@ func drain(k *kubelet, node *kernelclient.Network) {
 	replica, gateway := k.sandboxes["bfsd-0-0"], k.sandboxes["node-1"]
 	finish := startWriter(k, node)
 
-	k.held = []string{"node-1"} // so that the program misses its gateway for certain
+	before := gateway.process
 	script := k.start(documented(t, "drain"))
 	k.await("the end of the drain", script.ended)
-	if script.err != nil || replica.process != nil || gateway.process != nil {
+	if script.err != nil || replica.process != nil {
 		t.Fatalf("the drain left pods (%v):\n%s", script.err, &script.output)
+	}
+	if gateway.process != before {
+		t.Fatalf("the drain has evicted the gateway:\n%s", &script.output)
 	}
 	if code := evict("bfsd-1-0"); code != http.StatusTooManyRequests {
 		t.Fatalf("the eviction of a second replica got %d", code)
 	}
+
+	k.held = []string{"node-1"} // so that the program misses its gateway for certain
+	k.must(http.MethodDelete, core+"pods/"+gateway.pod.Metadata.Name, "")
+	k.await("the gateway to end", func() bool { return gateway.process == nil })
 	k.held = nil
 	k.await("the gateway to return to the cordoned node", func() bool { return gateway.ready })
 	finish()

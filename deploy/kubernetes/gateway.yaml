@@ -1,15 +1,15 @@
 # deploy/helm/render writes this file from the chart. See docs/kubernetes.md.
 ---
-# The gateway of one node. Every gateway needs its own key, so this is not a DaemonSet.
+# The gateway of one node. Every gateway needs its own key, so each has its own DaemonSet.
 apiVersion: apps/v1
-kind: Deployment
+kind: DaemonSet
 metadata:
   name: bfsd-gateway-100
   namespace: "bfsd"
   labels: {app.kubernetes.io/name: bfsd, app.kubernetes.io/component: gateway}
 spec:
-  replicas: 1
-  strategy: {type: Recreate} # never two with one key
+  updateStrategy:
+    rollingUpdate: {maxSurge: 0} # never two with one key
   selector:
     matchLabels: {bfsd/gateway: "100"}
   template:
@@ -27,7 +27,7 @@ spec:
         fsGroupChangePolicy: OnRootMismatch # or each mount would open the keys on a disk to the group
         seccompProfile: {type: RuntimeDefault}
       nodeSelector: {kubernetes.io/hostname: "node-1"}
-      tolerations: # it returns to a node that is being drained, whose pods need it to unmount
+      tolerations: # the node's other pods need it to unmount, whatever evicts them
         - operator: Exists
       hostNetwork: true # NFS is not authenticated, so it stays on the node's loopback
       dnsPolicy: ClusterFirstWithHostNet
@@ -38,7 +38,7 @@ spec:
           args: [gateway, --config=/etc/bfsd/cluster.toml, --key=/etc/bfsd-key/key, "--nfs=127.0.0.1:12049", "--status=0.0.0.0:12080"]
           env: # not --dir, which a gateway that imageTag holds back may not know
             - {name: STATE_DIRECTORY, value: /data}
-          ports: # also a port of the node, so the successor of an evicted pod waits for its end
+          ports: # also a port of the node, so a pod's successor waits for its end
             - {name: status, containerPort: 12080}
           imagePullPolicy: IfNotPresent
           startupProbe:

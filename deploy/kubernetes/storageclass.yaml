@@ -7,7 +7,7 @@ metadata:
   name: bfsd-mount-options
   namespace: "bfsd"
 stringData:
-  mountOptions: vers=4,hard,port=12049
+  mountOptions: vers=4,hard,port=12049,nosuid,nodev
 ---
 # csi-driver-nfs uses its node's network, so it reaches that node's gateway on loopback.
 apiVersion: storage.k8s.io/v1
@@ -21,4 +21,4 @@ parameters:
   csi.storage.k8s.io/provisioner-secret-name: bfsd-mount-options
   csi.storage.k8s.io/provisioner-secret-namespace: "bfsd"
 reclaimPolicy: Retain
-mountOptions: [vers=4, hard, port=12049]
+mountOptions: [vers=4, hard, port=12049, nosuid, nodev]

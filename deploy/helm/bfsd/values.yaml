@@ -27,6 +27,7 @@ gateway:
   # Those of them that also serve other machines, with the Secret bfsd-gateway-ID-tls. Close each
   # in the export policy first: docs/tls.md
   tlsNodes: []
+  kind: DaemonSet # one for each node. Or Deployment, whose pod every drain evicts
   imageTag: "" # holds the gateways back while the replicas are upgraded; default: image.tag
   nfsPort: 12049 # on the node's loopback
   statusPort: 12080 # on all addresses of the node
@@ -38,6 +39,10 @@ gateway:
 # A ResourceQuota that admits system-node-critical pods to the namespace. GKE needs it.
 priorityQuota: true
 
+# Mounts without nosuid and nodev. Root in any pod that mounts can then leave a program or device
+# that makes a user root in another.
+allowSuidAndDevices: false
+
 # Gives each claim a directory of its own. Needs csi-driver-nfs.
 storageClass:
   enabled: true
@@ -46,7 +51,7 @@ storageClass:
   reclaimPolicy: Retain # Delete removes the files with their claim
   mountPermissions: "" # the mode of a claim's directory, such as "0777"; default: see docs/kubernetes.md
 
-# The whole file system as one volume with its claim. Needs no driver.
+# The whole file system as one volume with its claim. Needs no driver. Helm never deletes the two.
 volume:
   enabled: false
   name: bfsd

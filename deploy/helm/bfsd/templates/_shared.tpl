@@ -4,7 +4,7 @@ app.kubernetes.io/name: bfsd, app.kubernetes.io/component: {{ . }}
 {{- end }}
 
 {{- define "bfsd.mountOptions" -}}
-vers=4,hard,port={{ .Values.gateway.nfsPort }}
+vers=4,hard,port={{ .Values.gateway.nfsPort }}{{ if not .Values.allowSuidAndDevices }},nosuid,nodev{{ end }}
 {{- end }}
 
 {{/*

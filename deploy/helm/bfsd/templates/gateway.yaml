@@ -3,6 +3,7 @@
 {{- fail "gateway.nfsPort and gateway.statusPort must differ" }}
 {{- end }}
 {{- $labels := include "bfsd.labels" "gateway" }}
+{{- $kind := default "DaemonSet" $gateway.kind }}
 {{- $nodeOf := dict }}
 {{- range $gateway.tlsNodes }}
 {{- if not (hasKey $gateway.nodes .) }}
@@ -17,16 +18,21 @@
 {{- end }}
 {{- $_ := set $nodeOf $id $node }}
 ---
-# The gateway of one node. Every gateway needs its own key, so this is not a DaemonSet.
+# The gateway of one node. Every gateway needs its own key, so each has its own {{ $kind }}.
 apiVersion: apps/v1
-kind: Deployment
+kind: {{ $kind }}
 metadata:
   name: bfsd-gateway-{{ $id }}
   namespace: {{ quote $.Release.Namespace }}
   labels: { {{- $labels -}} }
 spec:
+  {{- if eq $kind "Deployment" }}
   replicas: 1
   strategy: {type: Recreate} # never two with one key
+  {{- else }}
+  updateStrategy:
+    rollingUpdate: {maxSurge: 0} # never two with one key
+  {{- end }}
   selector:
     matchLabels: {bfsd/gateway: "{{ $id }}"}
   template:
@@ -36,7 +42,7 @@ spec:
     spec:
       {{- include "bfsd.pod" $ | nindent 6 }}
       nodeSelector: {kubernetes.io/hostname: {{ quote $node -}} }
-      tolerations: # it returns to a node that is being drained, whose pods need it to unmount
+      tolerations: # the node's other pods need it to unmount, whatever evicts them
         - operator: Exists
       hostNetwork: true # NFS is not authenticated, so it stays on the node's loopback
       dnsPolicy: ClusterFirstWithHostNet
@@ -51,7 +57,7 @@ spec:
             - {name: BFSD_TLS, value: "on"} # /data does not last, so auto would forget
             - {name: BFSD_TLS_DIR, value: /etc/bfsd-tls}
             {{- end }}
-          ports: # also a port of the node, so the successor of an evicted pod waits for its end
+          ports: # also a port of the node, so a pod's successor waits for its end
             - {name: status, containerPort: {{ $gateway.statusPort -}} }
           {{- include "bfsd.container" $ | nindent 10 }}
           resources:

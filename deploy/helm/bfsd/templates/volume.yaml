@@ -5,6 +5,7 @@ apiVersion: v1
 kind: PersistentVolume
 metadata:
   name: {{ quote .Values.volume.name }}
+  annotations: {helm.sh/resource-policy: keep}
 spec:
   capacity: {storage: {{ .Values.volume.capacity -}} }
   accessModes: [ReadWriteMany]
@@ -23,6 +24,8 @@ kind: PersistentVolumeClaim
 metadata:
   name: {{ quote .Values.volume.name }}
   namespace: {{ quote .Values.volume.claimNamespace }} # that of the pods that use it
+  # A deleted claim lasts while a pod uses it. A new install would adopt it, and then lose it.
+  annotations: {helm.sh/resource-policy: keep}
 spec:
   accessModes: [ReadWriteMany]
   storageClassName: ""
