@@ -53,29 +53,45 @@ PREFIX ?= /usr/local
 install: $(if $(shell command -v go),build) ## Copy bin/bfsd to PREFIX/bin (/usr/local/bin). For services, see docs/guide.md
 	install -D -m 0755 $(BIN) "$(DESTDIR)$(PREFIX)/bin/bfsd"
 
-# The package, the image and the guide take bin/release/bfsd to Linux machines, so builds for other systems lie elsewhere.
+# bin/release/bfsd is the program that the manual runs on this machine, so builds for others lie elsewhere.
 GOOS ?= $(shell go env GOOS)
 GOARCH ?= $(shell go env GOARCH)
-RELEASE = bin/release$(if $(filter-out linux,$(GOOS)),/$(GOOS)-$(GOARCH))/bfsd
+HOST_OS = $(shell go env GOHOSTOS)
+HOST_ARCH = $(shell go env GOHOSTARCH)
+FOREIGN = $(filter-out $(HOST_OS)-$(HOST_ARCH),$(GOOS)-$(GOARCH))
+NATIVE := bin/release/bfsd
+RELEASE = $(if $(FOREIGN)$(filter-out linux,$(GOOS)),bin/release/$(GOOS)-$(GOARCH)/bfsd,$(NATIVE))
 # -trimpath compiles all dependencies a second time, so the second tier follows the guide without it.
 BFSD_TRIMPATH ?= true
+# build-release removes a symbolic link first, because Go may write through it.
+build-release = { test ! -L $(1) || rm $(1); } && go build -buildvcs=true -trimpath=$(BFSD_TRIMPATH) -ldflags '-s -w -buildid=' -o $(1) ./cmd/bfsd
+# Users' scripts take a foreign build for Linux from bin/release/bfsd. They find it there, unless this machine's program would be lost.
+link-foreign = if [ "$$(deploy/package/platform $(NATIVE) 2>/dev/null)" = $(HOST_OS)-$(HOST_ARCH) ]; \
+	then echo "Built $(RELEASE). $(NATIVE) is still for this machine."; else ln -sf $(FOREIGN)/bfsd $(NATIVE); fi
 
 .PHONY: release
-release: ## Build bin/release/bfsd: static, without local paths, reproducible with the same commit and Go. With GOOS=darwin GOARCH=arm64: bin/release/darwin-arm64/bfsd
-	go build -buildvcs=true -trimpath=$(BFSD_TRIMPATH) -ldflags '-s -w -buildid=' -o $(RELEASE) ./cmd/bfsd
+release: ## Build bin/release/bfsd: static, without local paths, reproducible with the same commit and Go. With another GOOS or GOARCH: bin/release/OS-ARCH/bfsd
+	$(call build-release,$(RELEASE))
 	@install -d -m 0700 bin/release/data
+	@$(if $(filter linux,$(GOOS)),mkdir -p bin/release/container && cp -f $(RELEASE) bin/release/container/bfsd)
+	@$(if $(filter linux-%,$(FOREIGN)),$(link-foreign))
+
+# A package's manual pages come from a program that runs here, and so do the keys for an image's cluster.
+.PHONY: release-and-native
+release-and-native: for-linux release
+	$(if $(FOREIGN),export GOOS=$(HOST_OS) GOARCH=$(HOST_ARCH); $(call build-release,$(NATIVE)))
 
 .PHONY: for-linux
 for-linux:
 	@test "$(GOOS)" = linux || { echo "Packages and images are for Linux. For $(GOOS), use make release." >&2; exit 1; }
 
 .PHONY: package
-package: for-linux release ## Make a Debian package and a tar archive of it in bin/release (needs help2man)
-	deploy/package/build bin/release/bfsd bin/release
+package: release-and-native ## Make a Debian package and a tar archive of it in bin/release (needs help2man)
+	deploy/package/build $(RELEASE) bin/release $(NATIVE)
 
 .PHONY: image
-image: for-linux release ## Make bin/release/bfsd-image.tar, an OCI image of the release, without a container engine (needs jq)
-	deploy/container/image bin/release/bfsd bin/release/bfsd-image.tar
+image: release-and-native ## Make bin/release/bfsd-image.tar, an OCI image of the release, without a container engine (needs jq)
+	deploy/container/image $(RELEASE) bin/release/bfsd-image.tar
 
 .PHONY: up
 up: build ## Run four replicas and a gateway on this machine, and print how to mount them
@@ -198,7 +214,7 @@ MUTATIONS ?= mutations
 
 .PHONY: test-hours
 test-hours: build gotestsum bin/debian.tar ## Every test at its full size, every fuzzer, and every deliberate bug: hours. BRIEF=1: at small sizes
-	$(call tier,TIER=hours long-e2e long-deploy long-race long-tools long-programs long-plain long-more long-random $(MUTATIONS) long-alone,.ci/long-deps fio stress-ng openssh-client)
+	$(call tier,TIER=hours long-e2e long-deploy long-race long-tools long-programs long-plain long-more long-random $(MUTATIONS) long-alone,.ci/long-deps fio stress-ng openssh-client && .ci/platform-deps)
 
 .PHONY: mutations
 mutations: ## Insert the deliberate bugs of .ci/mutate, one at a time: a test must notice each
@@ -234,6 +250,12 @@ bin/debian.tar:
 guide: deps bin/debian.tar ## Follow docs/guide.md word by word on seven Debian machines with systemd and ssh (downloads Debian once)
 	@.ci/deps openssh-client
 	$(HOURS) -run '^(TestFirstMount|TestGuide|TestGuideFromThePackage)$$' ./deploy
+
+.PHONY: platforms
+platforms: ## Run the Helm chart on a real kubelet, and an emulated arm64 replica among three others
+	@.ci/long-deps
+	@.ci/platform-deps
+	$(HOURS) -p 1 -run 'RealKubelet|Arm64' ./deploy/helm $(E2E)
 
 .PHONY: conformance
 conformance: ## The long form of the conformance tests, on kernel mounts with two kernels: every case, and many random ones (make programs has the rest)
