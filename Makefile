@@ -214,7 +214,7 @@ MUTATIONS ?= mutations
 
 .PHONY: test-hours
 test-hours: build gotestsum bin/debian.tar ## Every test at its full size, every fuzzer, and every deliberate bug: hours. BRIEF=1: at small sizes
-	$(call tier,TIER=hours long-e2e long-deploy long-race long-tools long-programs long-plain long-more long-random $(MUTATIONS) long-alone,.ci/long-deps fio stress-ng openssh-client && .ci/platform-deps)
+	$(call tier,TIER=hours long-e2e long-deploy long-race long-tools long-programs long-plain long-more long-random $(MUTATIONS) long-alone,.ci/long-deps fio stress-ng && .ci/platform-deps)
 
 .PHONY: mutations
 mutations: ## Insert the deliberate bugs of .ci/mutate, one at a time: a test must notice each
@@ -248,7 +248,7 @@ bin/debian.tar:
 
 .PHONY: guide
 guide: deps bin/debian.tar ## Follow docs/guide.md word by word on seven Debian machines with systemd and ssh (downloads Debian once)
-	@.ci/deps openssh-client
+	@.ci/long-deps
 	$(HOURS) -run '^(TestFirstMount|TestGuide|TestGuideFromThePackage)$$' ./deploy
 
 .PHONY: platforms

@@ -20,7 +20,7 @@ import (
 )
 
 // debianArchive is the Debian that the lab's hosts boot in make guide and make test-hours, which
-// download it. Otherwise the hosts have stand-ins for systemd and ssh.
+// download it. Otherwise the hosts have a stand-in for systemd.
 const debianArchive = "../bin/debian.tar"
 
 // bootTimeout bounds the time until all machines accept ssh.
@@ -29,7 +29,6 @@ const bootTimeout = 5 * time.Minute
 // debian is what the hosts of a lab share if they boot Debian.
 type debian struct {
 	root  string // a directory with the unpacked archive, which stays as it is
-	home  string // the administrator's
 	group string // the control group above those of the machines
 	boot  string // testdata/machine
 }
@@ -44,20 +43,11 @@ func (l *lab) unpackDebian() *debian {
 	prereq.Installed(l.t, "Debian (make bin/debian.tar)", err)
 	boot, err := filepath.Abs("testdata/machine")
 	kit.Must(l.t, err)
-	d := &debian{root: filepath.Join(l.dir, "debian"), home: l.home(), group: fmt.Sprintf("bfsd-guide-%d", os.Getpid()), boot: boot}
+	d := &debian{root: filepath.Join(l.dir, "debian"), group: fmt.Sprintf("bfsd-guide-%d", os.Getpid()), boot: boot}
 	kit.Must(l.t, os.Mkdir(d.root, 0o755))
 	outputOf(l.t, "tar", "--extract", "--preserve-permissions", "--exclude=./dev/*", "--file", debianArchive, "--directory", d.root)
-	outputOf(l.t, "ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", d.key())
 	l.t.Cleanup(l.removeGroups) // after the machines' end
 	return d
-}
-
-func (d *debian) key() string { return filepath.Join(d.home, "id") }
-
-// sshConfig is the administrator's /etc/ssh/ssh_config.
-func (d *debian) sshConfig() string {
-	return "Host *\n IdentityFile " + d.key() + "\n IdentitiesOnly yes\n UserKnownHostsFile " + filepath.Join(d.home, "known_hosts") +
-		"\n StrictHostKeyChecking accept-new\n LogLevel ERROR\n"
 }
 
 // install writes what differs between the machines.
@@ -68,7 +58,7 @@ func (d *debian) install(l *lab, files, name, book string) {
 	kit.Write(l.t, filepath.Join(changes, "etc/hosts"), bookOf(name, book), 0o644)
 	kit.Write(l.t, filepath.Join(changes, "etc/hostname"), short+"\n", 0o644)
 	kit.Write(l.t, filepath.Join(changes, "etc/machine-id"), "", 0o444) // systemd makes one
-	kit.Write(l.t, filepath.Join(changes, "root/.ssh/authorized_keys"), kit.Read(l.t, d.key()+".pub"), 0o600)
+	kit.Write(l.t, filepath.Join(changes, "root/.ssh/authorized_keys"), kit.Read(l.t, l.sshKey()+".pub"), 0o600)
 }
 
 // first returns the command that becomes a machine's first process.

@@ -3,12 +3,10 @@ package deploy_test
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
-	"net"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -26,9 +24,9 @@ import (
 	"bfsd/internal/test/netlab"
 )
 
-// The guide runs in a lab: hosts with a network namespace, a process namespace and private copies of the directories that an
-// administrator changes, and one host with its own kernel, which mounts the files. Stand-ins replace ssh, scp and systemctl: the
-// first two are this test's binary (see remote), the last is testdata/systemctl. With BFSD_TIER=hours, all hosts but the
+// The guide runs in a lab. Its hosts have a network namespace, a process namespace, private copies
+// of the directories that an administrator changes, and OpenSSH's server. A host that mounts has
+// its own kernel. testdata/systemctl stands in for systemd. With BFSD_TIER=hours, all hosts but the
 // administrator's boot Debian instead, and nothing is a stand-in (see debian_test.go).
 
 const (
@@ -50,7 +48,8 @@ type lab struct {
 	hosts  map[string]*labHost
 	guest  *kernelclient.Guest // desk
 	hub    *netlab.Host        // the switch, and where Prometheus would run
-	tools  []string            // an environment in which ssh and scp are remote
+	tools  []string            // more of the administrator's environment
+	sshd   string              // the line that starts a host's server; "": none
 	debian *debian             // what the hosts boot; nil: stand-ins
 }
 
@@ -80,9 +79,8 @@ func newLab(t *testing.T, names ...string) *lab {
 		octets[3] = byte(220 + i)
 		book += netip.AddrFrom4(octets).String() + " " + name + "\n"
 	}
-	if l.debian = l.unpackDebian(); l.debian == nil {
-		l.listen()
-	}
+	l.prepareSSH()
+	l.debian = l.unpackDebian()
 	for i, name := range names {
 		octets[3] = byte(220 + i)
 		host, err := net.AddHost(t.Context(), netip.AddrFrom4(octets))
@@ -119,15 +117,13 @@ func (l *lab) install(h *labHost, book string) {
 	kit.Write(l.t, filepath.Join(h.files, "etc/hostname"), h.name+"\n", 0o644)
 	kit.Write(l.t, filepath.Join(h.files, "usr/local/sbin/systemctl"), kit.Read(l.t, "testdata/systemctl"), 0o755)
 	kit.Must(l.t, os.Symlink("systemctl", filepath.Join(h.files, "usr/local/sbin/journalctl")))
-	if l.debian != nil {
-		kit.Write(l.t, filepath.Join(h.files, "etc/ssh/ssh_config"), l.debian.sshConfig(), 0o644)
-	}
+	kit.Write(l.t, filepath.Join(h.files, "etc/ssh/ssh_config"), fmt.Sprintf(sshConfig, l.sshKey()), 0o644)
 }
 
 // boot starts a host's first process. When that process ends, so do all others of the host.
 func (l *lab) boot(h *labHost) {
 	l.t.Helper()
-	first := []string{"sh", "-c", h.standIn()}
+	first := []string{"sh", "-c", h.standIn(l.sshd)}
 	if l.debian != nil && h.name != admin {
 		first = l.debian.first(h.files, h.name)
 	}
@@ -153,7 +149,7 @@ func (l *lab) boot(h *labHost) {
 const newMachine = "--mount --uts --ipc --pid --fork --kill-child --mount-proc"
 
 // standIn returns the script of a first process that starts the enabled units as testdata/systemctl understands them.
-func (h *labHost) standIn() string {
+func (h *labHost) standIn(sshd string) string {
 	script := "set -e\nmount --make-rprivate /\n"
 	for _, dir := range slices.Sorted(maps.Keys(private)) {
 		if dir == "/etc" || h.name != admin { // the others contain Go and its caches
@@ -161,6 +157,7 @@ func (h *labHost) standIn() string {
 		}
 	}
 	if h.name != admin {
+		script += "mount -t tmpfs -o mode=755 run /run\n" + sshd
 		script += "mkdir -p /usr/local/bin\n/usr/local/sbin/systemctl default\n"
 	}
 	return script + "echo booted\nwhile :; do sleep 1000 & wait; done\n"
@@ -197,6 +194,7 @@ func (l *lab) prepareDesk(book string) {
 	}
 	script.WriteString("mkdir -p /usr/local/bin /usr/local/sbin\ncat > /usr/local/sbin/systemctl\nchmod 755 /usr/local/sbin/systemctl\nln -s systemctl /usr/local/sbin/journalctl\n")
 	fmt.Fprintf(&script, "cat > /etc/hosts <<'END'\n%sEND\n", bookOf(desk, book))
+	script.WriteString(l.sshd)
 	_, err := l.guest.Output(l.t.Context(), kernelclient.Job{Args: []string{"sh", "-euc", script.String()}, Stdin: []byte(kit.Read(l.t, "testdata/systemctl"))})
 	kit.Must(l.t, err)
 }
@@ -209,25 +207,13 @@ func (l *lab) run(ctx context.Context, host, command string, stdin []byte) (stri
 	var out bytes.Buffer
 	command = "cd /root || exit\n" + command
 	if host == desk {
-		job := kernelclient.Job{Args: []string{"sh", "-c", command}, Env: []string{"HOME=/root"}}
-		if len(stdin) > 0 { // too much to send, but the guest sees this machine's files
-			f, err := os.CreateTemp(l.dir, "stdin-")
-			if err != nil {
-				return "", 0, err
-			}
-			defer os.Remove(f.Name())
-			_, err = f.Write(stdin)
-			if err := errors.Join(err, f.Close()); err != nil {
-				return "", 0, err
-			}
-			job.Args = []string{"sh", "-c", "exec <" + f.Name() + "; " + command}
-		}
+		job := kernelclient.Job{Args: []string{"sh", "-c", command}, Env: []string{"HOME=/root"}, Stdin: stdin}
 		exit, err := l.guest.Exec(ctx, job, &out, &out)
 		return out.String(), exit, err
 	}
 	h := l.hosts[host]
 	if h == nil {
-		return "ssh: Could not resolve hostname " + host + "\n", 255, nil
+		return "", 0, fmt.Errorf("the lab has no host %s", host)
 	}
 	cmd := h.command(ctx, "bash", "-c", command) // root's shell on Debian
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(stdin), &out, &out
@@ -249,139 +235,8 @@ func (h *labHost) command(ctx context.Context, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// remoteSocket is where the stand-ins for ssh and scp ask the test. It lies beside their directory.
-const remoteSocket = "calls"
-
-// remoteCall is a command as typed, remoteAnswer its outcome.
-type remoteCall struct {
-	Args []string `json:"args"` // the program's name first
-	Dir  string   `json:"dir"`
-}
-
-type remoteAnswer struct {
-	Output string `json:"output"`
-	Exit   int    `json:"exit"`
-}
-
 func TestMain(m *testing.M) {
 	kernelclient.Agent(nil) // in a guest this never returns
-	if name := os.Args[0]; name == "ssh" || name == "scp" {
-		os.Exit(remote(name))
-	}
 	m.Run()
 	_ = os.RemoveAll(packages.dir) // only temporary files are at stake
-}
-
-// remote is ssh and scp in the lab. It passes the command to the test.
-func remote(name string) int {
-	fail := func(err error) int {
-		fmt.Fprintln(os.Stderr, "asking the lab:", err)
-		return 255
-	}
-	link, err := exec.LookPath(name)
-	if err != nil {
-		return fail(err)
-	}
-	conn, err := net.Dial("unix", filepath.Join(filepath.Dir(link), "..", remoteSocket))
-	if err != nil {
-		return fail(err)
-	}
-	defer conn.Close()
-	dir, err := os.Getwd()
-	if err != nil {
-		return fail(err)
-	}
-	if err := json.NewEncoder(conn).Encode(remoteCall{os.Args, dir}); err != nil {
-		return fail(err)
-	}
-	var a remoteAnswer
-	if err := json.NewDecoder(conn).Decode(&a); err != nil {
-		return fail(err)
-	}
-	fmt.Print(a.Output)
-	return a.Exit
-}
-
-// listen serves remote, and sets tools.
-func (l *lab) listen() {
-	l.t.Helper()
-	calls, tools := filepath.Join(l.dir, remoteSocket), filepath.Join(l.dir, "tools")
-	listener, err := net.Listen("unix", calls)
-	kit.Must(l.t, err)
-	self, err := os.Executable()
-	kit.Must(l.t, err)
-	kit.Must(l.t, os.Mkdir(tools, 0o755))
-	for _, name := range []string{"ssh", "scp"} {
-		kit.Must(l.t, os.Symlink(self, filepath.Join(tools, name)))
-	}
-	l.tools = []string{"PATH=" + tools + ":" + os.Getenv("PATH")}
-	l.t.Cleanup(func() { listener.Close() })
-	ctx := l.t.Context()
-	go func() {
-		for {
-			conn, err := listener.Accept()
-			if err != nil {
-				return // the test is over
-			}
-			go func() {
-				defer conn.Close()
-				var call remoteCall
-				if err := json.NewDecoder(conn).Decode(&call); err != nil {
-					return // the caller was killed
-				}
-				var a remoteAnswer
-				switch call.Args[0] {
-				case "ssh":
-					a = l.ssh(ctx, call.Args[1:])
-				case "scp":
-					a = l.scp(ctx, call.Args[1:], call.Dir)
-				default:
-					a = remoteAnswer{"the lab has no " + call.Args[0] + "\n", 127}
-				}
-				_ = json.NewEncoder(conn).Encode(a) // the caller may have been killed
-			}()
-		}
-	}()
-}
-
-// ssh runs a command on a host: ssh root@HOST COMMAND….
-func (l *lab) ssh(ctx context.Context, args []string) remoteAnswer {
-	host, isRoot := strings.CutPrefix(args[0], "root@")
-	if !isRoot || len(args) < 2 {
-		return remoteAnswer{"the lab's ssh takes root@HOST COMMAND\n", 255}
-	}
-	out, exit, err := l.run(ctx, host, strings.Join(args[1:], " "), nil)
-	if err != nil {
-		return remoteAnswer{out + err.Error() + "\n", 255}
-	}
-	return remoteAnswer{out, exit}
-}
-
-// scp copies files from the administrator's machine: scp [-r] FILE… root@HOST:DIR/.
-func (l *lab) scp(ctx context.Context, args []string, dir string) remoteAnswer {
-	args = slices.DeleteFunc(args, func(a string) bool { return a == "-r" })
-	host, to, ok := strings.Cut(strings.TrimPrefix(args[len(args)-1], "root@"), ":")
-	if !ok || !strings.HasSuffix(to, "/") || len(args) < 2 {
-		return remoteAnswer{"the lab's scp takes [-r] FILE… root@HOST:DIR/\n", 255}
-	}
-	tar := []string{"--create", "--owner=0", "--group=0"}
-	for _, file := range args[:len(args)-1] {
-		if !filepath.IsAbs(file) {
-			file = filepath.Join(dir, file)
-		}
-		tar = append(tar, "-C", filepath.Dir(file), filepath.Base(file))
-	}
-	var errs bytes.Buffer
-	cmd := exec.CommandContext(ctx, "tar", tar...)
-	cmd.Stderr = &errs
-	archive, err := cmd.Output()
-	if err != nil {
-		return remoteAnswer{fmt.Sprintf("scp: %v: %s", err, &errs), 1}
-	}
-	// Like scp, it requires that the directory exists.
-	out, exit, err := l.run(ctx, host, fmt.Sprintf("cd '%s' && tar --extract --no-same-permissions", to), archive)
-	if err != nil {
-		return remoteAnswer{out + err.Error() + "\n", 255}
-	}
-	return remoteAnswer{out, exit}
 }
