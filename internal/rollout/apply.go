@@ -30,9 +30,10 @@ func (d *deployment) apply() error {
 			return err
 		}
 	}
-	// A mirror of an earlier release fails at a new feature level.
+	// A mirror of an earlier release fails at a new feature level. But beside a replica it would
+	// replace that one's program before the user has agreed.
 	early := func(m *member) bool {
-		return m.role == roleMirror && m.runs() && m.secrets["key"] == nil && !d.clashes(m)
+		return m.role == roleMirror && m.runs() && m.secrets["key"] == nil && !m.besideReplica()
 	}
 	late := those(d.members, func(m *member) bool { return !m.votes() && !early(m) })
 	if err := d.applyEach(those(d.members, early)); err != nil {

@@ -39,7 +39,7 @@ func (d *deployment) checkFile(m *member) {
 		d.objectTo(m, "it has later keys, so %s is outdated: %s", d.Config, outdatedAdvice)
 	case !d.Overwrite && d.changedElsewhere(m):
 		d.objectTo(m, "its cluster.toml did not come from here, so %s may be outdated: %s. If yours is right, add --overwrite", d.Config, outdatedAdvice)
-	case !m.host.has("store") && !m.runs():
+	case !m.host.has("store") && !m.runs() && !m.besideReplica():
 	case !reflect.DeepEqual(permanentSettings(ours), permanentSettings(theirs)):
 		d.objectTo(m, `seed, rules, genesis, duplicates and durability "memory" cannot change: copy these lines from its /etc/bfsd/cluster.toml`)
 	case m.host.has("store") && theirs.Tunables.CheckpointInterval%ours.Tunables.CheckpointInterval != 0:

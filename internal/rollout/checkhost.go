@@ -123,6 +123,22 @@ func (d *deployment) checkOwner(m *member) {
 			d.objectTo(m, "%s is to run there, too, and a machine runs one %s", other.name, m.role)
 		}
 	}
+	newProgram := m.program != nil && m.program.digest != h.get("program")
+	newCluster := d.Restore && h.file != nil && h.file.ID != d.file.ID
+	if m.besideReplica() && (newProgram || newCluster) {
+		d.checkNeighbour(m)
+	}
+}
+
+// checkNeighbour refuses to replace the files of a replica behind the back of its own checks.
+func (d *deployment) checkNeighbour(m *member) {
+	for _, r := range d.file.Replicas {
+		name := clusterdir.Replica("", r.ID)
+		chosen := slices.ContainsFunc(d.members, func(other *member) bool { return other.name == name })
+		if !chosen && slices.Contains(m.host.said["replica"], name) {
+			d.objectTo(m, "it shares its program and cluster.toml with %s: name that member, too", name)
+		}
+	}
 }
 
 // checkKey makes sure that the host will have the member's key, and that no other process uses it.
@@ -141,8 +157,8 @@ func (d *deployment) checkKey(m *member) {
 	if inUse && !m.runs() {
 		d.objectTo(m, "it runs already, but not as this host's service: check the host's name, or stop that process")
 	}
-	if m.joins && answers && m.runs() && hostOf(d.cluster.Replicas[m.id].Peer) == hostOf(m.replica.Peer) {
-		d.objectTo(m, "the replica that it replaces still runs there: choose another machine")
+	if m.joins && m.runs() && !installed { // a machine may have several names
+		d.objectTo(m, "another replica %d runs there, and would lose its key: choose another machine. If that one has no vote, type there: systemctl stop %s", m.id, m.unit())
 	}
 }
 

@@ -69,6 +69,9 @@ func (m *member) votes() bool { return m.role == roleReplica && !m.joins }
 
 func (m *member) runs() bool { return m.host.has("running") }
 
+// besideReplica reports whether a client shares its program and cluster.toml with a replica.
+func (m *member) besideReplica() bool { return m.role != roleReplica && m.host.has("replica") }
+
 func hostOf(address string) string {
 	host, _, _ := net.SplitHostPort(address) // "" for a client
 	return host
