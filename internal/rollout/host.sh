@@ -80,6 +80,9 @@ stop() {
 # set_aside CLUSTER ends another cluster's member. Its data, key and file stay on this machine.
 set_aside() {
   stop
+  if [ "$role" != gateway ] && systemctl -q is-enabled "$unit" 2>/dev/null; then
+    systemctl disable --now "$unit" # a reboot would start the old cluster's member without its data
+  fi
   program=$stage/bfsd
   [ -f "$program" ] || program=/usr/bin/bfsd
   case $role in
