@@ -247,9 +247,9 @@ bin/debian.tar:
 	@mv $@.new $@
 
 .PHONY: guide
-guide: deps bin/debian.tar ## Follow docs/guide.md word by word on seven Debian machines with systemd and ssh (downloads Debian once)
+guide: deps bin/debian.tar ## Follow docs/guide.md word by word on Debian machines with systemd and ssh (downloads Debian once)
 	@.ci/long-deps
-	$(HOURS) -run '^(TestFirstMount|TestGuide|TestGuideFromThePackage)$$' ./deploy
+	$(HOURS) -run '^(TestFirstMount|TestGuide.*)$$' ./deploy
 
 .PHONY: platforms
 platforms: ## Run the Helm chart on a real kubelet, and an emulated arm64 replica among three others

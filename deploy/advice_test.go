@@ -282,9 +282,9 @@ func lostMachine(o *obedient) {
 
 	o.do("systemctl stop bfsd-replica@2; rm -r /var/lib/bfsd/replica-2 /etc/bfsd/replica-2")
 	replace := o.fail("bfsd doctor").command("bfsd member replace --host").with("HOST", "10.99.0.15")
-	steps := o.help("key").command("bfsd member replace").and("2 --host 10.99.0.15 --prepare").obey()
+	o.help("key").command("bfsd member replace").and("2 --host 10.99.0.15 --prepare").obey()
 	o.source().command("bfsd member list").obey()
-	o.do("cp cluster.toml ../bfsd; mv replica-2/key ../bfsd/replica-2; ../bfsd/" + steps.command("install replica").with("I", "2").line)
+	o.do("cp cluster.toml ../bfsd; mv replica-2/key ../bfsd/replica-2; ../bfsd/install replica 2")
 	replace.obey()
 	o.help("key").command("bfsd member rotate-keys").obey()
 

@@ -59,3 +59,19 @@ func TestNoBlockOfTheManualEditsByHandOrGoesOnAfterAnError(t *testing.T) {
 		}
 	}
 }
+
+// A pasted loop cannot check what it is about to do. bfsd deploy can.
+func TestTheManualLeavesTheHostsToDeploy(t *testing.T) {
+	paths, err := filepath.Glob("../docs/*.md")
+	kit.Must(t, err)
+	var manual strings.Builder
+	for _, page := range append(paths, "../README.md") {
+		manual.WriteString(kit.Read(t, page))
+	}
+	for pattern, limit := range map[string]int{`\b(ssh|scp)\b`: 20, `\bfor \w+ in .*(\.example|\$)`: 3} {
+		lines := regexp.MustCompile(".*"+pattern+".*").FindAllString(manual.String(), -1)
+		if len(lines) == 0 || len(lines) > limit {
+			t.Errorf("%d lines match %s, want 1 to %d:\n%s", len(lines), pattern, limit, strings.Join(lines, "\n"))
+		}
+	}
+}

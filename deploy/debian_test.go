@@ -4,19 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
 	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/prereq"
-	"bfsd/internal/test/tier"
 )
 
 // debianArchive is the Debian that the lab's hosts boot in make guide and make test-hours, which
@@ -33,12 +30,8 @@ type debian struct {
 	boot  string // testdata/machine
 }
 
-// unpackDebian returns nil if the hosts have stand-ins.
 func (l *lab) unpackDebian() *debian {
 	l.t.Helper()
-	if !tier.Third() {
-		return nil
-	}
 	_, err := os.Stat(debianArchive)
 	prereq.Installed(l.t, "Debian (make bin/debian.tar)", err)
 	boot, err := filepath.Abs("testdata/machine")
@@ -67,14 +60,14 @@ func (d *debian) first(files, name string) []string {
 	return []string{"sh", d.boot, d.root, files, d.group + "/" + short, short}
 }
 
-// bootDesk boots Debian on the guest, whose kernel has an NFS client.
-func (l *lab) bootDesk(book string) {
+// bootGuest boots Debian on a guest, whose kernel has an NFS client.
+func (l *lab) bootGuest(name, book string) {
 	l.t.Helper()
-	files := filepath.Join(l.dir, desk)
-	l.debian.install(l, files, desk, book)
-	script := "cp -a " + files + " /run/desk\nsetsid unshare " + newMachine + " " + strings.Join(l.debian.first("/run/desk", desk), " ") +
-		" >/run/desk.log 2>&1 </dev/null &\ntimeout 60 tail -n +1 -f /run/desk.log | grep -m 1 -x booted || { cat /run/desk.log; exit 1; }"
-	_, err := l.guest.Output(l.t.Context(), kernelclient.Job{Args: []string{"sh", "-c", script}})
+	files := filepath.Join(l.dir, name)
+	l.debian.install(l, files, name, book)
+	script := "cp -a " + files + " /run/machine\nsetsid unshare " + newMachine + " " + strings.Join(l.debian.first("/run/machine", name), " ") +
+		" >/run/machine.log 2>&1 </dev/null &\ntimeout 60 tail -n +1 -f /run/machine.log | grep -m 1 -x booted || { cat /run/machine.log; exit 1; }"
+	_, err := l.guests[name].Output(l.t.Context(), kernelclient.Job{Args: []string{"sh", "-c", script}})
 	kit.Must(l.t, err)
 }
 
@@ -83,15 +76,12 @@ func (l *lab) awaitSystems() {
 	l.t.Helper()
 	ctx, cancel := context.WithTimeout(l.t.Context(), bootTimeout)
 	defer cancel()
-	addresses := map[string]string{desk: l.guest.Address()}
-	for name, h := range l.hosts {
-		if name != admin {
-			addresses[name] = h.Address.String()
+	for _, name := range l.machines() {
+		if name == admin {
+			continue
 		}
-	}
-	for name, address := range addresses {
 		for {
-			conn, err := l.hosts[admin].Dial(ctx, net.JoinHostPort(address, "22"))
+			conn, err := l.hosts[admin].Dial(ctx, net.JoinHostPort(l.address(name), "22"))
 			if err == nil {
 				conn.Close()
 				break
@@ -122,7 +112,7 @@ func (l *lab) overSSH(ctx context.Context, host, command string) (string, int, e
 // journals returns the end of every machine's journal about bfsd.
 func (l *lab) journals() string {
 	var all strings.Builder
-	for _, name := range append(slices.Sorted(maps.Keys(l.hosts)), desk) {
+	for _, name := range l.machines() {
 		if name == admin {
 			continue
 		}

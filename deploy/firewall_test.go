@@ -5,10 +5,8 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"maps"
 	"net"
 	"regexp"
-	"slices"
 	"strings"
 	"time"
 
@@ -35,8 +33,8 @@ const firewall = `table bridge guide {
 `
 
 func (l *lab) address(machine string) string {
-	if machine == desk {
-		return l.guest.Address()
+	if guest := l.guests[machine]; guest != nil {
+		return guest.Address()
 	}
 	return l.hosts[machine].Address.String()
 }
@@ -45,7 +43,7 @@ func (l *lab) address(machine string) string {
 func (l *lab) addressesOf(cell string) (addresses []string) {
 	l.t.Helper()
 	roles := map[string][]string{"Prometheus": {l.hub.Address.String()}}
-	for _, machine := range append(slices.Sorted(maps.Keys(l.hosts)), desk) {
+	for _, machine := range l.machines() {
 		role := "replicas"
 		switch machine {
 		case admin:

@@ -12,12 +12,13 @@ import (
 func TestFirstMount(t *testing.T) {
 	tier.Long(t)
 	dir := buildPackages(t)
-	l := newLab(t, laptop)
+	const neighbour = "a.example"
+	l := newLab(t, neighbour)
 	host, flags := desk, ""
 	install := "if command -v go || command -v cc; then exit 1; fi\napt-get install -y ./bfsd_*.deb"
 	if l.debian == nil {
 		// On a busy machine a cluster takes minutes to start in user-mode Linux, so it runs next door.
-		host, flags = laptop, "--nfs "+l.address(laptop)+":12049"
+		host, flags = neighbour, "--nfs "+l.address(neighbour)+":12049"
 		install = privatePackages + "\ndpkg --install /root/bfsd_*.deb"
 	}
 	begin := time.Now()

@@ -27,27 +27,19 @@ done`
 // the guide's firewalls.
 func TestGuideFromThePackage(t *testing.T) {
 	tier.Hours(t)
-	parts := guide(t, map[string]int{"package": 6, "package_upgrade": 2, "mirror": 1})
-	replicas := []string{"a.example", "b.example", "c.example", "d.example"}
-	l := newLab(t, append(replicas, offsite)...)
+	parts := guide(t, map[string]int{"": 6, "package": 3, "upgrade": 3, "mirror": 1})
+	l := newLab(t, append([]string{offsite}, replicaHosts...)...)
 	l.raiseFirewalls()
 	dir := buildPackages(t)
 	l.follow(dir, privatePackages)
-	if l.debian == nil {
-		for _, host := range append(replicas, desk, offsite) {
-			l.sh(host, privatePackages)
-		}
+	everywhere := strings.Replace(parts["package"][1], desk, desk+" "+offsite, 1)
+	l.follow(dir, parts["package"][0]+everywhere+parts["package"][2])
+	rotate := []string{"bfsd gateway add laptop\nbfsd member rotate-keys"} // which erases the installed keys
+	for _, block := range slices.Concat(parts[""][3:5], parts["mirror"], rotate) {
+		l.operate(dir, block)
 	}
-	rotate := []string{"bfsd member rotate-keys --config ~/bfsd-cluster/cluster.toml"} // which erases the installed keys
-	// The page describes these changes in words.
-	mirror := []string{
-		strings.Replace(parts["package"][1], strings.Join(append(replicas, desk), " "), offsite, 1),
-		strings.NewReplacer("bin/release/bfsd deploy/install deploy/*.service ", "", "bin/release/", "").Replace(parts["mirror"][0]),
-	}
-	for _, block := range slices.Concat(parts["package"], mirror, rotate, parts["package_upgrade"]) {
-		l.follow(dir, block)
-	}
-	l.follow(dir, strings.NewReplacer(desk, offsite, "install gateway", "install mirror").Replace(parts["package_upgrade"][1]))
+	l.follow(dir, everywhere)
+	l.operate(dir, agreed(strings.Join(parts["upgrade"], "")))
 	l.checkMirror()
 	l.sh("a.example", `test "$(readlink /proc/"$(systemctl show -p MainPID bfsd-replica@0 | cut -d = -f 2)"/exe)" = /usr/bin/bfsd`)
 	l.scrape()

@@ -13,7 +13,6 @@ import (
 	"testing"
 	"time"
 
-	"bfsd/internal/nfsclient"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/prereq"
@@ -34,18 +33,30 @@ var shBlock = regexp.MustCompile("(?m)^```sh$")
 // that the caller runs.
 func guide(t *testing.T, want map[string]int) map[string][]string {
 	t.Helper()
-	parts := map[string][]string{}
+	var pages strings.Builder
 	for _, page := range guidePages {
-		for _, m := range guideBlock.FindAllStringSubmatch(kit.Read(t, page), -1) {
-			parts[m[1]] = append(parts[m[1]], m[2])
-		}
+		pages.WriteString(kit.Read(t, page))
 	}
+	parts := partsOf(pages.String())
 	for part, blocks := range want {
 		if len(parts[part]) != blocks {
 			t.Fatalf("part %q of the guide has %d blocks of commands, want %d", part, len(parts[part]), blocks)
 		}
 	}
 	return parts
+}
+
+func partsOf(pages string) map[string][]string {
+	parts := map[string][]string{}
+	for _, m := range guideBlock.FindAllStringSubmatch(pages, -1) {
+		parts[m[1]] = append(parts[m[1]], m[2])
+	}
+	return parts
+}
+
+// agreed answers the questions of a block's bfsd deploy.
+func agreed(block string) string {
+	return strings.ReplaceAll(block, "bfsd deploy", "bfsd deploy --yes")
 }
 
 // The test runs every command in the chapters of the guide.
@@ -63,49 +74,54 @@ func TestGuideHasNoOtherCommands(t *testing.T) {
 }
 
 // TestGuide types the guide's commands word by word on the hosts of a lab. Four machines become a cluster, and another one mounts
-// it; all are upgraded, and restarted with other settings; a backup replaces the cluster by a new one; one of the four stops and
+// it; all are upgraded by 0.7's loop, and restarted with other settings; a backup replaces the cluster by a new one; one of the four stops and
 // comes back; another dies, and a spare machine replaces it; all are upgraded without their first
 // keys; the spare dies, too, and is replaced by editing files; then a third dies, so the new one is needed.
 // The new cluster gets a mirror. Firewalls open only the ports that the guide lists.
 func TestGuide(t *testing.T) {
 	tier.Long(t)
+	t.Parallel()
 	l := newLab(t, "a.example", "b.example", "c.example", "d.example", "e.example", "f.example", laptop, offsite)
 	l.raiseFirewalls()
-	parts := guide(t, map[string]int{"": 7, "upgrade": 1, "rolling": 1, "together": 1, "backup": 1, "restore": 3, "edit": 4, "replace": 3, "mirror": 1})
+	parts := guide(t, map[string]int{"": 6, "upgrade": 3, "rolling": 1, "together": 1, "backup": 1, "restore": 3, "edit": 2, "replace": 3, "mirror": 1})
 	tree := sourceTree(t, workplace(t))
 	if !tier.Third() {
 		l.tools = append(l.tools, quickBuild, "BFSD_TRIMPATH=false")
 	}
 	// The lab's machines share these files: some twenty, or a hundred.
 	copied := tier.Stretch("/usr/include/linux/netfilter_bridge", "/usr/include/linux/netfilter")
-	for _, block := range parts[""] {
-		l.follow(tree, block)
-	}
+	l.follow(tree, strings.Join(parts[""], "")) // in one terminal
 	l.agree(tree, 0, 1, 2, 3)
-	l.readThroughLaptop("hello", "four of us have this\n")
+	l.sh(laptop, "grep -x 'four of us have this' /mnt/bfsd/hello\numount /mnt/bfsd\nsystemctl stop bfsd-gateway")
 	l.sh(desk, "cp -a "+copied+" /mnt/bfsd/tree && sync")
-	for _, block := range parts["upgrade"] {
-		l.follow(tree, block)
+	for _, host := range append([]string{desk}, replicaHosts...) {
+		l.sh(host, "mkdir bfsd") // as an installation by hand leaves it
 	}
+	l.follow(tree, strings.ReplaceAll(oldGuide(t)["upgrade"][0], "make release\n", ""))
+	l.sh(desk, "systemctl stop bfsd-gateway")
+	l.operate(tree, recoveryPage(t)["The mount hangs"][0])
 	l.agree(tree, 0, 1, 2, 3)
 
+	l.operate(tree, "bfsd gateway remove laptop\nbfsd key replace --member desk\nbfsd tls enable desk desk.example")
 	l.set(tree, "view_change_timeout_ms", "600")
-	l.follow(tree, parts["rolling"][0])
+	l.operate(tree, parts["rolling"][0])
+	l.sh(desk, "test -s /etc/bfsd/gateway/tls/tls.key")
+	l.operate(tree, "test ! -e gateway-100")
 	l.agree(tree, 0, 1, 2, 3)
 	l.set(tree, "checkpoint_interval", "64")
 	l.set(tree, "batch_requests", "16")
 	l.set(tree, "early_propose", "false")
-	l.follow(tree, parts["together"][0])
+	l.operate(tree, parts["together"][0])
 	l.sh(desk, "cp -a /mnt/bfsd/tree /mnt/bfsd/second && rm -r /mnt/bfsd/second")
 	l.agree(tree, 0, 1, 2, 3)
 
-	l.follow(tree, elsewhere(t)+"\n"+parts["backup"][0])
+	l.operate(tree, parts["backup"][0])
 	l.sh(desk, "rm /mnt/bfsd/hello") // which the backup has
 	for _, block := range parts["restore"] {
-		l.follow(tree, block)
+		l.operate(tree, agreed(block))
 	}
 	l.agree(tree, 0, 1, 2, 3)
-	l.follow(tree, strings.ReplaceAll(parts["mirror"][0], "backup-104", "backup-103")) // the new cluster's next number
+	l.operate(tree, parts["mirror"][0])
 	l.checkMirror()
 
 	l.hosts["b.example"].die()
@@ -122,19 +138,21 @@ func TestGuide(t *testing.T) {
 	l.hosts["c.example"].die()
 	l.sh(desk, "echo still > /mnt/bfsd/without-c")
 	for _, block := range parts["replace"] {
-		l.follow(tree, block)
+		l.operate(tree, block)
 	}
 	l.agree(tree, 0, 1, 2, 3)
 	l.checkErasedKey()
-	l.follow(tree, strings.ReplaceAll(parts["upgrade"][0], "c.example", "e.example"))
+	l.follow(tree, "echo >>bin/release/bfsd") // another build
+	l.operate(tree, agreed(strings.Join(parts["upgrade"], "")))
+	l.checkPrograms(tree, "a.example", "b.example", "e.example", "d.example")
 	l.sh(desk, "test -s /var/lib/bfsd-gateway/chain-* && echo followed > /mnt/bfsd/with-e")
 
 	l.hosts["e.example"].die()
 	for _, block := range parts["edit"] {
-		l.follow(tree, strings.ReplaceAll(block, "e.example", "f.example"))
+		l.operate(tree, strings.ReplaceAll(block, "e.example", "f.example"))
 	}
 	l.agree(tree, 0, 1, 2, 3)
-	l.sh("b.example", "cmp bfsd/cluster.toml /etc/bfsd/cluster.toml") // an upgrade installs the former again
+	l.operate(tree, "ssh b.example cat /etc/bfsd/cluster.toml | cmp - cluster.toml")
 	l.sh(desk, `test "$(cat /mnt/bfsd/without-c)" = still && diff -r --no-dereference `+copied+` /mnt/bfsd/tree`)
 
 	l.hosts["a.example"].die() // from here on every quorum includes the new one
@@ -147,6 +165,7 @@ func TestGuide(t *testing.T) {
 // and a copy of its first key.
 func (l *lab) checkErasedKey() {
 	l.t.Helper()
+	l.sh("b.example", "mkdir bfsd/replica-1")
 	for _, step := range []struct{ command, want string }{
 		{"bfsd wait && bfsd status", "e.example:12050"},
 		{"bfsd doctor --id 1 --dir /var/lib/bfsd/replica-1 --key /etc/bfsd/replica-1/key | grep '^ok *key'", "key.epoch-1"},
@@ -162,7 +181,7 @@ func (l *lab) checkErasedKey() {
 // elsewhere returns the line with which the guide prepares a terminal for the commands of other pages.
 func elsewhere(t *testing.T) string {
 	t.Helper()
-	m := regexp.MustCompile("open another terminal in the source tree, and type `([^`]+)`").FindStringSubmatch(kit.Read(t, "../docs/guide.md"))
+	m := regexp.MustCompile("open a terminal in the source tree, and type `([^`]+)`").FindStringSubmatch(kit.Read(t, "../docs/guide.md"))
 	if m == nil {
 		t.Fatal("docs/guide.md does not say how to run the commands of other pages")
 	}
@@ -186,11 +205,18 @@ func (l *lab) follow(tree, block string) {
 	defer cancel()
 	cmd := l.typed(ctx, tree, block)
 	cmd.WaitDelay = harness.Patience
+	begin := time.Now()
 	if out, err := cmd.CombinedOutput(); err != nil {
 		l.t.Fatalf("the guide's command fails: %v\n%s\n%s\n%s", err, block, out, l.logs())
 	} else {
-		l.t.Logf("%s", out)
+		l.t.Logf("%s(took %.1f s)", out, time.Since(begin).Seconds())
 	}
+}
+
+// operate is follow in the cluster's directory, with the tree's program in the PATH.
+func (l *lab) operate(tree, block string) {
+	l.t.Helper()
+	l.follow(tree, elsewhere(l.t)+"\n"+block)
 }
 
 // typed returns a script that runs in the source tree on the administrator's machine.
@@ -223,27 +249,6 @@ var goCaches = sync.OnceValues(func() (env []string, err error) {
 	}
 	return env, nil
 })
-
-// readThroughLaptop reads a file through the gateway that runs on the laptop.
-func (l *lab) readThroughLaptop(name, want string) {
-	l.t.Helper()
-	ctx, cancel := context.WithTimeout(l.t.Context(), time.Minute)
-	defer cancel()
-	l.sh(laptop, "timeout 60 tail -n +1 -f bfsd/gateway.log | grep -m 1 -x ready")
-	conn, err := l.hosts[laptop].Dial(ctx, "127.0.0.1:12049")
-	kit.Must(l.t, err)
-	c := nfsclient.New(conn)
-	defer c.Close()
-	root, err := c.Mount(ctx, "/")
-	if err != nil {
-		l.t.Fatalf("%v\n%s", err, l.sh(laptop, "cat bfsd/gateway.log"))
-	}
-	file, err := c.Walk(ctx, root, name)
-	kit.Must(l.t, err)
-	if data, err := c.ReadFile(ctx, file.Object); err != nil || string(data) != want {
-		l.t.Errorf("through the second gateway %s holds %q: %v", name, data, err)
-	}
-}
 
 // sh runs commands on a host. Each must succeed.
 func (l *lab) sh(host, command string) string {
@@ -310,14 +315,14 @@ func (l *lab) logs() string {
 			all.WriteString("--- " + name + " " + filepath.Base(file) + "\n" + kit.Read(l.t, file))
 		}
 	}
-	if l.guest == nil {
-		return all.String()
+	for name := range l.guests {
+		out, _, err := l.run(context.WithoutCancel(l.t.Context()), name, "cat /var/lib/*.log", nil)
+		if err != nil {
+			out = err.Error()
+		}
+		all.WriteString("--- " + name + "\n" + out)
 	}
-	out, _, err := l.run(context.WithoutCancel(l.t.Context()), desk, "cat /var/lib/*.log", nil)
-	if err != nil {
-		out = err.Error()
-	}
-	return all.String() + "--- " + desk + "\n" + out
+	return all.String()
 }
 
 // quickBuild replaces the machine's own GOFLAGS for a build in the workplace.

@@ -8,13 +8,16 @@ import (
 	"bfsd/internal/test/prereq"
 )
 
-// sshConfig is the hosts' /etc/ssh/ssh_config. Its algorithms take the least processor time.
+// sshConfig is the hosts' /etc/ssh/ssh_config. Shared connections and these algorithms save time.
 const sshConfig = `IdentityFile %[1]s
 IdentitiesOnly yes
 IdentityAgent none
 UserKnownHostsFile %[1]s.known
 StrictHostKeyChecking accept-new
 BatchMode yes
+ControlMaster auto
+ControlPath /etc/ssh/%%r@%%h
+ControlPersist yes
 LogLevel ERROR
 KexAlgorithms ecdh-sha2-nistp256
 Ciphers aes128-gcm@openssh.com

@@ -22,6 +22,7 @@ import (
 	"bfsd/internal/test/kernelclient/kerneltest"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/netlab"
+	"bfsd/internal/test/tier"
 )
 
 // The guide runs in a lab. Its hosts have a network namespace, a process namespace, private copies
@@ -31,13 +32,15 @@ import (
 
 const (
 	desk = "desk.example"
-	// laptop runs a gateway and mounts nothing: it shares this machine's kernel.
+	// laptop mounts the files, like desk.
 	laptop = "laptop.example"
 	// offsite keeps a mirror.
 	offsite = "mirror.example"
 	// admin is the machine on which the guide's commands are typed.
 	admin = "admin.example"
 )
+
+var replicaHosts = []string{"a.example", "b.example", "c.example", "d.example"}
 
 // private lists the directories of which every host has its own copy or, with "", an empty one.
 var private = map[string]string{"/etc": "/etc", "/usr/local": "", "/var/lib": "", "/root": ""}
@@ -46,11 +49,11 @@ type lab struct {
 	t      *testing.T
 	dir    string // of the hosts' files
 	hosts  map[string]*labHost
-	guest  *kernelclient.Guest // desk
-	hub    *netlab.Host        // the switch, and where Prometheus would run
-	tools  []string            // more of the administrator's environment
-	sshd   string              // the line that starts a host's server; "": none
-	debian *debian             // what the hosts boot; nil: stand-ins
+	guests map[string]*kernelclient.Guest // the hosts that mount
+	hub    *netlab.Host                   // the switch, and where Prometheus would run
+	tools  []string                       // more of the administrator's environment
+	sshd   string                         // the line that starts a host's server; "": none
+	debian *debian                        // what the hosts boot; nil: stand-ins
 }
 
 // labHost is one host that is made of namespaces.
@@ -62,25 +65,39 @@ type labHost struct {
 	init   int // the host's first process, as this machine numbers it
 }
 
+// newLab starts the administrator's machine, the desk, and the named hosts.
 func newLab(t *testing.T, names ...string) *lab {
+	t.Helper()
+	return startLab(t, tier.Third(), append([]string{desk}, names...))
+}
+
+func startLab(t *testing.T, bootDebian bool, names []string) *lab {
 	t.Helper()
 	network := kerneltest.Network(t, kernelclient.UML.Available)
 	net, err := netlab.On(t.Context(), network.Namespace(), kernelclient.Bridge, netip.MustParsePrefix(kernelclient.Address+"/24"))
 	kit.Must(t, err)
 	t.Cleanup(func() { kit.Must(t, net.Close()) })
 	options := kernelclient.GuestOptions{Kind: kernelclient.UML, Modules: []string{"nfsv4", "overlay"}}
-	guest, err := network.StartGuest(t.Context(), options)
-	kit.Must(t, err)
-	l := &lab{t: t, dir: t.TempDir(), hosts: map[string]*labHost{}, guest: guest, hub: net.Hub()}
-	book := "127.0.0.1 localhost\n" + guest.Address() + " " + desk + "\n"
+	l := &lab{t: t, dir: t.TempDir(), hosts: map[string]*labHost{}, guests: map[string]*kernelclient.Guest{}, hub: net.Hub()}
+	book := "127.0.0.1 localhost\n"
+	mounts := func(name string) bool { return name == desk || name == laptop }
+	for _, name := range names {
+		if mounts(name) {
+			l.guests[name], err = network.StartGuest(t.Context(), options)
+			kit.Must(t, err)
+			book += l.address(name) + " " + name + "\n"
+		}
+	}
 	octets := netip.MustParseAddr(kernelclient.Address).As4()
-	names = append([]string{admin}, names...)
+	names = slices.DeleteFunc(append([]string{admin}, names...), mounts)
 	for i, name := range names {
 		octets[3] = byte(220 + i)
 		book += netip.AddrFrom4(octets).String() + " " + name + "\n"
 	}
 	l.prepareSSH()
-	l.debian = l.unpackDebian()
+	if bootDebian {
+		l.debian = l.unpackDebian()
+	}
 	for i, name := range names {
 		octets[3] = byte(220 + i)
 		host, err := net.AddHost(t.Context(), netip.AddrFrom4(octets))
@@ -90,13 +107,22 @@ func newLab(t *testing.T, names ...string) *lab {
 		l.install(h, book)
 		l.boot(h)
 	}
-	if l.debian != nil {
-		l.bootDesk(book)
+	for name := range l.guests {
+		if bootDebian {
+			l.bootGuest(name, book)
+		} else {
+			l.prepareGuest(name, book)
+		}
+	}
+	if bootDebian {
 		l.awaitSystems()
-	} else {
-		l.prepareDesk(book)
 	}
 	return l
+}
+
+// machines returns the names of all hosts.
+func (l *lab) machines() []string {
+	return append(slices.Sorted(maps.Keys(l.hosts)), slices.Sorted(maps.Keys(l.guests))...)
 }
 
 // install creates a host's files.
@@ -179,8 +205,8 @@ func bookOf(name, book string) string {
 	return "127.0.1.1 " + name + " " + short + "\n" + book
 }
 
-// prepareDesk gives the guest private directories. Its root is this machine's, read-only.
-func (l *lab) prepareDesk(book string) {
+// prepareGuest gives a guest private directories. Its root is this machine's, read-only.
+func (l *lab) prepareGuest(name, book string) {
 	l.t.Helper()
 	var script strings.Builder
 	for _, dir := range slices.Sorted(maps.Keys(private)) {
@@ -193,9 +219,9 @@ func (l *lab) prepareDesk(book string) {
 		}
 	}
 	script.WriteString("mkdir -p /usr/local/bin /usr/local/sbin\ncat > /usr/local/sbin/systemctl\nchmod 755 /usr/local/sbin/systemctl\nln -s systemctl /usr/local/sbin/journalctl\n")
-	fmt.Fprintf(&script, "cat > /etc/hosts <<'END'\n%sEND\n", bookOf(desk, book))
+	fmt.Fprintf(&script, "cat > /etc/hosts <<'END'\n%sEND\n", bookOf(name, book))
 	script.WriteString(l.sshd)
-	_, err := l.guest.Output(l.t.Context(), kernelclient.Job{Args: []string{"sh", "-euc", script.String()}, Stdin: []byte(kit.Read(l.t, "testdata/systemctl"))})
+	_, err := l.guests[name].Output(l.t.Context(), kernelclient.Job{Args: []string{"sh", "-euc", script.String()}, Stdin: []byte(kit.Read(l.t, "testdata/systemctl"))})
 	kit.Must(l.t, err)
 }
 
@@ -206,9 +232,9 @@ func (l *lab) run(ctx context.Context, host, command string, stdin []byte) (stri
 	}
 	var out bytes.Buffer
 	command = "cd /root || exit\n" + command
-	if host == desk {
+	if guest := l.guests[host]; guest != nil {
 		job := kernelclient.Job{Args: []string{"sh", "-c", command}, Env: []string{"HOME=/root"}, Stdin: stdin}
-		exit, err := l.guest.Exec(ctx, job, &out, &out)
+		exit, err := guest.Exec(ctx, job, &out, &out)
 		return out.String(), exit, err
 	}
 	h := l.hosts[host]

@@ -61,7 +61,7 @@ func (l *lab) checkMirror() {
 		_, exit, err := l.run(l.t.Context(), offsite, "bfsd fsck --mirror /var/lib/bfsd-mirror --trust /etc/bfsd/cluster.toml", nil)
 		return err == nil && exit == 0
 	}, l.logs)
-	out := l.sh(offsite, "stat --format '%U %a' /var/lib/bfsd-mirror /etc/bfsd/mirror/key && find bfsd -name key")
+	out := l.sh(offsite, "stat --format '%U %a' /var/lib/bfsd-mirror /etc/bfsd/mirror/key && find /root -name key")
 	if out != "bfsd-mirror 700\nbfsd-mirror 600\n" {
 		l.t.Errorf("owners and modes of the mirror and its key, and copies of the key:\n%s", out)
 	}

@@ -37,7 +37,7 @@ type obedient struct {
 }
 
 const (
-	obedientHost = "a.example"
+	obedientHost = "e.example"
 	// The machine also has the addresses 10.99.0.15 to 10.99.0.19, for newcomers.
 	obedientHosts = "10.99.0.11,10.99.0.12,10.99.0.13,10.99.0.14"
 )

@@ -28,13 +28,14 @@ type printed struct {
 
 // notTyped are the printed commands that TestAdviceDoesNoHarm does not type, and why.
 var notTyped = map[string]string{
-	"mount":       "needs a kernel's client: the tests of internal/test/e2e mount with these options",
-	"umount":      "as mount",
-	"cp":          "only named as a program that users run",
-	"ulimit":      "may exceed the hard limit of the machine that runs the test",
-	"dmesg":       "only reads, and needs a real machine",
-	"smartctl":    "as dmesg",
-	"timedatectl": "as dmesg",
+	"mount":            "needs a kernel's client: the tests of internal/test/e2e mount with these options",
+	"umount":           "as mount",
+	"cp":               "only named as a program that users run",
+	"ulimit":           "may exceed the hard limit of the machine that runs the test",
+	"dmesg":            "only reads, and needs a real machine",
+	"systemctl status": "as dmesg",
+	"smartctl":         "as dmesg",
+	"timedatectl":      "as dmesg",
 }
 
 // The commands besides bfsd's that messages can name. The second kind are also words, or names of

@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"maps"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/testbin"
 	"bfsd/internal/test/tier"
 )
 
@@ -16,7 +18,12 @@ import (
 // Each block is typed twice.
 func TestThePageOfRecovery(t *testing.T) {
 	tier.Long(t)
-	r := newRescuer(t)
+	t.Parallel()
+	hosts := []string{offsite}
+	if tier.Third() { // its kernel takes minutes; TestGuide types the desk's blocks, too
+		hosts = append(hosts, desk)
+	}
+	r := newRescuer(t, hosts...)
 	r.livePast()
 	r.write("/home/alice", "the only copy")
 	for _, situation := range []struct {
@@ -24,14 +31,15 @@ func TestThePageOfRecovery(t *testing.T) {
 		rescue func(*rescuer)
 	}{
 		{"the mount hangs", (*rescuer).stoppedGateway},
-		{"replicas are down", (*rescuer).twoDown},
-		{"an upgrade beside a broken replica", (*rescuer).brokenUpgrade},
 		{"a disk is damaged", (*rescuer).damagedDisk},
 		{"too many stores were set aside", (*rescuer).threeSetAside},
 		{"a disk is full", (*rescuer).fullDisk},
 		{"the file system is full", (*rescuer).fullFiles},
 		{"files are gone", (*rescuer).lostFiles},
 		{"the operator's key is lost", (*rescuer).lostOperator},
+		// These two update the replicas' cluster.toml, which the rescue is to find outdated.
+		{"replicas are down", (*rescuer).twoDown},
+		{"an upgrade beside a broken replica", (*rescuer).brokenUpgrade},
 		{"too few replicas can come back", (*rescuer).lostQuorum},
 		{"everything is lost", (*rescuer).lostCluster},
 	} {
@@ -56,37 +64,41 @@ func TestThePageOfRecovery(t *testing.T) {
 // Then two more replicas get that file.
 func TestARescueBesideADeadMachine(t *testing.T) {
 	tier.Long(t)
+	t.Parallel()
 	r := newRescuer(t)
+	for i, host := range replicaHosts {
+		r.inTree(r.guide["hand"][0], "b.example", host, "replica-1", fmt.Sprint("replica-", i), "replica 1", fmt.Sprint("replica ", i))
+	}
 	r.do("bfsd wait")
 	r.do("mkdir /root/lost")
 	r.do("mv * /root/lost")
-	r.do("systemctl stop bfsd-replica@0")
+	r.hosts["a.example"].die()
 
-	leftOut := []string{" a.example", "", " 0:a.example", "", "bfsd wait", "bfsd wait --id 1,2,3"}
+	leftOut := []string{"a.example,", "", "bfsd deploy", "bfsd deploy --skip replica-0 --pause"}
 	r.do(r.script(r.next("The operator's key is lost"), leftOut...))
 	r.do(r.script(r.next("The operator's key is lost"), leftOut...))
 	r.do("mv /root/bfsd-rescue/* .")
 	r.do("bfsd snapshot create rescued")
 
-	r.do("cp /root/lost/cluster.toml /etc/bfsd") // the lab's replicas share this file
-	r.do("systemctl start bfsd-replica@0")
+	r.boot(r.hosts["a.example"])
 	r.await("bfsd status | grep '^replica 0: .*client 102, .*every replica needs the new cluster.toml'")
-	const restart = "for i in %s; do ../bfsd/install replica $i; bfsd wait; done"
 	r.do("bfsd wait")
-	r.do(fmt.Sprintf(restart, "1 2")) // now a quorum has the old file
-	r.await("test $(grep -l 'it has a former operator' /var/lib/bfsd-replica@*.log | wc -l) = 3")
+	// Now a quorum gets the old file.
+	r.at("cp bfsd/cluster.toml /etc/bfsd; bfsd/install replica $i; bfsd wait", 1, 2)
+	for _, host := range replicaHosts[:3] {
+		r.await("ssh " + host + " 'cat /var/lib/*.log' | grep 'it has a former operator'")
+	}
 	r.fail("bfsd snapshot create stolen --timeout 1s --config /root/lost/cluster.toml")
 	r.do("bfsd snapshot create still")
 	r.fail("bfsd doctor --config /root/lost/cluster.toml >/root/said")
 	r.do("grep '^wrong .*/root/lost/cluster.toml is outdated: its operator 102' /root/said")
 
-	r.do("cp cluster.toml ../bfsd")
-	r.do(fmt.Sprintf(restart, "0 1 2"))
-	r.do("cp /root/lost/cluster.toml ../bfsd")
-	r.fail("../bfsd/install replica 0 2>/root/said")
-	r.do("grep 'from before a rescue' /root/said && cmp cluster.toml /etc/bfsd/cluster.toml")
-	r.do("bfsd key replace --member gateway")
-	r.do("bfsd gateway remove gateway")
+	r.do("bfsd deploy")
+	r.fail("bfsd deploy --overwrite --config /root/lost/cluster.toml")
+	r.fail("ssh a.example 'touch bfsd/cluster.toml; bfsd/install replica 0' 2>/root/said")
+	r.do("grep 'from before a rescue' /root/said; ssh a.example cat /etc/bfsd/cluster.toml | cmp - cluster.toml")
+	r.do("bfsd key replace --member desk")
+	r.do("bfsd gateway remove desk")
 	r.await("bfsd status >/root/said && ! grep 'outdated keys' /root/said")
 	r.do("bfsd doctor")
 	status := r.do("bfsd status").text
@@ -97,7 +109,7 @@ func TestARescueBesideADeadMachine(t *testing.T) {
 
 func TestInstallDropsAnOperatorOnlyOnRequest(t *testing.T) {
 	tier.Long(t)
-	r := newRescuer(t)
+	r := newObedient(t)
 	r.do("bfsd wait")
 	r.do("cp cluster.toml old.toml")
 	r.do("bfsd gateway add second --operator")
@@ -135,50 +147,69 @@ func TestAdviceNamesPagesThatExist(t *testing.T) {
 	}
 }
 
-// rescuer types the pages on the obedient's machine, which stands for all machines.
+// rescuer types the pages on the obedient's machine. The members have hosts of their own.
 type rescuer struct {
 	*obedient
 	page  map[string][]string // the blocks of commands that are not typed yet, by heading
 	guide map[string][]string // those of other pages, by part
 }
 
-func newRescuer(t *testing.T) *rescuer {
+// newRescuer makes a cluster's directory, and starts the hosts of its replicas and the named ones.
+func newRescuer(t *testing.T, names ...string) *rescuer {
 	t.Helper()
-	r := &rescuer{obedient: newObedient(t), page: map[string][]string{}}
-	r.guide = guide(t, map[string]int{"upgrade_check": 1, "upgrade": 1, "upgrade_back": 1, "restore": 3, "restore_mirror": 1, "mirror": 1, "edit": 4})
-	for section := range strings.SplitSeq(kit.Read(t, "../docs/recovery.md"), "\n## ") {
-		heading, text, _ := strings.Cut(section, "\n")
-		for _, block := range shellBlock.FindAllStringSubmatch(text, -1) {
-			r.page[heading] = append(r.page[heading], block[1])
-		}
-	}
+	l := startLab(t, false, slices.Concat(replicaHosts, names, []string{obedientHost}))
+	o := &obedient{lab: l, reader: newCommandReader(t), gateway: laptopAddress, files: map[string]string{}}
+	files := l.hosts[obedientHost].files
+	outputOf(t, "cp", testbin.Bfsd(t), files+"/usr/local/bin/bfsd")
+	outputOf(t, "cp", "-r", ".", files+"/root/deploy")
+	l.sh(obedientHost, "mkdir bin; ln -s /usr/local/bin bin/release")
+	l.sh(obedientHost, "bfsd init --dir cluster --max-bytes 64MiB --gateways desk --hosts "+strings.Join(replicaHosts, ","))
+
+	r := &rescuer{obedient: o, page: recoveryPage(t)}
+	r.guide = guide(t, map[string]int{"hand": 1, "upgrade_check": 1, "upgrade": 3, "upgrade_back": 1, "restore": 3, "restore_mirror": 1})
 	return r
 }
 
-// oneMachine makes ssh and scp act on this machine.
-const oneMachine = `ssh() { shift; (cd /root; bash -c "$*"); }
-scp() { local to=${!#}; cp -r "${@:1:$#-1}" "/root/${to#*:}"; }
-`
+// recoveryPage returns the blocks of docs/recovery.md, by heading.
+func recoveryPage(t *testing.T) map[string][]string {
+	t.Helper()
+	page := map[string][]string{}
+	for section := range strings.SplitSeq(kit.Read(t, "../docs/recovery.md"), "\n## ") {
+		heading, text, _ := strings.Cut(section, "\n")
+		for _, block := range shellBlock.FindAllStringSubmatch(text, -1) {
+			page[heading] = append(page[heading], block[1])
+		}
+	}
+	return page
+}
 
-// labNames turns the guide's names into the lab's. The program and the units are in place already.
-var labNames = strings.NewReplacer(
-	"a.example,b.example,c.example,d.example", obedientHosts,
-	"--gateways desk", "--gateways gateway",
-	"bfsd/install gateway", "sh -e bfsd/install-gateway",
-	"bfsd/install mirror", "sh -e bfsd/install-mirror",
-	"cat /mnt/bfsd/hello", "true",
-	"~/bfsd-cluster", "/root/cluster",
-	"bin/release/bfsd deploy/install deploy/*.service deploy/*.mount", "/usr/local/bin/bfsd",
-	"bin/release/bfsd deploy/install deploy/*.service ", "",
-	"bin/release/", "",
-	"make release\n", "",
-	"rm /etc/bfsd/genesis", "rm -f /etc/bfsd/genesis", // the replicas share it
-)
+func (r *rescuer) hasDesk() bool { return r.guests[desk] != nil }
 
 // script is a block as the lab runs it. pairs are further words and their replacements.
 func (r *rescuer) script(block string, pairs ...string) string {
-	return oneMachine + strings.NewReplacer(pairs...).Replace(labNames.Replace(block))
+	return strings.NewReplacer(pairs...).Replace(strings.ReplaceAll(block, "~/bfsd-cluster", "/root/cluster"))
 }
+
+// inTree runs a block beside the source tree's bin and deploy.
+func (r *rescuer) inTree(block string, pairs ...string) {
+	r.t.Helper()
+	r.do("cd /root\n" + r.script(block, pairs...))
+}
+
+// at runs a script on the hosts of replicas. $i is the replica, and $data its directory.
+func (r *rescuer) at(script string, ids ...int) string {
+	r.t.Helper()
+	var out strings.Builder
+	for _, i := range ids {
+		out.WriteString(r.sh(replicaHosts[i], fmt.Sprintf("set -o pipefail; i=%d; data=/var/lib/bfsd/replica-$i\n%s", i, script)))
+	}
+	return out.String()
+}
+
+const (
+	stopReplica  = "systemctl stop bfsd-replica@$i"
+	startReplica = "systemctl start bfsd-replica@$i"
+)
 
 // next returns the next block below a heading of the page.
 func (r *rescuer) next(heading string) string {
@@ -209,90 +240,99 @@ func (r *rescuer) typesOnce(block string, pairs ...string) {
 var impatient = []string{"bfsd wait", "bfsd wait --timeout 1s"}
 
 func (r *rescuer) stoppedGateway() {
-	r.do("systemctl stop bfsd-gateway")
-	r.types(r.next("The mount hangs"))
+	block := r.next("The mount hangs")
+	if r.hasDesk() {
+		r.sh(desk, "systemctl stop bfsd-gateway")
+		r.types(block)
+	}
 }
 
 func (r *rescuer) twoDown() {
-	r.do("systemctl stop bfsd-replica@1; systemctl stop bfsd-replica@2")
+	r.at(stopReplica, 1, 2)
 	r.fail("bfsd doctor --timeout 500ms >/root/said")
 	r.do("grep docs/recovery.md /root/said")
 	r.types(r.next("Replicas are down"))
-	r.do("bfsd doctor --config /etc/bfsd/cluster.toml --id 1 | grep '^ok  *disk: /var/lib/bfsd/replica-1 '")
+	r.do("ssh b.example bfsd doctor --config /etc/bfsd/cluster.toml --id 1 | grep '^ok  *disk: /var/lib/bfsd/replica-1 '")
 }
 
 // brokenUpgrade follows docs/upgrading.md while replica 1 does not work.
 func (r *rescuer) brokenUpgrade() {
-	const processes = "for unit in replica@0 replica@2 replica@3 gateway; do systemctl show -p MainPID bfsd-$unit; done"
+	processes := func() string {
+		ids := r.at("systemctl show -p MainPID bfsd-replica@$i", 0, 2, 3)
+		if r.hasDesk() {
+			ids += r.sh(desk, "systemctl show -p MainPID bfsd-gateway")
+		}
+		return ids
+	}
 	r.types(r.guide["upgrade_check"][0])
-	if regexp.MustCompile(`scp .*cluster\.toml`).MatchString(r.guide["upgrade"][0]) {
-		r.t.Error("the upgrade installs a cluster.toml, which may be outdated")
+	r.do("cp /usr/local/bin/bfsd /root/next; echo >>/root/next")
+	r.at(stopReplica+"; chmod 700 /var/lib/bfsd", 1)
+	before := processes()
+	r.fail(r.script(agreed(r.guide["upgrade"][1]), "bfsd", "/root/next"))
+	if after := processes(); after != before {
+		r.t.Fatalf("the upgrade has restarted a member while no replica could fail:\n%s\n%s", before, after)
 	}
-	r.do("systemctl stop bfsd-replica@1")
-	before := r.do(processes).text
-	r.fail(r.script(r.guide["upgrade"][0], impatient...))
-	if after := r.do(processes).text; after != before {
-		r.t.Fatalf("the loop has restarted a member while no replica could fail:\n%s\n%s", before, after)
-	}
-	r.types(r.guide["upgrade_back"][0])
-	r.do("bfsd wait")
+	r.do("ssh b.example cmp - /usr/local/bin/bfsd </root/next")
+	r.at(stopReplica+"; chmod 755 /var/lib/bfsd", 1)
+	r.types("saved=$(ls -d ~/before-upgrade-* | tail -n 1)\n"+agreed(r.guide["upgrade_back"][0]), "bfsd deploy", "/root/next deploy")
+	r.do("ssh b.example cmp - /usr/local/bin/bfsd </usr/local/bin/bfsd")
 }
 
 func (r *rescuer) damagedDisk() {
-	const data = "/var/lib/bfsd/replica-2"
+	const setAside = "ssh c.example bfsd set-aside "
 	block := r.next("A disk is damaged")
-	r.do("systemctl stop bfsd-replica@3")
+	r.at(stopReplica, 3)
 	r.fail(r.script(block, impatient...))
-	r.fail("bfsd set-aside --dir " + data) // the replica runs
-	r.fail("bfsd set-aside --dir " + data + "/store")
-	r.fail("bfsd set-aside --mirror /var/lib/bfsd")
-	r.do("test ! -e " + data + "/store/store.old-1; systemctl start bfsd-replica@3")
+	r.fail(setAside + "--dir /var/lib/bfsd/replica-2") // the replica runs
+	r.fail(setAside + "--dir /var/lib/bfsd/replica-2/store")
+	r.fail(setAside + "--mirror /var/lib/bfsd")
+	r.at("test ! -e $data/store/store.old-1", 2)
+	r.at(startReplica, 3)
 
-	r.do("systemctl stop bfsd-replica@2; find " + data + "/store -type f -exec truncate -s 100 {} +")
+	r.at(stopReplica+"; find $data/store -type f -exec truncate -s 100 {} +", 2)
 	r.types(block)
-	r.do("test -d " + data + "/store/store.old-2; ! find " + data + " -user root | grep .")
+	r.at("test -d $data/store/store.old-2; ! find $data -user root | grep .", 2)
 
 	// Root does not follow a replica's link to files that the replica cannot move.
-	r.do("cd /var/lib; install -d -o bfsd linked; mkdir roots; touch roots/1.log roots/high-water; ln -s ../roots linked/store")
-	r.fail("bfsd set-aside --dir /var/lib/linked")
-	r.do("test -f /var/lib/roots/1.log")
+	r.at("cd /var/lib; install -d -o bfsd linked; mkdir roots; touch roots/1.log roots/high-water; ln -s ../roots linked/store", 2)
+	r.fail(setAside + "--dir /var/lib/linked")
+	r.at("test -f /var/lib/roots/1.log", 2)
 
 	r.do("mkdir -p /root/shop/store /root/shop/nodes; touch /root/shop/store/2026.log /root/shop/nodes/list")
 	r.fail("bfsd set-aside --dir /root/shop")
 	r.fail("bfsd set-aside --mirror /root/shop")
 	r.do("ls /root/shop/store/2026.log /root/shop/nodes/list")
-	r.fail("bfsd set-aside --mirror /var/lib/bfsd-mirror") // it runs, or waits for its next run
+	r.fail("ssh mirror.example bfsd set-aside --mirror /var/lib/bfsd-mirror") // it runs, or waits for its next run
 }
 
 // threeSetAside takes a plain store, a mount point and a link.
 func (r *rescuer) threeSetAside() {
-	const each = "for i in 1 2 3; do data=/var/lib/bfsd/replica-$i; %s || exit; done"
-	r.do("systemctl stop bfsd-replica@1")
-	r.do("bfsd set-aside --dir /var/lib/bfsd/replica-1 2>&1").command("bfsd set-aside --undo").obey()
-	r.do("test -f /var/lib/bfsd/replica-1/store/high-water")
-	r.do("systemctl start bfsd-replica@1; bfsd wait")
+	r.at(stopReplica, 1)
+	undo := r.do("ssh b.example bfsd set-aside --dir /var/lib/bfsd/replica-1").command("bfsd set-aside --undo")
+	r.at(undo.line+"; test -f $data/store/high-water", 1)
+	r.at(startReplica+"; bfsd wait", 1)
+	r.compare()
 
 	r.write("/home/recent", "in no checkpoint")
 	r.do("bfsd wait")
-	r.do(fmt.Sprintf(each, "systemctl stop bfsd-replica@$i"))
-	r.do(fmt.Sprintf(each, "bfsd set-aside --dir $data | grep -o '/var[^;]*' >/root/old-$i"))
-	r.do(fmt.Sprintf(each, "systemctl start bfsd-replica@$i"))
+	r.at(stopReplica, 1, 2, 3)
+	r.at("bfsd set-aside --dir $data | grep -o '/var[^;]*' >old", 1, 2, 3)
+	r.at(startReplica, 1, 2, 3)
 	r.await("(bfsd doctor --timeout 500ms || true) | grep 'bfsd set-aside --undo'")
 
-	const old = " $i --config /etc/bfsd/cluster.toml --dir $(cat /root/old-$i)"
-	r.do(fmt.Sprintf(each, "bfsd fsck --id"+old))
-	r.do(fmt.Sprintf(each, "bfsd export --output - --stopped"+old+" | tar -t | grep home/recent"))
+	const old = " $i --config /etc/bfsd/cluster.toml --dir $(cat old)"
+	r.at("bfsd fsck --id"+old, 1, 2, 3)
+	r.at("bfsd export --output - --stopped"+old+" | tar -t | grep home/recent", 1, 2, 3)
 
 	r.types(r.next("Too many stores were set aside"), "2:c.example", "2:c.example 3:d.example")
-	r.do(fmt.Sprintf(each, "rm -rf $data/store.old-* $data/store/store.old-*"))
+	r.at("rm -rf $data/store.old-* $data/store/store.old-*", 1, 2, 3)
 }
 
 func (r *rescuer) fullDisk() {
-	const data = "/var/lib/bfsd/replica-2/store"
-	r.do("mount -o remount,size=$(df --output=used " + data + " | tail -n 1 | tr -d ' ')k " + data)
+	r.at("mount -o remount,size=$(df --output=used $data/store | tail -n 1 | tr -d ' ')k $data/store", 2)
 	r.write("/home/large", strings.Repeat("large ", 1<<20))
-	r.await("grep -ih 'no space left' /var/lib/bfsd-replica@2*.log")
-	r.do("mount -o remount,size=50% " + data)
+	r.await("ssh c.example 'cat /var/lib/*.log' | grep -i 'no space left'")
+	r.at("mount -o remount,size=50% $data/store", 2)
 	r.types(r.next("A disk is full"))
 }
 
@@ -324,17 +364,19 @@ func (r *rescuer) lostFiles() {
 func (r *rescuer) lostOperator() {
 	r.do("mv /root/cluster /root/lost; mkdir /root/cluster; cd /root/lost; bfsd gateway add spy; bfsd gateway add boss --operator")
 	r.do("cd /root/lost; bfsd key replace --member laptop; bfsd key replace --member operator")
-	r.do("cd /root/lost; bfsd member replace 2 --host 10.99.0.15 --prepare --key operator-102/key")
+	r.do("cd /root/lost; bfsd member replace 2 --host e.example --prepare --key operator-102/key")
 	begin, finish := r.next("The operator's key is lost"), r.next("The operator's key is lost")
-	const lie = "cp /root/lost/cluster.toml copy-a.example.toml; echo nonsense >copy-a.example.chain; "
-	begun := r.types(begin, "bfsd rescue", lie+"bfsd rescue")
+	r.do("scp /root/lost/cluster.toml a.example:/etc/bfsd/")
+	r.at("mkdir /var/lib/bfsd/lie; echo nonsense >/var/lib/bfsd/lie/chain-0", 0)
+	begun := r.types(begin)
 	begun.command("bfsd rescue finish").and("--timeout 1s").fail() // too early
 	r.do("cd /root/bfsd-rescue; mkdir hidden; mv operator-* hidden")
 	r.fail(r.script(begin)) // the restarts would leave no operator
 	r.do("cd /root/bfsd-rescue; mv hidden/* .; rmdir hidden")
+	begun.command("bfsd deploy").do()
 	found := r.do(r.script(finish))
 	r.fail(r.script(finish)) // after a later theft, it would end nobody's access
-	for _, want := range []string{`spy +gateway +0`, `laptop +gateway +2`, `mirror +backup`, `10\.99\.0\.14`, `office, the TLS authority is missing`} {
+	for _, want := range []string{`spy +gateway +0`, `laptop +gateway +2`, `mirror +backup`, `d\.example`, `office, the TLS authority is missing`} {
 		if !regexp.MustCompile(want).MatchString(found.text) {
 			r.t.Errorf("the list lacks %q:\n%s", want, found.text)
 		}
@@ -347,42 +389,48 @@ func (r *rescuer) lostOperator() {
 	found.command("bfsd key replace --member").with("NAME", "laptop").do()
 	r.do("bfsd gateway list >/root/said; ! grep -E 'spy|boss|^102' /root/said")
 	r.fail("bfsd snapshot create stolen --timeout 1s --config /root/lost/cluster.toml")
-	r.types(r.guide["edit"][3])
-	r.types(r.guide["edit"][3], "install-gateway", "install-mirror")
-	r.renewByHand("gateway-103", "backup-101")
+	clients := r.next("The operator's key is lost")
+	if !r.hasDesk() {
+		clients = strings.ReplaceAll(clients, "desk="+desk, "")
+	}
+	r.types(clients)
+	r.renewByHand(".", "gateway-103", "backup-101")
 	r.do("cp cluster.toml /root/trusted.toml; bfsd member rotate-keys") // which all machines must follow
 }
 
 // loseStores stops replicas, and empties their stores.
-func (r *rescuer) loseStores(ids string) {
+func (r *rescuer) loseStores(ids ...int) {
 	r.t.Helper()
-	r.do("for i in " + ids + "; do systemctl stop bfsd-replica@$i; rm -rf /var/lib/bfsd/replica-$i/store/*; done")
+	r.at(stopReplica+"; rm -rf $data/store/*", ids...)
 }
 
 // startImported follows the page's link to the machines of the old cluster.
 func (r *rescuer) startImported() {
 	r.t.Helper()
-	replicas, gateway, directory := r.guide["restore"][0], r.guide["restore"][1], r.guide["restore"][2]
+	replicas, gateway, directory := agreed(r.guide["restore"][0]), r.guide["restore"][1], r.guide["restore"][2]
 	r.do(r.script(replicas))
-	r.types(gateway)
+	if r.hasDesk() {
+		r.types(gateway)
+	}
+	r.renewByHand("/root/bfsd-new", "gateway-101", "backup-102")
 	r.write("/home/restored", r.t.Name()) // the second run must keep it
 	r.do(r.script(replicas))
 	r.typesOnce(directory)
 	r.fail(r.script(replicas))
 	r.do("cp -a /root/lost/operator-102/authority operator-104")
-	r.renewByHand("gateway-101", "backup-102")
 
-	mirror := r.guide["restore_mirror"][0]
-	r.do(r.script(mirror, "rm -r", "true")) // as if it were interrupted there
-	r.typesOnce(mirror)
-	r.do("bfsd fsck --mirror /var/lib/bfsd-mirror/mirror.old-1 --trust /root/trusted.toml")
-	r.do("cd /var/lib/bfsd; test -L replica-3/store; test -f replica-0/store/store.old-1/high-water")
+	r.types(r.guide["restore_mirror"][0])
+	r.do("scp /root/trusted.toml mirror.example:")
+	r.sh(offsite, "bfsd fsck --mirror /var/lib/bfsd-mirror/mirror.old-1 --trust trusted.toml")
+	r.at("test ! -e /etc/bfsd/genesis", 0, 1, 2, 3)
+	r.at("test -L $data/store", 3)
+	r.at("test -f $data/store/store.old-1/high-water", 0)
 }
 
 func (r *rescuer) lostQuorum() {
 	r.write("/home/latest", "in no checkpoint")
 	r.do("bfsd wait") // replica 0 does not lag
-	r.loseStores("1 2 3")
+	r.loseStores(1, 2, 3)
 	save := r.next("Too few replicas can come back")
 	r.typesOnce(save)
 	r.fail(r.script(save, "bfsd export", "false")) // the last disk has died, and the archive must stay
@@ -392,10 +440,12 @@ func (r *rescuer) lostQuorum() {
 
 func (r *rescuer) lostCluster() {
 	r.write("/home/unsaved", "after the mirror's last run")
-	r.loseStores("2")
-	r.typesOnce(r.next("Everything is lost"), "last.tar", "/var/lib/bfsd-mirror")
+	r.loseStores(2)
+	r.do("ssh mirror.example 'cd /var/lib; flock -s bfsd-mirror/readers tar -c bfsd-mirror' | tar -x -C /root")
+	r.typesOnce(r.next("Everything is lost"), "last.tar", "/root/bfsd-mirror")
 	r.startImported()
-	r.do("cd /var/lib; test -d bfsd-mirror/mirror.old-2; test ! -e bfsd-mirror/mirror.old-3")
-	r.do("cd /var/lib/bfsd; ls replica-1/store.old-1/high-water replica-3/store/store.old-1/high-water")
+	r.sh(offsite, "cd /var/lib; test -d bfsd-mirror/mirror.old-2; test ! -e bfsd-mirror/mirror.old-3")
+	r.at("ls $data/store.old-1/high-water", 1)
+	r.at("ls $data/store/store.old-1/high-water", 3)
 	delete(r.files, "/home/unsaved")
 }
