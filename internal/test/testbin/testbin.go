@@ -110,7 +110,7 @@ func buildAlone(name string, build func(root, path string) error) (string, error
 // dependOnSources lists the directories of the program. Go reuses a test's result while the directories that it has listed stay the
 // same, with the sizes and times of their files. It cannot know what a child process has read.
 func dependOnSources(root string) error {
-	for _, top := range []string{"cmd", "fsstate", "internal", "nfs", "replica"} {
+	for _, top := range []string{"cmd", "deploy", "fsstate", "internal", "nfs", "replica"} {
 		if err := filepath.WalkDir(filepath.Join(root, top), func(_ string, _ fs.DirEntry, err error) error { return err }); err != nil {
 			return err
 		}
