@@ -29,7 +29,7 @@ func TestAForeignBuildKeepsTheProgramOfThisMachine(t *testing.T) {
 	kit.Write(t, tree+"/deploy/package/build", "#!/bin/sh\ngrep arm64 $1 && grep amd64 $3\n", 0o755)
 	kit.Write(t, tree+"/deploy/container/image", "#!/bin/sh\ngrep arm64 $1\n", 0o755)
 	_, copied, _ := strings.Cut(kit.Read(t, "container/Dockerfile"), "\nCOPY ")
-	copied, _, _ = strings.Cut(copied, " ")
+	copied = strings.ReplaceAll(strings.Fields(copied)[1], "*", "") // it overwrites the first source
 
 	for _, step := range []struct{ args, program, docker string }{
 		{"release GOARCH=arm64", "arm64", "arm64"}, // there is no program to keep yet

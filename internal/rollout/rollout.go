@@ -88,7 +88,7 @@ func Run(ctx context.Context, o Options) (whole bool, err error) {
 		return false, err
 	}
 	if err := d.apply(); err != nil {
-		return false, fmt.Errorf("%w\nThe same command goes on from here", err)
+		return false, fmt.Errorf("%w\nThe next bfsd deploy goes on from here", err)
 	}
 	return len(d.voters()) == d.file.N(), nil
 }
