@@ -45,6 +45,7 @@ func (c fsckCmd) Run(p *process) error {
 	found, err := dump.CheckStopped(p.log, cluster, c.Config, c.Dir, *c.ID)
 	if errors.Is(err, dump.ErrNoCheckpoint) {
 		fmt.Fprintln(p.stdout, "there is no checkpoint yet; the replica replays its log from the beginning")
+		p.tell("no file was checked; bfsd export --stopped shows which ones the log has")
 		return nil
 	}
 	if err != nil {

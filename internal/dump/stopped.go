@@ -118,6 +118,9 @@ func CheckStopped(log *slog.Logger, cluster *config.Cluster, clusterFile, dir st
 		return nil, err
 	}
 	defer done()
+	if lost := s.Condition().Lost; lost != "" {
+		log.Warn("this store is incomplete until its replica has caught up with the others", "lost", lost)
+	}
 	meta, ok, err := s.Meta()
 	if err != nil || !ok {
 		return nil, cmp.Or(err, ErrNoCheckpoint)

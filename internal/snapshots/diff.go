@@ -109,7 +109,11 @@ func (d *differ) files(files []fsstate.ChangedFile) {
 		if f.Contents {
 			kind = Changed
 		}
-		for _, path := range d.after.pathsOf(f.File) {
+		paths := d.after.pathsOf(f.File)
+		if paths == nil && d.lost[f.File.Ino] == nil { // it has moved since the replicas compared it
+			paths = d.before.pathsOf(fsstate.FileRef{Ino: f.File.Ino, Type: f.File.Type})
+		}
+		for _, path := range paths {
 			if _, isNew := d.added[path]; !isNew {
 				d.changes = append(d.changes, Change{Kind: kind, Type: f.File.Type, Path: path})
 			}
@@ -216,9 +220,12 @@ func (s *side) pathsOf(file fsstate.FileRef) []string {
 	if file.Type == fsstate.TypeDirectory {
 		return []string{cmp.Or(s.directory(file.Ino), "/")}
 	}
-	dirs := []fsstate.DirEntry{{Ino: file.Parent}}
+	var dirs []fsstate.DirEntry
 	if file.Parent == 0 {
-		_, dirs = s.list(file.Ino, 0)
+		file.Parent, dirs = s.list(file.Ino, 0)
+	}
+	if file.Parent != 0 {
+		dirs = []fsstate.DirEntry{{Ino: file.Parent}}
 	}
 	var names []name
 	for _, dir := range dirs {
