@@ -6,34 +6,71 @@ import (
 	"time"
 )
 
-// Moment reads a time, such as 2h (ago), 14:30 (the last one), 2027-01-31 or 2027-01-31 14:30:05,
+// Moment reads a time, such as 2h (ago), 14:30 (the last one), yesterday or 2027-01-31 14:30:05,
 // in now's zone unless it has one. It returns the first and the last instant that the text means.
 func Moment(text string, now time.Time) (first, last time.Time, err error) {
 	if ago, err := Duration(strings.TrimSuffix(text, " ago")); err == nil {
 		return now.Add(-ago), now.Add(-ago), nil
 	}
-	full := strings.TrimSuffix(text, now.Format(" MST"))
-	if len(full) > len(time.DateOnly) && full[len(time.DateOnly)] == 'T' {
-		full = strings.Replace(full, "T", " ", 1)
+	day := "today "
+	if laterToday(text, now) {
+		day = "yesterday "
 	}
-	undated := !strings.Contains(full, "-")
-	if undated {
-		full = now.Format("2006-01-02 ") + full
-	}
-	for clock, length := range map[string]time.Duration{"": 0, " 15:04": time.Minute, " 15:04:05": time.Second, " 15:04:05Z07:00": time.Second} {
-		first, err = time.ParseInLocation(time.DateOnly+clock, full, now.Location())
-		if undated && first.After(now) {
-			first = first.AddDate(0, 0, -1)
+	for _, full := range []string{text, day + text} {
+		if first, last, ok := dated(full, now); ok {
+			return first, last, nil
 		}
+	}
+	return first, last, fmt.Errorf("%.60q is not a time: write 2h, 14:30, yesterday, 2027-01-31 or '2027-01-31 14:30'", text)
+}
+
+// Until reads the end of a span that begins with since, which may be empty. A time of day is
+// today's, unless both are still to come: at noon, 22:00 to 23:00 is an hour of last night.
+func Until(text, since string, now time.Time) (time.Time, error) {
+	if laterToday(text, now) && !laterToday(since, now) {
+		text = "today " + text
+	}
+	_, last, err := Moment(text, now)
+	return last, err
+}
+
+func laterToday(clock string, now time.Time) bool {
+	first, _, ok := dated("today "+clock, now)
+	return ok && first.After(now)
+}
+
+// dated is Moment for a text that begins with a day.
+func dated(text string, now time.Time) (first, last time.Time, ok bool) {
+	text = strings.Replace(text, "today", now.Format(time.DateOnly), 1)
+	text = strings.Replace(text, "yesterday", now.AddDate(0, 0, -1).Format(time.DateOnly), 1)
+	text = strings.TrimSuffix(text, now.Format(" MST"))
+	if len(text) > len(time.DateOnly) && text[len(time.DateOnly)] == 'T' {
+		text = strings.Replace(text, "T", " ", 1)
+	}
+	for clock, length := range map[string]time.Duration{"": 0, " 15:04": time.Minute, " 15:04:05": time.Second, " 15:04:05Z07:00": time.Second, " 15:04:05 -0700": time.Second} {
+		layout := time.DateOnly + clock
+		t, err := time.ParseInLocation(layout, text, now.Location())
 		switch {
-		case err != nil || first.Year() < 1970 || first.Year() > 2200:
+		case err != nil || t.Year() < 1970 || t.Year() > 2200:
+			continue
 		case length == 0:
-			return first, first.AddDate(0, 0, 1).Add(-1), nil
-		case first.Nanosecond() > 0:
-			return first, first, nil
-		default:
-			return first, first.Add(length - 1), nil
+			return t, t.AddDate(0, 0, 1).Add(-1), true
+		case t.Nanosecond() > 0:
+			length = 1
 		}
+		return twin(t, layout, -1), twin(t, layout, 1).Add(length - 1), true
 	}
-	return first, last, fmt.Errorf("%.60q is not a time: write 2h, 14:30, 2027-01-31 or '2027-01-31 14:30'", text)
+	return first, last, false
+}
+
+// twin returns the instant that reads as t by the clocks of so many days later; t if there is none.
+// The two differ in the hour that repeats when summer time ends.
+func twin(t time.Time, layout string, days int) time.Time {
+	_, offset := t.Zone()
+	_, then := t.AddDate(0, 0, days).Zone()
+	other := t.Add(time.Duration(offset-then) * time.Second)
+	if other.Format(layout) != t.Format(layout) {
+		return t
+	}
+	return other
 }
