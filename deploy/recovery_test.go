@@ -353,8 +353,10 @@ func (r *rescuer) lostFiles() {
 	r.write("/home/ransom", "pay")
 	r.do("bfsd gateway add infected")
 	for range 4 { // TestTheBadNight of package e2e takes these words from the output
-		r.typesOnce(r.next("Files are gone"), "NAME", "good", "GATEWAY", "infected", "TIME", "1h")
+		r.typesOnce(r.next("Files are gone"), "NAME", "good", "GATEWAY", "infected", "TIME", "1h", "ann/budget", "alice")
 	}
+	r.next("Files are gone") // it needs a mount: TestTheBadNight types it
+	r.types(r.next("Files are gone"), "NAME", "good")
 	r.files = before
 	r.types(r.next("Files are gone"))
 	r.do(fmt.Sprintf("test \"$(cat ~/found/home/alice)\" = %q; rm last.tar", before["/home/alice"]))

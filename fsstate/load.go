@@ -60,7 +60,11 @@ func (fs *FS) Refound(cfg Config, called func(FrontEnd) FrontEnd) error {
 	fs.state.DupMax, fs.state.Rules = uint64(max(0, cfg.Duplicates)), max(before.Rules, cfg.Rules)
 	fs.state.SetLimits(cfg.MaxBytes, cfg.MaxInodes)
 	fs.files.RenumberFormerPolicies(called)
-	fs.beginHistory(cmp.Or(before.history.Settings, cfg.history()))
+	recording := cmp.Or(before.history.Settings, cfg.history())
+	if recording.Valid() && fs.state.Rules >= fsop.RulesLastingHistory {
+		fs.state.history.Began = before.WallTime()
+	}
+	fs.beginHistory(recording)
 	defer fs.flush()
 	return fs.admin.Adopt(rights, called)
 }

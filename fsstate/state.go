@@ -94,6 +94,12 @@ func (s *Snapshot) SettingsVotes(replicas int) (votes int) {
 // Snapshots lists the users' snapshots in a frozen state.
 func (s *Snapshot) Snapshots() *GetSnapshotsResult { return s.view().GetSnapshots() }
 
+// HistorySince reports whether changes are recorded, and after which time no record is missing;
+// 0 if none is.
+func (s *Snapshot) HistorySince() (since Time, on bool) {
+	return s.view().history().Describe().WholeSince(), s.state.history.Settings.On
+}
+
 // NeedsUpkeep reports whether an Upkeep at a time would have work.
 func (s *Snapshot) NeedsUpkeep(now Time) bool { return admin.NeedsUpkeep(s.view().history(), now) }
 

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -22,7 +23,7 @@ import (
 
 type logCmd struct {
 	Path    string `arg:"" optional:"" nonempty:"" placeholder:"PATH" help:"Only this file or tree, by its path in the cluster, such as /home/ann."`
-	Since   string `nonempty:"" placeholder:"TIME" help:"Only from this time on, such as 2h (ago), 14:30 or '2027-01-31 14:30'."`
+	Since   string `nonempty:"" placeholder:"TIME" help:"Only from this time on, such as 2h (ago), 14:30, yesterday or '2027-01-31 14:30'."`
 	Until   string `nonempty:"" placeholder:"TIME" help:"Only up to this time."`
 	User    string `nonempty:"" placeholder:"USER" help:"Only by this user: a number, or a name on this machine."`
 	Gateway string `nonempty:"" placeholder:"NAME" help:"Only through this gateway, or by this operator; replica-N for a replica's own NFS port."`
@@ -61,7 +62,7 @@ func (c logCmd) query() (q audit.Query, err error) {
 		since, _, err = parse.Moment(c.Since, time.Now())
 	}
 	if err == nil && c.Until != "" {
-		_, until, err = parse.Moment(c.Until, time.Now())
+		until, err = parse.Until(c.Until, c.Since, time.Now())
 	}
 	if err == nil && c.Since != "" && until.Before(since) {
 		err = fmt.Errorf("--until %s lies before --since %s", c.Until, c.Since)
@@ -75,7 +76,7 @@ func (c logCmd) query() (q audit.Query, err error) {
 		if (c.Summary && !byUser) || (c.User != "" && (!byUser || e.UID != uid)) {
 			return false
 		}
-		return int64(e.Time) <= until.UnixNano() && (c.Gateway == "" || c.Gateway == gatewayOf(e))
+		return int64(e.Time) <= until.UnixNano() && (c.Gateway == "" || c.Gateway == gatewayOf(e) || c.Gateway == sourceName(e.Source))
 	}
 	return q, err
 }
@@ -144,6 +145,10 @@ func (c logCmd) operate(p *process, o *operator.Operator) error {
 		}
 		return c.print(w, e, authorOf(e, machines))
 	})
+	unknown, isUnknown := errors.AsType[*audit.UnknownPathError](err)
+	if isUnknown { // like a gap, it leaves the exit code alone
+		err = nil
+	}
 	if err == nil && c.Summary && found > 0 {
 		err = groups.print(w, o, &head.History, q.Since, c.JSON)
 	}
@@ -151,7 +156,12 @@ func (c logCmd) operate(p *process, o *operator.Operator) error {
 	if err != nil {
 		return err
 	}
-	if found == 0 && !c.JSON {
+	switch {
+	case isUnknown:
+		p.tell(unknown.Error())
+		p.tell(pathAdvice)
+		p.tell(linkAdvice)
+	case found == 0 && !c.JSON:
 		c.tellNone(p, head)
 	}
 	tellGaps(p, head, q.Since)
@@ -160,11 +170,14 @@ func (c logCmd) operate(p *process, o *operator.Operator) error {
 
 const pathAdvice = "a path begins at the cluster's root, not at the mount point"
 
+const linkAdvice = "the search follows no symbolic link, and expands no pattern"
+
 // tellNone keeps a typing error from looking like an all-clear.
 func (c logCmd) tellNone(p *process, head *fsop.GetHistoryResult) {
 	p.tell("the history has no such change")
 	if c.Path != "" {
 		p.tell(pathAdvice)
+		p.tell(linkAdvice)
 	}
 	var names []string
 	for _, s := range head.Sources {
@@ -203,6 +216,7 @@ type recordJSON struct {
 	To         string `json:"to,omitempty"`
 	PathBase64 []byte `json:"path_base64,omitempty"`
 	ToBase64   []byte `json:"to_base64,omitempty"`
+	Uncertain  bool   `json:"path_uncertain,omitempty"`
 }
 
 func (c logCmd) print(w *bufio.Writer, e *audit.Entry, by author) error {
@@ -211,7 +225,7 @@ func (c logCmd) print(w *bufio.Writer, e *audit.Entry, by author) error {
 		command = e.ToName
 	}
 	if c.JSON {
-		return printJSONLine(w, recordJSON{when, by, e.Change.String(), command, typeWords[e.Type], e.Ino, e.Path, e.To, unlessText(e.Path), unlessText(e.To)})
+		return printJSONLine(w, recordJSON{when, by, e.Change.String(), command, typeWords[e.Type], e.Ino, e.Path, e.To, unlessText(e.Path), unlessText(e.To), e.Uncertain})
 	}
 	if by.User != nil {
 		user = strconv.FormatUint(uint64(e.UID), 10)
@@ -223,6 +237,9 @@ func (c logCmd) print(w *bufio.Writer, e *audit.Entry, by author) error {
 	if e.To != "" {
 		what += " -> " + shownPath(e.To+slash)
 	}
+	if e.Uncertain {
+		what += " (uncertain)"
+	}
 	_, err := fmt.Fprintf(w, logLine, when.Format(time.DateTime), shownText(by.Gateway), shownPath(cmp.Or(by.Machine, "-")), user, e.Change, what)
 	return err
 }
@@ -233,6 +250,8 @@ func tellGaps(p *process, now *fsop.GetHistoryResult, since fsop.Time) {
 	switch {
 	case !h.Settings.On:
 		p.tell("the cluster records no changes; bfsd log-policy --on begins that")
+	case h.Began > since && h.Began != h.At:
+		p.tell("changes before " + localTime(h.Began) + " may be missing: the history was off, or an import has left its records behind")
 	case h.Began > since:
 		p.tell("changes before " + localTime(h.Began) + " may be missing: the history was off")
 	}

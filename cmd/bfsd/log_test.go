@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"bfsd/internal/audit"
 	"bfsd/internal/fsop"
 	"bfsd/internal/test/kit"
 )
@@ -14,6 +15,7 @@ func TestASummaryNamesNoSnapshotBeforeAGap(t *testing.T) {
 	for _, c := range []struct {
 		head           fsop.HistoryHead
 		dropped, since fsop.Time
+		restores       audit.Restores
 		want           string
 	}{
 		{want: "good"},
@@ -22,12 +24,23 @@ func TestASummaryNamesNoSnapshotBeforeAGap(t *testing.T) {
 		{head: fsop.HistoryHead{Expired: 25}},
 		{dropped: 25, since: 30},
 		{dropped: 15},
+		{restores: audit.Restores{Times: []fsop.Time{15, 35}, DroppedUntil: 5}, want: "good"},
+		{restores: audit.Restores{Times: []fsop.Time{15, 25, 35}}},
+		{restores: audit.Restores{DroppedUntil: 35}},
 	} {
 		got := tally{First: time.Unix(0, 30), dropped: c.dropped}
-		got.findSnapshot(snapshots, &c.head, c.since)
+		got.findSnapshot(snapshots, &c.head, c.since, c.restores)
 		if got.Snapshot != c.want || got.Incomplete != (c.want == "") {
 			t.Errorf("%+v gives %+v", c, got)
 		}
+	}
+}
+
+func TestASummaryNeverNamesWhatARestoreHasReplaced(t *testing.T) {
+	got := tally{First: time.Unix(0, 30)}
+	got.findSnapshot([]fsop.SnapshotInfo{{Name: "old", Taken: 10}, {Name: "before-restore-1", Taken: 20}}, new(fsop.HistoryHead), 0, audit.Restores{})
+	if got.Snapshot != "" || !got.Incomplete {
+		t.Errorf("the summary has %+v", got)
 	}
 }
 

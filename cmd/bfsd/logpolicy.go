@@ -59,5 +59,12 @@ func (c logPolicyCmd) operate(p *process, o *operator.Operator) error {
 	if h.Version > 0 {
 		fmt.Fprintf(p.stdout, "%s set that at %s\n", shownText(h.By), localTime(h.At))
 	}
+	switch since := now.WholeSince(); {
+	case !h.Settings.On:
+	case since == 0:
+		fmt.Fprintln(p.stdout, "it has lost no record yet")
+	default:
+		fmt.Fprintf(p.stdout, "it reaches back to %s without a gap\n", localTime(since))
+	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strings"
 	"text/tabwriter"
 	"time"
 
@@ -30,7 +31,7 @@ type tally struct {
 	First    time.Time      `json:"first"`
 	Last     time.Time      `json:"last"`
 	Snapshot string         `json:"snapshot_before,omitempty"`
-	// Incomplete says that earlier changes may lack their records, so no snapshot is known to be good.
+	// Incomplete says that no snapshot is known to be good: see findSnapshot.
 	Incomplete bool `json:"incomplete,omitempty"`
 
 	dropped fsop.Time
@@ -48,10 +49,14 @@ func (s summary) count(e *audit.Entry, machines map[string]string) {
 	t.Last = when
 }
 
-// findSnapshot names a snapshot only if the history is whole from there on.
-func (t *tally) findSnapshot(all []fsop.SnapshotInfo, h *fsop.HistoryHead, since fsop.Time) {
-	for i := 0; i < len(all) && int64(all[i].Taken) < t.First.UnixNano(); i++ {
-		t.Snapshot, t.Incomplete = all[i].Name, all[i].Taken < max(t.dropped, h.Began, h.Expired)
+// findSnapshot names a snapshot only if the history is whole from there on, and has no restore
+// before the first change: the snapshot would hold the damage which that has repaired.
+func (t *tally) findSnapshot(all []fsop.SnapshotInfo, h *fsop.HistoryHead, since fsop.Time, restores audit.Restores) {
+	first := fsop.Time(t.First.UnixNano())
+	doubtful := max(t.dropped, h.Began, h.Expired, restores.LastBefore(first))
+	for i := 0; i < len(all) && all[i].Taken < first; i++ {
+		t.Snapshot = all[i].Name
+		t.Incomplete = all[i].Taken < doubtful || strings.HasPrefix(t.Snapshot, operator.UndoPrefix)
 	}
 	if t.Incomplete || t.dropped > since {
 		t.Snapshot, t.Incomplete = "", true
@@ -64,12 +69,16 @@ func (s summary) print(out io.Writer, o *operator.Operator, h *fsop.HistoryHead,
 	if err != nil {
 		return err
 	}
+	restores, err := audit.ReadRestores(o.Ask)
+	if err != nil {
+		return err
+	}
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	if !asJSON {
 		fmt.Fprintln(w, "GATEWAY\tMACHINE\tUSER\tCHANGES\tWROTE\tRENAMED\tREMOVED\tFIRST\tLAST\tSNAPSHOT BEFORE")
 	}
 	for _, t := range slices.SortedFunc(maps.Values(s), func(a, b *tally) int { return cmp.Or(b.Changes-a.Changes, a.First.Compare(b.First)) }) {
-		t.findSnapshot(now.Snapshots, h, since)
+		t.findSnapshot(now.Snapshots, h, since, restores)
 		if asJSON {
 			err = cmp.Or(err, printJSONLine(out, t))
 			continue

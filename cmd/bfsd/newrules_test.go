@@ -33,6 +33,9 @@ func TestANewClusterBeginsWithTheNewestRules(t *testing.T) {
 	if _, _, err := dump.NewCluster(t.Context(), plan, cluster.Limits, cluster, state, spill.Beside(t.TempDir())); err != nil {
 		t.Fatal(err)
 	}
+	if _, on := state.Snapshot().HistorySince(); on {
+		t.Error("the import has turned the history on")
+	}
 	if state.Rules() != fsstate.RulesNewest {
 		t.Errorf("an imported cluster begins with version %d, want %d", state.Rules(), fsstate.RulesNewest)
 	}

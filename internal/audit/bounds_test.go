@@ -41,13 +41,16 @@ func TestAFloodDropsOnlyItsOwnRecords(t *testing.T) {
 	if lost := head.Sources[1]; head.Used != head.Size || int(lost.Dropped)+len(all) != 1004 || lost.DroppedUntil != all[4].Time-1 || all[0].Name != "boss" {
 		t.Errorf("%d records are left, and the head is %+v", len(all), head)
 	}
+	if since, on := s.fs.Snapshot().HistorySince(); !on || since != all[4].Time-1 {
+		t.Errorf("the history is whole since %d, but the flood's first record is %+v", since, all[4])
+	}
 	if after, _ := s.fs.Snapshot().Usage(); after != used {
 		t.Errorf("the history takes %d bytes from users", after-used)
 	}
-	s.shows("/d/f", "desk 0 made /d/f", "desk 0 wrote /d/<inode 3>")
+	s.shows("/d/f", "desk 0 made /d/f", "desk 0 wrote /d/f?")
 	s.do("mv /d /e")
 	s.flood(500)
-	s.shows("/d/f", "desk 0 made <inode 2>/f", "desk 0 wrote <inode 2>/<inode 3>")
+	s.shows("/d/f", "desk 0 made /d/f?", "desk 0 wrote /d/f?")
 }
 
 func TestTheSizeFollowsTheFileSystemAndShrinksInSteps(t *testing.T) {
@@ -81,11 +84,11 @@ func TestRecordsExpire(t *testing.T) {
 	s.do("write /old")
 	s.shows("", "desk 0 made /old", "desk 0 wrote /old")
 	s.now += fsop.Day
-	s.upkeep()
+	s.hours(1)
 	s.shows("", "desk 0 wrote /old")
 	s.must(s.setting(false, 0, 1))
 	s.now += 2 * fsop.Day
-	s.upkeep()
+	s.hours(2)
 	if head := s.head(); head.Used != 0 || len(head.Sources) != 0 || head.History.By != "boss" || head.History.Expired != head.History.At {
 		t.Errorf("all records have expired, and the head is %+v", head)
 	}
@@ -100,7 +103,7 @@ func TestRecordsExpireAfterAClockWasWrong(t *testing.T) {
 	s.upkeep()
 	s.shows("", "desk 0 made /future", "desk 0 made /f")
 	s.now += 31 * fsop.Day
-	s.upkeep()
+	s.hours(2)
 	s.shows("")
 }
 

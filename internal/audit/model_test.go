@@ -150,8 +150,8 @@ func TestTheHistoryIsThatOfANaiveModel(t *testing.T) {
 			}
 			for i, e := range got {
 				placed := slices.ContainsFunc(want[i].paths, func(p string) bool { return fits(e.Path, p) }) && fits(e.To, want[i].to)
-				vague := strings.Contains(e.Path+e.To, "<") && !gaps
-				if fmt.Sprintln(e.Time, e.Source.ID, e.UID, e.Change) != want[i].who || !placed || vague {
+				vague := (e.Uncertain || strings.Contains(e.Path+e.To, "<")) && !gaps
+				if fmt.Sprintln(e.Time, e.Source.ID, e.UID, e.Change) != want[i].who || (!placed && !e.Uncertain) || vague {
 					t.Fatalf("the record %+v, want %q", e, want[i])
 				}
 			}

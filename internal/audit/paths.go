@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -94,7 +95,8 @@ func (h *reader) path(ino uint64, l link, moment, levels int) string {
 	}
 	above, known := h.dirPaths[l.dir]
 	if !known {
-		above = h.path(l.dir, h.linkAt(l.dir, moment, h.head.History.Moved, 0, true), moment, levels-1)
+		h.dirPaths[l.dir] = unknown(l.dir) // guesses may form a circle
+		above = h.path(l.dir, h.linkAt(l.dir, moment, h.movedBefore(moment), 0, true), moment, levels-1)
 		if len(above) > fsop.PathMax {
 			above = unknown(l.dir)
 		}
@@ -103,23 +105,42 @@ func (h *reader) path(ino uint64, l link, moment, levels int) string {
 	return above + "/" + l.name
 }
 
+// movedBefore returns the gap that outdates the earlier names of directories at a moment. Before
+// the last missing move no name is certain, and those are the best guess.
+func (h *reader) movedBefore(moment int) uint64 {
+	if moment < len(h.records) && h.records[moment].number <= h.head.History.Moved {
+		return 0
+	}
+	return h.head.History.Moved
+}
+
+// gapOf returns the number of the last missing record that may have renamed a record's inode.
+func (h *reader) gapOf(r *fsop.Record) uint64 {
+	if r.Type == fsop.TypeDirectory {
+		return h.head.History.Moved
+	}
+	return h.head.History.Lost
+}
+
+// uncertain reports whether missing records could make a record's paths wrong.
+func (h *reader) uncertain(r *fsop.Record) bool {
+	name := r.Name == "" && r.Number <= h.gapOf(r)
+	above := max(r.Dir, r.ToDir) > root && r.Number <= h.head.History.Moved
+	return r.Ino != root && (name || above)
+}
+
 // paths returns where a record's inode was, and where a rename took it. l is its name, as far as known.
 func (h *reader) paths(r *fsop.Record, l link, moment int) (path, to string) {
-	head, levels := &h.head.History, depthMax
-	gap := head.Lost
-	if r.Type == fsop.TypeDirectory {
-		gap = head.Moved
-	}
+	gap := h.gapOf(r)
 	if r.Number <= gap {
-		l = link{r.Dir, r.Name}
-	} else if l.name == "" && r.Ino != root {
-		l = h.linkAt(r.Ino, moment, gap, r.Dir, true)
+		gap = 0
 	}
-	if r.Number <= head.Moved {
-		levels = 0
+	if l.name == "" && r.Ino != root {
+		l = h.linkAt(r.Ino, moment, gap, r.Dir, true)
+		l.dir = cmp.Or(r.Dir, l.dir) // the record knows better than a guess
 	}
 	if r.Change == fsop.Renamed {
-		to = h.path(r.Ino, link{r.ToDir, r.ToName}, moment, levels)
+		to = h.path(r.Ino, link{r.ToDir, r.ToName}, moment, depthMax)
 	}
-	return h.path(r.Ino, l, moment, levels), to
+	return h.path(r.Ino, l, moment, depthMax), to
 }

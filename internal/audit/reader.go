@@ -36,7 +36,8 @@ func Describe(with Ask) (*fsop.GetHistoryResult, error) {
 type reader struct {
 	with    Ask
 	head    *fsop.GetHistoryResult
-	newest  uint64 // it has read up to this number
+	from    fsop.Source // it skips the sources before
+	newest  uint64      // it has read up to this number
 	chunks  []fsop.HistoryChunk
 	records []place          // the oldest first. An index into it is a moment
 	naming  map[uint64][]int // by inode: the moments at which it got or lost a name; nil: not needed
@@ -70,7 +71,7 @@ func (h *reader) catchUp() (err error) {
 	}
 	known := len(h.records)
 	var runs [][]place // of each source
-	for part := (&fsop.ReadHistoryResult{More: true}); part.More; {
+	for part := (&fsop.ReadHistoryResult{More: true, Source: h.from}); part.More; {
 		part, err = ask[*fsop.ReadHistoryResult](h.with, &fsop.ReadHistory{After: h.newest, Newest: h.head.Newest, Source: part.Source, Chunk: part.Chunk})
 		if err != nil {
 			return err

@@ -2,6 +2,8 @@ package audit
 
 import (
 	"cmp"
+	"fmt"
+	"path"
 	"slices"
 
 	"bfsd/internal/fsop"
@@ -21,8 +23,16 @@ type Query struct {
 // Entry is a record with the paths of its time.
 type Entry struct {
 	fsop.Record
-	Source   fsop.HistorySource
-	Path, To string
+	Source    fsop.HistorySource
+	Path, To  string
+	Uncertain bool // records are missing, so the paths are only the best known
+}
+
+// UnknownPathError says that neither today's files nor the records have a name of a path.
+type UnknownPathError struct{ Name string }
+
+func (e *UnknownPathError) Error() string {
+	return fmt.Sprintf("cannot tell what happened at that path: neither today's files nor the history have %q there", e.Name)
 }
 
 func newReader(with Ask, after uint64) *reader {
@@ -30,7 +40,7 @@ func newReader(with Ask, after uint64) *reader {
 }
 
 // Search calls yield for the selected records, the oldest first. The result tells which records
-// were dropped.
+// were dropped, also with an UnknownPathError.
 func Search(with Ask, q Query, yield func(*Entry) error) (*fsop.GetHistoryResult, error) {
 	h := newReader(with, uint64(max(q.Since, 1)-1)) // no number is below its time
 	if q.Path != "" {                               // the file may have left the path earlier
@@ -43,10 +53,8 @@ func Search(with Ask, q Query, yield func(*Entry) error) (*fsop.GetHistoryResult
 		return nil, err
 	}
 	head, count := h.head, len(h.records)
-	var s subject
-	if count > 0 {
-		s, err = h.subjectOf(q.Path)
-	}
+	s, err := h.subjectOf(q.Path)
+	known := len(s.at) > 0
 	var entries []Entry
 	for first := 0; first < count && err == nil; first += batch {
 		err = h.settle(func() {
@@ -57,14 +65,18 @@ func Search(with Ask, q Query, yield func(*Entry) error) (*fsop.GetHistoryResult
 				if !h.selects(&q, s, e, moment) {
 					entries = entries[:len(entries)-1]
 				}
-				if e.MovesDirectory(e.Source.ID) {
+				if e.MovesDirectory(e.Source.ID) || h.movedBefore(moment) != h.movedBefore(moment+1) {
 					h.forgetDirs()
 				}
 			}
 		})
 		for i := 0; i < len(entries) && err == nil; i++ {
+			known = known || entries[i].Name == path.Base(q.Path)
 			err = yield(&entries[i])
 		}
+	}
+	if err == nil && !known {
+		return head, &UnknownPathError{s.name}
 	}
 	return head, err
 }
@@ -75,7 +87,13 @@ func (h *reader) selects(q *Query, s subject, e *Entry, moment int) bool {
 		return false
 	}
 	by, concerned := h.concerns(s, &e.Record, moment)
+	if len(s.at) == 0 && e.Change != fsop.Commanded && e.Name == path.Base(q.Path) {
+		// A directory whose name is lost may be the one that the path lacks.
+		where, _ := h.paths(&e.Record, by, moment)
+		concerned = concerned || !path.IsAbs(where)
+	}
 	if concerned && !q.NoPaths {
+		e.Uncertain = h.uncertain(&e.Record)
 		e.Path, e.To = h.paths(&e.Record, by, moment)
 	}
 	return concerned || q.Path == ""

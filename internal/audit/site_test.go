@@ -134,6 +134,15 @@ func (s *site) upkeep() (steps int) {
 	return steps
 }
 
+// hours lets time pass, with upkeep before and after each hour.
+func (s *site) hours(n int) {
+	s.upkeep()
+	for range n {
+		s.now += fsop.Hour + fsop.Second
+		s.upkeep()
+	}
+}
+
 // flood makes about a chunk of records for every three rounds.
 func (s *site) flood(rounds int) {
 	dir, name := s.at("/"), strings.Repeat("x", 255)
@@ -162,7 +171,11 @@ func (s *site) shows(path string, want ...string) {
 		if e.Change == fsop.Commanded {
 			line = e.Name + ": " + e.ToName
 		}
-		got = append(got, strings.TrimSpace(line))
+		line = strings.TrimSpace(line)
+		if e.Uncertain {
+			line += "?"
+		}
+		got = append(got, line)
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		s.Errorf("the log of %q:\n%s", path, diff)

@@ -12,7 +12,7 @@ import (
 // them. So a search follows a file through its own renames, and through those of its directories.
 type subject struct {
 	at, above map[uint64]bool
-	name      string // the path's last
+	name      string // the path's last, or the first that leads nowhere
 }
 
 func (h *reader) subjectOf(path string) (s subject, err error) {
@@ -71,6 +71,9 @@ func (h *reader) within(s subject, dir uint64, moment, levels int) bool {
 	is, known := h.dirsWithin[dir]
 	if !known {
 		is = h.within(s, h.linkAt(dir, moment, h.head.History.Moved, 0, false).dir, moment, levels-1)
+		if gap := h.movedBefore(moment); !is && gap != h.head.History.Moved { // also by the path that is shown
+			is = h.within(s, h.linkAt(dir, moment, gap, 0, false).dir, moment, levels-1)
+		}
 		h.dirsWithin[dir] = is
 	}
 	return is

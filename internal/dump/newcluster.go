@@ -36,7 +36,6 @@ func NewCluster(ctx context.Context, plan clusterdir.Plan, limits config.Limits,
 		return nil, nil, err
 	}
 	first := fsservice.NewConfig(cluster.Seed, limits)
-	first.History = true
 	if err := state.Refound(first, exports.Renumbered(old, cluster)); err != nil {
 		return nil, nil, fmt.Errorf("%w; raise --max-bytes or --max-files", err)
 	}

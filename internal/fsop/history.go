@@ -3,6 +3,10 @@ package fsop
 // RulesHistory is the version from which the state has a history of changes, and lists its locks.
 const RulesHistory Rules = 6
 
+// RulesLastingHistory is the version from which neither many growing files nor a wrong clock erase
+// the history, and a file's last record of a source names its last writer there.
+const RulesLastingHistory Rules = 7
+
 // The limits of the history. It lies in the replicas' memory.
 const (
 	HistoryBytesMin    = 64 << 10
@@ -51,7 +55,7 @@ type HistoryHead struct {
 	Settings HistorySettings
 	By       string // the operator of the last command
 	At       Time
-	Began    Time   // when a command last turned recording on
+	Began    Time   // when a command last turned recording on, or an imported state ends
 	Expired  Time   // of the newest record that has expired
 	Lost     uint64 // the number of the last change of an inode's names that has no record
 	Moved    uint64 // likewise for the moves of directories
@@ -85,6 +89,16 @@ type GetHistoryResult struct {
 	Newest     uint64 // the number of the last change
 	Used, Size uint64 // bytes
 	Sources    []HistorySource
+}
+
+// WholeSince returns the time after which no source lacks a record, if recording is on; 0 if none
+// lacks any.
+func (r *GetHistoryResult) WholeSince() Time {
+	since := max(r.History.Began, r.History.Expired)
+	for _, s := range r.Sources {
+		since = max(since, s.DroppedUntil)
+	}
+	return since
 }
 
 // ReadHistory reads a bounded part of the records with numbers up to Newest, in the chunks that

@@ -24,7 +24,10 @@ func State(node *replica.Node) prometheus.Collector {
 		}
 		defer frozen.Release()
 		state := fsservice.State(frozen)
-		collectSchedule(out, state.Snapshots(), fsstate.Time(fsservice.Now().UnixNano()))
+		now := fsstate.Time(fsservice.Now().UnixNano())
+		collectSchedule(out, state.Snapshots(), now)
+		since, on := state.HistorySince()
+		out <- historyReach(on, since, now)
 		collectQuotas(out, state.Quotas)
 	})
 }

@@ -10,6 +10,9 @@ import (
 
 var errRestoring = errors.New("another restore has not ended: bfsd snapshot list shows it, and bfsd snapshot restore --cancel stops it")
 
+// UndoPrefix begins the name of the snapshot that a restore takes first.
+const UndoPrefix = "before-restore-"
+
 // BeginRestore begins a restore, and returns its order with the name of the snapshot that undoes it. If the same restore is running, it
 // returns that one.
 func (o *Operator) BeginRestore(order fsstate.RestoreOrder) (fsstate.RestoreOrder, error) {
@@ -21,7 +24,7 @@ func (o *Operator) BeginRestore(order fsstate.RestoreOrder) (fsstate.RestoreOrde
 		return order, nil
 	}
 	err = o.CommandSnapshots(func(now *fsstate.GetSnapshotsResult, c *fsstate.SnapshotCommand) error {
-		name := "before-restore-" + time.Now().UTC().Format("2006-01-02-150405")
+		name := UndoPrefix + time.Now().UTC().Format("2006-01-02-150405")
 		order.Undo, c.Restore = name, &order
 		for n := 2; ; n++ {
 			if _, err := FindSnapshot(now, order.Undo); err != nil && order.Undo != last.Order.Undo {

@@ -16,18 +16,11 @@ func (v View) size() uint64 {
 	return cmp.Or(v.Head.Settings.Bytes, fsop.HistoryBytesFor(v.State.BytesMax))
 }
 
-// expired reports whether a source's oldest chunk, or else the note of its losses, is too old. It
-// goes by whole days, so Upkeep has this work once a day.
-func (v View) expired(s source, now fsop.Time) bool {
-	_, newest := v.chunk(s.id, s.first)
-	if newest.Time > now+fsop.Day { // clocks were set back since
-		newest.Time = v.State.TimeOfDay(fsop.Time(newest.Number))
-	}
-	return now/fsop.Day-cmp.Or(newest.Time, fsop.Time(s.until))/fsop.Day > fsop.Time(v.Head.Settings.Days)
-}
-
 // NeedsUpkeep reports whether Upkeep would have work at a time.
 func (v View) NeedsUpkeep(now fsop.Time) bool {
+	if v.nextNotice(now) != v.notice() {
+		return true
+	}
 	return v.used() > v.size() || slices.ContainsFunc(slices.Collect(v.sources), func(s source) bool { return v.expired(s, now) })
 }
 
@@ -49,6 +42,7 @@ func (t *Table) Upkeep() {
 		}
 	}
 	t.shrink(left)
+	t.putNotice(t.View().nextNotice(t.State.WallTime()))
 }
 
 // shrink drops up to so many chunks while the history is too large. The source that holds most

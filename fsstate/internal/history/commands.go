@@ -26,7 +26,11 @@ func (t *Table) Set(o *fsop.HistoryOrder, by string) fsop.Status {
 	}
 	h.Version++
 	h.By, h.At = by, t.State.WallTime()
+	shorter := o.Settings.Days < h.Settings.Days
 	h.Settings = o.Settings
+	if shorter { // an operator's wish needs no notice
+		t.putNotice(notice{t.View().lastOldDay(h.At), h.At - fsop.Hour})
+	}
 	h.Settings.On = true
 	text := fmt.Sprintf("log-policy --on --size %d --days %d", t.View().size(), o.Settings.Days)
 	if !o.Settings.On {

@@ -2,6 +2,7 @@
 //
 //	Hi                       Lo      value
 //	HistoryTag               0       the head
+//	HistoryTag               1       the notice: which day expires next, and when
 //	HistoryTag + 1           source  the source's name, chunks and losses
 //	HistoryTag + 2 + source  index   a chunk: records of one day, the newest first
 //

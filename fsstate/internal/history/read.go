@@ -67,7 +67,10 @@ func Check(v View, report layout.Report) {
 	if stored, err := Load(v.Reader); err != nil || stored != *v.Head {
 		report("history: the tree has the head %+v, in memory is %+v", stored, *v.Head)
 	}
-	pairs := v.Count(headKey, headKey)
+	if b, exists := v.Get(noticeKey); exists && len(b) != 2*8 {
+		report("history: the notice of expiry has %d bytes", len(b))
+	}
+	pairs := v.Count(headKey, noticeKey)
 	for s := range v.sources {
 		pairs += 1 + s.next - s.first
 		for index, above := s.next, uint64(v.State.Last); index != s.first; index-- {

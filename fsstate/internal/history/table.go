@@ -15,13 +15,12 @@ const (
 	ChunkBytes = 2048
 	// chunkMax bounds its records: the tree would give a longer value the memory of a whole page.
 	chunkMax = tree.PageMin - 1
-	// recentMax is how many records of a source can stand for their repetitions.
-	recentMax = 32
 )
 
 var (
-	headKey = tree.Key{Hi: layout.HistoryTag}
-	lastKey = tree.Key{Hi: layout.LockTag - 1, Lo: ^uint64(0)}
+	headKey   = tree.Key{Hi: layout.HistoryTag}
+	noticeKey = tree.Key{Hi: layout.HistoryTag, Lo: 1}
+	lastKey   = tree.Key{Hi: layout.LockTag - 1, Lo: ^uint64(0)}
 )
 
 func sourceKey(id fsop.Source) tree.Key { return tree.Key{Hi: layout.HistoryTag + 1, Lo: uint64(id)} }
@@ -117,10 +116,10 @@ func (t *Table) Add(id fsop.Source, r fsop.Record) {
 	}
 	b, _ := t.Keys.Get(sourceKey(id))
 	s := parseSource(id, b)
-	chunk, newest := t.View().chunk(id, s.next-1)
-	if t.repeats(r, chunk) {
+	if t.repeats(&r, s) {
 		return
 	}
+	chunk, newest := t.View().chunk(id, s.next-1)
 	t.buffer = r.Append(t.buffer[:0])
 	if chunk != "" && len(t.buffer)+len(chunk) <= chunkMax && newest.Time/fsop.Day == r.Time/fsop.Day {
 		t.buffer = append(t.buffer, chunk...)
@@ -134,26 +133,6 @@ func (t *Table) Add(id fsop.Source, r fsop.Record) {
 	s.next++
 	t.putSource(s)
 	t.shrink(1)
-}
-
-// repeats reports whether a record of the last minute stands for a new one. None does across a
-// snapshot, so whatever differs from a snapshot has a later record.
-func (t *Table) repeats(r fsop.Record, chunk string) bool {
-	if r.Change < fsop.Wrote || r.Change > fsop.Attributes {
-		return false
-	}
-	since := r.Time - fsop.Minute
-	if l := t.State.Snapshots.Newest(); l != nil && l.Taken <= r.Time {
-		since = max(since, l.Taken)
-	}
-	var old fsop.Record
-	for i := 0; i < recentMax && old.Cut(&chunk) && since < old.Time && old.Time <= r.Time; i++ {
-		covers := old.Change == r.Change || (old.Change == fsop.Wrote && r.Change == fsop.Attributes)
-		if covers && old.Ino == r.Ino && old.Dir == r.Dir && old.UID == r.UID && old.Machine == r.Machine {
-			return true
-		}
-	}
-	return false
 }
 
 // lose notes in the head that a change has no record, if older records would otherwise get wrong

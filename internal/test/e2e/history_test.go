@@ -42,13 +42,13 @@ func TestTheBadNight(t *testing.T) {
 	}
 	desk, laptop, lab := machine(harness.Port, 1001), machine(c.gatewayAt(1, c.program, "gateway"), 1002), machine(c.gatewayAt(2, c.program, "gateway"), 1003)
 	desk("mkdir ann; echo figures >ann/budget; for i in 1 2 3 4 5 6 7 8; do echo letter $i >ann/$i; done")
+	c.bfsd("snapshot schedule --off")
 	c.bfsd("snapshot create noon")
 	laptop("mkdir bob; echo honest work >bob/notes")
 	c.bfsd("snapshot create evening")
 	const contents = "touch . ann bob; grep -r . ann bob | sort"
 	before := lab(contents)
-	honest := time.Now().Unix() // the table's times have whole seconds
-	harness.Await(t, "the next second", func() bool { return time.Now().Unix() > honest }, func() string { return time.Now().String() })
+	awaitNextSecond(t)
 	const encrypt = `; do text=$(tr a-z n-za-m <$f); echo "$text" >$f; mv $f $f.locked; done`
 	laptop("for f in ann/*" + encrypt)
 	c.bfsd("snapshot create midnight")
@@ -56,15 +56,19 @@ func TestTheBadNight(t *testing.T) {
 	laptop("for f in bob/*" + encrypt + `; echo >"$(printf 'pay\n\033[2J\377')"`)
 
 	_, page, _ := strings.Cut(kit.Read(t, "../../../docs/recovery.md"), "\n## Files are gone")
-	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(page, 4)
+	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(page, 6)
 	types := func(block int, words ...string) string {
 		script := fmt.Sprintf(`cd %s; bfsd() { %s "$@"; }; %s`, c.dir, c.program, strings.NewReplacer(words...).Replace(blocks[block][1]))
 		return kit.Output(t, c.Program(t.Context(), "sh", "-ec", script))
 	}
-	culprit := strings.Fields(strings.Split(types(0), "\n")[1])
-	if culprit[0] != "laptop" || culprit[2] != "1002" || culprit[5] != "10" {
-		t.Fatalf("the summary begins with %q", culprit)
+	busiest := strings.Fields(strings.Split(c.bfsd("log --summary --since 2d"), "\n")[1])
+	if busiest[0] != "laptop" || busiest[2] != "1002" || busiest[5] != "10" {
+		t.Fatalf("the summary begins with %q", busiest)
 	}
+	look := func(name string) string {
+		return desk("touch .; " + strings.NewReplacer("/mnt/home/", "", "NAME", name).Replace(blocks[4][1]))
+	}
+	culprit := rowOf(t, types(0), "renamed /home/ann/budget")[2:]
 	log := types(1, "GATEWAY", culprit[0])
 	if strings.Contains(log, "\033") || !strings.Contains(log, `$'/home/pay\x0a\x1b[2J\xff'`) {
 		t.Errorf("a name is no text in %q", log)
@@ -72,6 +76,8 @@ func TestTheBadNight(t *testing.T) {
 	began := rowOf(t, log, "wrote /home/ann/")
 	good := rowOf(t, types(2, "GATEWAY", culprit[0], "TIME", began[0]+" "+began[1]), `laptop\(removed\)`)
 	types(3, "NAME", good[len(good)-1])
+	says(t, look(good[len(good)-1]), "figures")
+	undo := undoName.FindString(types(5, "NAME", good[len(good)-1]))
 	if after := desk(contents); after != before || good[len(good)-1] != "evening" {
 		t.Errorf("%q brings back\n%swant\n%s", good, after, before)
 	}
@@ -80,10 +86,14 @@ func TestTheBadNight(t *testing.T) {
 	}
 	awaitSuspicion(c.Site, c.dir, 2)
 
-	lab("touch . ; mv ann old; rm -r old")
+	awaitNextSecond(t)
+	lab("touch . ann; echo garbage >ann/budget; mv ann old; rm -r old")
 	rowOf(t, c.bfsd("log /home/ann/budget --since 1h"), `lab \S+ 1003 removed /home/old/budget`)
 	says(t, c.bfsd("log /home/ann/budget --user 1003 --until 1h"), "no such change")
 	says(t, c.bfsd("log --gateway lapptop"), "it has records of desk, laptop, lab")
+	says(t, c.bfsd("log /home/anne/budget"), "cannot tell", `"anne"`)
+	says(t, c.bfsd("log --gateway (commands) --since yesterday"), "snapshot create noon")
+	says(t, c.bfsd("log-policy"), "it has lost no record")
 	c.bfsd("gateway add curious")
 	says(t, c.exits(1, "log --key", harness.KeyPath(c.dir, 105)), "key of an operator or a backup")
 	for line := range strings.Lines(c.bfsd("log --json --key", filepath.Join(c.dir, "backup-103", "key"))) {
@@ -100,8 +110,26 @@ func TestTheBadNight(t *testing.T) {
 	desk("echo end >held")
 	c.awaitLock(`PATH\n$`)
 
+	// Lab's was a second attack. The two newest snapshots before it hold the first one's damage.
+	again := rowOf(t, types(0), "1003 wrote /home/ann/budget")
+	rowOf(t, types(2, "GATEWAY", again[2], "TIME", again[0]+" "+again[1]), `lab.* \(unknown\)`)
+	c.bfsd("snapshot delete", undo)
+	rowOf(t, c.bfsd("log --summary --gateway lab --since", again[0]+"T"+again[1]), `lab.* \(unknown\)`)
+	says(t, look("evening"), "figures")
+	types(5, "NAME", "evening")
+	if after := desk(contents); after != before {
+		t.Errorf("the second restore brings back\n%swant\n%s", after, before)
+	}
+
 	c.bfsd("member rotate-keys --despite 2")
 	says(t, c.bfsd("log --gateway operator"), "gateway remove laptop", "snapshot restore evening /home", "member: the replicas change")
+}
+
+// awaitNextSecond separates changes in the table, whose times have whole seconds.
+func awaitNextSecond(t *testing.T) {
+	t.Helper()
+	now := time.Now().Unix()
+	harness.Await(t, "the next second", func() bool { return time.Now().Unix() > now }, func() string { return time.Now().String() })
 }
 
 func (c *cluster) awaitLock(pattern string) {
