@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"strconv"
 	"text/tabwriter"
@@ -41,10 +42,13 @@ type lockJSON struct {
 func (c lockListCmd) operate(p *process, o *operator.Operator) error {
 	path, _ := clusterPath(c.Path)
 	locks, err := audit.Locks(o.Ask, path)
-	if err == nil {
-		_, err = o.Clients() // the names in cluster.toml may be outdated
+	unknown, isUnknown := errors.AsType[*audit.UnknownPathError](err)
+	if isUnknown { // scripts still get an empty list
+		p.tell(fmt.Sprintf("cannot look for locks at that path: there is no %q; %s; %s", unknown.Name, pathAdvice, linkAdvice))
+	} else if err != nil {
+		return err
 	}
-	if err != nil {
+	if _, err := o.Clients(); err != nil { // the names in cluster.toml may be outdated
 		return err
 	}
 	machines, err := o.MachineNames()
@@ -58,8 +62,8 @@ func (c lockListCmd) operate(p *process, o *operator.Operator) error {
 	if c.JSON {
 		return p.printJSON(map[string]any{"locks": list})
 	}
-	if len(list) == 0 && path != "" {
-		p.tell("no locks there; " + pathAdvice)
+	if len(list) == 0 && path != "" && !isUnknown {
+		p.tell("no locks there; " + pathAdvice + "; " + linkAdvice)
 	}
 	w := tabwriter.NewWriter(p.stdout, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "STATE\tMODE\tBYTES\tGATEWAY\tMACHINE\tPATH")

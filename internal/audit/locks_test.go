@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 
@@ -63,5 +64,17 @@ func TestAllLocksAreListedAndPollsAreBounded(t *testing.T) {
 	}
 	if got := len(s.locks("")); got != 1200+1024 {
 		t.Errorf("%d lines", got)
+	}
+}
+
+func TestAWrongPathDiffersFromOneWithoutLocks(t *testing.T) {
+	s := newSite(t, false)
+	s.do("mkdir /d; make /d/f")
+	if found := s.locks("/d/f"); found != nil {
+		t.Errorf("the locks are %q", found)
+	}
+	_, err := Locks(s.ask, "/typo/f")
+	if unknown, ok := errors.AsType[*UnknownPathError](err); !ok || unknown.Name != "typo" {
+		t.Errorf("a wrong path gives %v", err)
 	}
 }

@@ -129,6 +129,9 @@ func Locks(with Ask, path string) (locks []Lock, err error) {
 	if err != nil {
 		return nil, err
 	}
+	if len(s.at) == 0 {
+		return nil, &UnknownPathError{s.name}
+	}
 	err = h.settle(func() {
 		locks = locks[:0]
 		for _, l := range all {
