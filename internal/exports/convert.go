@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -42,6 +43,7 @@ func Convert(text string, lookup func(host string) ([]net.IPAddr, error)) (_ *co
 	var p fsop.Policy
 	for _, dir := range paths {
 		p.Exports = append(p.Exports, c.directory(byPath[dir])...)
+		c.noteOuterClients(byPath[dir], entries)
 	}
 	if _, err := fsop.CheckPolicy(&p); err != nil {
 		return nil, nil, fmt.Errorf("no policy can hold it: %w", err)
@@ -57,6 +59,22 @@ type conversion struct {
 
 func (c *conversion) note(e *etcEntry, format string, args ...any) {
 	c.notes = append(c.notes, fmt.Sprintf("line %d, %q: %s", e.line, cmp.Or(e.client, "*"), fmt.Sprintf(format, args...)))
+}
+
+// noteOuterClients names the clients that lose a nested export. Linux admits them if both
+// directories are on one file system. The file does not tell that, so adding them could give more.
+func (c *conversion) noteOuterClients(inner, all []etcEntry) {
+	dir := inner[0].path
+	for _, outer := range all {
+		isAbove := outer.path != dir && strings.HasPrefix(dir, strings.TrimSuffix(outer.path, "/")+"/")
+		if !isAbove {
+			continue
+		}
+		keepsRights := func(e etcEntry) bool { return e.client == outer.client && givesNoMore(outer.rights(), e.rights()) }
+		if !slices.ContainsFunc(inner, keepsRights) {
+			c.note(&outer, "its rights end at %q of line %d; if it used that directory through %q, add an entry there", dir, inner[0].line, outer.path)
+		}
+	}
 }
 
 // omission is an entry that the policy lacks. Its machines now match later entries, so these must
@@ -159,13 +177,21 @@ func (c *conversion) networks(e *etcEntry) (networks []netip.Prefix, err error) 
 		if networks == nil {
 			return nil, errors.New("no address was found for this name")
 		}
+		// Debian gives a machine's own name the address 127.0.1.1. The server knows it by another.
+		if slices.ContainsFunc(networks, onLoopback) && !localhost.MatchString(e.client) {
+			return nil, errors.New("this name has a loopback address here; write the address by which the server knows it")
+		}
 		c.note(e, "replaced by its present addresses %v", networks)
 	}
-	if slices.ContainsFunc(networks, func(n netip.Prefix) bool { return n.Addr().IsLoopback() }) {
+	if slices.ContainsFunc(networks, onLoopback) {
 		return networks, errors.New("a loopback address would admit the machine of every gateway")
 	}
 	return networks, nil
 }
+
+var localhost = regexp.MustCompile(`(?i)^(ip6-)?(localhost|loopback)[46]?(\.|$)`)
+
+func onLoopback(n netip.Prefix) bool { return n.Addr().IsLoopback() }
 
 // etcPrefix is config.Network, but also takes a dotted mask, and bits beyond the mask.
 func etcPrefix(text string) (netip.Prefix, error) {
