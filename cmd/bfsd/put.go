@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"path"
 	"time"
 
@@ -21,13 +22,15 @@ type putCmd struct {
 	Config         string        `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster, bfsd-cluster and /etc/bfsd)."`
 	Key            string        `placeholder:"FILE" help:"A gateway's key that no other process uses."`
 	PassphraseFile string        `type:"path" placeholder:"FILE" help:"Open a sealed key file with the passphrase in this file's first line."`
-	DryRun         bool          `xor:"mode" help:"Change nothing, and tell whether the files fit."`
-	Check          bool          `xor:"mode" help:"Change nothing, compare every byte, and name the files that differ."`
+	Delete         bool          `help:"Delete what only the cluster has below the path, and replace files of another type. Try it with --dry-run first."`
+	Exclude        []string      `sep:"none" placeholder:"PATTERN" help:"Neither copy, compare nor delete these names, as in rsync: *.o, cache/, /alice/tmp. Repeat it for several patterns."`
+	DryRun         bool          `xor:"mode" help:"Change nothing, and tell whether the files fit, and what --delete would delete."`
+	Check          bool          `xor:"mode" help:"Change nothing, compare every byte, and name the files that differ. Those that only the cluster has fail it only with --delete."`
 	Timeout        time.Duration `default:"30s" help:"Give up if the cluster's first answer takes longer (${default})."`
 }
 
 func (putCmd) Help() string {
-	return `Keeps numeric owners, modes, modification times, hard links, holes, devices, access control lists and users' extended attributes. It follows no symbolic link below the source or in the cluster, and deletes nothing. Another run completes an interrupted one, and replaces each file whose size or time differs, even a newer one. The exit code is 1 if a file was left out, differs or does not fit. docs/moving.md has the steps of a move.`
+	return `Keeps numeric owners, modes, modification times, hard links, holes, devices, access control lists and users' extended attributes. It follows no symbolic link below the source or in the cluster, and deletes nothing without --delete. Another run completes an interrupted one, and replaces each file whose size or time differs, even a newer one. The exit code is 1 if a file was left out, differs or does not fit. docs/moving.md has the steps of a move.`
 }
 
 func (c putCmd) Run(p *process) error {
@@ -36,6 +39,10 @@ func (c putCmd) Run(p *process) error {
 	}
 	if !path.IsAbs(c.Path) {
 		return exit.With(exit.Usage, fmt.Errorf("%q must begin with /, the root of the cluster's file system", c.Path))
+	}
+	exclude, err := put.ParsePatterns(c.Exclude)
+	if err != nil {
+		return exit.With(exit.Usage, fmt.Errorf("--exclude: %w", err))
 	}
 	conn, err := connect.Dial(connect.Options{Config: c.Config, Key: c.Key, ReadKey: keyFlags{PassphraseFile: c.PassphraseFile}.read, Log: p.log})
 	if err != nil {
@@ -47,8 +54,12 @@ func (c putCmd) Run(p *process) error {
 	defer cancel()
 	defer context.AfterFunc(p.ctx, cancel)()
 
-	problems, ended := make(chan string), make(chan error)
-	o := put.Options{Source: c.Source, Target: path.Clean(c.Path), Timeout: c.Timeout, Tell: func(line string) { problems <- line }}
+	lines, ended := make(chan putLine), make(chan error)
+	o := put.Options{
+		Source: c.Source, Target: path.Clean(c.Path), Delete: c.Delete, Exclude: exclude, Timeout: c.Timeout,
+		Tell: func(text string) { lines <- putLine{p.stderr, text} },
+		Plan: func(text string) { lines <- putLine{p.stdout, text} },
+	}
 	if c.DryRun {
 		o.Mode = put.DryRun
 	} else if c.Check {
@@ -56,16 +67,21 @@ func (c putCmd) Run(p *process) error {
 	}
 	var stats put.Stats
 	go func() { ended <- put.Run(ctx, fsclient.Uncached(conn.Client), o, &stats) }()
-	err = watchPut(p, &stats, problems, ended)
+	err = watchPut(p, &stats, lines, ended)
 	if stats.Done.Files.Load() > 0 && ctx.Err() == nil {
-		fmt.Fprintln(p.stdout, c.summary(&stats))
+		fmt.Fprintln(p.stdout, c.summary(&stats)+c.extras(stats.Extra.Load()))
 	}
 	return err
 }
 
-// watchPut prints problems and progress until a run ends. A terminal has one line of progress, and
+type putLine struct {
+	to   io.Writer
+	text string
+}
+
+// watchPut prints lines and progress until a run ends. A terminal has one line of progress, and
 // a log gets one each minute.
-func watchPut(p *process, s *put.Stats, problems <-chan string, ended <-chan error) error {
+func watchPut(p *process, s *put.Stats, lines <-chan putLine, ended <-chan error) error {
 	every, erase, end := time.Minute, "", "\n"
 	if isTerminal(p.stderr) {
 		every, erase, end = time.Second/2, "\r\x1b[K", ""
@@ -73,8 +89,9 @@ func watchPut(p *process, s *put.Stats, problems <-chan string, ended <-chan err
 	began, ticks := time.Now(), time.Tick(every)
 	for {
 		select {
-		case line := <-problems:
-			fmt.Fprintf(p.stderr, "%s%s\n", erase, line)
+		case line := <-lines:
+			fmt.Fprint(p.stderr, erase)
+			fmt.Fprintln(line.to, line.text)
 		case <-ticks:
 			left := "still counting"
 			if s.Counted.Load() {
@@ -90,6 +107,19 @@ func watchPut(p *process, s *put.Stats, problems <-chan string, ended <-chan err
 
 func amount(t *put.Tally) string {
 	return fmt.Sprintf("%d files (%s)", t.Files.Load(), terminal.Size(t.Bytes.Load()))
+}
+
+// extras returns the summary's line about files that only the cluster had, if it needs one.
+func (c putCmd) extras(n uint64) string {
+	switch {
+	case c.Check && n > 0:
+		return fmt.Sprintf("\n%d more are only in the cluster", n)
+	case c.Check, !c.Delete:
+		return ""
+	case c.DryRun:
+		return fmt.Sprintf("\nwould delete %d files", n)
+	}
+	return fmt.Sprintf("\ndeleted %d files", n)
 }
 
 func (c putCmd) summary(s *put.Stats) string {

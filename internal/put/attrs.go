@@ -68,6 +68,60 @@ func (r *run) extras(s *source, have *fsop.Attr) (lists fsop.ACLs, names []strin
 	return beyondMode(acl.ACLs), xattrs.Names, nil
 }
 
+// describe completes a source. The old copy, which may be nil, supplies what the mount hides,
+// so that no run removes what it cannot see. Another user's file passes nothing on.
+func (r *run) describe(at place, s *source, old *fsop.Attr) error {
+	if err := s.describe(); err != nil {
+		return err
+	}
+	r.tellLosses(at, s.lost...)
+	passesOn := old != nil && (old.UID == s.UID || s.Type == fsop.TypeDirectory)
+	if !passesOn || (!s.hidesLists && !s.hidesXattrs) {
+		return nil
+	}
+	lists, names, err := r.extras(s, old)
+	if err != nil {
+		return err
+	}
+	if s.hidesLists {
+		lists.Access = lists.Access.WithMode(s.Mode)
+		s.lists = beyondMode(lists)
+	}
+	if !s.hidesXattrs {
+		return nil
+	}
+	for _, name := range names {
+		got, err := billyfs.Call[*fsop.GetXattrResult](r.call, &fsop.GetXattr{Object: handle(old), Name: name})
+		if err != nil {
+			return err
+		}
+		s.xattrs = append(s.xattrs, fsop.Xattr{Name: name, Value: got.Value})
+	}
+	return nil
+}
+
+// interim returns the attributes that an existing directory has while its entries are outdated.
+// They admit only users whom both the old and the new rights admit. private says that the old
+// rights may be all that keeps somebody from those entries.
+func (r *run) interim(s *source, old *fsop.Attr) (_ *source, private bool, err error) {
+	lists, _, err := r.extras(s, old)
+	if err != nil {
+		return nil, false, err
+	}
+	narrow := *s
+	narrow.Mode &^= 0o077 &^ old.Mode
+	if old.Mode&0o055 == 0o055 && lists.Access == "" {
+		return &narrow, false, nil
+	}
+	if old.UID != s.UID {
+		narrow.UID = 0
+	}
+	if old.GID != s.GID || lists.Access.WithMode(0) != s.lists.Access.WithMode(0) {
+		narrow.Mode &^= 0o077
+	}
+	return &narrow, true, nil
+}
+
 // update handles a file whose attributes alone differ.
 func (r *run) update(at place, s *source, changes []fsop.Args) error {
 	if r.Mode == Check {

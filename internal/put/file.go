@@ -17,12 +17,20 @@ type inode struct {
 	ctime          fsop.Time
 }
 
+// linked is the copy of a file that its names in one export share. No link crosses exports.
+type linked struct {
+	export uint64 // see exportOf
+	handle fsop.Handle
+}
+
+const lostLinks = "hard links between exports, or over 65,000 to a file; they become copies"
+
 // links remembers the files that have several names. A shard stays locked while one of its files
 // is copied, so that the other names wait for the copy.
 type links struct {
 	shards [1024]struct {
 		sync.Mutex
-		copies map[inode]fsop.Handle
+		copies map[inode][]linked
 	}
 
 	mu      sync.Mutex
@@ -50,22 +58,32 @@ func (r *run) file(at place, s *source, old *fsop.Attr) error {
 		_, err := r.firstName(at, s, old)
 		return err
 	}
+	export, err := r.exportOf(at.dir)
+	if err != nil {
+		return err
+	}
 	id := inode{s.device, s.Ino, s.Ctime}
 	shard := &r.links.shards[s.Ino%uint64(len(r.links.shards))]
 	shard.Lock()
-	if first, ok := shard.copies[id]; ok {
-		shard.Unlock()
-		return r.furtherName(at, s, old, first)
+	for _, c := range shard.copies[id] {
+		isLinked := old != nil && handle(old) == c.handle // perhaps before the exports were made
+		if isLinked || c.export == export {
+			shard.Unlock()
+			return r.furtherName(at, s, old, c.handle)
+		}
 	}
 	defer shard.Unlock()
+	if len(shard.copies[id]) > 0 {
+		r.tellLosses(at, lostLinks)
+	}
 	first, err := r.firstName(at, s, old)
 	if err != nil {
 		return err
 	}
 	if shard.copies == nil {
-		shard.copies = map[inode]fsop.Handle{}
+		shard.copies = map[inode][]linked{}
 	}
-	shard.copies[id] = first
+	shard.copies[id] = append(shard.copies[id], linked{export, first})
 	return nil
 }
 
@@ -84,7 +102,7 @@ func (r *run) furtherName(at place, s *source, old *fsop.Attr, first fsop.Handle
 		})
 	}
 	if errors.Is(err, syscall.EXDEV) || errors.Is(err, syscall.EMLINK) {
-		r.tellLosses(at, "hard links between exports, or over 65,000 to a file; they become copies")
+		r.tellLosses(at, lostLinks)
 		_, err = r.firstName(at, s, old)
 	} else if err == nil {
 		r.Changed.add(1, 0)
@@ -94,10 +112,9 @@ func (r *run) furtherName(at place, s *source, old *fsop.Attr, first fsop.Handle
 
 // firstName returns the handle of the file's copy, which is zero if a DryRun would make one.
 func (r *run) firstName(at place, s *source, old *fsop.Attr) (h fsop.Handle, err error) {
-	if err := s.describe(); err != nil {
+	if err := r.describe(at, s, old); err != nil {
 		return h, err
 	}
-	r.tellLosses(at, s.lost...)
 	difference, changes, err := r.compare(s, old)
 	switch {
 	case err != nil:

@@ -6,7 +6,10 @@
 //   - Each step goes from an open directory, or a handle, to one name. No link is ever followed.
 //   - Data go only into new files. Until its last operation such a file belongs to root, and has
 //     mode 0 and the present time. So no user sees half of it, and the next run copies it again.
-//   - A directory gets its rights before its entries, but a wider mode and its time after them.
+//   - A directory gets its rights before its entries, but wider ones and its time after them. A
+//     private one stays closed if anything below it is outdated.
+//   - A name is deleted only if the source's directories above it were listed to their ends, and a
+//     lookup there then says that it is gone or has another type.
 //   - Nothing is remembered between runs.
 //
 // Memory grows only with the depth of the tree and the number of files with several names.
@@ -50,8 +53,11 @@ type Options struct {
 	Source  string // a local directory
 	Target  string // a clean, absolute path in the file system
 	Mode    Mode
+	Delete  bool          // names that only Target has count as differences
+	Exclude Patterns      // neither copied, compared nor deleted
 	Timeout time.Duration // for the first answer; later calls wait for ever
 	Tell    func(string)  // gets a printable line for each problem; calls do not overlap
+	Plan    func(string)  // likewise, for each name that a DryRun would delete
 }
 
 // Tally counts names, and the bytes of their files.
@@ -64,12 +70,13 @@ func (t *Tally) add(files, bytes uint64) {
 
 // Stats may be read during a run.
 type Stats struct {
-	Total    Tally       // of the source
-	Counted  atomic.Bool // Total is complete
-	Done     Tally       // the part of Total that has been handled, in whichever way
-	Changed  Tally       // the names that differed, and the bytes written
-	Need     Tally       // of a DryRun: inodes and space, at most
-	Free     Tally       // at the target, before the run
+	Total    Tally         // of the source
+	Counted  atomic.Bool   // Total is complete
+	Done     Tally         // the part of Total that has been handled, in whichever way
+	Changed  Tally         // the names that differed, and the bytes written
+	Need     Tally         // of a DryRun: inodes and space, at most
+	Free     Tally         // at the target, before the run
+	Extra    atomic.Uint64 // names that only Target had; without Delete, a directory counts as one
 	Problems atomic.Uint64
 }
 
@@ -88,16 +95,19 @@ type run struct {
 	ctx     context.Context
 	abort   context.CancelCauseFunc
 
-	files, dirs, bytes *semaphore.Weighted // in flight
-	top                *fsop.Attr          // of Target; set before its entries are visited
+	files, dirs, bytes *semaphore.Weighted             // in flight
+	removals           *semaphore.Weighted             // apart from files, which wait for the directories that they replace
+	top                *fsop.Attr                      // of Target; set before its entries are visited
+	root               *source                         // of Source
+	exported           func() (map[uint64]bool, error) // readExports, once
 	links              links
 
 	telling sync.Mutex
 	lost    map[string]bool // the kinds of loss that have been told; guarded by telling
 }
 
-// Run makes Target equal to Source, but for names that only Target has. It goes on after a problem
-// with one file, and then fails at the end.
+// Run makes Target equal to Source; names that only Target has need Delete. It goes on after a
+// problem with one file, and then fails at the end.
 func Run(ctx context.Context, backend nfs.Backend, o Options, stats *Stats) error {
 	source, err := openSource(o.Source)
 	if err != nil {
@@ -105,20 +115,27 @@ func Run(ctx context.Context, backend nfs.Backend, o Options, stats *Stats) erro
 	}
 	defer source.close()
 	r := &run{
-		Options: o, Stats: stats, backend: backend, lost: map[string]bool{},
+		Options: o, Stats: stats, backend: backend, root: source, lost: map[string]bool{},
 		files: semaphore.NewWeighted(filesInFlight), dirs: semaphore.NewWeighted(dirsInFlight), bytes: semaphore.NewWeighted(bytesInFlight),
+		removals: semaphore.NewWeighted(filesInFlight),
 	}
+	r.exported = sync.OnceValues(r.readExports)
 	var counting sync.WaitGroup
 	defer counting.Wait()
 	r.ctx, r.abort = context.WithCancelCause(ctx)
 	defer r.abort(nil)
+	if o.Delete {
+		if err := r.refuseEmpty(); err != nil {
+			return fmt.Errorf("reading the directory %q: %w", o.Source, err)
+		}
+	}
 	at, old, err := r.openTarget()
 	if err != nil {
 		return fmt.Errorf("%q in the cluster: %w", o.Target, err)
 	}
 	counting.Go(func() {
 		r.Total.add(1, 0)
-		r.count(source, ".", 0)
+		r.count(place{&dir{source: source}, "."})
 		r.Counted.Store(true)
 	})
 	r.finish(at, r.directory(at, source, old))
@@ -135,6 +152,8 @@ func (r *run) outcome() error {
 		return fmt.Errorf("%d of the files differ or cannot be compared", problems)
 	case problems > 0:
 		return fmt.Errorf("%d of the files cannot be copied; fix the causes above, and run the command again", problems)
+	case r.Mode == Check && r.Delete && r.Extra.Load() > 0:
+		return fmt.Errorf("%d files are only in the cluster; a run without --check deletes them", r.Extra.Load())
 	}
 	return nil
 }
@@ -156,6 +175,7 @@ func (r *run) finish(at place, err error) {
 		r.abort(fmt.Errorf("%q exceeds a quota, which must be raised; %s. %s", r.path(at), quotaAdvice, goOn))
 	default:
 		r.Problems.Add(1)
+		at.dir.markStale()
 		r.telling.Lock()
 		defer r.telling.Unlock()
 		r.Tell(fmt.Sprintf("%q: %v", r.path(at), err))

@@ -34,6 +34,8 @@ type move struct {
 	changes atomic.Int64
 	stats   *Stats
 	timeout time.Duration
+	deletes bool
+	exclude []string
 }
 
 func newMove(t *testing.T, config fsstate.Config, script string) *move {
@@ -64,7 +66,10 @@ func (m *move) try(mode Mode) (told string, err error) {
 	m.stats = new(Stats)
 	m.calls.Store(0)
 	m.changes.Store(0)
-	o := Options{Source: m.from, Target: "/to", Mode: mode, Timeout: m.timeout, Tell: func(line string) { told += line + "\n" }}
+	exclude, err := ParsePatterns(m.exclude)
+	kit.Must(m, err)
+	tell := func(line string) { told += line + "\n" }
+	o := Options{Source: m.from, Target: "/to", Mode: mode, Delete: m.deletes, Exclude: exclude, Timeout: m.timeout, Tell: tell, Plan: tell}
 	err = Run(m.Context(), m, o, m.stats)
 	if mode != Copy && m.changes.Load() > 0 {
 		m.Errorf("mode %d has changed files", mode)
@@ -294,14 +299,20 @@ func TestADirectoryOpensOnlyAfterItsFilesHaveClosed(t *testing.T) {
 	m.must(Copy, Check)
 }
 
+// withoutRoot makes files of mode 0 unreadable until undo is called.
+func (m *move) withoutRoot() (undo func()) {
+	if os.Geteuid() != 0 {
+		return func() {}
+	}
+	kit.Must(m, syscall.Seteuid(65534))
+	return func() { kit.Must(m, syscall.Seteuid(0)) }
+}
+
 func TestUnreadableFilesAreNamedAndKeepTheirCopies(t *testing.T) {
 	m := newMove(t, fsstate.Config{}, "chmod 755 . ..; echo >old")
 	m.must(Copy)
 	m.sh("echo more | tee old new fine; mkdir d; chmod 0 old new d")
-	if os.Geteuid() == 0 {
-		kit.Must(t, syscall.Seteuid(65534))
-		defer func() { kit.Must(t, syscall.Seteuid(0)) }()
-	}
+	defer m.withoutRoot()()
 	for _, mode := range []Mode{DryRun, Copy} {
 		m.fails(mode, `/old": permission denied`, `/new": permission denied`, `/d": permission denied`, "3 of the files")
 	}

@@ -18,6 +18,7 @@ var errChanged = errors.New("it changed while it was read")
 // source is an open local file. All that is known of it comes from that one inode.
 type source struct {
 	descriptors
+	mount
 	fsop.Attr // Size is 0 unless it is a regular file or a symbolic link
 	device    uint64
 	uncounted uint64 // the bytes of its weight that Done still lacks
@@ -28,6 +29,16 @@ type source struct {
 	xattrs []fsop.Xattr
 	lost   []string // the kinds of properties that the copy lacks
 }
+
+// mount describes the file system of a source.
+type mount struct {
+	isNFS                   bool
+	hidesLists, hidesXattrs bool // the server may have them all the same
+}
+
+// is reports whether s is this directory of the cluster, seen through a mount. No read changes the
+// access time there.
+func (s *source) is(a *fsop.Attr) bool { return a != nil && s.Ino == a.Ino && s.Atime == a.Atime }
 
 func (s *source) hasData() bool  { return s.Type == fsop.TypeRegular && s.Size > 0 }
 func (s *source) hasLists() bool { return s.lists != fsop.ACLs{} }

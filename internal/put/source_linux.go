@@ -35,24 +35,16 @@ func (s *source) close() {
 
 // openSource opens the directory that the user has named, also through links.
 func openSource(path string) (*source, error) {
-	s, err := openAt(unix.AT_FDCWD, path, unix.O_DIRECTORY)
-	if err != nil {
-		return nil, err
-	}
-	_, posix := unix.Fgetxattr(s.fd, posixAccess, nil)
-	_, nfs4 := unix.Fgetxattr(s.fd, nfs4List, nil)
-	if errors.Is(posix, unix.ENOTSUP) && errors.Is(nfs4, unix.ENOTSUP) {
-		s.lost = append(s.lost, "access control lists, if the source has any: this mount does not show them, and modes alone may allow more")
-	}
-	return s, nil
+	cwd := source{descriptors: descriptors{fd: unix.AT_FDCWD}}
+	return cwd.openAt(path, unix.O_DIRECTORY)
 }
 
 // open opens an entry of a directory.
 func (s *source) open(name string, isDir bool) (*source, error) {
 	if isDir {
-		return openAt(s.fd, name, unix.O_NOFOLLOW|unix.O_DIRECTORY)
+		return s.openAt(name, unix.O_NOFOLLOW|unix.O_DIRECTORY)
 	}
-	entry, err := openAt(s.fd, name, unix.O_NOFOLLOW|unix.O_PATH)
+	entry, err := s.openAt(name, unix.O_NOFOLLOW|unix.O_PATH)
 	if err == nil && entry.Type == fsop.TypeDirectory {
 		entry.close()
 		return nil, errChanged
@@ -60,19 +52,42 @@ func (s *source) open(name string, isDir bool) (*source, error) {
 	return entry, err
 }
 
-func openAt(dir int, name string, flags int) (*source, error) {
-	fd, err := unix.Openat(dir, name, flags|unix.O_CLOEXEC, 0)
+func (s *source) openAt(name string, flags int) (*source, error) {
+	fd, err := unix.Openat(s.fd, name, flags|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return nil, err
 	}
-	s := &source{descriptors: descriptors{fd: fd}}
-	var stat unix.Stat_t
-	if err := unix.Fstat(fd, &stat); err != nil {
-		s.close()
+	entry := &source{descriptors: descriptors{fd: fd}, mount: s.mount, device: s.device}
+	if err := entry.load(flags&unix.O_DIRECTORY != 0); err != nil {
+		entry.close()
 		return nil, err
 	}
+	return entry, nil
+}
+
+// load reads the attributes of a file that still has the mount and device of its parent.
+func (s *source) load(isDir bool) error {
+	var stat unix.Stat_t
+	if err := s.stat(&stat); err != nil {
+		return err
+	}
+	if isDir && stat.Dev != s.device {
+		if err := s.probeMount(); err != nil {
+			return err
+		}
+		if err := s.stat(&stat); err != nil {
+			return err
+		}
+	}
 	s.Attr, s.device = attrOf(&stat), stat.Dev
-	return s, nil
+	return nil
+}
+
+// hasDir reports whether an entry of a directory is a directory.
+func (s *source) hasDir(name string) (bool, error) {
+	var stat unix.Stat_t
+	err := unix.Fstatat(s.fd, name, &stat, unix.AT_SYMLINK_NOFOLLOW)
+	return stat.Mode&unix.S_IFMT == unix.S_IFDIR, err
 }
 
 var types = map[uint32]fsop.FileType{
@@ -169,7 +184,7 @@ func (s *source) read(data []byte, offset uint64) error {
 // unchanged fails if a file has been written since it was opened.
 func (s *source) unchanged() error {
 	var stat unix.Stat_t
-	if err := unix.Fstat(s.fd, &stat); err != nil {
+	if err := s.stat(&stat); err != nil {
 		return err
 	}
 	if now := attrOf(&stat); now.Size != s.Size || now.Mtime != s.Mtime {

@@ -19,6 +19,7 @@ func openSource(string) (*source, error) { return nil, errSystem }
 func (*source) close()                                                 {}
 func (*source) open(string, bool) (*source, error)                     { return nil, errSystem }
 func (*source) entries(context.Context, func(string, fsop.Attr)) error { return errSystem }
+func (*source) hasDir(string) (bool, error)                            { return false, errSystem }
 func (*source) describe() error                                        { return errSystem }
 func (*source) openData() error                                        { return errSystem }
 func (*source) read([]byte, uint64) error                              { return errSystem }

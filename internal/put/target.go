@@ -19,8 +19,8 @@ var (
 	errNotRoot   = errors.New("root may not write there with this key, which needs an export without squash and read_only; see bfsd export-policy show")
 	errNoQuorum  = exit.With(exit.NoQuorum, errors.New("too few replicas answer or accept the key; see bfsd status"))
 	errTooOld    = errors.New("the cluster's feature level is too low: upgrade all replicas first")
-	errSnapshots = errors.New("left out, because it would hide the cluster's snapshots; docs/snapshots.md says how to give those another name")
-	errOtherType = errors.New("the cluster has another type of file under this name; remove it there")
+	errSnapshots = errors.New("left out, because it would hide the cluster's snapshots; docs/snapshots.md says how to give those another name, and --exclude skips it")
+	errOtherType = errors.New("the cluster has another type of file under this name; remove it there, or copy with --delete")
 )
 
 // call implements billyfs.Caller, as root on a gateway's own machine.
@@ -108,10 +108,61 @@ func (r *run) examine(a *fsop.Attr) error {
 	return err
 }
 
+// readExports returns the inode numbers of the exported directories.
+func (r *run) readExports() (map[uint64]bool, error) {
+	got, err := billyfs.Call[*fsop.GetPolicyResult](r.call, &fsop.GetPolicy{})
+	if err != nil {
+		return nil, err
+	}
+	dirs := map[uint64]bool{}
+	for _, e := range got.Policy.Exports {
+		dirs[e.Dir] = true
+	}
+	return dirs, nil
+}
+
+// exportOf returns the inode number of a directory's export root, or 0 if that is above the run.
+func (r *run) exportOf(d *dir) (uint64, error) {
+	exported, err := r.exported()
+	for ; d != nil; d = d.at.dir {
+		if exported[d.target.Ino] {
+			return d.target.Ino, nil
+		}
+	}
+	return 0, err
+}
+
+func (r *run) readPage(target fsop.Handle, cookie uint64) (*fsop.ReadDirResult, error) {
+	limits := [2]fsop.DirLimit{{Bytes: 32 << 10, PerEntry: 160}}
+	return billyfs.Call[*fsop.ReadDirResult](r.call, &fsop.ReadDir{Dir: target, Cookie: cookie, Plus: true, Limits: limits})
+}
+
+// eachCopy visits all entries of a target directory. They may be removed meanwhile.
+func (r *run) eachCopy(d *dir, visit func(name string, a *fsop.Attr)) error {
+	for cookie := uint64(0); ; {
+		page, err := r.readPage(d.target, cookie)
+		if err != nil {
+			return err
+		}
+		for _, e := range page.Entries {
+			cookie = e.Cookie
+			if fsop.IsDot(e.Name) {
+				continue
+			}
+			if e.Attr == nil { // an export that is closed to this key
+				e.Attr = &fsop.Attr{Type: fsop.TypeDirectory, Ino: e.Ino}
+			}
+			visit(e.Name, e.Attr)
+		}
+		if page.EOF {
+			return nil
+		}
+	}
+}
+
 // list reads the first entries of a target directory. Most directories have no more.
 func (r *run) list(d *dir, target fsop.Handle) error {
-	limits := [2]fsop.DirLimit{{Bytes: 32 << 10, PerEntry: 160}}
-	page, err := billyfs.Call[*fsop.ReadDirResult](r.call, &fsop.ReadDir{Dir: target, Plus: true, Limits: limits})
+	page, err := r.readPage(target, 0)
 	if err != nil {
 		return err
 	}

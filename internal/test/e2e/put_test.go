@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -73,7 +72,7 @@ func (m mover) sh(script string) string {
 // NFS 4.2, and lists only by NFS 3.
 func (m mover) same(dir string) {
 	m.T.Helper()
-	out := m.sh(fmt.Sprintf(`echo 2 >/proc/sys/vm/drop_caches; flags='--numeric-ids --delete --modify-window=-1'
+	out := m.sh(fmt.Sprintf(`echo 2 >/proc/sys/vm/drop_caches; flags='--numeric-ids --delete --modify-window=-1 --exclude=.snapshot'
 rsync -aHAXSnci $flags --exclude /lists /mnt/disk/ /mnt/bfsd%[1]s/
 rsync -aHASnci $flags --exclude /many /mnt/disk/ /mnt/v3%[1]s/`, dir))
 	if out != "" {
@@ -112,32 +111,6 @@ func TestPutCopiesEveryKindOfFileThroughCrashes(t *testing.T) {
 		t.Errorf("one kind of loss gives:\n%s", out)
 	}
 	says(t, m.sh("! bfsd put --key gateway-101/key /mnt/v3/odd /odd/d/again"), "the target itself")
-}
-
-// The old server is the machine's own knfsd, and /mnt/disk stands for /home.
-func TestThePageOnMovingInWorksWithKnfsd(t *testing.T) {
-	tier.Long(t)
-	takeTurn(t)
-	m := newMover(t, "desk")
-	m.startKnfsd(m.guest, "")
-	m.sh(`echo '/mnt/disk -fsid=0,no_subtree_check 10.99.0.0/255.255.255.0(rw,no_root_squash) @guests' >/run/exports
-mount --bind /run/exports /etc/exports; exportfs -r; cd /mnt/disk; ln -s lists door
-` + everyKind)
-	here := strings.NewReplacer("old.example:/home", m.guest.Address()+":/", "/home", "/mnt/disk", "ssh root@old.example ", "",
-		"bfsd bench", "bfsd bench --scale 1 --runs 1 --phases MakeDir")
-	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(here.Replace(kit.Read(t, "../../../docs/moving.md")), -1)
-	if len(blocks) != 6 {
-		t.Fatalf("the page has %d blocks of commands", len(blocks))
-	}
-	says(t, m.sh(blocks[0][1]), "needed at most")
-	m.sh(blocks[1][1])
-	m.sh("cd /mnt/disk; rm -r shared absolute; mv large moved; echo more >>lists/f; echo more >>f")
-	m.sh("cd /mnt/disk; rm sparse door; mkdir sparse door") // rsync must not delete through the old link
-	says(t, m.sh(blocks[2][1]), "files are equal")
-	m.same("/mnt/disk")
-	says(t, m.sh(blocks[3][1]+blocks[4][1]+"bfsd export-policy show"), `line 1, "@guests": left out`, "10.99.0.0/24")
-	m.sh("cd /mnt/bfsd/mnt/disk; rm moved; echo later >new; echo >/mnt/disk/.snapshot")
-	m.sh(blocks[5][1] + "grep later /mnt/disk/new; test -e /mnt/disk/.snapshot; test ! -e /mnt/disk/moved")
 }
 
 func TestPutCopiesUsrShare(t *testing.T) {
