@@ -44,6 +44,9 @@ func (c putCmd) Run(p *process) error {
 	if err != nil {
 		return exit.With(exit.Usage, fmt.Errorf("--exclude: %w", err))
 	}
+	if err := put.RefuseWholePaths(c.Exclude, c.Source, c.Path); err != nil {
+		return exit.With(exit.Usage, fmt.Errorf("--exclude: %w", err))
+	}
 	conn, err := connect.Dial(connect.Options{Config: c.Config, Key: c.Key, ReadKey: keyFlags{PassphraseFile: c.PassphraseFile}.read, Log: p.log})
 	if err != nil {
 		return err

@@ -67,14 +67,24 @@ func (r *run) prune(d *dir) error {
 			d.markStale()
 			r.noteExtra(at)
 		default:
-			r.spawn(&removals, r.removals, isDir, func() {
-				err := r.remove(at, old)
-				if err != nil && !errors.Is(err, errStays) {
-					r.finish(at, err)
-				}
-			})
+			r.spawn(&removals, r.removals, isDir, func() { r.removeExtra(at, old) })
 		}
 	})
+}
+
+// removeExtra removes a name that the source lacks. As in rsync, a directory that stays for its
+// excluded files is named, but fails no run.
+func (r *run) removeExtra(at place, old *fsop.Attr) {
+	err := r.remove(at, old)
+	switch {
+	case err == nil:
+	case !errors.Is(err, errStays):
+		r.finish(at, err)
+	case at.dir.source != nil: // the topmost stands for those below it
+		r.telling.Lock()
+		defer r.telling.Unlock()
+		r.Tell(fmt.Sprintf("%q: only in the cluster, and stays for files that are excluded or cannot be deleted", at.below(r.Target)))
+	}
 }
 
 // isGone reports whether the source certainly has nothing to copy to a place.

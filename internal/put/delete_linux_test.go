@@ -153,9 +153,40 @@ func TestExcludeAndDeleteLeaveTheSameNamesAsRsync(t *testing.T) {
 }
 
 func TestMalformedPatternsAreRefused(t *testing.T) {
-	for _, pattern := range []string{"", "/", "./a", "[a", "[!]", "[z-a]"} {
+	for _, pattern := range []string{"", "/", "./a", "/./a", "../a", "a/.", "a//b", "//a", "[a", "[!]", "[z-a]"} {
 		if _, err := ParsePatterns([]string{pattern}); err == nil {
 			t.Errorf("%q is accepted", pattern)
+		}
+	}
+}
+
+func TestAPathFromAMessageIsRefusedAsAPatternAndTheAdviceProtectsIt(t *testing.T) {
+	m := newMove(t, fsstate.Config{}, "touch f new")
+	m.must(Copy)
+	m.sh("rm new")
+	for _, pattern := range []string{"/to/new", m.from + "/new"} {
+		err := RefuseWholePaths([]string{pattern}, m.from+"/", "/to")
+		if err == nil || !strings.Contains(err.Error(), `write "/new"`) {
+			t.Errorf("%s: %v", pattern, err)
+		}
+	}
+	m.deletes, m.exclude = true, []string{"/new", "/to/", "/tools/a", "to/a"}
+	kit.Must(t, RefuseWholePaths(m.exclude, m.from, "/to"))
+	m.must(Copy)
+	m.has("f new")
+	m.sh("mkdir to")
+	kit.Must(t, RefuseWholePaths([]string{"/to/new"}, m.from, "/to"))
+}
+
+func TestADirectoryThatStaysForItsExcludedFilesIsNamed(t *testing.T) {
+	m := newMove(t, fsstate.Config{}, "mkdir -p gone/d; touch f gone/d/x.o")
+	m.must(Copy)
+	m.sh("rm -r gone")
+	m.deletes, m.exclude = true, []string{"*.o"}
+	for _, mode := range []Mode{DryRun, Copy, Check} {
+		told, err := m.try(mode)
+		if err != nil || !strings.Contains(told, `"/to/gone": only in the cluster`) {
+			t.Errorf("mode %d: %v\n%s", mode, err, told)
 		}
 	}
 }

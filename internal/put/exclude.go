@@ -2,9 +2,13 @@ package put
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+
+	"bfsd/internal/fsop"
 )
 
 // Patterns select names as the option --exclude of rsync(1) does. Each is matched against a path
@@ -19,12 +23,36 @@ func ParsePatterns(texts []string) (Patterns, error) {
 	var all Patterns
 	for _, text := range texts {
 		re, err := regexp.Compile(translate(bytewise(text)))
-		if err != nil || strings.Trim(text, "/") == "" || strings.HasPrefix(text, "./") {
+		if err != nil || hasImpossibleName(text) {
 			return nil, fmt.Errorf("%q is not a pattern such as *.o, cache/ or /alice/tmp", text)
 		}
 		all = append(all, re)
 	}
 	return all, nil
+}
+
+func hasImpossibleName(pattern string) bool {
+	inner := strings.TrimSuffix(strings.TrimPrefix(pattern, "/"), "/")
+	names := strings.Split(inner, "/")
+	return slices.Contains(names, "") || slices.ContainsFunc(names, fsop.IsDot)
+}
+
+// RefuseWholePaths fails for a pattern that begins with the source or the target, as the paths in
+// a run's messages do. It would protect nothing, unless the source has that path inside it again.
+func RefuseWholePaths(patterns []string, source, target string) error {
+	for _, top := range []string{filepath.Clean(source), filepath.Clean(target)} {
+		_, err := os.Lstat(filepath.Join(source, top))
+		if err == nil || !filepath.IsAbs(top) {
+			continue
+		}
+		for _, pattern := range patterns {
+			rest, isBelow := strings.CutPrefix(pattern, top+"/")
+			if isBelow && rest != "" {
+				return fmt.Errorf("%q would match nothing, because a pattern's first / stands for %q; write %q", pattern, top, "/"+rest)
+			}
+		}
+	}
+	return nil
 }
 
 func translate(pattern string) string {
