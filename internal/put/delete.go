@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path/filepath"
+	"strings"
 	"sync"
 
 	"bfsd/internal/fsop"
@@ -13,6 +15,7 @@ var (
 	errEmptySource = errors.New("it is empty, or all of it is excluded, so --delete is refused; is it mounted?")
 	errIsSource    = errors.New("not deleted, because it is the source itself")
 	errExported    = errors.New("not deleted, because it is exported; take it out of the export policy, or use --exclude")
+	errEmptyExport = errors.New("this export is not emptied, because its source may be unmounted; mount that, or remove the copy's files by hand")
 	errStays       = errors.New("the cluster has a directory under this name, with files that are excluded or cannot be deleted")
 )
 
@@ -43,7 +46,11 @@ func (r *run) readWhole(s *source, visit func(string, fsop.Attr)) error {
 // go below the directory.
 func (r *run) findExtras(d *dir) error {
 	if r.Delete {
-		if err := r.readWhole(d.source, func(string, fsop.Attr) {}); err != nil {
+		empty := true
+		if err := r.readWhole(d.source, func(string, fsop.Attr) { empty = false }); err != nil {
+			return err
+		}
+		if err := r.refuseMistakes(d, empty); err != nil {
 			return err
 		}
 	}
@@ -51,6 +58,32 @@ func (r *run) findExtras(d *dir) error {
 		return r.prune(d)
 	}
 	return nil
+}
+
+// refuseMistakes fails if prune would empty an export, or would delete the source's own copy: rsync
+// copies /home to / as /home.
+func (r *run) refuseMistakes(d *dir, emptySource bool) error {
+	exported, err := r.exported()
+	if err != nil {
+		return err
+	}
+	emptiesExport := emptySource && exported[d.target.Ino]
+	ambiguous := d.depth == 1 && !strings.HasSuffix(r.Source, "/")
+	if !emptiesExport && !ambiguous {
+		return nil
+	}
+	var mistake error
+	err = r.eachCopy(d, func(name string, old *fsop.Attr) {
+		at, isDir := place{d, name}, old.Type == fsop.TypeDirectory
+		switch {
+		case r.Exclude.match(at, isDir):
+		case emptiesExport:
+			mistake = errEmptyExport
+		case isDir && name == filepath.Base(r.Source) && r.isGone(at):
+			mistake = fmt.Errorf("--delete would remove %q; name that as the target, or end the source with / if you mean it", at.below(r.Target))
+		}
+	})
+	return errors.Join(mistake, err)
 }
 
 // prune handles the entries that only the copy of a directory has: all, if it has no source.

@@ -127,11 +127,26 @@ func TestDeleteLeavesAnExportWhole(t *testing.T) {
 	m := newMove(t, fsstate.Config{Exports: []fsop.Export{{Path: "/"}, {Path: "/to/d"}}}, "mkdir d; touch f d/f")
 	m.deletes = true
 	m.must(Copy)
+	m.sh("rm d/f")
+	m.fails(Copy, "may be unmounted")
+	m.fails(Check, "may be unmounted")
 	m.sh("rm -r d")
 	m.fails(Copy, "it is exported")
 	m.exclude = []string{"/d"}
 	m.must(Copy, Check)
 	m.has("d d/f f")
+}
+
+func TestDeleteRefusesTheParentOfTheCopyAsItsTarget(t *testing.T) {
+	m := newMove(t, fsstate.Config{}, "mkdir home; touch home/f other")
+	m.deletes = true
+	m.must(Copy)
+	m.from += "/home"
+	m.fails(Copy, `would remove "/to/home"`)
+	m.has("home home/f other")
+	m.from += "/"
+	m.must(Copy)
+	m.has("f")
 }
 
 func TestExcludeAndDeleteLeaveTheSameNamesAsRsync(t *testing.T) {
