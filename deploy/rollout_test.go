@@ -28,7 +28,7 @@ func TestDeployDoesNoHarm(t *testing.T) {
 	tier.Long(t)
 	hosts := []string{"a.example", "b.example", "c.example", "d.example"}
 	f := &fleet{lab: newLab(t, hosts...), replicas: hosts}
-	f.follow(f.home(), "mkdir bin && cp "+testbin.Bfsd(t)+" bin/bfsd\nbin/bfsd init --dir c --max-bytes 1GiB --gateways desk --hosts "+strings.Join(hosts, ","))
+	f.follow(f.home(), "mkdir bin && cp "+testbin.Bfsd(t)+" bin/bfsd\n./bin/bfsd init --dir c --max-bytes 1GiB --gateways desk --hosts "+strings.Join(hosts, ","))
 	keys := f.succeeds("cat replica-?/key")
 
 	f.refuses("bfsd deploy replica-0=b.example replica-1=a.example", "a.example is no address", "b.example is no address")

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"bfsd/internal/doctor"
@@ -71,11 +72,11 @@ func (c deployCmd) confirm(p *process, effect string) error {
 
 // deployCommand is the command that other commands print as the next step.
 func deployCommand(file string, args ...string) string {
-	command := terminal.OwnName() + " deploy --config " + terminal.Quote(file)
+	words := []string{terminal.OwnName(), "deploy", "--config", terminal.Quote(file)}
 	for _, arg := range args {
-		command += " " + terminal.Quote(arg)
+		words = append(words, terminal.Quote(arg))
 	}
-	return command
+	return strings.Join(words, " ")
 }
 
 // offerDeploy prints a deployCommand, unless the cluster is confined to this machine.

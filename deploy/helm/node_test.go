@@ -48,7 +48,7 @@ func TestTheChartRunsOnARealKubelet(t *testing.T) {
 	if strings.Contains(said, "evicting pod bfsd/") {
 		t.Errorf("the drain has evicted the gateway:\n%s", said)
 	}
-	if got := n.run("kubectl get pv/bfsd pvc/bfsd -o jsonpath='{..status.phase}{..deletionTimestamp}'"); got != "Bound Bound" {
+	if got := n.run("kubectl get pv/bfsd pvc/bfsd -o jsonpath='{..status.phase}{..deletionTimestamp}'"); got != "Bound Bound" { //nolint:dupword // the volume and the claim
 		t.Errorf("without a pod, volume and claim are %q", got)
 	}
 

@@ -43,13 +43,13 @@ func ssh(ctx context.Context, login string, stdin io.Reader, command ...string) 
 	if !validLogin.MatchString(login) {
 		return "", fmt.Errorf("%q is no host: want HOST or USER@HOST, and put a port into ~/.ssh/config", login)
 	}
-	line := "sh -c '" + asRoot + "' sh"
+	line := []string{"sh", "-c", terminal.Quote(asRoot), "sh"}
 	for _, word := range command {
-		line += " " + terminal.Quote(word)
+		line = append(line, terminal.Quote(word))
 	}
 	var stdout, stderr bounded
 	cmd := exec.CommandContext(ctx, "ssh", sshOptions...)
-	cmd.Args = append(cmd.Args, "--", login, line)
+	cmd.Args = append(cmd.Args, "--", login, strings.Join(line, " "))
 	cmd.Stdin = stdin
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	cmd.WaitDelay = time.Second // a shared connection (ControlPersist) may keep the pipes

@@ -12,7 +12,7 @@ import (
 
 // oldServer exports /mnt/disk, which stands for /home, and the file system carol inside it. Its
 // clients desk, laptop and stranger are three more addresses of the same machine.
-const oldServer = `cd /mnt/disk; chmod 755 .; mkdir carol build; mount -t tmpfs -o mode=755 carol carol
+const oldServer = `cd /mnt/disk; chmod 755 .; mkdir carol build; mount -t tmpfs -o mode=755 nested carol
 for d in . carol; do mkdir -m 700 $d/private; echo secret >$d/private/key; chown -R 1001 $d/private; done
 echo a >rc; ln -s rc .bashrc; ln -s lists door; echo monday >thesis
 for i in 1 2 3; do ip address add 10.98.0.$i/32 dev lo; done

@@ -23,13 +23,13 @@ func Seed(t testing.TB, usual uint64) uint64 {
 
 // repeatingVariables returns the variables that select tests and their sizes.
 func repeatingVariables() string {
-	variables := "BFSD_TIER=" + os.Getenv("BFSD_TIER")
+	variables := []string{"BFSD_TIER=" + os.Getenv("BFSD_TIER")}
 	for _, name := range []string{withSlow, "BFSD_BRIEF", "BFSD_SIZE"} {
 		if value := os.Getenv(name); value != "" {
-			variables += " " + name + "=" + value
+			variables = append(variables, name+"="+value)
 		}
 	}
-	return variables
+	return strings.Join(variables, " ")
 }
 
 // repeatingFlags returns the flags with which go test builds and selects t again.
