@@ -162,6 +162,6 @@ mount -t nfs -o vers=3,nolock,actimeo=3600 %[1]s:/run/export /mnt/old3`, m.guest
 	says(m.T, m.sh(put+" /mnt/disk/small /small --check --delete"), "5 of 5 files are equal")
 
 	m.sh("mkdir -p /mnt/bfsd/outer/source; echo >/mnt/bfsd/outer/source/f")
-	says(m.T, m.sh("! "+put+" --delete /mnt/bfsd/outer/source /outer"), "the source itself")
+	says(m.T, m.sh("! "+put+" --delete /mnt/bfsd/outer/source/ /outer"), "the source itself")
 	m.sh("cat /mnt/v3/outer/source/f")
 }
