@@ -22,7 +22,7 @@ type fleet struct {
 	edits    int
 }
 
-// Whatever goes wrong, a working cluster keeps its quorum, its files and its keys. The cases share
+// A working cluster keeps its quorum, its files and its keys through each fault. The cases share
 // one cluster, and each leaves it as its directory describes it.
 func TestDeployDoesNoHarm(t *testing.T) {
 	tier.Long(t)

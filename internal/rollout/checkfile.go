@@ -66,7 +66,7 @@ func (d *deployment) changedElsewhere(m *member) bool {
 		return true
 	}
 	ours, theirs := d.file, m.host.file
-	sameSettings := sharedSettings(ours) == sharedSettings(theirs) && ours.Tunables == theirs.Tunables &&
+	sameSettings := ours.Durability == theirs.Durability && ours.Tunables == theirs.Tunables &&
 		ours.Optimisations == theirs.Optimisations && ours.Recovery == theirs.Recovery
 	if m.votes() && m.host.has("stamp") && !sameSettings {
 		return true
