@@ -78,6 +78,7 @@ func TestBadCommandLinesAreRefusedWithAdvice(t *testing.T) {
 	}{
 		{"unknown command", []string{"serve"}, exit.Usage, "bfsd --help"},
 		{"no flags", []string{"replica"}, exit.Usage, "--id"},
+		{"nothing to set aside", []string{"set-aside"}, exit.Usage, "--mirror"},
 		{"three replicas", []string{"up", "--dir", dir + "/a", "--nfs", "127.0.0.1:0", "--replicas", "3"}, exit.Usage, "3f+1"},
 		{"no port", []string{"up", "--dir", dir + "/b", "--nfs", "127.0.0.1"}, exit.Usage, "HOST:PORT"},
 		{"port taken by up", []string{"up", "--dir", dir + "/c", "--nfs", busy}, exit.PortBusy, "This one is free: --nfs 127.0.0.1:"},

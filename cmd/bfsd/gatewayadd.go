@@ -29,11 +29,11 @@ type gatewayAddCmd struct {
 	Name     string `arg:"" nonempty:"" help:"Its name, such as that of its machine."`
 	Backup   bool   `xor:"role" help:"Make a client for backups (bfsd export) instead of a gateway."`
 	Operator bool   `xor:"role" help:"Make an operator instead of a gateway."`
-	Seal     string `type:"path" placeholder:"FILE" help:"Seal the new key file with the passphrase in this file's first line (default: as the old keys are, with that of --passphrase-file)."`
+	Seal     string `type:"path" placeholder:"FILE" help:"Encrypt the new key file with the passphrase in this file's first line (default: as the old keys are, with that of --passphrase-file)."`
 }
 
 func (gatewayAddCmd) Help() string {
-	return `Makes a key and registers it with the replicas, by an ordered operation signed with an operator's key. No restart is needed, nor a new cluster.toml on the replicas. The gateway may use the exports that are open to all other gateways; bfsd export-policy changes that. Then copy the two files that the command prints to the new machine, and start bfsd gateway there.`
+	return `Makes a key, and registers it with the replicas. The command needs an operator's key. No restart is needed, nor a new cluster.toml on the replicas. The gateway may use the exports that are open to all other gateways; bfsd export-policy changes that. Then install the gateway with bfsd deploy NAME=HOST. Or copy the two files that the command names to the new machine, and start bfsd gateway there.`
 }
 
 func (c gatewayAddCmd) Run(p *process) error {

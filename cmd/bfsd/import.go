@@ -30,7 +30,7 @@ type importCmd struct {
 	NFSClients     []string      `name:"nfs-clients" placeholder:"NETWORK" help:"Let only NFS clients on these networks mount the replicas directly, as far as the backup's export policy admits them."`
 	Durability     string        `default:"disk" enum:"memory,os,disk" help:"As for bfsd init (${default})."`
 	RecoveryPeriod time.Duration `placeholder:"TIME" help:"As for bfsd init."`
-	PassphraseFile string        `type:"path" placeholder:"FILE" help:"Seal the key files with the passphrase in this file's first line."`
+	PassphraseFile string        `type:"path" placeholder:"FILE" help:"Encrypt the key files with the passphrase in this file's first line."`
 	Seal           string        `type:"path" placeholder:"FILE" help:"As for bfsd init."`
 	MaxBytes       parse.Bytes   `placeholder:"BYTES" help:"The new file system's size (default: as in the backup)."`
 	MaxFiles       uint64        `placeholder:"N" help:"The most files, directories and links it holds (default: as in the backup)."`

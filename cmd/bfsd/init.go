@@ -34,8 +34,8 @@ type clusterFlags struct {
 	NFSClients     []string      `name:"nfs-clients" placeholder:"NETWORK" help:"Let NFS clients on these networks mount the replicas directly, such as 10.0.0.0/8 (default: none, unless the replicas are on loopback; bfsd export-policy changes it)."`
 	Durability     string        `default:"disk" enum:"memory,os,disk" help:"What an acknowledged write survives: memory, os (kill -9 of all), disk (a power cut of all; the default)."`
 	RecoveryPeriod time.Duration `placeholder:"TIME" help:"Restart every replica once per period, in turn: see recovery in cluster.toml (default: never)."`
-	PassphraseFile string        `type:"path" placeholder:"FILE" help:"Seal all key files with the passphrase in this file's first line; replicas and gateways need it to start."`
-	Seal           string        `type:"path" placeholder:"FILE" help:"Seal only the keys of operators and backups, with the passphrase in this file's first line: replicas and gateways then start without one."`
+	PassphraseFile string        `type:"path" placeholder:"FILE" help:"Encrypt all key files with the passphrase in this file's first line; replicas and gateways need it to start."`
+	Seal           string        `type:"path" placeholder:"FILE" help:"Encrypt only the keys of operators and backups, with the passphrase in this file's first line: replicas and gateways then start without one."`
 }
 
 func (initCmd) Help() string {
@@ -89,6 +89,9 @@ func (c clusterFlags) printMembers(p *process, cluster *config.Cluster) {
 	if onlyHere(cluster) && c.PassphraseFile == "" {
 		fmt.Fprintf(p.stdout, "  %s up --dir %s runs the whole cluster on this machine. Or start each member:\n", terminal.OwnName(), terminal.Quote(c.Dir))
 	}
+	if !onlyHere(cluster) {
+		fmt.Fprintln(p.stdout, "  To start members by hand instead of as services, copy cluster.toml and each one's directory to the same paths on its machine:")
+	}
 	for _, r := range cluster.Replicas {
 		home := clusterdir.Replica(c.Dir, r.ID)
 		fmt.Fprintf(p.stdout, "  on %-20s bfsd replica --config %s --id %d%s   with the directory %s\n", r.Peer, file, r.ID, openingFlag(filepath.Join(home, "key")), terminal.Quote(home))
@@ -112,7 +115,7 @@ func (c clusterFlags) printMembers(p *process, cluster *config.Cluster) {
 }
 
 type limitFlags struct {
-	MaxBytes parse.Bytes `placeholder:"BYTES" help:"The file system's size, such as 100GiB. A replica needs 1.2 GiB of memory, and is fastest if all files fit into it (default: what a replica can hold on half of this machine's free disk space, which bfsd up divides among its replicas; at least, and without a disk, 4 GiB or what fits into memory)."`
+	MaxBytes parse.Bytes `placeholder:"BYTES" help:"The file system's size, such as 100GiB. Each replica needs at least 1.2 GiB of memory, and a disk somewhat larger than this size (default: what fits into half of this machine's free disk space, which bfsd up divides among its replicas, but at least 4 GiB if that fits into memory; with durability memory, never more than that)."`
 	MaxFiles uint64      `default:"${maxfiles}" placeholder:"N" help:"The most files, directories and links it holds (4,000,000)."`
 }
 

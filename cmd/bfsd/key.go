@@ -69,7 +69,7 @@ type keyMakeCmd struct {
 	Member         string `required:"" placeholder:"ID" nonempty:"" help:"The client that will use it: an id or name from a [[client]] entry of cluster.toml."`
 	Number         uint32 `required:"" placeholder:"N" help:"The new key's number: one more than bfsd key show prints for the member."`
 	Out            string `required:"" type:"path" placeholder:"FILE" help:"The new key file; it must not exist."`
-	PassphraseFile string `type:"path" placeholder:"FILE" help:"Seal it with the passphrase in this file's first line."`
+	PassphraseFile string `type:"path" placeholder:"FILE" help:"Encrypt it with the passphrase in this file's first line."`
 }
 
 func (c keyMakeCmd) Run(p *process) error {
@@ -104,7 +104,7 @@ type keyReplaceCmd struct {
 	Member string          `required:"" placeholder:"ID" nonempty:"" help:"The client: an id or name from a [[client]] entry of cluster.toml."`
 	Public *auth.PublicKey `placeholder:"KEY" help:"The public key that bfsd key make printed on the member's machine (default: make a key here)."`
 	Number uint32          `placeholder:"N" help:"With --public: the number given to bfsd key make."`
-	Seal   string          `type:"path" placeholder:"FILE" help:"Seal the new key file with the passphrase in this file's first line (default: as the old keys are, with that of --passphrase-file)."`
+	Seal   string          `type:"path" placeholder:"FILE" help:"Encrypt the new key file with the passphrase in this file's first line (default: as the old keys are, with that of --passphrase-file)."`
 }
 
 func (c keyReplaceCmd) Run(p *process) error {

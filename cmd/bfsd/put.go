@@ -21,7 +21,7 @@ type putCmd struct {
 	Path           string        `arg:"" nonempty:"" help:"The directory that gets its contents, from the file system's root, such as /home."`
 	Config         string        `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster, bfsd-cluster and /etc/bfsd)."`
 	Key            string        `placeholder:"FILE" help:"A gateway's key that no other process uses."`
-	PassphraseFile string        `type:"path" placeholder:"FILE" help:"Open a sealed key file with the passphrase in this file's first line."`
+	PassphraseFile string        `type:"path" placeholder:"FILE" help:"Open an encrypted key file with the passphrase in this file's first line."`
 	Delete         bool          `help:"Delete what only the cluster has below the path, and replace files of another type. Try it with --dry-run first."`
 	Exclude        []string      `sep:"none" placeholder:"PATTERN" help:"Neither copy, compare nor delete these names, as in rsync: *.o, cache/, /alice/tmp. Repeat it for several patterns."`
 	DryRun         bool          `xor:"mode" help:"Change nothing, and tell whether the files fit, and what --delete would delete."`

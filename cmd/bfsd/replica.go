@@ -35,7 +35,7 @@ type replicaCmd struct {
 
 type keyFlags struct {
 	Key            string `placeholder:"FILE" help:"The private key of the member that runs or signs this. A gateway needs it. The default is the file key in the data directory of a replica, or in the directory of an operator or backup beside cluster.toml."`
-	PassphraseFile string `type:"path" placeholder:"FILE" help:"Open a sealed key file with the passphrase in this file's first line."`
+	PassphraseFile string `type:"path" placeholder:"FILE" help:"Open an encrypted key file with the passphrase in this file's first line."`
 }
 
 func (k keyFlags) read(path string) (auth.Identity, error) {

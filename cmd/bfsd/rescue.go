@@ -26,7 +26,7 @@ type rescueBeginCmd struct {
 	Dir    string   `required:"" placeholder:"DIR" nonempty:"" help:"Write cluster.toml and the new key here."`
 	Hosts  []string `placeholder:"HOST" nonempty:"" help:"Fetch the copies from these replicas' machines through ssh, into DIR."`
 	User   string   `placeholder:"NAME" nonempty:"" help:"Log in there as this user (default: as ssh is configured)."`
-	Seal   string   `type:"path" placeholder:"FILE" help:"Seal the new key file with the passphrase in this file's first line."`
+	Seal   string   `type:"path" placeholder:"FILE" help:"Encrypt the new key file with the passphrase in this file's first line."`
 }
 
 func (rescueBeginCmd) Help() string {
@@ -87,17 +87,16 @@ func (c rescueFinishCmd) operate(p *process, o *operator.Operator) error {
 	}
 	fmt.Fprint(p.stdout, "\nA thief keeps what he has added or replaced, and any key that lay beside the operator's.\n"+
 		"  For a client that you do not know: bfsd gateway remove NAME\n"+
-		"  For a key that is lost, or that you have not replaced so often: bfsd key replace --member NAME\n"+
+		"  If a key is lost, or the table shows more replacements than you have made: bfsd key replace --member NAME\n"+
 		"Then give cluster.toml to all gateways, mirrors and backup jobs, and to any replica that was down.\n")
 	if r.LostAuthority == "" {
 		return nil
 	}
-	who := "If you use TLS"
 	if len(r.Machines) > 0 {
-		who = "WARNING: for " + terminal.Printable(strings.Join(r.Machines, ", "))
+		machines := terminal.Printable(strings.Join(r.Machines, ", "))
+		fmt.Fprintf(p.stdout, "\nWARNING: for %s, the TLS authority is missing. Mounts go on, but you can make no certificate that they trust.\n", machines)
 	}
-	fmt.Fprintf(p.stdout, "\n%s, the TLS authority is missing. Mounts go on, but you can make no certificate that they trust.\n"+
-		"Put your copy at %s. Without one, or after a theft, see docs/tls.md#revoke-a-machine.\n", who, r.LostAuthority)
+	fmt.Fprintf(p.stdout, "\nOnly with TLS: put your copy of the authority at %s. Without a copy, or after a theft, see docs/tls.md#revoke-a-machine.\n", r.LostAuthority)
 	return nil
 }
 

@@ -17,7 +17,7 @@ type resizeCmd struct {
 }
 
 func (resizeCmd) Help() string {
-	return `Enlarges the file system of a running cluster, or shrinks it, at most to the space in use. This is an ordered operation signed with an operator's key, and takes effect on all replicas at once. Replicas are fastest if all files fit into memory. With durability memory, they must.`
+	return `Enlarges the file system of a running cluster, or shrinks it, at most to the space in use. The command needs an operator's key, and takes effect on all replicas at once. With durability memory, all files must fit into each replica's memory.`
 }
 
 func (c resizeCmd) checkFlags() error {

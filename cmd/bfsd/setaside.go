@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 
 	"bfsd/internal/clusterdir"
+	"bfsd/internal/exit"
 	"bfsd/internal/mirror"
 	"bfsd/internal/terminal"
 	"bfsd/internal/voted"
@@ -18,8 +19,8 @@ import (
 )
 
 type setAsideCmd struct {
-	Dir    string `xor:"what" required:"" placeholder:"DIR" nonempty:"" help:"The data directory of a stopped replica."`
-	Mirror string `xor:"what,undo" required:"" placeholder:"DIR" nonempty:"" help:"The directory of a stopped mirror."`
+	Dir    string `xor:"what" placeholder:"DIR" nonempty:"" help:"The data directory of a stopped replica."`
+	Mirror string `xor:"what,undo" placeholder:"DIR" nonempty:"" help:"Instead of --dir: the directory of a stopped mirror."`
 	Keep   string `xor:"keep" placeholder:"FILE" nonempty:"" help:"Change nothing if the data belong to the cluster of this cluster.toml, so that a restore can be repeated."`
 	Undo   bool   `xor:"undo,keep" help:"Take the old store back, unless the replica has voted without it."`
 }
@@ -33,6 +34,9 @@ At its next start the replica fetches everything from the others. Unless you res
 }
 
 func (c setAsideCmd) Run(p *process) (err error) {
+	if c.Dir == "" && c.Mirror == "" {
+		return exit.With(exit.Usage, errors.New("name a stopped replica's data directory with --dir, or a stopped mirror with --mirror"))
+	}
 	if c.Undo {
 		return c.undo(p)
 	}

@@ -38,7 +38,7 @@ func (snapshotCmd) Help() string {
   bfsd snapshot list
   bfsd snapshot restore before-upgrade /home/alice
 
-A snapshot takes room only for what has changed or gone since. Upgrade all gateways to release 0.3 before the first one.`
+A snapshot takes space only for what has changed or gone since.`
 }
 
 type snapshotListCmd struct {
@@ -180,7 +180,7 @@ type snapshotDirectoryCmd struct {
 }
 
 func (snapshotDirectoryCmd) Help() string {
-	return `Programs such as git, cp and rsync find the hidden directory, and so cannot make a directory with its name. Choose another name if users' files have that one. Upgrade all gateways to release 0.4 first.`
+	return `Programs such as git, cp and rsync find the hidden directory, and so cannot make a directory with its name. Choose another name if users' files have that one.`
 }
 
 func (c snapshotDirectoryCmd) checkFlags() error {

@@ -28,7 +28,7 @@ type tlsCmd struct {
 // authorityFlags belong to the commands that use the authority's key.
 type authorityFlags struct {
 	operatorFlags
-	AuthorityPassphraseFile string `type:"path" placeholder:"FILE" help:"The passphrase of the authority's key, if the operator's key has another or none. From then on both are sealed alike."`
+	AuthorityPassphraseFile string `type:"path" placeholder:"FILE" help:"The passphrase of the authority's key, if the operator's key has another or none. From then on both have the same passphrase."`
 }
 
 func (c authorityFlags) adopt(o *operator.Operator) error {
