@@ -251,6 +251,11 @@ guide: deps bin/debian.tar ## Follow docs/guide.md word by word on Debian machin
 	@.ci/long-deps
 	$(HOURS) -run '^(TestFirstMount|TestGuide.*)$$' ./deploy
 
+.PHONY: screenshot
+screenshot: ## Draw docs/status-page.png: the status page of a real cluster whose primary was killed
+	@.ci/deps chromium
+	BFSD_TIER=long go test -count=1 -run StatusPageIsRight ./internal/test/browser -screenshot "$(CURDIR)/docs/status-page.png"
+
 .PHONY: platforms
 platforms: ## Run the Helm chart on a real kubelet, and an emulated arm64 replica among three others
 	@.ci/long-deps

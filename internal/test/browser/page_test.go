@@ -3,7 +3,6 @@ package browser
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -26,8 +25,6 @@ import (
 	"bfsd/internal/test/tier"
 	"bfsd/nfs/nfs3"
 )
-
-var screenshotFile = flag.String("screenshot", "", "save the status page for the manual in this `file`")
 
 // browser is a headless Chromium with a page, and collects its errors.
 type browser struct {
@@ -204,13 +201,4 @@ func work(t *testing.T, front string) {
 		}
 		c.Close()
 	})
-}
-
-// screenshot stops the page's updates and saves it for the manual, with usual names in place of dir.
-func (b *browser) screenshot(path, dir string) {
-	b.t.Helper()
-	evaluate[bool](b, fmt.Sprintf(`show = () => {}; document.querySelectorAll("#findings p").forEach(p => p.textContent = p.textContent.replace("--dir " + %q, "--dir /var/lib/bfsd").replaceAll(%[1]q, "/etc/bfsd")); true`, dir))
-	png, err := chromedp.Run(b.ctx, chromedp.CaptureScreenshot())
-	kit.Must(b.t, err)
-	kit.Write(b.t, path, string(png), 0o644)
 }
