@@ -1,6 +1,7 @@
 package world
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -55,7 +56,8 @@ func drawRush(seed uint64) rush {
 	return r
 }
 
-// laboured takes half to one and a half times its usual time for each request.
+// laboured takes half to one and a half times its usual time for each operation. The empty requests of
+// a barrier do no work, here as on a real replica.
 type laboured struct {
 	*fsservice.Service
 	usual time.Duration
@@ -63,7 +65,9 @@ type laboured struct {
 }
 
 func (s laboured) ExecutePaged(c wire.ClientID, op []byte, pages wire.Pages, choice []byte) []byte {
-	time.Sleep(s.usual/2 + time.Duration(s.rng.Int64N(int64(s.usual))))
+	if !bytes.Equal(op, wire.LastNumberQuestion()) {
+		time.Sleep(s.usual/2 + time.Duration(s.rng.Int64N(int64(s.usual))))
+	}
 	return s.Service.ExecutePaged(c, op, pages, choice)
 }
 
