@@ -20,9 +20,9 @@ import (
 
 type benchCmd struct {
 	Dirs     []string `arg:"" name:"dir" help:"Directories to compare. The last one is the baseline."`
-	Workload string   `enum:"andrew,postmark,sequential,cp" default:"andrew" placeholder:"NAME" help:"andrew (default): copy, read and compile a source tree. postmark: many small files. sequential: write and read a large file. cp: copy one."`
+	Workload string   `enum:"andrew,postmark,sequential,cp,everyday" default:"andrew" placeholder:"NAME" help:"andrew (default): copy, read and compile a source tree. postmark: many small files. sequential: write and read a large file. cp: copy one. everyday: tar, ls, cp, git, a large file, random pages, synced appends and locks."`
 	Runs     int      `default:"5" placeholder:"N" help:"Runs in each directory (${default})."`
-	Scale    int      `default:"10" placeholder:"N" help:"Size of a run (${default}), in units of 70 source files (andrew), 50 files and 100 transactions (postmark), or 16 MiB."`
+	Scale    int      `default:"10" placeholder:"N" help:"Size of a run (${default}), in units of 70 source files (andrew), 50 files and 100 transactions (postmark), 20 files and 10 MiB (everyday), or 16 MiB."`
 	Phases   []string `placeholder:"LIST" help:"Measure only these phases, such as Copy,ReadAll."`
 	Compiler string   `enum:"auto,tcc,gcc,cc,go" default:"auto" placeholder:"NAME" help:"Compiler of the phase Make: tcc, gcc, cc or go. Default: the first that is installed."`
 	JSON     bool     `name:"json" help:"Print the result and every run as JSON."`

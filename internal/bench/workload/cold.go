@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os/exec"
 	"path"
 	"slices"
 	"strings"
@@ -93,14 +92,11 @@ var coldCommands = map[Phase][]string{
 func (c cold) run(ctx context.Context, r *phaseRun, p Phase) (float64, error) {
 	r.tell(Mark{p, PhaseMiddle})
 	args := slices.Concat(coldCommands[p], []string{p})
-	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
-	var complaints bytes.Buffer
-	cmd.Dir, cmd.Env, cmd.Stderr = r.root, []string{"LC_ALL=C"}, &complaints
-	out, err := cmd.Output()
+	out, err := runProgram(ctx, r.root, nil, args[0], args[1:]...)
 	if err != nil {
-		return 0, fmt.Errorf("%s: %w: %s", args[0], err, &complaints)
+		return 0, err
 	}
-	return float64(len(c.tree.pool)), r.unmeasured(func() error { return c.checkOutput(p, string(out)) })
+	return float64(len(c.tree.pool)), r.unmeasured(func() error { return c.checkOutput(p, out) })
 }
 
 // checkOutput compares the names, sizes or matching lines that a program has found.

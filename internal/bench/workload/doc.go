@@ -4,6 +4,6 @@
 // A Spec determines every name and byte that a run writes, so Verify needs nothing from Run, and
 // may use another client or process.
 //
-// Start with workload.go, which lists the workloads (andrew.go, postmark.go, sequential.go), then
-// Run in phases.go.
+// Start with workload.go, which lists the workloads (andrew.go, postmark.go, sequential.go,
+// everyday.go), then Run in phases.go.
 package workload

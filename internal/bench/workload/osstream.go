@@ -70,3 +70,11 @@ func (fs *OSFS) Forget(path string) error {
 	}
 	return nil
 }
+
+// forgetTree is Forget for a path and everything below it.
+func (fs *OSFS) forgetTree(path string) error {
+	if err := fs.sys.forgetTree(path); err != nil {
+		return fmt.Errorf("drop the cached pages below %s: %w", path, err)
+	}
+	return nil
+}

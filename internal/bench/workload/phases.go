@@ -73,6 +73,8 @@ type Point string
 
 // The points of a phase.
 const (
+	// PhaseStart precedes a measured phase. The run waits for its observer there.
+	PhaseStart  Point = "start"
 	PhaseMiddle Point = "middle"
 	PhaseDone   Point = "done"
 	// PhaseStep is a point at which the run waits for its observer, without counting that time.
@@ -82,10 +84,10 @@ const (
 )
 
 // Waits reports whether a run waits for its observer at this point.
-func (p Point) Waits() bool { return p == PhaseStep || p == Ready }
+func (p Point) Waits() bool { return p == PhaseStart || p == PhaseStep || p == Ready }
 
 // Run runs the workload's phases below root, an empty directory. It calls tell in the middle of
-// every phase, and at the end of measured ones.
+// every phase, and at the start and the end of measured ones.
 func Run(ctx context.Context, fs FileSystem, root string, w Spec, tell func(Mark)) (*Measurement, error) {
 	if err := warm(ctx, fs, root, w, tell); err != nil {
 		return nil, fmt.Errorf("run the workload before the measurement: %w", err)
@@ -106,8 +108,16 @@ func Run(ctx context.Context, fs FileSystem, root string, w Spec, tell func(Mark
 		if !w.Needs(p) {
 			continue
 		}
+		if preparer, prepares := s.(phasePreparer); prepares {
+			if err := preparer.preparePhase(r, p); err != nil {
+				return nil, fmt.Errorf("prepare the phase %s: %w", p, err)
+			}
+		}
 		r.step(p)
 		r.measuring, r.paused = slices.Contains(w.Phases, p), 0
+		if r.measuring {
+			tell(Mark{p, PhaseStart})
+		}
 		before, counted := fs.RPCs()
 		start := time.Now()
 		things, err := s.run(ctx, r, p)

@@ -74,16 +74,6 @@ func (s *sequential) verify(ctx context.Context, fs FileSystem, root string) (v 
 }
 
 func (s *sequential) verifyFile(ctx context.Context, fs FileSystem, name string) (v Verification, err error) {
-	info, err := fs.Stat(name)
-	_, want := s.size()
-	if err == nil && info.Size != want {
-		err = fmt.Errorf("it has %d bytes, %d were written", info.Size, want)
-	}
-	if err == nil {
-		err = fs.ReadStream(ctx, name, s.blocks(), s.content.equal, func(int, float64) {})
-	}
-	if err != nil {
-		return v, fmt.Errorf("verify %s: %w", name, err)
-	}
-	return Verification{Files: 1, Bytes: want}, nil
+	err = v.stream(ctx, fs, name, s.blocks(), s.content.equal)
+	return v, err
 }

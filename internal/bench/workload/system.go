@@ -3,6 +3,7 @@ package workload
 import (
 	"errors"
 	"os"
+	"path/filepath"
 
 	"golang.org/x/sys/unix"
 )
@@ -19,6 +20,7 @@ type system interface {
 	write(fd int, p []byte) (int, error)
 	entries(fd int, p []byte) (int, error)
 	forget(path string) error
+	forgetTree(path string) error
 }
 
 // ordinaryCalls works on every system.
@@ -74,6 +76,15 @@ func (ordinaryCalls) forget(path string) error {
 		}
 	}
 	return dropPages(f, info)
+}
+
+func (c ordinaryCalls) forgetTree(path string) error {
+	return filepath.WalkDir(path, func(path string, _ os.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		return c.forget(path)
+	})
 }
 
 // restart repeats a system call interrupted by a signal, such as the runtime's own for preemption.

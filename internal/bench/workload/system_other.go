@@ -24,3 +24,7 @@ func dropPages(f *os.File, info os.FileInfo) error {
 	}
 	return errors.Join(unix.Msync(pages, unix.MS_INVALIDATE), unix.Munmap(pages))
 }
+
+// bypassCache leaves the file as it is: these systems share no call for direct reads, so their
+// clients may read ahead.
+func bypassCache(*os.File) {}

@@ -109,6 +109,24 @@ func (v *Verification) file(fs FileSystem, name string, compare func(data []byte
 	return nil
 }
 
+// stream is like file, for a large one of so many blocks.
+func (v *Verification) stream(ctx context.Context, fs FileSystem, name string, blocks int, right func(i int, block []byte) bool) error {
+	info, err := fs.Stat(name)
+	if err != nil {
+		return fmt.Errorf("verify %s: %w", name, err)
+	}
+	want := int64(blocks) * BlockBytes
+	if info.Size != want {
+		return fmt.Errorf("verify %s: it has %d bytes, %d were written", name, info.Size, want)
+	}
+	if err := fs.ReadStream(ctx, name, blocks, right, func(int, float64) {}); err != nil {
+		return fmt.Errorf("verify %s: %w", name, err)
+	}
+	v.Files++
+	v.Bytes += want
+	return nil
+}
+
 func digest(data []byte) string {
 	return fmt.Sprintf("%x", sha256.Sum256(data))
 }

@@ -11,7 +11,7 @@ import (
 // Phase names a part of a workload that is timed by itself. No two workloads share a name.
 type Phase = string
 
-// The phases of Andrew, Postmark, Sequential, LargeCopy and Cold.
+// The phases of Andrew, Postmark, Sequential, LargeCopy, Cold and Everyday.
 const (
 	PhaseMakeDir Phase = "MakeDir"
 	PhaseCopy    Phase = "Copy"
@@ -32,6 +32,20 @@ const (
 	PhaseLs   Phase = "Ls"
 	PhaseGrep Phase = "Grep"
 	PhaseRm   Phase = "Rm"
+
+	PhaseUntar        Phase = "Untar"
+	PhaseListTree     Phase = "ListTree"
+	PhaseReadTree     Phase = "ReadTree"
+	PhaseCopyTree     Phase = "CopyTree"
+	PhaseGitCommit    Phase = "GitCommit"
+	PhaseRemoveTree   Phase = "RemoveTree"
+	PhaseWriteLarge   Phase = "WriteLarge"
+	PhaseReadLarge    Phase = "ReadLarge"
+	PhaseCopyLarge    Phase = "CopyLarge"
+	PhaseRandomReads  Phase = "RandomReads"
+	PhaseRandomWrites Phase = "RandomWrites"
+	PhaseAppends      Phase = "Appends"
+	PhaseLocks        Phase = "Locks"
 )
 
 // Names of the workloads.
@@ -41,6 +55,7 @@ const (
 	Sequential = "sequential"
 	LargeCopy  = "cp"
 	Cold       = "cold"
+	Everyday   = "everyday"
 )
 
 // phaseKind describes a phase.
@@ -84,13 +99,28 @@ var Kinds = []Kind{
 		{name: PhaseGrep, unit: "files/s"},
 		{name: PhaseRm, unit: "files/s"},
 	}, PhaseGrep},
+	{Everyday, []phaseKind{
+		{name: PhaseUntar, unit: "files/s"},
+		{name: PhaseListTree, after: []Phase{PhaseUntar}, unit: "files/s"},
+		{name: PhaseReadTree, after: []Phase{PhaseUntar}, unit: "files/s"},
+		{name: PhaseCopyTree, after: []Phase{PhaseUntar}, unit: "files/s"},
+		{name: PhaseGitCommit, after: []Phase{PhaseUntar}, unit: "files/s"},
+		{name: PhaseRemoveTree, after: []Phase{PhaseUntar}, unit: "files/s"},
+		{name: PhaseWriteLarge, unit: "MiB/s"},
+		{name: PhaseReadLarge, after: []Phase{PhaseWriteLarge}, unit: "MiB/s"},
+		{name: PhaseCopyLarge, after: []Phase{PhaseWriteLarge}, unit: "MiB/s"},
+		{name: PhaseRandomReads, after: []Phase{PhaseWriteLarge}, unit: "pages/s"},
+		{name: PhaseRandomWrites, after: []Phase{PhaseWriteLarge}, unit: "pages/s"},
+		{name: PhaseAppends, unit: "appends/s"},
+		{name: PhaseLocks, unit: "locks/s"},
+	}, PhaseWriteLarge},
 }
 
 // KindOf finds a workload by its name.
 func KindOf(name string) (Kind, error) {
 	i := slices.IndexFunc(Kinds, func(k Kind) bool { return k.name == name })
 	if i < 0 {
-		return Kind{}, fmt.Errorf("no workload is called %q; there are %s, %s, %s, %s and %s", name, Andrew, Postmark, Sequential, LargeCopy, Cold)
+		return Kind{}, fmt.Errorf("no workload is called %q; there are %s, %s, %s, %s, %s and %s", name, Andrew, Postmark, Sequential, LargeCopy, Cold, Everyday)
 	}
 	return Kinds[i], nil
 }
@@ -171,6 +201,11 @@ type preparer interface {
 	prepare(ctx context.Context, fs FileSystem, root string) error
 }
 
+// phasePreparer is a script with work before each phase that no observer should count.
+type phasePreparer interface {
+	preparePhase(r *phaseRun, p Phase) error
+}
+
 // WithCompiler completes w, whose Seed and Phases must be set. If Make is measured, it finds the
 // named compiler ("auto": any) and builds the tree once, for the expected outputs.
 func (w Spec) WithCompiler(ctx context.Context, name string) (Spec, error) {
@@ -214,6 +249,8 @@ func (w Spec) script() script {
 		return largeCopy{newSequential(w)}
 	case Cold:
 		return newCold(w)
+	case Everyday:
+		return newEveryday(w)
 	default:
 		return newAndrew(w)
 	}

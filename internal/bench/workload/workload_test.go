@@ -107,21 +107,21 @@ func appendByte(name string) error {
 	return err
 }
 
-// Every workload counts the units of its rates, reports the middle and the end of each phase, and
-// records its longest pause.
+// Every workload counts the units of its rates, reports the start, the middle and the end of each
+// phase, and records its longest pause.
 func TestWorkloadsMeasure(t *testing.T) {
 	tier.Slow(t)
 	for _, kind := range Kinds {
 		t.Run(kind.name, func(t *testing.T) {
 			w := smallWorkload(t, kind.name)
 			var marks []Mark
-			m, err := Run(t.Context(), NewOSFS(""), t.TempDir(), w, func(m Mark) { marks = append(marks, m) })
+			m, err := Run(t.Context(), NewSharedOSFS(""), t.TempDir(), w, func(m Mark) { marks = append(marks, m) })
 			if err != nil {
 				t.Fatal(err)
 			}
 			want := []Mark{{Point: Ready}}
 			for _, p := range kind.phases {
-				want = append(want, Mark{p.name, PhaseMiddle}, Mark{p.name, PhaseDone})
+				want = append(want, Mark{p.name, PhaseStart}, Mark{p.name, PhaseMiddle}, Mark{p.name, PhaseDone})
 				if rate := m.Rates[p.name]; (rate > 0) != (p.unit != "") {
 					t.Errorf("phase %s has rate %v, unit %q", p.name, rate, p.unit)
 				}
