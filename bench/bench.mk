@@ -57,6 +57,45 @@ figures: build bench-deps ## Measure, and write the tables and the chart of READ
 	bin/report --out $(OBS)/figures.html --chart docs/andrew.svg --manual README.md,docs/performance.md \
 		$(OBS)/figures/{andrew,postmark,sequential,least-work,probed,andrew-{network,neighbour,distant},machines,{postmark,sequential}-network,{andrew,sequential}-memory,faults}
 
+# The following two targets keep their programs beside $(BIN).
+BINDIR = $(dir $(BIN))
+MEASURE = $(BINDIR)andrew --durability disk --timeout 10m --scratch "$(SCRATCH)"
+
+PEER_PACKAGES := ceph-base ceph-common ceph-mon ceph-osd ceph-mds glusterfs-server nfs-ganesha-ceph nfs-ganesha-gluster
+PEER_RUNS ?= 3
+PEER_PAGES ?= README.md,docs/comparison.md
+PEERS = $(MEASURE) --bfsd $(BIN) --targets bfs@4.2,gluster@4.2,ceph@4.2 --runs $(PEER_RUNS) $(TRY) --out $(OBS)/peers
+
+.PHONY: bench-peers
+bench-peers: build bench-deps ## Install Gluster and Ceph, measure beside them, and write the tables of README.md and docs/comparison.md: 8 minutes, as root on an idle machine
+	@.ci/bench-deps $(PEER_PACKAGES)
+	go build -o $(BINDIR) ./bench/andrew ./bench/report
+	rm -rf $(OBS)/peers
+	$(PEERS)/andrew --scale 2
+	$(PEERS)/everyday --workload everyday --scale 10
+	$(BINDIR)report --out $(OBS)/peers.html --peers $(PEER_PAGES) $(OBS)/peers/{andrew,everyday}
+
+# OLD and NEW are commits or programs. OLD is the last release, and an empty NEW is this tree.
+OLD ?= 8f0212f
+NEW ?=
+PAIRS ?= 12
+MAX_LOSS ?= 10
+# Each is WORKLOAD:SCALE, or WORKLOAD:SCALE:PHASE,PHASE. Many short pairs show more than a few long ones.
+JOBS ?= andrew:2 everyday:3
+
+.PHONY: compare
+compare: $(if $(NEW),,build) ## Measure in pairs beside the last release (or OLD=COMMIT), and fail for a loss over 10 %: 6 minutes, as root on an idle machine
+	@.ci/deps
+	go build -o $(BINDIR) ./bench/andrew
+	@old=$$(bench/program "$(OLD)" $(BINDIR)commits) && new=$$(bench/program "$(or $(NEW),$(BIN))" $(BINDIR)commits) || exit; \
+	status=0; \
+	for job in $(JOBS); do \
+		IFS=: read -r workload scale phases <<<"$$job"; \
+		$(MEASURE) --targets bfs@4.2 --bfsd "$$new" --old "$$old" --runs $(PAIRS) --max-loss $(MAX_LOSS) \
+			--workload "$$workload" $${scale:+--scale "$$scale"} $${phases:+--phases "$$phases"} --out "$(OBS)/compare/$$job" || status=1; \
+	done; \
+	exit $$status
+
 .PHONY: bench-andrew
 bench-andrew: ## The Andrew benchmark through the kernel client: bfs, plain NFS servers in memory
 	go run ./bench/andrew --targets bfs,plain,go-nfs,ganesha-mem,knfsd --runs $(RUNS) --out $(OBS)/andrew

@@ -34,10 +34,11 @@ type benchmark struct {
 	kernels  []*kernelclient.Guest // the clients in that network, as many as a trial has needed
 	beside   *benchmark            // for the second of two twins that take turns: it has a network and a client of its own
 	out      io.Writer
+	versions map[string]string // of the peers, by target
 
-	disk      *disk.Model        // answers the servers' syncs; nil: they go straight to the real disk
-	syncs     map[string]float64 // per change, by target
-	uncounted error              // why syncs is empty
+	disk      *disk.Model           // answers the servers' syncs; nil: they go straight to the real disk
+	syncs     map[string]syncCounts // by target
+	uncounted error                 // why syncs is empty
 }
 
 // errRunsFailed makes the program fail although it has finished the measurements.
@@ -61,6 +62,10 @@ func runBenchmark(ctx context.Context, o options, out io.Writer, progressOut *os
 	}
 	for _, s := range b.skipped {
 		fmt.Fprintf(progressOut, "skipped %s: %s\n", s.Target, s.Reason)
+	}
+	b.versions, err = b.peerVersions(ctx)
+	if err != nil {
+		return unlessInterrupted(ctx, err)
 	}
 	cleanBuild, err := b.build(ctx, progressOut)
 	if err != nil {
@@ -235,11 +240,11 @@ func (b *benchmark) runLine(o observation, t trial) string {
 	return strings.Join(parts, " ")
 }
 
-// report writes summary.json and prints the table.
+// report writes summary.json and prints the table. It fails for a loss beyond --max-loss.
 func (b *benchmark) report() error {
 	s := &summary{
 		Date: time.Now().UTC().Truncate(time.Second), Command: measure.Command("./bench/andrew"), Workload: b.workload.Name, Client: b.options.Client, Network: b.options.Network, Latency: optional(b.options.Latency), Flush: optional(b.options.Flush),
-		Scale: b.options.Scale, Neighbour: b.options.Neighbour,
+		Scale: b.options.Scale, Neighbour: b.options.Neighbour, MaxLoss: b.options.MaxLoss,
 		Durability: b.options.Durability, Compiler: b.workload.Compiler.Name, Machine: b.machine,
 	}
 	s.Files, s.Bytes = b.workload.Size()
@@ -254,17 +259,19 @@ func (b *benchmark) report() error {
 	s.Load = measure.NewStatistic(loads)
 	s.Targets = summarize(b.record.All, s.Baseline)
 	for i, t := range s.Targets {
-		if t.Fault == faultNone {
-			s.Targets[i].SyncsPerChange = compare.Syncs(b.syncs[t.Target])
+		s.Targets[i].Version = b.versions[t.Target]
+		if counts, counted := b.syncs[t.Target]; counted && t.Fault == faultNone {
+			s.Targets[i].SyncsPerChange = compare.Syncs(counts.perChange)
+			s.Targets[i].SyncsPerMkdir = &counts.perMkdir
 		}
 	}
 	if err := measure.WriteSummary(b.options.Out, s); err != nil {
 		return err
 	}
 	if b.options.Auto {
-		return s.printBrief(b.out, b.workload.Kind())
+		return errors.Join(s.printBrief(b.out, b.workload.Kind()), s.losses())
 	}
-	return s.print(b.out)
+	return errors.Join(s.print(b.out), s.losses())
 }
 
 // optional formats a time for the records; "": none.

@@ -56,6 +56,9 @@ func (b *benchmark) build(ctx context.Context, log io.Writer) (clean func() erro
 		return nil, fmt.Errorf("make a directory for the build: %w", err)
 	}
 	b.binaries = map[build]string{{}: b.options.Bfsd}
+	if b.options.oldIsProgram() {
+		b.binaries[build{old: true}] = b.options.Old
+	}
 	for _, t := range b.round(1) {
 		if !t.target.isBfsd() || b.binaries[t.build()] != "" {
 			continue

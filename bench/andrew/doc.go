@@ -8,9 +8,10 @@
 // postmark is a mail server's small files, sequential one large file. Every run ends with a verification through a fresh
 // mount.
 //
-// Start reading at main.go. target.go lists the servers (bfsd.go, ganesha.go and knfsd.go start
-// them), fault.go what may be wrong meanwhile. bench.go interleaves the runs, and run.go makes one:
+// Start reading at main.go. target.go lists the servers (bfsd.go, ganesha.go, knfsd.go and peers.go
+// start them), fault.go what may be wrong meanwhile. bench.go interleaves the runs, and run.go makes one:
 // package workload works on a mount or on nfsfs.go. machines.go runs it on several machines at
 // once, each with a gateway from gateways.go. syncs.go checks that servers sync. summary.go,
-// notes.go and table.go write what was measured, and auto.go is make andrew.
+// notes.go and table.go write what was measured, and auto.go is make andrew. old.go compares two
+// versions, and losses.go judges that for make compare.
 package main

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,7 +27,8 @@ type endpoint struct {
 	export4   string // the path by NFS version 4, if it is another
 	status    string // address of a gateway's metrics
 
-	process *child.Process // that serves NFS; nil if the server is a guest
+	process      *child.Process // that serves NFS; nil if the server is a guest
+	startTimeout time.Duration  // until a client can mount; 0: a minute
 }
 
 func (e *endpoint) address(port int) string { return net.JoinHostPort(e.host, strconv.Itoa(port)) }
@@ -56,7 +58,7 @@ func (e *endpoint) library(ctx context.Context) (c *nfsclient.Client, root nfs3.
 // awaitMount waits until a client can mount.
 func (e *endpoint) awaitMount(ctx context.Context) error {
 	var refused error
-	err := launch.Await(ctx, time.Minute, "a mount", func(ctx context.Context) (bool, error) {
+	err := launch.Await(ctx, cmp.Or(e.startTimeout, time.Minute), "a mount", func(ctx context.Context) (bool, error) {
 		var c *nfsclient.Client
 		c, _, refused = e.library(ctx)
 		switch {

@@ -12,7 +12,6 @@ import (
 	"syscall"
 	"text/template"
 
-	"bfsd/internal/bench/workload"
 	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/netns"
 )
@@ -32,7 +31,7 @@ var ganeshaConfig string
 const memInodeBytes = 1 << 20
 
 func missingGaneshaMem(o options) error {
-	if o.Workload == workload.Sequential || o.Workload == workload.LargeCopy {
+	if o.largeFile() {
 		return errors.New("nfs-ganesha's FSAL_MEM keeps the first MiB or two of a file and makes the rest up")
 	}
 	return missingGanesha("mem")
@@ -45,10 +44,15 @@ func missingGanesha(fsal string) error {
 	if missing := netns.Missing(map[string]string{"ganesha.nfsd": "nfs-ganesha", "rpcbind": "rpcbind"}); len(missing) > 0 {
 		return notInstalled(missing[0])
 	}
-	if found, _ := filepath.Glob("/usr/lib/*/ganesha/libfsal" + fsal + ".so"); len(found) == 0 { // the pattern is valid
+	if !hasFSAL(fsal) {
 		return notInstalled("nfs-ganesha-" + fsal)
 	}
 	return kernelclient.Available()
+}
+
+func hasFSAL(fsal string) bool {
+	found, _ := filepath.Glob("/usr/lib/*/ganesha/libfsal" + fsal + ".so") // the pattern is valid
+	return len(found) > 0
 }
 
 func notInstalled(debian string) error {
@@ -56,26 +60,34 @@ func notInstalled(debian string) error {
 }
 
 // startGanesha starts Ganesha with its own directory, which only the FSAL named VFS uses.
-func startGanesha(ctx context.Context, _ *benchmark, s *server, t trial) (err error) {
-	s.mountPort, s.export = s.port+1, filepath.Join(s.dir, "export")
-	config, fsal := filepath.Join(s.dir, "ganesha.conf"), strings.ToUpper(strings.TrimPrefix(s.name, "ganesha-"))
-	if err := writeGaneshaConfig(config, s, fsal, t.target.version); err != nil {
+func startGanesha(ctx context.Context, _ *benchmark, s *server, t trial) error {
+	s.export = filepath.Join(s.dir, "export")
+	if err := os.Mkdir(s.export, 0o755); err != nil {
+		return fmt.Errorf("make a directory for Ganesha to export: %w", err)
+	}
+	return runGanesha(ctx, s, strings.ToUpper(strings.TrimPrefix(s.name, "ganesha-")), t.target.version, "")
+}
+
+// runGanesha serves s.export. The script backend, unless empty, runs first, with env added to its
+// environment.
+func runGanesha(ctx context.Context, s *server, fsal string, version int, backend string, env ...string) (err error) {
+	s.mountPort = s.port + 1
+	config := filepath.Join(s.dir, "ganesha.conf")
+	if err := writeGaneshaConfig(config, s, fsal, version); err != nil {
 		return err
 	}
-	cmd := s.Command(context.WithoutCancel(ctx), "sh", "-euc", ganeshaScript, "ganesha", config)
-	cmd.SysProcAttr.Cloneflags |= syscall.CLONE_NEWNS | syscall.CLONE_NEWPID
+	cmd := s.Command(context.WithoutCancel(ctx), "sh", "-euc", ganeshaScript, "ganesha", config, backend)
+	cmd.Env = append(os.Environ(), env...)
+	cmd.SysProcAttr.Cloneflags |= syscall.CLONE_NEWNS | syscall.CLONE_NEWPID | syscall.CLONE_NEWUTS
 	cmd.SysProcAttr.Pdeathsig = syscall.SIGKILL // the death of its first process ends the whole process namespace
 	s.process, err = s.Start(s.name, cmd)
 	return err
 }
 
 func writeGaneshaConfig(file string, s *server, fsal string, version int) error {
-	if err := os.Mkdir(s.export, 0o755); err != nil {
-		return fmt.Errorf("make a directory for Ganesha to export: %w", err)
-	}
 	var text bytes.Buffer
 	err := template.Must(template.New("").Parse(ganeshaConfig)).Execute(&text, map[string]any{
-		"Port": s.port, "MountPort": s.mountPort, "Export": s.export, "FSAL": fsal, "InodeBytes": memInodeBytes, "Version": version,
+		"Host": s.host, "Port": s.port, "MountPort": s.mountPort, "Export": s.export, "FSAL": fsal, "InodeBytes": memInodeBytes, "Version": version,
 	})
 	if err = errors.Join(err, os.WriteFile(file, text.Bytes(), 0o666)); err != nil {
 		return fmt.Errorf("write Ganesha's configuration: %w", err)

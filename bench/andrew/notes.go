@@ -9,6 +9,11 @@ import (
 	"bfsd/internal/test/kernelclient"
 )
 
+// largeFile reports whether the workload has one.
+func (o *options) largeFile() bool {
+	return o.Workload == workload.Sequential || o.Workload == workload.LargeCopy || o.Workload == workload.Everyday
+}
+
 // notes says what makes this comparison unlike one between real machines, and whom that flatters.
 // kernel is the kind of the kernel client, if there is one.
 func (b *benchmark) notes(kernel string) (notes []string) {
@@ -23,7 +28,7 @@ func (b *benchmark) notes(kernel string) (notes []string) {
 	}
 	someSync := slices.ContainsFunc(b.targets, func(t target) bool { return t.syncs(o) })
 	realDisk := someSync && !disk.InMemory(o.dataDir())
-	large := o.Workload == workload.Sequential || o.Workload == workload.LargeCopy
+	large := o.largeFile()
 	inUML := (runs(targetKnfsd) || runs(targetKnfsdExt4)) && o.knfsdKind() == kernelclient.UML
 	shared := "cores"
 	if realDisk && o.Durability == durabilityDisk {
@@ -39,7 +44,8 @@ func (b *benchmark) notes(kernel string) (notes []string) {
 	note(inUML && !large, "knfsd runs in user-mode Linux, on one core, which flatters the others.")
 	note(inUML && large, "knfsd runs in user-mode Linux, where large transfers stall: its figures say nothing about a real server.")
 	note(runs(targetKnfsdExt4) && realDisk, "knfsd's ext4 lies in a file, so its syncs pass two journals, which flatters the others.")
-	note(runs(targetGaneshaVFS) && !large, "ganesha-vfs syncs data but not names, which flatters it.")
+	note(runs(targetGaneshaVFS) && (!large || o.Workload == workload.Everyday), "ganesha-vfs syncs data but not names, which flatters it.")
+	note(runs(targetCeph) || runs(targetGluster), "Ceph and Gluster keep three copies, encrypt nothing, and do not sync each new name, which flatters them.")
 	note(someSync && !realDisk && o.Flush == 0, "%s is in memory, so syncs cost nothing: name a disk with --scratch (for make: SCRATCH=DIR).", o.dataDir())
 	note(b.uncounted != nil, "The servers' syncs were not counted: %v.", b.uncounted)
 	for _, t := range b.targets {

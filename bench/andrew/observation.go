@@ -28,6 +28,8 @@ type observation struct {
 	Machines   int       `json:"machines,omitempty"`  // that ran the workload at once; 0 without --machines
 	Neighbour  bool      `json:"neighbour,omitempty"` // the prober had a machine of its own
 	workload.Measurement
+	// Processor is the processor time of all the server's processes in each phase, and as "total".
+	Processor map[string]float64 `json:"processor,omitempty"`
 	// Probe is what a prober measured, if one ran beside the workload. LongestPause is its longest call if that was longer
 	// than the workload's.
 	Probe *probing `json:"probe,omitempty"`

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"os"
 	"slices"
-	"strconv"
 
 	"bfsd/bench/internal/result"
 	"bfsd/internal/bench/measure"
@@ -15,6 +15,32 @@ import (
 const oldSuffix = "@old"
 
 func (b *benchmark) hasTwin(t trial) bool { return b.options.Old != "" && t.target.isBfsd() }
+
+// oldIsProgram reports whether --old names a program instead of a checkout.
+func (o *options) oldIsProgram() bool {
+	info, err := os.Stat(o.Old)
+	return err == nil && !info.IsDir()
+}
+
+// checkOld refuses an old version that is missing, or cannot misbehave for a fault.
+func (o *options) checkOld() error {
+	if o.Old == "" {
+		return nil
+	}
+	if _, err := os.Stat(o.Old); err != nil {
+		return fmt.Errorf("--old: %w", err)
+	}
+	chosen, err := chooseFaults(o.Faults)
+	if err != nil {
+		return err
+	}
+	for _, f := range chosen {
+		if f.byzantine != nil && o.oldIsProgram() {
+			return fmt.Errorf("the fault %s needs a build of its own, so --old must name a checkout", f.name)
+		}
+	}
+	return nil
+}
 
 // twins returns the trials that stand for t in a round: t alone, or with --old also its twin of the old version. The two change places
 // from round to round, because the second finds memory that the first has used, which a virtual machine gives faster.
@@ -31,7 +57,7 @@ func (b *benchmark) twins(t trial, run int) []trial {
 }
 
 // againstOld compares each time of a trial with that of its twin in the same round. It returns nil if no round has two good runs.
-func againstOld(observations []observation, target, fault string) map[string]*measure.Paired {
+func againstOld(observations []observation, target, fault string, times func(observation) map[string]float64) map[string]*measure.Paired {
 	ratios := map[string][]float64{}
 	for _, o := range observations {
 		if o.Target != target || o.Fault != fault || !o.Verified {
@@ -43,8 +69,8 @@ func againstOld(observations []observation, target, fault string) map[string]*me
 		if twin < 0 {
 			continue
 		}
-		old := observations[twin].times()
-		for name, seconds := range o.times() {
+		old := times(observations[twin])
+		for name, seconds := range times(o) {
 			if old[name] > 0 {
 				ratios[name] = append(ratios[name], seconds/old[name])
 			}
@@ -62,7 +88,7 @@ func againstOld(observations []observation, target, fault string) map[string]*me
 
 // Names of the compared times that are no phases.
 const (
-	timeTotal = "total"
+	timeTotal = result.Total
 	timePause = "longest pause"
 )
 
@@ -73,21 +99,28 @@ func (o observation) times() map[string]float64 {
 	return times
 }
 
-// printAgainstOld prints nothing without --old.
+func (o observation) processorTimes() map[string]float64 { return o.Processor }
+
+// printAgainstOld prints a table for each target that has a twin.
 func (s *summary) printAgainstOld(w io.Writer) error {
-	compared := slices.DeleteFunc(slices.Clone(s.Targets), func(t targetSummary) bool { return t.AgainstOld == nil })
-	if len(compared) == 0 {
-		return nil
-	}
-	names := append((*result.Files)(s).Phases(), timeTotal, timePause)
-	fmt.Fprint(w, "\ntime relative to the old version: median of the pairs of runs (from six pairs on, its 95 % confidence interval)\n\n")
-	var rows [][]string
-	for _, t := range compared {
-		row := []string{title(t), strconv.Itoa(t.AgainstOld[timeTotal].Pairs)}
-		for _, name := range names {
-			row = append(row, t.AgainstOld[name].Cell())
+	for _, t := range s.Targets {
+		if t.AgainstOld == nil {
+			continue
 		}
-		rows = append(rows, row)
+		fmt.Fprintf(w, "\n%s relative to the old version: median of %d pairs of runs (from six pairs on, its 95 %% confidence interval)\n\n",
+			title(t), t.AgainstOld[timeTotal].Pairs)
+		var rows [][]string
+		for _, name := range s.comparedTimes() {
+			elapsed, processor := t.AgainstOld[name], t.ProcessorAgainstOld[name]
+			rows = append(rows, []string{name, elapsed.Cell(), processor.Cell(), s.verdict(elapsed, processor)})
+		}
+		rows = append(rows, []string{timePause, t.AgainstOld[timePause].Cell(), "-", ""})
+		if err := result.Print(w, []string{"", "elapsed", "processor", ""}, rows); err != nil {
+			return err
+		}
 	}
-	return result.Print(w, append([]string{"", "pairs"}, names...), rows)
+	if s.MaxLoss > 0 {
+		fmt.Fprintf(w, "\nLOSS: an interval lies above ×%.2f. unsure: one reaches above it; more pairs narrow it.\n", s.limit())
+	}
+	return nil
 }

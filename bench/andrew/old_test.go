@@ -43,9 +43,9 @@ func TestRunsAreComparedWithTheirTwins(t *testing.T) {
 		t.Fatal(err)
 	}
 	lines := strings.Split(strings.TrimSpace(table.String()), "\n")
-	want := "bfs 6" + strings.Repeat(" ×0.90 (0.90–0.90)", len(andrewPhases)+2)
-	if got := strings.Join(strings.Fields(lines[len(lines)-1]), " "); got != want || len(lines) != 4 {
-		t.Errorf("want the single row %q in\n%s", want, &table)
+	rows := len(andrewPhases) + 2
+	if !strings.Contains(lines[0], " 6 pairs") || strings.Count(table.String(), "×0.90 (0.90–0.90)") != rows || len(lines) != 3+rows {
+		t.Errorf("want one table of 6 pairs, with ×0.90 in each row:\n%s", &table)
 	}
 }
 

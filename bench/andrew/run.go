@@ -60,7 +60,9 @@ func (b *benchmark) measure(ctx context.Context, o *observation, s session, srv 
 	var before traffic
 	var unready error
 	ends := make(map[workload.Phase]time.Time)
+	meter := newProcessorMeter(o, srv)
 	m, err := s.Run(ctx, b.workload, func(m workload.Mark) {
+		meter.tell(m)
 		if m.Point == workload.Ready {
 			if counted != nil {
 				before, unready = counted.traffic(ctx, max(1, o.Machines))
@@ -86,6 +88,10 @@ func (b *benchmark) measure(ctx context.Context, o *observation, s session, srv 
 		o.Probe = &probe
 	}
 	if err = errors.Join(err, unready); err != nil {
+		return err
+	}
+	o.Processor, err = meter.result()
+	if err != nil {
 		return err
 	}
 	if counted != nil {

@@ -67,7 +67,8 @@ func summarize(observations []observation, baseline string) []targetSummary {
 		s.Target, s.Fault, s.Replicas, s.Durability = k.target, k.fault, all[0].Replicas, all[0].Durability
 		s.Machines = k.machines
 		s.Runs, s.Failed = len(all), len(all)-len(good)
-		s.AgainstOld = againstOld(observations, k.target, k.fault)
+		s.AgainstOld = againstOld(observations, k.target, k.fault, observation.times)
+		s.ProcessorAgainstOld = againstOld(observations, k.target, k.fault, observation.processorTimes)
 		summaries = append(summaries, s)
 	}
 	find := func(target string, machines int) *targetSummary {
@@ -89,6 +90,7 @@ func summarize(observations []observation, baseline string) []targetSummary {
 
 func summarizeTarget(runs []observation) targetSummary {
 	s := targetSummary{Phases: map[workload.Phase]*measure.Statistic{}, Rates: map[workload.Phase]*measure.Statistic{}}
+	s.Processor = map[string]*measure.Statistic{}
 	of := func(value func(observation) (float64, bool)) *measure.Statistic {
 		var values []float64
 		for _, o := range runs {
@@ -101,6 +103,9 @@ func summarizeTarget(runs []observation) targetSummary {
 	for _, run := range runs {
 		for p := range run.Phases {
 			s.Phases[p] = of(func(o observation) (float64, bool) { v, ok := o.Phases[p]; return v, ok })
+		}
+		for name := range run.Processor {
+			s.Processor[name] = of(func(o observation) (float64, bool) { return o.Processor[name], o.Processor != nil })
 		}
 		for p := range run.Rates {
 			s.Rates[p] = of(func(o observation) (float64, bool) { v, ok := o.Rates[p]; return v, ok })
@@ -141,6 +146,9 @@ func setRatios(s, base *targetSummary) {
 	}
 	for p, stat := range s.Rates {
 		stat.Compare(base.Rates[p])
+	}
+	for name, stat := range s.Processor {
+		stat.Compare(base.Processor[name])
 	}
 	s.Total.Compare(base.Total)
 	s.TotalWithoutMake.Compare(base.TotalWithoutMake)

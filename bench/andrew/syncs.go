@@ -61,38 +61,44 @@ func (b *benchmark) checkSyncs(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, b.disk.Close()) }()
-	b.syncs = map[string]float64{}
+	b.syncs = map[string]syncCounts{}
 	for _, t := range syncing {
 		b.progress.Starting("counting the syncs of " + t.label())
-		got, err := b.syncsPerChange(ctx, t)
+		counts, err := b.countSyncs(ctx, t)
 		if err != nil {
 			return fmt.Errorf("count the syncs of %s: %w", t.label(), err)
 		}
-		want := 1
+		got, want := counts.perChange, 1
 		if t.name == targetBFS {
 			want = b.options.Replicas - b.options.Replicas/3 // a quorum
 		}
 		if t.promises(b.options) == durabilityDisk && got < float64(want) {
 			return fmt.Errorf("%s makes %.2f syncs for a change, and needs %d to survive a power cut: its figures would mislead", t.label(), got, want)
 		}
-		b.syncs[t.label()] = got
+		b.syncs[t.label()] = counts
 		b.progress.RunDone(fmt.Sprintf("%s: %.1f syncs per change", t.label(), got))
 	}
 	return nil
 }
 
-// syncsPerChange copies a source tree to a new server. Each change waits for the one before, so no
+// syncCounts are the syncs of all processes of a server.
+type syncCounts struct {
+	perChange float64
+	perMkdir  float64 // shows whether names are synced, or only data
+}
+
+// countSyncs copies a source tree to a new server. Each change waits for the one before, so no
 // two can share a sync. A directory is one change, and a file two: its name and its data.
-func (b *benchmark) syncsPerChange(ctx context.Context, t target) (_ float64, err error) {
+func (b *benchmark) countSyncs(ctx context.Context, t target) (_ syncCounts, err error) {
 	ctx, cancel := context.WithTimeout(ctx, b.options.Timeout)
 	defer cancel()
 	w, err := newWorkload(ctx, options{Workload: workload.Andrew, Scale: 1}, []workload.Phase{workload.PhaseMakeDir, workload.PhaseCopy})
 	if err != nil {
-		return 0, err
+		return syncCounts{}, err
 	}
 	s, srv, detach, err := b.attach(ctx, &observation{Client: b.options.Client}, trial{target: t, fault: faults[0]})
 	if err != nil {
-		return 0, err
+		return syncCounts{}, err
 	}
 	defer func() { err = errors.Join(err, detach()) }()
 	count := func() (uint64, error) {
@@ -101,17 +107,24 @@ func (b *benchmark) syncsPerChange(ctx context.Context, t target) (_ float64, er
 		}
 		return b.disk.Syncs(), nil
 	}
-	var before uint64
-	var unready error
+	atStart := map[workload.Phase]uint64{}
+	var uncounted error
 	m, err := s.Run(ctx, w, func(m workload.Mark) {
-		if m.Point == workload.Ready {
-			before, unready = count()
+		if m.Point == workload.PhaseStart && uncounted == nil {
+			atStart[m.Phase], uncounted = count()
 		}
 	})
-	if err = errors.Join(err, unready); err != nil {
-		return 0, err
+	if err := errors.Join(err, uncounted); err != nil {
+		return syncCounts{}, err
 	}
-	after, err := count()
+	atEnd, err := count()
+	if err != nil {
+		return syncCounts{}, err
+	}
 	files, _ := w.Size()
-	return float64(after-before) / float64(m.Operations+files), err
+	mkdirs := m.Operations - files
+	return syncCounts{
+		perChange: float64(atEnd-atStart[workload.PhaseMakeDir]) / float64(mkdirs+2*files),
+		perMkdir:  float64(atStart[workload.PhaseCopy]-atStart[workload.PhaseMakeDir]) / float64(mkdirs),
+	}, nil
 }

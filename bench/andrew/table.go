@@ -88,6 +88,11 @@ func (s *summary) printHead(w io.Writer) {
 		fmt.Fprintf(w, "\nbfs: %d processes, batches of up to %d requests or %d bytes, %d in flight, a checkpoint every %d batches, view-change timeout %d ms",
 			c.Processes, c.BatchRequests, c.BatchBytes, c.BatchWindow, c.CheckpointInterval, c.ViewChangeTimeoutMS)
 	}
+	for _, t := range s.Targets {
+		if t.Version != "" {
+			fmt.Fprintf(w, "\n%s: %s", t.Target, t.Version)
+		}
+	}
 	fmt.Fprint(w, "\nseconds: median (min–max)")
 	if s.Baseline != "" {
 		fmt.Fprintf(w, ", × is the ratio to %s", s.Baseline)

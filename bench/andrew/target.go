@@ -22,6 +22,8 @@ const (
 	targetGaneshaVFS  = "ganesha-vfs"
 	targetKnfsd       = "knfsd"
 	targetKnfsdExt4   = "knfsd-ext4"
+	targetCeph        = "ceph"
+	targetGluster     = "gluster"
 	targetLeastWork   = "least-work"
 	targetPathPrefix  = "path:"
 	version4Suffix    = "@4." // and the minor version
@@ -65,6 +67,14 @@ var targets = []target{
 	{
 		name: targetKnfsdExt4, about: "the Linux kernel's server, on ext4 in a file of this machine; it syncs each change", durability: durabilityDisk,
 		missing: missingKnfsd, start: startKnfsd,
+	},
+	{
+		name: targetGluster, about: "GlusterFS with three copies, behind nfs-ganesha; it syncs data, but not names", durability: durabilityOS,
+		missing: missingGluster, start: startPeer,
+	},
+	{
+		name: targetCeph, about: "CephFS with three copies, behind nfs-ganesha; it syncs data, but not names", durability: durabilityOS,
+		missing: missingCeph, start: startPeer,
 	},
 }
 
@@ -128,7 +138,8 @@ func (t target) promises(o options) string { return cmp.Or(t.durability, o.Durab
 
 // syncs reports whether a target waits for a disk, at least for written data.
 func (t target) syncs(o options) bool {
-	return t.promises(o) == durabilityDisk || t.name == targetGaneshaVFS
+	_, isPeer := peers[t.name]
+	return t.promises(o) == durabilityDisk || t.name == targetGaneshaVFS || isPeer
 }
 
 // choose returns the targets to run, and those that cannot run here, with the reason.

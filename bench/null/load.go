@@ -126,12 +126,12 @@ func (l *load) spent(withCPU bool) (e effort, err error) {
 		return e, nil
 	}
 	for _, pid := range l.pids {
-		t, err := cpuTime(pid)
+		t, err := launch.ProcessorTime(pid)
 		if err != nil {
 			return e, err
 		}
 		e.servers += t
 	}
-	e.own, err = cpuTime(os.Getpid())
+	e.own, err = launch.ProcessorTime(os.Getpid())
 	return e, err
 }

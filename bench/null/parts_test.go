@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"fmt"
 	"math"
 	"os"
 	"strings"
@@ -100,24 +99,6 @@ func FuzzService(f *testing.F) {
 			t.Fatalf("a result of %d bytes", len(result))
 		}
 	})
-}
-
-func TestProcessorTimeIsThatOfTheProcess(t *testing.T) {
-	before, err := cpuTime(os.Getpid())
-	kit.Must(t, err)
-	const burn = 20 * time.Millisecond
-	for {
-		after, err := cpuTime(os.Getpid())
-		kit.Must(t, err)
-		if after-before >= burn { // by the work of this loop
-			break
-		}
-	}
-	for _, pid := range []int{0, -1, 1 << 22, 1 << 30} {
-		if _, err := cpuTime(pid); err == nil || !strings.Contains(err.Error(), fmt.Sprintf("process %d", pid)) {
-			t.Errorf("the time of process %d, which does not exist: %v", pid, err)
-		}
-	}
 }
 
 func TestTheLongestPauseIsBetweenTwoCallsOrAtTheEnd(t *testing.T) {

@@ -16,6 +16,7 @@ type options struct {
 	SVG    string   `name:"svg" help:"Write every plot into this directory too." placeholder:"DIR"`
 	Chart  string   `help:"Also write the page's first chart to this file: the phases of the first workload, for each server." placeholder:"FILE.svg"`
 	Manual []string `help:"Also write the figures into these Markdown pages, as make figures does." placeholder:"FILE"`
+	Peers  []string `help:"Also write the comparison with Gluster and Ceph into these Markdown pages, as make bench-peers does." placeholder:"FILE"`
 	Dirs   []string `arg:"" name:"dir" help:"Directories with a benchmark's summary.json, in the order of the page. Missing ones are skipped with a message."`
 }
 
@@ -44,10 +45,11 @@ func run(o options) error {
 	if len(all) == 0 {
 		return errors.New("nothing was measured in any of the directories: run a benchmark first, such as make bench")
 	}
-	if len(o.Manual) > 0 {
-		if err := fillManual(all, manualTables, o.Manual); err != nil {
-			return err
-		}
+	if err := fillManual(all, ofFigures, o.Manual); err != nil {
+		return err
+	}
+	if err := fillManual(all, ofPeers, o.Peers); err != nil {
+		return err
 	}
 	p, err := newPage(all)
 	if err != nil {

@@ -15,31 +15,46 @@ import (
 //go:embed manual.tmpl
 var manualTables string
 
-// marked is a part of a page that a template of manual.tmpl fills.
-var marked = regexp.MustCompile(`(?s)<!-- figures: ([a-z-]+) -->\n.*?<!-- end -->`)
+// tables are the templates for the parts of pages that have one kind of mark. Each kind has a Make
+// target, which leaves the other parts alone.
+type tables struct{ mark, templates string }
+
+var (
+	ofFigures = tables{"figures", manualTables}
+	ofPeers   = tables{"peers", peerTables}
+)
+
+// marked matches a part of a page, and the name of its template.
+func (ts tables) marked() *regexp.Regexp {
+	return regexp.MustCompile(`(?s)<!-- ` + ts.mark + `: ([a-z-]+) -->\n.*?<!-- end -->`)
+}
 
 // results are the measurements of one machine and one build, as the templates see them.
 type results []measurement
 
 // fillManual writes the figures into the marked parts of Markdown pages. If a figure is missing,
 // no page changes.
-func fillManual(all results, tables string, pages []string) error {
+func fillManual(all results, ts tables, pages []string) error {
+	if len(pages) == 0 {
+		return nil
+	}
 	for _, m := range all {
 		if m.head.Machine != all[0].head.Machine {
-			return fmt.Errorf("%s and %s come from different machines or builds: measure all again with make figures", all[0].dir, m.dir)
+			return fmt.Errorf("%s and %s come from different machines or builds: measure all again", all[0].dir, m.dir)
 		}
 	}
 	t, err := template.New("").Option("missingkey=error").Funcs(template.FuncMap{
 		"list": func(names ...string) []string { return names }, "spread": spread, "times": times, "beside": beside, "seconds": seconds,
 		"numbers": func(numbers ...int) []int { return numbers }, "callsPerMachine": callsPerMachine,
-		"ms": func(s float64) string { return fmt.Sprintf("%.0f", 1000*s) },
-	}).Parse(tables)
+		"ms":      func(s float64) string { return fmt.Sprintf("%.0f", 1000*s) },
+		"decimal": func(v float64) string { return fmt.Sprintf("%.1f", v) }, "standing": standing,
+	}).Parse(ts.templates)
 	if err != nil {
 		return err
 	}
 	filled := make([]string, len(pages))
 	for i, page := range pages {
-		if filled[i], err = all.fill(t, page); err != nil {
+		if filled[i], err = all.fill(t, ts, page); err != nil {
 			return fmt.Errorf("fill in %s: %w", page, err)
 		}
 	}
@@ -51,22 +66,22 @@ func fillManual(all results, tables string, pages []string) error {
 	return nil
 }
 
-func (all results) fill(t *template.Template, page string) (string, error) {
+func (all results) fill(t *template.Template, ts tables, page string) (string, error) {
 	old, err := os.ReadFile(page)
 	if err != nil {
 		return "", err
 	}
 	text := string(old)
-	parts := marked.FindAllStringSubmatch(text, -1)
+	parts := ts.marked().FindAllStringSubmatch(text, -1)
 	if len(parts) == 0 {
-		return "", fmt.Errorf("nothing there matches %s", marked)
+		return "", fmt.Errorf("nothing there matches %s", ts.marked())
 	}
 	for _, part := range parts {
 		var table strings.Builder
 		if err := t.ExecuteTemplate(&table, part[1], all); err != nil {
 			return "", err
 		}
-		text = strings.Replace(text, part[0], fmt.Sprintf("<!-- figures: %s -->\n%s\n<!-- end -->", part[1], strings.TrimSpace(table.String())), 1)
+		text = strings.Replace(text, part[0], fmt.Sprintf("<!-- %s: %s -->\n%s\n<!-- end -->", ts.mark, part[1], strings.TrimSpace(table.String())), 1)
 	}
 	return text, nil
 }

@@ -5,10 +5,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"bfsd/internal/test/kit"
 )
 
 func TestTheManualGetsOnlySoundFigures(t *testing.T) {
-	const before = "text\n<!-- figures: table -->\nold\n<!-- end -->\nmore\n"
+	const before = "text\n<!-- figures: table -->\nold\n<!-- end -->\nmore\n<!-- peers: table -->\nstays\n<!-- end -->\n"
 	for name, c := range map[string]struct {
 		summaries   []string
 		table, want string // nothing is wanted if the page must stay as it is
@@ -36,7 +38,7 @@ func TestTheManualGetsOnlySoundFigures(t *testing.T) {
 			if c.want != "" {
 				want = strings.Replace(before, "old", c.want, 1)
 			}
-			err := fillManual(all, `{{define "table"}}`+c.table+`{{end}}`, []string{page})
+			err := fillManual(all, tables{"figures", `{{define "table"}}` + c.table + `{{end}}`}, []string{page})
 			if got, _ := os.ReadFile(page); string(got) != want || (err == nil) != (c.want != "") {
 				t.Errorf("the page has %q (%v), want %q", got, err, want)
 			}
@@ -45,20 +47,21 @@ func TestTheManualGetsOnlySoundFigures(t *testing.T) {
 }
 
 func TestEveryMarkedPartHasATemplate(t *testing.T) {
-	used := map[string]bool{}
-	for _, page := range []string{"../../README.md", "../../docs/performance.md"} {
-		text, err := os.ReadFile(page)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, part := range marked.FindAllStringSubmatch(string(text), -1) {
-			used[part[1]] = true
-			if !strings.Contains(manualTables, `{{define "`+part[1]+`"}}`) {
-				t.Errorf("manual.tmpl lacks %s of %s", part[1], page)
+	for ts, pages := range map[tables][]string{
+		ofFigures: {"README.md", "docs/performance.md"},
+		ofPeers:   {"README.md", "docs/comparison.md"},
+	} {
+		used := map[string]bool{}
+		for _, page := range pages {
+			for _, part := range ts.marked().FindAllStringSubmatch(kit.Read(t, "../../"+page), -1) {
+				used[part[1]] = true
+				if !strings.Contains(ts.templates, `{{define "`+part[1]+`"}}`) {
+					t.Errorf("the templates of %s lack %s of %s", ts.mark, part[1], page)
+				}
 			}
 		}
-	}
-	if defined := strings.Count(manualTables, "{{define "); len(used) != defined {
-		t.Errorf("the pages use %d of %d templates", len(used), defined)
+		if defined := strings.Count(ts.templates, "{{define "); len(used) != defined {
+			t.Errorf("the pages use %d of the %d templates of %s", len(used), defined, ts.mark)
+		}
 	}
 }

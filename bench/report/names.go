@@ -18,6 +18,8 @@ var serverNames = map[string]string{
 	"ganesha-vfs": "NFS-Ganesha on a directory",
 	"knfsd":       "Linux knfsd on tmpfs",
 	"knfsd-ext4":  "Linux knfsd on ext4",
+	"gluster":     "GlusterFS",
+	"ceph":        "CephFS",
 }
 
 var workloadNames = map[string]string{
@@ -26,6 +28,7 @@ var workloadNames = map[string]string{
 	"sequential": "Large file",
 	"cp":         "Copy of a large file",
 	"cold":       "Aged files after a restart",
+	"everyday":   "Everyday jobs",
 }
 
 var versionSuffix = regexp.MustCompile(`@(4\.\d)`)

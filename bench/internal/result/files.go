@@ -11,6 +11,9 @@ import (
 	"bfsd/internal/defence"
 )
 
+// Total names the sum of all phases, in maps that have their times by name.
+const Total = "total"
+
 // Target summarises a target's successful runs.
 type Target struct {
 	Target           string                                `json:"target"`
@@ -36,10 +39,18 @@ type Target struct {
 	WorkloadCalls *measure.Statistic `json:"workload_calls,omitempty"`
 	// SyncsPerChange counts those of all the target's processes.
 	SyncsPerChange compare.Syncs `json:"syncs_per_change,omitempty"`
+	// SyncsPerMkdir is the same for new directories alone; nil: not counted.
+	SyncsPerMkdir *float64 `json:"syncs_per_mkdir,omitempty"`
+	// Processor is the processor time of all the target's processes in each phase, and as Total.
+	Processor map[string]*measure.Statistic `json:"processor,omitempty"`
+	// Version names the releases of another replicated file system and its NFS server.
+	Version string `json:"version,omitempty"`
 	// ToNormal is the ratio of the total to that of the same target without a fault.
 	ToNormal *float64 `json:"to_normal,omitempty"`
 	// AgainstOld compares each phase, the total and the longest pause with the version that --old names.
 	AgainstOld map[string]*measure.Paired `json:"against_old,omitempty"`
+	// ProcessorAgainstOld is the same for Processor.
+	ProcessorAgainstOld map[string]*measure.Paired `json:"processor_against_old,omitempty"`
 }
 
 // MachinesSuffix follows the name of a target that ran with --machines.
@@ -68,6 +79,7 @@ type Files struct {
 	Durability string                    `json:"durability"`
 	Compiler   string                    `json:"compiler,omitempty"`
 	Baseline   string                    `json:"baseline,omitempty"`
+	MaxLoss    int                       `json:"max_loss,omitempty"` // percent, against the old version; 0: no limit
 	Files      int                       `json:"files"`
 	Bytes      int64                     `json:"bytes"`
 	Units      map[workload.Phase]string `json:"units,omitempty"` // of rates
@@ -129,6 +141,9 @@ func (s *Files) Rows(targets []*Target) (rows [][]string) {
 	row("total", "%.3f", func(t *Target) *measure.Statistic { return t.Total })
 	if s.Compiler != "" {
 		row("without Make", "%.3f", func(t *Target) *measure.Statistic { return t.TotalWithoutMake })
+	}
+	for _, name := range append(s.Phases(), Total) {
+		row("processor, "+name, "%.3f", func(t *Target) *measure.Statistic { return t.Processor[name] })
 	}
 	row("longest pause", "%.4f", func(t *Target) *measure.Statistic { return t.LongestPause })
 	row("prober's median", "%.4f", func(t *Target) *measure.Statistic { return t.Probe })

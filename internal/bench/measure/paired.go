@@ -35,6 +35,18 @@ func NewPaired(ratios []float64) *Paired {
 	return p
 }
 
+// PairsMin is the number of pairs from which there is an interval.
+const PairsMin = 6
+
+// Exceeds reports whether the ratio is above limit beyond the noise: its whole interval is. p may
+// be nil.
+func (p *Paired) Exceeds(limit float64) bool { return p != nil && p.Low > limit }
+
+// MayExceed reports whether the noise leaves a ratio above limit possible. p may be nil.
+func (p *Paired) MayExceed(limit float64) bool {
+	return p != nil && (p.Pairs < PairsMin || p.High > limit)
+}
+
 // Cell formats the comparison for a table: ×ratio (low–high); a dash for none.
 func (p *Paired) Cell() string {
 	switch {
