@@ -309,7 +309,7 @@ func TestTargetsThatAreNotInstalledAreSkippedByName(t *testing.T) {
 		t.Fatalf("%d chosen, left out %v, %v", len(chosen), left, err)
 	}
 	for _, s := range left {
-		if !strings.Contains(s.Reason, "make bench-deps") {
+		if !strings.Contains(s.Reason, "(make bench-") {
 			t.Errorf("%s is left out since %q, without a word on how to install it", s.Target, s.Reason)
 		}
 	}

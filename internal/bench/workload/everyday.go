@@ -114,6 +114,22 @@ func (e *everyday) run(ctx context.Context, r *phaseRun, p Phase) (float64, erro
 	return jobs[p].run(e, ctx, r)
 }
 
+// callsPerStep divides the number of calls of each job that uses eachCall. The first call after a
+// twin's turn finds the server asleep, so shorter steps would hide a difference in the others.
+const callsPerStep = 10
+
+// eachCall is like r.each, for calls that take a few milliseconds.
+func eachCall(ctx context.Context, r *phaseRun, p Phase, n int, call func(i int) error) error {
+	return r.each(ctx, p, n/callsPerStep, func(step int) error {
+		for i := range callsPerStep {
+			if err := call(step*callsPerStep + i); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
 func (e *everyday) verify(ctx context.Context, fs FileSystem, root string) (v Verification, err error) {
 	left := []struct {
 		name   string

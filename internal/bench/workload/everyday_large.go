@@ -94,7 +94,7 @@ func (e *everyday) randomReads(ctx context.Context, r *phaseRun) (float64, error
 	}
 	err = withFile(path.Join(r.root, largeFile), os.O_RDONLY, func(f *os.File) error {
 		bypassCache(f)
-		return r.each(ctx, PhaseRandomReads, len(pages), func(i int) error {
+		return eachCall(ctx, r, PhaseRandomReads, len(pages), func(i int) error {
 			return r.timed("read a page of", f.Name(), func() error { return read(f, pages[i]) })
 		})
 	})

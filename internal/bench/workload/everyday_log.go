@@ -18,7 +18,7 @@ func (e *everyday) line(i int) []byte { return e.content.prefix(i, lineBytes) }
 func (e *everyday) syncedAppends(ctx context.Context, r *phaseRun) (float64, error) {
 	n := appendsPerScale * e.w.Scale
 	err := withFile(path.Join(r.root, logFile), os.O_CREATE|os.O_WRONLY|os.O_APPEND, func(f *os.File) error {
-		return r.each(ctx, PhaseAppends, n, func(i int) error {
+		return eachCall(ctx, r, PhaseAppends, n, func(i int) error {
 			return r.timed("append to", f.Name(), func() error { return appendAndSync(f, e.line(i)) })
 		})
 	})
@@ -44,7 +44,7 @@ func (e *everyday) verifyLog(_ context.Context, fs FileSystem, name string, v *V
 func (e *everyday) locks(ctx context.Context, r *phaseRun) (float64, error) {
 	n := locksPerScale * e.w.Scale
 	err := withFile(path.Join(r.root, lockFile), os.O_CREATE|os.O_WRONLY, func(f *os.File) error {
-		return r.each(ctx, PhaseLocks, n, func(int) error {
+		return eachCall(ctx, r, PhaseLocks, n, func(int) error {
 			return r.timed("lock", f.Name(), func() error { return lockAndRelease(f) })
 		})
 	})
