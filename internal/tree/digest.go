@@ -69,11 +69,16 @@ func (h *hasher) compute(n *node) Digest {
 		encoding = n.appendEncoding(encoding, Reader{})
 	}
 	d := sha256.Sum256(encoding)
+	n.cacheDigest(d)
+	return d
+}
+
+// cacheDigest stores a node's digest, unless another goroutine does.
+func (n *node) cacheDigest(d Digest) {
 	if n.state.CompareAndSwap(unhashed, storing) {
 		n.digest = d
 		n.state.Store(hashed)
 	}
-	return d
 }
 
 // encodedLen returns the length of a node's encoding, for an inner node an upper bound.

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 )
@@ -155,27 +156,32 @@ func (r Reader) find(n *node, last Key) (page *[ValueMax]byte, err error) {
 		return page, nil
 	}
 	var came []*node
-	encoding := make([]byte, 0, nodeLenMax)
+	batch := pageBatch{cache: r.pages, hashed: func(m *node, value []byte, d Digest) {
+		if d != m.digest {
+			return
+		}
+		p := newPage(value)
+		if m.page.CompareAndSwap(nil, p) {
+			came = append(came, m)
+		}
+		if m == n {
+			page = p
+		}
+	}}
 	for version := uint64(0); page == nil; {
 		older, err := r.pages.stored.Pairs(version, n.key, last, func(k Key, value []byte) bool {
 			m := n
 			if k != n.key {
 				m = r.leaf(k)
 			}
-			if m == n || m != nil && m.kind == paged && m.key == k && m.page.Load() == nil {
-				encoding = appendPair(append(encoding[:0], tagLeaf), k, value)
-				if sha256.Sum256(encoding) == m.digest {
-					p := newPage(value)
-					if m.page.CompareAndSwap(nil, p) {
-						came = append(came, m)
-					}
-					if m == n {
-						page = p
-					}
-				}
+			away := m != nil && m.kind == paged && m.key == k && m.page.Load() == nil
+			if m == n || away {
+				batch.add(m, value)
 			}
-			return page != nil && len(came) < readAhead
+			promising := page != nil || slices.Contains(batch.leaves, n)
+			return promising && len(came)+len(batch.leaves) < readAhead
 		})
+		batch.flush()
 		if page == nil && (err != nil || older == 0) {
 			if run := n.run.Load(); run != nil {
 				return r.readAlone(n, run)

@@ -49,7 +49,11 @@ func (s *Snapshot) Fork() *Tree {
 }
 
 // Root returns the digest of the content, hashing what changed since the last snapshot that was hashed.
-func (s *Snapshot) Root() Digest { return rootDigest(s.root.Load()) }
+func (s *Snapshot) Root() Digest {
+	root := s.root.Load()
+	s.pages.hashPages(root)
+	return rootDigest(root)
+}
 
 // Release ends the use of the snapshot: it becomes empty, and memory that nothing else shares is freed.
 func (s *Snapshot) Release() {

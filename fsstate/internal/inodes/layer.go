@@ -160,9 +160,14 @@ func LayerCharge(lo uint64, size int) uint64 {
 	return pairCharge + uint64(size)
 }
 
-// keep puts a pair into a version's layer. value may alias the tree.
+// keep puts a pair into a version's layer. value may alias the tree, and must if it is a whole page:
+// the layer then shares its memory.
 func (t *Table) keep(w *Version, lo uint64, value []byte) {
-	t.tree.Put(w.Key(lo), t.page[:copy(t.page[:], value)])
+	if len(value) == fsop.PageSize {
+		t.tree.SharePage(w.Key(lo), (*[fsop.PageSize]byte)(value))
+	} else {
+		t.tree.Put(w.Key(lo), t.page[:copy(t.page[:], value)])
+	}
 	w.Bytes += LayerCharge(lo, len(value))
 }
 
