@@ -86,6 +86,9 @@ const (
 	// checkpointDelay is how long a change waits for a checkpoint in a quiet group. After the loss of a quorum, only a checkpoint can
 	// prove a change to a backup.
 	checkpointDelay = int64(10e9)
+	// quietBurst is how many empty batches lead there at a time. Each burst costs every replica a few
+	// syncs, whatever its size, and a service that writes a line now and then would wear the disks.
+	quietBurst = 128
 )
 
 // mayVote reports whether this replica has certainly never voted for a number, nor asked to leave its current view.
@@ -379,10 +382,12 @@ func (c *Core) proposeEmpty(out *Effects) {
 		return
 	}
 	until := c.awaitedByRejoiners(true)
+	burst := c.cfg.BatchWindow
 	if c.exec.unsaved != 0 && c.now-c.exec.unsaved >= checkpointDelay {
 		until = max(until, c.cfg.nextCheckpoint(c.exec.last))
+		burst = max(burst, quietBurst)
 	}
-	for range c.cfg.BatchWindow {
+	for range burst {
 		if c.order.next > until || !c.mayPropose() {
 			return
 		}

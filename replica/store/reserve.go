@@ -22,6 +22,7 @@ type reservingFile struct {
 	vfs.File
 	written, reserved, asked int64
 	size                     int64 // of the file, all of it written before
+	synced, smallSince       int64 // written at the last sync, and at the last large one
 }
 
 func (f *reservingFile) Preallocate(offset, length int64) error {
@@ -43,12 +44,24 @@ func (f *reservingFile) Write(p []byte) (int, error) {
 // ahead is what a log gets behind its records.
 var ahead [64 << 10]byte
 
+// aheadLeast is what it gets until small syncs in a row have filled so many bytes. A sync of that
+// size is large: it gains nothing from the zeros, and its bytes would reach the disk twice.
+const aheadLeast = 16 << 10
+
 // SyncData implements vfs.File. If a file has grown or has new blocks, a sync also stores these, and takes up to three times as long:
 // ext4 commits its journal. So the log grows for many records at a time, by zeros, which Pebble takes for its end.
 func (f *reservingFile) SyncData() error {
+	if f.written-f.synced >= aheadLeast {
+		f.smallSince = f.written
+	}
+	f.synced = f.written
 	if f.written > f.size {
-		_, _ = f.WriteAt(ahead[:], f.written) // growing is optional, too
-		f.size = f.written + int64(len(ahead))
+		zeros := ahead[:]
+		if f.written-f.smallSince < aheadLeast {
+			zeros = ahead[:aheadLeast]
+		}
+		_, _ = f.WriteAt(zeros, f.written) // growing is optional, too
+		f.size = f.written + int64(len(zeros))
 	}
 	return f.File.SyncData()
 }

@@ -72,3 +72,25 @@ func TestTheLogGrowsByManyRecordsAtATime(t *testing.T) {
 		t.Errorf("the log had %d different sizes while %d records were synced, want at most %d", len(sizes), records, most)
 	}
 }
+
+// Zeros that the next sync overwrites whole save no time, and double what reaches the disk.
+func TestLargeSyncsWriteFewZerosAhead(t *testing.T) {
+	dir := t.TempDir()
+	s := mustOpen(t, Options{Dir: dir, Durability: Disk})
+	defer s.Close()
+	const size = 100 << 10
+	if err := errors.Join(s.Append(1, make([]byte, size)), flush(s)); err != nil {
+		t.Fatal(err)
+	}
+	logs, err := filepath.Glob(filepath.Join(dir, "*.log"))
+	if err != nil || len(logs) != 1 {
+		t.Fatalf("the store has the logs %v (%v), want one", logs, err)
+	}
+	info, err := os.Stat(logs[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	if beyond := info.Size() - size; beyond > 20<<10 {
+		t.Errorf("the log has %d bytes beyond its record, want about 16 KiB", beyond)
+	}
+}

@@ -34,6 +34,9 @@ func Gather(t testing.TB, from prometheus.Gatherer) Metrics {
 			if series.GetCounter() != nil || series.GetGauge() != nil {
 				m.add(family.GetName(), label, series.GetCounter().GetValue()+series.GetGauge().GetValue())
 			}
+			if series.GetHistogram() != nil {
+				m.add(family.GetName()+"_count", label, float64(series.GetHistogram().GetSampleCount()))
+			}
 		}
 	}
 	return m
