@@ -192,8 +192,8 @@ func vouchedCopy(paths []string, tell func(string)) (*config.Cluster, error) {
 	if best == nil {
 		tellDisputedClients(paths, files, tell)
 		return nil, errors.New("too few copies are equal to rule out a forgery, although a replica that joined later " +
-			"may just know later clients or sizes: compare them, and name only the newest one whose differences you can explain. " +
-			"A client that it lacks may lose its access")
+			"may just know later clients or sizes: compare them, and run the command again with only one " +
+			"that has all your clients and no stranger. A client that it lacks may lose its access")
 	}
 	for i, file := range files {
 		if !reflect.DeepEqual(file, best) {
