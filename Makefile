@@ -22,9 +22,9 @@ holding = $(sort $(patsubst %/,./%,$(dir $(shell grep -rlE --include='*.go' --ex
 PACKAGES = $(call holding,^func (Test|Fuzz))
 E2E := ./internal/test/e2e
 # Benchmarks, deployment and the tools of the tests are no part of the product. All their tests are in the second tier.
-TOOLS = $(filter-out $(E2E),$(filter ./bench/% ./deploy% ./internal/test/% ./internal/demo ./replica/world,$(PACKAGES)))
+TOOLS = $(filter-out $(E2E),$(filter ./bench/% ./deploy% ./internal/test/% ./replica/world,$(PACKAGES)))
 # The tests of these packages build or run programs. Go does not know what those depend on, so it must not reuse results (-count=1).
-PROGRAMS := ./cmd/bfsd ./internal/bench/workload
+PROGRAMS := ./cmd/bfsd ./internal/admin/bench/workload
 LIBRARIES = $(filter-out $(E2E) $(TOOLS) $(PROGRAMS),$(PACKAGES))
 # The race detector is for the product's packages with goroutines. Those of replica/sim share nothing, and only one test of fsstate has any.
 CONCURRENT = $(call holding,^\s+go \w|\.Go\b|sync\.(RW)?Mutex)
@@ -100,7 +100,7 @@ up: build ## Run four replicas and a gateway on this machine, and print how to m
 .PHONY: demo
 demo: ## Watch a temporary cluster survive a killed primary, a lying replica and the death of all: a minute, without root
 	go build -tags byzantine -o $(BIN)-byzantine ./cmd/bfsd
-	go build -o bin/demo ./internal/demo
+	go build -o bin/demo ./bench/demo
 	@bin/demo --bfsd $(BIN)-byzantine
 
 .PHONY: deps

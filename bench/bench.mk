@@ -141,7 +141,7 @@ RECOVERY_MIB ?= 1024
 .PHONY: bench-recovery
 bench-recovery: ## Restart a replica with 1 GiB, and transfer 1 GiB to an empty one under load; measure the log's cost (RECOVERY_MIB=64: short)
 	BFSD_SIZE=$(RECOVERY_MIB) go test -timeout 60m -run '^$$' -bench 'Recovery' -benchtime 3x ./internal/test/e2e
-	BFSD_SIZE=$(RECOVERY_MIB) go test -timeout 60m -run '^$$' -bench 'Load|StateTransfer' -benchtime 3x ./internal/fsservice
+	BFSD_SIZE=$(RECOVERY_MIB) go test -timeout 60m -run '^$$' -bench 'Load|StateTransfer' -benchtime 3x ./internal/server/fsservice
 	go test -timeout 60m -run '^$$' -bench 'Checkpoint' ./replica/store
 
 .PHONY: bench-null

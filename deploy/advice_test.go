@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"bfsd/internal/clusterdir"
+	"bfsd/internal/cluster/clusterdir"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 	"bfsd/replica/config"

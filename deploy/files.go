@@ -1,5 +1,5 @@
 // Package deploy carries the files that make a machine run bfsd as a service. Go embeds only files
-// below a package's directory, so this package lies beside them; internal/rollout sends them.
+// below a package's directory, so this package lies beside them; internal/admin/rollout sends them.
 package deploy
 
 import "embed"

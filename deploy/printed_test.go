@@ -185,7 +185,7 @@ func textOf(e ast.Expr) string {
 func productLiterals(t *testing.T) map[string]string {
 	t.Helper()
 	texts := map[string]string{}
-	notShipped := []string{"../internal/test", "../internal/demo"}
+	notShipped := []string{"../internal/test", "../bench/demo"}
 	visit := func(path string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil:

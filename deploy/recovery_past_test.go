@@ -5,7 +5,7 @@ import (
 	"crypto/x509"
 	"fmt"
 
-	"bfsd/internal/nfsclient"
+	"bfsd/internal/client/nfsclient"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kit"
 	"bfsd/nfs/nfs3"

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"bfsd/internal/nfsclient"
+	"bfsd/internal/client/nfsclient"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/netns"
 	"bfsd/internal/test/prereq"

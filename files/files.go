@@ -18,10 +18,10 @@ import (
 
 	"github.com/go-git/go-billy/v5"
 
-	"bfsd/internal/billyfs"
-	"bfsd/internal/connect"
-	"bfsd/internal/fsclient"
-	"bfsd/internal/fsop"
+	"bfsd/internal/client/connect"
+	"bfsd/internal/client/fsclient"
+	"bfsd/internal/core/billyfs"
+	"bfsd/internal/core/fsop"
 	"bfsd/replica/auth"
 	"bfsd/replica/promise"
 	"bfsd/replica/transport"

@@ -17,7 +17,7 @@ import (
 	"github.com/go-git/go-billy/v5/util"
 
 	"bfsd/fsstate"
-	"bfsd/internal/operator"
+	"bfsd/internal/admin/operator"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 	"bfsd/internal/test/world"

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // User is the identity whose permissions apply. The zero value is root, with a umask of 0,

@@ -9,9 +9,9 @@ import (
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
 	"bfsd/fsstate/internal/posix"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/core/tree"
 	"bfsd/internal/test/tier"
-	"bfsd/internal/tree"
 )
 
 const longestACLBytes = fsop.ACLMax * fsop.ACLEntryLen

@@ -1,8 +1,8 @@
 package fsstate
 
-import "bfsd/internal/fsop"
+import "bfsd/internal/core/fsop"
 
-// Operations and results are defined and documented in bfsd/internal/fsop.
+// Operations and results are defined and documented in bfsd/internal/core/fsop.
 //
 //nolint:revive // see there
 type (
@@ -189,7 +189,7 @@ type (
 	XattrHow                = fsop.XattrHow
 )
 
-// The constants of bfsd/internal/fsop.
+// The constants of bfsd/internal/core/fsop.
 const (
 	AccessDelete          = fsop.AccessDelete
 	AccessExecute         = fsop.AccessExecute

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 )

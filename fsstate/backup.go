@@ -8,8 +8,8 @@ import (
 
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/fsop"
-	"bfsd/internal/tree"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/core/tree"
 )
 
 // A backup holds a state in two parts: the contents of regular files, page by page, and the skeleton, which is everything else.

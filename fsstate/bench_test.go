@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // The benchmarks behind bench/README.md. Run them one at a time:

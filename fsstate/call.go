@@ -5,7 +5,7 @@ import (
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/member"
 	"bfsd/fsstate/internal/posix"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // call is one operation on its way through the file system. Every exported way in (invoke.go) makes

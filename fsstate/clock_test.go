@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"bfsd/fsstate/internal/replay"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 	"bfsd/internal/test/tier"
 )
 

@@ -15,9 +15,9 @@ import (
 	"bfsd/fsstate/internal/admin"
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/posix"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/core/tree"
 	"bfsd/internal/test/tier"
-	"bfsd/internal/tree"
 )
 
 // coldDisk has one state. As in a replica's store, records and small pairs lie in blocks, which stay

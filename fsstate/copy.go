@@ -4,12 +4,12 @@ import (
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
 	"bfsd/fsstate/internal/member"
-	"bfsd/internal/fsop"
-	"bfsd/internal/tree"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/core/tree"
 )
 
 // Copy is a part of another process's file system: names, attributes, and the contents of small files. It answers queries by the
-// same code as the whole one, and says when it lacks something. Its owner decides what is up to date (internal/cache).
+// same code as the whole one, and says when it lacks something. Its owner decides what is up to date (internal/client/cache).
 //
 // Any number of goroutines may call Answer at the same time, but nothing else meanwhile.
 type Copy struct {

@@ -6,7 +6,7 @@ import (
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
 	"bfsd/fsstate/internal/posix"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // entriesForLookup bounds what is read of a directory to look up one name in it, in bytes.

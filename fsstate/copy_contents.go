@@ -3,7 +3,7 @@ package fsstate
 import (
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // ContentsMax is the size of the largest file whose contents a Copy keeps. A small file takes one round to the replicas,

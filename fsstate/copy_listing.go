@@ -6,7 +6,7 @@ import (
 
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // A directory may be too large for an Observe. Programs that list it ask about each file next, so a

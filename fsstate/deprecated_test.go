@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"testing"
 
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 func TestTheFunctionsOfTheSecondReleaseTakeEncodedOperations(t *testing.T) {

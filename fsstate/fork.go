@@ -2,7 +2,7 @@ package fsstate
 
 import (
 	"bfsd/fsstate/internal/member"
-	"bfsd/internal/tree"
+	"bfsd/internal/core/tree"
 )
 
 // Only an operation itself knows which nodes and pages it needs. So a caller that must not wait for

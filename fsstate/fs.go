@@ -12,8 +12,8 @@ import (
 	"bfsd/fsstate/internal/member"
 	"bfsd/fsstate/internal/replay"
 	"bfsd/fsstate/internal/restore"
-	"bfsd/internal/fsop"
-	"bfsd/internal/tree"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/core/tree"
 )
 
 // Default limits of a file system.

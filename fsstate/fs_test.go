@@ -11,7 +11,7 @@ import (
 	"sync"
 	"testing"
 
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 )

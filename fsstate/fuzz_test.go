@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"bfsd/fsstate/internal/inodes"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // FuzzCorruptState corrupts stored pairs of a sound state and runs every operation on it. Bad disks and bad memory may cause
@@ -161,7 +161,7 @@ func onHandle(args Args, h Handle) {
 
 // goldenOps returns operations of every kind and encoding.
 func goldenOps(t testing.TB) (ops []*Op) {
-	text, err := os.ReadFile("../internal/fsop/testdata/encodings.golden")
+	text, err := os.ReadFile("../internal/core/fsop/testdata/encodings.golden")
 	for line := range strings.Lines(string(text)) {
 		var encoded []byte
 		if n, _ := fmt.Sscanf(line, "op %d %x", new(int), &encoded); n == 2 {

@@ -2,7 +2,7 @@ package fsstate
 
 import (
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/tree"
+	"bfsd/internal/core/tree"
 )
 
 // A replica keeps the tree itself in its store, so that names and inodes may leave memory as well. These methods join the two.

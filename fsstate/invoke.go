@@ -1,6 +1,6 @@
 package fsstate
 
-import "bfsd/internal/fsop"
+import "bfsd/internal/core/fsop"
 
 // Execute is ExecuteFrom for the server's own front end.
 func (fs *FS) Execute(op []byte, now Time) []byte { return fs.ExecuteFrom(LocalFrontEnd, op, now) }

@@ -13,8 +13,8 @@ import (
 	"bfsd/fsstate/internal/layout"
 	"bfsd/fsstate/internal/member"
 	"bfsd/fsstate/internal/replay"
-	"bfsd/internal/fsop"
-	"bfsd/internal/tree"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/core/tree"
 )
 
 // PutPage stores a page from Pages in a state that was loaded from the skeleton. It charges

@@ -9,8 +9,8 @@ import (
 
 	"bfsd/fsstate/internal/layout"
 	"bfsd/fsstate/internal/lock"
-	"bfsd/internal/fsop"
-	"bfsd/internal/tree"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/core/tree"
 )
 
 // locker is a process of a client machine that uses the lock table under test.

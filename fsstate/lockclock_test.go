@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"bfsd/fsstate/internal/lock"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // The clocks of all replicas were ahead for a moment, as after a boot with the hardware clock in local time, and NTP has set them

@@ -10,7 +10,7 @@ import (
 
 	"bfsd/fsstate/internal/layout"
 	"bfsd/fsstate/internal/lock"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 	"bfsd/internal/test/tier"
 )
 

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // extensionArgs returns a random operation of RulesXattrs.

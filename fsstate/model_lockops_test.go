@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"bfsd/fsstate/internal/lock"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // mayLock returns the file to lock.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"bfsd/fsstate/internal/lock"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // mcells is how many bytes the model distinguishes. The last one stands for all bytes from there on.

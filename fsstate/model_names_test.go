@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // dir returns a directory, and its attributes before the operation.

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 func (m *model) files() uint64 { return uint64(len(m.nodes) - len(m.removed)) }

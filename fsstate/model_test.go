@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // model is the file system again, as simple as possible: maps and bytes, no tree, no records, no caches. It shares with the real

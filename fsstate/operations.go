@@ -7,7 +7,7 @@ import (
 	"bfsd/fsstate/internal/member"
 	"bfsd/fsstate/internal/posix"
 	"bfsd/fsstate/internal/restore"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // handler runs operations of one kind, which have been checked and admitted. It has a query if the

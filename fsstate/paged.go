@@ -3,8 +3,8 @@ package fsstate
 import (
 	"bfsd/fsstate/internal/layout"
 	"bfsd/fsstate/internal/posix"
-	"bfsd/internal/fsop"
-	"bfsd/internal/tree"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/core/tree"
 )
 
 // Pages are the whole pages of a file that end an encoded operation. The tree's digest of a page covers a label and the page. A

@@ -7,7 +7,7 @@ import (
 	"bfsd/fsstate/internal/export"
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/posix"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // A handle in a snapshot has the layer's bits in its inode number, so programs take no two versions for one file, and front ends need not know

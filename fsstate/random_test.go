@@ -14,7 +14,7 @@ import (
 	"pgregory.net/rapid"
 
 	"bfsd/fsstate/internal/lock"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 	"bfsd/internal/test/tier"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"bfsd/fsstate/internal/export"
 	"bfsd/fsstate/internal/inodes"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // refusal is the result for bytes that are not an acceptable operation: a status alone, which decodes as a result of any kind.

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"bfsd/fsstate/internal/admin"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 	"bfsd/internal/test/tier"
 )
 

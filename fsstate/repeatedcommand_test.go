@@ -4,7 +4,7 @@ import (
 	"reflect"
 	"testing"
 
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 	"bfsd/internal/test/kit"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 func voteRoom(t *testing.T, fs *FS, size uint64, replicas ...FrontEnd) (last *VoteRoomResult) {

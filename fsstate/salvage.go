@@ -10,8 +10,8 @@ import (
 	records "bfsd/fsstate/internal/history"
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/fsop"
-	"bfsd/internal/tree"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/core/tree"
 )
 
 // Salvage is Load for what is left of a damaged state. lost reports whether any key from one to

@@ -8,7 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"bfsd/fsstate/internal/admin"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 	"bfsd/internal/test/tier"
 )
 

@@ -10,9 +10,9 @@ import (
 	"bfsd/fsstate/internal/layout"
 	"bfsd/fsstate/internal/posix"
 	"bfsd/fsstate/internal/replay"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/core/tree"
 	"bfsd/internal/test/tier"
-	"bfsd/internal/tree"
 )
 
 // TestOwnerMayReadAndWriteWhateverTheMode: RFC 1813 §4.4; open(2) was permitted when the client called it.

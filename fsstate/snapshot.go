@@ -4,7 +4,7 @@ import (
 	"sync"
 
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/tree"
+	"bfsd/internal/core/tree"
 )
 
 // Snapshot is a frozen state. Its methods are safe on any goroutine, concurrently with the FS it was taken from.

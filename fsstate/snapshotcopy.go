@@ -7,7 +7,7 @@ import (
 	"bfsd/fsstate/internal/admin"
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/tree"
+	"bfsd/internal/core/tree"
 )
 
 // CopySnapshot gives a new FS the files of one of the users' snapshots as its live ones. It also gets today's limits, export policy, quotas and

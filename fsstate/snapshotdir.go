@@ -5,7 +5,7 @@ import (
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
 	"bfsd/fsstate/internal/posix"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // querySnapshotDir answers a read-only operation on the directory .snapshot of a live one, which exists.

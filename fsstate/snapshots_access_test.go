@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 func TestAMovedDirectoryDoesNotShowWhatWasClosed(t *testing.T) {

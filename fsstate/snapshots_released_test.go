@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 	"bfsd/internal/test/tier"
 )
 

@@ -6,7 +6,7 @@ import (
 	"bfsd/fsstate/internal/admin"
 	"bfsd/fsstate/internal/member"
 	"bfsd/fsstate/internal/replay"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // Effects returns what the last operation changed of what a query can show. names tells whether it

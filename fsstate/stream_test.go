@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"bfsd/fsstate"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 )

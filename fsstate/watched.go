@@ -2,8 +2,8 @@ package fsstate
 
 import (
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/fsop"
-	"bfsd/internal/tree"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/core/tree"
 )
 
 // Watched returns the inodes that a Copy takes from the result of an operation, so that replicas

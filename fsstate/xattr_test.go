@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"bfsd/fsstate/internal/inodes"
-	"bfsd/internal/fsop"
-	"bfsd/internal/tree"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/core/tree"
 )
 
 func (w *world) setXattr(h Handle, name, value string) {

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"bfsd/internal/nfsclient"
+	"bfsd/internal/client/nfsclient"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 	"bfsd/nfs"

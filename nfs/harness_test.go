@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"bfsd/fsstate"
-	"bfsd/internal/nfsclient"
+	"bfsd/internal/client/nfsclient"
 	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/kit"
 	"bfsd/nfs"

@@ -5,7 +5,7 @@ import (
 	"math"
 	"testing"
 
-	"bfsd/internal/nfsclient"
+	"bfsd/internal/client/nfsclient"
 	"bfsd/nfs/nfs3"
 )
 

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"bfsd/internal/nfsclient"
+	"bfsd/internal/client/nfsclient"
 	"bfsd/internal/test/kit"
 	"bfsd/nfs"
 	"bfsd/nfs/mount"

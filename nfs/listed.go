@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 const (

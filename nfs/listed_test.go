@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 func TestAListingAnswersForListsOnlyWhileItIsTheClientsNewestNews(t *testing.T) {

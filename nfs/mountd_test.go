@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"bfsd/fsstate"
-	"bfsd/internal/nfsclient"
+	"bfsd/internal/client/nfsclient"
 	"bfsd/internal/test/tier"
 	"bfsd/nfs"
 	"bfsd/nfs/mount"

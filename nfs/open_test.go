@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"bfsd/fsstate"
-	"bfsd/internal/nfsclient"
+	"bfsd/internal/client/nfsclient"
 	"bfsd/nfs"
 	"bfsd/nfs/nfs3"
 )

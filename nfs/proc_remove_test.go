@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"bfsd/fsstate"
-	"bfsd/internal/nfsclient"
+	"bfsd/internal/client/nfsclient"
 	"bfsd/internal/test/kit"
 	"bfsd/nfs"
 	"bfsd/nfs/nfs3"

@@ -20,7 +20,7 @@ import (
 	"time"
 
 	"bfsd/fsstate"
-	"bfsd/internal/nfsclient"
+	"bfsd/internal/client/nfsclient"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 	"bfsd/nfs"

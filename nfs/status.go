@@ -2,7 +2,7 @@ package nfs
 
 import (
 	"bfsd/fsstate"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 	"bfsd/nfs/mount"
 	"bfsd/nfs/nfs3"
 )

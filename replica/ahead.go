@@ -3,7 +3,7 @@ package replica
 import (
 	"slices"
 
-	"bfsd/internal/tree"
+	"bfsd/internal/core/tree"
 	"bfsd/replica/pbft"
 	"bfsd/replica/wire"
 )

@@ -1,8 +1,8 @@
 package replica
 
 import (
-	"bfsd/internal/epoch"
-	"bfsd/internal/optional"
+	"bfsd/internal/core/epoch"
+	"bfsd/internal/core/optional"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
 	"bfsd/replica/promise"

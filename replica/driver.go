@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"bfsd/internal/epoch"
+	"bfsd/internal/core/epoch"
 	"bfsd/replica/auth"
 	"bfsd/replica/internal/missing"
 	"bfsd/replica/pbft"

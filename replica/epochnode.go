@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"bfsd/internal/buffer"
-	"bfsd/internal/epoch"
+	"bfsd/internal/base/buffer"
+	"bfsd/internal/core/epoch"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
 	"bfsd/replica/inbox"

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"bfsd/internal/fsservice"
+	"bfsd/internal/server/fsservice"
 	"bfsd/internal/test/tier"
 	"bfsd/internal/test/world"
 	"bfsd/replica"

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"bfsd/internal/buffer"
+	"bfsd/internal/base/buffer"
 	"bfsd/replica/internal/eventloop"
 	"bfsd/replica/pbft"
 	"bfsd/replica/transfer"

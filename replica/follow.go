@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"bfsd/internal/lease"
+	"bfsd/internal/core/lease"
 	"bfsd/replica/wire"
 )
 

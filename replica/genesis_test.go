@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"bfsd/fsstate"
-	"bfsd/internal/fsservice"
+	"bfsd/internal/server/fsservice"
 	"bfsd/internal/test/tier"
 	"bfsd/internal/test/world"
 	"bfsd/replica"

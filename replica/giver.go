@@ -3,8 +3,8 @@ package replica
 import (
 	"time"
 
-	"bfsd/internal/buffer"
-	"bfsd/internal/epoch"
+	"bfsd/internal/base/buffer"
+	"bfsd/internal/core/epoch"
 	"bfsd/replica/auth"
 	"bfsd/replica/transfer"
 	"bfsd/replica/wire"

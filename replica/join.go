@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"bfsd/internal/epoch"
+	"bfsd/internal/core/epoch"
 	"bfsd/replica/auth"
 	"bfsd/replica/client"
 	"bfsd/replica/config"

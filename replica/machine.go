@@ -1,7 +1,7 @@
 package replica
 
 import (
-	"bfsd/internal/optional"
+	"bfsd/internal/core/optional"
 	"bfsd/replica/auth"
 	"bfsd/replica/pbft"
 	"bfsd/replica/wire"

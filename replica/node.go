@@ -14,7 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"bfsd/internal/epoch/follow"
+	"bfsd/internal/core/epoch/follow"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
 	"bfsd/replica/observe"

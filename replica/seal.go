@@ -3,7 +3,7 @@ package replica
 import (
 	"slices"
 
-	"bfsd/internal/epoch"
+	"bfsd/internal/core/epoch"
 	"bfsd/replica/wire"
 )
 

@@ -3,7 +3,7 @@ package replica
 import (
 	"slices"
 
-	"bfsd/internal/lease"
+	"bfsd/internal/core/lease"
 	"bfsd/replica/auth"
 	"bfsd/replica/internal/outbox"
 	"bfsd/replica/transport"

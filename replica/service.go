@@ -1,7 +1,7 @@
 package replica
 
 import (
-	"bfsd/internal/epoch"
+	"bfsd/internal/core/epoch"
 	"bfsd/replica/promise"
 	"bfsd/replica/transfer"
 	"bfsd/replica/wire"
@@ -58,7 +58,7 @@ type PagedService interface {
 	QueryPaged(c wire.ClientID, op []byte, whole bool, buffer []byte) (result wire.Result, ok bool)
 }
 
-// FollowedService is a Service of whose state clients may have copies (internal/lease).
+// FollowedService is a Service of whose state clients may have copies (internal/core/lease).
 type FollowedService interface {
 	Service
 	// Effects describes what the last Execute changed of what a Query can show. If describe is not set, only the extent is

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"bfsd/fsstate"
-	"bfsd/internal/clusterdir"
+	"bfsd/internal/cluster/clusterdir"
+	"bfsd/internal/core/voted"
 	"bfsd/internal/test/tier"
 	"bfsd/internal/test/world"
-	"bfsd/internal/voted"
 	"bfsd/replica/config"
 	"bfsd/replica/store"
 )

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"bfsd/fsstate"
-	"bfsd/internal/fsservice"
+	"bfsd/internal/server/fsservice"
 	"bfsd/internal/test/tier"
 	"bfsd/internal/test/world"
 	"bfsd/replica"

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"bfsd/internal/tree"
+	"bfsd/internal/core/tree"
 	"bfsd/replica/internal/treestore"
 	"bfsd/replica/observe"
 	"bfsd/replica/store"

@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 
 	"bfsd/fsstate"
-	"bfsd/internal/fsop"
-	"bfsd/internal/fsservice"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/server/fsservice"
 	"bfsd/internal/test/world"
 	"bfsd/replica"
 	"bfsd/replica/client"

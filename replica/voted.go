@@ -1,7 +1,7 @@
 package replica
 
 import (
-	"bfsd/internal/voted"
+	"bfsd/internal/core/voted"
 	"bfsd/replica/pbft"
 	"bfsd/replica/store"
 	"bfsd/replica/wire"

@@ -5,8 +5,8 @@ import (
 	"io"
 	"os"
 
-	"bfsd/internal/bench/compare"
-	"bfsd/internal/bench/workload"
+	"bfsd/internal/admin/bench/compare"
+	"bfsd/internal/admin/bench/workload"
 	"bfsd/internal/test/kernelclient"
 )
 

@@ -11,9 +11,9 @@ import (
 
 	"bfsd/bench/internal/disk"
 	"bfsd/bench/internal/result"
-	"bfsd/internal/bench/compare"
-	"bfsd/internal/bench/measure"
-	"bfsd/internal/bench/workload"
+	"bfsd/internal/admin/bench/compare"
+	"bfsd/internal/admin/bench/measure"
+	"bfsd/internal/admin/bench/workload"
 	"bfsd/internal/test/kernelclient"
 )
 

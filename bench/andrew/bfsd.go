@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"strconv"
 
-	"bfsd/internal/bench/mounted"
+	"bfsd/internal/admin/bench/mounted"
 )
 
 // startBfsd starts bfsd as one of the targets.

@@ -3,7 +3,7 @@ package main
 import (
 	"context"
 
-	"bfsd/internal/bench/workload"
+	"bfsd/internal/admin/bench/workload"
 )
 
 const (

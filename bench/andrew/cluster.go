@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"bfsd/bench/internal/launch"
-	"bfsd/internal/child"
-	"bfsd/internal/statuspage"
+	"bfsd/internal/base/child"
+	"bfsd/internal/server/statuspage"
 	"bfsd/replica/config"
 	"bfsd/replica/observe"
 )

@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"bfsd/bench/internal/launch"
-	"bfsd/internal/bench/workload"
+	"bfsd/internal/admin/bench/workload"
 	"bfsd/replica/config"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"bfsd/internal/bench/workload"
+	"bfsd/internal/admin/bench/workload"
 	"bfsd/internal/test/tier"
 )
 

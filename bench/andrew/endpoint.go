@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"bfsd/bench/internal/launch"
-	"bfsd/internal/child"
-	"bfsd/internal/nfsclient"
+	"bfsd/internal/base/child"
+	"bfsd/internal/client/nfsclient"
 	"bfsd/nfs/nfs3"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"bfsd/bench/internal/launch"
 	"bfsd/bench/internal/result"
-	"bfsd/internal/bench/workload"
+	"bfsd/internal/admin/bench/workload"
 )
 
 // faultNone is normal operation. An option sets the delay of slowPrimary.

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"bfsd/internal/bench/workload"
+	"bfsd/internal/admin/bench/workload"
 	"bfsd/internal/test/testbin"
 	"bfsd/internal/test/tier"
 	"bfsd/replica/observe"

@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"bfsd/internal/clusterdir"
-	"bfsd/internal/goruntime"
+	"bfsd/internal/base/goruntime"
+	"bfsd/internal/cluster/clusterdir"
 	"bfsd/replica/config"
 )
 

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"bfsd/internal/bench/workload"
+	"bfsd/internal/admin/bench/workload"
 )
 
 // injection is a fault in one run.

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"bfsd/internal/bench/workload"
+	"bfsd/internal/admin/bench/workload"
 	"bfsd/internal/test/kernelclient"
 )
 

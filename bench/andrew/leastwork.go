@@ -18,8 +18,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"bfsd/internal/bench/mounted"
-	"bfsd/internal/bench/workload"
+	"bfsd/internal/admin/bench/mounted"
+	"bfsd/internal/admin/bench/workload"
 	"bfsd/internal/test/loopback"
 	"bfsd/replica/wire/pagehash"
 )

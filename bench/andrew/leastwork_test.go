@@ -3,7 +3,7 @@ package main
 import (
 	"testing"
 
-	"bfsd/internal/bench/workload"
+	"bfsd/internal/admin/bench/workload"
 	"bfsd/internal/test/kit"
 )
 

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"bfsd/internal/bench/workload"
+	"bfsd/internal/admin/bench/workload"
 )
 
 // librarySession runs the phases with the client in this process.

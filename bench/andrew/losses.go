@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"bfsd/bench/internal/result"
-	"bfsd/internal/bench/measure"
+	"bfsd/internal/admin/bench/measure"
 )
 
 // errLoss makes the program fail if this version is slower than --max-loss allows.

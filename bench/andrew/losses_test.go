@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"bfsd/internal/bench/workload"
+	"bfsd/internal/admin/bench/workload"
 )
 
 // paired summarises pairs of runs that have these ratios in the phase Copy, and are otherwise equal.

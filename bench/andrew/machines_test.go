@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"bfsd/internal/bench/workload"
+	"bfsd/internal/admin/bench/workload"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/testbin"
 	"bfsd/internal/test/tier"

@@ -12,7 +12,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"bfsd/bench/internal/launch"
-	"bfsd/internal/bench/workload"
+	"bfsd/internal/admin/bench/workload"
 	"bfsd/internal/test/kernelclient"
 )
 

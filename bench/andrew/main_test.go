@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"bfsd/internal/bench/workload"
+	"bfsd/internal/admin/bench/workload"
 )
 
 // As its first argument, programName makes the test binary run main.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"bfsd/internal/nfsclient"
+	"bfsd/internal/client/nfsclient"
 	"bfsd/nfs/nfs3"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"bfsd/bench/internal/launch"
-	"bfsd/internal/goruntime"
+	"bfsd/internal/base/goruntime"
 	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/netlab"
 )

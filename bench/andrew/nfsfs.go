@@ -6,8 +6,8 @@ import (
 	"path"
 
 	"bfsd/bench/internal/result"
-	"bfsd/internal/bench/workload"
-	"bfsd/internal/nfsclient"
+	"bfsd/internal/admin/bench/workload"
+	"bfsd/internal/client/nfsclient"
 	"bfsd/nfs/nfs3"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"bfsd/internal/bench/workload"
+	"bfsd/internal/admin/bench/workload"
 )
 
 // streamParallel is the number of blocks in flight, like a kernel's read-ahead and write-behind.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"bfsd/bench/internal/disk"
-	"bfsd/internal/bench/workload"
+	"bfsd/internal/admin/bench/workload"
 	"bfsd/internal/test/kernelclient"
 )
 

@@ -3,8 +3,8 @@ package main
 import (
 	"time"
 
-	"bfsd/internal/bench/measure"
-	"bfsd/internal/bench/workload"
+	"bfsd/internal/admin/bench/measure"
+	"bfsd/internal/admin/bench/workload"
 )
 
 // observation is one line of observations.jsonl: one run of a target. Times are in seconds.

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"bfsd/bench/internal/result"
-	"bfsd/internal/bench/measure"
+	"bfsd/internal/admin/bench/measure"
 )
 
 // oldSuffix marks the runs of the version of bfsd that --old names.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"bfsd/internal/bench/workload"
+	"bfsd/internal/admin/bench/workload"
 )
 
 func TestTwinsChangePlaces(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"bfsd/internal/bench/workload"
-	"bfsd/internal/nfsclient"
+	"bfsd/internal/admin/bench/workload"
+	"bfsd/internal/client/nfsclient"
 	"bfsd/nfs/nfs3"
 )
 

@@ -2,7 +2,7 @@ package main
 
 import (
 	"bfsd/bench/internal/launch"
-	"bfsd/internal/bench/workload"
+	"bfsd/internal/admin/bench/workload"
 )
 
 // processorMeter measures the processor time that all processes of a server use during each phase.

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"bfsd/internal/bench/measure"
-	"bfsd/internal/bench/workload"
+	"bfsd/internal/admin/bench/measure"
+	"bfsd/internal/admin/bench/workload"
 )
 
 var andrewPhases = workload.Spec{Name: workload.Andrew}.Kind().Names()

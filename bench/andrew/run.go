@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"bfsd/internal/bench/mounted"
-	"bfsd/internal/bench/workload"
+	"bfsd/internal/admin/bench/mounted"
+	"bfsd/internal/admin/bench/workload"
 	"bfsd/internal/test/kernelclient"
 )
 

@@ -8,7 +8,7 @@ import (
 	"os/exec"
 
 	"bfsd/bench/internal/launch"
-	"bfsd/internal/bench/mounted"
+	"bfsd/internal/admin/bench/mounted"
 	"bfsd/internal/test/loopback"
 )
 

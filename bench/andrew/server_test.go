@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"bfsd/fsstate"
-	"bfsd/internal/bench/workload"
+	"bfsd/internal/admin/bench/workload"
 	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/kernelclient/kerneltest"
 	"bfsd/internal/test/kit"

@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"bfsd/bench/internal/result"
-	"bfsd/internal/bench/measure"
-	"bfsd/internal/bench/workload"
-	"bfsd/internal/defence"
+	"bfsd/internal/admin/bench/measure"
+	"bfsd/internal/admin/bench/workload"
+	"bfsd/internal/core/defence"
 )
 
 type (

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"bfsd/bench/internal/disk"
-	"bfsd/internal/bench/workload"
+	"bfsd/internal/admin/bench/workload"
 )
 
 // checkFlush refuses what --flush cannot measure.

@@ -8,7 +8,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"bfsd/internal/bench/workload"
+	"bfsd/internal/admin/bench/workload"
 	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/kernelclient/kerneltest"
 	"bfsd/internal/test/prereq"

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"bfsd/bench/internal/result"
-	"bfsd/internal/bench/compare"
+	"bfsd/internal/admin/bench/compare"
 )
 
 // print writes a readable summary: a table of the targets, and one of the faults if there are any.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"bfsd/internal/bench/workload"
+	"bfsd/internal/admin/bench/workload"
 	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/prereq"
 	"bfsd/internal/test/testbin"

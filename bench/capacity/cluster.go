@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"bfsd/bench/internal/launch"
-	"bfsd/internal/nfsclient"
+	"bfsd/internal/client/nfsclient"
 )
 
 // cluster is bfsd up with four replicas.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"bfsd/bench/internal/launch"
-	"bfsd/internal/clusterdir"
+	"bfsd/internal/cluster/clusterdir"
 	"bfsd/internal/test/loopback"
 )
 

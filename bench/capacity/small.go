@@ -15,8 +15,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"bfsd/fsstate"
-	"bfsd/internal/clusterdir"
-	"bfsd/internal/fsservice"
+	"bfsd/internal/cluster/clusterdir"
+	"bfsd/internal/server/fsservice"
 	"bfsd/internal/test/loopback"
 	"bfsd/nfs/nfs3"
 	"bfsd/replica"

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"bfsd/internal/bench/measure"
+	"bfsd/internal/admin/bench/measure"
 )
 
 // benchmark executes the plan several times. Every run goes through the whole plan, so that compared measurements

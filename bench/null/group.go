@@ -14,8 +14,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"bfsd/bench/internal/launch"
-	"bfsd/internal/clusterdir"
-	"bfsd/internal/goruntime"
+	"bfsd/internal/base/goruntime"
+	"bfsd/internal/cluster/clusterdir"
 	"bfsd/internal/test/loopback"
 	"bfsd/replica/config"
 	"bfsd/replica/observe"

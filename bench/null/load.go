@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"bfsd/bench/internal/launch"
-	"bfsd/internal/clusterdir"
+	"bfsd/internal/cluster/clusterdir"
 	"bfsd/replica/auth"
 	"bfsd/replica/client"
 	"bfsd/replica/config"

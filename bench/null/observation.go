@@ -3,7 +3,7 @@ package main
 import (
 	"time"
 
-	"bfsd/internal/bench/measure"
+	"bfsd/internal/admin/bench/measure"
 )
 
 const (

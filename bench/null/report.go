@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"bfsd/internal/bench/measure"
+	"bfsd/internal/admin/bench/measure"
 )
 
 // report writes summary.json and tables.md, and prints the tables.

@@ -10,7 +10,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"bfsd/internal/clusterdir"
+	"bfsd/internal/cluster/clusterdir"
 	"bfsd/replica"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"

@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 
 	"bfsd/fsstate"
-	"bfsd/internal/fsservice"
+	"bfsd/internal/server/fsservice"
 	"bfsd/replica"
 	"bfsd/replica/config"
 	"bfsd/replica/wire"

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"bfsd/bench/internal/result"
-	"bfsd/internal/bench/measure"
+	"bfsd/internal/admin/bench/measure"
 )
 
 // figure summarises a quantity over the runs of a measurement. Its ratio is the median, and the range, of the ratios to

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"bfsd/bench/internal/result"
-	"bfsd/internal/bench/measure"
+	"bfsd/internal/admin/bench/measure"
 )
 
 const noFault = "none"

@@ -18,7 +18,7 @@ import (
 	_ "gonum.org/v1/plot/vg/vgsvg"
 
 	"bfsd/bench/internal/result"
-	"bfsd/internal/bench/measure"
+	"bfsd/internal/admin/bench/measure"
 )
 
 // palette has colours that colour-blind readers can distinguish (Okabe and Ito).

@@ -8,7 +8,7 @@ import (
 	"gonum.org/v1/plot/plotter"
 
 	"bfsd/bench/internal/result"
-	"bfsd/internal/bench/measure"
+	"bfsd/internal/admin/bench/measure"
 )
 
 // machineCounts lists the numbers of machines with which the targets ran, the smallest first.

@@ -9,7 +9,7 @@ import (
 	"text/template"
 
 	"bfsd/bench/internal/result"
-	"bfsd/internal/bench/measure"
+	"bfsd/internal/admin/bench/measure"
 )
 
 //go:embed manual.tmpl

@@ -1,6 +1,6 @@
 package main
 
-import "bfsd/internal/bench/measure"
+import "bfsd/internal/admin/bench/measure"
 
 // Results from the paper, for comparison: it used 133 MHz Alphas on a switched 10 Mbit/s network, one for each replica,
 // and the Digital Unix kernel's NFS V2 client. Times are in seconds. Source: Castro and Liskov, "Practical Byzantine

@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"bfsd/bench/internal/result"
-	"bfsd/internal/bench/measure"
-	"bfsd/internal/bench/workload"
+	"bfsd/internal/admin/bench/measure"
+	"bfsd/internal/admin/bench/workload"
 )
 
 //go:embed peers.tmpl

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"bfsd/bench/internal/result"
-	"bfsd/internal/bench/measure"
-	"bfsd/internal/bench/workload"
+	"bfsd/internal/admin/bench/measure"
+	"bfsd/internal/admin/bench/workload"
 	"bfsd/internal/test/kit"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"bfsd/bench/internal/result"
-	"bfsd/internal/bench/measure"
+	"bfsd/internal/admin/bench/measure"
 )
 
 const summaryBytesMax = 64 << 20

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"bfsd/bench/internal/result"
-	"bfsd/internal/bench/measure"
+	"bfsd/internal/admin/bench/measure"
 )
 
 // wanSection shows a result of bench/wan.

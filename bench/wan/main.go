@@ -19,7 +19,7 @@ import (
 
 	"bfsd/bench/internal/launch"
 	"bfsd/bench/internal/result"
-	"bfsd/internal/bench/measure"
+	"bfsd/internal/admin/bench/measure"
 )
 
 // options are the flags.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"bfsd/fsstate"
-	"bfsd/internal/exit"
+	"bfsd/internal/base/exit"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"

@@ -11,11 +11,11 @@ import (
 	"syscall"
 	"time"
 
-	"bfsd/internal/bench/compare"
-	"bfsd/internal/bench/mounted"
-	"bfsd/internal/bench/workload"
-	"bfsd/internal/exit"
-	"bfsd/internal/terminal"
+	"bfsd/internal/admin/bench/compare"
+	"bfsd/internal/admin/bench/mounted"
+	"bfsd/internal/admin/bench/workload"
+	"bfsd/internal/base/exit"
+	"bfsd/internal/base/terminal"
 )
 
 type benchCmd struct {

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"bfsd/internal/exit"
-	"bfsd/internal/listen"
+	"bfsd/internal/base/exit"
+	"bfsd/internal/cluster/listen"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"

@@ -7,7 +7,7 @@ import (
 	"os"
 	"strings"
 
-	"bfsd/internal/exit"
+	"bfsd/internal/base/exit"
 )
 
 // confirm tells a person at a terminal what a command would do, and fails unless they agree.

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"bfsd/internal/exit"
-	"bfsd/internal/terminal"
+	"bfsd/internal/base/exit"
+	"bfsd/internal/base/terminal"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/tier"
 )

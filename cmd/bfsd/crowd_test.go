@@ -15,9 +15,9 @@ import (
 	"testing"
 	"time"
 
-	"bfsd/internal/exit"
-	"bfsd/internal/nfsclient"
-	"bfsd/internal/sizing"
+	"bfsd/internal/base/exit"
+	"bfsd/internal/client/nfsclient"
+	"bfsd/internal/cluster/sizing"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/prereq"

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"bfsd/internal/doctor"
-	"bfsd/internal/exit"
-	"bfsd/internal/rollout"
-	"bfsd/internal/terminal"
+	"bfsd/internal/admin/doctor"
+	"bfsd/internal/admin/rollout"
+	"bfsd/internal/base/exit"
+	"bfsd/internal/base/terminal"
 	"bfsd/replica/config"
 )
 

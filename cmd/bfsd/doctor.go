@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"bfsd/internal/doctor"
-	"bfsd/internal/exit"
+	"bfsd/internal/admin/doctor"
+	"bfsd/internal/base/exit"
 )
 
 type doctorCmd struct {

@@ -9,9 +9,9 @@ import (
 	"syscall"
 	"testing"
 
-	"bfsd/internal/clusterdir"
-	"bfsd/internal/doctor"
-	"bfsd/internal/exit"
+	"bfsd/internal/admin/doctor"
+	"bfsd/internal/base/exit"
+	"bfsd/internal/cluster/clusterdir"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/tier"
 )

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"bfsd/internal/exit"
+	"bfsd/internal/base/exit"
 	"bfsd/internal/test/tier"
 )
 

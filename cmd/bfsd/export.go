@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"time"
 
-	"bfsd/internal/dump"
-	"bfsd/internal/exit"
-	"bfsd/internal/terminal"
+	"bfsd/internal/admin/dump"
+	"bfsd/internal/base/exit"
+	"bfsd/internal/base/terminal"
 	"bfsd/replica"
 )
 

@@ -9,9 +9,9 @@ import (
 	"syscall"
 	"testing"
 
-	"bfsd/internal/backup"
-	"bfsd/internal/dump"
-	"bfsd/internal/exit"
+	"bfsd/internal/admin/backup"
+	"bfsd/internal/admin/dump"
+	"bfsd/internal/base/exit"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 	"bfsd/replica/config"

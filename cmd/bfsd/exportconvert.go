@@ -5,8 +5,8 @@ import (
 	"net"
 	"strings"
 
-	"bfsd/internal/exports"
-	"bfsd/internal/resolve"
+	"bfsd/internal/base/resolve"
+	"bfsd/internal/cluster/exports"
 )
 
 type exportPolicyConvertCmd struct {

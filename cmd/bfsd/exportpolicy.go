@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"bfsd/internal/clusterdir"
-	"bfsd/internal/doctor"
-	"bfsd/internal/operator"
+	"bfsd/internal/admin/doctor"
+	"bfsd/internal/admin/operator"
+	"bfsd/internal/cluster/clusterdir"
 	"bfsd/replica/config"
 )
 

@@ -11,9 +11,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"bfsd/fsstate"
-	"bfsd/internal/exit"
-	"bfsd/internal/fsservice"
-	"bfsd/internal/nfsclient"
+	"bfsd/internal/base/exit"
+	"bfsd/internal/client/nfsclient"
+	"bfsd/internal/server/fsservice"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/tier"
 	"bfsd/nfs/mount"

@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"testing"
 
-	"bfsd/internal/exit"
-	"bfsd/internal/operator"
+	"bfsd/internal/admin/operator"
+	"bfsd/internal/base/exit"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/tier"
 )

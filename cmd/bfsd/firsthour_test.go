@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"bfsd/internal/exit"
-	"bfsd/internal/terminal"
+	"bfsd/internal/base/exit"
+	"bfsd/internal/base/terminal"
 	"bfsd/internal/test/tier"
 	"bfsd/replica/config"
 )

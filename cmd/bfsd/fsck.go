@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 
-	"bfsd/internal/clusterdir"
-	"bfsd/internal/dump"
-	"bfsd/internal/exit"
+	"bfsd/internal/admin/dump"
+	"bfsd/internal/base/exit"
+	"bfsd/internal/cluster/clusterdir"
 	"bfsd/replica/config"
 	"bfsd/replica/wire"
 )

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"bfsd/internal/exit"
-	"bfsd/internal/nfsclient"
+	"bfsd/internal/base/exit"
+	"bfsd/internal/client/nfsclient"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/netns"
 	"bfsd/internal/test/prereq"

@@ -7,11 +7,11 @@ import (
 	"os"
 	"path/filepath"
 
-	"bfsd/internal/exit"
-	"bfsd/internal/listen"
+	"bfsd/internal/admin/supervisor"
+	"bfsd/internal/base/exit"
+	"bfsd/internal/cluster/listen"
+	"bfsd/internal/cluster/sizing"
 	"bfsd/internal/server"
-	"bfsd/internal/sizing"
-	"bfsd/internal/supervisor"
 	"bfsd/replica/config"
 	"bfsd/replica/wire"
 )

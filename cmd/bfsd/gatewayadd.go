@@ -6,10 +6,10 @@ import (
 	"path/filepath"
 	"slices"
 
-	"bfsd/internal/clusterdir"
-	"bfsd/internal/listen"
-	"bfsd/internal/operator"
-	"bfsd/internal/terminal"
+	"bfsd/internal/admin/operator"
+	"bfsd/internal/base/terminal"
+	"bfsd/internal/cluster/clusterdir"
+	"bfsd/internal/cluster/listen"
 	"bfsd/replica/config"
 )
 

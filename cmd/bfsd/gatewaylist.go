@@ -5,8 +5,8 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"bfsd/internal/operator"
-	"bfsd/internal/terminal"
+	"bfsd/internal/admin/operator"
+	"bfsd/internal/base/terminal"
 )
 
 type gatewayListCmd struct {

@@ -6,12 +6,12 @@ import (
 	"path/filepath"
 	"time"
 
-	"bfsd/internal/backup"
-	"bfsd/internal/clusterdir"
-	"bfsd/internal/dump"
-	"bfsd/internal/exit"
-	"bfsd/internal/parse"
-	"bfsd/internal/terminal"
+	"bfsd/internal/admin/backup"
+	"bfsd/internal/admin/dump"
+	"bfsd/internal/base/exit"
+	"bfsd/internal/base/parse"
+	"bfsd/internal/base/terminal"
+	"bfsd/internal/cluster/clusterdir"
 	"bfsd/replica/config"
 )
 

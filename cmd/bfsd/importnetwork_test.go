@@ -6,11 +6,11 @@ import (
 	"testing"
 
 	"bfsd/fsstate"
-	"bfsd/internal/clusterdir"
-	"bfsd/internal/dump"
-	"bfsd/internal/exports"
-	"bfsd/internal/fsservice"
-	"bfsd/internal/spill"
+	"bfsd/internal/admin/dump"
+	"bfsd/internal/cluster/clusterdir"
+	"bfsd/internal/cluster/exports"
+	"bfsd/internal/server/fsservice"
+	"bfsd/internal/server/spill"
 	"bfsd/internal/test/harness"
 	"bfsd/replica/config"
 )

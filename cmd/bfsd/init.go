@@ -6,11 +6,11 @@ import (
 	"slices"
 	"time"
 
-	"bfsd/internal/clusterdir"
-	"bfsd/internal/listen"
-	"bfsd/internal/parse"
-	"bfsd/internal/sizing"
-	"bfsd/internal/terminal"
+	"bfsd/internal/base/parse"
+	"bfsd/internal/base/terminal"
+	"bfsd/internal/cluster/clusterdir"
+	"bfsd/internal/cluster/listen"
+	"bfsd/internal/cluster/sizing"
 	"bfsd/replica/config"
 	"bfsd/replica/wire"
 )

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"bfsd/internal/nfsclient"
+	"bfsd/internal/client/nfsclient"
 	"bfsd/internal/server"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/loopback"

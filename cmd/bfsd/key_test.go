@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"bfsd/internal/exit"
-	"bfsd/internal/supervisor"
+	"bfsd/internal/admin/supervisor"
+	"bfsd/internal/base/exit"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/tier"
 	"bfsd/replica/auth"

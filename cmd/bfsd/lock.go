@@ -7,9 +7,9 @@ import (
 	"strconv"
 	"text/tabwriter"
 
-	"bfsd/internal/audit"
-	"bfsd/internal/fsop"
-	"bfsd/internal/operator"
+	"bfsd/internal/admin/operator"
+	"bfsd/internal/client/audit"
+	"bfsd/internal/core/fsop"
 	"bfsd/replica/wire"
 )
 

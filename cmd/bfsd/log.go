@@ -15,10 +15,10 @@ import (
 	"strings"
 	"time"
 
-	"bfsd/internal/audit"
-	"bfsd/internal/fsop"
-	"bfsd/internal/operator"
-	"bfsd/internal/parse"
+	"bfsd/internal/admin/operator"
+	"bfsd/internal/base/parse"
+	"bfsd/internal/client/audit"
+	"bfsd/internal/core/fsop"
 )
 
 type logCmd struct {

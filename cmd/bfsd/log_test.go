@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"bfsd/internal/audit"
-	"bfsd/internal/fsop"
+	"bfsd/internal/client/audit"
+	"bfsd/internal/core/fsop"
 	"bfsd/internal/test/kit"
 )
 

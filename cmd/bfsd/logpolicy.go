@@ -6,11 +6,11 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 
-	"bfsd/internal/audit"
-	"bfsd/internal/fsop"
-	"bfsd/internal/operator"
-	"bfsd/internal/parse"
-	"bfsd/internal/terminal"
+	"bfsd/internal/admin/operator"
+	"bfsd/internal/base/parse"
+	"bfsd/internal/base/terminal"
+	"bfsd/internal/client/audit"
+	"bfsd/internal/core/fsop"
 )
 
 type logPolicyCmd struct {

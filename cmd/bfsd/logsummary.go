@@ -10,9 +10,9 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"bfsd/internal/audit"
-	"bfsd/internal/fsop"
-	"bfsd/internal/operator"
+	"bfsd/internal/admin/operator"
+	"bfsd/internal/client/audit"
+	"bfsd/internal/core/fsop"
 )
 
 // summary counts records for bfsd log --summary.

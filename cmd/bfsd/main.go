@@ -1,6 +1,6 @@
 // Command bfsd is a Byzantine-fault-tolerant NFS file server and its tools. Each process of a cluster is one of its
 // subcommands. This package has flags, help and printing. Start reading at main.go, then at a
-// command: replica.go leads to internal/server, and up.go to internal/supervisor.
+// command: replica.go leads to internal/server, and up.go to internal/admin/supervisor.
 package main
 
 import (
@@ -17,11 +17,11 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"bfsd/internal/clusterdir"
-	"bfsd/internal/exit"
-	"bfsd/internal/goruntime"
-	"bfsd/internal/operator"
-	"bfsd/internal/terminal"
+	"bfsd/internal/admin/operator"
+	"bfsd/internal/base/exit"
+	"bfsd/internal/base/goruntime"
+	"bfsd/internal/base/terminal"
+	"bfsd/internal/cluster/clusterdir"
 )
 
 type cli struct {

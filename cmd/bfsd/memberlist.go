@@ -8,9 +8,9 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"bfsd/internal/exit"
-	"bfsd/internal/membership"
-	"bfsd/internal/terminal"
+	"bfsd/internal/admin/membership"
+	"bfsd/internal/base/exit"
+	"bfsd/internal/base/terminal"
 )
 
 type memberListCmd struct {

@@ -10,12 +10,12 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"bfsd/internal/dump"
-	"bfsd/internal/exit"
-	"bfsd/internal/listen"
-	"bfsd/internal/mirror"
-	"bfsd/internal/statuspage"
-	"bfsd/internal/terminal"
+	"bfsd/internal/admin/dump"
+	"bfsd/internal/admin/mirror"
+	"bfsd/internal/base/exit"
+	"bfsd/internal/base/terminal"
+	"bfsd/internal/cluster/listen"
+	"bfsd/internal/server/statuspage"
 )
 
 type mirrorCmd struct {

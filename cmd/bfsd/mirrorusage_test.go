@@ -11,7 +11,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"bfsd/internal/exit"
+	"bfsd/internal/base/exit"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/scrape"
 	"bfsd/internal/test/tier"

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"testing"
 
-	"bfsd/internal/clusterdir"
-	"bfsd/internal/exit"
+	"bfsd/internal/base/exit"
+	"bfsd/internal/cluster/clusterdir"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"

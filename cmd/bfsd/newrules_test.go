@@ -6,10 +6,10 @@ import (
 	"testing"
 
 	"bfsd/fsstate"
-	"bfsd/internal/clusterdir"
-	"bfsd/internal/dump"
-	"bfsd/internal/fsservice"
-	"bfsd/internal/spill"
+	"bfsd/internal/admin/dump"
+	"bfsd/internal/cluster/clusterdir"
+	"bfsd/internal/server/fsservice"
+	"bfsd/internal/server/spill"
 	"bfsd/internal/test/harness"
 	"bfsd/replica/config"
 )

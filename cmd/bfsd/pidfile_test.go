@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"testing"
 
-	"bfsd/internal/clusterdir"
-	"bfsd/internal/exit"
+	"bfsd/internal/base/exit"
+	"bfsd/internal/cluster/clusterdir"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 	"bfsd/replica"

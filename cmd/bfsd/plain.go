@@ -3,10 +3,10 @@ package main
 import (
 	"fmt"
 
-	"bfsd/internal/parse"
+	"bfsd/internal/admin/supervisor"
+	"bfsd/internal/base/parse"
+	"bfsd/internal/cluster/sizing"
 	"bfsd/internal/server"
-	"bfsd/internal/sizing"
-	"bfsd/internal/supervisor"
 	"bfsd/replica/config"
 )
 

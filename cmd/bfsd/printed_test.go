@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"bfsd/internal/exit"
-	"bfsd/internal/terminal"
+	"bfsd/internal/base/exit"
+	"bfsd/internal/base/terminal"
 )
 
 // Commands that bfsd prints work in a shell, whatever the directory's name.

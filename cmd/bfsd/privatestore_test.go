@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"bfsd/internal/clusterdir"
+	"bfsd/internal/cluster/clusterdir"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/tier"
 )

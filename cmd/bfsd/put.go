@@ -8,12 +8,12 @@ import (
 	"path"
 	"time"
 
-	"bfsd/internal/connect"
-	"bfsd/internal/exit"
-	"bfsd/internal/fsclient"
-	"bfsd/internal/goruntime"
-	"bfsd/internal/put"
-	"bfsd/internal/terminal"
+	"bfsd/internal/admin/put"
+	"bfsd/internal/base/exit"
+	"bfsd/internal/base/goruntime"
+	"bfsd/internal/base/terminal"
+	"bfsd/internal/client/connect"
+	"bfsd/internal/client/fsclient"
 )
 
 type putCmd struct {

@@ -12,10 +12,10 @@ import (
 	"text/tabwriter"
 
 	"bfsd/fsstate"
-	"bfsd/internal/exit"
-	"bfsd/internal/operator"
-	"bfsd/internal/parse"
-	"bfsd/internal/terminal"
+	"bfsd/internal/admin/operator"
+	"bfsd/internal/base/exit"
+	"bfsd/internal/base/parse"
+	"bfsd/internal/base/terminal"
 )
 
 type quotaCmd struct {

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"bfsd/fsstate"
-	"bfsd/internal/clusterdir"
+	"bfsd/internal/cluster/clusterdir"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/tier"
 	"bfsd/replica/client"

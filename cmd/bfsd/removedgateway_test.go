@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"bfsd/internal/exit"
+	"bfsd/internal/base/exit"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/tier"
 	"bfsd/nfs/nfs3"

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"bfsd/internal/clusterdir"
-	"bfsd/internal/terminal"
+	"bfsd/internal/base/terminal"
+	"bfsd/internal/cluster/clusterdir"
 	"bfsd/replica/config"
 	"bfsd/replica/wire"
 )

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"bfsd/internal/clusterdir"
-	"bfsd/internal/exit"
-	"bfsd/internal/supervisor"
+	"bfsd/internal/admin/supervisor"
+	"bfsd/internal/base/exit"
+	"bfsd/internal/cluster/clusterdir"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/tier"
 	"bfsd/replica/config"

@@ -8,11 +8,11 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"bfsd/internal/clusterdir"
-	"bfsd/internal/exit"
-	"bfsd/internal/operator"
-	"bfsd/internal/rollout"
-	"bfsd/internal/terminal"
+	"bfsd/internal/admin/operator"
+	"bfsd/internal/admin/rollout"
+	"bfsd/internal/base/exit"
+	"bfsd/internal/base/terminal"
+	"bfsd/internal/cluster/clusterdir"
 	"bfsd/replica/config"
 )
 

@@ -4,10 +4,10 @@ import (
 	"errors"
 	"fmt"
 
-	"bfsd/internal/operator"
-	"bfsd/internal/parse"
-	"bfsd/internal/sizing"
-	"bfsd/internal/terminal"
+	"bfsd/internal/admin/operator"
+	"bfsd/internal/base/parse"
+	"bfsd/internal/base/terminal"
+	"bfsd/internal/cluster/sizing"
 )
 
 type resizeCmd struct {

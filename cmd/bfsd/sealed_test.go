@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"bfsd/internal/clusterdir"
-	"bfsd/internal/exit"
+	"bfsd/internal/base/exit"
+	"bfsd/internal/cluster/clusterdir"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 	"bfsd/replica/auth"

@@ -11,10 +11,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
-	"bfsd/internal/callers"
-	"bfsd/internal/certs"
-	"bfsd/internal/doctor"
+	"bfsd/internal/admin/doctor"
+	"bfsd/internal/cluster/certs"
 	"bfsd/internal/server"
+	"bfsd/internal/server/callers"
 	"bfsd/replica/config"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"bfsd/internal/clusterdir"
+	"bfsd/internal/cluster/clusterdir"
 	"bfsd/internal/test/kit"
 	"bfsd/replica/config"
 )

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"bfsd/internal/exit"
-	"bfsd/internal/nfsclient"
+	"bfsd/internal/base/exit"
+	"bfsd/internal/client/nfsclient"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/tier"
 	"bfsd/nfs/nfs3"

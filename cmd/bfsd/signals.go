@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"time"
 
-	"bfsd/internal/exit"
+	"bfsd/internal/base/exit"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"bfsd/internal/exit"
+	"bfsd/internal/base/exit"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"

@@ -11,9 +11,9 @@ import (
 
 	"github.com/schollz/progressbar/v3"
 
-	"bfsd/internal/exit"
-	"bfsd/internal/fssim"
-	"bfsd/internal/goruntime"
+	"bfsd/internal/admin/fssim"
+	"bfsd/internal/base/exit"
+	"bfsd/internal/base/goruntime"
 	"bfsd/replica/sim"
 	"bfsd/replica/wire"
 )

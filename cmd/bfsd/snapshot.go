@@ -10,10 +10,10 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"bfsd/fsstate"
-	"bfsd/internal/fsservice"
-	"bfsd/internal/operator"
+	"bfsd/internal/admin/operator"
+	"bfsd/internal/base/terminal"
 	"bfsd/internal/server"
-	"bfsd/internal/terminal"
+	"bfsd/internal/server/fsservice"
 )
 
 // firstScheduleText tells the maker of a cluster about it.

@@ -9,9 +9,9 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"bfsd/fsstate"
-	"bfsd/internal/operator"
-	"bfsd/internal/snapshots"
-	"bfsd/internal/terminal"
+	"bfsd/internal/admin/operator"
+	"bfsd/internal/base/terminal"
+	"bfsd/internal/client/snapshots"
 )
 
 type snapshotDeleteCmd struct {

@@ -8,10 +8,10 @@ import (
 	"unicode/utf8"
 
 	"bfsd/fsstate"
-	"bfsd/internal/exit"
-	"bfsd/internal/operator"
-	"bfsd/internal/snapshots"
-	"bfsd/internal/terminal"
+	"bfsd/internal/admin/operator"
+	"bfsd/internal/base/exit"
+	"bfsd/internal/base/terminal"
+	"bfsd/internal/client/snapshots"
 )
 
 type snapshotDiffCmd struct {

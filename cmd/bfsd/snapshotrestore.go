@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"bfsd/fsstate"
-	"bfsd/internal/operator"
-	"bfsd/internal/terminal"
+	"bfsd/internal/admin/operator"
+	"bfsd/internal/base/terminal"
 )
 
 type snapshotRestoreCmd struct {

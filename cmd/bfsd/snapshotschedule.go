@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"bfsd/fsstate"
-	"bfsd/internal/exit"
-	"bfsd/internal/fsservice"
-	"bfsd/internal/terminal"
+	"bfsd/internal/base/exit"
+	"bfsd/internal/base/terminal"
+	"bfsd/internal/server/fsservice"
 )
 
 type snapshotScheduleCmd struct {

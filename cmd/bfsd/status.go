@@ -11,9 +11,9 @@ import (
 
 	"golang.org/x/term"
 
-	"bfsd/internal/doctor"
-	"bfsd/internal/exit"
-	"bfsd/internal/terminal"
+	"bfsd/internal/admin/doctor"
+	"bfsd/internal/base/exit"
+	"bfsd/internal/base/terminal"
 )
 
 type statusCmd struct {

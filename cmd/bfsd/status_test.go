@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"bfsd/internal/exit"
+	"bfsd/internal/base/exit"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"

@@ -10,11 +10,11 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"bfsd/internal/clusterdir"
-	"bfsd/internal/exit"
-	"bfsd/internal/sizing"
-	"bfsd/internal/supervisor"
-	"bfsd/internal/terminal"
+	"bfsd/internal/admin/supervisor"
+	"bfsd/internal/base/exit"
+	"bfsd/internal/base/terminal"
+	"bfsd/internal/cluster/clusterdir"
+	"bfsd/internal/cluster/sizing"
 	"bfsd/replica/config"
 	"bfsd/replica/store"
 )

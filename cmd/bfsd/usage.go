@@ -9,8 +9,8 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"bfsd/internal/base/terminal"
 	"bfsd/internal/server"
-	"bfsd/internal/terminal"
 )
 
 const (

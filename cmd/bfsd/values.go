@@ -9,7 +9,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"bfsd/internal/parse"
+	"bfsd/internal/base/parse"
 )
 
 // valueParsers replace kong's, which know no days and read 010 as 8.

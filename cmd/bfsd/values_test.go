@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"bfsd/internal/exit"
+	"bfsd/internal/base/exit"
 )
 
 func TestLogLevelsHaveTheirUsualNames(t *testing.T) {

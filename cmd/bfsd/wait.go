@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"bfsd/internal/doctor"
+	"bfsd/internal/admin/doctor"
 )
 
 type waitCmd struct {

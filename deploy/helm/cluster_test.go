@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"bfsd/internal/nfsclient"
+	"bfsd/internal/client/nfsclient"
 	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/kernelclient/kerneltest"
 	"bfsd/internal/test/kit"

@@ -3,7 +3,7 @@
 // Deprecated: the tree is a detail of package fsstate. These names remain for programs that were written for release 0.2.
 package tree
 
-import "bfsd/internal/tree"
+import "bfsd/internal/core/tree"
 
 // The sizes in bytes of the largest value, of a key, and of what precedes a page in the encoding of its leaf.
 const (

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"bfsd/internal/fsservice"
+	"bfsd/internal/server/fsservice"
 	"bfsd/internal/test/scrape"
 	"bfsd/internal/test/world"
 	"bfsd/nfs/nfs3"

@@ -6,7 +6,7 @@ import (
 	"net"
 	"net/netip"
 
-	"bfsd/internal/listen"
+	"bfsd/internal/cluster/listen"
 	"bfsd/nfs/rpcbind"
 	"bfsd/replica/transport"
 )

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"bfsd/internal/epoch"
+	"bfsd/internal/core/epoch"
 	"bfsd/internal/test/crashdisk"
 	"bfsd/internal/test/world"
 	"bfsd/nfs/nfs3"

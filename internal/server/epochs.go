@@ -9,9 +9,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"bfsd/fsstate"
-	"bfsd/internal/clusterdir"
-	"bfsd/internal/epoch"
-	"bfsd/internal/fsservice"
+	"bfsd/internal/cluster/clusterdir"
+	"bfsd/internal/core/epoch"
+	"bfsd/internal/server/fsservice"
 	"bfsd/replica"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"bfsd/internal/clusterdir"
-	"bfsd/internal/epoch"
+	"bfsd/internal/cluster/clusterdir"
+	"bfsd/internal/core/epoch"
 	"bfsd/internal/test/tier"
 	"bfsd/internal/test/world"
 	"bfsd/replica/auth"

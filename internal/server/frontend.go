@@ -16,15 +16,15 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"bfsd/fsstate"
-	"bfsd/internal/callers"
-	"bfsd/internal/certs"
-	"bfsd/internal/fsclient"
-	"bfsd/internal/fsop"
-	"bfsd/internal/groups"
-	"bfsd/internal/listen"
-	"bfsd/internal/metrics"
-	"bfsd/internal/sizing"
-	"bfsd/internal/statuspage"
+	"bfsd/internal/client/fsclient"
+	"bfsd/internal/cluster/certs"
+	"bfsd/internal/cluster/listen"
+	"bfsd/internal/cluster/sizing"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/server/callers"
+	"bfsd/internal/server/groups"
+	"bfsd/internal/server/metrics"
+	"bfsd/internal/server/statuspage"
 	"bfsd/nfs"
 	"bfsd/nfs/gonfs"
 	"bfsd/nfs/rpc"
@@ -62,7 +62,7 @@ type nfsServer interface {
 
 // writeVerifier depends on the cluster file alone, as handles do. So both are the same on all front
 // ends, for as long as the files live: a cluster in memory gets a new seed at each start
-// (internal/supervisor).
+// (internal/admin/supervisor).
 func writeVerifier(cluster *config.Cluster) [8]byte {
 	sum := sha256.Sum256(slices.Concat([]byte("bfsd write verifier "), cluster.ID[:], cluster.Seed[:]))
 	return [8]byte(sum[:8])

@@ -5,7 +5,7 @@ import (
 	"net/netip"
 	"testing"
 
-	"bfsd/internal/listen"
+	"bfsd/internal/cluster/listen"
 	"bfsd/replica/config"
 )
 

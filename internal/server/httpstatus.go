@@ -8,9 +8,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"bfsd/internal/metrics"
-	"bfsd/internal/statuspage"
-	"bfsd/internal/verdict"
+	"bfsd/internal/cluster/verdict"
+	"bfsd/internal/server/metrics"
+	"bfsd/internal/server/statuspage"
 	"bfsd/replica"
 	"bfsd/replica/config"
 	"bfsd/replica/observe"

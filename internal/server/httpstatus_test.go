@@ -16,7 +16,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"bfsd/internal/statuspage"
+	"bfsd/internal/server/statuspage"
 	"bfsd/replica/config"
 )
 

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"bfsd/internal/operator"
+	"bfsd/internal/admin/operator"
 	"bfsd/internal/test/tier"
 	"bfsd/replica/config"
 )

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"bfsd/internal/epoch"
-	"bfsd/internal/fsclient"
+	"bfsd/internal/client/fsclient"
+	"bfsd/internal/core/epoch"
 	"bfsd/replica/config"
 	"bfsd/replica/wire"
 )

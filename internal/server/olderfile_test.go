@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"bfsd/internal/operator"
+	"bfsd/internal/admin/operator"
 	"bfsd/internal/test/tier"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"

@@ -7,10 +7,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"bfsd/internal/clusterdir"
-	"bfsd/internal/epoch/follow"
-	"bfsd/internal/listen"
-	"bfsd/internal/statuspage"
+	"bfsd/internal/cluster/clusterdir"
+	"bfsd/internal/cluster/listen"
+	"bfsd/internal/core/epoch/follow"
+	"bfsd/internal/server/statuspage"
 	"bfsd/replica/config"
 	"bfsd/replica/transport"
 )

@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"bfsd/fsstate"
-	"bfsd/internal/fsservice"
-	"bfsd/internal/listen"
+	"bfsd/internal/cluster/listen"
+	"bfsd/internal/server/fsservice"
 	"bfsd/nfs"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"

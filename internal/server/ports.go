@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sync"
 
-	"bfsd/internal/listen"
+	"bfsd/internal/cluster/listen"
 	"bfsd/replica/config"
 	"bfsd/replica/wire"
 )

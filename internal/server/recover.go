@@ -11,9 +11,9 @@ import (
 	"syscall"
 	"time"
 
-	"bfsd/internal/resolve"
-	"bfsd/internal/statuspage"
-	"bfsd/internal/verdict"
+	"bfsd/internal/base/resolve"
+	"bfsd/internal/cluster/verdict"
+	"bfsd/internal/server/statuspage"
 	"bfsd/replica/config"
 	"bfsd/replica/observe"
 	"bfsd/replica/transport"

@@ -3,7 +3,7 @@ package server
 import (
 	"testing"
 
-	"bfsd/internal/verdict"
+	"bfsd/internal/cluster/verdict"
 )
 
 func TestRecoveryWaitsForACrashedReplicaToVote(t *testing.T) {

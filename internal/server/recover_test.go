@@ -9,8 +9,8 @@ import (
 
 	"pgregory.net/rapid"
 
+	"bfsd/internal/cluster/verdict"
 	"bfsd/internal/test/tier"
-	"bfsd/internal/verdict"
 )
 
 // At no time is a recovery due at two replicas, and each recovers once per period.

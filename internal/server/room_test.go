@@ -15,9 +15,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"bfsd/fsstate"
-	"bfsd/internal/clusterdir"
-	"bfsd/internal/fsservice"
-	"bfsd/internal/sizing"
+	"bfsd/internal/cluster/clusterdir"
+	"bfsd/internal/cluster/sizing"
+	"bfsd/internal/server/fsservice"
 	"bfsd/internal/test/prereq"
 	"bfsd/replica"
 	"bfsd/replica/config"

@@ -9,8 +9,8 @@ import (
 	"net/netip"
 	"time"
 
-	"bfsd/internal/exit"
-	"bfsd/internal/listen"
+	"bfsd/internal/base/exit"
+	"bfsd/internal/cluster/listen"
 	"bfsd/nfs"
 	"bfsd/nfs/rpc"
 	"bfsd/nfs/rpcbind"

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"bfsd/fsstate"
-	"bfsd/internal/fsclient"
-	"bfsd/internal/fsop"
-	"bfsd/internal/fsservice"
+	"bfsd/internal/client/fsclient"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/server/fsservice"
 	"bfsd/replica"
 	"bfsd/replica/config"
 )

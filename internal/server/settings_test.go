@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"bfsd/fsstate"
-	"bfsd/internal/fsop"
-	"bfsd/internal/fsservice"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/server/fsservice"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
 	"bfsd/replica/wire"

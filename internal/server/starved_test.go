@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"bfsd/internal/doctor"
+	"bfsd/internal/admin/doctor"
+	"bfsd/internal/cluster/verdict"
 	"bfsd/internal/test/tier"
-	"bfsd/internal/verdict"
 	"bfsd/replica/config"
 )
 

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"bfsd/fsstate"
-	"bfsd/internal/fsservice"
-	"bfsd/internal/snapshots"
+	"bfsd/internal/client/snapshots"
+	"bfsd/internal/server/fsservice"
 	"bfsd/replica"
 	"bfsd/replica/observe"
 )

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"bfsd/internal/epoch"
-	"bfsd/internal/fsclient"
+	"bfsd/internal/client/fsclient"
+	"bfsd/internal/core/epoch"
 	"bfsd/internal/test/tier"
 	"bfsd/replica/config"
 )

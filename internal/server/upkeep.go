@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"bfsd/fsstate"
-	"bfsd/internal/fsservice"
+	"bfsd/internal/server/fsservice"
 	"bfsd/replica"
 	"bfsd/replica/client"
 )

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"bfsd/internal/doctor"
+	"bfsd/internal/admin/doctor"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/prereq"
 )

@@ -10,13 +10,13 @@ import (
 	"testing"
 	"time"
 
-	"bfsd/internal/doctor"
+	"bfsd/internal/admin/doctor"
+	"bfsd/internal/cluster/verdict"
 	"bfsd/internal/server"
 	"bfsd/internal/test/crashdisk"
 	"bfsd/internal/test/simnet"
 	"bfsd/internal/test/tier"
 	"bfsd/internal/test/world"
-	"bfsd/internal/verdict"
 )
 
 // Of four replicas one more may fail only if the faults have healed, so there are seven as well.

@@ -12,7 +12,7 @@ import (
 	"github.com/go-git/go-billy/v5"
 
 	"bfsd/fsstate"
-	"bfsd/internal/billyfs"
+	"bfsd/internal/core/billyfs"
 	"bfsd/nfs"
 )
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strconv"
 
-	"bfsd/internal/ace"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/ace"
+	"bfsd/internal/core/fsop"
 	"bfsd/nfs/xdr"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/buildbarn/go-xdr/pkg/protocols/nfsv4"
 
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // RFC 7862 §15.1.3.

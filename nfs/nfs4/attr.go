@@ -6,8 +6,8 @@ import (
 	"strconv"
 
 	"bfsd/fsstate"
-	"bfsd/internal/ace"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/ace"
+	"bfsd/internal/core/fsop"
 	"bfsd/nfs/nfs4/internal/clients"
 	"bfsd/nfs/xdr"
 )

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"bfsd/fsstate"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 	"bfsd/nfs/internal/opcall"
 	"bfsd/nfs/internal/order"
 	"bfsd/nfs/nfs4/internal/clients"

@@ -2,7 +2,7 @@ package nfs4
 
 import (
 	"bfsd/fsstate"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 	"bfsd/nfs/xdr"
 )
 

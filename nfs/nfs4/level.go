@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 	"bfsd/nfs/internal/opcall"
 	"bfsd/nfs/rpc"
 )

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"bfsd/fsstate"
-	"bfsd/internal/nfsclient"
+	"bfsd/internal/client/nfsclient"
 	"bfsd/internal/test/kit"
 	"bfsd/nfs/nfs3"
 	"bfsd/nfs/nlm"

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 
 	"github.com/buildbarn/go-xdr/pkg/protocols/nfsv4"
 )

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"bfsd/fsstate"
-	"bfsd/internal/ace"
+	"bfsd/internal/core/ace"
 	"bfsd/nfs/nfs4/internal/clients"
 	"bfsd/nfs/xdr"
 )

@@ -3,7 +3,7 @@ package nfs4
 import (
 	"bytes"
 
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 	"bfsd/nfs/xdr"
 )
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"bfsd/fsstate"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // admissions tell which machines with certificates a front end may serve. They last for one check,

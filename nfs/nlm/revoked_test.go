@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"bfsd/fsstate"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 	"bfsd/internal/test/kit"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"github.com/pelletier/go-toml/v2"
 
-	"bfsd/internal/terminal"
+	"bfsd/internal/base/terminal"
 	"bfsd/replica/auth/atomicfile"
 	"bfsd/replica/wire"
 )

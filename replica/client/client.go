@@ -12,8 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"bfsd/internal/buffer"
-	"bfsd/internal/lease"
+	"bfsd/internal/base/buffer"
+	"bfsd/internal/core/lease"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
 	"bfsd/replica/internal/sample"

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"log/slog"
 
-	"bfsd/internal/epoch/follow"
+	"bfsd/internal/core/epoch/follow"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
 	"bfsd/replica/transport"

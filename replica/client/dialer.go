@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"bfsd/internal/epoch/follow"
+	"bfsd/internal/core/epoch/follow"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
 	"bfsd/replica/transport"

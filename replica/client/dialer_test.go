@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"bfsd/internal/epoch/follow"
+	"bfsd/internal/core/epoch/follow"
 	"bfsd/internal/test/chaintest"
 	"bfsd/internal/test/simnet"
 	"bfsd/internal/test/tier"

@@ -1,6 +1,6 @@
 // Package client invokes operations on the group of replicas. It authenticates and sends a request,
 // collects a quorum of matching replies, and retransmits until there is one (TOCS §4.2, §5). NFS
-// front ends call Call (internal/fsservice).
+// front ends call Call (internal/server/fsservice).
 //
 // No single replica is trusted: a result needs 2f+1 replicas that vouch for its digest, a new view
 // f+1. Of a large result, one replica, the replier, sends the bytes, and the others the digest. Two

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"bfsd/internal/lease"
+	"bfsd/internal/core/lease"
 	"bfsd/replica/promise"
 	"bfsd/replica/wire"
 )

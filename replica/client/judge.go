@@ -3,7 +3,7 @@ package client
 import (
 	"slices"
 
-	"bfsd/internal/lease"
+	"bfsd/internal/core/lease"
 	"bfsd/replica/wire"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/pelletier/go-toml/v2/unstable"
 
-	"bfsd/internal/parse"
+	"bfsd/internal/base/parse"
 )
 
 // withUnit are the numeric fields that may be text with a unit instead, such as "8GiB" or "2s".

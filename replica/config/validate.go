@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"bfsd/internal/parse"
+	"bfsd/internal/base/parse"
 	"bfsd/replica/auth"
 	"bfsd/replica/wire"
 )

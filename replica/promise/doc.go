@@ -1,10 +1,10 @@
 // Package promise has the names under which services and programs know read leases. A promise is a
 // lease under which a client watches everything: nobody learns of another client's change before
-// the client has stopped using its copy. internal/lease/README.md has the rules and their proof.
+// the client has stopped using its copy. internal/core/lease/README.md has the rules and their proof.
 package promise
 
 import (
-	"bfsd/internal/lease"
+	"bfsd/internal/core/lease"
 	"bfsd/replica/wire"
 )
 

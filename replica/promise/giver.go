@@ -1,7 +1,7 @@
 package promise
 
 import (
-	"bfsd/internal/lease"
+	"bfsd/internal/core/lease"
 	"bfsd/replica/wire"
 )
 

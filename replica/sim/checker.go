@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"slices"
 
-	"bfsd/internal/lease"
+	"bfsd/internal/core/lease"
 	"bfsd/replica"
 	"bfsd/replica/client"
 	"bfsd/replica/internal/invariant"

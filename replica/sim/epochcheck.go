@@ -4,7 +4,7 @@ import (
 	"math/bits"
 	"slices"
 
-	"bfsd/internal/epoch"
+	"bfsd/internal/core/epoch"
 	"bfsd/replica/internal/invariant"
 	"bfsd/replica/pbft"
 	"bfsd/replica/wire"

@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"bfsd/internal/epoch"
+	"bfsd/internal/core/epoch"
 	"bfsd/replica"
 	"bfsd/replica/config"
 	"bfsd/replica/wire"

@@ -3,7 +3,7 @@ package sim
 import (
 	"slices"
 
-	"bfsd/internal/epoch"
+	"bfsd/internal/core/epoch"
 	"bfsd/replica/wire"
 )
 

@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"sync"
 
-	"bfsd/internal/epoch"
+	"bfsd/internal/core/epoch"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
 	"bfsd/replica/wire"

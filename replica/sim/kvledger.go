@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strconv"
 
-	"bfsd/internal/epoch"
+	"bfsd/internal/core/epoch"
 	"bfsd/replica"
 	"bfsd/replica/config"
 	"bfsd/replica/wire"

@@ -1,8 +1,8 @@
 package sim
 
 import (
-	"bfsd/internal/lease"
-	"bfsd/internal/optional"
+	"bfsd/internal/core/lease"
+	"bfsd/internal/core/optional"
 	"bfsd/replica"
 	"bfsd/replica/auth"
 	"bfsd/replica/pbft"

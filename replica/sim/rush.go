@@ -6,7 +6,7 @@ import (
 	"math"
 	"math/rand/v2"
 
-	"bfsd/internal/defence"
+	"bfsd/internal/core/defence"
 	"bfsd/replica/internal/invariant"
 	"bfsd/replica/pbft"
 	"bfsd/replica/wire"

@@ -8,7 +8,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"bfsd/internal/epoch"
+	"bfsd/internal/core/epoch"
 	"bfsd/replica/client"
 	"bfsd/replica/internal/invariant"
 	"bfsd/replica/wire"

@@ -13,7 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"golang.org/x/sys/unix"
 
-	"bfsd/internal/hole"
+	"bfsd/internal/base/hole"
 	"bfsd/replica/wire"
 )
 

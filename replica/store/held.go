@@ -3,7 +3,7 @@ package store
 import (
 	"encoding/binary"
 
-	"bfsd/internal/buffer"
+	"bfsd/internal/base/buffer"
 )
 
 // held is the changes that wait for a checkpoint's commit. A large file has one for each page, so

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"bfsd/internal/buffer"
+	"bfsd/internal/base/buffer"
 	"bfsd/replica/wire"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"bfsd/internal/buffer"
+	"bfsd/internal/base/buffer"
 )
 
 // A page of the checkpoint is either in the database or in a block. Its place has a prefix of its own, so that finding the blocks of a removed

@@ -8,9 +8,9 @@ import (
 	"log/slog"
 	"time"
 
-	"bfsd/internal/epoch"
-	"bfsd/internal/epoch/follow"
-	"bfsd/internal/optional"
+	"bfsd/internal/core/epoch"
+	"bfsd/internal/core/epoch/follow"
+	"bfsd/internal/core/optional"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
 	"bfsd/replica/transport"
@@ -129,7 +129,7 @@ func (c *copier) copyFrom(ctx context.Context, cluster *config.Cluster) (Copied,
 			return Copied{At: at, Proof: proof, Bytes: c.bytes}, nil
 		}
 		if lost == nil && c.holds(number) {
-			// Clients that follow the group may still answer reads without the last changes in the copy (internal/lease). The
+			// Clients that follow the group may still answer reads without the last changes in the copy (internal/core/lease). The
 			// replicas answer once these clients know of them.
 			return Copied{At: at, Proof: proof, Bytes: c.bytes}, c.lastProbe(ctx)
 		}

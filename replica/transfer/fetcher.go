@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"bfsd/internal/buffer"
+	"bfsd/internal/base/buffer"
 	"bfsd/replica/wire"
 )
 

@@ -3,7 +3,7 @@ package transfer
 import (
 	"slices"
 
-	"bfsd/internal/optional"
+	"bfsd/internal/core/optional"
 	"bfsd/replica/wire"
 )
 

@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"bfsd/internal/buffer"
-	"bfsd/internal/epoch/follow"
+	"bfsd/internal/base/buffer"
+	"bfsd/internal/core/epoch/follow"
 	"bfsd/replica/auth"
 	"bfsd/replica/client"
 	"bfsd/replica/config"

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"bfsd/internal/resolve"
+	"bfsd/internal/base/resolve"
 )
 
 // stableAfter is how long a link must last to reset the retry delay.

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"bfsd/internal/resolve/resolvetest"
+	"bfsd/internal/base/resolve/resolvetest"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 	"bfsd/replica/wire"

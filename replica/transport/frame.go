@@ -8,7 +8,7 @@ import (
 	"io"
 	"sync/atomic"
 
-	"bfsd/internal/buffer"
+	"bfsd/internal/base/buffer"
 )
 
 // A frame on a link is its length (4 bytes, big-endian) and its bytes. A frame of length zero is a keep-alive, which

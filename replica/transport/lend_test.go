@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"bfsd/internal/buffer"
+	"bfsd/internal/base/buffer"
 )
 
 // A release spoils a buffer, so its bytes show whether anybody still holds it.

@@ -5,7 +5,7 @@ import (
 	"math"
 	"sync"
 
-	"bfsd/internal/buffer"
+	"bfsd/internal/base/buffer"
 )
 
 // localLink connects two transports in one process: those of a replica and its own client. Each direction has the usual

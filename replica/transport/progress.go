@@ -4,7 +4,7 @@ import (
 	"net"
 	"time"
 
-	"bfsd/internal/optional"
+	"bfsd/internal/core/optional"
 	"bfsd/replica/wire"
 )
 

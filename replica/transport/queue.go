@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync"
 
-	"bfsd/internal/buffer"
+	"bfsd/internal/base/buffer"
 )
 
 type bounds struct {

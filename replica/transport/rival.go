@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"bfsd/internal/buffer"
+	"bfsd/internal/base/buffer"
 	"bfsd/replica/wire"
 )
 

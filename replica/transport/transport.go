@@ -15,7 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"bfsd/internal/buffer"
+	"bfsd/internal/base/buffer"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
 	"bfsd/replica/wire"

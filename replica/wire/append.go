@@ -1,6 +1,6 @@
 package wire
 
-import "bfsd/internal/msgpack"
+import "bfsd/internal/base/msgpack"
 
 // The messages of the normal case are encoded and decoded by hand, in the format that go-msgpack gives the others: at a
 // dozen messages per request, reflection took a quarter of a replica's time. TestHandWrittenEncoding compares the two.

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"bfsd/internal/buffer"
-	"bfsd/internal/msgpack"
+	"bfsd/internal/base/buffer"
+	"bfsd/internal/base/msgpack"
 )
 
 // A large request lies in a buffer that is used again. When a replica no longer needs it in memory,

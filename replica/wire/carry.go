@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"bfsd/internal/msgpack"
+	"bfsd/internal/base/msgpack"
 )
 
 // Carry is CARRY: a client sends a large request to one replica, the carrier, which passes it on to others. So its bytes

@@ -6,7 +6,7 @@ import (
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
 
-	"bfsd/internal/msgpack"
+	"bfsd/internal/base/msgpack"
 )
 
 // handle configures the encoding: structs as arrays, byte strings as such.

@@ -6,7 +6,7 @@ import (
 	"math"
 	"slices"
 
-	"bfsd/internal/msgpack"
+	"bfsd/internal/base/msgpack"
 )
 
 // cursor reads the parts of messages. Only Bin and the methods for bodies return slices that alias

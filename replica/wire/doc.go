@@ -14,7 +14,7 @@
 //
 // # Digests of pages
 //
-// Bulk data are hashed once (internal/fsservice/paged.go follows a WRITE from the front end to the
+// Bulk data are hashed once (internal/server/fsservice/paged.go follows a WRITE from the front end to the
 // page). The digest of a request or result that ends in whole pages is built from the digests that
 // the state's tree has of these pages. A replica that has verified a WRITE need not hash it again
 // for the checkpoint, and three of four replicas neither assemble nor hash a READ. The front end

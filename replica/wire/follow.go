@@ -3,11 +3,11 @@ package wire
 import (
 	"fmt"
 
-	"bfsd/internal/msgpack"
+	"bfsd/internal/base/msgpack"
 )
 
 // Follow is FOLLOW: a client that answers reads from a copy asks a replica for a promise, or gives promises back
-// (internal/lease).
+// (internal/core/lease).
 type Follow struct {
 	Client ClientID
 	Life   uint64 // requests with smaller numbers come from an earlier process with the client's key

@@ -3,8 +3,8 @@ package wire
 import (
 	"bytes"
 
-	"bfsd/internal/buffer"
-	"bfsd/internal/msgpack"
+	"bfsd/internal/base/buffer"
+	"bfsd/internal/base/msgpack"
 )
 
 // Gap is whole pages that belong at an offset of an encoding, and were not copied there.

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"bfsd/internal/buffer"
-	"bfsd/internal/msgpack"
+	"bfsd/internal/base/buffer"
+	"bfsd/internal/base/msgpack"
 )
 
 // Flags modify a request. They are part of the body, hence authenticated.

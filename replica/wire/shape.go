@@ -3,7 +3,7 @@ package wire
 import (
 	"fmt"
 
-	"bfsd/internal/msgpack"
+	"bfsd/internal/base/msgpack"
 )
 
 // maxDepth is the deepest nesting of arrays that any message needs.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"bfsd/fsstate"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 	"bfsd/internal/test/tier"
 	"bfsd/internal/test/world"
 	"bfsd/replica/client"

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"bfsd/internal/nfsclient"
+	"bfsd/internal/client/nfsclient"
 	"bfsd/internal/test/world"
 	"bfsd/nfs/nfs3"
 )

@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"bfsd/internal/nfsclient"
+	"bfsd/internal/client/nfsclient"
 	"bfsd/internal/test/world"
 	"bfsd/nfs/nfs3"
 )

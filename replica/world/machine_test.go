@@ -9,8 +9,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"bfsd/internal/fsservice"
-	"bfsd/internal/lease"
+	"bfsd/internal/core/lease"
+	"bfsd/internal/server/fsservice"
 	"bfsd/internal/test/scrape"
 	"bfsd/internal/test/world"
 	"bfsd/replica"

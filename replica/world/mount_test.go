@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"bfsd/internal/nfsclient"
+	"bfsd/internal/client/nfsclient"
 	"bfsd/internal/test/world"
 	"bfsd/nfs/nfs3"
 )

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"bfsd/internal/nfsclient"
+	"bfsd/internal/client/nfsclient"
 	"bfsd/internal/test/simnet"
 	"bfsd/internal/test/tier"
 	"bfsd/internal/test/world"

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"bfsd/internal/nfsclient"
+	"bfsd/internal/client/nfsclient"
 	"bfsd/internal/test/world"
 	"bfsd/nfs/nfs3"
 )

@@ -12,9 +12,9 @@ import (
 	"github.com/buildbarn/go-xdr/pkg/protocols/nfsv4"
 	"golang.org/x/sync/errgroup"
 
-	"bfsd/internal/defence"
-	"bfsd/internal/fsservice"
-	"bfsd/internal/nfsclient"
+	"bfsd/internal/client/nfsclient"
+	"bfsd/internal/core/defence"
+	"bfsd/internal/server/fsservice"
 	"bfsd/internal/test/simnet"
 	"bfsd/internal/test/tier"
 	"bfsd/internal/test/world"

@@ -16,10 +16,10 @@ import (
 	"syscall"
 	"time"
 
-	"bfsd/internal/bench/workload"
-	"bfsd/internal/child"
-	"bfsd/internal/goruntime"
-	"bfsd/internal/sizing"
+	"bfsd/internal/admin/bench/workload"
+	"bfsd/internal/base/child"
+	"bfsd/internal/base/goruntime"
+	"bfsd/internal/cluster/sizing"
 	"bfsd/replica/config"
 )
 

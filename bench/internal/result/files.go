@@ -5,10 +5,10 @@ import (
 	"slices"
 	"time"
 
-	"bfsd/internal/bench/compare"
-	"bfsd/internal/bench/measure"
-	"bfsd/internal/bench/workload"
-	"bfsd/internal/defence"
+	"bfsd/internal/admin/bench/compare"
+	"bfsd/internal/admin/bench/measure"
+	"bfsd/internal/admin/bench/workload"
+	"bfsd/internal/core/defence"
 )
 
 // Total names the sum of all phases, in maps that have their times by name.

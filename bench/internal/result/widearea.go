@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"bfsd/internal/bench/measure"
+	"bfsd/internal/admin/bench/measure"
 )
 
 // Latencies has the latencies of one operation from one region under one load, in seconds.

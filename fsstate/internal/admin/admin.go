@@ -8,7 +8,7 @@ import (
 	"bfsd/fsstate/internal/layout"
 	"bfsd/fsstate/internal/member"
 	"bfsd/fsstate/internal/restore"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // Tables are the tables of one state.

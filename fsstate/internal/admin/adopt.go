@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"bfsd/fsstate/internal/inodes"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // rights is what another state takes over beside the files.

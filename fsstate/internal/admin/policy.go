@@ -7,7 +7,7 @@ import (
 	"bfsd/fsstate/internal/export"
 	"bfsd/fsstate/internal/layout"
 	"bfsd/fsstate/internal/posix"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // SetPolicy executes fsop.SetPolicy.

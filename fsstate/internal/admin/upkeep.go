@@ -7,7 +7,7 @@ import (
 	"bfsd/fsstate/internal/history"
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/restore"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // NeedsUpkeep reports whether Upkeep would have work at a time.

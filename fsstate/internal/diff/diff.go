@@ -1,6 +1,6 @@
 // Package diff answers the operators' questions about snapshots: what has changed between two
 // (diff.go), and how much space deleting some would free (weigh.go). It changes nothing. Each answer
-// is a bounded part with a cursor, and internal/snapshots puts the parts together.
+// is a bounded part with a cursor, and internal/client/snapshots puts the parts together.
 package diff
 
 import (
@@ -8,8 +8,8 @@ import (
 
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/fsop"
-	"bfsd/internal/tree"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/core/tree"
 )
 
 // inspectedMax bounds the inodes and entries that one of these operations looks at, and so its result.

@@ -5,7 +5,7 @@ import (
 
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // weighedMax bounds the keys that one WeighSnapshots looks at, and so its result.

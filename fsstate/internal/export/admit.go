@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"bfsd/fsstate/internal/inodes"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // Before an operation is executed, the state determines which export its objects belong to, and

@@ -3,8 +3,8 @@ package export
 import (
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/fsop"
-	"bfsd/internal/tree"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/core/tree"
 )
 
 // Nobody reads through a snapshot what they could read neither then nor now. Modes are those of the

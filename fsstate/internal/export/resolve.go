@@ -3,7 +3,7 @@ package export
 import (
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // List answers fsop.ListExports.

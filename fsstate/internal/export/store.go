@@ -5,8 +5,8 @@ import (
 
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/fsop"
-	"bfsd/internal/tree"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/core/tree"
 )
 
 func policyKey(part uint64) tree.Key { return tree.Key{Hi: layout.PolicyTag, Lo: part} }

@@ -2,7 +2,7 @@ package export
 
 import (
 	"bfsd/fsstate/internal/inodes"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // MayBeListed reports whether some user of a front end may list and search a directory. Front ends

@@ -5,8 +5,8 @@ import (
 
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/fsop"
-	"bfsd/internal/tree"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/core/tree"
 )
 
 // layers verifies the snapshots' layers: each version has its layer, and is charged for exactly the

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // StepMax is how many chunks one Upkeep drops at most.

@@ -2,7 +2,7 @@ package history
 
 import (
 	"bfsd/fsstate/internal/inodes"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // Pending is what a change of files is about to alter. It reads only what the change reads, too.

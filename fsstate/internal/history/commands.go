@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"bfsd/fsstate/internal/member"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // commandMax bounds the text of a command, so that its record fits into a chunk.

@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // notice lets the records up to a day expire from a time on. Nobody can tell a wrong clock from an

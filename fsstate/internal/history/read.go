@@ -4,7 +4,7 @@ import (
 	"sort"
 
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // ReadMax bounds the chunks of one answer.

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 const (

@@ -1,6 +1,6 @@
 package inodes
 
-import "bfsd/internal/fsop"
+import "bfsd/internal/core/fsop"
 
 // The permission bits of one octal digit of the mode.
 const (

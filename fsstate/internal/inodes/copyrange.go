@@ -2,8 +2,8 @@ package inodes
 
 import (
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/fsop"
-	"bfsd/internal/tree"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/core/tree"
 )
 
 // A page's digest covers its key, so files share pages only in memory. A copy writes the source's

@@ -4,8 +4,8 @@ import (
 	"cmp"
 
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/fsop"
-	"bfsd/internal/tree"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/core/tree"
 )
 
 // A regular file consists of pages of 4096 bytes. Pages that were never written are holes and read

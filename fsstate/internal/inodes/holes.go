@@ -2,8 +2,8 @@ package inodes
 
 import (
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/fsop"
-	"bfsd/internal/tree"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/core/tree"
 )
 
 // span is the bytes of a file from one up to end.

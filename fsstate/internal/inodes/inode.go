@@ -3,7 +3,7 @@ package inodes
 import (
 	"encoding/binary"
 
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // Inode is a decoded inode. Its record is big-endian:

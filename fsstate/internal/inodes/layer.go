@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/fsop"
-	"bfsd/internal/tree"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/core/tree"
 )
 
 // A layer has a version of each inode that changed while its snapshot was the newest, and those of

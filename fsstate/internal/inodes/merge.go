@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/fsop"
-	"bfsd/internal/tree"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/core/tree"
 )
 
 // The layer of a deleted snapshot goes in steps (snapshots.go). Older snapshots read through it, so

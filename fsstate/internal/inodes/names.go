@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/fsop"
-	"bfsd/internal/tree"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/core/tree"
 )
 
 // Every inode records the directories that its names are in. So its export is known, whatever

@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // Partial says what a state has that is only a part of the file system: a gateway's cache.

@@ -4,8 +4,8 @@ import (
 	"cmp"
 
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/fsop"
-	"bfsd/internal/tree"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/core/tree"
 )
 
 // A quota limits how many bytes and files a user may own, whoever writes them. Directories and

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/fsop"
-	"bfsd/internal/tree"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/core/tree"
 )
 
 // OrderQuotas executes an operator's command, whose signature has been verified.

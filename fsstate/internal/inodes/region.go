@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // Policy is a Policy in force, nil if the file system has none. It is immutable.

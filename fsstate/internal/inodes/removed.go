@@ -5,8 +5,8 @@ import (
 	"math"
 
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/fsop"
-	"bfsd/internal/tree"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/core/tree"
 )
 
 // A removed file (fsop/removed.go) keeps its record and its pairs where they are. View.Inode does

@@ -2,7 +2,7 @@ package inodes
 
 import (
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/tree"
+	"bfsd/internal/core/tree"
 )
 
 var queues = [...]uint64{0, layout.QueueFrees, layout.QueueRenewed, layout.QueueRenewed | layout.QueueFrees}

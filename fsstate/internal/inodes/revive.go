@@ -4,8 +4,8 @@ import (
 	"bytes"
 
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/fsop"
-	"bfsd/internal/tree"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/core/tree"
 )
 
 // These changes bring back what a snapshot has, for package restore. n is the live inode, and old

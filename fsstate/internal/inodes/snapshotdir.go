@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // SnapshotDirBits is what its handle adds to the inode number of the directory that it is in.

@@ -4,8 +4,8 @@ import (
 	"math"
 
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/fsop"
-	"bfsd/internal/tree"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/core/tree"
 )
 
 // By the rules before RulesRestore, a truncation moves the pages that snapshots share to their

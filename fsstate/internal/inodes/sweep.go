@@ -4,8 +4,8 @@ import (
 	"bytes"
 
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/fsop"
-	"bfsd/internal/tree"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/core/tree"
 )
 
 // A sweep frees what a version holds although no snapshot can read it:

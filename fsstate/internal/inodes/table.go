@@ -4,8 +4,8 @@ import (
 	"crypto/sha256"
 
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/fsop"
-	"bfsd/internal/tree"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/core/tree"
 )
 
 // State is what the files keep in memory beside the tree. It is comparable, and what it points to

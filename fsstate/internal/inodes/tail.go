@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // A truncation or a removal leaves the pages that snapshots share at their live keys, as the tail

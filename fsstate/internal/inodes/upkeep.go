@@ -1,6 +1,6 @@
 package inodes
 
-import "bfsd/internal/fsop"
+import "bfsd/internal/core/fsop"
 
 // HasChores reports whether FreeLayers or Tidy would have work at a time.
 func (v View) HasChores(now fsop.Time) bool {

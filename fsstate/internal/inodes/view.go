@@ -2,8 +2,8 @@ package inodes
 
 import (
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/fsop"
-	"bfsd/internal/tree"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/core/tree"
 )
 
 // View is a state to read from, with its superblock.

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/fsop"
-	"bfsd/internal/tree"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/core/tree"
 )
 
 // An extended attribute has the lowest index that was free when it was made, and these pairs of its

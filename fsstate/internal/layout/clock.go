@@ -3,7 +3,7 @@ package layout
 import (
 	"math"
 
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // A state has two clocks, both driven by the agreed times of operations:

@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"bfsd/internal/tree"
+	"bfsd/internal/core/tree"
 )
 
 // A Copy (fsstate/copy.go) of a part of the file system stays up to date because each operation

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"bfsd/internal/fsop"
-	"bfsd/internal/tree"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/core/tree"
 )
 
 // Range is the keys whose Hi lies from First to Last, and the package that alone changes them.

@@ -4,7 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"bfsd/internal/tree"
+	"bfsd/internal/core/tree"
 )
 
 func TestEachRangeOfKeysHasOneOwner(t *testing.T) {

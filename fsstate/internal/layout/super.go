@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 	"errors"
 
-	"bfsd/internal/fsop"
-	"bfsd/internal/tree"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/core/tree"
 )
 
 // Super is the superblock: the counters and limits of the whole file system. Its record is

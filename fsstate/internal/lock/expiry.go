@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"bfsd/fsstate/internal/inodes"
-	"bfsd/internal/fsop"
-	"bfsd/internal/tree"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/core/tree"
 )
 
 // When a client has been silent for long, its locks give way to whoever asks for them. Until

@@ -6,8 +6,8 @@ import (
 
 	"bfsd/fsstate/internal/export"
 	"bfsd/fsstate/internal/inodes"
-	"bfsd/internal/fsop"
-	"bfsd/internal/tree"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/core/tree"
 )
 
 // lockMarkMax bounds Holding.OH, and so the size of a LockHeldResult. Records with a longer one are

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sort"
 
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // lockFilesMax bounds the cache of fileLocks. When it is full, it is cleared. The table itself

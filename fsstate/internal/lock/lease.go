@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"bfsd/fsstate/internal/inodes"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // From RulesLease on, clients of NFS version 4.1 have a lease: they call at least every LockLease,

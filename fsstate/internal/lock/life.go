@@ -7,7 +7,7 @@ import (
 
 	"bfsd/fsstate/internal/export"
 	"bfsd/fsstate/internal/inodes"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // From RulesLocks on, a client in the table is one life of a machine, from one restart to the next,

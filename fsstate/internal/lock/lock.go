@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"bfsd/fsstate/internal/inodes"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // Lockable reads the file to be locked. Permission to read or to write suffices: a lock presupposes

@@ -6,8 +6,8 @@ import (
 	"iter"
 
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/fsop"
-	"bfsd/internal/tree"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/core/tree"
 )
 
 // The lock table is stored as these pairs of the tree. Numbers in records are big-endian.

@@ -2,7 +2,7 @@ package lock
 
 import (
 	"bfsd/fsstate/internal/inodes"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // From RulesLocks on, the address of the server that a process calls is part of the owner of its

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"bfsd/fsstate/internal/inodes"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // Share executes fsop.Share.

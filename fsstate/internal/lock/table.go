@@ -3,7 +3,7 @@ package lock
 import (
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // Table changes locks. Its methods for operations take the time by the clock of locks

@@ -3,8 +3,8 @@ package member
 import (
 	"slices"
 
-	"bfsd/internal/fsop"
-	"bfsd/internal/tree"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/core/tree"
 )
 
 // ledgerPart is the first part of the ledger, which follows the settings.

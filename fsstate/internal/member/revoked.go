@@ -6,8 +6,8 @@ import (
 	"encoding/binary"
 	"errors"
 
-	"bfsd/internal/fsop"
-	"bfsd/internal/tree"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/core/tree"
 )
 
 // A cluster.toml has no version, so an old copy looks like an edit. From fsop.RulesRevoked on, the

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/fsop"
-	"bfsd/internal/tree"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/core/tree"
 )
 
 func roomKey(replica fsop.FrontEnd) tree.Key {

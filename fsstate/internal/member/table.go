@@ -2,8 +2,8 @@ package member
 
 import (
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/fsop"
-	"bfsd/internal/tree"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/core/tree"
 )
 
 // Roster is what the table keeps in memory. It is comparable, and what it points to is immutable.

@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"bfsd/fsstate/internal/inodes"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // GetAttr answers fsop.GetAttr.

@@ -2,7 +2,7 @@ package posix
 
 import (
 	"bfsd/fsstate/internal/inodes"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // openDir reads the directory that an operation will change, and its attributes before the change.

@@ -2,7 +2,7 @@ package posix
 
 import (
 	"bfsd/fsstate/internal/inodes"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // Lookup answers fsop.Lookup.

@@ -5,7 +5,7 @@ import (
 
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // mayMake checks whether a new inode may have its owner and export, and its name a place in a

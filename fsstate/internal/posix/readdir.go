@@ -3,7 +3,7 @@ package posix
 import (
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // Cookies of "." and "..", which are not stored. The cookie of any other entry is its slot, from

@@ -5,7 +5,7 @@ import (
 
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // move is a Rename in progress. If both directories are the same, to points at from, so that there

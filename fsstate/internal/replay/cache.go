@@ -4,7 +4,7 @@ import (
 	"bytes"
 
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // Cache holds the answers to repeated calls. It keeps nothing in memory but the superblock's

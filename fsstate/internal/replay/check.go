@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/tree"
+	"bfsd/internal/core/tree"
 )
 
 // Check verifies the reply table and the duplicate-request cache.

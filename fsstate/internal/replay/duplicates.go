@@ -7,8 +7,8 @@ import (
 	"net/netip"
 
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/fsop"
-	"bfsd/internal/tree"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/core/tree"
 )
 
 // The duplicate-request cache. An NFS client that loses its connection retransmits its calls with

@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/fsop"
-	"bfsd/internal/tree"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/core/tree"
 )
 
 // The duplicate-request cache holds a machine's answers in two generations. When the newer one is

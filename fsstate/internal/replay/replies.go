@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/fsop"
-	"bfsd/internal/tree"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/core/tree"
 )
 
 // The reply table holds the last reply to each slot of each client, for exactly-once execution

@@ -3,7 +3,7 @@ package restore
 import (
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // filling is a file whose contents and attributes a restore is setting back.

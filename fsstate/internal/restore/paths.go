@@ -7,7 +7,7 @@ import (
 
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // pathNames returns the components of a path; ok is false unless it is absolute, and free of "."

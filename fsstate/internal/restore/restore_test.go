@@ -7,7 +7,7 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/fsstate/internal/inodes"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 	"bfsd/internal/test/tier"
 )
 

@@ -3,7 +3,7 @@ package restore
 import (
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // visit is a directory that a walk of a restore is in.

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"testing"
 
-	"bfsd/internal/epoch"
-	"bfsd/internal/epoch/follow"
+	"bfsd/internal/core/epoch"
+	"bfsd/internal/core/epoch/follow"
 	"bfsd/internal/test/kit"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"

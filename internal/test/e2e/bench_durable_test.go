@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"bfsd/internal/nfsclient"
-	"bfsd/internal/statuspage"
+	"bfsd/internal/client/nfsclient"
+	"bfsd/internal/server/statuspage"
 	"bfsd/internal/test/harness"
 	"bfsd/nfs/nfs3"
 	"bfsd/replica/config"

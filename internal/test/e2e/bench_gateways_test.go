@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"bfsd/internal/nfsclient"
+	"bfsd/internal/client/nfsclient"
 	"bfsd/internal/test/harness"
 	"bfsd/nfs/nfs3"
 	"bfsd/replica/config"

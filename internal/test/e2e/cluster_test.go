@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"bfsd/internal/goruntime"
+	"bfsd/internal/base/goruntime"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/netlab"

@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"testing"
 
-	"bfsd/internal/nfsclient"
+	"bfsd/internal/client/nfsclient"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/tier"
 )

@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"bfsd/fsstate"
-	"bfsd/internal/clusterdir"
-	"bfsd/internal/fsop"
-	"bfsd/internal/fsservice"
+	"bfsd/internal/cluster/clusterdir"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/server/fsservice"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"

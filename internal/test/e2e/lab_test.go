@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"bfsd/internal/doctor"
+	"bfsd/internal/admin/doctor"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/kit"

@@ -15,8 +15,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"bfsd/internal/clusterdir"
-	"bfsd/internal/membership"
+	"bfsd/internal/admin/membership"
+	"bfsd/internal/cluster/clusterdir"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/testbin"

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"bfsd/fsstate"
-	"bfsd/internal/mirror"
+	"bfsd/internal/admin/mirror"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/testbin"

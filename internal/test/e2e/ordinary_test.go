@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/prereq"

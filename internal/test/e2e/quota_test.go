@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"bfsd/internal/nfsclient"
+	"bfsd/internal/client/nfsclient"
 	"bfsd/internal/test/kit"
 	"bfsd/nfs/nfs3"
 )

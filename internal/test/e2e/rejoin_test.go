@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"bfsd/internal/clusterdir"
+	"bfsd/internal/cluster/clusterdir"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/tier"
 	"bfsd/replica/observe"

@@ -20,8 +20,8 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"bfsd/fsstate"
-	"bfsd/internal/membership"
-	"bfsd/internal/nfsclient"
+	"bfsd/internal/admin/membership"
+	"bfsd/internal/client/nfsclient"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"

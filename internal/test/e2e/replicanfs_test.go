@@ -6,11 +6,11 @@ import (
 	"strings"
 	"testing"
 
-	"bfsd/internal/nfsclient"
+	"bfsd/internal/client/nfsclient"
+	"bfsd/internal/cluster/verdict"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
-	"bfsd/internal/verdict"
 	"bfsd/nfs/nfs3"
 )
 

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"bfsd/internal/certs"
-	"bfsd/internal/nfsclient"
+	"bfsd/internal/client/nfsclient"
+	"bfsd/internal/cluster/certs"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/testcert"

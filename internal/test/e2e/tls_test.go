@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"bfsd/internal/nfsclient"
+	"bfsd/internal/client/nfsclient"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/kit"

@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"strconv"
 
-	"bfsd/internal/nfsclient"
+	"bfsd/internal/client/nfsclient"
 	"bfsd/internal/test/harness"
 	"bfsd/nfs/nfs3"
 )

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"bfsd/internal/doctor"
+	"bfsd/internal/admin/doctor"
 	"bfsd/internal/test/kit"
 	"bfsd/replica/config"
 	"bfsd/replica/observe"

@@ -15,7 +15,7 @@ import (
 	"sync"
 	"time"
 
-	"bfsd/internal/child"
+	"bfsd/internal/base/child"
 	"bfsd/internal/test/netlab"
 	"bfsd/internal/test/race"
 )

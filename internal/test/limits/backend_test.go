@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"bfsd/fsstate"
-	"bfsd/internal/fsclient"
+	"bfsd/internal/client/fsclient"
 	"bfsd/internal/test/crashdisk"
 	"bfsd/internal/test/simnet"
 	"bfsd/internal/test/world"

@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"bfsd/internal/fsservice"
-	"bfsd/internal/lease"
-	"bfsd/internal/nfsclient"
+	"bfsd/internal/client/nfsclient"
+	"bfsd/internal/core/lease"
+	"bfsd/internal/server/fsservice"
 	"bfsd/internal/test/tier"
 	"bfsd/internal/test/world"
 	"bfsd/nfs/nfs3"

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"bfsd/fsstate"
-	"bfsd/internal/fsop"
-	"bfsd/internal/operator"
+	"bfsd/internal/admin/operator"
+	"bfsd/internal/core/fsop"
 	"bfsd/internal/test/tier"
 	"bfsd/internal/test/world"
 	"bfsd/replica/config"

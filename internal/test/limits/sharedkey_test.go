@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"bfsd/fsstate"
-	"bfsd/internal/fsclient"
+	"bfsd/internal/client/fsclient"
 	"bfsd/internal/test/simnet"
 	"bfsd/internal/test/world"
 	"bfsd/replica/client"

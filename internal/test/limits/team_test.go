@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"bfsd/fsstate"
-	"bfsd/internal/clusterdir"
-	"bfsd/internal/operator"
+	"bfsd/internal/admin/operator"
+	"bfsd/internal/cluster/clusterdir"
 	"bfsd/internal/test/simnet"
 	"bfsd/internal/test/tier"
 	"bfsd/internal/test/world"

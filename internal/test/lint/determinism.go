@@ -13,10 +13,10 @@ import (
 // access to a clock, randomness, IO or the scheduler.
 var deterministic = map[string][]string{
 	"bfsd/fsstate/...":              impure,
-	"bfsd/internal/epoch":           impure,
-	"bfsd/internal/fsop":            impure,
-	"bfsd/internal/msgpack":         impure,
-	"bfsd/internal/tree":            impure,
+	"bfsd/internal/core/epoch":      impure,
+	"bfsd/internal/core/fsop":       impure,
+	"bfsd/internal/base/msgpack":    impure,
+	"bfsd/internal/core/tree":       impure,
 	"bfsd/replica/internal/missing": impure,
 	"bfsd/replica/peers":            impure,
 	"bfsd/replica/pbft/...":         append([]string{"sync", "sync/atomic", "unsafe"}, impure...),

@@ -17,11 +17,11 @@ type importRule struct {
 // importRules is the section "Packages" of ARCHITECTURE.md as a table. The first row whose From is a prefix of a package
 // applies.
 var importRules = []importRule{
-	{"internal/tree", []string{"internal/buffer"}, "the tree knows no meaning of its pairs"},
-	{"internal/msgpack", nil, "the encoding knows neither messages nor operations"},
-	{"internal/buffer", nil, "buffers know nothing of what is in them"},
-	{"internal/resolve", nil, "look-ups know nothing of what is spoken"},
-	{"internal/fsop", []string{"internal/tree", "internal/msgpack"}, "operations know no state"},
+	{"internal/core/tree", []string{"internal/base/buffer"}, "the tree knows no meaning of its pairs"},
+	{"internal/base/msgpack", nil, "the encoding knows neither messages nor operations"},
+	{"internal/base/buffer", nil, "buffers know nothing of what is in them"},
+	{"internal/base/resolve", nil, "look-ups know nothing of what is spoken"},
+	{"internal/core/fsop", []string{"internal/core/tree", "internal/base/msgpack"}, "operations know no state"},
 	{"fsstate/internal/layout", withTree(), "the layout knows no table"},
 	{"fsstate/internal/inodes", withTree(), "files know no other table"},
 	{"fsstate/internal/member", withTree(), "members know no other table"},
@@ -35,61 +35,61 @@ var importRules = []importRule{
 	{"fsstate/internal/history", withTree("inodes", "member"), "the history only looks at files and members"},
 	{"fsstate/internal/admin", tables("history", "inodes", "posix", "restore", "export", "member"), "commands change the tree only through its owners"},
 	{"fsstate", withTree(), "the file system knows neither NFS nor PBFT"},
-	{"replica/wire", []string{"internal/msgpack", "internal/buffer"}, "messages know no behaviour"},
-	{"replica/auth", []string{"replica/wire", "internal/terminal"}, "keys know messages, not the protocol"},
+	{"replica/wire", []string{"internal/base/msgpack", "internal/base/buffer"}, "messages know no behaviour"},
+	{"replica/auth", []string{"replica/wire", "internal/base/terminal"}, "keys know messages, not the protocol"},
 	{"replica/peers", nil, "the table knows no questions"},
 	{"replica/pbft/internal/pacemaker", []string{"replica/wire"}, "the pacemaker knows no votes"},
 	{"replica/pbft", []string{"replica/wire", "replica/auth", "replica/internal/invariant", "replica/internal/missing"}, "the core sees verified messages and nothing else"},
-	{"replica/config", []string{"replica/wire", "replica/auth", "internal/parse"}, "the configuration knows principals and keys"},
-	{"replica/transport", []string{"replica/wire", "replica/auth", "replica/config", "internal/buffer", "internal/optional", "internal/resolve"}, "links know no message's meaning"},
-	{"replica/store", []string{"replica/wire", "replica/auth/atomicfile", "internal/buffer", "internal/hole"}, "the log knows no protocol"},
-	{"internal/epoch/follow", []string{"internal/epoch", "replica/wire", "replica/auth", "replica/config", "replica/transport", "internal/resolve"}, "following the chain needs no protocol"},
-	{"internal/epoch", []string{"replica/wire", "replica/auth", "replica/config"}, "the rules of epochs know neither network nor service"},
-	{"internal/optional", []string{"replica/wire"}, "interfaces know no implementation"},
-	{"internal/lease", []string{"replica/wire"}, "the rules of leases know neither files nor PBFT"},
-	{"internal/cache", []string{"fsstate", "internal/fsop", "internal/lease", "replica/client"}, "the cache knows neither NFS nor the replicas' side"},
-	{"replica/sim", []string{"replica", "internal/defence", "internal/tree", "internal/epoch", "internal/lease", "internal/optional"}, "the simulator knows no file system"},
-	{"replica", []string{"replica", "internal/buffer", "internal/tree", "internal/epoch", "internal/lease", "internal/optional", "internal/voted"}, "the protocol knows no file system"},
-	{"internal/voted", []string{"replica/auth/atomicfile", "replica/observe", "replica/pbft", "replica/store", "replica/wire"}, "stores are examined without a service"},
-	{"internal/audit", []string{"internal/fsop"}, "a search knows no replicas"},
-	{"internal/sizing", []string{"replica/config", "internal/fsop", "internal/goruntime", "internal/listen", "internal/terminal"}, "sizes need no running cluster"},
+	{"replica/config", []string{"replica/wire", "replica/auth", "internal/base/parse"}, "the configuration knows principals and keys"},
+	{"replica/transport", []string{"replica/wire", "replica/auth", "replica/config", "internal/base/buffer", "internal/core/optional", "internal/base/resolve"}, "links know no message's meaning"},
+	{"replica/store", []string{"replica/wire", "replica/auth/atomicfile", "internal/base/buffer", "internal/base/hole"}, "the log knows no protocol"},
+	{"internal/core/epoch/follow", []string{"internal/core/epoch", "replica/wire", "replica/auth", "replica/config", "replica/transport", "internal/base/resolve"}, "following the chain needs no protocol"},
+	{"internal/core/epoch", []string{"replica/wire", "replica/auth", "replica/config"}, "the rules of epochs know neither network nor service"},
+	{"internal/core/optional", []string{"replica/wire"}, "interfaces know no implementation"},
+	{"internal/core/lease", []string{"replica/wire"}, "the rules of leases know neither files nor PBFT"},
+	{"internal/client/cache", []string{"fsstate", "internal/core/fsop", "internal/core/lease", "replica/client"}, "the cache knows neither NFS nor the replicas' side"},
+	{"replica/sim", []string{"replica", "internal/core/defence", "internal/core/tree", "internal/core/epoch", "internal/core/lease", "internal/core/optional"}, "the simulator knows no file system"},
+	{"replica", []string{"replica", "internal/base/buffer", "internal/core/tree", "internal/core/epoch", "internal/core/lease", "internal/core/optional", "internal/core/voted"}, "the protocol knows no file system"},
+	{"internal/core/voted", []string{"replica/auth/atomicfile", "replica/observe", "replica/pbft", "replica/store", "replica/wire"}, "stores are examined without a service"},
+	{"internal/client/audit", []string{"internal/core/fsop"}, "a search knows no replicas"},
+	{"internal/cluster/sizing", []string{"replica/config", "internal/core/fsop", "internal/base/goruntime", "internal/cluster/listen", "internal/base/terminal"}, "sizes need no running cluster"},
 	{"internal/server", []string{
-		"fsstate", "nfs", "replica", "internal/callers", "internal/certs", "internal/clusterdir", "internal/epoch", "internal/exit", "internal/exports", "internal/fsclient", "internal/fsop", "internal/fsservice",
-		"internal/groups", "internal/listen", "internal/metrics", "internal/resolve", "internal/sizing", "internal/snapshots", "internal/statuspage", "internal/terminal", "internal/verdict",
+		"fsstate", "nfs", "replica", "internal/server/callers", "internal/cluster/certs", "internal/cluster/clusterdir", "internal/core/epoch", "internal/base/exit", "internal/cluster/exports", "internal/client/fsclient", "internal/core/fsop", "internal/server/fsservice",
+		"internal/server/groups", "internal/cluster/listen", "internal/server/metrics", "internal/base/resolve", "internal/cluster/sizing", "internal/client/snapshots", "internal/server/statuspage", "internal/base/terminal", "internal/cluster/verdict",
 	}, "a server needs neither doctor nor the other commands"},
-	{"internal/certs", []string{"nfs/rpc", "replica/auth", "internal/fsop", "internal/terminal"}, "certificates need no running cluster"},
+	{"internal/cluster/certs", []string{"nfs/rpc", "replica/auth", "internal/core/fsop", "internal/base/terminal"}, "certificates need no running cluster"},
 	{"nfs/xdr", nil, "XDR knows no program"},
 	{"nfs/rpc", []string{"nfs/xdr", "nfs/internal"}, "RPC knows no program"},
 	{"nfs/nfs3", []string{"nfs/xdr"}, "RFC 1813's types know no backend"},
 	{"nfs/mount", []string{"nfs/xdr", "nfs/nfs3"}, "RFC 1813's types know no backend"},
 	{"nfs/rpcbind", []string{"nfs/xdr", "nfs/rpc"}, "finding ports knows no program"},
 	{"nfs/nsm", []string{"nfs/xdr", "nfs/rpc"}, "news of restarts know no locks"},
-	{"nfs/nfs4/internal/clients", []string{"nfs/rpc", "nfs/internal", "fsstate", "internal/fsop"}, "the state of clients knows no XDR"},
-	{"nfs/gonfs", []string{"nfs", "fsstate", "internal/billyfs"}, "the front end knows no replicas"},
-	{"nfs", []string{"nfs", "fsstate", "internal/ace", "internal/fsop"}, "the front end knows no replicas"},
-	{"internal/billyfs", []string{"nfs", "internal/fsop"}, "paths and open files know no replicas"},
-	{"internal/fsclient", []string{"fsstate", "internal/cache", "internal/epoch", "internal/fsop", "replica/client"}, "a client links no server"},
-	{"internal/ace", []string{"internal/fsop"}, "lists know neither XDR nor files"},
-	{"internal/put", []string{"nfs", "internal/ace", "internal/billyfs", "internal/exit", "internal/fsop", "internal/terminal"}, "a copy knows no replicas"},
-	{"internal/connect", []string{
-		"replica/auth", "replica/client", "replica/config", "replica/transport", "replica/wire", "internal/clusterdir", "internal/fsclient",
+	{"nfs/nfs4/internal/clients", []string{"nfs/rpc", "nfs/internal", "fsstate", "internal/core/fsop"}, "the state of clients knows no XDR"},
+	{"nfs/gonfs", []string{"nfs", "fsstate", "internal/core/billyfs"}, "the front end knows no replicas"},
+	{"nfs", []string{"nfs", "fsstate", "internal/core/ace", "internal/core/fsop"}, "the front end knows no replicas"},
+	{"internal/core/billyfs", []string{"nfs", "internal/core/fsop"}, "paths and open files know no replicas"},
+	{"internal/client/fsclient", []string{"fsstate", "internal/client/cache", "internal/core/epoch", "internal/core/fsop", "replica/client"}, "a client links no server"},
+	{"internal/core/ace", []string{"internal/core/fsop"}, "lists know neither XDR nor files"},
+	{"internal/admin/put", []string{"nfs", "internal/core/ace", "internal/core/billyfs", "internal/base/exit", "internal/core/fsop", "internal/base/terminal"}, "a copy knows no replicas"},
+	{"internal/client/connect", []string{
+		"replica/auth", "replica/client", "replica/config", "replica/transport", "replica/wire", "internal/cluster/clusterdir", "internal/client/fsclient",
 	}, "a client links no server"},
 	{"files", []string{
 		"replica/auth", "replica/promise", "replica/transport",
-		"internal/billyfs", "internal/connect", "internal/fsclient", "internal/fsop",
+		"internal/core/billyfs", "internal/client/connect", "internal/client/fsclient", "internal/core/fsop",
 	}, "a program needs no server or command"},
 }
 
 // tables returns some of the file system's packages, and those that all of them may import.
 func tables(names ...string) []string {
-	may := []string{"internal/fsop", "fsstate/internal/layout"}
+	may := []string{"internal/core/fsop", "fsstate/internal/layout"}
 	for _, name := range names {
 		may = append(may, "fsstate/internal/"+name)
 	}
 	return may
 }
 
-func withTree(names ...string) []string { return append(tables(names...), "internal/tree") }
+func withTree(names ...string) []string { return append(tables(names...), "internal/core/tree") }
 
 // checkImports reports every import of pkg (a path inside the module, such as "replica/pbft") that the rules forbid.
 func checkImports(pkg string, imports []string) []string {

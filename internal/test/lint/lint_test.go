@@ -43,10 +43,10 @@ func TestPackagesImportOnlyWhatTheirRoomAllows(t *testing.T) {
 
 func TestTheImportRuleSeesAViolation(t *testing.T) {
 	for pkg, imp := range map[string]string{
-		"internal/tree": "bfsd/replica/wire", "fsstate": "bfsd/nfs", "replica/pbft": "bfsd/replica/transport",
+		"internal/core/tree": "bfsd/replica/wire", "fsstate": "bfsd/nfs", "replica/pbft": "bfsd/replica/transport",
 		"replica": "bfsd/fsstate", "replica/client": "bfsd/nfs", "nfs/gonfs": "bfsd/replica", "nfs/xdr": "bfsd/fsstate",
-		"fsstate/internal/posix": "bfsd/internal/tree", "fsstate/internal/inodes": "bfsd/fsstate/internal/lock",
-		"internal/server": "bfsd/internal/doctor", "internal/sizing": "bfsd/internal/doctor",
+		"fsstate/internal/posix": "bfsd/internal/core/tree", "fsstate/internal/inodes": "bfsd/fsstate/internal/lock",
+		"internal/server": "bfsd/internal/admin/doctor", "internal/cluster/sizing": "bfsd/internal/admin/doctor",
 	} {
 		if v := checkImports(pkg, []string{"fmt", imp}); len(v) != 1 {
 			t.Errorf("%s importing %s: got %q, want one violation", pkg, imp, v)

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"bfsd/internal/optional"
+	"bfsd/internal/core/optional"
 )
 
 // window is how many bytes of a connection may queue in one direction.

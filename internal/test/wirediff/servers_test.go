@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"bfsd/fsstate"
-	"bfsd/internal/nfsclient"
+	"bfsd/internal/client/nfsclient"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/kit"

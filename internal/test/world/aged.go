@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"bfsd/fsstate"
-	"bfsd/internal/nfsclient"
+	"bfsd/internal/client/nfsclient"
 	"bfsd/internal/test/crashdisk"
 	"bfsd/nfs/nfs3"
 	"bfsd/replica/auth"

@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"bfsd/fsstate"
-	"bfsd/internal/clusterdir"
-	"bfsd/internal/nfsclient"
+	"bfsd/internal/client/nfsclient"
+	"bfsd/internal/cluster/clusterdir"
 	"bfsd/internal/server"
 	"bfsd/nfs/nfs3"
 	"bfsd/replica/auth"

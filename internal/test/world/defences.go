@@ -6,7 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
-	"bfsd/internal/defence"
+	"bfsd/internal/core/defence"
 )
 
 // Defences adds up the counts of the members' last processes. A missing one fails the test.

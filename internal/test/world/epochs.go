@@ -5,9 +5,9 @@ import (
 	"path/filepath"
 	"slices"
 
-	"bfsd/internal/clusterdir"
-	"bfsd/internal/epoch"
-	"bfsd/internal/fsclient"
+	"bfsd/internal/client/fsclient"
+	"bfsd/internal/cluster/clusterdir"
+	"bfsd/internal/core/epoch"
 	"bfsd/replica/auth"
 	"bfsd/replica/client"
 	"bfsd/replica/wire"

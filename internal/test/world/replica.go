@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"bfsd/internal/clusterdir"
-	"bfsd/internal/epoch"
+	"bfsd/internal/cluster/clusterdir"
+	"bfsd/internal/core/epoch"
 	"bfsd/internal/server"
 	"bfsd/replica"
 	"bfsd/replica/observe"

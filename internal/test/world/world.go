@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"bfsd/internal/clusterdir"
+	"bfsd/internal/cluster/clusterdir"
 	"bfsd/internal/test/crashdisk"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/simnet"

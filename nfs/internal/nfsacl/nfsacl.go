@@ -7,7 +7,7 @@ import (
 	"math/bits"
 	"slices"
 
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 	"bfsd/nfs/nfs3"
 	"bfsd/nfs/xdr"
 )

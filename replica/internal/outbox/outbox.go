@@ -267,7 +267,7 @@ func (o *Outbox) commit(groups []*store.Group) error {
 	if len(groups) == 0 {
 		return nil
 	}
-	// During a sync, a process with a single processor (internal/goruntime) does hardly anything else.
+	// During a sync, a process with a single processor (internal/base/goruntime) does hardly anything else.
 	// So the links send first what they have.
 	runtime.Gosched()
 	if o.watch != nil {

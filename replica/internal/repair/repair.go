@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"bfsd/internal/tree"
+	"bfsd/internal/core/tree"
 	"bfsd/replica/peers"
 	"bfsd/replica/wire"
 )

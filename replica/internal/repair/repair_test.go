@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"bfsd/internal/tree"
+	"bfsd/internal/core/tree"
 	"bfsd/replica/wire"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"bfsd/internal/tree"
+	"bfsd/internal/core/tree"
 	"bfsd/replica/wire"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"bfsd/internal/core/tree"
 	"bfsd/internal/test/kit"
-	"bfsd/internal/tree"
 	"bfsd/replica/store"
 	"bfsd/replica/wire"
 )

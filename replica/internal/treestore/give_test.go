@@ -7,9 +7,9 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"bfsd/internal/core/tree"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
-	"bfsd/internal/tree"
 )
 
 // A cold replica gives its state to an empty one, in answers of any size.

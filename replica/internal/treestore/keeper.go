@@ -9,7 +9,7 @@ import (
 	"errors"
 	"fmt"
 
-	"bfsd/internal/tree"
+	"bfsd/internal/core/tree"
 	"bfsd/replica/store"
 	"bfsd/replica/wire/pagehash"
 )

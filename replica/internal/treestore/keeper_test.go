@@ -9,10 +9,10 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"bfsd/internal/core/tree"
 	"bfsd/internal/test/crashdisk"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
-	"bfsd/internal/tree"
 	"bfsd/replica/store"
 )
 

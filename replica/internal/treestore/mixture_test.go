@@ -6,9 +6,9 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"bfsd/internal/core/tree"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
-	"bfsd/internal/tree"
 )
 
 func putPages(t *tree.Tree, file, pages uint64, content byte) {

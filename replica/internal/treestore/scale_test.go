@@ -12,9 +12,9 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"bfsd/internal/core/tree"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
-	"bfsd/internal/tree"
 	"bfsd/replica/wire"
 )
 

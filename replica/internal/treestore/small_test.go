@@ -10,10 +10,10 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"bfsd/fsstate"
-	"bfsd/internal/goruntime"
+	"bfsd/internal/base/goruntime"
+	"bfsd/internal/core/tree"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
-	"bfsd/internal/tree"
 	"bfsd/replica/store"
 )
 

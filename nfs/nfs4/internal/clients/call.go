@@ -3,7 +3,7 @@ package clients
 import (
 	"context"
 
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 	"bfsd/nfs/rpc"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 
 	"bfsd/fsstate"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 	"bfsd/internal/test/tier"
 	"bfsd/nfs/rpc"
 )

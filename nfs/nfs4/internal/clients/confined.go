@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 	"bfsd/nfs/internal/opcall"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"bfsd/fsstate"
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 )
 
 // Lock is a byte-range lock as clients name it.

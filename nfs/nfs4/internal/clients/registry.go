@@ -15,7 +15,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 	"bfsd/nfs/rpc"
 )
 

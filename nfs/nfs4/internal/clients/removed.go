@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 	"bfsd/nfs/rpc"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"bfsd/internal/fsop"
+	"bfsd/internal/core/fsop"
 	"bfsd/nfs/rpc"
 )
 

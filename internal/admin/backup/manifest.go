@@ -1,0 +1,156 @@
+package backup
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/pelletier/go-toml/v2"
+
+	"bfsd/internal/core/fsop"
+)
+
+// Manifest identifies the state in an archive.
+type Manifest struct {
+	Sequence    uint64   // of the checkpoint
+	Root        [32]byte // of its state
+	Certificate [][]byte // proof of Root: opaque here
+	Taken       time.Time
+	Lost        uint64      // bytes in bad blocks, for which the archive has zeros
+	Checkpoint  *Checkpoint // nil, unless unsigned changes follow a signed state
+	Chain       []byte      // the links between the cluster's epochs: opaque here, and an entry of its own
+
+	Level fsop.Rules // Write sets it to the state's, if that is above levelUnnamed
+}
+
+const (
+	format  = "bfsd backup"
+	version = 1
+	// versionChain adds an entry but no field, so earlier releases name the version as their reason.
+	versionChain = 2
+	// levelUnnamed is the last feature level that the manifest does not name: its release refuses
+	// unknown fields. No checksum covers the level in the state, so it cannot tell a later release
+	// from a wrong bit.
+	levelUnnamed fsop.Rules = 5
+
+	manifestMax    = 64 << 10 // bytes; 13 signatures fit in a tenth of it
+	certificateMax = 64       // parts
+)
+
+// manifestFile is the manifest's format.
+type manifestFile struct {
+	Format  string     `toml:"format"`
+	Version int        `toml:"version" comment:"Format of this archive."`
+	Level   fsop.Rules `toml:"feature_level,omitempty" comment:"Only releases that know it can import this archive."`
+	Taken   time.Time  `toml:"taken" comment:"When bfsd export ran, by its machine's clock."`
+	Lost    uint64     `toml:"lost_bytes,omitempty" comment:"The disk had bad blocks. So many bytes are zeros instead."`
+	stateFile
+	Checkpoint *stateFile `toml:"checkpoint,omitempty" comment:"Nobody signed the state above. The entry undo leads back to this one, which bfsd import --trust restores."`
+}
+
+// stateFile identifies one state.
+type stateFile struct {
+	Sequence    uint64   `toml:"sequence" comment:"The checkpoint: everything ordered up to this number is in it, and nothing after."`
+	Root        string   `toml:"root" comment:"The digest of the whole state, in hex."`
+	Certificate []string `toml:"certificate,multiline" comment:"CHECKPOINT messages in base64, each signed by a replica of the cluster in cluster.toml: they prove the root."`
+}
+
+// manifestHead is part of the format: each release refuses a manifest with other bytes. So it cannot
+// gain the flags --acls --xattrs, which the manual and bfsd export --help give to tar.
+const manifestHead = "# A bfsd backup: files/ is the tree, for any tar; bfsd import makes a new cluster of it, and checks it first.\n" +
+	"# Unpack by hand:  tar -xpf ARCHIVE -C DIR --strip-components=2 bfsd-backup/files\n\n"
+
+func encodeState(sequence uint64, root [32]byte, certificate [][]byte) stateFile {
+	f := stateFile{Sequence: sequence, Root: hex.EncodeToString(root[:]), Certificate: []string{}}
+	for _, part := range certificate {
+		f.Certificate = append(f.Certificate, base64.StdEncoding.EncodeToString(part))
+	}
+	return f
+}
+
+func (f *stateFile) decode() (*Checkpoint, error) {
+	c := &Checkpoint{Sequence: f.Sequence}
+	root, err := hex.DecodeString(f.Root)
+	if err != nil || len(root) != len(c.Root) {
+		return nil, fmt.Errorf("reading the manifest: the root is not %d hex digits", 2*len(c.Root))
+	}
+	copy(c.Root[:], root)
+	for i, part := range f.Certificate {
+		b, err := base64.StdEncoding.Strict().DecodeString(part)
+		if err != nil {
+			return nil, fmt.Errorf("reading the manifest: signature %d is not base64", i)
+		}
+		c.Certificate = append(c.Certificate, b)
+	}
+	return c, nil
+}
+
+func (m *Manifest) encode(chained bool) ([]byte, error) {
+	f := manifestFile{
+		Format: format, Version: version, Level: m.Level, Taken: m.Taken.UTC().Truncate(time.Second), Lost: m.Lost,
+		stateFile: encodeState(m.Sequence, m.Root, m.Certificate),
+	}
+	if chained {
+		f.Version = versionChain
+	}
+	if c := m.Checkpoint; c != nil {
+		f.Checkpoint = new(encodeState(c.Sequence, c.Root, c.Certificate))
+	}
+	b, err := toml.Marshal(f)
+	if err != nil {
+		return nil, fmt.Errorf("encoding the manifest: %w", err)
+	}
+	if b = append([]byte(manifestHead), b...); len(b) > manifestMax || len(m.Certificate) > certificateMax {
+		return nil, fmt.Errorf("encoding the manifest: %d bytes with %d signatures; at most %d and %d are read again", len(b), len(m.Certificate), manifestMax, certificateMax)
+	}
+	return b, nil
+}
+
+// checkRelease fails with fsop.ErrTooOld if a manifest names a later format or feature level.
+func checkRelease(b []byte) error {
+	var f struct {
+		Format  string     `toml:"format"`
+		Version int        `toml:"version"`
+		Level   fsop.Rules `toml:"feature_level"`
+	}
+	_ = toml.Unmarshal(b, &f) // decodeManifest reports other faults
+	switch {
+	case f.Format != format:
+	case f.Version > versionChain:
+		return fmt.Errorf("it has version %d of the format, and this bfsd reads up to %d: %w", f.Version, versionChain, fsop.ErrTooOld)
+	case f.Level > fsop.RulesNewest:
+		return &fsop.RulesError{Rules: f.Level}
+	}
+	return nil
+}
+
+// decodeManifest accepts only the exact output of encode. chained says that the archive has a chain.
+func decodeManifest(b []byte) (_ *Manifest, chained bool, _ error) {
+	var f manifestFile
+	if err := toml.NewDecoder(bytes.NewReader(b)).DisallowUnknownFields().Decode(&f); err != nil {
+		return nil, false, fmt.Errorf("reading the manifest: %w", err)
+	}
+	if f.Format != format {
+		return nil, false, errors.New("reading the manifest: it is not that of a bfsd backup")
+	}
+	if chained = f.Version == versionChain; f.Version != version && !chained {
+		return nil, false, fmt.Errorf("reading the manifest: version %d of the format; this bfsd reads versions %d and %d", f.Version, version, versionChain)
+	}
+	c, err := f.decode()
+	if err != nil {
+		return nil, false, err
+	}
+	m := &Manifest{Sequence: c.Sequence, Root: c.Root, Certificate: c.Certificate, Taken: f.Taken, Lost: f.Lost, Level: f.Level}
+	if f.Checkpoint != nil {
+		if m.Checkpoint, err = f.Checkpoint.decode(); err != nil {
+			return nil, false, err
+		}
+	}
+	if again, err := m.encode(chained); err != nil || !bytes.Equal(again, b) {
+		return nil, false, errors.New("reading the manifest: it is not written as bfsd export writes it")
+	}
+	return m, chained, nil
+}

@@ -1,0 +1,151 @@
+// Package doctor judges the health of a cluster. It asks replicas for their status (bfsd status), says whether it is safe
+// to restart one (bfsd wait), and diagnoses the cluster and this machine's part of it (bfsd doctor). It stores only the chain,
+// and trusts no replica. Start reading at doctor.go for the checks, or at report.go for the replicas' answers.
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"bfsd/internal/cluster/clusterdir"
+	"bfsd/internal/core/epoch"
+	"bfsd/replica/config"
+	"bfsd/replica/wire"
+)
+
+// Severity is how bad a finding is.
+type Severity string
+
+// Severities.
+const (
+	Fine    Severity = "ok"
+	Warning Severity = "warning" // it works, but badly
+	Wrong   Severity = "wrong"   // it does not work, or will not after the next fault
+)
+
+// Finding is the result of one check.
+type Finding struct {
+	Severity Severity `json:"severity"`
+	About    string   `json:"about"`
+	What     string   `json:"what"`
+	Advice   string   `json:"advice,omitempty"`
+}
+
+func (f Finding) String() string {
+	return fmt.Sprintf("%s: %s\n  %s", f.About, strings.ReplaceAll(f.What, "\n", "\n  "), f.Advice)
+}
+
+// Options say what to examine, and how.
+type Options struct {
+	Config         string        // path of cluster.toml
+	ID             *uint32       // the replica of this machine; nil for none
+	Dir            string        // its data directory; "" is the one beside cluster.toml
+	Key            string        // a private key to check; "" is the one in Dir, if there is an ID
+	PassphraseFile string        // opens sealed keys
+	Timeout        time.Duration // for each answer
+	Build          string        // of this program; "" is not compared
+}
+
+// examination is an examination in progress.
+type examination struct {
+	Options
+
+	file     *config.Cluster
+	chain    *epoch.Chain
+	cluster  *config.Cluster // of the newest epoch
+	machine  machine
+	idle     bool // the replica of this machine does not run here
+	findings []Finding
+}
+
+func (x *examination) ok(about, what string, args ...any) {
+	x.findings = append(x.findings, Finding{Severity: Fine, About: about, What: fmt.Sprintf(what, args...)})
+}
+
+func (x *examination) find(s Severity, about, advice, what string, args ...any) {
+	x.findings = append(x.findings, Finding{s, about, fmt.Sprintf(what, args...), advice})
+}
+
+// Examine makes all checks. An error means that they could not run.
+func Examine(ctx context.Context, o Options) ([]Finding, error) {
+	x := &examination{Options: o, machine: thisMachine()}
+	observer, err := Observe(o.Config)
+	if err != nil {
+		x.find(Wrong, "configuration", "Correct the file, or copy it from a machine where it works.", "%v", err)
+		return x.findings, nil
+	}
+	if o.Dir != "" { // the replica's own chain counts even if nobody answers
+		if err := clusterdir.LearnNearby(observer.epochs, clusterdir.Chain(o.Dir, observer.file)); err != nil {
+			return nil, err
+		}
+	}
+	cluster, report := observer.Settled(ctx, o.Timeout)
+	x.file, x.chain, x.cluster = observer.file, observer.epochs.Chain(), cluster
+	x.configuration()
+	x.openFiles()
+	if o.ID != nil {
+		if err := x.replicaUnlessHung(ctx, wire.ReplicaID(*o.ID), report); err != nil {
+			return nil, err
+		}
+	} else if o.Key != "" {
+		x.key(o.Key)
+	}
+	x.judge(report)
+	x.outdatedFile(report)
+	x.certificates(ctx, report)
+	return x.findings, nil
+}
+
+// filesTimeout bounds the checks of a replica's files: a key with a passphrase takes a second, and
+// the test of an awfully slow disk several.
+const filesTimeout = 20 * time.Second
+
+// replicaUnlessHung is replica for a data directory whose disk may hang. No signal ends a call to
+// such a disk, so it is not touched if that is known, and otherwise the checks are left behind.
+func (x *examination) replicaUnlessHung(ctx context.Context, id wire.ReplicaID, report Report) error {
+	if int64(id) < int64(len(report.Replicas)) && report.Replicas[id].Stall.DiskHangs() {
+		x.find(Warning, "disk", "Run doctor again when it answers.", "the files of replica %d are not checked, because its disk hangs", id)
+		return nil
+	}
+	apart := *x
+	apart.findings = nil
+	ended := make(chan error, 1)
+	go func() { ended <- apart.replica(ctx, id) }()
+	limit := filesTimeout + 2*x.Timeout // it also asks the status page twice
+	select {
+	case err := <-ended:
+		x.findings, x.idle = append(x.findings, apart.findings...), apart.idle
+		return err
+	case <-time.After(limit):
+		x.find(Wrong, "disk", hungDiskAdvice, "the disk of replica %d hangs: the checks of its files did not end within %v", id, limit)
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// replica checks the replica of this machine. The addresses under the number of a newcomer or a
+// retired replica are another machine's.
+func (x *examination) replica(ctx context.Context, id wire.ReplicaID) error {
+	dir, key := x.Dir, filepath.Join(x.Dir, "key")
+	if dir == "" {
+		usual := clusterdir.DefaultPlace(x.file, x.Config, id)
+		dir, key = usual.LastDir(), usual.KeyFile
+	}
+	exists := int64(id) < int64(x.cluster.N())
+	runs := exists && x.chain.Epoch() > 0 && x.runsHere(ctx, x.cluster.Replicas[id])
+	role := x.replicaKeys(id, dir, cmp.Or(x.Key, key), runs)
+	if role != clusterdir.Newcomer && role != clusterdir.Retired {
+		if !exists {
+			return noSuchReplica(uint32(id), x.cluster.N())
+		}
+		x.ports(ctx, x.cluster.Replicas[id], dir)
+	}
+	x.disk(dir)
+	x.memory()
+	return nil
+}

@@ -1,0 +1,166 @@
+package doctor
+
+import (
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/dustin/go-humanize/english"
+
+	"bfsd/internal/base/terminal"
+	"bfsd/replica/config"
+	"bfsd/replica/observe"
+	"bfsd/replica/wire"
+)
+
+// up is the number of replicas that run and have a link. The verdict says which of them count.
+func (s Report) up() int {
+	return len(s.where(func(r *Replica) bool { return r.Up && !s.alone(r) }))
+}
+
+// where lists the replicas of which something holds.
+func (s Report) where(holds func(*Replica) bool) (ids []uint32) {
+	for i := range s.Replicas {
+		if r := &s.Replicas[i]; holds(r) {
+			ids = append(ids, r.ID)
+		}
+	}
+	return ids
+}
+
+// alone reports that a replica runs but has no link to the others that run.
+func (s Report) alone(r *Replica) bool {
+	return r.Up && r.Peers == 0 && s.Answering() > 1
+}
+
+// Answering is the number of replicas that run in the report's epoch.
+func (s Report) Answering() int {
+	return len(s.where(func(r *Replica) bool { return r.Up }))
+}
+
+// files is the median of the file system's usage that replicas report.
+func (s Report) files() *observe.FileUse {
+	var said []*observe.FileUse
+	for _, r := range s.Replicas {
+		if r.Up && r.Files != nil {
+			said = append(said, r.Files)
+		}
+	}
+	return observe.MedianUse(said, (len(s.Replicas)-1)/3)
+}
+
+// makeRoom says what to do about a file system that is nearly full.
+func makeRoom(files *observe.FileUse) string {
+	const plain = "Remove some files, or enlarge the file system: bfsd resize."
+	switch s := files.Surplus; {
+	case s == nil && files.SnapshotBytes > 0:
+		return plain + " bfsd snapshot list shows what snapshots hold."
+	case s == nil || len(s.Snapshots) == 0:
+		return plain
+	}
+	var names []string
+	for _, name := range files.Surplus.Snapshots {
+		names = append(names, terminal.Quote(name))
+	}
+	return fmt.Sprintf("Enlarge the file system: bfsd resize. If anybody misses files, bfsd snapshot restore brings them back even now. "+
+		"If not, free %s by giving up %s for ever: bfsd snapshot delete %s",
+		terminal.Size(files.Surplus.Bytes), english.Plural(len(names), "snapshot", ""), strings.Join(names, " "))
+}
+
+const lowDiskAdvice = "Free some space outside its store, or enlarge the disk: a replica whose disk is full stops. See docs/recovery.md#a-disk-is-full."
+
+const smallDisksAdvice = "Free space on these disks or enlarge them; the limit then rises by itself. Or make the file system smaller (bfsd resize)."
+
+// smallDisks says which replicas' disks limit the file system; "" if none do.
+func (s Report) smallDisks() string {
+	files := s.files()
+	if files == nil || files.DiskRoom == 0 || files.DiskRoom >= files.BytesMax {
+		return ""
+	}
+	return fmt.Sprintf("the files can take %s instead of %s, for lack of space on the disks of %s",
+		terminal.Size(files.DiskRoom), terminal.Size(files.BytesMax), numbered(files.FullDisks[:min(len(files.FullDisks), len(s.Replicas))]))
+}
+
+// open lists the replicas that report that anybody can use files at their NFS address.
+func (s Report) open() []uint32 {
+	return s.where(func(r *Replica) bool { return r.OpenNFS })
+}
+
+// numbered formats ids as "replica 2" or "replicas 0, 1, 3".
+func numbered(ids []uint32) string {
+	return english.PluralWord(len(ids), "replica", "") + " " + listed(ids)
+}
+
+func listed(ids []uint32) string {
+	words := make([]string, len(ids))
+	for i, id := range ids {
+		words[i] = strconv.FormatUint(uint64(id), 10)
+	}
+	return strings.Join(words, ", ")
+}
+
+const sharedKeyAdvice = "Stop one of them. Each machine needs its own gateway key: bfsd gateway add NAME makes one. " +
+	"If you stop the served one, the other waits for up to ten minutes."
+
+// sharedKeys describes the clients whose key two processes use, according to f+1 replicas.
+func (s Report) sharedKeys(cluster *config.Cluster) (lines []string) {
+	for _, r := range s.Replicas {
+		for _, k := range r.SharedKeys[:min(len(r.SharedKeys), len(cluster.Clients))] {
+			line := fmt.Sprintf("two processes use the key of client %d (%s): the one at %s is served, the one at %s is not",
+				k.Client, cluster.FrontEndName(wire.ClientID(k.Client)), hostIn(k.Served), hostIn(k.Refused))
+			if s.seeShared(k.Client) > cluster.F() && !slices.Contains(lines, line) {
+				lines = append(lines, line)
+			}
+		}
+	}
+	return lines
+}
+
+func (s Report) seeShared(client uint32) (replicas int) {
+	return len(s.where(func(r *Replica) bool {
+		return slices.ContainsFunc(r.SharedKeys, func(k observe.SharedKey) bool { return k.Client == client })
+	}))
+}
+
+// followers names the front ends that have promises of 2f+1 replicas.
+func (s Report) followers(cluster *config.Cluster) (names []string) {
+	promises := make(map[uint32]int)
+	for _, r := range s.Replicas {
+		said := r.Followers[:min(len(r.Followers), cluster.N()+len(cluster.Clients))]
+		for i, id := range said {
+			if slices.Contains(said[:i], id) {
+				continue // a faulty replica repeats itself
+			}
+			if promises[id]++; promises[id] == cluster.Quorum() {
+				names = append(names, cluster.FrontEndName(wire.ClientID(id)))
+			}
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// hostIn returns the host of an address that a possibly faulty replica reported.
+func hostIn(addr string) string {
+	host, _, err := net.SplitHostPort(addr)
+	if err != nil || len(host) > 64 {
+		return "an unknown address"
+	}
+	return host
+}
+
+// outdatedKeys describes the keys in a replica's cluster.toml that differ from the replicated state; "" if none do.
+func outdatedKeys(k *observe.KeyStatus) string {
+	if k == nil || len(k.Outdated) == 0 {
+		return ""
+	}
+	ids := k.Outdated[:min(len(k.Outdated), keysListed)]
+	return fmt.Sprintf("its cluster.toml has outdated keys of clients %s; the replicated state has the keys in force", listed(ids))
+}
+
+// keysListed limits the clients that are listed.
+const keysListed = 16
+
+const closeAdvice = "To let only gateways in: bfsd export-policy close --config %s, with the operator's key."

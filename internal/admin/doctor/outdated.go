@@ -1,0 +1,133 @@
+package doctor
+
+import (
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"bfsd/internal/cluster/clusterdir"
+	"bfsd/internal/core/fsop"
+	"bfsd/replica/config"
+	"bfsd/replica/observe"
+)
+
+// outdatedFile compares the clients in the examined cluster.toml with those that f+1 replicas report.
+func (x *examination) outdatedFile(all Report) {
+	// Other machines have no use for the entries of later clients, and give their file to nobody.
+	forReplicas := x.ID != nil || x.besideOperator()
+	former := all.vouchedClients(x.file, formerOperator)
+	dropped := all.vouchedClients(x.file, droppedOperators)
+	if len(former) > 0 && (forReplicas || len(dropped) > 0) {
+		x.find(Wrong, "configuration", "Install it nowhere. Replace it with the file of the present operator: after a rescue, that is in the rescue's directory. "+
+			"A new operator needs a higher id than any client has had.",
+			"%s is outdated: its operator %s has lost its access", x.Config, listed(former))
+		return
+	}
+	const advice = "Unless you mean that, it is outdated: copy their [[client]] entries from the newest cluster.toml, such as a replica's."
+	if forReplicas && len(dropped) > 0 && !isRescue(x.file, all.vouchedClients(x.file, newOperators)) {
+		x.find(Warning, "configuration", advice, "%s would drop the operators %s for good", x.Config, listed(dropped))
+	}
+	if !x.besideOperator() {
+		return
+	}
+	lacking := all.vouchedClients(x.file, lackingClients)
+	if len(lacking) > 0 {
+		x.find(Warning, "configuration", advice,
+			"%s lacks the clients %s, which lose their access once %d replicas have it", x.Config, listed(lacking), x.cluster.Quorum())
+	}
+}
+
+// CompareClients returns a file's operator that has lost its access, and the clients in force that
+// the file lacks.
+func (s Report) CompareClients(file *config.Cluster) (former, lacking []uint32) {
+	inForce := func(file *config.Cluster, now *observe.ClientStatus) []uint32 {
+		return lackingClients(file, &observe.ClientStatus{Configured: slices.Concat(now.Configured, now.Added)})
+	}
+	return s.vouchedClients(file, formerOperator), s.vouchedClients(file, inForce)
+}
+
+// vouchedClients returns the clients that pick finds in the statuses of more replicas than may lie.
+func (s Report) vouchedClients(file *config.Cluster, pick func(*config.Cluster, *observe.ClientStatus) []uint32) []uint32 {
+	votes := map[uint32]int{}
+	for _, r := range s.Replicas {
+		if r.Clients == nil {
+			continue
+		}
+		picked := pick(file, r.Clients)
+		slices.Sort(picked)
+		for _, id := range slices.Compact(picked) {
+			votes[id]++
+		}
+	}
+	maps.DeleteFunc(votes, func(_ uint32, n int) bool { return n <= (len(s.Replicas)-1)/3 })
+	return slices.Sorted(maps.Keys(votes))
+}
+
+// formerOperator lists the operator, if any, for whose number the replicas refuse a file.
+func formerOperator(file *config.Cluster, now *observe.ClientStatus) []uint32 {
+	settings := fsop.Settings{Highest: fsop.FrontEnd(now.Highest)}
+	settings.Members = asMembers(slices.Concat(now.Operators, now.Configured, now.Added), false)
+	settings.Taken.Members = asMembers(now.Appointed, true)
+	for _, id := range now.Removed {
+		settings.Removed = append(settings.Removed, fsop.FrontEnd(id))
+	}
+	former := fsop.FormerOperator(&settings, asMembers(operatorsOf(file), true))
+	if former == nil {
+		return nil
+	}
+	return []uint32{uint32(former.ID)}
+}
+
+func asMembers(ids []uint32, operator bool) (members []fsop.Member) {
+	for _, id := range slices.Sorted(slices.Values(ids)) {
+		members = append(members, fsop.Member{ID: fsop.FrontEnd(id), Operator: operator})
+	}
+	return members
+}
+
+// droppedOperators lists the operators in force that a file would end. Those that commands have
+// added stay while the file has the same operators as the replicas' files.
+func droppedOperators(file *config.Cluster, now *observe.ClientStatus) []uint32 {
+	inFile := operatorsOf(file)
+	if len(except(now.Appointed, inFile)) == 0 && len(newOperators(file, now)) == 0 {
+		return nil
+	}
+	return except(now.Operators, inFile)
+}
+
+func newOperators(file *config.Cluster, now *observe.ClientStatus) []uint32 {
+	return except(operatorsOf(file), slices.Concat(now.Operators, now.Appointed))
+}
+
+// isRescue reports whether a file has a single operator, which is new and has a rescue's number.
+func isRescue(file *config.Cluster, fresh []uint32) bool {
+	return len(operatorsOf(file)) == 1 && len(fresh) == 1 && fsop.FrontEnd(fresh[0]) >= fsop.FirstRescuer
+}
+
+func operatorsOf(file *config.Cluster) (ids []uint32) {
+	for _, c := range file.Clients {
+		if c.Operator {
+			ids = append(ids, uint32(c.ID))
+		}
+	}
+	return ids
+}
+
+func except(ids, others []uint32) []uint32 {
+	return slices.DeleteFunc(slices.Clone(ids), func(id uint32) bool { return slices.Contains(others, id) })
+}
+
+func lackingClients(file *config.Cluster, now *observe.ClientStatus) []uint32 {
+	return slices.DeleteFunc(slices.Clone(now.Configured), func(id uint32) bool {
+		return slices.ContainsFunc(file.Clients, func(c config.Client) bool { return uint32(c.ID) == id })
+	})
+}
+
+// besideOperator reports whether the examined file lies beside the directory of an operator.
+func (x *examination) besideOperator() bool {
+	return slices.ContainsFunc(x.file.Clients, func(c config.Client) bool {
+		_, err := os.Stat(clusterdir.Client(filepath.Dir(x.Config), &c))
+		return c.Operator && err == nil
+	})
+}

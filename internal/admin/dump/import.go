@@ -1,0 +1,111 @@
+package dump
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"path/filepath"
+
+	"bfsd/internal/admin/backup"
+	"bfsd/internal/admin/mirror"
+	"bfsd/internal/core/tree"
+	"bfsd/internal/server/fsservice"
+	"bfsd/internal/server/spill"
+)
+
+// Import describes a backup to read, by the flags of bfsd import. The steps are Open, Read, Verify
+// and NewCluster.
+type Import struct {
+	Archive string // "-": standard input; a directory is a mirror
+	Check   bool   // no cluster will be made
+	Trust   string // path of the old cluster.toml; "": believe the one in the archive
+	Dir     string // of the new cluster
+}
+
+// Source is an open archive or mirror. A state that was read from it is usable until Release.
+type Source struct {
+	*os.File
+
+	mirror *mirror.Reader // in place of the file
+	size   uint64         // 0: not known
+	Pages  *spill.Pages   // of the state
+}
+
+// Release closes the archive, and removes the temporary file.
+func (s Source) Release() {
+	_ = s.Pages.Close()
+	if s.mirror != nil {
+		s.mirror.Close()
+	} else if s.File != os.Stdin {
+		_ = s.Close()
+	}
+}
+
+// Open opens the archive. Pages that leave memory are read from it again, unless it is compressed
+// or comes through a pipe.
+func (c Import) Open() (in Source, err error) {
+	in.File = os.Stdin
+	if c.Archive != "-" {
+		if info, err := os.Stat(c.Archive); err == nil && info.IsDir() {
+			return c.openMirror()
+		}
+		if in.File, err = os.Open(c.Archive); err != nil {
+			return in, fmt.Errorf("opening the backup: %w", err)
+		}
+	}
+	if info, err := in.Stat(); err == nil && info.Mode().IsRegular() {
+		if begin, err := in.Seek(0, io.SeekCurrent); err == nil {
+			in.size = uint64(max(info.Size()-begin, 0))
+			if file := io.NewSectionReader(in, begin, math.MaxInt64-begin); !backup.Compressed(file) {
+				in.Pages = spill.In(file, c.place())
+				return in, nil
+			}
+		}
+	}
+	in.Pages = spill.Beside(c.place())
+	return in, nil
+}
+
+// place is a directory for files that do not fit into memory: on the disk of the new cluster, which
+// has room for them.
+func (c Import) place() string {
+	if c.Check {
+		return os.TempDir()
+	}
+	for dir := filepath.Clean(c.Dir); ; dir = filepath.Dir(dir) {
+		if info, err := os.Stat(dir); err == nil && info.IsDir() || dir == filepath.Dir(dir) {
+			return dir
+		}
+	}
+}
+
+// Read reads the backup, and checks it against its own root. Only Verify proves that root.
+func (c Import) Read(ctx context.Context, in Source, progress Progress) (_ *backup.Backup, err error) {
+	defer fsservice.CatchLostPage(&err)
+	if in.mirror != nil {
+		return c.readMirror(ctx, in, progress)
+	}
+	set, finish := progress("checking")
+	defer finish()
+	b, err := backup.Read(io.TeeReader(in, &counter{ctx: ctx, report: func(n uint64) { set(n, in.size) }}), backup.Options{
+		Pages: in.Pages, Memory: pagesAtHand, Check: c.Check, Signed: c.Trust != "",
+	})
+	if ctx.Err() != nil { // Ctrl-C also ends the writer of a pipe, which looks like damage
+		return nil, ctx.Err()
+	}
+	if err != nil {
+		return nil, c.explain(err)
+	}
+	return b, nil
+}
+
+// explain names the source of an error, and gives damage its exit code.
+func (c Import) explain(err error) error {
+	if errors.Is(err, backup.ErrDamaged) || errors.Is(err, tree.ErrDamaged) {
+		return c.damaged(err)
+	}
+	return fmt.Errorf("%s: %w", c.Archive, err)
+}

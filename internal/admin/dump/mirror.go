@@ -1,0 +1,161 @@
+package dump
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"syscall"
+	"time"
+
+	"bfsd/internal/admin/mirror"
+	"bfsd/internal/base/exit"
+	"bfsd/internal/base/terminal"
+	"bfsd/internal/cluster/clusterdir"
+	"bfsd/internal/core/epoch"
+	"bfsd/internal/core/epoch/follow"
+	"bfsd/internal/core/tree"
+	"bfsd/replica/config"
+)
+
+// Mirrored describes a run of bfsd mirror.
+type Mirrored struct {
+	mirror.State
+
+	Signers           Signers
+	Received, Written uint64 // bytes of nodes
+}
+
+// ErrOtherFiles says that a mirror is of another file system than the cluster's.
+var ErrOtherFiles = errors.New("it has another file system")
+
+// Update has the choices of a run of bfsd mirror.
+type Update struct {
+	Verify  bool   // read all of the directory first, not only a part
+	Discard string // the StateName of a state that may give way to a cluster that went back
+}
+
+// StateName returns the start of a state's root, in hex.
+func StateName(s *mirror.State) string { return hex.EncodeToString(s.Root.Digest[:8]) }
+
+// UpdateMirror brings the directory c.Mirror to the cluster's present state.
+func (c Export) UpdateMirror(ctx context.Context, u Update) (*Mirrored, error) {
+	file, text, err := c.clusterFile()
+	if err != nil {
+		return nil, err
+	}
+	m, err := mirror.Open(c.Mirror)
+	if err != nil {
+		return nil, fmt.Errorf("opening the mirror %s: %w", c.Mirror, err)
+	}
+	defer m.Close()
+	done, err := c.update(ctx, m, file, text, u)
+	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
+		err = errors.Join(fmt.Errorf("%w; the mirror keeps what its last run has brought: give it more space, and delete nothing in it", err), m.Shrink(ctx))
+	}
+	if err != nil {
+		return nil, fmt.Errorf("updating the mirror %s: %w", c.Mirror, err)
+	}
+	return done, nil
+}
+
+func (c Export) update(ctx context.Context, m *mirror.Mirror, file *config.Cluster, text []byte, u Update) (*Mirrored, error) {
+	epochs, err := c.epochsSince(m.State(), file)
+	if err != nil {
+		return nil, err
+	}
+	if err := admit(m, u.Discard); err != nil {
+		return nil, err
+	}
+	if err := c.scrub(ctx, m, u.Verify); err != nil {
+		return nil, err
+	}
+	ctx, m.Failed = context.WithCancelCause(ctx)
+	defer m.Failed(nil)
+	began := time.Now()
+	from, err := c.copy(ctx, file, epochs, m)
+	if err := context.Cause(ctx); err != nil {
+		return nil, err
+	}
+	tooOld := m.CheckLevel()
+	if err != nil {
+		return nil, cmp.Or(tooOld, err)
+	}
+	// The mirror must prove its state without the cluster, so this uses only what it will store.
+	chain := from.encodeLinks()
+	own, err := decodeHistory(text, chain)
+	if err != nil {
+		return nil, err
+	}
+	signers, err := own.signers(from.stored.CheckpointRef, from.certificate)
+	if err != nil {
+		return nil, err
+	}
+	if err := m.Commit(mirror.State{
+		Sequence: uint64(from.stored.Seq), Root: tree.Ref{Digest: from.stored.Root}, Taken: began,
+		Certificate: from.certificate, Chain: chain, ClusterFile: text,
+	}); err != nil {
+		return nil, err
+	}
+	if err := m.Compact(ctx); err != nil {
+		return nil, fmt.Errorf("the changes have arrived, but old states were not freed: %w", err)
+	}
+	if m.SharesSlot() {
+		c.Tell("WARNING: so many mirrors have used this key that this one may not notice if the cluster goes back; give it a key of its own")
+	}
+	if tooOld != nil { // copying needs no knowledge of the files, and a fresh mirror is better than none
+		return nil, fmt.Errorf("the changes have arrived, but only a newer release can read them: %w", tooOld)
+	}
+	return &Mirrored{*m.State(), signers, from.received, m.Written()}, nil
+}
+
+// admit ends the run of a mirror that has refused its cluster, unless discard names its state.
+func admit(m *mirror.Mirror, discard string) error {
+	switch refused := m.Health().Refused; {
+	case discard == "" && refused:
+		return mirror.ErrWentBack
+	case discard == "":
+		return nil
+	case m.State() == nil || discard != StateName(m.State()):
+		return exit.With(exit.Usage, fmt.Errorf("--discard %q does not name the state that it has; run bfsd mirror without that flag", discard))
+	}
+	m.Discard()
+	return nil
+}
+
+func (c Export) scrub(ctx context.Context, m *mirror.Mirror, all bool) error {
+	progress, finish := c.Progress("checking")
+	_, err := m.Scrub(ctx, all, progress)
+	finish()
+	if damaged := m.Health().Damaged; damaged > 0 {
+		c.Tell(fmt.Sprintf("DAMAGED: %s of the mirror, which are fetched again; check its disk", terminal.Size(damaged)))
+	}
+	return err
+}
+
+// epochsSince returns the chain with the links of a mirror's state, which may be nil. The replicas
+// in the file may all be gone, and a service cannot store links beside it.
+func (c Export) epochsSince(s *mirror.State, file *config.Cluster) (*follow.Keeper, error) {
+	epochs, err := clusterdir.OpenChain(file, c.Config)
+	if err != nil || s == nil {
+		return epochs, err
+	}
+	own, err := decodeHistory(s.ClusterFile, s.Chain)
+	if err != nil {
+		return nil, err
+	}
+	if own.file.ID != file.ID || own.file.Seed != file.Seed { // a cluster in memory has a new seed at each start
+		return nil, fmt.Errorf("%w than the cluster of %s; keep it, and choose another --dir", ErrOtherFiles, c.Config)
+	}
+	known, err := history{epochs.Chain(), file}.with(own.Links(), (*epoch.Chain).Extend)
+	if err != nil {
+		return nil, err
+	}
+	for _, link := range known.Links() {
+		if err == nil && link.Order.Epoch > epochs.Chain().Epoch() {
+			err = epochs.Adopt(link)
+		}
+	}
+	return epochs, err
+}

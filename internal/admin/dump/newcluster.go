@@ -1,0 +1,90 @@
+package dump
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"path/filepath"
+
+	"bfsd/fsstate"
+	"bfsd/internal/cluster/clusterdir"
+	"bfsd/internal/cluster/exports"
+	"bfsd/internal/server/fsservice"
+	"bfsd/internal/server/spill"
+	"bfsd/replica"
+	"bfsd/replica/config"
+	"bfsd/replica/wire"
+)
+
+// NewCluster writes a cluster that begins with a state of the old one. The plan must have passed
+// its Check. The state is changed, and its pages are used up. Sizes that are 0 in limits stay as
+// the state has them. The notes tell the user how access has changed.
+func NewCluster(ctx context.Context, plan clusterdir.Plan, limits config.Limits, old *config.Cluster, state *fsstate.FS, pages *spill.Pages) (_ *config.Cluster, notes []string, err error) {
+	defer fsservice.CatchLostPage(&err)
+	passphrase, personal, err := plan.Passphrases()
+	if err != nil {
+		return nil, nil, err
+	}
+	old = withSettings(old, state)
+	before := exportsOf(old, state)
+	limits.MaxBytes, limits.MaxInodes = cmp.Or(limits.MaxBytes, old.Limits.MaxBytes), cmp.Or(limits.MaxInodes, old.Limits.MaxInodes)
+	options := plan.Options(limits)
+	options.Exports = nil // the exports in the state apply
+	cluster, ids, err := config.Generate(options)
+	if err != nil {
+		return nil, nil, err
+	}
+	first := fsservice.NewConfig(cluster.Seed, limits)
+	if err := state.Refound(first, exports.Renumbered(old, cluster)); err != nil {
+		return nil, nil, fmt.Errorf("%w; raise --max-bytes or --max-files", err)
+	}
+	if notes, err = closeReplicas(plan, old, cluster, state); err != nil {
+		return nil, nil, err
+	}
+	notes = append(notes, lostAccess(before, exportsOf(cluster, state), cluster)...)
+	notes = append(notes, admittedMachines(state)...)
+	s := fsservice.New(state, 0).Snapshot()
+	defer s.Release()
+	at := replica.GenesisRef(cluster, s.Root())
+	cluster.Genesis = &config.Genesis{Sequence: uint64(at.Seq), Root: config.Root(at.Root)}
+	frozen := state.Snapshot()
+	cluster.Seed = config.Seed(frozen.Seed())
+	frozen.Release()
+	proof, err := replica.SignGenesis(cluster, ids, at)
+	if err != nil {
+		return nil, nil, err
+	}
+	genesis := func() error { return writeGenesis(ctx, plan.Dir, proof, moving{s, pages}) }
+	if err := clusterdir.WriteSealed(plan.Dir, cluster, ids, passphrase, personal, genesis); err != nil {
+		return nil, nil, err
+	}
+	return cluster, notes, nil
+}
+
+// closeReplicas limits the exports to the plan's gateways and NFS clients, as bfsd export-policy
+// close does, if the plan names such clients or the replicas come onto a network.
+func closeReplicas(plan clusterdir.Plan, old, cluster *config.Cluster, state *fsstate.FS) (notes []string, err error) {
+	if len(plan.NFSClients) == 0 && !exports.Exposes(old, cluster) {
+		return nil, nil
+	}
+	closed := exports.ForGateways(exportsOf(cluster, state), plan.Gateways, plan.NFSClients)
+	switch {
+	case len(plan.NFSClients) == 0:
+		notes = []string{"only gateways serve the files: the old replicas were not on a network, and the export policy may have relied on that"}
+	case !exports.ThroughReplicas(closed):
+		notes = []string{"WARNING: the backup's export policy lets none of --nfs-clients mount the replicas; bfsd export-policy set changes that"}
+	}
+	return notes, state.Reexport(exports.State(cluster, closed))
+}
+
+// writeGenesis writes the replicas' initial state.
+func writeGenesis(ctx context.Context, dir string, proof wire.Certificate, s replica.Snapshot) error {
+	if err := writeSecret(ctx, filepath.Join(dir, "genesis"), func(w io.Writer) (err error) {
+		defer fsservice.CatchLostPage(&err)
+		return replica.WriteGenesis(w, proof, s)
+	}); err != nil {
+		return fmt.Errorf("writing the replicas' initial state: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,127 @@
+package dump
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"bfsd/internal/admin/backup"
+	"bfsd/internal/base/exit"
+	"bfsd/internal/cluster/clusterdir"
+	"bfsd/internal/cluster/exports"
+	"bfsd/internal/core/epoch"
+	"bfsd/internal/core/epoch/follow"
+	"bfsd/internal/core/fsop"
+	"bfsd/replica/config"
+	"bfsd/replica/wire"
+)
+
+// Verify checks the signatures of the state, and says in words who vouches for it. It returns the
+// old cluster's configuration, preferably the trusted copy: the one in the archive is not signed,
+// and its names decide which front end gets which exports if the state has none.
+func (c Import) Verify(b *backup.Backup) (*config.Cluster, string, error) {
+	m := &b.Manifest
+	own, err := decodeHistory(b.ClusterFile, m.Chain)
+	if errors.Is(err, fsop.ErrTooOld) {
+		return nil, "", c.explain(err)
+	}
+	if err != nil {
+		return nil, "", c.damaged(err)
+	}
+	known := own
+	if c.Trust != "" {
+		if known, err = c.trustedHistory(own); err != nil {
+			return nil, "", err
+		}
+	}
+	by, err := c.signers(own, known, wire.CheckpointRef{Seq: wire.Seq(m.Sequence), Root: m.Root}, m.Certificate)
+	if err != nil {
+		return nil, "", err
+	}
+	old, trusted := own.Cluster(), new(*known.Cluster())
+	if own.Epoch() < known.Epoch() && exports.Exposes(old, trusted) {
+		trusted.Replicas = old.Replicas // the backup's export policy is from before they came onto a network
+	}
+	return trusted, by, nil
+}
+
+func (c Import) damaged(err error) error {
+	return exit.With(exit.Damaged, fmt.Errorf("%s: %w", c.Archive, err))
+}
+
+// unproven is for a backup that is whole, and may be genuine.
+func (c Import) unproven(why string) error {
+	return fmt.Errorf("%s is whole, but %s cannot prove who made it: %s give --trust a cluster.toml from the time of the backup. "+
+		"Without --trust, the copy in the backup is used, which reveals no forgery", c.Archive, c.Trust, why)
+}
+
+// trustedHistory returns the trusted file with its stored chain, and with the archive's links that
+// these prove. It stores none of the archive's, and asks no replica.
+func (c Import) trustedHistory(own history) (history, error) {
+	if _, err := os.Stat(c.Trust); err != nil {
+		return history{}, fmt.Errorf("looking for the old cluster's cluster.toml (--trust): %w", err)
+	}
+	file, err := LoadCluster(c.Trust)
+	if err != nil {
+		return history{}, err
+	}
+	if file.ID != own.file.ID {
+		return history{}, exit.With(exit.Damaged, fmt.Errorf("%s is a backup of cluster %v, %s is of cluster %v", c.Archive, own.file.ID, c.Trust, file.ID))
+	}
+	stored, err := follow.Open(file, clusterdir.Chain(filepath.Dir(c.Trust), file))
+	if err != nil {
+		return history{}, err
+	}
+	h, err := history{stored.Chain(), file}.with(own.Links(), (*epoch.Chain).Extend)
+	switch {
+	case errors.Is(err, epoch.ErrUntrusted):
+		return h, c.unproven(err.Error() + ". If keys were replaced by editing that file,")
+	case err != nil:
+		return h, c.damaged(err)
+	}
+	return h, nil
+}
+
+// signers checks the certificate of a backup, and says in words who vouches for it.
+func (c Import) signers(own, known history, at wire.CheckpointRef, certificate [][]byte) (string, error) {
+	proven, err := known.signers(at, certificate)
+	switch {
+	case err == nil && !proven.None() && c.Trust != "":
+		return fmt.Sprintf("signed by %v, whose keys are as %s says", proven, c.Trust), nil
+	case err == nil && !proven.None():
+		return fmt.Sprintf("signed by %v, whose keys are as the backup itself says", proven), nil
+	}
+	claimed, err := own.signers(at, certificate)
+	switch {
+	case err != nil:
+		return "", c.damaged(err)
+	case !claimed.None():
+		return "", c.disbelieve(own, known, at, claimed)
+	case c.Trust != "":
+		return "", fmt.Errorf("%s is whole, but nobody signed it: it has a single snapshot (bfsd export --snapshot), the rest of a damaged mirror, or changes that only the disk of one replica had (--stopped); if you trust where it comes from, leave out --trust", c.Archive)
+	}
+	return "signed by nobody: it has a single snapshot or the rest of a damaged mirror, or its last changes are as the disk of one replica had them", nil
+}
+
+// disbelieve says why the signatures count by the archive's own history, but not by the trusted one.
+func (c Import) disbelieve(own, known history, at wire.CheckpointRef, claimed Signers) error {
+	trusted, err := known.at(at.Seq)
+	if err == nil && trusted.Epoch.Sequence > 0 && trusted.Epoch.Number > claimed.Epoch {
+		return c.damaged(fmt.Errorf("it is forged: the keys of epoch %d have signed its checkpoint %d, but by %s that epoch was over at checkpoint %d",
+			claimed.Epoch, at.Seq, c.Trust, trusted.Epoch.Sequence))
+	}
+	if err != nil || claimed.Epoch < known.Missing() || own.Missing() > known.Epoch() {
+		return c.unproven(fmt.Sprintf("the backup is of epoch %d, that file of epoch %d, and links between them are missing. Copy %s from a replica's data directory beside that file, or",
+			own.Epoch(), known.file.Epoch.Number, filepath.Base(clusterdir.Chain("", known.file))))
+	}
+	old, err := own.in(claimed.Epoch)
+	if err != nil || claimed.Sealed || trusted.Epoch != old.Epoch || trusted.N() != old.N() {
+		return c.damaged(fmt.Errorf("it is forged: its chain contradicts that of %s", c.Trust))
+	}
+	replaced := slices.DeleteFunc(claimed.Replicas, func(a wire.Attestation) bool {
+		return old.Replicas[a.Sender()].Key == trusted.Replicas[a.Sender()].Key
+	})
+	return c.unproven(fmt.Sprintf("the keys of %s, which signed it, are others there. If these have been replaced since,", ListReplicas(replaced)))
+}

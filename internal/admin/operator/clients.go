@@ -1,0 +1,208 @@
+package operator
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+
+	"bfsd/fsstate"
+	"bfsd/internal/base/exit"
+	"bfsd/internal/cluster/certs"
+	"bfsd/internal/cluster/exports"
+	"bfsd/internal/server/fsservice"
+	"bfsd/replica/auth"
+	"bfsd/replica/auth/atomicfile"
+	"bfsd/replica/config"
+	"bfsd/replica/wire"
+)
+
+// Client finds a client of a cluster by its name or id. A name may look like the id of another client.
+func Client(cluster *config.Cluster, text string) (*config.Client, error) {
+	id, err := strconv.ParseUint(text, 10, 32)
+	i := slices.IndexFunc(cluster.Clients, func(c config.Client) bool { return c.Name == text })
+	if i < 0 && err == nil {
+		i = slices.IndexFunc(cluster.Clients, func(c config.Client) bool { return uint64(c.ID) == id })
+	}
+	if i >= 0 {
+		return &cluster.Clients[i], nil
+	}
+	if named, ok := cluster.FrontEnd(text); ok || err == nil && id < uint64(cluster.N()) {
+		if ok {
+			id = uint64(named)
+		}
+		return nil, exit.With(exit.Usage, fmt.Errorf("%s is a replica; replace its key with bfsd member rotate-keys, bfsd member replace or bfsd init --replace %d", text, id))
+	}
+	return nil, exit.With(exit.Usage, fmt.Errorf("%s: no [[client]] of cluster.toml has that number or name; bfsd key show lists them", text))
+}
+
+func principal(id wire.ClientID) wire.Principal {
+	return wire.Principal{Role: wire.RoleClient, ID: uint32(id)}
+}
+
+// AddClient makes a client with the name and role of c, and its key. The passphrase seals the key file; nil: see passphraseFor.
+// It returns the client and the directory of its key. After an interruption, the same call finishes the job.
+func (o *Operator) AddClient(c config.Client, passphrase []byte) (added *config.Client, home string, err error) {
+	for attempt := 1; ; attempt++ {
+		before := slices.Clone(o.Cluster.Clients)
+		if added, home, err = o.addClient(c, passphrase); !errors.Is(err, errChanged) || attempt == 5 {
+			return added, home, err
+		}
+		o.Cluster.Clients = before
+	}
+}
+
+func (o *Operator) addClient(c config.Client, passphrase []byte) (added *config.Client, home string, err error) {
+	now, err := o.settings()
+	if err != nil {
+		return nil, "", err
+	}
+	if err := o.learn(&now.Settings); err != nil {
+		return nil, "", err
+	}
+	// A new client may have the name of a removed one, which cluster.toml keeps while an [[export]] names it.
+	o.Cluster.Clients = slices.DeleteFunc(o.Cluster.Clients, func(g config.Client) bool {
+		return g.Name == c.Name && slices.Contains(now.Settings.Removed, fsstate.FrontEnd(g.ID))
+	})
+	if added, home = o.accepted(c, passphrase, &now.Settings); added == nil {
+		if added, home, err = o.register(c, passphrase, &now.Settings); err != nil {
+			return nil, "", err
+		}
+	}
+	if err := o.Cluster.Save(o.options.Config); err != nil {
+		return nil, "", fmt.Errorf("the replicas accept %s, but it could not be written to %s: add a [[client]] there with the id %d and the key %v: %w", c.Name, o.options.Config, added.ID, added.Key, err)
+	}
+	return added, home, nil
+}
+
+// accepted returns the client to add if the replicas already know it by the key that is here.
+func (o *Operator) accepted(c config.Client, passphrase []byte, s *fsstate.Settings) (*config.Client, string) {
+	i := slices.IndexFunc(o.Cluster.Clients, func(g config.Client) bool {
+		return g.Name == c.Name && g.Backup == c.Backup && g.Operator == c.Operator && s.Member(fsstate.FrontEnd(g.ID)) != nil
+	})
+	if i < 0 {
+		return nil, ""
+	}
+	g := &o.Cluster.Clients[i]
+	home := o.home(g)
+	id, err := auth.ReadKeyFile(filepath.Join(home, "key"), func() ([]byte, error) { return o.passphraseFor(g, passphrase), nil })
+	if err != nil || id.Principal != principal(g.ID) || id.Key.Public() != g.Key {
+		return nil, ""
+	}
+	return g, home
+}
+
+// register makes the client's key, and makes the client known to the replicas.
+func (o *Operator) register(c config.Client, passphrase []byte, s *fsstate.Settings) (*config.Client, string, error) {
+	c.ID = wire.ClientID(s.Highest) + 1
+	for i := range o.Cluster.Clients { // left in cluster.toml, but unknown to the replicas
+		c.ID = max(c.ID, o.Cluster.Clients[i].ID+1)
+	}
+	home := o.home(&c)
+	key, err := newClientKey(home, auth.Identity{Cluster: o.Cluster.ID, Principal: principal(c.ID)}, o.passphraseFor(&c, passphrase))
+	if err != nil {
+		return nil, "", err
+	}
+	c.Key = key.Public()
+	o.Cluster.Clients = append(o.Cluster.Clients, c)
+	if err := o.Cluster.Validate(); err != nil {
+		return nil, "", exit.With(exit.Usage, errors.Join(fmt.Errorf("%s cannot be a client: %w", c.Name, err), os.RemoveAll(home)))
+	}
+	if c.IsGateway() {
+		if err := o.admit(s, fsstate.FrontEnd(c.ID)); err != nil {
+			return nil, "", err
+		}
+	}
+	if err := o.endorse(&c); err != nil {
+		return nil, "", err
+	}
+	if _, err := o.change(fsstate.SettingsOrder{Replaces: s.Version, Add: []fsstate.Member{fsservice.Member(&c)}}); err != nil {
+		return nil, "", err
+	}
+	return &c, home, nil
+}
+
+// newClientKey makes a client's key file, or reads that of an attempt which ended before the replicas knew the client.
+func newClientKey(home string, id auth.Identity, passphrase []byte) (*auth.PrivateKey, error) {
+	path := filepath.Join(home, "key")
+	made, err := auth.ReadKeyFile(path, func() ([]byte, error) { return passphrase, nil })
+	switch {
+	case err == nil && made.Cluster == id.Cluster && made.Principal == id.Principal:
+		return made.Key, nil
+	case !errors.Is(err, fs.ErrNotExist):
+		return nil, errors.Join(fmt.Errorf("%s is not the key of a new %v: rename it, or add --seal FILE if an earlier attempt has sealed it", path, id.Principal), err)
+	}
+	if err := atomicfile.MkdirAll(home, 0o700); err != nil {
+		return nil, fmt.Errorf("making the directory of %v: %w", id.Principal, err)
+	}
+	id.Key = auth.GenerateKey()
+	return id.Key, auth.WriteKeyFile(path, id, passphrase)
+}
+
+func isGateway(m fsstate.Member) bool { return !m.Backup && !m.Operator }
+
+// admit adds a new gateway to the exports that all others may use. This comes before the gateway itself is added, so that
+// a repeated command after an interruption uses the same number.
+func (o *Operator) admit(s *fsstate.Settings, id fsstate.FrontEnd) error {
+	var gateways []fsstate.FrontEnd
+	for _, m := range s.Members {
+		if isGateway(m) {
+			gateways = append(gateways, m.ID)
+		}
+	}
+	return o.changeExports(func(all []fsstate.Export) []fsstate.Export {
+		all = exports.Admit(all, gateways, id)
+		for _, removed := range s.Removed {
+			all = exports.Dismiss(all, removed)
+		}
+		return all
+	})
+}
+
+// RemoveClient has the replicas refuse a client, given by id or name, from the next operation on. After an interruption,
+// the same call finishes the job.
+func (o *Operator) RemoveClient(text string) (removed config.Client, err error) {
+	now, err := o.settings()
+	if err != nil {
+		return removed, err
+	}
+	configured, _ := Client(o.Cluster, text)
+	if err := o.learn(&now.Settings); err != nil {
+		return removed, err
+	}
+	refused := func(c *config.Client) bool { return slices.Contains(now.Settings.Removed, fsstate.FrontEnd(c.ID)) }
+	c, err := Client(o.Cluster, text)
+	if err != nil && configured != nil && refused(configured) {
+		c, err = configured, nil
+	}
+	if err != nil {
+		return removed, err
+	}
+	if c.ID == wire.ClientID(o.keys.Self().ID) {
+		return removed, errors.New("an operator cannot remove itself: use another operator's key (--key)")
+	}
+	removed = *c
+	id := fsstate.FrontEnd(c.ID)
+	if !refused(c) {
+		if now, err = o.change(fsstate.SettingsOrder{Replaces: now.Settings.Version, Remove: []fsstate.FrontEnd{id}}); err != nil {
+			return removed, err
+		}
+	}
+	// The exports keep the number of the last gateway, which no other gets, until the next gateway takes its place (admit).
+	if slices.ContainsFunc(now.Settings.Members, isGateway) {
+		if err := o.changeExports(func(all []fsstate.Export) []fsstate.Export { return exports.Dismiss(all, id) }); err != nil {
+			return removed, fmt.Errorf("the replicas refuse %s, but the exports still name it: %w", removed.Name, err)
+		}
+	}
+	// A later gateway may get its name, but not its certificate.
+	if err := errors.Join(o.learn(&now.Settings), o.store().Forget(certs.FrontEnds, removed.Name)); err != nil {
+		return removed, err
+	}
+	if err := o.Cluster.Save(o.options.Config); err != nil {
+		return removed, fmt.Errorf("the replicas refuse %s, but %s still names it: %w", removed.Name, o.options.Config, err)
+	}
+	return removed, nil
+}

@@ -1,0 +1,182 @@
+package operator
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"bfsd/fsstate"
+	"bfsd/internal/cluster/certs"
+	"bfsd/internal/cluster/exports"
+	"bfsd/internal/core/fsop"
+	"bfsd/replica/config"
+	"bfsd/replica/wire"
+)
+
+// Exports returns the export policy in force.
+func (o *Operator) Exports() (*config.ExportPolicy, error) {
+	policy, err := o.policy()
+	if err != nil {
+		return nil, err
+	}
+	return exports.Policy(o.Cluster, policy), nil
+}
+
+// NamedExports is Exports for people: machines with certificates have their names.
+func (o *Operator) NamedExports() (*config.ExportPolicy, error) {
+	policy, err := o.Exports()
+	if err != nil {
+		return nil, err
+	}
+	for i := range policy.Exports {
+		policy.Exports[i].Machines = fsop.MachineNames(policy.Exports[i].Machines)
+	}
+	return policy, nil
+}
+
+// MachineEntries returns what the names of NamedExports stand for: see config.Cluster.ParseNamedExportPolicy.
+// A machine that an edited policy has left out is known by its certificate, until it is revoked.
+func (o *Operator) MachineEntries() (func(name string) []string, error) {
+	policy, err := o.policy()
+	copies := o.store().Copies(certs.Machines)
+	return func(name string) []string {
+		entries := exports.Entries(policy.Exports, name)
+		if entries == nil && copies[name] != nil && fsop.IsMachineName(name) {
+			return fsop.CertifiedMachine(name, fsop.KeyAddress(copies[name][0].RawSubjectPublicKeyInfo)).Entries
+		}
+		return entries
+	}, err
+}
+
+func (o *Operator) policy() (*fsstate.Policy, error) {
+	r, err := invoke[*fsstate.GetPolicyResult](o, &fsstate.GetPolicy{})
+	if err != nil {
+		return nil, err
+	}
+	if r.Status != fsstate.OK {
+		return nil, fmt.Errorf("reading the export policy: status %d", r.Status)
+	}
+	return &r.Policy, nil
+}
+
+// SetExports replaces the export policy, and returns the new one's version. file names the policy in errors. Unless open is set,
+// it refuses a policy that only takes rights away, but would give some to others (exports.Opened).
+func (o *Operator) SetExports(file string, wanted *config.ExportPolicy, open bool) (version uint64, err error) {
+	if wanted.Version == 0 && len(wanted.Exports) == 0 { // as in an empty file
+		return 0, fmt.Errorf("%s has no [[export]], so all files would be inaccessible; nothing has changed. bfsd export-policy show prints the policy in force, to be edited. "+
+			"To close everything, write an [[export]] with path = \"/\" and front_ends = [%q]", file, config.NoFrontEndName)
+	}
+	next := exports.State(o.Cluster, wanted.Exports)
+	now, err := o.policy()
+	if err != nil {
+		return 0, err
+	}
+	if !open && now.Version == wanted.Version {
+		if opened := exports.Opened(now.Exports, next); opened != nil {
+			return 0, o.unexpected(file, opened, exports.Certified(now.Exports))
+		}
+	}
+	if err := o.forgetUnexported(now.Exports); err != nil {
+		return 0, err
+	}
+	return o.order(file, &fsstate.PolicyOrder{Replaces: wanted.Version, Exports: next})
+}
+
+// unexpected explains why a policy is refused that would open a directory.
+func (o *Operator) unexpected(file string, opened *exports.Opening, machines []fsop.Machine) error {
+	through, from := "front ends that no [[export]] names", ""
+	if opened.FrontEnd != fsstate.LocalFrontEnd {
+		through = o.Cluster.FrontEndName(wire.ClientID(opened.FrontEnd))
+	}
+	if i := slices.IndexFunc(machines, func(m fsop.Machine) bool { return m.Key == opened.Machine }); i >= 0 {
+		from = " on " + machines[i].Name
+	} else if opened.Machine.IsValid() && !fsop.IsKeyAddress(opened.Machine) {
+		from = fmt.Sprintf(" at %v", opened.Machine)
+	}
+	return fmt.Errorf("%s would let NFS clients%s do more in %s through %s than now, because the [[export]] of %s would apply to them; "+
+		"nothing has changed. To keep %s closed to them, give it an [[export]] of its own, for nobody if need be: front_ends = [%q]. If they should have these rights, add --open",
+		file, from, opened.Path, through, opened.Export.Path, opened.Path, config.NoFrontEndName)
+}
+
+// CloseExports restricts the exports to the cluster's gateways, and to NFS clients of the replicas on the given networks. It
+// returns the new policy, and its version.
+func (o *Operator) CloseExports(networks []string) (closed *config.ExportPolicy, version uint64, err error) {
+	clients, err := o.Clients()
+	if err != nil {
+		return nil, 0, err
+	}
+	closed, err = o.Exports()
+	if err != nil {
+		return nil, 0, err
+	}
+	var gateways []string
+	for _, c := range clients {
+		if c.IsGateway() {
+			gateways = append(gateways, c.Name)
+		}
+	}
+	if len(gateways) == 0 && len(networks) == 0 {
+		return nil, 0, errors.New("the cluster has no gateway, so the files would be inaccessible: allow some clients with --machines")
+	}
+	closed.Exports = exports.ForGateways(closed.Exports, gateways, networks)
+	if err := o.Cluster.CheckExports(closed.Exports); err != nil {
+		return nil, 0, err
+	}
+	version, err = o.SetExports("the new policy", closed, false)
+	return closed, version, err
+}
+
+// OpenReplicas lists the replicas whose NFS address lets anybody use some export, under the policy in force.
+func (o *Operator) OpenReplicas() ([]uint32, error) {
+	policy, err := o.policy()
+	if err != nil {
+		return nil, err
+	}
+	return exports.OpenReplicas(o.Cluster, policy.Exports), nil
+}
+
+// changeExports orders a new export policy if change alters the front ends of the exports.
+func (o *Operator) changeExports(change func([]fsstate.Export) []fsstate.Export) error {
+	policy, err := o.policy()
+	if err != nil {
+		return err
+	}
+	changed := change(policy.Exports)
+	if slices.EqualFunc(changed, policy.Exports, func(a, b fsstate.Export) bool { return slices.Equal(a.FrontEnds, b.FrontEnds) }) {
+		return nil
+	}
+	_, err = o.order("the policy in use", &fsstate.PolicyOrder{Replaces: policy.Version, Exports: changed})
+	return err
+}
+
+func (o *Operator) order(file string, policy *fsstate.PolicyOrder) (version uint64, err error) {
+	order, err := fsstate.EncodePolicyOrder(policy)
+	if err != nil {
+		return 0, fmt.Errorf("%s: %w", file, err)
+	}
+	lifted, err := o.liftedQuotas(policy.Exports)
+	if err != nil {
+		return 0, err
+	}
+	r, err := invoke[*fsstate.SetPolicyResult](o, &fsstate.SetPolicy{Order: order, Signature: o.sign(fsstate.PolicyOrderDomain, order)})
+	if err != nil {
+		return 0, err
+	}
+	switch r.Status {
+	case fsstate.OK:
+		for _, warning := range lifted {
+			o.options.Tell(warning)
+		}
+		return r.Version, nil
+	case fsstate.ENOTSYNC:
+		return 0, fmt.Errorf("%s replaces version %d of the export policy, but version %d is in force; check it with bfsd export-policy show, then put its version into the file", file, policy.Replaces, r.Version)
+	case fsstate.EPERM:
+		return 0, fmt.Errorf("the replicas refuse an export policy signed by %v: it is not an operator", o.keys.Self())
+	case fsstate.ENOENT:
+		return 0, fmt.Errorf("%s: the file system has no directory %s; create it first", file, r.Failed)
+	case fsstate.ENOTDIR:
+		return 0, fmt.Errorf("%s: %s is not a directory, or its path contains something else, such as a symbolic link", file, r.Failed)
+	default:
+		return 0, fmt.Errorf("%s: the replicas refused the policy with status %d", file, r.Status)
+	}
+}

@@ -1,0 +1,50 @@
+package operator
+
+import (
+	"cmp"
+	"fmt"
+
+	"bfsd/internal/client/audit"
+	"bfsd/internal/core/fsop"
+)
+
+// SetHistory changes the settings of the history. If somebody else changes them meanwhile, it
+// begins again.
+func (o *Operator) SetHistory(change func(*fsop.HistorySettings)) error {
+	for {
+		now, err := audit.Describe(o.Ask)
+		if err != nil {
+			return err
+		}
+		order := fsop.HistoryOrder{Replaces: now.History.Version, Settings: now.History.Settings}
+		order.Settings.Days = cmp.Or(order.Settings.Days, fsop.HistoryDaysDefault)
+		change(&order.Settings)
+		encoded := fsop.AppendValue(nil, &order)
+		r, err := invoke[*fsop.SetHistoryResult](o, &fsop.SetHistory{Order: encoded, Signature: o.sign(fsop.HistoryOrderDomain, encoded)})
+		switch {
+		case err != nil || r.Status == fsop.OK:
+			return err
+		case r.Status == fsop.EPERM:
+			return o.notAnOperator()
+		case r.Status != fsop.ENOTSYNC:
+			return fmt.Errorf("the replicas refused the settings of the history with status %d", r.Status)
+		}
+	}
+}
+
+// MachineNames returns the names of the machines with certificates, by the addresses of their keys.
+func (o *Operator) MachineNames() (map[string]string, error) {
+	policy, err := o.policy()
+	if err != nil {
+		return nil, err
+	}
+	names := map[string]string{}
+	for _, e := range policy.Exports {
+		for _, m := range fsop.Machines(e.Machines) {
+			if m.Key.IsValid() {
+				names[m.Key.String()] = m.Name
+			}
+		}
+	}
+	return names, nil
+}

@@ -1,0 +1,205 @@
+// Package operator changes a running cluster: its exports, clients, keys and size. Each change is an ordered operation
+// that an operator's key signs, and takes effect at all replicas at once. The package then updates this machine's copy of
+// cluster.toml. Start reading at operator.go for the connection, or at settings.go for the simplest changes.
+package operator
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"bfsd/fsstate"
+	"bfsd/internal/admin/doctor"
+	"bfsd/internal/base/exit"
+	"bfsd/internal/cluster/clusterdir"
+	"bfsd/internal/core/epoch"
+	"bfsd/internal/core/epoch/follow"
+	"bfsd/replica/auth"
+	"bfsd/replica/client"
+	"bfsd/replica/config"
+	"bfsd/replica/transport"
+	"bfsd/replica/wire"
+)
+
+// Options choose the cluster and the operator's key.
+type Options struct {
+	Config  string // path of cluster.toml
+	Key     string // path of the key; "" is that of the first operator, beside cluster.toml
+	ReadKey func(path string) (auth.Identity, error)
+	// Passphrase opens the operator's key if that is sealed, and seals new keys (passphraseFor); nil if there is none.
+	Passphrase []byte
+	Timeout    time.Duration       // for each answer
+	Tell       func(reason string) // says why a call waits
+	Log        *slog.Logger
+	Dial       transport.Dial // connects to the replicas; nil: by TCP
+}
+
+// Operator is an operator's connection to the cluster.
+type Operator struct {
+	Cluster *config.Cluster // this machine's copy of cluster.toml, with the current replicas
+
+	options Options
+	keyFile string
+	ctx     context.Context
+	keys    *auth.Keyring
+	self    epoch.Operator
+	epochs  *follow.Keeper
+	client  group
+	release func() // the key, and ctx
+}
+
+// group executes operations: a client.Client, or a file system in a test.
+type group interface {
+	Invoke(ctx context.Context, op []byte, readOnly bool) ([]byte, error)
+	Close()
+}
+
+// Open connects to the cluster. ctx limits all calls.
+func Open(ctx context.Context, options Options) (*Operator, error) {
+	epochs, err := clusterdir.Follow(ctx, options.Config, options.Dial)
+	if err != nil {
+		return nil, err
+	}
+	now := epochs.Chain().Cluster()
+	cluster := inEpoch(now, now) // commands edit it
+	i := slices.IndexFunc(cluster.Clients, func(c config.Client) bool { return c.Operator })
+	path := options.Key
+	switch {
+	case path != "":
+	case i < 0:
+		return nil, fmt.Errorf("%s names no client with operator = true: add that line to a [[client]] entry in every replica's copy too, and restart the replicas one at a time", options.Config)
+	default:
+		path = filepath.Join(clusterdir.Client(filepath.Dir(options.Config), &cluster.Clients[i]), "key")
+	}
+	release, err := clusterdir.LockKey(path, "operator's", "bfsd member, bfsd export-policy or bfsd key")
+	if err != nil {
+		return nil, err
+	}
+	stop := func() {}
+	if options.Dial == nil { // the explanation probes the machine's network
+		stop = doctor.ExplainWait(ctx, cluster, options.Config, options.Tell)
+	}
+	o := &Operator{Cluster: cluster, epochs: epochs, options: options, keyFile: path, ctx: ctx, release: func() {
+		stop()
+		release()
+	}}
+	if err := o.dial(path); err != nil {
+		o.release()
+		return nil, err
+	}
+	return o, nil
+}
+
+// Close ends the connection.
+func (o *Operator) Close() {
+	o.client.Close()
+	o.release()
+}
+
+func (o *Operator) dial(path string) error {
+	identity, err := o.options.ReadKey(path)
+	if err != nil {
+		return err
+	}
+	if identity.Principal.Role != wire.RoleClient {
+		return fmt.Errorf("%s is the key of %v; an operator's is needed", path, identity.Principal)
+	}
+	return o.connect(identity)
+}
+
+func (o *Operator) connect(identity auth.Identity) (err error) {
+	if o.keys, err = o.Cluster.Keyring(identity); err != nil {
+		return err
+	}
+	o.self = epoch.Operator{ID: wire.ClientID(identity.Principal.ID), Key: identity.Key.Public()}
+	c, err := client.DialWith(o.Cluster, o.keys, client.DialOptions{Log: o.options.Log, Network: o.options.Dial, Epochs: o.epochs})
+	if err == nil {
+		o.client = c
+	}
+	return err
+}
+
+// sign signs an order; each kind of order has its own domain.
+func (o *Operator) sign(domain string, order []byte) []byte {
+	return o.keys.Sign(append([]byte(domain), order...))
+}
+
+// timed gives each call of an operator its timeout.
+type timed struct{ *Operator }
+
+// Invoke implements fsclient.Invoker.
+func (o timed) Invoke(ctx context.Context, op []byte, readOnly bool) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, o.options.Timeout)
+	defer cancel()
+	result, err := o.client.Invoke(ctx, op, readOnly)
+	if !errors.Is(err, context.DeadlineExceeded) {
+		return result, err
+	}
+	err = fmt.Errorf("the cluster did not answer within %v; bfsd status shows which replicas do", o.options.Timeout)
+	if !readOnly {
+		err = fmt.Errorf("%w; the change may still take effect, so look before you repeat it", err)
+	}
+	return nil, exit.With(exit.NoQuorum, err)
+}
+
+// invoke has the cluster execute one operation, and waits until the cluster takes it.
+func invoke[R fsstate.Result](o *Operator, args fsstate.Args) (R, error) {
+	for began := time.Now(); ; {
+		r, err := invokeOnce[R](o, args)
+		if err != nil || r.Code() != fsstate.EAGAIN {
+			return r, err
+		}
+		if err := o.again(began, o.whyNotYet(args.Kind())); err != nil {
+			return r, err
+		}
+	}
+}
+
+func invokeOnce[R fsstate.Result](o *Operator, args fsstate.Args) (r R, err error) {
+	result, err := timed{o}.Invoke(o.ctx, fsstate.EncodeOp(&fsstate.Op{Args: args}), args.Kind().ReadOnly())
+	if err != nil {
+		return r, err
+	}
+	decoded, err := fsstate.DecodeResult(args.Kind(), result)
+	if err != nil {
+		return r, err
+	}
+	return decoded.(R), nil
+}
+
+// whyNotYet explains fsstate.EAGAIN, which has a second meaning for commands that take a snapshot.
+func (o *Operator) whyNotYet(kind fsstate.Kind) error {
+	if kind == fsstate.KindSetSnapshots || kind == fsstate.KindCommandSnapshots {
+		if now, err := invokeOnce[*fsstate.GetSettingsResult](o, &fsstate.GetSettings{}); err != nil || now.Settings.Version > 0 {
+			return cmp.Or(err, errFreeing)
+		}
+	}
+	return errNoSettings
+}
+
+var errFreeing = errors.New("the replicas can take no snapshot until they have freed deleted ones, so nothing has changed: try again later")
+
+// errNoSettings says that the cluster takes no orders yet.
+var errNoSettings = errors.New("the replicas have not agreed on the cluster's operators yet: a quorum must have the same cluster.toml and, once after an upgrade from release 0.1, " +
+	"all replicas must run at the same time; bfsd status shows which do not")
+
+// retry is the interval between attempts, while the group takes no orders yet.
+const retry = 200 * time.Millisecond
+
+// again waits before the next attempt. After the operator's timeout it fails with the reason.
+func (o *Operator) again(began time.Time, reason error) error {
+	if time.Since(began) > o.options.Timeout {
+		return reason
+	}
+	select {
+	case <-o.ctx.Done():
+		return o.ctx.Err()
+	case <-time.After(retry):
+		return nil
+	}
+}

@@ -1,0 +1,150 @@
+package operator
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"bfsd/fsstate"
+	"bfsd/internal/base/terminal"
+	"bfsd/internal/cluster/exports"
+)
+
+// Quotas returns the quotas in force, and how much each user owns.
+func (o *Operator) Quotas() (*fsstate.GetQuotaResult, error) {
+	all, err := o.quotas(0)
+	for err == nil && all.More {
+		var next *fsstate.GetQuotaResult
+		if next, err = o.quotas(all.Users[len(all.Users)-1].UserQuota.UID + 1); err == nil {
+			all.Users, all.More = append(all.Users, next.Users...), next.More
+		}
+	}
+	return all, err
+}
+
+// quotaOf returns the quota of one user from what quotas has returned for that one.
+func quotaOf(r *fsstate.GetQuotaResult, uid uint32) fsstate.UserQuota {
+	if uid == fsstate.EveryUser {
+		return fsstate.UserQuota{UID: uid, MaxBytes: r.MaxBytes, MaxFiles: r.MaxFiles}
+	}
+	if len(r.Users) > 0 && r.Users[0].UserQuota.UID == uid {
+		return r.Users[0].UserQuota
+	}
+	return fsstate.UserQuota{UID: uid}
+}
+
+func (o *Operator) quotas(from uint32) (*fsstate.GetQuotaResult, error) {
+	r, err := invoke[*fsstate.GetQuotaResult](o, &fsstate.GetQuota{From: from})
+	if err == nil && (r.Status == fsstate.EPERM || r.Status == fsstate.EACCES) {
+		return nil, fmt.Errorf("the replicas tell quotas to operators only: %v is none", o.keys.Self())
+	}
+	if err == nil && r.Status != fsstate.OK {
+		return nil, errors.New("not all replicas run release 0.3 yet, which has quotas: upgrade the others first; bfsd status shows their versions")
+	}
+	return r, err
+}
+
+// SetQuota changes the quota of a user, and waits until all files are counted, so that it applies.
+func (o *Operator) SetQuota(uid uint32, change func(*fsstate.UserQuota) error) error {
+	return o.orderQuotas(uid, func(now *fsstate.GetQuotaResult, order *fsstate.QuotaOrder) error {
+		order.Users = []fsstate.UserQuota{quotaOf(now, uid)}
+		return change(&order.Users[0])
+	})
+}
+
+// SetExportQuota is SetQuota for an exported directory.
+func (o *Operator) SetExportQuota(path string, change func(*fsstate.ExportQuota) error) error {
+	return o.orderQuotas(fsstate.EveryUser, func(now *fsstate.GetQuotaResult, order *fsstate.QuotaOrder) error {
+		order.Exports = []fsstate.ExportQuota{{Path: path}}
+		if i := slices.IndexFunc(now.Exports, func(e fsstate.ExportUse) bool { return e.Quota.Path == path }); i >= 0 {
+			order.Exports[0] = now.Exports[i].Quota
+		}
+		return change(&order.Exports[0])
+	})
+}
+
+// exportQuotas returns the exported directories, and which have a quota. Both are empty if none has.
+func (o *Operator) exportQuotas() (dirs []fsstate.Export, limited map[string]bool, err error) {
+	r, err := invoke[*fsstate.GetQuotaResult](o, &fsstate.GetQuota{From: fsstate.EveryUser})
+	if err != nil {
+		return nil, nil, err
+	}
+	limited = map[string]bool{}
+	for _, e := range r.Exports { // none at a feature level without quotas
+		dirs = append(dirs, fsstate.Export{Path: e.Quota.Path})
+		limited[e.Quota.Path] = e.Quota.MaxBytes > 0 || e.Quota.MaxFiles > 0
+	}
+	return dirs, limited, nil
+}
+
+// liftedQuotas has a warning for each directory that a new policy takes out of a quota.
+func (o *Operator) liftedQuotas(next []fsstate.Export) (warnings []string, err error) {
+	now, limited, err := o.exportQuotas()
+	for _, dir := range exports.Paths(slices.Concat(now, next)) {
+		switch above := exports.Above(now, dir); {
+		case !limited[above] || exports.Above(next, dir) == above:
+		case above == dir:
+			warnings = append(warnings, fmt.Sprintf("WARNING: the quota of %s has ended with its export", terminal.Quote(dir)))
+		default:
+			warnings = append(warnings, fmt.Sprintf("WARNING: the quota of %s no longer limits anybody in %[2]s. To give that export its own: bfsd quota set --export %[2]s --bytes SIZE",
+				terminal.Quote(above), terminal.Quote(dir)))
+		}
+	}
+	return warnings, err
+}
+
+// awaitCount helps the replicas to count the files that exist, until that is done.
+func (o *Operator) awaitCount() error {
+	for told := uint64(0); ; {
+		now, err := o.quotas(fsstate.EveryUser)
+		if err != nil || now.Counted == now.Last {
+			return err
+		}
+		if percent := 100 * now.Counted / now.Last; percent/10 != told/10 {
+			told = percent
+			o.options.Tell(fmt.Sprintf("counting the files that exist: %d %%", percent))
+		}
+		if _, err := invoke[*fsstate.UpkeepResult](o, &fsstate.Upkeep{}); err != nil {
+			return err
+		}
+	}
+}
+
+// EndQuotas ends all quotas.
+func (o *Operator) EndQuotas() error {
+	return o.orderQuotas(fsstate.EveryUser, func(_ *fsstate.GetQuotaResult, order *fsstate.QuotaOrder) error {
+		order.Off = true
+		return nil
+	})
+}
+
+// orderQuotas has the cluster execute the order that fill makes from the quotas in force. If somebody else changes them meanwhile, it begins again.
+func (o *Operator) orderQuotas(uid uint32, fill func(*fsstate.GetQuotaResult, *fsstate.QuotaOrder) error) error {
+	for {
+		now, err := o.quotas(uid)
+		if err != nil {
+			return err
+		}
+		order := &fsstate.QuotaOrder{Replaces: now.Version}
+		if err := fill(now, order); err != nil {
+			return err
+		}
+		encoded := fsstate.EncodeQuotaOrder(order)
+		r, err := invoke[*fsstate.SetQuotaResult](o, &fsstate.SetQuota{Order: encoded, Signature: o.sign(fsstate.QuotaOrderDomain, encoded)})
+		switch {
+		case err != nil:
+			return err
+		case r.Status == fsstate.ENOTSYNC:
+		case r.Status == fsstate.EPERM:
+			return o.notAnOperator()
+		case r.Status == fsstate.ENOENT:
+			return fmt.Errorf("%s is not exported, and only exported directories have quotas: bfsd export-policy show lists them", order.Exports[0].Path)
+		case r.Status != fsstate.OK:
+			return fmt.Errorf("the replicas refused the quotas with status %d", r.Status)
+		case order.Off:
+			return nil
+		default:
+			return o.awaitCount()
+		}
+	}
+}

@@ -1,0 +1,138 @@
+package operator
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"bfsd/fsstate"
+	"bfsd/internal/client/snapshots"
+)
+
+// Snapshots returns the snapshots and their schedule.
+func (o *Operator) Snapshots() (*fsstate.GetSnapshotsResult, error) {
+	r, err := invoke[*fsstate.GetSnapshotsResult](o, &fsstate.GetSnapshots{})
+	switch {
+	case err != nil:
+		return nil, err
+	case r.Status == fsstate.EACCES:
+		return nil, fmt.Errorf("the replicas refuse %v: it is no member of the cluster", o.keys.Self())
+	case r.Status != fsstate.OK:
+		return nil, errors.New("not all replicas run release 0.3 yet, which has snapshots: upgrade the others first; bfsd status shows their versions")
+	}
+	return r, nil
+}
+
+// FindSnapshot returns the index of a snapshot in a list.
+func FindSnapshot(list *fsstate.GetSnapshotsResult, name string) (int, error) {
+	i := slices.IndexFunc(list.Snapshots, func(s fsstate.SnapshotInfo) bool { return s.Name == name })
+	if i < 0 {
+		return i, fmt.Errorf("there is no snapshot %q: bfsd snapshot list shows their names", name)
+	}
+	return i, nil
+}
+
+// OrderSnapshots has the cluster execute the order that fill makes from the snapshots that exist. If somebody else changes them meanwhile, it
+// begins again. It returns the snapshots after the order, once the room of deleted ones is free.
+func (o *Operator) OrderSnapshots(fill func(*fsstate.GetSnapshotsResult, *fsstate.SnapshotOrder) error) (*fsstate.GetSnapshotsResult, error) {
+	for {
+		now, err := o.Snapshots()
+		if err != nil {
+			return nil, err
+		}
+		order := &fsstate.SnapshotOrder{Replaces: now.Version}
+		if err := fill(now, order); err != nil {
+			return nil, err
+		}
+		encoded := fsstate.EncodeSnapshotOrder(order)
+		r, err := invoke[*fsstate.SetSnapshotsResult](o, &fsstate.SetSnapshots{Order: encoded, Signature: o.sign(fsstate.SnapshotOrderDomain, encoded)})
+		if err != nil {
+			return nil, err
+		}
+		switch r.Status {
+		case fsstate.OK:
+			if len(order.Delete) > 0 {
+				return o.awaitRoom()
+			}
+			return o.Snapshots()
+		case fsstate.ENOTSYNC, fsstate.ENOENT: // the schedule deletes snapshots without a new version
+		default:
+			return nil, o.snapshotsRefused(r.Status, order.Create)
+		}
+	}
+}
+
+// snapshotsRefused explains the status of an order or command that was to add a snapshot with a name.
+func (o *Operator) snapshotsRefused(s fsstate.Status, name string) error {
+	switch s {
+	case fsstate.EPERM:
+		return o.notAnOperator()
+	case fsstate.EEXIST:
+		return fmt.Errorf("there is a snapshot %q already: choose another name", name)
+	case fsstate.EFBIG:
+		return fmt.Errorf("there are %d snapshots beside those of the schedule, and no more are possible: delete one first", fsstate.SnapshotsByHandMax)
+	case fsstate.EBADOP:
+		return snapshots.ErrOldRules
+	default:
+		return fmt.Errorf("the replicas refused the snapshot command with status %d", s)
+	}
+}
+
+// Ask has the cluster answer a read-only operation, for package snapshots.
+func (o *Operator) Ask(args fsstate.Args) (fsstate.Result, error) {
+	return invoke[fsstate.Result](o, args)
+}
+
+// DescribeSnapshots returns the name of the snapshots' directory, and the last restore.
+func (o *Operator) DescribeSnapshots() (*fsstate.DescribeSnapshotsResult, error) {
+	r, err := invoke[*fsstate.DescribeSnapshotsResult](o, &fsstate.DescribeSnapshots{})
+	if err == nil && r.Status != fsstate.OK {
+		return nil, o.snapshotsRefused(r.Status, "")
+	}
+	return r, err
+}
+
+// CommandSnapshots has the cluster execute the command that fill makes from the snapshots that exist. If somebody else changes them meanwhile,
+// it begins again.
+func (o *Operator) CommandSnapshots(fill func(*fsstate.GetSnapshotsResult, *fsstate.SnapshotCommand) error) error {
+	for {
+		now, err := o.Snapshots()
+		if err != nil {
+			return err
+		}
+		c := &fsstate.SnapshotCommand{Replaces: now.Version}
+		if err := fill(now, c); err != nil {
+			return err
+		}
+		encoded := fsstate.EncodeSnapshotCommand(c)
+		r, err := invoke[*fsstate.CommandSnapshotsResult](o, &fsstate.CommandSnapshots{Command: encoded, Signature: o.sign(fsstate.SnapshotCommandDomain, encoded)})
+		switch {
+		case err != nil || r.Status == fsstate.OK:
+			return err
+		case r.Failed != "":
+			return pathRefused(r, c.Restore)
+		case r.Status == fsstate.ENOTEMPTY:
+			return errRestoring
+		case r.Status != fsstate.ENOTSYNC && r.Status != fsstate.ENOENT:
+			return o.snapshotsRefused(r.Status, cmp.Or(c.Restore, new(fsstate.RestoreOrder)).Undo)
+		}
+	}
+}
+
+// awaitRoom helps the replicas to free the room of deleted snapshots, until that is done.
+func (o *Operator) awaitRoom() (*fsstate.GetSnapshotsResult, error) {
+	for told := uint32(0); ; {
+		if _, err := invoke[*fsstate.UpkeepResult](o, &fsstate.Upkeep{}); err != nil {
+			return nil, err
+		}
+		now, err := o.Snapshots()
+		if err != nil || now.Freeing == 0 {
+			return now, err
+		}
+		if now.Freeing != told {
+			told = now.Freeing
+			o.options.Tell(fmt.Sprintf("freeing the space of deleted snapshots, %d left; the replicas go on if you end this command", told))
+		}
+	}
+}

@@ -1,0 +1,57 @@
+package operator
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"sync"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"bfsd/fsstate"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/server/fsservice"
+)
+
+func TestASnapshotThatMustWaitGivesTheRightReason(t *testing.T) {
+	var once sync.Once // enough for so many snapshots
+	rapid.Check(t, func(t *rapid.T) {
+		once.Do(func() { waitForSnapshots(newTown(t, filepath.Join("none", "needed"))) })
+	})
+}
+
+func waitForSnapshots(w *town) {
+	w.options.Timeout = -1 // no second attempt
+	create := func(_ *fsstate.GetSnapshotsResult, order *fsstate.SnapshotOrder) error {
+		order.Create = "one-more"
+		return nil
+	}
+	var last []string
+	for i := range uint64(fsop.LayersMax) { // without upkeep, no deleted one is freed
+		now, err := w.Snapshots()
+		if err != nil {
+			w.Fatal(err)
+		}
+		name := fmt.Sprint("s", i)
+		order := fsstate.EncodeSnapshotOrder(&fsstate.SnapshotOrder{Replaces: now.Version, Create: name, Delete: last})
+		r, err := invoke[*fsstate.SetSnapshotsResult](w.Operator, &fsstate.SetSnapshots{Order: order, Signature: w.sign(fsstate.SnapshotOrderDomain, order)})
+		if err != nil || r.Status != fsstate.OK {
+			w.Fatalf("taking %s: %+v, %v", name, r, err)
+		}
+		last = []string{name}
+	}
+	if _, err := w.OrderSnapshots(create); !errors.Is(err, errFreeing) {
+		w.Fatalf("a snapshot beside too many deleted ones: %v", err)
+	}
+	if _, err := w.BeginRestore(fsstate.RestoreOrder{Snapshot: last[0], Path: "/"}); !errors.Is(err, errFreeing) {
+		w.Fatalf("a restore beside too many deleted snapshots: %v", err)
+	}
+
+	unvoted := fsstate.Config{Seed: fsstate.Seed(w.Cluster.Seed), Rules: fsstate.RulesNewest}
+	fsservice.Configure(w.Cluster, &unvoted)
+	w.fs = fsstate.New(unvoted)
+	if _, err := w.OrderSnapshots(create); !errors.Is(err, errNoSettings) {
+		w.Fatalf("a snapshot before the replicas have voted: %v", err)
+	}
+}

@@ -1,0 +1,28 @@
+//go:build !linux
+
+package put
+
+import (
+	"context"
+	"errors"
+
+	"bfsd/internal/core/fsop"
+)
+
+// A copy without its source's access control list could be open to more users.
+var errSystem = errors.New("this command needs Linux, to read access control lists")
+
+type descriptors struct{}
+
+func openSource(string) (*source, error) { return nil, errSystem }
+
+func (*source) close()                                                 {}
+func (*source) open(string, bool) (*source, error)                     { return nil, errSystem }
+func (*source) entries(context.Context, func(string, fsop.Attr)) error { return errSystem }
+func (*source) hasDir(string) (bool, error)                            { return false, errSystem }
+func (*source) describe() error                                        { return errSystem }
+func (*source) openData() error                                        { return errSystem }
+func (*source) read([]byte, uint64) error                              { return errSystem }
+func (*source) unchanged() error                                       { return errSystem }
+func (*source) nextData(offset uint64) uint64                          { return offset }
+func (*source) dataSpace() (uint64, error)                             { return 0, errSystem }

@@ -1,0 +1,233 @@
+package put
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"path"
+	"strings"
+	"syscall"
+	"time"
+
+	"bfsd/internal/base/exit"
+	"bfsd/internal/core/billyfs"
+	"bfsd/internal/core/fsop"
+)
+
+var (
+	errNotRoot   = errors.New("root may not write there with this key, which needs an export without squash and read_only; see bfsd export-policy show")
+	errNoQuorum  = exit.With(exit.NoQuorum, errors.New("too few replicas answer or accept the key; see bfsd status"))
+	errTooOld    = errors.New("the cluster's feature level is too low: upgrade all replicas first")
+	errSnapshots = errors.New("left out, because it would hide the cluster's snapshots; docs/snapshots.md says how to give those another name, and --exclude skips it")
+	errOtherType = errors.New("the cluster has another type of file under this name; remove it there, or copy with --delete")
+)
+
+// call implements billyfs.Caller, as root on a gateway's own machine.
+func (r *run) call(args fsop.Args) (fsop.Result, error) {
+	op := &fsop.Op{Machine: "127.0.0.1", Args: args}
+	if !args.Kind().ReadOnly() {
+		op.Arrival = new(fsop.Arrival)
+		rand.Read(op.Arrival.Conn[:]) // so that nobody can compute the handle of a new file
+	}
+	if r.ctx.Err() != nil {
+		return nil, context.Cause(r.ctx)
+	}
+	result, _, err := r.backend.Invoke(r.ctx, op)
+	if err != nil || result.Code() == fsop.EBADOP {
+		r.abort(cmp.Or(err, errTooOld))
+		return nil, context.Cause(r.ctx)
+	}
+	if s := result.Code(); s == fsop.EPERM || s == fsop.EACCES || s == fsop.EROFS {
+		return nil, errNotRoot
+	}
+	return result, nil
+}
+
+func (r *run) do(args fsop.Args) error {
+	_, err := billyfs.Call[fsop.Result](r.call, args)
+	return err
+}
+
+func handle(a *fsop.Attr) fsop.Handle { return fsop.Handle{Ino: a.Ino, Gen: a.Gen} }
+
+// openTarget returns the place of Target, and its attributes if it exists. A Copy makes the
+// directories above it.
+func (r *run) openTarget() (at place, old *fsop.Attr, err error) {
+	timer := time.AfterFunc(r.Timeout, func() { r.abort(errNoQuorum) })
+	existing := r.Target
+	found, err := billyfs.Call[*fsop.LookupResult](r.call, &fsop.Resolve{Path: existing})
+	timer.Stop()
+	for errors.Is(err, syscall.ENOENT) && existing != "/" {
+		existing = path.Dir(existing)
+		found, err = billyfs.Call[*fsop.LookupResult](r.call, &fsop.Resolve{Path: existing})
+	}
+	if err != nil {
+		return at, nil, err
+	}
+	if err := r.examine(found.Attr); err != nil {
+		return at, nil, err
+	}
+	at.dir = &dir{target: found.Object, inherits: true, listedAll: true}
+	for name, rest := fsop.CutPath(strings.TrimPrefix(r.Target, existing)); name != ""; name, rest = fsop.CutPath(rest) {
+		at.name = name
+		old, err = r.lookup(at)
+		if err != nil || rest == "" {
+			return at, old, err
+		}
+		if r.Mode != Copy {
+			at.dir.missing = true
+			r.need(at, 1, 0)
+			continue
+		}
+		made, err := r.create(at, &source{Attr: fsop.Attr{Type: fsop.TypeDirectory}}, fsop.SetAttrs{Mode: new(uint32(0o755)), UID: new(uint32)})
+		if err != nil {
+			return at, nil, err
+		}
+		at.dir.target = handle(made)
+	}
+	return at, found.Attr, nil
+}
+
+// examine checks the directory in which a run begins, and notes its free space.
+func (r *run) examine(a *fsop.Attr) error {
+	if a.Type != fsop.TypeDirectory {
+		return syscall.ENOTDIR
+	}
+	access, err := billyfs.Call[*fsop.AccessResult](r.call, &fsop.Access{Object: handle(a), Mask: fsop.AccessModify})
+	if err != nil {
+		return err
+	}
+	if access.Granted == 0 && r.Mode != Check {
+		return errNotRoot
+	}
+	space, err := billyfs.Call[*fsop.StatFSResult](r.call, &fsop.StatFS{Object: handle(a)})
+	if err == nil {
+		r.Free.add(space.FreeFiles, space.FreeBytes)
+	}
+	return err
+}
+
+// readExports returns the inode numbers of the exported directories.
+func (r *run) readExports() (map[uint64]bool, error) {
+	got, err := billyfs.Call[*fsop.GetPolicyResult](r.call, &fsop.GetPolicy{})
+	if err != nil {
+		return nil, err
+	}
+	dirs := map[uint64]bool{}
+	for _, e := range got.Policy.Exports {
+		dirs[e.Dir] = true
+	}
+	return dirs, nil
+}
+
+// exportOf returns the inode number of a directory's export root, or 0 if that is above the run.
+func (r *run) exportOf(d *dir) (uint64, error) {
+	exported, err := r.exported()
+	for ; d != nil; d = d.at.dir {
+		if exported[d.target.Ino] {
+			return d.target.Ino, nil
+		}
+	}
+	return 0, err
+}
+
+func (r *run) readPage(target fsop.Handle, cookie uint64) (*fsop.ReadDirResult, error) {
+	limits := [2]fsop.DirLimit{{Bytes: 32 << 10, PerEntry: 160}}
+	return billyfs.Call[*fsop.ReadDirResult](r.call, &fsop.ReadDir{Dir: target, Cookie: cookie, Plus: true, Limits: limits})
+}
+
+// eachCopy visits all entries of a target directory. They may be removed meanwhile.
+func (r *run) eachCopy(d *dir, visit func(name string, a *fsop.Attr)) error {
+	for cookie := uint64(0); ; {
+		page, err := r.readPage(d.target, cookie)
+		if err != nil {
+			return err
+		}
+		for _, e := range page.Entries {
+			cookie = e.Cookie
+			if fsop.IsDot(e.Name) {
+				continue
+			}
+			if e.Attr == nil { // an export that is closed to this key
+				e.Attr = &fsop.Attr{Type: fsop.TypeDirectory, Ino: e.Ino}
+			}
+			visit(e.Name, e.Attr)
+		}
+		if page.EOF {
+			return nil
+		}
+	}
+}
+
+// list reads the first entries of a target directory. Most directories have no more.
+func (r *run) list(d *dir, target fsop.Handle) error {
+	page, err := r.readPage(target, 0)
+	if err != nil {
+		return err
+	}
+	d.listed, d.listedAll = map[string]*fsop.Attr{}, page.EOF
+	for _, e := range page.Entries {
+		d.listed[e.Name] = e.Attr
+		d.listedAll = d.listedAll && e.Attr != nil
+	}
+	return nil
+}
+
+// lookup returns the attributes of the target's file at a place, or nil if it has none.
+func (r *run) lookup(at place) (*fsop.Attr, error) {
+	mayBeHidden := fsop.CheckSnapshotDir(at.name) == nil
+	if a := at.dir.listed[at.name]; a != nil || (at.dir.listedAll && !mayBeHidden) {
+		return a, nil
+	}
+	found, err := billyfs.Call[*fsop.LookupResult](r.call, &fsop.Lookup{Dir: at.dir.target, Name: at.name})
+	switch {
+	case errors.Is(err, syscall.ENOENT):
+		return nil, nil
+	case err != nil:
+		return nil, err
+	case found.Object.InSnapshot():
+		return nil, errSnapshots
+	case at.dir.missing:
+		return nil, nil
+	}
+	return found.Attr, nil
+}
+
+// create makes an inode of the source's type, under a name that must be new. set has an owner.
+func (r *run) create(at place, s *source, set fsop.SetAttrs) (*fsop.Attr, error) {
+	if !at.dir.inherits && !s.hasLists() {
+		set.ACL, set.DefaultACL = nil, nil // the mode says it all
+	}
+	var args fsop.Args
+	switch in := at.dir.target; s.Type {
+	case fsop.TypeRegular:
+		args = &fsop.Create{Dir: in, Name: at.name, How: fsop.Guarded, Set: set}
+	case fsop.TypeDirectory:
+		args = &fsop.Mkdir{Dir: in, Name: at.name, Set: set}
+	case fsop.TypeSymlink:
+		args = &fsop.Symlink{Dir: in, Name: at.name, Set: set, Target: s.link}
+	default:
+		args = &fsop.Mknod{Dir: in, Name: at.name, Set: set, Type: s.Type, Major: s.Major, Minor: s.Minor}
+	}
+	at.dir.touched.Store(true)
+	made, err := billyfs.Call[*fsop.CreateResult](r.call, args)
+	if err != nil {
+		return nil, err
+	}
+	if made.Attr.UID != *set.UID { // an export that squashes root ignores the owner
+		r.discard(at, s)
+		return nil, errNotRoot
+	}
+	return made.Attr, nil
+}
+
+// discard removes what this run has made and cannot complete. If that fails, the next run sees
+// that it differs.
+func (r *run) discard(at place, s *source) {
+	if s.Type == fsop.TypeDirectory {
+		_ = r.do(&fsop.Rmdir{Dir: at.dir.target, Name: at.name})
+	} else {
+		_ = r.do(&fsop.Remove{Dir: at.dir.target, Name: at.name})
+	}
+}

@@ -1,0 +1,123 @@
+package rollout
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"bfsd/internal/admin/doctor"
+	"bfsd/internal/base/terminal"
+	"bfsd/internal/cluster/verdict"
+	"bfsd/internal/server/statuspage"
+	"bfsd/replica/observe"
+)
+
+const (
+	answerTimeout = 2 * time.Second
+	pollInterval  = 200 * time.Millisecond
+)
+
+// survey updates the report. A change of the replicas during a run leaves them all outside the
+// report's epoch, so that no further one is stopped.
+func (d *deployment) survey() { d.report = doctor.Ask(d.ctx, d.cluster, answerTimeout) }
+
+// await asks the replicas until nothing is missing.
+func (d *deployment) await(m *member, goal string, missing func() []string) error {
+	deadline := time.Now().Add(d.Timeout)
+	for first := true; ; first = false {
+		d.survey()
+		reasons := missing()
+		switch {
+		case len(reasons) == 0:
+			return nil
+		case time.Now().After(deadline):
+			return fmt.Errorf("%v: waited %v until %s, but %s; bfsd doctor has advice", m, d.Timeout, goal, strings.Join(reasons, "; "))
+		case first:
+			d.sayf(m, "waiting until %s: %s", goal, strings.Join(reasons, "; "))
+		}
+		select {
+		case <-time.After(pollInterval):
+		case <-d.ctx.Done():
+			return d.ctx.Err()
+		}
+	}
+}
+
+// needed says why the cluster cannot do without a replica now; nil if it can.
+func needed(report doctor.Report, id uint32) []string {
+	v := &report.Verdict
+	if report.Change != nil && report.Change.Ordered {
+		return []string{"the replicas are being changed"}
+	}
+	servesWithoutIt := v.Serves() && !v.Replicas[id].Is(verdict.Good) && len(v.Limits) == 0
+	if v.Spare > 0 || servesWithoutIt {
+		return nil
+	}
+	return append(v.Reasons(), "calls would wait (--pause allows that)")
+}
+
+func (d *deployment) awaitWork(m *member) error {
+	var goal uint64
+	return d.await(m, "it works", func() []string {
+		switch {
+		case m.joins:
+			return d.newcomerFaults(m)
+		case m.votes():
+			if goal == 0 {
+				goal = d.report.Verdict.Committed
+			}
+			return d.report.Unready([]uint32{m.id}, goal)
+		case connected(d.report, m):
+			return nil
+		case m.role == roleMirror && len(m.secrets) == 0: // its next run may be minutes away
+			return nil
+		}
+		return []string{"the replicas have no link from it"}
+	})
+}
+
+func (d *deployment) newcomerFaults(m *member) []string {
+	ctx, cancel := context.WithTimeout(d.ctx, answerTimeout)
+	defer cancel()
+	status, err := statuspage.Status(ctx, nil, m.replica.Status)
+	if err != nil {
+		return []string{terminal.Printable(err.Error())}
+	}
+	if !status.Joins() && status.EpochNumber() <= d.file.Epoch.Number {
+		return []string{"it does not answer as a newcomer"}
+	}
+	return nil
+}
+
+// connected reports whether f+1 replicas have a link from a gateway, or have had one from a mirror.
+func connected(report doctor.Report, m *member) bool {
+	return report.Vouch(func(r *doctor.Replica) bool {
+		if m.role == roleGateway {
+			return slices.ContainsFunc(r.Gateways, func(g observe.Gateway) bool { return g.ID == m.id })
+		}
+		return slices.ContainsFunc(r.Releases, func(c observe.ClientRelease) bool { return slices.Contains(c.Clients, m.id) })
+	})
+}
+
+// mayRaiseLevel reports whether the start of a replica may be the last that a new feature level
+// waits for. No single replica's word rules that out.
+func (d *deployment) mayRaiseLevel(m *member) bool {
+	report := d.report
+	awaited := report.Vouch(func(r *doctor.Replica) bool { return r.Rules != nil && slices.Contains(r.Rules.Awaited, m.id) })
+	upgraded := m.changesProgram() && (m.runs() || m.host.has("store"))
+	if !upgraded && (m.runs() || !awaited) {
+		return false
+	}
+	holdsBack := func(id uint32) bool {
+		if id == m.id || int64(id) >= int64(len(report.Replicas)) {
+			return false
+		}
+		r := &report.Replicas[id]
+		return r.Up && (r.Rules == nil || r.Rules.Supported <= r.Rules.InForce)
+	}
+	return !report.Vouch(func(r *doctor.Replica) bool {
+		return holdsBack(r.ID) || (r.Rules != nil && slices.ContainsFunc(r.Rules.Awaited, holdsBack))
+	})
+}

@@ -1,0 +1,205 @@
+package rollout
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"bfsd/internal/admin/membership"
+	"bfsd/internal/cluster/clusterdir"
+	"bfsd/replica/auth"
+	"bfsd/replica/config"
+)
+
+// The roles, as deploy/install names them.
+const (
+	roleReplica = "replica"
+	roleGateway = "gateway"
+	roleMirror  = "mirror"
+)
+
+// member is a service on a host.
+type member struct {
+	name    string // as users type it
+	role    string
+	id      uint32
+	key     auth.PublicKey // that the cluster expects
+	replica config.Replica // zero for a client
+	joins   bool           // it is the newcomer of a prepared change
+	home    string         // its directory on this machine; "" if it has none
+
+	note    *note
+	login   string
+	secrets map[string][]byte // the key and the certificate in home, by their paths there
+	host    facts
+	program *program // to send; nil if the host has the package, or if none fits
+}
+
+func (m *member) String() string { return m.name + " on " + m.login }
+
+// installedAs names its directory in /etc/bfsd.
+func (m *member) installedAs() string {
+	if m.role == roleReplica {
+		return m.name
+	}
+	return m.role
+}
+
+func (m *member) unit() string {
+	if m.role == roleReplica {
+		return fmt.Sprint("bfsd-replica@", m.id)
+	}
+	return "bfsd-" + m.role
+}
+
+func (m *member) dataDir() string {
+	if m.role == roleReplica {
+		return "/var/lib/bfsd/" + m.name
+	}
+	return "/var/lib/bfsd-" + m.role
+}
+
+func (m *member) votes() bool { return m.role == roleReplica && !m.joins }
+
+func (m *member) runs() bool { return m.host.has("running") }
+
+// besideReplica reports whether a client shares its program and cluster.toml with a replica.
+func (m *member) besideReplica() bool { return m.role != roleReplica && m.host.has("replica") }
+
+func hostOf(address string) string {
+	host, _, _ := net.SplitHostPort(address) // "" for a client
+	return host
+}
+
+func (d *deployment) newReplica(r config.Replica, home string) *member {
+	name := clusterdir.Replica("", r.ID)
+	// A new machine does not inherit the note of the one that it replaces.
+	note := d.notes.of(name + " at " + r.Peer)
+	return &member{name: name, role: roleReplica, id: uint32(r.ID), key: r.Key, replica: r, home: home, note: note}
+}
+
+// allMembers lists newcomers first, so that a name stands for the new machine.
+func (d *deployment) allMembers() (all []*member, err error) {
+	newcomers, err := membership.Prepared(d.dir, d.file)
+	if err != nil {
+		return nil, err
+	}
+	for _, n := range newcomers {
+		m := d.newReplica(n.Entry, n.Home)
+		m.joins = true
+		all = append(all, m)
+	}
+	for _, r := range d.file.Replicas {
+		all = append(all, d.newReplica(r, clusterdir.Replica(d.dir, r.ID)))
+	}
+	for _, c := range d.file.Clients {
+		if c.Operator {
+			continue
+		}
+		m := &member{name: c.Name, role: roleGateway, id: uint32(c.ID), key: c.Key, home: clusterdir.Client(d.dir, &c)}
+		m.note = d.notes.of(filepath.Base(m.home))
+		if d.file.ReadsOnly(c.ID) {
+			m.role = roleMirror
+		}
+		all = append(all, m)
+	}
+	return all, nil
+}
+
+// choose returns the members that the options name, with their logins.
+func (d *deployment) choose(all []*member) ([]*member, error) {
+	chosen := map[*member]bool{}
+	for _, arg := range d.Members {
+		name, host, _ := strings.Cut(arg, "=")
+		m, err := named(all, name)
+		if err != nil {
+			return nil, err
+		}
+		if chosen[m] {
+			return nil, fmt.Errorf("%s is named twice: a member runs on one host", m.name)
+		}
+		chosen[m] = true
+		m.note.Host = cmp.Or(host, m.note.Host)
+	}
+	for _, m := range all {
+		host := cmp.Or(m.note.Host, hostOf(m.replica.Peer))
+		m.login = login(d.notes.User, host)
+		if len(d.Members) == 0 {
+			chosen[m] = host != "" && m.joins == all[0].joins
+		}
+		if chosen[m] && host == "" {
+			return nil, fmt.Errorf("the host of %s is not known yet: write %[1]s=HOST", m.name)
+		}
+	}
+	for _, name := range d.Skip {
+		m, err := named(all, name)
+		if err != nil {
+			return nil, err
+		}
+		chosen[m] = false
+	}
+	return those(all, func(m *member) bool { return chosen[m] }), nil
+}
+
+func named(all []*member, name string) (*member, error) {
+	var names []string
+	for _, m := range all {
+		if m.name == name || filepath.Base(m.home) == name {
+			return m, nil
+		}
+		names = append(names, m.name)
+	}
+	return nil, fmt.Errorf("%q is no replica, gateway or backup client of this cluster, which has %s; bfsd gateway add makes one", name, strings.Join(names, ", "))
+}
+
+func those(members []*member, keep func(*member) bool) []*member {
+	return slices.DeleteFunc(slices.Clone(members), func(m *member) bool { return !keep(m) })
+}
+
+// readSecrets leaves out a key that is not in force, and the files of a member that runs here.
+func (m *member) readSecrets() error {
+	m.secrets = map[string][]byte{}
+	if m.home == "" || clusterdir.HasRun(m.home) {
+		return nil
+	}
+	for _, name := range []string{"key", "tls/tls.crt", "tls/tls.key", "tls/ca.crt"} {
+		data, err := os.ReadFile(filepath.Join(m.home, name))
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		m.secrets[name] = data
+	}
+	if key := parseKeyHeader(m.secrets["key"]); key == nil || key.Public != m.key {
+		delete(m.secrets, "key")
+	}
+	return nil
+}
+
+// dropSecrets deletes this machine's copies. The host must have them all.
+func (m *member) dropSecrets() error {
+	for name, data := range m.secrets {
+		path := filepath.Join(m.home, name)
+		now, err := os.ReadFile(path)
+		if err != nil {
+			return err
+		}
+		if !slices.Equal(now, data) { // another command has replaced it meanwhile
+			continue
+		}
+		if err := os.Remove(path); err != nil {
+			return err
+		}
+	}
+	_ = os.Remove(filepath.Join(m.home, "tls")) // directories with other files stay
+	_ = os.Remove(m.home)
+	return nil
+}

@@ -1,0 +1,147 @@
+package audit
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"slices"
+
+	"bfsd/internal/core/fsop"
+)
+
+// batch is how many records share their rounds of listings.
+const batch = 1 << 15
+
+// Query selects records.
+type Query struct {
+	Path    string // absolute; "": also commands
+	Since   fsop.Time
+	Wants   func(*Entry) bool // the entry has no paths yet
+	NoPaths bool              // entries need none
+}
+
+// Entry is a record with the paths of its time.
+type Entry struct {
+	fsop.Record
+	Source    fsop.HistorySource
+	Path, To  string
+	Uncertain bool // records are missing, so the paths are only the best known
+}
+
+// UnknownPathError says that neither today's files nor the records have a name of a path.
+type UnknownPathError struct{ Name string }
+
+func (e *UnknownPathError) Error() string {
+	return fmt.Sprintf("cannot tell what happened at that path: neither today's files nor the history have %q there", e.Name)
+}
+
+func newReader(with Ask, after uint64) *reader {
+	return &reader{with: with, newest: after, naming: map[uint64][]int{}, live: live{listings: map[fsop.Cursor]*listing{}}}
+}
+
+// Search calls yield for the selected records, the oldest first. The result tells which records
+// were dropped, also with an UnknownPathError.
+func Search(with Ask, q Query, yield func(*Entry) error) (*fsop.GetHistoryResult, error) {
+	h := newReader(with, uint64(max(q.Since, 1)-1)) // no number is below its time
+	if q.Path != "" {                               // the file may have left the path earlier
+		h.newest = 0
+	} else if q.NoPaths {
+		h.naming = nil
+	}
+	err := h.catchUp()
+	if err != nil {
+		return nil, err
+	}
+	head, count := h.head, len(h.records)
+	s, err := h.subjectOf(q.Path)
+	known := len(s.at) > 0
+	var entries []Entry
+	for first := 0; first < count && err == nil; first += batch {
+		err = h.settle(func() {
+			entries = entries[:0]
+			for moment := first; moment < min(first+batch, count); moment++ {
+				entries = append(entries, Entry{Record: h.at(moment), Source: sourceOf(head, h.chunks[h.records[moment].chunk].Source)})
+				e := &entries[len(entries)-1]
+				if !h.selects(&q, s, e, moment) {
+					entries = entries[:len(entries)-1]
+				}
+				if e.MovesDirectory(e.Source.ID) || h.movedBefore(moment) != h.movedBefore(moment+1) {
+					h.forgetDirs()
+				}
+			}
+		})
+		for i := 0; i < len(entries) && err == nil; i++ {
+			known = known || entries[i].Name == path.Base(q.Path)
+			err = yield(&entries[i])
+		}
+	}
+	if err == nil && !known {
+		return head, &UnknownPathError{s.name}
+	}
+	return head, err
+}
+
+// selects reports whether a query wants an entry, and then gives it its paths.
+func (h *reader) selects(q *Query, s subject, e *Entry, moment int) bool {
+	if e.Time < q.Since || !q.Wants(e) {
+		return false
+	}
+	by, concerned := h.concerns(s, &e.Record, moment)
+	if len(s.at) == 0 && e.Change != fsop.Commanded && e.Name == path.Base(q.Path) {
+		// A directory whose name is lost may be the one that the path lacks.
+		where, _ := h.paths(&e.Record, by, moment)
+		concerned = concerned || !path.IsAbs(where)
+	}
+	if concerned && !q.NoPaths {
+		e.Uncertain = h.uncertain(&e.Record)
+		e.Path, e.To = h.paths(&e.Record, by, moment)
+	}
+	return concerned || q.Path == ""
+}
+
+func sourceOf(head *fsop.GetHistoryResult, id fsop.Source) fsop.HistorySource {
+	i, found := slices.BinarySearchFunc(head.Sources, id, func(s fsop.HistorySource, id fsop.Source) int { return cmp.Compare(s.ID, id) })
+	if !found {
+		return fsop.HistorySource{ID: id}
+	}
+	return head.Sources[i]
+}
+
+// Lock is a lock with the path of its file.
+type Lock struct {
+	fsop.LockInfo
+	Path string
+}
+
+// Locks returns the locks and waiters at or below a path, by path, and the holders first.
+func Locks(with Ask, path string) (locks []Lock, err error) {
+	var all []fsop.LockInfo
+	for part, more := new(fsop.ListLocksResult), true; more; more = part.Next != [2]uint64{} {
+		part, err = ask[*fsop.ListLocksResult](with, &fsop.ListLocks{From: part.Next})
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, part.Locks...)
+	}
+	h := newReader(with, ^uint64(0)) // it reads no records
+	h.head = new(fsop.GetHistoryResult)
+	s, err := h.subjectOf(path)
+	if err != nil {
+		return nil, err
+	}
+	if len(s.at) == 0 {
+		return nil, &UnknownPathError{s.name}
+	}
+	err = h.settle(func() {
+		locks = locks[:0]
+		for _, l := range all {
+			r := &fsop.Record{Number: h.newest, Ino: l.Ino}
+			if by, concerned := h.concerns(s, r, 0); concerned {
+				found, _ := h.paths(r, by, 0)
+				locks = append(locks, Lock{l, found})
+			}
+		}
+	})
+	slices.SortStableFunc(locks, func(a, b Lock) int { return cmp.Compare(a.Path, b.Path) })
+	return locks, err
+}

@@ -1,0 +1,99 @@
+package cache
+
+import (
+	"context"
+
+	"bfsd/fsstate"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/core/lease"
+)
+
+// A lookup brings a directory of more than entriesFew bytes only if others leave it alone, and if the
+// last call ended within callsClose. Only a user who waits for one call after another gains by that.
+const (
+	entriesFew = 4 << 10
+	callsClose = int64(lease.Term / 32)
+)
+
+// afford returns what is worth learning of what a read asks for, or nil. It needs the mutex of leases.
+func (c *Cache) afford(ask fsstate.Args, now int64) fsstate.Args {
+	if ask == nil || c.leases.Debt(now) > 0 {
+		return nil
+	}
+	a, fills := ask.(*fsop.Fill)
+	if fills && a.Entries < fsop.ObserveMax && (now-c.lastCall.Load() > callsClose || c.leases.Contended(a.Object.Ino, now)) {
+		a.Entries = min(a.Entries, entriesFew)
+	}
+	return ask
+}
+
+// learn sends a Fill or an Observe, unless another call does, and reports whether the replicas
+// answered. In a busy group that may take an agreement, as the read itself would.
+func (c *Cache) learn(ctx context.Context, ask fsstate.Args) bool {
+	a, alone := fsop.AsFill(ask)
+	key := a
+	if a.Entries > 0 {
+		key.Name = "" // one call brings all names
+	}
+	if _, asked := c.learning.LoadOrStore(key, true); asked {
+		return false
+	}
+	defer c.learning.Delete(key)
+	r, err := c.call(ctx, &fsstate.Op{Args: ask}, false)
+	if err == nil && a.Begin && r.Decoded.Code() == fsstate.EBADOP { // the feature level has no Fill
+		r, err = c.call(ctx, &fsstate.Op{Args: a.Observe(true)}, false)
+	}
+	if err != nil || !r.placed() {
+		return false
+	}
+	c.learned.Add(1)
+	c.update(func(now int64) { c.fill(&a, alone, &r, now) })
+	return true
+}
+
+// fill takes the objects of a result, which are those that fsstate.Watched names.
+func (c *Cache) fill(a *fsop.Fill, alone bool, r *Reply, now int64) {
+	result := r.Decoded.(*fsstate.ObserveResult)
+	hasSettings := a.Begin && (result.Status == fsstate.OK || result.Status == fsstate.EBADOP)
+	if hasSettings && !c.admit(lease.Settings, r, now) {
+		return
+	}
+	wellFormed := c.files.Fill(a, result, func(ino uint64) bool {
+		return (!alone || ino == a.Object.Ino) && c.admit(ino, r, now)
+	})
+	if !wellFormed {
+		c.clear()
+	}
+}
+
+// admit reports whether files may take an object from a reply, and prepares them for that.
+func (c *Cache) admit(o lease.Object, r *Reply, now int64) bool {
+	take, keep := c.leases.Learn(o, r.At, r.Watch, now)
+	if take && !keep {
+		c.files.Drop(o)
+	}
+	return take
+}
+
+// learnFrom keeps what the result of a user's read brings: the contents of a small file, or a part
+// of a large directory.
+func (c *Cache) learnFrom(op *fsstate.Op, r *Reply) {
+	if !r.placed() {
+		return
+	}
+	switch a := op.Args.(type) {
+	case *fsstate.Read:
+		c.update(func(int64) {
+			c.files.LearnContents(a, r.Decoded.(*fsstate.ReadResult), func(uint64) bool { return c.leases.LearnPart(a.Object.Ino, r.At) })
+		})
+	case *fsstate.ReadDir:
+		c.update(func(now int64) {
+			// Files take the export root of their directory, which must not be that of an earlier policy.
+			fresh := c.leases.Use(a.Dir.Ino, now) == lease.Fresh && c.leases.Use(lease.Settings, now) == lease.Fresh
+			part := func(ino uint64) bool { return fresh && c.leases.LearnPart(ino, r.At) }
+			if c.leases.Leased(now) { // otherwise nothing is fresh, and its files would lose their contents
+				c.files.LearnListing(a, r.Decoded.(*fsstate.ReadDirResult), part, func(ino uint64) bool { return c.admit(ino, r, now) })
+			}
+		})
+	}
+}

@@ -1,0 +1,193 @@
+package fsclient_test
+
+import (
+	"bytes"
+	"context"
+	"log/slog"
+	"os"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"bfsd/fsstate"
+	"bfsd/internal/client/fsclient"
+	"bfsd/internal/core/billyfs"
+	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
+	"bfsd/internal/test/world"
+	"bfsd/replica/client"
+	"bfsd/replica/transport"
+	"bfsd/replica/wire"
+)
+
+// delayingLinks can hold back a gateway's requests, and deliver them much later, as a faulty primary
+// may. They outlive the gateway's processes.
+type delayingLinks struct {
+	w       *world.World
+	links   *transport.Transport
+	process atomic.Pointer[client.Client]
+
+	mu    sync.Mutex
+	holds bool
+	held  []func()
+}
+
+func newDelayingLinks(w *world.World) *delayingLinks {
+	d := &delayingLinks{w: w}
+	id := w.Identity("a")
+	var err error
+	d.links, err = transport.New(transport.Config{
+		Self: id.Principal, Keys: w.Keyring(id), Peers: transport.Peers(w.Cluster, id.Principal), Dial: w.Dial, Log: slog.New(slog.DiscardHandler),
+		Handler: func(from wire.Principal, frame []byte) { d.process.Load().Receive(from, frame) },
+	})
+	w.Must(err)
+	w.T.Cleanup(func() { d.links.Close() })
+	return d
+}
+
+// start starts a process, and ends the one before it.
+func (d *delayingLinks) start() *fsclient.Follower {
+	id := d.w.Identity("a")
+	c, err := client.New(client.Config{
+		ID: wire.ClientID(id.Principal.ID), N: 4, Keys: d.w.Keyring(id), Send: d.send, Log: slog.New(slog.DiscardHandler),
+	})
+	d.w.Must(err)
+	d.w.T.Cleanup(c.Close)
+	earlier := d.process.Swap(c)
+	if earlier == nil {
+		d.links.Start()
+	} else {
+		earlier.Close()
+	}
+	return fsclient.Uncached(c)
+}
+
+func (d *delayingLinks) send(to wire.Principal, frame []byte) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if !d.holds {
+		return d.links.Send(to, frame)
+	}
+	kept := bytes.Clone(frame)
+	d.held = append(d.held, func() { d.links.Send(to, kept) })
+	return true
+}
+
+func (d *delayingLinks) hold(on bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.holds = on
+}
+
+// abandon makes changes at once, so each has its own slot. deliver sends their requests at last.
+func (d *delayingLinks) abandon(f *fsclient.Follower, changes ...fsstate.Args) (deliver func()) {
+	d.hold(true)
+	defer d.hold(false)
+	ctx := kit.Within(d.w.T, time.Second)
+	var calls sync.WaitGroup
+	for _, args := range changes {
+		calls.Go(func() {
+			if _, _, err := f.Invoke(ctx, &fsstate.Op{Args: args}); err == nil {
+				d.w.T.Errorf("%T has a result without the replicas", args)
+			}
+		})
+	}
+	calls.Wait()
+	return func() {
+		for _, send := range d.held {
+			send()
+		}
+	}
+}
+
+var plainWorld = world.Options{Empty: true, Even: true, Gateways: []string{}, Clients: []string{"a"}}
+
+func TestAnAbandonedChangeNeverFollowsALaterOne(t *testing.T) {
+	for name, restarts := range map[string]bool{"its context ends": false, "its process ends": true} {
+		t.Run(name, func(t *testing.T) {
+			world.Run(t, plainWorld, func(t *testing.T, w *world.World) {
+				links := newDelayingLinks(w)
+				f := links.start()
+				ctx := w.Context()
+				root := call[*fsstate.LookupResult](ctx, t, f, &fsstate.Resolve{Path: "/"}).Object
+				file := call[*fsstate.CreateResult](ctx, t, f, &fsstate.Create{Dir: root, Name: "f"}).Object
+				deliver := links.abandon(f,
+					&fsstate.Write{Object: file, Data: []byte("old")},
+					&fsstate.SetAttr{Object: file, Set: fsstate.SetAttrs{Size: new(uint64)}},
+					&fsstate.Remove{Dir: root, Name: "f"},
+					&fsstate.Rename{FromDir: root, FromName: "f", ToDir: root, ToName: "g"})
+				if restarts {
+					f = links.start()
+				}
+				call[*fsstate.WriteResult](ctx, t, f, &fsstate.Write{Object: file, Data: []byte("new")})
+				deliver()
+				time.Sleep(time.Second) // simulated
+				file = call[*fsstate.LookupResult](ctx, t, f, &fsstate.Lookup{Dir: root, Name: "f"}).Object
+				got := call[*fsstate.ReadResult](ctx, t, f, &fsstate.Read{Object: file, Count: 10})
+				if string(got.Data) != "new" {
+					t.Errorf("the file has %q after a confirmed write of new", got.Data)
+				}
+			})
+		})
+	}
+}
+
+// The removal arrives while the program has the file open. An open file outlives its name, so the
+// write would succeed.
+func TestAProgramWritesIntoNoFileWhoseRemovalItGaveUp(t *testing.T) {
+	tier.Slow(t)
+	world.Run(t, plainWorld, func(t *testing.T, w *world.World) {
+		links := newDelayingLinks(w)
+		f := links.start()
+		ctx := w.Context()
+		mount, err := billyfs.New(ctx, ctx, f, "/", "a", slog.New(slog.DiscardHandler))
+		w.Must(err)
+		defer mount.Close()
+		root := call[*fsstate.LookupResult](ctx, t, f, &fsstate.Resolve{Path: "/"}).Object
+		call[*fsstate.CreateResult](ctx, t, f, &fsstate.Create{Dir: root, Name: "f"})
+		deliver := links.abandon(f, &fsstate.Remove{Dir: root, Name: "f"})
+		files := mount.As(ctx, fsstate.Cred{}, 0)
+		file, err := files.OpenFile("f", os.O_WRONLY|os.O_CREATE, 0o644)
+		w.Must(err)
+		deliver()
+		time.Sleep(time.Second) // simulated
+		_, err = file.Write([]byte("new"))
+		kit.Must(t, err, file.Close())
+		info, err := files.Stat("f")
+		if err != nil || info.Size() != 3 {
+			t.Errorf("after a confirmed write the file is %v: %v", info, err)
+		}
+	})
+}
+
+// More programs than slots give up at every stage of a call, and of the wait for abandoned ones.
+func TestImpatientCallersLeaveAllSlotsUsable(t *testing.T) {
+	tier.Slow(t)
+	world.Run(t, plainWorld, func(t *testing.T, w *world.World) {
+		c := w.Client("a")
+		f := fsclient.Uncached(c)
+		ctx := w.Context()
+		root := call[*fsstate.LookupResult](ctx, t, f, &fsstate.Resolve{Path: "/"}).Object
+		change := &fsstate.SetAttr{Object: root}
+		var programs sync.WaitGroup
+		for i := range 160 {
+			programs.Go(func() {
+				for round := range 4 {
+					brief, cancel := context.WithTimeout(ctx, time.Duration(1+i)*100*time.Microsecond)
+					args := []fsstate.Args{change, &fsstate.GetAttr{Object: root}}[(i+round)%2]
+					_, _, _ = f.Invoke(brief, &fsstate.Op{Args: args}) // many give up
+					cancel()
+				}
+			})
+		}
+		programs.Wait()
+		call[*fsstate.SetAttrResult](ctx, t, f, change)
+		before := c.Stats()
+		call[*fsstate.SetAttrResult](ctx, t, f, change)
+		after := c.Stats()
+		if after.InFlight != 0 || after.Invoked != before.Invoked+1 {
+			t.Errorf("%d slots stay taken, and a change needs %d requests", after.InFlight, after.Invoked-before.Invoked)
+		}
+	})
+}

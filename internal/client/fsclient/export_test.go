@@ -1,0 +1,39 @@
+package fsclient
+
+import (
+	"context"
+
+	"bfsd/fsstate"
+	"bfsd/internal/core/lease"
+)
+
+// Sent counts the calls to the replicas.
+func (f *Follower) Sent() uint64 { return f.client.Stats().Invoked }
+
+// WithLeases runs use under the mutex of the client's leases.
+func (f *Follower) WithLeases(use func(*lease.Client)) {
+	leases := f.client.Leases()
+	leases.Lock()
+	defer leases.Unlock()
+	use(leases)
+}
+
+// Known counts the objects in the ledger.
+func (f *Follower) Known() (objects int) {
+	f.WithLeases(func(l *lease.Client) { objects = l.Known() })
+	return objects
+}
+
+// BeginChange notes a change of a file that never ends.
+func (f *Follower) BeginChange(file fsstate.Handle) {
+	f.WithLeases(func(l *lease.Client) { l.Begin([]lease.Object{file.Ino}) })
+}
+
+// Ask is Invoke without the cache.
+func (f *Follower) Ask(ctx context.Context, op *fsstate.Op, unordered bool) (fsstate.Result, *fsstate.Answer, error) {
+	r, err := f.call(ctx, op, unordered)
+	return r.Decoded, r.Answer, err
+}
+
+// DecodeResult is for TestAnUnknownResultIsAnError.
+var DecodeResult = decodeResult

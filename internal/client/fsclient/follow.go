@@ -1,0 +1,104 @@
+// Package fsclient makes a client of the replicas an nfs.Backend. It is the other end of package
+// fsservice, and apart from it so that a program which only uses files links no server.
+package fsclient
+
+import (
+	"context"
+	"errors"
+	"sync"
+
+	"bfsd/fsstate"
+	"bfsd/internal/client/cache"
+	"bfsd/replica/client"
+)
+
+// Follower runs a front end's operations on the replicas, through its cache.
+type Follower struct {
+	client   *client.Client
+	cache    *cache.Cache // nil: Uncached
+	throttle throttle
+}
+
+// Follow makes the backend of a front end with the client's number.
+func Follow(c *client.Client, via fsstate.FrontEnd) *Follower {
+	f := Uncached(c)
+	f.cache = cache.New(c.Leases(), via, f.call)
+	return f
+}
+
+// Uncached makes a backend for a program that reads nothing twice. It takes no read leases, so no
+// other client ever waits for it. It has no Stats.
+func Uncached(c *client.Client) *Follower {
+	f := &Follower{client: c}
+	f.throttle.read = f.readThrottle
+	return f
+}
+
+// Stats returns the counts of the cache.
+func (f *Follower) Stats() cache.Stats { return f.cache.Stats() }
+
+// Invoke implements nfs.Backend.
+func (f *Follower) Invoke(ctx context.Context, op *fsstate.Op) (fsstate.Result, *fsstate.Answer, error) {
+	for {
+		r, err := f.step(ctx, op)
+		// A machine that has returned to a snapshot with its clock uses low numbers at first. The state
+		// recognizes a call with a transaction id, so another copy is as safe as the NFS client's own.
+		if errors.Is(err, client.ErrOvertaken) && op.XID != 0 {
+			continue
+		}
+		if err != nil {
+			return nil, nil, err
+		}
+		op = op.Rest(r.Decoded)
+		if op == nil {
+			return r.Decoded, r.Answer, nil
+		}
+	}
+}
+
+// Barrier implements nfs.BarrierBackend.
+func (f *Follower) Barrier(ctx context.Context) error { return f.client.Barrier(ctx) }
+
+func (f *Follower) step(ctx context.Context, op *fsstate.Op) (cache.Reply, error) {
+	if f.cache != nil && op.Args.Kind().ReadOnly() {
+		return f.cache.Read(ctx, op)
+	}
+	if !op.Args.Kind().ReadOnly() {
+		if err := f.Barrier(ctx); err != nil {
+			return cache.Reply{}, err
+		}
+	}
+	ino, bytes := written(op)
+	if err := f.throttle.wait(ctx, ino, bytes); err != nil {
+		return cache.Reply{}, err
+	}
+	if f.cache == nil {
+		return f.call(ctx, op, false)
+	}
+	return f.cache.Change(ctx, op)
+}
+
+// encodings has buffers for encoded operations.
+var encodings = sync.Pool{New: func() any { return new([]byte) }}
+
+// call implements cache.Call.
+func (f *Follower) call(ctx context.Context, op *fsstate.Op, unordered bool) (r cache.Reply, err error) {
+	b := encodings.Get().(*[]byte)
+	defer encodings.Put(b)
+	*b = fsstate.AppendOp(fsstate.AppendArrival((*b)[:0], op.Arrival), op)
+	kind := op.Args.Kind()
+	r.Outcome, err = f.client.Call(ctx, client.Operation{Op: *b, Labels: op.PageLabels(), ReadOnly: kind.ReadOnly(), Unordered: unordered, Work: op.Work()})
+	if err == nil {
+		r.Decoded, r.Answer = decodeResult(kind, r.Result)
+	}
+	return r, err
+}
+
+func decodeResult(kind fsstate.Kind, b []byte) (fsstate.Result, *fsstate.Answer) {
+	answer, encoded := fsstate.CutAnswer(b)
+	result, err := fsstate.DecodeResult(kind, encoded)
+	if err != nil { // a quorum agrees on it, so asking again would not help
+		result = fsstate.NewResult(kind, fsstate.EBADOP)
+	}
+	return result, answer
+}

@@ -1,0 +1,171 @@
+package snapshots
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+
+	"bfsd/fsstate"
+	"bfsd/internal/core/fsop"
+)
+
+// files is a file system with a client and an operator.
+type files struct {
+	*testing.T
+	fs  *fsstate.FS
+	now fsstate.Time
+}
+
+func newFiles(t *testing.T, cfg fsstate.Config) *files {
+	cfg.Signed = func(fsstate.MemberKeys, []byte, []byte) bool { return true }
+	return &files{t, fsstate.New(cfg), 1e18}
+}
+
+func (f *files) do(args fsstate.Args) (r fsstate.Result) {
+	for op := (&fsstate.Op{Args: args}); op != nil; op = op.Rest(r) {
+		r = f.fs.Apply(op, f.now)
+	}
+	return r
+}
+
+func must[R fsstate.Result](f *files, args fsstate.Args) R {
+	f.Helper()
+	r := f.do(args)
+	if r.Code() != fsstate.OK {
+		f.Fatalf("%T: %+v", args, r)
+	}
+	return r.(R)
+}
+
+func (f *files) snapshots() *fsstate.GetSnapshotsResult {
+	return must[*fsstate.GetSnapshotsResult](f, &fsstate.GetSnapshots{})
+}
+
+func (f *files) order(o fsstate.SnapshotOrder) {
+	f.Helper()
+	o.Replaces = f.snapshots().Version
+	must[fsstate.Result](f, &fsstate.SetSnapshots{Order: fsstate.EncodeSnapshotOrder(&o)})
+}
+
+func (f *files) command(c fsstate.SnapshotCommand) fsstate.Status {
+	c.Replaces = f.snapshots().Version
+	return f.do(&fsstate.CommandSnapshots{Command: fsstate.EncodeSnapshotCommand(&c)}).Code()
+}
+
+func (f *files) progress() fsstate.RestoreProgress {
+	return must[*fsstate.DescribeSnapshotsResult](f, &fsstate.DescribeSnapshots{}).Progress
+}
+
+func (f *files) step() (more bool) { return must[*fsstate.UpkeepResult](f, &fsstate.Upkeep{}).More }
+
+func (f *files) settle() {
+	for f.step() {
+	}
+}
+
+func (f *files) sound() {
+	f.Helper()
+	for _, err := range fsstate.Check(f.fs.Snapshot()) {
+		f.Fatal(err)
+	}
+}
+
+// lookup returns the handle at a path, the zero value if there is none.
+func (f *files) lookup(path string) fsstate.Handle {
+	h := must[*fsstate.LookupResult](f, &fsstate.Resolve{}).Object
+	for _, name := range strings.FieldsFunc(path, func(r rune) bool { return r == '/' }) {
+		h = f.do(&fsstate.Lookup{Dir: h, Name: name}).(*fsstate.LookupResult).Object
+	}
+	return h
+}
+
+// listing is the model of a snapshot: all that a client read when it was taken, by path.
+type listing map[string]file
+
+type file struct {
+	Ino, Dir uint64
+	Looks    looks
+}
+
+// looks is what a restore brings back of a file.
+type looks struct {
+	Type                   fsstate.FileType
+	Mode, UID, GID, Device uint32
+	Atime, Mtime           fsstate.Time
+	Size, Used             uint64 // but not of a directory
+	Sum, Xattrs            [32]byte
+	Lists                  fsop.ACLs
+}
+
+// list reads everything below a path.
+func (f *files) list(top string) listing {
+	all := listing{}
+	var visit func(at string, dir uint64, h fsstate.Handle)
+	visit = func(at string, dir uint64, h fsstate.Handle) {
+		a := must[*fsstate.GetAttrResult](f, &fsstate.GetAttr{Object: h}).Attr
+		lists := must[*fsop.GetACLResult](f, &fsop.GetACL{Object: h}).ACLs
+		l, ino := looks{a.Type, a.Mode, a.UID, a.GID, a.Major, a.Atime, a.Mtime, a.Size, a.Used, [32]byte{}, [32]byte{}, lists}, h.Ino&(1<<48-1)
+		for _, name := range must[*fsstate.ListXattrsResult](f, &fsstate.ListXattrs{Object: h}).Names {
+			value := must[*fsstate.GetXattrResult](f, &fsstate.GetXattr{Object: h, Name: name}).Value
+			l.Xattrs = sha256.Sum256(slices.Concat(l.Xattrs[:], []byte(name), value))
+		}
+		switch a.Type {
+		case fsstate.TypeDirectory:
+			l.Size, l.Used = 0, 0
+			for r := (&fsstate.ReadDirResult{Entries: []fsstate.DirEntry{{Cookie: 2}}}); !r.EOF; {
+				r = must[*fsstate.ReadDirResult](f, &fsstate.ReadDir{Dir: h, Cookie: r.Entries[len(r.Entries)-1].Cookie, Plus: true})
+				for _, e := range r.Entries {
+					visit(path.Join(at, e.Name), ino, fsstate.Handle{Ino: e.Ino, Gen: e.Gen})
+				}
+			}
+		case fsstate.TypeSymlink:
+			l.Sum = sha256.Sum256([]byte(must[*fsstate.ReadLinkResult](f, &fsstate.ReadLink{Object: h}).Target))
+		case fsstate.TypeRegular:
+			l.Used = f.dataBytes(h) // snapshots have no reservations
+			for at := uint64(0); at < a.Size; at += fsstate.IOMax {
+				l.Sum = sha256.Sum256(append(must[*fsstate.ReadResult](f, &fsstate.Read{Object: h, Offset: at, Count: fsstate.IOMax}).Data, l.Sum[:]...))
+			}
+		default:
+		}
+		all[at] = file{ino, dir, l}
+	}
+	visit("/", 0, f.lookup(top))
+	return all
+}
+
+// dataBytes returns the size of a file without its holes.
+func (f *files) dataBytes(h fsstate.Handle) (bytes uint64) {
+	for at := uint64(0); ; {
+		data := f.do(&fsstate.Seek{Object: h, Offset: at}).(*fsstate.SeekResult)
+		if data.Status == fsstate.ENXIO {
+			return bytes
+		}
+		at = must[*fsstate.SeekResult](f, &fsstate.Seek{Object: h, Offset: data.Offset, Hole: true}).Offset
+		bytes += at - data.Offset
+	}
+}
+
+func (l listing) paths() []string { return slices.Sorted(maps.Keys(l)) }
+
+func within(path, top string) bool {
+	return top == "/" || path == top || strings.HasPrefix(path, top+"/")
+}
+
+// tree returns the looks of everything from top on by its relative path, with the first path of the same inode.
+func (l listing) tree(top string) map[string]string {
+	looks, first := map[string]string{}, map[uint64]string{}
+	for _, p := range l.paths() {
+		if within(p, top) {
+			rel := path.Join("/", strings.TrimPrefix(p, top))
+			if first[l[p].Ino] == "" {
+				first[l[p].Ino] = rel
+			}
+			looks[rel] = fmt.Sprint(l[p].Looks, first[l[p].Ino])
+		}
+	}
+	return looks
+}

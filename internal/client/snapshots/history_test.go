@@ -1,0 +1,335 @@
+package snapshots
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"math/bits"
+	"math/rand/v2"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+
+	"bfsd/fsstate"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/test/tier"
+)
+
+// Files change at random, and snapshots come, go and are restored, while their layers are half merged. Half of the histories begin by the rules
+// of release 0.3. The model of a snapshot is a listing of the live files.
+// BFSD_SIZE counts the histories.
+func TestRandomRestoresAndDiffs(t *testing.T) {
+	tier.Slow(t)
+	for seed := range uint64(tier.Size(t, tier.Pick(2, tier.Stretch(6, 40)))) {
+		if !t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			rules := fsstate.RulesNewest
+			if seed%2 == 1 {
+				rules = 3
+			}
+			h := history{newFiles(t, fsstate.Config{Rules: rules}), rand.New(rand.NewPCG(seed, 1)), map[string]listing{}, []string{"/"}, 4 + 20*int(seed%3), false, seed%2 == 1, nil}
+			h.run()
+		}) {
+			return
+		}
+	}
+}
+
+type history struct {
+	*files
+	*rand.Rand
+	past     map[string]listing
+	paths    []string // that exist or existed
+	pages    int      // that files have at most, about
+	restored bool
+	upgraded bool             // earlier rules have left pages that nobody needs
+	open     []fsstate.Handle // files, some of which have been removed since
+}
+
+func pick[T any](h *history, of ...T) T { return of[h.IntN(len(of))] }
+
+func (h *history) run() {
+	for step := range 400 {
+		h.now += fsstate.Time(h.IntN(2)) // without time, steps are short
+		if step == 100 {
+			h.fs.Raise(fsstate.RulesNewest)
+		}
+		names, newRules := slices.Sorted(maps.Keys(h.past)), h.fs.Rules().KnowRestore()
+		switch n := h.IntN(100); {
+		case n < 6 && len(names) < 6:
+			h.order(fsstate.SnapshotOrder{Create: fmt.Sprint(step)})
+			h.past[fmt.Sprint(step)] = h.list("/")
+		case n < 12 && len(names) > 2:
+			name := pick(h, names...)
+			h.order(fsstate.SnapshotOrder{Delete: []string{name}})
+			delete(h.past, name)
+		case n < 22:
+			h.step()
+		case n < 26 && names != nil && newRules && (step > 200 || n == 22):
+			h.restore(pick(h, names...), fmt.Sprint(step))
+		case n < 29 && names != nil && newRules:
+			h.diff()
+		case n < 30 && newRules:
+			h.weigh()
+		case n < 33:
+			h.audit()
+		default:
+			h.change()
+		}
+		h.sound()
+	}
+	h.audit()
+	h.order(fsstate.SnapshotOrder{Delete: slices.Collect(maps.Keys(h.past))})
+	h.settle()
+	if h.sound(); h.snapshots().Bytes != 0 {
+		h.Errorf("no snapshots hold %d bytes", h.snapshots().Bytes)
+	}
+}
+
+func (h *history) audit() {
+	for name, want := range h.past {
+		if d := cmp.Diff(want, h.list(".snapshot/"+name)); d != "" {
+			h.Fatalf("snapshot %s (-model +snapshot):\n%s", name, d)
+		}
+		alone := fsstate.New(fsstate.Config{})
+		if _, err := h.fs.Snapshot().CopySnapshot(name, alone, func(_, _ []byte) error { return nil }); err != nil {
+			h.Fatal(err)
+		}
+		(&files{h.T, alone, h.now}).sound()
+	}
+}
+
+// existing returns a path that exists, and has a type if it finds one soon.
+func (h *history) existing(typ fsstate.FileType) string {
+	for range 20 {
+		p := pick(h, h.paths...)
+		if r := h.do(&fsstate.GetAttr{Object: h.lookup(p)}).(*fsstate.GetAttrResult); r.Status == fsstate.OK && (typ == 0 && p != "/" || r.Attr.Type == typ) {
+			return p
+		}
+	}
+	return "/"
+}
+
+func (h *history) change() {
+	dir, name, old := h.existing(fsstate.TypeDirectory), pick(h, "a", "b", "c", "d", "e"), h.existing(0)
+	to, from, file := h.lookup(dir), h.lookup(path.Dir(old)), h.lookup(h.existing(fsstate.TypeRegular))
+	size := func() uint64 { return uint64(h.IntN(h.pages)*fsstate.PageSize + pick(h, 0, 0, 1, 2000)) }
+	id, length := uint32(h.IntN(3)), pick(h, 0, size(), size())
+	write := func() fsstate.Args {
+		return &fsstate.Write{Object: file, Offset: pick(h, 0, size()), Data: bytes.Repeat([]byte{byte(h.IntN(4))}, int(size()))}
+	}
+	if h.open = append(h.open, file); h.fs.Rules().KnowRestore() && h.IntN(3) == 0 {
+		h.extend(file, h.lookup(old), size)
+	}
+	if h.fs.Rules() >= fsop.RulesACL && h.IntN(4) == 0 {
+		h.setList(pick(h, h.lookup(old), pick(h, h.open...).Removed()), to)
+	}
+	r := h.do(pick[fsstate.Args](h,
+		&fsstate.Create{Dir: to, Name: name}, &fsstate.Create{Dir: to, Name: name, Set: fsstate.SetAttrs{Size: &length}}, &fsstate.Mkdir{Dir: to, Name: name},
+		pick[fsstate.Args](h, &fsstate.Symlink{Dir: to, Name: name, Target: old}, &fsstate.Mknod{Dir: to, Name: name, Type: fsstate.TypeChar, Major: id}),
+		&fsstate.Link{Object: h.lookup(old), Dir: to, Name: name}, &fsstate.Rename{FromDir: from, FromName: path.Base(old), ToDir: to, ToName: name},
+		&fsstate.Remove{Dir: from, Name: path.Base(old)}, &fsstate.Rmdir{Dir: from, Name: path.Base(old)}, write(), write(), write(), write(),
+		&fsstate.SetAttr{Object: file, Set: fsstate.SetAttrs{Size: &length}}, &fsstate.SetAttr{Object: file, Set: fsstate.SetAttrs{Size: &length}},
+		&fsstate.SetAttr{Object: h.lookup(old), Set: pick(h, fsstate.SetAttrs{UID: &id}, fsstate.SetAttrs{Mode: &id},
+			fsstate.SetAttrs{Mtime: fsstate.SetTime{How: fsstate.TimeClient, Time: 5}})},
+	))
+	if p := path.Join(dir, name); r.Code() == fsstate.OK && !slices.Contains(h.paths, p) {
+		h.paths = append(h.paths, p)
+	}
+}
+
+// extend makes a change that needs feature level 4, perhaps to a removed file.
+func (h *history) extend(file, object fsstate.Handle, size func() uint64) {
+	recent := &fsstate.FindRemoved{Objects: h.open[max(0, len(h.open)-100):]}
+	if removed := must[*fsstate.RemovedResult](h.files, recent).Objects; removed != nil && h.IntN(3) == 0 {
+		file = pick(h, removed...).Removed()
+		object = file
+	}
+	source := h.existing(fsstate.TypeRegular)
+	if names := slices.Sorted(maps.Keys(h.past)); names != nil && h.IntN(2) == 0 {
+		source = ".snapshot/" + pick(h, names...) + source
+	}
+	set := &fsstate.SetXattr{Object: object, Name: pick(h, "a", "b"), Value: fmt.Appendf(nil, "%*d", pick(h, 1, 1, 50), h.IntN(3))}
+	h.now += pick[fsstate.Time](h, 0, 30e9) // removed files expire
+	h.do(pick[fsstate.Args](h, set, set, &fsstate.RemoveXattr{Object: object, Name: set.Name},
+		&fsstate.SetAttr{Object: file, Set: fsstate.SetAttrs{Size: new(size())}},
+		&fsstate.Allocate{Object: file, Offset: size(), Length: size()}, &fsstate.Deallocate{Object: file, Offset: size(), Length: size()},
+		&fsstate.CopyRange{To: file, From: h.lookup(source), ToOffset: size(), FromOffset: pick(h, 0, size()), Length: 1 + size()}))
+}
+
+// setList sets or removes an object's access list, or a directory's default list. All lists have
+// the mode of a new file, so that often nothing else changes.
+func (h *history) setList(object, dir fsstate.Handle) {
+	entries := append(slices.Collect(fsop.ACL("").WithMode(0).All()), fsop.ACLEntry{Tag: fsop.ACLMask})
+	for id := range pick[uint32](h, 0, 1, 1, 10) {
+		entries = append(entries, fsop.ACLEntry{Tag: fsop.ACLUser, ID: id, Perm: h.Uint32N(8)})
+	}
+	l := fsop.NewACL(entries...)
+	l = pick(h, l, l, "")
+	access := &fsstate.SetAttr{Object: object, Set: fsstate.SetAttrs{ACL: &l}}
+	h.do(pick(h, access, access, &fsstate.SetAttr{Object: dir, Set: fsstate.SetAttrs{DefaultACL: &l}}))
+}
+
+func (h *history) restore(name, undo string) {
+	before, want := h.list("/"), h.past[name]
+	o := fsstate.RestoreOrder{Snapshot: name, Path: pick(h, "/", pick(h, want.paths()...), pick(h, want.paths()...)), Undo: undo}
+	top := o.Path
+	if h.IntN(4) == 0 && len(before) < 30 {
+		o.To = path.Join(h.existing(fsstate.TypeDirectory), "to"+undo)
+		top = o.To
+	}
+	blocked := slices.ContainsFunc(before.paths(), func(p string) bool {
+		return p != top && within(top, p) && before[p].Looks.Type != fsstate.TypeDirectory
+	})
+	if s := h.command(fsstate.SnapshotCommand{Restore: &o}); blocked != (s == fsstate.ENOTDIR) || !blocked && s != fsstate.OK {
+		h.Fatalf("%+v: status %d", o, s)
+	}
+	if blocked {
+		return
+	}
+	h.past[undo], h.restored = before, true
+	disturbed := h.IntN(5) == 0
+	for h.progress().State.Running() {
+		h.step()
+		h.sound()
+		if disturbed {
+			h.change()
+		}
+	}
+	after := h.list("/")
+	h.paths = after.paths()
+	if h.audit(); disturbed { // then only the snapshots are known
+		return
+	}
+	if d := cmp.Diff(want.tree(o.Path), after.tree(top)); d != "" || h.progress().State != fsstate.RestoreDone || h.progress().Skipped > 0 {
+		h.Fatalf("%+v: %+v (-snapshot +restored):\n%s", o, h.progress(), d)
+	}
+	if top == "/" && !maps.Equal(want, after) {
+		h.Fatalf("%+v has changed inode numbers:\n%s", o, cmp.Diff(want, after))
+	}
+	kept := map[uint64]bool{} // files that are set back where they are, under all their names
+	for p, f := range before {
+		kept[f.Ino] = kept[f.Ino] || within(p, top) && want[p].Ino == f.Ino
+	}
+	for p, f := range before {
+		if !within(p, top) && !within(top, p) && !kept[f.Ino] && after[p] != f {
+			h.Fatalf("%+v has changed %s from %+v to %+v", o, p, f, after[p])
+		}
+	}
+	for p := range after {
+		if _, was := before[p]; !was && !within(p, top) && !within(top, p) {
+			h.Fatalf("%+v has added %s", o, p)
+		}
+	}
+}
+
+func (h *history) diff() {
+	list := h.snapshots().Snapshots
+	i := h.IntN(len(list))
+	from, to, later := list[i].Name, "", h.list("/")
+	if i += h.IntN(len(list) + 1 - i); i < len(list) {
+		to, later = list[i].Name, h.past[list[i].Name]
+	}
+	got, err := Diff(Of(h.fs.Snapshot()), from, to)
+	order := cmpopts.SortSlices(func(a, b Change) bool { return fmt.Sprint(a) < fmt.Sprint(b) })
+	if d := cmp.Diff(naiveDiff(h.past[from], later), got, order); d != "" || err != nil {
+		h.Fatalf("from %q to %q: %v (-model +diff):\n%s", from, to, err, d)
+	}
+}
+
+// naiveDiff compares two whole listings.
+func naiveDiff(a, b listing) (changes []Change) {
+	only := func(in, other listing) map[uint64][]string { // the names that the other side lacks
+		paths := map[uint64][]string{}
+		for _, p := range in.paths() {
+			if !slices.ContainsFunc(other.paths(), func(o string) bool {
+				return other[o].Ino == in[p].Ino && other[o].Dir == in[p].Dir && path.Base(o) == path.Base(p)
+			}) {
+				paths[in[p].Ino] = append(paths[in[p].Ino], p)
+			}
+		}
+		return paths
+	}
+	lost, gained, old := only(a, b), only(b, a), map[uint64]looks{}
+	removed := map[string]bool{}
+	for p, f := range a {
+		old[f.Ino], removed[p] = f.Looks, slices.Index(lost[f.Ino], p) >= len(gained[f.Ino])
+	}
+	for p, f := range b {
+		now, then, i := f.Looks, old[f.Ino], slices.Index(gained[f.Ino], p)
+		c := Change{Type: now.Type, Path: p}
+		if i >= 0 && i < len(lost[f.Ino]) {
+			changes = append(changes, Change{Renamed, now.Type, p, lost[f.Ino][i]})
+		}
+		switch {
+		case i >= len(lost[f.Ino]) && removed[p] && a[p].Looks.Type == now.Type && now.Type != fsstate.TypeDirectory:
+			c.Kind, removed[p] = Changed, false
+		case i >= len(lost[f.Ino]):
+			c.Kind = Added
+		case now.Sum != then.Sum:
+			c.Kind = Changed
+		case now.Mode != then.Mode || now.Lists != then.Lists || now.Xattrs != then.Xattrs || now.UID != then.UID || now.Mtime != then.Mtime && now.Type != fsstate.TypeDirectory:
+			c.Kind = Attributes
+		default:
+			continue
+		}
+		changes = append(changes, c)
+	}
+	for p, is := range removed {
+		if is {
+			changes = append(changes, Change{Kind: Removed, Type: a[p].Looks.Type, Path: p})
+		}
+	}
+	return changes
+}
+
+// weigh deletes some snapshots on trial, and compares the fewest that free so much with all choices.
+func (h *history) weigh() {
+	saved := h.fs.Snapshot()
+	defer h.fs.Rollback(saved)
+	h.settle()
+	w, err := Weigh(Of(h.fs.Snapshot()))
+	if err != nil {
+		h.Fatal(err)
+	}
+	choice := func(set uint) (names []string) {
+		for i, name := range w.Names {
+			if set>>i&1 == 1 {
+				names = append(names, name)
+			}
+		}
+		return names
+	}
+	names, held := choice(h.UintN(1<<len(w.Names))), h.snapshots().Bytes
+	if all := w.Frees(w.Names); all != held {
+		h.Fatalf("all snapshots free %d bytes of %d", all, held)
+	}
+	h.order(fsstate.SnapshotOrder{Delete: names})
+	h.settle()
+	// Names that came and went free a little more. After a restore it is an estimate.
+	if said, freed := w.Frees(names), held-h.snapshots().Bytes; !h.restored && (freed < said || freed > said+fsstate.PageSize && !h.upgraded) {
+		h.Fatalf("deleting %s of %s has freed %d bytes, not %d", names, w.Names, freed, said)
+	}
+	fewest := w.Fewest(w.Frees(names), "")
+	for set := range uint(1) << min(len(w.Names), 10) {
+		if w.Frees(fewest) < w.Frees(names) || bits.OnesCount(set) < len(fewest) && w.Frees(choice(set)) >= w.Frees(names) {
+			h.Fatalf("%s are not the fewest that free as much as %s", fewest, names)
+		}
+	}
+}
+
+func TestPathsOfAVeryDeepTreeAreShortened(t *testing.T) {
+	f := newFiles(t, fsstate.Config{Rules: fsstate.RulesNewest})
+	f.order(fsstate.SnapshotOrder{Create: "s"})
+	dir := f.lookup("/")
+	for range 1000 {
+		dir = must[*fsstate.CreateResult](f, &fsstate.Mkdir{Dir: dir, Name: strings.Repeat("n", fsstate.NameMax)}).Object
+	}
+	changes, err := Diff(Of(f.fs.Snapshot()), "s", "")
+	if len(slices.Compact(changes)) != 1000 || slices.ContainsFunc(changes, func(c Change) bool { return len(c.Path) > 2*fsstate.PathMax }) {
+		t.Errorf("%d different changes, or long paths: %v", len(changes), err)
+	}
+}

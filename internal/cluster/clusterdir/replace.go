@@ -1,0 +1,136 @@
+package clusterdir
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"bfsd/internal/base/exit"
+	"bfsd/internal/base/terminal"
+	"bfsd/replica/config"
+	"bfsd/replica/wire"
+)
+
+// ReplaceReplica lets a new machine take the place of a dead replica: the same number with another
+// key. The old key is worthless afterwards, wherever the dead machine's disk ends up. The new
+// replica cannot know its predecessor's votes, but it learns how far they may have got before it
+// votes itself (replica/pbft, rejoin), so it needs no special care here.
+//
+// Replicas read their configuration only at the start, so the others have to restart with the new
+// one. If the replica's key still exists, no replacement is needed: the key in an empty directory
+// is enough.
+//
+// It writes the new key and cluster.toml, and returns the changed cluster. It refuses while the
+// replica runs here or has data here.
+func ReplaceReplica(ctx context.Context, log *slog.Logger, dir string, id uint32, hosts []string, passphrase []byte) (*config.Cluster, error) {
+	path, cluster, err := clusterIn(ctx, dir)
+	if err != nil {
+		return nil, err
+	}
+	if int64(id) >= int64(cluster.N()) {
+		return nil, exit.With(exit.Usage, fmt.Errorf("--replace %d: the cluster has replicas 0 to %d", id, cluster.N()-1))
+	}
+	if err := move(&cluster.Replicas[id], hosts); err != nil {
+		return nil, err
+	}
+	who := wire.Principal{Role: wire.RoleReplica, ID: id}
+	home := Replica(dir, wire.ReplicaID(id))
+	if err := vacant(home, id); err != nil {
+		return nil, err
+	}
+	warnOfClearText(log, home, passphrase)
+	return cluster, Rekey(cluster, path, who, &cluster.Replicas[id].Key, home, passphrase)
+}
+
+// clusterIn loads the cluster in a directory, with its current replicas. No member would use a
+// replica's key for an ended epoch, and an operator's new key proves no earlier change.
+func clusterIn(ctx context.Context, dir string) (path string, cluster *config.Cluster, err error) {
+	path = filepath.Join(dir, "cluster.toml")
+	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
+		return "", nil, fmt.Errorf("--dir %s holds no cluster.toml: name the directory that bfsd init made", dir)
+	}
+	epochs, err := Follow(ctx, path, nil)
+	if err != nil {
+		return "", nil, err
+	}
+	now := *epochs.Chain().Cluster()
+	now.Replicas, now.Clients = slices.Clone(now.Replicas), slices.Clone(now.Clients)
+	return path, &now, nil
+}
+
+// move changes the replica's host and keeps its ports.
+func move(replica *config.Replica, hosts []string) error {
+	switch len(hosts) {
+	case 0:
+		return nil
+	case 1:
+	default:
+		return exit.With(exit.Usage, fmt.Errorf("--replace %d with %d names in --hosts: name only the machine that takes its place", replica.ID, len(hosts)))
+	}
+	if err := checkHosts(hosts, fmt.Sprintf("replica %d keeps its ports, which cluster.toml has", replica.ID)); err != nil {
+		return err
+	}
+	for _, addr := range []*string{&replica.Peer, &replica.NFS, &replica.Status} {
+		if *addr == "" {
+			continue
+		}
+		_, port, err := net.SplitHostPort(*addr)
+		if err != nil {
+			return fmt.Errorf("the address %q of replica %d: %w", *addr, replica.ID, err)
+		}
+		*addr = net.JoinHostPort(bareHost(hosts[0]), port)
+	}
+	return nil
+}
+
+// vacant makes sure that no data are in the way that may still be needed.
+func vacant(home string, id uint32) error {
+	if InUse(home) {
+		return fmt.Errorf("replica %d is running from %s: stop it for good before you replace it", id, home)
+	}
+	if _, err := os.Lstat(filepath.Join(home, "store")); err == nil {
+		return fmt.Errorf("%s holds the data of replica %d: if they are intact, start the replica; if not, and bfsd status says that the others work, rename that directory first", home, id)
+	}
+	return nil
+}
+
+// warnOfClearText logs that a new key file will be less protected than the one that it replaces.
+func warnOfClearText(log *slog.Logger, home string, passphrase []byte) {
+	if passphrase == nil && Sealed(filepath.Join(home, "key")) {
+		log.Warn("the new key file is in clear text, although the old one is sealed with a passphrase: --passphrase-file FILE seals it", "dir", home)
+	}
+}
+
+// ReplaceClient gives a client, such as a gateway, a new key and keeps its number and name.
+// Each replica refuses the old key once it has read the new cluster.toml. An ordered operation can
+// revoke the old key's rights before that, at all replicas at once: an export policy without the
+// client's name.
+//
+// It writes the new key and cluster.toml, and returns the changed cluster and client. passphrase
+// seals a gateway's key, and personal any other.
+func ReplaceClient(ctx context.Context, log *slog.Logger, dir string, id wire.ClientID, passphrase, personal []byte) (*config.Cluster, *config.Client, error) {
+	path, cluster, err := clusterIn(ctx, dir)
+	if err != nil {
+		return nil, nil, err
+	}
+	i := slices.IndexFunc(cluster.Clients, func(c config.Client) bool { return c.ID == id })
+	if i < 0 {
+		return nil, nil, exit.With(exit.Usage, fmt.Errorf("--replace-client %d: %s has no [[client]] with that id", id, path))
+	}
+	if cluster.Clients[i].KeyNumber > 0 {
+		return nil, nil, fmt.Errorf("--replace-client %d: the replicated state has a newer key for it, which overrides cluster.toml; use bfsd key replace --config %s --member %d", id, terminal.Quote(path), id)
+	}
+	who := wire.Principal{Role: wire.RoleClient, ID: uint32(id)}
+	home := Client(dir, &cluster.Clients[i])
+	if !cluster.Clients[i].IsGateway() {
+		passphrase = personal
+	}
+	warnOfClearText(log, home, passphrase)
+	return cluster, &cluster.Clients[i], Rekey(cluster, path, who, &cluster.Clients[i].Key, home, passphrase)
+}

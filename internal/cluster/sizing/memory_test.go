@@ -1,0 +1,51 @@
+package sizing
+
+import (
+	"strings"
+	"testing"
+
+	"bfsd/internal/base/terminal"
+	"bfsd/replica/config"
+)
+
+// The default size of a file system fits into the machine's memory when full; 4 GiB on a small
+// machine causes a warning.
+func TestTheDefaultSizeFitsIntoMemory(t *testing.T) {
+	for _, replicas := range []int{1, 4} {
+		for memory := uint64(2 << 30); memory <= 1<<40; memory *= 2 {
+			size := sizeFor(memory, replicas)
+			if warning := MemoryWarning(size, memory, replicas, config.Memory); warning != "" {
+				t.Errorf("%d replicas with %s: %s", replicas, terminal.Size(memory), warning)
+			}
+			if size > defaultSize || size < smallestSize {
+				t.Errorf("%d replicas with %s get %s", replicas, terminal.Size(memory), terminal.Size(size))
+			}
+		}
+	}
+	if MemoryWarning(4<<30, 1<<30, 1, config.Disk) == "" {
+		t.Error("1 GiB of memory serves 4 GiB of files")
+	}
+}
+
+func TestFilesOnDiskNeedLittleMemory(t *testing.T) {
+	if warning := MemoryWarning(16<<30, 2<<30, 1, config.Disk); warning != "" {
+		t.Error(warning)
+	}
+	if MemoryWarning(16<<30, 2<<30, 1, config.Memory) == "" {
+		t.Error("without a disk, 2 GiB of memory serve 16 GiB of files")
+	}
+}
+
+// The replicas of bfsd up share one machine's memory, so a size that suits one of them may be too
+// large.
+func TestReplicasOnLoopbackShareTheMemory(t *testing.T) {
+	for hosts, want := range map[string]int{"127.0.0.1 127.0.0.1 127.0.0.1 127.0.0.1": 4, "a.example b.example c.example d.example": 1} {
+		cluster := &config.Cluster{}
+		for _, host := range strings.Fields(hosts) {
+			cluster.Replicas = append(cluster.Replicas, config.Replica{Peer: host + ":12050"})
+		}
+		if got := ReplicasHere(cluster); got != want {
+			t.Errorf("%s: %d replicas here, want %d", hosts, got, want)
+		}
+	}
+}

@@ -1,0 +1,145 @@
+package follow
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"time"
+
+	"bfsd/internal/base/resolve"
+	"bfsd/internal/core/epoch"
+	"bfsd/replica/auth"
+	"bfsd/replica/transport"
+)
+
+// A connection carries one question and its answer. The answer has one link a line, and ends with
+// an empty line. Each link must extend the chain of the one who asks, so a liar can send no more
+// than the true chain and one line.
+
+// question says which links a member has. It travels in big-endian order.
+type question struct {
+	Cluster        auth.ClusterID
+	Epoch, Missing uint64
+}
+
+const (
+	// stepTimeout bounds the wait for a connection, for a question, and for each link.
+	stepTimeout = 2 * time.Second
+	// answerTimeout bounds the time for an answer. The next question goes on where that one broke off.
+	answerTimeout = 5 * time.Second
+)
+
+// lacks returns the links of a chain that the member can add, in that order. Earlier ones come
+// first, because they may name the operator of a later one.
+func (q question) lacks(chain *epoch.Chain) (links []*epoch.Link) {
+	first, last := chain.Missing(), chain.Epoch()
+	if first < q.Missing && q.Missing <= min(last, q.Epoch) {
+		links = slices.Clone(chain.Links()[:q.Missing-first])
+		slices.Reverse(links)
+	}
+	if first <= q.Epoch && q.Epoch < last {
+		links = append(links, chain.Links()[q.Epoch-first:]...)
+	}
+	return links
+}
+
+// Answer answers one question from anybody, and closes the connection. It is a
+// transport.Config.Chain.
+func (k *Keeper) Answer(conn net.Conn) {
+	defer conn.Close()
+	var q question
+	_ = conn.SetDeadline(time.Now().Add(stepTimeout)) // an error means that it is closed
+	if binary.Read(conn, binary.BigEndian, &q) != nil || q.Cluster != k.file.ID {
+		return
+	}
+	_ = conn.SetDeadline(time.Now().Add(answerTimeout))
+	for _, l := range q.lacks(k.Chain()) {
+		if _, err := conn.Write(append(l.Encode(), '\n')); err != nil {
+			return
+		}
+	}
+	fmt.Fprintln(conn)
+}
+
+// Serve hands out the chain on the peer port of a retired replica or a newcomer. When ctx ends, it
+// closes the listener and returns.
+func (k *Keeper) Serve(ctx context.Context, l net.Listener) {
+	transport.ServeChain(ctx, l, k.Answer, k.log)
+}
+
+const untrustedAdvice = "if bfsd member list on an operator's machine shows a later epoch, copy cluster.toml from there and restart this member; if not, the sender is faulty"
+
+// ask adopts what the replica at an address can add to the chain, even if its answer then fails.
+func (k *Keeper) ask(ctx context.Context, dial transport.Dial, addr string) error {
+	links, err := k.fetch(ctx, dial, addr)
+	if err = cmp.Or(k.adopt(links), err); err == nil {
+		return nil
+	}
+	if errors.Is(err, epoch.ErrUntrusted) {
+		k.warn("a change of replicas is refused", "from", addr, "err", err, "advice", untrustedAdvice)
+	}
+	return fmt.Errorf("%s: %w", addr, err)
+}
+
+func (k *Keeper) fetch(ctx context.Context, dial transport.Dial, addr string) ([]*epoch.Link, error) {
+	if dial == nil {
+		resolve.Await(ctx, addr)
+	}
+	dialing, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	conn, err := transport.DialChain(dialing, dial, addr)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	step := func() { _ = conn.SetDeadline(time.Now().Add(stepTimeout)) } // an error means that it is closed
+	step()
+	chain := k.Chain()
+	if err := binary.Write(conn, binary.BigEndian, question{k.file.ID, chain.Epoch(), chain.Missing()}); err != nil {
+		return nil, err
+	}
+	return readAnswer(conn, chain, step)
+}
+
+// untrustedError is an epoch.ErrUntrusted with its link.
+type untrustedError struct {
+	error
+	link *epoch.Link
+}
+
+func (e *untrustedError) Unwrap() error { return e.error }
+
+// readAnswer returns the links that extend a chain, also with an error. It calls step after each.
+func readAnswer(r io.Reader, chain *epoch.Chain, step func()) (links []*epoch.Link, err error) {
+	lines := bufio.NewScanner(r)
+	lines.Buffer(nil, epoch.EncodedMax+1)
+	for lines.Scan() {
+		if len(lines.Bytes()) == 0 {
+			return links, nil
+		}
+		l, err := epoch.DecodeLink(lines.Bytes())
+		if err != nil {
+			return links, errors.New("its answer is not a chain") // err may quote any amount of it
+		}
+		next, err := chain.Extend(l)
+		if untrusted(err) {
+			return links, &untrustedError{err, l}
+		}
+		if err != nil {
+			return links, err
+		}
+		if next == chain {
+			return links, fmt.Errorf("it repeats the change to epoch %d", l.Order.Epoch)
+		}
+		chain, links = next, append(links, l)
+		step()
+	}
+	return links, cmp.Or(lines.Err(), errors.New("it broke off, or belongs to another cluster"))
+}

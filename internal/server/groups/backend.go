@@ -1,0 +1,72 @@
+package groups
+
+import (
+	"context"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"bfsd/internal/core/fsop"
+	"bfsd/nfs"
+)
+
+// Backend gives another backend each operation with the groups of its user.
+type Backend struct {
+	next    nfs.Backend
+	cache   *Cache
+	refused atomic.Pointer[time.Time] // when the feature level was last too low
+}
+
+// levelRetry is how long operations then keep the groups of their calls.
+const levelRetry = time.Second
+
+// Manage returns a Backend, whose look-ups end with ctx.
+func Manage(ctx context.Context, next nfs.Backend, lookUp LookUp, log *slog.Logger) *Backend {
+	return &Backend{next: next, cache: NewCache(ctx, lookUp, log, "only those that the client names")}
+}
+
+// Invoke implements nfs.Backend. The main group stays the caller's, as newgrp(1) needs it.
+func (b *Backend) Invoke(ctx context.Context, op *fsop.Op) (fsop.Result, *fsop.Answer, error) {
+	// Root has all rights or is squashed. Its calls also keep a machine's state, for all users.
+	if at := b.refused.Load(); fsop.IsRoot(&op.Cred) || at != nil && time.Since(*at) < levelRetry {
+		return b.next.Invoke(ctx, op)
+	}
+	kind := op.Args.Kind()
+	repeatable := kind.ReadOnly() && kind != fsop.KindGetACL // Linux repeats no GETACL
+	gids, err := b.cache.groups(ctx, op.Cred.UID, repeatable)
+	if err != nil {
+		return nil, nil, err
+	}
+	if gids == nil {
+		return b.next.Invoke(ctx, op)
+	}
+	managed := *op
+	managed.Cred.GIDs, managed.Cred.Claimed, managed.Cred.LookedUp = gids, op.Cred.GIDs, true
+	if result, answer, err := b.next.Invoke(ctx, &managed); err != nil || result.Code() != fsop.EBADOP {
+		return result, answer, err
+	}
+	result, answer, err := b.next.Invoke(ctx, op) // nothing was executed
+	if err == nil && result.Code() != fsop.EBADOP && b.refused.Swap(new(time.Now())) == nil {
+		b.cache.log.Warn("--manage-gids has no effect until all replicas are upgraded")
+	}
+	return result, answer, err
+}
+
+var (
+	_ nfs.ThrottledBackend = (*Backend)(nil)
+	_ nfs.BarrierBackend   = (*Backend)(nil)
+)
+
+// Throttled implements nfs.ThrottledBackend.
+func (b *Backend) Throttled() bool {
+	next, ok := b.next.(nfs.ThrottledBackend)
+	return ok && next.Throttled()
+}
+
+// Barrier implements nfs.BarrierBackend.
+func (b *Backend) Barrier(ctx context.Context) error {
+	if next, ok := b.next.(nfs.BarrierBackend); ok {
+		return next.Barrier(ctx)
+	}
+	return nil
+}

@@ -1,0 +1,96 @@
+package statuspage
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/url"
+	"time"
+
+	"bfsd/internal/base/resolve"
+	"bfsd/replica/observe"
+	"bfsd/replica/transport"
+)
+
+// JSON serves what get returns, at a status address.
+func JSON(log *slog.Logger, get func(context.Context) (any, error)) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		v, err := get(r.Context())
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusServiceUnavailable)
+			return
+		}
+		w.Header().Set("Content-Type", "application/json")
+		if err := json.NewEncoder(w).Encode(v); err != nil {
+			log.Debug("status not sent", "path", r.URL.Path, "to", r.RemoteAddr, "err", err)
+		}
+	})
+}
+
+// Get reads into v what JSON serves at a path of a status address. A faulty replica may serve anything, so the answer has
+// at most so many bytes.
+func Get(ctx context.Context, client *http.Client, addr, path string, most int64, v any) error {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+path, nil)
+	if err != nil {
+		return err
+	}
+	resp, err := client.Do(req)
+	if err != nil {
+		if where, ok := errors.AsType[*url.Error](err); ok { // the caller shows the address
+			err = where.Err
+		}
+		return err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return errors.New("it answered " + resp.Status)
+	}
+	body, err := io.ReadAll(io.LimitReader(resp.Body, most+1))
+	if err != nil {
+		return fmt.Errorf("reading its answer: %w", err)
+	}
+	if int64(len(body)) > most {
+		return fmt.Errorf("its answer is longer than %d bytes", most)
+	}
+	if err := json.Unmarshal(body, v); err != nil {
+		return fmt.Errorf("its answer is invalid: %w", err)
+	}
+	return nil
+}
+
+// statusBytesMax limits a replica's answer, and so its memory in this process.
+const statusBytesMax = 1 << 16
+
+// dialWithin connects an http.Transport, with a timeout for each IP address.
+func dialWithin(timeout time.Duration) resolve.Connect {
+	dialer := net.Dialer{Timeout: timeout}
+	return func(ctx context.Context, _, addr string) (net.Conn, error) {
+		return resolve.DialWith(ctx, dialer.DialContext, addr)
+	}
+}
+
+// machineNetwork is http.DefaultTransport with the look-ups of package resolve.
+var machineNetwork = &http.Transport{Proxy: http.ProxyFromEnvironment, DialContext: dialWithin(30 * time.Second), IdleConnTimeout: 90 * time.Second}
+
+// Status gets the status that a replica serves at an address. dial is the network; nil: the
+// machine's. It follows no redirects: a faulty replica could make this machine send requests anywhere.
+// A deadline of ctx must start after the look-up of addr: see resolve.WithTimeout.
+func Status(ctx context.Context, dial transport.Dial, addr string) (s observe.Status, err error) {
+	if addr == "" {
+		return s, errors.New("it has no status address")
+	}
+	client := &http.Client{Transport: machineNetwork, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	if dial != nil {
+		client.Transport = &http.Transport{
+			DisableKeepAlives: true,
+			DialContext:       func(ctx context.Context, _, addr string) (net.Conn, error) { return dial(ctx, addr) },
+		}
+	}
+	err = Get(ctx, client, addr, "/status", statusBytesMax, &s)
+	return s, err
+}
