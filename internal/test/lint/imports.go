@@ -14,8 +14,8 @@ type importRule struct {
 	Why  string
 }
 
-// importRules is the section "Packages" of ARCHITECTURE.md as a table. The first row whose From is a prefix of a package
-// applies.
+// importRules says what some packages must not know although the layers allow it. The first row whose
+// From is a prefix of a package applies.
 var importRules = []importRule{
 	{"internal/core/tree", []string{"internal/base/buffer"}, "the tree knows no meaning of its pairs"},
 	{"internal/base/msgpack", nil, "the encoding knows neither messages nor operations"},
@@ -53,10 +53,6 @@ var importRules = []importRule{
 	{"internal/core/voted", []string{"replica/auth/atomicfile", "replica/observe", "replica/pbft", "replica/store", "replica/wire"}, "stores are examined without a service"},
 	{"internal/client/audit", []string{"internal/core/fsop"}, "a search knows no replicas"},
 	{"internal/cluster/sizing", []string{"replica/config", "internal/core/fsop", "internal/base/goruntime", "internal/cluster/listen", "internal/base/terminal"}, "sizes need no running cluster"},
-	{"internal/server", []string{
-		"fsstate", "nfs", "replica", "internal/server/callers", "internal/cluster/certs", "internal/cluster/clusterdir", "internal/core/epoch", "internal/base/exit", "internal/cluster/exports", "internal/client/fsclient", "internal/core/fsop", "internal/server/fsservice",
-		"internal/server/groups", "internal/cluster/listen", "internal/server/metrics", "internal/base/resolve", "internal/cluster/sizing", "internal/client/snapshots", "internal/server/statuspage", "internal/base/terminal", "internal/cluster/verdict",
-	}, "a server needs neither doctor nor the other commands"},
 	{"internal/cluster/certs", []string{"nfs/rpc", "replica/auth", "internal/core/fsop", "internal/base/terminal"}, "certificates need no running cluster"},
 	{"nfs/xdr", nil, "XDR knows no program"},
 	{"nfs/rpc", []string{"nfs/xdr", "nfs/internal"}, "RPC knows no program"},

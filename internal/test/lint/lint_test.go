@@ -35,9 +35,27 @@ func TestPackagesImportOnlyWhatTheirRoomAllows(t *testing.T) {
 	}
 	for _, pkg := range pkgs {
 		inside := strings.TrimPrefix(pkg.PkgPath, "bfsd/")
-		for _, v := range checkImports(inside, slices.Sorted(maps.Keys(pkg.Imports))) {
+		imports := slices.Sorted(maps.Keys(pkg.Imports))
+		for _, v := range append(checkLayers(inside, imports), checkImports(inside, imports)...) {
 			t.Error(v)
 		}
+	}
+}
+
+func TestAnImportAgainstTheLayersIsSeen(t *testing.T) {
+	for lower := range layers {
+		for higher := lower + 1; higher < len(layers); higher++ {
+			low, high := layers[lower][0]+"/a", layers[higher][0]+"/b"
+			if v := checkLayers(low, []string{"fmt", "bfsd/" + high}); len(v) != 1 {
+				t.Errorf("%s importing %s: got %q, want one violation", low, high, v)
+			}
+			if v := checkLayers(high, []string{"bfsd/" + low, "bfsd/" + high + "/c"}); v != nil {
+				t.Errorf("an allowed import was reported: %q", v)
+			}
+		}
+	}
+	if v := checkLayers("internal/stray", nil); len(v) != 1 {
+		t.Errorf("a package outside the layers: got %q, want one violation", v)
 	}
 }
 
@@ -46,7 +64,7 @@ func TestTheImportRuleSeesAViolation(t *testing.T) {
 		"internal/core/tree": "bfsd/replica/wire", "fsstate": "bfsd/nfs", "replica/pbft": "bfsd/replica/transport",
 		"replica": "bfsd/fsstate", "replica/client": "bfsd/nfs", "nfs/gonfs": "bfsd/replica", "nfs/xdr": "bfsd/fsstate",
 		"fsstate/internal/posix": "bfsd/internal/core/tree", "fsstate/internal/inodes": "bfsd/fsstate/internal/lock",
-		"internal/server": "bfsd/internal/admin/doctor", "internal/cluster/sizing": "bfsd/internal/admin/doctor",
+		"internal/cluster/sizing": "bfsd/internal/admin/doctor",
 	} {
 		if v := checkImports(pkg, []string{"fmt", imp}); len(v) != 1 {
 			t.Errorf("%s importing %s: got %q, want one violation", pkg, imp, v)
