@@ -16,6 +16,10 @@ const (
 	copySteps  = 32
 )
 
+// copyStep bounds one operation, for which other users' changes wait. With twice as much they wait
+// longer than behind a writer. With half as much a copy takes longer than writing the file.
+const copyStep = 2 << 20
+
 // copyCountMax bounds the count of a COPY, which includes holes. Linux hands it to the program as
 // it is, and some C libraries cut the result of copy_file_range(2) to 32 bits.
 const copyCountMax = 1 << 30
@@ -80,13 +84,19 @@ func (c *compound) onSaved(check func() status) status {
 
 // copyInSteps copies the beginning of a range. After some progress an error only shortens the
 // count, and the client meets it with its next call.
+//
+// Only in a sparse target may a step be longer than copyStep, to pass holes quickly.
 func (c *compound) copyInSteps(to clients.StateID, whole fsop.CopyRange) (done uint64, result status) {
 	whole.Length = min(cmp.Or(whole.Length, copyCountMax), copyCountMax)
+	sparse := false
 	for range copySteps {
 		step := whole
 		step.FromOffset += done
 		step.ToOffset += done
 		step.Length -= done
+		if !sparse {
+			step.Length = min(step.Length, copyStep)
+		}
 		count, result := c.changeRange(to, &step)
 		if result != ok && done == 0 {
 			return 0, result
@@ -94,6 +104,8 @@ func (c *compound) copyInSteps(to clients.StateID, whole fsop.CopyRange) (done u
 		if done += count; count == 0 || done == whole.Length || done >= copyEnough {
 			break
 		}
+		target := c.current.attr // from the result, so the same for a retransmission
+		sparse = target != nil && target.Used < target.Size/2
 	}
 	return done, ok
 }
