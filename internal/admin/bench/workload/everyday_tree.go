@@ -6,7 +6,6 @@ import (
 	"context"
 	"crypto/sha1"
 	"fmt"
-	"os"
 	"path"
 	"slices"
 	"strconv"
@@ -25,20 +24,17 @@ func (e *everyday) untar(ctx context.Context, r *phaseRun) (float64, error) {
 	if err := r.unmeasured(func() error { return e.pack(&archive) }); err != nil {
 		return 0, err
 	}
-	_, err := runProgram(ctx, r.root, &archive, "tar", "-xf", "-")
+	// Without -o, root's tar restores the owners, which an export that squashes root refuses.
+	_, err := runProgram(ctx, r.root, &archive, "tar", "-xof", "-")
 	return e.files(), err
 }
 
-// pack writes the tree as an archive. The files belong to this user, so that root's tar, which
-// restores owners, gives them to nobody else.
+// pack writes the tree as an archive.
 func (e *everyday) pack(archive *bytes.Buffer) error {
 	byName := func(a, b pooled) int { return strings.Compare(e.tree.name("", a), e.tree.name("", b)) }
 	packer := tar.NewWriter(archive)
 	for _, f := range slices.SortedFunc(slices.Values(e.tree.pool), byName) {
-		header := tar.Header{
-			Name: e.tree.name(treeDir, f), Size: int64(f.size), Mode: 0o644,
-			Uid: os.Getuid(), Gid: os.Getgid(), ModTime: time.Unix(1e9, 0),
-		}
+		header := tar.Header{Name: e.tree.name(treeDir, f), Size: int64(f.size), Mode: 0o644, ModTime: time.Unix(1e9, 0)}
 		if err := packer.WriteHeader(&header); err != nil {
 			return err
 		}
