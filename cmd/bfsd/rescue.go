@@ -85,7 +85,7 @@ func (c rescueFinishCmd) operate(p *process, o *operator.Operator) error {
 	if err := (exportPolicyShowCmd{}).operate(p, o); err != nil {
 		return err
 	}
-	fmt.Fprint(p.stdout, "\nA thief keeps what he has added or replaced, and any key that lay beside the operator's.\n"+
+	fmt.Fprint(p.stdout, "\nIf the key was stolen, the clients and keys that the thief has added, replaced or copied still work.\n"+
 		"  For a client that you do not know: bfsd gateway remove NAME\n"+
 		"  If a key is lost, or the table shows more replacements than you have made: bfsd key replace --member NAME\n"+
 		"Then give cluster.toml to all gateways, mirrors and backup jobs, and to any replica that was down.\n")

@@ -33,7 +33,7 @@ func (d *deployment) checkHost(m *member) {
 		return
 	}
 	if err := d.look(m); err != nil {
-		d.object("%v: logging in: %v\n    The account (--user) must be root, or use sudo without a password. To go on without this host: --skip %s", m, err, terminal.Quote(m.name))
+		d.object("%v: logging in: %v\n    ssh must reach the host, and the account (--user) must be root, or use sudo without a password. To go on without this host: --skip %s", m, err, terminal.Quote(m.name))
 		return
 	}
 	if m.host.has("lacks") {
