@@ -33,10 +33,7 @@ END
 start_osd() {
 	mkdir "$DIR/osd$1"
 	dd if=/dev/zero of="$DIR/osd$1/block" bs=1M count="$DISK_MIB" oflag=direct conv=fsync status=none
-	uuid=$(cat /proc/sys/kernel/random/uuid)
-	ceph osd new "$uuid" "$1"
-	ceph osd crush add "osd.$1" 1 root=default
-	ceph-osd --id "$1" --mkfs --osd-uuid "$uuid"
+	ceph-osd --id "$1" --mkfs --osd-uuid "$2"
 	ceph-osd --id "$1"
 }
 
@@ -45,7 +42,11 @@ ceph-mon --id a --mkfs --monmap "$DIR/monmap"
 ceph-mon --id a
 starting=
 for id in 0 1 2; do
-	start_osd $id &
+	# One at a time: a new monitor can refuse one of several commands with EPERM.
+	uuid=$(cat /proc/sys/kernel/random/uuid)
+	ceph osd new "$uuid" $id
+	ceph osd crush add "osd.$id" 1 root=default
+	start_osd $id "$uuid" &
 	starting="$starting $!"
 done
 for pid in $starting; do
