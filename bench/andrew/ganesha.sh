@@ -9,7 +9,7 @@ until [ -S /run/rpcbind.sock ]; do
 	kill -0 $!
 	sleep 0.02
 done
-if [ -n "$2" ]; then
+if [ -n "${2-}" ]; then
 	# These daemons look up their host's name, and write logs. No name server can be reached here.
 	hostname peer
 	printf '127.0.0.1 localhost\n%s peer\n' "$HOST" >/run/hosts
